@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: Apache-2.0
+protocols_sources += files(
+  'bft.c',
+  'checkpoints.c',
+  'client.c',
+  'lives.c',
+  'replies.c',
+  'requests.c',
+)

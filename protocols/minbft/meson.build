@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+protocols_sources += files(
+  'checkpoint.c',
+  'client.c',
+  'log.c',
+  'order.c',
+  'remember.c',
+  'repair.c',
+  'replica.c',
+  'stream.c',
+  'view.c',
+)

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+protocols_sources += files(
+  'begin.c',
+  'client.c',
+  'execute.c',
+  'log.c',
+  'remember.c',
+  'replica.c',
+  'sequencer.c',
+  'sync.c',
+  'view.c',
+)

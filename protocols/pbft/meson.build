@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+protocols_sources += files(
+  'checkpoint.c',
+  'client.c',
+  'decide.c',
+  'execute.c',
+  'new_view.c',
+  'order.c',
+  'recover.c',
+  'remember.c',
+  'replica.c',
+  'status.c',
+  'view_change.c',
+)

@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: Apache-2.0
+protocols_sources += files(
+  'arrange.c',
+  'arrival.c',
+  'bundle.c',
+  'choose.c',
+  'log.c',
+  'machine.c',
+  'numbered.c',
+  'order.c',
+  'reads.c',
+  'recover.c',
+  'remember.c',
+  'remember_arrival.c',
+  'remember_numbered.c',
+  'repair.c',
+  'replica.c',
+  'sync.c',
+  'view.c',
+)

@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+protocols_sources += files(
+  'blame.c',
+  'certificate.c',
+  'client.c',
+  'commit.c',
+  'cover.c',
+  'decide.c',
+  'enter.c',
+  'hate.c',
+  'leave.c',
+  'ledger.c',
+  'order.c',
+  'rejoin.c',
+  'remember.c',
+  'repair.c',
+  'replica.c',
+  'speculate.c',
+  'stability.c',
+  'statement.c',
+)

@@ -2,183 +2,12 @@
 /* See archive.h. The replica's core. */
 #include "engine/archive.h"
 
-#include <stdio.h>
 #include <string.h>
 
-#include "engine/archive_size.h"
-#include "engine/journal_scan.h"
-
 enum {
-	SEGMENTS = 8,
 	LOOK_NS = 10000,    /* an idle core looks at the disk so often, ... */
 	QUIET_NS = 5000000, /* ... until nothing has been written for so long */
 };
-
-static struct journal_options
-journal_options(const struct archive_config *config)
-{
-	return (struct journal_options){
-	    .disk = config->disk,
-	    .name = "journal",
-	    .owner = config->owner,
-	    .record_size_max = config->block_size,
-	    .blocks_count = config->blocks_count,
-	    .fills = true,
-	    .salvage = config->peers,
-	};
-}
-
-static uint64_t
-rounded(uint64_t size)
-{
-	return (size + DISK_UNIT - 1) & ~((uint64_t)DISK_UNIT - 1);
-}
-
-/* A journal asks that two rounds of its blocks fit a segment. */
-static uint64_t
-segment_size(const struct archive_config *config)
-{
-	uint64_t wanted = rounded(config->journal_size / SEGMENTS);
-	uint64_t least =
-	    2ull * config->blocks_count * (rounded(config->block_size) + DISK_UNIT) + DISK_UNIT;
-	return wanted > least ? wanted : least;
-}
-
-/* Files of their full size, so that no disk is full later; or those that are missing. */
-static bool
-files_make(const struct archive_config *config, const struct state *state)
-{
-	bool missing = !config->create;
-	struct journal_options journal = journal_options(config);
-	struct journal_shape shape = {
-	    .segment_size = segment_size(config),
-	    .segments_count = SEGMENTS,
-	    .slow = true,
-	    .missing = missing,
-	    .lost = config->restarted && config->peers,
-	};
-	struct snapshot_place place = {config->disk, config->owner, missing};
-	return journal_create(&journal, &shape, config->error) &&
-	       snapshots_create(&place, state, config->error);
-}
-
-uint64_t
-archive_memory(const struct archive_config *config, uint64_t region_size)
-{
-	const struct state state = {.size = region_size};
-	struct journal_options journal = journal_options(config);
-	return journal_memory(&journal) + snapshots_memory(&state) +
-	       durable_memory(config->waiting_max);
-}
-
-uint64_t
-archive_disk_size(const struct archive_config *config, uint64_t region_size)
-{
-	const struct state state = {.size = region_size};
-	return SEGMENTS * segment_size(config) + snapshots_disk_size(&state);
-}
-
-bool
-archive_file_name(uint64_t region_size, uint32_t index, char name[JOURNAL_NAME_SIZE])
-{
-	const struct state state = {.size = region_size};
-	bool snapshot = index >= SEGMENTS;
-	journal_file_name(
-	    name, snapshot ? "snapshot" : "journal", snapshot ? index - SEGMENTS : index);
-	return index < SEGMENTS + snapshots_files_count(&state);
-}
-
-/* The last snapshot becomes the state. */
-static bool
-snapshot_read(struct archive *a, const struct archive_config *config)
-{
-	struct snapshot_found found = {0};
-	if (!snapshots_load(a->snapshots, &found, config->error))
-		return false;
-	if (found.damaged) {
-		snprintf(a->damage, sizeof(a->damage), "%s", config->error);
-		a->state_lost = true;
-		return config->peers;
-	}
-	/* Its part of the journal may still be there: `whole` stays 0 until that has gone. */
-	a->stable = a->marked = found.seq;
-	return true;
-}
-
-static bool
-record_take(void *first, const struct journal_record *record)
-{
-	*(struct journal_record *)first = *record;
-	return false;
-}
-
-/* What does the replica know of what it has said? Where all is trimmed, a crash has cut it off. */
-static bool
-memory_look(struct archive *a, const struct archive_config *config)
-{
-	struct journal_record first = {0};
-	const char *damage = journal_damage(a->journal);
-	if (!config->peers)
-		return true;
-	if (damage != NULL)
-		snprintf(a->damage, sizeof(a->damage), "%s", damage);
-	a->forgets = damage != NULL || a->state_lost;
-	if (!a->forgets && !journal_replay(a->journal, record_take, &first, config->error))
-		return false;
-	uint64_t last = journal_last(a->journal);
-	a->restarted = a->forgets || first.kind == JOURNAL_LOST || (first.number == 0 && last != 0);
-	a->lost = a->restarted && (a->forgets || first.number == 0 || first.number == last);
-	/* Machines know nothing of the state's checkpoint: so they begin at the beginning. */
-	if (a->lost && a->stable != 0) {
-		snapshots_drop(a->snapshots);
-		a->stable = a->marked = 0;
-		a->state_lost = true;
-		a->forgets = true;
-	}
-	return true;
-}
-
-bool
-archive_open(struct archive *a, const struct archive_config *config, struct state *state,
-    const struct shard_io *io)
-{
-	struct journal_options journal = journal_options(config);
-	struct snapshot_place place = {config->disk, config->owner, false};
-	*a = (struct archive){.disk = config->disk,
-	    .span = config->span,
-	    .snapshot_after = config->snapshot_after,
-	    .looks = config->disk->quiet + 1};
-	if ((config->create || config->peers) && !files_make(config, state))
-		return false;
-	a->journal = journal_open(&journal, config->error);
-	if (a->journal == NULL)
-		return false;
-	a->snapshots = snapshots_open(&place, state, config->error);
-	if (a->snapshots == NULL || !snapshot_read(a, config) || !memory_look(a, config))
-		return false;
-	struct durable_config durable = {
-	    .journal = a->journal,
-	    .io = *io,
-	    .waiting_max = config->waiting_max,
-	    .message_size_max = config->message_size_max,
-	    .own_mask = 1ull << config->owner.replica,
-	};
-	if (durable_open(&a->durable, &durable) == 0)
-		return true;
-	snprintf(config->error, ARCHIVE_ERROR_SIZE, "not enough memory");
-	return false;
-}
-
-void
-archive_close(struct archive *a)
-{
-	durable_close(&a->durable);
-	if (a->snapshots != NULL)
-		snapshots_close(a->snapshots);
-	if (a->journal != NULL)
-		journal_close(a->journal);
-	*a = (struct archive){0};
-}
 
 uint64_t
 archive_needs(const struct archive *a, uint64_t position)
@@ -338,23 +167,6 @@ snapshot_begin(struct archive *a)
 	a->next = 0;
 }
 
-/*
- * First the journal has nothing but the loss, then the snapshots nothing at all: a start in between
- * finds them damaged once more, or knows nothing. False: it is not on disk yet.
- */
-static bool
-loss_write(struct archive *a)
-{
-	if (a->loss == 0) {
-		journal_trim(a->journal, journal_last(a->journal) + 1);
-		a->loss = journal_append(a->journal, JOURNAL_LOST, NULL, 0);
-	}
-	if (a->loss == 0 || journal_durable(a->journal) < a->loss)
-		return false;
-	a->forgets = a->state_lost && !snapshots_forget(a->snapshots);
-	return !a->forgets;
-}
-
 /* Does the journal want more looks than a core that sleeps in between should give it? */
 static bool
 is_quiet(const struct archive *a)
@@ -394,7 +206,7 @@ archive_run(struct archive *a, struct shard *shard)
 	journal_push(a->journal);
 	if (__builtin_expect(snapshots_failed(a->snapshots), 0))
 		durable_fail(&a->durable);
-	if (__builtin_expect(a->forgets, 0) && !loss_write(a))
+	if (__builtin_expect(a->forgets, 0) && !archive_loss_write(a))
 		return 0;
 	snapshots_run(a->snapshots);
 	uint64_t whole = snapshots_whole(a->snapshots);

@@ -93,6 +93,9 @@ bool archive_open(struct archive *a, const struct archive_config *config, struct
     const struct shard_io *io);
 void archive_close(struct archive *a);
 
+/* While `forgets`: records the loss of memory. False: it is not on disk yet. */
+bool archive_loss_write(struct archive *a);
+
 /* The state must keep checkpoints from this position on. */
 uint64_t archive_needs(const struct archive *a, uint64_t position);
 

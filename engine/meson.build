@@ -7,6 +7,7 @@ engine_sources = files(
   'app_kv.c',
   'app_null.c',
   'archive.c',
+  'archive_open.c',
   'assembler.c',
   'blocks.c',
   'check.c',

@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * What a replica has on disk: a journal of messages (engine/durable.h), snapshots of
- * its state (engine/snapshot.h), and when which part of the journal may go. Where
- * enough of that is used, the next stable checkpoint becomes a snapshot; when that is
- * whole, messages go that are older than the checkpoint `span` positions before it:
- * what comes later may be about what the snapshot does not have. What concerns no
- * position the machines write again before. Where half of the journal is used all the
- * same, for no checkpoint becomes stable, they write all that they stand by again.
+ * its state (engine/snapshot.h). engine/retention.h decides when a snapshot is taken and
+ * which part of the journal may go.
  *
  *     start: snapshot -> state -> EVENT_STATE; journal -> EVENT_REMEMBERED, one by one
  *
@@ -21,14 +17,9 @@
 #ifndef OSKR_ENGINE_ARCHIVE_H
 #define OSKR_ENGINE_ARCHIVE_H
 
-#include "engine/restate.h"
-#include "engine/snapshot.h"
+#include "engine/retention.h"
 
-enum {
-	ARCHIVE_MARKS_MAX = 16,
-	ARCHIVE_ROOM_MIN = 4, /* messages: with less room a snapshot is due in any case */
-	ARCHIVE_ERROR_SIZE = JOURNAL_ERROR_SIZE,
-};
+enum { ARCHIVE_ERROR_SIZE = JOURNAL_ERROR_SIZE };
 
 struct archive_config {
 	const struct disk *disk; /* outlives the replica; NULL: it has none */
@@ -39,18 +30,10 @@ struct archive_config {
 	uint32_t message_size_max; /* bytes of a message to be kept */
 	uint32_t block_size;	   /* bytes that go to the disk at once; a message fits */
 	uint32_t blocks_count;	   /* buffers: so many may be on their way to the disk */
-	uint64_t snapshot_after;   /* bytes of the journal that are used then */
+	uint64_t snapshot_after;   /* bytes journalled between two snapshots */
 	uint32_t waiting_max;	   /* envelopes that may wait for the disk */
-	uint64_t span; /* positions beyond a checkpoint that messages before it may be about */
-	bool peers;    /* others have the state, too: damage is no reason not to start */
-	char *error;   /* ARCHIVE_ERROR_SIZE bytes: why replica_open() gave -EIO */
-};
-
-/* A stable checkpoint, and the last record that the journal had when it was reached. */
-struct archive_mark {
-	uint64_t position;
-	uint64_t number;
-	uint64_t restated; /* what concerns no position follows up to this record; 0: not yet */
+	bool peers;  /* others have the state, too: damage is no reason not to start */
+	char *error; /* ARCHIVE_ERROR_SIZE bytes: why replica_open() gave -EIO */
 };
 
 struct archive {
@@ -58,17 +41,10 @@ struct archive {
 	const struct disk *disk;
 	struct journal *journal;
 	struct snapshots *snapshots;
-	uint64_t span;
-	uint64_t snapshot_after;
+	struct retention retention;
 	uint32_t quiet;	  /* bursts since anything was on its way to the disk, ... */
 	uint64_t busy_ns; /* ... and when that was */
 	uint32_t looks;	  /* so many at least the journal wants to see, to end what it wrote */
-	uint64_t whole;	  /* position of the last snapshot whose part of the journal has gone */
-	uint64_t stable;  /* of the newest checkpoint that may become one */
-	uint64_t marked;  /* of the last mark */
-	uint64_t next;	  /* the checkpoint that becomes the next snapshot; 0: none yet */
-	uint64_t noted;	  /* the journal's last record when that was chosen */
-	uint64_t fetched; /* a state that is on no disk of ours yet; 0: none */
 	bool unread;	  /* it has a message of another release */
 	bool lost;	  /* this start has no memory: there is none, or it is damaged */
 	bool forgets;	  /* the journal has yet to say so: nothing else is done before */
@@ -76,10 +52,6 @@ struct archive {
 	bool restarted;	  /* machines may lack their memory: protocol_config.restarted */
 	bool state_lost;  /* the state must be opened anew */
 	char damage[ARCHIVE_ERROR_SIZE]; /* what is damaged; empty: nothing */
-	struct restating restating;
-	uint64_t restated_at; /* `stable` when all was written again; a snapshot of it is due */
-	uint32_t marks_count;
-	struct archive_mark marks[ARCHIVE_MARKS_MAX]; /* oldest first */
 };
 
 /* Bytes that archive_open() takes, for a state whose region has so many. */
@@ -95,24 +67,6 @@ void archive_close(struct archive *a);
 
 /* While `forgets`: records the loss of memory. False: it is not on disk yet. */
 bool archive_loss_write(struct archive *a);
-
-/* The state must keep checkpoints from this position on. */
-uint64_t archive_needs(const struct archive *a, uint64_t position);
-
-/* This checkpoint is stable, and the state has it. */
-void archive_stable(struct archive *a, uint64_t position);
-
-/* At start: a record of the journal. False: it is a message, for the machines. */
-bool archive_remember(struct archive *a, const struct journal_record *record);
-
-/* That was all: the journal is written from now on. */
-void archive_remembered(struct archive *a);
-
-/*
- * The state is now that of this checkpoint, which came from peers and is stable. Nothing more is
- * said until it is on disk: others may come to rely on its being here.
- */
-void archive_fetched(struct archive *a, uint64_t position);
 
 /* When it wants to be run again, if nothing else happens: soon, where anything is under way. */
 uint64_t archive_deadline(const struct archive *a, uint64_t now_ns);

@@ -94,8 +94,6 @@ snapshot_read(struct archive *a, const struct archive_config *config)
 		a->state_lost = true;
 		return config->peers;
 	}
-	/* Its part of the journal may still be there: `whole` stays 0 until that has gone. */
-	a->stable = a->marked = found.seq;
 	return true;
 }
 
@@ -123,9 +121,8 @@ memory_look(struct archive *a, const struct archive_config *config)
 	a->restarted = a->forgets || first.kind == JOURNAL_LOST || (first.number == 0 && last != 0);
 	a->lost = a->restarted && (a->forgets || first.number == 0 || first.number == last);
 	/* Machines know nothing of the state's checkpoint: so they begin at the beginning. */
-	if (a->lost && a->stable != 0) {
+	if (a->lost && snapshots_whole(a->snapshots) != 0) {
 		snapshots_drop(a->snapshots);
-		a->stable = a->marked = 0;
 		a->state_lost = true;
 		a->forgets = true;
 	}
@@ -138,10 +135,7 @@ archive_open(struct archive *a, const struct archive_config *config, struct stat
 {
 	struct journal_options journal = journal_options(config);
 	struct snapshot_place place = {config->disk, config->owner, false};
-	*a = (struct archive){.disk = config->disk,
-	    .span = config->span,
-	    .snapshot_after = config->snapshot_after,
-	    .looks = config->disk->quiet + 1};
+	*a = (struct archive){.disk = config->disk, .looks = config->disk->quiet + 1};
 	if ((config->create || config->peers) && !files_make(config, state))
 		return false;
 	a->journal = journal_open(&journal, config->error);

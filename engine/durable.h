@@ -50,7 +50,7 @@ struct durable {
 	uint64_t awaited; /* the last record that what is sent waits for */
 	bool restating;	  /* what is kept has been there before: engine/restate.h */
 	bool failed;
-	bool held;	    /* nothing leaves, whatever is on disk: see archive_fetched() */
+	bool held;	    /* nothing leaves, whatever is on disk: see retention_fetched() */
 	struct send *sends; /* ring of `capacity`: those that wait, in their order */
 	uint64_t *numbers;  /* likewise: the record that each waits for */
 };

@@ -28,6 +28,8 @@ executor_begin(struct executor *executor, const struct executor_batch *batch)
 	struct executor_header *header = executor->header;
 	check(!executor->running);
 	check(batch->position == header->position + 1 + batch->before);
+	state_limit_unhashed(&executor->state);
+	executor->state.input_size += batch->size;
 	state_modify(&executor->state, header, sizeof(*header));
 	header->position = batch->position;
 	header->batches += 1ull + batch->before;
@@ -350,6 +352,7 @@ state_options(const struct executor_options *options)
 	return (struct state_options){
 	    .size = size,
 	    .undo_count = options->undo_count,
+	    .checkpoints_max = options->checkpoints_max,
 	    .marks_max = options->marks_max,
 	    .huge_pages = options->huge_pages,
 	    .populate = options->populate,

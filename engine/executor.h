@@ -57,6 +57,7 @@ struct executor_options {
 	uint32_t result_size_max;   /* bytes of one reply; EXECUTOR_RESULT_SIZE_MIN ..
 				       APP_REPLY_SIZE_MAX */
 	uint32_t undo_count;	    /* blocks of history (engine/state.h); 0: none */
+	uint32_t checkpoints_max;   /* checkpoints needed at once */
 	uint32_t marks_max;	    /* marks and checkpoints alive at once */
 	bool huge_pages;
 	bool populate; /* the undo log resident from the start */

@@ -44,6 +44,8 @@ enum journal_kind {
 	JOURNAL_SNAPSHOT = 4, /* the snapshot is whole: its position and root */
 	JOURNAL_STABLE = 5,   /* a position, 8 bytes: its checkpoint is stable (engine/archive.h) */
 	JOURNAL_LOST = 6,     /* what was here before is lost: the replica has no memory of it */
+	JOURNAL_RESTATED = 7, /* a struct retention_cut that is planned (engine/retention.h) */
+	JOURNAL_TRUNCATED = 8, /* a struct retention_cut that has been made */
 };
 
 /* Whose journal it is: what another one wrote is never taken for ours. */

@@ -194,11 +194,10 @@ plan_executor(struct plan *plan, const struct plan_input *input)
 
 /*
  * History: back to the stable checkpoint, a log behind, every batch may have a
- * mark, and its pages are copied once. Past the bound the oldest go, which the
- * executor says of a rollback and a peer of a checkpoint: then transfer serves.
+ * mark, and its pages are copied once. Past that budget marks go, but no checkpoint.
  */
 static void
-plan_history(struct plan *plan)
+plan_history(struct plan *plan, const struct machine *machine)
 {
 	const struct protocol_config *p = &plan->protocol;
 	struct executor_options *e = &plan->executor;
@@ -212,7 +211,10 @@ plan_history(struct plan *plan)
 	uint64_t undo = (batch < region ? batch : region) * batches;
 	undo += undo / 16 + 64;
 	e->undo_count = undo < PLAN_UNDO_COUNT_MAX ? (uint32_t)undo : PLAN_UNDO_COUNT_MAX;
-	e->marks_max = (uint32_t)batches + PLAN_CHECKPOINTS_SPANNED + 2;
+	/* Beside those in the log: the stable checkpoint, and one that a snapshot is copying. */
+	uint32_t spare = machine->slots_spare != NULL ? machine->slots_spare(p) : 0;
+	e->checkpoints_max = PLAN_LOG_INTERVALS + 1 + spare / p->checkpoint_interval + 2;
+	e->marks_max = (uint32_t)batches + e->checkpoints_max;
 }
 
 /* Bytes of the largest message that any node may have to send. */
@@ -273,7 +275,6 @@ plan_archive(struct plan *plan, const struct protocol *protocol)
 {
 	const struct protocol_config *p = &plan->protocol;
 	const struct machine *machine = protocol->replica;
-	uint64_t spare = machine->slots_spare != NULL ? machine->slots_spare(p) : 0;
 	uint64_t size = plan_journal_size(p);
 	size = size > PLAN_JOURNAL_SIZE_MIN ? size : PLAN_JOURNAL_SIZE_MIN;
 	uint32_t own = machine->message_size_max != NULL ? machine->message_size_max(p) : 0;
@@ -287,7 +288,6 @@ plan_archive(struct plan *plan, const struct protocol *protocol)
 	    .blocks_count = PLAN_BLOCKS,
 	    .snapshot_after = size / 4,
 	    .waiting_max = plan_waiting_max(plan->slots_total),
-	    .span = (PLAN_JOURNAL_SPAN * p->checkpoint_interval + spare) * p->instances_count,
 	    .peers = p->replicas_count > 1,
 	};
 }
@@ -308,7 +308,7 @@ plan_make(struct plan *plan, const struct plan_input *input)
 		plan->protocol.durable = o->data != NULL;
 		plan->protocol.checkpoint_interval = o->checkpoint_interval;
 		check(o->checkpoint_interval >= o->window);
-		plan_history(plan);
+		plan_history(plan, input->protocol->replica);
 	}
 	const struct protocol_config *p = &plan->protocol;
 	if (p->durable)

@@ -178,10 +178,13 @@ struct machine {
 	 * stands by, so that all before can go. With part 0 what concerns no slot (its view, ...),
 	 * with 1, 2, ... a slot each or so, of those above the stable checkpoint; keeps_per_step
 	 * messages at most. False: there is no such part, nor a later one. Part 0 alone follows
-	 * each stable checkpoint; all parts follow each other, with no step between them, where the
-	 * journal fills up. NULL: what it has kept is needed until a snapshot has it.
+	 * each stable checkpoint; all parts follow each other, with no step between them, before
+	 * each truncation of the journal. Also called just to measure the parts. NULL: every record
+	 * is a delivered batch, which is needed until a snapshot covers it.
 	 */
 	bool (*restate)(const void *self, uint64_t part, struct outbox *out);
+	/* Optional, after replay: are executed batches missing between snapshot and journal? */
+	bool (*has_gap)(const void *self);
 	/* Optional: as many of its first parts, not 0 alone, follow each stable checkpoint. */
 	uint64_t (*restate_first)(const void *self);
 	/*

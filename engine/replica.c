@@ -82,6 +82,15 @@ archive_start(struct replica *r, const struct replica_config *config)
 	archive.restarted = config->shard.protocol->restarted;
 	if (!archive_open(&r->archive, &archive, &r->executor.state, &config->shard.io))
 		return -EIO;
+	struct retention_config retention = {
+	    .state = &r->executor.state,
+	    .durable = &r->archive.durable,
+	    .snapshots = r->archive.snapshots,
+	    .snapshot_after = archive.snapshot_after,
+	    .block_size = archive.block_size,
+	    .blocks_count = archive.blocks_count,
+	};
+	retention_init(&r->archive.retention, &retention);
 	if (!r->archive.state_lost)
 		return 0;
 	executor_close(&r->executor);
@@ -185,7 +194,7 @@ state_moved(struct replica *r, bool done)
 static bool
 step_back(struct replica *r, uint64_t position)
 {
-	uint64_t before = executor_position(&r->executor);
+	uint64_t before = r->transfer.active ? r->fetched_from : executor_position(&r->executor);
 	if (!executor_rollback(&r->executor, position))
 		return false;
 	r->reads_from = before > r->reads_from ? before : r->reads_from;
@@ -209,6 +218,38 @@ rollback(struct replica *r, const struct delivery *d)
 	state_moved(r, done);
 }
 
+/* Older history may go; what lies ahead of the state is noted for when it is reached. */
+static void
+stable_note(struct replica *r, uint64_t position)
+{
+	uint8_t root32[DIGEST_SIZE];
+	bool archived = r->archive.journal != NULL;
+	if (position > r->stable)
+		r->stable = position;
+	if (archived)
+		retention_declared(&r->archive.retention, position);
+	if (r->transfer.active)
+		return;
+	uint64_t reached = executor_position(&r->executor);
+	uint64_t release = r->stable < reached ? r->stable : reached;
+	if (!state_root(&r->executor.state, release, root32))
+		return;
+	r->transfer.stable = release;
+	if (archived)
+		retention_stable(&r->archive.retention, release);
+	else
+		executor_release(&r->executor, release);
+}
+
+/* The state is the checkpoint that a TRANSFER named. The own journal need not lead there. */
+static void
+state_adopted(struct replica *r, uint64_t position)
+{
+	stable_note(r, position);
+	if (r->archive.journal != NULL && position != 0)
+		retention_fetched(&r->archive.retention, position);
+}
+
 /*
  * A state that execution has passed since it was asked for is kept here: one step back, and
  * nothing is fetched. Were it fetched, and by all at once, nobody could send it.
@@ -217,9 +258,9 @@ static bool
 state_is_here(struct replica *r, uint64_t position, const uint8_t *root32)
 {
 	uint8_t kept32[DIGEST_SIZE];
-	bool here = !r->transfer.active && position <= executor_position(&r->executor) &&
-		    state_root(&r->executor.state, position, kept32) &&
-		    memcmp(kept32, root32, DIGEST_SIZE) == 0 && step_back(r, position);
+	bool same = position == 0 || (state_root(&r->executor.state, position, kept32) &&
+					 memcmp(kept32, root32, DIGEST_SIZE) == 0);
+	bool here = same && step_back(r, position);
 	r->executor.state.statistics.transfers += here;
 	return here;
 }
@@ -232,35 +273,18 @@ transfer_start(struct replica *r, const struct delivery *d)
 	/* Nothing is queued and nothing of what comes is executed: see `forgetting`. */
 	r->forgetting = r->all;
 	if (state_is_here(r, position, d->digest)) {
+		transfer_cancel(&r->transfer);
+		state_adopted(r, position);
 		state_moved(r, true);
 		return;
 	}
+	if (!r->transfer.active)
+		r->fetched_from = executor_position(&r->executor);
 	merge_restart(&r->merge, executor_position(&r->executor));
 	r->moved = 0;
 	if (r->archive.state_lost)
 		snapshots_salvage(r->archive.snapshots);
 	transfer_begin(&r->transfer, r->shard->now_ns, position, d->digest);
-}
-
-/* Older history may go; what lies ahead of the state is noted for when it is reached. */
-static void
-stable_note(struct replica *r, uint64_t position)
-{
-	uint8_t root32[DIGEST_SIZE];
-	if (position > r->stable)
-		r->stable = position;
-	if (r->transfer.active)
-		return;
-	uint64_t reached = executor_position(&r->executor);
-	uint64_t release = r->stable < reached ? r->stable : reached;
-	bool archived = r->archive.journal != NULL;
-	uint64_t oldest = archived ? archive_needs(&r->archive, release) : release;
-	executor_release(&r->executor, oldest);
-	if (!state_root(&r->executor.state, release, root32))
-		return;
-	r->transfer.stable = release;
-	if (archived)
-		archive_stable(&r->archive, release);
 }
 
 /*
@@ -274,11 +298,9 @@ transfer_finish(struct replica *r)
 	transfer_end(&r->transfer);
 	bool done = executor_position(&r->executor) == position;
 	if (done)
-		stable_note(r, position);
+		state_adopted(r, position);
 	else
 		r->counters.transfers_failed++;
-	if (done && r->archive.journal != NULL)
-		archive_fetched(&r->archive, position);
 	state_moved(r, done);
 }
 
@@ -289,7 +311,8 @@ moved_step(struct replica *r)
 	uint32_t instance = (uint32_t)__builtin_ctzll(r->moved);
 	uint64_t position = executor_position(&r->executor);
 	check(!r->running && !r->transfer.active);
-	if (r->archive.fetched != 0 && r->shard->config.machine->counter != NULL)
+	if (r->archive.retention.fetched != 0 && !r->shard->remembering &&
+	    r->shard->config.machine->counter != NULL)
 		return false;
 	if (!answers_room(&r->answers, instance))
 		return false;
@@ -771,7 +794,7 @@ static bool
 message_remember(void *context, const struct journal_record *record)
 {
 	struct replica *r = context;
-	if (archive_remember(&r->archive, record))
+	if (record->kind == JOURNAL_LOST || retention_replay(&r->archive.retention, record))
 		return true;
 	if (!shard_remember(r->shard, record->bytes, record->size)) {
 		r->archive.unread = true;
@@ -779,7 +802,38 @@ message_remember(void *context, const struct journal_record *record)
 	}
 	drain(r);
 	check(!r->blocked);
+	retention_replayed(&r->archive.retention, r->shard, record->number);
 	return true;
+}
+
+enum replica_stall
+replica_stalled(const struct replica *r)
+{
+	const struct archive *a = &r->archive;
+	if (a->durable.failed)
+		return REPLICA_STALL_DISK_FAILED;
+	if (a->journal != NULL && retention_exhausted(&a->retention))
+		return REPLICA_STALL_JOURNAL_FULL;
+	if (r->transfer.active)
+		return REPLICA_STALL_FETCHING;
+	if (a->durable.held || a->retention.throttled)
+		return REPLICA_STALL_SNAPSHOT;
+	bool behind = !replica_takes_more(r) || durable_waits(&a->durable);
+	return behind ? REPLICA_STALL_DISK_BEHIND : REPLICA_STALL_NONE;
+}
+
+const char *
+replica_stall_name(enum replica_stall stall)
+{
+	static const char *const names[] = {
+	    [REPLICA_STALL_NONE] = "none",
+	    [REPLICA_STALL_DISK_FAILED] = "disk_failed",
+	    [REPLICA_STALL_DISK_BEHIND] = "disk_behind",
+	    [REPLICA_STALL_JOURNAL_FULL] = "journal_full",
+	    [REPLICA_STALL_FETCHING] = "fetching_state",
+	    [REPLICA_STALL_SNAPSHOT] = "writing_snapshot",
+	};
+	return names[stall];
 }
 
 bool
@@ -810,8 +864,9 @@ remember(struct replica *r, char *error)
 		    "that wrote them");
 		return false;
 	}
-	archive_remembered(&r->archive);
 	shard_remembered(r->shard);
+	if (!r->archive.forgets && !retention_resume(&r->archive.retention, r->shard, error))
+		return false;
 	r->shard->outbox.keeps_ready = r->archive.forgets ? 0 : durable_room(&r->archive.durable);
 	return true;
 }

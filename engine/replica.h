@@ -117,7 +117,8 @@ struct replica {
 	uint32_t recalls_first;
 	uint32_t recalls_count;
 	struct replica_recall recalls[REPLICA_RECALLS_MAX];
-	uint64_t reads_from; /* where the state has been: a read sees no less */
+	uint64_t fetched_from; /* the position at which the running transfer began */
+	uint64_t reads_from;   /* where the state has been: a read sees no less */
 	uint32_t reads_first;
 	uint32_t reads_count;
 	struct replica_read reads[REPLICA_READS_MAX];
@@ -184,6 +185,20 @@ replica_run(struct replica *r, uint64_t now_ns, const struct datagram *list, uin
 		steps += replica_archive(r, steps == 0);
 	return steps;
 }
+
+/* Why the engine keeps the machines from making progress. All but a failed disk may pass. */
+enum replica_stall {
+	REPLICA_STALL_NONE,
+	REPLICA_STALL_DISK_FAILED,
+	REPLICA_STALL_DISK_BEHIND,
+	REPLICA_STALL_JOURNAL_FULL,
+	REPLICA_STALL_FETCHING,
+	REPLICA_STALL_SNAPSHOT,
+};
+
+/* The reason at this moment: short stalls are ordinary back-pressure. On the replica's core. */
+enum replica_stall replica_stalled(const struct replica *r);
+const char *replica_stall_name(enum replica_stall stall);
 
 /* With a disk, when it has been opened: does it know nothing that others could build upon? */
 bool replica_is_lost(const struct replica *r);

@@ -2,15 +2,55 @@
 /* See restate.h. The replica's core. */
 #include "engine/restate.h"
 
-void
-restating_begin(struct restating *r, bool all, uint64_t last)
+#include "engine/journal_block.h"
+
+static uint32_t
+count(void *keeper, const struct message_header *header, const uint8_t *rest, bool awaited)
 {
-	r->all |= all;
-	r->due = true;
-	r->machine = 0;
-	r->part = 0;
-	if (r->all)
-		r->before = last;
+	struct restating_size *size = keeper;
+	(void)rest;
+	(void)awaited;
+	size->bytes += journal_record_space(header->size);
+	size->records++;
+	return UINT32_MAX;
+}
+
+struct restating_size
+restating_measure(struct shard *shard)
+{
+	const struct machine *machine = shard->config.machine;
+	struct outbox *out = &shard->outbox;
+	struct restating_size size = {0};
+	uint32_t ready = out->keeps_ready;
+	out->keep = count;
+	out->keeper = &size;
+	out->keeps_ready = UINT32_MAX;
+	for (uint32_t i = 0; i < shard->config.machines_count; i++) {
+		bool more = machine->restate != NULL;
+		for (uint64_t part = 0; more; part++) {
+			uint64_t records = size.records;
+			more = machine->restate(shard->machines[i], part, out);
+			size.parts += size.records > records;
+		}
+	}
+	out->keep = shard->config.io.keep;
+	out->keeper = shard->config.io.self;
+	out->keeps_ready = ready;
+	return size;
+}
+
+/* A block may end after any part, or when it is half full; each has a header and padding. */
+uint64_t
+restating_space(const struct restating_size *size, uint64_t block_size)
+{
+	uint64_t blocks = size->parts + 2 * size->bytes / block_size;
+	return size->bytes + blocks * (sizeof(struct journal_header) + DISK_UNIT);
+}
+
+void
+restating_begin(struct restating *r, bool all)
+{
+	*r = (struct restating){.due = true, .all = all};
 }
 
 /* So many parts follow each stable checkpoint. */
@@ -51,8 +91,6 @@ restating_run(struct restating *r, struct durable *d, struct shard *shard)
 		}
 	}
 	d->restating = false;
-	if (r->all)
-		r->after = journal_last(d->journal);
 	r->due = false;
 	r->all = false;
 	return true;

@@ -53,7 +53,6 @@ struct snapshots {
 	uint64_t whole; /* checkpoint */
 	uint64_t none;	/* record that says that there was no snapshot; 0: there is no such one */
 	uint8_t root32[DIGEST_SIZE];
-	uint32_t hurry; /* times as many pages a burst: doubled by each one given up */
 };
 
 static uint64_t
@@ -191,13 +190,12 @@ group_copy(struct snapshots *s, const uint8_t *digests)
 static void
 pages_copy(struct snapshots *s)
 {
-	uint64_t copies_max = s->copies_count + (uint64_t)COPIES_A_BURST * s->hurry;
-	uint64_t end = s->next + (uint64_t)GROUPS_A_BURST * GROUP * s->hurry;
+	uint64_t copies_max = s->copies_count + (uint64_t)COPIES_A_BURST;
+	uint64_t end = s->next + (uint64_t)GROUPS_A_BURST * GROUP;
 	while (s->next < s->pages && s->next < end && s->copies_count < copies_max) {
 		const uint8_t *digests = group_digests(s, s->seq, s->next);
 		if (digests == NULL) {
 			s->seq = 0;
-			s->hurry = s->hurry < UINT16_MAX ? s->hurry * 2 : s->hurry;
 			return;
 		}
 		group_copy(s, digests);
@@ -273,7 +271,6 @@ snapshots_run(struct snapshots *s)
 		return;
 	s->whole = s->seq;
 	s->seq = 0;
-	s->hurry = 1;
 }
 
 uint64_t
@@ -286,6 +283,17 @@ uint64_t
 snapshots_writing(const struct snapshots *s)
 {
 	return s->seq;
+}
+
+uint32_t
+snapshots_progress(const struct snapshots *s)
+{
+	enum { COPYING = SNAPSHOT_PROGRESS_MAX / 4, WRITING = SNAPSHOT_PROGRESS_MAX - COPYING };
+	if (s->seq == 0)
+		return 0;
+	if (s->copying)
+		return (uint32_t)(COPYING * s->next / s->pages);
+	return (uint32_t)(COPYING + WRITING * (s->copies_written + 1) / (s->copies_count + 1));
 }
 
 uint64_t
@@ -333,7 +341,6 @@ snapshots_open(const struct snapshot_place *place, struct state *state, char *er
 		s->state = state;
 		s->pages = pages_of(state);
 		s->pass = pass_size(state);
-		s->hurry = 1;
 		s->digests = calloc(s->pages, sizeof(*s->digests));
 		s->numbers = calloc(s->pages, sizeof(*s->numbers));
 		s->copies = calloc(s->pages, sizeof(*s->copies));

@@ -20,6 +20,8 @@
 
 enum { SNAPSHOT_LAYOUT = 1 }; /* of the region, as executor, sessions and applications lay it out */
 
+enum { SNAPSHOT_PROGRESS_MAX = 4096 };
+
 struct snapshots;
 
 struct snapshot_place {
@@ -89,8 +91,8 @@ bool snapshots_forget(struct snapshots *s);
 bool snapshots_begin(struct snapshots *s, uint64_t seq);
 
 /*
- * Once a burst: copies or writes some pages. Gives the snapshot up where the state has
- * dropped the checkpoint too early; the next one is copied faster.
+ * Once a burst: copies or writes some pages. Gives the snapshot up if a state transfer has
+ * replaced its checkpoint before that was copied.
  */
 void snapshots_run(struct snapshots *s);
 
@@ -99,6 +101,9 @@ uint64_t snapshots_copying(const struct snapshots *s);
 
 /* The checkpoint that is being written; 0: none. */
 uint64_t snapshots_writing(const struct snapshots *s);
+
+/* How far that has come, from 0 to SNAPSHOT_PROGRESS_MAX. */
+uint32_t snapshots_progress(const struct snapshots *s);
 
 /* The last checkpoint that is whole on disk; 0: none. */
 uint64_t snapshots_whole(const struct snapshots *s);

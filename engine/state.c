@@ -15,6 +15,7 @@ enum {
 	CURSOR_LEVEL_SHIFT = 40,
 };
 static_assert(HASH_INPUT_SIZE <= HASH_STRIDE, "a block and its prefix fit");
+static_assert((int)UNDO_BLOCK_SIZE == STATE_PAGE_SIZE, "a version is a block");
 static_assert(STATE_FANOUT == 32, "index / STATE_FANOUT is the parent's index");
 
 #define STATE_SIZE_MAX (1ull << 40) /* bytes: block indexes are 32 bits */
@@ -23,10 +24,10 @@ static const uint8_t zero_block[STATE_PAGE_SIZE];
 
 /* Where the parts of the one mapping begin, in bytes. */
 struct layout {
-	uint64_t newest;
+	uint64_t blocks;
 	uint64_t stale;
 	uint64_t undo_blocks;
-	uint64_t undo;
+	uint64_t versions;
 	uint64_t marks;
 	uint64_t hash_input;
 	uint64_t hash_output;
@@ -38,11 +39,7 @@ static void shape(struct state *state, const struct state_options *options);
 static struct layout lay_out(const struct state *state);
 static void touch(struct state *state, uint64_t number);
 static void mark_push(struct state *state, uint64_t seq, bool checkpoint);
-static void mark_drop_oldest(struct state *state);
-static void marks_forget(struct state *state);
-static struct state_mark *mark_at(const struct state *state, uint32_t index);
-static const struct state_mark *checkpoint_find(const struct state *state, uint64_t seq);
-static void rehash(struct state *state);
+static const struct undo_mark *checkpoint_find(const struct state *state, uint64_t seq);
 static void digest_of(
     struct state *state, const struct state_block *block, const uint8_t *bytes, uint8_t *digest32);
 
@@ -56,12 +53,6 @@ static inline uint8_t *
 block_bytes(const struct state *state, uint64_t number)
 {
 	return state->base + (number << STATE_PAGE_SHIFT);
-}
-
-static inline uint8_t *
-undo_bytes(const struct state *state, uint64_t entry)
-{
-	return state->undo_blocks + ((entry % state->undo_count) << STATE_PAGE_SHIFT);
 }
 
 static inline uint64_t *
@@ -105,6 +96,7 @@ state_memory_size(const struct state_options *options)
 	if (!options_valid(options))
 		return 0;
 	shape(&state, options);
+	state.undo.capacity = state.undo_count;
 	return lay_out(&state).size;
 }
 
@@ -124,20 +116,19 @@ state_open(struct state *state, const struct state_options *options)
 	if (options->huge_pages)
 		(void)madvise(memory, layout.size, MADV_HUGEPAGE);
 	if (options->populate)
-		(void)madvise(memory + layout.undo_blocks, layout.marks - layout.undo_blocks,
-		    MADV_POPULATE_WRITE);
+		(void)madvise(memory + layout.undo_blocks,
+		    (size_t)state->undo_count << STATE_PAGE_SHIFT, MADV_POPULATE_WRITE);
 	state->memory = memory;
 	state->memory_size = layout.size;
 	state->base = memory;
-	state->newest = (uint64_t *)(void *)(memory + layout.newest);
 	state->stale = (uint64_t *)(void *)(memory + layout.stale);
-	state->undo_blocks = memory + layout.undo_blocks;
-	state->undo = (struct state_undo *)(void *)(memory + layout.undo);
-	state->marks = (struct state_mark *)(void *)(memory + layout.marks);
+	state->undo.blocks = (struct undo_block *)(void *)(memory + layout.blocks);
+	state->undo.bytes = memory + layout.undo_blocks;
+	state->undo.versions = (struct undo_version *)(void *)(memory + layout.versions);
+	state->undo.marks = (struct undo_mark *)(void *)(memory + layout.marks);
+	state->undo.epoch = 1;
 	state->hash_input = memory + layout.hash_input;
 	state->hash_output = memory + layout.hash_output;
-	/* Entry 0 means "never": newest[] is zero and below the first interval. */
-	state->head = state->tail = state->interval = 1;
 	/* The root of an untouched region is not known yet. */
 	stale_set(state, state->levels - 1, 0);
 	return 0;
@@ -169,9 +160,10 @@ state_modify_pages(struct state *state, uint64_t first, uint64_t last)
 	check(last < state->blocks_count[0]);
 	check(!state->transferring);
 	for (uint64_t page = first; page <= last; page++) {
-		if (state->newest[page] >= state->interval)
+		if (state->undo.blocks[page].epoch == state->undo.epoch)
 			continue;
 		touch(state, page);
+		state->unhashed += !stale_test(state, 0, (uint32_t)page);
 		stale_set(state, 0, (uint32_t)page);
 		state->statistics.pages_dirtied++;
 	}
@@ -189,59 +181,70 @@ void
 state_checkpoint(struct state *state, uint64_t seq, uint8_t *root32)
 {
 	check(!state->transferring);
-	rehash(state);
+	state_rehash(state);
 	memcpy(root32, state->target32, DIGEST_SIZE);
 	if (state->undo_count != 0)
 		mark_push(state, seq, true);
-	/* All pages are clean: the next write to each must set its stale bit. */
-	state->interval = state->head;
 }
 
 /*
- * Restores the copies from the newest back. A restored block may differ from
+ * Writes an earlier version back. A restored block may differ from
  * the digest above it, so it is stale. A restored tree block says what its
  * children were at an earlier checkpoint: those that it now describes wrongly
  * are stale too, though they may not be restored themselves.
  */
 static void
-undo_newest(struct state *state)
+block_restore(struct state *state, uint64_t number, const uint8_t *then)
 {
-	uint64_t entry = state->head - 1;
-	const struct state_undo *undo = &state->undo[entry % state->undo_count];
-	uint64_t number = undo->block;
 	uint32_t level = 0;
 	while (!is_top(state, level) && number >= state->blocks_first[level + 1])
 		level++;
 	uint32_t index = (uint32_t)(number - state->blocks_first[level]);
 	uint8_t *now = block_bytes(state, number);
-	const uint8_t *then = undo_bytes(state, entry);
 	for (uint32_t i = 0; level > 0 && i < STATE_FANOUT; i++) {
 		if (memcmp(now + i * DIGEST_SIZE, then + i * DIGEST_SIZE, DIGEST_SIZE) != 0)
 			stale_set(state, level - 1, index * STATE_FANOUT + i);
 	}
 	memcpy(now, then, STATE_PAGE_SIZE);
 	stale_set(state, level, index);
-	state->newest[number] = undo->older;
-	state->head = entry;
 	state->statistics.blocks_undone++;
+}
+
+/* Takes the content back to the newest mark. */
+static void
+interval_restore(struct state *state)
+{
+	const uint8_t *bytes;
+	uint32_t number;
+	while ((bytes = undo_take(&state->undo, &number)) != NULL)
+		block_restore(state, number, bytes);
+}
+
+/* The number of marks up to and including the newest one named `seq`; 0: there is none. */
+static uint32_t
+marks_through(const struct state *state, uint64_t seq)
+{
+	uint32_t count = state->undo.marks_count;
+	while (count > 0 && undo_mark_at(&state->undo, count - 1)->seq != seq)
+		count--;
+	return count;
 }
 
 bool
 state_rollback(struct state *state, uint64_t seq)
 {
-	check(!state->transferring);
-	uint32_t count = state->marks_count;
-	while (count > 0 && mark_at(state, count - 1)->seq != seq)
-		count--;
+	struct undo *undo = &state->undo;
+	check(!state->savepoint);
+	uint32_t count = marks_through(state, seq);
 	if (count == 0)
 		return false;
-	uint64_t start = mark_at(state, count - 1)->start;
-	check(start >= state->tail);
-	while (state->head > start)
-		undo_newest(state);
-	state->marks_count = count;
-	state->interval = start;
-	state->recording = true;
+	interval_restore(state);
+	while (undo->marks_count > count) {
+		undo_mark_remove(undo, undo->marks_count - 1);
+		interval_restore(state);
+	}
+	state->input_size = undo_mark_at(undo, count - 1)->input_size;
+	state->transferring = false;
 	state->statistics.rollbacks++;
 	return true;
 }
@@ -249,40 +252,68 @@ state_rollback(struct state *state, uint64_t seq)
 void
 state_release(struct state *state, uint64_t seq)
 {
-	while (state->marks_count > 0 && mark_at(state, 0)->seq < seq)
-		mark_drop_oldest(state);
+	struct undo *undo = &state->undo;
+	uint32_t index = 0;
+	while (index < undo->marks_count && undo_mark_at(undo, index)->seq < seq) {
+		if (state->pinned != 0 && undo_mark_at(undo, index)->seq == state->pinned)
+			index++;
+		else
+			undo_mark_remove(undo, index);
+	}
+}
+
+uint64_t
+state_input_since(const struct state *state, uint64_t seq)
+{
+	uint32_t count = marks_through(state, seq);
+	return count == 0 ? 0
+			  : state->input_size - undo_mark_at(&state->undo, count - 1)->input_size;
+}
+
+void
+state_savepoint_begin(struct state *state)
+{
+	check(!state->savepoint && !state->transferring);
+	undo_mark_push(&state->undo)->seq = UINT64_MAX;
+	state->savepoint = true;
+}
+
+void
+state_savepoint_undo(struct state *state)
+{
+	check(state->savepoint);
+	interval_restore(state);
+}
+
+void
+state_savepoint_end(struct state *state)
+{
+	check(state->savepoint);
+	undo_mark_remove(&state->undo, state->undo.marks_count - 1);
+	state->savepoint = false;
 }
 
 bool
 state_root(const struct state *state, uint64_t seq, uint8_t *root32)
 {
-	const struct state_mark *mark = checkpoint_find(state, seq);
+	const struct undo_mark *mark = checkpoint_find(state, seq);
 	if (mark == NULL)
 		return false;
 	memcpy(root32, mark->root32, DIGEST_SIZE);
 	return true;
 }
 
-/* The oldest copy made since the checkpoint is what the block was then. */
 const uint8_t *
 state_block_at(const struct state *state, uint64_t seq, const struct state_block *block)
 {
 	if (block->level >= state->levels || block->index >= state->blocks_count[block->level])
 		return NULL;
-	const struct state_mark *mark = checkpoint_find(state, seq);
+	const struct undo_mark *mark = checkpoint_find(state, seq);
 	if (mark == NULL)
 		return NULL;
 	uint64_t number = block_number(state, block->level, block->index);
-	const uint8_t *bytes = block_bytes(state, number);
-	uint64_t entry = state->newest[number];
-	while (entry >= mark->start) {
-		const struct state_undo *undo = &state->undo[entry % state->undo_count];
-		check(undo->block == number);
-		check(undo->older < entry);
-		bytes = undo_bytes(state, entry);
-		entry = undo->older;
-	}
-	return bytes;
+	const uint8_t *bytes = undo_read(&state->undo, mark, (uint32_t)number);
+	return bytes != NULL ? bytes : block_bytes(state, number);
 }
 
 /*
@@ -293,9 +324,7 @@ state_block_at(const struct state *state, uint64_t seq, const struct state_block
 void
 state_transfer_begin(struct state *state, uint64_t seq, const uint8_t *root32)
 {
-	rehash(state);
-	marks_forget(state);
-	state->interval = state->head;
+	state_rehash(state);
 	state->transferring = true;
 	state->transfer_seq = seq;
 	memset(state->missing, 0, sizeof(state->missing));
@@ -405,6 +434,7 @@ state_transfer_install(struct state *state, const struct state_block *block, con
 	}
 	if (level > 0)
 		want_children(state, block, bytes);
+	touch(state, block_number(state, level, index));
 	memcpy(block_bytes(state, block_number(state, level, index)), bytes, STATE_PAGE_SIZE);
 	*stale_word(state, level, index) &= ~(1ull << (index & 63));
 	check(state->missing[level] > 0);
@@ -428,47 +458,73 @@ state_transfer_end(struct state *state)
 	state->statistics.transfers++;
 	check(state_transfer_done(state));
 	state->transferring = false;
+	while (state->undo.marks_count > 0)
+		undo_mark_remove(&state->undo, 0);
+	state->undo.epoch++;
 	if (state->undo_count != 0)
 		mark_push(state, state->transfer_seq, true);
-	state->interval = state->head;
 }
 
 /* ---- undo log and marks ------------------------------------------------ */
+
+/* Drops the oldest plain mark among the first `count`, but never the very first. */
+static bool
+mark_drop(struct state *state, uint32_t count)
+{
+	for (uint32_t i = 1; i < count; i++) {
+		if (undo_mark_at(&state->undo, i)->checkpoint)
+			continue;
+		undo_mark_remove(&state->undo, i);
+		state->statistics.marks_dropped++;
+		return true;
+	}
+	return false;
+}
+
+/*
+ * The caller holds more checkpoints than it declared. The last of the first `count` goes: the
+ * oldest are the pinned and the stable one, which recovery depends on.
+ */
+static void
+checkpoint_drop(struct state *state, uint32_t count)
+{
+	check(count > 1);
+	undo_mark_remove(&state->undo, count - 1);
+	state->statistics.checkpoints_dropped++;
+}
+
+/* The undo log is over its budget. The newest mark and a savepoint above it stay. */
+static void
+undo_shrink(struct state *state)
+{
+	struct undo *undo = &state->undo;
+	uint32_t spared = 1u + state->savepoint;
+	while (undo->used >= state->undo_count && undo->marks_count > spared) {
+		if (mark_drop(state, undo->marks_count - spared))
+			continue;
+		if (undo->used < undo->capacity)
+			return;
+		checkpoint_drop(state, undo->marks_count - spared);
+	}
+}
 
 /* Copies a block to the undo log, once an interval, and notes that it did. */
 static void
 touch(struct state *state, uint64_t number)
 {
-	if (state->newest[number] >= state->interval)
+	if (state->undo.blocks[number].epoch == state->undo.epoch)
 		return;
-	while (state->recording && state->head - state->tail == state->undo_count) {
-		mark_drop_oldest(state);
-		state->statistics.marks_dropped++;
-	}
-	/* Without a mark to go back to, a number is used up and nothing is copied. */
-	uint64_t entry = state->head++;
-	if (state->recording) {
-		struct state_undo *undo = &state->undo[entry % state->undo_count];
-		*undo = (struct state_undo){.block = number, .older = state->newest[number]};
-		memcpy(undo_bytes(state, entry), block_bytes(state, number), STATE_PAGE_SIZE);
-		state->statistics.blocks_copied++;
-	} else {
-		state->tail = state->head;
-	}
-	state->newest[number] = entry;
+	if (state->undo.used >= state->undo_count)
+		undo_shrink(state);
+	state->statistics.blocks_copied +=
+	    undo_save(&state->undo, (uint32_t)number, block_bytes(state, number));
 }
 
-static struct state_mark *
-mark_at(const struct state *state, uint32_t index)
-{
-	return &state->marks[(state->marks_first + index) % state->marks_max];
-}
-
-static const struct state_mark *
+static const struct undo_mark *
 checkpoint_find(const struct state *state, uint64_t seq)
 {
-	for (uint32_t i = state->marks_count; i-- > 0;) {
-		const struct state_mark *mark = mark_at(state, i);
+	for (uint32_t i = state->undo.marks_count; i-- > 0;) {
+		const struct undo_mark *mark = undo_mark_at(&state->undo, i);
 		if (mark->checkpoint && mark->seq == seq)
 			return mark;
 	}
@@ -478,35 +534,17 @@ checkpoint_find(const struct state *state, uint64_t seq)
 static void
 mark_push(struct state *state, uint64_t seq, bool checkpoint)
 {
-	if (state->marks_count > 0)
-		check(mark_at(state, state->marks_count - 1)->seq <= seq);
-	if (state->marks_count == state->marks_max) {
-		mark_drop_oldest(state);
-		state->statistics.marks_dropped++;
-	}
-	struct state_mark *mark = mark_at(state, state->marks_count++);
-	*mark = (struct state_mark){.seq = seq, .start = state->head, .checkpoint = checkpoint};
+	struct undo *undo = &state->undo;
+	if (undo->marks_count > 0)
+		check(undo_mark_at(undo, undo->marks_count - 1)->seq <= seq);
+	if (undo->marks_count == state->marks_max && !mark_drop(state, undo->marks_count))
+		checkpoint_drop(state, undo->marks_count);
+	struct undo_mark *mark = undo_mark_push(undo);
+	mark->seq = seq;
+	mark->input_size = state->input_size;
+	mark->checkpoint = checkpoint;
 	if (checkpoint)
 		memcpy(mark->root32, state->target32, DIGEST_SIZE);
-	state->interval = state->head;
-	state->recording = true;
-}
-
-static void
-mark_drop_oldest(struct state *state)
-{
-	check(state->marks_count > 0);
-	state->marks_first = (state->marks_first + 1) % state->marks_max;
-	state->marks_count--;
-	state->recording = state->marks_count > 0;
-	state->tail = state->recording ? mark_at(state, 0)->start : state->head;
-}
-
-static void
-marks_forget(struct state *state)
-{
-	while (state->marks_count > 0)
-		mark_drop_oldest(state);
 }
 
 /* ---- digests ----------------------------------------------------------- */
@@ -610,11 +648,14 @@ rehash_level(struct state *state, uint32_t level)
 }
 
 /* From the pages up: afterwards no block is stale and target32 is the root. */
-static void
-rehash(struct state *state)
+void
+state_rehash(struct state *state)
 {
 	for (uint32_t level = 0; level < state->levels; level++)
 		rehash_level(state, level);
+	state->unhashed = 0;
+	/* All pages are clean: the next write to each must set its stale bit. */
+	state->undo.epoch++;
 }
 
 /* ---- memory ------------------------------------------------------------ */
@@ -624,6 +665,18 @@ options_valid(const struct state_options *options)
 {
 	return options->size > 0 && options->size <= STATE_SIZE_MAX &&
 	       (options->undo_count == 0 || options->marks_max >= 2);
+}
+
+/* Each checkpoint, the oldest mark, the newest mark and a savepoint may save every block. */
+static uint32_t
+undo_capacity(const struct state_options *options, uint64_t blocks)
+{
+	uint64_t checkpoints = options->checkpoints_max > STATE_CHECKPOINTS_MIN
+				   ? options->checkpoints_max
+				   : STATE_CHECKPOINTS_MIN;
+	uint64_t intervals = options->undo_count == 0 ? 1 : checkpoints + 3;
+	uint64_t capacity = options->undo_count + intervals * blocks;
+	return capacity < UINT32_MAX ? (uint32_t)capacity : UINT32_MAX - 1;
 }
 
 static void
@@ -648,6 +701,8 @@ shape(struct state *state, const struct state_options *options)
 	state->size = pages << STATE_PAGE_SHIFT;
 	state->undo_count = options->undo_count;
 	state->marks_max = options->undo_count == 0 ? 1 : options->marks_max;
+	state->undo.marks_max = state->marks_max + 1;
+	state->undo.capacity = undo_capacity(options, number);
 	state->digester = options->digester;
 }
 
@@ -668,12 +723,13 @@ lay_out(const struct state *state)
 	uint64_t blocks = state->blocks_first[top] + state->blocks_count[top];
 	uint64_t words = state->stale_first[top] + (state->blocks_count[top] + 63) / 64;
 	(void)lay_part(&layout, blocks << STATE_PAGE_SHIFT);
-	layout.newest = lay_part(&layout, blocks * sizeof(uint64_t));
+	layout.blocks = lay_part(&layout, blocks * sizeof(struct undo_block));
 	layout.stale = lay_part(&layout, words * sizeof(uint64_t));
-	layout.undo_blocks = lay_part(&layout, (uint64_t)state->undo_count << STATE_PAGE_SHIFT);
-	layout.undo = lay_part(&layout, state->undo_count * sizeof(struct state_undo));
-	layout.marks = lay_part(&layout, state->marks_max * sizeof(struct state_mark));
+	layout.marks = lay_part(&layout, state->undo.marks_max * sizeof(struct undo_mark));
 	layout.hash_input = lay_part(&layout, (uint64_t)STATE_HASH_BURST * HASH_STRIDE);
 	layout.hash_output = lay_part(&layout, (uint64_t)STATE_HASH_BURST * DIGEST_SIZE);
+	uint64_t versions = state->undo.capacity + 1ull;
+	layout.versions = lay_part(&layout, versions * sizeof(struct undo_version));
+	layout.undo_blocks = lay_part(&layout, versions << STATE_PAGE_SHIFT);
 	return layout;
 }

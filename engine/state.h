@@ -19,15 +19,15 @@
  * Time is cut into intervals, opened by marks (cheap: one for each batch, to
  * roll back to) and checkpoints (a mark, with digests, that can be read while
  * execution goes on). The first write to a block in an interval copies the old
- * block to the undo log, a ring. What a mark or checkpoint needs lies in the
- * ring from its start on; when the ring is full the oldest marks are dropped,
- * and calls that name them say so.
+ * block to the undo log (engine/undo.h).
+ *
+ * No amount of writing costs a checkpoint, the oldest mark or the newest: address
+ * space is reserved for each of them to save every block. The other marks share a
+ * budget; beyond it the oldest are dropped, and a rollback that names one fails.
  *
  * Cost: a write to a dirty page is 1 load and 1 compare; the first write in an
- * interval copies 1 KiB: some 40 ns while the undo log fits the cache, several
- * times that where it does not, so undo_count should be what is needed and not
- * more. A checkpoint hashes 17 SHA-256 blocks for each dirty page, and the paths
- * above them.
+ * interval copies 1 KiB. A checkpoint hashes 17 SHA-256 blocks for each dirty
+ * page, and the paths above them.
  */
 #ifndef OSKR_ENGINE_STATE_H
 #define OSKR_ENGINE_STATE_H
@@ -37,22 +37,26 @@
 #include <stdint.h>
 
 #include "engine/digest.h"
+#include "engine/undo.h"
 
 enum {
 	STATE_PAGE_SIZE = 1024, /* bytes; of tree blocks too */
 	STATE_PAGE_SHIFT = 10,
 	STATE_FANOUT = STATE_PAGE_SIZE / DIGEST_SIZE,
-	STATE_LEVELS_MAX = 8,	/* level 0 included: 32^7 pages */
-	STATE_HASH_BURST = 64,	/* blocks hashed by one call */
-	STATE_HASH_PREFIX = 16, /* bytes before the block: index, level, tag */
+	STATE_LEVELS_MAX = 8,		 /* level 0 included: 32^7 pages */
+	STATE_HASH_BURST = 64,		 /* blocks hashed by one call */
+	STATE_HASH_PREFIX = 16,		 /* bytes before the block: index, level, tag */
+	STATE_CHECKPOINTS_MIN = 6,	 /* the least value of checkpoints_max */
+	STATE_UNHASHED_MAX = 128 * 1024, /* dirty pages that may wait for a checkpoint */
 };
 
 struct state_options {
-	uint64_t size;	     /* bytes of the region, rounded up to pages */
-	uint32_t undo_count; /* blocks that the undo log holds; 0: no history at all */
-	uint32_t marks_max;  /* marks and checkpoints alive at once, at least 2 */
-	bool huge_pages;     /* ask for transparent huge pages */
-	bool populate;	     /* make the undo log resident at open: no page fault later */
+	uint64_t size;		  /* bytes of the region, rounded up to pages */
+	uint32_t undo_count;	  /* the undo log's budget, in blocks; 0: no history at all */
+	uint32_t checkpoints_max; /* checkpoints that the caller needs at once */
+	uint32_t marks_max;	  /* marks and checkpoints alive at once, at least 2 */
+	bool huge_pages;	  /* ask for transparent huge pages */
+	bool populate;		  /* make the undo log resident at open: no page fault later */
 	struct digester digester;
 };
 
@@ -69,48 +73,30 @@ enum state_install {
 };
 
 struct state_statistics {
-	uint64_t pages_dirtied; /* first writes in an interval */
-	uint64_t blocks_copied; /* to the undo log */
-	uint64_t blocks_hashed; /* not counting zero blocks */
-	uint64_t marks_dropped; /* because the undo log or the table of marks was full */
-	uint64_t rollbacks;	/* done */
-	uint64_t blocks_undone; /* by rollbacks */
-	uint64_t blocks_wrong;	/* refused by state_install */
+	uint64_t pages_dirtied;	      /* first writes in an interval */
+	uint64_t blocks_copied;	      /* to the undo log */
+	uint64_t blocks_hashed;	      /* not counting zero blocks */
+	uint64_t marks_dropped;	      /* because the undo log or the table of marks was full */
+	uint64_t checkpoints_dropped; /* because the caller exceeded its own limits */
+	uint64_t rollbacks;	      /* done */
+	uint64_t blocks_undone;	      /* by rollbacks */
+	uint64_t blocks_wrong;	      /* refused by state_install */
 	uint64_t blocks_installed;
 	uint64_t transfers; /* done */
 };
 
-/* Where one interval begins. */
-struct state_mark {
-	uint64_t seq;	/* the position whose effects are the last included */
-	uint64_t start; /* number of the first undo entry of the interval */
-	bool checkpoint;
-	uint8_t root32[DIGEST_SIZE]; /* of a checkpoint */
-};
-
-/* What the undo log says of the block copied beside it. */
-struct state_undo {
-	uint64_t block; /* number of the block: pages first, then level 1, ... */
-	uint64_t older; /* entry number of the copy before this one */
-};
-
 struct state {
 	uint8_t *base;	      /* the pages, then the tree's blocks, level by level */
-	uint64_t *newest;     /* for each block: number of its newest undo entry */
-	uint64_t interval;    /* number of the first undo entry of the open interval */
-	uint64_t head;	      /* number of the next undo entry */
-	uint64_t tail;	      /* number of the oldest undo entry that is held */
+	struct undo undo;     /* blocks are numbered: pages first, then level 1, ... */
 	uint64_t *stale;      /* bit: the digest kept above is not the block's */
-	uint8_t *undo_blocks; /* undo_count blocks, entry n at n mod undo_count */
-	struct state_undo *undo;
-	struct state_mark *marks; /* ring, oldest first, seqs ascending */
-	uint8_t *hash_input;	  /* STATE_HASH_BURST prefixed blocks */
-	uint8_t *hash_output;	  /* STATE_HASH_BURST digests */
+	uint8_t *hash_input;  /* STATE_HASH_BURST prefixed blocks */
+	uint8_t *hash_output; /* STATE_HASH_BURST digests */
 	uint32_t undo_count;
 	uint32_t marks_max;
-	uint32_t marks_first;
-	uint32_t marks_count;
-	bool recording; /* the open interval's writes are copied to the undo log */
+	uint64_t pinned;     /* a checkpoint that state_release() spares; 0: none */
+	uint64_t input_size; /* bytes of executed batches, added by the owner; rolls back */
+	uint64_t unhashed;   /* pages changed since the tree was last brought up to date */
+	bool savepoint;	     /* the newest mark is a savepoint */
 	bool transferring;
 	uint32_t levels; /* of blocks, level 0 included, at least 2 */
 	uint32_t blocks_count[STATE_LEVELS_MAX];
@@ -121,13 +107,13 @@ struct state {
 	uint8_t target32[DIGEST_SIZE]; /* the root: of the last checkpoint, or wanted */
 	uint64_t size;		       /* bytes of the region */
 	uint64_t reserved;	       /* bytes given out by state_reserve */
-	uint64_t memory_size;	       /* bytes mapped */
+	uint64_t memory_size;	       /* bytes of address space */
 	void *memory;
 	struct digester digester;
 	struct state_statistics statistics;
 };
 
-/* Bytes that state_open maps; for the sum of memory. Untouched pages stay non-resident. */
+/* Bytes in use with a full region and the undo log at its budget; for the sum of memory. */
 uint64_t state_memory_size(const struct state_options *options);
 
 /* Takes and zeroes all memory. Returns 0, -EINVAL (sizes) or -ENOMEM. */
@@ -146,7 +132,7 @@ void state_modify_pages(struct state *state, uint64_t first, uint64_t last);
 
 /*
  * Must come before every write of `size` bytes at `at`, inside the region.
- * Holds until the next mark, checkpoint or rollback.
+ * Holds until the next mark, checkpoint, savepoint or rollback, or the batch's end.
  */
 static inline void
 state_modify(struct state *state, const void *at, size_t size)
@@ -156,7 +142,8 @@ state_modify(struct state *state, const void *at, size_t size)
 	uint64_t offset = (uint64_t)((const uint8_t *)at - state->base);
 	uint64_t first = offset >> STATE_PAGE_SHIFT;
 	uint64_t last = (offset + size - 1) >> STATE_PAGE_SHIFT;
-	if (first == last && offset < state->size && state->newest[first] >= state->interval)
+	if (first == last && offset < state->size &&
+	    state->undo.blocks[first].epoch == state->undo.epoch)
 		return;
 	state_modify_pages(state, first, last);
 }
@@ -166,7 +153,7 @@ static inline void
 state_prefetch(const struct state *state, const void *at)
 {
 	uint64_t offset = (uint64_t)((const uint8_t *)at - state->base);
-	__builtin_prefetch(&state->newest[offset >> STATE_PAGE_SHIFT]);
+	__builtin_prefetch(&state->undo.blocks[offset >> STATE_PAGE_SHIFT]);
 }
 
 /* ---- marks and checkpoints --------------------------------------------- */
@@ -180,7 +167,7 @@ void state_mark(struct state *state, uint64_t seq);
 /*
  * Brings the tree up to date and names the present content `seq`; the root is
  * written to root32. With history, content and tree stay readable at `seq`
- * until they are released, or dropped because the undo log is full.
+ * until they are released.
  */
 void state_checkpoint(struct state *state, uint64_t seq, uint8_t *root32);
 
@@ -188,18 +175,35 @@ void state_checkpoint(struct state *state, uint64_t seq, uint8_t *root32);
  * Takes the content back to what mark or checkpoint `seq` named, exactly; later
  * marks and checkpoints are forgotten. False, and nothing is done: there is no
  * such mark, because it was never set, released, dropped, or history is off.
+ * Abandons a transfer in progress.
  */
 bool state_rollback(struct state *state, uint64_t seq);
 
-/* Forgets marks and checkpoints below `seq`, and frees their undo entries. */
+/* Forgets marks and checkpoints below `seq`, except the pinned one. */
 void state_release(struct state *state, uint64_t seq);
 
-/* Blocks that can be copied before the oldest mark must be dropped. */
-static inline uint64_t
-state_undo_room(const struct state *state)
+/* Brings the tree up to date. No root depends on when this is done. */
+void state_rehash(struct state *state);
+
+/* Between batches: hashes early, so that a checkpoint's pause does not grow with the region. */
+static inline void
+state_limit_unhashed(struct state *state)
 {
-	return state->undo_count - (state->head - state->tail);
+	if (__builtin_expect(state->unhashed > STATE_UNHASHED_MAX, 0) && state->undo_count != 0)
+		state_rehash(state);
 }
+
+/* How much input_size has grown since mark or checkpoint `seq`; 0 when that is not kept. */
+uint64_t state_input_since(const struct state *state, uint64_t seq);
+
+/*
+ * A savepoint makes a part of one operation revocable, with or without history. It cannot
+ * overflow, and does not nest. Undo restores the content and leaves the savepoint open; every
+ * savepoint must be ended.
+ */
+void state_savepoint_begin(struct state *state);
+void state_savepoint_undo(struct state *state);
+void state_savepoint_end(struct state *state);
 
 /* The root of checkpoint `seq`: false when it is not kept. */
 bool state_root(const struct state *state, uint64_t seq, uint8_t *root32);
@@ -216,8 +220,8 @@ const uint8_t *state_block_at(
 
 /*
  * Starts to turn the content into that of checkpoint `seq` with root `root32`,
- * which the caller has reason to trust. All marks and checkpoints are given up;
- * nothing may be executed until state_transfer_end. Starting anew with another
+ * which the caller has reason to trust. Marks and checkpoints stay usable, and
+ * nothing may be executed, until state_transfer_end. Starting anew with another
  * target is allowed at any time, and keeps what was fetched.
  */
 void state_transfer_begin(struct state *state, uint64_t seq, const uint8_t *root32);
@@ -239,7 +243,7 @@ enum state_install state_transfer_install(
 /* Nothing is missing: the content has the wanted root. */
 bool state_transfer_done(const struct state *state);
 
-/* Requires state_transfer_done(). The content is checkpoint `seq` from here on. */
+/* Requires state_transfer_done(). The content is checkpoint `seq`, the only one kept. */
 void state_transfer_end(struct state *state);
 
 #endif

@@ -310,12 +310,18 @@ void
 transfer_end(struct transfer *t)
 {
 	state_transfer_end(t->state);
+	transfer_cancel(t);
+	t->counters.done++;
+}
+
+void
+transfer_cancel(struct transfer *t)
+{
 	for (uint32_t i = 0; i < t->stamp.replicas_count; i++)
 		t->asks[i].waiting = 0;
 	t->asked_count = 0;
 	t->retries_count = 0;
 	t->active = false;
-	t->counters.done++;
 }
 
 void

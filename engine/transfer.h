@@ -175,6 +175,9 @@ transfer_done(const struct transfer *t)
 }
 void transfer_end(struct transfer *t);
 
+/* Stops fetching; the caller has rolled the state back. */
+void transfer_cancel(struct transfer *t);
+
 /* Has transfer_write anything to do, now or later? */
 static inline bool
 transfer_busy(const struct transfer *t)

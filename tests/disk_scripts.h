@@ -18,11 +18,8 @@
 static inline bool
 journals_are_full(struct sim *sim)
 {
-	for (uint16_t i = 0; i < sim->replicas_count; i++) {
-		struct archive *a = &sim->nodes[i].replica->archive;
-		restating_begin(&a->restating, true, journal_last(a->journal));
-		a->restated_at = a->stable;
-	}
+	for (uint16_t i = 0; i < sim->replicas_count; i++)
+		sim->nodes[i].replica->archive.retention.requested = true;
 	return true;
 }
 
@@ -31,8 +28,8 @@ static inline bool
 journals_are_anew(struct sim *sim)
 {
 	for (uint16_t i = 0; i < sim->replicas_count; i++) {
-		const struct restating *r = &sim->nodes[i].replica->archive.restating;
-		if (r->before == 0 || r->due || r->after != 0)
+		const struct retention *r = &sim->nodes[i].replica->archive.retention;
+		if (r->requested || r->phase != RETENTION_IDLE)
 			return false;
 	}
 	return true;

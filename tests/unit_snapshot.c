@@ -180,14 +180,17 @@ space_is_bounded(void)
 	end();
 }
 
-/* The state forgets checkpoints soon: the next snapshots are copied faster, until one is whole. */
+/* The state loses the checkpoint that is being copied, as it does by a state transfer. */
 static void
 one_that_is_given_up_harms_nobody(void)
 {
 	const struct disk_fake_options options = {.seed = 1, .latency_ns = 1000};
 	start(&options, PAGES_MAX, 20);
-	for (uint32_t i = 0; i < 2000; i++)
+	for (uint32_t i = 0; i < 2000; i++) {
 		step();
+		if (i % 50 == 0)
+			state_release(&state, seq + 1);
+	}
 	CU_ASSERT_TRUE(given_up > 0);
 	CU_ASSERT_TRUE(whole > 0);
 	CU_ASSERT_TRUE(restart());

@@ -103,7 +103,8 @@ options_are_judged(void)
 	o.digester.burst = NULL;
 	CU_ASSERT_EQUAL(state_open(&s, &o), -EINVAL);
 	open_state(&s, &options);
-	CU_ASSERT_EQUAL(s.memory_size, state_memory_size(&options));
+	CU_ASSERT(s.memory_size >= state_memory_size(&options));
+	CU_ASSERT(state_memory_size(&options) > (PAGES + options.undo_count) * STATE_PAGE_SIZE);
 	CU_ASSERT_EQUAL(s.size, PAGES * STATE_PAGE_SIZE);
 	state_close(&s);
 }
@@ -426,20 +427,16 @@ full_undo_log_drops_the_oldest(void)
 			set(&s, page * STATE_PAGE_SIZE, (uint8_t)(10 * seq + page));
 	}
 	CU_ASSERT_EQUAL(s.statistics.marks_dropped, 2);
-	CU_ASSERT_EQUAL(state_undo_room(&s), 1);
-	CU_ASSERT_FALSE(state_rollback(&s, 2));
-	CU_ASSERT(state_rollback(&s, 3));
-	CU_ASSERT_EQUAL(s.base[STATE_PAGE_SIZE], 21);
-	/* One interval that exceeds the log loses all marks, and the next starts anew. */
+	CU_ASSERT_FALSE(state_rollback(&s, 3));
+	CU_ASSERT(state_rollback(&s, 4));
+	CU_ASSERT_EQUAL(s.base[STATE_PAGE_SIZE], 31);
+	/* An interval that exceeds the budget costs neither the first mark nor the newest. */
 	for (uint64_t page = 0; page < 40; page++)
 		set(&s, page * STATE_PAGE_SIZE, 99);
-	CU_ASSERT_FALSE(state_rollback(&s, 3));
-	CU_ASSERT_EQUAL(s.base[39 * STATE_PAGE_SIZE], 99);
-	CU_ASSERT_EQUAL(state_undo_room(&s), 10);
-	state_mark(&s, 50);
-	set(&s, 39 * STATE_PAGE_SIZE, 1);
-	CU_ASSERT(state_rollback(&s, 50));
-	CU_ASSERT_EQUAL(s.base[39 * STATE_PAGE_SIZE], 99);
+	CU_ASSERT(state_rollback(&s, 4));
+	CU_ASSERT_EQUAL(s.base[STATE_PAGE_SIZE], 31);
+	CU_ASSERT(state_rollback(&s, 1));
+	CU_ASSERT_EQUAL(s.base[STATE_PAGE_SIZE], 0);
 	expect_root(&s, 50);
 	state_close(&s);
 }
@@ -455,9 +452,11 @@ full_table_of_marks_drops_the_oldest(void)
 		state_mark(&s, seq);
 		set(&s, 0, (uint8_t)seq);
 	}
-	CU_ASSERT_FALSE(state_rollback(&s, 5));
-	CU_ASSERT(state_rollback(&s, 6));
-	CU_ASSERT_EQUAL(s.base[0], 5);
+	CU_ASSERT_FALSE(state_rollback(&s, 6));
+	CU_ASSERT(state_rollback(&s, 7));
+	CU_ASSERT_EQUAL(s.base[0], 6);
+	CU_ASSERT(state_rollback(&s, 1));
+	CU_ASSERT_EQUAL(s.base[0], 0);
 	state_close(&s);
 }
 

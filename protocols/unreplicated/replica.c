@@ -22,6 +22,7 @@ struct replica {
 	struct batch batches[OPEN_MAX]; /* batch of seq: seq % window. Before its data is room for
 					   the time */
 	bool timed;			/* the open one has a request that asks for the time */
+	bool gap;			/* the journal does not continue where the snapshot ends */
 	struct admission *admissions;
 };
 
@@ -212,8 +213,9 @@ on_remembered(struct replica *r, const struct message *m, struct outbox *out)
 {
 	if (m->header->type != UNREPLICATED_BATCH || m->header->seq < r->seq)
 		return;
-	/* The journal is a chain: none is missing. */
-	check(m->header->seq == r->seq && window_has_room(r));
+	r->gap |= m->header->seq != r->seq || !window_has_room(r);
+	if (r->gap)
+		return;
 	check(m->body_size <= r->config.batch_size_max);
 	uint8_t *at = batch_open(r)->data - BATCH_TIME_SIZE;
 	memcpy(at, m->body, m->body_size);
@@ -273,6 +275,13 @@ audit(const void *self)
 		check(r->admissions[i].executed <= r->admissions[i].admitted);
 }
 
+static bool
+has_gap(const void *self)
+{
+	const struct replica *r = self;
+	return r->gap;
+}
+
 static uint64_t
 zero(const void *self)
 {
@@ -293,6 +302,7 @@ const struct machine unreplicated_replica = {
     .step = step,
     .deadline = deadline,
     .audit = audit,
+    .has_gap = has_gap,
     .view = zero,
     .retransmissions = zero,
 };

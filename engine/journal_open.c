@@ -238,6 +238,11 @@ journal_rewind(struct journal *j, uint64_t number, char *error)
 	check(j->scan.bytes != NULL);
 	if (number == j->last)
 		return true;
+	/* No block with records ends at 0, so the chain cannot be cut there. */
+	if (number == 0) {
+		j->trimmed = j->scan.trimmed = j->last + 1;
+		return true;
+	}
 	if (!journal_scan_end(&j->scan, number, error))
 		return false;
 	position_restore(j);

@@ -164,6 +164,24 @@ the_last_whole_one_survives_crashes(void)
 	CU_ASSERT_TRUE(made / 3 > SEEDS);
 }
 
+/* A crash after each burst of the first snapshot, each on what the previous crash left. */
+static void
+the_first_one_can_be_interrupted(void)
+{
+	const struct disk_fake_options options = {.seed = 1, .latency_ns = 1000};
+	uint32_t steps = 0;
+	start(&options, PAGES, 2000);
+	for (; whole == 0 && steps < STEPS_MAX; steps++) {
+		state_modify(&state, state.base, region);
+		memset(state.base, (int)steps + 1, region);
+		for (uint32_t i = 0; i < steps; i++)
+			step();
+		CU_ASSERT_TRUE(restart());
+	}
+	CU_ASSERT_TRUE(whole > 0 && steps > 10);
+	end();
+}
+
 /* Many times what the files hold, and never stuck. */
 static void
 space_is_bounded(void)
@@ -286,6 +304,7 @@ a_full_disk_is_noticed_at_once(void)
 
 static const struct unit_story stories[] = {
     {"the last whole one survives crashes", the_last_whole_one_survives_crashes},
+    {"the first one can be interrupted", the_first_one_can_be_interrupted},
     {"space is bounded", space_is_bounded},
     {"one that is given up harms nobody", one_that_is_given_up_harms_nobody},
     {"damage is never served", damage_is_never_served},

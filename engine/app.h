@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "engine/agreed_time.h"
 #include "engine/state.h"
 
 enum {
@@ -64,9 +65,12 @@ struct app {
 	/*
 	 * Optional: told the agreed time before what is executed next, whenever it may have
 	 * changed, after a rollback or a transfer, too. Microseconds since 1970, the same at all
-	 * replicas, never less than before. Changes nothing in the region.
+	 * replicas, never less than before except after agreed_time_reset(). Changes nothing in the
+	 * region.
 	 */
 	void (*time_set)(void *self, uint64_t time_us);
+	/* Optional: called once after open(), for an application that may reset the time. */
+	void (*time_attach)(void *self, struct agreed_time *time);
 	/*
 	 * Optional: told before each operation which client slot asks for it, and whether it was
 	 * ordered; else it is a read beside the order, which changes nothing.

@@ -34,8 +34,9 @@ executor_begin(struct executor *executor, const struct executor_batch *batch)
 	header->position = batch->position;
 	header->batches += 1ull + batch->before;
 	const struct batch_time *time = batch_time(batch->data, batch->size);
-	if (time != NULL && time->us > header->time_us)
-		header->time_us = time->us;
+	executor->time.batch_us = time != NULL ? time->us : 0;
+	if (executor->time.batch_us > header->time_us)
+		header->time_us = executor->time.batch_us;
 	time_tell(executor, header->time_us);
 	executor->cursor = batch_cursor(batch->data, batch->size);
 	executor->valid = batch->valid;
@@ -390,5 +391,9 @@ lay_out(struct executor *executor, const struct executor_options *options)
 	int error = session_open(&executor->session, &options->sessions, state);
 	if (error != 0)
 		return error;
-	return executor->app->open(executor->app_self, &options->app_options, state);
+	executor->time = (struct agreed_time){.state = state, .us = &executor->header->time_us};
+	error = executor->app->open(executor->app_self, &options->app_options, state);
+	if (error == 0 && executor->app->time_attach != NULL)
+		executor->app->time_attach(executor->app_self, &executor->time);
+	return error;
 }

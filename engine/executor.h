@@ -101,6 +101,7 @@ struct executor {
 	const struct app *app;
 	const struct executor_observer *observer;
 	struct executor_header *header; /* in the region */
+	struct agreed_time time;
 	struct message_scope scope;
 	struct batch_cursor cursor;
 	const uint64_t *valid;

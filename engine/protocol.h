@@ -51,7 +51,8 @@ struct protocol_config {
 	uint64_t batch_timeout_ns;
 	uint64_t retry_ns;	  /* a client asks again after so long */
 	uint64_t timestamp_first; /* client: its requests' timestamps are above this */
-	bool timed; /* client: its operations need the time that all replicas agree on */
+	uint64_t nonce; /* replica, sequencer: random at each start, and no secret; 0 in tests */
+	bool timed;	/* client: its operations need the time that all replicas agree on */
 };
 
 enum event_type {

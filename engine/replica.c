@@ -564,6 +564,18 @@ batch_run(struct replica *r)
 	return batch_finish(r);
 }
 
+static void
+time_warn(struct replica *r)
+{
+	const struct shard_io *io = &r->shard->config.io;
+	uint64_t ahead_s = agreed_time_warning_s(&r->executor.time, r->shard->wall_us);
+	if (ahead_s != 0 && io->note != NULL)
+		io->note(io->self,
+		    &(struct note){"the agreed time is %lu s ahead of the clocks and stands still: "
+				   "check them, then run OSKR.RESETTIME (docs/time.md)",
+			{ahead_s}});
+}
+
 static bool
 batch_begin(struct replica *r)
 {
@@ -585,6 +597,7 @@ batch_begin(struct replica *r)
 	};
 	enum phase before = phase_enter(PHASE_EXECUTE);
 	executor_begin(&r->executor, &batch);
+	time_warn(r);
 	phase_enter(before);
 	return true;
 }

@@ -7,6 +7,7 @@
 
 #include "engine/phases.h"
 #include "engine/random.h"
+#include "lcore/nonce.h"
 #include "lcore/power.h"
 
 /* So soon an executor or pillar that waits for the other looks again. */
@@ -40,6 +41,7 @@ replica_make(struct node *node, const struct node_config *config, struct shard_c
 {
 	struct protocol_config protocol = config->plan->protocol;
 	protocol.self = node->index;
+	protocol.nonce = nonce_draw();
 	protocol.restarted = restarted;
 	shard->protocol = &protocol;
 	struct replica_config options = {.shard = *shard, .executor = config->plan->executor};
@@ -108,6 +110,7 @@ pillar_make(struct node *node, const struct node_config *config, struct shard_co
 	uint16_t index = (uint16_t)(node - of->pillars);
 	struct protocol_config protocol = config->plan->protocol;
 	protocol.self = of->index;
+	protocol.nonce = nonce_draw();
 	protocol.restarted = config->restarted || lanes == of->lanes_spare;
 	shard->protocol = &protocol;
 	struct pillar_config options = {

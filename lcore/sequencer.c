@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "crypto/crypto.h"
+#include "lcore/nonce.h"
 
 /* Without a key its machine claims nothing, and what it sends has no proof. */
 static void
@@ -45,6 +46,7 @@ sequencer_open(struct sequencer_node *s, const struct sequencer_config *config, 
 		return false;
 	s->protocol = config->plan->protocol;
 	s->protocol.self = (uint16_t)(s->protocol.replicas_count + config->index);
+	s->protocol.nonce = nonce_draw();
 	s->config = plan_sequencer(config->plan, config->protocol, config->index);
 	s->config.protocol = &s->protocol;
 	s->config.crypto_ops = s->crypto != NULL ? &crypto_real : &no_crypto;
@@ -78,6 +80,7 @@ bool
 sequencer_restart(struct sequencer_node *s)
 {
 	shard_end(s);
+	s->protocol.nonce++;
 	s->shard = shard_open(&s->config);
 	s->wake_ns = 0;
 	return s->shard != NULL;

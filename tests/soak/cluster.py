@@ -1,0 +1,218 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A durable store run by the real programs: one oskr-cluster, or a process per node over memif.
+
+Data, keys, logs and sockets all live under one directory, so clusters can run side by side.
+"""
+from __future__ import annotations
+
+import json
+import os
+import signal
+import socket
+import subprocess
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[2]
+REPLICAS = {"unreplicated": 1, "unreplicated-signed": 1, "vr": 3, "nopaxos": 3, "specpaxos": 3,
+            "fastpaxos": 3, "minbft-simulated": 3, "pbft": 4, "hotstuff": 4, "hotstuff2": 4,
+            "zyzzyva": 4, "neobft": 4}
+SEQUENCED = {"nopaxos", "specpaxos", "fastpaxos", "neobft"}
+LAYOUTS = ("embedded", "processes")
+START_S = 300
+STOP_S = 60
+
+
+class Failure(Exception):
+    """The store broke a promise."""
+
+
+class Refused(Failure):
+    """A program refused to start, with exit status 2."""
+
+
+def need(condition: object, text: str) -> None:
+    if not condition:
+        raise Failure(text)
+
+
+def free_port() -> int:
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return int(probe.getsockname()[1])
+
+
+class Process:
+    """One run of a node's program. All runs of a node append to one log."""
+
+    def __init__(self, top: Path, name: str, words: list[str], env: dict[str, str]) -> None:
+        self.name = name
+        self.log = top / f"{name}.log"
+        self.runtime = top / "run" / name
+        self.runtime.mkdir(parents=True, exist_ok=True)
+        with self.log.open("a") as log:
+            print(f"--- {time.strftime('%T')}", *words, file=log, flush=True)
+            self.log_start = log.tell()
+            self.child = subprocess.Popen(
+                words, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                env={**os.environ, "RUNTIME_DIRECTORY": str(self.runtime), **env})
+
+    def output(self) -> str:
+        return self.log.read_bytes()[self.log_start:].decode(errors="replace")
+
+    def last_words(self) -> str:
+        lines = " | ".join(self.output().splitlines()[-2:])
+        return f"{self.name} exited with status {self.child.returncode}: {lines}"
+
+    def wait_for(self, text: str) -> None:
+        deadline = time.monotonic() + START_S
+        while text not in self.output():
+            if self.child.poll() is not None:
+                raise (Refused if self.child.returncode == 2 else Failure)(self.last_words())
+            need(time.monotonic() < deadline, f"{self.name} did not start in {START_S} s")
+            time.sleep(0.02)
+
+    def telemetry(self, command: str) -> dict[str, Any]:
+        path = max(self.runtime.glob("dpdk/*/dpdk_telemetry.v2*"), key=os.path.getmtime)
+        rows: dict[str, Any] = {}
+        with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as link:
+            link.settimeout(STOP_S)
+            link.connect(str(path))
+            link.recv(4096)
+            link.send(command.encode())
+            while True:
+                rows.update(json.loads(link.recv(1 << 16))[command] or {})
+                if "next" not in rows:
+                    return rows
+                link.send(f"{command},{rows.pop('next')}".encode())
+
+
+class Cluster:
+    """Nodes are named `cluster` when embedded, else `switch`, `r0`, `r1`, ... and `front`."""
+
+    def __init__(self, build: Path, top: Path, mode: str, layout: str) -> None:
+        self.build = build
+        self.top = top
+        self.mode = mode
+        self.embedded = layout == "embedded"
+        self.count = REPLICAS[mode]
+        self.disks = top / "disks"  # everything that survives a restart
+        self.hosts = ["cluster"] if self.embedded else [f"r{i}" for i in range(self.count)]
+        self.front = "cluster" if self.embedded else "front"
+        self.nodes = self.hosts if self.embedded else ["switch", *self.hosts, "front"]
+        self.options: list[str] = []  # for the programs that run replicas
+        self.env: dict[str, dict[str, str]] = {name: {} for name in self.nodes}
+        self.running: dict[str, Process] = {}
+        self.port = 0  # 0 while no front end listens
+
+    def __enter__(self) -> Cluster:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def host(self, replica: int) -> str:
+        return self.hosts[0 if self.embedded else replica]
+
+    def disk(self, replica: int) -> Path:
+        """What is lost when the replica's host is replaced."""
+        return self.disks / (f"data/replica-{replica}" if self.embedded else f"r{replica}")
+
+    def data(self, replica: int) -> Path:
+        """The directory with the replica's journal and snapshot files."""
+        return next(self.disk(replica).rglob("journal-0000")).parent
+
+    def start(self, names: Sequence[str] | None = None) -> None:
+        """Starts the nodes, by default all that are down, and waits until they serve."""
+        if not self.disks.exists():
+            self.provision()
+        names = [name for name in names or self.nodes if name not in self.running]
+        if "switch" in names:
+            self.spawn("switch").wait_for("ready")
+        replicas = [self.spawn(name) for name in names if name not in ("switch", self.front)]
+        for process in replicas:
+            process.wait_for("serves")
+        if self.front in names:
+            port = free_port()
+            self.spawn(self.front, "--listen", f"127.0.0.1:{port}").wait_for("try:")
+            self.port = port
+
+    def stop(self, names: Sequence[str] | None = None, how: int = signal.SIGKILL) -> None:
+        """Signals the nodes, by default all, at once and waits for them to exit."""
+        names = [name for name in names or self.nodes if name in self.running]
+        if self.front in names:
+            self.port = 0
+        for name in names:
+            self.running[name].child.send_signal(how)
+        for name in names:
+            process = self.running[name]
+            try:
+                status = process.child.wait(STOP_S)
+            except subprocess.TimeoutExpired:
+                raise Failure(f"{name} did not exit in {STOP_S} s") from None
+            del self.running[name]
+            need(how == signal.SIGKILL or status == 0, process.last_words())
+
+    def check_alive(self) -> None:
+        for process in self.running.values():
+            if process.child.poll() is not None:
+                raise Failure(process.last_words())
+
+    def positions(self) -> dict[int, int]:
+        """How far each running replica has executed."""
+        rows: dict[str, Any] = {}
+        for name in self.running.keys() & self.hosts:
+            rows.update(self.running[name].telemetry("/oskr/view"))
+        return {i: rows.get(f"replica_{i}/position", 0) for i in range(self.count)
+                if self.host(i) in self.running}
+
+    def verify(self, replica: int) -> str:
+        """The report of oskr-data on a stopped replica, which must have no damage."""
+        done = subprocess.run([self.build / "oskr-data", "verify", self.data(replica)],
+                              capture_output=True, text=True, check=False)
+        need(done.returncode == 0, f"oskr-data verify: {done.stdout}{done.stderr}")
+        return done.stdout
+
+    def provision(self) -> None:
+        self.disks.mkdir()
+        if self.embedded:
+            return
+        lines = [f"f {int(self.count > 1)}"]
+        lines += [f"replica {self.mac(name)}%0" for name in self.hosts]
+        lines += ["sequencer 02:6f:73:00:02:01%0"] * (self.mode in SEQUENCED)
+        (self.disks / "c").write_text("\n".join(lines) + "\n")
+        sequencers = ["--sequencers", "1"] * (self.mode == "neobft")
+        subprocess.run([ROOT / "deploy/keygen.sh", *sequencers, self.disks / "c", str(self.count),
+                        "1"], check=True, capture_output=True)
+
+    def mac(self, name: str) -> str:
+        return f"02:6f:73:00:00:{self.nodes.index(name):02x}"
+
+    def spawn(self, name: str, *more: str) -> Process:
+        program, *words = self.command(name)
+        words = [str(self.build / program), *words, "--idle", "sleep", *more]
+        self.running[name] = Process(self.top, name, words, self.env[name])
+        return self.running[name]
+
+    def command(self, name: str) -> list[str]:
+        if self.embedded:
+            return ["oskr-cluster", "-m", self.mode, "--data", f"{self.disks}/data", *self.options]
+        cpus = ",".join(map(str, os.sched_getaffinity(0)))
+        eal = ["--no-huge", "--no-shconf", "-m", "256", "--no-pci", "--lcores", f"0@({cpus})"]
+        file, sockets = str(self.disks / "c"), self.top / "run"
+        if name == "switch":
+            for stale in sockets.glob("*.sock"):
+                stale.unlink()
+            sequencers = ["--sequencers", file, "--mode", self.mode] * (self.mode in SEQUENCED)
+            return ["oskr-switch", *eal, "--", "--names", ",".join(self.nodes[1:]),
+                    "--folder", str(sockets), *sequencers]
+        common = [*eal, f"--vdev=net_memif0,role=client,id=0,socket={sockets}/{name}.sock,"
+                  f"socket-abstract=no,mac={self.mac(name)}", "--", "-m", self.mode, "-c", file]
+        if name == "front":
+            return ["oskr-client", *common]
+        disk = self.disks / name
+        disk.mkdir(exist_ok=True)
+        return ["oskr-replica", *common, "-i", name[1:], "--workload", "store", "--quiet",
+                "--state", f"{disk}/replica.ran", "--data", f"{disk}/data", *self.options]

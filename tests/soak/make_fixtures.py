@@ -1,0 +1,159 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Writes the fixtures of tests/data/RELEASE with the programs of that release."""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import re
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import writes
+from cluster import LAYOUTS, REPLICAS, Cluster, Failure, need
+from fixture import Contents, contents, pack
+from resp import Command, Connection
+
+ANSWER_S = 60
+STUCK_S = 15
+
+
+def started(cluster: Cluster, options: str = "--app-memory 8") -> Connection:
+    cluster.stop()
+    cluster.options = options.split()
+    cluster.start()
+    return Connection(cluster.port, ANSWER_S)
+
+
+def snapshot_and_tail(cluster: Cluster) -> list[Contents]:
+    link = started(cluster)
+    writes.every_write(link, "old:")
+    writes.every_write(link, "both:")
+    link.call("HSET", "old:wide", *range(600))
+    writes.expiry(link, "old:")
+    journal_size = sum(file.stat().st_size for file in cluster.data(0).glob("journal-*"))
+    for i in range(journal_size // 4000000 + 3):  # a quarter of the journal starts a snapshot
+        link.call("SET", "filler", writes.padded(i, 1000000))
+    link.call("DEL", "filler")
+    for _ in range(260):  # enough checkpoints for the journal to be truncated
+        link.call("INCR", "old:count")
+    time.sleep(1)
+    tail = max(cluster.positions().values())
+    writes.every_write(link, "both:")
+    writes.every_write(link, "tail:")
+    writes.limits(link)
+    writes.watches(link)
+    writes.out_of_memory(link)
+    writes.expiry(link, "tail:")
+    found = contents(link)
+    link.call("SET", "last", "write")
+    cluster.stop()
+    for replica in range(cluster.count):
+        report = cluster.verify(replica)
+        match = re.search(r"checkpoint (\d+)", report)
+        need(match and 0 < int(match[1]) <= tail, f"no snapshot before {tail}: {report}")
+    return [{**found, "last": "string -1 write"}]
+
+
+def flushed(cluster: Cluster, command: str) -> list[Contents]:
+    """A flush hides all that precedes it, so it needs a fixture of its own."""
+    link = started(cluster)
+    writes.every_write(link, "flushed:")
+    writes.run(link, f"WATCH absent; {command}; MULTI; INCR watch:flush; EXEC")
+    writes.every_write(link, "tail:")
+    return [contents(link)]
+
+
+def first_snapshot(cluster: Cluster) -> list[Contents]:
+    """Killed during the first snapshot."""
+    link = started(cluster, "--app-memory 64")
+    writes.every_write(link, "old:")
+    link.call("SET", "large", b"x" * 1000000)
+    link.pipeline([["COPY", "large", f"large:{i}"] for i in range(20)])
+    found = contents(link)
+    with (cluster.data(0) / "snapshot-0000").open("rb", buffering=0) as file:
+        while file.seek(4 << 20) and not any(file.read(4096)):
+            link.call("SETNX", "large", bytes(200000))
+    return [found]
+
+
+def until_stuck(link: Connection, commands: Callable[[int], list[Command]]) -> list[Contents]:
+    """Repeats transactions that change nothing but a counter until one gets no answer."""
+    found = contents(link)
+    link.timeout = STUCK_S
+    for count in range(600):
+        try:
+            writes.transaction(link, [*commands(count), ["INCR", "count"]])
+        except TimeoutError:
+            return [{**found, "count": f"string -1 {n}"} for n in (count, count + 1)]
+    raise Failure("the store did not get stuck")
+
+
+def larger_interval(cluster: Cluster) -> list[Contents]:
+    """The journal filled under a larger checkpoint interval than it was sized for."""
+    writes.every_write(started(cluster), "old:")
+    link = started(cluster, "--app-memory 8 --checkpoint-interval 512")
+    del cluster.options[2:]
+    return until_stuck(link, lambda _: [["SETNX", "old:set", bytes(1000000)]])
+
+
+def undo_overflow(cluster: Cluster) -> list[Contents]:
+    """The undo log overflowed in every interval, so no snapshot began and the journal filled."""
+    link = started(cluster, "")
+    writes.every_write(link, "old:")
+    value = writes.padded("v", 1000000)
+    for i in range(170):
+        writes.run(link, f"SETRANGE key{i} 999999 v; SETRANGE key{i} 0 v")
+    return until_stuck(link, lambda n: [
+        ["SET", f"key{5 * n % 170}", value],
+        *[["COPY", f"key{5 * n % 170}", f"key{5 * n % 170 + j}", "REPLACE"] for j in range(1, 5)]])
+
+
+def failed_views(cluster: Cluster) -> list[Contents]:
+    """Each failed view journalled the same large request again, until the journal was full."""
+    link = started(cluster)
+    writes.every_write(link, "old:")
+    found = contents(link)
+    link = started(cluster, "--app-memory 8 --cores one --drop 0.7 --view-timeout 1")
+    with contextlib.suppress(TimeoutError):
+        link.call("SETNX", "old:set", bytes(1000000))
+    del cluster.options[2:]
+    return [found]
+
+
+RECIPES: dict[str, tuple[str, str, Callable[[Cluster], list[Contents]]]] = {
+    **{f"{mode}-{layout}": (mode, layout, snapshot_and_tail)
+       for mode in REPLICAS for layout in LAYOUTS},
+    "flushall": ("unreplicated", "embedded", lambda cluster: flushed(cluster, "FLUSHALL")),
+    "flushdb": ("unreplicated", "embedded", lambda cluster: flushed(cluster, "FLUSHDB")),
+    "stuck-first-snapshot": ("vr", "embedded", first_snapshot),
+    "stuck-first-snapshot-alone": ("unreplicated", "embedded", first_snapshot),
+    "stuck-larger-interval": ("unreplicated", "embedded", larger_interval),
+    "stuck-undo-overflow": ("vr", "embedded", undo_overflow),
+    "stuck-undo-overflow-alone": ("unreplicated", "embedded", undo_overflow),
+    "stuck-failed-views": ("hotstuff2", "embedded", failed_views),
+}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", type=Path, help="build directory of the release")
+    parser.add_argument("out", type=Path, help="directory for the fixtures")
+    parser.add_argument("names", nargs="*", help="default: all but stuck-*, which need 0.2.0")
+    options = parser.parse_args()
+    if unknown := set(options.names) - set(RECIPES):
+        parser.exit(2, f"make_fixtures: no fixture is named {unknown.pop()}\n")
+    for name in options.names or [name for name in RECIPES if not name.startswith("stuck")]:
+        mode, layout, recipe = RECIPES[name]
+        path = options.out / f"{name}.xz"
+        with tempfile.TemporaryDirectory(prefix="oskr-") as top:
+            with Cluster(options.build, Path(top), mode, layout) as cluster:
+                allowed = recipe(cluster)
+            pack(cluster, path, allowed)
+        print(f"{path}: {len(allowed[0])} keys, {path.stat().st_size} bytes", flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A blocking RESP2 client that pipelines."""
+from __future__ import annotations
+
+import select
+import socket
+from collections.abc import Sequence
+from typing import Any
+
+Command = Sequence[bytes | str | int]
+
+
+class Error(str):
+    """An error reply."""
+
+
+def encode(command: Command) -> bytes:
+    words = [word if isinstance(word, bytes) else str(word).encode() for word in command]
+    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
+
+
+class Connection:
+    """Raises TimeoutError after `timeout` seconds of silence, ConnectionError when closed."""
+
+    def __init__(self, port: int, timeout: float | None) -> None:
+        self.socket = socket.create_connection(("127.0.0.1", port))
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.socket.setblocking(False)
+        self.timeout = timeout
+        self.unsent = memoryview(b"")
+        self.received = bytearray()
+
+    def __enter__(self) -> Connection:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.socket.close()
+
+    def call(self, *command: bytes | str | int) -> Any:
+        return self.pipeline([command])[0]
+
+    def pipeline(self, commands: Sequence[Command]) -> list[Any]:
+        self.send(b"".join(map(encode, commands)))
+        return [self.reply() for _ in commands]
+
+    def send(self, data: bytes) -> None:
+        """Queues requests; they are written while replies are awaited."""
+        self.unsent = memoryview(bytes(self.unsent) + data)
+
+    def reply(self) -> Any:
+        while (end := self.received.find(b"\r\n")) < 0:
+            self.receive()
+        line = self.take(end + 2)
+        kind, text = line[:1], line[1:-2].decode(errors="replace")
+        if kind in b"+-":
+            return text if kind == b"+" else Error(text)
+        number = int(text)
+        if kind == b":":
+            return number
+        if number < 0:
+            return None
+        if kind == b"$":
+            return self.take(number + 2)[:-2]
+        return [self.reply() for _ in range(number)]
+
+    def skip(self, expected: bytes) -> bool:
+        """Consumes the next replies, without parsing them, if they are exactly `expected`."""
+        matched = 0
+        while True:
+            size = min(len(self.received), len(expected))
+            if self.received[matched:size] != expected[matched:size]:
+                return False
+            if size == len(expected):
+                del self.received[:size]
+                return True
+            matched = size
+            self.receive()
+
+    def take(self, size: int) -> bytes:
+        while len(self.received) < size:
+            self.receive()
+        data = bytes(self.received[:size])
+        del self.received[:size]
+        return data
+
+    def receive(self) -> None:
+        poll = select.poll()
+        while True:
+            poll.register(self.socket, select.POLLIN | (select.POLLOUT if self.unsent else 0))
+            events = poll.poll(None if self.timeout is None else self.timeout * 1000)
+            if not events:
+                raise TimeoutError(f"no answer in {self.timeout} s")
+            if events[0][1] & select.POLLOUT:
+                self.unsent = self.unsent[self.socket.send(self.unsent):]
+            if events[0][1] & ~select.POLLOUT:
+                data = self.socket.recv(1 << 18)
+                if not data:
+                    raise ConnectionResetError("the server closed the connection")
+                self.received += data
+                return

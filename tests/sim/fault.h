@@ -68,6 +68,8 @@ enum fault_kind {
 	FAULT_POWER,
 	/* The same, and their disks are damaged (disk_damage.h). */
 	FAULT_DAMAGE,
+	FAULT_SLOW_DISK,  /* a write takes `amount` ns, or up to twice that */
+	FAULT_WALL_CLOCK, /* the time of day is off by `amount` us, in two's complement */
 	/* One message: the amount-th of the link from `from` to `to`. */
 	FAULT_MESSAGE_LOST,
 	FAULT_MESSAGE_DUPLICATED,

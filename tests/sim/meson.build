@@ -30,10 +30,13 @@ sim_library_sources = files(
   'scenario.c',
   'shrink.c',
   'sim.c',
+  'sim_clock.c',
   'sim_draw.c',
+  'sim_faults.c',
   'sim_link.c',
   'sim_modes.c',
   'sim_node.c',
+  'sim_service.c',
   'sim_steps.c',
   'sim_trace.c',
   'sim_unit.c',
@@ -130,6 +133,9 @@ if get_option('b_sanitize') == 'none' and cc.get_id() == 'gcc'
     timeout: 300, env: untouched)
 endif
 
+# What every registered protocol must survive.
+conformance = executable('conformance', 'conformance.c', 'conformance_main.c', kwargs: sim_build)
+
 # What pages show of a run.
 test('traces', find_program('..' / 'traces.py'), args: sim_here, suite: ['sim', 'simulated'],
   timeout: 300, env: untouched)
@@ -194,7 +200,7 @@ foreach mode : ['unreplicated', 'pbft', 'hotstuff', 'hotstuff2', 'zyzzyva', 'vr'
     suite: ['sim', 'simulated'], timeout: 900, env: untouched)
   if get_option('b_sanitize') == 'none' and mode in ['unreplicated', 'vr', 'nopaxos', 'fastpaxos', 'neobft']
     test('sim_unawaited_' + mode, find_program('caught.sh'),
-      args: [sim_mutants, 'BFT_UNAWAITED', 'durability: ', '-m', mode,
+      args: [sim_mutants, 'BFT_UNAWAITED', mode == 'vr' ? 'agreement: ' : 'durability: ', '-m', mode,
         '--instances', '1', '--faults', 'power', '--checkpoint-interval', '256', '--seeds', '200'],
       suite: ['sim', 'simulated'], timeout: 300, env: untouched)
   endif
@@ -215,7 +221,7 @@ if get_option('b_sanitize') == 'none'
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
   foreach rule, found : {
     'ZYZZYVA_ORDER_UNKEPT': 'durability: ',
-    'ZYZZYVA_STAND_UNKEPT': 'two votes: ',
+    'ZYZZYVA_STAND_UNKEPT': 'restart: ',
     'ZYZZYVA_LEADS_ON': 'two votes: ',
   }
     test('sim_' + rule.to_lower(), find_program('caught.sh'),
@@ -224,7 +230,7 @@ if get_option('b_sanitize') == 'none'
   endforeach
   foreach rule, found : {
     'VR_COUNTS_EARLY': ['agreement: ', 'all', '1'],
-    'VR_FORGETS_VIEWS': ['durability: ', 'power', '1'],
+    'VR_FORGETS_VIEWS': ['restart: ', 'power', '1'],
     'VR_LEADS_AGAIN': ['agreement: ', 'all', '200'],
   }
     test('sim_' + rule.to_lower(), find_program('caught.sh'),

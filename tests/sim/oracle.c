@@ -49,9 +49,10 @@ oracle_open(struct oracle *o, struct sim *sim, uint32_t slots_count)
 	o->slots_count = slots_count;
 	o->slots = calloc(slots_count, sizeof(*o->slots));
 	check(o->slots != NULL);
+	/* A lone server executes before its disk has the batch; only the reply waits. */
 	o->tentative = sim->plan.protocol.tentative ||
 		       (sim->config->protocol.protocol->flags & PROTOCOL_SPECULATIVE) != 0 ||
-		       sim->plan.protocol.durable;
+		       (sim->plan.protocol.durable && sim->replicas_count == 1);
 	/* Tentatively a window goes ahead of what is decided; speculatively all above a checkpoint.
 	 */
 	o->undone_max = sim->plan.protocol.window;
@@ -314,12 +315,13 @@ executed_check(struct oracle_replica *r, uint64_t position)
 	struct oracle *o = r->oracle;
 	uint64_t ledger = position > 1 ? o->ledger[position - 2].executed : 0;
 	uint64_t count = r->executor->statistics.executed;
-	if (position == r->position + 1 && count != r->executed_base + ledger)
+	if (!r->resumed && position == r->position + 1 && count != r->executed_base + ledger)
 		sim_fail(o->sim,
 		    "exactly once: replica %u executed %" PRIu64 " operations up to position "
 		    "%" PRIu64 " instead of %" PRIu64,
 		    r->node, count - r->executed_base, position - 1, ledger);
 	r->executed_base = count - ledger;
+	r->resumed = false;
 }
 
 /* ---- What may be undone: kept, and judged at the end --------------------------- */
@@ -443,6 +445,9 @@ void
 oracle_replica_remembers(struct oracle *o, uint16_t node)
 {
 	struct oracle_replica *r = &o->replicas[node];
+	oracle_restarted(o, node);
+	if (!o->tentative)
+		return;
 	r->transfers = r->executor->state.statistics.transfers;
 	r->resumed = false;
 	oracle_undone(r, executor_position(r->executor));

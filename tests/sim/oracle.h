@@ -67,8 +67,9 @@ struct oracle_replica {
 	uint64_t executed_base; /* the executor's count minus the ledger's */
 	uint64_t *own;		/* tentative: its hash of each position; 0: not known */
 	uint64_t own_capacity;
-	uint64_t transfers; /* of its state, as far as `own` knows */
-	bool resumed;	    /* from its disk, and has executed nothing since */
+	uint64_t transfers;		     /* of its state, as far as `own` knows */
+	uint64_t said_view[LIMIT_INSTANCES]; /* the highest that it proposed or voted in */
+	bool resumed;			     /* from its disk, and has executed nothing since */
 };
 
 struct sim;
@@ -135,6 +136,9 @@ void oracle_undone(void *context, uint64_t position);
 
 /* promise.c: a correct replica sends this: is it a promise, and does it break another? */
 void oracle_sent(struct oracle *o, uint16_t node, const struct message_header *header);
+
+/* promise.c: a replica that starts from an intact disk is held to what it sent before. */
+void oracle_restarted(struct oracle *o, uint16_t node);
 
 /* At the end: is the history linearizable, does it fit the executed order? */
 void oracle_judge(struct oracle *o);

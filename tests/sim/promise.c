@@ -138,6 +138,36 @@ checkpoint_judge(struct oracle *o, uint16_t node, const struct message_header *h
 }
 
 void
+oracle_restarted(struct oracle *o, uint16_t node)
+{
+	const struct sim_node *n = &o->sim->nodes[node];
+	if (n->damaged_ever || n->recovering)
+		return;
+	if (n->replica->archive.lost && n->voted)
+		sim_fail(o->sim, "restart: replica %u takes its intact disk for damaged: %s", node,
+		    n->replica->archive.damage);
+	for (uint32_t i = 0; i < o->sim->options.instances; i++) {
+		uint64_t view = n->machine->view(node_machine(n, i));
+		uint64_t said = o->replicas[node].said_view[i];
+		if (view < said)
+			sim_fail(o->sim,
+			    "restart: replica %u is in view %" PRIu64
+			    ", but voted in view %" PRIu64,
+			    node, view, said);
+	}
+}
+
+/* Where views rotate, a restart may resume at the last certificate: vote_judge() covers those. */
+static void
+view_note(struct oracle *o, uint16_t node, const struct message_header *h)
+{
+	uint64_t *said = &o->replicas[node].said_view[h->instance];
+	o->sim->nodes[node].voted = true;
+	if (h->view > *said && !o->sim->config->protocol.known->rotates)
+		*said = h->view;
+}
+
+void
 oracle_sent(struct oracle *o, uint16_t node, const struct message_header *header)
 {
 	bool answers = header->type == MESSAGE_REPLY || header->type == BFT_REPLY_DIGEST;
@@ -147,6 +177,8 @@ oracle_sent(struct oracle *o, uint16_t node, const struct message_header *header
 	struct message m;
 	if (type >= 32 || header->sender != node)
 		return;
+	if (header->type == known->vote_type || header->type == known->leader_type)
+		view_note(o, node, header);
 	if (has(known->slot_votes | known->view_votes, header->type))
 		vote_judge(o, node, header);
 	if (known->checkpoint_type != 0 && header->type == known->checkpoint_type)

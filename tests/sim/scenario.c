@@ -408,6 +408,7 @@ config_fill(struct sim_config *config, const struct scenario *s)
 		o->data = "disk";
 	config->preset = PRESET_NONE;
 	config->value_size_max = or_default(s->value_size, 64);
+	config->timed = s->timed;
 	config->drawn = false;
 	config->operations = or_default(s->operations, 250);
 	config->steps_max = STEPS_MAX;

@@ -40,6 +40,7 @@ enum {
 	SIM_FLIGHT_MAX = 1 << 20, /* datagrams under way: more is a storm */
 	SIM_ACTIVE_MAX = 256,	  /* faults at the same time */
 	SIM_OLD_MAX = 64,	  /* old messages that a liar keeps */
+	SIM_RATE_ONE = 1024,	  /* the rate of an accurate clock */
 	SIM_TEXT_SIZE = 1024,
 	SIM_CLOCKS_APART_US = 400000, /* a correct replica's time of day, from the true one */
 };
@@ -90,6 +91,8 @@ struct sim_knowledge {
 	uint32_t slot_votes;	 /* (type, view, seq) is promised one digest */
 	uint32_t view_votes;	 /* (type, view) is promised one seq and digest */
 	uint32_t stages[2]; /* lost to who knows nothing of a slot; to who knows its proposal */
+	uint32_t batches;   /* without these views change, but nothing commits; 0: stages[0],
+			       proposals and votes */
 	uint32_t leaving;   /* who sends these leaves a view */
 	uint32_t alarm;	    /* who hears f + 1 of these does; 0: a timer alone decides */
 	bool rotates; /* views follow each other when all is well: those given up are counted */
@@ -140,6 +143,9 @@ struct sim_surroundings {
 	uint64_t horizon_ns;
 	uint64_t answered_ns; /* after it: by then all must be answered; 0: 300 s */
 	uint16_t client_nodes;
+	uint64_t disk_ns;    /* the least time of a write; 0: drawn */
+	bool polls_back_off; /* idle replicas poll their disks less and less often */
+	bool bounded; /* timeouts suit the network and the disks, so sim_service.c judges the run */
 };
 
 struct sim;
@@ -180,6 +186,10 @@ struct sim_config {
 	const struct sim_script *script;       /* NULL: none */
 	const struct sim_surroundings *around; /* NULL: drawn */
 	const struct sim_settings *settings;   /* NULL: drawn, or (not `drawn`) as planned */
+	/* Optional: runs the time before the horizon itself, by sim_event(), and then sets the
+	   horizon. Clients ask for sim->operations without pauses. */
+	void (*drive)(struct sim *sim);
+	uint64_t grace; /* view timeouts added to the service bound, to tell slow from stuck */
 	enum sim_draws draws;
 	bool timed; /* clients ask for the time, and replicas differ about it */
 	bool drawn; /* sizes that the options leave open are drawn from the seed */
@@ -268,12 +278,18 @@ struct sim_node {
 	uint64_t clock_base_ns;
 	uint64_t clock_since_ns;
 	uint64_t clock_rate;
-	uint64_t wake_ns;	/* the earliest of its units' */
-	bool forgets;		/* it went down and will have lost its memory */
-	bool unplugged;		/* likewise, and what its disk had not written */
-	bool damaged;		/* likewise, and its disk is damaged when it comes back */
-	struct disk_fake *disk; /* with --data */
-	bool recovering;	/* it came back without memory, and is itself again when ... */
+	uint64_t wall_offset_us; /* by FAULT_WALL_CLOCK */
+	uint64_t disk_ns;	 /* by FAULT_SLOW_DISK; 0: the run's usual speed */
+	uint32_t idle_count;	 /* bursts in a row that did nothing */
+	bool voted;		 /* it has sent a proposal or a vote */
+	bool damaged_ever;	 /* damage may go unnoticed until a later start */
+	bool wrote;		 /* its last burst submitted or completed a write */
+	uint64_t wake_ns;	 /* the earliest of its units' */
+	bool forgets;		 /* it went down and will have lost its memory */
+	bool unplugged;		 /* likewise, and what its disk had not written */
+	bool damaged;		 /* likewise, and its disk is damaged when it comes back */
+	struct disk_fake *disk;	 /* with --data */
+	bool recovering;	 /* it came back without memory, and is itself again when ... */
 	uint64_t recovered; /* ... each instance has said so; of quorum: it executed beyond this */
 	bool hasty;	    /* a tentative answer was in its last burst */
 	uint64_t sends;	    /* so far: numbers the lies */
@@ -302,7 +318,16 @@ struct sim_steps {
 	bool quiet;	    /* clients ask for nothing new */
 };
 
+/* How long clients have waited after the horizon: sim_service.c. */
+struct sim_service {
+	uint64_t answered;    /* operations so far */
+	uint64_t answered_ns; /* the last answer, or the last moment without an open request */
+	uint64_t ready_ns;    /* the same, or the last moment at which a replica was catching up */
+	uint64_t impaired;    /* nodes that are up but may be unable to lead, mask */
+};
+
 struct sim {
+	struct sim_service service;
 	const struct sim_config *config;
 	struct sim_report *report;
 	struct options options;
@@ -360,6 +385,25 @@ void sim_run(const struct sim_config *config, struct sim_report *report);
 _Noreturn void sim_fail(struct sim *sim, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* Runs the next event. False: there is none until `until_ns`. */
+bool sim_event(struct sim *sim, uint64_t until_ns);
+/* Judges the bound on the time without service; called before each event. */
+void sim_service_follow(struct sim *sim);
+/* The leader of the first instance, in the highest view that f + 1 correct replicas reached. */
+uint16_t sim_leader(const struct sim *sim);
+
+/* The types of messages without which views change, but nothing commits. */
+uint32_t sim_normal_case(const struct sim *sim);
+
+static inline uint32_t
+sim_type_mask(uint8_t type)
+{
+	return type < MESSAGE_PROTOCOL ? 0 : 1u << (type - MESSAGE_PROTOCOL);
+}
+
+/* Ends and starts the faults that are due. */
+void faults_turn(struct sim *sim);
+void node_down(struct sim_node *node);
 /* A fault that begins now; returns its place in the schedule, which stays. */
 uint32_t sim_fault_add(struct sim *sim, const struct fault *fault);
 /* Ends one that has begun. */
@@ -425,6 +469,8 @@ uint64_t node_clock(const struct sim_node *node);
 uint64_t node_wall_us(const struct sim_node *node);
 uint64_t node_clock_at(const struct sim_node *node, uint64_t local_ns);
 void node_clock_set(struct sim_node *node, uint64_t rate, uint64_t jump_ns);
+/* Moves the timer clocks of all nodes forward, as if all had been suspended for so long. */
+void sim_clocks_leap(struct sim *sim, uint64_t leap_ns);
 /* Large messages that are being put together. */
 uint32_t node_assemblies(const struct sim_node *node);
 /* The highest view that a replica's machines are in. */

@@ -133,6 +133,7 @@ static const struct sim_knowledge knowledge[] = {
 	.stages = {TYPE(MINBFT_PREPARE) | TYPE(MINBFT_COMMIT) | TYPE(MINBFT_LOG) |
 		       TYPE(MINBFT_BODY),
 	    TYPE(MINBFT_COMMIT) | TYPE(MINBFT_LOG)},
+	.batches = TYPE(MINBFT_PREPARE) | TYPE(MINBFT_BODY),
 	.leaving = TYPE(MINBFT_VIEW_CHANGE),
 	.lies = &minbft_lies,
     },

@@ -20,8 +20,6 @@
 #endif
 
 enum {
-	RATE_ONE = 1024,
-	STREAM_WALL = 0x3a11, /* of sim_draw() */
 	KEY_SEED = 7,
 	CRYPTO_SETS_MAX = 64,
 	VIOLATIONS_EVERY = 64,	 /* bursts */
@@ -30,6 +28,8 @@ enum {
 	STREAM_DISK = 0xd15c, /* of sim_draw() */
 	DISK_NS_MIN = 10000,  /* a write takes so long at least, ... */
 	DISK_DOUBLINGS = 8,   /* ... in some runs up to a hundred times as long */
+	POLL_NS = 10000,
+	POLL_DOUBLINGS_MAX = 10,
 	DISK_ID = 0x5eed,
 	DISK_BLOCK_MESSAGES = 2,
 	DISK_BLOCKS = 6,
@@ -321,6 +321,8 @@ shard_config(struct sim_node *node)
 uint64_t
 node_disk_ns(const struct sim *sim)
 {
+	if (sim->around.disk_ns != 0)
+		return sim->around.disk_ns;
 	return (uint64_t)DISK_NS_MIN << sim_draw(sim, STREAM_DISK + 1, 0) % DISK_DOUBLINGS;
 }
 
@@ -335,7 +337,7 @@ archive_config(struct sim_node *node, char *error)
 	if (create) {
 		struct disk_fake_options disk = {
 		    .seed = sim_draw(sim, STREAM_DISK, node->index),
-		    .latency_ns = node_disk_ns(sim),
+		    .latency_ns = node->disk_ns != 0 ? node->disk_ns : node_disk_ns(sim),
 		};
 		node->disk = malloc(sizeof(*node->disk));
 		check(node->disk != NULL);
@@ -469,7 +471,7 @@ node_open(struct sim *sim, uint16_t index, uint16_t identity, bool restarted)
 	running = node;
 	node->correct = (sim->liars >> index & 1) == 0;
 	if (!restarted)
-		node->clock_rate = RATE_ONE;
+		node->clock_rate = SIM_RATE_ONE;
 	node->up = true;
 	if (node->units == NULL)
 		node_units_take(node);
@@ -574,50 +576,6 @@ node_running(void)
 	return running;
 }
 
-/* ---- Clock ------------------------------------------------------------------ */
-
-uint64_t
-node_clock(const struct sim_node *node)
-{
-	uint64_t since = node->sim->now_ns - node->clock_since_ns;
-	return node->clock_base_ns + since * node->clock_rate / RATE_ONE;
-}
-
-/* Half a second at most from the others', unless it is a liar's. */
-uint64_t
-node_wall_us(const struct sim_node *node)
-{
-	static const uint64_t wrong_us[] = {
-	    0, 1500000, 20000000, 7200000000, -1500000ull, -20000000ull, -7200000000ull};
-	const struct sim *sim = node->sim;
-	uint64_t word = sim_draw(sim, STREAM_WALL, node->index);
-	uint64_t true_us = SIM_EPOCH_US + sim->now_ns / 1000;
-	if (!node->correct)
-		true_us += wrong_us[(word >> 32) % (sizeof(wrong_us) / sizeof(wrong_us[0]))];
-	return true_us + word % (2 * SIM_CLOCKS_APART_US + 1) - SIM_CLOCKS_APART_US;
-}
-
-uint64_t
-node_clock_at(const struct sim_node *node, uint64_t local_ns)
-{
-	if (local_ns <= node->clock_base_ns)
-		return node->sim->now_ns;
-	uint64_t since = local_ns - node->clock_base_ns;
-	if (since > UINT64_MAX / RATE_ONE / 2)
-		return FAULT_NEVER;
-	uint64_t at_ns =
-	    node->clock_since_ns + (since * RATE_ONE + node->clock_rate - 1) / node->clock_rate;
-	return at_ns < node->sim->now_ns ? node->sim->now_ns : at_ns;
-}
-
-void
-node_clock_set(struct sim_node *node, uint64_t rate, uint64_t jump_ns)
-{
-	node->clock_base_ns = node_clock(node) + jump_ns;
-	node->clock_since_ns = node->sim->now_ns;
-	node->clock_rate = rate;
-}
-
 uint64_t
 node_view(const struct sim_node *node)
 {
@@ -697,6 +655,27 @@ receives(const struct sim_unit *unit)
 	return unit->pillar == NULL || pillar_open_for_more(unit->pillar);
 }
 
+/*
+ * A replica polls its disk while it waits. Polls that find nothing would be most of a run's
+ * events, so they back off, but never beyond a completed write or a protocol's timer.
+ */
+static uint64_t
+replica_wake_ns(const struct sim_node *node)
+{
+	const struct sim *sim = node->sim;
+	uint64_t at_ns = node_clock_at(node, replica_deadline(node->replica));
+	if (!sim->around.polls_back_off || node->disk == NULL || node->idle_count == 0)
+		return at_ns;
+	uint64_t poll_ns = sim->now_ns + ((uint64_t)POLL_NS << node->idle_count);
+	uint64_t timer_ns = node_clock_at(node, shard_deadline(node->replica->shard));
+	uint64_t write_ns = disk_fake_deadline(node->disk);
+	if (timer_ns > sim->now_ns && timer_ns < poll_ns)
+		poll_ns = timer_ns;
+	if (write_ns < poll_ns)
+		poll_ns = write_ns;
+	return poll_ns > at_ns ? poll_ns : at_ns;
+}
+
 static uint64_t
 unit_deadline(const struct sim_unit *unit)
 {
@@ -706,7 +685,7 @@ unit_deadline(const struct sim_unit *unit)
 	if (unit->pillar != NULL)
 		return node_clock_at(node, pillar_deadline(unit->pillar));
 	if (node->replica != NULL)
-		return node_clock_at(node, replica_deadline(node->replica));
+		return replica_wake_ns(node);
 	if (node->sequencer != NULL)
 		return node_clock_at(node, shard_deadline(node->sequencer));
 	at_ns = node_clock_at(node, client_deadline(node->client));
@@ -840,6 +819,16 @@ unit_burst(struct sim_unit *unit, const struct datagram *list, uint32_t count)
 	return client_run(node->client, node_clock(node), list, count);
 }
 
+/* Changes whenever a write is submitted or completes: each has a due time of its own. */
+static uint64_t
+node_disk_events(const struct sim_node *node)
+{
+	uint64_t sum = 0;
+	for (uint32_t i = 0; node->disk != NULL && i < node->disk->writes_count; i++)
+		sum += node->disk->writes[i].due_ns;
+	return sum;
+}
+
 void
 node_run(struct sim_node *node)
 {
@@ -851,7 +840,13 @@ node_run(struct sim_node *node)
 	uint32_t count = unit_take(unit, list);
 	node->roused = lie_is_roused(node, list, count);
 	running = node;
+	uint64_t disk_events = node_disk_events(node);
 	uint32_t steps = unit_burst(unit, list, count);
+	node->wrote = node_disk_events(node) != disk_events;
+	if (steps > 0 || node->wrote)
+		node->idle_count = 0;
+	else if (node->idle_count < POLL_DOUBLINGS_MAX)
+		node->idle_count++;
 	unit->bursts++;
 	unit_audit(unit);
 	for (uint32_t i = 0; i < count; i++) {

@@ -136,3 +136,22 @@ sim_views_follow(struct sim *sim, uint64_t view)
 	growth_check(sim);
 	idle_check(sim);
 }
+
+uint16_t
+sim_leader(const struct sim *sim)
+{
+	const struct sim_knowledge *known = sim->config->protocol.known;
+	if (known->leader != NULL)
+		return known->leader(&sim->plan.protocol, 0, sim->view_common);
+	return (uint16_t)(sim->view_common % sim->replicas_count);
+}
+
+uint32_t
+sim_normal_case(const struct sim *sim)
+{
+	const struct sim_knowledge *known = sim->config->protocol.known;
+	if (known->batches != 0)
+		return known->batches;
+	return sim_type_mask(known->leader_type) | sim_type_mask(known->vote_type) |
+	       known->stages[0];
+}

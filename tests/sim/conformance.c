@@ -1,0 +1,565 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See conformance.h. One thread. */
+#include "conformance.h"
+
+#include <inttypes.h>
+
+#include "sim_modes.h"
+
+#define US	   UINT64_C(1000)
+#define MS	   UINT64_C(1000000)
+#define TIMEOUT_NS (250 * MS)
+#define DAY_US	   UINT64_C(86400000000)
+
+enum {
+	CLIENTS = 2,
+	INTERVAL = 4,	       /* batches between checkpoints */
+	SHORT_OPERATIONS = 10, /* two checkpoints, and a tail */
+	LONG_OPERATIONS = 150, /* more than any log or tree of blocks holds */
+	SETUP_TIMEOUTS = 2000, /* for each step before the horizon */
+	TRUSTED_VIEWS_MIN = 16,
+	LEAPS_PER_VIEW = 12,
+	LATENCY_MAX_US = 5000, /* "network speed": a hundred hops, a tenth of a client's retry */
+	STEPS_MAX = 6000000,
+};
+
+enum point_kind { POINT_NONE, POINT_SEND, POINT_WRITE, POINT_TRANSFER };
+
+static struct play {
+	const struct conformance_run *run;
+	enum point_kind counted;
+	uint64_t points_count;
+	uint16_t actor; /* the replica that sent or wrote at the point */
+	uint16_t peer;	/* the receiver of that message */
+	bool reached;
+	bool cut_in_burst; /* the sender's power goes at the point: the rest of its burst is lost */
+} play;
+
+/* ---- Steps of a case ---------------------------------------------------------- */
+
+static uint64_t
+bit(uint32_t node)
+{
+	return 1ull << node;
+}
+
+static uint64_t
+replicas(const struct sim *sim)
+{
+	return bit(sim->replicas_count) - 1;
+}
+
+static uint64_t
+clients(const struct sim *sim)
+{
+	return (bit(sim->clients_count) - 1) << sim->replicas_count;
+}
+
+static uint64_t
+everybody(const struct sim *sim)
+{
+	return bit(sim->nodes_count) - 1;
+}
+
+static uint64_t
+sequencers(const struct sim *sim)
+{
+	return everybody(sim) & ~replicas(sim) & ~clients(sim);
+}
+
+/* The replica that leads last. */
+static uint64_t
+backup(const struct sim *sim)
+{
+	return bit((sim_leader(sim) + sim->replicas_count - 1u) % sim->replicas_count);
+}
+
+/* The variant, apart from whether it has disks. */
+static uint64_t
+variant(void)
+{
+	return play.run->variant / ((play.run->what->flags & CONFORMANCE_DISK) != 0 ? 1 : 2);
+}
+
+/* The fault lasts until stop(). */
+static uint32_t
+start(struct sim *sim, struct fault fault)
+{
+	fault.end_ns = FAULT_NEVER;
+	uint32_t index = sim_fault_add(sim, &fault);
+	faults_turn(sim);
+	return index;
+}
+
+static void
+stop(struct sim *sim, uint32_t fault)
+{
+	sim_fault_end(sim, fault);
+	faults_turn(sim);
+}
+
+static void
+elapse(struct sim *sim, uint64_t span_ns)
+{
+	uint64_t end_ns = sim->now_ns + span_ns;
+	while (sim_event(sim, end_ns))
+		;
+	sim->now_ns = end_ns;
+}
+
+static uint32_t
+switch_off(struct sim *sim, uint64_t nodes)
+{
+	enum fault_kind kind = sim->options.data != NULL ? FAULT_POWER : FAULT_CRASH;
+	return start(sim, (struct fault){.kind = kind, .from = nodes});
+}
+
+static void
+restart(struct sim *sim, uint64_t nodes)
+{
+	uint32_t off = switch_off(sim, nodes);
+	elapse(sim, MS);
+	stop(sim, off);
+}
+
+static void
+lose(struct sim *sim, uint64_t nodes)
+{
+	sim->core &= ~nodes;
+	switch_off(sim, nodes);
+}
+
+/* The leader dies for good; if that is `spared`, a backup does. */
+static void
+leader_lose(struct sim *sim, uint64_t spared)
+{
+	uint64_t leader = bit(sim_leader(sim));
+	lose(sim, leader != spared ? leader : backup(sim));
+}
+
+static void
+ask(struct sim *sim, uint64_t count)
+{
+	sim->operations += count;
+	for (uint16_t i = 0; i < sim->clients_count; i++)
+		node_wake(&sim->nodes[sim->replicas_count + i]);
+}
+
+/* Runs until `count` more operations are answered, or the run's point is reached. */
+static void
+serve(struct sim *sim, uint64_t count)
+{
+	uint64_t end_ns = sim->now_ns + SETUP_TIMEOUTS * TIMEOUT_NS;
+	ask(sim, count);
+	while (sim->oracle.answered < sim->operations && !play.reached) {
+		if (!sim_event(sim, end_ns))
+			sim_fail(sim, "liveness: %" PRIu64 " of %" PRIu64 " operations answered",
+			    sim->oracle.answered, sim->operations);
+	}
+}
+
+/* A quorum is connected from now on, and must serve some more checkpoint intervals. */
+static void
+connected(struct sim *sim)
+{
+	trace_note(sim, "a quorum is connected");
+	play.counted = POINT_NONE;
+	sim->around.horizon_ns = sim->now_ns;
+	ask(sim, 2ull * SHORT_OPERATIONS);
+}
+
+/*
+ * Loses what `senders` send of the normal case until `count` views have passed. Clocks leap
+ * forward meanwhile, which spares the retransmissions within long timeouts. Returns the views.
+ */
+static uint64_t
+views_fail(struct sim *sim, uint64_t senders, uint32_t types, uint64_t count)
+{
+	uint64_t first = sim->view_common;
+	uint32_t loss = start(
+	    sim, (struct fault){
+		     .kind = FAULT_UNHEARD, .from = senders, .to = replicas(sim), .amount = types});
+	uint32_t cut = start(sim,
+	    (struct fault){.kind = FAULT_ONE_WAY, .from = sequencers(sim), .to = replicas(sim)});
+	for (uint64_t i = 0; i < count * LEAPS_PER_VIEW && sim->view_common < first + count; i++) {
+		if (sim->oracle.answered == sim->operations && i < LONG_OPERATIONS)
+			ask(sim, CLIENTS);
+		sim_clocks_leap(sim, 32 * TIMEOUT_NS);
+		elapse(sim, 3 * MS);
+	}
+	stop(sim, loss);
+	stop(sim, cut);
+	return sim->view_common - first;
+}
+
+/* Neither proposals nor votes arrive, for at least `count` views. */
+static void
+views_pass(struct sim *sim, uint64_t count)
+{
+	uint64_t passed = views_fail(sim, replicas(sim), sim_normal_case(sim), count);
+	/* View changes use up a trusted counter's values, so they may slow down. The outage has
+	   then lasted far longer than `count` views at the longest timeout. */
+	if (passed < (sim->options.mode->trusted ? TRUSTED_VIEWS_MIN : count))
+		sim_fail(
+		    sim, "views: they stop changing after %" PRIu64 " of %" PRIu64, passed, count);
+}
+
+/* After ten timeouts under load, clients are served at network speed or by another leader. */
+static void
+speed_expect(struct sim *sim, uint16_t leader)
+{
+	uint64_t latency_us = 0;
+	connected(sim);
+	for (bool last = false; !last;) {
+		uint64_t begin_ns = sim->now_ns;
+		last = begin_ns > sim->around.horizon_ns + 10 * TIMEOUT_NS;
+		serve(sim, LONG_OPERATIONS);
+		latency_us = (sim->now_ns - begin_ns) * CLIENTS / LONG_OPERATIONS / US;
+		bool replaced = !sim->config->protocol.known->rotates && sim_leader(sim) != leader;
+		if (replaced || latency_us <= LATENCY_MAX_US)
+			return;
+	}
+	sim_fail(sim, "speed: the leader stays, and an operation takes %" PRIu64 " us", latency_us);
+}
+
+/* ---- The cases ---------------------------------------------------------------- */
+
+/* Variants: the power of all goes; of the replica that acted; of a leader with a slower disk. */
+static void
+power_cut(struct sim *sim, enum point_kind counted)
+{
+	uint64_t leader = bit(sim_leader(sim));
+	if (variant() == 2)
+		start(sim, (struct fault){.kind = FAULT_SLOW_DISK, .from = leader, .amount = MS});
+	play.counted = counted;
+	play.cut_in_burst = variant() != 2;
+	serve(sim, SHORT_OPERATIONS);
+	play.counted = POINT_NONE;
+	const uint64_t victims[] = {replicas(sim) | sequencers(sim), bit(play.actor), leader};
+	restart(sim, victims[variant()]);
+	connected(sim);
+}
+
+static void
+power_after_write(struct sim *sim)
+{
+	power_cut(sim, POINT_WRITE);
+}
+
+static void
+power_after_send(struct sim *sim)
+{
+	power_cut(sim, POINT_SEND);
+}
+
+/* Variants: the leader dies; the source dies; the fetching replica restarts; all restart. */
+static void
+transfer_crash(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	uint64_t late = backup(sim);
+	uint32_t off = switch_off(sim, late);
+	serve(sim, LONG_OPERATIONS / 3);
+	stop(sim, off);
+	play.counted = POINT_TRANSFER;
+	for (uint32_t i = 0; i < 20 && !play.reached; i++) {
+		uint64_t end_ns = sim->now_ns + TIMEOUT_NS / 4;
+		serve(sim, CLIENTS);
+		while (!play.reached && sim_event(sim, end_ns))
+			;
+	}
+	play.counted = POINT_NONE;
+	if (variant() == 0)
+		leader_lose(sim, late);
+	else if (variant() == 1)
+		lose(sim, bit(bit(play.actor) == late ? play.peer : play.actor));
+	else
+		restart(sim, variant() == 2 ? late : replicas(sim));
+	connected(sim);
+}
+
+/*
+ * Variants: the whole normal case is lost; proposals alone; those of every second leader. In the
+ * last two a protocol may find a way to commit, and keep its view. With disks all restart.
+ */
+static void
+thousand_views(struct sim *sim)
+{
+	uint32_t proposals = sim_type_mask(sim->config->protocol.known->leader_type);
+	serve(sim, SHORT_OPERATIONS);
+	if (variant() == 0)
+		views_pass(sim, 1000);
+	else
+		views_fail(sim, replicas(sim) & (variant() == 1 ? ~0u : 0x55u), proposals, 1000);
+	if (sim->options.data != NULL)
+		restart(sim, replicas(sim));
+	connected(sim);
+}
+
+/* Variants: the others have served since their last view change; they have not. */
+static void
+views_behind(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	uint64_t late = backup(sim);
+	uint32_t off = switch_off(sim, late);
+	views_pass(sim, 50);
+	if (variant() == 0)
+		serve(sim, SHORT_OPERATIONS);
+	leader_lose(sim, late);
+	stop(sim, off);
+	connected(sim);
+}
+
+/* An isolated replica times out and restarts many times. Later it is needed for the quorum. */
+static void
+views_ahead(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	uint64_t alone = backup(sim);
+	uint32_t cut = start(
+	    sim, (struct fault){
+		     .kind = FAULT_PARTITION, .from = alone, .to = everybody(sim) & ~clients(sim)});
+	uint32_t replies = start(
+	    sim, (struct fault){.kind = FAULT_ONE_WAY, .from = replicas(sim), .to = clients(sim)});
+	ask(sim, CLIENTS);
+	for (uint32_t i = 0; i < 20; i++) {
+		elapse(sim, 3 * TIMEOUT_NS);
+		restart(sim, alone);
+	}
+	stop(sim, cut);
+	stop(sim, replies);
+	serve(sim, SHORT_OPERATIONS);
+	leader_lose(sim, alone);
+	connected(sim);
+}
+
+/* Variants: requests to the leader are lost; its replies are, too. */
+static void
+leader_unreachable(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	uint16_t leader = sim_leader(sim);
+	enum fault_kind kind = variant() == 0 ? FAULT_ONE_WAY : FAULT_PARTITION;
+	start(sim, (struct fault){.kind = kind, .from = clients(sim), .to = bit(leader)});
+	sim->service.impaired = bit(leader);
+	speed_expect(sim, leader);
+}
+
+/* The leader dies, and requests do not reach one of the backups. */
+static void
+backup_unreachable(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	elapse(sim, TIMEOUT_NS);
+	start(sim, (struct fault){.kind = FAULT_ONE_WAY, .from = clients(sim), .to = backup(sim)});
+	leader_lose(sim, 0);
+	connected(sim);
+}
+
+static void
+leader_disk_slow(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	uint16_t leader = sim_leader(sim);
+	start(sim, (struct fault){.kind = FAULT_SLOW_DISK, .from = bit(leader), .amount = 20 * MS});
+	sim->service.impaired = bit(leader);
+	speed_expect(sim, leader);
+}
+
+static void
+leader_disk_hangs(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	uint64_t leader = bit(sim_leader(sim));
+	start(sim,
+	    (struct fault){.kind = FAULT_SLOW_DISK, .from = leader, .amount = 100 * TIMEOUT_NS});
+	sim->core &= ~leader;
+	connected(sim);
+}
+
+/* Variants: the sequencer hears no client; it hears nobody. It goes on sending. */
+static void
+sequencer_deaf(struct sim *sim)
+{
+	uint64_t first = bit(sim->replicas_count + sim->clients_count);
+	uint64_t unheard = variant() == 0 ? clients(sim) : everybody(sim);
+	serve(sim, SHORT_OPERATIONS);
+	start(sim, (struct fault){.kind = FAULT_ONE_WAY, .from = unheard, .to = first});
+	sim->service.impaired = first;
+	connected(sim);
+}
+
+/* Variants: the leader's time of day is a day ahead; the sequencer's, or else a backup's. */
+static void
+clock_ahead(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	uint64_t other = sequencers(sim) != 0 ? sequencers(sim) & -sequencers(sim) : backup(sim);
+	uint64_t wrong = variant() == 0 ? bit(sim_leader(sim)) : other;
+	start(sim, (struct fault){.kind = FAULT_WALL_CLOCK, .from = wrong, .amount = DAY_US});
+	sim->core &= ~wrong;
+	sim->service.impaired = wrong;
+	connected(sim);
+}
+
+/* A replica loses its memory twice, and its clock is set back in between. */
+static void
+clock_back(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	uint64_t victim = backup(sim);
+	for (uint32_t life = 0; life < 2; life++) {
+		uint64_t step_ns = life == 0 ? DAY_US * US : -(DAY_US * US);
+		uint32_t off = start(sim, (struct fault){.kind = FAULT_AMNESIA, .from = victim});
+		start(sim,
+		    (struct fault){.kind = FAULT_CLOCK_JUMP, .from = victim, .amount = step_ns});
+		elapse(sim, MS);
+		stop(sim, off);
+		for (uint32_t i = 0; i < LONG_OPERATIONS && sim_recovers(sim); i++) {
+			serve(sim, CLIENTS);
+			elapse(sim, TIMEOUT_NS);
+		}
+		if (sim_recovers(sim))
+			sim_fail(
+			    sim, "recovery: it does not end after loss %u of memory", life + 1);
+	}
+	leader_lose(sim, victim);
+	connected(sim);
+}
+
+enum { POWER_FLAGS = CONFORMANCE_DISK | CONFORMANCE_SINGLE | CONFORMANCE_POINTS };
+
+static const struct conformance_case cases[] = {
+    {"power-after-write", power_after_write, 3, POWER_FLAGS},
+    {"power-after-send", power_after_send, 3, POWER_FLAGS},
+    {"transfer-crash", transfer_crash, 8, CONFORMANCE_POINTS},
+    {"thousand-views", thousand_views, 6, 0},
+    {"views-behind", views_behind, 4, 0},
+    {"views-ahead", views_ahead, 2, 0},
+    {"leader-unreachable", leader_unreachable, 4, CONFORMANCE_SPEED},
+    {"backup-unreachable", backup_unreachable, 2, 0},
+    {"leader-disk-slow", leader_disk_slow, 1, CONFORMANCE_DISK | CONFORMANCE_SPEED},
+    {"leader-disk-hangs", leader_disk_hangs, 1, CONFORMANCE_DISK},
+    {"sequencer-deaf", sequencer_deaf, 4, CONFORMANCE_SEQUENCED},
+    {"clock-ahead", clock_ahead, 4, CONFORMANCE_TIMED},
+    {"clock-back", clock_back, 2, CONFORMANCE_AMNESIA},
+};
+
+/* ---- Running ------------------------------------------------------------------ */
+
+static void
+point_count(struct sim *sim, uint16_t actor, uint16_t peer)
+{
+	if (++play.points_count != play.run->point)
+		return;
+	trace_note(sim, "point %" PRIu64, play.points_count);
+	play.reached = true;
+	play.actor = actor;
+	play.peer = peer;
+}
+
+static bool
+on_message(void *self, struct sim *sim, struct sim_passage *passage)
+{
+	const struct message_header *header = (const void *)passage->packet->data;
+	bool transfers = header->type == MESSAGE_FETCH || header->type == MESSAGE_BLOCKS;
+	(void)self;
+	if (play.counted == POINT_SEND && play.reached)
+		return !play.cut_in_burst;
+	if (passage->from < sim->replicas_count &&
+	    (play.counted == POINT_SEND || (play.counted == POINT_TRANSFER && transfers)))
+		point_count(sim, passage->from, passage->to);
+	return true;
+}
+
+static void
+on_event(void *self, struct sim *sim)
+{
+	struct sim_node *node = node_running();
+	(void)self;
+	if (play.counted == POINT_WRITE && node->wrote)
+		point_count(sim, node->index, node->index);
+	node->wrote = false;
+}
+
+static void
+on_end(void *self, struct sim *sim)
+{
+	(void)self;
+	if ((play.run->what->flags & CONFORMANCE_POINTS) != 0 && play.points_count == 0)
+		sim_fail(sim, "conformance: the fault had no occasion");
+}
+
+static void
+drive(struct sim *sim)
+{
+	sim->operations = 0;
+	play.run->what->drive(sim);
+}
+
+const struct conformance_case *
+conformance_at(uint32_t index)
+{
+	return index < sizeof(cases) / sizeof(cases[0]) ? &cases[index] : NULL;
+}
+
+bool
+conformance_applies(const struct conformance_case *c, const struct sim_protocol *protocol)
+{
+	uint32_t flags = protocol->protocol->flags;
+	if ((c->flags & CONFORMANCE_DISK) != 0 && (flags & PROTOCOL_DURABLE) == 0)
+		return false;
+	if ((c->flags & CONFORMANCE_SEQUENCED) != 0 && (flags & PROTOCOL_SEQUENCED) == 0)
+		return false;
+	if ((c->flags & CONFORMANCE_AMNESIA) != 0 && !protocol->amnesia)
+		return false;
+	return (c->flags & CONFORMANCE_SINGLE) != 0 || (flags & PROTOCOL_SINGLE) == 0;
+}
+
+bool
+conformance_run(const struct conformance_run *run, struct sim_report *report)
+{
+	static const struct sim_script script = {NULL, on_message, on_event, on_end};
+	static const struct sim_surroundings around = {
+	    .delay_min_ns = 20 * US,
+	    .delay_spread_ns = 60 * US,
+	    .service_ns = 2 * US,
+	    .horizon_ns = FAULT_NEVER / 2,
+	    .client_nodes = CLIENTS,
+	    .disk_ns = 50 * US,
+	    .polls_back_off = true,
+	    .bounded = true,
+	};
+	uint32_t flags = run->what->flags;
+	struct sim_config config;
+	check(sim_config_make(&config, run->mode, 1));
+	struct options *o = &config.options;
+	o->clients = CLIENTS;
+	o->batch = 1;
+	o->window = INTERVAL;
+	o->adaptive = true;
+	o->mtu = LIMIT_MTU;
+	o->app_memory_mib = 1;
+	o->view_timeout_ns = TIMEOUT_NS;
+	o->sequencers = o->sequencers > 0 ? 2 : 0;
+	if ((flags & CONFORMANCE_SPEED) == 0)
+		o->checkpoint_interval = INTERVAL;
+	if (o->mode->durable && ((flags & CONFORMANCE_DISK) != 0 || run->variant % 2 == 1))
+		o->data = "disk";
+	config.seed = run->seed;
+	config.preset = PRESET_NONE;
+	config.drawn = false;
+	config.value_size_max = 64;
+	config.steps_max = STEPS_MAX;
+	config.audit_every = 16;
+	config.timed = (flags & CONFORMANCE_TIMED) != 0;
+	config.grace = run->grace;
+	config.trace = run->trace;
+	config.script = &script;
+	config.around = &around;
+	config.drive = drive;
+	play = (struct play){.run = run};
+	sim_run(&config, report);
+	return play.reached;
+}

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Starts and ends the faults of a schedule, and applies them to nodes. See sim.h. One thread. */
+#include <inttypes.h>
+
+#include "crypto/usig.h"
+#include "sim.h"
+
+/* Would this fault leave more than f replicas without what they promised? */
+static bool
+amnesia_refused(const struct sim *sim, const struct fault *f)
+{
+	if (!fault_forgets(f->kind))
+		return false;
+	for (uint16_t i = 0; i < sim->replicas_count; i++) {
+		const struct sim_node *node = &sim->nodes[i];
+		if ((f->from >> i & 1) != 0 && (node->recovering || node->forgets))
+			return true;
+	}
+	return steps_exceed(sim, f);
+}
+
+void
+node_down(struct sim_node *node)
+{
+	node->up = false;
+	node_inbox_clear(node);
+	trace_note(node->sim, "node %u goes down", node->index);
+}
+
+static void
+node_restart(struct sim_node *node)
+{
+	struct sim *sim = node->sim;
+	if (node->unplugged && !node->forgets) {
+		node_resume(node);
+		if (node->replica->archive.lost) {
+			node->recovering = true;
+			node->recovered = sim->config->protocol.announces ? 0 : sim->oracle.head;
+		}
+		sim->oracle.once = false;
+	} else if (node->forgets) {
+		uint16_t identity = node->identity;
+		node_close(node);
+		node_disk_lose(node);
+		/* A simulated trusted counter goes with its process. */
+		if (identity < sim->replicas_count)
+			usig_open(crypto_usig(node->crypto), 0);
+		node->unplugged = false;
+		node->damaged = false;
+		node_open(sim, node->index, identity, true);
+		node->forgets = false;
+		node->recovering = node->replica != NULL;
+		node->recovered = sim->config->protocol.announces ? 0 : sim->oracle.head;
+		sim->oracle.once = false;
+	}
+	node->up = true;
+	trace_note(sim, "node %u is up%s", node->index, node->recovering ? ", without memory" : "");
+}
+
+/* What the faults that are active now make of a node. */
+static void
+node_follow(struct sim_node *node)
+{
+	struct sim *sim = node->sim;
+	bool down = false;
+	bool paused = false;
+	uint64_t rate = SIM_RATE_ONE;
+	uint64_t disk_ns = 0;
+	node->wall_offset_us = 0;
+	for (uint32_t i = 0; i < sim->active_count; i++) {
+		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		if ((f->from >> node->index & 1) == 0)
+			continue;
+		bool unplugged = f->kind == FAULT_POWER || f->kind == FAULT_DAMAGE;
+		down |= f->kind == FAULT_CRASH || f->kind == FAULT_AMNESIA || unplugged;
+		node->unplugged |= unplugged;
+		node->damaged |= f->kind == FAULT_DAMAGE;
+		node->damaged_ever |= node->damaged;
+		/* A sequencer has no disk. */
+		node->forgets |= f->kind == FAULT_AMNESIA || (unplugged && node->sequencer != NULL);
+		paused |= f->kind == FAULT_PAUSE;
+		rate = f->kind == FAULT_CLOCK_RATE ? f->amount : rate;
+		disk_ns = f->kind == FAULT_SLOW_DISK ? f->amount : disk_ns;
+		node->wall_offset_us += f->kind == FAULT_WALL_CLOCK ? f->amount : 0;
+	}
+	if (disk_ns != node->disk_ns && node->disk != NULL)
+		node->disk->options.latency_ns = disk_ns != 0 ? disk_ns : node_disk_ns(sim);
+	node->disk_ns = disk_ns;
+	if (rate != node->clock_rate)
+		node_clock_set(node, rate, 0);
+	if (down && node->up)
+		node_down(node);
+	else if (!down && !node->up)
+		node_restart(node);
+	if (paused != node->paused)
+		trace_note(sim, "node %u %s", node->index, paused ? "stalls" : "goes on");
+	node->paused = paused;
+	node_wake(node);
+}
+
+static void
+fault_begin(struct sim *sim, uint32_t index)
+{
+	const struct fault *f = &sim->schedule.list[index];
+	if (fault_is_message(f->kind) || amnesia_refused(sim, f))
+		return;
+	check(sim->active_count < SIM_ACTIVE_MAX);
+	sim->active[sim->active_count++] = index;
+	bool counts =
+	    (f->kind >= FAULT_CLOCK_RATE && f->kind <= FAULT_AMNESIA) || f->kind >= FAULT_QUIET;
+	sim->report->faults[f->kind] += counts || f->kind == FAULT_TWIN;
+	if (f->kind == FAULT_CLOCK_JUMP) {
+		for (uint16_t i = 0; i < sim->nodes_count; i++) {
+			struct sim_node *node = &sim->nodes[i];
+			if (f->from >> i & 1)
+				node_clock_set(node, node->clock_rate, f->amount);
+		}
+	}
+	sim->steps.quiet |= f->kind == FAULT_QUIET;
+	trace_note(sim, "%s begins, from %" PRIx64 " to %" PRIx64 " amount %" PRIu64,
+	    fault_name(f->kind), f->from, f->to, f->amount);
+}
+
+/* It has had its time, or the step has begun that ends it. */
+static bool
+fault_is_over(const struct sim *sim, const struct fault *f)
+{
+	return f->end_ns <= sim->now_ns || (f->until != 0 && f->until <= sim->steps.begun);
+}
+
+static void
+fault_end(struct sim *sim, uint32_t place)
+{
+	uint32_t index = sim->active[place];
+	trace_note(sim, "%s ends", fault_name(sim->schedule.list[index].kind));
+	for (uint32_t i = place + 1; i < sim->active_count; i++)
+		sim->active[i - 1] = sim->active[i];
+	sim->active_count--;
+	link_release(sim, index);
+	sim->steps.quiet = false;
+	for (uint32_t i = 0; i < sim->active_count; i++)
+		sim->steps.quiet |= sim->schedule.list[sim->active[i]].kind == FAULT_QUIET;
+}
+
+/* Faults that begin at no time of their own. */
+static bool
+fault_is_passed(const struct fault *f)
+{
+	return fault_is_message(f->kind) || f->step != 0;
+}
+
+void
+faults_turn(struct sim *sim)
+{
+	steps_turn(sim, fault_begin);
+	for (uint32_t i = 0; i < sim->active_count;) {
+		if (fault_is_over(sim, &sim->schedule.list[sim->active[i]]))
+			fault_end(sim, i);
+		else
+			i++;
+	}
+	for (; sim->schedule_next < sim->schedule.count; sim->schedule_next++) {
+		const struct fault *f = &sim->schedule.list[sim->schedule_next];
+		if (f->start_ns > sim->now_ns)
+			break;
+		if (!fault_is_passed(f))
+			fault_begin(sim, sim->schedule_next);
+	}
+	for (uint16_t i = 0; i < sim->nodes_count; i++)
+		node_follow(&sim->nodes[i]);
+	while (sim->schedule_next < sim->schedule.count &&
+	       fault_is_passed(&sim->schedule.list[sim->schedule_next]))
+		sim->schedule_next++;
+	sim->fault_edge_ns = steps_edge_ns(sim);
+	if (sim->schedule_next < sim->schedule.count &&
+	    sim->schedule.list[sim->schedule_next].start_ns < sim->fault_edge_ns)
+		sim->fault_edge_ns = sim->schedule.list[sim->schedule_next].start_ns;
+	for (uint32_t i = 0; i < sim->active_count; i++) {
+		uint64_t end_ns = sim->schedule.list[sim->active[i]].end_ns;
+		sim->fault_edge_ns = end_ns < sim->fault_edge_ns ? end_ns : sim->fault_edge_ns;
+	}
+}
+
+uint32_t
+sim_fault_add(struct sim *sim, const struct fault *fault)
+{
+	struct fault now = *fault;
+	uint32_t at = 0;
+	now.start_ns = sim->now_ns;
+	schedule_add(&sim->schedule, &now);
+	while (at < sim->schedule.count && sim->schedule.list[at].start_ns <= sim->now_ns)
+		at++;
+	sim->fault_edge_ns = sim->now_ns;
+	return at - 1;
+}
+
+void
+sim_fault_end(struct sim *sim, uint32_t index)
+{
+	sim->schedule.list[index].end_ns = sim->now_ns;
+	sim->fault_edge_ns = sim->now_ns;
+}

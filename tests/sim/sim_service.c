@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The bound on the time without service. From the horizon on a quorum is connected, while lasting
+ * faults stay. Once it is up to date, waiting clients get an answer within ten configured view
+ * timeouts plus the cost of faulty leaders, however long the outage was. See sim.h. One thread.
+ */
+#include <inttypes.h>
+
+#include "sim.h"
+
+enum {
+	SERVICE_TIMEOUTS = 10,
+	LEADER_TIMEOUTS = 4, /* the first faulty leader in a row; each further one costs double */
+	CATCH_UP_TIMEOUTS = 100, /* for state transfers and recoveries */
+};
+
+static bool
+clients_wait(const struct sim *sim)
+{
+	for (uint16_t i = 0; i < sim->clients_count; i++) {
+		const struct sim_node *node = &sim->nodes[sim->replicas_count + i];
+		if (node->correct && !client_quiet(node->client))
+			return true;
+	}
+	return false;
+}
+
+static bool
+core_catches_up(const struct sim *sim)
+{
+	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
+		if (sim->nodes[__builtin_ctzll(left)].replica->transfer.active)
+			return true;
+	}
+	return sim_recovers(sim);
+}
+
+static uint64_t
+timeouts_max(const struct sim *sim)
+{
+	uint64_t replicas = (1ull << sim->replicas_count) - 1;
+	int faulty = __builtin_popcountll((replicas & ~sim->core) | sim->service.impaired);
+	return SERVICE_TIMEOUTS + LEADER_TIMEOUTS * ((1ull << faulty) - 1);
+}
+
+void
+sim_service_follow(struct sim *sim)
+{
+	struct sim_service *s = &sim->service;
+	uint64_t timeout_ns = sim->options.view_timeout_ns;
+	if (sim->now_ns <= sim->around.horizon_ns || sim->oracle.answered != s->answered ||
+	    !clients_wait(sim)) {
+		s->answered = sim->oracle.answered;
+		s->answered_ns = s->ready_ns = sim->now_ns;
+		return;
+	}
+	if (s->answered_ns < sim->around.horizon_ns)
+		s->answered_ns = s->ready_ns = sim->around.horizon_ns;
+	if (core_catches_up(sim))
+		s->ready_ns = sim->now_ns;
+	uint64_t most = timeouts_max(sim) + sim->config->grace;
+	if (sim->now_ns - s->ready_ns > most * timeout_ns)
+		sim_fail(sim,
+		    "service: a quorum is connected, but no answer for %" PRIu64
+		    " view timeouts (view %" PRIu64 ", highest %" PRIu64 ")",
+		    most, sim->view_common, sim->report->view_max);
+	if (sim->now_ns - s->answered_ns > (most + CATCH_UP_TIMEOUTS) * timeout_ns)
+		sim_fail(sim, "catch-up: a %s goes on, and no answer for %" PRIu64 " view timeouts",
+		    sim_recovers(sim) ? "recovery" : "state transfer", most + CATCH_UP_TIMEOUTS);
+}

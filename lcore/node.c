@@ -44,6 +44,7 @@ replica_make(struct node *node, const struct node_config *config, struct shard_c
 	protocol.nonce = nonce_draw();
 	protocol.restarted = restarted;
 	shard->protocol = &protocol;
+	node->pause.counted_ns_max = protocol.view_timeout_ns / PAUSE_TIMEOUT_SHARE;
 	struct replica_config options = {.shard = *shard, .executor = config->plan->executor};
 	options.executor.digester = (struct digester){digest, node->crypto};
 	/* One life is watched: what comes after a restart begins in the middle. */
@@ -388,9 +389,10 @@ replica_poll(struct node *node, uint64_t now_ns, uint32_t count)
 	if (!delivered && asleep(node, count, now_ns))
 		return 0;
 	r->shard->wall_us = wall_now_us(&node->wall, now_ns);
-	uint32_t steps = replica_run(r, now_ns, node->datagrams, count);
+	uint64_t timers_ns = pause_clock_ns(&node->pause, now_ns, node->wake_ns);
+	uint32_t steps = replica_run(r, timers_ns, node->datagrams, count);
 	trace_burst(&node->trace, r);
-	node->wake_ns = replica_deadline(r);
+	node->wake_ns = pause_real_ns(&node->pause, replica_deadline(r));
 	if (r->blocked && node->pillars_count > 0 && node->wake_ns > now_ns + PARCEL_RETRY_NS)
 		node->wake_ns = now_ns + PARCEL_RETRY_NS;
 	return steps;

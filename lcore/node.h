@@ -33,6 +33,7 @@
 #include "lcore/listen.h"
 #include "lcore/notes.h"
 #include "lcore/outage.h"
+#include "lcore/pause.h"
 #include "lcore/trace.h"
 #include "lcore/wall.h"
 
@@ -67,6 +68,7 @@ struct node {
 	struct workload *workload;
 	uint32_t burst_max;		  /* datagrams taken at once */
 	uint64_t wake_ns;		  /* until then only a datagram gives it something to do */
+	struct pause pause;		  /* a replica's: its shard runs on this clock */
 	_Atomic uint32_t phase;		  /* enum client_phase that the control wants */
 	_Atomic uint32_t life;		  /* enum node_life */
 	_Atomic uint64_t watched_from_ns; /* client: silences are kept from then on; 0: none */

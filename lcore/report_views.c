@@ -201,6 +201,8 @@ peer_of(const struct node *node, uint32_t peer)
 {
 	const struct shard_peer *own = &node_shard(node)->peers[peer];
 	struct shard_peer sum = {READ(own->messages), READ(own->heard_ns)};
+	if (sum.heard_ns != 0)
+		sum.heard_ns = pause_real_ns(&node->pause, sum.heard_ns);
 	for (uint32_t k = 0; k < node->pillars_count; k++) {
 		const struct shard_peer *one = &node_shard(&node->pillars[k])->peers[peer];
 		uint64_t heard_ns = READ(one->heard_ns);

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of checkpoints, the undo log and journal truncation.
-foreach name : ['retention', 'undo']
+foreach name : ['pause', 'retention', 'undo']
   unit = executable('unit_' + name, 'unit_' + name + '.c', '../../sim/disk_fake.c',
     include_directories: root_inc, link_with: lib_engine, c_args: unit_args,
     override_options: suite_options, dependencies: [cunit_dep, math_dep])

@@ -140,8 +140,11 @@ class Cluster:
             self.port = port
 
     def stop(self, names: Sequence[str] | None = None, how: int = signal.SIGKILL) -> None:
-        """Signals the nodes, by default all, at once and waits for them to exit."""
+        """Signals the nodes, by default all, and waits for them to exit."""
         names = [name for name in names or self.nodes if name in self.running]
+        if "switch" in names and len(names) > 1:  # it owns the other nodes' ports
+            self.stop([name for name in names if name != "switch"], how)
+            names = ["switch"]
         if self.front in names:
             self.port = 0
         for name in names:
@@ -153,7 +156,9 @@ class Cluster:
             except subprocess.TimeoutExpired:
                 raise Failure(f"{name} did not exit in {STOP_S} s") from None
             del self.running[name]
-            need(how == signal.SIGKILL or status == 0, process.last_words())
+            # A front end exits with 1 if it leaves commands unanswered.
+            unanswered = status == 1 and "commands have none" in process.output()
+            need(status in (0, -signal.SIGKILL) or unanswered, process.last_words())
 
     def check_alive(self) -> None:
         for process in self.running.values():
@@ -162,10 +167,13 @@ class Cluster:
 
     def positions(self) -> dict[int, int]:
         """How far each running replica has executed."""
+        return {i: position or 0 for i, position in self.view("position").items()}
+
+    def view(self, field: str) -> dict[int, Any]:
         rows: dict[str, Any] = {}
         for name in self.running.keys() & self.hosts:
             rows.update(self.running[name].telemetry("/oskr/view"))
-        return {i: rows.get(f"replica_{i}/position", 0) for i in range(self.count)
+        return {i: rows.get(f"replica_{i}/{field}") for i in range(self.count)
                 if self.host(i) in self.running}
 
     def verify(self, replica: int) -> str:

@@ -6,6 +6,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import re
+import signal
 import tempfile
 import time
 from collections.abc import Callable
@@ -28,7 +29,9 @@ def started(cluster: Cluster, options: str = "--app-memory 8") -> Connection:
 
 
 def snapshot_and_tail(cluster: Cluster) -> list[Contents]:
-    link = started(cluster)
+    # On a busy machine, large values would otherwise cause one view change after another.
+    link = started(cluster, "--app-memory 8" + " --view-timeout 2000" * (cluster.count > 1))
+    del cluster.options[2:]
     writes.every_write(link, "old:")
     writes.every_write(link, "both:")
     link.call("HSET", "old:wide", *range(600))
@@ -37,7 +40,8 @@ def snapshot_and_tail(cluster: Cluster) -> list[Contents]:
     for i in range(journal_size // 4000000 + 3):  # a quarter of the journal starts a snapshot
         link.call("SET", "filler", writes.padded(i, 1000000))
     link.call("DEL", "filler")
-    for _ in range(260):  # enough checkpoints for the journal to be truncated
+    # Enough checkpoints for the journal to be truncated.
+    for _ in range(520 if cluster.mode == "minbft-simulated" else 260):
         link.call("INCR", "old:count")
     time.sleep(1)
     tail = max(cluster.positions().values())
@@ -80,10 +84,10 @@ def first_snapshot(cluster: Cluster) -> list[Contents]:
 
 
 def until_stuck(link: Connection, commands: Callable[[int], list[Command]]) -> list[Contents]:
-    """Repeats transactions that change nothing but a counter until one gets no answer."""
+    """Counts transactions until one gets no answer. Returns the earlier data and the count."""
     found = contents(link)
     link.timeout = STUCK_S
-    for count in range(600):
+    for count in range(400):
         try:
             writes.transaction(link, [*commands(count), ["INCR", "count"]])
         except TimeoutError:
@@ -103,12 +107,13 @@ def undo_overflow(cluster: Cluster) -> list[Contents]:
     """The undo log overflowed in every interval, so no snapshot began and the journal filled."""
     link = started(cluster, "")
     writes.every_write(link, "old:")
-    value = writes.padded("v", 1000000)
-    for i in range(170):
-        writes.run(link, f"SETRANGE key{i} 999999 v; SETRANGE key{i} 0 v")
-    return until_stuck(link, lambda n: [
-        ["SET", f"key{5 * n % 170}", value],
-        *[["COPY", f"key{5 * n % 170}", f"key{5 * n % 170 + j}", "REPLACE"] for j in range(1, 5)]])
+    link.call("SET", "large", writes.padded("v", 1000000))
+    for _ in range(60):
+        link.call("INCR", "small")
+    allowed = until_stuck(link, lambda n: [
+        ["SETNX", "large", bytes(1000000)],
+        *[["COPY", "large", f"key{(5 * n + i) % 170}", "REPLACE"] for i in range(5)]])
+    return [{**found, **{f"key{i}": found["large"] for i in range(170)}} for found in allowed]
 
 
 def failed_views(cluster: Cluster) -> list[Contents]:
@@ -143,6 +148,7 @@ def main() -> None:
     parser.add_argument("out", type=Path, help="directory for the fixtures")
     parser.add_argument("names", nargs="*", help="default: all but stuck-*, which need 0.2.0")
     options = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     if unknown := set(options.names) - set(RECIPES):
         parser.exit(2, f"make_fixtures: no fixture is named {unknown.pop()}\n")
     for name in options.names or [name for name in RECIPES if not name.startswith("stuck")]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import select
 import socket
+import time
 from collections.abc import Sequence
 from typing import Any
 
@@ -27,6 +28,7 @@ class Connection:
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket.setblocking(False)
         self.timeout = timeout
+        self.waiting_since: float | None = None  # for other threads to watch
         self.unsent = memoryview(b"")
         self.received = bytearray()
 
@@ -83,18 +85,28 @@ class Connection:
         del self.received[:size]
         return data
 
+    def flush(self) -> None:
+        """Writes all queued requests without reading a reply, as some client libraries do."""
+        while self.unsent:
+            self.transfer(select.POLLOUT)
+
     def receive(self) -> None:
+        size = len(self.received)
+        while len(self.received) == size:
+            self.transfer(select.POLLIN | (select.POLLOUT if self.unsent else 0))
+
+    def transfer(self, wanted: int) -> None:
         poll = select.poll()
-        while True:
-            poll.register(self.socket, select.POLLIN | (select.POLLOUT if self.unsent else 0))
-            events = poll.poll(None if self.timeout is None else self.timeout * 1000)
-            if not events:
-                raise TimeoutError(f"no answer in {self.timeout} s")
-            if events[0][1] & select.POLLOUT:
-                self.unsent = self.unsent[self.socket.send(self.unsent):]
-            if events[0][1] & ~select.POLLOUT:
-                data = self.socket.recv(1 << 18)
-                if not data:
-                    raise ConnectionResetError("the server closed the connection")
-                self.received += data
-                return
+        poll.register(self.socket, wanted)
+        self.waiting_since = time.monotonic()
+        events = poll.poll(None if self.timeout is None else self.timeout * 1000)
+        self.waiting_since = None
+        if not events:
+            raise TimeoutError(f"no answer in {self.timeout} s")
+        if events[0][1] & select.POLLOUT:
+            self.unsent = self.unsent[self.socket.send(self.unsent):]
+        if events[0][1] & ~select.POLLOUT:
+            data = self.socket.recv(1 << 18)
+            if not data:
+                raise ConnectionResetError("the server closed the connection")
+            self.received += data

@@ -1,0 +1,217 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs durable stores under seeded loads and faults, and checks them against a model.
+
+Exit status: 0 all checks held; 1 one failed; 2 a bad option. See docs/soak.md.
+"""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import functools
+import itertools
+import json
+import random
+import resource
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from pathlib import Path
+from typing import NoReturn
+
+from cluster import LAYOUTS, REPLICAS, Cluster, Failure, need
+from events import EVENTS, Event, clocks_install, is_possible
+from loads import LOADS, MIB, Load, draw_load
+from models import ABSENT, Shape, Strings
+from resp import Connection
+from trial import Trial, say
+
+DEFAULT_MEMORY_MIB = 256
+
+
+def rounds(trial: Trial, seed: int, options: argparse.Namespace) -> None:
+    events = [name for name in options.event or EVENTS if is_possible(name, trial.cluster)]
+    for number in range(options.rounds or random.Random(seed).choice([1, 2, 3, 8])):
+        dice = random.Random(f"{seed} {number}")
+        load = draw_load(dice.choice(options.load or LOADS), dice, trial.memory)
+        event = dice.choice(events or ["calm"])
+        if number == 0 and "snapshot" in events and dice.random() < 0.2:
+            event = "snapshot"  # a store has only one first snapshot
+        sizes = sorted({shape.size for shape in load.shapes})
+        say(f"  load {load.name} ({len(load.shapes)} connections, values up to {sizes[-1]} B), "
+            f"event {event}")
+        trial.ledger.oversteps = load.name == "limits"
+        with trial.writing(trial.add(load, dice)):
+            EVENTS[event](Event(trial, dice))
+            trial.advance(max(0.05, 1 - trial.progress()))
+        if trial.ledger.oversteps:
+            for _ in range(8):  # every limit at least once
+                trial.traffic.run([trial.ledger.write])
+        trial.verify()
+        trial.compare_replicas()
+        trial.seen["rounds"] += 1
+        if trial.degraded or time.monotonic() > trial.deadline:
+            break
+    Event(trial, random.Random(seed)).bounce(trial.cluster.nodes)
+    trial.verify()
+
+
+def capacity(trial: Trial, seed: int, _: argparse.Namespace) -> None:
+    """Fills the store until it refuses, overwrites it, kills it under load and reads it back."""
+    def sweep(model: Strings, part: slice, erase: bool, link: Connection) -> None:
+        for index in range(model.stride)[part]:
+            model.steps += 1
+            model.change(link, model.batch(index), ABSENT if erase else model.steps)
+
+    def phase(name: str, part: slice, erase: bool = False) -> int:
+        before = sum(model.acknowledged for model in models)
+        trial.traffic.run([functools.partial(sweep, model, part, erase) for model in models])
+        count = sum(model.acknowledged for model in models) - before
+        say(f"  {name} {count} keys; {trial.stored_size() >> 20} MiB stored")
+        return count
+
+    dice = random.Random(seed)
+    size = dice.choice([300, 900, 4000])
+    shape = Shape(trial.memory // 16 // size, size, 200000 // size)
+    models = trial.add(Load("capacity", [shape] * 16, 1), dice)
+    filled = phase("wrote", slice(None))
+    need(any(model.refused for model in models), "the store never became full")
+    need(trial.stored_size() > 0.45 * trial.memory, "OOM in a store that is not half full")
+    # A full store may refuse even an overwrite, so make a little room.
+    kept = int(0.97 * filled / 16 / shape.depth)
+    phase("deleted or skipped", slice(kept, None), erase=True)
+    need(phase("overwrote", slice(kept)) > 0.9 * filled, "overwrites were refused")
+    with trial.writing(models):
+        trial.advance(0.1)
+        with trial.traffic.outage():
+            trial.cluster.stop()
+            say("  killed")
+            trial.cluster.start()
+            say("  restarted")
+    trial.verify()
+    trial.compare_replicas()
+
+
+def save_telemetry(cluster: Cluster) -> None:
+    for name, process in cluster.running.items():
+        process.child.send_signal(signal.SIGCONT)
+        with contextlib.suppress(OSError, ValueError):
+            rows = {what: process.telemetry(f"/oskr/{what}") for what in ("view", "shards", "stats")}
+            (cluster.top / f"{name}.json").write_text(json.dumps(rows, indent=1))
+
+
+def repeat_command(seed: int, mode: str, layout: str, options: argparse.Namespace) -> str:
+    words = ["tests/soak.sh", "-m", mode, "--layout", layout, "--seed", str(seed), "--seeds", "1"]
+    for name in ("build", "bound", "app_memory", "rounds", "load", "event"):
+        if value := getattr(options, name):
+            words += ["--" + name.replace("_", "-"),
+                      *(value if isinstance(value, list) else [str(value)])]
+    return shlex.join(words + ["--capacity"] * options.capacity)
+
+
+def run_seed(seed: int, deadline: float, options: argparse.Namespace) -> Trial:
+    mode = options.mode[seed % len(options.mode)]
+    layout = options.layout or random.Random(f"{seed} layout").choice(LAYOUTS)
+    say(f"seed {seed}: {mode}, {layout}")
+    top = Path(tempfile.mkdtemp(prefix="oskr-soak-"))
+    cluster = Cluster(options.build, top, mode, layout)
+    cluster.options = ["--app-memory", str(options.app_memory)] * bool(options.app_memory)
+    clocks_install(cluster, options.clock_library)
+    trial = Trial(cluster, (options.app_memory or DEFAULT_MEMORY_MIB) * MIB, options.bound, deadline)
+    try:
+        trial.start()
+        (capacity if options.capacity else rounds)(trial, seed, options)
+        cluster.stop(how=signal.SIGTERM)
+        for replica in range(cluster.count):
+            cluster.verify(replica)
+        say(f"  passed; longest wait {trial.traffic.longest_wait_s:.2f} s")
+        trial.seen["passed"] += 1
+    except (Failure, OSError, ValueError) as failure:
+        trial.seen["failed"] += 1
+        say(f"  FAILED: {failure}\n  logs:   {top}\n"
+            f"  repeat: {repeat_command(seed, mode, layout, options)}")
+        save_telemetry(cluster)
+    finally:
+        trial.traffic.closed.set()
+        cluster.stop()
+        if not trial.seen["failed"]:
+            shutil.rmtree(top)
+        elif not options.keep_data:
+            shutil.rmtree(cluster.disks)
+    trial.seen["acknowledged writes"] = sum(model.acknowledged for model in trial.models)
+    return trial
+
+
+class Parser(argparse.ArgumentParser):
+    def error(self, message: str) -> NoReturn:
+        self.exit(2, f"soak: {message} (-h lists the options)\n")
+
+
+def parse_options() -> argparse.Namespace:
+    parser = Parser(prog="tests/soak.sh", description=__doc__)
+    add = parser.add_argument
+    add("--build", type=Path, default=Path("build"), metavar="DIR", help="the programs (build)")
+    add("-m", "--mode", nargs="+", choices=REPLICAS, default=list(REPLICAS), metavar="MODE",
+        help="modes that take turns (all)")
+    add("--layout", choices=LAYOUTS, help="oskr-cluster, or a process per node (drawn)")
+    add("--minutes", type=float, help="end the load after this time (2, unless --seeds is given)")
+    add("--seed", type=int, default=random.randrange(1000000), help="the first seed (random)")
+    add("--seeds", type=int, metavar="N", help="run this many seeds, each on a new store")
+    add("--rounds", type=int, metavar="N", help="rounds per seed (drawn, 1 to 8)")
+    add("--load", nargs="+", choices=LOADS, metavar="NAME", help="some of: " + " ".join(LOADS))
+    add("--event", nargs="+", choices=EVENTS, metavar="NAME", help="some of: " + " ".join(EVENTS))
+    add("--bound", type=float, default=5, metavar="S", help="seconds a client may wait (5)")
+    add("--app-memory", type=int, metavar="MIB", help="size of the store; loads scale with it (256)")
+    add("--capacity", action="store_true", help="fill, overwrite, kill and read back one store "
+        "per mode, instead of running rounds")
+    add("--keep-going", action="store_true", help="go on with the next seed after a failure")
+    add("--keep-data", action="store_true", help="keep a failed store's data beside its logs")
+    options = parser.parse_args()
+    for name in ("minutes", "seeds", "rounds", "bound", "app_memory"):
+        if getattr(options, name) is not None and not getattr(options, name) > 0:
+            parser.error(f"--{name.replace('_', '-')} must be positive")
+    for program in ("cluster", "replica", "client", "switch", "data"):
+        if not (options.build / f"oskr-{program}").exists():
+            parser.error(f"{options.build} has no oskr-{program}: build it, or give --build")
+    if options.capacity and not options.seeds:
+        options.seeds = len(options.mode)
+    options.minutes = options.minutes or (float("inf") if options.seeds else 2)
+    return options
+
+
+def main() -> int:
+    options = parse_options()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    deadline = time.monotonic() + 60 * options.minutes
+    seen: Counter[str] = Counter()
+    longest_wait_s = 0.0
+    with tempfile.TemporaryDirectory(prefix="oskr-clock-") as folder:
+        # Built here, so that --build can name a release that does not have it.
+        options.clock_library = Path(folder) / "clock.so"
+        subprocess.run(["cc", "-D_GNU_SOURCE", "-O2", "-shared", "-fPIC", "-o",
+                        options.clock_library, Path(__file__).with_name("clock.c")], check=True)
+        for seed in itertools.islice(itertools.count(options.seed), options.seeds):
+            trial = run_seed(seed, deadline, options)
+            seen += trial.seen
+            longest_wait_s = max(longest_wait_s, trial.traffic.longest_wait_s)
+            if time.monotonic() > deadline or (seen["failed"] and not options.keep_going):
+                break
+    passed, failed = seen.pop("passed", 0), seen.pop("failed", 0)
+    print("soak:", ", ".join(f"{count} {name}" for name, count in sorted(seen.items())))
+    print(f"soak: {passed} seeds passed, {failed} failed; longest wait {longest_wait_s:.2f} s")
+    if seen["rounds without digests"]:
+        print("soak: FAILED to compare replicas: this build's telemetry has no state_digest")
+    return int(failed + seen["rounds without digests"] > 0)
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit(130)

@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Client threads that reconnect after restarts, and the watch on how long they wait."""
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from cluster import Cluster, Failure, need
+from models import AnswerLost
+from resp import Connection
+
+Task = Callable[[Connection], Any]  # called again while it returns something true
+
+
+class Traffic:
+    def __init__(self, cluster: Cluster, bound_s: float) -> None:
+        self.cluster = cluster
+        self.bound_s = bound_s
+        self.healthy_since: float | None = time.monotonic()  # None: no answer is owed
+        self.longest_wait_s = 0.0
+        self.links: set[Connection] = set()
+        self.errors: list[Exception] = []
+        self.closed = threading.Event()
+        threading.Thread(target=self.watch, daemon=True).start()
+
+    def spawn(self, task: Task) -> threading.Thread:
+        thread = threading.Thread(target=self.serve, args=[task], daemon=True)
+        thread.start()
+        return thread
+
+    def run(self, tasks: Sequence[Task]) -> None:
+        """Runs the tasks to their end, a few at a time."""
+        for first in range(0, len(tasks), 16):
+            self.join([self.spawn(task) for task in tasks[first:first + 16]])
+
+    def join(self, threads: list[threading.Thread]) -> None:
+        self.wait(lambda: not any(thread.is_alive() for thread in threads))
+
+    def wait(self, done: Callable[[], object], seconds: float = float("inf")) -> bool:
+        """Waits for `done`, raising whatever fails meanwhile. False: the time ran out."""
+        deadline = time.monotonic() + seconds
+        while True:
+            result = bool(done())
+            self.cluster.check_alive()
+            if self.errors:
+                raise self.errors[0]
+            if result or time.monotonic() >= deadline:
+                return result
+            time.sleep(0.01)
+
+    def sleep(self, seconds: float) -> None:
+        self.wait(lambda: False, seconds)
+
+    @contextlib.contextmanager
+    def outage(self, really: bool = True) -> Iterator[None]:
+        """A time without a healthy quorum or a front end. Answers must still be right."""
+        outermost = really and self.healthy_since is not None
+        if outermost:
+            self.healthy_since = None
+        yield
+        if outermost:
+            self.healthy_since = time.monotonic()
+
+    def serve(self, task: Task) -> None:
+        try:
+            while not self.closed.is_set() and not self.attempt(task):
+                time.sleep(0.1)
+        except Exception as error:  # raised again by wait(), in the main thread
+            self.errors.append(error)
+
+    def attempt(self, task: Task) -> bool:
+        port = self.cluster.port
+        if port == 0:
+            return False
+        try:
+            with Connection(port, None) as link:
+                self.links.add(link)
+                try:
+                    while task(link):
+                        pass
+                finally:
+                    self.links.remove(link)
+            return True
+        except ConnectionError as error:
+            time.sleep(0.2)  # if the front end crashed, that is the better report
+            need(self.cluster.port != port, f"a running front end dropped a client: {error}")
+        except AnswerLost:
+            pass
+        return False
+
+    def watch(self) -> None:
+        while not self.closed.wait(0.05):
+            now, healthy_since = time.monotonic(), self.healthy_since
+            if healthy_since is None:
+                continue
+            oldest = min((link.waiting_since or now for link in self.links.copy()), default=now)
+            wait_s = now - max(oldest, healthy_since)
+            self.longest_wait_s = max(self.longest_wait_s, wait_s)
+            if wait_s > self.bound_s:
+                self.errors.append(Failure(
+                    f"stall: a healthy quorum left a client waiting for {self.bound_s:g} s"))
+                return

@@ -46,6 +46,8 @@ RULES = [
      "the view that a replica is in"),
     ("/oskr/view", NODE + r"/position", "oskr_position", "gauge",
      "batches that a replica has executed"),
+    ("/oskr/view", NODE + r"/state_digest", "oskr_state_digest", "gauge",
+     "digest of a replica's state at the last checkpoint that it executed"),
     ("/oskr/view", NODE + r"/life", "oskr_life", "text", "1 for what a replica is in now"),
     ("/oskr/latency", r"(?P<name>p\d+|min|max)_ns", "oskr_latency_{}_seconds", "gauge",
      "latency of the operations that were measured"),

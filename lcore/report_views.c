@@ -40,6 +40,16 @@ node_kind(const struct cluster *c, const struct node *node, uint32_t *number)
 	return node->is_replica ? "replica" : "client";
 }
 
+/* Of the state at the last checkpoint executed: 48 bits, which a double holds exactly. */
+static uint64_t
+state_digest_prefix(const struct replica *r)
+{
+	uint64_t prefix = 0;
+	for (size_t i = 0; i < 6; i++)
+		prefix = prefix << 8 | READ(r->digest32[i]);
+	return prefix;
+}
+
 void
 report_fill_view(void *self, struct telemetry_rows *rows)
 {
@@ -57,6 +67,8 @@ report_fill_view(void *self, struct telemetry_rows *rows)
 			    "replica_%u/instance_%u/view", node->index, k);
 		telemetry_number(
 		    rows, READ(node_replica(node)->position), "replica_%u/position", node->index);
+		telemetry_number(rows, state_digest_prefix(node_replica(node)),
+		    "replica_%u/state_digest", node->index);
 	}
 }
 

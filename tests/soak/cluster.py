@@ -158,7 +158,7 @@ class Cluster:
             del self.running[name]
             # A front end exits with 1 if it leaves commands unanswered.
             unanswered = status == 1 and "commands have none" in process.output()
-            need(status in (0, -signal.SIGKILL) or unanswered, process.last_words())
+            need(how == signal.SIGKILL or status == 0 or unanswered, process.last_words())
 
     def check_alive(self) -> None:
         for process in self.running.values():

@@ -176,7 +176,8 @@ class Strings(Model):
             if not self.shape.copies:
                 self.send(link, keys, version)
                 if version != ABSENT and link.skip(b"+OK\r\n" * len(keys)):
-                    self.versions[keys.start:keys.stop:keys.step] = array("I", [version]) * len(keys)
+                    written = slice(keys.start, keys.stop, keys.step)
+                    self.versions[written] = array("I", [version]) * len(keys)
                     self.acknowledged += len(keys)
                     return
             for key in keys:
@@ -214,7 +215,9 @@ class Strings(Model):
         if self.shape.sparse:
             commands = [["SETRANGE", first, offset, value[:TAG_SIZE]]
                         for offset in (len(value) - TAG_SIZE, 0)]
-        return transact(link, [*commands, *[["COPY", first, name, "REPLACE"] for name in rest]])
+        for name in rest:
+            commands.append(["COPY", first, name, "REPLACE"])
+        return transact(link, commands)
 
     def read(self, link: Connection, keys: range) -> None:
         get, bulk = b"*2\r\n$3\r\nGET\r\n" + self.word, b"$%d\r\n%%s\r\n" % self.shape.size

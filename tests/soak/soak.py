@@ -100,7 +100,7 @@ def save_telemetry(cluster: Cluster) -> None:
     for name, process in cluster.running.items():
         process.child.send_signal(signal.SIGCONT)
         with contextlib.suppress(OSError, ValueError):
-            rows = {what: process.telemetry(f"/oskr/{what}") for what in ("view", "shards", "stats")}
+            rows = {key: process.telemetry(f"/oskr/{key}") for key in ("view", "shards", "stats")}
             (cluster.top / f"{name}.json").write_text(json.dumps(rows, indent=1))
 
 
@@ -121,7 +121,8 @@ def run_seed(seed: int, deadline: float, options: argparse.Namespace) -> Trial:
     cluster = Cluster(options.build, top, mode, layout)
     cluster.options = ["--app-memory", str(options.app_memory)] * bool(options.app_memory)
     clocks_install(cluster, options.clock_library)
-    trial = Trial(cluster, (options.app_memory or DEFAULT_MEMORY_MIB) * MIB, options.bound, deadline)
+    memory = (options.app_memory or DEFAULT_MEMORY_MIB) * MIB
+    trial = Trial(cluster, memory, options.bound, deadline)
     try:
         trial.start()
         (capacity if options.capacity else rounds)(trial, seed, options)
@@ -165,7 +166,7 @@ def parse_options() -> argparse.Namespace:
     add("--load", nargs="+", choices=LOADS, metavar="NAME", help="some of: " + " ".join(LOADS))
     add("--event", nargs="+", choices=EVENTS, metavar="NAME", help="some of: " + " ".join(EVENTS))
     add("--bound", type=float, default=5, metavar="S", help="seconds a client may wait (5)")
-    add("--app-memory", type=int, metavar="MIB", help="size of the store; loads scale with it (256)")
+    add("--app-memory", type=int, metavar="MIB", help="store size; loads scale with it (256)")
     add("--capacity", action="store_true", help="fill, overwrite, kill and read back one store "
         "per mode, instead of running rounds")
     add("--keep-going", action="store_true", help="go on with the next seed after a failure")

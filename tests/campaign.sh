@@ -117,6 +117,12 @@ fi
 mkdir -p "$folder"
 $resume || rm -f "$folder"/*.log
 modes=$(tr ' ' '\n' <<<"${modes:-$("$program" --modes)}")
+# Presets that would inject nothing in a mode.
+declare -A skipped
+for mode in $modes; do
+	skipped[$mode]=" $(comm -23 <("$program" -m pbft --presets | sort) \
+		<("$program" -m "$mode" --presets | sort) | tr '\n' ' ')"
+done
 export DEADLINE=$((EPOCHSECONDS + minutes * 60)) CHUNK_SECONDS=1800
 # A third of HotStuff's time goes into the invariants within nodes, which mostly stay broken.
 AUDIT_EVERY=4
@@ -156,6 +162,7 @@ rounds()
 		count=$((last - from + 1 < chunk ? last - from + 1 : chunk))
 		for mode in $modes; do
 			for preset in $presets; do
+				[[ ${skipped[$mode]} != *" $preset "* ]] || continue
 				echo "$program $folder $mode $preset $from $count"
 			done
 		done

@@ -184,7 +184,7 @@ views_fail(struct sim *sim, uint64_t senders, uint32_t types, uint64_t count)
 	for (uint64_t i = 0; i < count * LEAPS_PER_VIEW && sim->view_common < first + count; i++) {
 		if (sim->oracle.answered == sim->operations && i < LONG_OPERATIONS)
 			ask(sim, CLIENTS);
-		sim_clocks_leap(sim, 32 * TIMEOUT_NS);
+		sim_clocks_leap(sim, everybody(sim), 32 * TIMEOUT_NS);
 		elapse(sim, 3 * MS);
 	}
 	stop(sim, loss);

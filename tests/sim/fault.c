@@ -63,6 +63,9 @@ static const char *const names[FAULT_KINDS_COUNT] = {
     [FAULT_DAMAGE] = "damaged-disk",
     [FAULT_SLOW_DISK] = "slow-disk",
     [FAULT_WALL_CLOCK] = "wall-clock",
+    [FAULT_BROKEN_DISK] = "broken-disk",
+    [FAULT_LEAPS] = "leaps",
+    [FAULT_RERUN] = "rerun",
     [FAULT_MESSAGE_LOST] = "message-lost",
     [FAULT_MESSAGE_DUPLICATED] = "message-duplicated",
     [FAULT_MESSAGE_CORRUPTED] = "message-corrupted",
@@ -78,6 +81,8 @@ static const char *const preset_names[PRESETS_COUNT] = {
     [PRESET_POWER] = "power",
     [PRESET_DISK] = "disk",
     [PRESET_ALL] = "all",
+    [PRESET_SWARM] = "swarm",
+    [PRESET_SWARM_LIES] = "swarm-lies",
 };
 
 static const char *const cue_names[CUES_COUNT] = {
@@ -86,6 +91,12 @@ static const char *const cue_names[CUES_COUNT] = {
     [CUE_LEFT] = "left",
     [CUE_EXECUTED] = "executed",
     [CUE_FETCHED] = "fetched",
+    [CUE_SENT] = "sent",
+    [CUE_WRITTEN] = "written",
+    [CUE_ANSWERED] = "answered",
+    [CUE_STABLE] = "stable",
+    [CUE_FETCHING] = "fetching",
+    [CUE_LOADED] = "loaded",
 };
 
 const char *

@@ -68,8 +68,11 @@ enum fault_kind {
 	FAULT_POWER,
 	/* The same, and their disks are damaged (disk_damage.h). */
 	FAULT_DAMAGE,
-	FAULT_SLOW_DISK,  /* a write takes `amount` ns, or up to twice that */
-	FAULT_WALL_CLOCK, /* the time of day is off by `amount` us, in two's complement */
+	FAULT_SLOW_DISK,   /* a write takes `amount` ns, or up to twice that */
+	FAULT_WALL_CLOCK,  /* the time of day is off by `amount` us, in two's complement */
+	FAULT_BROKEN_DISK, /* writes fail; the replica is restarted when it ends */
+	FAULT_LEAPS, /* of a swarm: timer clocks leap ahead `amount` times, so views pass quickly */
+	FAULT_RERUN, /* a liar replays sequences of old messages: lie_rerun.c */
 	/* One message: the amount-th of the link from `from` to `to`. */
 	FAULT_MESSAGE_LOST,
 	FAULT_MESSAGE_DUPLICATED,
@@ -80,6 +83,12 @@ enum fault_kind {
 /* The amount of a FAULT_PARTIAL_VECTOR that is always there, and leaves signatures alone. */
 enum { FAULT_VECTORS_ONLY = 1001 };
 
+/* In a swarm's masks of nodes: whoever has this role when the fault begins, or the lie is told. */
+#define ROLE_LEADER  (UINT64_C(1) << 60)
+#define ROLE_ACTOR   (UINT64_C(1) << 61) /* gave the cue */
+#define ROLE_PEER    (UINT64_C(1) << 62) /* receives the message that was the cue */
+#define ROLE_BACKUPS (UINT64_C(1) << 63) /* of lies alone */
+
 /* What a step waits for. */
 enum fault_cue {
 	CUE_TIME,      /* nothing but its start */
@@ -87,6 +96,13 @@ enum fault_cue {
 	CUE_LEFT,      /* correct replicas are in different views */
 	CUE_EXECUTED,  /* more was executed than when the step before began */
 	CUE_FETCHED,   /* and a state was fetched since then */
+	/* Of a swarm alone, where the three above are any one replica's, too. */
+	CUE_SENT,     /* a message leaves, preferably of a rare type */
+	CUE_WRITTEN,  /* a write is submitted or completes */
+	CUE_ANSWERED, /* a client has an answer */
+	CUE_STABLE,   /* a checkpoint becomes stable */
+	CUE_FETCHING, /* a state transfer begins */
+	CUE_LOADED,   /* up to eight checkpoint intervals were served at full speed */
 	CUES_COUNT,
 };
 
@@ -127,6 +143,8 @@ enum preset {
 	PRESET_POWER,	  /* replicas with a disk: of one, and of all at once */
 	PRESET_DISK,	  /* the same, and disks are damaged */
 	PRESET_ALL,
+	PRESET_SWARM,	   /* any subset of all faults but lies, on cues (swarm.h) */
+	PRESET_SWARM_LIES, /* the same, with liars that cooperate */
 	PRESETS_COUNT,
 };
 
@@ -185,6 +203,12 @@ uint32_t partition_count(uint32_t nodes_count, uint32_t quorum);
 void partition_at(uint32_t nodes_count, uint32_t quorum, uint32_t index, uint64_t parts[3]);
 
 static inline bool
+preset_is_swarm(enum preset preset)
+{
+	return preset == PRESET_SWARM || preset == PRESET_SWARM_LIES;
+}
+
+static inline bool
 fault_is_message(enum fault_kind kind)
 {
 	return kind >= FAULT_MESSAGE_LOST;
@@ -194,7 +218,7 @@ static inline bool
 fault_is_lie(enum fault_kind kind)
 {
 	return (kind >= FAULT_SILENT && kind <= FAULT_TWIN) ||
-	       (kind >= FAULT_CERTIFICATE && kind <= FAULT_INVENT);
+	       (kind >= FAULT_CERTIFICATE && kind <= FAULT_INVENT) || kind == FAULT_RERUN;
 }
 
 /* Replicas may lose all that they know. */

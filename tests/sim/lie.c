@@ -79,6 +79,7 @@ lie_remember(struct sim_node *node, struct packet *packet)
 	uint32_t at = node->old_count;
 	if (packet->size < sizeof(struct message_header))
 		return;
+	lie_rerun_note(node->sim, packet);
 	if (at < SIM_OLD_MAX) {
 		node->old_count++;
 	} else {
@@ -208,28 +209,51 @@ hide_shows(const struct fault *f, uint16_t to, uint64_t word)
 	return (mask >> to & 1) != 0 && (mask & ((1ull << to) - 1)) == 0;
 }
 
+/* The receivers of a lie. Roles are those of the message's own view. */
+static uint64_t
+deceived(const struct sim *sim, const struct fault *f, const struct message_header *h)
+{
+	const struct sim_knowledge *known = sim->config->protocol.known;
+	if ((f->to != ROLE_LEADER && f->to != ROLE_BACKUPS) || known->leader == NULL)
+		return f->to;
+	uint16_t instance = (uint16_t)(h->instance % sim->options.instances);
+	uint64_t leader = 1ull << known->leader(&sim->plan.protocol, instance, h->view);
+	uint64_t correct = ((1ull << sim->replicas_count) - 1) & ~sim->liars;
+	return correct & (f->to == ROLE_LEADER ? leader : ~leader);
+}
+
+/* What a lie is drawn by. Liars that share a fault tell the same lie about a view and slot. */
+static uint64_t
+occasion(const struct sim_node *node, const struct fault *f, const struct message_header *h)
+{
+	if (!preset_is_swarm(node->sim->config->preset) || __builtin_popcountll(f->from) == 1)
+		return node->sends << 8 | node->index;
+	return random_mix(h->view) ^ (h->proof == PROOF_COUNTER ? 0 : h->seq);
+}
+
 /* The lie that strikes this message on its way to `to`, if one does. */
 static const struct fault *
-lie_choose(struct sim_node *node, uint16_t to, uint8_t type, uint64_t *word)
+lie_choose(struct sim_node *node, uint16_t to, const struct message_header *h, uint64_t *word)
 {
 	struct sim *sim = node->sim;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
-		bool lie = fault_is_client(f->kind) ||
-			   (fault_is_lie(f->kind) && f->kind != FAULT_TWIN &&
-			       f->kind != FAULT_GENERATE && f->kind != FAULT_INVENT);
+		bool lie =
+		    fault_is_client(f->kind) ||
+		    (fault_is_lie(f->kind) && f->kind != FAULT_TWIN && f->kind != FAULT_GENERATE &&
+			f->kind != FAULT_INVENT && f->kind != FAULT_RERUN);
 		if (!lie || (f->from >> node->index & 1) == 0)
 			continue;
-		if ((f->to >> to & 1) == 0 && f->kind != FAULT_PARTIAL_VECTOR)
+		if ((deceived(sim, f, h) >> to & 1) == 0 && f->kind != FAULT_PARTIAL_VECTOR)
 			continue;
-		if (f->kind == FAULT_CENSOR || (f->type != 0 && f->type != type))
+		if (f->kind == FAULT_CENSOR || (f->type != 0 && f->type != h->type))
 			continue;
 		if (f->kind == FAULT_LATE) { /* amount: ns */
 			sim->report->faults[f->kind]++;
 			return f;
 		}
 		/* One draw for all receivers: those in the mask are told the same. */
-		*word = sim_draw(sim, 0x11e00ull << 8 | f->kind, node->sends << 8 | node->index);
+		*word = sim_draw(sim, 0x11e00ull << 8 | f->kind, occasion(node, f, h));
 		if (sim_chance(*word, f->amount)) {
 			*word = random_mix(*word);
 			sim->report->faults[f->kind]++;
@@ -294,8 +318,7 @@ lie_counted(struct sim_node *node, struct send *send)
 	struct lie_letter copy;
 	if (header->proof != PROOF_COUNTER || (send->flags & SEND_SEALED) != 0 || others == 0)
 		return;
-	const struct fault *f =
-	    lie_choose(node, (uint16_t)__builtin_ctzll(others), header->type, &word);
+	const struct fault *f = lie_choose(node, (uint16_t)__builtin_ctzll(others), header, &word);
 	if (f == NULL || f->kind == FAULT_SEQ || f->kind == FAULT_FORGE ||
 	    !lie_open(sim, &copy, header, header->size))
 		return;
@@ -389,7 +412,7 @@ static void
 lie_one(struct sim_node *node, const struct send *send, uint16_t to, struct packet *truth)
 {
 	uint64_t word = 0;
-	const struct fault *f = lie_choose(node, to, send->header->type, &word);
+	const struct fault *f = lie_choose(node, to, send->header, &word);
 	if (f != NULL) {
 		lie_deliver(node, to, f, lie_make(node, send, to, f, word), word);
 		return;
@@ -425,7 +448,7 @@ lie_send_large(struct sim_node *node, struct send *send)
 	for (uint64_t left = receivers; left != 0; left &= left - 1) {
 		uint16_t bit = (uint16_t)__builtin_ctzll(left);
 		uint16_t to = send->to == 0 ? client : sim_receiver(sim, bit);
-		const struct fault *f = lie_choose(node, to, send->header->type, &word);
+		const struct fault *f = lie_choose(node, to, send->header, &word);
 		if (f == NULL)
 			continue;
 		struct packet *p = lie_make(node, send, to, f, word);

@@ -23,4 +23,7 @@ struct workload *mix_open(const struct mix_config *config);
 /* Takes over `inner`. */
 struct workload *listener_open(struct oracle *oracle, struct workload *inner);
 
+/* mix_store.c: transactions of the store, for listener_open(). All clients share `shared_seen`. */
+struct workload *mix_store_open(const struct mix_config *config, uint64_t *shared_seen);
+
 #endif

@@ -243,7 +243,7 @@ time_fits(const struct oracle *o, const struct oracle_slot *s, uint64_t time_us)
 {
 	const struct protocol_config *config = &o->sim->plan.protocol;
 	uint64_t late_us = SIM_CLOCKS_APART_US;
-	if (!o->sim->config->timed || s->executed == 0 || !o->requests_bound)
+	if (!o->sim->config->timed || s->executed == 0 || !o->requests_bound || o->clock_behind)
 		return;
 	if (o->sim->liars != 0)
 		late_us += BATCH_TIME_AHEAD_US +

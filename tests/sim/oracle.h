@@ -90,7 +90,9 @@ struct oracle {
 	uint64_t head;		   /* the highest position that somebody executed */
 	struct content **contents; /* tentative: of each position */
 	uint64_t contents_capacity;
-	bool gaps; /* positions whose content nobody knows any more */
+	bool clock_behind;    /* a correct node had a time of day that was far behind */
+	uint64_t shared_seen; /* by the clients of mix_store.c */
+	bool gaps;	      /* positions whose content nobody knows any more */
 	struct votes votes;
 	uint64_t views_failed; /* that a replica of the core gave up, where views rotate; ... */
 	uint64_t views_failed_core;   /* ... though their leader is of the core, too; ... */

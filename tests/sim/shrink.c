@@ -3,6 +3,7 @@
 #include "shrink.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 /* Long failures get fewer tries: so many events in all. */
 enum { EVENTS_MAX = 50000000 };
@@ -13,6 +14,7 @@ struct shrinker {
 	uint64_t events;
 	uint32_t runs;
 	struct schedule trial;
+	const char *violation; /* a shorter schedule must break the same promise; empty: any */
 };
 
 static bool
@@ -28,7 +30,8 @@ fails(struct shrinker *s, const struct schedule *schedule)
 	s->events += report.events;
 	if (s->events > EVENTS_MAX)
 		s->runs_left = 0;
-	return report.failed;
+	return report.failed &&
+	       strncmp(report.violation, s->violation, strcspn(s->violation, ":")) == 0;
 }
 
 /* The schedule without items [first, end). */
@@ -120,7 +123,7 @@ spans_shrink(struct shrinker *s, struct schedule *best)
 uint32_t
 shrink(const struct sim_config *config, struct schedule *shortest, uint32_t runs_max)
 {
-	struct shrinker s = {.config = *config, .runs_left = runs_max};
+	struct shrinker s = {.config = *config, .runs_left = runs_max, .violation = ""};
 	struct sim_report report;
 	s.config.trace = NULL;
 	s.config.happened = NULL;
@@ -128,14 +131,17 @@ shrink(const struct sim_config *config, struct schedule *shortest, uint32_t runs
 	if (config->schedule == NULL) {
 		s.config.planned = shortest;
 		sim_run(&s.config, &report);
+		s.violation = report.violation;
 	} else {
 		schedule_copy(shortest, config->schedule);
 	}
 	s.config.planned = NULL;
 	items_shrink(&s, shortest);
-	messages_name(&s, shortest);
-	items_shrink(&s, shortest);
-	spans_shrink(&s, shortest);
+	if (!preset_is_swarm(config->preset)) {
+		messages_name(&s, shortest);
+		items_shrink(&s, shortest);
+		spans_shrink(&s, shortest);
+	}
 	schedule_free(&s.trial);
 	return s.runs;
 }

@@ -11,6 +11,7 @@
 
 #include "app_watch.h"
 #include "mix.h"
+#include "swarm.h"
 
 enum {
 	MS = 1000000,
@@ -20,6 +21,7 @@ enum {
 	QUIET_MS = 60 * 1000,	   /* and in which replicas must become equal, ... */
 	ASSEMBLY_MS = 10 * 1000,   /* and in which memory comes back */
 	QUIET_RETRIES = 200,	   /* ... with so many times a retry's interval */
+	QUIET_TIMEOUTS = 200,	   /* the same in view timeouts, where those suit the network */
 	VIEW_PATIENCE = 70, /* timeouts, which double up to six times, without a view change */
 	CHAIN_HOPS = 12,    /* from a request by its leader and four blocks to its reply; or by two
 			       instances in turn */
@@ -62,7 +64,7 @@ workload_make(struct sim *sim, uint16_t index)
 	struct workload_config plain = plan_workload(&sim->options, index, sim->clients_count);
 	struct random r;
 	char error[WORKLOAD_ERROR_SIZE];
-	if (config->workload != SIM_MIX) {
+	if (config->workload != SIM_MIX && config->workload != SIM_STORE) {
 		static const char *const names[] = {
 		    [SIM_NULL] = "null", [SIM_ECHO] = "echo", [SIM_OWN] = "own"};
 		plain.name = names[config->workload];
@@ -75,14 +77,17 @@ workload_make(struct sim *sim, uint16_t index)
 	uint32_t value_size_max = large ? VALUE_LARGE_SIZE : VALUE_SIZE;
 	if (config->value_size_max > 0)
 		value_size_max = config->value_size_max;
-	return mix_open(&(struct mix_config){
+	const struct mix_config mix = {
 	    .seed = config->seed,
 	    .slot_first = plain.slot_first,
 	    .slots_count = plain.slots_count,
 	    .keys_count = 1 + (uint32_t)random_below(&r, 12),
 	    .value_size_max = value_size_max,
 	    .result_size_max = value_size_max > VALUE_SIZE ? MIX_LARGE_SIZE : MIX_RESULT_SIZE,
-	});
+	};
+	if (config->workload == SIM_STORE)
+		return mix_store_open(&mix, &sim->oracle.shared_seen);
+	return mix_open(&mix);
 }
 
 static void
@@ -101,6 +106,8 @@ workloads_open(struct sim *sim)
 		input.result_size_max = workload_result_size_max(w);
 	}
 	plan_make(&sim->plan, &input);
+	if (preset_is_swarm(sim->config->preset))
+		swarm_capacities_draw(sim);
 	if (sim->config->workload == SIM_OWN) {
 		app_watch_open(sim);
 		sim->plan.executor.app = &app_watched;
@@ -146,10 +153,14 @@ schedule_make(struct sim *sim)
 	model.quorum = (uint16_t)(model.replicas_count - model.faults);
 	if (config->schedule != NULL)
 		schedule_copy(&sim->schedule, config->schedule);
+	else if (preset_is_swarm(config->preset))
+		swarm_schedule_draw(sim, &model);
 	else
 		schedule_draw(&sim->schedule, &model);
 	if (config->planned != NULL)
 		schedule_copy(config->planned, &sim->schedule);
+	if (preset_is_swarm(config->preset))
+		swarm_steps_take(sim);
 }
 
 /* Who lies, who must be live in the end, and whether bad messages are to be expected. */
@@ -241,7 +252,11 @@ arrive(struct sim *sim)
 	struct sim_node *node = &sim->nodes[a.to];
 	sim_note(sim, sim->now_ns ^ a.packet->hash ^ (uint64_t)a.to << 56);
 	sim->report->delivered++;
-	node_receive(node, a.packet);
+	uint32_t inbox_max = sim->around.inbox_max;
+	if (inbox_max != 0 && unit_of(node, a.packet)->inbox_count >= inbox_max)
+		packet_release(a.packet);
+	else
+		node_receive(node, a.packet);
 }
 
 static void
@@ -285,6 +300,8 @@ run_node(struct sim *sim, struct sim_node *node)
 			continue;
 		if (f->kind == FAULT_GENERATE)
 			lie_generate(node, f, sim->report->events);
+		else if (f->kind == FAULT_RERUN)
+			lie_rerun(node, f);
 		else if (f->kind == FAULT_INVENT && node->roused)
 			lie_invent(node, f, sim->report->events);
 	}
@@ -336,6 +353,15 @@ clients_quiet(const struct sim *sim)
 	return true;
 }
 
+/* The time that replicas have to recover, and to become equal. */
+static uint64_t
+settling_ns(const struct sim *sim)
+{
+	if (sim->around.bounded)
+		return (QUIET_TIMEOUTS + sim->config->grace) * sim->options.view_timeout_ns;
+	return QUIET_MS * (uint64_t)MS + QUIET_RETRIES * sim->options.retry_ns;
+}
+
 /* How far the log is, at whoever is furthest. */
 static uint64_t
 core_position(const struct sim *sim)
@@ -358,8 +384,8 @@ static void
 core_recover(struct sim *sim)
 {
 	uint64_t horizon_ns = sim->around.horizon_ns;
-	uint64_t patience_ns = QUIET_MS * (uint64_t)MS + QUIET_RETRIES * sim->options.retry_ns;
-	uint64_t end_ns = horizon_ns + patience_ns;
+	uint64_t patience_ns = settling_ns(sim);
+	uint64_t end_ns = (sim->now_ns > horizon_ns ? sim->now_ns : horizon_ns) + patience_ns;
 	uint64_t position = core_position(sim);
 	while (sim->now_ns < horizon_ns || sim_recovers(sim)) {
 		if (sim_event(sim, sim->now_ns < horizon_ns ? horizon_ns : end_ns))
@@ -482,7 +508,7 @@ leaders_ns(const struct sim *sim)
 static void
 core_settle(struct sim *sim)
 {
-	uint64_t quiet_ns = QUIET_MS * (uint64_t)MS + QUIET_RETRIES * sim->options.retry_ns;
+	uint64_t quiet_ns = settling_ns(sim);
 	uint64_t horizon_ns = sim->around.horizon_ns;
 	uint64_t end_ns = (sim->now_ns > horizon_ns ? sim->now_ns : horizon_ns) + quiet_ns;
 	while (sim->now_ns < horizon_ns || !core_equal(sim)) {
@@ -558,6 +584,8 @@ sim_loop(struct sim *sim)
 	}
 	if (sim->now_ns > sim->around.horizon_ns)
 		sim->report->settled_ns = sim->now_ns - sim->around.horizon_ns;
+	if (sim->around.bounded)
+		core_recover(sim);
 	core_settle(sim);
 	views_settle(sim);
 	memory_check(sim);
@@ -627,6 +655,8 @@ sim_close(struct sim *sim)
 	network_free(&sim->network);
 	oracle_close(&sim->oracle);
 	schedule_free(&sim->schedule);
+	schedule_free(&sim->cued);
+	lie_rerun_free(sim);
 	free(sim->explicit_keys);
 	free(sim->explicit_faults);
 	free(sim->scratch);
@@ -642,14 +672,14 @@ sim_run(const struct sim_config *config, struct sim_report *report)
 	mallopt(M_MMAP_THRESHOLD, MAPPED_SIZE);
 	memset(&sim, 0, sizeof(sim));
 	memset(report, 0, sizeof(*report));
-	sim.config = config;
+	sim.config = preset_is_swarm(config->preset) ? swarm_configure(config) : config;
 	sim.report = report;
 	sim.hash = config->seed;
 	if (setjmp(sim.escape) == 0) {
 		sim_running = &sim;
 		sim_open(&sim);
-		if (config->drive != NULL)
-			config->drive(&sim);
+		if (sim.config->drive != NULL)
+			sim.config->drive(&sim);
 		sim_loop(&sim);
 	}
 	sim_running = NULL;

@@ -121,7 +121,7 @@ struct sim_protocol {
 	const struct sim_knowledge *known; /* never NULL */
 };
 
-enum sim_workload { SIM_MIX, SIM_NULL, SIM_ECHO, SIM_OWN };
+enum sim_workload { SIM_MIX, SIM_NULL, SIM_ECHO, SIM_OWN, SIM_STORE };
 
 /* Settings of a protocol; where a configuration has none, they are drawn from the seed. Those
    that are 0 stay as the options have them. */
@@ -144,6 +144,8 @@ struct sim_surroundings {
 	uint64_t answered_ns; /* after it: by then all must be answered; 0: 300 s */
 	uint16_t client_nodes;
 	uint64_t disk_ns;    /* the least time of a write; 0: drawn */
+	uint32_t inbox_max;  /* datagrams in a receive queue; 0: SIM_INBOX_MAX */
+	bool clocks_reset;   /* a restart sets the timer clock anew */
 	bool polls_back_off; /* idle replicas poll their disks less and less often */
 	bool bounded; /* timeouts suit the network and the disks, so sim_service.c judges the run */
 };
@@ -191,8 +193,9 @@ struct sim_config {
 	void (*drive)(struct sim *sim);
 	uint64_t grace; /* view timeouts added to the service bound, to tell slow from stuck */
 	enum sim_draws draws;
-	bool timed; /* clients ask for the time, and replicas differ about it */
-	bool drawn; /* sizes that the options leave open are drawn from the seed */
+	bool timed;	 /* clients ask for the time, and replicas differ about it */
+	bool drawn;	 /* sizes that the options leave open are drawn from the seed */
+	bool conditions; /* they are counted: conditions.h */
 	bool real_crypto;
 	FILE *trace;			 /* NULL: none */
 	const struct schedule *schedule; /* NULL: drawn from the seed */
@@ -281,6 +284,7 @@ struct sim_node {
 	uint64_t wall_offset_us; /* by FAULT_WALL_CLOCK */
 	uint64_t disk_ns;	 /* by FAULT_SLOW_DISK; 0: the run's usual speed */
 	uint32_t idle_count;	 /* bursts in a row that did nothing */
+	bool disk_broken;	 /* by FAULT_BROKEN_DISK */
 	bool voted;		 /* it has sent a proposal or a vote */
 	bool damaged_ever;	 /* damage may go unnoticed until a later start */
 	bool wrote;		 /* its last burst submitted or completed a write */
@@ -326,7 +330,18 @@ struct sim_service {
 	uint64_t impaired;    /* nodes that are up but may be unable to lead, mask */
 };
 
+enum { SIM_RERUN_TYPES = MESSAGE_PROTOCOL + 32, SIM_RERUN_AGES = 8 };
+
+/* The messages that all liars have collected: lie_rerun.c. */
+struct sim_reruns {
+	struct packet *packets[SIM_RERUN_TYPES][SIM_RERUN_AGES];
+	uint64_t counts[SIM_RERUN_TYPES];
+	uint64_t next_ns; /* the earliest time of the next replay */
+};
+
 struct sim {
+	struct sim_reruns reruns;
+	struct schedule cued; /* a swarm's steps, which join `schedule` as they begin */
 	struct sim_service service;
 	const struct sim_config *config;
 	struct sim_report *report;
@@ -469,8 +484,8 @@ uint64_t node_clock(const struct sim_node *node);
 uint64_t node_wall_us(const struct sim_node *node);
 uint64_t node_clock_at(const struct sim_node *node, uint64_t local_ns);
 void node_clock_set(struct sim_node *node, uint64_t rate, uint64_t jump_ns);
-/* Moves the timer clocks of all nodes forward, as if all had been suspended for so long. */
-void sim_clocks_leap(struct sim *sim, uint64_t leap_ns);
+/* Moves the timer clocks of a mask of nodes forward, as if they had been suspended for so long. */
+void sim_clocks_leap(struct sim *sim, uint64_t nodes, uint64_t leap_ns);
 /* Large messages that are being put together. */
 uint32_t node_assemblies(const struct sim_node *node);
 /* The highest view that a replica's machines are in. */
@@ -594,6 +609,10 @@ bool lie_is_roused(const struct sim_node *node, const struct datagram *list, uin
 /* What the liar sent or saw before, of a type; NULL: none. `word` chooses. */
 const struct packet *lie_old(const struct sim_node *node, uint8_t type, uint64_t word);
 void lie_remember(struct sim_node *node, struct packet *packet);
+/* lie_rerun.c: collects a message that a liar has seen; replays what is due; releases all. */
+void lie_rerun_note(struct sim *sim, struct packet *packet);
+void lie_rerun(struct sim_node *node, const struct fault *fault);
+void lie_rerun_free(struct sim *sim);
 
 /* ---- sim_trace.c ---------------------------------------------------------- */
 

@@ -125,7 +125,7 @@ proofs_draw(struct sim *sim, struct random *r)
 	static const enum auth replies[] = {AUTH_MAC, AUTH_MAC, AUTH_SIGN, AUTH_BATCH, AUTH_NONE};
 	enum preset preset = sim->config->preset;
 	bool honest = preset == PRESET_NONE || preset == PRESET_LOSS || preset == PRESET_CRASH ||
-		      preset == PRESET_POWER || preset == PRESET_DISK;
+		      preset == PRESET_POWER || preset == PRESET_DISK || preset == PRESET_SWARM;
 	struct options *o = &sim->options;
 	enum auth auth = random_below(r, 3) == 0 ? AUTH_SIGN : AUTH_MAC;
 	enum auth request = requests[random_below(r, honest ? 4 : 3)];

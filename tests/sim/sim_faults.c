@@ -5,6 +5,8 @@
 #include "crypto/usig.h"
 #include "sim.h"
 
+enum { STREAM_RESET = 0xc10c, FAILING_PPM = 300000 };
+
 /* Would this fault leave more than f replicas without what they promised? */
 static bool
 amnesia_refused(const struct sim *sim, const struct fault *f)
@@ -31,6 +33,11 @@ static void
 node_restart(struct sim_node *node)
 {
 	struct sim *sim = node->sim;
+	if (sim->around.clocks_reset && (node->unplugged || node->forgets)) {
+		/* Any reading within some hours: earlier than before, or later. */
+		node->clock_base_ns = sim_draw(sim, STREAM_RESET, sim->now_ns + node->index) >> 20;
+		node->clock_since_ns = sim->now_ns;
+	}
 	if (node->unplugged && !node->forgets) {
 		node_resume(node);
 		if (node->replica->archive.lost) {
@@ -57,6 +64,19 @@ node_restart(struct sim_node *node)
 	trace_note(sim, "node %u is up%s", node->index, node->recovering ? ", without memory" : "");
 }
 
+/* A replica whose disk has failed stays silent, so the repair includes a restart. */
+static void
+disk_follow(struct sim_node *node, bool broken)
+{
+	if (!broken && node->disk_broken) {
+		node->unplugged = true;
+		node_down(node);
+	}
+	if (broken != node->disk_broken)
+		node->disk->options.failing_ppm = broken ? FAILING_PPM : 0;
+	node->disk_broken = broken;
+}
+
 /* What the faults that are active now make of a node. */
 static void
 node_follow(struct sim_node *node)
@@ -65,6 +85,7 @@ node_follow(struct sim_node *node)
 	bool down = false;
 	bool paused = false;
 	uint64_t rate = SIM_RATE_ONE;
+	bool broken = false;
 	uint64_t disk_ns = 0;
 	node->wall_offset_us = 0;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
@@ -80,12 +101,16 @@ node_follow(struct sim_node *node)
 		node->forgets |= f->kind == FAULT_AMNESIA || (unplugged && node->sequencer != NULL);
 		paused |= f->kind == FAULT_PAUSE;
 		rate = f->kind == FAULT_CLOCK_RATE ? f->amount : rate;
+		broken |= f->kind == FAULT_BROKEN_DISK;
+		sim->oracle.clock_behind |= f->kind == FAULT_WALL_CLOCK && (int64_t)f->amount < 0;
 		disk_ns = f->kind == FAULT_SLOW_DISK ? f->amount : disk_ns;
 		node->wall_offset_us += f->kind == FAULT_WALL_CLOCK ? f->amount : 0;
 	}
 	if (disk_ns != node->disk_ns && node->disk != NULL)
 		node->disk->options.latency_ns = disk_ns != 0 ? disk_ns : node_disk_ns(sim);
 	node->disk_ns = disk_ns;
+	if (node->disk != NULL)
+		disk_follow(node, broken);
 	if (rate != node->clock_rate)
 		node_clock_set(node, rate, 0);
 	if (down && node->up)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "sim.h"
+#include "swarm.h"
 
 enum { TAIL_FACTOR = 20, FLIPS_MAX = 3 };
 
@@ -227,6 +227,8 @@ link_pass(struct sim *sim, uint16_t from, uint16_t to, struct packet *packet)
 	struct fate fate = {0};
 	struct sim_passage passage = {.from = from, .to = to, .packet = packet, .copies = 1};
 	uint64_t ordinal = sim->link_sent[from][to]++;
+	if (sim->cued.count > 0)
+		swarm_sent(sim, &passage);
 	if (sim->config->script != NULL) {
 		if (!sim->config->script->message(sim->config->script->self, sim, &passage))
 			fate.why = "taken";

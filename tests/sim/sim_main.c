@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "app_watch.h"
+#include "conditions.h"
 #include "engine/app_file.h"
 #include "plot.h"
 #include "quorum.h"
@@ -25,6 +26,7 @@ enum {
 	SHRINK_RUNS = 1000,
 	OPERATIONS_FIRST = 300,
 	DRAWS_VERSION = 2,
+	FAULTLESS_RUNS = 10, /* so many without a fault are no accident */
 	EXIT_USAGE = 2,
 };
 
@@ -41,6 +43,7 @@ struct command {
 	char *engine[ARGUMENTS_MAX]; /* for the engine's parser */
 	int engine_count;
 	bool mode_given;
+	bool lists_presets;
 	bool disk;
 	char text[LINE_SIZE];	  /* the command line that reproduces, without the seed */
 	struct schedule schedule; /* of --replay */
@@ -80,11 +83,13 @@ static const char usage[] =
     "                       (with --app: pbft)\n"
     "      --app FILE.so    your own application (docs/applications.md): where replicas\n"
     "                       differ after the same operation, that one is named\n"
-    "  -w, --workload NAME  mix (all key-value operations), null or echo (mix)\n"
+    "  -w, --workload NAME  mix (all key-value operations), store (transactions of the\n"
+    "                       Redis store), null or echo (mix)\n"
     "      --faults PRESET  none, loss (network, clocks), crash (and nodes), byzantine\n"
     "                       (network, liars), twins, plots (restarts in turn, former\n"
     "                       lives), power (of replicas with a disk), disk (that is\n"
-    "                       damaged, too), or all (all)\n"
+    "                       damaged, too), all, swarm (any subset of faults, on cues, with\n"
+    "                       small capacities), or swarm-lies (and liars) (all)\n"
     "      --plot NAME      of --faults plots, this one alone: turns, former-life, stages,\n"
     "                       stages-lies, aside, divided or silent\n"
     "      --disk           replicas have a disk, as with oskr-cluster --data; crash and\n"
@@ -109,11 +114,13 @@ static const char usage[] =
     "      --first K        from seed K on (1)\n"
     "      --steps N        events at most in a run: more is a failure (3000000)\n"
     "      --audit-every N  look at the invariants within nodes once in N bursts (1)\n"
+    "      --grace N        of a swarm: allow N more view timeouts without service (0)\n"
     "      --until-failure  end with the first seed that fails\n"
     "\n"
     "What is shown:\n"
     "      --trace          every message of the run\n"
     "      --quiet          no line for each run, only failures and the summary\n"
+    "      --conditions     how often something was full, dropped or given up\n"
     "      --no-shrink      do not look for the shortest schedule of a failure\n"
     "      --record FILE    of a failure: write the shortest schedule that fails; of one\n"
     "                       good seed: the whole schedule\n"
@@ -126,10 +133,12 @@ static const char usage[] =
     "      --break NAME     of sim-mutants: break this rule of a protocol\n"
     "      --rules          of sim-mutants: list them, each with its mode\n"
     "      --modes          list the modes\n"
+    "      --presets        list the values of --faults that apply to the mode\n"
     "  -h, --help           this text\n"
     "      --version        the version\n"
     "\n"
-    "Exit status: 0 every run kept every promise; 1 one did not; 2 usage.\n";
+    "Exit status: 0 every run kept every promise; 1 one did not, or ten runs and more\n"
+    "met no fault of their preset; 2 usage.\n";
 
 enum {
 	KEY_SEED = 256,
@@ -156,6 +165,9 @@ enum {
 	KEY_RULES,
 	KEY_UNTIL_FAILURE,
 	KEY_MODES,
+	KEY_PRESETS,
+	KEY_GRACE,
+	KEY_CONDITIONS,
 	KEY_VERSION,
 	KEY_ENGINE, /* and on: options that the engine's parser takes */
 };
@@ -187,6 +199,9 @@ static const struct option longs[] = {
     {"rules", no_argument, NULL, KEY_RULES},
     {"until-failure", no_argument, NULL, KEY_UNTIL_FAILURE},
     {"modes", no_argument, NULL, KEY_MODES},
+    {"presets", no_argument, NULL, KEY_PRESETS},
+    {"grace", required_argument, NULL, KEY_GRACE},
+    {"conditions", no_argument, NULL, KEY_CONDITIONS},
     {"help", no_argument, NULL, 'h'},
     {"version", no_argument, NULL, KEY_VERSION},
     {"replicas", required_argument, NULL, 'n'},
@@ -245,14 +260,15 @@ number_parse(const char *name, const char *text, uint64_t *number)
 static bool
 workload_parse(struct command *c, const char *text)
 {
-	static const char *const names[] = {"mix", "null", "echo"};
+	static const char *const names[] = {"mix", "null", "echo", [SIM_STORE] = "store"};
 	for (uint32_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		if (strcmp(text, names[i]) == 0) {
+		if (names[i] != NULL && strcmp(text, names[i]) == 0) {
 			c->config.workload = (enum sim_workload)i;
 			return true;
 		}
 	}
-	fprintf(stderr, "oskr-sim: bad value '%s' for --workload: give mix, null or echo\n", text);
+	fprintf(stderr, "oskr-sim: bad value '%s' for --workload: give mix, store, null or echo\n",
+	    text);
 	return false;
 }
 
@@ -345,12 +361,20 @@ option_of_run(struct command *c, int key)
 			return true;
 		fprintf(stderr,
 		    "oskr-sim: bad value '%s' for --faults: give none, loss, crash, byzantine, "
-		    "twins, plots, power or all\n",
+		    "twins, plots, power, disk, all, swarm or swarm-lies\n",
 		    optarg);
 		return false;
 	case KEY_DISK:
 		c->disk = true;
 		return true;
+	case KEY_PRESETS:
+		c->lists_presets = true;
+		return true;
+	case KEY_CONDITIONS:
+		c->config.conditions = true;
+		return true;
+	case KEY_GRACE:
+		return number_parse("grace", optarg, &c->config.grace);
 	case KEY_OPS:
 		return number_parse("ops", optarg, &c->config.operations);
 	case KEY_STEPS:
@@ -487,7 +511,9 @@ command_resolve(struct command *c)
 		engine_add(c, "disk");
 	}
 	static const char *const mix[] = {"-w", "ycsb-a", "--records", "100", "--app-memory", "4"};
-	for (size_t i = 0; c->config.workload == SIM_MIX && i < sizeof(mix) / sizeof(mix[0]); i++)
+	bool keyed = c->config.workload == SIM_MIX || c->config.workload == SIM_STORE;
+	c->config.timed |= c->config.workload == SIM_STORE;
+	for (size_t i = 0; keyed && i < sizeof(mix) / sizeof(mix[0]); i++)
 		engine_add(c, mix[i]);
 	if (c->config.workload == SIM_NULL || c->config.workload == SIM_ECHO) {
 		engine_add(c, "-w");
@@ -691,6 +717,36 @@ campaign_print(const struct campaign *all)
 	    all->failures);
 }
 
+/* Runs that were meant to have faults, and had none, have tested nothing. */
+static bool
+campaign_is_vacuous(const struct command *c, const struct campaign *all)
+{
+	uint64_t faults = 0;
+	for (uint32_t i = 0; i < FAULT_KINDS_COUNT; i++)
+		faults += all->faults[i];
+	if (faults > 0 || all->runs < FAULTLESS_RUNS || c->config.preset == PRESET_NONE)
+		return false;
+	printf("FAILED: --faults %s injected nothing in this mode; see --presets\n",
+	    preset_name(c->config.preset));
+	return true;
+}
+
+static int
+presets_print(const struct sim_protocol *p)
+{
+	for (enum preset i = PRESET_NONE; i < PRESETS_COUNT; i++) {
+		if ((i == PRESET_TWINS || i == PRESET_PLOTS) && !p->byzantine)
+			continue;
+		if ((i == PRESET_POWER || i == PRESET_DISK) &&
+		    (p->protocol->flags & PROTOCOL_DURABLE) == 0)
+			continue;
+		/* The service bound presumes that any replica can be replaced. */
+		if (!preset_is_swarm(i) || p->needed == 0)
+			puts(preset_name(i));
+	}
+	return EXIT_SUCCESS;
+}
+
 static int
 runs_make(struct command *c)
 {
@@ -721,6 +777,8 @@ runs_make(struct command *c)
 	}
 	all.seconds = seconds_now(CLOCK_MONOTONIC) - start;
 	all.cpu_seconds = seconds_now(CLOCK_PROCESS_CPUTIME_ID);
+	all.failures += campaign_is_vacuous(c, &all);
+	conditions_print();
 	campaign_print(&all);
 	schedule_free(&planned);
 	return all.failures == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
@@ -745,7 +803,7 @@ main(int argc, char **argv)
 	signal(SIGSEGV, on_crash);
 	signal(SIGABRT, on_crash);
 	if (status < 0)
-		status = runs_make(&c);
+		status = c.lists_presets ? presets_print(&c.config.protocol) : runs_make(&c);
 	command_free(&c);
 	return status;
 }

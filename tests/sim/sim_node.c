@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "conditions.h"
 #include "crypto/keys.h"
 #include "engine/workload_own.h"
 #include "sim.h"
@@ -517,6 +518,8 @@ node_close(struct sim_node *node)
 {
 	if (node->replica == NULL && node->client == NULL && node->sequencer == NULL)
 		return;
+	if (node->sim->config->conditions)
+		conditions_collect(node);
 	for (uint32_t i = 0; i <= node->pillars_count; i++)
 		envelopes_reclaim(&node->units[i]);
 	units_close(node);

@@ -113,7 +113,8 @@ static void
 idle_check(struct sim *sim)
 {
 	const struct sim_knowledge *known = sim->config->protocol.known;
-	if (known->rotates || sim->options.instances > 1 || sim->config->script != NULL)
+	if (known->rotates || sim->options.instances > 1 || sim->config->script != NULL ||
+	    sim->around.bounded)
 		return;
 	if (sim->oracle.head > sim->served || !is_settled(sim)) {
 		sim->served = sim->oracle.head;

@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plays the steps of a swarm run under load. See swarm.h. One thread. */
+#include "swarm.h"
+
+#include <inttypes.h>
+
+enum {
+	STREAM_PLAY = 23,
+	CUE_TIMEOUTS = 4, /* a step begins without its cue after so many view timeouts */
+	LEAP_TIMEOUTS = 32,
+	LEAP_HOPS = 12, /* between two leaps: enough for a view change */
+	SPEED_ROUNDS = 20,
+};
+
+/* What was last seen of a replica; a change is a cue. */
+struct seen {
+	uint64_t view;
+	uint64_t stable;
+	uint64_t position;
+	bool fetching;
+};
+
+static struct play {
+	struct random random;
+	uint64_t pace_ns;    /* between two rounds of requests */
+	uint64_t round_ns;   /* the time of the next round */
+	uint64_t drained_ns; /* messages and writes that faults have delayed are through by then */
+	uint64_t cut_off;    /* replicas that clients will never reach again, mask */
+	uint32_t awaited;    /* enum fault_cue; CUES_COUNT: none, or it was given */
+	uint16_t actor;	     /* the replica that gave the last cue */
+	uint16_t peer;	     /* the receiver, if that cue was a message between replicas */
+	uint32_t sent[UINT8_MAX + 1]; /* messages of each type */
+	struct seen seen[SIM_REPLICAS_MAX];
+} play;
+
+void
+swarm_steps_take(struct sim *sim)
+{
+	uint32_t count = 0;
+	play = (struct play){.awaited = CUES_COUNT};
+	for (uint32_t i = 0; i < sim->schedule.count; i++) {
+		struct fault f = sim->schedule.list[i];
+		if (fault_is_lie(f.kind) || fault_is_client(f.kind))
+			sim->liars |= f.from;
+		sim->disturbed |= f.kind == FAULT_CORRUPT;
+		if (f.step != 0)
+			schedule_add(&sim->cued, &f);
+		else
+			sim->schedule.list[count++] = f;
+	}
+	sim->schedule.count = count;
+	sim->steps.any = true;
+	sim->steps.lost = sim->liars & ((1ull << sim->replicas_count) - 1);
+}
+
+/* ---- Cues ----------------------------------------------------------------------- */
+
+static void
+cue_offer(enum fault_cue cue, bool given, uint16_t actor)
+{
+	if (!given || play.awaited != cue)
+		return;
+	play.awaited = CUES_COUNT;
+	play.actor = actor;
+}
+
+/* The rarer a type has been so far, the likelier its message is the cue. */
+void
+swarm_sent(struct sim *sim, const struct sim_passage *passage)
+{
+	const struct message_header *header = (const void *)passage->packet->data;
+	uint64_t count = ++play.sent[header->type];
+	if (play.awaited != CUE_SENT || passage->from >= sim->replicas_count ||
+	    random_below(&play.random, 3 + count * count / 16) != 0)
+		return;
+	cue_offer(CUE_SENT, true, passage->from);
+	if (passage->to < sim->replicas_count)
+		play.peer = passage->to;
+}
+
+static void
+replica_watch(struct sim_node *node)
+{
+	const struct replica *r = node->replica;
+	struct seen *before = &play.seen[node->index];
+	struct seen now = {
+	    node_view(node), r->stable, executor_position(&r->executor), r->transfer.active};
+	cue_offer(CUE_LEFT, now.view > before->view, node->index);
+	cue_offer(CUE_STABLE, now.stable > before->stable, node->index);
+	cue_offer(CUE_EXECUTED, now.position > before->position, node->index);
+	cue_offer(CUE_FETCHING, now.fetching && !before->fetching, node->index);
+	cue_offer(CUE_FETCHED, !now.fetching && before->fetching, node->index);
+	if (node->wrote && play.awaited == CUE_WRITTEN)
+		cue_offer(CUE_WRITTEN, random_below(&play.random, 8) == 0, node->index);
+	*before = now;
+}
+
+/* ---- Load ----------------------------------------------------------------------- */
+
+static void
+ask(struct sim *sim, uint64_t count)
+{
+	if (sim->operations < sim->oracle.asked + count)
+		sim->operations = sim->oracle.asked + count;
+	for (uint16_t i = 0; i < sim->clients_count; i++)
+		node_wake(&sim->nodes[sim->replicas_count + i]);
+}
+
+/* One event, or one round of requests. */
+static void
+advance(struct sim *sim, uint64_t end_ns)
+{
+	if (sim->now_ns >= play.round_ns) {
+		ask(sim, 1 + random_below(&play.random, 3));
+		play.round_ns = sim->now_ns + 1 + random_below(&play.random, 2 * play.pace_ns);
+	}
+	uint64_t until_ns = play.round_ns < end_ns ? play.round_ns : end_ns;
+	uint64_t bursts = sim->report->bursts;
+	if (!sim_event(sim, until_ns))
+		sim->now_ns = until_ns;
+	else if (sim->report->bursts != bursts && node_running()->index < sim->replicas_count)
+		replica_watch(node_running());
+}
+
+static void
+elapse(struct sim *sim, uint64_t span_ns)
+{
+	for (uint64_t end_ns = sim->now_ns + span_ns; sim->now_ns < end_ns;)
+		advance(sim, end_ns);
+}
+
+static void
+cue_await(struct sim *sim, const struct fault *f)
+{
+	uint64_t end_ns = sim->now_ns + CUE_TIMEOUTS * sim->options.view_timeout_ns;
+	uint64_t answers = 1;
+	/* A step's choices do not depend on earlier ones, which the shrinker leaves out. */
+	random_init(&play.random, sim_draw(sim, STREAM_PLAY, f->step), STREAM_PLAY);
+	if (f->cue == CUE_LOADED) {
+		answers += random_below(
+		    &play.random, 8ull * sim->options.checkpoint_interval * sim->options.instances);
+		ask(sim, answers);
+	}
+	answers += sim->oracle.answered;
+	play.awaited = f->cue == CUE_TIME ? CUES_COUNT : f->cue;
+	while (play.awaited != CUES_COUNT && sim->now_ns < end_ns) {
+		advance(sim, end_ns);
+		cue_offer(CUE_ANSWERED, sim->oracle.answered >= answers, play.actor);
+		cue_offer(CUE_LOADED, sim->oracle.answered >= answers, play.actor);
+		if (play.awaited == CUE_RECOVERED)
+			cue_offer(CUE_RECOVERED, !sim_recovers(sim), play.actor);
+	}
+	play.awaited = CUES_COUNT;
+	elapse(sim, f->lag_ns);
+	trace_note(sim, "step %u, on cue %s", f->step, cue_name(f->cue));
+}
+
+/* ---- Faults --------------------------------------------------------------------- */
+
+static uint64_t
+roles_resolve(const struct sim *sim, uint64_t mask)
+{
+	uint64_t nodes = mask & ((1ull << SIM_NODES_MAX) - 1);
+	nodes |= (uint64_t)((mask & ROLE_LEADER) != 0) << sim_leader(sim);
+	nodes |= (uint64_t)((mask & ROLE_ACTOR) != 0) << play.actor;
+	return nodes | (uint64_t)((mask & ROLE_PEER) != 0) << play.peer;
+}
+
+/* Counts the node that a lasting fault strikes as faulty. False: that would be more than f. */
+static bool
+lasting_admit(struct sim *sim, const struct fault *f)
+{
+	uint64_t clients = ((1ull << sim->clients_count) - 1) << sim->replicas_count;
+	uint64_t node = (f->from & clients) != 0 ? f->to : f->from;
+	const struct fault loss = {.kind = FAULT_CRASH, .end_ns = FAULT_NEVER, .from = node};
+	if (steps_exceed(sim, &loss) || (node & sim->config->protocol.needed) != 0)
+		return false;
+	uint64_t replica = node & ((1ull << sim->replicas_count) - 1);
+	sim->steps.lost |= replica;
+	sim->service.impaired |= node;
+	if (f->from == clients)
+		play.cut_off |= replica;
+	else
+		sim->core &= ~node;
+	return true;
+}
+
+static void
+leaps_make(struct sim *sim, const struct fault *f)
+{
+	const struct sim_surroundings *a = &sim->around;
+	trace_note(sim, "clocks leap %" PRIu64 " times", f->amount);
+	sim->report->faults[FAULT_LEAPS] += f->amount;
+	ask(sim, 1);
+	for (uint64_t i = 0; i < f->amount; i++) {
+		elapse(sim, LEAP_HOPS * (a->delay_min_ns + a->delay_spread_ns + a->disk_ns));
+		sim_clocks_leap(sim, f->from, LEAP_TIMEOUTS * sim->options.view_timeout_ns);
+	}
+}
+
+static void
+fault_start(struct sim *sim, struct fault f)
+{
+	if (f.kind == FAULT_LEAPS) {
+		leaps_make(sim, &f);
+		return;
+	}
+	/* Liars follow the roles from view to view: lie.c. */
+	if (!fault_is_lie(f.kind)) {
+		f.from = roles_resolve(sim, f.from);
+		f.to = roles_resolve(sim, f.to);
+		if (f.end_ns == FAULT_NEVER && !lasting_admit(sim, &f))
+			return;
+	}
+	if (f.kind == FAULT_PARTITION)
+		f.to &= ~f.from;
+	if (f.end_ns != FAULT_NEVER)
+		f.end_ns += sim->now_ns;
+	if (f.kind == FAULT_CLOG && f.end_ns > play.drained_ns)
+		play.drained_ns = f.end_ns;
+	f.step = 0;
+	sim_fault_add(sim, &f);
+	faults_turn(sim);
+}
+
+/* Ends all faults but the lasting ones, and sets the horizon. */
+static void
+heal(struct sim *sim)
+{
+	uint64_t horizon_ns = sim->now_ns;
+	for (uint32_t i = 0; i < sim->active_count; i++) {
+		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		if (f->end_ns == FAULT_NEVER)
+			continue;
+		if (f->kind == FAULT_JITTER || f->kind == FAULT_SLOW || f->kind == FAULT_SLOW_DISK)
+			horizon_ns += 2 * f->amount;
+		sim_fault_end(sim, sim->active[i]);
+	}
+	faults_turn(sim);
+	sim->around.horizon_ns = horizon_ns > play.drained_ns ? horizon_ns : play.drained_ns;
+	sim->view_healed = sim->report->view_max;
+	trace_note(sim, "only lasting faults are left");
+}
+
+/* Clients that reach only backups do not wait for a timer each time, or get another leader. */
+static void
+speed_judge(struct sim *sim)
+{
+	uint64_t timeout_ns = sim->options.view_timeout_ns;
+	elapse(sim, 15 * timeout_ns);
+	uint64_t view = sim->view_common;
+	uint64_t end_ns = sim->now_ns + SPEED_ROUNDS * timeout_ns / 2;
+	ask(sim, (uint64_t)SPEED_ROUNDS * sim->options.clients);
+	while (sim->oracle.asked < sim->operations && sim_event(sim, end_ns))
+		;
+	if (sim->oracle.asked < sim->operations && sim->view_common == view &&
+	    (play.cut_off >> sim_leader(sim) & 1) != 0)
+		sim_fail(sim, "speed: clients do not reach the leader, which stays, and an "
+			      "operation takes over half a view timeout");
+}
+
+void
+swarm_drive(struct sim *sim)
+{
+	play.pace_ns = sim->options.view_timeout_ns >> sim_draw(sim, STREAM_PLAY, 0) % 4;
+	sim->operations = 0;
+	for (uint32_t i = 0; i < sim->cued.count; i++) {
+		const struct fault *f = &sim->cued.list[i];
+		if (f->step != sim->steps.begun) {
+			cue_await(sim, f);
+			sim->steps.begun = f->step;
+			faults_turn(sim);
+		}
+		fault_start(sim, *f);
+	}
+	heal(sim);
+	if (play.cut_off != 0 && play.cut_off == sim->service.impaired && sim->liars == 0 &&
+	    sim->options.clients <= 4 && !sim->config->protocol.known->rotates)
+		speed_judge(sim);
+	ask(sim, 3ull * sim->options.checkpoint_interval + sim->options.clients +
+		     sim->config->operations);
+}

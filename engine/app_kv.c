@@ -79,6 +79,13 @@ kv_time_set(void *self, uint64_t time_us)
 	store->now_ms = time_us / 1000;
 }
 
+static void
+kv_time_attach(void *self, struct agreed_time *time)
+{
+	struct kv_store *store = self;
+	store->time = time;
+}
+
 const struct app app_kv = {
     .name = "kv",
     .self_size = sizeof(struct kv_store),
@@ -88,6 +95,7 @@ const struct app app_kv = {
     .prefetch = kv_prefetch,
     .is_read_only = kv_is_read_only,
     .time_set = kv_time_set,
+    .time_attach = kv_time_attach,
 };
 
 /* ---- operations -------------------------------------------------------- */

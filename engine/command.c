@@ -134,6 +134,8 @@ const struct command commands[COMMANDS_COUNT] = {
     [COMMAND_ZINTERSTORE] = {"ZINTERSTORE", -4, 0, 1, 1, 1},
     [COMMAND_ZDIFFSTORE] = {"ZDIFFSTORE", -4, 0, 1, 1, 1},
     [COMMAND_ZINTERCARD] = {"ZINTERCARD", -3, COMMAND_READS, 0, 0, 0},
+    [COMMAND_USAGE] = {NULL, 1, 0, 0, 0, 0},
+    [COMMAND_RESETTIME] = {"OSKR.RESETTIME", 1, 0, 0, 0, 0},
 };
 
 enum command_id

@@ -4,10 +4,11 @@
  * What arrives together goes into one operation, a list, and is executed at once.
  * Little-endian, packed:
  *
- *     operation   0            1       2       4       8
- *                 | KV_COMMANDS | flags | zeroes | count | commands
+ *     operation   0             1       2         3      4       8
+ *                 | KV_COMMANDS | flags | version | zero | count | commands
  *     command     0    2                 4
  *                 | id | arguments count | arguments: size (4), bytes
+ *                 (a count of COMMAND_COUNT_WIDE is followed by the real one, in 4 bytes)
  *     reply       as every reply of the store (engine/kv_op.h); its count is that of the
  *                 commands that were executed, its data their answers one after another,
  *                 in RESP3 (https://redis.io/docs/latest/develop/reference/protocol-spec/)
@@ -15,10 +16,13 @@
  * An argument is what follows the command's name. Where the answers would exceed a
  * reply's size, or the work that of one operation, execution ends before that
  * command, and the rest may be asked for anew: the first is always answered, if only
- * by an error. With COMMANDS_WHOLE all are executed, and such an answer is an error
- * instead. Other statuses than KV_OK come without answers, and nothing was executed:
- * KV_INVALID, this is no list; KV_TOO_LARGE, more than COMMANDS_WORDS_MAX, or than a
- * reply has room to answer, with COMMANDS_WHOLE.
+ * by an error. With COMMANDS_WHOLE the list is a transaction: reaching any limit of the
+ * store undoes all of it. A status other than KV_OK means that no command took effect:
+ *
+ *     KV_INVALID                            this is not a list
+ *     KV_TOO_LARGE or KV_NO_SPACE, count 1  a transaction was undone; the answer is the error
+ *     KV_TOO_LARGE, count 0                 the reply has no room even for an error
+ *     KV_NO_SPACE, count 0                  memory is being reclaimed: send the list again
  *
  * WATCH: COMMAND_MARK answers a bulk string, which goes into COMMAND_UNLESS before the
  * commands of EXEC. That answers "+OK"; or null where a key has been changed since, and
@@ -39,10 +43,23 @@ enum {
 	COMMAND_HEADER_SIZE = 4,
 	COMMAND_ARGUMENT_HEADER_SIZE = 4,
 	COMMANDS_WHOLE = 1 << 0, /* a flag */
-	/* With COMMANDS_WHOLE: commands and their arguments, together. */
+	COMMAND_COUNT_WIDE = UINT16_MAX,
+	/* In a transaction of COMMANDS_V0: commands and their arguments, together. */
 	COMMANDS_WORDS_MAX = 1 << 17,
 	/* Bytes of a user's key, of a field, of a member; values: KV_VALUE_SIZE_MAX. */
 	COMMAND_KEY_SIZE_MAX = 1024,
+};
+
+/*
+ * The rules by which a list is executed. Journals hold lists, and replay must reproduce every
+ * byte of state and replies, so the rules of a released version never change. Anything that
+ * alters either, be it a new command or the wording of an error, needs a new version.
+ */
+enum commands_version {
+	/* Release 0.2.0: a limit fails one command of a transaction, and counts are never wide. */
+	COMMANDS_V0,
+	COMMANDS_V1,
+	COMMANDS_VERSION = COMMANDS_V1, /* what clients send */
 };
 
 /* On the wire and in what is stored: numbers never change, new ones come at the end. */
@@ -178,7 +195,19 @@ enum command_id {
 	COMMAND_ZINTERSTORE,
 	COMMAND_ZDIFFSTORE,
 	COMMAND_ZINTERCARD,
+	/* Since COMMANDS_V1. */
+	COMMAND_USAGE, /* unnamed; reclaims some memory and answers a struct command_usage */
+	COMMAND_RESETTIME,
 	COMMANDS_COUNT,
+};
+
+/* How full the store is; sent as a bulk string. */
+struct command_usage {
+	uint64_t used_size;
+	uint64_t memory_size;
+	uint64_t keys_count;
+	uint64_t expiring_count; /* keys that have a time to live */
+	uint64_t reclaiming;	 /* 1: used_size still includes deleted or expired data */
 };
 
 enum command_flags {
@@ -213,7 +242,26 @@ commands_begin(uint8_t *op, uint8_t flags)
 	memset(op, 0, COMMANDS_HEADER_SIZE);
 	op[0] = KV_COMMANDS;
 	op[1] = flags;
+	op[2] = COMMANDS_VERSION;
 	return COMMANDS_HEADER_SIZE;
+}
+
+static inline uint32_t
+command_header_size(uint32_t arguments_count)
+{
+	return COMMAND_HEADER_SIZE + (arguments_count >= COMMAND_COUNT_WIDE ? 4u : 0u);
+}
+
+/* Returns the size written. */
+static inline uint32_t
+command_header_write(uint8_t *at, enum command_id id, uint32_t arguments_count)
+{
+	bool wide = arguments_count >= COMMAND_COUNT_WIDE;
+	uint16_t head[2] = {(uint16_t)id, (uint16_t)(wide ? COMMAND_COUNT_WIDE : arguments_count)};
+	memcpy(at, head, sizeof(head));
+	if (wide)
+		memcpy(at + sizeof(head), &arguments_count, 4);
+	return command_header_size(arguments_count);
 }
 
 /* Appends a command to the operation of `size` bytes; returns the new size, or 0: no room. */
@@ -221,18 +269,16 @@ static inline uint32_t
 commands_append(uint8_t *op, uint32_t size, uint32_t capacity, enum command_id id,
     const struct command_argument *arguments, uint32_t arguments_count)
 {
-	uint64_t need = COMMAND_HEADER_SIZE;
+	uint64_t need = command_header_size(arguments_count);
 	for (uint32_t i = 0; i < arguments_count; i++)
 		need += COMMAND_ARGUMENT_HEADER_SIZE + (uint64_t)arguments[i].size;
-	if (need > capacity - size || arguments_count > UINT16_MAX)
+	if (need > capacity - size)
 		return 0;
 	uint32_t count;
 	memcpy(&count, op + 4, 4);
 	count++;
 	memcpy(op + 4, &count, 4);
-	uint16_t head[2] = {(uint16_t)id, (uint16_t)arguments_count};
-	memcpy(op + size, head, sizeof(head));
-	size += COMMAND_HEADER_SIZE;
+	size += command_header_write(op + size, id, arguments_count);
 	for (uint32_t i = 0; i < arguments_count; i++) {
 		memcpy(op + size, &arguments[i].size, 4);
 		if (arguments[i].size > 0)

@@ -21,7 +21,7 @@ queue_forget(struct dialog *d, const struct dialog_server *server)
 {
 	bytes_free(server->blocks, &d->queued);
 	bytes_free(server->blocks, &d->queued_script);
-	d->queued_count = d->queued_store = 0;
+	d->queued_count = d->queued_store = d->queued_deferred = 0;
 	d->multi = d->spoilt = false;
 }
 
@@ -31,6 +31,7 @@ dialog_unwatch(struct dialog *d, const struct dialog_server *server)
 	bytes_free(server->blocks, &d->watched);
 	bytes_free(server->blocks, &d->asked);
 	d->watched_count = d->asked_count = 0;
+	d->watch_failed = false;
 }
 
 void
@@ -113,14 +114,24 @@ arity_fits(int16_t arity, uint32_t count)
 
 /* ---- Transactions ---------------------------------------------------------------------- */
 
+static const char buffers_error[] = "-OOM the 128 MiB of connection buffers are in use: try again";
+
+/* The commands for the store, and the answers given here, may each fill an operation's size. */
+static bool
+queue_fits(const struct dialog *d, const struct dialog_server *server, uint64_t op_more,
+    uint64_t script_more)
+{
+	uint64_t reserved = (uint64_t)d->queued_deferred * RESP_LINE_SIZE;
+	return d->queued.size + op_more <= server->op_size_max &&
+	       d->queued_script.size + reserved + script_more <= server->op_size_max;
+}
+
 /* The queue as a turn whose memory is the connection's, with room for one more command. */
 static bool
 queue_open(struct dialog *d, const struct dialog_server *server, struct turn *queue,
     uint32_t op_more, uint32_t script_more)
 {
-	if ((uint64_t)d->queued.size + op_more > server->op_size_max ||
-	    (uint64_t)d->queued_script.size + script_more > DIALOG_SCRIPT_SIZE_MAX ||
-	    !bytes_grow(server->blocks, &d->queued, op_more) ||
+	if (!bytes_grow(server->blocks, &d->queued, op_more) ||
 	    !bytes_grow(server->blocks, &d->queued_script, script_more))
 		return false;
 	*queue = (struct turn){
@@ -131,7 +142,7 @@ queue_open(struct dialog *d, const struct dialog_server *server, struct turn *qu
 	    .script = d->queued_script.at,
 	    .script_size = d->queued_script.size,
 	    .script_size_max = d->queued_script.capacity,
-	    .last = UINT32_MAX,
+	    .last = d->queued_count > 0 ? d->queued_last : UINT32_MAX,
 	    .whole = true,
 	    .reads = d->queued_reads,
 	};
@@ -145,13 +156,14 @@ queue_close(struct dialog *d, const struct turn *queue)
 	d->queued_script.size = queue->script_size;
 	d->queued_store = queue->commands_count;
 	d->queued_reads = queue->reads;
+	d->queued_last = queue->last;
 	d->queued_count++;
 }
 
 static uint64_t
 arguments_size(const struct local_words *words)
 {
-	uint64_t size = COMMANDS_HEADER_SIZE + COMMAND_HEADER_SIZE;
+	uint64_t size = COMMANDS_HEADER_SIZE + command_header_size(words->count - 1);
 	for (uint32_t i = 1; i < words->count; i++)
 		size += COMMAND_ARGUMENT_HEADER_SIZE + (uint64_t)words->list[i].size;
 	return size;
@@ -163,49 +175,71 @@ queue_store(struct dialog *d, const struct dialog_server *server, struct turn *t
 {
 	struct turn queue;
 	uint64_t size = arguments_size(words);
+	if (!queue_fits(d, server, size, TURN_ENTRY_SIZE))
+		return refuse_size(d, server, turn, "a transaction");
+	if (!queue_open(d, server, &queue, (uint32_t)size, TURN_ENTRY_SIZE))
+		return refuse(d, turn, buffers_error);
 	/* First the word for it: if that has no room here, all is done again. */
 	if (!say(d, turn, "+QUEUED"))
 		return false;
-	if (size <= server->op_size_max &&
-	    queue_open(d, server, &queue, (uint32_t)size, TURN_ENTRY_SIZE) &&
-	    turn_command(&queue, id, words->list + 1, words->count - 1)) {
-		queue_close(d, &queue);
-		return true;
-	}
-	turn->script_size -= TURN_ENTRY_SIZE + (uint32_t)sizeof("+QUEUED\r\n") - 1;
-	return refuse_size(d, server, turn, "a transaction");
+	bool added = turn_command(&queue, id, words->list + 1, words->count - 1);
+	check(added);
+	queue_close(d, &queue);
+	return true;
 }
 
-/* What has no part in the store is answered when it is queued, and told with the others. */
+/* Queues the answer of a local command, or its words where it has to wait for EXEC. */
 static bool
 queue_local(struct dialog *d, const struct dialog_server *server, struct turn *turn,
     const struct local_command *local, const struct local_words *words)
 {
 	struct turn queue;
+	bool deferred = local_is_deferred(words);
+	/* The turn's own memory behind its end takes the entry first. */
+	struct resp_text text = turn_text(turn, d->version);
+	if (!deferred)
+		local->answer(d, server, words, &text);
+	for (uint32_t i = 0; deferred && i < words->count; i++) {
+		resp_write(&text, &words->list[i].size, 4);
+		resp_write(&text, words->list[i].bytes, words->list[i].size);
+	}
+	if (text.cut || !queue_fits(d, server, 0, TURN_ENTRY_SIZE + text.size))
+		return refuse_size(d, server, turn, "a transaction");
+	if (!queue_open(d, server, &queue, 0, TURN_ENTRY_SIZE + text.size))
+		return refuse(d, turn, buffers_error);
+	turn_entry(&queue, deferred ? TURN_DEFERRED : TURN_TEXT, text.size);
+	memcpy(queue.script + queue.script_size, text.bytes, text.size);
+	queue.script_size += text.size;
 	if (!say(d, turn, "+QUEUED"))
 		return false;
-	/* The turn's own memory behind its end takes the answer first. */
-	struct resp_text text = turn_text(turn, d->version);
-	local->answer(d, server, words, &text);
-	if (!text.cut && queue_open(d, server, &queue, 0, TURN_ENTRY_SIZE + text.size)) {
-		struct resp_text copy = turn_text(&queue, d->version);
-		resp_write(&copy, text.bytes, text.size);
-		if (turn_text_end(&queue, &copy)) {
-			queue_close(d, &queue);
-			return true;
-		}
+	queue_close(d, &queue);
+	d->queued_deferred += deferred;
+	return true;
+}
+
+static void
+deferred_run(struct dialog *d, const struct dialog_server *server, const struct turn_answers *entry,
+    struct resp_text *text)
+{
+	struct local_words words = {server->words, 0};
+	for (const uint8_t *at = entry->at; at < entry->end;) {
+		struct command_argument *word = &server->words[words.count++];
+		memcpy(&word->size, at, 4);
+		word->bytes = at + 4;
+		at = word->bytes + word->size;
 	}
-	turn->script_size -= TURN_ENTRY_SIZE + (uint32_t)sizeof("+QUEUED\r\n") - 1;
-	return refuse_size(d, server, turn, "a transaction");
+	const struct local_command *local =
+	    local_find((const char *)words.list[0].bytes, words.list[0].size);
+	check(local != NULL);
+	local->answer(d, server, &words, text);
 }
 
 /* UNLESS, its arguments being what was noted of the watched keys. */
 static void
 unless_add(const struct dialog *d, struct turn *turn)
 {
-	uint16_t head[2] = {COMMAND_UNLESS, (uint16_t)(2 * d->watched_count)};
-	memcpy(turn->op + turn->op_size, head, sizeof(head));
-	turn->op_size += COMMAND_HEADER_SIZE;
+	turn->op_size +=
+	    command_header_write(turn->op + turn->op_size, COMMAND_UNLESS, 2 * d->watched_count);
 	memcpy(turn->op + turn->op_size, d->watched.at, d->watched.size);
 	turn->op_size += d->watched.size;
 	turn->commands_count++;
@@ -218,7 +252,7 @@ exec_fill(const struct dialog *d, struct turn *turn)
 	bool unless = d->watched_count > 0;
 	uint32_t queued_size = d->queued.size > 0 ? d->queued.size - COMMANDS_HEADER_SIZE : 0;
 	uint64_t size = (uint64_t)COMMANDS_HEADER_SIZE + queued_size +
-			(unless ? COMMAND_HEADER_SIZE + d->watched.size : 0);
+			(unless ? command_header_size(2 * d->watched_count) + d->watched.size : 0);
 	if (size > turn->op_size_max ||
 	    TURN_ENTRY_SIZE + d->queued_script.size > turn->script_size_max)
 		return false;
@@ -252,6 +286,8 @@ exec(struct dialog *d, const struct dialog_server *server, struct turn *turn)
 		return say(d, turn, "-ERR EXEC without MULTI");
 	if (d->spoilt)
 		say(d, turn, "-EXECABORT Transaction discarded because of previous errors.");
+	else if (d->watch_failed)
+		say(d, turn, "-EXECABORT Transaction discarded because WATCH failed.");
 	else
 		done = exec_fill(d, turn);
 	dialog_forget(d, server);
@@ -265,20 +301,31 @@ watch(struct dialog *d, const struct dialog_server *server, struct turn *turn,
 {
 	if (!turn_empty(turn))
 		return false;
-	uint64_t size = (uint64_t)d->watched.size + arguments_size(words);
-	bool fits = size <= DIALOG_WATCHED_SIZE_MAX && words->count <= TURN_COMMANDS_MAX;
+	uint64_t size = d->watched.size;
+	for (uint32_t i = 1; i < words->count; i++)
+		size += (uint64_t)words->list[i].size + DIALOG_WATCHED_OVERHEAD;
+	if (size > DIALOG_WATCHED_SIZE_MAX) {
+		static_assert(DIALOG_WATCHED_SIZE_MAX == 524288, "the error names it");
+		d->watch_failed = true;
+		return say(d, turn, "-ERR watched keys exceed the limit of 524288 bytes");
+	}
+	bool fits = true;
+	turn->op_size = commands_begin(turn->op, COMMANDS_WHOLE);
+	turn->whole = true;
 	for (uint32_t i = 1; i < words->count && fits; i++) {
 		const struct command_argument *key = &words->list[i];
 		fits = bytes_append(server->blocks, &d->asked, &key->size, 4) &&
 		       bytes_append(server->blocks, &d->asked, key->bytes, key->size) &&
 		       turn_command(turn, COMMAND_MARK, key, 1);
 	}
+	turn->whole = false;
 	turn->script_size = 0;
 	turn->last = UINT32_MAX;
 	if (!fits) {
 		bytes_free(server->blocks, &d->asked);
 		turn_begin(turn);
-		return say(d, turn, "-ERR too many keys are watched");
+		d->watch_failed = true;
+		return say(d, turn, buffers_error);
 	}
 	d->asked_count = words->count - 1;
 	turn->ended = true;
@@ -300,8 +347,9 @@ mark_take(struct turn_answers *marks, struct command_argument *mark)
 	return true;
 }
 
-void
-dialog_marked(struct dialog *d, const struct dialog_server *server, struct turn_answers *marks,
+/* Notes the marks of the keys that WATCH named, and answers it. */
+static void
+marks_note(struct dialog *d, const struct dialog_server *server, struct turn_answers *marks,
     struct resp_text *text)
 {
 	const uint8_t *key = d->asked.at;
@@ -320,11 +368,29 @@ dialog_marked(struct dialog *d, const struct dialog_server *server, struct turn_
 	}
 	bytes_free(server->blocks, &d->asked);
 	d->asked_count = 0;
+	d->watch_failed |= !noted;
 	if (noted)
 		resp_line(text, "+OK");
+	else if (marks->error != NULL)
+		resp_line(text, "-%s", marks->error);
 	else
-		resp_line(text, "-%s",
-		    marks->error != NULL ? marks->error : "ERR too many keys are watched");
+		resp_line(text, "%s", buffers_error);
+}
+
+bool
+dialog_play(struct dialog *d, const struct dialog_server *server, struct turn_script *script,
+    struct turn_answers *answers, struct resp_text *text)
+{
+	for (;;) {
+		struct turn_answers entry;
+		enum turn_played played = turn_play(script, answers, text, &entry);
+		if (played == TURN_MARKED)
+			marks_note(d, server, &entry, text);
+		else if (played == TURN_CALLS)
+			deferred_run(d, server, &entry, text);
+		else
+			return played == TURN_DONE;
+	}
 }
 
 /* ---- Any command ------------------------------------------------------------------------ */
@@ -381,7 +447,7 @@ take_local(struct dialog *d, const struct dialog_server *server, struct turn *tu
 	turn->ended |= alone;
 	if (turn_text_end(turn, &text))
 		return true;
-	return first && say(d, turn, "-ERR the answer is too large");
+	return first && refuse_size(d, server, turn, "the answer");
 }
 
 static bool

@@ -16,9 +16,8 @@
 enum {
 	DIALOG_NAME_SIZE = 64,
 	DIALOG_PASSWORD_SIZE_MAX = 512,
-	DIALOG_WATCHED_SIZE_MAX = 64 * 1024, /* bytes of keys and marks */
-	/* What a client has queued may be as large as an operation, and texts of its own. */
-	DIALOG_SCRIPT_SIZE_MAX = 64 * 1024,
+	DIALOG_WATCHED_SIZE_MAX = 512 * 1024, /* bytes of keys, each with its overhead */
+	DIALOG_WATCHED_OVERHEAD = 24,	      /* two argument headers and the longest mark */
 };
 
 struct dialog;
@@ -46,7 +45,8 @@ struct dialog_server {
 	uint32_t password_size;			    /* 0: none is asked for */
 	const struct dialog_setting *settings;
 	uint32_t settings_count;
-	/* INFO's lines, of one section or ("default", "all", "everything") of all. */
+	bool fetches_usage; /* the owner serves DIALOG_USAGE_WANTED */
+	/* INFO's lines, of one section or ("default") of all. */
 	void (*info)(void *self, const char *section, struct resp_text *text);
 	/* CLIENT LIST's lines: of all, or the one. */
 	void (*list)(void *self, const struct dialog *only, struct resp_text *text);
@@ -55,14 +55,25 @@ struct dialog_server {
 	void *self;
 };
 
+/* INFO and CONFIG GET wait while the owner asks the replicas how full the store is. */
+enum dialog_usage {
+	DIALOG_USAGE_STALE,
+	DIALOG_USAGE_WANTED, /* dialog_hear() has stopped before such a command */
+	DIALOG_USAGE_READY,  /* set by the owner: the command may be offered again */
+};
+
 struct dialog {
 	struct resp_reader reader;
 	uint64_t id;
-	uint8_t version; /* of the protocol: 2 or 3 */
-	bool authentic;	 /* has said the password, or there is none */
-	bool leaving;	 /* closes when all is said */
-	bool multi;	 /* commands are queued */
-	bool spoilt;	 /* one of them was wrong: EXEC will refuse */
+	uint8_t version;   /* of the protocol: 2 or 3 */
+	bool authentic;	   /* has said the password, or there is none */
+	bool leaving;	   /* closes when all is said */
+	bool multi;	   /* commands are queued */
+	bool spoilt;	   /* one of them was wrong: EXEC will refuse */
+	bool watch_failed; /* EXEC will refuse rather than run unguarded */
+	enum dialog_usage usage;
+	uint32_t queued_last;	  /* `last` of the queue as a turn */
+	uint32_t queued_deferred; /* local commands that run at EXEC */
 	uint32_t queued_count;
 	uint32_t queued_store; /* of them, the store's */
 	uint32_t watched_count;
@@ -95,9 +106,9 @@ uint32_t dialog_hear(struct dialog *d, struct dialog_server *server, struct turn
 bool dialog_take(struct dialog *d, const struct dialog_server *server, struct turn *turn,
     const struct command_argument *words, uint32_t count);
 
-/* The marks of the keys that WATCH named, or an error; says so to the client. */
-void dialog_marked(struct dialog *d, const struct dialog_server *server, struct turn_answers *marks,
-    struct resp_text *text);
+/* As turn_play(), but also notes marks and runs deferred commands. False: it needs more answers. */
+bool dialog_play(struct dialog *d, const struct dialog_server *server, struct turn_script *script,
+    struct turn_answers *answers, struct resp_text *text);
 
 /* The connection's transaction and watched keys are forgotten. */
 void dialog_forget(struct dialog *d, const struct dialog_server *server);
@@ -133,6 +144,13 @@ extern const struct local_command local_commands[];
 
 /* NULL: there is none of that name, in any case. */
 const struct local_command *local_find(const char *name, uint32_t size);
+
+/* Whether it must wait for EXEC, as it may have or show an effect. Its answer is one line's size.
+ */
+bool local_is_deferred(const struct local_words *words);
+
+/* Whether the answer to this command, local or not, tells the store's fill or health. */
+bool local_needs_usage(const struct local_words *words);
 
 /* An argument is this word, in any case. */
 bool local_is(const struct command_argument *argument, const char *word);

@@ -109,6 +109,7 @@ kill_answer(struct dialog *d, const struct dialog_server *server, const struct l
 {
 	char address[WORD_SIZE];
 	struct dialog_victims victims = {.spare = true};
+	bool nobody = false; /* every connection is of type "normal" */
 	bool old = words->count == 3;
 	bool right = old || words->count % 2 == 0;
 	if (old) {
@@ -118,7 +119,10 @@ kill_answer(struct dialog *d, const struct dialog_server *server, const struct l
 	for (uint32_t i = 2; i + 1 < words->count && right && !old; i += 2) {
 		char value[WORD_SIZE];
 		const struct command_argument *kind = &words->list[i];
-		right = word_copy(value, &words->list[i + 1]);
+		const struct command_argument *word = &words->list[i + 1];
+		right = word_copy(value, word);
+		if (!right)
+			break;
 		if (local_is(kind, "id")) {
 			victims.id = strtoull(value, NULL, 10);
 			right &= victims.id > 0;
@@ -126,16 +130,28 @@ kill_answer(struct dialog *d, const struct dialog_server *server, const struct l
 			memcpy(address, value, sizeof(address));
 			victims.address = address;
 		} else if (local_is(kind, "skipme")) {
-			victims.spare = !local_is(&words->list[i + 1], "no");
-		} else {
-			right &= local_is(kind, "type") || local_is(kind, "user");
+			victims.spare = local_is(word, "yes");
+			right = victims.spare || local_is(word, "no");
+		} else if (local_is(kind, "type")) {
+			bool other = local_is(word, "pubsub") || local_is(word, "master") ||
+				     local_is(word, "replica") || local_is(word, "slave");
+			if (!other && !local_is(word, "normal")) {
+				resp_line(text, "-ERR Unknown client type '%s'", value);
+				return;
+			}
+			nobody |= other;
+		} else if (!local_is(kind, "user")) {
+			right = false;
+		} else if (strcmp(value, "default") != 0) {
+			resp_line(text, "-ERR No such user '%s'", value);
+			return;
 		}
 	}
 	if (!right) {
 		resp_line(text, "-ERR syntax error");
 		return;
 	}
-	uint32_t killed = server->kill(server->self, &victims, d);
+	uint32_t killed = nobody ? 0 : server->kill(server->self, &victims, d);
 	if (!old)
 		resp_number(text, killed);
 	else
@@ -350,13 +366,13 @@ about_command(struct dialog *d, const struct dialog_server *server, const struct
 /* ---- CONFIG -----------------------------------------------------------------------------------
  */
 
-static bool
-setting_wanted(const struct dialog_setting *setting, const struct local_words *words)
+bool
+about_setting_wanted(const char *name, const struct local_words *words)
 {
 	for (uint32_t i = 2; i < words->count; i++) {
 		char pattern[WORD_SIZE];
 		if (word_copy(pattern, &words->list[i]) &&
-		    fnmatch(pattern, setting->name, FNM_CASEFOLD) == 0)
+		    fnmatch(pattern, name, FNM_CASEFOLD) == 0)
 			return true;
 	}
 	return false;
@@ -370,10 +386,10 @@ about_config(struct dialog *d, const struct dialog_server *server, const struct 
 	uint32_t found = 0;
 	if (local_is(&words->list[1], "get") && words->count > 2) {
 		for (uint32_t i = 0; i < server->settings_count; i++)
-			found += setting_wanted(&server->settings[i], words);
+			found += about_setting_wanted(server->settings[i].name, words);
 		resp_map(text, found);
 		for (uint32_t i = 0; i < server->settings_count; i++) {
-			if (!setting_wanted(&server->settings[i], words))
+			if (!about_setting_wanted(server->settings[i].name, words))
 				continue;
 			resp_string(text, server->settings[i].name);
 			resp_string(text, server->settings[i].value);

@@ -18,6 +18,9 @@ void about_command(struct dialog *d, const struct dialog_server *server,
 void about_config(struct dialog *d, const struct dialog_server *server,
     const struct local_words *words, struct resp_text *text);
 
+/* Whether a pattern of CONFIG GET matches the name. */
+bool about_setting_wanted(const char *name, const struct local_words *words);
+
 /* Into a field of DIALOG_NAME_SIZE. False with the error told: names have no blanks. */
 bool about_name_set(char *field, const struct command_argument *name, struct resp_text *text);
 

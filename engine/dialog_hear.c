@@ -12,12 +12,30 @@ error_say(const struct dialog *d, struct turn *turn, const char *what)
 }
 
 static void
-large_say(const struct dialog *d, struct turn *turn)
+large_refuse(struct dialog *d, const struct dialog_server *server, struct turn *turn)
 {
 	struct resp_text text = turn_text(turn, d->version);
-	resp_line(&text, "-ERR a command exceeds the limit: values have %d bytes at most",
-	    LIMIT_VALUE_SIZE);
+	resp_line(&text, "-ERR a command exceeds the limit of %u bytes; values have %d at most",
+	    server->op_size_max, LIMIT_VALUE_SIZE);
 	turn_text_end(turn, &text);
+	d->spoilt |= d->multi;
+}
+
+/* False: it must be offered again. */
+static bool
+command_offer(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    const struct resp_command *command)
+{
+	const struct local_words words = {server->words, command->count};
+	if (server->fetches_usage && d->usage != DIALOG_USAGE_READY && d->authentic &&
+	    !command->rewritten && local_needs_usage(&words)) {
+		/* The figures must include what the connection's earlier commands did. */
+		if (turn_empty(turn))
+			d->usage = DIALOG_USAGE_WANTED;
+		return false;
+	}
+	d->usage = DIALOG_USAGE_STALE;
+	return dialog_take(d, server, turn, words.list, words.count);
 }
 
 /* May the turn take whatever comes next? */
@@ -45,12 +63,11 @@ dialog_hear(struct dialog *d, struct dialog_server *server, struct turn *turn, u
 		switch (resp_read(
 		    &d->reader, bytes + at, size - at, size_max, server->words, &command)) {
 		case RESP_WHOLE:
-			if (command.count > 0 &&
-			    !dialog_take(d, server, turn, server->words, command.count))
+			if (command.count > 0 && !command_offer(d, server, turn, &command))
 				return at;
 			break;
 		case RESP_LARGE:
-			large_say(d, turn);
+			large_refuse(d, server, turn);
 			break;
 		case RESP_WRONG:
 			server->errors++;

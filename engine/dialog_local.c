@@ -198,14 +198,46 @@ ANSWER(hello)
 
 /* ---- Who serves ----------------------------------------------------------------------------- */
 
+static bool
+has_argument(const struct local_words *words, const char *word)
+{
+	for (uint32_t i = 1; i < words->count; i++) {
+		if (local_is(&words->list[i], word))
+			return true;
+	}
+	return false;
+}
+
+static bool
+wants_all_sections(const struct local_words *words)
+{
+	return words->count == 1 || has_argument(words, "default") || has_argument(words, "all") ||
+	       has_argument(words, "everything");
+}
+
+bool
+local_needs_usage(const struct local_words *words)
+{
+	if (local_is(&words->list[0], "config"))
+		return about_setting_wanted("maxmemory", words);
+	return local_is(&words->list[0], "info") &&
+	       (wants_all_sections(words) || has_argument(words, "memory") ||
+		   has_argument(words, "keyspace") || has_argument(words, "replication"));
+}
+
+bool
+local_is_deferred(const struct local_words *words)
+{
+	if (local_is(&words->list[0], "client"))
+		return !local_is(&words->list[1], "list") && !local_is(&words->list[1], "info");
+	return local_is(&words->list[0], "auth");
+}
+
 ANSWER(info)
 {
 	enum { SECTION_SIZE = 32, HEAD_SIZE = 16 };
-	char section[SECTION_SIZE] = "default";
+	bool all = wants_all_sections(words);
 	(void)d;
-	if (words->count > 1 && words->list[1].size < sizeof(section))
-		snprintf(section, sizeof(section), "%.*s", (int)words->list[1].size,
-		    (const char *)words->list[1].bytes);
 	/* Its size stands before it, and is known behind it. */
 	struct resp_text body = {
 	    .bytes = text->bytes + text->size + HEAD_SIZE,
@@ -214,7 +246,14 @@ ANSWER(info)
 			    : 0,
 	    .version = text->version,
 	};
-	server->info(server->self, section, &body);
+	if (all)
+		server->info(server->self, "default", &body);
+	for (uint32_t i = 1; !all && i < words->count && !body.cut; i++) {
+		char section[SECTION_SIZE] = "";
+		if (words->list[i].size < sizeof(section))
+			memcpy(section, words->list[i].bytes, words->list[i].size);
+		server->info(server->self, section, &body);
+	}
 	about_bulk(text, &body);
 }
 

@@ -84,3 +84,19 @@ kv_side_expired(const struct kv_tree *deadlines, uint64_t now_ms)
 	const struct kv_node *root = kv_heap_at(deadlines->heap, deadlines->header->root);
 	return root->heads[0] < now_ms ? root->records[0] : 0;
 }
+
+uint64_t
+kv_side_expired_count(const struct kv_tree *deadlines, uint64_t now_ms)
+{
+	struct kv_key least = kv_key(NULL, 0);
+	uint64_t count = 0;
+	for (uint32_t ref = kv_tree_seek(deadlines, &least).node; ref != 0;) {
+		const struct kv_node *leaf = kv_heap_at(deadlines->heap, ref);
+		uint32_t expired = leaf->count;
+		while (expired > 0 && leaf->heads[expired - 1] >= now_ms)
+			expired--;
+		count += expired;
+		ref = expired == leaf->count ? leaf->next : 0;
+	}
+	return count;
+}

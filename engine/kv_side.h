@@ -61,4 +61,7 @@ bool kv_side_expire(struct kv_tree *deadlines, uint32_t ref, uint64_t deadline_m
 /* The side with the earliest deadline, if that is below `now_ms`; else 0. */
 uint32_t kv_side_expired(const struct kv_tree *deadlines, uint64_t now_ms);
 
+/* How many deadlines are below `now_ms`. Visits their leaves, but no side. */
+uint64_t kv_side_expired_count(const struct kv_tree *deadlines, uint64_t now_ms);
+
 #endif

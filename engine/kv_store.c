@@ -9,6 +9,7 @@
 enum {
 	COLLECTED = 16,	      /* records that an operation removes when their time has come */
 	COLLECTED_FULL = 512, /* where less than a sixteenth of the memory is free */
+	RECLAIMED = 8192,     /* records, or spans of large values, per kv_store_reclaim() */
 };
 
 #define HEAP_SIZE_MIN (64ull * 1024)
@@ -127,6 +128,8 @@ insert(struct kv_store *store, uint64_t hash, uint32_t record)
 	if (!kv_tree_insert(&store->keys, record))
 		return false;
 	kv_index_insert(&store->index, hash, record);
+	if (store->header->absent.stamps != 0)
+		kv_absent_remove(&store->header->absent, &store->heap, hash);
 	return true;
 }
 
@@ -367,7 +370,7 @@ void
 kv_store_collect(struct kv_store *store, uint32_t add)
 {
 	uint64_t units = (uint64_t)store->heap.spans_count * KV_SPAN_UNITS;
-	if (store->header->garbage == 0 && kv_side_expired(&store->deadlines, store->now_ms) == 0)
+	if (!kv_store_has_garbage(store))
 		return;
 	bool full = units - store->heap.header->units_used < units / 16;
 	uint64_t left = (full ? COLLECTED_FULL : COLLECTED) + 2ull * add;
@@ -378,11 +381,28 @@ kv_store_collect(struct kv_store *store, uint32_t add)
 		garbage_remove(store);
 }
 
+uint32_t
+kv_store_reclaim(struct kv_store *store)
+{
+	uint32_t cost = 0;
+	while (cost < RECLAIMED && kv_store_has_garbage(store)) {
+		uint64_t used = store->heap.header->units_used;
+		uint32_t side = kv_side_expired(&store->deadlines, store->now_ms);
+		if (side != 0)
+			kv_store_take(store, kv_side_at(&store->heap, side)->owner);
+		else
+			garbage_remove(store);
+		cost += 1 + (uint32_t)((used - store->heap.header->units_used) / KV_SPAN_UNITS);
+	}
+	return cost;
+}
+
 void
 kv_store_reset(struct kv_store *store)
 {
 	state_modify(store->state, store->header, sizeof(*store->header));
 	kv_heap_reset(&store->heap);
+	kv_absent_relocate(&store->header->absent, &store->heap);
 	store->header->keys = (struct kv_tree_header){0};
 	store->header->deadlines = (struct kv_tree_header){0};
 	store->header->elements = (struct kv_tree_header){0};

@@ -12,10 +12,11 @@
 #define OSKR_ENGINE_KV_STORE_H
 
 #include "engine/app.h"
+#include "engine/kv_absent.h"
 #include "engine/kv_index.h"
 #include "engine/kv_side.h"
 
-/* In the region, a page of its own. */
+/* In the region, a page of its own. New fields go at the end, where older states have zeroes. */
 struct kv_store_header {
 	struct kv_heap_header heap;
 	struct kv_tree_header keys;
@@ -26,7 +27,9 @@ struct kv_store_header {
 	uint32_t garbage;  /* list of sides, by `owner`, whose elements are yet to be removed */
 	uint64_t versions; /* given to sides so far; never goes back */
 	uint64_t draws;	   /* of random keys */
+	struct kv_absent absent;
 };
+static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 
 struct kv_store {
 	struct state *state;
@@ -39,6 +42,7 @@ struct kv_store {
 	struct kv_index index;
 	uint64_t now_us; /* as agreed; not in the region: the executor tells it */
 	uint64_t now_ms;
+	struct agreed_time *time; /* the executor's; NULL without one */
 };
 static_assert(sizeof(struct kv_store) <= APP_SELF_SIZE_MAX, "fits the executor's place for it");
 
@@ -147,6 +151,17 @@ uint32_t kv_store_element(const struct kv_tree *tree, uint32_t side);
  * few; more where little memory is left.
  */
 void kv_store_collect(struct kv_store *store, uint32_t add);
+
+/* Whether expired keys or deleted collections still occupy memory. */
+static inline bool
+kv_store_has_garbage(const struct kv_store *store)
+{
+	return store->header->garbage != 0 ||
+	       kv_side_expired(&store->deadlines, store->now_ms) != 0;
+}
+
+/* Removes garbage for a few milliseconds at most. Returns its cost, in records removed. */
+uint32_t kv_store_reclaim(struct kv_store *store);
 
 /* Removes everything, in no time. */
 void kv_store_reset(struct kv_store *store);

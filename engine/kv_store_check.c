@@ -60,6 +60,8 @@ kv_store_check(const struct kv_store *store)
 	for (uint32_t side = store->header->garbage; side != 0;
 	     side = kv_side_at(&store->heap, side)->owner)
 		units++;
+	for (uint32_t i = 0; i < KV_ABSENT_SPANS_MAX; i++)
+		units += store->header->absent.spans[i] != 0 ? KV_SPAN_UNITS : 0;
 	uint64_t deadlines = 0;
 	uint64_t elements = 0;
 	struct kv_key least = kv_key(NULL, 0);

@@ -107,6 +107,8 @@ inline_read(struct resp_reader *r, uint8_t *bytes, uint32_t size, struct command
 		return RESP_PART;
 	}
 	command->size = (uint32_t)(end - bytes) + 1;
+	command->rewritten =
+	    memchr(bytes, '"', command->size) != NULL || memchr(bytes, '\'', command->size) != NULL;
 	*r = (struct resp_reader){0};
 	for (uint8_t *at = bytes; at < end;) {
 		if (isspace(*at)) {
@@ -228,6 +230,7 @@ resp_read(struct resp_reader *r, uint8_t *bytes, uint32_t size, uint32_t size_ma
     struct command_argument *words, struct resp_command *command)
 {
 	command->size = command->count = 0;
+	command->rewritten = false;
 	if (r->large)
 		return large_read(r, bytes, size, command);
 	if (size == 0)

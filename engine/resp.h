@@ -14,11 +14,13 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "config/limits.h"
 #include "engine/command.h"
 
 enum {
-	RESP_WORDS_MAX = 1 + UINT16_MAX,  /* of a command: its name, and what an operation takes */
-	RESP_INLINE_SIZE_MAX = 64 * 1024, /* bytes of a command that a person types */
+	/* A command of more words would not fit an operation even if all were empty. */
+	RESP_WORDS_MAX = LIMIT_OPERATION_SIZE / COMMAND_ARGUMENT_HEADER_SIZE,
+	RESP_INLINE_SIZE_MAX = 64 * 1024,	/* bytes of a command that a person types */
 	RESP_BULK_SIZE_MAX = 512 * 1024 * 1024, /* beyond that it is no word but nonsense */
 	RESP_ERROR_SIZE = 96,
 	RESP_LINE_SIZE = 512, /* of what is printed */
@@ -47,6 +49,7 @@ struct resp_reader {
 struct resp_command {
 	uint32_t size;		     /* bytes that are done with, whatever the status */
 	uint32_t count;		     /* words */
+	bool rewritten;		     /* quotes were undone in place: it cannot be read again */
 	char error[RESP_ERROR_SIZE]; /* of RESP_WRONG */
 };
 

@@ -138,6 +138,8 @@ static void (*const handlers[COMMANDS_COUNT])(struct store_call *) = {
     [COMMAND_ZINTERSTORE] = store_zalgebra,
     [COMMAND_ZDIFFSTORE] = store_zalgebra,
     [COMMAND_ZINTERCARD] = store_zintercard,
+    [COMMAND_USAGE] = store_usage,
+    [COMMAND_RESETTIME] = store_resettime,
 };
 
 /* ---- decoding ---------------------------------------------------------- */
@@ -146,10 +148,11 @@ static void (*const handlers[COMMANDS_COUNT])(struct store_call *) = {
 struct cursor {
 	const uint8_t *at;
 	uint32_t left; /* bytes */
+	enum commands_version version;
 };
 
 struct decoded {
-	uint32_t id; /* of any value */
+	uint32_t id; /* COMMANDS_COUNT or more: unknown in the list's version */
 	struct store_words arguments;
 };
 
@@ -157,10 +160,11 @@ static bool
 list_begin(const uint8_t *op, uint32_t op_size, uint32_t *count, struct cursor *cursor)
 {
 	if (op_size < COMMANDS_HEADER_SIZE || op[0] != KV_COMMANDS || (op[1] & ~COMMANDS_WHOLE) ||
-	    op[2] != 0 || op[3] != 0)
+	    op[2] > COMMANDS_VERSION || op[3] != 0)
 		return false;
 	memcpy(count, op + 4, 4);
-	*cursor = (struct cursor){op + COMMANDS_HEADER_SIZE, op_size - COMMANDS_HEADER_SIZE};
+	*cursor = (struct cursor){op + COMMANDS_HEADER_SIZE, op_size - COMMANDS_HEADER_SIZE,
+	    (enum commands_version)op[2]};
 	return true;
 }
 
@@ -174,8 +178,19 @@ list_next(struct cursor *cursor, struct decoded *command)
 	memcpy(head, cursor->at, sizeof(head));
 	cursor->at += COMMAND_HEADER_SIZE;
 	cursor->left -= COMMAND_HEADER_SIZE;
-	*command = (struct decoded){.id = head[0], .arguments = {cursor->at, head[1]}};
-	for (uint32_t i = 0; i < head[1]; i++) {
+	uint32_t count = head[1];
+	if (cursor->version == COMMANDS_V0) {
+		if (head[0] > COMMAND_ZINTERCARD)
+			head[0] = COMMANDS_COUNT;
+	} else if (count == COMMAND_COUNT_WIDE) {
+		if (cursor->left < 4)
+			return false;
+		memcpy(&count, cursor->at, 4);
+		cursor->at += 4;
+		cursor->left -= 4;
+	}
+	*command = (struct decoded){.id = head[0], .arguments = {cursor->at, count}};
+	for (uint32_t i = 0; i < count; i++) {
 		uint32_t size;
 		if (cursor->left < COMMAND_ARGUMENT_HEADER_SIZE)
 			return false;
@@ -269,7 +284,7 @@ store_pattern_fits(struct store_call *c, const struct command_argument *pattern)
 {
 	if (pattern->size <= COMMAND_KEY_SIZE_MAX)
 		return true;
-	answer_text(&c->answer, "-ERR pattern exceeds 1024 bytes\r\n");
+	store_limit_error(c, "-ERR pattern exceeds 1024 bytes\r\n");
 	return false;
 }
 
@@ -284,7 +299,7 @@ keys_fit(struct store_call *c)
 		struct command_argument word = store_word(&words);
 		if (i >= command->key_first && (i - command->key_first) % command->key_step == 0 &&
 		    word.size > COMMAND_KEY_SIZE_MAX) {
-			answer_text(&c->answer, "-ERR key exceeds 1024 bytes\r\n");
+			store_limit_error(c, "-ERR key exceeds 1024 bytes\r\n");
 			return false;
 		}
 	}
@@ -305,6 +320,7 @@ arity_fits(const struct store_call *c)
 static void
 command_run(struct store_call *c, const struct decoded *command)
 {
+	c->limit = KV_OK;
 	if (command->id >= COMMANDS_COUNT || handlers[command->id] == NULL) {
 		answer_text(&c->answer, "-ERR unknown command\r\n");
 		return;
@@ -327,15 +343,15 @@ room_error(struct store_call *c)
 {
 	char text[STORE_ANSWER_SMALL + 1];
 	(void)snprintf(text, sizeof(text), "-ERR answer exceeds %u bytes\r\n", c->answer.capacity);
-	answer_text(&c->answer, text);
+	store_limit_error(c, text);
 }
 
 /*
- * Runs the commands. With `whole` each has room for a small answer, whatever those before
- * it answered. Returns the number of those that were executed.
+ * Runs a list of COMMANDS_V0. With `whole` each command has room for a small answer, whatever
+ * those before it answered. Returns the number of those that were executed.
  */
 static uint32_t
-list_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool whole)
+list_run_v0(struct store_call *c, struct cursor *cursor, uint32_t count, bool whole)
 {
 	uint32_t capacity = c->answer.capacity;
 	for (uint32_t i = 0; i < count; i++) {
@@ -365,6 +381,136 @@ list_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool whole
 	return count;
 }
 
+/* The header of a reply. */
+struct outcome {
+	enum kv_status status;
+	uint32_t count;
+};
+
+static const struct outcome send_again = {KV_NO_SPACE, 0};
+
+static void
+answer_rewind(struct store_call *c, uint32_t size)
+{
+	c->answer.size = size;
+	c->answer.full = false;
+}
+
+/*
+ * Runs a command of a pipeline. False: it has no space yet, but more can be reclaimed. The
+ * savepoint keeps a failed attempt from leaving garbage of its own, so that retries end.
+ */
+static bool
+command_run_reclaiming(struct store_call *c, const struct decoded *command)
+{
+	struct state *state = c->store->state;
+	uint32_t begin = c->answer.size;
+	for (bool first = true; kv_store_has_garbage(c->store); first = false) {
+		state_savepoint_begin(state);
+		command_run(c, command);
+		if (c->limit == KV_NO_SPACE)
+			state_savepoint_undo(state);
+		state_savepoint_end(state);
+		if (c->limit != KV_NO_SPACE)
+			return true;
+		answer_rewind(c, begin);
+		if (!first)
+			return false;
+		store_reclaim(c);
+	}
+	command_run(c, command);
+	return true;
+}
+
+/* Stops before a command that lacks room or work only because of its predecessors. */
+static struct outcome
+pipeline_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool reads)
+{
+	uint32_t i = 0;
+	for (; i < count && c->work > 0 && !c->ends; i++) {
+		struct decoded command;
+		uint32_t begin = c->answer.size;
+		bool decoded = list_next(cursor, &command);
+		check(decoded);
+		if (c->answer.capacity - begin < STORE_ANSWER_SMALL)
+			break;
+		if (reads)
+			command_run(c, &command);
+		else if (!command_run_reclaiming(c, &command))
+			return i == 0 ? send_again : (struct outcome){KV_OK, i};
+		if (i > 0 && (c->answer.full || (c->limit != KV_OK && c->work <= 0))) {
+			answer_rewind(c, begin);
+			break;
+		}
+		if (c->answer.full) {
+			answer_rewind(c, begin);
+			room_error(c);
+		}
+	}
+	return (struct outcome){KV_OK, i};
+}
+
+/*
+ * Runs a command of a transaction. At a limit, its error replaces all answers so far. Returns
+ * whether it ran short of space, even if it then succeeded.
+ */
+static bool
+transaction_step(struct store_call *c, const struct decoded *command)
+{
+	uint32_t begin = c->answer.size;
+	if (c->work <= 0)
+		store_limit_error(c, "-ERR transaction exceeds 500000 units of work\r\n");
+	else if (command->id == COMMAND_RESETTIME)
+		store_limit_error(c, "-ERR Command not allowed inside a transaction\r\n");
+	else
+		command_run(c, command);
+	bool short_of_space = c->limit == KV_NO_SPACE;
+	/* The transaction itself may have deleted the collection whose space it needs. */
+	if (short_of_space && kv_store_has_garbage(c->store)) {
+		answer_rewind(c, begin);
+		while (c->work > STORE_WORK_MAX / 2 && kv_store_has_garbage(c->store))
+			store_reclaim(c);
+		command_run(c, command);
+	}
+	if (c->answer.full) {
+		answer_rewind(c, 0);
+		room_error(c);
+	} else if (c->limit != KV_OK) {
+		c->answer.size -= begin;
+		memmove(c->answer.bytes, c->answer.bytes + begin, c->answer.size);
+	}
+	return short_of_space;
+}
+static_assert(STORE_WORK_MAX == 500000, "the errors name it");
+
+static struct outcome
+transaction_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool reads)
+{
+	struct state *state = c->store->state;
+	uint32_t i = 0;
+	bool short_of_space = false;
+	if (!reads)
+		state_savepoint_begin(state);
+	for (; i < count && c->limit == KV_OK && !c->ends; i++) {
+		struct decoded command;
+		bool decoded = list_next(cursor, &command);
+		check(decoded);
+		short_of_space |= transaction_step(c, &command);
+	}
+	if (!reads) {
+		if (c->limit != KV_OK)
+			state_savepoint_undo(state);
+		state_savepoint_end(state);
+	}
+	if (c->limit == KV_OK)
+		return (struct outcome){KV_OK, i};
+	if (!short_of_space || !kv_store_has_garbage(c->store))
+		return (struct outcome){c->limit, 1};
+	store_reclaim(c);
+	answer_rewind(c, 0);
+	return send_again;
+}
+
 uint32_t
 store_execute(
     struct kv_store *store, const uint8_t *op, uint32_t op_size, uint8_t *reply, uint32_t capacity)
@@ -379,8 +525,9 @@ store_execute(
 	}
 	bool whole = (op[1] & COMMANDS_WHOLE) != 0;
 	uint64_t room = capacity - KV_REPLY_HEADER_SIZE;
-	uint64_t least = (whole ? (uint64_t)count : count > 0) * STORE_ANSWER_SMALL;
-	if (least > room || (whole && words > COMMANDS_WORDS_MAX)) {
+	bool whole_v0 = whole && cursor.version == COMMANDS_V0;
+	uint64_t least = (whole_v0 ? (uint64_t)count : count > 0) * STORE_ANSWER_SMALL;
+	if (least > room || (whole_v0 && words > COMMANDS_WORDS_MAX)) {
 		kv_reply_encode(reply, KV_TOO_LARGE, 0);
 		return KV_REPLY_HEADER_SIZE;
 	}
@@ -388,10 +535,17 @@ store_execute(
 		kv_store_collect(store, (uint32_t)(words - count));
 	struct store_call call = {
 	    .store = store,
+	    .version = cursor.version,
 	    .answer = {.bytes = reply + KV_REPLY_HEADER_SIZE, .capacity = (uint32_t)room},
 	    .work = STORE_WORK_MAX,
 	};
-	uint32_t executed = list_run(&call, &cursor, count, whole);
-	kv_reply_encode(reply, KV_OK, executed);
+	struct outcome outcome;
+	if (call.version == COMMANDS_V0)
+		outcome = (struct outcome){KV_OK, list_run_v0(&call, &cursor, count, whole)};
+	else if (whole)
+		outcome = transaction_run(&call, &cursor, count, reads);
+	else
+		outcome = pipeline_run(&call, &cursor, count, reads);
+	kv_reply_encode(reply, outcome.status, outcome.count);
 	return KV_REPLY_HEADER_SIZE + call.answer.size;
 }

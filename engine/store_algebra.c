@@ -12,7 +12,7 @@ bool
 algebra_find(struct store_call *c, struct algebra *a, struct store_words names, uint32_t count)
 {
 	if (count > ALGEBRA_SETS_MAX) {
-		answer_text(&c->answer, "-ERR more than 1024 sets\r\n");
+		store_limit_error(c, "-ERR more than 1024 sets\r\n");
 		return false;
 	}
 	for (a->count = 0; a->count < count; a->count++) {
@@ -105,7 +105,10 @@ algebra_run(struct store_call *c, struct algebra *a)
 	if (a->error == NULL)
 		return true;
 	c->answer.size = begin;
-	answer_text(&c->answer, a->error);
+	if (strcmp(a->error, STORE_SPACE_ERROR) == 0)
+		store_space_error(c);
+	else
+		store_limit_error(c, a->error);
 	return false;
 }
 

@@ -21,6 +21,7 @@ struct store_words {
 
 struct store_call {
 	struct kv_store *store;
+	enum commands_version version;
 	enum command_id id;
 	uint32_t count;						/* of arguments */
 	struct command_argument arguments[STORE_WORDS_AT_HAND]; /* the first ones */
@@ -28,6 +29,8 @@ struct store_call {
 	struct store_answer answer;
 	int64_t work; /* units left */
 	bool ends;    /* nothing after this command is executed */
+	/* The limit that refused this command: KV_NO_SPACE, KV_TOO_LARGE, or KV_OK for none. */
+	enum kv_status limit;
 };
 
 /* The next argument; there must be one. */
@@ -64,6 +67,12 @@ store_claim(struct store_call *c, const struct command_argument *key)
 {
 	c->work -= STORE_WORK_WRITE;
 	return kv_store_claim(c->store, key->bytes, key->size);
+}
+
+static inline void
+store_reclaim(struct store_call *c)
+{
+	c->work -= (int64_t)kv_store_reclaim(c->store) * STORE_WORK_WRITE;
 }
 
 /* Is the argument this word, in any case? `word` is in upper case. */
@@ -150,11 +159,20 @@ store_type_error(struct store_call *c)
 	    &c->answer, "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n");
 }
 
+/* An error that Redis would not give. It aborts a transaction, as running out of space does. */
+static inline void
+store_limit_error(struct store_call *c, const char *text)
+{
+	c->limit = KV_TOO_LARGE;
+	answer_text(&c->answer, text);
+}
+
 #define STORE_SPACE_ERROR "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 
 static inline void
 store_space_error(struct store_call *c)
 {
+	c->limit = KV_NO_SPACE;
 	answer_text(&c->answer, STORE_SPACE_ERROR);
 }
 

@@ -151,7 +151,7 @@ collection_name_fits(struct store_call *c, const struct command_argument *name)
 {
 	if (name->size <= COMMAND_KEY_SIZE_MAX)
 		return true;
-	answer_text(&c->answer, "-ERR name exceeds 1024 bytes\r\n");
+	store_limit_error(c, "-ERR name exceeds 1024 bytes\r\n");
 	return false;
 }
 static_assert(COMMAND_KEY_SIZE_MAX == 1024, "the error names it");

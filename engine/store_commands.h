@@ -34,6 +34,7 @@ void store_type(struct store_call *c);
 void store_rename(struct store_call *c); /* and RENAMENX */
 void store_copy(struct store_call *c);
 void store_dbsize(struct store_call *c);
+void store_usage(struct store_call *c);
 void store_randomkey(struct store_call *c);
 void store_flush(struct store_call *c); /* FLUSHDB and FLUSHALL */
 void store_mark(struct store_call *c);
@@ -48,6 +49,7 @@ void store_expire(struct store_call *c); /* and PEXPIRE, EXPIREAT, PEXPIREAT */
 void store_ttl(struct store_call *c);	 /* and PTTL, EXPIRETIME, PEXPIRETIME */
 void store_persist(struct store_call *c);
 void store_time(struct store_call *c);
+void store_resettime(struct store_call *c);
 
 /* store_hashes.c */
 void store_hset(struct store_call *c); /* and HMSET */

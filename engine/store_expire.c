@@ -2,6 +2,7 @@
 /* Commands on the time that keys have. The executor's core. */
 #include <stdio.h>
 
+#include "engine/agreed_time.h"
 #include "engine/store_call.h"
 #include "engine/store_commands.h"
 
@@ -167,4 +168,28 @@ store_time(struct store_call *c)
 	answer_bulk(&c->answer, (const uint8_t *)text, (uint32_t)size);
 	size = snprintf(text, sizeof(text), "%llu", (unsigned long long)(now % 1000000));
 	answer_bulk(&c->answer, (const uint8_t *)text, (uint32_t)size);
+}
+
+/* Sets the agreed time back to the replicas' clocks, and answers by how many milliseconds. */
+void
+store_resettime(struct store_call *c)
+{
+	struct kv_store *store = c->store;
+	/* Keys that have expired would come back with an earlier time. */
+	while (kv_side_expired(&store->deadlines, store->now_ms) != 0) {
+		if (c->work <= 0) {
+			answer_text(&c->answer, "-TRYAGAIN expired keys are still being removed: "
+						"repeat the command\r\n");
+			return;
+		}
+		store_reclaim(c);
+	}
+	uint64_t time_us = store->time == NULL ? 0 : agreed_time_reset(store->time);
+	if (time_us == 0) {
+		answer_text(&c->answer, "-ERR the request was ordered without a clock reading\r\n");
+		return;
+	}
+	answer_integer(&c->answer, (int64_t)(store->now_ms - time_us / 1000));
+	store->now_us = time_us;
+	store->now_ms = time_us / 1000;
 }

@@ -148,7 +148,7 @@ store_copy(struct store_call *c)
 	}
 	uint32_t count = collection_size(c->store, &from);
 	if (count > STORE_ELEMENTS_MAX) {
-		answer_text(&c->answer, "-ERR more than 100000 elements to copy\r\n");
+		store_limit_error(c, "-ERR more than 100000 elements to copy\r\n");
 		return;
 	}
 	kv_store_collect(c->store, count);
@@ -160,10 +160,36 @@ store_copy(struct store_call *c)
 		store_space_error(c);
 }
 
+/* Keys that have expired but have not been removed yet. */
+static uint64_t
+expired_count(struct store_call *c)
+{
+	uint64_t count = kv_side_expired_count(&c->store->deadlines, c->store->now_ms);
+	c->work -= (int64_t)(count / KV_NODE_ENTRIES_MIN);
+	return count;
+}
+
 void
 store_dbsize(struct store_call *c)
 {
-	answer_integer(&c->answer, (int64_t)c->store->header->keys.count);
+	uint64_t expired = c->version == COMMANDS_V0 ? 0 : expired_count(c);
+	answer_integer(&c->answer, (int64_t)(c->store->header->keys.count - expired));
+}
+
+void
+store_usage(struct store_call *c)
+{
+	const struct kv_store_header *header = c->store->header;
+	store_reclaim(c);
+	uint64_t expired = expired_count(c);
+	struct command_usage usage = {
+	    .used_size = header->heap.units_used * KV_UNIT_SIZE,
+	    .memory_size = (uint64_t)c->store->heap.spans_count * KV_SPAN_SIZE,
+	    .keys_count = header->keys.count - expired,
+	    .expiring_count = header->deadlines.count - expired,
+	    .reclaiming = kv_store_has_garbage(c->store),
+	};
+	answer_bulk(&c->answer, (const uint8_t *)&usage, sizeof(usage));
 }
 
 void
@@ -175,6 +201,8 @@ store_flush(struct store_call *c)
 		return;
 	}
 	kv_store_reset(c->store);
+	/* What is left is the table of watched keys, which was moved. */
+	c->work -= (int64_t)(c->store->header->heap.units_used / 16);
 	answer_ok(&c->answer);
 }
 
@@ -208,22 +236,55 @@ store_randomkey(struct store_call *c)
 
 /* ---- WATCH ------------------------------------------------------------- */
 
+/* The mark of an absent key, since COMMANDS_V1. Either half can prove that it stayed absent. */
+struct absent_mark {
+	uint64_t removals; /* of kv_store_mark(); other keys of the bucket change it, too */
+	uint64_t stamp;	   /* in the table of absent keys, which may evict it; 0: none */
+};
+
 void
 store_mark(struct store_call *c)
 {
+	struct kv_store *store = c->store;
 	struct kv_place place = store_claim(c, &c->arguments[0]);
 	uint64_t mark;
-	if (kv_store_mark(c->store, &place, &mark))
-		answer_bulk(&c->answer, (const uint8_t *)&mark, sizeof(mark));
-	else
+	if (!kv_store_mark(store, &place, &mark)) {
 		store_space_error(c);
+	} else if (place.record != 0 || c->version == COMMANDS_V0) {
+		answer_bulk(&c->answer, (const uint8_t *)&mark, sizeof(mark));
+	} else {
+		struct absent_mark absent = {
+		    mark, kv_absent_add(&store->header->absent, &store->heap, place.hash)};
+		answer_bulk(&c->answer, (const uint8_t *)&absent, sizeof(absent));
+	}
+}
+
+static bool
+is_unchanged(
+    const struct store_call *c, const struct kv_place *place, const struct command_argument *marked)
+{
+	const struct kv_store *store = c->store;
+	struct absent_mark absent;
+	uint64_t mark;
+	if (marked->size == sizeof(mark)) {
+		memcpy(&mark, marked->bytes, sizeof(mark));
+		return kv_store_is_marked(store, place, mark);
+	}
+	if (marked->size != sizeof(absent) || c->version == COMMANDS_V0)
+		return false;
+	/* The index also has a key that was created and has expired since. */
+	if (kv_index_find(&store->index, &store->keys, &place->key, place->hash) != 0)
+		return false;
+	memcpy(&absent, marked->bytes, sizeof(absent));
+	uint64_t stamp = kv_absent_find(&store->header->absent, &store->heap, place->hash);
+	return (stamp != 0 && stamp == absent.stamp) ||
+	       kv_store_is_marked(store, place, absent.removals);
 }
 
 void
 store_unless(struct store_call *c)
 {
 	struct store_words words = c->words;
-	uint64_t mark;
 	if (c->count % 2 != 0) {
 		store_arity_error(c);
 		return;
@@ -232,11 +293,7 @@ store_unless(struct store_call *c)
 		struct command_argument key = store_word(&words);
 		struct command_argument marked = store_word(&words);
 		struct kv_place place = store_find(c, &key);
-		c->ends = marked.size != sizeof(mark);
-		if (c->ends)
-			break;
-		memcpy(&mark, marked.bytes, sizeof(mark));
-		c->ends = !kv_store_is_marked(c->store, &place, mark);
+		c->ends = !is_unchanged(c, &place, &marked);
 	}
 	if (c->ends)
 		answer_null(&c->answer);

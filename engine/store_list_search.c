@@ -13,7 +13,7 @@ steps_fit(struct store_call *c, uint32_t steps)
 	c->work--;
 	if (steps <= STORE_ELEMENTS_MAX)
 		return true;
-	answer_text(&c->answer, "-ERR more than 100000 elements to search\r\n");
+	store_limit_error(c, "-ERR more than 100000 elements to search\r\n");
 	return false;
 }
 static_assert(STORE_ELEMENTS_MAX == 100000, "the error names it");

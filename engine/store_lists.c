@@ -172,7 +172,7 @@ store_ltrim(struct store_call *c)
 		kv_store_remove(c->store, &l.place);
 	} else if (l.side != 0) {
 		if (count - span.count > STORE_ELEMENTS_MAX) {
-			answer_text(&c->answer, "-ERR more than 100000 elements to remove\r\n");
+			store_limit_error(c, "-ERR more than 100000 elements to remove\r\n");
 			return;
 		}
 		list_trim(c, &l, span.first, true);

@@ -209,7 +209,10 @@ store_keys(struct store_call *c)
 			break;
 		if (++seen > STORE_KEYS_MAX || c->work <= 0) {
 			c->answer.size = begin;
-			answer_text(&c->answer, "-ERR too many keys for KEYS: use SCAN\r\n");
+			store_limit_error(c, c->version == COMMANDS_V0
+						 ? "-ERR too many keys for KEYS: use SCAN\r\n"
+						 : "-ERR too many keys for KEYS (250000, or 500000 "
+						   "units of work): use SCAN\r\n");
 			return;
 		}
 		key_add(c, &scan, record);

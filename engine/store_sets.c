@@ -201,14 +201,16 @@ store_smove(struct store_call *c)
 	element_named(c, &from, &c->arguments[2], &key);
 	record = element_find(c, &key);
 	if (record != 0 && from.place.record != to.place.record) {
-		if (member_add(c, &to, &c->arguments[2]) < 0) {
+		int added = member_add(c, &to, &c->arguments[2]);
+		if (added < 0) {
 			collection_end(c, &to);
 			store_space_error(c);
 			return;
 		}
 		element_remove(c, record);
 		collection_count_add(c, &from, -1);
-		collection_end(c, &to);
+		if (added > 0 || c->version == COMMANDS_V0)
+			collection_end(c, &to);
 		collection_end(c, &from);
 	}
 	answer_integer(&c->answer, record != 0 ? 1 : 0);

@@ -8,7 +8,7 @@ store_size_fits(struct store_call *c, uint64_t size)
 {
 	if (size <= KV_VALUE_SIZE_MAX)
 		return true;
-	answer_text(&c->answer, "-ERR value exceeds 1048576 bytes\r\n");
+	store_limit_error(c, "-ERR value exceeds 1048576 bytes\r\n");
 	return false;
 }
 static_assert(KV_VALUE_SIZE_MAX == 1048576, "the error names it");

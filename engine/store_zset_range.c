@@ -159,7 +159,35 @@ score_rank(const struct store_call *c, const struct collection *l, uint64_t code
 	return kv_tree_rank(&c->store->scores, &key.key);
 }
 
-/* Likewise; names are in order where all have one score, that of the first. */
+static uint32_t
+record_at(const struct store_call *c, uint64_t rank)
+{
+	struct kv_cursor cursor = kv_tree_at(&c->store->scores, rank);
+	return kv_tree_next(&c->store->scores, &cursor);
+}
+
+/* A binary search by name alone, which is exact whenever names ascend with their scores. */
+static uint64_t
+name_search(
+    const struct store_call *c, const struct collection *l, const struct bound *bound, bool through)
+{
+	struct kv_key wanted = kv_key(bound->name.bytes, bound->name.size);
+	uint64_t low = rank_begin(c, l);
+	uint64_t high = low + collection_count(c, l);
+	while (low < high) {
+		uint64_t middle = low + (high - low) / 2;
+		struct command_argument name = zset_name_at(c->store, record_at(c, middle));
+		struct kv_key key = kv_key(name.bytes, name.size);
+		int order = kv_key_compare(&key, &wanted);
+		if (order < 0 || (order == 0 && through))
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+/* As score_rank(), by name. One descent of the tree suffices where all scores are equal. */
 static uint64_t
 name_rank(
     const struct store_call *c, const struct collection *l, const struct bound *bound, bool through)
@@ -167,10 +195,12 @@ name_rank(
 	uint64_t begin = rank_begin(c, l);
 	if (bound->end != 0)
 		return bound->end < 0 ? begin : begin + collection_count(c, l);
-	struct kv_cursor cursor = kv_tree_at(&c->store->scores, begin);
-	uint32_t first = kv_tree_next(&c->store->scores, &cursor);
+	uint64_t code = zset_code_at(c->store, record_at(c, begin));
+	uint32_t last = record_at(c, begin + collection_count(c, l) - 1);
+	if (c->version != COMMANDS_V0 && zset_code_at(c->store, last) != code)
+		return name_search(c, l, bound, through);
 	struct element_key key;
-	zset_key(l->side, zset_code_at(c->store, first), &bound->name, &key);
+	zset_key(l->side, code, &bound->name, &key);
 	if (through) { /* with a zero behind it comes the next name that can be */
 		key.bytes[key.key.size] = 0;
 		key.key = kv_key(key.bytes, key.key.size + 1);
@@ -244,7 +274,7 @@ store_zremrange(struct store_call *c)
 	if (range.count > 0 && range.count == collection_count(c, &l)) {
 		kv_store_remove(c->store, &l.place);
 	} else if (range.count > STORE_ELEMENTS_MAX) {
-		answer_text(&c->answer, "-ERR more than 100000 elements to remove\r\n");
+		store_limit_error(c, "-ERR more than 100000 elements to remove\r\n");
 		return;
 	} else if (range.count > 0) {
 		zset_range_remove(c, &l, &range);
@@ -418,7 +448,7 @@ store_zrangestore(struct store_call *c)
 		return;
 	struct zset_range range = query_range(c, &from, &q);
 	if (range.count > STORE_ELEMENTS_MAX) {
-		answer_text(&c->answer, "-ERR more than 100000 elements to copy\r\n");
+		store_limit_error(c, "-ERR more than 100000 elements to copy\r\n");
 		return;
 	}
 	if (!collection_begin(c, KV_ZSET, &to) ||

@@ -42,7 +42,7 @@ turn_entry(struct turn *t, enum turn_kind kind, uint32_t count)
 		return false;
 	memcpy(t->script + t->script_size, &entry, sizeof(entry));
 	/* Only entries of one kind in a row may become one. */
-	t->last = kind == TURN_ANSWERS ? t->script_size : UINT32_MAX;
+	t->last = kind == TURN_ANSWERS || kind == TURN_ARRAYS ? t->script_size : UINT32_MAX;
 	t->script_size += (uint32_t)sizeof(entry);
 	return true;
 }
@@ -70,7 +70,10 @@ turn_command(struct turn *t, enum command_id id, const struct command_argument *
 	t->op_size = size;
 	t->commands_count++;
 	t->reads &= (commands[id].flags & COMMAND_READS) != 0;
-	return turn_entry(t, TURN_ANSWERS, 1);
+	/* The store answers in RESP3, which has one null where RESP2 has two. */
+	bool array = id == COMMAND_LMPOP || id == COMMAND_ZMPOP ||
+		     ((id == COMMAND_LPOP || id == COMMAND_RPOP) && arguments_count == 2);
+	return turn_entry(t, array ? TURN_ARRAYS : TURN_ANSWERS, 1);
 }
 
 struct resp_text
@@ -105,6 +108,8 @@ turn_op_rest(uint8_t *op, uint32_t answered, uint32_t left)
 	for (; answered > 0; answered--) {
 		uint16_t head[2];
 		memcpy(head, op + at, sizeof(head));
+		/* A command with a wide count exceeds TURN_SIZE_WANTED, so it goes alone. */
+		check(head[1] != COMMAND_COUNT_WIDE);
 		at += COMMAND_HEADER_SIZE;
 		for (uint32_t i = 0; i < head[1]; i++) {
 			uint32_t size;
@@ -120,7 +125,7 @@ turn_op_rest(uint8_t *op, uint32_t answered, uint32_t left)
 
 /* One answer of the store, or what stands in its place. False: it has not come. */
 static bool
-answer_take(struct turn_answers *answers, struct resp_text *text)
+answer_take(struct turn_answers *answers, bool array, struct resp_text *text)
 {
 	const uint8_t *end = NULL;
 	if (answers->count > 0) {
@@ -132,7 +137,9 @@ answer_take(struct turn_answers *answers, struct resp_text *text)
 		}
 	}
 	if (end != NULL) {
-		if (text != NULL)
+		if (text != NULL && array && *answers->at == '_')
+			resp_null_array(text);
+		else if (text != NULL)
 			resp_answer(text, answers->at, end);
 		answers->at = end;
 		answers->count--;
@@ -158,7 +165,9 @@ static bool
 exec_refused(struct turn_answers *answers, bool unless, struct resp_text *text)
 {
 	if (answers->count == 0 && answers->error != NULL) {
-		resp_line(text, "-%s", answers->error);
+		resp_line(text, "-%s%s",
+		    answers->undone ? "EXECABORT Transaction discarded because of: " : "",
+		    answers->error);
 		return true;
 	}
 	if (!unless)
@@ -166,7 +175,7 @@ exec_refused(struct turn_answers *answers, bool unless, struct resp_text *text)
 	bool refused = answers->at < answers->end && *answers->at == '_';
 	if (refused)
 		resp_null_array(text);
-	answer_take(answers, NULL);
+	answer_take(answers, false, NULL);
 	return refused;
 }
 
@@ -181,11 +190,19 @@ turn_play(struct turn_script *script, struct turn_answers *answers, struct resp_
 			resp_write(text, script->at + sizeof(entry), entry.count);
 			script->at += entry.count;
 			break;
+		case TURN_DEFERRED:
+			script->at += sizeof(entry);
+			*marks = (struct turn_answers){
+			    .at = script->at, .end = script->at + entry.count};
+			script->at += entry.count;
+			return TURN_CALLS;
 		case TURN_ANSWERS:
-			for (; entry.count > 0 && answer_take(answers, text); entry.count--) {
-			}
+		case TURN_ARRAYS:
+			while (entry.count > 0 &&
+			       answer_take(answers, entry.kind == TURN_ARRAYS, text))
+				entry.count--;
 			if (entry.count > 0) {
-				entry_keep(script, TURN_ANSWERS, entry.count);
+				entry_keep(script, (enum turn_kind)entry.kind, entry.count);
 				return TURN_WAITS;
 			}
 			break;

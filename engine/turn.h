@@ -24,6 +24,8 @@ enum {
 enum turn_kind {
 	TURN_TEXT,	  /* so many bytes, which follow */
 	TURN_ANSWERS,	  /* so many answers of the store */
+	TURN_ARRAYS,	  /* so many answers of the store in which a null is a null array */
+	TURN_DEFERRED,	  /* so many bytes, which follow: the words of a local command to run */
 	TURN_MARKS,	  /* so many answers are marks of keys that are watched: one +OK */
 	TURN_EXEC,	  /* an array of so many answers, which the entries that follow give; ... */
 	TURN_EXEC_UNLESS, /* ... the first answer says whether anything was executed at all */
@@ -75,6 +77,7 @@ struct turn_answers {
 	const uint8_t *end;
 	uint32_t count;
 	const char *error; /* "ERR ..."; NULL: more answers will come */
+	bool undone;	   /* the error is a limit at which a transaction was undone */
 };
 
 /*
@@ -93,11 +96,13 @@ enum turn_played {
 	TURN_DONE,
 	TURN_WAITS,  /* for answers that have not come */
 	TURN_MARKED, /* an entry TURN_MARKS has its answers: take them, and go on */
+	TURN_CALLS,  /* an entry TURN_DEFERRED is due: run it, and go on */
 };
 
 /*
  * Tells the client, in the text's version, all that the answers allow, and takes them out. Text
- * needs room for the script and twice the answers. On TURN_MARKED `marks` has the answers.
+ * needs room for the script and twice the answers. On TURN_MARKED `marks` has the answers,
+ * on TURN_CALLS the bytes of the entry.
  */
 enum turn_played turn_play(struct turn_script *script, struct turn_answers *answers,
     struct resp_text *text, struct turn_answers *marks);

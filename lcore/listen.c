@@ -2,6 +2,7 @@
 /* The connections together. See listen.h. */
 #include "lcore/listen.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -14,9 +15,10 @@
 
 enum {
 	EVENTS_MAX = 256,
-	ACCEPTS_MAX = 64,   /* in a burst */
-	SOCKETS_SPARE = 64, /* files of the program's own */
-	LOOK_MS = 1000,	    /* between two looks for idle connections */
+	ACCEPTS_MAX = 64,     /* in a burst */
+	FILES_OWN_MAX = 4096, /* the program's own files, with every replica's data */
+	FILES_SPARE = 32,     /* of these, the ones that it may open while it serves */
+	LOOK_MS = 1000,	      /* between two looks for idle connections */
 	TEXT_SPARE = 64 << 10,
 };
 
@@ -84,20 +86,38 @@ static void
 files_raise(struct listen *l)
 {
 	struct rlimit limit;
-	rlim_t wanted = l->peers_max + SOCKETS_SPARE;
+	rlim_t wanted = l->peers_max + FILES_OWN_MAX;
 	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
 		return;
 	if (limit.rlim_cur < wanted) {
 		limit.rlim_cur = limit.rlim_max < wanted ? limit.rlim_max : wanted;
 		setrlimit(RLIMIT_NOFILE, &limit);
 	}
-	if (limit.rlim_cur < wanted && limit.rlim_cur / 2 > SOCKETS_SPARE) {
-		l->peers_max = (uint32_t)limit.rlim_cur - SOCKETS_SPARE;
-		fprintf(stderr,
-		    "listen: %u connections at most: the system allows %lu open files (ulimit "
-		    "-n)\n",
-		    l->peers_max, (unsigned long)limit.rlim_cur);
-	}
+}
+
+/* Connections get the files that are left once the program has opened its own. */
+static void
+files_count(struct listen *l)
+{
+	struct rlimit limit;
+	rlim_t own = FILES_SPARE;
+	DIR *files = opendir("/proc/self/fd");
+	l->files_counted = true;
+	if (files == NULL)
+		return;
+	while (readdir(files) != NULL)
+		own++;
+	closedir(files);
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= own + l->peers_max)
+		return;
+	uint32_t allowed = limit.rlim_cur > own ? (uint32_t)(limit.rlim_cur - own) : 1;
+	check(l->counters.opened == 0);
+	for (; l->peers_max > allowed; l->peers_max--)
+		TAILQ_REMOVE(&l->free, &l->peers[l->peers_max - 1], turn_link);
+	listen_info_update(l);
+	fprintf(stderr,
+	    "listen: %u connections at most: the system allows %lu open files (ulimit -n)\n",
+	    l->peers_max, (unsigned long)limit.rlim_cur);
 }
 
 static uint32_t
@@ -112,8 +132,9 @@ listen_memory_term(const struct options *options, const struct shard_config *sha
 {
 	struct caller_config caller = {.shard = *shard};
 	uint64_t size = caller_memory(&caller) + blocks_memory(LISTEN_BUFFERS_SIZE) +
-			LISTEN_READ_SIZE + text_capacity() + 2 * (uint64_t)LIMIT_OPERATION_SIZE +
-			TEXT_SPARE + RESP_WORDS_MAX * sizeof(struct command_argument) +
+			blocks_memory(LISTEN_SPOOLS_SIZE) + LISTEN_READ_SIZE + text_capacity() +
+			2 * (uint64_t)LIMIT_OPERATION_SIZE + TEXT_SPARE +
+			RESP_WORDS_MAX * sizeof(struct command_argument) +
 			(uint64_t)options->connections_max * sizeof(struct listen_peer);
 	return (struct memory_term){
 	    "connections", "their buffers and places, slots, large messages", 1, size};
@@ -137,7 +158,8 @@ memory_open(struct listen *l)
 	}
 	return l->peers != NULL && l->server.words != NULL && l->input != NULL &&
 	       l->turn.op != NULL && l->turn.script != NULL && l->text.bytes != NULL &&
-	       blocks_open(&l->blocks, LISTEN_BUFFERS_SIZE);
+	       blocks_open(&l->blocks, LISTEN_BUFFERS_SIZE) &&
+	       blocks_open(&l->spools, LISTEN_SPOOLS_SIZE);
 }
 
 bool
@@ -148,11 +170,14 @@ listen_open(struct listen *l, const struct options *options, char *error)
 	    .idle_timeout_ns = options->idle_timeout_ns,
 	    .socket = -1,
 	    .epoll = epoll_create1(EPOLL_CLOEXEC),
+	    .spare_file = open("/dev/null", O_RDONLY | O_CLOEXEC),
 	};
 	TAILQ_INIT(&l->free);
 	TAILQ_INIT(&l->ready);
 	TAILQ_INIT(&l->waiting);
 	TAILQ_INIT(&l->active);
+	TAILQ_INIT(&l->parked);
+	TAILQ_INIT(&l->probing);
 	files_raise(l);
 	/*
 	 * Every batch of a log has room for the largest value, and most have a few bytes: each
@@ -169,6 +194,7 @@ listen_open(struct listen *l, const struct options *options, char *error)
 		return false;
 	l->server.blocks = &l->blocks;
 	l->server.op_size_max = l->turn.op_size_max;
+	l->server.fetches_usage = true;
 	listen_info_open(l, options);
 	struct epoll_event event = {.events = EPOLLIN, .data.u64 = SOCKET_MARK};
 	return !socket || epoll_ctl(l->epoll, EPOLL_CTL_ADD, l->socket, &event) == 0;
@@ -192,6 +218,9 @@ listen_close(struct listen *l)
 		close(l->socket);
 	if (l->epoll >= 0)
 		close(l->epoll);
+	if (l->spare_file >= 0)
+		close(l->spare_file);
+	blocks_close(&l->spools);
 	blocks_close(&l->blocks);
 	free(l->peers);
 	free(l->server.words);
@@ -201,7 +230,7 @@ listen_close(struct listen *l)
 	free(l->text.bytes);
 	crypto_erase(l->server.password, sizeof(l->server.password));
 	l->peers = NULL;
-	l->socket = l->epoll = -1;
+	l->socket = l->epoll = l->spare_file = -1;
 }
 
 int
@@ -237,11 +266,24 @@ refuse(struct listen *l, int socket)
 {
 	char line[96];
 	int size = snprintf(line, sizeof(line),
-	    "-ERR max number of clients reached (--max-connections %u)\r\n", l->peers_max);
+	    "-ERR max number of clients reached (--max-connections %u, or ulimit -n)\r\n",
+	    l->peers_max);
 	/* Whether it hears that or not. */
 	(void)!send(socket, line, (size_t)size, MSG_NOSIGNAL | MSG_DONTWAIT);
 	l->counters.refused++;
 	close(socket);
+}
+
+/* Without a file to accept it with, a connection would wait for ever and keep the loop awake. */
+static void
+refuse_without_file(struct listen *l)
+{
+	if (l->spare_file >= 0)
+		close(l->spare_file);
+	int socket = accept4(l->socket, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	if (socket >= 0)
+		refuse(l, socket);
+	l->spare_file = open("/dev/null", O_RDONLY | O_CLOEXEC);
 }
 
 static void
@@ -252,6 +294,8 @@ accept_all(struct listen *l)
 		socklen_t size = sizeof(address);
 		int socket = accept4(
 		    l->socket, (struct sockaddr *)&address, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+		if (socket < 0 && (errno == EMFILE || errno == ENFILE))
+			refuse_without_file(l);
 		if (socket < 0)
 			return;
 		if (TAILQ_EMPTY(&l->free))
@@ -331,10 +375,16 @@ uint32_t
 listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint32_t count)
 {
 	l->now_ns = now_ns;
+	if (!l->files_counted)
+		files_count(l);
+	if (client_quiet(l->client))
+		l->progress_ns = now_ns;
 	uint32_t steps = caller_run(&l->caller, now_ns, list, count);
 	steps += events_take(l);
 	if (l->client->phase == CLIENT_MEASURE) {
 		ready_serve(l);
+		listen_flow_run(l);
+		steps += listen_probe_run(l);
 		steps += !TAILQ_EMPTY(&l->ready);
 	}
 	steps += waiting_ask(l);

@@ -2,8 +2,8 @@
 /*
  * --listen: Redis clients' way to the store. A client node whose operations come from TCP
  * connections: its lcore takes their commands, asks the replicas, and sends the answers, each
- * burst of them at once. What a connection may cost is bounded: buffers come from one region
- * of fixed size, and who holds some of it without going on is the first to lose it.
+ * burst of them at once. What a connection may cost is bounded: buffers come from two regions
+ * of fixed size, and listen_flow.c has the policy for when they fill.
  *
  *     socket -> [resp_read -> dialog_take]* -> turn -> caller_ask ... answered -> turn_play ->
  * socket
@@ -27,26 +27,35 @@
 #include "engine/caller.h"
 #include "engine/client.h"
 #include "engine/dialog.h"
+#include "engine/spool.h"
 #include "lcore/listen_address.h"
 
 enum {
 	LISTEN_ERROR_SIZE = 256,
 	LISTEN_BUFFERS_SIZE = 128 << 20, /* bytes of all connections' buffers together */
+	LISTEN_SPOOLS_SIZE = 256 << 20,	 /* bytes of unread answers and of commands behind them */
+	LISTEN_GRANTS_MAX = 12,		 /* large commands in progress while buffers are scarce */
 	LISTEN_READ_SIZE = 64 << 10,	 /* bytes that are read at once */
 	/*
 	 * Bytes of operations outstanding: the largest one, and small ones beside it. Several of
 	 * that size would take longer on a busy machine than a view waits for progress.
 	 */
 	LISTEN_FLIGHT_SIZE = 5 << 18,
+	/* Bytes of replies expected: far less than replicas cache, so none is evicted in transit.
+	 */
+	LISTEN_EXPECTED_SIZE = 4 << 20,
 	LISTEN_SETTINGS_MAX = 16,
 	LISTEN_KEEPALIVE_S = 300,
 };
 
 enum listen_state {
 	LISTEN_FREE,
-	LISTEN_HEARS, /* the next commands are read, once its answers are sent */
-	LISTEN_WAITS, /* its operation waits for a slot */
-	LISTEN_ASKED, /* its operation is outstanding */
+	LISTEN_HEARS,  /* the next commands are read */
+	LISTEN_WAITS,  /* its operation waits for a slot */
+	LISTEN_ASKED,  /* its operation is outstanding */
+	LISTEN_PAUSED, /* the rest of its operation waits until the client reads answers */
+	LISTEN_PARKED, /* the rest of a large command waits for a grant */
+	LISTEN_PROBES, /* its INFO waits for the replicas' figures */
 };
 
 /* A connection. */
@@ -58,10 +67,15 @@ struct listen_peer {
 	bool hung_up;  /* it sends no more: what the kernel has is the last of it */
 	bool ready;    /* it is in the list of those who may go on */
 	struct dialog dialog;
-	struct bytes input;  /* what is no whole command yet, or must wait */
-	uint32_t input_from; /* its first byte that is not done with */
-	struct bytes output; /* what the client has not taken yet */
-	uint32_t output_from;
+	struct bytes input;	   /* what is no whole command yet, or must wait */
+	uint32_t input_from;	   /* its first byte that is not done with */
+	struct spool output;	   /* what the client has not taken yet */
+	struct spool backlog;	   /* bytes that were read ahead; they follow `input` */
+	uint64_t consumed_size;	   /* bytes of commands taken since `output` was last empty */
+	uint64_t sent_ns;	   /* when `output` began or last shrank */
+	uint64_t granted_ns;	   /* 0: it has no grant */
+	uint64_t probe;		   /* number of the probe that it waits for */
+	uint32_t reply_size;	   /* of its last reply, which the next is expected to match */
 	uint8_t *block;		   /* the operation outstanding, and behind it its script */
 	uint8_t *op;		   /* in it */
 	uint32_t op_size;	   /* bytes */
@@ -69,10 +83,10 @@ struct listen_peer {
 	bool op_reads;		   /* it changes nothing */
 	struct turn_script script; /* the rest of it */
 	uint64_t opened_ns;
-	uint64_t active_ns; /* when something came last */
+	uint64_t active_ns; /* when bytes last came or went */
 	uint64_t asked_ns;
 	struct sockaddr_storage address;
-	TAILQ_ENTRY(listen_peer) turn_link;	/* in `free`, `ready` or `waiting` */
+	TAILQ_ENTRY(listen_peer) turn_link;	/* in `free`, `ready` or its state's list */
 	TAILQ_ENTRY(listen_peer) activity_link; /* in `active` */
 };
 TAILQ_HEAD(listen_peers, listen_peer);
@@ -86,6 +100,18 @@ struct listen_counters {
 	uint32_t open;
 };
 
+/* The front end's own request, for how full the store is. One is outstanding at most. */
+struct listen_probe {
+	uint8_t op[COMMANDS_HEADER_SIZE + COMMAND_HEADER_SIZE];
+	uint64_t wanted; /* this and the next two count probes */
+	uint64_t asked;
+	uint64_t answered;
+	uint64_t usage_ns; /* when `usage` came; 0: it never has */
+	struct command_usage usage;
+};
+
+#define LISTEN_PROBE_TOKEN UINT64_MAX
+
 struct cluster;
 
 struct listen {
@@ -94,17 +120,30 @@ struct listen {
 	uint64_t idle_timeout_ns; /* 0: never */
 	int socket;
 	int epoll;
-	uint32_t flight_size; /* bytes of operations outstanding */
+	int spare_file; /* given up to refuse a connection when files run out */
+	bool files_counted;
+	uint32_t expected_size; /* bytes of replies that are expected */
+	uint32_t reply_size;	/* of the last reply to any connection */
+	uint32_t flight_size;	/* bytes of operations outstanding */
 	struct listen_peer *peers;
 	struct listen_peers free;
 	struct listen_peers ready;   /* may go on: they have commands, or may have */
 	struct listen_peers waiting; /* for a slot */
 	struct listen_peers active;  /* all, the one first that was silent for longest */
+	struct listen_peers parked;
+	struct listen_peers probing;
+	struct listen_peer *grants[LISTEN_GRANTS_MAX];
+	uint64_t starved_ns; /* when a connection found the spools full; 0: none has */
+	struct listen_probe probe;
+	uint64_t progress_ns; /* when a reply last came, or none was awaited */
+	uint64_t warned_ns;   /* when the log last said that none comes; 0: they do come */
+	struct blocks spools;
 	struct blocks blocks;
 	struct dialog_server server;
 	struct dialog_setting settings[LISTEN_SETTINGS_MAX];
-	struct turn turn;      /* the one that is being made */
-	struct resp_text text; /* what is being told */
+	const struct listen_peer *served; /* whose turn is being made */
+	struct turn turn;		  /* the one that is being made */
+	struct resp_text text;		  /* what is being told */
 	uint8_t *input;
 	uint64_t next_id;
 	uint64_t now_ns;
@@ -152,6 +191,12 @@ uint32_t listen_run(struct listen *l, uint64_t now_ns, const struct datagram *li
 void listen_peer_open(struct listen *l, int socket, const struct sockaddr_storage *address);
 void listen_peer_close(struct listen *l, struct listen_peer *p);
 
+/* Has it served in the next burst, if its state allows. */
+void listen_peer_ready(struct listen *l, struct listen_peer *p);
+
+/* Ends LISTEN_PARKED or LISTEN_PROBES. */
+void listen_peer_resume(struct listen *l, struct listen_peer *p);
+
 /* What epoll says of it. */
 void listen_peer_event(struct listen *l, struct listen_peer *p, uint32_t events);
 
@@ -163,6 +208,48 @@ bool listen_peer_ask(struct listen *l, struct listen_peer *p);
 
 /* Of the caller: `owner` is a struct listen. */
 void listen_peer_answered(void *owner, const struct caller_answer *answer);
+
+/* ---- listen_flow.c: sockets, buffers and back-pressure ----------------------------------------
+ */
+
+/* Sends the bytes or spools them; sends what is spooled. Both may close the connection. */
+void listen_flow_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint32_t size);
+void listen_flow_flush(struct listen *l, struct listen_peer *p);
+
+/* Reads at most `size` bytes of commands; 0: there are none now. */
+uint32_t listen_flow_receive(
+    struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size);
+
+/* Whether more of its commands may be executed, given the answers that it has not read. */
+bool listen_flow_may_execute(const struct listen *l, const struct listen_peer *p);
+
+/* Moves bytes from the socket to the backlog. False: none were moved. */
+bool listen_flow_read_ahead(struct listen *l, struct listen_peer *p);
+
+/* Whether it may read more of an incomplete command. If not, it is parked. */
+bool listen_flow_admit(struct listen *l, struct listen_peer *p);
+
+/* Gives its grant back, if it has one. */
+void listen_flow_release(struct listen *l, struct listen_peer *p);
+
+/* Frees some of l->blocks by closing a connection other than `but`. False: none holds any. */
+bool listen_flow_evict(struct listen *l, const struct listen_peer *but);
+
+/* Once a burst: wakes the connections that wait for memory. */
+void listen_flow_run(struct listen *l);
+
+/* ---- listen_probe.c: how full the store is, and whether it answers ----------------------------
+ */
+
+/* Holds the connection until l->probe has fresh figures, or for a second. */
+void listen_probe_await(struct listen *l, struct listen_peer *p);
+void listen_probe_answered(struct listen *l, const struct caller_answer *answer);
+
+/* Whether requests have been waiting for a second without any reply. */
+bool listen_probe_stalled(const struct listen *l);
+
+/* Once a burst. Returns the steps made. */
+uint32_t listen_probe_run(struct listen *l);
 
 /* ---- listen_wait.c: what the lcore does while there is nothing to do ------------------------- */
 
@@ -176,6 +263,12 @@ void listen_waits(struct listen *l, struct cluster *cluster, uint32_t lcore);
  */
 
 void listen_info_open(struct listen *l, const struct options *options);
+
+/* Makes CONFIG GET tell the present l->peers_max and l->probe.usage. */
+void listen_info_update(struct listen *l);
+
+/* Writes a line to the log, at a bounded rate. */
+void listen_log(const struct listen *l, const char *text);
 
 /* For who has started it: what runs, and how to use it. */
 void listen_welcome(const struct listen *l, FILE *file);

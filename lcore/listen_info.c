@@ -43,15 +43,34 @@ clients_tell(const struct listen *l, struct resp_text *t)
 	    l->counters.open, l->peers_max);
 }
 
+/* Without the buffer in which this very INFO has waited for its figures. */
+static uint64_t
+buffers_size(const struct listen *l)
+{
+	return l->blocks.used + l->spools.used - l->served->input.capacity;
+}
+
 static void
 memory_tell(const struct listen *l, struct resp_text *t)
 {
-	const struct options *o = l->cluster->options;
-	uint64_t used = machine_rss_size() + machine_hugetlb_size();
-	resp_print(t, "used_memory:%lu\r\nused_memory_rss:%lu\r\nclients_buffers:%lu\r\n", used,
-	    used, l->blocks.used);
-	resp_print(t, "maxmemory:%lu\r\nmaxmemory_policy:noeviction\r\n",
-	    (uint64_t)o->app_memory_mib << 20);
+	const struct command_usage *usage = &l->probe.usage;
+	int64_t age_ms =
+	    l->probe.usage_ns == 0 ? -1 : (int64_t)(l->now_ns - l->probe.usage_ns) / 1000000;
+	resp_print(t, "used_memory:%lu\r\nused_memory_human:%.2fM\r\n", usage->used_size,
+	    (double)usage->used_size / (1 << 20));
+	resp_print(t, "used_memory_rss:%lu\r\nclients_buffers:%lu\r\n",
+	    machine_rss_size() + machine_hugetlb_size(), buffers_size(l));
+	resp_print(t, "maxmemory:%lu\r\nmaxmemory_policy:noeviction\r\n", usage->memory_size);
+	resp_print(t, "reclaiming:%lu\r\nusage_age_ms:%ld\r\n", usage->reclaiming, age_ms);
+}
+
+static void
+keyspace_tell(const struct listen *l, struct resp_text *t)
+{
+	const struct command_usage *usage = &l->probe.usage;
+	if (usage->keys_count > 0)
+		resp_print(t, "db0:keys=%lu,expires=%lu,avg_ttl=0\r\n", usage->keys_count,
+		    usage->expiring_count);
 }
 
 static void
@@ -98,6 +117,8 @@ replication_tell(const struct listen *l, struct resp_text *t)
 		    node_replica(node)->executor.statistics.executed);
 	}
 	resp_print(t, "view:%lu\r\n", view);
+	resp_print(t, "quorum_status:%s\r\nquorum_wait_ms:%lu\r\n",
+	    listen_probe_stalled(l) ? "down" : "up", (l->now_ns - l->progress_ns) / 1000000);
 }
 
 static const struct {
@@ -110,14 +131,14 @@ static const struct {
     {"Persistence", persistence_tell},
     {"Stats", stats_tell},
     {"Replication", replication_tell},
+    {"Keyspace", keyspace_tell},
 };
 
 static void
 info(void *self, const char *section, struct resp_text *text)
 {
 	const struct listen *l = self;
-	bool all = strcasecmp(section, "default") == 0 || strcasecmp(section, "all") == 0 ||
-		   strcasecmp(section, "everything") == 0;
+	bool all = strcasecmp(section, "default") == 0;
 	for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
 		if (!all && strcasecmp(section, sections[i].name) != 0)
 			continue;
@@ -141,7 +162,8 @@ line_tell(const struct listen *l, const struct listen_peer *p, struct resp_text 
 	    "qbuf=%u omem=%u cmd=%s user=default resp=%u lib-name=%s lib-ver=%s\n",
 	    d->id, address, p->socket, d->name, (l->now_ns - p->opened_ns) / NS_PER_SECOND,
 	    (l->now_ns - p->active_ns) / NS_PER_SECOND, d->multi ? (int)d->queued_count : -1,
-	    p->input.size, p->output.size, d->command, d->version, d->library, d->library_version);
+	    p->input.size + p->backlog.size, p->output.size, d->command, d->version, d->library,
+	    d->library_version);
 	if (size > 0 && (size_t)size < sizeof(line))
 		resp_write(t, line, (uint32_t)size);
 }
@@ -212,10 +234,18 @@ listen_info_open(struct listen *l, const struct options *options)
 	l->server.list = list;
 	l->server.kill = kill_;
 	l->server.settings = l->settings;
+	l->probe.usage.memory_size = (uint64_t)options->app_memory_mib << 20;
+	listen_info_update(l);
+}
+
+void
+listen_info_update(struct listen *l)
+{
+	l->server.settings_count = 0;
 	SETTING(l, "save", "%s", "");
 	SETTING(l, "appendonly", "no");
 	SETTING(l, "databases", "1");
-	SETTING(l, "maxmemory", "%lu", (uint64_t)options->app_memory_mib << 20);
+	SETTING(l, "maxmemory", "%lu", l->probe.usage.memory_size);
 	SETTING(l, "maxmemory-policy", "noeviction");
 	SETTING(l, "maxclients", "%u", l->peers_max);
 	SETTING(l, "timeout", "%lu", l->idle_timeout_ns / NS_PER_SECOND);
@@ -262,4 +292,14 @@ listen_welcome(const struct listen *l, FILE *file)
 	else if (o->serve != NULL)
 		fprintf(file, "  try: oskr-kv -c %s/cluster put greeting hello\n", o->serve);
 	fflush(file);
+}
+
+void
+listen_log(const struct listen *l, const char *text)
+{
+	for (uint32_t i = 0; i < l->cluster->nodes_count; i++) {
+		struct node *node = &l->cluster->nodes[i];
+		if (node->listen == l)
+			notes_say(&node->notes, text);
+	}
 }

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One connection: bytes in, an operation, its answers out. See listen.h. */
-#include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
@@ -66,6 +65,21 @@ peer_free(struct listen *l, struct listen_peer *p)
 	TAILQ_INSERT_HEAD(&l->free, p, turn_link);
 }
 
+static void
+unlist(struct listen *l, struct listen_peer *p)
+{
+	struct listen_peers *list = p->ready ? &l->ready : NULL;
+	if (p->state == LISTEN_WAITS)
+		list = &l->waiting;
+	else if (p->state == LISTEN_PARKED)
+		list = &l->parked;
+	else if (p->state == LISTEN_PROBES)
+		list = &l->probing;
+	if (list != NULL)
+		TAILQ_REMOVE(list, p, turn_link);
+	p->ready = false;
+}
+
 void
 listen_peer_close(struct listen *l, struct listen_peer *p)
 {
@@ -75,134 +89,58 @@ listen_peer_close(struct listen *l, struct listen_peer *p)
 	p->socket = -1;
 	l->counters.open--;
 	TAILQ_REMOVE(&l->active, p, activity_link);
-	if (p->ready)
-		TAILQ_REMOVE(&l->ready, p, turn_link);
-	p->ready = false;
+	unlist(l, p);
+	listen_flow_release(l, p);
 	bytes_free(&l->blocks, &p->input);
-	bytes_free(&l->blocks, &p->output);
+	spool_drop(&p->output, &l->spools, p->output.size);
+	spool_drop(&p->backlog, &l->spools, p->backlog.size);
 	if (p->state == LISTEN_ASKED)
 		return;
 	dialog_close(&p->dialog, &l->server);
-	if (p->state == LISTEN_WAITS)
-		TAILQ_REMOVE(&l->waiting, p, turn_link);
 	peer_free(l, p);
 }
 
-static void
-ready_add(struct listen *l, struct listen_peer *p)
+void
+listen_peer_ready(struct listen *l, struct listen_peer *p)
 {
-	if (p->ready || p->state != LISTEN_HEARS || p->socket < 0)
+	if (p->ready || (p->state != LISTEN_HEARS && p->state != LISTEN_PAUSED) || p->socket < 0)
 		return;
 	p->ready = true;
 	TAILQ_INSERT_TAIL(&l->ready, p, turn_link);
 }
 
-/* ---- Buffers --------------------------------------------------------------------------------- */
-
-static bool
-holds_buffers(const struct listen_peer *p)
+void
+listen_peer_resume(struct listen *l, struct listen_peer *p)
 {
-	return p->state != LISTEN_ASKED &&
-	       (p->input.at != NULL || p->output.at != NULL || p->dialog.queued.at != NULL);
-}
-
-/* Closes the one that has held buffers for longest without going on. False: there is none. */
-static bool
-evict(struct listen *l, const struct listen_peer *but)
-{
-	struct listen_peer *p;
-	TAILQ_FOREACH(p, &l->active, activity_link)
-	{
-		if (p == but || !holds_buffers(p))
-			continue;
-		l->counters.evicted++;
-		listen_peer_close(l, p);
-		return true;
-	}
-	return false;
+	check(p->state == LISTEN_PARKED || p->state == LISTEN_PROBES);
+	unlist(l, p);
+	p->state = LISTEN_HEARS;
+	listen_peer_ready(l, p);
 }
 
 static bool
-append(struct listen *l, struct listen_peer *p, struct bytes *to, const void *from, uint32_t size)
+has_more(const struct listen_peer *p)
 {
-	while (!bytes_append(&l->blocks, to, from, size)) {
-		if (!evict(l, p))
-			return false;
-	}
-	return true;
+	return p->readable || p->backlog.size > 0;
 }
 
-/* ---- Out ---------------------------------------------------------------------------------------
- */
-
-/* How much of it the kernel takes now; negative: nobody is there. */
-static int64_t
-bytes_send(struct listen_peer *p, const uint8_t *bytes, uint32_t size)
-{
-	ssize_t sent = send(p->socket, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT);
-	if (sent >= 0)
-		return sent;
-	return errno == EAGAIN || errno == EINTR ? 0 : -1;
-}
-
-/* Sends what waits. */
-static void
-output_send(struct listen *l, struct listen_peer *p)
-{
-	if (p->output.at == NULL)
-		return;
-	int64_t sent =
-	    bytes_send(p, p->output.at + p->output_from, p->output.size - p->output_from);
-	if (sent < 0) {
-		listen_peer_close(l, p);
-		return;
-	}
-	p->output_from += (uint32_t)sent;
-	if (p->output_from < p->output.size)
-		return;
-	bytes_free(&l->blocks, &p->output);
-	p->output_from = 0;
-	if (p->dialog.leaving)
-		listen_peer_close(l, p);
-}
-
-/* Sends the text; what the client does not take yet is kept. */
-static void
-text_send(struct listen *l, struct listen_peer *p)
-{
-	struct resp_text *text = &l->text;
-	int64_t sent = 0;
-	if (p->socket < 0 || text->size == 0)
-		return;
-	if (p->output.at == NULL)
-		sent = bytes_send(p, text->bytes, text->size);
-	bool kept = sent >= 0 && (sent == text->size || append(l, p, &p->output, text->bytes + sent,
-							    text->size - (uint32_t)sent));
-	text->size = 0;
-	if (!kept || (p->dialog.leaving && p->output.at == NULL))
-		listen_peer_close(l, p);
-}
-
-/* Tells what the answers allow. */
-static enum turn_played
+/* Writes what the answers allow to l->text. False: more answers are needed. */
+static bool
 play(struct listen *l, struct listen_peer *p, struct turn_script *script,
     struct turn_answers *answers)
 {
-	struct turn_answers marks;
-	enum turn_played played;
 	l->text.size = 0;
 	l->text.cut = false;
 	l->text.version = p->dialog.version;
-	while ((played = turn_play(script, answers, &l->text, &marks)) == TURN_MARKED)
-		dialog_marked(&p->dialog, &l->server, &marks, &l->text);
-	if (l->text.cut) {
-		/* Half of an answer is none. */
-		l->text.size = 0;
-		resp_line(
-		    &l->text, "-ERR the answers exceed the limit of %u bytes", l->text.capacity);
-		p->dialog.leaving = true;
-	}
-	return played;
+	bool done = dialog_play(&p->dialog, &l->server, script, answers, &l->text);
+	listen_flow_release(l, p);
+	if (!l->text.cut)
+		return done;
+	/* Half of an answer is none. */
+	l->text.size = 0;
+	resp_line(&l->text, "-ERR the answers exceed the limit of %u bytes", l->text.capacity);
+	p->dialog.leaving = true;
+	return true;
 }
 
 /* ---- To the store and back
@@ -211,11 +149,14 @@ play(struct listen *l, struct listen_peer *p, struct turn_script *script,
 bool
 listen_peer_ask(struct listen *l, struct listen_peer *p)
 {
+	uint32_t expected = p->reply_size > 0 ? p->reply_size : l->reply_size;
 	bool full = l->flight_size > 0 && l->flight_size + p->op_size > LISTEN_FLIGHT_SIZE;
-	if (full ||
+	if (full || l->expected_size >= LISTEN_EXPECTED_SIZE ||
 	    !caller_ask(&l->caller, (uint64_t)(p - l->peers), p->op, p->op_size, p->op_reads))
 		return false;
 	l->flight_size += p->op_size;
+	l->expected_size += expected;
+	p->reply_size = expected;
 	p->state = LISTEN_ASKED;
 	return true;
 }
@@ -235,7 +176,7 @@ turn_ask(struct listen *l, struct listen_peer *p)
 	/* What the script says of text is behind the operation. */
 	uint64_t size = (uint64_t)turn->op_size + turn->script_size;
 	while ((p->block = blocks_take(&l->blocks, size)) == NULL) {
-		if (!evict(l, p)) {
+		if (!listen_flow_evict(l, p)) {
 			listen_peer_close(l, p);
 			return;
 		}
@@ -251,27 +192,46 @@ turn_ask(struct listen *l, struct listen_peer *p)
 	wait_begin(l, p);
 }
 
+/*
+ * Replicas evict large replies from their cache, so one that was dropped may be gone. A read is
+ * sent again. A pipeline may have ended early, and only its reply said where.
+ */
+static const char *
+lost_error(const struct listen_peer *p)
+{
+	if (p->op_reads)
+		return NULL;
+	if (p->commands_left == 1 || (p->op[1] & COMMANDS_WHOLE) != 0)
+		return "ERR the command was executed, but its answer is lost";
+	return "ERR the command may have been executed, but its answer is lost";
+}
+
+/* With neither answers nor an error, the operation is sent again. `line` holds the error's text. */
 static struct turn_answers
-answers_read(const struct listen_peer *p, const struct caller_answer *answer)
+answers_read(
+    const struct listen_peer *p, const struct caller_answer *answer, char line[RESP_LINE_SIZE])
 {
 	struct kv_reply reply;
+	struct resp_item item;
 	if (answer->lost)
-		return (struct turn_answers){
-		    .error = "ERR the command was executed, but its answer is lost"};
+		return (struct turn_answers){.error = lost_error(p)};
 	if (!kv_reply_decode(answer->data, answer->size, &reply))
 		return (struct turn_answers){.error = "ERR the store's answer cannot be read"};
-	struct turn_answers answers = {
-	    .at = reply.data,
-	    .end = reply.data + reply.data_size,
-	    .count = reply.count < p->commands_left ? reply.count : p->commands_left,
-	};
-	if (reply.status == KV_NO_SPACE)
-		answers.error = "OOM the store has no room: nothing was changed";
-	else if (reply.status == KV_TOO_LARGE)
-		answers.error = "ERR too much for one operation: nothing was changed";
-	else if (reply.status != KV_OK || answers.count == 0)
-		answers.error = "ERR the store refuses this";
-	return answers;
+	if (reply.status == KV_OK && reply.count > 0)
+		return (struct turn_answers){
+		    .at = reply.data,
+		    .end = reply.data + reply.data_size,
+		    .count = reply.count < p->commands_left ? reply.count : p->commands_left,
+		};
+	if (reply.status == KV_NO_SPACE && reply.count == 0)
+		return (struct turn_answers){0};
+	if (reply.status == KV_INVALID)
+		return (struct turn_answers){
+		    .error = "ERR the replicas do not understand this front end: upgrade them"};
+	if (!resp_item_read(reply.data, reply.data + reply.data_size, &item))
+		return (struct turn_answers){.error = "ERR the store refuses this"};
+	(void)snprintf(line, RESP_LINE_SIZE, "%.*s", (int)item.line_size, (const char *)item.line);
+	return (struct turn_answers){.error = line, .undone = true};
 }
 
 static void
@@ -290,36 +250,48 @@ void
 listen_peer_answered(void *owner, const struct caller_answer *answer)
 {
 	struct listen *l = owner;
+	char line[RESP_LINE_SIZE];
+	l->progress_ns = l->now_ns;
+	if (answer->token == LISTEN_PROBE_TOKEN) {
+		listen_probe_answered(l, answer);
+		return;
+	}
 	struct listen_peer *p = &l->peers[answer->token];
 	check(p->state == LISTEN_ASKED);
 	l->flight_size -= p->op_size;
-	l->client->counters.lost += answer->lost;
-	struct turn_answers answers = answers_read(p, answer);
+	l->expected_size -= p->reply_size;
+	l->reply_size = p->reply_size = answer->lost ? LIMIT_REPLY_SIZE : answer->size;
+	struct turn_answers answers = answers_read(p, answer, line);
 	uint32_t count = answers.error == NULL ? answers.count : p->commands_left;
-	answer_count(l, p, count);
-	/* EXEC that found a watched key changed ends with its first answer. */
-	enum turn_played played = play(l, p, &p->script, &answers);
-	p->commands_left -= count;
+	bool done = false;
+	if (count > 0) {
+		l->client->counters.lost += answer->lost;
+		answer_count(l, p, count);
+		/* EXEC that found a watched key changed ends with its first answer. */
+		done = play(l, p, &p->script, &answers);
+		p->commands_left -= count;
+		listen_flow_send(l, p, l->text.bytes, l->text.size);
+	}
 	if (p->socket < 0) {
-		l->text.size = 0;
 		dialog_close(&p->dialog, &l->server);
 		peer_free(l, p);
-		return;
-	}
-	if (played == TURN_WAITS && p->commands_left > 0) {
-		uint32_t done = turn_op_rest(p->op, count, p->commands_left);
-		p->op += done;
-		p->op_size -= done;
+	} else if (count == 0) {
 		wait_begin(l, p);
-		text_send(l, p);
-		return;
+	} else if (!done && p->commands_left > 0) {
+		uint32_t size = turn_op_rest(p->op, count, p->commands_left);
+		p->op += size;
+		p->op_size -= size;
+		p->state = LISTEN_PAUSED;
+		if (p->output.size == 0)
+			wait_begin(l, p);
+		listen_peer_ready(l, p);
+	} else {
+		blocks_give(&l->blocks, p->block);
+		p->block = NULL;
+		p->state = LISTEN_HEARS;
+		if (has_more(p) || p->input.at != NULL || p->hung_up || p->dialog.leaving)
+			listen_peer_ready(l, p);
 	}
-	blocks_give(&l->blocks, p->block);
-	p->block = NULL;
-	p->state = LISTEN_HEARS;
-	text_send(l, p);
-	if (p->socket >= 0 && (p->readable || p->input.at != NULL))
-		ready_add(l, p);
 }
 
 /* ---- In
@@ -332,27 +304,6 @@ struct view {
 	bool shared;
 };
 
-/* Reads at most `size`; 0: nothing more now, or never again. */
-static uint32_t
-bytes_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size)
-{
-	if (!p->readable)
-		return 0;
-	ssize_t got = recv(p->socket, bytes, size, MSG_DONTWAIT);
-	if (got > 0) {
-		/* Less than there is room for: the kernel has no more (epoll(7)). */
-		p->readable = p->hung_up || (uint32_t)got == size;
-		p->active_ns = l->now_ns;
-		TAILQ_REMOVE(&l->active, p, activity_link);
-		TAILQ_INSERT_TAIL(&l->active, p, activity_link);
-		return (uint32_t)got;
-	}
-	p->readable = false;
-	if (got == 0 || (errno != EAGAIN && errno != EINTR))
-		p->dialog.leaving = p->hung_up = true;
-	return 0;
-}
-
 /* What is in hand goes into the connection's own buffer, without what is done with. */
 static bool
 view_keep(struct listen *l, struct listen_peer *p, const struct view *view, uint32_t from)
@@ -362,9 +313,20 @@ view_keep(struct listen *l, struct listen_peer *p, const struct view *view, uint
 		p->input_from = 0;
 		return true;
 	}
-	if (view->shared)
-		return append(l, p, &p->input, view->bytes + from, view->size - from);
-	p->input_from += from;
+	/* A small remainder does not keep the buffer of a large command. */
+	uint32_t left = view->size - from;
+	if (!view->shared && (from == 0 || left > p->input.capacity / 4)) {
+		p->input_from += from;
+		return true;
+	}
+	struct bytes rest = {0};
+	while (!bytes_append(&l->blocks, &rest, view->bytes + from, left)) {
+		if (!listen_flow_evict(l, p))
+			return false;
+	}
+	bytes_free(&l->blocks, &p->input);
+	p->input = rest;
+	p->input_from = 0;
 	return true;
 }
 
@@ -373,11 +335,11 @@ static bool
 view_grow(struct listen *l, struct listen_peer *p, struct view *view)
 {
 	if (p->input.at == NULL) {
-		*view =
-		    (struct view){l->input, bytes_receive(l, p, l->input, LISTEN_READ_SIZE), true};
+		*view = (struct view){
+		    l->input, listen_flow_receive(l, p, l->input, LISTEN_READ_SIZE), true};
 		return view->size > 0;
 	}
-	if (!p->readable)
+	if (!has_more(p) || !listen_flow_admit(l, p))
 		return false;
 	if (p->input_from > 0) {
 		p->input.size -= p->input_from;
@@ -386,13 +348,13 @@ view_grow(struct listen *l, struct listen_peer *p, struct view *view)
 	}
 	while (p->input.capacity - p->input.size < GROWTH_SIZE &&
 	       !bytes_grow(&l->blocks, &p->input, GROWTH_SIZE)) {
-		if (!evict(l, p)) {
-			p->dialog.leaving = p->hung_up = true;
+		if (!listen_flow_evict(l, p)) {
+			listen_peer_close(l, p);
 			return false;
 		}
 	}
-	uint32_t got =
-	    bytes_receive(l, p, p->input.at + p->input.size, p->input.capacity - p->input.size);
+	uint32_t got = listen_flow_receive(
+	    l, p, p->input.at + p->input.size, p->input.capacity - p->input.size);
 	p->input.size += got;
 	*view = (struct view){p->input.at, p->input.size, false};
 	return got > 0;
@@ -404,6 +366,7 @@ turn_make(struct listen *l, struct listen_peer *p)
 {
 	struct view view = {0};
 	bool part = false;
+	l->served = p;
 	turn_begin(&l->turn);
 	if (p->input.at != NULL)
 		view = (struct view){
@@ -413,6 +376,7 @@ turn_make(struct listen *l, struct listen_peer *p)
 	for (;;) {
 		uint32_t done =
 		    dialog_hear(&p->dialog, &l->server, &l->turn, view.bytes, view.size, &part);
+		p->consumed_size += done;
 		if (!view_keep(l, p, &view, done)) {
 			listen_peer_close(l, p);
 			return false;
@@ -423,28 +387,50 @@ turn_make(struct listen *l, struct listen_peer *p)
 	}
 }
 
+/* False: the connection has to wait for something, or is closed. */
+static bool
+serve_once(struct listen *l, struct listen_peer *p)
+{
+	bool leaves = p->dialog.leaving && p->state == LISTEN_HEARS;
+	if (leaves && p->output.size == 0) {
+		listen_peer_close(l, p);
+		return false;
+	}
+	if (leaves || !listen_flow_may_execute(l, p))
+		return listen_flow_read_ahead(l, p);
+	if (p->state == LISTEN_PAUSED) {
+		wait_begin(l, p);
+		return false;
+	}
+	if (!turn_make(l, p)) {
+		if (p->state != LISTEN_HEARS)
+			return false;
+		if (p->dialog.usage == DIALOG_USAGE_WANTED) {
+			listen_probe_await(l, p);
+			return false;
+		}
+		p->dialog.leaving = p->hung_up && !has_more(p);
+		return p->dialog.leaving || has_more(p);
+	}
+	if (l->turn.op_size > 0) {
+		turn_ask(l, p);
+		return false;
+	}
+	struct turn_script script = {l->turn.script, l->turn.script + l->turn.script_size};
+	struct turn_answers none = {0};
+	play(l, p, &script, &none);
+	listen_flow_send(l, p, l->text.bytes, l->text.size);
+	return p->socket >= 0;
+}
+
 void
 listen_peer_serve(struct listen *l, struct listen_peer *p)
 {
 	for (uint32_t i = 0; i < TURNS_MAX; i++) {
-		/* Who does not read its answers is not heard. */
-		if (p->socket < 0 || p->state != LISTEN_HEARS || p->output.at != NULL)
+		if (!serve_once(l, p))
 			return;
-		if (!turn_make(l, p)) {
-			if (p->socket >= 0 && p->hung_up && !p->readable)
-				listen_peer_close(l, p);
-			return;
-		}
-		if (l->turn.op_size > 0) {
-			turn_ask(l, p);
-			return;
-		}
-		struct turn_script script = {l->turn.script, l->turn.script + l->turn.script_size};
-		struct turn_answers none = {0};
-		play(l, p, &script, &none);
-		text_send(l, p);
 	}
-	ready_add(l, p);
+	listen_peer_ready(l, p);
 }
 
 void
@@ -455,8 +441,8 @@ listen_peer_event(struct listen *l, struct listen_peer *p, uint32_t events)
 	if ((events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0)
 		p->readable = true;
 	if ((events & EPOLLOUT) != 0)
-		output_send(l, p);
+		listen_flow_flush(l, p);
 	if ((events & (EPOLLHUP | EPOLLERR)) != 0)
 		listen_peer_close(l, p);
-	ready_add(l, p);
+	listen_peer_ready(l, p);
 }

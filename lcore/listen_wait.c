@@ -39,6 +39,8 @@ wait_idle(void *self, uint64_t now_ns)
 	bool alone = c->process == NULL && c->lcores_count == 1;
 	uint64_t deadline_ns = nodes_deadline(l->loop);
 	uint64_t longest_us = c->control.config.crash.kill_ns > 0 ? CRASH_US : LONGEST_US;
+	if (!TAILQ_EMPTY(&l->parked) || l->starved_ns != 0)
+		longest_us = NETWORK_US;
 	if (!alone)
 		longest_us = client_quiet(l->client) ? NETWORK_US : ANSWERS_US;
 	uint64_t left_ns = deadline_ns > now_ns ? deadline_ns - now_ns : 0;

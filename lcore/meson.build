@@ -31,6 +31,7 @@ lcore_sources = files(
   'launch_end.c',
   'lifo.c',
   'listen.c', 'listen_address.c', 'listen_info.c', 'listen_peer.c', 'listen_wait.c',
+  'listen_flow.c', 'listen_probe.c',
   'loop.c',
   'machine.c',
   'neighbour.c',

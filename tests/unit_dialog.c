@@ -141,7 +141,7 @@ store_execute(const uint8_t *op, uint32_t size)
 	CU_ASSERT(done < asked || at == op + size);
 	if (rig.error != NULL)
 		return (struct turn_answers){.error = rig.error};
-	return (struct turn_answers){bytes, bytes + text.size, done, NULL};
+	return (struct turn_answers){.at = bytes, .end = bytes + text.size, .count = done};
 }
 
 /* Asks the store as often as the turn needs, and tells the client. */
@@ -151,7 +151,6 @@ turn_finish(void)
 	struct turn *t = &rig.turn;
 	struct turn_script script = {t->script, t->script + t->script_size};
 	struct turn_answers answers = {0};
-	struct turn_answers marks;
 	struct resp_text text = {rig.text, 0, sizeof(rig.text), rig.dialog.version, false};
 	uint8_t *op = t->op;
 	uint32_t left = t->commands_count;
@@ -161,11 +160,9 @@ turn_finish(void)
 		if (size > 0)
 			answers = store_execute(op, size);
 		uint32_t count = answers.count;
-		enum turn_played played;
-		while ((played = turn_play(&script, &answers, &text, &marks)) == TURN_MARKED)
-			dialog_marked(&rig.dialog, &rig.server, &marks, &text);
+		bool played = dialog_play(&rig.dialog, &rig.server, &script, &answers, &text);
 		left -= count;
-		if (played == TURN_DONE)
+		if (played)
 			break;
 		CU_ASSERT_FATAL(size > 0 && left > 0);
 		uint32_t done = turn_op_rest(op, count, left);
@@ -301,6 +298,7 @@ the_stores_errors_are_told(void)
 	TELLS("multi\r\nget a\r\nget b\r\nexec\r\n", "+OK|+QUEUED|+QUEUED|-ERR no|");
 	TELLS("watch a\r\n", "-ERR no|");
 	rig.error = NULL;
+	TELLS("multi\r\nexec\r\n", "+OK|-EXECABORT Transaction discarded because WATCH failed.|");
 	TELLS("multi\r\nget a\r\nexec\r\n", "+OK|+QUEUED|*1|+GET a|");
 	rig_close();
 }

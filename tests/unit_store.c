@@ -124,12 +124,14 @@ whole_lists_are_executed_to_their_end(void)
 	rig_add_text(&rig, "GET a");
 	rig_add_text(&rig, "GET a");
 	rig_add_text(&rig, "SET b 1");
+	rig.op[2] = COMMANDS_V0;
 	CU_ASSERT_EQUAL(rig_run(&rig, COMMANDS_WHOLE), KV_OK);
 	CU_ASSERT_EQUAL(rig.answer.count, 4);
 	CU_ASSERT_PTR_NOT_NULL(strstr((const char *)rig.answer.data, "-ERR answer exceeds"));
 	CU_ASSERT_PTR_NOT_NULL(strstr((const char *)rig.answer.data, "+OK\r\n"));
 	for (uint32_t i = 0; i < 5; i++)
 		rig_add_text(&rig, "INCR c");
+	rig.op[2] = COMMANDS_V0;
 	CU_ASSERT_EQUAL(rig_run(&rig, COMMANDS_WHOLE), KV_TOO_LARGE);
 	rig.reply_capacity = APP_REPLY_SIZE_MAX;
 	ASK("MGET b c", "*2\r\n$1\r\n1\r\n_\r\n");
@@ -248,10 +250,12 @@ stays_marked(const char *key, const char *command)
 	struct command_argument words[2] = {{(const uint8_t *)key, (uint32_t)strlen(key)}};
 	rig_add(&rig, COMMAND_MARK, words, 1);
 	CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
-	CU_ASSERT_EQUAL(strncmp((const char *)rig.answer.data, "$8\r\n", 4), 0);
-	memcpy(mark, rig.answer.data + 4, 8);
+	char *end;
+	uint32_t size = (uint32_t)strtoul((const char *)rig.answer.data + 1, &end, 10);
+	check(size == 8 || size == sizeof(mark));
+	memcpy(mark, end + 2, size);
 	(void)rig_ask(&rig, command);
-	words[1] = (struct command_argument){(const uint8_t *)mark, 8};
+	words[1] = (struct command_argument){(const uint8_t *)mark, size};
 	rig_add(&rig, COMMAND_UNLESS, words, 2);
 	rig_add_text(&rig, "INCR executed");
 	CU_ASSERT_EQUAL(rig_run(&rig, COMMANDS_WHOLE), KV_OK);
@@ -305,6 +309,7 @@ watched_keys_show_each_change(void)
 	ASK("DEL a", ":1\r\n");
 	/* Made and gone again in between: it has been changed all the same. */
 	rig_add(&rig, COMMAND_MARK, &(struct command_argument){(const uint8_t *)"a", 1}, 1);
+	rig.op[2] = COMMANDS_V0;
 	CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
 	uint64_t mark;
 	memcpy(&mark, rig.answer.data + 4, sizeof(mark));
@@ -541,7 +546,7 @@ static const struct unit_story stories[] = {
     {"only what reads is read-only", only_what_reads_is_read_only},
     {"answers end where room ends", answers_end_where_room_ends},
     {"nothing is lost with an answer", nothing_is_lost_with_an_answer},
-    {"whole lists are executed to their end", whole_lists_are_executed_to_their_end},
+    {"whole lists of version 0 are executed to their end", whole_lists_are_executed_to_their_end},
     {"limits are named", limits_are_named},
     {"errors are one line", errors_are_one_line},
     {"keys expire by the agreed time", keys_expire_by_the_agreed_time},

@@ -79,7 +79,6 @@ turn_finish(struct dialog *d, struct dialog_server *server, const struct turn *t
 	struct resp_text text = {text_bytes, 0, sizeof(text_bytes), d->version, false};
 	struct turn_script played = {t->script, t->script + t->script_size};
 	struct turn_answers answers = {0};
-	struct turn_answers marks;
 	if (t->op_size > 0) {
 		answers.count = op_check(t->op, t->op_size);
 		check(answers.count == t->commands_count);
@@ -92,10 +91,8 @@ turn_finish(struct dialog *d, struct dialog_server *server, const struct turn *t
 		answers.error = answer % 7 == 6 ? "ERR no" : NULL;
 		answers.count = answer % 7 == 6 ? 0 : answers.count;
 	}
-	enum turn_played how;
-	while ((how = turn_play(&played, &answers, &text, &marks)) == TURN_MARKED)
-		dialog_marked(d, server, &marks, &text);
-	check(how == TURN_DONE && !text.cut);
+	bool done = dialog_play(d, server, &played, &answers, &text);
+	check(done && !text.cut);
 }
 
 int

@@ -64,7 +64,8 @@ reply_check(const uint8_t *bytes, uint32_t size)
 {
 	struct kv_reply reply;
 	check(kv_reply_decode(bytes, size, &reply));
-	check(reply.status == KV_OK || size == KV_REPLY_HEADER_SIZE);
+	check(reply.status == KV_OK || size == KV_REPLY_HEADER_SIZE ||
+	      (reply.count == 1 && reply.data[0] == '-'));
 	const uint8_t *at = reply.data;
 	for (uint32_t i = 0; i < reply.count; i++) {
 		at = resp_answer_end(at, reply.data + reply.data_size);
@@ -82,6 +83,7 @@ list_run(struct world *w)
 	uint32_t capacity = how & 4 ? 8 + fuzz_below(&w->in, 300) : REPLY_SIZE;
 	uint8_t *reply = malloc(capacity);
 	w->op[1] = how & 1 ? COMMANDS_WHOLE : 0;
+	w->op[2] = how & 16 ? COMMANDS_V0 : COMMANDS_VERSION;
 	if ((how & 8) && size > 0)
 		w->op[fuzz_below(&w->in, size)] = (uint8_t)fuzz_take(&w->in, 1);
 	uint8_t *op = fuzz_copy(w->op, size);

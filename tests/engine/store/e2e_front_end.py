@@ -1,0 +1,187 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Redis front end at its limits, and when the replicas do not answer.
+
+    PYTHONPATH=tests e2e_front_end.py BUILD_FOLDER [STORY...]
+"""
+from __future__ import annotations
+
+import os
+import resource
+import signal
+import socket
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import e2e_listen
+import e2e_process_rig as rig
+from e2e_listen import MIB, RUN_S, Service
+from e2e_process_rig import Failed, need
+
+SMALL = ("-m", "unreplicated", "--app-memory", "16")
+
+
+def bulk(value: bytes) -> bytes:
+    return b"$%d\r\n%s\r\n" % (len(value), value)
+
+
+def command(*words: bytes) -> bytes:
+    return b"*%d\r\n" % len(words) + b"".join(map(bulk, words))
+
+
+class Client:
+    def __init__(self, port: int) -> None:
+        self.link = socket.create_connection(("127.0.0.1", port), timeout=RUN_S)
+        self.file = self.link.makefile("rb")
+
+    def expect(self, request: bytes, answer: bytes) -> None:
+        """Sends all of the request before it reads anything."""
+        if request:
+            self.link.sendall(request)
+        got = self.file.read(len(answer))
+        need(got == answer, f"{request[:60]!r}: {got[:100]!r} .. {got[-100:]!r}")
+
+    def lines(self, requests: str, answers: str) -> None:
+        """Lines are separated by '|'; each answer must begin as given."""
+        self.link.sendall(requests.replace("|", "\r\n").encode() + b"\r\n")
+        for answer in answers.split("|"):
+            got = self.file.readline().decode()
+            need(got.startswith(answer), f"{requests[:80]}: {got!r}, not {answer!r}")
+
+    def info(self, sections: str = "") -> dict[str, str]:
+        self.link.sendall(f"INFO {sections}\r\n".encode())
+        text = self.file.read(int(self.file.readline()[1:]) + 2).decode()
+        return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
+
+
+def transactions_are_whole(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        client = Client(store.port)
+        client.lines("setrange v 999999 x|multi|mget v v|del v|exec|exists v",
+                     ":|+OK|+Q|+Q|-EXECABORT Transaction discarded because of: ERR answer|:1")
+        client.expect(b"multi\r\n" + command(b"set", b"w", b"x" * 2 * MIB), b"+OK\r\n")
+        client.lines("del v|exec|exists v", "-ERR a command exceeds|+Q|-EXECABORT|:1")
+        client.lines(f"watch {'k' * 1025}|multi|del v|exec", "-ERR key exceeds|+OK|+Q|-EXECABORT")
+
+
+def only_size_limits_counts(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        client = Client(store.port)
+        names = [b"%d" % i for i in range(70000)]
+        for count in (65533, 65534, 65535, 70000):
+            client.expect(command(b"sadd", b"s", *names[:count]) + command(b"del", b"s"),
+                          b":%d\r\n:1\r\n" % count)
+        client.expect(command(b"watch", *names[:5000]) + b"multi\r\n", b"+OK\r\n" * 2)
+        client.expect(command(b"set", b"k", b"1") * 40000, b"+QUEUED\r\n" * 40000)
+        client.expect(b"exec\r\n", b"*40000\r\n" + b"+OK\r\n" * 40000)
+        client.expect(command(b"watch", *names),
+                      b"-ERR watched keys exceed the limit of 524288 bytes\r\n")
+
+
+def small_answers(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        client = Client(store.port)
+        client.lines("lpop l 1|lpop l|multi|rpop l 1|get l|lmpop 1 l left|zmpop 1 l min|exec",
+                     "*-1|$-1|+OK|+Q|+Q|+Q|+Q|*4|*-1|$-1|*-1|*-1")
+        client.lines("sadd a x|sadd b x|watch b|smove a b x|multi|exec", ":1|:1|+OK|:1|+OK|*0")
+        client.lines("zadd z 1 a 2 b 3 c 4 d|zrangebylex z (a [c", ":4|*2|$1|b|$1|c")
+
+
+def client_kill_spares_others(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        client, other = Client(store.port), Client(store.port)
+        other.lines("ping", "+PONG")
+        client.lines("client kill type pubsub|client kill user other", ":0|-ERR No such user")
+        client.lines("multi|client kill type normal|client setname n|discard|client getname",
+                     "+OK|+Q|+Q|+OK|$-1")
+        other.lines("ping", "+PONG")
+        client.lines("multi|incr n|client kill type normal|incr n|exec", "+OK|+Q|+Q|+Q|*3|:1|:1|:2")
+        need(other.file.read() == b"", "the other connection is still open")
+
+
+def pipelines_are_answered(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        client = Client(store.port)
+        key, value, large = b"k" * 40, b"v" * 100, os.urandom(MIB)
+        client.expect(command(b"set", key, value), b"+OK\r\n")
+        client.expect(command(b"get", key) * 1000000, bulk(value) * 1000000)
+        client.expect((command(b"set", key, large) + command(b"get", key)) * 20,
+                      (b"+OK\r\n" + bulk(large)) * 20)
+        # A few bytes that ask for much take no memory, and are answered after a half-close.
+        client.link.sendall(command(b"get", key) * 40)
+        client.link.shutdown(socket.SHUT_WR)
+        for _ in range(40):
+            need(int(store.info("clients_buffers")) < 4 * MIB, "answers pile up")
+        need(client.file.read() == bulk(large) * 40, "answers are missing")
+
+
+def endless_pipeline_is_disconnected(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        client, other = Client(store.port), Client(store.port)
+        try:
+            for _ in range(400):
+                client.link.sendall(command(b"echo", b"x" * MIB))
+                other.lines("incr n", ":")
+            raise Failed("400 MiB were buffered")
+        except ConnectionError:
+            store.process.wait_text("exceed the limit of 224 MiB")
+        need(other.info()["clients_buffers"] == "0", "memory was not given back")
+
+
+def large_commands_wait_for_room(folder: str) -> None:
+    """More than the buffers hold arrives at once, and more than the reply cache holds is read."""
+    with Service(folder, *SMALL) as store, ThreadPoolExecutor(150) as pool:
+        value = os.urandom(MIB)
+        request = command(b"set", b"k", value) + command(b"get", b"k")
+        clients = [Client(store.port) for _ in range(150)]
+        list(pool.map(lambda client: client.expect(request, b"+OK\r\n" + bulk(value)), clients))
+
+
+def files_run_out(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        pid = store.process.child.pid
+        Client(store.port).lines("ping", "+PONG")
+        limit = len(os.listdir(f"/proc/{pid}/fd")) + 5
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, (limit, limit))
+        clients = [Client(store.port) for _ in range(20)]
+        clients[0].lines("ping", "+PONG")
+        clients[-1].expect(b"", b"-ERR max number of clients")
+
+
+def info_tells_fill_and_quorum(folder: str) -> None:
+    """Of replicas in other processes, whose --app-memory the front end is not told."""
+    net = rig.Memif(folder, os.path.join(e2e_listen.build, "oskr-switch"))
+    cluster = rig.Cluster(e2e_listen.build, folder, net, "pbft")
+    port = e2e_listen.port_free()
+    try:
+        cluster.options = ["--workload", "store", "--app-memory", "2"]
+        cluster.start_all()
+        cluster.options = []
+        front = cluster.client_begin(["--listen", f"127.0.0.1:{port}"])
+        front.wait_text("try: redis-cli")
+        client = Client(port)
+        client.lines("setrange v 999999 x|set w 1 ex 1000", ":|+OK")
+        for _ in range(30):
+            info = client.info("memory keyspace replication")
+            if info.get("usage_age_ms") != "-1":
+                break
+            client.lines("dbsize", ":2")
+        need(10**6 < int(info["used_memory"]) < MIB and int(info["maxmemory"]) == 2 * MIB and
+             info["db0"].startswith("keys=2,expires=1") and info["quorum_status"] == "up",
+             str(info))
+        cluster.kill(1)
+        cluster.kill(2)
+        need(client.info()["db0"] == info["db0"], "the last figures are forgotten")
+        front.wait_text("no quorum has answered")
+        need(client.info()["quorum_status"] == "down", "INFO hides the outage")
+        front.child.send_signal(signal.SIGKILL)
+    finally:
+        cluster.close()
+        net.close()
+
+
+if __name__ == "__main__":
+    e2e_listen.STORIES[:] = [
+        transactions_are_whole, only_size_limits_counts, small_answers, client_kill_spares_others,
+        pipelines_are_answered, endless_pipeline_is_disconnected, large_commands_wait_for_room,
+        files_run_out, info_tells_fill_and_quorum]
+    sys.exit(e2e_listen.main())

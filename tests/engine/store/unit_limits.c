@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The store at its limits: transactions, reclaiming of memory, and watched keys that are absent. */
+#include "tests/store_rig.h"
+#include "tests/unit.h"
+
+static struct store_rig rig;
+static char text[2048];
+
+#define TEXT(...)	     ((void)snprintf(text, sizeof(text), __VA_ARGS__), text)
+#define ASK(command, answer) CU_ASSERT_STRING_EQUAL(rig_ask(&rig, command), answer)
+
+/* A transfer with this command in its middle must leave every byte as it was. */
+static void
+expect_undone(const char *command, const char *error)
+{
+	uint8_t *before = malloc(rig.state.size);
+	check(before != NULL);
+	memcpy(before, rig.state.base, rig.state.size);
+	rig_add_text(&rig, "DECRBY a 10");
+	rig_add_text(&rig, command);
+	rig_add_text(&rig, "INCRBY b 10");
+	CU_ASSERT_NOT_EQUAL(rig_run(&rig, COMMANDS_WHOLE), KV_OK);
+	CU_ASSERT_EQUAL(rig.answer.count, 1);
+	CU_ASSERT_EQUAL(strncmp((const char *)rig.answer.data, error, strlen(error)), 0);
+	CU_ASSERT_EQUAL(memcmp(before, rig.state.base, rig.state.size), 0);
+	free(before);
+}
+
+static void
+every_limit_undoes_a_transaction(void)
+{
+	rig_open(&rig, 40 << 20);
+	for (uint32_t i = 0; i < 100005; i++) {
+		(void)rig_ask(&rig, TEXT("ZADD z %u %u", i, i));
+		(void)rig_ask(&rig, "RPUSH l element");
+	}
+	expect_undone("LRANGE l 0 -1", "-ERR answer exceeds");
+	expect_undone("ZREMRANGEBYSCORE z 0 35000", "-ERR transaction exceeds 500000");
+	expect_undone(TEXT("ZADD z 1 %01025d", 0), "-ERR name exceeds");
+	expect_undone(TEXT("SET %01025d 1", 0), "-ERR key exceeds");
+	expect_undone(TEXT("KEYS %01025d", 0), "-ERR pattern exceeds");
+	expect_undone("SETRANGE s 1048576 x", "-ERR value exceeds");
+	expect_undone("COPY l m", "-ERR more than 100000");
+	expect_undone("LTRIM l 0 0", "-ERR more than 100000");
+	expect_undone("LREM l 0 x", "-ERR more than 100000");
+	expect_undone("LPOS l x COUNT 0", "-ERR more than 100000");
+	expect_undone("ZREMRANGEBYRANK z 1 -1", "-ERR more than 100000");
+	expect_undone("ZRANGESTORE y z 0 -1", "-ERR more than 100000");
+	expect_undone("ZINTERCARD 3 z z z", "-ERR more than 250000");
+	for (uint32_t i = 0; *rig_ask(&rig, TEXT("SETRANGE fill%u 500000 x", i)) == ':';)
+		i++;
+	expect_undone("SETRANGE order 900000 x", "-OOM");
+	expect_undone("ZUNIONSTORE y 1 z", "-OOM");
+	rig_add_text(&rig, "FLUSHALL");
+	rig_add_text(&rig, "SETRANGE s 1000000 x");
+	expect_undone("MGET s s", "-ERR answer exceeds");
+	/* Errors that Redis has too fail one command, as there. */
+	rig_add_text(&rig, "INCR l");
+	rig_add_text(&rig, "DEL l");
+	CU_ASSERT_EQUAL(rig_run(&rig, COMMANDS_WHOLE), KV_OK);
+	ASK("EXISTS l", ":0\r\n");
+	rig_close(&rig);
+}
+
+/* As a front end does: sends the command until it is answered. */
+static const char *
+ask_patiently(const char *command, uint8_t flags)
+{
+	for (uint32_t i = 0; i < 100; i++) {
+		rig_add_text(&rig, command);
+		if (rig_run(&rig, flags) != KV_NO_SPACE || rig.answer.count > 0)
+			break;
+	}
+	return (const char *)rig.answer.data;
+}
+
+static void
+garbage_is_no_reason_for_oom(void)
+{
+	for (uint32_t flags = 0; flags <= COMMANDS_WHOLE; flags++) {
+		rig_open(&rig, 8 << 20);
+		/* A set is freed in hash order, so whole spans come back only near the end. */
+		for (uint32_t i = 0; *rig_ask(&rig, TEXT("SADD s %u", i)) == ':';)
+			i++;
+		ASK("DEL s", ":1\r\n");
+		CU_ASSERT_STRING_EQUAL(
+		    ask_patiently("SETRANGE v 999999 x", (uint8_t)flags), ":1000000\r\n");
+		/* The garbage of a failed copy must not keep the retries going. */
+		for (uint32_t i = 0; i < 45000; i++)
+			(void)rig_ask(&rig, "RPUSH l element");
+		for (uint32_t i = 0; i < 2; i++)
+			CU_ASSERT_EQUAL(
+			    strncmp(ask_patiently("COPY l m", (uint8_t)flags), "-OOM", 4), 0);
+		kv_store_check(rig_store(&rig));
+		rig_close(&rig);
+	}
+}
+
+static void
+dbsize_leaves_out_expired_keys(void)
+{
+	rig_open(&rig, 1 << 20);
+	rig_time(&rig, 1000);
+	for (uint32_t i = 1; i <= 1000; i++)
+		(void)rig_ask(&rig, TEXT("SET k%u 1 PX %u", i, i));
+	for (uint32_t i = 0; i <= 1000; i++) {
+		rig_time(&rig, 1001 + i);
+		ASK("DBSIZE", TEXT(":%u\r\n", 1000 - i));
+	}
+	rig_close(&rig);
+}
+
+static void
+a_pipeline_defers_what_lacks_work(void)
+{
+	rig_open(&rig, 8 << 20);
+	for (uint32_t i = 0; i < 30000; i++)
+		(void)rig_ask(&rig, TEXT("SET k%u 1", i));
+	for (uint32_t i = 0; i < 20; i++)
+		rig_add_text(&rig, "KEYS *x");
+	CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+	CU_ASSERT(rig.answer.count > 0 && rig.answer.count < 20);
+	CU_ASSERT_PTR_NULL(strchr((const char *)rig.answer.data, '-'));
+	rig_close(&rig);
+}
+
+struct watch {
+	char key[16];
+	uint8_t mark[16];
+};
+
+static struct watch
+watch_absent(uint32_t number)
+{
+	struct watch w;
+	uint32_t size = (uint32_t)snprintf(w.key, sizeof(w.key), "w%u", number);
+	rig_add(&rig, COMMAND_MARK, &(struct command_argument){(uint8_t *)w.key, size}, 1);
+	CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+	memcpy(w.mark, rig.answer.data + strlen("$16\r\n"), sizeof(w.mark));
+	return w;
+}
+
+static bool
+holds(const struct watch *w)
+{
+	struct command_argument words[] = {
+	    {(const uint8_t *)w->key, (uint32_t)strlen(w->key)}, {w->mark, sizeof(w->mark)}};
+	rig_add(&rig, COMMAND_UNLESS, words, 2);
+	return rig_run(&rig, COMMANDS_WHOLE) == KV_OK && rig.answer.data[0] == '+';
+}
+
+static void
+absent_keys_are_watched_exactly(void)
+{
+	struct watch watches[300];
+	rig_open(&rig, 8 << 20);
+	for (uint32_t i = 0; i < 300; i++) {
+		watches[i] = watch_absent(i);
+		(void)rig_ask(&rig, TEXT("SETRANGE between%u 5000 x", i));
+	}
+	for (uint32_t i = 0; i < 20000; i++) {
+		(void)rig_ask(&rig, TEXT("SET other%u 1", i));
+		(void)rig_ask(&rig, TEXT("DEL other%u", i));
+	}
+	ASK("MSET w0 1 w1 1", "+OK\r\n");
+	ASK("RENAME w0 w2", "+OK\r\n");
+	ASK("SADD w3 1", ":1\r\n");
+	ASK("FLUSHALL", "+OK\r\n");
+	ASK("SETRANGE overwrites 999999 x", ":1000000\r\n");
+	for (uint32_t i = 0; i < 300; i++) {
+		(void)watch_absent(i); /* another client's */
+		CU_ASSERT_EQUAL(holds(&watches[i]), i > 3);
+	}
+	/* Keys that the full table has evicted miss no change. */
+	for (uint32_t i = 0; i < 3; i++)
+		watches[i] = watch_absent(i);
+	for (uint32_t i = 300; i < 10000; i++)
+		(void)watch_absent(i);
+	ASK("SET w0 1", "+OK\r\n");
+	ASK("DEL w0", ":1\r\n");
+	ASK("SET w1 1 PX 1", "+OK\r\n");
+	rig_time(&rig, 1000);
+	for (uint32_t i = 0; i < 3; i++)
+		CU_ASSERT_EQUAL(holds(&watches[i]), i == 2);
+	kv_store_check(rig_store(&rig));
+	rig_close(&rig);
+}
+
+static const struct unit_story stories[] = {
+    {"every limit undoes a transaction", every_limit_undoes_a_transaction},
+    {"garbage is no reason for OOM", garbage_is_no_reason_for_oom},
+    {"DBSIZE leaves out expired keys", dbsize_leaves_out_expired_keys},
+    {"a pipeline defers what lacks work", a_pipeline_defers_what_lacks_work},
+    {"absent keys are watched exactly", absent_keys_are_watched_exactly},
+};
+
+UNIT_MAIN("store_limits", stories)

@@ -26,7 +26,7 @@ class Load:
 def draw_load(name: str, dice: random.Random, memory: int) -> Load:
     def shapes(connections: int, share: float, size: int, depth: int = 1) -> list[Shape]:
         """Connections that together fill this share of the memory."""
-        copies = dice.randint(4, 8) if name in ("copies", "pages") else 0
+        copies = dice.randint(8, 12) if name in ("copies", "pages") else 0
         keys = max(1, int(share * memory / connections / (1 + copies) / (size + 64)))
         return [Shape(keys, size, min(depth, keys), copies, name == "pages")] * connections
 
@@ -44,7 +44,7 @@ def draw_load(name: str, dice: random.Random, memory: int) -> Load:
     if name == "large":
         return Load(name, shapes(dice.choice([1, 8]), 0.4, dice.choice([100000, 500000, MIB])), 2)
     if name in ("copies", "pages"):
-        return Load(name, shapes(dice.choice([1, 4]), 0.7, 1000000), dice.choice([6, 12]))
+        return Load(name, shapes(dice.choice([1, 4]), 0.7, 1000000), dice.choice([10, 20]))
     if name == "full":
         size = dice.choice([300, 4000, 100000])
         return Load(name, shapes(8, 1.2, size, 1 + 200000 // size), 1.3)

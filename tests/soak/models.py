@@ -156,10 +156,11 @@ class Strings(Model):
         keys = self.batch(self.steps if first_pass else self.random.randrange(self.stride))
         self.steps += 1
         dice = 1 if first_pass else self.random.random()
-        if dice < 0.1:
+        # Reading copies takes many batches, which would thin out the changes per checkpoint.
+        if dice < 0.1 and not self.shape.copies:
             self.read(link, keys)
         else:
-            self.change(link, keys, ABSENT if dice < 0.15 else self.steps)
+            self.change(link, keys, ABSENT if 0.1 <= dice < 0.15 else self.steps)
 
     def verify(self, link: Connection) -> None:
         count = max(1, (2 << 20) // (self.shape.size + 200))

@@ -44,15 +44,15 @@ covered_take(struct minbft *r)
 	r->taken.seq = r->stable.seq;
 	memcpy(r->taken.digest32, r->stable.digest32, 32);
 	memcpy(r->taken.covered, c, covered_size(&r->me.config));
-	if (minbft_log_start(r, c->view) == NULL) {
-		struct start start = {
-		    .view = c->view,
-		    .counter = c->tracks[minbft_primary(r, c->view)].counter,
-		    .slot = r->stable.seq,
-		    .from = c->view,
-		};
-		minbft_log_begin(r, &start);
-	}
+	const struct start *known = minbft_log_start(r, c->view);
+	const struct start derived = {
+	    .view = c->view,
+	    .counter = c->tracks[minbft_primary(r, c->view)].counter,
+	    .slot = r->stable.seq,
+	    .from = c->view,
+	};
+	r->floor_start = known != NULL ? *known : derived;
+	minbft_log_begin(r, &r->floor_start);
 	minbft_stream_cover(r, c->tracks);
 }
 

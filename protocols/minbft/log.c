@@ -11,7 +11,9 @@ const struct start *
 minbft_log_start(const struct minbft *r, uint64_t view)
 {
 	const struct start *start = &r->starts[view % MINBFT_STARTS];
-	return start->view == view && start->from != UINT64_MAX ? start : NULL;
+	if (start->view == view && start->from != UINT64_MAX)
+		return start;
+	return view == r->floor_start.view ? &r->floor_start : minbft_stream_start(r, view);
 }
 
 void
@@ -221,8 +223,9 @@ body_want(struct minbft *r, struct slot *s, const uint8_t *digest32)
 	r->stuck |= s->fetches == 0;
 }
 
-bool
-minbft_log_is_right(struct minbft *r, uint64_t view, uint64_t seq, bool now)
+/* `late`: its time may be long past. */
+static bool
+is_right(struct minbft *r, uint64_t view, uint64_t seq, bool late)
 {
 	const struct message_header *h = minbft_log_prepare(r, view, seq);
 	if (h == NULL || !minbft_log_holds(r, seq))
@@ -240,20 +243,49 @@ minbft_log_is_right(struct minbft *r, uint64_t view, uint64_t seq, bool now)
 	uint32_t head = minbft_log_head_size(r, seq);
 	struct prepare_head said;
 	memcpy(&said, bytes, sizeof(said));
-	if (said.slot != seq || said.view != h->view || !b->authentic || (now && !b->timely) ||
+	bool timely = b->timely || (late && batch_time(bytes + head, b->size - head) != NULL);
+	if (said.slot != seq || said.view != h->view || !b->authentic || !timely ||
 	    time_is_ahead(r, bytes + head, b->size - head))
 		return false;
 	return said.tracks_count == 0 ||
 	       minbft_stream_tracks_hold(r, &said, (const void *)(bytes + sizeof(said)));
 }
 
+/*
+ * A view's first batches may have been under way for a whole outage, like those that it took over.
+ * Refusing them would cost a view change just when the timeout is longest.
+ */
 bool
-minbft_log_is_here(struct minbft *r, uint64_t view, uint64_t seq)
+minbft_log_is_right(struct minbft *r, uint64_t seq)
 {
-	bool here = minbft_log_start(r, view) != NULL && seq <= r->executed + r->slots_count;
+	uint64_t view = r->said.view;
+	const struct start *start = minbft_log_start(r, view);
+	bool late = start != NULL && start->from != view &&
+		    seq <= start->slot + r->me.config.window &&
+		    r->peers[minbft_primary(r, view)].clock_agrees;
+	if (!is_right(r, view, seq, late))
+		return false;
+	if (seq % r->interval != 0)
+		return true;
+	struct slot *s = minbft_log_slot(r, seq);
+	const struct body *b = minbft_log_body(r, s, minbft_log_digest(r, view, seq));
+	const struct track *tracks =
+	    (const void *)(minbft_log_bytes(r, s, b) + sizeof(struct prepare_head));
+	return minbft_budget_is_freed(r, &tracks[r->me.config.self]);
+}
+
+bool
+minbft_log_is_here(struct minbft *r, uint64_t view, uint64_t seq, bool late)
+{
+	const struct start *start = minbft_log_start(r, view);
+	if (start == NULL)
+		return false;
+	/* A view's log includes its beginning, whatever slot a liar names: minbft_view_decide(). */
+	seq = seq > start->slot ? seq : start->slot;
+	bool here = seq <= r->executed + r->slots_count;
 	uint64_t end = here ? seq : r->executed;
 	/* All of them, so that all that is missing is asked for at once. */
 	for (uint64_t at = r->executed + 1; at <= end; at++)
-		here &= minbft_log_is_right(r, view, at, false);
+		here &= is_right(r, view, at, late);
 	return here;
 }

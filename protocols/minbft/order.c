@@ -6,11 +6,10 @@
 #include "protocols/minbft/replica.h"
 
 enum {
-	PARTIAL_MAX = 1,  /* batches under way beside one that is not full, and itself */
-	ACCEPT_MAX = 4,	  /* COMMITs in a step */
-	DELIVER_MAX = 4,  /* batches in a step */
-	CROWDED_PART = 2, /* of the numbers between two checkpoints, that may be used up */
-	EMPTY_PART = 16,  /* of a tick, between two empty batches */
+	PARTIAL_MAX = 1, /* batches under way beside one that is not full, and itself */
+	ACCEPT_MAX = 4,	 /* COMMITs in a step */
+	DELIVER_MAX = 4, /* batches in a step */
+	EMPTY_PART = 16, /* of a tick, between two empty batches */
 };
 
 /* ---- the primary's batches -------------------------------------------------------- */
@@ -33,20 +32,8 @@ window_open(const struct minbft *r)
 	return minbft_leads(r) && minbft_stream_is_open(r) && !r->checkpoints.moving &&
 	       minbft_log_start(r, r->said.view) != NULL && minbft_log_holds(r, seq) &&
 	       seq - r->checkpoints.stable <= 2 * r->interval && seq > r->committed &&
-	       seq <= r->executed + r->me.config.window &&
+	       seq <= r->executed + r->me.config.window && minbft_budget_allows(r, seq) &&
 	       (seq % r->interval != 0 || tracks_reach(r));
-}
-
-/* Much was said and little decided: only a checkpoint makes room for more. */
-static bool
-numbers_run_out(const struct minbft *r)
-{
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		const struct stream *s = &r->streams[i];
-		if (s->at.counter - s->base.counter > r->ring_size / CROWDED_PART)
-			return true;
-	}
-	return false;
 }
 
 uint64_t
@@ -55,7 +42,8 @@ minbft_order_deadline(const struct minbft *r)
 	if (!window_open(r))
 		return TIME_NEVER;
 	if (r->requests.pool.unordered == 0)
-		return numbers_run_out(r) ? r->proposed_ns + r->tick_ns / EMPTY_PART : TIME_NEVER;
+		return minbft_budget_is_low(r) ? r->proposed_ns + r->tick_ns / EMPTY_PART
+					       : TIME_NEVER;
 	if (requests_are_plenty(&r->requests))
 		return 0;
 	/* A batch that is not full waits while others are under way: it fills meanwhile. */
@@ -139,7 +127,8 @@ resume(struct minbft *r, struct outbox *out)
 	struct resume said = {.slot = r->checkpoints.stable};
 	const struct start *start = minbft_log_start(r, r->said.change);
 	uint64_t view = r->said.change;
-	bool goes_on = minbft_active(r) && view >= r->floor && r->said.slot < said.slot;
+	bool goes_on = minbft_active(r) && view >= r->floor && r->said.slot < said.slot &&
+		       minbft_budget_is_freed(r, &r->streams[r->me.config.self].base);
 	bool enters = !minbft_active(r) && view == r->floor && start != NULL && start->from == view;
 	if ((!goes_on && !enters) || minbft_primary(r, view) == r->me.config.self)
 		return false;
@@ -164,7 +153,7 @@ minbft_order_accept(struct minbft *r, struct outbox *out)
 		const uint8_t *digest32 = minbft_log_digest(r, r->said.view, seq);
 		if (digest32 == NULL || !minbft_log_holds(r, seq) ||
 		    seq - r->checkpoints.stable > 2 * r->interval ||
-		    !minbft_log_is_right(r, r->said.view, seq, true))
+		    !minbft_budget_allows(r, seq) || !minbft_log_is_right(r, seq))
 			break;
 		r->said.slot = seq;
 		minbft_stream_say(r, MINBFT_COMMIT, r->said.view, digest32, out);

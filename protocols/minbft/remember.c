@@ -219,6 +219,7 @@ on_stand(struct minbft *r, const struct message *m)
 		return;
 	memcpy(&stand, m->body, sizeof(stand));
 	r->silent |= stand.silent != 0;
+	r->rejudge = true;
 	for (uint32_t i = 0; i < MINBFT_STARTS; i++) {
 		if (stand.starts[i].from != UINT64_MAX)
 			minbft_log_begin(r, &stand.starts[i]);

@@ -30,7 +30,13 @@ void
 minbft_repair_status(struct minbft *r, struct outbox *out)
 {
 	uint32_t n = r->me.config.replicas_count;
-	struct status_body b = {.stable = r->stable.seq, .executed = r->executed};
+	struct status_body b = {
+	    .stable = r->stable.seq, .executed = r->executed, .wall_us = r->me.wall_us};
+	for (uint32_t i = 0; i < n && !r->silent; i++) {
+		if (minbft_is_recent(r, r->peers[i].heard_ns))
+			b.hears |= replica_bit(i);
+	}
+	r->status_ns = r->me.now_ns;
 	struct letter letter = {
 	    .type = MINBFT_STATUS,
 	    .proof = r->me.config.protocol_proof,
@@ -133,7 +139,8 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 			checkpoints_catch_up(&r->checkpoints, &reach, out);
 	}
 	bodies_fetch(r, true, out);
-	r->status |= (waits && !moved) || streams_wait(r) || r->tick % TICKS_IDLE == 0;
+	r->status |= (waits && !moved) || streams_wait(r) ||
+		     r->me.now_ns - r->status_ns >= TICKS_IDLE * r->tick_ns;
 	r->news = true;
 }
 
@@ -168,6 +175,26 @@ is_in_turn(const struct minbft *r, uint32_t whose, uint32_t asking)
 	       (r->me.config.self + n - whose + asking + r->tick) % n <= r->me.config.faults;
 }
 
+/* A STATUS is also a heartbeat, an acknowledgement and a sample of its sender's clock. */
+static void
+peer_observe(struct minbft *r, const struct message *m, const struct status_body *b)
+{
+	struct peer *p = &r->peers[m->header->sender];
+	uint32_t self = r->me.config.self;
+	uint64_t delay_us =
+	    REQUESTS_LATE_TIMEOUTS * (r->me.config.view_timeout_ns << r->backoff) / 1000;
+	bool agrees = b->wall_us <= r->me.wall_us + BATCH_TIME_AHEAD_US &&
+		      b->wall_us + BATCH_TIME_AHEAD_US + delay_us >= r->me.wall_us;
+	r->news |= agrees != p->clock_agrees;
+	p->clock_agrees = agrees;
+	p->heard_ns = r->me.now_ns;
+	if ((b->hears & replica_bit(self)) != 0 && m->header->view <= r->said.change)
+		p->linked_ns = r->me.now_ns;
+	uint64_t read;
+	memcpy(&read, m->body + sizeof(*b) + self * sizeof(read), sizeof(read));
+	p->acknowledged = read > p->acknowledged ? read : p->acknowledged;
+}
+
 void
 minbft_repair_on_status(struct minbft *r, const struct message *m)
 {
@@ -175,6 +202,7 @@ minbft_repair_on_status(struct minbft *r, const struct message *m)
 	uint16_t from = m->header->sender;
 	struct peer *p = &r->peers[from];
 	memcpy(&b, m->body, sizeof(b));
+	peer_observe(r, m, &b);
 	/* Who floods gains nothing. */
 	if (r->me.now_ns - p->answered_ns < r->tick_ns / 4)
 		return;

@@ -29,13 +29,6 @@ message_size_max(const struct protocol_config *config)
 	return stable > repair ? stable : repair;
 }
 
-/* Numbers between two checkpoints: one a slot, of up to three intervals, and some for views. */
-static uint64_t
-ring_size(const struct protocol_config *config)
-{
-	return 4ull * config->checkpoint_interval + MINBFT_SPARE;
-}
-
 struct layout {
 	size_t requests, slots, rings, covered, signatures, bodies, end;
 	uint32_t covered_each, body_each;
@@ -52,7 +45,7 @@ layout_of(const struct protocol_config *c)
 	l.requests = bft_rounded(sizeof(struct minbft));
 	l.slots = l.requests + requests_size(c);
 	l.rings = bft_rounded(l.slots + slots * sizeof(struct slot));
-	l.covered = bft_rounded(l.rings + n * ring_size(c) * sizeof(struct entry));
+	l.covered = bft_rounded(l.rings + n * minbft_budget_size(c) * sizeof(struct entry));
 	l.signatures = l.covered + (MINBFT_VOTES_KEPT + 2) * (size_t)l.covered_each;
 	l.bodies = bft_rounded(l.signatures + n * SIGNATURE_SIZE);
 	l.end = l.bodies + slots * MINBFT_BANKS * l.body_each;
@@ -95,7 +88,7 @@ init(void *self, const struct protocol_config *config)
 	r->me.quorum = config->faults + (RULE(MINBFT_QUORUM_SHORT) ? 1u : 0u);
 	r->interval = config->checkpoint_interval;
 	r->slots_count = 3 * r->interval;
-	r->ring_size = ring_size(config);
+	r->ring_size = minbft_budget_size(config);
 	r->tick_ns = config->view_timeout_ns / MINBFT_TICKS_PER_TIMEOUT;
 	r->silent = config->restarted && RULE(MINBFT_AMNESIA);
 	memory_divide(r, &l);

@@ -28,11 +28,10 @@
 
 enum {
 	MINBFT_BANKS = 2,     /* batches that a slot keeps */
-	MINBFT_STARTS = 64,   /* views whose beginning is remembered */
-	MINBFT_UNSURE = 4,    /* NEW-VIEWs of one replica that wait for what they rest on */
+	MINBFT_STARTS = 64,   /* views whose beginning is cached, and written to the journal */
 	MINBFT_LOG_MAX = 16,  /* messages in a LOG */
 	MINBFT_UNLOOPED = 16, /* own messages on their way back to this replica */
-	MINBFT_SPARE = 512,   /* numbers for what is said beside one thing a slot */
+	MINBFT_SPARE = 640,   /* numbers for what is said beside one thing a slot */
 	MINBFT_VOTES_KEPT = 4,
 	MINBFT_SENDS_PER_STEP = 32,
 	MINBFT_KEEPS_PER_STEP = 4, /* messages for the journal */
@@ -57,12 +56,6 @@ struct said {
 };
 static_assert(sizeof(struct said) == 80, "no padding");
 
-struct entry {
-	struct said said; /* header.seq 0: none */
-	bool sealed;	  /* else it is an own one that has not come back yet */
-	struct track after;
-};
-
 /* A view's log: that of `from` up to `slot`, then what its primary says after `counter`. */
 struct start {
 	uint64_t view;
@@ -72,14 +65,24 @@ struct start {
 	uint8_t digest32[32]; /* in NEW-VIEW, and in the COMMITs of those who enter */
 };
 
+/* The verdict on a NEW-VIEW. */
+enum start_verdict { START_NONE, START_UNSURE, START_VALID };
+
+struct entry {
+	struct said said; /* header.seq 0: none */
+	bool sealed;	  /* else it is an own one that has not come back yet */
+	/* Valid once the message is read. */
+	enum start_verdict verdict;
+	struct track after;
+	struct start start; /* of a NEW-VIEW */
+};
+
 /* What one replica has said. */
 struct stream {
 	struct track base; /* the stable checkpoint covers all up to here */
 	struct track at;   /* read and found right up to here */
 	uint64_t heard;	   /* the highest number that came */
 	bool broken;	   /* what follows is no correct replica's: it is read no further */
-	struct start unsure[MINBFT_UNSURE]; /* views that it began, not judged yet; view 0: none */
-	uint32_t unsure_next;
 	struct entry *ring;
 };
 
@@ -153,11 +156,17 @@ struct proven {
 struct status_body {
 	uint64_t stable;
 	uint64_t executed;
+	uint64_t wall_us;
+	uint64_t hears; /* mask of the replicas heard lately; 0 if the sender does not vote */
 };
 
 struct peer {
 	uint64_t asked; /* the view that it asks for by REQ-VIEW-CHANGE, ... */
 	uint64_t asked_ns;
+	uint64_t heard_ns;  /* when its last STATUS came */
+	uint64_t linked_ns; /* when it last heard this replica, voted, and had not left our view */
+	uint64_t acknowledged; /* it has read this replica's messages up to here */
+	bool clock_agrees;     /* with this host's, by its last STATUS */
 	uint64_t answered_ns;
 	uint64_t stable; /* of its last STATUS */
 	uint64_t owed;	 /* whose messages it is to be sent, mask */
@@ -196,17 +205,21 @@ struct minbft {
 	struct track marks[BFT_REPLICAS_MAX]; /* those of the last checkpoint that was executed */
 	uint64_t floor; /* the view in which the stable checkpoint's slot was proposed */
 	struct start starts[MINBFT_STARTS];
-	uint32_t unsure; /* views of which it is not known yet whether they began rightly */
+	struct start floor_start;
+	bool rejudge;	       /* something was read that an unsure NEW-VIEW may rest on */
+	uint32_t views_failed; /* own VIEW-CHANGEs for views above `floor` */
 
 	/* Timers. */
 	uint64_t asked; /* the view that this replica asks for; at most said.change: none */
 	uint64_t progress_ns;
 	uint64_t full_ns; /* when f + 1 had left for said.change; 0: not yet */
+	bool futile;	  /* the view lacks its primary or a quorum, so more time does not help */
 	uint32_t backoff;
 	uint32_t view_batches;
 	uint64_t tick_ns;
 	uint64_t tick_at_ns;
 	uint64_t tick;
+	uint64_t status_ns; /* when the last STATUS was sent */
 	uint64_t tick_mark;
 	uint32_t tick_quiet;
 
@@ -263,6 +276,13 @@ minbft_orderer(const struct minbft *r)
 	return minbft_active(r) ? replica_bit(minbft_primary(r, r->said.view)) : 0;
 }
 
+/* A replica that is up sends a STATUS about twice per view timeout, whatever the latency. */
+static inline bool
+minbft_is_recent(const struct minbft *r, uint64_t status_ns)
+{
+	return r->me.now_ns - status_ns <= 2 * r->me.config.view_timeout_ns;
+}
+
 /* To whom it says something by its counter first: see remember.c. */
 static inline uint64_t
 minbft_hearers(const struct minbft *r)
@@ -270,6 +290,21 @@ minbft_hearers(const struct minbft *r)
 	return r->me.config.durable && RULE(MINBFT_SAID_EARLY) ? replica_bit(r->me.config.self)
 							       : r->me.everybody;
 }
+
+/* ---- budget.c: counter values that no checkpoint covers ---------------------------- */
+
+/* How many of them each replica may have. */
+uint64_t minbft_budget_size(const struct protocol_config *config);
+/* Do enough replicas read what this one says? If not, it pauses. */
+bool minbft_budget_is_heard(const struct minbft *r);
+/* Does a checkpoint with this track of this replica free enough of them? */
+bool minbft_budget_is_freed(const struct minbft *r, const struct track *own);
+/* May this replica spend one on proposing or accepting this slot? */
+bool minbft_budget_allows(const struct minbft *r, uint64_t seq);
+/* Should the primary fill the log up to the next checkpoint with empty batches? */
+bool minbft_budget_is_low(const struct minbft *r);
+/* The least doublings of the view timeout. */
+uint32_t minbft_budget_doublings(const struct minbft *r);
 
 /* ---- stream.c ------------------------------------------------------------------- */
 
@@ -294,6 +329,8 @@ void minbft_stream_repeat(struct minbft *r, struct outbox *out);
 
 /* What replica `who` said with this number; NULL: it is not here, or no more. */
 const struct entry *minbft_stream_find(const struct minbft *r, uint32_t who, uint64_t counter);
+/* The beginning of a view, if its NEW-VIEW is valid and not covered yet; else NULL. */
+const struct start *minbft_stream_start(const struct minbft *r, uint64_t view);
 /* The track that it had when it asked for `view`. */
 enum found { FOUND, FOUND_LATER, FOUND_NEVER };
 enum found minbft_stream_change(
@@ -334,10 +371,11 @@ void minbft_log_restore(struct minbft *r, const struct message *m);
 /* What a body begins with, and its batch. */
 uint32_t minbft_log_head_size(const struct minbft *r, uint64_t seq);
 
-/* Is the batch here that the view's log has there, and right? `now`: as one proposed now. */
-bool minbft_log_is_right(struct minbft *r, uint64_t view, uint64_t seq, bool now);
-/* The same for all slots that are not executed, up to seq. */
-bool minbft_log_is_here(struct minbft *r, uint64_t view, uint64_t seq);
+/* Is the batch here that the own view's primary proposes at this slot, and right? */
+bool minbft_log_is_right(struct minbft *r, uint64_t seq);
+/* The same for all slots of a view's log that are not executed, up to seq. `late`: their times may
+   be long past. */
+bool minbft_log_is_here(struct minbft *r, uint64_t view, uint64_t seq, bool late);
 
 /* ---- order.c -------------------------------------------------------------------- */
 

@@ -164,50 +164,58 @@ judge(const struct minbft *r, const struct message_header *h, struct track *t)
 
 /* Does the NEW-VIEW say what follows from its members' tracks? True: it does, and is known now. */
 static bool
-start_judge(struct minbft *r, struct start *start)
+start_judge(struct minbft *r, struct entry *e)
 {
 	struct new_view said, right;
-	memcpy(&said, start->digest32, sizeof(said));
-	enum found found = minbft_view_decide(r, start->view, said.members, &right);
+	memcpy(&said, e->start.digest32, sizeof(said));
+	if (minbft_log_start(r, said.from) == NULL)
+		return false;
+	enum found found = minbft_view_decide(r, e->start.view, said.members, &right);
 	if (found == FOUND_LATER)
 		return false;
 	bool holds = found == FOUND && memcmp(&said, &right, sizeof(said)) == 0;
+	e->verdict = holds ? START_VALID : START_NONE;
 	if (holds)
-		minbft_log_begin(r, start);
-	start->view = 0;
-	r->unsure--;
+		minbft_log_begin(r, &e->start);
 	r->counts |= holds;
 	r->news |= holds;
 	return holds;
 }
 
-/* One may rest on another. */
+/* One may rest on another. Verdicts are stored with the messages, so none displaces another. */
 static void
 starts_judge(struct minbft *r)
 {
-	bool any = r->unsure > 0;
-	while (any) {
-		any = false;
+	while (r->rejudge) {
+		r->rejudge = false;
 		for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-			for (uint32_t j = 0; j < MINBFT_UNSURE; j++) {
-				struct start *start = &r->streams[i].unsure[j];
-				any |= start->view != 0 && start_judge(r, start);
+			const struct stream *s = &r->streams[i];
+			for (uint64_t c = s->base.counter + 1; c <= s->at.counter; c++) {
+				struct entry *e = place_of(r, i, c);
+				if (e->verdict == START_UNSURE && start_judge(r, e))
+					r->rejudge = true;
 			}
 		}
 	}
 }
 
 static void
-start_read(struct minbft *r, const struct message_header *h)
+start_read(struct entry *e)
 {
-	struct stream *s = &r->streams[h->sender];
-	struct start *start = &s->unsure[s->unsure_next++ % MINBFT_UNSURE];
+	const struct message_header *h = &e->said.header;
 	struct new_view said;
 	memcpy(&said, h->digest, sizeof(said));
-	r->unsure += start->view == 0;
-	*start = (struct start){
+	e->verdict = START_UNSURE;
+	e->start = (struct start){
 	    .view = h->view, .counter = h->seq, .slot = said.slot, .from = said.from};
-	memcpy(start->digest32, h->digest, sizeof(start->digest32));
+	memcpy(e->start.digest32, h->digest, sizeof(e->start.digest32));
+}
+
+/* Is this message of the own stream one of r->views_failed? */
+static bool
+is_failure(const struct minbft *r, const struct entry *e)
+{
+	return e->said.header.type == MINBFT_VIEW_CHANGE && e->said.header.view > r->floor;
 }
 
 /* The next message of a replica that can be read, or NULL. */
@@ -252,6 +260,7 @@ stream_advance(struct minbft *r, uint32_t who)
 	}
 	s->at = to;
 	e->after = to;
+	e->verdict = START_NONE;
 	r->news = true;
 	if (r->me.config.durable && !r->remembering)
 		r->fresh[r->fresh_count++] = e->said;
@@ -260,7 +269,9 @@ stream_advance(struct minbft *r, uint32_t who)
 	if (to.slot > r->committed)
 		r->counts = true;
 	if (e->said.header.type == MINBFT_NEW_VIEW)
-		start_read(r, &e->said.header);
+		start_read(e);
+	r->rejudge |= e->verdict == START_UNSURE || e->said.header.type == MINBFT_VIEW_CHANGE;
+	r->views_failed += who == r->me.config.self && is_failure(r, e);
 	return true;
 }
 
@@ -276,6 +287,26 @@ minbft_stream_read(struct minbft *r)
 }
 
 /* ---- what was said before ---------------------------------------------------------- */
+
+/* A binary search: the views of a stream's tracks never fall. */
+const struct start *
+minbft_stream_start(const struct minbft *r, uint64_t view)
+{
+	uint32_t primary = minbft_primary(r, view);
+	uint64_t low = r->streams[primary].base.counter + 1;
+	uint64_t high = r->streams[primary].at.counter;
+	if (low > high)
+		return NULL;
+	while (low < high) {
+		uint64_t middle = low + (high - low) / 2;
+		if (place_of(r, primary, middle)->after.view < view)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	const struct entry *e = place_of(r, primary, low);
+	return e->verdict == START_VALID && e->start.view == view ? &e->start : NULL;
+}
 
 enum found
 minbft_stream_change(const struct minbft *r, uint32_t who, uint64_t view, struct track *track)
@@ -343,6 +374,11 @@ minbft_stream_cover(struct minbft *r, const struct track *tracks)
 		s->broken = false;
 		s->heard = s->heard > s->at.counter ? s->heard : s->at.counter;
 	}
+	const struct stream *own = &r->streams[r->me.config.self];
+	r->views_failed = 0;
+	for (uint64_t c = own->base.counter + 1; c <= own->at.counter; c++)
+		r->views_failed += is_failure(r, place_of(r, r->me.config.self, c));
+	r->rejudge = true;
 	/* Others have read what this replica does not know of: as in said_store(). */
 	r->silent |= r->streams[r->me.config.self].at.counter > r->said.counter && !r->remembering;
 	r->counts = true;
@@ -356,7 +392,7 @@ minbft_stream_is_open(const struct minbft *r)
 {
 	const struct stream *s = &r->streams[r->me.config.self];
 	return !r->silent && r->said.counter - s->at.counter < MINBFT_UNLOOPED &&
-	       r->said.counter - s->base.counter < r->ring_size - 1;
+	       r->said.counter - s->base.counter < r->ring_size - 1 && minbft_budget_is_heard(r);
 }
 
 void

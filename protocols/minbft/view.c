@@ -16,7 +16,24 @@ enum {
 static uint64_t
 timeout_ns(const struct minbft *r)
 {
-	return r->me.config.view_timeout_ns << r->backoff;
+	uint64_t plain_ns = r->me.config.view_timeout_ns;
+	uint32_t doublings = r->views_failed != 0 ? minbft_budget_doublings(r) : 0;
+	if (!r->futile && doublings < r->backoff)
+		doublings = r->backoff;
+	return plain_ns <= TIME_NEVER / 4 >> doublings ? plain_ns << doublings : TIME_NEVER / 4;
+}
+
+/* The doubled timeout is for slow networks. A view that has visibly failed gets the plain one. */
+static bool
+is_futile(const struct minbft *r)
+{
+	uint64_t linked = replica_bit(r->me.config.self);
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		if (minbft_is_recent(r, r->peers[i].linked_ns))
+			linked |= replica_bit(i);
+	}
+	return quorum_count(linked) < r->me.quorum ||
+	       (linked & replica_bit(minbft_primary(r, r->said.change))) == 0;
 }
 
 /* As with PBFT: see backoff_ease() there. */
@@ -85,7 +102,7 @@ void
 minbft_view_on_timer(struct minbft *r, struct outbox *out)
 {
 	r->asked = r->said.change + 1;
-	if (r->backoff < MINBFT_BACKOFF_MAX)
+	if (r->backoff < (r->futile ? 1 : MINBFT_BACKOFF_MAX))
 		r->backoff++;
 	outbox_note(out,
 	    minbft_active(r) ? "asks for view %lu, executed %lu: a request waits too long"
@@ -98,6 +115,7 @@ minbft_view_on_timer(struct minbft *r, struct outbox *out)
 void
 minbft_view_tick(struct minbft *r, struct outbox *out)
 {
+	r->futile = is_futile(r);
 	if (r->asked <= r->said.change)
 		return;
 	/* What it waited for has come: it stays after all. */
@@ -145,6 +163,7 @@ view_leave(struct minbft *r, struct outbox *out)
 	outbox_note(
 	    out, "leaves view %lu for %lu, executed %lu", r->said.view, wanted, r->executed);
 	r->said.change = wanted;
+	r->futile = is_futile(r);
 	r->full_ns = 0;
 	r->figures.view_changes++;
 	minbft_stream_say(r, MINBFT_VIEW_CHANGE, wanted, NULL, out);
@@ -203,20 +222,23 @@ minbft_view_decide(
 /*
  * f + 1 that have left for it, this replica among them. If one had accepted more than this replica,
  * that must be here, and right: a liar's PREPARE may have no batch at all. Whatever a correct
- * replica accepted can be had from it.
+ * replica accepted can be had from it. A batch that was too old on arrival may have been in time
+ * there, so it is taken on the word of a member whose clock is right.
  */
 static uint64_t
 members_choose(struct minbft *r)
 {
 	const struct track *own = &r->streams[r->me.config.self].at;
-	uint64_t members = 0;
+	uint64_t members = replica_bit(r->me.config.self);
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		uint32_t who = (r->me.config.self + i) % r->me.config.replicas_count;
+		/* A slot fetches one batch at a time, so candidates take turns. */
+		uint32_t who = (uint32_t)((r->tick + i) % r->me.config.replicas_count);
 		const struct track *t = &r->streams[who].at;
 		if (t->change != r->said.change || t->view >= t->change ||
 		    quorum_count(members) == r->me.quorum)
 			continue;
-		if (!track_is_later(t, own) || minbft_log_is_here(r, t->view, t->slot))
+		if (!track_is_later(t, own) ||
+		    minbft_log_is_here(r, t->view, t->slot, r->peers[who].clock_agrees))
 			members |= replica_bit(who);
 	}
 	return members;
@@ -262,7 +284,8 @@ view_enter(struct minbft *r, struct outbox *out)
 	const struct start *start = minbft_log_start(r, r->said.change);
 	if (minbft_active(r) || start == NULL || start->from == start->view ||
 	    !minbft_stream_is_open(r) || minbft_primary(r, r->said.change) == r->me.config.self ||
-	    !minbft_log_is_here(r, start->view, start->slot))
+	    !minbft_log_is_here(
+		r, start->view, start->slot, r->peers[minbft_primary(r, start->view)].clock_agrees))
 		return false;
 	r->said.view = start->view;
 	r->said.slot = start->slot;

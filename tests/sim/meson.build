@@ -169,7 +169,7 @@ endforeach
 # that is hours ahead is everybody's.
 time_seeds = get_option('b_sanitize') == 'none' ? '60' : '6'
 foreach mode : ['unreplicated', 'pbft', 'hotstuff', 'hotstuff2', 'zyzzyva', 'vr', 'nopaxos',
-    'specpaxos', 'fastpaxos', 'neobft']
+    'specpaxos', 'fastpaxos', 'neobft', 'minbft-simulated']
   test('sim_time_' + mode, sim_here,
     args: ['-m', mode, '--timed', '--seeds', time_seeds, '--quiet'],
     suite: ['sim', 'simulated'], timeout: 900, env: untouched)

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Every replica stores all messages that no stable checkpoint covers, so a replica can only use a
+ * bounded number of counter values between checkpoints. One that ran out could not even change the
+ * view. This file limits each way of spending them; docs/minbft.md has the table. The rules only
+ * withhold messages, so safety does not depend on them. One core.
+ */
+#include "protocols/minbft/replica.h"
+
+enum {
+	SLACK = 64, /* values, beyond what normal operation needs */
+	/* Failed views, which cost up to three values each. */
+	VIEWS_HURRIED = 8, /* from here on the primary hurries to a checkpoint */
+	VIEWS_FREE = 32,   /* from here on the timeout doubles with every second view */
+	VIEWS_FUTILE = 96, /* from here on that of a view without a primary doubles, too */
+	DOUBLINGS_MAX = 40,
+};
+static_assert(3 * (VIEWS_FUTILE + DOUBLINGS_MAX) + 2 * SLACK < MINBFT_SPARE, "views have room");
+
+/* 3K while unheard, K for undecided batches, K per lying primary, and 2K to reach a checkpoint. */
+uint64_t
+minbft_budget_size(const struct protocol_config *config)
+{
+	return (6ull + config->faults) * config->checkpoint_interval + MINBFT_SPARE;
+}
+
+static uint64_t
+spent(const struct minbft *r)
+{
+	uint64_t covered = r->streams[r->me.config.self].base.counter;
+	return r->said.counter > covered ? r->said.counter - covered : 0;
+}
+
+bool
+minbft_budget_is_heard(const struct minbft *r)
+{
+	uint64_t unread_max = 3 * r->interval + SLACK;
+	uint32_t readers = 0;
+	if (spent(r) <= unread_max)
+		return true;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		readers += r->peers[i].acknowledged >= r->said.counter - unread_max;
+	return readers >= r->me.config.faults;
+}
+
+bool
+minbft_budget_is_freed(const struct minbft *r, const struct track *own)
+{
+	return own->counter + 2 * r->interval + SLACK >= r->said.counter;
+}
+
+bool
+minbft_budget_allows(const struct minbft *r, uint64_t seq)
+{
+	return seq <= r->committed + 1 ||
+	       spent(r) + r->checkpoints.stable <= r->committed + r->interval + SLACK;
+}
+
+bool
+minbft_budget_is_low(const struct minbft *r)
+{
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		const struct stream *s = &r->streams[i];
+		if (s->at.counter - s->base.counter > 2 * r->interval + SLACK)
+			return true;
+	}
+	return r->views_failed >= VIEWS_HURRIED;
+}
+
+uint32_t
+minbft_budget_doublings(const struct minbft *r)
+{
+	uint32_t allowed = r->futile ? VIEWS_FUTILE : VIEWS_FREE;
+	uint32_t excess = r->views_failed > allowed ? r->views_failed - allowed : 0;
+	uint32_t doublings = r->futile ? excess : excess / 2;
+	return doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX;
+}

@@ -1,0 +1,297 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* MinBFT under liars that send well-formed sequences, wrong clocks, and long outages. */
+#include "tests/minbft_scripts.h"
+
+#include "engine/kv_op.h"
+
+#define CRASH(who) \
+	.act = SCENARIO_FAULT, .lasting = true, .fault = {.kind = FAULT_CRASH, .from = (who)}
+
+/* What a crashed liar says to all, under its counter's next value. */
+struct statement {
+	uint16_t from;
+	uint8_t type;
+	uint64_t view;
+	struct new_view digest;
+	const void *body;
+	uint32_t body_size;
+};
+#define SAY(who, what, ...) \
+	say(sim, &(struct statement){.from = (who), .type = MINBFT_##what, __VA_ARGS__})
+
+static const struct minbft *
+replica_of(struct sim *sim, uint32_t index)
+{
+	return node_machine(&sim->nodes[index], 0);
+}
+
+static struct message_header
+header_of(const struct sim *sim, uint8_t type)
+{
+	return (struct message_header){
+	    .size = sizeof(struct message_header),
+	    .cluster = sim->plan.protocol.cluster,
+	    .protocol = sim->plan.protocol.protocol,
+	    .type = type,
+	    .version = MESSAGE_VERSION,
+	};
+}
+
+static void
+say(struct sim *sim, const struct statement *s)
+{
+	struct message_header h = header_of(sim, s->type);
+	struct lie_letter letter;
+	h.sender = s->from;
+	h.view = s->view;
+	h.seq = crypto_usig(sim->nodes[s->from].crypto)->counter + 1;
+	memcpy(h.digest, &s->digest, sizeof(h.digest));
+	lie_open(sim, &letter, &h, sizeof(h));
+	letter.proof = PROOF_COUNTER;
+	letter.body_size = s->body_size;
+	if (s->body_size > 0)
+		memcpy(letter.body, s->body, s->body_size);
+	struct packet *packet = lie_seal(&sim->nodes[s->from], &letter, 2, 0);
+	for (uint16_t to = 0; to < sim->replicas_count; to++) {
+		if (to == s->from)
+			continue;
+		packet->references++;
+		link_pass(sim, s->from, to, packet);
+	}
+	packet_release(packet);
+}
+
+static void
+tell(struct scenario s)
+{
+	s.id = s.story;
+	s.mode = MINBFT;
+	s.answered_ns = 5000 * MS;
+	scenario_tell(&s);
+}
+
+/* ---- what a view takes over ------------------------------------------------------------------ */
+
+static uint64_t forged_slot;
+
+static bool
+is_calm(struct sim *sim)
+{
+	uint64_t last = replica_of(sim, 0)->said.slot;
+	forged_slot = last + 1;
+	for (uint32_t i = 0; i < sim->replicas_count; i++) {
+		if (replica_of(sim, i)->executed != last || replica_of(sim, i)->said.slot != last)
+			return false;
+	}
+	return true;
+}
+
+/* View 1 begins with an unsigned write. Replica 0 enters it, naming the slot before. */
+static bool
+write_forge(struct sim *sim)
+{
+	const struct kv_op op = {.kind = KV_PUT,
+	    .key = (const uint8_t *)"k000",
+	    .key_size = 4,
+	    .value = (const uint8_t *)"forged",
+	    .value_size = 6};
+	struct {
+		struct prepare_head head;
+		struct message_header request;
+		uint8_t rest[256];
+	} body = {.head = {.slot = forged_slot}, .request = header_of(sim, MESSAGE_REQUEST)};
+	body.request.size += (uint32_t)kv_op_encode(&op, body.rest, 128) + SIGNATURE_SIZE;
+	body.request.proof = PROOF_SIGNATURE;
+	body.request.seq = 1000;
+	SAY(0, PREPARE, .body = &body,
+	    .body_size = (uint32_t)sizeof(body.head) + batch_padded(body.request.size));
+	SAY(0, VIEW_CHANGE, .view = 1);
+	SAY(1, VIEW_CHANGE, .view = 1);
+	SAY(1, NEW_VIEW, .view = 1, .digest = {.members = R(0) | R(1) | R(2), .slot = forged_slot});
+	SAY(0, COMMIT, .view = 1, .digest = {.slot = forged_slot - 1});
+	SAY(0, VIEW_CHANGE, .view = 2);
+	SAY(1, VIEW_CHANGE, .view = 2);
+	return true;
+}
+
+static bool
+forgery_commit(struct sim *sim)
+{
+	if (replica_of(sim, 2)->said.view != 2)
+		return false;
+	for (uint16_t i = 0; i < 2; i++)
+		SAY(i, COMMIT, .view = 2, .digest = {.slot = forged_slot});
+	return true;
+}
+
+static void
+member_understates_its_log(void)
+{
+	tell((struct scenario){
+	    .story = "a liar names a slot below its view's beginning, which hides a forged write",
+	    .faults = 2,
+	    .faulty = R(0) | R(1),
+	    .settings = {.checkpoint_interval = 64},
+	    .rules =
+		{
+		    {.at_ns = 50 * MS, .when = is_calm, CRASH(R(0) | R(1))},
+		    {.after = 1, .when = write_forge},
+		    {.after = 2, .when = forgery_commit},
+		    {.type = MINBFT_VIEW_CHANGE,
+			.from = R(4),
+			VIEW(2),
+			.act = SCENARIO_DELAY,
+			.amount = MS},
+		},
+	});
+}
+
+static void
+primary_clock_is_behind(void)
+{
+	static const struct fault clock = {.kind = FAULT_WALL_CLOCK,
+	    .from = R(0),
+	    .end_ns = FAULT_NEVER,
+	    .amount = -86400000000ull};
+	tell((struct scenario){
+	    .story = "a batch that all refused for its time is offered to the next view",
+	    .timed = true,
+	    .faulty = R(0),
+	    .planned = &clock,
+	    .planned_count = 1,
+	    .rules = {{.from = R(2), .act = SCENARIO_DELAY, .amount = MS}},
+	    .expect = view_moved,
+	});
+}
+
+static bool
+view_1_is_entered(struct sim *sim)
+{
+	return replica_of(sim, 2)->said.view == 1;
+}
+
+static bool
+new_views_flood(struct sim *sim)
+{
+	for (uint64_t view = 4; view < 300; view += 3) {
+		SAY(1, VIEW_CHANGE, .view = view);
+		SAY(1, NEW_VIEW, .view = view, .digest = {.members = R(1)});
+	}
+	return true;
+}
+
+static void
+liar_buries_its_new_view(void)
+{
+	tell((struct scenario){
+	    .story = "a replica reads a valid NEW-VIEW together with many invalid ones",
+	    .faulty = R(1),
+	    .settings = {.checkpoint_interval = 64},
+	    .rules =
+		{
+		    {.when = view_1_is_entered, CRASH(R(1))},
+		    {.after = 1, .when = new_views_flood},
+		    {.to = R(0), .at_ns = 50 * MS, .until = 1, .act = SCENARIO_DROP},
+		},
+	});
+}
+
+/* ---- counter values -------------------------------------------------------------------------- */
+
+static bool tracks_are_stale;
+
+static void
+tracks_clear(void *body)
+{
+	struct prepare_head *head = body;
+	struct track *tracks = (void *)(head + 1);
+	for (uint64_t i = 1; i < head->tracks_count; i++)
+		tracks[i] = (struct track){0};
+}
+
+/* The linker puts this in the place of lie_counted(), which sees a liar's messages unsealed. */
+void counted_alter(struct sim_node *node, struct send *send) __asm__("__wrap_lie_counted");
+
+void
+counted_alter(struct sim_node *node, struct send *send)
+{
+	if (!tracks_are_stale || send->header->type != MINBFT_PREPARE)
+		return;
+	const struct minbft *r = node_machine(node, 0);
+	struct prepare_head *head = (void *)(send->header + 1);
+	struct slot *s = minbft_log_find(r, head->slot);
+	tracks_clear(head);
+	for (uint32_t i = 0; i < MINBFT_BANKS; i++) {
+		if (s->banks[i].pending)
+			tracks_clear(minbft_log_bytes(r, s, &s->banks[i]));
+	}
+}
+
+static void
+primary_lists_stale_tracks(void)
+{
+	tracks_are_stale = true;
+	tell((struct scenario){
+	    .story = "a primary's checkpoints cover nothing that the backups said",
+	    .faulty = R(0),
+	    .batch = 1,
+	    .operations = 1500,
+	    .rules = {{.at_ns = 990 * MS, CRASH(R(0))}},
+	});
+	tracks_are_stale = false;
+}
+
+static void
+backup_is_unheard(void)
+{
+	tell((struct scenario){
+	    .story = "nobody hears a backup for long, and then the primary dies",
+	    .lost = R(0),
+	    .batch = 1,
+	    .operations = 1500,
+	    .rules =
+		{
+		    {.from = R(2), .act = SCENARIO_DROP},
+		    {.at_ns = 990 * MS, CRASH(R(0))},
+		},
+	});
+}
+
+/* Long enough to use up the counter values, or to reach the longest timeout. One stays down. */
+static void
+batches_are_lost_for_long(void)
+{
+	for (uint32_t dead = 0; dead < 3; dead++) {
+		const struct scenario s = {
+		    .id = "long outage",
+		    .mode = MINBFT,
+		    .timed = true,
+		    .lost = R(dead),
+		    .horizon_ns = (dead == 0 ? 400000 : 5000) * MS,
+		    .answered_ns = 5000 * MS,
+		    .timeouts_max = 14,
+		    .rules =
+			{
+			    {.type = MINBFT_PREPARE, .at_ns = 50 * MS, .act = SCENARIO_DROP},
+			    {.type = MINBFT_BODY, .at_ns = 50 * MS, .act = SCENARIO_DROP},
+			    {.at_ns = (dead == 0 ? 399980 : 4980) * MS, CRASH(R(dead))},
+			},
+		};
+		struct sim_report report;
+		scenario_run(&s, 1, NULL, &report);
+		CU_ASSERT_FALSE(report.failed);
+		if (report.failed)
+			printf("\n    replica %u stays down: %s\n", dead, report.violation);
+	}
+}
+
+static const struct unit_story stories[] = {
+    STORY(member_understates_its_log),
+    STORY(primary_clock_is_behind),
+    STORY(liar_buries_its_new_view),
+    STORY(primary_lists_stale_tracks),
+    STORY(backup_is_unheard),
+    STORY(batches_are_lost_for_long),
+};
+
+UNIT_MAIN("minbft_faults", stories)

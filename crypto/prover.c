@@ -501,7 +501,7 @@ seal_digests(struct crypto *c, struct send *sends, uint32_t count)
 	return kinds;
 }
 
-/* The one receiver of a MAC. */
+/* The one receiver of a MAC. Replicas may be listed beside a sequencer, to relay the message. */
 static inline uint32_t
 send_node(const struct crypto *c, const struct send *send)
 {
@@ -509,8 +509,8 @@ send_node(const struct crypto *c, const struct send *send)
 		check(send->client < c->slots_count);
 		return (uint32_t)c->replicas_count + c->slot_clients[send->client];
 	}
-	check((send->to & (send->to - 1)) == 0);
-	uint32_t node = (uint32_t)__builtin_ctzll(send->to);
+	uint32_t node = 63 - (uint32_t)__builtin_clzll(send->to);
+	check(node >= c->replicas_count || send->to == 1ull << node);
 	if (node >= c->replicas_count)
 		node += c->sequencers_first - c->replicas_count;
 	check(node < c->nodes_count);

@@ -294,12 +294,18 @@ signs_now(const struct slot *slot)
 	return slot->must_sign && slot->retries % VECTOR_RETRIES != VECTOR_RETRIES - 1;
 }
 
-/* Of this view; views that follow each other have others, if there are any. */
-static uint64_t
-sequencer_bit_of(const struct client *c, uint64_t view)
+/* Retries try the sequencers in turn. Later ones are also relayed by f + 1 replicas. */
+static void
+sequencer_address(
+    const struct client *c, const struct slot *slot, uint64_t view, struct client_ask *ask)
 {
 	const struct protocol_config *config = &c->ops.config;
-	return 1ull << (config->replicas_count + c->asking.sequencer_of(config, view));
+	uint64_t sequencer = c->asking.sequencer_of(config, view + slot->retries);
+	ask->to = 1ull << (config->replicas_count + sequencer);
+	if (slot->retries < 2 && c->wary_left == 0)
+		return;
+	ask->to |= quorum_everybody(quorum_weak(config->faults));
+	ask->flags |= sequencer << BFT_SEQUENCER_SHIFT;
 }
 
 static void
@@ -311,14 +317,14 @@ ask(const struct client *c, uint32_t index, bool all, struct outbox *out)
 	uint16_t leader = bft_primary(&c->ops.config, instance, view);
 	bool widely = all || slot->reading || c->asking.everybody;
 	uint64_t to = widely ? c->everybody : 1ull << leader;
-	if (c->asking.sequencer_of != NULL)
-		to = sequencer_bit_of(c, view + slot->retries);
 	struct client_ask ask = {
 	    .to = to,
 	    .flags = all ? BFT_WHOLE : 0,
 	    .type = slot->reading ? BFT_READ : MESSAGE_REQUEST,
 	    .proof = signs_now(slot) ? PROOF_SIGNATURE : c->ops.config.request_proof,
 	};
+	if (c->asking.sequencer_of != NULL)
+		sequencer_address(c, slot, view, &ask);
 	client_slots_send(&c->ops, index, &ask, out);
 }
 
@@ -416,8 +422,8 @@ on_submit(struct client *c, const struct event *event, struct outbox *out)
 	c->slots[index].reading = c->ops.config.reads && event->submit.read_only;
 	proof_choose(c, &c->slots[index]);
 	if (c->wary_left > 0 || c->slots[index].on_trial) {
-		c->wary_left -= c->wary_left > 0;
 		ask(c, index, true, out);
+		c->wary_left -= c->wary_left > 0;
 	} else {
 		ask_first(c, index, out);
 	}

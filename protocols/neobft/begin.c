@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The beginning of a view: a slot without a request, and a checkpoint of which q replicas have
- * signed the same. Each signs one a view, so there are no two. Who has that proof enters the view,
- * and fetches the state if it is another one here; and shows it to others, for those who confirmed
- * may be gone. See replica.h. One core.
+ * signed the same. Each signs one per view, so there are no two.
+ *
+ * The signers may have undone that state by the time the proof turns up. So a replica keeps its old
+ * log, and speaks for it in view changes, until it has built or fetched the state, or f + 1 others
+ * have adopted the beginning. Hence some correct replica can always serve the state of the highest
+ * rank that a correct replica has. See replica.h. One core.
  */
 #include "protocols/neobft/replica.h"
 
@@ -38,6 +41,9 @@ neobft_begin_take(struct neobft *r, struct outbox *out)
 	r->top = start->seq;
 	r->bound = start->seq;
 	r->voted = 0;
+	r->unproven = 0;
+	r->quorum_ns = 0;
+	r->offered.present &= r->offered.offer.rank >= start->rank;
 	neobft_remember_start(r);
 	r->proven = (struct vote){0};
 	r->starting = false;
@@ -49,26 +55,114 @@ neobft_begin_take(struct neobft *r, struct outbox *out)
 		view_enter(r, start, out);
 }
 
-/* The view begins here; or it has long begun, and is what a later one goes on from. */
-static void
-begin(struct neobft *r, struct outbox *out)
+void
+neobft_begin_adopt(struct neobft *r, struct outbox *out)
 {
-	const struct start *start = &r->begun.head.start;
-	bool made = !r->moving && !r->stranded && r->tail && r->executed == start->seq &&
-		    memcmp(&r->made, start, sizeof(*start)) == 0;
-	bool retraces = !made && r->me.config.durable && neobft_remember_leads(r, start->seq);
+	check(neobft_awaits_state(r));
+	r->begun = r->next;
 	neobft_begin_take(r, out);
 	neobft_log_restart(r);
-	if (retraces) {
-		r->retrace = start->seq;
+}
+
+/* ---- the state at a beginning ---------------------------------------------------------------- */
+
+/* Does this log lead to a beginning at `seq`? */
+static bool
+can_build(const struct neobft *r, uint64_t seq)
+{
+	bool shared = seq == r->start.seq && seq == r->anchor;
+	return !r->stranded && r->fetching.seq == 0 &&
+	       (shared || (seq > r->anchor && seq <= r->top + 1));
+}
+
+/* One step towards that state. Returns its digest once the state is there, else NULL. */
+static const uint8_t *
+build(struct neobft *r, uint64_t seq, struct outbox *out)
+{
+	if (r->moving || r->retrace != 0)
+		return NULL;
+	if (r->delivered == seq && (r->tail || seq == r->start.seq)) {
+		if (r->executed < seq)
+			return NULL;
+		return r->tail ? r->tail32 : r->start.state32;
+	}
+	if (r->tail || r->delivered >= seq) {
+		neobft_execute_undo(r, out);
+	} else {
+		r->starting = true;
+		r->ending = seq - 1;
+	}
+	return NULL;
+}
+
+/* Have f + 1 replicas adopted this rank or a later one? */
+static bool
+is_held(const struct neobft *r, uint64_t rank)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		count += r->peers[i].rank >= rank;
+	return count >= quorum_weak(r->me.config.faults);
+}
+
+/*
+ * Can the view that is being changed to do without this rank? Then q replicas have left that view
+ * without entering it, so nothing was answered there.
+ */
+static bool
+is_bypassed(const struct neobft *r, uint64_t rank)
+{
+	uint32_t count = 0;
+	if (r->me.view < rank || r->peers[neobft_leader(r)].rank >= rank || is_held(r, rank))
+		return false;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		const struct stand *stand = &r->peers[i].stand;
+		count += stand->present && stand->view == r->me.view && stand->leaving.rank < rank;
+	}
+	return count >= r->me.quorum;
+}
+
+void
+neobft_begin_advance(struct neobft *r, struct outbox *out)
+{
+	const struct start *next = &r->next.head.start;
+	struct vote state = {.rank = next->rank, .seq = next->seq};
+	memcpy(state.state32, next->state32, 32);
+	if (can_build(r, state.seq)) {
+		const uint8_t *built32 =
+		    RULE(NEOBFT_STATE_KEPT) ? build(r, state.seq, out) : state.state32;
+		if (built32 == NULL)
+			return;
+		if (digest_equal(built32, state.state32)) {
+			neobft_begin_adopt(r, out);
+			neobft_sync_taken(r, state.seq, state.state32, out);
+			return;
+		}
+	}
+	if (is_bypassed(r, state.rank)) {
+		r->next.head.start.rank = 0;
+		neobft_sync_catch_up(r, out);
 		return;
 	}
-	struct vote vote = {.rank = start->rank, .seq = start->seq};
-	memcpy(vote.state32, start->state32, 32);
-	if (made || !RULE(NEOBFT_STATE_KEPT))
-		neobft_sync_taken(r, vote.seq, vote.state32, out);
+	/* Those who hold it may have dropped the state for a later checkpoint: see sync.c. */
+	if (is_held(r, state.rank))
+		neobft_begin_adopt(r, out);
+	if (r->fetching.seq != state.seq || r->fetching.rank != state.rank)
+		neobft_execute_fetch(r, &state, out);
+}
+
+static void
+proof_take(struct neobft *r, const struct begun *begun, struct outbox *out)
+{
+	uint64_t rank = begun->head.start.rank;
+	if (rank <= r->start.rank || rank <= r->next.head.start.rank || is_bypassed(r, rank))
+		return;
+	r->next = *begun;
+	r->starting = false;
+	if (r->me.view < rank - 1)
+		neobft_view_leave(r, rank - 1, out);
 	else
-		neobft_execute_fetch(r, &vote, out);
+		neobft_begin_advance(r, out);
 }
 
 /* ---- VIEW-CONFIRM -----------------------------------------------------------------------------
@@ -89,14 +183,21 @@ neobft_begin_confirm(const struct neobft *r, struct outbox *out)
 }
 
 void
-neobft_begin_made(struct neobft *r, const uint8_t *state32, struct outbox *out)
+neobft_begin_make(struct neobft *r, struct outbox *out)
 {
+	/* After a view without requests the next one shares its slot, so failed views use up none.
+	 */
+	bool shared = r->start.rank != 0 && r->offered.seq == r->start.seq;
+	const uint8_t *state32 = build(r, r->offered.seq + (shared ? 0 : 1), out);
+	if (state32 == NULL)
+		return;
 	r->made = (struct start){
 	    .rank = r->me.view + 1,
 	    .seq = r->executed,
 	    .life = r->offered.offer.life,
 	    .number = r->offered.offer.number,
 	};
+	r->made_from = r->start.rank;
 	memcpy(r->made.state32, state32, 32);
 	r->news |= NEOBFT_NEWS_SAID;
 	neobft_begin_confirm(r, out);
@@ -128,10 +229,8 @@ neobft_begin_on_confirm(struct neobft *r, const struct message *m, struct outbox
 		begun.head.signers |= replica_bit(i);
 		memcpy(begun.signatures64[count++], r->peers[i].signature64, SIGNATURE_SIZE);
 	}
-	if (count < needed || start.rank <= r->start.rank)
-		return;
-	r->begun = begun;
-	begin(r, out);
+	if (count == needed)
+		proof_take(r, &begun, out);
 }
 
 /* ---- VIEW-BEGUN ---------------------------------------------------------- */
@@ -200,9 +299,7 @@ neobft_begin_screen_begun(const struct neobft *r, const struct message *m, struc
 void
 neobft_begin_on_begun(struct neobft *r, const struct message *m, struct outbox *out)
 {
-	const struct begun_head *head = (const void *)m->body;
-	if (head->start.rank <= r->start.rank)
-		return;
-	memcpy(&r->begun, m->body, m->body_size);
-	begin(r, out);
+	struct begun begun = {0};
+	memcpy(&begun, m->body, m->body_size);
+	proof_take(r, &begun, out);
 }

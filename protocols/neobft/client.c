@@ -6,11 +6,16 @@
 #include "protocols/neobft/mutant.h"
 #include "protocols/neobft/neobft.h"
 
+/* After two late operations in a row, so many also go through replicas from the start. */
+enum { RELAYED_OPERATIONS = 1024 };
+
 static void
 init(void *self, const struct protocol_config *config)
 {
 	bft_client_init(self, config,
 	    &(struct bft_asking){
+		.wary = RELAYED_OPERATIONS,
+		.wary_doublings = 2,
 		.sequencer_of = neobft_sequencer_of,
 		.tentative_needed = RULE(NEOBFT_ANSWERS_WEAK) ? 0 : quorum_weak(config->faults),
 	    });

@@ -17,8 +17,27 @@ end_of(const struct neobft *r)
 	if (__builtin_expect(r->retrace != 0, 0))
 		return r->retrace;
 	if (r->starting)
-		return r->offered.seq;
-	return r->active ? r->top : 0;
+		return r->ending;
+	/* PROBEs and beginnings add checkpoints, so the log's length does not bound their number.
+	 */
+	return r->active && r->recent[0] <= r->stable ? r->top : 0;
+}
+
+static void
+recent_push(struct neobft *r, uint64_t seq)
+{
+	memmove(r->recent, r->recent + 1, sizeof(r->recent) - sizeof(*r->recent));
+	r->recent[NEOBFT_UNSTABLE_MAX - 1] = seq;
+}
+
+/* The checkpoints above `seq` are undone. */
+static void
+recent_cut(struct neobft *r, uint64_t seq)
+{
+	while (r->recent[NEOBFT_UNSTABLE_MAX - 1] > seq) {
+		memmove(r->recent + 1, r->recent, sizeof(r->recent) - sizeof(*r->recent));
+		r->recent[0] = 0;
+	}
 }
 
 static bool
@@ -116,6 +135,8 @@ neobft_execute_deliver(struct neobft *r, struct outbox *out)
 			d->checkpoint = true;
 			r->tail = true;
 		}
+		if (d->checkpoint)
+			recent_push(r, d->seq);
 		r->bundles_given++;
 	}
 }
@@ -153,8 +174,9 @@ neobft_execute_on_executed(struct neobft *r, const struct executed *e, struct ou
 		return;
 	}
 	if (r->tail && e->seq == r->delivered) {
-		if (r->starting)
-			neobft_begin_made(r, e->state_digest32, out);
+		memcpy(r->tail32, e->state_digest32, 32);
+		r->starting = false;
+		neobft_view_advance(r, out);
 		return;
 	}
 	if (e->state_digest32 != NULL)
@@ -171,6 +193,7 @@ neobft_execute_undo(struct neobft *r, struct outbox *out)
 	d->kind = DELIVERY_ROLLBACK;
 	d->seq = r->anchor;
 	r->moving = true;
+	r->starting = false;
 	r->figures.rollbacks++;
 }
 
@@ -183,6 +206,7 @@ neobft_execute_fetch(struct neobft *r, const struct vote *target, struct outbox 
 	memcpy(d->digest, target->state32, 32);
 	r->fetching = *target;
 	r->moving = true;
+	r->starting = false;
 	r->figures.transfers++;
 }
 
@@ -198,6 +222,10 @@ neobft_execute_on_state(struct neobft *r, const struct moved *moved, struct outb
 	r->bundles_done = r->bundles_given;
 	r->executed = moved->seq;
 	r->delivered = moved->seq;
+	recent_cut(r, moved->seq);
+	if (neobft_awaits_state(r) && fetched.rank == r->next.head.start.rank && fetched.seq != 0 &&
+	    moved->done && moved->seq == fetched.seq)
+		neobft_begin_adopt(r, out);
 	if (fetched.seq == 0) {
 		r->stranded = !moved->done || moved->seq != r->anchor;
 	} else {

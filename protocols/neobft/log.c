@@ -100,9 +100,8 @@ neobft_log_screen(const struct neobft *r, const struct message *m, struct claims
 		return VERDICT_DROP;
 	if (ticks ? m->body_size != 0 : !are_requests(r, m))
 		return VERDICT_DROP;
-	/* What another one numbers, or another life of it, says that it lives. */
-	bool news = h->view != r->sources[index].life;
-	if (!ticks && !news && h->seq <= r->sources[index].last && !is_wanted(r, h))
+	bool news = h->view == r->sources[index].life && h->seq > r->sources[index].last;
+	if (!ticks && !news && !is_wanted(r, h))
 		return VERDICT_DROP;
 	claims_add_message(claims, m, KEY_SEQUENCER + index, r->me.config.self);
 	if (covered) {
@@ -112,33 +111,11 @@ neobft_log_screen(const struct neobft *r, const struct message *m, struct claims
 	return VERDICT_STEP;
 }
 
-/* A life is a time, so the highest is the latest; but clocks may have been set back. */
-static void
-source_hear(struct neobft *r, const struct message_header *h)
-{
-	struct source *s = &r->sources[h->sender - r->me.config.replicas_count];
-	struct tick tick = {0};
-	if (h->type == MESSAGE_TICK)
-		memcpy(&tick, h->digest, sizeof(tick));
-	bool gone = r->me.now_ns - s->heard_ns > r->me.config.view_timeout_ns;
-	if (h->view > s->life || (h->view != s->life && gone))
-		*s = (struct source){.life = h->view, .first = 1, .heard_ns = r->me.now_ns};
-	if (h->view != s->life)
-		return;
-	if (h->seq > s->last || tick.pulses > s->pulses)
-		s->heard_ns = r->me.now_ns;
-	s->last = h->seq > s->last ? h->seq : s->last;
-	if (tick.pulses > s->pulses) {
-		s->pulses = tick.pulses;
-		s->first = tick.first;
-	}
-}
-
 bool
 neobft_log_is_fed(const struct neobft *r)
 {
 	const struct source *s = &r->sources[neobft_source(r)];
-	return s->life == r->start.life && r->me.now_ns - s->heard_ns <= neobft_timeout_ns(r);
+	return s->life == r->start.life && neobft_source_is_alive(r, s);
 }
 
 static void
@@ -157,7 +134,13 @@ neobft_log_on_stamp(struct neobft *r, const struct event *event, struct outbox *
 {
 	const struct message *m = event->message;
 	const struct message_header *h = m->header;
-	source_hear(r, h);
+	struct source *s = &r->sources[h->sender - r->me.config.replicas_count];
+	if (h->type == MESSAGE_TICK) {
+		neobft_source_on_tick(r, h, out);
+	} else if (h->view == s->life && h->seq > s->last) {
+		s->last = h->seq;
+		s->heard_ns = r->me.now_ns;
+	}
 	if (h->type == MESSAGE_ORDERED && is_wanted(r, h)) {
 		bool covered = event->holds[event->claims_count - 1] || !RULE(NEOBFT_UNCOVERED);
 		/* Who is active would bind itself to what it could not show to others. */
@@ -166,6 +149,8 @@ neobft_log_on_stamp(struct neobft *r, const struct event *event, struct outbox *
 			return;
 		}
 		uint64_t seq = slot_of(r, h->seq);
+		if (!covered && (r->unproven == 0 || seq < r->unproven))
+			r->unproven = seq;
 		check(h->size <= r->message_size);
 		*neobft_log_place(r, seq) = (struct entry){.rank = r->start.rank, .seq = seq};
 		memcpy(neobft_log_bytes(r, seq), h, h->size);

@@ -6,7 +6,9 @@ protocols_sources += files(
   'log.c',
   'remember.c',
   'replica.c',
+  'reports.c',
   'sequencer.c',
+  'source.c',
   'sync.c',
   'view.c',
 )

@@ -16,6 +16,7 @@
  *                     <- VIEW-CONFIRM ->   signed: the state's digest there; q alike begin the view
  *     now and then:   <- STATUS ->         answered with what its sender lacks: SYNC, STABLE, and
  *                     <- VIEW-BEGUN ->     q signatures of VIEW-CONFIRMs
+ *                     <- PING              a challenge, clock and limits; a TICK answers it
  *     lost memory:    <- PROBE             the sequencer numbers a request that is none
  *
  * A view v >= 0 has rank v + 1; rank 0 is the beginning, before any view. The requests of a view
@@ -38,6 +39,8 @@ enum neobft_type {
 	NEOBFT_STABLE,	     /* the same: q have said so */
 	NEOBFT_FETCH,	     /* no body; view: a sequencer's life; seq: the number wanted first */
 	NEOBFT_PROBE, /* replica -> sequencer; no body; seq: a number that it has not sent before */
+	NEOBFT_PING,  /* replica -> sequencer; view: its life; seq: a challenge; digest: struct ping
+		       */
 	NEOBFT_TYPES_END,
 };
 
@@ -45,7 +48,8 @@ enum neobft_type {
 struct standing {
 	uint64_t rank;
 	uint64_t stable;
-	uint64_t reserved[2];
+	uint64_t hears; /* mask of the replicas heard lately; 0 if the sender cannot lead */
+	uint64_t reserved;
 };
 
 struct leaving {
@@ -63,9 +67,20 @@ struct offer {
 
 /* Of a TICK: `seq` is the sequencer's last number. */
 struct tick {
-	uint64_t first;	 /* from this number on it can send requests again */
-	uint64_t pulses; /* grows with each TICK: an old one is no sign of life */
-	uint64_t reserved[2];
+	uint64_t first;	    /* from this number on it can send requests again */
+	uint64_t pulses;    /* the sequencer's monotonic clock, ns; grows with each TICK */
+	uint64_t asker;	    /* the bit of the replica whose PING this answers, or 0 */
+	uint64_t challenge; /* of that PING */
+};
+
+struct ping {
+	uint64_t pulses; /* of the last TICK received */
+	uint64_t wall_us;
+	/* As in the sender's protocol_config. */
+	uint32_t request_size_max;
+	uint32_t batch_size_max;
+	uint32_t batch_count_max;
+	uint32_t slots_count;
 };
 
 /* Of an ORDERED without a request. */
@@ -76,7 +91,7 @@ struct probe {
 };
 static_assert(sizeof(struct standing) == 32 && sizeof(struct leaving) == 32, "digests");
 static_assert(sizeof(struct offer) == 32 && sizeof(struct tick) == 32, "digests");
-static_assert(sizeof(struct probe) == 32, "a digest");
+static_assert(sizeof(struct probe) == 32 && sizeof(struct ping) == 32, "digests");
 
 /* What a view begins with: a slot without a request, and the state there. */
 struct start {
@@ -101,6 +116,13 @@ static inline uint32_t
 neobft_sequencer_of(const struct protocol_config *config, uint64_t view)
 {
 	return (uint32_t)((view / config->replicas_count + view) % config->sequencers_count);
+}
+
+/* Names one run of a replica or sequencer, given its first event. Never 0. */
+static inline uint64_t
+neobft_nonce(const struct protocol_config *config, const struct event *event)
+{
+	return (config->nonce + event->now_ns) * 0x9e3779b97f4a7c15ull >> 1 | 1;
 }
 
 extern const struct machine neobft_replica;

@@ -381,6 +381,7 @@ neobft_remember_resume(struct neobft *r, struct outbox *out)
 		 r->voted <= r->top)
 		r->retrace = r->voted;
 	r->bound = r->bound < r->top ? r->bound : r->top;
+	r->unproven = r->active ? 0 : r->bound + 1;
 	neobft_log_restart(r);
 	if (r->stranded)
 		neobft_sync_catch_up(r, out);

@@ -35,6 +35,7 @@ init(void *self, const struct protocol_config *config)
 	struct neobft *r = self;
 	uint8_t *at = (uint8_t *)self + bft_rounded(sizeof(*r));
 	check(config->instances_count == 1 && config->sequencers_count > 0);
+	check(config->sequencers_count <= NEOBFT_SOURCES_MAX);
 	member_init(&r->me, config);
 	r->interval = config->checkpoint_interval;
 	r->slots_count = slots_count(config);
@@ -79,6 +80,10 @@ static void
 status_say(const struct neobft *r, struct outbox *out)
 {
 	struct standing standing = {.rank = r->start.rank, .stable = r->stable};
+	for (uint32_t i = 0; i < r->me.config.replicas_count && !r->silent; i++) {
+		if (r->me.now_ns - r->peers[i].heard_ns <= 2 * r->me.config.view_timeout_ns)
+			standing.hears |= replica_bit(i);
+	}
 	struct word word = {
 	    .type = NEOBFT_STATUS,
 	    .view = r->me.view,
@@ -93,6 +98,11 @@ on_status(struct neobft *r, const struct message_header *h, struct outbox *out)
 {
 	struct standing standing;
 	memcpy(&standing, h->digest, sizeof(standing));
+	struct peer *p = &r->peers[h->sender];
+	p->rank = standing.rank;
+	p->heard_ns = r->me.now_ns;
+	if ((standing.hears & replica_bit(r->me.config.self)) != 0)
+		p->linked_ns = r->me.now_ns;
 	r->behind |= standing.rank > r->start.rank;
 	if (standing.rank < r->start.rank)
 		neobft_begin_show(r, replica_bit(h->sender), out);
@@ -105,7 +115,7 @@ on_status(struct neobft *r, const struct message_header *h, struct outbox *out)
 static void
 probe_send(const struct neobft *r, struct outbox *out)
 {
-	struct letter letter = {.type = NEOBFT_PROBE, .proof = PROOF_NONE, .seq = r->nonce};
+	struct letter letter = {.type = NEOBFT_PROBE, .proof = PROOF_MAC, .seq = r->nonce};
 	uint32_t node = r->me.config.replicas_count + neobft_source(r);
 	struct send *send = outbox_send(out, replica_bit(node));
 	send->flags |= SEND_FREE;
@@ -132,6 +142,7 @@ on_tick(struct neobft *r, struct outbox *out)
 	/* Others may have dropped what is fetched, for a later one. */
 	if ((!r->moving && (r->stranded || stuck)) || r->fetching.seq != 0)
 		neobft_sync_catch_up(r, out);
+	neobft_source_ping(r, out);
 	neobft_view_tick(r, out);
 }
 
@@ -144,6 +155,8 @@ screen(const void *self, const struct message *m, struct claims *claims)
 	const struct message_header *h = m->header;
 	if (h->type == MESSAGE_ORDERED || h->type == MESSAGE_TICK)
 		return neobft_log_screen(r, m, claims);
+	if (h->type == MESSAGE_REQUEST)
+		return h->size <= r->me.config.request_size_max ? VERDICT_STEP : VERDICT_DROP;
 	bool confirms = h->type == NEOBFT_VIEW_CONFIRM;
 	uint32_t body = confirms ? sizeof(struct start) : 0;
 	if (h->type == NEOBFT_VIEW_BEGUN)
@@ -169,6 +182,9 @@ on_message(struct neobft *r, const struct event *event, struct outbox *out)
 	case MESSAGE_ORDERED:
 	case MESSAGE_TICK:
 		neobft_log_on_stamp(r, event, out);
+		break;
+	case MESSAGE_REQUEST:
+		neobft_source_relay(r, h, out);
 		break;
 	case NEOBFT_STATUS:
 		on_status(r, h, out);
@@ -213,9 +229,9 @@ on_timeout(struct neobft *r, struct outbox *out)
 
 /* The first event that is none of the journal's. */
 static void
-life_begin(struct neobft *r, struct outbox *out)
+life_begin(struct neobft *r, const struct event *event, struct outbox *out)
 {
-	r->nonce = r->me.now_ns | 1;
+	r->nonce = neobft_nonce(&r->me.config, event);
 	r->change_ns = r->me.now_ns;
 	r->tick_at_ns = r->me.now_ns + r->tick_ns;
 	if (r->remembered)
@@ -229,12 +245,13 @@ step(void *self, const struct event *event, struct outbox *out)
 {
 	struct neobft *r = self;
 	r->me.now_ns = event->now_ns;
+	r->me.wall_us = event->wall_us;
 	if (__builtin_expect(r->nonce == 0, 0)) {
 		if (event->type != EVENT_MESSAGE && event->type != EVENT_TIMEOUT) {
 			neobft_remember_step(r, event, out);
 			return;
 		}
-		life_begin(r, out);
+		life_begin(r, event, out);
 	}
 	switch (event->type) {
 	case EVENT_MESSAGE:
@@ -327,7 +344,7 @@ neobft_type_name(uint8_t type)
 {
 	static const char *const names[NEOBFT_TYPES_END - BFT_TYPES_END] = {"STATUS", "WISH",
 	    "VIEW-CHANGE", "VIEW-START", "VIEW-CONFIRM", "VIEW-BEGUN", "SYNC", "STABLE", "FETCH",
-	    "PROBE"};
+	    "PROBE", "PING"};
 	return type >= BFT_TYPES_END && type < NEOBFT_TYPES_END ? names[type - BFT_TYPES_END]
 								: bft_type_name(type);
 }

@@ -31,9 +31,10 @@ enum {
 	   the view's beginning. So f + 1 who remember have one in common that they know to be
 	   stable. */
 	NEOBFT_VOTES_KEPT = 8,
+	NEOBFT_UNSTABLE_MAX = 4, /* checkpoints above the stable one; the engine keeps each */
 	NEOBFT_BUNDLE_SIZE = 16384,
 	NEOBFT_BUNDLES_MAX = 4, /* with the executor at once */
-	NEOBFT_SOURCES_MAX = 64,
+	NEOBFT_SOURCES_MAX = 16,
 	NEOBFT_KEEPS_PER_STEP = 4, /* messages for the journal */
 };
 
@@ -60,6 +61,9 @@ struct stand {
 /* What we know of another replica, or of this one. */
 struct peer {
 	uint64_t wish;
+	uint64_t rank;	    /* of its log, by its last STATUS */
+	uint64_t heard_ns;  /* when that came */
+	uint64_t linked_ns; /* when it last said that it hears this replica and can lead */
 	struct stand stand;
 	struct start confirmed; /* the beginning that it confirms, ... */
 	uint8_t digest32[32];	/* ... that one's digest, and its signature */
@@ -81,6 +85,10 @@ struct source {
 	uint64_t first;
 	uint64_t pulses;
 	uint64_t heard_ns;
+	uint64_t answered; /* the last challenge that it echoed */
+	uint64_t answered_ns;
+	uint64_t ping_tick; /* the next PING is due at this tick */
+	bool doubted;	    /* a TICK of another life was challenged in this tick */
 };
 
 /* A place of the log: an ORDERED, as it came. */
@@ -115,7 +123,9 @@ struct neobft {
 	bool stranded;	    /* the state is of no log that we know */
 	struct start start; /* of the last view whose log this is */
 	struct begun begun; /* the proof of that */
+	struct begun next;  /* if its rank is higher: a beginning whose state is not here yet */
 	struct start made;  /* the last beginning that this replica has confirmed */
+	uint64_t made_from; /* the rank that `made` continues; 0 after a restart */
 	uint64_t anchor;    /* nothing is undone below this slot */
 	uint64_t top;	    /* the log is whole up to here */
 	uint64_t heard;	    /* there is more, up to here */
@@ -132,20 +142,27 @@ struct neobft {
 		struct offer offer;
 	} offered;
 	bool starting;	    /* it is executed up to where that begins */
+	uint64_t ending;    /* while starting: the last slot of the log that stays */
+	uint64_t quorum_ns; /* leader: when it had q VIEW-CHANGEs; 0: not yet */
+	uint64_t unproven;  /* the first entry that others may be unable to check; 0: none */
+	bool futile;	    /* the view fails for a reason that more time does not cure */
 	bool tail;	    /* the state has such a beginning, which may come to nothing */
+	uint8_t tail32[32]; /* that state's digest, once it is executed */
 	uint64_t change_ns; /* when the change began */
 	uint32_t backoff;   /* doublings of the view's timeout */
 	uint64_t eased_ns;  /* when the view began, or the timeout was halved last */
 	bool stand_due;
 
 	/* Checkpoints. */
-	struct vote own[NEOBFT_VOTES_KEPT]; /* taken, and perhaps not voted for */
-	struct vote proven;		    /* the last that q have */
-	struct vote fetching;		    /* seq 0: no state is fetched */
+	struct vote own[NEOBFT_VOTES_KEPT];   /* taken, and perhaps not voted for */
+	uint64_t recent[NEOBFT_UNSTABLE_MAX]; /* slots of the last ones delivered, oldest first */
+	struct vote proven;		      /* the last that q have */
+	struct vote fetching;		      /* seq 0: no state is fetched */
 
 	/* Recovery. */
-	uint64_t nonce; /* of this life */
-	uint64_t probe; /* the slot of the own PROBE; 0: it has none */
+	uint64_t nonce;	     /* of this life */
+	uint64_t challenges; /* PINGs sent */
+	uint64_t probe;	     /* the slot of the own PROBE; 0: it has none */
 	uint64_t probe_rank;
 
 	/* Timers. */
@@ -238,6 +255,24 @@ neobft_tell(const struct neobft *r, const struct word *word, struct outbox *out)
 		member_say(&r->me, member_others(&r->me), word, out);
 }
 
+/* Is there a proven beginning whose state this replica is still building or fetching? */
+static inline bool
+neobft_awaits_state(const struct neobft *r)
+{
+	return r->next.head.start.rank > r->start.rank;
+}
+
+/* ---- source.c ------------------------------------------------------------------- */
+
+void neobft_source_on_tick(struct neobft *r, const struct message_header *h, struct outbox *out);
+/* Once per tick: sends the PINGs that are due. */
+void neobft_source_ping(struct neobft *r, struct outbox *out);
+/* Has it both sent and received lately? */
+bool neobft_source_is_alive(const struct neobft *r, const struct source *s);
+/* Passes a client's request on to the view's sequencer, which alone can authenticate it. */
+void neobft_source_relay(
+    const struct neobft *r, const struct message_header *h, struct outbox *out);
+
 /* ---- log.c ---------------------------------------------------------------------- */
 
 /* Of any sequencer: replicas take what it gives. */
@@ -287,6 +322,8 @@ void neobft_view_wish(struct neobft *r, uint64_t view, struct outbox *out);
 void neobft_view_on_wish(struct neobft *r, const struct message_header *h, struct outbox *out);
 void neobft_view_on_change(struct neobft *r, const struct message_header *h, struct outbox *out);
 void neobft_view_on_start(struct neobft *r, const struct message_header *h, struct outbox *out);
+/* Leaves the present view for a later one. */
+void neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out);
 void neobft_view_stand(struct neobft *r, struct outbox *out);
 /* Goes on with the change, as far as what is known allows. */
 void neobft_view_advance(struct neobft *r, struct outbox *out);
@@ -294,8 +331,12 @@ void neobft_view_tick(struct neobft *r, struct outbox *out);
 
 /* ---- begin.c -------------------------------------------------------------------------- */
 
-/* The state that the view begins with has been made here. */
-void neobft_begin_made(struct neobft *r, const uint8_t *state32, struct outbox *out);
+/* Builds the state that the leader's offer begins with, and confirms it. Call until done. */
+void neobft_begin_make(struct neobft *r, struct outbox *out);
+/* Builds or fetches the state of r->next, and adopts that beginning. Call until done. */
+void neobft_begin_advance(struct neobft *r, struct outbox *out);
+/* That state has been fetched. */
+void neobft_begin_adopt(struct neobft *r, struct outbox *out);
 /* Says to all, itself included, what it has confirmed. */
 void neobft_begin_confirm(const struct neobft *r, struct outbox *out);
 void neobft_begin_on_confirm(struct neobft *r, const struct message *m, struct outbox *out);

@@ -9,7 +9,7 @@
 #include "engine/batch.h"
 #include "engine/quorum.h"
 #include "protocols/neobft/mutant.h"
-#include "protocols/neobft/neobft.h"
+#include "protocols/neobft/reports.h"
 
 enum {
 	KEPT_MAX = 8192,	 /* numbers whose requests can be sent again, ... */
@@ -17,6 +17,7 @@ enum {
 	SENT_AGAIN_MAX = 32,	 /* for one FETCH */
 	TICKS_PER_TIMEOUT = 128, /* of the view: the first TICK comes so soon after a request */
 	TICK_DOUBLINGS_MAX = 4,	 /* then they become rarer */
+	COPIES_PER_TIMEOUT = 64, /* a retry within this part of a timeout is a relayed copy */
 	REPLICAS_MAX = 64,
 };
 
@@ -27,14 +28,21 @@ struct kept {
 	struct probe probe; /* where there is no request */
 };
 
+/* A client slot's last retry that was numbered. */
+struct retry {
+	uint64_t timestamp;
+	uint64_t at_ns;
+};
+
 struct sequencer {
 	struct protocol_config config;
 	struct stamp stamp;
 	uint64_t everybody;
-	uint64_t life; /* 0: nothing has happened yet */
-	uint64_t wall_us;
-	uint64_t number; /* the last one given */
-	uint64_t first;	 /* that can be sent again */
+	uint64_t life;	  /* 0: nothing has happened yet */
+	uint64_t wall_us; /* for the batch that is opened */
+	bool overruled;	  /* the replicas' clocks are used instead of this host's */
+	uint64_t number;  /* the last one given */
+	uint64_t first;	  /* that can be sent again */
 	uint64_t written;
 	uint64_t ring_size;
 	uint64_t pulses;
@@ -46,6 +54,9 @@ struct sequencer {
 	uint64_t sent_again;
 	uint64_t nonces[REPLICAS_MAX];
 	struct kept list[KEPT_MAX];
+	struct neobft_reports reports;
+	struct retry *retries;
+	struct protocol_config limits; /* `config`, lowered to what the replicas accept */
 	uint8_t *ring;
 	/* Requests that get the next number, when the burst ends or no more fit; at `written`. */
 	struct batch open;
@@ -57,6 +68,12 @@ claims_per_message(const struct protocol_config *config)
 {
 	(void)config;
 	return 2;
+}
+
+static uint32_t
+smaller(uint32_t own, int64_t other)
+{
+	return other < own ? (uint32_t)other : own;
 }
 
 static uint32_t
@@ -76,7 +93,8 @@ ring_size(const struct protocol_config *config)
 static size_t
 size(const struct protocol_config *config)
 {
-	return sizeof(struct sequencer) + ring_size(config);
+	return sizeof(struct sequencer) + ring_size(config) +
+	       config->slots_count * sizeof(struct retry);
 }
 
 static void
@@ -91,6 +109,9 @@ init(void *self, const struct protocol_config *config)
 	s->first = 1;
 	s->ring_size = ring_size(config);
 	s->ring = (uint8_t *)(s + 1);
+	s->retries = (struct retry *)(void *)(s->ring + s->ring_size);
+	s->limits = *config;
+	s->limits.batch_size_max = UINT32_MAX;
 }
 
 /* What is numbered here is authentic to all replicas, so this proof is the one that counts. */
@@ -99,14 +120,21 @@ screen(const void *self, const struct message *m, struct claims *claims)
 {
 	const struct sequencer *s = self;
 	const struct message_header *h = m->header;
-	if (h->type == NEOBFT_FETCH || h->type == NEOBFT_PROBE)
+	if (h->type == NEOBFT_PING || h->type == NEOBFT_PROBE) {
+		if (h->sender >= s->config.replicas_count || m->body_size != 0 ||
+		    h->proof != PROOF_MAC)
+			return VERDICT_DROP;
+		claims_add_message(claims, m, h->sender, 0);
+		return VERDICT_STEP;
+	}
+	if (h->type == NEOBFT_FETCH)
 		return h->sender < s->config.replicas_count && m->body_size == 0 ? VERDICT_STEP
 										 : VERDICT_DROP;
 	/* In oskr-switch it is not told whether clients sign. */
 	bool proven = h->proof == PROOF_MAC || h->proof == PROOF_SIGNATURE;
-	if (h->type != MESSAGE_REQUEST || h->size > s->config.request_size_max ||
+	if (h->type != MESSAGE_REQUEST || h->size > s->limits.request_size_max ||
 	    !(proven || s->config.request_proof == PROOF_NONE) ||
-	    h->sender >= s->config.slots_count)
+	    h->sender >= s->limits.slots_count)
 		return VERDICT_DROP;
 	claims_add_message(claims, m, KEY_CLIENT + h->sender, 0);
 	return VERDICT_STEP;
@@ -185,12 +213,13 @@ frame_room(const struct sequencer *s, const struct outbox *out)
 	return room > beside ? (room - beside) & ~7u : 0;
 }
 
-/* With the time by this host's clock, if this request asks for that. */
+/* With the time, if this request asks for that. */
 static void
 batch_open(struct sequencer *s, const struct message *m, uint32_t room)
 {
 	uint32_t least = BATCH_TIME_SIZE + batch_padded(m->header->size);
-	uint32_t capacity = s->config.batch_count_max > 1 && room > least ? room : least;
+	uint32_t most = smaller(room, s->limits.batch_size_max);
+	uint32_t capacity = s->limits.batch_count_max > 1 && most > least ? most : least;
 	s->open_timed = (m->header->view & REQUEST_TIMED) != 0;
 	s->open = (struct batch){.data = ring_reserve(s, capacity), .capacity = capacity};
 	if (s->open_timed) {
@@ -208,7 +237,7 @@ order(struct sequencer *s, const struct message *m, struct outbox *out)
 	if (s->open.count == 0)
 		batch_open(s, m, frame_room(s, out));
 	batch_append(&s->open, m);
-	if (s->open.count >= s->config.batch_count_max)
+	if (s->open.count >= s->limits.batch_count_max)
 		batch_close(s, out);
 }
 
@@ -227,13 +256,19 @@ probe_order(struct sequencer *s, uint64_t now_ns, struct outbox *out)
 	send_kept(s, s->number, s->everybody, out);
 }
 
+/* To all, or in answer to the event's PING. */
 static void
-tick(struct sequencer *s, struct outbox *out)
+tick(struct sequencer *s, const struct event *event, struct outbox *out)
 {
-	struct tick word = {.first = s->first, .pulses = ++s->pulses};
+	s->pulses = event->now_ns > s->pulses ? event->now_ns : s->pulses + 1;
+	struct tick word = {.first = s->first, .pulses = s->pulses};
+	if (event->type == EVENT_MESSAGE) {
+		word.asker = 1ull << event->message->header->sender;
+		word.challenge = event->message->header->seq;
+	}
 	struct letter letter = {
 	    .type = MESSAGE_TICK, .proof = PROOF_VECTOR, .view = s->life, .seq = s->number};
-	struct send *send = outbox_send(out, s->everybody);
+	struct send *send = outbox_send(out, word.asker != 0 ? word.asker : s->everybody);
 	outbox_write(out, send, &s->stamp, &letter);
 	memcpy(send->header->digest, &word, sizeof(word));
 }
@@ -265,6 +300,51 @@ interval_ns(const struct sequencer *s)
 	return s->config.view_timeout_ns / TICKS_PER_TIMEOUT << doublings;
 }
 
+/* A numbered request that the replicas do not accept would be a hole in all logs. */
+static void
+on_ping(struct sequencer *s, const struct event *event, struct outbox *out)
+{
+	const struct protocol_config *own = &s->config;
+	const int64_t *agreed = s->reports.agreed;
+	if (event->message->header->view == s->life)
+		neobft_reports_add(&s->reports, own->faults, event);
+	tick(s, event, out);
+	if (!s->reports.known)
+		return;
+	s->limits.request_size_max = smaller(own->request_size_max, agreed[NEOBFT_REQUEST_SIZE]);
+	s->limits.batch_size_max = (uint32_t)agreed[NEOBFT_BATCH_SIZE];
+	s->limits.batch_count_max = smaller(own->batch_count_max, agreed[NEOBFT_BATCH_COUNT]);
+	s->limits.slots_count = smaller(own->slots_count, agreed[NEOBFT_CLIENT_SLOTS]);
+}
+
+/* False until enough replicas have reported their clocks; no view can begin before that. */
+static bool
+time_read(struct sequencer *s, const struct event *event, struct outbox *out)
+{
+	if (!s->reports.known)
+		return false;
+	s->wall_us = neobft_reports_time_us(&s->reports, event);
+	bool ahead = event->wall_us > s->wall_us;
+	uint64_t off_us = ahead ? event->wall_us - s->wall_us : s->wall_us - event->wall_us;
+	if (off_us != 0 && !s->overruled)
+		outbox_note(out, "this host's clock is %lu ms off: using the replicas' time",
+		    off_us / 1000, 0, 0);
+	s->overruled = off_us != 0;
+	return true;
+}
+
+/* A retry may arrive both directly and through replicas. */
+static bool
+retry_admit(struct sequencer *s, const struct message_header *h, uint64_t now_ns)
+{
+	struct retry *last = &s->retries[h->sender];
+	if (last->timestamp == h->seq &&
+	    now_ns - last->at_ns < s->config.view_timeout_ns / COPIES_PER_TIMEOUT)
+		return false;
+	*last = (struct retry){.timestamp = h->seq, .at_ns = now_ns};
+	return true;
+}
+
 static void
 on_message(struct sequencer *s, const struct event *event, struct outbox *out)
 {
@@ -274,27 +354,26 @@ on_message(struct sequencer *s, const struct event *event, struct outbox *out)
 	} else if (h->type == NEOBFT_PROBE) {
 		s->probing |= 1ull << h->sender;
 		s->nonces[h->sender] = h->seq;
+	} else if (h->type == NEOBFT_PING) {
+		on_ping(s, event, out);
 	} else {
+		if ((h->view & REQUEST_TIMED) != 0 && !time_read(s, event, out))
+			return;
+		if ((h->view & BFT_WHOLE) != 0 && !retry_admit(s, h, event->now_ns))
+			return;
 		order(s, event->message, out);
 		s->ticks = 0;
-		s->tick_ns = event->now_ns + interval_ns(s);
+		if (s->pulses != 0) /* the first TICK announces this life */
+			s->tick_ns = event->now_ns + interval_ns(s);
 	}
-}
-
-/* Later than the lives before, on a host that was started anew, too. */
-static uint64_t
-life_begin(const struct event *event)
-{
-	return (event->wall_us != 0 ? event->wall_us : event->now_ns) | 1;
 }
 
 static void
 step(void *self, const struct event *event, struct outbox *out)
 {
 	struct sequencer *s = self;
-	s->wall_us = event->wall_us;
 	if (s->life == 0)
-		s->life = RULE(NEOBFT_LIVES_MIXED) ? life_begin(event) : 1;
+		s->life = RULE(NEOBFT_LIVES_MIXED) ? neobft_nonce(&s->config, event) : 1;
 	if (event->type == EVENT_MESSAGE) {
 		on_message(s, event, out);
 	} else if (event->type == EVENT_TIMEOUT) {
@@ -303,7 +382,7 @@ step(void *self, const struct event *event, struct outbox *out)
 		else if (s->probing != 0 && s->probe_ns <= event->now_ns) {
 			probe_order(s, event->now_ns, out);
 		} else if (s->tick_ns <= event->now_ns) {
-			tick(s, out);
+			tick(s, event, out);
 			s->ticks++;
 			s->tick_ns = event->now_ns + interval_ns(s);
 		}

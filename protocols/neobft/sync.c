@@ -263,8 +263,13 @@ neobft_sync_catch_up(struct neobft *r, struct outbox *out)
 	bool full = r->top >= neobft_last(r);
 	uint64_t reached = r->active || full ? r->executed : r->top;
 	bool needed = r->stranded || r->fetching.seq != 0 || best->seq > reached;
-	if (r->start.rank == 0 || !needed || r->nonce == 0)
+	if (!needed || r->nonce == 0 || neobft_awaits_state(r))
 		return;
+	/* Before the first view the target is the empty state, which only cancels a transfer. */
+	if (r->start.rank == 0 && r->fetching.seq == 0)
+		return;
+	if (r->settled.rank == target.rank && r->settled.seq > target.seq)
+		target = r->settled;
 	if (best->seq > target.seq)
 		target = *best;
 	if (r->fetching.seq == target.seq && r->fetching.rank == target.rank)

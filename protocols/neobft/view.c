@@ -8,6 +8,8 @@
  */
 #include "protocols/neobft/replica.h"
 
+enum { GRACE_PART = 8 }; /* of the view timeout: a leader waits so long for all VIEW-CHANGEs */
+
 /* ---- wishes ---------------------------------------------------------------------------- */
 
 /* The highest view that `count` replicas want, or a later one. */
@@ -41,8 +43,8 @@ wish_say(const struct neobft *r, struct outbox *out)
 }
 
 /* Once it has sent a VIEW-CHANGE, a replica binds itself no more in the views before. */
-static void
-change_begin(struct neobft *r, uint64_t view, struct outbox *out)
+void
+neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out)
 {
 	/* While the state is fetched that this log begins with, the last one's slots are here. */
 	uint64_t reached = r->delivered < r->top ? r->delivered : r->top;
@@ -53,7 +55,9 @@ change_begin(struct neobft *r, uint64_t view, struct outbox *out)
 	r->offered.present = false;
 	r->me.view = view;
 	r->change_ns = r->me.now_ns;
-	r->backoff += r->backoff < NEOBFT_BACKOFF_MAX;
+	r->backoff += r->backoff < (r->futile ? 1 : NEOBFT_BACKOFF_MAX);
+	r->futile = false;
+	r->quorum_ns = 0;
 	r->figures.view_changes++;
 	r->news |= NEOBFT_NEWS_SAID;
 	r->gap_ns = TIME_NEVER;
@@ -72,7 +76,7 @@ pace(struct neobft *r, struct outbox *out)
 	}
 	uint64_t agreed = wish_of(r, r->me.quorum);
 	if (agreed > r->me.view)
-		change_begin(r, agreed, out);
+		neobft_view_leave(r, agreed, out);
 }
 
 void
@@ -180,6 +184,36 @@ end_choose(const struct neobft *r)
 	return least;
 }
 
+/* Is this other replica down, cut off in either direction, or recovering? */
+static bool
+is_unlinked(const struct neobft *r, uint64_t replica)
+{
+	return replica != r->me.config.self &&
+	       r->me.now_ns - r->peers[replica].linked_ns > 2 * r->me.config.view_timeout_ns;
+}
+
+/*
+ * A liar may have sent its VIEW-CHANGE to the leader alone, so the others can only be expected to
+ * accept an end that all correct replicas' bounds allow. Raises `end` to the highest bound up to
+ * which the leader can supply the log. True: that covers all replicas that are reachable.
+ */
+static bool
+end_extend(const struct neobft *r, uint64_t *end)
+{
+	uint64_t supplied = r->unproven != 0 && r->unproven <= r->top ? r->unproven - 1 : r->top;
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		const struct stand *stand = &r->peers[i].stand;
+		if (!stand_counts(r, stand) || stand->bound > supplied) {
+			count += is_unlinked(r, i);
+			continue;
+		}
+		*end = stand->bound > *end ? stand->bound : *end;
+		count++;
+	}
+	return count == r->me.config.replicas_count || r->start.rank == 0;
+}
+
 /*
  * The next number that the log lacks, if its sequencer goes on; else all that the new one has. But
  * it forgets old ones while the view begins: the more views have come to nothing, the less is
@@ -203,8 +237,12 @@ offer_make(struct neobft *r)
 {
 	const struct source *s = &r->sources[neobft_sequencer_of(&r->me.config, r->me.view)];
 	uint64_t end = end_choose(r);
-	bool lives = s->life != 0 && r->me.now_ns - s->heard_ns <= r->me.config.view_timeout_ns;
-	if (r->silent || !lives || end == UINT64_MAX || end > r->top || end < r->anchor)
+	if (!neobft_source_is_alive(r, s) || end > r->top)
+		return;
+	if (r->quorum_ns == 0)
+		r->quorum_ns = r->me.now_ns;
+	bool waited = r->me.now_ns - r->quorum_ns >= neobft_timeout_ns(r) / GRACE_PART;
+	if ((!end_extend(r, &end) && !waited) || end < r->anchor)
 		return;
 	r->offered.present = true;
 	r->offered.seq = end;
@@ -230,12 +268,14 @@ offer_say(const struct neobft *r, struct outbox *out)
 void
 neobft_view_on_start(struct neobft *r, const struct message_header *h, struct outbox *out)
 {
-	if (r->active || r->offered.present || h->view != r->me.view ||
-	    h->sender != neobft_leader(r))
+	struct offer offer;
+	memcpy(&offer, h->digest, sizeof(offer));
+	bool known = r->offered.present && offer.rank <= r->offered.offer.rank;
+	if (r->active || known || h->view != r->me.view || h->sender != neobft_leader(r))
 		return;
 	r->offered.present = true;
 	r->offered.seq = h->seq;
-	memcpy(&r->offered.offer, h->digest, sizeof(r->offered.offer));
+	r->offered.offer = offer;
 	neobft_view_advance(r, out);
 }
 
@@ -263,7 +303,10 @@ offer_holds(const struct neobft *r)
 void
 neobft_view_advance(struct neobft *r, struct outbox *out)
 {
-	if (r->active || r->moving || r->starting || r->silent || r->retrace != 0)
+	if (neobft_awaits_state(r))
+		neobft_begin_advance(r, out);
+	if (neobft_awaits_state(r) || r->active || r->moving || r->starting || r->silent ||
+	    r->retrace != 0)
 		return;
 	if (r->stranded) {
 		neobft_sync_catch_up(r, out);
@@ -275,44 +318,58 @@ neobft_view_advance(struct neobft *r, struct outbox *out)
 			offer_say(r, out);
 	}
 	bool confirmed = r->made.rank == r->me.view + 1;
-	if (!r->offered.present || confirmed || !offer_holds(r))
-		return;
-	/* What is delivered beyond that, or is of a beginning that came to nothing, is undone. */
-	if (r->tail || r->delivered > r->offered.seq) {
-		neobft_execute_undo(r, out);
-		return;
-	}
-	r->starting = true;
+	if (r->offered.present && !confirmed && offer_holds(r))
+		neobft_begin_make(r, out);
 }
 
 /* ---- now and then -------------------------------------------------------- */
 
-/* Is there a reason to leave the view? Its sequencer is gone or lives anew, or the log is stuck. */
+/* Has the view's sequencer failed, or dropped a number that this log still lacks? */
 static bool
-is_idle(const struct neobft *r)
+is_starved(const struct neobft *r)
 {
-	uint64_t timeout_ns = neobft_timeout_ns(r);
-	if (r->me.now_ns - r->change_ns <= timeout_ns)
-		return false;
-	return !neobft_log_is_fed(r) || r->me.now_ns - r->top_ns > timeout_ns;
+	bool dropped = r->sources[neobft_source(r)].first > neobft_number_of(r, r->top + 1);
+	return !neobft_log_is_fed(r) ||
+	       (dropped && r->top == r->start.seq &&
+		   r->me.now_ns - r->top_ns > r->me.config.view_timeout_ns);
 }
 
+/* Can the view not begin, however long it is given? */
 static bool
-lives_anew(const struct neobft *r)
+cannot_begin(const struct neobft *r)
 {
-	uint64_t life = r->sources[neobft_source(r)].life;
-	return life > r->start.life;
+	const struct source *s = &r->sources[neobft_sequencer_of(&r->me.config, r->me.view)];
+	if (neobft_awaits_state(r))
+		return false;
+	return !neobft_source_is_alive(r, s) || is_unlinked(r, neobft_leader(r)) ||
+	       (r->offered.present && r->offered.offer.life != s->life) ||
+	       (r->made.rank == r->me.view + 1 && r->made_from != r->start.rank);
+}
+
+/* The doubled timeout is for slow networks. A view that has visibly failed gets the plain one. */
+static bool
+is_expired(struct neobft *r)
+{
+	uint64_t age_ns = r->me.now_ns - r->change_ns;
+	bool starved = r->active && is_starved(r);
+	r->futile = r->active ? !neobft_log_is_fed(r) : cannot_begin(r);
+	if (r->active) {
+		/* An answer of the previous life may be older than the view's beginning. */
+		const struct source *s = &r->sources[neobft_source(r)];
+		if (s->life != r->start.life && s->answered_ns > r->change_ns)
+			return true;
+	}
+	if (r->futile || starved)
+		return age_ns > r->me.config.view_timeout_ns;
+	return age_ns > neobft_timeout_ns(r) &&
+	       (!r->active || r->me.now_ns - r->top_ns > neobft_timeout_ns(r));
 }
 
 void
 neobft_view_tick(struct neobft *r, struct outbox *out)
 {
-	if (r->active) {
-		if (is_idle(r) || lives_anew(r))
-			neobft_view_wish(r, r->me.view + 1, out);
-	} else if (r->me.now_ns - r->change_ns > neobft_timeout_ns(r)) {
+	if (is_expired(r))
 		neobft_view_wish(r, r->me.view + 1, out);
-	}
 	if (neobft_self(r)->wish > r->me.view || !r->active)
 		wish_say(r, out);
 	if (r->active)

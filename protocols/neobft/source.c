@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What a replica knows of the sequencers. A life is a random number, so lives have no order, and
+ * anybody can replay a TICK. A replica therefore believes in a life only when a TICK of it echoes a
+ * fresh challenge from its own PING. The echo also shows that the sequencer can receive. See
+ * replica.h. One core.
+ */
+#include "protocols/neobft/replica.h"
+
+enum {
+	PING_TICKS = 8,	       /* between two PINGs to a sequencer that answers */
+	SILENCE_DOUBLINGS = 1, /* of the view timeout: latency does not stretch gaps */
+	UNANSWERED_FACTOR = 2, /* a round trip is lost more often than a TICK */
+};
+
+/* `life` and `pulses` are those of the TICK that it echoes. */
+static void
+ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct outbox *out)
+{
+	const struct protocol_config *config = &r->me.config;
+	const struct ping ping = {
+	    .pulses = echoed->pulses,
+	    .wall_us = r->me.wall_us,
+	    .request_size_max = config->request_size_max,
+	    .batch_size_max = config->batch_size_max,
+	    .batch_count_max = config->batch_count_max,
+	    .slots_count = config->slots_count,
+	};
+	const struct letter letter = {
+	    .type = NEOBFT_PING,
+	    .proof = PROOF_MAC,
+	    .view = echoed->life,
+	    .seq = r->nonce + ++r->challenges,
+	};
+	struct send *send = outbox_send(out, replica_bit(config->replicas_count + index));
+	send->flags |= SEND_FREE;
+	outbox_write(out, send, &r->me.stamp, &letter);
+	memcpy(send->header->digest, &ping, sizeof(ping));
+}
+
+static void
+echo_take(struct neobft *r, struct source *s, uint64_t life, const struct tick *tick)
+{
+	uint64_t challenge = tick->challenge - r->nonce;
+	if (tick->asker != replica_bit(r->me.config.self) || challenge <= s->answered ||
+	    challenge > r->challenges)
+		return;
+	/* The first PING to a life may have echoed another, and reported nothing. */
+	s->ping_tick = life == s->life ? r->tick + PING_TICKS : 0;
+	if (life != s->life)
+		*s = (struct source){.life = life};
+	s->answered = challenge;
+	s->answered_ns = r->me.now_ns;
+}
+
+void
+neobft_source_on_tick(struct neobft *r, const struct message_header *h, struct outbox *out)
+{
+	uint32_t index = (uint32_t)h->sender - r->me.config.replicas_count;
+	struct source *s = &r->sources[index];
+	struct tick tick;
+	memcpy(&tick, h->digest, sizeof(tick));
+	echo_take(r, s, h->view, &tick);
+	if (h->view != s->life) {
+		/* Once per tick, so that replays cost little. */
+		if (!s->doubted)
+			ping_send(r, index,
+			    &(struct source){.life = h->view, .pulses = tick.pulses}, out);
+		s->doubted = true;
+	} else if (tick.pulses > s->pulses) {
+		s->pulses = tick.pulses;
+		s->first = tick.first;
+		s->last = h->seq > s->last ? h->seq : s->last;
+		s->heard_ns = r->me.now_ns;
+	}
+}
+
+void
+neobft_source_ping(struct neobft *r, struct outbox *out)
+{
+	for (uint32_t i = 0; i < r->me.config.sequencers_count; i++) {
+		struct source *s = &r->sources[i];
+		s->doubted = false;
+		if (r->tick >= s->ping_tick)
+			ping_send(r, i, s, out);
+	}
+}
+
+bool
+neobft_source_is_alive(const struct neobft *r, const struct source *s)
+{
+	uint32_t doublings = r->backoff < SILENCE_DOUBLINGS ? r->backoff : SILENCE_DOUBLINGS;
+	uint64_t silence_ns = r->me.config.view_timeout_ns << doublings;
+	return s->life != 0 && r->me.now_ns - s->heard_ns <= silence_ns &&
+	       r->me.now_ns - s->answered_ns <= UNANSWERED_FACTOR * silence_ns;
+}
+
+void
+neobft_source_relay(const struct neobft *r, const struct message_header *h, struct outbox *out)
+{
+	uint32_t index = neobft_sequencer_of(&r->me.config, r->me.view);
+	if (h->view >> BFT_SEQUENCER_SHIFT != index)
+		return;
+	struct send *send = outbox_send(out, replica_bit(r->me.config.replicas_count + index));
+	outbox_relay(out, send, h);
+	send->flags |= SEND_FREE;
+}

@@ -1,0 +1,328 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* NeoBFT under half-working sequencers, wrong clocks, late proofs and long outages. */
+#include "tests/neobft_scripts.h"
+
+#include "protocols/neobft/replica.h"
+
+#define DAY_US (86400 * 1000000ull)
+#define RESTART(who) \
+	.act = SCENARIO_FAULT, .fault = {.kind = FAULT_AMNESIA, .from = (who), .end_ns = MS}
+#define CRASH(who) \
+	.act = SCENARIO_FAULT, .lasting = true, .fault = {.kind = FAULT_CRASH, .from = (who)}
+#define CLOCK(who, us)                          \
+	.act = SCENARIO_FAULT, .lasting = true, \
+	.fault = {.kind = FAULT_WALL_CLOCK, .from = (who), .amount = (us)}
+
+static const struct neobft *
+replica_of(struct sim *sim, uint32_t index)
+{
+	return node_machine(&sim->nodes[index], 0);
+}
+
+static void
+tell(struct scenario s)
+{
+	s.id = s.story;
+	s.mode = "neobft";
+	s.answered_ns = 5000 * MS;
+	scenario_tell(&s);
+}
+
+/* ---- sequencers ------------------------------------------------------------------------------ */
+
+static void
+sequencer_clock_is_wrong(void)
+{
+	for (uint32_t behind = 0; behind < 2; behind++)
+		tell((struct scenario){
+		    .story = "the only sequencer's clock is a day off",
+		    .timed = true,
+		    .rules = {{.at_ns = 100 * MS, CLOCK(S(0), behind ? -DAY_US : DAY_US)}},
+		    .expect = view_kept,
+		});
+}
+
+static void
+liar_backs_the_wrong_clock(void)
+{
+	tell((struct scenario){
+	    .story = "a sequencer restarts with a clock that is as wrong as a liar's",
+	    .timed = true,
+	    .faulty = R(3),
+	    .rules =
+		{
+		    {.at_ns = 100 * MS, CLOCK(S(0) | R(3), DAY_US)},
+		    {.after = 1, RESTART(S(0))},
+		},
+	});
+}
+
+static void
+sequencer_is_deaf(void)
+{
+	tell((struct scenario){
+	    .story = "a sequencer sends TICKs but receives nothing",
+	    .sequencers = 2,
+	    .rules = {{.to = S(0), .at_ns = 100 * MS, .lasting = true, .act = SCENARIO_DROP}},
+	    .expect = view_moved,
+	});
+}
+
+static void
+clients_reach_replicas_only(void)
+{
+	tell((struct scenario){
+	    .story = "clients cannot reach the sequencer",
+	    .timeouts_max = 10,
+	    .rules = {{.from = CLIENTS, .to = S(0), .lasting = true, .act = SCENARIO_DROP}},
+	    .expect = view_kept,
+	});
+}
+
+/* The last TICK of each of two lives. */
+static uint64_t ticks[2][32];
+
+static bool
+tick_record(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)to;
+	check(h->size <= sizeof(ticks[0]));
+	memcpy(ticks[sim->now_ns >= 50 * MS], h, h->size);
+	return true;
+}
+
+static bool
+ticks_replay(struct sim *sim)
+{
+	for (uint16_t i = 0; i < 6; i++) {
+		const struct message_header *h = (const void *)ticks[i % 2];
+		const struct arrival arrival = {.at_ns = sim->now_ns + 20000,
+		    .packet = packet_make(h, h->size),
+		    .from = 3,
+		    .to = i / 2};
+		network_post(&sim->network, &arrival);
+	}
+	return true;
+}
+
+static void
+ticks_are_replayed(void)
+{
+	tell((struct scenario){
+	    .story = "a liar replays TICKs of two lives of a dead sequencer",
+	    .sequencers = 2,
+	    .faulty = R(3),
+	    .rules =
+		{
+		    {.type = MESSAGE_TICK, .from = S(1), .to = R(0), .like = tick_record},
+		    {.at_ns = 50 * MS, RESTART(S(0) | S(1))},
+		    {.at_ns = 150 * MS, CRASH(S(1))},
+		    {.after = 3,
+			.every_ns = 4 * MS,
+			.times = UINT32_MAX,
+			.lasting = true,
+			.when = ticks_replay},
+		},
+	});
+}
+
+/* As in oskr-switch. The sequencer's machine begins with its configuration. */
+static bool
+limit_raise(struct sim *sim)
+{
+	struct protocol_config *config = node_machine(&sim->nodes[6], 0);
+	config->request_size_max = 8000;
+	return true;
+}
+
+static void
+oversized_write(struct scenario_letter *l)
+{
+	l->letter->header->type = MESSAGE_REQUEST;
+	l->letter->header->sender = 5;
+	l->letter->header->seq = 1;
+	l->letter->proof = PROOF_MAC;
+	l->letter->body_size = 2000;
+	memset(l->letter->body, 0, l->letter->body_size);
+}
+
+static void
+request_is_oversized(void)
+{
+	tell((struct scenario){
+	    .story = "a request fits the sequencer's limit but not the replicas'",
+	    .faulty = C(1),
+	    .rules =
+		{
+		    {.when = limit_raise},
+		    {.at_ns = 100 * MS,
+			.act = SCENARIO_FORGE,
+			.mutate = oversized_write,
+			.fault = {.from = C(1), .to = S(0)}},
+		},
+	    .expect = view_kept,
+	});
+}
+
+/* ---- view changes ---------------------------------------------------------------------------- */
+
+static bool
+two_confirm_view_2(struct sim *sim)
+{
+	return replica_of(sim, 1)->made.rank == 3 && replica_of(sim, 2)->made.rank == 3;
+}
+
+/* Replica 3 alone has the last numbers, so views 1 and 2 end the log at different slots. */
+static void
+proof_comes_late(void)
+{
+	for (uint32_t disk = 0; disk < 2; disk++)
+		tell((struct scenario){
+		    .story = "a beginning is proven after its signers have undone it",
+		    .disk = disk != 0,
+		    .lost = R(0),
+		    .settings = {.checkpoint_interval = 64},
+		    .rules =
+			{
+			    {.at_ns = 115 * MS, RESTART(S(0))},
+			    {.type = NEOBFT_VIEW_START, VIEW(1)},
+			    {.when = two_confirm_view_2},
+			    {.type = MESSAGE_ORDERED,
+				.to = REPLICAS & ~R(3),
+				.at_ns = 100 * MS,
+				.until = 2,
+				.act = SCENARIO_DROP},
+			    {.type = NEOBFT_VIEW_CHANGE,
+				.from = R(3),
+				VIEW(1),
+				.act = SCENARIO_DELAY,
+				.amount = 15 * MS},
+			    {.type = NEOBFT_VIEW_START, .to = R(3), VIEW(1), .act = SCENARIO_DROP},
+			    {.type = NEOBFT_VIEW_START,
+				.to = R(3),
+				VIEW(2),
+				.act = SCENARIO_DELAY,
+				.amount = 5 * MS},
+			    {.type = NEOBFT_VIEW_CONFIRM,
+				.to = R(3),
+				VIEW(2),
+				.act = SCENARIO_DELAY,
+				.amount = 5 * MS},
+			    {.type = NEOBFT_VIEW_CONFIRM,
+				.from = R(0),
+				VIEW(1),
+				.times = 1,
+				CRASH(R(0))},
+			    {.type = NEOBFT_VIEW_CONFIRM,
+				.from = R(0),
+				.to = R(1) | R(2),
+				VIEW(1),
+				.act = SCENARIO_DROP},
+			    {.type = NEOBFT_VIEW_CONFIRM,
+				.from = R(0),
+				VIEW(1),
+				.act = SCENARIO_HOLD,
+				.amount = 3},
+			},
+		});
+}
+
+static bool
+is_withheld(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	bool to_leader = to == h->view % sim->replicas_count;
+	return h->type != NEOBFT_WISH && !(h->type == NEOBFT_VIEW_CHANGE && to_leader);
+}
+
+static const char *
+first_view_begins(struct sim *sim)
+{
+	return view_of_some(sim) == 1 ? NULL : "a correct leader's view failed";
+}
+
+static void
+liar_tells_the_leader_alone(void)
+{
+	tell((struct scenario){
+	    .story = "a liar sends its VIEW-CHANGE to the leader alone",
+	    .faulty = R(3),
+	    .settings = {.checkpoint_interval = 64},
+	    .rules =
+		{
+		    {.at_ns = 115 * MS, RESTART(S(0))},
+		    {.type = NEOBFT_VIEW_CHANGE, .from = R(0), VIEW(1)},
+		    {.type = MESSAGE_ORDERED,
+			.to = REPLICAS & ~R(0),
+			.at_ns = 100 * MS,
+			.until = 2,
+			.act = SCENARIO_DROP},
+		    {.from = R(3),
+			.after = 1,
+			.like = is_withheld,
+			.lasting = true,
+			.act = SCENARIO_DROP},
+		    {.type = NEOBFT_WISH,
+			.to = R(0),
+			.lasting = true,
+			.act = SCENARIO_DELAY,
+			.amount = MS},
+		},
+	    .expect = first_view_begins,
+	});
+}
+
+static const char *
+checkpoints_are_kept(struct sim *sim)
+{
+	for (uint32_t i = 0; i < sim->replicas_count; i++) {
+		if (sim->nodes[i].replica->executor.state.statistics.checkpoints_dropped != 0)
+			return "more checkpoints than the engine has room for";
+	}
+	return view_of_some(sim) >= 40 ? NULL : "too few views";
+}
+
+static void
+views_begin_without_checkpoints(void)
+{
+	tell((struct scenario){
+	    .story = "view after view begins, and no checkpoint becomes stable",
+	    .rules =
+		{
+		    {.type = NEOBFT_SYNC, .at_ns = 50 * MS, .act = SCENARIO_DROP},
+		    {.at_ns = 50 * MS, .every_ns = 15 * MS, .times = 60, RESTART(S(0))},
+		},
+	    .expect = checkpoints_are_kept,
+	});
+}
+
+static void
+leader_dies_as_an_outage_ends(void)
+{
+	tell((struct scenario){
+	    .story = "the timeout is at its maximum when the network heals, and the leader is dead",
+	    .horizon_ns = 1500 * MS,
+	    .lost = R(2),
+	    .timeouts_max = 10,
+	    .rules =
+		{
+		    {.at_ns = 50 * MS, RESTART(S(0))},
+		    {.type = NEOBFT_VIEW_START, .after = 1, .act = SCENARIO_DROP},
+		    {.at_ns = 1495 * MS, CRASH(R(2))},
+		},
+	});
+}
+
+static const struct unit_story stories[] = {
+    STORY(sequencer_clock_is_wrong),
+    STORY(liar_backs_the_wrong_clock),
+    STORY(sequencer_is_deaf),
+    STORY(clients_reach_replicas_only),
+    STORY(ticks_are_replayed),
+    STORY(request_is_oversized),
+    STORY(proof_comes_late),
+    STORY(liar_tells_the_leader_alone),
+    STORY(views_begin_without_checkpoints),
+    STORY(leader_dies_as_an_outage_ends),
+};
+
+UNIT_MAIN("neobft_faults", stories)

@@ -5,7 +5,7 @@
  * Little-endian, packed:
  *
  *     operation   0             1       2         3      4       8
- *                 | KV_COMMANDS | flags | version | zero | count | commands
+ *                 | KV_COMMANDS | flags | version | room | count | commands
  *     command     0    2                 4
  *                 | id | arguments count | arguments: size (4), bytes
  *                 (a count of COMMAND_COUNT_WIDE is followed by the real one, in 4 bytes)
@@ -21,8 +21,11 @@
  *
  *     KV_INVALID                            this is not a list
  *     KV_TOO_LARGE or KV_NO_SPACE, count 1  a transaction was undone; the answer is the error
- *     KV_TOO_LARGE, count 0                 the reply has no room even for an error
+ *     KV_TOO_LARGE, count 0                 the reply needs more `room`
  *     KV_NO_SPACE, count 0                  memory is being reclaimed: send the list again
+ *
+ * A `room` other than 0 caps the answers at so many COMMANDS_ROOM_UNIT. With it a client
+ * bounds the bytes of all replies that are on their way to it.
  *
  * WATCH: COMMAND_MARK answers a bulk string, which goes into COMMAND_UNLESS before the
  * commands of EXEC. That answers "+OK"; or null where a key has been changed since, and
@@ -42,7 +45,8 @@ enum {
 	COMMANDS_HEADER_SIZE = 8,
 	COMMAND_HEADER_SIZE = 4,
 	COMMAND_ARGUMENT_HEADER_SIZE = 4,
-	COMMANDS_WHOLE = 1 << 0, /* a flag */
+	COMMANDS_WHOLE = 1 << 0,   /* a flag */
+	COMMANDS_ROOM_UNIT = 4096, /* bytes */
 	COMMAND_COUNT_WIDE = UINT16_MAX,
 	/* In a transaction of COMMANDS_V0: commands and their arguments, together. */
 	COMMANDS_WORDS_MAX = 1 << 17,
@@ -56,7 +60,7 @@ enum {
  * alters either, be it a new command or the wording of an error, needs a new version.
  */
 enum commands_version {
-	/* Release 0.2.0: a limit fails one command of a transaction, and counts are never wide. */
+	/* Release 0.2.0: a limit fails one command of a transaction; no wide counts, no `room`. */
 	COMMANDS_V0,
 	COMMANDS_V1,
 	COMMANDS_VERSION = COMMANDS_V1, /* what clients send */
@@ -244,6 +248,14 @@ commands_begin(uint8_t *op, uint8_t flags)
 	op[1] = flags;
 	op[2] = COMMANDS_VERSION;
 	return COMMANDS_HEADER_SIZE;
+}
+
+/* Caps the answers at `size` bytes, rounded up; sizes of 1 MiB lift the cap. */
+static inline void
+commands_room_set(uint8_t *op, uint32_t size)
+{
+	uint32_t units = (size + COMMANDS_ROOM_UNIT - 1) / COMMANDS_ROOM_UNIT;
+	op[3] = units > UINT8_MAX ? 0 : (uint8_t)units;
 }
 
 static inline uint32_t

@@ -160,7 +160,7 @@ static bool
 list_begin(const uint8_t *op, uint32_t op_size, uint32_t *count, struct cursor *cursor)
 {
 	if (op_size < COMMANDS_HEADER_SIZE || op[0] != KV_COMMANDS || (op[1] & ~COMMANDS_WHOLE) ||
-	    op[2] > COMMANDS_VERSION || op[3] != 0)
+	    op[2] > COMMANDS_VERSION || (op[2] == COMMANDS_V0 && op[3] != 0))
 		return false;
 	memcpy(count, op + 4, 4);
 	*cursor = (struct cursor){op + COMMANDS_HEADER_SIZE, op_size - COMMANDS_HEADER_SIZE,
@@ -388,6 +388,7 @@ struct outcome {
 };
 
 static const struct outcome send_again = {KV_NO_SPACE, 0};
+static const struct outcome needs_room = {KV_TOO_LARGE, 0};
 
 static void
 answer_rewind(struct store_call *c, uint32_t size)
@@ -444,6 +445,8 @@ pipeline_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool r
 		}
 		if (c->answer.full) {
 			answer_rewind(c, begin);
+			if (c->capped)
+				return needs_room;
 			room_error(c);
 		}
 	}
@@ -474,7 +477,9 @@ transaction_step(struct store_call *c, const struct decoded *command)
 	}
 	if (c->answer.full) {
 		answer_rewind(c, 0);
-		room_error(c);
+		c->limit = KV_TOO_LARGE;
+		if (!c->capped)
+			room_error(c);
 	} else if (c->limit != KV_OK) {
 		c->answer.size -= begin;
 		memmove(c->answer.bytes, c->answer.bytes + begin, c->answer.size);
@@ -504,6 +509,8 @@ transaction_run(struct store_call *c, struct cursor *cursor, uint32_t count, boo
 	}
 	if (c->limit == KV_OK)
 		return (struct outcome){KV_OK, i};
+	if (c->answer.size == 0)
+		return needs_room;
 	if (!short_of_space || !kv_store_has_garbage(c->store))
 		return (struct outcome){c->limit, 1};
 	store_reclaim(c);
@@ -539,6 +546,10 @@ store_execute(
 	    .answer = {.bytes = reply + KV_REPLY_HEADER_SIZE, .capacity = (uint32_t)room},
 	    .work = STORE_WORK_MAX,
 	};
+	uint32_t cap = (uint32_t)op[3] * COMMANDS_ROOM_UNIT;
+	call.capped = cap != 0 && cap < room;
+	if (call.capped)
+		call.answer.capacity = cap;
 	struct outcome outcome;
 	if (call.version == COMMANDS_V0)
 		outcome = (struct outcome){KV_OK, list_run_v0(&call, &cursor, count, whole)};

@@ -29,6 +29,7 @@ struct store_call {
 	struct store_answer answer;
 	int64_t work; /* units left */
 	bool ends;    /* nothing after this command is executed */
+	bool capped;  /* by the list's `room`: an answer that does not fit is asked for again */
 	/* The limit that refused this command: KV_NO_SPACE, KV_TOO_LARGE, or KV_OK for none. */
 	enum kv_status limit;
 };

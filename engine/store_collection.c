@@ -408,7 +408,7 @@ elements_visit(struct store_call *c, const struct collection *l, struct store_sc
 			continue;
 		kind->add(c, record);
 		scan->found += kind->answers;
-		if (c->answer.full && found_before > 0) {
+		if (c->answer.full && found_before > 0 && !c->capped) {
 			c->answer = before;
 			scan->found = found_before;
 			return hash;

@@ -117,7 +117,7 @@ chains_add(struct store_call *c, struct store_scan *scan)
 			key_add(c, scan, records[i]);
 		seen += size;
 		c->work -= chain % CHAINS_PER_UNIT == 0 ? 1 : 0;
-		if (c->answer.full && found_before > 0) {
+		if (c->answer.full && found_before > 0 && !c->capped) {
 			c->answer = before;
 			scan->found = found_before;
 			return chain;
@@ -182,7 +182,7 @@ store_scan(struct store_call *c)
 	bool few = scan.cursor == 0 && c->store->header->keys.count <= (uint64_t)scan.count;
 	if (few)
 		all_add(c, &scan);
-	if (!few || c->answer.full) {
+	if (!few || (c->answer.full && !c->capped)) {
 		c->answer = before;
 		scan.found = 0;
 		cursor = chains_add(c, &scan);

@@ -41,9 +41,8 @@ enum {
 	 * that size would take longer on a busy machine than a view waits for progress.
 	 */
 	LISTEN_FLIGHT_SIZE = 5 << 18,
-	/* Bytes of replies expected: far less than replicas cache, so none is evicted in transit.
-	 */
-	LISTEN_EXPECTED_SIZE = 4 << 20,
+	/* Bytes of replies outstanding: far less than replicas cache for retransmission. */
+	LISTEN_ROOMS_SIZE = 4 << 20,
 	LISTEN_SETTINGS_MAX = 16,
 	LISTEN_KEEPALIVE_S = 300,
 };
@@ -75,7 +74,7 @@ struct listen_peer {
 	uint64_t sent_ns;	   /* when `output` began or last shrank */
 	uint64_t granted_ns;	   /* 0: it has no grant */
 	uint64_t probe;		   /* number of the probe that it waits for */
-	uint32_t reply_size;	   /* of its last reply, which the next is expected to match */
+	uint32_t room_size;	   /* bytes that its next reply may have; follows its recent ones */
 	uint8_t *block;		   /* the operation outstanding, and behind it its script */
 	uint8_t *op;		   /* in it */
 	uint32_t op_size;	   /* bytes */
@@ -122,9 +121,8 @@ struct listen {
 	int epoll;
 	int spare_file; /* given up to refuse a connection when files run out */
 	bool files_counted;
-	uint32_t expected_size; /* bytes of replies that are expected */
-	uint32_t reply_size;	/* of the last reply to any connection */
-	uint32_t flight_size;	/* bytes of operations outstanding */
+	uint32_t rooms_size;  /* bytes that outstanding operations may be answered with */
+	uint32_t flight_size; /* bytes of operations outstanding */
 	struct listen_peer *peers;
 	struct listen_peers free;
 	struct listen_peers ready;   /* may go on: they have commands, or may have */

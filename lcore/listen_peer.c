@@ -10,6 +10,7 @@
 
 enum {
 	TURNS_MAX = 8,	    /* of one connection in a row, that need no answer of the store */
+	ROOM_GROWTH = 17,   /* two retries lead from the smallest room to the largest */
 	GROWTH_SIZE = 4096, /* room to read into, at least */
 };
 
@@ -34,6 +35,7 @@ listen_peer_open(struct listen *l, int socket, const struct sockaddr_storage *ad
 	    .socket = socket,
 	    .generation = generation,
 	    .state = LISTEN_HEARS,
+	    .room_size = COMMANDS_ROOM_UNIT,
 	    .opened_ns = l->now_ns,
 	    .active_ns = l->now_ns,
 	    .address = *address,
@@ -149,14 +151,13 @@ play(struct listen *l, struct listen_peer *p, struct turn_script *script,
 bool
 listen_peer_ask(struct listen *l, struct listen_peer *p)
 {
-	uint32_t expected = p->reply_size > 0 ? p->reply_size : l->reply_size;
+	commands_room_set(p->op, p->room_size);
 	bool full = l->flight_size > 0 && l->flight_size + p->op_size > LISTEN_FLIGHT_SIZE;
-	if (full || l->expected_size >= LISTEN_EXPECTED_SIZE ||
+	if (full || l->rooms_size >= LISTEN_ROOMS_SIZE ||
 	    !caller_ask(&l->caller, (uint64_t)(p - l->peers), p->op, p->op_size, p->op_reads))
 		return false;
 	l->flight_size += p->op_size;
-	l->expected_size += expected;
-	p->reply_size = expected;
+	l->rooms_size += p->room_size;
 	p->state = LISTEN_ASKED;
 	return true;
 }
@@ -223,7 +224,9 @@ answers_read(
 		    .end = reply.data + reply.data_size,
 		    .count = reply.count < p->commands_left ? reply.count : p->commands_left,
 		};
-	if (reply.status == KV_NO_SPACE && reply.count == 0)
+	bool capped = p->room_size < LIMIT_REPLY_SIZE;
+	if (reply.count == 0 &&
+	    (reply.status == KV_NO_SPACE || (reply.status == KV_TOO_LARGE && capped)))
 		return (struct turn_answers){0};
 	if (reply.status == KV_INVALID)
 		return (struct turn_answers){
@@ -246,6 +249,16 @@ answer_count(struct listen *l, const struct listen_peer *p, uint32_t count)
 	histogram_record(&c->latency, l->caller.shard->now_ns - p->asked_ns);
 }
 
+/* Room grows at once and shrinks slowly: too little of it costs a round trip. */
+static void
+room_adapt(struct listen_peer *p, uint32_t wanted)
+{
+	uint32_t size = p->room_size - p->room_size / 8;
+	size = wanted > size ? wanted : size;
+	size = size > COMMANDS_ROOM_UNIT ? size : COMMANDS_ROOM_UNIT;
+	p->room_size = size < LIMIT_REPLY_SIZE ? size : LIMIT_REPLY_SIZE;
+}
+
 void
 listen_peer_answered(void *owner, const struct caller_answer *answer)
 {
@@ -259,8 +272,7 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 	struct listen_peer *p = &l->peers[answer->token];
 	check(p->state == LISTEN_ASKED);
 	l->flight_size -= p->op_size;
-	l->expected_size -= p->reply_size;
-	l->reply_size = p->reply_size = answer->lost ? LIMIT_REPLY_SIZE : answer->size;
+	l->rooms_size -= p->room_size;
 	struct turn_answers answers = answers_read(p, answer, line);
 	uint32_t count = answers.error == NULL ? answers.count : p->commands_left;
 	bool done = false;
@@ -272,6 +284,7 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 		p->commands_left -= count;
 		listen_flow_send(l, p, l->text.bytes, l->text.size);
 	}
+	room_adapt(p, done ? answer->size + answer->size / 2 : p->room_size * ROOM_GROWTH);
 	if (p->socket < 0) {
 		dialog_close(&p->dialog, &l->server);
 		peer_free(l, p);

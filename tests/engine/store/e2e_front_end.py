@@ -128,12 +128,24 @@ def endless_pipeline_is_disconnected(folder: str) -> None:
 
 
 def large_commands_wait_for_room(folder: str) -> None:
-    """More than the buffers hold arrives at once, and more than the reply cache holds is read."""
+    """More than the buffers hold arrives at once."""
     with Service(folder, *SMALL) as store, ThreadPoolExecutor(150) as pool:
         value = os.urandom(MIB)
-        request = command(b"set", b"k", value) + command(b"get", b"k")
+        request = command(b"set", b"k", value)
         clients = [Client(store.port) for _ in range(150)]
-        list(pool.map(lambda client: client.expect(request, b"+OK\r\n" + bulk(value)), clients))
+        list(pool.map(lambda client: client.expect(request, b"+OK\r\n"), clients))
+
+
+def large_answers_are_not_lost(folder: str) -> None:
+    """Short writes, all at once, whose answers together exceed the replicas' reply cache."""
+    with Service(folder, "-m", "vr", "--app-memory", "16") as store:
+        clients = [Client(store.port) for _ in range(120)]
+        for client in clients:
+            client.lines(f"setrange k {MIB - 1} x", ":")
+        for client in clients:
+            client.link.sendall(b"getex k\r\n")
+        for client in clients:
+            client.expect(b"", bulk(bytes(MIB - 1) + b"x"))
 
 
 def files_run_out(folder: str) -> None:
@@ -183,5 +195,5 @@ if __name__ == "__main__":
     e2e_listen.STORIES[:] = [
         transactions_are_whole, only_size_limits_counts, small_answers, client_kill_spares_others,
         pipelines_are_answered, endless_pipeline_is_disconnected, large_commands_wait_for_room,
-        files_run_out, info_tells_fill_and_quorum]
+        large_answers_are_not_lost, files_run_out, info_tells_fill_and_quorum]
     sys.exit(e2e_listen.main())

@@ -124,6 +124,28 @@ a_pipeline_defers_what_lacks_work(void)
 	rig_close(&rig);
 }
 
+static void
+too_little_room_changes_nothing(void)
+{
+	static const char *const large[] = {"GETDEL v", "SPOP s 999", "SSCAN s 0 COUNT 1000"};
+	rig_open(&rig, 1 << 20);
+	ASK("SETRANGE v 5000 x", ":5001\r\n");
+	for (uint32_t i = 0; i < 1000; i++)
+		(void)rig_ask(&rig, TEXT("SADD s %u", i));
+	for (uint32_t i = 0; i < 6; i++) {
+		if (i % 2 == 1)
+			rig_add_text(&rig, "INCR n");
+		rig_add_text(&rig, large[i / 2]);
+		commands_room_set(rig.op, COMMANDS_ROOM_UNIT);
+		CU_ASSERT_EQUAL(rig_run(&rig, i % 2 == 1 ? COMMANDS_WHOLE : 0), KV_TOO_LARGE);
+		CU_ASSERT_EQUAL(rig.answer.count + rig.answer.data_size, 0);
+	}
+	ASK("STRLEN v", ":5001\r\n");
+	ASK("SCARD s", ":1000\r\n");
+	ASK("EXISTS n", ":0\r\n");
+	rig_close(&rig);
+}
+
 struct watch {
 	char key[16];
 	uint8_t mark[16];
@@ -191,6 +213,7 @@ static const struct unit_story stories[] = {
     {"garbage is no reason for OOM", garbage_is_no_reason_for_oom},
     {"DBSIZE leaves out expired keys", dbsize_leaves_out_expired_keys},
     {"a pipeline defers what lacks work", a_pipeline_defers_what_lacks_work},
+    {"too little room changes nothing", too_little_room_changes_nothing},
     {"absent keys are watched exactly", absent_keys_are_watched_exactly},
 };
 

@@ -43,6 +43,8 @@ uint32_t
 archive_run(struct archive *a, struct shard *shard)
 {
 	quiet_note(a, shard->now_ns);
+	if (__builtin_expect(a->discard_held, 0))
+		return 0;
 	journal_push(a->journal);
 	if (__builtin_expect(snapshots_failed(a->snapshots), 0))
 		durable_fail(&a->durable);

@@ -42,15 +42,16 @@ struct archive {
 	struct journal *journal;
 	struct snapshots *snapshots;
 	struct retention retention;
-	uint32_t quiet;	  /* bursts since anything was on its way to the disk, ... */
-	uint64_t busy_ns; /* ... and when that was */
-	uint32_t looks;	  /* so many at least the journal wants to see, to end what it wrote */
-	bool unread;	  /* it has a message of another release */
-	bool lost;	  /* this start has no memory: there is none, or it is damaged */
-	bool forgets;	  /* the journal has yet to say so: nothing else is done before */
-	uint64_t loss;	  /* the record that says so */
-	bool restarted;	  /* machines may lack their memory: protocol_config.restarted */
-	bool state_lost;  /* the state must be opened anew */
+	uint32_t quiet;	   /* bursts since anything was on its way to the disk, ... */
+	uint64_t busy_ns;  /* ... and when that was */
+	uint32_t looks;	   /* so many at least the journal wants to see, to end what it wrote */
+	bool unread;	   /* it has a message of another release */
+	bool lost;	   /* this start has no memory: there is none, or it is damaged */
+	bool forgets;	   /* the journal has yet to say so: nothing else is done before */
+	bool discard_held; /* not even that, until the owner knows that peers have the data */
+	uint64_t loss;	   /* the record that says so */
+	bool restarted;	   /* machines may lack their memory: protocol_config.restarted */
+	bool state_lost;   /* the state must be opened anew */
 	char damage[ARCHIVE_ERROR_SIZE]; /* what is damaged; empty: nothing */
 };
 
@@ -65,18 +66,27 @@ bool archive_open(struct archive *a, const struct archive_config *config, struct
     const struct shard_io *io);
 void archive_close(struct archive *a);
 
+/*
+ * Opening changes no existing file. This does, once nothing can refuse the start any more: see
+ * journal_prepare(). False with a line in `error`.
+ */
+bool archive_prepare(struct archive *a, char *error);
+
+/* Damaged blocks that this start has rebuilt. */
+uint32_t archive_repaired(const struct archive *a);
+
 /* While `forgets`: records the loss of memory. False: it is not on disk yet. */
 bool archive_loss_write(struct archive *a);
 
 /* When it wants to be run again, if nothing else happens: soon, where anything is under way. */
 uint64_t archive_deadline(const struct archive *a, uint64_t now_ns);
 
-/* An idle core may do what somebody waits for itself: see struct disk. */
-static inline bool
-archive_assist(const struct archive *a)
+/* For an idle core: starts the writes that somebody waits for. See struct disk. */
+static inline void
+archive_wake(const struct archive *a)
 {
-	const struct disk *disk = a->disk;
-	return durable_waits(&a->durable) && disk->assist != NULL && disk->assist(disk->self);
+	if (durable_waits(&a->durable) && a->disk->wake != NULL)
+		a->disk->wake(a->disk->self);
 }
 
 /*

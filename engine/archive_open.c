@@ -4,23 +4,8 @@
 
 #include "engine/archive.h"
 #include "engine/archive_size.h"
-#include "engine/journal_scan.h"
 
 enum { SEGMENTS = 8 };
-
-static struct journal_options
-journal_options(const struct archive_config *config)
-{
-	return (struct journal_options){
-	    .disk = config->disk,
-	    .name = "journal",
-	    .owner = config->owner,
-	    .record_size_max = config->block_size,
-	    .blocks_count = config->blocks_count,
-	    .fills = true,
-	    .salvage = config->peers,
-	};
-}
 
 static uint64_t
 rounded(uint64_t size)
@@ -38,20 +23,30 @@ segment_size(const struct archive_config *config)
 	return wanted > least ? wanted : least;
 }
 
-/* Files of their full size, so that no disk is full later; or those that are missing. */
+static struct journal_options
+journal_options(const struct archive_config *config)
+{
+	return (struct journal_options){
+	    .disk = config->disk,
+	    .name = "journal",
+	    .owner = config->owner,
+	    .record_size_max = config->block_size,
+	    .blocks_count = config->blocks_count,
+	    .fills = true,
+	    .salvage = config->peers,
+	    .fallback = {.segment_size = segment_size(config), .segments_count = SEGMENTS},
+	};
+}
+
+/* Files of their full size, so that no disk is full later. */
 static bool
 files_make(const struct archive_config *config, const struct state *state)
 {
-	bool missing = !config->create;
 	struct journal_options journal = journal_options(config);
-	struct journal_shape shape = {
-	    .segment_size = segment_size(config),
-	    .segments_count = SEGMENTS,
-	    .slow = true,
-	    .missing = missing,
-	    .lost = config->restarted && config->peers,
-	};
-	struct snapshot_place place = {config->disk, config->owner, missing};
+	struct journal_shape shape = journal.fallback;
+	struct snapshot_place place = {config->disk, config->owner};
+	shape.slow = true;
+	shape.lost = config->restarted && config->peers;
 	return journal_create(&journal, &shape, config->error) &&
 	       snapshots_create(&place, state, config->error);
 }
@@ -69,17 +64,8 @@ uint64_t
 archive_disk_size(const struct archive_config *config, uint64_t region_size)
 {
 	const struct state state = {.size = region_size};
-	return SEGMENTS * segment_size(config) + snapshots_disk_size(&state);
-}
-
-bool
-archive_file_name(uint64_t region_size, uint32_t index, char name[JOURNAL_NAME_SIZE])
-{
-	const struct state state = {.size = region_size};
-	bool snapshot = index >= SEGMENTS;
-	journal_file_name(
-	    name, snapshot ? "snapshot" : "journal", snapshot ? index - SEGMENTS : index);
-	return index < SEGMENTS + snapshots_files_count(&state);
+	struct journal_options journal = journal_options(config);
+	return journal_disk_size(&journal.fallback) + snapshots_disk_size(&state);
 }
 
 /* The last snapshot becomes the state. */
@@ -134,9 +120,9 @@ archive_open(struct archive *a, const struct archive_config *config, struct stat
     const struct shard_io *io)
 {
 	struct journal_options journal = journal_options(config);
-	struct snapshot_place place = {config->disk, config->owner, false};
+	struct snapshot_place place = {config->disk, config->owner};
 	*a = (struct archive){.disk = config->disk, .looks = config->disk->quiet + 1};
-	if ((config->create || config->peers) && !files_make(config, state))
+	if (config->create && !files_make(config, state))
 		return false;
 	a->journal = journal_open(&journal, config->error);
 	if (a->journal == NULL)
@@ -155,6 +141,21 @@ archive_open(struct archive *a, const struct archive_config *config, struct stat
 		return true;
 	snprintf(config->error, ARCHIVE_ERROR_SIZE, "not enough memory");
 	return false;
+}
+
+bool
+archive_prepare(struct archive *a, char *error)
+{
+	return a->discard_held || (journal_prepare(a->journal, error) &&
+				      journal_prepare(snapshots_journal(a->snapshots), error));
+}
+
+uint32_t
+archive_repaired(const struct archive *a)
+{
+	if (a->journal == NULL)
+		return 0;
+	return journal_repaired(a->journal) + journal_repaired(snapshots_journal(a->snapshots));
 }
 
 void

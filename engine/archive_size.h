@@ -11,11 +11,7 @@
 /* Bytes of all its files, for a state whose region has so many. */
 uint64_t archive_disk_size(const struct archive_config *config, uint64_t region_size);
 
-/* The name of one after the other, from 0 on. False: there are no more. */
-bool archive_file_name(uint64_t region_size, uint32_t index, char name[JOURNAL_NAME_SIZE]);
-
-/* Bytes of those that snapshots_create() makes, and how many they are. */
+/* Bytes of those that snapshots take. */
 uint64_t snapshots_disk_size(const struct state *state);
-uint32_t snapshots_files_count(const struct state *state);
 
 #endif

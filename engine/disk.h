@@ -33,34 +33,31 @@ struct disk_write {
 	_Atomic int *result; /* DISK_PENDING until then; 0: it is on disk; else a negative errno */
 };
 
+typedef void disk_visitor(void *context, const uint8_t *bytes, uint64_t size);
+
 struct disk {
 	void *self;
 	/* Writes that are worth to be under way at once; it changes with how fast they are. */
 	_Atomic uint32_t depth;
 	uint32_t quiet; /* pushes of a journal without work, before it writes what nobody awaits */
+	bool parity;	/* journals write parity (journal_parity.h); only tests do without */
 
 	/* ---- On an lcore's hot path: no system call, no lock, no wait. ---- */
 
 	/* False: too many are under way; ask again later. */
 	bool (*write)(void *self, const struct disk_write *write);
 
-	/*
-	 * For a core that has nothing else to do: sees to it that writes are done which wait. Where
-	 * they take microseconds, and so less than waking somebody, does one here and now. False:
-	 * none was done. May be NULL.
+	/* For an idle core, which can afford a system call: starts queued writes now. May be NULL.
 	 */
-	bool (*assist)(void *self);
+	void (*wake)(void *self);
 
 	/* ---- At start and end: these wait, and return 0 or more, or a negative errno. ---- */
 
 	/*
-	 * Makes the file `name` unless it is there: allocated and zero; filled: written once, so
-	 * that later writes are of data alone.
+	 * Makes the file `name`: allocated and zero; filled: written once, so that later writes are
+	 * of data alone. An existing file keeps its content, and is allocated up to `size`.
 	 */
 	int (*make)(void *self, const char *name, uint64_t size, bool filled);
-	/* Is there a file `name`? And it goes, if there is one. */
-	bool (*has)(void *self, const char *name);
-	int (*remove)(void *self, const char *name);
 	/* The number of the file `name`, whose content is on disk from here on. */
 	int (*open)(void *self, const char *name);
 	/* Bytes of an open file. */
@@ -72,6 +69,8 @@ struct disk {
 	int (*put)(void *self, const struct disk_place *place, const void *bytes);
 	/* From here on no write under way touches its bytes or its result. */
 	void (*settle)(void *self);
+	/* Shows `visit` each file of journal `name` of the peers within reach. May be NULL. */
+	void (*peers_read)(void *self, const char *name, disk_visitor *visit, void *context);
 };
 
 #endif

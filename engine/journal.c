@@ -140,7 +140,8 @@ mark_send(struct journal *j, const struct journal_position *place)
 	struct journal_header *header = (void *)mark_buffer(j);
 	memset(header, 0, DISK_UNIT);
 	header->size = sizeof(*header);
-	(void)block_write(j, header, place);
+	if (j->parity == NULL || parity_flush(j->parity))
+		(void)block_write(j, header, place);
 }
 
 /*
@@ -167,8 +168,8 @@ mark_consider(struct journal *j)
 /* ---- Completions -------------------------------------------------------- */
 
 /* Only what has no gap before it counts: the chain would end at the gap. */
-static void
-flights_land(struct journal *j)
+void
+journal_land(struct journal *j)
 {
 	while (j->done + 1 < j->block) {
 		const struct journal_flight *flight =
@@ -178,6 +179,9 @@ flights_land(struct journal *j)
 		if (result < 0)
 			j->failed = true;
 		if (result != 0)
+			break;
+		const void *block = flight->mark ? mark_buffer(j) : buffer_at(j, j->emptied);
+		if (j->parity != NULL && !parity_add(j->parity, block))
 			break;
 		j->done++;
 		j->durable = flight->last;
@@ -197,8 +201,10 @@ flights_land(struct journal *j)
 static void
 reading_end(struct journal *j)
 {
-	if (__builtin_expect(j->scan.bytes != NULL, 0))
-		journal_scan_close(&j->scan);
+	if (__builtin_expect(j->scan.bytes != NULL, 0)) {
+		char error[JOURNAL_ERROR_SIZE];
+		(void)journal_prepare(j, error);
+	}
 }
 
 /* Can the block that is being filled take `space` bytes more, and go to the disk then? */
@@ -290,13 +296,15 @@ journal_push(struct journal *j)
 	reading_end(j);
 	if (j->failed)
 		return;
-	flights_land(j);
+	journal_land(j);
 	if (j->failed)
 		return;
 	/* While the disk is busy, a block fills up: the fewer, the larger they are. */
 	if (j->block - j->done <= j->disk->depth)
 		filled_send(j);
 	mark_consider(j);
+	if (j->parity != NULL && !parity_push(j->parity))
+		j->failed = true;
 	if (__builtin_expect(j->blank > 0, 0))
 		journal_fill(j);
 }
@@ -360,6 +368,12 @@ uint64_t
 journal_sound_from(const struct journal *j)
 {
 	return j->scan.sound;
+}
+
+uint32_t
+journal_repaired(const struct journal *j)
+{
+	return j->scan.repaired;
 }
 
 const char *

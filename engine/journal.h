@@ -3,7 +3,7 @@
  * A journal: numbered records of one replica, in order, on disk. Records are
  * copied into a block; blocks go to the disk several at a time; what is appended
  * while writes are under way goes out with the next one, so batches need no
- * timer. One core owns it. After journal_open() nothing here allocates, locks,
+ * timer. One core owns it. After journal_prepare() nothing here allocates, locks,
  * waits or calls the system.
  *
  *	number = journal_append(j, JOURNAL_SAID, parts, 2);	0: no room now
@@ -17,7 +17,7 @@
  * was appended. Each block has a checksum, names the one before it, and says up
  * to where all was on disk when it was written. So a write that the crash cut
  * short (cut off) is told from damage to what had been durable (an error).
- * docs/data-directory.md has the format.
+ * Damage is repaired where possible (journal_repair.h). docs/data-directory.md has the format.
  */
 #ifndef OSKR_ENGINE_JOURNAL_H
 #define OSKR_ENGINE_JOURNAL_H
@@ -58,6 +58,14 @@ struct journal_owner {
 	uint8_t protocol; /* index in the registry */
 };
 
+/* How a new journal is made. One that is there keeps its shape. */
+struct journal_shape {
+	uint64_t segment_size;	 /* bytes: blocks_count blocks at least; a multiple of DISK_UNIT */
+	uint32_t segments_count; /* JOURNAL_SEGMENTS_MIN at least */
+	bool slow;		 /* the first writes may take longer: then it is made at once */
+	bool lost;		 /* it begins with a record JOURNAL_LOST */
+};
+
 struct journal_options {
 	const struct disk *disk; /* outlives the journal */
 	const char *name;	 /* files are NAME-0000, NAME-0001, ...; at most 16 characters */
@@ -66,15 +74,7 @@ struct journal_options {
 	uint32_t blocks_count;	  /* buffers: all but one can be under way; at least 2 */
 	bool fills;		  /* where files are new, it writes zeroes ahead of its blocks */
 	bool salvage;		  /* damage is no error: what is whole is given */
-};
-
-/* How a new journal is made. One that is there keeps its shape. */
-struct journal_shape {
-	uint64_t segment_size;	 /* bytes: blocks_count blocks at least; a multiple of DISK_UNIT */
-	uint32_t segments_count; /* JOURNAL_SEGMENTS_MIN at least */
-	bool slow;		 /* the first writes may take longer: then it is made at once */
-	bool missing;		 /* it is there: where a file has gone, all are made anew, empty */
-	bool lost;		 /* it begins with a record JOURNAL_LOST */
+	struct journal_shape fallback; /* its shape, if too little is left of it to tell */
 };
 
 struct journal_part {
@@ -98,6 +98,9 @@ struct journal;
 /* Bytes that journal_open() takes for good, for the memory plan; a segment more while it reads. */
 uint64_t journal_memory(const struct journal_options *options);
 
+/* Bytes of all its files, parity included. */
+uint64_t journal_disk_size(const struct journal_shape *shape);
+
 /* Makes an empty journal where there is none that counts, on disk when it returns. False: one line.
  */
 bool journal_create(
@@ -105,10 +108,26 @@ bool journal_create(
 
 /*
  * Opens a journal, and reads all of it: so damage is known before any record has been used.
- * Waits for the disk. NULL: one line in `error` says which file and what is wrong with it.
+ * Waits for the disk and changes nothing. NULL: one line in `error` says which file and what is
+ * wrong with it.
  */
 struct journal *journal_open(const struct journal_options *options, char *error);
+
+/*
+ * Ends reading and makes the files ready for writing: stores repairs, replaces missing files,
+ * allocates space, and erases what is beyond the end. The first append or push does
+ * it for a caller that has not. False: one line in `error`, and the journal has failed.
+ */
+bool journal_prepare(struct journal *j, char *error);
+
+/* Enlarges each segment by `extra` bytes, a multiple of DISK_UNIT. Before journal_prepare(). */
+bool journal_grow(struct journal *j, uint64_t extra, char *error);
+
+/* Waits for writes in flight and records where the journal ends. */
 void journal_close(struct journal *j);
+
+/* Blocks that were found damaged and have been rebuilt. */
+uint32_t journal_repaired(const struct journal *j);
 
 /*
  * Gives all records from the trimmed number on, in order, to `reader`; as often as wanted,

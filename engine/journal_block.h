@@ -60,6 +60,13 @@ journal_units(uint64_t size)
 	return (size + DISK_UNIT - 1) / DISK_UNIT * DISK_UNIT;
 }
 
+/* The offset in its segment at which the next block would begin. */
+static inline uint64_t
+journal_block_end(const struct journal_header *header)
+{
+	return (uint64_t)header->unit * DISK_UNIT + journal_units(header->size);
+}
+
 /* Bytes that a record of `size` bytes takes in a block. */
 static inline uint64_t
 journal_record_space(uint64_t size)

@@ -33,6 +33,9 @@ struct journal {
 	uint32_t blocks_count;
 	uint32_t segments_count;
 	bool failed;
+	bool prepared;
+	bool fills;
+	struct parity *parity; /* NULL: the disk has none */
 
 	uint8_t *buffers; /* blocks_count, filled in turn; then the mark's */
 	uint64_t filling; /* number of the buffer that is filled; its index is mod blocks_count */
@@ -72,6 +75,9 @@ struct journal {
 /* Fills the header of the next block, whose `size` and `records` are set, and seals the block. */
 void journal_header_write(
     const struct journal *j, struct journal_header *header, const struct journal_position *place);
+
+/* Takes note of finished writes. */
+void journal_land(struct journal *j);
 
 /* Bytes of a segment where blocks can be, from its beginning on. */
 static inline uint64_t

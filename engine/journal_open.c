@@ -28,7 +28,14 @@ uint64_t
 journal_memory(const struct journal_options *options)
 {
 	return sizeof(struct journal) + 2ull * JOURNAL_SEGMENTS_MAX * sizeof(uint64_t) +
-	       buffers_size(options);
+	       buffers_size(options) + sizeof(struct parity);
+}
+
+uint64_t
+journal_disk_size(const struct journal_shape *shape)
+{
+	return shape->segments_count * shape->segment_size +
+	       parity_file_size(shape->segments_count, shape->segment_size);
 }
 
 static bool
@@ -95,28 +102,6 @@ first_put(const struct journal_options *options, const struct journal_shape *sha
 	return result;
 }
 
-/*
- * Where a file has gone, nobody can tell what was in it, maybe the last that was said. The others
- * go, too: files that hold no journal at all are seen to be damaged, however often it starts.
- */
-static int
-rest_remove(const struct journal_options *options, uint32_t segments_count)
-{
-	const struct disk *disk = options->disk;
-	char name[JOURNAL_NAME_SIZE];
-	uint32_t there = 0;
-	for (uint32_t i = 0; i < segments_count; i++) {
-		journal_file_name(name, options->name, i);
-		there += disk->has(disk->self, name);
-	}
-	int result = 0;
-	for (uint32_t i = 0; result == 0 && there < segments_count && i < segments_count; i++) {
-		journal_file_name(name, options->name, i);
-		result = disk->remove(disk->self, name);
-	}
-	return result;
-}
-
 bool
 journal_create(
     const struct journal_options *options, const struct journal_shape *shape, char *error)
@@ -127,13 +112,11 @@ journal_create(
 		return complain(error, options, "its segments are too few or too small");
 	const struct disk *disk = options->disk;
 	char name[JOURNAL_NAME_SIZE];
-	int result = shape->missing ? rest_remove(options, shape->segments_count) : 0;
+	int result = 0;
 	for (uint32_t i = 0; result >= 0 && i < shape->segments_count; i++) {
 		journal_file_name(name, options->name, i);
 		result = disk->make(disk->self, name, shape->segment_size, !shape->slow);
 	}
-	if (shape->missing)
-		return result >= 0 || complain(error, options, strerror(-result));
 	journal_file_name(name, options->name, 0);
 	if (result >= 0)
 		result = disk->open(disk->self, name);
@@ -159,7 +142,7 @@ position_restore(struct journal *j)
 	j->trimmed = j->stated = j->freed = scan->trimmed;
 	j->next = (struct journal_position){
 	    .segment = last->segment,
-	    .offset = last->unit * (uint64_t)DISK_UNIT + journal_units(last->size),
+	    .offset = journal_block_end(last),
 	};
 	j->oldest = last->segment;
 	for (uint32_t i = 0; i < scan->found_count; i++) {
@@ -176,10 +159,11 @@ position_restore(struct journal *j)
 
 /* Where a file was never written, it is to be filled before blocks come. */
 static void
-blank_note(struct journal *j, bool fills)
+blank_note(struct journal *j)
 {
+	j->blank = 0;
 	for (uint32_t i = 0; i < j->segments_count; i++) {
-		j->filled[i] = fills ? j->scan.segments[i].used : j->segment_size;
+		j->filled[i] = j->fills ? j->scan.segments[i].used : j->segment_size;
 		if (i == j->next.segment % j->segments_count && j->filled[i] < j->next.offset)
 			j->filled[i] = j->next.offset;
 		j->blank += j->filled[i] < j->segment_size;
@@ -198,20 +182,29 @@ restore(struct journal *j, const struct journal_options *options, char *error)
 	}
 	j->segment_size = scan->segment_size;
 	j->segments_count = scan->files_count;
-	memcpy(j->files, scan->files, sizeof(j->files));
 	if (j->segments_count < JOURNAL_SEGMENTS_MIN || j->segment_size < segment_size_min(options))
 		return complain(error, options, "was made for smaller messages, or fewer at once");
 	j->ends = calloc(j->segments_count, sizeof(*j->ends));
 	j->filled = calloc(j->segments_count, sizeof(*j->filled));
 	j->buffers = aligned_alloc(DISK_UNIT, buffers_size(options));
-	if (j->ends == NULL || j->filled == NULL || j->buffers == NULL)
+	j->parity = j->disk->parity ? aligned_alloc(DISK_UNIT, sizeof(*j->parity)) : NULL;
+	if (j->ends == NULL || j->filled == NULL || j->buffers == NULL ||
+	    (j->disk->parity && j->parity == NULL))
 		return complain(error, options, strerror(ENOMEM));
 	/* No page fault on the hot path. */
 	memset(j->buffers, 0, buffers_size(options));
+	if (j->parity != NULL)
+		memset(j->parity, 0, sizeof(*j->parity));
 	if (scan->last != NULL)
 		position_restore(j);
-	blank_note(j, options->fills);
-	return scan->last == NULL || journal_scan_cut(scan, error);
+	/* The numbers of lost blocks are not used again: the gap stays until it is trimmed. */
+	if (scan->gaps > 0 && scan->promised > j->done) {
+		j->done = scan->promised;
+		j->block = j->done + 1;
+	}
+	j->fills = options->fills;
+	blank_note(j);
+	return true;
 }
 
 struct journal *
@@ -249,13 +242,42 @@ journal_rewind(struct journal *j, uint64_t number, char *error)
 	return true;
 }
 
+bool
+journal_grow(struct journal *j, uint64_t extra, char *error)
+{
+	check(j->scan.bytes != NULL);
+	check(extra % DISK_UNIT == 0);
+	if (extra > JOURNAL_SEGMENT_SIZE_MAX - j->segment_size) {
+		snprintf(error, JOURNAL_ERROR_SIZE, "%.16s: its files cannot grow beyond 1 GiB",
+		    j->scan.name);
+		return false;
+	}
+	j->segment_size += extra;
+	blank_note(j);
+	return true;
+}
+
+/* Parity then covers every block, so no later damage can pass for a torn write. */
+static void
+end_record(struct journal *j)
+{
+	uint64_t done = UINT64_MAX;
+	while (!j->failed && parity_drain(j->parity) && done != j->done) {
+		done = j->done;
+		journal_land(j);
+	}
+}
+
 void
 journal_close(struct journal *j)
 {
 	if (j == NULL)
 		return;
 	j->disk->settle(j->disk->self);
+	if (j->prepared && j->parity != NULL)
+		end_record(j);
 	journal_scan_close(&j->scan);
+	free(j->parity);
 	free(j->buffers);
 	free(j->ends);
 	free(j->filled);

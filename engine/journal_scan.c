@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "engine/check.h"
+#include "engine/journal_repair.h"
 #include "engine/journal_rule.h"
 #include "engine/journal_search.h"
 
@@ -22,7 +23,7 @@ gap_note(struct journal_scan *scan, const struct journal_header *before, uint64_
 	snprintf(what, sizeof(what),
 	    "is damaged from byte %" PRIu64 " on: blocks %" PRIu64 " to %" PRIu64
 	    " were on disk and are not whole",
-	    (uint64_t)before->unit * DISK_UNIT + journal_units(before->size), before->block + 1,
+	    journal_block_end(before), before->block + 1,
 	    last > before->block ? last : before->block + 1);
 	(void)journal_search_complain(
 	    scan->damage, scan, (uint32_t)(before->segment % scan->files_count), what);
@@ -80,7 +81,8 @@ chain_begin(struct journal_scan *scan)
 	for (uint32_t i = 0; i < scan->found_count; i++) {
 		const struct journal_header *header = &scan->found[i].header;
 		if (scan->found[i].linked &&
-		    (header->first + header->records > needed || header->block == promised))
+		    (header->first + header->records > needed || header->block == promised ||
+			&scan->found[i] == scan->last))
 			return i;
 		scan->found[i].linked = false;
 	}
@@ -123,8 +125,56 @@ chain_check(struct journal_scan *scan, uint32_t begin)
 		}
 		last = next;
 	}
-	if (last != NULL && last->block < scan->promised)
+	if (last != NULL && last->block < scan->promised) {
 		gap_note(scan, last, scan->promised);
+		scan->sound = UINT64_MAX;
+	}
+}
+
+/*
+ * Could another block have followed in a part of a file that is gone? It counts as lost then. A
+ * block takes a quarter of a segment at most, and begins the next one only if it does not fit.
+ */
+static void
+tail_check(struct journal_scan *scan)
+{
+	if (scan->last == NULL)
+		return;
+	const struct journal_header *last = &scan->last->header;
+	uint64_t block_size_max = scan->segment_size / 4;
+	uint64_t end = journal_block_end(last) + block_size_max + DISK_UNIT;
+	uint64_t own = scan->segments[last->segment % scan->files_count].size;
+	uint64_t next = scan->segments[(last->segment + 1) % scan->files_count].size;
+	bool cut = (own < scan->segment_size && own < end) ||
+		   (end > scan->segment_size && next < block_size_max);
+	if (cut && scan->promised <= last->block)
+		scan->promised = last->block + 1;
+}
+
+static void
+repairs_count(struct journal_scan *scan)
+{
+	for (uint32_t i = 0; i < scan->found_count; i++) {
+		const struct journal_found *found = &scan->found[i];
+		if (!found->linked || !found->repaired)
+			continue;
+		scan->segments[found->header.segment % scan->files_count].repaired = true;
+		scan->repaired++;
+	}
+}
+
+/* A missing or truncated file explains the damage better than block numbers do. */
+static void
+files_blame(struct journal_scan *scan)
+{
+	bool any = false;
+	for (uint32_t i = 0; i < scan->files_count; i++)
+		any |= scan->files[i] != JOURNAL_NO_FILE;
+	for (uint32_t i = scan->files_count; any && i-- > 0;) {
+		if (scan->segments[i].size < scan->segment_size)
+			(void)journal_search_complain(scan->damage, scan, i,
+			    scan->files[i] == JOURNAL_NO_FILE ? "is missing" : "is truncated");
+	}
 }
 
 static void
@@ -137,9 +187,30 @@ chain_find(struct journal_scan *scan)
 	scan->gaps = 0;
 	scan->sound = 1;
 	chain_link(scan);
+	tail_check(scan);
 	uint32_t begin = chain_begin(scan);
 	beginning_check(scan, begin);
 	chain_check(scan, begin);
+}
+
+/* Where something is missing, all files count, and then what the peers have. */
+static bool
+chain_salvage(struct journal_scan *scan, char *error)
+{
+	if (!journal_search_rest(scan, error))
+		return false;
+	chain_find(scan);
+	if (scan->gaps > 0 && journal_repair_borrow(scan)) {
+		scan->found_count = 0;
+		scan->loaded = UINT32_MAX;
+		for (uint32_t i = 0; i < scan->files_count; i++)
+			scan->segments[i].searched = false;
+		if (!journal_search_rest(scan, error))
+			return false;
+		chain_find(scan);
+	}
+	files_blame(scan);
+	return true;
 }
 
 bool
@@ -150,21 +221,20 @@ journal_scan_open(struct journal_scan *scan, const struct journal_options *optio
 	scan->name = options->name;
 	scan->id = options->owner.id != 0 ? journal_id(&options->owner, options->name) : 0;
 	scan->loaded = UINT32_MAX;
-	if (!journal_search_open(scan, error) || !journal_search_last(scan, error))
+	if (!journal_search_open(scan, &options->fallback, error) ||
+	    !journal_search_last(scan, error))
 		return false;
 	chain_find(scan);
-	if (scan->gaps == 0)
-		return true;
-	/* Where something is missing, all counts that is there. */
-	if (!journal_search_rest(scan, error))
+	if (scan->gaps > 0 && !chain_salvage(scan, error))
 		return false;
-	chain_find(scan);
+	repairs_count(scan);
 	return true;
 }
 
 void
 journal_scan_close(struct journal_scan *scan)
 {
+	journal_repair_close(scan);
 	free(scan->found);
 	free(scan->bytes);
 	free(scan->segments);
@@ -228,8 +298,8 @@ is_erased(const struct journal_scan *scan, uint32_t i, uint64_t begin)
 }
 
 /* The last one first: what is left after a crash is a chain. */
-bool
-journal_scan_cut(struct journal_scan *scan, char *error)
+int
+journal_scan_cut(struct journal_scan *scan)
 {
 	check(scan->last != NULL);
 	uint32_t begin = 0;
@@ -237,7 +307,7 @@ journal_scan_cut(struct journal_scan *scan, char *error)
 		begin++;
 	void *zero = aligned_alloc(DISK_UNIT, DISK_UNIT);
 	if (zero == NULL)
-		return journal_search_complain(error, scan, 0, strerror(ENOMEM));
+		return -ENOMEM;
 	memset(zero, 0, DISK_UNIT);
 	int result = 0;
 	for (uint32_t i = scan->found_count; result == 0 && i-- > begin;) {
@@ -251,7 +321,7 @@ journal_scan_cut(struct journal_scan *scan, char *error)
 			result = scan->disk->put(scan->disk->self, &place, zero);
 	}
 	free(zero);
-	return result == 0 || journal_search_complain(error, scan, 0, strerror(-result));
+	return result;
 }
 
 bool
@@ -269,6 +339,5 @@ journal_scan_end(struct journal_scan *scan, uint64_t number, char *error)
 		return journal_search_complain(
 		    error, scan, 0, "cannot go back: a block is missing");
 	scan->last = last;
-	scan->loaded = UINT32_MAX;
-	return journal_scan_cut(scan, error);
+	return true;
 }

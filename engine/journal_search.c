@@ -9,9 +9,10 @@
 #include <string.h>
 
 #include "engine/check.h"
+#include "engine/journal_repair.h"
 #include "engine/journal_rule.h"
 
-#define SEGMENT_SIZE_MAX (1ull << 30)
+enum { MISSING_RUN_MAX = 8 }; /* names that are tried beyond the last file known to exist */
 
 void
 journal_file_name(char *name, const char *journal, uint32_t index)
@@ -29,49 +30,89 @@ journal_search_complain(
 	return false;
 }
 
-/* Opens files until there is none of the next name, and sees that all have one size. */
+/* The number of files, as the first block of this one states it; 0: that is not whole. */
+static uint32_t
+count_peek(const struct disk *disk, uint32_t file, uint64_t size)
+{
+	_Alignas(DISK_UNIT) union {
+		struct journal_header header;
+		uint8_t bytes[DISK_UNIT];
+	} first;
+	const struct journal_header *header = &first.header;
+	struct disk_place place = {.file = file, .size = DISK_UNIT};
+	if (size == 0 || disk->read(disk->self, &place, &first) < 0 ||
+	    header->magic != JOURNAL_MAGIC || header->size == 0 || header->size > size ||
+	    header->segments > JOURNAL_SEGMENTS_MAX)
+		return 0;
+	place.size = (uint32_t)journal_units(header->size);
+	uint8_t *bytes = aligned_alloc(DISK_UNIT, place.size);
+	bool whole = bytes != NULL && disk->read(disk->self, &place, bytes) >= 0 &&
+		     journal_block_parse(bytes, place.size) == JOURNAL_WHOLE;
+	free(bytes);
+	return whole ? header->segments : 0;
+}
+
+/* Opens the files that are there. The largest has the size of a segment. */
 static bool
-files_open(struct journal_scan *scan, char *error)
+files_open(struct journal_scan *scan, const struct journal_shape *fallback, char *error)
 {
 	const struct disk *disk = scan->disk;
-	while (scan->files_count < JOURNAL_SEGMENTS_MAX) {
+	uint32_t stated = 0;
+	memset(scan->files, UINT8_MAX, sizeof(scan->files));
+	scan->files_count = fallback->segments_count;
+	for (uint32_t i = 0; i < (stated != 0 ? stated : scan->files_count + MISSING_RUN_MAX);
+	     i++) {
 		char name[JOURNAL_NAME_SIZE];
-		journal_file_name(name, scan->name, scan->files_count);
-		int file = disk->open(disk->self, name);
+		journal_file_name(name, scan->name, i);
+		int file = i < JOURNAL_SEGMENTS_MAX ? disk->open(disk->self, name) : -ENOENT;
 		if (file == -ENOENT)
-			break;
+			continue;
 		int64_t size = file < 0 ? file : disk->size(disk->self, (uint32_t)file);
 		if (size < 0)
+			return journal_search_complain(error, scan, i, strerror((int)-size));
+		uint64_t usable = (uint64_t)size / DISK_UNIT * DISK_UNIT;
+		if (usable > JOURNAL_SEGMENT_SIZE_MAX)
 			return journal_search_complain(
-			    error, scan, scan->files_count, strerror((int)-size));
-		if (size == 0 || size % DISK_UNIT != 0 || (uint64_t)size > SEGMENT_SIZE_MAX ||
-		    (scan->files_count > 0 && (uint64_t)size != scan->segment_size))
-			return journal_search_complain(error, scan, scan->files_count,
-			    "has another size than it was made with");
-		scan->segment_size = (uint64_t)size;
-		scan->files[scan->files_count++] = (uint32_t)file;
+			    error, scan, i, "is too large for a segment");
+		scan->segment_size = usable > scan->segment_size ? usable : scan->segment_size;
+		scan->files[i] = (uint32_t)file;
+		scan->files_count = i < scan->files_count ? scan->files_count : i + 1;
+		if (stated == 0)
+			stated = count_peek(disk, (uint32_t)file, usable);
 	}
-	return scan->files_count > 0 || journal_search_complain(error, scan, 0, "is missing");
+	if (stated != 0)
+		scan->files_count = stated;
+	if (scan->segment_size == 0)
+		scan->segment_size = fallback->segment_size;
+	return scan->segment_size > 0 || journal_search_complain(error, scan, 0, "is missing");
 }
 
 bool
-journal_search_open(struct journal_scan *scan, char *error)
+journal_search_open(struct journal_scan *scan, const struct journal_shape *fallback, char *error)
 {
 	const struct disk *disk = scan->disk;
-	if (!files_open(scan, error))
+	if (!files_open(scan, fallback, error))
 		return false;
 	scan->bytes = aligned_alloc(DISK_UNIT, scan->segment_size);
 	scan->segments = calloc(scan->files_count, sizeof(*scan->segments));
 	if (scan->bytes == NULL || scan->segments == NULL)
 		return journal_search_complain(error, scan, 0, strerror(ENOMEM));
 	for (uint32_t i = 0; i < scan->files_count; i++) {
-		int64_t used = disk->used(disk->self, scan->files[i]);
+		if (scan->files[i] == JOURNAL_NO_FILE)
+			continue;
+		int64_t size = disk->size(disk->self, scan->files[i]);
+		int64_t used = size < 0 ? size : disk->used(disk->self, scan->files[i]);
 		if (used < 0)
 			return journal_search_complain(error, scan, i, strerror((int)-used));
-		check((uint64_t)used <= scan->segment_size && used % DISK_UNIT == 0);
-		scan->segments[i].used = (uint64_t)used;
+		scan->segments[i].size = (uint64_t)size / DISK_UNIT * DISK_UNIT;
+		scan->segments[i].used = (uint64_t)used / DISK_UNIT * DISK_UNIT;
+		check(scan->segments[i].used <= scan->segment_size);
 	}
-	return true;
+	int result = journal_repair_open(scan);
+	if (result < 0)
+		snprintf(
+		    error, JOURNAL_ERROR_SIZE, "parity-%.16s: %s", scan->name, strerror(-result));
+	return result == 0;
 }
 
 /* What cannot be read is as good as zero: found missing, like anything else that is damaged. */
@@ -79,7 +120,9 @@ static int
 segment_read(struct journal_scan *scan, uint32_t index)
 {
 	const struct disk *disk = scan->disk;
-	uint64_t used = scan->segments[index].used;
+	const struct journal_segment *segment = &scan->segments[index];
+	uint64_t used = segment->used < segment->size ? segment->used : segment->size;
+	memset(scan->bytes + used, 0, segment->used - used);
 	struct disk_place place = {.file = scan->files[index], .size = (uint32_t)used};
 	int result = used == 0 ? 0 : disk->read(disk->self, &place, scan->bytes);
 	if (result != -EIO)
@@ -102,6 +145,7 @@ journal_search_load(struct journal_scan *scan, uint32_t index, char *error)
 	int result = segment_read(scan, index);
 	if (result < 0)
 		return journal_search_complain(error, scan, index, strerror(-result));
+	journal_repair_segment(scan, index);
 	scan->loaded = index;
 	return true;
 }
@@ -117,6 +161,8 @@ static bool
 found_add(struct journal_scan *scan, const struct journal_header *header)
 {
 	struct journal_found found = {.header = *header};
+	found.repaired = memchr(scan->units + header->unit, JOURNAL_UNIT_REPAIRED,
+			     journal_units(header->size) / DISK_UNIT) != NULL;
 	(void)journal_block_read(header, 0, kind_note, &found.kind);
 	if (scan->found_count == scan->found_capacity) {
 		uint32_t capacity = scan->found_capacity == 0 ? 1024 : scan->found_capacity * 2;
@@ -186,6 +232,10 @@ segment_search(struct journal_scan *scan, uint32_t index, char *error)
 			return false;
 		if (ours && !found_add(scan, header))
 			return journal_search_complain(error, scan, index, strerror(ENOMEM));
+		if (ours && at == 0) {
+			scan->segments[index].begins = true;
+			scan->segments[index].first = *header;
+		}
 		at += ours ? journal_units(header->size) : DISK_UNIT;
 	}
 	scan->segments[index].searched = true;
@@ -287,16 +337,16 @@ journal_search_last(struct journal_scan *scan, char *error)
 	uint64_t last = 0;
 	for (uint32_t i = 0; i < scan->files_count; i++) {
 		const struct journal_segment *segment = &scan->segments[i];
-		if (!first_look(scan, i, error))
+		if (!first_look(scan, i, error) ||
+		    (!segment->begins && !segment_search(scan, i, error)))
 			return false;
 		if (segment->begins && segment->first.segment > last)
 			last = segment->first.segment;
 	}
-	for (uint32_t i = 0; i < scan->files_count; i++) {
-		bool behind = i == (last + 1) % scan->files_count && JOURNAL_RULE(JOURNAL_BEHIND);
-		if ((behind || !scan->segments[i].begins) && !segment_search(scan, i, error))
-			return false;
-	}
+	uint32_t behind = (uint32_t)((last + 1) % scan->files_count);
+	if (JOURNAL_RULE(JOURNAL_BEHIND) && !scan->segments[behind].searched &&
+	    !segment_search(scan, behind, error))
+		return false;
 	if (!last_search(scan, last, error))
 		return false;
 	found_sort(scan);

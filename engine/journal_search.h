@@ -10,7 +10,8 @@
 #include "engine/journal_scan.h"
 
 /* Opens the files. False with one line in `error`, here and below. */
-bool journal_search_open(struct journal_scan *scan, char *error);
+bool journal_search_open(
+    struct journal_scan *scan, const struct journal_shape *fallback, char *error);
 
 /*
  * Finds the blocks of those segments that a whole journal is in, and those that a crash has left

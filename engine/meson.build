@@ -21,7 +21,7 @@ engine_sources = files(
   'histogram.c',
   'history.c',
   'journal.c', 'journal_block.c', 'journal_fill.c', 'journal_open.c', 'journal_scan.c',
-  'journal_search.c',
+  'journal_parity.c', 'journal_prepare.c', 'journal_repair.c', 'journal_search.c',
   'kv_absent.c',
   'kv_heap.c',
   'kv_index.c',

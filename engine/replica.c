@@ -797,8 +797,8 @@ uint32_t
 replica_archive(struct replica *r, bool idle)
 {
 	r->shard->outbox.keeps_ready = archive_run(&r->archive, r->shard);
-	if (idle && archive_assist(&r->archive))
-		r->shard->outbox.keeps_ready = archive_run(&r->archive, r->shard);
+	if (idle)
+		archive_wake(&r->archive);
 	return durable_release(&r->archive.durable);
 }
 

@@ -116,6 +116,7 @@ options(const struct snapshot_place *place, const struct state *state)
 					  journal_record_space(0)),
 	    .blocks_count = BUFFERS,
 	    .salvage = true,
+	    .fallback = shape(state),
 	};
 }
 
@@ -314,22 +315,20 @@ uint64_t
 snapshots_disk_size(const struct state *state)
 {
 	const struct journal_shape wanted = shape(state);
-	return wanted.segment_size * wanted.segments_count;
+	return journal_disk_size(&wanted);
 }
 
-uint32_t
-snapshots_files_count(const struct state *state)
+struct journal *
+snapshots_journal(const struct snapshots *s)
 {
-	return segments_count(state);
+	return s->journal;
 }
 
 bool
 snapshots_create(const struct snapshot_place *place, const struct state *state, char *error)
 {
 	const struct journal_options journal = options(place, state);
-	struct journal_shape wanted = shape(state);
-	wanted.missing = place->missing;
-	return journal_create(&journal, &wanted, error);
+	return journal_create(&journal, &journal.fallback, error);
 }
 
 struct snapshots *

@@ -27,7 +27,6 @@ struct snapshots;
 struct snapshot_place {
 	const struct disk *disk; /* outlives the snapshots */
 	struct journal_owner owner;
-	bool missing; /* snapshots_create() looks for files that are missing: journal_shape */
 };
 
 /* What snapshots_load() found. */
@@ -65,6 +64,9 @@ bool snapshots_create(const struct snapshot_place *place, const struct state *st
 struct snapshots *snapshots_open(
     const struct snapshot_place *place, struct state *state, char *error);
 void snapshots_close(struct snapshots *s);
+
+/* The journal that holds the pages, for archive_prepare(). */
+struct journal *snapshots_journal(const struct snapshots *s);
 
 /*
  * Reads the last whole snapshot into the state, which is that checkpoint then; without one it stays

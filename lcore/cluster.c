@@ -491,14 +491,6 @@ nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
 	return opened;
 }
 
-/* Before anything is made anew, and again when all data have been read. */
-static bool
-files_suffice(const struct cluster *c, char *error)
-{
-	return c->options->data == NULL || c->data.made || !c->plan.archive.peers ||
-	       data_suffices(&c->data, &c->plan, data_missing(&c->data, &c->plan), error);
-}
-
 static bool
 memory_suffices(const struct cluster *c, char *error)
 {
@@ -756,8 +748,7 @@ cluster_open(struct cluster *c, const struct cluster_config *config, char *error
 		snprintf(error, ERROR_SIZE, "not enough memory to record a history");
 		return false;
 	}
-	if (!files_suffice(c, error) || !nodes_open(c, config, error) ||
-	    !memory_suffices(c, error) ||
+	if (!nodes_open(c, config, error) || !memory_suffices(c, error) ||
 	    (c->options->data != NULL && !data_ready(&c->data, c->options, &c->plan, error)))
 		return false;
 	struct control_config control = {

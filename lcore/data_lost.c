@@ -3,36 +3,8 @@
 #include "lcore/data_lost.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
-#include "engine/archive_size.h"
-
-enum { PATH_SIZE = 4096, NAMES_SIZE = 64 };
-
-static bool
-is_whole(const struct data *d, const struct plan *plan, uint32_t replica)
-{
-	uint64_t region_size = executor_region_size(&plan->executor);
-	char name[JOURNAL_NAME_SIZE];
-	char path[PATH_SIZE];
-	for (uint32_t i = 0; archive_file_name(region_size, i, name); i++) {
-		(void)snprintf(path, sizeof(path), "%s/replica-%u/%s", d->folder, replica, name);
-		if (access(path, F_OK) != 0)
-			return false;
-	}
-	return true;
-}
-
-uint64_t
-data_missing(const struct data *d, const struct plan *plan)
-{
-	uint64_t missing = 0;
-	for (uint32_t i = 0; i < plan->protocol.replicas_count; i++) {
-		if (!is_whole(d, plan, i))
-			missing |= 1ull << i;
-	}
-	return missing;
-}
+enum { NAMES_SIZE = 64 };
 
 /* "0, 2, 3"; the last ones may be left out. */
 static void

@@ -9,9 +9,6 @@
 
 #include "lcore/data.h"
 
-/* Replicas whose folders lack files, bit i: replica i. The folder was made in an earlier run. */
-uint64_t data_missing(const struct data *d, const struct plan *plan);
-
 /* Are so few lost that the others know all? Else one line in `error` (DATA_ERROR_SIZE). */
 bool data_suffices(const struct data *d, const struct plan *plan, uint64_t lost, char *error);
 

@@ -27,8 +27,7 @@ enum {
 	LOOK_NS_MAX = 5000000,
 	RELIEF_NS = 2000000, /* so soon the next thread sees that the first one writes */
 	RELIEF_NS_MAX = 20000000,
-	FAST_NS = 80000,	   /* writes that take no longer are an idle lcore's, ... */
-	FAST_SIZE = 256 << 10,	   /* ... up to so many bytes */
+	FAST_NS = 80000,	   /* writes that take no longer go one at a time */
 	SLOW_NS = 900000,	   /* as many as there are threads may be under way, ... */
 	DEPTH = 2,		   /* ... or so many, where they take less */
 	MEASURED_NS_MAX = 1000000, /* a write that the kernel put off says no more than that */
@@ -90,19 +89,18 @@ write_waits(const struct disk_real *d)
 	       atomic_load_explicit(&d->taken, memory_order_acquire);
 }
 
-/* False: there is none of at most so many bytes, or another thread is at it. */
+/* False: there is none, or another thread is at it. */
 static bool
-write_take(struct disk_real *d, uint32_t size_max, struct disk_write *write)
+write_take(struct disk_real *d, struct disk_write *write)
 {
 	if (!write_waits(d) || pthread_mutex_trylock(&d->take) != 0)
 		return false;
 	uint64_t taken = atomic_load_explicit(&d->taken, memory_order_relaxed);
 	bool any = atomic_load_explicit(&d->given, memory_order_acquire) != taken;
-	if (any)
+	if (any) {
 		*write = d->ring[taken % RING_SIZE];
-	any = any && write->place.size <= size_max;
-	if (any)
 		atomic_store_explicit(&d->taken, taken + 1, memory_order_release);
+	}
 	check(pthread_mutex_unlock(&d->take) == 0);
 	return any;
 }
@@ -206,7 +204,7 @@ thread_run(void *self)
 	thread_free();
 	for (;;) {
 		uint32_t heard = atomic_load_explicit(&d->bell, memory_order_acquire);
-		if (!write_take(d, UINT32_MAX, &write)) {
+		if (!write_take(d, &write)) {
 			if (atomic_load_explicit(&d->ends, memory_order_relaxed))
 				return NULL;
 			thread_sleep(t, heard);
@@ -217,26 +215,20 @@ thread_run(void *self)
 			if (write_waits(d))
 				thread_call(d);
 			write_do(d, &write);
-		} while (write_take(d, UINT32_MAX, &write));
+		} while (write_take(d, &write));
 		atomic_fetch_and_explicit(&d->writing, ~(1u << t->index), memory_order_relaxed);
 	}
 }
 
-static bool
-disk_assist(void *self)
+static void
+disk_wake(void *self)
 {
 	struct disk_real *d = self;
-	struct disk_write write;
 	uint64_t given = atomic_load_explicit(&d->given, memory_order_relaxed);
-	if (is_fast(d) && write_take(d, FAST_SIZE, &write)) {
-		write_do(d, &write);
-		return true;
-	}
 	if (given != d->called && write_waits(d)) {
 		d->called = given;
 		thread_call(d);
 	}
-	return false;
 }
 
 static void
@@ -255,16 +247,10 @@ disk_make_file(void *self, const char *name, uint64_t size, bool filled)
 	return disk_files_make(&((struct disk_real *)self)->files, name, size, filled);
 }
 
-static bool
-disk_has(void *self, const char *name)
+static void
+disk_peers_read(void *self, const char *name, disk_visitor *visit, void *context)
 {
-	return disk_files_has(&((struct disk_real *)self)->files, name);
-}
-
-static int
-disk_remove(void *self, const char *name)
-{
-	return disk_files_remove(&((struct disk_real *)self)->files, name);
+	disk_files_peers_read(&((struct disk_real *)self)->files, name, visit, context);
 }
 
 static int
@@ -294,7 +280,10 @@ disk_read(void *self, const struct disk_place *place, void *bytes)
 static int
 disk_put(void *self, const struct disk_place *place, const void *bytes)
 {
-	return disk_files_write(&((struct disk_real *)self)->files, place, bytes);
+	struct disk_real *d = self;
+	if (atomic_load_explicit(&d->cut, memory_order_acquire))
+		return -EIO;
+	return disk_files_write(&d->files, place, bytes);
 }
 
 static struct disk *
@@ -314,17 +303,17 @@ disk_make(const char *folder, bool reads, char *error)
 	    .self = d,
 	    .depth = DISK_THREADS,
 	    .quiet = QUIET,
+	    .parity = true,
 	    .write = disk_write,
-	    .assist = disk_assist,
+	    .wake = disk_wake,
 	    .make = disk_make_file,
-	    .has = disk_has,
-	    .remove = disk_remove,
 	    .open = disk_add,
 	    .size = disk_size,
 	    .used = disk_used,
 	    .read = disk_read,
 	    .put = disk_put,
 	    .settle = disk_settle,
+	    .peers_read = disk_peers_read,
 	};
 	d->write_ns = MEASURED_NS_MAX;
 	check(pthread_mutex_init(&d->take, NULL) == 0);

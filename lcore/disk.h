@@ -6,8 +6,8 @@
  * is a system call, so only an lcore that is idle makes it; for a busy one the first thread that is
  * free looks into the ring now and then, the more seldom the less there is.
  *
- * Where writes have lately taken some microseconds each, as on a server's NVMe or in memory, an
- * lcore that is idle does them itself: it would only wait for a thread, which might need its CPU.
+ * An lcore never writes itself, however fast the disk: one write that hangs would stop every node
+ * on that lcore, and nobody would be left to report it.
  *
  * Opened and closed on the main lcore. A folder that is open is locked: a second
  * process is refused, for as long as this one lives.

@@ -10,7 +10,7 @@ enum { DISK_FILES_MAX = 1024 };
 struct disk_files {
 	int folder; /* locked */
 	bool reads; /* and never writes */
-	uint32_t count;
+	_Atomic uint32_t count;
 	int files[DISK_FILES_MAX];
 };
 
@@ -20,12 +20,14 @@ void disk_files_close(struct disk_files *d);
 
 /* As in struct disk: 0 or more, or a negative errno. Several threads may write at once. */
 int disk_files_make(const struct disk_files *d, const char *name, uint64_t size, bool filled);
-bool disk_files_has(const struct disk_files *d, const char *name);
-int disk_files_remove(const struct disk_files *d, const char *name);
 int disk_files_add(struct disk_files *d, const char *name);
 int64_t disk_files_size(const struct disk_files *d, uint32_t file);
 int64_t disk_files_used(const struct disk_files *d, uint32_t file);
 int disk_files_read(const struct disk_files *d, const struct disk_place *place, void *bytes);
 int disk_files_write(const struct disk_files *d, const struct disk_place *place, const void *bytes);
+
+/* Peers are the other folders `replica-N` beside this one. They may be in use. */
+void disk_files_peers_read(
+    const struct disk_files *d, const char *name, disk_visitor *visit, void *context);
 
 #endif

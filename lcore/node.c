@@ -25,6 +25,12 @@ static void
 damage_say(struct node *node, const struct archive *archive, uint32_t faults)
 {
 	char text[ARCHIVE_ERROR_SIZE + 256];
+	if (archive_repaired(archive) > 0) {
+		snprintf(text, sizeof(text),
+		    "repaired %u damaged blocks of its data: check its disk",
+		    archive_repaired(archive));
+		notes_say(&node->notes, text);
+	}
 	if (archive->damage[0] == '\0')
 		return;
 	snprintf(text, sizeof(text),

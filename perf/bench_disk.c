@@ -135,6 +135,8 @@ folder_remove(const char *folder)
 	}
 	(void)snprintf(path, sizeof(path), "%s/bare", folder);
 	(void)unlink(path);
+	(void)snprintf(path, sizeof(path), "%s/parity-journal", folder);
+	(void)unlink(path);
 	(void)rmdir(folder);
 }
 

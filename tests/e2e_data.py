@@ -74,7 +74,7 @@ def refused(folder: str, replica: str) -> None:
     run(["verify", folder + "/nowhere"], 2, ["No such file"])
     run(["-h"], 0, ["Exit status"])
     os.rename(replica + "/journal-0001", replica + "/away")
-    run(["verify", folder], 2, ["is missing"])
+    run(["verify", folder], 1, ["is missing"])
     os.rename(replica + "/away", replica + "/journal-0001")
     lock = os.open(replica, os.O_RDONLY)
     fcntl.flock(lock, fcntl.LOCK_EX)

@@ -211,7 +211,9 @@ static inline void
 rig_crash(struct journal_rig *rig)
 {
 	disk_fake_crash(&rig->disk);
+	rig->disk.steps_left = 0;
 	journal_close(rig->journal);
+	rig->disk.steps_left = UINT64_MAX;
 	rig->journal = NULL;
 }
 
@@ -219,7 +221,8 @@ rig_crash(struct journal_rig *rig)
 static inline void
 rig_lives(struct journal_rig *rig, uint64_t seed)
 {
-	const struct disk_fake_options disk = {.seed = seed, .latency_ns = 1000ull << seed % 4};
+	const struct disk_fake_options disk = {
+	    .seed = seed, .latency_ns = 1000ull << seed % 4, .parity = seed % 3 == 2};
 	rig_open(rig, &disk);
 	rig->full = seed % 2 == 1;
 	uint32_t lives = rig->full ? RIG_LIVES_FULL : RIG_LIVES;
@@ -269,7 +272,7 @@ rig_leftover(struct journal_rig *rig)
 	memcpy(bytes, before, first.size);
 	rig_crash(rig);
 	uint32_t magic;
-	if (!rig_start(rig))
+	if (!rig_start(rig) || !journal_prepare(rig->journal, rig->error))
 		rig_fail(rig, "a crash is taken for damage", 0);
 	memcpy(&magic, bytes + second.offset, sizeof(magic));
 	if (second.file != first.file || magic != 0)

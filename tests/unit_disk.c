@@ -51,6 +51,8 @@ folder_remove(void)
 		snprintf(path, sizeof(path), "%s/journal-%04u", folder, i);
 		(void)unlink(path);
 	}
+	snprintf(path, sizeof(path), "%s/parity-journal", folder);
+	(void)unlink(path);
 	CU_ASSERT_EQUAL(rmdir(folder), 0);
 }
 
@@ -126,31 +128,6 @@ what_was_written_is_there_again(void)
 		}
 		journal_end();
 	}
-	folder_remove();
-}
-
-/* In memory a write takes microseconds, and soon nobody waits for a thread any more. */
-static void
-an_idle_core_does_fast_writes_itself(void)
-{
-	uint32_t assisted = 0;
-	snprintf(folder, sizeof(folder), "/dev/shm/oskr-disk-XXXXXX");
-	if (mkdtemp(folder) == NULL)
-		return;
-	journal_start(true);
-	CU_ASSERT_FALSE(disk->assist(disk->self));
-	for (uint32_t i = 0; i < 100 * RECORDS && assisted < RECORDS; i++) {
-		record_append();
-		assisted += disk->assist(disk->self);
-	}
-	CU_ASSERT_EQUAL(assisted, RECORDS);
-	uint64_t last = journal_last(journal);
-	disk->settle(disk->self);
-	journal_push(journal);
-	disk->settle(disk->self);
-	journal_push(journal);
-	CU_ASSERT_EQUAL(journal_durable(journal), last);
-	journal_end();
 	folder_remove();
 }
 
@@ -254,7 +231,6 @@ a_folder_has_one_user(void)
 
 static const struct unit_story stories[] = {
     {"what was written is there again", what_was_written_is_there_again},
-    {"an idle core does fast writes itself", an_idle_core_does_fast_writes_itself},
     {"a write that fails is final", a_write_that_fails_is_final},
     {"after a power cut nothing is reported", after_a_power_cut_nothing_is_reported},
     {"files that find no room are not made", files_that_find_no_room_are_not_made},

@@ -231,51 +231,6 @@ a_later_format_is_refused(void)
 }
 
 static void
-a_missing_file_is_named(void)
-{
-	for (uint32_t i = 0; i < rig_shape.segments_count; i++) {
-		char name[DISK_FAKE_NAME_SIZE];
-		rig_open(&rig, &honest);
-		(void)rig_append(&rig);
-		rig_settle(&rig);
-		rig_crash(&rig);
-		snprintf(name, sizeof(name), "journal-000%u", i);
-		disk_fake_remove(&rig.disk, name);
-		CU_ASSERT_FALSE(rig_start(&rig));
-		CU_ASSERT_PTR_NOT_NULL(strstr(rig.error, name));
-		CU_ASSERT_PTR_NOT_NULL(strstr(rig.error, "missing"));
-		rig_close(&rig);
-	}
-}
-
-/* Nobody can tell what the file had: it may have been the end. */
-static void
-a_journal_without_one_of_its_files_is_damaged(void)
-{
-	struct journal_shape shape = rig_shape;
-	shape.missing = true;
-	for (uint32_t i = 0; i < 4 * shape.segments_count; i++) {
-		char name[DISK_FAKE_NAME_SIZE];
-		rig_open(&rig, &honest);
-		while (rig.last < 300ul * (1 + i / shape.segments_count))
-			rig_step(&rig);
-		rig_settle(&rig);
-		rig_crash(&rig);
-		snprintf(name, sizeof(name), "journal-000%u", i % shape.segments_count);
-		disk_fake_remove(&rig.disk, name);
-		rig.options.salvage = true;
-		for (uint32_t start = 0; start < 2; start++) {
-			CU_ASSERT_TRUE(journal_create(&rig.options, &shape, rig.error));
-			rig.journal = journal_open(&rig.options, rig.error);
-			CU_ASSERT_PTR_NOT_NULL_FATAL(rig.journal);
-			CU_ASSERT_PTR_NOT_NULL(journal_damage(rig.journal));
-			rig_crash(&rig);
-		}
-		rig_close(&rig);
-	}
-}
-
-static void
 a_disk_that_is_too_small_is_noticed_at_once(void)
 {
 	struct disk_fake_options small = honest;
@@ -311,9 +266,6 @@ static const struct unit_story stories[] = {
     {"a start reads what it needs", a_start_reads_what_it_needs},
     {"what is not ours is refused", what_is_not_ours_is_refused},
     {"a later format is refused", a_later_format_is_refused},
-    {"a missing file is named", a_missing_file_is_named},
-    {"a journal without one of its files is damaged",
-	a_journal_without_one_of_its_files_is_damaged},
     {"a disk that is too small is noticed at once", a_disk_that_is_too_small_is_noticed_at_once},
     {"nothing at all is no journal", nothing_at_all_is_no_journal},
 };

@@ -6,6 +6,7 @@
 #include "engine/journal_block.c"
 #include "engine/journal_fill.c"
 #include "engine/journal_open.c"
+#include "engine/journal_prepare.c"
 #include "engine/journal_scan.c"
 #include "engine/journal_search.c"
 

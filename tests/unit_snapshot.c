@@ -148,7 +148,8 @@ the_last_whole_one_survives_crashes(void)
 {
 	uint64_t made = 0;
 	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-		const struct disk_fake_options options = {.seed = seed, .latency_ns = 1000};
+		const struct disk_fake_options options = {
+		    .seed = seed, .latency_ns = 1000, .parity = seed % 2 == 0};
 		start(&options, PAGES, 2000);
 		for (uint32_t life = 0; life < LIVES; life++) {
 			uint64_t before = whole;

@@ -65,7 +65,7 @@ file_harm(struct disk_fake *d, uint32_t file)
 {
 	static const char *const journals[] = {"journal", "snapshot"};
 	struct disk_fake_file *f = &d->files[file];
-	const char *journal = journals[strncmp(f->name, journals[1], strlen(journals[1])) == 0];
+	const char *journal = journals[strstr(f->name, journals[1]) != NULL];
 	uint64_t before = journal_end(d, journal);
 	uint8_t *bytes = malloc(f->size);
 	check(bytes != NULL);
@@ -83,6 +83,8 @@ disk_damage(struct disk_fake *d)
 {
 	uint64_t gone = random_below(&d->random, 8);
 	uint32_t first = (uint32_t)random_below(&d->random, d->files_count);
+	/* Half of the disks have parity from here on, so later damage meets both outcomes. */
+	d->disk.parity |= d->options.seed % 2 == 1;
 	for (uint32_t i = 0; gone < 2 && i < (gone == 0 ? 1 : d->files_count); i++)
 		disk_fake_remove(d, d->files[(first + i) % d->files_count].name);
 	for (uint32_t i = 0; gone >= 2 && i < TRIES; i++) {

@@ -125,16 +125,34 @@ fake_open(void *self, const char *name)
 }
 
 static int
+file_extend(struct disk_fake_file *file, uint64_t size)
+{
+	uint8_t *bytes = calloc(1, size);
+	check(bytes != NULL);
+	memcpy(bytes, file->bytes, file->used);
+	free(file->bytes);
+	file->bytes = bytes;
+	file->size = size;
+	return 0;
+}
+
+static int
 fake_make(void *self, const char *name, uint64_t size, bool filled)
 {
 	struct disk_fake *d = self;
 	uint64_t taken = 0;
-	if (fake_open(self, name) >= 0)
+	int existing = fake_open(self, name);
+	if (existing >= 0 && d->files[existing].size >= size)
 		return 0;
+	if (d->steps_left == 0)
+		return -EIO;
+	d->steps_left--;
 	for (uint32_t i = 0; i < d->files_count; i++)
-		taken += d->files[i].size;
+		taken += (int)i == existing ? 0 : d->files[i].size;
 	if (d->options.size_max > 0 && taken + size > d->options.size_max)
 		return -ENOSPC;
+	if (existing >= 0)
+		return file_extend(&d->files[existing], size);
 	uint32_t free = 0;
 	while (free < d->files_count && d->files[free].bytes != NULL)
 		free++;
@@ -149,17 +167,15 @@ fake_make(void *self, const char *name, uint64_t size, bool filled)
 	return 0;
 }
 
-static bool
-fake_has(void *self, const char *name)
+static void
+fake_peers_read(void *self, const char *name, disk_visitor *visit, void *context)
 {
-	return fake_open(self, name) >= 0;
-}
-
-static int
-fake_remove(void *self, const char *name)
-{
-	disk_fake_remove(self, name);
-	return 0;
+	const struct disk_fake *peer = ((struct disk_fake *)self)->peer;
+	for (uint32_t i = 0; peer != NULL && i < peer->files_count; i++) {
+		const struct disk_fake_file *file = &peer->files[i];
+		if (file->bytes != NULL && strncmp(file->name, name, strlen(name)) == 0)
+			visit(context, file->bytes, file->used);
+	}
 }
 
 static int64_t
@@ -191,7 +207,16 @@ fake_read(void *self, const struct disk_place *place, void *bytes)
 static int
 fake_put(void *self, const struct disk_place *place, const void *bytes)
 {
-	memcpy(file_written(self, place)->bytes + place->offset, bytes, place->size);
+	struct disk_fake *d = self;
+	const struct disk_write write = {.place = *place, .bytes = bytes};
+	if (d->steps_left == 0) {
+		if (d->step_tears)
+			write_torn(d, &write);
+		d->step_tears = false;
+		return -EIO;
+	}
+	d->steps_left--;
+	write_whole(d, &write);
 	return 0;
 }
 
@@ -209,20 +234,21 @@ disk_fake_open(struct disk_fake *d, const struct disk_fake_options *options)
 {
 	memset(d, 0, sizeof(*d));
 	d->options = *options;
+	d->steps_left = UINT64_MAX;
 	random_init(&d->random, options->seed, 0x6469736b);
 	d->disk = (struct disk){
 	    .self = d,
 	    .depth = DEPTH,
+	    .parity = options->parity,
 	    .write = fake_write,
 	    .make = fake_make,
-	    .has = fake_has,
-	    .remove = fake_remove,
 	    .open = fake_open,
 	    .size = fake_size,
 	    .used = fake_used,
 	    .read = fake_read,
 	    .put = fake_put,
 	    .settle = fake_settle,
+	    .peers_read = fake_peers_read,
 	};
 }
 

@@ -23,6 +23,7 @@ struct disk_fake_options {
 	uint64_t size_max;	 /* bytes of all files: beyond, the disk is full; 0: never */
 	uint32_t failing_ppm;	 /* writes that fail, which may be there in parts */
 	uint32_t misplacing_ppm; /* writes that land in another place, and say that all is well */
+	bool parity;		 /* as in struct disk */
 };
 
 struct disk_fake_file {
@@ -50,6 +51,10 @@ struct disk_fake {
 	uint64_t misplaced; /* writes, for tests that want to know */
 	uint64_t torn;	    /* by crashes */
 	uint64_t read;	    /* bytes */
+	uint64_t
+	    steps_left; /* calls of make() and put() that succeed; later ones fail, as in a crash */
+	bool step_tears;	      /* the first put() that fails is written in part */
+	const struct disk_fake *peer; /* whose files peers_read() shows; may be NULL */
 };
 
 /* The files are empty. It must not move in memory afterwards. */

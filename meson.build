@@ -90,7 +90,8 @@ cpu_source = files('lcore/launch_cpu.c')
 oskr_kv = executable('oskr-kv', kv_sources, cpu_source, include_directories: root_inc,
   link_with: [lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: client_deps, install: true)
-oskr_data = executable('oskr-data', 'lcore/oskr_data.c', 'lcore/data_look.c', disk_sources, cpu_source,
+oskr_data = executable('oskr-data', 'lcore/oskr_data.c', 'lcore/data_look.c', directory_sources,
+  disk_sources, cpu_source,
   include_directories: root_inc, link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: [dependency('threads'), imb_dep, secp_dep, crypto_ssl_dep, math_dep], install: true)
 oskr_sim = executable('oskr-sim', sim_main_source, cpu_source, include_directories: root_inc,

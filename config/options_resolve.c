@@ -461,8 +461,9 @@ resolve_auth(
 }
 
 enum {
-	LISTEN_CLIENTS = 256, /* slots: operations of so many connections at a time */
-	LISTEN_APP_MEMORY_MIB = 256,
+	LISTEN_CLIENTS = 256,	     /* slots: operations of so many connections at a time */
+	LISTEN_APP_MEMORY_MIB = 256, /* of a process: a replaced host must match its peers */
+	LISTEN_APP_MEMORY_MIB_CLUSTER = 300, /* two million small keys */
 	/* Large values fill the log's slots: fewer of them, and still far more than a window. */
 	LISTEN_CHECKPOINT_INTERVAL = 32,
 };
@@ -515,7 +516,9 @@ resolve_listen(
 	if (!options_given(options, OPTION_CLIENTS) && program->program == PROGRAM_CLUSTER)
 		options->clients = LISTEN_CLIENTS;
 	if (!options_given(options, OPTION_APP_MEMORY))
-		options->app_memory_mib = LISTEN_APP_MEMORY_MIB;
+		options->app_memory_mib = program->program == PROGRAM_CLUSTER
+					      ? LISTEN_APP_MEMORY_MIB_CLUSTER
+					      : LISTEN_APP_MEMORY_MIB;
 	if (!options_given(options, OPTION_CHECKPOINT_INTERVAL))
 		options->checkpoint_interval = LISTEN_CHECKPOINT_INTERVAL;
 	options->warm_ns = 0;

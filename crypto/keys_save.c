@@ -73,6 +73,8 @@ file_write(const char *path, mode_t mode, const char *bytes, size_t size)
 	if (file < 0)
 		return -errno;
 	int status = bytes_write(file, bytes, size);
+	if (status == 0 && fsync(file) != 0)
+		status = -errno;
 	if (close(file) != 0 && status == 0)
 		status = -errno;
 	if (status == 0 && rename(draft, path) != 0)

@@ -328,6 +328,9 @@ check_data()
 		bad disk "$folder is in memory: a power cut takes it" "name a folder on a disk"
 	elif [[ $kind == nfs* || $kind == smb* || $kind == cifs ]]; then
 		bad disk "$folder is another machine's ($kind)" "name a folder on a local disk"
+	elif [[ $kind == btrfs || $kind == zfs || $kind == bcachefs ]]; then
+		poor disk "$kind may copy on write: if others fill it, writes can fail in allocated files" \
+			"keep free space there, or name a folder on ext4 or XFS"
 	elif ! is_direct "$folder"; then
 		poor disk "$kind cannot O_DIRECT: writes go through the page cache, and take longer" \
 			"name a folder on ext4 or XFS"

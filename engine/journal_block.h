@@ -74,6 +74,14 @@ journal_record_space(uint64_t size)
 	return sizeof(struct journal_record_header) + (size + 7) / 8 * 8;
 }
 
+/* Whose block it says it is, in the directory with this id. */
+static inline struct journal_owner
+journal_block_owner(const struct journal_header *header, uint64_t id)
+{
+	return (struct journal_owner){
+	    id, header->cluster, header->life, header->replica, header->protocol};
+}
+
 /* The id in the blocks of this owner's journal `name`: a directory has several. */
 uint64_t journal_id(const struct journal_owner *owner, const char *name);
 

@@ -6,8 +6,6 @@
 
 #include "engine/phases.h"
 
-enum { REMEMBERED_SINCE = 2 }; /* the oldest MESSAGE_VERSION that shard_remember() reads */
-
 /* What one message asked of the prover, while its burst is being screened. */
 struct screened {
 	const struct message *message;
@@ -431,35 +429,11 @@ message_screen(struct shard *s, uint32_t machine, const struct message *m)
 	return s->config.machine->screen(s->machines[machine], m, s->claims);
 }
 
-/*
- * What a journal has may be of the release before, and reads like today's: whoever raises
- * MESSAGE_VERSION and changes a message that is kept raises REMEMBERED_SINCE, too. The header is
- * copied, for it is to say today's version.
- */
-static bool
-remembered_parse(const struct shard *s, const uint8_t *bytes, uint32_t size,
-    struct message_header *header, struct message *m)
-{
-	if (size < sizeof(*header))
-		return false;
-	memcpy(header, bytes, sizeof(*header));
-	if (header->version < REMEMBERED_SINCE || header->version > MESSAGE_VERSION)
-		return false;
-	header->version = MESSAGE_VERSION;
-	/* Of the bytes it reads the header alone. */
-	if (message_parse(&s->scope, (const uint8_t *)header, size, m) != PARSE_OK)
-		return false;
-	m->body = bytes + sizeof(*header);
-	m->proof = m->body + m->body_size;
-	return true;
-}
-
 bool
 shard_remember(struct shard *s, const uint8_t *bytes, uint32_t size)
 {
-	struct message_header header;
 	struct message m;
-	if (!remembered_parse(s, bytes, size, &header, &m))
+	if (message_parse(&s->scope, bytes, size, &m) != PARSE_OK)
 		return false;
 	uint32_t machine = machine_of(s, &m);
 	if (machine >= s->config.machines_count || !room_for_step(s))

@@ -492,6 +492,15 @@ nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
 }
 
 static bool
+disks_ready(struct cluster *c, char *error)
+{
+	bool ready = data_ready(&c->data, c->options, &c->plan, error);
+	for (uint16_t i = 0; ready && i < c->replicas_count; i++)
+		ready = data_prepare(&c->data, i, &c->nodes[i].replica->archive, error);
+	return ready;
+}
+
+static bool
 memory_suffices(const struct cluster *c, char *error)
 {
 	uint64_t lost = 0;
@@ -749,7 +758,7 @@ cluster_open(struct cluster *c, const struct cluster_config *config, char *error
 		return false;
 	}
 	if (!nodes_open(c, config, error) || !memory_suffices(c, error) ||
-	    (c->options->data != NULL && !data_ready(&c->data, c->options, &c->plan, error)))
+	    (c->options->data != NULL && !disks_ready(c, error)))
 		return false;
 	struct control_config control = {
 	    .nodes = c->nodes,

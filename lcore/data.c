@@ -13,19 +13,13 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "engine/app_file.h"
 #include "engine/archive_size.h"
+#include "lcore/data_interval.h"
+#include "lcore/data_orphans.h"
 #include "lcore/disk.h"
 
-enum {
-	DATA_VERSION = 1,
-	TEXT_SIZE = 2048,
-	PATH_SIZE = 4096,
-	TERMS_MAX = 16,
-	FOLDER_MODE = 0700,
-	FILE_MODE = 0600,
-};
-
-#define fail(error, ...) (snprintf((error), DATA_ERROR_SIZE, __VA_ARGS__), false)
+enum { FOLDER_MODE = 0700 };
 
 /* What is laid out in memory, and so on disk, by an option's value. */
 struct term {
@@ -35,23 +29,48 @@ struct term {
 	uint64_t number;
 };
 
+static void
+default_take(struct options *options, enum option_id option, uint32_t *field, uint64_t recorded)
+{
+	if (recorded == 0 || options_given(options, option))
+		return;
+	*field = (uint32_t)recorded;
+	options->given |= (option_mask)1 << option;
+}
+
+/* What is wrong with the manifest is reported by data_fits(). */
+void
+data_defaults(struct options *options)
+{
+	char error[DATA_ERROR_SIZE];
+	struct manifest m;
+	if (options->data == NULL || manifest_read(&m, options->data, error) != MANIFEST_READ)
+		return;
+	uint64_t memory = manifest_number(&m, "app-memory");
+	uint64_t interval = manifest_number(&m, "checkpoint-interval");
+	if (memory <= LIMIT_APP_MEMORY_MIB)
+		default_take(options, OPTION_APP_MEMORY, &options->app_memory_mib, memory);
+	if (interval <= LIMIT_CHECKPOINT_INTERVAL)
+		default_take(
+		    options, OPTION_CHECKPOINT_INTERVAL, &options->checkpoint_interval, interval);
+}
+
 bool
 data_open(struct data *d, const char *folder, char *error)
 {
-	char path[PATH_SIZE];
 	*d = (struct data){.folder = folder, .file = -1};
-	if (snprintf(path, sizeof(path), "%s/cluster", folder) >= (int)sizeof(path))
-		return fail(error, "--data: the folder's name is too long");
+	if (strlen(folder) >= DATA_PATH_SIZE - JOURNAL_NAME_SIZE)
+		return data_fail(error, "--data: the folder's name is too long");
 	if (mkdir(folder, FOLDER_MODE) != 0 && errno != EEXIST)
-		return fail(error, "--data %.160s: %s: name a folder in one that exists", folder,
-		    strerror(errno));
-	d->file = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, FILE_MODE);
+		return data_fail(error, "--data %.160s: %s: name a folder in one that exists",
+		    folder, strerror(errno));
+	d->file = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (d->file < 0)
-		return fail(error, "--data %.160s: %s", path, strerror(errno));
+		return data_fail(error, "--data %.160s: %s", folder, strerror(errno));
 	if (flock(d->file, LOCK_EX | LOCK_NB) == 0)
 		return true;
 	data_close(d);
-	return fail(error,
+	return data_fail(error,
 	    "--data %.160s: another process uses it: end that first, or name another folder",
 	    folder);
 }
@@ -64,67 +83,18 @@ data_close(struct data *d)
 	d->file = -1;
 }
 
-/* A folder's new names are safe once it is. */
+/* Of a file or folder, relative to DIR. A parent that may not be read is synced with all else. */
 static bool
-folder_sync(const char *path)
+name_sync(const struct data *d, const char *name, char *error)
 {
-	int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (folder < 0)
-		return false;
-	bool done = fsync(folder) == 0;
-	close(folder);
-	return done;
-}
-
-/* Writes the terms as lines; returns the size. */
-static size_t
-terms_write(const struct term *terms, size_t count, char *text)
-{
-	size_t size = (size_t)snprintf(text, TEXT_SIZE, "oskr-data %d\n", DATA_VERSION);
-	for (size_t i = 0; i < count && size < TEXT_SIZE; i++) {
-		const struct term *t = &terms[i];
-		if (t->text != NULL)
-			size += (size_t)snprintf(
-			    text + size, TEXT_SIZE - size, "%s %s\n", t->name, t->text);
-		else
-			size += (size_t)snprintf(
-			    text + size, TEXT_SIZE - size, "%s %lu\n", t->name, t->number);
-	}
-	check(size < TEXT_SIZE);
-	return size;
-}
-
-/* The first line in which the two differ; its end is cut off in `was`. */
-static bool
-terms_compare(
-    const struct data *d, const struct term *terms, char *was, const char *now, char *error)
-{
-	size_t line = 0;
-	while (*was != '\0' && *now != '\0') {
-		size_t was_size = strcspn(was, "\n");
-		size_t now_size = strcspn(now, "\n");
-		if (was_size != now_size || memcmp(was, now, was_size) != 0) {
-			was[was_size] = '\0';
-			if (line == 0)
-				return fail(error,
-				    "--data %.120s: it is of another release (\"%.40s\"), which "
-				    "alone "
-				    "can read it",
-				    d->folder, was);
-			return fail(error,
-			    "--data %.100s: it was written with \"%.40s\", not \"%.*s\": give the "
-			    "same %s, or another folder",
-			    d->folder, was, (int)(now_size < 40 ? now_size : 40), now,
-			    terms[line - 1].option);
-		}
-		was += was_size + (was[was_size] == '\n');
-		now += now_size + (now[now_size] == '\n');
-		line++;
-	}
-	if (*was == *now)
-		return true;
-	return fail(error,
-	    "--data %.160s/cluster: it is damaged: restore it, or name another folder", d->folder);
+	int file = openat(d->file, name, O_RDONLY | O_CLOEXEC);
+	bool done =
+	    (file >= 0 && fsync(file) == 0) || (strcmp(name, "..") == 0 && syncfs(d->file) == 0);
+	int number = errno;
+	if (file >= 0)
+		close(file);
+	return done ||
+	       data_fail(error, "--data %.160s/%.20s: %s", d->folder, name, strerror(number));
 }
 
 /* In the order of the file; those of a process of its own come last. Returns how many. */
@@ -148,6 +118,11 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 	    {"operation-size", "--workload", NULL, p->request_size_max},
 	    {"result-size", "--workload", NULL, p->result_size_max},
 	    {"batch-size", "--batch", NULL, p->batch_size_max},
+	    /* Format 1 has none of the following. */
+	    {"checkpoint-interval", "--checkpoint-interval", NULL, p->checkpoint_interval},
+	    {"app-version", "version of --app", NULL, app_file_module()->version},
+	    {"state-size", "--app and sizes", NULL, executor_region_size(&plan->executor)},
+	    {"protocol", "release", NULL, p->protocol},
 	};
 	const struct term own[] = {
 	    {"life", "--life", NULL, member->life},
@@ -158,7 +133,7 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 	const struct term sequencers = {
 	    "sequencers", apart ? "cluster file" : "--sequencers", NULL, options->sequencers};
 	enum { COMMON = sizeof(common) / sizeof(common[0]), OWN = sizeof(own) / sizeof(own[0]) };
-	static_assert(COMMON + OWN + 1 <= TERMS_MAX, "all of them");
+	static_assert(COMMON + OWN + 1 <= MANIFEST_TERMS_MAX, "all of them");
 	memcpy(terms, common, sizeof(common));
 	memcpy(terms + COMMON, own, sizeof(own));
 	uint32_t count = apart ? COMMON + OWN : COMMON;
@@ -167,106 +142,128 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 	return count;
 }
 
-/* "id NUMBER\n" ends the file, which is cut off before it. */
+/* A term that the manifest lacks is taken from this start. */
 static bool
-id_take(struct data *d, char *text)
+terms_compare(
+    const struct data *d, const struct options *options, const struct plan *plan, char *error)
 {
-	char *line = strstr(text, "\nid ");
-	char *end;
-	if (line == NULL)
-		return false;
-	d->id = strtoull(line + 4, &end, 16);
-	line[1] = '\0';
-	return strcmp(end, "\n") == 0 && d->id != 0;
+	struct term terms[MANIFEST_TERMS_MAX];
+	struct manifest now = {0};
+	uint32_t count = terms_fill(terms, d, options, plan);
+	bool apart = manifest_text(&d->manifest, "life") != NULL;
+	if (manifest_text(&d->manifest, "mode") != NULL && apart != (d->member.life != 0))
+		return data_fail(error,
+		    "--data %.160s: it was written with %s: start that, or name another folder",
+		    d->folder, apart ? "oskr-replica" : "oskr-cluster");
+	for (uint32_t i = 0; i < count; i++) {
+		const char *name = terms[i].name;
+		const char *was = manifest_text(&d->manifest, name);
+		manifest_add(&now, name, terms[i].text, terms[i].number);
+		if (was != NULL && strcmp(was, now.terms[i].value) != 0)
+			return data_fail(error,
+			    "--data %.80s: it was written with \"%s %.24s\", not \"%s %.24s\": "
+			    "give the same %s, or another folder",
+			    d->folder, name, was, name, now.terms[i].value, terms[i].option);
+	}
+	return true;
+}
+
+static bool
+is_same_folder(const struct data *d, const char *path)
+{
+	struct stat own;
+	struct stat other;
+	return path != NULL && fstat(d->file, &own) == 0 && stat(path, &other) == 0 &&
+	       own.st_dev == other.st_dev && own.st_ino == other.st_ino;
+}
+
+/* Has a start of this format recorded its options? */
+static bool
+is_current(const struct data *d)
+{
+	return manifest_text(&d->manifest, "checkpoint-interval") != NULL;
 }
 
 bool
 data_fits(struct data *d, const struct options *options, const struct plan *plan, char *error)
 {
-	char now[TEXT_SIZE];
-	char was[TEXT_SIZE];
-	struct term terms[TERMS_MAX];
-	(void)terms_write(terms, terms_fill(terms, d, options, plan), now);
-	ssize_t found = pread(d->file, was, sizeof(was) - 1, 0);
-	if (found < 0)
-		return fail(error, "--data %.160s/cluster: %s", d->folder, strerror(errno));
-	was[found] = '\0';
-	if (found == 0) {
-		d->made = true;
-		return getrandom(&d->id, sizeof(d->id), 0) == sizeof(d->id) ||
-		       fail(error, "the system gives no random bytes");
-	}
-	if (!id_take(d, was))
-		return fail(error,
-		    "--data %.160s/cluster: it is damaged: restore it, or name another folder",
-		    d->folder);
-	return terms_compare(d, terms, was, now, error);
+	struct manifest *m = &d->manifest;
+	if (is_same_folder(d, options->serve))
+		return data_fail(error,
+		    "--serve and --data both name %.160s: give each its own folder", d->folder);
+	if (manifest_read(m, d->folder, error) != MANIFEST_READ)
+		return false;
+	d->made = m->format == 0;
+	if (!d->made)
+		return terms_compare(d, options, plan, error) &&
+		       (is_current(d) || data_interval_fits(d, plan, error));
+	if (getrandom(&m->id, sizeof(m->id), 0) != sizeof(m->id))
+		return data_fail(error, "the system gives no random bytes");
+	return orphans_remove(d->folder, error);
 }
 
+/* The names are synced at every start: the one before may have been killed just short of that. */
 bool
 data_ready(struct data *d, const struct options *options, const struct plan *plan, char *error)
 {
-	char text[TEXT_SIZE + 32];
-	char path[PATH_SIZE];
-	char draft[PATH_SIZE];
-	struct term terms[TERMS_MAX];
-	if (!d->made)
+	struct term terms[MANIFEST_TERMS_MAX];
+	if (!name_sync(d, ".", error))
+		return false;
+	if (is_current(d))
 		return true;
-	size_t size = terms_write(terms, terms_fill(terms, d, options, plan), text);
-	size += (size_t)snprintf(text + size, sizeof(text) - size, "id %lx\n", d->id);
-	(void)snprintf(path, sizeof(path), "%s/cluster", d->folder);
-	int draft_size = snprintf(draft, sizeof(draft), "%s/cluster.new", d->folder);
-	int file = draft_size < (int)sizeof(draft)
-		       ? open(draft, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, FILE_MODE)
-		       : -1;
-	/* Whole or not at all; the lock goes over to the new file. */
-	if (file >= 0 && flock(file, LOCK_EX | LOCK_NB) == 0 &&
-	    write(file, text, size) == (ssize_t)size && fsync(file) == 0 &&
-	    rename(draft, path) == 0 && folder_sync(d->folder)) {
-		close(d->file);
-		d->file = file;
-		d->made = false;
-		return true;
+	uint32_t count = terms_fill(terms, d, options, plan);
+	manifest_init(&d->manifest, d->manifest.id);
+	for (uint32_t i = 0; i < count; i++)
+		manifest_add(&d->manifest, terms[i].name, terms[i].text, terms[i].number);
+	d->made = false;
+	return name_sync(d, "..", error) && manifest_write(&d->manifest, d->folder, error);
+}
+
+bool
+data_prepare(const struct data *d, uint16_t replica, struct archive *archive, char *error)
+{
+	char why[ARCHIVE_ERROR_SIZE];
+	check(is_current(d));
+	return archive_prepare(archive, why) ||
+	       data_fail(error, "--data %.100s/replica-%u/%.120s", d->folder, replica, why);
+}
+
+/* Release 0.2.0 did not sync keys: a power cut left them empty. */
+static bool
+key_provide(const struct data *d, uint32_t node, struct key_pair *pair, char *error)
+{
+	char path[DATA_PATH_SIZE];
+	char said[KEYS_ERROR_SIZE];
+	struct stat status;
+	(void)snprintf(path, sizeof(path), "%s/node-%u.pem", d->folder, node);
+	if (stat(path, &status) == 0 ? status.st_size > 0 : errno != ENOENT) {
+		if (keys_load_secret(path, pair, said) != 0)
+			return data_fail(error, "--data: %.200s", said);
+		return is_current(d) || name_sync(d, path + strlen(d->folder) + 1, error);
 	}
-	int number = errno;
-	if (file >= 0)
-		close(file);
-	return fail(error, "--data %.160s: %s", path, strerror(number));
+	if (keys_generate(pair) != 0)
+		return data_fail(error, "the system gives no random bytes for keys");
+	return keys_save_secret(path, pair, said) == 0 || data_fail(error, "--data: %.200s", said);
 }
 
 bool
 data_keys(struct data *d, struct key_pair *pairs, uint32_t count, char *error)
 {
-	char path[PATH_SIZE];
-	char said[KEYS_ERROR_SIZE];
 	for (uint32_t i = 0; i < count; i++) {
-		if (snprintf(path, sizeof(path), "%s/node-%u.pem", d->folder, i) >=
-		    (int)sizeof(path))
-			return fail(error, "--data: the folder's name is too long");
-		int result = 0;
-		if (access(path, F_OK) == 0) {
-			result = keys_load_secret(path, &pairs[i], said);
-		} else if (keys_generate(&pairs[i]) != 0) {
-			return fail(error, "the system gives no random bytes for keys");
-		} else {
-			result = keys_save_secret(path, &pairs[i], said);
-		}
-		if (result != 0)
-			return fail(error, "--data: %.200s", said);
+		if (!key_provide(d, i, &pairs[i], error))
+			return false;
 	}
-	return folder_sync(d->folder) ||
-	       fail(error, "--data %.160s: %s", d->folder, strerror(errno));
+	return true;
 }
 
-/* The folder of a replica, which is there then. */
+/* The folder of a replica, which is there then. data_ready() syncs its name. */
 static bool
-replica_folder(const struct data *d, uint16_t replica, char path[PATH_SIZE], char *error)
+replica_folder(const struct data *d, uint16_t replica, char path[DATA_PATH_SIZE], char *error)
 {
-	if (snprintf(path, PATH_SIZE, "%s/replica-%u", d->folder, replica) >= PATH_SIZE)
-		return fail(error, "--data: the folder's name is too long");
-	if (mkdir(path, FOLDER_MODE) == 0 ? folder_sync(d->folder) : errno == EEXIST)
+	(void)snprintf(path, DATA_PATH_SIZE, "%s/replica-%u", d->folder, replica);
+	if (mkdir(path, FOLDER_MODE) == 0 || errno == EEXIST)
 		return true;
-	return fail(error, "--data %.160s: %s", path, strerror(errno));
+	return data_fail(error, "--data %.160s: %s", path, strerror(errno));
 }
 
 /* All of it is taken at the first start: a line now is better than one in the midst of that. */
@@ -284,7 +281,7 @@ room_look(
 	uint64_t free = (uint64_t)disk.f_bavail * disk.f_frsize;
 	if (free >= need)
 		return true;
-	return fail(error,
+	return data_fail(error,
 	    "--data %.100s: it takes %lu MiB, and its disk has %lu MiB free: give a smaller "
 	    "--app-memory, or a folder elsewhere",
 	    path, need >> 20, free >> 20);
@@ -294,7 +291,7 @@ struct disk *
 data_disk(struct data *d, const struct plan *plan, uint16_t replica, struct archive_config *archive,
     char *error)
 {
-	char path[PATH_SIZE];
+	char path[DATA_PATH_SIZE];
 	if (!replica_folder(d, replica, path, error))
 		return NULL;
 	if (d->made && !room_look(d, plan, replica, path, error))
@@ -303,7 +300,7 @@ data_disk(struct data *d, const struct plan *plan, uint16_t replica, struct arch
 	*archive = plan->archive;
 	archive->disk = disk;
 	archive->owner = (struct journal_owner){
-	    .id = d->id,
+	    .id = d->manifest.id,
 	    .cluster = plan->protocol.cluster,
 	    .life = d->member.life != 0 ? d->member.life : 1,
 	    .replica = replica,

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Reads the folder of one replica's data for oskr-data, as its start would, and changes
+ * Reads the folder of one replica's data for oskr-data, with the code of a start, and changes
  * nothing. No DPDK.
  */
 #ifndef OSKR_LCORE_DATA_LOOK_H
 #define OSKR_LCORE_DATA_LOOK_H
 
 #include "engine/disk.h"
+#include "lcore/data_manifest.h"
 
 enum data_act {
 	DATA_VERIFY,  /* a line for each journal */
@@ -17,11 +18,19 @@ enum data_act {
 
 enum data_state {
 	DATA_WHOLE,
-	DATA_DAMAGED,
+	DATA_DAMAGED,	 /* the replica has lost its memory */
+	DATA_REFUSED,	 /* it does not start even so */
 	DATA_UNREADABLE, /* no replica's data, or of a later release; a line on stderr says it */
 };
 
-/* Prints to stdout; each line begins with `name`, or is below one that does. */
-enum data_state data_look(const struct disk *disk, const char *name, enum data_act act);
+struct data_subject {
+	const struct disk *disk;
+	const char *name;		 /* each line begins with it */
+	const struct manifest *manifest; /* format 0: unknown, so any owner is right */
+	uint16_t replica;		 /* whose data it must be */
+};
+
+/* Prints to stdout. */
+enum data_state data_look(const struct data_subject *subject, enum data_act act);
 
 #endif

@@ -43,6 +43,11 @@ guests_cluster(const struct cluster *c, const struct key_pair *pairs)
 static bool
 folder_take(const char *folder, char *error)
 {
+	struct manifest manifest;
+	(void)manifest_read(&manifest, folder, error);
+	if (manifest.format != 0)
+		return fail(
+		    error, "--serve %.160s: it is a data directory: name another folder", folder);
 	if (mkdir(folder, 0755) != 0 && errno != EEXIST)
 		return fail(error, "--serve %.160s: %s; name a folder in one that exists", folder,
 		    strerror(errno));

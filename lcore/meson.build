@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # Folders as disks: threads, but no DPDK.
 disk_sources = files('disk.c', 'disk_files.c', 'process_lock.c')
-lcore_sources = files(
+directory_sources = files('data_manifest.c', 'data_orphans.c')
+lcore_sources = directory_sources + files(
   'buffer.c',
   'cluster.c',
   'control.c',
   'counts.c',
   'crash.c',
   'data.c',
+  'data_interval.c',
   'data_lost.c',
   'device.c', 'device_flow.c', 'device_plug.c', 'driver.c',
   'endpoint.c',

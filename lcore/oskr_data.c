@@ -10,21 +10,24 @@
 #include <sys/stat.h>
 
 #include "config/limits.h"
+#include "crypto/keys.h"
 #include "lcore/data_look.h"
+#include "lcore/data_orphans.h"
 #include "lcore/disk.h"
 #include "oskr_version.h"
 
-enum { PATH_SIZE = 4096, STATUS_FAILED = 2 };
+enum { STATUS_DAMAGED = 1, STATUS_FAILED = 2 };
 
 static const char usage[] =
-    "Usage: oskr-data verify|list|explain DIR\n"
+    "Usage: oskr-data verify|list|explain|recover DIR\n"
     "\n"
-    "Looks at what replicas have on disk, and changes nothing. DIR is what --data named, or\n"
-    "the folder of one replica in it. No replica may be running on it.\n"
+    "Looks at what replicas have on disk. DIR is what --data named, or the folder of one\n"
+    "replica in it. No replica may be running on it. Only recover changes anything.\n"
     "\n"
-    "  verify    read all of it: is every record there, do the pages give the snapshot's root?\n"
+    "  verify    open it as a start does: manifest, keys, every record, the snapshot's root\n"
     "  list      a line for each record: messages, and pages of snapshots\n"
     "  explain   whose it is, what a start will find, and what to do where something is damaged\n"
+    "  recover   replace a lost or damaged DIR/cluster; then start with the former options\n"
     "  -h, --help\n"
     "  --version\n"
     "\n"
@@ -32,37 +35,130 @@ static const char usage[] =
 
 static const char *const acts[DATA_ACTS_COUNT] = {"verify", "list", "explain"};
 
-static int
-folder_look(const char *folder, enum data_act act)
+static const int statuses[] = {
+    [DATA_WHOLE] = EXIT_SUCCESS,
+    [DATA_DAMAGED] = STATUS_DAMAGED,
+    [DATA_REFUSED] = STATUS_DAMAGED,
+    [DATA_UNREADABLE] = STATUS_FAILED,
+};
+
+static enum data_state
+folder_look(struct data_subject subject, enum data_act act)
 {
 	char error[DISK_ERROR_SIZE];
-	struct disk *disk = disk_open_read(folder, error);
+	struct disk *disk = disk_open_read(subject.name, error);
 	if (disk == NULL) {
 		fprintf(stderr, "oskr-data: %s\n", error);
-		return STATUS_FAILED;
+		return DATA_UNREADABLE;
 	}
-	enum data_state state = data_look(disk, folder, act);
+	subject.disk = disk;
+	enum data_state state = data_look(&subject, act);
 	disk_close(disk);
-	return state == DATA_UNREADABLE ? STATUS_FAILED : (int)state;
+	return state;
+}
+
+/* Bit i: the folder of replica i is there. */
+static uint64_t
+replicas_present(const char *folder)
+{
+	struct stat status;
+	char path[DATA_PATH_SIZE];
+	uint64_t present = 0;
+	for (uint32_t i = 0; i < LIMIT_REPLICAS; i++) {
+		(void)snprintf(path, sizeof(path), "%s/replica-%u", folder, i);
+		present |= (uint64_t)(stat(path, &status) == 0) << i;
+	}
+	return present;
+}
+
+static enum data_state
+replicas_look(const char *folder, const struct manifest *m, enum data_act act)
+{
+	char path[DATA_PATH_SIZE];
+	uint64_t present = replicas_present(folder);
+	uint64_t count = manifest_number(m, "replicas");
+	bool apart = manifest_text(m, "replica") != NULL;
+	enum data_state worst = DATA_WHOLE;
+	uint32_t lost = 0;
+	for (uint32_t i = 0; i < LIMIT_REPLICAS; i++) {
+		bool there = (present >> i & 1) != 0;
+		bool own = apart ? i == manifest_number(m, "replica") : i < count;
+		if (count > 0 ? !own : !there)
+			continue;
+		(void)snprintf(path, sizeof(path), "%s/replica-%u", folder, i);
+		const struct data_subject subject = {
+		    .name = path, .manifest = m, .replica = (uint16_t)i};
+		enum data_state state = there ? folder_look(subject, act) : DATA_DAMAGED;
+		if (!there)
+			printf("%s: DAMAGED: it is missing\n", path);
+		worst = state > worst ? state : worst;
+		lost += state == DATA_DAMAGED;
+	}
+	if (count > 1 && lost > manifest_number(m, "faults"))
+		printf("%s: too many replicas are damaged for a start: restore a backup\n", folder);
+	return worst;
+}
+
+/* A start replaces a key that is missing or empty. */
+static bool
+keys_are_whole(const char *folder)
+{
+	char path[DATA_PATH_SIZE];
+	char error[KEYS_ERROR_SIZE];
+	struct key_pair pair;
+	struct stat status;
+	for (uint32_t i = 0;; i++) {
+		(void)snprintf(path, sizeof(path), "%s/node-%u.pem", folder, i);
+		if (stat(path, &status) != 0)
+			return true;
+		if (status.st_size > 0 && keys_load_secret(path, &pair, error) != 0) {
+			printf("%s: DAMAGED: %s\n", folder, error);
+			return false;
+		}
+	}
+}
+
+static enum data_state
+all_look(const char *folder, enum data_act act)
+{
+	static const struct manifest unknown;
+	char error[DATA_ERROR_SIZE];
+	struct manifest m;
+	enum manifest_result result = manifest_read(&m, folder, error);
+	if (result == MANIFEST_UNUSABLE) {
+		fprintf(stderr, "oskr-data: %s\n", error);
+		return DATA_UNREADABLE;
+	}
+	if (m.format == 0 && replicas_present(folder) == 0)
+		return folder_look(
+		    (struct data_subject){.name = folder, .manifest = &unknown}, act);
+	if (act == DATA_LIST)
+		return replicas_look(folder, &unknown, act);
+	if (result == MANIFEST_DAMAGED || (m.format == 0 && !orphans_are_empty(folder, error))) {
+		printf("%s: DAMAGED: %s\n", folder, error);
+	} else if (m.format == 0) {
+		printf("%s: whole: no data yet, its first start was interrupted\n", folder);
+		return DATA_WHOLE;
+	} else if (keys_are_whole(folder)) {
+		return replicas_look(folder, &m, act);
+	}
+	enum data_state state = replicas_look(folder, &unknown, DATA_VERIFY);
+	return state > DATA_REFUSED ? state : DATA_REFUSED;
 }
 
 static int
-all_look(const char *folder, enum data_act act)
+recover(const char *folder)
 {
-	struct stat status;
-	char path[PATH_SIZE];
-	int worst = 0;
-	uint32_t found = 0;
-	for (uint32_t i = 0; i < LIMIT_REPLICAS; i++) {
-		if (snprintf(path, sizeof(path), "%s/replica-%u", folder, i) >= (int)sizeof(path))
-			break;
-		if (stat(path, &status) != 0)
-			continue;
-		int result = folder_look(path, act);
-		worst = result > worst ? result : worst;
-		found++;
+	char error[DATA_ERROR_SIZE];
+	if (!orphans_adopt(folder, error)) {
+		fprintf(stderr, "oskr-data: %s\n", error);
+		return STATUS_FAILED;
 	}
-	return found > 0 ? worst : folder_look(folder, act);
+	printf(
+	    "%s/cluster is replaced. The next start records its options and cannot check them all: "
+	    "copy the folder, then start with exactly the former options\n",
+	    folder);
+	return EXIT_SUCCESS;
 }
 
 int
@@ -74,10 +170,13 @@ main(int argc, char **argv)
 	}
 	if (argc == 2 && strcmp(argv[1], "--version") == 0)
 		return puts("oskr-data " OSKR_VERSION) < 0 ? STATUS_FAILED : EXIT_SUCCESS;
+	if (argc == 3 && strcmp(argv[1], "recover") == 0)
+		return recover(argv[2]);
 	for (uint32_t i = 0; argc == 3 && i < DATA_ACTS_COUNT; i++) {
 		if (strcmp(argv[1], acts[i]) == 0)
-			return all_look(argv[2], (enum data_act)i);
+			return statuses[all_look(argv[2], (enum data_act)i)];
 	}
-	fprintf(stderr, "oskr-data: say verify, list or explain, and one folder (-h explains)\n");
+	fprintf(stderr,
+	    "oskr-data: say verify, list, explain or recover, and one folder (-h explains)\n");
 	return STATUS_FAILED;
 }

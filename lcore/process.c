@@ -385,6 +385,14 @@ disk_start(struct process *p, struct archive_config *archive, char *error)
 	return p->options.data == NULL || c->disks[self] != NULL;
 }
 
+static bool
+disk_ready(struct process *p, char *error)
+{
+	struct cluster *c = &p->cluster;
+	return data_ready(&c->data, &p->options, &c->plan, error) &&
+	       data_prepare(&c->data, c->data.member.replica, &c->nodes[0].replica->archive, error);
+}
+
 /* The caller erases it. */
 static struct crypto_config
 node_crypto(struct cluster *c, const struct process_keys *keys)
@@ -646,8 +654,7 @@ process_open(struct process *p, const struct process_config *config, char *error
 	/* From now on it is the node's, or nobody's. */
 	if (own == NULL)
 		workload_close(workload);
-	opened = opened && (p->options.data == NULL ||
-			       data_ready(&p->cluster.data, &p->options, &p->cluster.plan, error));
+	opened = opened && (p->options.data == NULL || disk_ready(p, error));
 	if (opened) {
 		control_start(p, config);
 		path_say(p);

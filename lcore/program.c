@@ -12,6 +12,7 @@
 
 #include "engine/app_file.h"
 #include "engine/workload_own.h"
+#include "lcore/data.h"
 #include "lcore/report.h"
 #include "lcore/signals.h"
 #include "oskr_version.h"
@@ -121,6 +122,7 @@ program_options(struct program_state *p, int argc, char **argv)
 		options_print_version(stdout, &p->description);
 		return EXIT_SUCCESS;
 	case OPTIONS_RUN:
+		data_defaults(&p->options);
 		if (file_read(p, &error) == 0 &&
 		    options_resolve(&p->options, &p->description, &error) == 0)
 			break;

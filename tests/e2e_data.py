@@ -43,9 +43,9 @@ def bytes_of(folder: str) -> dict[str, bytes]:
 
 def whole(folder: str, replica: str) -> None:
     before = bytes_of(replica)
-    run(["verify", folder], 0, ["journal: whole: 21 messages", "snapshot: whole: checkpoint 4"])
-    run(["verify", replica], 0, ["journal: whole: 21 messages"])
-    run(["explain", folder], 0, ["replica 2, pbft", "format 1", "goes on"])
+    run(["verify", replica], 0, ["journal: whole: 21 messages", "snapshot: whole: checkpoint 4"])
+    run(["verify", folder], 1, ["cluster is missing", "journal: whole: 21 messages"])
+    run(["explain", replica], 0, ["replica 2, pbft", "format 1", "goes on"])
     lines = run(["list", folder], 0, ["journal 10 COMMIT", "end of snapshot 4"]).splitlines()
     need(len(lines) == 31, f"{len(lines)} records")
     need(bytes_of(replica) == before, "it has changed the folder")
@@ -59,22 +59,22 @@ def changed(replica: str, name: str, offset: int) -> None:
         file.write(bytes([byte ^ 1]))
 
 
-def damaged(folder: str, replica: str) -> None:
+def damaged(replica: str) -> None:
     # In the last unit but one that has records: a later block says that it was on disk.
     changed(replica, "journal-0001", 4096 + 100)
-    run(["verify", folder], 1, ["journal: DAMAGED: journal-000", "snapshot: whole"])
-    run(["explain", folder], 1, ["goes on without memory"])
+    run(["verify", replica], 1, ["journal: DAMAGED: journal-000", "snapshot: whole"])
+    run(["explain", replica], 1, ["goes on without memory"])
     changed(replica, "journal-0001", 4096 + 100)
-    run(["verify", folder], 0, [])
+    run(["verify", replica], 0, [])
 
 
 def refused(folder: str, replica: str) -> None:
-    run([], 2, ["verify, list or explain"])
-    run(["mend", folder], 2, ["verify, list or explain"])
+    run([], 2, ["verify, list, explain or recover"])
+    run(["mend", folder], 2, ["verify, list, explain or recover"])
     run(["verify", folder + "/nowhere"], 2, ["No such file"])
     run(["-h"], 0, ["Exit status"])
     os.rename(replica + "/journal-0001", replica + "/away")
-    run(["verify", folder], 1, ["is missing"])
+    run(["verify", replica], 1, ["is missing"])
     os.rename(replica + "/away", replica + "/journal-0001")
     lock = os.open(replica, os.O_RDONLY)
     fcntl.flock(lock, fcntl.LOCK_EX)
@@ -91,7 +91,7 @@ def main() -> None:
         shutil.copytree(FIXTURE, folder)
         replica = os.path.join(folder, "replica-2")
         whole(folder, replica)
-        damaged(folder, replica)
+        damaged(replica)
         refused(folder, replica)
     print("e2e_data: 3 stories passed")
 

@@ -596,14 +596,15 @@ drops_have_names(void)
 	CU_ASSERT_PTR_NULL(shard_drop_name(SHARD_DROPS_COUNT));
 }
 
-/* A journal of the release before opens; one of a later release does not. */
+/* Requests inside a message of another version would not parse, and be lost in silence. */
 static void
 remembered_messages_have_versions(void)
 {
 	static const struct {
 		uint8_t version;
 		bool taken;
-	} cases[] = {{1, false}, {2, true}, {MESSAGE_VERSION, true}, {MESSAGE_VERSION + 1, false}};
+	} cases[] = {
+	    {MESSAGE_VERSION - 1, false}, {MESSAGE_VERSION, true}, {MESSAGE_VERSION + 1, false}};
 	for (uint32_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct rig *rig = rig_open_replica();
 		struct burst b = {0};

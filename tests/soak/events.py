@@ -197,6 +197,8 @@ class Event:
         path = self.dice.choice([file for file in files if is_written(file, 0)] or files)
         say(f"    {how} {path.name} of replica {self.victim}")
         size = path.stat().st_size
+        if self.dice.random() < 0.5:  # so that only the other replicas can help
+            (path.parent / f"parity-{kind}").unlink(missing_ok=True)
         if how == "removing":
             path.unlink()
         elif how == "truncating":

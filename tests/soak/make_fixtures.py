@@ -13,7 +13,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import writes
-from cluster import LAYOUTS, REPLICAS, Cluster, Failure, need
+from cluster import LAYOUTS, REPLICAS, SEQUENCED, Cluster, Failure, need
 from fixture import Contents, contents, pack
 from resp import Command, Connection
 
@@ -29,16 +29,19 @@ def started(cluster: Cluster, options: str = "--app-memory 8") -> Connection:
 
 
 def snapshot_and_tail(cluster: Cluster) -> list[Contents]:
+    options = "--app-memory 8"
+    if cluster.mode in SEQUENCED and not cluster.embedded:
+        options += " --checkpoint-interval 32"  # the default of 0.2.0 makes journals of 5 GB
     # On a busy machine, large values would otherwise cause one view change after another.
-    link = started(cluster, "--app-memory 8" + " --view-timeout 2000" * (cluster.count > 1))
-    del cluster.options[2:]
+    link = started(cluster, options + " --view-timeout 2000" * (cluster.count > 1))
+    cluster.options = options.split()
     writes.every_write(link, "old:")
     writes.every_write(link, "both:")
     link.call("HSET", "old:wide", *range(600))
     writes.expiry(link, "old:")
     journal_size = sum(file.stat().st_size for file in cluster.data(0).glob("journal-*"))
-    for i in range(journal_size // 4000000 + 3):  # a quarter of the journal starts a snapshot
-        link.call("SET", "filler", writes.padded(i, 1000000))
+    for i in range(journal_size // 2000000 + 6):  # a quarter of the journal starts a snapshot
+        link.call("SET", "filler", writes.padded(i, 500000))
     link.call("DEL", "filler")
     # Enough checkpoints for the journal to be truncated.
     for _ in range(520 if cluster.mode in ("minbft-simulated", "neobft") else 260):

@@ -72,7 +72,7 @@ def main() -> int:
             try:
                 check(path, Path(top), options)
                 print(f"{path.stem}: passed ({time.monotonic() - begin:.1f} s)", flush=True)
-            except (Failure, OSError) as failure:
+            except (Failure, OSError, ValueError) as failure:
                 failed = True
                 for log in sorted(Path(top).glob("*.log")):
                     print(*log.read_text().splitlines()[-20:], sep="\n", file=sys.stderr)

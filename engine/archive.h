@@ -27,6 +27,7 @@ struct archive_config {
 	bool create;		   /* nothing is there yet */
 	bool restarted;		   /* the replica has run before: so if `create`, it is lost */
 	uint64_t journal_size;	   /* bytes */
+	uint64_t journal_size_min; /* bytes that an existing journal must have */
 	uint32_t message_size_max; /* bytes of a message to be kept */
 	uint32_t block_size;	   /* bytes that go to the disk at once; a message fits */
 	uint32_t blocks_count;	   /* buffers: so many may be on their way to the disk */

@@ -7,6 +7,9 @@
 #include "engine/kv_size.h"
 #include "engine/transfer.h"
 
+/* Eight segments of the largest size that the format allows. */
+#define PLAN_JOURNAL_SIZE_MAX (8ull << 30)
+
 static uint8_t
 request_proof(const struct options *options)
 {
@@ -276,6 +279,11 @@ plan_archive(struct plan *plan, const struct protocol *protocol)
 	const struct protocol_config *p = &plan->protocol;
 	const struct machine *machine = protocol->replica;
 	uint64_t size = plan_journal_size(p);
+	uint64_t size_min = (size < PLAN_JOURNAL_SIZE_MAX ? size : PLAN_JOURNAL_SIZE_MAX) / 2;
+	/* A snapshot may write the whole state: a large one must be that much rarer. */
+	uint64_t share = executor_region_size(&plan->executor) / 4;
+	size = size > share ? size : share;
+	size = size < PLAN_JOURNAL_SIZE_MAX ? size : PLAN_JOURNAL_SIZE_MAX;
 	size = size > PLAN_JOURNAL_SIZE_MIN ? size : PLAN_JOURNAL_SIZE_MIN;
 	uint32_t own = machine->message_size_max != NULL ? machine->message_size_max(p) : 0;
 	uint32_t message = (uint32_t)sizeof(struct message_header) + p->batch_size_max +
@@ -283,6 +291,7 @@ plan_archive(struct plan *plan, const struct protocol *protocol)
 	message = (message > own ? message : own) + PLAN_KEEPS_SMALL;
 	plan->archive = (struct archive_config){
 	    .journal_size = size,
+	    .journal_size_min = size_min,
 	    .message_size_max = message,
 	    .block_size = larger(message + PLAN_RECORD_HEAD, PLAN_BLOCK_SIZE_MIN),
 	    .blocks_count = PLAN_BLOCKS,

@@ -33,7 +33,7 @@ enum {
 	PLAN_UNDO_COUNT_MAX = 128 * 1024, /* blocks of history: 128 MiB a replica */
 	PLAN_JOURNAL_SIZE_MIN = 64 << 20, /* bytes */
 	PLAN_LOG_INTERVALS = 3,		  /* intervals of batches above the stable checkpoint */
-	PLAN_JOURNAL_INTERVALS = 5,	  /* of checkpoints, whose batches are all full */
+	PLAN_JOURNAL_INTERVALS = 8,	  /* of checkpoints, whose batches are all full */
 	PLAN_BLOCK_SIZE_MIN = 128 << 10,  /* what waits for a busy disk goes in so many at once */
 	PLAN_BLOCKS = 16,		  /* on their way to the disk at once */
 	PLAN_RECORD_HEAD = 64,		  /* bytes that the journal adds, at most */

@@ -86,6 +86,7 @@ archive_start(struct replica *r, const struct replica_config *config)
 	    .state = &r->executor.state,
 	    .durable = &r->archive.durable,
 	    .snapshots = r->archive.snapshots,
+	    .journal_size_min = archive.create ? 0 : archive.journal_size_min,
 	    .snapshot_after = archive.snapshot_after,
 	    .block_size = archive.block_size,
 	    .blocks_count = archive.blocks_count,

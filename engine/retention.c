@@ -378,6 +378,17 @@ has_gap(const struct retention *r, const struct shard *shard)
 	return gap;
 }
 
+/* Bytes by which each segment must grow, so that a compaction fits now and in future. */
+static uint64_t
+growth_needed(const struct retention *r, struct shard *shard)
+{
+	struct restating_size size = restating_measure(shard);
+	uint64_t now = excess(compaction_space(r, &size), r->room);
+	uint64_t later =
+	    excess(r->config.journal_size_min, journal_size(r->journal)) / SEGMENT_SHARE;
+	return journal_units(larger(now != 0 ? now + step_space(r) : 0, later));
+}
+
 bool
 retention_resume(struct retention *r, struct shard *shard, char *error)
 {
@@ -394,5 +405,6 @@ retention_resume(struct retention *r, struct shard *shard, char *error)
 		return true;
 	}
 	r->phase = RETENTION_IDLE;
-	return true;
+	uint64_t growth = growth_needed(r, shard);
+	return growth == 0 || journal_grow(r->journal, growth, error);
 }

@@ -29,9 +29,10 @@ struct retention_config {
 	struct state *state;
 	struct durable *durable;
 	struct snapshots *snapshots;
-	uint64_t snapshot_after; /* bytes journalled between two compactions */
-	uint32_t block_size;	 /* bytes of one of the journal's buffers */
-	uint32_t blocks_count;	 /* the number of those buffers */
+	uint64_t journal_size_min; /* a smaller journal is enlarged at a start */
+	uint64_t snapshot_after;   /* bytes journalled between two compactions */
+	uint32_t block_size;	   /* bytes of one of the journal's buffers */
+	uint32_t blocks_count;	   /* the number of those buffers */
 };
 
 /* Records up to `last` are obsolete once a snapshot reaches `position`. A stored format. */

@@ -45,7 +45,7 @@ def draw_load(name: str, dice: random.Random, memory: int) -> Load:
         return Load(name, shapes(dice.choice([1, 8]), 0.4, dice.choice([100000, 500000, MIB])), 2)
     if name in ("copies", "pages"):
         size = min(1000000, memory // 128)
-        return Load(name, shapes(dice.choice([1, 4]), 0.7, size), dice.choice([10, 20]))
+        return Load(name, shapes(dice.choice([1, 4]), 0.7, size), dice.choice([10, 25]))
     if name == "full":
         size = dice.choice([300, 4000, 100000])
         return Load(name, shapes(8, 1.2, size, 1 + 200000 // size), 1.3)

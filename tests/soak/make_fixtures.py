@@ -44,7 +44,7 @@ def snapshot_and_tail(cluster: Cluster) -> list[Contents]:
         link.call("SET", "filler", writes.padded(i, 500000))
     link.call("DEL", "filler")
     # Enough checkpoints for the journal to be truncated.
-    for _ in range(520 if cluster.mode in ("minbft-simulated", "neobft") else 260):
+    for _ in range(520 if cluster.mode in ("minbft-simulated", "neobft", "zyzzyva") else 260):
         link.call("INCR", "old:count")
     time.sleep(1)
     tail = max(cluster.positions().values())

@@ -7,7 +7,25 @@
 
 static struct scenario unsynced, by_two;
 
+static const struct scenario forgotten_sync_scenario = {
+    .id = "arrival forgotten sync",
+    .story = "the leader dies after an answer, and the one follower that had synced loses power",
+    .mode = "specpaxos",
+    .disk = true,
+    .rules = {{.to = R(1), VIEW(0), .act = SCENARIO_DROP, .until = 2},
+	{.type = MESSAGE_REPLY,
+	    .from = R(0),
+	    .at_ns = 100 * MS,
+	    .times = 1,
+	    .act = SCENARIO_FAULT,
+	    .fault = {.kind = FAULT_POWER, .from = R(0), .end_ns = 500 * MS}},
+	{.after = 2,
+	    .act = SCENARIO_FAULT,
+	    .fault = {.kind = FAULT_POWER, .from = R(2), .end_ns = MS}}},
+};
+
 static const struct mutant speculative[] = {
+    {"a sync is not on disk", &forgotten_sync_scenario, 10, VR_EXACT_UNKEPT, 0},
     {"a client takes a majority's answer", &by_two_scenario, 5, CFT_MAJORITY_ENOUGH, 0},
     {"a client's answer is without the leader", &leaderless_scenario, 5, CFT_LEADER_LEFT_OUT, 0},
     {"a view begins with any log", NULL, 20, VR_ORDER_LOST, PRESET_CRASH},

@@ -3,6 +3,7 @@
 #include "tests/unreplicated_rig.h"
 
 #include "engine/batch.h"
+#include "protocols/cft/clocks.h"
 #include "protocols/cft/matches.h"
 #include "protocols/cft/sequencer.h"
 
@@ -206,14 +207,21 @@ static void
 a_batch_has_a_time(void)
 {
 	together(8);
+	/* A replica confirms the sequencer's clock. */
+	struct message_header *h = incoming(replica, MESSAGE_TICK, PROOF_NONE, 0);
+	const struct clocks_answer answer = {.sent_ns = 1000};
+	h->sender = 1;
+	memcpy(h->digest, &answer, sizeof(answer));
+	arrive(replica, 1000);
 	request(1, 1, 8);
-	struct message_header *h = incoming(replica, MESSAGE_REQUEST, PROOF_MAC, 8);
+	h = incoming(replica, MESSAGE_REQUEST, PROOF_MAC, 8);
 	h->sender = 2;
 	h->seq = 1;
 	h->view = REQUEST_TIMED;
-	arrive(replica, 0);
-	struct event event = {.type = EVENT_TIMEOUT, .now_ns = 2000, .wall_us = 77};
+	struct message m = parsed(replica->incoming);
+	struct event event = {.type = EVENT_MESSAGE, .now_ns = 2000, .wall_us = 77, .message = &m};
 	rig_step(replica, &event);
+	burst_end();
 	h = replica->out.sends[0].header;
 	const struct batch_time *time =
 	    batch_time((const uint8_t *)(h + 1), h->size - (uint32_t)sizeof(*h));

@@ -79,6 +79,7 @@ static const struct type types[] = {
     TYPE("vr", VR_RECOVERY),
     TYPE("vr", VR_RECOVERY_RESPONSE),
     TYPE("specpaxos", VR_SYNC),
+    TYPE("vr", VR_PROBE),
     TYPE("neobft", NEOBFT_SYNC),
 };
 

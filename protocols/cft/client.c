@@ -9,11 +9,31 @@
 #include "protocols/cft/matches.h"
 #include "protocols/cft/sequencer.h"
 
+enum {
+	MISSES_DETOUR = 2, /* one late answer is a lost frame or a busy primary */
+	MISSES_MAX = 7,	   /* each doubles the time until the usual path is tried again */
+};
+
+/* How an operation was sent. */
+enum sent_flags {
+	SENT_READ = 1 << 0,
+	SENT_TRIAL = 1 << 1, /* on the usual path, to find out whether that works */
+	SENT_DETOUR = 1 << 2,
+	SENT_AGAIN = 1 << 3,
+};
+
+/* The path to one instance. */
+struct route {
+	uint64_t view;	   /* the highest that a reply told of */
+	uint64_t trial_ns; /* when the next trial is due; TIME_NEVER: one is under way */
+	uint32_t misses;   /* answers in a row that the usual path did not bring */
+};
+
 struct client {
 	struct client_slots ops; /* what is outstanding */
 	uint64_t everybody;
-	uint64_t *views;	/* of each instance, the highest that a reply told of */
-	uint8_t *reading;	/* of each slot: the operation went out as a READ */
+	struct route *routes;	/* by instance */
+	uint8_t *sent;		/* by slot: enum sent_flags */
 	uint64_t reads_ordered; /* after all */
 	bool sequenced;
 	bool speculative; /* answers are replies that are alike; else those that match */
@@ -32,7 +52,7 @@ static size_t
 size(const struct protocol_config *config)
 {
 	return sizeof(struct client) + client_slots_size(config) +
-	       config->instances_count * sizeof(uint64_t) + config->slots_count;
+	       config->instances_count * sizeof(struct route) + config->slots_count;
 }
 
 static void
@@ -41,8 +61,8 @@ init(void *self, const struct protocol_config *config)
 	struct client *c = self;
 	client_slots_init(&c->ops, config, c + 1);
 	c->everybody = quorum_everybody(config->replicas_count);
-	c->views = (uint64_t *)(void *)((uint8_t *)(c + 1) + client_slots_size(config));
-	c->reading = (uint8_t *)(c->views + config->instances_count);
+	c->routes = (struct route *)(void *)((uint8_t *)(c + 1) + client_slots_size(config));
+	c->sent = (uint8_t *)(c->routes + config->instances_count);
 }
 
 /* What comes behind that is aligned to 8. */
@@ -112,11 +132,16 @@ ask(const struct client *c, uint32_t index, bool all, struct outbox *out)
 	const struct protocol_config *config = &c->ops.config;
 	uint16_t instance = client_slots_instance(&c->ops, index);
 	uint64_t sequencer = c->speculative ? c->alike.sequencer : c->matches.sequencer;
-	uint64_t first = c->sequenced ? sequencer_bit(config, sequencer)
-				      : 1ull << bft_primary(config, instance, c->views[instance]);
+	uint64_t first = c->sequenced
+			     ? sequencer_bit(config, sequencer)
+			     : 1ull << bft_primary(config, instance, c->routes[instance].view);
+	bool detour = (c->sent[index] & SENT_DETOUR) != 0;
+	if (detour)
+		first = quorum_everybody(config->replicas_count);
 	struct client_ask ask = {
 	    .to = all ? c->everybody : first,
-	    .type = c->reading[index] ? BFT_READ : MESSAGE_REQUEST,
+	    .flags = detour ? CFT_DETOUR : 0,
+	    .type = (c->sent[index] & SENT_READ) != 0 ? BFT_READ : MESSAGE_REQUEST,
 	    .proof = config->request_proof,
 	};
 	client_slots_send(&c->ops, index, &ask, out);
@@ -126,7 +151,14 @@ static void
 on_submit(struct client *c, const struct event *event, struct outbox *out)
 {
 	uint32_t index = client_slots_submit(&c->ops, &event->submit, event->now_ns);
-	c->reading[index] = c->ops.config.reads && event->submit.read_only;
+	struct route *route = &c->routes[client_slots_instance(&c->ops, index)];
+	c->sent[index] = c->ops.config.reads && event->submit.read_only ? SENT_READ : 0;
+	if (route->misses > 0 && route->trial_ns <= event->now_ns) {
+		c->sent[index] |= SENT_TRIAL;
+		route->trial_ns = TIME_NEVER;
+	} else if (route->misses >= MISSES_DETOUR) {
+		c->sent[index] = SENT_DETOUR;
+	}
 	if (c->speculative)
 		alike_begin(&c->alike, index);
 	else if (c->sequenced)
@@ -147,6 +179,23 @@ is_answered(struct client *c, uint32_t index, const struct message *m, struct ma
 	return true;
 }
 
+/* An operation is answered: what does that say about the usual path? */
+static void
+route_learn(struct client *c, struct route *route, uint8_t sent, uint64_t now_ns)
+{
+	if ((sent & SENT_DETOUR) != 0)
+		return;
+	if ((sent & SENT_AGAIN) == 0) {
+		route->misses = 0;
+	} else if (route->misses == 0) {
+		route->misses = 1;
+		route->trial_ns = 0;
+	} else if ((sent & SENT_TRIAL) != 0) {
+		route->misses += route->misses < MISSES_MAX;
+		route->trial_ns = now_ns + (c->ops.config.retry_ns << route->misses);
+	}
+}
+
 static void
 on_reply(struct client *c, const struct event *event, struct outbox *out)
 {
@@ -154,13 +203,14 @@ on_reply(struct client *c, const struct event *event, struct outbox *out)
 	if (!client_slots_awaits(&c->ops, m->header))
 		return; /* its twin came earlier in the same burst */
 	uint32_t index = client_slots_index(&c->ops, m->header);
-	uint64_t *view = &c->views[client_slots_instance(&c->ops, index)];
-	if (m->header->view > *view)
-		*view = m->header->view;
+	struct route *route = &c->routes[client_slots_instance(&c->ops, index)];
+	if (m->header->view > route->view)
+		*route = (struct route){.view = m->header->view};
 	struct matched answer = {m->body, m->body_size};
 	bool lost = m->header->type == MESSAGE_REPLY_LOST;
 	if (!lost && !is_answered(c, index, m, &answer))
 		return;
+	route_learn(c, route, c->sent[index], event->now_ns);
 	struct completion *done = client_slots_complete(&c->ops, index, event->now_ns, out);
 	done->lost = lost;
 	done->size = answer.size;
@@ -174,9 +224,10 @@ on_timeout(struct client *c, uint64_t now_ns, struct outbox *out)
 	uint32_t index = client_slots_expire(&c->ops, now_ns);
 	if (index == WHEEL_NONE)
 		return;
-	if (c->reading[index]) {
+	c->sent[index] |= SENT_AGAIN;
+	if ((c->sent[index] & SENT_READ) != 0) {
 		/* Under a timestamp of its own: no late answer to the READ counts for it. */
-		c->reading[index] = false;
+		c->sent[index] ^= SENT_READ;
 		c->reads_ordered++;
 		client_slots_restart(&c->ops, index, now_ns);
 	} else {
@@ -224,7 +275,7 @@ static uint64_t
 view(const void *self)
 {
 	const struct client *c = self;
-	return c->views[0];
+	return c->routes[0].view;
 }
 
 static uint64_t

@@ -13,6 +13,9 @@
 
 #include "engine/protocol.h"
 
+/* In header.view of a request: it went to all replicas, because the usual path does not work. */
+enum { CFT_DETOUR = 1 << 0 };
+
 extern const struct machine cft_client;
 
 /*

@@ -4,6 +4,8 @@
 
 #include "engine/batch.h"
 #include "engine/quorum.h"
+#include "engine/random.h"
+#include "protocols/cft/clocks.h"
 
 enum {
 	TICKS_PER_TIMEOUT = 128, /* of the view: the first TICK comes so soon after a request */
@@ -25,9 +27,9 @@ struct sequencer {
 	struct protocol_config config;
 	struct stamp stamp;
 	uint64_t everybody;
-	uint64_t life; /* 0: nothing has happened yet */
-	uint64_t wall_us;
-	bool open; /* it has a session */
+	uint64_t life;	  /* 0: nothing has happened yet */
+	uint64_t wall_us; /* corrected, as of the last timed request */
+	bool open;	  /* it has a session */
 	uint64_t session;
 	uint64_t number; /* the last one given */
 	uint64_t sessions;
@@ -37,6 +39,7 @@ struct sequencer {
 	uint64_t batches; /* of more than one */
 	uint64_t clients_apart;
 	uint64_t batch_count_max; /* that all take */
+	struct clocks clocks;
 	struct waiting waiting;
 	uint64_t alone[CLIENTS_MAX / 64]; /* clients whose requests wait with no others */
 };
@@ -61,6 +64,7 @@ init(void *self, const struct protocol_config *config)
 	struct sequencer *s = self;
 	check(config->self >= config->replicas_count);
 	s->config = *config;
+	s->clocks.config = &s->config;
 	s->stamp =
 	    (struct stamp){config->cluster, config->self, config->replicas_count, config->protocol};
 	s->everybody = quorum_everybody(config->replicas_count);
@@ -74,7 +78,7 @@ screen(const void *self, const struct message *m, struct claims *claims)
 	const struct sequencer *s = self;
 	const struct message_header *h = m->header;
 	(void)claims;
-	if (h->type == MESSAGE_SESSION)
+	if (h->type == MESSAGE_SESSION || h->type == MESSAGE_TICK)
 		return h->sender < s->config.replicas_count ? VERDICT_STEP : VERDICT_DROP;
 	if (h->type != MESSAGE_REQUEST || h->size > s->config.request_size_max)
 		return VERDICT_DROP;
@@ -100,13 +104,18 @@ stamped(struct sequencer *s, uint8_t type, uint32_t body_size, struct outbox *ou
 	    .seq = s->number,
 	};
 	struct sequencer_stamp stamp = {.life = s->life};
+	if (s->clocks.probe_ns <= s->clocks.now_ns) {
+		stamp.probe_ns = s->clocks.now_ns;
+		stamp.nonce = s->config.nonce;
+		clocks_probed(&s->clocks);
+	}
 	struct send *send = outbox_send(out, s->everybody);
 	uint8_t *body = outbox_write(out, send, &s->stamp, &letter);
 	memcpy(send->header->digest, &stamp, sizeof(stamp));
 	return body;
 }
 
-/* The next number, for `size` bytes of requests: with the time by this host's clock, if one of them
+/* The next number, for `size` bytes of requests: with the time, if one of them
    asks for that. Returns where they go. */
 static uint8_t *
 number(struct sequencer *s, uint32_t size, bool timed, struct outbox *out)
@@ -195,6 +204,7 @@ session_begin(struct sequencer *s, uint64_t session, uint64_t batch_count_max, s
 		s->session = session;
 		s->number = 0;
 		s->sessions++;
+		s->clocks.probe_ns = 0;
 		outbox_note(out, "numbers the requests of view %lu", session, 0, 0);
 	}
 	stamped(s, MESSAGE_TICK, 0, out);
@@ -211,20 +221,41 @@ on_session(struct sequencer *s, const struct message_header *h, struct outbox *o
 		session_begin(s, h->view, wanted.more + 1, out);
 }
 
+/* For a round trip after a step of this host's clock there is no time: clients retransmit. */
+static void
+on_request(struct sequencer *s, const struct event *event, struct outbox *out)
+{
+	if ((event->message->header->view & REQUEST_TIMED) != 0) {
+		if (!s->clocks.settled) {
+			if (s->open && s->clocks.probe_ns <= event->now_ns)
+				stamped(s, MESSAGE_TICK, 0, out);
+			return;
+		}
+		s->wall_us = event->wall_us + s->clocks.correction_us;
+	}
+	order(s, event->message, out);
+}
+
 static void
 step(void *self, const struct event *event, struct outbox *out)
 {
 	struct sequencer *s = self;
-	s->wall_us = event->wall_us;
+	clocks_update(&s->clocks, event, out);
 	if (s->life == 0)
-		s->life = event->now_ns | 1;
+		s->life = random_mix(s->config.nonce ^ event->now_ns) | 1;
 	switch (event->type) {
 	case EVENT_MESSAGE:
+		if (event->message->header->type == MESSAGE_TICK) {
+			struct clocks_answer answer;
+			memcpy(&answer, event->message->header->digest, sizeof(answer));
+			clocks_take(&s->clocks, event, &answer, out);
+			return;
+		}
 		s->ticks = 0;
 		if (event->message->header->type == MESSAGE_SESSION)
 			on_session(s, event->message->header, out);
 		else
-			order(s, event->message, out);
+			on_request(s, event, out);
 		break;
 	case EVENT_TIMEOUT:
 		if (s->waiting.count > 0) {

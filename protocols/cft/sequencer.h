@@ -8,6 +8,7 @@
  *       REQUEST ->     ORDERED ->       (session, number), and the request as a batch
  *                      TICK ->          "that was all so far", while nobody asks
  *                   <- SESSION          the leader of a view wants its requests numbered
+ *                   <- TICK             a replica's clock, where a stamp has probed it (clocks.h)
  *
  * A session is a view, and begins with number 1. Each stamp names the sequencer's life, too: one
  * that was restarted begins the same session anew, and replicas go by the life that their leader
@@ -29,7 +30,9 @@
 /* In place of the digest of an ORDERED and a TICK; view: the session, seq: the number. */
 struct sequencer_stamp {
 	uint64_t life;
-	uint64_t reserved[3]; /* zero */
+	uint64_t probe_ns; /* not 0: replicas answer with their clocks; see struct clocks_answer */
+	uint64_t nonce;
+	uint64_t reserved; /* zero */
 };
 static_assert(sizeof(struct sequencer_stamp) == 32, "takes the digest's place");
 

@@ -42,7 +42,9 @@ vr_bundle_fill(struct vr *r, struct delivery *d)
 	struct delivery next;
 	if (!joins(d, 0))
 		return;
-	while (!d->checkpoint && vr_order_next(r, &next) && joins(&next, used)) {
+	uint64_t most = r->me.now_ns < r->pace.end_ns ? vr_pace_slots_max(r) : UINT64_MAX;
+	while (!d->checkpoint && d->before + 1ull < most && vr_order_next(r, &next) &&
+	       joins(&next, used)) {
 		if (d->before == 0)
 			memcpy(bytes, d->batch, used);
 		memcpy(bytes + used, next.batch, next.batch_size);

@@ -66,6 +66,8 @@ init(void *self, const struct protocol_config *config)
 	r->ahead = config->durable ? r->slots_count : VR_AHEAD_INTERVALS * r->interval;
 	r->tick_ns = config->view_timeout_ns / VR_TICKS_PER_TIMEOUT;
 	r->first = 1;
+	r->pace.resume_ns = TIME_NEVER;
+	r->probes.clocks.config = &r->me.config;
 	r->lost = config->restarted && RULE(VR_AMNESIA);
 	r->active = !r->lost;
 	r->slots = (void *)((uint8_t *)r + l.slots);
@@ -121,7 +123,7 @@ static uint32_t
 message_size_max(const struct protocol_config *config)
 {
 	return (uint32_t)sizeof(struct message_header) + vr_summary_size(config) +
-	       proof_size(PROOF_VECTOR, config->replicas_count);
+	       (uint32_t)sizeof(struct probe) + proof_size(PROOF_VECTOR, config->replicas_count);
 }
 
 static uint32_t
@@ -151,6 +153,13 @@ view(const void *self)
 {
 	const struct vr *r = self;
 	return r->me.view;
+}
+
+static bool
+has_gap(const void *self)
+{
+	const struct vr *r = self;
+	return r->committed < r->remembered;
 }
 
 static uint64_t
@@ -184,7 +193,7 @@ vr_type_name(uint8_t type)
 {
 	static const char *const names[VR_TYPES_END - BFT_TYPES_END] = {"PREPARE", "PREPARE-OK",
 	    "COMMIT", "START-VIEW-CHANGE", "DO-VIEW-CHANGE", "START-VIEW", "FETCH", "RECOVERY",
-	    "RECOVERY-RESPONSE", "SYNC"};
+	    "RECOVERY-RESPONSE", "SYNC", "PROBE"};
 	return type >= BFT_TYPES_END && type < VR_TYPES_END ? names[type - BFT_TYPES_END]
 							    : bft_type_name(type);
 }
@@ -228,6 +237,7 @@ const struct machine vr_replica = {
     .audit = vr_audit,
     .view = view,
     .figures = figures,
+    .has_gap = has_gap,
     .restate = vr_restate,
     .retransmissions = none,
 };
@@ -250,6 +260,7 @@ const struct machine nopaxos_replica = {
     .audit = vr_audit,
     .view = view,
     .figures = nopaxos_figures,
+    .has_gap = has_gap,
     .restate = vr_restate,
     .retransmissions = none,
 };
@@ -274,6 +285,7 @@ const struct machine nopaxos_replica = {
 	    .audit = vr_audit,                                             \
 	    .view = view,                                                  \
 	    .figures = arrived_figures,                                    \
+	    .has_gap = has_gap,                                            \
 	    .restate = vr_restate,                                         \
 	    .retransmissions = none,                                       \
 	}

@@ -8,6 +8,8 @@ protocols_sources += files(
   'machine.c',
   'numbered.c',
   'order.c',
+  'pace.c',
+  'probe.c',
   'reads.c',
   'recover.c',
   'remember.c',

@@ -143,6 +143,7 @@ vr_numbered_on_stamp(struct vr *r, const struct event *event, struct outbox *out
 	/* While a follower takes the view's log, it knows already which slots these are. */
 	if (!session_holds(r, h, out) || !(r->active || (r->take.active && !vr_leads(r))))
 		return;
+	r->probes.sequencer_ns = r->me.now_ns;
 	if (r->arrival.on) {
 		if (m->body_size > 0 && all_hold(event))
 			vr_arrival_take(r, m, out);
@@ -225,6 +226,7 @@ vr_numbered_begin(struct vr *r)
 	n->synced_ns = r->me.now_ns;
 	n->announced = true;
 	n->begun_ns = r->me.now_ns;
+	r->probes.sequencer_ns = r->me.now_ns;
 	n->gap_ns = 0;
 	n->gap_asked = false;
 }
@@ -350,7 +352,8 @@ vr_numbered_answer(struct vr *r, struct outbox *out)
 void
 vr_numbered_reply(struct vr *r, uint64_t seq, const struct result *result, struct outbox *out)
 {
-	bool final = (seq == 0 ? r->executed : seq) <= r->committed;
+	bool final = (seq == 0 ? r->executed : seq) <= r->committed ||
+		     (r->arrival.on && *vr_client_slot(r, result->client) <= r->committed);
 	if (final) {
 		struct cft_mark mark = {.sequencer = r->numbered.sequencer};
 		cft_reply_marked(&r->me.config, &r->me.stamp, r->me.view, &mark, result, out);
@@ -370,7 +373,8 @@ vr_numbered_relay_ns(const struct vr *r)
 	    r->numbered.life == 0)
 		return TIME_NEVER;
 	uint64_t oldest_ns = requests_oldest_ns(&r->requests);
-	if (oldest_ns <= r->numbered.begun_ns || oldest_ns == TIME_NEVER)
+	if (oldest_ns <= r->numbered.begun_ns || oldest_ns <= r->numbered.detour_ns ||
+	    oldest_ns == TIME_NEVER)
 		return oldest_ns;
 	return oldest_ns + NUMBERED_RELAY_TICKS * r->tick_ns;
 }

@@ -68,6 +68,7 @@ struct numbered {
 	uint64_t synced_ns;   /* ... and when */
 	uint64_t patience_ns; /* the leader: until nobody has what is missing */
 	uint64_t begun_ns;    /* when this replica entered its view; 0: it has been in the first */
+	uint64_t detour_ns;   /* when a request last came that was not sent to a sequencer */
 	uint64_t gap_ns;      /* the next slot is missing since then; 0: it is not */
 	bool gap_asked;	      /* others have been asked for it */
 	bool announced;	      /* the leader: followers have heard of `life` */

@@ -3,6 +3,7 @@
  * The normal case (section 4.1): from requests (bft/requests.h) to batches that a
  * majority has, and on to the executor. See replica.h. One core.
  */
+#include "protocols/cft/client.h"
 #include "protocols/cft/reply.h"
 #include "protocols/vr/replica.h"
 
@@ -17,6 +18,8 @@ vr_order_deadline(const struct vr *r)
 	if (r->numbered.on)
 		return vr_numbered_relay_ns(r);
 	if (!r->active || !vr_leads(r) || r->moving || r->last - r->executed >= config->window)
+		return TIME_NEVER;
+	if (r->probes.timed && !r->probes.clocks.settled)
 		return TIME_NEVER;
 	bool idle = r->last == r->executed;
 	/* Slots that siblings, or reads, wait for are filled even without requests. */
@@ -43,7 +46,11 @@ vr_order_propose(struct vr *r, struct outbox *out)
 		return;
 	}
 	uint32_t count = requests_measure(&r->requests, &size);
-	uint8_t *batch = vr_log_write(r, r->last + 1, size);
+	/* Reads notice expiry by the local clock. If that is wrong, their slot brings the time. */
+	bool time_only = count == 0 && r->probes.clocks.correction_us != 0;
+	uint8_t *batch = vr_log_write(r, r->last + 1, time_only ? BATCH_TIME_SIZE : size);
+	if (time_only)
+		batch_time_write(batch, r->me.wall_us);
 	requests_write(&r->requests, batch, count);
 	vr_remember_entry(r, r->last + 1, out);
 	if (r->last == r->committed)
@@ -105,9 +112,12 @@ vr_order_screen(const struct vr *r, const struct message *m, struct claims *clai
 	const struct message_header *h = m->header;
 	uint32_t head = sizeof(struct prepare_head);
 	if (m->body_size < head || m->body_size - head > r->me.config.batch_size_max ||
-	    h->view < r->me.view ||
-	    requests_screen_batch(&r->requests, m->body + head, m->body_size - head, NULL) ==
-		VERDICT_DROP)
+	    h->view < r->me.view)
+		return VERDICT_DROP;
+	bool time_only = !r->numbered.on && m->body_size - head == BATCH_TIME_SIZE &&
+			 batch_time(m->body + head, BATCH_TIME_SIZE) != NULL;
+	if (!time_only && requests_screen_batch(&r->requests, m->body + head, m->body_size - head,
+			      NULL) == VERDICT_DROP)
 		return VERDICT_DROP;
 	claims_add_message(claims, m, h->sender, r->me.config.self);
 	return VERDICT_STEP;
@@ -120,7 +130,14 @@ vr_order_acknowledge(struct vr *r, struct outbox *out)
 		vr_arrival_vote(r, out);
 		return;
 	}
-	struct word word = {.type = VR_PREPARE_OK, .view = r->me.view, .seq = vr_sync_agreed(r)};
+	struct word_note note = {
+	    .life = r->lives[r->me.config.self], .ask = r->requests.pool.count > 0};
+	struct word word = {
+	    .type = VR_PREPARE_OK,
+	    .view = r->me.view,
+	    .seq = vr_sync_agreed(r),
+	    .digest32 = (const uint8_t *)&note,
+	};
 	vr_say(r, replica_bit(vr_primary(r)), &word, out);
 }
 
@@ -201,6 +218,9 @@ vr_order_on_prepare_ok(struct vr *r, const struct message_header *h, struct outb
 	if (!r->active || !vr_leads(r) || h->view != r->me.view || h->seq <= p->acked)
 		return;
 	p->acked = h->seq;
+	const struct word_note *note = (const void *)h->digest;
+	if (note->ask != 0 && !r->numbered.on && h->seq > r->urgent)
+		r->urgent = h->seq;
 	for (uint32_t i = 0; i < n; i++) {
 		uint64_t candidate = r->peers[i].acked;
 		uint32_t count = itself;
@@ -226,6 +246,10 @@ vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out)
 		bool hurry = r->me.config.instances_count > 1 && !r->me.config.leaders_together;
 		r->told_ns = hurry ? 0 : r->me.now_ns + r->tick_ns / TOLD_PART;
 	}
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	if (r->me.now_ns - r->progress_ns > timeout_ns / 2 ||
+	    (r->requests.pool.count > 0 && r->me.now_ns - r->requests.head_ns > timeout_ns / 2))
+		r->calm_ns = r->me.now_ns + VR_CALM_TIMEOUTS * timeout_ns;
 	r->committed = committed;
 	r->progress_ns = r->me.now_ns;
 	/* It goes on: so this view will do, until somebody has to wait again. */
@@ -275,15 +299,26 @@ vr_order_on_commit(struct vr *r, const struct message_header *h, struct outbox *
 
 /* ---- execution ----------------------------------------------------------------------- */
 
+static bool
+is_detoured(const struct delivery *d)
+{
+	const struct batch_cursor cursor = batch_cursor(d->batch, d->batch_size);
+	const struct message_header *request = (const void *)cursor.at;
+	return !batch_cursor_done(&cursor) && (request->view & CFT_DETOUR) != 0;
+}
+
 /* NOPaxos' leader goes on beyond what is committed, up to a no-op that may still be undone. */
 static bool
-may_execute(const struct vr *r, uint64_t seq, uint32_t size)
+may_execute(const struct vr *r, const struct delivery *d)
 {
-	if (seq <= r->committed || r->arrival.on)
-		return seq <= r->committed || vr_arrival_speculates(r);
+	if (d->seq <= r->committed)
+		return true;
+	/* A speculative reply is useless to a client that does not hear the leader's. */
+	if (r->arrival.on)
+		return vr_arrival_speculates(r) && (vr_leads(r) || !is_detoured(d));
 	/* Nor while it remembers: it will not lead that view. */
 	return r->numbered.on && r->active && vr_leads(r) && r->tick_at_ns != 0 &&
-	       (size > 0 || !RULE(VR_NOOPS_UNAWAITED));
+	       (d->batch_size > 0 || !RULE(VR_NOOPS_UNAWAITED));
 }
 
 static bool
@@ -300,14 +335,14 @@ vr_order_next(const struct vr *r, struct delivery *d)
 	d->seq = r->delivered + 1;
 	d->batch = vr_log_read(r, d->seq, &d->batch_size);
 	d->checkpoint = d->seq % r->interval == 0;
-	return d->batch != NULL && may_execute(r, d->seq, d->batch_size);
+	return d->batch != NULL && may_execute(r, d);
 }
 
 bool
 vr_order_ready(const struct vr *r)
 {
 	struct delivery next;
-	return !all_delivered(r) && vr_order_next(r, &next) &&
+	return !all_delivered(r) && r->pace.resume_ns == TIME_NEVER && vr_order_next(r, &next) &&
 	       (!r->numbered.on || vr_bundle_room(r));
 }
 
@@ -317,6 +352,7 @@ checkpoint_take(struct vr *r, uint64_t seq, const uint8_t *state32, struct outbo
 {
 	uint64_t before = r->checkpoint;
 	r->checkpoint = seq;
+	r->pace.misses = 0;
 	memcpy(r->checkpoint32, state32, 32);
 	/* The one before stays, for those who are fetching it. */
 	if (before == 0)
@@ -341,6 +377,8 @@ vr_order_deliver(struct vr *r, struct outbox *out)
 		r->delivered++;
 		if (r->numbered.on)
 			vr_bundle_fill(r, d);
+		if (r->me.now_ns < r->pace.end_ns)
+			vr_pace_charge(r, 1ull + d->before);
 	}
 }
 
@@ -352,7 +390,8 @@ batch_done(struct vr *r, const struct executed *e, struct outbox *out)
 		vr_bundle_done(r);
 	r->executed = e->seq;
 	r->executed_ns = r->me.now_ns;
-	if (++r->view_batches % VR_BACKOFF_BATCHES == 0 && r->backoff > 0)
+	if (++r->view_batches % VR_BACKOFF_BATCHES == 0 &&
+	    r->backoff > (r->me.now_ns < r->calm_ns ? VR_BACKOFF_BUSY : 0))
 		r->backoff--;
 	if (e->state_digest32 != NULL && e->seq > r->committed)
 		vr_sync_checkpoint(r, e->seq, e->state_digest32);
@@ -370,8 +409,13 @@ vr_order_on_executed(struct vr *r, const struct executed *e, struct outbox *out)
 	for (uint32_t i = 0; i < e->results_count; i++) {
 		const struct result *result = &e->results[i];
 		uint64_t slot = r->numbered.on && e->seq != 0 ? vr_bundle_slot(r, e->seq) : e->seq;
-		/* A client that has asked NOPaxos' followers, too, waits for whoever can tell. */
-		bool waits = r->numbered.on && requests_pending(&r->requests, result->client);
+		/* A client that has asked a backup may not hear the primary. */
+		const struct message_header *waits = requests_pending(&r->requests, result->client);
+		if (r->numbered.on && waits != NULL && (waits->view & CFT_DETOUR) != 0 &&
+		    slot > r->urgent)
+			r->urgent = slot;
+		if (r->arrival.on && slot != 0)
+			*vr_client_slot(r, result->client) = slot;
 		requests_on_result(&r->requests, result);
 		if (!(answers || waits) || (result->flags & (RESULT_STALE | RESULT_NEW)))
 			continue;

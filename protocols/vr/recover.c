@@ -3,9 +3,10 @@
  * A replica that ran before and lost its memory. The paper's recovery (4.3) is unsafe: the
  * replica may have asked for a new view before, and that message may still be on its way when
  * it helps to commit in the old one (Michael et al., DISC'17). So replicas tell their lives
- * apart: `lives` has the latest that is known of each, 0 for the first, later ones by the time
- * of their start. Each message names its sender's; those of view changes and recoveries name
- * all. Whoever learns of a new life forgets what former ones said.
+ * apart: `lives` has the latest that is known of each, 0 for the first, later ones a counter
+ * above a nonce. A replica that hears of a higher life of its own counts on from there. Each
+ * message names its sender's; those of view changes and recoveries name all. Whoever learns of a
+ * new life forgets what former ones said.
  *
  * The replica is silent but for RECOVERY until a majority of others has taken note of it.
  * They and any set that makes a view share a member: so that set leaves the former life out,
@@ -14,6 +15,29 @@
  * See replica.h. One core.
  */
 #include "protocols/vr/replica.h"
+
+#include "engine/random.h"
+
+enum { NONCE_BITS = 40 };
+
+void
+vr_lives_begin(struct vr *r, uint64_t former)
+{
+	uint64_t nonce = random_mix(r->me.config.nonce ^ r->me.now_ns) >> (64 - NONCE_BITS);
+	r->lives[r->me.config.self] = ((former >> NONCE_BITS) + 1) << NONCE_BITS | nonce;
+	r->lives_news = true;
+	r->say_due |= r->lost;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		r->peers[i].answered_view = 0;
+}
+
+void
+vr_lives_correct(struct vr *r, const struct message_header *h, struct outbox *out)
+{
+	if (r->active && h->type != VR_RECOVERY_RESPONSE)
+		vr_view_summarize(
+		    r, VR_RECOVERY_RESPONSE, replica_bit(h->sender) & member_others(&r->me), out);
+}
 
 bool
 vr_lives_meet(struct vr *r, uint16_t replica, uint64_t life)
@@ -28,11 +52,10 @@ vr_lives_meet(struct vr *r, uint16_t replica, uint64_t life)
 		r->lives_news = true;
 		if (RULE(VR_FORMER_LIVES))
 			r->peers[replica] = (struct peer){0};
-	} else if (r->lost) {
-		/* The clock was set back since: this life becomes a later one than that. */
-		*known = life + 1;
-		for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-			r->peers[i].answered_view = 0;
+	} else if (*known != 0) {
+		/* Also after recovery: the RECOVERY of a life that crashed early may arrive late.
+		 */
+		vr_lives_begin(r, life);
 	}
 	return true;
 }
@@ -42,6 +65,7 @@ vr_lives_merge(struct vr *r, const struct message *m)
 {
 	const uint64_t *lives = (const uint64_t *)(const void *)(m->body + sizeof(struct summary));
 	uint16_t sender = m->header->sender;
+	vr_lives_meet(r, r->me.config.self, lives[r->me.config.self]);
 	if (!vr_lives_meet(r, sender, lives[sender]))
 		return false;
 	for (uint16_t i = 0; i < r->me.config.replicas_count; i++)
@@ -53,10 +77,11 @@ void
 vr_recover_on_recovery(struct vr *r, const struct message *m, struct outbox *out)
 {
 	uint16_t sender = m->header->sender;
-	if (r->lost || !r->active)
+	if (r->lost)
 		return;
-	vr_view_summarize(
-	    r, vr_leads(r) ? VR_START_VIEW : VR_RECOVERY_RESPONSE, replica_bit(sender), out);
+	if (r->active)
+		vr_view_summarize(r, vr_leads(r) ? VR_START_VIEW : VR_RECOVERY_RESPONSE,
+		    replica_bit(sender), out);
 	/* Nobody leads this view any more. */
 	if (vr_primary(r) == sender && r->wanted <= r->me.view)
 		vr_view_want(r, out);

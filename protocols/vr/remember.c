@@ -14,8 +14,9 @@
  * the way of an operation, and what is committed is on the disks of a majority.
  *
  * Thus others may have more of a view's log than its primary finds on its disk. It would fill
- * those places anew: so it never leads that view again, and asks for the next one. A backup goes
- * on where it was. See replica.h. One core.
+ * those places anew: so it never leads that view again, and asks for the next one. Only its very
+ * first batch waits for the disk: an empty journal would not tell that it has led. A backup goes on
+ * where it was. See replica.h. One core.
  */
 #include "protocols/vr/remember.h"
 
@@ -61,7 +62,8 @@ vr_remember_entry(const struct vr *r, uint64_t seq, struct outbox *out)
 {
 	struct record record = {
 	    .type = VR_PREPARE,
-	    .awaited = r->active && (!vr_leads(r) || r->me.quorum == 1 || r->numbered.on),
+	    .awaited =
+		r->active && (!vr_leads(r) || r->me.quorum == 1 || r->numbered.on || seq == 1),
 	    .view = r->me.view,
 	    .seq = seq,
 	    .first = vr_remember_first(r),
@@ -279,6 +281,7 @@ vr_remember(struct vr *r, const struct message *m, struct outbox *out)
 	else if (m->header->type == VR_SYNC && !behind)
 		vr_remember_on_session(r, m, &mark);
 	r->decided = r->decided > r->committed ? r->decided : r->committed;
+	r->remembered = behind ? 0 : mark.committed;
 	r->resumed = true;
 	vr_order_deliver(r, out);
 }

@@ -6,6 +6,8 @@
  */
 #include "protocols/vr/replica.h"
 
+enum { ORPHAN_TIMEOUTS = 4 }; /* until a transfer is cancelled whose state nobody confirms */
+
 /* ---- entries ------------------------------------------------------------------------ */
 
 /* Who has the log of this view. What NOPaxos' leader lacks, anybody may have. */
@@ -21,8 +23,10 @@ sources(const struct vr *r)
 static void
 fetch_say(struct vr *r, uint64_t seq, uint64_t end, struct outbox *out)
 {
-	struct word_note note = {
-	    .life = r->lives[r->me.config.self], .last = end, .ask = r->active};
+	struct word_note note = {.life = r->lives[r->me.config.self],
+	    .last = end,
+	    .ask = end == 0 ? r->pace.misses : r->active,
+	    .left = r->fetching};
 	struct word word = {
 	    .type = VR_FETCH,
 	    .view = r->me.view,
@@ -75,6 +79,14 @@ vr_repair_on_fetch(struct vr *r, const struct message_header *h, struct outbox *
 {
 	struct peer *p = &r->peers[h->sender];
 	const struct word_note *note = (const void *)h->digest;
+	if (note->last == 0)
+		vr_pace_ask(r, note->ask, out);
+	if (note->last == 0 && note->left != 0 && note->left >= r->stable &&
+	    note->left <= r->checkpoint) {
+		const struct probe kept = {.kind = PROBE_KEPT, .checkpoint = note->left};
+		vr_probe_send(r, replica_bit(h->sender), kept, out);
+		return;
+	}
 	if (r->lost || h->view != r->me.view)
 		return;
 	if (note->last == 0) {
@@ -115,32 +127,73 @@ vr_repair_answer(struct vr *r, struct outbox *out)
 
 /* ---- the state ------------------------------------------------------------------------ */
 
+static void
+transfer_to(struct vr *r, uint64_t seq, const struct arrival_checkpoint *target, struct outbox *out)
+{
+	struct delivery *d = outbox_deliver(out);
+	d->kind = DELIVERY_TRANSFER;
+	d->seq = seq;
+	memcpy(d->digest, target->state32, 32);
+	if (r->arrival.on) {
+		r->arrival.fetching_hash = target->hash;
+		vr_remember_hash(r, seq, target->hash, out);
+	}
+	/* Speculation ends here; the log stays whole from the checkpoint on, for transfer_tick().
+	 */
+	if (r->numbered.on) {
+		r->executed = r->checkpoint;
+		r->delivered = r->checkpoint;
+		r->numbered.checkpoints_count = 0;
+	}
+	r->moving = true;
+	r->fetching = seq;
+	r->confirmed_ns = r->me.now_ns;
+}
+
 /*
- * Others keep two checkpoints: one that is on its way is given up when it is neither. Who could not
- * undo what it has executed needs any, below what is committed, too.
+ * Others keep two checkpoints: one that is on its way is given up when it is neither, or when
+ * nobody confirms it. Who could not undo what it has executed needs any, below what is committed,
+ * too.
  */
 void
 vr_repair_on_checkpoint(struct vr *r, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
+	struct arrival_checkpoint target = {0};
 	bool stranded = r->numbered.stranded;
-	bool gone = h->seq > r->fetching + r->interval || (stranded && r->fetching == 0);
+	bool doubtful = r->me.now_ns - r->confirmed_ns > r->me.config.view_timeout_ns / 2;
+	bool gone =
+	    h->seq > r->fetching + r->interval || doubtful || (stranded && r->fetching == 0);
 	if (h->view != r->me.view || !(stranded || h->seq > r->committed) || (r->moving && !gone))
 		return;
-	struct delivery *d = outbox_deliver(out);
-	d->kind = DELIVERY_TRANSFER;
-	d->seq = h->seq;
-	memcpy(d->digest, h->digest, 32);
-	if (r->arrival.on) {
-		struct arrival_checkpoint checkpoint;
-		memcpy(&checkpoint, m->body, sizeof(checkpoint));
-		memcpy(d->digest, checkpoint.state32, 32);
-		r->arrival.fetching_hash = checkpoint.hash;
-		vr_remember_hash(r, h->seq, checkpoint.hash, out);
-	}
-	r->moving = true;
-	r->fetching = h->seq;
+	if (r->arrival.on)
+		memcpy(&target, m->body, sizeof(target));
+	else
+		memcpy(target.state32, h->digest, 32);
+	transfer_to(r, h->seq, &target, out);
+	r->pace.misses++;
 	r->figures.transfers++;
+}
+
+/*
+ * The only replica with the state may be gone, and the others may need this one to reach that state
+ * at all. Then it returns to its own checkpoint, and takes part with the log that it has.
+ */
+static void
+transfer_tick(struct vr *r, struct outbox *out)
+{
+	uint64_t wait_ns =
+	    r->me.config.view_timeout_ns * (vr_view_is_doubted(r) ? 1 : ORPHAN_TIMEOUTS);
+	if (r->me.now_ns - r->confirmed_ns < wait_ns || r->numbered.stranded) {
+		fetch_say(r, (r->numbered.stranded ? r->fetching : r->committed) + 1, 0, out);
+		return;
+	}
+	struct arrival_checkpoint own = {
+	    .hash = r->arrival.on && r->checkpoint != 0 ? vr_arrival_hash(r, r->checkpoint) : 0};
+	memcpy(own.state32, r->checkpoint32, 32);
+	outbox_note(
+	    out, "stops fetching checkpoint %lu: no replica in reach keeps it", r->fetching, 0, 0);
+	transfer_to(r, r->checkpoint, &own, out);
 }
 
 /*
@@ -150,6 +203,9 @@ vr_repair_on_checkpoint(struct vr *r, const struct message *m, struct outbox *ou
 void
 vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 {
+	/* Slots were committed without this primary: it has been deposed. */
+	bool deposed = moved->seq > r->decided && vr_leads(r) && (r->active || r->take.active) &&
+		       r->me.config.instances_count > 1;
 	r->fetched_end = 0;
 	vr_bundle_forget(r);
 	/* What was executed in vain could not be undone. */
@@ -189,6 +245,8 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 		r->numbered.exact = r->committed;
 	if (r->tick_at_ns == 0)
 		return; /* out of a snapshot: the journal follows */
+	if (deposed)
+		vr_view_give_up(r, out);
 	if (r->active && !vr_leads(r)) {
 		vr_log_append(r);
 		vr_order_acknowledge(r, out);
@@ -216,13 +274,33 @@ primary_tick(struct vr *r, struct outbox *out)
 	vr_order_tell(r, behind, true, out);
 }
 
+/* The oldest request that waits goes to whoever can help. */
+static void
+remind(const struct vr *r, struct outbox *out)
+{
+	const struct pool *pool = &r->requests.pool;
+	if (!r->active || pool->first == 0)
+		return;
+	const struct message_header *oldest = pool_request(pool, pool->first - 1);
+	bool widely = r->tick % VR_FETCH_TICKS == 0;
+	/* A view change takes a majority that waits, and the client may reach this replica alone.
+	 */
+	if (widely && r->wanted > r->me.view && member_others(&r->me) != 0)
+		outbox_relay(out, outbox_send(out, member_others(&r->me)), oldest);
+	else if (widely && r->numbered.on)
+		requests_remind(&r->requests, vr_numbered_sequencer(r), out);
+	else
+		requests_remind(&r->requests, vr_orderer(r), out);
+}
+
 void
 vr_repair_tick(struct vr *r, struct outbox *out)
 {
 	r->tick++;
 	r->tick_at_ns = r->me.now_ns + r->tick_ns;
 	requests_look_again(&r->requests);
-	requests_remind(&r->requests, vr_orderer(r), out);
+	remind(r, out);
+	vr_probe_tick(r, out);
 	r->say_due |= r->lost || !r->active || r->wanted > r->me.view;
 	if (r->active && vr_leads(r))
 		primary_tick(r, out);
@@ -235,7 +313,6 @@ vr_repair_tick(struct vr *r, struct outbox *out)
 	uint64_t synced = r->peers[r->me.config.self].acked;
 	if (r->announces || (r->active && vr_leads(r) && synced < r->last))
 		vr_order_sync(r, out);
-	/* Is the state that is on its way still kept by the others? Who told of it may be gone. */
-	if (r->moving && r->tick % VR_FETCH_TICKS == 0)
-		fetch_say(r, (r->numbered.stranded ? r->fetching : r->committed) + 1, 0, out);
+	if (r->moving && r->numbered.undoing == 0)
+		transfer_tick(r, out);
 }

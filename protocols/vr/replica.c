@@ -2,6 +2,8 @@
 /* The replica: which part an event is for. See replica.h. One core. */
 #include "protocols/vr/replica.h"
 
+#include "protocols/cft/client.h"
+
 /* ---- messages ------------------------------------------------------------------- */
 
 void
@@ -42,6 +44,9 @@ vr_screen(const void *self, const struct message *m, struct claims *claims)
 	case VR_START_VIEW_CHANGE:
 	case VR_FETCH:
 		break;
+	case VR_PROBE:
+		body_size = sizeof(struct probe);
+		break;
 	case BFT_CHECKPOINT:
 		body_size = r->arrival.on ? sizeof(struct arrival_checkpoint) : 0;
 		break;
@@ -67,6 +72,7 @@ life_holds(struct vr *r, const struct message *m)
 	case BFT_CHECKPOINT:
 	case MESSAGE_ORDERED:
 	case MESSAGE_TICK:
+	case VR_PROBE:
 		return true;
 	case VR_PREPARE: {
 		const struct prepare_head *head = (const void *)m->body;
@@ -90,14 +96,23 @@ on_message(struct vr *r, const struct event *event, struct outbox *out)
 {
 	const struct message *m = event->message;
 	const struct message_header *h = m->header;
-	if (!life_holds(r, m))
+	if (!life_holds(r, m)) {
+		vr_lives_correct(r, h, out);
 		return;
+	}
 	switch (h->type) {
 	case MESSAGE_REQUEST:
-		requests_take(&r->requests, m, vr_orderer(r), out);
-		break;
 	case BFT_READ:
-		vr_reads_take(r, m);
+		r->probes.timed |= (h->view & REQUEST_TIMED) != 0 && !r->numbered.on;
+		if ((h->view & CFT_DETOUR) != 0)
+			r->numbered.detour_ns = r->me.now_ns;
+		if (h->type == BFT_READ)
+			vr_reads_take(r, m);
+		else
+			requests_take(&r->requests, m, vr_orderer(r), out);
+		break;
+	case VR_PROBE:
+		vr_probe_on_message(r, event, out);
 		break;
 	case VR_PREPARE:
 		vr_order_on_prepare(r, m, out);
@@ -132,6 +147,7 @@ on_message(struct vr *r, const struct event *event, struct outbox *out)
 		break;
 	case MESSAGE_ORDERED:
 	case MESSAGE_TICK:
+		vr_probe_on_stamp(r, event, out);
 		vr_numbered_on_stamp(r, event, out);
 		break;
 	case VR_SYNC:
@@ -176,13 +192,29 @@ tell_deadline(const struct vr *r)
 {
 	if (r->numbered.on)
 		return vr_sync_deadline(r);
-	return r->active && vr_leads(r) && r->told < r->committed ? r->told_ns : TIME_NEVER;
+	if (!r->active || !vr_leads(r) || r->told >= r->committed)
+		return TIME_NEVER;
+	return r->told < r->urgent ? 0 : r->told_ns;
+}
+
+static uint64_t
+probe_deadline(const struct vr *r)
+{
+	return r->probes.timed ? r->probes.clocks.probe_ns : TIME_NEVER;
 }
 
 static void
-on_timeout(struct vr *r, struct outbox *out)
+on_timeout(struct vr *r, const struct event *event, struct outbox *out)
 {
-	if (vr_order_deadline(r) <= r->me.now_ns)
+	if (r->probes.timed) {
+		clocks_update(&r->probes.clocks, event, out);
+		r->me.wall_us += r->probes.clocks.correction_us;
+	}
+	if (r->pace.resume_ns <= r->me.now_ns)
+		r->pace.resume_ns = TIME_NEVER;
+	if (probe_deadline(r) <= r->me.now_ns)
+		vr_probe_ask(r, out);
+	else if (vr_order_deadline(r) <= r->me.now_ns)
 		vr_order_propose(r, out);
 	else if (work_left(r))
 		work(r, out);
@@ -190,10 +222,10 @@ on_timeout(struct vr *r, struct outbox *out)
 		vr_order_tell(r, member_others(&r->me), false, out);
 	else if (vr_numbered_deadline(r) <= r->me.now_ns)
 		vr_numbered_on_gap(r, out);
-	else if (vr_view_deadline(r) <= r->me.now_ns)
-		vr_view_on_timer(r, out);
 	else if (r->tick_at_ns <= r->me.now_ns)
 		vr_repair_tick(r, out);
+	else if (vr_view_deadline(r) <= r->me.now_ns)
+		vr_view_on_timer(r, out);
 }
 
 uint64_t
@@ -202,9 +234,9 @@ vr_deadline(const void *self)
 	const struct vr *r = self;
 	if (work_left(r))
 		return 0;
-	uint64_t at_ns = r->tick_at_ns;
-	uint64_t others_ns[] = {vr_order_deadline(r), tell_deadline(r), vr_view_deadline(r),
-	    r->numbered.on ? vr_numbered_deadline(r) : TIME_NEVER};
+	uint64_t at_ns = r->tick_at_ns < r->pace.resume_ns ? r->tick_at_ns : r->pace.resume_ns;
+	uint64_t others_ns[] = {vr_order_deadline(r), tell_deadline(r), probe_deadline(r),
+	    vr_view_deadline(r), r->numbered.on ? vr_numbered_deadline(r) : TIME_NEVER};
 	for (uint32_t i = 0; i < sizeof(others_ns) / sizeof(others_ns[0]); i++)
 		at_ns = others_ns[i] < at_ns ? others_ns[i] : at_ns;
 	return at_ns;
@@ -218,7 +250,7 @@ begin(struct vr *r, struct outbox *out)
 	r->say_due = r->lost;
 	/* One that is in the journal has said nothing but RECOVERY: it goes on. */
 	if (r->lost && r->lives[r->me.config.self] == 0)
-		r->lives[r->me.config.self] = r->me.now_ns | 1;
+		vr_lives_begin(r, 0);
 	if (r->me.config.durable)
 		vr_remember_begin(r, out);
 	if (!r->lost)
@@ -246,7 +278,7 @@ vr_step(void *self, const struct event *event, struct outbox *out)
 		on_message(r, event, out);
 		break;
 	case EVENT_TIMEOUT:
-		on_timeout(r, out);
+		on_timeout(r, event, out);
 		break;
 	case EVENT_EXECUTED:
 		vr_order_on_executed(r, &event->executed, out);

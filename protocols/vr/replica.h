@@ -17,10 +17,11 @@
 #include "protocols/vr/arrival.h"
 #include "protocols/vr/mutant.h"
 #include "protocols/vr/numbered.h"
+#include "protocols/vr/probe.h"
 #include "protocols/vr/vr.h"
 
 enum {
-	VR_SENDS_PER_STEP = 8,
+	VR_SENDS_PER_STEP = 10,
 	VR_DELIVERIES_PER_STEP = 12,
 	VR_DELIVER_MAX = 4,	   /* of them, batches at a time */
 	VR_KEEPS_PER_STEP = 4,	   /* messages for the journal */
@@ -33,6 +34,8 @@ enum {
 	VR_TICKS_IDLE = 8,	   /* ticks between two COMMITs that nobody needs */
 	VR_BACKOFF_MAX = 6,	   /* doublings of the view's timeout */
 	VR_BACKOFF_BATCHES = 8,	   /* executed in a view before one is taken back */
+	VR_BACKOFF_BUSY = 2,	   /* doublings that stay while commits are slow */
+	VR_CALM_TIMEOUTS = 64,	   /* view timeouts for which a slow commit is remembered */
 };
 
 /* ---- messages ---------------------------------------------------------------- */
@@ -42,8 +45,9 @@ struct word_note {
 	uint64_t life; /* the sender's */
 	uint64_t last; /* COMMIT: the primary's op-number; FETCH: the last entry that is wanted, or
 			  0: a state */
-	uint64_t ask;  /* COMMIT: 1: say how far you are; FETCH: 1: of this view's log */
-	uint64_t left; /* START-VIEW-CHANGE: the view for which it has left another; 0: none */
+	uint64_t ask;  /* COMMIT: 1: say how far you are; FETCH: 1: of this view's log, or for a
+			  state pace.misses; PREPARE-OK:  1: a client waits here */
+	uint64_t left; /* START-VIEW-CHANGE: the sender's view; FETCH of a state: its checkpoint */
 };
 static_assert(sizeof(struct word_note) == 32, "takes the digest's place");
 
@@ -58,7 +62,7 @@ struct summary {
 	uint64_t committed;
 	uint64_t log_view; /* DO-VIEW-CHANGE: whose log it has; START-VIEW: whose the view began
 			      with, ... */
-	uint64_t start;	   /* ... up to here */
+	uint64_t start;	   /* ... up to here; DO-VIEW-CHANGE: the sender's `rumour` */
 };
 
 /* Slots of the log. */
@@ -98,6 +102,9 @@ struct peer {
 	uint64_t answer_next; /* entries that it is still owed; 0: none */
 	uint64_t answer_end;
 	uint64_t answered_view; /* recovering: 1 + the view in which it has taken note of us */
+	uint64_t probed_ns;	/* when it last answered a probe */
+	uint64_t fit_ns;	/* when it last answered that it could lead */
+	uint64_t disk_ns;	/* its mean disk latency */
 	struct arrival_vote vote;
 };
 
@@ -137,6 +144,8 @@ struct vr {
 	uint64_t last;	      /* op-number */
 	uint64_t committed;   /* commit-number, as far as the log goes */
 	uint64_t decided;     /* the highest that any replica has told of */
+	uint64_t rumour;      /* highest commit-number heard of in any view: see view_gather() */
+	uint64_t urgent;      /* backups need the commit-number at once up to here */
 	uint64_t delivered;
 	uint64_t executed;
 	uint64_t told;	   /* commit-number that the others know of */
@@ -166,7 +175,8 @@ struct vr {
 	uint64_t fetched_end; /* entries asked for last */
 	uint64_t asked_ns;    /* when a START-VIEW was asked for last */
 	uint64_t executed_ns;
-	uint64_t wanted; /* the view that this replica would rather be in */
+	uint64_t wanted;  /* the view that this replica would rather be in */
+	uint64_t calm_ns; /* from then on no recent commit has been slow */
 	uint32_t backoff;
 	uint32_t view_batches;
 
@@ -177,14 +187,24 @@ struct vr {
 	/* State transfer, and the newest checkpoint to offer. */
 	bool moving;
 	uint64_t fetching;
+	uint64_t confirmed_ns; /* when some replica was last known to keep `fetching` */
 	uint64_t checkpoint;
 	uint8_t checkpoint32[32];
 
+	/* See pace.c. */
+	struct {
+		uint64_t misses; /* own transfers begun since it last executed up to a checkpoint */
+		uint64_t slot_ns;   /* pause per slot */
+		uint64_t end_ns;    /* when full speed returns */
+		uint64_t resume_ns; /* when the present pause ends; TIME_NEVER: there is none */
+	} pace;
+
 	/* Only with a journal. */
-	uint64_t stable; /* the checkpoint from which on it may be needed */
-	bool resumed;	 /* from the journal */
-	bool announces;	 /* that it has recovered, once that is on disk */
-	bool lives_news; /* `lives` has changed since it was written */
+	uint64_t stable;     /* the checkpoint from which on it may be needed */
+	uint64_t remembered; /* commit-number in the last record that was replayed */
+	bool resumed;	     /* from the journal */
+	bool announces;	     /* that it has recovered, once that is on disk */
+	bool lives_news;     /* `lives` has changed since it was written */
 
 	uint64_t lives[BFT_REPLICAS_MAX]; /* see recover.c */
 	struct peer peers[BFT_REPLICAS_MAX];
@@ -197,6 +217,7 @@ struct vr {
 	struct numbered numbered;
 	struct arrival arrival;
 	struct vr_figures figures;
+	struct probes probes;
 };
 
 static inline uint16_t
@@ -216,6 +237,14 @@ static inline uint64_t
 vr_orderer(const struct vr *r)
 {
 	return r->active ? replica_bit(vr_primary(r)) : 0;
+}
+
+/* Where followers speculate: the slot of a client's latest request. VR has no other use for the
+ * field. */
+static inline uint64_t *
+vr_client_slot(const struct vr *r, uint16_t client)
+{
+	return &requests_client(&r->requests, client)->batch_mark;
 }
 
 /* Says (type, view, seq) to the replicas of the mask, of which there may be none. */
@@ -295,6 +324,15 @@ void vr_order_deliver(struct vr *r, struct outbox *out);
 /* Requests in batches that are under way count as held, all others as free. */
 void vr_order_requeue(struct vr *r);
 
+/* ---- pace.c ------------------------------------------------------------------------ */
+
+/* Another replica's transfer has missed so many checkpoints. */
+void vr_pace_ask(struct vr *r, uint64_t misses, struct outbox *out);
+/* How many slots the longest pause pays for. */
+uint64_t vr_pace_slots_max(const struct vr *r);
+/* So many slots were delivered before pace.end_ns: a pause begins. */
+void vr_pace_charge(struct vr *r, uint64_t slots);
+
 /* ---- reads.c ----------------------------------------------------------------------- */
 
 size_t vr_reads_size(const struct protocol_config *config);
@@ -308,6 +346,8 @@ void vr_reads_drop(struct vr *r);
 
 uint64_t vr_view_deadline(const struct vr *r);
 void vr_view_on_timer(struct vr *r, struct outbox *out);
+/* Does any other replica want to leave this view? */
+bool vr_view_is_doubted(const struct vr *r);
 void vr_view_on_frontier(struct vr *r, uint64_t frontier);
 /* A message shows that a later view has begun: its primary is asked for the log. */
 void vr_view_ask(struct vr *r, uint64_t view, uint16_t whom, struct outbox *out);
@@ -329,6 +369,10 @@ uint32_t vr_summary_size(const struct protocol_config *config);
 
 /* False: the message is of a life that its sender has lost the memory of. */
 bool vr_lives_meet(struct vr *r, uint16_t replica, uint64_t life);
+/* Gives this replica a new life, above `former`. */
+void vr_lives_begin(struct vr *r, uint64_t former);
+/* Tells the sender of a message that was dropped for its life which life is known here. */
+void vr_lives_correct(struct vr *r, const struct message_header *h, struct outbox *out);
 bool vr_lives_merge(struct vr *r, const struct message *m);
 void vr_recover_on_recovery(struct vr *r, const struct message *m, struct outbox *out);
 void vr_recover_on_response(struct vr *r, const struct message *m);

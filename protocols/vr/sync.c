@@ -133,6 +133,9 @@ vr_sync_deadline(const struct vr *r)
 		return TIME_NEVER;
 	if (!n->announced || r->last >= n->synced + slots)
 		return 0;
+	if ((n->synced < r->urgent && n->synced < r->last) ||
+	    (r->told < r->urgent && r->told < r->committed))
+		return 0;
 	uint64_t at_ns = r->arrival.on ? vr_arrival_sync_ns(r) : TIME_NEVER;
 	if (r->last == r->committed && r->told == r->committed)
 		return at_ns;

@@ -16,6 +16,22 @@ vr_summary_size(const struct protocol_config *config)
 	return (uint32_t)sizeof(struct summary) + config->replicas_count * 8u;
 }
 
+static uint64_t
+rumour(const struct vr *r)
+{
+	return r->rumour > r->decided ? r->rumour : r->decided;
+}
+
+/* With one instance a commit-number is never newer than its holder's view. */
+static void
+rumour_note(struct vr *r, uint64_t committed)
+{
+	if (r->me.config.instances_count == 1 || committed <= rumour(r))
+		return;
+	r->rumour = committed;
+	r->say_due |= !r->active;
+}
+
 void
 vr_view_summarize(struct vr *r, uint8_t type, uint64_t to, struct outbox *out)
 {
@@ -23,7 +39,7 @@ vr_view_summarize(struct vr *r, uint8_t type, uint64_t to, struct outbox *out)
 	struct summary summary = {
 	    .committed = r->decided,
 	    .log_view = starts ? r->started_log : vr_log_view(r),
-	    .start = r->started,
+	    .start = type == VR_DO_VIEW_CHANGE ? rumour(r) : r->started,
 	};
 	uint32_t head = vr_summary_size(&r->me.config);
 	uint32_t tail = vr_sync_tail_size(r);
@@ -59,6 +75,18 @@ timeout_ns(const struct vr *r)
 	return r->me.config.view_timeout_ns << r->backoff;
 }
 
+/* The doubled timeout is for a primary that is slow. A dead one gets the configured timeout. */
+static uint64_t
+expiry_ns(const struct vr *r, uint64_t since_ns)
+{
+	uint64_t least_ns = since_ns + r->me.config.view_timeout_ns;
+	if (r->backoff == 0)
+		return least_ns;
+	uint64_t most_ns = since_ns + timeout_ns(r);
+	uint64_t alive_ns = vr_probe_alive_ns(r);
+	return alive_ns < least_ns ? least_ns : alive_ns < most_ns ? alive_ns : most_ns;
+}
+
 static bool
 slots_wait(const struct vr *r)
 {
@@ -73,9 +101,8 @@ vr_view_on_frontier(struct vr *r, uint64_t frontier)
 	r->frontier = frontier;
 }
 
-/* Does anybody else want to leave this view? */
-static bool
-others_want(const struct vr *r)
+bool
+vr_view_is_doubted(const struct vr *r)
 {
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		if (r->peers[i].wanted > r->me.view)
@@ -95,15 +122,15 @@ vr_view_deadline(const struct vr *r)
 	if (r->lost || r->moving || r->wanted > r->me.view)
 		return TIME_NEVER;
 	if (!r->active)
-		return r->change_ns + timeout_ns(r);
+		return expiry_ns(r, r->change_ns);
 	/* NOPaxos' leader needs a sequencer, which may be gone. */
-	if (vr_leads(r) && !others_want(r) && !r->numbered.on)
+	if (vr_leads(r) && !vr_view_is_doubted(r) && !r->numbered.on)
 		return TIME_NEVER;
 	if (r->requests.pool.count > 0)
-		at_ns = r->requests.head_ns + timeout_ns(r);
-	if (slots_wait(r) && r->progress_ns + timeout_ns(r) < at_ns)
-		at_ns = r->progress_ns + timeout_ns(r);
-	return at_ns;
+		at_ns = r->requests.head_ns;
+	if (slots_wait(r) && r->progress_ns < at_ns)
+		at_ns = r->progress_ns;
+	return at_ns == TIME_NEVER ? at_ns : expiry_ns(r, at_ns);
 }
 
 /* All that this instance has decided is delivered, and a sibling's slots are missing. */
@@ -119,7 +146,7 @@ void
 vr_view_on_timer(struct vr *r, struct outbox *out)
 {
 	/* Others may lack what this replica has, and wait for the same primary in vain. */
-	bool alone = !others_want(r) || !RULE(VR_OTHERS_UNHEARD);
+	bool alone = !vr_view_is_doubted(r) || !RULE(VR_OTHERS_UNHEARD);
 	if (siblings_are_late(r) && alone) {
 		/* This instance's primary is not to blame: the wait begins anew. */
 		r->progress_ns = r->me.now_ns;
@@ -143,6 +170,7 @@ view_set(struct vr *r, uint64_t view, struct outbox *out)
 	r->change_ns = r->me.now_ns;
 	r->wanted = 0;
 	r->heard = 0;
+	r->urgent = 0;
 	r->asked_ns = 0;
 	vr_numbered_leave(r);
 	r->answers = 0; /* entries of the log that was this view's are not the next one's */
@@ -182,6 +210,10 @@ view_leave(struct vr *r, uint64_t view, struct outbox *out)
 	if (view <= r->me.view || r->lost)
 		return;
 	outbox_note(out, "leaves view %lu for %lu, committed %lu", r->me.view, view, r->committed);
+	/* One failed view is a crash; another soon after suggests primaries that are only busy. */
+	uint64_t calm_ns = VR_CALM_TIMEOUTS * r->me.config.view_timeout_ns;
+	if (r->active && r->change_ns != 0 && r->me.now_ns - r->change_ns < calm_ns)
+		r->calm_ns = r->me.now_ns + calm_ns;
 	view_set(r, view, out);
 	if (r->backoff < VR_BACKOFF_MAX)
 		r->backoff++;
@@ -207,11 +239,11 @@ vr_view_want(struct vr *r, struct outbox *out)
 void
 vr_view_say(struct vr *r, struct outbox *out)
 {
-	struct word_note note = {
-	    .life = r->lives[r->me.config.self], .left = r->active ? 0 : r->me.view};
+	struct word_note note = {.life = r->lives[r->me.config.self], .left = r->me.view};
 	struct word word = {
 	    .type = VR_START_VIEW_CHANGE,
 	    .view = r->wanted > r->me.view ? r->wanted : r->me.view,
+	    .seq = r->me.config.instances_count > 1 ? rumour(r) : 0,
 	    .digest32 = (const uint8_t *)&note,
 	};
 	r->say_due = false;
@@ -241,6 +273,7 @@ vr_view_on_want(struct vr *r, const struct message_header *h, struct outbox *out
 		return;
 	}
 	want_note(r, h);
+	rumour_note(r, h->seq);
 	/* A majority let it go, and it cannot come back: it "receives a startviewchange message
 	   for a view with a larger number than its own view-number" (4.2, 1). */
 	const struct word_note *note = (const void *)h->digest;
@@ -351,11 +384,16 @@ take_begin(struct vr *r, const struct log_source *source, struct outbox *out)
  * "it selects as the new log the one contained in the message with the largest v'; if several
  * messages have the same v' it selects the one among them with the largest n" (4.2, 3). v' is
  * the latest view in which a replica's status was normal: see vr_log_view().
+ *
+ * A state that a sibling instance has fetched may be from a later view than this one, whose log its
+ * commit-number must not be applied to. So only replicas count that had heard of the number while
+ * still in this view: a majority of them shows that no later view can have committed it.
  */
 static void
 view_gather(struct vr *r, struct outbox *out)
 {
 	struct log_source best = {r->me.config.self, vr_log_view(r), r->last, r->last, 0};
+	uint64_t decided = r->decided;
 	uint32_t count = 1;
 	if (r->active || r->take.active || !vr_leads(r))
 		return;
@@ -363,18 +401,19 @@ view_gather(struct vr *r, struct outbox *out)
 		const struct peer *p = &r->peers[i];
 		if (p->change.view != r->me.view)
 			continue;
-		count++;
+		count += r->me.config.instances_count == 1 || p->change.summary.start >= rumour(r);
 		bool longer = p->change.last > best.last;
 		bool later = p->change.summary.log_view > best.log_view;
 		bool alike = p->change.summary.log_view == best.log_view || !RULE(VR_LONGEST_LOG);
 		if ((later && RULE(VR_LONGEST_LOG)) || (alike && longer))
 			best = (struct log_source){
 			    i, p->change.summary.log_view, p->change.last, p->change.last, 0};
-		if (p->change.summary.committed > r->decided)
-			r->decided = p->change.summary.committed;
+		if (p->change.summary.committed > decided)
+			decided = p->change.summary.committed;
 	}
 	if (count < r->me.quorum)
 		return;
+	r->decided = decided;
 	vr_sync_merge(r, best.log_view, best.last);
 	if (r->arrival.on)
 		vr_choose(r, &best);
@@ -396,6 +435,7 @@ vr_view_on_change(struct vr *r, const struct message *m, struct outbox *out)
 	p->change.last = h->seq;
 	memcpy(&p->change.summary, m->body, sizeof(p->change.summary));
 	vr_sync_on_change(r, m);
+	rumour_note(r, p->change.summary.committed);
 	want_note(r, h);
 	view_leave(r, h->view, out);
 	view_gather(r, out);

@@ -38,7 +38,8 @@ enum vr_type {
 	VR_FETCH,	   /* seq: the first entry that is wanted */
 	VR_RECOVERY,	   /* struct summary, of which only the lives count */
 	VR_RECOVERY_RESPONSE,
-	VR_SYNC, /* NOPaxos: as START-VIEW, within a view */
+	VR_SYNC,  /* NOPaxos: as START-VIEW, within a view */
+	VR_PROBE, /* struct probe */
 	VR_TYPES_END,
 };
 

@@ -237,7 +237,6 @@ if get_option('b_sanitize') == 'none'
   foreach rule, found : {
     'VR_COUNTS_EARLY': ['agreement: ', 'all', '1'],
     'VR_FORGETS_VIEWS': ['restart: ', 'power', '1'],
-    'VR_LEADS_AGAIN': ['agreement: ', 'all', '200'],
   }
     test('sim_' + rule.to_lower(), find_program('caught.sh'),
       args: [sim_mutants, rule, found[0],
@@ -245,14 +244,6 @@ if get_option('b_sanitize') == 'none'
         '--seeds', '200'],
       suite: ['sim', 'simulated'], timeout: 300, env: untouched)
   endforeach
-endif
-
-# How much of a log is its leader's has to be on disk where requests arrive.
-if get_option('b_sanitize') == 'none'
-  test('sim_vr_exact_unkept', find_program('caught.sh'),
-    args: [sim_mutants, 'VR_EXACT_UNKEPT', 'durability: ', '-m', 'specpaxos', '--faults', 'power',
-      '--first', '600', '--seeds', '200'],
-    suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endif
 
 # Rules that only many faults in a row show in an answer: messages tell of them before (bound_pbft.c,
@@ -272,8 +263,6 @@ if get_option('b_sanitize') == 'none'
     'ZYZZYVA_VOTES_MIXED': ['checkpoints: ', ['-m', 'zyzzyva', '--first', '150']],
     'ZYZZYVA_HATES_OUTDONE': ['liveness: ', ['-m', 'zyzzyva', '--faults', 'byzantine',
       '--first', '10000760']],
-    'VR_OTHERS_UNHEARD': ['liveness: ', ['-m', 'vr', '--faults', 'byzantine',
-      '--first', '10005859']],
     'VR_NOOPS_GONE': ['liveness: ', ['-m', 'nopaxos', '--stamp-batch', '1',
       '--first', '9001340']],
   }

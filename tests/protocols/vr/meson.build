@@ -1,2 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of the modes that tolerate crashes.
+test('vr_scenarios', executable('vr_scenarios', 'scenarios.c', kwargs: sim_build),
+  suite: ['unit', 'simulated'], timeout: 900, env: untouched)
+
+if once
+  shifted_clock = shared_module('shifted_clock', '../../soak/clock.c', name_prefix: '')
+  test('reset_time', files('reset_time.py'),
+    args: [meson.project_build_root(), shifted_clock, 'unreplicated', 'vr'],
+    suite: 'e2e', timeout: 300, env: untouched)
+endif

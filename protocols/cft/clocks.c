@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See clocks.h. */
+#include "protocols/cft/clocks.h"
+
+#include "engine/quorum.h"
+
+enum {
+	AGREE_US = 750000, /* clocks this close confirm each other */
+	STALE_US = 250000, /* a local step or a round trip this long makes a reading doubtful */
+	DRIFT_US = 50000,  /* a local step this long calls for a new probe */
+	PROBE_NS = 1000000000,
+	KEEP_PROBES = 8, /* periods for which a precise reading is preferred to a slow one */
+	RETRIES_PER_TIMEOUT = 16,
+	TIES_PER_TIMEOUT = 4,
+};
+
+static uint64_t
+distance(uint64_t a, uint64_t b)
+{
+	return a - b < b - a ? a - b : b - a;
+}
+
+/* After a local step it is unknown whether the wall clock or the monotonic one has jumped. */
+static bool
+is_fresh(const struct clocks *c, uint32_t replica)
+{
+	return (c->known >> replica & 1) != 0 &&
+	       distance(c->readings[replica].own_offset_us, c->offset_us) <= STALE_US;
+}
+
+static bool
+confirms(const struct clocks *c, const struct clocks_reading *r)
+{
+	uint64_t error_us = r->round_trip_us / 2;
+	return distance(r->offset_us + error_us, c->offset_us) <= AGREE_US + error_us;
+}
+
+/* Relative to the local clock, which takes part. The lower median: expiry cannot be undone. */
+static uint64_t
+median_us(const struct clocks *c, uint64_t replicas)
+{
+	int64_t sorted[LIMIT_REPLICAS + 1] = {0};
+	uint32_t count = 1;
+	for (; replicas != 0; replicas &= replicas - 1) {
+		int64_t us =
+		    (int64_t)(c->readings[__builtin_ctzll(replicas)].offset_us - c->offset_us);
+		uint32_t at = count++;
+		for (; at > 0 && sorted[at - 1] > us; at--)
+			sorted[at] = sorted[at - 1];
+		sorted[at] = us;
+	}
+	return (uint64_t)sorted[(count - 1) / 2];
+}
+
+static void
+report(struct clocks *c, bool disagrees, struct outbox *out)
+{
+	const char *text =
+	    "this host's clock is %lu ms ahead of the other replicas': uses their time";
+	if (disagrees == c->disagrees)
+		return;
+	if (!disagrees)
+		text = "this host's clock agrees with the other replicas' again";
+	else if (c->correction_us == 0)
+		text = "the replicas' clocks disagree and no majority decides: uses this host's";
+	else if ((int64_t)c->correction_us > 0)
+		text = "this host's clock is %lu ms behind the other replicas': uses their time";
+	c->disagrees = disagrees;
+	outbox_note(out, text, distance(c->correction_us, 0) / 1000, 0, 0);
+}
+
+static void
+evaluate(struct clocks *c, struct outbox *out)
+{
+	uint32_t minority = c->config->replicas_count / 2u;
+	uint32_t confirmed = 0;
+	uint64_t fresh = 0;
+	for (uint32_t i = 0; i < c->config->replicas_count; i++) {
+		if (!is_fresh(c, i))
+			continue;
+		fresh |= 1ull << i;
+		confirmed += confirms(c, &c->readings[i]);
+	}
+	bool disagrees = confirmed < minority;
+	bool replica = c->config->self < c->config->replicas_count;
+	/* A bare majority disagrees. If no other replica answers soon, old readings decide. */
+	bool tie = disagrees && replica && quorum_count(fresh) == minority;
+	if (!tie)
+		c->tie_ns = 0;
+	else if (c->tie_ns == 0)
+		c->tie_ns = c->now_ns | 1;
+	c->settled =
+	    !disagrees || quorum_count(fresh) > minority ||
+	    (tie && c->now_ns >= c->tie_ns + c->config->view_timeout_ns / TIES_PER_TIMEOUT);
+	c->correction_us = disagrees ? median_us(c, tie ? c->known : fresh) : 0;
+	if (c->settled)
+		report(c, disagrees, out);
+}
+
+void
+clocks_update(struct clocks *c, const struct event *event, struct outbox *out)
+{
+	uint64_t offset_us = event->wall_us - event->now_ns / 1000;
+	c->now_ns = event->now_ns;
+	if (c->settled && distance(offset_us, c->offset_us) <= DRIFT_US)
+		return;
+	if (distance(offset_us, c->offset_us) > STALE_US)
+		c->stepped_ns = c->now_ns;
+	c->offset_us = offset_us;
+	evaluate(c, out);
+	uint64_t retry_ns = c->now_ns + c->config->view_timeout_ns / RETRIES_PER_TIMEOUT;
+	if (distance(offset_us, c->probe_offset_us) > DRIFT_US)
+		c->probe_ns = 0;
+	else if (!c->settled && retry_ns < c->probe_ns)
+		c->probe_ns = retry_ns;
+}
+
+void
+clocks_probed(struct clocks *c)
+{
+	c->probe_offset_us = c->offset_us;
+	c->probe_ns =
+	    c->now_ns + (c->settled ? PROBE_NS : c->config->view_timeout_ns / RETRIES_PER_TIMEOUT);
+}
+
+void
+clocks_take(struct clocks *c, const struct event *event, const struct clocks_answer *answer,
+    struct outbox *out)
+{
+	uint32_t replica = event->message->header->sender;
+	check(replica < c->config->replicas_count);
+	struct clocks_reading *r = &c->readings[replica];
+	if (answer->nonce != c->config->nonce || answer->sent_ns > event->now_ns ||
+	    answer->sent_ns <= r->sent_ns)
+		return;
+	clocks_update(c, event, out);
+	if (answer->sent_ns < c->stepped_ns)
+		return;
+	uint64_t round_trip_us = (c->now_ns - answer->sent_ns) / 1000;
+	bool recent =
+	    is_fresh(c, replica) && c->now_ns - r->sent_ns < (uint64_t)KEEP_PROBES * PROBE_NS;
+	if (round_trip_us > STALE_US && round_trip_us > r->round_trip_us && recent)
+		return;
+	*r = (struct clocks_reading){
+	    .offset_us = answer->wall_us - c->now_ns / 1000,
+	    .own_offset_us = c->offset_us,
+	    .round_trip_us = round_trip_us,
+	    .sent_ns = answer->sent_ns,
+	};
+	c->known |= 1ull << replica;
+	evaluate(c, out);
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The time that a primary or sequencer writes into batches (docs/time.md). Nobody lies in these
+ * modes, so the proposer checks its own wall clock: it probes those of the replicas, and uses the
+ * median if its own is the outlier. Readings are extrapolated by the monotonic clock, so a step of
+ * the local wall clock is noticed before any batch carries it. Pure; owned by one machine.
+ */
+#ifndef OSKR_PROTOCOLS_CFT_CLOCKS_H
+#define OSKR_PROTOCOLS_CFT_CLOCKS_H
+
+#include "config/limits.h"
+#include "engine/protocol.h"
+
+/* The answer to a probe. */
+struct clocks_answer {
+	uint64_t nonce;	  /* the prober's, echoed */
+	uint64_t sent_ns; /* the prober's monotonic clock, echoed */
+	uint64_t wall_us; /* the answering replica's wall clock */
+};
+
+/* An offset is a wall clock minus the local monotonic clock, modulo 2^64. */
+struct clocks_reading {
+	uint64_t offset_us;	/* the peer's offset; too low by at most the round trip */
+	uint64_t own_offset_us; /* the local offset when the answer came */
+	uint64_t round_trip_us;
+	uint64_t sent_ns;
+};
+
+struct clocks {
+	const struct protocol_config *config;
+	uint64_t now_ns;
+	uint64_t offset_us;	  /* the local offset at the last evaluation */
+	uint64_t correction_us;	  /* to be added to the local wall clock, modulo 2^64 */
+	uint64_t probe_ns;	  /* when the next probe is due */
+	uint64_t probe_offset_us; /* the local offset at the last probe */
+	uint64_t stepped_ns; /* the last local step: round trips across it cannot be measured */
+	uint64_t tie_ns;     /* since when too few clocks are known to find the wrong one */
+	uint64_t known;	     /* mask of replicas with a reading */
+	bool settled;	     /* the corrected clock may be used */
+	bool disagrees;	     /* no majority confirms the local clock, and the log says so */
+	struct clocks_reading readings[LIMIT_REPLICAS];
+};
+
+/* Brings `settled`, `correction_us` and `probe_ns` up to date; call it before they are read. */
+void clocks_update(struct clocks *c, const struct event *event, struct outbox *out);
+
+/* The owner is sending a probe to all replicas. */
+void clocks_probed(struct clocks *c);
+
+/* Takes the answer in event->message, whose sender is a replica. */
+void clocks_take(struct clocks *c, const struct event *event, const struct clocks_answer *answer,
+    struct outbox *out);
+
+#endif

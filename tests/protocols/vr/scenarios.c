@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The crash-fault modes under wrong clocks, orphaned transfers and primaries that half work. */
+#include "tests/scenario_rig.h"
+
+#define arrival vr_arrival /* the simulator has a struct of that name, too */
+#include "protocols/vr/replica.h"
+
+#define CLIENT_NODES  (R(3) | R(4))
+#define SEQUENCER     R(5)
+#define DAY_US	      86400000000ull
+#define PLANNED(list) .planned = (list), .planned_count = sizeof(list) / sizeof((list)[0])
+
+static const struct vr *
+replica(const struct sim *sim, uint16_t node)
+{
+	return node_machine(&sim->nodes[node], 0);
+}
+
+static struct fault
+during(enum fault_kind kind, uint64_t nodes, uint64_t start_ns, uint64_t end_ns)
+{
+	return (struct fault){.kind = kind, .from = nodes, .start_ns = start_ns, .end_ns = end_ns};
+}
+
+static struct fault
+parted(uint64_t these, uint64_t those, uint64_t end_ns)
+{
+	struct fault f = during(FAULT_PARTITION, these, 100 * MS, end_ns);
+	f.to = those;
+	return f;
+}
+
+/* In the scenario's mode, or else in all four. */
+static void
+tell(struct scenario s)
+{
+	static const char *const modes[] = {"vr", "nopaxos", "specpaxos", "fastpaxos"};
+	uint32_t count = s.mode == NULL ? 4 : 1;
+	struct sim_report report;
+	for (uint32_t i = 0; i < count; i++) {
+		s.mode = count > 1 ? modes[i] : s.mode;
+		/* Four runs in all. */
+		for (uint64_t seed = 1; seed <= (SANITIZED ? 1 : 4 / count); seed++) {
+			scenario_run(&s, seed + i, NULL, &report);
+			CU_ASSERT_FALSE(report.failed);
+			if (report.failed)
+				printf("\n    %s, %s, seed %lu: %s\n", s.story, s.mode,
+				    (unsigned long)(seed + i), report.violation);
+		}
+	}
+}
+
+/* ---- clocks ------------------------------------------------------------------------- */
+
+static const char *
+time_is_right(struct sim *sim)
+{
+	uint64_t time_us = sim->nodes[1].replica->executor.header->time_us;
+	uint64_t horizon_us = SIM_EPOCH_US + sim->around.horizon_ns / 1000;
+	if (time_us + 1000000 < horizon_us || time_us > horizon_us + 2000000)
+		return "the agreed time is wrong";
+	return view_kept(sim);
+}
+
+/* From the start, or later and with the third replica gone. */
+static void
+one_wrong_clock(void)
+{
+	const uint64_t nodes[] = {R(0), R(1), SEQUENCER};
+	for (uint32_t i = 0; i < 12; i++) {
+		bool later = (i & 2) != 0;
+		struct fault planned[] = {
+		    during(FAULT_WALL_CLOCK, nodes[i / 4], later ? 400 * MS : 0, FAULT_NEVER),
+		    during(FAULT_CRASH, R(2), 300 * MS, FAULT_NEVER),
+		};
+		planned[0].amount = (i & 1) != 0 ? DAY_US : -DAY_US;
+		tell((struct scenario){.story = "one wrong clock",
+		    .mode = nodes[i / 4] == SEQUENCER ? "nopaxos" : "vr",
+		    .timed = true,
+		    .horizon_ns = 2500 * MS,
+		    .operations = 100,
+		    .planned = planned,
+		    .planned_count = later ? 2 : 1,
+		    .settings = {.view_timeout_ns = 100 * MS, .reads = i < 8},
+		    .expect = time_is_right});
+	}
+}
+
+/* Replica 2 restarts twice; the first RECOVERY arrives when the next life already votes. */
+static void
+late_recovery(void)
+{
+	const struct fault planned[] = {
+	    during(FAULT_AMNESIA, R(2), 300 * MS, 310 * MS),
+	    during(FAULT_AMNESIA, R(2), 500 * MS, 510 * MS),
+	    during(FAULT_CRASH, R(0), 900 * MS, FAULT_NEVER),
+	};
+	tell((struct scenario){.story = "late recovery",
+	    PLANNED(planned),
+	    .rules = {{.type = VR_RECOVERY,
+			  .at_ns = 300 * MS,
+			  .until = 2,
+			  .act = SCENARIO_HOLD,
+			  .amount = 3},
+		{.at_ns = 505 * MS}, {.at_ns = 700 * MS}}});
+}
+
+/* ---- state transfer ----------------------------------------------------------------- */
+
+static bool
+only_primary_has_checkpoint(struct sim *sim)
+{
+	const struct vr *primary = replica(sim, 0);
+	return primary->checkpoint > replica(sim, 1)->decided &&
+	       primary->told < primary->checkpoint;
+}
+
+static void
+primary_offers_a_state_and_dies(void)
+{
+	const struct fault planned[] = {during(FAULT_CRASH, R(2), 50 * MS, 600 * MS)};
+	for (uint32_t disk = 0; disk < 2; disk++)
+		tell((struct scenario){.story = "orphaned transfer",
+		    PLANNED(planned),
+		    .disk = disk != 0,
+		    .operations = 400,
+		    .lost = R(0),
+		    .settings = {.view_timeout_ns = 250 * MS},
+		    .timeouts_max = 14,
+		    .rules = {{.type = VR_FETCH,
+				  .from = R(2),
+				  .at_ns = 600 * MS,
+				  .until = 2,
+				  .act = SCENARIO_HOLD,
+				  .amount = 2},
+			{.after = 1, .when = only_primary_has_checkpoint},
+			{.type = BFT_CHECKPOINT,
+			    .from = R(0),
+			    .times = 1,
+			    .lasting = true,
+			    .act = SCENARIO_FAULT,
+			    .fault = {.kind = FAULT_CRASH, .from = R(0)}}}});
+}
+
+static bool
+caught_up(struct sim *sim)
+{
+	return replica(sim, 2)->executed + 8 > replica(sim, 0)->executed;
+}
+
+/* At full speed several checkpoints pass during each round of the transfer. */
+static void
+catches_up_under_load(void)
+{
+	const struct fault planned[] = {during(FAULT_CRASH, R(2), 10 * MS, 60 * MS)};
+	tell((struct scenario){.story = "catch-up",
+	    PLANNED(planned),
+	    .horizon_ns = 400 * MS,
+	    .operations = 2000,
+	    .batch = 1,
+	    .rules = {{.type = MESSAGE_BLOCKS, .act = SCENARIO_DELAY, .amount = 5 * MS},
+		{.at_ns = 70 * MS, .when = caught_up}},
+	    .expect = view_kept});
+}
+
+/* A deposed primary gets a state through a sibling instance. */
+static void
+sibling_state_confirms_no_read(void)
+{
+	const struct fault planned[] = {
+	    parted(R(0), R(1), 700 * MS),
+	    parted(R(0), R(2), 500 * MS),
+	    during(FAULT_PAUSE, R(4), 90 * MS, 498 * MS),
+	    during(FAULT_PAUSE, R(3), 497 * MS, 520 * MS),
+	};
+	tell((struct scenario){.story = "sibling reads",
+	    .mode = "vr",
+	    PLANNED(planned),
+	    .instances = 3,
+	    .clients = 24,
+	    .operations = 2000,
+	    .settings = {.reads = true, .checkpoint_interval = 16}});
+}
+
+static void
+sibling_state_commits_nothing(void)
+{
+	const struct fault planned[] = {
+	    parted(R(0), R(2) | R(3), 500 * MS),
+	    parted(R(4), R(2) | R(3), 600 * MS),
+	    parted(R(0) | R(4), R(1), 700 * MS),
+	};
+	tell((struct scenario){.story = "sibling commits",
+	    .mode = "vr",
+	    PLANNED(planned),
+	    .faults = 2,
+	    .instances = 3,
+	    .clients = 12,
+	    .operations = 1000});
+}
+
+/* ---- primaries ---------------------------------------------------------------------- */
+
+static void
+power_cut_after_the_first_answer(void)
+{
+	tell((struct scenario){.story = "first write",
+	    .mode = "vr",
+	    .disk = true,
+	    .clients = 2,
+	    .operations = 60,
+	    .settings = {.view_timeout_ns = 100 * MS},
+	    .rules = {{.act = SCENARIO_FAULT,
+			  .fault = {.kind = FAULT_SLOW_DISK, .from = R(0), .amount = 20 * MS}},
+		{.type = MESSAGE_REPLY,
+		    .from = R(0),
+		    .times = 1,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_POWER, .from = R(0), .end_ns = MS}},
+		{.after = 2, .act = SCENARIO_HEAL, .amount = 1}}});
+}
+
+static void
+slow_disk_loses_the_lead(void)
+{
+	for (uint16_t slow = 0; slow < 2; slow++)
+		tell((struct scenario){.story = "slow disk",
+		    .disk = true,
+		    .horizon_ns = 2000 * MS,
+		    .settings = {.view_timeout_ns = 250 * MS},
+		    .rules = {{.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_SLOW_DISK, .from = R(slow), .amount = 30 * MS}}},
+		    .expect = slow == 0 ? view_moved : view_kept});
+}
+
+/* Hundreds of operations take the time of a few retransmissions. */
+static void
+clients_reach_only_backups(void)
+{
+	struct scenario s = {.story = "detour",
+	    .operations = 2000,
+	    .horizon_ns = 2000 * MS,
+	    .timeouts_max = 4,
+	    .settings = {.view_timeout_ns = 100 * MS},
+	    .rules = {{.act = SCENARIO_FAULT,
+		.at_ns = 10 * MS,
+		.lasting = true,
+		.fault = {.kind = FAULT_PARTITION, .from = CLIENT_NODES, .to = R(0)}}},
+	    .expect = view_kept};
+	tell(s);
+	s.mode = "nopaxos";
+	s.rules[0].fault.to = SEQUENCER;
+	tell(s);
+}
+
+static const char *
+few_views(struct sim *sim)
+{
+	return views_max(sim) <= 4 ? NULL : "view changes go on";
+}
+
+/* Whoever leads stops for two view timeouts again and again, as for a large checkpoint. */
+static void
+busy_primary_is_kept(void)
+{
+	tell((struct scenario){.story = "busy primary",
+	    .horizon_ns = 2000 * MS,
+	    .operations = 2000,
+	    .rules = {{.act = SCENARIO_FAULT,
+		.at_ns = 100 * MS,
+		.every_ns = 150 * MS,
+		.times = 12,
+		.fault = {.kind = FAULT_PAUSE, .end_ns = 45 * MS}}},
+	    .expect = few_views});
+}
+
+static const struct unit_story stories[] = {
+    STORY(one_wrong_clock),
+    STORY(late_recovery),
+    STORY(primary_offers_a_state_and_dies),
+    STORY(catches_up_under_load),
+    STORY(sibling_state_confirms_no_read),
+    STORY(sibling_state_commits_nothing),
+    STORY(power_cut_after_the_first_answer),
+    STORY(slow_disk_loses_the_lead),
+    STORY(clients_reach_only_backups),
+    STORY(busy_primary_is_kept),
+};
+
+UNIT_MAIN("vr_scenarios", stories)

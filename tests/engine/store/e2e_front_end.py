@@ -133,7 +133,7 @@ def large_commands_wait_for_room(folder: str) -> None:
         value = os.urandom(MIB)
         request = command(b"set", b"k", value)
         clients = [Client(store.port) for _ in range(150)]
-        list(pool.map(lambda client: client.expect(request, b"+OK\r\n"), clients))
+        list(pool.map(Client.expect, clients, [request] * 150, [b"+OK\r\n"] * 150))
 
 
 def large_answers_are_not_lost(folder: str) -> None:

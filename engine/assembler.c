@@ -5,6 +5,7 @@
 enum {
 	ALIGNMENT = 64,
 	TRIES_DEFAULT = 16,
+	EXPIRY_PAUSES = 8,   /* of patience_ns each, added to the default expiry */
 	TRIES_SHIFT_MAX = 4, /* back-off doubles no further: 16 times nack_ns */
 	ROUND_NACKS_MAX = 4, /* one NACK names few of the gaps of a large message */
 	ENDED_REPLICA_IDS = 64,
@@ -15,6 +16,7 @@ enum {
 #define NACK_NS_DEFAULT	  1000000ull
 #define STALE_NS_DEFAULT  4000000ull
 #define EXPIRY_NS_DEFAULT 1000000000ull
+#define LOSSY_NS	  5000000000ull /* how long a gap counts as a sign of loss */
 #define TIME_MAX_NS	  UINT64_MAX
 
 static_assert(SEGMENT_RANGES_MAX * sizeof(struct segment_range) <= SEGMENT_SLICE_MIN,
@@ -55,6 +57,8 @@ struct assembler {
 	size_t stride;	      /* bytes from one buffer to the next */
 	uint32_t words;	      /* 64-bit words of a bitmap of segments */
 	uint32_t done_count;
+	size_t staged_size; /* of the staging area, which follows the buffers */
+	uint64_t lossy_until_ns;
 	uint32_t newest; /* the assembly of the last segment */
 	uint32_t ended_replica_next[SEGMENT_REPLICAS_MAX];
 	uint32_t ended_client_next[ENDED_CLIENT_BUCKETS];
@@ -89,6 +93,7 @@ struct gaps {
 	struct segment_range ranges[SEGMENT_RANGES_MAX];
 };
 
+static size_t rounded(size_t size);
 static struct layout lay_out(const struct assembler_config *config);
 static void config_default(struct assembler_config *config);
 static enum assembler_verdict segment_judge(
@@ -155,6 +160,21 @@ assembler_init(void *memory, const struct assembler_config *config)
 	return a;
 }
 
+/* Returns where the complete message lies until the burst ends. */
+static const uint8_t *
+assembly_finish(struct assembler *a, struct assembly *one)
+{
+	if (a->staged_size + one->total > a->config.staging_size) {
+		one->state = ASSEMBLY_DONE;
+		a->done_count++;
+		return assembly_bytes(a, one);
+	}
+	uint8_t *staged = a->memory + a->config.buffers_count * a->stride + a->staged_size;
+	a->staged_size += rounded(one->total);
+	one->state = ASSEMBLY_FREE;
+	return memcpy(staged, assembly_bytes(a, one), one->total);
+}
+
 enum assembler_verdict
 assembler_add(struct assembler *a, uint64_t now_ns, const struct message *segment,
     const uint8_t **whole, uint32_t *whole_size)
@@ -171,7 +191,10 @@ assembler_add(struct assembler *a, uint64_t now_ns, const struct message *segmen
 	if (verdict >= ASSEMBLER_DROPS)
 		return verdict;
 	one->progress_ns = now_ns;
-	one->nack_at_ns = now_ns + a->config.nack_ns;
+	if (fields.offset != (one->segments - one->missing - 1) * one->slice)
+		a->lossy_until_ns = now_ns + LOSSY_NS;
+	bool patient = a->config.patience_ns > 0 && now_ns >= a->lossy_until_ns;
+	one->nack_at_ns = now_ns + (patient ? a->config.patience_ns : a->config.nack_ns);
 	one->tries = 0;
 	/* After a long back-off this is earlier than what was due. */
 	if (one->nack_at_ns < a->deadline_ns && verdict == ASSEMBLER_INCOMPLETE)
@@ -179,9 +202,7 @@ assembler_add(struct assembler *a, uint64_t now_ns, const struct message *segmen
 	if (verdict == ASSEMBLER_COMPLETE) {
 		struct ended ended = ended_of(a, one->from_client, one->sender);
 		ended_add(&ended, one->id);
-		one->state = ASSEMBLY_DONE;
-		a->done_count++;
-		*whole = assembly_bytes(a, one);
+		*whole = assembly_finish(a, one);
 		*whole_size = one->total;
 	}
 	return verdict;
@@ -197,6 +218,7 @@ assembler_release(struct assembler *a)
 		a->done_count--;
 	}
 	check(a->done_count == 0);
+	a->staged_size = 0;
 }
 
 uint64_t
@@ -310,7 +332,7 @@ lay_out(const struct assembler_config *config)
 	l.assemblies = rounded(sizeof(struct assembler));
 	l.bits = l.assemblies + rounded(count * sizeof(struct assembly));
 	l.memory = l.bits + rounded(count * l.words * sizeof(uint64_t));
-	l.size = l.memory + count * l.stride;
+	l.size = l.memory + count * l.stride + rounded(config->staging_size);
 	return l;
 }
 
@@ -339,7 +361,7 @@ config_default(struct assembler_config *config)
 	if (config->stale_ns == 0)
 		config->stale_ns = STALE_NS_DEFAULT;
 	if (config->expiry_ns == 0)
-		config->expiry_ns = EXPIRY_NS_DEFAULT;
+		config->expiry_ns = EXPIRY_NS_DEFAULT + EXPIRY_PAUSES * config->patience_ns;
 	check(config->nack_ns <= TIME_MAX_NS >> (TRIES_SHIFT_MAX + 1));
 }
 

@@ -40,6 +40,12 @@ struct assembler_config {
 				     unit of the back-off, 1 to 16 times; 1 ms */
 	uint64_t stale_ns;	  /* optional: without progress until it may be evicted; 4 ms */
 	uint64_t expiry_ns;	  /* optional: from a message's first segment to its end; 1 s */
+	/* Optional: bytes to which a burst's complete messages move, so that short ones do not
+	   each hold a buffer until the burst ends. */
+	uint32_t staging_size;
+	/* Optional: replaces nack_ns for the first NACK while no segment was lost lately. A pause
+	   then more likely means that the sender is waiting for its window or its disk. */
+	uint64_t patience_ns;
 };
 
 /* What became of a segment: the index of a counter. From ASSEMBLER_DROPS on: dropped. */

@@ -4,11 +4,35 @@
  * program, instead of from a workload: many slots, each with at most one
  * operation outstanding. It asks until each is answered, however long that
  * takes. Allocates nothing after caller_open(). One core owns it.
+ *
+ * Outstanding operations share a window of bytes, so that they fit the replicas' queues.
+ *
+ * Over a paced shard one timer guards all operations, as in TCP: the protocol's retransmission
+ * timers are postponed while the oldest operation is answered in time or segments move. Once one
+ * of them has had to send, something is being lost, and they run unchanged for a while.
  */
 #ifndef OSKR_ENGINE_CALLER_H
 #define OSKR_ENGINE_CALLER_H
 
+#include <sys/queue.h>
+
 #include "engine/shard.h"
+
+enum {
+	CALLER_WINDOW_SIZE = 4 << 20,
+	/* Paced: a replica's pool has 255 places for requests that may be of the largest size. */
+	CALLER_OUTSTANDING_MAX = 255,
+	/* In units of retry_ns: */
+	CALLER_SILENCE_RETRIES = 4, /* without any progress, until timers run */
+	CALLER_OLDEST_RETRIES = 32, /* that moving segments may postpone them in all */
+	CALLER_LOSSY_RETRIES = 20,  /* that they run unchanged after one has sent */
+};
+
+struct caller_slot {
+	TAILQ_ENTRY(caller_slot) link;
+	uint64_t token;
+	uint32_t size; /* its share of the window */
+};
 
 struct caller_answer {
 	uint64_t token;	     /* as caller_ask() had it */
@@ -39,7 +63,15 @@ struct caller {
 	uint32_t slots_count;
 	uint32_t idle_count; /* slots without an operation outstanding */
 	uint32_t *idle;	     /* stack of slot indexes */
-	uint64_t *tokens;    /* of each slot's operation */
+	struct caller_slot *slots;
+	TAILQ_HEAD(, caller_slot) outstanding; /* oldest first */
+	uint32_t window_size;		       /* bytes in use */
+	uint32_t answer_size; /* a moving average: what the next answer is expected to take */
+	bool full;	      /* an operation did not fit the window, and none was answered since */
+	uint64_t retry_ns;
+	uint64_t oldest_ns;   /* when the oldest operation became the oldest */
+	uint64_t progress_ns; /* the same, or when a segment last moved */
+	uint64_t segments;    /* sent and received until then */
 	struct caller_counters counters;
 };
 
@@ -52,7 +84,7 @@ void caller_close(struct caller *c);
 
 /*
  * Asks for an operation, whose bytes stay as they are until it is answered.
- * False: no slot is idle, or nothing can be sent now; ask again after the next
+ * False: no slot is idle, the window is full, or nothing can be sent now; ask again after the next
  * caller_run(). What was asked goes out with caller_flush().
  */
 bool caller_ask(struct caller *c, uint64_t token, const uint8_t *op, uint32_t size, bool read_only);
@@ -65,11 +97,7 @@ caller_flush(struct caller *c)
 }
 
 /* One burst: takes answers, asks late ones again. Returns the steps made, 0 when idle. */
-static inline uint32_t
-caller_run(struct caller *c, uint64_t now_ns, const struct datagram *list, uint32_t count)
-{
-	return shard_run(c->shard, now_ns, list, count);
-}
+uint32_t caller_run(struct caller *c, uint64_t now_ns, const struct datagram *list, uint32_t count);
 
 /* The earliest time at which caller_run() has something to do unasked. */
 static inline uint64_t

@@ -161,6 +161,7 @@ durable_io(struct durable *d)
 	    .transmit = transmit,
 	    .note = d->io.note != NULL ? note : NULL,
 	    .keep = keep,
+	    .congested = d->io.congested,
 	};
 }
 

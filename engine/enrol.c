@@ -157,6 +157,7 @@ arrive(struct enrol_host *host, struct enrol_arrival *arrival, uint64_t now_ns)
 {
 	struct enrol_host_client *client = &host->clients[arrival->client];
 	struct enrol_address *address = &host->addresses[arrival->client];
+	bool later = client->timestamp != 0 && arrival->started > client->started;
 	if (client->known && arrival->started < client->started) {
 		host->desk.counters.stale++;
 		arrival->status = ENROL_STALE;
@@ -169,6 +170,8 @@ arrive(struct enrol_host *host, struct enrol_arrival *arrival, uint64_t now_ns)
 	}
 	arrival->answer =
 	    client->answered_ns == 0 || now_ns - client->answered_ns >= ENROL_ANSWER_NS;
+	/* The next life may ask right after this one's last word. */
+	arrival->answer |= later;
 	if (arrival->answer)
 		client->answered_ns = now_ns;
 }
@@ -204,6 +207,8 @@ enrol_host_take(struct enrol_host *host, const uint8_t *data, uint32_t size, uin
 	    .asks = body.timestamp == 0,
 	    .address = body.address,
 	};
+	if (body.timestamp > host->clients[client].timestamp)
+		host->clients[client].timestamp = body.timestamp;
 	arrive(host, arrival, now_ns);
 	return true;
 }
@@ -225,6 +230,8 @@ enrol_host_write(struct enrol_host *host, const struct enrol_arrival *arrival, s
 	    .started = host->clients[arrival->client].started,
 	    .timestamp = arrival->timestamp,
 	};
+	if (arrival->asks && body.timestamp < host->clients[arrival->client].timestamp)
+		body.timestamp = host->clients[arrival->client].timestamp;
 	const struct content content = {&body, sizeof(body), arrival->full};
 	check(arrival->client < desk->config.terms.client_nodes);
 	send->to = 0;
@@ -395,6 +402,9 @@ enrol_guest_begin(struct enrol_guest *guest, uint64_t timestamp)
 {
 	check(timestamp != 0);
 	guest->timestamp = timestamp;
+	/* Replicas hear it at once, for the sake of the next life. */
+	for (uint32_t i = 0; i < guest->desk.config.replicas_count; i++)
+		guest->replicas[i].next_ns = 0;
 }
 
 bool

@@ -146,6 +146,7 @@ struct enrol_host_client {
 	bool known;	  /* it has been here, in this life of the replica */
 	uint64_t started; /* of its latest life */
 	uint64_t answered_ns;
+	uint64_t timestamp; /* the highest that any of its lives said it goes on from */
 };
 
 /* An authentic HELLO. */
@@ -248,6 +249,8 @@ const struct enrol_counters *enrol_guest_counters(const struct enrol_guest *gues
  */
 enum {
 	ENROL_ABOUT = MESSAGE_PROTOCOL, /* the type */
+	ENROL_PROBE,			/* flow control between endpoints: lcore/flow.h */
+	ENROL_ECHO,
 	ENROL_ABOUT_NS = 500000000,
 	ENROL_SILENT_NS = 2000000000, /* a replica that was not heard for so long may be down */
 };

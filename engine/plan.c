@@ -336,6 +336,7 @@ plan_make(struct plan *plan, const struct plan_input *input)
 				    : SHARD_BURST_MAX;
 	plan->burst_max = signed_each && single ? burst_signed : SHARD_BURST_MAX;
 	plan->client_burst_max = p->reply_proof == PROOF_SIGNATURE ? burst_signed : plan->burst_max;
+	plan->paced = input->service && plan->message_size_max > 0;
 	plan->large_count = OUTBOX_LARGE_MAX;
 	plan->pillars_count = (uint16_t)o->pillars;
 	plan->assemblies_count = assemblies_count(plan, o->replicas);
@@ -458,5 +459,6 @@ plan_shard(const struct plan *plan, const struct protocol *protocol, uint64_t ow
 	    .message_size_max = plan->message_size_max,
 	    .large_count = plan->large_count,
 	    .assemblies_count = plan->assemblies_count,
+	    .paced = plan->paced,
 	};
 }

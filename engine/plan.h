@@ -56,6 +56,7 @@ struct plan_input {
 	uint32_t slots_total;	  /* of all client nodes; 0: the options' clients */
 	uint32_t slots_stride;	  /* from one client node's first slot to the next one's; 0: even */
 	uint64_t timestamp_first; /* as in protocol_config */
+	bool service;		  /* programs ask what they like, at any size: senders are paced */
 };
 
 struct plan {
@@ -65,6 +66,7 @@ struct plan {
 	uint32_t message_size_max;	  /* bytes; 0: every message fits an envelope */
 	uint32_t large_count;		  /* outgoing large buffers a shard */
 	uint32_t assemblies_count;	  /* incoming ones */
+	bool paced;			  /* flow control: engine/shard.h, lcore/flow.h */
 	uint32_t ring_size;		  /* frames between two nodes; a power of two */
 	uint32_t burst_max;		  /* datagrams that a replica handles at once */
 	uint32_t client_burst_max;	  /* and a client node */

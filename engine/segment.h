@@ -12,7 +12,7 @@
  *     seq = id, digest = the fields   | ranges of segment indexes, 1 .. SEGMENT_RANGES_MAX
  *
  * All slices but the last have the size `slice`; segment i starts at i * slice.
- * `sender` and `instance` of a segment are those of the whole message, so a
+ * A segment's `sender` is who sends the slices, its `instance` the whole message's, so a
  * segment is steered to the shard that handles the whole. A NACK's sender is
  * who lacks the slices; its instance steers it to the shard that has them: the
  * segment's own between replicas, the client's slot when it goes to a client,

@@ -377,7 +377,9 @@ segment_write(
 	check(offset < b->total);
 	uint32_t size = b->total - offset < s->slice ? b->total - offset : s->slice;
 	struct stamp own = *stamp;
-	own.sender = b->sender;
+	/* A relayed message has another sender, but NACKs must come here. */
+	if (s->config.from_client)
+		own.sender = b->sender;
 	struct letter letter = {
 	    .type = MESSAGE_SEGMENT,
 	    .proof = PROOF_NONE,

@@ -113,14 +113,3 @@ session_recall(const struct session *session, uint16_t slot, const uint8_t **rep
 	*reply = session->ring_bytes + entry->position % session->ring_size;
 	return true;
 }
-
-uint64_t
-session_latest(const struct session *session)
-{
-	uint64_t latest = 0;
-	for (uint32_t i = 0; i < session->slots_count; i++) {
-		uint64_t timestamp = session->entries[i].timestamp;
-		latest = timestamp > latest ? timestamp : latest;
-	}
-	return latest;
-}

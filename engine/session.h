@@ -89,9 +89,6 @@ session_prefetch(const struct session *session, uint16_t slot)
 		__builtin_prefetch(&session->entries[slot], 1);
 }
 
-/* The latest timestamp of all slots' executed operations. */
-uint64_t session_latest(const struct session *session);
-
 /* The slow path of session_record. */
 void session_record_reply(
     struct session *session, struct session_entry *entry, const uint8_t *reply, uint32_t size);

@@ -5,6 +5,10 @@
 #include <stdlib.h>
 
 #include "engine/phases.h"
+#include "engine/timestamps.h"
+
+/* How soon a paced shard that waits for room looks again. */
+#define ROOM_LOOK_NS 20000ull
 
 /* What one message asked of the prover, while its burst is being screened. */
 struct screened {
@@ -35,6 +39,7 @@ segmenter_config(const struct shard_config *config)
 	    .buffers_count = config->large_count,
 	    .from_client = config->own_mask == 0,
 	    .id_seed = config->id_seed,
+	    .interleave_max = config->paced ? 1 : 0,
 	};
 }
 
@@ -50,7 +55,16 @@ assembler_config(const struct shard_config *config)
 	    .instances_count = protocol->instances_count,
 	    .slot_first = protocol->slot_first,
 	    .slots_count = protocol->slots_count,
+	    .staging_size = config->paced ? 2 * SHARD_BURST_MAX * config->envelope_size : 0,
+	    .patience_ns = config->paced ? protocol->view_timeout_ns / 2 : 0,
 	};
+}
+
+static size_t
+backlog_size(const struct shard_config *config)
+{
+	size_t messages = SHARD_BACKLOG_MESSAGES * rounded(config->message_size_max);
+	return config->paced ? messages + SHARD_BACKLOG_SPARE : 0;
 }
 
 static size_t
@@ -68,7 +82,7 @@ shard_memory(const struct shard_config *config)
 	if (config->message_size_max > 0) {
 		struct segmenter_config out = segmenter_config(config);
 		struct assembler_config in = assembler_config(config);
-		size += segmenter_size(&out) + assembler_size(&in);
+		size += segmenter_size(&out) + assembler_size(&in) + backlog_size(config);
 	}
 	return size;
 }
@@ -110,7 +124,9 @@ segmentation_open(struct shard *s)
 		s->assembler = assembler_init(in_memory, &in);
 	if (s->config.own_mask != 0)
 		s->loops = block_take(loops_size(&s->config));
-	return s->segmenter != NULL && s->assembler != NULL &&
+	s->backlog.size = backlog_size(&s->config);
+	s->backlog.bytes = block_take(s->backlog.size);
+	return s->segmenter != NULL && s->assembler != NULL && s->backlog.bytes != NULL &&
 	       (s->config.own_mask == 0 || s->loops != NULL);
 }
 
@@ -170,6 +186,7 @@ shard_open(const struct shard_config *config)
 	check((config->screen == NULL) == (config->step == NULL));
 	check(config->machine->claims_per_message(config->protocol) <= CLAIMS_MAX);
 	check(config->machine->sends_per_step <= OUTBOX_SENDS_MAX / 2);
+	check(!config->paced || config->message_size_max > 0);
 	struct shard *s = block_take(sizeof(struct shard));
 	if (s == NULL)
 		return NULL;
@@ -178,7 +195,10 @@ shard_open(const struct shard_config *config)
 		s->config.instance_stride = 1;
 	constants_set(s);
 	s->claims = block_take(sizeof(struct claims));
-	if (s->claims == NULL || !segmentation_open(s) || !machines_open(s)) {
+	s->slots_count = config->protocol->slots_count;
+	s->timestamps = block_take(s->slots_count * sizeof(*s->timestamps));
+	if (s->claims == NULL || s->timestamps == NULL || !segmentation_open(s) ||
+	    !machines_open(s)) {
 		shard_close(s);
 		return NULL;
 	}
@@ -196,6 +216,8 @@ shard_close(struct shard *s)
 	block_free(s->segmenter);
 	block_free(s->assembler);
 	block_free(s->loops);
+	block_free(s->backlog.bytes);
+	block_free(s->timestamps);
 	block_free(s->claims);
 	block_free(s);
 }
@@ -303,6 +325,76 @@ room_for_step(struct shard *s)
 		return true;
 	s->config.drain(s->config.owner);
 	return shard_room(s, 0);
+}
+
+/* Paced: hands large messages to the io as far as it takes them. True: none is left. */
+static bool
+large_flush(struct shard *s)
+{
+	const bool *congested = s->config.io.congested;
+	if (s->outbox.large_count > 0)
+		shard_flush(s);
+	while (segmenter_pending(s->segmenter)) {
+		if (congested != NULL && *congested)
+			return false;
+		segmenter_pump(s->segmenter, &s->outbox, &s->stamp, SHARD_SEGMENTS_MAX);
+		shard_flush(s);
+		if (s->outbox.sends_ready == 0)
+			return false;
+	}
+	return true;
+}
+
+/* Paced: lets the owner finish what earlier steps began. False: it waits for the io. */
+static bool
+owner_finish(struct shard *s)
+{
+	if (s->outbox.urgent) {
+		s->urgent = true;
+		shard_flush(s);
+	}
+	do {
+		if (!large_flush(s))
+			return false;
+		s->config.drain(s->config.owner);
+	} while (s->outbox.large_count > 0 || segmenter_pending(s->segmenter));
+	return true;
+}
+
+/*
+ * Paced: may the next message be stepped? The spare envelope is one that the owner would have
+ * used for a waiting result, so the machine is not given requests that its executor cannot take.
+ */
+static bool
+paced_room(struct shard *s)
+{
+	const struct outbox *out = &s->outbox;
+	bool finished = out->large_count == 0 && out->deliveries_count == 0 &&
+			!segmenter_pending(s->segmenter) && shard_has_room(s, 1, 1);
+	return (finished || (owner_finish(s) && shard_room(s, 1))) &&
+	       s->loops_count + OUTBOX_LARGE_MAX <= SHARD_LOOPS_MAX;
+}
+
+static void
+message_defer(struct shard *s, const struct message *m)
+{
+	if (backlog_push(&s->backlog, m))
+		s->counters.deferred++;
+	else
+		s->counters.drops[SHARD_DROP_ROOM]++;
+}
+
+/* False: the message waits behind those before it, or is dropped. */
+static bool
+message_admit(struct shard *s, const struct message *m)
+{
+	if (s->config.paced ? backlog_empty(&s->backlog) && paced_room(s) : room_for_step(s))
+		return true;
+	if (s->config.paced)
+		message_defer(s, m);
+	else
+		s->counters.drops[SHARD_DROP_ROOM]++;
+	return false;
 }
 
 static void
@@ -438,6 +530,7 @@ shard_remember(struct shard *s, const uint8_t *bytes, uint32_t size)
 	uint32_t machine = machine_of(s, &m);
 	if (machine >= s->config.machines_count || !room_for_step(s))
 		return false;
+	timestamps_scan(s->timestamps, s->slots_count, &m);
 	struct event event = {
 	    .type = EVENT_REMEMBERED, .now_ns = s->now_ns, .wall_us = s->wall_us, .message = &m};
 	shard_step(s, machine, &event);
@@ -515,7 +608,7 @@ peer_hear(struct shard *s, const struct message_header *header)
 }
 
 static void
-messages_step(struct shard *s, const struct screened *list, uint32_t count)
+messages_step(struct shard *s, const struct screened *list, uint32_t count, bool admitted)
 {
 	struct event event = {
 	    .type = EVENT_MESSAGE,
@@ -524,7 +617,7 @@ messages_step(struct shard *s, const struct screened *list, uint32_t count)
 	    .frontier = s->frontier,
 	};
 	/* Mostly there is room for whatever the burst may ask for: then nobody asks again. */
-	bool roomy = shard_has_room(s, count, 0);
+	bool roomy = admitted || (!s->config.paced && shard_has_room(s, count, 0));
 	for (uint32_t i = 0; i < count; i++) {
 		if (!proven(s->claims, &list[i])) {
 			s->counters.drops[SHARD_DROP_PROOF]++;
@@ -539,17 +632,16 @@ messages_step(struct shard *s, const struct screened *list, uint32_t count)
 			s->config.step(s->config.owner, &event);
 			continue;
 		}
-		if (!roomy && !room_for_step(s)) {
-			s->counters.drops[SHARD_DROP_ROOM]++;
+		if (!roomy && !message_admit(s, event.message))
 			continue;
-		}
 		s->counters.messages++;
 		shard_step(s, list[i].machine, &event);
 	}
 }
 
+/* `admitted`: there is one message, and room for it. */
 static uint32_t
-messages_run(struct shard *s)
+messages_run(struct shard *s, bool admitted)
 {
 	struct screened list[SHARD_BURST_MAX + SHARD_LOOPS_MAX];
 	uint32_t next = 0;
@@ -562,7 +654,7 @@ messages_run(struct shard *s)
 			s->config.crypto_ops->prove(s->config.crypto, s->claims);
 		s->counters.claims += s->claims->count;
 		phase_enter(PHASE_STEP);
-		messages_step(s, list, count);
+		messages_step(s, list, count, admitted);
 		steps += count;
 	}
 	s->messages_count = 0;
@@ -584,10 +676,13 @@ timers_run(struct shard *s)
 		for (uint32_t round = 0; round < SHARD_TIMEOUTS_MAX; round++) {
 			if (s->config.machine->deadline(s->machines[i]) > s->now_ns)
 				break;
-			if (!room_for_step(s))
+			if (!(s->config.paced ? paced_room(s) : room_for_step(s)))
 				break;
+			uint32_t sends = s->outbox.sends_count;
 			s->counters.timeouts++;
 			shard_step(s, i, &event);
+			if (s->outbox.sends_count > sends)
+				s->timer_sent_ns = s->now_ns;
 			steps++;
 		}
 	}
@@ -609,6 +704,54 @@ segments_run(struct shard *s)
 	return sent;
 }
 
+/*
+ * Steps waiting messages while there is room. If there are any, the burst's own messages queue up
+ * behind them first, except those of state transfer, which need no room.
+ */
+static uint32_t
+backlog_run(struct shard *s)
+{
+	uint32_t count = s->messages_count;
+	s->messages_count = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		if (machine_of(s, &s->messages[i]) < s->config.machines_count)
+			message_defer(s, &s->messages[i]);
+		else
+			s->messages[s->messages_count++] = s->messages[i];
+	}
+	uint32_t steps = messages_run(s, false);
+	for (; steps < SHARD_BACKLOG_STEPS && !backlog_empty(&s->backlog) && paced_room(s);
+	     steps++) {
+		s->messages[s->messages_count++] = backlog_pop(&s->backlog);
+		messages_run(s, true);
+	}
+	return steps;
+}
+
+/* The rest of a paced burst, whose messages have been parsed. */
+static uint32_t
+paced_run(struct shard *s)
+{
+	uint64_t sends = s->counters.sends;
+	s->urgent = false;
+	backlog_release(&s->backlog);
+	owner_finish(s);
+	uint32_t steps = backlog_empty(&s->backlog) ? messages_run(s, false) : backlog_run(s);
+	phase_enter(PHASE_STEP);
+	if (s->now_ns >= s->timers_from_ns)
+		steps += timers_run(s);
+	/* Completions point into this burst's messages, so they cannot wait for the io. */
+	if (!owner_finish(s))
+		s->config.drain(s->config.owner);
+	assembler_timeout(s->assembler, s->now_ns, &s->outbox, &s->stamp);
+	assembler_release(s->assembler);
+	if (s->outbox.sends_count > 0)
+		shard_flush(s);
+	steps += s->counters.sends > sends;
+	s->counters.bursts += steps > 0;
+	return steps;
+}
+
 uint32_t
 shard_run(struct shard *s, uint64_t now_ns, const struct datagram *list, uint32_t count)
 {
@@ -621,7 +764,9 @@ shard_run(struct shard *s, uint64_t now_ns, const struct datagram *list, uint32_
 	if (s->loops_count > 0)
 		loops_parse(s);
 	datagrams_parse(s, list, count);
-	uint32_t steps = messages_run(s);
+	if (s->config.paced)
+		return paced_run(s);
+	uint32_t steps = messages_run(s, false);
 	phase_enter(PHASE_STEP);
 	steps += timers_run(s);
 	s->urgent = s->outbox.urgent;
@@ -648,6 +793,10 @@ shard_deadline(const struct shard *s)
 		return at_ns;
 	if (segmenter_pending(s->segmenter))
 		return s->now_ns;
+	if (at_ns < s->timers_from_ns)
+		at_ns = s->timers_from_ns;
+	if (!backlog_empty(&s->backlog) && at_ns > s->now_ns + ROOM_LOOK_NS)
+		at_ns = s->now_ns + ROOM_LOOK_NS;
 	uint64_t assembler_ns = assembler_deadline(s->assembler);
 	return assembler_ns < at_ns ? assembler_ns : at_ns;
 }

@@ -9,6 +9,10 @@
  *
  * What a step asks for beyond messages (deliveries, completions) is handed to
  * the owner, a replica or a client, through `drain`, which may step again.
+ *
+ * A paced shard, that of a service, drops no message for lack of room: the message waits in a
+ * backlog. It also hands all segments of a large message to the io before it takes the next
+ * message or timer, so that receivers do not mistake reordering for loss.
  */
 #ifndef OSKR_ENGINE_SHARD_H
 #define OSKR_ENGINE_SHARD_H
@@ -16,15 +20,19 @@
 #include "config/limits.h"
 #include "crypto/crypto.h"
 #include "engine/assembler.h"
+#include "engine/backlog.h"
 #include "engine/protocol.h"
 #include "engine/segmenter.h"
 
 enum {
 	SHARD_BURST_MAX = 64,
-	SHARD_LOOPS_MAX = 16,	    /* large messages to oneself, waiting for the next burst */
-	SHARD_TIMEOUTS_MAX = 32,    /* steps on EVENT_TIMEOUT that a machine gets in a burst */
-	SHARD_SEGMENTS_MAX = 32,    /* segments sent in a burst */
-	SHARD_OWNER_CLAIMS_MAX = 2, /* of one of the owner's messages */
+	SHARD_LOOPS_MAX = 16,	       /* large messages to oneself, waiting for the next burst */
+	SHARD_TIMEOUTS_MAX = 32,       /* steps on EVENT_TIMEOUT that a machine gets in a burst */
+	SHARD_SEGMENTS_MAX = 32,       /* segments sent in a burst */
+	SHARD_OWNER_CLAIMS_MAX = 2,    /* of one of the owner's messages */
+	SHARD_BACKLOG_MESSAGES = 32,   /* the backlog holds so many of the largest messages, */
+	SHARD_BACKLOG_SPARE = 1 << 20, /* and so many bytes more */
+	SHARD_BACKLOG_STEPS = 96,      /* per burst: more than can arrive in one */
 };
 
 /* What came in: a message or a segment, without the network's headers. */
@@ -53,6 +61,8 @@ struct shard_io {
 	/* Optional: outbox_keep(), of a replica with a journal (engine/durable.h). */
 	uint32_t (*keep)(
 	    void *self, const struct message_header *header, const uint8_t *rest, bool awaited);
+	/* Optional: true while the io queues so many frames that segments should wait. */
+	const bool *congested;
 };
 
 /* Why what came in went no further. Each is a counter in the telemetry. */
@@ -75,6 +85,7 @@ struct shard_counters {
 	uint64_t sends;
 	uint64_t timeouts;
 	uint64_t claims;
+	uint64_t deferred; /* messages that waited in the backlog */
 	uint64_t drops[SHARD_DROPS_COUNT];
 };
 
@@ -96,6 +107,7 @@ struct shard_config {
 	uint32_t large_count;			/* outgoing large buffers */
 	uint64_t id_seed;	   /* secret bits, for the ids of large messages without a proof */
 	uint32_t assemblies_count; /* incoming */
+	bool paced;		   /* needs segmentation */
 	const struct crypto_ops *crypto_ops;
 	struct crypto *crypto; /* the caller's */
 	struct shard_io io;
@@ -120,6 +132,11 @@ struct shard {
 	void **machines;
 	struct segmenter *segmenter; /* NULL without segmentation */
 	struct assembler *assembler;
+	struct backlog backlog;	 /* of a paced shard */
+	uint64_t timers_from_ns; /* paced: the owner postpones all machines' timers until then */
+	uint64_t timer_sent_ns;	 /* paced: when a timer last sent a message; 0: never */
+	uint32_t slots_count;
+	uint64_t *timestamps; /* with a journal: each slot's highest timestamp in it, at start */
 	struct claims *claims;
 	struct shard_counters counters;
 	struct shard_peer peers[LIMIT_REPLICAS];

@@ -14,10 +14,13 @@
 #include "crypto/key_tables.h"
 #include "crypto/keys.h"
 #include "engine/client_slots.h"
+#include "engine/timestamps.h"
 #include "lcore/buffer.h"
 #include "lcore/data_lost.h"
 #include "lcore/disk.h"
+#include "lcore/flow.h"
 #include "lcore/guests.h"
+#include "lcore/nonce.h"
 #include "lcore/pages.h"
 
 enum {
@@ -28,7 +31,6 @@ enum {
 	BUFFERS_PER_NODE = 2 * OUTBOX_SENDS_MAX + 2 * SHARD_BURST_MAX,
 	BUFFERS_FOR_SEGMENTS = 8192, /* in flight, where there are large messages */
 	ADDRESSES_MAX = LIMIT_NODES,
-	TIMESTAMP_SHIFT = 12,  /* a slot asks less than 4096 times a microsecond */
 	MEMORY_SPARE_MIB = 64, /* of EAL's: endpoints, headers, what alignment wastes */
 };
 
@@ -195,6 +197,8 @@ cluster_buffers_count(const struct cluster *c, bool segments)
 	return (c->nodes_count + gateways + pillars + sequencers) * BUFFERS_PER_NODE +
 	       (c->options->data != NULL ? c->nodes_count * waiting_max(c) : 0) +
 	       c->options->clients * per_client + c->lcores_count * BUFFER_CACHE_COUNT * 3 / 2 +
+	       (options_service(c->options) ? (c->nodes_count + pillars) * FLOW_QUEUED_MAX / 2
+					    : 0) +
 	       (segments ? BUFFERS_FOR_SEGMENTS : 0);
 }
 
@@ -340,6 +344,7 @@ node_endpoint(const struct cluster *c, uint32_t i, const struct frame_address *a
 	    .slots_count = slots_total(c),
 	    .slot_clients = c->slot_clients,
 	    .addresses = addresses,
+	    .paced = c->plan.paced,
 	    .queues_count = (uint16_t)(1 + c->plan.pillars_count),
 	    .pillars_count = c->plan.pillars_count,
 	    .instances_count = c->plan.protocol.instances_count,
@@ -406,16 +411,16 @@ guests_add(struct cluster *c, const struct cluster_config *config, const struct 
 	return listen_wakes(config->listen, gateway_fd(c->gateway));
 }
 
-/* Clients go on above what they asked in former runs, whatever the clock says now. */
+/* Clients go on above what they asked in former runs, executed or not. */
 static void
 timestamps_resume(struct cluster *c)
 {
-	uint64_t first = wall_read_us() << TIMESTAMP_SHIFT;
+	uint64_t first = 0;
 	for (uint32_t i = 0; i < c->replicas_count; i++) {
-		uint64_t used = session_latest(&c->nodes[i].replica->executor.session);
+		uint64_t used = node_timestamp_highest(&c->nodes[i], 0, c->options->clients);
 		first = used > first ? used : first;
 	}
-	c->plan.protocol.timestamp_first = first;
+	c->plan.protocol.timestamp_first = timestamps_next(first, nonce_draw());
 }
 
 static bool
@@ -518,6 +523,7 @@ plan_set(struct cluster *c, const struct cluster_config *config)
 	    .protocol = config->protocol,
 	    .protocol_index = config->protocol_index,
 	    .client_nodes_count = (uint16_t)(c->clients_count + c->guests_count),
+	    .service = options_service(c->options),
 	    .slots_total = slots_total(c),
 	    .slots_stride = c->guests_count > 0 ? c->options->clients : 0,
 	};

@@ -217,6 +217,11 @@ counts_here(const struct cluster *c, const struct node *node, struct count_rows 
 	row(rows, "sends", &s->counters.sends);
 	row(rows, "timeouts", &s->counters.timeouts);
 	row(rows, "claims", &s->counters.claims);
+	if (node->paced) {
+		row(rows, "deferred", &s->counters.deferred);
+		row(rows, "flow_waited", &e->flow_waited);
+		row(rows, "flow_expired", &e->flow_expired);
+	}
 	struct crypto_counters proofs;
 	crypto_count(node->crypto, &proofs);
 	row(rows, "signatures", &proofs.signatures);

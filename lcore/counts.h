@@ -9,7 +9,7 @@
 
 #include "lcore/cluster.h"
 
-enum { COUNTS_MAX = 128 };
+enum { COUNTS_MAX = 160 };
 
 struct count_row {
 	const char *name;

@@ -7,17 +7,32 @@
 #include <string.h>
 
 #include "engine/check.h"
+#include "engine/enrol.h"
 #include "engine/pillar.h"
 #include "engine/quorum.h"
 #include "lcore/buffer.h"
+#include "lcore/flow.h"
 #include "lcore/steer.h"
 
 enum {
 	LOOP_MAX = OUTBOX_SENDS_MAX, /* messages to oneself waiting for the next burst */
 	TX_MAX = 64,		     /* frames gathered for one tx_burst */
 	TX_AHEAD = 4,		     /* envelopes that are on their way to the cache */
+	/* All senders' windows share a ring: net_af_packet has 512 frames, the switch 1024. */
+	RING_FRAMES_DEVICE = 448,
+	RING_FRAMES_SWITCH = 896,
+	WINDOW_MIN = 16,
+	PATIENCE_NS = 125000000,
+	PACE_STEP_NS_MAX = 5000000, /* longer gaps between polls are our delay, not a receiver's */
 };
 static_assert((LOOP_MAX & (LOOP_MAX - 1)) == 0, "a ring");
+
+/* In the place of a PROBE's digest. Its `view` is the sender's link, its `seq` the count. */
+struct probe_origin {
+	uint16_t node; /* replica or sequencer, as in a mask of receivers; or client node */
+	uint8_t part;
+	uint8_t is_client;
+};
 
 struct endpoint {
 	struct port_queue queue;
@@ -36,6 +51,7 @@ struct endpoint {
 	uint32_t tx_count;
 	uint32_t loop_first;
 	uint32_t loop_count;
+	struct flow *flows; /* one for each template; NULL unless paced */
 	const uint16_t *slot_clients;
 	struct notes *notes;
 	struct neighbour *neighbour;
@@ -55,6 +71,13 @@ struct endpoint {
 	struct frame_address *addresses; /* of replicas; behind the templates */
 	uint16_t pillars[LIMIT_REPLICAS];
 	uint16_t queues[LIMIT_REPLICAS];
+	struct flow_rules rules; /* their clock advances only while the endpoint is polled */
+	struct probe_origin origin;
+	uint64_t paced_ns;
+	uint32_t flows_count;
+	uint32_t queued;
+	uint32_t flow_work; /* since the last endpoint_pace() */
+	bool congested;
 	/* To each part of each replica, then to client nodes, and to sequencers. */
 	struct frame_template templates[];
 };
@@ -139,6 +162,26 @@ endpoint_parts_set(
 	group_set(e);
 }
 
+static bool
+flows_open(struct endpoint *e, const struct endpoint_config *config, uint32_t count)
+{
+	uint32_t ring = e->queue.in_process ? RING_FRAMES_SWITCH : RING_FRAMES_DEVICE;
+	uint32_t senders = e->replicas_count * RTE_MAX(1u, (uint32_t)config->pillars_count) + 1;
+	e->rules.window = RTE_MAX(ring / senders, (uint32_t)WINDOW_MIN);
+	e->rules.patience_ns = config->patience_ns != 0 ? config->patience_ns : PATIENCE_NS;
+	e->origin = (struct probe_origin){config->self, (uint8_t)config->part, false};
+	if (config->self >= e->replicas_count + e->clients_count)
+		e->origin.node -= e->clients_count;
+	else if (config->self >= e->replicas_count)
+		e->origin =
+		    (struct probe_origin){(uint16_t)(config->self - e->replicas_count), 0, true};
+	e->flows = rte_calloc("flows", count, sizeof(*e->flows), 0);
+	e->flows_count = e->flows != NULL ? count : 0;
+	for (uint32_t i = 0; i < e->flows_count; i++)
+		e->flows[i].echoes = e->queue.in_process;
+	return e->flows != NULL;
+}
+
 struct endpoint *
 endpoint_open(const struct endpoint_config *config)
 {
@@ -183,7 +226,10 @@ endpoint_open(const struct endpoint_config *config)
 	if (e->has_group)
 		e->group = *config->group;
 	group_set(e);
-	return e;
+	if (!config->paced || flows_open(e, config, templates_count))
+		return e;
+	rte_free(e);
+	return NULL;
 }
 
 void
@@ -193,6 +239,7 @@ endpoint_close(struct endpoint *e)
 		return;
 	endpoint_release(e);
 	endpoint_forget(e);
+	rte_free(e->flows);
 	rte_free(e);
 }
 
@@ -229,6 +276,12 @@ endpoint_astray(struct endpoint *e, const struct message_header *said, uint64_t 
 void
 endpoint_forget(struct endpoint *e)
 {
+	for (uint32_t i = 0; i < e->flows_count; i++) {
+		for (; e->flows[i].first != NULL; e->queued--) {
+			struct rte_mbuf *m = flow_pop(&e->flows[i]);
+			buffer_free(&m, 1);
+		}
+	}
 	for (; e->loop_count > 0; e->loop_count--) {
 		buffer_free(&e->loop[e->loop_first], 1);
 		e->loop_first = (e->loop_first + 1) % LOOP_MAX;
@@ -279,12 +332,163 @@ tx_flush(struct endpoint *e)
 }
 
 static inline void
-tx_add(struct endpoint *e, struct rte_mbuf *m, const struct frame_template *template, uint32_t size)
+tx_put(struct endpoint *e, struct rte_mbuf *m)
 {
-	frame_write(m, template, size);
 	if (e->tx_count == TX_MAX)
 		tx_flush(e);
 	e->tx[e->tx_count++] = m;
+}
+
+/* Sends a PROBE or an ECHO, outside of the window. Without a buffer it is lost. */
+static void
+control_send(struct endpoint *e, uint32_t link, struct message_header header)
+{
+	struct rte_mbuf *m;
+	if (buffer_alloc(e->pool, &m, 1) != 1)
+		return;
+	uint32_t part = link < (uint32_t)e->replicas_count * e->parts_max ? link % e->parts_max : 0;
+	header.size = sizeof(header);
+	header.instance = part > 0 ? (uint16_t)(part - 1) : MESSAGE_INSTANCE_NONE;
+	header.protocol = ENROL_PROTOCOL;
+	header.version = MESSAGE_VERSION;
+	memcpy(header.digest, &e->origin, sizeof(e->origin));
+	memcpy(frame_message(m), &header, sizeof(header));
+	frame_write(m, &e->templates[link], sizeof(header));
+	tx_put(e, m);
+	e->flow_work++;
+}
+
+static void
+link_probe(struct endpoint *e, uint32_t link)
+{
+	struct flow *f = &e->flows[link];
+	if (flow_probe(f, &e->rules))
+		control_send(e, link,
+		    (struct message_header){.type = ENROL_PROBE, .view = link, .seq = f->sent});
+}
+
+/* Sends queued frames as far as the window allows. */
+static void
+link_run(struct endpoint *e, uint32_t link)
+{
+	struct flow *f = &e->flows[link];
+	while (f->first != NULL && (flow_open(f, &e->rules) || e->queued > FLOW_QUEUED_MAX)) {
+		tx_put(e, flow_pop(f));
+		f->sent++;
+		e->queued--;
+		link_probe(e, link);
+	}
+	e->congested = e->queued >= FLOW_CONGESTED;
+}
+
+__attribute__((noinline)) static void
+link_send(struct endpoint *e, const struct frame_template *template, struct rte_mbuf *m)
+{
+	uint32_t link = (uint32_t)(template - e->templates);
+	flow_push(&e->flows[link], &e->rules, m);
+	e->queued++;
+	link_run(e, link);
+	e->counters.flow_waited += e->flows[link].first != NULL;
+}
+
+uint32_t
+endpoint_pace(struct endpoint *e, uint64_t now_ns)
+{
+	uint64_t step_ns = now_ns - e->paced_ns;
+	uint32_t queued = e->queued;
+	e->rules.now_ns += queued > 0 && step_ns > PACE_STEP_NS_MAX ? PACE_STEP_NS_MAX : step_ns;
+	e->paced_ns = now_ns;
+	for (uint32_t link = 0; link < e->flows_count && e->queued > 0; link++) {
+		if (e->flows[link].first == NULL)
+			continue;
+		e->counters.flow_expired += flow_expire(&e->flows[link], &e->rules);
+		link_run(e, link);
+		link_probe(e, link);
+	}
+	e->congested = e->queued >= FLOW_CONGESTED;
+	tx_flush(e);
+	uint32_t work = e->flow_work + queued - e->queued;
+	e->flow_work = 0;
+	return work;
+}
+
+uint32_t
+endpoint_queued(const struct endpoint *e)
+{
+	return e->queued;
+}
+
+/* Answers a PROBE, if it names a node whose address is known. */
+static void
+probe_answer(struct endpoint *e, const struct message_header *probe)
+{
+	struct probe_origin from;
+	memcpy(&from, probe->digest, sizeof(from));
+	uint32_t link = (uint32_t)e->replicas_count * e->parts_max;
+	if (from.is_client) {
+		if (from.node >= e->clients_count || (e->clients_unknown >> from.node & 1))
+			return;
+		link += from.node;
+	} else if (from.node < e->replicas_count) {
+		if (from.part > e->pillars[from.node])
+			return;
+		link = (uint32_t)from.node * e->parts_max + from.part;
+	} else {
+		link += (uint32_t)e->clients_count + from.node - e->replicas_count;
+	}
+	if (link < e->flows_count)
+		control_send(e, link,
+		    (struct message_header){
+			.type = ENROL_ECHO, .view = probe->view, .seq = probe->seq});
+}
+
+/* Takes PROBEs and ECHOs out of a burst; returns how many datagrams are left. */
+static uint32_t
+controls_take(struct endpoint *e, struct datagram *list, uint32_t count)
+{
+	uint32_t left = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		const struct message_header *h = (const void *)list[i].data;
+		bool ours = enrol_is_ours(list[i].data, list[i].size);
+		if (ours && h->type == ENROL_PROBE)
+			probe_answer(e, h);
+		else if (ours && h->type == ENROL_ECHO && h->view < e->flows_count)
+			flow_echo(&e->flows[h->view], &e->rules, h->seq);
+		else
+			list[left++] = list[i];
+	}
+	tx_flush(e);
+	return left;
+}
+
+/* Charges a frame to all the group's members. False: one must wait, so each gets a copy. */
+static bool
+group_charge(struct endpoint *e, const struct message_header *header)
+{
+	uint32_t links[LIMIT_REPLICAS];
+	uint32_t count = 0;
+	for (uint64_t left = e->others_mask; left != 0; left &= left - 1) {
+		uint32_t replica = (uint32_t)__builtin_ctzll(left);
+		links[count] = replica * e->parts_max + part_of(e, header, replica);
+		const struct flow *f = &e->flows[links[count++]];
+		if (f->first != NULL || !flow_open(f, &e->rules))
+			return false;
+	}
+	for (uint32_t i = 0; i < count; i++) {
+		link_probe(e, links[i]);
+		e->flows[links[i]].sent++;
+	}
+	return true;
+}
+
+static inline void
+tx_add(struct endpoint *e, struct rte_mbuf *m, const struct frame_template *template, uint32_t size)
+{
+	frame_write(m, template, size);
+	if (__builtin_expect(e->flows != NULL, 0))
+		link_send(e, template, m);
+	else
+		tx_put(e, m);
 }
 
 static struct rte_mbuf *
@@ -338,12 +542,15 @@ send_group(struct endpoint *e, const struct send *s)
 {
 	struct rte_mbuf *m = s->owner;
 	uint64_t own = s->to & e->own_mask;
+	if (e->flows != NULL && !group_charge(e, s->header))
+		return s->to;
 	if (own != 0 && (m = copied(e, s->header)) == NULL)
 		return own;
 	e->counters.tx_group++;
 	/* All have as many pillars as the others. */
 	uint32_t replica = (uint32_t)__builtin_ctzll(e->others_mask);
-	tx_add(e, m, &e->groups[part_of(e, s->header, replica)], s->header->size);
+	frame_write(m, &e->groups[part_of(e, s->header, replica)], s->header->size);
+	tx_put(e, m);
 	return own;
 }
 
@@ -421,6 +628,7 @@ endpoint_io(struct endpoint *e)
 	    .refill = refill,
 	    .transmit = transmit,
 	    .note = e->notes != NULL ? note : NULL,
+	    .congested = &e->congested,
 	};
 }
 
@@ -515,7 +723,7 @@ endpoint_receive(struct endpoint *e, struct datagram *list, uint32_t count_max)
 		if (data != NULL)
 			list[count++] = (struct datagram){.data = data, .size = size};
 	}
-	return count;
+	return e->flows != NULL ? controls_take(e, list, count) : count;
 }
 
 void

@@ -37,6 +37,9 @@ struct endpoint_config {
 	uint16_t pillars_count;
 	uint16_t parts_max;
 	uint16_t instances_count;
+	uint16_t part; /* of the own replica */
+	bool paced;    /* with flow control (lcore/flow.h): the owner calls endpoint_pace() */
+	uint64_t patience_ns;	     /* how long it waits for a receiver; 0: the default */
 	struct neighbour *neighbour; /* sees what is no message; NULL: nobody does */
 	struct notes *notes;	     /* where notes go; NULL: nowhere */
 };
@@ -45,15 +48,17 @@ struct endpoint_counters {
 	uint64_t rx_frames;
 	uint64_t tx_frames;
 	uint64_t looped;
-	uint64_t moved;	     /* datagrams that had to be moved to an aligned place */
-	uint64_t rx_no_copy; /* shared, to be moved, and no buffer for a copy: dropped */
-	uint64_t tx_no_slot; /* to a client slot that nobody has */
-	uint64_t tx_unknown; /* to a client node that has not said where it is */
-	uint64_t tx_group;   /* frames to all replicas at once */
-	uint64_t steered;    /* source ports changed */
-	uint64_t tx_no_copy; /* no buffer for a further receiver's copy */
-	uint64_t loop_full;  /* messages to oneself beyond what fits */
-	uint64_t pool_empty; /* bursts of envelopes that came short */
+	uint64_t moved;	       /* datagrams that had to be moved to an aligned place */
+	uint64_t rx_no_copy;   /* shared, to be moved, and no buffer for a copy: dropped */
+	uint64_t tx_no_slot;   /* to a client slot that nobody has */
+	uint64_t tx_unknown;   /* to a client node that has not said where it is */
+	uint64_t tx_group;     /* frames to all replicas at once */
+	uint64_t steered;      /* source ports changed */
+	uint64_t tx_no_copy;   /* no buffer for a further receiver's copy */
+	uint64_t loop_full;    /* messages to oneself beyond what fits */
+	uint64_t pool_empty;   /* bursts of envelopes that came short */
+	uint64_t flow_waited;  /* frames that waited for a window */
+	uint64_t flow_expired; /* times that a receiver was no longer waited for */
 	uint64_t drops[FRAME_ERRORS_COUNT];
 };
 
@@ -70,6 +75,15 @@ struct shard_io endpoint_io(struct endpoint *e);
 /* Up to count_max (at most SHARD_BURST_MAX) datagrams, valid until endpoint_release(). */
 uint32_t endpoint_receive(struct endpoint *e, struct datagram *list, uint32_t count_max);
 void endpoint_release(struct endpoint *e);
+
+/*
+ * Paced, after each endpoint_receive(): sends what windows allow by now. Returns how much flow
+ * control has done since the last call; 0 means idle.
+ */
+uint32_t endpoint_pace(struct endpoint *e, uint64_t now_ns);
+
+/* Frames that wait for a window. */
+uint32_t endpoint_queued(const struct endpoint *e);
 
 /* Where a client node is from now on. */
 void endpoint_client_set(struct endpoint *e, uint16_t client, const struct frame_address *address);

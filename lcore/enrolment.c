@@ -100,21 +100,6 @@ envelope_post(struct enrolment *e, struct send *send)
 	io.transmit(io.self, send, 1);
 }
 
-/* The highest timestamp that a slot of the client node has used. On the executor's lcore. */
-static uint64_t
-timestamp_highest(const struct enrolment *e, uint16_t client)
-{
-	const struct executor *executor = &node_replica(&e->process->cluster.nodes[0])->executor;
-	const struct session *session = &executor->session;
-	uint32_t slots = e->process->terms.slots;
-	uint64_t highest = 0;
-	for (uint32_t i = slots * client; i < slots * (client + 1u); i++) {
-		uint64_t timestamp = session->entries[i].timestamp;
-		highest = timestamp > highest ? timestamp : highest;
-	}
-	return highest;
-}
-
 static struct frame_address
 address_of(const struct enrol_address *from)
 {
@@ -139,8 +124,10 @@ client_arrived(struct enrolment *e, struct enrol_arrival *arrival)
 		return;
 	if (arrival->status == ENROL_WELCOME && e->watch != NULL && e->watch->forgotten)
 		arrival->status = ENROL_FORGOTTEN;
+	uint32_t slots = e->process->terms.slots;
 	if (arrival->asks)
-		arrival->timestamp = timestamp_highest(e, arrival->client);
+		arrival->timestamp = node_timestamp_highest(
+		    &e->process->cluster.nodes[0], slots * arrival->client, slots);
 	enrol_host_write(e->host, arrival, &send);
 	/* One whose place another process has taken is told where it is itself. */
 	bool elsewhere = arrival->status == ENROL_STALE;
@@ -177,6 +164,9 @@ datagram_take(struct enrolment *e, uint64_t now_ns, const struct datagram *d)
 {
 	const struct message_header *h = (const struct message_header *)(const void *)d->data;
 	struct enrol_arrival arrival;
+	/* A sequencer in the switch probes also where the replicas are not paced. */
+	if (h->type == ENROL_PROBE)
+		return true;
 	if (h->type == MESSAGE_ASTRAY) {
 		endpoint_astray(e->endpoint, h, now_ns);
 	} else if (h->type == ENROL_ABOUT && e->watch != NULL) {

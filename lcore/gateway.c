@@ -173,22 +173,6 @@ gateway_counters(const struct gateway *g)
 
 /* ---- from guests --------------------------------------------------------------------- */
 
-/* The highest timestamp that a slot of the client node has used: single words of another lcore. */
-static uint64_t
-timestamp_highest(const struct gateway *g, uint16_t replica, uint16_t client)
-{
-	const struct executor *executor = &node_replica(&g->config.nodes[replica])->executor;
-	const struct session *session = &executor->session;
-	uint32_t slots = g->config.terms.slots;
-	uint64_t highest = 0;
-	for (uint32_t i = slots * client; i < slots * (client + 1u); i++) {
-		uint64_t timestamp =
-		    __atomic_load_n(&session->entries[i].timestamp, __ATOMIC_RELAXED);
-		highest = timestamp > highest ? timestamp : highest;
-	}
-	return highest;
-}
-
 static bool
 is_guest(const struct gateway *g, uint32_t client)
 {
@@ -224,7 +208,8 @@ hello_take(struct gateway *g, uint16_t replica, const struct datagram *d,
 	if (!arrival.answer)
 		return;
 	if (arrival.asks)
-		arrival.timestamp = timestamp_highest(g, replica, arrival.client);
+		arrival.timestamp = node_timestamp_highest(&g->config.nodes[replica],
+		    g->config.terms.slots * arrival.client, g->config.terms.slots);
 	struct send send = {
 	    .header = (struct message_header *)(void *)g->envelope,
 	    .capacity = sizeof(g->envelope),
@@ -366,7 +351,9 @@ gateway_poll(void *self, uint64_t now_ns)
 	struct gateway *g = self;
 	struct epoll_event events[LIMIT_REPLICAS];
 	uint32_t work = switch_poll(g);
-	if (now_ns < g->look_ns)
+	work += endpoint_pace(g->endpoint, now_ns);
+	/* While a replica is behind, datagrams wait in the kernel. */
+	if (now_ns < g->look_ns || *g->io.congested)
 		return work;
 	int ready = epoll_wait(g->epoll, events, LIMIT_REPLICAS, 0);
 	for (int i = 0; i < ready; i++)

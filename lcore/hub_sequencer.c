@@ -54,6 +54,7 @@ plan_fill(struct hub_sequencers *q, uint32_t cluster, int protocol)
 	    .view_timeout_ns = TICK_TIMEOUT_MS * 1000000ull,
 	};
 	q->plan.message_size_max = LIMIT_MESSAGE_SIZE;
+	q->plan.paced = true;
 	q->plan.large_count = OUTBOX_LARGE_MAX;
 	q->plan.assemblies_count = ASSEMBLIES;
 }
@@ -220,6 +221,7 @@ hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu)
 	    .sequencers_count = (uint16_t)q->count,
 	    .self = (uint16_t)(replicas + index),
 	    .addresses = addresses,
+	    .paced = true,
 	    .group = q->file.has_multicast ? &group : NULL,
 	    .instances_count = 1,
 	};

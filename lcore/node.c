@@ -7,6 +7,7 @@
 
 #include "engine/phases.h"
 #include "engine/random.h"
+#include "lcore/flow.h"
 #include "lcore/nonce.h"
 #include "lcore/power.h"
 
@@ -252,6 +253,10 @@ node_open(struct node *node, const struct node_config *config, char *error)
 		return false;
 	struct endpoint_config endpoint = *config->endpoint;
 	endpoint.notes = &node->notes;
+	endpoint.part = (uint16_t)node_part(node);
+	/* Waiting for a dead receiver must not cost a view. */
+	endpoint.patience_ns = config->plan->protocol.view_timeout_ns / 2;
+	node->paced = endpoint.paced;
 	node->endpoint = endpoint_open(&endpoint);
 	if (node->endpoint == NULL) {
 		snprintf(error, ERROR_SIZE, "node %u: no memory for its packets", node->index);
@@ -317,6 +322,20 @@ node_close(struct node *node)
 	endpoint_close(node->endpoint);
 	if (node->crypto != NULL)
 		crypto_real.close(node->crypto);
+}
+
+uint64_t
+node_timestamp_highest(const struct node *node, uint32_t first, uint32_t count)
+{
+	const struct replica *r = node_replica(node);
+	uint64_t highest = 0;
+	for (uint32_t i = first; i < first + count; i++) {
+		uint64_t executed =
+		    __atomic_load_n(&r->executor.session.entries[i].timestamp, __ATOMIC_RELAXED);
+		highest = RTE_MAX(highest, executed);
+		highest = RTE_MAX(highest, r->shard->timestamps[i]);
+	}
+	return highest;
 }
 
 static void
@@ -478,10 +497,12 @@ burst_poll(struct node *node, uint64_t now_ns)
 	uint32_t count = 0;
 	uint32_t steps;
 	phases_begin();
-	/* What a pillar, or a replica with a busy disk, cannot take waits in its queue. */
-	if (node->of != NULL ? pillar_open_for_more(node->pillar)
-			     : !node->is_replica || replica_takes_more(node->replica))
+	/* What a pillar, or an unpaced replica with a busy disk, cannot take waits in its queue. */
+	if (node->of != NULL
+		? pillar_open_for_more(node->pillar)
+		: !node->is_replica || node->paced || replica_takes_more(node->replica))
 		count = endpoint_receive(node->endpoint, node->datagrams, node->burst_max);
+	uint32_t paced = node->paced ? endpoint_pace(node->endpoint, now_ns) : 0;
 	if (node->enrolment != NULL)
 		count = enrolment_poll(node->enrolment, now_ns, node->datagrams, count);
 	if (node->of != NULL)
@@ -490,10 +511,12 @@ burst_poll(struct node *node, uint64_t now_ns)
 		steps = replica_poll(node, now_ns, count);
 	else
 		steps = client_poll(node, now_ns, count);
+	if (node->paced && endpoint_queued(node->endpoint) > 0)
+		node->wake_ns = RTE_MIN(node->wake_ns, now_ns + FLOW_PROBE_NS);
 	phase_enter(PHASE_RECEIVE);
 	endpoint_release(node->endpoint);
 	phases_end(node->is_replica ? PHASE_REPLICAS : PHASE_CLIENTS, steps + count > 0);
-	return steps + count;
+	return steps + count + paced;
 }
 
 uint32_t

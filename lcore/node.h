@@ -47,6 +47,7 @@ enum node_life {
 struct node {
 	uint16_t index; /* replicas first, then client nodes */
 	bool is_replica;
+	bool paced;	/* as in its plan */
 	uint32_t lcore; /* position among the loops */
 	struct endpoint *endpoint;
 	struct crypto *crypto;
@@ -122,6 +123,12 @@ void node_close(struct node *node);
  * False: the reason is in config->archive->error, and there is no other one. On the node's lcore.
  */
 bool node_replica_renew(struct node *node, const struct node_config *config);
+
+/*
+ * The highest timestamp of `count` client slots from `first` on that the replica has executed, or
+ * found in its journal at start. Any thread.
+ */
+uint64_t node_timestamp_highest(const struct node *node, uint32_t first, uint32_t count);
 
 /* One burst: for the poll loop. `self` is a struct node. */
 uint32_t node_poll(void *self, uint64_t now_ns);

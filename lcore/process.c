@@ -13,7 +13,9 @@
 #include "engine/app_file.h"
 #include "engine/client_slots.h"
 #include "engine/quorum.h"
+#include "engine/timestamps.h"
 #include "lcore/buffer.h"
+#include "lcore/nonce.h"
 #include "lcore/process_path.h"
 
 enum {
@@ -146,8 +148,10 @@ plan_start(struct process *p, const struct process_config *config, const struct 
 	    .result_size_max = workload_result_size_max(workload),
 	    .cluster = config->keys->cluster,
 	    .slots_total = p->options.slots * config->keys->clients_count,
+	    .service = p->options.workload == WORKLOAD_STORE,
 	    .slots_stride = p->options.slots,
-	    .timestamp_first = config->started_us << STARTED_SHIFT,
+	    /* A lower bound only: process_client_begin() goes by what the replicas know. */
+	    .timestamp_first = timestamps_next(config->started_us << STARTED_SHIFT, nonce_draw()),
 	};
 	p->sizes = input;
 	plan_make(&c->plan, &input);
@@ -440,6 +444,7 @@ node_start(
 	    .slots_count = c->plan.slots_total,
 	    .slot_clients = c->slot_clients,
 	    .addresses = addresses,
+	    .paced = c->plan.paced,
 	    .clients_unknown = ~0ull,
 	    .group = file->has_multicast && keys->replicas_count > 1 ? &group : NULL,
 	    .queues_count = (uint16_t)p->queues_count,

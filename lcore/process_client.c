@@ -12,12 +12,9 @@
 #include <stdlib.h>
 
 #include "engine/quorum.h"
+#include "engine/timestamps.h"
+#include "lcore/nonce.h"
 #include "lcore/process.h"
-
-/* Above what was executed: operations that a former life left on their way. */
-#define TIMESTAMP_SPARE (1ull << 20)
-/* For the operations to come: at a million a second for twelve days. */
-#define TIMESTAMPS_LEFT (1ull << 40)
 
 /* As node.c makes it, with other sizes and timestamps. NULL: no memory. */
 static struct client *
@@ -83,10 +80,11 @@ process_client_begin(struct process *p)
 {
 	struct enrol_guest *guest = p->enrolment.guest;
 	uint64_t cut = enrol_guest_cut(guest);
-	uint64_t used = enrol_guest_timestamp(guest, p->options.faults);
+	uint32_t liars = options_mode_honest(p->options.mode) ? 0 : p->options.faults;
+	uint64_t used = enrol_guest_timestamp(guest, liars);
 	uint32_t reply_size = enrol_guest_reply_size(guest, p->options.faults);
 	struct plan_input *sizes = &p->sizes;
-	bool later = used >= sizes->timestamp_first && used < UINT64_MAX - TIMESTAMPS_LEFT;
+	bool later = timestamps_next(used, 0) > sizes->timestamp_first;
 	bool larger = reply_size > sizes->result_size_max && reply_size <= LIMIT_REPLY_SIZE;
 	if (enrol_guest_refused(guest) != 0 ||
 	    enrol_guest_answered(guest) != quorum_everybody(p->options.replicas)) {
@@ -106,8 +104,9 @@ process_client_begin(struct process *p)
 		sizes->result_size_max = reply_size;
 	}
 	if (later)
-		sizes->timestamp_first = used + TIMESTAMP_SPARE;
+		sizes->timestamp_first = timestamps_next(used, nonce_draw());
 	if (later || larger)
 		client_renew(p);
 	enrol_guest_begin(guest, sizes->timestamp_first | 1);
+	p->enrolment.due_ns = 0;
 }

@@ -41,6 +41,7 @@ sequencer_open(struct sequencer_node *s, const struct sequencer_config *config, 
 	notes.number = (uint16_t)config->index;
 	notes_init(&s->notes, &notes);
 	endpoint.notes = &s->notes;
+	endpoint.patience_ns = config->plan->protocol.view_timeout_ns / 2;
 	s->endpoint = endpoint_open(&endpoint);
 	if (s->endpoint == NULL)
 		return false;
@@ -101,13 +102,16 @@ sequencer_poll(void *self, uint64_t now_ns)
 		__atomic_store_n(&s->cut, false, __ATOMIC_RELAXED);
 	}
 	uint32_t count = endpoint_receive(s->endpoint, s->datagrams, SHARD_BURST_MAX);
-	if (count == 0 && now_ns < s->wake_ns)
-		return 0;
+	uint32_t paced = s->config.paced ? endpoint_pace(s->endpoint, now_ns) : 0;
+	if (count == 0 && now_ns < s->wake_ns) {
+		endpoint_release(s->endpoint);
+		return paced;
+	}
 	s->shard->wall_us = wall_now_us(&s->wall, now_ns);
 	uint32_t steps = shard_run(s->shard, now_ns, s->datagrams, count);
 	s->wake_ns = shard_deadline(s->shard);
 	endpoint_release(s->endpoint);
-	return steps + count;
+	return steps + count + paced;
 }
 
 void

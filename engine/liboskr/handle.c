@@ -100,6 +100,8 @@ join_start(struct oskr *o)
 		},
 	    .clients_count = keys->clients_count,
 	};
+	if (getrandom(&join.nonce, sizeof(join.nonce), 0) != (ssize_t)sizeof(join.nonce))
+		return handle_fail(o, OSKR_SYSTEM, "the system gives no random bytes");
 	o->join = join_open(&join);
 	return o->join != NULL ? OSKR_OK : handle_fail(o, OSKR_NO_MEMORY, "not enough memory");
 }
@@ -321,6 +323,7 @@ begin(struct oskr *o, uint64_t now_ns)
 	identity_forget(&o->identity);
 	config.shard.crypto_ops = &crypto_real;
 	config.shard.crypto = signs ? o->crypto_quick : o->crypto;
+	config.shard.paced = config.shard.message_size_max > 0;
 	config.shard.io = wire_io(o->wire);
 	if (getrandom(&config.shard.id_seed, sizeof(config.shard.id_seed), 0) !=
 	    (ssize_t)sizeof(config.shard.id_seed))
@@ -328,6 +331,7 @@ begin(struct oskr *o, uint64_t now_ns)
 	if (caller_open(&o->caller, &config) != 0)
 		return handle_fail(o, OSKR_NO_MEMORY, "not enough memory");
 	o->begun = true;
+	join_tell(o->join, now_ns, &config.shard.io);
 	(void)caller_run(&o->caller, now_ns, NULL, 0);
 	return OSKR_OK;
 }
@@ -394,7 +398,7 @@ deadline(const struct oskr *o)
 		at_ns = tell_ns;
 	if (!o->begun)
 		return at_ns;
-	if (o->requests.waiting.first != NULL && o->caller.idle_count > 0)
+	if (o->requests.waiting.first != NULL && o->caller.idle_count > 0 && !o->caller.full)
 		return 0;
 	uint64_t caller_ns = caller_deadline(&o->caller);
 	return caller_ns < at_ns ? caller_ns : at_ns;

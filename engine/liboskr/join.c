@@ -5,10 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Above what was executed: operations that a former life left on their way. */
-#define TIMESTAMP_SPARE (1ull << 20)
-/* For the operations to come. */
-#define TIMESTAMPS_LEFT (1ull << 40)
+#include "engine/timestamps.h"
+#include "protocols/registry.h"
 
 struct join {
 	struct join_config config;
@@ -136,11 +134,13 @@ void
 join_begin(struct join *j, struct enrol_terms *terms, uint64_t *timestamp)
 {
 	bool found = terms_find(j, terms);
-	uint64_t used = enrol_guest_timestamp(j->guest, j->config.side.faults);
 	check(found);
-	*timestamp = j->config.side.timestamp_first;
-	if (used >= *timestamp && used < UINT64_MAX - TIMESTAMPS_LEFT)
-		*timestamp = used + TIMESTAMP_SPARE;
+	const struct protocol *protocol = registry_at(terms->protocol);
+	bool honest = protocol->replicas_per_fault == 2 && !(protocol->flags & PROTOCOL_TRUSTED);
+	uint64_t used = enrol_guest_timestamp(j->guest, honest ? 0 : j->config.side.faults);
+	uint64_t least = j->config.side.timestamp_first;
+	*timestamp = timestamps_next(used > least ? used : least, j->config.nonce);
+	j->due_ns = 0;
 	enrol_guest_begin(j->guest, *timestamp | 1);
 }
 

@@ -21,6 +21,7 @@ struct join_config {
 	struct enrol_config enrol; /* but for the terms */
 	struct terms_side side;
 	uint16_t clients_count; /* client nodes */
+	uint64_t nonce;		/* random */
 };
 
 struct join;

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Flow control on one link, from an endpoint to one queue of another. The sender counts its
+ * frames and now and then sends that count in a PROBE, which the receiver returns in an ECHO as
+ * soon as it takes it from its ring. At most a window of frames is unechoed; the rest waits here,
+ * in order. So the receiver's ring does not overflow, whenever its core gets to run.
+ *
+ * Nothing is retransmitted here: a later ECHO covers lost frames and probes. A receiver that does
+ * not echo (dead, very slow, or liboskr) is sent to without a window, so it delays others only
+ * briefly. Probes are not authenticated; a forged ECHO can only open the window.
+ *
+ * Owned by the endpoint's lcore.
+ */
+#ifndef OSKR_LCORE_FLOW_H
+#define OSKR_LCORE_FLOW_H
+
+#include <rte_mbuf.h>
+#include <stdbool.h>
+
+enum {
+	FLOW_CONGESTED = 512,	 /* queued frames of an endpoint from which segments wait */
+	FLOW_QUEUED_MAX = 4096,	 /* beyond these, frames are sent whatever the window says */
+	FLOW_PROBE_NS = 2000000, /* between probes while frames wait */
+	FLOW_PROBE_SILENT_NS = 50000000, /* between probes to a receiver that does not echo */
+	FLOW_PROMPT_NS = 10000000,	 /* shorter waits for an ECHO are not held against it */
+};
+
+/* The same for all links of an endpoint. */
+struct flow_rules {
+	uint64_t now_ns;
+	uint64_t patience_ns; /* the delay that one receiver may cause */
+	uint32_t window;      /* frames */
+};
+
+/* Zeroed at start. */
+struct flow {
+	uint64_t sent;	 /* frames */
+	uint64_t probed; /* `sent` at the last PROBE */
+	uint64_t echoed;
+	uint64_t probed_ns;
+	uint64_t waits_ns;	/* since when the queue has stood still */
+	uint64_t debt_ns;	/* long waits are forgiven by then, at half the speed of time */
+	bool echoes;		/* the window applies */
+	struct rte_mbuf *first; /* the queue, chained by `next` */
+	struct rte_mbuf *last;
+};
+
+/* May a frame go out now, if none is queued before it? */
+static inline bool
+flow_open(const struct flow *f, const struct flow_rules *rules)
+{
+	return !f->echoes || f->sent - f->echoed < rules->window;
+}
+
+/* Takes ownership of a frame of one segment. */
+static inline void
+flow_push(struct flow *f, const struct flow_rules *rules, struct rte_mbuf *m)
+{
+	if (f->first == NULL) {
+		f->first = m;
+		f->waits_ns = rules->now_ns;
+	} else {
+		f->last->next = m;
+	}
+	f->last = m;
+	m->next = NULL;
+}
+
+/* Returns the oldest frame; there must be one. */
+static inline struct rte_mbuf *
+flow_pop(struct flow *f)
+{
+	struct rte_mbuf *m = f->first;
+	f->first = m->next;
+	m->next = NULL;
+	return m;
+}
+
+/* Is a PROBE due? It then counts as sent. */
+static inline bool
+flow_probe(struct flow *f, const struct flow_rules *rules)
+{
+	uint64_t age_ns = rules->now_ns - f->probed_ns;
+	/* Probes take room in the ring too, so they get rarer as the wait goes on. */
+	bool waits =
+	    f->first != NULL && age_ns >= FLOW_PROBE_NS + (rules->now_ns - f->waits_ns) / 2;
+	bool due = f->echoes ? f->sent - f->probed >= rules->window / 4 || waits
+			     : f->probed == 0 || age_ns >= FLOW_PROBE_SILENT_NS;
+	if (due) {
+		f->probed = f->sent;
+		f->probed_ns = rules->now_ns;
+	}
+	return due;
+}
+
+/* The debt, including the present wait. */
+static inline uint64_t
+flow_debt_ns(const struct flow *f, const struct flow_rules *rules)
+{
+	uint64_t wait_ns = rules->now_ns - f->waits_ns;
+	if (f->first == NULL || wait_ns < FLOW_PROMPT_NS)
+		return f->debt_ns;
+	return RTE_MAX(f->debt_ns, f->waits_ns) + 2 * wait_ns;
+}
+
+/* Stops waiting for a receiver that has used up the sender's patience. True if it did so now. */
+static inline bool
+flow_expire(struct flow *f, const struct flow_rules *rules)
+{
+	if (flow_open(f, rules) || flow_debt_ns(f, rules) < rules->now_ns + rules->patience_ns)
+		return false;
+	f->debt_ns = rules->now_ns + rules->patience_ns;
+	f->echoes = false;
+	return true;
+}
+
+/* Takes an ECHO; `count` is input. */
+static inline void
+flow_echo(struct flow *f, const struct flow_rules *rules, uint64_t count)
+{
+	if (count <= f->echoed || count > f->probed)
+		return;
+	f->echoed = count;
+	f->debt_ns = flow_debt_ns(f, rules);
+	f->waits_ns = rules->now_ns;
+	f->echoes |= f->debt_ns <= rules->now_ns;
+}
+
+#endif

@@ -49,6 +49,8 @@ RULES = [
     ("/oskr/view", NODE + r"/state_digest", "oskr_state_digest", "gauge",
      "digest of a replica's state at the last checkpoint that it executed"),
     ("/oskr/view", NODE + r"/life", "oskr_life", "text", "1 for what a replica is in now"),
+    ("/oskr/view", NODE + r"/health", "oskr_health", "text",
+     "1 for up, or for the reason why a replica makes no progress"),
     ("/oskr/latency", r"(?P<name>p\d+|min|max)_ns", "oskr_latency_{}_seconds", "gauge",
      "latency of the operations that were measured"),
     ("/oskr/shards", NODE + r"/(?P<name>lcore|instances|position|stable)", "oskr_shard_{}", "gauge",

@@ -33,6 +33,7 @@ struct archive_config {
 	uint32_t blocks_count;	   /* buffers: so many may be on their way to the disk */
 	uint64_t snapshot_after;   /* bytes journalled between two snapshots */
 	uint32_t waiting_max;	   /* envelopes that may wait for the disk */
+	bool forget;		   /* what is there is an old copy: it is treated like damage */
 	bool peers;  /* others have the state, too: damage is no reason not to start */
 	char *error; /* ARCHIVE_ERROR_SIZE bytes: why replica_open() gave -EIO */
 };

@@ -100,7 +100,7 @@ memory_look(struct archive *a, const struct archive_config *config)
 		return true;
 	if (damage != NULL)
 		snprintf(a->damage, sizeof(a->damage), "%s", damage);
-	a->forgets = damage != NULL || a->state_lost;
+	a->forgets = config->forget || damage != NULL || a->state_lost;
 	if (!a->forgets && !journal_replay(a->journal, record_take, &first, config->error))
 		return false;
 	uint64_t last = journal_last(a->journal);

@@ -52,6 +52,19 @@ drain(void *owner)
 	phase_enter(before);
 }
 
+/*
+ * A sequencer does not queue: each request at once needs a place in logs of two intervals, which
+ * are freed only a few round trips after the answer.
+ */
+static uint32_t
+outstanding_max(const struct shard_config *shard)
+{
+	const struct protocol_config *p = shard->protocol;
+	if (!shard->paced)
+		return p->slots_count;
+	return p->sequencers_count > 0 ? p->checkpoint_interval / 3 + 1 : CALLER_OUTSTANDING_MAX;
+}
+
 int
 caller_open(struct caller *c, const struct caller_config *config)
 {
@@ -60,6 +73,7 @@ caller_open(struct caller *c, const struct caller_config *config)
 	    .owner = config->owner,
 	    .slot_first = config->shard.protocol->slot_first,
 	    .slots_count = config->shard.protocol->slots_count,
+	    .outstanding_max = outstanding_max(&config->shard),
 	    .retry_ns = config->shard.protocol->retry_ns,
 	};
 	TAILQ_INIT(&c->outstanding);
@@ -97,9 +111,8 @@ bool
 caller_ask(struct caller *c, uint64_t token, const uint8_t *op, uint32_t size, bool read_only)
 {
 	uint32_t share = size > c->answer_size ? size : c->answer_size;
-	c->full =
-	    c->window_size + share > CALLER_WINDOW_SIZE ||
-	    (c->shard->config.paced && c->slots_count - c->idle_count == CALLER_OUTSTANDING_MAX);
+	c->full = c->window_size + share > CALLER_WINDOW_SIZE ||
+		  c->slots_count - c->idle_count == c->outstanding_max;
 	if (c->idle_count == 0 || c->full || !shard_room(c->shard, 0))
 		return false;
 	uint32_t index = c->idle[--c->idle_count];

@@ -65,7 +65,8 @@ struct caller {
 	uint32_t *idle;	     /* stack of slot indexes */
 	struct caller_slot *slots;
 	TAILQ_HEAD(, caller_slot) outstanding; /* oldest first */
-	uint32_t window_size;		       /* bytes in use */
+	uint32_t outstanding_max;
+	uint32_t window_size; /* bytes in use */
 	uint32_t answer_size; /* a moving average: what the next answer is expected to take */
 	bool full;	      /* an operation did not fit the window, and none was answered since */
 	uint64_t retry_ns;

@@ -227,6 +227,7 @@ enrol_host_write(struct enrol_host *host, const struct enrol_arrival *arrival, s
 	struct enrol_body body = {
 	    .terms = desk->config.terms,
 	    .status = arrival->status,
+	    .health = arrival->health,
 	    .started = host->clients[arrival->client].started,
 	    .timestamp = arrival->timestamp,
 	};
@@ -474,6 +475,12 @@ enrol_guest_status(const struct enrol_guest *guest, uint16_t replica, struct enr
 						   : ENROL_OTHER_PROTOCOL;
 }
 
+uint8_t
+enrol_guest_health(const struct enrol_guest *guest, uint16_t replica)
+{
+	return guest->replicas[replica].body.health;
+}
+
 const struct enrol_counters *
 enrol_guest_counters(const struct enrol_guest *guest)
 {
@@ -495,6 +502,7 @@ struct enrol_peers {
 	uint64_t number; /* of the last message */
 	bool lost;
 	uint64_t next_ns[LIMIT_REPLICAS];
+	struct roster_word words[LIMIT_REPLICAS];
 	struct enrol_peer list[LIMIT_REPLICAS];
 };
 
@@ -528,6 +536,14 @@ enrol_peers_lost_set(struct enrol_peers *peers, bool lost)
 	memset(peers->next_ns, 0, sizeof(peers->next_ns));
 }
 
+void
+enrol_peers_word_set(struct enrol_peers *peers, uint16_t replica, const struct roster_word *word)
+{
+	if (memcmp(&peers->words[replica], word, offsetof(struct roster_word, written)) != 0)
+		peers->next_ns[replica] = 0;
+	peers->words[replica] = *word;
+}
+
 /* Does it not know yet that whole frames of ours arrive? */
 static bool
 full_open(const struct enrol_peer *p)
@@ -541,7 +557,9 @@ enrol_peers_due(struct enrol_peers *peers, uint64_t now_ns)
 	uint64_t due = 0;
 	for (uint32_t i = 0; i < peers->desk.config.replicas_count; i++) {
 		const struct enrol_peer *p = &peers->list[i];
-		bool soon = full_open(p) && p->fulls < ENROL_FULL_TRIES;
+		const struct roster_word *word = &peers->words[i];
+		bool asks = word->nonce != 0 && word->phase == ROSTER_ASKING;
+		bool soon = asks || (full_open(p) && p->fulls < ENROL_FULL_TRIES);
 		if (i == peers->desk.config.self || now_ns < peers->next_ns[i])
 			continue;
 		due |= 1ull << i;
@@ -572,6 +590,7 @@ enrol_peers_write(struct enrol_peers *peers, uint16_t replica, uint64_t now_ns, 
 	bool full_came = p->full_ns != 0 && now_ns - p->full_ns < FULL_KNOWN_NS;
 	struct enrol_about about = {
 	    .heard = p->started,
+	    .word = peers->words[replica],
 	    .flags = (peers->lost ? ENROL_ABOUT_LOST : 0u) | (full_came ? ENROL_ABOUT_FULL : 0u) |
 		     (voices_many(p, now_ns) ? ENROL_ABOUT_TWICE : 0u),
 	};

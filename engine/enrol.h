@@ -33,6 +33,7 @@
 #include "config/limits.h"
 #include "crypto/crypto.h"
 #include "engine/message.h"
+#include "engine/roster.h"
 
 enum {
 	ENROL_PROTOCOL = 255,	    /* in the header: terms say which protocol it is about */
@@ -96,7 +97,8 @@ struct enrol_body {
 	struct enrol_terms terms;     /* of the sender */
 	struct enrol_address address; /* of the client node; zero in a WELCOME */
 	uint32_t status;	      /* enum enrol_status of a WELCOME; zero in a HELLO */
-	uint8_t reserved[4];	      /* zero */
+	uint8_t health;		      /* of a WELCOME: lcore/health.h; zero in a HELLO */
+	uint8_t reserved[3];	      /* zero */
 	uint64_t started;   /* of a WELCOME: the client node's latest life here; else zero */
 	uint64_t timestamp; /* of a WELCOME: the highest that its slots have used, or 0; of a
 			       HELLO: what they go on from, or 0: it asks for that */
@@ -157,7 +159,8 @@ struct enrol_arrival {
 	bool full;	 /* it came as a whole frame, and so goes the answer */
 	enum enrol_status status; /* the caller may refuse where this does not */
 	uint64_t started;
-	bool asks; /* for the highest timestamp of its slots: `timestamp` is to be set */
+	uint8_t health; /* for the answer; the caller sets it */
+	bool asks;	/* for the highest timestamp of its slots: `timestamp` is to be set */
 	uint64_t timestamp;
 	struct enrol_address address;
 };
@@ -235,14 +238,17 @@ uint64_t enrol_guest_cut(const struct enrol_guest *guest);
 enum enrol_status enrol_guest_status(
     const struct enrol_guest *guest, uint16_t replica, struct enrol_terms *terms);
 
+/* The health in its last WELCOME. */
+uint8_t enrol_guest_health(const struct enrol_guest *guest, uint16_t replica);
+
 const struct enrol_counters *enrol_guest_counters(const struct enrol_guest *guest);
 
 /* ---- Replicas among themselves -------------------------------------------- */
 
 /*
  * Each tells each other one twice a second what it was started with, and whether it has
- * lost its memory, so that people hear of what would stop the service: nothing is decided
- * by it. Proven as a HELLO is.
+ * lost its memory, so that people hear of what would stop the service: only the roster's
+ * word decides anything. Proven as a HELLO is.
  *
  *     ABOUT:  header | struct enrol_about | zeroes, where it is a whole frame | MAC
  *     header.seq: when the replica started; header.view: counts its messages since then
@@ -291,8 +297,9 @@ struct enrol_about {
 	uint32_t flags;
 	uint32_t reserved; /* zero */
 	uint32_t values[ENROL_VALUES_MAX];
+	struct roster_word word;
 };
-static_assert(sizeof(struct enrol_about) == 112, "no padding");
+static_assert(sizeof(struct enrol_about) == 304, "no padding");
 static_assert(64 + sizeof(struct enrol_about) + MAC_SIZE <= ENVELOPE_SIZE_MIN, "fits any envelope");
 
 /* What a replica knows of another one. */
@@ -319,6 +326,10 @@ void enrol_peers_close(struct enrol_peers *peers);
 
 /* Whether this replica lacks its memory. What changes is told at once. */
 void enrol_peers_lost_set(struct enrol_peers *peers, bool lost);
+
+/* Sets the word for one of the others. What matters to its decisions is told at once. */
+void enrol_peers_word_set(
+    struct enrol_peers *peers, uint16_t replica, const struct roster_word *word);
 
 /* The others, as a mask, that are to be told now; they count as told from then on. */
 uint64_t enrol_peers_due(struct enrol_peers *peers, uint64_t now_ns);

@@ -42,6 +42,7 @@ engine_sources = files(
   'resp.c', 'resp_answer.c',
   'restate.c',
   'retention.c',
+  'roster.c',
   'segmenter.c',
   'session.c',
   'shard.c',

@@ -172,6 +172,8 @@ struct machine {
 	void (*audit)(const void *self);
 	/* The view that this machine is in: for statistics. */
 	uint64_t (*view)(const void *self);
+	/* Replica with peers: it has lost its memory, and does not vote yet. */
+	bool (*recovering)(const void *self);
 	/* Optional: what else people want to see of it. Any thread may ask. */
 	void (*figures)(const void *self, struct figures *figures);
 	/*

@@ -801,6 +801,17 @@ shard_deadline(const struct shard *s)
 	return assembler_ns < at_ns ? assembler_ns : at_ns;
 }
 
+bool
+shard_recovering(const struct shard *s)
+{
+	const struct machine *machine = s->config.machine;
+	for (uint32_t i = 0; machine->recovering != NULL && i < s->config.machines_count; i++) {
+		if (machine->recovering(s->machines[i]))
+			return true;
+	}
+	return false;
+}
+
 const char *
 shard_drop_name(uint32_t drop)
 {

@@ -228,6 +228,9 @@ shard_room(struct shard *s, uint32_t extra)
 /* The earliest time at which shard_run() has something to do unasked. */
 uint64_t shard_deadline(const struct shard *s);
 
+/* Is any machine still recovering from a loss of memory? */
+bool shard_recovering(const struct shard *s);
+
 /* The counter's name, for people and for telemetry. */
 const char *shard_drop_name(uint32_t drop);
 

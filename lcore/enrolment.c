@@ -119,15 +119,18 @@ client_arrived(struct enrolment *e, struct enrol_arrival *arrival)
 		for (uint32_t i = 0; i < e->lanes_count; i++)
 			e->lanes[i].owed |= 1ull << arrival->client;
 	}
-	/* No envelope: the client node asks again. */
-	if (!arrival->answer || !envelope_take(e, &send))
-		return;
 	if (arrival->status == ENROL_WELCOME && e->watch != NULL && e->watch->forgotten)
 		arrival->status = ENROL_FORGOTTEN;
+	/* Timestamps are not taken from unconfirmed data. Without an answer it asks again. */
+	const struct node *node = &e->process->cluster.nodes[0];
+	bool early =
+	    arrival->asks && arrival->status == ENROL_WELCOME && node_life(node) == NODE_HELD;
+	if (early || !arrival->answer || !envelope_take(e, &send))
+		return;
+	arrival->health = (uint8_t)health_of(node);
 	uint32_t slots = e->process->terms.slots;
 	if (arrival->asks)
-		arrival->timestamp = node_timestamp_highest(
-		    &e->process->cluster.nodes[0], slots * arrival->client, slots);
+		arrival->timestamp = node_timestamp_highest(node, slots * arrival->client, slots);
 	enrol_host_write(e->host, arrival, &send);
 	/* One whose place another process has taken is told where it is itself. */
 	bool elsewhere = arrival->status == ENROL_STALE;
@@ -147,6 +150,7 @@ replica_answered(struct enrolment *e, uint16_t replica, uint64_t now_ns)
 	struct enrol_terms terms;
 	uint64_t bit = 1ull << replica;
 	enum enrol_status status = enrol_guest_status(e->guest, replica, &terms);
+	e->heard_ns[replica] = now_ns;
 	if (status == ENROL_WELCOME) {
 		endpoint_parts_set(e->endpoint, replica, terms.queues, terms.pillars);
 		e->served |= bit;
@@ -156,6 +160,14 @@ replica_answered(struct enrolment *e, uint16_t replica, uint64_t now_ns)
 	/* A whole frame is to follow soon, or a HELLO that says more. */
 	if ((enrol_guest_full(e->guest) & bit) == 0 && e->due_ns > now_ns + 2 * ENROL_ANSWER_NS)
 		e->due_ns = now_ns + 2 * ENROL_ANSWER_NS;
+}
+
+static void
+peer_heard(struct enrolment *e, uint16_t replica, uint64_t now_ns)
+{
+	const struct enrol_peer *peer = enrol_peers_at(e->watch->peers, replica);
+	roster_take(&e->process->roster.roster, replica, &peer->about.word, now_ns);
+	e->due_ns = RTE_MIN(e->due_ns, now_ns + ENROL_ANSWER_NS);
 }
 
 /* False: it is the engine's to drop. */
@@ -170,7 +182,8 @@ datagram_take(struct enrolment *e, uint64_t now_ns, const struct datagram *d)
 	if (h->type == MESSAGE_ASTRAY) {
 		endpoint_astray(e->endpoint, h, now_ns);
 	} else if (h->type == ENROL_ABOUT && e->watch != NULL) {
-		(void)enrol_peers_take(e->watch->peers, d->data, d->size, now_ns);
+		if (enrol_peers_take(e->watch->peers, d->data, d->size, now_ns))
+			peer_heard(e, h->sender, now_ns);
 	} else if (e->guest != NULL) {
 		if (enrol_guest_take(e->guest, d->data, d->size))
 			replica_answered(e, h->sender, now_ns);
@@ -220,6 +233,7 @@ static void
 abouts_send(struct enrolment *e, uint64_t now_ns)
 {
 	struct process_watch *watch = e->watch;
+	bool soon = process_roster_poll(e->process, now_ns);
 	enrol_peers_lost_set(watch->peers, process_lost(e->process));
 	uint64_t due = enrol_peers_due(watch->peers, now_ns);
 	for (; due != 0; due &= due - 1) {
@@ -230,7 +244,7 @@ abouts_send(struct enrolment *e, uint64_t now_ns)
 		envelope_post(e, &send);
 	}
 	process_watch_look(watch, now_ns);
-	e->due_ns = now_ns + ENROL_AGAIN_NS;
+	e->due_ns = now_ns + (soon ? ENROL_ANSWER_NS : ENROL_AGAIN_NS);
 }
 
 uint32_t

@@ -113,9 +113,11 @@ replication_tell(const struct listen *l, struct resp_text *t)
 		uint64_t its = own->config.machine->view(node_machine(node, 0));
 		view = its > view ? its : view;
 		resp_print(t, "replica%u:state=%s,view=%lu,executed=%lu\r\n", i,
-		    node_life(node) == NODE_RUNS ? "up" : "down", its,
+		    cluster_replica_health(c, node->index, l->now_ns), its,
 		    node_replica(node)->executor.statistics.executed);
 	}
+	for (uint16_t i = 0; c->process != NULL && i < c->replicas_count; i++)
+		resp_print(t, "replica%u:state=%s\r\n", i, cluster_replica_health(c, i, l->now_ns));
 	resp_print(t, "view:%lu\r\n", view);
 	resp_print(t, "quorum_status:%s\r\nquorum_wait_ms:%lu\r\n",
 	    listen_probe_stalled(l) ? "down" : "up", (l->now_ns - l->progress_ns) / 1000000);

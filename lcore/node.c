@@ -140,6 +140,7 @@ static bool
 pillars_make(struct node *node, const struct node_config *config, struct shard_config *shard)
 {
 	shard->id_seed = config->id_seed;
+	node->pillar_lost = config->restarted;
 	node->pillar = pillar_make(node, config, shard, node->of->lanes);
 	if (node->pillar == NULL || !config->spare)
 		return node->pillar != NULL;
@@ -432,6 +433,8 @@ pillar_poll(struct node *node, uint64_t now_ns, uint32_t count)
 		return 0;
 	p->shard->wall_us = wall_now_us(&node->wall, now_ns);
 	uint32_t steps = pillar_run(p, now_ns, node->datagrams, count);
+	if (__builtin_expect(node->pillar_lost, 0) && !shard_recovering(p->shard))
+		__atomic_store_n(&node->pillar_lost, false, __ATOMIC_RELAXED);
 	node->wake_ns = pillar_deadline(p);
 	if (p->blocked && node->wake_ns > now_ns + PARCEL_RETRY_NS)
 		node->wake_ns = now_ns + PARCEL_RETRY_NS;
@@ -455,6 +458,35 @@ replica_restart(struct node *node)
 }
 
 bool
+node_spare_open(struct node *node, const struct node_config *config)
+{
+	struct lanes_config lanes = lanes_config(config->plan, node->index);
+	check(node_life(node) == NODE_HELD && node->spare == NULL);
+	lanes.life = 1;
+	if (node->pillars_count > 0 && (node->lanes_spare = lanes_open(&lanes)) == NULL)
+		return false;
+	for (uint32_t i = 0; i < node->pillars_count; i++) {
+		struct node *pillar = &node->pillars[i];
+		struct shard_config own = shard_plan(pillar, config);
+		pillar->pillar_spare = pillar_make(pillar, config, &own, node->lanes_spare);
+		if (pillar->pillar_spare == NULL)
+			return false;
+	}
+	struct shard_config shard = shard_plan(node, config);
+	node->spare = replica_make(node, config, &shard, node->lanes_spare, true);
+	return node->spare != NULL;
+}
+
+bool
+node_recovering(const struct node *node)
+{
+	bool any = node->replica->archive.forgets;
+	for (uint32_t i = 0; i < node->pillars_count; i++)
+		any |= __atomic_load_n(&node->pillars[i].pillar_lost, __ATOMIC_RELAXED);
+	return any || shard_recovering(node->replica->shard);
+}
+
+bool
 node_replica_renew(struct node *node, const struct node_config *config)
 {
 	struct shard_config shard = shard_plan(node, config);
@@ -468,7 +500,7 @@ node_replica_renew(struct node *node, const struct node_config *config)
 	return true;
 }
 
-/* The same, on the pillar's lcore. */
+/* As replica_restart(), on the pillar's lcore. */
 static void
 pillar_restart(struct node *node)
 {
@@ -479,6 +511,7 @@ pillar_restart(struct node *node)
 	__atomic_store_n(&node->pillar, node->pillar_spare, __ATOMIC_RELEASE);
 	node->pillar_spare = NULL;
 	node->wake_ns = 0;
+	__atomic_store_n(&node->pillar_lost, true, __ATOMIC_RELAXED);
 	node->generation_here++;
 }
 
@@ -488,6 +521,19 @@ killed_poll(struct node *node)
 {
 	node->lost_frames += endpoint_receive(node->endpoint, node->datagrams, node->burst_max);
 	endpoint_release(node->endpoint);
+}
+
+/* What is not for the enrolment is lost. */
+static uint32_t
+held_poll(struct node *node, uint64_t now_ns)
+{
+	uint32_t count = endpoint_receive(node->endpoint, node->datagrams, node->burst_max);
+	endpoint_pace(node->endpoint, now_ns);
+	node->lost_frames += enrolment_poll(node->enrolment, now_ns, node->datagrams, count);
+	endpoint_release(node->endpoint);
+	if (node->of == NULL && now_ns >= node->health.look_ns)
+		health_look(node, now_ns);
+	return count;
 }
 
 /* One burst: what came in, and what was done about it and besides. */
@@ -526,11 +572,14 @@ node_poll(void *self, uint64_t now_ns)
 	struct node *replica = node->of != NULL ? node->of : node;
 	enum node_life life = node_life(replica);
 	if (__builtin_expect(life != NODE_RUNS, 0)) {
+		if (life == NODE_HELD)
+			return held_poll(node, now_ns);
 		killed_poll(node);
 		if (life == NODE_RESTARTS && node == replica)
 			replica_restart(node);
 		else if (life == NODE_RETURNS)
-			node_life_set(node, power_return(node) ? NODE_RUNS : NODE_KILLED);
+			node_life_set(node,
+			    power_reopen(node, node->cluster, false) ? NODE_RUNS : NODE_KILLED);
 		return 0;
 	}
 	if (node != replica && __builtin_expect(atomic_load_explicit(&replica->generation,
@@ -541,6 +590,8 @@ node_poll(void *self, uint64_t now_ns)
 	uint32_t count = 0;
 	if (node->is_replica) {
 		work = burst_poll(node, now_ns);
+		if (__builtin_expect(now_ns >= node->health.look_ns, 0) && node == replica)
+			health_look(node, now_ns);
 		/*
 		 * What others wait for may wait for what this replica sent to itself, as its vote
 		 * does for its own proposal: before others of the lcore take their time.

@@ -29,6 +29,7 @@
 #include "engine/replica.h"
 #include "lcore/endpoint.h"
 #include "lcore/enrolment.h"
+#include "lcore/health.h"
 #include "lcore/lanes.h"
 #include "lcore/listen.h"
 #include "lcore/notes.h"
@@ -42,6 +43,7 @@ enum node_life {
 	NODE_KILLED,   /* set by the control: nothing is done, what comes is lost */
 	NODE_RESTARTS, /* set by the control: the spare takes over; then NODE_RUNS */
 	NODE_RETURNS,  /* likewise, with --data: opened again from its disk; then NODE_RUNS */
+	NODE_HELD,     /* only its enrolment runs: lcore/process_roster.h */
 };
 
 struct node {
@@ -62,6 +64,7 @@ struct node {
 	struct pillar *pillar;	   /* of a pillar; others ask node_pillar() */
 	struct pillar *pillar_spare;
 	struct pillar *pillar_former;
+	bool pillar_lost; /* its machines are recovering; the executor's lcore reads it */
 	_Atomic uint32_t generation; /* of a replica: lives begun after the first */
 	uint32_t generation_here;    /* of a pillar: the one it serves */
 	struct client *client;	     /* of a client node */
@@ -77,6 +80,7 @@ struct node {
 	uint64_t lost_frames;		  /* replica: came while it was killed */
 	struct silences silences;
 	struct notes notes;
+	struct health health;	     /* of a replica */
 	struct trace trace;	     /* of a replica */
 	struct wall wall;	     /* of a replica, or a pillar */
 	struct enrolment *enrolment; /* of a process that is one node; NULL in a whole cluster */
@@ -129,6 +133,12 @@ bool node_replica_renew(struct node *node, const struct node_config *config);
  * found in its journal at start. Any thread.
  */
 uint64_t node_timestamp_highest(const struct node *node, uint32_t first, uint32_t count);
+
+/* Opens the spare of a node that is held, and its pillars'. False: no memory. */
+bool node_spare_open(struct node *node, const struct node_config *config);
+
+/* Has the replica lost its memory, and not recovered yet? On its lcore. */
+bool node_recovering(const struct node *node);
 
 /* One burst: for the poll loop. `self` is a struct node. */
 uint32_t node_poll(void *self, uint64_t now_ns);

@@ -90,8 +90,6 @@ notes_write(struct notes *n, const struct note *note)
 {
 	char text[TEXT_SIZE];
 	trace_note(n->config.who, n->config.number, note);
-	if (strstr(note->text, NOTES_RECOVERED) != NULL)
-		__atomic_store_n(&n->recovered, n->recovered + 1, __ATOMIC_RELAXED);
 	uint32_t hidden;
 	if (!notes_allow_like(n, note->text, clock_ns(n->config.clock, rte_rdtsc()), &hidden))
 		return;

@@ -48,8 +48,7 @@ struct notes {
 	uint64_t second_ns; /* when the present second of the bound began */
 	uint32_t second_count;
 	uint64_t written;
-	uint64_t left_out;  /* beyond the bounds */
-	uint64_t recovered; /* machines that said so: notes that have NOTES_RECOVERED */
+	uint64_t left_out; /* beyond the bounds */
 };
 
 /* The log type, registered once a process: notes_config.log_type. */

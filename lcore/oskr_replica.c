@@ -75,7 +75,7 @@ serve(const struct program_state *program, const struct process_config *config,
 	telemetry_close();
 	uint32_t missing = process_close(&process);
 	if (missing == 0)
-		return EXIT_SUCCESS;
+		return process.failed ? EXIT_FAILURE : EXIT_SUCCESS;
 	program_fail(program, "%u packet buffers leaked", missing);
 	return EXIT_FAILURE;
 }

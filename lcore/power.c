@@ -19,9 +19,8 @@ replica_bury(struct node *node)
 }
 
 bool
-power_return(struct node *node)
+power_reopen(struct node *node, struct cluster *c, bool forget)
 {
-	struct cluster *c = node->cluster;
 	struct disk **disk = &c->disks[node->index];
 	char error[DATA_ERROR_SIZE];
 	char why[ARCHIVE_ERROR_SIZE] = "not enough memory";
@@ -34,6 +33,7 @@ power_return(struct node *node)
 		return false;
 	}
 	archive.error = why;
+	archive.forget = forget;
 	const struct node_config config = {
 	    .plan = &c->plan,
 	    .options = c->options,

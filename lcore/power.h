@@ -12,8 +12,8 @@
 
 /*
  * Its disk is cut, and nothing of it runs: opens it again. False: it stays away, and its note says
- * why. On the node's lcore.
+ * why. `forget`: as in struct archive_config. On the node's lcore.
  */
-bool power_return(struct node *node);
+bool power_reopen(struct node *node, struct cluster *c, bool forget);
 
 #endif

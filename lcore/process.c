@@ -153,7 +153,7 @@ plan_start(struct process *p, const struct process_config *config, const struct 
 	    /* A lower bound only: process_client_begin() goes by what the replicas know. */
 	    .timestamp_first = timestamps_next(config->started_us << STARTED_SHIFT, nonce_draw()),
 	};
-	p->sizes = input;
+	p->sizes = p->cluster.sizes = input;
 	plan_make(&c->plan, &input);
 	p->terms = plan_terms(&c->plan, &input);
 }
@@ -301,16 +301,16 @@ static bool
 watch_start(struct process *p, const struct enrol_config *enrol)
 {
 	uint32_t values[ENROL_VALUES_COUNT];
-	uint32_t liars = options_mode_honest(p->options.mode) ? 0 : p->options.faults;
 	values_fill(p, values);
 	p->watch = (struct process_watch){
 	    .peers = enrol_peers_open(enrol, values),
 	    .notes = &p->cluster.nodes[0].notes,
 	    .replicas_count = enrol->replicas_count,
 	    .faults = (uint16_t)p->options.faults,
-	    .quorum = (uint16_t)quorum_size(enrol->replicas_count, liars),
+	    .quorum = (uint16_t)health_quorum(&p->options),
 	    .self = enrol->self,
 	    .life = p->options.life,
+	    .durable = p->options.data != NULL,
 	};
 	p->enrolment.watch = &p->watch;
 	return p->watch.peers != NULL;
@@ -454,8 +454,10 @@ node_start(
 	    .neighbour = &p->neighbour,
 	};
 	struct archive_config archive;
-	if (!disk_start(p, &archive, error))
+	bool peers = !is_client(config) && keys->replicas_count > 1;
+	if (!disk_start(p, &archive, error) || (peers && !process_roster_open(p, error)))
 		return false;
+	archive.forget = (p->roster.roster.record.flags & ROSTER_FORGETS) != 0;
 	struct node_config node = {
 	    .plan = &c->plan,
 	    .options = &p->options,
@@ -671,6 +673,7 @@ uint32_t
 process_close(struct process *p)
 {
 	struct cluster *c = &p->cluster;
+	(void)roster_file_end(&p->roster.file, true);
 	cluster_close(c);
 	if (p->client_former != NULL)
 		client_close(p->client_former);
@@ -696,11 +699,6 @@ process_advise(struct process *p, const char *text)
 bool
 process_lost(const struct process *p)
 {
-	const struct node *node = &p->cluster.nodes[0];
-	uint64_t recovered = __atomic_load_n(&node->notes.recovered, __ATOMIC_RELAXED);
-	for (uint32_t k = 0; k < node->pillars_count; k++)
-		recovered += __atomic_load_n(&node->pillars[k].notes.recovered, __ATOMIC_RELAXED);
-	/* Each instance says so; of very many in one burst some go unheard. */
-	uint32_t instances = p->options.instances;
-	return p->restarted && recovered < (instances < OUTBOX_NOTES_MAX ? instances : 1);
+	const struct roster *r = &p->roster.roster;
+	return r->lost || (r->phase == ROSTER_OUTDATED && (r->record.flags & ROSTER_EMPTY));
 }

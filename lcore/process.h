@@ -17,6 +17,7 @@
 #include "lcore/device.h"
 #include "lcore/enrolment.h"
 #include "lcore/process_keys.h"
+#include "lcore/process_roster.h"
 #include "lcore/process_watch.h"
 #include "lcore/program.h"
 #include "lcore/steer.h"
@@ -42,6 +43,8 @@ struct process {
 	struct enrolment_lane lanes[LIMIT_PILLARS];	   /* ... and how they hear of clients */
 	struct enrol_terms terms;
 	struct process_watch watch;   /* of a replica among others */
+	struct process_roster roster; /* likewise */
+	bool failed;		      /* it has stopped itself, and logged why */
 	bool restarted;		      /* a replica that had lost its memory when it started */
 	struct plan_input sizes;      /* what cluster.plan was made from, ... */
 	struct plan plan_begun;	      /* ... and a client node's plan once replicas have answered */

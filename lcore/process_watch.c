@@ -9,6 +9,7 @@
 #include "config/options.h"
 #include "engine/app_file.h"
 #include "engine/quorum.h"
+#include "lcore/health.h"
 #include "protocols/registry.h"
 
 enum { VALUE_SIZE = 80, NAMES_SIZE = 300 };
@@ -172,6 +173,15 @@ static void
 lost_write(const struct process_watch *w, uint64_t set, char *line)
 {
 	char names[NAMES_SIZE];
+	if (w->durable) {
+		snprintf(line, WATCH_LINE_SIZE,
+		    "%s have lost their data, more than the %u that the others can help at a time: "
+		    "restore all "
+		    "directories from one stop of the whole cluster, or begin anew with empty ones "
+		    "and --life %u",
+		    names_write(set, names), w->faults, w->life + 1);
+		return;
+	}
 	if (set == quorum_everybody(w->replicas_count)) {
 		snprintf(line, WATCH_LINE_SIZE,
 		    "all replicas have restarted in life %u without their memory: what was stored "
@@ -313,6 +323,9 @@ process_watch_look(struct process_watch *w, uint64_t now_ns)
 	w->look_ns = now_ns + WATCH_LOOK_NS;
 	__atomic_store_n(&w->alive, enrol_peers_alive(w->peers, now_ns), __ATOMIC_RELAXED);
 	__atomic_store_n(&w->lost, enrol_peers_lost(w->peers, now_ns), __ATOMIC_RELAXED);
+	for (uint16_t i = 0; i < w->replicas_count; i++)
+		__atomic_store_n(&w->health[i], enrol_peers_at(w->peers, i)->about.word.health,
+		    __ATOMIC_RELAXED);
 	for (uint32_t kind = 0; kind < WATCH_KINDS; kind++) {
 		if (process_watch_line(w, (enum watch_kind)kind, now_ns, line))
 			notes_say(w->notes, line);
@@ -332,11 +345,15 @@ others_answer(const char *command, const char *parameters, struct rte_tel_data *
 	(void)parameters;
 	rte_tel_data_start_dict(answer);
 	for (uint32_t i = 0; i < watched->replicas_count; i++) {
-		char name[32];
+		char name[48];
 		uint64_t alive = __atomic_load_n(&watched->alive, __ATOMIC_RELAXED);
 		snprintf(name, sizeof(name), "replica_%u/heard", i);
 		rte_tel_data_add_dict_int(answer, name, alive >> i & 1);
 		/* Only what is wrong: an answer has no more than 256 entries. */
+		uint16_t health = __atomic_load_n(&watched->health[i], __ATOMIC_RELAXED);
+		snprintf(name, sizeof(name), "replica_%u/%s", i, health_name(health));
+		if ((alive >> i & 1) && health != HEALTH_UP)
+			rte_tel_data_add_dict_int(answer, name, 1);
 		for (uint32_t kind = 0; kind < WATCH_KINDS; kind++) {
 			const uint64_t *from =
 			    kind == WATCH_LOST ? &watched->lost : &watched->states[kind].set;

@@ -58,7 +58,9 @@ struct process_watch {
 	uint64_t look_ns; /* the next one */
 	uint64_t alive;	  /* the replicas heard lately, as the last look saw them, ... */
 	uint64_t lost;	  /* ... and those without their memory, few or many */
-	bool forgotten;	  /* too many have lost their memory: nobody can be served */
+	bool durable;
+	uint16_t health[LIMIT_REPLICAS]; /* what each of the others said last */
+	bool forgotten;			 /* too many have lost their memory: nobody can be served */
 	struct watch_state states[WATCH_KINDS];
 	struct watch_difference differences[LIMIT_REPLICAS];
 };

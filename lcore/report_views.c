@@ -53,8 +53,11 @@ state_digest_prefix(const struct replica *r)
 void
 report_fill_view(void *self, struct telemetry_rows *rows)
 {
-	static const char *const lives[] = {
-	    [NODE_RUNS] = "runs", [NODE_KILLED] = "killed", [NODE_RESTARTS] = "restarts"};
+	static const char *const lives[] = {[NODE_RUNS] = "runs",
+	    [NODE_KILLED] = "killed",
+	    [NODE_RESTARTS] = "restarts",
+	    [NODE_RETURNS] = "restarts",
+	    [NODE_HELD] = "runs"};
 	const struct cluster *c = self;
 	for (uint32_t i = 0; i < c->nodes_count; i++) {
 		const struct node *node = &c->nodes[i];
@@ -62,6 +65,8 @@ report_fill_view(void *self, struct telemetry_rows *rows)
 			continue;
 		const struct machine *machine = node_shard(node)->config.machine;
 		telemetry_text(rows, lives[node_life(node)], "replica_%u/life", node->index);
+		telemetry_text(
+		    rows, health_name(health_of(node)), "replica_%u/health", node->index);
 		for (uint32_t k = 0; k < c->options->instances; k++)
 			telemetry_number(rows, machine->view(node_machine(node, k)),
 			    "replica_%u/instance_%u/view", node->index, k);

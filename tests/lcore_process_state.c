@@ -247,29 +247,7 @@ who_was_never_heard_is_asked_for_once(void)
 	replicas_end();
 }
 
-/* Protocols say it in their own words, and each instance for itself. */
-static void
-recoveries_are_counted(void)
-{
-	static const char *const texts[] = {
-	    "has recovered: votes again beyond %lu, in view %lu",
-	    "enters view %lu",
-	    "instance %lu has recovered: votes again beyond %lu, in view %lu",
-	};
-	static const uint64_t begin_ns;
-	struct clock clock;
-	struct notes notes;
-	clock_init(&clock, 1000ull * CLOCK_HZ_MIN, rte_rdtsc());
-	notes_init(&notes,
-	    &(struct notes_config){.clock = &clock, .begin_ns = &begin_ns, .who = "replica"});
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-		notes_write(&notes, &(struct note){.text = texts[i], .values = {1, 2, 3}});
-	CU_ASSERT_EQUAL(notes.written, 3);
-	CU_ASSERT_EQUAL(notes.recovered, 2);
-}
-
 static const struct unit_story stories[] = {
-    {"recoveries are counted", recoveries_are_counted},
     {"every start after the first is a restart", every_start_after_the_first_is_a_restart},
     {"notes of version 1 are read", notes_of_version_1_are_read},
     {"where all is well nothing is said", where_all_is_well_nothing_is_said},

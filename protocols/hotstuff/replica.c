@@ -364,6 +364,13 @@ audit(const void *self)
 	checkpoints_audit(&r->checkpoints);
 }
 
+static bool
+recovering(const void *self)
+{
+	const struct hotstuff *r = self;
+	return r->silent;
+}
+
 static uint64_t
 view(const void *self)
 {
@@ -440,6 +447,7 @@ hotstuff_type_name(uint8_t type)
 	.deadline = deadline,                                   \
 	.audit = audit,                                         \
 	.view = view,                                           \
+	.recovering = recovering,                                           \
 	.figures = figures,                                     \
 	.retransmissions = none
 /* clang-format on */

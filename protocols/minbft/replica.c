@@ -307,6 +307,13 @@ audit(const void *self)
 	checkpoints_audit(&r->checkpoints);
 }
 
+static bool
+recovering(const void *self)
+{
+	const struct minbft *r = self;
+	return r->silent;
+}
+
 static uint64_t
 view(const void *self)
 {
@@ -376,6 +383,7 @@ const struct machine minbft_replica = {
     .deadline = deadline,
     .audit = audit,
     .view = view,
+    .recovering = recovering,
     .figures = figures,
     .restate = minbft_remember_restate,
     .restate_first = minbft_remember_restate_first,

@@ -307,6 +307,13 @@ audit(const void *self)
 	check(r->bundles_given - r->bundles_done <= NEOBFT_BUNDLES_MAX);
 }
 
+static bool
+recovering(const void *self)
+{
+	const struct neobft *r = self;
+	return r->remembered && r->tick_at_ns == 0 ? r->lost : r->silent;
+}
+
 static uint64_t
 view(const void *self)
 {
@@ -365,6 +372,7 @@ const struct machine neobft_replica = {
     .deadline = deadline,
     .audit = audit,
     .view = view,
+    .recovering = recovering,
     .figures = figures,
     .restate = neobft_remember_restate,
     .retransmissions = none,

@@ -443,6 +443,13 @@ audit(const void *self)
 	checkpoints_audit(&r->checkpoints);
 }
 
+static bool
+recovering(const void *self)
+{
+	const struct pbft *r = self;
+	return r->silent;
+}
+
 static uint64_t
 view(const void *self)
 {
@@ -515,6 +522,7 @@ const struct machine pbft_replica = {
     .deadline = deadline,
     .audit = audit,
     .view = view,
+    .recovering = recovering,
     .figures = figures,
     .retransmissions = none,
 };

@@ -148,6 +148,13 @@ proposal_head_size(const struct protocol_config *config)
 
 /* ---- what others ask ------------------------------------------------------------------ */
 
+static bool
+recovering(const void *self)
+{
+	const struct vr *r = self;
+	return r->lost || r->announces;
+}
+
 static uint64_t
 view(const void *self)
 {
@@ -236,6 +243,7 @@ const struct machine vr_replica = {
     .deadline = vr_deadline,
     .audit = vr_audit,
     .view = view,
+    .recovering = recovering,
     .figures = figures,
     .has_gap = has_gap,
     .restate = vr_restate,
@@ -259,6 +267,7 @@ const struct machine nopaxos_replica = {
     .deadline = vr_deadline,
     .audit = vr_audit,
     .view = view,
+    .recovering = recovering,
     .figures = nopaxos_figures,
     .has_gap = has_gap,
     .restate = vr_restate,
@@ -284,6 +293,7 @@ const struct machine nopaxos_replica = {
 	    .deadline = vr_deadline,                                       \
 	    .audit = vr_audit,                                             \
 	    .view = view,                                                  \
+	    .recovering = recovering,                                      \
 	    .figures = arrived_figures,                                    \
 	    .has_gap = has_gap,                                            \
 	    .restate = vr_restate,                                         \

@@ -353,6 +353,13 @@ audit(const void *self)
 	requests_audit(&r->requests);
 }
 
+static bool
+recovering(const void *self)
+{
+	const struct zyzzyva *r = self;
+	return r->silent;
+}
+
 static uint64_t
 view(const void *self)
 {
@@ -434,6 +441,7 @@ const struct machine zyzzyva_replica = {
     .deadline = deadline,
     .audit = audit,
     .view = view,
+    .recovering = recovering,
     .figures = figures,
     .restate = zyzzyva_remember_restate,
     .retransmissions = none,

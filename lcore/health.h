@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Why a replica makes no progress, in one word. Its lcore looks ten times a second and logs each
+ * change; telemetry and INFO read the word, and peers and client nodes get it with their
+ * enrolment messages. Ordinary back-pressure is not reported: a wait must last to count.
+ */
+#ifndef OSKR_LCORE_HEALTH_H
+#define OSKR_LCORE_HEALTH_H
+
+#include <stdint.h>
+
+struct cluster;
+struct node;
+struct options;
+
+/* The numbers travel in messages. */
+enum health_state {
+	HEALTH_UP,
+	HEALTH_NO_QUORUM,
+	HEALTH_DOWN,
+	HEALTH_UNREACHABLE,
+	HEALTH_JOINING,
+	HEALTH_OUTDATED,
+	HEALTH_CONFLICT,
+	HEALTH_RECOVERING,
+	HEALTH_FETCHING,
+	HEALTH_SNAPSHOT,
+	HEALTH_JOURNAL_FULL,
+	HEALTH_DISK_STALLED,
+	HEALTH_DISK_FAILED,
+	HEALTH_STATES_COUNT,
+};
+
+struct health {
+	uint64_t look_ns;	 /* when health_look() is due */
+	uint32_t state;		 /* published: see health_of() */
+	enum health_state found; /* at the last look */
+	enum health_state logged;
+	uint32_t looks;	  /* in a row that found the same */
+	uint64_t written; /* journal records on disk at the last look */
+};
+
+/* On the replica's lcore. */
+void health_look(struct node *node, uint64_t now_ns);
+
+/* Of a replica in this process. Any thread. */
+enum health_state health_of(const struct node *node);
+
+/* `state` may be input. */
+const char *health_name(uint32_t state);
+
+/* How many replicas must vote for the cluster to make progress. */
+uint32_t health_quorum(const struct options *options);
+
+/* The name of a replica's state, be it in this process or not. On the client node's lcore. */
+const char *cluster_replica_health(const struct cluster *c, uint16_t replica, uint64_t now_ns);
+
+#endif

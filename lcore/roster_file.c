@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See roster_file.h. */
+#include "lcore/roster_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "engine/check.h"
+#include "engine/crc32c.h"
+
+enum { VERSION = 1, FILE_MODE = 0600 };
+
+struct image {
+	uint32_t version;
+	uint32_t checksum; /* CRC-32C of the record */
+	struct roster_record record;
+};
+static_assert(sizeof(struct image) == 1696, "the file's format");
+
+int
+roster_file_read(struct roster_file *f)
+{
+	char path[PATH_MAX + sizeof("/runs")];
+	struct image image;
+	(void)snprintf(path, sizeof(path), "%s/runs", f->folder);
+	int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	if (file < 0)
+		return errno == ENOENT ? -ENOENT : -EIO;
+	bool whole = read(file, &image, sizeof(image)) == (ssize_t)sizeof(image);
+	close(file);
+	if (!whole || image.version != VERSION ||
+	    image.checksum != crc32c(&image.record, sizeof(image.record)))
+		return -EIO;
+	f->record = image.record;
+	return 0;
+}
+
+void
+roster_file_write(struct roster_file *f)
+{
+	const struct image image = {VERSION, crc32c(&f->record, sizeof(f->record)), f->record};
+	const int flags = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW;
+	errno = ENOSPC; /* for a short write */
+	int folder = open(f->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int file = folder >= 0 ? openat(folder, "runs.new", flags, FILE_MODE) : -1;
+	bool done = file >= 0 && write(file, &image, sizeof(image)) == (ssize_t)sizeof(image) &&
+		    fsync(file) == 0 && renameat(folder, "runs.new", folder, "runs") == 0 &&
+		    fsync(folder) == 0;
+	f->error = done ? 0 : errno;
+	if (file >= 0)
+		close(file);
+	if (folder >= 0)
+		close(folder);
+}
+
+static void *
+thread_run(void *self)
+{
+	struct roster_file *f = self;
+	roster_file_write(f);
+	atomic_store(&f->done, true);
+	return NULL;
+}
+
+bool
+roster_file_begin(struct roster_file *f)
+{
+	check(!f->busy);
+	atomic_store(&f->done, false);
+	f->busy = pthread_create(&f->thread, NULL, thread_run, f) == 0;
+	return f->busy;
+}
+
+bool
+roster_file_end(struct roster_file *f, bool wait)
+{
+	if (!f->busy || !(wait || atomic_load(&f->done)))
+		return false;
+	pthread_join(f->thread, NULL);
+	f->busy = false;
+	return true;
+}

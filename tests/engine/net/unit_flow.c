@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The limits of flow control: a full backlog, and receivers that are dead or slow. */
+#include "engine/backlog.h"
+#include "engine/timestamps.h"
+#include "lcore/flow.h"
+#include "tests/unit.h"
+
+#define MS 1000000ull
+
+static void
+backlog_fills_and_wraps(void)
+{
+	uint64_t ring[128];
+	struct message_header bytes[4] = {0};
+	struct backlog b = {.bytes = (uint8_t *)ring, .size = sizeof(ring)};
+	uint64_t popped = 0;
+	for (uint32_t round = 0; round < 1000; round++) {
+		struct message oldest = {0};
+		if (round > 0)
+			oldest = backlog_pop(&b);
+		for (;; bytes[0].seq++) {
+			struct message m = {
+			    .header = bytes, .body_size = (uint32_t)(bytes[0].seq * 37 % 190)};
+			bytes[0].size = (uint32_t)sizeof(bytes[0]) + m.body_size;
+			if (!backlog_push(&b, &m))
+				break;
+		}
+		if (round > 0) {
+			CU_ASSERT_EQUAL(oldest.body_size, popped * 37 % 190);
+			CU_ASSERT_EQUAL(oldest.header->seq, popped++);
+		}
+		backlog_release(&b);
+	}
+}
+
+/* Milliseconds of 10 s that a busy sender waits for a receiver that echoes at this interval. */
+static uint32_t
+waited_ms(uint32_t interval_ms)
+{
+	struct rte_mbuf frame;
+	struct flow f = {.echoes = true};
+	struct flow_rules rules = {.patience_ns = 125 * MS, .window = 16};
+	uint32_t waited = 0;
+	for (uint32_t ms = 1; ms <= 10000; ms++) {
+		rules.now_ns = ms * MS;
+		flow_echo(&f, &rules, ms % interval_ms == 0 ? f.probed : UINT64_MAX);
+		flow_expire(&f, &rules);
+		for (uint32_t i = 0; i < 2 * rules.window; i++) {
+			if (f.first == NULL)
+				flow_push(&f, &rules, &frame);
+			if (flow_open(&f, &rules))
+				f.sent += flow_pop(&f) == &frame;
+			flow_probe(&f, &rules);
+		}
+		waited += f.first != NULL;
+	}
+	return waited;
+}
+
+static void
+receivers_delay_boundedly(void)
+{
+	CU_ASSERT_EQUAL(waited_ms(5), 10000);
+	CU_ASSERT(waited_ms(100) <= 5200);
+	CU_ASSERT_EQUAL(waited_ms(UINT32_MAX), 125);
+}
+
+static void
+values_are_no_requests(void)
+{
+	const struct message_header h[] = {
+	    {.cluster = 7},
+	    {.size = 128, .cluster = 7, .type = MESSAGE_REQUEST, .seq = 5},
+	    {.size = 64, .cluster = 7, .type = MESSAGE_REQUEST, .seq = 99},
+	    {.size = 64, .cluster = 7, .type = MESSAGE_REQUEST, .sender = 1, .seq = 6},
+	    {.size = 64, .cluster = 7, .type = MESSAGE_REQUEST, .sender = 2, .seq = 7},
+	};
+	uint64_t highest[3] = {0};
+	timestamps_scan(highest, 2,
+	    &(struct message){.header = h, .body = (const void *)h, .body_size = sizeof(h)});
+	CU_ASSERT(highest[0] == 5 && highest[1] == 6 && highest[2] == 0);
+}
+
+static const struct unit_story stories[] = {
+    {"a full backlog refuses, and keeps order and bytes", backlog_fills_and_wraps},
+    {"only a prompt receiver sets the pace", receivers_delay_boundedly},
+    {"timestamps come from a record's requests, not their values", values_are_no_requests},
+};
+
+UNIT_MAIN("flow", stories)

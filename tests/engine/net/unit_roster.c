@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which replicas may trust their directories: engine/roster.h, among replicas that all talk. */
+#include <string.h>
+
+#include "engine/roster.h"
+#include "tests/unit.h"
+
+enum { COUNT_MAX = 5, ROUND_NS = 100000000, ROUNDS = 30 };
+
+static const struct roster_record empty = {.flags = ROSTER_EMPTY};
+static struct roster_config config;
+static struct roster replicas[COUNT_MAX];
+static bool up[COUNT_MAX];
+static uint64_t now_ns;
+
+static void
+start(uint32_t i, struct roster_record disk)
+{
+	config.self = i;
+	config.nonce++;
+	roster_init(&replicas[i], &config, &disk);
+	up[i] = true;
+}
+
+static void
+restart(uint32_t i)
+{
+	start(i, replicas[i].stored);
+}
+
+static void
+turn(uint32_t i)
+{
+	roster_step(&replicas[i], now_ns);
+	for (uint32_t k = 0; k < config.replicas_count; k++) {
+		struct roster_word word = roster_word(&replicas[i], k);
+		if (k != i && up[k])
+			roster_take(&replicas[k], i, &word, now_ns);
+	}
+	if (replicas[i].dirty)
+		replicas[i].stored = replicas[i].record;
+	replicas[i].dirty = false;
+}
+
+/* A letter each: down -, Joining, Outdated, Registering, Votes, Forgets, Conflict. */
+static const char *
+settled(void)
+{
+	static char text[COUNT_MAX + 1];
+	memset(text, 0, sizeof(text));
+	for (uint32_t round = 0; round < ROUNDS; round++, now_ns += ROUND_NS) {
+		for (uint32_t i = 0; i < config.replicas_count; i++) {
+			if (up[i])
+				turn(i);
+			text[i] = "JORVC-"[up[i] ? replicas[i].phase : ROSTER_CONFLICT + 1];
+			if (text[i] == 'V' && (replicas[i].record.flags & ROSTER_FORGETS))
+				text[i] = 'F';
+		}
+	}
+	return text;
+}
+
+#define EXPECT(letters) CU_ASSERT_STRING_EQUAL(settled(), letters)
+
+/* Four replicas may lie; three or five do not. */
+static void
+begin(uint32_t count, bool durable)
+{
+	config = (struct roster_config){
+	    .replicas_count = count,
+	    .quorum = count / 2 + 1,
+	    .liars = count == 4,
+	    .durable = durable,
+	    .merges = count != 4,
+	};
+	now_ns = ROUND_NS;
+	for (uint32_t i = 0; i < count; i++)
+		start(i, empty);
+}
+
+static void
+first_start(void)
+{
+	for (int durable = 0; durable < 2; durable++) {
+		begin(3, durable);
+		up[2] = false;
+		EXPECT(durable ? "JJ-" : "VV-");
+		restart(2);
+		EXPECT("VVV");
+	}
+}
+
+static void
+first_start_cut(void)
+{
+	for (uint32_t turns = 0; turns < 3 * 8; turns++) {
+		for (uint32_t victims = 1; victims < 8; victims++) {
+			begin(3, true);
+			for (uint32_t i = 0; i < turns; i++)
+				turn(i % 3);
+			for (uint32_t left = victims; left != 0; left &= left - 1)
+				restart((uint32_t)__builtin_ctz(left));
+			EXPECT("VVV");
+		}
+	}
+}
+
+static void
+disk_replaced(void)
+{
+	begin(3, true);
+	EXPECT("VVV");
+	up[0] = false;
+	start(1, empty);
+	start(2, empty);
+	EXPECT("-JJ");
+	restart(0);
+	EXPECT("JOO");
+
+	begin(3, true);
+	EXPECT("VVV");
+	up[0] = false;
+	start(1, empty);
+	EXPECT("-OV");
+	restart(1);
+	EXPECT("-OV");
+	restart(0);
+	EXPECT("VFV");
+	restart(1);
+	EXPECT("VFV");
+}
+
+static void
+replayed_answers(void)
+{
+	struct roster_word old[3];
+	begin(3, true);
+	turn(0);
+	old[1] = roster_word(&replicas[1], 0);
+	old[2] = roster_word(&replicas[2], 0);
+	up[1] = up[2] = false;
+	start(0, empty);
+	roster_take(&replicas[0], 1, &old[1], now_ns);
+	roster_take(&replicas[0], 2, &old[2], now_ns);
+	EXPECT("J--");
+}
+
+static void
+copy_of_a_running_replica(void)
+{
+	begin(3, true);
+	replicas[1].written = 9;
+	EXPECT("VVV");
+	restart(1);
+	replicas[1].written = 9;
+	EXPECT("VVV");
+	restart(1);
+	replicas[1].written = 8;
+	EXPECT("VFV");
+}
+
+static void
+unnoticed_copy(void)
+{
+	begin(3, true);
+	EXPECT("VVV");
+	struct roster_record copy = replicas[1].stored;
+	up[2] = false;
+	restart(1);
+	EXPECT("VV-");
+	up[0] = false;
+	start(1, copy);
+	restart(2);
+	EXPECT("-VV");
+	restart(0);
+	EXPECT("CVV");
+	for (uint32_t i = 0; i < 3; i++)
+		restart(i);
+	EXPECT("CVV");
+	start(0, empty);
+	EXPECT("FVV");
+}
+
+static void
+rolling_backup(void)
+{
+	static const char *const outcomes[] = {[3] = "FVV", [4] = "OOJJ", [5] = "FFVVV"};
+	struct roster_record copies[COUNT_MAX];
+	for (uint32_t count = 3; count <= COUNT_MAX; count++) {
+		begin(count, true);
+		for (uint32_t i = 0; i < count; i++) {
+			CU_ASSERT_EQUAL(strspn(settled(), "V"), count);
+			copies[i] = replicas[i].stored;
+			restart(i);
+		}
+		memset(up, 0, sizeof(up));
+		for (uint32_t i = 0; i < count; i++) {
+			CU_ASSERT_PTR_NULL(strpbrk(settled(), "VF"));
+			start(i, copies[i]);
+			replicas[i].position = i;
+		}
+		EXPECT(outcomes[count]);
+	}
+}
+
+static void
+one_liar(void)
+{
+	begin(4, true);
+	EXPECT("VVVV");
+	replicas[3].record.peers[0].number = UINT64_MAX;
+	restart(0);
+	EXPECT("VVVV");
+}
+
+static void
+damaged_record(void)
+{
+	begin(3, true);
+	EXPECT("VVV");
+	start(0, (struct roster_record){.flags = ROSTER_UNKNOWN});
+	EXPECT("VVV");
+}
+
+static const struct unit_story stories[] = {
+    {"a first start takes all replicas with disks, a quorum without", first_start},
+    {"a first start survives crashes at any moment", first_start_cut},
+    {"an empty replica recovers, and empty ones make no new cluster", disk_replaced},
+    {"answers to an earlier process do not count", replayed_answers},
+    {"a copy from within the last run is outdated", copy_of_a_running_replica},
+    {"a replica stays out if others went on with an old copy", unnoticed_copy},
+    {"rolling backups are merged or refused", rolling_backup},
+    {"one liar makes nobody forget", one_liar},
+    {"a damaged record costs no data", damaged_record},
+};
+
+UNIT_MAIN("roster", stories)

@@ -347,6 +347,7 @@ timestamps_are_what_a_correct_replica_says(void)
 		uint64_t heard[2]; /* with f = 0 and 1 */
 	} cases[] = {
 	    {{0, 0, 0, 0}, {0, 0}},
+	    {{0, 0, 0, 0}, {9, 0}}, /* what the life before told replica 0 */
 	    {{70, 70, 70, 70}, {70, 70}},
 	    {{70, UINT64_MAX, 70, 60}, {UINT64_MAX, 70}},
 	    {{UINT64_MAX, 0, 0, 0}, {UINT64_MAX, 0}},
@@ -371,7 +372,7 @@ timestamps_are_what_a_correct_replica_says(void)
 		CU_ASSERT_EQUAL(enrol_guest_reply_size(guest, 0), 400);
 		CU_ASSERT_EQUAL(enrol_guest_reply_size(guest, 1), 300);
 		/* From then on nobody looks it up. */
-		enrol_guest_begin(guest, 99);
+		enrol_guest_begin(guest, 9);
 		CU_ASSERT_TRUE(exchange(hosts[0], 0, false, 12345));
 		CU_ASSERT_TRUE(enrol_guest_timestamp(guest, 0) != 12345);
 		enrol_guest_close(guest);

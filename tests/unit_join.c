@@ -4,6 +4,7 @@
  * served, whatever f of them say, and can say why if it does not.
  */
 #include "engine/liboskr/join.h"
+#include "engine/timestamps.h"
 
 #include "tests/crypto_fixture.h"
 #include "tests/unit.h"
@@ -165,7 +166,7 @@ a_quorum_is_enough(void)
 	timestamp = 0;
 	join_begin(join, &terms, &first);
 	CU_ASSERT_EQUAL(memcmp(&terms, &honest, sizeof(terms)), 0);
-	CU_ASSERT_EQUAL(first, STARTED);
+	CU_ASSERT_EQUAL(first, STARTED + TIMESTAMPS_STRIDE);
 	end();
 }
 

@@ -190,7 +190,8 @@ asking_step(struct roster *r, uint64_t now_ns)
 	uint64_t heard = roster_heard(r, now_ns);
 	uint32_t ignored =
 	    r->config.durable && (r->record.flags & ROSTER_EMPTY) ? 0 : r->config.liars;
-	if (quorum_count(flagged(r, ROSTER_OBJECTS)) > ignored || (r->lost && !r->config.durable)) {
+	if (quorum_count(flagged(r, ROSTER_OBJECTS)) > ignored || r->damaged ||
+	    (r->lost && !r->config.durable)) {
 		r->phase = ROSTER_OUTDATED;
 		return;
 	}

@@ -107,8 +107,9 @@ struct roster {
 	bool dirty; /* `record` has changed: the owner clears this, stores it and sets `stored` */
 	struct roster_record record;
 	struct roster_record stored;
-	/* The owner keeps these three up to date. */
+	/* The owner keeps these four up to date. */
 	bool lost;
+	bool damaged; /* it cannot go on without discarding what it has */
 	uint64_t written;
 	uint64_t position;
 	uint64_t enough_ns; /* when enough peers had answered; 0: not yet */

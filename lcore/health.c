@@ -22,7 +22,8 @@ static const struct {
 	"it waits for a quorum of current replicas to confirm its data; with an empty "
 	"--data directory for all replicas: start the others"},
     [HEALTH_OUTDATED] = {"outdated", false,
-	"its directory is empty or an old copy, and it waits for a quorum with current data: "
+	"its directory is empty, damaged or an old copy, and it waits for a quorum with current "
+	"data: "
 	"start the others, or restore all directories from one stop of the whole cluster"},
     [HEALTH_CONFLICT] = {"conflict", false,
 	"the others went on with an old copy of a directory, and may lack writes that this "

@@ -393,8 +393,11 @@ static bool
 disk_ready(struct process *p, char *error)
 {
 	struct cluster *c = &p->cluster;
+	struct archive *archive = &c->nodes[0].replica->archive;
+	/* Until the roster admits the replica. */
+	archive->discard_held = archive->forgets;
 	return data_ready(&c->data, &p->options, &c->plan, error) &&
-	       data_prepare(&c->data, c->data.member.replica, &c->nodes[0].replica->archive, error);
+	       data_prepare(&c->data, c->data.member.replica, archive, error);
 }
 
 /* The caller erases it. */

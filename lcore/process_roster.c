@@ -98,6 +98,20 @@ memory_drop(struct process *p)
 	return node_spare_open(node, &config) ? NODE_RESTARTS : NODE_HELD;
 }
 
+/* A quorum of others has the data: from now on the files may be overwritten. */
+static bool
+files_release(struct process *p)
+{
+	char error[DATA_ERROR_SIZE];
+	struct node *node = &p->cluster.nodes[0];
+	struct archive *archive = &node->replica->archive;
+	archive->discard_held = false;
+	if (!archive->forgets || data_prepare(&p->cluster.data, node->index, archive, error))
+		return true;
+	notes_say(&node->notes, error);
+	return false;
+}
+
 static void
 admit(struct process *p, uint64_t now_ns)
 {
@@ -106,8 +120,10 @@ admit(struct process *p, uint64_t now_ns)
 	struct node *node = &p->cluster.nodes[0];
 	bool empty = r->config.durable ? node->replica->archive.lost : p->restarted;
 	bool forgets = (r->record.flags & ROSTER_FORGETS) && !empty;
-	node_life_set(node, forgets ? memory_drop(p) : NODE_RUNS);
-	if (node_life(node) == NODE_HELD) {
+	enum node_life life = forgets ? memory_drop(p) : NODE_RUNS;
+	if (life != NODE_HELD && files_release(p)) {
+		node_life_set(node, life);
+	} else {
 		notes_say(&node->notes, "cannot be reopened: start it again");
 		p->failed = true;
 		atomic_store(&p->cluster.stop, true);
@@ -151,6 +167,7 @@ replica_observe(struct process *p, uint64_t now_ns)
 	if (position != r->position)
 		p->roster.moved_ns = now_ns;
 	r->position = position;
+	r->damaged = replica->archive.discard_held;
 	r->lost = node_recovering(node);
 	r->written =
 	    replica->archive.journal != NULL ? journal_durable(replica->archive.journal) : 0;

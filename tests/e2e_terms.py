@@ -82,7 +82,9 @@ def odd_options(folder: str) -> None:
                 cluster.replicas[index].wait_text(f"replica 3 has {odd}, this one has {usual}")
                 line_of(cluster.replicas[index], f"replica 3 has {odd}")
             rows = others_of(cluster.replicas[0])
-            need({name for name in rows if not name.endswith("/heard")} == {"replica_3/differs"} and
+            # From its second start on, its peers know that it has lost its memory.
+            known = ("/heard", "3/lost", "3/recovering") if number > 0 else ("/heard",)
+            need({name for name in rows if not name.endswith(known)} == {"replica_3/differs"} and
                  all(rows[f"replica_{i}/heard"] == 1 for i in range(4)), f"/oskr/others: {rows}")
             cluster.kill(3)
             # A replica is gone when it has been silent for a while.

@@ -220,6 +220,12 @@ damaged_record(void)
 	EXPECT("VVV");
 	start(0, (struct roster_record){.flags = ROSTER_UNKNOWN});
 	EXPECT("VVV");
+	up[1] = false;
+	restart(0);
+	replicas[0].damaged = true;
+	EXPECT("O-V");
+	restart(1);
+	EXPECT("FVV");
 }
 
 static const struct unit_story stories[] = {
@@ -231,7 +237,7 @@ static const struct unit_story stories[] = {
     {"a replica stays out if others went on with an old copy", unnoticed_copy},
     {"rolling backups are merged or refused", rolling_backup},
     {"one liar makes nobody forget", one_liar},
-    {"a damaged record costs no data", damaged_record},
+    {"damage costs no data that others lack", damaged_record},
 };
 
 UNIT_MAIN("roster", stories)

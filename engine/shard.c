@@ -661,6 +661,19 @@ messages_run(struct shard *s, bool admitted)
 	return steps;
 }
 
+/*
+ * Paced: all due timers fire before anything is executed. Otherwise the replies to what the first
+ * one delivers could use up the room in every burst, and starve the others.
+ */
+static bool
+timer_room(struct shard *s, uint32_t round)
+{
+	if (!s->config.paced)
+		return room_for_step(s);
+	return (round > 0 && s->outbox.large_count == 0 && shard_has_room(s, 1, 0)) ||
+	       paced_room(s);
+}
+
 /* "What has arrived is handled before any timer fires": so this comes after. */
 static uint32_t
 timers_run(struct shard *s)
@@ -676,7 +689,7 @@ timers_run(struct shard *s)
 		for (uint32_t round = 0; round < SHARD_TIMEOUTS_MAX; round++) {
 			if (s->config.machine->deadline(s->machines[i]) > s->now_ns)
 				break;
-			if (!(s->config.paced ? paced_room(s) : room_for_step(s)))
+			if (!timer_room(s, round))
 				break;
 			uint32_t sends = s->outbox.sends_count;
 			s->counters.timeouts++;

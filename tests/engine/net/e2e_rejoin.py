@@ -56,6 +56,30 @@ def host_replaced(store: Store) -> None:
         assert store.ask("get", "key") == "kept"
 
 
+def rolling_backup(store: Store) -> None:
+    """vr goes on from the newest of copies that were taken one at a time."""
+    start(store)
+    for i in range(store.count):
+        store.ask("-r", "5", "incr", "n")
+        store.kill(f"r{i}")
+        subprocess.run(["cp", "-a", store.host(i), store.folder / f"copy{i}"], check=True)
+        store.replicas(i)
+        store.says(f"r{i}", "has recovered")
+    store.kill("r0", "r1", "r2")
+    for i in range(store.count):
+        shutil.rmtree(store.host(i))
+        (store.folder / f"copy{i}").rename(store.host(i))
+        store.replicas(i)
+    count = store.ask("incr", "n")
+    assert 10 < int(count) <= 16
+    for i in range(store.count):
+        for k in range(store.count):
+            store.says(f"r{k}", "has recovered")
+        store.kill(f"r{i}")
+        assert store.ask("get", "n") == count
+        store.replicas(i)
+
+
 def memory_lost(store: Store) -> None:
     """Without --data, the first leader returns without its .ran file."""
     store.durable = False
@@ -114,7 +138,8 @@ def disks_fail(store: Store) -> None:
 
 def main() -> None:
     stories = {story.__name__: story for story in
-               (host_replaced, memory_lost, clock_back, clock_back_processes, disks_fail)}
+               (host_replaced, rolling_backup, memory_lost, clock_back, clock_back_processes,
+                disks_fail)}
     for case in sys.argv[2:] or CASES:
         name, mode = case.split(",")
         begin = time.monotonic()

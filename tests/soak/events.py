@@ -17,6 +17,7 @@ from cluster import Cluster, Refused, need
 from trial import Trial, say
 
 DAY_S = 86400
+OUTRUN_BATCHES = 200  # six checkpoint intervals
 OPTIONS = [["--checkpoint-interval", "8"], ["--checkpoint-interval", "100"],
            ["--checkpoint-interval", "512"], ["--window", "2"], ["--batch", "7"], ["--adaptive"],
            ["--view-timeout", "500"], ["--app-memory", "300"]]
@@ -76,11 +77,11 @@ class Event:
         elif self.dice.random() < 0.3:
             say(f"    SIGSTOP {self.host}")
             self.cluster.running[self.host].child.send_signal(signal.SIGSTOP)
-            self.trial.advance(0.8)
+            self.outrun()
             self.cluster.running[self.host].child.send_signal(signal.SIGCONT)
         else:
             self.stop([self.host])
-            self.trial.advance(0.8)
+            self.outrun()
             self.start()
 
     def transfer(self) -> None:
@@ -166,6 +167,17 @@ class Event:
         limit = self.trial.progress() + 1
         self.traffic.wait(lambda: moment() or self.trial.progress() >= limit)
         self.trial.seen[f"{what} {'hit' if self.trial.progress() < limit else 'missed'}"] += 1
+
+    def outrun(self) -> None:
+        """Goes on until no log reaches back to where the absent replica is."""
+        def position() -> int:
+            rows = self.cluster.running[self.others[0]].telemetry("/oskr/view")
+            return int(rows[f"replica_{self.others[0][1:]}/position"])
+
+        goal = position() + OUTRUN_BATCHES
+        self.trial.advance(0.8)
+        while position() < goal:
+            self.traffic.sleep(0.1)
 
     def leader_away(self) -> None:
         """Signals cannot reach one replica of oskr-cluster, but its own options can."""

@@ -1,2 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of the real programs under load and faults, and of released data.
+
+# tests/soak.sh compiles its own copy; this one is for warnings and linters.
+shared_module('soak_clock', 'clock.c', build_by_default: once)
+
+if once
+  # Each protocol's journal is opened in every run; the remaining layouts with --long.
+  fixtures = {
+    'e2e': ['flushall', 'flushdb', 'vr-processes', 'stuck-failed-views', 'stuck-first-snapshot',
+      'stuck-larger-interval', 'stuck-undo-overflow'],
+    'long': ['stuck-first-snapshot-alone'],
+  }
+  foreach suite, listed : fixtures
+    names = listed
+    foreach mode : ['unreplicated', 'unreplicated-signed', 'vr', 'nopaxos', 'specpaxos',
+      'fastpaxos', 'pbft', 'hotstuff', 'hotstuff2', 'zyzzyva', 'neobft', 'minbft-simulated']
+      if suite == 'e2e'
+        names += mode + '-embedded'
+      elif mode != 'vr'
+        names += mode + '-processes'
+      endif
+    endforeach
+    foreach name : names
+      test('upgrade_' + name, find_program('python3'), suite: suite, timeout: 600, env: untouched,
+        args: ['-B', files('upgrade.py'), meson.project_build_root(),
+          files('../data/0.2.0' / name + '.xz')])
+    endforeach
+  endforeach
+endif

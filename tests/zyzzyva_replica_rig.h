@@ -144,6 +144,7 @@ static inline void
 message_seal(struct message_header *h, uint32_t key, uint8_t flags)
 {
 	uint32_t proof = proof_size(h->proof, N);
+	check(h->size >= sizeof(*h) + proof);
 	uint32_t size = h->size - (uint32_t)sizeof(*h) - proof;
 	uint8_t *body = (uint8_t *)(h + 1);
 	if (size > 0 && (h->proof != PROOF_NONE || (flags & SEND_DIGEST) != 0))

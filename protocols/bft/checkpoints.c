@@ -37,6 +37,7 @@ stable_advance(struct checkpoints *c, uint64_t seq, struct outbox *out)
 {
 	check(seq > c->stable);
 	c->stable = seq;
+	memcpy(c->stable32, c->stable_seen.digest32, sizeof(c->stable32));
 	struct delivery *d = outbox_deliver(out);
 	d->kind = DELIVERY_STABLE;
 	d->seq = seq;

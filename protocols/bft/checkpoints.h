@@ -42,6 +42,7 @@ struct checkpoints {
 	struct checkpoint stable_seen;	/* proven stable, perhaps ahead of us */
 	struct checkpoint own[CHECKPOINTS_KEPT]; /* reached, perhaps tentatively */
 	struct checkpoint votes[BFT_REPLICAS_MAX][CHECKPOINTS_KEPT];
+	uint8_t stable32[32]; /* the digest of the state at `stable` */
 	/* Figures. */
 	uint64_t conflicts; /* votes that contradict earlier ones: faults */
 	uint64_t transfers;

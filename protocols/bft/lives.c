@@ -2,6 +2,8 @@
 /* See lives.h. One core. */
 #include "protocols/bft/lives.h"
 
+#include "engine/random.h"
+
 void
 lives_init(struct lives *l, const struct member *me, uint8_t type)
 {
@@ -40,6 +42,40 @@ life_note(struct lives *l, const struct life_entry *entry, uint64_t patience_ns)
 	/* Others see to what the own former lives said. */
 	if (rare && entry->replica != l->me->config.self)
 		of->met = of->told;
+}
+
+/* ---- the own life ---------------------------------------------------------- */
+
+/* The clock is only a hint: that it usually grows saves a round trip. */
+uint64_t
+lives_fresh(const struct lives *l)
+{
+	uint64_t told = l->of[l->me->config.self].told;
+	uint64_t guess = l->me->now_ns + (l->me->config.nonce >> 36) + LIFE_FIRST + 1;
+	return guess > told ? guess : told + 1 + (uint32_t)random_mix(guess ^ l->me->config.nonce);
+}
+
+/* Release 0.2.0 numbered the first life by the clock, without signing it. */
+uint64_t
+lives_resumed(const struct lives *l, uint64_t kept)
+{
+	return l->of[l->me->config.self].told == 0 ? LIFE_FIRST : kept;
+}
+
+bool
+lives_raise(struct lives *l, uint64_t *life, bool recovering)
+{
+	uint16_t self = l->me->config.self;
+	if (l->of[self].told <= *life)
+		return false;
+	if (recovering) {
+		*life = lives_fresh(l);
+		return true;
+	}
+	/* That life never finished its recovery, so it sent no VIEW-CHANGE: its number is free. */
+	*life = l->of[self].told;
+	l->due |= replica_bit(self);
+	return false;
 }
 
 /* ---- LIFE ------------------------------------------------------------------ */

@@ -5,6 +5,10 @@
  * alone or in a NEW-VIEW's set, for those say nothing of what this life votes for. A machine embeds
  * one struct; one core.
  *
+ * No clock orders lives. A replica that has never lost its memory is in LIFE_FIRST. A later life is
+ * proposed by a nonce; a peer that knows a higher one refuses it and relays that one's signed LIFE,
+ * and the replica counts on from there.
+ *
  * Safety. Replica r recovers when q others have answered it. A view needs q replicas, too: so one
  * of those that answered, which refuses r's former lives. It may lose its memory itself. But then
  * it recovers by the answers of q others who may vote, and each of these brings all lives that its
@@ -26,6 +30,8 @@
 #define OSKR_PROTOCOLS_BFT_LIVES_H
 
 #include "protocols/bft/member.h"
+
+enum { LIFE_FIRST = 1 };
 
 /* In lists: the replica has signed a LIFE that says so. */
 struct life_entry {
@@ -58,6 +64,15 @@ void lives_on_message(struct lives *l, const struct message *m, uint64_t patienc
 /* The replica says that it is in this life. True: that is believed, and no earlier one counts. */
 bool lives_meet(struct lives *l, uint16_t replica, uint64_t life, uint64_t patience_ns);
 
+/* A fresh number for the own life, above every one that this replica is known to have signed. */
+uint64_t lives_fresh(const struct lives *l);
+/* The own life after a restart with a whole journal, which has `kept`. */
+uint64_t lives_resumed(const struct lives *l, uint64_t kept);
+/*
+ * Call after others' LIFEs were learnt. Raises *life if an earlier start signed a higher one.
+ * True: the replica is `recovering`, and has to collect its answers again.
+ */
+bool lives_raise(struct lives *l, uint64_t *life, bool recovering);
 /* Tells all others of the own life. */
 void lives_say(const struct lives *l, uint64_t life, struct outbox *out);
 /* All others are to see each LIFE that is known here. */

@@ -14,9 +14,10 @@ reach_of(const struct pbft *r)
 
 /* "discards all pre-prepare, prepare, and commit messages" up to it (4.3): log_base() moves. */
 static void
-window_move(struct pbft *r, uint64_t before)
+window_move(struct pbft *r, uint64_t before, struct outbox *out)
 {
 	uint64_t stable = r->checkpoints.stable;
+	remember_stable(r, out);
 	if (r->committed < stable)
 		r->committed = stable;
 	order_count_committed(r);
@@ -45,7 +46,7 @@ checkpoint_on_message(struct pbft *r, const struct message *m, struct outbox *ou
 	struct reach reach = reach_of(r);
 	uint64_t before = r->checkpoints.stable;
 	if (checkpoints_on_message(&r->checkpoints, m, &reach, out))
-		window_move(r, before);
+		window_move(r, before, out);
 	state_look(r);
 }
 
@@ -57,7 +58,7 @@ checkpoint_taken(struct pbft *r, uint64_t seq, const uint8_t *digest32, struct o
 	struct checkpoint taken = {.seq = seq};
 	memcpy(taken.digest32, digest32, 32);
 	if (checkpoints_taken(&r->checkpoints, &taken, &reach, out))
-		window_move(r, before);
+		window_move(r, before, out);
 	state_look(r);
 }
 
@@ -67,7 +68,7 @@ checkpoint_vote(struct pbft *r, struct outbox *out)
 	struct reach reach = reach_of(r);
 	uint64_t before = r->checkpoints.stable;
 	if (checkpoints_vote(&r->checkpoints, &reach, out))
-		window_move(r, before);
+		window_move(r, before, out);
 	state_look(r);
 }
 
@@ -77,7 +78,7 @@ checkpoint_settle(struct pbft *r, struct outbox *out)
 	struct reach reach = reach_of(r);
 	uint64_t before = r->checkpoints.stable;
 	if (checkpoints_settle(&r->checkpoints, &reach, out))
-		window_move(r, before);
+		window_move(r, before, out);
 	state_look(r);
 }
 
@@ -89,7 +90,7 @@ checkpoint_proven(struct pbft *r, uint64_t seq, const uint8_t *digest32, struct 
 	struct checkpoint proven = {.seq = seq};
 	memcpy(proven.digest32, digest32, 32);
 	if (checkpoints_prove(&r->checkpoints, &proven, &reach, out))
-		window_move(r, before);
+		window_move(r, before, out);
 	state_look(r);
 }
 

@@ -218,6 +218,14 @@ execute_on_read(struct pbft *r, const struct message *m, struct outbox *out)
 void
 execute_on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 {
+	/* The mark is gone and no checkpoint can replace the state: the whole log is redone. */
+	if (r->undoing && !moved->done && r->delivered > 0 && r->checkpoints.stable_seen.seq == 0 &&
+	    r->checkpoints.vouched_seen.seq == 0) {
+		outbox_deliver(out)->kind = DELIVERY_ROLLBACK;
+		r->executed = 0;
+		r->delivered = 0;
+		return;
+	}
 	bool committed = checkpoints_on_state(&r->checkpoints, moved);
 	/* A sibling fetched a state that f + 1 vouch for: our part of it is decided, too. The
 	   log goes on from there, as a learner's until a checkpoint of ours is stable. */

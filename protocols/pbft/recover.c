@@ -16,38 +16,12 @@ recover_anew(struct pbft *r)
 		r->peers[i].estimated = false;
 }
 
-/*
- * The clock may have been set back since a former life began: then nobody answers this one. What
- * f + 1 others know of is no liar's invention, and this life becomes a later one than that.
- */
-static void
-life_raise(struct pbft *r)
-{
-	uint64_t latest = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		uint64_t life = r->peers[i].known;
-		uint32_t count = 0;
-		for (uint32_t j = 0; j < r->me.config.replicas_count; j++)
-			count += r->peers[j].known >= life;
-		if (count >= quorum_weak(r->me.config.faults) && life > latest)
-			latest = life;
-	}
-	if (latest <= r->nonce)
-		return;
-	r->nonce = latest + 1;
-	recover_anew(r);
-}
-
 void
 recover_on_status(struct pbft *r, uint16_t peer, const struct message *m)
 {
 	struct status_body b;
 	struct peer *p = &r->peers[peer];
 	memcpy(&b, m->body, sizeof(b));
-	if (r->silent && b.known > p->known) {
-		p->known = b.known;
-		life_raise(r);
-	}
 	/* The nonce is of this life: what was said to the former one counts no more. */
 	if (!r->silent || b.echo != r->nonce || b.executed > UINT64_MAX / 2)
 		return;

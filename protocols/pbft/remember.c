@@ -33,7 +33,8 @@
 
 /* Body of STATUS in the journal; struct life_entry for each life that is known follows. */
 struct life_kept {
-	uint64_t silent; /* it may not vote yet: recover.c */
+	uint32_t silent; /* it may not vote yet: recover.c */
+	uint32_t exact;	 /* 1: every change of `stable` has such a record; 0 in release 0.2.0 */
 	uint64_t stable;
 	uint8_t stable32[32];
 };
@@ -41,26 +42,43 @@ static_assert(sizeof(struct life_kept) == 48, "no padding");
 
 /* ---- writing ------------------------------------------------------------------ */
 
-void
-remember_life(const struct pbft *r, struct outbox *out)
+static void
+life_keep(const struct pbft *r, bool lazily, struct outbox *out)
 {
 	uint8_t body[sizeof(struct life_kept) + BFT_REPLICAS_MAX * sizeof(struct life_entry)];
 	if (!r->me.config.durable)
 		return;
-	const struct checkpoint *own = checkpoints_own(&r->checkpoints, r->checkpoints.stable);
-	struct life_kept head = {.silent = r->silent};
+	struct life_kept head = {.silent = r->silent, .exact = 1, .stable = r->checkpoints.stable};
 	struct word word = {.type = PBFT_STATUS, .view = r->me.view, .seq = r->nonce};
-	if (own != NULL) {
-		head.stable = own->seq;
-		memcpy(head.stable32, own->digest32, 32);
-	}
+	memcpy(head.stable32, r->checkpoints.stable32, 32);
 	memcpy(body, &head, sizeof(head));
 	uint32_t lives = lives_list(&r->lives, (void *)(body + sizeof(head)));
 	struct kept kept = {
 	    .body = body,
 	    .size = (uint32_t)(sizeof(head) + lives * sizeof(struct life_entry)),
+	    .lazily = lazily,
 	};
 	member_keep(&r->me, &word, &kept, out);
+}
+
+void
+remember_life(const struct pbft *r, struct outbox *out)
+{
+	life_keep(r, false, out);
+}
+
+/* A VIEW-CHANGE reports votes up to 2K above the stable checkpoint, so a restart must reach it. */
+void
+remember_stable(struct pbft *r, struct outbox *out)
+{
+	if (!r->me.config.durable)
+		return;
+	life_keep(r, true, out);
+	r->kept++;
+	if (r->tentative.seq == 0 || r->tentative.seq > r->checkpoints.stable)
+		return;
+	struct word word = {PBFT_DECIDED, VIEW_UNKNOWN, r->tentative.seq, r->tentative.digest32};
+	member_keep(&r->me, &word, &(struct kept){.lazily = true}, out);
 }
 
 void
@@ -175,6 +193,28 @@ remember_restate(const void *self, uint64_t part, struct outbox *out)
 
 /* ---- reading ------------------------------------------------------------------ */
 
+/* The journal does not say what is stable: it is lost, or release 0.2.0 began it. */
+static void
+snapshot_trust(struct pbft *r, struct outbox *out)
+{
+	struct checkpoint *snapshot = &r->replay.snapshot;
+	if (snapshot->seq != 0)
+		checkpoint_proven(r, snapshot->seq, snapshot->digest32, out);
+	snapshot->seq = 0;
+}
+
+/* Release 0.2.0 could write a vote before the stable checkpoint that allowed it. */
+static void
+stable_infer(struct pbft *r, uint64_t voted, struct outbox *out)
+{
+	if (voted <= r->checkpoints.stable + r->window_log)
+		return;
+	uint64_t seq = (voted - r->window_log + r->interval - 1) / r->interval * r->interval;
+	const struct checkpoint *own = checkpoints_own(&r->checkpoints, seq);
+	if (own != NULL)
+		checkpoint_proven(r, seq, own->digest32, out);
+}
+
 static void
 on_life(struct pbft *r, const struct message *m, struct outbox *out)
 {
@@ -182,12 +222,16 @@ on_life(struct pbft *r, const struct message *m, struct outbox *out)
 	if (m->body_size < sizeof(head))
 		return;
 	memcpy(&head, m->body, sizeof(head));
+	if (!r->replay.begun)
+		r->replay.base = head.stable;
+	r->replay.begun = true;
+	if (head.exact != 0)
+		r->replay.snapshot.seq = 0;
+	snapshot_trust(r, out);
 	r->nonce = m->header->seq;
 	r->silent = head.silent != 0;
 	/* All that it knows of counts. */
 	lives_learn(&r->lives, m->body + sizeof(head), m->body_size - (uint32_t)sizeof(head), 0);
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		r->peers[i].life = r->lives.of[i].told;
 	r->lives_kept = r->lives.changes;
 	if (head.stable != 0)
 		checkpoint_proven(r, head.stable, head.stable32, out);
@@ -236,7 +280,9 @@ static void
 on_slot(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
-	/* What the snapshot has is done. */
+	snapshot_trust(r, out);
+	if (h->type == PBFT_PREPARE || h->type == PBFT_COMMIT)
+		stable_infer(r, h->seq, out);
 	if (!log_holds(r, h->seq))
 		return;
 	struct slot *s = log_slot(r, h->seq);
@@ -282,25 +328,39 @@ remember_on_message(struct pbft *r, const struct message *m, struct outbox *out)
 	}
 }
 
-/* The state is the last snapshot's, which was stable. */
+/*
+ * The snapshot is committed but need not be stable: f + 1 votes suffice to fetch a state, and a
+ * sibling instance may have been ahead. Others may still need this replica's votes below it.
+ */
 void
 remember_on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 {
-	struct checkpoint *seen = &r->checkpoints.stable_seen;
 	r->resumed = true;
-	seen->seq = moved->seq;
-	memcpy(seen->digest32, moved->state_digest32, 32);
+	r->replay.snapshot.seq = moved->seq;
+	memcpy(r->replay.snapshot.digest32, moved->state_digest32, 32);
+	r->fetched = moved->seq;
+	r->committed = moved->seq;
 	execute_on_state(r, moved, out);
 }
 
+bool
+remember_has_gap(const void *self)
+{
+	const struct pbft *r = self;
+	return r->replay.base > r->executed && !r->silent;
+}
+
 /*
- * The first event of the new life. What exactly it had said when it asked for a view it does not
- * know: so it asks for the next.
+ * The first event after the restart. Between two views the replica repeats its VIEW-CHANGE, which
+ * may differ from the first one but reports the same votes. Only a primary moves on: it does not
+ * know which NEW-VIEW and proposals it has sent.
  */
 void
 remember_resume(struct pbft *r, struct outbox *out)
 {
 	r->resumed = false;
+	r->nonce = r->silent ? lives_fresh(&r->lives) : lives_resumed(&r->lives, r->nonce);
+	snapshot_trust(r, out);
 	r->progress_ns = r->me.now_ns;
 	r->executed_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
@@ -314,10 +374,8 @@ remember_resume(struct pbft *r, struct outbox *out)
 	order_requeue(r);
 	if (r->silent)
 		return;
-	if (!r->active)
-		view_change_begin(r, r->me.view + 1,
-		    "leaves view %lu for %lu, executed %lu: it restarted between views", out);
-	else if (replica_leads(r) && RULE(PBFT_LEADS_ON))
+	r->change_due = !r->active;
+	if (replica_leads(r) && RULE(PBFT_LEADS_ON))
 		view_change_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: it led that when it ended", out);
 	if (!RULE(PBFT_LEADS_ON)) {

@@ -254,7 +254,7 @@ on_message(struct pbft *r, const struct event *event, struct outbox *out)
 		new_view_on_message(r, m, out);
 		break;
 	case PBFT_STATUS:
-		status_on_message(r, m, out);
+		status_on_message(r, m);
 		break;
 	case PBFT_FETCH:
 		status_on_fetch(r, m, out);
@@ -363,8 +363,7 @@ step(void *self, const struct event *event, struct outbox *out)
 	r->me.wall_us = event->wall_us;
 	r->kept = 0;
 	if (__builtin_expect(r->nonce == 0, 0)) {
-		/* Time only grows, or others know better: see recover.c. */
-		r->nonce = event->now_ns | 1;
+		r->nonce = r->me.config.restarted ? lives_fresh(&r->lives) : LIFE_FIRST;
 		r->progress_ns = event->now_ns;
 		r->tick_at_ns = event->now_ns + r->tick_ns;
 		r->watch_ns = event->now_ns;
@@ -513,6 +512,7 @@ const struct machine pbft_replica = {
     .completions_per_step = 0,
     .keeps_per_step = PBFT_KEEPS_PER_STEP,
     .restate = remember_restate,
+    .has_gap = remember_has_gap,
     .claims_per_message = claims_per_message,
     .message_size_max = message_size_max,
     .size = size,

@@ -113,7 +113,7 @@ struct status_body {
 	uint64_t recovery; /* it is silent until this is stable; 0: not, or not known yet */
 	uint64_t entered;  /* the view that it entered last */
 	uint64_t life;	   /* of the sender: see bft/lives.h */
-	uint64_t known;	   /* to one alone: the latest life of it that the sender knows */
+	uint64_t known;	   /* reserved: 0 */
 };
 static_assert(sizeof(struct status_body) == 112, "no padding");
 
@@ -131,8 +131,6 @@ struct peer {
 	bool estimated;	  /* recovering: it has answered */
 	uint32_t batches; /* sent to it in this tick */
 	struct status_body estimate;
-	uint64_t life;	/* the latest that it has told us of; 0: it never did */
-	uint64_t known; /* the latest life of ours that it has told of */
 };
 
 /* A VIEW-CHANGE, whole, in memory of its own. */
@@ -245,6 +243,11 @@ struct pbft {
 	uint64_t operations;
 
 	uint64_t culprits; /* who has contradicted itself, mask */
+	struct {
+		struct checkpoint snapshot; /* the loaded state, until the first record is read */
+		bool begun;		    /* a STATUS record has been read */
+		uint64_t base;		    /* the stable checkpoint of the first such record */
+	} replay;
 	struct replica_figures figures;
 	struct requests requests;
 	struct checkpoints checkpoints;
@@ -456,7 +459,7 @@ enum verdict status_screen_fetch(
     const struct pbft *r, const struct message *m, struct claims *claims);
 enum verdict status_screen_batch(
     const struct pbft *r, const struct message *m, struct claims *claims);
-void status_on_message(struct pbft *r, const struct message *m, struct outbox *out);
+void status_on_message(struct pbft *r, const struct message *m);
 void status_on_fetch(struct pbft *r, const struct message *m, struct outbox *out);
 void status_on_batch(struct pbft *r, const struct message *m, struct outbox *out);
 void status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out);
@@ -476,6 +479,10 @@ void recover_check(struct pbft *r, struct outbox *out);
 
 /* Whose life it is, and what it knows of others'. */
 void remember_life(const struct pbft *r, struct outbox *out);
+/* A checkpoint has become stable. Must precede any vote in the window that it opens. */
+void remember_stable(struct pbft *r, struct outbox *out);
+/* For machine.has_gap. */
+bool remember_has_gap(const void *self);
 /* The view that it has entered last, and one that it has asked for since. */
 void remember_view(const struct pbft *r, struct outbox *out);
 /* PREPARE or COMMIT, which is said next. */

@@ -140,7 +140,6 @@ status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 	    .recovery = r->silent ? r->recovery : 0,
 	    .entered = r->entered.view,
 	    .life = r->nonce,
-	    .known = quorum_count(to) == 1 ? r->peers[__builtin_ctzll(to)].life : 0,
 	};
 	status_fill(r, &b);
 	/* Who recovers has forgotten the others' lives, too: see lives.h. */
@@ -272,7 +271,7 @@ changes_in_turn(const struct pbft *r, uint16_t asking)
 }
 
 void
-status_on_message(struct pbft *r, const struct message *m, struct outbox *out)
+status_on_message(struct pbft *r, const struct message *m)
 {
 	struct status_body b;
 	uint16_t from = m->header->sender;
@@ -281,16 +280,15 @@ status_on_message(struct pbft *r, const struct message *m, struct outbox *out)
 	view_change_learn(r, m->body + sizeof(b), m->body_size - (uint32_t)sizeof(b));
 	recover_on_status(r, from, m);
 	bool met = view_change_meet(r, from, b.life);
-	bool former = b.life < p->life;
+	bool former = b.life < r->lives.of[from].told;
 	/* "messages are retransmitted at a bounded rate": who floods gains nothing. */
 	if (p->answer_seq != 0 || r->me.now_ns - p->answered_ns < r->tick_ns / 4)
 		return;
 	if (former || (b.nonce != 0 && !met)) {
-		/* No answer to a former life; but it may be a new one, by a clock that was set
-		 * back. */
-		if (b.nonce != 0 && former && RULE(PBFT_LIFE_UNTOLD)) {
+		/* Its sender may be alive, and not know of the higher number. */
+		if (former && RULE(PBFT_LIFE_UNTOLD)) {
 			p->answered_ns = r->me.now_ns;
-			status_send(r, replica_bit(from), 0, out);
+			r->lives.due |= replica_bit(from);
 		}
 		return;
 	}

@@ -241,13 +241,6 @@ changes_forget(struct pbft *r, uint16_t replica)
 	change_forget(r, replica, &r->next[replica]);
 }
 
-static void
-life_hear(struct pbft *r, uint16_t replica, uint64_t life)
-{
-	if (life > r->peers[replica].life)
-		r->peers[replica].life = life;
-}
-
 /* See lives.h. No view stands on the word of one that is silent: it believes what is signed. */
 static uint64_t
 lives_patience_ns(const struct pbft *r)
@@ -255,11 +248,9 @@ lives_patience_ns(const struct pbft *r)
 	return r->silent || !RULE(PBFT_LIVES_ANY) ? 0 : r->me.config.replicas_count * timeout_ns(r);
 }
 
-/* A replica's life is the moment of its start, which VIEW-CHANGEs tell. */
 bool
 view_change_meet(struct pbft *r, uint16_t replica, uint64_t life)
 {
-	life_hear(r, replica, life);
 	bool met = lives_meet(&r->lives, replica, life, lives_patience_ns(r));
 	changes_forget(r, replica);
 	return met;
@@ -268,10 +259,10 @@ view_change_meet(struct pbft *r, uint16_t replica, uint64_t life)
 static void
 lives_apply(struct pbft *r)
 {
-	for (uint16_t i = 0; i < r->me.config.replicas_count; i++) {
-		life_hear(r, i, r->lives.of[i].told);
+	for (uint16_t i = 0; i < r->me.config.replicas_count; i++)
 		changes_forget(r, i);
-	}
+	if (lives_raise(&r->lives, &r->nonce, r->silent))
+		recover_anew(r);
 }
 
 void
@@ -359,16 +350,14 @@ entries_c(const struct pbft *r, struct view_change_entry *list)
 	for (uint64_t i = 0; i < CHECKPOINTS_KEPT; i++) {
 		uint64_t seq = r->checkpoints.stable + i * r->interval;
 		const struct checkpoint *c = checkpoints_own(&r->checkpoints, seq);
-		bool beginning = seq == 0;
-		if (!beginning &&
-		    (c == NULL || (seq > r->executed && seq != r->checkpoints.stable)))
+		if (i > 0 && (c == NULL || seq > r->executed))
 			continue;
 		if (seq > r->committed)
 			continue;
 		if (list != NULL) {
 			list[count] = (struct view_change_entry){.seq = seq};
-			if (!beginning)
-				memcpy(list[count].digest32, c->digest32, 32);
+			memcpy(list[count].digest32, i > 0 ? c->digest32 : r->checkpoints.stable32,
+			    32);
 		}
 		count++;
 	}

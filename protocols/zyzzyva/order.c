@@ -91,7 +91,8 @@ propose(struct zyzzyva *r, bool chained, struct outbox *out)
 	}
 	requests_write(&r->requests, body + 32, count);
 	/* See remember.c. */
-	send->flags |= SEND_FREE;
+	if (r->proposing)
+		send->flags |= SEND_FREE;
 	r->proposed++;
 	if (count == 0)
 		r->null_ns = r->me.now_ns + r->tick_ns / 16;
@@ -218,6 +219,7 @@ orders_on_message(struct zyzzyva *r, const struct event *event, struct outbox *o
 	if ((r->active && h->seq <= r->top) || !order_keep(r, s, event, out))
 		return;
 	replica_hear(r, h->seq);
+	r->proposing |= event->message->own;
 	r->stirred = true;
 	orders_advance(r, out);
 }

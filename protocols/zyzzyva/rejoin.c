@@ -21,17 +21,11 @@ rejoin_on_status(struct zyzzyva *r, uint16_t peer, uint64_t view, const struct s
 	p->estimate = *b;
 }
 
-/*
- * The clock may have been set back since a former life began: then nobody answers this one. Who
- * knows of the former one shows what it signed, and this one becomes a later one than that.
- */
 void
 rejoin_raise(struct zyzzyva *r)
 {
-	uint64_t told = r->lives.of[r->me.config.self].told;
-	if (!r->silent || r->resumed || told <= r->life)
+	if (r->resumed || !lives_raise(&r->lives, &r->life, r->silent))
 		return;
-	r->life = told + 1;
 	r->recovery = 0;
 	r->status_due = true;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)

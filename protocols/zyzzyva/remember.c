@@ -18,7 +18,8 @@
  *
  * The primary's ORDER-REQ binds nobody and leaves at once. In return, a primary does not know for
  * sure what it has ordered before a crash, and could order otherwise there: so it never leads that
- * view again, and the others leave that with it (leave.c).
+ * view again, and the others leave that with it (leave.c). Only its first ORDER-REQs wait for the
+ * disk, or it could restart with an empty journal and take itself for new.
  *
  * A fetched state comes with a history that the journal does not have. Nothing is said until a
  * snapshot has that state. Where there is none, what came after it was never said, does not follow
@@ -357,7 +358,6 @@ state_forget(struct zyzzyva *r)
 	r->final = 0;
 	r->stranded = true;
 	r->returning = true;
-	r->life = r->me.now_ns | 1;
 	r->unkept |= NEWS_LIFE | NEWS_STAND;
 }
 
@@ -370,6 +370,7 @@ zyzzyva_remember_resume(struct zyzzyva *r, struct outbox *out)
 	if (r->stable_proof.head.seq != r->stable)
 		state_forget(r);
 	r->silent = r->returning;
+	r->life = r->silent ? lives_fresh(&r->lives) : lives_resumed(&r->lives, r->life);
 	r->certified = r->stable;
 	if (held->view == r->active_view && held->seq > r->stable &&
 	    history_is(r, held->seq, held->history32))

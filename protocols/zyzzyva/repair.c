@@ -200,7 +200,7 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	answer_views(r, p, &b, m->header->view);
 	/* One that recovers, too, knows too little: see bft/lives.h. */
 	p->answer_status = b.asks != 0 && met && !r->silent && has_executed(r);
-	if (b.asks != 0 && b.life < r->lives.of[from].told && RULE(ZYZZYVA_LIFE_UNTOLD))
+	if (b.life < r->lives.of[from].told && RULE(ZYZZYVA_LIFE_UNTOLD))
 		r->lives.due |= replica_bit(from);
 	p->answer_stable = b.stable < r->executed;
 	if (m->header->view == r->me.view && r->active && b.active != 0 && b.top < r->top) {

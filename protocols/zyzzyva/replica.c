@@ -263,8 +263,7 @@ deadline(const void *self)
 static void
 first_step(struct zyzzyva *r, uint64_t now_ns)
 {
-	/* Time only grows, over restarts, too: no former life had as high a number. */
-	r->life = now_ns | 1;
+	r->life = r->me.config.restarted ? lives_fresh(&r->lives) : LIFE_FIRST;
 	r->progress_ns = now_ns;
 	r->tick_at_ns = now_ns + r->tick_ns;
 	r->unkept = NEWS_LIFE | NEWS_STAND;

@@ -259,16 +259,17 @@ struct zyzzyva {
 	bool advance_due;	/* ORDER-REQs that follow have not been accepted yet */
 
 	/* With a journal: remember.c. */
-	bool resumed;	     /* it goes on from that, and has had no event yet */
-	bool stood;	     /* it has been read where the replica stood */
-	uint64_t final;	     /* so far what is read is executed at once */
+	bool resumed;	/* it goes on from that, and has had no event yet */
+	bool proposing; /* an ORDER-REQ of this run has left: the journal shows that it leads */
+	bool stood;	/* it has been read where the replica stood */
+	uint64_t final; /* so far what is read is executed at once */
 	uint64_t remembered; /* the top when it went on */
 	uint32_t unkept;     /* enum news */
 	uint32_t kept;	     /* bodies, in this step */
 	uint64_t lives_kept; /* lives.changes when the journal had them last */
 
 	/* View changes. */
-	uint64_t life;			      /* when it started, which is later each time */
+	uint64_t life;			      /* see bft/lives.h */
 	uint64_t recovery;		      /* 0: not known yet */
 	struct change now[BFT_REPLICAS_MAX];  /* for me.view */
 	struct change next[BFT_REPLICAS_MAX]; /* for the highest view above it */

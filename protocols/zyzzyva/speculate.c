@@ -207,6 +207,13 @@ void
 speculate_on_state(struct zyzzyva *r, const struct moved *moved, struct outbox *out)
 {
 	bool fetched = r->fetching != 0;
+	/* The undo log has dropped that mark. It always has the stable checkpoint: redo from there.
+	 */
+	if (!fetched && !moved->done && !r->stranded && r->executed > r->stable) {
+		r->remembered = r->executed;
+		speculate_undo(r, r->stable, out);
+		return;
+	}
 	r->moving = false;
 	if (fetched && moved->done && moved->seq == r->fetching) {
 		stability_fetched(r, out);

@@ -204,7 +204,7 @@ parent_and_justify_are_consistent(void)
 	for (uint32_t wrong = 0; wrong < 7; wrong++) {
 		sheet_make(&plan);
 		sheet_head()->height += wrong == 0;
-		sheet_head()->justify.height += wrong == 1;
+		sheet_head()->justify.height += wrong == 1 ? 2 : 0; /* one more is a filler */
 		sheet_head()->view += wrong == 2;
 		sheet_head()->justify.view += wrong == 3; /* not before its own view */
 		sheet_head()->justify.signers = wrong == 4 ? 3 : 7;
@@ -229,7 +229,7 @@ a_body_has_all_its_parts(void)
 	    .digest = 9, .parent = 8, .view = 6, .height = 4, .justify_view = 4, .tc_view = 5};
 	sheet_make(&plan);
 	uint32_t size = sheet.m.body_size;
-	CU_ASSERT_EQUAL(size, block_head_size_max(Q));
+	CU_ASSERT_EQUAL(size + sizeof(struct qc_head), block_head_size_max(Q));
 	for (uint32_t i = 0; i < size; i++) {
 		sheet.m.body_size = i;
 		CU_ASSERT_FALSE(block_read(&me, &sheet.m, &sheet.p));
@@ -323,12 +323,12 @@ branch_of(uint8_t digest)
 }
 
 static void
-the_executed_go_first_the_lowest_of_them(void)
+the_stable_go_first_the_lowest_of_them(void)
 {
 	open_all(false);
 	chain_add(1, 4);
 	struct qc_head branch = branch_of(4);
-	struct tree_keep keep = {.executed = 2, .branches = &branch, .branches_count = 1};
+	struct tree_keep keep = {.stable = 2, .branches = &branch, .branches_count = 1};
 	find(1)->committed = true;
 	CU_ASSERT_TRUE(tree_make_room(&tree, true, &keep));
 	CU_ASSERT_PTR_NULL(find(1));
@@ -389,7 +389,7 @@ static const struct unit_story stories[] = {
     {"blocks are found by digest", blocks_are_found_by_digest},
     {"empty blocks lie apart", empty_blocks_lie_apart},
     {"what is pruned is gone", what_is_pruned_is_gone},
-    {"the executed go first, the lowest of them", the_executed_go_first_the_lowest_of_them},
+    {"the executed go first, the lowest of them", the_stable_go_first_the_lowest_of_them},
     {"then forks of the lowest view", then_forks_of_the_lowest_view},
 };
 

@@ -7,7 +7,8 @@
 uint32_t
 block_head_size_max(uint32_t quorum)
 {
-	return (uint32_t)sizeof(struct block_head) + qc_signatures_size(quorum) + tc_size(quorum);
+	return (uint32_t)(sizeof(struct block_head) + sizeof(struct qc_head)) +
+	       qc_signatures_size(quorum) + tc_size(quorum);
 }
 
 /*
@@ -26,6 +27,13 @@ entry_is_proven(const struct member *me, const struct proposal *p)
 	       hotstuff_view_after(&me->config, p->tc.head.view) == view;
 }
 
+static bool
+link_read(struct reader *reader, struct proposal *p)
+{
+	return p->head.has_link == 1 && reader_take(reader, &p->link, sizeof(p->link)) &&
+	       p->link.height == p->head.justify.height && p->link.view < p->head.justify.view;
+}
+
 bool
 block_read(const struct member *me, const struct message *m, struct proposal *p)
 {
@@ -37,8 +45,11 @@ block_read(const struct member *me, const struct message *m, struct proposal *p)
 		return false;
 	if (p->head.has_tc == 1 && !tc_read(me, &reader, &p->tc))
 		return false;
+	if (p->head.has_link != 0 && !link_read(&reader, p))
+		return false;
+	bool filler = p->head.height == p->head.justify.height && reader.left == 0;
 	/* "parent and justify are consistent": the parent is what justify certifies. */
-	if (p->head.height == 0 || p->head.height - 1 != p->head.justify.height ||
+	if (p->head.height == 0 || (p->head.height - 1 != p->head.justify.height && !filler) ||
 	    p->head.view <= p->head.justify.view)
 		return false;
 	if (m->header->view != p->head.view || m->header->seq != p->head.height)
@@ -141,6 +152,7 @@ tree_add(struct tree *t, const struct message *m, const struct proposal *p)
 	*list = b->next;
 	*b = (struct block){
 	    .justify = p->head.justify,
+	    .parent = p->head.has_link != 0 ? p->link : p->head.justify,
 	    .view = p->head.view,
 	    .height = p->head.height,
 	    .tc_high = p->head.has_tc != 0 ? tc_high(&p->tc) : 0,
@@ -148,7 +160,8 @@ tree_add(struct tree *t, const struct message *m, const struct proposal *p)
 	    .batch_at = m->body_size - p->batch_size,
 	    .batch_size = p->batch_size,
 	    .used = true,
-	    .pushed = p->batch_size > 0 || p->head.has_tc != 0,
+	    .pushed = p->batch_size > 0 || p->head.has_tc != 0 ||
+		      p->head.height == p->head.justify.height,
 	};
 	check(m->body_size <= (place <= t->full_count ? t->full_size : t->light_size));
 	memcpy(b->digest32, m->header->digest, sizeof(b->digest32));
@@ -186,26 +199,36 @@ tree_prune(struct tree *t, uint64_t height)
 
 /* ---- room ---------------------------------------------------------------------------- */
 
+/* The block, the one that the commit rule reads with it, and their ancestors in the log. */
+static void
+branch_mark(struct tree *t, struct block *end, uint64_t stable)
+{
+	if (end == NULL || end->height < stable)
+		return;
+	struct block *justified = tree_justified(t, end);
+	end->marked = true;
+	if (justified != NULL && block_is_filler(justified))
+		justified->marked = true;
+	for (struct block *b = tree_parent(t, end);
+	     b != NULL && b->height > stable && !b->committed; b = tree_parent(t, b))
+		b->marked = true;
+}
+
 static void
 branches_mark(struct tree *t, const struct tree_keep *keep)
 {
 	for (uint32_t i = 0; i < t->places_count; i++)
-		t->blocks[i].marked = t->blocks[i].committed;
-	for (uint32_t i = 0; i < keep->branches_count; i++) {
-		struct block *b = tree_find(t, keep->branches[i].digest32);
-		while (b != NULL && b->height > keep->executed) {
-			b->marked = true;
-			b = tree_parent(t, b);
-		}
-	}
+		t->blocks[i].marked = t->blocks[i].committed && t->blocks[i].height > keep->stable;
+	for (uint32_t i = 0; i < keep->branches_count; i++)
+		branch_mark(t, tree_find(t, keep->branches[i].digest32), keep->stable);
 }
 
-/* Does `a` go before `b`? What has been executed by height, the rest by view. */
+/* Does `a` go before `b`? What is stable by height, the rest by view. */
 static bool
-goes_first(const struct block *a, const struct block *b, uint64_t executed)
+goes_first(const struct block *a, const struct block *b, uint64_t stable)
 {
-	bool a_old = a->height <= executed;
-	bool b_old = b->height <= executed;
+	bool a_old = a->justify.height < stable;
+	bool b_old = b->justify.height < stable;
 	if (a_old != b_old)
 		return a_old;
 	return a_old ? a->height < b->height : a->view < b->view;
@@ -223,15 +246,50 @@ tree_make_room(struct tree *t, bool batch, const struct tree_keep *keep)
 	for (uint32_t i = 0; i < end; i++) {
 		struct block *b = &t->blocks[i];
 		check(b->used || !batch);
-		if (!b->used || (b->marked && b->height > keep->executed))
+		if (!b->used || b->marked)
 			continue;
-		if (victim == NULL || goes_first(b, victim, keep->executed))
+		if (victim == NULL || goes_first(b, victim, keep->stable))
 			victim = b;
 	}
 	if (victim == NULL)
 		return false;
 	tree_remove(t, victim);
 	return true;
+}
+
+struct block *
+tree_compact(struct tree *t, const struct tree_keep *keep)
+{
+	uint32_t place = 0;
+	while (place < t->full_count && t->blocks[place].batch_size > 0)
+		place++;
+	if (place == t->full_count || !tree_make_room(t, false, keep))
+		return NULL;
+	check(t->light_free != 0);
+	struct block *from = &t->blocks[place];
+	struct block *to = &t->blocks[t->light_free - 1];
+	t->light_free = to->next;
+	*to = *from;
+	memcpy(tree_body(t, to), tree_body(t, from), from->body_size);
+	from->next = (uint32_t)(to - t->blocks) + 1;
+	t->used_count++;
+	tree_remove(t, from);
+	return to;
+}
+
+void
+tree_sweep(struct tree *t, uint64_t view, const struct tree_keep *keep)
+{
+	branches_mark(t, keep);
+	for (uint32_t i = 0; i < t->places_count; i++) {
+		if (t->blocks[i].used && t->blocks[i].view >= view)
+			branch_mark(t, &t->blocks[i], keep->stable);
+	}
+	for (uint32_t i = 0; i < t->places_count; i++) {
+		struct block *b = &t->blocks[i];
+		if (b->used && !b->marked && !b->committed)
+			tree_remove(t, b);
+	}
 }
 
 void
@@ -244,7 +302,9 @@ tree_audit(const struct tree *t)
 			continue;
 		used++;
 		check(tree_find(t, b->digest32) == b);
-		check(b->height == b->justify.height + 1);
+		check(b->height == b->justify.height + 1 ||
+		      (block_is_filler(b) && b->batch_size == 0 && !b->committed));
+		check(b->parent.height == b->justify.height);
 		check(b->view > b->justify.view);
 		check(b->batch_at + b->batch_size == b->body_size);
 		check(i < t->full_count || b->batch_size == 0);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Blocks and the tree they form. A block is the body of its PROPOSAL, named by
- * its SHA-256; its parent is the block that its QC certifies, so the tree needs
- * no other links. Here is what is a well-formed block, and where blocks lie: a
+ * its SHA-256; its parent is the block that its QC certifies, fillers skipped
+ * (hotstuff.h). Here is what is a well-formed block, and where blocks lie: a
  * fixed number of places, some for blocks with a batch, some for empty ones.
  * What a block means for locks and commits is chain.c's. Owned by the replica's
  * machine; nothing is allocated after tree_init().
@@ -19,7 +19,8 @@
 struct proposal {
 	struct block_head head;
 	struct qc justify;
-	struct tc tc; /* where head.has_tc */
+	struct tc tc;	     /* where head.has_tc */
+	struct qc_head link; /* where head.has_link */
 	const uint8_t *batch;
 	uint32_t batch_size;
 };
@@ -37,7 +38,8 @@ bool block_read(const struct member *me, const struct message *m, struct proposa
 /* A block that has a place. */
 struct block {
 	uint8_t digest32[32];
-	struct qc_head justify; /* of its parent */
+	struct qc_head justify; /* of the block that it extends */
+	struct qc_head parent;	/* the same, or its link: a mere claim until it is certified */
 	uint64_t view;
 	uint64_t height;
 	uint64_t tc_high;    /* the highest QC that its TC's signers had; 0: it has no TC */
@@ -54,6 +56,18 @@ struct block {
 	bool unproven; /* its certificates have not been looked at: see spare.c */
 	bool marked;   /* scratch of tree_make_room() */
 };
+
+static inline bool
+block_is_filler(const struct block *b)
+{
+	return b->height == b->justify.height;
+}
+
+static inline bool
+block_has_link(const struct block *b)
+{
+	return b->parent.view != b->justify.view;
+}
 
 struct tree {
 	struct block *blocks;
@@ -88,6 +102,13 @@ struct block *tree_find(const struct tree *t, const uint8_t *digest32);
 static inline struct block *
 tree_parent(const struct tree *t, const struct block *b)
 {
+	return tree_find(t, b->parent.digest32);
+}
+
+/* The block that its QC certifies, which may be a filler; NULL likewise. */
+static inline struct block *
+tree_justified(const struct tree *t, const struct block *b)
+{
 	return tree_find(t, b->justify.digest32);
 }
 
@@ -101,17 +122,24 @@ void tree_prune(struct tree *t, uint64_t height);
 
 /* What tree_make_room() must not drop. */
 struct tree_keep {
-	uint64_t executed;		/* what is committed and above this height stays; */
+	uint64_t stable;		/* what is committed and above this height stays; */
 	const struct qc_head *branches; /* blocks of these branches above it, too */
 	uint32_t branches_count;
 };
 
 /*
- * Makes a place free for a block (with a batch or without): what has been
- * executed goes first, the lowest of it, then what is on no branch of *keep, of
+ * Makes a place free for a block (with a batch or without): what is
+ * stable goes first, the lowest of it, then what is on no branch of *keep, of
  * the lowest view. False: there is nothing that may go.
  */
 bool tree_make_room(struct tree *t, bool batch, const struct tree_keep *keep);
+/*
+ * When that fails for a batch: moves an empty block out of a place that can hold one. Returns the
+ * block at its new place, or NULL if none can move.
+ */
+struct block *tree_compact(struct tree *t, const struct tree_keep *keep);
+/* Drops uncommitted blocks before `view` that neither *keep nor a block since `view` builds on. */
+void tree_sweep(struct tree *t, uint64_t view, const struct tree_keep *keep);
 
 static inline uint8_t *
 tree_body(const struct tree *t, const struct block *b)

@@ -55,7 +55,7 @@ static void
 judge_two_phase(struct hotstuff *r, const struct block *b1, struct outbox *out)
 {
 	if (b1->view == b1->justify.view + 1)
-		decide(r, &b1->justify, out);
+		decide(r, &b1->parent, out);
 }
 
 /*
@@ -79,14 +79,14 @@ judge(struct hotstuff *r, const struct block *b2, struct outbox *out)
 	}
 	if (qc_is_genesis(&b2->justify))
 		return;
-	const struct block *b1 = tree_parent(&r->tree, b2);
+	const struct block *b1 = tree_justified(&r->tree, b2);
 	if (b1 == NULL) {
 		sync_want(r, &b2->justify, out);
 		return;
 	}
 	bool consecutive = b2->view == b1->view + 1 && b1->view == b1->justify.view + 1;
 	if (consecutive || !RULE(HOTSTUFF_COMMIT_GAPS))
-		decide(r, &b1->justify, out);
+		decide(r, &b1->parent, out);
 }
 
 struct block *
@@ -113,7 +113,7 @@ uncommitted_first(struct hotstuff *r, struct outbox *out)
 		}
 		if (b->height <= r->committed + 1)
 			return b;
-		next = &b->justify;
+		next = &b->parent;
 	}
 }
 
@@ -121,6 +121,9 @@ static void
 commit_block(struct hotstuff *r, struct block *b)
 {
 	b->committed = true;
+	/* Behind a link, its own QC may never have come here. */
+	b->certified = true;
+	b->unproven = false;
 	if (b->batch_size > 0 && b->height > r->asked)
 		r->asked = b->height;
 	r->heights[b->height % r->tree.places_count] = (uint32_t)(b - r->tree.blocks) + 1;
@@ -142,7 +145,7 @@ chain_advance(struct hotstuff *r, struct outbox *out)
 	 * block is unknown: then what q replicas have decided shows which it was.
 	 */
 	if (first->height != r->committed + 1 ||
-	    (r->root_known && !digest_equal(first->justify.digest32, r->root32))) {
+	    (r->root_known && !digest_equal(first->parent.digest32, r->root32))) {
 		r->broken = true;
 		safety_fault(r, "SAFETY: view %lu decides height %lu beside what is committed: %lu",
 		    r->decided.view, r->decided.height, out);
@@ -173,7 +176,7 @@ settle(struct hotstuff *r, struct block *b, struct outbox *out)
 		chain_follow(r, &end);
 	}
 	while (b->unproven) {
-		struct block *parent = tree_parent(&r->tree, b);
+		struct block *parent = tree_justified(&r->tree, b);
 		b->unproven = false;
 		r->figures.spared++;
 		if (parent == NULL) {
@@ -262,13 +265,11 @@ chain_on_fetched(struct hotstuff *r, struct block *b, struct outbox *out)
 {
 	b->certified = true;
 	judge(r, b, out);
-	struct block *parent = tree_parent(&r->tree, b);
-	if (parent != NULL) {
-		if (!parent->certified)
-			certify(r, parent, out);
-	} else if (b->height > r->committed + 1) {
-		sync_want(r, &b->justify, out);
-	}
+	struct block *justified = tree_justified(&r->tree, b);
+	if (justified != NULL && !justified->certified)
+		certify(r, justified, out);
+	if (b->parent.height > r->committed && tree_parent(&r->tree, b) == NULL)
+		sync_want(r, &b->parent, out);
 	for (uint32_t i = 0; i < r->tree.places_count; i++) {
 		const struct block *child = &r->tree.blocks[i];
 		if (child->used && child->certified &&
@@ -281,18 +282,45 @@ chain_on_fetched(struct hotstuff *r, struct block *b, struct outbox *out)
 }
 
 bool
+chain_is_root(const struct hotstuff *r, const struct qc_head *head)
+{
+	return head->height == r->committed &&
+	       (r->root_known ? digest_equal(head->digest32, r->root32)
+			      : qc_equal(head, &r->decided));
+}
+
+bool
+chain_link_holds(struct hotstuff *r, const struct block *b, struct outbox *out)
+{
+	const struct block *justified = tree_justified(&r->tree, b);
+	if (justified == NULL && !chain_is_root(r, &b->justify)) {
+		sync_want(r, &b->justify, out);
+		return false;
+	}
+	if (justified != NULL && block_is_filler(justified))
+		return qc_equal(&b->parent, &justified->parent);
+	return !block_has_link(b);
+}
+
+bool
 chain_is_whole(struct hotstuff *r, const struct block *b, struct outbox *out)
 {
-	while (b->height > r->committed + 1) {
-		const struct block *parent = tree_parent(&r->tree, b);
+	while (b->parent.height > r->committed) {
+		struct block *parent = tree_parent(&r->tree, b);
 		if (parent == NULL) {
-			sync_want(r, &b->justify, out);
+			sync_want(r, &b->parent, out);
 			return false;
+		}
+		/* Reached through a link. A vote promises it to others, also after a restart. */
+		if (parent->unproven && block_has_link(b)) {
+			certify(r, parent, out);
+			hotstuff_remember_block(r, parent, out);
+			return false; /* one record per step: the next tick goes on */
 		}
 		b = parent;
 	}
-	return b->height == r->committed + 1 &&
-	       (!r->root_known || digest_equal(b->justify.digest32, r->root32));
+	return b->parent.height == r->committed &&
+	       (!r->root_known || digest_equal(b->parent.digest32, r->root32));
 }
 
 void
@@ -316,7 +344,7 @@ chain_count_filled(struct hotstuff *r)
 	r->filled = 0;
 	for (; b != NULL && b->height > r->committed; b = tree_parent(&r->tree, b)) {
 		r->filled += b->pushed;
-		lowest = b->height;
+		lowest = b->parent.height + 1;
 	}
 	r->whole = lowest <= r->committed + 1;
 }
@@ -375,19 +403,51 @@ chain_prepare(struct hotstuff *r)
 		chain_follow(r, high);
 }
 
+/* Executed blocks stay until they are stable: the journal is restated from the tree. */
+static struct tree_keep
+keep_of(const struct hotstuff *r, struct qc_head branches[HOTSTUFF_BRANCHES])
+{
+	branches[0] = r->high.head;
+	branches[1] = r->locked;
+	branches[2] = r->decided;
+	branches[3] = r->deciding.head;
+	memcpy(branches[4].digest32, r->tip32, sizeof(r->tip32));
+	memcpy(branches[5].digest32, r->candidate32, sizeof(r->candidate32));
+	uint64_t stable = r->checkpoints.stable;
+	return (struct tree_keep){stable, branches, HOTSTUFF_BRANCHES};
+}
+
 struct block *
 chain_add(struct hotstuff *r, const struct message *m, const struct proposal *p)
 {
-	struct qc_head branches[5] = {r->high.head, r->locked, r->decided};
-	memcpy(branches[3].digest32, r->tip32, sizeof(r->tip32));
-	memcpy(branches[4].digest32, r->candidate32, sizeof(r->candidate32));
-	struct tree_keep keep = {
-	    .executed = r->executed, .branches = branches, .branches_count = 5};
+	struct qc_head branches[HOTSTUFF_BRANCHES];
+	struct tree_keep keep = keep_of(r, branches);
 	if (!tree_make_room(&r->tree, p->batch_size > 0, &keep)) {
-		r->figures.blocks_lost++;
-		return NULL;
+		const struct block *moved = tree_compact(&r->tree, &keep);
+		if (moved == NULL) {
+			r->figures.blocks_lost++;
+			return NULL;
+		}
+		if (moved->committed)
+			r->heights[moved->height % r->tree.places_count] =
+			    (uint32_t)(moved - r->tree.blocks) + 1;
 	}
 	return tree_add(&r->tree, m, p);
+}
+
+/*
+ * Leaders build on the highest QC of any correct replica. Its correct voters know no higher one, so
+ * they keep its block and that block's ancestors.
+ */
+void
+chain_sweep(struct hotstuff *r)
+{
+	struct qc_head branches[HOTSTUFF_BRANCHES];
+	if (r->swept > r->tc.head.view || r->swept == r->high.head.view || !r->whole)
+		return;
+	struct tree_keep keep = keep_of(r, branches);
+	r->swept = r->high.head.view;
+	tree_sweep(&r->tree, r->swept, &keep);
 }
 
 /*

@@ -74,14 +74,19 @@ struct tc_entry {
 static_assert(sizeof(struct tc_entry) == 128, "no padding");
 
 /*
- * Body of a PROPOSAL: head, the signatures of `justify`, the TC if has_tc, the
- * batch to the end. Its SHA-256 names the block, so view and height are in it.
+ * Body of a PROPOSAL: head, the signatures of `justify`, the TC if has_tc, a struct qc_head if
+ * has_link, the batch to the end. Its SHA-256 names the block, so view and height are in it.
+ *
+ * A filler is an empty block with the height of the block that it extends. It counts for votes,
+ * locks and commits like any other, but takes no place in the log. A block that extends a filler
+ * has a link to its nearest ancestor that is none, so old fillers can be forgotten.
  */
 struct block_head {
 	uint64_t view;
-	uint64_t height;	/* of the parent, plus one */
-	struct qc_head justify; /* of the parent */
-	uint64_t has_tc;	/* 1: a TC for view - 1 follows; 0: justify.view = view - 1 */
+	uint64_t height;	/* justify.height + 1; in a filler, justify.height */
+	struct qc_head justify; /* of the block that this one extends */
+	uint32_t has_tc;	/* 1: a TC for view - 1 follows; 0: justify.view = view - 1 */
+	uint32_t has_link;	/* 1: `justify` certifies a filler */
 };
 static_assert(sizeof(struct block_head) == 80, "no padding");
 

@@ -12,7 +12,10 @@
 
 enum {
 	VIEWS_KEPT = 8, /* proposals of so many views ago may still be of use */
-	LULL_PART = 4,	/* of a view: so long do no requests come, where no more are on their way */
+	UNCOMMITTED_MAX =
+	    8,		  /* heights above the committed one at which empty blocks become fillers */
+	COMMIT_VIEWS = 4, /* good views in a row that show every replica a commit */
+	LULL_PART = 4, /* of a view: so long do no requests come, where no more are on their way */
 };
 
 /* ---- whose turn it is ----------------------------------------------------------------- */
@@ -174,6 +177,22 @@ height_next(const struct hotstuff *r)
 }
 
 static bool
+heights_are_used_up(const struct hotstuff *r)
+{
+	return height_next(r) > r->checkpoints.stable + 2 * r->interval + r->reserve;
+}
+
+/*
+ * A voter keeps a block until it knows a later QC. So after f + 1 failed views in a row blocks are
+ * empty until one is certified, or each further view would store the waiting requests once more.
+ */
+static bool
+view_takes_requests(const struct hotstuff *r, uint64_t view, const struct qc_head *justify)
+{
+	return view - justify->view <= (r->me.config.faults + 2u) * hotstuff_tenure(&r->me.config);
+}
+
+static bool
 may_propose(const struct hotstuff *r)
 {
 	if (!leads(r, r->view) || r->proposed >= r->view || r->given_up >= r->view ||
@@ -183,7 +202,8 @@ may_propose(const struct hotstuff *r)
 	/* What the parent holds must be known, or it would be proposed again. */
 	bool parent = digest_equal(r->tip32, r->high.head.digest32) && r->whole;
 	return parent && height_next(r) > r->committed &&
-	       height_next(r) <= r->checkpoints.stable + 2 * r->interval + r->reserve;
+	       (r->high.head.height > r->committed || chain_is_root(r, &r->high.head) ||
+		   tree_find(&r->tree, r->tip32) != NULL);
 }
 
 /* May the next block hold requests? Not above 2K, nor when execution does not keep up. */
@@ -191,7 +211,8 @@ static bool
 may_fill(const struct hotstuff *r)
 {
 	return height_next(r) <= r->checkpoints.stable + 2 * r->interval &&
-	       r->committed - r->executed < r->me.config.window;
+	       r->committed - r->executed < r->me.config.window &&
+	       view_takes_requests(r, r->view, &r->high.head);
 }
 
 /*
@@ -203,6 +224,13 @@ tail_waits(const struct hotstuff *r)
 {
 	if (is_awaited(r) && !r->me.config.stable_leader)
 		return true;
+	/* Fillers add nothing for siblings, but whoever timed out may have missed the last commit.
+	 */
+	if (heights_are_used_up(r))
+		return r->high.head.height > r->committed ||
+		       (r->tc.head.view != 0 &&
+			   r->view <
+			       hotstuff_view_after(&r->me.config, r->tc.head.view) + COMMIT_VIEWS);
 	return r->filled > 0 || r->frontier > r->committed || !entered_by_qc(r);
 }
 
@@ -280,14 +308,20 @@ propose_block(struct hotstuff *r, struct outbox *out)
 	uint32_t batch_size = 0;
 	bool has_tc = !entered_by_qc(r);
 	uint32_t count = may_fill(r) ? requests_measure(&r->requests, &batch_size) : 0;
+	const struct block *justified = tree_find(&r->tree, r->high.head.digest32);
+	bool has_link = justified != NULL && block_is_filler(justified);
+	bool filler = count == 0 &&
+		      (heights_are_used_up(r) || height_next(r) > r->committed + UNCOMMITTED_MAX);
 	struct block_head head = {
 	    .view = r->view,
-	    .height = height_next(r),
+	    .height = height_next(r) - filler,
 	    .justify = r->high.head,
 	    .has_tc = has_tc,
+	    .has_link = has_link,
 	};
 	uint32_t certificates = quorum_count(r->high.head.signers) * SIGNATURE_SIZE +
-				(has_tc ? tc_kept_size(&r->tc) : 0);
+				(has_tc ? tc_kept_size(&r->tc) : 0) +
+				(has_link ? (uint32_t)sizeof(struct qc_head) : 0);
 	struct letter letter = {
 	    .type = HOTSTUFF_PROPOSAL,
 	    .proof = r->me.config.protocol_proof,
@@ -303,6 +337,10 @@ propose_block(struct hotstuff *r, struct outbox *out)
 	body = qc_write(&r->high, body + sizeof(head));
 	if (has_tc)
 		body = tc_write(&r->tc, body);
+	if (has_link) {
+		memcpy(body, &justified->parent, sizeof(justified->parent));
+		body += sizeof(justified->parent);
+	}
 	if (count > 0)
 		requests_write(&r->requests, body, count);
 	out->urgent = true;
@@ -508,7 +546,9 @@ propose_on_message(struct hotstuff *r, const struct event *event, struct outbox 
 	if (!unproven)
 		chain_on_qc(r, &p.justify, out);
 	if (tree_find(&r->tree, m->header->digest) != NULL || !is_first(r, m->header, &p) ||
-	    p.head.height <= r->committed || p.head.height > height_max(r))
+	    p.justify.head.height < r->committed || p.head.height > height_max(r))
+		return;
+	if (p.batch_size > 0 && !view_takes_requests(r, p.head.view, &p.justify.head))
 		return;
 	struct block *b = block_keep(r, event, &p, out);
 	if (b == NULL)

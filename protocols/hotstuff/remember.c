@@ -94,13 +94,13 @@ tc_keep_highest(const struct hotstuff *r, struct outbox *out)
 static void
 stand_keep(const struct hotstuff *r, bool awaited, struct outbox *out)
 {
-	const struct checkpoint *stable = checkpoints_own(&r->checkpoints, r->checkpoints.stable);
 	struct stand stand = {
 	    .silent = r->silent,
 	    .floor = r->floor,
 	    .voted = r->voted,
 	    .given_up = r->given_up,
 	    .proposed = r->proposed,
+	    .stable = r->checkpoints.stable,
 	    .locked = r->locked,
 	    .decided = r->decided,
 	};
@@ -108,10 +108,7 @@ stand_keep(const struct hotstuff *r, bool awaited, struct outbox *out)
 	struct kept kept = {
 	    .body = (const uint8_t *)&stand, .size = sizeof(stand), .lazily = !awaited};
 	memcpy(stand.voted32, r->voted32, sizeof(stand.voted32));
-	if (stable != NULL) {
-		stand.stable = stable->seq;
-		memcpy(stand.stable32, stable->digest32, sizeof(stand.stable32));
-	}
+	memcpy(stand.stable32, r->checkpoints.stable32, sizeof(stand.stable32));
 	member_keep(&r->me, &word, &kept, out);
 }
 
@@ -178,7 +175,7 @@ hotstuff_remember_restate(const void *self, uint64_t part, struct outbox *out)
 		return true;
 	}
 	const struct block *b = &r->tree.blocks[part - 1];
-	if (b->used && b->height > r->checkpoints.stable)
+	if (b->used && b->height >= r->checkpoints.stable)
 		block_keep(r, b, out);
 	return part < r->tree.places_count;
 }
@@ -201,7 +198,7 @@ on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 	if (b != NULL && (!b->unproven || !proven))
 		return;
 	/* What is stable may be told a little later here than it was then. */
-	if (b == NULL && p.head.height > r->committed &&
+	if (b == NULL && p.head.height >= r->committed &&
 	    p.head.height <= height_max(r) + r->interval)
 		b = chain_add(r, m, &p);
 	if (b == NULL)
@@ -309,6 +306,7 @@ hotstuff_remember_resume(struct hotstuff *r, struct outbox *out)
 		r->locked = (struct qc_head){0};
 	if (RULE(HOTSTUFF_PROPOSES_AGAIN))
 		r->led = view_spoken(r) + 1;
+	chain_seek(r, out);
 	/* Their leader sends them again to those who lack them. */
 	for (uint32_t i = 0; i < r->tree.places_count; i++) {
 		struct block *b = &r->tree.blocks[i];

@@ -21,13 +21,13 @@ reserve_of(const struct protocol_config *config)
 
 /*
  * An interval behind the stable checkpoint, two that may be filled, and one for
- * blocks that others have already and for forks; empty blocks above.
+ * blocks that others have already and for forks; empty blocks above, and two fillers per branch.
  */
 static struct tree_places
 places_of(const struct protocol_config *config)
 {
-	return (struct tree_places){
-	    .full = 4 * config->checkpoint_interval, .light = reserve_of(config)};
+	return (struct tree_places){.full = 4 * config->checkpoint_interval,
+	    .light = reserve_of(config) + 2 * HOTSTUFF_BRANCHES};
 }
 
 /* The requests; a CERTIFICATE's three certificates are more than any other message has. */
@@ -250,7 +250,7 @@ deadline(const void *self)
 	return view < at_ns ? view : at_ns;
 }
 
-/* Time only grows: no former life had this nonce. It has not begun while the journal is read. */
+/* The nonce only has to differ from earlier ones. No life begins while the journal is read. */
 static void
 begin(struct hotstuff *r, struct outbox *out)
 {
@@ -258,7 +258,7 @@ begin(struct hotstuff *r, struct outbox *out)
 		return;
 	if (r->resumed)
 		hotstuff_remember_resume(r, out);
-	r->nonce = r->me.now_ns | 1;
+	r->nonce = (r->me.now_ns ^ r->me.config.nonce) | 1;
 	r->timer_ns = r->me.now_ns;
 	r->tenure_ns = r->me.now_ns;
 	r->tick_at_ns = r->me.now_ns + (r->silent ? 0 : r->tick_ns);
@@ -326,7 +326,7 @@ audit_chain(const struct hotstuff *r)
 		const struct block *b = chain_at(r, h);
 		check(b != NULL);
 		if (known)
-			check(digest_equal(b->justify.digest32, parent32));
+			check(digest_equal(b->parent.digest32, parent32));
 		memcpy(parent32, b->digest32, sizeof(parent32));
 		known = true;
 	}

@@ -12,8 +12,8 @@
  *
  * Heights: `stable` <= executed <= delivered <= committed. With siblings, committed
  * blocks at the end that are empty may wait undelivered (apply.c). A leader proposes
- * requests up to stable + 2K; beyond that only empty blocks, `reserve` of them, so
- * that a long time without three good views in a row does not end all progress.
+ * requests up to stable + 2K; beyond that only empty blocks, `reserve` of them, and
+ * then fillers (hotstuff.h), which take no height and so never run out.
  */
 #ifndef OSKR_PROTOCOLS_HOTSTUFF_REPLICA_H
 #define OSKR_PROTOCOLS_HOTSTUFF_REPLICA_H
@@ -39,6 +39,7 @@ enum {
 	HOTSTUFF_BACKOFF_COMMITS = 2, /* commits until one doubling is given up */
 	HOTSTUFF_RELAYS_MAX = 8,      /* requests handed on in one step */
 	HOTSTUFF_COMPLAINTS_MAX = 16, /* that are heard of one replica, between two checkpoints */
+	HOTSTUFF_BRANCHES = 6,	      /* branches of the tree that are never evicted */
 	HOTSTUFF_COMPLAINED_MAX = 256,
 };
 
@@ -170,6 +171,8 @@ struct hotstuff {
 	uint64_t tip_height;
 	bool whole;	 /* all of it is here, down to what is committed */
 	uint32_t filled; /* blocks of it that others have to stand on */
+	uint64_t swept;	 /* the view of the highest QC when abandoned blocks were last dropped */
+	uint64_t missed; /* the height of the last block that was logged as unobtainable */
 	uint64_t frontier;
 	uint32_t hinted; /* clients that were told to ask the leader of me.view */
 
@@ -377,6 +380,12 @@ void chain_prepare(struct hotstuff *r);
  */
 void chain_count_filled(struct hotstuff *r);
 struct block *chain_add(struct hotstuff *r, const struct message *m, const struct proposal *p);
+/* Drops the blocks of failed views that can no longer be committed. */
+void chain_sweep(struct hotstuff *r);
+/* Is it known to name the committed block at `committed`, which need not be here? */
+bool chain_is_root(const struct hotstuff *r, const struct qc_head *head);
+/* Is the block's link, or its lack of one, right? Asks for the block that tells. */
+bool chain_link_holds(struct hotstuff *r, const struct block *b, struct outbox *out);
 /* The committed block of this height, or NULL. */
 struct block *chain_at(const struct hotstuff *r, uint64_t height);
 /* The state is at this height, by a transfer: blocks lead on from there. */

@@ -9,6 +9,7 @@
 #include "protocols/hotstuff/replica.h"
 
 enum {
+	WANT_ROUNDS = 3, /* times that each replica is asked for a block */
 	BLOCKS_PER_FETCH = 8,
 	BLOCKS_PER_TICK = 64, /* served to one replica */
 	STUCK_TICKS = 4,      /* of a view: a quarter of its timeout, at first */
@@ -254,7 +255,7 @@ want_ask(struct hotstuff *r, struct want *w, struct outbox *out)
 		ask &= ask - 1;
 	struct word word = {
 	    .type = HOTSTUFF_FETCH,
-	    .view = r->committed,
+	    .view = w->height > r->committed ? r->committed : w->height - 1,
 	    .seq = w->height,
 	    .digest32 = w->digest32,
 	};
@@ -267,7 +268,10 @@ sync_want(struct hotstuff *r, const struct qc_head *head, struct outbox *out)
 {
 	struct want *free = NULL;
 	/* Too far away: the state is fetched, not the blocks. */
-	if (head->height <= r->committed || head->height > height_max(r) || r->checkpoints.moving)
+	if (head->height < r->committed || head->height > height_max(r) || r->checkpoints.moving)
+		return;
+	/* At the committed height only a filler that may yet be extended is of use. */
+	if (head->height == r->committed && (head->view < r->locked.view || chain_is_root(r, head)))
 		return;
 	for (uint32_t i = 0; i < HOTSTUFF_WANTS_MAX; i++) {
 		struct want *w = &r->wants[i];
@@ -304,6 +308,19 @@ wants_any(const struct hotstuff *r)
 	return false;
 }
 
+/* Everybody was asked. If the block is still needed, chain_seek() wants it again. */
+static void
+want_expire(struct hotstuff *r, struct want *w, struct outbox *out)
+{
+	if (w->height > r->committed && w->height <= r->decided.height && w->height != r->missed) {
+		r->missed = w->height;
+		outbox_note(out,
+		    "no replica has sent the committed block at height %lu; executed %lu",
+		    w->height, r->executed, 0);
+	}
+	w->height = 0;
+}
+
 /* Once a tick: what is here by now is forgotten, the rest is asked for again. */
 static void
 wants_again(struct hotstuff *r, struct outbox *out)
@@ -312,9 +329,11 @@ wants_again(struct hotstuff *r, struct outbox *out)
 		struct want *w = &r->wants[i];
 		if (w->height == 0)
 			continue;
-		if (w->height <= r->committed || w->height > height_max(r) ||
+		if (w->height < r->committed || w->height > height_max(r) ||
 		    tree_find(&r->tree, w->digest32) != NULL)
 			w->height = 0;
+		else if (w->tries >= WANT_ROUNDS * (uint32_t)r->me.config.replicas_count)
+			want_expire(r, w, out);
 		else
 			want_ask(r, w, out);
 	}
@@ -369,7 +388,7 @@ block_answer(struct hotstuff *r, uint32_t peer, struct outbox *out)
 	struct send *s = outbox_send(out, replica_bit(peer));
 	memcpy(outbox_write(out, s, &r->me.stamp, &letter), tree_body(&r->tree, b), b->body_size);
 	memcpy(s->header->digest, b->digest32, sizeof(b->digest32));
-	memcpy(p->serve32, b->justify.digest32, sizeof(p->serve32));
+	memcpy(p->serve32, b->parent.digest32, sizeof(p->serve32));
 	p->serve_left--;
 	p->served++;
 	r->figures.blocks_served++;
@@ -431,7 +450,7 @@ sync_on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 	    !block_read(&r->me, m, &p) || p.head.height != w->height)
 		return;
 	w->height = 0;
-	if (p.head.height <= r->committed || p.head.height > height_max(r))
+	if (p.head.height < r->committed || p.head.height > height_max(r))
 		return;
 	struct block *b = chain_add(r, m, &p);
 	if (b == NULL)
@@ -519,7 +538,8 @@ sync_tick(struct hotstuff *r, struct outbox *out)
 	catch_up(r, out);
 	wants_again(r, out);
 	chain_seek(r, out);
-	recover_is_done(r, out);
+	chain_sweep(r);
+	vote_try(r, out);
 	view_repair(r, out);
 	r->tick_committed = r->committed;
 	r->tick_executed = r->executed;

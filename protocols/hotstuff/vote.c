@@ -202,7 +202,7 @@ vote_try(struct hotstuff *r, struct outbox *out)
 	if (b == NULL || b->unproven || !b->vouched || !may_vote(r, b) || !block_is_safe(r, b))
 		return;
 	/* All ancestors are here, so whoever makes a QC has somewhere to fetch them from. */
-	if (!chain_is_whole(r, b, out))
+	if (!chain_link_holds(r, b, out) || !chain_is_whole(r, b, out))
 		return;
 	r->voted = b->view;
 	memcpy(r->voted32, b->digest32, sizeof(r->voted32));

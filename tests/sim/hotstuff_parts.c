@@ -34,7 +34,7 @@ static void
 walk_tc(struct walk *w, struct hotstuff_parts *parts, uint32_t has_tc_at)
 {
 	struct tc_head tc;
-	uint64_t has_tc = 0;
+	uint32_t has_tc = 0;
 	uint32_t at = w->at;
 	parts->has_tc_at = has_tc_at;
 	if (w->ok)
@@ -60,6 +60,8 @@ hotstuff_parts(const struct message *m, struct hotstuff_parts *parts)
 		walk_over(&w, sizeof(struct block_head));
 		walk_qc(&w, &parts->qc, offsetof(struct block_head, justify));
 		walk_tc(&w, parts, offsetof(struct block_head, has_tc));
+		if (w.ok && m->body[offsetof(struct block_head, has_link)] != 0)
+			walk_over(&w, sizeof(struct qc_head));
 		break;
 	case HOTSTUFF_TIMEOUT:
 		walk_over(&w, sizeof(struct timeout_head));

@@ -19,6 +19,8 @@ enum {
 	PATIENCE_PART = 4,
 	VECTOR_RETRIES = 4,	  /* one in so many retries of what is signed has a vector */
 	SIGNED_LEAST = 64,	  /* REQUESTs that are signed before a vector is tried again */
+	DETOUR_SHIFT = 4,	  /* each missed probe makes a detour 16 times as long */
+	DETOUR_MISSES_MAX = 4,	  /* the longest detour has 65,536 requests */
 	SIGNED_DOUBLINGS_MAX = 9, /* of that number */
 };
 
@@ -179,6 +181,10 @@ slot_clear(struct client *c, uint32_t index, uint64_t now_ns)
 	slot->signers = 0;
 	slot->reading = false;
 	slot->hurried = false;
+	if (c->probe == index + 1) {
+		c->probe = 0;
+		c->routes[c->probed].misses = 0;
+	}
 	if (c->asking.path != NULL)
 		c->asking.path->on_clear(c, index);
 }
@@ -308,15 +314,44 @@ sequencer_address(
 	ask->flags |= sequencer << BFT_SEQUENCER_SHIFT;
 }
 
+/*
+ * Backups relay requests, so a leader that this client cannot reach stays in office. One direct
+ * request at a time serves as a probe. After two misses in a row, requests go to all replicas for a
+ * while instead of each waiting for its retry.
+ */
+static uint64_t
+route_choose(struct client *c, uint32_t index, uint16_t leader)
+{
+	if (__builtin_expect(c->routes[leader].detours > 0, 0)) {
+		c->routes[leader].detours--;
+		return c->everybody;
+	}
+	if (c->probe == 0) {
+		c->probe = index + 1;
+		c->probed = leader;
+	}
+	return 1ull << leader;
+}
+
 static void
-ask(const struct client *c, uint32_t index, bool all, struct outbox *out)
+route_missed(struct client *c)
+{
+	struct route *route = &c->routes[c->probed];
+	c->probe = 0;
+	route->misses += route->misses < DETOUR_MISSES_MAX;
+	if (route->misses > 1)
+		route->detours = 1u << DETOUR_SHIFT * route->misses;
+}
+
+static void
+ask(struct client *c, uint32_t index, bool all, struct outbox *out)
 {
 	const struct slot *slot = &c->slots[index];
 	uint16_t instance = client_slots_instance(&c->ops, index);
 	uint64_t view = c->believed[instance] + c->asking.ahead;
 	uint16_t leader = bft_primary(&c->ops.config, instance, view);
 	bool widely = all || slot->reading || c->asking.everybody;
-	uint64_t to = widely ? c->everybody : 1ull << leader;
+	uint64_t to = widely ? c->everybody : route_choose(c, index, leader);
 	struct client_ask ask = {
 	    .to = to,
 	    .flags = all ? BFT_WHOLE : 0,
@@ -335,7 +370,7 @@ ask(const struct client *c, uint32_t index, bool all, struct outbox *out)
  * whole result has failed to do so before, all are asked for it at once.
  */
 static void
-ask_first(const struct client *c, uint32_t index, struct outbox *out)
+ask_first(struct client *c, uint32_t index, struct outbox *out)
 {
 	ask(c, index, (c->tardy & replier_bit(c, index)) != 0, out);
 }
@@ -437,6 +472,8 @@ on_timeout(struct client *c, uint64_t now_ns, struct outbox *out)
 	if (index == WHEEL_NONE)
 		return;
 	struct slot *slot = &c->slots[index];
+	if (c->probe == index + 1 && slot->votes.voted == 0)
+		route_missed(c);
 	if (slot->on_trial && !slot->reading)
 		sign_from_now(c, slot);
 	if (slot->hurried)

@@ -37,6 +37,12 @@ struct cell {
 	uint32_t next;	    /* 1 + the free cell behind it */
 };
 
+/* What a client knows of its way to one replica as leader. */
+struct route {
+	uint32_t misses;  /* probes in a row that nobody answered in time */
+	uint32_t detours; /* further requests for this leader that go to all replicas */
+};
+
 struct client {
 	struct client_slots ops; /* what is outstanding */
 	struct threshold needed;
@@ -58,6 +64,9 @@ struct client {
 	uint64_t slots_signed;
 	uint64_t results_unkept;
 	uint64_t results_too_large;
+	uint32_t probe;	 /* 1 + a slot whose request went to the leader alone; 0: none */
+	uint16_t probed; /* that leader */
+	struct route routes[64];
 	uint64_t now_ns; /* for the path: of the event that is being stepped */
 	void *path;	 /* of struct client_path: its own memory, zeroed, aligned to 64 */
 };

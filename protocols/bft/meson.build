@@ -3,6 +3,7 @@ protocols_sources += files(
   'bft.c',
   'checkpoints.c',
   'client.c',
+  'heartbeat.c',
   'lives.c',
   'replies.c',
   'requests.c',

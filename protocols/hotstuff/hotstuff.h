@@ -39,6 +39,7 @@ enum hotstuff_type {
 	HOTSTUFF_FETCH,	      /* no body; digest: of the wanted block, at height seq; view: the
 				 height from which on down its sender needs no ancestors */
 	HOTSTUFF_BLOCK,	      /* body: as in its PROPOSAL; no proof: its digest was asked for */
+	HOTSTUFF_HEARTBEAT,   /* see bft/heartbeat.h */
 	HOTSTUFF_TYPES_END,
 };
 

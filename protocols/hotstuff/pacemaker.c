@@ -54,11 +54,23 @@ hangs_on_suspect(const struct hotstuff *r, uint64_t view)
 	return (r->suspects & both) != 0;
 }
 
+static bool
+view_is_viable(const struct hotstuff *r, uint64_t view)
+{
+	uint64_t both = replica_bit(leader_of(r, view)) | replica_bit(leader_of(r, view + 1));
+	uint64_t left = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		left |= r->timeouts[i].entry.header.view >= view ? replica_bit(i) : 0;
+	return heartbeat_view_is_viable(&r->heartbeat, both, left);
+}
+
 /* How long a view may take. */
 static uint64_t
 patience(const struct hotstuff *r, uint64_t view)
 {
 	uint64_t whole_ns = r->me.config.view_timeout_ns;
+	if (r->backoff > HEARTBEAT_BACKOFF_FREE && !view_is_viable(r, view))
+		return whole_ns << HEARTBEAT_BACKOFF_FREE;
 	if (r->suspects == 0 || r->backoff > 0 || r->pace_ns == 0 || r->me.config.stable_leader ||
 	    r->barren > 2u * r->me.config.faults || !hangs_on_suspect(r, view))
 		return whole_ns << r->backoff;
@@ -75,6 +87,8 @@ static void
 pace_note(struct hotstuff *r)
 {
 	if (!r->working || r->high.head.view != r->view || r->given_up >= r->view)
+		return;
+	if (r->heartbeat.slow != 0 && hangs_on_suspect(r, r->view))
 		return;
 	uint64_t taken_ns = r->me.now_ns - r->timer_ns;
 	if (r->pace_ns == 0)
@@ -234,8 +248,11 @@ pacemaker_deadline(const struct hotstuff *r)
 	if (!r->working && !over)
 		return TIME_NEVER;
 	/* Said again while nobody follows: it may have been lost. */
-	if (r->given_up >= r->view)
+	if (r->given_up >= r->view) {
+		uint64_t most_ns = r->me.config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE;
+		wait_ns = wait_ns < most_ns ? wait_ns : most_ns;
 		return r->repeat_ns + (wait_ns > r->tick_ns ? wait_ns : r->tick_ns) / 2;
+	}
 	if (over)
 		return 0;
 	uint64_t at_ns = r->timer_ns + wait_ns;

@@ -87,6 +87,7 @@ init(void *self, const struct protocol_config *config)
 	check(config->checkpoint_interval >= config->window && config->window >= 1);
 	check(config->view_timeout_ns >= 1000 * HOTSTUFF_TICKS_PER_TIMEOUT);
 	member_init(&r->me, config);
+	heartbeat_init(&r->heartbeat, &r->me, HOTSTUFF_HEARTBEAT);
 	requests_init(&r->requests, &r->me, base + l.requests);
 	checkpoints_init(&r->checkpoints, &r->me);
 	r->heights = (uint32_t *)(void *)(base + l.heights);
@@ -136,6 +137,8 @@ screen(const void *self, const struct message *m, struct claims *claims)
 		return sync_screen_fetch(r, m, claims);
 	case HOTSTUFF_BLOCK:
 		return sync_screen_block(r, m, claims);
+	case HOTSTUFF_HEARTBEAT:
+		return heartbeat_screen(&r->heartbeat, m, claims);
 	default:
 		return VERDICT_DROP;
 	}
@@ -189,6 +192,9 @@ on_message(struct hotstuff *r, const struct event *event, struct outbox *out)
 		break;
 	case HOTSTUFF_BLOCK:
 		sync_on_block(r, m, out);
+		break;
+	case HOTSTUFF_HEARTBEAT:
+		heartbeat_on_message(&r->heartbeat, m, r->silent, out);
 		break;
 	default:
 		break;
@@ -423,7 +429,7 @@ const char *
 hotstuff_type_name(uint8_t type)
 {
 	static const char *const names[HOTSTUFF_TYPES_END - BFT_TYPES_END] = {
-	    "PROPOSAL", "VOTE", "TIMEOUT", "STATUS", "CERTIFICATE", "FETCH", "BLOCK"};
+	    "PROPOSAL", "VOTE", "TIMEOUT", "STATUS", "CERTIFICATE", "FETCH", "BLOCK", "HEARTBEAT"};
 	if (type >= BFT_TYPES_END && type < HOTSTUFF_TYPES_END)
 		return names[type - BFT_TYPES_END];
 	return bft_type_name(type);

@@ -19,6 +19,7 @@
 #define OSKR_PROTOCOLS_HOTSTUFF_REPLICA_H
 
 #include "protocols/bft/checkpoints.h"
+#include "protocols/bft/heartbeat.h"
 #include "protocols/bft/replies.h"
 #include "protocols/bft/requests.h"
 #include "protocols/hotstuff/block.h"
@@ -216,6 +217,7 @@ struct hotstuff {
 	uint64_t status_tick; /* of the last one */
 	struct want wants[HOTSTUFF_WANTS_MAX];
 	struct peer peers[BFT_REPLICAS_MAX];
+	struct heartbeat heartbeat;
 	struct on_disk on_disk;
 	struct hotstuff_figures figures;
 };

@@ -476,11 +476,13 @@ catch_up(struct hotstuff *r, struct outbox *out)
 		checkpoints_catch_up(&r->checkpoints, &reach, out);
 }
 
-/* A view that lasts: its proposal, or votes for it, may have been lost. Less and less often. */
+/* A view that lasts: its proposal, or votes for it, may have been lost. At least once a timeout. */
 static void
 view_repair(struct hotstuff *r, struct outbox *out)
 {
-	if (r->stuck_ticks < STUCK_TICKS || (r->stuck_ticks & (r->stuck_ticks - 1)) != 0)
+	bool due = (r->stuck_ticks & (r->stuck_ticks - 1)) == 0 ||
+		   r->stuck_ticks % HOTSTUFF_TICKS_PER_TIMEOUT == 0;
+	if (r->stuck_ticks < STUCK_TICKS || !due)
 		return;
 	uint32_t large = out->large_count;
 	propose_again(r, out);
@@ -534,6 +536,13 @@ sync_tick(struct hotstuff *r, struct outbox *out)
 	requests_look_again(&r->requests);
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
 		r->peers[i].served = 0;
+	heartbeat_tick(
+	    &r->heartbeat, &(struct heartbeat_status){r->backoff, r->silent, moved}, out);
+	r->suspects |= r->heartbeat.slow;
+	/* A leader that would stay gives up its next view, as after a crash. */
+	if (r->me.config.stable_leader && heartbeat_disk_is_slow(&r->heartbeat) &&
+	    leads(r, r->view))
+		r->led = r->view + 1;
 	status_plan(r, moved);
 	catch_up(r, out);
 	wants_again(r, out);

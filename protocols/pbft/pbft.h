@@ -36,8 +36,9 @@ enum pbft_type {
 	PBFT_STATUS,			  /* struct status_body: see replica.h */
 	PBFT_FETCH,			  /* no body; digest: of the wanted batch, at seq */
 	PBFT_BATCH,			  /* body: the batch; no proof: its digest was asked for */
-	PBFT_DECIDED, /* no body; digest: of the batch committed at seq; f + 1 are proof */
-	PBFT_LIFE,    /* no body; seq: its sender's life. Signed: see bft/lives.h */
+	PBFT_DECIDED,	/* no body; digest: of the batch committed at seq; f + 1 are proof */
+	PBFT_LIFE,	/* no body; seq: its sender's life. Signed: see bft/lives.h */
+	PBFT_HEARTBEAT, /* see bft/heartbeat.h */
 	PBFT_TYPES_END,
 };
 

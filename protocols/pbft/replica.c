@@ -172,6 +172,7 @@ init(void *self, const struct protocol_config *config)
 	check(2ull * config->checkpoint_interval <= DECIDE_WINDOW_MAX);
 	check(config->view_timeout_ns >= 1000 * PBFT_TICKS_PER_TIMEOUT);
 	member_init(&r->me, config);
+	heartbeat_init(&r->heartbeat, &r->me, PBFT_HEARTBEAT);
 	if (!RULE(PBFT_QUORUM_SHORT))
 		r->me.quorum--;
 	r->interval = config->checkpoint_interval;
@@ -218,6 +219,8 @@ screen(const void *self, const struct message *m, struct claims *claims)
 		return requests_screen_complaint(&r->requests, m, claims);
 	case PBFT_LIFE:
 		return lives_screen(&r->lives, m, claims);
+	case PBFT_HEARTBEAT:
+		return heartbeat_screen(&r->heartbeat, m, claims);
 	default:
 		return VERDICT_DROP;
 	}
@@ -267,6 +270,9 @@ on_message(struct pbft *r, const struct event *event, struct outbox *out)
 		break;
 	case PBFT_LIFE:
 		view_change_on_life(r, m);
+		break;
+	case PBFT_HEARTBEAT:
+		heartbeat_on_message(&r->heartbeat, m, r->silent, out);
 		break;
 	default:
 		break;
@@ -500,7 +506,8 @@ const char *
 pbft_type_name(uint8_t type)
 {
 	static const char *const names[PBFT_TYPES_END - BFT_TYPES_END] = {"PRE-PREPARE", "PREPARE",
-	    "COMMIT", "VIEW-CHANGE", "NEW-VIEW", "STATUS", "FETCH", "BATCH", "DECIDED", "LIFE"};
+	    "COMMIT", "VIEW-CHANGE", "NEW-VIEW", "STATUS", "FETCH", "BATCH", "DECIDED", "LIFE",
+	    "HEARTBEAT"};
 	return type >= BFT_TYPES_END && type < PBFT_TYPES_END ? names[type - BFT_TYPES_END]
 							      : bft_type_name(type);
 }

@@ -14,6 +14,7 @@
 #define OSKR_PROTOCOLS_PBFT_REPLICA_H
 
 #include "protocols/bft/checkpoints.h"
+#include "protocols/bft/heartbeat.h"
 #include "protocols/bft/lives.h"
 #include "protocols/bft/replies.h"
 #include "protocols/pbft/decide.h"
@@ -253,6 +254,7 @@ struct pbft {
 	struct checkpoints checkpoints;
 	struct lives lives;
 	struct peer peers[BFT_REPLICAS_MAX];
+	struct heartbeat heartbeat;
 	struct slot *slots;
 	struct vote *votes; /* (slot * PHASES_COUNT + phase) * n + replica */
 	uint8_t *bodies;    /* slots_count * PBFT_BANKS * batch_size_max */

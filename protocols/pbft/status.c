@@ -164,7 +164,7 @@ status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 
 /*
  * When to look around next: often at first; while a long timeout runs and nothing
- * moves, more and more rarely, down to PBFT_TICKS_PER_TIMEOUT in that timeout.
+ * moves, more and more rarely, down to two per configured timeout.
  * Else a view change that takes 64 timeouts would be a storm of repair. Nor sooner
  * than what is on its way could have come: where messages take long, asking for it
  * each tick would have everything sent many times, and all of it behind one another.
@@ -184,7 +184,7 @@ tick_next_ns(struct pbft *r)
 	/* Nor where too few answer a replica that has lost its memory, or cannot reach it. */
 	alone |= r->silent && r->recovery == 0;
 	uint32_t most =
-	    alone && r->backoff < PBFT_TICKS_DOUBLINGS ? PBFT_TICKS_DOUBLINGS : r->backoff;
+	    alone || r->backoff > PBFT_TICKS_DOUBLINGS ? PBFT_TICKS_DOUBLINGS : r->backoff;
 	uint64_t wait_ns = r->tick_ns << (doublings < most ? doublings : most);
 	uint64_t round_ns = PBFT_TICK_HOPS * r->figures.commit_ns;
 	uint64_t longest_ns = r->me.config.view_timeout_ns / PBFT_TICKS_LEAST;
@@ -230,6 +230,11 @@ status_tick(struct pbft *r, struct outbox *out)
 		      (!moved && (view_change_waits(r) || r->heard > r->executed));
 	r->tick_executed = r->executed;
 	r->tick_committed = r->committed;
+	heartbeat_tick(
+	    &r->heartbeat, &(struct heartbeat_status){r->backoff, r->silent, moved}, out);
+	if (r->active && replica_leads(r) && !r->silent && heartbeat_disk_is_slow(&r->heartbeat))
+		view_change_begin(r, r->me.view + 1,
+		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
 		r->peers[i].batches = 0;
 	if (needed || r->tick % PBFT_TICKS_IDLE == 0)

@@ -36,10 +36,21 @@ view_change_new_view_size_max(const struct protocol_config *config)
 
 /* ---- timers ---------------------------------------------------------------- */
 
+static bool
+view_is_viable(const struct pbft *r)
+{
+	uint64_t left = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		left |= r->asked[i] > r->me.view ? replica_bit(i) : 0;
+	return heartbeat_view_is_viable(
+	    &r->heartbeat, replica_bit(replica_primary(r, r->me.view)), left);
+}
+
 static uint64_t
 timeout_ns(const struct pbft *r)
 {
-	return r->me.config.view_timeout_ns << r->backoff;
+	bool cut = r->backoff > HEARTBEAT_BACKOFF_FREE && !view_is_viable(r);
+	return r->me.config.view_timeout_ns << (cut ? HEARTBEAT_BACKOFF_FREE : r->backoff);
 }
 
 static bool
@@ -245,7 +256,9 @@ changes_forget(struct pbft *r, uint16_t replica)
 static uint64_t
 lives_patience_ns(const struct pbft *r)
 {
-	return r->silent || !RULE(PBFT_LIVES_ANY) ? 0 : r->me.config.replicas_count * timeout_ns(r);
+	return r->silent || !RULE(PBFT_LIVES_ANY)
+		   ? 0
+		   : r->me.config.replicas_count * (r->me.config.view_timeout_ns << r->backoff);
 }
 
 bool

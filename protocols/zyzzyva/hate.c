@@ -13,6 +13,16 @@ enum {
 
 /* ---- timers ---------------------------------------------------------------- */
 
+static bool
+view_is_viable(const struct zyzzyva *r)
+{
+	uint64_t left = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		left |= r->next[i].view > r->me.view ? replica_bit(i) : 0;
+	return heartbeat_view_is_viable(
+	    &r->heartbeat, replica_bit(replica_primary(r, r->me.view)), left);
+}
+
 /*
  * "if its timer expires before it receives an ORDER-REQ for that request" (3.1,
  * step 4c). The timer is for the oldest request, so that no client can be left out
@@ -22,30 +32,32 @@ static uint64_t
 patience_ends(const struct zyzzyva *r)
 {
 	uint64_t at_ns = TIME_NEVER;
+	bool cut = r->backoff > HEARTBEAT_BACKOFF_FREE && !view_is_viable(r);
+	uint64_t wait_ns = r->me.config.view_timeout_ns
+			   << (cut ? HEARTBEAT_BACKOFF_FREE : r->backoff);
 	if (r->silent || r->moving || r->stranded)
 		return TIME_NEVER;
 	if (!r->active)
-		return r->full_ns == 0 ? TIME_NEVER : r->full_ns + replica_timeout_ns(r);
+		return r->full_ns == 0 ? TIME_NEVER : r->full_ns + wait_ns;
 	if (r->betrayed)
 		return 0;
 	if (r->requests.pool.count > 0)
-		at_ns = r->requests.head_ns + replica_timeout_ns(r);
+		at_ns = r->requests.head_ns + wait_ns;
 	/* What lies above the window waits for a checkpoint, not for the primary. */
 	bool hole = r->heard > r->top && r->top - r->stable < r->window_log;
-	if (hole && r->progress_ns + replica_timeout_ns(r) < at_ns)
-		at_ns = r->progress_ns + replica_timeout_ns(r);
+	if (hole && r->progress_ns + wait_ns < at_ns)
+		at_ns = r->progress_ns + wait_ns;
 	/* What it has not signed, and what a client does not believe in and q have not certified.
 	 */
-	if (r->top > r->covered && r->uncovered_ns + replica_timeout_ns(r) < at_ns &&
+	if (r->top > r->covered && r->uncovered_ns + wait_ns < at_ns &&
 	    RULE(ZYZZYVA_UNSIGNED_BORNE))
-		at_ns = r->uncovered_ns + replica_timeout_ns(r);
-	if (r->doubt > r->certified && r->doubt_ns + replica_timeout_ns(r) < at_ns)
-		at_ns = r->doubt_ns + replica_timeout_ns(r);
+		at_ns = r->uncovered_ns + wait_ns;
+	if (r->doubt > r->certified && r->doubt_ns + wait_ns < at_ns)
+		at_ns = r->doubt_ns + wait_ns;
 	/* Who recovers waits for the log, and perhaps it is the primary itself. */
 	uint64_t owed_ns = rejoin_owed_ns(r);
-	if (owed_ns != TIME_NEVER && owed_ns + replica_timeout_ns(r) < at_ns &&
-	    RULE(ZYZZYVA_IDLE_SILENT))
-		at_ns = owed_ns + replica_timeout_ns(r);
+	if (owed_ns != TIME_NEVER && owed_ns + wait_ns < at_ns && RULE(ZYZZYVA_IDLE_SILENT))
+		at_ns = owed_ns + wait_ns;
 	return at_ns;
 }
 

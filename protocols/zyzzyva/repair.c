@@ -120,6 +120,11 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	r->tick_at_ns = r->quiet > ZYZZYVA_TICKS_QUIET ? TIME_NEVER : r->me.now_ns + r->tick_ns;
 	if (needed || r->tick % ZYZZYVA_TICKS_IDLE == 0)
 		r->status_due = true;
+	heartbeat_tick(
+	    &r->heartbeat, &(struct heartbeat_status){r->backoff, r->silent, moved}, out);
+	if (replica_speaks(r) && replica_leads(r) && heartbeat_disk_is_slow(&r->heartbeat))
+		leave_begin(r, r->me.view + 1,
+		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);
 	leave_tick(r, out);
 	cover_ask(r, out);
 	doubt_ask(r, out);

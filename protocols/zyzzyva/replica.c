@@ -17,6 +17,7 @@ init(void *self, const struct protocol_config *config)
 	check(config->view_timeout_ns >= 1000 * ZYZZYVA_TICKS_PER_TIMEOUT);
 	check(config->instances_count == 1);
 	member_init(&r->me, config);
+	heartbeat_init(&r->heartbeat, &r->me, ZYZZYVA_HEARTBEAT);
 	/* A speculative state may be undone, so nothing is read from it. */
 	r->me.config.reads = false;
 	r->interval = config->checkpoint_interval;
@@ -77,6 +78,8 @@ screen(const void *self, const struct message *m, struct claims *claims)
 		return lives_screen(&r->lives, m, claims);
 	case BFT_COMPLAINT:
 		return requests_screen_complaint(&r->requests, m, claims);
+	case ZYZZYVA_HEARTBEAT:
+		return heartbeat_screen(&r->heartbeat, m, claims);
 	default:
 		return VERDICT_DROP;
 	}
@@ -160,6 +163,9 @@ on_message(struct zyzzyva *r, const struct event *event, struct outbox *out)
 		break;
 	case ZYZZYVA_LIFE:
 		leave_on_life(r, m);
+		break;
+	case ZYZZYVA_HEARTBEAT:
+		heartbeat_on_message(&r->heartbeat, m, r->silent, out);
 		break;
 	default:
 		break;
@@ -418,7 +424,7 @@ zyzzyva_type_name(uint8_t type)
 	static const char *const names[ZYZZYVA_TYPES_END - BFT_TYPES_END] = {"ORDER-REQ",
 	    "STATEMENT", "ASK", "STATED", "COMMIT", "LOCAL-COMMIT", "FILL-HOLE", "VOUCH", "WITNESS",
 	    "POM", "HATE", "VIEW-CHANGE", "NEW-VIEW", "STABLE", "CERTIFICATE", "STATUS", "FETCH",
-	    "BODY", "LIFE"};
+	    "BODY", "LIFE", "HEARTBEAT"};
 	return type >= BFT_TYPES_END && type < ZYZZYVA_TYPES_END ? names[type - BFT_TYPES_END]
 								 : bft_type_name(type);
 }

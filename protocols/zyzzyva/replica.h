@@ -17,6 +17,7 @@
 #ifndef OSKR_PROTOCOLS_ZYZZYVA_REPLICA_H
 #define OSKR_PROTOCOLS_ZYZZYVA_REPLICA_H
 
+#include "protocols/bft/heartbeat.h"
 #include "protocols/bft/lives.h"
 #include "protocols/bft/replies.h"
 #include "protocols/zyzzyva/decide.h"
@@ -311,6 +312,7 @@ struct zyzzyva {
 	struct requests requests;
 	struct lives lives;
 	struct peer peers[BFT_REPLICAS_MAX];
+	struct heartbeat heartbeat;
 	struct slot *slots;
 	struct statement *statements; /* slot * n + replica */
 	uint8_t *proofs;	      /* of `order`: slots_count * proof_size */

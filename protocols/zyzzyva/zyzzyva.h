@@ -66,6 +66,7 @@ enum zyzzyva_type {
 	ZYZZYVA_FETCH,	      /* no body; digest: of the wanted ORDER-REQ's body, at seq */
 	ZYZZYVA_BODY,	      /* body: as in its ORDER-REQ; no proof: its digest was asked for */
 	ZYZZYVA_LIFE,	      /* no body; seq: its sender's life. Signed: see bft/lives.h */
+	ZYZZYVA_HEARTBEAT,    /* see bft/heartbeat.h */
 	ZYZZYVA_TYPES_END,
 };
 

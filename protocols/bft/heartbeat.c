@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * See heartbeat.h. The message has no body: header.view holds flags, header.seq the disk latency.
+ * It waits for the sender's disk like a vote, so a replica whose disk hangs falls silent. One core.
+ */
+#include "protocols/bft/heartbeat.h"
+
+enum {
+	FLAG_ASKS = 1 << 0,
+	FLAG_UNABLE = 1 << 1, /* the sender recovers, or hears no quorum */
+	FLAG_SLOW = 1 << 2,
+	BEATS_PER_TIMEOUT = 4,
+	SILENCE_TIMEOUTS = 2, /* view timeouts after which a replica counts as dead */
+	TICKS_PER_PROBE = 16, /* while the disk is fast */
+	SLOW_PART = 32,	      /* a write within this part of the view timeout is never slow */
+	SLOW_FACTOR = 8,      /* a slow write takes so many times as long as the others' */
+	SLOW_SAMPLES = 16,    /* slow writes in a row that make a slow disk */
+};
+
+void
+heartbeat_init(struct heartbeat *h, const struct member *me, uint8_t type)
+{
+	*h = (struct heartbeat){.me = me, .type = type, .alive = replica_bit(me->config.self)};
+}
+
+enum verdict
+heartbeat_screen(const struct heartbeat *h, const struct message *m, struct claims *claims)
+{
+	uint16_t self = h->me->config.self;
+	if (!member_proof_fits(h->me, m->header) || m->body_size != 0 ||
+	    (m->header->sender == self) != m->own)
+		return VERDICT_DROP;
+	if (!m->own)
+		claims_add_message(claims, m, m->header->sender, self);
+	return VERDICT_STEP;
+}
+
+static void
+beat(struct heartbeat *h, uint64_t flags, struct outbox *out)
+{
+	const struct member *me = h->me;
+	if (me->now_ns - h->sent_ns < me->config.view_timeout_ns / BEATS_PER_TIMEOUT ||
+	    member_others(me) == 0)
+		return;
+	struct word word = {
+	    .type = h->type,
+	    .view = flags | (heartbeat_disk_is_slow(h) ? FLAG_SLOW : 0),
+	    .seq = h->disk_ns[me->config.self],
+	};
+	h->sent_ns = me->now_ns;
+	member_say(me, member_others(me), &word, out);
+}
+
+static bool
+disk_is_doubtful(const struct heartbeat *h)
+{
+	return h->disk_ns[h->me->config.self] > h->me->config.view_timeout_ns / SLOW_PART;
+}
+
+static void
+disk_sample(struct heartbeat *h, uint64_t latency_ns)
+{
+	uint16_t self = h->me->config.self;
+	uint32_t faster = 0;
+	h->probed_ns = 0;
+	h->disk_ns[self] = latency_ns;
+	for (uint64_t left = h->alive; left != 0; left &= left - 1)
+		faster += h->disk_ns[__builtin_ctzll(left)] < latency_ns / SLOW_FACTOR;
+	h->slow &= ~replica_bit(self);
+	if (!disk_is_doubtful(h) || faster < h->me->quorum)
+		h->slow_count = 0;
+	else if (h->slow_count < SLOW_SAMPLES)
+		h->slow_count++;
+	else
+		h->slow |= replica_bit(self);
+}
+
+/* A record, and a message to this replica that comes back when the record is on disk. */
+static void
+disk_probe(struct heartbeat *h, struct outbox *out)
+{
+	const struct member *me = h->me;
+	struct word word = {.type = h->type, .seq = me->now_ns};
+	if (h->probed_ns != 0 && me->now_ns - h->probed_ns < me->config.view_timeout_ns)
+		return;
+	h->probed_ns = me->now_ns;
+	member_keep(me, &word, &(struct kept){.lazily = true}, out);
+	member_say(me, replica_bit(me->config.self), &word, out);
+	out->sends[out->sends_count - 1].flags |= SEND_SYNCED;
+}
+
+void
+heartbeat_on_message(
+    struct heartbeat *h, const struct message *m, bool recovering, struct outbox *out)
+{
+	const struct message_header *header = m->header;
+	uint64_t bit = replica_bit(header->sender);
+	if (m->own) {
+		disk_sample(h, h->me->now_ns - header->seq);
+		return;
+	}
+	h->heard_ns[header->sender] = h->me->now_ns;
+	h->disk_ns[header->sender] = header->seq;
+	h->alive = (header->view & FLAG_UNABLE) == 0 ? h->alive | bit : h->alive & ~bit;
+	h->slow = (header->view & FLAG_SLOW) != 0 ? h->slow | bit : h->slow & ~bit;
+	bool asks = h->me->now_ns - h->asked_ns < h->me->config.view_timeout_ns;
+	if ((header->view & FLAG_ASKS) != 0 && !asks)
+		beat(h, recovering ? FLAG_UNABLE : 0, out);
+}
+
+void
+heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struct outbox *out)
+{
+	const struct member *me = h->me;
+	uint64_t heard = replica_bit(me->config.self);
+	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
+		if (me->now_ns - h->heard_ns[i] < SILENCE_TIMEOUTS * me->config.view_timeout_ns)
+			heard |= replica_bit(i);
+	}
+	h->alive &= heard;
+	h->slow &= heard;
+	bool writes = me->config.durable && status->progressed;
+	if (writes && (disk_is_doubtful(h) || ++h->ticks % TICKS_PER_PROBE == 0))
+		disk_probe(h, out);
+	bool unable = status->recovering || quorum_count(heard) < me->quorum;
+	if (status->backoff > HEARTBEAT_BACKOFF_FREE || (writes && disk_is_doubtful(h))) {
+		h->asked_ns = me->now_ns;
+		beat(h, FLAG_ASKS | (unable ? FLAG_UNABLE : 0), out);
+	}
+}

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Heartbeats tell a slow view from one that cannot succeed, and a slow disk from a slow cluster.
+ * They only steer timers, so safety never depends on them. A machine embeds one struct; one core.
+ *
+ * View timeouts double so that a slow network gets the time it needs. After a long outage that
+ * would also make a dead leader cost 64 timeouts. The spacing of heartbeats does not depend on the
+ * network's delay, so a view gets the long timeout only while its leader and a quorum are heard.
+ *
+ * A heartbeat also carries its sender's disk latency. A leader whose disk is much slower than those
+ * of q others steps down. A replica judges only its own disk, so a liar can depose only itself.
+ *
+ * None are sent unless some replica has a long timeout or a slow disk, and asks for them.
+ */
+#ifndef OSKR_PROTOCOLS_BFT_HEARTBEAT_H
+#define OSKR_PROTOCOLS_BFT_HEARTBEAT_H
+
+#include "protocols/bft/member.h"
+
+enum { HEARTBEAT_BACKOFF_FREE = 1 }; /* doublings that a view gets without heartbeats */
+
+struct heartbeat {
+	const struct member *me;
+	uint8_t type;	     /* of the message in this protocol */
+	uint32_t slow_count; /* consecutive samples in which the own disk was the slow one */
+	uint64_t alive;	     /* mask: replicas that were recently heard, and can take part */
+	uint64_t slow;	     /* mask: replicas that call their disk slow, this one included */
+	uint64_t sent_ns;
+	uint64_t asked_ns;  /* the last tick at which this replica wanted heartbeats */
+	uint64_t ticks;	    /* ticks with progress */
+	uint64_t probed_ns; /* the start of the disk probe under way; 0: there is none */
+	uint64_t heard_ns[BFT_REPLICAS_MAX];
+	uint64_t disk_ns[BFT_REPLICAS_MAX]; /* the last sample of each replica */
+};
+
+/* What the protocol tells at each tick. */
+struct heartbeat_status {
+	uint32_t backoff; /* doublings of the view timeout */
+	bool recovering;
+	bool progressed; /* something was executed since the last tick */
+};
+
+/* `me` stays with *h. */
+void heartbeat_init(struct heartbeat *h, const struct member *me, uint8_t type);
+enum verdict heartbeat_screen(
+    const struct heartbeat *h, const struct message *m, struct claims *claims);
+/* At most one send. */
+void heartbeat_on_message(
+    struct heartbeat *h, const struct message *m, bool recovering, struct outbox *out);
+/* Call twice per view timeout or more often. At most two sends. */
+void heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struct outbox *out);
+
+/* Are the `leaders` of a view alive, and a quorum, not counting those that have `left` it? */
+static inline bool
+heartbeat_view_is_viable(const struct heartbeat *h, uint64_t leaders, uint64_t left)
+{
+	uint64_t present = h->alive & ~left;
+	return (leaders & ~present) == 0 && quorum_count(present) >= h->me->quorum;
+}
+
+static inline bool
+heartbeat_disk_is_slow(const struct heartbeat *h)
+{
+	return (h->slow & replica_bit(h->me->config.self)) != 0;
+}
+
+#endif

@@ -83,6 +83,8 @@ void speculate_on_state(struct zyzzyva *r, const struct moved *moved, struct out
 void speculate_undo(struct zyzzyva *r, uint64_t fork, struct outbox *out);
 /* The state of seq was fetched: it takes the place of all that was executed. */
 void speculate_replace(struct zyzzyva *r, uint64_t seq);
+/* A client asks again, by REQUEST, ASK or COMMIT. At most one send. */
+void speculate_on_repeat(struct zyzzyva *r, const struct message *m, struct outbox *out);
 void speculate_on_request(struct zyzzyva *r, const struct message *m, struct outbox *out);
 
 /* ---- statement.c ---------------------------------------------------------- */

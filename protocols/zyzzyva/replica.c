@@ -102,9 +102,11 @@ on_order(struct zyzzyva *r, const struct event *event, struct outbox *out)
 		return true;
 	case ZYZZYVA_ASK:
 		statement_on_ask(r, m, out);
+		speculate_on_repeat(r, m, out);
 		return true;
 	case ZYZZYVA_COMMIT:
 		statement_on_commit(r, m, out);
+		speculate_on_repeat(r, m, out);
 		return true;
 	case ZYZZYVA_FILL_HOLE:
 		hole_on_message(r, m);

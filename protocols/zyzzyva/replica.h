@@ -161,6 +161,8 @@ struct told {
 	uint64_t wanted; /* seq that a LOCAL-COMMIT is due of, once it is certified; 0: none */
 	uint64_t wanted_timestamp;
 	uint64_t promised; /* operations of which LOCAL-COMMITs are sent without an ASK */
+	uint32_t repeated; /* low bits of the timestamp that the client last asked about again */
+	uint32_t repeats;  /* how often it did */
 };
 
 struct replica_figures {

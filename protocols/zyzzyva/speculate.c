@@ -5,6 +5,11 @@
  */
 #include "protocols/zyzzyva/phases.h"
 
+enum {
+	REPEATS_MIN = 5,	  /* questions about one operation, after which it is made final */
+	REPEATS_RELAYED_MAX = 32, /* replicas in different views must not relay for ever */
+};
+
 /* ---- delivery ---------------------------------------------------------------- */
 
 bool
@@ -122,6 +127,29 @@ speculate_on_executed(struct zyzzyva *r, const struct executed *e, struct outbox
 }
 
 /*
+ * A client that reaches fewer than q replicas, or whose result has left the reply cache, cannot
+ * complete a speculative operation. Below a stable checkpoint f + 1 replies suffice, so the primary
+ * fills the log up to the next one.
+ */
+void
+speculate_on_repeat(struct zyzzyva *r, const struct message *m, struct outbox *out)
+{
+	const struct message_header *h = m->header;
+	struct told *t = &r->told[h->sender];
+	if (t->timestamp != h->seq || t->seq <= r->stable || !r->active)
+		return;
+	t->repeats = t->repeated == (uint32_t)h->seq ? t->repeats + 1 : 1;
+	t->repeated = (uint32_t)h->seq;
+	if (t->repeats < REPEATS_MIN)
+		return;
+	uint64_t checkpoint = (t->seq + r->interval - 1) / r->interval * r->interval;
+	if (replica_leads(r) && checkpoint > r->nulls_until)
+		r->nulls_until = checkpoint;
+	if (!replica_leads(r) && t->repeats <= REPEATS_RELAYED_MAX && h->size <= ENVELOPE_SIZE_MIN)
+		outbox_relay(out, outbox_send(out, replica_orderer(r)), h);
+}
+
+/*
  * "If a replica receives a request that it has executed [...] it sends the cached
  * response; else it sends CONFIRM-REQ to the primary" (3.1, step 4c), which is the
  * request itself, relayed. A client that asks again has not heard from enough:
@@ -132,8 +160,10 @@ speculate_on_request(struct zyzzyva *r, const struct message *m, struct outbox *
 {
 	const struct message_header *h = m->header;
 	const struct told *t = &r->told[h->sender];
-	if (t->timestamp == h->seq && t->seq > r->stable)
+	if (t->timestamp == h->seq && t->seq > r->stable) {
 		doubt_begin(r, t->seq, out);
+		speculate_on_repeat(r, m, out);
+	}
 	requests_take(&r->requests, m, replica_orderer(r), out);
 	r->stirred = true;
 }

@@ -395,6 +395,12 @@ after_first_view(struct sim *sim, const struct message_header *header, uint16_t 
 	return header->view > 1;
 }
 
+static const char *
+second_view_serves(struct sim *sim)
+{
+	return views_max(sim) == 2 ? NULL : "view 2 did not serve";
+}
+
 /*
  * Replica 3 alone prepares a batch in view 0. View 1 does not hear of it, and has another one in
  * its place, which the others store instead. Now replica 3 tells, and gives the batch to nobody.
@@ -433,7 +439,7 @@ static const struct scenario withheld = {
 		.lasting = true,
 		.optional = true},
 	},
-    .expect = view_moved,
+    .expect = second_view_serves,
 };
 
 static const struct scenario unsigned_change = {

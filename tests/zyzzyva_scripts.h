@@ -504,7 +504,7 @@ static const struct scenario longer_certificate_scenario = {
     .mode = "zyzzyva",
     .clients = 32,
     .faulty = R(0),
-    .settings = {.checkpoint_interval = 512},
+    .settings = {.checkpoint_interval = 128},
     .rules = SCHEDULE(is_beyond_one, R(0), is_reply_in_view_1),
     .expect = schedule_played_slowly,
 };

@@ -443,10 +443,12 @@ void
 chain_sweep(struct hotstuff *r)
 {
 	struct qc_head branches[HOTSTUFF_BRANCHES];
-	if (r->swept > r->tc.head.view || r->swept == r->high.head.view || !r->whole)
+	uint64_t view = r->view > HOTSTUFF_VIEWS_KEPT ? r->view - HOTSTUFF_VIEWS_KEPT : 0;
+	view = view < r->high.head.view ? view : r->high.head.view;
+	if (r->swept > r->tc.head.view || r->swept == view || !r->whole)
 		return;
 	struct tree_keep keep = keep_of(r, branches);
-	r->swept = r->high.head.view;
+	r->swept = view;
 	tree_sweep(&r->tree, r->swept, &keep);
 }
 

@@ -11,7 +11,6 @@
 #include "protocols/hotstuff/replica.h"
 
 enum {
-	VIEWS_KEPT = 8, /* proposals of so many views ago may still be of use */
 	UNCOMMITTED_MAX =
 	    8,		  /* heights above the committed one at which empty blocks become fillers */
 	COMMIT_VIEWS = 4, /* good views in a row that show every replica a commit */
@@ -183,13 +182,14 @@ heights_are_used_up(const struct hotstuff *r)
 }
 
 /*
- * A voter keeps a block until it knows a later QC. So after f + 1 failed views in a row blocks are
+ * A voter keeps a block until it knows a later QC. So after f + 3 failed views in a row blocks are
  * empty until one is certified, or each further view would store the waiting requests once more.
  */
 static bool
-view_takes_requests(const struct hotstuff *r, uint64_t view, const struct qc_head *justify)
+view_takes_requests(const struct hotstuff *r, uint64_t view)
 {
-	return view - justify->view <= (r->me.config.faults + 2u) * hotstuff_tenure(&r->me.config);
+	return view <=
+	       r->high.head.view + (r->me.config.faults + 3u) * hotstuff_tenure(&r->me.config);
 }
 
 static bool
@@ -211,8 +211,7 @@ static bool
 may_fill(const struct hotstuff *r)
 {
 	return height_next(r) <= r->checkpoints.stable + 2 * r->interval &&
-	       r->committed - r->executed < r->me.config.window &&
-	       view_takes_requests(r, r->view, &r->high.head);
+	       r->committed - r->executed < r->me.config.window && view_takes_requests(r, r->view);
 }
 
 /*
@@ -445,7 +444,7 @@ propose_screen(const struct hotstuff *r, const struct message *m, struct claims 
 	const struct message_header *h = m->header;
 	struct proposal p;
 	if (!member_proof_fits(&r->me, h) || h->sender != leader_of(r, h->view) ||
-	    h->view + VIEWS_KEPT < r->view || tree_find(&r->tree, h->digest) != NULL)
+	    h->view + HOTSTUFF_VIEWS_KEPT < r->view || tree_find(&r->tree, h->digest) != NULL)
 		return VERDICT_DROP;
 	if (!block_read(&r->me, m, &p))
 		return VERDICT_DROP;
@@ -548,7 +547,7 @@ propose_on_message(struct hotstuff *r, const struct event *event, struct outbox 
 	if (tree_find(&r->tree, m->header->digest) != NULL || !is_first(r, m->header, &p) ||
 	    p.justify.head.height < r->committed || p.head.height > height_max(r))
 		return;
-	if (p.batch_size > 0 && !view_takes_requests(r, p.head.view, &p.justify.head))
+	if (p.batch_size > 0 && !view_takes_requests(r, p.head.view))
 		return;
 	struct block *b = block_keep(r, event, &p, out);
 	if (b == NULL)

@@ -40,6 +40,7 @@ enum {
 	HOTSTUFF_BACKOFF_COMMITS = 2, /* commits until one doubling is given up */
 	HOTSTUFF_RELAYS_MAX = 8,      /* requests handed on in one step */
 	HOTSTUFF_COMPLAINTS_MAX = 16, /* that are heard of one replica, between two checkpoints */
+	HOTSTUFF_VIEWS_KEPT = 8,      /* proposals of so many views ago may still be of use */
 	HOTSTUFF_BRANCHES = 6,	      /* branches of the tree that are never evicted */
 	HOTSTUFF_COMPLAINED_MAX = 256,
 };
@@ -172,7 +173,7 @@ struct hotstuff {
 	uint64_t tip_height;
 	bool whole;	 /* all of it is here, down to what is committed */
 	uint32_t filled; /* blocks of it that others have to stand on */
-	uint64_t swept;	 /* the view of the highest QC when abandoned blocks were last dropped */
+	uint64_t swept;	 /* abandoned blocks before this view have been dropped */
 	uint64_t missed; /* the height of the last block that was logged as unobtainable */
 	uint64_t frontier;
 	uint32_t hinted; /* clients that were told to ask the leader of me.view */

@@ -42,6 +42,15 @@ speculate_deliver(struct zyzzyva *r, struct outbox *out)
 
 /* ---- results ------------------------------------------------------------------ */
 
+/* The primary fills the log up to the next checkpoint, below which f + 1 replies suffice. */
+static void
+checkpoint_force(struct zyzzyva *r, uint64_t seq)
+{
+	uint64_t checkpoint = (seq + r->interval - 1) / r->interval * r->interval;
+	if (replica_leads(r) && checkpoint > r->nulls_until)
+		r->nulls_until = checkpoint;
+}
+
 /*
  * "sends <<SPEC-RESPONSE, v, n, h_n, H(r), c, t>, i, r, OR>" (3.1): the same bytes
  * at all correct replicas, but for the proof. What lies at or below the stable
@@ -57,7 +66,10 @@ reply(struct zyzzyva *r, const struct result *result, uint64_t seq, struct outbo
 	if (seq <= r->stable) {
 		head.seq = 0;
 		form.tentative = false;
-	} else if (!replica_speaks(r) || history32 == NULL || (result->flags & RESULT_LOST) != 0) {
+	} else if ((result->flags & RESULT_LOST) != 0) {
+		checkpoint_force(r, seq);
+		return; /* only a final reply may say so */
+	} else if (!replica_speaks(r) || history32 == NULL) {
 		return; /* a view that is changing has no history to speak of */
 	} else {
 		memcpy(head.history32, history32, 32);
@@ -127,9 +139,8 @@ speculate_on_executed(struct zyzzyva *r, const struct executed *e, struct outbox
 }
 
 /*
- * A client that reaches fewer than q replicas, or whose result has left the reply cache, cannot
- * complete a speculative operation. Below a stable checkpoint f + 1 replies suffice, so the primary
- * fills the log up to the next one.
+ * The client may reach fewer than q replicas. If it lacks replies, the others get its request, so
+ * rarely that their relays die out. If it lacks LOCAL-COMMITs, the operation is made final.
  */
 void
 speculate_on_repeat(struct zyzzyva *r, const struct message *m, struct outbox *out)
@@ -140,13 +151,17 @@ speculate_on_repeat(struct zyzzyva *r, const struct message *m, struct outbox *o
 		return;
 	t->repeats = t->repeated == (uint32_t)h->seq ? t->repeats + 1 : 1;
 	t->repeated = (uint32_t)h->seq;
-	if (t->repeats < REPEATS_MIN)
-		return;
-	uint64_t checkpoint = (t->seq + r->interval - 1) / r->interval * r->interval;
-	if (replica_leads(r) && checkpoint > r->nulls_until)
-		r->nulls_until = checkpoint;
-	if (!replica_leads(r) && t->repeats <= REPEATS_RELAYED_MAX && h->size <= ENVELOPE_SIZE_MIN)
-		outbox_relay(out, outbox_send(out, replica_orderer(r)), h);
+	uint64_t to = 0;
+	if (h->type == MESSAGE_REQUEST) {
+		if (t->repeats % (2u * r->me.config.replicas_count) == 0)
+			to = member_others(&r->me);
+	} else if (t->repeats >= REPEATS_MIN) {
+		checkpoint_force(r, t->seq);
+		if (t->repeats <= REPEATS_RELAYED_MAX)
+			to = replica_orderer(r) & member_others(&r->me);
+	}
+	if (to != 0 && h->size <= ENVELOPE_SIZE_MIN)
+		outbox_relay(out, outbox_send(out, to), h);
 }
 
 /*

@@ -10,14 +10,6 @@ machine(const struct sim *sim, uint32_t node)
 }
 
 static bool
-primary_disk_make_slow(struct sim *sim)
-{
-	disks_make_fast(sim);
-	sim->nodes[0].disk->options.latency_ns = 5 * MS;
-	return true;
-}
-
-static bool
 journal_judge(struct sim *sim, const struct message_header *h, uint16_t to)
 {
 	(void)to;
@@ -29,15 +21,18 @@ journal_judge(struct sim *sim, const struct message_header *h, uint16_t to)
 static void
 first_order_waits_for_the_journal(void)
 {
+	static const struct fault slow = {
+	    .kind = FAULT_SLOW_DISK, .end_ns = MS / 10, .from = R(0), .amount = 5 * MS};
 	struct scenario s = {.mode = "zyzzyva",
+	    .planned = &slow,
+	    .planned_count = 1,
 	    .operations = 20,
 	    .horizon_ns = MS / 10,
 	    .settings = {.view_timeout_ns = 200 * MS},
 	    .rules = {
-		{.when = primary_disk_make_slow},
 		{.type = ZYZZYVA_ORDER_REQ, .like = journal_judge, .lasting = true},
 	    }};
-	outage_tell(&s, 3);
+	outage_tell(&s, 6);
 }
 
 static bool
@@ -118,7 +113,7 @@ history_adopted_without_a_transfer_is_on_disk(void)
 		    .optional = true},
 		{.when = disks_make_fast},
 	    }};
-	outage_tell(&s, 3);
+	outage_tell(&s, 6);
 }
 
 static const struct unit_story stories[] = {

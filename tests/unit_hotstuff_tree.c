@@ -229,7 +229,7 @@ a_body_has_all_its_parts(void)
 	    .digest = 9, .parent = 8, .view = 6, .height = 4, .justify_view = 4, .tc_view = 5};
 	sheet_make(&plan);
 	uint32_t size = sheet.m.body_size;
-	CU_ASSERT_EQUAL(size + sizeof(struct qc_head), block_head_size_max(Q));
+	CU_ASSERT_EQUAL(size, block_head_size_max(Q));
 	for (uint32_t i = 0; i < size; i++) {
 		sheet.m.body_size = i;
 		CU_ASSERT_FALSE(block_read(&me, &sheet.m, &sheet.p));

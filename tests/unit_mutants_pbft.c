@@ -561,6 +561,15 @@ mutant_try(const struct mutant *m, struct sim_report *report)
 	return seed;
 }
 
+/* The engine postpones a compaction whose restatement lacks executed batches. */
+static bool
+journals_are_anew_at_once(struct sim *sim)
+{
+	if (sim->nodes[0].replica->archive.retention.counters.incomplete > 0)
+		sim_fail(sim, "scenario: a restatement is incomplete");
+	return journals_are_anew(sim);
+}
+
 static void
 mutants_are_caught(void)
 {
@@ -570,6 +579,7 @@ mutants_are_caught(void)
 	split_scenario = split_lives(2);
 	new_scenario = ever_new_lives(2);
 	written_anew = told_of(&written_anew_scenario, "pbft");
+	written_anew.rules[2].when = journals_are_anew_at_once;
 	unwritten = told_of(&unwritten_scenario, "pbft");
 	printf("\n");
 	for (size_t i = 0; i < sizeof(mutants) / sizeof(mutants[0]); i++) {

@@ -7,8 +7,7 @@
 uint32_t
 block_head_size_max(uint32_t quorum)
 {
-	return (uint32_t)(sizeof(struct block_head) + sizeof(struct qc_head)) +
-	       qc_signatures_size(quorum) + tc_size(quorum);
+	return (uint32_t)sizeof(struct block_head) + qc_signatures_size(quorum) + tc_size(quorum);
 }
 
 /*
@@ -27,11 +26,13 @@ entry_is_proven(const struct member *me, const struct proposal *p)
 	       hotstuff_view_after(&me->config, p->tc.head.view) == view;
 }
 
+/* A link takes the room of the TC or of the batch, so the largest block stays as large. */
 static bool
 link_read(struct reader *reader, struct proposal *p)
 {
 	return p->head.has_link == 1 && reader_take(reader, &p->link, sizeof(p->link)) &&
-	       p->link.height == p->head.justify.height && p->link.view < p->head.justify.view;
+	       p->link.height == p->head.justify.height && p->link.view < p->head.justify.view &&
+	       (p->head.has_tc == 0 || reader->left == 0);
 }
 
 bool
@@ -76,7 +77,7 @@ layout_of(const struct protocol_config *config, const struct tree_places *places
 	while (l.heads_count < 2 * count)
 		l.heads_count *= 2;
 	l.full_size = bft_rounded((size_t)head + config->batch_size_max);
-	l.light_size = bft_rounded(head);
+	l.light_size = bft_rounded(head + sizeof(struct qc_head));
 	l.heads = bft_rounded(count * sizeof(struct block));
 	l.bodies = l.heads + bft_rounded(l.heads_count * sizeof(uint32_t));
 	l.end = l.bodies + places->full * l.full_size + places->light * l.light_size;

@@ -306,9 +306,10 @@ propose_block(struct hotstuff *r, struct outbox *out)
 {
 	uint32_t batch_size = 0;
 	bool has_tc = !entered_by_qc(r);
-	uint32_t count = may_fill(r) ? requests_measure(&r->requests, &batch_size) : 0;
 	const struct block *justified = tree_find(&r->tree, r->high.head.digest32);
 	bool has_link = justified != NULL && block_is_filler(justified);
+	bool fill = may_fill(r) && !(has_tc && has_link);
+	uint32_t count = fill ? requests_measure(&r->requests, &batch_size) : 0;
 	bool filler = count == 0 &&
 		      (heights_are_used_up(r) || height_next(r) > r->committed + UNCOMMITTED_MAX);
 	struct block_head head = {

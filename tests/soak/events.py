@@ -225,13 +225,18 @@ class Event:
         """A replica that has lost data counts as faulty until it says that it has recovered."""
         self.trial.advance(0.1)
         self.trial.catch_up()
-        output = self.cluster.running[self.host].output
         if self.cluster.mode == "minbft-simulated":  # it has lost its trusted counter for good
             self.trial.degraded = True
-        elif "without memory" in output() or "without its memory" in output():
-            need(self.traffic.wait(lambda: "has recovered" in output(), self.trial.recovery_s),
-                 f"no recovery: replica {self.victim} does not vote again")
-            self.trial.seen["recoveries"] += 1
+            return
+        need(self.traffic.wait(self.has_recovered, self.trial.recovery_s),
+             f"no recovery: replica {self.victim} does not vote again")
+        self.trial.seen["recoveries"] += 1
+
+    def has_recovered(self) -> bool:
+        output = self.cluster.running[self.host].output()
+        if "without memory" in output or "without its memory" in output:
+            return "has recovered" in output
+        return self.cluster.view("health")[self.victim] in ("up", None)  # 0.2.0 does not tell
 
     def reconfigure(self, options: list[str]) -> bool:
         """The options must either work, or be refused with the files untouched."""

@@ -48,7 +48,7 @@ plan_fill(struct hub_sequencers *q, uint32_t cluster, int protocol)
 	    .instances_count = 1,
 	    .slots_count = LIMIT_CLIENTS,
 	    .batch_count_max = q->stamp_batch,
-	    .request_size_max = LIMIT_MESSAGE_SIZE / 2,
+	    .request_size_max = LIMIT_HEADER_SIZE + LIMIT_OPERATION_SIZE + LIMIT_PROOF_SIZE,
 	    .request_proof = PROOF_MAC,
 	    .sequencer_proof = q->signs ? PROOF_MERKLE : PROOF_COVERED,
 	    .view_timeout_ns = TICK_TIMEOUT_MS * 1000000ull,

@@ -38,8 +38,11 @@ const char *bft_type_name(uint8_t type);
  * digest of a large result only, unless the client asks for the whole.
  */
 enum bft_request_flags { BFT_WHOLE = 1 << 0 };
-/* Above the flags, a request that replicas are to relay names the sequencer that its MAC is for. */
-enum { BFT_SEQUENCER_SHIFT = 8 };
+/*
+ * A request that replicas are to relay has two more fields there: the sequencer that its MAC is
+ * for, and an attempt number above 0 that grows with each retry, which tells a retry from a copy.
+ */
+enum { BFT_SEQUENCER_SHIFT = 8, BFT_ATTEMPT_SHIFT = 16 };
 
 /*
  * header.view of a message from a replica to a client is

@@ -312,6 +312,7 @@ sequencer_address(
 		return;
 	ask->to |= quorum_everybody(quorum_weak(config->faults));
 	ask->flags |= sequencer << BFT_SEQUENCER_SHIFT;
+	ask->flags |= (c->ops.retransmissions + 1) << BFT_ATTEMPT_SHIFT;
 }
 
 /*

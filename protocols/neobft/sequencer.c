@@ -17,7 +17,6 @@ enum {
 	SENT_AGAIN_MAX = 32,	 /* for one FETCH */
 	TICKS_PER_TIMEOUT = 128, /* of the view: the first TICK comes so soon after a request */
 	TICK_DOUBLINGS_MAX = 4,	 /* then they become rarer */
-	COPIES_PER_TIMEOUT = 64, /* a retry within this part of a timeout is a relayed copy */
 	REPLICAS_MAX = 64,
 };
 
@@ -31,7 +30,7 @@ struct kept {
 /* A client slot's last retry that was numbered. */
 struct retry {
 	uint64_t timestamp;
-	uint64_t at_ns;
+	uint64_t attempt;
 };
 
 struct sequencer {
@@ -333,15 +332,17 @@ time_read(struct sequencer *s, const struct event *event, struct outbox *out)
 	return true;
 }
 
-/* A retry may arrive both directly and through replicas. */
+/* A relayed request arrives several times, and is numbered once. */
 static bool
-retry_admit(struct sequencer *s, const struct message_header *h, uint64_t now_ns)
+retry_admit(struct sequencer *s, const struct message_header *h)
 {
 	struct retry *last = &s->retries[h->sender];
-	if (last->timestamp == h->seq &&
-	    now_ns - last->at_ns < s->config.view_timeout_ns / COPIES_PER_TIMEOUT)
+	const struct retry retry = {.timestamp = h->seq, .attempt = h->view >> BFT_ATTEMPT_SHIFT};
+	bool newer = retry.timestamp != last->timestamp ? retry.timestamp > last->timestamp
+							: retry.attempt > last->attempt;
+	if (retry.attempt != 0 && !newer)
 		return false;
-	*last = (struct retry){.timestamp = h->seq, .at_ns = now_ns};
+	*last = retry;
 	return true;
 }
 
@@ -359,7 +360,7 @@ on_message(struct sequencer *s, const struct event *event, struct outbox *out)
 	} else {
 		if ((h->view & REQUEST_TIMED) != 0 && !time_read(s, event, out))
 			return;
-		if ((h->view & BFT_WHOLE) != 0 && !retry_admit(s, h, event->now_ns))
+		if ((h->view & BFT_WHOLE) != 0 && !retry_admit(s, h))
 			return;
 		order(s, event->message, out);
 		s->ticks = 0;

@@ -99,7 +99,7 @@ void
 neobft_source_relay(const struct neobft *r, const struct message_header *h, struct outbox *out)
 {
 	uint32_t index = neobft_sequencer_of(&r->me.config, r->me.view);
-	if (h->view >> BFT_SEQUENCER_SHIFT != index)
+	if (h->view >> BFT_ATTEMPT_SHIFT == 0 || (uint8_t)(h->view >> BFT_SEQUENCER_SHIFT) != index)
 		return;
 	struct send *send = outbox_send(out, replica_bit(r->me.config.replicas_count + index));
 	outbox_relay(out, send, h);

@@ -89,7 +89,7 @@ local PROTOCOL_TYPES = {
 	[8] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "PREPARE", [22] = "PREPARE_OK", [23] = "COMMIT", [24] = "START_VIEW_CHANGE", [25] = "DO_VIEW_CHANGE", [26] = "START_VIEW", [27] = "FETCH", [28] = "RECOVERY", [29] = "RECOVERY_RESPONSE", [30] = "SYNC", [31] = "PROBE" },
 	[9] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "PREPARE", [22] = "PREPARE_OK", [23] = "COMMIT", [24] = "START_VIEW_CHANGE", [25] = "DO_VIEW_CHANGE", [26] = "START_VIEW", [27] = "FETCH", [28] = "RECOVERY", [29] = "RECOVERY_RESPONSE", [30] = "SYNC", [31] = "PROBE" },
 	[10] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "STATUS", [22] = "WISH", [23] = "VIEW_CHANGE", [24] = "VIEW_START", [25] = "VIEW_CONFIRM", [26] = "VIEW_BEGUN", [27] = "SYNC", [28] = "STABLE", [29] = "FETCH", [30] = "PROBE", [31] = "PING" },
-	[11] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "PREPARE", [22] = "COMMIT", [23] = "VIEW_CHANGE", [24] = "NEW_VIEW", [25] = "RESUME", [26] = "REQ_VIEW_CHANGE", [27] = "CHECKPOINT", [28] = "STABLE", [29] = "STATUS", [30] = "LOG", [31] = "FETCH", [32] = "BODY" },
+	[11] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "PREPARE", [22] = "COMMIT", [23] = "VIEW_CHANGE", [24] = "NEW_VIEW", [25] = "RESUME", [26] = "REQ_VIEW_CHANGE", [27] = "CHECKPOINT", [28] = "STABLE", [29] = "STATUS", [30] = "LOG", [31] = "FETCH", [32] = "BODY", [33] = "SYNCED", [34] = "HEARTBEAT" },
 }
 
 local oskr = Proto("oskr", "oskr replication")

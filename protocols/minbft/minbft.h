@@ -41,6 +41,8 @@ enum minbft_type {
 	MINBFT_LOG,			/* body: struct said[] */
 	MINBFT_FETCH,			/* digest: of the wanted PREPARE's body, at slot seq */
 	MINBFT_BODY,			/* likewise, with it */
+	MINBFT_SYNCED,			/* to oneself: the own messages up to seq are on disk */
+	MINBFT_HEARTBEAT,		/* bft/heartbeat.h; here only to compare disks */
 	MINBFT_TYPES_END,
 };
 

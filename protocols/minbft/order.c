@@ -164,13 +164,19 @@ minbft_order_accept(struct minbft *r, struct outbox *out)
 
 /* ---- what is decided ----------------------------------------------------------------- */
 
+static const struct track *
+vote_of(const struct minbft *r, uint32_t who)
+{
+	return r->me.config.durable && who == r->me.config.self ? &r->synced : &r->streams[who].at;
+}
+
 /* So many tracks are in this view, and at seq or beyond. */
 static uint32_t
 tracks_beyond(const struct minbft *r, uint64_t view, uint64_t seq)
 {
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		const struct track *t = &r->streams[i].at;
+		const struct track *t = vote_of(r, i);
 		count += t->view == view && t->slot >= seq;
 	}
 	return count;
@@ -183,7 +189,7 @@ minbft_order_count(struct minbft *r)
 	uint64_t decided = r->committed;
 	uint64_t view = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		const struct track *t = &r->streams[i].at;
+		const struct track *t = vote_of(r, i);
 		if (t->slot <= decided || tracks_beyond(r, t->view, t->slot) < r->me.quorum)
 			continue;
 		decided = t->slot;

@@ -11,7 +11,8 @@
  *
  * What it says by its counter it hears itself first, with the proof, and reads as it reads the
  * others. So that is in the journal behind all that it rests on; the others get it when it is on
- * disk. An operation waits for two writes: the PREPARE's, and the COMMIT's.
+ * disk. An operation waits for two writes: the PREPARE's, and the COMMIT's. Its own vote counts
+ * here, too, only once it is on disk, so no power cut takes back an executed slot.
  *
  * Safety. Nobody has heard of a number that is not on disk, and the counter goes on behind the
  * last one there: so none is missing for ever, and none is given twice. What a replica stands by
@@ -121,6 +122,30 @@ entry_tell(struct minbft *r, const struct entry *e, struct outbox *out)
 	return true;
 }
 
+void
+minbft_remember_sync(const struct minbft *r, struct outbox *out)
+{
+	const struct track *own = &r->streams[r->me.config.self].at;
+	const struct letter letter = {
+	    .type = MINBFT_SYNCED, .proof = PROOF_NONE, .seq = own->counter};
+	if (!r->me.config.durable || r->synced.counter >= own->counter)
+		return;
+	struct send *send = outbox_send(out, replica_bit(r->me.config.self));
+	outbox_write(out, send, &r->me.stamp, &letter);
+	memcpy(send->header->digest, own, sizeof(*own));
+	send->flags |= SEND_SYNCED;
+}
+
+void
+minbft_remember_on_synced(struct minbft *r, const struct message_header *h)
+{
+	if (h->seq <= r->synced.counter)
+		return;
+	memcpy(&r->synced, h->digest, sizeof(r->synced));
+	r->counts = true;
+	r->news = true;
+}
+
 bool
 minbft_remember_read(struct minbft *r, struct outbox *out)
 {
@@ -129,6 +154,8 @@ minbft_remember_read(struct minbft *r, struct outbox *out)
 	bool large = false;
 	if (r->fresh_count > 0)
 		log_keep(r, r->fresh, r->fresh_count, out);
+	if (r->told < own->at.counter)
+		minbft_remember_sync(r, out);
 	r->fresh_count = 0;
 	if (r->told < own->base.counter || r->silent)
 		r->told = r->silent ? own->at.counter : own->base.counter;
@@ -247,6 +274,7 @@ minbft_remember_message(struct minbft *r, const struct message *m, struct outbox
 	}
 	minbft_stream_read(r);
 	r->said = r->streams[r->me.config.self].at;
+	r->synced = r->said;
 	if (r->counts)
 		minbft_order_count(r);
 	minbft_order_deliver(r, out);

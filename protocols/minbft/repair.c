@@ -113,6 +113,24 @@ tick_next_ns(struct minbft *r, bool moved)
 	       (r->tick_ns << (doublings < TICKS_DOUBLINGS ? doublings : TICKS_DOUBLINGS));
 }
 
+/* A view change takes f + 1 expired timers, and the client may reach fewer replicas than that. */
+static void
+request_spread(struct minbft *r, struct outbox *out)
+{
+	const struct pool *pool = &r->requests.pool;
+	bool alone = minbft_active(r) ? r->asked > r->said.change : r->full_ns == 0;
+	/* A step has room for one large message, which minbft_stream_repeat() may need. */
+	bool room = r->streams[r->me.config.self].at.counter >= r->said.counter;
+	if (alone && room && pool->first != 0 &&
+	    r->me.now_ns - r->spread_ns >= TICKS_IDLE * r->tick_ns) {
+		r->spread_ns = r->me.now_ns;
+		outbox_relay(out, outbox_send(out, member_others(&r->me)),
+		    pool_request(pool, pool->first - 1));
+	} else {
+		requests_remind(&r->requests, minbft_orderer(r), out);
+	}
+}
+
 void
 minbft_repair_tick(struct minbft *r, struct outbox *out)
 {
@@ -128,16 +146,23 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 	r->tick_mark = mark;
 	r->tick_at_ns = tick_next_ns(r, moved);
 	r->tick++;
+	heartbeat_tick(&r->heartbeat,
+	    &(struct heartbeat_status){.recovering = r->silent, .progressed = moved}, out);
 	requests_look_again(&r->requests);
-	requests_remind(&r->requests, minbft_orderer(r), out);
 	minbft_view_tick(r, out);
+	request_spread(r, out);
+	r->awake_ns += r->tick_at_ns - r->me.now_ns;
 	if (!moved) {
-		struct reach reach = minbft_reach(r);
 		minbft_stream_repeat(r, out);
+		minbft_remember_sync(r, out);
 		minbft_checkpoint_repeat(r, out);
-		if (checkpoints_behind(&r->checkpoints, &reach))
-			checkpoints_catch_up(&r->checkpoints, &reach, out);
 	}
+	/* Under load messages keep coming, although the others have dropped the batches it needs.
+	 */
+	struct reach reach = minbft_reach(r);
+	bool outrun = r->stable.seq > r->executed + r->slots_count;
+	if ((!moved || outrun) && checkpoints_behind(&r->checkpoints, &reach))
+		checkpoints_catch_up(&r->checkpoints, &reach, out);
 	bodies_fetch(r, true, out);
 	r->status |= (waits && !moved) || streams_wait(r) ||
 		     r->me.now_ns - r->status_ns >= TICKS_IDLE * r->tick_ns;
@@ -187,9 +212,9 @@ peer_observe(struct minbft *r, const struct message *m, const struct status_body
 		      b->wall_us + BATCH_TIME_AHEAD_US + delay_us >= r->me.wall_us;
 	r->news |= agrees != p->clock_agrees;
 	p->clock_agrees = agrees;
-	p->heard_ns = r->me.now_ns;
+	p->heard_ns = r->awake_ns;
 	if ((b->hears & replica_bit(self)) != 0 && m->header->view <= r->said.change)
-		p->linked_ns = r->me.now_ns;
+		p->linked_ns = r->awake_ns;
 	uint64_t read;
 	memcpy(&read, m->body + sizeof(*b) + self * sizeof(read), sizeof(read));
 	p->acknowledged = read > p->acknowledged ? read : p->acknowledged;

@@ -96,6 +96,7 @@ init(void *self, const struct protocol_config *config)
 	for (uint32_t i = 1; i < MINBFT_STARTS; i++)
 		r->starts[i].from = UINT64_MAX;
 	requests_init(&r->requests, &r->me, (uint8_t *)r + l.requests);
+	heartbeat_init(&r->heartbeat, &r->me, MINBFT_HEARTBEAT);
 	checkpoints_init(&r->checkpoints, &r->me);
 }
 
@@ -128,6 +129,10 @@ screen(const void *self, const struct message *m, struct claims *claims)
 		return minbft_repair_screen_fetch(r, m, claims);
 	case MINBFT_BODY:
 		return minbft_repair_screen_body(r, m, claims);
+	case MINBFT_SYNCED:
+		return m->own ? VERDICT_STEP : VERDICT_DROP;
+	case MINBFT_HEARTBEAT:
+		return heartbeat_screen(&r->heartbeat, m, claims);
 	case BFT_COMPLAINT:
 		return requests_screen_complaint(&r->requests, m, claims);
 	default:
@@ -170,6 +175,12 @@ on_message(struct minbft *r, const struct event *event, struct outbox *out)
 		break;
 	case MINBFT_BODY:
 		minbft_repair_on_body(r, event, out);
+		break;
+	case MINBFT_SYNCED:
+		minbft_remember_on_synced(r, m->header);
+		break;
+	case MINBFT_HEARTBEAT:
+		heartbeat_on_message(&r->heartbeat, m, r->silent, out);
 		break;
 	case BFT_COMPLAINT:
 		requests_on_complaint(&r->requests, m, out);
@@ -362,7 +373,7 @@ minbft_type_name(uint8_t type)
 {
 	static const char *const names[MINBFT_TYPES_END - BFT_TYPES_END] = {"PREPARE", "COMMIT",
 	    "VIEW-CHANGE", "NEW-VIEW", "RESUME", "REQ-VIEW-CHANGE", "CHECKPOINT", "STABLE",
-	    "STATUS", "LOG", "FETCH", "BODY"};
+	    "STATUS", "LOG", "FETCH", "BODY", "SYNCED", "HEARTBEAT"};
 	return type >= BFT_TYPES_END && type < MINBFT_TYPES_END ? names[type - BFT_TYPES_END]
 								: bft_type_name(type);
 }

@@ -22,6 +22,7 @@
 #define OSKR_PROTOCOLS_MINBFT_REPLICA_H
 
 #include "protocols/bft/checkpoints.h"
+#include "protocols/bft/heartbeat.h"
 #include "protocols/bft/replies.h"
 #include "protocols/minbft/minbft.h"
 #include "protocols/minbft/mutant.h"
@@ -163,7 +164,7 @@ struct status_body {
 struct peer {
 	uint64_t asked; /* the view that it asks for by REQ-VIEW-CHANGE, ... */
 	uint64_t asked_ns;
-	uint64_t heard_ns;  /* when its last STATUS came */
+	uint64_t heard_ns;  /* awake_ns when its last STATUS came */
 	uint64_t linked_ns; /* when it last heard this replica, voted, and had not left our view */
 	uint64_t acknowledged; /* it has read this replica's messages up to here */
 	bool clock_agrees;     /* with this host's, by its last STATUS */
@@ -214,18 +215,22 @@ struct minbft {
 	uint64_t progress_ns;
 	uint64_t full_ns; /* when f + 1 had left for said.change; 0: not yet */
 	bool futile;	  /* the view lacks its primary or a quorum, so more time does not help */
+	bool untimely;	  /* the last batch received was refused for its time */
 	uint32_t backoff;
 	uint32_t view_batches;
 	uint64_t tick_ns;
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t status_ns; /* when the last STATUS was sent */
+	uint64_t awake_ns;  /* the sum of all tick intervals: a clock without pauses and jumps */
+	uint64_t spread_ns; /* when a request was last relayed to all */
 	uint64_t tick_mark;
 	uint32_t tick_quiet;
 
 	/* With a journal: remember.c. */
-	bool remembering; /* what is stepped happened before the restart */
-	uint64_t told;	  /* what it has said up to here has been sent to the others */
+	bool remembering;    /* what is stepped happened before the restart */
+	uint64_t told;	     /* what it has said up to here has been sent to the others */
+	struct track synced; /* the own track as far as it is on disk */
 	uint32_t fresh_count;
 	struct said fresh[MINBFT_LOG_MAX]; /* read, and not in the journal yet */
 
@@ -244,6 +249,7 @@ struct minbft {
 	struct minbft_figures figures;
 	struct requests requests;
 	struct checkpoints checkpoints;
+	struct heartbeat heartbeat;
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct stream streams[BFT_REPLICAS_MAX];
 	struct slot *slots;
@@ -280,7 +286,7 @@ minbft_orderer(const struct minbft *r)
 static inline bool
 minbft_is_recent(const struct minbft *r, uint64_t status_ns)
 {
-	return r->me.now_ns - status_ns <= 2 * r->me.config.view_timeout_ns;
+	return r->awake_ns - status_ns <= 2 * r->me.config.view_timeout_ns;
 }
 
 /* To whom it says something by its counter first: see remember.c. */
@@ -452,6 +458,9 @@ void minbft_remember_vote(const struct minbft *r, uint64_t seq, struct outbox *o
 void minbft_remember_stable(const struct minbft *r, const struct proven *p, struct outbox *out);
 /* What was read is kept, and what of that is its own said to the others. True: there is more. */
 bool minbft_remember_read(struct minbft *r, struct outbox *out);
+/* Has a SYNCED sent back when all own messages that were read are on disk, unless they are. */
+void minbft_remember_sync(const struct minbft *r, struct outbox *out);
+void minbft_remember_on_synced(struct minbft *r, const struct message_header *h);
 void minbft_remember_message(struct minbft *r, const struct message *m, struct outbox *out);
 /* The first event of a life, and of the next one. */
 void minbft_remember_begin(struct minbft *r, struct outbox *out);

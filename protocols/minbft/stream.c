@@ -280,6 +280,10 @@ minbft_stream_read(struct minbft *r)
 {
 	uint32_t n = r->me.config.replicas_count;
 	for (uint32_t i = 0; i < n; i++) {
+		/* The fetched checkpoint covers most of it, and until then it would fill the
+		 * journal. */
+		if (r->checkpoints.moving && i != r->me.config.self && !r->remembering)
+			continue;
 		while (stream_advance(r, i))
 			;
 	}

@@ -29,7 +29,8 @@ is_futile(const struct minbft *r)
 {
 	uint64_t linked = replica_bit(r->me.config.self);
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (minbft_is_recent(r, r->peers[i].linked_ns))
+		const struct peer *p = &r->peers[i];
+		if (minbft_is_recent(r, p->linked_ns) && (p->clock_agrees || !r->untimely))
 			linked |= replica_bit(i);
 	}
 	return quorum_count(linked) < r->me.quorum ||
@@ -158,6 +159,10 @@ static bool
 view_leave(struct minbft *r, struct outbox *out)
 {
 	uint64_t wanted = view_wanted(r);
+	/* Every batch waits for the primary's disk. The others follow when their timers expire. */
+	if (wanted <= r->said.change && minbft_leads(r) && r->view_batches > 0 &&
+	    heartbeat_disk_is_slow(&r->heartbeat))
+		wanted = r->said.change + 1;
 	if (wanted <= r->said.change || !minbft_stream_is_open(r))
 		return false;
 	outbox_note(

@@ -146,6 +146,14 @@ member_understates_its_log(void)
 	});
 }
 
+static const char *
+no_old_time(struct sim *sim)
+{
+	return sim->oracle.ledger[0].time_us < SIM_EPOCH_US - BATCH_TIME_AHEAD_US
+		   ? "the old batch was executed"
+		   : view_moved(sim);
+}
+
 static void
 primary_clock_is_behind(void)
 {
@@ -160,7 +168,7 @@ primary_clock_is_behind(void)
 	    .planned = &clock,
 	    .planned_count = 1,
 	    .rules = {{.from = R(2), .act = SCENARIO_DELAY, .amount = MS}},
-	    .expect = view_moved,
+	    .expect = no_old_time,
 	});
 }
 
@@ -193,6 +201,37 @@ liar_buries_its_new_view(void)
 		    {.after = 1, .when = new_views_flood},
 		    {.to = R(0), .at_ns = 50 * MS, .until = 1, .act = SCENARIO_DROP},
 		},
+	});
+}
+
+static bool
+backup_has_voted(struct sim *sim)
+{
+	return replica_of(sim, 1)->streams[1].at.slot > replica_of(sim, 0)->committed;
+}
+
+static void
+own_vote_is_unwritten(void)
+{
+	tell((struct scenario){
+	    .story = "a backup loses its unwritten COMMIT, and the primary dies",
+	    .disk = true,
+	    .lost = R(0),
+	    .rules =
+		{
+		    {.from = R(0), .to = R(2), .act = SCENARIO_DROP},
+		    {.at_ns = 45 * MS,
+			.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_SLOW_DISK,
+			    .from = R(1),
+			    .amount = MS,
+			    .end_ns = 100 * MS}},
+		    {.at_ns = 50 * MS, .when = backup_has_voted, CRASH(R(0))},
+		    {.after = 3,
+			.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_POWER, .from = R(1), .end_ns = MS}},
+		},
+	    .timed = true,
 	});
 }
 
@@ -289,6 +328,7 @@ static const struct unit_story stories[] = {
     STORY(member_understates_its_log),
     STORY(primary_clock_is_behind),
     STORY(liar_buries_its_new_view),
+    STORY(own_vote_is_unwritten),
     STORY(primary_lists_stale_tracks),
     STORY(backup_is_unheard),
     STORY(batches_are_lost_for_long),

@@ -199,7 +199,8 @@ def blocks_of(path: str) -> list[tuple[int, str, int]]:
 
 
 def rotten(folder: str, journal: str) -> None:
-    """Damages all blocks but the last ones, which might have been torn."""
+    """Damages all blocks but the last ones, which might have been torn, beyond repair."""
+    os.remove(os.path.join(folder, f"parity-{journal}"))
     blocks = [block for name in sorted(os.listdir(folder)) if name.startswith(journal)
               for block in blocks_of(os.path.join(folder, name))]
     for _, path, at in sorted(blocks)[:-3]:
@@ -245,7 +246,7 @@ def damaged_too_much(folder: str) -> None:
         need(sorted(os.listdir(os.path.join(data, "replica-1"))) == before, "files are made")
     with Store(folder, "-m", "vr", "--data", data, *SMALL) as store:
         fill(store, 1)
-    moved = [os.path.join(data, f"replica-{i}", f"journal-000{i}") for i in (1, 2)]
+    moved = [os.path.join(data, f"replica-{i}", "snapshot-0000") for i in (1, 2)]
     for path in moved:
         os.rename(path, path + ".gone")
     refused(1, 2)

@@ -5,3 +5,20 @@ test('journal_repair',
     include_directories: root_inc, link_with: lib_engine, c_args: unit_args,
     override_options: suite_options, dependencies: [cunit_dep, math_dep]),
   suite: 'unit', timeout: 300)
+
+if once
+  crash_points = []
+  foreach call : ['write', 'pwrite64', 'posix_fallocate64', 'fsync', 'rename', 'renameat',
+      'unlinkat', 'mkdir']
+    crash_points += '-Wl,--wrap=' + call
+  endforeach
+  test('directory',
+    executable('unit_directory', 'unit_directory.c', directory_sources, disk_sources,
+      files('../../../lcore/data.c', '../../../lcore/data_interval.c'),
+      include_directories: root_inc, link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
+      c_args: unit_args, link_args: crash_points, override_options: suite_options,
+      dependencies: [cunit_dep, math_dep, dependency('threads')] + crypto_deps),
+    suite: 'unit', timeout: 300)
+  test('e2e_directory', find_program('python3'), suite: 'e2e', timeout: 900, is_parallel: false,
+    env: untouched, args: ['-B', files('../../soak/directory.py'), meson.project_build_root()])
+endif

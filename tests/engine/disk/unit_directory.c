@@ -1,0 +1,382 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Creating and upgrading a data directory, with a crash before each system call that changes it.
+ * The linker routes those calls through this file. A killed process loses no cached write, so the
+ * calls' order is also held to what a power cut demands: a file is synced before it is renamed, and
+ * everything is synced before the manifest appears and before the first record is durable.
+ */
+#include <fcntl.h>
+#include <ftw.h>
+#include <libgen.h>
+#include <sched.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lcore/data.h"
+#include "lcore/disk.h"
+#include "protocols/registry.h"
+#include "tests/toy_digest.h"
+#include "tests/unit.h"
+
+enum { CRASHED = 42, UNSYNCED_MAX = 64, NAME_SIZE = 128, RECORDS = 3 };
+
+static char top[NAME_SIZE / 2];
+static char folder[NAME_SIZE];
+static char error[DATA_ERROR_SIZE];
+static _Thread_local uint64_t calls; /* so the disk's threads never crash */
+static _Thread_local uint64_t crash_at;
+static ino_t unsynced[UNSYNCED_MAX];
+static uint32_t unsynced_count;
+
+static void
+crash_point(void)
+{
+	if (++calls == crash_at)
+		_exit(CRASHED);
+}
+
+static ino_t
+inode_of(int at, const char *name)
+{
+	struct stat status;
+	check(fstatat(at, name, &status, AT_EMPTY_PATH) == 0);
+	return status.st_ino;
+}
+
+static ino_t
+parent_of(int at, const char *name)
+{
+	char copy[DATA_PATH_SIZE];
+	(void)snprintf(copy, sizeof(copy), "%s", name);
+	return inode_of(at, dirname(copy));
+}
+
+/* True: it was among them. */
+static bool
+unsynced_remove(ino_t inode)
+{
+	for (uint32_t i = 0; i < unsynced_count; i++) {
+		if (unsynced[i] == inode) {
+			unsynced[i] = unsynced[--unsynced_count];
+			return true;
+		}
+	}
+	return false;
+}
+
+static void
+unsynced_add(ino_t inode)
+{
+	(void)unsynced_remove(inode);
+	check(unsynced_count < UNSYNCED_MAX);
+	unsynced[unsynced_count++] = inode;
+}
+
+#define WRAPS(name) __asm__("__wrap_" #name) __attribute__((used))
+ssize_t on_write(int file, const void *bytes, size_t size) WRAPS(write);
+ssize_t on_pwrite(int file, const void *bytes, size_t size, off_t at) WRAPS(pwrite64);
+int on_fallocate(int file, off_t at, off_t size) WRAPS(posix_fallocate64);
+int on_fsync(int file) WRAPS(fsync);
+int on_renameat(int from_at, const char *from, int to_at, const char *to) WRAPS(renameat);
+int on_rename(const char *from, const char *to) WRAPS(rename);
+int on_unlinkat(int at, const char *name, int flags) WRAPS(unlinkat);
+int on_mkdir(const char *name, mode_t mode) WRAPS(mkdir);
+
+ssize_t
+on_write(int file, const void *bytes, size_t size)
+{
+	crash_point();
+	unsynced_add(inode_of(file, ""));
+	return syscall(SYS_write, file, bytes, size);
+}
+
+ssize_t
+on_pwrite(int file, const void *bytes, size_t size, off_t at)
+{
+	crash_point();
+	check((fcntl(file, F_GETFL) & O_DSYNC) != 0);
+	return syscall(SYS_pwrite64, file, bytes, size, at);
+}
+
+int
+on_fallocate(int file, off_t at, off_t size)
+{
+	crash_point();
+	unsynced_add(inode_of(file, ""));
+	check(fallocate(file, 0, at, size) == 0);
+	return 0;
+}
+
+int
+on_fsync(int file)
+{
+	crash_point();
+	(void)unsynced_remove(inode_of(file, ""));
+	return 0;
+}
+
+int
+on_renameat(int from_at, const char *from, int to_at, const char *to)
+{
+	crash_point();
+	check(!unsynced_remove(inode_of(from_at, from)));
+	if (strcmp(to, "cluster") == 0)
+		check(unsynced_count == 0);
+	unsynced_add(parent_of(to_at, to));
+	return renameat2(from_at, from, to_at, to, 0);
+}
+
+int
+on_rename(const char *from, const char *to)
+{
+	return on_renameat(AT_FDCWD, from, AT_FDCWD, to);
+}
+
+int
+on_unlinkat(int at, const char *name, int flags)
+{
+	crash_point();
+	unsynced_add(parent_of(at, name));
+	return (int)syscall(SYS_unlinkat, at, name, flags);
+}
+
+int
+on_mkdir(const char *name, mode_t mode)
+{
+	crash_point();
+	int result = mkdirat(AT_FDCWD, name, mode);
+	if (result == 0)
+		unsynced_add(parent_of(AT_FDCWD, name));
+	return result;
+}
+
+/* ---- A replica's life --------------------------------------------------- */
+
+struct life {
+	uint32_t size;	/* scales its files */
+	uint64_t found; /* records that must be there */
+	uint64_t appends;
+	uint64_t crash_at; /* 0: never */
+};
+
+static void
+must(bool done, const char *why)
+{
+	if (done)
+		return;
+	(void)fprintf(stderr, "%s\n", why);
+	_exit(EXIT_FAILURE);
+}
+
+/* However fast the disk is, the caller makes no call that could hang. */
+static void
+records_append(struct journal *j, const struct disk *disk, uint64_t count)
+{
+	uint64_t before = calls;
+	uint64_t goal = journal_last(j) + count;
+	while (journal_durable(j) < goal) {
+		if (journal_last(j) == journal_durable(j))
+			(void)journal_append(j, JOURNAL_KEPT, NULL, 0);
+		journal_push(j);
+		disk->wake(disk->self);
+		sched_yield();
+	}
+	check(calls == before);
+}
+
+static void
+life_run(const struct life *life)
+{
+	static const struct options_mode mode = {.name = "unreplicated"};
+	const struct options options = {.mode = &mode, .app_memory_mib = life->size};
+	const struct plan plan = {
+	    .protocol = {.replicas_count = 1, .instances_count = 1, .checkpoint_interval = 2},
+	    .executor = {.app = app_find("null"), .sessions = {.slots_count = 1}},
+	    .archive = {.journal_size = life->size << 19, .block_size = 100, .blocks_count = 2},
+	};
+	const struct state_options sizes = {.size = 100ull * life->size * STATE_PAGE_SIZE,
+	    .undo_count = 8,
+	    .marks_max = 2,
+	    .digester = {.burst = toy_digest_burst}};
+	struct data d;
+	struct key_pair pair;
+	struct state state;
+	struct archive_config config;
+	struct archive archive;
+	check(state_open(&state, &sizes) == 0);
+	must(data_open(&d, folder, error) && data_fits(&d, &options, &plan, error) &&
+		 data_keys(&d, &pair, 1, error) && data_disk(&d, &plan, 0, &config, error) != NULL,
+	    error);
+	must(archive_open(&archive, &config, &state, &(struct shard_io){0}), d.why);
+	must(data_ready(&d, &options, &plan, error) && data_prepare(&d, 0, &archive, error), error);
+	check(unsynced_count == 0);
+	check(journal_last(archive.journal) == life->found);
+	records_append(archive.journal, config.disk, life->appends);
+}
+
+/* True: it reached its crash point. */
+static bool
+live(struct life life)
+{
+	int status = 0;
+	pid_t child = fork();
+	if (child == 0) {
+		calls = unsynced_count = 0;
+		crash_at = life.crash_at;
+		life_run(&life);
+		_exit(EXIT_SUCCESS);
+	}
+	CU_ASSERT_FATAL(waitpid(child, &status, 0) == child && WIFEXITED(status));
+	CU_ASSERT_FATAL(WEXITSTATUS(status) == EXIT_SUCCESS || WEXITSTATUS(status) == CRASHED);
+	return WEXITSTATUS(status) == CRASHED;
+}
+
+static int
+entry_remove(const char *path, const struct stat *status, int kind, struct FTW *walk)
+{
+	(void)status, (void)kind, (void)walk;
+	return remove(path);
+}
+
+static void
+tree_remove(const char *path)
+{
+	(void)nftw(path, entry_remove, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+static const char *
+path_of(const char *name)
+{
+	static char path[2 * NAME_SIZE];
+	(void)snprintf(path, sizeof(path), "%s/%s", folder, name);
+	return path;
+}
+
+static uint32_t
+format_found(void)
+{
+	struct manifest m;
+	CU_ASSERT_EQUAL(manifest_read(&m, folder, error), MANIFEST_READ);
+	return m.format;
+}
+
+/* ---- Stories ------------------------------------------------------------ */
+
+/* Until the manifest is there, the next start may have other sizes, and may crash as well. */
+static void
+a_first_start_can_crash_anywhere(void)
+{
+	uint64_t at = 1;
+	for (; live((struct life){.size = 2, .crash_at = at}); at++) {
+		uint32_t size = format_found() == 0 ? 1 : 2;
+		(void)live((struct life){.size = size, .crash_at = 1 + at % 37});
+		(void)live((struct life){.size = size, .appends = 1});
+		tree_remove(folder);
+	}
+	CU_ASSERT_TRUE(at > 100);
+	tree_remove(folder);
+}
+
+/* As release 0.2.0 left it after a power cut, with an empty key. */
+static void
+format_1_make(void)
+{
+	struct manifest m;
+	(void)live((struct life){.size = 1, .appends = RECORDS});
+	CU_ASSERT_EQUAL_FATAL(manifest_read(&m, folder, error), MANIFEST_READ);
+	m = (struct manifest){.format = 1, .id = m.id};
+	manifest_add(&m, "mode", "unreplicated", 0);
+	CU_ASSERT_TRUE(manifest_write(&m, folder, error));
+	CU_ASSERT_EQUAL(remove(path_of("replica-0/parity-journal")), 0);
+	CU_ASSERT_EQUAL(remove(path_of("replica-0/parity-snapshot")), 0);
+	CU_ASSERT_EQUAL(truncate(path_of("node-0.pem"), 0), 0);
+}
+
+static void
+an_upgrade_can_crash_anywhere(void)
+{
+	uint64_t at = 1;
+	for (bool crashed = true; crashed; at++) {
+		format_1_make();
+		crashed = live((struct life){.size = 1, .found = RECORDS, .crash_at = at});
+		/* The old release may still run on format 1, and would leave parity stale. */
+		if (format_found() == 1)
+			CU_ASSERT_NOT_EQUAL(access(path_of("replica-0/parity-journal"), F_OK), 0);
+		(void)live((struct life){.size = 1, .found = RECORDS, .appends = 1});
+		CU_ASSERT_EQUAL(format_found(), MANIFEST_FORMAT);
+		tree_remove(folder);
+	}
+	CU_ASSERT_TRUE(at > 30);
+}
+
+static void
+only_threads_write_records(void)
+{
+	(void)live((struct life){.size = 8, .appends = 300});
+	tree_remove(folder);
+}
+
+static void
+a_manifest_is_whole_and_of_this_release(void)
+{
+	char text[NAME_SIZE];
+	struct manifest m;
+	for (uint32_t changed = 0; changed <= 3; changed++) {
+		manifest_init(&m, 0xabc);
+		if (changed < m.count)
+			m.terms[changed].value[0]++;
+		m.format += changed == 2;
+		CU_ASSERT_TRUE(manifest_write(&m, top, error));
+		CU_ASSERT_EQUAL(
+		    manifest_read(&m, top, error), changed < 3 ? MANIFEST_UNUSABLE : MANIFEST_READ);
+	}
+	(void)snprintf(text, sizeof(text), "%s/cluster", top);
+	int file = open(text, O_RDWR | O_DSYNC);
+	CU_ASSERT_FATAL(file >= 0);
+	ssize_t size = pread(file, text, sizeof(text), 0);
+	for (ssize_t bit = 0; bit < 8 * size; bit++) {
+		char flipped = (char)(text[bit / 8] ^ 1 << bit % 8);
+		CU_ASSERT_EQUAL(pwrite(file, &flipped, 1, bit / 8), 1);
+		CU_ASSERT_NOT_EQUAL(manifest_read(&m, top, error), MANIFEST_READ);
+		CU_ASSERT_EQUAL(pwrite(file, &text[bit / 8], 1, bit / 8), 1);
+	}
+	while (--size > 0) {
+		CU_ASSERT_EQUAL(ftruncate(file, size), 0);
+		CU_ASSERT_EQUAL(manifest_read(&m, top, error), MANIFEST_DAMAGED);
+	}
+	close(file);
+}
+
+/* Journals and clients name a protocol by its index: new ones go at the end. */
+static void
+protocols_keep_their_numbers(void)
+{
+	static const char *const names[] = {"unreplicated", "unreplicated-signed", "pbft",
+	    "hotstuff", "hotstuff2", "zyzzyva", "vr", "nopaxos", "specpaxos", "fastpaxos", "neobft",
+	    "minbft-simulated"};
+	for (uint32_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		CU_ASSERT_STRING_EQUAL(registry_at(i)->name, names[i]);
+}
+
+static const struct unit_story stories[] = {
+    {"a first start can crash anywhere", a_first_start_can_crash_anywhere},
+    {"an upgrade can crash anywhere", an_upgrade_can_crash_anywhere},
+    {"only threads write records", only_threads_write_records},
+    {"a manifest is whole and of this release", a_manifest_is_whole_and_of_this_release},
+    {"protocols keep their numbers", protocols_keep_their_numbers},
+};
+
+int
+main(void)
+{
+	(void)snprintf(top, sizeof(top), "%s/oskr-directory-XXXXXX",
+	    access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
+	check(mkdtemp(top) != NULL);
+	(void)snprintf(folder, sizeof(folder), "%s/data", top);
+	int result = unit_run("directory", stories, sizeof(stories) / sizeof(stories[0]));
+	tree_remove(top);
+	return result;
+}

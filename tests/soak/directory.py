@@ -1,0 +1,207 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""The real programs on data directories that are damaged, incomplete or written under other
+options: they serve all data, or refuse and change nothing. oskr-data predicts which."""
+from __future__ import annotations
+
+import argparse
+import os
+import random
+import signal
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from cluster import ROOT, Cluster, Failure, Refused, need
+from fixture import contents, units, unpack
+from resp import Connection
+
+SMALL = ["--app-memory", "8", "--checkpoint-interval", "16"]
+VALUES = [random.Random(i).getrandbits(8 * 150000).to_bytes(150000, "little") for i in range(6)]
+
+
+def stamps(cluster: Cluster) -> dict[Path, tuple[int, int]]:
+    return {path: (path.stat().st_size, path.stat().st_mtime_ns)
+            for path in cluster.disks.rglob("*")
+            if path.name.startswith(("cluster", "node", "journal", "snapshot", "parity"))}
+
+
+def fill(cluster: Cluster) -> None:
+    cluster.options = SMALL
+    cluster.start()
+    with Connection(cluster.port, 60) as link:
+        for key, value in enumerate(VALUES):
+            need(link.call("SET", key, value) == "OK", "SET failed")
+    deadline = time.monotonic() + 60
+    while not all(block(cluster, i, len(VALUES) - 1)[2] for i in range(cluster.count)):
+        need(time.monotonic() < deadline, "a replica does not write the last value")
+        time.sleep(0.05)
+    cluster.stop(how=signal.SIGINT)
+
+
+def serves(cluster: Cluster) -> None:
+    cluster.start()
+    with Connection(cluster.port, 60) as link:
+        need([link.call("GET", key) for key in range(len(VALUES))] == VALUES, "data are lost")
+    cluster.stop(how=signal.SIGINT)
+
+
+def refuses(cluster: Cluster, text: str, *options: str) -> None:
+    before, usual = stamps(cluster), cluster.options
+    cluster.options = [*usual, *options]
+    try:
+        cluster.start()
+    except Refused as refusal:
+        need(text in str(refusal), f"expected '{text}': {refusal}")
+    else:
+        raise Failure(f"it starts, instead of saying '{text}'")
+    cluster.stop()
+    cluster.options = usual
+    need(stamps(cluster) == before, f"files changed before '{text}'")
+
+
+def tool(cluster: Cluster, action: str, status: int, text: str) -> None:
+    done = subprocess.run([cluster.build / "oskr-data", action, cluster.disks / "data"],
+                          capture_output=True, text=True, check=False)
+    need(done.returncode == status and text in done.stdout + done.stderr, str(done))
+
+
+def block(cluster: Cluster, replica: int, key: int) -> tuple[Path, int, int]:
+    """File, offset and size of the first journal block with the key's value; size 0: none."""
+    path = cluster.data(replica) / "journal-0000"
+    start = size = 0
+    for offset, unit in units(path):
+        if unit.startswith(b"OKJL"):
+            start, size = offset, struct.unpack_from("<I", unit, 8)[0]
+        if VALUES[key][:16] in unit or VALUES[key][16:32] in unit:
+            return path, start, size
+    return path, 0, 0
+
+
+def overwrite(path: Path, offset: int, data: bytes) -> tuple[Path, int, bytes]:
+    """Returns the arguments that undo it."""
+    with path.open("r+b", buffering=0) as file:
+        before = os.pread(file.fileno(), len(data), offset)
+        os.pwrite(file.fileno(), data, offset)
+    return path, offset, before
+
+
+def erase(cluster: Cluster, replica: int, key: int) -> tuple[Path, int, bytes]:
+    path, offset, size = block(cluster, replica, key)
+    return overwrite(path, offset, bytes(size))
+
+
+def alone(build: Path, top: Path, _: str) -> None:
+    with Cluster(build, top, "unreplicated", "embedded") as cluster:
+        fill(cluster)
+        data = cluster.disks / "data"
+        refuses(cluster, "same --checkpoint-interval", "--checkpoint-interval", "512")
+        refuses(cluster, "its own folder", "--serve", f"{data}/.")
+        refuses(cluster, "is a data directory", "--data", f"{top}/other", "--serve", str(data))
+        path, offset, _size = block(cluster, 0, len(VALUES) - 1)
+        undo = overwrite(path, offset, bytes(1 << 20))
+        tool(cluster, "verify", 1, "journal: DAMAGED")
+        refuses(cluster, "journal-0000 is damaged")
+        overwrite(*undo)
+        tool(cluster, "recover", 2, "nothing to recover")
+        (data / "cluster").unlink()
+        tool(cluster, "verify", 1, "cluster is missing")
+        refuses(cluster, "cluster is missing")
+        tool(cluster, "recover", 0, "former options")
+        serves(cluster)
+        sparse = cluster.data(0) / "journal-0004"
+        os.truncate(sparse, 0)
+        os.truncate(sparse, path.stat().st_size)
+        os.truncate(cluster.data(0) / "snapshot-0005", 0)
+        tool(cluster, "verify", 0, "whole")
+        cluster.options = []  # the recorded sizes apply
+        serves(cluster)
+        need(2 * sparse.stat().st_blocks > path.stat().st_blocks, "a sparse file stays sparse")
+
+
+def upgraded(build: Path, top: Path, _: str) -> None:
+    header = unpack(ROOT / "tests/data/0.2.0/unreplicated-embedded.xz", top / "disks")
+    with Cluster(build, top, "unreplicated", "embedded") as cluster:
+        for interval in "8", "48":
+            refuses(cluster, "batches apart", "--checkpoint-interval", interval)
+        tool(cluster, "verify", 0, "snapshot: whole: checkpoint")
+        cluster.start()  # without the --app-memory that it was made with
+        cluster.stop()
+        overwrite(cluster.data(0) / "snapshot-0000", 4096, b"rot" * 9000)
+        tool(cluster, "verify", 0, "a start repairs")
+        cluster.start()
+        with Connection(cluster.port, 60) as link:
+            need(contents(link) in header["allowed"], "the data differ")
+
+
+def app_version(build: Path, top: Path, _: str) -> None:
+    source = (ROOT / "docs/examples/bank.c").read_text()
+    for version, status in (1, 0), (2, 2):
+        subprocess.run(["cc", "-shared", "-fPIC", f"-I{ROOT}/engine", "-xc", "-o", top / "a.so", "-"],
+                       input=source.replace(".version = 1", f".version = {version}"), text=True,
+                       check=True)
+        done = subprocess.run([build / "oskr-cluster", "-m", "unreplicated", "--app", top / "a.so",
+                               "--data", top / "data", "--cores", "one", "-d", "0.5"],
+                              capture_output=True, text=True, check=False)
+        need(done.returncode == status, done.stderr)
+    need("app-version 1" in done.stderr, done.stderr)
+
+
+def damaged_everywhere(build: Path, top: Path, mode: str) -> None:
+    with Cluster(build, top, mode, "embedded") as cluster:
+        fill(cluster)
+        undos = [erase(cluster, i, 0) for i in range(cluster.count)]
+        tool(cluster, "verify", 1, "too many replicas")
+        refuses(cluster, "from a backup")
+        overwrite(*undos[0])
+        erase(cluster, 0, 1)
+        tool(cluster, "verify", 0, "replica-0: a start repairs 1 ")
+        serves(cluster)
+        need("repairs" not in cluster.verify(0), "the repair was not stored")
+
+
+def damaged_processes(build: Path, top: Path, mode: str) -> None:
+    """What parity cannot rebuild stays on disk until a peer's files are brought along."""
+    with Cluster(build, top, mode, "processes") as cluster:
+        fill(cluster)
+        for i in range(cluster.count):
+            erase(cluster, i, i)
+        before = stamps(cluster)
+        cluster.start(["switch", *cluster.hosts])
+        time.sleep(1)
+        cluster.stop()
+        need(stamps(cluster) == before, "damaged journals were discarded")
+        for i in range(cluster.count):
+            peer = (i + 1) % cluster.count
+            folder = cluster.disk(peer) / f"data/replica-{peer}"
+            (cluster.disk(i) / "data" / folder.name).symlink_to(folder)
+        serves(cluster)
+
+
+def main() -> int:
+    stories = [alone, upgraded, app_version, damaged_everywhere, damaged_processes]
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", type=Path, help="build directory")
+    parser.add_argument("--story", choices=[story.__name__ for story in stories])
+    parser.add_argument("--mode", default="vr", help="of the stories with several replicas")
+    options = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    failed = False
+    for story in stories:
+        if options.story not in (None, story.__name__):
+            continue
+        with tempfile.TemporaryDirectory(prefix="oskr-") as top:
+            try:
+                story(options.build, Path(top), options.mode)
+                print(f"{story.__name__}: passed", flush=True)
+            except (Failure, OSError) as failure:
+                failed = True
+                print(f"{story.__name__}: FAILED: {failure}", flush=True)
+    return int(failed)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

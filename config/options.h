@@ -220,6 +220,7 @@ struct options {
 	const char *listen;	      /* ADDR:PORT for Redis clients; NULL: there are workloads */
 	const char *serve;	      /* folder for programs of this machine; NULL: none come */
 	const char *data;	      /* folder where all outlasts the process; NULL: in memory */
+	bool data_old;		      /* it is of format 1: the defaults of that time apply */
 	uint32_t connections_max;     /* of theirs */
 	uint64_t idle_timeout_ns;     /* 0: they may be silent for ever */
 	const char *requirepass_file; /* NULL: no password */

@@ -275,7 +275,8 @@ static uint32_t
 interval_sequenced(const struct options *options)
 {
 	uint32_t slots = SEQUENCED_CHECKPOINT_INTERVAL / options->stamp_batch;
-	if (options_service(options))
+	/* Release 0.2.0 gave the replica processes of a store the interval of benchmarks. */
+	if (options_service(options) || (options->workload == WORKLOAD_STORE && !options->data_old))
 		return SEQUENCED_SERVICE_INTERVAL;
 	return slots > SEQUENCED_INTERVAL_MIN ? slots : SEQUENCED_INTERVAL_MIN;
 }

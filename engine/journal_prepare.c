@@ -111,6 +111,7 @@ stripe_cover(struct journal *j, const struct journal_header *last, uint32_t stri
 	struct journal_scan *scan = &j->scan;
 	struct parity_slot *slot = &j->parity->open;
 	char ignored[JOURNAL_ERROR_SIZE];
+	check(j->segments_count > 0);
 	uint32_t index = (uint32_t)(last->segment % j->segments_count);
 	uint64_t begin = (uint64_t)stripe * PARITY_STRIPE_SIZE;
 	uint64_t units = (journal_block_end(last) - begin) / DISK_UNIT;

@@ -46,6 +46,7 @@ data_defaults(struct options *options)
 	struct manifest m;
 	if (options->data == NULL || manifest_read(&m, options->data, error) != MANIFEST_READ)
 		return;
+	options->data_old = m.format == 1;
 	uint64_t memory = manifest_number(&m, "app-memory");
 	uint64_t interval = manifest_number(&m, "checkpoint-interval");
 	if (memory <= LIMIT_APP_MEMORY_MIB)
@@ -196,7 +197,8 @@ data_fits(struct data *d, const struct options *options, const struct plan *plan
 	d->made = m->format == 0;
 	if (!d->made)
 		return terms_compare(d, options, plan, error) &&
-		       (is_current(d) || data_interval_fits(d, plan, error));
+		       manifest_keys_exist(m, d->folder, error) &&
+		       (m->format > 1 || data_interval_fits(d, plan, error));
 	if (getrandom(&m->id, sizeof(m->id), 0) != sizeof(m->id))
 		return data_fail(error, "the system gives no random bytes");
 	return orphans_remove(d->folder, error);

@@ -165,6 +165,22 @@ manifest_read(struct manifest *m, const char *folder, char *error)
 }
 
 bool
+manifest_keys_exist(const struct manifest *m, const char *folder, char *error)
+{
+	char path[DATA_PATH_SIZE];
+	uint64_t count = manifest_text(m, "replica") == NULL ? manifest_number(m, "replicas") : 0;
+	for (uint32_t i = 0; count > 1 && i < count; i++) {
+		(void)snprintf(path, sizeof(path), "%s/node-%u.pem", folder, i);
+		if (access(path, F_OK) != 0)
+			return data_fail(error,
+			    "--data %.120s is missing: restore it, or as a last resort create it "
+			    "empty to get a new key",
+			    path);
+	}
+	return true;
+}
+
+bool
 manifest_write(const struct manifest *m, const char *folder, char *error)
 {
 	char text[TEXT_SIZE];

@@ -51,6 +51,12 @@ enum manifest_result {
 /* Unless it is read, `error` has one line. */
 enum manifest_result manifest_read(struct manifest *m, const char *folder, char *error);
 
+/*
+ * Journals may hold messages that replicas have signed, so their keys are not replaced unasked.
+ * False with one line in `error`: the directory lacks one that it should have.
+ */
+bool manifest_keys_exist(const struct manifest *m, const char *folder, char *error);
+
 /* Replaces the file atomically and durably. False with one line in `error`. */
 bool manifest_write(const struct manifest *m, const char *folder, char *error);
 

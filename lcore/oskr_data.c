@@ -99,7 +99,7 @@ replicas_look(const char *folder, const struct manifest *m, enum data_act act)
 	return worst;
 }
 
-/* A start replaces a key that is missing or empty. */
+/* A start replaces a key that is empty. */
 static bool
 keys_are_whole(const char *folder)
 {
@@ -134,7 +134,8 @@ all_look(const char *folder, enum data_act act)
 		    (struct data_subject){.name = folder, .manifest = &unknown}, act);
 	if (act == DATA_LIST)
 		return replicas_look(folder, &unknown, act);
-	if (result == MANIFEST_DAMAGED || (m.format == 0 && !orphans_are_empty(folder, error))) {
+	if (result == MANIFEST_DAMAGED || !manifest_keys_exist(&m, folder, error) ||
+	    (m.format == 0 && !orphans_are_empty(folder, error))) {
 		printf("%s: DAMAGED: %s\n", folder, error);
 	} else if (m.format == 0) {
 		printf("%s: whole: no data yet, its first start was interrupted\n", folder);

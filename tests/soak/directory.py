@@ -49,11 +49,11 @@ def serves(cluster: Cluster) -> None:
     cluster.stop(how=signal.SIGINT)
 
 
-def refuses(cluster: Cluster, text: str, *options: str) -> None:
+def refuses(cluster: Cluster, text: str, *options: str, names: list[str] | None = None) -> None:
     before, usual = stamps(cluster), cluster.options
     cluster.options = [*usual, *options]
     try:
-        cluster.start()
+        cluster.start(names)
     except Refused as refusal:
         need(text in str(refusal), f"expected '{text}': {refusal}")
     else:
@@ -137,10 +137,24 @@ def upgraded(build: Path, top: Path, _: str) -> None:
             need(contents(link) in header["allowed"], "the data differ")
 
 
+def default_intervals(build: Path, top: Path, _: str) -> None:
+    """A new replica of a store with a sequencer gets the store's; an old one keeps its own."""
+    with Cluster(build, top, "nopaxos", "processes") as cluster:
+        cluster.options = ["--app-memory", "8"]
+        cluster.start(["switch", "r0"])
+        cluster.stop(["r0"])
+        manifest = cluster.disk(0) / "data/cluster"
+        lines = manifest.read_text().splitlines(keepends=True)
+        need("checkpoint-interval 64\n" in lines, str(lines))
+        old = [line for line in lines[3:] if not line.startswith("check")]
+        manifest.write_text("".join(["oskr-data 1\n", *old]))
+        refuses(cluster, "not made for --checkpoint-interval 1024", names=["r0"])
+
+
 def app_version(build: Path, top: Path, _: str) -> None:
     source = (ROOT / "docs/examples/bank.c").read_text()
     for version, status in (1, 0), (2, 2):
-        subprocess.run(["cc", "-shared", "-fPIC", f"-I{ROOT}/engine", "-xc", "-o", top / "a.so", "-"],
+        subprocess.run(["cc", "-shared", "-fPIC", f"-I{ROOT}/engine", "-xc", f"-o{top}/a.so", "-"],
                        input=source.replace(".version = 1", f".version = {version}"), text=True,
                        check=True)
         done = subprocess.run([build / "oskr-cluster", "-m", "unreplicated", "--app", top / "a.so",
@@ -153,12 +167,19 @@ def app_version(build: Path, top: Path, _: str) -> None:
 def damaged_everywhere(build: Path, top: Path, mode: str) -> None:
     with Cluster(build, top, mode, "embedded") as cluster:
         fill(cluster)
-        undos = [erase(cluster, i, 0) for i in range(cluster.count)]
+        key = cluster.disks / "data/node-1.pem"
+        key.rename(top / "key")
+        refuses(cluster, "node-1.pem is missing")
+        (top / "key").rename(key)
+        undos = []
+        for i in range(cluster.count):
+            while block(cluster, i, 0)[2]:
+                undos.append(erase(cluster, i, 0))
         tool(cluster, "verify", 1, "too many replicas")
         refuses(cluster, "from a backup")
         overwrite(*undos[0])
         erase(cluster, 0, 1)
-        tool(cluster, "verify", 0, "replica-0: a start repairs 1 ")
+        tool(cluster, "verify", 0, "replica-0: a start repairs")
         serves(cluster)
         need("repairs" not in cluster.verify(0), "the repair was not stored")
 
@@ -182,7 +203,8 @@ def damaged_processes(build: Path, top: Path, mode: str) -> None:
 
 
 def main() -> int:
-    stories = [alone, upgraded, app_version, damaged_everywhere, damaged_processes]
+    stories = [alone, upgraded, default_intervals, app_version, damaged_everywhere,
+               damaged_processes]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="build directory")
     parser.add_argument("--story", choices=[story.__name__ for story in stories])

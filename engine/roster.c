@@ -174,10 +174,8 @@ is_vouched(const struct roster *r, uint64_t heard)
 	}
 	if (!(r->record.flags & ROSTER_EMPTY))
 		return quorum_count(vouch & ~flagged(r, ROSTER_EMPTY)) + 1 >= c->quorum;
-	if (c->durable)
-		return vouch == others(r);
 	/*
-	 * Without disks a replica that never started is one of the f, so a quorum may begin: if it
+	 * A replica that never started is one of the f, so a quorum may begin: if it
 	 * meets every quorum that could have recorded us, or knows of no replica beyond itself.
 	 */
 	return quorum_count(vouch) + 1 >= c->quorum &&
@@ -188,19 +186,24 @@ static void
 asking_step(struct roster *r, uint64_t now_ns)
 {
 	uint64_t heard = roster_heard(r, now_ns);
-	uint32_t ignored =
-	    r->config.durable && (r->record.flags & ROSTER_EMPTY) ? 0 : r->config.liars;
+	bool creates = r->config.durable && (r->record.flags & ROSTER_EMPTY);
+	uint32_t ignored = creates ? 0 : r->config.liars;
 	if (quorum_count(flagged(r, ROSTER_OBJECTS)) > ignored || r->damaged ||
 	    (r->lost && !r->config.durable)) {
 		r->phase = ROSTER_OUTDATED;
 		return;
 	}
-	if (!is_vouched(r, heard))
+	if (!is_vouched(r, heard)) {
+		r->enough_ns = 0;
 		return;
+	}
 	if (r->enough_ns == 0)
 		r->enough_ns = now_ns;
-	if (heard == others(r) || now_ns - r->enough_ns >= ROSTER_GRACE_NS)
-		run_begin(r);
+	uint64_t grace_ns = creates ? ROSTER_FOUNDING_NS : ROSTER_GRACE_NS;
+	if (heard != others(r) && now_ns - r->enough_ns < grace_ns)
+		return;
+	r->presumed_new = creates && heard != others(r);
+	run_begin(r);
 }
 
 /*

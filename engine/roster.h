@@ -10,8 +10,8 @@
  * Each run has a number and a nonce, and a quorum has recorded it before the replica votes. A peer
  * objects to a replica whose history lacks the last run on record. Answers echo the asker's nonce.
  *
- * - An empty directory is new only if every peer answers and none objects: a mere quorum could
- *   consist of replaced disks and replicas that never ran.
+ * - An empty directory is new if every peer answers and none objects. After a long silence of the
+ *   rest a quorum will do; that errs only if more than f replicas were wiped or never started.
  * - Any other directory is trusted if a quorum vouches for it and no correct peer objects. Waiting
  *   for more would cost availability, so a copy passes if all who know better are down.
  * - An outdated replica waits, its files untouched, until a quorum of others runs with their data.
@@ -32,6 +32,9 @@ enum {
 	ROSTER_GRACE_NS = 200000000,   /* for the remaining peers, once enough have answered */
 	ROSTER_SILENT_NS = 2000000000, /* after which a peer's answer no longer supports anything */
 };
+
+/* Replaces ROSTER_GRACE_NS for an empty directory. */
+#define ROSTER_FOUNDING_NS 8000000000ull
 
 enum roster_phase {
 	ROSTER_ASKING,
@@ -103,7 +106,8 @@ struct roster_config {
 struct roster {
 	struct roster_config config;
 	enum roster_phase phase;
-	bool restored; /* it went on with an old copy, since no quorum has anything newer */
+	bool presumed_new; /* its directory counts as new, although not all peers have answered */
+	bool restored;	   /* it went on with an old copy, since no quorum has anything newer */
 	bool dirty; /* `record` has changed: the owner clears this, stores it and sets `stored` */
 	struct roster_record record;
 	struct roster_record stored;

@@ -56,7 +56,7 @@ assembler_config(const struct shard_config *config)
 	    .slot_first = protocol->slot_first,
 	    .slots_count = protocol->slots_count,
 	    .staging_size = config->paced ? 2 * SHARD_BURST_MAX * config->envelope_size : 0,
-	    .patience_ns = config->paced ? protocol->view_timeout_ns / 2 : 0,
+	    .patience_ns = config->paced ? shard_patience_ns(protocol, config->own_mask == 0) : 0,
 	};
 }
 

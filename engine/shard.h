@@ -153,6 +153,16 @@ struct shard {
 	struct outbox outbox;
 };
 
+/*
+ * How long a paced node waits for a silent peer. It must not cost a view; a client process does
+ * not know the replicas' view timeout, and goes by its own timer.
+ */
+static inline uint64_t
+shard_patience_ns(const struct protocol_config *protocol, bool is_client)
+{
+	return is_client ? 3 * protocol->retry_ns : protocol->view_timeout_ns / 2;
+}
+
 /* Bytes that shard_open() will take, for the memory plan. */
 size_t shard_memory(const struct shard_config *config);
 

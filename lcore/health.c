@@ -19,8 +19,7 @@ static const struct {
     [HEALTH_DOWN] = {"down", false, "it was stopped"},
     [HEALTH_UNREACHABLE] = {"unreachable", false, "nothing is heard of it"},
     [HEALTH_JOINING] = {"joining", false,
-	"it waits for a quorum of current replicas to confirm its data; with an empty "
-	"--data directory for all replicas: start the others"},
+	"it waits for a quorum of current replicas to confirm its data: start the others"},
     [HEALTH_OUTDATED] = {"outdated", false,
 	"its directory is empty, damaged or an old copy, and it waits for a quorum with current "
 	"data: "

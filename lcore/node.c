@@ -255,8 +255,7 @@ node_open(struct node *node, const struct node_config *config, char *error)
 	struct endpoint_config endpoint = *config->endpoint;
 	endpoint.notes = &node->notes;
 	endpoint.part = (uint16_t)node_part(node);
-	/* Waiting for a dead receiver must not cost a view. */
-	endpoint.patience_ns = config->plan->protocol.view_timeout_ns / 2;
+	endpoint.patience_ns = shard_patience_ns(&config->plan->protocol, !node->is_replica);
 	node->paced = endpoint.paced;
 	node->endpoint = endpoint_open(&endpoint);
 	if (node->endpoint == NULL) {

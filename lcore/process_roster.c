@@ -128,6 +128,9 @@ admit(struct process *p, uint64_t now_ns)
 		p->failed = true;
 		atomic_store(&p->cluster.stop, true);
 	}
+	if (r->presumed_new)
+		notes_say(&node->notes, "starts as a new replica: a quorum knows no earlier run of "
+					"it, and the rest is silent");
 	if (r->restored)
 		notes_say(&node->notes,
 		    "its directory is an old copy, and no quorum has current ones: the "

@@ -85,6 +85,8 @@ first_start(void)
 		begin(3, durable);
 		up[2] = false;
 		EXPECT(durable ? "JJ-" : "VV-");
+		settled();
+		EXPECT("VV-");
 		restart(2);
 		EXPECT("VVV");
 	}
@@ -128,6 +130,21 @@ disk_replaced(void)
 	EXPECT("VFV");
 	restart(1);
 	EXPECT("VFV");
+}
+
+/* The peer that it reaches has never met it, but knows of a replica that may have. */
+static void
+stranger_cannot_vouch(void)
+{
+	begin(3, true);
+	up[2] = false;
+	settled();
+	settled();
+	EXPECT("VV-");
+	up[1] = false;
+	start(2, empty);
+	for (uint32_t i = 0; i < 5; i++)
+		EXPECT("V-J");
 }
 
 static void
@@ -229,9 +246,10 @@ damaged_record(void)
 }
 
 static const struct unit_story stories[] = {
-    {"a first start takes all replicas with disks, a quorum without", first_start},
+    {"a first start takes a quorum, with disks after a wait", first_start},
     {"a first start survives crashes at any moment", first_start_cut},
     {"an empty replica recovers, and empty ones make no new cluster", disk_replaced},
+    {"a peer that never met it does not make it new", stranger_cannot_vouch},
     {"answers to an earlier process do not count", replayed_answers},
     {"a copy from within the last run is outdated", copy_of_a_running_replica},
     {"a replica stays out if others went on with an old copy", unnoticed_copy},

@@ -76,7 +76,8 @@ def capacity(trial: Trial, seed: int, _: argparse.Namespace) -> None:
 
     dice = random.Random(seed)
     size = dice.choice([300, 900, 4000])
-    shape = Shape(trial.memory // 16 // size, size, 200000 // size)
+    keys = trial.memory // 16 // size
+    shape = Shape(keys, size, min(200000 // size, 1 + keys // 100))
     models = trial.add(Load("capacity", [shape] * 16, 1), dice)
     filled = phase("wrote", slice(None))
     need(any(model.refused for model in models), "the store never became full")

@@ -39,7 +39,7 @@ confirms(const struct clocks *c, const struct clocks_reading *r)
 static uint64_t
 median_us(const struct clocks *c, uint64_t replicas)
 {
-	int64_t sorted[LIMIT_REPLICAS + 1] = {0};
+	int64_t sorted[BFT_REPLICAS_MAX + 1] = {0};
 	uint32_t count = 1;
 	for (; replicas != 0; replicas &= replicas - 1) {
 		int64_t us =

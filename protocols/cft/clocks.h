@@ -8,8 +8,7 @@
 #ifndef OSKR_PROTOCOLS_CFT_CLOCKS_H
 #define OSKR_PROTOCOLS_CFT_CLOCKS_H
 
-#include "config/limits.h"
-#include "engine/protocol.h"
+#include "protocols/bft/member.h"
 
 /* The answer to a probe. */
 struct clocks_answer {
@@ -38,7 +37,7 @@ struct clocks {
 	uint64_t known;	     /* mask of replicas with a reading */
 	bool settled;	     /* the corrected clock may be used */
 	bool disagrees;	     /* no majority confirms the local clock, and the log says so */
-	struct clocks_reading readings[LIMIT_REPLICAS];
+	struct clocks_reading readings[BFT_REPLICAS_MAX];
 };
 
 /* Brings `settled`, `correction_us` and `probe_ns` up to date; call it before they are read. */

@@ -103,7 +103,7 @@ stamped(struct sequencer *s, uint8_t type, uint32_t body_size, struct outbox *ou
 	    .view = s->session,
 	    .seq = s->number,
 	};
-	struct sequencer_stamp stamp = {.life = s->life};
+	struct sequencer_stamp stamp = {.life = s->life, .deaf = s->ticks > TICK_DOUBLINGS_MAX};
 	if (s->clocks.probe_ns <= s->clocks.now_ns) {
 		stamp.probe_ns = s->clocks.now_ns;
 		stamp.nonce = s->config.nonce;

@@ -32,7 +32,7 @@ struct sequencer_stamp {
 	uint64_t life;
 	uint64_t probe_ns; /* not 0: replicas answer with their clocks; see struct clocks_answer */
 	uint64_t nonce;
-	uint64_t reserved; /* zero */
+	uint64_t deaf; /* 1: no request or SESSION has come for some ticks */
 };
 static_assert(sizeof(struct sequencer_stamp) == 32, "takes the digest's place");
 

@@ -143,7 +143,9 @@ vr_numbered_on_stamp(struct vr *r, const struct event *event, struct outbox *out
 	/* While a follower takes the view's log, it knows already which slots these are. */
 	if (!session_holds(r, h, out) || !(r->active || (r->take.active && !vr_leads(r))))
 		return;
-	r->probes.sequencer_ns = r->me.now_ns;
+	const struct sequencer_stamp *stamp = (const void *)h->digest;
+	if (stamp->deaf == 0)
+		r->probes.sequencer_ns = r->me.now_ns;
 	if (r->arrival.on) {
 		if (m->body_size > 0 && all_hold(event))
 			vr_arrival_take(r, m, out);

@@ -177,6 +177,8 @@ vr_order_on_prepare(struct vr *r, const struct message *m, struct outbox *out)
 		uint8_t *batch = vr_log_write(r, h->seq, size);
 		if (size > 0)
 			memcpy(batch, m->body + sizeof(head), size);
+		else if (h->seq > r->numbered.noop_last)
+			r->numbered.noop_last = h->seq;
 		vr_remember_entry(r, h->seq, out);
 	}
 	if (!r->active) {

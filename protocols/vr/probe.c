@@ -166,9 +166,21 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	}
 }
 
+/* A new primary cannot begin while the replica whose log it chose does not answer. */
+static bool
+source_is_gone(const struct vr *r)
+{
+	return r->take.active && vr_leads(r) && r->take.from != r->me.config.self &&
+	       r->take.next <= r->take.end && r->backoff > 0 &&
+	       r->me.now_ns - r->change_ns > r->me.config.view_timeout_ns &&
+	       alive_ns(r, r->peers[r->take.from].probed_ns) <= r->me.now_ns;
+}
+
 void
 vr_probe_tick(struct vr *r, struct outbox *out)
 {
+	if (source_is_gone(r))
+		vr_view_give_up(r, out);
 	if ((r->tick % ASK_TICKS == 0 && r->backoff > 0) || leads_slowly(r))
 		vr_probe_ask(r, out);
 	if (!r->me.config.durable || r->probes.disk_last == r->last ||

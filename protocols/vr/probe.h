@@ -37,7 +37,7 @@ struct probes {
 	uint64_t disk_due_ns;  /* when the next disk probe may be sent */
 	uint32_t disk_pending; /* disk probes since one came back; each doubles the pause */
 	uint64_t slow_ns;      /* since when the own disk is the slow one; 0: it is not */
-	uint64_t sequencer_ns; /* when this view's sequencer was last heard */
+	uint64_t sequencer_ns; /* when this view's sequencer last showed that it hears others */
 	struct clocks clocks;
 };
 

@@ -253,6 +253,7 @@ on_start(struct vr *r, const struct message_header *h, const struct mark *mark)
 		vr_arrival_rehash(r, first);
 	r->numbered.exact = end;
 	r->active = true;
+	r->announces |= r->lost; /* the crash may have come before the announcement */
 	r->lost = false;
 	r->normal_view = r->me.view;
 	vr_log_append(r);

@@ -274,6 +274,75 @@ busy_primary_is_kept(void)
 	    .expect = few_views});
 }
 
+/* ---- views that cannot work --------------------------------------------------------- */
+
+static bool
+before_view_4(struct sim *sim, const struct message_header *header, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return header->view < 4;
+}
+
+/* The timeout has been doubled four times by then. */
+static void
+holder_of_the_best_log_dies(void)
+{
+	tell((struct scenario){.story = "best log gone",
+	    .mode = "vr",
+	    .lost = R(0),
+	    .horizon_ns = 400 * MS,
+	    .timeouts_max = 4,
+	    .rules = {{.type = VR_PREPARE, .from = R(0), .act = SCENARIO_DROP},
+		{.type = VR_DO_VIEW_CHANGE, .like = before_view_4, .act = SCENARIO_DROP},
+		{.type = VR_DO_VIEW_CHANGE,
+		    .from = R(2),
+		    .until = 4,
+		    .optional = true,
+		    .act = SCENARIO_DROP},
+		{.type = VR_FETCH,
+		    .to = R(0),
+		    .view = SCENARIO_IS(4),
+		    .times = 1,
+		    .lasting = true,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_CRASH, .from = R(0)}}}});
+}
+
+static void
+deaf_sequencer_gets_no_longer_timeout(void)
+{
+	tell((struct scenario){.story = "deaf sequencer",
+	    .mode = "nopaxos",
+	    .sequencers = 2,
+	    .horizon_ns = 1500 * MS,
+	    .timeouts_max = 14,
+	    .rules = {
+		{.type = MESSAGE_REQUEST, .to = SEQUENCER, .lasting = true, .act = SCENARIO_DROP},
+		{.type = MESSAGE_REQUEST, .to = SEQUENCER << 1, .act = SCENARIO_DROP}}});
+}
+
+static const char *
+one_view_change(struct sim *sim)
+{
+	return views_max(sim) == 1 ? NULL : "not exactly one view change";
+}
+
+/* The followers know of a no-op from a FETCH alone, and the next leader's own log is the best. */
+static void
+fetched_no_op_is_merged(void)
+{
+	tell((struct scenario){.story = "fetched no-op",
+	    .mode = "nopaxos",
+	    .rules = {{.type = MESSAGE_ORDERED,
+			  .view = SCENARIO_IS(0),
+			  .seq = SCENARIO_IS(20),
+			  .act = SCENARIO_DROP},
+		{.type = VR_SYNC, .view = SCENARIO_IS(0), .after = 1, .act = SCENARIO_DROP},
+		{.type = VR_DO_VIEW_CHANGE, .from = R(0), .optional = true, .act = SCENARIO_DROP}},
+	    .expect = one_view_change});
+}
+
 static const struct unit_story stories[] = {
     STORY(one_wrong_clock),
     STORY(late_recovery),
@@ -285,6 +354,9 @@ static const struct unit_story stories[] = {
     STORY(slow_disk_loses_the_lead),
     STORY(clients_reach_only_backups),
     STORY(busy_primary_is_kept),
+    STORY(holder_of_the_best_log_dies),
+    STORY(deaf_sequencer_gets_no_longer_timeout),
+    STORY(fetched_no_op_is_merged),
 };
 
 UNIT_MAIN("vr_scenarios", stories)

@@ -14,7 +14,7 @@ folder=campaign
 first=1
 chunk=200
 modes=
-presets="none loss crash byzantine twins plots all"
+presets="none loss crash byzantine twins plots all swarm swarm-lies"
 slice=false
 mutants=false
 resume=false
@@ -126,7 +126,6 @@ done
 export DEADLINE=$((EPOCHSECONDS + minutes * 60)) CHUNK_SECONDS=1800
 # A third of HotStuff's time goes into the invariants within nodes, which mostly stay broken.
 AUDIT_EVERY=4
-! $slice || AUDIT_EVERY=1
 export AUDIT_EVERY
 
 # One chunk of seeds of one mode through one kind of fault; its log tells the rest. None begins

@@ -141,6 +141,13 @@ endif
 
 # What every registered protocol must survive.
 conformance = executable('conformance', 'conformance.c', 'conformance_main.c', kwargs: sim_build)
+if get_option('b_sanitize') == 'none'
+  test('conformance', conformance, args: ['-e', '37'], suite: ['sim', 'simulated'], timeout: 900,
+    env: untouched)
+endif
+test('sim_faultless_preset', sim_here,
+  args: ['-m', 'unreplicated', '--faults', 'twins', '--seeds', '10', '--quiet'],
+  should_fail: true, suite: ['sim', 'simulated'], env: untouched)
 
 # What pages show of a run.
 test('traces', find_program('..' / 'traces.py'), args: sim_here, suite: ['sim', 'simulated'],

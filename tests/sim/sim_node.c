@@ -21,6 +21,7 @@
 #endif
 
 enum {
+	STREAM_NONCE = 0x40ce00, /* of sim_draw() */
 	KEY_SEED = 7,
 	CRYPTO_SETS_MAX = 64,
 	VIOLATIONS_EVERY = 64,	 /* bursts */
@@ -162,12 +163,13 @@ seal(struct crypto *crypto, struct send *sends, uint32_t count)
 	}
 }
 
-/* Of two that share a trusted counter, neither disk tells all that it has given. */
+/* Of two that share a trusted counter, neither disk tells all that it has given. Nor does a
+   liar's, whose invented messages use values that its journal never sees. */
 static void
 count_on(struct crypto *crypto, uint64_t value)
 {
 	const struct sim *sim = running->sim;
-	if (sim->twin_of[running->identity] < 0)
+	if (running->correct)
 		sim_crypto_ops(sim)->count_on(crypto, value);
 }
 
@@ -364,6 +366,15 @@ archive_config(struct sim_node *node, char *error)
 	return archive;
 }
 
+/* Differs at each start. Where clocks only go forward, they tell a node's lives apart. */
+static uint64_t
+nonce_draw(const struct sim_node *node)
+{
+	const struct sim *sim = node->sim;
+	return sim->config->drive != NULL ? sim_draw(sim, STREAM_NONCE + node->index, sim->now_ns)
+					  : 0;
+}
+
 static void
 replica_make(struct sim_node *node, bool restarted)
 {
@@ -371,6 +382,7 @@ replica_make(struct sim_node *node, bool restarted)
 	struct protocol_config protocol = sim->plan.protocol;
 	protocol.self = node->identity;
 	protocol.restarted = restarted;
+	protocol.nonce = nonce_draw(node);
 	struct replica_config config = {
 	    .shard = shard_config(node),
 	    .executor = sim->plan.executor,
@@ -439,6 +451,7 @@ sequencer_make(struct sim_node *node)
 	struct protocol_config protocol = sim->plan.protocol;
 	struct shard_config config = shard_config(node);
 	protocol.self = (uint16_t)(node->identity - sim->clients_count);
+	protocol.nonce = nonce_draw(node);
 	config.protocol = &protocol;
 	node->sequencer = shard_open(&config);
 	check(node->sequencer != NULL);

@@ -11,6 +11,7 @@
 enum {
 	SERVICE_TIMEOUTS = 10,
 	LEADER_TIMEOUTS = 4, /* the first faulty leader in a row; each further one costs double */
+	LIAR_TIMEOUTS = 64,  /* a lying leader can pass for a slow one until the longest timeout */
 	CATCH_UP_TIMEOUTS = 100, /* for state transfers and recoveries */
 };
 
@@ -40,7 +41,8 @@ timeouts_max(const struct sim *sim)
 {
 	uint64_t replicas = (1ull << sim->replicas_count) - 1;
 	int faulty = __builtin_popcountll((replicas & ~sim->core) | sim->service.impaired);
-	return SERVICE_TIMEOUTS + LEADER_TIMEOUTS * ((1ull << faulty) - 1);
+	uint64_t liars = (uint64_t)__builtin_popcountll(replicas & sim->liars);
+	return SERVICE_TIMEOUTS + LIAR_TIMEOUTS * liars + LEADER_TIMEOUTS * ((1ull << faulty) - 1);
 }
 
 void

@@ -49,10 +49,13 @@ oracle_open(struct oracle *o, struct sim *sim, uint32_t slots_count)
 	o->slots_count = slots_count;
 	o->slots = calloc(slots_count, sizeof(*o->slots));
 	check(o->slots != NULL);
-	/* A lone server executes before its disk has the batch; only the reply waits. */
+	/* A lone server executes before its disk has the batch, and a replica with a trusted
+	   counter before it has its own vote; only the reply waits. See oracle_synced(). */
+	o->executes_early =
+	    sim->plan.protocol.durable && (sim->replicas_count == 1 || sim->options.mode->trusted);
 	o->tentative = sim->plan.protocol.tentative ||
 		       (sim->config->protocol.protocol->flags & PROTOCOL_SPECULATIVE) != 0 ||
-		       (sim->plan.protocol.durable && sim->replicas_count == 1);
+		       o->executes_early;
 	/* Tentatively a window goes ahead of what is decided; speculatively all above a checkpoint.
 	 */
 	o->undone_max = sim->plan.protocol.window;
@@ -79,6 +82,7 @@ oracle_close(struct oracle *o)
 	}
 	free(o->contents);
 	votes_free(&o->votes);
+	votes_free(&o->committed);
 	free(o->slots);
 	free(o->ledger);
 	free(o->foreign);
@@ -108,6 +112,7 @@ oracle_replica_resumed(struct oracle *o, uint16_t node, const struct executor *e
 {
 	o->replicas[node].executor = executor;
 	o->replicas[node].resumed = true;
+	o->replicas[node].synced = 0;
 }
 
 /* ---- What clients ask and are told ---------------------------------------- */
@@ -424,6 +429,19 @@ oracle_batch(void *context, const struct executor_batch *batch)
 		    r->node, batch->position, r->executor->header->time_us,
 		    o->ledger[batch->position - 1].time_us);
 	r->position = batch->position;
+}
+
+void
+oracle_synced(struct oracle *o, uint16_t node)
+{
+	struct oracle_replica *r = &o->replicas[node];
+	while (o->executes_early && r->synced < r->position) {
+		uint64_t hash = r->own[++r->synced];
+		if (hash != 0 && !votes_add(&o->committed, random_mix(r->synced), hash))
+			sim_fail(o->sim,
+			    "agreement: replica %u commits another batch at position %" PRIu64,
+			    node, r->synced);
+	}
 }
 
 void

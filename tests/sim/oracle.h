@@ -69,6 +69,7 @@ struct oracle_replica {
 	uint64_t own_capacity;
 	uint64_t transfers;		     /* of its state, as far as `own` knows */
 	uint64_t said_view[LIMIT_INSTANCES]; /* the highest that it proposed or voted in */
+	uint64_t synced;		     /* the last position that oracle_synced() has judged */
 	bool resumed;			     /* from its disk, and has executed nothing since */
 };
 
@@ -90,9 +91,11 @@ struct oracle {
 	uint64_t head;		   /* the highest position that somebody executed */
 	struct content **contents; /* tentative: of each position */
 	uint64_t contents_capacity;
-	bool clock_behind;    /* a correct node had a time of day that was far behind */
-	uint64_t shared_seen; /* by the clients of mix_store.c */
-	bool gaps;	      /* positions whose content nobody knows any more */
+	bool clock_behind;	/* a correct node had a time of day that was far behind */
+	uint64_t shared_seen;	/* by the clients of mix_store.c */
+	bool gaps;		/* positions whose content nobody knows any more */
+	bool executes_early;	/* only a power cut can undo an execution, until it is on disk */
+	struct votes committed; /* in that case: the hash of each position that was on disk */
 	struct votes votes;
 	uint64_t views_failed; /* that a replica of the core gave up, where views rotate; ... */
 	uint64_t views_failed_core;   /* ... though their leader is of the core, too; ... */
@@ -112,6 +115,9 @@ void oracle_close(struct oracle *o);
 
 /* A replica's executor starts, with an empty state. */
 void oracle_replica_set(struct oracle *o, uint16_t node, const struct executor *executor);
+
+/* It is idle, and its journal is durable: what it has executed never changes. */
+void oracle_synced(struct oracle *o, uint16_t node);
 
 /* Its power is gone; its executor is still there. */
 void oracle_replica_unplugged(struct oracle *o, uint16_t node);

@@ -863,6 +863,11 @@ node_run(struct sim_node *node)
 		node->idle_count = 0;
 	else if (node->idle_count < POLL_DOUBLINGS_MAX)
 		node->idle_count++;
+	if (steps == 0 && node->disk != NULL && node->correct) {
+		const struct journal *journal = node->replica->archive.journal;
+		if (journal_durable(journal) == journal_last(journal))
+			oracle_synced(&sim->oracle, node->index);
+	}
 	unit->bursts++;
 	unit_audit(unit);
 	for (uint32_t i = 0; i < count; i++) {

@@ -22,6 +22,7 @@ MEASURED = re.compile(
 IMPOSSIBLE = {
     "state.checkpoints_dropped": "the undo log has room for every checkpoint of a full log",
     "retention.oversized": "half of the journal is reserved for a restatement",
+    "retention.incomplete": "protocols restate every batch above the stable checkpoint",
     "replica.transfers_failed": "a checkpoint's digest covers its position",
 }
 

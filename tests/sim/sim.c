@@ -259,6 +259,15 @@ arrive(struct sim *sim)
 		node_receive(node, a.packet);
 }
 
+static bool
+machines_recover(const struct sim_node *node)
+{
+	bool any = false;
+	for (uint32_t i = 0; i < node->sim->options.instances; i++)
+		any |= node->machine->recovering(node_machine(node, i));
+	return any;
+}
+
 static void
 recovery_follow(struct sim_node *node)
 {
@@ -267,7 +276,10 @@ recovery_follow(struct sim_node *node)
 	node->hasty = false;
 	if (!node->recovering)
 		return;
-	if (sim->config->protocol.announces)
+	/* A power cut can fall between a recovery and its note, which is then lost or repeated. */
+	if (sim->config->drive != NULL && node->disk != NULL && node->machine->recovering != NULL)
+		node->recovering = machines_recover(node);
+	else if (sim->config->protocol.announces)
 		node->recovering = node->recovered < sim->options.instances;
 	else
 		node->recovering = sim->oracle.replicas[node->index].position <= node->recovered;

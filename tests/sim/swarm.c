@@ -212,6 +212,10 @@ fault_start(struct sim *sim, struct fault f)
 		if (f.end_ns == FAULT_NEVER && !lasting_admit(sim, &f))
 			return;
 	}
+	/* A trusted counter cannot retract a proposal whose time is wrong: its replica is faulty.
+	 */
+	if (f.kind == FAULT_WALL_CLOCK && sim->options.mode->trusted)
+		sim->steps.lost |= f.from;
 	if (f.kind == FAULT_PARTITION)
 		f.to &= ~f.from;
 	if (f.end_ns != FAULT_NEVER)

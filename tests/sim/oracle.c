@@ -49,10 +49,8 @@ oracle_open(struct oracle *o, struct sim *sim, uint32_t slots_count)
 	o->slots_count = slots_count;
 	o->slots = calloc(slots_count, sizeof(*o->slots));
 	check(o->slots != NULL);
-	/* A lone server executes before its disk has the batch, and a replica with a trusted
-	   counter before it has its own vote; only the reply waits. See oracle_synced(). */
-	o->executes_early =
-	    sim->plan.protocol.durable && (sim->replicas_count == 1 || sim->options.mode->trusted);
+	/* A lone server executes before its disk has the batch; only the reply waits. */
+	o->executes_early = sim->plan.protocol.durable && sim->replicas_count == 1;
 	o->tentative = sim->plan.protocol.tentative ||
 		       (sim->config->protocol.protocol->flags & PROTOCOL_SPECULATIVE) != 0 ||
 		       o->executes_early;

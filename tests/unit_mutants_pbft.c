@@ -442,6 +442,40 @@ static const struct scenario withheld = {
     .expect = second_view_serves,
 };
 
+static bool
+commits_before_entering(struct sim *sim)
+{
+	const struct pbft *r = node_machine(&sim->nodes[3], 0);
+	return !r->active && r->committed > r->executed;
+}
+
+static bool
+enters_and_awaits(struct sim *sim)
+{
+	const struct pbft *r = node_machine(&sim->nodes[3], 0);
+	if (r->active && r->highest < r->committed)
+		sim_fail(sim, "scenario: a committed batch is no longer waited for");
+	return r->active;
+}
+
+static const struct scenario late_entry = {
+    .id = "M late entry",
+    .story = "a replica learns of a view's commits before it gets the NEW-VIEW",
+    .mode = "pbft",
+    .settings = {.checkpoint_interval = 64},
+    .rules =
+	{
+	    {.when = commits_before_entering},
+	    {.after = 1, .when = enters_and_awaits},
+	    {.type = PBFT_PRE_PREPARE,
+		.view = SCENARIO_IS(0),
+		.like = from_slot_on,
+		.act = SCENARIO_DROP},
+	    {.type = PBFT_NEW_VIEW, .to = R(3), .until = 1, .act = SCENARIO_DROP},
+	    {.type = PBFT_BATCH, .to = R(3), .until = 2, .act = SCENARIO_DROP, .optional = true},
+	},
+};
+
 static const struct scenario unsigned_change = {
     .id = "M unsigned",
     .story = "a liar writes a VIEW-CHANGE in another's name",
@@ -500,6 +534,8 @@ static const struct mutant mutants[] = {
     {PBFT_A2_IGNORED, "A2 ignored", 5, PRESET_NONE, &a2_ignored},
     {PBFT_SUPERSET, "the set and a local superset mixed", 5, PRESET_NONE, &superset},
     {PBFT_WITHHELD, "a new view waits for what a liar keeps", 5, PRESET_NONE, &withheld},
+    {PBFT_COMMITTED_UNAWAITED, "commits beyond a new view are forgotten", 5, PRESET_NONE,
+	&late_entry},
     {PBFT_UNSIGNED, "a VIEW-CHANGE without a signature", 5, PRESET_NONE, &unsigned_change},
     {BFT_SESSIONS_LOST, "sessions left out of the checkpoint", 20, PRESET_NONE, &sessions_lost},
     {BFT_TWICE, "an in-flight duplicate ordered twice", 20, PRESET_NONE, NULL},

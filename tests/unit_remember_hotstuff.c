@@ -93,18 +93,17 @@ qc_of(uint64_t view)
 	return head;
 }
 
-/* A block of `view` upon that of `parent`; with a TC where that is not the view before. */
+/* An empty block; `link` is NULL where it has none. */
 static void
-hear_block(uint64_t view, uint64_t parent, uint8_t digest)
+hear_head(struct block_head head, const struct qc_head *link, uint8_t digest)
 {
 	static uint64_t body[RECORD_SIZE / 8];
-	struct block_head head = {
-	    .view = view,
-	    .height = parent + 1,
-	    .justify = qc_of(parent),
-	    .has_tc = parent + 1 != view,
-	};
-	struct message_header header = {.type = HOTSTUFF_PROPOSAL, .view = view, .seq = parent + 1};
+	uint64_t view = head.view;
+	uint64_t parent = head.justify.view;
+	head.has_tc = parent + 1 != view;
+	head.has_link = link != NULL;
+	struct message_header header = {
+	    .type = HOTSTUFF_PROPOSAL, .view = view, .seq = head.height};
 	uint8_t *at = (uint8_t *)body + sizeof(head);
 	memset(body, 0, sizeof(body));
 	memcpy(body, &head, sizeof(head));
@@ -128,6 +127,10 @@ hear_block(uint64_t view, uint64_t parent, uint8_t digest)
 			at += sizeof(entry);
 		}
 	}
+	if (link != NULL) {
+		memcpy(at, link, sizeof(*link));
+		at += sizeof(*link);
+	}
 	header.digest[0] = digest;
 	header.sender = hotstuff_leader(&r->me.config, 0, view);
 	struct message m = {
@@ -139,6 +142,14 @@ hear_block(uint64_t view, uint64_t parent, uint8_t digest)
 	    .message = &m,
 	    .holds = holds,
 	    .claims_count = 16});
+}
+
+/* A block of `view` upon that of `parent`; with a TC where that is not the view before. */
+static void
+hear_block(uint64_t view, uint64_t parent, uint8_t digest)
+{
+	struct block_head head = {.view = view, .height = parent + 1, .justify = qc_of(parent)};
+	hear_head(head, NULL, digest);
 }
 
 static void
@@ -319,7 +330,30 @@ a_leader_gives_the_view_of_its_crash_up(void)
 	free(r);
 }
 
+/* Blocks 1 and 2 compete for height 1, and filler 3 extends block 2. */
+static void
+only_the_right_link_gets_a_vote(void)
+{
+	struct qc_head rival = qc_of(1);
+	struct qc_head parent = qc_of(2);
+	struct qc_head filler = qc_of(3);
+	const struct qc_head *links[] = {&parent, &rival, NULL};
+	parent.height = filler.height = 1;
+	for (uint32_t i = 0; i < 3; i++) {
+		begin();
+		hear_block(1, 0, 1);
+		hear_block(2, 0, 2);
+		hear_head((struct block_head){.view = 3, .height = 1, .justify = parent}, NULL, 3);
+		crash_after(records_count);
+		hear_head(
+		    (struct block_head){.view = 4, .height = 2, .justify = filler}, links[i], 4);
+		CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, 4), i == 0);
+		free(r);
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"only the right link gets a vote", only_the_right_link_gets_a_vote},
     {"a vote waits for its block and itself", a_vote_waits_for_its_block_and_itself},
     {"the first proposal waits", the_first_proposal_waits},
     {"votes and locks come back", votes_and_locks_come_back},

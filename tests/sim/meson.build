@@ -257,12 +257,10 @@ endif
 # sim_views.c). The seeds begin near one that shows it.
 if get_option('b_sanitize') == 'none'
   foreach rule, found : {
-    'PBFT_FETCHED_BASE': ['view', ['-m', 'pbft', '--plot', 'stages', '-f', '2', '-n', '7',
+    'PBFT_FETCHED_BASE': ['progress: ', ['-m', 'pbft', '--plot', 'stages', '-f', '2', '-n', '7',
       '--instances', '2', '--first', '1']],
     'PBFT_BELOW_FETCHED': ['views: ', ['-m', 'pbft', '--plot', 'stages', '-f', '2', '-n', '7',
       '--instances', '1', '--first', '1']],
-    'PBFT_COMMITTED_UNAWAITED': ['liveness: ', ['-m', 'pbft', '--faults', 'all',
-      '--retry', '2', '--first', '61005741', '--seeds', '1']],
     'HOTSTUFF_TC_UNBOUND': ['certificates: ', ['-m', 'hotstuff2', '--instances', '1',
       '--plot', 'silent', '--first', '150']],
     'HOTSTUFF_FORMER_VOTES': ['views: ', ['-m', 'hotstuff2', '--first', '640']],

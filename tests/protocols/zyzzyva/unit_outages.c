@@ -9,30 +9,37 @@ machine(const struct sim *sim, uint32_t node)
 	return node_machine(&sim->nodes[node], 0);
 }
 
-static bool
-journal_judge(struct sim *sim, const struct message_header *h, uint16_t to)
-{
-	(void)to;
-	if (journal_durable(sim->nodes[h->sender].replica->archive.journal) == 0)
-		sim_fail(sim, "an ORDER-REQ leaves a primary whose journal is empty");
-	return true;
-}
-
+/* Steps a primary by hand: in the simulator its first write always ends before it orders. */
 static void
 first_order_waits_for_the_journal(void)
 {
-	static const struct fault slow = {
-	    .kind = FAULT_SLOW_DISK, .end_ns = MS / 10, .from = R(0), .amount = 5 * MS};
-	struct scenario s = {.mode = "zyzzyva",
-	    .planned = &slow,
-	    .planned_count = 1,
-	    .operations = 20,
-	    .horizon_ns = MS / 10,
-	    .settings = {.view_timeout_ns = 200 * MS},
-	    .rules = {
-		{.type = ZYZZYVA_ORDER_REQ, .like = journal_judge, .lasting = true},
-	    }};
-	outage_tell(&s, 6);
+	static const struct protocol_config config = {
+	    .replicas_count = 4,
+	    .faults = 1,
+	    .instances_count = 1,
+	    .slots_count = 1,
+	    .durable = true,
+	    .protocol_proof = PROOF_VECTOR,
+	    .batch_count_max = 1,
+	    .batch_size_max = 256,
+	    .request_size_max = 128,
+	    .window = 1,
+	    .checkpoint_interval = K,
+	    .view_timeout_ns = 20 * MS,
+	};
+	static uint64_t envelope[ENVELOPE_SIZE_MIN / 8];
+	static struct outbox out = {.sends_ready = 1};
+	size_t size = bft_rounded(zyzzyva_replica.size(&config));
+	struct zyzzyva *r = aligned_alloc(64, size);
+	check(r != NULL);
+	memset(r, 0, size);
+	zyzzyva_replica.init(r, &config);
+	out.sends[0] = (struct send){.capacity = sizeof(envelope), .header = (void *)envelope};
+	r->nulls_until = 1;
+	zyzzyva_replica.step(r, &(struct event){.type = EVENT_TIMEOUT, .now_ns = MS}, &out);
+	CU_ASSERT_EQUAL(out.sends[0].header->type, ZYZZYVA_ORDER_REQ);
+	CU_ASSERT_EQUAL(out.sends[0].flags & SEND_FREE, 0);
+	free(r);
 }
 
 static bool

@@ -22,6 +22,7 @@ roster_init(
 static uint64_t
 others(const struct roster *r)
 {
+	check(r->config.replicas_count > 0);
 	return quorum_everybody(r->config.replicas_count) & ~(1ull << r->config.self);
 }
 

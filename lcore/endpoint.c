@@ -32,7 +32,9 @@ struct probe_origin {
 	uint16_t node; /* replica or sequencer, as in a mask of receivers; or client node */
 	uint8_t part;
 	uint8_t is_client;
+	struct frame_address address;
 };
+static_assert(sizeof(struct probe_origin) <= 32, "it replaces the digest");
 
 struct endpoint {
 	struct port_queue queue;
@@ -169,16 +171,18 @@ flows_open(struct endpoint *e, const struct endpoint_config *config, uint32_t co
 	uint32_t senders = e->replicas_count * RTE_MAX(1u, (uint32_t)config->pillars_count) + 1;
 	e->rules.window = RTE_MAX(ring / senders, (uint32_t)WINDOW_MIN);
 	e->rules.patience_ns = config->patience_ns != 0 ? config->patience_ns : PATIENCE_NS;
-	e->origin = (struct probe_origin){config->self, (uint8_t)config->part, false};
-	if (config->self >= e->replicas_count + e->clients_count)
+	e->origin = (struct probe_origin){config->self, (uint8_t)config->part, false, e->self};
+	if (config->self >= e->replicas_count + e->clients_count) {
 		e->origin.node -= e->clients_count;
-	else if (config->self >= e->replicas_count)
-		e->origin =
-		    (struct probe_origin){(uint16_t)(config->self - e->replicas_count), 0, true};
+	} else if (config->self >= e->replicas_count) {
+		e->origin.node -= e->replicas_count;
+		e->origin.is_client = true;
+	}
 	e->flows = rte_calloc("flows", count, sizeof(*e->flows), 0);
 	e->flows_count = e->flows != NULL ? count : 0;
+	/* Other links see their first ECHO during enrolment, which sequencers take no part in. */
 	for (uint32_t i = 0; i < e->flows_count; i++)
-		e->flows[i].echoes = e->queue.in_process;
+		e->flows[i].echoes = e->queue.in_process || i + config->sequencers_count >= count;
 	return e->flows != NULL;
 }
 
@@ -425,7 +429,11 @@ probe_answer(struct endpoint *e, const struct message_header *probe)
 	struct probe_origin from;
 	memcpy(&from, probe->digest, sizeof(from));
 	uint32_t link = (uint32_t)e->replicas_count * e->parts_max;
-	if (from.is_client) {
+	if (from.is_client && e->clients_count == 0 && e->own_mask == 0) {
+		/* A sequencer inside oskr-switch knows no clients; its link to itself is unused. */
+		link += (uint32_t)e->origin.node - e->replicas_count;
+		frame_template_init(&e->templates[link], &e->self, &from.address);
+	} else if (from.is_client) {
 		if (from.node >= e->clients_count || (e->clients_unknown >> from.node & 1))
 			return;
 		link += from.node;

@@ -68,7 +68,7 @@ receivers_delay_boundedly(void)
 static void
 values_are_no_requests(void)
 {
-	const struct message_header h[] = {
+	static struct message_header h[] = {
 	    {.cluster = 7},
 	    {.size = 128, .cluster = 7, .type = MESSAGE_REQUEST, .seq = 5},
 	    {.size = 64, .cluster = 7, .type = MESSAGE_REQUEST, .seq = 99},

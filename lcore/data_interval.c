@@ -22,7 +22,8 @@ struct evidence {
 	uint32_t instances_count;
 	uint64_t segment_size;
 	uint64_t marks;	   /* stable checkpoints on record */
-	uint64_t last;	   /* the latest of them */
+	uint64_t first;	   /* the earliest of them */
+	uint64_t last;	   /* the latest */
 	uint64_t step;	   /* its distance from the one before, or from 0 */
 	uint64_t divisor;  /* the greatest common one of all */
 	uint64_t batches;  /* on record, as far as they can be told by their time */
@@ -58,7 +59,8 @@ record_note(void *context, const struct journal_record *record)
 		memcpy(&position, record->bytes, sizeof(position));
 	position /= e->instances_count;
 	if (position > e->last) {
-		e->marks++;
+		if (e->marks++ == 0)
+			e->first = position;
 		e->step = position - e->last;
 		e->last = position;
 		e->divisor = divisor_common(e->divisor, position);
@@ -91,6 +93,21 @@ interval_max(const struct evidence *e, const struct protocol_config *p)
 	return OLD_SEGMENTS * e->segment_size / (OLD_INTERVALS * batch * p->instances_count);
 }
 
+/*
+ * Can steps of several intervals be due to missing records? A state transfer skips checkpoints
+ * together with their batches. An overflow of the undo log skipped checkpoints alone; then the
+ * files must fit this interval and no multiple of it.
+ */
+static bool
+steps_explained(const struct evidence *e, uint64_t interval, uint64_t most)
+{
+	bool few = e->marks < MARKS_CONCLUSIVE;
+	bool regular = e->last - e->first == (e->marks - 1) * e->divisor;
+	if (e->divisor % interval != 0 || (regular && !few))
+		return false;
+	return e->batches < e->divisor * e->instances_count || most / interval == 1;
+}
+
 bool
 data_interval_fits(const struct data *d, const struct plan *plan, char *error)
 {
@@ -111,10 +128,7 @@ data_interval_fits(const struct data *d, const struct plan *plan, char *error)
 		return true;
 	uint64_t most = interval_max(&best, p);
 	uint64_t least = best.batches / p->instances_count / OLD_LOG_INTERVALS;
-	/* Steps of several intervals come from state transfers, and leave no batches. */
-	bool divides = best.divisor % interval == 0 && best.marks < MARKS_CONCLUSIVE &&
-		       best.batches < best.divisor * p->instances_count;
-	if (best.marks > 0 && !divides)
+	if (best.marks > 0 && !steps_explained(&best, interval, most))
 		return data_fail(error,
 		    "--data %.100s: its checkpoints are %lu batches apart, not %lu: give the same "
 		    "--checkpoint-interval as before",

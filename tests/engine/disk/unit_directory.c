@@ -15,7 +15,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "lcore/data.h"
+#include "engine/batch.h"
+#include "lcore/data_interval.h"
 #include "lcore/disk.h"
 #include "protocols/registry.h"
 #include "tests/toy_digest.h"
@@ -312,6 +313,48 @@ an_upgrade_can_crash_anywhere(void)
 	CU_ASSERT_TRUE(at > 30);
 }
 
+/* A journal of 0.2.0 with room for an interval of 4, and the stable checkpoints in `mask`. */
+static bool
+interval_accepted(uint64_t mask, uint32_t interval)
+{
+	const struct plan plan = {
+	    .protocol = {
+		.replicas_count = 1, .instances_count = 1, .checkpoint_interval = interval}};
+	const struct journal_shape shape = {
+	    .segment_size = 1 << 16, .segments_count = 8, .slow = true};
+	_Alignas(8) uint8_t batch[sizeof(struct message_header) + BATCH_TIME_SIZE] = {0};
+	check(mkdir(folder, 0700) == 0 && mkdir(path_of("replica-0"), 0700) == 0);
+	struct disk *disk = disk_open(path_of("replica-0"), error);
+	const struct journal_options options = {
+	    .disk = disk, .name = "journal", .owner = {.id = 1}, .blocks_count = 2};
+	check(disk != NULL && journal_create(&options, &shape, error));
+	struct journal *j = journal_open(&options, error);
+	for (uint64_t seq = 1; seq <= 32; seq++) {
+		const struct journal_part parts[] = {{batch, sizeof(batch)}, {&seq, sizeof(seq)}};
+		batch_time_write(batch + sizeof(struct message_header), seq);
+		check(journal_append(j, JOURNAL_KEPT, &parts[0], 1) != 0);
+		if (mask >> seq & 1)
+			check(journal_append(j, JOURNAL_STABLE, &parts[1], 1) != 0);
+	}
+	records_append(j, disk, 0);
+	journal_close(j);
+	disk_close(disk);
+	bool fits = data_interval_fits(&(struct data){.folder = folder}, &plan, error);
+	tree_remove(folder);
+	unsynced_count = 0;
+	return fits;
+}
+
+static void
+skipped_checkpoints_do_not_hide_the_interval(void)
+{
+	CU_ASSERT_TRUE(interval_accepted(1 << 8, 4));
+	CU_ASSERT_TRUE(interval_accepted(1 << 8 | 1 << 16 | 1ull << 32, 4));
+	CU_ASSERT_FALSE(interval_accepted(1 << 8 | 1 << 16 | 1 << 24, 4));
+	CU_ASSERT_FALSE(interval_accepted(1 << 8, 3));
+	CU_ASSERT_FALSE(interval_accepted(1 << 4, 2));
+}
+
 static void
 only_threads_write_records(void)
 {
@@ -364,6 +407,7 @@ protocols_keep_their_numbers(void)
 static const struct unit_story stories[] = {
     {"a first start can crash anywhere", a_first_start_can_crash_anywhere},
     {"an upgrade can crash anywhere", an_upgrade_can_crash_anywhere},
+    {"skipped checkpoints do not hide the interval", skipped_checkpoints_do_not_hide_the_interval},
     {"only threads write records", only_threads_write_records},
     {"a manifest is whole and of this release", a_manifest_is_whole_and_of_this_release},
     {"protocols keep their numbers", protocols_keep_their_numbers},

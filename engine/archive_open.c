@@ -14,13 +14,17 @@ rounded(uint64_t size)
 }
 
 /* A journal asks that two rounds of its blocks fit a segment. */
-static uint64_t
-segment_size(const struct archive_config *config)
+static struct journal_shape
+journal_shape(const struct archive_config *config)
 {
 	uint64_t wanted = rounded(config->journal_size / SEGMENTS);
 	uint64_t least =
 	    2ull * config->blocks_count * (rounded(config->block_size) + DISK_UNIT) + DISK_UNIT;
-	return wanted > least ? wanted : least;
+	return (struct journal_shape){
+	    .segment_size = wanted > least ? wanted : least,
+	    .segment_size_min = 2ull * config->blocks_count * config->block_size,
+	    .segments_count = SEGMENTS,
+	};
 }
 
 static struct journal_options
@@ -34,7 +38,7 @@ journal_options(const struct archive_config *config)
 	    .blocks_count = config->blocks_count,
 	    .fills = true,
 	    .salvage = config->peers,
-	    .fallback = {.segment_size = segment_size(config), .segments_count = SEGMENTS},
+	    .fallback = journal_shape(config),
 	};
 }
 

@@ -60,10 +60,11 @@ struct journal_owner {
 
 /* How a new journal is made. One that is there keeps its shape. */
 struct journal_shape {
-	uint64_t segment_size;	 /* bytes: blocks_count blocks at least; a multiple of DISK_UNIT */
-	uint32_t segments_count; /* JOURNAL_SEGMENTS_MIN at least */
-	bool slow;		 /* the first writes may take longer: then it is made at once */
-	bool lost;		 /* it begins with a record JOURNAL_LOST */
+	uint64_t segment_size; /* bytes: blocks_count blocks at least; a multiple of DISK_UNIT */
+	uint64_t segment_size_min; /* of a fallback: if all files are smaller, all are truncated */
+	uint32_t segments_count;   /* JOURNAL_SEGMENTS_MIN at least */
+	bool slow;		   /* the first writes may take longer: then it is made at once */
+	bool lost;		   /* it begins with a record JOURNAL_LOST */
 };
 
 struct journal_options {

@@ -82,7 +82,7 @@ files_open(struct journal_scan *scan, const struct journal_shape *fallback, char
 	}
 	if (stated != 0)
 		scan->files_count = stated;
-	if (scan->segment_size == 0)
+	if (scan->segment_size == 0 || scan->segment_size < fallback->segment_size_min)
 		scan->segment_size = fallback->segment_size;
 	return scan->segment_size > 0 || journal_search_complain(error, scan, 0, "is missing");
 }

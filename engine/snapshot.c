@@ -98,8 +98,10 @@ shape(const struct state *state)
 	uint64_t least = (2 * BUFFERS + 1) * block_size(state);
 	/* One segment is only partly free. */
 	uint64_t size = PASSES * pass_size(state) / (segments_count(state) - 1) + DISK_UNIT;
+	size = journal_units(size > least ? size : least);
 	return (struct journal_shape){
-	    .segment_size = journal_units(size > least ? size : least),
+	    .segment_size = size,
+	    .segment_size_min = size,
 	    .segments_count = segments_count(state),
 	    .slow = true,
 	};

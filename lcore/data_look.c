@@ -233,8 +233,7 @@ start_try(struct look *look, char *error)
 	    multibuffer_open(&m, &hashing, error) != 0)
 		return DATA_UNREADABLE;
 	const struct state_options options = {
-	    .size =
-		(look->last.number != 0 ? look->last.end.pages : STATE_FANOUT) * STATE_PAGE_SIZE,
+	    .size = (look->last.number != 0 ? look->last.end.pages : 1) * STATE_PAGE_SIZE,
 	    .undo_count = 64,
 	    .marks_max = 2,
 	    .digester = {.burst = digest, .context = &m},

@@ -137,6 +137,17 @@ def upgraded(build: Path, top: Path, _: str) -> None:
             need(contents(link) in header["allowed"], "the data differ")
 
 
+def all_truncated(build: Path, top: Path, mode: str) -> None:
+    """As after an interrupted copy, no file has its true size. Snapshots need all of it."""
+    with Cluster(build, top, mode, "embedded") as cluster:
+        fill(cluster)
+        sizes = {path: path.stat().st_size for path in cluster.data(1).glob("*-000?")}
+        for path in sizes:
+            os.truncate(path, 2 << 20)
+        serves(cluster)
+        need(all(path.stat().st_size == size for path, size in sizes.items()), "files stay short")
+
+
 def default_intervals(build: Path, top: Path, _: str) -> None:
     """A new replica of a store with a sequencer gets the store's; an old one keeps its own."""
     with Cluster(build, top, "nopaxos", "processes") as cluster:
@@ -203,7 +214,7 @@ def damaged_processes(build: Path, top: Path, mode: str) -> None:
 
 
 def main() -> int:
-    stories = [alone, upgraded, default_intervals, app_version, damaged_everywhere,
+    stories = [alone, upgraded, all_truncated, default_intervals, app_version, damaged_everywhere,
                damaged_processes]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="build directory")

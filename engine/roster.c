@@ -85,17 +85,28 @@ objects(const struct roster *r, uint32_t peer)
 	       !(w->flags & ROSTER_LOST) && w->written < known->written;
 }
 
+/* Is the peer a process that was given up for dead? Where replicas may lie, it is one of the f. */
+static bool
+is_replaced(const struct roster *r, uint32_t peer)
+{
+	return r->config.liars == 0 && r->words[peer].nonce == r->record.replaced[peer] &&
+	       objects(r, peer);
+}
+
 void
 roster_take(struct roster *r, uint32_t peer, const struct roster_word *word, uint64_t now_ns)
 {
 	check(others(r) >> peer & 1);
 	r->words[peer] = *word;
 	r->heard_ns[peer] = now_ns;
+	if (word->echo == r->config.nonce && (word->flags & ROSTER_REPLACED) &&
+	    r->config.liars == 0)
+		r->phase = ROSTER_CONFLICT;
 	bool registers = word->history.nonces[word->history.runs % ROSTER_HISTORY] == word->nonce;
 	if (word->echo != r->config.nonce || !registers || r->phase == ROSTER_CONFLICT)
 		return;
 	if (objects(r, peer)) {
-		if (word->phase != ROSTER_ADMITTED)
+		if (word->phase != ROSTER_ADMITTED || is_replaced(r, peer))
 			return;
 		/* Where replicas may lie, one that runs on an old copy is just one of the f. */
 		if (r->config.liars == 0) {
@@ -105,6 +116,8 @@ roster_take(struct roster *r, uint32_t peer, const struct roster_word *word, uin
 			return;
 		}
 	}
+	if (word->history.runs >= r->record.peers[peer].number + RUNS_SKIPPED)
+		r->record.replaced[peer] = r->record.peers[peer].nonce;
 	r->dirty |= r->record.peers[peer].nonce != word->nonce;
 	r->record.peers[peer] = (struct roster_run){word->history.runs, word->nonce, word->written};
 	r->record.ran |= 1ull << peer;
@@ -120,6 +133,7 @@ roster_word(const struct roster *r, uint32_t peer)
 	    .flags = (uint32_t)r->stored.flags | (r->lost ? ROSTER_LOST : 0u) |
 		     (flagged(r, 0) == others(r) ? ROSTER_HEARD_ALL : 0u) |
 		     (objects(r, peer) ? ROSTER_OBJECTS : 0u) |
+		     (is_replaced(r, peer) ? ROSTER_REPLACED : 0u) |
 		     (r->stored.peers[peer].nonce == nonce ? ROSTER_RECORDED : 0u),
 	    .phase = (uint16_t)r->phase,
 	    .history = r->stored.history,

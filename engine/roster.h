@@ -16,6 +16,7 @@
  *   for more would cost availability, so a copy passes if all who know better are down.
  * - An outdated replica waits, its files untouched, until a quorum of others runs with their data.
  *   Then it forgets what it has and recovers by its protocol's rules.
+ * - A process that outlives its replacement is told so and stops; it is not taken for an old copy.
  *
  * Pure: the owner carries the words (engine/enrol.h) and stores the record. One core.
  */
@@ -55,6 +56,7 @@ enum roster_flags {
 	ROSTER_HEARD_ALL = 1 << 5,
 	ROSTER_OBJECTS = 1 << 6,  /* to the receiver */
 	ROSTER_RECORDED = 1 << 7, /* the receiver's present run */
+	ROSTER_REPLACED = 1 << 8, /* another directory has taken the receiver's place */
 };
 
 struct roster_history {
@@ -75,6 +77,7 @@ struct roster_record {
 	uint64_t flags;
 	uint64_t ran; /* mask of peers that may have voted */
 	struct roster_run peers[LIMIT_REPLICAS];
+	uint64_t replaced[LIMIT_REPLICAS]; /* nonce of the last run before a history started anew */
 };
 
 /* What one replica tells another. These are the message's bytes. */

@@ -25,7 +25,7 @@ static const struct {
 	"data: "
 	"start the others, or restore all directories from one stop of the whole cluster"},
     [HEALTH_CONFLICT] = {"conflict", false,
-	"the others went on with an old copy of a directory, and may lack writes that this "
+	"the others replaced it, or went on with an old copy and may lack writes that this "
 	"one has: move its directory aside and start it again to follow them"},
     [HEALTH_RECOVERING] = {"recovering", false, "it has lost its memory, and does not vote yet"},
     [HEALTH_FETCHING] = {"fetching_state", true, "it is behind, and fetches a checkpoint"},

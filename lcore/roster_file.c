@@ -17,7 +17,7 @@ struct image {
 	uint32_t checksum; /* CRC-32C of the record */
 	struct roster_record record;
 };
-static_assert(sizeof(struct image) == 1696, "the file's format");
+static_assert(sizeof(struct image) == 2208, "the file's format");
 
 int
 roster_file_read(struct roster_file *f)

@@ -198,6 +198,27 @@ unnoticed_copy(void)
 	EXPECT("FVV");
 }
 
+/* The old host was only frozen or cut off, and its process is still running. */
+static void
+replaced_host_returns(void)
+{
+	for (uint32_t restarts = 0; restarts <= 3; restarts++) {
+		begin(3, true);
+		EXPECT("VVV");
+		struct roster old = replicas[2];
+		start(2, empty);
+		EXPECT("VVF");
+		for (uint32_t i = 0; i < restarts; i++)
+			restart(i);
+		EXPECT("VVF");
+		struct roster_record successor = replicas[2].stored;
+		replicas[2] = old;
+		EXPECT("VVC");
+		start(2, successor);
+		EXPECT("VVF");
+	}
+}
+
 static void
 rolling_backup(void)
 {
@@ -253,6 +274,7 @@ static const struct unit_story stories[] = {
     {"answers to an earlier process do not count", replayed_answers},
     {"a copy from within the last run is outdated", copy_of_a_running_replica},
     {"a replica stays out if others went on with an old copy", unnoticed_copy},
+    {"a replaced host that returns stops only itself", replaced_host_returns},
     {"rolling backups are merged or refused", rolling_backup},
     {"one liar makes nobody forget", one_liar},
     {"damage costs no data that others lack", damaged_record},

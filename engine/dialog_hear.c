@@ -60,8 +60,11 @@ dialog_hear(struct dialog *d, struct dialog_server *server, struct turn *turn, u
 	*part = false;
 	while (at < size && is_open(d, turn, bytes[at])) {
 		struct resp_command command;
-		switch (resp_read(
-		    &d->reader, bytes + at, size - at, size_max, server->words, &command)) {
+		enum resp_status status =
+		    resp_read(&d->reader, bytes + at, size - at, size_max, server->words, &command);
+		if (command.skipped.size > 0 && !d->multi)
+			d->watch_failed |= local_is(&command.skipped, "watch");
+		switch (status) {
 		case RESP_WHOLE:
 			if (command.count > 0 && !command_offer(d, server, turn, &command))
 				return at;

@@ -168,6 +168,13 @@ static enum resp_status
 large_begin(
     struct resp_reader *r, const uint8_t *bytes, uint32_t size, struct resp_command *command)
 {
+	int64_t number = 0;
+	uint32_t first = (uint32_t)head_read(bytes, size, &number);
+	if (first < r->at) {
+		int head = head_read(bytes + first, size - first, &number);
+		command->skipped =
+		    (struct command_argument){bytes + first + head, (uint32_t)number};
+	}
 	r->large = true;
 	r->skip = 0;
 	command->size = r->at;
@@ -202,7 +209,8 @@ words_read(struct resp_reader *r, uint8_t *bytes, uint32_t size, uint32_t size_m
 			words[command->count++] =
 			    (struct command_argument){bytes + r->at + head, (uint32_t)word_size};
 		r->at = (uint32_t)end;
-		r->words_left--;
+		if (--r->words_left >= RESP_WORDS_MAX)
+			return large_begin(r, bytes, size, command);
 	}
 	command->size = r->at;
 	*r = (struct resp_reader){0};
@@ -229,7 +237,7 @@ enum resp_status
 resp_read(struct resp_reader *r, uint8_t *bytes, uint32_t size, uint32_t size_max,
     struct command_argument *words, struct resp_command *command)
 {
-	command->size = command->count = 0;
+	command->size = command->count = command->skipped.size = 0;
 	command->rewritten = false;
 	if (r->large)
 		return large_read(r, bytes, size, command);
@@ -242,8 +250,6 @@ resp_read(struct resp_reader *r, uint8_t *bytes, uint32_t size, uint32_t size_ma
 		enum resp_status status = begin(r, bytes, size, command);
 		if (status != RESP_WHOLE)
 			return status;
-		if (r->words_left > RESP_WORDS_MAX)
-			return large_begin(r, bytes, size, command);
 	}
 	enum resp_status status =
 	    words_read(r, bytes, size, size_max, resumed ? NULL : words, command);

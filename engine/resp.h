@@ -51,6 +51,8 @@ struct resp_command {
 	uint32_t count;		     /* words */
 	bool rewritten;		     /* quotes were undone in place: it cannot be read again */
 	char error[RESP_ERROR_SIZE]; /* of RESP_WRONG */
+	/* The first word, in the one call that finds a command too large; else empty. */
+	struct command_argument skipped;
 };
 
 /*

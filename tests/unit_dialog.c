@@ -304,6 +304,20 @@ the_stores_errors_are_told(void)
 }
 
 static void
+an_oversized_watch_aborts_exec(void)
+{
+	static char said[SIZE];
+	rig_open("");
+	for (int watch = 0; watch < 2; watch++) {
+		snprintf(said, sizeof(said), "*2\r\n$5\r\n%s\r\n$%d\r\n%0*d\r\n",
+		    watch ? "WATCH" : "TOUCH", 2 * OP_SIZE_MAX, 2 * OP_SIZE_MAX, 0);
+		CU_ASSERT_PTR_NOT_NULL(strstr(talk(said), "-ERR a command exceeds"));
+		CU_ASSERT_EQUAL(strstr(talk(MULTI GET_A EXEC), "-EXECABORT") != NULL, watch);
+	}
+	rig_close();
+}
+
+static void
 strangers_are_asked_for_the_password(void)
 {
 	rig_open("secret");
@@ -408,6 +422,7 @@ static const struct unit_story stories[] = {
     {"a wrong command spoils a transaction", a_wrong_command_spoils_a_transaction},
     {"a watched key that changes stops EXEC", a_watched_key_that_changes_stops_exec},
     {"the store's errors are told", the_stores_errors_are_told},
+    {"an oversized WATCH aborts EXEC", an_oversized_watch_aborts_exec},
     {"strangers are asked for the password", strangers_are_asked_for_the_password},
     {"limits are named", limits_are_named},
     {"a long pipeline is cut", a_long_pipeline_is_cut},

@@ -171,6 +171,7 @@ too_many_words_are_passed_over(void)
 	CU_ASSERT_EQUAL(
 	    resp_read(&r, (uint8_t *)input, size, UINT32_MAX, words, &command), RESP_LARGE);
 	CU_ASSERT_EQUAL(command.size, size);
+	CU_ASSERT(command.skipped.size == 1 && command.skipped.bytes[0] == 'a');
 	free(input);
 }
 

@@ -156,7 +156,7 @@ on_submit(struct client *c, const struct event *event, struct outbox *out)
 	if (route->misses > 0 && route->trial_ns <= event->now_ns) {
 		c->sent[index] |= SENT_TRIAL;
 		route->trial_ns = TIME_NEVER;
-	} else if (route->misses >= MISSES_DETOUR) {
+	} else if (route->misses >= MISSES_DETOUR && c->everybody != 1) {
 		c->sent[index] = SENT_DETOUR;
 	}
 	if (c->speculative)

@@ -11,8 +11,9 @@
 #include "engine/check.h"
 
 enum {
-	IDLE_ROUNDS_BEFORE_SLEEP = 1000,
+	SLEEP_AFTER_NS = 10 * 1000,
 	SLEEP_NS = 50 * 1000,
+	SLEEP_NS_MAX = 300 * 1000,
 };
 
 /*
@@ -49,11 +50,14 @@ idle_yield(struct loop *l)
 	sched_yield();
 }
 
+/* Sleeps grow with the idle time: each wake-up costs other processes some microseconds. */
 static void
 idle_sleep(struct loop *l)
 {
-	const struct timespec duration = {.tv_nsec = SLEEP_NS};
-	if (l->rounds_idle > IDLE_ROUNDS_BEFORE_SLEEP)
+	uint64_t idle_ns = clock_ns(l->clock, rte_rdtsc()) - clock_ns(l->clock, l->idle_from_tsc);
+	uint64_t sleep_ns = RTE_MIN(SLEEP_NS + idle_ns / 4, (uint64_t)SLEEP_NS_MAX);
+	const struct timespec duration = {.tv_nsec = (long)sleep_ns};
+	if (idle_ns > SLEEP_AFTER_NS)
 		nanosleep(&duration, NULL);
 	else
 		rte_pause();
@@ -168,7 +172,7 @@ round_idle(struct loop *l, uint64_t tsc)
 		l->idle_from_tsc = tsc;
 	if (l->wait != NULL) {
 		l->wait(l->wait_self, clock_ns(l->clock, tsc));
-	} else if (wanted(l, tsc)) {
+	} else if (wanted(l, tsc) && l->idle != LOOP_IDLE_SLEEP) {
 		give_way(l, tsc);
 	} else if (l->aside.poll != NULL &&
 		   l->aside.poll(l->aside.self, clock_ns(l->clock, tsc)) > 0) {

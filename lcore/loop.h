@@ -38,7 +38,7 @@ enum loop_idle {
 	LOOP_IDLE_POLL,	 /* nothing: looks again */
 	LOOP_IDLE_PAUSE, /* the CPU's pause instruction */
 	LOOP_IDLE_YIELD, /* lets another thread have the CPU, where lcores share one */
-	LOOP_IDLE_SLEEP, /* sleeps for 50 us once it has been idle for a while */
+	LOOP_IDLE_SLEEP, /* sleeps for 50 to 300 us once it has been idle for a while */
 	LOOP_IDLES_COUNT,
 };
 

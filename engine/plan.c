@@ -265,12 +265,20 @@ plan_waiting_max(uint32_t slots_count)
 /*
  * Several checkpoint intervals of full batches, however large these are, each with a few votes that
  * are written by themselves: else it could be full before there is a checkpoint that makes room.
+ * A restatement may take one write for each slot, also for spare ones, which can far outnumber a
+ * short interval. These writes must fit in a quarter of the journal.
  */
 uint64_t
-plan_journal_size(const struct protocol_config *p)
+plan_journal_size(const struct protocol_config *p, const struct protocol *protocol)
 {
-	uint64_t batch = p->batch_size_max + PLAN_WRITES_PER_BATCH * DISK_UNIT;
-	return PLAN_JOURNAL_INTERVALS * batch * p->checkpoint_interval * p->instances_count;
+	const struct machine *machine = protocol->replica;
+	uint64_t batches = (uint64_t)PLAN_JOURNAL_INTERVALS * p->checkpoint_interval;
+	uint64_t slots = (PLAN_LOG_INTERVALS + 1ull) * p->checkpoint_interval +
+			 (machine->slots_spare != NULL ? machine->slots_spare(p) : 0);
+	uint64_t votes = batches * PLAN_WRITES_PER_BATCH * DISK_UNIT;
+	uint64_t restated = 4 * slots * (proposal_head_size(p, protocol) + DISK_UNIT);
+	uint64_t overhead = votes > restated ? votes : restated;
+	return (batches * p->batch_size_max + overhead) * p->instances_count;
 }
 
 static void
@@ -278,7 +286,7 @@ plan_archive(struct plan *plan, const struct protocol *protocol)
 {
 	const struct protocol_config *p = &plan->protocol;
 	const struct machine *machine = protocol->replica;
-	uint64_t size = plan_journal_size(p);
+	uint64_t size = plan_journal_size(p, protocol);
 	uint64_t size_min = (size < PLAN_JOURNAL_SIZE_MAX ? size : PLAN_JOURNAL_SIZE_MAX) / 2;
 	/* A snapshot may write the whole state: a large one must be that much rarer. */
 	uint64_t share = executor_region_size(&plan->executor) / 4;

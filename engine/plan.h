@@ -97,7 +97,7 @@ uint32_t plan_ring_size(const struct options *options);
 uint32_t plan_envelope_size(const struct options *options);
 
 /* Bytes that a replica's journal needs at least. */
-uint64_t plan_journal_size(const struct protocol_config *protocol);
+uint64_t plan_journal_size(const struct protocol_config *p, const struct protocol *protocol);
 
 /* Envelopes that may wait for a replica's disk. */
 uint32_t plan_waiting_max(uint32_t slots_count);

@@ -356,7 +356,7 @@ archive_config(struct sim_node *node, char *error)
 	    .protocol = p->protocol,
 	};
 	archive.create = create;
-	archive.journal_size = plan_journal_size(p);
+	archive.journal_size = plan_journal_size(p, sim->config->protocol.protocol);
 	archive.block_size = DISK_BLOCK_MESSAGES * (archive.message_size_max + PLAN_RECORD_HEAD);
 	archive.blocks_count = DISK_BLOCKS;
 	/* In a fifth of the runs not before the journal is full. */

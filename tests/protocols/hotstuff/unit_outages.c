@@ -41,6 +41,11 @@ tree_judge(struct sim *sim)
 		batches += r->tree.blocks[i].batch_size > 0 && !r->tree.blocks[i].committed;
 	if (batches > 2 * K)
 		sim_fail(sim, "abandoned batches pile up");
+	struct replica *replica = sim->nodes[1].replica;
+	struct restating_size size = restating_measure(replica->shard);
+	if (restating_space(&size, replica->archive.retention.config.block_size) >
+	    journal_size(replica->archive.journal) / PLAN_JOURNAL_INTERVALS * PLAN_LOG_INTERVALS)
+		sim_fail(sim, "a restatement of the tree exceeds its share of the journal");
 	return true;
 }
 

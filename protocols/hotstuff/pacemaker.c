@@ -54,9 +54,26 @@ hangs_on_suspect(const struct hotstuff *r, uint64_t view)
 	return (r->suspects & both) != 0;
 }
 
+/*
+ * More time does not help a proposal that this replica has refused. Nor can a leader repeat one
+ * whose own copy was dropped; its TIMEOUT shortens the view for the others.
+ */
+static bool
+proposal_has_failed(const struct hotstuff *r, uint64_t view)
+{
+	if (r->candidate == view) {
+		const struct block *b = tree_find(&r->tree, r->candidate32);
+		return b != NULL && !b->vouched;
+	}
+	uint64_t wait_ns = r->me.config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE;
+	return r->proposed == view && r->me.now_ns - r->proposed_ns >= wait_ns;
+}
+
 static bool
 view_is_viable(const struct hotstuff *r, uint64_t view)
 {
+	if (proposal_has_failed(r, view))
+		return false;
 	uint64_t both = replica_bit(leader_of(r, view)) | replica_bit(leader_of(r, view + 1));
 	uint64_t left = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)

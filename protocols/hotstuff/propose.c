@@ -345,6 +345,7 @@ propose_block(struct hotstuff *r, struct outbox *out)
 		requests_write(&r->requests, body, count);
 	out->urgent = true;
 	r->proposed = r->view;
+	r->proposed_ns = r->me.now_ns;
 	r->figures.proposals++;
 	r->figures.empty_blocks += count == 0;
 	if (count > 0 && r->requests.pool.unordered > 0)

@@ -146,6 +146,8 @@ struct hotstuff {
 	uint64_t untold_spare;	 /* those to whom it has not been told, mask; and when it is: */
 	uint64_t tell_spare_ns;
 
+	uint64_t proposed_ns; /* when this replica last proposed */
+
 	/* The view. */
 	uint64_t proposed; /* the last view that this replica proposed in */
 	uint64_t given_up; /* the last view that it sent a TIMEOUT for */

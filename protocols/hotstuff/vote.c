@@ -226,8 +226,14 @@ vote_again(struct hotstuff *r, struct outbox *out)
 {
 	const struct block *b = tree_find(&r->tree, r->voted32);
 	if (b == NULL || b->view != r->voted || b->view <= r->high.head.view ||
-	    r->given_up >= b->view || leads(r, b->view + 1))
+	    r->given_up >= b->view)
 		return;
-	vote_send(r, b, collectors(r, b->view) & ~own_bit(r), out);
+	uint64_t to = leads(r, b->view + 1) ? 0 : collectors(r, b->view) & ~own_bit(r);
+	/* The own copy is dropped like any message when the shard has no room. */
+	if (r->votes[r->me.config.self].head.view < b->view)
+		to |= own_bit(r);
+	if (to == 0)
+		return;
+	vote_send(r, b, to, out);
 	r->figures.resent++;
 }

@@ -180,7 +180,10 @@ hash_take(struct vr *r, const struct message *m)
 	uint64_t seq = m->header->seq;
 	uint64_t *hash = &r->arrival.hashes[vr_log_place(r, seq)];
 	/* That of the state comes late, if entries behind it came before it was stable. */
-	if (m->body_size != sizeof(*hash) || seq + 1 < r->first || seq > r->last)
+	if (m->body_size != sizeof(*hash) || seq + 1 < r->first)
+		return;
+	/* The target of an unfinished transfer says nothing about this replica's own entries. */
+	if (seq > r->committed)
 		return;
 	memcpy(hash, m->body, sizeof(*hash));
 	vr_arrival_rehash(r, seq + 1);

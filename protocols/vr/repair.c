@@ -144,6 +144,7 @@ transfer_to(struct vr *r, uint64_t seq, const struct arrival_checkpoint *target,
 		r->executed = r->checkpoint;
 		r->delivered = r->checkpoint;
 		r->numbered.checkpoints_count = 0;
+		r->numbered.undoing = 0; /* a pending rollback gets no answer of its own */
 	}
 	r->moving = true;
 	r->fetching = seq;

@@ -143,6 +143,95 @@ primary_offers_a_state_and_dies(void)
 }
 
 static bool
+is_lost_for_replica_2(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->type == VR_PREPARE || h->type == MESSAGE_BLOCKS;
+}
+
+static bool
+log_is_gone(struct sim *sim)
+{
+	const struct vr *follower = replica(sim, 2);
+	struct vr *leader = node_machine(&sim->nodes[0], 0);
+	if (leader->checkpoint <= follower->committed + 4 || leader->checkpoint > follower->last)
+		return false;
+	/* As if the leader had fetched its checkpoint. */
+	leader->first = leader->checkpoint + 1;
+	return true;
+}
+
+static bool
+transfer_is_journalled(struct sim *sim)
+{
+	const struct journal *journal = sim->nodes[2].replica->archive.journal;
+	return replica(sim, 2)->fetching != 0 && journal_durable(journal) == journal_last(journal);
+}
+
+static bool
+logs_still_differ(struct sim *sim)
+{
+	const struct vr *r = replica(sim, 2);
+	return r->resumed && r->first == 1 && r->last >= 16 && replica(sim, 0)->last < 48 &&
+	       vr_arrival_hash(r, 16) != vr_arrival_hash(replica(sim, 0), 16);
+}
+
+/* The follower's log has two requests in the wrong order, below the checkpoint that it fetches. */
+static void
+unfinished_transfer_vouches_for_no_log(void)
+{
+	tell((struct scenario){.story = "hash of an unfinished transfer",
+	    .mode = "specpaxos",
+	    .disk = true,
+	    .settings = {.checkpoint_interval = 16, .view_timeout_ns = 100 * MS},
+	    .rules = {{.type = MESSAGE_ORDERED,
+			  .to = R(2),
+			  .seq = SCENARIO_IS(9),
+			  .times = 1,
+			  .act = SCENARIO_HOLD,
+			  .amount = 2},
+		{.type = MESSAGE_ORDERED, .to = R(2), .seq = SCENARIO_IS(11)},
+		{.after = 2, .when = log_is_gone},
+		{.after = 3,
+		    .when = transfer_is_journalled,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_POWER, .from = R(2), .end_ns = MS / 10}},
+		{.to = R(2),
+		    .after = 1,
+		    .until = 4,
+		    .like = is_lost_for_replica_2,
+		    .act = SCENARIO_DROP},
+		{.after = 4, .when = logs_still_differ}}});
+}
+
+/* As if the message before the CHECKPOINT, in the same burst, had asked for a rollback. */
+static bool
+rollback_is_pending(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	struct vr *r = node_machine(&sim->nodes[to], 0);
+	(void)h;
+	if (r->fetching == 0) {
+		r->moving = true;
+		r->numbered.undoing = r->checkpoint + 1;
+	}
+	return true;
+}
+
+static void
+transfer_overtakes_a_rollback(void)
+{
+	const struct fault planned[] = {during(FAULT_CRASH, R(2), 50 * MS, 400 * MS),
+	    during(FAULT_CRASH, R(1), 900 * MS, FAULT_NEVER)};
+	tell((struct scenario){.story = "transfer after rollback",
+	    .mode = "specpaxos",
+	    PLANNED(planned),
+	    .answered_ns = 2000 * MS,
+	    .rules = {{.type = BFT_CHECKPOINT, .to = R(2), .like = rollback_is_pending},
+		{.type = MESSAGE_BLOCKS, .until = 3, .act = SCENARIO_DROP}, {.at_ns = 700 * MS}}});
+}
+
+static bool
 caught_up(struct sim *sim)
 {
 	return replica(sim, 2)->executed + 8 > replica(sim, 0)->executed;
@@ -347,6 +436,8 @@ static const struct unit_story stories[] = {
     STORY(one_wrong_clock),
     STORY(late_recovery),
     STORY(primary_offers_a_state_and_dies),
+    STORY(unfinished_transfer_vouches_for_no_log),
+    STORY(transfer_overtakes_a_rollback),
     STORY(catches_up_under_load),
     STORY(sibling_state_confirms_no_read),
     STORY(sibling_state_commits_nothing),

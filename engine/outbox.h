@@ -67,6 +67,7 @@ struct delivery {
 	uint16_t client;    /* RECALL, READ */
 	bool checkpoint;    /* BATCH: take the state's digest right after it */
 	bool mark;	    /* BATCH: a later ROLLBACK may name its seq */
+	bool supersedes;    /* TRANSFER: states fetched earlier, at seq or above, are abandoned */
 	uint64_t timestamp; /* RECALL, READ */
 	uint64_t seq;	    /* BATCH: instance-local, gapless, from 1; STABLE, ROLLBACK, TRANSFER */
 	const uint8_t *batch;  /* BATCH: batch_size bytes in the log, aligned to 8, kept until

@@ -244,8 +244,14 @@ stable_note(struct replica *r, uint64_t position)
 
 /* The state is the checkpoint that a TRANSFER named. The own journal need not lead there. */
 static void
-state_adopted(struct replica *r, uint64_t position)
+state_adopted(struct replica *r, uint64_t position, bool was_here)
 {
+	if (r->supersedes && position != 0) {
+		r->stable = position;
+		if (r->archive.journal != NULL &&
+		    r->archive.retention.declared >= position + was_here)
+			retention_rewind(&r->archive.retention, position);
+	}
 	stable_note(r, position);
 	if (r->archive.journal != NULL && position != 0)
 		retention_fetched(&r->archive.retention, position);
@@ -273,9 +279,10 @@ transfer_start(struct replica *r, const struct delivery *d)
 	batches_forget(r);
 	/* Nothing is queued and nothing of what comes is executed: see `forgetting`. */
 	r->forgetting = r->all;
+	r->supersedes = d->supersedes;
 	if (state_is_here(r, position, d->digest)) {
 		transfer_cancel(&r->transfer);
-		state_adopted(r, position);
+		state_adopted(r, position, true);
 		state_moved(r, true);
 		return;
 	}
@@ -299,7 +306,7 @@ transfer_finish(struct replica *r)
 	transfer_end(&r->transfer);
 	bool done = executor_position(&r->executor) == position;
 	if (done)
-		state_adopted(r, position);
+		state_adopted(r, position, false);
 	else
 		r->counters.transfers_failed++;
 	state_moved(r, done);

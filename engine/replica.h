@@ -103,6 +103,7 @@ struct replica {
 	uint64_t all;	     /* one bit an instance */
 	uint64_t moved;	     /* bit i: instance i is owed an EVENT_STATE */
 	uint64_t forgetting; /* bit i: what instance i delivers is forgotten */
+	bool supersedes;     /* as the last TRANSFER said */
 	bool moved_done;     /* what the EVENT_STATE says */
 	bool history;	     /* marks and checkpoints can be kept */
 	bool blocked;	     /* the last burst lacked envelopes */

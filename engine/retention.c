@@ -81,7 +81,18 @@ retention_fetched(struct retention *r, uint64_t position)
 	check(position == r->stable);
 	r->next = 0;
 	r->fetched = position;
+	if (r->rewind != REWIND_NONE)
+		r->rewind = REWIND_DUE;
 	r->config.durable->held = true;
+}
+
+void
+retention_rewind(struct retention *r, uint64_t position)
+{
+	r->declared = position;
+	r->noted = smaller(r->noted, position - 1);
+	r->rewind = REWIND_DUE;
+	snapshots_cancel(r->config.snapshots);
 }
 
 /* Is there a snapshot at or above the position, or can one be taken now? */
@@ -119,7 +130,8 @@ snapshot_run(struct retention *r)
 	snapshots_run(snapshots);
 	for (; rounds > 0 && snapshots_writing(snapshots) != 0; rounds--)
 		snapshots_run(snapshots);
-	if (r->fetched != 0 && snapshots_whole(snapshots) >= r->fetched) {
+	if (r->fetched != 0 && r->rewind == REWIND_NONE &&
+	    snapshots_whole(snapshots) >= r->fetched) {
 		r->fetched = 0;
 		r->config.durable->held = false;
 	}
@@ -312,6 +324,27 @@ compaction_run(struct retention *r, struct shard *shard)
 	return r->phase != RETENTION_RESTATING;
 }
 
+/* A fetched state is pending throughout, so nothing is sent and no compaction begins. */
+static void
+rewind_run(struct retention *r, bool restated)
+{
+	struct snapshots *snapshots = r->config.snapshots;
+	if (!restated || snapshots_writing(snapshots) != 0)
+		return;
+	if (r->rewind == REWIND_DUE) {
+		r->next = r->stable;
+		r->cut.position = smaller(r->next, snapshots_whole(snapshots));
+		r->awaited = 0;
+		r->phase = RETENTION_TRUNCATING;
+		r->rewind = REWIND_RECORDING;
+	} else if (r->rewind == REWIND_WRITING) {
+		r->rewind = REWIND_NONE;
+	} else if (r->phase == RETENTION_IDLE) {
+		r->rewind = snapshots_replace(snapshots, r->next) ? REWIND_WRITING : REWIND_DUE;
+		r->next = 0;
+	}
+}
+
 bool
 retention_run(struct retention *r, struct shard *shard)
 {
@@ -324,7 +357,9 @@ retention_run(struct retention *r, struct shard *shard)
 	    larger(r->fetched, r->phase == RETENTION_SNAPSHOTTING ? r->cut.position : 0);
 	/* With the journal full, the snapshot cannot wait for the machines' records. */
 	bool may_begin = ready || r->next != 0 || r->room < step_space(r);
-	if (wanted <= snapshots_whole(snapshots))
+	if (r->rewind != REWIND_NONE)
+		rewind_run(r, ready);
+	else if (wanted <= snapshots_whole(snapshots))
 		r->next = 0;
 	else if (may_begin && snapshots_writing(snapshots) == 0)
 		snapshot_begin(r);
@@ -358,7 +393,8 @@ retention_replay(struct retention *r, const struct journal_record *record)
 	memcpy(&r->cut, record->bytes, sizeof(r->cut));
 	r->awaited = record->number;
 	r->phase = restated ? RETENTION_SNAPSHOTTING : RETENTION_IDLE;
-	r->gap |= !restated && snapshots_whole(r->config.snapshots) < r->cut.position; /* 5 */
+	if (!restated)
+		r->gap = snapshots_whole(r->config.snapshots) < r->cut.position; /* 5 */
 	return true;
 }
 

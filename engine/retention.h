@@ -49,6 +49,14 @@ enum retention_phase {
 	RETENTION_TRUNCATING,
 };
 
+/* The steps that replace the snapshot of an abandoned state. */
+enum retention_rewind {
+	REWIND_NONE,
+	REWIND_DUE,	  /* waits for a restatement or snapshot in progress */
+	REWIND_RECORDING, /* the journal notes that a lower snapshot is no gap */
+	REWIND_WRITING,
+};
+
 struct retention_counters {
 	uint64_t compactions; /* completed */
 	uint64_t forced;      /* compactions that could not wait for a stable checkpoint */
@@ -63,6 +71,7 @@ struct retention {
 	struct restating restating;
 	struct retention_counters counters;
 	enum retention_phase phase;
+	enum retention_rewind rewind;
 	bool requested; /* compact at the next opportunity, however much room there is */
 	bool throttled; /* machines are waiting for a snapshot */
 	bool gap;	/* replay found a truncation that the snapshot does not reach */
@@ -117,6 +126,10 @@ void retention_stable(struct retention *r, uint64_t position);
  * because others may come to rely on its being here.
  */
 void retention_fetched(struct retention *r, uint64_t position);
+
+/* Checkpoints from `position` on are abandoned. retention_fetched() follows with their successor.
+ */
+void retention_rewind(struct retention *r, uint64_t position);
 
 /* Once a burst. False: the machines must not step until the next call. */
 bool retention_run(struct retention *r, struct shard *shard);

@@ -144,8 +144,21 @@ group_digests(const struct snapshots *s, uint64_t seq, uint64_t index)
 bool
 snapshots_begin(struct snapshots *s, uint64_t seq)
 {
+	return seq > s->whole && snapshots_replace(s, seq);
+}
+
+void
+snapshots_cancel(struct snapshots *s)
+{
+	if (s->copying)
+		s->seq = 0;
+}
+
+bool
+snapshots_replace(struct snapshots *s, uint64_t seq)
+{
 	uint8_t root32[DIGEST_SIZE];
-	if (s->seq != 0 || seq <= s->whole || !state_root(s->state, seq, root32))
+	if (s->seq != 0 || !state_root(s->state, seq, root32))
 		return false;
 	/* Without a whole one, nothing of what is there is needed, but for the word of that. */
 	if (s->whole == 0 && s->none == 0)

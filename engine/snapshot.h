@@ -92,6 +92,12 @@ bool snapshots_forget(struct snapshots *s);
 /* Starts to write checkpoint `seq`. False: one is being written, or there is no such checkpoint. */
 bool snapshots_begin(struct snapshots *s, uint64_t seq);
 
+/* The same, also where `seq` is not above the last snapshot. */
+bool snapshots_replace(struct snapshots *s, uint64_t seq);
+
+/* Gives up a snapshot that is still being copied. One that is being written goes on. */
+void snapshots_cancel(struct snapshots *s);
+
 /*
  * Once a burst: copies or writes some pages. Gives the snapshot up if a state transfer has
  * replaced its checkpoint before that was copied.

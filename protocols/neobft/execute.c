@@ -202,6 +202,7 @@ neobft_execute_fetch(struct neobft *r, const struct vote *target, struct outbox 
 {
 	struct delivery *d = outbox_deliver(out);
 	d->kind = DELIVERY_TRANSFER;
+	d->supersedes = true; /* a later view may bypass a fetched beginning */
 	d->seq = target->seq;
 	memcpy(d->digest, target->state32, 32);
 	r->fetching = *target;

@@ -228,6 +228,91 @@ proof_comes_late(void)
 }
 
 static bool
+view_1_is_on_disk(struct sim *sim)
+{
+	const struct start *start = &replica_of(sim, 3)->start;
+	return start->rank == 2 &&
+	       snapshots_whole(sim->nodes[3].replica->archive.snapshots) == start->seq;
+}
+
+static bool
+view_2_begins_lower(struct sim *sim)
+{
+	const struct start *start = &replica_of(sim, 0)->start;
+	return start->rank == 3 &&
+	       start->seq < snapshots_whole(sim->nodes[3].replica->archive.snapshots);
+}
+
+/* Replica 0 alone has the last numbers, view 1 keeps them, and replica 3 alone enters it. */
+static bool
+is_lost_around_view_1(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	if (h->type == MESSAGE_ORDERED)
+		return to == 3 || (to != 0 && replica_of(sim, to)->me.view == 0);
+	if (h->sender == 3 && replica_of(sim, 3)->start.rank == 2)
+		return true;
+	if (h->type == NEOBFT_VIEW_CHANGE)
+		return h->view == 1 ? h->sender == 3 : h->sender == 0 || to == 3;
+	return h->type == NEOBFT_VIEW_CONFIRM && h->view == 1 && to != 3;
+}
+
+/* With a truncation at the abandoned position, the lower snapshot must not look like a gap. */
+static bool
+view_1_is_compacted(struct sim *sim)
+{
+	struct retention *retention = &sim->nodes[3].replica->archive.retention;
+	if (!view_1_is_on_disk(sim))
+		return false;
+	retention->requested = retention->cut.position != replica_of(sim, 3)->start.seq;
+	return !retention->requested && retention->phase == RETENTION_IDLE;
+}
+
+static const char *
+log_is_remembered(struct sim *sim)
+{
+	return scenario_figure(sim, 3, "transfers") == 0 ? NULL : "replica 3 lost what it answered";
+}
+
+static void
+fetched_beginning_is_abandoned(void)
+{
+	for (uint32_t compacted = 0; compacted < 2; compacted++)
+		tell((struct scenario){
+		    .story =
+			"a fetched beginning gives way to one at a lower slot; then a power cut",
+		    .disk = true,
+		    .settings = {.checkpoint_interval = 64},
+		    .rules =
+			{
+			    {.at_ns = 115 * MS, RESTART(S(0))},
+			    {.type = NEOBFT_VIEW_CHANGE, .from = R(3), VIEW(2)},
+			    {.when = compacted ? view_1_is_compacted : view_1_is_on_disk},
+			    {.when = view_2_begins_lower},
+			    {.to = REPLICAS,
+				.at_ns = 100 * MS,
+				.until = 4,
+				.like = is_lost_around_view_1,
+				.act = SCENARIO_DROP},
+			    {.type = NEOBFT_VIEW_CONFIRM,
+				.to = R(3),
+				VIEW(1),
+				.act = SCENARIO_HOLD,
+				.amount = 2},
+			    {.type = NEOBFT_VIEW_START,
+				VIEW(2),
+				.until = 3,
+				.optional = true,
+				.act = SCENARIO_DROP},
+			    {.after = 4,
+				.at_ns = 300 * MS,
+				.act = SCENARIO_FAULT,
+				.fault = {.kind = FAULT_POWER, .from = REPLICAS, .end_ns = MS}},
+			},
+		    .expect = log_is_remembered,
+		});
+}
+
+static bool
 is_withheld(struct sim *sim, const struct message_header *h, uint16_t to)
 {
 	bool to_leader = to == h->view % sim->replicas_count;
@@ -320,6 +405,7 @@ static const struct unit_story stories[] = {
     STORY(ticks_are_replayed),
     STORY(request_is_oversized),
     STORY(proof_comes_late),
+    STORY(fetched_beginning_is_abandoned),
     STORY(liar_tells_the_leader_alone),
     STORY(views_begin_without_checkpoints),
     STORY(leader_dies_as_an_outage_ends),

@@ -144,6 +144,9 @@ vr_restate(const void *self, uint64_t part, struct outbox *out)
 	uint64_t seq = r->stable + part;
 	uint64_t end = r->executed + VR_AHEAD_INTERVALS * r->interval;
 	end = r->last > end ? r->last : end;
+	/* A rollback lowers `executed`, but entries that were accepted before it still wait. */
+	if (end < r->stable + r->slots_count)
+		end = r->stable + r->slots_count;
 	if (part == 0) {
 		vr_remember_stand(r, r->me.view, out);
 		vr_remember_session(r, out);

@@ -343,6 +343,7 @@ journal_search_last(struct journal_scan *scan, char *error)
 		if (segment->begins && segment->first.segment > last)
 			last = segment->first.segment;
 	}
+	check(scan->files_count > 0);
 	uint32_t behind = (uint32_t)((last + 1) % scan->files_count);
 	if (JOURNAL_RULE(JOURNAL_BEHIND) && !scan->segments[behind].searched &&
 	    !segment_search(scan, behind, error))

@@ -161,6 +161,7 @@ set_now(const struct process_watch *w, enum watch_kind kind, uint64_t now_ns)
 static uint64_t
 patience_ns(const struct process_watch *w, enum watch_kind kind, uint64_t set)
 {
+	check(w->replicas_count > 0);
 	bool all = set == quorum_everybody(w->replicas_count);
 	if (kind == WATCH_LOST)
 		return all ? WATCH_LOOK_NS : WATCH_SOME_LOST_NS;

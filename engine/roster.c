@@ -187,6 +187,9 @@ is_vouched(const struct roster *r, uint64_t heard)
 		if (vouch >> i & 1)
 			ran |= r->words[i].ran;
 	}
+	if ((r->record.flags & ROSTER_COPIED) && heard != others(r) &&
+	    quorum_count(heard) + c->quorum <= c->replicas_count)
+		return false;
 	if (!(r->record.flags & ROSTER_EMPTY))
 		return quorum_count(vouch & ~flagged(r, ROSTER_EMPTY)) + 1 >= c->quorum;
 	/*

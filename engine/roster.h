@@ -13,7 +13,8 @@
  * - An empty directory is new if every peer answers and none objects. After a long silence of the
  *   rest a quorum will do; that errs only if more than f replicas were wiped or never started.
  * - Any other directory is trusted if a quorum vouches for it and no correct peer objects. Waiting
- *   for more would cost availability, so a copy passes if all who know better are down.
+ *   for more would cost availability, so only one that the file system shows to be a copy
+ *   waits for a member of every quorum. A disk image passes if all who know better are down.
  * - An outdated replica waits, its files untouched, until a quorum of others runs with their data.
  *   Then it forgets what it has and recovers by its protocol's rules.
  * - A process that outlives its replacement is told so and stops; it is not taken for an old copy.
@@ -51,6 +52,7 @@ enum roster_flags {
 	ROSTER_UNKNOWN = 1 << 1,  /* its record was damaged, which says nothing against its data */
 	ROSTER_FORGETS = 1 << 2,  /* its data are void, and its journal does not say so yet */
 	ROSTER_DIVERGED = 1 << 3, /* ROSTER_CONFLICT, for all later starts */
+	ROSTER_COPIED = 1 << 9,	  /* its files are copies, and it has not registered since */
 	/* In words only. */
 	ROSTER_LOST = 1 << 4, /* its protocol is recovering */
 	ROSTER_HEARD_ALL = 1 << 5,

@@ -22,7 +22,7 @@ struct roster_file {
 	pthread_t thread;
 };
 
-/* Reads `record`. Returns 0, -ENOENT, or -EIO if the file is damaged. */
+/* Reads `record`, and notices a copy. Returns 0, -ENOENT, or -EIO if the file is damaged. */
 int roster_file_read(struct roster_file *f);
 
 /* Writes `record` and sets `error`. */

@@ -14,7 +14,8 @@ import time
 
 from net_rig import WAIT_S, Store
 
-CASES = ["host_replaced,vr", "memory_lost,vr", "clock_back,nopaxos", "disks_fail,vr"]
+CASES = ["host_replaced,vr", "memory_lost,vr", "clock_back,nopaxos", "disks_fail,vr",
+         "copy_restored,vr"]
 
 
 def start(store: Store) -> None:
@@ -54,6 +55,26 @@ def host_replaced(store: Store) -> None:
         store.says("r1", "has recovered")
         store.kill("r0")
         assert store.ask("get", "key") == "kept"
+
+
+def copy_restored(store: Store) -> None:
+    """The only replica that knows the copy to be old is the last to start."""
+    start(store)
+    state(store, 1, "up")
+    state(store, 2, "up")
+    store.kill("r1", "r2")
+    subprocess.run(["cp", "-a", "--sparse=always", store.host(1), store.folder / "copy"],
+                   check=True)
+    store.replicas(1)
+    assert store.ask("set", "key", "kept") == "OK"
+    store.kill("r0", "r1")
+    shutil.rmtree(store.host(1))
+    (store.folder / "copy").rename(store.host(1))
+    store.replicas(1, 2)
+    store.says("r1", "state joining")
+    store.replicas(0)
+    assert store.ask("get", "key") == "kept"
+    store.says("r1", "recovers its data")
 
 
 def rolling_backup(store: Store) -> None:
@@ -139,7 +160,7 @@ def disks_fail(store: Store) -> None:
 def main() -> None:
     stories = {story.__name__: story for story in
                (host_replaced, rolling_backup, memory_lost, clock_back, clock_back_processes,
-                disks_fail)}
+                disks_fail, copy_restored)}
     for case in sys.argv[2:] or CASES:
         name, mode = case.split(",")
         begin = time.monotonic()

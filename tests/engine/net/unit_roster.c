@@ -177,6 +177,30 @@ copy_of_a_running_replica(void)
 }
 
 static void
+known_copy(void)
+{
+	begin(3, true);
+	EXPECT("VVV");
+	struct roster_record copy = replicas[1].stored;
+	copy.flags |= ROSTER_COPIED;
+	start(1, copy);
+	EXPECT("VVV");
+	copy = replicas[1].stored;
+	copy.flags |= ROSTER_COPIED;
+	up[2] = false;
+	restart(1);
+	EXPECT("VV-");
+	up[0] = false;
+	start(1, copy);
+	restart(2);
+	EXPECT("-JV");
+	restart(1);
+	EXPECT("-JV");
+	restart(0);
+	EXPECT("VFV");
+}
+
+static void
 unnoticed_copy(void)
 {
 	begin(3, true);
@@ -273,6 +297,7 @@ static const struct unit_story stories[] = {
     {"a peer that never met it does not make it new", stranger_cannot_vouch},
     {"answers to an earlier process do not count", replayed_answers},
     {"a copy from within the last run is outdated", copy_of_a_running_replica},
+    {"a known copy waits for the replicas that may know better", known_copy},
     {"a replica stays out if others went on with an old copy", unnoticed_copy},
     {"a replaced host that returns stops only itself", replaced_host_returns},
     {"rolling backups are merged or refused", rolling_backup},

@@ -17,6 +17,7 @@
 #include "engine/timestamps.h"
 #include "lcore/buffer.h"
 #include "lcore/data_lost.h"
+#include "lcore/data_starts.h"
 #include "lcore/disk.h"
 #include "lcore/flow.h"
 #include "lcore/guests.h"
@@ -496,22 +497,28 @@ nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
 	return opened;
 }
 
-static bool
-disks_ready(struct cluster *c, char *error)
-{
-	bool ready = data_ready(&c->data, c->options, &c->plan, error);
-	for (uint16_t i = 0; ready && i < c->replicas_count; i++)
-		ready = data_prepare(&c->data, i, &c->nodes[i].replica->archive, error);
-	return ready;
-}
-
-static bool
-memory_suffices(const struct cluster *c, char *error)
+static uint64_t
+replicas_lost(const struct cluster *c)
 {
 	uint64_t lost = 0;
 	for (uint32_t i = 0; i < c->replicas_count; i++)
 		lost |= (uint64_t)replica_is_lost(c->nodes[i].replica) << i;
-	return data_suffices(&c->data, &c->plan, lost, error);
+	return lost;
+}
+
+static bool
+disks_ready(struct cluster *c, char *error)
+{
+	struct data *d = &c->data;
+	uint64_t lost = replicas_lost(c);
+	uint64_t starts = 0;
+	bool ready = data_suffices(d, &c->plan, lost, error) &&
+		     data_starts_agree(d->folder, c->replicas_count, lost, &starts, error) &&
+		     data_ready(d, c->options, &c->plan, error) &&
+		     data_starts_raise(d->folder, c->replicas_count, starts, error);
+	for (uint16_t i = 0; ready && i < c->replicas_count; i++)
+		ready = data_prepare(d, i, &c->nodes[i].replica->archive, error);
+	return ready;
 }
 
 /* The largest operation and answer that any client node's workload has. */
@@ -763,8 +770,7 @@ cluster_open(struct cluster *c, const struct cluster_config *config, char *error
 		snprintf(error, ERROR_SIZE, "not enough memory to record a history");
 		return false;
 	}
-	if (!nodes_open(c, config, error) || !memory_suffices(c, error) ||
-	    (c->options->data != NULL && !disks_ready(c, error)))
+	if (!nodes_open(c, config, error) || (c->options->data != NULL && !disks_ready(c, error)))
 		return false;
 	struct control_config control = {
 	    .nodes = c->nodes,

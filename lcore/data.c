@@ -185,6 +185,20 @@ is_current(const struct data *d)
 	return manifest_text(&d->manifest, "checkpoint-interval") != NULL;
 }
 
+/* The format limits a journal's size. Half of it must hold the restatement of a full log. */
+static bool
+journal_suffices(const struct plan *plan, char *error)
+{
+	const struct protocol_config *p = &plan->protocol;
+	uint64_t need = plan_journal_size(p) / PLAN_JOURNAL_INTERVALS * PLAN_LOG_INTERVALS * 2;
+	uint64_t size = plan->archive.journal_size;
+	return need <= size || data_fail(error,
+				   "--data: these options need a journal of %lu MiB, and the limit "
+				   "is %lu MiB: give "
+				   "a --checkpoint-interval of at most %lu, or use fewer instances",
+				   need >> 20, size >> 20, size * p->checkpoint_interval / need);
+}
+
 bool
 data_fits(struct data *d, const struct options *options, const struct plan *plan, char *error)
 {
@@ -201,7 +215,7 @@ data_fits(struct data *d, const struct options *options, const struct plan *plan
 		       (m->format > 1 || data_interval_fits(d, plan, error));
 	if (getrandom(&m->id, sizeof(m->id), 0) != sizeof(m->id))
 		return data_fail(error, "the system gives no random bytes");
-	return orphans_remove(d->folder, error);
+	return journal_suffices(plan, error) && orphans_remove(d->folder, error);
 }
 
 /* The names are synced at every start: the one before may have been killed just short of that. */

@@ -15,6 +15,7 @@
 #include "protocols/neobft/neobft.h"
 #include "protocols/pbft/pbft.h"
 #include "protocols/registry.h"
+#include "protocols/vr/extent.h"
 #include "protocols/vr/vr.h"
 #include "protocols/zyzzyva/zyzzyva.h"
 
@@ -34,6 +35,7 @@ struct look {
 	struct snapshot_last last;
 	struct archive archive;
 	struct sums sums;
+	struct vr_extent extent;
 };
 
 /* ---- Records ------------------------------------------------------------ */
@@ -147,6 +149,9 @@ record_replay(void *context, const struct journal_record *record)
 	    .replicas_count = (uint16_t)manifest_number(manifest, "replicas"),
 	    .protocol = look->header.protocol};
 	sums->messages++;
+	const struct protocol *protocol = registry_at(look->header.protocol);
+	if (protocol != NULL && record->size >= sizeof(struct message_header))
+		vr_extent_add(&look->extent, protocol->replica, (const void *)record->bytes);
 	look->archive.unread |= manifest->format != 0 && message_parse(&scope, record->bytes,
 							     record->size, &message) != PARSE_OK;
 	return true;
@@ -166,7 +171,8 @@ journal_report(struct look *look, struct state *state)
 		refusal = error;
 	else if (!a->forgets && a->unread)
 		refusal = "it has messages that this release does not read";
-	else if (!a->forgets && a->retention.gap)
+	else if (!a->forgets && (a->retention.gap || vr_extent_has_gap(&look->extent,
+							 snapshots_whole(a->snapshots))))
 		refusal = "operations are missing between the snapshot and the journal";
 	const char *damage = refusal != NULL ? refusal : journal_damage(a->journal);
 	if (damage != NULL) {

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Folders as disks: threads, but no DPDK.
 disk_sources = files('disk.c', 'disk_files.c', 'process_lock.c')
-directory_sources = files('data_manifest.c', 'data_orphans.c')
+directory_sources = files('data_manifest.c', 'data_orphans.c', 'data_starts.c', 'roster_file.c')
 lcore_sources = directory_sources + files(
   'buffer.c',
   'cluster.c',
@@ -55,7 +55,6 @@ lcore_sources = directory_sources + files(
   'report_json.c',
   'report_telemetry.c',
   'report_views.c',
-  'roster_file.c',
   'sequencer.c',
   'signals.c',
   'steer.c',

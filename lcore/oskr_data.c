@@ -13,6 +13,7 @@
 #include "crypto/keys.h"
 #include "lcore/data_look.h"
 #include "lcore/data_orphans.h"
+#include "lcore/data_starts.h"
 #include "lcore/disk.h"
 #include "oskr_version.h"
 
@@ -80,6 +81,7 @@ replicas_look(const char *folder, const struct manifest *m, enum data_act act)
 	bool apart = manifest_text(m, "replica") != NULL;
 	enum data_state worst = DATA_WHOLE;
 	uint32_t lost = 0;
+	uint64_t whole = 0;
 	for (uint32_t i = 0; i < LIMIT_REPLICAS; i++) {
 		bool there = (present >> i & 1) != 0;
 		bool own = apart ? i == manifest_number(m, "replica") : i < count;
@@ -93,10 +95,16 @@ replicas_look(const char *folder, const struct manifest *m, enum data_act act)
 			printf("%s: DAMAGED: it is missing\n", path);
 		worst = state > worst ? state : worst;
 		lost += state == DATA_DAMAGED;
+		whole |= (uint64_t)(state == DATA_WHOLE) << i;
 	}
 	if (count > 1 && lost > manifest_number(m, "faults"))
 		printf("%s: too many replicas are damaged for a start: restore a backup\n", folder);
-	return worst;
+	char error[DATA_ERROR_SIZE];
+	uint64_t starts;
+	if (count == 0 || data_starts_agree(folder, LIMIT_REPLICAS, ~whole, &starts, error))
+		return worst;
+	printf("%s: DAMAGED: %s\n", folder, error);
+	return worst > DATA_REFUSED ? worst : DATA_REFUSED;
 }
 
 /* A start replaces a key that is empty. */

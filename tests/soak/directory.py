@@ -7,6 +7,7 @@ from __future__ import annotations
 import argparse
 import os
 import random
+import shutil
 import signal
 import struct
 import subprocess
@@ -137,6 +138,39 @@ def upgraded(build: Path, top: Path, _: str) -> None:
             need(contents(link) in header["allowed"], "the data differ")
 
 
+def lost_writes(build: Path, top: Path, _: str) -> None:
+    unpack(ROOT / "tests/data/0.2.0/lost-gap.xz", top / "disks")
+    with Cluster(build, top, "vr", "embedded") as cluster:
+        refuses(cluster, "operations are missing")
+        tool(cluster, "verify", 1, "operations are missing")
+
+
+def mixed_copies(build: Path, top: Path, mode: str) -> None:
+    with Cluster(build, top, mode, "embedded") as cluster:
+        cluster.options = SMALL
+        cluster.start()
+        cluster.stop()
+        subprocess.run(["cp", "-a", "--sparse=always", cluster.disk(1), top / "copy"], check=True)
+        fill(cluster)
+        obstacle = cluster.disk(1) / "runs.new"  # starts that end between two replicas' counters
+        obstacle.mkdir()
+        for _ in range(2):
+            refuses(cluster, "replica-1/runs")
+        tool(cluster, "verify", 0, "whole")
+        shutil.rmtree(cluster.disk(1))
+        (top / "copy").rename(cluster.disk(1))
+        refuses(cluster, "replica-1 is an old copy")
+        tool(cluster, "verify", 1, "replica-1 is an old copy")
+        shutil.rmtree(cluster.disk(1))
+        serves(cluster)
+
+
+def journal_limit(build: Path, top: Path, _: str) -> None:
+    with Cluster(build, top, "vr", "embedded") as cluster:
+        refuses(cluster, "--checkpoint-interval of at most", "--instances", "2",
+                "--checkpoint-interval", "1024")
+
+
 def all_truncated(build: Path, top: Path, mode: str) -> None:
     """As after an interrupted copy, no file has its true size. Snapshots need all of it."""
     with Cluster(build, top, mode, "embedded") as cluster:
@@ -215,7 +249,7 @@ def damaged_processes(build: Path, top: Path, mode: str) -> None:
 
 def main() -> int:
     stories = [alone, upgraded, all_truncated, default_intervals, app_version, damaged_everywhere,
-               damaged_processes]
+               damaged_processes, lost_writes, mixed_copies, journal_limit]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="build directory")
     parser.add_argument("--story", choices=[story.__name__ for story in stories])

@@ -119,6 +119,16 @@ def undo_overflow(cluster: Cluster) -> list[Contents]:
     return [{**found, **{f"key{i}": found["large"] for i in range(170)}} for found in allowed]
 
 
+def gap(cluster: Cluster) -> list[Contents]:
+    """After an overflow of the undo log, the journal was truncated without a snapshot."""
+    link = started(cluster, "--view-timeout 5000")
+    for n in range(150):
+        first, *copies = (f"key{(5 * n + i) % 170}" for i in range(5))
+        writes.transaction(link, [["SET", first, writes.padded(n, 1000000)],
+                                  *[["COPY", first, key, "REPLACE"] for key in copies]])
+    return [{}]  # reading the keys would lead to a snapshot, which closes the gap
+
+
 def failed_views(cluster: Cluster) -> list[Contents]:
     """Each failed view journalled the same large request again, until the journal was full."""
     link = started(cluster)
@@ -142,6 +152,7 @@ RECIPES: dict[str, tuple[str, str, Callable[[Cluster], list[Contents]]]] = {
     "stuck-undo-overflow": ("vr", "embedded", undo_overflow),
     "stuck-undo-overflow-alone": ("unreplicated", "embedded", undo_overflow),
     "stuck-failed-views": ("hotstuff2", "embedded", failed_views),
+    "lost-gap": ("vr", "embedded", gap),
 }
 
 
@@ -149,12 +160,13 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="build directory of the release")
     parser.add_argument("out", type=Path, help="directory for the fixtures")
-    parser.add_argument("names", nargs="*", help="default: all but stuck-*, which need 0.2.0")
+    parser.add_argument("names", nargs="*", help="default: all but stuck-* and lost-* of 0.2.0")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     if unknown := set(options.names) - set(RECIPES):
         parser.exit(2, f"make_fixtures: no fixture is named {unknown.pop()}\n")
-    for name in options.names or [name for name in RECIPES if not name.startswith("stuck")]:
+    usual = [name for name in RECIPES if not name.startswith(("stuck", "lost"))]
+    for name in options.names or usual:
         mode, layout, recipe = RECIPES[name]
         path = options.out / f"{name}.xz"
         with tempfile.TemporaryDirectory(prefix="oskr-") as top:

@@ -190,7 +190,9 @@ static bool
 journal_suffices(const struct plan *plan, char *error)
 {
 	const struct protocol_config *p = &plan->protocol;
-	uint64_t need = plan_journal_size(p) / PLAN_JOURNAL_INTERVALS * PLAN_LOG_INTERVALS * 2;
+	uint64_t batch = p->batch_size_max + PLAN_WRITES_PER_BATCH * DISK_UNIT;
+	uint64_t need =
+	    batch * 2 * PLAN_LOG_INTERVALS * p->checkpoint_interval * p->instances_count;
 	uint64_t size = plan->archive.journal_size;
 	return need <= size || data_fail(error,
 				   "--data: these options need a journal of %lu MiB, and the limit "

@@ -18,6 +18,7 @@ static struct enrol_guest *guest;
 static struct enrol_terms terms;
 static uint64_t life; /* when the honest client started */
 static uint64_t answered_ns[2];
+static uint64_t answered_life[2];
 static bool honest_came;
 static uint64_t honest_came_life;
 
@@ -91,6 +92,11 @@ welcome_check(const struct enrol_arrival *arrival)
 	struct message m;
 	uint64_t *last_ns = &answered_ns[arrival->client];
 	const struct message_scope scope = {FUZZ_CLUSTER, 1, ENROL_PROTOCOL};
+	/* A later life is answered at once, but only once: no replay gets past the rate limit. */
+	if (arrival->started > answered_life[arrival->client]) {
+		answered_life[arrival->client] = arrival->started;
+		*last_ns = 0;
+	}
 	check(*last_ns == 0 || node.now_ns - *last_ns >= ENROL_ANSWER_NS);
 	*last_ns = node.now_ns;
 	enrol_host_write(host, arrival, &send);
@@ -220,6 +226,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	life = STARTED;
 	honest_came = false;
 	memset(answered_ns, 0, sizeof(answered_ns));
+	memset(answered_life, 0, sizeof(answered_life));
 	struct enrol_config config = config_of(FUZZ_REPLICA);
 	host = enrol_host_open(&config);
 	check(host != NULL);

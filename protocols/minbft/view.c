@@ -27,14 +27,14 @@ timeout_ns(const struct minbft *r)
 static bool
 is_futile(const struct minbft *r)
 {
+	uint64_t primary = replica_bit(minbft_primary(r, r->said.change));
 	uint64_t linked = replica_bit(r->me.config.self);
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
 		if (minbft_is_recent(r, p->linked_ns) && (p->clock_agrees || !r->untimely))
 			linked |= replica_bit(i);
 	}
-	return quorum_count(linked) < r->me.quorum ||
-	       (linked & replica_bit(minbft_primary(r, r->said.change))) == 0;
+	return quorum_count(linked) < r->me.quorum || (linked & primary) == 0;
 }
 
 /* As with PBFT: see backoff_ease() there. */

@@ -157,9 +157,27 @@ news(struct zyzzyva *r, const struct status_body *b, uint64_t view)
 		r->stirred = true;
 }
 
-static void
-answer_views(struct zyzzyva *r, struct peer *p, const struct status_body *b, uint64_t view)
+/*
+ * Whose VIEW-CHANGEs to relay to `asking` now. A backup sends its own and f + 1 others in turn:
+ * if all sent all, each would arrive n times. The primary must supply whatever its NEW-VIEW names.
+ */
+static uint64_t
+changes_in_turn(const struct zyzzyva *r, uint16_t asking)
 {
+	const struct protocol_config *config = &r->me.config;
+	if (replica_primary(r, r->me.view) == config->self)
+		return r->me.everybody;
+	uint64_t mask = replica_bit(config->self);
+	for (uint32_t i = 0; i <= config->faults; i++)
+		mask |= replica_bit(
+		    (uint32_t)((config->self + asking + r->tick + i) % config->replicas_count));
+	return mask;
+}
+
+static void
+answer_views(struct zyzzyva *r, uint16_t from, const struct status_body *b, uint64_t view)
+{
+	struct peer *p = &r->peers[from];
 	bool behind = view < r->me.view || (view == r->me.view && b->active == 0);
 	/* Nobody makes view 0: all begin in it. */
 	p->answer_certificate = behind && r->active && r->held.head.signers != 0;
@@ -167,7 +185,7 @@ answer_views(struct zyzzyva *r, struct peer *p, const struct status_body *b, uin
 	p->answer_view = false;
 	if (!behind || r->active)
 		return;
-	p->answer_changes = leave_held(r);
+	p->answer_changes = leave_held(r) & changes_in_turn(r, from);
 	if (view == r->me.view)
 		p->answer_changes &= ~b->changes;
 	p->answer_view = r->offered.view == r->me.view;
@@ -202,7 +220,7 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	p->answered_ns = r->me.now_ns;
 	p->status = b;
 	p->status_view = m->header->view;
-	answer_views(r, p, &b, m->header->view);
+	answer_views(r, from, &b, m->header->view);
 	/* One that recovers, too, knows too little: see bft/lives.h. */
 	p->answer_status = b.asks != 0 && met && !r->silent && has_executed(r);
 	if (b.life < r->lives.of[from].told && RULE(ZYZZYVA_LIFE_UNTOLD))

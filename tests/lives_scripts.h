@@ -98,9 +98,10 @@ split_lives(uint16_t faults)
 			.at_ns = 200 * MS,
 			.act = SCENARIO_DROP,
 			.lasting = true},
-		    /* Theirs come first: each primary names them. */
+		    /* Theirs come first, even if they only follow: each primary names them. */
 		    {.type = LIVES_TYPE(VIEW_CHANGE),
 			.from = correct,
+			.to = correct,
 			.act = SCENARIO_DELAY,
 			.amount = MS,
 			.lasting = true},
@@ -129,7 +130,6 @@ ever_new_lives(uint16_t faults)
 	    .act = SCENARIO_MUTATE,
 	    .mutate = change_is_latest,
 	    .lasting = true};
-	s.rules[2].to = correct;
 	for (uint16_t i = 0; i < faults; i++) {
 		s.rules[3 + i] = (struct scenario_rule){.type = LIVES_TYPE(NEW_VIEW),
 		    .from = correct,

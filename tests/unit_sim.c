@@ -11,6 +11,7 @@
 #include "tests/sim/scenario.h"
 #include "tests/sim/shrink.h"
 #include "tests/sim/sim_modes.h"
+#include "tests/sim/swarm.h"
 
 /* Real signatures and floods take five times as long under a sanitizer: it watches fewer. */
 enum {
@@ -171,6 +172,29 @@ a_schedule_survives_its_file(void)
 	schedule_free(&read);
 }
 
+/* Adds the faults of some swarm schedules to `kinds`. */
+static void
+swarm_kinds_count(enum preset preset, uint32_t *kinds)
+{
+	static struct sim sim;
+	static struct sim_config config;
+	CU_ASSERT_TRUE_FATAL(sim_config_make(&config, "pbft", 1));
+	config.preset = preset;
+	config.timed = true;
+	sim.config = &config;
+	for (uint64_t seed = 0; seed < 200; seed++) {
+		struct fault_model model = model_of_four(preset, seed);
+		model.durable = true;
+		sim.options.view_timeout_ns = model.timeout_ns;
+		sim.nodes_count = (uint16_t)(model.replicas_count + model.clients_count);
+		schedule_init(&sim.schedule);
+		swarm_schedule_draw(&sim, &model);
+		for (uint32_t i = 0; i < sim.schedule.count; i++)
+			kinds[sim.schedule.list[i].kind]++;
+		schedule_free(&sim.schedule);
+	}
+}
+
 /* Replicas that lie, stay away, or lost their memory: together at most f. */
 static void
 no_schedule_asks_for_more_than_f(void)
@@ -210,6 +234,8 @@ no_schedule_asks_for_more_than_f(void)
 			CU_ASSERT(s.list[i].end_ns <= model.horizon_ns);
 		}
 	}
+	swarm_kinds_count(PRESET_SWARM, kinds);
+	swarm_kinds_count(PRESET_SWARM_LIES, kinds);
 	for (uint32_t i = 0; i < FAULT_MESSAGE_LOST; i++)
 		CU_ASSERT(kinds[i] > 0);
 	schedule_free(&s);

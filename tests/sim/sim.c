@@ -280,7 +280,8 @@ recovery_follow(struct sim_node *node)
 	if (sim->config->drive != NULL && node->disk != NULL && node->machine->recovering != NULL)
 		node->recovering = machines_recover(node);
 	else if (sim->config->protocol.announces)
-		node->recovering = node->recovered < sim->options.instances;
+		node->recovering =
+		    (uint32_t)__builtin_popcountll(node->recovered) < sim->options.instances;
 	else
 		node->recovering = sim->oracle.replicas[node->index].position <= node->recovered;
 	/* Clients count q such answers as votes, and it may have forgotten its own. */

@@ -291,9 +291,11 @@ note_take(void *self, const struct note *note)
 {
 	struct sim_node *node = ((struct sim_unit *)self)->node;
 	char text[256];
-	/* One of its instances votes again: operators go on to the next replica then, as we do. */
-	node->recovered +=
-	    node->sim->config->protocol.announces && strstr(note->text, "has recovered") != NULL;
+	/* One bit for each instance that votes again: after a restart it may say so twice. */
+	if (node->sim->config->protocol.announces && strstr(note->text, "has recovered") != NULL) {
+		bool named = strstr(note->text, "instance %lu") == note->text;
+		node->recovered |= named ? 1ull << note->values[0] : node->recovered + 1;
+	}
 	if (node->sim->config->trace == NULL)
 		return;
 	snprintf(text, sizeof(text), note->text, note->values[0], note->values[1], note->values[2]);

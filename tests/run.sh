@@ -231,7 +231,9 @@ if ! $quick; then
 	# Elsewhere the suites have run them.
 	grep -qw avx512_vbmi2 /proc/cpuinfo ||
 		step "signatures by an emulated AVX-512" tests/wide.sh --build build-gcc || true
-	step "soak" tests/soak.sh --build build-gcc --minutes 2 -m vr pbft --seed 6 --rounds 1 || true
+	# No timed test: a machine that is merely busy must pass, and a lasting stall must not.
+	step "soak" tests/soak.sh --build build-gcc --minutes 2 -m vr pbft --seed 6 --rounds 1 \
+		--bound 20 || true
 	step "instructions an operation" perf/regress.sh || true
 	step "quick start, smoke run" deploy/quickstart.sh --smoke --build build-gcc \
 		--report build-gcc/report || true

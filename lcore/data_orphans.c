@@ -106,6 +106,26 @@ orphans_remove(const char *folder, char *error)
 	return orphans_are_empty(folder, error) && replicas_walk(folder, file_remove, error);
 }
 
+bool
+orphans_of_upgrade_absent(const struct manifest *m, const char *folder, char *error)
+{
+	static const char *const names[] = {"parity-journal", "parity-snapshot", "runs"};
+	char path[DATA_PATH_SIZE];
+	for (uint32_t i = 0; m->format == 1 && i < LIMIT_REPLICAS; i++) {
+		if (manifest_text(m, "replica") != NULL && manifest_number(m, "replica") != i)
+			continue;
+		for (size_t k = 0; k < sizeof(names) / sizeof(names[0]); k++) {
+			(void)snprintf(path, sizeof(path), "%s/replica-%u/%s", folder, i, names[k]);
+			if (access(path, F_OK) == 0)
+				return data_fail(error,
+				    "--data %.100s: a backup of 0.2.0 was restored over newer "
+				    "files: remove replica-*/parity-* and replica-*/runs",
+				    folder);
+		}
+	}
+	return true;
+}
+
 /* ---- The id ------------------------------------------------------------- */
 
 /* Flipping the bits `cause` of a directory's id flips the bits `effect` of a journal's. */

@@ -143,6 +143,7 @@ all_look(const char *folder, enum data_act act)
 	if (act == DATA_LIST)
 		return replicas_look(folder, &unknown, act);
 	if (result == MANIFEST_DAMAGED || !manifest_keys_exist(&m, folder, error) ||
+	    !orphans_of_upgrade_absent(&m, folder, error) ||
 	    (m.format == 0 && !orphans_are_empty(folder, error))) {
 		printf("%s: DAMAGED: %s\n", folder, error);
 	} else if (m.format == 0) {

@@ -138,6 +138,26 @@ def upgraded(build: Path, top: Path, _: str) -> None:
             need(contents(link) in header["allowed"], "the data differ")
 
 
+def restored_over_upgrade(build: Path, top: Path, _: str) -> None:
+    """Leftover parity must not bring back writes that the backup does not have."""
+    header = unpack(ROOT / "tests/data/0.2.0/unreplicated-embedded.xz", top / "copy")
+    restore = ["cp", "-aT", "--sparse=always", f"{top}/copy", f"{top}/disks"]
+    subprocess.run(restore, check=True)
+    with Cluster(build, top, "unreplicated", "embedded") as cluster:
+        cluster.start()
+        with Connection(cluster.port, 60) as link:
+            link.call("FLUSHALL")
+        cluster.stop(how=signal.SIGINT)
+        subprocess.run(restore, check=True)
+        refuses(cluster, "remove replica-*/parity-*")
+        tool(cluster, "verify", 1, "remove replica-*/parity-*")
+        for path in cluster.data(0).glob("parity-*"):
+            path.unlink()
+        cluster.start()
+        with Connection(cluster.port, 60) as link:
+            need(contents(link) in header["allowed"], "the data differ")
+
+
 def lost_writes(build: Path, top: Path, _: str) -> None:
     unpack(ROOT / "tests/data/0.2.0/lost-gap.xz", top / "disks")
     with Cluster(build, top, "vr", "embedded") as cluster:
@@ -249,7 +269,7 @@ def damaged_processes(build: Path, top: Path, mode: str) -> None:
 
 def main() -> int:
     stories = [alone, upgraded, all_truncated, default_intervals, app_version, damaged_everywhere,
-               damaged_processes, lost_writes, mixed_copies, journal_limit]
+               damaged_processes, lost_writes, mixed_copies, journal_limit, restored_over_upgrade]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="build directory")
     parser.add_argument("--story", choices=[story.__name__ for story in stories])

@@ -166,7 +166,9 @@ recover(const char *folder)
 	}
 	printf(
 	    "%s/cluster is replaced. The next start records its options and cannot check them all: "
-	    "copy the folder, then start with exactly the former options\n",
+	    "copy the folder, then start with exactly the former options. If 0.2.0 created it, "
+	    "also give that release's defaults: --app-memory 256 for a store, and its "
+	    "--checkpoint-interval (docs/data-directory.md)\n",
 	    folder);
 	return EXIT_SUCCESS;
 }

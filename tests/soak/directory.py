@@ -136,6 +136,9 @@ def upgraded(build: Path, top: Path, _: str) -> None:
         cluster.start()
         with Connection(cluster.port, 60) as link:
             need(contents(link) in header["allowed"], "the data differ")
+        cluster.stop()
+        (cluster.disks / "data/cluster").unlink()
+        tool(cluster, "recover", 0, "--app-memory 256")
 
 
 def restored_over_upgrade(build: Path, top: Path, _: str) -> None:

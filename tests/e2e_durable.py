@@ -76,6 +76,9 @@ def killed_under_load(folder: str) -> None:
         for life in range(LIVES):
             files.append(os.path.join(folder, f"{mode}-{life}"))
             with Doomed(folder, "-m", mode, "--data", data, *SMALL) as store:
+                # On a busy disk, a new journal's first write can take longer than this life.
+                subprocess.run(["redis-cli", "-p", str(store.port), "dbsize"], check=True,
+                               capture_output=True, timeout=RUN_S)
                 command = [os.path.join(listen.build, "tests", "redis_history"), str(store.port),
                            "20", str(CONNECTIONS), files[-1], str(life * CONNECTIONS)]
                 with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as asking:

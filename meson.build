@@ -79,18 +79,18 @@ subdir('tests')
 # The programs land in the build folder's root.
 oskr_programs = {}
 foreach name : ['cluster', 'replica', 'client', 'switch']
-  oskr_programs += {name: executable('oskr-' + name, 'lcore/oskr_' + name + '.c',
+  oskr_programs += {name: executable('oskr-' + name, 'lcore/main/oskr_' + name + '.c',
     include_directories: root_inc,
     link_with: [lib_lcore, lib_protocols, lib_engine, lib_crypto, lib_config],
     dependencies: [dpdk_dep, jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep],
     c_args: march_args + lto_args, link_args: lto_link_args, install: true)}
 endforeach
 # Programs without DPDK, too, say what the CPU lacks.
-cpu_source = files('lcore/launch_cpu.c')
+cpu_source = files('lcore/run/launch_cpu.c')
 oskr_kv = executable('oskr-kv', kv_sources, cpu_source, include_directories: root_inc,
   link_with: [lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: client_deps, install: true)
-oskr_data = executable('oskr-data', 'lcore/oskr_data.c', 'lcore/data_look.c', directory_sources,
+oskr_data = executable('oskr-data', 'lcore/main/oskr_data.c', 'lcore/host/data_look.c', directory_sources,
   disk_sources, cpu_source,
   include_directories: root_inc, link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: [dependency('threads'), imb_dep, secp_dep, crypto_ssl_dep, math_dep], install: true)

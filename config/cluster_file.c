@@ -6,7 +6,7 @@
 #include "config/cluster_file.h"
 
 #include "config/text.h"
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 /* One line about an operator's mistake. Start only, main lcore. */
 #include "config/error.h"
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 #include <stdarg.h>
 #include <stdio.h>

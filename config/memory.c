@@ -2,7 +2,7 @@
 /* Adds up what will be taken, and shows it. Start only, main lcore. */
 #include "config/memory.h"
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 #include <inttypes.h>
 

@@ -3,7 +3,7 @@
 #include "config/option_value.h"
 
 #include "config/text.h"
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -7,7 +7,7 @@
 #include "config/options.h"
 
 #include "config/option_table.h"
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 #include <errno.h>
 #include <getopt.h>

@@ -2,7 +2,7 @@
 /* What a program says about itself: --help, --modes, --version. Start only, main lcore. */
 #include "config/option_table.h"
 #include "config/options.h"
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 #include <string.h>
 #include <sys/ioctl.h>

@@ -6,9 +6,9 @@
  */
 #include "config/option_table.h"
 #include "config/options.h"
-#include "engine/check.h"
-#include "engine/kv_size.h"
-#include "engine/workload.h"
+#include "engine/base/check.h"
+#include "engine/kv/kv_size.h"
+#include "engine/load/workload.h"
 
 #include <errno.h>
 #include <string.h>

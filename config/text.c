@@ -2,7 +2,7 @@
 /* Plain text, and strict numbers and addresses from it. Pure; any core. */
 #include "config/text.h"
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 /* ---- Forms of text --------------------------------------------------------- */
 

@@ -9,9 +9,9 @@
 #ifndef OSKR_CRYPTO_CRYPTO_H
 #define OSKR_CRYPTO_CRYPTO_H
 
-#include "engine/claims.h"
-#include "engine/digest.h"
-#include "engine/outbox.h"
+#include "engine/api/claims.h"
+#include "engine/api/outbox.h"
+#include "engine/base/digest.h"
 
 enum {
 	CRYPTO_SECRET_SIZE = 32, /* a secp256k1 scalar */
@@ -22,7 +22,7 @@ struct crypto; /* opaque */
 
 /*
  * Lcores that help each other with what takes long: signatures. Whoever has one
- * to give (lcore/helpers.h) implements it; without one, all is done on this lcore.
+ * to give (lcore/runtime/helpers.h) implements it; without one, all is done on this lcore.
  */
 struct crypto_team {
 	void *self;
@@ -78,7 +78,7 @@ struct crypto_ops {
 	 * receiver that the send names, PROOF_VECTOR and PROOF_COVERED to all replicas,
 	 * PROOF_COUNTER to whomever: if this node's counter has given header->seq already, the
 	 * proof is one that nobody accepts. What differs from that is in send->flags
-	 * (engine/outbox.h).
+	 * (engine/api/outbox.h).
 	 */
 	void (*seal)(struct crypto *c, struct send *sends, uint32_t count);
 

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 static_assert(sizeof(struct ecdsa_public) == sizeof(secp256k1_pubkey), "a copy of the key");
 

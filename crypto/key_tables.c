@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 #define KEY_SIZE  CURVE_TABLE_SIZE(CURVE_KEY_BITS)
 #define BASE_SIZE CURVE_TABLE_SIZE(CURVE_BASE_BITS)

@@ -14,7 +14,7 @@
 #include <time.h>
 
 #include "crypto/crypto.h"
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 enum {
 	BURST = IMB_MAX_BURST_SIZE,

@@ -18,7 +18,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "engine/digest.h"
+#include "engine/base/digest.h"
 
 enum {
 	MULTIBUFFER_CLASSES = 16,	 /* class k: up to 2^k blocks of 64 bytes, padded */

@@ -10,7 +10,7 @@
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 static inline void
 reference_digest(const void *data, uint32_t size, uint8_t *digest32)

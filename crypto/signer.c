@@ -8,7 +8,7 @@
 #include <sys/random.h>
 
 #include "crypto/key_tables.h"
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 enum {
 	BURST = CURVE_BURST,

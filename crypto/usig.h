@@ -18,7 +18,7 @@
 
 #include <stdbool.h>
 
-#include "engine/message.h"
+#include "engine/api/message.h"
 
 enum { USIG_GIVEN = 32 }; /* a power of two */
 

@@ -52,7 +52,7 @@ def replies_needed(protocol: str, replicas: int, faults: int) -> int:
     """Replies that a client waits for: of all replicas where it is speculative."""
     if protocol in ("vr", "fastpaxos"):
         return 1
-    if protocol == "specpaxos":  # a superquorum: engine/quorum.h
+    if protocol == "specpaxos":  # a superquorum: engine/api/quorum.h
         return (2 * replicas - (replicas // 2 + 1)) // 2 + 1
     if protocol == "neobft":  # a quorum
         return (replicas + faults) // 2 + 1

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Asks running oskr programs by DPDK's telemetry socket (lcore/telemetry.h)."""
+"""Asks running oskr programs by DPDK's telemetry socket (lcore/runtime/telemetry.h)."""
 import argparse
 import glob
 import json
@@ -24,7 +24,7 @@ def runtime_folders():
     if os.geteuid() == 0:
         return ["/var/run"]
     folders = [os.environ["XDG_RUNTIME_DIR"]] if os.environ.get("XDG_RUNTIME_DIR") else []
-    # What lcore/launch_eal.c makes where there is no such folder.
+    # What lcore/run/launch_eal.c makes where there is no such folder.
     return folders + [f"/tmp/oskr-{os.geteuid()}", "/tmp"]
 
 

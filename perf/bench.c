@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "lcore/signals.h"
+#include "lcore/host/signals.h"
 
 enum {
 	REPEATS_DEFAULT = 5,

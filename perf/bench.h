@@ -11,8 +11,8 @@
 #include <stdint.h>
 
 #include "crypto/crypto.h"
-#include "lcore/clock.h"
-#include "lcore/launch.h"
+#include "lcore/run/launch.h"
+#include "lcore/runtime/clock.h"
 
 enum {
 	BENCH_REPEATS_MAX = 99,

@@ -13,7 +13,7 @@
 
 #include "crypto/multibuffer.h"
 #include "crypto/signer.h"
-#include "lcore/signals.h"
+#include "lcore/host/signals.h"
 #include "perf/bench.h"
 
 enum {

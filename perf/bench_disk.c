@@ -9,8 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "engine/journal.h"
-#include "lcore/disk.h"
+#include "engine/disk/journal.h"
+#include "lcore/host/disk.h"
 #include "perf/bench.h"
 
 enum {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What machine the other lines were measured on. Main lcore. */
-#include "lcore/machine.h"
+#include "lcore/host/machine.h"
 #include "perf/bench.h"
 
 int

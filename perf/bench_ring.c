@@ -15,8 +15,8 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#include "engine/histogram.h"
-#include "lcore/signals.h"
+#include "engine/base/histogram.h"
+#include "lcore/host/signals.h"
 #include "perf/bench.h"
 
 enum {

@@ -12,7 +12,7 @@
 
 #include "crypto/key_tables.h"
 #include "crypto/signer.h"
-#include "lcore/signals.h"
+#include "lcore/host/signals.h"
 #include "perf/bench.h"
 
 enum {

@@ -22,7 +22,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "engine/histogram.h"
+#include "engine/base/histogram.h"
 
 enum {
 	FRAME_HEAD_SIZE = 9,

@@ -60,9 +60,9 @@ PLACES = (
     ("digests, MACs", re.compile(r"^[?]+$|libcrypto|(^|/)crypto/")),  # IPsec-MB has no lines
     ("simulator", re.compile(r"(^|/)tests/")),
     ("protocol", re.compile(r"(^|/)protocols/")),
-    ("parse, screen", re.compile(r"(^|/)engine/(message|claims)")),
-    ("execute", re.compile(r"(^|/)engine/(executor|merge|session|state|app|kv)")),
-    ("client", re.compile(r"(^|/)engine/(client|workload|ycsb|histogram|history|recorder)")),
+    ("parse, screen", re.compile(r"(^|/)engine/\w+/(message|claims)")),
+    ("execute", re.compile(r"(^|/)engine/\w+/(executor|merge|session|state|app|kv)")),
+    ("client", re.compile(r"(^|/)engine/\w+/(client|workload|ycsb|histogram|history|recorder)")),
     ("engine", re.compile(r"(^|/)engine/")),
     ("libc", re.compile(r"")),
 )

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Where a microsecond goes: an operation's time by what lcores did, for every protocol.
 
-The program counts itself, in a build made for it (-Dphases=true, engine/phases.h):
+The program counts itself, in a build made for it (-Dphases=true, engine/base/phases.h):
 at each change of what an lcore does it reads the cycle counter, a few times a burst.
 """
 

@@ -7,7 +7,7 @@
 #ifndef OSKR_PROTOCOLS_REGISTRY_H
 #define OSKR_PROTOCOLS_REGISTRY_H
 
-#include "engine/protocol.h"
+#include "engine/api/protocol.h"
 
 /* Entry `index`, or NULL past the end. */
 const struct protocol *registry_at(uint32_t index);

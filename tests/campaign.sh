@@ -41,7 +41,7 @@ usage()
 	                   what the rule names
 	  --power N        instead, with real files: a store loses its power N times in each mode
 	                   that can have --data, under load, and all answers are held against each
-	                   other (tests/e2e_power.py); a thousand take hours
+	                   other (tests/e2e/e2e_power.py); a thousand take hours
 	  --slice          a few minutes of it, for tests/run.sh: some seeds of each; then, with all
 	                   faults, as many as --seeds says (1000) of pbft and hotstuff, and a
 	                   quarter of the others
@@ -82,7 +82,7 @@ if [[ -n $power ]]; then
 	for mode in $modes; do
 		only+=(-m "$mode")
 	done
-	exec python3 -B tests/e2e_power.py "$(dirname "$program")" --cycles "$power" --seed "$first" \
+	exec python3 -B tests/e2e/e2e_power.py "$(dirname "$program")" --cycles "$power" --seed "$first" \
 		"${only[@]}"
 fi
 

@@ -31,7 +31,7 @@ def link_is_dead(page: pathlib.Path, target: str) -> bool:
 
 
 def name_is_dead(name: str, folders: set[str]) -> bool:
-    """A name like `engine/state.[ch]` may stand for several files."""
+    """A name like `engine/state/state.[ch]` may stand for several files."""
     if name.split("/")[0] not in folders or ANY_NAME.search(name):
         return False
     return not any(pathlib.Path().glob(name.rstrip("/")))

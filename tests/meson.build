@@ -15,93 +15,94 @@ if not tests_built
   subdir_done()
 endif
 
+fs = import('fs')
 unit_suites = [
-  ['admission', [], []],
-  ['app', [], []],
-  ['assembler', [], []],
-  ['bft_lives', [], []],
-  ['bft_requests', [], []],
-  ['bft_signing', [], []],
-  ['blocks', [], []],
-  ['caller', [], crypto_deps],
-  ['cft_client', [], crypto_deps],
-  ['client', [], crypto_deps],
-  ['cluster_file', [], []],
-  ['data', files('sim/disk_fake.c'), crypto_deps],
-  ['dialog', [], crypto_deps],
-  ['ecdsa', [], crypto_deps],
-  ['enrol', [], crypto_deps],
-  ['enrol_terms', [], crypto_deps],
-  ['executor', [], []],
-  ['histogram', [], []],
-  ['history', linear_sources, []],
-  ['durable', files('sim/disk_fake.c'), []],
-  ['hotstuff_certificate', [], []],
-  ['hotstuff_spare', [], []],
-  ['hotstuff_tree', [], []],
-  ['hub', files('../lcore/hub.c', '../lcore/hub_queue.c'), []],
-  ['hub_script', files('../lcore/hub_script.c'), []],
-  ['join', files('../engine/liboskr/join.c', '../engine/liboskr/terms.c'), crypto_deps],
-  ['journal', files('sim/disk_fake.c'), []],
-  ['journal_mutants', files('sim/disk_fake.c'), []],
-  ['keys', [], crypto_deps],
-  ['linear', linear_sources, []],
-  ['link', [], crypto_deps],
-  ['mac', [], crypto_deps],
-  ['memory', [], []],
-  ['merge', [], []],
-  ['merkle', [], crypto_deps],
-  ['message', [], []],
-  ['options', [], []],
-  ['pbft_client', [], []],
-  ['pbft_client_asks', [], []],
-  ['pbft_decide', [], []],
-  ['phases', [], []],
-  ['pillar', [], []],
-  ['placement', [], []],
-  ['plan', [], []],
-  ['process_lock', [], crypto_deps],
-  ['prover', [], crypto_deps],
-  ['recorder', [], []],
-  ['replica', [], crypto_deps],
-  ['resp', [], []],
-  ['requests', files('../engine/liboskr/answer.c', '../engine/liboskr/requests.c',
+  ['engine/api/admission', [], []],
+  ['engine/apps/app', [], []],
+  ['engine/net/assembler', [], []],
+  ['protocols/bft/bft_lives', [], []],
+  ['protocols/bft/bft_requests', [], []],
+  ['protocols/bft/bft_signing', [], []],
+  ['engine/resp/blocks', [], []],
+  ['engine/node/caller', [], crypto_deps],
+  ['protocols/cft/cft_client', [], crypto_deps],
+  ['engine/node/client', [], crypto_deps],
+  ['config/cluster_file', [], []],
+  ['engine/disk/data', files('sim/disk_fake.c'), crypto_deps],
+  ['engine/resp/dialog', [], crypto_deps],
+  ['crypto/ecdsa', [], crypto_deps],
+  ['engine/net/enrol', [], crypto_deps],
+  ['engine/net/enrol_terms', [], crypto_deps],
+  ['engine/state/executor', [], []],
+  ['engine/base/histogram', [], []],
+  ['engine/load/history', linear_sources, []],
+  ['engine/disk/durable', files('sim/disk_fake.c'), []],
+  ['protocols/hotstuff/hotstuff_certificate', [], []],
+  ['protocols/hotstuff/hotstuff_spare', [], []],
+  ['protocols/hotstuff/hotstuff_tree', [], []],
+  ['lcore/hub', files('../lcore/switch/hub.c', '../lcore/switch/hub_queue.c'), []],
+  ['lcore/hub_script', files('../lcore/switch/hub_script.c'), []],
+  ['engine/liboskr/join', files('../engine/liboskr/join.c', '../engine/liboskr/terms.c'), crypto_deps],
+  ['engine/disk/journal', files('sim/disk_fake.c'), []],
+  ['engine/disk/journal_mutants', files('sim/disk_fake.c'), []],
+  ['crypto/keys', [], crypto_deps],
+  ['sim/linear', linear_sources, []],
+  ['crypto/link', [], crypto_deps],
+  ['crypto/mac', [], crypto_deps],
+  ['config/memory', [], []],
+  ['engine/state/merge', [], []],
+  ['crypto/merkle', [], crypto_deps],
+  ['engine/api/message', [], []],
+  ['config/options', [], []],
+  ['protocols/pbft/pbft_client', [], []],
+  ['protocols/pbft/pbft_client_asks', [], []],
+  ['protocols/pbft/pbft_decide', [], []],
+  ['engine/base/phases', [], []],
+  ['engine/node/pillar', [], []],
+  ['engine/node/placement', [], []],
+  ['engine/node/plan', [], []],
+  ['crypto/process_lock', [], crypto_deps],
+  ['crypto/prover', [], crypto_deps],
+  ['engine/load/recorder', [], []],
+  ['engine/node/replica', [], crypto_deps],
+  ['engine/resp/resp', [], []],
+  ['engine/liboskr/requests', files('../engine/liboskr/answer.c', '../engine/liboskr/requests.c',
     '../engine/liboskr/values.c'), []],
-  ['segment', [], []],
-  ['segmenter', [], []],
-  ['sequencer', [], crypto_deps],
-  ['session', [], []],
-  ['shard', [], crypto_deps],
-  ['shard_loops', [], crypto_deps],
-  ['sha256', [], crypto_deps],
-  ['snapshot', files('sim/disk_fake.c'), []],
-  ['state', [], []],
-  ['store', [], []],
-  ['store_collections', [], []],
-  ['store_redis', [], []],
-  ['terms', files('../engine/liboskr/terms.c'), crypto_deps],
-  ['text_forms', [], crypto_deps],
-  ['toy', [], crypto_deps],
-  ['transfer', [], crypto_deps],
-  ['unreplicated', [], crypto_deps],
-  ['unreplicated_client', [], crypto_deps],
-  ['usig', [], crypto_deps],
-  ['wheel', [], []],
-  ['workload', [], []],
-  ['ycsb', [], []],
-  ['ycsb_fields', [], crypto_deps],
-  ['ycsb_lies', [], []],
-  ['zyzzyva_client', [], []],
-  ['zyzzyva_decide', [], []],
-  ['zyzzyva_proof', [], []],
-  ['zyzzyva_view', [], []],
-  ['zyzzyva_word', [], []],
-  ['zipf', [], []],
+  ['engine/net/segment', [], []],
+  ['engine/net/segmenter', [], []],
+  ['protocols/cft/sequencer', [], crypto_deps],
+  ['engine/state/session', [], []],
+  ['engine/net/shard', [], crypto_deps],
+  ['engine/net/shard_loops', [], crypto_deps],
+  ['crypto/sha256', [], crypto_deps],
+  ['engine/disk/snapshot', files('sim/disk_fake.c'), []],
+  ['engine/state/state', [], []],
+  ['engine/store/store', [], []],
+  ['engine/store/store_collections', [], []],
+  ['engine/store/store_redis', [], []],
+  ['engine/liboskr/terms', files('../engine/liboskr/terms.c'), crypto_deps],
+  ['config/text_forms', [], crypto_deps],
+  ['crypto/toy', [], crypto_deps],
+  ['engine/state/transfer', [], crypto_deps],
+  ['protocols/unreplicated/unreplicated', [], crypto_deps],
+  ['protocols/unreplicated/unreplicated_client', [], crypto_deps],
+  ['crypto/usig', [], crypto_deps],
+  ['engine/base/wheel', [], []],
+  ['engine/load/workload', [], []],
+  ['engine/load/ycsb', [], []],
+  ['engine/load/ycsb_fields', [], crypto_deps],
+  ['engine/load/ycsb_lies', [], []],
+  ['protocols/zyzzyva/zyzzyva_client', [], []],
+  ['protocols/zyzzyva/zyzzyva_decide', [], []],
+  ['protocols/zyzzyva/zyzzyva_proof', [], []],
+  ['protocols/zyzzyva/zyzzyva_view', [], []],
+  ['protocols/zyzzyva/zyzzyva_word', [], []],
+  ['engine/load/zipf', [], []],
 ]
 
 foreach suite : unit_suites
-  name = suite[0]
-  unit = executable('unit_' + name, 'unit_' + name + '.c', suite[1],
+  name = fs.name(suite[0])
+  unit = executable('unit_' + name, fs.parent(suite[0]) / 'unit_' + name + '.c', suite[1],
     include_directories: root_inc,
     link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
     c_args: unit_args, override_options: suite_options,
@@ -112,15 +113,15 @@ foreach suite : unit_suites
 endforeach
 
 # Writers of a disk: threads, but no DPDK.
-disk_test = executable('unit_disk', 'unit_disk.c', disk_sources, include_directories: root_inc,
+disk_test = executable('unit_disk', 'lcore/unit_disk.c', disk_sources, include_directories: root_inc,
   link_with: lib_engine, dependencies: [cunit_dep, math_dep, dependency('threads')])
 test('disk_tsan', disk_test, suite: ['unit', 'tsan'], timeout: 120)
 
 # Signatures in bursts: against libsecp256k1, in lanes of every kind; and what they let others see.
-curve_emulated = static_library('curve_emulated', 'curve_emulated.c', include_directories: root_inc,
+curve_emulated = static_library('curve_emulated', 'crypto/curve_emulated.c', include_directories: root_inc,
   override_options: suite_options)
 foreach name : ['crypto_curve', 'crypto_secrets']
-  unit = executable('unit_' + name, 'unit_' + name + '.c', include_directories: root_inc,
+  unit = executable('unit_' + name, 'crypto/unit_' + name + '.c', include_directories: root_inc,
     link_with: [curve_emulated, lib_crypto, lib_engine, lib_config], c_args: unit_args,
     dependencies: [cunit_dep, math_dep] + crypto_deps, override_options: suite_options)
   # Sanitizers have stacks and times of their own.
@@ -133,16 +134,16 @@ if get_option('b_sanitize') == 'none'
   curve_alone = {'include_directories': root_inc, 'link_with': [lib_curve, lib_engine], 'link_args': '-static',
     'override_options': suite_options, 'build_by_default': false}
   tables_sources = files('../crypto/equal.c', '../crypto/key_tables.c')
-  executable('curve_replay', 'curve_replay.c', tables_sources, kwargs: curve_alone)
+  executable('curve_replay', 'crypto/curve_replay.c', tables_sources, kwargs: curve_alone)
   foreach name : ['crypto_curve', 'crypto_secrets']
-    executable('alone_' + name, 'unit_' + name + '.c', 'curve_emulated.c', tables_sources,
+    executable('alone_' + name, 'crypto/unit_' + name + '.c', 'crypto/curve_emulated.c', tables_sources,
       c_args: unit_args + ['-DCURVE_COUNT=200'], kwargs: curve_alone,
       dependencies: [dependency('cunit', static: true), math_dep,
         dependency('libsecp256k1', static: true)])
   endforeach
   # Without AVX-512, which valgrind does not know.
   foreach lanes, optimization : {'1': '3', '8': '1'}
-    secrets = executable('curve_secrets_' + lanes, 'curve_secrets.c', '../crypto/curve/inverse.c',
+    secrets = executable('curve_secrets_' + lanes, 'crypto/curve_secrets.c', '../crypto/curve/inverse.c',
       '../crypto/equal.c', include_directories: root_inc,
       c_args: ['-march=x86-64-v2', '-DCURVE_LANES=' + lanes],
       override_options: 'optimization=' + optimization)
@@ -153,8 +154,8 @@ endif
 
 # Every state of a small PBFT, decided by its own decide.c, whose rules are broken for the proof:
 # like mutants, it shows nothing more under sanitizers.
-explore_test = executable('unit_explore_pbft', 'unit_explore_pbft.c',
-  '..' / 'protocols' / 'pbft' / 'decide.c', '..' / 'protocols' / 'bft' / 'bft.c',
+explore_test = executable('unit_explore_pbft', 'protocols/pbft/unit_explore_pbft.c',
+  '..' / 'protocols' / 'pbft' / 'decide.c', '../protocols/bft/bft.c',
   include_directories: root_inc, link_with: lib_engine, dependencies: [cunit_dep, math_dep],
   c_args: '-DBFT_MUTANTS')
 if get_option('b_sanitize') == 'none'
@@ -171,45 +172,45 @@ lcore_test = {
 lcore_suites = ['driver', 'frame', 'fabric', 'endpoint', 'interrupted', 'loop', 'memory', 'notes',
   'outage', 'pages', 'process_state', 'report']
 foreach name : lcore_suites
-  unit = executable('lcore_' + name, 'lcore_' + name + '.c', kwargs: lcore_test,
+  unit = executable('lcore_' + name, 'lcore/lcore_' + name + '.c', kwargs: lcore_test,
     c_args: march_args)
   test('lcore_' + name, unit, suite: 'lcore', timeout: 120)
 endforeach
 # The switch, over ports made of rings.
 ring_dep = cc.find_library('rte_net_ring')
-hub_test = executable('lcore_hub', 'lcore_hub.c', include_directories: root_inc,
+hub_test = executable('lcore_hub', 'lcore/lcore_hub.c', include_directories: root_inc,
   link_with: lcore_test['link_with'], dependencies: [lcore_test['dependencies'], ring_dep],
   c_args: march_args, override_options: suite_options)
 test('lcore_hub', hub_test, suite: 'lcore', timeout: 120)
 # Likewise the ports of processes.
-device_test = executable('lcore_device', 'lcore_device.c', include_directories: root_inc,
+device_test = executable('lcore_device', 'lcore/lcore_device.c', include_directories: root_inc,
   link_with: lcore_test['link_with'], dependencies: [lcore_test['dependencies'], ring_dep],
   c_args: march_args, override_options: suite_options)
 test('lcore_device', device_test, suite: 'lcore', timeout: 120)
 # The rule that a device is given; links DPDK, but does not start it.
-flow_test = executable('unit_device_flow', 'unit_device_flow.c', kwargs: lcore_test,
+flow_test = executable('unit_device_flow', 'lcore/unit_device_flow.c', kwargs: lcore_test,
   c_args: march_args)
 test('device_flow', flow_test, suite: 'unit', timeout: 60)
 # Arguments, the clock and signals: links DPDK, but does not start it.
-launch_test = executable('unit_launch', 'unit_launch.c', kwargs: lcore_test, c_args: march_args)
+launch_test = executable('unit_launch', 'lcore/unit_launch.c', kwargs: lcore_test, c_args: march_args)
 test('launch', launch_test, suite: 'unit', timeout: 120, workdir: meson.project_source_root())
-pipe_test = executable('lcore_pipe', 'lcore_pipe.c', kwargs: lcore_test,
+pipe_test = executable('lcore_pipe', 'lcore/lcore_pipe.c', kwargs: lcore_test,
   c_args: march_args + ['-DRTE_USE_C11_MEM_MODEL'])
 test('pipe_tsan', pipe_test, suite: ['lcore', 'tsan'], timeout: 120)
 
-helpers_test = executable('lcore_helpers', 'lcore_helpers.c', '../lcore/helpers.c',
+helpers_test = executable('lcore_helpers', 'lcore/lcore_helpers.c', '../lcore/runtime/helpers.c',
   kwargs: lcore_test, c_args: march_args + ['-DRTE_USE_C11_MEM_MODEL'])
 test('helpers_tsan', helpers_test, suite: ['lcore', 'tsan'], timeout: 120)
 
-lanes_test = executable('lcore_lanes', 'lcore_lanes.c', '../lcore/lanes.c',
+lanes_test = executable('lcore_lanes', 'lcore/lcore_lanes.c', '../lcore/runtime/lanes.c',
   kwargs: lcore_test, c_args: march_args + ['-DRTE_USE_C11_MEM_MODEL'])
 test('lanes_tsan', lanes_test, suite: ['lcore', 'tsan'], timeout: 120)
 
 # Has the driver's file inside, as it looks at its chunks.
-lifo_test = executable('lcore_lifo', 'lcore_lifo.c', kwargs: lcore_test, c_args: march_args)
+lifo_test = executable('lcore_lifo', 'lcore/lcore_lifo.c', kwargs: lcore_test, c_args: march_args)
 test('lifo_tsan', lifo_test, suite: ['lcore', 'tsan'], timeout: 120)
 
-hostile_test = executable('e2e_hostile', 'e2e_hostile.c', kwargs: lcore_test, c_args: march_args)
+hostile_test = executable('e2e_hostile', 'e2e/e2e_hostile.c', kwargs: lcore_test, c_args: march_args)
 foreach run : [
   ['null', ['-m', 'unreplicated', '-t', '64']],
   ['kv', ['-m', 'unreplicated', '-w', 'ycsb-a', '--records', '1000']],
@@ -231,12 +232,12 @@ if once
 endif
 
 # The Wireshark dissector against the decoder's structures.
-frames_tool = executable('wireshark_frames', 'wireshark_frames.c', include_directories: root_inc,
+frames_tool = executable('wireshark_frames', 'e2e/wireshark_frames.c', include_directories: root_inc,
   link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: [math_dep] + crypto_deps, c_args: '-DNO_COMPAT_IMB_API_053')
 if once
   test('wireshark', find_program('python3'), suite: 'e2e', timeout: 120,
-    args: ['-B', files('e2e_wireshark.py'), frames_tool])
+    args: ['-B', files('e2e/e2e_wireshark.py'), frames_tool])
 endif
 
 # An application of one's own, built and run outside of the checkout; and who asks it.
@@ -245,13 +246,13 @@ executable('teller', '../docs/examples/teller.c', include_directories: '../engin
 if once
   test('e2e_application', find_program('python3'), suite: 'e2e', timeout: 900,
     is_parallel: false, env: untouched,
-    args: ['-B', files('e2e_application.py'), meson.project_source_root(),
+    args: ['-B', files('e2e/e2e_application.py'), meson.project_source_root(),
       meson.project_build_root()])
 endif
 
-executable('flood', 'flood.c', include_directories: root_inc)
+executable('flood', 'e2e/flood.c', include_directories: root_inc)
 # Redis clients of the store.
-executable('redis_history', 'redis_history.c', include_directories: root_inc,
+executable('redis_history', 'e2e/redis_history.c', include_directories: root_inc,
   link_with: lib_engine, dependencies: [hiredis_dep, dependency('threads'), math_dep])
 # Programs are built later, in the build folder's root.
 process_scripts = ['e2e_bad_process', 'e2e_data', 'e2e_device', 'e2e_exporter']
@@ -261,26 +262,26 @@ if once
 endif
 foreach script : process_scripts
   test(script, find_program('python3'), suite: 'e2e', timeout: 900, is_parallel: false,
-    env: untouched, args: ['-B', files(script + '.py'), meson.project_build_root()])
+    env: untouched, args: ['-B', files('e2e' / script + '.py'), meson.project_build_root()])
 endforeach
 # What is installed, used from outside: in one build, for it links as that was compiled. Its
 # program of threads is compiled again there.
-executable('library_threads', 'e2e_library_threads.c', link_with: lib_oskr,
+executable('library_threads', 'e2e/e2e_library_threads.c', link_with: lib_oskr,
   include_directories: include_directories('../engine/liboskr'), dependencies: dependency('threads'))
 if once
   test('e2e_library', find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
-    env: untouched, args: ['-B', files('e2e_library.py'), meson.project_build_root()])
+    env: untouched, args: ['-B', files('e2e/e2e_library.py'), meson.project_build_root()])
 endif
 # Processes that wait for each other: a few stories in one build of the three, all of them, and
 # hosts, where tests/run.sh --long asks for them.
 if once
   test('e2e_process_short', find_program('python3'), suite: 'e2e', timeout: 900,
     is_parallel: false, env: untouched,
-    args: ['-B', files('e2e_process.py'), meson.project_build_root(), 'pillars_memif',
+    args: ['-B', files('e2e/e2e_process.py'), meson.project_build_root(), 'pillars_memif',
       'leader_memif', 'values_netns', 'helpers_memif'])
   foreach script : ['e2e_ansible', 'e2e_hosts', 'e2e_local', 'e2e_process']
     test(script, find_program('python3'), suite: 'long', timeout: 1800, is_parallel: false,
-      env: untouched, args: ['-B', files(script + '.py'), meson.project_build_root()])
+      env: untouched, args: ['-B', files('e2e' / script + '.py'), meson.project_build_root()])
   endforeach
   test('links', files('../perf/links.sh'), suite: 'long', timeout: 300, is_parallel: false,
     args: ['--build', meson.project_build_root(), '--repeats', '1', '--seconds', '1'])
@@ -294,7 +295,7 @@ endif
 foreach script, chosen : {'e2e_bad_start': [], 'e2e_cluster': stories}
   test(script, find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
     env: untouched,
-    args: ['-B', files(script + '.py'), meson.project_build_root() / 'oskr-cluster', chosen])
+    args: ['-B', files('e2e' / script + '.py'), meson.project_build_root() / 'oskr-cluster', chosen])
 endforeach
 
 subdir('fuzz')

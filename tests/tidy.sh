@@ -86,7 +86,7 @@ check_dpdk_boundary()
 
 check_crypto_boundary()
 {
-	without '^(crypto/|tests/unit_crypto)' "${sources[@]}" |
+	without '^(crypto/|tests/crypto/unit_crypto)' "${sources[@]}" |
 		grep_files -nE '^[[:space:]]*#[[:space:]]*include[[:space:]]*[<"](intel-ipsec-mb|ipsec-mb|secp256k1|openssl/)'
 }
 
@@ -98,7 +98,7 @@ check_protocol_boundary()
 		folder=${folder%/}
 		printf '%s\n' "${sources[@]}" | grep "^$folder/" |
 			grep_files -nE '^[[:space:]]*#[[:space:]]*include' |
-			grep -vE "include[[:space:]]*(\"(engine/[^\"]*|protocols/(bft|cft)/[^\"]*|$folder/[^\"]*|[^/\"]*)\"|<(assert|inttypes|limits|stdalign|stdbool|stddef|stdint|string)\.h>)" || true
+			grep -vE "include[[:space:]]*(\"(engine/[^\"]*|protocols/(bft|cft|common)/[^\"]*|$folder/[^\"]*|[^/\"]*)\"|<(assert|inttypes|limits|stdalign|stdbool|stddef|stdint|string)\.h>)" || true
 	done
 }
 
@@ -195,7 +195,7 @@ check_links()
 # to read.
 check_keys()
 {
-	files "" | grep -vE '^tests/(vectors/|fuzz/corpus/|unit_keys\.c$|tidy\.sh$)' |
+	files "" | grep -vE '^tests/(vectors/|fuzz/corpus/|crypto/unit_keys\.c$|tidy\.sh$)' |
 		grep_files -lIE -e '-----BEGIN [A-Z ]*PRIVATE KEY-----'
 }
 

@@ -105,18 +105,18 @@ def lua_table(name, rows):
 
 def describe():
     """The tables that stand before dissector.lua."""
-    message = source("engine/message.h")
+    message = source("engine/api/message.h")
     known = {}
-    sizes = enum_read(message, "", known, "engine/message.h")
-    types = enum_read(message, "message_type", known, "engine/message.h")
-    proofs = enum_read(message, "proof_kind", known, "engine/message.h")
+    sizes = enum_read(message, "", known, "engine/api/message.h")
+    types = enum_read(message, "message_type", known, "engine/api/message.h")
+    proofs = enum_read(message, "proof_kind", known, "engine/api/message.h")
     shared = enum_read(source("protocols/bft/bft.h"), "bft_type", known, "protocols/bft/bft.h")
     port = re.search(r"CLUSTER_PORT = (\d+)", source("config/cluster_file.h"))
-    enrol = re.search(r"ENROL_PROTOCOL = (\d+)", source("engine/enrol.h"))
+    enrol = re.search(r"ENROL_PROTOCOL = (\d+)", source("engine/net/enrol.h"))
     if port is None or enrol is None:
         raise NotUnderstood("no CLUSTER_PORT or no ENROL_PROTOCOL")
-    header = struct_read(message, "message_header", "engine/message.h")
-    segment = struct_read(source("engine/segment.h"), "segment_fields", "engine/segment.h")
+    header = struct_read(message, "message_header", "engine/api/message.h")
+    segment = struct_read(source("engine/net/segment.h"), "segment_fields", "engine/net/segment.h")
     parts = [f"local PORT = {port[1]}"]
     parts += [f"local {name} = {sizes[name]}" for name in
               ("MESSAGE_VERSION", "MAC_SIZE", "SIGNATURE_SIZE", "MERKLE_DEPTH_MAX",
@@ -146,7 +146,7 @@ def make():
     mark = "-- TABLES --\n"
     if body.count(mark) != 1:
         raise NotUnderstood("dissector.lua: one line '-- TABLES --' is expected")
-    note = ("-- Made by deploy/wireshark/generate.py from engine/message.h, engine/segment.h and\n"
+    note = ("-- Made by deploy/wireshark/generate.py from engine/api/message.h, engine/net/segment.h and\n"
             "-- protocols/: change those, or dissector.lua, and run it again.\n")
     return body.replace(mark, note + describe() + "\n")
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: Apache-2.0
 --
--- Wireshark dissector for oskr's messages over UDP (engine/message.h). Use it by
+-- Wireshark dissector for oskr's messages over UDP (engine/api/message.h). Use it by
 --
 --     tshark -X lua_script:deploy/wireshark/oskr.lua -r FILE
 --
@@ -8,7 +8,7 @@
 -- "PREPARE", oskr.view, oskr.seq, oskr.sender, ... A vector of MACs has one for each replica,
 -- and their number is not in the message: it is the preference "Replicas".
 
--- Made by deploy/wireshark/generate.py from engine/message.h, engine/segment.h and
+-- Made by deploy/wireshark/generate.py from engine/api/message.h, engine/net/segment.h and
 -- protocols/: change those, or dissector.lua, and run it again.
 local PORT = 7000
 local MESSAGE_VERSION = 3
@@ -157,7 +157,7 @@ local function type_name(protocol, kind)
 	return TYPES[kind] or (own and own[kind]) or "type " .. kind
 end
 
--- Bytes of a proof, as proof_size() of engine/message.h; nil for an unknown kind.
+-- Bytes of a proof, as proof_size() of engine/api/message.h; nil for an unknown kind.
 local function proof_size(kind)
 	if PROOFS[kind] == "NONE" then
 		return 0

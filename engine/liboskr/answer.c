@@ -2,7 +2,7 @@
 /* See answer.h. */
 #include "engine/liboskr/answer.h"
 
-#include "engine/kv_op.h"
+#include "engine/kv/kv_op.h"
 
 static int
 error_of(enum kv_status status)

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What stands behind oskr.h's handle: one client node (engine/caller.h) on one socket, with the
- * operations that the program has begun. A program's thread at a time owns it.
+ * What stands behind oskr.h's handle: one client node (engine/node/caller.h) on one socket, with
+ * the operations that the program has begun. A program's thread at a time owns it.
  */
 #ifndef OSKR_CLIENT_HANDLE_H
 #define OSKR_CLIENT_HANDLE_H
 
-#include "engine/caller.h"
 #include "engine/liboskr/identity.h"
 #include "engine/liboskr/join.h"
 #include "engine/liboskr/requests.h"
 #include "engine/liboskr/wire.h"
+#include "engine/node/caller.h"
 
 struct oskr {
 	struct identity identity;

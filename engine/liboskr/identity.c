@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "lcore/process_lock.h"
+#include "crypto/process_lock.h"
 
 enum { PATH_SIZE = 4096, STEP_MS = 20, STEP_NS = STEP_MS * 1000000 };
 static_assert((int)PROCESS_LOCK_ERROR_SIZE <= (int)IDENTITY_ERROR_SIZE, "one line fits");

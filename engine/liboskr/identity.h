@@ -2,12 +2,12 @@
 /*
  * Who a program is in a cluster, from files: the cluster file, everybody's public keys beside
  * it, and the private key of one client node, which stays locked for as long as the identity
- * is open (lcore/process_lock.h), so that no two processes of a machine share it.
+ * is open (crypto/process_lock.h), so that no two processes of a machine share it.
  */
 #ifndef OSKR_CLIENT_IDENTITY_H
 #define OSKR_CLIENT_IDENTITY_H
 
-#include "lcore/process_keys.h"
+#include "crypto/process_keys.h"
 
 enum {
 	IDENTITY_ERROR_SIZE = KEYS_ERROR_SIZE,

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "engine/timestamps.h"
+#include "engine/api/timestamps.h"
 #include "protocols/registry.h"
 
 struct join {

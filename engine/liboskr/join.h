@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * How a client node that was told nothing but a cluster file comes to be served: it says HELLO
- * to every replica (engine/enrol.h), and takes the terms on which f + 1 of them agree, so that at
- * least one correct one has said them. Pure but for the crypto; one thread at a time.
+ * to every replica (engine/net/enrol.h), and takes the terms on which f + 1 of them agree, so that
+ * at least one correct one has said them. Pure but for the crypto; one thread at a time.
  */
 #ifndef OSKR_CLIENT_JOIN_H
 #define OSKR_CLIENT_JOIN_H

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/command.h"
 #include "engine/liboskr/handle.h"
+#include "engine/store/command.h"
 
 enum { ROOM_FIRST = 4096 };
 

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 struct request *
 requests_make(struct requests *all, uint64_t size, int *error)

@@ -2,7 +2,7 @@
 /* oskr.h's operations: of the key-value store, and of services of one's own. */
 #include <string.h>
 
-#include "engine/kv_op.h"
+#include "engine/kv/kv_op.h"
 #include "engine/liboskr/handle.h"
 
 static_assert((int)OSKR_KEY_SIZE_MAX == (int)KV_KEY_SIZE_MAX, "one limit");

@@ -2,8 +2,8 @@
 /* See terms.h. */
 #include "engine/liboskr/terms.h"
 
-#include "engine/executor.h"
-#include "engine/plan.h"
+#include "engine/node/plan.h"
+#include "engine/state/executor.h"
 #include "protocols/registry.h"
 
 static bool

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What the replicas' terms (engine/enrol.h) mean for a client node that takes them as they
- * are: the configuration of its half of the protocol, as engine/plan.h makes it where options
+ * What the replicas' terms (engine/net/enrol.h) mean for a client node that takes them as they
+ * are: the configuration of its half of the protocol, as engine/node/plan.h makes it where options
  * are at hand. Terms may say anything. Pure.
  */
 #ifndef OSKR_CLIENT_TERMS_H
 #define OSKR_CLIENT_TERMS_H
 
-#include "engine/enrol.h"
-#include "engine/shard.h"
+#include "engine/net/enrol.h"
+#include "engine/net/shard.h"
 
 enum {
 	TERMS_SLOTS_MAX = 256,	       /* operations that a client has under way at once, ... */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A client node's end of the network as one UDP socket: what lcore/endpoint.h is on an lcore.
+ * A client node's end of the network as one UDP socket: what lcore/net/endpoint.h is on an lcore.
  * Envelopes are buffers of its own. What cannot be sent is lost, as anywhere on the way, and is
  * asked for again. Takes all memory at open; one thread at a time.
  */
@@ -8,8 +8,8 @@
 #define OSKR_CLIENT_WIRE_H
 
 #include "config/cluster_file.h"
-#include "engine/enrol.h"
-#include "engine/shard.h"
+#include "engine/net/enrol.h"
+#include "engine/net/shard.h"
 
 struct wire;
 

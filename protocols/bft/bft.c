@@ -2,7 +2,7 @@
 /* See bft.h. */
 #include "protocols/bft/bft.h"
 
-#include "protocols/bft/mutant.h"
+#include "protocols/common/mutant.h"
 
 #ifdef BFT_MUTANTS
 unsigned bft_mutant;

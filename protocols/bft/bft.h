@@ -18,8 +18,8 @@
 
 #include <string.h>
 
-#include "engine/check.h"
-#include "engine/protocol.h"
+#include "engine/api/protocol.h"
+#include "engine/base/check.h"
 
 enum bft_type {
 	BFT_READ = MESSAGE_PROTOCOL, /* client -> replicas: a request that is not ordered */

@@ -2,7 +2,7 @@
 /* See checkpoints.h. */
 #include "protocols/bft/checkpoints.h"
 
-#include "protocols/bft/mutant.h"
+#include "protocols/common/mutant.h"
 
 enum verdict
 checkpoints_screen(const struct checkpoints *c, const struct message *m, struct claims *claims)

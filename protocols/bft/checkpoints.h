@@ -16,7 +16,7 @@
 #ifndef OSKR_PROTOCOLS_BFT_CHECKPOINTS_H
 #define OSKR_PROTOCOLS_BFT_CHECKPOINTS_H
 
-#include "protocols/bft/member.h"
+#include "protocols/common/member.h"
 
 enum { CHECKPOINTS_KEPT = 4 }; /* votes remembered of each replica */
 

@@ -10,7 +10,7 @@
 
 #include <stdalign.h>
 
-#include "engine/client_slots.h"
+#include "engine/api/client_slots.h"
 #include "protocols/bft/client.h"
 #include "protocols/bft/client_votes.h"
 

@@ -12,7 +12,7 @@
 #ifndef OSKR_PROTOCOLS_BFT_CLIENT_VOTES_H
 #define OSKR_PROTOCOLS_BFT_CLIENT_VOTES_H
 
-#include "engine/quorum.h"
+#include "engine/api/quorum.h"
 #include "protocols/bft/bft.h"
 
 /* Set in the rank of a final vote; bit 0: the result is lost. Else it is 2 * view. */

@@ -15,7 +15,7 @@
 #ifndef OSKR_PROTOCOLS_BFT_HEARTBEAT_H
 #define OSKR_PROTOCOLS_BFT_HEARTBEAT_H
 
-#include "protocols/bft/member.h"
+#include "protocols/common/member.h"
 
 enum { HEARTBEAT_BACKOFF_FREE = 1 }; /* doublings that a view gets without heartbeats */
 

@@ -2,7 +2,7 @@
 /* See lives.h. One core. */
 #include "protocols/bft/lives.h"
 
-#include "engine/random.h"
+#include "engine/base/random.h"
 
 void
 lives_init(struct lives *l, const struct member *me, uint8_t type)

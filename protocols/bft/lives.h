@@ -29,7 +29,7 @@
 #ifndef OSKR_PROTOCOLS_BFT_LIVES_H
 #define OSKR_PROTOCOLS_BFT_LIVES_H
 
-#include "protocols/bft/member.h"
+#include "protocols/common/member.h"
 
 enum { LIFE_FIRST = 1 };
 

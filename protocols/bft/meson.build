@@ -5,6 +5,6 @@ protocols_sources += files(
   'client.c',
   'heartbeat.c',
   'lives.c',
-  'replies.c',
-  'requests.c',
+  '../common/replies.c',
+  '../common/requests.c',
 )

@@ -8,10 +8,10 @@
 #ifndef OSKR_PROTOCOLS_CFT_ALIKE_H
 #define OSKR_PROTOCOLS_CFT_ALIKE_H
 
-#include "engine/quorum.h"
+#include "engine/api/quorum.h"
 #include "protocols/bft/bft.h"
-#include "protocols/bft/mutant.h"
 #include "protocols/cft/reply.h"
+#include "protocols/common/mutant.h"
 
 struct alike {
 	uint64_t *votes;    /* of each operation, by replica: what its reply stands for; 0: none */

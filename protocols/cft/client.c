@@ -2,8 +2,8 @@
 /* See client.h. */
 #include "protocols/cft/client.h"
 
-#include "engine/client_slots.h"
-#include "engine/quorum.h"
+#include "engine/api/client_slots.h"
+#include "engine/api/quorum.h"
 #include "protocols/bft/bft.h"
 #include "protocols/cft/alike.h"
 #include "protocols/cft/matches.h"

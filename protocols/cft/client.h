@@ -11,7 +11,7 @@
 #ifndef OSKR_PROTOCOLS_CFT_CLIENT_H
 #define OSKR_PROTOCOLS_CFT_CLIENT_H
 
-#include "engine/protocol.h"
+#include "engine/api/protocol.h"
 
 /* In header.view of a request: it went to all replicas, because the usual path does not work. */
 enum { CFT_DETOUR = 1 << 0 };

@@ -2,7 +2,7 @@
 /* See clocks.h. */
 #include "protocols/cft/clocks.h"
 
-#include "engine/quorum.h"
+#include "engine/api/quorum.h"
 
 enum {
 	AGREE_US = 750000, /* clocks this close confirm each other */

@@ -8,7 +8,7 @@
 #ifndef OSKR_PROTOCOLS_CFT_CLOCKS_H
 #define OSKR_PROTOCOLS_CFT_CLOCKS_H
 
-#include "protocols/bft/member.h"
+#include "protocols/common/member.h"
 
 /* The answer to a probe. */
 struct clocks_answer {

@@ -8,9 +8,9 @@
 #ifndef OSKR_PROTOCOLS_CFT_MATCHES_H
 #define OSKR_PROTOCOLS_CFT_MATCHES_H
 
-#include "engine/quorum.h"
-#include "protocols/bft/mutant.h"
+#include "engine/api/quorum.h"
 #include "protocols/cft/reply.h"
+#include "protocols/common/mutant.h"
 
 /* What is known of one operation. */
 struct match {

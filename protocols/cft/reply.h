@@ -6,7 +6,7 @@
 #ifndef OSKR_PROTOCOLS_CFT_REPLY_H
 #define OSKR_PROTOCOLS_CFT_REPLY_H
 
-#include "engine/protocol.h"
+#include "engine/api/protocol.h"
 
 /*
  * Where a reply counts only with others of the same slot: in front of the result, or, where there

@@ -2,9 +2,9 @@
 /* See sequencer.h. */
 #include "protocols/cft/sequencer.h"
 
-#include "engine/batch.h"
-#include "engine/quorum.h"
-#include "engine/random.h"
+#include "engine/api/batch.h"
+#include "engine/api/quorum.h"
+#include "engine/base/random.h"
 #include "protocols/cft/clocks.h"
 
 enum {

@@ -25,7 +25,7 @@
 #ifndef OSKR_PROTOCOLS_CFT_SEQUENCER_H
 #define OSKR_PROTOCOLS_CFT_SEQUENCER_H
 
-#include "engine/protocol.h"
+#include "engine/api/protocol.h"
 
 /* In place of the digest of an ORDERED and a TICK; view: the session, seq: the number. */
 struct sequencer_stamp {

@@ -12,7 +12,7 @@
 #ifndef OSKR_PROTOCOLS_HOTSTUFF_CERTIFICATE_H
 #define OSKR_PROTOCOLS_HOTSTUFF_CERTIFICATE_H
 
-#include "protocols/bft/member.h"
+#include "protocols/common/member.h"
 #include "protocols/hotstuff/hotstuff.h"
 
 /* A QC somewhere in a message: a view of it. */

@@ -6,7 +6,7 @@
 #ifndef OSKR_PROTOCOLS_HOTSTUFF_MUTANT_H
 #define OSKR_PROTOCOLS_HOTSTUFF_MUTANT_H
 
-#include "protocols/bft/mutant.h"
+#include "protocols/common/mutant.h"
 
 enum hotstuff_mutant {
 	HOTSTUFF_LOCK_IGNORED = BFT_MUTANTS_COUNT, /* votes without looking at the lock */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a replica with a journal (engine/durable.h) writes there, and how it goes on from that
+ * What a replica with a journal (engine/disk/durable.h) writes there, and how it goes on from that
  * after a crash. Each record is a message:
  *
  *     PROPOSAL     a block: its certificates are proven, its requests authentic here

@@ -20,8 +20,8 @@
 
 #include "protocols/bft/checkpoints.h"
 #include "protocols/bft/heartbeat.h"
-#include "protocols/bft/replies.h"
-#include "protocols/bft/requests.h"
+#include "protocols/common/replies.h"
+#include "protocols/common/requests.h"
 #include "protocols/hotstuff/block.h"
 #include "protocols/hotstuff/mutant.h"
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * MinBFT's own rules that tests break one at a time: see bft/mutant.h. The suite is
- * tests/unit_mutants_minbft.c.
+ * tests/protocols/minbft/unit_mutants_minbft.c.
  */
 #ifndef OSKR_PROTOCOLS_MINBFT_MUTANT_H
 #define OSKR_PROTOCOLS_MINBFT_MUTANT_H
 
-#include "protocols/bft/mutant.h"
+#include "protocols/common/mutant.h"
 
 enum minbft_mutant {
 	MINBFT_QUORUM_SHORT = BFT_MUTANTS_COUNT, /* f replicas suffice */

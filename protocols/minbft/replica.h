@@ -23,7 +23,7 @@
 
 #include "protocols/bft/checkpoints.h"
 #include "protocols/bft/heartbeat.h"
-#include "protocols/bft/replies.h"
+#include "protocols/common/replies.h"
 #include "protocols/minbft/minbft.h"
 #include "protocols/minbft/mutant.h"
 

@@ -2,7 +2,7 @@
 /* The client's half: bft/client.h. It asks the sequencer of the view, and then others in turn. */
 #include "protocols/bft/client.h"
 
-#include "engine/quorum.h"
+#include "engine/api/quorum.h"
 #include "protocols/neobft/mutant.h"
 #include "protocols/neobft/neobft.h"
 

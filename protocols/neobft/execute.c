@@ -4,8 +4,8 @@
  * speculatively execute the request". What was executed in vain is undone back to the anchor, and
  * the rest executed again. See replica.h. One core.
  */
-#include "engine/batch.h"
-#include "protocols/bft/replies.h"
+#include "engine/api/batch.h"
+#include "protocols/common/replies.h"
 #include "protocols/neobft/replica.h"
 
 /* ---- delivery --------------------------------------------------------------------------- */

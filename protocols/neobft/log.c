@@ -5,7 +5,7 @@
  * sequencer sends its last ones again, and a hole that nobody can fill ends the view. See
  * replica.h. One core.
  */
-#include "engine/batch.h"
+#include "engine/api/batch.h"
 #include "protocols/neobft/replica.h"
 
 uint32_t

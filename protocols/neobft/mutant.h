@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * NeoBFT's own rules that tests break one at a time: see bft/mutant.h. The suite is
- * tests/unit_mutants_neobft.c.
+ * tests/protocols/neobft/unit_mutants_neobft.c.
  */
 #ifndef OSKR_PROTOCOLS_NEOBFT_MUTANT_H
 #define OSKR_PROTOCOLS_NEOBFT_MUTANT_H
 
-#include "protocols/bft/mutant.h"
+#include "protocols/common/mutant.h"
 
 enum neobft_mutant {
 	NEOBFT_BOUND_FORGOTTEN = BFT_MUTANTS_COUNT, /* a VIEW-CHANGE tells nothing of answers */

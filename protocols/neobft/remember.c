@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a replica with a journal (engine/durable.h) writes there before others hear of it, and how
- * it goes on from that after a crash. Each record is a message:
+ * What a replica with a journal (engine/disk/durable.h) writes there before others hear of it, and
+ * how it goes on from that after a crash. Each record is a message:
  *
  *     ORDERED     what the log of `view` has at seq, as the sequencer sent it
  *     VIEW-BEGUN  the log is that of this view from here on: struct begun

@@ -13,7 +13,7 @@
 #ifndef OSKR_PROTOCOLS_NEOBFT_REPLICA_H
 #define OSKR_PROTOCOLS_NEOBFT_REPLICA_H
 
-#include "protocols/bft/member.h"
+#include "protocols/common/member.h"
 #include "protocols/neobft/mutant.h"
 #include "protocols/neobft/neobft.h"
 

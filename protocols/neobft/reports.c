@@ -2,8 +2,8 @@
 /* See reports.h. */
 #include "protocols/neobft/reports.h"
 
-#include "engine/batch.h"
-#include "engine/quorum.h"
+#include "engine/api/batch.h"
+#include "engine/api/quorum.h"
 
 /* The highest value that `count` reporters reach. */
 static int64_t

@@ -6,8 +6,8 @@
  * them; a switch could not. With --stamp-batch, requests that come in one burst share a number, and
  * so its proof. One machine, on one core.
  */
-#include "engine/batch.h"
-#include "engine/quorum.h"
+#include "engine/api/batch.h"
+#include "engine/api/quorum.h"
 #include "protocols/neobft/mutant.h"
 #include "protocols/neobft/reports.h"
 

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 #include "protocols/pbft/mutant.h"
 
 /* Ascending, above `low`, at most `high`, views below `view`; strictly where one each. */

@@ -14,7 +14,7 @@
 
 #include <assert.h>
 
-#include "engine/message.h"
+#include "engine/api/message.h"
 
 struct view_change_head {
 	uint64_t stable; /* h: the sender's last stable checkpoint */

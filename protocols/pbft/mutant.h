@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * PBFT's own rules that tests break one at a time: see bft/mutant.h. The suite
- * is tests/unit_mutants_pbft.c; those of decide.c tests/unit_pbft_decide.c sees, too.
+ * is tests/protocols/pbft/unit_mutants_pbft.c; those of decide.c
+ * tests/protocols/pbft/unit_pbft_decide.c sees, too.
  */
 #ifndef OSKR_PROTOCOLS_PBFT_MUTANT_H
 #define OSKR_PROTOCOLS_PBFT_MUTANT_H
 
-#include "protocols/bft/mutant.h"
+#include "protocols/common/mutant.h"
 
 enum pbft_mutant {
 	PBFT_QUORUM_SHORT = BFT_MUTANTS_COUNT, /* a quorum one short */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a replica with a journal (engine/durable.h) writes there before others hear of
+ * What a replica with a journal (engine/disk/durable.h) writes there before others hear of
  * it, and how it goes on from that after a crash. Each record is a message:
  *
  *     STATUS       struct life_kept: its life, the checkpoint that is stable, others' lives

@@ -16,7 +16,7 @@
 #include "protocols/bft/checkpoints.h"
 #include "protocols/bft/heartbeat.h"
 #include "protocols/bft/lives.h"
-#include "protocols/bft/replies.h"
+#include "protocols/common/replies.h"
 #include "protocols/pbft/decide.h"
 #include "protocols/pbft/mutant.h"
 #include "protocols/pbft/pbft.h"

@@ -6,8 +6,8 @@
  * Timestamps decide: a duplicate in flight is dropped, one that was executed
  * brings its cached reply back.
  */
-#include "engine/admission.h"
-#include "engine/batch.h"
+#include "engine/api/admission.h"
+#include "engine/api/batch.h"
 #include "protocols/cft/reply.h"
 #include "protocols/unreplicated/unreplicated.h"
 

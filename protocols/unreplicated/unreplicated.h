@@ -18,7 +18,7 @@
 #ifndef OSKR_PROTOCOLS_UNREPLICATED_H
 #define OSKR_PROTOCOLS_UNREPLICATED_H
 
-#include "engine/protocol.h"
+#include "engine/api/protocol.h"
 
 enum unreplicated_type {
 	UNREPLICATED_BATCH = MESSAGE_PROTOCOL, /* seq: its own; body: the batch; never sent */

@@ -5,7 +5,7 @@
  */
 #include "protocols/vr/replica.h"
 
-#include "engine/quorum.h"
+#include "engine/api/quorum.h"
 
 enum {
 	NOOPS_PER_STEP = 64,

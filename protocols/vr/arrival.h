@@ -24,7 +24,7 @@
 #ifndef OSKR_PROTOCOLS_VR_ARRIVAL_H
 #define OSKR_PROTOCOLS_VR_ARRIVAL_H
 
-#include "protocols/bft/requests.h"
+#include "protocols/common/requests.h"
 
 enum {
 	ARRIVAL_TENTATIVE_MAX = 4096, /* slots beyond what is known to be the leader's */

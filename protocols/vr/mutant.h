@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * VR's own rules that tests break one at a time: see bft/mutant.h. The suite is
- * tests/unit_mutants_vr.c.
+ * tests/protocols/vr/unit_mutants_vr.c.
  */
 #ifndef OSKR_PROTOCOLS_VR_MUTANT_H
 #define OSKR_PROTOCOLS_VR_MUTANT_H
 
-#include "protocols/bft/mutant.h"
+#include "protocols/common/mutant.h"
 
 enum vr_mutant {
 	VR_MAJORITY_SHORT = BFT_MUTANTS_COUNT, /* a majority one short */

@@ -23,7 +23,7 @@
 #ifndef OSKR_PROTOCOLS_VR_NUMBERED_H
 #define OSKR_PROTOCOLS_VR_NUMBERED_H
 
-#include "protocols/bft/requests.h"
+#include "protocols/common/requests.h"
 
 enum {
 	NUMBERED_HOLD_PART = 32,    /* of a tick: so long what is missing may be late alone; */

@@ -16,7 +16,7 @@
  */
 #include "protocols/vr/replica.h"
 
-#include "engine/random.h"
+#include "engine/base/random.h"
 
 enum { NONCE_BITS = 40 };
 

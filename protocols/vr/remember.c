@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a replica with a journal (engine/durable.h) writes there, and how it goes on from that
+ * What a replica with a journal (engine/disk/durable.h) writes there, and how it goes on from that
  * after a crash. Each record is a message, with a struct mark in place of its digest:
  *
  *     PREPARE         the batch at (view, op-number), once, as it comes

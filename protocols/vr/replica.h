@@ -13,7 +13,7 @@
 #ifndef OSKR_PROTOCOLS_VR_REPLICA_H
 #define OSKR_PROTOCOLS_VR_REPLICA_H
 
-#include "protocols/bft/requests.h"
+#include "protocols/common/requests.h"
 #include "protocols/vr/arrival.h"
 #include "protocols/vr/mutant.h"
 #include "protocols/vr/numbered.h"

@@ -9,7 +9,7 @@
 #ifndef OSKR_PROTOCOLS_ZYZZYVA_CERTIFICATE_H
 #define OSKR_PROTOCOLS_ZYZZYVA_CERTIFICATE_H
 
-#include "protocols/bft/member.h"
+#include "protocols/common/member.h"
 #include "protocols/zyzzyva/mutant.h"
 #include "protocols/zyzzyva/zyzzyva.h"
 

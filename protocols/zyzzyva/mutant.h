@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Zyzzyva's own rules that tests break one at a time: see bft/mutant.h. The suite
- * is tests/unit_mutants_zyzzyva.c; the first tests/unit_zyzzyva_decide.c sees, too.
+ * is tests/protocols/zyzzyva/unit_mutants_zyzzyva.c; the first
+ * tests/protocols/zyzzyva/unit_zyzzyva_decide.c sees, too.
  */
 #ifndef OSKR_PROTOCOLS_ZYZZYVA_MUTANT_H
 #define OSKR_PROTOCOLS_ZYZZYVA_MUTANT_H
 
-#include "protocols/bft/mutant.h"
+#include "protocols/common/mutant.h"
 
 enum zyzzyva_mutant {
 	ZYZZYVA_OLD_CERTIFICATE_WINS = BFT_MUTANTS_COUNT, /* the published rule: the certificate of

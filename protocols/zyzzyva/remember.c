@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a replica with a journal (engine/durable.h) writes there before others hear of it, and how
- * it goes on from that after a crash. Each record is a message:
+ * What a replica with a journal (engine/disk/durable.h) writes there before others hear of it, and
+ * how it goes on from that after a crash. Each record is a message:
  *
  *     LIFE       struct life_kept: its life, and others'
  *     STABLE     as it is sent: the certificate of a checkpoint that it has, or fetches

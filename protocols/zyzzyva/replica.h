@@ -19,7 +19,7 @@
 
 #include "protocols/bft/heartbeat.h"
 #include "protocols/bft/lives.h"
-#include "protocols/bft/replies.h"
+#include "protocols/common/replies.h"
 #include "protocols/zyzzyva/decide.h"
 #include "protocols/zyzzyva/mutant.h"
 

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 /* Returns 0. Leaves nothing behind that a later input could notice. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);

@@ -8,12 +8,12 @@
  * our own segments and NACKs decode, and clients' NACKs weigh no more than what
  * came in. One core.
  *
- * Build: clang -fsanitize=fuzzer,address,undefined with engine/assembler.c,
- * engine/segmenter.c and engine/check.c.
+ * Build: clang -fsanitize=fuzzer,address,undefined with engine/net/assembler.c,
+ * engine/net/segmenter.c and engine/base/check.c.
  */
-#include "engine/assembler.h"
-#include "engine/random.h"
-#include "engine/segmenter.h"
+#include "engine/base/random.h"
+#include "engine/net/assembler.h"
+#include "engine/net/segmenter.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -7,8 +7,8 @@
  * operation; nothing malformed is sent; and without the replica's key nobody is
  * ever answered.
  */
-#include "engine/client.h"
-#include "engine/kv_op.h"
+#include "engine/kv/kv_op.h"
+#include "engine/node/client.h"
 #include "fuzz_node.h"
 #include "protocols/cft/client.h"
 

@@ -7,7 +7,7 @@
  * life are what it said last, however old HELLOs come back; a client node is
  * answered once in ENROL_ANSWER_NS at most; and what is written decodes.
  */
-#include "engine/enrol.h"
+#include "engine/net/enrol.h"
 #include "fuzz_node.h"
 
 enum { SLOTS_EACH = FUZZ_SLOT_FIRST_OTHER, LIVES_MAX = 4, STARTED = 1000 };

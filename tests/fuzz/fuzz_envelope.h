@@ -10,7 +10,7 @@
 
 #include <sanitizer/asan_interface.h>
 
-#include "engine/outbox.h"
+#include "engine/api/outbox.h"
 #include "fuzz.h"
 
 enum { FUZZ_SPARE_MAX = 4 * OUTBOX_SENDS_MAX };

@@ -7,10 +7,10 @@
  * must hold: replies decode; a read leaves no trace; a rollback brings the
  * state back bit for bit; equal states have equal digests.
  */
-#include "engine/executor.h"
-#include "engine/kv_op.h"
+#include "engine/kv/kv_op.h"
+#include "engine/state/executor.h"
 #include "fuzz.h"
-#include "tests/toy_digest.h"
+#include "tests/support/toy_digest.h"
 
 enum {
 	SLOTS = 8,

@@ -6,7 +6,7 @@
  * inside the frame, and what we write around it is accepted again.
  */
 #include "fuzz.h"
-#include "lcore/frame.h"
+#include "lcore/net/frame.h"
 
 enum { PORT = 7000, HEADROOM_MAX = 8 };
 

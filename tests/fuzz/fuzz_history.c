@@ -8,7 +8,7 @@
  */
 #include <errno.h>
 
-#include "engine/history.h"
+#include "engine/load/history.h"
 #include "fuzz.h"
 #include "tests/sim/linear.h"
 #include "tests/sim/witness.h"

@@ -7,8 +7,8 @@
 #ifndef OSKR_TESTS_FUZZ_HONEST_H
 #define OSKR_TESTS_FUZZ_HONEST_H
 
-#include "engine/executor.h"
-#include "engine/kv_op.h"
+#include "engine/kv/kv_op.h"
+#include "engine/state/executor.h"
 #include "fuzz.h"
 
 enum { FUZZ_HONEST_OP_MAX = 64 };

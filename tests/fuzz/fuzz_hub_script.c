@@ -7,7 +7,7 @@
 #include <errno.h>
 
 #include "fuzz.h"
-#include "lcore/hub_script.h"
+#include "lcore/switch/hub_script.h"
 
 static struct hub_names names;
 static struct hub_script script;

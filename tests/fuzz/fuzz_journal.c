@@ -4,7 +4,7 @@
  * headers, and raw bytes. Whatever is there, it is refused with a line, or opens: then
  * records follow each other, and one that is appended is there the next time.
  */
-#include "engine/journal_scan.h"
+#include "engine/disk/journal_scan.h"
 #include "fuzz.h"
 #include "tests/sim/disk_fake.h"
 

@@ -5,7 +5,7 @@
  * then a batch, in memory of exactly its size. What is accepted lies inside, and
  * appended to a batch of our own it reads back the same.
  */
-#include "engine/batch.h"
+#include "engine/api/batch.h"
 #include "fuzz.h"
 
 static const uint16_t replicas_counts[4] = {1, 4, 7, 64};

@@ -7,12 +7,12 @@
  * the credit allows; their checksums fit; and no buffer is lost.
  */
 #include "fuzz.h"
-#include "lcore/buffer.h"
+#include "lcore/net/buffer.h"
 
 /* Buffers of exactly their size instead of a pool, which needs all of DPDK. */
 static uint32_t fuzz_buffers(struct rte_mempool *pool, struct rte_mbuf **list, uint32_t count);
 #define buffer_alloc fuzz_buffers
-#include "lcore/neighbour.c"
+#include "lcore/net/neighbour.c"
 #undef buffer_alloc
 
 enum { IP = 0x0a000001, PORT = 7000, DATA_MAX = 1480, FRAME_MAX = 2048, SUPPLY_MAX = 3 };

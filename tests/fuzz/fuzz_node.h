@@ -11,8 +11,8 @@
 
 #include "crypto/crypto.h"
 #include "crypto/keys.h"
-#include "engine/segment.h"
-#include "engine/shard.h"
+#include "engine/net/segment.h"
+#include "engine/net/shard.h"
 #include "fuzz.h"
 
 enum {

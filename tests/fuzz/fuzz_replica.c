@@ -8,7 +8,7 @@
  * operation are the same; nothing the replica sends is malformed; and when the
  * attacker stops, the honest client is answered.
  */
-#include "engine/replica.h"
+#include "engine/node/replica.h"
 #include "fuzz_honest.h"
 #include "fuzz_node.h"
 #include "protocols/unreplicated/unreplicated.h"

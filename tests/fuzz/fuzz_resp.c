@@ -2,10 +2,10 @@
 /*
  * Fuzz target: what Redis clients send. The first two bytes say in which parts it comes, and
  * what the store answers; the rest goes through a connection's whole way, from bytes over the
- * operation to what it is told. An operation is as engine/command.h has it, texts are bounded,
- * and nothing is left behind.
+ * operation to what it is told. An operation is as engine/store/command.h has it, texts are
+ * bounded, and nothing is left behind.
  */
-#include "engine/dialog.h"
+#include "engine/resp/dialog.h"
 #include "fuzz.h"
 
 enum { OP_SIZE_MAX = 4096, SCRIPT_SIZE_MAX = 1 << 18, TEXT_SIZE = 1 << 20, BLOCKS_SIZE = 1 << 20 };

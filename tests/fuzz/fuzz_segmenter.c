@@ -6,9 +6,9 @@
  * that it names, and goes to whom the message was for; what the assembler puts
  * together is what was posted; repairs stay within each peer's share.
  */
-#include "engine/assembler.h"
-#include "engine/random.h"
-#include "engine/segmenter.h"
+#include "engine/base/random.h"
+#include "engine/net/assembler.h"
+#include "engine/net/segmenter.h"
 #include "fuzz.h"
 
 enum {

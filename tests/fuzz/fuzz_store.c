@@ -6,12 +6,12 @@
  * answer is RESP3; what only reads leaves no trace; a rollback brings the state back; every
  * block of memory belongs to something.
  */
-#include "engine/command.h"
-#include "engine/kv_op.h"
-#include "engine/resp.h"
-#include "engine/store.h"
+#include "engine/kv/kv_op.h"
+#include "engine/resp/resp.h"
+#include "engine/store/command.h"
+#include "engine/store/store.h"
 #include "fuzz.h"
-#include "tests/toy_digest.h"
+#include "tests/support/toy_digest.h"
 
 enum { OP_SIZE = 16 * 1024, REPLY_SIZE = 8 * 1024, WORDS_MAX = 8 };
 

@@ -8,9 +8,9 @@
  * trace; the honest one is never taken for a liar; what it serves is right and
  * fits; deadlines move on; and when the attacker is silent, a transfer ends.
  */
-#include "engine/transfer.h"
+#include "engine/state/transfer.h"
 #include "fuzz.h"
-#include "tests/toy_digest.h"
+#include "tests/support/toy_digest.h"
 
 enum {
 	REPLICAS = 4,

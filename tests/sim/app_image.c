@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/check.h"
-#include "engine/random.h"
-#include "engine/state.h"
+#include "engine/base/check.h"
+#include "engine/base/random.h"
+#include "engine/state/state.h"
 #include "network.h"
 
 enum {

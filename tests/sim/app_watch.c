@@ -9,7 +9,7 @@
 
 #include "app_clock.h"
 #include "app_image.h"
-#include "engine/app_file.h"
+#include "engine/apps/app_file.h"
 #include "sim.h"
 
 enum {

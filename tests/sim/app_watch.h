@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Looks at an application out of a file (engine/app_file.h) as it runs at all correct
+ * Looks at an application out of a file (engine/apps/app_file.h) as it runs at all correct
  * replicas: the same operation on the same memory must give the same memory and the same reply,
  * whichever replica runs it. So it does not matter what was undone or fetched in between, and
  * the operation at which replicas part is known at once.
@@ -12,7 +12,7 @@
 #ifndef OSKR_TESTS_SIM_APP_WATCH_H
 #define OSKR_TESTS_SIM_APP_WATCH_H
 
-#include "engine/app.h"
+#include "engine/state/app.h"
 
 struct sim;
 

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "engine/quorum.h"
+#include "engine/api/quorum.h"
 #include "promise.h"
 #include "protocols/zyzzyva/decide.h"
 #include "protocols/zyzzyva/zyzzyva.h"

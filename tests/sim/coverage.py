@@ -17,7 +17,8 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MEASURED = re.compile(
-    r"protocols/[^/]+(?=/)|engine/(state|undo|transfer|journal|archive|retention|snapshot|durable)")
+    r"protocols/[^/]+(?=/)|"
+    r"engine/\w+/(state|undo|transfer|journal|archive|retention|snapshot|durable)")
 # Conditions that no run within the fault model may reach, and why.
 IMPOSSIBLE = {
     "state.checkpoints_dropped": "the undo log has room for every checkpoint of a full log",

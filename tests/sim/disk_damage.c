@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/check.h"
-#include "engine/journal_scan.h"
+#include "engine/base/check.h"
+#include "engine/disk/journal_scan.h"
 
 enum { UNITS_MAX = 16, TRIES = 8 };
 

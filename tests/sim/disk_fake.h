@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A disk in memory (engine/disk.h) that does by a seed what disks do: writes finish late
+ * A disk in memory (engine/disk/disk.h) that does by a seed what disks do: writes finish late
  * and out of order; a crash keeps, loses or tears those that have not; bits rot, writes
  * land elsewhere, writes fail. The same seed and calls give the same bytes. One core.
  */
 #ifndef OSKR_TESTS_SIM_DISK_FAKE_H
 #define OSKR_TESTS_SIM_DISK_FAKE_H
 
-#include "engine/disk.h"
-#include "engine/random.h"
+#include "engine/base/random.h"
+#include "engine/disk/disk.h"
 
 enum {
 	DISK_FAKE_FILES_MAX = 64,

@@ -13,7 +13,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "engine/random.h"
+#include "engine/base/random.h"
 
 #define FAULT_NEVER UINT64_MAX
 

@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "crypto/usig.h"
-#include "engine/kv_op.h"
-#include "engine/segment.h"
+#include "engine/kv/kv_op.h"
+#include "engine/net/segment.h"
 #include "sim.h"
 
 enum { FLOOD_COUNT = 30, FAR_AHEAD = 1 << 20, NEAR_AHEAD = 64 };

@@ -6,7 +6,7 @@
  */
 #include <stdlib.h>
 
-#include "engine/batch.h"
+#include "engine/api/batch.h"
 #include "sim.h"
 
 enum { REQUESTS_MAX = 256 };

@@ -12,8 +12,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "engine/check.h"
-#include "engine/history.h"
+#include "engine/base/check.h"
+#include "engine/load/history.h"
 #include "linear.h"
 #include "witness.h"
 

@@ -71,17 +71,35 @@ sim_build = {
 
 # sim: the simulator itself; scenarios: scripted runs; mutants: protocols that it must catch, which
 # shows nothing more under sanitizers.
-sim_suites = ['sim', 'scenarios', 'scenarios_arrival', 'scenarios_changes', 'scenarios_disk', 'scenarios_hotstuff',
-  'scenarios_hotstuff2', 'scenarios_hotstuff_proofs', 'scenarios_hotstuff_restarts',
-  'scenarios_hotstuff_silent', 'scenarios_instances', 'scenarios_minbft', 'scenarios_neobft',
-  'scenarios_nopaxos', 'scenarios_pbft',
-  'scenarios_pbft_restarts', 'scenarios_repair', 'scenarios_vr', 'scenarios_zyzzyva',
-  'scenarios_zyzzyva_repair', 'scenarios_zyzzyva_restarts']
+sim_suites = [
+  'sim/sim',
+  'protocols/common/scenarios',
+  'protocols/specpaxos/scenarios_arrival',
+  'protocols/pbft/scenarios_changes',
+  'protocols/common/scenarios_disk',
+  'protocols/hotstuff/scenarios_hotstuff',
+  'protocols/hotstuff/scenarios_hotstuff2',
+  'protocols/hotstuff/scenarios_hotstuff_proofs',
+  'protocols/hotstuff/scenarios_hotstuff_restarts',
+  'protocols/hotstuff/scenarios_hotstuff_silent',
+  'protocols/pbft/scenarios_instances',
+  'protocols/minbft/scenarios_minbft',
+  'protocols/neobft/scenarios_neobft',
+  'protocols/nopaxos/scenarios_nopaxos',
+  'protocols/pbft/scenarios_pbft',
+  'protocols/pbft/scenarios_pbft_restarts',
+  'protocols/pbft/scenarios_repair',
+  'protocols/vr/scenarios_vr',
+  'protocols/zyzzyva/scenarios_zyzzyva',
+  'protocols/zyzzyva/scenarios_zyzzyva_repair',
+  'protocols/zyzzyva/scenarios_zyzzyva_restarts',
+]
 if get_option('b_sanitize') == 'none'
-  sim_suites += 'mutants'
+  sim_suites += 'sim/mutants'
 endif
-foreach name : sim_suites
-  unit = executable('unit_' + name, '..' / 'unit_' + name + '.c', kwargs: sim_build)
+foreach path : sim_suites
+  name = fs.name(path)
+  unit = executable('unit_' + name, '..' / fs.parent(path) / 'unit_' + name + '.c', kwargs: sim_build)
   test(name, unit, suite: ['unit', 'simulated'], timeout: 900, env: untouched)
 endforeach
 
@@ -96,19 +114,20 @@ if get_option('b_sanitize') == 'none'
     link_with: [lib_mutants, lib_engine, lib_crypto, lib_config],
     dependencies: [math_dep] + crypto_deps, c_args: '-DBFT_MUTANTS',
     link_args: '-Wl,--wrap=journal_durable')
-  foreach name, wraps : {
-    'mutants_arrival': [],
-    'mutants_hotstuff': [],
-    'mutants_minbft': [],
-    'mutants_neobft': [],
-    'mutants_nopaxos': [],
-    'mutants_pbft': '-Wl,--wrap=session_open',
-    'mutants_vr': [],
-    'mutants_zyzzyva': '-Wl,--wrap=session_open',
-    'remember_hotstuff': [],
-    'twins_hotstuff': [],
+  foreach path, wraps : {
+    'protocols/specpaxos/mutants_arrival': [],
+    'protocols/hotstuff/mutants_hotstuff': [],
+    'protocols/minbft/mutants_minbft': [],
+    'protocols/neobft/mutants_neobft': [],
+    'protocols/nopaxos/mutants_nopaxos': [],
+    'protocols/pbft/mutants_pbft': '-Wl,--wrap=session_open',
+    'protocols/vr/mutants_vr': [],
+    'protocols/zyzzyva/mutants_zyzzyva': '-Wl,--wrap=session_open',
+    'protocols/hotstuff/remember_hotstuff': [],
+    'protocols/hotstuff/twins_hotstuff': [],
   }
-    unit = executable('unit_' + name, '..' / 'unit_' + name + '.c',
+    name = fs.name(path)
+    unit = executable('unit_' + name, '..' / fs.parent(path) / 'unit_' + name + '.c',
       include_directories: root_inc,
       link_with: [lib_mutants, lib_engine, lib_crypto, lib_config],
       dependencies: [cunit_dep, math_dep] + crypto_deps,
@@ -294,7 +313,7 @@ endif
 app_inc = include_directories('../../engine')
 bank = shared_module('bank', '../../docs/examples/bank.c', include_directories: app_inc,
   name_prefix: '', override_options: suite_options)
-shared_module('faulty', '../app_faults.c', include_directories: app_inc, name_prefix: '',
+shared_module('faulty', '../e2e/app_faults.c', include_directories: app_inc, name_prefix: '',
   build_by_default: false)
 foreach mode : ['unreplicated', 'pbft', 'hotstuff2', 'zyzzyva', 'vr', 'nopaxos', 'specpaxos']
   test('sim_app_' + mode, sim_here,

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/kv_op.h"
-#include "engine/random.h"
+#include "engine/base/random.h"
+#include "engine/kv/kv_op.h"
 
 enum { VALUE_SIZE_MIN = 8, SEEN_SIZE_MAX = 64, SCAN_COUNT_MAX = 5, KEY_SIZE = 4 };
 

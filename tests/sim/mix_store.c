@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/command.h"
-#include "engine/kv_op.h"
-#include "engine/random.h"
+#include "engine/base/random.h"
+#include "engine/kv/kv_op.h"
+#include "engine/store/command.h"
 #include "mix.h"
 
 enum { WORDS_MAX = 6, LINE_SIZE = 64, KEYS_COUNT = 40, OP_HEAD_SIZE = 256 };

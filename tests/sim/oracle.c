@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/batch.h"
-#include "engine/kv_op.h"
-#include "protocols/bft/requests.h"
+#include "engine/api/batch.h"
+#include "engine/kv/kv_op.h"
+#include "protocols/common/requests.h"
 #include "sim.h"
 #include "witness.h"
 

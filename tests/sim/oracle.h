@@ -12,9 +12,9 @@
 #include <stdint.h>
 
 #include "config/limits.h"
-#include "engine/executor.h"
-#include "engine/recorder.h"
-#include "engine/workload.h"
+#include "engine/load/recorder.h"
+#include "engine/load/workload.h"
+#include "engine/state/executor.h"
 #include "linear.h"
 #include "votes.h"
 

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 enum {
 	STREAM_PLOTS = 8, /* of the seed's random numbers */

@@ -6,7 +6,7 @@
  */
 #include <inttypes.h>
 
-#include "engine/quorum.h"
+#include "engine/api/quorum.h"
 #include "promise.h"
 #include "protocols/bft/bft.h"
 

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#include "engine/admission.h"
-#include "engine/batch.h"
+#include "engine/api/admission.h"
+#include "engine/api/batch.h"
 #include "quorum_client.h"
 
 enum {

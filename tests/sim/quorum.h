@@ -22,7 +22,7 @@
 #ifndef OSKR_TESTS_SIM_QUORUM_H
 #define OSKR_TESTS_SIM_QUORUM_H
 
-#include "engine/protocol.h"
+#include "engine/api/protocol.h"
 
 enum {
 	QUORUM_PROPOSE = MESSAGE_PROTOCOL,

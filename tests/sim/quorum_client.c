@@ -7,8 +7,8 @@
  */
 #include "quorum_client.h"
 
-#include "engine/client_slots.h"
-#include "engine/quorum.h"
+#include "engine/api/client_slots.h"
+#include "engine/api/quorum.h"
 
 static uint32_t
 claims_per_message(const struct protocol_config *config)

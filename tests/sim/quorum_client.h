@@ -3,7 +3,7 @@
 #ifndef OSKR_TESTS_SIM_QUORUM_CLIENT_H
 #define OSKR_TESTS_SIM_QUORUM_CLIENT_H
 
-#include "engine/protocol.h"
+#include "engine/api/protocol.h"
 
 extern const struct machine quorum_client;
 

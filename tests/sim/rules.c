@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#include "engine/journal.h"
-#include "protocols/bft/mutant.h"
+#include "engine/disk/journal.h"
+#include "protocols/common/mutant.h"
 #include "protocols/hotstuff/mutant.h"
 #include "protocols/minbft/mutant.h"
 #include "protocols/neobft/mutant.h"
@@ -100,7 +100,7 @@ static const struct sim_rule rules[] = {
     IN("zyzzyva --disk", ZYZZYVA_LEADS_ON),
 };
 
-/* engine/durable.c asks it: sim-mutants is linked so. */
+/* engine/disk/durable.c asks it: sim-mutants is linked so. */
 uint64_t __real_journal_durable(const struct journal *j);
 uint64_t __wrap_journal_durable(const struct journal *j);
 

@@ -20,10 +20,10 @@
 #include <setjmp.h>
 
 #include "disk_fake.h"
-#include "engine/client.h"
-#include "engine/pillar.h"
-#include "engine/plan.h"
-#include "engine/replica.h"
+#include "engine/node/client.h"
+#include "engine/node/pillar.h"
+#include "engine/node/plan.h"
+#include "engine/node/replica.h"
 #include "fault.h"
 #include "network.h"
 #include "oracle.h"

@@ -13,7 +13,7 @@
 
 #include "app_watch.h"
 #include "conditions.h"
-#include "engine/app_file.h"
+#include "engine/apps/app_file.h"
 #include "plot.h"
 #include "quorum.h"
 #include "rules.h"

@@ -5,7 +5,7 @@
 
 #include "conditions.h"
 #include "crypto/keys.h"
-#include "engine/workload_own.h"
+#include "engine/load/workload_own.h"
 #include "sim.h"
 #include "tests/sim/disk_damage.h"
 

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "engine/segment.h"
+#include "engine/net/segment.h"
 #include "sim.h"
 
 static void

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 enum { CAPACITY_MIN = 1024 };
 

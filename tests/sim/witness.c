@@ -21,7 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 /* What the replay knows of a key, by the key's rank in the order of bytes. */
 struct key_state {

@@ -26,7 +26,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "engine/history.h"
+#include "engine/load/history.h"
 
 enum witness_verdict {
 	WITNESS_PASS,

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "engine/check.h"
+#include "engine/base/check.h"
 
 static inline uint8_t
 hex_digit(char c)

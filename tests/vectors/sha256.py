@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Writes sha256.h: digests of a pattern at the lengths around the padding's edges.
 
-The published examples (FIPS 180-4 / NIST) stand in tests/unit_sha256.c itself;
+The published examples (FIPS 180-4 / NIST) stand in tests/crypto/unit_sha256.c itself;
 what this computes comes from Python's hashlib, an implementation of its own.
 Usage: sha256.py > sha256.h
 """

@@ -14,7 +14,7 @@ if once
   endforeach
   test('directory',
     executable('unit_directory', 'unit_directory.c', directory_sources, disk_sources,
-      files('../../../lcore/data.c', '../../../lcore/data_interval.c'),
+      files('../../../lcore/host/data.c', '../../../lcore/host/data_interval.c'),
       include_directories: root_inc, link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
       c_args: unit_args, link_args: crash_points, override_options: suite_options,
       dependencies: [cunit_dep, math_dep, dependency('threads')] + crypto_deps),

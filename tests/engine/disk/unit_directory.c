@@ -15,12 +15,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "engine/batch.h"
-#include "lcore/data_interval.h"
-#include "lcore/disk.h"
+#include "engine/api/batch.h"
+#include "lcore/host/data_interval.h"
+#include "lcore/host/disk.h"
 #include "protocols/registry.h"
-#include "tests/toy_digest.h"
-#include "tests/unit.h"
+#include "tests/support/toy_digest.h"
+#include "tests/support/unit.h"
 
 enum { CRASHED = 42, UNSYNCED_MAX = 64, NAME_SIZE = 128, RECORDS = 3 };
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A damaged journal is repaired or reported, and a crash at any step of a start changes neither. */
-#include "tests/journal_rig.h"
-#include "tests/unit.h"
+#include "tests/engine/disk/journal_rig.h"
+#include "tests/support/unit.h"
 
-#include "engine/crc32c.h"
-#include "engine/journal_parity.h"
+#include "engine/base/crc32c.h"
+#include "engine/disk/journal_parity.h"
 
 enum { SEEDS = 40, BURST = PARITY_COLUMNS * DISK_UNIT, LARGE = 200000, LARGE_COUNT = 12 };
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The limits of flow control: a full backlog, and receivers that are dead or slow. */
-#include "engine/backlog.h"
-#include "engine/timestamps.h"
-#include "lcore/flow.h"
-#include "tests/unit.h"
+#include "engine/api/timestamps.h"
+#include "engine/net/backlog.h"
+#include "lcore/net/flow.h"
+#include "tests/support/unit.h"
 
 #define MS 1000000ull
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which replicas may trust their directories: engine/roster.h, among replicas that all talk. */
+/* Which replicas may trust their directories: engine/net/roster.h, among replicas that all talk. */
 #include <string.h>
 
-#include "engine/roster.h"
-#include "tests/unit.h"
+#include "engine/net/roster.h"
+#include "tests/support/unit.h"
 
 enum { COUNT_MAX = 5, ROUND_NS = 100000000, ROUNDS = 30 };
 

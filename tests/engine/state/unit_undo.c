@@ -2,9 +2,9 @@
 /* The state's history when its undo log is far over budget, against full copies of the region. */
 #include <string.h>
 
-#include "engine/state.h"
-#include "tests/toy_digest.h"
-#include "tests/unit.h"
+#include "engine/state/state.h"
+#include "tests/support/toy_digest.h"
+#include "tests/support/unit.h"
 
 enum { PAGES = 70, SIZE = PAGES * STATE_PAGE_SIZE, BUDGET = 5, KEPT = STATE_CHECKPOINTS_MIN };
 

@@ -9,5 +9,5 @@ endforeach
 if once
   test('e2e_front_end', find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
     env: untouched + ['PYTHONPATH=' + meson.project_source_root() / 'tests'],
-    args: ['-B', files('e2e_front_end.py'), meson.project_build_root()])
+    args: ['-B', files('../../e2e/e2e_front_end.py'), meson.project_build_root()])
 endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The store at its limits: transactions, reclaiming of memory, and watched keys that are absent. */
-#include "tests/store_rig.h"
-#include "tests/unit.h"
+#include "tests/engine/store/store_rig.h"
+#include "tests/support/unit.h"
 
 static struct store_rig rig;
 static char text[2048];

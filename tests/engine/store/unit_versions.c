@@ -5,8 +5,8 @@
  * history. The hash of version 0 was computed with the engine of release 0.2.0. A change that
  * moves the hash of a released version needs a new enum commands_version, not a new hash.
  */
-#include "tests/store_rig.h"
-#include "tests/unit.h"
+#include "tests/engine/store/store_rig.h"
+#include "tests/support/unit.h"
 
 static struct store_rig rig;
 static uint64_t seed;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* MinBFT under liars that send well-formed sequences, wrong clocks, and long outages. */
-#include "tests/minbft_scripts.h"
+#include "tests/protocols/minbft/minbft_scripts.h"
 
-#include "engine/kv_op.h"
+#include "engine/kv/kv_op.h"
 
 #define CRASH(who) \
 	.act = SCENARIO_FAULT, .lasting = true, .fault = {.kind = FAULT_CRASH, .from = (who)}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* NeoBFT under half-working sequencers, wrong clocks, late proofs and long outages. */
-#include "tests/neobft_scripts.h"
+#include "tests/protocols/neobft/neobft_scripts.h"
 
 #include "protocols/neobft/replica.h"
 

@@ -3,7 +3,7 @@
 #ifndef OSKR_TESTS_PROTOCOLS_PBFT_OUTAGE_RIG_H
 #define OSKR_TESTS_PROTOCOLS_PBFT_OUTAGE_RIG_H
 
-#include "tests/scenario_rig.h"
+#include "tests/support/scenario_rig.h"
 
 #define K UINT64_C(4)
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The crash-fault modes under wrong clocks, orphaned transfers and primaries that half work. */
-#include "tests/scenario_rig.h"
+#include "tests/support/scenario_rig.h"
 
 #define arrival vr_arrival /* the simulator has a struct of that name, too */
 #include "protocols/vr/replica.h"

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See archive.h. The replica's core. */
+#include "engine/disk/archive.h"
+
+enum {
+	LOOK_NS = 10000,    /* an idle core looks at the disk so often, ... */
+	QUIET_NS = 5000000, /* ... until nothing has been written for so long */
+};
+
+/* Does the journal want more looks than a core that sleeps in between should give it? */
+static bool
+is_quiet(const struct archive *a)
+{
+	return a->quiet > 0 && a->quiet + 2 <= a->looks;
+}
+
+uint64_t
+archive_deadline(const struct archive *a, uint64_t now_ns)
+{
+	if (a->quiet > a->looks)
+		return UINT64_MAX;
+	return is_quiet(a) ? a->busy_ns + QUIET_NS : now_ns + LOOK_NS;
+}
+
+/* Notes whether anything is under way. After a while without, the journal ends what it wrote. */
+static void
+quiet_note(struct archive *a, uint64_t now_ns)
+{
+	if (durable_waits(&a->durable) || retention_busy(&a->retention) ||
+	    journal_durable(a->journal) != journal_last(a->journal)) {
+		a->quiet = 0;
+		a->busy_ns = now_ns;
+		return;
+	}
+	a->quiet += a->quiet <= a->looks;
+	if (is_quiet(a) && now_ns >= a->busy_ns + QUIET_NS) {
+		(void)journal_assure(a->journal, journal_last(a->journal));
+		a->quiet = a->looks;
+	}
+}
+
+uint32_t
+archive_run(struct archive *a, struct shard *shard)
+{
+	quiet_note(a, shard->now_ns);
+	if (__builtin_expect(a->discard_held, 0))
+		return 0;
+	journal_push(a->journal);
+	if (__builtin_expect(snapshots_failed(a->snapshots), 0))
+		durable_fail(&a->durable);
+	if (__builtin_expect(a->forgets, 0) && !archive_loss_write(a))
+		return 0;
+	/* After a failure the machines run on, unheard, so that the replica's queue is emptied. */
+	if (__builtin_expect(a->durable.failed, 0))
+		return durable_room(&a->durable);
+	bool ready = retention_run(&a->retention, shard);
+	if (retention_busy(&a->retention) ||
+	    journal_durable(a->journal) != journal_last(a->journal))
+		a->quiet = 0;
+	return ready ? durable_room(&a->durable) : 0;
+}

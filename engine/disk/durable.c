@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See durable.h. The shard's core. */
+#include "engine/disk/durable.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+static void drop(struct durable *d);
+
+uint64_t
+durable_memory(uint32_t waiting_max)
+{
+	uint64_t capacity = (uint64_t)waiting_max + OUTBOX_SENDS_MAX;
+	return capacity * (sizeof(struct send) + sizeof(uint64_t));
+}
+
+int
+durable_open(struct durable *d, const struct durable_config *config)
+{
+	*d = (struct durable){
+	    .journal = config->journal,
+	    .io = config->io,
+	    .message_size_max = config->message_size_max,
+	    .own_mask = config->own_mask,
+	    .capacity = config->waiting_max + OUTBOX_SENDS_MAX,
+	};
+	d->sends = calloc(d->capacity, sizeof(*d->sends));
+	d->numbers = calloc(d->capacity, sizeof(*d->numbers));
+	if (d->sends != NULL && d->numbers != NULL)
+		return 0;
+	durable_close(d);
+	return -ENOMEM;
+}
+
+void
+durable_close(struct durable *d)
+{
+	drop(d);
+	free(d->sends);
+	free(d->numbers);
+	*d = (struct durable){0};
+}
+
+/* The io takes an envelope back without sending it, where its message went elsewhere. */
+static void
+envelopes_return(struct durable *d, struct send *sends, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		sends[i].large = 1;
+	if (count > 0)
+		d->io.transmit(d->io.self, sends, count);
+}
+
+static void
+wait_add(struct durable *d, const struct send *send, uint64_t number)
+{
+	check(d->count < d->capacity);
+	uint32_t at = (d->first + d->count++) % d->capacity;
+	d->sends[at] = *send;
+	d->numbers[at] = number;
+	d->counters.waited++;
+}
+
+uint32_t
+durable_room(const struct durable *d)
+{
+	return d->failed ? UINT32_MAX : journal_ready(d->journal, d->message_size_max);
+}
+
+static uint32_t
+keep(void *self, const struct message_header *header, const uint8_t *rest, bool awaited)
+{
+	struct durable *d = self;
+	const struct journal_part parts[] = {
+	    {header, sizeof(*header)}, {rest, header->size - (uint32_t)sizeof(*header)}};
+	check(header->size <= d->message_size_max);
+	uint64_t number = journal_append(d->journal, JOURNAL_KEPT, parts, 2);
+	check(number != 0 || journal_failed(d->journal));
+	if (awaited && !d->restating)
+		d->awaited = journal_last(d->journal);
+	d->counters.kept++;
+	return durable_room(d);
+}
+
+/*
+ * While a fetched state is not on disk yet, which may need questions and answers, what waits must
+ * not take all envelopes: the rest is lost, as in a network.
+ */
+static bool
+is_lost(const struct durable *d, const struct send *send)
+{
+	return d->held && d->count + OUTBOX_SENDS_MAX >= d->capacity &&
+	       (send->flags & SEND_SYNCED) == 0;
+}
+
+/* Nobody else hears it, or it binds nobody. */
+static bool
+is_free(const struct durable *d, const struct send *send)
+{
+	bool own = send->to != 0 && (send->to & ~d->own_mask) == 0;
+	return (send->flags & SEND_FREE) != 0 || (own && (send->flags & SEND_SYNCED) == 0);
+}
+
+static void
+transmit(void *self, struct send *sends, uint32_t count)
+{
+	struct durable *d = self;
+	uint64_t number = d->awaited;
+	d->lent -= count;
+	if (__builtin_expect(d->failed, 0)) {
+		d->counters.silent += count;
+		envelopes_return(d, sends, count);
+		return;
+	}
+	bool free = !d->held && journal_durable(d->journal) >= number;
+	uint32_t sent = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		bool synced = (sends[i].flags & SEND_SYNCED) != 0;
+		if ((free && !synced) || is_free(d, &sends[i]))
+			continue;
+		if (i > sent)
+			d->io.transmit(d->io.self, sends + sent, i - sent);
+		if (__builtin_expect(is_lost(d, &sends[i]), 0))
+			envelopes_return(d, &sends[i], 1);
+		else
+			wait_add(d, &sends[i], synced ? journal_last(d->journal) : number);
+		sent = i + 1;
+	}
+	if (count > sent)
+		d->io.transmit(d->io.self, sends + sent, count - sent);
+}
+
+static uint32_t
+refill(void *self, struct send *sends, uint32_t count)
+{
+	struct durable *d = self;
+	uint32_t room = d->capacity - d->lent - d->count;
+	if (count > room) {
+		d->counters.crowded++;
+		count = room;
+	}
+	uint32_t got = count > 0 ? d->io.refill(d->io.self, sends, count) : 0;
+	d->lent += got;
+	return got;
+}
+
+static void
+note(void *self, const struct note *written)
+{
+	struct durable *d = self;
+	d->io.note(d->io.self, written);
+}
+
+struct shard_io
+durable_io(struct durable *d)
+{
+	return (struct shard_io){
+	    .self = d,
+	    .refill = refill,
+	    .transmit = transmit,
+	    .note = d->io.note != NULL ? note : NULL,
+	    .keep = keep,
+	    .congested = d->io.congested,
+	};
+}
+
+/* The first of the ring's envelopes that need not wait, as far as they lie in one piece. */
+static uint32_t
+ready_count(const struct durable *d, uint64_t number)
+{
+	uint32_t whole = d->capacity - d->first < d->count ? d->capacity - d->first : d->count;
+	uint32_t ready = 0;
+	while (ready < whole && d->numbers[d->first + ready] <= number)
+		ready++;
+	return ready;
+}
+
+/* For good: the page cache lies after an error, so nobody tries again. */
+void
+durable_fail(struct durable *d)
+{
+	if (d->failed)
+		return;
+	d->failed = true;
+	d->counters.silent += d->count;
+	drop(d);
+	if (d->io.note != NULL)
+		d->io.note(d->io.self,
+		    &(struct note){"its disk has failed: it says nothing any more", {0}});
+}
+
+uint32_t
+durable_release(struct durable *d)
+{
+	uint32_t released = 0;
+	if (__builtin_expect(journal_failed(d->journal), 0))
+		durable_fail(d);
+	if (d->count == 0 || d->held)
+		return 0;
+	uint64_t number = journal_durable(d->journal);
+	for (;;) {
+		uint32_t ready = ready_count(d, number);
+		if (ready == 0)
+			return released;
+		struct send *sends = d->sends + d->first;
+		d->first = (d->first + ready) % d->capacity;
+		d->count -= ready;
+		released += ready;
+		d->io.transmit(d->io.self, sends, ready);
+	}
+}
+
+/* Envelopes that wait belong to the io again. */
+static void
+drop(struct durable *d)
+{
+	for (; d->count > 0; d->count--) {
+		envelopes_return(d, d->sends + d->first, 1);
+		d->first = (d->first + 1) % d->capacity;
+	}
+}

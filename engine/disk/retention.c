@@ -1,0 +1,446 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See retention.h, whose invariants the comments cite by number. The replica's core. */
+#include "engine/disk/retention.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "engine/disk/journal_block.h"
+
+enum {
+	SEGMENT_SHARE = 8,     /* a segment, the unit that is freed, is this part of the journal */
+	PROGRESS_SHARE = 32,   /* machines get at least this part of it between two compactions */
+	DIRTIED_MIN = 1 << 20, /* page changes whose replay is worth a snapshot: a second or two */
+	PAGES_PER_ROUND = 64,  /* page changes that earn the snapshot one more round of work */
+	ROUNDS_WAITING = 16,   /* rounds per burst while the replica waits for the snapshot */
+	ROUNDS_MAX = 256,
+};
+
+static uint64_t
+smaller(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static uint64_t
+larger(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
+static uint64_t
+excess(uint64_t a, uint64_t b)
+{
+	return a > b ? a - b : 0;
+}
+
+void
+retention_init(struct retention *r, const struct retention_config *config)
+{
+	uint64_t position = snapshots_whole(config->snapshots);
+	struct journal *journal = config->durable->journal;
+	*r = (struct retention){
+	    .config = *config,
+	    .journal = journal,
+	    .declared = position,
+	    .stable = position,
+	    .noted = position,
+	    .room = journal_size(journal),
+	    .dirtied_compaction = position != 0 ? config->state->statistics.pages_dirtied : 0,
+	};
+}
+
+/* ---- Checkpoints and snapshots ------------------------------------------ */
+
+static bool
+state_has(const struct retention *r, uint64_t position)
+{
+	uint8_t root32[DIGEST_SIZE];
+	return state_root(r->config.state, position, root32);
+}
+
+void
+retention_declared(struct retention *r, uint64_t position)
+{
+	r->declared = larger(r->declared, position);
+}
+
+void
+retention_stable(struct retention *r, uint64_t position)
+{
+	struct state *state = r->config.state;
+	r->stable = position;
+	state->pinned = larger(r->next, snapshots_copying(r->config.snapshots));
+	state_release(state, position);
+	check(state_has(r, position)); /* 1 */
+}
+
+void
+retention_fetched(struct retention *r, uint64_t position)
+{
+	check(position == r->stable);
+	r->next = 0;
+	r->fetched = position;
+	if (r->rewind != REWIND_NONE)
+		r->rewind = REWIND_DUE;
+	r->config.durable->held = true;
+}
+
+void
+retention_rewind(struct retention *r, uint64_t position)
+{
+	r->declared = position;
+	r->noted = smaller(r->noted, position - 1);
+	r->rewind = REWIND_DUE;
+	snapshots_cancel(r->config.snapshots);
+}
+
+/* Is there a snapshot at or above the position, or can one be taken now? */
+static bool
+snapshot_can_reach(const struct retention *r, uint64_t position)
+{
+	return snapshots_whole(r->config.snapshots) >= position ||
+	       (r->stable >= position && state_has(r, r->stable));
+}
+
+/* What machines have journalled about a checkpoint is on disk before its snapshot is. */
+static void
+snapshot_begin(struct retention *r)
+{
+	if (r->next == 0) {
+		r->next = r->stable;
+		r->next_record = journal_last(r->journal);
+	}
+	if (journal_durable(r->journal) < r->next_record)
+		return;
+	(void)snapshots_begin(r->config.snapshots, r->next);
+	r->next = 0;
+}
+
+/* The snapshot gets time in proportion to the burst's work, or long bursts would starve it. */
+static void
+snapshot_run(struct retention *r)
+{
+	struct snapshots *snapshots = r->config.snapshots;
+	uint64_t dirtied = r->config.state->statistics.pages_dirtied;
+	uint64_t rounds = smaller((dirtied - r->dirtied_burst) / PAGES_PER_ROUND, ROUNDS_MAX);
+	r->dirtied_burst = dirtied;
+	if (r->throttled || r->fetched != 0)
+		rounds += ROUNDS_WAITING;
+	snapshots_run(snapshots);
+	for (; rounds > 0 && snapshots_writing(snapshots) != 0; rounds--)
+		snapshots_run(snapshots);
+	if (r->fetched != 0 && r->rewind == REWIND_NONE &&
+	    snapshots_whole(snapshots) >= r->fetched) {
+		r->fetched = 0;
+		r->config.durable->held = false;
+	}
+}
+
+/* ---- The journal's space ------------------------------------------------ */
+
+/* A step needs room for its worst case; the journal's buffers are sized for that. */
+static uint64_t
+step_space(const struct retention *r)
+{
+	return (r->config.blocks_count + 1ull) * (journal_units(r->config.block_size) + DISK_UNIT);
+}
+
+static uint64_t
+compaction_space(const struct retention *r, const struct restating_size *size)
+{
+	return size->records == 0 ? 0 : restating_space(size, r->config.block_size) + step_space(r);
+}
+
+static uint64_t
+reserve(const struct retention *r)
+{
+	return journal_size(r->journal) / 2;
+}
+
+static void
+room_note(struct retention *r)
+{
+	uint64_t room = journal_room(r->journal);
+	r->written += excess(r->room, room);
+	r->room = room;
+}
+
+/* The restatement took `size` bytes. What machines add must leave the reserve free again (4). */
+static void
+budget_set(struct retention *r, uint64_t size)
+{
+	uint64_t total = journal_size(r->journal);
+	uint64_t spare = excess(total - total / SEGMENT_SHARE - reserve(r), size);
+	r->force_at = total / PROGRESS_SHARE;
+	r->budget = smaller(larger(spare, r->force_at), excess(r->room, step_space(r)));
+	r->written = 0;
+}
+
+/*
+ * The budget is released as the snapshot advances, so clients see a lower rate and not one pause
+ * as long as the snapshot.
+ */
+static bool
+must_wait(const struct retention *r)
+{
+	if (r->phase == RETENTION_IDLE)
+		return r->fetched != 0 && r->room < reserve(r);
+	if (snapshots_whole(r->config.snapshots) >= r->cut.position)
+		return r->written >= r->budget;
+	uint64_t advance = r->budget / 4;
+	uint64_t progress = snapshots_progress(r->config.snapshots);
+	return r->written >= advance + (r->budget - advance) * progress / SNAPSHOT_PROGRESS_MAX;
+}
+
+/* ---- Compaction --------------------------------------------------------- */
+
+/* Where machines do not restate, each record up to `last` is a batch up to the frontier. */
+static void
+cuts_advance(struct retention *r, const struct shard *shard, uint64_t last)
+{
+	if (r->uncovered.position > r->stable)
+		return;
+	r->covered = r->uncovered;
+	r->uncovered = (struct retention_cut){last, shard->frontier * shard->config.machines_count};
+}
+
+static bool
+compaction_is_possible(struct retention *r, struct shard *shard)
+{
+	const struct state *state = r->config.state;
+	if (!snapshot_can_reach(r, r->declared))
+		return false;
+	if (shard->config.machine->restate == NULL)
+		return r->covered.last > r->cut.last;
+	struct restating_size size = restating_measure(shard);
+	bool fits = compaction_space(r, &size) <= r->room; /* 4 */
+	/* What a transfer is about to replace may have been speculation that was given up. */
+	bool complete =
+	    state->transferring || size.bytes >= state_input_since(state, r->declared); /* 3 */
+	r->counters.oversized += !fits;
+	r->counters.incomplete += !complete;
+	return fits && complete;
+}
+
+/* A restatement is smallest right after a stable checkpoint, so compaction waits for one. */
+static void
+compaction_consider(struct retention *r, struct shard *shard)
+{
+	const struct state *state = r->config.state;
+	uint64_t dirtied = state->statistics.pages_dirtied - r->dirtied_compaction;
+	bool low = r->room < reserve(r);
+	bool due = r->stable > r->noted &&
+		   (low || r->written > r->config.snapshot_after ||
+		       dirtied > larger(DIRTIED_MIN, 2 * state->size / STATE_PAGE_SIZE));
+	bool forced = r->requested || (low && r->written >= r->force_at);
+	if (!(due || forced) || r->fetched != 0)
+		return;
+	if (!compaction_is_possible(r, shard)) {
+		r->force_at = r->written + 1;
+		return;
+	}
+	r->counters.forced += !due;
+	r->requested = false;
+	r->dirtied_compaction = state->statistics.pages_dirtied;
+	r->cut = (struct retention_cut){journal_last(r->journal), r->declared};
+	if (shard->config.machine->restate == NULL)
+		r->cut.last = r->covered.last;
+	r->noted = r->stable;
+	r->written = 0;
+	r->phase = RETENTION_RESTATING;
+	restating_begin(&r->restating, true);
+}
+
+static uint64_t
+cut_record(struct retention *r, enum journal_kind kind)
+{
+	const struct journal_part part = {&r->cut, sizeof(r->cut)};
+	return journal_append(r->journal, kind, &part, 1);
+}
+
+/* The record lets a restart finish this compaction, when there may be no room for another. */
+static void
+restating_end(struct retention *r, const struct shard *shard)
+{
+	if (shard->config.machine->restate != NULL && cut_record(r, JOURNAL_RESTATED) == 0)
+		return;
+	r->awaited = journal_last(r->journal);
+	room_note(r);
+	budget_set(r, r->written);
+	r->phase = RETENTION_SNAPSHOTTING;
+}
+
+static void
+snapshotting_run(struct retention *r)
+{
+	/* A transfer can take the state back below the checkpoint. */
+	if (!snapshot_can_reach(r, r->cut.position)) {
+		r->phase = RETENTION_IDLE;
+		return;
+	}
+	if (snapshots_whole(r->config.snapshots) < r->cut.position ||
+	    journal_durable(r->journal) < r->awaited)
+		return;
+	check(r->cut.last <= r->awaited); /* 2 */
+	journal_trim(r->journal, r->cut.last + 1);
+	r->awaited = 0;
+	r->phase = RETENTION_TRUNCATING;
+}
+
+/* Space is free only when a block on disk states the truncation: this record forces one. */
+static void
+truncating_run(struct retention *r)
+{
+	check(snapshots_whole(r->config.snapshots) >= r->cut.position); /* 2 */
+	if (r->awaited == 0)
+		r->awaited = cut_record(r, JOURNAL_TRUNCATED);
+	if (r->awaited == 0 || journal_durable(r->journal) < r->awaited)
+		return;
+	r->counters.compactions++;
+	r->phase = RETENTION_IDLE;
+	if (r->room < 2 * step_space(r))
+		r->force_at = 0;
+}
+
+/* False: a restatement is unfinished, and the machines must stay as they are. */
+static bool
+compaction_run(struct retention *r, struct shard *shard)
+{
+	if (r->phase == RETENTION_SNAPSHOTTING)
+		snapshotting_run(r);
+	if (r->phase == RETENTION_TRUNCATING)
+		truncating_run(r);
+	if (r->phase == RETENTION_IDLE)
+		compaction_consider(r, shard);
+	if (r->phase != RETENTION_RESTATING && !r->restating.due && r->stable > r->noted) {
+		r->noted = r->stable;
+		restating_begin(&r->restating, false);
+	}
+	if (!restating_run(&r->restating, r->config.durable, shard))
+		return false;
+	if (r->phase == RETENTION_RESTATING)
+		restating_end(r, shard);
+	return r->phase != RETENTION_RESTATING;
+}
+
+/* A fetched state is pending throughout, so nothing is sent and no compaction begins. */
+static void
+rewind_run(struct retention *r, bool restated)
+{
+	struct snapshots *snapshots = r->config.snapshots;
+	if (!restated || snapshots_writing(snapshots) != 0)
+		return;
+	if (r->rewind == REWIND_DUE) {
+		r->next = r->stable;
+		r->cut.position = smaller(r->next, snapshots_whole(snapshots));
+		r->awaited = 0;
+		r->phase = RETENTION_TRUNCATING;
+		r->rewind = REWIND_RECORDING;
+	} else if (r->rewind == REWIND_WRITING) {
+		r->rewind = REWIND_NONE;
+	} else if (r->phase == RETENTION_IDLE) {
+		r->rewind = snapshots_replace(snapshots, r->next) ? REWIND_WRITING : REWIND_DUE;
+		r->next = 0;
+	}
+}
+
+bool
+retention_run(struct retention *r, struct shard *shard)
+{
+	struct snapshots *snapshots = r->config.snapshots;
+	room_note(r);
+	cuts_advance(r, shard, journal_last(r->journal));
+	snapshot_run(r);
+	bool ready = compaction_run(r, shard);
+	uint64_t wanted =
+	    larger(r->fetched, r->phase == RETENTION_SNAPSHOTTING ? r->cut.position : 0);
+	/* With the journal full, the snapshot cannot wait for the machines' records. */
+	bool may_begin = ready || r->next != 0 || r->room < step_space(r);
+	if (r->rewind != REWIND_NONE)
+		rewind_run(r, ready);
+	else if (wanted <= snapshots_whole(snapshots))
+		r->next = 0;
+	else if (may_begin && snapshots_writing(snapshots) == 0)
+		snapshot_begin(r);
+	bool throttled = ready && must_wait(r);
+	r->counters.throttles += throttled && !r->throttled;
+	r->throttled = throttled;
+	return ready && !throttled;
+}
+
+bool
+retention_busy(const struct retention *r)
+{
+	return r->phase != RETENTION_IDLE || r->fetched != 0 ||
+	       snapshots_writing(r->config.snapshots) != 0;
+}
+
+bool
+retention_exhausted(const struct retention *r)
+{
+	return r->room < step_space(r) && !retention_busy(r);
+}
+
+/* ---- Start -------------------------------------------------------------- */
+
+bool
+retention_replay(struct retention *r, const struct journal_record *record)
+{
+	bool restated = record->kind == JOURNAL_RESTATED;
+	if (!(restated || record->kind == JOURNAL_TRUNCATED) || record->size != sizeof(r->cut))
+		return record->kind == JOURNAL_STABLE;
+	memcpy(&r->cut, record->bytes, sizeof(r->cut));
+	r->awaited = record->number;
+	r->phase = restated ? RETENTION_SNAPSHOTTING : RETENTION_IDLE;
+	if (!restated)
+		r->gap = snapshots_whole(r->config.snapshots) < r->cut.position; /* 5 */
+	return true;
+}
+
+void
+retention_replayed(struct retention *r, const struct shard *shard, uint64_t number)
+{
+	cuts_advance(r, shard, number);
+}
+
+static bool
+has_gap(const struct retention *r, const struct shard *shard)
+{
+	const struct machine *machine = shard->config.machine;
+	bool gap = r->gap;
+	for (uint32_t i = 0; machine->has_gap != NULL && i < shard->config.machines_count; i++)
+		gap |= machine->has_gap(shard->machines[i]);
+	return gap;
+}
+
+/* Bytes by which each segment must grow, so that a compaction fits now and in future. */
+static uint64_t
+growth_needed(const struct retention *r, struct shard *shard)
+{
+	struct restating_size size = restating_measure(shard);
+	uint64_t now = excess(compaction_space(r, &size), r->room);
+	uint64_t later =
+	    excess(r->config.journal_size_min, journal_size(r->journal)) / SEGMENT_SHARE;
+	return journal_units(larger(now != 0 ? now + step_space(r) : 0, later));
+}
+
+bool
+retention_resume(struct retention *r, struct shard *shard, char *error)
+{
+	if (has_gap(r, shard)) {
+		snprintf(error, JOURNAL_ERROR_SIZE,
+		    "operations are missing between its snapshot and its journal: restore a "
+		    "backup, "
+		    "or move this replica's directory away if the others are whole");
+		return false;
+	}
+	room_note(r);
+	if (r->phase == RETENTION_SNAPSHOTTING && snapshot_can_reach(r, r->cut.position)) {
+		budget_set(r, reserve(r));
+		return true;
+	}
+	r->phase = RETENTION_IDLE;
+	uint64_t growth = growth_needed(r, shard);
+	return growth == 0 || journal_grow(r->journal, growth, error);
+}

@@ -1,0 +1,509 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See snapshot.h. The state's core. */
+#include "engine/disk/snapshot.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "engine/base/check.h"
+#include "engine/disk/archive_size.h"
+#include "engine/disk/journal_block.h"
+#include "engine/disk/snapshot_read.h"
+
+enum {
+	SEGMENTS_MIN = 8,
+	SEGMENT_SIZE_LARGE = 512 << 20, /* from here on there are more segments */
+	BUFFERS = 3,			/* two are under way: others have the disk, too */
+	BLOCKS_A_PASS = 32,		/* of the journal, for all pages */
+	BLOCK_PAGES_MIN = 3,		/* 4 KiB */
+	BLOCK_PAGES_MAX = 251,		/* 256 KiB */
+	PASSES = 4,			/* over all pages, for which there is room */
+	GROUP = STATE_FANOUT,		/* pages whose digests are one block of the tree */
+	GROUPS_A_BURST = 16,
+	COPIES_A_BURST = 64, /* pages: some 10 us */
+	WRITES_A_BURST = 32,
+};
+
+/* A page on its way to the journal, where its record is all but the digest. */
+struct copy {
+	struct snapshot_page page;
+	uint8_t bytes[STATE_PAGE_SIZE];
+	uint8_t digest32[DIGEST_SIZE];
+};
+static_assert(offsetof(struct copy, bytes) == sizeof(struct snapshot_page), "one piece");
+
+struct snapshots {
+	struct journal *journal;
+	struct state *state;
+	uint64_t pages;
+	uint64_t pass;			 /* bytes of the journal that a snapshot may take */
+	uint8_t (*digests)[DIGEST_SIZE]; /* of each page as it was written last; zero: of none */
+	uint64_t *numbers;		 /* of these records; 0: a zero page needs none */
+	struct copy *copies;		 /* room for all pages; resident as far as it was used */
+	uint64_t salvaged;		 /* copies that are of a damaged snapshot */
+	uint64_t copies_count;
+	uint64_t copies_written;
+	uint64_t seq;	/* checkpoint of the snapshot that is made; 0: none */
+	bool copying;	/* from the state; then the copies are written */
+	uint64_t next;	/* page to look at */
+	uint64_t old;	/* records below are written again */
+	uint64_t end;	/* number of the record that ends the snapshot; 0: not yet */
+	uint64_t whole; /* checkpoint */
+	uint64_t none;	/* record that says that there was no snapshot; 0: there is no such one */
+	uint8_t root32[DIGEST_SIZE];
+};
+
+static uint64_t
+pages_of(const struct state *state)
+{
+	return state->size / STATE_PAGE_SIZE;
+}
+
+/* ---- Sizes -------------------------------------------------------------- */
+
+static uint64_t
+block_pages(const struct state *state)
+{
+	uint64_t pages = pages_of(state) / BLOCKS_A_PASS;
+	pages = pages < BLOCK_PAGES_MAX ? pages : BLOCK_PAGES_MAX;
+	return pages > BLOCK_PAGES_MIN ? pages : BLOCK_PAGES_MIN;
+}
+
+static uint64_t
+block_size(const struct state *state)
+{
+	uint64_t page = journal_record_space(sizeof(struct snapshot_page) + STATE_PAGE_SIZE);
+	return journal_units(sizeof(struct journal_header) + block_pages(state) * page);
+}
+
+static uint32_t
+segments_count(const struct state *state)
+{
+	return SEGMENTS_MIN + (uint32_t)(PASSES * state->size / SEGMENT_SIZE_LARGE);
+}
+
+/* A pass over all pages; ends of segments may stay empty, and the last blocks be small. */
+static uint64_t
+pass_size(const struct state *state)
+{
+	return (pages_of(state) / block_pages(state) + segments_count(state) + 4) *
+	       block_size(state);
+}
+
+static struct journal_shape
+shape(const struct state *state)
+{
+	uint64_t least = (2 * BUFFERS + 1) * block_size(state);
+	/* One segment is only partly free. */
+	uint64_t size = PASSES * pass_size(state) / (segments_count(state) - 1) + DISK_UNIT;
+	size = journal_units(size > least ? size : least);
+	return (struct journal_shape){
+	    .segment_size = size,
+	    .segment_size_min = size,
+	    .segments_count = segments_count(state),
+	    .slow = true,
+	};
+}
+
+static struct journal_options
+options(const struct snapshot_place *place, const struct state *state)
+{
+	return (struct journal_options){
+	    .disk = place->disk,
+	    .name = "snapshot",
+	    .owner = place->owner,
+	    .record_size_max = (uint32_t)(block_size(state) - sizeof(struct journal_header) -
+					  journal_record_space(0)),
+	    .blocks_count = BUFFERS,
+	    .salvage = true,
+	    .fallback = shape(state),
+	};
+}
+
+uint64_t
+snapshots_memory(const struct state *state)
+{
+	const struct snapshot_place nowhere = {0};
+	const struct journal_options journal = options(&nowhere, state);
+	uint64_t page = sizeof(struct copy) + DIGEST_SIZE + sizeof(uint64_t);
+	return sizeof(struct snapshots) + journal_memory(&journal) + pages_of(state) * page;
+}
+
+/* ---- Copying ------------------------------------------------------------ */
+
+/* The digests of the GROUP pages that `index` is one of, as of checkpoint `seq`; NULL: dropped. */
+static const uint8_t *
+group_digests(const struct snapshots *s, uint64_t seq, uint64_t index)
+{
+	const struct state_block tree = {.level = 1, .index = (uint32_t)(index / GROUP)};
+	return state_block_at(s->state, seq, &tree);
+}
+
+bool
+snapshots_begin(struct snapshots *s, uint64_t seq)
+{
+	return seq > s->whole && snapshots_replace(s, seq);
+}
+
+void
+snapshots_cancel(struct snapshots *s)
+{
+	if (s->copying)
+		s->seq = 0;
+}
+
+bool
+snapshots_replace(struct snapshots *s, uint64_t seq)
+{
+	uint8_t root32[DIGEST_SIZE];
+	if (s->seq != 0 || !state_root(s->state, seq, root32))
+		return false;
+	/* Without a whole one, nothing of what is there is needed, but for the word of that. */
+	if (s->whole == 0 && s->none == 0)
+		journal_trim(s->journal, journal_last(s->journal) + 1);
+	s->seq = seq;
+	s->copying = true;
+	s->copies_count = 0;
+	s->copies_written = 0;
+	s->salvaged = 0;
+	s->next = 0;
+	s->end = 0;
+	/* Room for this one, which is there, and then for the next one. */
+	s->old = journal_trim_for(s->journal, 2 * s->pass);
+	return true;
+}
+
+/* Does the journal lack the page as it is now, or has it in a segment that is to be free? */
+static bool
+is_due(const struct snapshots *s, uint64_t index, const uint8_t *digest32)
+{
+	return memcmp(s->digests[index], digest32, DIGEST_SIZE) != 0 ||
+	       (s->numbers[index] != 0 && s->numbers[index] < s->old);
+}
+
+static void
+page_copy(struct snapshots *s, uint64_t index, const uint8_t *digest32)
+{
+	const struct state_block block = {.level = 0, .index = (uint32_t)index};
+	struct copy *copy = &s->copies[s->copies_count++];
+	copy->page.index = index;
+	memcpy(copy->bytes, state_block_at(s->state, s->seq, &block), STATE_PAGE_SIZE);
+	memcpy(copy->digest32, digest32, DIGEST_SIZE);
+}
+
+static void
+group_copy(struct snapshots *s, const uint8_t *digests)
+{
+	for (uint64_t i = 0; i < GROUP && s->next < s->pages; i++, s->next++) {
+		const uint8_t *digest32 = digests + i * DIGEST_SIZE;
+		if (is_due(s, s->next, digest32))
+			page_copy(s, s->next, digest32);
+	}
+}
+
+static void
+pages_copy(struct snapshots *s)
+{
+	uint64_t copies_max = s->copies_count + (uint64_t)COPIES_A_BURST;
+	uint64_t end = s->next + (uint64_t)GROUPS_A_BURST * GROUP;
+	while (s->next < s->pages && s->next < end && s->copies_count < copies_max) {
+		const uint8_t *digests = group_digests(s, s->seq, s->next);
+		if (digests == NULL) {
+			s->seq = 0;
+			return;
+		}
+		group_copy(s, digests);
+	}
+	if (s->next < s->pages)
+		return;
+	s->copying = false;
+	check(state_root(s->state, s->seq, s->root32));
+}
+
+/* ---- Writing ------------------------------------------------------------ */
+
+static bool
+is_zero(const uint8_t *digest32)
+{
+	static const uint8_t zero[DIGEST_SIZE];
+	return memcmp(digest32, zero, DIGEST_SIZE) == 0;
+}
+
+/* False: there is no room now. */
+static bool
+copy_write(struct snapshots *s, const struct copy *copy)
+{
+	bool empty = is_zero(copy->digest32);
+	const struct journal_part part = {
+	    copy, (uint32_t)(empty ? sizeof(copy->page) : offsetof(struct copy, digest32))};
+	uint64_t number = journal_append(s->journal, JOURNAL_BLOCK, &part, 1);
+	if (number == 0)
+		return false;
+	memcpy(s->digests[copy->page.index], copy->digest32, DIGEST_SIZE);
+	s->numbers[copy->page.index] = empty ? 0 : number;
+	return true;
+}
+
+/* When this record is on disk, what only earlier snapshots need may go: its block says both. */
+static bool
+end_write(struct snapshots *s)
+{
+	struct snapshot_end end = {.layout = SNAPSHOT_LAYOUT, .pages = s->pages, .seq = s->seq};
+	memcpy(end.root32, s->root32, DIGEST_SIZE);
+	const struct journal_part part = {&end, sizeof(end)};
+	s->end = journal_append(s->journal, JOURNAL_SNAPSHOT, &part, 1);
+	if (s->end != 0 && s->old > 0)
+		journal_trim(s->journal, s->old);
+	return s->end != 0;
+}
+
+/* False: all that can be appended now is. */
+static bool
+copies_write(struct snapshots *s)
+{
+	for (uint32_t i = 0; i < WRITES_A_BURST && s->copies_written < s->copies_count; i++) {
+		if (!copy_write(s, &s->copies[s->copies_written]))
+			return false;
+		s->copies_written++;
+	}
+	return s->copies_written < s->copies_count || !end_write(s);
+}
+
+void
+snapshots_run(struct snapshots *s)
+{
+	if (s->seq != 0 && s->copying) {
+		pages_copy(s);
+		return;
+	}
+	/* Blocks go when they are full, so nothing is pushed before that. */
+	if (s->seq != 0 && s->end == 0 && copies_write(s))
+		return;
+	journal_push(s->journal);
+	/* The one before is not missed any more: so damage to this one must be noticed. */
+	if (s->seq == 0 || s->end == 0 || !journal_assure(s->journal, s->end))
+		return;
+	s->whole = s->seq;
+	s->seq = 0;
+}
+
+uint64_t
+snapshots_copying(const struct snapshots *s)
+{
+	return s->copying ? s->seq : 0;
+}
+
+uint64_t
+snapshots_writing(const struct snapshots *s)
+{
+	return s->seq;
+}
+
+uint32_t
+snapshots_progress(const struct snapshots *s)
+{
+	enum { COPYING = SNAPSHOT_PROGRESS_MAX / 4, WRITING = SNAPSHOT_PROGRESS_MAX - COPYING };
+	if (s->seq == 0)
+		return 0;
+	if (s->copying)
+		return (uint32_t)(COPYING * s->next / s->pages);
+	return (uint32_t)(COPYING + WRITING * (s->copies_written + 1) / (s->copies_count + 1));
+}
+
+uint64_t
+snapshots_whole(const struct snapshots *s)
+{
+	return s->whole;
+}
+
+bool
+snapshots_failed(const struct snapshots *s)
+{
+	return journal_failed(s->journal);
+}
+
+/* ---- Start -------------------------------------------------------------- */
+
+uint64_t
+snapshots_disk_size(const struct state *state)
+{
+	const struct journal_shape wanted = shape(state);
+	return journal_disk_size(&wanted);
+}
+
+struct journal *
+snapshots_journal(const struct snapshots *s)
+{
+	return s->journal;
+}
+
+bool
+snapshots_create(const struct snapshot_place *place, const struct state *state, char *error)
+{
+	const struct journal_options journal = options(place, state);
+	return journal_create(&journal, &journal.fallback, error);
+}
+
+struct snapshots *
+snapshots_open(const struct snapshot_place *place, struct state *state, char *error)
+{
+	const struct journal_options journal = options(place, state);
+	struct snapshots *s = calloc(1, sizeof(*s));
+	if (s != NULL) {
+		s->state = state;
+		s->pages = pages_of(state);
+		s->pass = pass_size(state);
+		s->digests = calloc(s->pages, sizeof(*s->digests));
+		s->numbers = calloc(s->pages, sizeof(*s->numbers));
+		s->copies = calloc(s->pages, sizeof(*s->copies));
+	}
+	if (s == NULL || s->digests == NULL || s->numbers == NULL || s->copies == NULL)
+		snprintf(error, JOURNAL_ERROR_SIZE, "snapshot: %s", strerror(ENOMEM));
+	else
+		s->journal = journal_open(&journal, error);
+	if (s != NULL && s->journal != NULL)
+		return s;
+	snapshots_close(s);
+	return NULL;
+}
+
+void
+snapshots_close(struct snapshots *s)
+{
+	if (s == NULL)
+		return;
+	journal_close(s->journal);
+	free(s->digests);
+	free(s->numbers);
+	free(s->copies);
+	free(s);
+}
+
+static bool
+page_read(void *context, const struct journal_record *record)
+{
+	struct snapshots *s = context;
+	uint64_t index;
+	if (!snapshot_page_of(record, s->pages, &index))
+		return true;
+	s->numbers[index] = record->size == sizeof(struct snapshot_page) ? 0 : record->number;
+	snapshot_page_apply(s->state, record);
+	return true;
+}
+
+/* Notes the digest of each page, as of checkpoint `seq`. */
+static void
+digests_note(struct snapshots *s, uint64_t seq)
+{
+	for (uint64_t i = 0; i < s->pages; i += GROUP) {
+		uint64_t count = s->pages - i < GROUP ? s->pages - i : GROUP;
+		const uint8_t *digests = group_digests(s, seq, i);
+		check(digests != NULL);
+		/* What was never touched stays so. */
+		if (memcmp(s->digests[i], digests, count * DIGEST_SIZE) != 0)
+			memcpy(s->digests[i], digests, count * DIGEST_SIZE);
+	}
+}
+
+/* What the state was opened with goes. */
+static void
+state_clear(struct snapshots *s)
+{
+	uint8_t root32[DIGEST_SIZE];
+	state_checkpoint(s->state, 0, root32);
+	digests_note(s, 0);
+	state_release(s->state, 1);
+	for (uint64_t i = 0; i < s->pages; i++) {
+		if (!is_zero(s->digests[i]))
+			snapshot_page_set(s->state, i, NULL);
+	}
+}
+
+void
+snapshots_drop(struct snapshots *s)
+{
+	s->whole = 0;
+	s->none = 0;
+	for (uint64_t i = 0; i < s->pages; i++) {
+		struct copy *copy = &s->copies[s->salvaged];
+		if (s->numbers[i] == 0)
+			continue;
+		copy->page.index = i;
+		memcpy(copy->bytes, s->state->base + i * STATE_PAGE_SIZE, STATE_PAGE_SIZE);
+		s->salvaged++;
+	}
+	/* The next one writes every page. */
+	memset(s->digests, UINT8_MAX, s->pages * sizeof(*s->digests));
+}
+
+static void
+damage_note(struct snapshots *s, struct snapshot_found *found, char *error)
+{
+	const char *damage = journal_damage(s->journal);
+	found->damaged = true;
+	snprintf(error, JOURNAL_ERROR_SIZE, "%s",
+	    damage != NULL ? damage : "snapshot: its pages are not those that it names");
+	snapshots_drop(s);
+}
+
+bool
+snapshots_forget(struct snapshots *s)
+{
+	const struct snapshot_end end = {.layout = SNAPSHOT_LAYOUT, .pages = s->pages};
+	const struct journal_part part = {&end, sizeof(end)};
+	if (s->none == 0) {
+		journal_trim(s->journal, journal_last(s->journal) + 1);
+		s->none = journal_append(s->journal, JOURNAL_SNAPSHOT, &part, 1);
+	}
+	journal_push(s->journal);
+	return s->none != 0 && journal_durable(s->journal) >= s->none;
+}
+
+void
+snapshots_salvage(struct snapshots *s)
+{
+	for (; s->salvaged > 0; s->salvaged--) {
+		const struct copy *copy = &s->copies[s->salvaged - 1];
+		snapshot_page_set(s->state, copy->page.index, copy->bytes);
+	}
+}
+
+bool
+snapshots_load(struct snapshots *s, struct snapshot_found *found, char *error)
+{
+	struct snapshot_last last = {0};
+	memset(found, 0, sizeof(*found));
+	/* Nothing is appended behind such a record before it is on disk: it ends its block. */
+	if (!journal_replay_last(s->journal, JOURNAL_SNAPSHOT, snapshot_last_find, &last, error))
+		return false;
+	if (last.number != 0 &&
+	    (last.end.layout != SNAPSHOT_LAYOUT || last.end.pages != s->pages)) {
+		snprintf(error, JOURNAL_ERROR_SIZE,
+		    "snapshot: its state is laid out otherwise: open it with the release and the "
+		    "options that wrote it");
+		return false;
+	}
+	bool sound = snapshot_last_sure(&last, journal_sound_from(s->journal));
+	/* What a crash cut short is of no use. */
+	if (sound && !journal_rewind(s->journal, last.number, error))
+		return false;
+	s->none = last.end.seq == 0 ? last.number : 0;
+	if (sound && last.end.seq == 0)
+		return true;
+	state_clear(s);
+	if (!journal_replay(s->journal, page_read, s, error))
+		return false;
+	found->seq = last.end.seq;
+	memcpy(found->root32, last.end.root32, DIGEST_SIZE);
+	state_transfer_begin(s->state, found->seq, found->root32);
+	if (!sound || !state_transfer_done(s->state)) {
+		damage_note(s, found, error);
+		return true;
+	}
+	state_transfer_end(s->state);
+	digests_note(s, found->seq);
+	s->whole = found->seq;
+	return true;
+}

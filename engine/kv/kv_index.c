@@ -1,0 +1,272 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Chains of buckets. See kv_index.h. The executor's core. */
+#include "engine/kv/kv_index.h"
+
+#include "engine/base/check.h"
+
+__extension__ typedef unsigned __int128 wide;
+
+/* Odd, with as many ones as zeroes. */
+static const uint64_t salts[2] = {0x9e3779b97f4a7c15u, 0xc4ceb9fe1a85ec53u};
+
+static bool fresh(const struct kv_index *index, const struct kv_bucket *first);
+static struct kv_bucket *first_modify(struct kv_index *index, uint64_t hash);
+static struct kv_bucket *spare_take(struct kv_index *index, struct kv_bucket *first);
+
+uint64_t
+kv_index_chains(uint64_t heap_size)
+{
+	uint64_t count = 1;
+	while (count * KV_HEAP_SIZE_PER_BUCKET < heap_size)
+		count *= 2;
+	return count;
+}
+
+/*
+ * The smallest records, 64 bytes and their share of the tree, fill 12.8 places per first
+ * bucket: by Poisson's law 1.04 further ones are needed then, of which the half would do
+ * for records of twice the size.
+ */
+uint64_t
+kv_index_buckets(uint64_t heap_size)
+{
+	uint64_t chains = kv_index_chains(heap_size);
+	return 2 * chains + chains / 4 + 64;
+}
+
+static uint64_t
+fold(uint64_t a, uint64_t b)
+{
+	wide product = (wide)a * b;
+	return (uint64_t)product ^ (uint64_t)(product >> 64);
+}
+
+uint64_t
+kv_index_hash(const struct kv_index *index, const struct kv_key *key)
+{
+	uint64_t hash = index->seed ^ salts[0];
+	uint32_t at = 0;
+	uint64_t words[2];
+	for (; key->size - at >= sizeof(words); at += (uint32_t)sizeof(words)) {
+		memcpy(words, key->bytes + at, sizeof(words));
+		hash = fold(words[0] ^ index->seed ^ salts[1], words[1] ^ hash);
+	}
+	memset(words, 0, sizeof(words));
+	if (key->size > at)
+		memcpy(words, key->bytes + at, key->size - at);
+	hash = fold(words[0] ^ index->seed ^ salts[1], words[1] ^ hash);
+	return fold(hash ^ salts[0], index->seed ^ salts[1] ^ key->size);
+}
+
+static bool
+key_equals(const struct kv_heap *heap, uint32_t record, const struct kv_key *key)
+{
+	const struct kv_record *r = kv_record_at(heap, record);
+	return r->key_size == key->size &&
+	       (key->size == 0 || memcmp(r->key, key->bytes, key->size) == 0);
+}
+
+uint32_t
+kv_index_find(const struct kv_index *index, const struct kv_tree *tree, const struct kv_key *key,
+    uint64_t hash)
+{
+	const struct kv_bucket *first = kv_index_bucket(index, hash);
+	const struct kv_bucket *bucket = first;
+	uint16_t tag = kv_index_tag(hash);
+	if (!fresh(index, first))
+		return 0;
+	for (;;) {
+		for (uint32_t i = 0; i < KV_BUCKET_RECORDS; i++) {
+			uint32_t record = bucket->records[i];
+			if (bucket->tags[i] == tag && record != 0 &&
+			    key_equals(index->heap, record, key))
+				return record;
+		}
+		if (bucket->more == 0)
+			break;
+		bucket = &index->buckets[bucket->more];
+	}
+	return first->overflow == 0 ? 0 : kv_tree_find(tree, key);
+}
+
+/* Where the chain has the record (or with 0: a free place); false: nowhere. */
+struct place {
+	struct kv_bucket *bucket;
+	uint32_t at;
+	uint32_t buckets_count; /* passed */
+};
+
+static bool
+place_find(const struct kv_index *index, struct kv_bucket *first, uint32_t record, struct place *p)
+{
+	*p = (struct place){.bucket = first};
+	for (;;) {
+		p->buckets_count++;
+		for (p->at = 0; p->at < KV_BUCKET_RECORDS; p->at++) {
+			if (p->bucket->records[p->at] == record)
+				return true;
+		}
+		if (p->bucket->more == 0)
+			return false;
+		p->bucket = &index->buckets[p->bucket->more];
+	}
+}
+
+void
+kv_index_insert(struct kv_index *index, uint64_t hash, uint32_t record)
+{
+	struct kv_bucket *first = first_modify(index, hash);
+	struct place place;
+	if (!place_find(index, first, 0, &place)) {
+		place.at = 0;
+		place.bucket = place.buckets_count < KV_CHAIN_MAX ? spare_take(index, first) : NULL;
+	}
+	if (place.bucket == NULL) {
+		first->overflow++;
+		return;
+	}
+	state_modify(index->state, place.bucket, sizeof(*place.bucket));
+	place.bucket->records[place.at] = record;
+	place.bucket->tags[place.at] = kv_index_tag(hash);
+}
+
+/* A bucket behind the first that has become empty is a spare again. */
+static void
+spare_give(struct kv_index *index, struct kv_bucket *first, struct kv_bucket *bucket)
+{
+	static const uint32_t none[KV_BUCKET_RECORDS];
+	if (bucket == first || memcmp(bucket->records, none, sizeof(none)) != 0)
+		return;
+	uint32_t number = (uint32_t)(bucket - index->buckets);
+	struct kv_bucket *before = first;
+	while (before->more != number)
+		before = &index->buckets[before->more];
+	state_modify(index->state, before, sizeof(*before));
+	state_modify(index->state, index->header, sizeof(*index->header));
+	before->more = bucket->more;
+	bucket->more = index->header->spares_free;
+	index->header->spares_free = number;
+}
+
+void
+kv_index_remove(struct kv_index *index, uint64_t hash, uint32_t record)
+{
+	struct kv_bucket *first = first_modify(index, hash);
+	struct place place;
+	first->removals++;
+	if (!place_find(index, first, record, &place)) {
+		check(first->overflow > 0);
+		first->overflow--;
+		return;
+	}
+	state_modify(index->state, place.bucket, sizeof(*place.bucket));
+	place.bucket->records[place.at] = 0;
+	place.bucket->tags[place.at] = 0;
+	spare_give(index, first, place.bucket);
+}
+
+void
+kv_index_replace(struct kv_index *index, uint64_t hash, uint32_t record, uint32_t record_new)
+{
+	struct place place;
+	if (!place_find(index, kv_index_bucket(index, hash), record, &place))
+		return;
+	state_modify(index->state, place.bucket, sizeof(*place.bucket));
+	place.bucket->records[place.at] = record_new;
+}
+
+uint64_t
+kv_index_removals(const struct kv_index *index, uint64_t hash)
+{
+	const struct kv_bucket *first = kv_index_bucket(index, hash);
+	uint32_t removals = fresh(index, first) ? first->removals : 0;
+	return (uint64_t)index->header->epoch << 32 | removals;
+}
+
+void
+kv_index_reset(struct kv_index *index)
+{
+	uint32_t epoch = index->header->epoch + 1;
+	state_modify(index->state, index->header, sizeof(*index->header));
+	*index->header = (struct kv_index_header){.epoch = epoch};
+	if (epoch != 0)
+		return;
+	/* Once in 2^32 times: what buckets say of epochs means nothing any more. */
+	size_t size = index->chains_count * sizeof(struct kv_bucket);
+	state_modify(index->state, index->buckets, size);
+	memset(index->buckets, 0, size);
+}
+
+uint32_t
+kv_index_chain(const struct kv_index *index, uint64_t chain, uint32_t *records)
+{
+	const struct kv_bucket *bucket = &index->buckets[chain];
+	uint32_t count = 0;
+	if (!fresh(index, bucket))
+		return 0;
+	for (;;) {
+		for (uint32_t i = 0; i < KV_BUCKET_RECORDS; i++) {
+			if (bucket->records[i] != 0)
+				records[count++] = bucket->records[i];
+		}
+		if (bucket->more == 0)
+			break;
+		bucket = &index->buckets[bucket->more];
+	}
+	return count;
+}
+
+void
+kv_index_prefetch(const struct kv_index *index, uint64_t hash, bool writes)
+{
+	const struct kv_bucket *bucket = kv_index_bucket(index, hash);
+	uint32_t place = 0;
+	while (place < KV_BUCKET_RECORDS && bucket->tags[place] != kv_index_tag(hash))
+		place++;
+	if (place == KV_BUCKET_RECORDS || bucket->records[place] == 0 || !fresh(index, bucket))
+		return;
+	const uint8_t *record = kv_heap_at(index->heap, bucket->records[place]);
+	__builtin_prefetch(record);
+	__builtin_prefetch(record + KV_UNIT_SIZE);
+	if (writes)
+		state_prefetch(index->state, record);
+}
+
+static bool
+fresh(const struct kv_index *index, const struct kv_bucket *first)
+{
+	return first->epoch == index->header->epoch;
+}
+
+/* The chain's first bucket, ready to be written. */
+static struct kv_bucket *
+first_modify(struct kv_index *index, uint64_t hash)
+{
+	struct kv_bucket *first = kv_index_bucket(index, hash);
+	state_modify(index->state, first, sizeof(*first));
+	if (!fresh(index, first))
+		*first = (struct kv_bucket){.epoch = index->header->epoch};
+	return first;
+}
+
+/* An empty bucket, now the second of the chain. NULL: there is none left. */
+static struct kv_bucket *
+spare_take(struct kv_index *index, struct kv_bucket *first)
+{
+	struct kv_index_header *header = index->header;
+	uint64_t number = header->spares_free;
+	if (number == 0)
+		number = index->chains_count + header->spares_touched;
+	if (number >= index->buckets_count)
+		return NULL;
+	struct kv_bucket *bucket = &index->buckets[number];
+	state_modify(index->state, header, sizeof(*header));
+	state_modify(index->state, bucket, sizeof(*bucket));
+	if (header->spares_free != 0)
+		header->spares_free = bucket->more;
+	else
+		header->spares_touched++;
+	*bucket = (struct kv_bucket){.more = first->more};
+	first->more = (uint32_t)number;
+	return bucket;
+}

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Records by the hash of their key: a table of buckets that spares most operations
+ * the way down the tree, and whose order is that of SCAN. A bucket is one cache line
+ * with up to 8 records; where it is full, further ones hang behind it. However keys
+ * are made up to meet in one bucket, no chain has more than KV_CHAIN_MAX buckets: the
+ * records that would follow are in the tree alone. Owned by one executor.
+ */
+#ifndef OSKR_ENGINE_KV_INDEX_H
+#define OSKR_ENGINE_KV_INDEX_H
+
+#include "engine/kv/kv_tree.h"
+
+enum {
+	KV_BUCKET_RECORDS = 8,
+	KV_CHAIN_MAX = 32,
+	KV_HEAP_SIZE_PER_BUCKET = 1024, /* bytes: 8 records of 128 */
+};
+
+/* In the region. */
+struct kv_bucket {
+	uint32_t records[KV_BUCKET_RECORDS]; /* 0: free */
+	uint16_t tags[KV_BUCKET_RECORDS];
+	uint32_t more; /* index of the next bucket of the chain, or 0 */
+	/* Of the first of a chain: */
+	uint32_t epoch;	   /* another one than the header's: the chain is empty */
+	uint32_t overflow; /* records that are in the tree alone */
+	uint32_t removals; /* counted, and never reset but by another epoch */
+};
+static_assert(sizeof(struct kv_bucket) == 64, "one cache line");
+
+/* In the region. */
+struct kv_index_header {
+	uint32_t epoch;
+	uint32_t spares_touched; /* from here on no bucket has been behind another */
+	uint32_t spares_free;	 /* list, by `more`: index, or 0 */
+};
+
+struct kv_index {
+	const struct kv_heap *heap;
+	struct state *state;
+	struct kv_index_header *header;
+	struct kv_bucket *buckets; /* chains_count first ones; behind them the spares */
+	uint64_t chains_count;	   /* a power of two */
+	uint64_t buckets_count;
+	uint64_t seed; /* unknown to clients */
+};
+
+/* Buckets that an index of a heap of so many bytes has: first ones of chains, and all. */
+uint64_t kv_index_chains(uint64_t heap_size);
+uint64_t kv_index_buckets(uint64_t heap_size);
+
+/*
+ * Sixteen bytes a multiplication, whose halves are folded: which keys meet depends on
+ * the seed.
+ */
+uint64_t kv_index_hash(const struct kv_index *index, const struct kv_key *key);
+
+static inline struct kv_bucket *
+kv_index_bucket(const struct kv_index *index, uint64_t hash)
+{
+	return &index->buckets[hash & (index->chains_count - 1)];
+}
+
+/* The hash's top bits, which choose no bucket. */
+static inline uint16_t
+kv_index_tag(uint64_t hash)
+{
+	return (uint16_t)(hash >> 48);
+}
+
+/* The record with the key, or 0; `tree` has those that are in no bucket. */
+uint32_t kv_index_find(const struct kv_index *index, const struct kv_tree *tree,
+    const struct kv_key *key, uint64_t hash);
+
+void kv_index_insert(struct kv_index *index, uint64_t hash, uint32_t record);
+void kv_index_remove(struct kv_index *index, uint64_t hash, uint32_t record);
+
+/* The record has moved. */
+void kv_index_replace(struct kv_index *index, uint64_t hash, uint32_t record, uint32_t record_new);
+
+/* Differs as soon as a key of this hash has been removed. */
+uint64_t kv_index_removals(const struct kv_index *index, uint64_t hash);
+
+/* Empties it, in no time. */
+void kv_index_reset(struct kv_index *index);
+
+/* Writes the records of a chain, at most KV_CHAIN_MAX * KV_BUCKET_RECORDS; returns their number. */
+uint32_t kv_index_chain(const struct kv_index *index, uint64_t chain, uint32_t *records);
+
+/* Fetches the first record with the hash's tag, if its bucket is there; `writes`: to change it. */
+void kv_index_prefetch(const struct kv_index *index, uint64_t hash, bool writes);
+
+#endif

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Records of the key-value application: a head block with sizes, key and value;
+ * or, where that exceeds 4 KiB, with the references of the value's chunks of
+ * 4 KiB each. Lives in kv_heap. Owned by one executor.
+ */
+#ifndef OSKR_ENGINE_KV_RECORD_H
+#define OSKR_ENGINE_KV_RECORD_H
+
+#include <string.h>
+
+#include "engine/kv/kv_heap.h"
+#include "engine/kv/kv_op.h"
+
+enum { KV_RECORD_KEY_SIZE_MAX = (1 << 11) - 1 };
+
+struct kv_record {
+	uint32_t value_size : 21; /* at most KV_VALUE_SIZE_MAX */
+	uint32_t key_size : 11;
+	uint32_t side; /* what else is known of it (engine/kv/kv_side.h), or 0 */
+	uint8_t key[]; /* key_size bytes; then the value, or its chunks' references */
+};
+static_assert(sizeof(struct kv_record) == 8, "small records fit their blocks");
+
+/* A key as it is compared: `head` is its first 8 bytes, big-endian, zeroes behind. */
+struct kv_key {
+	const uint8_t *bytes;
+	uint32_t size; /* at most KV_RECORD_KEY_SIZE_MAX */
+	uint64_t head;
+};
+
+static inline struct kv_key
+kv_key(const uint8_t *bytes, uint32_t size)
+{
+	uint64_t head = 0;
+	if (size > 0)
+		memcpy(&head, bytes, size < 8 ? size : 8);
+	return (struct kv_key){.bytes = bytes, .size = size, .head = __builtin_bswap64(head)};
+}
+
+enum { KV_CHUNKS_MAX = KV_VALUE_SIZE_MAX / KV_SPAN_SIZE };
+
+/* What a record of certain sizes is made of. */
+struct kv_shape {
+	uint32_t order;	 /* of the head block */
+	uint32_t chunks; /* of KV_SPAN_SIZE each; 0: the value is in the head block */
+};
+
+/* Offset of the chunks' references, from the record. */
+static inline uint32_t
+kv_chunks_offset(uint32_t key_size)
+{
+	return ((uint32_t)sizeof(struct kv_record) + key_size + 3u) & ~3u;
+}
+
+static inline struct kv_shape
+kv_shape(uint32_t key_size, uint32_t value_size)
+{
+	uint32_t whole = (uint32_t)sizeof(struct kv_record) + key_size + value_size;
+	if (whole <= KV_SPAN_SIZE)
+		return (struct kv_shape){.order = kv_order(whole)};
+	uint32_t chunks = (value_size + KV_SPAN_SIZE - 1) / KV_SPAN_SIZE;
+	uint32_t size = kv_chunks_offset(key_size) + chunks * (uint32_t)sizeof(uint32_t);
+	return (struct kv_shape){.order = kv_order(size), .chunks = chunks};
+}
+
+static inline struct kv_record *
+kv_record_at(const struct kv_heap *heap, uint32_t ref)
+{
+	return kv_heap_at(heap, ref);
+}
+
+static inline struct kv_key
+kv_record_key(const struct kv_heap *heap, uint32_t ref)
+{
+	const struct kv_record *record = kv_record_at(heap, ref);
+	return kv_key(record->key, record->key_size);
+}
+
+/* A new record whose value's bytes are arbitrary until written; 0: no space. */
+uint32_t kv_record_create(struct kv_heap *heap, const struct kv_key *key, uint32_t value_size);
+void kv_record_free(struct kv_heap *heap, uint32_t ref);
+
+/*
+ * Changes the value's size; bytes up to the smaller size keep. Returns the
+ * record, which may have moved (and the old reference is void), or 0: no space,
+ * and nothing has changed.
+ */
+uint32_t kv_record_resize(struct kv_heap *heap, uint32_t ref, uint32_t value_size);
+
+/* Gives the record another key; moves it, or returns 0 as kv_record_resize() does. */
+uint32_t kv_record_rename(struct kv_heap *heap, uint32_t ref, const struct kv_key *key);
+
+/* Writes bytes of the value; offset + size is at most its size. */
+void kv_record_write(
+    struct kv_heap *heap, uint32_t ref, uint32_t offset, const uint8_t *bytes, uint32_t size);
+
+/* Copies the whole value. */
+void kv_record_read(const struct kv_heap *heap, uint32_t ref, uint8_t *bytes);
+
+/* Copies `size` bytes of the value from `offset` on; their sum is at most its size. */
+void kv_record_read_part(
+    const struct kv_heap *heap, uint32_t ref, uint32_t offset, uint8_t *bytes, uint32_t size);
+
+/* Writes one record's value to another's, of the same size. */
+void kv_record_copy(struct kv_heap *heap, uint32_t from, uint32_t to);
+
+bool kv_record_equals(
+    const struct kv_heap *heap, uint32_t ref, const uint8_t *bytes, uint32_t size);
+
+#endif

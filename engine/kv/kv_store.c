@@ -1,0 +1,412 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keys, their records and their time. See kv_store.h. The executor's core. */
+#include "engine/kv/kv_store.h"
+
+#include <errno.h>
+
+#include "engine/base/check.h"
+
+enum {
+	COLLECTED = 16,	      /* records that an operation removes when their time has come */
+	COLLECTED_FULL = 512, /* where less than a sixteenth of the memory is free */
+	RECLAIMED = 8192,     /* records, or spans of large values, per kv_store_reclaim() */
+};
+
+#define HEAP_SIZE_MIN (64ull * 1024)
+#define HEAP_SIZE_MAX (1ull << 37) /* bytes: references and bucket numbers are 32 bits */
+
+static uint64_t
+heap_size(const struct app_options *options)
+{
+	uint64_t size = options->memory_size < HEAP_SIZE_MIN ? HEAP_SIZE_MIN : options->memory_size;
+	size = size > HEAP_SIZE_MAX ? HEAP_SIZE_MAX : size;
+	return (size + KV_SPAN_SIZE - 1) & ~(uint64_t)(KV_SPAN_SIZE - 1);
+}
+
+uint64_t
+kv_store_region_size(const struct app_options *options)
+{
+	uint64_t heap = heap_size(options);
+	uint64_t pages = STATE_PAGE_SIZE + kv_index_buckets(heap) * sizeof(struct kv_bucket) +
+			 heap / KV_SPAN_SIZE * sizeof(struct kv_span) + heap;
+	/* Each part starts at a page, the heap at a span. */
+	return pages + 3ull * STATE_PAGE_SIZE + KV_SPAN_SIZE;
+}
+
+int
+kv_store_open(struct kv_store *store, const struct app_options *options, struct state *state)
+{
+	uint64_t heap = heap_size(options);
+	uint64_t spans = heap / KV_SPAN_SIZE;
+	uint64_t buckets = kv_index_buckets(heap);
+	if (options->memory_size > HEAP_SIZE_MAX)
+		return -EINVAL;
+	struct kv_store_header *header = state_reserve(state, sizeof(*header), STATE_PAGE_SIZE);
+	struct kv_bucket *table =
+	    state_reserve(state, buckets * sizeof(struct kv_bucket), STATE_PAGE_SIZE);
+	store->heap = (struct kv_heap){
+	    .state = state,
+	    .header = &header->heap,
+	    .spans = state_reserve(state, spans * sizeof(struct kv_span), STATE_PAGE_SIZE),
+	    .units = state_reserve(state, heap, KV_SPAN_SIZE),
+	    .spans_count = (uint32_t)spans,
+	};
+	if (header == NULL || table == NULL || store->heap.spans == NULL ||
+	    store->heap.units == NULL)
+		return -ENOMEM;
+	store->state = state;
+	store->header = header;
+	store->keys = (struct kv_tree){.heap = &store->heap, .header = &header->keys};
+	store->deadlines = (struct kv_tree){.heap = &store->heap, .header = &header->deadlines};
+	store->elements = (struct kv_tree){.heap = &store->heap, .header = &header->elements};
+	store->scores =
+	    (struct kv_tree){.heap = &store->heap, .header = &header->scores, .counts = true};
+	store->index = (struct kv_index){
+	    .heap = &store->heap,
+	    .state = state,
+	    .header = &header->index,
+	    .buckets = table,
+	    .chains_count = kv_index_chains(heap),
+	    .buckets_count = buckets,
+	    .seed = options->hash_seed,
+	};
+	return 0;
+}
+
+static struct kv_place
+place_of(const struct kv_store *store, const struct kv_key *key)
+{
+	struct kv_place place = {.key = *key, .hash = kv_index_hash(&store->index, key)};
+	place.record = kv_index_find(&store->index, &store->keys, key, place.hash);
+	return place;
+}
+
+struct kv_place
+kv_store_find(const struct kv_store *store, const uint8_t *key, uint32_t size)
+{
+	struct kv_key k = kv_key(key, size);
+	struct kv_place place = place_of(store, &k);
+	if (place.record != 0 && kv_store_is_expired(store, place.record))
+		place.record = 0;
+	return place;
+}
+
+struct kv_place
+kv_store_claim(struct kv_store *store, const uint8_t *key, uint32_t size)
+{
+	struct kv_key k = kv_key(key, size);
+	struct kv_place place = place_of(store, &k);
+	if (place.record != 0 && kv_store_is_expired(store, place.record))
+		kv_store_remove(store, &place);
+	return place;
+}
+
+static void
+side_modify(struct kv_store *store, uint32_t record, uint32_t side)
+{
+	struct kv_record *r = kv_record_at(&store->heap, record);
+	state_modify(store->state, r, sizeof(*r));
+	r->side = side;
+}
+
+/* The record has moved: who names it learns of it. */
+static void
+moved(struct kv_store *store, struct kv_place *place, uint32_t record)
+{
+	uint32_t side = kv_record_at(&store->heap, record)->side;
+	kv_tree_replace(&store->keys, &place->key, record);
+	kv_index_replace(&store->index, place->hash, place->record, record);
+	if (side != 0)
+		kv_side_modify(&store->deadlines, side)->owner = record;
+	place->record = record;
+}
+
+/* Makes the record known to all that lead to records. False: no space. */
+static bool
+insert(struct kv_store *store, uint64_t hash, uint32_t record)
+{
+	if (!kv_tree_insert(&store->keys, record))
+		return false;
+	kv_index_insert(&store->index, hash, record);
+	if (store->header->absent.stamps != 0)
+		kv_absent_remove(&store->header->absent, &store->heap, hash);
+	return true;
+}
+
+static bool
+create(struct kv_store *store, struct kv_place *place, uint32_t value_size)
+{
+	uint32_t record = kv_record_create(&store->heap, &place->key, value_size);
+	if (record == 0)
+		return false;
+	if (!insert(store, place->hash, record)) {
+		kv_record_free(&store->heap, record);
+		return false;
+	}
+	place->record = record;
+	return true;
+}
+
+bool
+kv_store_resize(struct kv_store *store, struct kv_place *place, uint32_t value_size)
+{
+	if (place->record == 0)
+		return create(store, place, value_size);
+	if (kv_store_value_size(store, place) == value_size)
+		return true;
+	uint32_t record = kv_record_resize(&store->heap, place->record, value_size);
+	if (record == 0)
+		return false;
+	if (record != place->record)
+		moved(store, place, record);
+	return true;
+}
+
+void
+kv_store_remove(struct kv_store *store, struct kv_place *place)
+{
+	check(place->record != 0);
+	if (kv_record_at(&store->heap, place->record)->side != 0)
+		kv_store_side_set(store, place, 0);
+	kv_tree_remove(&store->keys, &place->key);
+	kv_index_remove(&store->index, place->hash, place->record);
+	kv_record_free(&store->heap, place->record);
+	place->record = 0;
+}
+
+bool
+kv_store_has(const struct kv_store *store, uint32_t record)
+{
+	struct kv_key key = kv_record_key(&store->heap, record);
+	return place_of(store, &key).record != 0;
+}
+
+bool
+kv_store_insert(struct kv_store *store, uint32_t record)
+{
+	struct kv_key key = kv_record_key(&store->heap, record);
+	return insert(store, kv_index_hash(&store->index, &key), record);
+}
+
+void
+kv_store_take(struct kv_store *store, uint32_t record)
+{
+	struct kv_key key = kv_record_key(&store->heap, record);
+	struct kv_place place = {
+	    .key = key, .hash = kv_index_hash(&store->index, &key), .record = record};
+	kv_store_remove(store, &place);
+}
+
+void
+kv_store_replace(struct kv_store *store, uint32_t record)
+{
+	struct kv_key key = kv_record_key(&store->heap, record);
+	struct kv_place place = place_of(store, &key);
+	uint32_t former = place.record;
+	kv_store_side_set(store, &place, 0);
+	moved(store, &place, record);
+	kv_record_free(&store->heap, former);
+}
+
+void
+kv_store_changed(struct kv_store *store, const struct kv_place *place)
+{
+	uint32_t side = kv_record_at(&store->heap, place->record)->side;
+	if (side == 0)
+		return;
+	state_modify(store->state, store->header, sizeof(*store->header));
+	kv_side_modify(&store->deadlines, side)->version = ++store->header->versions;
+}
+
+void
+kv_store_side_drop(struct kv_store *store, uint32_t side)
+{
+	if (kv_side_at(&store->heap, side)->count == 0) {
+		kv_side_free(&store->deadlines, side);
+		return;
+	}
+	bool expires = kv_side_expire(&store->deadlines, side, 0);
+	check(expires);
+	state_modify(store->state, store->header, sizeof(*store->header));
+	kv_side_modify(&store->deadlines, side)->owner = store->header->garbage;
+	store->header->garbage = side;
+}
+
+void
+kv_store_side_set(struct kv_store *store, const struct kv_place *place, uint32_t side)
+{
+	uint32_t former = kv_record_at(&store->heap, place->record)->side;
+	if (former == side)
+		return;
+	if (former != 0)
+		kv_store_side_drop(store, former);
+	side_modify(store, place->record, side);
+	if (side == 0)
+		return;
+	kv_side_modify(&store->deadlines, side)->owner = place->record;
+	kv_store_changed(store, place);
+}
+
+static void
+hide(struct kv_store *store, const struct kv_place *place)
+{
+	kv_tree_remove(&store->keys, &place->key);
+	kv_index_remove(&store->index, place->hash, place->record);
+}
+
+bool
+kv_store_rename(struct kv_store *store, struct kv_place *from, struct kv_place *to)
+{
+	bool created = to->record == 0;
+	check(from->record != 0 && from->record != to->record);
+	if (created && !create(store, to, 0))
+		return false;
+	hide(store, from);
+	uint32_t record = kv_record_rename(&store->heap, from->record, &to->key);
+	if (record == 0) {
+		/* What has just been taken out finds room again: see kv_side_expire(). */
+		bool inserted = insert(store, from->hash, from->record);
+		check(inserted);
+		if (created)
+			kv_store_remove(store, to);
+		return false;
+	}
+	uint32_t replaced = to->record;
+	kv_store_side_set(store, to, 0);
+	moved(store, to, record);
+	kv_record_free(&store->heap, replaced);
+	kv_store_changed(store, to);
+	from->record = 0;
+	return true;
+}
+
+uint64_t
+kv_store_deadline(const struct kv_store *store, const struct kv_place *place)
+{
+	uint32_t side = kv_record_at(&store->heap, place->record)->side;
+	return side == 0 ? 0 : kv_side_deadline(&store->heap, side);
+}
+
+bool
+kv_store_expire(struct kv_store *store, const struct kv_place *place, uint64_t deadline_ms)
+{
+	uint32_t side = kv_record_at(&store->heap, place->record)->side;
+	if (side != 0) {
+		if (!kv_side_expire(&store->deadlines, side, deadline_ms))
+			return false;
+		kv_store_changed(store, place);
+		return true;
+	}
+	if (deadline_ms == 0)
+		return true;
+	side = kv_side_create(&store->deadlines, deadline_ms);
+	if (side == 0)
+		return false;
+	kv_store_side_set(store, place, side);
+	return true;
+}
+
+/* Of a record its version, odd; where there is none, what has been removed from the bucket. */
+bool
+kv_store_mark(struct kv_store *store, const struct kv_place *place, uint64_t *mark)
+{
+	if (place->record == 0) {
+		*mark = kv_index_removals(&store->index, place->hash) << 1;
+		return true;
+	}
+	if (kv_record_at(&store->heap, place->record)->side == 0) {
+		uint32_t side = kv_side_create(&store->deadlines, 0);
+		if (side == 0)
+			return false;
+		kv_store_side_set(store, place, side);
+	}
+	uint32_t side = kv_record_at(&store->heap, place->record)->side;
+	*mark = kv_side_at(&store->heap, side)->version << 1 | 1;
+	return true;
+}
+
+bool
+kv_store_is_marked(const struct kv_store *store, const struct kv_place *place, uint64_t mark)
+{
+	if (place->record == 0)
+		return mark == kv_index_removals(&store->index, place->hash) << 1;
+	uint32_t side = kv_record_at(&store->heap, place->record)->side;
+	return side != 0 && mark == (kv_side_at(&store->heap, side)->version << 1 | 1);
+}
+
+uint32_t
+kv_store_element(const struct kv_tree *tree, uint32_t side)
+{
+	uint32_t number = __builtin_bswap32(side);
+	struct kv_key key = kv_key((const uint8_t *)&number, sizeof(number));
+	struct kv_cursor cursor = kv_tree_seek(tree, &key);
+	uint32_t record = kv_tree_next(tree, &cursor);
+	bool belongs =
+	    record != 0 && memcmp(kv_record_at(tree->heap, record)->key, &number, 4) == 0;
+	return belongs ? record : 0;
+}
+
+/* An element of the first collection that is gone, or its side. */
+static void
+garbage_remove(struct kv_store *store)
+{
+	uint32_t side = store->header->garbage;
+	struct kv_tree *trees[] = {&store->elements, &store->scores};
+	for (uint32_t i = 0; i < 2; i++) {
+		uint32_t record = kv_store_element(trees[i], side);
+		if (record == 0)
+			continue;
+		struct kv_key key = kv_record_key(&store->heap, record);
+		kv_tree_remove(trees[i], &key);
+		kv_record_free(&store->heap, record);
+		return;
+	}
+	state_modify(store->state, store->header, sizeof(*store->header));
+	store->header->garbage = kv_side_at(&store->heap, side)->owner;
+	kv_side_free(&store->deadlines, side);
+}
+
+void
+kv_store_collect(struct kv_store *store, uint32_t add)
+{
+	uint64_t units = (uint64_t)store->heap.spans_count * KV_SPAN_UNITS;
+	if (!kv_store_has_garbage(store))
+		return;
+	bool full = units - store->heap.header->units_used < units / 16;
+	uint64_t left = (full ? COLLECTED_FULL : COLLECTED) + 2ull * add;
+	uint32_t side;
+	for (; left > 0 && (side = kv_side_expired(&store->deadlines, store->now_ms)) != 0; left--)
+		kv_store_take(store, kv_side_at(&store->heap, side)->owner);
+	for (; left > 0 && store->header->garbage != 0; left--)
+		garbage_remove(store);
+}
+
+uint32_t
+kv_store_reclaim(struct kv_store *store)
+{
+	uint32_t cost = 0;
+	while (cost < RECLAIMED && kv_store_has_garbage(store)) {
+		uint64_t used = store->heap.header->units_used;
+		uint32_t side = kv_side_expired(&store->deadlines, store->now_ms);
+		if (side != 0)
+			kv_store_take(store, kv_side_at(&store->heap, side)->owner);
+		else
+			garbage_remove(store);
+		cost += 1 + (uint32_t)((used - store->heap.header->units_used) / KV_SPAN_UNITS);
+	}
+	return cost;
+}
+
+void
+kv_store_reset(struct kv_store *store)
+{
+	state_modify(store->state, store->header, sizeof(*store->header));
+	kv_heap_reset(&store->heap);
+	kv_absent_relocate(&store->header->absent, &store->heap);
+	store->header->keys = (struct kv_tree_header){0};
+	store->header->deadlines = (struct kv_tree_header){0};
+	store->header->elements = (struct kv_tree_header){0};
+	store->header->scores = (struct kv_tree_header){0};
+	store->header->garbage = 0;
+	kv_index_reset(&store->index);
+}

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The keys of the key-value application, whatever asks for them: operations
+ * (engine/apps/app_kv.c) or commands (engine/store/store.h). A key leads to a record, by the index
+ * or by the tree, which has them in order. What has expired by the agreed time is there
+ * for nobody; those who write remove it, a bounded number with each operation. All of it
+ * lies in the replicated state. Owned by one executor.
+ *
+ * Whoever fails for want of space has changed nothing.
+ */
+#ifndef OSKR_ENGINE_KV_STORE_H
+#define OSKR_ENGINE_KV_STORE_H
+
+#include "engine/kv/kv_absent.h"
+#include "engine/kv/kv_index.h"
+#include "engine/kv/kv_side.h"
+#include "engine/state/app.h"
+
+/* In the region, a page of its own. New fields go at the end, where older states have zeroes. */
+struct kv_store_header {
+	struct kv_heap_header heap;
+	struct kv_tree_header keys;
+	struct kv_tree_header deadlines;
+	struct kv_tree_header elements;
+	struct kv_tree_header scores;
+	struct kv_index_header index;
+	uint32_t garbage;  /* list of sides, by `owner`, whose elements are yet to be removed */
+	uint64_t versions; /* given to sides so far; never goes back */
+	uint64_t draws;	   /* of random keys */
+	struct kv_absent absent;
+};
+static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
+
+struct kv_store {
+	struct state *state;
+	struct kv_store_header *header;
+	struct kv_heap heap;
+	struct kv_tree keys;
+	struct kv_tree deadlines; /* of sides */
+	struct kv_tree elements;  /* of collections: their keys begin with the side's number */
+	struct kv_tree scores;	  /* of sorted sets: elements once more, by score */
+	struct kv_index index;
+	uint64_t now_us; /* as agreed; not in the region: the executor tells it */
+	uint64_t now_ms;
+	struct agreed_time *time; /* the executor's; NULL without one */
+};
+static_assert(sizeof(struct kv_store) <= APP_SELF_SIZE_MAX, "fits the executor's place for it");
+
+/* A key, and the record that has it. */
+struct kv_place {
+	struct kv_key key;
+	uint64_t hash;
+	uint32_t record; /* 0: none */
+};
+
+uint64_t kv_store_region_size(const struct app_options *options);
+
+/* Returns 0 or a negative errno. */
+int kv_store_open(struct kv_store *store, const struct app_options *options, struct state *state);
+
+/* ---- keys -------------------------------------------------------------- */
+
+/* Has the record's time come? */
+static inline bool
+kv_store_is_expired(const struct kv_store *store, uint32_t record)
+{
+	uint32_t side = kv_record_at(&store->heap, record)->side;
+	if (side == 0)
+		return false;
+	uint64_t deadline = kv_side_deadline(&store->heap, side);
+	return deadline != 0 && deadline < store->now_ms;
+}
+
+/* Changes nothing: for reads. */
+struct kv_place kv_store_find(const struct kv_store *store, const uint8_t *key, uint32_t size);
+
+/* For writes: a record that has expired is removed. */
+struct kv_place kv_store_claim(struct kv_store *store, const uint8_t *key, uint32_t size);
+
+/* ---- records ----------------------------------------------------------- */
+
+static inline uint32_t
+kv_store_value_size(const struct kv_store *store, const struct kv_place *place)
+{
+	return kv_record_at(&store->heap, place->record)->value_size;
+}
+
+static inline enum kv_type
+kv_store_type(const struct kv_store *store, const struct kv_place *place)
+{
+	uint32_t side = kv_record_at(&store->heap, place->record)->side;
+	return side == 0 ? KV_STRING : (enum kv_type)kv_side_at(&store->heap, side)->type;
+}
+
+/*
+ * Gives the key a value of this size, whose bytes up to the former size stay; the others
+ * are arbitrary until written. Creates the record where there is none. False: no space.
+ */
+bool kv_store_resize(struct kv_store *store, struct kv_place *place, uint32_t value_size);
+
+/* The record goes, with all that belongs to it; the place's key may be the record's own. */
+void kv_store_remove(struct kv_store *store, struct kv_place *place);
+
+/* Must follow each change of a record that goes on: who watches it learns of it. */
+void kv_store_changed(struct kv_store *store, const struct kv_place *place);
+
+/*
+ * The record's side is `side` from here on, 0 for none; the former one goes, with what
+ * belonged to it. This is how a value that replaces another forgets type and expiry.
+ */
+void kv_store_side_set(struct kv_store *store, const struct kv_place *place, uint32_t side);
+
+/* A side that no record has goes; the elements of its collection, by and by. */
+void kv_store_side_drop(struct kv_store *store, uint32_t side);
+
+/* The record of `from` gets the key of `to`, whose own record goes. False: no space. */
+bool kv_store_rename(struct kv_store *store, struct kv_place *from, struct kv_place *to);
+
+/*
+ * Records of one's own, made with kv_record_create(): is the record's key there, expired
+ * or not? Insert it, whose key is not there (false: no space); take it out again, and free
+ * it; have it replace the one that is there.
+ */
+bool kv_store_has(const struct kv_store *store, uint32_t record);
+bool kv_store_insert(struct kv_store *store, uint32_t record);
+void kv_store_take(struct kv_store *store, uint32_t record);
+void kv_store_replace(struct kv_store *store, uint32_t record);
+
+/* When it expires, in ms since 1970; 0: never. */
+uint64_t kv_store_deadline(const struct kv_store *store, const struct kv_place *place);
+
+/* Sets that. False: no space. */
+bool kv_store_expire(struct kv_store *store, const struct kv_place *place, uint64_t deadline_ms);
+
+/* A number that differs as soon as the key has been changed. False: no space for it. */
+bool kv_store_mark(struct kv_store *store, const struct kv_place *place, uint64_t *mark);
+
+/* Is that number still the key's? */
+bool kv_store_is_marked(const struct kv_store *store, const struct kv_place *place, uint64_t mark);
+
+/* ---- elements of collections -------------------------------------------- */
+
+/* The first element of the side's collection, in one of both trees; 0: none. */
+uint32_t kv_store_element(const struct kv_tree *tree, uint32_t side);
+
+/* ---- all of it --------------------------------------------------------- */
+
+/*
+ * Removes some of what has expired, and of what belonged to collections that are gone: twice
+ * as many records as whoever calls it may `add`, so that such remains never pile up, and a
+ * few; more where little memory is left.
+ */
+void kv_store_collect(struct kv_store *store, uint32_t add);
+
+/* Whether expired keys or deleted collections still occupy memory. */
+static inline bool
+kv_store_has_garbage(const struct kv_store *store)
+{
+	return store->header->garbage != 0 ||
+	       kv_side_expired(&store->deadlines, store->now_ms) != 0;
+}
+
+/* Removes garbage for a few milliseconds at most. Returns its cost, in records removed. */
+uint32_t kv_store_reclaim(struct kv_store *store);
+
+/* Removes everything, in no time. */
+void kv_store_reset(struct kv_store *store);
+
+/* Checks every invariant, and that each block of memory belongs to something: for tests. */
+void kv_store_check(const struct kv_store *store);
+
+#endif

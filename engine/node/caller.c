@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See caller.h. One core. */
+#include "engine/node/caller.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "engine/base/phases.h"
+
+uint64_t
+caller_memory(const struct caller_config *config)
+{
+	uint64_t slot_size = sizeof(uint32_t) + sizeof(struct caller_slot);
+	return shard_memory(&config->shard) + slot_size * config->shard.protocol->slots_count;
+}
+
+static void
+window_leave(struct caller *c, struct caller_slot *slot, uint32_t answer_size)
+{
+	if (slot == TAILQ_FIRST(&c->outstanding))
+		c->oldest_ns = c->progress_ns = c->shard->now_ns;
+	TAILQ_REMOVE(&c->outstanding, slot, link);
+	c->full = false;
+	c->window_size -= slot->size;
+	c->answer_size = (7 * c->answer_size + answer_size) / 8;
+}
+
+/* Takes the answers out of the outbox. */
+static void
+drain(void *owner)
+{
+	struct caller *c = owner;
+	struct outbox *out = &c->shard->outbox;
+	enum phase before = phase_enter(PHASE_CLIENT);
+	for (uint32_t i = 0; i < out->completions_count; i++) {
+		const struct completion *done = &out->completions[i];
+		uint32_t index = done->slot - c->slot_first;
+		struct caller_answer answer = {
+		    .token = c->slots[index].token,
+		    .data = done->data,
+		    .size = done->size,
+		    .lost = done->lost,
+		};
+		check(c->idle_count < c->slots_count);
+		c->idle[c->idle_count++] = index;
+		window_leave(c, &c->slots[index], done->size);
+		c->counters.answered++;
+		c->counters.lost += done->lost;
+		c->answered(c->owner, &answer);
+	}
+	out->completions_count = 0;
+	phase_enter(before);
+}
+
+/*
+ * A sequencer does not queue: each request at once needs a place in logs of two intervals, which
+ * are freed only a few round trips after the answer.
+ */
+static uint32_t
+outstanding_max(const struct shard_config *shard)
+{
+	const struct protocol_config *p = shard->protocol;
+	if (!shard->paced)
+		return p->slots_count;
+	return p->sequencers_count > 0 ? p->checkpoint_interval / 3 + 1 : CALLER_OUTSTANDING_MAX;
+}
+
+int
+caller_open(struct caller *c, const struct caller_config *config)
+{
+	*c = (struct caller){
+	    .answered = config->answered,
+	    .owner = config->owner,
+	    .slot_first = config->shard.protocol->slot_first,
+	    .slots_count = config->shard.protocol->slots_count,
+	    .outstanding_max = outstanding_max(&config->shard),
+	    .retry_ns = config->shard.protocol->retry_ns,
+	};
+	TAILQ_INIT(&c->outstanding);
+	c->idle = calloc(c->slots_count, sizeof(*c->idle));
+	c->slots = calloc(c->slots_count, sizeof(*c->slots));
+	/* What comes from outside may set keys that expire. */
+	struct protocol_config protocol = *config->shard.protocol;
+	struct shard_config shard = config->shard;
+	protocol.timed = true;
+	shard.protocol = &protocol;
+	shard.drain = drain;
+	shard.owner = c;
+	shard.machines_count = 1;
+	c->shard = shard_open(&shard);
+	if (c->idle == NULL || c->slots == NULL || c->shard == NULL) {
+		caller_close(c);
+		return -ENOMEM;
+	}
+	c->idle_count = c->slots_count;
+	for (uint32_t i = 0; i < c->slots_count; i++)
+		c->idle[i] = c->slots_count - 1 - i;
+	return 0;
+}
+
+void
+caller_close(struct caller *c)
+{
+	shard_close(c->shard);
+	free(c->idle);
+	free(c->slots);
+	*c = (struct caller){0};
+}
+
+bool
+caller_ask(struct caller *c, uint64_t token, const uint8_t *op, uint32_t size, bool read_only)
+{
+	uint32_t share = size > c->answer_size ? size : c->answer_size;
+	c->full = c->window_size + share > CALLER_WINDOW_SIZE ||
+		  c->slots_count - c->idle_count == c->outstanding_max;
+	if (c->idle_count == 0 || c->full || !shard_room(c->shard, 0))
+		return false;
+	uint32_t index = c->idle[--c->idle_count];
+	struct event event = {
+	    .type = EVENT_SUBMIT,
+	    .now_ns = c->shard->now_ns,
+	    .submit = {op, size, (uint16_t)(c->slot_first + index), read_only},
+	};
+	if (TAILQ_EMPTY(&c->outstanding))
+		c->oldest_ns = c->progress_ns = event.now_ns;
+	c->slots[index] = (struct caller_slot){.token = token, .size = share};
+	TAILQ_INSERT_TAIL(&c->outstanding, &c->slots[index], link);
+	c->window_size += share;
+	c->counters.asked++;
+	shard_step(c->shard, 0, &event);
+	return true;
+}
+
+/* Until when the protocol's timers are postponed. */
+static uint64_t
+timers_from_ns(struct caller *c, uint64_t now_ns)
+{
+	const struct shard *s = c->shard;
+	uint64_t segments = segmenter_counters(s->segmenter)->segments +
+			    assembler_counters(s->assembler)->verdicts[ASSEMBLER_INCOMPLETE];
+	/* If this core was held up past its deadline, answers may be waiting in its queue. */
+	bool held_up =
+	    s->now_ns < s->timers_from_ns && now_ns > s->timers_from_ns + c->retry_ns / 4;
+	if (segments != c->segments || held_up)
+		c->progress_ns = now_ns;
+	c->segments = segments;
+	if (s->timer_sent_ns != 0 && now_ns - s->timer_sent_ns < CALLER_LOSSY_RETRIES * c->retry_ns)
+		return 0;
+	uint64_t silent_ns = c->progress_ns + CALLER_SILENCE_RETRIES * c->retry_ns;
+	uint64_t latest_ns = c->oldest_ns + CALLER_OLDEST_RETRIES * c->retry_ns;
+	return silent_ns < latest_ns ? silent_ns : latest_ns;
+}
+
+uint32_t
+caller_run(struct caller *c, uint64_t now_ns, const struct datagram *list, uint32_t count)
+{
+	if (c->shard->config.paced)
+		c->shard->timers_from_ns = timers_from_ns(c, now_ns);
+	return shard_run(c->shard, now_ns, list, count);
+}

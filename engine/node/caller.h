@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A client node whose operations come from outside, from connections or from a
+ * program, instead of from a workload: many slots, each with at most one
+ * operation outstanding. It asks until each is answered, however long that
+ * takes. Allocates nothing after caller_open(). One core owns it.
+ *
+ * Outstanding operations share a window of bytes, so that they fit the replicas' queues.
+ *
+ * Over a paced shard one timer guards all operations, as in TCP: the protocol's retransmission
+ * timers are postponed while the oldest operation is answered in time or segments move. Once one
+ * of them has had to send, something is being lost, and they run unchanged for a while.
+ */
+#ifndef OSKR_ENGINE_CALLER_H
+#define OSKR_ENGINE_CALLER_H
+
+#include <sys/queue.h>
+
+#include "engine/net/shard.h"
+
+enum {
+	CALLER_WINDOW_SIZE = 4 << 20,
+	/* Paced: a replica's pool has 255 places for requests that may be of the largest size. */
+	CALLER_OUTSTANDING_MAX = 255,
+	/* In units of retry_ns: */
+	CALLER_SILENCE_RETRIES = 4, /* without any progress, until timers run */
+	CALLER_OLDEST_RETRIES = 32, /* that moving segments may postpone them in all */
+	CALLER_LOSSY_RETRIES = 20,  /* that they run unchanged after one has sent */
+};
+
+struct caller_slot {
+	TAILQ_ENTRY(caller_slot) link;
+	uint64_t token;
+	uint32_t size; /* its share of the window */
+};
+
+struct caller_answer {
+	uint64_t token;	     /* as caller_ask() had it */
+	const uint8_t *data; /* valid during the call */
+	uint32_t size;	     /* bytes */
+	bool lost;	     /* it was executed, but nobody has the result any more */
+};
+
+struct caller_config {
+	struct shard_config shard; /* drain, owner and machines_count are set here */
+	/* Takes an answer. Calls no function of the caller: it may ask again after caller_run(). */
+	void (*answered)(void *owner, const struct caller_answer *answer);
+	void *owner;
+};
+
+/* Written by the owner's core alone; others read single words for display. */
+struct caller_counters {
+	uint64_t asked;
+	uint64_t answered;
+	uint64_t lost;
+};
+
+struct caller {
+	struct shard *shard;
+	void (*answered)(void *owner, const struct caller_answer *answer);
+	void *owner;
+	uint32_t slot_first;
+	uint32_t slots_count;
+	uint32_t idle_count; /* slots without an operation outstanding */
+	uint32_t *idle;	     /* stack of slot indexes */
+	struct caller_slot *slots;
+	TAILQ_HEAD(, caller_slot) outstanding; /* oldest first */
+	uint32_t outstanding_max;
+	uint32_t window_size; /* bytes in use */
+	uint32_t answer_size; /* a moving average: what the next answer is expected to take */
+	bool full;	      /* an operation did not fit the window, and none was answered since */
+	uint64_t retry_ns;
+	uint64_t oldest_ns;   /* when the oldest operation became the oldest */
+	uint64_t progress_ns; /* the same, or when a segment last moved */
+	uint64_t segments;    /* sent and received until then */
+	struct caller_counters counters;
+};
+
+/* Bytes that caller_open() takes, for the memory plan. */
+uint64_t caller_memory(const struct caller_config *config);
+
+/* Returns 0 or -ENOMEM; caller_close() undoes it. */
+int caller_open(struct caller *c, const struct caller_config *config);
+void caller_close(struct caller *c);
+
+/*
+ * Asks for an operation, whose bytes stay as they are until it is answered.
+ * False: no slot is idle, the window is full, or nothing can be sent now; ask again after the next
+ * caller_run(). What was asked goes out with caller_flush().
+ */
+bool caller_ask(struct caller *c, uint64_t token, const uint8_t *op, uint32_t size, bool read_only);
+
+/* Sends what was asked since the last burst. */
+static inline void
+caller_flush(struct caller *c)
+{
+	shard_flush(c->shard);
+}
+
+/* One burst: takes answers, asks late ones again. Returns the steps made, 0 when idle. */
+uint32_t caller_run(struct caller *c, uint64_t now_ns, const struct datagram *list, uint32_t count);
+
+/* The earliest time at which caller_run() has something to do unasked. */
+static inline uint64_t
+caller_deadline(const struct caller *c)
+{
+	return shard_deadline(c->shard);
+}
+
+#endif

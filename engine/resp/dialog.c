@@ -1,0 +1,493 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What commands do to a connection and its turn. See dialog.h. */
+#include "engine/resp/dialog.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <strings.h>
+
+#include "engine/base/check.h"
+
+enum { NAME_SHOWN = 128, ARGUMENTS_SHOWN = 128 /* bytes of what is unknown */ };
+
+void
+dialog_open(struct dialog *d, const struct dialog_server *server, uint64_t id)
+{
+	*d = (struct dialog){.id = id, .version = 2, .authentic = server->password_size == 0};
+}
+
+static void
+queue_forget(struct dialog *d, const struct dialog_server *server)
+{
+	bytes_free(server->blocks, &d->queued);
+	bytes_free(server->blocks, &d->queued_script);
+	d->queued_count = d->queued_store = d->queued_deferred = 0;
+	d->multi = d->spoilt = false;
+}
+
+void
+dialog_unwatch(struct dialog *d, const struct dialog_server *server)
+{
+	bytes_free(server->blocks, &d->watched);
+	bytes_free(server->blocks, &d->asked);
+	d->watched_count = d->asked_count = 0;
+	d->watch_failed = false;
+}
+
+void
+dialog_forget(struct dialog *d, const struct dialog_server *server)
+{
+	queue_forget(d, server);
+	dialog_unwatch(d, server);
+}
+
+void
+dialog_close(struct dialog *d, const struct dialog_server *server)
+{
+	dialog_forget(d, server);
+}
+
+/* ---- Answers that need no more than a line ------------------------------------------- */
+
+/* In an empty turn there is room for a line. */
+static bool
+say(struct dialog *d, struct turn *turn, const char *line)
+{
+	struct resp_text text = turn_text(turn, d->version);
+	resp_line(&text, "%s", line);
+	return turn_text_end(turn, &text);
+}
+
+/* An error of a command that cannot be queued spoils the transaction. */
+static bool
+refuse(struct dialog *d, struct turn *turn, const char *line)
+{
+	bool said = say(d, turn, line);
+	d->spoilt |= said && d->multi;
+	return said;
+}
+
+static bool
+refuse_unknown(struct dialog *d, struct turn *turn, const struct local_words *words)
+{
+	char line[2 * NAME_SHOWN + ARGUMENTS_SHOWN + 64];
+	int size =
+	    snprintf(line, sizeof(line), "-ERR unknown command '%.*s', with args beginning with: ",
+		(int)(words->list[0].size < NAME_SHOWN ? words->list[0].size : NAME_SHOWN),
+		(const char *)words->list[0].bytes);
+	int end = size + ARGUMENTS_SHOWN;
+	for (uint32_t i = 1; i < words->count && size < end; i++) {
+		uint32_t left = (uint32_t)(end - size);
+		uint32_t shown = words->list[i].size < left ? words->list[i].size : left;
+		size += snprintf(line + size, sizeof(line) - (size_t)size, "'%.*s' ", (int)shown,
+		    (const char *)words->list[i].bytes);
+	}
+	return refuse(d, turn, line);
+}
+
+static bool
+refuse_arity(struct dialog *d, struct turn *turn, const char *name)
+{
+	char line[96];
+	int size =
+	    snprintf(line, sizeof(line), "-ERR wrong number of arguments for '%s' command", name);
+	for (int i = 0; i < size; i++)
+		line[i] = i < 4 ? line[i] : (char)tolower(line[i]);
+	return refuse(d, turn, line);
+}
+
+static bool
+refuse_size(
+    struct dialog *d, const struct dialog_server *server, struct turn *turn, const char *what)
+{
+	char line[128];
+	snprintf(
+	    line, sizeof(line), "-ERR %s exceeds the limit of %u bytes", what, server->op_size_max);
+	return refuse(d, turn, line);
+}
+
+static bool
+arity_fits(int16_t arity, uint32_t count)
+{
+	return arity >= 0 ? count == (uint32_t)arity : count >= (uint32_t)-arity;
+}
+
+/* ---- Transactions ---------------------------------------------------------------------- */
+
+static const char buffers_error[] = "-OOM the 128 MiB of connection buffers are in use: try again";
+
+/* The commands for the store, and the answers given here, may each fill an operation's size. */
+static bool
+queue_fits(const struct dialog *d, const struct dialog_server *server, uint64_t op_more,
+    uint64_t script_more)
+{
+	uint64_t reserved = (uint64_t)d->queued_deferred * RESP_LINE_SIZE;
+	return d->queued.size + op_more <= server->op_size_max &&
+	       d->queued_script.size + reserved + script_more <= server->op_size_max;
+}
+
+/* The queue as a turn whose memory is the connection's, with room for one more command. */
+static bool
+queue_open(struct dialog *d, const struct dialog_server *server, struct turn *queue,
+    uint32_t op_more, uint32_t script_more)
+{
+	if (!bytes_grow(server->blocks, &d->queued, op_more) ||
+	    !bytes_grow(server->blocks, &d->queued_script, script_more))
+		return false;
+	*queue = (struct turn){
+	    .op = d->queued.at,
+	    .op_size = d->queued.size,
+	    .op_size_max = d->queued.capacity,
+	    .commands_count = d->queued_store,
+	    .script = d->queued_script.at,
+	    .script_size = d->queued_script.size,
+	    .script_size_max = d->queued_script.capacity,
+	    .last = d->queued_count > 0 ? d->queued_last : UINT32_MAX,
+	    .whole = true,
+	    .reads = d->queued_reads,
+	};
+	return true;
+}
+
+static void
+queue_close(struct dialog *d, const struct turn *queue)
+{
+	d->queued.size = queue->op_size;
+	d->queued_script.size = queue->script_size;
+	d->queued_store = queue->commands_count;
+	d->queued_reads = queue->reads;
+	d->queued_last = queue->last;
+	d->queued_count++;
+}
+
+static uint64_t
+arguments_size(const struct local_words *words)
+{
+	uint64_t size = COMMANDS_HEADER_SIZE + command_header_size(words->count - 1);
+	for (uint32_t i = 1; i < words->count; i++)
+		size += COMMAND_ARGUMENT_HEADER_SIZE + (uint64_t)words->list[i].size;
+	return size;
+}
+
+static bool
+queue_store(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    enum command_id id, const struct local_words *words)
+{
+	struct turn queue;
+	uint64_t size = arguments_size(words);
+	if (!queue_fits(d, server, size, TURN_ENTRY_SIZE))
+		return refuse_size(d, server, turn, "a transaction");
+	if (!queue_open(d, server, &queue, (uint32_t)size, TURN_ENTRY_SIZE))
+		return refuse(d, turn, buffers_error);
+	/* First the word for it: if that has no room here, all is done again. */
+	if (!say(d, turn, "+QUEUED"))
+		return false;
+	bool added = turn_command(&queue, id, words->list + 1, words->count - 1);
+	check(added);
+	queue_close(d, &queue);
+	return true;
+}
+
+/* Queues the answer of a local command, or its words where it has to wait for EXEC. */
+static bool
+queue_local(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    const struct local_command *local, const struct local_words *words)
+{
+	struct turn queue;
+	bool deferred = local_is_deferred(words);
+	/* The turn's own memory behind its end takes the entry first. */
+	struct resp_text text = turn_text(turn, d->version);
+	if (!deferred)
+		local->answer(d, server, words, &text);
+	for (uint32_t i = 0; deferred && i < words->count; i++) {
+		resp_write(&text, &words->list[i].size, 4);
+		resp_write(&text, words->list[i].bytes, words->list[i].size);
+	}
+	if (text.cut || !queue_fits(d, server, 0, TURN_ENTRY_SIZE + text.size))
+		return refuse_size(d, server, turn, "a transaction");
+	if (!queue_open(d, server, &queue, 0, TURN_ENTRY_SIZE + text.size))
+		return refuse(d, turn, buffers_error);
+	turn_entry(&queue, deferred ? TURN_DEFERRED : TURN_TEXT, text.size);
+	memcpy(queue.script + queue.script_size, text.bytes, text.size);
+	queue.script_size += text.size;
+	if (!say(d, turn, "+QUEUED"))
+		return false;
+	queue_close(d, &queue);
+	d->queued_deferred += deferred;
+	return true;
+}
+
+static void
+deferred_run(struct dialog *d, const struct dialog_server *server, const struct turn_answers *entry,
+    struct resp_text *text)
+{
+	struct local_words words = {server->words, 0};
+	for (const uint8_t *at = entry->at; at < entry->end;) {
+		struct command_argument *word = &server->words[words.count++];
+		memcpy(&word->size, at, 4);
+		word->bytes = at + 4;
+		at = word->bytes + word->size;
+	}
+	const struct local_command *local =
+	    local_find((const char *)words.list[0].bytes, words.list[0].size);
+	check(local != NULL);
+	local->answer(d, server, &words, text);
+}
+
+/* UNLESS, its arguments being what was noted of the watched keys. */
+static void
+unless_add(const struct dialog *d, struct turn *turn)
+{
+	turn->op_size +=
+	    command_header_write(turn->op + turn->op_size, COMMAND_UNLESS, 2 * d->watched_count);
+	memcpy(turn->op + turn->op_size, d->watched.at, d->watched.size);
+	turn->op_size += d->watched.size;
+	turn->commands_count++;
+}
+
+/* All that was queued becomes the turn: one operation, executed at once. */
+static bool
+exec_fill(const struct dialog *d, struct turn *turn)
+{
+	bool unless = d->watched_count > 0;
+	uint32_t queued_size = d->queued.size > 0 ? d->queued.size - COMMANDS_HEADER_SIZE : 0;
+	uint64_t size = (uint64_t)COMMANDS_HEADER_SIZE + queued_size +
+			(unless ? command_header_size(2 * d->watched_count) + d->watched.size : 0);
+	if (size > turn->op_size_max ||
+	    TURN_ENTRY_SIZE + d->queued_script.size > turn->script_size_max)
+		return false;
+	if (unless || queued_size > 0)
+		turn->op_size = commands_begin(turn->op, COMMANDS_WHOLE);
+	if (unless)
+		unless_add(d, turn);
+	if (queued_size > 0)
+		memcpy(turn->op + turn->op_size, d->queued.at + COMMANDS_HEADER_SIZE, queued_size);
+	turn->op_size += queued_size;
+	turn->commands_count += d->queued_store;
+	if (turn->op_size > 0)
+		memcpy(turn->op + 4, &turn->commands_count, 4);
+	turn->reads = d->queued_store == 0 || d->queued_reads;
+	turn_entry(turn, unless ? TURN_EXEC_UNLESS : TURN_EXEC, d->queued_count);
+	if (d->queued_script.size > 0)
+		memcpy(
+		    turn->script + turn->script_size, d->queued_script.at, d->queued_script.size);
+	turn->script_size += d->queued_script.size;
+	turn->ended = true;
+	return true;
+}
+
+static bool
+exec(struct dialog *d, const struct dialog_server *server, struct turn *turn)
+{
+	if (!turn_empty(turn))
+		return false;
+	bool done = true;
+	if (!d->multi)
+		return say(d, turn, "-ERR EXEC without MULTI");
+	if (d->spoilt)
+		say(d, turn, "-EXECABORT Transaction discarded because of previous errors.");
+	else if (d->watch_failed)
+		say(d, turn, "-EXECABORT Transaction discarded because WATCH failed.");
+	else
+		done = exec_fill(d, turn);
+	dialog_forget(d, server);
+	return done || refuse_size(d, server, turn, "a transaction with its watched keys");
+}
+
+/* Keys as arguments, until their marks come. */
+static bool
+watch(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    const struct local_words *words)
+{
+	if (!turn_empty(turn))
+		return false;
+	uint64_t size = d->watched.size;
+	for (uint32_t i = 1; i < words->count; i++)
+		size += (uint64_t)words->list[i].size + DIALOG_WATCHED_OVERHEAD;
+	if (size > DIALOG_WATCHED_SIZE_MAX) {
+		static_assert(DIALOG_WATCHED_SIZE_MAX == 524288, "the error names it");
+		d->watch_failed = true;
+		return say(d, turn, "-ERR watched keys exceed the limit of 524288 bytes");
+	}
+	bool fits = true;
+	turn->op_size = commands_begin(turn->op, COMMANDS_WHOLE);
+	turn->whole = true;
+	for (uint32_t i = 1; i < words->count && fits; i++) {
+		const struct command_argument *key = &words->list[i];
+		fits = bytes_append(server->blocks, &d->asked, &key->size, 4) &&
+		       bytes_append(server->blocks, &d->asked, key->bytes, key->size) &&
+		       turn_command(turn, COMMAND_MARK, key, 1);
+	}
+	turn->whole = false;
+	turn->script_size = 0;
+	turn->last = UINT32_MAX;
+	if (!fits) {
+		bytes_free(server->blocks, &d->asked);
+		turn_begin(turn);
+		d->watch_failed = true;
+		return say(d, turn, buffers_error);
+	}
+	d->asked_count = words->count - 1;
+	turn->ended = true;
+	return turn_entry(turn, TURN_MARKS, d->asked_count);
+}
+
+/* The next mark, a bulk string. */
+static bool
+mark_take(struct turn_answers *marks, struct command_argument *mark)
+{
+	const uint8_t *end = marks->count > 0 ? resp_answer_end(marks->at, marks->end) : NULL;
+	if (end == NULL || *marks->at != '$')
+		return false;
+	const uint8_t *body =
+	    (const uint8_t *)memchr(marks->at, '\n', (size_t)(end - marks->at)) + 1;
+	*mark = (struct command_argument){body, (uint32_t)(end - body) - 2};
+	marks->at = end;
+	marks->count--;
+	return true;
+}
+
+/* Notes the marks of the keys that WATCH named, and answers it. */
+static void
+marks_note(struct dialog *d, const struct dialog_server *server, struct turn_answers *marks,
+    struct resp_text *text)
+{
+	const uint8_t *key = d->asked.at;
+	bool noted = true;
+	for (uint32_t i = 0; i < d->asked_count && noted; i++) {
+		struct command_argument mark;
+		uint32_t key_size;
+		memcpy(&key_size, key, 4);
+		noted = mark_take(marks, &mark) &&
+			d->watched.size + key_size + mark.size + 8 <= DIALOG_WATCHED_SIZE_MAX &&
+			bytes_append(server->blocks, &d->watched, key, 4 + key_size) &&
+			bytes_append(server->blocks, &d->watched, &mark.size, 4) &&
+			bytes_append(server->blocks, &d->watched, mark.bytes, mark.size);
+		d->watched_count += noted;
+		key += 4 + key_size;
+	}
+	bytes_free(server->blocks, &d->asked);
+	d->asked_count = 0;
+	d->watch_failed |= !noted;
+	if (noted)
+		resp_line(text, "+OK");
+	else if (marks->error != NULL)
+		resp_line(text, "-%s", marks->error);
+	else
+		resp_line(text, "%s", buffers_error);
+}
+
+bool
+dialog_play(struct dialog *d, const struct dialog_server *server, struct turn_script *script,
+    struct turn_answers *answers, struct resp_text *text)
+{
+	for (;;) {
+		struct turn_answers entry;
+		enum turn_played played = turn_play(script, answers, text, &entry);
+		if (played == TURN_MARKED)
+			marks_note(d, server, &entry, text);
+		else if (played == TURN_CALLS)
+			deferred_run(d, server, &entry, text);
+		else
+			return played == TURN_DONE;
+	}
+}
+
+/* ---- Any command ------------------------------------------------------------------------ */
+
+/* MULTI, EXEC, DISCARD, WATCH: they work on the transaction. */
+static bool
+transact(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    const struct local_words *words)
+{
+	const struct command_argument *name = &words->list[0];
+	if (local_is(name, "exec"))
+		return exec(d, server, turn);
+	if (local_is(name, "multi")) {
+		if (d->multi)
+			return say(d, turn, "-ERR MULTI calls can not be nested");
+		bool said = say(d, turn, "+OK");
+		d->multi |= said;
+		d->queued_reads = true;
+		return said;
+	}
+	if (local_is(name, "watch")) {
+		if (d->multi)
+			return say(d, turn, "-ERR WATCH inside MULTI is not allowed");
+		return watch(d, server, turn, words);
+	}
+	if (!d->multi)
+		return say(d, turn, "-ERR DISCARD without MULTI");
+	if (!say(d, turn, "+OK"))
+		return false;
+	dialog_forget(d, server);
+	return true;
+}
+
+static bool
+take_local(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    const struct local_command *local, const struct local_words *words)
+{
+	if (!arity_fits(local->arity, words->count))
+		return refuse_arity(d, turn, local->name);
+	if (!d->authentic && (local->flags & LOCAL_STRANGERS) == 0)
+		return refuse(d, turn, "-NOAUTH Authentication required.");
+	if (local->answer == NULL)
+		return transact(d, server, turn, words);
+	if (d->multi && (local->flags & LOCAL_NEVER_QUEUED) != 0)
+		return refuse(d, turn, "-ERR Command not allowed inside a transaction");
+	if (d->multi && (local->flags & LOCAL_UNQUEUED) == 0)
+		return queue_local(d, server, turn, local, words);
+	bool alone = (local->flags & LOCAL_ALONE) != 0;
+	if (alone && !turn_empty(turn))
+		return false;
+	struct resp_text text = turn_text(turn, d->version);
+	bool first = turn_empty(turn);
+	local->answer(d, server, words, &text);
+	turn->ended |= alone;
+	if (turn_text_end(turn, &text))
+		return true;
+	return first && refuse_size(d, server, turn, "the answer");
+}
+
+static bool
+take_store(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    enum command_id id, const struct local_words *words)
+{
+	if (!arity_fits(commands[id].arity, words->count))
+		return refuse_arity(d, turn, commands[id].name);
+	if (!d->authentic)
+		return refuse(d, turn, "-NOAUTH Authentication required.");
+	if (d->multi)
+		return queue_store(d, server, turn, id, words);
+	if (turn_command(turn, id, words->list + 1, words->count - 1))
+		return true;
+	return turn_empty(turn) && refuse_size(d, server, turn, "a command");
+}
+
+static void
+command_note(struct dialog *d, const struct command_argument *name)
+{
+	uint32_t size =
+	    name->size < sizeof(d->command) ? name->size : (uint32_t)sizeof(d->command) - 1;
+	for (uint32_t i = 0; i < size; i++)
+		d->command[i] = isgraph(name->bytes[i]) ? (char)tolower(name->bytes[i]) : '?';
+	d->command[size] = '\0';
+}
+
+bool
+dialog_take(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    const struct command_argument *words, uint32_t count)
+{
+	check(count > 0 && !turn->ended);
+	const struct local_words all = {words, count};
+	const char *name = (const char *)words[0].bytes;
+	enum command_id id = command_find(name, words[0].size);
+	command_note(d, &words[0]);
+	if (id != COMMAND_NONE)
+		return take_store(d, server, turn, id, &all);
+	const struct local_command *local = local_find(name, words[0].size);
+	if (local != NULL)
+		return take_local(d, server, turn, local, &all);
+	return refuse_unknown(d, turn, &all);
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * CLIENT, COMMAND and CONFIG: what a client library asks about the connection, the
+ * commands and the settings. A part of dialog_local.c's table, and private to it.
+ */
+#ifndef OSKR_ENGINE_DIALOG_ABOUT_H
+#define OSKR_ENGINE_DIALOG_ABOUT_H
+
+#include "engine/resp/dialog.h"
+
+/* Whose behaviour is followed: some libraries choose by it what they send. */
+#define DIALOG_REDIS_VERSION "7.0.0"
+
+void about_client(struct dialog *d, const struct dialog_server *server,
+    const struct local_words *words, struct resp_text *text);
+void about_command(struct dialog *d, const struct dialog_server *server,
+    const struct local_words *words, struct resp_text *text);
+void about_config(struct dialog *d, const struct dialog_server *server,
+    const struct local_words *words, struct resp_text *text);
+
+/* Whether a pattern of CONFIG GET matches the name. */
+bool about_setting_wanted(const char *name, const struct local_words *words);
+
+/* Into a field of DIALOG_NAME_SIZE. False with the error told: names have no blanks. */
+bool about_name_set(char *field, const struct command_argument *name, struct resp_text *text);
+
+/* What was written some bytes behind the text's end becomes a string of it. */
+void about_bulk(struct resp_text *text, const struct resp_text *body);
+
+#endif

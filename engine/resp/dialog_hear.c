@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* From what a client sends to commands. See dialog.h. */
+#include "config/limits.h"
+#include "engine/resp/dialog.h"
+
+static void
+error_say(const struct dialog *d, struct turn *turn, const char *what)
+{
+	struct resp_text text = turn_text(turn, d->version);
+	resp_line(&text, "-ERR %s", what);
+	turn_text_end(turn, &text);
+}
+
+static void
+large_refuse(struct dialog *d, const struct dialog_server *server, struct turn *turn)
+{
+	struct resp_text text = turn_text(turn, d->version);
+	resp_line(&text, "-ERR a command exceeds the limit of %u bytes; values have %d at most",
+	    server->op_size_max, LIMIT_VALUE_SIZE);
+	turn_text_end(turn, &text);
+	d->spoilt |= d->multi;
+}
+
+/* False: it must be offered again. */
+static bool
+command_offer(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    const struct resp_command *command)
+{
+	const struct local_words words = {server->words, command->count};
+	if (server->fetches_usage && d->usage != DIALOG_USAGE_READY && d->authentic &&
+	    !command->rewritten && local_needs_usage(&words)) {
+		/* The figures must include what the connection's earlier commands did. */
+		if (turn_empty(turn))
+			d->usage = DIALOG_USAGE_WANTED;
+		return false;
+	}
+	d->usage = DIALOG_USAGE_STALE;
+	return dialog_take(d, server, turn, words.list, words.count);
+}
+
+/* May the turn take whatever comes next? */
+static bool
+is_open(const struct dialog *d, const struct turn *turn, uint8_t next)
+{
+	bool begins = !d->reader.begun && !d->reader.large;
+	/* The rest of a script's room is for one more answer, or error, of any size. */
+	if (turn->ended || turn->script_size > TURN_SIZE_WANTED)
+		return false;
+	/* What a person types is changed when it is read, and cannot come again. */
+	return next == '*' || !begins || turn_empty(turn);
+}
+
+uint32_t
+dialog_hear(struct dialog *d, struct dialog_server *server, struct turn *turn, uint8_t *bytes,
+    uint32_t size, bool *part)
+{
+	/* Words have heads, which may be longer than those of an operation's arguments. */
+	const uint32_t size_max = server->op_size_max + server->op_size_max / 2;
+	uint32_t at = 0;
+	*part = false;
+	while (at < size && is_open(d, turn, bytes[at])) {
+		struct resp_command command;
+		enum resp_status status =
+		    resp_read(&d->reader, bytes + at, size - at, size_max, server->words, &command);
+		if (command.skipped.size > 0 && !d->multi)
+			d->watch_failed |= local_is(&command.skipped, "watch");
+		switch (status) {
+		case RESP_WHOLE:
+			if (command.count > 0 && !command_offer(d, server, turn, &command))
+				return at;
+			break;
+		case RESP_LARGE:
+			large_refuse(d, server, turn);
+			break;
+		case RESP_WRONG:
+			server->errors++;
+			error_say(d, turn, command.error);
+			d->leaving = turn->ended = true;
+			return size;
+		case RESP_PART:
+			*part = true;
+			return at + command.size;
+		}
+		at += command.size;
+	}
+	return at;
+}

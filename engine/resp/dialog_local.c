@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Commands that are answered without the store: about the connection, and about who
+ * serves it. See dialog.h; CLIENT, COMMAND and CONFIG are in dialog_about.c.
+ */
+#include <ctype.h>
+#include <stdio.h>
+#include <strings.h>
+
+#include "crypto/crypto.h"
+#include "engine/resp/dialog.h"
+#include "engine/resp/dialog_about.h"
+
+/* What each of them is called with. */
+#define ANSWER(name)                                                           \
+	static void name(struct dialog *d, const struct dialog_server *server, \
+	    const struct local_words *words, struct resp_text *text)
+
+bool
+local_is(const struct command_argument *argument, const char *word)
+{
+	return argument->size == strlen(word) &&
+	       strncasecmp((const char *)argument->bytes, word, argument->size) == 0;
+}
+
+ANSWER(ping)
+{
+	(void)d;
+	(void)server;
+	if (words->count > 2)
+		resp_line(text, "-ERR wrong number of arguments for 'ping' command");
+	else if (words->count == 2)
+		resp_bulk(text, words->list[1].bytes, words->list[1].size);
+	else
+		resp_line(text, "+PONG");
+}
+
+ANSWER(echo)
+{
+	(void)d;
+	(void)server;
+	resp_bulk(text, words->list[1].bytes, words->list[1].size);
+}
+
+ANSWER(unwatch)
+{
+	(void)words;
+	/* As a part of a transaction it comes when it is too late to matter. */
+	if (!d->multi)
+		dialog_unwatch(d, server);
+	resp_line(text, "+OK");
+}
+
+ANSWER(quit)
+{
+	(void)server;
+	(void)words;
+	d->leaving = true;
+	resp_line(text, "+OK");
+}
+
+ANSWER(reset)
+{
+	(void)words;
+	dialog_forget(d, server);
+	d->version = 2;
+	d->authentic = server->password_size == 0;
+	d->name[0] = '\0';
+	resp_line(text, "+RESET");
+}
+
+/* There is one keyspace. */
+ANSWER(select_)
+{
+	(void)d;
+	(void)server;
+	const struct command_argument *index = &words->list[1];
+	bool digits = index->size > 0 && index->size < 10;
+	for (uint32_t i = 0; i < index->size && digits; i++)
+		digits = isdigit(index->bytes[i]);
+	if (!digits)
+		resp_line(text, "-ERR value is not an integer or out of range");
+	else if (index->size == 1 && index->bytes[0] == '0')
+		resp_line(text, "+OK");
+	else
+		resp_line(text, "-ERR DB index is out of range");
+}
+
+/* ---- Who one is -------------------------------------------------------------------------- */
+
+/* Takes as long whatever is wrong with it. */
+static bool
+password_right(const struct dialog_server *server, const struct command_argument *user,
+    const struct command_argument *password)
+{
+	uint8_t said[DIALOG_PASSWORD_SIZE_MAX] = {0};
+	uint32_t size = password->size < sizeof(said) ? password->size : (uint32_t)sizeof(said);
+	memcpy(said, password->bytes, size);
+	bool same = crypto_equal(said, server->password, sizeof(said));
+	crypto_erase(said, sizeof(said));
+	same &= password->size == server->password_size;
+	return same && (user == NULL || local_is(user, "default"));
+}
+
+/* False with the error told. */
+static bool
+authenticate(struct dialog *d, const struct dialog_server *server,
+    const struct command_argument *user, const struct command_argument *password,
+    struct resp_text *text)
+{
+	if (server->password_size == 0 && user == NULL) {
+		resp_line(text, "-ERR AUTH <password> called without any password configured: %s",
+		    "give --requirepass-file, or send no AUTH");
+		return false;
+	}
+	/* Without a password the default user is whoever says so. */
+	bool right = server->password_size == 0 ? local_is(user, "default")
+						: password_right(server, user, password);
+	if (!right) {
+		resp_line(text, "-WRONGPASS invalid username-password pair or user is disabled.");
+		return false;
+	}
+	d->authentic = true;
+	return true;
+}
+
+ANSWER(auth)
+{
+	if (words->count > 3) {
+		resp_line(text, "-ERR syntax error");
+		return;
+	}
+	const struct command_argument *user = words->count == 3 ? &words->list[1] : NULL;
+	if (authenticate(d, server, user, &words->list[words->count - 1], text))
+		resp_line(text, "+OK");
+}
+
+static void
+hello_tell(const struct dialog *d, struct resp_text *text)
+{
+	resp_map(text, 7);
+	resp_string(text, "server");
+	resp_string(text, "oskr");
+	resp_string(text, "version");
+	resp_string(text, DIALOG_REDIS_VERSION);
+	resp_string(text, "proto");
+	resp_number(text, d->version);
+	resp_string(text, "id");
+	resp_number(text, (int64_t)d->id);
+	resp_string(text, "mode");
+	resp_string(text, "standalone");
+	resp_string(text, "role");
+	resp_string(text, "master");
+	resp_string(text, "modules");
+	resp_array(text, 0);
+}
+
+/* HELLO [version [AUTH user password] [SETNAME name]]: all of it, or nothing. */
+ANSWER(hello)
+{
+	uint8_t version = d->version;
+	const struct command_argument *name = NULL;
+	uint32_t at = 1;
+	if (words->count > 1) {
+		const struct command_argument *number = &words->list[at++];
+		if (number->size != 1 || (number->bytes[0] != '2' && number->bytes[0] != '3')) {
+			resp_line(text, "-NOPROTO unsupported protocol version");
+			return;
+		}
+		version = (uint8_t)(number->bytes[0] - '0');
+	}
+	while (at < words->count) {
+		uint32_t left = words->count - at - 1;
+		if (left >= 2 && local_is(&words->list[at], "auth")) {
+			if (!authenticate(
+				d, server, &words->list[at + 1], &words->list[at + 2], text))
+				return;
+			at += 3;
+		} else if (left >= 1 && local_is(&words->list[at], "setname")) {
+			name = &words->list[at + 1];
+			at += 2;
+		} else {
+			resp_line(text, "-ERR Syntax error in HELLO option");
+			return;
+		}
+	}
+	if (!d->authentic) {
+		resp_line(text,
+		    "-NOAUTH HELLO must be called with the client already authenticated, "
+		    "otherwise the HELLO <proto> AUTH <user> <pass> option can be used");
+		return;
+	}
+	if (name != NULL && !about_name_set(d->name, name, text))
+		return;
+	d->version = text->version = version;
+	hello_tell(d, text);
+}
+
+/* ---- Who serves ----------------------------------------------------------------------------- */
+
+static bool
+has_argument(const struct local_words *words, const char *word)
+{
+	for (uint32_t i = 1; i < words->count; i++) {
+		if (local_is(&words->list[i], word))
+			return true;
+	}
+	return false;
+}
+
+static bool
+wants_all_sections(const struct local_words *words)
+{
+	return words->count == 1 || has_argument(words, "default") || has_argument(words, "all") ||
+	       has_argument(words, "everything");
+}
+
+bool
+local_needs_usage(const struct local_words *words)
+{
+	if (local_is(&words->list[0], "config"))
+		return about_setting_wanted("maxmemory", words);
+	return local_is(&words->list[0], "info") &&
+	       (wants_all_sections(words) || has_argument(words, "memory") ||
+		   has_argument(words, "keyspace") || has_argument(words, "replication"));
+}
+
+bool
+local_is_deferred(const struct local_words *words)
+{
+	if (local_is(&words->list[0], "client"))
+		return !local_is(&words->list[1], "list") && !local_is(&words->list[1], "info");
+	return local_is(&words->list[0], "auth");
+}
+
+ANSWER(info)
+{
+	enum { SECTION_SIZE = 32, HEAD_SIZE = 16 };
+	bool all = wants_all_sections(words);
+	(void)d;
+	/* Its size stands before it, and is known behind it. */
+	struct resp_text body = {
+	    .bytes = text->bytes + text->size + HEAD_SIZE,
+	    .capacity = text->capacity - text->size > HEAD_SIZE
+			    ? text->capacity - text->size - HEAD_SIZE
+			    : 0,
+	    .version = text->version,
+	};
+	if (all)
+		server->info(server->self, "default", &body);
+	for (uint32_t i = 1; !all && i < words->count && !body.cut; i++) {
+		char section[SECTION_SIZE] = "";
+		if (words->list[i].size < sizeof(section))
+			memcpy(section, words->list[i].bytes, words->list[i].size);
+		server->info(server->self, section, &body);
+	}
+	about_bulk(text, &body);
+}
+
+/* ---- The table ------------------------------------------------------------------------------- */
+
+/* Without a function: dialog.c's, for they work on the transaction. */
+const struct local_command local_commands[] = {
+    {"PING", -1, 0, ping},
+    {"ECHO", 2, 0, echo},
+    {"MULTI", 1, 0, NULL},
+    {"EXEC", 1, 0, NULL},
+    {"DISCARD", 1, 0, NULL},
+    {"WATCH", -2, 0, NULL},
+    {"UNWATCH", 1, 0, unwatch},
+    {"SELECT", 2, 0, select_},
+    {"AUTH", -2, LOCAL_STRANGERS, auth},
+    {"HELLO", -1, LOCAL_ALONE | LOCAL_NEVER_QUEUED | LOCAL_STRANGERS, hello},
+    {"QUIT", -1, LOCAL_ALONE | LOCAL_UNQUEUED | LOCAL_STRANGERS, quit},
+    {"RESET", 1, LOCAL_ALONE | LOCAL_UNQUEUED | LOCAL_STRANGERS, reset},
+    {"CLIENT", -2, 0, about_client},
+    {"COMMAND", -1, 0, about_command},
+    {"CONFIG", -2, 0, about_config},
+    {"INFO", -1, 0, info},
+    {NULL, 0, 0, NULL},
+};
+
+const struct local_command *
+local_find(const char *name, uint32_t size)
+{
+	for (const struct local_command *local = local_commands; local->name != NULL; local++) {
+		if (strlen(local->name) == size && strncasecmp(local->name, name, size) == 0)
+			return local;
+	}
+	return NULL;
+}

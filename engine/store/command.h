@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Commands of the store, as Redis has them, in the operations that clients send.
+ * What arrives together goes into one operation, a list, and is executed at once.
+ * Little-endian, packed:
+ *
+ *     operation   0             1       2         3      4       8
+ *                 | KV_COMMANDS | flags | version | room | count | commands
+ *     command     0    2                 4
+ *                 | id | arguments count | arguments: size (4), bytes
+ *                 (a count of COMMAND_COUNT_WIDE is followed by the real one, in 4 bytes)
+ *     reply       as every reply of the store (engine/kv/kv_op.h); its count is that of the
+ *                 commands that were executed, its data their answers one after another,
+ *                 in RESP3 (https://redis.io/docs/latest/develop/reference/protocol-spec/)
+ *
+ * An argument is what follows the command's name. Where the answers would exceed a
+ * reply's size, or the work that of one operation, execution ends before that
+ * command, and the rest may be asked for anew: the first is always answered, if only
+ * by an error. With COMMANDS_WHOLE the list is a transaction: reaching any limit of the
+ * store undoes all of it. A status other than KV_OK means that no command took effect:
+ *
+ *     KV_INVALID                            this is not a list
+ *     KV_TOO_LARGE or KV_NO_SPACE, count 1  a transaction was undone; the answer is the error
+ *     KV_TOO_LARGE, count 0                 the reply needs more `room`
+ *     KV_NO_SPACE, count 0                  memory is being reclaimed: send the list again
+ *
+ * A `room` other than 0 caps the answers at so many COMMANDS_ROOM_UNIT. With it a client
+ * bounds the bytes of all replies that are on their way to it.
+ *
+ * WATCH: COMMAND_MARK answers a bulk string, which goes into COMMAND_UNLESS before the
+ * commands of EXEC. That answers "+OK"; or null where a key has been changed since, and
+ * then nothing after it is executed or answered.
+ *
+ * Decoders trust nothing. Pure; any core.
+ */
+#ifndef OSKR_ENGINE_COMMAND_H
+#define OSKR_ENGINE_COMMAND_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <string.h>
+
+enum {
+	KV_COMMANDS = 8, /* beside enum kv_kind */
+	COMMANDS_HEADER_SIZE = 8,
+	COMMAND_HEADER_SIZE = 4,
+	COMMAND_ARGUMENT_HEADER_SIZE = 4,
+	COMMANDS_WHOLE = 1 << 0,   /* a flag */
+	COMMANDS_ROOM_UNIT = 4096, /* bytes */
+	COMMAND_COUNT_WIDE = UINT16_MAX,
+	/* In a transaction of COMMANDS_V0: commands and their arguments, together. */
+	COMMANDS_WORDS_MAX = 1 << 17,
+	/* Bytes of a user's key, of a field, of a member; values: KV_VALUE_SIZE_MAX. */
+	COMMAND_KEY_SIZE_MAX = 1024,
+};
+
+/*
+ * The rules by which a list is executed. Journals hold lists, and replay must reproduce every
+ * byte of state and replies, so the rules of a released version never change. Anything that
+ * alters either, be it a new command or the wording of an error, needs a new version.
+ */
+enum commands_version {
+	/* Release 0.2.0: a limit fails one command of a transaction; no wide counts, no `room`. */
+	COMMANDS_V0,
+	COMMANDS_V1,
+	COMMANDS_VERSION = COMMANDS_V1, /* what clients send */
+};
+
+/* On the wire and in what is stored: numbers never change, new ones come at the end. */
+enum command_id {
+	COMMAND_NONE,
+	COMMAND_GET,
+	COMMAND_SET,
+	COMMAND_SETNX,
+	COMMAND_SETEX,
+	COMMAND_PSETEX,
+	COMMAND_GETSET,
+	COMMAND_GETDEL,
+	COMMAND_GETEX,
+	COMMAND_MGET,
+	COMMAND_MSET,
+	COMMAND_MSETNX,
+	COMMAND_APPEND,
+	COMMAND_STRLEN,
+	COMMAND_GETRANGE,
+	COMMAND_SETRANGE,
+	COMMAND_INCR,
+	COMMAND_DECR,
+	COMMAND_INCRBY,
+	COMMAND_DECRBY,
+	COMMAND_INCRBYFLOAT,
+	COMMAND_DEL,
+	COMMAND_UNLINK,
+	COMMAND_EXISTS,
+	COMMAND_TYPE,
+	COMMAND_RENAME,
+	COMMAND_RENAMENX,
+	COMMAND_SCAN,
+	COMMAND_KEYS,
+	COMMAND_DBSIZE,
+	COMMAND_RANDOMKEY,
+	COMMAND_EXPIRE,
+	COMMAND_PEXPIRE,
+	COMMAND_EXPIREAT,
+	COMMAND_PEXPIREAT,
+	COMMAND_TTL,
+	COMMAND_PTTL,
+	COMMAND_EXPIRETIME,
+	COMMAND_PEXPIRETIME,
+	COMMAND_PERSIST,
+	COMMAND_FLUSHDB,
+	COMMAND_TIME,
+	/* Of the store itself, for WATCH: they have no name that a user could write. */
+	COMMAND_MARK,	/* key: a bulk string that differs as soon as the key has been changed */
+	COMMAND_UNLESS, /* key, mark, ...: unless all are as marked, nothing after it is executed */
+	COMMAND_FLUSHALL,
+	COMMAND_COPY,
+	COMMAND_TOUCH,
+	COMMAND_SUBSTR,
+	COMMAND_HSET,
+	COMMAND_HMSET,
+	COMMAND_HSETNX,
+	COMMAND_HGET,
+	COMMAND_HMGET,
+	COMMAND_HGETALL,
+	COMMAND_HKEYS,
+	COMMAND_HVALS,
+	COMMAND_HLEN,
+	COMMAND_HSTRLEN,
+	COMMAND_HEXISTS,
+	COMMAND_HDEL,
+	COMMAND_HINCRBY,
+	COMMAND_HINCRBYFLOAT,
+	COMMAND_HSCAN,
+	COMMAND_HRANDFIELD,
+	COMMAND_LPUSH,
+	COMMAND_RPUSH,
+	COMMAND_LPUSHX,
+	COMMAND_RPUSHX,
+	COMMAND_LPOP,
+	COMMAND_RPOP,
+	COMMAND_LMPOP,
+	COMMAND_LLEN,
+	COMMAND_LINDEX,
+	COMMAND_LSET,
+	COMMAND_LRANGE,
+	COMMAND_LTRIM,
+	COMMAND_RPOPLPUSH,
+	COMMAND_LMOVE,
+	COMMAND_LPOS,
+	COMMAND_LINSERT,
+	COMMAND_LREM,
+	COMMAND_SADD,
+	COMMAND_SREM,
+	COMMAND_SCARD,
+	COMMAND_SISMEMBER,
+	COMMAND_SMISMEMBER,
+	COMMAND_SMEMBERS,
+	COMMAND_SPOP,
+	COMMAND_SRANDMEMBER,
+	COMMAND_SMOVE,
+	COMMAND_SSCAN,
+	COMMAND_SINTER,
+	COMMAND_SUNION,
+	COMMAND_SDIFF,
+	COMMAND_SINTERSTORE,
+	COMMAND_SUNIONSTORE,
+	COMMAND_SDIFFSTORE,
+	COMMAND_SINTERCARD,
+	COMMAND_ZADD,
+	COMMAND_ZINCRBY,
+	COMMAND_ZREM,
+	COMMAND_ZCARD,
+	COMMAND_ZSCORE,
+	COMMAND_ZMSCORE,
+	COMMAND_ZRANK,
+	COMMAND_ZREVRANK,
+	COMMAND_ZCOUNT,
+	COMMAND_ZLEXCOUNT,
+	COMMAND_ZRANGE,
+	COMMAND_ZREVRANGE,
+	COMMAND_ZRANGEBYSCORE,
+	COMMAND_ZREVRANGEBYSCORE,
+	COMMAND_ZRANGEBYLEX,
+	COMMAND_ZREVRANGEBYLEX,
+	COMMAND_ZRANGESTORE,
+	COMMAND_ZREMRANGEBYRANK,
+	COMMAND_ZREMRANGEBYSCORE,
+	COMMAND_ZREMRANGEBYLEX,
+	COMMAND_ZPOPMIN,
+	COMMAND_ZPOPMAX,
+	COMMAND_ZMPOP,
+	COMMAND_ZSCAN,
+	COMMAND_ZRANDMEMBER,
+	COMMAND_ZUNION,
+	COMMAND_ZINTER,
+	COMMAND_ZDIFF,
+	COMMAND_ZUNIONSTORE,
+	COMMAND_ZINTERSTORE,
+	COMMAND_ZDIFFSTORE,
+	COMMAND_ZINTERCARD,
+	/* Since COMMANDS_V1. */
+	COMMAND_USAGE, /* unnamed; reclaims some memory and answers a struct command_usage */
+	COMMAND_RESETTIME,
+	COMMANDS_COUNT,
+};
+
+/* How full the store is; sent as a bulk string. */
+struct command_usage {
+	uint64_t used_size;
+	uint64_t memory_size;
+	uint64_t keys_count;
+	uint64_t expiring_count; /* keys that have a time to live */
+	uint64_t reclaiming;	 /* 1: used_size still includes deleted or expired data */
+};
+
+enum command_flags {
+	COMMAND_READS = 1 << 0, /* changes nothing */
+};
+
+struct command {
+	const char *name; /* upper case; NULL: no user may write it */
+	int16_t arity;	  /* words, the name included; negative: at least so many */
+	uint8_t flags;
+	/* Which words are keys, as COMMAND INFO says it: first, last (-1: the last), step; 0: none.
+	 */
+	int8_t key_first;
+	int8_t key_last;
+	int8_t key_step;
+};
+
+extern const struct command commands[COMMANDS_COUNT];
+
+/* The command of that name, in any case; COMMAND_NONE: there is none. */
+enum command_id command_find(const char *name, uint32_t size);
+
+struct command_argument {
+	const uint8_t *bytes;
+	uint32_t size;
+};
+
+/* Begins an operation at `op`; returns its size so far. */
+static inline uint32_t
+commands_begin(uint8_t *op, uint8_t flags)
+{
+	memset(op, 0, COMMANDS_HEADER_SIZE);
+	op[0] = KV_COMMANDS;
+	op[1] = flags;
+	op[2] = COMMANDS_VERSION;
+	return COMMANDS_HEADER_SIZE;
+}
+
+/* Caps the answers at `size` bytes, rounded up; sizes of 1 MiB lift the cap. */
+static inline void
+commands_room_set(uint8_t *op, uint32_t size)
+{
+	uint32_t units = (size + COMMANDS_ROOM_UNIT - 1) / COMMANDS_ROOM_UNIT;
+	op[3] = units > UINT8_MAX ? 0 : (uint8_t)units;
+}
+
+static inline uint32_t
+command_header_size(uint32_t arguments_count)
+{
+	return COMMAND_HEADER_SIZE + (arguments_count >= COMMAND_COUNT_WIDE ? 4u : 0u);
+}
+
+/* Returns the size written. */
+static inline uint32_t
+command_header_write(uint8_t *at, enum command_id id, uint32_t arguments_count)
+{
+	bool wide = arguments_count >= COMMAND_COUNT_WIDE;
+	uint16_t head[2] = {(uint16_t)id, (uint16_t)(wide ? COMMAND_COUNT_WIDE : arguments_count)};
+	memcpy(at, head, sizeof(head));
+	if (wide)
+		memcpy(at + sizeof(head), &arguments_count, 4);
+	return command_header_size(arguments_count);
+}
+
+/* Appends a command to the operation of `size` bytes; returns the new size, or 0: no room. */
+static inline uint32_t
+commands_append(uint8_t *op, uint32_t size, uint32_t capacity, enum command_id id,
+    const struct command_argument *arguments, uint32_t arguments_count)
+{
+	uint64_t need = command_header_size(arguments_count);
+	for (uint32_t i = 0; i < arguments_count; i++)
+		need += COMMAND_ARGUMENT_HEADER_SIZE + (uint64_t)arguments[i].size;
+	if (need > capacity - size)
+		return 0;
+	uint32_t count;
+	memcpy(&count, op + 4, 4);
+	count++;
+	memcpy(op + 4, &count, 4);
+	size += command_header_write(op + size, id, arguments_count);
+	for (uint32_t i = 0; i < arguments_count; i++) {
+		memcpy(op + size, &arguments[i].size, 4);
+		if (arguments[i].size > 0)
+			memcpy(op + size + 4, arguments[i].bytes, arguments[i].size);
+		size += COMMAND_ARGUMENT_HEADER_SIZE + arguments[i].size;
+	}
+	return size;
+}
+
+#endif

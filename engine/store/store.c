@@ -1,0 +1,562 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists of commands: decoded, bounded, handed to those who know them. The executor's core. */
+#include "engine/store/store.h"
+
+#include <stdio.h>
+#include <strings.h>
+
+#include "engine/store/store_call.h"
+#include "engine/store/store_commands.h"
+
+static void (*const handlers[COMMANDS_COUNT])(struct store_call *) = {
+    [COMMAND_GET] = store_get,
+    [COMMAND_SET] = store_set_command,
+    [COMMAND_SETNX] = store_setnx,
+    [COMMAND_SETEX] = store_setex,
+    [COMMAND_PSETEX] = store_setex,
+    [COMMAND_GETSET] = store_getset,
+    [COMMAND_GETDEL] = store_getdel,
+    [COMMAND_GETEX] = store_getex,
+    [COMMAND_MGET] = store_mget,
+    [COMMAND_MSET] = store_mset,
+    [COMMAND_MSETNX] = store_mset,
+    [COMMAND_APPEND] = store_append,
+    [COMMAND_STRLEN] = store_strlen,
+    [COMMAND_GETRANGE] = store_getrange,
+    [COMMAND_SUBSTR] = store_getrange,
+    [COMMAND_SETRANGE] = store_setrange,
+    [COMMAND_INCR] = store_incr,
+    [COMMAND_DECR] = store_incr,
+    [COMMAND_INCRBY] = store_incrby,
+    [COMMAND_DECRBY] = store_incrby,
+    [COMMAND_INCRBYFLOAT] = store_incrbyfloat,
+    [COMMAND_DEL] = store_del,
+    [COMMAND_UNLINK] = store_del,
+    [COMMAND_EXISTS] = store_exists,
+    [COMMAND_TOUCH] = store_exists,
+    [COMMAND_TYPE] = store_type,
+    [COMMAND_RENAME] = store_rename,
+    [COMMAND_RENAMENX] = store_rename,
+    [COMMAND_COPY] = store_copy,
+    [COMMAND_SCAN] = store_scan,
+    [COMMAND_KEYS] = store_keys,
+    [COMMAND_DBSIZE] = store_dbsize,
+    [COMMAND_RANDOMKEY] = store_randomkey,
+    [COMMAND_EXPIRE] = store_expire,
+    [COMMAND_PEXPIRE] = store_expire,
+    [COMMAND_EXPIREAT] = store_expire,
+    [COMMAND_PEXPIREAT] = store_expire,
+    [COMMAND_TTL] = store_ttl,
+    [COMMAND_PTTL] = store_ttl,
+    [COMMAND_EXPIRETIME] = store_ttl,
+    [COMMAND_PEXPIRETIME] = store_ttl,
+    [COMMAND_PERSIST] = store_persist,
+    [COMMAND_FLUSHDB] = store_flush,
+    [COMMAND_FLUSHALL] = store_flush,
+    [COMMAND_TIME] = store_time,
+    [COMMAND_MARK] = store_mark,
+    [COMMAND_UNLESS] = store_unless,
+    [COMMAND_HSET] = store_hset,
+    [COMMAND_HMSET] = store_hset,
+    [COMMAND_HSETNX] = store_hsetnx,
+    [COMMAND_HGET] = store_hget,
+    [COMMAND_HMGET] = store_hmget,
+    [COMMAND_HGETALL] = store_hgetall,
+    [COMMAND_HKEYS] = store_hgetall,
+    [COMMAND_HVALS] = store_hgetall,
+    [COMMAND_HLEN] = store_hlen,
+    [COMMAND_HSTRLEN] = store_hstrlen,
+    [COMMAND_HEXISTS] = store_hexists,
+    [COMMAND_HDEL] = store_hdel,
+    [COMMAND_HINCRBY] = store_hincrby,
+    [COMMAND_HINCRBYFLOAT] = store_hincrbyfloat,
+    [COMMAND_HSCAN] = store_hscan,
+    [COMMAND_HRANDFIELD] = store_hrandfield,
+    [COMMAND_LPUSH] = store_push,
+    [COMMAND_RPUSH] = store_push,
+    [COMMAND_LPUSHX] = store_push,
+    [COMMAND_RPUSHX] = store_push,
+    [COMMAND_LPOP] = store_pop,
+    [COMMAND_RPOP] = store_pop,
+    [COMMAND_LMPOP] = store_mpop,
+    [COMMAND_LLEN] = store_llen,
+    [COMMAND_LINDEX] = store_lindex,
+    [COMMAND_LSET] = store_lset,
+    [COMMAND_LRANGE] = store_lrange,
+    [COMMAND_LTRIM] = store_ltrim,
+    [COMMAND_RPOPLPUSH] = store_rpoplpush,
+    [COMMAND_LMOVE] = store_lmove,
+    [COMMAND_LPOS] = store_lpos,
+    [COMMAND_LINSERT] = store_linsert,
+    [COMMAND_LREM] = store_lrem,
+    [COMMAND_SADD] = store_sadd,
+    [COMMAND_SREM] = store_srem,
+    [COMMAND_SCARD] = store_scard,
+    [COMMAND_SISMEMBER] = store_sismember,
+    [COMMAND_SMISMEMBER] = store_sismember,
+    [COMMAND_SMEMBERS] = store_smembers,
+    [COMMAND_SPOP] = store_spop,
+    [COMMAND_SRANDMEMBER] = store_srandmember,
+    [COMMAND_SMOVE] = store_smove,
+    [COMMAND_SSCAN] = store_sscan,
+    [COMMAND_SINTER] = store_algebra,
+    [COMMAND_SUNION] = store_algebra,
+    [COMMAND_SDIFF] = store_algebra,
+    [COMMAND_SINTERSTORE] = store_algebra_store,
+    [COMMAND_SUNIONSTORE] = store_algebra_store,
+    [COMMAND_SDIFFSTORE] = store_algebra_store,
+    [COMMAND_SINTERCARD] = store_sintercard,
+    [COMMAND_ZADD] = store_zadd,
+    [COMMAND_ZINCRBY] = store_zadd,
+    [COMMAND_ZREM] = store_zrem,
+    [COMMAND_ZCARD] = store_zcard,
+    [COMMAND_ZSCORE] = store_zscore,
+    [COMMAND_ZMSCORE] = store_zscore,
+    [COMMAND_ZRANK] = store_zrank,
+    [COMMAND_ZREVRANK] = store_zrank,
+    [COMMAND_ZCOUNT] = store_zcount,
+    [COMMAND_ZLEXCOUNT] = store_zcount,
+    [COMMAND_ZRANGE] = store_zrange,
+    [COMMAND_ZREVRANGE] = store_zrange,
+    [COMMAND_ZRANGEBYSCORE] = store_zrange,
+    [COMMAND_ZREVRANGEBYSCORE] = store_zrange,
+    [COMMAND_ZRANGEBYLEX] = store_zrange,
+    [COMMAND_ZREVRANGEBYLEX] = store_zrange,
+    [COMMAND_ZRANGESTORE] = store_zrangestore,
+    [COMMAND_ZREMRANGEBYRANK] = store_zremrange,
+    [COMMAND_ZREMRANGEBYSCORE] = store_zremrange,
+    [COMMAND_ZREMRANGEBYLEX] = store_zremrange,
+    [COMMAND_ZPOPMIN] = store_zpop,
+    [COMMAND_ZPOPMAX] = store_zpop,
+    [COMMAND_ZMPOP] = store_mpop,
+    [COMMAND_ZSCAN] = store_zscan,
+    [COMMAND_ZRANDMEMBER] = store_zrandmember,
+    [COMMAND_ZUNION] = store_zalgebra,
+    [COMMAND_ZINTER] = store_zalgebra,
+    [COMMAND_ZDIFF] = store_zalgebra,
+    [COMMAND_ZUNIONSTORE] = store_zalgebra,
+    [COMMAND_ZINTERSTORE] = store_zalgebra,
+    [COMMAND_ZDIFFSTORE] = store_zalgebra,
+    [COMMAND_ZINTERCARD] = store_zintercard,
+    [COMMAND_USAGE] = store_usage,
+    [COMMAND_RESETTIME] = store_resettime,
+};
+
+/* ---- decoding ---------------------------------------------------------- */
+
+/* A place in a list; reads nothing beyond `left`. */
+struct cursor {
+	const uint8_t *at;
+	uint32_t left; /* bytes */
+	enum commands_version version;
+};
+
+struct decoded {
+	uint32_t id; /* COMMANDS_COUNT or more: unknown in the list's version */
+	struct store_words arguments;
+};
+
+static bool
+list_begin(const uint8_t *op, uint32_t op_size, uint32_t *count, struct cursor *cursor)
+{
+	if (op_size < COMMANDS_HEADER_SIZE || op[0] != KV_COMMANDS || (op[1] & ~COMMANDS_WHOLE) ||
+	    op[2] > COMMANDS_VERSION || (op[2] == COMMANDS_V0 && op[3] != 0))
+		return false;
+	memcpy(count, op + 4, 4);
+	*cursor = (struct cursor){op + COMMANDS_HEADER_SIZE, op_size - COMMANDS_HEADER_SIZE,
+	    (enum commands_version)op[2]};
+	return true;
+}
+
+/* The next command, whose arguments are inside the list. */
+static bool
+list_next(struct cursor *cursor, struct decoded *command)
+{
+	uint16_t head[2];
+	if (cursor->left < COMMAND_HEADER_SIZE)
+		return false;
+	memcpy(head, cursor->at, sizeof(head));
+	cursor->at += COMMAND_HEADER_SIZE;
+	cursor->left -= COMMAND_HEADER_SIZE;
+	uint32_t count = head[1];
+	if (cursor->version == COMMANDS_V0) {
+		if (head[0] > COMMAND_ZINTERCARD)
+			head[0] = COMMANDS_COUNT;
+	} else if (count == COMMAND_COUNT_WIDE) {
+		if (cursor->left < 4)
+			return false;
+		memcpy(&count, cursor->at, 4);
+		cursor->at += 4;
+		cursor->left -= 4;
+	}
+	*command = (struct decoded){.id = head[0], .arguments = {cursor->at, count}};
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t size;
+		if (cursor->left < COMMAND_ARGUMENT_HEADER_SIZE)
+			return false;
+		memcpy(&size, cursor->at, 4);
+		if (size > cursor->left - COMMAND_ARGUMENT_HEADER_SIZE)
+			return false;
+		cursor->at += COMMAND_ARGUMENT_HEADER_SIZE + size;
+		cursor->left -= COMMAND_ARGUMENT_HEADER_SIZE + size;
+	}
+	return true;
+}
+
+/* Is this a list, to its last byte? Says whether it only reads, and how many words it has. */
+static bool
+list_check(const uint8_t *op, uint32_t op_size, bool *reads, uint64_t *words)
+{
+	struct cursor cursor;
+	struct decoded command;
+	uint32_t count;
+	*reads = true;
+	*words = 0;
+	if (!list_begin(op, op_size, &count, &cursor))
+		return false;
+	*words = count;
+	for (uint32_t i = 0; i < count; i++) {
+		if (!list_next(&cursor, &command))
+			return false;
+		*words += command.arguments.left;
+		*reads = *reads && (command.id >= COMMANDS_COUNT ||
+				       (commands[command.id].flags & COMMAND_READS) != 0);
+	}
+	return cursor.left == 0;
+}
+
+bool
+store_is_read_only(const uint8_t *op, uint32_t op_size)
+{
+	bool reads;
+	uint64_t words;
+	return !list_check(op, op_size, &reads, &words) || reads;
+}
+
+bool
+store_first_key(const uint8_t *op, uint32_t op_size, struct kv_key *key, bool *writes)
+{
+	struct cursor cursor;
+	struct decoded command;
+	uint32_t count;
+	if (!list_begin(op, op_size, &count, &cursor) || count == 0 ||
+	    !list_next(&cursor, &command) || command.id >= COMMANDS_COUNT ||
+	    commands[command.id].key_first != 1 || command.arguments.left == 0)
+		return false;
+	struct command_argument name = store_word(&command.arguments);
+	*key = kv_key(name.bytes, name.size);
+	*writes = (commands[command.id].flags & COMMAND_READS) == 0;
+	return name.size <= COMMAND_KEY_SIZE_MAX;
+}
+
+/* ---- what is common to commands ---------------------------------------- */
+
+bool
+store_is(const struct command_argument *argument, const char *word)
+{
+	return argument->size == strlen(word) &&
+	       strncasecmp((const char *)argument->bytes, word, argument->size) == 0;
+}
+
+void
+store_command_name(const struct store_call *c, char *name, uint32_t capacity)
+{
+	const char *known = commands[c->id].name;
+	uint32_t size = 0;
+	for (; known != NULL && known[size] != '\0' && size + 1 < capacity; size++)
+		name[size] = (char)(known[size] | 0x20);
+	name[size] = '\0';
+}
+
+void
+store_arity_error(struct store_call *c)
+{
+	char text[80];
+	char name[24];
+	store_command_name(c, name, sizeof(name));
+	(void)snprintf(
+	    text, sizeof(text), "-ERR wrong number of arguments for '%s' command\r\n", name);
+	answer_text(&c->answer, text);
+}
+
+bool
+store_pattern_fits(struct store_call *c, const struct command_argument *pattern)
+{
+	if (pattern->size <= COMMAND_KEY_SIZE_MAX)
+		return true;
+	store_limit_error(c, "-ERR pattern exceeds 1024 bytes\r\n");
+	return false;
+}
+
+/* The words that are keys may not be longer than keys are. */
+static bool
+keys_fit(struct store_call *c)
+{
+	const struct command *command = &commands[c->id];
+	struct store_words words = c->words;
+	int32_t last = command->key_last < 0 ? (int32_t)c->count : command->key_last;
+	for (int32_t i = 1; command->key_first != 0 && i <= last; i++) {
+		struct command_argument word = store_word(&words);
+		if (i >= command->key_first && (i - command->key_first) % command->key_step == 0 &&
+		    word.size > COMMAND_KEY_SIZE_MAX) {
+			store_limit_error(c, "-ERR key exceeds 1024 bytes\r\n");
+			return false;
+		}
+	}
+	return true;
+}
+static_assert(COMMAND_KEY_SIZE_MAX == 1024, "the errors name it");
+
+static bool
+arity_fits(const struct store_call *c)
+{
+	int32_t words = (int32_t)c->count + 1;
+	int32_t arity = commands[c->id].arity;
+	return arity >= 0 ? words == arity : words >= -arity;
+}
+
+/* ---- execution --------------------------------------------------------- */
+
+static void
+command_run(struct store_call *c, const struct decoded *command)
+{
+	c->limit = KV_OK;
+	if (command->id >= COMMANDS_COUNT || handlers[command->id] == NULL) {
+		answer_text(&c->answer, "-ERR unknown command\r\n");
+		return;
+	}
+	c->id = (enum command_id)command->id;
+	c->words = command->arguments;
+	c->count = command->arguments.left;
+	struct store_words words = c->words;
+	for (uint32_t i = 0; i < STORE_WORDS_AT_HAND && words.left > 0; i++)
+		c->arguments[i] = store_word(&words);
+	if (!arity_fits(c))
+		store_arity_error(c);
+	else if (keys_fit(c))
+		handlers[c->id](c);
+}
+
+/* Instead of an answer that has no room. */
+static void
+room_error(struct store_call *c)
+{
+	char text[STORE_ANSWER_SMALL + 1];
+	(void)snprintf(text, sizeof(text), "-ERR answer exceeds %u bytes\r\n", c->answer.capacity);
+	store_limit_error(c, text);
+}
+
+/*
+ * Runs a list of COMMANDS_V0. With `whole` each command has room for a small answer, whatever
+ * those before it answered. Returns the number of those that were executed.
+ */
+static uint32_t
+list_run_v0(struct store_call *c, struct cursor *cursor, uint32_t count, bool whole)
+{
+	uint32_t capacity = c->answer.capacity;
+	for (uint32_t i = 0; i < count; i++) {
+		struct decoded command;
+		uint32_t begin = c->answer.size;
+		bool decoded = list_next(cursor, &command);
+		check(decoded);
+		if (whole)
+			c->answer.capacity = capacity - (count - 1 - i) * STORE_ANSWER_SMALL;
+		else if (i > 0 && (c->work <= 0 || capacity - begin < STORE_ANSWER_SMALL))
+			return i;
+		if (c->work <= 0 && i > 0) {
+			answer_text(&c->answer, "-ERR transaction is too much work\r\n");
+			continue;
+		}
+		command_run(c, &command);
+		if (c->answer.full) {
+			c->answer.full = false;
+			c->answer.size = begin;
+			if (!whole && i > 0)
+				return i;
+			room_error(c);
+		}
+		if (c->ends)
+			return i + 1;
+	}
+	return count;
+}
+
+/* The header of a reply. */
+struct outcome {
+	enum kv_status status;
+	uint32_t count;
+};
+
+static const struct outcome send_again = {KV_NO_SPACE, 0};
+static const struct outcome needs_room = {KV_TOO_LARGE, 0};
+
+static void
+answer_rewind(struct store_call *c, uint32_t size)
+{
+	c->answer.size = size;
+	c->answer.full = false;
+}
+
+/*
+ * Runs a command of a pipeline. False: it has no space yet, but more can be reclaimed. The
+ * savepoint keeps a failed attempt from leaving garbage of its own, so that retries end.
+ */
+static bool
+command_run_reclaiming(struct store_call *c, const struct decoded *command)
+{
+	struct state *state = c->store->state;
+	uint32_t begin = c->answer.size;
+	for (bool first = true; kv_store_has_garbage(c->store); first = false) {
+		state_savepoint_begin(state);
+		command_run(c, command);
+		if (c->limit == KV_NO_SPACE)
+			state_savepoint_undo(state);
+		state_savepoint_end(state);
+		if (c->limit != KV_NO_SPACE)
+			return true;
+		answer_rewind(c, begin);
+		if (!first)
+			return false;
+		store_reclaim(c);
+	}
+	command_run(c, command);
+	return true;
+}
+
+/* Stops before a command that lacks room or work only because of its predecessors. */
+static struct outcome
+pipeline_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool reads)
+{
+	uint32_t i = 0;
+	for (; i < count && c->work > 0 && !c->ends; i++) {
+		struct decoded command;
+		uint32_t begin = c->answer.size;
+		bool decoded = list_next(cursor, &command);
+		check(decoded);
+		if (c->answer.capacity - begin < STORE_ANSWER_SMALL)
+			break;
+		if (reads)
+			command_run(c, &command);
+		else if (!command_run_reclaiming(c, &command))
+			return i == 0 ? send_again : (struct outcome){KV_OK, i};
+		if (i > 0 && (c->answer.full || (c->limit != KV_OK && c->work <= 0))) {
+			answer_rewind(c, begin);
+			break;
+		}
+		if (c->answer.full) {
+			answer_rewind(c, begin);
+			if (c->capped)
+				return needs_room;
+			room_error(c);
+		}
+	}
+	return (struct outcome){KV_OK, i};
+}
+
+/*
+ * Runs a command of a transaction. At a limit, its error replaces all answers so far. Returns
+ * whether it ran short of space, even if it then succeeded.
+ */
+static bool
+transaction_step(struct store_call *c, const struct decoded *command)
+{
+	uint32_t begin = c->answer.size;
+	if (c->work <= 0)
+		store_limit_error(c, "-ERR transaction exceeds 500000 units of work\r\n");
+	else if (command->id == COMMAND_RESETTIME)
+		store_limit_error(c, "-ERR Command not allowed inside a transaction\r\n");
+	else
+		command_run(c, command);
+	bool short_of_space = c->limit == KV_NO_SPACE;
+	/* The transaction itself may have deleted the collection whose space it needs. */
+	if (short_of_space && kv_store_has_garbage(c->store)) {
+		answer_rewind(c, begin);
+		while (c->work > STORE_WORK_MAX / 2 && kv_store_has_garbage(c->store))
+			store_reclaim(c);
+		command_run(c, command);
+	}
+	if (c->answer.full) {
+		answer_rewind(c, 0);
+		c->limit = KV_TOO_LARGE;
+		if (!c->capped)
+			room_error(c);
+	} else if (c->limit != KV_OK) {
+		c->answer.size -= begin;
+		memmove(c->answer.bytes, c->answer.bytes + begin, c->answer.size);
+	}
+	return short_of_space;
+}
+static_assert(STORE_WORK_MAX == 500000, "the errors name it");
+
+static struct outcome
+transaction_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool reads)
+{
+	struct state *state = c->store->state;
+	uint32_t i = 0;
+	bool short_of_space = false;
+	if (!reads)
+		state_savepoint_begin(state);
+	for (; i < count && c->limit == KV_OK && !c->ends; i++) {
+		struct decoded command;
+		bool decoded = list_next(cursor, &command);
+		check(decoded);
+		short_of_space |= transaction_step(c, &command);
+	}
+	if (!reads) {
+		if (c->limit != KV_OK)
+			state_savepoint_undo(state);
+		state_savepoint_end(state);
+	}
+	if (c->limit == KV_OK)
+		return (struct outcome){KV_OK, i};
+	if (c->answer.size == 0)
+		return needs_room;
+	if (!short_of_space || !kv_store_has_garbage(c->store))
+		return (struct outcome){c->limit, 1};
+	store_reclaim(c);
+	answer_rewind(c, 0);
+	return send_again;
+}
+
+uint32_t
+store_execute(
+    struct kv_store *store, const uint8_t *op, uint32_t op_size, uint8_t *reply, uint32_t capacity)
+{
+	struct cursor cursor;
+	bool reads;
+	uint64_t words;
+	uint32_t count;
+	if (!list_check(op, op_size, &reads, &words) || !list_begin(op, op_size, &count, &cursor)) {
+		kv_reply_encode(reply, KV_INVALID, 0);
+		return KV_REPLY_HEADER_SIZE;
+	}
+	bool whole = (op[1] & COMMANDS_WHOLE) != 0;
+	uint64_t room = capacity - KV_REPLY_HEADER_SIZE;
+	bool whole_v0 = whole && cursor.version == COMMANDS_V0;
+	uint64_t least = (whole_v0 ? (uint64_t)count : count > 0) * STORE_ANSWER_SMALL;
+	if (least > room || (whole_v0 && words > COMMANDS_WORDS_MAX)) {
+		kv_reply_encode(reply, KV_TOO_LARGE, 0);
+		return KV_REPLY_HEADER_SIZE;
+	}
+	if (!reads)
+		kv_store_collect(store, (uint32_t)(words - count));
+	struct store_call call = {
+	    .store = store,
+	    .version = cursor.version,
+	    .answer = {.bytes = reply + KV_REPLY_HEADER_SIZE, .capacity = (uint32_t)room},
+	    .work = STORE_WORK_MAX,
+	};
+	uint32_t cap = (uint32_t)op[3] * COMMANDS_ROOM_UNIT;
+	call.capped = cap != 0 && cap < room;
+	if (call.capped)
+		call.answer.capacity = cap;
+	struct outcome outcome;
+	if (call.version == COMMANDS_V0)
+		outcome = (struct outcome){KV_OK, list_run_v0(&call, &cursor, count, whole)};
+	else if (whole)
+		outcome = transaction_run(&call, &cursor, count, reads);
+	else
+		outcome = pipeline_run(&call, &cursor, count, reads);
+	kv_reply_encode(reply, outcome.status, outcome.count);
+	return KV_REPLY_HEADER_SIZE + call.answer.size;
+}

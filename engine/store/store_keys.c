@@ -1,0 +1,302 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Commands on keys, whatever their values are. The executor's core. */
+#include "engine/base/random.h"
+#include "engine/store/store_collection.h"
+#include "engine/store/store_commands.h"
+
+enum { RANDOM_TRIES_MAX = 10000 };
+
+void
+store_del(struct store_call *c)
+{
+	struct store_words words = c->words;
+	int64_t count = 0;
+	while (words.left > 0) {
+		struct command_argument key = store_word(&words);
+		struct kv_place place = store_claim(c, &key);
+		if (place.record == 0)
+			continue;
+		kv_store_remove(c->store, &place);
+		count++;
+	}
+	answer_integer(&c->answer, count);
+}
+
+void
+store_exists(struct store_call *c)
+{
+	struct store_words words = c->words;
+	int64_t count = 0;
+	while (words.left > 0) {
+		struct command_argument key = store_word(&words);
+		count += store_find(c, &key).record != 0 ? 1 : 0;
+		c->work--;
+	}
+	answer_integer(&c->answer, count);
+}
+
+static const char *const type_names[KV_TYPES] = {"string", "hash", "list", "set", "zset"};
+
+const char *
+store_type_name(enum kv_type type)
+{
+	return type_names[type];
+}
+
+void
+store_type(struct store_call *c)
+{
+	struct kv_place place = store_find(c, &c->arguments[0]);
+	answer_text(&c->answer, "+");
+	answer_text(&c->answer,
+	    place.record == 0 ? "none" : store_type_name(kv_store_type(c->store, &place)));
+	answer_text(&c->answer, "\r\n");
+}
+
+void
+store_rename(struct store_call *c)
+{
+	bool gently = c->id == COMMAND_RENAMENX;
+	struct kv_place from = store_claim(c, &c->arguments[0]);
+	if (from.record == 0) {
+		answer_text(&c->answer, "-ERR no such key\r\n");
+		return;
+	}
+	struct kv_place to = store_claim(c, &c->arguments[1]);
+	bool renamed = from.record != to.record && (!gently || to.record == 0);
+	c->work -= kv_store_value_size(c->store, &from) / STATE_PAGE_SIZE;
+	if (renamed && !kv_store_rename(c->store, &from, &to)) {
+		store_space_error(c);
+		return;
+	}
+	if (gently)
+		answer_integer(&c->answer, renamed ? 1 : 0);
+	else
+		answer_ok(&c->answer);
+}
+
+/* COPY's options: REPLACE, and DB, of which there is one. */
+static bool
+copy_options(struct store_call *c, bool *replaces)
+{
+	struct store_words words = store_words_from(c, 2);
+	int64_t database;
+	*replaces = false;
+	while (words.left > 0) {
+		struct command_argument word = store_word(&words);
+		if (store_is(&word, "REPLACE")) {
+			*replaces = true;
+			continue;
+		}
+		if (!store_is(&word, "DB") || words.left == 0) {
+			store_syntax_error(c);
+			return false;
+		}
+		word = store_word(&words);
+		if (!store_integer_of(c, &word, &database))
+			return false;
+		if (database != 0) {
+			answer_text(&c->answer, "-ERR DB index is out of range\r\n");
+			return false;
+		}
+	}
+	return true;
+}
+
+/* Value and expiry of `from` for `to`, whose own go. False: no space. */
+static bool
+copy(struct kv_store *store, const struct kv_place *from, struct kv_place *to)
+{
+	uint32_t side_from = kv_record_at(&store->heap, from->record)->side;
+	uint32_t side = side_from == 0 ? 0 : collection_copy(store, side_from);
+	uint32_t record =
+	    kv_record_create(&store->heap, &to->key, kv_store_value_size(store, from));
+	bool space = record != 0 && (side_from == 0 || side != 0) &&
+		     (to->record != 0 || kv_store_insert(store, record));
+	if (!space) {
+		if (record != 0)
+			kv_record_free(&store->heap, record);
+		if (side != 0)
+			kv_store_side_drop(store, side);
+		return false;
+	}
+	if (to->record != 0)
+		kv_store_replace(store, record);
+	to->record = record;
+	kv_record_copy(&store->heap, from->record, record);
+	kv_store_side_set(store, to, side);
+	return true;
+}
+
+void
+store_copy(struct store_call *c)
+{
+	const struct command_argument *names = c->arguments;
+	bool replaces;
+	if (!copy_options(c, &replaces))
+		return;
+	if (names[0].size == names[1].size &&
+	    memcmp(names[0].bytes, names[1].bytes, names[0].size) == 0) {
+		answer_text(&c->answer, "-ERR source and destination objects are the same\r\n");
+		return;
+	}
+	struct kv_place from = store_claim(c, &names[0]);
+	struct kv_place to = store_claim(c, &names[1]);
+	if (from.record == 0 || (to.record != 0 && !replaces)) {
+		answer_integer(&c->answer, 0);
+		return;
+	}
+	uint32_t count = collection_size(c->store, &from);
+	if (count > STORE_ELEMENTS_MAX) {
+		store_limit_error(c, "-ERR more than 100000 elements to copy\r\n");
+		return;
+	}
+	kv_store_collect(c->store, count);
+	c->work -= (int64_t)count * STORE_WORK_WRITE;
+	c->work -= 2 * kv_store_value_size(c->store, &from) / STATE_PAGE_SIZE;
+	if (copy(c->store, &from, &to))
+		answer_integer(&c->answer, 1);
+	else
+		store_space_error(c);
+}
+
+/* Keys that have expired but have not been removed yet. */
+static uint64_t
+expired_count(struct store_call *c)
+{
+	uint64_t count = kv_side_expired_count(&c->store->deadlines, c->store->now_ms);
+	c->work -= (int64_t)(count / KV_NODE_ENTRIES_MIN);
+	return count;
+}
+
+void
+store_dbsize(struct store_call *c)
+{
+	uint64_t expired = c->version == COMMANDS_V0 ? 0 : expired_count(c);
+	answer_integer(&c->answer, (int64_t)(c->store->header->keys.count - expired));
+}
+
+void
+store_usage(struct store_call *c)
+{
+	const struct kv_store_header *header = c->store->header;
+	store_reclaim(c);
+	uint64_t expired = expired_count(c);
+	struct command_usage usage = {
+	    .used_size = header->heap.units_used * KV_UNIT_SIZE,
+	    .memory_size = (uint64_t)c->store->heap.spans_count * KV_SPAN_SIZE,
+	    .keys_count = header->keys.count - expired,
+	    .expiring_count = header->deadlines.count - expired,
+	    .reclaiming = kv_store_has_garbage(c->store),
+	};
+	answer_bulk(&c->answer, (const uint8_t *)&usage, sizeof(usage));
+}
+
+void
+store_flush(struct store_call *c)
+{
+	if (c->count > 1 || (c->count == 1 && !store_is(&c->arguments[0], "SYNC") &&
+				!store_is(&c->arguments[0], "ASYNC"))) {
+		store_syntax_error(c);
+		return;
+	}
+	kv_store_reset(c->store);
+	/* What is left is the table of watched keys, which was moved. */
+	c->work -= (int64_t)(c->store->header->heap.units_used / 16);
+	answer_ok(&c->answer);
+}
+
+/* Any one: where those that were drawn have expired, the next that has not. */
+void
+store_randomkey(struct store_call *c)
+{
+	struct kv_store *store = c->store;
+	state_modify(store->state, store->header, sizeof(*store->header));
+	uint64_t draw = random_mix(++store->header->draws ^ store->now_us << 20);
+	struct kv_cursor cursor = kv_tree_draw(&store->keys, draw);
+	uint32_t record;
+	for (uint32_t tries = 0; tries < RANDOM_TRIES_MAX; tries++) {
+		record = kv_tree_next(&store->keys, &cursor);
+		if (record == 0 && store->header->keys.count > 0) {
+			struct kv_key least = kv_key(NULL, 0);
+			cursor = kv_tree_seek(&store->keys, &least);
+			continue;
+		}
+		if (record == 0 || !kv_store_is_expired(store, record))
+			break;
+		record = 0;
+	}
+	if (record == 0) {
+		answer_null(&c->answer);
+		return;
+	}
+	struct kv_key key = kv_record_key(&store->heap, record);
+	answer_bulk(&c->answer, key.bytes, key.size);
+}
+
+/* ---- WATCH ------------------------------------------------------------- */
+
+/* The mark of an absent key, since COMMANDS_V1. Either half can prove that it stayed absent. */
+struct absent_mark {
+	uint64_t removals; /* of kv_store_mark(); other keys of the bucket change it, too */
+	uint64_t stamp;	   /* in the table of absent keys, which may evict it; 0: none */
+};
+
+void
+store_mark(struct store_call *c)
+{
+	struct kv_store *store = c->store;
+	struct kv_place place = store_claim(c, &c->arguments[0]);
+	uint64_t mark;
+	if (!kv_store_mark(store, &place, &mark)) {
+		store_space_error(c);
+	} else if (place.record != 0 || c->version == COMMANDS_V0) {
+		answer_bulk(&c->answer, (const uint8_t *)&mark, sizeof(mark));
+	} else {
+		struct absent_mark absent = {
+		    mark, kv_absent_add(&store->header->absent, &store->heap, place.hash)};
+		answer_bulk(&c->answer, (const uint8_t *)&absent, sizeof(absent));
+	}
+}
+
+static bool
+is_unchanged(
+    const struct store_call *c, const struct kv_place *place, const struct command_argument *marked)
+{
+	const struct kv_store *store = c->store;
+	struct absent_mark absent;
+	uint64_t mark;
+	if (marked->size == sizeof(mark)) {
+		memcpy(&mark, marked->bytes, sizeof(mark));
+		return kv_store_is_marked(store, place, mark);
+	}
+	if (marked->size != sizeof(absent) || c->version == COMMANDS_V0)
+		return false;
+	/* The index also has a key that was created and has expired since. */
+	if (kv_index_find(&store->index, &store->keys, &place->key, place->hash) != 0)
+		return false;
+	memcpy(&absent, marked->bytes, sizeof(absent));
+	uint64_t stamp = kv_absent_find(&store->header->absent, &store->heap, place->hash);
+	return (stamp != 0 && stamp == absent.stamp) ||
+	       kv_store_is_marked(store, place, absent.removals);
+}
+
+void
+store_unless(struct store_call *c)
+{
+	struct store_words words = c->words;
+	if (c->count % 2 != 0) {
+		store_arity_error(c);
+		return;
+	}
+	while (words.left > 0 && !c->ends) {
+		struct command_argument key = store_word(&words);
+		struct command_argument marked = store_word(&words);
+		struct kv_place place = store_find(c, &key);
+		c->ends = !is_unchanged(c, &place, &marked);
+	}
+	if (c->ends)
+		answer_null(&c->answer);
+	else
+		answer_ok(&c->answer);
+}

@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Commands that look at all keys. SCAN goes through the index, chain by chain: a key stays
+ * in its chain whatever happens to others, so a cursor is a chain's number, needs no
+ * memory, and whatever is there from the first call to the last is returned. KEYS goes
+ * through the tree, and there only through what begins as the pattern does.
+ */
+#include <stdio.h>
+
+#include "engine/store/store_call.h"
+#include "engine/store/store_commands.h"
+
+enum {
+	SCAN_COUNT = 10,
+	SCAN_HEAD_SIZE = 48,  /* two elements, a cursor of 20 digits, the keys' number */
+	CHAINS_PER_UNIT = 16, /* of work, where they are empty */
+	CHAINS_VISITED_MAX = 1 << 17,
+};
+
+/* One option and its value. False: it is none, or the value is wrong, and the error is said. */
+static bool
+option_read(struct store_call *c, const struct command_argument *word,
+    const struct command_argument *value, struct store_scan *scan)
+{
+	int64_t count;
+	if (store_is(word, "COUNT")) {
+		if (!store_integer_of(c, value, &count))
+			return false;
+		scan->count = count < STORE_SCAN_COUNT_MAX ? count : STORE_SCAN_COUNT_MAX;
+		if (count >= 1)
+			return true;
+	} else if (store_is(word, "MATCH")) {
+		scan->pattern = *value;
+		return store_pattern_fits(c, value);
+	} else if (store_is(word, "TYPE") && c->id == COMMAND_SCAN) {
+		scan->type = *value;
+		return true;
+	}
+	store_syntax_error(c);
+	return false;
+}
+
+bool
+store_scan_options(struct store_call *c, uint32_t first, struct store_scan *scan)
+{
+	struct store_words words = store_words_from(c, first);
+	struct command_argument option;
+	struct command_argument value;
+	while (words.left > 0) {
+		if (!store_option(c, &words, &option, &value) ||
+		    !option_read(c, &option, &value, scan))
+			return false;
+	}
+	return true;
+}
+
+static bool
+is_all(const struct command_argument *pattern)
+{
+	return pattern->bytes == NULL || (pattern->size == 1 && pattern->bytes[0] == '*');
+}
+
+bool
+store_scan_wants(
+    struct store_call *c, const struct store_scan *scan, const struct command_argument *name)
+{
+	return is_all(&scan->pattern) ||
+	       store_match(&scan->pattern, name->bytes, name->size, &c->work);
+}
+
+/* Adds the record's key, if it is wanted. */
+static void
+key_add(struct store_call *c, struct store_scan *scan, uint32_t record)
+{
+	const struct kv_store *store = c->store;
+	const struct kv_record *r = kv_record_at(&store->heap, record);
+	struct command_argument name = {r->key, r->key_size};
+	struct kv_place place = {.record = record};
+	c->work--;
+	if (kv_store_is_expired(store, record) || !store_scan_wants(c, scan, &name) ||
+	    (scan->type.bytes != NULL &&
+		!store_is(&scan->type, store_type_name(kv_store_type(store, &place)))))
+		return;
+	answer_bulk(&c->answer, name.bytes, name.size);
+	scan->found++;
+}
+
+/* All keys at once, in order: there are few. */
+static void
+all_add(struct store_call *c, struct store_scan *scan)
+{
+	struct kv_key least = kv_key(NULL, 0);
+	struct kv_cursor cursor = kv_tree_seek(&c->store->keys, &least);
+	uint32_t record;
+	while ((record = kv_tree_next(&c->store->keys, &cursor)) != 0)
+		key_add(c, scan, record);
+}
+
+/*
+ * Chains from the cursor on until enough keys were seen. Returns the next one, or 0 at the
+ * end. A chain whose keys have no room is left for the next call, unless it is the first.
+ */
+static uint64_t
+chains_add(struct store_call *c, struct store_scan *scan)
+{
+	const struct kv_index *index = &c->store->index;
+	uint32_t records[KV_CHAIN_MAX * KV_BUCKET_RECORDS];
+	int64_t seen = 0;
+	for (uint64_t chain = scan->cursor; chain < index->chains_count; chain++) {
+		struct store_answer before = c->answer;
+		uint32_t found_before = scan->found;
+		if (seen >= scan->count || c->work <= 0 ||
+		    chain - scan->cursor >= CHAINS_VISITED_MAX)
+			return chain;
+		uint32_t size = kv_index_chain(index, chain, records);
+		for (uint32_t i = 0; i < size; i++)
+			key_add(c, scan, records[i]);
+		seen += size;
+		c->work -= chain % CHAINS_PER_UNIT == 0 ? 1 : 0;
+		if (c->answer.full && found_before > 0 && !c->capped) {
+			c->answer = before;
+			scan->found = found_before;
+			return chain;
+		}
+	}
+	return 0;
+}
+
+/* The cursor of an earlier answer, or 0. */
+static bool
+cursor_read(const struct command_argument *argument, uint64_t *cursor)
+{
+	*cursor = 0;
+	for (uint32_t i = 0; i < argument->size; i++) {
+		uint32_t digit = (uint32_t)argument->bytes[i] - '0';
+		if (digit > 9 || __builtin_mul_overflow(*cursor, 10, cursor) ||
+		    __builtin_add_overflow(*cursor, digit, cursor))
+			return false;
+	}
+	return argument->size > 0;
+}
+
+bool
+store_scan_cursor(
+    struct store_call *c, const struct command_argument *cursor, struct store_scan *scan)
+{
+	*scan = (struct store_scan){.count = SCAN_COUNT};
+	if (cursor_read(cursor, &scan->cursor))
+		return true;
+	answer_text(&c->answer, "-ERR invalid cursor\r\n");
+	return false;
+}
+
+void
+store_scan_begin(struct store_call *c, struct store_scan *scan)
+{
+	scan->begin = answer_begin(&c->answer, SCAN_HEAD_SIZE);
+}
+
+void
+store_scan_end(struct store_call *c, const struct store_scan *scan, uint64_t cursor)
+{
+	char digits[24];
+	uint8_t bytes[SCAN_HEAD_SIZE];
+	struct store_answer head = {.bytes = bytes, .capacity = sizeof(bytes)};
+	int size = snprintf(digits, sizeof(digits), "%llu", (unsigned long long)cursor);
+	answer_text(&head, "*2\r\n");
+	answer_bulk(&head, (const uint8_t *)digits, (uint32_t)size);
+	answer_number(&head, '*', scan->found);
+	answer_insert(&c->answer, scan->begin, SCAN_HEAD_SIZE, &head);
+}
+
+void
+store_scan(struct store_call *c)
+{
+	struct store_scan scan;
+	uint64_t cursor = 0;
+	if (!store_scan_cursor(c, &c->arguments[0], &scan) || !store_scan_options(c, 1, &scan))
+		return;
+	store_scan_begin(c, &scan);
+	struct store_answer before = c->answer;
+	bool few = scan.cursor == 0 && c->store->header->keys.count <= (uint64_t)scan.count;
+	if (few)
+		all_add(c, &scan);
+	if (!few || (c->answer.full && !c->capped)) {
+		c->answer = before;
+		scan.found = 0;
+		cursor = chains_add(c, &scan);
+	}
+	store_scan_end(c, &scan, cursor);
+}
+
+void
+store_keys(struct store_call *c)
+{
+	const struct kv_store *store = c->store;
+	struct store_scan scan = {.pattern = c->arguments[0]};
+	if (!store_pattern_fits(c, &scan.pattern))
+		return;
+	struct kv_key prefix = kv_key(scan.pattern.bytes, store_match_prefix(&scan.pattern));
+	struct kv_cursor cursor = kv_tree_seek(&store->keys, &prefix);
+	uint32_t begin = answer_begin(&c->answer, STORE_AGGREGATE_SIZE);
+	uint32_t seen = 0;
+	uint32_t record;
+	while (!c->answer.full && (record = kv_tree_next(&store->keys, &cursor)) != 0) {
+		const struct kv_record *r = kv_record_at(&store->heap, record);
+		if (r->key_size < prefix.size ||
+		    (prefix.size > 0 && memcmp(r->key, prefix.bytes, prefix.size) != 0))
+			break;
+		if (++seen > STORE_KEYS_MAX || c->work <= 0) {
+			c->answer.size = begin;
+			store_limit_error(c, c->version == COMMANDS_V0
+						 ? "-ERR too many keys for KEYS: use SCAN\r\n"
+						 : "-ERR too many keys for KEYS (250000, or 500000 "
+						   "units of work): use SCAN\r\n");
+			return;
+		}
+		key_add(c, &scan, record);
+	}
+	answer_end(&c->answer, begin, '*', scan.found);
+}

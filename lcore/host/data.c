@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See data.h. */
+#include "lcore/host/data.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "engine/apps/app_file.h"
+#include "engine/disk/archive_size.h"
+#include "lcore/host/data_interval.h"
+#include "lcore/host/data_orphans.h"
+#include "lcore/host/disk.h"
+
+enum { FOLDER_MODE = 0700 };
+
+/* What is laid out in memory, and so on disk, by an option's value. */
+struct term {
+	const char *name;   /* as in the file */
+	const char *option; /* or what else decides it */
+	const char *text;   /* NULL: it is the number */
+	uint64_t number;
+};
+
+static void
+default_take(struct options *options, enum option_id option, uint32_t *field, uint64_t recorded)
+{
+	if (recorded == 0 || options_given(options, option))
+		return;
+	*field = (uint32_t)recorded;
+	options->given |= (option_mask)1 << option;
+}
+
+/* What is wrong with the manifest is reported by data_fits(). */
+void
+data_defaults(struct options *options)
+{
+	char error[DATA_ERROR_SIZE];
+	struct manifest m;
+	if (options->data == NULL || manifest_read(&m, options->data, error) != MANIFEST_READ)
+		return;
+	options->data_old = m.format == 1;
+	uint64_t memory = manifest_number(&m, "app-memory");
+	uint64_t interval = manifest_number(&m, "checkpoint-interval");
+	if (memory <= LIMIT_APP_MEMORY_MIB)
+		default_take(options, OPTION_APP_MEMORY, &options->app_memory_mib, memory);
+	if (interval <= LIMIT_CHECKPOINT_INTERVAL)
+		default_take(
+		    options, OPTION_CHECKPOINT_INTERVAL, &options->checkpoint_interval, interval);
+}
+
+bool
+data_open(struct data *d, const char *folder, char *error)
+{
+	*d = (struct data){.folder = folder, .file = -1};
+	if (strlen(folder) >= DATA_PATH_SIZE - JOURNAL_NAME_SIZE)
+		return data_fail(error, "--data: the folder's name is too long");
+	if (mkdir(folder, FOLDER_MODE) != 0 && errno != EEXIST)
+		return data_fail(error, "--data %.160s: %s: name a folder in one that exists",
+		    folder, strerror(errno));
+	d->file = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (d->file < 0)
+		return data_fail(error, "--data %.160s: %s", folder, strerror(errno));
+	if (flock(d->file, LOCK_EX | LOCK_NB) == 0)
+		return true;
+	data_close(d);
+	return data_fail(error,
+	    "--data %.160s: another process uses it: end that first, or name another folder",
+	    folder);
+}
+
+void
+data_close(struct data *d)
+{
+	if (d->file >= 0)
+		close(d->file);
+	d->file = -1;
+}
+
+/* Of a file or folder, relative to DIR. A parent that may not be read is synced with all else. */
+static bool
+name_sync(const struct data *d, const char *name, char *error)
+{
+	int file = openat(d->file, name, O_RDONLY | O_CLOEXEC);
+	bool done =
+	    (file >= 0 && fsync(file) == 0) || (strcmp(name, "..") == 0 && syncfs(d->file) == 0);
+	int number = errno;
+	if (file >= 0)
+		close(file);
+	return done ||
+	       data_fail(error, "--data %.160s/%.20s: %s", d->folder, name, strerror(number));
+}
+
+/* In the order of the file; those of a process of its own come last. Returns how many. */
+static uint32_t
+terms_fill(struct term *terms, const struct data *d, const struct options *options,
+    const struct plan *plan)
+{
+	const struct protocol_config *p = &plan->protocol;
+	const struct data_member *member = &d->member;
+	bool apart = member->life != 0;
+	const struct term common[] = {
+	    {"mode", "--mode", options->mode->name, 0},
+	    {"replicas", apart ? "cluster file" : "--replicas", NULL, p->replicas_count},
+	    {"faults", apart ? "cluster file" : "--faults", NULL, p->faults},
+	    {"instances", apart ? "cluster file" : "--instances", NULL, p->instances_count},
+	    {"clients", apart ? "--slots and client nodes" : "--clients", NULL, plan->slots_total},
+	    {"clients-per-node", apart ? "--slots" : "--cores", NULL, plan->slots_per_node},
+	    {"app", "--app", plan->executor.app->name, 0},
+	    {"app-memory", "--app-memory", NULL, options->app_memory_mib},
+	    {"seed", "--seed", NULL, options->seed},
+	    {"operation-size", "--workload", NULL, p->request_size_max},
+	    {"result-size", "--workload", NULL, p->result_size_max},
+	    {"batch-size", "--batch", NULL, p->batch_size_max},
+	    /* Format 1 has none of the following. */
+	    {"checkpoint-interval", "--checkpoint-interval", NULL, p->checkpoint_interval},
+	    {"app-version", "version of --app", NULL, app_file_module()->version},
+	    {"state-size", "--app and sizes", NULL, executor_region_size(&plan->executor)},
+	    {"protocol", "release", NULL, p->protocol},
+	};
+	const struct term own[] = {
+	    {"life", "--life", NULL, member->life},
+	    {"keys", "cluster file and keys", NULL, member->cluster - member->life},
+	    {"replica", "--index", NULL, member->replica},
+	};
+	/* By the views' numbers replicas know whose proof a request has. */
+	const struct term sequencers = {
+	    "sequencers", apart ? "cluster file" : "--sequencers", NULL, options->sequencers};
+	enum { COMMON = sizeof(common) / sizeof(common[0]), OWN = sizeof(own) / sizeof(own[0]) };
+	static_assert(COMMON + OWN + 1 <= MANIFEST_TERMS_MAX, "all of them");
+	memcpy(terms, common, sizeof(common));
+	memcpy(terms + COMMON, own, sizeof(own));
+	uint32_t count = apart ? COMMON + OWN : COMMON;
+	if (options->mode->sequencer_keyed)
+		terms[count++] = sequencers;
+	return count;
+}
+
+/* A term that the manifest lacks is taken from this start. */
+static bool
+terms_compare(
+    const struct data *d, const struct options *options, const struct plan *plan, char *error)
+{
+	struct term terms[MANIFEST_TERMS_MAX];
+	struct manifest now = {0};
+	uint32_t count = terms_fill(terms, d, options, plan);
+	bool apart = manifest_text(&d->manifest, "life") != NULL;
+	if (manifest_text(&d->manifest, "mode") != NULL && apart != (d->member.life != 0))
+		return data_fail(error,
+		    "--data %.160s: it was written with %s: start that, or name another folder",
+		    d->folder, apart ? "oskr-replica" : "oskr-cluster");
+	for (uint32_t i = 0; i < count; i++) {
+		const char *name = terms[i].name;
+		const char *was = manifest_text(&d->manifest, name);
+		manifest_add(&now, name, terms[i].text, terms[i].number);
+		if (was != NULL && strcmp(was, now.terms[i].value) != 0)
+			return data_fail(error,
+			    "--data %.80s: it was written with \"%s %.24s\", not \"%s %.24s\": "
+			    "give the same %s, or another folder",
+			    d->folder, name, was, name, now.terms[i].value, terms[i].option);
+	}
+	return true;
+}
+
+static bool
+is_same_folder(const struct data *d, const char *path)
+{
+	struct stat own;
+	struct stat other;
+	return path != NULL && fstat(d->file, &own) == 0 && stat(path, &other) == 0 &&
+	       own.st_dev == other.st_dev && own.st_ino == other.st_ino;
+}
+
+/* Has a start of this format recorded its options? */
+static bool
+is_current(const struct data *d)
+{
+	return manifest_text(&d->manifest, "checkpoint-interval") != NULL;
+}
+
+/* The format limits a journal's size. Half of it must hold the restatement of a full log. */
+static bool
+journal_suffices(const struct plan *plan, char *error)
+{
+	const struct protocol_config *p = &plan->protocol;
+	uint64_t batch = p->batch_size_max + PLAN_WRITES_PER_BATCH * DISK_UNIT;
+	uint64_t need =
+	    batch * 2 * PLAN_LOG_INTERVALS * p->checkpoint_interval * p->instances_count;
+	uint64_t size = plan->archive.journal_size;
+	return need <= size || data_fail(error,
+				   "--data: these options need a journal of %lu MiB, and the limit "
+				   "is %lu MiB: give "
+				   "a --checkpoint-interval of at most %lu, or use fewer instances",
+				   need >> 20, size >> 20, size * p->checkpoint_interval / need);
+}
+
+bool
+data_fits(struct data *d, const struct options *options, const struct plan *plan, char *error)
+{
+	struct manifest *m = &d->manifest;
+	if (is_same_folder(d, options->serve))
+		return data_fail(error,
+		    "--serve and --data both name %.160s: give each its own folder", d->folder);
+	if (manifest_read(m, d->folder, error) != MANIFEST_READ)
+		return false;
+	d->made = m->format == 0;
+	if (!d->made)
+		return terms_compare(d, options, plan, error) &&
+		       manifest_keys_exist(m, d->folder, error) &&
+		       (m->format > 1 || data_interval_fits(d, plan, error)) &&
+		       orphans_of_upgrade_absent(m, d->folder, error);
+	if (getrandom(&m->id, sizeof(m->id), 0) != sizeof(m->id))
+		return data_fail(error, "the system gives no random bytes");
+	return journal_suffices(plan, error) && orphans_remove(d->folder, error);
+}
+
+/* The names are synced at every start: the one before may have been killed just short of that. */
+bool
+data_ready(struct data *d, const struct options *options, const struct plan *plan, char *error)
+{
+	struct term terms[MANIFEST_TERMS_MAX];
+	if (!name_sync(d, ".", error))
+		return false;
+	if (is_current(d))
+		return true;
+	uint32_t count = terms_fill(terms, d, options, plan);
+	manifest_init(&d->manifest, d->manifest.id);
+	for (uint32_t i = 0; i < count; i++)
+		manifest_add(&d->manifest, terms[i].name, terms[i].text, terms[i].number);
+	d->made = false;
+	return name_sync(d, "..", error) && manifest_write(&d->manifest, d->folder, error);
+}
+
+bool
+data_prepare(const struct data *d, uint16_t replica, struct archive *archive, char *error)
+{
+	char why[ARCHIVE_ERROR_SIZE];
+	check(is_current(d));
+	return archive_prepare(archive, why) ||
+	       data_fail(error, "--data %.100s/replica-%u/%.120s", d->folder, replica, why);
+}
+
+/* Release 0.2.0 did not sync keys: a power cut left them empty. */
+static bool
+key_provide(const struct data *d, uint32_t node, struct key_pair *pair, char *error)
+{
+	char path[DATA_PATH_SIZE];
+	char said[KEYS_ERROR_SIZE];
+	struct stat status;
+	(void)snprintf(path, sizeof(path), "%s/node-%u.pem", d->folder, node);
+	if (stat(path, &status) == 0 ? status.st_size > 0 : errno != ENOENT) {
+		if (keys_load_secret(path, pair, said) != 0)
+			return data_fail(error, "--data: %.200s", said);
+		return is_current(d) || name_sync(d, path + strlen(d->folder) + 1, error);
+	}
+	if (keys_generate(pair) != 0)
+		return data_fail(error, "the system gives no random bytes for keys");
+	return keys_save_secret(path, pair, said) == 0 || data_fail(error, "--data: %.200s", said);
+}
+
+bool
+data_keys(struct data *d, struct key_pair *pairs, uint32_t count, char *error)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		if (!key_provide(d, i, &pairs[i], error))
+			return false;
+	}
+	return true;
+}
+
+/* The folder of a replica, which is there then. data_ready() syncs its name. */
+static bool
+replica_folder(const struct data *d, uint16_t replica, char path[DATA_PATH_SIZE], char *error)
+{
+	(void)snprintf(path, DATA_PATH_SIZE, "%s/replica-%u", d->folder, replica);
+	if (mkdir(path, FOLDER_MODE) == 0 || errno == EEXIST)
+		return true;
+	return data_fail(error, "--data %.160s: %s", path, strerror(errno));
+}
+
+/* All of it is taken at the first start: a line now is better than one in the midst of that. */
+static bool
+room_look(
+    const struct data *d, const struct plan *plan, uint16_t replica, const char *path, char *error)
+{
+	struct statvfs disk;
+	uint64_t need = archive_disk_size(&plan->archive, executor_region_size(&plan->executor));
+	/* Replicas of one process share a disk. */
+	if (d->member.life == 0)
+		need *= plan->protocol.replicas_count - replica;
+	if (statvfs(path, &disk) != 0)
+		return true;
+	uint64_t free = (uint64_t)disk.f_bavail * disk.f_frsize;
+	if (free >= need)
+		return true;
+	return data_fail(error,
+	    "--data %.100s: it takes %lu MiB, and its disk has %lu MiB free: give a smaller "
+	    "--app-memory, or a folder elsewhere",
+	    path, need >> 20, free >> 20);
+}
+
+struct disk *
+data_disk(struct data *d, const struct plan *plan, uint16_t replica, struct archive_config *archive,
+    char *error)
+{
+	char path[DATA_PATH_SIZE];
+	if (!replica_folder(d, replica, path, error))
+		return NULL;
+	if (d->made && !room_look(d, plan, replica, path, error))
+		return NULL;
+	struct disk *disk = disk_open(path, error);
+	*archive = plan->archive;
+	archive->disk = disk;
+	archive->owner = (struct journal_owner){
+	    .id = d->manifest.id,
+	    .cluster = plan->protocol.cluster,
+	    .life = d->member.life != 0 ? d->member.life : 1,
+	    .replica = replica,
+	    .protocol = plan->protocol.protocol,
+	};
+	archive->create = d->made;
+	archive->error = d->why;
+	return disk;
+}

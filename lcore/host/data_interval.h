@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A directory of format 1 does not record its checkpoint interval, and a wrong one stalls the
+ * cluster. Before the upgrade records it for good, it is checked against the positions of the
+ * journals' stable checkpoints and the size of their files. Start only; changes nothing.
+ */
+#ifndef OSKR_LCORE_DATA_INTERVAL_H
+#define OSKR_LCORE_DATA_INTERVAL_H
+
+#include "lcore/host/data.h"
+
+/* False with one line in `error`: the directory was written with another interval. */
+bool data_interval_fits(const struct data *d, const struct plan *plan, char *error);
+
+#endif

@@ -1,0 +1,368 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See disk.h. */
+#include "lcore/host/disk.h"
+
+#include <errno.h>
+#include <linux/futex.h>
+#include <pthread.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "engine/base/check.h"
+#include "lcore/host/disk_files.h"
+
+enum {
+	RING_SIZE = 256, /* writes that wait for a thread; a power of two */
+	LINE = 64,
+	QUIET = 20000,	  /* polls: some ms */
+	SLEEP_SHARE = 8,  /* of the time that nothing has come: so much longer a write may take */
+	LOOK_NS = 400000, /* so soon the first thread looks, and may be in an lcore's way */
+	LOOK_NS_MAX = 5000000,
+	RELIEF_NS = 2000000, /* so soon the next thread sees that the first one writes */
+	RELIEF_NS_MAX = 20000000,
+	FAST_NS = 80000,	   /* writes that take no longer go one at a time */
+	SLOW_NS = 900000,	   /* as many as there are threads may be under way, ... */
+	DEPTH = 2,		   /* ... or so many, where they take less */
+	MEASURED_NS_MAX = 1000000, /* a write that the kernel put off says no more than that */
+	SETTLE_NS = 1000000,
+};
+
+struct disk_thread {
+	struct disk_real *disk;
+	uint32_t index;
+	pthread_t id;
+};
+
+struct disk_real {
+	/* Writes so far: taken by a thread, and done; ... */
+	_Alignas(LINE) _Atomic uint64_t taken;
+	_Atomic uint64_t done;
+	_Atomic uint64_t active_ns; /* when a write began or ended last */
+	_Atomic uint64_t write_ns;  /* that one takes, about */
+	_Atomic uint32_t writing;   /* bit i: thread i writes */
+	_Atomic uint32_t bell;	    /* counts calls: threads without work sleep on it */
+	atomic_bool ends;
+	atomic_bool cut;      /* the power is gone */
+	pthread_mutex_t take; /* held while one is taken, and never waited for */
+	/* ... given by the lcore. */
+	_Atomic uint64_t given;
+	uint64_t called; /* of these, a thread has been woken for so many */
+	struct disk disk;
+	struct disk_write ring[RING_SIZE];
+	struct disk_thread threads[DISK_THREADS];
+	uint32_t threads_count;
+	struct disk_files files;
+};
+
+static uint64_t
+now_ns(void)
+{
+	struct timespec now;
+	check(clock_gettime(CLOCK_MONOTONIC, &now) == 0);
+	return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+static bool
+disk_write(void *self, const struct disk_write *write)
+{
+	struct disk_real *d = self;
+	uint64_t given = atomic_load_explicit(&d->given, memory_order_relaxed);
+	if (given - atomic_load_explicit(&d->taken, memory_order_acquire) == RING_SIZE)
+		return false;
+	atomic_store_explicit(write->result, DISK_PENDING, memory_order_relaxed);
+	d->ring[given % RING_SIZE] = *write;
+	atomic_store_explicit(&d->given, given + 1, memory_order_release);
+	return true;
+}
+
+static bool
+write_waits(const struct disk_real *d)
+{
+	return atomic_load_explicit(&d->given, memory_order_acquire) !=
+	       atomic_load_explicit(&d->taken, memory_order_acquire);
+}
+
+/* False: there is none, or another thread is at it. */
+static bool
+write_take(struct disk_real *d, struct disk_write *write)
+{
+	if (!write_waits(d) || pthread_mutex_trylock(&d->take) != 0)
+		return false;
+	uint64_t taken = atomic_load_explicit(&d->taken, memory_order_relaxed);
+	bool any = atomic_load_explicit(&d->given, memory_order_acquire) != taken;
+	if (any) {
+		*write = d->ring[taken % RING_SIZE];
+		atomic_store_explicit(&d->taken, taken + 1, memory_order_release);
+	}
+	check(pthread_mutex_unlock(&d->take) == 0);
+	return any;
+}
+
+static uint64_t
+between(uint64_t least, uint64_t wanted, uint64_t most)
+{
+	return wanted < least ? least : wanted > most ? most : wanted;
+}
+
+static bool
+is_fast(const struct disk_real *d)
+{
+	return atomic_load_explicit(&d->write_ns, memory_order_relaxed) < FAST_NS;
+}
+
+/* Until it is called. But a busy lcore calls nobody, so the first thread that is free looks for
+   writes, too; the others wait to become the first one. */
+static void
+thread_sleep(struct disk_thread *t, uint32_t heard)
+{
+	struct disk_real *d = t->disk;
+	uint32_t before = (1u << t->index) - 1;
+	bool first = (atomic_load_explicit(&d->writing, memory_order_relaxed) & before) == before;
+	uint64_t active_ns = atomic_load_explicit(&d->active_ns, memory_order_acquire);
+	uint64_t share_ns = (now_ns() - active_ns) / SLEEP_SHARE;
+	const struct timespec duration = {
+	    .tv_nsec = (long)(first ? between(LOOK_NS, share_ns, LOOK_NS_MAX)
+				    : between(RELIEF_NS, share_ns, RELIEF_NS_MAX))};
+	(void)syscall(SYS_futex, &d->bell, FUTEX_WAIT_PRIVATE, heard, &duration, NULL, 0);
+}
+
+/* Somebody who has the time for a system call: an idle lcore, or a thread. */
+static void
+thread_call(struct disk_real *d)
+{
+	atomic_fetch_add_explicit(&d->bell, 1, memory_order_release);
+	(void)syscall(SYS_futex, &d->bell, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
+}
+
+/* Several slow ones at once are worth it; of fast ones, larger ones are. */
+static void
+depth_adapt(struct disk_real *d, uint64_t took_ns)
+{
+	uint64_t usual_ns = atomic_load_explicit(&d->write_ns, memory_order_relaxed);
+	took_ns = took_ns < MEASURED_NS_MAX ? took_ns : MEASURED_NS_MAX;
+	usual_ns = (15 * usual_ns + took_ns) / 16;
+	atomic_store_explicit(&d->write_ns, usual_ns, memory_order_relaxed);
+	uint32_t depth = is_fast(d) ? 1 : usual_ns < SLOW_NS ? DEPTH : DISK_THREADS;
+	atomic_store_explicit(&d->disk.depth, depth, memory_order_relaxed);
+}
+
+/* Its creator is bound to an lcore's CPU: a writer may run on any, and sleeps as long as it says.
+ */
+static void
+thread_free(void)
+{
+	cpu_set_t all;
+	memset(&all, UINT8_MAX, sizeof(all));
+	(void)sched_setaffinity(0, sizeof(all), &all);
+	(void)prctl(PR_SET_TIMERSLACK, 1);
+}
+
+/* What becomes of a write that a power cut interrupts; it is as if it had not ended. */
+static void
+write_interrupt(struct disk_real *d, const struct disk_write *write)
+{
+	enum { KEPT, TORN, LOST, FATES };
+	struct disk_place place = write->place;
+	uint64_t units = place.size / DISK_UNIT;
+	uint64_t fate = (place.offset / DISK_UNIT + units) % FATES;
+	if (fate == TORN)
+		place.size = (uint32_t)(units / 2 * DISK_UNIT);
+	if (fate != LOST)
+		(void)disk_files_write(&d->files, &place, write->bytes);
+}
+
+static void
+write_do(struct disk_real *d, const struct disk_write *write)
+{
+	if (__builtin_expect(atomic_load_explicit(&d->cut, memory_order_acquire), 0)) {
+		write_interrupt(d, write);
+	} else {
+		uint64_t begin_ns = now_ns();
+		atomic_store_explicit(&d->active_ns, begin_ns, memory_order_release);
+		int result = disk_files_write(&d->files, &write->place, write->bytes);
+		atomic_store_explicit(write->result, result, memory_order_release);
+		uint64_t end_ns = now_ns();
+		atomic_store_explicit(&d->active_ns, end_ns, memory_order_release);
+		depth_adapt(d, end_ns - begin_ns);
+	}
+	atomic_fetch_add_explicit(&d->done, 1, memory_order_release);
+}
+
+static void *
+thread_run(void *self)
+{
+	struct disk_thread *t = self;
+	struct disk_real *d = t->disk;
+	struct disk_write write;
+	thread_free();
+	for (;;) {
+		uint32_t heard = atomic_load_explicit(&d->bell, memory_order_acquire);
+		if (!write_take(d, &write)) {
+			if (atomic_load_explicit(&d->ends, memory_order_relaxed))
+				return NULL;
+			thread_sleep(t, heard);
+			continue;
+		}
+		atomic_fetch_or_explicit(&d->writing, 1u << t->index, memory_order_relaxed);
+		do {
+			if (write_waits(d))
+				thread_call(d);
+			write_do(d, &write);
+		} while (write_take(d, &write));
+		atomic_fetch_and_explicit(&d->writing, ~(1u << t->index), memory_order_relaxed);
+	}
+}
+
+static void
+disk_wake(void *self)
+{
+	struct disk_real *d = self;
+	uint64_t given = atomic_load_explicit(&d->given, memory_order_relaxed);
+	if (given != d->called && write_waits(d)) {
+		d->called = given;
+		thread_call(d);
+	}
+}
+
+static void
+disk_settle(void *self)
+{
+	const struct timespec moment = {.tv_nsec = SETTLE_NS};
+	struct disk_real *d = self;
+	uint64_t given = atomic_load_explicit(&d->given, memory_order_relaxed);
+	while (atomic_load_explicit(&d->done, memory_order_acquire) != given)
+		nanosleep(&moment, NULL);
+}
+
+static int
+disk_make_file(void *self, const char *name, uint64_t size, bool filled)
+{
+	return disk_files_make(&((struct disk_real *)self)->files, name, size, filled);
+}
+
+static void
+disk_peers_read(void *self, const char *name, disk_visitor *visit, void *context)
+{
+	disk_files_peers_read(&((struct disk_real *)self)->files, name, visit, context);
+}
+
+static int
+disk_add(void *self, const char *name)
+{
+	return disk_files_add(&((struct disk_real *)self)->files, name);
+}
+
+static int64_t
+disk_size(void *self, uint32_t file)
+{
+	return disk_files_size(&((struct disk_real *)self)->files, file);
+}
+
+static int64_t
+disk_used(void *self, uint32_t file)
+{
+	return disk_files_used(&((struct disk_real *)self)->files, file);
+}
+
+static int
+disk_read(void *self, const struct disk_place *place, void *bytes)
+{
+	return disk_files_read(&((struct disk_real *)self)->files, place, bytes);
+}
+
+static int
+disk_put(void *self, const struct disk_place *place, const void *bytes)
+{
+	struct disk_real *d = self;
+	if (atomic_load_explicit(&d->cut, memory_order_acquire))
+		return -EIO;
+	return disk_files_write(&d->files, place, bytes);
+}
+
+static struct disk *
+disk_make(const char *folder, bool reads, char *error)
+{
+	struct disk_real *d = aligned_alloc(LINE, sizeof(*d));
+	if (d == NULL) {
+		snprintf(error, DISK_ERROR_SIZE, "%.180s: %s", folder, strerror(ENOMEM));
+		return NULL;
+	}
+	memset(d, 0, sizeof(*d));
+	if (!disk_files_open(&d->files, folder, reads, error)) {
+		free(d);
+		return NULL;
+	}
+	d->disk = (struct disk){
+	    .self = d,
+	    .depth = DISK_THREADS,
+	    .quiet = QUIET,
+	    .parity = true,
+	    .write = disk_write,
+	    .wake = disk_wake,
+	    .make = disk_make_file,
+	    .open = disk_add,
+	    .size = disk_size,
+	    .used = disk_used,
+	    .read = disk_read,
+	    .put = disk_put,
+	    .settle = disk_settle,
+	    .peers_read = disk_peers_read,
+	};
+	d->write_ns = MEASURED_NS_MAX;
+	check(pthread_mutex_init(&d->take, NULL) == 0);
+	return &d->disk;
+}
+
+struct disk *
+disk_open_read(const char *folder, char *error)
+{
+	return disk_make(folder, true, error);
+}
+
+struct disk *
+disk_open(const char *folder, char *error)
+{
+	struct disk *disk = disk_make(folder, false, error);
+	struct disk_real *d = disk != NULL ? disk->self : NULL;
+	while (d != NULL && d->threads_count < DISK_THREADS) {
+		struct disk_thread *thread = &d->threads[d->threads_count];
+		*thread = (struct disk_thread){.disk = d, .index = d->threads_count};
+		int result = pthread_create(&thread->id, NULL, thread_run, thread);
+		if (result != 0) {
+			snprintf(error, DISK_ERROR_SIZE, "%.180s: no thread to write with: %s",
+			    folder, strerror(result));
+			disk_close(disk);
+			return NULL;
+		}
+		d->threads_count++;
+	}
+	return disk;
+}
+
+void
+disk_cut(struct disk *disk)
+{
+	struct disk_real *d = disk->self;
+	atomic_store_explicit(&d->cut, true, memory_order_release);
+}
+
+void
+disk_close(struct disk *disk)
+{
+	if (disk == NULL)
+		return;
+	struct disk_real *d = disk->self;
+	atomic_store_explicit(&d->ends, true, memory_order_relaxed);
+	for (uint32_t i = 0; i < d->threads_count; i++)
+		check(pthread_join(d->threads[i].id, NULL) == 0);
+	check(pthread_mutex_destroy(&d->take) == 0);
+	disk_files_close(&d->files);
+	free(d);
+}

@@ -1,0 +1,394 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The connections together. See listen.h. */
+#include "lcore/listen/listen.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+enum {
+	EVENTS_MAX = 256,
+	ACCEPTS_MAX = 64,     /* in a burst */
+	FILES_OWN_MAX = 4096, /* the program's own files, with every replica's data */
+	FILES_SPARE = 32,     /* of these, the ones that it may open while it serves */
+	LOOK_MS = 1000,	      /* between two looks for idle connections */
+	TEXT_SPARE = 64 << 10,
+};
+
+static const uint64_t SOCKET_MARK = UINT64_MAX;
+static const uint64_t OTHERS_MARK = UINT64_MAX - 1;
+
+#define fail(error, ...) (snprintf((error), LISTEN_ERROR_SIZE, __VA_ARGS__), false)
+
+/* ---- Opening ------------------------------------------------------------------------------- */
+
+/* The file's first line. */
+static bool
+password_read(struct listen *l, const char *path, char *error)
+{
+	struct dialog_server *s = &l->server;
+	if (path == NULL)
+		return true;
+	int file = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t size = file >= 0 ? read(file, s->password, sizeof(s->password)) : -1;
+	int reason = errno;
+	if (file >= 0)
+		close(file);
+	if (size < 0)
+		return fail(error, "--requirepass-file %s: %s", path, strerror(reason));
+	while (s->password_size < (uint32_t)size && s->password[s->password_size] != '\n' &&
+	       s->password[s->password_size] != '\r')
+		s->password_size++;
+	memset(s->password + s->password_size, 0, sizeof(s->password) - s->password_size);
+	if (s->password_size > 0 && s->password_size < sizeof(s->password))
+		return true;
+	return fail(error,
+	    "--requirepass-file %s: its first line must be a password of 1..%u bytes", path,
+	    DIALOG_PASSWORD_SIZE_MAX - 1);
+}
+
+static bool
+address_open(struct listen *l, const struct options *o, char *error)
+{
+	if (!listen_address_parse(&l->address, o->listen))
+		return fail(error,
+		    "bad value '%.64s' for --listen: give ADDR:PORT, as 127.0.0.1:6379 or "
+		    "[::1]:6379",
+		    o->listen);
+	if (l->server.password_size == 0 && !listen_address_loopback(&l->address))
+		return fail(error,
+		    "--listen %s lets anybody in who reaches it: give --requirepass-file FILE, or "
+		    "an "
+		    "address of this machine alone, as 127.0.0.1:%u",
+		    o->listen, l->address.port);
+	l->socket = listen_address_open(&l->address);
+	if (l->socket >= 0)
+		return true;
+	int reason = -l->socket;
+	if (reason == EADDRINUSE)
+		return fail(error,
+		    "--listen %s: the port is in use, perhaps by a redis-server: stop that, or "
+		    "give "
+		    "another port",
+		    o->listen);
+	return fail(error, "--listen %s: %s", o->listen, strerror(reason));
+}
+
+/* Each connection is a file: as many as the system lets this process have. */
+static void
+files_raise(struct listen *l)
+{
+	struct rlimit limit;
+	rlim_t wanted = l->peers_max + FILES_OWN_MAX;
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+		return;
+	if (limit.rlim_cur < wanted) {
+		limit.rlim_cur = limit.rlim_max < wanted ? limit.rlim_max : wanted;
+		setrlimit(RLIMIT_NOFILE, &limit);
+	}
+}
+
+/* Connections get the files that are left once the program has opened its own. */
+static void
+files_count(struct listen *l)
+{
+	struct rlimit limit;
+	rlim_t own = FILES_SPARE;
+	DIR *files = opendir("/proc/self/fd");
+	l->files_counted = true;
+	if (files == NULL)
+		return;
+	while (readdir(files) != NULL)
+		own++;
+	closedir(files);
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= own + l->peers_max)
+		return;
+	uint32_t allowed = limit.rlim_cur > own ? (uint32_t)(limit.rlim_cur - own) : 1;
+	check(l->counters.opened == 0);
+	for (; l->peers_max > allowed; l->peers_max--)
+		TAILQ_REMOVE(&l->free, &l->peers[l->peers_max - 1], turn_link);
+	listen_info_update(l);
+	fprintf(stderr,
+	    "listen: %u connections at most: the system allows %lu open files (ulimit -n)\n",
+	    l->peers_max, (unsigned long)limit.rlim_cur);
+}
+
+static uint32_t
+text_capacity(void)
+{
+	/* The script's texts, and answers that may be twice as long in the old protocol. */
+	return LIMIT_OPERATION_SIZE + 2 * LIMIT_REPLY_SIZE + 2 * TEXT_SPARE;
+}
+
+struct memory_term
+listen_memory_term(const struct options *options, const struct shard_config *shard)
+{
+	struct caller_config caller = {.shard = *shard};
+	uint64_t size = caller_memory(&caller) + blocks_memory(LISTEN_BUFFERS_SIZE) +
+			blocks_memory(LISTEN_SPOOLS_SIZE) + LISTEN_READ_SIZE + text_capacity() +
+			2 * (uint64_t)LIMIT_OPERATION_SIZE + TEXT_SPARE +
+			RESP_WORDS_MAX * sizeof(struct command_argument) +
+			(uint64_t)options->connections_max * sizeof(struct listen_peer);
+	return (struct memory_term){
+	    "connections", "their buffers and places, slots, large messages", 1, size};
+}
+
+static bool
+memory_open(struct listen *l)
+{
+	l->peers = calloc(l->peers_max, sizeof(*l->peers));
+	l->server.words = malloc(RESP_WORDS_MAX * sizeof(*l->server.words));
+	l->input = malloc(LISTEN_READ_SIZE);
+	l->turn.op_size_max = LIMIT_OPERATION_SIZE;
+	l->turn.op = malloc(l->turn.op_size_max);
+	l->turn.script_size_max = LIMIT_OPERATION_SIZE + TEXT_SPARE;
+	l->turn.script = malloc(l->turn.script_size_max);
+	l->text.capacity = text_capacity();
+	l->text.bytes = malloc(l->text.capacity);
+	for (uint32_t i = 0; l->peers != NULL && i < l->peers_max; i++) {
+		l->peers[i].socket = -1;
+		TAILQ_INSERT_TAIL(&l->free, &l->peers[i], turn_link);
+	}
+	return l->peers != NULL && l->server.words != NULL && l->input != NULL &&
+	       l->turn.op != NULL && l->turn.script != NULL && l->text.bytes != NULL &&
+	       blocks_open(&l->blocks, LISTEN_BUFFERS_SIZE) &&
+	       blocks_open(&l->spools, LISTEN_SPOOLS_SIZE);
+}
+
+bool
+listen_open(struct listen *l, const struct options *options, char *error)
+{
+	*l = (struct listen){
+	    .peers_max = options->connections_max,
+	    .idle_timeout_ns = options->idle_timeout_ns,
+	    .socket = -1,
+	    .epoll = epoll_create1(EPOLL_CLOEXEC),
+	    .spare_file = open("/dev/null", O_RDONLY | O_CLOEXEC),
+	};
+	TAILQ_INIT(&l->free);
+	TAILQ_INIT(&l->ready);
+	TAILQ_INIT(&l->waiting);
+	TAILQ_INIT(&l->active);
+	TAILQ_INIT(&l->parked);
+	TAILQ_INIT(&l->probing);
+	files_raise(l);
+	/*
+	 * Every batch of a log has room for the largest value, and most have a few bytes: each
+	 * would take a huge page, zeroed when it is touched first, in the midst of an answer.
+	 */
+	prctl(PR_SET_THP_DISABLE, 1ul, 0ul, 0ul, 0ul);
+	if (l->epoll < 0 || !memory_open(l))
+		return fail(error,
+		    "not enough memory for %u connections: give --max-connections fewer",
+		    l->peers_max);
+	bool socket = options->listen != NULL;
+	if (!password_read(l, options->requirepass_file, error) ||
+	    (socket && !address_open(l, options, error)))
+		return false;
+	l->server.blocks = &l->blocks;
+	l->server.op_size_max = l->turn.op_size_max;
+	l->server.fetches_usage = true;
+	listen_info_open(l, options);
+	struct epoll_event event = {.events = EPOLLIN, .data.u64 = SOCKET_MARK};
+	return !socket || epoll_ctl(l->epoll, EPOLL_CTL_ADD, l->socket, &event) == 0;
+}
+
+bool
+listen_wakes(struct listen *l, int file)
+{
+	struct epoll_event event = {.events = EPOLLIN, .data.u64 = OTHERS_MARK};
+	return epoll_ctl(l->epoll, EPOLL_CTL_ADD, file, &event) == 0;
+}
+
+void
+listen_close(struct listen *l)
+{
+	for (uint32_t i = 0; l->peers != NULL && i < l->peers_max; i++) {
+		if (l->peers[i].socket >= 0)
+			close(l->peers[i].socket);
+	}
+	if (l->socket >= 0)
+		close(l->socket);
+	if (l->epoll >= 0)
+		close(l->epoll);
+	if (l->spare_file >= 0)
+		close(l->spare_file);
+	blocks_close(&l->spools);
+	blocks_close(&l->blocks);
+	free(l->peers);
+	free(l->server.words);
+	free(l->input);
+	free(l->turn.op);
+	free(l->turn.script);
+	free(l->text.bytes);
+	crypto_erase(l->server.password, sizeof(l->server.password));
+	l->peers = NULL;
+	l->socket = l->epoll = l->spare_file = -1;
+}
+
+int
+listen_begin(struct listen *l, const struct shard_config *shard, struct client *client)
+{
+	struct caller_config config = {
+	    .shard = *shard, .answered = listen_peer_answered, .owner = l};
+	/* The former shard is the former client's: others may be reading its counters. */
+	l->caller.shard = NULL;
+	caller_close(&l->caller);
+	if (caller_open(&l->caller, &config) != 0)
+		return -ENOMEM;
+	histogram_init(&client->latency);
+	client->shard = l->caller.shard;
+	client->slot_first = l->caller.slot_first;
+	client->slots_count = client->idle_count = l->caller.slots_count;
+	l->client = client;
+	return 0;
+}
+
+void
+listen_end(struct listen *l)
+{
+	caller_close(&l->caller);
+	l->client->shard = NULL;
+}
+
+/* ---- Running ------------------------------------------------------------------------------------
+ */
+
+static void
+refuse(struct listen *l, int socket)
+{
+	char line[96];
+	int size = snprintf(line, sizeof(line),
+	    "-ERR max number of clients reached (--max-connections %u, or ulimit -n)\r\n",
+	    l->peers_max);
+	/* Whether it hears that or not. */
+	(void)!send(socket, line, (size_t)size, MSG_NOSIGNAL | MSG_DONTWAIT);
+	l->counters.refused++;
+	close(socket);
+}
+
+/* Without a file to accept it with, a connection would wait for ever and keep the loop awake. */
+static void
+refuse_without_file(struct listen *l)
+{
+	if (l->spare_file >= 0)
+		close(l->spare_file);
+	int socket = accept4(l->socket, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	if (socket >= 0)
+		refuse(l, socket);
+	l->spare_file = open("/dev/null", O_RDONLY | O_CLOEXEC);
+}
+
+static void
+accept_all(struct listen *l)
+{
+	for (uint32_t i = 0; i < ACCEPTS_MAX; i++) {
+		struct sockaddr_storage address;
+		socklen_t size = sizeof(address);
+		int socket = accept4(
+		    l->socket, (struct sockaddr *)&address, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+		if (socket < 0 && (errno == EMFILE || errno == ENFILE))
+			refuse_without_file(l);
+		if (socket < 0)
+			return;
+		if (TAILQ_EMPTY(&l->free))
+			refuse(l, socket);
+		else
+			listen_peer_open(l, socket, &address);
+	}
+}
+
+static uint32_t
+events_take(struct listen *l)
+{
+	struct epoll_event events[EVENTS_MAX];
+	int count = epoll_wait(l->epoll, events, EVENTS_MAX, 0);
+	for (int i = 0; i < count; i++) {
+		uint64_t mark = events[i].data.u64;
+		if (mark == SOCKET_MARK) {
+			accept_all(l);
+			continue;
+		}
+		if (mark == OTHERS_MARK)
+			continue;
+		struct listen_peer *p = &l->peers[(uint32_t)mark];
+		/* It may have been closed by what another one wanted, a moment ago. */
+		if (p->generation == (uint32_t)(mark >> 32) && p->socket >= 0)
+			listen_peer_event(l, p, events[i].events);
+	}
+	return count > 0 ? (uint32_t)count : 0;
+}
+
+static void
+idle_close(struct listen *l)
+{
+	if (l->idle_timeout_ns == 0 || l->now_ns < l->next_look_ns)
+		return;
+	l->next_look_ns = l->now_ns + LOOK_MS * 1000000ull;
+	struct listen_peer *p;
+	while ((p = TAILQ_FIRST(&l->active)) != NULL &&
+	       p->active_ns + l->idle_timeout_ns < l->now_ns) {
+		l->counters.timeouts++;
+		listen_peer_close(l, p);
+	}
+}
+
+/* Who is ready now; who becomes so by that comes in the next burst. */
+static void
+ready_serve(struct listen *l)
+{
+	struct listen_peer *last = TAILQ_LAST(&l->ready, listen_peers);
+	struct listen_peer *p = NULL;
+	while (p != last && (p = TAILQ_FIRST(&l->ready)) != NULL) {
+		TAILQ_REMOVE(&l->ready, p, turn_link);
+		p->ready = false;
+		listen_peer_serve(l, p);
+	}
+}
+
+static uint32_t
+waiting_ask(struct listen *l)
+{
+	uint32_t asked = 0;
+	struct listen_peer *p;
+	while ((p = TAILQ_FIRST(&l->waiting)) != NULL) {
+		TAILQ_REMOVE(&l->waiting, p, turn_link);
+		if (!listen_peer_ask(l, p)) {
+			TAILQ_INSERT_HEAD(&l->waiting, p, turn_link);
+			break;
+		}
+		asked++;
+	}
+	if (asked > 0)
+		caller_flush(&l->caller);
+	return asked;
+}
+
+uint32_t
+listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint32_t count)
+{
+	l->now_ns = now_ns;
+	if (!l->files_counted)
+		files_count(l);
+	if (client_quiet(l->client))
+		l->progress_ns = now_ns;
+	uint32_t steps = caller_run(&l->caller, now_ns, list, count);
+	steps += events_take(l);
+	if (l->client->phase == CLIENT_MEASURE) {
+		ready_serve(l);
+		listen_flow_run(l);
+		steps += listen_probe_run(l);
+		steps += !TAILQ_EMPTY(&l->ready);
+	}
+	steps += waiting_ask(l);
+	idle_close(l);
+	l->client->idle_count = TAILQ_EMPTY(&l->waiting) ? l->caller.idle_count : 0;
+	return steps;
+}

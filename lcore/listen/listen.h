@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * --listen: Redis clients' way to the store. A client node whose operations come from TCP
+ * connections: its lcore takes their commands, asks the replicas, and sends the answers, each
+ * burst of them at once. What a connection may cost is bounded: buffers come from two regions
+ * of fixed size, and listen_flow.c has the policy for when they fill.
+ *
+ *     socket -> [resp_read -> dialog_take]* -> turn -> caller_ask ... answered -> turn_play ->
+ * socket
+ *
+ * A connection has one operation outstanding, so its commands take effect in order, and what
+ * arrives meanwhile waits in the kernel's buffer and becomes the next operation.
+ *
+ * Opened on the main lcore, before DPDK's start; then the client node's lcore owns it. Others
+ * read single words of its counters.
+ */
+#ifndef OSKR_LCORE_LISTEN_H
+#define OSKR_LCORE_LISTEN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <sys/queue.h>
+
+#include "config/memory.h"
+#include "config/options.h"
+#include "engine/node/caller.h"
+#include "engine/node/client.h"
+#include "engine/resp/dialog.h"
+#include "engine/resp/spool.h"
+#include "lcore/listen/listen_address.h"
+
+enum {
+	LISTEN_ERROR_SIZE = 256,
+	LISTEN_BUFFERS_SIZE = 128 << 20, /* bytes of all connections' buffers together */
+	LISTEN_SPOOLS_SIZE = 256 << 20,	 /* bytes of unread answers and of commands behind them */
+	LISTEN_GRANTS_MAX = 12,		 /* large commands in progress while buffers are scarce */
+	LISTEN_READ_SIZE = 64 << 10,	 /* bytes that are read at once */
+	/*
+	 * Bytes of operations outstanding: the largest one, and small ones beside it. Several of
+	 * that size would take longer on a busy machine than a view waits for progress.
+	 */
+	LISTEN_FLIGHT_SIZE = 5 << 18,
+	/* Bytes of replies outstanding: far less than replicas cache for retransmission. */
+	LISTEN_ROOMS_SIZE = 4 << 20,
+	LISTEN_SETTINGS_MAX = 16,
+	LISTEN_KEEPALIVE_S = 300,
+};
+
+enum listen_state {
+	LISTEN_FREE,
+	LISTEN_HEARS,  /* the next commands are read */
+	LISTEN_WAITS,  /* its operation waits for a slot */
+	LISTEN_ASKED,  /* its operation is outstanding */
+	LISTEN_PAUSED, /* the rest of its operation waits until the client reads answers */
+	LISTEN_PARKED, /* the rest of a large command waits for a grant */
+	LISTEN_PROBES, /* its INFO waits for the replicas' figures */
+};
+
+/* A connection. */
+struct listen_peer {
+	int socket; /* -1: it has gone, and its operation is still outstanding */
+	uint32_t generation;
+	enum listen_state state;
+	bool readable; /* the kernel may have bytes for us */
+	bool hung_up;  /* it sends no more: what the kernel has is the last of it */
+	bool ready;    /* it is in the list of those who may go on */
+	struct dialog dialog;
+	struct bytes input;	   /* what is no whole command yet, or must wait */
+	uint32_t input_from;	   /* its first byte that is not done with */
+	struct spool output;	   /* what the client has not taken yet */
+	struct spool backlog;	   /* bytes that were read ahead; they follow `input` */
+	uint64_t consumed_size;	   /* bytes of commands taken since `output` was last empty */
+	uint64_t sent_ns;	   /* when `output` began or last shrank */
+	uint64_t granted_ns;	   /* 0: it has no grant */
+	uint64_t probe;		   /* number of the probe that it waits for */
+	uint32_t room_size;	   /* bytes that its next reply may have; follows its recent ones */
+	uint8_t *block;		   /* the operation outstanding, and behind it its script */
+	uint8_t *op;		   /* in it */
+	uint32_t op_size;	   /* bytes */
+	uint32_t commands_left;	   /* of it, without an answer */
+	bool op_reads;		   /* it changes nothing */
+	struct turn_script script; /* the rest of it */
+	uint64_t opened_ns;
+	uint64_t active_ns; /* when bytes last came or went */
+	uint64_t asked_ns;
+	struct sockaddr_storage address;
+	TAILQ_ENTRY(listen_peer) turn_link;	/* in `free`, `ready` or its state's list */
+	TAILQ_ENTRY(listen_peer) activity_link; /* in `active` */
+};
+TAILQ_HEAD(listen_peers, listen_peer);
+
+struct listen_counters {
+	uint64_t opened;
+	uint64_t refused;  /* one too many */
+	uint64_t evicted;  /* held buffers that others needed */
+	uint64_t timeouts; /* idle for too long */
+	uint64_t commands; /* of the store, answered */
+	uint32_t open;
+};
+
+/* The front end's own request, for how full the store is. One is outstanding at most. */
+struct listen_probe {
+	uint8_t op[COMMANDS_HEADER_SIZE + COMMAND_HEADER_SIZE];
+	uint64_t wanted; /* this and the next two count probes */
+	uint64_t asked;
+	uint64_t answered;
+	uint64_t usage_ns; /* when `usage` came; 0: it never has */
+	struct command_usage usage;
+};
+
+#define LISTEN_PROBE_TOKEN UINT64_MAX
+
+struct cluster;
+
+struct listen {
+	struct listen_address address;
+	uint32_t peers_max;
+	uint64_t idle_timeout_ns; /* 0: never */
+	int socket;
+	int epoll;
+	int spare_file; /* given up to refuse a connection when files run out */
+	bool files_counted;
+	uint32_t rooms_size;  /* bytes that outstanding operations may be answered with */
+	uint32_t flight_size; /* bytes of operations outstanding */
+	struct listen_peer *peers;
+	struct listen_peers free;
+	struct listen_peers ready;   /* may go on: they have commands, or may have */
+	struct listen_peers waiting; /* for a slot */
+	struct listen_peers active;  /* all, the one first that was silent for longest */
+	struct listen_peers parked;
+	struct listen_peers probing;
+	struct listen_peer *grants[LISTEN_GRANTS_MAX];
+	uint64_t starved_ns; /* when a connection found the spools full; 0: none has */
+	struct listen_probe probe;
+	uint64_t progress_ns; /* when a reply last came, or none was awaited */
+	uint64_t warned_ns;   /* when the log last said that none comes; 0: they do come */
+	struct blocks spools;
+	struct blocks blocks;
+	struct dialog_server server;
+	struct dialog_setting settings[LISTEN_SETTINGS_MAX];
+	const struct listen_peer *served; /* whose turn is being made */
+	struct turn turn;		  /* the one that is being made */
+	struct resp_text text;		  /* what is being told */
+	uint8_t *input;
+	uint64_t next_id;
+	uint64_t now_ns;
+	uint64_t next_look_ns; /* for connections that are idle for too long */
+	struct caller caller;
+	struct client *client;	 /* the node's: its counters, latency and shard */
+	struct cluster *cluster; /* for INFO, and to know when to wake up */
+	struct loop *loop;	 /* the node's */
+	struct listen_counters counters;
+};
+
+/*
+ * Takes the address and the memory, and reads the password. False with one line in `error`
+ * (LISTEN_ERROR_SIZE); listen_close() undoes what was done.
+ */
+bool listen_open(struct listen *l, const struct options *options, char *error);
+void listen_close(struct listen *l);
+
+/* All that it takes, its client node's shard included. */
+struct memory_term listen_memory_term(
+    const struct options *options, const struct shard_config *shard);
+
+/* What this descriptor brings is another task's of the lcore, which it wakes. */
+bool listen_wakes(struct listen *l, int file);
+
+/*
+ * Gives it a client node, whose `client` is zeroed and is kept up to date from here on; instead of
+ * the former one, if it had any, whose `client` keeps the former shard. Returns 0 or -ENOMEM.
+ */
+int listen_begin(struct listen *l, const struct shard_config *shard, struct client *client);
+
+/* Undoes that. No loop runs any more. */
+void listen_end(struct listen *l);
+
+/*
+ * One burst of the node. Commands are taken while its client is in CLIENT_MEASURE; afterwards
+ * client_quiet() tells when all are answered. Returns the steps made, 0 when idle. The owner's
+ * lcore, as what follows.
+ */
+uint32_t listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint32_t count);
+
+/* ---- listen_peer.c: one connection ------------------------------------------------------------
+ */
+
+void listen_peer_open(struct listen *l, int socket, const struct sockaddr_storage *address);
+void listen_peer_close(struct listen *l, struct listen_peer *p);
+
+/* Has it served in the next burst, if its state allows. */
+void listen_peer_ready(struct listen *l, struct listen_peer *p);
+
+/* Ends LISTEN_PARKED or LISTEN_PROBES. */
+void listen_peer_resume(struct listen *l, struct listen_peer *p);
+
+/* What epoll says of it. */
+void listen_peer_event(struct listen *l, struct listen_peer *p, uint32_t events);
+
+/* Takes what it has sent and asks for it, as far as that goes. */
+void listen_peer_serve(struct listen *l, struct listen_peer *p);
+
+/* Asks for the operation that waits. False: there is no slot now. */
+bool listen_peer_ask(struct listen *l, struct listen_peer *p);
+
+/* Of the caller: `owner` is a struct listen. */
+void listen_peer_answered(void *owner, const struct caller_answer *answer);
+
+/* ---- listen_flow.c: sockets, buffers and back-pressure ----------------------------------------
+ */
+
+/* Sends the bytes or spools them; sends what is spooled. Both may close the connection. */
+void listen_flow_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint32_t size);
+void listen_flow_flush(struct listen *l, struct listen_peer *p);
+
+/* Reads at most `size` bytes of commands; 0: there are none now. */
+uint32_t listen_flow_receive(
+    struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size);
+
+/* Whether more of its commands may be executed, given the answers that it has not read. */
+bool listen_flow_may_execute(const struct listen *l, const struct listen_peer *p);
+
+/* Moves bytes from the socket to the backlog. False: none were moved. */
+bool listen_flow_read_ahead(struct listen *l, struct listen_peer *p);
+
+/* Whether it may read more of an incomplete command. If not, it is parked. */
+bool listen_flow_admit(struct listen *l, struct listen_peer *p);
+
+/* Gives its grant back, if it has one. */
+void listen_flow_release(struct listen *l, struct listen_peer *p);
+
+/* Frees some of l->blocks by closing a connection other than `but`. False: none holds any. */
+bool listen_flow_evict(struct listen *l, const struct listen_peer *but);
+
+/* Once a burst: wakes the connections that wait for memory. */
+void listen_flow_run(struct listen *l);
+
+/* ---- listen_probe.c: how full the store is, and whether it answers ----------------------------
+ */
+
+/* Holds the connection until l->probe has fresh figures, or for a second. */
+void listen_probe_await(struct listen *l, struct listen_peer *p);
+void listen_probe_answered(struct listen *l, const struct caller_answer *answer);
+
+/* Whether requests have been waiting for a second without any reply. */
+bool listen_probe_stalled(const struct listen *l);
+
+/* Once a burst. Returns the steps made. */
+uint32_t listen_probe_run(struct listen *l);
+
+/* ---- listen_wait.c: what the lcore does while there is nothing to do ------------------------- */
+
+/*
+ * It belongs to this cluster, or process. Its loop sleeps from here on until somebody wants
+ * something, unless --idle says what it does.
+ */
+void listen_waits(struct listen *l, struct cluster *cluster, uint32_t lcore);
+
+/* ---- listen_info.c: what INFO, CLIENT LIST and CONFIG GET say ---------------------------------
+ */
+
+void listen_info_open(struct listen *l, const struct options *options);
+
+/* Makes CONFIG GET tell the present l->peers_max and l->probe.usage. */
+void listen_info_update(struct listen *l);
+
+/* Writes a line to the log, at a bounded rate. */
+void listen_log(const struct listen *l, const char *text);
+
+/* For who has started it: what runs, and how to use it. */
+void listen_welcome(const struct listen *l, FILE *file);
+
+#endif

@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Sockets, buffers and back-pressure of the connections. See listen.h.
+ *
+ * Many clients write a whole pipeline before they read, so a server that stops reading when its
+ * answers back up deadlocks with them. Either the commands or their answers must be spooled;
+ * this spools whichever is smaller. When the spools are full, clients that read are slowed down
+ * and those that do not are disconnected.
+ *
+ * Commands are buffered until they are whole. While buffers are scarce, only the few connections
+ * that have a grant read large ones, so that these complete; the others wait in the kernel.
+ */
+#include <errno.h>
+
+#include "lcore/listen/listen.h"
+
+enum {
+	/* The rest is for the answers to operations that are outstanding. */
+	SPOOLS_FULL_SIZE = LISTEN_SPOOLS_SIZE / 8 * 7,
+	BUFFERS_SCARCE_SIZE = LISTEN_BUFFERS_SIZE / 4,
+	SMALL_SIZE = 4096, /* bytes of a command that need no grant */
+	GRANTED_READ_SIZE = 16 << 10,
+	/* Answers may take this part of the backlog's size: later ones may be small. */
+	BACKLOG_SHARE = 8,
+};
+
+static const uint64_t STARVED_RETRY_NS = 10000000;
+static const uint64_t UNREAD_TIMEOUT_NS = 5000000000;
+static const uint64_t GRANT_SILENCE_NS = 50000000;
+static const uint64_t GRANT_TIMEOUT_NS = 2000000000;
+
+static void
+activity_note(struct listen *l, struct listen_peer *p)
+{
+	p->active_ns = l->now_ns;
+	TAILQ_REMOVE(&l->active, p, activity_link);
+	TAILQ_INSERT_TAIL(&l->active, p, activity_link);
+}
+
+static void
+disconnect(struct listen *l, struct listen_peer *p, const char *reason)
+{
+	char address[LISTEN_ADDRESS_TEXT_SIZE];
+	char text[LISTEN_ERROR_SIZE];
+	listen_address_text(&p->address, address);
+	(void)snprintf(text, sizeof(text), "disconnects %s: %s", address, reason);
+	listen_log(l, text);
+	l->counters.evicted++;
+	listen_peer_close(l, p);
+}
+
+/* Disconnects the client with the largest spools among those that have not read for so long. */
+static bool
+spools_evict(struct listen *l, uint64_t unread_ns)
+{
+	struct listen_peer *largest = NULL;
+	struct listen_peer *p;
+	uint32_t largest_size = 0;
+	TAILQ_FOREACH(p, &l->active, activity_link)
+	{
+		uint32_t size = p->output.size + p->backlog.size;
+		if (p->output.size > 0 && l->now_ns - p->sent_ns >= unread_ns &&
+		    size > largest_size) {
+			largest = p;
+			largest_size = size;
+		}
+	}
+	static_assert(SPOOLS_FULL_SIZE == 224 << 20, "the message names it");
+	if (largest != NULL)
+		disconnect(l, largest,
+		    "unread pipelines exceed the limit of 224 MiB: send shorter ones, or read "
+		    "answers while sending");
+	return largest != NULL;
+}
+
+/* Returns how much the kernel took. Closes a broken connection. */
+static uint32_t
+socket_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint32_t size)
+{
+	ssize_t sent = send(p->socket, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT);
+	if (sent < 0 && errno != EAGAIN && errno != EINTR)
+		listen_peer_close(l, p);
+	return sent < 0 ? 0 : (uint32_t)sent;
+}
+
+void
+listen_flow_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint32_t size)
+{
+	uint32_t done = 0;
+	if (p->socket >= 0 && size > 0 && p->output.size == 0) {
+		p->sent_ns = l->now_ns;
+		p->consumed_size = 0;
+		done = socket_send(l, p, bytes, size);
+	}
+	while (p->socket >= 0 && done < size) {
+		done += spool_append(&p->output, &l->spools, bytes + done, size - done);
+		if (done < size && !spools_evict(l, 0))
+			listen_peer_close(l, p);
+	}
+}
+
+void
+listen_flow_flush(struct listen *l, struct listen_peer *p)
+{
+	while (p->output.size > 0) {
+		uint32_t size;
+		const uint8_t *bytes = spool_peek(&p->output, &size);
+		uint32_t sent = socket_send(l, p, bytes, size);
+		if (sent == 0)
+			return;
+		spool_drop(&p->output, &l->spools, sent);
+		p->sent_ns = l->now_ns;
+		activity_note(l, p);
+	}
+}
+
+static uint32_t
+socket_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size)
+{
+	if (!p->readable)
+		return 0;
+	ssize_t got = recv(p->socket, bytes, size, MSG_DONTWAIT);
+	if (got > 0) {
+		/* Less than there is room for: the kernel has no more (epoll(7)). */
+		p->readable = p->hung_up || (uint32_t)got == size;
+		activity_note(l, p);
+		return (uint32_t)got;
+	}
+	p->readable = false;
+	if (got == 0 || (errno != EAGAIN && errno != EINTR))
+		p->hung_up = true;
+	return 0;
+}
+
+uint32_t
+listen_flow_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size)
+{
+	/* What is read beyond the end of a command stays in the connection's buffer. */
+	uint32_t most = LISTEN_READ_SIZE;
+	if (l->blocks.used > BUFFERS_SCARCE_SIZE)
+		most = p->granted_ns != 0 ? GRANTED_READ_SIZE : SMALL_SIZE;
+	size = size < most ? size : most;
+	if (p->backlog.size == 0)
+		return socket_receive(l, p, bytes, size);
+	const uint8_t *first = spool_peek(&p->backlog, &most);
+	size = size < most ? size : most;
+	memcpy(bytes, first, size);
+	spool_drop(&p->backlog, &l->spools, size);
+	activity_note(l, p);
+	return size;
+}
+
+bool
+listen_flow_may_execute(const struct listen *l, const struct listen_peer *p)
+{
+	return p->output.size == 0 ||
+	       (l->spools.used < SPOOLS_FULL_SIZE &&
+		   p->output.size <= p->consumed_size + p->backlog.size / BACKLOG_SHARE);
+}
+
+bool
+listen_flow_read_ahead(struct listen *l, struct listen_peer *p)
+{
+	if (l->spools.used >= SPOOLS_FULL_SIZE) {
+		if (p->readable && l->starved_ns == 0)
+			l->starved_ns = l->now_ns;
+		return false;
+	}
+	uint32_t size = socket_receive(l, p, l->input, LISTEN_READ_SIZE);
+	uint32_t kept = spool_append(&p->backlog, &l->spools, l->input, size);
+	check(kept == size);
+	return size > 0;
+}
+
+bool
+listen_flow_admit(struct listen *l, struct listen_peer *p)
+{
+	if (l->blocks.used <= BUFFERS_SCARCE_SIZE || p->granted_ns != 0 ||
+	    p->input.size - p->input_from < SMALL_SIZE)
+		return true;
+	p->state = LISTEN_PARKED;
+	TAILQ_INSERT_TAIL(&l->parked, p, turn_link);
+	return false;
+}
+
+void
+listen_flow_release(struct listen *l, struct listen_peer *p)
+{
+	for (uint32_t i = 0; p->granted_ns != 0 && i < LISTEN_GRANTS_MAX; i++) {
+		if (l->grants[i] == p)
+			l->grants[i] = NULL;
+	}
+	p->granted_ns = 0;
+}
+
+bool
+listen_flow_evict(struct listen *l, const struct listen_peer *but)
+{
+	struct listen_peer *victim = NULL;
+	struct listen_peer *p;
+	TAILQ_FOREACH(p, &l->active, activity_link)
+	{
+		bool holds = p->input.at != NULL || p->block != NULL ||
+			     p->dialog.queued.at != NULL || p->dialog.queued_script.at != NULL ||
+			     p->dialog.watched.at != NULL;
+		if (p == but || p->state == LISTEN_ASKED || !holds)
+			continue;
+		/* A connection that waits for its client goes before any that waits for us. */
+		bool stuck = !p->ready && (p->state == LISTEN_HEARS || p->state == LISTEN_PAUSED);
+		if (stuck || victim == NULL)
+			victim = p;
+		if (stuck)
+			break;
+	}
+	static_assert(LISTEN_BUFFERS_SIZE == 128 << 20, "the messages name it");
+	if (victim != NULL)
+		disconnect(
+		    l, victim, "unfinished commands and transactions exceed the limit of 128 MiB");
+	return victim != NULL;
+}
+
+/* Hands grants to parked connections in turn, and takes them from clients that are too slow. */
+static void
+grants_rotate(struct listen *l)
+{
+	for (uint32_t i = 0; i < LISTEN_GRANTS_MAX && !TAILQ_EMPTY(&l->parked); i++) {
+		struct listen_peer *p = l->grants[i];
+		if (p != NULL && p->state == LISTEN_HEARS && !p->ready &&
+		    (l->now_ns - p->active_ns > GRANT_SILENCE_NS ||
+			l->now_ns - p->granted_ns > GRANT_TIMEOUT_NS))
+			listen_flow_release(l, p);
+		if (l->grants[i] != NULL)
+			continue;
+		p = l->grants[i] = TAILQ_FIRST(&l->parked);
+		p->granted_ns = l->now_ns;
+		listen_peer_resume(l, p);
+	}
+}
+
+void
+listen_flow_run(struct listen *l)
+{
+	struct listen_peer *p;
+	grants_rotate(l);
+	if (l->starved_ns == 0 || l->now_ns - l->starved_ns < STARVED_RETRY_NS)
+		return;
+	l->starved_ns = 0;
+	if (l->spools.used >= SPOOLS_FULL_SIZE)
+		(void)spools_evict(l, UNREAD_TIMEOUT_NS);
+	TAILQ_FOREACH(p, &l->active, activity_link)
+	{
+		if (p->output.size > 0)
+			listen_peer_ready(l, p);
+	}
+}

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * How full the store is, and whether it answers at all. See listen.h.
+ *
+ * The figures come from an ordered request, so they are as trustworthy as any answer. INFO waits
+ * for a probe that was sent after it arrived, and falls back on the last figures when none comes.
+ */
+#include "engine/kv/kv_op.h"
+#include "lcore/listen/listen.h"
+
+static const uint64_t SECOND_NS = 1000000000;
+static const uint64_t WARN_FIRST_NS = 3000000000;
+static const uint64_t WARN_AGAIN_NS = 30000000000;
+
+void
+listen_probe_await(struct listen *l, struct listen_peer *p)
+{
+	p->probe = l->probe.wanted = l->probe.asked + 1;
+	p->asked_ns = l->now_ns;
+	p->state = LISTEN_PROBES;
+	TAILQ_INSERT_TAIL(&l->probing, p, turn_link);
+}
+
+void
+listen_probe_answered(struct listen *l, const struct caller_answer *answer)
+{
+	struct listen_probe *probe = &l->probe;
+	struct kv_reply reply;
+	struct resp_item item;
+	probe->answered = probe->asked;
+	if (answer->lost || !kv_reply_decode(answer->data, answer->size, &reply) ||
+	    !resp_item_read(reply.data, reply.data + reply.data_size, &item) ||
+	    item.body_size != sizeof(probe->usage))
+		return;
+	memcpy(&probe->usage, item.body, sizeof(probe->usage));
+	probe->usage_ns = l->now_ns;
+	listen_info_update(l);
+	/* Each probe reclaims some memory, which nothing else does while nobody writes. */
+	if (probe->usage.reclaiming != 0)
+		probe->wanted = probe->asked + 1;
+}
+
+bool
+listen_probe_stalled(const struct listen *l)
+{
+	return l->now_ns - l->progress_ns >= SECOND_NS;
+}
+
+static bool
+probe_ask(struct listen *l)
+{
+	struct listen_probe *probe = &l->probe;
+	uint32_t size = commands_begin(probe->op, 0);
+	size = commands_append(probe->op, size, sizeof(probe->op), COMMAND_USAGE, NULL, 0);
+	if (!caller_ask(&l->caller, LISTEN_PROBE_TOKEN, probe->op, size, false))
+		return false;
+	probe->asked++;
+	caller_flush(&l->caller);
+	return true;
+}
+
+static void
+stall_report(struct listen *l)
+{
+	char text[LISTEN_ERROR_SIZE];
+	uint64_t silent_ns = l->now_ns - l->progress_ns;
+	if (silent_ns < WARN_FIRST_NS) {
+		if (l->warned_ns != 0)
+			listen_log(l, "the replicas answer again");
+		l->warned_ns = 0;
+	} else if (l->warned_ns == 0 || l->now_ns - l->warned_ns >= WARN_AGAIN_NS) {
+		l->warned_ns = l->now_ns;
+		(void)snprintf(text, sizeof(text),
+		    "no quorum has answered for %lu s, commands are waiting: INFO replication "
+		    "shows each replica's state",
+		    silent_ns / SECOND_NS);
+		listen_log(l, text);
+	}
+}
+
+uint32_t
+listen_probe_run(struct listen *l)
+{
+	const struct listen_probe *probe = &l->probe;
+	struct listen_peer *p;
+	bool asked =
+	    probe->wanted > probe->asked && probe->answered == probe->asked && probe_ask(l);
+	while ((p = TAILQ_FIRST(&l->probing)) != NULL &&
+	       (p->probe <= probe->answered || listen_probe_stalled(l) ||
+		   l->now_ns - p->asked_ns >= SECOND_NS)) {
+		p->dialog.usage = DIALOG_USAGE_READY;
+		listen_peer_resume(l, p);
+	}
+	stall_report(l);
+	return asked;
+}

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See health.h. */
+#include "lcore/node/health.h"
+
+#include <stdio.h>
+
+#include "engine/api/quorum.h"
+#include "lcore/run/process.h"
+
+enum { LOOK_NS = 100000000, LASTING_LOOKS = 15, LINE_SIZE = 400 };
+
+static const struct {
+	const char *name;
+	bool passing; /* normal for a moment: published only when it lasts */
+	const char *reason;
+} states[HEALTH_STATES_COUNT] = {
+    [HEALTH_UP] = {"up", false, "it takes part again"},
+    [HEALTH_NO_QUORUM] = {"no_quorum", true, "too few replicas are reachable and able to vote"},
+    [HEALTH_DOWN] = {"down", false, "it was stopped"},
+    [HEALTH_UNREACHABLE] = {"unreachable", false, "nothing is heard of it"},
+    [HEALTH_JOINING] = {"joining", false,
+	"it waits for a quorum of current replicas to confirm its data: start the others"},
+    [HEALTH_OUTDATED] = {"outdated", false,
+	"its directory is empty, damaged or an old copy, and it waits for a quorum with current "
+	"data: "
+	"start the others, or restore all directories from one stop of the whole cluster"},
+    [HEALTH_CONFLICT] = {"conflict", false,
+	"the others replaced it, or went on with an old copy and may lack writes that this "
+	"one has: move its directory aside and start it again to follow them"},
+    [HEALTH_RECOVERING] = {"recovering", false, "it has lost its memory, and does not vote yet"},
+    [HEALTH_FETCHING] = {"fetching_state", true, "it is behind, and fetches a checkpoint"},
+    [HEALTH_SNAPSHOT] = {"writing_snapshot", true, "it waits for its disk to take a snapshot"},
+    [HEALTH_JOURNAL_FULL] = {"journal_full", true, "it waits for a checkpoint to free its journal"},
+    [HEALTH_DISK_STALLED] = {"disk_stalled", true, "a write to its disk does not complete"},
+    [HEALTH_DISK_FAILED] = {"disk_failed", false,
+	"a write has failed: repair or replace the disk, and start it again"},
+};
+
+const char *
+health_name(uint32_t state)
+{
+	return state < HEALTH_STATES_COUNT ? states[state].name : "unknown";
+}
+
+enum health_state
+health_of(const struct node *node)
+{
+	enum node_life life = node_life(node);
+	enum health_state state = __atomic_load_n(&node->health.state, __ATOMIC_RELAXED);
+	if (life == NODE_HELD)
+		return state == HEALTH_UP ? HEALTH_JOINING : state;
+	return life == NODE_RUNS ? state : HEALTH_DOWN;
+}
+
+uint32_t
+health_quorum(const struct options *options)
+{
+	bool majority = options_mode_honest(options->mode) || options->mode->trusted;
+	return options->replicas == 1
+		   ? 1
+		   : quorum_size(options->replicas, majority ? 0 : options->faults);
+}
+
+const char *
+cluster_replica_health(const struct cluster *c, uint16_t replica, uint64_t now_ns)
+{
+	if (c->process == NULL)
+		return health_name(health_of(&c->nodes[replica]));
+	const struct enrolment *e = &c->process->enrolment;
+	bool heard = e->heard_ns[replica] != 0 && now_ns < e->heard_ns[replica] + ENROL_SILENT_NS;
+	return health_name(heard ? enrol_guest_health(e->guest, replica) : HEALTH_UNREACHABLE);
+}
+
+static bool
+has_quorum(const struct node *node, uint64_t now_ns)
+{
+	const struct process *p = node->enrolment != NULL ? node->enrolment->process : NULL;
+	const struct cluster *c = p != NULL ? &p->cluster : node->cluster;
+	uint64_t heard = p != NULL ? roster_heard(&p->roster.roster, now_ns) : UINT64_MAX;
+	uint32_t count = 1;
+	for (uint32_t i = 0; i < c->replicas_count; i++) {
+		if (i == node->index || !(heard >> i & 1))
+			continue;
+		uint32_t state = p != NULL ? p->roster.roster.words[i].health
+					   : (uint32_t)health_of(&c->nodes[i]);
+		count += state == HEALTH_UP || state == HEALTH_NO_QUORUM;
+	}
+	return count >= health_quorum(c->options);
+}
+
+static enum health_state
+held_state(const struct process_roster *own)
+{
+	if (own->store_fails)
+		return HEALTH_DISK_FAILED;
+	if (own->roster.phase == ROSTER_CONFLICT)
+		return HEALTH_CONFLICT;
+	return own->roster.phase == ROSTER_OUTDATED ? HEALTH_OUTDATED : HEALTH_JOINING;
+}
+
+static enum health_state
+running_state(struct node *node, uint64_t now_ns)
+{
+	const struct journal *journal = node->replica->archive.journal;
+	enum replica_stall stall = replica_stalled(node->replica);
+	uint64_t before = node->health.written;
+	node->health.written = journal != NULL ? journal_durable(journal) : 0;
+	if (stall == REPLICA_STALL_DISK_FAILED)
+		return HEALTH_DISK_FAILED;
+	if (journal != NULL && node->health.written == before && before < journal_last(journal))
+		return HEALTH_DISK_STALLED;
+	if (stall == REPLICA_STALL_JOURNAL_FULL)
+		return HEALTH_JOURNAL_FULL;
+	if (node_recovering(node))
+		return HEALTH_RECOVERING;
+	if (stall == REPLICA_STALL_FETCHING)
+		return HEALTH_FETCHING;
+	if (stall == REPLICA_STALL_SNAPSHOT)
+		return HEALTH_SNAPSHOT;
+	return has_quorum(node, now_ns) ? HEALTH_UP : HEALTH_NO_QUORUM;
+}
+
+void
+health_look(struct node *node, uint64_t now_ns)
+{
+	struct health *h = &node->health;
+	char line[LINE_SIZE];
+	enum health_state found = node_life(node) == NODE_HELD
+				      ? held_state(&node->enrolment->process->roster)
+				      : running_state(node, now_ns);
+	h->look_ns = now_ns + LOOK_NS;
+	h->looks = found == h->found ? h->looks + (h->looks < LASTING_LOOKS) : 0;
+	h->found = found;
+	bool lasts = h->looks == LASTING_LOOKS;
+	if (lasts || !states[found].passing)
+		__atomic_store_n(&h->state, found, __ATOMIC_RELAXED);
+	else if (!states[h->state].passing && !node_recovering(node))
+		__atomic_store_n(&h->state, HEALTH_UP, __ATOMIC_RELAXED);
+	if (found == h->logged || !(lasts || found == HEALTH_UP || found == HEALTH_DISK_FAILED))
+		return;
+	h->logged = found;
+	(void)snprintf(
+	    line, sizeof(line), "state %s: %s", states[found].name, states[found].reason);
+	notes_say(&node->notes, line);
+}

@@ -1,0 +1,844 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See cluster.h. */
+#include "lcore/run/cluster.h"
+
+#include <errno.h>
+#include <rte_cycles.h>
+#include <rte_errno.h>
+#include <rte_launch.h>
+#include <rte_lcore.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/key_tables.h"
+#include "crypto/keys.h"
+#include "engine/api/client_slots.h"
+#include "engine/api/timestamps.h"
+#include "lcore/host/data_lost.h"
+#include "lcore/host/data_starts.h"
+#include "lcore/host/disk.h"
+#include "lcore/host/nonce.h"
+#include "lcore/host/pages.h"
+#include "lcore/net/buffer.h"
+#include "lcore/net/flow.h"
+#include "lcore/run/guests.h"
+
+enum {
+	ERROR_SIZE = 256,
+	MAC_PREFIX = 0x02, /* locally administered (IEEE 802) */
+	UDP_PORT = 7000,
+	/* What a node may hold: envelopes, a burst in hand, messages to itself. */
+	BUFFERS_PER_NODE = 2 * OUTBOX_SENDS_MAX + 2 * SHARD_BURST_MAX,
+	BUFFERS_FOR_SEGMENTS = 8192, /* in flight, where there are large messages */
+	ADDRESSES_MAX = LIMIT_NODES,
+	MEMORY_SPARE_MIB = 64, /* of EAL's: endpoints, headers, what alignment wastes */
+};
+
+/* Sequencers, of which one works at a time, have an lcore of their own where there are three. */
+static uint32_t
+lcores_for_nodes(const struct cluster *c)
+{
+	uint32_t count = c->lcores_count - c->helpers_count;
+	return c->options->sequencers > 0 && count > 2 ? count - 1 : count;
+}
+
+/* Else they are where the fewest replicas are. */
+static uint32_t
+sequencers_place(const struct cluster *c)
+{
+	uint32_t replicas[LIMIT_LCORES] = {0};
+	uint32_t count = lcores_for_nodes(c);
+	uint32_t least = 0;
+	if (count < c->lcores_count - c->helpers_count)
+		return count;
+	for (uint32_t i = 0; i < c->replicas_count; i++)
+		replicas[c->placement.replicas[i]]++;
+	for (uint32_t i = 1; i < count; i++)
+		least = replicas[i] < replicas[least] ? i : least;
+	return least;
+}
+
+/* Which loops serve whom. */
+static void
+lcores_divide(struct cluster *c)
+{
+	struct placement_costs costs = placement_costs(c->options);
+	struct placement_counts counts = {
+	    .lcores = lcores_for_nodes(c),
+	    .cpus = c->lcores == NULL ? c->lcores_count : c->lcores->cpus_count,
+	    .replicas = c->replicas_count,
+	    .pillars = c->options->pillars,
+	    .clients = c->options->clients,
+	    /* All connections are one node's. */
+	    .client_nodes_max = options_service(c->options) ? 1 : 0,
+	};
+	placement_make(&c->placement, &costs, &counts);
+	c->clients_count = (uint16_t)c->placement.client_nodes;
+	c->nodes_count = (uint32_t)c->replicas_count + c->clients_count;
+	c->guests_count = c->options->serve != NULL ? GUESTS_COUNT : 0;
+	c->sequencers_lcore = sequencers_place(c);
+}
+
+/* Of all client nodes, programs included: each of these may use as many as the first. */
+static uint32_t
+slots_total(const struct cluster *c)
+{
+	return c->options->clients * (1u + c->guests_count);
+}
+
+static uint32_t
+node_lcore(const struct cluster *c, uint32_t node)
+{
+	if (node < c->replicas_count)
+		return c->placement.replicas[node];
+	if (lcores_for_nodes(c) == 1)
+		return 0;
+	return c->placement.replica_lcores + (node - c->replicas_count);
+}
+
+static bool
+workloads_open(struct cluster *c, char *error)
+{
+	for (uint16_t i = 0; i < c->clients_count; i++) {
+		struct workload_config config = plan_workload(c->options, i, c->clients_count);
+		struct node *node = &c->nodes[c->replicas_count + i];
+		node->workload = workload_open(&config, error);
+		if (node->workload == NULL)
+			return false;
+	}
+	return true;
+}
+
+static void
+addresses_make(const struct cluster *c, struct frame_address *addresses)
+{
+	/* Guests are all at one, behind the last node's; behind them sequencers. */
+	uint32_t guests_end = c->nodes_count + c->guests_count;
+	for (uint32_t i = 0; i < guests_end + c->options->sequencers; i++) {
+		if (i > c->nodes_count && i < guests_end) {
+			addresses[i] = addresses[i - 1];
+			continue;
+		}
+		addresses[i] = (struct frame_address){
+		    .mac.addr_bytes = {MAC_PREFIX, 'o', 's', 'k', (uint8_t)(i >> 8), (uint8_t)i},
+		    .port = UDP_PORT,
+		    .ip = RTE_IPV4(10, 0, (uint8_t)(i >> 8), (uint8_t)(i + 1)),
+		};
+	}
+}
+
+/* Of all replicas. */
+static const struct frame_address group_address = {
+    .mac.addr_bytes = {0x01, 0x00, 0x5e, 0, 0, 1},
+    .port = UDP_PORT,
+    .ip = 239u << 24 | 1,
+};
+
+/* Its place among all nodes' addresses. */
+static uint32_t
+sequencer_node(const struct cluster *c, uint32_t index)
+{
+	return c->nodes_count + c->guests_count + index;
+}
+
+static uint32_t
+sequencer_port(const struct cluster *c, uint32_t index)
+{
+	return c->nodes_count + (c->guests_count > 0) + index;
+}
+
+/* The switch's; `ports` has room for LIMIT_NODES and outlives the configuration. */
+static struct fabric_config
+fabric_plan(const struct cluster *c, struct fabric_port *ports)
+{
+	for (uint32_t i = 0; i < c->nodes_count; i++) {
+		uint32_t pillars = i < c->replicas_count ? c->options->pillars : 0;
+		ports[i].in_group = i < c->replicas_count;
+		ports[i].queues_count = (uint16_t)(1 + pillars);
+		ports[i].queue_lcores[0] = (uint16_t)node_lcore(c, i);
+		for (uint32_t k = 0; k < pillars; k++)
+			ports[i].queue_lcores[1 + k] = c->placement.pillars[i][k];
+	}
+	if (c->guests_count > 0)
+		ports[c->nodes_count] = (struct fabric_port){
+		    .queues_count = 1,
+		    .queue_lcores = {(uint16_t)node_lcore(c, c->replicas_count)},
+		};
+	for (uint32_t i = 0; i < c->options->sequencers; i++)
+		ports[sequencer_port(c, i)] = (struct fabric_port){
+		    .queues_count = 1, .queue_lcores = {(uint16_t)c->sequencers_lcore}};
+	return (struct fabric_config){
+	    .lcores_count = c->lcores_count,
+	    .ports_count = sequencer_port(c, c->options->sequencers),
+	    .ports = ports,
+	    .group = group_address.mac,
+	    .ring_size = plan_ring_size(c->options),
+	    .drop = c->options->drop,
+	    .seed = c->options->seed,
+	    .steered = c->options->pillars > 0,
+	};
+}
+
+/* What waits for a replica's disk, before there is a plan. */
+static uint32_t
+waiting_max(const struct cluster *c)
+{
+	return plan_waiting_max(slots_total(c)) + OUTBOX_SENDS_MAX;
+}
+
+uint32_t
+cluster_buffers_count(const struct cluster *c, bool segments)
+{
+	uint32_t per_client = 2u * c->replicas_count;
+	/* A process of its own has one replica, or none. */
+	uint32_t pillars = RTE_MIN(c->nodes_count, c->replicas_count) * c->options->pillars;
+	uint32_t gateways = c->guests_count > 0;
+	uint32_t sequencers = c->process == NULL ? c->options->sequencers : 0;
+	return (c->nodes_count + gateways + pillars + sequencers) * BUFFERS_PER_NODE +
+	       (c->options->data != NULL ? c->nodes_count * waiting_max(c) : 0) +
+	       c->options->clients * per_client + c->lcores_count * BUFFER_CACHE_COUNT * 3 / 2 +
+	       (options_service(c->options) ? (c->nodes_count + pillars) * FLOW_QUEUED_MAX / 2
+					    : 0) +
+	       (segments ? BUFFERS_FOR_SEGMENTS : 0);
+}
+
+static uint64_t
+network_memory(const struct cluster *c, uint32_t buffers)
+{
+	struct fabric_port ports[LIMIT_NODES] = {0};
+	struct fabric_config config = fabric_plan(c, ports);
+	return fabric_memory(&config) + buffer_pool_memory(buffers, plan_envelope_size(c->options));
+}
+
+uint32_t
+cluster_memory_mib(const struct options *options, uint32_t lcores_count)
+{
+	struct cluster c = {
+	    .options = options,
+	    .lcores_count = lcores_count + options->helpers,
+	    .helpers_count = options->helpers,
+	    .replicas_count = (uint16_t)options->replicas,
+	};
+	lcores_divide(&c);
+	return (uint32_t)(network_memory(&c, cluster_buffers_count(&c, true)) >> 20) +
+	       MEMORY_SPARE_MIB;
+}
+
+static bool
+network_open(struct cluster *c, const struct frame_address *addresses, char *error)
+{
+	struct fabric_port ports[LIMIT_NODES] = {0};
+	struct fabric_config config = fabric_plan(c, ports);
+	for (uint32_t i = 0; i < config.ports_count; i++)
+		ports[i].mac = addresses[i].mac;
+	for (uint32_t i = 0; i < c->options->sequencers; i++)
+		ports[sequencer_port(c, i)].mac = addresses[sequencer_node(c, i)].mac;
+	memory_plan_add(&c->memory, (struct memory_term){"switch",
+					"a ring for each pair of lcore "
+					"and queue",
+					1, fabric_memory(&config)});
+	memory_plan_add(
+	    &c->memory, (struct memory_term){"packet buffers",
+			    "envelopes of every node, two for each client, lcores' caches",
+			    c->pool_count, buffer_pool_memory(1, c->plan.envelope_size)});
+	c->fabric = fabric_open(&config);
+	c->pool = buffer_pool_create("oskr", c->pool_count, c->plan.envelope_size);
+	if (c->fabric != NULL && c->pool != NULL)
+		return true;
+	uint64_t need_mib = network_memory(c, c->pool_count) >> 20;
+	snprintf(error, ERROR_SIZE,
+	    "EAL has too little memory: packets need %lu MiB; give EAL more with -m %lu, or fewer "
+	    "clients with -t",
+	    need_mib, need_mib + MEMORY_SPARE_MIB);
+	return false;
+}
+
+static struct port_queue
+queue_of(const struct cluster *c, const struct cluster_config *config, uint32_t node, uint32_t part)
+{
+	struct port_queue queue = fabric_queue(c->fabric, node, part);
+	return config->tap == NULL ? queue : config->tap(config->tap_self, node, queue);
+}
+
+/* Where the replica's pillars are; `places` has room for LIMIT_PILLARS. */
+static void
+pillars_place(struct cluster *c, const struct cluster_config *config, uint32_t replica,
+    struct node_place *places)
+{
+	for (uint32_t k = 0; k < c->options->pillars; k++) {
+		uint32_t lcore = c->placement.pillars[replica][k];
+		places[k] = (struct node_place){
+		    .queue = queue_of(c, config, replica, 1 + k),
+		    .team = cluster_team(c, lcore),
+		    .lcore = lcore,
+		};
+	}
+}
+
+static void
+loops_fill(struct cluster *c, struct node *node)
+{
+	loop_add(&c->loops[node->lcore], node_poll, node);
+	for (uint32_t k = 0; k < node->pillars_count; k++)
+		loop_add(&c->loops[node->pillars[k].lcore], node_poll, &node->pillars[k]);
+}
+
+/* Sequencers that have keys: behind all other nodes. */
+static uint32_t
+sequencers_keyed(const struct cluster *c)
+{
+	return c->options->mode->sequencer_keyed ? c->options->sequencers : 0;
+}
+
+static bool
+keys_make(struct cluster *c, struct key_pair *pairs, uint8_t public_keys[][CRYPTO_PUBLIC_SIZE],
+    char *error)
+{
+	bool kept = c->options->data != NULL;
+	uint32_t count = c->nodes_count + c->guests_count + sequencers_keyed(c);
+	if (kept && !data_keys(&c->data, pairs, count, error))
+		return false;
+	for (uint32_t i = 0; i < count; i++) {
+		if (!kept && keys_generate(&pairs[i]) != 0) {
+			snprintf(error, ERROR_SIZE, "the system gives no random bytes for keys");
+			return false;
+		}
+		memcpy(public_keys[i], pairs[i].public33, CRYPTO_PUBLIC_SIZE);
+	}
+	return true;
+}
+
+/* Of node i, whose secret is copied. */
+static struct crypto_config
+node_crypto(struct cluster *c, uint32_t i, const struct key_pair *pair,
+    const uint8_t (*public_keys)[CRYPTO_PUBLIC_SIZE])
+{
+	struct crypto_config crypto = {
+	    .cluster = c->plan.protocol.cluster,
+	    .replicas_count = c->replicas_count,
+	    .clients_count = (uint16_t)(c->clients_count + c->guests_count),
+	    .sequencers_count = (uint16_t)sequencers_keyed(c),
+	    .self = (uint16_t)i,
+	    .slots_count = slots_total(c),
+	    .slot_clients = c->slot_clients,
+	    .public_keys = public_keys,
+	    .team = cluster_team(c, i < c->nodes_count ? node_lcore(c, i) : c->sequencers_lcore),
+	    .signatures = (enum crypto_signatures)c->options->signatures,
+	    .counter_cost_ns = c->options->counter_cost_ns,
+	};
+	memcpy(crypto.secret, pair->secret, sizeof(crypto.secret));
+	return crypto;
+}
+
+/* Of node i, or of all guests, whose queue is the caller's to set. */
+static struct endpoint_config
+node_endpoint(const struct cluster *c, uint32_t i, const struct frame_address *addresses)
+{
+	return (struct endpoint_config){
+	    .pool = c->pool,
+	    .envelope_size = c->plan.envelope_size,
+	    .replicas_count = c->replicas_count,
+	    .clients_count = (uint16_t)(c->clients_count + c->guests_count),
+	    .sequencers_count = (uint16_t)c->options->sequencers,
+	    .self = (uint16_t)i,
+	    .slots_count = slots_total(c),
+	    .slot_clients = c->slot_clients,
+	    .addresses = addresses,
+	    .paced = c->plan.paced,
+	    .queues_count = (uint16_t)(1 + c->plan.pillars_count),
+	    .pillars_count = c->plan.pillars_count,
+	    .instances_count = c->plan.protocol.instances_count,
+	};
+}
+
+static bool
+sequencers_open(struct cluster *c, const struct cluster_config *config,
+    const struct frame_address *addresses, const struct key_pair *pairs,
+    const uint8_t (*public_keys)[CRYPTO_PUBLIC_SIZE], char *error)
+{
+	uint32_t count = c->options->sequencers;
+	c->sequencers = count > 0 ? calloc(count, sizeof(*c->sequencers)) : NULL;
+	for (uint32_t i = 0; i < count; i++) {
+		struct endpoint_config endpoint = node_endpoint(c, sequencer_node(c, i), addresses);
+		endpoint.queue = fabric_queue(c->fabric, sequencer_port(c, i), 0);
+		endpoint.group = &group_address;
+		uint32_t node = sequencer_node(c, i);
+		struct crypto_config crypto = {0};
+		if (sequencers_keyed(c) > 0)
+			crypto = node_crypto(c, node, &pairs[node], public_keys);
+		struct sequencer_config sequencer = {
+		    .plan = &c->plan,
+		    .protocol = config->protocol,
+		    .index = i,
+		    .endpoint = &endpoint,
+		    .crypto = sequencers_keyed(c) > 0 ? &crypto : NULL,
+		    .notes =
+			{
+			    .clock = config->clock,
+			    .begin_ns = &c->control.first_ns,
+			    .log_type = notes_log_type(),
+			},
+		};
+		snprintf(error, ERROR_SIZE, "not enough memory for sequencers");
+		bool opened =
+		    c->sequencers != NULL && sequencer_open(&c->sequencers[i], &sequencer, error);
+		crypto_erase(&crypto, sizeof(crypto));
+		if (!opened)
+			return false;
+		loop_add(&c->loops[c->sequencers_lcore], sequencer_poll, &c->sequencers[i]);
+	}
+	return true;
+}
+
+/* Programs of this machine: on the lcore of the client node. */
+static bool
+guests_add(struct cluster *c, const struct cluster_config *config, const struct key_pair *pairs,
+    const uint8_t (*public_keys)[CRYPTO_PUBLIC_SIZE], const struct frame_address *addresses,
+    char *error)
+{
+	struct crypto_config replicas[LIMIT_REPLICAS];
+	struct endpoint_config endpoint = node_endpoint(c, c->nodes_count, addresses);
+	const struct guests_config guests = {c, &endpoint, replicas, pairs};
+	struct loop *loop = &c->loops[node_lcore(c, c->replicas_count)];
+	endpoint.queue = fabric_queue(c->fabric, c->nodes_count, 0);
+	for (uint32_t i = 0; i < c->replicas_count; i++)
+		replicas[i] = node_crypto(c, i, &pairs[i], public_keys);
+	bool opened = guests_open(&guests, error);
+	crypto_erase(replicas, sizeof(replicas));
+	if (!opened)
+		return false;
+	loop_add(loop, gateway_poll, c->gateway);
+	return listen_wakes(config->listen, gateway_fd(c->gateway));
+}
+
+/* Clients go on above what they asked in former runs, executed or not. */
+static void
+timestamps_resume(struct cluster *c)
+{
+	uint64_t first = 0;
+	for (uint32_t i = 0; i < c->replicas_count; i++) {
+		uint64_t used = node_timestamp_highest(&c->nodes[i], 0, c->options->clients);
+		first = used > first ? used : first;
+	}
+	c->plan.protocol.timestamp_first = timestamps_next(first, nonce_draw());
+}
+
+static bool
+nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
+{
+	struct frame_address addresses[ADDRESSES_MAX];
+	struct key_pair pairs[ADDRESSES_MAX];
+	uint8_t public_keys[ADDRESSES_MAX][CRYPTO_PUBLIC_SIZE];
+	const uint8_t(*publics)[CRYPTO_PUBLIC_SIZE] =
+	    (const uint8_t(*)[CRYPTO_PUBLIC_SIZE])public_keys;
+	addresses_make(c, addresses);
+	if (!network_open(c, addresses, error))
+		return false;
+	if (!keys_make(c, pairs, public_keys, error))
+		return false;
+	/* Programs reckon the number from the keys. */
+	if (c->guests_count > 0)
+		c->plan.protocol.cluster = c->plan.executor.scope.cluster =
+		    guests_cluster(c, pairs);
+	bool opened = true;
+	int log_type = notes_log_type();
+	for (uint32_t i = 0; opened && i < c->nodes_count; i++) {
+		struct crypto_config crypto = node_crypto(c, i, &pairs[i], publics);
+		struct endpoint_config endpoint = node_endpoint(c, i, addresses);
+		endpoint.queue = queue_of(c, config, i, 0);
+		struct archive_config archive;
+		bool kept = c->options->data != NULL && i < c->replicas_count;
+		if (kept) {
+			c->disks[i] = data_disk(&c->data, &c->plan, (uint16_t)i, &archive, error);
+			opened = c->disks[i] != NULL;
+		}
+		if (!opened)
+			break;
+		if (c->options->data != NULL && i == c->replicas_count)
+			timestamps_resume(c);
+		struct node_place places[LIMIT_PILLARS];
+		bool spread = i < c->replicas_count && c->plan.pillars_count > 0;
+		if (spread)
+			pillars_place(c, config, i, places);
+		struct node_config node = {
+		    .plan = &c->plan,
+		    .options = c->options,
+		    .protocol = config->protocol,
+		    .crypto = &crypto,
+		    .endpoint = &endpoint,
+		    .notes =
+			{
+			    .clock = config->clock,
+			    .begin_ns = &c->control.first_ns,
+			    .log_type = log_type,
+			},
+		    .spare = c->options->restart_ns > 0 && !kept,
+		    .workload = c->nodes[i].workload,
+		    .listen = i == c->replicas_count ? config->listen : NULL,
+		    .pillars = spread ? &c->pillars[i * c->plan.pillars_count] : NULL,
+		    .places = places,
+		    .observer = i == c->observed ? recorder_log_observer(c->log) : NULL,
+		    .archive = kept ? &archive : NULL,
+		};
+		memcpy(&node.id_seed, pairs[i].secret, sizeof(node.id_seed));
+		memcpy(&node.id_seed_spare, pairs[i].secret + sizeof(node.id_seed),
+		    sizeof(node.id_seed_spare));
+		c->nodes[i].lcore = node_lcore(c, i);
+		c->nodes[i].cluster = c;
+		opened = node_open(&c->nodes[i], &node, error);
+		crypto_erase(&crypto, sizeof(crypto));
+		loops_fill(c, &c->nodes[i]);
+	}
+	opened = opened && sequencers_open(c, config, addresses, pairs, publics, error);
+	if (opened && c->guests_count > 0)
+		opened = guests_add(c, config, pairs, publics, addresses, error);
+	crypto_erase(pairs, sizeof(pairs));
+	return opened;
+}
+
+static uint64_t
+replicas_lost(const struct cluster *c)
+{
+	uint64_t lost = 0;
+	for (uint32_t i = 0; i < c->replicas_count; i++)
+		lost |= (uint64_t)replica_is_lost(c->nodes[i].replica) << i;
+	return lost;
+}
+
+static bool
+disks_ready(struct cluster *c, char *error)
+{
+	struct data *d = &c->data;
+	uint64_t lost = replicas_lost(c);
+	uint64_t starts = 0;
+	bool ready = data_suffices(d, &c->plan, lost, error) &&
+		     data_starts_agree(d->folder, c->replicas_count, lost, &starts, error) &&
+		     data_ready(d, c->options, &c->plan, error) &&
+		     data_starts_raise(d->folder, c->replicas_count, starts, error);
+	for (uint16_t i = 0; ready && i < c->replicas_count; i++)
+		ready = data_prepare(d, i, &c->nodes[i].replica->archive, error);
+	return ready;
+}
+
+/* The largest operation and answer that any client node's workload has. */
+static void
+plan_set(struct cluster *c, const struct cluster_config *config)
+{
+	struct plan_input input = {
+	    .options = c->options,
+	    .protocol = config->protocol,
+	    .protocol_index = config->protocol_index,
+	    .client_nodes_count = (uint16_t)(c->clients_count + c->guests_count),
+	    .service = options_service(c->options),
+	    .slots_total = slots_total(c),
+	    .slots_stride = c->guests_count > 0 ? c->options->clients : 0,
+	};
+	for (uint32_t i = c->replicas_count; i < c->nodes_count; i++) {
+		uint32_t op_size = workload_op_size_max(c->nodes[i].workload);
+		uint32_t result_size = workload_result_size_max(c->nodes[i].workload);
+		input.op_size_max = op_size > input.op_size_max ? op_size : input.op_size_max;
+		if (result_size > input.result_size_max)
+			input.result_size_max = result_size;
+	}
+	plan_make(&c->plan, &input);
+	c->sizes = input;
+	c->pool_count = cluster_buffers_count(c, c->plan.message_size_max > 0);
+}
+
+static void
+memory_set(struct cluster *c, const struct cluster_config *config)
+{
+	struct replica_config replica = {
+	    .shard = plan_shard(&c->plan, config->protocol, 1),
+	    .executor = c->plan.executor,
+	    .pillars_count = c->plan.pillars_count,
+	    .archive = c->plan.archive,
+	};
+	uint64_t size = replica_memory(&replica) + node_pillars_memory(&c->plan, config->protocol);
+	memory_plan_add(
+	    &c->memory, (struct memory_term){"replicas",
+			    "each: log and window, sessions, application, large messages",
+			    c->replicas_count, size});
+	memory_plan_add(&c->memory,
+	    (struct memory_term){"signature tables", "the generator's and each node's key's", 1,
+		key_tables_memory(c->nodes_count)});
+	if (c->options->restart_ns > 0 || c->options->power_cut_ns > 0) {
+		memory_plan_add(
+		    &c->memory, (struct memory_term){"spare replicas",
+				    "one for each that may start anew", c->replicas_count, size});
+	}
+	for (uint16_t i = 0; i < c->clients_count; i++) {
+		struct protocol_config protocol = c->plan.protocol;
+		protocol.slots_count = plan_slots_count(&c->plan, c->options, i);
+		struct client_config client = {
+		    .shard = plan_shard(&c->plan, config->protocol, 0),
+		    .workload = c->nodes[c->replicas_count + i].workload,
+		};
+		client.shard.protocol = &protocol;
+		if (config->listen != NULL) {
+			memory_plan_add(&c->memory, listen_memory_term(c->options, &client.shard));
+			continue;
+		}
+		memory_plan_add(&c->memory,
+		    (struct memory_term){"client node",
+			"its slots, their operations, its workload, large messages", 1,
+			client_memory(&client) + workload_memory_size(client.workload)});
+	}
+}
+
+/*
+ * --idle auto: an lcore that polls gives way to others' work. One that yields does already,
+ * to the lcores that share its CPU, and soonest.
+ */
+static bool
+gives_way(const struct cluster *c, enum loop_idle idle)
+{
+	return c->options->idle == IDLE_AUTO && idle == LOOP_IDLE_POLL;
+}
+
+bool
+cluster_parts_open(struct cluster *c, const struct cluster_config *config, uint32_t slots_count)
+{
+	c->loops = calloc(c->lcores_count, sizeof(*c->loops));
+	c->nodes = calloc(c->nodes_count, sizeof(*c->nodes));
+	c->pillars = calloc(c->replicas_count * c->options->pillars + 1, sizeof(*c->pillars));
+	c->slot_clients = calloc(slots_count, sizeof(*c->slot_clients));
+	if (c->pillars == NULL || c->loops == NULL || c->nodes == NULL || c->slot_clients == NULL)
+		return false;
+	for (uint32_t i = 0; i < c->lcores_count; i++) {
+		c->loops[i].clock = config->clock;
+		c->loops[i].stop = &c->stop;
+		c->loops[i].idle = config->idle;
+		c->loops[i].gives_way = gives_way(c, config->idle);
+	}
+	return true;
+}
+
+static bool
+loops_open(struct cluster *c, const struct cluster_config *config)
+{
+	if (!cluster_parts_open(c, config, slots_total(c)))
+		return false;
+	uint32_t per_node = (c->options->clients + c->clients_count - 1) / c->clients_count;
+	for (uint32_t i = 0; i < slots_total(c); i++)
+		c->slot_clients[i] = (uint16_t)(i / per_node);
+	return true;
+}
+
+static uint64_t
+recorder_time(void *context)
+{
+	return clock_ns(context, rte_rdtsc());
+}
+
+/*
+ * --history: each client node's workload is watched, and the order of one replica:
+ * replica 0, or the last one where the leader is to be killed, which replica 0 is at
+ * first.
+ */
+static bool
+recorders_open(struct cluster *c, const struct cluster_config *config)
+{
+	c->observed = UINT32_MAX;
+	if (c->options->history == NULL)
+		return true;
+	c->observed = c->options->kill_leader_ns > 0 ? c->replicas_count - 1u : 0;
+	c->log = recorder_log_open(&c->plan.executor.scope, c->options->clients);
+	if (c->log == NULL)
+		return false;
+	if (c->plan.protocol.reads)
+		recorder_log_reads_apart(c->log);
+	for (uint32_t i = 0; i < c->clients_count; i++) {
+		struct node *node = &c->nodes[c->replicas_count + i];
+		c->recorders[i] =
+		    recorder_open(node->workload, recorder_time, (void *)(uintptr_t)config->clock);
+		if (c->recorders[i] == NULL)
+			return false;
+		node->workload = recorder_workload(c->recorders[i]);
+	}
+	return true;
+}
+
+/*
+ * Clients that lost much ask seldom, and somebody may have to notice the killed
+ * leader, and its successor, first.
+ */
+static uint64_t
+drain_ns(const struct options *options)
+{
+	enum { TIMEOUTS = 4 };
+	uint64_t asked_ns = options->retry_ns << CLIENT_DOUBLINGS_MAX;
+	uint64_t noticed_ns = TIMEOUTS * options->view_timeout_ns;
+	bool fault = options->kill_leader_ns > 0 || options->power_cut_ns > 0;
+	return CONTROL_DRAIN_NS + asked_ns + (fault ? noticed_ns : 0);
+}
+
+static struct crash_config
+crash_config(struct cluster *c)
+{
+	uint64_t power_ns = c->options->power_cut_ns;
+	const struct protocol_config *p = &c->plan.protocol;
+	return (struct crash_config){
+	    .nodes = c->nodes,
+	    .replicas_count = c->replicas_count,
+	    .nodes_count = c->nodes_count,
+	    .kill_ns = power_ns > 0 ? power_ns : c->options->kill_leader_ns,
+	    .disks = c->options->data != NULL ? c->disks : NULL,
+	    .all = power_ns > 0,
+	    .sequencers = c->sequencers,
+	    .sequencers_count = c->options->sequencers,
+	    .restart_ns = c->options->restart_ns,
+	    .behind_max = (uint64_t)p->checkpoint_interval * p->instances_count,
+	};
+}
+
+/*
+ * Where nobody is set apart as a helper, lcores help each other in their idle moments:
+ * not where they share CPUs, for there a helper may be put off in the midst of a job.
+ */
+bool
+cluster_helpers_open(struct cluster *c, bool yields)
+{
+	struct helpers_config config = {
+	    .callers_count = c->lcores_count - c->helpers_count,
+	    .helpers_count = c->helpers_count,
+	    .yields = yields,
+	    .gives_way = gives_way(c, yields ? LOOP_IDLE_YIELD : LOOP_IDLE_POLL),
+	};
+	if (c->helpers_count == 0) {
+		if (yields || c->lcores_count == 1 || options_given(c->options, OPTION_HELPERS))
+			return true;
+		config.mutual = true;
+		config.helpers_count = config.callers_count;
+	}
+	memory_plan_add(
+	    &c->memory, (struct memory_term){"helpers", "a ring from each lcore to each helper", 1,
+			    helpers_memory(&config)});
+	c->helpers = helpers_open(&config);
+	if (c->helpers == NULL)
+		return false;
+	for (uint32_t i = 0; config.mutual && i < config.callers_count; i++)
+		loop_set_aside(&c->loops[i], helpers_poll, helpers_end(c->helpers, i));
+	for (uint32_t i = 0; i < c->helpers_count; i++)
+		loop_add(
+		    &c->loops[config.callers_count + i], helpers_poll, helpers_end(c->helpers, i));
+	return true;
+}
+
+const struct crypto_team *
+cluster_team(struct cluster *c, uint32_t lcore)
+{
+	return c->helpers == NULL ? NULL : helpers_team(c->helpers, lcore);
+}
+
+bool
+cluster_open(struct cluster *c, const struct cluster_config *config, char *error)
+{
+	*c = (struct cluster){
+	    .options = config->options,
+	    .lcores = config->lcores,
+	    .lcores_count = config->lcores->count,
+	    .helpers_count = config->options->helpers,
+	    .replicas_count = (uint16_t)config->options->replicas,
+	    .data.file = -1,
+	};
+	if (c->helpers_count >= c->lcores_count) {
+		snprintf(error, ERROR_SIZE,
+		    "--helpers %u need more lcores than there are (%u): give EAL more with -l",
+		    c->helpers_count, c->lcores_count);
+		return false;
+	}
+	lcores_divide(c);
+	if (!loops_open(c, config)) {
+		snprintf(error, ERROR_SIZE, "not enough memory for %u nodes", c->nodes_count);
+		return false;
+	}
+	if (!cluster_helpers_open(c, config->idle == LOOP_IDLE_YIELD)) {
+		snprintf(error, ERROR_SIZE, "EAL has no memory for the rings of %u helpers",
+		    c->helpers_count);
+		return false;
+	}
+	if (!workloads_open(c, error))
+		return false;
+	plan_set(c, config);
+	if (c->options->data != NULL && !(data_open(&c->data, c->options->data, error) &&
+					    data_fits(&c->data, c->options, &c->plan, error)))
+		return false;
+	memory_set(c, config);
+	if (!recorders_open(c, config)) {
+		snprintf(error, ERROR_SIZE, "not enough memory to record a history");
+		return false;
+	}
+	if (!nodes_open(c, config, error) || (c->options->data != NULL && !disks_ready(c, error)))
+		return false;
+	struct control_config control = {
+	    .nodes = c->nodes,
+	    .nodes_count = c->nodes_count,
+	    .loops = c->loops,
+	    .loops_count = c->lcores_count,
+	    .warm_ns = c->options->warm_ns,
+	    .measure_ns = c->options->seconds_ns,
+	    .drain_ns = drain_ns(c->options),
+	    .crash = crash_config(c),
+	    .pool = c->pool,
+	    .load = c->options->app == APP_KV && config->listen == NULL,
+	    .listen = config->listen,
+	    .quiet = c->options->quiet,
+	    .clock = config->clock,
+	    .stop = &c->stop,
+	};
+	control_init(&c->control, &control);
+	loop_add(&c->loops[0], control_poll, &c->control);
+	if (config->listen != NULL)
+		listen_waits(config->listen, c, c->nodes[c->replicas_count].lcore);
+	return true;
+}
+
+void
+cluster_run(struct cluster *c)
+{
+	pages_enlarge();
+	for (uint32_t i = 1; i < c->lcores_count; i++)
+		rte_eal_remote_launch(loop_run, &c->loops[i], c->lcores->list[i].lcore);
+	loop_run(&c->loops[0]);
+	rte_eal_mp_wait_lcore();
+	crash_end(&c->control.crash, c->control.last.at_ns);
+}
+
+void
+cluster_close(struct cluster *c)
+{
+	for (uint32_t i = 0; c->nodes != NULL && i < c->nodes_count; i++)
+		node_close(&c->nodes[i]);
+	for (uint32_t i = 0; c->sequencers != NULL && i < c->options->sequencers; i++)
+		sequencer_close(&c->sequencers[i]);
+	free(c->sequencers);
+	c->sequencers = NULL;
+	gateway_close(c->gateway);
+	c->gateway = NULL;
+	helpers_close(c->helpers);
+	c->helpers = NULL;
+	fabric_close(c->fabric);
+	c->fabric = NULL;
+	free(c->nodes);
+	c->nodes = NULL;
+	free(c->pillars);
+	c->pillars = NULL;
+	free(c->loops);
+	c->loops = NULL;
+	recorder_log_close(c->log);
+	c->log = NULL;
+	for (uint32_t i = 0; i < c->replicas_count; i++)
+		disk_close(c->disks[i]);
+	if (c->options->data != NULL)
+		data_close(&c->data);
+	free(c->slot_clients);
+	c->slot_clients = NULL;
+}
+
+uint32_t
+cluster_buffers_missing(struct cluster *c)
+{
+	return c->pool == NULL ? 0 : c->pool_count - rte_mempool_avail_count(c->pool);
+}

@@ -1,0 +1,474 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which arguments DPDK gets. The start itself is in launch_eal.c. See launch.h. */
+#include "lcore/run/launch.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
+#include <sched.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "engine/base/check.h"
+
+#define HUGEPAGES_DIR "/sys/kernel/mm/hugepages/hugepages-2048kB/"
+
+enum {
+	HUGEPAGE_SIZE = 2 * 1024 * 1024,
+	HUGEPAGE_MIB = 2,
+	HUGEPAGE_SIZE_LOG = 21,
+	/* DPDK's RTE_MAX_LCORE: an lcore's number is less. CPUs above it need a mapping. */
+	LCORES_MAX = 128,
+	CPU_LIST_SIZE = 1024,
+	OPTION_SIZE_MIN = 4, /* of a long option that getopt would know shortened */
+	MOUNT_SIZE = 1024,
+};
+
+static int argument_add(struct launch_plan *plan, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+int
+launch_split(struct launch_plan *plan, int argc, char **argv)
+{
+	launch_cpu_check();
+	check(argc >= 1);
+	check(argv[argc] == NULL);
+	memset(plan, 0, sizeof(*plan));
+	plan->argc = argc;
+	plan->argv = argv;
+	plan->eal_argv[plan->eal_argc++] = argv[0];
+	int end = 1;
+	while (end < argc && strcmp(argv[end], "--") != 0)
+		end++;
+	if (end == argc)
+		return 0;
+	if (end > LAUNCH_ARGUMENTS_MAX)
+		return -E2BIG;
+	for (int i = 1; i < end; i++)
+		plan->eal_argv[plan->eal_argc++] = argv[i];
+	argv[end] = argv[0];
+	plan->argc = argc - end;
+	plan->argv = &argv[end];
+	check(plan->argv[plan->argc] == NULL);
+	return 0;
+}
+
+/* Appends an argument that is made here. */
+static int
+argument_add(struct launch_plan *plan, const char *format, ...)
+{
+	uint32_t room = LAUNCH_TEXT_SIZE - plan->text_size;
+	if (plan->eal_argc >= LAUNCH_ALL_MAX)
+		return -E2BIG;
+	char *at = &plan->text[plan->text_size];
+	va_list arguments;
+	va_start(arguments, format);
+	int size = vsnprintf(at, room, format, arguments);
+	va_end(arguments);
+	if (size < 0 || (uint32_t)size >= room)
+		return -E2BIG;
+	plan->eal_argv[plan->eal_argc++] = at;
+	plan->eal_argv[plan->eal_argc] = NULL;
+	plan->text_size += (uint32_t)size + 1;
+	return 0;
+}
+
+/* Writes the CPUs as "0-3,8"; returns -E2BIG when they do not fit. */
+static int
+cpu_list_write(const uint16_t *cpus, uint32_t count, char *text, uint32_t text_size)
+{
+	uint32_t size = 0;
+	text[0] = '\0';
+	for (uint32_t first = 0, next; first < count; first = next) {
+		next = first + 1;
+		while (next < count && cpus[next] == cpus[next - 1] + 1)
+			next++;
+		const char *comma = first > 0 ? "," : "";
+		int wrote = next - first == 1 ? snprintf(text + size, text_size - size, "%s%u",
+						    comma, cpus[first])
+					      : snprintf(text + size, text_size - size, "%s%u-%u",
+						    comma, cpus[first], cpus[next - 1]);
+		if (wrote < 0 || (uint32_t)wrote >= text_size - size)
+			return -E2BIG;
+		size += (uint32_t)wrote;
+	}
+	return 0;
+}
+
+/* One lcore a CPU, numbered as the CPU, where DPDK's numbers reach. */
+static int
+lcores_add_own(struct launch_plan *plan, const struct launch_machine *machine, uint32_t count)
+{
+	char list[CPU_LIST_SIZE];
+	if (machine->cpus[count - 1] < LCORES_MAX) {
+		if (cpu_list_write(machine->cpus, count, list, sizeof(list)) != 0)
+			return -E2BIG;
+		if (argument_add(plan, "-l") != 0)
+			return -E2BIG;
+		return argument_add(plan, "%s", list);
+	}
+	uint32_t size = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		int wrote = snprintf(list + size, sizeof(list) - size, "%s%u@%u", i > 0 ? "," : "",
+		    i, machine->cpus[i]);
+		if (wrote < 0 || (uint32_t)wrote >= sizeof(list) - size)
+			return -E2BIG;
+		size += (uint32_t)wrote;
+	}
+	if (argument_add(plan, "--lcores") != 0)
+		return -E2BIG;
+	return argument_add(plan, "%s", list);
+}
+
+/* More lcores than CPUs: each may run on any of them. */
+static int
+lcores_add_shared(struct launch_plan *plan, const struct launch_machine *machine, uint32_t count)
+{
+	char list[CPU_LIST_SIZE];
+	if (cpu_list_write(machine->cpus, machine->cpus_count, list, sizeof(list)) != 0)
+		return -E2BIG;
+	if (argument_add(plan, "--lcores") != 0)
+		return -E2BIG;
+	return argument_add(plan, "(0-%u)@(%s)", count - 1, list);
+}
+
+static int
+lcores_add(
+    struct launch_plan *plan, const struct launch_machine *machine, uint32_t wanted, bool unbound)
+{
+	uint32_t count = wanted == 0 ? machine->cpus_count : wanted;
+	if (count > LIMIT_LCORES)
+		count = LIMIT_LCORES;
+	return count <= machine->cpus_count && !unbound ? lcores_add_own(plan, machine, count)
+							: lcores_add_shared(plan, machine, count);
+}
+
+/* ---- What the user's arguments leave open ---------------------------------- */
+
+/*
+ * Whether one of the options is among DPDK's arguments, as getopt reads them: "-l0", "-l 0",
+ * "--lcores=0", and a long one shortened. `options` ends with NULL.
+ */
+static bool
+is_given(const struct launch_plan *plan, const char *const *options)
+{
+	for (int i = 1; i < plan->eal_argc; i++) {
+		const char *argument = plan->eal_argv[i];
+		size_t size = strcspn(argument, "=");
+		for (const char *const *option = options; *option != NULL; option++) {
+			bool is_long = (*option)[1] == '-';
+			if (is_long
+				? size >= OPTION_SIZE_MIN && strncmp(argument, *option, size) == 0
+				: strncmp(argument, *option, 2) == 0)
+				return true;
+		}
+	}
+	return false;
+}
+
+#define GIVEN(plan, ...) is_given(plan, (const char *const[]){__VA_ARGS__, NULL})
+
+/* The number behind -m; `otherwise` where there is none. */
+static uint32_t
+memory_given(const struct launch_plan *plan, uint32_t otherwise)
+{
+	for (int i = 1; i < plan->eal_argc; i++) {
+		const char *argument = plan->eal_argv[i];
+		if (strncmp(argument, "-m", 2) != 0)
+			continue;
+		const char *value = argument[2] != '\0' ? argument + 2 : plan->eal_argv[i + 1];
+		unsigned long mib = value != NULL ? strtoul(value, NULL, 10) : 0;
+		return mib > 0 && mib < UINT32_MAX ? (uint32_t)mib : otherwise;
+	}
+	return otherwise;
+}
+
+static int
+small_pages_add(struct launch_plan *plan, const struct launch_machine *machine, uint32_t memory_mib)
+{
+	if ((!GIVEN(plan, "--no-huge") && argument_add(plan, "--no-huge") != 0) ||
+	    (!GIVEN(plan, "--no-shconf") && argument_add(plan, "--no-shconf") != 0))
+		return -E2BIG;
+	if (!GIVEN(plan, "-m") &&
+	    (argument_add(plan, "-m") != 0 || argument_add(plan, "%u", memory_mib) != 0))
+		return -E2BIG;
+	if (GIVEN(plan, "--file-prefix"))
+		return 0;
+	plan->prefix_own = true;
+	return argument_add(plan, "--file-prefix=oskr-%u", machine->pid);
+}
+
+static int
+memory_add(struct launch_plan *plan, const struct launch_machine *machine, uint32_t wanted_mib)
+{
+	uint32_t memory_mib = memory_given(plan, wanted_mib);
+	if (GIVEN(plan, "--no-huge"))
+		return small_pages_add(plan, machine, memory_mib);
+	/* Who says more of hugepages than how many knows what he wants. */
+	if (GIVEN(plan, "--in-memory", "--socket-mem", "--socket-limit", "--huge-dir",
+		"--huge-unlink", "--legacy-mem", "--single-file-segments", "--match-allocations",
+		"--proc-type"))
+		return 0;
+	plan->hugepages = machine->hugepages_usable && machine->hugepages_free_mib >= memory_mib;
+	if (plan->hugepages) {
+		/* Files that others attach to by this prefix. */
+		if (GIVEN(plan, "--file-prefix") && machine->hugepages_mounted)
+			return 0;
+		/* Nothing is left behind; addresses are ours to choose without devices. */
+		if (argument_add(plan, "--in-memory") != 0)
+			return -E2BIG;
+		return plan->chosen ? argument_add(plan, "--iova-mode=va") : 0;
+	}
+	snprintf(plan->note, sizeof(plan->note),
+	    "without hugepages all is several times slower: %llu MiB are free, %u are needed; "
+	    "as root: echo %u > /proc/sys/vm/nr_hugepages",
+	    (unsigned long long)machine->hugepages_free_mib, memory_mib,
+	    memory_mib < 2 * LAUNCH_MEMORY_MIB ? LAUNCH_MEMORY_MIB : memory_mib / HUGEPAGE_MIB);
+	return small_pages_add(plan, machine, memory_mib);
+}
+
+/*
+ * Without a word of DPDK's about cards it takes all that it can drive. That is meant where one
+ * was given to it, and there is no harm in it then.
+ */
+static int
+cards_add(struct launch_plan *plan, const struct launch_machine *machine, bool without_ports)
+{
+	bool meant = !plan->chosen && machine->cards_given && !without_ports;
+	if (meant || GIVEN(plan, "--no-pci", "-a", "--allow", "-b", "--block"))
+		return 0;
+	return argument_add(plan, "--no-pci");
+}
+
+/* Whether the last option lacks its value: what is added behind it would be taken for that. */
+static bool
+lacks_value(const struct launch_plan *plan)
+{
+	static const char *const options[] = {"-m", "-l", "-c", "-a", "-b", "-n", "-r", "-d", "-s",
+	    "-S", "--lcores", "--vdev", "--allow", "--block", "--file-prefix", "--socket-mem",
+	    "--socket-limit", "--main-lcore", "--iova-mode", "--huge-dir", "--proc-type",
+	    "--log-level", "--trace", "--base-virtaddr"};
+	const char *last = plan->eal_argv[plan->eal_argc - 1];
+	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]) && plan->eal_argc > 1; i++) {
+		if (strcmp(last, options[i]) == 0)
+			return true;
+	}
+	return false;
+}
+
+static int
+missing_add(struct launch_plan *plan, const struct launch_machine *machine,
+    const struct launch_request *request)
+{
+	uint32_t memory_mib = request->memory_mib > 0 ? request->memory_mib : LAUNCH_MEMORY_MIB;
+	/* Questions that DPDK answers and ends; and what it will refuse. */
+	if (GIVEN(plan, "-h", "--help", "-v", "--version") || lacks_value(plan))
+		return 0;
+	if (memory_add(plan, machine, memory_mib) != 0 ||
+	    cards_add(plan, machine, request->without_ports) != 0)
+		return -E2BIG;
+	if (GIVEN(plan, "-l", "-c", "--lcores", "-s", "-S", "--main-lcore"))
+		return 0;
+	return lcores_add(plan, machine, request->cores_wanted, request->unbound);
+}
+
+/*
+ * A net_memif server trusts that its client's frames fit its own buffers where those are as
+ * large as bsize= says: with another --mtu at the other end they would not. With the largest
+ * value it looks at each frame's size instead.
+ */
+static int
+memif_servers_guard(struct launch_plan *plan)
+{
+	for (int i = 1; i < plan->eal_argc; i++) {
+		char *argument = plan->eal_argv[i];
+		bool is_behind = strcmp(plan->eal_argv[i - 1], "--vdev") == 0;
+		if ((!is_behind && strncmp(argument, "--vdev=net_memif", 16) != 0) ||
+		    (is_behind && strncmp(argument, "net_memif", 9) != 0) ||
+		    strstr(argument, "bsize=") != NULL ||
+		    (strstr(argument, "role=server") == NULL &&
+			strstr(argument, "role=master") == NULL))
+			continue;
+		int last = plan->eal_argc;
+		if (argument_add(plan, "%s,bsize=%u", argument, UINT16_MAX) != 0)
+			return -E2BIG;
+		plan->eal_argv[i] = plan->eal_argv[last];
+		plan->eal_argv[last] = NULL;
+		plan->eal_argc = last;
+	}
+	return 0;
+}
+
+const char *
+launch_misplaced(int argc, char *const *argv)
+{
+	/* None of them is an option of ours. */
+	static const char *const options[] = {"-l", "-a", "--lcores", "--vdev", "--allow",
+	    "--block", "--no-pci", "--no-huge", "--in-memory", "--file-prefix", "--socket-mem",
+	    "--main-lcore", "--iova-mode", "--trace", "--proc-type", "--no-shconf",
+	    "--no-telemetry", "--huge-dir", "--legacy-mem", "--single-file-segments"};
+	for (int i = 1; i < argc; i++) {
+		size_t size = strcspn(argv[i], "=");
+		for (size_t k = 0; k < sizeof(options) / sizeof(options[0]); k++) {
+			if (strlen(options[k]) == size && strncmp(argv[i], options[k], size) == 0)
+				return options[k];
+		}
+	}
+	return NULL;
+}
+
+/* "oskr:info" is for oskr.* too. Both are passed as DPDK's own option. */
+static int
+log_level_add(struct launch_plan *plan, const char *level)
+{
+	const char *colon = strrchr(level, ':');
+	if (argument_add(plan, "--log-level=%s", level) != 0)
+		return -E2BIG;
+	if (colon == NULL || strchr(level, '*') != NULL)
+		return 0;
+	return argument_add(plan, "--log-level=%.*s.*%s", (int)(colon - level), level, colon);
+}
+
+/* Characters that a shell would take for its own. */
+static bool
+needs_quotes(const char *argument)
+{
+	return argument[0] == '\0' || strpbrk(argument, " \t\n\"$&'()*;<>?[\\]`{|}~") != NULL;
+}
+
+static void
+line_write(struct launch_plan *plan)
+{
+	size_t size = 0;
+	for (int i = 1; i < plan->eal_argc; i++) {
+		const char *quote = needs_quotes(plan->eal_argv[i]) ? "'" : "";
+		int wrote = snprintf(plan->line + size, sizeof(plan->line) - size, "%s%s%s%s",
+		    i > 1 ? " " : "", quote, plan->eal_argv[i], quote);
+		if (wrote < 0 || (size_t)wrote >= sizeof(plan->line) - size)
+			return; /* cut */
+		size += (size_t)wrote;
+	}
+}
+
+int
+launch_choose(struct launch_plan *plan, const struct launch_machine *machine,
+    const struct launch_request *request)
+{
+	check(plan->eal_argc >= 1);
+	check(machine->cpus_count >= 1);
+	plan->chosen = plan->eal_argc == 1;
+	if (missing_add(plan, machine, request) != 0)
+		return -E2BIG;
+	if (memif_servers_guard(plan) != 0)
+		return -E2BIG;
+	line_write(plan);
+	for (uint32_t i = 0; i < request->log_levels_count; i++) {
+		if (log_level_add(plan, request->log_levels[i]) != 0)
+			return -E2BIG;
+	}
+	check(plan->eal_argv[plan->eal_argc] == NULL);
+	return 0;
+}
+
+static uint64_t
+hugepages_read(const char *path)
+{
+	unsigned long long value = 0;
+	FILE *file = fopen(path, "re");
+	if (file == NULL)
+		return 0;
+	if (fscanf(file, "%llu", &value) != 1)
+		value = 0;
+	fclose(file);
+	return value;
+}
+
+/* Maps one and fills it, without the SIGBUS that a cgroup's limit would cause. */
+static bool
+hugepage_try(void)
+{
+	int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_HUGETLB | HUGEPAGE_SIZE_LOG << MAP_HUGE_SHIFT;
+	void *page = mmap(NULL, HUGEPAGE_SIZE, PROT_READ | PROT_WRITE, flags, -1, 0);
+	if (page == MAP_FAILED)
+		return false;
+	bool usable = true;
+#ifdef MADV_POPULATE_WRITE
+	/* EINVAL: a kernel before 5.14, which cannot tell. */
+	usable = madvise(page, HUGEPAGE_SIZE, MADV_POPULATE_WRITE) == 0 || errno == EINVAL;
+#endif
+	munmap(page, HUGEPAGE_SIZE);
+	return usable;
+}
+
+/* Files in hugepages: as DPDK has them without --in-memory. */
+static bool
+hugepages_mounted(void)
+{
+	char line[MOUNT_SIZE];
+	bool found = false;
+	FILE *mounts = fopen("/proc/mounts", "re");
+	if (mounts == NULL)
+		return false;
+	while (!found && fgets(line, sizeof(line), mounts) != NULL) {
+		char folder[MOUNT_SIZE / 2];
+		found = sscanf(line, "%*s %511s hugetlbfs ", folder) == 1 &&
+			strstr(line, " hugetlbfs ") != NULL && access(folder, W_OK | X_OK) == 0;
+	}
+	fclose(mounts);
+	return found;
+}
+
+/* Whether a card has a driver for DPDK, or one that DPDK and the kernel share. */
+static bool
+cards_given(void)
+{
+	static const char *const drivers[] = {
+	    "vfio-pci", "uio_pci_generic", "igb_uio", "mlx5_core", "mlx4_core", "mana"};
+	bool found = false;
+	for (size_t i = 0; i < sizeof(drivers) / sizeof(drivers[0]); i++) {
+		char path[MOUNT_SIZE];
+		snprintf(path, sizeof(path), "/sys/bus/pci/drivers/%s", drivers[i]);
+		DIR *directory = opendir(path);
+		if (directory == NULL)
+			continue;
+		for (struct dirent *entry; (entry = readdir(directory)) != NULL;)
+			found |= isxdigit((unsigned char)entry->d_name[0]) &&
+				 strchr(entry->d_name, ':') != NULL;
+		closedir(directory);
+	}
+	return found;
+}
+
+static void
+cpus_look(struct launch_machine *machine)
+{
+	cpu_set_t set;
+	CPU_ZERO(&set);
+	if (sched_getaffinity(0, sizeof(set), &set) != 0)
+		CPU_SET(0, &set);
+	for (uint16_t cpu = 0; cpu < LAUNCH_CPUS_MAX; cpu++) {
+		if (CPU_ISSET(cpu, &set))
+			machine->cpus[machine->cpus_count++] = cpu;
+	}
+	check(machine->cpus_count >= 1);
+}
+
+void
+launch_look(struct launch_machine *machine)
+{
+	static_assert((int)LAUNCH_CPUS_MAX <= CPU_SETSIZE, "a cpu_set_t has them all");
+	memset(machine, 0, sizeof(*machine));
+	machine->pid = (uint32_t)getpid();
+	cpus_look(machine);
+	uint64_t free_pages = hugepages_read(HUGEPAGES_DIR "free_hugepages");
+	uint64_t promised = hugepages_read(HUGEPAGES_DIR "resv_hugepages");
+	if (free_pages > promised)
+		machine->hugepages_free_mib = (free_pages - promised) * HUGEPAGE_MIB;
+	machine->hugepages_usable = machine->hugepages_free_mib > 0 && hugepage_try();
+	machine->hugepages_mounted = hugepages_mounted();
+	machine->cards_given = cards_given();
+}

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Before anything else of the program runs: has this processor what the compiler has used?
+ * Otherwise a program that was copied to an older machine ends in the middle of something with
+ * "Illegal instruction". Nothing here may need what is looked for: general registers alone, no
+ * call into the program.
+ */
+#include <cpuid.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "lcore/run/launch.h"
+
+enum { REGISTER_B, REGISTER_C, REGISTER_D, REGISTERS_COUNT };
+
+/* One that the compiler was allowed to use, and the bit by which a processor says it has it. */
+struct feature {
+	const char *name; /* as in /proc/cpuinfo */
+	uint32_t leaf;
+	uint8_t where;
+	uint8_t bit;
+};
+
+/* Intel, "Software Developer's Manual", volume 2A, CPUID; AMD, volume 3, appendix E. */
+static const struct feature features[] = {
+#ifdef __SSE4_2__
+    {"sse4_2", 1, REGISTER_C, 20},
+#endif
+#ifdef __POPCNT__
+    {"popcnt", 1, REGISTER_C, 23},
+#endif
+#ifdef __AES__
+    {"aes", 1, REGISTER_C, 25},
+#endif
+#ifdef __PCLMUL__
+    {"pclmulqdq", 1, REGISTER_C, 1},
+#endif
+#ifdef __MOVBE__
+    {"movbe", 1, REGISTER_C, 22},
+#endif
+#ifdef __FMA__
+    {"fma", 1, REGISTER_C, 12},
+#endif
+#ifdef __AVX__
+    {"avx", 1, REGISTER_C, 28},
+#endif
+#ifdef __LZCNT__
+    {"abm", 0x80000001, REGISTER_C, 5},
+#endif
+#ifdef __BMI__
+    {"bmi1", 7, REGISTER_B, 3},
+#endif
+#ifdef __BMI2__
+    {"bmi2", 7, REGISTER_B, 8},
+#endif
+#ifdef __AVX2__
+    {"avx2", 7, REGISTER_B, 5},
+#endif
+#ifdef __ADX__
+    {"adx", 7, REGISTER_B, 19},
+#endif
+#ifdef __SHA__
+    {"sha_ni", 7, REGISTER_B, 29},
+#endif
+#ifdef __GFNI__
+    {"gfni", 7, REGISTER_C, 8},
+#endif
+#ifdef __VAES__
+    {"vaes", 7, REGISTER_C, 9},
+#endif
+#ifdef __AVX512F__
+    {"avx512f", 7, REGISTER_B, 16},
+#endif
+#ifdef __AVX512DQ__
+    {"avx512dq", 7, REGISTER_B, 17},
+#endif
+#ifdef __AVX512BW__
+    {"avx512bw", 7, REGISTER_B, 30},
+#endif
+#ifdef __AVX512VL__
+    {"avx512vl", 7, REGISTER_B, 31},
+#endif
+#ifdef __AVX512VBMI__
+    {"avx512vbmi", 7, REGISTER_C, 1},
+#endif
+    {NULL, 0, 0, 0},
+};
+
+#define PLAIN __attribute__((target("arch=x86-64,general-regs-only"), noinline))
+
+PLAIN static bool
+has(const struct feature *f)
+{
+	uint32_t unused;
+	uint32_t registers[REGISTERS_COUNT] = {0, 0, 0};
+	return __get_cpuid_count(f->leaf, 0, &unused, &registers[REGISTER_B],
+		   &registers[REGISTER_C], &registers[REGISTER_D]) != 0 &&
+	       (registers[f->where] & 1u << f->bit) != 0;
+}
+
+PLAIN static void
+say(const char *text)
+{
+	size_t size = 0;
+	while (text[size] != '\0')
+		size++;
+	if (write(STDERR_FILENO, text, size) < 0)
+		return;
+}
+
+PLAIN __attribute__((constructor(101))) void
+launch_cpu_check(void)
+{
+	bool lacks = false;
+	for (const struct feature *f = features; f->name != NULL; f++) {
+		if (has(f))
+			continue;
+		say(lacks ? " " : "oskr: this program was built for a processor that has ");
+		say(f->name);
+		lacks = true;
+	}
+	if (!lacks)
+		return;
+	say(", which this one lacks: build it here, or for many with "
+	    "meson setup -Dmarch=x86-64-v2\n");
+	_exit(LAUNCH_EXIT_STATUS);
+}

@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What clients are told of who serves them. See listen.h. */
+#include <stdio.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "engine/resp/dialog_about.h"
+#include "lcore/host/machine.h"
+#include "lcore/listen/listen.h"
+#include "lcore/run/cluster.h"
+#include "lcore/run/program.h"
+#include "oskr_version.h"
+
+enum { LINE_SIZE = 512 };
+
+static const uint64_t NS_PER_SECOND = 1000000000;
+
+/* ---- INFO ---------------------------------------------------------------------------------------
+ */
+
+static uint64_t
+up_seconds(const struct listen *l)
+{
+	uint64_t first_ns = l->cluster->control.first_ns;
+	return l->now_ns > first_ns ? (l->now_ns - first_ns) / NS_PER_SECOND : 0;
+}
+
+static void
+server_tell(const struct listen *l, struct resp_text *t)
+{
+	const struct options *o = l->cluster->options;
+	resp_print(t, "redis_version:%s\r\noskr_version:%s\r\nredis_mode:standalone\r\n",
+	    DIALOG_REDIS_VERSION, OSKR_VERSION);
+	resp_print(t, "process_id:%d\r\ntcp_port:%u\r\nuptime_in_seconds:%lu\r\n", getpid(),
+	    l->address.port, up_seconds(l));
+	resp_print(t, "protocol:%s\r\n", o->mode->name);
+}
+
+static void
+clients_tell(const struct listen *l, struct resp_text *t)
+{
+	resp_print(t, "connected_clients:%u\r\nmaxclients:%u\r\nblocked_clients:0\r\n",
+	    l->counters.open, l->peers_max);
+}
+
+/* Without the buffer in which this very INFO has waited for its figures. */
+static uint64_t
+buffers_size(const struct listen *l)
+{
+	return l->blocks.used + l->spools.used - l->served->input.capacity;
+}
+
+static void
+memory_tell(const struct listen *l, struct resp_text *t)
+{
+	const struct command_usage *usage = &l->probe.usage;
+	int64_t age_ms =
+	    l->probe.usage_ns == 0 ? -1 : (int64_t)(l->now_ns - l->probe.usage_ns) / 1000000;
+	resp_print(t, "used_memory:%lu\r\nused_memory_human:%.2fM\r\n", usage->used_size,
+	    (double)usage->used_size / (1 << 20));
+	resp_print(t, "used_memory_rss:%lu\r\nclients_buffers:%lu\r\n",
+	    machine_rss_size() + machine_hugetlb_size(), buffers_size(l));
+	resp_print(t, "maxmemory:%lu\r\nmaxmemory_policy:noeviction\r\n", usage->memory_size);
+	resp_print(t, "reclaiming:%lu\r\nusage_age_ms:%ld\r\n", usage->reclaiming, age_ms);
+}
+
+static void
+keyspace_tell(const struct listen *l, struct resp_text *t)
+{
+	const struct command_usage *usage = &l->probe.usage;
+	if (usage->keys_count > 0)
+		resp_print(t, "db0:keys=%lu,expires=%lu,avg_ttl=0\r\n", usage->keys_count,
+		    usage->expiring_count);
+}
+
+static void
+persistence_tell(const struct listen *l, struct resp_text *t)
+{
+	(void)l;
+	resp_print(t, "loading:0\r\naof_enabled:0\r\nrdb_bgsave_in_progress:0\r\n");
+}
+
+static void
+stats_tell(const struct listen *l, struct resp_text *t)
+{
+	const struct histogram *h = &l->client->latency;
+	resp_print(t, "total_connections_received:%lu\r\ntotal_commands_processed:%lu\r\n",
+	    l->counters.opened, l->counters.commands);
+	resp_print(t,
+	    "rejected_connections:%lu\r\nevicted_connections:%lu\r\nidle_connections_closed:%"
+	    "lu\r\n",
+	    l->counters.refused, l->counters.evicted, l->counters.timeouts);
+	resp_print(t, "answers_lost:%lu\r\nlatency_p50_us:%.1f\r\nlatency_p99_us:%.1f\r\n",
+	    l->client->counters.lost, (double)histogram_percentile(h, 50) / 1e3,
+	    (double)histogram_percentile(h, 99) / 1e3);
+}
+
+/* Replicas of this process are looked at; of others it is known what they said. */
+static void
+replication_tell(const struct listen *l, struct resp_text *t)
+{
+	const struct cluster *c = l->cluster;
+	const struct options *o = c->options;
+	const struct shard *s = l->client->shard;
+	uint64_t view = s->config.machine->view(s->machines[0]);
+	resp_print(t, "role:master\r\nconnected_slaves:0\r\nreplicas:%u\r\nfaults_tolerated:%u\r\n",
+	    o->replicas, o->faults);
+	for (uint32_t i = 0; i < c->nodes_count; i++) {
+		const struct node *node = &c->nodes[i];
+		if (!node->is_replica)
+			continue;
+		const struct shard *own = node_shard(node);
+		uint64_t its = own->config.machine->view(node_machine(node, 0));
+		view = its > view ? its : view;
+		resp_print(t, "replica%u:state=%s,view=%lu,executed=%lu\r\n", i,
+		    cluster_replica_health(c, node->index, l->now_ns), its,
+		    node_replica(node)->executor.statistics.executed);
+	}
+	for (uint16_t i = 0; c->process != NULL && i < c->replicas_count; i++)
+		resp_print(t, "replica%u:state=%s\r\n", i, cluster_replica_health(c, i, l->now_ns));
+	resp_print(t, "view:%lu\r\n", view);
+	resp_print(t, "quorum_status:%s\r\nquorum_wait_ms:%lu\r\n",
+	    listen_probe_stalled(l) ? "down" : "up", (l->now_ns - l->progress_ns) / 1000000);
+}
+
+static const struct {
+	const char *name;
+	void (*tell)(const struct listen *l, struct resp_text *t);
+} sections[] = {
+    {"Server", server_tell},
+    {"Clients", clients_tell},
+    {"Memory", memory_tell},
+    {"Persistence", persistence_tell},
+    {"Stats", stats_tell},
+    {"Replication", replication_tell},
+    {"Keyspace", keyspace_tell},
+};
+
+static void
+info(void *self, const char *section, struct resp_text *text)
+{
+	const struct listen *l = self;
+	bool all = strcasecmp(section, "default") == 0;
+	for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
+		if (!all && strcasecmp(section, sections[i].name) != 0)
+			continue;
+		resp_print(text, "%s# %s\r\n", text->size > 0 ? "\r\n" : "", sections[i].name);
+		sections[i].tell(l, text);
+	}
+}
+
+/* ---- CLIENT
+ * --------------------------------------------------------------------------------------- */
+
+static void
+line_tell(const struct listen *l, const struct listen_peer *p, struct resp_text *t)
+{
+	char line[LINE_SIZE];
+	char address[LISTEN_ADDRESS_TEXT_SIZE];
+	const struct dialog *d = &p->dialog;
+	listen_address_text(&p->address, address);
+	int size = snprintf(line, sizeof(line),
+	    "id=%lu addr=%s fd=%d name=%s age=%lu idle=%lu flags=N db=0 sub=0 psub=0 multi=%d "
+	    "qbuf=%u omem=%u cmd=%s user=default resp=%u lib-name=%s lib-ver=%s\n",
+	    d->id, address, p->socket, d->name, (l->now_ns - p->opened_ns) / NS_PER_SECOND,
+	    (l->now_ns - p->active_ns) / NS_PER_SECOND, d->multi ? (int)d->queued_count : -1,
+	    p->input.size + p->backlog.size, p->output.size, d->command, d->version, d->library,
+	    d->library_version);
+	if (size > 0 && (size_t)size < sizeof(line))
+		resp_write(t, line, (uint32_t)size);
+}
+
+static void
+list(void *self, const struct dialog *only, struct resp_text *text)
+{
+	const struct listen *l = self;
+	const struct listen_peer *p;
+	TAILQ_FOREACH(p, &l->active, activity_link)
+	{
+		if (only == NULL || only == &p->dialog)
+			line_tell(l, p, text);
+	}
+}
+
+static bool
+is_victim(const struct listen_peer *p, const struct dialog_victims *victims)
+{
+	char address[LISTEN_ADDRESS_TEXT_SIZE];
+	listen_address_text(&p->address, address);
+	return (victims->id == 0 || victims->id == p->dialog.id) &&
+	       (victims->address == NULL || strcmp(victims->address, address) == 0);
+}
+
+static uint32_t
+kill_(void *self, const struct dialog_victims *victims, struct dialog *asks)
+{
+	struct listen *l = self;
+	uint32_t killed = 0;
+	struct listen_peer *next;
+	for (struct listen_peer *p = TAILQ_FIRST(&l->active); p != NULL; p = next) {
+		next = TAILQ_NEXT(p, activity_link);
+		bool own = &p->dialog == asks;
+		if ((own && victims->spare) || !is_victim(p, victims))
+			continue;
+		killed++;
+		/* It hears the answer before it goes. */
+		if (own)
+			asks->leaving = true;
+		else
+			listen_peer_close(l, p);
+	}
+	return killed;
+}
+
+/* ---- CONFIG GET
+ * ------------------------------------------------------------------------------------- */
+
+/* Returns where its value goes. */
+static char *
+setting_add(struct listen *l, const char *name)
+{
+	check(l->server.settings_count < LISTEN_SETTINGS_MAX);
+	struct dialog_setting *setting = &l->settings[l->server.settings_count++];
+	setting->name = name;
+	return setting->value;
+}
+
+#define SETTING(l, name, ...) \
+	snprintf(setting_add((l), (name)), sizeof((l)->settings[0].value), __VA_ARGS__)
+
+void
+listen_info_open(struct listen *l, const struct options *options)
+{
+	l->server.self = l;
+	l->server.info = info;
+	l->server.list = list;
+	l->server.kill = kill_;
+	l->server.settings = l->settings;
+	l->probe.usage.memory_size = (uint64_t)options->app_memory_mib << 20;
+	listen_info_update(l);
+}
+
+void
+listen_info_update(struct listen *l)
+{
+	l->server.settings_count = 0;
+	SETTING(l, "save", "%s", "");
+	SETTING(l, "appendonly", "no");
+	SETTING(l, "databases", "1");
+	SETTING(l, "maxmemory", "%lu", l->probe.usage.memory_size);
+	SETTING(l, "maxmemory-policy", "noeviction");
+	SETTING(l, "maxclients", "%u", l->peers_max);
+	SETTING(l, "timeout", "%lu", l->idle_timeout_ns / NS_PER_SECOND);
+	SETTING(l, "tcp-keepalive", "%d", LISTEN_KEEPALIVE_S);
+	SETTING(l, "proto-max-bulk-len", "%d", LIMIT_VALUE_SIZE);
+	SETTING(l, "port", "%u", l->address.port);
+}
+
+/* ---- The first lines
+ * ----------------------------------------------------------------------------------- */
+
+void
+listen_welcome(const struct listen *l, FILE *file)
+{
+	char address[LISTEN_ADDRESS_TEXT_SIZE];
+	const struct options *o = l->cluster->options;
+	listen_address_text(&l->address.bytes, address);
+	fprintf(file, "%s: %s for %s%s%s; Ctrl-C ends it\n", o->mode->name,
+	    o->app_file != NULL ? plan_app(o)->name : "a store",
+	    o->listen != NULL ? "Redis clients on " : "programs of this machine",
+	    o->listen != NULL ? address : "",
+	    o->listen != NULL && o->serve != NULL ? ", and programs of this machine" : "");
+	if (options_mode_single(o->mode))
+		fprintf(file, "  one server, not replicated: it survives %s\n",
+		    o->data != NULL		  ? "its own restart"
+		    : l->cluster->process != NULL ? "its own restart, if it has --data"
+						  : "nothing");
+	else
+		fprintf(file, "  %u replicas: it survives %u that %s%s\n", o->replicas, o->faults,
+		    o->faults == 1 ? "fails" : "fail",
+		    options_mode_honest(o->mode) ? " by stopping" : " arbitrarily");
+	if (o->data != NULL)
+		fprintf(file, "  an answer means that the data is on disk, in %s\n", o->data);
+	else if (l->cluster->process != NULL)
+		fprintf(file,
+		    "  the data is in the replicas' memory, and on disk if they have --data\n");
+	else
+		fprintf(file, "  all data is in memory, and gone with this process\n");
+	if (o->listen != NULL)
+		fprintf(file, "  try: redis-cli -p %u set greeting hello\n", l->address.port);
+	if (o->app_file != NULL)
+		fprintf(file, "  programs ask it by oskr_call(), with OSKR_CLUSTER=%s/cluster\n",
+		    o->serve);
+	else if (o->serve != NULL)
+		fprintf(file, "  try: oskr-kv -c %s/cluster put greeting hello\n", o->serve);
+	fflush(file);
+}
+
+void
+listen_log(const struct listen *l, const char *text)
+{
+	for (uint32_t i = 0; i < l->cluster->nodes_count; i++) {
+		struct node *node = &l->cluster->nodes[i];
+		if (node->listen == l)
+			notes_say(&node->notes, text);
+	}
+}

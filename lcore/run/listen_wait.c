@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * An idle service costs nothing: where all nodes share the lcore, nothing can happen before a
+ * client sends something or a node's timer is due, and the lcore sleeps until then. Where
+ * answers come from other lcores or hosts, which wake nobody, it looks for them often while it
+ * waits for some. See listen.h.
+ */
+#include <poll.h>
+
+#include "lcore/listen/listen.h"
+#include "lcore/run/cluster.h"
+
+enum {
+	LONGEST_US = 100000, /* signals end a sleep, so this is for what nobody thought of */
+	CRASH_US = 1000,     /* --kill-leader-at acts on time */
+	NETWORK_US = 1000,   /* while nothing is asked, others' questions may wait so long */
+	ANSWERS_US = 20,     /* while something is */
+};
+
+/* When the first of the lcore's nodes has something to do unasked. */
+static uint64_t
+nodes_deadline(const struct loop *loop)
+{
+	uint64_t first_ns = UINT64_MAX;
+	for (uint32_t i = 0; i < loop->tasks_count; i++) {
+		const struct node *node = loop->tasks[i].self;
+		if (loop->tasks[i].poll != node_poll || node_life(node) != NODE_RUNS)
+			continue;
+		first_ns = node->wake_ns < first_ns ? node->wake_ns : first_ns;
+	}
+	return first_ns;
+}
+
+static void
+wait_idle(void *self, uint64_t now_ns)
+{
+	const struct listen *l = self;
+	const struct cluster *c = l->cluster;
+	bool alone = c->process == NULL && c->lcores_count == 1;
+	uint64_t deadline_ns = nodes_deadline(l->loop);
+	uint64_t longest_us = c->control.config.crash.kill_ns > 0 ? CRASH_US : LONGEST_US;
+	if (!TAILQ_EMPTY(&l->parked) || l->starved_ns != 0)
+		longest_us = NETWORK_US;
+	if (!alone)
+		longest_us = client_quiet(l->client) ? NETWORK_US : ANSWERS_US;
+	uint64_t left_ns = deadline_ns > now_ns ? deadline_ns - now_ns : 0;
+	if (left_ns > longest_us * 1000)
+		left_ns = longest_us * 1000;
+	if (left_ns == 0)
+		return;
+	struct pollfd wanted = {.fd = l->epoll, .events = POLLIN};
+	struct timespec duration = {.tv_nsec = (long)left_ns};
+	/* A signal ends it, too, and is the control's. */
+	(void)ppoll(&wanted, 1, &duration, NULL);
+}
+
+void
+listen_waits(struct listen *l, struct cluster *cluster, uint32_t lcore)
+{
+	l->cluster = cluster;
+	l->loop = &cluster->loops[lcore];
+	if (options_given(cluster->options, OPTION_IDLE))
+		return;
+	l->loop->wait = wait_idle;
+	l->loop->wait_self = l;
+}

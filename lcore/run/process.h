@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * One node of a cluster as a process of its own, on a DPDK port: a replica
+ * (oskr-replica) or a client node (oskr-client). The first lcore runs the node,
+ * the control and the look at the device; a replica's pillars have an lcore each,
+ * and a queue of the port where it has as many; where it has more queues than
+ * that, an lcore each hands over what lands there (steer.h).
+ *
+ * It is a struct cluster of one node, so that the control, the counters, the
+ * telemetry and the reports are those of the embedded cluster. Opened and
+ * closed on the main lcore.
+ */
+#ifndef OSKR_LCORE_PROCESS_H
+#define OSKR_LCORE_PROCESS_H
+
+#include "crypto/process_keys.h"
+#include "lcore/net/device.h"
+#include "lcore/net/steer.h"
+#include "lcore/node/enrolment.h"
+#include "lcore/node/process_watch.h"
+#include "lcore/run/cluster.h"
+#include "lcore/run/process_roster.h"
+#include "lcore/run/program.h"
+
+struct process_config {
+	const struct program_state *program; /* options resolved, DPDK started */
+	const struct process_keys *keys;
+	const struct clock *clock;
+	bool restarted;	     /* replica: it ran before in this life, and has lost its memory */
+	uint64_t started_us; /* client: the wall clock, later than in any former life */
+	struct listen
+	    *listen; /* client: operations come from there, not from a workload; or NULL */
+};
+
+struct process {
+	struct cluster cluster;
+	struct options options; /* with all slots, in a replica */
+	struct device *device;
+	struct steer *steer;
+	struct neighbour neighbour;
+	struct enrolment enrolment;
+	struct enrolment pillar_enrolments[LIMIT_PILLARS]; /* of a replica with pillars, ... */
+	struct enrolment_lane lanes[LIMIT_PILLARS];	   /* ... and how they hear of clients */
+	struct enrol_terms terms;
+	struct process_watch watch;   /* of a replica among others */
+	struct process_roster roster; /* likewise */
+	bool failed;		      /* it has stopped itself, and logged why */
+	bool restarted;		      /* a replica that had lost its memory when it started */
+	struct plan_input sizes;      /* what cluster.plan was made from, ... */
+	struct plan plan_begun;	      /* ... and a client node's plan once replicas have answered */
+	struct client *client_former; /* the one that it had until then */
+	struct frame_address self;
+	uint32_t queues_count;		  /* of the port */
+	uint32_t ends_count;		  /* lcores that serve it: steer.h */
+	char advice[ENROLMENT_TEXT_SIZE]; /* what it said last of all that may go wrong; or "" */
+	uint32_t path_mtu; /* what its network carries, where that is less than --mtu; or 0 */
+};
+
+/* MiB that EAL's memory must have. */
+uint32_t process_memory_mib(const struct options *options, uint32_t client_nodes);
+
+/* False with one line in `error` (PROGRAM_ERROR_SIZE); process_close() undoes what was done. */
+bool process_open(struct process *p, const struct process_config *config, char *error);
+
+/* Returns the packet buffers that are nowhere: leaks. */
+uint32_t process_close(struct process *p);
+
+/* Is it a replica that restarted without its memory, and has not recovered? Its first lcore. */
+bool process_lost(const struct process *p);
+
+/* A line in the log, which a client node that fails repeats at its end. */
+void process_advise(struct process *p, const char *text);
+
+/*
+ * A client node's replicas have answered: its operations go on above the timestamps that its
+ * slots have used, and it makes room for answers as large as those may give. On its lcore,
+ * before the first operation. Says what people should know.
+ */
+void process_client_begin(struct process *p);
+
+#endif

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See process_roster.h. */
+#include "lcore/run/process_roster.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "engine/api/quorum.h"
+#include "lcore/host/nonce.h"
+#include "lcore/run/power.h"
+#include "lcore/run/process.h"
+
+enum {
+	STORE_AGAIN_NS = 1000000000,
+	/* An idle cluster may not tell a returning replica of its last few batches. */
+	CAUGHT_UP_NS = 2000000000,
+};
+
+static struct roster_config
+config_of(const struct options *o)
+{
+	bool honest = options_mode_honest(o->mode);
+	return (struct roster_config){
+	    .nonce = nonce_draw() | 1,
+	    .self = o->index,
+	    .replicas_count = o->replicas,
+	    .quorum = health_quorum(o),
+	    .liars = honest ? 0 : o->faults,
+	    .durable = o->data != NULL,
+	    .merges = honest && !o->mode->sequenced,
+	};
+}
+
+bool
+process_roster_open(struct process *p, char *error)
+{
+	const struct roster_config config = config_of(&p->options);
+	struct roster_file *f = &p->roster.file;
+	uint64_t others = quorum_everybody(config.replicas_count) & ~(1ull << config.self);
+	f->record = (struct roster_record){.flags = ROSTER_EMPTY, .ran = p->restarted ? others : 0};
+	if (config.durable) {
+		(void)snprintf(
+		    f->folder, sizeof(f->folder), "%s/replica-%u", p->options.data, config.self);
+		int result = 0;
+		if (p->cluster.data.made)
+			roster_file_write(f);
+		else
+			result = roster_file_read(f);
+		/* A directory of 0.2.0 has no record. */
+		if (result != 0)
+			f->record = (struct roster_record){
+			    .flags = result == -ENOENT ? 0 : ROSTER_UNKNOWN, .ran = others};
+	}
+	roster_init(&p->roster.roster, &config, &f->record);
+	p->roster.announces = !(f->record.flags & ROSTER_EMPTY);
+	node_life_set(&p->cluster.nodes[0], NODE_HELD);
+	if (f->error != 0)
+		(void)snprintf(error, PROGRAM_ERROR_SIZE, "--data %.160s/runs: %s", f->folder,
+		    strerror(f->error));
+	return f->error == 0;
+}
+
+static void
+record_store(struct process_roster *own, uint64_t now_ns)
+{
+	struct roster *r = &own->roster;
+	if (roster_file_end(&own->file, false)) {
+		own->store_fails = own->file.error != 0;
+		r->dirty |= own->store_fails;
+		if (own->store_fails)
+			own->store_ns = now_ns + STORE_AGAIN_NS;
+		else
+			r->stored = own->file.record;
+	}
+	if (!r->dirty || own->file.busy || now_ns < own->store_ns)
+		return;
+	own->file.record = r->record;
+	r->dirty = r->config.durable && !roster_file_begin(&own->file);
+	if (!r->config.durable)
+		r->stored = r->record;
+}
+
+/* Puts a replica without memory in the place of the one that was opened. */
+static enum node_life
+memory_drop(struct process *p)
+{
+	struct node *node = &p->cluster.nodes[0];
+	const struct node_config config = {
+	    .plan = &p->cluster.plan,
+	    .options = &p->options,
+	    .protocol = p->sizes.protocol,
+	    .id_seed = nonce_draw(),
+	};
+	notes_say(&node->notes, "its peers know a later run of it: it recovers its data from them");
+	if (p->options.data != NULL)
+		return power_reopen(node, &p->cluster, true) ? NODE_RUNS : NODE_HELD;
+	return node_spare_open(node, &config) ? NODE_RESTARTS : NODE_HELD;
+}
+
+/* A quorum of others has the data: from now on the files may be overwritten. */
+static bool
+files_release(struct process *p)
+{
+	char error[DATA_ERROR_SIZE];
+	struct node *node = &p->cluster.nodes[0];
+	struct archive *archive = &node->replica->archive;
+	archive->discard_held = false;
+	if (!archive->forgets || data_prepare(&p->cluster.data, node->index, archive, error))
+		return true;
+	notes_say(&node->notes, error);
+	return false;
+}
+
+static void
+admit(struct process *p, uint64_t now_ns)
+{
+	struct process_roster *own = &p->roster;
+	const struct roster *r = &own->roster;
+	struct node *node = &p->cluster.nodes[0];
+	bool empty = r->config.durable ? node->replica->archive.lost : p->restarted;
+	bool forgets = (r->record.flags & ROSTER_FORGETS) && !empty;
+	enum node_life life = forgets ? memory_drop(p) : NODE_RUNS;
+	if (life != NODE_HELD && files_release(p)) {
+		node_life_set(node, life);
+	} else {
+		notes_say(&node->notes, "cannot be reopened: start it again");
+		p->failed = true;
+		atomic_store(&p->cluster.stop, true);
+	}
+	if (r->presumed_new)
+		notes_say(&node->notes, "starts as a new replica: a quorum knows no earlier run of "
+					"it, and the rest is silent");
+	if (r->restored)
+		notes_say(&node->notes,
+		    "its directory is an old copy, and no quorum has current ones: the "
+		    "cluster goes on from the newest copy, without what was written after it");
+	own->moved_ns = now_ns;
+	for (uint32_t i = 0; i < r->config.replicas_count; i++)
+		own->target = RTE_MAX(own->target, r->words[i].position);
+}
+
+/* A replica without its memory announces its recovery itself. */
+static void
+recovery_announce(struct process *p, uint64_t now_ns)
+{
+	struct process_roster *own = &p->roster;
+	const struct roster *r = &own->roster;
+	struct node *node = &p->cluster.nodes[0];
+	bool settled = r->position >= own->target || now_ns - own->moved_ns >= CAUGHT_UP_NS;
+	own->announces &= !r->lost;
+	if (!own->announces || !settled || node->replica->transfer.active ||
+	    health_of(node) != HEALTH_UP ||
+	    quorum_count(roster_voters(r, now_ns)) + 1 < r->config.quorum)
+		return;
+	own->announces = false;
+	notes_write(&node->notes, &(struct note){NOTES_RECOVERED
+				      ": votes again with the data on its disk, at position %lu",
+				      {r->position}});
+}
+
+static void
+replica_observe(struct process *p, uint64_t now_ns)
+{
+	struct roster *r = &p->roster.roster;
+	const struct node *node = &p->cluster.nodes[0];
+	const struct replica *replica = node->replica;
+	uint64_t position =
+	    replica->transfer.active ? r->position : executor_position(&replica->executor);
+	if (position != r->position)
+		p->roster.moved_ns = now_ns;
+	r->position = position;
+	r->damaged = replica->archive.discard_held;
+	r->lost = node_recovering(node);
+	r->written =
+	    replica->archive.journal != NULL ? journal_durable(replica->archive.journal) : 0;
+	if (node_life(node) != NODE_RUNS)
+		return;
+	if ((r->record.flags & ROSTER_FORGETS) && !replica->archive.forgets) {
+		r->record.flags &= ~(uint64_t)ROSTER_FORGETS;
+		r->dirty = true;
+	}
+	recovery_announce(p, now_ns);
+}
+
+bool
+process_roster_poll(struct process *p, uint64_t now_ns)
+{
+	struct roster *r = &p->roster.roster;
+	struct node *node = &p->cluster.nodes[0];
+	enum roster_phase before = r->phase;
+	replica_observe(p, now_ns);
+	roster_step(r, now_ns);
+	record_store(&p->roster, now_ns);
+	if (r->phase == ROSTER_ADMITTED && before != ROSTER_ADMITTED)
+		admit(p, now_ns);
+	if (r->phase == ROSTER_CONFLICT)
+		node_life_set(node, NODE_HELD);
+	if (r->phase != before)
+		node->health.look_ns = 0;
+	for (uint16_t i = 0; i < p->cluster.replicas_count; i++) {
+		struct roster_word word = roster_word(r, i);
+		word.health = (uint16_t)health_of(node);
+		enrol_peers_word_set(p->watch.peers, i, &word);
+	}
+	return r->phase != before || p->roster.file.busy;
+}

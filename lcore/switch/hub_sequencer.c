@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See hub_sequencer.h. */
+#include "lcore/switch/hub_sequencer.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "lcore/net/buffer.h"
+#include "protocols/registry.h"
+
+enum {
+	BUFFERS = 4096, /* of all of them: what a burst sends waits for several ports */
+	TICK_TIMEOUT_MS = 250,
+	ASSEMBLIES = 32, /* large requests that come in at a time */
+};
+
+/* -1: no mode of that name has sequencers. */
+static int
+protocol_find(struct hub_sequencers *q, const char *mode)
+{
+	for (uint32_t i = 0; i < registry_count(); i++) {
+		const struct protocol *p = registry_at(i);
+		if (p->sequencer == NULL || strcmp(p->name, mode) != 0)
+			continue;
+		q->protocol = p;
+		return (int)i;
+	}
+	return -1;
+}
+
+static bool
+is_keyed(const struct hub_sequencers *q)
+{
+	return (q->protocol->flags & PROTOCOL_SEQUENCER_KEYED) != 0;
+}
+
+/* A sequencer is told no options: what it needs is in the file, or a bound of all clusters. */
+static void
+plan_fill(struct hub_sequencers *q, uint32_t cluster, int protocol)
+{
+	q->plan.protocol = (struct protocol_config){
+	    .cluster = cluster,
+	    .protocol = (uint8_t)protocol,
+	    .replicas_count = (uint16_t)q->file.replicas_count,
+	    .sequencers_count = (uint16_t)q->file.sequencers_count,
+	    .faults = (uint16_t)q->file.f,
+	    .instances_count = 1,
+	    .slots_count = LIMIT_CLIENTS,
+	    .batch_count_max = q->stamp_batch,
+	    .request_size_max = LIMIT_HEADER_SIZE + LIMIT_OPERATION_SIZE + LIMIT_PROOF_SIZE,
+	    .request_proof = PROOF_MAC,
+	    .sequencer_proof = q->signs ? PROOF_MERKLE : PROOF_COVERED,
+	    .view_timeout_ns = TICK_TIMEOUT_MS * 1000000ull,
+	};
+	q->plan.message_size_max = LIMIT_MESSAGE_SIZE;
+	q->plan.paced = true;
+	q->plan.large_count = OUTBOX_LARGE_MAX;
+	q->plan.assemblies_count = ASSEMBLIES;
+}
+
+static int
+names_add(const struct hub_sequencers *q, struct hub_names *names, struct config_error *error)
+{
+	for (uint32_t i = 0; i < q->file.sequencers_count; i++) {
+		char name[HUB_NAME_SIZE];
+		snprintf(name, sizeof(name), "s%u", i);
+		for (uint32_t k = 0; k < names->count; k++) {
+			if (strcmp(names->list[k], name) != 0)
+				continue;
+			config_error_set(error, 0,
+			    "--names: '%s' is a sequencer of --sequencers; take another name",
+			    name);
+			return -EINVAL;
+		}
+		if (names->count == HUB_PORTS_MAX) {
+			config_error_set(error, 0,
+			    "--names: with the sequencers more than %d ports; leave some out",
+			    HUB_PORTS_MAX);
+			return -EINVAL;
+		}
+		memcpy(names->list[names->count++], name, sizeof(name));
+	}
+	names->inner_count = q->file.sequencers_count;
+	return 0;
+}
+
+int
+hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
+    struct hub_names *names, struct config_error *error)
+{
+	struct process_keys *keys = &q->keys;
+	char why[KEYS_ERROR_SIZE];
+	int protocol = protocol_find(q, mode);
+	if (protocol < 0) {
+		config_error_set(error, 0,
+		    "--mode: '%s' has no sequencers; give nopaxos, specpaxos, fastpaxos or neobft",
+		    mode);
+		return -EINVAL;
+	}
+	if (q->stamp_batch > 1 && (q->protocol->flags & PROTOCOL_STAMPS_BATCHES) == 0) {
+		config_error_set(error, 0,
+		    "--stamp-batch: does not fit mode %s, which orders requests one by one; leave "
+		    "it out",
+		    mode);
+		return -EINVAL;
+	}
+	struct cluster_need need = {q->protocol->replicas_per_fault, q->protocol->replicas_base};
+	int result = cluster_file_load(&q->file, path, need, error);
+	if (result != 0)
+		return result;
+	if (q->file.sequencers_count == 0) {
+		config_error_set(error, 0,
+		    "%s: has no 'sequencer' line; add 'sequencer MAC%%ID', or leave --sequencers "
+		    "out",
+		    path);
+		return -EINVAL;
+	}
+	keys->replicas_count = (uint16_t)q->file.replicas_count;
+	uint32_t count = q->file.sequencers_count;
+	if (is_keyed(q) ? !process_keys_sequencers(keys, path, count, q->own, why)
+			: !process_keys_replicas(keys, path, why)) {
+		config_error_set(error, 0, "%s", why);
+		return -EINVAL;
+	}
+	life = life != 0 ? life : q->file.life != 0 ? q->file.life : 1;
+	plan_fill(q, process_keys_cluster(keys, &q->file, life), protocol);
+	result = names_add(q, names, error);
+	if (result == 0)
+		q->count = q->file.sequencers_count;
+	return result;
+}
+
+uint64_t
+hub_sequencers_memory(const struct hub_sequencers *q, uint32_t mtu)
+{
+	return q->count > 0 ? buffer_pool_memory(BUFFERS, mtu - PLAN_IP_UDP_SIZE) + (4 << 20) : 0;
+}
+
+/* ---- its port ------------------------------------------------------------------------- */
+
+static uint32_t
+rx_burst(void *self, struct rte_mbuf **frames, uint32_t count)
+{
+	struct hub_seat *seat = self;
+	uint32_t got = hub_port_take(seat->port, frames, count);
+	uint32_t own = 0;
+	/* Frames whose receiver the switch does not know yet are for everybody. */
+	for (uint32_t i = 0; i < got; i++) {
+		const struct rte_ether_hdr *ether =
+		    rte_pktmbuf_mtod(frames[i], const struct rte_ether_hdr *);
+		if (rte_is_same_ether_addr(&ether->dst_addr, &seat->mac))
+			frames[own++] = frames[i];
+		else
+			rte_pktmbuf_free(frames[i]);
+	}
+	return own;
+}
+
+static void
+tx_burst(void *self, struct rte_mbuf **frames, uint32_t count)
+{
+	struct hub_seat *seat = self;
+	for (uint32_t i = 0; i < count; i++)
+		seat->send(seat->context, seat->number, frames[i]);
+}
+
+static struct frame_address
+address_of(const struct cluster_address *from)
+{
+	struct frame_address to = {.port = from->port, .ip = from->ip};
+	memcpy(to.mac.addr_bytes, from->mac, RTE_ETHER_ADDR_LEN);
+	return to;
+}
+
+/* Everybody's keys; the caller erases the secret. */
+static struct crypto_config
+crypto_of(struct hub_sequencers *q, uint32_t index)
+{
+	const struct process_keys *keys = &q->keys;
+	uint32_t slots = q->slots * keys->clients_count;
+	struct crypto_config crypto = {
+	    .cluster = q->plan.protocol.cluster,
+	    .replicas_count = keys->replicas_count,
+	    .clients_count = keys->clients_count,
+	    .sequencers_count = keys->sequencers_count,
+	    .self = (uint16_t)(keys->replicas_count + keys->clients_count + index),
+	    .slots_count = slots < LIMIT_CLIENTS ? slots : LIMIT_CLIENTS,
+	    .slot_clients = q->slot_clients,
+	    .public_keys = (const uint8_t(*)[CRYPTO_PUBLIC_SIZE])keys->public_keys,
+	};
+	for (uint32_t i = 0; i < crypto.slots_count; i++)
+		q->slot_clients[i] = (uint16_t)(i / q->slots);
+	memcpy(crypto.secret, q->own[index].secret, sizeof(crypto.secret));
+	return crypto;
+}
+
+bool
+hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu)
+{
+	static const uint64_t begin_ns;
+	struct frame_address addresses[LIMIT_REPLICAS + LIMIT_SEQUENCERS] = {0};
+	struct frame_address group = address_of(&q->file.multicast);
+	struct hub_seat *seat = &q->seats[index];
+	uint32_t replicas = q->file.replicas_count;
+	q->plan.envelope_size = mtu - PLAN_IP_UDP_SIZE;
+	if (q->pool == NULL)
+		q->pool = buffer_pool_create("sequencers", BUFFERS, q->plan.envelope_size);
+	if (q->pool == NULL)
+		return false;
+	for (uint32_t i = 0; i < replicas; i++)
+		addresses[i] = address_of(&q->file.replicas[i]);
+	for (uint32_t i = 0; i < q->count; i++)
+		addresses[replicas + i] = address_of(&q->file.sequencers[i]);
+	seat->mac = addresses[replicas + index].mac;
+	const struct endpoint_config endpoint = {
+	    .queue = {.self = seat, .rx_burst = rx_burst, .tx_burst = tx_burst},
+	    .pool = q->pool,
+	    .envelope_size = q->plan.envelope_size,
+	    .replicas_count = (uint16_t)replicas,
+	    .sequencers_count = (uint16_t)q->count,
+	    .self = (uint16_t)(replicas + index),
+	    .addresses = addresses,
+	    .paced = true,
+	    .group = q->file.has_multicast ? &group : NULL,
+	    .instances_count = 1,
+	};
+	struct crypto_config crypto = {0};
+	if (is_keyed(q))
+		crypto = crypto_of(q, index);
+	const struct sequencer_config sequencer = {
+	    .plan = &q->plan,
+	    .protocol = q->protocol,
+	    .index = index,
+	    .endpoint = &endpoint,
+	    .crypto = is_keyed(q) ? &crypto : NULL,
+	    .notes = {.clock = q->clock, .begin_ns = &begin_ns, .log_type = notes_log_type()},
+	};
+	char error[256];
+	bool opened = sequencer_open(&seat->node, &sequencer, error);
+	crypto_erase(&crypto, sizeof(crypto));
+	crypto_erase(&q->own[index], sizeof(q->own[index]));
+	return opened;
+}
+
+void
+hub_sequencers_close(struct hub_sequencers *q)
+{
+	for (uint32_t i = 0; i < q->count; i++)
+		sequencer_close(&q->seats[i].node);
+	rte_mempool_free(q->pool);
+	q->pool = NULL;
+}
+
+uint32_t
+hub_sequencers_poll(struct hub_sequencers *q, uint64_t now_ns)
+{
+	uint32_t work = 0;
+	for (uint32_t i = 0; i < q->count; i++)
+		work += sequencer_poll(&q->seats[i].node, now_ns);
+	return work;
+}

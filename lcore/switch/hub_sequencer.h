@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The sequencers of a cluster, inside oskr-switch: each has a port of its own there, with a name
+ * (s0, s1, ...) that commands know as they know others'. Frames to its MAC go to a machine in place
+ * of a device (lcore/node/sequencer.h), and what that sends enters the switch at the same port. The
+ * switch's lcore owns them.
+ */
+#ifndef OSKR_LCORE_HUB_SEQUENCER_H
+#define OSKR_LCORE_HUB_SEQUENCER_H
+
+#include "config/cluster_file.h"
+#include "crypto/process_keys.h"
+#include "lcore/node/sequencer.h"
+#include "lcore/switch/hub_port.h"
+#include "lcore/switch/hub_script.h"
+
+struct hub_seat {
+	struct hub_port *port;
+	/* Takes a frame that the sequencer sends. */
+	void (*send)(void *context, uint32_t port, struct rte_mbuf *frame);
+	void *context;
+	uint32_t number; /* of the port */
+	struct rte_ether_addr mac;
+	struct sequencer_node node;
+};
+
+struct hub_sequencers {
+	uint32_t count; /* 0: there are none */
+	struct cluster_file file;
+	struct plan plan;
+	const struct protocol *protocol;
+	const struct clock *clock;
+	struct rte_mempool *pool;
+	struct hub_seat seats[LIMIT_SEQUENCERS];
+	/* Where the mode's sequencers have keys: */
+	struct process_keys keys;
+	struct key_pair own[LIMIT_SEQUENCERS];
+	uint16_t slot_clients[LIMIT_CLIENTS];
+	/* As the nodes have it, set by the caller: */
+	uint32_t slots; /* of a client node */
+	uint32_t stamp_batch;
+	bool signs; /* for a burst, in place of MACs */
+};
+
+/*
+ * Of a cluster of `mode`: reads the cluster file and the replicas' public keys beside it, of which
+ * the cluster's number is made, and adds a name for each of its sequencers. `life` 0: the file's.
+ * Returns 0, or -EINVAL with one line in `error`.
+ */
+int hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
+    struct hub_names *names, struct config_error *error);
+
+/* Bytes of DPDK's memory for them. */
+uint64_t hub_sequencers_memory(const struct hub_sequencers *q, uint32_t mtu);
+
+/* Opens the `index`-th; its port, `send` and its context are set. False: not enough memory. */
+bool hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu);
+void hub_sequencers_close(struct hub_sequencers *q);
+
+/* One burst of each. */
+uint32_t hub_sequencers_poll(struct hub_sequencers *q, uint64_t now_ns);
+
+#endif

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a replica says waits for what it has given the journal: engine/disk/durable.h. */
+#include "engine/disk/durable.h"
+
+#include "tests/sim/disk_fake.h"
+#include "tests/support/fake_io.h"
+#include "tests/support/unit.h"
+
+enum { ENVELOPE = 512, WAITING = 300, MESSAGE = 1000, LATENCY_NS = 1000 };
+
+static struct disk_fake disk;
+static struct fake_io io;
+static struct durable durable;
+static struct shard_io ours;
+static uint32_t notes;
+
+static void
+note_count(void *self, const struct note *note)
+{
+	(void)self;
+	(void)note;
+	notes++;
+}
+
+static void
+begin(uint32_t failing_ppm)
+{
+	char error[JOURNAL_ERROR_SIZE] = "";
+	struct disk_fake_options how = {.seed = 1, .latency_ns = LATENCY_NS};
+	struct journal_options options = {
+	    .disk = &disk.disk,
+	    .name = "journal",
+	    .owner = {.id = 5},
+	    .record_size_max = 4 * MESSAGE,
+	    .blocks_count = 4,
+	};
+	struct journal_shape shape = {.segment_size = 128 * 1024ull, .segments_count = 4};
+	disk_fake_open(&disk, &how);
+	CU_ASSERT_FATAL(journal_create(&options, &shape, error));
+	disk.options.failing_ppm = failing_ppm;
+	struct durable_config config = {
+	    .journal = journal_open(&options, error),
+	    .io = {.self = &io, .refill = fake_refill, .transmit = fake_transmit},
+	    .waiting_max = WAITING,
+	    .message_size_max = MESSAGE,
+	    .own_mask = 1,
+	};
+	config.io.note = note_count;
+	CU_ASSERT_PTR_NOT_NULL_FATAL(config.journal);
+	fake_io_open(&io, ENVELOPE);
+	io.envelopes_count = UINT32_MAX;
+	notes = 0;
+	CU_ASSERT_EQUAL_FATAL(durable_open(&durable, &config), 0);
+	ours = durable_io(&durable);
+}
+
+static void
+end(void)
+{
+	struct journal *journal = durable.journal;
+	durable_close(&durable);
+	CU_ASSERT_EQUAL(io.lent, 0);
+	fake_io_clear(&io);
+	journal_close(journal);
+	disk_fake_close(&disk);
+}
+
+static void
+say(uint64_t to)
+{
+	struct send send;
+	CU_ASSERT_EQUAL_FATAL(ours.refill(ours.self, &send, 1), 1);
+	*send.header = (struct message_header){.size = sizeof(*send.header)};
+	send.to = to;
+	ours.transmit(ours.self, &send, 1);
+}
+
+static void
+keep(void)
+{
+	struct message_header header = {.size = sizeof(header)};
+	ours.keep(ours.self, &header, NULL, true);
+}
+
+static void
+wait_for_disk(void)
+{
+	journal_push(durable.journal);
+	disk_fake_time(&disk, disk.now_ns + 3ull * LATENCY_NS);
+	journal_push(durable.journal);
+}
+
+static void
+waits_for_the_disk(void)
+{
+	begin(0);
+	say(2);
+	CU_ASSERT_EQUAL(io.frames_count, 1);
+	keep();
+	say(2);
+	say(0);
+	say(1); /* to itself alone */
+	CU_ASSERT_EQUAL(io.frames_count, 2);
+	CU_ASSERT_EQUAL(durable_release(&durable), 0);
+	CU_ASSERT(durable_waits(&durable));
+	wait_for_disk();
+	CU_ASSERT_EQUAL(durable_release(&durable), 2);
+	CU_ASSERT_EQUAL(io.frames_count, 4);
+	CU_ASSERT_EQUAL(io.frames[2].to, 2);
+	CU_ASSERT(!durable_waits(&durable));
+	end();
+}
+
+static void
+waits_for_nothing_that_was_kept_lazily(void)
+{
+	struct message_header header = {.size = sizeof(header)};
+	begin(0);
+	ours.keep(ours.self, &header, NULL, false);
+	say(2);
+	CU_ASSERT_EQUAL(io.frames_count, 1);
+	keep();
+	ours.keep(ours.self, &header, NULL, false);
+	say(2);
+	CU_ASSERT_EQUAL(io.frames_count, 1);
+	wait_for_disk();
+	CU_ASSERT_EQUAL(durable_release(&durable), 1);
+	CU_ASSERT_EQUAL(journal_durable(durable.journal), 3);
+	end();
+}
+
+static void
+silent_when_the_disk_has_failed(void)
+{
+	begin(1000000);
+	keep();
+	say(2);
+	wait_for_disk();
+	CU_ASSERT_EQUAL(durable_release(&durable), 0);
+	say(2);
+	say(2);
+	CU_ASSERT_EQUAL(io.frames_count, 0);
+	CU_ASSERT_EQUAL(notes, 1);
+	CU_ASSERT_EQUAL(durable.counters.silent, 3);
+	end();
+}
+
+static void
+gives_no_more_than_can_wait(void)
+{
+	struct send sends[OUTBOX_SENDS_MAX];
+	uint32_t said = 0;
+	begin(0);
+	keep();
+	for (uint32_t got = 1; got > 0; said += got) {
+		got = ours.refill(ours.self, sends, 100);
+		for (uint32_t i = 0; i < got; i++) {
+			*sends[i].header = (struct message_header){.size = 64};
+			sends[i].to = 2;
+		}
+		ours.transmit(ours.self, sends, got);
+	}
+	CU_ASSERT_EQUAL(said, WAITING + OUTBOX_SENDS_MAX);
+	wait_for_disk();
+	CU_ASSERT_EQUAL(durable_release(&durable), said);
+	CU_ASSERT_EQUAL(io.frames_count, said);
+	CU_ASSERT_EQUAL(ours.refill(ours.self, sends, 1), 1);
+	sends[0].large = 1;
+	ours.transmit(ours.self, sends, 1);
+	end();
+}
+
+static void
+room_is_what_the_journal_takes(void)
+{
+	uint8_t rest[MESSAGE];
+	struct message_header header = {.size = MESSAGE};
+	begin(0);
+	memset(rest, 1, sizeof(rest));
+	uint32_t room = durable_room(&durable);
+	uint32_t kept = 0;
+	for (; durable_room(&durable) > 0; kept++)
+		ours.keep(ours.self, &header, rest, true);
+	CU_ASSERT(room > 10 && kept >= room);
+	wait_for_disk();
+	CU_ASSERT(durable_room(&durable) >= room / 2);
+	end();
+}
+
+static const struct unit_story stories[] = {
+    {"waits for the disk", waits_for_the_disk},
+    {"waits for nothing that was kept lazily", waits_for_nothing_that_was_kept_lazily},
+    {"silent when the disk has failed", silent_when_the_disk_has_failed},
+    {"gives no more than can wait", gives_no_more_than_can_wait},
+    {"room is what the journal takes", room_is_what_the_journal_takes},
+};
+
+UNIT_MAIN("durable", stories)

@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * engine/node/caller.c over the unreplicated client, with a network that the stories answer by
+ * hand.
+ */
+#include "engine/node/caller.h"
+
+#include "protocols/cft/client.h"
+#include "tests/support/fake_io.h"
+#include "tests/support/unit.h"
+
+enum {
+	CLUSTER = 77,
+	SLOT_FIRST = 10,
+	SLOTS = 4,
+	ENVELOPE_SIZE = ENVELOPE_SIZE_MIN,
+	RETRY_NS = 64000,
+};
+
+static void
+no_crypto_prove(struct crypto *c, struct claims *claims)
+{
+	(void)c;
+	(void)claims;
+	CU_FAIL("nothing here has a proof");
+}
+
+static void
+no_crypto_seal(struct crypto *c, struct send *sends, uint32_t count)
+{
+	(void)c;
+	(void)sends;
+	(void)count;
+}
+
+static const struct crypto_ops no_crypto = {.prove = no_crypto_prove, .seal = no_crypto_seal};
+
+static struct rig {
+	struct caller caller;
+	struct fake_io io;
+	uint32_t answers;
+	uint64_t token; /* of the last answer, ... */
+	bool lost;
+	char text[64]; /* ... and its bytes */
+} rig;
+
+static void
+answered(void *owner, const struct caller_answer *answer)
+{
+	struct rig *r = owner;
+	CU_ASSERT_FATAL(answer->size < sizeof(r->text));
+	r->answers++;
+	r->token = answer->token;
+	r->lost = answer->lost;
+	memset(r->text, 0, sizeof(r->text));
+	if (answer->size > 0)
+		memcpy(r->text, answer->data, answer->size);
+}
+
+static void
+rig_open(void)
+{
+	const struct protocol_config protocol = {
+	    .cluster = CLUSTER,
+	    .replicas_count = 1,
+	    .instances_count = 1,
+	    .slot_first = SLOT_FIRST,
+	    .slots_count = SLOTS,
+	    .retry_ns = RETRY_NS,
+	};
+	memset(&rig, 0, sizeof(rig));
+	fake_io_open(&rig.io, ENVELOPE_SIZE);
+	struct caller_config config = {
+	    .shard =
+		{
+		    .machine = &cft_client,
+		    .protocol = &protocol,
+		    .envelope_size = ENVELOPE_SIZE,
+		    .crypto_ops = &no_crypto,
+		    .io = {.self = &rig.io, .refill = fake_refill, .transmit = fake_transmit},
+		},
+	    .answered = answered,
+	    .owner = &rig,
+	};
+	CU_ASSERT(caller_memory(&config) > 0);
+	CU_ASSERT_EQUAL_FATAL(caller_open(&rig.caller, &config), 0);
+	CU_ASSERT_EQUAL(rig.caller.idle_count, SLOTS);
+}
+
+static void
+rig_close(void)
+{
+	fake_io_close(&rig.io, rig.caller.shard);
+	caller_close(&rig.caller);
+}
+
+static bool
+ask(uint64_t token, const char *op)
+{
+	bool asked =
+	    caller_ask(&rig.caller, token, (const uint8_t *)op, (uint32_t)strlen(op), false);
+	caller_flush(&rig.caller);
+	return asked;
+}
+
+/* Answers the request that was sent as number `index` with its own bytes, or as lost. */
+static void
+answer(uint32_t index, bool lost, uint64_t now_ns)
+{
+	uint64_t bytes[ENVELOPE_SIZE_MIN / 8];
+	struct message_header *h = (struct message_header *)(void *)bytes;
+	CU_ASSERT_FATAL(index < rig.io.frames_count);
+	memcpy(h, rig.io.frames[index].data, rig.io.frames[index].size);
+	CU_ASSERT_EQUAL(h->type, MESSAGE_REQUEST);
+	h->instance = h->sender;
+	h->sender = 0;
+	h->type = lost ? MESSAGE_REPLY_LOST : MESSAGE_REPLY;
+	if (lost)
+		h->size = sizeof(*h);
+	struct datagram datagram = {.data = (const uint8_t *)h, .size = h->size};
+	caller_run(&rig.caller, now_ns, &datagram, 1);
+}
+
+static void
+answers_find_who_asked(void)
+{
+	rig_open();
+	caller_run(&rig.caller, 1000, NULL, 0);
+	CU_ASSERT_TRUE(ask(7, "seven"));
+	CU_ASSERT_TRUE(ask(8, "eight"));
+	CU_ASSERT_EQUAL(rig.io.frames_count, 2);
+	answer(1, false, 2000);
+	CU_ASSERT_EQUAL(rig.token, 8);
+	CU_ASSERT_STRING_EQUAL(rig.text, "eight");
+	answer(0, false, 2001);
+	CU_ASSERT_EQUAL(rig.token, 7);
+	CU_ASSERT_STRING_EQUAL(rig.text, "seven");
+	/* Once each, however often it comes. */
+	answer(0, false, 2002);
+	CU_ASSERT_EQUAL(rig.answers, 2);
+	CU_ASSERT_EQUAL(rig.caller.counters.asked, 2);
+	CU_ASSERT_EQUAL(rig.caller.counters.answered, 2);
+	rig_close();
+}
+
+static void
+each_slot_has_one_operation(void)
+{
+	rig_open();
+	caller_run(&rig.caller, 1000, NULL, 0);
+	for (uint32_t i = 0; i < SLOTS; i++)
+		CU_ASSERT_TRUE(ask(i, "op"));
+	CU_ASSERT_EQUAL(rig.caller.idle_count, 0);
+	CU_ASSERT_FALSE(ask(99, "one too many"));
+	CU_ASSERT_EQUAL(rig.io.frames_count, SLOTS);
+	answer(2, false, 2000);
+	CU_ASSERT_EQUAL(rig.token, 2);
+	CU_ASSERT_EQUAL(rig.caller.idle_count, 1);
+	CU_ASSERT_TRUE(ask(99, "now it fits"));
+	answer(SLOTS, false, 3000);
+	CU_ASSERT_EQUAL(rig.token, 99);
+	rig_close();
+}
+
+static void
+what_stays_unanswered_is_asked_again(void)
+{
+	rig_open();
+	caller_run(&rig.caller, 1000, NULL, 0);
+	CU_ASSERT_EQUAL(caller_deadline(&rig.caller), TIME_NEVER);
+	CU_ASSERT_TRUE(ask(1, "op"));
+	uint64_t at_ns = caller_deadline(&rig.caller);
+	CU_ASSERT(at_ns > 1000 && at_ns <= 1000 + 2 * RETRY_NS);
+	caller_run(&rig.caller, at_ns - 1, NULL, 0);
+	CU_ASSERT_EQUAL(rig.io.frames_count, 1);
+	caller_run(&rig.caller, at_ns + RETRY_NS, NULL, 0);
+	CU_ASSERT_EQUAL(rig.io.frames_count, 2);
+	answer(1, false, at_ns + RETRY_NS + 1);
+	CU_ASSERT_EQUAL(rig.answers, 1);
+	/* The timer is found idle once, and then it is quiet. */
+	uint64_t late_ns = at_ns + 100ull * RETRY_NS;
+	caller_run(&rig.caller, late_ns, NULL, 0);
+	CU_ASSERT_EQUAL(rig.io.frames_count, 2);
+	CU_ASSERT_EQUAL(caller_deadline(&rig.caller), TIME_NEVER);
+	rig_close();
+}
+
+static void
+a_lost_answer_is_an_answer(void)
+{
+	rig_open();
+	caller_run(&rig.caller, 1000, NULL, 0);
+	CU_ASSERT_TRUE(ask(5, "op"));
+	answer(0, true, 2000);
+	CU_ASSERT_EQUAL(rig.token, 5);
+	CU_ASSERT_TRUE(rig.lost);
+	CU_ASSERT_EQUAL(rig.caller.counters.lost, 1);
+	CU_ASSERT_EQUAL(rig.caller.idle_count, SLOTS);
+	rig_close();
+}
+
+static const struct unit_story stories[] = {
+    {"answers find who asked", answers_find_who_asked},
+    {"each slot has one operation", each_slot_has_one_operation},
+    {"what stays unanswered is asked again", what_stays_unanswered_is_asked_again},
+    {"a lost answer is an answer", a_lost_answer_is_an_answer},
+};
+
+UNIT_MAIN("caller", stories)

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Scenarios where liars tell some replicas of lives (protocols/bft/lives.h) that they tell others
+ * nothing of: so each NEW-VIEW names a VIEW-CHANGE that somebody refuses as a former life's. Who
+ * includes this has included the protocol's replica.h, and defines LIVES_MODE, its name, and
+ * LIVES_TYPE(name), its message types. One thread.
+ */
+#ifndef OSKR_TESTS_LIVES_SCRIPTS_H
+#define OSKR_TESTS_LIVES_SCRIPTS_H
+
+#include "tests/support/scenario_rig.h"
+
+#define LATER (UINT64_MAX / 2)
+
+/* The first f lie; liar i has another life for replica f + i alone. */
+static inline bool
+is_deceived(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	return h->sender < sim->options.faults && to == h->sender + sim->options.faults;
+}
+
+static inline void
+status_is_later(struct scenario_letter *l)
+{
+	struct status_body b;
+	memcpy(&b, l->letter->body, sizeof(b));
+	b.life = LATER;
+	memcpy(l->letter->body, &b, sizeof(b));
+}
+
+static inline void
+life_begins(struct scenario_letter *l)
+{
+	l->letter->header->type = LIVES_TYPE(LIFE);
+	l->letter->header->seq = LATER;
+	l->letter->proof = PROOF_SIGNATURE;
+	l->letter->body_size = 0;
+}
+
+static uint64_t lives_begun; /* by all liars together, in this run or one before */
+
+/* When a NEW-VIEW goes out: all are told but its primary, who leads the highest view. */
+static inline void
+life_begins_anew(struct scenario_letter *l)
+{
+	uint64_t view = 0;
+	for (uint16_t i = 0; i < l->sim->replicas_count; i++) {
+		uint64_t own = node_view(&l->sim->nodes[i]);
+		view = own > view ? own : view;
+	}
+	life_begins(l);
+	l->letter->header->seq = l->to == view % l->sim->replicas_count ? 1 : LATER + ++lives_begun;
+}
+
+/* The latest that its primary can know of. */
+static inline void
+change_is_latest(struct scenario_letter *l)
+{
+	struct view_change_head head;
+	memcpy(&head, l->letter->body, sizeof(head));
+	head.life = LATER + lives_begun;
+	memcpy(l->letter->body, &head, sizeof(head));
+}
+
+/* Liars take part in nothing but view changes. */
+static inline bool
+is_of_no_view_change(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->type != LIVES_TYPE(VIEW_CHANGE) && h->type != LIVES_TYPE(STATUS) &&
+	       h->type != LIVES_TYPE(LIFE);
+}
+
+/* Of 3f + 1 replicas f lie, who lead the first views. */
+static inline struct scenario
+split_lives(uint16_t faults)
+{
+	uint64_t liars = R(faults) - 1;
+	uint64_t correct = (R(3 * faults + 1) - 1) & ~liars;
+	struct scenario s = {
+	    .id = "split lives",
+	    .story = "each liar tells one replica of a life that it denies to the others",
+	    .mode = LIVES_MODE,
+	    .faults = faults,
+	    .faulty = liars,
+	    .horizon_ns = 3000 * MS,
+	    .rules =
+		{
+		    {.type = LIVES_TYPE(STATUS),
+			.from = liars,
+			.like = is_deceived,
+			.act = SCENARIO_MUTATE,
+			.mutate = status_is_later,
+			.lasting = true},
+		    {.from = liars,
+			.like = is_of_no_view_change,
+			.at_ns = 200 * MS,
+			.act = SCENARIO_DROP,
+			.lasting = true},
+		    /* Theirs come first, even if they only follow: each primary names them. */
+		    {.type = LIVES_TYPE(VIEW_CHANGE),
+			.from = correct,
+			.to = correct,
+			.act = SCENARIO_DELAY,
+			.amount = MS,
+			.lasting = true},
+		},
+	    .expect = view_moved,
+	};
+	for (uint16_t i = 0; i < faults; i++) {
+		s.rules[3 + i] = (struct scenario_rule){.at_ns = 100 * MS,
+		    .act = SCENARIO_FORGE,
+		    .fault = {.from = R(i), .to = R(faults + i)},
+		    .mutate = life_begins};
+	}
+	return s;
+}
+
+/* They begin a new life whenever a primary has named their VIEW-CHANGEs. */
+static inline struct scenario
+ever_new_lives(uint16_t faults)
+{
+	struct scenario s = split_lives(faults);
+	uint64_t correct = s.rules[2].from;
+	s.id = "ever new lives";
+	s.story = "liars begin a new life during each view change";
+	s.rules[0] = (struct scenario_rule){.type = LIVES_TYPE(VIEW_CHANGE),
+	    .from = s.faulty,
+	    .act = SCENARIO_MUTATE,
+	    .mutate = change_is_latest,
+	    .lasting = true};
+	for (uint16_t i = 0; i < faults; i++) {
+		s.rules[3 + i] = (struct scenario_rule){.type = LIVES_TYPE(NEW_VIEW),
+		    .from = correct,
+		    .to = R(3 * faults) | R(3 * faults - 1),
+		    .act = SCENARIO_FORGE,
+		    .fault = {.from = R(i), .to = correct},
+		    .mutate = life_begins_anew,
+		    .lasting = true};
+	}
+	s.rules[3 + faults] = (struct scenario_rule){
+	    .type = LIVES_TYPE(NEW_VIEW), .act = SCENARIO_DELAY, .amount = MS, .lasting = true};
+	return s;
+}
+
+#endif

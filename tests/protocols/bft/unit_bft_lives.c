@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * protocols/bft/lives.c alone: which lives count, when, and how others hear of them. Two of four
+ * replicas, A and B; what they send is proven by toy_prover.h.
+ */
+#include "tests/support/unit.h"
+
+#include "protocols/bft/lives.h"
+#include "tests/support/toy_prover.h"
+
+enum { N = 4, A = 1, B = 3, LIAR = 2, TYPE = BFT_TYPES_END + 7, SENDS = 4, PATIENCE_NS = 100 };
+
+struct replica {
+	struct member me;
+	struct lives lives;
+};
+
+static struct {
+	struct replica a, b;
+	struct outbox out;
+	struct claims claims;
+	uint64_t envelopes[SENDS][ENVELOPE_SIZE_MIN / 8];
+	uint64_t letter[ENVELOPE_SIZE_MIN / 8];
+} rig;
+
+static void
+replica_open(struct replica *r, uint16_t self)
+{
+	const struct protocol_config config = {
+	    .cluster = 7,
+	    .protocol = 2,
+	    .replicas_count = N,
+	    .faults = 1,
+	    .self = self,
+	    .instances_count = 1,
+	    .protocol_proof = PROOF_VECTOR,
+	};
+	member_init(&r->me, &config);
+	lives_init(&r->lives, &r->me, TYPE);
+	r->me.now_ns = 1;
+}
+
+static void
+rig_open(void)
+{
+	memset(&rig, 0, sizeof(rig));
+	replica_open(&rig.a, A);
+	replica_open(&rig.b, B);
+}
+
+/* Envelopes for one step. */
+static struct outbox *
+step(void)
+{
+	rig.out.sends_count = 0;
+	rig.out.sends_ready = SENDS;
+	for (uint32_t i = 0; i < SENDS; i++) {
+		rig.out.sends[i].capacity = sizeof(rig.envelopes[i]);
+		rig.out.sends[i].header = (struct message_header *)(void *)rig.envelopes[i];
+	}
+	return &rig.out;
+}
+
+static bool
+claims_hold(void)
+{
+	for (uint32_t i = 0; i < rig.claims.count; i++) {
+		if (!toy_claim_holds(&rig.claims.list[i]))
+			return false;
+	}
+	return true;
+}
+
+/* The letter, whole, is screened, proven and stepped. False: it was not believed. */
+static bool
+letter_comes(struct replica *to)
+{
+	struct message m;
+	rig.claims.count = 0;
+	CU_ASSERT_EQUAL_FATAL(message_parse(&to->me.scope, (const uint8_t *)rig.letter,
+				  ((const struct message_header *)(void *)rig.letter)->size, &m),
+	    PARSE_OK);
+	if (lives_screen(&to->lives, &m, &rig.claims) == VERDICT_DROP || !claims_hold())
+		return false;
+	CU_ASSERT_EQUAL(rig.claims.count, 1);
+	lives_on_message(&to->lives, &m, PATIENCE_NS);
+	return true;
+}
+
+/* A LIFE as its sender signs it. */
+static struct message_header *
+life_write(uint16_t sender, uint64_t life)
+{
+	struct message_header *h = (struct message_header *)(void *)rig.letter;
+	*h = (struct message_header){
+	    .size = sizeof(*h) + SIGNATURE_SIZE,
+	    .cluster = 7,
+	    .sender = sender,
+	    .protocol = 2,
+	    .type = TYPE,
+	    .proof = PROOF_SIGNATURE,
+	    .version = MESSAGE_VERSION,
+	    .seq = life,
+	};
+	return h;
+}
+
+static bool
+life_signed(struct replica *to, uint32_t key)
+{
+	struct message_header *h = (struct message_header *)(void *)rig.letter;
+	toy_proof(key, h, (uint8_t *)(h + 1), SIGNATURE_SIZE);
+	return letter_comes(to);
+}
+
+static bool
+life_comes(struct replica *to, uint16_t sender, uint64_t life)
+{
+	life_write(sender, life);
+	return life_signed(to, sender);
+}
+
+/* ---- LIFE ------------------------------------------------------------------ */
+
+static void
+lives_count_when_signed(void)
+{
+	rig_open();
+	CU_ASSERT_FALSE(lives_meet(&rig.a.lives, LIAR, 5, PATIENCE_NS));
+	CU_ASSERT_EQUAL(rig.a.lives.of[LIAR].met, 0);
+	CU_ASSERT_TRUE(life_comes(&rig.a, LIAR, 5));
+	CU_ASSERT_EQUAL(rig.a.lives.of[LIAR].met, 5);
+	CU_ASSERT_TRUE(lives_meet(&rig.a.lives, LIAR, 5, PATIENCE_NS));
+	CU_ASSERT_FALSE(lives_meet(&rig.a.lives, LIAR, 4, PATIENCE_NS));
+	CU_ASSERT_FALSE(lives_meet(&rig.a.lives, LIAR, 6, PATIENCE_NS));
+	/* What is known already is not even proven. */
+	CU_ASSERT_FALSE(life_comes(&rig.a, LIAR, 5));
+	CU_ASSERT_FALSE(life_comes(&rig.a, LIAR, 4));
+}
+
+/* Whatever else its sender signs, others could not be convinced by it. */
+static void
+only_plain_lives_are_taken(void)
+{
+	rig_open();
+	life_write(LIAR, 5);
+	CU_ASSERT_FALSE(life_signed(&rig.a, A));
+	life_write(LIAR, 5)->view = 1;
+	CU_ASSERT_FALSE(life_signed(&rig.a, LIAR));
+	life_write(LIAR, 5)->digest[31] = 1;
+	CU_ASSERT_FALSE(life_signed(&rig.a, LIAR));
+	life_write(LIAR, 5)->instance = 1;
+	CU_ASSERT_FALSE(life_signed(&rig.a, LIAR));
+	life_write(LIAR, 5)->type = TYPE + 1;
+	CU_ASSERT_FALSE(life_signed(&rig.a, LIAR));
+	life_write(N, 5);
+	CU_ASSERT_FALSE(life_signed(&rig.a, N));
+	CU_ASSERT_EQUAL(rig.a.lives.of[LIAR].told, 0);
+}
+
+static void
+further_lives_have_to_wait(void)
+{
+	rig_open();
+	struct life *of = &rig.a.lives.of[LIAR];
+	CU_ASSERT_TRUE(life_comes(&rig.a, LIAR, 5));
+	rig.a.me.now_ns += PATIENCE_NS - 1;
+	CU_ASSERT_TRUE(life_comes(&rig.a, LIAR, 6));
+	CU_ASSERT_EQUAL(of->told, 6);
+	CU_ASSERT_EQUAL(of->met, 5);
+	/* From then on none must come for as long. */
+	rig.a.me.now_ns += PATIENCE_NS - 1;
+	CU_ASSERT_FALSE(lives_meet(&rig.a.lives, LIAR, 6, PATIENCE_NS));
+	rig.a.me.now_ns += 1;
+	CU_ASSERT_TRUE(lives_meet(&rig.a.lives, LIAR, 6, PATIENCE_NS));
+	CU_ASSERT_EQUAL(of->met, 6);
+	rig.a.me.now_ns += PATIENCE_NS;
+	CU_ASSERT_TRUE(life_comes(&rig.a, LIAR, 7));
+	CU_ASSERT_EQUAL(of->met, 7);
+}
+
+/* ---- telling others -------------------------------------------------------- */
+
+static void
+own_life_is_signed_once(void)
+{
+	rig_open();
+	lives_say(&rig.a.lives, 9, step());
+	const struct send *s = &rig.out.sends[0];
+	CU_ASSERT_EQUAL(rig.out.sends_count, 1);
+	CU_ASSERT_EQUAL(s->to, 0xf);
+	CU_ASSERT_EQUAL(s->flags, 0);
+	CU_ASSERT_EQUAL(memcmp(s->header, life_write(A, 9), sizeof(*s->header)), 0);
+	CU_ASSERT_TRUE(life_signed(&rig.a, A));
+	CU_ASSERT_EQUAL(rig.a.lives.of[A].met, 0);
+	lives_say(&rig.a.lives, 9, step());
+	CU_ASSERT_EQUAL(s->to, 0xf & ~replica_bit(A));
+	CU_ASSERT_EQUAL(s->flags, SEND_SEALED);
+	memcpy(rig.letter, s->header, s->header->size);
+	CU_ASSERT_TRUE(letter_comes(&rig.b));
+	CU_ASSERT_EQUAL(rig.b.lives.of[A].met, 9);
+	/* The next life is another. */
+	lives_say(&rig.a.lives, 10, step());
+	CU_ASSERT_EQUAL(s->flags, 0);
+}
+
+static void
+others_are_shown_why(void)
+{
+	rig_open();
+	lives_share(&rig.a.lives);
+	CU_ASSERT_EQUAL(rig.a.lives.due, 0);
+	CU_ASSERT_TRUE(life_comes(&rig.a, LIAR, 5));
+	CU_ASSERT_TRUE(life_comes(&rig.a, 0, 6));
+	lives_share(&rig.a.lives);
+	for (uint32_t i = 0; i < 2; i++) {
+		CU_ASSERT_NOT_EQUAL_FATAL(rig.a.lives.due, 0);
+		lives_relay(&rig.a.lives, step());
+		CU_ASSERT_EQUAL(rig.out.sends[0].to, 0xf & ~replica_bit(A));
+		memcpy(rig.letter, rig.out.sends[0].header, rig.out.sends[0].header->size);
+		CU_ASSERT_TRUE(letter_comes(&rig.b));
+	}
+	CU_ASSERT_EQUAL(rig.a.lives.due, 0);
+	CU_ASSERT_EQUAL(rig.b.lives.of[LIAR].met, 5);
+	CU_ASSERT_EQUAL(rig.b.lives.of[0].met, 6);
+}
+
+/* ---- lists ----------------------------------------------------------------- */
+
+static bool
+list_comes(const struct life_entry *list, uint32_t size)
+{
+	rig.claims.count = 0;
+	rig.claims.scratch_count = 0;
+	return lives_screen_list(&rig.b.lives, (const uint8_t *)list, size, &rig.claims);
+}
+
+static void
+lists_tell_all(void)
+{
+	struct life_entry list[N];
+	rig_open();
+	CU_ASSERT_EQUAL(lives_list(&rig.a.lives, list), 0);
+	CU_ASSERT_TRUE(list_comes(list, 0));
+	CU_ASSERT_TRUE(life_comes(&rig.a, 0, 6));
+	CU_ASSERT_TRUE(life_comes(&rig.a, LIAR, 5));
+	CU_ASSERT_EQUAL(lives_list(&rig.a.lives, NULL), 2);
+	CU_ASSERT_EQUAL_FATAL(lives_list(&rig.a.lives, list), 2);
+	for (uint32_t size = 1; size < 2 * sizeof(list[0]); size++)
+		CU_ASSERT_EQUAL(list_comes(list, size), size == sizeof(list[0]));
+	CU_ASSERT_TRUE(list_comes(list, 2 * sizeof(list[0])));
+	CU_ASSERT_EQUAL(rig.claims.count, 2);
+	CU_ASSERT_TRUE(claims_hold());
+	lives_learn(&rig.b.lives, (const uint8_t *)list, 2 * sizeof(list[0]), PATIENCE_NS);
+	CU_ASSERT_EQUAL(rig.b.lives.of[0].met, 6);
+	CU_ASSERT_EQUAL(rig.b.lives.of[LIAR].met, 5);
+	/* Now that costs nothing. */
+	CU_ASSERT_TRUE(list_comes(list, 2 * sizeof(list[0])));
+	CU_ASSERT_EQUAL(rig.claims.count, 0);
+}
+
+static void
+lists_are_checked(void)
+{
+	struct life_entry list[N];
+	rig_open();
+	CU_ASSERT_TRUE(life_comes(&rig.a, 0, 6));
+	CU_ASSERT_TRUE(life_comes(&rig.a, LIAR, 5));
+	CU_ASSERT_EQUAL_FATAL(lives_list(&rig.a.lives, list), 2);
+	list[1].life++;
+	CU_ASSERT_TRUE(list_comes(list, sizeof(list[0]) * 2));
+	CU_ASSERT_FALSE(claims_hold());
+	/* Each replica once, in their order. */
+	list[1].replica = 0;
+	CU_ASSERT_FALSE(list_comes(list, sizeof(list[0]) * 2));
+	list[1].replica = N;
+	CU_ASSERT_FALSE(list_comes(list, sizeof(list[0]) * 2));
+	list[1].replica = UINT64_MAX;
+	CU_ASSERT_FALSE(list_comes(list, sizeof(list[0]) * 2));
+}
+
+static const struct unit_story stories[] = {
+    {"a life counts when it is signed", lives_count_when_signed},
+    {"only plain LIFEs are taken", only_plain_lives_are_taken},
+    {"further lives have to wait", further_lives_have_to_wait},
+    {"the own life is signed once", own_life_is_signed_once},
+    {"others are shown why", others_are_shown_why},
+    {"lists tell all", lists_tell_all},
+    {"lists are checked", lists_are_checked},
+};
+
+UNIT_MAIN("bft_lives", stories)

@@ -1,0 +1,366 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A HotStuff replica with a journal, record by record: what it finds there after a crash binds it
+ * as before. n = 4, f = 1, q = 3; view v proposes block v, whose digest is v, upon block v - 1.
+ */
+#include "tests/support/unit.h"
+
+#include "protocols/hotstuff/replica.h"
+
+enum {
+	RECORDS_MAX = 64,
+	RECORD_SIZE = 4096,
+	SENDS = OUTBOX_SENDS_MAX,
+	TIMEOUT_NS = 16 * 1000 * 1000,
+	QUORUM = 3,
+	SELF = 1,
+};
+
+struct record {
+	uint64_t bytes[RECORD_SIZE / 8];
+	bool awaited;
+};
+
+static struct record records[RECORDS_MAX];
+static uint32_t records_count;
+static struct hotstuff *r;
+static struct outbox out;
+static uint64_t envelopes[SENDS][RECORD_SIZE / 8];
+static uint64_t now_ns;
+
+static uint32_t
+keep(void *self, const struct message_header *header, const uint8_t *rest, bool awaited)
+{
+	struct record *record = &records[records_count++];
+	(void)self;
+	CU_ASSERT_FATAL(records_count < RECORDS_MAX && header->size <= RECORD_SIZE);
+	memcpy(record->bytes, header, sizeof(*header));
+	if (header->size > sizeof(*header))
+		memcpy(record->bytes + sizeof(*header) / 8, rest, header->size - sizeof(*header));
+	record->awaited = awaited;
+	return RECORDS_MAX;
+}
+
+static void
+step(const struct event *event)
+{
+	memset(&out, 0, sizeof(out));
+	for (uint32_t i = 0; i < SENDS; i++)
+		out.sends[i] = (struct send){.capacity = RECORD_SIZE,
+		    .header = (struct message_header *)(void *)envelopes[i]};
+	out.sends_ready = SENDS;
+	out.keeps_ready = RECORDS_MAX;
+	out.keep = event->now_ns != 0 ? keep : NULL;
+	hotstuff_replica.step(r, event, &out);
+	hotstuff_replica.audit(r);
+}
+
+static void
+open_replica(void)
+{
+	struct protocol_config config = {
+	    .replicas_count = 4,
+	    .faults = 1,
+	    .self = SELF,
+	    .instances_count = 1,
+	    .slots_count = 4,
+	    .durable = true,
+	    .protocol_proof = PROOF_VECTOR,
+	    .request_proof = PROOF_VECTOR,
+	    .reply_proof = PROOF_MAC,
+	    .batch_count_max = 4,
+	    .batch_size_max = 1024,
+	    .request_size_max = 256,
+	    .result_size_max = 64,
+	    .window = 8,
+	    .checkpoint_interval = 16,
+	    .view_timeout_ns = TIMEOUT_NS,
+	};
+	void *memory = aligned_alloc(64, hotstuff_replica.size(&config));
+	check(memory != NULL);
+	memset(memory, 0, hotstuff_replica.size(&config));
+	hotstuff_replica.init(memory, &config);
+	r = memory;
+}
+
+static struct qc_head
+qc_of(uint64_t view)
+{
+	struct qc_head head = {0};
+	if (view > 0)
+		head = (struct qc_head){.view = view, .height = view, .signers = 0xd};
+	head.digest32[0] = (uint8_t)view;
+	return head;
+}
+
+/* An empty block; `link` is NULL where it has none. */
+static void
+hear_head(struct block_head head, const struct qc_head *link, uint8_t digest)
+{
+	static uint64_t body[RECORD_SIZE / 8];
+	uint64_t view = head.view;
+	uint64_t parent = head.justify.view;
+	head.has_tc = parent + 1 != view;
+	head.has_link = link != NULL;
+	struct message_header header = {
+	    .type = HOTSTUFF_PROPOSAL, .view = view, .seq = head.height};
+	uint8_t *at = (uint8_t *)body + sizeof(head);
+	memset(body, 0, sizeof(body));
+	memcpy(body, &head, sizeof(head));
+	at += parent > 0 ? QUORUM * SIGNATURE_SIZE : 0;
+	if (head.has_tc) {
+		struct tc_head tc = {.view = view - 1, .signers = 0xd};
+		memcpy(at, &tc, sizeof(tc));
+		at += sizeof(tc);
+		for (uint16_t signer = 0; signer < 4; signer++) {
+			struct tc_entry entry = {.header = {
+						     .type = HOTSTUFF_TIMEOUT,
+						     .sender = signer,
+						     .proof = PROOF_SIGNATURE,
+						     .version = MESSAGE_VERSION,
+						     .view = view - 1,
+						     .seq = parent,
+						 }};
+			if ((tc.signers >> signer & 1) == 0)
+				continue;
+			memcpy(at, &entry, sizeof(entry));
+			at += sizeof(entry);
+		}
+	}
+	if (link != NULL) {
+		memcpy(at, link, sizeof(*link));
+		at += sizeof(*link);
+	}
+	header.digest[0] = digest;
+	header.sender = hotstuff_leader(&r->me.config, 0, view);
+	struct message m = {
+	    .header = &header, .body = (void *)body, .body_size = (uint32_t)(at - (uint8_t *)body)};
+	bool holds[16] = {true, true, true, true, true, true, true, true};
+	now_ns += 1000;
+	step(&(struct event){.type = EVENT_MESSAGE,
+	    .now_ns = now_ns,
+	    .message = &m,
+	    .holds = holds,
+	    .claims_count = 16});
+}
+
+/* A block of `view` upon that of `parent`; with a TC where that is not the view before. */
+static void
+hear_block(uint64_t view, uint64_t parent, uint8_t digest)
+{
+	struct block_head head = {.view = view, .height = parent + 1, .justify = qc_of(parent)};
+	hear_head(head, NULL, digest);
+}
+
+static void
+hear_blocks(uint64_t first, uint64_t last)
+{
+	for (uint64_t view = first; view <= last; view++)
+		hear_block(view, view - 1, (uint8_t)view);
+}
+
+/* The power goes when the disk has so many records; the new life begins at its first timer. */
+static void
+crash_after(uint32_t count)
+{
+	free(r);
+	open_replica();
+	for (uint32_t i = 0; i < count; i++) {
+		struct message m = {.header = (const void *)records[i].bytes};
+		m.body = (const uint8_t *)(m.header + 1);
+		m.body_size = m.header->size - (uint32_t)sizeof(*m.header);
+		step(&(struct event){.type = EVENT_REMEMBERED, .message = &m});
+	}
+	now_ns += 1000;
+	step(&(struct event){.type = EVENT_TIMEOUT, .now_ns = now_ns});
+}
+
+static uint32_t
+said(uint8_t type, uint64_t view)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < out.sends_count; i++)
+		count += out.sends[i].header->type == type && out.sends[i].header->view == view;
+	return count;
+}
+
+static void
+begin(void)
+{
+	records_count = 0;
+	now_ns = 10ull * TIMEOUT_NS;
+	open_replica();
+}
+
+static void
+a_vote_waits_for_its_block_and_itself(void)
+{
+	begin();
+	hear_block(1, 0, 1);
+	CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, 1), 1);
+	CU_ASSERT_EQUAL_FATAL(records_count, 2);
+	const struct message_header *block = (const void *)records[0].bytes;
+	const struct message_header *stand = (const void *)records[1].bytes;
+	CU_ASSERT_EQUAL(block->type, HOTSTUFF_PROPOSAL);
+	CU_ASSERT_FALSE(records[0].awaited);
+	CU_ASSERT_EQUAL(stand->type, HOTSTUFF_STATUS);
+	CU_ASSERT_TRUE(records[1].awaited);
+	free(r);
+}
+
+/* An empty journal would not tell that there was a life in which it said something. */
+static void
+the_first_proposal_waits(void)
+{
+	begin();
+	CU_ASSERT_EQUAL_FATAL(hotstuff_leader(&r->me.config, 0, 1), SELF);
+	step(&(struct event){.type = EVENT_TIMEOUT, .now_ns = now_ns, .frontier = 5});
+	CU_ASSERT_EQUAL(said(HOTSTUFF_PROPOSAL, 1), 1);
+	CU_ASSERT_EQUAL_FATAL(records_count, 1);
+	CU_ASSERT_TRUE(records[0].awaited);
+	free(r);
+}
+
+static void
+votes_and_locks_come_back(void)
+{
+	begin();
+	hear_blocks(1, 5);
+	struct hotstuff before = *r;
+	CU_ASSERT_EQUAL(before.voted, 5);
+	CU_ASSERT_EQUAL(before.locked.view, 3);
+	crash_after(records_count);
+	CU_ASSERT_EQUAL(r->view, before.view);
+	CU_ASSERT_EQUAL(r->voted, before.voted);
+	CU_ASSERT_TRUE(digest_equal(r->voted32, before.voted32));
+	CU_ASSERT_TRUE(qc_equal(&r->high.head, &before.high.head));
+	CU_ASSERT_TRUE(qc_equal(&r->locked, &before.locked));
+	CU_ASSERT_EQUAL(r->committed, before.committed);
+	CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, 5), 1);
+	/* No vote for another block of the same view, nor for one below the lock. */
+	hear_block(5, 4, 55);
+	CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, 5), 0);
+	hear_block(6, 2, 66);
+	CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, 6), 0);
+	hear_block(7, 5, 7);
+	CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, 7), 1);
+	free(r);
+}
+
+/* With either rule broken it says after the crash what it must not. */
+static void
+what_is_forgotten_shows(void)
+{
+	begin();
+	hear_blocks(1, 5);
+	uint32_t count = records_count;
+	bft_mutant = HOTSTUFF_LOCK_FORGOTTEN;
+	crash_after(count);
+	hear_block(6, 2, 66);
+	CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, 6), 1);
+	bft_mutant = HOTSTUFF_VOTE_FORGOTTEN;
+	crash_after(count);
+	hear_block(5, 4, 55);
+	CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, 5), 1);
+	bft_mutant = BFT_RIGHT;
+	free(r);
+}
+
+/* Whatever of it was written: all that had left before is known. */
+static void
+each_part_of_a_journal_is_a_state(void)
+{
+	begin();
+	hear_blocks(1, 7);
+	uint32_t count = records_count;
+	uint64_t voted = 0;
+	for (uint32_t i = 0; i <= count; i++) {
+		crash_after(i);
+		records_count = count;
+		voted += i > 0 && records[i - 1].awaited;
+		CU_ASSERT_TRUE(r->voted == voted || r->given_up == r->voted);
+		CU_ASSERT_TRUE(r->voted >= voted);
+	}
+	CU_ASSERT_EQUAL(voted, 7);
+	free(r);
+}
+
+/* What is written again is as good as all that was there before. */
+static void
+what_is_restated_suffices(void)
+{
+	begin();
+	hear_blocks(1, 6);
+	struct hotstuff before = *r;
+	uint64_t part = 0;
+	records_count = 0;
+	while (hotstuff_replica.restate(r, part++, &out))
+		out.keeps_ready = RECORDS_MAX;
+	crash_after(records_count);
+	CU_ASSERT_EQUAL(r->voted, 6);
+	CU_ASSERT_TRUE(qc_equal(&r->locked, &before.locked));
+	CU_ASSERT_TRUE(qc_equal(&r->high.head, &before.high.head));
+	CU_ASSERT_EQUAL(r->committed, before.committed);
+	free(r);
+}
+
+/* It has voted in the view before its own, and may have proposed when the power went. */
+static void
+a_leader_gives_the_view_of_its_crash_up(void)
+{
+	uint64_t own = 1;
+	begin();
+	while (hotstuff_leader(&r->me.config, 0, own) != SELF || own < 3)
+		own++;
+	hear_blocks(1, own - 1);
+	crash_after(records_count);
+	struct qc_head head = qc_of(own - 1);
+	uint8_t signatures[QUORUM * SIGNATURE_SIZE] = {0};
+	struct qc qc = {head, signatures};
+	chain_on_qc(r, &qc, &out);
+	CU_ASSERT_EQUAL(r->view, own);
+	CU_ASSERT_EQUAL(hotstuff_replica.deadline(r), 0);
+	for (uint32_t i = 0; i < 4; i++) {
+		step(&(struct event){.type = EVENT_TIMEOUT, .now_ns = now_ns});
+		CU_ASSERT_EQUAL(said(HOTSTUFF_PROPOSAL, own), 0);
+		if (said(HOTSTUFF_TIMEOUT, own) > 0)
+			break;
+	}
+	CU_ASSERT_EQUAL(said(HOTSTUFF_TIMEOUT, own), 1);
+	free(r);
+}
+
+/* Blocks 1 and 2 compete for height 1, and filler 3 extends block 2. */
+static void
+only_the_right_link_gets_a_vote(void)
+{
+	struct qc_head rival = qc_of(1);
+	struct qc_head parent = qc_of(2);
+	struct qc_head filler = qc_of(3);
+	const struct qc_head *links[] = {&parent, &rival, NULL};
+	parent.height = filler.height = 1;
+	for (uint32_t i = 0; i < 3; i++) {
+		begin();
+		hear_block(1, 0, 1);
+		hear_block(2, 0, 2);
+		hear_head((struct block_head){.view = 3, .height = 1, .justify = parent}, NULL, 3);
+		crash_after(records_count);
+		hear_head(
+		    (struct block_head){.view = 4, .height = 2, .justify = filler}, links[i], 4);
+		CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, 4), i == 0);
+		free(r);
+	}
+}
+
+static const struct unit_story stories[] = {
+    {"only the right link gets a vote", only_the_right_link_gets_a_vote},
+    {"a vote waits for its block and itself", a_vote_waits_for_its_block_and_itself},
+    {"the first proposal waits", the_first_proposal_waits},
+    {"votes and locks come back", votes_and_locks_come_back},
+    {"what is forgotten shows", what_is_forgotten_shows},
+    {"each part of a journal is a state", each_part_of_a_journal_is_a_state},
+    {"what is restated suffices", what_is_restated_suffices},
+    {"a leader gives the view of its crash up", a_leader_gives_the_view_of_its_crash_up},
+};
+
+UNIT_MAIN("remember_hotstuff", stories)

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* NOPaxos with one rule broken at a time: see mutants_rig.h. */
+#include "tests/protocols/nopaxos/nopaxos_scripts.h"
+#include "tests/support/mutants_rig.h"
+
+#include "protocols/vr/mutant.h"
+
+/* Without the figure that the right protocol shows. */
+static struct scenario ousted_silently;
+
+static const struct mutant mutants[] = {
+    {"what follows a no-op does not wait", &gap_alone_scenario, 10, VR_NOOPS_UNAWAITED, 0},
+    {"no-ops of older views count", &noop_older_scenario, 5, VR_NOOPS_OF_ALL, 0},
+    {"others' no-ops are forgotten", &noop_kept_scenario, 5, VR_NOOPS_FORGOTTEN, 0},
+    {"replies match without slots", &two_slots_scenario, 5, CFT_SLOTS_MIXED, 0},
+    {"an ousted leader undoes nothing", &ousted_silently, 20, VR_NOT_UNDONE, 0},
+    {"a no-op is not on disk", &noop_on_disk_scenario, 5, VR_NOOPS_UNKEPT, 0},
+    {"a sequencer's lives are one", &session_twice_scenario, 10, VR_SEQUENCER_LIVES, 0},
+};
+
+static void
+mutants_are_caught(void)
+{
+	ousted_silently = ousted_scenario;
+	ousted_silently.expect = view_moved;
+	mutants_tell(
+	    &(struct mutants){"nopaxos", mutants, sizeof(mutants) / sizeof(mutants[0]), NULL});
+}
+
+static const struct unit_story stories[] = {
+    {"mutants are caught", mutants_are_caught},
+};
+
+UNIT_MAIN("mutants_nopaxos", stories)

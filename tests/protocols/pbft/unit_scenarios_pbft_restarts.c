@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* PBFT after a fetched state and after a restart: the scenarios of pbft_restarts.h. */
+#include "tests/protocols/pbft/pbft_restarts.h"
+
+#define LIVES_MODE	 "pbft"
+#define LIVES_TYPE(name) PBFT_##name
+#include "tests/protocols/bft/lives_scripts.h"
+
+TELL(sibling_fetched)
+TELL(batches_below)
+TELL(skipped_checkpoint)
+TELL(below_start)
+TELL(pushed_out)
+TELL(late_lie)
+TELL(hidden_requests)
+TELL(late_change)
+TELL(kept_change)
+TELL(hasty_answers)
+TELL(set_back)
+
+/* Each knows all others' lives, also of those that had recovered when it lost its memory. */
+static const char *
+lives_are_known(struct sim *sim)
+{
+	for (uint16_t i = 0; i < sim->replicas_count; i++) {
+		for (uint16_t j = 0; j < sim->replicas_count; j++) {
+			const struct pbft *r = machine_of(sim, j, 0);
+			if (machine_of(sim, i, 0)->lives.of[j].told != r->nonce)
+				return "a life has been forgotten";
+		}
+	}
+	return NULL;
+}
+
+/* In every mode of PBFT, and in any order: whoever leads first, or last. */
+static void
+idle_restarts_are_survived(void)
+{
+	static const struct {
+		uint16_t replicas, instances, pillars;
+		bool tentative, reads;
+	} shapes[] = {
+	    {4, 1, 0, false, false},
+	    {4, 1, 0, true, true},
+	    {4, 3, 0, false, true},
+	    {4, 2, 2, false, false},
+	    {7, 1, 0, true, false},
+	    {13, 1, 0, false, false},
+	};
+	struct sim_report report;
+	for (size_t i = 0; i < RESTARTS_ORDERS * sizeof(shapes) / sizeof(shapes[0]); i++) {
+		size_t shape = i / RESTARTS_ORDERS;
+		enum restarts order = i % RESTARTS_ORDERS;
+		struct scenario s = idle_restarts(shapes[shape].replicas, order);
+		s.instances = shapes[shape].instances;
+		s.pillars = shapes[shape].pillars;
+		s.settings.tentative = shapes[shape].tentative;
+		s.settings.reads = shapes[shape].reads;
+		s.expect = lives_are_known;
+		scenario_run(&s, 1 + i, NULL, &report);
+		CU_ASSERT_FALSE(report.failed);
+		if (report.failed)
+			printf("\n    %u replicas, %u instances, order %u: %s\n", s.replicas,
+			    s.instances, order, report.violation);
+	}
+}
+
+/* In every mode, and in the sizes that a scenario has room for. */
+static void
+lives_are_shared(void)
+{
+	static const struct {
+		uint16_t faults, instances;
+		bool tentative;
+	} shapes[] = {{2, 1, false}, {3, 1, false}, {2, 1, true}, {2, 2, false}};
+	for (size_t i = 0; i < 2 * sizeof(shapes) / sizeof(shapes[0]); i++) {
+		size_t shape = i / 2;
+		uint16_t faults = shapes[shape].faults;
+		struct scenario s = i % 2 == 0 ? split_lives(faults) : ever_new_lives(faults);
+		s.instances = shapes[shape].instances;
+		s.settings.tentative = shapes[shape].tentative;
+		scenario_tell(&s);
+	}
+}
+
+static const struct unit_story stories[] = {
+    STORY(sibling_fetched),
+    STORY(batches_below),
+    STORY(skipped_checkpoint),
+    STORY(below_start),
+    STORY(pushed_out),
+    STORY(late_lie),
+    STORY(hidden_requests),
+    STORY(late_change),
+    STORY(kept_change),
+    STORY(hasty_answers),
+    STORY(set_back),
+    STORY(idle_restarts_are_survived),
+    STORY(lives_are_shared),
+};
+
+UNIT_MAIN("scenarios_pbft_restarts", stories)

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What a restart without memory leaves behind in Zyzzyva: replicas that recover while
+ * nobody asks for anything, and what they said in a former life. See
+ * unit_scenarios_zyzzyva.c.
+ */
+#include "tests/protocols/zyzzyva/zyzzyva_restart_scripts.h"
+
+#define LIVES_MODE	 "zyzzyva"
+#define LIVES_TYPE(name) ZYZZYVA_##name
+#include "tests/protocols/bft/lives_scripts.h"
+
+/* ---- Z30: all of them, one after the other, in every size ---------------------------------- */
+
+enum order_of_restarts { UPWARDS, DOWNWARDS, PRIMARY_LAST, ORDERS_COUNT };
+
+/* Who is the i-th. Views move on with each primary that restarts. */
+static uint16_t
+restarted(enum order_of_restarts order, uint16_t i, uint16_t replicas)
+{
+	switch (order) {
+	case UPWARDS:
+		return i;
+	case DOWNWARDS:
+		return (uint16_t)(replicas - 1 - i);
+	default:
+		return (uint16_t)((i + 1) % replicas);
+	}
+}
+
+/* Each knows all others' lives, also of those that had recovered when it lost its memory. */
+static const char *
+lives_are_known(struct sim *sim)
+{
+	for (uint16_t i = 0; i < sim->replicas_count; i++) {
+		for (uint16_t j = 0; j < sim->replicas_count; j++) {
+			if (replica_of(sim, i)->lives.of[j].told != replica_of(sim, j)->life)
+				return "a life has been forgotten";
+		}
+	}
+	return NULL;
+}
+
+static void
+idle_in_every_size(void)
+{
+	static const char *const names[] = {"Z30 upwards", "Z30 downwards", "Z30 primary last"};
+	for (uint16_t faults = 1; faults <= 4; faults++) {
+		for (enum order_of_restarts order = UPWARDS; order < ORDERS_COUNT; order++) {
+			struct scenario s = {
+			    .id = names[order],
+			    .story = "all replicas restart in turn while nobody asks",
+			    .mode = "zyzzyva",
+			    .faults = faults,
+			    .operations = 10,
+			    .horizon_ns = 4000 * MS,
+			    .expect = lives_are_known,
+			};
+			for (uint16_t i = 0; i < (uint16_t)(3 * faults + 1); i++)
+				s.rules[i] = (struct scenario_rule)RESTART(
+				    restarted(order, i, (uint16_t)(3 * faults + 1)));
+			scenario_tell(&s);
+		}
+	}
+}
+
+/* In the sizes that a scenario has room for. */
+static void
+lives_are_shared(void)
+{
+	for (uint16_t faults = 2; faults <= 3; faults++) {
+		struct scenario split = split_lives(faults);
+		struct scenario anew = ever_new_lives(faults);
+		scenario_tell(&split);
+		scenario_tell(&anew);
+	}
+}
+
+TELL(idle_restarts)
+TELL(former_life)
+TELL(set_back)
+
+static const struct unit_story stories[] = {
+    STORY(idle_restarts),
+    STORY(idle_in_every_size),
+    STORY(former_life),
+    STORY(set_back),
+    STORY(lives_are_shared),
+};
+
+UNIT_MAIN("scenarios_zyzzyva_restarts", stories)

@@ -1,11 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
+protocol_folders = [
+  'bft',
+  'cft',
+  'common',
+  'hotstuff',
+  'minbft',
+  'neobft',
+  'pbft',
+  'unreplicated',
+  'vr',
+  'zyzzyva',
+]
+
 protocols_sources = files('registry.c')
-subdir('bft')
-subdir('cft')
-subdir('hotstuff')
-subdir('minbft')
-subdir('neobft')
-subdir('pbft')
-subdir('unreplicated')
-subdir('vr')
-subdir('zyzzyva')
+foreach folder : protocol_folders
+  subdir(folder)
+endforeach

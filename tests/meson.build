@@ -20,12 +20,8 @@ unit_suites = [
   ['engine/api/admission', [], []],
   ['engine/apps/app', [], []],
   ['engine/net/assembler', [], []],
-  ['protocols/bft/bft_lives', [], []],
-  ['protocols/bft/bft_requests', [], []],
-  ['protocols/bft/bft_signing', [], []],
   ['engine/resp/blocks', [], []],
   ['engine/node/caller', [], crypto_deps],
-  ['protocols/cft/cft_client', [], crypto_deps],
   ['engine/node/client', [], crypto_deps],
   ['config/cluster_file', [], []],
   ['engine/disk/data', files('sim/disk_fake.c'), crypto_deps],
@@ -37,9 +33,6 @@ unit_suites = [
   ['engine/base/histogram', [], []],
   ['engine/load/history', linear_sources, []],
   ['engine/disk/durable', files('sim/disk_fake.c'), []],
-  ['protocols/hotstuff/hotstuff_certificate', [], []],
-  ['protocols/hotstuff/hotstuff_spare', [], []],
-  ['protocols/hotstuff/hotstuff_tree', [], []],
   ['lcore/hub', files('../lcore/switch/hub.c', '../lcore/switch/hub_queue.c'), []],
   ['lcore/hub_script', files('../lcore/switch/hub_script.c'), []],
   ['engine/liboskr/join', files('../engine/liboskr/join.c', '../engine/liboskr/terms.c'), crypto_deps],
@@ -54,9 +47,6 @@ unit_suites = [
   ['crypto/merkle', [], crypto_deps],
   ['engine/api/message', [], []],
   ['config/options', [], []],
-  ['protocols/pbft/pbft_client', [], []],
-  ['protocols/pbft/pbft_client_asks', [], []],
-  ['protocols/pbft/pbft_decide', [], []],
   ['engine/base/phases', [], []],
   ['engine/node/pillar', [], []],
   ['engine/node/placement', [], []],
@@ -70,7 +60,6 @@ unit_suites = [
     '../engine/liboskr/values.c'), []],
   ['engine/net/segment', [], []],
   ['engine/net/segmenter', [], []],
-  ['protocols/cft/sequencer', [], crypto_deps],
   ['engine/state/session', [], []],
   ['engine/net/shard', [], crypto_deps],
   ['engine/net/shard_loops', [], crypto_deps],
@@ -84,19 +73,12 @@ unit_suites = [
   ['config/text_forms', [], crypto_deps],
   ['crypto/toy', [], crypto_deps],
   ['engine/state/transfer', [], crypto_deps],
-  ['protocols/unreplicated/unreplicated', [], crypto_deps],
-  ['protocols/unreplicated/unreplicated_client', [], crypto_deps],
   ['crypto/usig', [], crypto_deps],
   ['engine/base/wheel', [], []],
   ['engine/load/workload', [], []],
   ['engine/load/ycsb', [], []],
   ['engine/load/ycsb_fields', [], crypto_deps],
   ['engine/load/ycsb_lies', [], []],
-  ['protocols/zyzzyva/zyzzyva_client', [], []],
-  ['protocols/zyzzyva/zyzzyva_decide', [], []],
-  ['protocols/zyzzyva/zyzzyva_proof', [], []],
-  ['protocols/zyzzyva/zyzzyva_view', [], []],
-  ['protocols/zyzzyva/zyzzyva_word', [], []],
   ['engine/load/zipf', [], []],
 ]
 
@@ -155,7 +137,7 @@ endif
 # Every state of a small PBFT, decided by its own decide.c, whose rules are broken for the proof:
 # like mutants, it shows nothing more under sanitizers.
 explore_test = executable('unit_explore_pbft', 'protocols/pbft/unit_explore_pbft.c',
-  '..' / 'protocols' / 'pbft' / 'decide.c', '../protocols/bft/bft.c',
+  '..' / 'protocols' / 'pbft' / 'decide.c', '../protocols/common/wire.c',
   include_directories: root_inc, link_with: lib_engine, dependencies: [cunit_dep, math_dep],
   c_args: '-DBFT_MUTANTS')
 if get_option('b_sanitize') == 'none'
@@ -304,10 +286,5 @@ subdir('engine/disk')
 subdir('engine/net')
 subdir('engine/state')
 subdir('engine/store')
-subdir('protocols/hotstuff')
-subdir('protocols/minbft')
-subdir('protocols/neobft')
-subdir('protocols/pbft')
-subdir('protocols/vr')
-subdir('protocols/zyzzyva')
+subdir('protocols')
 subdir('soak')

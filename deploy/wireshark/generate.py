@@ -91,7 +91,7 @@ def types_of(symbol, shared, known):
         if f"enum {folder}_type" not in text:
             return {}
         own = enum_read(text, f"{folder}_type", dict(known), where)
-        includes_shared = "bft/bft.h" in header.read_text(encoding="utf-8")
+        includes_shared = "common/wire.h" in header.read_text(encoding="utf-8")
         named = dict(shared) if includes_shared else {}
         named.update(own)
         return {value: name.split("_", 1)[1] for name, value in named.items()
@@ -110,7 +110,8 @@ def describe():
     sizes = enum_read(message, "", known, "engine/api/message.h")
     types = enum_read(message, "message_type", known, "engine/api/message.h")
     proofs = enum_read(message, "proof_kind", known, "engine/api/message.h")
-    shared = enum_read(source("protocols/bft/bft.h"), "bft_type", known, "protocols/bft/bft.h")
+    shared = enum_read(source("protocols/common/wire.h"), "bft_type", known,
+                       "protocols/common/wire.h")
     port = re.search(r"CLUSTER_PORT = (\d+)", source("config/cluster_file.h"))
     enrol = re.search(r"ENROL_PROTOCOL = (\d+)", source("engine/net/enrol.h"))
     if port is None or enrol is None:

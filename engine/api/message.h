@@ -52,7 +52,7 @@ enum message_type {
 	MESSAGE_PROTOCOL = 16,
 };
 
-/* header.view of a request, in every protocol; bit 0 is of protocols/bft/bft.h. */
+/* header.view of a request, in every protocol; bit 0 is of protocols/common/wire.h. */
 enum message_request_flags {
 	REQUEST_TIMED =
 	    1 << 1, /* executed at a time that all replicas agree on: engine/api/batch.h */

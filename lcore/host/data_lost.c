@@ -26,7 +26,8 @@ data_suffices(const struct data *d, const struct plan *plan, uint64_t lost, char
 		return true;
 	names_write(lost, names);
 	snprintf(error, DATA_ERROR_SIZE,
-	    "--data %.60s: replicas %s: their data are damaged or missing, which the others make "
+	    "--data %.60s: replicas %.32s: their data are damaged or missing, which the others "
+	    "make "
 	    "good for %u at most: restore the folder from a backup (oskr-data explain says more)",
 	    d->folder, names, plan->protocol.faults);
 	return false;

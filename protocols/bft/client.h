@@ -18,7 +18,7 @@
 #ifndef OSKR_PROTOCOLS_BFT_CLIENT_H
 #define OSKR_PROTOCOLS_BFT_CLIENT_H
 
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 /*
  * Whom a client asks first: bft_primary() of the view that it believes in plus

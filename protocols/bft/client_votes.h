@@ -13,7 +13,7 @@
 #define OSKR_PROTOCOLS_BFT_CLIENT_VOTES_H
 
 #include "engine/api/quorum.h"
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 /* Set in the rank of a final vote; bit 0: the result is lost. Else it is 2 * view. */
 #define RANK_FINAL (1ull << 63)

@@ -12,8 +12,8 @@
  *
  * None are sent unless some replica has a long timeout or a slow disk, and asks for them.
  */
-#ifndef OSKR_PROTOCOLS_BFT_HEARTBEAT_H
-#define OSKR_PROTOCOLS_BFT_HEARTBEAT_H
+#ifndef OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
+#define OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 
 #include "protocols/common/member.h"
 

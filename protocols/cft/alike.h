@@ -9,9 +9,9 @@
 #define OSKR_PROTOCOLS_CFT_ALIKE_H
 
 #include "engine/api/quorum.h"
-#include "protocols/bft/bft.h"
 #include "protocols/cft/reply.h"
 #include "protocols/common/mutant.h"
+#include "protocols/common/wire.h"
 
 struct alike {
 	uint64_t *votes;    /* of each operation, by replica: what its reply stands for; 0: none */

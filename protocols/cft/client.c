@@ -4,10 +4,10 @@
 
 #include "engine/api/client_slots.h"
 #include "engine/api/quorum.h"
-#include "protocols/bft/bft.h"
 #include "protocols/cft/alike.h"
 #include "protocols/cft/matches.h"
 #include "protocols/cft/sequencer.h"
+#include "protocols/common/wire.h"
 
 enum {
 	MISSES_DETOUR = 2, /* one late answer is a lost frame or a busy primary */

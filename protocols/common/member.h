@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "engine/api/quorum.h"
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 enum { BFT_REPLICAS_MAX = 64 };
 

@@ -25,7 +25,7 @@ enum bft_mutant {
 };
 
 #ifdef BFT_MUTANTS
-extern unsigned bft_mutant; /* in bft.c */
+extern unsigned bft_mutant; /* in wire.c */
 #define RULE(which) (bft_mutant != (unsigned)(which))
 #else
 #define RULE(which) true

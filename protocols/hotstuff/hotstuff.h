@@ -27,7 +27,7 @@
 #ifndef OSKR_PROTOCOLS_HOTSTUFF_H
 #define OSKR_PROTOCOLS_HOTSTUFF_H
 
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 enum hotstuff_type {
 	HOTSTUFF_PROPOSAL = BFT_TYPES_END, /* body: struct block_head, QC, TC, batch */

@@ -4,7 +4,7 @@
  * TC 2013): n = 2f + 1 replicas of which f may lie, since each has a trusted counter, the USIG,
  * whose next value goes into what it says (PROOF_COUNTER, header.seq). Nobody can say two things
  * with one value, and nobody's messages are heeded beyond one that is missing. The counter is
- * simulated (crypto/usig.h). All quorums are f + 1. Requests and replies are as in bft/bft.h.
+ * simulated (crypto/usig.h). All quorums are f + 1. Requests and replies are as in common/wire.h.
  *
  *     client    primary    backups
  *        REQUEST ->                        signed: all replicas must judge it alike
@@ -26,7 +26,7 @@
 #ifndef OSKR_PROTOCOLS_MINBFT_H
 #define OSKR_PROTOCOLS_MINBFT_H
 
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 enum minbft_type {
 	MINBFT_PREPARE = BFT_TYPES_END, /* body: struct prepare_head ..., batch */

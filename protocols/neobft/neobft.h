@@ -26,7 +26,7 @@
 #ifndef OSKR_PROTOCOLS_NEOBFT_H
 #define OSKR_PROTOCOLS_NEOBFT_H
 
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 enum neobft_type {
 	NEOBFT_STATUS = BFT_TYPES_END, /* no body; seq: executed; digest: struct standing */

@@ -3,7 +3,7 @@
  * Practical Byzantine Fault Tolerance (Castro & Liskov, OSDI'99 and TOCS'02),
  * with their optimisations: batches, digest replies, read-only operations,
  * tentative execution. n > 3f replicas, q = floor((n+f)/2) + 1. Requests, replies
- * and checkpoints are as in bft/bft.h.
+ * and checkpoints are as in common/wire.h.
  *
  *     client    primary    backups
  *        REQUEST ->
@@ -25,7 +25,7 @@
 #ifndef OSKR_PROTOCOLS_PBFT_H
 #define OSKR_PROTOCOLS_PBFT_H
 
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 enum pbft_type {
 	PBFT_PRE_PREPARE = BFT_TYPES_END, /* body: the batch; its digest names it */

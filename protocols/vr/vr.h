@@ -26,7 +26,7 @@
 #ifndef OSKR_PROTOCOLS_VR_H
 #define OSKR_PROTOCOLS_VR_H
 
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 enum vr_type {
 	VR_PREPARE = BFT_TYPES_END, /* struct prepare_head, then the batch */

@@ -44,7 +44,7 @@
 #ifndef OSKR_PROTOCOLS_ZYZZYVA_H
 #define OSKR_PROTOCOLS_ZYZZYVA_H
 
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 enum zyzzyva_type {
 	ZYZZYVA_ORDER_REQ = BFT_TYPES_END, /* body: h of seq - 1, batch */

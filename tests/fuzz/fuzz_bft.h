@@ -31,7 +31,7 @@
 #include "engine/node/replica.h"
 #include "fuzz_envelope.h"
 #include "fuzz_honest.h"
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 #include "protocols/registry.h"
 
 #ifndef FUZZ_SPECULATIVE

@@ -8,7 +8,7 @@
 
 #include "engine/api/quorum.h"
 #include "promise.h"
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 #include "protocols/pbft/decide.h"
 #include "protocols/pbft/pbft.h"
 

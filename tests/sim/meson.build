@@ -69,42 +69,18 @@ sim_build = {
 
 # Of the suite 'simulated' is what does the same in every build, byte for byte, by sim_hash.
 
-# sim: the simulator itself; scenarios: scripted runs; mutants: protocols that it must catch, which
-# shows nothing more under sanitizers.
-sim_suites = [
-  'sim/sim',
-  'protocols/common/scenarios',
-  'protocols/specpaxos/scenarios_arrival',
-  'protocols/pbft/scenarios_changes',
-  'protocols/common/scenarios_disk',
-  'protocols/hotstuff/scenarios_hotstuff',
-  'protocols/hotstuff/scenarios_hotstuff2',
-  'protocols/hotstuff/scenarios_hotstuff_proofs',
-  'protocols/hotstuff/scenarios_hotstuff_restarts',
-  'protocols/hotstuff/scenarios_hotstuff_silent',
-  'protocols/pbft/scenarios_instances',
-  'protocols/minbft/scenarios_minbft',
-  'protocols/neobft/scenarios_neobft',
-  'protocols/nopaxos/scenarios_nopaxos',
-  'protocols/pbft/scenarios_pbft',
-  'protocols/pbft/scenarios_pbft_restarts',
-  'protocols/pbft/scenarios_repair',
-  'protocols/vr/scenarios_vr',
-  'protocols/zyzzyva/scenarios_zyzzyva',
-  'protocols/zyzzyva/scenarios_zyzzyva_repair',
-  'protocols/zyzzyva/scenarios_zyzzyva_restarts',
-]
+# The simulator itself, and toy protocols that it must catch.
+sim_suites = ['sim']
 if get_option('b_sanitize') == 'none'
-  sim_suites += 'sim/mutants'
+  sim_suites += 'mutants'
 endif
-foreach path : sim_suites
-  name = fs.name(path)
-  unit = executable('unit_' + name, '..' / fs.parent(path) / 'unit_' + name + '.c', kwargs: sim_build)
+foreach name : sim_suites
+  unit = executable('unit_' + name, 'unit_' + name + '.c', kwargs: sim_build)
   test(name, unit, suite: ['unit', 'simulated'], timeout: 900, env: untouched)
 endforeach
 
 # Protocols with a rule broken at a time, or with leaders that the suite scripts: they are built
-# anew, with the rules in question. PBFT's suite decides where sessions lie, too.
+# anew, with the rules in question.
 if get_option('b_sanitize') == 'none'
   # clang's are compiled for its warnings alone: see 'simulated' above.
   mutants_options = ['optimization=' + (cc.get_id() == 'gcc' ? '2' : '0')]
@@ -114,27 +90,6 @@ if get_option('b_sanitize') == 'none'
     link_with: [lib_mutants, lib_engine, lib_crypto, lib_config],
     dependencies: [math_dep] + crypto_deps, c_args: '-DBFT_MUTANTS',
     link_args: '-Wl,--wrap=journal_durable')
-  foreach path, wraps : {
-    'protocols/specpaxos/mutants_arrival': [],
-    'protocols/hotstuff/mutants_hotstuff': [],
-    'protocols/minbft/mutants_minbft': [],
-    'protocols/neobft/mutants_neobft': [],
-    'protocols/nopaxos/mutants_nopaxos': [],
-    'protocols/pbft/mutants_pbft': '-Wl,--wrap=session_open',
-    'protocols/vr/mutants_vr': [],
-    'protocols/zyzzyva/mutants_zyzzyva': '-Wl,--wrap=session_open',
-    'protocols/hotstuff/remember_hotstuff': [],
-    'protocols/hotstuff/twins_hotstuff': [],
-  }
-    name = fs.name(path)
-    unit = executable('unit_' + name, '..' / fs.parent(path) / 'unit_' + name + '.c',
-      include_directories: root_inc,
-      link_with: [lib_mutants, lib_engine, lib_crypto, lib_config],
-      dependencies: [cunit_dep, math_dep] + crypto_deps,
-      c_args: '-DBFT_MUTANTS', override_options: suite_options,
-      link_args: wraps)
-    test(name, unit, suite: ['unit', 'simulated'], timeout: 900, env: untouched)
-  endforeach
 endif
 
 # The same seeds without and with optimisation: the same hashes. (tests/run.sh compares those of

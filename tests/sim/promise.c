@@ -8,7 +8,7 @@
 
 #include "engine/api/quorum.h"
 #include "promise.h"
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 static bool
 has(uint32_t types, uint8_t type)

@@ -11,7 +11,7 @@
 
 #include "engine/api/client_slots.h"
 #include "engine/api/quorum.h"
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 #include "tests/support/toy_prover.h"
 #include "tests/support/unit.h"
 

@@ -5,7 +5,7 @@
  */
 #include "tests/protocols/unreplicated/unreplicated_rig.h"
 
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 enum { ALL = 7, FIRST_SLOT = 12 }; /* of instance 0 of 4 */
 

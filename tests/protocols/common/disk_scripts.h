@@ -9,7 +9,7 @@
 #include "tests/support/scenario_rig.h"
 
 #include "engine/node/replica.h"
-#include "protocols/bft/bft.h"
+#include "protocols/common/wire.h"
 
 /* ---- A journal that fills up ------------------------------------------------------------------
  */

@@ -1,5 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-# Tests of HotStuff.
+protocol_units += {
+  'hotstuff_certificate': files('unit_hotstuff_certificate.c'),
+  'hotstuff_spare': files('unit_hotstuff_spare.c'),
+  'hotstuff_tree': files('unit_hotstuff_tree.c'),
+}
+protocol_scenarios += {
+  'scenarios_hotstuff': files('unit_scenarios_hotstuff.c'),
+  'scenarios_hotstuff2': files('unit_scenarios_hotstuff2.c'),
+  'scenarios_hotstuff_proofs': files('unit_scenarios_hotstuff_proofs.c'),
+  'scenarios_hotstuff_restarts': files('unit_scenarios_hotstuff_restarts.c'),
+  'scenarios_hotstuff_silent': files('unit_scenarios_hotstuff_silent.c'),
+}
+protocol_mutants += {
+  'mutants_hotstuff': files('unit_mutants_hotstuff.c'),
+  'remember_hotstuff': files('unit_remember_hotstuff.c'),
+  'twins_hotstuff': files('unit_twins_hotstuff.c'),
+}
+
 test('outages_hotstuff', executable('unit_outages_hotstuff', 'unit_outages.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)
 

@@ -1,5 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-# Tests of MinBFT.
+protocol_scenarios += {
+  'scenarios_minbft': files('unit_scenarios_minbft.c'),
+}
+protocol_mutants += {
+  'mutants_minbft': files('unit_mutants_minbft.c'),
+}
+
 test('minbft_faults',
   executable('minbft_faults', 'scenarios.c', kwargs: sim_build,
     link_args: '-Wl,--wrap=lie_counted'),

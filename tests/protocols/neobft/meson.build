@@ -1,4 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-# Tests of NeoBFT.
+protocol_scenarios += {
+  'scenarios_neobft': files('unit_scenarios_neobft.c'),
+}
+protocol_mutants += {
+  'mutants_neobft': files('unit_mutants_neobft.c'),
+}
+
 test('neobft_faults', executable('neobft_faults', 'scenarios.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)

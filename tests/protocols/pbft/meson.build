@@ -1,4 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-# Tests of PBFT and the agreed time.
+protocol_units += {
+  'pbft_client': files('unit_pbft_client.c'),
+  'pbft_client_asks': files('unit_pbft_client_asks.c'),
+  'pbft_decide': files('unit_pbft_decide.c'),
+}
+protocol_scenarios += {
+  'scenarios_changes': files('unit_scenarios_changes.c'),
+  'scenarios_instances': files('unit_scenarios_instances.c'),
+  'scenarios_pbft': files('unit_scenarios_pbft.c'),
+  'scenarios_pbft_restarts': files('unit_scenarios_pbft_restarts.c'),
+  'scenarios_repair': files('unit_scenarios_repair.c'),
+}
+protocol_mutants += {
+  'mutants_pbft': files('unit_mutants_pbft.c'),
+}
+# The suite decides where sessions are stored.
+protocol_link_args += {'mutants_pbft': '-Wl,--wrap=session_open'}
+
 test('outages_pbft', executable('unit_outages_pbft', 'unit_outages.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)

@@ -1,5 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-# Tests of the modes that tolerate crashes.
+protocol_scenarios += {
+  'scenarios_vr': files('unit_scenarios_vr.c'),
+}
+protocol_mutants += {
+  'mutants_vr': files('unit_mutants_vr.c'),
+}
+
 test('vr_scenarios', executable('vr_scenarios', 'scenarios.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)
 

@@ -1,4 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-# Tests of Zyzzyva.
+protocol_units += {
+  'zyzzyva_client': files('unit_zyzzyva_client.c'),
+  'zyzzyva_decide': files('unit_zyzzyva_decide.c'),
+  'zyzzyva_proof': files('unit_zyzzyva_proof.c'),
+  'zyzzyva_view': files('unit_zyzzyva_view.c'),
+  'zyzzyva_word': files('unit_zyzzyva_word.c'),
+}
+protocol_scenarios += {
+  'scenarios_zyzzyva': files('unit_scenarios_zyzzyva.c'),
+  'scenarios_zyzzyva_repair': files('unit_scenarios_zyzzyva_repair.c'),
+  'scenarios_zyzzyva_restarts': files('unit_scenarios_zyzzyva_restarts.c'),
+}
+protocol_mutants += {
+  'mutants_zyzzyva': files('unit_mutants_zyzzyva.c'),
+}
+# The suite decides where sessions are stored.
+protocol_link_args += {'mutants_zyzzyva': '-Wl,--wrap=session_open'}
+
 test('outages_zyzzyva', executable('unit_outages_zyzzyva', 'unit_outages.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)

@@ -1,20 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What the Byzantine-fault-tolerant protocols share on the wire: clients that
- * count f + 1 matching replies (or q, where that is what a reply is worth),
- * digests in place of large results, read-only operations, and checkpoints.
- * Each protocol's own types begin at BFT_TYPES_END. The code behind it:
- *
- *     member.h          what all parts of a replica's machine know of the replica
- *     requests.[ch]     requests and clients until execution; pool.h: where they wait
- *     replies.[ch]      what clients are told
- *     checkpoints.[ch]  which states are stable, when to fetch one
- *     lives.[ch]        restarts without memory, and what is void since
- *     client.[ch]       the client's half; client_votes.h: what replicas told it
- *     mutant.h          rules that tests break
+ * What the replicated protocols share on the wire: the flags of requests and replies, digests in
+ * place of large results, read-only operations, and checkpoints. Each protocol's own message
+ * types begin at BFT_TYPES_END.
  */
-#ifndef OSKR_PROTOCOLS_BFT_H
-#define OSKR_PROTOCOLS_BFT_H
+#ifndef OSKR_PROTOCOLS_COMMON_WIRE_H
+#define OSKR_PROTOCOLS_COMMON_WIRE_H
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* See bft.h. */
-#include "protocols/bft/bft.h"
+/* See wire.h. */
+#include "protocols/common/wire.h"
 
 #include "protocols/common/mutant.h"
 

@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: Apache-2.0
+protocol_units += {
+  'bft_lives': files('unit_bft_lives.c'),
+  'bft_requests': files('unit_bft_requests.c'),
+  'bft_signing': files('unit_bft_signing.c'),
+}

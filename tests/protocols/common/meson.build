@@ -1,0 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+protocol_scenarios += {
+  'scenarios': files('unit_scenarios.c'),
+  'scenarios_disk': files('unit_scenarios_disk.c'),
+}

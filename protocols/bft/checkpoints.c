@@ -35,20 +35,23 @@ checkpoint_set(struct checkpoint *to, uint64_t seq, const uint8_t *digest32)
 static void
 stable_advance(struct checkpoints *c, uint64_t seq, struct outbox *out)
 {
-	check(seq > c->stable);
+	uint64_t before = c->stable;
+	check(seq > before);
 	c->stable = seq;
 	memcpy(c->stable32, c->stable_seen.digest32, sizeof(c->stable32));
 	struct delivery *d = outbox_deliver(out);
 	d->kind = DELIVERY_STABLE;
 	d->seq = seq;
+	if (c->hooks.on_stable != NULL)
+		c->hooks.on_stable(c->self, before, out);
 }
 
-bool
-checkpoints_settle(struct checkpoints *c, const struct reach *reach, struct outbox *out)
+void
+checkpoints_settle(struct checkpoints *c, struct outbox *out)
 {
 	const struct checkpoint *seen = &c->stable_seen;
-	if (seen->seq <= c->stable || reach->executed < seen->seq)
-		return false;
+	if (seen->seq <= c->stable || c->hooks.reach(c->self).executed < seen->seq)
+		return;
 	const struct checkpoint *own = checkpoints_own(c, seen->seq);
 	/*
 	 * A later state was fetched: one of f + 1 who vouch for it is correct, and came by here.
@@ -58,25 +61,21 @@ checkpoints_settle(struct checkpoints *c, const struct reach *reach, struct outb
 	bool skipped = own == NULL && seen->seq < c->skipped && RULE(BFT_SKIPPED);
 	if (skipped || (own != NULL && digest_equal(own->digest32, seen->digest32))) {
 		stable_advance(c, seen->seq, out);
-		return true;
-	}
-	if (own != NULL && !c->moving) {
+	} else if (own != NULL && !c->moving) {
 		/* Our state is not what q replicas have: nobody may be served from it. */
 		outbox_note(out, "state differs from the stable checkpoint %lu: fetching it",
 		    seen->seq, 0, 0);
-		checkpoints_catch_up(c, reach, out);
+		checkpoints_catch_up(c, out);
 	}
-	return false;
 }
 
-bool
-checkpoints_prove(struct checkpoints *c, const struct checkpoint *proven, const struct reach *reach,
-    struct outbox *out)
+void
+checkpoints_prove(struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out)
 {
-	if (proven->seq <= c->stable_seen.seq)
-		return false;
-	c->stable_seen = *proven;
-	return checkpoints_settle(c, reach, out);
+	if (seq <= c->stable_seen.seq)
+		return;
+	checkpoint_set(&c->stable_seen, seq, digest32);
+	checkpoints_settle(c, out);
 }
 
 /* ---- votes ------------------------------------------------------------------------ */
@@ -97,9 +96,8 @@ vote_keep(struct checkpoints *c, uint16_t replica, uint64_t seq, const uint8_t *
 }
 
 /* "2f+1 checkpoint messages for n with the same digest d signed by different replicas" (4.3) */
-static bool
-votes_judge(struct checkpoints *c, const struct checkpoint *voted, const struct reach *reach,
-    struct outbox *out)
+static void
+votes_judge(struct checkpoints *c, const struct checkpoint *voted, struct outbox *out)
 {
 	uint64_t mask = 0;
 	for (uint32_t i = 0; i < c->me->config.replicas_count; i++) {
@@ -112,80 +110,52 @@ votes_judge(struct checkpoints *c, const struct checkpoint *voted, const struct 
 	/* One of f + 1 is correct: such a state may be fetched, though not yet relied on. */
 	if (quorum_count(mask) >= weak && voted->seq > c->vouched_seen.seq)
 		c->vouched_seen = *voted;
-	return quorum_count(mask) >= needed && checkpoints_prove(c, voted, reach, out);
+	if (quorum_count(mask) >= needed)
+		checkpoints_prove(c, voted->seq, voted->digest32, out);
 }
 
-bool
-checkpoints_on_message(
-    struct checkpoints *c, const struct message *m, const struct reach *reach, struct outbox *out)
+void
+checkpoints_on_message(struct checkpoints *c, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
-	struct checkpoint voted;
-	if (h->seq <= c->stable || !vote_keep(c, h->sender, h->seq, h->digest))
-		return false;
-	checkpoint_set(&voted, h->seq, h->digest);
-	return votes_judge(c, &voted, reach, out);
+	if (h->seq > c->stable && vote_keep(c, h->sender, h->seq, h->digest))
+		votes_judge(c, place_of(c, c->votes[h->sender], h->seq), out);
 }
 
-static void
-vote_send(
-    const struct checkpoints *c, uint64_t to, const struct checkpoint *vote, struct outbox *out)
+void
+checkpoints_vote(struct checkpoints *c, struct outbox *out)
 {
-	struct word word = {.type = BFT_CHECKPOINT,
-	    .view = c->me->view,
-	    .seq = vote->seq,
-	    .digest32 = vote->digest32};
-	member_say(c->me, to, &word, out);
-}
-
-static void
-vote_remember(const struct checkpoints *c, const struct checkpoint *vote, struct outbox *out)
-{
-	struct word word = {.type = BFT_CHECKPOINT,
-	    .view = c->me->view,
-	    .seq = vote->seq,
-	    .digest32 = vote->digest32};
-	member_keep(c->me, &word, &(struct kept){0}, out);
-}
-
-bool
-checkpoints_vote(struct checkpoints *c, const struct reach *reach, struct outbox *out)
-{
-	uint64_t done = reach->executed < reach->committed ? reach->executed : reach->committed;
-	bool advanced = false;
+	struct reach reach = c->hooks.reach(c->self);
 	for (uint32_t i = 0; i < CHECKPOINTS_KEPT; i++) {
 		const struct checkpoint *own = &c->own[i];
-		if (own->seq <= c->stable || own->seq > done)
+		if (own->seq <= c->stable || own->seq > reach.executed ||
+		    own->seq > reach.committed)
 			continue;
 		if (!vote_keep(c, c->me->config.self, own->seq, own->digest32))
 			continue;
-		/* Others forget what leads there: so it must be on the own disk, if there is one.
-		 */
-		if (__builtin_expect(c->me->config.durable, 0))
-			vote_remember(c, own, out);
-		vote_send(c, member_others(c->me), own, out);
-		advanced |= votes_judge(c, own, reach, out);
+		struct word word = {BFT_CHECKPOINT, c->me->view, own->seq, own->digest32};
+		/* Others will drop the log that leads there, so the vote waits for the disk. */
+		member_keep(c->me, &word, &(struct kept){0}, out);
+		member_say(c->me, member_others(c->me), &word, out);
+		votes_judge(c, own, out);
 	}
-	return advanced;
 }
 
-bool
-checkpoints_taken(struct checkpoints *c, const struct checkpoint *taken, const struct reach *reach,
-    struct outbox *out)
+void
+checkpoints_taken(struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out)
 {
-	check(taken->seq % c->me->config.checkpoint_interval == 0);
-	*place_of(c, c->own, taken->seq) = *taken;
-	bool advanced = checkpoints_vote(c, reach, out);
-	return checkpoints_settle(c, reach, out) || advanced;
+	check(seq % c->me->config.checkpoint_interval == 0);
+	checkpoint_set(place_of(c, c->own, seq), seq, digest32);
+	checkpoints_vote(c, out);
+	checkpoints_settle(c, out);
 }
 
-bool
-checkpoints_noted(struct checkpoints *c, const struct checkpoint *taken, const struct reach *reach,
-    struct outbox *out)
+void
+checkpoints_noted(struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out)
 {
-	check(taken->seq % c->me->config.checkpoint_interval == 0);
-	*place_of(c, c->own, taken->seq) = *taken;
-	return checkpoints_settle(c, reach, out);
+	check(seq % c->me->config.checkpoint_interval == 0);
+	checkpoint_set(place_of(c, c->own, seq), seq, digest32);
+	checkpoints_settle(c, out);
 }
 
 void
@@ -193,8 +163,9 @@ checkpoints_answer(const struct checkpoints *c, uint64_t to, struct outbox *out)
 {
 	for (uint32_t i = 0; i < CHECKPOINTS_KEPT; i++) {
 		const struct checkpoint *vote = &c->votes[c->me->config.self][i];
+		struct word word = {BFT_CHECKPOINT, c->me->view, vote->seq, vote->digest32};
 		if (vote->seq >= c->stable && vote->seq != 0)
-			vote_send(c, to, vote, out);
+			member_say(c->me, to, &word, out);
 	}
 }
 
@@ -205,11 +176,11 @@ checkpoints_answer(const struct checkpoints *c, uint64_t to, struct outbox *out)
  * state is wrong): "it fetches missing parts of the state" (TOCS'02, 6.2).
  */
 void
-checkpoints_catch_up(struct checkpoints *c, const struct reach *reach, struct outbox *out)
+checkpoints_catch_up(struct checkpoints *c, struct outbox *out)
 {
 	const struct checkpoint *target =
 	    c->vouched_seen.seq > c->stable_seen.seq ? &c->vouched_seen : &c->stable_seen;
-	if (target->seq <= c->stable && target->seq <= reach->executed)
+	if (target->seq <= c->stable && target->seq <= c->hooks.reach(c->self).executed)
 		return;
 	/* A transfer goes on until it is done, or until others have dropped what it is for. */
 	if (c->moving && target->seq == c->fetching)
@@ -223,6 +194,8 @@ checkpoints_catch_up(struct checkpoints *c, const struct reach *reach, struct ou
 	*place_of(c, c->own, target->seq) = *target;
 	c->moving = true;
 	c->transfers++;
+	if (c->hooks.on_transfer != NULL)
+		c->hooks.on_transfer(c->self);
 }
 
 bool
@@ -243,6 +216,15 @@ checkpoints_on_state(struct checkpoints *c, const struct moved *moved)
 	c->moving = false;
 	c->fetching = 0;
 	return committed;
+}
+
+void
+checkpoints_resume(struct checkpoints *c, const struct moved *moved, struct outbox *out)
+{
+	checkpoints_vote(c, out);
+	checkpoints_settle(c, out);
+	if (!moved->done)
+		checkpoints_catch_up(c, out);
 }
 
 void

@@ -4,8 +4,7 @@
  * it stable, and what came before may go. A replica that finds itself behind
  * what is stable, or different from it, fetches the state. Here is which votes
  * count, what is stable, and when to fetch; what the protocol forgets with a
- * stable checkpoint is its own matter: functions that may advance `stable`
- * return true when they did.
+ * stable checkpoint is its own matter: see struct checkpoints_hooks.
  *
  * Owned by the replica's machine, which embeds it. `moving` belongs to whoever
  * moves the state: set here for a transfer, and by a protocol that rolls back.
@@ -32,8 +31,19 @@ struct reach {
 	uint64_t committed; /* all up to here are; may be above `executed` */
 };
 
+/* The protocol's side. `self` is the machine given to checkpoints_init(). */
+struct checkpoints_hooks {
+	struct reach (*reach)(const void *self);
+	/* Optional: `stable` has advanced from `before`, so older log entries may go. */
+	void (*on_stable)(void *self, uint64_t before, struct outbox *out);
+	/* Optional: a state transfer has begun. */
+	void (*on_transfer)(void *self);
+};
+
 struct checkpoints {
 	const struct member *me;
+	void *self;
+	struct checkpoints_hooks hooks;
 	uint64_t stable;   /* h: proven, and reached by this replica */
 	uint64_t fetching; /* the checkpoint asked for last; 0: none */
 	bool moving;	   /* the state is on its way: nothing is delivered */
@@ -50,44 +60,47 @@ struct checkpoints {
 
 /* *c is zeroed. `me` stays with it. */
 static inline void
-checkpoints_init(struct checkpoints *c, const struct member *me)
+checkpoints_init(
+    struct checkpoints *c, const struct member *me, void *self, struct checkpoints_hooks hooks)
 {
 	check(me->config.checkpoint_interval > 0);
 	c->me = me;
+	c->self = self;
+	c->hooks = hooks;
 }
 
 /* A BFT_CHECKPOINT. Pure, by what stays true: see machine.screen. */
 enum verdict checkpoints_screen(
     const struct checkpoints *c, const struct message *m, struct claims *claims);
-bool checkpoints_on_message(
-    struct checkpoints *c, const struct message *m, const struct reach *reach, struct outbox *out);
+void checkpoints_on_message(struct checkpoints *c, const struct message *m, struct outbox *out);
 
 /* The executor has taken one (executed.state_digest32): votes, if it is committed. */
-bool checkpoints_taken(struct checkpoints *c, const struct checkpoint *taken,
-    const struct reach *reach, struct outbox *out);
+void checkpoints_taken(
+    struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out);
 
 /* The same where the protocol has votes of its own, and calls checkpoints_prove(). */
-bool checkpoints_noted(struct checkpoints *c, const struct checkpoint *taken,
-    const struct reach *reach, struct outbox *out);
+void checkpoints_noted(
+    struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out);
 
 /* Votes for what has been reached and is committed, once each: after `committed` grew. */
-bool checkpoints_vote(struct checkpoints *c, const struct reach *reach, struct outbox *out);
+void checkpoints_vote(struct checkpoints *c, struct outbox *out);
 
 /* It is proven otherwise than by votes (a new view stands on it, say). */
-bool checkpoints_prove(struct checkpoints *c, const struct checkpoint *proven,
-    const struct reach *reach, struct outbox *out);
+void checkpoints_prove(
+    struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out);
 
 /*
  * Takes what has been proven as stable, as far as the own state has come; where
  * the own state is another, that is noted and the state fetched.
  */
-bool checkpoints_settle(struct checkpoints *c, const struct reach *reach, struct outbox *out);
+void checkpoints_settle(struct checkpoints *c, struct outbox *out);
 
 /* Is a checkpoint known, by f + 1 or q votes, that this replica has not executed up to? */
 static inline bool
-checkpoints_behind(const struct checkpoints *c, const struct reach *reach)
+checkpoints_behind(const struct checkpoints *c)
 {
-	return c->stable_seen.seq > reach->executed || c->vouched_seen.seq > reach->executed;
+	uint64_t executed = c->hooks.reach(c->self).executed;
+	return c->stable_seen.seq > executed || c->vouched_seen.seq > executed;
 }
 
 /*
@@ -95,16 +108,17 @@ checkpoints_behind(const struct checkpoints *c, const struct reach *reach)
  * alone leads nowhere, or the own state is wrong. Nothing happens when no such
  * checkpoint is ahead, or that very one is already on its way. Sets `moving`.
  */
-void checkpoints_catch_up(struct checkpoints *c, const struct reach *reach, struct outbox *out);
+void checkpoints_catch_up(struct checkpoints *c, struct outbox *out);
 
 /*
  * EVENT_STATE: the state is somewhere, and `moving` ends. True: where it is now is
  * committed, for it was fetched or is below what is stable; false: only what the
- * protocol knows to be committed is. Follow it with checkpoints_vote() and
- * checkpoints_settle() under the new reach, and, where !moved->done, with
- * checkpoints_catch_up(): what could not be undone leads on by a transfer only.
+ * protocol knows to be committed is. Update the reach, then call checkpoints_resume().
  */
 bool checkpoints_on_state(struct checkpoints *c, const struct moved *moved);
+
+/* Votes and settles under the new reach. If the move has failed, fetches a state. */
+void checkpoints_resume(struct checkpoints *c, const struct moved *moved, struct outbox *out);
 
 /*
  * What was executed after `seq` is to be undone: the own checkpoints above go, but

@@ -108,10 +108,8 @@ apply_on_executed(struct hotstuff *r, const struct executed *e, struct outbox *o
 	if (e->state_digest32 == NULL)
 		return;
 	struct checkpoint taken = {.seq = e->seq};
-	struct reach reach = reach_of(r);
 	memcpy(taken.digest32, e->state_digest32, sizeof(taken.digest32));
-	if (checkpoints_taken(&r->checkpoints, &taken, &reach, out))
-		apply_prune(r);
+	checkpoints_taken(&r->checkpoints, taken.seq, taken.digest32, out);
 }
 
 /* What is executed is always committed. */
@@ -131,11 +129,5 @@ apply_on_state(struct hotstuff *r, const struct moved *moved, struct outbox *out
 	chain_restart(r, moved->seq, out);
 	chain_seek(r, out);
 	requests_moved(&r->requests);
-	struct reach reach = reach_of(r);
-	bool advanced = checkpoints_vote(&r->checkpoints, &reach, out);
-	advanced |= checkpoints_settle(&r->checkpoints, &reach, out);
-	if (advanced)
-		apply_prune(r);
-	if (!moved->done)
-		checkpoints_catch_up(&r->checkpoints, &reach, out);
+	checkpoints_resume(&r->checkpoints, moved, out);
 }

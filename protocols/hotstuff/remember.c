@@ -246,7 +246,6 @@ on_stand(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
 	struct stand stand;
 	struct checkpoint stable;
-	struct reach reach;
 	if (m->body_size != sizeof(stand))
 		return;
 	memcpy(&stand, m->body, sizeof(stand));
@@ -258,9 +257,7 @@ on_stand(struct hotstuff *r, const struct message *m, struct outbox *out)
 	chain_advance(r, out);
 	stable.seq = stand.stable;
 	memcpy(stable.digest32, stand.stable32, sizeof(stable.digest32));
-	reach = reach_of(r);
-	if (checkpoints_prove(&r->checkpoints, &stable, &reach, out))
-		apply_prune(r);
+	checkpoints_prove(&r->checkpoints, stable.seq, stable.digest32, out);
 }
 
 void

@@ -77,6 +77,21 @@ size(const struct protocol_config *config)
 	return layout_of(config).end;
 }
 
+static struct reach
+reach_of(const void *self)
+{
+	const struct hotstuff *r = self;
+	return (struct reach){.executed = r->executed, .committed = r->committed};
+}
+
+static void
+on_stable(void *self, uint64_t before, struct outbox *out)
+{
+	(void)before;
+	(void)out;
+	apply_prune(self);
+}
+
 static void
 init(void *self, const struct protocol_config *config)
 {
@@ -89,7 +104,8 @@ init(void *self, const struct protocol_config *config)
 	member_init(&r->me, config);
 	heartbeat_init(&r->heartbeat, &r->me, HOTSTUFF_HEARTBEAT);
 	requests_init(&r->requests, &r->me, base + l.requests);
-	checkpoints_init(&r->checkpoints, &r->me);
+	checkpoints_init(
+	    &r->checkpoints, &r->me, r, (struct checkpoints_hooks){reach_of, on_stable, NULL});
 	r->heights = (uint32_t *)(void *)(base + l.heights);
 	tree_init(&r->tree, config, &places, base + l.tree);
 	r->interval = config->checkpoint_interval;
@@ -147,9 +163,7 @@ screen(const void *self, const struct message *m, struct claims *claims)
 static void
 on_checkpoint(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
-	struct reach reach = reach_of(r);
-	if (checkpoints_on_message(&r->checkpoints, m, &reach, out))
-		apply_prune(r);
+	checkpoints_on_message(&r->checkpoints, m, out);
 }
 
 static void

@@ -272,12 +272,6 @@ has_siblings(const struct hotstuff *r)
 	return r->me.config.instances_count > 1;
 }
 
-static inline struct reach
-reach_of(const struct hotstuff *r)
-{
-	return (struct reach){.executed = r->executed, .committed = r->committed};
-}
-
 /* Blocks above have no place. */
 static inline uint64_t
 height_max(const struct hotstuff *r)

@@ -471,9 +471,8 @@ sync_on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 static void
 catch_up(struct hotstuff *r, struct outbox *out)
 {
-	struct reach reach = reach_of(r);
-	if (r->still_ticks >= STUCK_TICKS && checkpoints_behind(&r->checkpoints, &reach))
-		checkpoints_catch_up(&r->checkpoints, &reach, out);
+	if (r->still_ticks >= STUCK_TICKS && checkpoints_behind(&r->checkpoints))
+		checkpoints_catch_up(&r->checkpoints, out);
 }
 
 /* A view that lasts: its proposal, or votes for it, may have been lost. At least once a timeout. */
@@ -496,9 +495,8 @@ view_repair(struct hotstuff *r, struct outbox *out)
 static bool
 is_lacking(const struct hotstuff *r, bool moved)
 {
-	struct reach reach = reach_of(r);
 	return r->silent || r->checkpoints.moving || r->stuck_ticks >= STUCK_TICKS ||
-	       wants_any(r) || (!moved && checkpoints_behind(&r->checkpoints, &reach));
+	       wants_any(r) || (!moved && checkpoints_behind(&r->checkpoints));
 }
 
 /*

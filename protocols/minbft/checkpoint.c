@@ -22,12 +22,6 @@ minbft_checkpoint_size_max(const struct protocol_config *config)
 	       config->replicas_count * SIGNATURE_SIZE;
 }
 
-struct reach
-minbft_reach(const struct minbft *r)
-{
-	return (struct reach){.executed = r->executed, .committed = r->committed};
-}
-
 /* ---- what a stable checkpoint ends --------------------------------------------------- */
 
 /* If the own state has come to what is proven. */
@@ -59,8 +53,7 @@ covered_take(struct minbft *r)
 void
 minbft_checkpoint_settle(struct minbft *r, struct outbox *out)
 {
-	struct reach reach = minbft_reach(r);
-	checkpoints_settle(&r->checkpoints, &reach, out);
+	checkpoints_settle(&r->checkpoints, out);
 	covered_take(r);
 }
 
@@ -93,7 +86,6 @@ minbft_checkpoint_taken(struct minbft *r, uint64_t seq, const uint8_t *state32, 
 	struct slot *s = minbft_log_find(r, seq);
 	const struct body *b = s != NULL ? minbft_log_body(r, s, s->final32) : NULL;
 	struct checkpoint taken = {.seq = seq};
-	struct reach reach = minbft_reach(r);
 	struct proven *own = own_place(r, seq);
 	check(b != NULL);
 	const struct prepare_head *head = (const void *)minbft_log_bytes(r, s, b);
@@ -107,7 +99,7 @@ minbft_checkpoint_taken(struct minbft *r, uint64_t seq, const uint8_t *state32, 
 	minbft_remember_vote(r, seq, out);
 	own_send(r, own, r->me.everybody, out);
 	memcpy(taken.digest32, state32, 32);
-	checkpoints_noted(&r->checkpoints, &taken, &reach, out);
+	checkpoints_noted(&r->checkpoints, taken.seq, taken.digest32, out);
 	covered_take(r);
 }
 
@@ -151,10 +143,9 @@ static void
 stable_reached(struct minbft *r, struct outbox *out)
 {
 	struct checkpoint proven = {.seq = r->stable.seq};
-	struct reach reach = minbft_reach(r);
 	minbft_remember_stable(r, &r->stable, out);
 	memcpy(proven.digest32, r->stable.covered->state32, 32);
-	checkpoints_prove(&r->checkpoints, &proven, &reach, out);
+	checkpoints_prove(&r->checkpoints, proven.seq, proven.digest32, out);
 	covered_take(r);
 }
 

@@ -159,10 +159,9 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 	}
 	/* Under load messages keep coming, although the others have dropped the batches it needs.
 	 */
-	struct reach reach = minbft_reach(r);
 	bool outrun = r->stable.seq > r->executed + r->slots_count;
-	if ((!moved || outrun) && checkpoints_behind(&r->checkpoints, &reach))
-		checkpoints_catch_up(&r->checkpoints, &reach, out);
+	if ((!moved || outrun) && checkpoints_behind(&r->checkpoints))
+		checkpoints_catch_up(&r->checkpoints, out);
 	bodies_fetch(r, true, out);
 	r->status |= (waits && !moved) || streams_wait(r) ||
 		     r->me.now_ns - r->status_ns >= TICKS_IDLE * r->tick_ns;

@@ -76,6 +76,13 @@ memory_divide(struct minbft *r, const struct layout *l)
 	r->stable.signatures = (void *)(base + l->signatures);
 }
 
+static struct reach
+reach_of(const void *self)
+{
+	const struct minbft *r = self;
+	return (struct reach){.executed = r->executed, .committed = r->committed};
+}
+
 static void
 init(void *self, const struct protocol_config *config)
 {
@@ -97,7 +104,7 @@ init(void *self, const struct protocol_config *config)
 		r->starts[i].from = UINT64_MAX;
 	requests_init(&r->requests, &r->me, (uint8_t *)r + l.requests);
 	heartbeat_init(&r->heartbeat, &r->me, MINBFT_HEARTBEAT);
-	checkpoints_init(&r->checkpoints, &r->me);
+	checkpoints_init(&r->checkpoints, &r->me, r, (struct checkpoints_hooks){.reach = reach_of});
 }
 
 /* ---- messages ------------------------------------------------------------------------- */

@@ -399,7 +399,6 @@ void minbft_order_on_state(struct minbft *r, const struct moved *moved, struct o
 
 /* ---- checkpoint.c --------------------------------------------------------------- */
 
-struct reach minbft_reach(const struct minbft *r);
 enum verdict minbft_checkpoint_screen(
     const struct minbft *r, const struct message *m, struct claims *claims);
 void minbft_checkpoint_on_message(struct minbft *r, const struct message *m, struct outbox *out);

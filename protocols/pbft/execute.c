@@ -88,9 +88,10 @@ batch_forget(struct pbft *r, uint64_t seq)
  * From here on the state is the one before the tentative batch, though the
  * executor has yet to go there: nothing else may be told of it.
  */
-void
-execute_abandon(struct pbft *r)
+static void
+execute_abandon(void *self)
 {
+	struct pbft *r = self;
 	if (r->delivered > r->reached)
 		r->reached = r->delivered;
 	if (r->tentative.seq == 0)
@@ -174,7 +175,7 @@ batch_done(struct pbft *r, const struct executed *e, struct outbox *out)
 		    (r->me.now_ns - s->accepted_ns) / 16 - r->figures.execute_ns / 16;
 	}
 	if (e->state_digest32 != NULL)
-		checkpoint_taken(r, e->seq, e->state_digest32, out);
+		checkpoints_taken(&r->checkpoints, e->seq, e->state_digest32, out);
 }
 
 void
@@ -253,10 +254,39 @@ execute_on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 		r->accepted_max = r->executed;
 	r->progress_ns = r->me.now_ns;
 	requests_moved(&r->requests);
-	checkpoint_vote(r, out);
-	checkpoint_settle(r, out);
-	/* What was undone cannot be undone once more: only a transfer leads on. */
-	if (!moved->done)
-		checkpoint_catch_up(r, out);
+	checkpoints_resume(&r->checkpoints, moved, out);
 	execute_deliver(r, out);
 }
+
+/* ---- checkpoints ----------------------------------------------------------- */
+
+static struct reach
+reach_of(const void *self)
+{
+	const struct pbft *r = self;
+	/* A state that is nobody's has reached nothing: another one is wanted. */
+	return (struct reach){.executed = r->diverged ? 0 : r->executed, .committed = r->committed};
+}
+
+/* "discards all pre-prepare, prepare, and commit messages" up to it (4.3): log_base() moves. */
+static void
+window_move(void *self, uint64_t before, struct outbox *out)
+{
+	struct pbft *r = self;
+	uint64_t stable = r->checkpoints.stable;
+	remember_stable(r, out);
+	if (r->committed < stable)
+		r->committed = stable;
+	order_count_committed(r);
+	/* What the own state has of it is what q replicas have: that stands. */
+	if (r->tentative.seq <= stable)
+		r->tentative.seq = 0;
+	/* What was held above the old window may be voted on now. */
+	uint64_t from = before + r->window_log + 1;
+	if (r->held_next == 0 || from < r->held_next)
+		r->held_next = from;
+	if (r->held_next <= stable)
+		r->held_next = stable + 1;
+}
+
+const struct checkpoints_hooks pbft_checkpoint_hooks = {reach_of, window_move, execute_abandon};

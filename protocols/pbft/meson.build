@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 protocols_sources += files(
-  'checkpoint.c',
   'client.c',
   'decide.c',
   'execute.c',

@@ -302,9 +302,9 @@ view_enter(struct pbft *r, const struct decision *d, struct outbox *out)
 	    d->start, d->chosen_count);
 	remember_view(r, out);
 	if (d->start > r->checkpoints.stable)
-		checkpoint_proven(r, d->start, d->start32, out);
+		checkpoints_prove(&r->checkpoints, d->start, d->start32, out);
 	if (d->start > r->executed && !r->checkpoints.moving)
-		checkpoint_catch_up(r, out);
+		checkpoints_catch_up(&r->checkpoints, out);
 }
 
 void

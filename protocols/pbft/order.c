@@ -608,6 +608,6 @@ order_advance(struct pbft *r, struct slot *s, struct outbox *out)
 	if (s->committed)
 		execute_confirm(r, s, out);
 	if (r->me.config.tentative)
-		checkpoint_vote(r, out);
+		checkpoints_vote(&r->checkpoints, out);
 	execute_deliver(r, out);
 }

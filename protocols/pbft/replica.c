@@ -185,7 +185,7 @@ init(void *self, const struct protocol_config *config)
 	r->new_view_size = view_change_new_view_size_max(config);
 	memory_divide(r, &l);
 	requests_init(&r->requests, &r->me, (uint8_t *)r + l.requests);
-	checkpoints_init(&r->checkpoints, &r->me);
+	checkpoints_init(&r->checkpoints, &r->me, r, pbft_checkpoint_hooks);
 	lives_init(&r->lives, &r->me, PBFT_LIFE);
 }
 
@@ -248,7 +248,7 @@ on_message(struct pbft *r, const struct event *event, struct outbox *out)
 		order_on_decided(r, m, out);
 		break;
 	case BFT_CHECKPOINT:
-		checkpoint_on_message(r, m, out);
+		checkpoints_on_message(&r->checkpoints, m, out);
 		break;
 	case PBFT_VIEW_CHANGE:
 		view_change_on_message(r, m, out);

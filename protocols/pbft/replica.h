@@ -2,7 +2,7 @@
 /*
  * The state of a PBFT replica and what its phases share. Each phase has a file:
  * order.c (batches, from proposed to committed), execute.c (delivery),
- * checkpoint.c, view_change.c with decide.c, status.c (repair), recover.c; what
+ * view_change.c with decide.c, status.c (repair), recover.c; what
  * is known of requests and clients, and which checkpoints are stable, is in
  * bft/. One machine owns all of it; nothing here is allocated after init.
  *
@@ -386,25 +386,10 @@ void execute_on_executed(struct pbft *r, const struct executed *e, struct outbox
 void execute_on_state(struct pbft *r, const struct moved *moved, struct outbox *out);
 void execute_on_read(struct pbft *r, const struct message *m, struct outbox *out);
 void execute_undo_tentative(struct pbft *r, struct outbox *out);
-/* The own state is given up, for another one: what was tentative in it counts no more. */
-void execute_abandon(struct pbft *r);
 /* A slot is committed: what was executed of it tentatively stands, or is undone. */
 void execute_confirm(struct pbft *r, const struct slot *s, struct outbox *out);
 
-/* ---- checkpoint.c --------------------------------------------------------- */
-
-void checkpoint_on_message(struct pbft *r, const struct message *m, struct outbox *out);
-/* The executor has taken one. */
-void checkpoint_taken(struct pbft *r, uint64_t seq, const uint8_t *digest32, struct outbox *out);
-/* Votes for what has been reached and is committed. */
-void checkpoint_vote(struct pbft *r, struct outbox *out);
-/* (seq, digest) is proven: by q votes, or by a new view. */
-void checkpoint_proven(struct pbft *r, uint64_t seq, const uint8_t *digest32, struct outbox *out);
-/* One that the own execution has not come up to is known. */
-bool checkpoint_is_ahead(const struct pbft *r);
-/* Fetches the state where the log alone leads nowhere. */
-void checkpoint_catch_up(struct pbft *r, struct outbox *out);
-void checkpoint_settle(struct pbft *r, struct outbox *out);
+extern const struct checkpoints_hooks pbft_checkpoint_hooks;
 
 /* ---- view_change.c -------------------------------------------------------- */
 

@@ -241,8 +241,8 @@ status_tick(struct pbft *r, struct outbox *out)
 		r->status_due = true;
 	if (r->silent)
 		recover_check(r, out);
-	if (!moved && checkpoint_is_ahead(r))
-		checkpoint_catch_up(r, out);
+	if (!moved && checkpoints_behind(&r->checkpoints))
+		checkpoints_catch_up(&r->checkpoints, out);
 	if (r->new_view_late)
 		r->new_view_due = true;
 	if (!r->active && !r->silent && r->now[r->me.config.self].view != r->me.view)

@@ -3,4 +3,5 @@ protocols_sources += files(
   'client.c',
   'clocks.c',
   'sequencer.c',
+  'vitals.c',
 )

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 protocols_sources += files(
+  'apply.c',
+  'log.c',
+  'log_journal.c',
+  'reads.c',
   'replies.c',
   'requests.c',
   'wire.c',

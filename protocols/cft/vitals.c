@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See vitals.h. */
+#include "protocols/cft/vitals.h"
+
+#include "protocols/common/progress.h"
+
+enum {
+	ALIVE_TIMEOUTS = 3, /* view timeouts that an answer counts for */
+	SLOW_TIMEOUTS = 2,  /* view timeouts that a leader puts up with a slow disk */
+	SLOW_FACTOR = 8,    /* by which a majority's disks must be faster */
+	SLOW_PART = 32,	    /* a disk that takes less of the view timeout is never slow */
+	DISK_PART = 16,	    /* of the view timeout, until a disk probe is repeated */
+	DISK_PENDING_MAX = 16,
+	RESIGNATIONS_MAX = 8,
+};
+
+void
+vitals_init(struct vitals *v, const struct member *me, uint8_t type)
+{
+	*v = (struct vitals){.me = me, .type = type, .clocks.config = &me->config};
+}
+
+void
+vitals_send(const struct vitals *v, uint64_t to, struct vitals_probe probe, struct outbox *out)
+{
+	const struct letter letter = {
+	    .type = v->type,
+	    .proof = v->me->config.protocol_proof,
+	    .instance = v->me->config.instance,
+	    .body_size = sizeof(probe),
+	};
+	if (to == 0)
+		return;
+	struct send *send = outbox_send(out, to);
+	memcpy(outbox_write(out, send, &v->me->stamp, &letter), &probe, sizeof(probe));
+	send->flags |= probe.kind == VITALS_DISK ? SEND_SYNCED : SEND_FREE;
+}
+
+static struct vitals_probe
+question(const struct vitals *v, enum vitals_kind kind)
+{
+	return (struct vitals_probe){
+	    .clock = {.nonce = v->me->config.nonce, .sent_ns = v->me->now_ns},
+	    .kind = kind,
+	    .timed = v->timed,
+	};
+}
+
+void
+vitals_ask(struct vitals *v, struct outbox *out)
+{
+	vitals_send(v, member_others(v->me), question(v, VITALS_ASK), out);
+	if (v->timed)
+		clocks_probed(&v->clocks);
+}
+
+void
+vitals_disk_probe(struct vitals *v, uint64_t written, struct outbox *out)
+{
+	const struct member *me = v->me;
+	if (!me->config.durable || v->disk_written == written || v->disk_due_ns > me->now_ns)
+		return;
+	v->disk_written = written;
+	v->disk_due_ns = me->now_ns + (me->config.view_timeout_ns / DISK_PART << v->disk_pending);
+	v->disk_pending += v->disk_pending < DISK_PENDING_MAX;
+	vitals_send(v, replica_bit(me->config.self), question(v, VITALS_DISK), out);
+}
+
+uint64_t
+vitals_alive_ns(const struct vitals *v, uint64_t heard_ns)
+{
+	return heard_ns == 0 ? 0 : heard_ns + ALIVE_TIMEOUTS * v->me->config.view_timeout_ns;
+}
+
+bool
+vitals_disk_is_slow(const struct vitals *v)
+{
+	return v->disk_ns > v->me->config.view_timeout_ns / SLOW_PART;
+}
+
+uint64_t
+vitals_latency_ns(const struct vitals *v)
+{
+	const struct member *me = v->me;
+	uint64_t speeds[BFT_REPLICAS_MAX] = {0}; /* complements of latencies */
+	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
+		const struct vitals_peer *peer = &v->peers[i];
+		if (vitals_alive_ns(v, peer->answered_ns) > me->now_ns)
+			speeds[i] = ~(peer->round_trip_ns + peer->disk_ns);
+	}
+	speeds[me->config.self] = UINT64_MAX;
+	uint64_t speed = progress_reached(me, speeds, me->quorum, 0);
+	return speed == 0 ? 0 : ~speed + v->disk_ns;
+}
+
+/* The leader's journal limits the whole service, so it resigns if a majority would do better. */
+static uint64_t
+disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)
+{
+	const struct member *me = v->me;
+	uint64_t faster = 0;
+	v->disk_due_ns = 0;
+	v->disk_pending = 0;
+	v->disk_ns += latency_ns / 4 - v->disk_ns / 4;
+	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
+		const struct vitals_peer *peer = &v->peers[i];
+		if (vitals_alive_ns(v, peer->fit_ns) > me->now_ns &&
+		    peer->disk_ns < v->disk_ns / SLOW_FACTOR)
+			faster |= replica_bit(i);
+	}
+	if (!leads || !vitals_disk_is_slow(v) || quorum_count(faster) < me->quorum) {
+		v->slow_ns = 0;
+		return 0;
+	}
+	if (v->slow_ns == 0)
+		v->slow_ns = me->now_ns;
+	uint64_t wait_ns = SLOW_TIMEOUTS * me->config.view_timeout_ns << v->resignations;
+	if (me->now_ns - v->slow_ns < wait_ns || latency_ns < v->disk_ns)
+		return 0;
+	v->resignations += v->resignations < RESIGNATIONS_MAX;
+	v->slow_ns = 0;
+	return faster;
+}
+
+uint64_t
+vitals_take(
+    struct vitals *v, const struct event *event, struct vitals_role role, struct outbox *out)
+{
+	const struct message *m = event->message;
+	struct vitals_peer *peer = &v->peers[m->header->sender];
+	struct vitals_probe probe;
+	check(m->body_size == sizeof(probe));
+	memcpy(&probe, m->body, sizeof(probe));
+	bool ours =
+	    probe.clock.nonce == v->me->config.nonce && probe.clock.sent_ns <= event->now_ns;
+	switch (probe.kind) {
+	case VITALS_ASK:
+		/* All keep readings: the leader that one succeeds may be the tie-breaker. */
+		v->timed |= probe.timed != 0;
+		probe.kind = VITALS_ANSWER;
+		probe.clock.wall_us = event->wall_us;
+		probe.disk_ns = v->disk_ns;
+		probe.fit = role.fit;
+		vitals_send(v, replica_bit(m->header->sender), probe, out);
+		return 0;
+	case VITALS_ANSWER:
+		peer->answered_ns = event->now_ns;
+		peer->disk_ns = probe.disk_ns;
+		if (ours)
+			peer->round_trip_ns = event->now_ns - probe.clock.sent_ns;
+		if (probe.fit != 0)
+			peer->fit_ns = event->now_ns;
+		if (v->timed)
+			clocks_take(&v->clocks, event, &probe.clock, out);
+		return 0;
+	case VITALS_DISK:
+		if (m->own && ours)
+			return disk_judge(v, event->now_ns - probe.clock.sent_ns, role.leads);
+		return 0;
+	default:
+		return 0;
+	}
+}

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What replicas measure of each other by probes: who is alive, whose clock is wrong, and how long
+ * the network and the disks take. A probe binds nobody, belongs to no view and waits for no disk.
+ * The owner decides when to probe and what follows from the results. Owned by one machine.
+ */
+#ifndef OSKR_PROTOCOLS_CFT_VITALS_H
+#define OSKR_PROTOCOLS_CFT_VITALS_H
+
+#include "protocols/cft/clocks.h"
+
+enum vitals_kind {
+	VITALS_ASK,
+	VITALS_ANSWER,
+	VITALS_DISK,	  /* to oneself: comes back when the journal is durable */
+	VITALS_KINDS_END, /* further kinds are the owner's */
+};
+
+/* The body of a probe. */
+struct vitals_probe {
+	struct clocks_answer clock;
+	uint64_t disk_ns; /* ANSWER: the sender's mean disk latency */
+	uint64_t value;	  /* for the owner's kinds */
+	uint32_t kind;
+	uint16_t timed; /* ASK: clients use the agreed time */
+	uint16_t fit;	/* ANSWER: the sender could lead */
+};
+static_assert(sizeof(struct vitals_probe) == 48, "no padding");
+
+struct vitals_peer {
+	uint64_t answered_ns;
+	uint64_t fit_ns; /* when it last answered that it could lead */
+	uint64_t disk_ns;
+	uint64_t round_trip_ns;
+};
+
+struct vitals {
+	const struct member *me;
+	uint8_t type; /* of the probe message */
+	bool timed; /* set by the owner: clients use the agreed time, so `clocks` is kept current */
+	uint32_t resignations; /* times that the disk was found too slow; each doubles the wait */
+	uint32_t disk_pending; /* disk probes since one came back; each doubles the pause */
+	uint64_t disk_ns;      /* running mean of the own disk's latency */
+	uint64_t disk_written; /* the argument of the last vitals_disk_probe() that sent one */
+	uint64_t disk_due_ns;  /* when the next disk probe may be sent */
+	uint64_t slow_ns;      /* since when the own disk is the slow one; 0: it is not */
+	struct clocks clocks;
+	struct vitals_peer peers[BFT_REPLICAS_MAX];
+};
+
+/* What the owner is at the moment. */
+struct vitals_role {
+	bool leads;
+	bool fit; /* it could lead */
+};
+
+void vitals_init(struct vitals *v, const struct member *me, uint8_t type);
+void vitals_send(
+    const struct vitals *v, uint64_t to, struct vitals_probe probe, struct outbox *out);
+/* Probes all other replicas. */
+void vitals_ask(struct vitals *v, struct outbox *out);
+/* Times the journal's pending writes, if `written` has changed. Call it once a tick. */
+void vitals_disk_probe(struct vitals *v, uint64_t written, struct outbox *out);
+/*
+ * Takes a probe of the right size. Returns 0, or, if this leader should resign because of its disk,
+ * the mask of a majority whose disks are far faster.
+ */
+uint64_t vitals_take(
+    struct vitals *v, const struct event *event, struct vitals_role role, struct outbox *out);
+
+/* Until when something that was heard at `heard_ns` (0: never) counts. */
+uint64_t vitals_alive_ns(const struct vitals *v, uint64_t heard_ns);
+/* Is the own disk so slow that a leader should compare it with the others', by vitals_ask()? */
+bool vitals_disk_is_slow(const struct vitals *v);
+/* How long a write here and a durable answer of a majority take; 0: no majority answers probes. */
+uint64_t vitals_latency_ns(const struct vitals *v);
+
+/* When the clocks need vitals_ask(). */
+static inline uint64_t
+vitals_deadline(const struct vitals *v)
+{
+	return v->timed ? v->clocks.probe_ns : TIME_NEVER;
+}
+
+/* May batches be given the time of vitals_wall_us()? */
+static inline bool
+vitals_time_is_known(const struct vitals *v)
+{
+	return !v->timed || v->clocks.settled;
+}
+
+/* The corrected time of day. Call it on each EVENT_TIMEOUT. */
+static inline uint64_t
+vitals_wall_us(struct vitals *v, const struct event *event, struct outbox *out)
+{
+	if (v->timed)
+		clocks_update(&v->clocks, event, out);
+	return event->wall_us + v->clocks.correction_us;
+}
+
+#endif

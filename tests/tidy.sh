@@ -102,6 +102,11 @@ check_protocol_boundary()
 	done
 }
 
+check_layers()
+{
+	printf '%s\n' "${sources[@]}" | python3 -B tests/layers.py
+}
+
 check_format()
 {
 	((${#sources[@]} == 0)) ||
@@ -233,6 +238,7 @@ fi
 check "only lcore/ and mains include DPDK" check_dpdk_boundary
 check "only crypto/ includes crypto libraries" check_crypto_boundary
 check "protocols include the engine alone" check_protocol_boundary
+check "includes point down the layers" check_layers
 check "clang-format" check_format
 check "no file over $file_lines_max lines" check_file_lines
 check "no function over $function_lines_max lines" check_function_lines

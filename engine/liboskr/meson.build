@@ -12,8 +12,6 @@ client_sources = files(
   'terms.c',
   'values.c',
   'wire.c',
-  '../../crypto/process_keys.c',
-  '../../crypto/process_lock.c',
 )
 client_deps = [imb_dep, secp_dep, crypto_ssl_dep, math_dep]
 lib_client = static_library('client', client_sources, include_directories: root_inc,

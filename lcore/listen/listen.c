@@ -114,7 +114,7 @@ files_count(struct listen *l)
 	check(l->counters.opened == 0);
 	for (; l->peers_max > allowed; l->peers_max--)
 		TAILQ_REMOVE(&l->free, &l->peers[l->peers_max - 1], turn_link);
-	listen_info_update(l);
+	listen_admin_update(l);
 	fprintf(stderr,
 	    "listen: %u connections at most: the system allows %lu open files (ulimit -n)\n",
 	    l->peers_max, (unsigned long)limit.rlim_cur);
@@ -195,7 +195,7 @@ listen_open(struct listen *l, const struct options *options, char *error)
 	l->server.blocks = &l->blocks;
 	l->server.op_size_max = l->turn.op_size_max;
 	l->server.fetches_usage = true;
-	listen_info_open(l, options);
+	listen_admin_open(l, options);
 	struct epoll_event event = {.events = EPOLLIN, .data.u64 = SOCKET_MARK};
 	return !socket || epoll_ctl(l->epoll, EPOLL_CTL_ADD, l->socket, &event) == 0;
 }

@@ -29,6 +29,7 @@
 #include "engine/resp/dialog.h"
 #include "engine/resp/spool.h"
 #include "lcore/listen/listen_address.h"
+#include "lcore/runtime/notes.h"
 
 enum {
 	LISTEN_ERROR_SIZE = 256,
@@ -150,6 +151,7 @@ struct listen {
 	struct client *client;	 /* the node's: its counters, latency and shard */
 	struct cluster *cluster; /* for INFO, and to know when to wake up */
 	struct loop *loop;	 /* the node's */
+	struct notes *notes;	 /* the node's log */
 	struct listen_counters counters;
 };
 
@@ -249,26 +251,11 @@ bool listen_probe_stalled(const struct listen *l);
 /* Once a burst. Returns the steps made. */
 uint32_t listen_probe_run(struct listen *l);
 
-/* ---- listen_wait.c: what the lcore does while there is nothing to do ------------------------- */
+/* ---- listen_admin.c: CLIENT LIST, CLIENT KILL and CONFIG GET ---- */
 
-/*
- * It belongs to this cluster, or process. Its loop sleeps from here on until somebody wants
- * something, unless --idle says what it does.
- */
-void listen_waits(struct listen *l, struct cluster *cluster, uint32_t lcore);
-
-/* ---- listen_info.c: what INFO, CLIENT LIST and CONFIG GET say ---------------------------------
- */
-
-void listen_info_open(struct listen *l, const struct options *options);
+void listen_admin_open(struct listen *l, const struct options *options);
 
 /* Makes CONFIG GET tell the present l->peers_max and l->probe.usage. */
-void listen_info_update(struct listen *l);
-
-/* Writes a line to the log, at a bounded rate. */
-void listen_log(const struct listen *l, const char *text);
-
-/* For who has started it: what runs, and how to use it. */
-void listen_welcome(const struct listen *l, FILE *file);
+void listen_admin_update(struct listen *l);
 
 #endif

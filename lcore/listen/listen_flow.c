@@ -44,7 +44,7 @@ disconnect(struct listen *l, struct listen_peer *p, const char *reason)
 	char text[LISTEN_ERROR_SIZE];
 	listen_address_text(&p->address, address);
 	(void)snprintf(text, sizeof(text), "disconnects %s: %s", address, reason);
-	listen_log(l, text);
+	notes_say(l->notes, text);
 	l->counters.evicted++;
 	listen_peer_close(l, p);
 }

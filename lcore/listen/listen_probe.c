@@ -34,7 +34,7 @@ listen_probe_answered(struct listen *l, const struct caller_answer *answer)
 		return;
 	memcpy(&probe->usage, item.body, sizeof(probe->usage));
 	probe->usage_ns = l->now_ns;
-	listen_info_update(l);
+	listen_admin_update(l);
 	/* Each probe reclaims some memory, which nothing else does while nobody writes. */
 	if (probe->usage.reclaiming != 0)
 		probe->wanted = probe->asked + 1;
@@ -66,7 +66,7 @@ stall_report(struct listen *l)
 	uint64_t silent_ns = l->now_ns - l->progress_ns;
 	if (silent_ns < WARN_FIRST_NS) {
 		if (l->warned_ns != 0)
-			listen_log(l, "the replicas answer again");
+			notes_say(l->notes, "the replicas answer again");
 		l->warned_ns = 0;
 	} else if (l->warned_ns == 0 || l->now_ns - l->warned_ns >= WARN_AGAIN_NS) {
 		l->warned_ns = l->now_ns;
@@ -74,7 +74,7 @@ stall_report(struct listen *l)
 		    "no quorum has answered for %lu s, commands are waiting: INFO replication "
 		    "shows each replica's state",
 		    silent_ns / SECOND_NS);
-		listen_log(l, text);
+		notes_say(l->notes, text);
 	}
 }
 

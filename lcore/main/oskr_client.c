@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "lcore/report/report.h"
+#include "lcore/report/results.h"
 #include "lcore/run/process.h"
 
 /* Microseconds of the wall clock: later than in any former life of this client node. */

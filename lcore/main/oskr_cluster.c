@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "lcore/report/report.h"
+#include "lcore/report/results.h"
 #include "lcore/run/program.h"
 
 static int

@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "lcore/run/process.h"
+#include "lcore/net/neighbour.h"
+#include "lcore/node/node.h"
+#include "lcore/node/process_watch.h"
 #include "protocols/registry.h"
 
 enum { PLACE_WORDS = 2, LANE_SIZE = 4 * LIMIT_CLIENT_NODES };
@@ -122,13 +124,13 @@ client_arrived(struct enrolment *e, struct enrol_arrival *arrival)
 	if (arrival->status == ENROL_WELCOME && e->watch != NULL && e->watch->forgotten)
 		arrival->status = ENROL_FORGOTTEN;
 	/* Timestamps are not taken from unconfirmed data. Without an answer it asks again. */
-	const struct node *node = &e->process->cluster.nodes[0];
+	const struct node *node = e->node;
 	bool early =
 	    arrival->asks && arrival->status == ENROL_WELCOME && node_life(node) == NODE_HELD;
 	if (early || !arrival->answer || !envelope_take(e, &send))
 		return;
 	arrival->health = (uint8_t)health_of(node);
-	uint32_t slots = e->process->terms.slots;
+	uint32_t slots = e->terms->slots;
 	if (arrival->asks)
 		arrival->timestamp = node_timestamp_highest(node, slots * arrival->client, slots);
 	enrol_host_write(e->host, arrival, &send);
@@ -166,7 +168,7 @@ static void
 peer_heard(struct enrolment *e, uint16_t replica, uint64_t now_ns)
 {
 	const struct enrol_peer *peer = enrol_peers_at(e->watch->peers, replica);
-	roster_take(&e->process->roster.roster, replica, &peer->about.word, now_ns);
+	roster_take(e->roster, replica, &peer->about.word, now_ns);
 	e->due_ns = RTE_MIN(e->due_ns, now_ns + ENROL_ANSWER_NS);
 }
 
@@ -223,8 +225,8 @@ refusals_look(struct enrolment *e)
 	if (e->given_up || (uint32_t)__builtin_popcountll(refused) <= e->faults)
 		return;
 	e->given_up = true;
-	enrolment_explain(e, &e->process->terms, text);
-	notes_say(&e->process->cluster.nodes[0].notes, text);
+	enrolment_explain(e, e->terms, text);
+	notes_say(&e->node->notes, text);
 	raise(SIGINT);
 }
 
@@ -233,8 +235,7 @@ static void
 abouts_send(struct enrolment *e, uint64_t now_ns)
 {
 	struct process_watch *watch = e->watch;
-	bool soon = process_roster_poll(e->process, now_ns);
-	enrol_peers_lost_set(watch->peers, process_lost(e->process));
+	bool soon = e->node->owner->announce(e->node->cluster, now_ns);
 	uint64_t due = enrol_peers_due(watch->peers, now_ns);
 	for (; due != 0; due &= due - 1) {
 		struct send send;
@@ -282,9 +283,8 @@ enrolment_state(struct enrolment *e, uint64_t now_ns)
 	uint32_t refusing = (uint32_t)__builtin_popcountll(refused);
 	uint32_t serving = (uint32_t)__builtin_popcountll(answered & ~refused);
 	/* Whether whole frames pass is known soon after the first answer. */
-	uint64_t tried = e->process->path_mtu != 0
-			     ? answered
-			     : enrol_guest_full(e->guest) | enrol_guest_cut(e->guest);
+	uint64_t tried =
+	    e->path_known ? answered : enrol_guest_full(e->guest) | enrol_guest_cut(e->guest);
 	if (refusing > e->faults)
 		return ENROLMENT_REFUSED;
 	if (serving + e->faults < e->replicas_count)
@@ -295,7 +295,7 @@ enrolment_state(struct enrolment *e, uint64_t now_ns)
 	if (!all && now_ns - e->quorum_ns < ENROLMENT_GRACE_NS)
 		return ENROLMENT_WAITS;
 	if (!e->begun)
-		process_client_begin(e->process);
+		e->node->owner->enrolled(e->node->cluster);
 	e->begun = true;
 	return ENROLMENT_READY;
 }
@@ -382,7 +382,7 @@ enrolment_explain(
 			    "says that too many replicas have lost their memory to go on: end all, "
 			    "and start replicas and clients with --life %u, without what was "
 			    "stored",
-			    e->process->options.life + 1);
+			    e->node->options->life + 1);
 		else
 			difference_write(difference, sizeof(difference), status, ours, &theirs);
 		snprintf(text, ENROLMENT_TEXT_SIZE, "replica %u %s", replica, difference);

@@ -27,10 +27,13 @@ struct enrolment_lane {
 	uint64_t owed;	  /* client nodes that the pillar has not been told of; the giver's */
 };
 
-struct process;
+struct node;
 
 struct enrolment {
-	struct process *process;     /* whose it is; NULL: a pillar's */
+	struct node *node; /* its owner; NULL in a pillar's */
+	const struct enrol_terms *terms;
+	struct roster *roster;	     /* of a replica with peers */
+	bool path_known;	     /* the network's MTU needs no probing */
 	struct process_watch *watch; /* of a replica among others: what it hears of them */
 	struct enrol_host *host;     /* of a replica, or */
 	struct enrol_guest *guest;   /* of a client node; of a pillar neither */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "engine/api/quorum.h"
-#include "lcore/run/process.h"
+#include "lcore/node/node.h"
 
 enum { LOOK_NS = 100000000, LASTING_LOOKS = 15, LINE_SIZE = 400 };
 
@@ -61,41 +61,17 @@ health_quorum(const struct options *options)
 		   : quorum_size(options->replicas, majority ? 0 : options->faults);
 }
 
-const char *
-cluster_replica_health(const struct cluster *c, uint16_t replica, uint64_t now_ns)
-{
-	if (c->process == NULL)
-		return health_name(health_of(&c->nodes[replica]));
-	const struct enrolment *e = &c->process->enrolment;
-	bool heard = e->heard_ns[replica] != 0 && now_ns < e->heard_ns[replica] + ENROL_SILENT_NS;
-	return health_name(heard ? enrol_guest_health(e->guest, replica) : HEALTH_UNREACHABLE);
-}
-
 static bool
 has_quorum(const struct node *node, uint64_t now_ns)
 {
-	const struct process *p = node->enrolment != NULL ? node->enrolment->process : NULL;
-	const struct cluster *c = p != NULL ? &p->cluster : node->cluster;
-	uint64_t heard = p != NULL ? roster_heard(&p->roster.roster, now_ns) : UINT64_MAX;
 	uint32_t count = 1;
-	for (uint32_t i = 0; i < c->replicas_count; i++) {
-		if (i == node->index || !(heard >> i & 1))
+	for (uint16_t i = 0; i < node->options->replicas; i++) {
+		if (i == node->index)
 			continue;
-		uint32_t state = p != NULL ? p->roster.roster.words[i].health
-					   : (uint32_t)health_of(&c->nodes[i]);
+		uint32_t state = node->owner->health(node->cluster, i, now_ns);
 		count += state == HEALTH_UP || state == HEALTH_NO_QUORUM;
 	}
-	return count >= health_quorum(c->options);
-}
-
-static enum health_state
-held_state(const struct process_roster *own)
-{
-	if (own->store_fails)
-		return HEALTH_DISK_FAILED;
-	if (own->roster.phase == ROSTER_CONFLICT)
-		return HEALTH_CONFLICT;
-	return own->roster.phase == ROSTER_OUTDATED ? HEALTH_OUTDATED : HEALTH_JOINING;
+	return count >= health_quorum(node->options);
 }
 
 static enum health_state
@@ -125,9 +101,8 @@ health_look(struct node *node, uint64_t now_ns)
 {
 	struct health *h = &node->health;
 	char line[LINE_SIZE];
-	enum health_state found = node_life(node) == NODE_HELD
-				      ? held_state(&node->enrolment->process->roster)
-				      : running_state(node, now_ns);
+	enum health_state found = node_life(node) == NODE_HELD ? node->owner->held(node->cluster)
+							       : running_state(node, now_ns);
 	h->look_ns = now_ns + LOOK_NS;
 	h->looks = found == h->found ? h->looks + (h->looks < LASTING_LOOKS) : 0;
 	h->found = found;

@@ -9,7 +9,6 @@
 
 #include <stdint.h>
 
-struct cluster;
 struct node;
 struct options;
 
@@ -51,8 +50,5 @@ const char *health_name(uint32_t state);
 
 /* How many replicas must vote for the cluster to make progress. */
 uint32_t health_quorum(const struct options *options);
-
-/* The name of a replica's state, be it in this process or not. On the client node's lcore. */
-const char *cluster_replica_health(const struct cluster *c, uint16_t replica, uint64_t now_ns);
 
 #endif

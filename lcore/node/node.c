@@ -9,7 +9,6 @@
 #include "engine/base/random.h"
 #include "lcore/host/nonce.h"
 #include "lcore/net/flow.h"
-#include "lcore/run/power.h"
 
 /* So soon an executor or pillar that waits for the other looks again. */
 #define PARCEL_RETRY_NS 2000ull
@@ -577,8 +576,9 @@ node_poll(void *self, uint64_t now_ns)
 		if (life == NODE_RESTARTS && node == replica)
 			replica_restart(node);
 		else if (life == NODE_RETURNS)
-			node_life_set(node,
-			    power_reopen(node, node->cluster, false) ? NODE_RUNS : NODE_KILLED);
+			node_life_set(node, node->owner->reopen(node, node->cluster, false)
+						? NODE_RUNS
+						: NODE_KILLED);
 		return 0;
 	}
 	if (node != replica && __builtin_expect(atomic_load_explicit(&replica->generation,

@@ -46,6 +46,22 @@ enum node_life {
 	NODE_HELD,     /* only its enrolment runs: lcore/run/process_roster.h */
 };
 
+struct cluster;
+
+/* What a node needs from the cluster or process that runs it. Called on the node's lcore. */
+struct node_owner {
+	/* The enum health_state of another replica, as far as it is known here. */
+	uint32_t (*health)(const struct cluster *c, uint16_t replica, uint64_t now_ns);
+	/* Why the replica is in NODE_HELD. */
+	enum health_state (*held)(const struct cluster *c);
+	/* Opens the replica from its disk again. False: it stays down. */
+	bool (*reopen)(struct node *node, struct cluster *c, bool forget);
+	/* Updates what a replica process tells its peers. True: call it again soon. */
+	bool (*announce)(struct cluster *c, uint64_t now_ns);
+	/* A quorum has accepted a client process, which may now send requests. */
+	void (*enrolled)(struct cluster *c);
+};
+
 struct node {
 	uint16_t index; /* replicas first, then client nodes */
 	bool is_replica;
@@ -84,8 +100,10 @@ struct node {
 	struct trace trace;	     /* of a replica */
 	struct wall wall;	     /* of a replica, or a pillar */
 	struct enrolment *enrolment; /* of a process that is one node; NULL in a whole cluster */
-	struct cluster *cluster;     /* whose node it is; NULL in a process of its own */
-	_Atomic uint32_t settled;    /* client: 1 + the phase that has nothing left to do; else 0 */
+	struct cluster *cluster;     /* the argument of `owner` */
+	const struct node_owner *owner;
+	const struct options *options;
+	_Atomic uint32_t settled; /* client: 1 + the phase that has nothing left to do; else 0 */
 	struct datagram datagrams[SHARD_BURST_MAX];
 };
 

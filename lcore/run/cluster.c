@@ -23,6 +23,8 @@
 #include "lcore/net/buffer.h"
 #include "lcore/net/flow.h"
 #include "lcore/run/guests.h"
+#include "lcore/run/listen_cluster.h"
+#include "lcore/run/owner.h"
 
 enum {
 	ERROR_SIZE = 256,
@@ -485,7 +487,7 @@ nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
 		memcpy(&node.id_seed_spare, pairs[i].secret + sizeof(node.id_seed),
 		    sizeof(node.id_seed_spare));
 		c->nodes[i].lcore = node_lcore(c, i);
-		c->nodes[i].cluster = c;
+		owner_attach(c, &c->nodes[i]);
 		opened = node_open(&c->nodes[i], &node, error);
 		crypto_erase(&crypto, sizeof(crypto));
 		loops_fill(c, &c->nodes[i]);

@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What clients are told of who serves them. See listen.h. */
+/* What clients are told of who serves them. See listen_cluster.h. */
 #include <stdio.h>
 #include <strings.h>
 #include <unistd.h>
 
 #include "engine/resp/dialog_about.h"
 #include "lcore/host/machine.h"
-#include "lcore/listen/listen.h"
 #include "lcore/run/cluster.h"
-#include "lcore/run/program.h"
+#include "lcore/run/listen_cluster.h"
+#include "lcore/run/owner.h"
 #include "oskr_version.h"
-
-enum { LINE_SIZE = 512 };
 
 static const uint64_t NS_PER_SECOND = 1000000000;
 
@@ -113,11 +111,12 @@ replication_tell(const struct listen *l, struct resp_text *t)
 		uint64_t its = own->config.machine->view(node_machine(node, 0));
 		view = its > view ? its : view;
 		resp_print(t, "replica%u:state=%s,view=%lu,executed=%lu\r\n", i,
-		    cluster_replica_health(c, node->index, l->now_ns), its,
+		    health_name(owner_health(c, node->index, l->now_ns)), its,
 		    node_replica(node)->executor.statistics.executed);
 	}
 	for (uint16_t i = 0; c->process != NULL && i < c->replicas_count; i++)
-		resp_print(t, "replica%u:state=%s\r\n", i, cluster_replica_health(c, i, l->now_ns));
+		resp_print(
+		    t, "replica%u:state=%s\r\n", i, health_name(owner_health(c, i, l->now_ns)));
 	resp_print(t, "view:%lu\r\n", view);
 	resp_print(t, "quorum_status:%s\r\nquorum_wait_ms:%lu\r\n",
 	    listen_probe_stalled(l) ? "down" : "up", (l->now_ns - l->progress_ns) / 1000000);
@@ -136,8 +135,8 @@ static const struct {
     {"Keyspace", keyspace_tell},
 };
 
-static void
-info(void *self, const char *section, struct resp_text *text)
+void
+listen_info(void *self, const char *section, struct resp_text *text)
 {
 	const struct listen *l = self;
 	bool all = strcasecmp(section, "default") == 0;
@@ -147,113 +146,6 @@ info(void *self, const char *section, struct resp_text *text)
 		resp_print(text, "%s# %s\r\n", text->size > 0 ? "\r\n" : "", sections[i].name);
 		sections[i].tell(l, text);
 	}
-}
-
-/* ---- CLIENT
- * --------------------------------------------------------------------------------------- */
-
-static void
-line_tell(const struct listen *l, const struct listen_peer *p, struct resp_text *t)
-{
-	char line[LINE_SIZE];
-	char address[LISTEN_ADDRESS_TEXT_SIZE];
-	const struct dialog *d = &p->dialog;
-	listen_address_text(&p->address, address);
-	int size = snprintf(line, sizeof(line),
-	    "id=%lu addr=%s fd=%d name=%s age=%lu idle=%lu flags=N db=0 sub=0 psub=0 multi=%d "
-	    "qbuf=%u omem=%u cmd=%s user=default resp=%u lib-name=%s lib-ver=%s\n",
-	    d->id, address, p->socket, d->name, (l->now_ns - p->opened_ns) / NS_PER_SECOND,
-	    (l->now_ns - p->active_ns) / NS_PER_SECOND, d->multi ? (int)d->queued_count : -1,
-	    p->input.size + p->backlog.size, p->output.size, d->command, d->version, d->library,
-	    d->library_version);
-	if (size > 0 && (size_t)size < sizeof(line))
-		resp_write(t, line, (uint32_t)size);
-}
-
-static void
-list(void *self, const struct dialog *only, struct resp_text *text)
-{
-	const struct listen *l = self;
-	const struct listen_peer *p;
-	TAILQ_FOREACH(p, &l->active, activity_link)
-	{
-		if (only == NULL || only == &p->dialog)
-			line_tell(l, p, text);
-	}
-}
-
-static bool
-is_victim(const struct listen_peer *p, const struct dialog_victims *victims)
-{
-	char address[LISTEN_ADDRESS_TEXT_SIZE];
-	listen_address_text(&p->address, address);
-	return (victims->id == 0 || victims->id == p->dialog.id) &&
-	       (victims->address == NULL || strcmp(victims->address, address) == 0);
-}
-
-static uint32_t
-kill_(void *self, const struct dialog_victims *victims, struct dialog *asks)
-{
-	struct listen *l = self;
-	uint32_t killed = 0;
-	struct listen_peer *next;
-	for (struct listen_peer *p = TAILQ_FIRST(&l->active); p != NULL; p = next) {
-		next = TAILQ_NEXT(p, activity_link);
-		bool own = &p->dialog == asks;
-		if ((own && victims->spare) || !is_victim(p, victims))
-			continue;
-		killed++;
-		/* It hears the answer before it goes. */
-		if (own)
-			asks->leaving = true;
-		else
-			listen_peer_close(l, p);
-	}
-	return killed;
-}
-
-/* ---- CONFIG GET
- * ------------------------------------------------------------------------------------- */
-
-/* Returns where its value goes. */
-static char *
-setting_add(struct listen *l, const char *name)
-{
-	check(l->server.settings_count < LISTEN_SETTINGS_MAX);
-	struct dialog_setting *setting = &l->settings[l->server.settings_count++];
-	setting->name = name;
-	return setting->value;
-}
-
-#define SETTING(l, name, ...) \
-	snprintf(setting_add((l), (name)), sizeof((l)->settings[0].value), __VA_ARGS__)
-
-void
-listen_info_open(struct listen *l, const struct options *options)
-{
-	l->server.self = l;
-	l->server.info = info;
-	l->server.list = list;
-	l->server.kill = kill_;
-	l->server.settings = l->settings;
-	l->probe.usage.memory_size = (uint64_t)options->app_memory_mib << 20;
-	listen_info_update(l);
-}
-
-void
-listen_info_update(struct listen *l)
-{
-	l->server.settings_count = 0;
-	SETTING(l, "save", "%s", "");
-	SETTING(l, "appendonly", "no");
-	SETTING(l, "databases", "1");
-	SETTING(l, "maxmemory", "%lu", l->probe.usage.memory_size);
-	SETTING(l, "maxmemory-policy", "noeviction");
-	SETTING(l, "maxclients", "%u", l->peers_max);
-	SETTING(l, "timeout", "%lu", l->idle_timeout_ns / NS_PER_SECOND);
-	SETTING(l, "tcp-keepalive", "%d", LISTEN_KEEPALIVE_S);
-	SETTING(l, "proto-max-bulk-len", "%d", LIMIT_VALUE_SIZE);
-	SETTING(l, "port", "%u", l->address.port);
 }
 
 /* ---- The first lines
@@ -294,14 +186,4 @@ listen_welcome(const struct listen *l, FILE *file)
 	else if (o->serve != NULL)
 		fprintf(file, "  try: oskr-kv -c %s/cluster put greeting hello\n", o->serve);
 	fflush(file);
-}
-
-void
-listen_log(const struct listen *l, const char *text)
-{
-	for (uint32_t i = 0; i < l->cluster->nodes_count; i++) {
-		struct node *node = &l->cluster->nodes[i];
-		if (node->listen == l)
-			notes_say(&node->notes, text);
-	}
 }

@@ -7,8 +7,8 @@
  */
 #include <poll.h>
 
-#include "lcore/listen/listen.h"
 #include "lcore/run/cluster.h"
+#include "lcore/run/listen_cluster.h"
 
 enum {
 	LONGEST_US = 100000, /* signals end a sleep, so this is for what nobody thought of */
@@ -58,6 +58,12 @@ void
 listen_waits(struct listen *l, struct cluster *cluster, uint32_t lcore)
 {
 	l->cluster = cluster;
+	l->server.info = listen_info;
+	for (uint32_t i = 0; i < cluster->nodes_count; i++) {
+		if (cluster->nodes[i].listen == l)
+			l->notes = &cluster->nodes[i].notes;
+	}
+	check(l->notes != NULL);
 	l->loop = &cluster->loops[lcore];
 	if (options_given(cluster->options, OPTION_IDLE))
 		return;

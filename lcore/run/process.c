@@ -17,6 +17,8 @@
 #include "lcore/host/nonce.h"
 #include "lcore/host/process_path.h"
 #include "lcore/net/buffer.h"
+#include "lcore/run/listen_cluster.h"
+#include "lcore/run/owner.h"
 
 enum {
 	PROCESS_ADDRESSES = LIMIT_NODES + LIMIT_SEQUENCERS,
@@ -342,7 +344,11 @@ enrolment_start(struct process *p, const struct process_config *config, char *er
 	memcpy(enrol.address.mac, p->self.mac.addr_bytes, sizeof(enrol.address.mac));
 	e->replicas_count = config->keys->replicas_count;
 	e->faults = (uint16_t)p->options.faults;
-	e->process = p;
+	e->node = &p->cluster.nodes[0];
+	e->terms = &p->terms;
+	e->roster = &p->roster.roster;
+	e->path_known = enrol.path_known;
+	owner_attach(&p->cluster, e->node);
 	if (is_client(config))
 		e->guest = enrol_guest_open(&enrol);
 	else

@@ -14,7 +14,6 @@
 #include "engine/load/workload_own.h"
 #include "lcore/host/data.h"
 #include "lcore/host/signals.h"
-#include "lcore/report/report.h"
 #include "oskr_version.h"
 #include "protocols/registry.h"
 
@@ -225,40 +224,4 @@ program_show_memory(const struct memory_plan *memory)
 	int log_type = rte_log_register_type_and_pick_level("oskr", RTE_LOG_NOTICE);
 	if (log_type >= 0 && rte_log_can_log((uint32_t)log_type, RTE_LOG_INFO))
 		memory_plan_print(memory, stdout);
-}
-
-static bool
-written(const struct program_state *p, int error, const char *path)
-{
-	if (error != 0)
-		program_fail(p, "%s: %s", path, strerror(-error));
-	return error == 0;
-}
-
-int
-program_results(const struct program_state *p, struct cluster *cluster)
-{
-	static struct report report;
-	const struct options *o = cluster->options;
-	report_make(&report, cluster, p->launch.line);
-	bool ok = report.errors == 0 && report.operations > 0;
-	if (o->app == APP_FILE && workload_own_fault() != NULL)
-		program_fail(p, "a wrong answer: %s", workload_own_fault());
-	if (options_service(o)) {
-		/* That nobody asked for anything is no failure of a service. */
-		report_print_listened(&report, cluster, stdout);
-		ok = report.unanswered == 0;
-	} else {
-		report_print(&report, cluster, stdout);
-	}
-	if (o->json != NULL)
-		ok &= written(p, report_write_json(&report, cluster, o->json), o->json);
-	if (o->hgrm != NULL)
-		ok &= written(p, report_write_hgrm(&report, o->hgrm), o->hgrm);
-	if (o->history != NULL) {
-		int error = recorder_save(
-		    cluster->recorders, cluster->clients_count, cluster->log, o->history);
-		ok &= written(p, error, o->history);
-	}
-	return ok ? EXIT_SUCCESS : EXIT_FAILURE;
 }

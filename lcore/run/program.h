@@ -57,9 +57,6 @@ enum loop_idle program_idle(const struct program_state *p);
 /* The sum of all memory, with --log-level oskr:info. */
 void program_show_memory(const struct memory_plan *memory);
 
-/* Prints and writes what the options ask for. Returns the exit status. */
-int program_results(const struct program_state *p, struct cluster *cluster);
-
 /* One line on stderr, after the program's name. Returns PROGRAM_BAD_START. */
 int program_fail(const struct program_state *p, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

@@ -1,0 +1,36 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Checks that each directory includes only those below it in the table of ARCHITECTURE.md.
+
+Reads file names from standard input and prints one line per violation. Part of tests/tidy.sh.
+"""
+import re
+import sys
+from pathlib import Path
+
+INCLUDE = re.compile(r'\s*#\s*include\s*"([^"]*/[^"]*)"')
+ROW = re.compile(r"^\| `([\w/]+/)` \|", re.MULTILINE)
+LAYERED = ("config/", "crypto/", "engine/", "lcore/", "protocols/")
+
+
+def violations(name: str, layers: list[str]) -> list[str]:
+    own = next((row for row, layer in enumerate(layers) if name.startswith(layer)), None)
+    if own is None:
+        return [f"{name}: its directory is not in the table of ARCHITECTURE.md"]
+    found = []
+    for number, line in enumerate(Path(name).read_text("utf-8").splitlines(), 1):
+        if (match := INCLUDE.match(line)) and not match[1].startswith(tuple(layers[own:])):
+            found.append(f"{name}:{number}: {layers[own]} must not include {match[1]}")
+    return found
+
+
+def main() -> None:
+    layers = ROW.findall(Path("ARCHITECTURE.md").read_text("utf-8"))
+    for name in sys.stdin.read().splitlines():
+        if name.startswith(LAYERED):
+            for line in violations(name, layers):
+                print(line)
+
+
+if __name__ == "__main__":
+    main()

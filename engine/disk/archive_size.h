@@ -14,4 +14,7 @@ uint64_t archive_disk_size(const struct archive_config *config, uint64_t region_
 /* Bytes of those that snapshots take. */
 uint64_t snapshots_disk_size(const struct state *state);
 
+/* The number and size of the snapshot files, which depend on the region alone. */
+struct journal_shape snapshots_shape(uint64_t region_size);
+
 #endif

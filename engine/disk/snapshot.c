@@ -333,6 +333,12 @@ snapshots_disk_size(const struct state *state)
 	return journal_disk_size(&wanted);
 }
 
+struct journal_shape
+snapshots_shape(uint64_t region_size)
+{
+	return shape(&(struct state){.size = region_size});
+}
+
 struct journal *
 snapshots_journal(const struct snapshots *s)
 {

@@ -201,6 +201,51 @@ journal_suffices(const struct plan *plan, char *error)
 				   need >> 20, size >> 20, size * p->checkpoint_interval / need);
 }
 
+/* Does any replica have the last snapshot file that a region of this size gets, and none beyond? */
+static bool
+snapshots_match(const struct data *d, const struct plan *plan, uint64_t region_size)
+{
+	const struct journal_shape shape = snapshots_shape(region_size);
+	for (uint32_t i = 0; i < plan->protocol.replicas_count; i++) {
+		char name[2][2 * JOURNAL_NAME_SIZE];
+		struct stat status;
+		for (uint32_t k = 0; k < 2; k++)
+			(void)snprintf(name[k], sizeof(name[k]), "replica-%u/snapshot-%04u", i,
+			    shape.segments_count - 1 + k);
+		if (fstatat(d->file, name[0], &status, 0) == 0 &&
+		    (uint64_t)status.st_size == shape.segment_size &&
+		    faccessat(d->file, name[1], F_OK, 0) != 0)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * A recovered manifest has no sizes, and with another --app-memory the journal would replay to
+ * different data. The snapshot files tell the size even while they are empty.
+ */
+static bool
+memory_fits(const struct data *d, const struct plan *plan, char *error)
+{
+	uint64_t region_size = executor_region_size(&plan->executor);
+	if (manifest_text(&d->manifest, "app-memory") != NULL ||
+	    snapshots_match(d, plan, region_size))
+		return true;
+	struct executor_options other = plan->executor;
+	for (uint64_t mib = 1; mib <= LIMIT_APP_MEMORY_MIB; mib++) {
+		other.app_options.memory_size = mib << 20;
+		if (snapshots_match(d, plan, executor_region_size(&other)))
+			return data_fail(error,
+			    "--data %.100s: its snapshot files were made for another size: give "
+			    "--app-memory %lu and the other former options",
+			    d->folder, mib);
+	}
+	return data_fail(error,
+	    "--data %.100s: its snapshot files do not fit these options: give the former "
+	    "--app-memory and --clients, or restore the manifest from a backup",
+	    d->folder);
+}
+
 bool
 data_fits(struct data *d, const struct options *options, const struct plan *plan, char *error)
 {
@@ -213,8 +258,8 @@ data_fits(struct data *d, const struct options *options, const struct plan *plan
 	d->made = m->format == 0;
 	if (!d->made)
 		return terms_compare(d, options, plan, error) &&
-		       manifest_keys_exist(m, d->folder, error) &&
-		       (m->format > 1 || data_interval_fits(d, plan, error)) &&
+		       manifest_keys_exist(m, d->folder, error) && memory_fits(d, plan, error) &&
+		       (is_current(d) || data_interval_fits(d, plan, error)) &&
 		       orphans_of_upgrade_absent(m, d->folder, error);
 	if (getrandom(&m->id, sizeof(m->id), 0) != sizeof(m->id))
 		return data_fail(error, "the system gives no random bytes");

@@ -126,7 +126,10 @@ data_interval_fits(const struct data *d, const struct plan *plan, char *error)
 	}
 	if (best.segment_size == 0)
 		return true;
-	uint64_t most = interval_max(&best, p);
+	/* Under a recovered manifest the files may be of any release, so their size tells nothing.
+	 */
+	bool sized = d->manifest.format == 1;
+	uint64_t most = sized ? interval_max(&best, p) : interval;
 	uint64_t least = best.batches / p->instances_count / OLD_LOG_INTERVALS;
 	if (best.marks > 0 && !steps_explained(&best, interval, most))
 		return data_fail(error,

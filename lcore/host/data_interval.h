@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A directory of format 1 does not record its checkpoint interval, and a wrong one stalls the
- * cluster. Before the upgrade records it for good, it is checked against the positions of the
+ * A manifest of format 1 and a recovered one lack the checkpoint interval, and a wrong one stalls
+ * the cluster. Before a start records it for good, it is checked against the positions of the
  * journals' stable checkpoints and the size of their files. Start only; changes nothing.
  */
 #ifndef OSKR_LCORE_DATA_INTERVAL_H

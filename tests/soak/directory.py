@@ -139,6 +139,14 @@ def upgraded(build: Path, top: Path, _: str) -> None:
         cluster.stop()
         (cluster.disks / "data/cluster").unlink()
         tool(cluster, "recover", 0, "--app-memory 256")
+        size = int(header["options"][header["options"].index("--app-memory") + 1])
+        refuses(cluster, f"give --app-memory {size} ")
+        refuses(cluster, f"give --app-memory {size} ", "--app-memory", str(size + 1))
+        cluster.options = header["options"]
+        refuses(cluster, "batches apart", "--checkpoint-interval", "48")
+        cluster.start()
+        with Connection(cluster.port, 60) as link:
+            need(contents(link) in header["allowed"], "the data differ after the recovery")
 
 
 def restored_over_upgrade(build: Path, top: Path, _: str) -> None:

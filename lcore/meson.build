@@ -17,6 +17,7 @@ lcore_sources = directory_sources + files(
   'listen/listen_flow.c',
   'listen/listen_peer.c',
   'listen/listen_probe.c',
+  'listen/throttle.c',
   'net/buffer.c',
   'net/device.c',
   'net/device_flow.c',

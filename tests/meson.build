@@ -34,6 +34,8 @@ unit_suites = [
   ['engine/load/history', linear_sources, []],
   ['engine/disk/durable', files('sim/disk_fake.c'), []],
   ['lcore/hub', files('../lcore/switch/hub.c', '../lcore/switch/hub_queue.c'), []],
+  ['lcore/pause', [], []],
+  ['lcore/throttle', files('../lcore/listen/throttle.c'), []],
   ['lcore/hub_script', files('../lcore/switch/hub_script.c'), []],
   ['engine/liboskr/join', files('../engine/liboskr/join.c', '../engine/liboskr/terms.c'), crypto_deps],
   ['engine/disk/journal', files('sim/disk_fake.c'), []],
@@ -60,6 +62,8 @@ unit_suites = [
     '../engine/liboskr/values.c'), []],
   ['engine/net/segment', [], []],
   ['engine/net/segmenter', [], []],
+  ['engine/disk/retention', files('sim/disk_fake.c'), []],
+  ['engine/state/undo', files('sim/disk_fake.c'), []],
   ['engine/state/session', [], []],
   ['engine/net/shard', [], crypto_deps],
   ['engine/net/shard_loops', [], crypto_deps],
@@ -284,7 +288,6 @@ subdir('fuzz')
 subdir('sim')
 subdir('engine/disk')
 subdir('engine/net')
-subdir('engine/state')
 subdir('engine/store')
 subdir('protocols')
 subdir('soak')

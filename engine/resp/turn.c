@@ -52,7 +52,7 @@ turn_command(struct turn *t, enum command_id id, const struct command_argument *
     uint32_t arguments_count)
 {
 	if (t->script_size_max - t->script_size < sizeof(struct entry) ||
-	    (t->commands_count >= TURN_COMMANDS_MAX && !t->whole))
+	    (t->commands_count >= (uint32_t)TURN_COMMANDS_MAX >> t->halvings && !t->whole))
 		return false;
 	if (t->op_size == 0)
 		t->op_size = commands_begin(t->op, 0);

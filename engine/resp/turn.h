@@ -41,10 +41,11 @@ struct turn {
 	uint8_t *script;
 	uint32_t script_size;
 	uint32_t script_size_max;
-	uint32_t last; /* where the last entry begins; UINT32_MAX: there is none to add to */
-	bool whole;    /* the owner's: it is never cut in two, so only op_size_max is a limit */
-	bool reads;    /* no command changes anything */
-	bool ended;    /* what follows must wait for its answers */
+	uint32_t last;	  /* where the last entry begins; UINT32_MAX: there is none to add to */
+	uint8_t halvings; /* the owner's: how often TURN_COMMANDS_MAX is halved */
+	bool whole;	  /* the owner's: it is never cut in two, so only op_size_max is a limit */
+	bool reads;	  /* no command changes anything */
+	bool ended;	  /* what follows must wait for its answers */
 };
 
 void turn_begin(struct turn *t);

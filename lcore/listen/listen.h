@@ -29,6 +29,7 @@
 #include "engine/resp/dialog.h"
 #include "engine/resp/spool.h"
 #include "lcore/listen/listen_address.h"
+#include "lcore/listen/throttle.h"
 #include "lcore/runtime/notes.h"
 
 enum {
@@ -152,6 +153,8 @@ struct listen {
 	struct cluster *cluster; /* for INFO, and to know when to wake up */
 	struct loop *loop;	 /* the node's */
 	struct notes *notes;	 /* the node's log */
+	struct throttle throttle;
+	bool (*outpaced)(const struct listen *l); /* does a replica ask for throttling? */
 	struct listen_counters counters;
 };
 

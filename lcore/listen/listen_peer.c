@@ -151,11 +151,15 @@ play(struct listen *l, struct listen_peer *p, struct turn_script *script,
 bool
 listen_peer_ask(struct listen *l, struct listen_peer *p)
 {
+	if (!p->op_reads && !throttle_admits(&l->throttle, l->now_ns, p->asked_ns))
+		return false;
 	commands_room_set(p->op, p->room_size);
 	bool full = l->flight_size > 0 && l->flight_size + p->op_size > LISTEN_FLIGHT_SIZE;
 	if (full || l->rooms_size >= LISTEN_ROOMS_SIZE ||
 	    !caller_ask(&l->caller, (uint64_t)(p - l->peers), p->op, p->op_size, p->op_reads))
 		return false;
+	if (!p->op_reads)
+		throttle_charge(&l->throttle, l->now_ns, p->commands_left + p->op_size / 1024);
 	l->flight_size += p->op_size;
 	l->rooms_size += p->room_size;
 	p->state = LISTEN_ASKED;

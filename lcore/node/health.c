@@ -7,7 +7,7 @@
 #include "engine/api/quorum.h"
 #include "lcore/node/node.h"
 
-enum { LOOK_NS = 100000000, LASTING_LOOKS = 15, LINE_SIZE = 400 };
+enum { LOOK_NS = 100000000, LASTING_LOOKS = 15, CAUGHT_UP_NS = 2000000000, LINE_SIZE = 400 };
 
 static const struct {
 	const char *name;
@@ -34,6 +34,8 @@ static const struct {
     [HEALTH_DISK_STALLED] = {"disk_stalled", true, "a write to its disk does not complete"},
     [HEALTH_DISK_FAILED] = {"disk_failed", false,
 	"a write has failed: repair or replace the disk, and start it again"},
+    [HEALTH_OUTPACED] = {"outpaced", false,
+	"writes change the state faster than it can fetch it; front ends slow them down"},
 };
 
 const char *
@@ -74,11 +76,27 @@ has_quorum(const struct node *node, uint64_t now_ns)
 	return count >= health_quorum(node->options);
 }
 
+/* It has fetched more than the whole state since it fell behind, and still lags. */
+static bool
+is_outpaced(struct health *h, const struct replica *r, uint64_t now_ns)
+{
+	const struct state *state = &r->executor.state;
+	uint64_t fetched = state->statistics.blocks_installed;
+	bool lags = r->transfer.active || r->archive.durable.held;
+	if (lags)
+		h->lagged_ns = now_ns;
+	/* A reopened replica counts from zero. */
+	if (now_ns > h->lagged_ns + CAUGHT_UP_NS || fetched < h->fetched)
+		h->fetched = fetched;
+	return lags && fetched - h->fetched > state->size / STATE_PAGE_SIZE / 8 * 9;
+}
+
 static enum health_state
 running_state(struct node *node, uint64_t now_ns)
 {
 	const struct journal *journal = node->replica->archive.journal;
 	enum replica_stall stall = replica_stalled(node->replica);
+	bool outpaced = is_outpaced(&node->health, node->replica, now_ns);
 	uint64_t before = node->health.written;
 	node->health.written = journal != NULL ? journal_durable(journal) : 0;
 	if (stall == REPLICA_STALL_DISK_FAILED)
@@ -87,6 +105,8 @@ running_state(struct node *node, uint64_t now_ns)
 		return HEALTH_DISK_STALLED;
 	if (stall == REPLICA_STALL_JOURNAL_FULL)
 		return HEALTH_JOURNAL_FULL;
+	if (outpaced)
+		return HEALTH_OUTPACED;
 	if (node_recovering(node))
 		return HEALTH_RECOVERING;
 	if (stall == REPLICA_STALL_FETCHING)

@@ -27,6 +27,7 @@ enum health_state {
 	HEALTH_JOURNAL_FULL,
 	HEALTH_DISK_STALLED,
 	HEALTH_DISK_FAILED,
+	HEALTH_OUTPACED,
 	HEALTH_STATES_COUNT,
 };
 
@@ -35,8 +36,10 @@ struct health {
 	uint32_t state;		 /* published: see health_of() */
 	enum health_state found; /* at the last look */
 	enum health_state logged;
-	uint32_t looks;	  /* in a row that found the same */
-	uint64_t written; /* journal records on disk at the last look */
+	uint32_t looks;	    /* in a row that found the same */
+	uint64_t written;   /* journal records on disk at the last look */
+	uint64_t fetched;   /* blocks that it had fetched when it was last up to date */
+	uint64_t lagged_ns; /* when it was last seen fetching a state, or storing one */
 };
 
 /* On the replica's lcore. */

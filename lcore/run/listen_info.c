@@ -117,7 +117,7 @@ replication_tell(const struct listen *l, struct resp_text *t)
 	for (uint16_t i = 0; c->process != NULL && i < c->replicas_count; i++)
 		resp_print(
 		    t, "replica%u:state=%s\r\n", i, health_name(owner_health(c, i, l->now_ns)));
-	resp_print(t, "view:%lu\r\n", view);
+	resp_print(t, "view:%lu\r\nwrite_slowdown:%u\r\n", view, 1u << l->throttle.level);
 	resp_print(t, "quorum_status:%s\r\nquorum_wait_ms:%lu\r\n",
 	    listen_probe_stalled(l) ? "down" : "up", (l->now_ns - l->progress_ns) / 1000000);
 }

@@ -9,6 +9,7 @@
 
 #include "lcore/run/cluster.h"
 #include "lcore/run/listen_cluster.h"
+#include "lcore/run/owner.h"
 
 enum {
 	LONGEST_US = 100000, /* signals end a sleep, so this is for what nobody thought of */
@@ -39,7 +40,7 @@ wait_idle(void *self, uint64_t now_ns)
 	bool alone = c->process == NULL && c->lcores_count == 1;
 	uint64_t deadline_ns = nodes_deadline(l->loop);
 	uint64_t longest_us = c->control.config.crash.kill_ns > 0 ? CRASH_US : LONGEST_US;
-	if (!TAILQ_EMPTY(&l->parked) || l->starved_ns != 0)
+	if (!TAILQ_EMPTY(&l->parked) || l->starved_ns != 0 || l->throttle.level > 0)
 		longest_us = NETWORK_US;
 	if (!alone)
 		longest_us = client_quiet(l->client) ? NETWORK_US : ANSWERS_US;
@@ -54,10 +55,21 @@ wait_idle(void *self, uint64_t now_ns)
 	(void)ppoll(&wanted, 1, &duration, NULL);
 }
 
+static bool
+outpaced(const struct listen *l)
+{
+	for (uint16_t i = 0; i < l->cluster->replicas_count; i++) {
+		if (owner_health(l->cluster, i, l->now_ns) == HEALTH_OUTPACED)
+			return true;
+	}
+	return false;
+}
+
 void
 listen_waits(struct listen *l, struct cluster *cluster, uint32_t lcore)
 {
 	l->cluster = cluster;
+	l->outpaced = outpaced;
 	l->server.info = listen_info;
 	for (uint32_t i = 0; i < cluster->nodes_count; i++) {
 		if (cluster->nodes[i].listen == l)

@@ -15,7 +15,7 @@
 
 enum { ACCOUNTS = 1000, OPENING = 100 };
 
-/* What is kept: the same bytes at every replica. */
+/* The replicated state: the same bytes at every replica. */
 struct bank {
 	int64_t balances[ACCOUNTS];
 	uint64_t changed_us; /* when money was last moved */
@@ -23,7 +23,7 @@ struct bank {
 
 enum kind { BALANCE, TRANSFER };
 
-/* What a client asks for. Amounts of money are never negative. */
+/* An operation. Amounts are never negative. */
 struct order {
 	uint32_t kind;
 	uint32_t from;
@@ -36,10 +36,10 @@ enum status { DONE, TOO_POOR, NONSENSE };
 struct receipt {
 	int64_t balance; /* of `from`, after the operation */
 	uint32_t status;
-	uint32_t zero; /* padding would be whatever lay there: other bytes at each replica */
+	uint32_t zero; /* explicit padding: implicit padding could differ between replicas */
 };
 
-/* Operations come from anyone, and may be any bytes. */
+/* Operations are untrusted input. */
 static bool
 order_read(const void *data, size_t size, struct order *order)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Asks the bank of bank.c, from any program's side: what an account holds, or to move money.
+ * A client for bank.c: prints an account's balance, or transfers money.
  *
  *     cc -o teller teller.c $(pkg-config --cflags --libs oskr)
  *     oskr-cluster -m pbft --app ./bank.so --serve /tmp/bank &
@@ -14,7 +14,7 @@
 
 #include <oskr.h>
 
-/* As bank.c has them. */
+/* These must match bank.c. */
 struct order {
 	uint32_t kind, from, to, amount;
 };

@@ -7,6 +7,7 @@ config_sources = files(
   'option_value.c',
   'options.c',
   'options_help.c',
+  'options_modes.c',
   'options_resolve.c',
   'text.c',
 )

@@ -128,8 +128,11 @@ enum idle { IDLE_AUTO, IDLE_POLL, IDLE_PAUSE, IDLE_YIELD, IDLE_SLEEP };
 
 enum cores { CORES_ALL, CORES_ONE };
 
-/* A mode the program offers, given by the caller. Static storage. */
+struct protocol;
+
+/* A protocol's description, unpacked by options_offer_modes(). Static storage. */
 struct options_mode {
+	const struct protocol *protocol;
 	const char *name;
 	const char *alias;	     /* another accepted spelling, or NULL */
 	uint32_t replicas_per_fault; /* the least n is replicas_per_fault * f + ... */
@@ -142,6 +145,7 @@ struct options_mode {
 	bool sequencer_keyed;	     /* ... and has keys: only it checks what clients ask */
 	bool trusted;		     /* replicas may lie, but each has a trusted counter */
 	bool stamps_batches;	     /* its sequencer can give several requests one number */
+	bool honest;		     /* it tolerates crashes only */
 };
 
 /* Not replicated: the number of replicas does not follow from that of faults. */
@@ -155,7 +159,7 @@ options_mode_single(const struct options_mode *mode)
 static inline bool
 options_mode_honest(const struct options_mode *mode)
 {
-	return mode->replicas_per_fault == 2 && !mode->trusted;
+	return mode->honest;
 }
 
 /* The program that parses. Static storage; outlives the options. */
@@ -167,6 +171,13 @@ struct options_program {
 	const struct options_mode *modes;
 	uint32_t modes_count;
 };
+
+/*
+ * Sets the program's modes to the protocols that `at` returns from 0 until NULL. All programs of
+ * one process share the storage, so they must offer the same ones.
+ */
+void options_offer_modes(
+    struct options_program *program, const struct protocol *(*at)(uint32_t index));
 
 /*
  * What the command line says. Texts point into argv (or are static). After
@@ -256,6 +267,7 @@ struct options {
 	const char *log_levels[LIMIT_LOG_LEVELS]; /* TYPE:LEVEL, in the order given */
 	uint32_t log_levels_count;		  /* at least 1: oskr:notice when none is given */
 	bool quiet;
+	bool modes_json; /* --modes=json */
 
 	/* Sizes inside the workload's own text, echo:REQUEST/REPLY; -1 when absent. */
 	int64_t workload_request_size;
@@ -310,6 +322,8 @@ options_given(const struct options *options, enum option_id option)
 
 void options_print_help(FILE *file, const struct options_program *program);
 void options_print_modes(FILE *file, const struct options_program *program);
+/* The description of each mode, as a JSON array: docs/output.md. */
+void options_print_modes_json(FILE *file, const struct options_program *program);
 void options_print_version(FILE *file, const struct options_program *program);
 
 /* The command line's own words, for results. The value must be in range. */

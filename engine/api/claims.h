@@ -63,6 +63,24 @@ claims_add(struct claims *claims)
 	return c;
 }
 
+static inline void
+claims_add_digest(struct claims *claims, const void *data, uint32_t size, const uint8_t *digest32)
+{
+	*claims_add(claims) =
+	    (struct claim){.kind = CLAIM_DIGEST, .size = size, .data = data, .proof = digest32};
+}
+
+static inline void
+claims_add_signature(
+    struct claims *claims, uint32_t key, const struct message_header *header, const uint8_t *sig64)
+{
+	*claims_add(claims) = (struct claim){.kind = CLAIM_SIGNATURE,
+	    .key = key,
+	    .size = sizeof(*header),
+	    .data = header,
+	    .proof = sig64};
+}
+
 /*
  * A header that is in no message as it was signed, written by screen() for a
  * claim's `data`. It lives as long as the claims do. At most

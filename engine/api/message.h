@@ -52,6 +52,28 @@ enum message_type {
 	MESSAGE_PROTOCOL = 16,
 };
 
+/* The name of a type below MESSAGE_PROTOCOL, or NULL. */
+static inline const char *
+message_type_name(uint8_t type)
+{
+	static const char *const names[MESSAGE_PROTOCOL] = {
+	    [MESSAGE_REQUEST] = "REQUEST",
+	    [MESSAGE_REPLY] = "REPLY",
+	    [MESSAGE_SEGMENT] = "SEGMENT",
+	    [MESSAGE_SEGMENT_NACK] = "SEGMENT-NACK",
+	    [MESSAGE_REPLY_LOST] = "REPLY-LOST",
+	    [MESSAGE_FETCH] = "FETCH",
+	    [MESSAGE_BLOCKS] = "BLOCKS",
+	    [MESSAGE_HELLO] = "HELLO",
+	    [MESSAGE_WELCOME] = "WELCOME",
+	    [MESSAGE_ASTRAY] = "ASTRAY",
+	    [MESSAGE_ORDERED] = "ORDERED",
+	    [MESSAGE_TICK] = "TICK",
+	    [MESSAGE_SESSION] = "SESSION",
+	};
+	return type < MESSAGE_PROTOCOL ? names[type] : NULL;
+}
+
 /* header.view of a request, in every protocol; bit 0 is of protocols/common/wire.h. */
 enum message_request_flags {
 	REQUEST_TIMED =

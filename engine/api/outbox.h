@@ -90,6 +90,12 @@ struct completion {
 	const uint8_t *data; /* valid until the burst ends */
 };
 
+/* What a note means to programs. They never read its text. */
+enum note_kind {
+	NOTE_PLAIN,
+	NOTE_RECOVERED, /* the instance votes again after a restart */
+};
+
 /*
  * Something rare that people want to know of: a line in the log, with the time
  * and the replica before it. `text` is static and takes up to three %lu.
@@ -97,6 +103,8 @@ struct completion {
 struct note {
 	const char *text;
 	uint64_t values[3];
+	enum note_kind kind;
+	uint16_t instance; /* NOTE_RECOVERED */
 };
 
 struct outbox {
@@ -181,6 +189,23 @@ outbox_note(struct outbox *out, const char *text, uint64_t a, uint64_t b, uint64
 	if (out->notes_count == OUTBOX_NOTES_MAX)
 		return;
 	out->notes[out->notes_count++] = (struct note){.text = text, .values = {a, b, c}};
+}
+
+/*
+ * Reports that this instance votes again. Operators wait for the words "has recovered", so the text
+ * should contain them. In a full outbox it replaces a plain note.
+ */
+static inline void
+outbox_recovered(
+    struct outbox *out, uint16_t instance, const char *text, uint64_t a, uint64_t b, uint64_t c)
+{
+	uint32_t index = 0;
+	if (out->notes_count < OUTBOX_NOTES_MAX)
+		index = out->notes_count++;
+	else
+		while (index < OUTBOX_NOTES_MAX - 1 && out->notes[index].kind != NOTE_PLAIN)
+			index++;
+	out->notes[index] = (struct note){text, {a, b, c}, NOTE_RECOVERED, instance};
 }
 
 /*

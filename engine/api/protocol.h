@@ -10,9 +10,12 @@
 
 #include "engine/api/claims.h"
 #include "engine/api/outbox.h"
+#include "engine/api/quorum.h"
 #include "engine/api/result.h"
 
 #define TIME_NEVER UINT64_MAX
+
+enum { LEADER_UNKNOWN = UINT16_MAX };
 
 /* What both halves of a protocol are told once. All sizes are bytes. */
 struct protocol_config {
@@ -52,7 +55,8 @@ struct protocol_config {
 	uint64_t retry_ns;	  /* a client asks again after so long */
 	uint64_t timestamp_first; /* client: its requests' timestamps are above this */
 	uint64_t nonce; /* replica, sequencer: random at each start, and no secret; 0 in tests */
-	bool timed;	/* client: its operations need the time that all replicas agree on */
+	uint64_t jitter_seed; /* replica: differs between replicas and starts, in simulations too */
+	bool timed;	      /* client: its operations need the time that all replicas agree on */
 };
 
 enum event_type {
@@ -172,6 +176,18 @@ struct machine {
 	void (*audit)(const void *self);
 	/* The view that this machine is in: for statistics. */
 	uint64_t (*view)(const void *self);
+	/*
+	 * Replica whose leader does not follow from the view: the leader of its view, or
+	 * LEADER_UNKNOWN. Any thread may ask. Callers use machine_leader().
+	 */
+	uint16_t (*leader)(const void *self);
+	/*
+	 * Replica, optional: the operator asks it to hand leadership to `successor`, or to any
+	 * replica (LEADER_UNKNOWN). Called between steps, on the machine's core. The machine
+	 * records the request and acts on it through deadline(). A replica that does not lead
+	 * ignores it.
+	 */
+	void (*step_down)(void *self, uint16_t successor);
 	/* Replica with peers: it has lost its memory, and does not vote yet. */
 	bool (*recovering)(const void *self);
 	/* Optional: what else people want to see of it. Any thread may ask. */
@@ -196,9 +212,20 @@ struct machine {
 	 * stands, so of a fetched state it hears when that is on disk.
 	 */
 	uint64_t (*counter)(const void *self);
-	/* Client half: messages sent again because an answer was late. */
+	/* Client half only: messages sent again because an answer was late. */
 	uint64_t (*retransmissions)(const void *self);
 };
+
+/* The leader of instance 0 as its machine `self` sees it, or LEADER_UNKNOWN. */
+static inline uint16_t
+machine_leader(const struct machine *machine, const void *self, uint32_t replicas_count)
+{
+	if (machine->leader != NULL)
+		return machine->leader(self);
+	return (uint16_t)(machine->view(self) % replicas_count);
+}
+
+/* ---- How a protocol describes itself: protocols/NAME/describe.c ---------------------------- */
 
 enum protocol_flags {
 	PROTOCOL_REPLIES_SIGNED = 1 << 0, /* replies are signed unless asked otherwise */
@@ -212,17 +239,91 @@ enum protocol_flags {
 	PROTOCOL_STAMPS_BATCHES = 1 << 8,  /* its sequencer can give several one number */
 	PROTOCOL_TRUSTED = 1 << 6, /* each replica has a trusted counter: with it f of exactly
 				      2f + 1 may lie, and nobody may lose its memory */
+	PROTOCOL_REQUESTS_SIGNED = 1 << 9, /* requests are signed unless asked otherwise */
+};
+
+enum tolerance { TOLERATES_NOTHING, TOLERATES_CRASHES, TOLERATES_BYZANTINE };
+
+/* Options that only some protocols implement. The others refuse them. */
+enum protocol_options {
+	ACCEPTS_INSTANCES = 1 << 0,
+	ACCEPTS_PILLARS = 1 << 1,
+	ACCEPTS_READ_ONLY = 1 << 2,
+	ACCEPTS_TENTATIVE = 1 << 3,
+	ACCEPTS_WATCH_PRIMARY = 1 << 4,
+	ACCEPTS_STABLE_LEADER = 1 << 5,
+	ACCEPTS_WAIT_ALL = 1 << 6,
+};
+
+/* A message type in a mask of struct protocol_traits: MESSAGE_ORDERED, or a protocol's own. */
+#define TYPE_BIT(type)	 (1u << ((type)-MESSAGE_PROTOCOL))
+#define TYPE_BIT_ORDERED (1u << 31)
+
+/*
+ * What a protocol's messages mean. The simulator aims faults by it, and its oracle holds replicas
+ * to it. Only type_name and types_end are required; a type or mask of 0 means that there is none.
+ */
+struct protocol_traits {
+	const char *(*type_name)(uint8_t type); /* from MESSAGE_PROTOCOL on; NULL: no such type */
+	uint8_t types_end;			/* the last type, plus 1 */
+	uint8_t leader_type;			/* a leader's proposal */
+	uint8_t vote_type;			/* the first answer to a proposal */
+	uint8_t timeout_type;	 /* its sender votes no more in that view or an earlier one */
+	uint8_t checkpoint_type; /* seq has one digest at all correct replicas */
+	bool rotates;		 /* views also advance when nothing fails */
+	uint32_t slot_votes;	 /* a replica sends one digest per (type, view, seq) */
+	uint32_t view_votes;	 /* a replica sends one seq and digest per (type, view) */
+	/* Losing [0] hides a slot from a replica; losing [1] hides only its commit. */
+	uint32_t stages[2];
+	/* Without these nothing commits, but views change; 0: stages[0], proposals and votes. */
+	uint32_t batches;
+	uint32_t leaving; /* the sender leaves its view */
+	uint32_t alarm;	  /* f + 1 of these make the receiver leave its view */
+	/* The leader of a view; NULL: it is elected (machine.leader), or there is none. */
+	uint16_t (*leader)(const struct protocol_config *config, uint16_t instance, uint64_t view);
+};
+
+/* A rule that `sim-mutants --break NAME` switches off: protocols/common/mutant.h. */
+struct protocol_rule {
+	const char *name; /* NULL ends a list */
+	unsigned number;
+	const char *options; /* of the simulator, under which random seeds notice it */
+};
+
+/* machine.has_gap for tools that run no replica: it sees only the headers in a journal. */
+struct protocol_survey {
+	size_t size; /* bytes of `self`, zero at first */
+	void (*add)(void *self, const struct message_header *header);
+	bool (*has_gap)(const void *self, uint64_t snapshot_position);
 };
 
 struct protocol {
 	const char *name;
-	const char *alias; /* another accepted spelling, or NULL */
-	uint32_t flags;
+	const char *alias;	 /* another accepted spelling, or NULL */
+	const char *title;	 /* the name in the literature */
+	const char *description; /* one phrase for --help and reports */
+	const char *page;	 /* of the manual, relative to the repository */
+	enum tolerance fault_model;
 	uint16_t replicas_per_fault; /* n >= replicas_per_fault * f + replicas_base */
 	uint16_t replicas_base;
+	enum quorum_kind quorum;       /* replicas needed to make progress */
+	enum quorum_kind reply_quorum; /* matching replies on a client's fastest path */
+	uint32_t flags;		       /* enum protocol_flags */
+	uint32_t accepts;	       /* enum protocol_options */
+	uint32_t window_default;       /* of --window; 0: the general one */
 	const struct machine *replica;
 	const struct machine *client;
 	const struct machine *sequencer; /* NULL: it needs none */
+	struct protocol_traits traits;
+	const struct protocol_rule *rules;    /* optional */
+	const struct protocol_survey *survey; /* optional */
 };
+
+/* The name of any message type under this protocol, or NULL. */
+static inline const char *
+protocol_type_name(const struct protocol *protocol, uint8_t type)
+{
+	return type < MESSAGE_PROTOCOL ? message_type_name(type) : protocol->traits.type_name(type);
+}
 
 #endif

@@ -50,4 +50,28 @@ quorum_everybody(uint32_t replicas_count)
 	return UINT64_MAX >> (64 - replicas_count);
 }
 
+/* The sizes above by name, for a protocol's description. */
+enum quorum_kind {
+	QUORUM_OF_ONE = 1,
+	QUORUM_OF_WEAK,
+	QUORUM_OF_MAJORITY,
+	QUORUM_OF_BYZANTINE,
+	QUORUM_OF_SUPER,
+	QUORUM_OF_ALL,
+};
+
+static inline uint32_t
+quorum_of_kind(enum quorum_kind kind, uint32_t replicas_count, uint32_t faults)
+{
+	const uint32_t sizes[] = {
+	    [QUORUM_OF_ONE] = 1,
+	    [QUORUM_OF_WEAK] = quorum_weak(faults),
+	    [QUORUM_OF_MAJORITY] = quorum_majority(replicas_count),
+	    [QUORUM_OF_BYZANTINE] = quorum_size(replicas_count, faults),
+	    [QUORUM_OF_SUPER] = quorum_super(replicas_count),
+	    [QUORUM_OF_ALL] = replicas_count,
+	};
+	return sizes[kind];
+}
+
 #endif

@@ -187,7 +187,7 @@ durable_fail(struct durable *d)
 	drop(d);
 	if (d->io.note != NULL)
 		d->io.note(d->io.self,
-		    &(struct note){"its disk has failed: it says nothing any more", {0}});
+		    &(struct note){.text = "its disk has failed: it says nothing any more"});
 }
 
 uint32_t

@@ -136,7 +136,7 @@ join_begin(struct join *j, struct enrol_terms *terms, uint64_t *timestamp)
 	bool found = terms_find(j, terms);
 	check(found);
 	const struct protocol *protocol = registry_at(terms->protocol);
-	bool honest = protocol->replicas_per_fault == 2 && !(protocol->flags & PROTOCOL_TRUSTED);
+	bool honest = protocol->fault_model == TOLERATES_CRASHES;
 	uint64_t used = enrol_guest_timestamp(j->guest, honest ? 0 : j->config.side.faults);
 	uint64_t least = j->config.side.timestamp_first;
 	*timestamp = timestamps_next(used > least ? used : least, j->config.nonce);

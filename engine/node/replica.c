@@ -579,9 +579,10 @@ time_warn(struct replica *r)
 	uint64_t ahead_s = agreed_time_warning_s(&r->executor.time, r->shard->wall_us);
 	if (ahead_s != 0 && io->note != NULL)
 		io->note(io->self,
-		    &(struct note){"the agreed time is %lu s ahead of the clocks and stands still: "
-				   "check them, then run OSKR.RESETTIME (docs/time.md)",
-			{ahead_s}});
+		    &(struct note){
+			.text = "the agreed time is %lu s ahead of the clocks and stands still: "
+				"check them, then run OSKR.RESETTIME (docs/time.md)",
+			.values = {ahead_s}});
 }
 
 static bool

@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "crypto/multibuffer.h"
@@ -11,13 +12,7 @@
 #include "engine/disk/archive.h"
 #include "engine/disk/journal_scan.h"
 #include "engine/disk/snapshot_read.h"
-#include "protocols/hotstuff/hotstuff.h"
-#include "protocols/neobft/neobft.h"
-#include "protocols/pbft/pbft.h"
 #include "protocols/registry.h"
-#include "protocols/vr/extent.h"
-#include "protocols/vr/vr.h"
-#include "protocols/zyzzyva/zyzzyva.h"
 
 /* What a journal has, for a few words about it. */
 struct sums {
@@ -35,34 +30,17 @@ struct look {
 	struct snapshot_last last;
 	struct archive archive;
 	struct sums sums;
-	struct vr_extent extent;
+	const struct protocol_survey *survey; /* NULL: the protocol has none */
+	void *surveyed;
 };
 
 /* ---- Records ------------------------------------------------------------ */
-
-static const struct {
-	const struct machine *replica;
-	const char *(*type_name)(uint8_t type);
-} languages[] = {
-    {&pbft_replica, pbft_type_name},
-    {&hotstuff_replica, hotstuff_type_name},
-    {&hotstuff2_replica, hotstuff_type_name},
-    {&zyzzyva_replica, zyzzyva_type_name},
-    {&vr_replica, vr_type_name},
-    {&neobft_replica, neobft_type_name},
-};
 
 static const char *
 type_name(const struct message_header *header)
 {
 	const struct protocol *protocol = registry_at(header->protocol);
-	const char *name = header->type == MESSAGE_REQUEST   ? "REQUEST"
-			   : header->type == MESSAGE_ORDERED ? "ORDERED"
-							     : NULL;
-	for (size_t i = 0; i < sizeof(languages) / sizeof(languages[0]); i++) {
-		if (name == NULL && protocol != NULL && protocol->replica == languages[i].replica)
-			name = languages[i].type_name(header->type);
-	}
+	const char *name = protocol != NULL ? protocol_type_name(protocol, header->type) : NULL;
 	return name != NULL ? name : "message";
 }
 
@@ -149,12 +127,19 @@ record_replay(void *context, const struct journal_record *record)
 	    .replicas_count = (uint16_t)manifest_number(manifest, "replicas"),
 	    .protocol = look->header.protocol};
 	sums->messages++;
-	const struct protocol *protocol = registry_at(look->header.protocol);
-	if (protocol != NULL && record->size >= sizeof(struct message_header))
-		vr_extent_add(&look->extent, protocol->replica, (const void *)record->bytes);
+	if (look->survey != NULL && record->size >= sizeof(struct message_header))
+		look->survey->add(look->surveyed, (const void *)record->bytes);
 	look->archive.unread |= manifest->format != 0 && message_parse(&scope, record->bytes,
 							     record->size, &message) != PARSE_OK;
 	return true;
+}
+
+static bool
+has_gap(const struct look *look)
+{
+	const struct archive *a = &look->archive;
+	return a->retention.gap || (look->survey != NULL && look->survey->has_gap(look->surveyed,
+								snapshots_whole(a->snapshots)));
 }
 
 static enum data_state
@@ -171,8 +156,7 @@ journal_report(struct look *look, struct state *state)
 		refusal = error;
 	else if (!a->forgets && a->unread)
 		refusal = "it has messages that this release does not read";
-	else if (!a->forgets && (a->retention.gap || vr_extent_has_gap(&look->extent,
-							 snapshots_whole(a->snapshots))))
+	else if (!a->forgets && has_gap(look))
 		refusal = "operations are missing between the snapshot and the journal";
 	const char *damage = refusal != NULL ? refusal : journal_damage(a->journal);
 	if (damage != NULL) {
@@ -247,11 +231,15 @@ start_try(struct look *look, char *error)
 	enum data_state found = DATA_UNREADABLE;
 	snprintf(
 	    error, JOURNAL_ERROR_SIZE, "no memory for its %" PRIu64 " pages", look->last.end.pages);
-	if (state_open(&state, &options) == 0) {
+	const struct protocol *protocol = registry_at(look->header.protocol);
+	look->survey = protocol != NULL ? protocol->survey : NULL;
+	look->surveyed = calloc(1, look->survey != NULL ? look->survey->size : 1);
+	if (look->surveyed != NULL && state_open(&state, &options) == 0) {
 		found = archive_report(look, &state, error);
 		archive_close(&look->archive);
 		state_close(&state);
 	}
+	free(look->surveyed);
 	multibuffer_close(&m);
 	return found;
 }

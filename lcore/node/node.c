@@ -48,6 +48,7 @@ replica_make(struct node *node, const struct node_config *config, struct shard_c
 	struct protocol_config protocol = config->plan->protocol;
 	protocol.self = node->index;
 	protocol.nonce = nonce_draw();
+	protocol.jitter_seed = protocol.nonce;
 	protocol.restarted = restarted;
 	shard->protocol = &protocol;
 	node->pause.counted_ns_max = protocol.view_timeout_ns / PAUSE_TIMEOUT_SHARE;
@@ -118,6 +119,7 @@ pillar_make(struct node *node, const struct node_config *config, struct shard_co
 	struct protocol_config protocol = config->plan->protocol;
 	protocol.self = of->index;
 	protocol.nonce = nonce_draw();
+	protocol.jitter_seed = protocol.nonce;
 	protocol.restarted = config->restarted || lanes == of->lanes_spare;
 	shard->protocol = &protocol;
 	struct pillar_config options = {

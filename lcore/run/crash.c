@@ -86,13 +86,29 @@ replicas_return(struct crash *c, uint64_t now_ns)
 	c->state = CRASH_RESTARTED;
 }
 
-/* The primary of view v, of instance 0, is v mod n. */
+/* The leader of instance 0 in that view. During an election any replica will do. */
+static uint16_t
+leader_of(const struct crash *c, uint64_t view)
+{
+	uint32_t count = c->config.replicas_count;
+	for (uint32_t i = 0; i < count; i++) {
+		const struct node *node = &c->config.nodes[i];
+		if (!lives(c, i))
+			continue;
+		uint16_t leader =
+		    machine_leader(node_shard(node)->config.machine, node_machine(node, 0), count);
+		if (leader != LEADER_UNKNOWN && view_of(c, i) == view)
+			return leader;
+	}
+	return (uint16_t)(view % count);
+}
+
 static void
 victim_kill(struct crash *c, uint64_t now_ns, uint64_t answers)
 {
 	double seconds = (double)(now_ns - c->begin_ns) / 1e9;
 	c->view_before = view_common(c);
-	c->victim = (uint16_t)(c->view_before % c->config.replicas_count);
+	c->victim = leader_of(c, c->view_before);
 	c->killed_ns = now_ns;
 	for (uint32_t i = c->config.replicas_count; i < c->config.nodes_count; i++)
 		node_watch(&c->config.nodes[i], now_ns);

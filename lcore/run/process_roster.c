@@ -154,9 +154,10 @@ recovery_announce(struct process *p, uint64_t now_ns)
 	    quorum_count(roster_voters(r, now_ns)) + 1 < r->config.quorum)
 		return;
 	own->announces = false;
-	notes_write(&node->notes, &(struct note){NOTES_RECOVERED
-				      ": votes again with the data on its disk, at position %lu",
-				      {r->position}});
+	notes_write(&node->notes,
+	    &(struct note){.kind = NOTE_RECOVERED,
+		.text = "has recovered: votes again with the data on its disk, at position %lu",
+		.values = {r->position}});
 }
 
 static void

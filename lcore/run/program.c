@@ -23,8 +23,6 @@ static_assert((int)SIGNATURES_AVX512 == (int)CRYPTO_SIGNATURES_AVX512 &&
 		  (int)SIGNATURES_LIBRARY == (int)CRYPTO_SIGNATURES_LIBRARY,
     "one order");
 
-static struct options_mode modes[PROGRAM_MODES_MAX];
-
 int
 program_fail(const struct program_state *p, const char *format, ...)
 {
@@ -48,27 +46,8 @@ program_describe(
 	    .version = OSKR_VERSION,
 	    .summary = summary,
 	    .program = program,
-	    .modes = modes,
-	    .modes_count = registry_count(),
 	};
-	check(registry_count() <= PROGRAM_MODES_MAX);
-	for (uint32_t i = 0; i < registry_count(); i++) {
-		const struct protocol *protocol = registry_at(i);
-		modes[i] = (struct options_mode){
-		    .name = protocol->name,
-		    .alias = protocol->alias,
-		    .replicas_per_fault = protocol->replicas_per_fault,
-		    .replicas_base = protocol->replicas_base,
-		    .replies_signed = (protocol->flags & PROTOCOL_REPLIES_SIGNED) != 0,
-		    .speculative = (protocol->flags & PROTOCOL_SPECULATIVE) != 0,
-		    .votes_signed = (protocol->flags & PROTOCOL_VOTES_SIGNED) != 0,
-		    .durable = (protocol->flags & PROTOCOL_DURABLE) != 0,
-		    .sequenced = (protocol->flags & PROTOCOL_SEQUENCED) != 0,
-		    .sequencer_keyed = (protocol->flags & PROTOCOL_SEQUENCER_KEYED) != 0,
-		    .stamps_batches = (protocol->flags & PROTOCOL_STAMPS_BATCHES) != 0,
-		    .trusted = (protocol->flags & PROTOCOL_TRUSTED) != 0,
-		};
-	}
+	options_offer_modes(&p->description, registry_at);
 }
 
 /* The cluster file takes the place of --replicas, --faults and --instances. */

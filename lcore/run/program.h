@@ -15,7 +15,6 @@
 #include "lcore/runtime/loop.h"
 
 enum {
-	PROGRAM_MODES_MAX = 16,
 	PROGRAM_ERROR_SIZE = 512,
 	PROGRAM_GOES_ON = -1,
 	PROGRAM_BAD_START = 2, /* command line, configuration, memory: nothing was run */

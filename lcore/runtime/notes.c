@@ -4,7 +4,6 @@
 
 #include <rte_log.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "lcore/runtime/trace.h"
 
@@ -53,16 +52,16 @@ kind_of(struct notes *n, const char *text)
 }
 
 bool
-notes_allow_like(struct notes *n, const char *text, uint64_t now_ns, uint32_t *hidden)
+notes_allow_like(struct notes *n, const struct note *note, uint64_t now_ns, uint32_t *hidden)
 {
-	struct notes_kind *kind = kind_of(n, text);
+	struct notes_kind *kind = kind_of(n, note->text);
 	if (kind->count == 0 ||
 	    now_ns - kind->since_ns >= NOTES_LIKE_S * (uint64_t)CLOCK_NS_PER_S) {
 		kind->since_ns = now_ns;
 		kind->count = 0;
 	}
 	/* Somebody may wait for each of these. */
-	if (kind->count == NOTES_LIKE_MAX && strstr(text, NOTES_RECOVERED) == NULL) {
+	if (kind->count == NOTES_LIKE_MAX && note->kind != NOTE_RECOVERED) {
 		kind->hidden++;
 		n->left_out++;
 		return false;
@@ -91,7 +90,7 @@ notes_write(struct notes *n, const struct note *note)
 	char text[TEXT_SIZE];
 	trace_note(n->config.who, n->config.number, note);
 	uint32_t hidden;
-	if (!notes_allow_like(n, note->text, clock_ns(n->config.clock, rte_rdtsc()), &hidden))
+	if (!notes_allow_like(n, note, clock_ns(n->config.clock, rte_rdtsc()), &hidden))
 		return;
 	int size = snprintf(
 	    text, sizeof(text), note->text, note->values[0], note->values[1], note->values[2]);

@@ -23,9 +23,6 @@ enum {
 	NOTES_KINDS_MAX = 16,
 };
 
-/* In what every protocol's machine says when it has its memory back after a restart. */
-#define NOTES_RECOVERED "has recovered"
-
 struct notes_config {
 	const struct clock *clock;
 	const uint64_t *begin_ns; /* when the run began; 0: it has not */
@@ -63,7 +60,7 @@ bool notes_allow(struct notes *n, uint64_t now_ns);
  * True: not too many notes with this text were written lately; then `hidden` says how many
  * have not been since the last one.
  */
-bool notes_allow_like(struct notes *n, const char *text, uint64_t now_ns, uint32_t *hidden);
+bool notes_allow_like(struct notes *n, const struct note *note, uint64_t now_ns, uint32_t *hidden);
 
 void notes_write(struct notes *n, const struct note *note);
 

@@ -46,6 +46,14 @@ member_init(struct member *me, const struct protocol_config *config)
 	};
 }
 
+/* Begins a step. */
+static inline void
+member_on_event(struct member *me, const struct event *event)
+{
+	me->now_ns = event->now_ns;
+	me->wall_us = event->wall_us;
+}
+
 static inline uint64_t
 replica_bit(uint32_t replica)
 {
@@ -99,6 +107,66 @@ member_say(const struct member *me, uint64_t to, const struct word *word, struct
 		memcpy(s->header->digest, word->digest32, 32);
 }
 
+/* In draft.proof: this enum proof_kind instead of the one configured for replicas. */
+#define PROVEN_BY(kind) (0x100 | (kind))
+
+/* Any message of a replica. */
+struct draft {
+	uint8_t type;
+	uint8_t flags;	/* enum send_flags */
+	uint16_t proof; /* 0, or PROVEN_BY() */
+	uint32_t body_size;
+	uint64_t view;
+	uint64_t seq;
+	const void *digest32; /* NULL: zero */
+	const void *body;     /* NULL: the caller writes it */
+};
+
+/* Sends it to the replicas of the mask `to` (not 0). Returns the body in the envelope. */
+__attribute__((always_inline)) static inline uint8_t *
+member_send(const struct member *me, uint64_t to, const struct draft *draft, struct outbox *out)
+{
+	struct send *s = outbox_send(out, to);
+	struct letter letter = {
+	    .type = draft->type,
+	    .proof = draft->proof != 0 ? (uint8_t)draft->proof : me->config.protocol_proof,
+	    .instance = me->config.instance,
+	    .body_size = draft->body_size,
+	    .view = draft->view,
+	    .seq = draft->seq,
+	};
+	uint8_t *body = outbox_write(out, s, &me->stamp, &letter);
+	s->flags = draft->flags;
+	if (draft->digest32 != NULL)
+		memcpy(s->header->digest, draft->digest32, 32);
+	if (draft->body != NULL)
+		memcpy(body, draft->body, draft->body_size);
+	return body;
+}
+
+/* The header that `sender` writes for this draft: what its signature in a certificate covers. */
+static inline struct message_header
+member_header(const struct member *me, uint16_t sender, const struct draft *draft)
+{
+	uint8_t proof = draft->proof != 0 ? (uint8_t)draft->proof : me->config.protocol_proof;
+	struct message_header header = {
+	    .size = (uint32_t)sizeof(header) + draft->body_size +
+		    proof_size(proof, me->config.replicas_count),
+	    .cluster = me->config.cluster,
+	    .instance = me->config.instance,
+	    .sender = sender,
+	    .protocol = me->config.protocol,
+	    .type = draft->type,
+	    .proof = proof,
+	    .version = MESSAGE_VERSION,
+	    .view = draft->view,
+	    .seq = draft->seq,
+	};
+	if (draft->digest32 != NULL)
+		memcpy(header.digest, draft->digest32, 32);
+	return header;
+}
+
 /* What a word for the journal has beside it. */
 struct kept {
 	const uint8_t *body;
@@ -111,20 +179,15 @@ static inline void
 member_keep(
     const struct member *me, const struct word *word, const struct kept *kept, struct outbox *out)
 {
-	struct message_header header = {
-	    .size = (uint32_t)sizeof(header) + kept->size,
-	    .cluster = me->config.cluster,
-	    .instance = me->config.instance,
-	    .sender = me->config.self,
-	    .protocol = me->config.protocol,
+	struct draft draft = {
 	    .type = word->type,
-	    .proof = PROOF_NONE,
-	    .version = MESSAGE_VERSION,
+	    .proof = PROVEN_BY(PROOF_NONE),
+	    .body_size = kept->size,
 	    .view = word->view,
 	    .seq = word->seq,
+	    .digest32 = word->digest32,
 	};
-	if (word->digest32 != NULL)
-		memcpy(header.digest, word->digest32, 32);
+	struct message_header header = member_header(me, me->config.self, &draft);
 	if (kept->lazily)
 		outbox_keep_lazily(out, &header, kept->body);
 	else

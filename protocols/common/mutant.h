@@ -31,4 +31,9 @@ extern unsigned bft_mutant; /* in wire.c */
 #define RULE(which) true
 #endif
 
+/* A row of protocol.rules. */
+/* clang-format off */
+#define MUTANT(rule, simulator_options) {#rule, rule, simulator_options}
+/* clang-format on */
+
 #endif

@@ -6,6 +6,7 @@ protocols_sources += files(
   'chain.c',
   'client.c',
   'complain.c',
+  'describe.c',
   'pacemaker.c',
   'propose.c',
   'recover.c',

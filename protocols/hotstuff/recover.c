@@ -70,7 +70,8 @@ recover_is_done(struct hotstuff *r, struct outbox *out)
 	r->silent = false;
 	if (r->high.head.view > r->locked.view)
 		r->locked = r->high.head;
-	outbox_note(out, "has recovered: votes again beyond view %lu, locked on view %lu", r->floor,
+	outbox_recovered(out, r->me.config.instance,
+	    "has recovered: votes again beyond view %lu, locked on view %lu", r->floor,
 	    r->locked.view, 0);
 	return true;
 }

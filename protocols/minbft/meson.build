@@ -3,6 +3,7 @@ protocols_sources += files(
   'budget.c',
   'checkpoint.c',
   'client.c',
+  'describe.c',
   'log.c',
   'order.c',
   'remember.c',

@@ -2,6 +2,7 @@
 protocols_sources += files(
   'begin.c',
   'client.c',
+  'describe.c',
   'execute.c',
   'log.c',
   'remember.c',

@@ -205,8 +205,8 @@ recover_look(struct neobft *r, struct outbox *out)
 	r->news |= NEOBFT_NEWS_SAID;
 	r->voted = r->stable;
 	r->bound = r->executed > r->stable ? r->executed : r->stable;
-	outbox_note(out, "has recovered: speaks again beyond %lu, in view %lu", r->stable,
-	    r->start.rank - 1, 0);
+	outbox_recovered(out, r->me.config.instance,
+	    "has recovered: speaks again beyond %lu, in view %lu", r->stable, r->start.rank - 1, 0);
 }
 
 /*

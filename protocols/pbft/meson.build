@@ -2,6 +2,7 @@
 protocols_sources += files(
   'client.c',
   'decide.c',
+  'describe.c',
   'execute.c',
   'new_view.c',
   'order.c',

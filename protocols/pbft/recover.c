@@ -96,9 +96,11 @@ recover_check(struct pbft *r, struct outbox *out)
 	r->silent = false;
 	remember_life(r, out);
 	if (r->me.config.instances_count == 1)
-		outbox_note(out, "has recovered: votes again beyond %lu, in view %lu", r->recovery,
-		    r->me.view, 0);
+		outbox_recovered(out, r->me.config.instance,
+		    "has recovered: votes again beyond %lu, in view %lu", r->recovery, r->me.view,
+		    0);
 	else
-		outbox_note(out, "instance %lu has recovered: votes again beyond %lu, in view %lu",
+		outbox_recovered(out, r->me.config.instance,
+		    "instance %lu has recovered: votes again beyond %lu, in view %lu",
 		    r->me.config.instance, r->recovery, r->me.view);
 }

@@ -4,6 +4,7 @@ protocols_sources += files(
   'arrival.c',
   'bundle.c',
   'choose.c',
+  'describe.c',
   'extent.c',
   'log.c',
   'machine.c',

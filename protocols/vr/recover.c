@@ -104,9 +104,11 @@ vr_recover_announce(struct vr *r, struct outbox *out)
 {
 	r->announces = false;
 	if (r->me.config.instances_count == 1)
-		outbox_note(out, "has recovered: votes again from view %lu on", r->me.view, 0, 0);
+		outbox_recovered(out, r->me.config.instance,
+		    "has recovered: votes again from view %lu on", r->me.view, 0, 0);
 	else
-		outbox_note(out, "instance %lu has recovered: votes again from view %lu on",
+		outbox_recovered(out, r->me.config.instance,
+		    "instance %lu has recovered: votes again from view %lu on",
 		    r->me.config.instance, r->me.view, 0);
 }
 

@@ -6,6 +6,7 @@ protocols_sources += files(
   'commit.c',
   'cover.c',
   'decide.c',
+  'describe.c',
   'enter.c',
   'hate.c',
   'leave.c',

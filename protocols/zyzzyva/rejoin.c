@@ -81,8 +81,8 @@ rejoin_check(struct zyzzyva *r, struct outbox *out)
 	if (!replica_speaks(r) || r->moving)
 		return;
 	r->returning = false;
-	outbox_note(
-	    out, "has recovered: speaks again beyond %lu, in view %lu", r->recovery, r->me.view, 0);
+	outbox_recovered(out, r->me.config.instance,
+	    "has recovered: speaks again beyond %lu, in view %lu", r->recovery, r->me.view, 0);
 }
 
 /* ---- what the others do for it ----------------------------------------------------- */

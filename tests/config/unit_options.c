@@ -13,15 +13,19 @@
 #include <string.h>
 
 static const struct options_mode modes[] = {
-    {"unreplicated", NULL, 0, 1, false, false, false, true, false, false, false, false},
-    {"unreplicated-signed", NULL, 0, 1, true, false, false, true, false, false, false, false},
-    {"pbft", NULL, 3, 1, false, false, false, false, false, false, false, false},
-    {"hotstuff", "hot-stuff", 3, 1, false, false, true, false, false, false, false, false},
-    {"zyzzyva", NULL, 3, 1, false, true, false, false, false, false, false, false},
-    {"vr", NULL, 2, 1, false, false, false, true, false, false, false, false},
-    {"nopaxos", NULL, 2, 1, false, true, false, false, true, false, false, true},
-    {"specpaxos", NULL, 2, 1, false, true, false, false, true, false, false, false},
-    {"minbft-simulated", "minbft", 2, 1, false, false, false, false, false, false, true, false},
+    {NULL, "unreplicated", NULL, 0, 1, false, false, false, true, false, false, false, false,
+	false},
+    {NULL, "unreplicated-signed", NULL, 0, 1, true, false, false, true, false, false, false, false,
+	false},
+    {NULL, "pbft", NULL, 3, 1, false, false, false, false, false, false, false, false, false},
+    {NULL, "hotstuff", "hot-stuff", 3, 1, false, false, true, false, false, false, false, false,
+	false},
+    {NULL, "zyzzyva", NULL, 3, 1, false, true, false, false, false, false, false, false, false},
+    {NULL, "vr", NULL, 2, 1, false, false, false, true, false, false, false, false, true},
+    {NULL, "nopaxos", NULL, 2, 1, false, true, false, false, true, false, false, true, true},
+    {NULL, "specpaxos", NULL, 2, 1, false, true, false, false, true, false, false, false, true},
+    {NULL, "minbft-simulated", "minbft", 2, 1, false, false, false, false, false, false, true,
+	false, false},
 };
 
 static const struct options_program cluster = {

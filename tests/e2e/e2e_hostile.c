@@ -553,30 +553,14 @@ run(void)
 static bool
 options_make(struct options *options, const struct launch_plan *plan)
 {
-	static struct options_mode modes[16];
 	static struct options_program program = {
 	    .name = "e2e_hostile",
 	    .version = "0",
 	    .summary = "Runs a cluster under attack.",
 	    .program = PROGRAM_CLUSTER,
-	    .modes = modes,
 	};
 	struct config_error error = {0};
-	for (uint32_t i = 0; i < registry_count() && i < 16; i++) {
-		const struct protocol *p = registry_at(i);
-		modes[program.modes_count++] = (struct options_mode){
-		    .name = p->name,
-		    .alias = p->alias,
-		    .replicas_per_fault = p->replicas_per_fault,
-		    .replicas_base = p->replicas_base,
-		    .replies_signed = (p->flags & PROTOCOL_REPLIES_SIGNED) != 0,
-		    .speculative = (p->flags & PROTOCOL_SPECULATIVE) != 0,
-		    .sequenced = (p->flags & PROTOCOL_SEQUENCED) != 0,
-		    .sequencer_keyed = (p->flags & PROTOCOL_SEQUENCER_KEYED) != 0,
-		    .stamps_batches = (p->flags & PROTOCOL_STAMPS_BATCHES) != 0,
-		    .trusted = (p->flags & PROTOCOL_TRUSTED) != 0,
-		};
-	}
+	options_offer_modes(&program, registry_at);
 	if (options_parse(options, &program, plan->argc, plan->argv, &error) == OPTIONS_RUN &&
 	    options_resolve(options, &program, &error) == 0)
 		return true;

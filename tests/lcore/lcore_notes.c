@@ -51,7 +51,8 @@ a_note_is_a_line(void)
 {
 	clock_start(&time_base);
 	struct notes n = notes_of("replica", 3);
-	static const struct note note = {"enters view %lu with %lu of %lu", {7, 11, UINT64_MAX}};
+	static const struct note note = {
+	    .text = "enters view %lu with %lu of %lu", .values = {7, 11, UINT64_MAX}};
 	begin_ns = 0;
 	char *text = logged(&n, &note);
 	CU_ASSERT_STRING_EQUAL(
@@ -59,7 +60,7 @@ a_note_is_a_line(void)
 	free(text);
 	/* Times count from when the run began. */
 	begin_ns = CLOCK_NS_PER_S / 2;
-	text = logged(&n, &(struct note){"says nothing", {0}});
+	text = logged(&n, &(struct note){.text = "says nothing"});
 	double ms = 0;
 	char rest[64] = "";
 	CU_ASSERT_EQUAL(sscanf(text, "oskr: %lf ms  %63[^\n]", &ms, rest), 2);
@@ -76,7 +77,7 @@ the_level_is_notice(void)
 	struct notes n = notes_of("client node", 0);
 	CU_ASSERT_EQUAL(rte_log_get_level((uint32_t)n.config.log_type), RTE_LOG_NOTICE);
 	rte_log_set_level((uint32_t)n.config.log_type, RTE_LOG_WARNING);
-	char *text = logged(&n, &(struct note){"is not shown", {0}});
+	char *text = logged(&n, &(struct note){.text = "is not shown"});
 	CU_ASSERT_STRING_EQUAL(text, "");
 	free(text);
 	rte_log_set_level((uint32_t)n.config.log_type, RTE_LOG_NOTICE);
@@ -101,19 +102,20 @@ static void
 what_repeats_itself_is_counted(void)
 {
 	struct notes n = notes_of("replica", 1);
-	static const struct note late = {"view %lu timed out", {9}};
+	static const struct note late = {.text = "view %lu timed out", .values = {9}};
+	static const struct note other = {.text = "enters view %lu"};
+	static const struct note recovered = {.text = "is back", .kind = NOTE_RECOVERED};
 	uint32_t hidden = 0;
 	uint64_t allowed = 0;
 	/* A hundred a second, for a minute; another kind beside it is heard. */
 	for (uint64_t i = 0; i < 6000; i++)
-		allowed += notes_allow_like(&n, late.text, i * CLOCK_NS_PER_S / 100, &hidden);
+		allowed += notes_allow_like(&n, &late, i * CLOCK_NS_PER_S / 100, &hidden);
 	CU_ASSERT_EQUAL(allowed, 6 * NOTES_LIKE_MAX);
 	CU_ASSERT_EQUAL(n.left_out, 6000 - allowed);
-	CU_ASSERT_TRUE(notes_allow_like(&n, "enters view %lu", 60ull * CLOCK_NS_PER_S, &hidden));
+	CU_ASSERT_TRUE(notes_allow_like(&n, &other, 60ull * CLOCK_NS_PER_S, &hidden));
 	CU_ASSERT_EQUAL(hidden, 0);
 	for (uint64_t i = 0; i < 100; i++)
-		CU_ASSERT_TRUE(notes_allow_like(
-		    &n, "instance %lu has recovered", 60ull * CLOCK_NS_PER_S, &hidden));
+		CU_ASSERT_TRUE(notes_allow_like(&n, &recovered, 60ull * CLOCK_NS_PER_S, &hidden));
 	/* The next line says how many there were. */
 	n.kinds[0] = (struct notes_kind){.text = late.text, .hidden = 996};
 	char *text = logged(&n, &late);

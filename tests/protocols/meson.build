@@ -5,7 +5,7 @@ protocol_scenarios = {}  # scripted runs of the simulator
 protocol_mutants = {}    # the same with rules broken; sanitizers would show nothing more
 protocol_link_args = {}
 
-foreach folder : protocol_folders + ['nopaxos', 'specpaxos']
+foreach folder : protocol_folders
   if fs.exists(folder / 'meson.build')
     subdir(folder)
   endif

@@ -167,7 +167,7 @@ struct fault_model {
 	uint64_t needed;     /* replicas that the protocol cannot do without for ever, mask */
 	uint8_t leader_type; /* of a leader's messages; 0: not known */
 	uint8_t type_last;   /* of the protocol's own; 0: not known */
-	uint32_t stages[2];  /* see struct sim_knowledge */
+	uint32_t stages[2];  /* see struct protocol_traits */
 	uint32_t leaving;
 	uint32_t alarm;
 	uint32_t checkpoint;

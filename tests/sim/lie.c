@@ -178,7 +178,7 @@ vector_break(struct sim *sim, struct packet *p, const struct fault *f, uint64_t 
 uint32_t
 lie_batch_at(const struct sim *sim, const struct message *m)
 {
-	const struct sim_lies *lies = sim->config->protocol.known->lies;
+	const struct sim_lies *lies = sim->config->protocol.hooks->lies;
 	return lies != NULL ? lies->batch_at(m) : 0;
 }
 
@@ -213,7 +213,7 @@ hide_shows(const struct fault *f, uint16_t to, uint64_t word)
 static uint64_t
 deceived(const struct sim *sim, const struct fault *f, const struct message_header *h)
 {
-	const struct sim_knowledge *known = sim->config->protocol.known;
+	const struct protocol_traits *known = sim->config->protocol.known;
 	if ((f->to != ROLE_LEADER && f->to != ROLE_BACKUPS) || known->leader == NULL)
 		return f->to;
 	uint16_t instance = (uint16_t)(h->instance % sim->options.instances);
@@ -279,7 +279,7 @@ letter_change(struct sim_node *node, struct lie_letter *copy, const struct messa
 			body_lie(copy, node, word);
 		break;
 	case FAULT_CERTIFICATE:
-		if (!node->sim->config->protocol.known->lies->certificate(node, copy, word))
+		if (!node->sim->config->protocol.hooks->lies->certificate(node, copy, word))
 			body_lie(copy, node, word);
 		break;
 	case FAULT_VIEW:
@@ -549,7 +549,7 @@ void
 lie_aside(struct sim_node *node, uint64_t view)
 {
 	struct sim *sim = node->sim;
-	const struct sim_knowledge *known = sim->config->protocol.known;
+	const struct protocol_traits *known = sim->config->protocol.known;
 	const struct protocol_config *protocol = &sim->plan.protocol;
 	struct message_header blank = {
 	    .size = sizeof(blank),
@@ -609,7 +609,7 @@ void
 lie_invent(struct sim_node *node, const struct fault *fault, uint64_t number)
 {
 	struct sim *sim = node->sim;
-	const struct sim_lies *lies = sim->config->protocol.known->lies;
+	const struct sim_lies *lies = sim->config->protocol.hooks->lies;
 	struct message_header blank = {
 	    .size = sizeof(blank),
 	    .cluster = sim->plan.protocol.cluster,

@@ -27,7 +27,7 @@ content(uint64_t seq, const uint8_t *digest32)
 static void
 vote_judge(struct oracle *o, uint16_t node, const struct message_header *h)
 {
-	const struct sim_knowledge *known = o->sim->config->protocol.known;
+	const struct protocol_traits *known = o->sim->config->protocol.known;
 	uint64_t digest = packet_hash(h->digest, sizeof(h->digest));
 	uint64_t view = about(h->instance, h->type, node, h->view);
 	uint64_t given_up = *votes_word(&o->votes, about(h->instance, ABOUT_GIVEN_UP, node, 0));
@@ -58,7 +58,7 @@ timeout_judge(struct oracle *o, uint16_t node, const struct message_header *h)
 	uint64_t *given_up = votes_word(&o->votes, about(h->instance, ABOUT_GIVEN_UP, node, 0));
 	if (h->view >= *given_up)
 		*given_up = h->view + 1; /* 0: none yet */
-	const struct sim_knowledge *known = sim->config->protocol.known;
+	const struct protocol_traits *known = sim->config->protocol.known;
 	if (!known->rotates || (sim->core >> node & 1) == 0)
 		return;
 	/* The next leader could have kept to himself that it was a success. */
@@ -172,7 +172,7 @@ oracle_sent(struct oracle *o, uint16_t node, const struct message_header *header
 {
 	bool answers = header->type == MESSAGE_REPLY || header->type == BFT_REPLY_DIGEST;
 	o->sim->nodes[node].hasty |= answers && (header->view & BFT_REPLY_TENTATIVE) != 0;
-	const struct sim_knowledge *known = o->sim->config->protocol.known;
+	const struct protocol_traits *known = o->sim->config->protocol.known;
 	uint32_t type = (uint32_t)header->type - MESSAGE_PROTOCOL;
 	struct message m;
 	if (type >= 32 || header->sender != node)
@@ -185,11 +185,12 @@ oracle_sent(struct oracle *o, uint16_t node, const struct message_header *header
 		checkpoint_judge(o, node, header);
 	if (known->timeout_type != 0 && header->type == known->timeout_type)
 		timeout_judge(o, node, header);
-	if (known->certificates == NULL && known->bound == NULL)
+	const struct sim_hooks *hooks = o->sim->config->protocol.hooks;
+	if (hooks->certificates == NULL && hooks->bound == NULL)
 		return;
 	check(message_parse(&o->scope, (const void *)header, header->size, &m) == PARSE_OK);
-	if (known->certificates != NULL)
-		known->certificates(&m, certificate_judge, o);
-	if (known->bound != NULL)
-		known->bound(o, node, &m);
+	if (hooks->certificates != NULL)
+		hooks->certificates(&m, certificate_judge, o);
+	if (hooks->bound != NULL)
+		hooks->bound(o, node, &m);
 }

@@ -770,6 +770,14 @@ static const struct machine quorum_replica = {
 
 const struct protocol quorum_protocol = {
     .name = "quorum",
+    .title = "Quorum",
+    .description = "a test protocol with one fixed proposer",
+    .page = "tests/README.md",
+    .fault_model = TOLERATES_CRASHES,
+    .quorum = QUORUM_OF_MAJORITY,
+    .reply_quorum = QUORUM_OF_ONE,
+    .accepts = ACCEPTS_INSTANCES | ACCEPTS_PILLARS,
+    .traits = {.type_name = quorum_type_name, .types_end = QUORUM_ENTRY + 1},
     .replicas_per_fault = 2,
     .replicas_base = 1,
     .replica = &quorum_replica,

@@ -7,16 +7,10 @@
 #define OSKR_TESTS_SIM_RULES_H
 
 #include <stdbool.h>
-#include <stdint.h>
+#include <stdio.h>
 
-struct sim_rule {
-	const char *name;
-	unsigned number;  /* of bft_mutant */
-	const char *mode; /* whose runs show it, and with what options */
-};
-
-/* NULL past the end. */
-const struct sim_rule *rule_at(uint32_t index);
+/* One line per rule: its name, its mode, and the options under which seeds notice it. */
+void rules_print(FILE *file);
 /* False: there is none of that name. */
 bool rule_break(const char *name);
 

@@ -82,7 +82,7 @@ ready(const struct play *p, struct sim *sim, uint32_t i)
 static uint8_t
 type_of(const struct sim *sim, uint8_t type)
 {
-	const struct sim_knowledge *known = sim->config->protocol.known;
+	const struct protocol_traits *known = sim->config->protocol.known;
 	return type == SCENARIO_PROPOSAL ? known->leader_type
 	       : type == SCENARIO_VOTE	 ? known->vote_type
 					 : type;
@@ -233,15 +233,12 @@ replay(struct play *p, struct sim *sim, uint32_t i, const struct sim_passage *pa
 static uint16_t
 primary_of(const struct sim *sim)
 {
-	const struct sim_knowledge *known = sim->config->protocol.known;
 	uint64_t view = 0;
 	for (uint16_t i = 0; i < sim->replicas_count; i++) {
 		uint64_t own = node_view(&sim->nodes[i]);
 		view = own > view ? own : view;
 	}
-	if (known->leader != NULL)
-		return known->leader(&sim->plan.protocol, 0, view);
-	return (uint16_t)(view % sim->replicas_count);
+	return sim_leader_of(sim, view);
 }
 
 static void

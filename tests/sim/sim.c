@@ -130,7 +130,8 @@ schedule_make(struct sim *sim)
 	    .delay_ns = sim->around.delay_min_ns + sim->around.delay_spread_ns / 2,
 	    .timeout_ns = single ? 0 : sim->options.view_timeout_ns,
 	    .leader_type = protocol->known->leader_type,
-	    .type_last = (uint8_t)(protocol->known->types_end - (protocol->known->types_end > 0)),
+	    .type_last =
+		protocol->known->leader_type != 0 ? (uint8_t)(protocol->known->types_end - 1) : 0,
 	    .stages = {protocol->known->stages[0], protocol->known->stages[1]},
 	    .leaving = protocol->known->leaving,
 	    .alarm = protocol->known->alarm,
@@ -138,7 +139,7 @@ schedule_make(struct sim *sim)
 			      ? 0
 			      : 1u << (protocol->known->checkpoint_type - MESSAGE_PROTOCOL),
 	    .rotates = protocol->known->rotates,
-	    .own_lies = protocol->known->lies != NULL,
+	    .own_lies = protocol->hooks->lies != NULL,
 	    .replicas_count = sim->replicas_count,
 	    .clients_count = sim->clients_count,
 	    .sequencers_count = sim->sequencers_count,
@@ -285,7 +286,8 @@ recovery_follow(struct sim_node *node)
 	else
 		node->recovering = sim->oracle.replicas[node->index].position <= node->recovered;
 	/* Clients count q such answers as votes, and it may have forgotten its own. */
-	if (node->recovering && hasty && sim->config->protocol.known->tentative && node->correct)
+	if (node->recovering && hasty &&
+	    (sim->config->protocol.protocol->accepts & ACCEPTS_TENTATIVE) && node->correct)
 		sim_fail(sim, "answers: replica %u answers tentatively before it has recovered",
 		    node->index);
 	if (!node->recovering && sim->hushed && !sim_recovers(sim)) {

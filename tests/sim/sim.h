@@ -76,31 +76,9 @@ struct sim_lies {
 	bool (*invent)(struct sim_node *node, struct lie_letter *letter, uint64_t word);
 };
 
-/*
- * What is known of a protocol's messages: a row of sim_modes.c. A type that is
- * 0 is none; masks have bit t for the type MESSAGE_PROTOCOL + t.
- */
-struct sim_knowledge {
-	const char *mode; /* whose it is */
-	const char *(*type_name)(uint8_t type);
-	uint8_t types_end;	 /* the protocol's last type, plus 1 */
-	uint8_t leader_type;	 /* what a leader proposes with, ... */
-	uint8_t vote_type;	 /* ... and what others answer first */
-	uint8_t timeout_type;	 /* its sender votes no more in that view or an earlier one */
-	uint8_t checkpoint_type; /* seq has one digest at all correct replicas */
-	uint32_t slot_votes;	 /* (type, view, seq) is promised one digest */
-	uint32_t view_votes;	 /* (type, view) is promised one seq and digest */
-	uint32_t stages[2]; /* lost to who knows nothing of a slot; to who knows its proposal */
-	uint32_t batches;   /* without these views change, but nothing commits; 0: stages[0],
-			       proposals and votes */
-	uint32_t leaving;   /* who sends these leaves a view */
-	uint32_t alarm;	    /* who hears f + 1 of these does; 0: a timer alone decides */
-	bool rotates; /* views follow each other when all is well: those given up are counted */
-	uint16_t (*leader)(const struct protocol_config *config, uint16_t instance, uint64_t view);
-	bool tentative; /* these modes it has */
-	bool reads;
-	bool watch_primary;
-	bool instances; /* several can be merged */
+/* Optional test code that reads the bodies of a protocol's messages. */
+struct sim_hooks {
+	const char *mode; /* NULL ends a list */
 	/* Names each certificate in a message; NULL: it has none that can be judged. */
 	void (*certificates)(const struct message *m,
 	    void (*take)(void *context, const struct sim_certificate *c), void *context);
@@ -118,7 +96,9 @@ struct sim_protocol {
 	bool amnesia;	  /* a replica without memory recovers: at most f at a time */
 	bool announces;	  /* and each of its instances says so in a note */
 	uint64_t needed;  /* replicas whose loss for ever it does not survive, mask */
-	const struct sim_knowledge *known; /* never NULL */
+	bool instances;	  /* seeds draw their number */
+	const struct protocol_traits *known; /* never NULL */
+	const struct sim_hooks *hooks;	     /* never NULL */
 };
 
 enum sim_workload { SIM_MIX, SIM_NULL, SIM_ECHO, SIM_OWN, SIM_STORE };
@@ -406,6 +386,8 @@ bool sim_event(struct sim *sim, uint64_t until_ns);
 void sim_service_follow(struct sim *sim);
 /* The leader of the first instance, in the highest view that f + 1 correct replicas reached. */
 uint16_t sim_leader(const struct sim *sim);
+/* The leader of that view; where leaders are elected, the latest one that a replica knows. */
+uint16_t sim_leader_of(const struct sim *sim, uint64_t view);
 
 /* The types of messages without which views change, but nothing commits. */
 uint32_t sim_normal_case(const struct sim *sim);

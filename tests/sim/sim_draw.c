@@ -154,7 +154,7 @@ instances_draw(struct sim *sim)
 	static const uint32_t now[] = {1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 3, 4, 7};
 	struct options *o = &sim->options;
 	uint64_t word = sim_draw(sim, STREAM_INSTANCES, 0);
-	if (sim->config->drawn && sim->config->protocol.known->instances &&
+	if (sim->config->drawn && sim->config->protocol.instances &&
 	    !options_given(o, OPTION_INSTANCES) && !o->tentative)
 		o->instances = sim->config->draws == DRAWS_FIRST
 				   ? first[word % (sizeof(first) / sizeof(first[0]))]
@@ -317,13 +317,13 @@ settings_set(struct sim *sim, const struct sim_settings *settings)
 		o->checkpoint_interval = o->window;
 	if (!options_given(o, OPTION_VIEW_TIMEOUT) && settings->view_timeout_ns > 0)
 		o->view_timeout_ns = settings->view_timeout_ns;
-	const struct sim_knowledge *known = sim->config->protocol.known;
-	if (known->tentative && !options_given(o, OPTION_TENTATIVE) && o->instances == 1 &&
-	    o->pillars == 0)
+	uint32_t accepts = sim->config->protocol.protocol->accepts;
+	if ((accepts & ACCEPTS_TENTATIVE) && !options_given(o, OPTION_TENTATIVE) &&
+	    o->instances == 1 && o->pillars == 0)
 		o->tentative = settings->tentative;
-	if (known->reads && !options_given(o, OPTION_READ_ONLY))
+	if ((accepts & ACCEPTS_READ_ONLY) && !options_given(o, OPTION_READ_ONLY))
 		o->reads = settings->reads;
-	if (known->watch_primary && !options_given(o, OPTION_WATCH_PRIMARY))
+	if ((accepts & ACCEPTS_WATCH_PRIMARY) && !options_given(o, OPTION_WATCH_PRIMARY))
 		o->watch_primary = settings->watch_primary;
 	/* What a primary does is judged by more than a few writes. */
 	if (o->watch_primary && o->data != NULL && !options_given(o, OPTION_VIEW_TIMEOUT))

@@ -460,8 +460,8 @@ help_print(int key)
 		printf("oskr-sim %s\n", sim_program()->version);
 	for (uint32_t i = 0; key == KEY_MODES && sim_mode_at(i, &p); i++)
 		puts(p.protocol->name);
-	for (uint32_t i = 0; key == KEY_RULES && rule_at(i) != NULL; i++)
-		printf("%s %s\n", rule_at(i)->name, rule_at(i)->mode);
+	if (key == KEY_RULES)
+		rules_print(stdout);
 }
 
 /* -1: go on; else an exit status. */

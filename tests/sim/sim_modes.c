@@ -13,203 +13,73 @@
 #include "lie_zyzzyva.h"
 #include "oskr_version.h"
 #include "promise.h"
-#include "protocols/minbft/minbft.h"
-#include "protocols/neobft/neobft.h"
-#include "protocols/pbft/pbft.h"
 #include "protocols/registry.h"
-#include "protocols/vr/vr.h"
-#include "protocols/zyzzyva/zyzzyva.h"
 #include "quorum.h"
 
-enum { MODES_MAX = 32, OPERATIONS_DEFAULT = 300, STEPS_DEFAULT = 3000000 };
+enum { OPERATIONS_DEFAULT = 300, STEPS_DEFAULT = 3000000 };
 
-#define TYPE(type) (1u << ((type)-MESSAGE_PROTOCOL))
+static_assert(TYPE_BIT_ORDERED == FAULT_ORDERED, "faults use the masks of struct protocol_traits");
 
-/* The phases differ, the messages do not. */
-#define HOTSTUFF(mode_, bound_)                                                                    \
-	{                                                                                          \
-		.mode = (mode_), .type_name = hotstuff_type_name, .types_end = HOTSTUFF_TYPES_END, \
-		.leader_type = HOTSTUFF_PROPOSAL, .vote_type = HOTSTUFF_VOTE,                      \
-		.timeout_type = HOTSTUFF_TIMEOUT, .checkpoint_type = BFT_CHECKPOINT,               \
-		.view_votes = TYPE(HOTSTUFF_PROPOSAL) | TYPE(HOTSTUFF_VOTE), .rotates = true,      \
-		.leader = hotstuff_leader, .reads = true, .instances = true,                       \
-		.stages = {TYPE(HOTSTUFF_PROPOSAL) | TYPE(HOTSTUFF_VOTE) | TYPE(HOTSTUFF_BLOCK) |  \
-			       TYPE(HOTSTUFF_CERTIFICATE),                                         \
-		    TYPE(HOTSTUFF_VOTE) | TYPE(HOTSTUFF_CERTIFICATE)},                             \
-		.leaving = TYPE(HOTSTUFF_TIMEOUT), .certificates = hotstuff_certificates,          \
-		.bound = (bound_), .lies = &hotstuff_lies,                                         \
-	}
-
-/* Requests come numbered, or in an order that replicas have to agree on. */
-#define SEQUENCED(mode_)                                                               \
-	{                                                                              \
-		.mode = (mode_), .type_name = vr_type_name, .types_end = VR_TYPES_END, \
-		.leader_type = VR_SYNC, .vote_type = VR_PREPARE_OK,                    \
-		.checkpoint_type = BFT_CHECKPOINT, .leader = bft_primary,              \
-		.leaving = TYPE(VR_DO_VIEW_CHANGE),                                    \
-	}
-
-static const struct sim_knowledge nothing;
-
-static const struct sim_knowledge knowledge[] = {
-    {
-	.mode = "pbft",
-	.type_name = pbft_type_name,
-	.types_end = PBFT_TYPES_END,
-	.leader_type = PBFT_PRE_PREPARE,
-	.vote_type = PBFT_PREPARE,
-	.checkpoint_type = BFT_CHECKPOINT,
-	.leader = bft_primary,
-	.slot_votes = TYPE(PBFT_PRE_PREPARE) | TYPE(PBFT_PREPARE) | TYPE(PBFT_COMMIT),
-	.stages = {TYPE(PBFT_PRE_PREPARE) | TYPE(PBFT_PREPARE) | TYPE(PBFT_COMMIT) |
-		       TYPE(PBFT_DECIDED) | TYPE(PBFT_BATCH),
-	    TYPE(PBFT_COMMIT) | TYPE(PBFT_DECIDED)},
-	.leaving = TYPE(PBFT_VIEW_CHANGE),
-	.bound = bound_pbft,
-	.lies = &pbft_lies,
-	.tentative = true,
-	.reads = true,
-	.watch_primary = true,
-	.instances = true,
-    },
-    HOTSTUFF("hotstuff", bound_hotstuff),
-    HOTSTUFF("hotstuff2", bound_hotstuff2),
-    {
-	.mode = "zyzzyva",
-	.type_name = zyzzyva_type_name,
-	.types_end = ZYZZYVA_TYPES_END,
-	.leader_type = ZYZZYVA_ORDER_REQ,
-	.vote_type = ZYZZYVA_STATEMENT,
-	.checkpoint_type = ZYZZYVA_STABLE,
-	.leader = bft_primary,
-	.slot_votes = TYPE(ZYZZYVA_ORDER_REQ) | TYPE(ZYZZYVA_STATEMENT) | TYPE(BFT_CHECKPOINT),
-	.stages = {TYPE(ZYZZYVA_ORDER_REQ) | TYPE(ZYZZYVA_STATEMENT) | TYPE(ZYZZYVA_BODY) |
-		       TYPE(ZYZZYVA_CERTIFICATE) | TYPE(ZYZZYVA_COMMIT),
-	    TYPE(ZYZZYVA_STATEMENT) | TYPE(ZYZZYVA_CERTIFICATE) | TYPE(ZYZZYVA_COMMIT)},
-	.leaving = TYPE(ZYZZYVA_VIEW_CHANGE),
-	.alarm = TYPE(ZYZZYVA_HATE),
-	.bound = bound_zyzzyva,
-	.lies = &zyzzyva_lies,
-    },
-    {
-	.mode = "vr",
-	.type_name = vr_type_name,
-	.types_end = VR_TYPES_END,
-	.leader_type = VR_PREPARE,
-	.vote_type = VR_PREPARE_OK,
-	.checkpoint_type = BFT_CHECKPOINT,
-	.leader = bft_primary,
-	.leaving = TYPE(VR_DO_VIEW_CHANGE),
-	.reads = true,
-	.instances = true,
-    },
-    SEQUENCED("nopaxos"),
-    SEQUENCED("specpaxos"),
-    SEQUENCED("fastpaxos"),
-    {
-	.mode = "neobft",
-	.type_name = neobft_type_name,
-	.types_end = NEOBFT_TYPES_END,
-	.leader_type = NEOBFT_VIEW_START,
-	.vote_type = NEOBFT_VIEW_CONFIRM,
-	.leader = bft_primary,
-	.slot_votes = TYPE(NEOBFT_SYNC),
-	.stages = {FAULT_ORDERED | TYPE(NEOBFT_SYNC) | TYPE(NEOBFT_STABLE),
-	    TYPE(NEOBFT_VIEW_CONFIRM) | TYPE(NEOBFT_SYNC)},
-	.leaving = TYPE(NEOBFT_VIEW_CHANGE),
-	.alarm = TYPE(NEOBFT_WISH),
-	.lies = &neobft_lies,
-    },
-    {
-	.mode = "minbft-simulated",
-	.type_name = minbft_type_name,
-	.types_end = MINBFT_TYPES_END,
-	.leader_type = MINBFT_PREPARE,
-	.vote_type = MINBFT_COMMIT,
-	.checkpoint_type = MINBFT_CHECKPOINT,
-	.leader = bft_primary,
-	/* seq is the counter's value: said once, whatever it is. */
-	.slot_votes = TYPE(MINBFT_PREPARE) | TYPE(MINBFT_COMMIT) | TYPE(MINBFT_NEW_VIEW),
-	.stages = {TYPE(MINBFT_PREPARE) | TYPE(MINBFT_COMMIT) | TYPE(MINBFT_LOG) |
-		       TYPE(MINBFT_BODY),
-	    TYPE(MINBFT_COMMIT) | TYPE(MINBFT_LOG)},
-	.batches = TYPE(MINBFT_PREPARE) | TYPE(MINBFT_BODY),
-	.leaving = TYPE(MINBFT_VIEW_CHANGE),
-	.lies = &minbft_lies,
-    },
-    {
-	.mode = "quorum",
-	.type_name = quorum_type_name,
-    },
+static const struct sim_hooks hooks[] = {
+    {"pbft", NULL, bound_pbft, &pbft_lies},
+    {"hotstuff", hotstuff_certificates, bound_hotstuff, &hotstuff_lies},
+    {"hotstuff2", hotstuff_certificates, bound_hotstuff2, &hotstuff_lies},
+    {"zyzzyva", NULL, bound_zyzzyva, &zyzzyva_lies},
+    {"neobft", NULL, NULL, &neobft_lies},
+    {"minbft-simulated", NULL, NULL, &minbft_lies},
+    {0},
 };
 
-static const struct sim_knowledge *
-knowledge_of(const struct protocol *protocol)
+static const struct sim_hooks *
+hooks_of(const struct protocol *protocol)
 {
-	for (size_t i = 0; i < sizeof(knowledge) / sizeof(knowledge[0]); i++) {
-		if (strcmp(knowledge[i].mode, protocol->name) == 0)
-			return &knowledge[i];
-	}
-	return &nothing;
+	const struct sim_hooks *h = hooks;
+	while (h->mode != NULL && strcmp(h->mode, protocol->name) != 0)
+		h++;
+	return h;
 }
 
-/*
- * The least replicas say what a protocol is made against: 3f + 1 survive liars. So do 2f + 1 with
- * trusted counters, but none that has lost its counter's memory.
- */
+static const struct protocol *
+protocol_at(uint32_t index)
+{
+	return index == registry_count() ? &quorum_protocol : registry_at(index);
+}
+
 bool
 sim_mode_at(uint32_t index, struct sim_protocol *protocol)
 {
-	const struct protocol *p = registry_at(index);
-	*protocol = (struct sim_protocol){.protocol = p, .index = (uint8_t)index};
-	if (p != NULL) {
-		bool trusted = (p->flags & PROTOCOL_TRUSTED) != 0;
-		protocol->byzantine = p->replicas_per_fault >= 3 || trusted;
-		protocol->amnesia = p->replicas_per_fault >= 2 && !trusted;
-		protocol->announces = protocol->amnesia;
-		protocol->client_lies = true;
-		protocol->known = knowledge_of(p);
-		return true;
-	}
-	if (index > registry_count())
+	const struct protocol *p = protocol_at(index);
+	if (p == NULL)
 		return false;
-	protocol->protocol = &quorum_protocol;
-	protocol->amnesia = true;
-	protocol->needed = 1; /* the one proposer */
-	protocol->known = knowledge_of(&quorum_protocol);
+	bool toy = p == &quorum_protocol;
+	bool replicated = p->fault_model != TOLERATES_NOTHING;
+	/* A trusted counter that has lost its memory stays out. */
+	bool amnesia = replicated && (p->flags & PROTOCOL_TRUSTED) == 0;
+	*protocol = (struct sim_protocol){
+	    .protocol = p,
+	    .index = (uint8_t)index,
+	    .byzantine = p->fault_model == TOLERATES_BYZANTINE,
+	    .client_lies = !toy,
+	    .amnesia = amnesia,
+	    .announces = amnesia && !toy,
+	    .needed = toy ? 1 : 0, /* its one proposer */
+	    .instances = replicated && !toy && (p->accepts & ACCEPTS_INSTANCES) != 0,
+	    .known = &p->traits,
+	    .hooks = hooks_of(p),
+	};
 	return true;
 }
 
 const struct options_program *
 sim_program(void)
 {
-	static struct options_mode modes[MODES_MAX];
 	static struct options_program program = {
 	    .name = "oskr-sim",
 	    .version = OSKR_VERSION,
 	    .summary = "Runs a replication protocol in virtual time, with faults, from a seed.",
 	    .program = PROGRAM_CLUSTER, /* the options of the engine are the cluster's */
-	    .modes = modes,
 	};
-	struct sim_protocol p;
-	for (uint32_t i = 0; sim_mode_at(i, &p); i++) {
-		check(i < MODES_MAX);
-		modes[i] = (struct options_mode){
-		    .name = p.protocol->name,
-		    .alias = p.protocol->alias,
-		    .replicas_per_fault = p.protocol->replicas_per_fault,
-		    .replicas_base = p.protocol->replicas_base,
-		    .replies_signed = (p.protocol->flags & PROTOCOL_REPLIES_SIGNED) != 0,
-		    .speculative = (p.protocol->flags & PROTOCOL_SPECULATIVE) != 0,
-		    .votes_signed = (p.protocol->flags & PROTOCOL_VOTES_SIGNED) != 0,
-		    .durable = (p.protocol->flags & PROTOCOL_DURABLE) != 0,
-		    .sequenced = (p.protocol->flags & PROTOCOL_SEQUENCED) != 0,
-		    .sequencer_keyed = (p.protocol->flags & PROTOCOL_SEQUENCER_KEYED) != 0,
-		    .stamps_batches = (p.protocol->flags & PROTOCOL_STAMPS_BATCHES) != 0,
-		    .trusted = (p.protocol->flags & PROTOCOL_TRUSTED) != 0,
-		};
-		program.modes_count = i + 1;
-	}
+	options_offer_modes(&program, protocol_at);
 	return &program;
 }
 

@@ -292,10 +292,8 @@ note_take(void *self, const struct note *note)
 	struct sim_node *node = ((struct sim_unit *)self)->node;
 	char text[256];
 	/* One bit for each instance that votes again: after a restart it may say so twice. */
-	if (node->sim->config->protocol.announces && strstr(note->text, "has recovered") != NULL) {
-		bool named = strstr(note->text, "instance %lu") == note->text;
-		node->recovered |= named ? 1ull << note->values[0] : node->recovered + 1;
-	}
+	if (node->sim->config->protocol.announces && note->kind == NOTE_RECOVERED)
+		node->recovered |= 1ull << note->instance;
 	if (node->sim->config->trace == NULL)
 		return;
 	snprintf(text, sizeof(text), note->text, note->values[0], note->values[1], note->values[2]);
@@ -385,6 +383,7 @@ replica_make(struct sim_node *node, bool restarted)
 	protocol.self = node->identity;
 	protocol.restarted = restarted;
 	protocol.nonce = nonce_draw(node);
+	protocol.jitter_seed = sim_draw(sim, STREAM_NONCE + node->index, sim->now_ns);
 	struct replica_config config = {
 	    .shard = shard_config(node),
 	    .executor = sim->plan.executor,

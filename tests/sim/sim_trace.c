@@ -27,35 +27,13 @@ node_print(const struct sim *sim, uint16_t node, FILE *out)
 		fprintf(out, "t%u", sim->nodes[node].identity);
 }
 
-static const char *
-type_name(const struct sim *sim, uint8_t type)
-{
-	static const char *const names[] = {
-	    [MESSAGE_REQUEST] = "REQUEST",
-	    [MESSAGE_REPLY] = "REPLY",
-	    [MESSAGE_SEGMENT] = "SEGMENT",
-	    [MESSAGE_SEGMENT_NACK] = "SEGMENT-NACK",
-	    [MESSAGE_REPLY_LOST] = "REPLY-LOST",
-	    [MESSAGE_FETCH] = "FETCH",
-	    [MESSAGE_BLOCKS] = "BLOCKS",
-	    [MESSAGE_ORDERED] = "ORDERED",
-	    [MESSAGE_TICK] = "TICK",
-	    [MESSAGE_SESSION] = "SESSION",
-	};
-	if (type < sizeof(names) / sizeof(names[0]) && names[type] != NULL)
-		return names[type];
-	if (sim->config->protocol.known->type_name != NULL)
-		return sim->config->protocol.known->type_name(type);
-	return NULL;
-}
-
 void
 trace_message(
     struct sim *sim, uint16_t from, uint16_t to, const struct packet *packet, const char *verdict)
 {
 	FILE *out = sim->config->trace;
 	const struct message_header *h = (const void *)packet->data;
-	const char *name = type_name(sim, h->type);
+	const char *name = protocol_type_name(sim->config->protocol.protocol, h->type);
 	time_print(sim, out);
 	node_print(sim, from, out);
 	fprintf(out, " -> ");

@@ -112,7 +112,7 @@ is_settled(const struct sim *sim)
 static void
 idle_check(struct sim *sim)
 {
-	const struct sim_knowledge *known = sim->config->protocol.known;
+	const struct protocol_traits *known = sim->config->protocol.known;
 	if (known->rotates || sim->options.instances > 1 || sim->config->script != NULL ||
 	    sim->around.bounded)
 		return;
@@ -139,18 +139,36 @@ sim_views_follow(struct sim *sim, uint64_t view)
 }
 
 uint16_t
+sim_leader_of(const struct sim *sim, uint64_t view)
+{
+	const struct protocol_traits *known = sim->config->protocol.known;
+	if (known->leader != NULL)
+		return known->leader(&sim->plan.protocol, 0, view);
+	uint16_t leader = (uint16_t)(view % sim->replicas_count);
+	uint64_t latest = 0;
+	for (uint16_t i = 0; i < sim->replicas_count; i++) {
+		const struct sim_node *node = &sim->nodes[i];
+		if (node->replica == NULL || node->machine->leader == NULL)
+			continue;
+		uint16_t named = node->machine->leader(node_machine(node, 0));
+		if (named != LEADER_UNKNOWN && node_view(node) >= latest) {
+			latest = node_view(node);
+			leader = named;
+		}
+	}
+	return leader;
+}
+
+uint16_t
 sim_leader(const struct sim *sim)
 {
-	const struct sim_knowledge *known = sim->config->protocol.known;
-	if (known->leader != NULL)
-		return known->leader(&sim->plan.protocol, 0, sim->view_common);
-	return (uint16_t)(sim->view_common % sim->replicas_count);
+	return sim_leader_of(sim, sim->view_common);
 }
 
 uint32_t
 sim_normal_case(const struct sim *sim)
 {
-	const struct sim_knowledge *known = sim->config->protocol.known;
+	const struct protocol_traits *known = sim->config->protocol.known;
 	if (known->batches != 0)
 		return known->batches;
 	return sim_type_mask(known->leader_type) | sim_type_mask(known->vote_type) |

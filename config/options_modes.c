@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the command line makes of the protocols' descriptions. Start only, main lcore. */
+#include "config/options.h"
+#include "engine/api/protocol.h"
+
+enum { MODES_MAX = UINT8_MAX }; /* a header has one byte for the protocol */
+
+void
+options_offer_modes(struct options_program *program, const struct protocol *(*at)(uint32_t index))
+{
+	static struct options_mode modes[MODES_MAX];
+	uint32_t count = 0;
+	for (; at(count) != NULL; count++) {
+		const struct protocol *protocol = at(count);
+		check(count < MODES_MAX);
+		modes[count] = (struct options_mode){
+		    .protocol = protocol,
+		    .name = protocol->name,
+		    .alias = protocol->alias,
+		    .replicas_per_fault = protocol->replicas_per_fault,
+		    .replicas_base = protocol->replicas_base,
+		    .replies_signed = (protocol->flags & PROTOCOL_REPLIES_SIGNED) != 0,
+		    .speculative = (protocol->flags & PROTOCOL_SPECULATIVE) != 0,
+		    .votes_signed = (protocol->flags & PROTOCOL_VOTES_SIGNED) != 0,
+		    .durable = (protocol->flags & PROTOCOL_DURABLE) != 0,
+		    .sequenced = (protocol->flags & PROTOCOL_SEQUENCED) != 0,
+		    .sequencer_keyed = (protocol->flags & PROTOCOL_SEQUENCER_KEYED) != 0,
+		    .stamps_batches = (protocol->flags & PROTOCOL_STAMPS_BATCHES) != 0,
+		    .trusted = (protocol->flags & PROTOCOL_TRUSTED) != 0,
+		    .honest = protocol->fault_model == TOLERATES_CRASHES,
+		};
+	}
+	program->modes = modes;
+	program->modes_count = count;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * When a proposer closes its next batch. The protocol decides whether it may propose at all, and
+ * whether it needs an empty batch. Nothing here assumes a single leader. Stateless; one core.
+ */
+#ifndef OSKR_PROTOCOLS_COMMON_BATCHER_H
+#define OSKR_PROTOCOLS_COMMON_BATCHER_H
+
+#include "protocols/common/numbers.h"
+#include "protocols/common/requests.h"
+
+enum { BATCHER_LINGER_PART = 4 }; /* of the view timeout: the longest wait for more clients */
+
+/*
+ * A full batch closes at once, and without requests none does. A partial one closes after
+ * --batch-timeout, or with --adaptive at `adaptive_ns`: usually 0 while no batch is in flight, and
+ * TIME_NEVER while one is, because the next one fills meanwhile.
+ */
+static inline uint64_t
+batcher_deadline(const struct requests *q, uint64_t adaptive_ns)
+{
+	if (q->pool.unordered == 0)
+		return TIME_NEVER;
+	if (requests_are_plenty(q))
+		return 0;
+	if (q->me->config.batch_adaptive)
+		return adaptive_ns;
+	uint64_t oldest_ns = requests_oldest_ns(q);
+	return oldest_ns == TIME_NEVER ? TIME_NEVER : oldest_ns + q->me->config.batch_timeout_ns;
+}
+
+/*
+ * An `adaptive_ns` for proposals that cost signatures. The batch waits for the recently active
+ * clients, until none has arrived for `gap_ns`. A lone client does not wait.
+ */
+static inline uint64_t
+batcher_linger(const struct requests *q, uint64_t gap_ns)
+{
+	const struct protocol_config *config = &q->me->config;
+	if (config->protocol_proof != PROOF_SIGNATURE || q->pool.unordered == 0 ||
+	    q->pool.unordered >= q->crowd)
+		return 0;
+	return min_u64(requests_newest_ns(q) + gap_ns,
+	    requests_oldest_ns(q) + config->view_timeout_ns / BATCHER_LINGER_PART);
+}
+
+#endif

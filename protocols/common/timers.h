@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * View timeouts with exponential back-off, jitter, resend intervals, and view synchronisation.
+ * They steer liveness only. Each struct belongs to one machine; one core.
+ */
+#ifndef OSKR_PROTOCOLS_COMMON_TIMERS_H
+#define OSKR_PROTOCOLS_COMMON_TIMERS_H
+
+#include "engine/base/random.h"
+#include "protocols/common/member.h"
+#include "protocols/common/numbers.h"
+
+enum {
+	BACKOFF_DOUBLINGS_MAX = 6,
+	BACKOFF_EASE_BATCHES = 8, /* the usual progress that earns one halving */
+};
+
+/* Zero at first. */
+struct backoff {
+	uint32_t doublings;
+	uint32_t progress; /* batches executed; the protocol resets it when a view begins */
+};
+
+/* `base_ns` doubled so often. It saturates low enough to be added to a time. */
+static inline uint64_t
+timer_doubled(uint64_t base_ns, uint32_t doublings)
+{
+	const uint64_t most_ns = TIME_NEVER / 4;
+	return doublings < 64 && base_ns <= most_ns >> doublings ? base_ns << doublings : most_ns;
+}
+
+/* The wait after `tries` unanswered sends: it doubles every `each` tries, `most` times in all. */
+static inline uint64_t
+timer_resend_ns(uint64_t first_ns, uint32_t tries, uint32_t each, uint32_t most)
+{
+	return first_ns << min_u32(tries / each, most);
+}
+
+/* A time below `range_ns` (not 0). It differs between replicas, starts and values of `draw`. */
+static inline uint64_t
+timer_jitter_ns(const struct member *me, uint64_t draw, uint64_t range_ns)
+{
+	const struct protocol_config *config = &me->config;
+	struct random random;
+	random_init(
+	    &random, config->jitter_seed + ((uint64_t)config->instance << 16) + config->self, draw);
+	return random_below(&random, range_ns);
+}
+
+/* The current view timeout. */
+static inline uint64_t
+backoff_timeout_ns(const struct backoff *b, const struct member *me)
+{
+	return me->config.view_timeout_ns << b->doublings;
+}
+
+/* A view has failed: doubles the timeout, unless it has `most` doublings already. */
+static inline void
+backoff_on_failure(struct backoff *b, uint32_t most)
+{
+	b->doublings += b->doublings < most;
+}
+
+/*
+ * A batch was executed. Every `each` batches the timeout is halved, but not to less than
+ * `least_ns`. If it were reset at once, each view on a slow network would commit just one batch.
+ */
+static inline void
+backoff_on_progress(struct backoff *b, const struct member *me, uint32_t each, uint64_t least_ns)
+{
+	if (++b->progress % each == 0 && b->doublings > 0 &&
+	    backoff_timeout_ns(b, me) / 2 >= least_ns)
+		b->doublings--;
+}
+
+/*
+ * View synchronisation. If f + 1 other replicas ask for views above this replica's, one of them is
+ * correct: returns the lowest of those views, else 0. To jump to the highest view that f + 1
+ * support instead, use column_reached_by().
+ */
+static inline uint64_t
+views_to_join(const struct member *me, struct column asked)
+{
+	uint32_t count = 0;
+	uint64_t lowest = UINT64_MAX;
+	for (uint32_t i = 0; i < asked.count; i++) {
+		if (i == me->config.self || column_at(asked, i) <= me->view)
+			continue;
+		count++;
+		lowest = min_u64(lowest, column_at(asked, i));
+	}
+	return count >= quorum_weak(me->config.faults) ? lowest : 0;
+}
+
+#endif

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What programs, scripts and the simulator know of Fast Paxos. Constant. */
+#include "protocols/cft/client.h"
+#include "protocols/cft/sequencer.h"
+#include "protocols/vr/extent.h"
+#include "protocols/vr/mutant.h"
+#include "protocols/vr/vr.h"
+
+static const struct protocol_rule rules[] = {
+    MUTANT(VR_VOTES_BLIND, "--faults crash"),
+    MUTANT(VR_MAJORITY_FAST, "--faults crash"),
+    MUTANT(VR_COUNTS_EARLY, "--disk"),
+    {0},
+};
+
+const struct protocol fastpaxos_protocol = {
+    .name = "fastpaxos",
+    .title = "Fast Paxos",
+    .description = "replicas vote for the order of arrival",
+    .page = "docs/fastpaxos.md",
+    .fault_model = TOLERATES_CRASHES,
+    .replicas_per_fault = 2,
+    .replicas_base = 1,
+    .quorum = QUORUM_OF_MAJORITY,
+    .reply_quorum = QUORUM_OF_ONE,
+    .flags = PROTOCOL_DURABLE | PROTOCOL_SPECULATIVE | PROTOCOL_SEQUENCED,
+    .window_default = 64,
+    .replica = &fastpaxos_replica,
+    .client = &nopaxos_client,
+    .sequencer = &sequencer_machine,
+    .traits =
+	{
+	    .type_name = vr_type_name,
+	    .types_end = VR_TYPES_END,
+	    .leader_type = VR_SYNC,
+	    .vote_type = VR_PREPARE_OK,
+	    .checkpoint_type = BFT_CHECKPOINT,
+	    .leader = bft_primary,
+	    .leaving = TYPE_BIT(VR_DO_VIEW_CHANGE),
+	},
+    .rules = rules,
+    .survey = &vr_survey,
+};

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What programs, scripts and the simulator know of HotStuff. Constant. */
+#include "protocols/hotstuff/hotstuff.h"
+#include "protocols/hotstuff/mutant.h"
+
+/* The phases differ, the messages do not. */
+#define TRAITS                                                                                \
+	.type_name = hotstuff_type_name, .types_end = HOTSTUFF_TYPES_END,                     \
+	.leader_type = HOTSTUFF_PROPOSAL, .vote_type = HOTSTUFF_VOTE,                         \
+	.timeout_type = HOTSTUFF_TIMEOUT, .checkpoint_type = BFT_CHECKPOINT,                  \
+	.view_votes = TYPE_BIT(HOTSTUFF_PROPOSAL) | TYPE_BIT(HOTSTUFF_VOTE), .rotates = true, \
+	.leader = hotstuff_leader,                                                            \
+	.stages = {TYPE_BIT(HOTSTUFF_PROPOSAL) | TYPE_BIT(HOTSTUFF_VOTE) |                    \
+		       TYPE_BIT(HOTSTUFF_BLOCK) | TYPE_BIT(HOTSTUFF_CERTIFICATE),             \
+	    TYPE_BIT(HOTSTUFF_VOTE) | TYPE_BIT(HOTSTUFF_CERTIFICATE)},                        \
+	.leaving = TYPE_BIT(HOTSTUFF_TIMEOUT)
+
+static const struct protocol_rule rules[] = {
+    MUTANT(BFT_UNAWAITED, "--disk"),
+    MUTANT(HOTSTUFF_PROPOSES_AGAIN, "--disk"),
+    {0},
+};
+
+const struct protocol hotstuff_protocol = {
+    .name = "hotstuff",
+    .alias = "hot-stuff",
+    .title = "HotStuff",
+    .description = "rotating leaders chain certificates; three phases",
+    .page = "docs/hotstuff.md",
+    .fault_model = TOLERATES_BYZANTINE,
+    .replicas_per_fault = 3,
+    .replicas_base = 1,
+    .quorum = QUORUM_OF_BYZANTINE,
+    .reply_quorum = QUORUM_OF_WEAK,
+    .flags = PROTOCOL_DURABLE | PROTOCOL_VOTES_SIGNED,
+    .accepts = ACCEPTS_INSTANCES | ACCEPTS_PILLARS | ACCEPTS_READ_ONLY | ACCEPTS_STABLE_LEADER,
+    .replica = &hotstuff_replica,
+    .client = &hotstuff_client,
+    .traits = {TRAITS},
+    .rules = rules,
+};
+
+static const struct protocol_rule rules_two_phase[] = {
+    MUTANT(HOTSTUFF_LOCK_IGNORED, "--faults byzantine"),
+    MUTANT(HOTSTUFF_TC_UNBOUND, ""),
+    MUTANT(HOTSTUFF_FORMER_VOTES, ""),
+    MUTANT(HOTSTUFF_VOTE_FORGOTTEN, "--disk"),
+    {0},
+};
+
+const struct protocol hotstuff2_protocol = {
+    .name = "hotstuff2",
+    .alias = "hot-stuff-2",
+    .title = "HotStuff-2",
+    .description = "rotating leaders chain certificates; two phases",
+    .page = "docs/hotstuff.md",
+    .fault_model = TOLERATES_BYZANTINE,
+    .replicas_per_fault = 3,
+    .replicas_base = 1,
+    .quorum = QUORUM_OF_BYZANTINE,
+    .reply_quorum = QUORUM_OF_WEAK,
+    .flags = PROTOCOL_DURABLE | PROTOCOL_VOTES_SIGNED,
+    .accepts = ACCEPTS_INSTANCES | ACCEPTS_PILLARS | ACCEPTS_READ_ONLY | ACCEPTS_STABLE_LEADER,
+    .replica = &hotstuff2_replica,
+    .client = &hotstuff_client,
+    .traits = {TRAITS},
+    .rules = rules_two_phase,
+};

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What programs, scripts and the simulator know of PBFT. Constant. */
+#include "protocols/pbft/mutant.h"
+#include "protocols/pbft/pbft.h"
+
+static const struct protocol_rule rules[] = {
+    MUTANT(BFT_UNREMINDED, ""),
+    MUTANT(BFT_TIME_AHEAD, "--timed"),
+    MUTANT(BFT_TIME_LATE, "--timed"),
+    MUTANT(PBFT_FETCHED_BASE, ""),
+    MUTANT(PBFT_BELOW_FETCHED, ""),
+    MUTANT(PBFT_RECOVERING_ANSWERS, ""),
+    MUTANT(PBFT_FORMER_CHANGES, ""),
+    MUTANT(PBFT_IDLE_SILENT, ""),
+    MUTANT(PBFT_COMMITTED_UNAWAITED, "--faults all"),
+    MUTANT(PBFT_VOTE_UNKEPT, "--disk"),
+    MUTANT(PBFT_RESTATED_LESS, "--disk"),
+    MUTANT(PBFT_LEADS_ON, "--disk"),
+    {0},
+};
+
+const struct protocol pbft_protocol = {
+    .name = "pbft",
+    .title = "PBFT",
+    .description = "a primary orders batches in three phases",
+    .page = "docs/pbft.md",
+    .fault_model = TOLERATES_BYZANTINE,
+    .replicas_per_fault = 3,
+    .replicas_base = 1,
+    .quorum = QUORUM_OF_BYZANTINE,
+    .reply_quorum = QUORUM_OF_WEAK,
+    .flags = PROTOCOL_DURABLE,
+    .accepts = ACCEPTS_INSTANCES | ACCEPTS_PILLARS | ACCEPTS_READ_ONLY | ACCEPTS_TENTATIVE |
+	       ACCEPTS_WATCH_PRIMARY,
+    .replica = &pbft_replica,
+    .client = &pbft_client,
+    .traits =
+	{
+	    .type_name = pbft_type_name,
+	    .types_end = PBFT_TYPES_END,
+	    .leader_type = PBFT_PRE_PREPARE,
+	    .vote_type = PBFT_PREPARE,
+	    .checkpoint_type = BFT_CHECKPOINT,
+	    .leader = bft_primary,
+	    .slot_votes =
+		TYPE_BIT(PBFT_PRE_PREPARE) | TYPE_BIT(PBFT_PREPARE) | TYPE_BIT(PBFT_COMMIT),
+	    .stages = {TYPE_BIT(PBFT_PRE_PREPARE) | TYPE_BIT(PBFT_PREPARE) | TYPE_BIT(PBFT_COMMIT) |
+			   TYPE_BIT(PBFT_DECIDED) | TYPE_BIT(PBFT_BATCH),
+		TYPE_BIT(PBFT_COMMIT) | TYPE_BIT(PBFT_DECIDED)},
+	    .leaving = TYPE_BIT(PBFT_VIEW_CHANGE),
+	},
+    .rules = rules,
+};

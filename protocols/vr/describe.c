@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What programs, scripts and the simulator know of Viewstamped Replication. Constant. */
+#include "protocols/cft/client.h"
+#include "protocols/vr/extent.h"
+#include "protocols/vr/mutant.h"
+#include "protocols/vr/vr.h"
+
+static const struct protocol_rule rules[] = {
+    MUTANT(VR_MAJORITY_SHORT, "--faults loss"),
+    MUTANT(VR_AMNESIA, "--faults crash"),
+    MUTANT(VR_OTHERS_UNHEARD, "--faults byzantine"),
+    MUTANT(BFT_UNAWAITED, "--disk"),
+    MUTANT(VR_COUNTS_EARLY, "--disk"),
+    MUTANT(VR_FORGETS_VIEWS, "--disk"),
+    MUTANT(VR_LEADS_AGAIN, "--disk"),
+    {0},
+};
+
+const struct protocol vr_protocol = {
+    .name = "vr",
+    .title = "Viewstamped Replication",
+    .description = "a primary replicates its log to a majority",
+    .page = "docs/vr.md",
+    .fault_model = TOLERATES_CRASHES,
+    .replicas_per_fault = 2,
+    .replicas_base = 1,
+    .quorum = QUORUM_OF_MAJORITY,
+    .reply_quorum = QUORUM_OF_ONE,
+    .flags = PROTOCOL_DURABLE,
+    .accepts = ACCEPTS_INSTANCES | ACCEPTS_PILLARS | ACCEPTS_READ_ONLY,
+    .replica = &vr_replica,
+    .client = &cft_client,
+    .traits =
+	{
+	    .type_name = vr_type_name,
+	    .types_end = VR_TYPES_END,
+	    .leader_type = VR_PREPARE,
+	    .vote_type = VR_PREPARE_OK,
+	    .checkpoint_type = BFT_CHECKPOINT,
+	    .leader = bft_primary,
+	    .leaving = TYPE_BIT(VR_DO_VIEW_CHANGE),
+	},
+    .rules = rules,
+    .survey = &vr_survey,
+};

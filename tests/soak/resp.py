@@ -29,6 +29,7 @@ class Connection:
         self.socket.setblocking(False)
         self.timeout = timeout
         self.waiting_since: float | None = None  # for other threads to watch
+        self.wanted = select.POLLIN
         self.unsent = memoryview(b"")
         self.received = bytearray()
 
@@ -95,9 +96,19 @@ class Connection:
         while len(self.received) == size:
             self.transfer(select.POLLIN | (select.POLLOUT if self.unsent else 0))
 
+    def blocked_since(self) -> float | None:
+        """For other threads. A wait ends when the socket is ready, even if its thread lags."""
+        since, descriptor = self.waiting_since, self.socket.fileno()
+        if since is None or descriptor < 0:
+            return None
+        poll = select.poll()
+        poll.register(descriptor, self.wanted)
+        return since if not poll.poll(0) and self.waiting_since == since else None
+
     def transfer(self, wanted: int) -> None:
         poll = select.poll()
         poll.register(self.socket, wanted)
+        self.wanted = wanted
         self.waiting_since = time.monotonic()
         events = poll.poll(None if self.timeout is None else self.timeout * 1000)
         self.waiting_since = None

@@ -96,7 +96,8 @@ class Traffic:
             now, healthy_since = time.monotonic(), self.healthy_since
             if healthy_since is None:
                 continue
-            oldest = min((link.waiting_since or now for link in self.links.copy()), default=now)
+            links = sorted(self.links.copy(), key=lambda link: link.waiting_since or now)
+            oldest = next(filter(None, map(Connection.blocked_since, links)), now)
             wait_s = now - max(oldest, healthy_since)
             self.longest_wait_s = max(self.longest_wait_s, wait_s)
             if wait_s > self.bound_s:

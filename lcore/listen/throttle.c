@@ -5,8 +5,8 @@
 enum {
 	TICK_COST = 9, /* free ticks that pay for a throttled one */
 	CREDIT_TICKS = 60,
-	MIB_PER_TICK = 10, /* a larger state gets more time */
-	BASE_RATE_MIN = 10 << THROTTLE_LEVEL_MAX,
+	MIB_PER_TICK = 10,   /* a larger state gets more time */
+	RATE_MIN = 1000,     /* so light a load is not what holds a transfer up */
 	BURST_NS = 10000000, /* unused time that may be made up for */
 };
 
@@ -37,7 +37,8 @@ throttle_charge(struct throttle *t, uint64_t now_ns, uint64_t work)
 	t->work += work;
 	if (t->level == 0)
 		return;
-	uint64_t rate = (t->base_rate > BASE_RATE_MIN ? t->base_rate : BASE_RATE_MIN) >> t->level;
+	uint64_t rate = t->base_rate >> t->level;
+	rate = rate > RATE_MIN ? rate : RATE_MIN;
 	if (t->next_ns + BURST_NS < now_ns)
 		t->next_ns = now_ns - BURST_NS;
 	t->next_ns += work * THROTTLE_TICK_NS / rate;

@@ -7,7 +7,13 @@
 #include "engine/api/quorum.h"
 #include "lcore/node/node.h"
 
-enum { LOOK_NS = 100000000, LASTING_LOOKS = 15, CAUGHT_UP_NS = 2000000000, LINE_SIZE = 400 };
+enum {
+	LOOK_NS = 100000000,
+	LASTING_LOOKS = 15,
+	CAUGHT_UP_NS = 2000000000,
+	OUTPACED_GRACE_MS = 5000,
+	LINE_SIZE = 400,
+};
 
 static const struct {
 	const char *name;
@@ -76,19 +82,22 @@ has_quorum(const struct node *node, uint64_t now_ns)
 	return count >= health_quorum(node->options);
 }
 
-/* It has fetched more than the whole state since it fell behind, and still lags. */
+/* It has lagged for longer than the whole state takes to fetch, and its target keeps moving. */
 static bool
 is_outpaced(struct health *h, const struct replica *r, uint64_t now_ns)
 {
-	const struct state *state = &r->executor.state;
-	uint64_t fetched = state->statistics.blocks_installed;
+	uint64_t targets = r->transfer.counters.begun;
+	uint64_t whole_ms = r->executor.state.size / STATE_PAGE_SIZE / TRANSFER_PEER_BLOCKS_PER_MS;
 	bool lags = r->transfer.active || r->archive.durable.held;
+	/* A reopened replica counts from zero. */
+	if (h->lagged_ns == 0 || now_ns > h->lagged_ns + CAUGHT_UP_NS || targets < h->targets) {
+		h->current_ns = now_ns;
+		h->targets = targets;
+	}
 	if (lags)
 		h->lagged_ns = now_ns;
-	/* A reopened replica counts from zero. */
-	if (now_ns > h->lagged_ns + CAUGHT_UP_NS || fetched < h->fetched)
-		h->fetched = fetched;
-	return lags && fetched - h->fetched > state->size / STATE_PAGE_SIZE / 8 * 9;
+	return lags && targets > h->targets + 1 &&
+	       (now_ns - h->current_ns) / 1000000 > OUTPACED_GRACE_MS + whole_ms;
 }
 
 static enum health_state

@@ -36,10 +36,11 @@ struct health {
 	uint32_t state;		 /* published: see health_of() */
 	enum health_state found; /* at the last look */
 	enum health_state logged;
-	uint32_t looks;	    /* in a row that found the same */
-	uint64_t written;   /* journal records on disk at the last look */
-	uint64_t fetched;   /* blocks that it had fetched when it was last up to date */
-	uint64_t lagged_ns; /* when it was last seen fetching a state, or storing one */
+	uint32_t looks;	     /* in a row that found the same */
+	uint64_t written;    /* journal records on disk at the last look */
+	uint64_t current_ns; /* when it was last up to date */
+	uint64_t targets;    /* transfers that it had begun by then */
+	uint64_t lagged_ns;  /* when it was last seen fetching a state, or storing one */
 };
 
 /* On the replica's lcore. */

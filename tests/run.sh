@@ -11,6 +11,10 @@ quick=false
 long=false
 step_failed=()
 begin_s=$SECONDS
+declare -A job_pids
+# Reports need only line numbers; full debug information would add a fifth to the build time.
+asan_options=(--buildtype=debugoptimized -Dc_args=-gline-tables-only "-Db_sanitize=address,undefined"
+	-Db_lundef=false -Ddebug_checks=true)
 
 usage()
 {
@@ -59,22 +63,32 @@ step()
 	return $status
 }
 
-# The scripts' tests wait more than they work, so they run beside the first build.
-scripts_end()
+# Starts a job beside the steps that follow; job_end shows its output and returns its status.
+job_start()
+{
+	local name=$1
+	shift
+	"$@" </dev/null >"$job_logs/$name" 2>&1 &
+	job_pids[$name]=$!
+}
+
+job_end()
 {
 	local status=0
-	wait "$scripts_pid" || status=$?
-	cat "$scripts_log"
+	wait "${job_pids[$1]}" || status=$?
+	cat "$job_logs/$1"
 	return $status
 }
 
-# Linters take what CPU time the gcc build's suites leave: those with processes and disks wait a lot.
-lint_end()
+# Suites with processes and disks mostly wait, so the later builds begin beside them, on one core.
+# Each is completed, and its errors are shown, in its own step.
+build_ahead()
 {
-	local status=0
-	wait "$lint_pid" || status=$?
-	cat "$lint_log"
-	return $status
+	renice -n 19 -p "$BASHPID"
+	[[ -f build-asan/build.ninja ]] || CC=clang meson setup build-asan "${asan_options[@]}"
+	[[ -f build-clang/build.ninja ]] || CC=clang meson setup build-clang --buildtype=release
+	ninja -j 1 -C build-clang
+	ninja -j 1 -C build-asan
 }
 
 # Configures a build folder where it is not yet, and builds all of it, or the targets named.
@@ -133,10 +147,7 @@ sanitize_addresses()
 	export ASAN_OPTIONS=abort_on_error=1:detect_stack_use_after_return=1:strict_string_checks=1
 	export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
 	suite_options=(--timeout-multiplier 4)
-	# Lines are what a report names; all else of debugging would take a fifth of the build's time.
-	build_and_run "address and undefined sanitizers" build-asan clang \
-		--buildtype=debugoptimized -Dc_args=-gline-tables-only -Db_sanitize=address,undefined \
-		-Db_lundef=false -Ddebug_checks=true
+	build_and_run "address and undefined sanitizers" build-asan clang "${asan_options[@]}"
 	unset ASAN_OPTIONS UBSAN_OPTIONS
 }
 
@@ -192,9 +203,8 @@ deploy/setup.sh </dev/null
 
 counts=$(mktemp)
 failures=$(mktemp)
-scripts_log=$(mktemp)
-lint_log=$(mktemp)
-trap 'rm -f "$counts" "$failures" "$scripts_log" "$lint_log"' EXIT
+job_logs=$(mktemp -d)
+trap 'rm -rf "$counts" "$failures" "$job_logs"' EXIT
 trap 'echo "run: interrupted" >&2; exit 130' INT TERM
 # The sanitizers' shadow memory of clang 14 can collide with addresses that newer
 # kernels draw at random; where the kernel lets us, they are not drawn.
@@ -204,22 +214,23 @@ suite_options=()
 targets=()
 short=()
 $long || short=(--no-suite long)
-tests/scripts.sh </dev/null >"$scripts_log" 2>&1 &
-scripts_pid=$!
+job_start scripts tests/scripts.sh
 step "style" tests/tidy.sh || true
 gcc_built=true
 step "build with gcc, release" build build-gcc gcc --buildtype=release || gcc_built=false
 if $gcc_built; then
-	nice -n 19 tests/lint.sh --build build-gcc </dev/null >"$lint_log" 2>&1 &
-	lint_pid=$!
+	job_start lint nice -n 19 tests/lint.sh --build build-gcc
+	$quick || job_start builds build_ahead
 fi
-step "scripts" scripts_end || true
+step "scripts" job_end scripts || true
 ! $gcc_built || step "what is installed" tests/package.sh --build build-gcc || true
 if $gcc_built; then
 	run_suites build-gcc "gcc, release" "${suite_options[@]}"
-	step "lint of newer files" lint_end || true
+	step "lint of newer files" job_end lint || true
 fi
 if ! $quick; then
+	job_start regress nice -n 19 perf/regress.sh
+	! $gcc_built || job_end builds >/dev/null || true
 	# Whole programs run as gcc builds them, and as clang does with its sanitizers. What is
 	# simulated is the same in clang's release build as in gcc's, if its hashes are.
 	suite_options=(--no-suite e2e --no-suite simulated)
@@ -234,7 +245,7 @@ if ! $quick; then
 	# No timed test: a machine that is merely busy must pass, and a lasting stall must not.
 	step "soak" tests/soak.sh --build build-gcc --minutes 2 -m vr pbft --seed 6 --rounds 1 \
 		--bound 20 || true
-	step "instructions an operation" perf/regress.sh || true
+	step "instructions per operation" job_end regress || true
 	step "quick start, smoke run" deploy/quickstart.sh --smoke --build build-gcc \
 		--report build-gcc/report || true
 fi

@@ -6,9 +6,13 @@
  */
 #include "crypto/multibuffer.h"
 
+/* SHA256_Init() is deprecated in favour of EVP, which allocates and takes locks. */
+#define OPENSSL_SUPPRESS_DEPRECATED
+
 #include <assert.h>
 #include <errno.h>
 #include <intel-ipsec-mb.h>
+#include <openssl/sha.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -22,6 +26,9 @@ enum {
 	CALIBRATED_CLASSES = 5, /* up to 1 KiB; longer ones behave as the last of these */
 	CALIBRATED_COUNT_MAX = 64,
 	BLOCK_SIZE = 64,
+	/* Without SHA-NI, a pass over all lanes costs as much as 2.5 jobs hashed one by one. */
+	SERIAL_COUNT_MAX = 2,
+	SERIAL_CLASS_MIN = 8, /* over 8 KiB; shorter jobs often share a pass with other classes */
 };
 
 static void suites_set(struct multibuffer *m);
@@ -48,6 +55,7 @@ multibuffer_open(struct multibuffer *m, const struct multibuffer_options *option
 		return -ENOTSUP;
 	}
 	bool avx2 = narrow_is_avx2(features);
+	m->has_sha = (features & IMB_FEATURE_SHANI) != 0;
 	m->narrow_name = avx2 ? "avx2" : "sse";
 	int status = manager_open(&m->narrow, flags, avx2 ? init_mb_mgr_avx2 : init_mb_mgr_sse);
 	bool wide = (features & IMB_CPUFLAGS_AVX512) == IMB_CPUFLAGS_AVX512;
@@ -210,6 +218,21 @@ digest_manager(const struct multibuffer *m, uint32_t class, uint32_t count)
 	return m->wide != NULL && count >= m->thresholds.digest[class] ? m->wide : m->narrow;
 }
 
+static bool
+digest_is_serial(const struct multibuffer *m, uint32_t class, uint32_t count)
+{
+	return class >= SERIAL_CLASS_MIN && count <= SERIAL_COUNT_MAX && !m->has_sha;
+}
+
+static void
+digest_serial(const struct digest_job *job)
+{
+	SHA256_CTX context;
+	SHA256_Init(&context);
+	SHA256_Update(&context, job->data, job->size);
+	SHA256_Final(job->digest32, &context);
+}
+
 void
 multibuffer_digest(struct multibuffer *m, const struct digest_job *jobs, uint32_t count)
 {
@@ -220,7 +243,7 @@ multibuffer_digest(struct multibuffer *m, const struct digest_job *jobs, uint32_
 		bool same = jobs[0].size > 0;
 		for (uint32_t i = 1; i < chunk; i++)
 			same &= digest_class(jobs[i].size) == class && jobs[i].size > 0;
-		if (same)
+		if (same && !digest_is_serial(m, class, chunk))
 			digest_run(m, digest_manager(m, class, chunk), jobs, NULL, chunk);
 		else
 			digest_sorted(m, jobs, chunk);
@@ -258,7 +281,10 @@ digest_sorted(struct multibuffer *m, const struct digest_job *jobs, uint32_t cou
 	for (uint32_t class = 0; class < MULTIBUFFER_CLASSES; class ++) {
 		uint32_t start = ends[class];
 		uint32_t of_class = (uint32_t)ends[class + 1] - start;
-		if (of_class > 0 && digest_manager(m, class, of_class) == m->wide) {
+		if (digest_is_serial(m, class, of_class)) {
+			for (uint32_t i = 0; i < of_class; i++)
+				digest_serial(&jobs[order[start + i]]);
+		} else if (of_class > 0 && digest_manager(m, class, of_class) == m->wide) {
 			digest_run(m, m->wide, jobs, order + start, of_class);
 		} else {
 			memmove(order + narrow, order + start, of_class * sizeof(order[0]));

@@ -9,7 +9,8 @@
  * A calibration at open (below 1 ms) finds from which burst size the wide one
  * pays for each class of length; `fixed` takes set thresholds instead. SHA jobs
  * are grouped by length class, so that a long job does not hold the lanes of
- * short ones. All memory is taken at open.
+ * short ones. Without SHA-NI, one or two long jobs would leave most lanes empty, and libcrypto
+ * hashes them faster. All memory is taken at open.
  */
 #ifndef OSKR_CRYPTO_MULTIBUFFER_H
 #define OSKR_CRYPTO_MULTIBUFFER_H
@@ -80,6 +81,7 @@ struct multibuffer {
 	struct IMB_MGR *narrow;
 	struct IMB_MGR *wide; /* NULL where the machine has no AVX512 */
 	const char *narrow_name;
+	bool has_sha; /* the SHA instructions are in use */
 	struct multibuffer_thresholds thresholds; /* may be reported, and set by tests */
 	/* What a slot says of its kind of job to each manager, from IPsec-MB 1.4 on. */
 	uint32_t suites[2][MULTIBUFFER_KINDS][2];

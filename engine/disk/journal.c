@@ -352,6 +352,16 @@ journal_room(const struct journal *j)
 }
 
 uint64_t
+journal_room_after_trim(const struct journal *j, uint64_t number)
+{
+	uint64_t room = journal_room(j);
+	for (uint64_t i = j->oldest; i < j->next.segment && j->ends[i % j->segments_count] < number;
+	     i++)
+		room += j->segment_size - DISK_UNIT;
+	return room;
+}
+
+uint64_t
 journal_trim_for(const struct journal *j, uint64_t room)
 {
 	uint64_t free = journal_room(j);

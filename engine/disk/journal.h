@@ -190,6 +190,9 @@ uint64_t journal_last(const struct journal *j);
 uint64_t journal_room(const struct journal *j);
 uint64_t journal_size(const struct journal *j);
 
+/* What journal_room() would be if the records below `number` were trimmed. */
+uint64_t journal_room_after_trim(const struct journal *j, uint64_t number);
+
 /* Where to trim so that there is `room`, or all that can be; 0: nowhere. */
 uint64_t journal_trim_for(const struct journal *j, uint64_t room);
 

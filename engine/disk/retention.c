@@ -166,13 +166,12 @@ room_note(struct retention *r)
 	r->room = room;
 }
 
-/* The restatement took `size` bytes. What machines add must leave the reserve free again (4). */
+/* What machines add until the truncation must leave the reserve free again (4). */
 static void
-budget_set(struct retention *r, uint64_t size)
+budget_set(struct retention *r)
 {
-	uint64_t total = journal_size(r->journal);
-	uint64_t spare = excess(total - total / SEGMENT_SHARE - reserve(r), size);
-	r->force_at = total / PROGRESS_SHARE;
+	uint64_t spare = excess(journal_room_after_trim(r->journal, r->cut.last + 1), reserve(r));
+	r->force_at = journal_size(r->journal) / PROGRESS_SHARE;
 	r->budget = smaller(larger(spare, r->force_at), excess(r->room, step_space(r)));
 	r->written = 0;
 }
@@ -267,7 +266,7 @@ restating_end(struct retention *r, const struct shard *shard)
 		return;
 	r->awaited = journal_last(r->journal);
 	room_note(r);
-	budget_set(r, r->written);
+	budget_set(r);
 	r->phase = RETENTION_SNAPSHOTTING;
 }
 
@@ -437,7 +436,7 @@ retention_resume(struct retention *r, struct shard *shard, char *error)
 	}
 	room_note(r);
 	if (r->phase == RETENTION_SNAPSHOTTING && snapshot_can_reach(r, r->cut.position)) {
-		budget_set(r, reserve(r));
+		budget_set(r);
 		return true;
 	}
 	r->phase = RETENTION_IDLE;

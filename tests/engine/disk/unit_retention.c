@@ -238,6 +238,24 @@ crashes_in_every_phase_lose_nothing(void)
 	}
 }
 
+/* The restart must not cost clients what is left of the snapshot's budget. */
+static void
+a_resumed_compaction_keeps_its_budget(void)
+{
+	begin(true, 0);
+	while (rig.retention.phase != RETENTION_SNAPSHOTTING)
+		run(1);
+	run(10);
+	uint64_t left = rig.retention.budget - rig.retention.written;
+	restart();
+	CU_ASSERT_EQUAL_FATAL(rig.retention.phase, RETENTION_SNAPSHOTTING);
+	CU_ASSERT(rig.retention.budget >= left);
+	while (rig.retention.phase != RETENTION_IDLE)
+		run(1);
+	CU_ASSERT(rig.retention.room + 4ull * BLOCK_SIZE >= journal_size(rig.durable.journal) / 2);
+	end();
+}
+
 static void
 records_without_progress_are_reclaimed(void)
 {
@@ -284,6 +302,7 @@ a_gap_is_refused(void)
 static const struct unit_story stories[] = {
     {"load is paced and goes on", load_is_paced_and_goes_on},
     {"crashes in every phase lose nothing", crashes_in_every_phase_lose_nothing},
+    {"a resumed compaction keeps its budget", a_resumed_compaction_keeps_its_budget},
     {"records without progress are reclaimed", records_without_progress_are_reclaimed},
     {"an incomplete restatement truncates nothing", an_incomplete_restatement_truncates_nothing},
     {"a gap is refused", a_gap_is_refused},

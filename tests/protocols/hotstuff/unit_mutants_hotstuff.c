@@ -357,42 +357,42 @@ struct mutant {
 	const struct hotstuff_script *script;
 };
 
-#define MUTANT(which, name, broken, ...)                           \
+#define SCRIPTED(which, name, broken, ...)                         \
 	{                                                          \
 		which, name, 5, PRESET_NONE, {broken}, __VA_ARGS__ \
 	}
 
 static const struct mutant mutants[] = {
-    MUTANT(HOTSTUFF_LOCK_IGNORED, "a vote against the lock", "agreement:", &fork_below_lock,
+    SCRIPTED(HOTSTUFF_LOCK_IGNORED, "a vote against the lock", "agreement:", &fork_below_lock,
 	&fork_below_lock_script),
-    MUTANT(HOTSTUFF_LOCK_EARLY, "a lock on a one-chain",
+    SCRIPTED(HOTSTUFF_LOCK_EARLY, "a lock on a one-chain",
 	"scenario: views of correct leaders failed", &hidden_certificate, &hidden_script),
-    MUTANT(HOTSTUFF_COMMIT_TWO, "commits on a two-chain", "agreement:", &fork_below_certified,
+    SCRIPTED(HOTSTUFF_COMMIT_TWO, "commits on a two-chain", "agreement:", &fork_below_certified,
 	&fork_below_certified_script),
-    MUTANT(HOTSTUFF_COMMIT_GAPS, "commits though views are missing", "agreement:", &gaps,
+    SCRIPTED(HOTSTUFF_COMMIT_GAPS, "commits though views are missing", "agreement:", &gaps,
 	&gaps_script),
-    MUTANT(HOTSTUFF_VOTES_TWICE, "votes counted twice", "certificates:", &votes_again, NULL),
+    SCRIPTED(HOTSTUFF_VOTES_TWICE, "votes counted twice", "certificates:", &votes_again, NULL),
     {HOTSTUFF_SIGNERS_SHORT, "a certificate one signer short", 5, PRESET_LOSS, {"certificates:"},
 	NULL, NULL},
     {HOTSTUFF_VIEW_UNSIGNED, "a certificate's view outside its signatures", 5, PRESET_NONE,
 	{"certificates:", "agreement:"}, &renamed, NULL},
-    MUTANT(HOTSTUFF_VOTE_TIMED_OUT, "a vote in a view that was given up",
+    SCRIPTED(HOTSTUFF_VOTE_TIMED_OUT, "a vote in a view that was given up",
 	"late vote:", &late_proposal, NULL),
-    MUTANT(HOTSTUFF_VOTE_AGAIN, "two votes in a view", "two votes:", &two_blocks, NULL),
+    SCRIPTED(HOTSTUFF_VOTE_AGAIN, "two votes in a view", "two votes:", &two_blocks, NULL),
     /* They are never answered, and view after view is given up for them. */
     {HOTSTUFF_ABANDONED_LOST, "an abandoned block's requests lost", 5, PRESET_NONE, {"liveness:"},
 	&abandoned, &hidden_script},
-    MUTANT(HOTSTUFF_ABANDONED_TWICE, "an abandoned block's requests executed twice",
+    SCRIPTED(HOTSTUFF_ABANDONED_TWICE, "an abandoned block's requests executed twice",
 	"exactly once:", &forks, NULL),
     {HOTSTUFF_AMNESIA, "a replica without memory votes again", 60, PRESET_CRASH, {"two votes:"},
 	NULL, NULL},
     {HOTSTUFF_SPARE_TRUSTED, "a spare replica that believes without proof", 40, PRESET_BYZANTINE,
 	{"certificates:", "agreement:"}, NULL, NULL},
-    MUTANT(HOTSTUFF_TC_UNPROVEN, "a timeout certificate that nobody signed",
+    SCRIPTED(HOTSTUFF_TC_UNPROVEN, "a timeout certificate that nobody signed",
 	"certificates:", &forged_tc, NULL),
-    MUTANT(HOTSTUFF_FORMER_VOTES, "a vote against one that was forgotten",
+    SCRIPTED(HOTSTUFF_FORMER_VOTES, "a vote against one that was forgotten",
 	"agreement:", &former_votes_scenario, NULL),
-    MUTANT(HOTSTUFF_TC_UNBOUND, "a timeout certificate with a QC that nobody has",
+    SCRIPTED(HOTSTUFF_TC_UNBOUND, "a timeout certificate with a QC that nobody has",
 	"scenario:", &poison_scenario, NULL),
 };
 

@@ -11,17 +11,18 @@
 enum vr_mutant {
 	VR_MAJORITY_SHORT = BFT_MUTANTS_COUNT, /* a majority one short */
 	VR_ENTRY_VIEW,			       /* a log is of the view of its last entry */
-	VR_LONGEST_LOG,	   /* a new view takes the longest log, whatever view it is of */
-	VR_LOG_CUT,	   /* who takes a later view's log drops its own before that is here */
-	VR_AMNESIA,	   /* a replica that lost its memory goes on as if it had none to lose */
-	VR_FORMER_LIVES,   /* what a replica said before it lost its memory counts */
-	VR_RECOVERS_ALONE, /* it takes the log of any primary, whatever others have heard */
-	VR_READS_AT_ONCE,  /* the primary answers reads without asking whether it still is */
-	VR_COUNTS_EARLY,   /* the primary counts itself before its batch is on disk */
-	VR_FORGETS_VIEWS,  /* a view that was asked for is not in the journal */
-	VR_LEADS_AGAIN,	   /* a primary goes on in its view after a restart */
-	VR_OTHERS_UNHEARD, /* who waits for a sibling instance helps nobody out of this one's view
-			    */
+	VR_LONGEST_LOG,	     /* a new view takes the longest log, whatever view it is of */
+	VR_LOG_CUT,	     /* who takes a later view's log drops its own before that is here */
+	VR_AMNESIA,	     /* a replica that lost its memory goes on as if it had none to lose */
+	VR_FORMER_LIVES,     /* what a replica said before it lost its memory counts */
+	VR_RECOVERS_ALONE,   /* it takes the log of any primary, whatever others have heard */
+	VR_READS_AT_ONCE,    /* the primary answers reads without asking whether it still is */
+	VR_COUNTS_EARLY,     /* the primary counts itself before its batch is on disk */
+	VR_FORGETS_VIEWS,    /* a view that was asked for is not in the journal */
+	VR_LEADS_AGAIN,	     /* a primary goes on in its view after a restart */
+	VR_OTHERS_UNHEARD,   /* who waits for a sibling instance helps nobody out of this one's view
+			      */
+	VR_LIFE_UNCONFIRMED, /* a replica votes under a new life that no majority knows of */
 	/* NOPaxos: */
 	VR_NOOPS_UNAWAITED, /* the leader goes on though its no-op is known to nobody else */
 	VR_NOOPS_OF_ALL,    /* a new view takes no-ops of logs of older views */

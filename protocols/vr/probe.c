@@ -26,7 +26,8 @@ vr_probe_send(const struct vr *r, uint64_t to, struct probe probe, struct outbox
 		return;
 	struct send *send = outbox_send(out, to);
 	memcpy(outbox_write(out, send, &r->me.stamp, &letter), &probe, sizeof(probe));
-	send->flags |= probe.kind == PROBE_DISK ? SEND_SYNCED : SEND_FREE;
+	if (probe.kind != PROBE_RENEWED)
+		send->flags |= probe.kind == PROBE_DISK ? SEND_SYNCED : SEND_FREE;
 }
 
 static struct probe
@@ -158,8 +159,14 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 			on_disk(r, r->me.now_ns - probe.clock.sent_ns, out);
 		break;
 	case PROBE_KEPT:
-		if (probe.checkpoint == r->fetching)
+		if (probe.value == r->fetching)
 			r->confirmed_ns = r->me.now_ns;
+		break;
+	case PROBE_RENEW:
+		vr_lives_on_renewal(r, m->header->sender, probe, out);
+		break;
+	case PROBE_RENEWED:
+		vr_lives_on_renewed(r, m->header->sender, &probe);
 		break;
 	default:
 		break;
@@ -179,6 +186,11 @@ source_is_gone(const struct vr *r)
 void
 vr_probe_tick(struct vr *r, struct outbox *out)
 {
+	if (r->renewal != 0) {
+		const struct probe renew = {
+		    .clock.sent_ns = r->me.now_ns, .value = r->renewal, .kind = PROBE_RENEW};
+		vr_probe_send(r, member_others(&r->me), renew, out);
+	}
 	if (source_is_gone(r))
 		vr_view_give_up(r, out);
 	if ((r->tick % ASK_TICKS == 0 && r->backoff > 0) || leads_slowly(r))

@@ -14,15 +14,17 @@ struct vr;
 enum probe_kind {
 	PROBE_ASK,
 	PROBE_ANSWER,
-	PROBE_DISK, /* to oneself: comes back when the journal is durable */
-	PROBE_KEPT, /* answers a FETCH for a state: the sender still keeps that checkpoint */
+	PROBE_DISK,    /* to oneself: comes back when the journal is durable */
+	PROBE_KEPT,    /* answers a FETCH for a state: the sender still keeps that checkpoint */
+	PROBE_RENEW,   /* proposes a new life of the sender: see recover.c */
+	PROBE_RENEWED, /* answers it once it is on disk; clock.nonce: the sender's life */
 };
 
 /* The body of a PROBE. */
 struct probe {
 	struct clocks_answer clock;
-	uint64_t disk_ns;    /* ANSWER: the sender's mean disk latency */
-	uint64_t checkpoint; /* KEPT */
+	uint64_t disk_ns; /* ANSWER: the sender's mean disk latency */
+	uint64_t value;	  /* KEPT: the checkpoint; RENEW, RENEWED: the life */
 	uint32_t kind;
 	uint16_t timed; /* ASK: clients use the agreed time */
 	uint16_t fit;	/* ANSWER: the sender could lead */

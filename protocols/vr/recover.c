@@ -12,7 +12,11 @@
  * They and any set that makes a view share a member: so that set leaves the former life out,
  * or the view had begun when that member answered, and is not below the highest that they
  * answer. The log of its primary, who has taken note as well, has all that was committed.
- * See replica.h. One core.
+ *
+ * All this needs each life that has voted to be known to a majority, so that the next one is
+ * higher. The RECOVERY of a life that crashed early may arrive late, and shut out a lower one that
+ * votes already. That replica then renews its life: it proposes a higher one, and keeps the old one
+ * in its messages until a majority knows the new one. See replica.h. One core.
  */
 #include "protocols/vr/replica.h"
 
@@ -20,23 +24,48 @@
 
 enum { NONCE_BITS = 40 };
 
+static uint64_t
+life_above(const struct vr *r, uint64_t former)
+{
+	uint64_t nonce = random_mix(r->me.config.nonce ^ r->me.now_ns) >> (64 - NONCE_BITS);
+	return ((former >> NONCE_BITS) + 1) << NONCE_BITS | nonce;
+}
+
 void
 vr_lives_begin(struct vr *r, uint64_t former)
 {
-	uint64_t nonce = random_mix(r->me.config.nonce ^ r->me.now_ns) >> (64 - NONCE_BITS);
-	r->lives[r->me.config.self] = ((former >> NONCE_BITS) + 1) << NONCE_BITS | nonce;
+	r->lives[r->me.config.self] = life_above(r, former);
 	r->lives_news = true;
 	r->say_due |= r->lost;
+	/* Answers to the former life allowed it to take a log. */
+	r->take.active &= !r->lost;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
 		r->peers[i].answered_view = 0;
 }
 
 void
+vr_lives_keep(struct vr *r, struct outbox *out)
+{
+	if (__builtin_expect(r->lives_news, 0))
+		vr_remember_stand(r, r->me.view, out);
+	r->lives_news = false;
+}
+
+/* Also during a view change, which may need the sender. */
+void
 vr_lives_correct(struct vr *r, const struct message_header *h, struct outbox *out)
 {
-	if (r->active && h->type != VR_RECOVERY_RESPONSE)
+	if (!r->lost && h->type != VR_RECOVERY_RESPONSE)
 		vr_view_summarize(
 		    r, VR_RECOVERY_RESPONSE, replica_bit(h->sender) & member_others(&r->me), out);
+}
+
+static void
+renewal_begin(struct vr *r, uint64_t former)
+{
+	r->renewal = life_above(r, former);
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		r->peers[i].renewal = (struct renewal_answer){0};
 }
 
 bool
@@ -52,10 +81,10 @@ vr_lives_meet(struct vr *r, uint16_t replica, uint64_t life)
 		r->lives_news = true;
 		if (RULE(VR_FORMER_LIVES))
 			r->peers[replica] = (struct peer){0};
-	} else if (*known != 0) {
-		/* Also after recovery: the RECOVERY of a life that crashed early may arrive late.
-		 */
+	} else if (*known != 0 && (r->lost || !RULE(VR_LIFE_UNCONFIRMED))) {
 		vr_lives_begin(r, life);
+	} else if (*known != 0 && life > r->renewal) {
+		renewal_begin(r, life);
 	}
 	return true;
 }
@@ -71,6 +100,48 @@ vr_lives_merge(struct vr *r, const struct message *m)
 	for (uint16_t i = 0; i < r->me.config.replicas_count; i++)
 		vr_lives_meet(r, i, lives[i]);
 	return true;
+}
+
+void
+vr_lives_on_renewal(struct vr *r, uint16_t sender, struct probe probe, struct outbox *out)
+{
+	if (r->lost)
+		return;
+	vr_lives_meet(r, sender, probe.value);
+	vr_lives_keep(r, out);
+	probe.kind = PROBE_RENEWED;
+	probe.value = r->lives[sender];
+	probe.clock.nonce = r->lives[r->me.config.self];
+	vr_probe_send(r, replica_bit(sender), probe, out);
+}
+
+/*
+ * Replicas may lose their memory one after another, each just after its answer. So a majority must
+ * have known the new life at one moment: each member has answered both before a question was sent
+ * and after, in one life of its own. Whoever recovers later hears of it from another member, or
+ * asks this replica, which then drops that member's answers.
+ */
+void
+vr_lives_on_renewed(struct vr *r, uint16_t sender, const struct probe *probe)
+{
+	struct renewal_answer *answer = &r->peers[sender].renewal;
+	uint64_t asked_ns = probe->clock.sent_ns;
+	uint32_t count = 1;
+	vr_lives_meet(r, r->me.config.self, probe->value);
+	if (r->renewal == 0 || probe->value != r->renewal)
+		return;
+	if (answer->first_ns == 0 || answer->life != probe->clock.nonce)
+		*answer = (struct renewal_answer){probe->clock.nonce, r->me.now_ns, 0};
+	answer->asked_ns = asked_ns > answer->asked_ns ? asked_ns : answer->asked_ns;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		const struct renewal_answer *a = &r->peers[i].renewal;
+		count += a->first_ns < asked_ns && asked_ns <= a->asked_ns;
+	}
+	if (count < r->me.quorum)
+		return;
+	r->lives[r->me.config.self] = r->renewal;
+	r->lives_news = true;
+	r->renewal = 0;
 }
 
 void

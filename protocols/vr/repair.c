@@ -83,7 +83,7 @@ vr_repair_on_fetch(struct vr *r, const struct message_header *h, struct outbox *
 		vr_pace_ask(r, note->ask, out);
 	if (note->last == 0 && note->left != 0 && note->left >= r->stable &&
 	    note->left <= r->checkpoint) {
-		const struct probe kept = {.kind = PROBE_KEPT, .checkpoint = note->left};
+		const struct probe kept = {.kind = PROBE_KEPT, .value = note->left};
 		vr_probe_send(r, replica_bit(h->sender), kept, out);
 		return;
 	}

@@ -89,6 +89,13 @@ struct slot {
 
 /* ---- the replica ---------------------------------------------------------------- */
 
+/* Another replica's answers to PROBE_RENEW. */
+struct renewal_answer {
+	uint64_t life;	   /* its own */
+	uint64_t first_ns; /* when the first came; 0: none has */
+	uint64_t asked_ns; /* when the latest question that it has answered was sent */
+};
+
 /* What we know and owe of another replica; all zero when it begins a new life. */
 struct peer {
 	uint64_t acked;	 /* in this view: it has all up to there */
@@ -105,6 +112,7 @@ struct peer {
 	uint64_t probed_ns;	/* when it last answered a probe */
 	uint64_t fit_ns;	/* when it last answered that it could lead */
 	uint64_t disk_ns;	/* its mean disk latency */
+	struct renewal_answer renewal;
 	struct arrival_vote vote;
 };
 
@@ -206,6 +214,7 @@ struct vr {
 	bool announces;	     /* that it has recovered, once that is on disk */
 	bool lives_news;     /* `lives` has changed since it was written */
 
+	uint64_t renewal; /* the own next life, until a majority knows it; 0: none */
 	uint64_t lives[BFT_REPLICAS_MAX]; /* see recover.c */
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct requests requests;
@@ -369,11 +378,15 @@ uint32_t vr_summary_size(const struct protocol_config *config);
 
 /* False: the message is of a life that its sender has lost the memory of. */
 bool vr_lives_meet(struct vr *r, uint16_t replica, uint64_t life);
-/* Gives this replica a new life, above `former`. */
+/* Gives this replica, which is recovering, a new life above `former`. */
 void vr_lives_begin(struct vr *r, uint64_t former);
 /* Tells the sender of a message that was dropped for its life which life is known here. */
 void vr_lives_correct(struct vr *r, const struct message_header *h, struct outbox *out);
 bool vr_lives_merge(struct vr *r, const struct message *m);
+/* Before others are told of `lives`, which they then rely on: journals what has changed. */
+void vr_lives_keep(struct vr *r, struct outbox *out);
+void vr_lives_on_renewal(struct vr *r, uint16_t sender, struct probe probe, struct outbox *out);
+void vr_lives_on_renewed(struct vr *r, uint16_t sender, const struct probe *probe);
 void vr_recover_on_recovery(struct vr *r, const struct message *m, struct outbox *out);
 void vr_recover_on_response(struct vr *r, const struct message *m);
 /* People are told that it votes again. */

@@ -54,10 +54,7 @@ vr_view_summarize(struct vr *r, uint8_t type, uint64_t to, struct outbox *out)
 	};
 	if (to == 0)
 		return;
-	/* Who is told relies on it: see recover.c. */
-	if (__builtin_expect(r->lives_news, 0))
-		vr_remember_stand(r, r->me.view, out);
-	r->lives_news = false;
+	vr_lives_keep(r, out);
 	uint8_t *body = outbox_write(out, outbox_send(out, to), &r->me.stamp, &letter);
 	memcpy(body, &summary, sizeof(summary));
 	memcpy(body + sizeof(summary), r->lives, r->me.config.replicas_count * sizeof(r->lives[0]));

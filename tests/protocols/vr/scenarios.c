@@ -1,20 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The crash-fault modes under wrong clocks, orphaned transfers and primaries that half work. */
-#include "tests/support/scenario_rig.h"
-
-#define arrival vr_arrival /* the simulator has a struct of that name, too */
-#include "protocols/vr/replica.h"
+#include "tests/protocols/vr/vr_rig.h"
 
 #define CLIENT_NODES  (R(3) | R(4))
 #define SEQUENCER     R(5)
 #define DAY_US	      86400000000ull
 #define PLANNED(list) .planned = (list), .planned_count = sizeof(list) / sizeof((list)[0])
-
-static const struct vr *
-replica(const struct sim *sim, uint16_t node)
-{
-	return node_machine(&sim->nodes[node], 0);
-}
 
 static struct fault
 during(enum fault_kind kind, uint64_t nodes, uint64_t start_ns, uint64_t end_ns)
@@ -86,23 +77,87 @@ one_wrong_clock(void)
 	}
 }
 
-/* Replica 2 restarts twice; the first RECOVERY arrives when the next life already votes. */
+/* ---- lives -------------------------------------------------------------------------- */
+
+static bool
+ended_life_reaches_the_primary(struct sim *sim)
+{
+	return ended_life_arrives(sim, 2, 0);
+}
+
+/* It arrives when the next life already votes, and the primary then needs that vote. */
 static void
 late_recovery(void)
 {
 	const struct fault planned[] = {
 	    during(FAULT_AMNESIA, R(2), 300 * MS, 310 * MS),
-	    during(FAULT_AMNESIA, R(2), 500 * MS, 510 * MS),
-	    during(FAULT_CRASH, R(0), 900 * MS, FAULT_NEVER),
+	    during(FAULT_CRASH, R(1), 600 * MS, FAULT_NEVER),
 	};
 	tell((struct scenario){.story = "late recovery",
 	    PLANNED(planned),
-	    .rules = {{.type = VR_RECOVERY,
-			  .at_ns = 300 * MS,
-			  .until = 2,
-			  .act = SCENARIO_HOLD,
-			  .amount = 3},
-		{.at_ns = 505 * MS}, {.at_ns = 700 * MS}}});
+	    .rules = {{.at_ns = 700 * MS, .when = ended_life_reaches_the_primary}},
+	    .expect = view_kept});
+}
+
+static bool
+ended_life_meets_a_view_change(struct sim *sim)
+{
+	return !replica(sim, 1)->active && ended_life_arrives(sim, 2, 1);
+}
+
+static bool
+ended_lives_cross(struct sim *sim)
+{
+	return ended_life_arrives(sim, 1, 2) && ended_life_arrives(sim, 2, 1);
+}
+
+/* The two replicas that are left need each other. */
+static void
+late_recovery_stalls_no_majority(void)
+{
+	const struct fault planned[] = {
+	    during(FAULT_AMNESIA, R(1), 100 * MS, 110 * MS),
+	    during(FAULT_AMNESIA, R(2), 300 * MS, 310 * MS),
+	    during(FAULT_CRASH, R(0), 500 * MS, FAULT_NEVER),
+	};
+	for (uint32_t i = 0; i < 4; i++)
+		tell((struct scenario){.story = i < 2 ? "life in a view change" : "crossed lives",
+		    PLANNED(planned),
+		    .disk = (i & 1) != 0,
+		    .answered_ns = 2000 * MS,
+		    .rules = {{.at_ns = 500 * MS,
+			.when = i < 2 ? ended_life_meets_a_view_change : ended_lives_cross}}});
+}
+
+static bool
+ended_life_meets_a_fetch(struct sim *sim)
+{
+	const struct vr *r = replica(sim, 2);
+	return r->lost && r->take.active && ended_life_arrives(sim, 2, 0);
+}
+
+static bool
+is_still_recovering(struct sim *sim)
+{
+	return replica(sim, 2)->lost;
+}
+
+/* Replica 1 has acknowledged the lower life, and does not hear of the higher one. */
+static void
+higher_life_restarts_recovery(void)
+{
+	const struct fault planned[] = {during(FAULT_AMNESIA, R(2), 100 * MS, 110 * MS)};
+	tell((struct scenario){.story = "life during a fetch",
+	    PLANNED(planned),
+	    .rules = {{.at_ns = 110 * MS, .when = ended_life_meets_a_fetch},
+		{.to = R(1), .from = R(2), .after = 1, .until = 4, .act = SCENARIO_DROP},
+		{.type = VR_SYNC,
+		    .to = R(1),
+		    .after = 1,
+		    .until = 4,
+		    .optional = true,
+		    .act = SCENARIO_DROP},
+		{.at_ns = 125 * MS, .when = is_still_recovering}}});
 }
 
 /* ---- state transfer ----------------------------------------------------------------- */
@@ -435,6 +490,8 @@ fetched_no_op_is_merged(void)
 static const struct unit_story stories[] = {
     STORY(one_wrong_clock),
     STORY(late_recovery),
+    STORY(late_recovery_stalls_no_majority),
+    STORY(higher_life_restarts_recovery),
     STORY(primary_offers_a_state_and_dies),
     STORY(unfinished_transfer_vouches_for_no_log),
     STORY(transfer_overtakes_a_rollback),

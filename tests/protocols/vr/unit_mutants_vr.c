@@ -48,6 +48,7 @@ static const struct mutant mutants[] = {
     {"a log is cut before the new one is here", &cut_log_scenario, 3, VR_LOG_CUT, 0},
     {"who lost its memory goes on", NULL, 60, VR_AMNESIA, PRESET_CRASH},
     {"a former life's vote counts", &former_vote_scenario, 3, VR_FORMER_LIVES, 0},
+    {"a life votes that no majority knows", &third_loss_scenario, 3, VR_LIFE_UNCONFIRMED, 0},
     {"recovery by any primary", &deposed_scenario, 3, VR_RECOVERS_ALONE, 0},
     {"reads at once", &stale_reads_scenario, 5, VR_READS_AT_ONCE, 0},
 };

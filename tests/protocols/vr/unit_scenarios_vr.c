@@ -13,6 +13,17 @@ TELL(deposed)
 TELL(lagging)
 TELL(gone)
 
+static void
+third_loss(void)
+{
+	static const char *const modes[] = {"vr", "nopaxos", "specpaxos", "fastpaxos"};
+	struct scenario s = third_loss_scenario;
+	for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {
+		s.mode = modes[i];
+		scenario_tell(&s);
+	}
+}
+
 static const struct unit_story stories[] = {
     STORY(older_entry),
     STORY(long_log),
@@ -21,6 +32,7 @@ static const struct unit_story stories[] = {
     STORY(duel),
     STORY(stale_reads),
     STORY(former_vote),
+    STORY(third_loss),
     STORY(deposed),
     STORY(lagging),
     STORY(gone),

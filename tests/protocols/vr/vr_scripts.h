@@ -6,9 +6,7 @@
 #ifndef OSKR_TESTS_VR_SCRIPTS_H
 #define OSKR_TESTS_VR_SCRIPTS_H
 
-#include "tests/support/scenario_rig.h"
-
-#include "protocols/vr/vr.h"
+#include "tests/protocols/vr/vr_rig.h"
 
 #define VIEW(v) .view = SCENARIO_IS(v)
 
@@ -255,6 +253,77 @@ static const struct scenario former_vote_scenario = {
 		.act = SCENARIO_DROP},
 	},
     .expect = view_moved,
+};
+
+static inline bool
+third_life_commits(struct sim *sim)
+{
+	return scenario_figure(sim, 2, "view") == 0 &&
+	       scenario_figure(sim, 2, "executed_seq") >
+		   scenario_figure(sim, 3, "executed_seq") + 8;
+}
+
+static inline bool
+ended_life_reaches_one(struct sim *sim)
+{
+	return ended_life_arrives(sim, 2, 1);
+}
+
+/*
+ * The same after two earlier losses. The first left a higher life behind, which replica 1 alone
+ * hears of. If replica 2 then votes under a still higher life that only 1 knows, its next life is
+ * lower than that. Node 7 is the sequencer, if there is one.
+ */
+static const struct scenario third_loss_scenario = {
+    .id = "VR third loss",
+    .story = "a vote from before the third memory loss comes when the new life has committed",
+    .mode = "vr",
+    .faults = 2,
+    .rules =
+	{
+	    {.act = SCENARIO_FAULT,
+		.at_ns = 30 * MS,
+		.fault = {.kind = FAULT_AMNESIA, .from = R(2), .end_ns = 5 * MS}},
+	    {.at_ns = 100 * MS, .when = ended_life_reaches_one},
+	    {.type = VR_DO_VIEW_CHANGE,
+		.from = R(2),
+		VIEW(1),
+		.until = 4,
+		.act = SCENARIO_HOLD,
+		.amount = 5},
+	    {.act = SCENARIO_FAULT,
+		.after = 3,
+		.fault = {.kind = FAULT_AMNESIA, .from = R(2), .end_ns = 5 * MS}},
+	    {.after = 4, .when = third_life_commits},
+	    {.from = R(2), .to = R(0) | R(3) | R(4), .after = 2, .until = 4, .act = SCENARIO_DROP},
+	    {.from = R(0) | R(4) | R(7),
+		.to = R(1) | R(3),
+		VIEW(0),
+		.after = 2,
+		.act = SCENARIO_DROP},
+	    {.from = R(0) | R(4) | R(7), .to = R(2), .after = 2, .until = 4, .act = SCENARIO_DROP},
+	    {.type = VR_START_VIEW_CHANGE,
+		.to = R(0) | R(3) | R(4),
+		.until = 5,
+		.act = SCENARIO_DROP},
+	    {.type = VR_START_VIEW_CHANGE,
+		.to = R(2),
+		.after = 4,
+		.until = 5,
+		.act = SCENARIO_DROP},
+	    {.from = R(2), .to = R(1), .after = 4, .act = SCENARIO_DROP},
+	    {.type = VR_DO_VIEW_CHANGE,
+		.from = R(0) | R(4),
+		VIEW(1),
+		.optional = true,
+		.act = SCENARIO_DROP},
+	    {.type = VR_RECOVERY_RESPONSE, .from = R(1), .after = 2, .times = 1},
+	    {.type = VR_START_VIEW_CHANGE,
+		.to = R(2),
+		.until = 13,
+		.optional = true,
+		.act = SCENARIO_DROP},
+	},
 };
 
 static inline bool

@@ -2,8 +2,6 @@
 /* Sides and the order of their deadlines. See kv_side.h. The executor's core. */
 #include "engine/kv/kv_side.h"
 
-#include "engine/base/check.h"
-
 enum { SIDE_KEY_SIZE = 12 };
 static_assert(offsetof(struct kv_side, owner) == offsetof(struct kv_record, key) + SIDE_KEY_SIZE,
     "the key is deadline and reference");
@@ -16,12 +14,18 @@ kv_side_modify(struct kv_tree *deadlines, uint32_t ref)
 	return side;
 }
 
+static void
+deadline_write(struct kv_tree *deadlines, uint32_t ref, uint64_t deadline_ms)
+{
+	uint64_t bytes = __builtin_bswap64(deadline_ms);
+	memcpy(kv_side_modify(deadlines, ref)->deadline8, &bytes, sizeof(bytes));
+}
+
 /* Gives a side, which is not in the tree, its deadline, and puts it there. */
 static bool
 deadline_insert(struct kv_tree *deadlines, uint32_t ref, uint64_t deadline_ms)
 {
-	uint64_t bytes = __builtin_bswap64(deadline_ms);
-	memcpy(kv_side_modify(deadlines, ref)->deadline8, &bytes, sizeof(bytes));
+	deadline_write(deadlines, ref, deadline_ms);
 	return deadline_ms == 0 || kv_tree_insert(deadlines, ref);
 }
 
@@ -66,12 +70,9 @@ kv_side_expire(struct kv_tree *deadlines, uint32_t ref, uint64_t deadline_ms)
 	deadline_remove(deadlines, ref);
 	if (deadline_insert(deadlines, ref, deadline_ms))
 		return true;
-	/*
-	 * What has just been taken out finds room again: a node on its way is full only if
-	 * the removal merged it with a neighbour, and then a node became free.
-	 */
-	bool restored = deadline_insert(deadlines, ref, before);
-	check(restored);
+	deadline_write(deadlines, ref, before);
+	if (before != 0)
+		kv_tree_restore(deadlines, ref);
 	return false;
 }
 

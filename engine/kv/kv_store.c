@@ -121,15 +121,21 @@ moved(struct kv_store *store, struct kv_place *place, uint32_t record)
 	place->record = record;
 }
 
+static void
+index_insert(struct kv_store *store, uint64_t hash, uint32_t record)
+{
+	kv_index_insert(&store->index, hash, record);
+	if (store->header->absent.stamps != 0)
+		kv_absent_remove(&store->header->absent, &store->heap, hash);
+}
+
 /* Makes the record known to all that lead to records. False: no space. */
 static bool
 insert(struct kv_store *store, uint64_t hash, uint32_t record)
 {
 	if (!kv_tree_insert(&store->keys, record))
 		return false;
-	kv_index_insert(&store->index, hash, record);
-	if (store->header->absent.stamps != 0)
-		kv_absent_remove(&store->header->absent, &store->heap, hash);
+	index_insert(store, hash, record);
 	return true;
 }
 
@@ -264,9 +270,8 @@ kv_store_rename(struct kv_store *store, struct kv_place *from, struct kv_place *
 	hide(store, from);
 	uint32_t record = kv_record_rename(&store->heap, from->record, &to->key);
 	if (record == 0) {
-		/* What has just been taken out finds room again: see kv_side_expire(). */
-		bool inserted = insert(store, from->hash, from->record);
-		check(inserted);
+		kv_tree_restore(&store->keys, from->record);
+		index_insert(store, from->hash, from->record);
 		if (created)
 			kv_store_remove(store, to);
 		return false;

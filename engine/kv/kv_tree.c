@@ -233,26 +233,22 @@ node_split(
 	return entry_of(right, right_ref);
 }
 
-bool
-kv_tree_insert(struct kv_tree *tree, uint32_t record)
+static bool
+path_insert(struct kv_tree *tree, struct path *path, uint64_t head, uint32_t record)
 {
-	struct kv_key key = kv_record_key(tree->heap, record);
 	uint32_t nodes[KV_TREE_LEVELS_MAX];
 	uint32_t nodes_used = 0;
-	struct path path;
-	descend(tree, &key, &path);
-	check(path.found == 0);
-	if (!nodes_reserve(tree, &path, nodes))
+	if (!nodes_reserve(tree, path, nodes))
 		return false;
 	struct kv_tree_header *header = tree->header;
 	state_modify(tree->heap->state, header, sizeof(*header));
 	header->count++;
-	path_count(tree, &path, 1);
-	struct entry entry = {.head = key.head, .record = record};
-	if (header->levels > 0 && path.steps[0].index == 0)
-		path_set_least(tree, &path, key.head, record);
+	path_count(tree, path, 1);
+	struct entry entry = {.head = head, .record = record};
+	if (header->levels > 0 && path->steps[0].index == 0)
+		path_set_least(tree, path, head, record);
 	for (uint32_t level = 0; level < header->levels; level++) {
-		struct step *step = &path.steps[level];
+		struct step *step = &path->steps[level];
 		step->index += level > 0 ? 1 : 0; /* right of the node that was split */
 		if (node_at(tree, step->node)->count < KV_NODE_ENTRIES) {
 			node_insert(node_modify(tree, step->node), step->index, &entry);
@@ -275,6 +271,37 @@ kv_tree_insert(struct kv_tree *tree, uint32_t record)
 	header->levels++;
 	check(header->levels <= KV_TREE_LEVELS_MAX);
 	return true;
+}
+
+bool
+kv_tree_insert(struct kv_tree *tree, uint32_t record)
+{
+	struct kv_key key = kv_record_key(tree->heap, record);
+	struct path path;
+	descend(tree, &key, &path);
+	check(path.found == 0);
+	return path_insert(tree, &path, key.head, record);
+}
+
+/*
+ * A node on the record's old path is full only if the removal merged it with a neighbour, which
+ * freed a node for the split. But the key of a leaf's first record now leads to the end of the leaf
+ * before. If that cannot be split, the record goes in front of its successor, where it was.
+ */
+void
+kv_tree_restore(struct kv_tree *tree, uint32_t record)
+{
+	if (kv_tree_insert(tree, record))
+		return;
+	struct kv_key key = kv_record_key(tree->heap, record);
+	struct kv_cursor cursor = kv_tree_seek(tree, &key);
+	uint32_t successor = kv_tree_next(tree, &cursor);
+	check(successor != 0);
+	struct kv_key next = kv_record_key(tree->heap, successor);
+	struct path path = {0};
+	descend(tree, &next, &path);
+	bool restored = path_insert(tree, &path, key.head, record);
+	check(restored);
 }
 
 /*

@@ -57,6 +57,9 @@ bool kv_tree_insert(struct kv_tree *tree, uint32_t record);
 /* Takes a record out; its key must be present. */
 void kv_tree_remove(struct kv_tree *tree, const struct kv_key *key);
 
+/* Undoes the last kv_tree_remove(). Nothing may have been allocated and kept since. */
+void kv_tree_restore(struct kv_tree *tree, uint32_t record);
+
 /* The record with this key, which must be present, has moved. */
 void kv_tree_replace(struct kv_tree *tree, const struct kv_key *key, uint32_t record);
 

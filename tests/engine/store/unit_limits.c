@@ -208,12 +208,44 @@ absent_keys_are_watched_exactly(void)
 	rig_close(&rig);
 }
 
+static void
+fill_up(void)
+{
+	uint32_t count = 0;
+	for (uint32_t size = 1 << 16; size > 0; size /= 2) {
+		while (*rig_ask(&rig, TEXT("SETRANGE z%05u %u x", count, size)) == ':')
+			count++;
+	}
+}
+
+/* 64 keys split a leaf after the 31st, and 32 lower ones fill its left half. */
+static void
+a_refused_change_keeps_the_first_key_of_a_leaf(void)
+{
+	rig_open(&rig, 1 << 20);
+	for (uint32_t i = 0; i < 64; i++) {
+		ASK(TEXT("SETRANGE b%02u 2999 v", i), ":3000\r\n");
+		ASK(TEXT("EXPIREAT b%02u %u", i, 4000000000u + 100 * i), ":1\r\n");
+	}
+	for (uint32_t i = 0; i < 32; i++)
+		ASK(TEXT("SET a%02u 1 EXAT %u", i, 4000000001u + i), "+OK\r\n");
+	fill_up();
+	CU_ASSERT_EQUAL(strncmp(rig_ask(&rig, "EXPIREAT b31 4000000050"), "-OOM", 4), 0);
+	CU_ASSERT_EQUAL(strncmp(rig_ask(&rig, "RENAME b31 b40"), "-OOM", 4), 0);
+	ASK("EXPIRETIME b31", ":4000003100\r\n");
+	ASK("KEYS b31", "*1\r\n$3\r\nb31\r\n");
+	kv_store_check(rig_store(&rig));
+	rig_close(&rig);
+}
+
 static const struct unit_story stories[] = {
     {"every limit undoes a transaction", every_limit_undoes_a_transaction},
     {"garbage is no reason for OOM", garbage_is_no_reason_for_oom},
     {"DBSIZE leaves out expired keys", dbsize_leaves_out_expired_keys},
     {"a pipeline defers what lacks work", a_pipeline_defers_what_lacks_work},
     {"too little room changes nothing", too_little_room_changes_nothing},
+    {"a refused change keeps the first key of a leaf",
+	a_refused_change_keeps_the_first_key_of_a_leaf},
     {"absent keys are watched exactly", absent_keys_are_watched_exactly},
 };
 

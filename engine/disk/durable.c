@@ -75,6 +75,9 @@ keep(void *self, const struct message_header *header, const uint8_t *rest, bool 
 	const struct journal_part parts[] = {
 	    {header, sizeof(*header)}, {rest, header->size - (uint32_t)sizeof(*header)}};
 	check(header->size <= d->message_size_max);
+	/* A failed snapshot leaves the journal working, but nothing truncates it any more. */
+	if (__builtin_expect(d->failed, 0))
+		return durable_room(d);
 	uint64_t number = journal_append(d->journal, JOURNAL_KEPT, parts, 2);
 	check(number != 0 || journal_failed(d->journal));
 	if (awaited && !d->restating)

@@ -145,6 +145,20 @@ silent_when_the_disk_has_failed(void)
 	end();
 }
 
+/* The journal itself works, and would fill up. */
+static void
+keeps_nothing_after_a_failed_snapshot(void)
+{
+	begin(0);
+	durable_fail(&durable);
+	for (uint32_t i = 0; i < 100000; i++)
+		keep();
+	say(2);
+	CU_ASSERT_EQUAL(journal_last(durable.journal), 0);
+	CU_ASSERT_EQUAL(io.frames_count, 0);
+	end();
+}
+
 static void
 gives_no_more_than_can_wait(void)
 {
@@ -191,6 +205,7 @@ static const struct unit_story stories[] = {
     {"waits for the disk", waits_for_the_disk},
     {"waits for nothing that was kept lazily", waits_for_nothing_that_was_kept_lazily},
     {"silent when the disk has failed", silent_when_the_disk_has_failed},
+    {"keeps nothing after a failed snapshot", keeps_nothing_after_a_failed_snapshot},
     {"gives no more than can wait", gives_no_more_than_can_wait},
     {"room is what the journal takes", room_is_what_the_journal_takes},
 };

@@ -377,7 +377,8 @@ listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint3
 	l->now_ns = now_ns;
 	if (!l->files_counted)
 		files_count(l);
-	if (client_quiet(l->client))
+	/* Writes that the throttle holds back are not waiting for the replicas. */
+	if (TAILQ_EMPTY(&l->caller.outstanding))
 		l->progress_ns = now_ns;
 	uint32_t steps = caller_run(&l->caller, now_ns, list, count);
 	steps += events_take(l);

@@ -15,11 +15,31 @@ caller_memory(const struct caller_config *config)
 }
 
 static void
+window_adapt(struct caller *c, const struct caller_slot *slot)
+{
+	uint64_t latency_ns = c->shard->now_ns - slot->asked_ns;
+	uint64_t counted_ns_max = CALLER_OLDEST_RETRIES / 2 * c->retry_ns; /* beyond: an outage */
+	latency_ns = latency_ns < counted_ns_max ? latency_ns : counted_ns_max;
+	c->latency_ns -= c->latency_ns / 8;
+	c->latency_ns = latency_ns > c->latency_ns ? latency_ns : c->latency_ns;
+	if (latency_ns <= CALLER_SLOW_RETRIES * c->retry_ns)
+		c->window_size_max += slot->size;
+	else
+		c->window_size_max -=
+		    c->window_size_max > slot->size ? slot->size : c->window_size_max;
+	if (c->window_size_max > CALLER_WINDOW_SIZE)
+		c->window_size_max = CALLER_WINDOW_SIZE;
+	if (c->window_size_max < CALLER_WINDOW_SIZE_MIN)
+		c->window_size_max = CALLER_WINDOW_SIZE_MIN;
+}
+
+static void
 window_leave(struct caller *c, struct caller_slot *slot, uint32_t answer_size)
 {
 	if (slot == TAILQ_FIRST(&c->outstanding))
 		c->oldest_ns = c->progress_ns = c->shard->now_ns;
 	TAILQ_REMOVE(&c->outstanding, slot, link);
+	window_adapt(c, slot);
 	c->full = false;
 	c->window_size -= slot->size;
 	c->answer_size = (7 * c->answer_size + answer_size) / 8;
@@ -74,6 +94,7 @@ caller_open(struct caller *c, const struct caller_config *config)
 	    .slot_first = config->shard.protocol->slot_first,
 	    .slots_count = config->shard.protocol->slots_count,
 	    .outstanding_max = outstanding_max(&config->shard),
+	    .window_size_max = CALLER_WINDOW_SIZE_MIN,
 	    .retry_ns = config->shard.protocol->retry_ns,
 	};
 	TAILQ_INIT(&c->outstanding);
@@ -111,7 +132,7 @@ bool
 caller_ask(struct caller *c, uint64_t token, const uint8_t *op, uint32_t size, bool read_only)
 {
 	uint32_t share = size > c->answer_size ? size : c->answer_size;
-	c->full = c->window_size + share > CALLER_WINDOW_SIZE ||
+	c->full = (c->window_size > 0 && c->window_size + share > c->window_size_max) ||
 		  c->slots_count - c->idle_count == c->outstanding_max;
 	if (c->idle_count == 0 || c->full || !shard_room(c->shard, 0))
 		return false;
@@ -123,7 +144,8 @@ caller_ask(struct caller *c, uint64_t token, const uint8_t *op, uint32_t size, b
 	};
 	if (TAILQ_EMPTY(&c->outstanding))
 		c->oldest_ns = c->progress_ns = event.now_ns;
-	c->slots[index] = (struct caller_slot){.token = token, .size = share};
+	c->slots[index] =
+	    (struct caller_slot){.token = token, .asked_ns = event.now_ns, .size = share};
 	TAILQ_INSERT_TAIL(&c->outstanding, &c->slots[index], link);
 	c->window_size += share;
 	c->counters.asked++;
@@ -144,9 +166,17 @@ timers_from_ns(struct caller *c, uint64_t now_ns)
 	if (segments != c->segments || held_up)
 		c->progress_ns = now_ns;
 	c->segments = segments;
-	if (s->timer_sent_ns != 0 && now_ns - s->timer_sent_ns < CALLER_LOSSY_RETRIES * c->retry_ns)
+	const struct caller_slot *oldest = TAILQ_FIRST(&c->outstanding);
+	uint64_t retries = oldest != NULL ? (uint64_t)oldest->size * CALLER_MIB_RETRIES >> 20 : 0;
+	uint64_t silence_ns = retries * c->retry_ns;
+	if (s->timer_sent_ns == 0 ||
+	    now_ns - s->timer_sent_ns >= CALLER_LOSSY_RETRIES * c->retry_ns) {
+		silence_ns += CALLER_SILENCE_RETRIES * c->retry_ns;
+		silence_ns = silence_ns > 2 * c->latency_ns ? silence_ns : 2 * c->latency_ns;
+	} else if (retries == 0) {
 		return 0;
-	uint64_t silent_ns = c->progress_ns + CALLER_SILENCE_RETRIES * c->retry_ns;
+	}
+	uint64_t silent_ns = c->progress_ns + silence_ns;
 	uint64_t latest_ns = c->oldest_ns + CALLER_OLDEST_RETRIES * c->retry_ns;
 	return silent_ns < latest_ns ? silent_ns : latest_ns;
 }

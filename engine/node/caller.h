@@ -5,7 +5,9 @@
  * operation outstanding. It asks until each is answered, however long that
  * takes. Allocates nothing after caller_open(). One core owns it.
  *
- * Outstanding operations share a window of bytes, so that they fit the replicas' queues.
+ * Outstanding operations share a window of bytes, so that they fit the replicas' queues. The window
+ * shrinks while answers are slow: a queue that outlasts the timers of clients and replicas would
+ * set off retransmissions and view changes, which make it slower still.
  *
  * Over a paced shard one timer guards all operations, as in TCP: the protocol's retransmission
  * timers are postponed while the oldest operation is answered in time or segments move. Once one
@@ -20,10 +22,13 @@
 
 enum {
 	CALLER_WINDOW_SIZE = 4 << 20,
+	CALLER_WINDOW_SIZE_MIN = 512 << 10, /* a single operation may be larger */
 	/* Paced: a replica's pool has 255 places for requests that may be of the largest size. */
 	CALLER_OUTSTANDING_MAX = 255,
 	/* In units of retry_ns: */
+	CALLER_SLOW_RETRIES = 2,    /* an answer that takes longer shrinks the window */
 	CALLER_SILENCE_RETRIES = 4, /* without any progress, until timers run */
+	CALLER_MIB_RETRIES = 8,	    /* more, per MiB that replicas must hash and write */
 	CALLER_OLDEST_RETRIES = 32, /* that moving segments may postpone them in all */
 	CALLER_LOSSY_RETRIES = 20,  /* that they run unchanged after one has sent */
 };
@@ -31,6 +36,7 @@ enum {
 struct caller_slot {
 	TAILQ_ENTRY(caller_slot) link;
 	uint64_t token;
+	uint64_t asked_ns;
 	uint32_t size; /* its share of the window */
 };
 
@@ -66,10 +72,12 @@ struct caller {
 	struct caller_slot *slots;
 	TAILQ_HEAD(, caller_slot) outstanding; /* oldest first */
 	uint32_t outstanding_max;
-	uint32_t window_size; /* bytes in use */
-	uint32_t answer_size; /* a moving average: what the next answer is expected to take */
-	bool full;	      /* an operation did not fit the window, and none was answered since */
+	uint32_t window_size;	  /* bytes in use */
+	uint32_t window_size_max; /* the present limit */
+	uint32_t answer_size;	  /* a moving average: what the next answer is expected to take */
+	bool full; /* an operation did not fit the window, and none was answered since */
 	uint64_t retry_ns;
+	uint64_t latency_ns;  /* of the slowest recent answer, fading with each further one */
 	uint64_t oldest_ns;   /* when the oldest operation became the oldest */
 	uint64_t progress_ns; /* the same, or when a segment last moved */
 	uint64_t segments;    /* sent and received until then */

@@ -15,6 +15,7 @@ enum {
 	SLOTS = 4,
 	ENVELOPE_SIZE = ENVELOPE_SIZE_MIN,
 	RETRY_NS = 64000,
+	LARGE_SIZE = CALLER_WINDOW_SIZE_MIN / 2,
 };
 
 static void
@@ -38,6 +39,7 @@ static const struct crypto_ops no_crypto = {.prove = no_crypto_prove, .seal = no
 static struct rig {
 	struct caller caller;
 	struct fake_io io;
+	struct message_header reply; /* the last one that answer() gave */
 	uint32_t answers;
 	uint64_t token; /* of the last answer, ... */
 	bool lost;
@@ -58,7 +60,7 @@ answered(void *owner, const struct caller_answer *answer)
 }
 
 static void
-rig_open(void)
+rig_open_paced(bool paced)
 {
 	const struct protocol_config protocol = {
 	    .cluster = CLUSTER,
@@ -82,9 +84,20 @@ rig_open(void)
 	    .answered = answered,
 	    .owner = &rig,
 	};
+	if (paced) {
+		config.shard.paced = true;
+		config.shard.message_size_max = 2 * LARGE_SIZE;
+		config.shard.large_count = config.shard.assemblies_count = 2 * SLOTS;
+	}
 	CU_ASSERT(caller_memory(&config) > 0);
 	CU_ASSERT_EQUAL_FATAL(caller_open(&rig.caller, &config), 0);
 	CU_ASSERT_EQUAL(rig.caller.idle_count, SLOTS);
+}
+
+static void
+rig_open(void)
+{
+	rig_open_paced(false);
 }
 
 static void
@@ -117,6 +130,7 @@ answer(uint32_t index, bool lost, uint64_t now_ns)
 	h->type = lost ? MESSAGE_REPLY_LOST : MESSAGE_REPLY;
 	if (lost)
 		h->size = sizeof(*h);
+	rig.reply = *h;
 	struct datagram datagram = {.data = (const uint8_t *)h, .size = h->size};
 	caller_run(&rig.caller, now_ns, &datagram, 1);
 }
@@ -199,11 +213,80 @@ a_lost_answer_is_an_answer(void)
 	rig_close();
 }
 
+/* Asks for large operations until the window is full, and returns their number. */
+static uint32_t
+window_fill(uint64_t now_ns)
+{
+	static const uint8_t op[LARGE_SIZE];
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < 1000; i++) {
+		caller_run(&rig.caller, now_ns, NULL, 0);
+		count += caller_ask(&rig.caller, 0, op, sizeof(op), false);
+		caller_flush(&rig.caller);
+		fake_io_clear(&rig.io);
+	}
+	return count;
+}
+
+/* Answers the operations of all slots, whatever their timestamps are. */
+static void
+window_answer(uint64_t now_ns)
+{
+	struct message_header replies[SLOTS * SLOTS];
+	struct datagram list[SLOTS * SLOTS];
+	for (uint32_t i = 0; i < SLOTS * SLOTS; i++) {
+		replies[i] = rig.reply;
+		replies[i].instance = (uint16_t)(SLOT_FIRST + i % SLOTS);
+		replies[i].seq += i / SLOTS;
+		list[i] = (struct datagram){
+		    .data = (const uint8_t *)&replies[i], .size = replies[i].size};
+	}
+	caller_run(&rig.caller, now_ns, list, SLOTS * SLOTS);
+	CU_ASSERT_EQUAL(rig.caller.idle_count, SLOTS);
+}
+
+static void
+rig_open_large(void)
+{
+	rig_open_paced(true);
+	caller_run(&rig.caller, 1000, NULL, 0);
+	CU_ASSERT_TRUE(ask(0, "op"));
+	answer(0, true, 1000);
+}
+
+static void
+slow_answers_shrink_the_window(void)
+{
+	const uint64_t slow_ns = (CALLER_SLOW_RETRIES + 1ull) * RETRY_NS;
+	rig_open_large();
+	CU_ASSERT_EQUAL(window_fill(1000), 2);
+	window_answer(2000);
+	CU_ASSERT_EQUAL(window_fill(2000), 4);
+	window_answer(2000 + slow_ns);
+	CU_ASSERT_EQUAL(window_fill(2000 + slow_ns), 2);
+	rig_close();
+}
+
+static void
+large_operations_get_time_by_their_size(void)
+{
+	const uint64_t wait_ns = (CALLER_SILENCE_RETRIES + CALLER_MIB_RETRIES / 4ull) * RETRY_NS;
+	rig_open_large();
+	CU_ASSERT_EQUAL(window_fill(1000), 2);
+	CU_ASSERT_EQUAL(window_fill(1000 + wait_ns - 1), 0);
+	CU_ASSERT_EQUAL(segmenter_counters(rig.caller.shard->segmenter)->messages, 2);
+	CU_ASSERT_EQUAL(window_fill(1000 + wait_ns + 1), 0);
+	CU_ASSERT_EQUAL(segmenter_counters(rig.caller.shard->segmenter)->messages, 4);
+	rig_close();
+}
+
 static const struct unit_story stories[] = {
     {"answers find who asked", answers_find_who_asked},
     {"each slot has one operation", each_slot_has_one_operation},
     {"what stays unanswered is asked again", what_stays_unanswered_is_asked_again},
     {"a lost answer is an answer", a_lost_answer_is_an_answer},
+    {"slow answers shrink the window", slow_answers_shrink_the_window},
+    {"large operations get time by their size", large_operations_get_time_by_their_size},
 };
 
 UNIT_MAIN("caller", stories)

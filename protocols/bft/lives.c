@@ -29,12 +29,23 @@ life_header(const struct lives *l, uint16_t replica, uint64_t life)
 }
 
 static void
+answers_forget(struct lives *l, uint64_t replicas)
+{
+	l->answered &= ~replicas;
+	l->answered_adopting &= ~replicas;
+}
+
+static void
 life_note(struct lives *l, const struct life_entry *entry, uint64_t patience_ns)
 {
 	struct life *of = &l->of[entry->replica];
 	if (entry->life <= of->told)
 		return;
 	bool rare = of->told == 0 || l->me->now_ns - of->told_ns >= patience_ns;
+	if (entry->replica != l->me->config.self)
+		answers_forget(l, replica_bit((uint32_t)entry->replica));
+	else if (entry->life > l->own)
+		answers_forget(l, l->me->everybody);
 	l->changes++;
 	of->told = entry->life;
 	of->told_ns = l->me->now_ns;
@@ -47,35 +58,98 @@ life_note(struct lives *l, const struct life_entry *entry, uint64_t patience_ns)
 /* ---- the own life ---------------------------------------------------------- */
 
 /* The clock is only a hint: that it usually grows saves a round trip. */
-uint64_t
-lives_fresh(const struct lives *l)
+static uint64_t
+life_fresh(const struct lives *l)
 {
 	uint64_t told = l->of[l->me->config.self].told;
 	uint64_t guess = l->me->now_ns + (l->me->config.nonce >> 36) + LIFE_FIRST + 1;
 	return guess > told ? guess : told + 1 + (uint32_t)random_mix(guess ^ l->me->config.nonce);
 }
 
-/* Release 0.2.0 numbered the first life by the clock, without signing it. */
-uint64_t
-lives_resumed(const struct lives *l, uint64_t kept)
+void
+lives_begin(struct lives *l)
 {
-	return l->of[l->me->config.self].told == 0 ? LIFE_FIRST : kept;
+	l->own = l->me->config.restarted ? life_fresh(l) : LIFE_FIRST;
+}
+
+void
+lives_resume(struct lives *l, bool recovering)
+{
+	if (recovering)
+		l->own = life_fresh(l);
+	/* Release 0.2.0 numbered the first life by the clock, without signing it. */
+	else if (l->of[l->me->config.self].told == 0)
+		l->own = LIFE_FIRST;
 }
 
 bool
-lives_raise(struct lives *l, uint64_t *life, bool recovering)
+lives_raise(struct lives *l)
 {
-	uint16_t self = l->me->config.self;
-	if (l->of[self].told <= *life)
+	if (!lives_is_adopting(l))
 		return false;
-	if (recovering) {
-		*life = lives_fresh(l);
-		return true;
+	l->own = life_fresh(l);
+	return true;
+}
+
+/* ---- answers --------------------------------------------------------------- */
+
+bool
+lives_on_answer(struct lives *l, uint16_t replica, const struct life_answer *answer)
+{
+	if (answer->echo != lives_announced(l) || answer->life < l->of[replica].told ||
+	    answer->executed > UINT64_MAX / 2)
+		return false;
+	answers_forget(l, replica_bit(replica));
+	*(answer->adopting ? &l->answered_adopting : &l->answered) |= replica_bit(replica);
+	l->of[replica].answer = *answer;
+	uint32_t others = quorum_count(l->answered) + (l->answered_adopting != 0);
+	if (!lives_is_adopting(l) || others + 1 < l->me->quorum)
+		return false;
+	l->own = lives_announced(l);
+	l->changes++;
+	return true;
+}
+
+uint32_t
+lives_answers_in(const struct lives *l, uint64_t lowest, uint64_t highest)
+{
+	uint32_t count = 0;
+	for (uint64_t left = l->answered; left != 0; left &= left - 1) {
+		uint64_t view = l->of[__builtin_ctzll(left)].answer.view;
+		count += view >= lowest && view <= highest;
 	}
-	/* That life never finished its recovery, so it sent no VIEW-CHANGE: its number is free. */
-	*life = l->of[self].told;
-	l->due |= replica_bit(self);
-	return false;
+	return count;
+}
+
+/*
+ * The estimate is executed at one replica, plausible to f others, and at least what q have
+ * executed. A checkpoint that was stable in a former life was taken by q replicas. A correct one of
+ * those is among these q, and what is stable is never undone.
+ */
+static bool
+estimate_fits(const struct lives *l, const struct life_answer *candidate)
+{
+	uint32_t below = 0;
+	uint32_t plausible = 0;
+	for (uint64_t left = l->answered; left != 0; left &= left - 1) {
+		const struct life_answer *a = &l->of[__builtin_ctzll(left)].answer;
+		below += a->executed <= candidate->executed;
+		plausible +=
+		    a != candidate && max_u64(a->highest, a->executed) >= candidate->executed;
+	}
+	return below >= l->me->quorum && plausible >= l->me->config.faults;
+}
+
+bool
+lives_estimate(const struct lives *l, uint64_t *executed)
+{
+	*executed = UINT64_MAX;
+	for (uint64_t left = l->answered; left != 0; left &= left - 1) {
+		const struct life_answer *a = &l->of[__builtin_ctzll(left)].answer;
+		if (a->executed < *executed && estimate_fits(l, a))
+			*executed = a->executed;
+	}
+	return *executed != UINT64_MAX;
 }
 
 /* ---- LIFE ------------------------------------------------------------------ */
@@ -123,8 +197,9 @@ life_relay(const struct lives *l, uint16_t replica, struct outbox *out)
 }
 
 void
-lives_say(const struct lives *l, uint64_t life, struct outbox *out)
+lives_say(const struct lives *l, struct outbox *out)
 {
+	uint64_t life = lives_announced(l);
 	uint16_t self = l->me->config.self;
 	if (l->of[self].told == life) {
 		life_relay(l, self, out);

@@ -13,7 +13,15 @@
  * of those that answered, which refuses r's former lives. It may lose its memory itself. But then
  * it recovers by the answers of q others who may vote, and each of these brings all lives that its
  * sender knows, signed. Of those others n - 1 - q at most have never heard of r's life, and f - 1
- * lie: together fewer than q.
+ * lie: together fewer than q. An answer counts only while no later life of its sender is known.
+ *
+ * Adoption. A start that never recovered may have signed a higher number, which turns up later.
+ * Others then refuse the present life, so the replica adopts that number. But its next start must
+ * exceed every number in its VIEW-CHANGEs. So it uses the higher one only once q replicas, itself
+ * included, have acknowledged it: 2q - n > f of these are among those who answer that start. The
+ * replica keeps voting meanwhile, and the correct replicas suffice.
+ *   If a replica that is adopting loses its memory, its next number may be lower than the one in
+ * its answers, and nothing shows that these are void. The quorums overlap enough for one of them.
  *
  * Liveness. Liars could tell each of some replicas alone of a life, and sign their VIEW-CHANGEs in
  * an earlier one: then somebody refuses each NEW-VIEW, and no view ever begins. So a life counts
@@ -30,6 +38,7 @@
 #define OSKR_PROTOCOLS_BFT_LIVES_H
 
 #include "protocols/common/member.h"
+#include "protocols/common/numbers.h"
 
 enum { LIFE_FIRST = 1 };
 
@@ -41,18 +50,32 @@ struct life_entry {
 };
 static_assert(sizeof(struct life_entry) == 80, "no padding");
 
+/* What a STATUS says in reply to one that asked. */
+struct life_answer {
+	uint64_t echo;	   /* the life that it acknowledges */
+	uint64_t life;	   /* of its sender */
+	uint64_t executed; /* its sender has executed up to here */
+	uint64_t highest;  /* the highest sequence number that its sender can vouch for */
+	uint64_t view;	   /* that its sender entered last */
+	bool adopting;	   /* its sender's own life is not acknowledged yet */
+};
+
 struct life {
 	uint64_t told;			     /* the latest that it has signed; 0: none */
 	uint64_t told_ns;		     /* when that came */
 	uint64_t met;			     /* what it said in lives before this one is void */
 	uint8_t signature64[SIGNATURE_SIZE]; /* of `told` */
+	struct life_answer answer;	     /* valid if the replica is in `answered` */
 };
 
 struct lives {
 	const struct member *me;
-	uint8_t type;	  /* of LIFE, in this protocol: no body; header.seq is the life */
-	uint64_t due;	  /* whose LIFEs are to be shown to all others, mask */
-	uint64_t changes; /* grows with whatever is learnt of others */
+	uint8_t type;	   /* of LIFE, in this protocol: no body; header.seq is the life */
+	uint64_t own;	   /* this replica's life, in its VIEW-CHANGEs; 0 before the first step */
+	uint64_t answered; /* who has acknowledged lives_announced(), mask */
+	uint64_t answered_adopting; /* the same, but is adopting a life itself */
+	uint64_t due;		    /* whose LIFEs are to be shown to all others, mask */
+	uint64_t changes;	    /* grows with whatever the journal has to keep */
 	struct life of[BFT_REPLICAS_MAX];
 };
 
@@ -64,17 +87,45 @@ void lives_on_message(struct lives *l, const struct message *m, uint64_t patienc
 /* The replica says that it is in this life. True: that is believed, and no earlier one counts. */
 bool lives_meet(struct lives *l, uint16_t replica, uint64_t life, uint64_t patience_ns);
 
-/* A fresh number for the own life, above every one that this replica is known to have signed. */
-uint64_t lives_fresh(const struct lives *l);
-/* The own life after a restart with a whole journal, which has `kept`. */
-uint64_t lives_resumed(const struct lives *l, uint64_t kept);
-/*
- * Call after others' LIFEs were learnt. Raises *life if an earlier start signed a higher one.
- * True: the replica is `recovering`, and has to collect its answers again.
+/* May a STATUS in which the replica asks about this life be answered? Call after lives_meet(). */
+static inline bool
+lives_may_answer(const struct lives *l, uint16_t replica, uint64_t life, bool adopting)
+{
+	return life == (adopting ? l->of[replica].told : l->of[replica].met);
+}
+
+/* The own life as STATUS and LIFE tell it. */
+static inline uint64_t
+lives_announced(const struct lives *l)
+{
+	return max_u64(l->own, l->of[l->me->config.self].told);
+}
+
+/* An earlier start has signed a higher number than `own`. */
+static inline bool
+lives_is_adopting(const struct lives *l)
+{
+	return lives_announced(l) != l->own;
+}
+
+/* Sets `own` in the first step. */
+void lives_begin(struct lives *l);
+/* Sets `own` after the journal has been replayed. */
+void lives_resume(struct lives *l, bool recovering);
+/* For a recovering replica that has learnt LIFEs. True: it took a higher number, and starts over.
  */
-bool lives_raise(struct lives *l, uint64_t *life, bool recovering);
+bool lives_raise(struct lives *l);
+/* Counts an answer, after the lives in it were learnt. True: it completes an adoption. */
+bool lives_on_answer(struct lives *l, uint16_t replica, const struct life_answer *answer);
+/* How many of the answers name a view from `lowest` to `highest`. */
+uint32_t lives_answers_in(const struct lives *l, uint64_t lowest, uint64_t highest);
+/*
+ * Bounds every checkpoint that was stable in a former life (TOCS'02, section 4.3.2). False: the
+ * answers do not suffice yet.
+ */
+bool lives_estimate(const struct lives *l, uint64_t *executed);
 /* Tells all others of the own life. */
-void lives_say(const struct lives *l, uint64_t life, struct outbox *out);
+void lives_say(const struct lives *l, struct outbox *out);
 /* All others are to see each LIFE that is known here. */
 void lives_share(struct lives *l);
 /* One step's part of that; `due` is not 0. */

@@ -36,6 +36,7 @@ enum pbft_mutant {
 	PBFT_VOTE_UNKEPT,	  /* with a disk: what was voted for is not there after a crash */
 	PBFT_RESTATED_LESS,	  /* with a disk: what is written again lacks the slots */
 	PBFT_LEADS_ON,		  /* with a disk: a primary leads on after a crash */
+	PBFT_LIFE_UNACKNOWLEDGED, /* a higher own life is adopted at once */
 	PBFT_MUTANTS_COUNT,
 };
 

@@ -12,62 +12,34 @@ recover_anew(struct pbft *r)
 {
 	r->recovery = 0;
 	r->status_due = true;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		r->peers[i].estimated = false;
+	r->lives.answered = 0;
 }
 
 void
-recover_on_status(struct pbft *r, uint16_t peer, const struct message *m)
+recover_on_status(struct pbft *r, uint16_t peer, const struct status_body *b)
 {
-	struct status_body b;
-	struct peer *p = &r->peers[peer];
-	memcpy(&b, m->body, sizeof(b));
-	/* The nonce is of this life: what was said to the former one counts no more. */
-	if (!r->silent || b.echo != r->nonce || b.executed > UINT64_MAX / 2)
-		return;
-	p->estimated = true;
-	p->estimate = b;
+	struct life_answer answer = {
+	    .echo = b->echo,
+	    .life = b->life,
+	    .executed = b->executed,
+	    .highest = b->prepared,
+	    .view = b->entered,
+	    .adopting = b->adopting != 0,
+	};
+	/* Others refuse a VIEW-CHANGE under the old number, so the next tick sends another. */
+	if (lives_on_answer(&r->lives, peer, &answer) && !r->active)
+		r->now[r->me.config.self].view = 0;
 }
 
-/*
- * E: executed at some replica, plausible to f others, and at least what q others
- * have executed. A checkpoint that was stable in the former life was taken by q
- * replicas; q others answer, so a correct one of them is among those, and
- * its `executed` is no higher than E. The former life voted up to E + L.
- */
-static bool
-estimate_fits(const struct pbft *r, uint64_t candidate, uint32_t whose)
-{
-	uint32_t below = 0;
-	uint32_t plausible = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		const struct peer *p = &r->peers[i];
-		if (!p->estimated)
-			continue;
-		below += p->estimate.executed <= candidate;
-		plausible += i != whose && (p->estimate.prepared >= candidate ||
-					       p->estimate.executed >= candidate);
-	}
-	return below >= r->me.quorum && plausible >= r->me.config.faults;
-}
-
+/* The former life voted up to L above the estimate. */
 static bool
 estimate_make(struct pbft *r)
 {
-	bool fits = false;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		const struct peer *p = &r->peers[i];
-		if (!p->estimated)
-			continue;
-		uint64_t executed = p->estimate.executed;
-		if (!estimate_fits(r, executed, i))
-			continue;
-		uint64_t point = executed + r->window_log;
-		point += (r->interval - point % r->interval) % r->interval;
-		r->recovery = !fits || point < r->recovery ? point : r->recovery;
-		fits = true;
-	}
-	return fits;
+	uint64_t executed;
+	if (!lives_estimate(&r->lives, &executed))
+		return false;
+	r->recovery = (executed + r->window_log + r->interval - 1) / r->interval * r->interval;
+	return true;
 }
 
 /*
@@ -80,10 +52,7 @@ estimate_make(struct pbft *r)
 static bool
 views_fit(const struct pbft *r)
 {
-	uint32_t count = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		count += r->peers[i].estimated && r->peers[i].estimate.entered <= r->me.view;
-	return count >= r->me.quorum;
+	return lives_answers_in(&r->lives, 0, r->me.view) >= r->me.quorum;
 }
 
 void

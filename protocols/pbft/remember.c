@@ -49,7 +49,7 @@ life_keep(const struct pbft *r, bool lazily, struct outbox *out)
 	if (!r->me.config.durable)
 		return;
 	struct life_kept head = {.silent = r->silent, .exact = 1, .stable = r->checkpoints.stable};
-	struct word word = {.type = PBFT_STATUS, .view = r->me.view, .seq = r->nonce};
+	struct word word = {.type = PBFT_STATUS, .view = r->me.view, .seq = r->lives.own};
 	memcpy(head.stable32, r->checkpoints.stable32, 32);
 	memcpy(body, &head, sizeof(head));
 	uint32_t lives = lives_list(&r->lives, (void *)(body + sizeof(head)));
@@ -228,7 +228,7 @@ on_life(struct pbft *r, const struct message *m, struct outbox *out)
 	if (head.exact != 0)
 		r->replay.snapshot.seq = 0;
 	snapshot_trust(r, out);
-	r->nonce = m->header->seq;
+	r->lives.own = m->header->seq;
 	r->silent = head.silent != 0;
 	/* All that it knows of counts. */
 	lives_learn(&r->lives, m->body + sizeof(head), m->body_size - (uint32_t)sizeof(head), 0);
@@ -359,7 +359,7 @@ void
 remember_resume(struct pbft *r, struct outbox *out)
 {
 	r->resumed = false;
-	r->nonce = r->silent ? lives_fresh(&r->lives) : lives_resumed(&r->lives, r->nonce);
+	lives_resume(&r->lives, r->silent);
 	snapshot_trust(r, out);
 	r->progress_ns = r->me.now_ns;
 	r->executed_ns = r->me.now_ns;

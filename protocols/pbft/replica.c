@@ -320,8 +320,8 @@ work(struct pbft *r, struct outbox *out)
 	} else if (r->status_due) {
 		r->status_due = false;
 		/* First: who does not know its life does not answer it. */
-		if (r->silent)
-			lives_say(&r->lives, r->nonce, out);
+		if (r->silent || lives_is_adopting(&r->lives))
+			lives_say(&r->lives, out);
 		status_send(r, member_others(&r->me), 0, out);
 	} else if (r->lives.due != 0) {
 		lives_relay(&r->lives, out);
@@ -368,8 +368,8 @@ step(void *self, const struct event *event, struct outbox *out)
 	r->me.now_ns = event->now_ns;
 	r->me.wall_us = event->wall_us;
 	r->kept = 0;
-	if (__builtin_expect(r->nonce == 0, 0)) {
-		r->nonce = r->me.config.restarted ? lives_fresh(&r->lives) : LIFE_FIRST;
+	if (__builtin_expect(r->lives.own == 0, 0)) {
+		lives_begin(&r->lives);
 		r->progress_ns = event->now_ns;
 		r->tick_at_ns = event->now_ns + r->tick_ns;
 		r->watch_ns = event->now_ns;

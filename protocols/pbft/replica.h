@@ -109,12 +109,12 @@ struct status_body {
 	uint64_t wanted;   /* VIEW-CHANGEs that a NEW-VIEW names and it lacks, mask */
 	uint64_t bodies;   /* bit i: it has the batch of executed + 1 + i */
 	uint64_t ready;	   /* bit i: executed + 1 + i is prepared there */
-	uint64_t nonce;	   /* of its recovery; 0: it is not recovering */
+	uint64_t nonce;	   /* its life, if it asks for answers; else 0 */
 	uint64_t echo;	   /* the nonce of the replica that this answers */
 	uint64_t recovery; /* it is silent until this is stable; 0: not, or not known yet */
 	uint64_t entered;  /* the view that it entered last */
 	uint64_t life;	   /* of the sender: see bft/lives.h */
-	uint64_t known;	   /* reserved: 0 */
+	uint64_t adopting; /* 1: it asks although it has its memory, for `life` is new */
 };
 static_assert(sizeof(struct status_body) == 112, "no padding");
 
@@ -129,9 +129,7 @@ struct peer {
 	bool answer_view;	 /* the NEW-VIEW, too */
 	bool answer_status;	 /* a STATUS back: it is recovering */
 	bool answer_stable;
-	bool estimated;	  /* recovering: it has answered */
 	uint32_t batches; /* sent to it in this tick */
-	struct status_body estimate;
 };
 
 /* A VIEW-CHANGE, whole, in memory of its own. */
@@ -217,7 +215,6 @@ struct pbft {
 	bool status_due;
 
 	/* View changes. */
-	uint64_t nonce;	     /* of this life: greater than those of the former ones */
 	uint64_t lives_kept; /* lives.changes when the journal had them last */
 	uint32_t kept;	     /* batches for the journal in this step */
 	uint64_t recovery;   /* 0: not known yet */
@@ -410,11 +407,8 @@ bool view_change_waits(const struct pbft *r);
 void view_change_on_frontier(struct pbft *r, uint64_t frontier);
 /* A replica recovers as soon as `recovery` is stable: so that is waited for. */
 void view_change_await(struct pbft *r, uint64_t recovery);
-/*
- * The replica says that it is in this life. True: its VIEW-CHANGEs of former ones count no more, so
- * that it may be answered if it recovers.
- */
-bool view_change_meet(struct pbft *r, uint16_t replica, uint64_t life);
+/* The replica says that it is in this life. Once that is believed, former ones count no more. */
+void view_change_meet(struct pbft *r, uint16_t replica, uint64_t life);
 void view_change_on_life(struct pbft *r, const struct message *m);
 /* Somebody has told of others' lives: a list of lives.h, `size` bytes. */
 void view_change_learn(struct pbft *r, const uint8_t *list, uint32_t size);
@@ -457,7 +451,7 @@ void status_fetch(struct pbft *r, struct slot *s, struct outbox *out);
 /* The digest whose batch the slot needs, or NULL. */
 const uint8_t *status_missing(const struct slot *s);
 
-void recover_on_status(struct pbft *r, uint16_t peer, const struct message *m);
+void recover_on_status(struct pbft *r, uint16_t peer, const struct status_body *b);
 /* All that others have answered so far counts no more: how far they are is asked again. */
 void recover_anew(struct pbft *r);
 void recover_check(struct pbft *r, struct outbox *out);

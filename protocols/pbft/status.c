@@ -128,6 +128,7 @@ status_size_max(const struct protocol_config *config)
 void
 status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 {
+	bool adopting = lives_is_adopting(&r->lives);
 	struct status_body b = {
 	    .stable = r->checkpoints.stable,
 	    .executed = r->executed < r->committed ? r->executed : r->committed,
@@ -135,11 +136,12 @@ status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 	    .active = r->active && r->offered.view <= r->me.view,
 	    .changes = view_change_held(r),
 	    .wanted = r->offered.view != 0 ? r->wanted : 0,
-	    .nonce = r->silent ? r->nonce : 0,
+	    .nonce = r->silent || adopting ? lives_announced(&r->lives) : 0,
 	    .echo = echo,
 	    .recovery = r->silent ? r->recovery : 0,
 	    .entered = r->entered.view,
-	    .life = r->nonce,
+	    .life = lives_announced(&r->lives),
+	    .adopting = adopting,
 	};
 	status_fill(r, &b);
 	/* Who recovers has forgotten the others' lives, too: see lives.h. */
@@ -226,6 +228,7 @@ status_tick(struct pbft *r, struct outbox *out)
 	requests_remind(&r->requests, replica_orderer(r), out);
 	bool moved = r->executed != r->tick_executed || r->committed != r->tick_committed;
 	bool needed = r->silent || !r->active || r->checkpoints.moving || r->offered.view != 0 ||
+		      lives_is_adopting(&r->lives) ||
 		      r->checkpoints.stable_seen.seq > r->checkpoints.stable ||
 		      (!moved && (view_change_waits(r) || r->heard > r->executed));
 	r->tick_executed = r->executed;
@@ -283,13 +286,14 @@ status_on_message(struct pbft *r, const struct message *m)
 	struct peer *p = &r->peers[from];
 	memcpy(&b, m->body, sizeof(b));
 	view_change_learn(r, m->body + sizeof(b), m->body_size - (uint32_t)sizeof(b));
-	recover_on_status(r, from, m);
-	bool met = view_change_meet(r, from, b.life);
+	recover_on_status(r, from, &b);
+	view_change_meet(r, from, b.life);
 	bool former = b.life < r->lives.of[from].told;
 	/* "messages are retransmitted at a bounded rate": who floods gains nothing. */
 	if (p->answer_seq != 0 || r->me.now_ns - p->answered_ns < r->tick_ns / 4)
 		return;
-	if (former || (b.nonce != 0 && !met)) {
+	if (former ||
+	    (b.nonce != 0 && !lives_may_answer(&r->lives, from, b.life, b.adopting != 0))) {
 		/* Its sender may be alive, and not know of the higher number. */
 		if (former && RULE(PBFT_LIFE_UNTOLD)) {
 			p->answered_ns = r->me.now_ns;

@@ -261,12 +261,11 @@ lives_patience_ns(const struct pbft *r)
 		   : r->me.config.replicas_count * (r->me.config.view_timeout_ns << r->backoff);
 }
 
-bool
+void
 view_change_meet(struct pbft *r, uint16_t replica, uint64_t life)
 {
-	bool met = lives_meet(&r->lives, replica, life, lives_patience_ns(r));
+	lives_meet(&r->lives, replica, life, lives_patience_ns(r));
 	changes_forget(r, replica);
-	return met;
 }
 
 static void
@@ -274,8 +273,10 @@ lives_apply(struct pbft *r)
 {
 	for (uint16_t i = 0; i < r->me.config.replicas_count; i++)
 		changes_forget(r, i);
-	if (lives_raise(&r->lives, &r->nonce, r->silent))
+	if (r->silent && lives_raise(&r->lives))
 		recover_anew(r);
+	if (!RULE(PBFT_LIFE_UNACKNOWLEDGED))
+		r->lives.own = lives_announced(&r->lives);
 }
 
 void
@@ -312,10 +313,8 @@ change_is_former(const struct pbft *r, const struct message *m)
 bool
 view_change_is_settled(const struct pbft *r, uint64_t view)
 {
-	uint32_t count = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		count += r->peers[i].estimated && r->peers[i].estimate.entered == view;
-	return r->silent && count >= r->me.quorum && RULE(PBFT_MAKERS_GONE);
+	return r->silent && lives_answers_in(&r->lives, view, view) >= r->me.quorum &&
+	       RULE(PBFT_MAKERS_GONE);
 }
 
 static uint32_t
@@ -383,7 +382,7 @@ view_change_send(struct pbft *r, struct outbox *out)
 {
 	struct view_change_head head = {
 	    .stable = r->checkpoints.stable,
-	    .life = r->nonce,
+	    .life = r->lives.own,
 	    .checkpoints_count = entries_c(r, NULL),
 	    .prepared_count = entries_p(r, NULL),
 	    .preprepared_count = entries_q(r, NULL),

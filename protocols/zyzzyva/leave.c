@@ -83,7 +83,7 @@ void
 leave_send(struct zyzzyva *r, struct outbox *out)
 {
 	struct view_change_head head = {
-	    .life = r->life,
+	    .life = r->lives.own,
 	    .active = r->active_view,
 	    .entries_count =
 		r->top - r->stable < r->window_log ? r->top - r->stable : r->window_log,
@@ -118,7 +118,7 @@ static bool
 change_is_former(const struct zyzzyva *r, uint16_t sender, const void *body)
 {
 	const struct view_change_head *head = body;
-	uint64_t life = sender == r->me.config.self ? r->life : r->lives.of[sender].met;
+	uint64_t life = sender == r->me.config.self ? r->lives.own : r->lives.of[sender].met;
 	return head->life < life && RULE(ZYZZYVA_FORMER_CHANGES);
 }
 
@@ -150,12 +150,11 @@ changes_forget(struct zyzzyva *r)
 	}
 }
 
-bool
+void
 leave_meet(struct zyzzyva *r, uint16_t replica, uint64_t life)
 {
-	bool met = lives_meet(&r->lives, replica, life, lives_patience_ns(r));
+	lives_meet(&r->lives, replica, life, lives_patience_ns(r));
 	changes_forget(r);
-	return met;
 }
 
 void

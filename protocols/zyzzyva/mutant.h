@@ -20,20 +20,21 @@ enum zyzzyva_mutant {
 	ZYZZYVA_UNSIGNED_BORNE, /* a primary that signs nothing is not hated for it */
 	ZYZZYVA_DOUBT_BORNE,	/* who asks again gets the same answer again, and no more */
 	ZYZZYVA_FORK_KEPT, /* a certificate for another history of the same view changes nothing */
-	ZYZZYVA_COMMIT_UNCERTIFIED, /* a promised LOCAL-COMMIT does not wait for a certificate */
-	ZYZZYVA_VOTES_MIXED,	    /* votes of several views make a checkpoint stable together */
-	ZYZZYVA_FIRST_WORD_STANDS,  /* a client hears one tentative reply a replica and view */
-	ZYZZYVA_FORMER_CHANGES,	    /* a VIEW-CHANGE of a former life counts as any other */
-	ZYZZYVA_IDLE_SILENT,	    /* nobody minds that the log stands still for who recovers */
-	ZYZZYVA_HATE_UNINFORMED,    /* who hates does not ask what others have certified */
-	ZYZZYVA_LIFE_UNSHARED,	    /* who refuses a former life's VIEW-CHANGE does not say why */
-	ZYZZYVA_LIVES_ANY,	    /* a new life is believed however many there were */
-	ZYZZYVA_LIFE_UNTOLD,	    /* who begins a life that is no later one never learns it */
-	ZYZZYVA_ORDER_UNKEPT,	    /* with a disk: what was executed is not there after a crash */
-	ZYZZYVA_STAND_UNKEPT,	    /* with a disk: nor are views and certificates */
-	ZYZZYVA_LEADS_ON,	    /* with a disk: a primary leads on after a crash */
-	ZYZZYVA_RESTATED_LESS,	    /* with a disk: what is written again lacks the history */
-	ZYZZYVA_HATES_OUTDONE,	    /* a hate of a higher view makes that of this one void */
+	ZYZZYVA_COMMIT_UNCERTIFIED,  /* a promised LOCAL-COMMIT does not wait for a certificate */
+	ZYZZYVA_VOTES_MIXED,	     /* votes of several views make a checkpoint stable together */
+	ZYZZYVA_FIRST_WORD_STANDS,   /* a client hears one tentative reply a replica and view */
+	ZYZZYVA_FORMER_CHANGES,	     /* a VIEW-CHANGE of a former life counts as any other */
+	ZYZZYVA_IDLE_SILENT,	     /* nobody minds that the log stands still for who recovers */
+	ZYZZYVA_HATE_UNINFORMED,     /* who hates does not ask what others have certified */
+	ZYZZYVA_LIFE_UNSHARED,	     /* who refuses a former life's VIEW-CHANGE does not say why */
+	ZYZZYVA_LIVES_ANY,	     /* a new life is believed however many there were */
+	ZYZZYVA_LIFE_UNTOLD,	     /* who begins a life that is no later one never learns it */
+	ZYZZYVA_ORDER_UNKEPT,	     /* with a disk: what was executed is not there after a crash */
+	ZYZZYVA_STAND_UNKEPT,	     /* with a disk: nor are views and certificates */
+	ZYZZYVA_LEADS_ON,	     /* with a disk: a primary leads on after a crash */
+	ZYZZYVA_RESTATED_LESS,	     /* with a disk: what is written again lacks the history */
+	ZYZZYVA_HATES_OUTDONE,	     /* a hate of a higher view makes that of this one void */
+	ZYZZYVA_LIFE_UNACKNOWLEDGED, /* a higher own life is adopted at once */
 	ZYZZYVA_MUTANTS_COUNT,
 };
 

@@ -191,11 +191,8 @@ void leave_explain(struct zyzzyva *r, struct outbox *out);
 /* Others may have certified what this replica has otherwise, or not at all: asks some of them. */
 void certificate_ask(struct zyzzyva *r, struct outbox *out);
 uint64_t leave_held(const struct zyzzyva *r); /* VIEW-CHANGEs for me.view, mask */
-/*
- * The replica says that it is in this life. True: its VIEW-CHANGEs of former ones count no more, so
- * that it may be answered if it recovers.
- */
-bool leave_meet(struct zyzzyva *r, uint16_t replica, uint64_t life);
+/* The replica says that it is in this life. Once that is believed, former ones count no more. */
+void leave_meet(struct zyzzyva *r, uint16_t replica, uint64_t life);
 void leave_on_life(struct zyzzyva *r, const struct message *m);
 /* Somebody has told of others' lives: a list of bft/lives.h, `size` bytes. */
 void leave_learn(struct zyzzyva *r, const uint8_t *list, uint32_t size);

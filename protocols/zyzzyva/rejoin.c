@@ -11,63 +11,40 @@
 void
 rejoin_on_status(struct zyzzyva *r, uint16_t peer, uint64_t view, const struct status_body *b)
 {
-	struct peer *p = &r->peers[peer];
-	/* What was said to a former life counts no more. Who is in a higher view may have left this
-	   one for good: see decide.h. */
-	if (!r->silent || b->echo != r->life || b->executed > UINT64_MAX / 2 ||
-	    (view > r->me.view && RULE(ZYZZYVA_FORMER_CHANGES)))
-		return;
-	p->estimated = true;
-	p->estimate = *b;
+	struct life_answer answer = {
+	    .echo = b->echo,
+	    .life = b->life,
+	    .executed = b->executed,
+	    .highest = b->top,
+	    .adopting = b->asks == ASKS_ADOPTING,
+	};
+	/* Who is in a higher view may have left this one for good: see decide.h. */
+	if (!r->silent || view <= r->me.view || !RULE(ZYZZYVA_FORMER_CHANGES))
+		lives_on_answer(&r->lives, peer, &answer);
 }
 
 void
 rejoin_raise(struct zyzzyva *r)
 {
-	if (r->resumed || !lives_raise(&r->lives, &r->life, r->silent))
+	if (r->resumed || !lives_is_adopting(&r->lives))
 		return;
-	r->recovery = 0;
 	r->status_due = true;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		r->peers[i].estimated = false;
+	r->stirred = true;
+	if (r->silent && lives_raise(&r->lives))
+		r->recovery = 0;
+	if (!RULE(ZYZZYVA_LIFE_UNACKNOWLEDGED))
+		r->lives.own = lives_announced(&r->lives);
 }
 
-/*
- * E: executed at some replica, plausible to f others, and at least what q others
- * have executed. A checkpoint that was stable in the former life was voted for by q
- * replicas; q others answer, so a correct one of them is among those, and its
- * `executed` is no higher than E, for what is stable is never undone.
- */
-static bool
-estimate_fits(const struct zyzzyva *r, uint64_t candidate, uint32_t whose)
-{
-	uint32_t below = 0;
-	uint32_t plausible = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		const struct peer *p = &r->peers[i];
-		if (!p->estimated)
-			continue;
-		below += p->estimate.executed <= candidate;
-		plausible += i != whose &&
-			     (p->estimate.top >= candidate || p->estimate.executed >= candidate);
-	}
-	return below >= r->me.quorum && plausible >= r->me.config.faults;
-}
-
+/* The former life stated up to 2K above the estimate; the next checkpoint is beyond that. */
 static bool
 estimate_make(struct zyzzyva *r)
 {
-	bool fits = false;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		const struct peer *p = &r->peers[i];
-		if (!p->estimated || !estimate_fits(r, p->estimate.executed, i))
-			continue;
-		uint64_t point = p->estimate.executed + r->window_log + 1;
-		point += (r->interval - point % r->interval) % r->interval;
-		r->recovery = !fits || point < r->recovery ? point : r->recovery;
-		fits = true;
-	}
-	return fits;
+	uint64_t executed;
+	if (!lives_estimate(&r->lives, &executed))
+		return false;
+	r->recovery = (executed + r->window_log + r->interval) / r->interval * r->interval;
+	return true;
 }
 
 void

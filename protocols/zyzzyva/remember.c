@@ -51,7 +51,7 @@ life_keep(const struct zyzzyva *r, struct outbox *out)
 {
 	uint8_t body[sizeof(struct life_kept) + BFT_REPLICAS_MAX * sizeof(struct life_entry)];
 	struct life_kept head = {.silent = r->resumed ? r->returning : r->silent};
-	struct word word = {.type = ZYZZYVA_LIFE, .seq = r->life};
+	struct word word = {.type = ZYZZYVA_LIFE, .seq = r->lives.own};
 	memcpy(body, &head, sizeof(head));
 	uint32_t lives = lives_list(&r->lives, (void *)(body + sizeof(head)));
 	uint32_t size = (uint32_t)(sizeof(head) + lives * sizeof(struct life_entry));
@@ -194,7 +194,7 @@ on_life(struct zyzzyva *r, const struct message *m)
 	if (m->body_size < sizeof(head))
 		return;
 	memcpy(&head, m->body, sizeof(head));
-	r->life = m->header->seq;
+	r->lives.own = m->header->seq;
 	r->returning = head.silent != 0;
 	/* All that it knows of counts. */
 	lives_learn(&r->lives, m->body + sizeof(head), m->body_size - (uint32_t)sizeof(head), 0);
@@ -370,7 +370,7 @@ zyzzyva_remember_resume(struct zyzzyva *r, struct outbox *out)
 	if (r->stable_proof.head.seq != r->stable)
 		state_forget(r);
 	r->silent = r->returning;
-	r->life = r->silent ? lives_fresh(&r->lives) : lives_resumed(&r->lives, r->life);
+	lives_resume(&r->lives, r->silent);
 	r->certified = r->stable;
 	if (held->view == r->active_view && held->seq > r->stable &&
 	    history_is(r, held->seq, held->history32))

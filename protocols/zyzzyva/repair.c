@@ -65,14 +65,15 @@ repair_screen_body(const struct zyzzyva *r, const struct message *m, struct clai
 void
 repair_send(struct zyzzyva *r, uint64_t to, uint64_t echo, struct outbox *out)
 {
+	uint64_t adopts = lives_is_adopting(&r->lives) ? ASKS_ADOPTING : ASKS_NOTHING;
 	struct status_body b = {
 	    .stable = r->stable,
 	    .top = r->top,
 	    .executed = r->executed,
 	    .active = r->active,
 	    .changes = leave_held(r) & ~(r->offered.view == r->me.view ? r->wanted : 0),
-	    .life = r->life,
-	    .asks = r->silent,
+	    .life = lives_announced(&r->lives),
+	    .asks = r->silent ? ASKS_RECOVERING : adopts,
 	    .echo = echo,
 	    .recovery = r->silent ? r->recovery : 0,
 	    .wish = r->told_until,
@@ -103,7 +104,8 @@ help_needed(const struct zyzzyva *r, bool moved)
 	bool boundary = r->executed >= r->stable + r->interval;
 	return r->returning || !r->active || r->moving || r->stranded || r->told_until > r->top ||
 	       r->stable_seen.head.seq > r->stable || r->heard > r->top || r->top > r->covered ||
-	       r->doubt > r->certified || (!moved && (boundary || r->requests.pool.count > 0));
+	       r->doubt > r->certified || lives_is_adopting(&r->lives) ||
+	       (!moved && (boundary || r->requests.pool.count > 0));
 }
 
 void
@@ -209,9 +211,9 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	struct peer *p = &r->peers[from];
 	memcpy(&b, m->body, sizeof(b));
 	leave_learn(r, m->body + sizeof(b), m->body_size - (uint32_t)sizeof(b));
-	/* Before it is answered: see decide.h. */
-	bool met = leave_meet(r, from, b.life);
 	rejoin_on_status(r, from, m->header->view, &b);
+	/* Before it is answered: see decide.h. */
+	leave_meet(r, from, b.life);
 	rejoin_wish(r, from, &b);
 	news(r, &b, m->header->view);
 	/* "messages are retransmitted at a bounded rate": who floods gains nothing. */
@@ -222,7 +224,8 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	p->status_view = m->header->view;
 	answer_views(r, from, &b, m->header->view);
 	/* One that recovers, too, knows too little: see bft/lives.h. */
-	p->answer_status = b.asks != 0 && met && !r->silent && has_executed(r);
+	p->answer_status = b.asks != ASKS_NOTHING && !r->silent && has_executed(r) &&
+			   lives_may_answer(&r->lives, from, b.life, b.asks == ASKS_ADOPTING);
 	if (b.life < r->lives.of[from].told && RULE(ZYZZYVA_LIFE_UNTOLD))
 		r->lives.due |= replica_bit(from);
 	p->answer_stable = b.stable < r->executed;

@@ -213,8 +213,8 @@ work(struct zyzzyva *r, struct outbox *out)
 	} else if (r->status_due) {
 		r->status_due = false;
 		/* First: who does not know its life does not answer it. */
-		if (r->silent)
-			lives_say(&r->lives, r->life, out);
+		if (r->silent || lives_is_adopting(&r->lives))
+			lives_say(&r->lives, out);
 		repair_send(r, member_others(&r->me), 0, out);
 	} else if (r->lives.due != 0) {
 		lives_relay(&r->lives, out);
@@ -271,7 +271,7 @@ deadline(const void *self)
 static void
 first_step(struct zyzzyva *r, uint64_t now_ns)
 {
-	r->life = r->me.config.restarted ? lives_fresh(&r->lives) : LIFE_FIRST;
+	lives_begin(&r->lives);
 	r->progress_ns = now_ns;
 	r->tick_at_ns = now_ns + r->tick_ns;
 	r->unkept = NEWS_LIFE | NEWS_STAND;
@@ -284,7 +284,7 @@ step(void *self, const struct event *event, struct outbox *out)
 	r->me.now_ns = event->now_ns;
 	r->me.wall_us = event->wall_us;
 	r->kept = 0;
-	if (__builtin_expect(r->life == 0, 0))
+	if (__builtin_expect(r->lives.own == 0, 0))
 		first_step(r, event->now_ns);
 	if (__builtin_expect(r->resumed, 0) && event->now_ns != 0)
 		zyzzyva_remember_resume(r, out);

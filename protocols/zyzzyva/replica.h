@@ -105,9 +105,7 @@ struct peer {
 	bool answer_certificate;
 	bool answer_status; /* a STATUS back: it is recovering */
 	bool answer_stable;
-	uint64_t wish;	/* how far the log has to get, it says, for those who recover */
-	bool estimated; /* recovering: it has answered */
-	struct status_body estimate;
+	uint64_t wish; /* how far the log has to get, it says, for those who recover */
 	struct ration bodies;
 	struct ration vouches;
 	struct ration holes; /* slots */
@@ -272,7 +270,6 @@ struct zyzzyva {
 	uint64_t lives_kept; /* lives.changes when the journal had them last */
 
 	/* View changes. */
-	uint64_t life;			      /* see bft/lives.h */
 	uint64_t recovery;		      /* 0: not known yet */
 	struct change now[BFT_REPLICAS_MAX];  /* for me.view */
 	struct change next[BFT_REPLICAS_MAX]; /* for the highest view above it */

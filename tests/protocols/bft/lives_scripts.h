@@ -144,4 +144,108 @@ ever_new_lives(uint16_t faults)
 	return s;
 }
 
+/* ---- A life that never recovered ------------------------------------------------------------- */
+
+#define ORPHAN (1000000 * MS) /* what the clock of replica 2 shows in that life */
+
+static inline bool
+is_down_with_clock(struct sim *sim, uint64_t clock_ns)
+{
+	struct sim_node *node = &sim->nodes[2];
+	if (!node->up)
+		node_clock_set(node, node->clock_rate, clock_ns - node_clock(node));
+	return !node->up;
+}
+
+static inline bool
+is_down_and_ahead(struct sim *sim)
+{
+	return is_down_with_clock(sim, ORPHAN);
+}
+
+static inline bool
+is_down_and_on_time(struct sim *sim)
+{
+	return is_down_with_clock(sim, sim->now_ns);
+}
+
+/* The simulator takes no memory from a replica that it knows to be recovering. */
+static inline bool
+may_forget_again(struct sim *sim)
+{
+	sim->nodes[2].recovering = false;
+	return true;
+}
+
+static struct {
+	uint8_t bytes[sizeof(struct message_header) + SIGNATURE_SIZE];
+	uint16_t to;
+} orphan;
+
+/* Keeps a copy of the LIFE of that start. */
+static inline bool
+is_orphan(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	if (h->seq >= ORPHAN)
+		memcpy(orphan.bytes, h, sizeof(orphan.bytes));
+	return h->seq >= ORPHAN;
+}
+
+static inline bool
+orphan_returns(struct sim *sim)
+{
+	link_pass(sim, 3, orphan.to, packet_make(orphan.bytes, sizeof(orphan.bytes)));
+	return true;
+}
+
+/*
+ * Adds a prologue to `s`. Replica 2 loses its memory twice. In between its clock is far ahead, and
+ * nobody hears its LIFE. At `back_ns`, when it has recovered, that LIFE reaches replica `to`. If
+ * that is replica 2 itself, nobody else learns of it before the horizon.
+ */
+static inline struct scenario
+after_orphan_life(struct scenario s, uint64_t back_ns, uint16_t to)
+{
+	uint32_t count = 0;
+	while (s.rules[count].act != SCENARIO_COUNT || s.rules[count].after != 0)
+		count++;
+	const struct fault amnesia = {.kind = FAULT_AMNESIA, .from = R(2), .end_ns = MS};
+	const struct scenario_rule prologue[] = {
+	    {.at_ns = 5 * MS, .act = SCENARIO_FAULT, .fault = amnesia},
+	    {.after = count + 1, .when = is_down_and_ahead},
+	    {.at_ns = 15 * MS, .when = may_forget_again, .act = SCENARIO_FAULT, .fault = amnesia},
+	    {.after = count + 3, .when = is_down_and_on_time},
+	    {.at_ns = back_ns, .when = orphan_returns},
+	    {.type = LIVES_TYPE(LIFE),
+		.from = R(2),
+		.like = is_orphan,
+		.until = to == 2 ? 0 : count + 5,
+		.act = SCENARIO_DROP},
+	};
+	check(count + sizeof(prologue) / sizeof(prologue[0]) <= SCENARIO_RULES_MAX);
+	memcpy(&s.rules[count], prologue, sizeof(prologue));
+	s.id = to == 2 ? "orphan life" : "adopted life";
+	orphan.to = to;
+	return s;
+}
+
+/* Then the primary crashes for good: the next view needs replica 2, under the adopted number. */
+static inline struct scenario
+adopted_life(void)
+{
+	const struct scenario s = {
+	    .story = "the others learn of a higher life of a replica that they need",
+	    .mode = LIVES_MODE,
+	    .lost = R(0),
+	    .rules = {{.at_ns = 200 * MS,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_CRASH, .from = R(0)},
+		.lasting = true}},
+	    .expect = view_moved,
+	};
+	return after_orphan_life(s, 201 * MS, 1);
+}
+
 #endif

@@ -185,7 +185,8 @@ static void
 own_life_is_signed_once(void)
 {
 	rig_open();
-	lives_say(&rig.a.lives, 9, step());
+	rig.a.lives.own = 9;
+	lives_say(&rig.a.lives, step());
 	const struct send *s = &rig.out.sends[0];
 	CU_ASSERT_EQUAL(rig.out.sends_count, 1);
 	CU_ASSERT_EQUAL(s->to, 0xf);
@@ -193,14 +194,15 @@ own_life_is_signed_once(void)
 	CU_ASSERT_EQUAL(memcmp(s->header, life_write(A, 9), sizeof(*s->header)), 0);
 	CU_ASSERT_TRUE(life_signed(&rig.a, A));
 	CU_ASSERT_EQUAL(rig.a.lives.of[A].met, 0);
-	lives_say(&rig.a.lives, 9, step());
+	lives_say(&rig.a.lives, step());
 	CU_ASSERT_EQUAL(s->to, 0xf & ~replica_bit(A));
 	CU_ASSERT_EQUAL(s->flags, SEND_SEALED);
 	memcpy(rig.letter, s->header, s->header->size);
 	CU_ASSERT_TRUE(letter_comes(&rig.b));
 	CU_ASSERT_EQUAL(rig.b.lives.of[A].met, 9);
 	/* The next life is another. */
-	lives_say(&rig.a.lives, 10, step());
+	rig.a.lives.own = 10;
+	lives_say(&rig.a.lives, step());
 	CU_ASSERT_EQUAL(s->flags, 0);
 }
 
@@ -223,6 +225,53 @@ others_are_shown_why(void)
 	CU_ASSERT_EQUAL(rig.a.lives.due, 0);
 	CU_ASSERT_EQUAL(rig.b.lives.of[LIAR].met, 5);
 	CU_ASSERT_EQUAL(rig.b.lives.of[0].met, 6);
+}
+
+/* ---- answers --------------------------------------------------------------- */
+
+static bool
+answer_comes(uint16_t sender, uint64_t echo, bool adopting)
+{
+	struct life_answer answer = {.echo = echo, .life = 5, .adopting = adopting};
+	return lives_on_answer(&rig.a.lives, sender, &answer);
+}
+
+static void
+answers_of_former_lives_are_void(void)
+{
+	uint64_t executed;
+	rig_open();
+	rig.a.lives.own = 9;
+	answer_comes(0, 9, false);
+	answer_comes(B, 9, false);
+	answer_comes(LIAR, 9, true);
+	CU_ASSERT_FALSE(lives_estimate(&rig.a.lives, &executed));
+	answer_comes(LIAR, 9, false);
+	CU_ASSERT_TRUE(lives_estimate(&rig.a.lives, &executed));
+	CU_ASSERT_TRUE(life_comes(&rig.a, B, 6));
+	CU_ASSERT_FALSE(lives_estimate(&rig.a.lives, &executed));
+	answer_comes(B, 9, false);
+	CU_ASSERT_FALSE(lives_estimate(&rig.a.lives, &executed));
+}
+
+static void
+adoption_needs_a_quorum(void)
+{
+	rig_open();
+	rig.a.lives.own = 9;
+	answer_comes(0, 9, false);
+	answer_comes(B, 9, false);
+	CU_ASSERT_TRUE(life_comes(&rig.a, A, 20));
+	CU_ASSERT_EQUAL(lives_announced(&rig.a.lives), 20);
+	CU_ASSERT_FALSE(answer_comes(0, 9, false));
+	CU_ASSERT_FALSE(answer_comes(LIAR, 20, true));
+	CU_ASSERT_FALSE(answer_comes(LIAR, 20, false));
+	CU_ASSERT_FALSE(answer_comes(LIAR, 20, true));
+	/* Of those that are adopting, too, only one counts. */
+	CU_ASSERT_FALSE(answer_comes(B, 20, true));
+	CU_ASSERT_EQUAL(rig.a.lives.own, 9);
+	CU_ASSERT_TRUE(answer_comes(B, 20, false));
+	CU_ASSERT_EQUAL(rig.a.lives.own, 20);
 }
 
 /* ---- lists ----------------------------------------------------------------- */
@@ -285,6 +334,8 @@ static const struct unit_story stories[] = {
     {"further lives have to wait", further_lives_have_to_wait},
     {"the own life is signed once", own_life_is_signed_once},
     {"others are shown why", others_are_shown_why},
+    {"answers of former lives are void", answers_of_former_lives_are_void},
+    {"adoption needs a quorum", adoption_needs_a_quorum},
     {"lists tell all", lists_tell_all},
     {"lists are checked", lists_are_checked},
 };

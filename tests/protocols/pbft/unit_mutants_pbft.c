@@ -512,7 +512,7 @@ static const struct scenario sessions_lost = {
 
 /* Built when the suite begins. */
 static struct scenario idle_scenario, makers_scenario, split_scenario, new_scenario;
-static struct scenario written_anew, unwritten;
+static struct scenario orphan_scenario, written_anew, unwritten;
 
 /* ---- The mutants --------------------------------------------------------------------------- */
 
@@ -551,6 +551,8 @@ static const struct mutant mutants[] = {
 	&late_change_scenario},
     {PBFT_FORMER_CHANGES, "the same, kept from before", 5, PRESET_NONE, &kept_change_scenario},
     {PBFT_LIFE_UNTOLD, "nobody tells of a later life", 5, PRESET_NONE, &set_back_scenario},
+    {PBFT_LIFE_UNACKNOWLEDGED, "a higher life is adopted at once", 5, PRESET_NONE,
+	&orphan_scenario},
     {PBFT_MAKERS_GONE, "no way into a view of former lives", 5, PRESET_NONE, &makers_scenario},
     {PBFT_LIFE_UNSHARED, "who refuses a view does not say why", 5, PRESET_NONE, &split_scenario},
     {PBFT_LIVES_ANY, "any number of lives is believed", 5, PRESET_NONE, &new_scenario},
@@ -613,6 +615,7 @@ mutants_are_caught(void)
 	idle_scenario = idle_restarts(4, RESTARTS_UP);
 	makers_scenario = idle_restarts(7, RESTARTS_PRIMARY_DOWN);
 	split_scenario = split_lives(2);
+	orphan_scenario = after_orphan_life(late_change_scenario, 90 * MS, 2);
 	new_scenario = ever_new_lives(2);
 	written_anew = told_of(&written_anew_scenario, "pbft");
 	written_anew.rules[2].when = journals_are_anew_at_once;

@@ -130,7 +130,7 @@ restarts_between_views_ask_for_the_same_view(void)
 static const char *
 life_is_lowest(struct sim *sim)
 {
-	return machine(sim, 1)->nonce == 1
+	return machine(sim, 1)->lives.own == 1
 		   ? NULL
 		   : "a later life could be lower than the unsigned first one";
 }

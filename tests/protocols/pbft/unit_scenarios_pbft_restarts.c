@@ -25,7 +25,7 @@ lives_are_known(struct sim *sim)
 	for (uint16_t i = 0; i < sim->replicas_count; i++) {
 		for (uint16_t j = 0; j < sim->replicas_count; j++) {
 			const struct pbft *r = machine_of(sim, j, 0);
-			if (machine_of(sim, i, 0)->lives.of[j].told != r->nonce)
+			if (machine_of(sim, i, 0)->lives.of[j].told != r->lives.own)
 				return "a life has been forgotten";
 		}
 	}
@@ -83,6 +83,15 @@ lives_are_shared(void)
 	}
 }
 
+static void
+higher_life_is_adopted(void)
+{
+	struct scenario s = after_orphan_life(late_change_scenario, 90 * MS, 2);
+	scenario_tell(&s);
+	s = adopted_life();
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
     STORY(sibling_fetched),
     STORY(batches_below),
@@ -97,6 +106,7 @@ static const struct unit_story stories[] = {
     STORY(set_back),
     STORY(idle_restarts_are_survived),
     STORY(lives_are_shared),
+    STORY(higher_life_is_adopted),
 };
 
 UNIT_MAIN("scenarios_pbft_restarts", stories)

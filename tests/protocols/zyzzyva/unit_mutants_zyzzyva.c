@@ -225,7 +225,7 @@ static const struct scenario past_scenario = {
  */
 
 /* Built when the suite begins. */
-static struct scenario split_scenario, new_scenario, written_anew, unwritten;
+static struct scenario split_scenario, new_scenario, orphan_scenario, written_anew, unwritten;
 
 static const struct mutant mutants[] = {
     {"the fast path completes at 3f", &silent_scenario, 3, ZYZZYVA_FAST_AT_3F, 0},
@@ -250,6 +250,7 @@ static const struct mutant mutants[] = {
     {"who refuses a view does not say why", &split_scenario, 3, ZYZZYVA_LIFE_UNSHARED, 0},
     {"any number of lives is believed", &new_scenario, 3, ZYZZYVA_LIVES_ANY, 0},
     {"nobody tells of a later life", &set_back_scenario, 3, ZYZZYVA_LIFE_UNTOLD, 0},
+    {"a higher life is adopted at once", &orphan_scenario, 3, ZYZZYVA_LIFE_UNACKNOWLEDGED, 0},
     {"a journal written anew lacks the history", &written_anew, 3, ZYZZYVA_RESTATED_LESS, 0},
     {"a primary leads on after a crash", &unwritten, 3, ZYZZYVA_LEADS_ON, 0},
     {"undoing forgets sessions", NULL, 60, ZYZZYVA_ROLLBACK_FORGETS_SESSIONS, PRESET_LOSS},
@@ -262,6 +263,7 @@ mutants_are_caught(void)
 	split_scenario = split_lives(2);
 	written_anew = told_of(&written_anew_scenario, "zyzzyva");
 	unwritten = told_of(&unwritten_scenario, "zyzzyva");
+	orphan_scenario = after_orphan_life(former_life_scenario, 90 * MS, 2);
 	new_scenario = ever_new_lives(2);
 	mutants_tell(&(struct mutants){
 	    "zyzzyva", mutants, sizeof(mutants) / sizeof(mutants[0]), states_free});

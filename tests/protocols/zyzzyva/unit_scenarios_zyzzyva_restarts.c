@@ -34,7 +34,7 @@ lives_are_known(struct sim *sim)
 {
 	for (uint16_t i = 0; i < sim->replicas_count; i++) {
 		for (uint16_t j = 0; j < sim->replicas_count; j++) {
-			if (replica_of(sim, i)->lives.of[j].told != replica_of(sim, j)->life)
+			if (replica_of(sim, i)->lives.of[j].told != replica_of(sim, j)->lives.own)
 				return "a life has been forgotten";
 		}
 	}
@@ -80,12 +80,22 @@ TELL(idle_restarts)
 TELL(former_life)
 TELL(set_back)
 
+static void
+higher_life_is_adopted(void)
+{
+	struct scenario s = after_orphan_life(former_life_scenario, 90 * MS, 2);
+	scenario_tell(&s);
+	s = adopted_life();
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
     STORY(idle_restarts),
     STORY(idle_in_every_size),
     STORY(former_life),
     STORY(set_back),
     STORY(lives_are_shared),
+    STORY(higher_life_is_adopted),
 };
 
 UNIT_MAIN("scenarios_zyzzyva_restarts", stories)

@@ -298,7 +298,7 @@ lives_are_learnt_again(void)
 	open_with(&config);
 	wait_ns(2 * TICK_NS);
 	CU_ASSERT_PTR_NOT_NULL(sent_to(ZYZZYVA_LIFE, 0xf));
-	answer.status.echo = rig.r->life;
+	answer.status.echo = rig.r->lives.own;
 	message_write(0, ZYZZYVA_STATUS, PROOF_VECTOR, &answer, sizeof(answer));
 	CU_ASSERT_EQUAL(arrive(), STEPPED);
 	CU_ASSERT_EQUAL(change_comes(&c), DROPPED);
@@ -322,7 +322,7 @@ who_recovers_follows(void)
 	memset(a32, 0, sizeof(a32));
 	grow(0, 1, 2);
 	for (uint16_t i = 0; i < 3; i++)
-		life_comes(i, 0, rig.r->life);
+		life_comes(i, 0, rig.r->lives.own);
 	changes_for(5, 0, 2);
 	changes_for(5, 1, 2);
 	changes_for(5, 2, 2);

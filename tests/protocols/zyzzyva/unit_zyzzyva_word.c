@@ -381,7 +381,7 @@ open_restarted(void)
 	open_with(&config);
 	memset(a32, 0, sizeof(a32));
 	wait_ns(2 * TICK_NS);
-	CU_ASSERT_NOT_EQUAL(rig.r->life, 0);
+	CU_ASSERT_NOT_EQUAL(rig.r->lives.own, 0);
 }
 
 /* Where another stands; it answers this life of ours, or a former one. */
@@ -400,7 +400,7 @@ static void
 recovery_is_estimated(void)
 {
 	open_restarted();
-	uint64_t life = rig.r->life;
+	uint64_t life = rig.r->lives.own;
 	estimate_comes(0, 6, 9, life);
 	estimate_comes(1, 9, 9, life);
 	CU_ASSERT_EQUAL(rig.r->recovery, 0);
@@ -422,7 +422,7 @@ recovering_is_silent(void)
 {
 	open_restarted();
 	for (uint16_t i = 0; i < 3; i++)
-		estimate_comes(i, 0, 0, rig.r->life);
+		estimate_comes(i, 0, 0, rig.r->lives.own);
 	CU_ASSERT_EQUAL(rig.r->recovery, 12);
 	for (uint64_t stable = 0; stable < 12; stable += 4) {
 		grow(0, a32, 1, stable + 1, stable + 4);

@@ -258,7 +258,8 @@ static uint64_t votes_like(
 /*
  * f + 1 backups have prepared the same: one of them is correct, so the primary did
  * propose it, and its requests are authentic. Who has not heard that from the primary,
- * which may be slow to some only, takes their word; the batch comes by its digest.
+ * which may be slow to some only, takes their word; the batch comes by its digest. So does the
+ * primary itself, whose own copy is dropped like any message under overload.
  */
 static bool
 slot_adopt(struct pbft *r, struct slot *s)
@@ -285,8 +286,12 @@ void
 order_adopt(struct pbft *r)
 {
 	uint64_t end = r->checkpoints.stable + r->window_log;
-	if (!r->active || replica_leads(r))
+	if (!r->active)
 		return;
+	if (replica_leads(r)) {
+		end = min_u64(end, r->proposed);
+		r->accepted_max = max_u64(r->accepted_max, r->committed);
+	}
 	for (uint64_t seq = r->committed + 1; seq <= end && seq <= r->heard; seq++) {
 		struct slot *s = log_find(r, seq);
 		if (s == NULL || s->accepted || !slot_is_open(r, seq) || !slot_adopt(r, s))

@@ -143,7 +143,38 @@ first_life_does_not_come_from_the_clock(void)
 	outage_tell(&s, 1);
 }
 
+/* ---- The primary's own copy ------------------------------------------------------------ */
+
+/* As when its receive queue is full. */
+static bool
+own_proposal_is_dropped(struct sim *sim)
+{
+	const struct pbft *r = node_machine(&sim->nodes[0], 0);
+	static uint64_t dropped;
+	if (r->proposed == r->accepted_max || r->proposed == dropped)
+		return false;
+	dropped = r->proposed;
+	node_inbox_clear(&sim->nodes[0]);
+	return true;
+}
+
+static const struct scenario own_copy_lost_scenario = {
+    .id = "own copy lost",
+    .story = "a primary that the quorum needs loses its copies of its proposals",
+    .mode = "pbft",
+    .lost = R(3),
+    .rules =
+	{
+	    {.act = SCENARIO_FAULT, .lasting = true, .fault = {.kind = FAULT_CRASH, .from = R(3)}},
+	    {.at_ns = 100 * MS, .when = own_proposal_is_dropped, .times = 8},
+	},
+    .expect = view_kept,
+};
+
+TELL(own_copy_lost)
+
 static const struct unit_story stories[] = {
+    STORY(own_copy_lost),
     STORY(window_is_on_disk_before_its_votes),
     STORY(fetched_state_is_not_stable_after_a_restart),
     STORY(restarts_between_views_ask_for_the_same_view),

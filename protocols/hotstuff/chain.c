@@ -49,7 +49,7 @@ lock(struct hotstuff *r, const struct qc_head *head)
 
 /*
  * HotStuff-2 (Malkhi & Nayak, 2023), Jolteon's rules: a replica is locked on the
- * highest QC it has seen, and a two-chain of consecutive views commits its tail.
+ * highest QC whose block it has, and a two-chain of consecutive views commits its tail.
  */
 static void
 judge_two_phase(struct hotstuff *r, const struct block *b1, struct outbox *out)
@@ -203,6 +203,57 @@ certify(struct hotstuff *r, struct block *b, struct outbox *out)
 
 /* ---- QCs ----------------------------------------------------------------------------------- */
 
+/* Can a leader of `view` count on getting the block that this QC certifies? */
+static bool
+qc_is_usable(const struct hotstuff *r, const struct qc_head *head, uint64_t view)
+{
+	if (!qc_is_old(r, head, view) || head->height < r->committed)
+		return true;
+	if (head->height == r->committed && (!r->root_known || chain_is_root(r, head)))
+		return true;
+	return tree_find(&r->tree, head->digest32) != NULL;
+}
+
+/*
+ * Replaces the highest QC, whose block nobody may have, by a lower one. Safety needs only that a
+ * replica reports the QC of each block that it voted for, or a higher one: its lock covers those.
+ */
+static void
+high_retreat(struct hotstuff *r, const struct qc *qc, uint64_t view)
+{
+	struct tc tc = {.head = r->tc.head, .entries = (const uint8_t *)r->tc.entries};
+	if (qc->head.view < r->locked.view || (view <= r->view && !tc_is_shown(&tc, &qc->head)))
+		return;
+	for (uint32_t i = 0; i < r->tree.places_count; i++) {
+		if (r->tree.blocks[i].certified && r->tree.blocks[i].view > qc->head.view)
+			return;
+	}
+	qc_keep(&r->high, qc);
+	r->on_disk.high = 0;
+	chain_prepare(r);
+}
+
+/*
+ * Voters cannot keep the blocks of all failed views, and any of them may have a QC that turns up
+ * late. So an old QC counts only with its block. No TC then names a QC that nobody can extend.
+ */
+bool
+chain_admits(struct hotstuff *r, const struct qc *qc, uint64_t view, struct outbox *out)
+{
+	const struct qc_head *high = &r->high.head;
+	uint64_t latest = view > r->view ? view : r->view;
+	if (qc_is_usable(r, qc->head.view > high->view ? &qc->head : high, latest))
+		return true;
+	if (!qc_is_usable(r, &qc->head, latest)) {
+		sync_want(r, &qc->head, out);
+		r->status_gap = 1;
+		return false;
+	}
+	if (view >= r->view)
+		high_retreat(r, qc, view);
+	return true;
+}
+
 void
 chain_on_qc(struct hotstuff *r, const struct qc *qc, struct outbox *out)
 {
@@ -224,8 +275,8 @@ chain_on_qc(struct hotstuff *r, const struct qc *qc, struct outbox *out)
 		    head->view, head->height, out);
 	}
 	struct block *b = tree_find(&r->tree, head->digest32);
-	if (r->two_phase)
-		lock(r, &r->high.head);
+	if (r->two_phase && b != NULL)
+		lock(r, head);
 	if (b == NULL) {
 		if (higher)
 			sync_want(r, head, out);

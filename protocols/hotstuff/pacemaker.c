@@ -372,7 +372,7 @@ pacemaker_screen(const struct hotstuff *r, const struct message *m, struct claim
 	if (m->own)
 		return VERDICT_STEP;
 	claims_add_message(claims, m, h->sender, r->me.config.self);
-	claims_add_qc(r, &w.high, claims);
+	claims_add_qc(r, &w.high, h->view, claims);
 	if (w.head.has_tc)
 		claims_add_tc(r, &w.tc, claims);
 	if (w.head.vote.view > r->high.head.view)
@@ -410,7 +410,7 @@ pacemaker_on_timeout(struct hotstuff *r, const struct message *m, struct outbox 
 	const struct message_header *h = m->header;
 	struct timeout *place = &r->timeouts[h->sender];
 	struct words w;
-	if (!words_read(r, m, &w))
+	if (!words_read(r, m, &w) || !chain_admits(r, &w.high, h->view, out))
 		return;
 	words_learn(r, &w, out);
 	if (place->present && place->entry.header.view >= h->view)

@@ -380,10 +380,13 @@ propose_again(struct hotstuff *r, struct outbox *out)
 	r->figures.resent++;
 }
 
+/* A QC that chain_admits() may make the highest one is proven even if its block is certified. */
 void
-claims_add_qc(const struct hotstuff *r, const struct qc *qc, struct claims *claims)
+claims_add_qc(const struct hotstuff *r, const struct qc *qc, uint64_t view, struct claims *claims)
 {
-	if (!chain_knows(r, &qc->head))
+	bool known = chain_knows(r, &qc->head) && !qc_is_old(r, &qc->head, view) &&
+		     tree_find(&r->tree, qc->head.digest32) != NULL;
+	if (!known && !qc_is_genesis(&qc->head) && !justify_is_kept(r, qc))
 		qc_claim(&r->me, qc, &r->votes[r->me.config.self], claims);
 }
 
@@ -542,6 +545,8 @@ propose_on_message(struct hotstuff *r, const struct event *event, struct outbox 
 	if (!block_read(&r->me, m, &p))
 		return;
 	bool unproven = RULE(HOTSTUFF_SPARE_TRUSTED) && spare_left_unproven(r, event, &p);
+	if (!unproven && !chain_admits(r, &p.justify, p.head.has_tc ? p.head.view : 0, out))
+		return;
 	if (p.head.has_tc)
 		pacemaker_on_tc(r, &p.tc, out);
 	if (!unproven)

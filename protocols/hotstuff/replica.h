@@ -253,6 +253,14 @@ entered_by_qc(const struct hotstuff *r)
 	return r->high.head.view + 1 == r->view;
 }
 
+/* By `view`, so many leaders have failed since this QC that its voters may have dropped the block.
+ */
+static inline bool
+qc_is_old(const struct hotstuff *r, const struct qc_head *head, uint64_t view)
+{
+	return view > head->view + HOTSTUFF_VIEWS_KEPT * hotstuff_tenure(&r->me.config);
+}
+
 /* Somebody recovers, and there is no QC yet that it could go on from: see recover.c. */
 static inline bool
 is_awaited(const struct hotstuff *r)
@@ -350,6 +358,11 @@ void vote_resume(struct hotstuff *r, struct outbox *out);
 /* Is it known that this QC is valid? Then its signatures need no proof. Once true, true for ever.
  */
 bool chain_knows(const struct hotstuff *r, const struct qc_head *head);
+/*
+ * May a message with this valid QC be used? `view` is where its TC leads, 0 without one. If so, the
+ * caller has to learn that TC. If not, the QC's block is asked for.
+ */
+bool chain_admits(struct hotstuff *r, const struct qc *qc, uint64_t view, struct outbox *out);
 /* A valid QC. Where its view is above the highest known one's, its signatures were proven. */
 void chain_on_qc(struct hotstuff *r, const struct qc *qc, struct outbox *out);
 /* Does a QC name it that is known, or that a block here carries? */
@@ -466,7 +479,8 @@ void hotstuff_remember_resume(struct hotstuff *r, struct outbox *out);
 /* ---- shared by screens ----------------------------------------------------------- */
 
 /* Claims for the certificates of a message that are not known to be valid. */
-void claims_add_qc(const struct hotstuff *r, const struct qc *qc, struct claims *claims);
+void claims_add_qc(
+    const struct hotstuff *r, const struct qc *qc, uint64_t view, struct claims *claims);
 void claims_add_tc(const struct hotstuff *r, const struct tc *tc, struct claims *claims);
 
 #endif

@@ -162,8 +162,10 @@ spare_on_proven(struct hotstuff *r, const struct message *m, struct outbox *out)
 	struct block *b = unproven_read(r, m, &p);
 	if (b == NULL)
 		return;
-	b->unproven = false;
 	r->spare.view = 0;
+	if (!chain_admits(r, &p.justify, 0, out))
+		return;
+	b->unproven = false;
 	chain_on_qc(r, &p.justify, out);
 	propose_accepted(r, b, out);
 	vote_try(r, out);

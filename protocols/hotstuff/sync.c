@@ -193,6 +193,13 @@ answer_read(const struct hotstuff *r, const struct message *m, struct answer *a)
 	return qc_read(&r->me, &reader, &a->deciding) && reader.left == 0;
 }
 
+/* The view that its TC leads to; 0 without one. */
+static uint64_t
+answer_view(const struct hotstuff *r, const struct answer *a)
+{
+	return a->head.has_tc ? hotstuff_view_after(&r->me.config, a->tc.head.view) : 0;
+}
+
 /* Of use: something is new, or this replica asks because it lost its memory. */
 static bool
 answer_is_news(const struct hotstuff *r, const struct answer *a)
@@ -211,10 +218,10 @@ sync_screen_certificate(const struct hotstuff *r, const struct message *m, struc
 	if (!peer_fits(r, m) || !answer_read(r, m, &a) || !answer_is_news(r, &a))
 		return VERDICT_DROP;
 	claims_add_message(claims, m, m->header->sender, r->me.config.self);
-	claims_add_qc(r, &a.high, claims);
+	claims_add_qc(r, &a.high, answer_view(r, &a), claims);
 	if (a.head.has_tc)
 		claims_add_tc(r, &a.tc, claims);
-	claims_add_qc(r, &a.deciding, claims);
+	claims_add_qc(r, &a.deciding, 0, claims);
 	return VERDICT_STEP;
 }
 
@@ -222,12 +229,13 @@ void
 sync_on_certificate(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
 	struct answer a;
-	if (!answer_read(r, m, &a))
+	if (!answer_read(r, m, &a) || !chain_admits(r, &a.high, answer_view(r, &a), out))
 		return;
 	chain_on_qc(r, &a.high, out);
 	if (a.head.has_tc)
 		pacemaker_on_tc(r, &a.tc, out);
-	chain_on_qc(r, &a.deciding, out);
+	if (chain_admits(r, &a.deciding, 0, out))
+		chain_on_qc(r, &a.deciding, out);
 	/* It may be of a branch that nothing here leads to. */
 	if (!qc_is_genesis(&a.deciding.head) &&
 	    tree_find(&r->tree, a.deciding.head.digest32) == NULL)
@@ -457,6 +465,11 @@ sync_on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 		return;
 	r->figures.blocks_fetched++;
 	hotstuff_remember_block(r, b, out);
+	/* chain_admits() has refused its QC, which the answer to a STATUS shows again. */
+	if (b->view > r->high.head.view) {
+		r->status_due = true;
+		return;
+	}
 	chain_on_fetched(r, b, out);
 	vote_try(r, out);
 }

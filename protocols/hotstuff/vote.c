@@ -138,7 +138,8 @@ vote_record(struct hotstuff *r, const struct vote *vote, struct outbox *out)
 		return;
 	r->figures.qcs++;
 	struct qc qc = {.head = r->made.head, .signatures = r->made.signatures64[0]};
-	chain_on_qc(r, &qc, out);
+	if (chain_admits(r, &qc, 0, out))
+		chain_on_qc(r, &qc, out);
 }
 
 /* ---- the own vote ----------------------------------------------------------------- */
@@ -204,6 +205,8 @@ vote_try(struct hotstuff *r, struct outbox *out)
 	/* All ancestors are here, so whoever makes a QC has somewhere to fetch them from. */
 	if (!chain_link_holds(r, b, out) || !chain_is_whole(r, b, out))
 		return;
+	if (r->two_phase && b->justify.view > r->locked.view)
+		r->locked = b->justify;
 	r->voted = b->view;
 	memcpy(r->voted32, b->digest32, sizeof(r->voted32));
 	r->voted_ns = r->me.now_ns;

@@ -6,6 +6,7 @@
  */
 #include "config/option_table.h"
 #include "config/options.h"
+#include "engine/api/protocol.h"
 #include "engine/base/check.h"
 #include "engine/kv/kv_size.h"
 #include "engine/load/workload.h"
@@ -243,6 +244,24 @@ check_family(const struct options *options, const struct options_program *progra
 		return fail(program, error, "--%s does nothing in mode %s, %s: leave it out",
 		    option_table[needs[i].option].name, options->mode->name, needs[i].why);
 	}
+	return 0;
+}
+
+/* Refuses what the protocol's description does not list, unless a more specific check has. */
+static int
+check_accepted(const struct options *options, const struct options_program *program,
+    struct config_error *error)
+{
+	const struct protocol *protocol = options->mode->protocol;
+	if (protocol == NULL)
+		return 0;
+	if (options->instances > 1 && (protocol->accepts & ACCEPTS_INSTANCES) == 0)
+		return fail(program, error,
+		    "--instances %u does not fit mode %s, which has one instance: give 1",
+		    options->instances, protocol->name);
+	if (options->pillars > 0 && (protocol->accepts & ACCEPTS_PILLARS) == 0)
+		return fail(
+		    program, error, "--pillars does not fit mode %s: give 0", protocol->name);
 	return 0;
 }
 
@@ -754,6 +773,8 @@ options_resolve(
 		result = resolve_sequenced(options, program, error);
 	if (result == 0)
 		result = resolve_replication(options, program, error);
+	if (result == 0)
+		result = check_accepted(options, program, error);
 	if (result == 0)
 		result = check_data(options, program, error);
 	if (result == 0)

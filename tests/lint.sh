@@ -78,8 +78,8 @@ if ((${#pythons[@]} > 0)); then
 	flake8 --max-line-length 100 --extend-ignore E203,W503 "${pythons[@]}" || failed=1
 	# One at a time: scripts of different folders may have one name.
 	for file in "${pythons[@]}"; do
-		MYPYPATH=$(dirname "$file"):tests/e2e mypy --strict --allow-untyped-calls --follow-imports=silent --cache-dir=/dev/null \
-			--no-error-summary "$file" || failed=1
+		MYPYPATH=$(dirname "$file"):tests/e2e:deploy mypy --strict --allow-untyped-calls --follow-imports=silent \
+			--cache-dir=/dev/null --no-error-summary "$file" || failed=1
 	done
 fi
 echo "lint: ${#sources[@]} C and ${#pythons[@]} Python files"

@@ -10,6 +10,9 @@ import re
 import sys
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+import modes  # noqa: E402
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 SIZES = {"uint8_t": 1, "uint16_t": 2, "uint32_t": 4, "uint64_t": 8}
@@ -71,15 +74,6 @@ def struct_read(text, name, where):
     return fields
 
 
-def registry_read():
-    """[(name, symbol of the replica half)], in the order of their numbers on the wire."""
-    rows = re.findall(r'\{"([\w-]+)",[^{}]*?&(\w+)_replica,[^{}]*?\}',
-                      source("protocols/registry.c"), flags=re.DOTALL)
-    if not rows:
-        raise NotUnderstood("protocols/registry.c: no protocols")
-    return rows
-
-
 def types_of(symbol, shared, known):
     """Names of a protocol's own types: of the header that declares its replica half."""
     for header in sorted((ROOT / "protocols").glob("*/*.h")):
@@ -133,10 +127,10 @@ def describe():
                                      for name, value in types.items()
                                      if name != "MESSAGE_PROTOCOL"]))
     rows, own_rows = [f'[{enrol[1]}] = "enrolment"'], []
-    for index, (name, symbol) in enumerate(registry_read()):
-        rows.append(f'[{index}] = "{name}"')
+    for index, mode in enumerate(modes.read().values()):
+        rows.append(f'[{index}] = "{mode.name}"')
         own = ", ".join(f'[{value}] = "{text}"'
-                        for value, text in sorted(types_of(symbol, shared, known).items()))
+                        for value, text in sorted(types_of(mode.symbol, shared, known).items()))
         own_rows.append(f"[{index}] = {{ {own} }}")
     parts += [lua_table("PROTOCOLS", rows), lua_table("PROTOCOL_TYPES", own_rows)]
     return "\n".join(parts)
@@ -147,7 +141,8 @@ def make():
     mark = "-- TABLES --\n"
     if body.count(mark) != 1:
         raise NotUnderstood("dissector.lua: one line '-- TABLES --' is expected")
-    note = ("-- Made by deploy/wireshark/generate.py from engine/api/message.h, engine/net/segment.h and\n"
+    note = ("-- Made by deploy/wireshark/generate.py from engine/api/message.h, "
+            "engine/net/segment.h and\n"
             "-- protocols/: change those, or dissector.lua, and run it again.\n")
     return body.replace(mark, note + describe() + "\n")
 

@@ -6,17 +6,19 @@ import json
 import os
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "deploy"))
+import modes  # noqa: E402
+
 KEYGEN = Path(__file__).resolve().parents[2] / "deploy" / "keygen.sh"
-REPLICAS = {"unreplicated": 1, "vr": 3, "nopaxos": 3, "specpaxos": 3, "fastpaxos": 3,
-            "minbft-simulated": 3, "pbft": 4, "hotstuff": 4, "hotstuff2": 4, "zyzzyva": 4,
-            "neobft": 4}
-SEQUENCED = ("nopaxos", "specpaxos", "fastpaxos", "neobft")
+REPLICAS = {name: mode.replicas for name, mode in modes.read().items()}
+SEQUENCED = {name for name, mode in modes.read().items() if mode.sequenced}
 WAIT_S = 60
 
 

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 ABOUT = {
     "unreplicated": "one server, no replication",
     "vr": "replicas crash, but do not lie: a majority decides",
+    "raft": "as vr, but the leader is elected",
     "nopaxos": "as vr, but a sequencer orders requests",
     "specpaxos": "as vr, but replicas execute in the order of arrival",
     "fastpaxos": "as vr, but replicas vote for the order of arrival",
@@ -50,7 +51,7 @@ class Speed(NamedTuple):
 
 def replies_needed(protocol: str, replicas: int, faults: int) -> int:
     """Replies that a client waits for: of all replicas where it is speculative."""
-    if protocol in ("vr", "fastpaxos"):
+    if protocol in ("vr", "raft", "fastpaxos"):
         return 1
     if protocol == "specpaxos":  # a superquorum: engine/api/quorum.h
         return (2 * replicas - (replicas // 2 + 1)) // 2 + 1

@@ -41,6 +41,8 @@ ROWS = (
     ("unreplicated-signed", ("-m", "unreplicated-signed", "-t", "64"), 256),
     ("vr", ("-m", "vr", *BUSY), 6400),
     ("vr, alone", ("-m", "vr", "-b", "1", "-t", "1"), 320),
+    ("raft", ("-m", "raft", *BUSY), 6400),
+    ("raft, alone", ("-m", "raft", "-b", "1", "-t", "1"), 320),
     ("nopaxos", ("-m", "nopaxos", "-t", "64"), 6400),
     ("nopaxos, batches", ("-m", "nopaxos", "--stamp-batch", "16", "-t", "64"), 6400),
     ("neobft", ("-m", "neobft", "-t", "64"), 3200),

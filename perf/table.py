@@ -92,7 +92,8 @@ def bound(record, taken):
     if result.get("reply_auth") != "sign":
         return None
     n, f = result["n"], result["f"]
-    needed = {"unreplicated-signed": 1, "vr": 1, "zyzzyva": 3 * f + 1}.get(record["mode"], f + 1)
+    needed = {"unreplicated-signed": 1, "vr": 1, "raft": 1,
+              "zyzzyva": 3 * f + 1}.get(record["mode"], f + 1)
     return 1e6 * result["lcores"] / (n * taken["sign"] + needed * taken["verify"])
 
 

@@ -9,6 +9,7 @@ protocol_folders = [
   'neobft',
   'nopaxos',
   'pbft',
+  'raft',
   'specpaxos',
   'unreplicated',
   'vr',

@@ -17,6 +17,7 @@
 	MODE(fastpaxos) \
 	MODE(neobft) \
 	MODE(minbft) \
+	MODE(raft) \
 	/* The position is the number on the wire and on disk: add new modes above this line. */
 /* clang-format on */
 

@@ -76,6 +76,7 @@ local PROTOCOLS = {
 	[9] = "fastpaxos",
 	[10] = "neobft",
 	[11] = "minbft-simulated",
+	[12] = "raft",
 }
 local PROTOCOL_TYPES = {
 	[0] = { [16] = "BATCH" },
@@ -90,6 +91,7 @@ local PROTOCOL_TYPES = {
 	[9] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "PREPARE", [22] = "PREPARE_OK", [23] = "COMMIT", [24] = "START_VIEW_CHANGE", [25] = "DO_VIEW_CHANGE", [26] = "START_VIEW", [27] = "FETCH", [28] = "RECOVERY", [29] = "RECOVERY_RESPONSE", [30] = "SYNC", [31] = "PROBE" },
 	[10] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "STATUS", [22] = "WISH", [23] = "VIEW_CHANGE", [24] = "VIEW_START", [25] = "VIEW_CONFIRM", [26] = "VIEW_BEGUN", [27] = "SYNC", [28] = "STABLE", [29] = "FETCH", [30] = "PROBE", [31] = "PING" },
 	[11] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "PREPARE", [22] = "COMMIT", [23] = "VIEW_CHANGE", [24] = "NEW_VIEW", [25] = "RESUME", [26] = "REQ_VIEW_CHANGE", [27] = "CHECKPOINT", [28] = "STABLE", [29] = "STATUS", [30] = "LOG", [31] = "FETCH", [32] = "BODY", [33] = "SYNCED", [34] = "HEARTBEAT" },
+	[12] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "APPEND_ENTRIES", [22] = "HEARTBEAT", [23] = "APPEND_REPLY", [24] = "APPEND_REJECT", [25] = "INSTALL_SNAPSHOT", [26] = "PRE_VOTE", [27] = "PRE_VOTE_REPLY", [28] = "REQUEST_VOTE", [29] = "VOTE", [30] = "NEWER_TERM", [31] = "TIMEOUT_NOW", [32] = "RECOVERY", [33] = "RECOVERY_REPLY", [34] = "PROBE", [35] = "LOG_BOUNDS", [36] = "TERM_AND_VOTE" },
 }
 
 local oskr = Proto("oskr", "oskr replication")

@@ -24,7 +24,7 @@ from e2e_listen import RUN_S, Service, words
 from e2e_process_rig import Failed, need
 
 MODES = ["unreplicated", "pbft", "hotstuff", "hotstuff2", "zyzzyva", "vr", "nopaxos",
-         "minbft-simulated", "neobft", "specpaxos", "fastpaxos"]
+         "raft", "minbft-simulated", "neobft", "specpaxos", "fastpaxos"]
 SHARES = {
     "killed_under_load": ["unreplicated", "pbft", "hotstuff2"],
     "processes_killed_at_once": ["hotstuff", "zyzzyva", "vr"],

@@ -25,7 +25,7 @@ import e2e_process_rig as rig
 from e2e_process_rig import SLOW, Failed, Process, need
 
 ROOT = os.path.abspath(os.path.join(__file__, "../../.."))
-MODES = ["unreplicated", "pbft", "hotstuff", "hotstuff2", "zyzzyva", "vr"]
+MODES = ["unreplicated", "pbft", "hotstuff", "hotstuff2", "zyzzyva", "vr", "raft"]
 RUN_S = 60 * SLOW
 FOUND, NOT_FOUND, BAD_CALL, NO_ANSWER, NOT_TAKEN = range(5)
 CC = ["cc", "-std=c99", "-Wall", "-Wextra", "-Wpedantic", "-Werror"]

@@ -22,7 +22,7 @@ import e2e_process_rig as rig
 from e2e_process_rig import EAL, SLOW, Failed, Process, Skipped, need
 
 MODES = ["unreplicated", "pbft", "hotstuff", "hotstuff2", "zyzzyva", "vr",
-         "nopaxos", "specpaxos", "fastpaxos", "neobft"]
+         "nopaxos", "specpaxos", "fastpaxos", "neobft", "raft"]
 RUN_S = 60 * SLOW
 MIB = 1 << 20
 # What all connections' buffers and the answers that replicas keep may take, and some more.

@@ -78,7 +78,7 @@ def copy_restored(store: Store) -> None:
 
 
 def rolling_backup(store: Store) -> None:
-    """vr goes on from the newest of copies that were taken one at a time."""
+    """vr and raft go on from the newest of copies that were taken one at a time."""
     start(store)
     for i in range(store.count):
         store.ask("-r", "5", "incr", "n")

@@ -23,6 +23,7 @@ fuzz_targets = [
   ['neobft', [], [], crypto_deps],
   ['options', [], [], []],
   ['pbft', [], [], crypto_deps],
+  ['raft', [], [], []],
   ['replica', [], [], crypto_deps],
   ['resp', [], [], crypto_deps],
   ['segmenter', [], [], []],

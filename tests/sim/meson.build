@@ -150,7 +150,7 @@ endforeach
 # that is hours ahead is everybody's.
 time_seeds = get_option('b_sanitize') == 'none' ? '60' : '6'
 foreach mode : ['unreplicated', 'pbft', 'hotstuff', 'hotstuff2', 'zyzzyva', 'vr', 'nopaxos',
-    'specpaxos', 'fastpaxos', 'neobft', 'minbft-simulated']
+    'specpaxos', 'fastpaxos', 'neobft', 'minbft-simulated', 'raft']
   test('sim_time_' + mode, sim_here,
     args: ['-m', mode, '--timed', '--seeds', time_seeds, '--quiet'],
     suite: ['sim', 'simulated'], timeout: 900, env: untouched)
@@ -169,7 +169,7 @@ endforeach
 # with --presets 'power disk'.
 disk_seeds = get_option('b_sanitize') == 'none' ? '15' : '3'
 foreach mode : ['unreplicated', 'pbft', 'hotstuff', 'hotstuff2', 'zyzzyva', 'vr', 'nopaxos',
-    'minbft-simulated', 'specpaxos', 'fastpaxos', 'neobft']
+    'minbft-simulated', 'specpaxos', 'fastpaxos', 'neobft', 'raft']
   test('sim_power_' + mode, sim_here,
     args: ['-m', mode, '--faults', 'power', '--seeds', disk_seeds, '--quiet'],
     suite: ['sim', 'simulated'], timeout: 900, env: untouched)
@@ -194,7 +194,8 @@ foreach mode : ['unreplicated', 'pbft', 'hotstuff', 'hotstuff2', 'zyzzyva', 'vr'
 endforeach
 
 # Their disks are damaged, too.
-foreach mode : ['pbft', 'hotstuff', 'hotstuff2', 'vr', 'zyzzyva', 'nopaxos', 'specpaxos', 'neobft']
+foreach mode : ['pbft', 'hotstuff', 'hotstuff2', 'vr', 'zyzzyva', 'nopaxos', 'specpaxos', 'neobft',
+    'raft']
   test('sim_damage_' + mode, sim_here,
     args: ['-m', mode, '--faults', 'disk', '--seeds', disk_seeds, '--quiet'],
     suite: ['sim', 'simulated'], timeout: 900, env: untouched)

@@ -74,11 +74,14 @@ scenario_tell(const struct scenario *s)
 	}
 	if (s->faulty != 0 || s->twin != 0)
 		return;
-	/* Nobody lies: so it is told of VR, too, with as many replicas as the others have. */
+	/* Nobody lies: so it is told of VR and Raft, too, with as many replicas as the others. */
 	struct scenario honest = *s;
 	honest.mode = "vr";
 	honest.replicas = (uint16_t)(3 * (s->faults != 0 ? s->faults : 1) + 1);
 	scenario_tell_forms(&honest);
+	honest.mode = "raft";
+	if (s->instances <= 1)
+		scenario_tell_mode(&honest);
 }
 
 #define STORY(name)         \

@@ -6,14 +6,15 @@
 #include "tests/protocols/common/disk_scripts.h"
 
 #include "protocols/pbft/pbft.h"
+#include "protocols/raft/raft.h"
 #include "protocols/zyzzyva/zyzzyva.h"
 
 /* Where leaders take turns, who hears nothing fails whenever it is its turn. */
 static const struct {
 	const char *name;
 	uint64_t views_max;
-} disk_modes[] = {
-    {"pbft", 0}, {"hotstuff", 200}, {"hotstuff2", 200}, {"zyzzyva", 0}, {"vr", 0}, {"nopaxos", 0}};
+} disk_modes[] = {{"pbft", 0}, {"hotstuff", 200}, {"hotstuff2", 200}, {"zyzzyva", 0}, {"vr", 0},
+    {"nopaxos", 0}, {"raft", 0}};
 
 static uint64_t
 position_of(struct sim *sim, uint16_t node)
@@ -67,8 +68,10 @@ all_is_quiet(struct sim *sim)
 static bool
 is_of_the_log(struct sim *sim, const struct message_header *h, uint16_t to)
 {
-	(void)sim;
 	(void)to;
+	/* Raft's leader offers a snapshot only to a follower that rejects its heartbeats. */
+	if (sim->config->protocol.protocol->replica == &raft_replica)
+		return h->type == RAFT_APPEND_ENTRIES;
 	return h->type >= MESSAGE_PROTOCOL && h->type != BFT_CHECKPOINT;
 }
 

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What programs, scripts and the simulator know of Raft. Constant. */
+#include "protocols/cft/client.h"
+#include "protocols/raft/mutant.h"
+#include "protocols/raft/raft.h"
+
+static const struct protocol_rule rules[] = {
+    MUTANT(RAFT_AMNESIA, "--faults crash"),
+    MUTANT(RAFT_COUNTS_UNSYNCED, "--disk"),
+    {0},
+};
+
+const struct protocol raft_protocol = {
+    .name = "raft",
+    .title = "Raft",
+    .description = "an elected leader replicates its log to a majority",
+    .page = "docs/raft.md",
+    .fault_model = TOLERATES_CRASHES,
+    .replicas_per_fault = 2,
+    .replicas_base = 1,
+    .quorum = QUORUM_OF_MAJORITY,
+    .reply_quorum = QUORUM_OF_ONE,
+    .flags = PROTOCOL_DURABLE,
+    .accepts = ACCEPTS_READ_ONLY,
+    .replica = &raft_replica,
+    .client = &cft_client,
+    .traits =
+	{
+	    .type_name = raft_type_name,
+	    .types_end = RAFT_TYPES_END,
+	    .leader_type = RAFT_APPEND_ENTRIES,
+	    .vote_type = RAFT_APPEND_REPLY,
+	    .leaving = TYPE_BIT(RAFT_REQUEST_VOTE) | TYPE_BIT(RAFT_VOTE),
+	},
+    .rules = rules,
+};

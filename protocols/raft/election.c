@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Terms and elections (3.3, 3.4), with pre-vote (9.6) and check-quorum (6.2). See replica.h. */
+#include "protocols/raft/replica.h"
+
+enum {
+	LATENCIES_PER_TIMEOUT = 4, /* measured commit latencies that a timeout may grow by */
+	JITTER_PART = 2,	   /* of the timeout: the range of its random part */
+	STALL_PART = 4,		   /* of the timeout: the most that an own stall counts for */
+};
+
+static void campaign(struct raft *r, enum raft_role role, struct outbox *out);
+
+/* ---- Terms --------------------------------------------------------------------------------- */
+
+static void
+become_follower(struct raft *r)
+{
+	if (r->role == RAFT_LEADER) {
+		r->leader = RAFT_NOBODY;
+		r->leading.progress.owed = 0;
+		reads_drop(&r->reads);
+	}
+	r->role = RAFT_FOLLOWER;
+}
+
+static void
+term_begin(struct raft *r, uint64_t term)
+{
+	check(term > r->me.view);
+	become_follower(r);
+	r->me.view = term;
+	r->voted_for = RAFT_NOBODY;
+	r->leader = RAFT_NOBODY;
+	r->following = (struct raft_following){0};
+	backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
+	r->counts.terms++;
+}
+
+static void
+newer_term_tell(const struct raft *r, uint16_t replica, struct outbox *out)
+{
+	raft_send(r, replica_bit(replica), (struct draft){.type = RAFT_NEWER_TERM}, out);
+}
+
+bool
+raft_term_check(struct raft *r, const struct message_header *h, struct outbox *out)
+{
+	if (h->view > r->me.view) {
+		term_begin(r, h->view);
+		raft_persist(r, out);
+	}
+	if (h->view < r->me.view && (h->type == RAFT_HEARTBEAT || h->type == RAFT_REQUEST_VOTE))
+		newer_term_tell(r, h->sender, out);
+	return h->view == r->me.view;
+}
+
+void
+raft_leader_heard(struct raft *r, uint16_t leader, struct outbox *out)
+{
+	r->role = leader == r->me.config.self ? RAFT_LEADER : RAFT_FOLLOWER;
+	r->heard_ns = r->me.now_ns;
+	if (r->leader == leader)
+		return;
+	r->leader = leader;
+	r->client_view = r->me.view * r->me.config.replicas_count + leader;
+	r->counts.leaders++;
+	outbox_note(out, "enters term %lu, led by replica %lu, committed %lu", r->me.view, leader,
+	    r->log.committed);
+}
+
+/* ---- The election timer -------------------------------------------------------------------- */
+
+/* A random timeout makes split votes rare. */
+void
+raft_election_timer_reset(struct raft *r)
+{
+	r->heard_ns = r->me.now_ns;
+	r->jitter_ns = timer_jitter_ns(&r->me, r->me.now_ns, r->timeout_ns / JITTER_PART);
+}
+
+/* A follower waits for its leader, a candidate for votes, and a leader for a majority's replies. */
+uint64_t
+raft_election_deadline(const struct raft *r)
+{
+	if (r->recovering || (r->role == RAFT_LEADER && !RULE(RAFT_NO_CHECK_QUORUM)))
+		return TIME_NEVER;
+	if (r->me.quorum == 1)
+		return r->role == RAFT_LEADER ? TIME_NEVER : 0;
+	return r->heard_ns + r->timeout_ns + r->jitter_ns;
+}
+
+void
+raft_on_election_timeout(struct raft *r, struct outbox *out)
+{
+	if (r->role == RAFT_LEADER)
+		outbox_note(out, "steps down in term %lu: no majority answers", r->me.view, 0, 0);
+	become_follower(r);
+	bool alone = r->me.quorum == 1;
+	campaign(r, alone || !RULE(RAFT_NO_PRE_VOTE) ? RAFT_CANDIDATE : RAFT_PRE_CANDIDATE, out);
+	if (alone)
+		raft_become_leader(r, out);
+}
+
+static void
+votes_request(const struct raft *r, struct outbox *out)
+{
+	const struct draft request = {
+	    .type = r->role == RAFT_CANDIDATE ? RAFT_REQUEST_VOTE : RAFT_PRE_VOTE,
+	    .seq = r->log.last,
+	    .digest32 = &(struct raft_ballot){.last_term = r->log.last_term},
+	};
+	raft_send(r, member_others(&r->me), request, out);
+}
+
+/*
+ * Raft needs a timeout well above the time of a broadcast (3.9). Each new term doubles it, but only
+ * as far as the measured network and disks explain, so it is short again after an outage.
+ */
+void
+raft_election_tick(struct raft *r, struct outbox *out)
+{
+	uint64_t most_ns =
+	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * vitals_latency_ns(&r->vitals);
+	r->timeout_ns = min_u64(backoff_timeout_ns(&r->backoff, &r->me), most_ns);
+	if (r->jitter_ns >= r->timeout_ns / JITTER_PART)
+		r->jitter_ns %= r->timeout_ns / JITTER_PART;
+	/* A late tick means that this replica stalled, which says nothing about the others. */
+	uint64_t late_ns = r->me.now_ns - r->tick_ns;
+	if (late_ns > r->timeout_ns / STALL_PART)
+		r->heard_ns =
+		    min_u64(r->heard_ns + late_ns - r->timeout_ns / STALL_PART, r->me.now_ns);
+	if (r->tick % RAFT_RESEND_TICKS != 0)
+		return;
+	if (r->backoff.doublings > 0)
+		vitals_ask(&r->vitals, out);
+	if (r->role == RAFT_PRE_CANDIDATE || r->role == RAFT_CANDIDATE)
+		votes_request(r, out);
+}
+
+/* ---- Candidates ---------------------------------------------------------------------------- */
+
+/* A pre-candidate asks whether it could win. Only a candidate raises the term. */
+static void
+campaign(struct raft *r, enum raft_role role, struct outbox *out)
+{
+	check(!r->recovering);
+	if (role == RAFT_CANDIDATE) {
+		term_begin(r, r->me.view + 1);
+		r->voted_for = r->me.config.self;
+		raft_persist(r, out);
+		outbox_note(out, "starts an election for term %lu", r->me.view, 0, 0);
+	}
+	r->role = role;
+	r->supporters = raft_self(r);
+	raft_election_timer_reset(r);
+	votes_request(r, out);
+}
+
+/* The echo tells this candidacy from one in the same term before a loss of memory. */
+void
+raft_on_vote(struct raft *r, const struct message_header *h, struct outbox *out)
+{
+	const struct raft_ballot *ballot = (const void *)h->digest;
+	enum raft_role role = h->type == RAFT_VOTE ? RAFT_CANDIDATE : RAFT_PRE_CANDIDATE;
+	if (r->role != role || h->seq != r->log.last || ballot->last_term != r->log.last_term)
+		return;
+	r->supporters |= replica_bit(h->sender);
+	if (quorum_count(r->supporters) < r->me.quorum)
+		return;
+	if (r->apply.moving)
+		raft_snapshot_cancel(r, out); /* a leader needs a state, and no leader offers one */
+	else if (role == RAFT_PRE_CANDIDATE)
+		campaign(r, RAFT_CANDIDATE, out);
+	else
+		raft_become_leader(r, out);
+}
+
+/* The leader has chosen this replica as its successor, so the pre-vote is skipped (3.10). */
+void
+raft_on_timeout_now(struct raft *r, struct outbox *out)
+{
+	if (r->role != RAFT_LEADER && !r->recovering && !r->apply.moving)
+		campaign(r, RAFT_CANDIDATE, out);
+}
+
+/* ---- Voters -------------------------------------------------------------------------------- */
+
+/* The election restriction (3.6.1): the later last term wins, and then the longer log. */
+static bool
+may_lead(const struct raft *r, const struct message_header *request)
+{
+	const struct raft_ballot *ballot = (const void *)request->digest;
+	if (ballot->last_term != r->log.last_term && RULE(RAFT_VOTES_BY_LENGTH))
+		return ballot->last_term > r->log.last_term;
+	return request->seq >= r->log.last;
+}
+
+static void
+grant(const struct raft *r, const struct message_header *request, uint8_t type, struct outbox *out)
+{
+	const struct word echo = {type, request->view, request->seq, request->digest};
+	member_say(&r->me, replica_bit(request->sender), &echo, out);
+}
+
+/* A pre-vote changes nothing here. It is refused while a leader is heard. */
+void
+raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *out)
+{
+	bool led =
+	    r->role == RAFT_LEADER || (r->role == RAFT_FOLLOWER && r->leader != RAFT_NOBODY &&
+					  r->me.now_ns - r->heard_ns < r->timeout_ns);
+	if (h->view < r->me.view && RULE(RAFT_OLD_TERM_UNANSWERED))
+		newer_term_tell(r, h->sender, out);
+	if (h->view >= r->me.view && !led && !r->recovering && may_lead(r, h))
+		grant(r, h, RAFT_PRE_VOTE_REPLY, out);
+}
+
+/* One vote per term, which is on disk before the answer leaves. */
+void
+raft_on_request_vote(struct raft *r, const struct message_header *h, struct outbox *out)
+{
+	if (r->recovering || !may_lead(r, h))
+		return;
+	if (r->voted_for == RAFT_NOBODY) {
+		r->voted_for = h->sender;
+		if (RULE(RAFT_VOTE_UNSAVED))
+			raft_persist(r, out);
+		raft_election_timer_reset(r);
+	}
+	if (r->voted_for == h->sender)
+		grant(r, h, RAFT_VOTE, out);
+}

@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The leader: log replication (3.5), commitment (3.6.2), ReadIndex (6.4) and leadership transfer
+ * (3.10). New entries go to all followers at once. There is no nextIndex: a follower that rejects
+ * an entry names the range that it needs. See replica.h.
+ */
+#include "protocols/common/batcher.h"
+#include "protocols/raft/replica.h"
+
+/* ---- AppendEntries ------------------------------------------------------------------------- */
+
+static struct raft_heartbeat
+heartbeat_after(const struct raft *r, uint64_t prev_index)
+{
+	return (struct raft_heartbeat){
+	    .prev_term = log_term(&r->log, prev_index),
+	    .commit = r->log.committed,
+	    .noop_index = r->leading.noop_index,
+	    .round = r->leading.round,
+	};
+}
+
+/* False: the log no longer has the entry, or the one before it. */
+static bool
+entry_send(const struct raft *r, uint64_t index, uint64_t to, struct outbox *out)
+{
+	const struct raft_append head = {heartbeat_after(r, index - 1), log_term(&r->log, index)};
+	uint32_t size;
+	const uint8_t *batch = log_read(&r->log, index, &size);
+	if (batch == NULL || head.leader.prev_term == LOG_TERM_UNKNOWN)
+		return false;
+	const struct draft append = {
+	    .type = RAFT_APPEND_ENTRIES,
+	    .view = r->me.view,
+	    .seq = index,
+	    .body_size = (uint32_t)sizeof(head) + size,
+	};
+	uint8_t *body = member_send(&r->me, to, &append, out);
+	memcpy(body, &head, sizeof(head));
+	memcpy(body + sizeof(head), batch, size);
+	return true;
+}
+
+/*
+ * An entry is committed once a majority has it and the leader's no-op. Counting replicas is not
+ * enough for an entry of an earlier term (Figure 3.7).
+ */
+static void
+match_advance(struct raft *r, uint32_t replica, uint64_t match, struct outbox *out)
+{
+	uint64_t *matches = r->leading.progress.match;
+	matches[replica] = max_u64(matches[replica], match);
+	uint64_t index = progress_reached(&r->me, matches, r->me.quorum, r->log.committed);
+	if (index < r->leading.noop_index && RULE(RAFT_COUNTS_OLD_TERMS))
+		return;
+	r->log.committed = index;
+	apply_committed(&r->apply, &r->log, out);
+}
+
+/* The leader writes in parallel with its followers, and counts when its write is done (10.2.1). */
+static void
+own_log_count(struct raft *r, struct outbox *out)
+{
+	if (r->me.config.durable && RULE(RAFT_COUNTS_UNSYNCED))
+		raft_sync(r, out);
+	else
+		match_advance(r, r->me.config.self, r->log.last, out);
+}
+
+/*
+ * A term begins with a no-op. It takes no index: it only raises the log's last term. So elections
+ * cannot fill the log while nothing commits.
+ */
+void
+raft_become_leader(struct raft *r, struct outbox *out)
+{
+	raft_leader_heard(r, r->me.config.self, out);
+	r->supporters = raft_self(r);
+	memset(&r->leading, 0, sizeof(r->leading));
+	r->leading.noop_index = r->log.last;
+	log_seal(&r->log, (struct log_id){r->log.last, r->me.view});
+	log_journal_bounds(&r->journal, out);
+	apply_requeue(&r->apply, &r->log, &r->requests);
+	raft_heartbeat(r, member_others(&r->me), out);
+	own_log_count(r, out);
+}
+
+uint64_t
+raft_propose_deadline(const struct raft *r)
+{
+	if (r->role != RAFT_LEADER || r->log.last - r->apply.executed >= r->me.config.window ||
+	    r->leading.successor != 0 || !vitals_time_is_known(&r->vitals))
+		return TIME_NEVER;
+	if (r->leading.needed > r->log.last)
+		return 0;
+	return batcher_deadline(&r->requests, r->log.last == r->apply.executed ? 0 : TIME_NEVER);
+}
+
+void
+raft_propose(struct raft *r, struct outbox *out)
+{
+	uint32_t size;
+	uint32_t count = requests_measure(&r->requests, &size);
+	bool time_only = count == 0 && r->vitals.timed;
+	uint8_t *batch = log_append(&r->log, r->me.view, time_only ? BATCH_TIME_SIZE : size);
+	if (time_only)
+		batch_time_write(batch, r->me.wall_us);
+	requests_write(&r->requests, batch, count);
+	/* With an empty journal, replica 0 would lead term 0 again after a restart. */
+	log_journal_entry(&r->journal, r->log.last == 1 && RULE(RAFT_FIRST_ENTRY_UNAWAITED), out);
+	if (r->me.quorum > 1)
+		entry_send(r, r->log.last, member_others(&r->me), out);
+	r->leading.commit_sent = r->log.committed;
+	own_log_count(r, out);
+}
+
+void
+raft_on_append_reject(struct raft *r, const struct message_header *h, struct outbox *out)
+{
+	const struct raft_reject *reject = (const void *)h->digest;
+	if (r->role != RAFT_LEADER)
+		return;
+	progress_owe(
+	    &r->leading.progress, h->sender, (struct progress_range){h->seq, reject->last});
+	if (reject->last != 0)
+		return;
+	apply_pace_ask(&r->apply, reject->misses, out);
+	raft_snapshot_offer(r, replica_bit(h->sender), out);
+}
+
+void
+raft_resend(struct raft *r, struct outbox *out)
+{
+	uint32_t follower;
+	uint64_t index = progress_next(&r->leading.progress, &r->log, &follower);
+	if (index == 0)
+		return;
+	if (entry_send(r, index, replica_bit(follower), out)) {
+		r->counts.resent++;
+		return;
+	}
+	progress_cancel(&r->leading.progress, follower);
+	raft_snapshot_offer(r, replica_bit(follower), out);
+}
+
+/* ---- ReadIndex ----------------------------------------------------------------------------- */
+
+/*
+ * A read waits until the state has reached the commit index, which the leader knows only once its
+ * no-op commits, and until a majority has answered a later heartbeat. A follower drops the read,
+ * and the client sends it again as a request.
+ */
+void
+raft_on_read(struct raft *r, const struct message *m)
+{
+	struct reads_barrier barrier = {r->log.committed, r->leading.round + 1};
+	if (r->role != RAFT_LEADER)
+		return;
+	if (RULE(RAFT_READS_BEFORE_NOOP))
+		barrier.seq = max_u64(barrier.seq, r->leading.noop_index);
+	if (!RULE(RAFT_ROUND_REUSED))
+		barrier.round = 1;
+	/* Reads notice expired keys by the local clock. If that is wrong, an entry brings the time.
+	 */
+	if (r->vitals.clocks.correction_us != 0)
+		barrier.seq = r->leading.needed = r->log.last + 1;
+	reads_add(&r->reads, m, barrier);
+}
+
+static void
+round_answered(struct raft *r, uint32_t replica, uint64_t round)
+{
+	uint64_t *rounds = r->leading.rounds;
+	if (round <= rounds[replica] || round > r->leading.round)
+		return;
+	rounds[replica] = round;
+	r->reads.confirmed = progress_reached(&r->me, rounds, r->me.quorum, r->reads.confirmed);
+}
+
+/* One round is in flight at a time. All reads that arrive meanwhile share the next one. */
+bool
+raft_heartbeat_is_urgent(const struct raft *r)
+{
+	const struct raft_leading *l = &r->leading;
+	return r->role == RAFT_LEADER &&
+	       ((r->reads.highest.round > l->round && r->reads.confirmed == l->round) ||
+		   l->commit_sent < min_u64(l->commit_urgent, r->log.committed));
+}
+
+void
+raft_heartbeat(struct raft *r, uint64_t to, struct outbox *out)
+{
+	if (to == member_others(&r->me)) {
+		r->leading.commit_sent = r->log.committed;
+		r->leading.round = max_u64(r->leading.round, r->reads.highest.round);
+		round_answered(r, r->me.config.self, r->leading.round);
+	}
+	const struct raft_heartbeat heartbeat = heartbeat_after(r, r->log.last);
+	raft_send(r, to,
+	    (struct draft){.type = RAFT_HEARTBEAT, .seq = r->log.last, .digest32 = &heartbeat},
+	    out);
+}
+
+/* ---- Leadership transfer ------------------------------------------------------------------- */
+
+/* The leader stops appending. When the successor has the whole log, it gets TIMEOUT-NOW. */
+void
+raft_transfer_leadership(struct raft *r, uint64_t candidates)
+{
+	const uint64_t *matches = r->leading.progress.match;
+	candidates &= member_others(&r->me);
+	if (r->role != RAFT_LEADER || r->leading.successor != 0 || candidates == 0)
+		return;
+	uint32_t best = (uint32_t)__builtin_ctzll(candidates);
+	for (uint32_t i = best + 1; i < r->me.config.replicas_count; i++) {
+		if ((candidates & replica_bit(i)) != 0 && matches[i] > matches[best])
+			best = i;
+	}
+	r->leading.successor = replica_bit(best);
+	r->leading.transfer_ns = r->me.now_ns;
+	r->counts.handovers++;
+}
+
+/* ---- Replies and ticks --------------------------------------------------------------------- */
+
+void
+raft_on_append_reply(struct raft *r, const struct message_header *h, struct outbox *out)
+{
+	const struct raft_reply *reply = (const void *)h->digest;
+	if (r->role != RAFT_LEADER || h->seq > r->log.last)
+		return;
+	/* Check-quorum: each majority of replies restarts the leader's election timer. */
+	r->supporters |= replica_bit(h->sender);
+	if (quorum_count(r->supporters) >= r->me.quorum) {
+		r->supporters = raft_self(r);
+		r->heard_ns = r->me.now_ns;
+	}
+	if (reply->waiting != 0)
+		r->leading.commit_urgent = max_u64(r->leading.commit_urgent, h->seq);
+	round_answered(r, h->sender, reply->round);
+	match_advance(r, h->sender, h->seq, out);
+	if (replica_bit(h->sender) == r->leading.successor && h->seq == r->log.last)
+		raft_send(r, r->leading.successor, (struct draft){.type = RAFT_TIMEOUT_NOW}, out);
+}
+
+void
+raft_leader_tick(struct raft *r, struct outbox *out)
+{
+	struct raft_leading *l = &r->leading;
+	if (l->successor != 0 && r->me.now_ns - l->transfer_ns > r->timeout_ns) {
+		outbox_note(out, "keeps leading term %lu: replica %lu has not taken over",
+		    r->me.view, (uint64_t)__builtin_ctzll(l->successor), 0);
+		l->successor = 0;
+	}
+	bool all = r->tick % RAFT_RESEND_TICKS == 0 || l->commit_sent < r->log.committed ||
+		   r->reads.confirmed < l->round;
+	uint64_t behind = progress_behind(&l->progress, &r->log) | l->successor;
+	raft_heartbeat(r, all ? member_others(&r->me) : behind, out);
+	if (l->progress.match[r->me.config.self] < r->log.last)
+		own_log_count(r, out);
+	if (vitals_disk_is_slow(&r->vitals))
+		vitals_ask(&r->vitals, out);
+}

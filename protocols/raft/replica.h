@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The state of a Raft replica, and the functions that its files share. The log (common/log.h) holds
+ * the last index and term and the commit index; `apply` holds lastApplied. One machine owns all of
+ * it, on one core.
+ */
+#ifndef OSKR_PROTOCOLS_RAFT_REPLICA_H
+#define OSKR_PROTOCOLS_RAFT_REPLICA_H
+
+#include "protocols/cft/vitals.h"
+#include "protocols/common/log_journal.h"
+#include "protocols/common/progress.h"
+#include "protocols/common/reads.h"
+#include "protocols/common/timers.h"
+#include "protocols/raft/mutant.h"
+#include "protocols/raft/raft.h"
+
+enum {
+	RAFT_TICKS_PER_TIMEOUT = 16,
+	RAFT_RESEND_TICKS = 4,	  /* between idle heartbeats, and between repeated requests */
+	RAFT_AHEAD_INTERVALS = 2, /* checkpoint intervals that the log may be ahead of the state */
+	RAFT_NOBODY = LEADER_UNKNOWN,
+};
+
+enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
+
+/* Zeroed when a term begins. */
+struct raft_following {
+	struct raft_heartbeat leader; /* the latest of each field, apart from prev_term */
+	uint64_t leader_last;	      /* the highest index that the leader has mentioned */
+	uint64_t match;		      /* the log equals the leader's up to here */
+	struct progress_gap gap;
+};
+
+/* Zeroed when an election is won. */
+struct raft_leading {
+	uint64_t noop_index;	/* the last index at the election */
+	uint64_t needed;	/* entries are appended up to here even without requests */
+	uint64_t commit_sent;	/* the commit index that was last sent to all */
+	uint64_t commit_urgent; /* up to here a follower needs the commit index at once */
+	uint64_t round;		/* see struct raft_heartbeat */
+	uint64_t successor;	/* mask of the replica that leadership is being transferred to */
+	uint64_t transfer_ns;	/* when that transfer began */
+	struct progress progress;
+	uint64_t rounds[BFT_REPLICAS_MAX]; /* the highest that each replica has answered */
+	struct {
+		uint64_t nonce;
+		uint64_t index; /* the first entry appended after the nonce arrived; 0: none */
+	} recoveries[BFT_REPLICAS_MAX];
+};
+
+struct raft {
+	struct member me; /* me.view is currentTerm; me.quorum is a majority */
+	uint16_t voted_for;
+	uint16_t leader; /* of this term, or RAFT_NOBODY */
+	enum raft_role role;
+	uint64_t client_view; /* the last known term and its leader, as term * n + leader */
+	struct log log;
+	struct log_journal journal;
+	struct apply apply;
+
+	/* The election timer runs from `heard_ns` for `timeout_ns` and `jitter_ns`. */
+	uint64_t heard_ns;
+	uint64_t timeout_ns;
+	uint64_t jitter_ns;
+	uint64_t supporters; /* mask of voters; at a leader, of those heard since `heard_ns` */
+	struct backoff backoff;
+	uint64_t tick;
+	uint64_t tick_ns; /* when the next one is due; 0: the journal is being replayed */
+
+	bool recovering;	 /* it has lost its memory: no votes, no acknowledgements */
+	bool recovery_untold;	 /* the end of a recovery has yet to be reported */
+	uint64_t recovery_index; /* recovery ends when this is committed here; 0: not known yet */
+	uint64_t offered_ns;	 /* when a leader last kept the snapshot that is being fetched */
+
+	struct {
+		uint64_t terms, leaders, rejects, resent, snapshots, handovers;
+	} counts;
+	struct requests requests;
+	struct reads reads;
+	struct raft_following following;
+	struct raft_leading leading;
+	struct vitals vitals;
+};
+
+static inline uint64_t
+raft_self(const struct raft *r)
+{
+	return replica_bit(r->me.config.self);
+}
+
+/* The mask of the leader; 0 if none is known. */
+static inline uint64_t
+raft_leader_bit(const struct raft *r)
+{
+	return r->leader == RAFT_NOBODY ? 0 : replica_bit(r->leader);
+}
+
+/* Sends a message in the current term to the mask `to`, which may be empty. */
+static inline void
+raft_send(const struct raft *r, uint64_t to, struct draft draft, struct outbox *out)
+{
+	draft.view = r->me.view;
+	if (to != 0)
+		member_send(&r->me, to, &draft, out);
+}
+
+/* ---- election.c ---------------------------------------------------------------------------- */
+
+/* Adopts a newer term, and answers a request of an older one. True: the message is current. */
+bool raft_term_check(struct raft *r, const struct message_header *h, struct outbox *out);
+/* The leader of this term is known, and alive. */
+void raft_leader_heard(struct raft *r, uint16_t leader, struct outbox *out);
+void raft_election_timer_reset(struct raft *r);
+uint64_t raft_election_deadline(const struct raft *r);
+void raft_on_election_timeout(struct raft *r, struct outbox *out);
+void raft_election_tick(struct raft *r, struct outbox *out);
+void raft_on_pre_vote(struct raft *r, const struct message_header *h, struct outbox *out);
+void raft_on_request_vote(struct raft *r, const struct message_header *h, struct outbox *out);
+/* Takes a VOTE or a PRE-VOTE-REPLY. */
+void raft_on_vote(struct raft *r, const struct message_header *h, struct outbox *out);
+void raft_on_timeout_now(struct raft *r, struct outbox *out);
+
+/* ---- leader.c ------------------------------------------------------------------------------ */
+
+void raft_become_leader(struct raft *r, struct outbox *out);
+uint64_t raft_propose_deadline(const struct raft *r);
+void raft_propose(struct raft *r, struct outbox *out);
+bool raft_heartbeat_is_urgent(const struct raft *r);
+void raft_heartbeat(struct raft *r, uint64_t to, struct outbox *out);
+void raft_on_append_reply(struct raft *r, const struct message_header *h, struct outbox *out);
+void raft_on_append_reject(struct raft *r, const struct message_header *h, struct outbox *out);
+/* Sends one of the entries that followers have asked for. */
+void raft_resend(struct raft *r, struct outbox *out);
+void raft_on_read(struct raft *r, const struct message *m);
+/* Begins to transfer leadership to the most up-to-date replica in the mask. */
+void raft_transfer_leadership(struct raft *r, uint64_t candidates);
+void raft_leader_tick(struct raft *r, struct outbox *out);
+
+/* ---- follower.c ---------------------------------------------------------------------------- */
+
+bool raft_append_is_valid(const struct raft *r, const struct message *m);
+void raft_on_append_entries(struct raft *r, const struct message *m, struct outbox *out);
+void raft_on_heartbeat(struct raft *r, const struct message_header *h, struct outbox *out);
+/* Has the entry after the log's end arrived early? */
+bool raft_staged_is_next(const struct raft *r);
+void raft_append_staged(struct raft *r, struct outbox *out);
+/* Acts on a new match index: commits, applies, and answers the leader. */
+void raft_follow(struct raft *r, struct outbox *out);
+
+/* ---- snapshot.c ---------------------------------------------------------------------------- */
+
+void raft_snapshot_offer(const struct raft *r, uint64_t to, struct outbox *out);
+void raft_on_install_snapshot(struct raft *r, const struct message *m, struct outbox *out);
+/* Abandons the transfer in progress, and returns to the own last checkpoint. */
+void raft_snapshot_cancel(struct raft *r, struct outbox *out);
+void raft_on_state(struct raft *r, const struct moved *moved, struct outbox *out);
+
+/* ---- persist.c ----------------------------------------------------------------------------- */
+
+/* Journals term, vote and `recovering`. Later messages wait until they are on disk. */
+void raft_persist(const struct raft *r, struct outbox *out);
+/* Sends itself an APPEND-REPLY that arrives when the whole log is on disk. */
+void raft_sync(const struct raft *r, struct outbox *out);
+void raft_replay(struct raft *r, const struct message *m, struct outbox *out);
+/* See machine.restate. */
+bool raft_restate(const void *self, uint64_t part, struct outbox *out);
+
+/* ---- recovery.c ---------------------------------------------------------------------------- */
+
+void raft_recovery_tick(struct raft *r, struct outbox *out);
+void raft_on_recovery(struct raft *r, const struct message_header *h, struct outbox *out);
+void raft_on_recovery_reply(struct raft *r, const struct message_header *h, struct outbox *out);
+/* Ends a recovery if the log has caught up. */
+void raft_recovery_check(struct raft *r, struct outbox *out);
+/* Reports the end of a recovery, if there is one to report. Requires it to be on disk. */
+void raft_recovery_tell(struct raft *r, struct outbox *out);
+
+#endif

@@ -1,0 +1,4 @@
+# SPDX-License-Identifier: Apache-2.0
+# One source: built with BFT_MUTANTS, it also breaks the rule that each scenario is about.
+protocol_scenarios += {'scenarios_raft': files('unit_scenarios_raft.c')}
+protocol_mutants += {'mutants_raft': files('unit_scenarios_raft.c')}

@@ -81,7 +81,7 @@ def install() -> None:
     for where, _, files in os.walk(folder):
         if "oskr-app.pc" in files:
             os.environ["PKG_CONFIG_PATH"] = where
-        if "oskr-sim" in files:
+        if "oskr-sim" in files and os.path.basename(where) == "bin":
             programs = where
     need(programs != "", "oskr-sim is not installed")
     os.environ["PKG_CONFIG_SYSROOT_DIR"] = folder

@@ -222,9 +222,9 @@ bool store_deadline(struct store_call *c, const struct command_argument *argumen
 
 /* ---- patterns (store_match.c) ------------------------------------------ */
 
-/* Does the text match the pattern (`*`, `?`, `[a-z]`, `\x`)? What it takes is subtracted. */
-bool store_match(
-    const struct command_argument *pattern, const uint8_t *text, uint32_t size, int64_t *work);
+/* Does the text match the pattern (`*`, `?`, `[a-z]`, `\x`)? The call pays the work. */
+bool store_match(struct store_call *c, const struct command_argument *pattern, const uint8_t *text,
+    uint32_t size);
 
 /* False, with an error as the answer: no pattern may have this size. */
 bool store_pattern_fits(struct store_call *c, const struct command_argument *pattern);

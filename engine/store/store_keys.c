@@ -154,10 +154,16 @@ store_copy(struct store_call *c)
 	kv_store_collect(c->store, count);
 	c->work -= (int64_t)count * STORE_WORK_WRITE;
 	c->work -= 2 * kv_store_value_size(c->store, &from) / STATE_PAGE_SIZE;
-	if (copy(c->store, &from, &to))
-		answer_integer(&c->answer, 1);
-	else
+	uint64_t used = c->store->heap.header->units_used;
+	if (!copy(c->store, &from, &to)) {
 		store_space_error(c);
+		return;
+	}
+	/* The bytes of a collection's elements are known only now. */
+	uint64_t used_after = c->store->heap.header->units_used;
+	if (count > 0 && used_after > used && c->version != COMMANDS_V0)
+		c->work -= (int64_t)((used_after - used) * KV_UNIT_SIZE / STATE_PAGE_SIZE);
+	answer_integer(&c->answer, 1);
 }
 
 /* Keys that have expired but have not been removed yet. */
@@ -225,6 +231,12 @@ store_randomkey(struct store_call *c)
 		if (record == 0 || !kv_store_is_expired(store, record))
 			break;
 		record = 0;
+	}
+	/* A live key may lie further on. This has expired keys reclaimed, and the command repeated.
+	 */
+	if (record == 0 && store->header->keys.count > 0 && c->version != COMMANDS_V0) {
+		store_space_error(c);
+		return;
 	}
 	if (record == 0) {
 		answer_null(&c->answer);

@@ -51,8 +51,8 @@ element_match(const uint8_t *p, uint32_t size, uint8_t c)
 }
 
 bool
-store_match(
-    const struct command_argument *pattern, const uint8_t *text, uint32_t size, int64_t *work)
+store_match(struct store_call *c, const struct command_argument *pattern, const uint8_t *text,
+    uint32_t size)
 {
 	const uint8_t *p = pattern->bytes;
 	uint32_t at = 0;
@@ -70,6 +70,8 @@ store_match(
 		}
 		if (at < pattern->size)
 			element = element_match(p + at, pattern->size - at, text[done]);
+		if (element.size > 1 && c->version != COMMANDS_V0)
+			steps += element.size - 1;
 		if (element.matches) {
 			at += element.size;
 			done++;
@@ -80,7 +82,7 @@ store_match(
 			break;
 		}
 	}
-	*work -= 1 + steps / STEPS_PER_UNIT;
+	c->work -= 1 + steps / STEPS_PER_UNIT;
 	while (done == size && at < pattern->size && p[at] == '*')
 		at++;
 	return done == size && at == pattern->size;

@@ -64,8 +64,7 @@ bool
 store_scan_wants(
     struct store_call *c, const struct store_scan *scan, const struct command_argument *name)
 {
-	return is_all(&scan->pattern) ||
-	       store_match(&scan->pattern, name->bytes, name->size, &c->work);
+	return is_all(&scan->pattern) || store_match(c, &scan->pattern, name->bytes, name->size);
 }
 
 /* Adds the record's key, if it is wanted. */

@@ -209,6 +209,39 @@ absent_keys_are_watched_exactly(void)
 }
 
 static void
+randomkey_finds_the_one_key_that_lives(void)
+{
+	rig_open(&rig, 16 << 20);
+	for (uint64_t round = 1; round <= 4; round++) {
+		rig_time(&rig, 1000 * round);
+		ASK("SET live 1", "+OK\r\n");
+		for (uint32_t i = 0; i < 30000; i++)
+			(void)rig_ask(&rig, TEXT("SET k%u 1 PX 1", i));
+		rig_time(&rig, 1000 * round + 500);
+		const char *answer =
+		    ask_patiently("RANDOMKEY", round % 2 == 0 ? COMMANDS_WHOLE : 0);
+		CU_ASSERT_EQUAL(strncmp(answer, "$4\r\nlive\r\n", 10), 0);
+	}
+	rig_close(&rig);
+}
+
+static void
+work_counts_copied_bytes_and_long_classes(void)
+{
+	rig_open(&rig, 16 << 20);
+	for (uint32_t i = 0; i < 100; i++) {
+		(void)rig_ask(&rig, TEXT("HSET h %u %01900d", i, 0));
+		(void)rig_ask(&rig, TEXT("SET %01000u 1", i));
+	}
+	/* The elements alone would be 400,000 units. */
+	for (uint32_t i = 0; i < 500; i++)
+		rig_add_text(&rig, "COPY h g REPLACE");
+	expect_undone("GET a", "-ERR transaction exceeds 500000");
+	CU_ASSERT_EQUAL(strncmp(rig_ask(&rig, TEXT("KEYS *[%01000d]x", 0)), "-ERR", 4), 0);
+	rig_close(&rig);
+}
+
+static void
 fill_up(void)
 {
 	uint32_t count = 0;
@@ -246,6 +279,8 @@ static const struct unit_story stories[] = {
     {"too little room changes nothing", too_little_room_changes_nothing},
     {"a refused change keeps the first key of a leaf",
 	a_refused_change_keeps_the_first_key_of_a_leaf},
+    {"RANDOMKEY finds the one key that lives", randomkey_finds_the_one_key_that_lives},
+    {"work counts copied bytes and long classes", work_counts_copied_bytes_and_long_classes},
     {"absent keys are watched exactly", absent_keys_are_watched_exactly},
 };
 

@@ -51,8 +51,9 @@ bool
 turn_command(struct turn *t, enum command_id id, const struct command_argument *arguments,
     uint32_t arguments_count)
 {
+	uint32_t commands_max = t->commands_max != 0 ? t->commands_max : TURN_COMMANDS_MAX;
 	if (t->script_size_max - t->script_size < sizeof(struct entry) ||
-	    (t->commands_count >= (uint32_t)TURN_COMMANDS_MAX >> t->halvings && !t->whole))
+	    (t->commands_count >= commands_max && !t->whole))
 		return false;
 	if (t->op_size == 0)
 		t->op_size = commands_begin(t->op, 0);

@@ -19,6 +19,8 @@ enum {
 	TURN_COMMANDS_MAX = 512,    /* others wait while an operation is executed */
 	TURN_SIZE_WANTED = 1 << 16, /* bytes: larger operations have one command alone */
 	TURN_ENTRY_SIZE = 8,
+	TURN_ROUND_COMMANDS = 1 << 14, /* in the turns of all busy connections together */
+	TURN_SHARE_MIN = 32,	       /* commands; fewer would make each one much dearer */
 };
 
 enum turn_kind {
@@ -41,12 +43,24 @@ struct turn {
 	uint8_t *script;
 	uint32_t script_size;
 	uint32_t script_size_max;
-	uint32_t last;	  /* where the last entry begins; UINT32_MAX: there is none to add to */
-	uint8_t halvings; /* the owner's: how often TURN_COMMANDS_MAX is halved */
-	bool whole;	  /* the owner's: it is never cut in two, so only op_size_max is a limit */
-	bool reads;	  /* no command changes anything */
-	bool ended;	  /* what follows must wait for its answers */
+	uint32_t last; /* where the last entry begins; UINT32_MAX: there is none to add to */
+	uint32_t commands_max; /* the owner's: from turn_share(); 0: TURN_COMMANDS_MAX */
+	bool whole; /* the owner's: it is never cut in two, so only op_size_max is a limit */
+	bool reads; /* no command changes anything */
+	bool ended; /* what follows must wait for its answers */
 };
+
+/*
+ * The commands in one turn, while `busy_count` other connections have one. Each connection waits
+ * for all the others, so turns get shorter as their number grows, or as writes are throttled.
+ */
+static inline uint32_t
+turn_share(uint32_t busy_count, uint32_t throttle_level)
+{
+	uint32_t share = TURN_ROUND_COMMANDS / (busy_count + 1);
+	share = share < TURN_COMMANDS_MAX ? share : TURN_COMMANDS_MAX;
+	return (share > TURN_SHARE_MIN ? share : TURN_SHARE_MIN) >> throttle_level;
+}
 
 void turn_begin(struct turn *t);
 

@@ -364,6 +364,7 @@ waiting_ask(struct listen *l)
 			TAILQ_INSERT_HEAD(&l->waiting, p, turn_link);
 			break;
 		}
+		l->waiting_count--;
 		asked++;
 	}
 	if (asked > 0)
@@ -382,12 +383,9 @@ listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint3
 		l->progress_ns = now_ns;
 	uint32_t steps = caller_run(&l->caller, now_ns, list, count);
 	steps += events_take(l);
-	if (now_ns >= l->throttle.tick_ns) {
+	if (now_ns >= l->throttle.tick_ns)
 		throttle_tick(
 		    &l->throttle, now_ns, l->outpaced(l), l->probe.usage.memory_size >> 20);
-		/* Shorter turns keep the time between a connection's answers what it was. */
-		l->turn.halvings = (uint8_t)l->throttle.level;
-	}
 	if (l->client->phase == CLIENT_MEASURE) {
 		ready_serve(l);
 		listen_flow_run(l);

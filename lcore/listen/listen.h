@@ -129,7 +129,8 @@ struct listen {
 	struct listen_peers free;
 	struct listen_peers ready;   /* may go on: they have commands, or may have */
 	struct listen_peers waiting; /* for a slot */
-	struct listen_peers active;  /* all, the one first that was silent for longest */
+	uint32_t waiting_count;
+	struct listen_peers active; /* all, the one first that was silent for longest */
 	struct listen_peers parked;
 	struct listen_peers probing;
 	struct listen_peer *grants[LISTEN_GRANTS_MAX];

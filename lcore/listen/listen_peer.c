@@ -79,6 +79,7 @@ unlist(struct listen *l, struct listen_peer *p)
 		list = &l->probing;
 	if (list != NULL)
 		TAILQ_REMOVE(list, p, turn_link);
+	l->waiting_count -= list == &l->waiting;
 	p->ready = false;
 }
 
@@ -171,6 +172,7 @@ wait_begin(struct listen *l, struct listen_peer *p)
 {
 	p->state = LISTEN_WAITS;
 	TAILQ_INSERT_TAIL(&l->waiting, p, turn_link);
+	l->waiting_count++;
 }
 
 /* The turn is complete: it gets memory of its own, and waits for a slot. */
@@ -384,6 +386,8 @@ turn_make(struct listen *l, struct listen_peer *p)
 	struct view view = {0};
 	bool part = false;
 	l->served = p;
+	uint32_t busy_count = l->waiting_count + l->caller.slots_count - l->caller.idle_count;
+	l->turn.commands_max = turn_share(busy_count, l->throttle.level);
 	turn_begin(&l->turn);
 	if (p->input.at != NULL)
 		view = (struct view){

@@ -376,7 +376,7 @@ a_long_pipeline_is_cut(void)
 	CU_ASSERT_EQUAL(rig.operations, (COUNT + TURN_COMMANDS_MAX - 1) / TURN_COMMANDS_MAX);
 	/* Beside other busy connections its turns are shorter, down to a floor. */
 	rig.operations = 0;
-	rig.turn.commands_max = turn_share(163, 0);
+	rig.turn.commands_max = turn_share(162, 0);
 	(void)talk(said);
 	CU_ASSERT_EQUAL(rig.operations, COUNT / 100);
 	CU_ASSERT_EQUAL(turn_share(31, 0), TURN_COMMANDS_MAX);

@@ -21,7 +21,7 @@ static bool
 entry_is_same(const struct vr *r, uint64_t seq)
 {
 	uint32_t own_size, size;
-	const uint8_t *own = vr_log_read(r, seq, &own_size);
+	const uint8_t *own = log_read(&r->log, seq, &own_size);
 	const uint8_t *batch = vr_log_waiting(r, seq, &size);
 	return own != NULL && own_size == size && memcmp(own, batch, size) == 0;
 }
@@ -66,9 +66,9 @@ last_shared(struct vr *r, struct range range)
 {
 	uint64_t shared = range.first - 1;
 	uint64_t others = 0;
-	for (uint64_t seq = range.first; seq <= r->last; seq++) {
+	for (uint64_t seq = range.first; seq <= r->log.last; seq++) {
 		uint32_t size;
-		const uint8_t *batch = vr_log_read(r, seq, &size);
+		const uint8_t *batch = log_read(&r->log, seq, &size);
 		const struct message_header *request = request_of(batch, size);
 		if (!is_given_up(r, &range, seq) &&
 		    (request == NULL || !range_has(r, &range, request))) {
@@ -103,17 +103,17 @@ entries_adopt(struct vr *r, uint64_t end, struct outbox *out)
 		uint64_t from = last_shared(r, (struct range){first, end, first}) + 1;
 		uint64_t last = vr_remember_room(r, from);
 		uint64_t to = end;
-		if (r->delivered >= first && !r->moving)
+		if (r->apply.delivered >= first && !r->apply.moving)
 			vr_sync_undo(r, out);
 		for (; from <= last && vr_log_fits(r, to + 1); from++) {
 			uint32_t size;
-			const uint8_t *batch = vr_log_read(r, from, &size);
+			const uint8_t *batch = log_read(&r->log, from, &size);
 			memcpy(vr_log_write(r, ++to, size), batch, size);
 		}
 		vr_remember_arranged(r, first, end, to, out);
-		vr_log_replace(r, first, to);
+		log_replace(&r->log, (struct log_id){first, r->me.view}, to);
 		vr_arrival_rehash(r, first);
-		vr_order_requeue(r);
+		apply_requeue(&r->apply, &r->log, &r->requests);
 		r->arrival.arranged += end - first + 1;
 		n->exact = end;
 	} else {
@@ -125,7 +125,7 @@ static bool
 is_same(const struct vr *r)
 {
 	const struct arrival *a = &r->arrival;
-	return r->last >= a->target && vr_arrival_hash(r, a->target) == a->target_hash;
+	return r->log.last >= a->target && vr_arrival_hash(r, a->target) == a->target_hash;
 }
 
 /* True: more of the log is now known to be the leader's. */
@@ -134,13 +134,13 @@ arrange(struct vr *r, bool late, struct outbox *out)
 {
 	struct arrival *a = &r->arrival;
 	struct numbered *n = &r->numbered;
-	if (r->moving || !r->active || vr_leads(r) || a->target <= n->exact)
+	if (r->apply.moving || !r->active || vr_leads(r) || a->target <= n->exact)
 		return false;
 	if (is_same(r)) {
 		exact_raise(r, a->target, out);
 	} else {
 		uint64_t end = n->exact;
-		if (r->last < a->target && !late)
+		if (r->log.last < a->target && !late)
 			return false;
 		while (end < a->target && vr_log_waits(r, end + 1))
 			end++;
@@ -168,7 +168,7 @@ vr_arrange_tick(struct vr *r, struct outbox *out)
 {
 	vr_arrange(r, true, out);
 	/* The leader may lack what is here, and then says so: see vr_arrival_tick(). */
-	if (r->last > r->numbered.exact)
+	if (r->log.last > r->numbered.exact)
 		vr_order_acknowledge(r, out);
 }
 
@@ -188,12 +188,12 @@ void
 vr_arrange_on_sync(struct vr *r, uint64_t seq, uint64_t hash, struct outbox *out)
 {
 	struct arrival *a = &r->arrival;
-	if (r->last == r->committed)
+	if (r->log.last == r->log.committed)
 		r->progress_ns = r->me.now_ns;
 	if (seq > a->target) {
 		a->target = seq;
 		a->target_hash = hash;
-		r->fetched_end = 0;
+		r->gap.end = 0;
 	}
 	arrange(r, false, out);
 }

@@ -48,11 +48,12 @@ vr_arrival_init(struct vr *r, bool votes, void *memory)
 {
 	struct arrival *a = &r->arrival;
 	a->on = true;
+	r->log.stages_apart = true;
 	a->votes = votes;
 	a->superquorum = quorum_super(r->me.config.replicas_count);
 	a->tentative_max = tentative_max(&r->me.config);
 	a->hashes = memory;
-	a->changes = a->hashes + r->slots_count;
+	a->changes = a->hashes + r->log.slots_count;
 	a->kept_size = kept_size(&r->me.config);
 	r->numbered.kept = (uint8_t *)a->changes +
 			   (size_t)r->me.config.replicas_count * vr_choose_size_max(&r->me.config);
@@ -87,17 +88,17 @@ entry_hash(uint64_t before, const uint8_t *batch, uint32_t size)
 uint64_t
 vr_arrival_hash(const struct vr *r, uint64_t seq)
 {
-	return r->arrival.hashes[vr_log_place(r, seq)];
+	return r->arrival.hashes[log_index(&r->log, seq)];
 }
 
 void
 vr_arrival_rehash(struct vr *r, uint64_t first)
 {
-	for (uint64_t seq = first; seq <= r->last; seq++) {
+	for (uint64_t seq = first; seq <= r->log.last; seq++) {
 		uint32_t size;
-		const uint8_t *batch = vr_log_read(r, seq, &size);
+		const uint8_t *batch = log_read(&r->log, seq, &size);
 		check(batch != NULL);
-		r->arrival.hashes[vr_log_place(r, seq)] =
+		r->arrival.hashes[log_index(&r->log, seq)] =
 		    entry_hash(vr_arrival_hash(r, seq - 1), batch, size);
 	}
 }
@@ -105,16 +106,16 @@ vr_arrival_rehash(struct vr *r, uint64_t first)
 void
 vr_arrival_offer(const struct vr *r, uint64_t to, struct outbox *out)
 {
-	struct arrival_checkpoint checkpoint = {.hash = vr_arrival_hash(r, r->checkpoint)};
+	struct arrival_checkpoint checkpoint = {.hash = vr_arrival_hash(r, r->apply.checkpoint)};
 	struct letter letter = {
 	    .type = BFT_CHECKPOINT,
 	    .proof = r->me.config.protocol_proof,
 	    .instance = r->me.config.instance,
 	    .body_size = sizeof(checkpoint),
 	    .view = r->me.view,
-	    .seq = r->checkpoint,
+	    .seq = r->apply.checkpoint,
 	};
-	memcpy(checkpoint.state32, r->checkpoint32, sizeof(checkpoint.state32));
+	memcpy(checkpoint.state32, r->apply.checkpoint32, sizeof(checkpoint.state32));
 	uint8_t *body = outbox_write(out, outbox_send(out, to), &r->me.stamp, &letter);
 	memcpy(body, &checkpoint, sizeof(checkpoint));
 }
@@ -134,13 +135,13 @@ is_known(const struct vr *r, const struct message_header *request)
 static void
 entry_put(struct vr *r, const uint8_t *batch, uint32_t size, struct outbox *out)
 {
-	uint64_t seq = r->last + 1;
-	if (r->last == r->committed)
+	uint64_t seq = r->log.last + 1;
+	if (r->log.last == r->log.committed)
 		r->progress_ns = r->me.now_ns;
-	uint8_t *place = vr_log_put(r, size);
+	uint8_t *place = log_append(&r->log, r->me.view, size);
 	if (size > 0)
 		memcpy(place, batch, size);
-	r->arrival.hashes[vr_log_place(r, seq)] =
+	r->arrival.hashes[log_index(&r->log, seq)] =
 	    entry_hash(vr_arrival_hash(r, seq - 1), place, size);
 	requests_mark(&r->requests, place, size);
 	if (!vr_leads(r))
@@ -156,7 +157,7 @@ vr_arrival_take(struct vr *r, const struct message *m, struct outbox *out)
 {
 	const struct arrival *a = &r->arrival;
 	const struct batch_cursor cursor = batch_cursor(m->body, m->body_size);
-	uint64_t seq = r->last + 1;
+	uint64_t seq = r->log.last + 1;
 	/* Clients ask it next, and only one that has a session passes anything on. */
 	r->numbered.sequencer = m->header->sender - r->me.config.replicas_count;
 	if (!r->active || is_known(r, (const void *)cursor.at) || !vr_log_fits(r, seq) ||
@@ -173,7 +174,7 @@ bool
 vr_arrival_speculates(const struct vr *r)
 {
 	const struct arrival *a = &r->arrival;
-	return a->on && !a->votes && r->active && !r->moving && !(a->few && vr_leads(r)) &&
+	return a->on && !a->votes && r->active && !r->apply.moving && !(a->few && vr_leads(r)) &&
 	       r->tick_at_ns != 0;
 }
 
@@ -184,9 +185,9 @@ vr_arrival_begin(struct vr *r)
 	a->few = false;
 	a->collision = false;
 	a->weighs = false;
-	a->target = r->last;
-	a->target_hash = vr_arrival_hash(r, r->last);
-	a->voted = r->last;
+	a->target = r->log.last;
+	a->target_hash = vr_arrival_hash(r, r->log.last);
+	a->voted = r->log.last;
 	a->mark = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
 		r->peers[i].vote = (struct arrival_vote){0};
@@ -196,7 +197,7 @@ void
 vr_arrival_resume(struct vr *r, uint64_t exact)
 {
 	struct arrival *a = &r->arrival;
-	r->numbered.exact = exact < r->last ? exact : r->last;
+	r->numbered.exact = exact < r->log.last ? exact : r->log.last;
 	vr_arrival_begin(r);
 	/* The leader hears once more of what it may not know to be in its order. */
 	a->target = r->numbered.exact;
@@ -220,9 +221,9 @@ vr_arrival_on_vote(struct vr *r, const struct message_header *h)
 }
 
 static uint64_t
-agrees_to(const struct peer *p)
+agrees_to(const struct vr *r, uint32_t replica)
 {
-	return p->acked > p->vote.alike ? p->acked : p->vote.alike;
+	return max_u64(r->progress.match[replica], r->peers[replica].vote.alike);
 }
 
 /* "a fast quorum" has the same request there, the leader with them. */
@@ -231,14 +232,14 @@ votes_weigh(struct vr *r, struct outbox *out)
 {
 	struct arrival *a = &r->arrival;
 	uint32_t n = r->me.config.replicas_count;
-	uint64_t most = r->committed;
+	uint64_t agreed[BFT_REPLICAS_MAX];
 	uint32_t enough = RULE(VR_MAJORITY_FAST) ? a->superquorum : r->me.quorum;
 	uint32_t itself = r->me.config.durable && RULE(VR_COUNTS_EARLY) ? 0 : 1;
 	a->weighs = false;
 	for (uint32_t i = 0; i < n; i++) {
 		struct arrival_vote *vote = &r->peers[i].vote;
-		if (vote->seq <= vote->alike || vote->seq > r->last ||
-		    r->last - vote->seq >= r->slots_count)
+		if (vote->seq <= vote->alike || vote->seq > r->log.last ||
+		    r->log.last - vote->seq >= r->log.slots_count)
 			continue;
 		if (vr_arrival_hash(r, vote->seq) == vote->hash || !RULE(VR_VOTES_BLIND))
 			vote->alike = vote->seq;
@@ -246,22 +247,17 @@ votes_weigh(struct vr *r, struct outbox *out)
 			a->collision = true;
 		vote->seq = 0;
 	}
-	for (uint32_t i = 0; i < n; i++) {
-		uint64_t candidate = agrees_to(&r->peers[i]);
-		uint32_t count = itself;
-		for (uint32_t j = 0; j < n && candidate > most; j++)
-			count += agrees_to(&r->peers[j]) >= candidate;
-		if (candidate > most && count >= enough)
-			most = candidate;
-	}
-	vr_order_decide(r, most, out);
+	for (uint32_t i = 0; i < n; i++)
+		agreed[i] = agrees_to(r, i);
+	vr_order_decide(
+	    r, progress_reached(&r->me, agreed, enough - itself, r->log.committed), out);
 }
 
 bool
 vr_arrival_owes(const struct vr *r)
 {
 	const struct arrival *a = &r->arrival;
-	return a->votes && r->active && (vr_leads(r) ? a->weighs : a->voted < r->last);
+	return a->votes && r->active && (vr_leads(r) ? a->weighs : a->voted < r->log.last);
 }
 
 void
@@ -269,8 +265,8 @@ vr_arrival_vote(struct vr *r, struct outbox *out)
 {
 	struct word_note note = {
 	    .life = r->lives[r->me.config.self],
-	    .last = r->last,
-	    .ask = vr_arrival_hash(r, r->last),
+	    .last = r->log.last,
+	    .ask = vr_arrival_hash(r, r->log.last),
 	};
 	struct word word = {
 	    .type = VR_PREPARE_OK,
@@ -278,7 +274,7 @@ vr_arrival_vote(struct vr *r, struct outbox *out)
 	    .seq = vr_sync_agreed(r),
 	    .digest32 = (const uint8_t *)&note,
 	};
-	r->arrival.voted = r->last;
+	r->arrival.voted = r->log.last;
 	vr_say(r, replica_bit(vr_primary(r)), &word, out);
 }
 
@@ -290,8 +286,8 @@ vr_arrival_answer(struct vr *r, struct outbox *out)
 		return;
 	}
 	/* With a journal its own vote comes when that has the log. */
-	if (r->me.config.durable && r->arrival.voted < r->last) {
-		r->arrival.voted = r->last;
+	if (r->me.config.durable && r->arrival.voted < r->log.last) {
+		r->arrival.voted = r->log.last;
 		vr_order_sync(r, out);
 	}
 	votes_weigh(r, out);
@@ -304,16 +300,16 @@ vr_arrival_answer(struct vr *r, struct outbox *out)
 static void
 others_free(struct vr *r, struct outbox *out)
 {
-	uint64_t end = r->last;
+	uint64_t end = r->log.last;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		if (r->peers[i].vote.seq > end)
 			end = r->peers[i].vote.seq;
 	}
-	end = end - r->last > NOOPS_PER_STEP ? r->last + NOOPS_PER_STEP : end;
-	uint64_t before = r->last;
-	while (r->last < end && vr_log_fits(r, r->last + 1))
+	end = end - r->log.last > NOOPS_PER_STEP ? r->log.last + NOOPS_PER_STEP : end;
+	uint64_t before = r->log.last;
+	while (r->log.last < end && vr_log_fits(r, r->log.last + 1))
 		entry_put(r, NULL, 0, out);
-	if (r->last > before)
+	if (r->log.last > before)
 		vr_remember_empty(r, out);
 }
 
@@ -326,11 +322,11 @@ vr_arrival_tick(struct vr *r, struct outbox *out)
 	if (r->me.config.durable && r->tick % DISK_TICKS != 0)
 		return;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		count += i != r->me.config.self && agrees_to(&r->peers[i]) >= a->mark;
+		count += i != r->me.config.self && agrees_to(r, i) >= a->mark;
 	a->few = count < a->superquorum;
-	if (a->mark == r->last)
+	if (a->mark == r->log.last)
 		others_free(r, out);
-	a->mark = r->last;
+	a->mark = r->log.last;
 }
 
 /* Not for each vote that differs: until followers have the leader's order all of them do. */
@@ -338,7 +334,7 @@ uint64_t
 vr_arrival_sync_ns(const struct vr *r)
 {
 	const struct arrival *a = &r->arrival;
-	if (a->few && r->last > r->numbered.synced)
+	if (a->few && r->log.last > r->numbered.synced)
 		return 0;
 	return a->collision ? r->numbered.synced_ns + r->tick_ns / NUMBERED_HOLD_PART : TIME_NEVER;
 }

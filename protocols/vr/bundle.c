@@ -42,7 +42,8 @@ vr_bundle_fill(struct vr *r, struct delivery *d)
 	struct delivery next;
 	if (!joins(d, 0))
 		return;
-	uint64_t most = r->me.now_ns < r->pace.end_ns ? vr_pace_slots_max(r) : UINT64_MAX;
+	uint64_t most =
+	    r->me.now_ns < r->apply.pace.end_ns ? apply_pace_slots_max(&r->apply) : UINT64_MAX;
 	while (!d->checkpoint && d->before + 1ull < most && vr_order_next(r, &next) &&
 	       joins(&next, used)) {
 		if (d->before == 0)
@@ -52,7 +53,7 @@ vr_bundle_fill(struct vr *r, struct delivery *d)
 		d->seq = next.seq;
 		d->checkpoint = next.checkpoint;
 		d->before++;
-		r->delivered++;
+		r->apply.delivered++;
 	}
 	if (d->before > 0) {
 		d->batch = bytes;
@@ -63,7 +64,7 @@ vr_bundle_fill(struct vr *r, struct delivery *d)
 uint64_t
 vr_bundle_slot(struct vr *r, uint64_t seq)
 {
-	return seq == r->executed + 1 ? seq : r->executed + ++r->numbered.results;
+	return seq == r->apply.executed + 1 ? seq : r->apply.executed + ++r->numbered.results;
 }
 
 void

@@ -14,13 +14,13 @@
 uint32_t
 vr_choose_size(const struct vr *r)
 {
-	return (uint32_t)(r->last - vr_sync_agreed(r) + 1) * 8;
+	return (uint32_t)(r->log.last - vr_sync_agreed(r) + 1) * 8;
 }
 
 void
 vr_choose_write(const struct vr *r, uint8_t *hashes)
 {
-	for (uint64_t seq = vr_sync_agreed(r); seq <= r->last; seq++, hashes += 8) {
+	for (uint64_t seq = vr_sync_agreed(r); seq <= r->log.last; seq++, hashes += 8) {
 		uint64_t hash = vr_arrival_hash(r, seq);
 		memcpy(hashes, &hash, 8);
 	}
@@ -68,7 +68,7 @@ logs_of(struct vr *r, uint64_t log_view)
 	uint32_t self = r->me.config.self;
 	if (vr_log_view(r) == log_view) {
 		logs.members = replica_bit(r->me.config.self);
-		logs.last[self] = r->last;
+		logs.last[self] = r->log.last;
 		r->arrival.exact_of[self] = vr_sync_agreed(r);
 		vr_choose_write(r, (uint8_t *)hashes_of(r, self));
 	}
@@ -150,7 +150,7 @@ vr_choose_same(const struct vr *r, const struct log_source *source)
 	uint64_t exact = vr_sync_agreed(r);
 	if (r->lost)
 		return 0;
-	if (source->last <= r->last && source->last + r->slots_count > r->last &&
+	if (source->last <= r->log.last && source->last + r->log.slots_count > r->log.last &&
 	    vr_arrival_hash(r, source->last) == source->hash)
 		return source->last;
 	if (source->log_view != vr_log_view(r))

@@ -18,7 +18,7 @@ static void
 add(void *self, const struct message_header *header)
 {
 	struct vr_extent *e = self;
-	struct mark mark;
+	struct log_mark mark;
 	if (header->instance >= e->instances_count)
 		e->instances_count = header->instance + 1u;
 	if (header->instance != 0)

@@ -1,56 +1,53 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the engine knows of VR's replicas and of those that share its code: see replica.h. */
 #include "protocols/cft/reply.h"
+#include "protocols/common/arena.h"
 #include "protocols/vr/replica.h"
 
 /* ---- memory ------------------------------------------------------------------- */
 
-struct layout {
-	size_t requests, reads, slots, bodies, noops, bundles, hashes, end;
-};
-
 /* The normal case. */
 enum way { WAY_PROPOSED, WAY_NUMBERED, WAY_ARRIVED };
 
-static struct layout
-layout_of(const struct protocol_config *c, enum way way)
+/* With r == NULL it only counts: see arena.h. */
+static size_t
+layout(struct vr *r, const struct protocol_config *c, enum way way)
 {
-	struct layout l;
-	size_t slots = vr_slots_count(c);
-	l.requests = bft_rounded(sizeof(struct vr));
-	l.reads = l.requests + requests_size(c);
-	l.slots = l.reads + vr_reads_size(c);
-	l.bodies = bft_rounded(l.slots + slots * sizeof(struct slot));
-	l.noops = bft_rounded(l.bodies + slots * 2 * c->batch_size_max);
-	l.bundles = l.noops + (way == WAY_NUMBERED ? vr_sync_size(c) : 0);
-	l.hashes = l.bundles + (way != WAY_PROPOSED ? vr_bundle_size() : 0);
-	l.end = l.hashes + (way == WAY_ARRIVED ? vr_arrival_size(c) : 0);
-	return l;
+	const struct log_shape shape = {vr_slots_count(c), 2};
+	struct arena a = arena_begin(r, sizeof(*r));
+	ARENA_PART(&a, requests_size(c), requests_init, &r->requests, &r->me);
+	ARENA_PART(&a, reads_size(c), reads_init, &r->reads, c);
+	ARENA_PART(&a, log_size(c, shape), log_init, &r->log, &r->me, shape);
+	if (way == WAY_NUMBERED)
+		ARENA_PART(&a, vr_sync_size(c), vr_sync_init, r);
+	if (way != WAY_PROPOSED)
+		ARENA_BYTES(&a, r->numbered.bundles, vr_bundle_size());
+	if (way == WAY_ARRIVED)
+		ARENA_PART(&a, vr_arrival_size(c), vr_arrival_init, r, false);
+	return a.size;
 }
 
 static size_t
 size(const struct protocol_config *config)
 {
-	return layout_of(config, WAY_PROPOSED).end;
+	return layout(NULL, config, WAY_PROPOSED);
 }
 
 static size_t
 nopaxos_size(const struct protocol_config *config)
 {
-	return layout_of(config, WAY_NUMBERED).end;
+	return layout(NULL, config, WAY_NUMBERED);
 }
 
 static size_t
 arrived_size(const struct protocol_config *config)
 {
-	return layout_of(config, WAY_ARRIVED).end;
+	return layout(NULL, config, WAY_ARRIVED);
 }
 
 static void
-init(void *self, const struct protocol_config *config)
+shared_init(struct vr *r, const struct protocol_config *config, enum way way)
 {
-	struct vr *r = self;
-	struct layout l = layout_of(config, WAY_PROPOSED);
 	struct protocol_config honest = *config;
 	check(config->replicas_count > 2u * config->faults);
 	check(config->checkpoint_interval >= config->window && config->window >= 1);
@@ -60,54 +57,49 @@ init(void *self, const struct protocol_config *config)
 	if (!RULE(VR_MAJORITY_SHORT))
 		r->me.quorum--;
 	r->interval = config->checkpoint_interval;
-	r->slots_count = vr_slots_count(config);
-	r->slots_inverse = UINT64_MAX / r->slots_count;
 	/* While it remembers, what is executed may be further behind than it was. */
-	r->ahead = config->durable ? r->slots_count : VR_AHEAD_INTERVALS * r->interval;
+	r->ahead = config->durable ? vr_slots_count(config) : VR_AHEAD_INTERVALS * r->interval;
 	r->tick_ns = config->view_timeout_ns / VR_TICKS_PER_TIMEOUT;
-	r->first = 1;
-	r->pace.resume_ns = TIME_NEVER;
-	r->probes.clocks.config = &r->me.config;
+	apply_init(&r->apply, &r->me);
+	vitals_init(&r->vitals, &r->me, VR_PROBE);
 	r->lost = config->restarted && RULE(VR_AMNESIA);
 	r->active = !r->lost;
-	r->slots = (void *)((uint8_t *)r + l.slots);
-	r->bodies = (uint8_t *)r + l.bodies;
-	requests_init(&r->requests, &r->me, (uint8_t *)r + l.requests);
-	vr_reads_init(r, (uint8_t *)r + l.reads);
+	layout(r, config, way);
 }
 
 static void
-sequenced_init(struct vr *r, const struct protocol_config *config, const struct layout *l)
+init(void *self, const struct protocol_config *config)
+{
+	shared_init(self, config, WAY_PROPOSED);
+}
+
+static void
+sequenced_init(struct vr *r, const struct protocol_config *config, enum way way)
 {
 	check(config->instances_count == 1 && config->sequencers_count >= 1);
 	check(config->replicas_count + config->sequencers_count <= BFT_REPLICAS_MAX);
-	init(r, config);
+	shared_init(r, config, way);
 	r->numbered.on = true;
-	r->numbered.bundles = (uint8_t *)r + l->bundles;
 }
 
 static void
 nopaxos_init(void *self, const struct protocol_config *config)
 {
-	const struct layout l = layout_of(config, WAY_NUMBERED);
-	sequenced_init(self, config, &l);
-	vr_sync_init(self, (uint8_t *)self + l.noops);
+	sequenced_init(self, config, WAY_NUMBERED);
 }
 
 static void
 specpaxos_init(void *self, const struct protocol_config *config)
 {
-	const struct layout l = layout_of(config, WAY_ARRIVED);
-	sequenced_init(self, config, &l);
-	vr_arrival_init(self, false, (uint8_t *)self + l.hashes);
+	sequenced_init(self, config, WAY_ARRIVED);
 }
 
 static void
 fastpaxos_init(void *self, const struct protocol_config *config)
 {
-	const struct layout l = layout_of(config, WAY_ARRIVED);
-	sequenced_init(self, config, &l);
-	vr_arrival_init(self, true, (uint8_t *)self + l.hashes);
+	struct vr *r = self;
+	sequenced_init(r, config, WAY_ARRIVED);
+	r->arrival.votes = true;
 }
 
 /* ---- sizes of messages ------------------------------------------------------------- */
@@ -123,7 +115,8 @@ static uint32_t
 message_size_max(const struct protocol_config *config)
 {
 	return (uint32_t)sizeof(struct message_header) + vr_summary_size(config) +
-	       (uint32_t)sizeof(struct probe) + proof_size(PROOF_VECTOR, config->replicas_count);
+	       (uint32_t)sizeof(struct vitals_probe) +
+	       proof_size(PROOF_VECTOR, config->replicas_count);
 }
 
 static uint32_t
@@ -166,7 +159,7 @@ static bool
 has_gap(const void *self)
 {
 	const struct vr *r = self;
-	return r->committed < r->remembered;
+	return r->log.committed < r->remembered;
 }
 
 static uint64_t
@@ -181,12 +174,12 @@ figures(const void *self, struct figures *list)
 {
 	const struct vr *r = self;
 	const struct vr_figures *f = &r->figures;
-	figures_add(list, "view", &f->view, false);
-	figures_add(list, "committed", &f->committed, false);
-	figures_add(list, "executed_seq", &f->executed, false);
+	figures_add(list, "view", &r->me.view, false);
+	figures_add(list, "committed", &r->log.committed, false);
+	figures_add(list, "executed_seq", &r->apply.executed, false);
 	figures_add(list, "proposals", &r->requests.batches, true);
 	figures_add(list, "requests_proposed", &r->requests.batched, true);
-	figures_add(list, "reads", &f->reads, true);
+	figures_add(list, "reads", &r->reads.served, true);
 	figures_add(list, "view_changes", &f->view_changes, true);
 	figures_add(list, "new_views", &f->new_views, true);
 	figures_add(list, "pool_full", &r->requests.pool_full, true);

@@ -121,8 +121,8 @@ patience_learn(struct vr *r, uint64_t seq)
 	uint64_t most_ns = r->me.config.view_timeout_ns / NUMBERED_PATIENCE_PART;
 	uint64_t least_ns = r->tick_ns / NUMBERED_HOLD_PART * NUMBERED_PATIENCE + 1;
 	uint32_t size;
-	if (!r->active || !vr_leads(r) || seq > r->last || vr_log_read(r, seq, &size) == NULL ||
-	    size > 0)
+	if (!r->active || !vr_leads(r) || seq > r->log.last ||
+	    log_read(&r->log, seq, &size) == NULL || size > 0)
 		return;
 	n->patience_ns = 2 * (n->patience_ns > least_ns ? n->patience_ns : least_ns);
 	n->patience_ns = n->patience_ns < most_ns ? n->patience_ns : most_ns;
@@ -145,14 +145,14 @@ vr_numbered_on_stamp(struct vr *r, const struct event *event, struct outbox *out
 		return;
 	const struct sequencer_stamp *stamp = (const void *)h->digest;
 	if (stamp->deaf == 0)
-		r->probes.sequencer_ns = r->me.now_ns;
+		r->sequencer_ns = r->me.now_ns;
 	if (r->arrival.on) {
 		if (m->body_size > 0 && all_hold(event))
 			vr_arrival_take(r, m, out);
 		return;
 	}
 	uint64_t seq = r->numbered.base + h->seq;
-	bool news = m->body_size > 0 && (!r->active || seq > r->last);
+	bool news = m->body_size > 0 && (!r->active || seq > r->log.last);
 	r->heard = seq > r->heard ? seq : r->heard;
 	if (m->body_size > 0 && !news)
 		patience_learn(r, seq);
@@ -171,21 +171,21 @@ void
 vr_numbered_advance(struct vr *r, struct outbox *out)
 {
 	struct numbered *n = &r->numbered;
-	if (r->last == r->committed)
+	if (r->log.last == r->log.committed)
 		r->progress_ns = r->me.now_ns;
-	if (vr_log_append(r) || r->heard <= r->last) {
+	if (log_extend(&r->log, r->me.view) || r->heard <= r->log.last) {
 		if (n->gap_asked)
 			n->patience_ns -= n->patience_ns / 16;
 		n->gap_ns = 0;
 		n->gap_asked = false;
 	}
-	if (r->heard > r->last && n->gap_ns == 0)
+	if (r->heard > r->log.last && n->gap_ns == 0)
 		n->gap_ns = r->me.now_ns | 1;
 	/* What the leader executes is delivered at the burst's end, together. */
 	if (!vr_leads(r))
 		vr_numbered_answer(r, out);
 	else if (r->me.quorum == 1)
-		vr_order_decide(r, r->last, out);
+		vr_order_decide(r, r->log.last, out);
 }
 
 /* ---- the session ------------------------------------------------------------------------ */
@@ -220,15 +220,15 @@ vr_numbered_begin(struct vr *r)
 {
 	struct numbered *n = &r->numbered;
 	if (vr_leads(r))
-		n->base = r->last;
-	n->exact = r->last;
-	n->noop_last = r->last;
-	n->replied = r->committed;
-	n->synced = r->last;
+		n->base = r->log.last;
+	n->exact = r->log.last;
+	n->noop_last = r->log.last;
+	n->replied = r->log.committed;
+	n->synced = r->log.last;
 	n->synced_ns = r->me.now_ns;
 	n->announced = true;
 	n->begun_ns = r->me.now_ns;
-	r->probes.sequencer_ns = r->me.now_ns;
+	r->sequencer_ns = r->me.now_ns;
 	n->gap_ns = 0;
 	n->gap_asked = false;
 }
@@ -242,7 +242,7 @@ vr_numbered_resume(struct vr *r)
 	uint64_t exact = n->exact;
 	vr_numbered_begin(r);
 	/* Which of them are no-ops the leader says again. */
-	n->exact = r->committed;
+	n->exact = r->log.committed;
 	if (r->arrival.on)
 		vr_arrival_resume(r, exact);
 }
@@ -254,7 +254,7 @@ vr_numbered_deadline(const struct vr *r)
 {
 	const struct numbered *n = &r->numbered;
 	uint64_t hold_ns = r->tick_ns / NUMBERED_HOLD_PART + 1;
-	if (n->gap_ns == 0 || !r->active || r->moving || !vr_log_fits(r, r->last + 1))
+	if (n->gap_ns == 0 || !r->active || r->apply.moving || !vr_log_fits(r, r->log.last + 1))
 		return TIME_NEVER;
 	uint64_t least_ns = NUMBERED_PATIENCE * hold_ns;
 	uint64_t asked_ns = n->patience_ns > least_ns ? n->patience_ns : least_ns;
@@ -270,7 +270,7 @@ static void
 noops_write(struct vr *r, struct outbox *out)
 {
 	struct numbered *n = &r->numbered;
-	uint64_t first = r->last + 1;
+	uint64_t first = r->log.last + 1;
 	uint64_t seq = first;
 	for (uint32_t i = 0;
 	     i < NOOPS_PER_STEP && seq <= r->heard && vr_log_fits(r, seq) && !vr_log_waits(r, seq);
@@ -280,7 +280,7 @@ noops_write(struct vr *r, struct outbox *out)
 		n->noops++;
 	}
 	vr_numbered_advance(r, out);
-	vr_remember_noops(r, first, r->last, NULL, out);
+	vr_remember_noops(r, first, r->log.last, NULL, out);
 	vr_sync_send(r, member_others(&r->me), out);
 }
 
@@ -301,7 +301,7 @@ vr_numbered_on_gap(struct vr *r, struct outbox *out)
 		noops_write(r, out);
 		return;
 	}
-	r->fetched_end = 0;
+	r->gap.end = 0;
 	vr_repair_fetch(r, vr_sync_missing(r), out);
 }
 
@@ -323,7 +323,7 @@ bool
 vr_numbered_owes(const struct vr *r)
 {
 	return r->numbered.on && !r->arrival.on && r->active && !vr_leads(r) &&
-	       r->numbered.replied < r->last;
+	       r->numbered.replied < r->log.last;
 }
 
 /* A follower: "I have your request at that slot", to the clients of as many whole batches as a step
@@ -335,7 +335,7 @@ vr_numbered_answer(struct vr *r, struct outbox *out)
 	for (uint32_t i = 0; i + most <= NUMBERED_REPLIES_MAX && vr_numbered_owes(r);) {
 		uint32_t size;
 		uint64_t seq = ++r->numbered.replied;
-		const uint8_t *batch = vr_log_read(r, seq, &size);
+		const uint8_t *batch = log_read(&r->log, seq, &size);
 		struct batch_cursor cursor = batch_cursor(batch, batch == NULL ? 0 : size);
 		struct cft_mark mark = mark_of(r, seq);
 		for (; !batch_cursor_done(&cursor); i++) {
@@ -354,8 +354,8 @@ vr_numbered_answer(struct vr *r, struct outbox *out)
 void
 vr_numbered_reply(struct vr *r, uint64_t seq, const struct result *result, struct outbox *out)
 {
-	bool final = (seq == 0 ? r->executed : seq) <= r->committed ||
-		     (r->arrival.on && *vr_client_slot(r, result->client) <= r->committed);
+	bool final = (seq == 0 ? r->apply.executed : seq) <= r->log.committed ||
+		     (r->arrival.on && *vr_client_slot(r, result->client) <= r->log.committed);
 	if (final) {
 		struct cft_mark mark = {.sequencer = r->numbered.sequencer};
 		cft_reply_marked(&r->me.config, &r->me.stamp, r->me.view, &mark, result, out);
@@ -371,7 +371,7 @@ vr_numbered_reply(struct vr *r, uint64_t seq, const struct result *result, struc
 uint64_t
 vr_numbered_relay_ns(const struct vr *r)
 {
-	if (r->requests.pool.unordered == 0 || !r->active || !vr_leads(r) || r->moving ||
+	if (r->requests.pool.unordered == 0 || !r->active || !vr_leads(r) || r->apply.moving ||
 	    r->numbered.life == 0)
 		return TIME_NEVER;
 	uint64_t oldest_ns = requests_oldest_ns(&r->requests);

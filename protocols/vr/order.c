@@ -5,6 +5,7 @@
  */
 #include "protocols/cft/client.h"
 #include "protocols/cft/reply.h"
+#include "protocols/common/batcher.h"
 #include "protocols/vr/replica.h"
 
 enum { TOLD_PART = 4 }; /* of a tick: how long the others wait for the last commit-number */
@@ -17,23 +18,16 @@ vr_order_deadline(const struct vr *r)
 	const struct protocol_config *config = &r->me.config;
 	if (r->numbered.on)
 		return vr_numbered_relay_ns(r);
-	if (!r->active || !vr_leads(r) || r->moving || r->last - r->executed >= config->window)
+	if (!r->active || !vr_leads(r) || r->apply.moving ||
+	    r->log.last - r->apply.executed >= config->window)
 		return TIME_NEVER;
-	if (r->probes.timed && !r->probes.clocks.settled)
+	if (!vitals_time_is_known(&r->vitals))
 		return TIME_NEVER;
-	bool idle = r->last == r->executed;
+	bool idle = r->log.last == r->apply.executed;
 	/* Slots that siblings, or reads, wait for are filled even without requests. */
-	if (r->frontier > r->last || (idle && r->reads_highest > r->last))
+	if (r->frontier > r->log.last || (idle && r->reads.highest.seq > r->log.last))
 		return 0;
-	if (r->requests.pool.unordered == 0)
-		return TIME_NEVER;
-	if (requests_are_plenty(&r->requests))
-		return 0;
-	/* A batch that is not full waits while others are under way: it fills meanwhile. */
-	if (config->batch_adaptive)
-		return idle ? 0 : TIME_NEVER;
-	uint64_t oldest_ns = requests_oldest_ns(&r->requests);
-	return oldest_ns == TIME_NEVER ? TIME_NEVER : oldest_ns + config->batch_timeout_ns;
+	return batcher_deadline(&r->requests, idle ? 0 : TIME_NEVER);
 }
 
 /* "The primary advances op-number, adds the request to the end of the log" (4.1, 3) */
@@ -47,19 +41,19 @@ vr_order_propose(struct vr *r, struct outbox *out)
 	}
 	uint32_t count = requests_measure(&r->requests, &size);
 	/* Reads notice expiry by the local clock. If that is wrong, their slot brings the time. */
-	bool time_only = count == 0 && r->probes.clocks.correction_us != 0;
-	uint8_t *batch = vr_log_write(r, r->last + 1, time_only ? BATCH_TIME_SIZE : size);
+	bool time_only = count == 0 && r->vitals.clocks.correction_us != 0;
+	uint8_t *batch = vr_log_write(r, r->log.last + 1, time_only ? BATCH_TIME_SIZE : size);
 	if (time_only)
 		batch_time_write(batch, r->me.wall_us);
 	requests_write(&r->requests, batch, count);
-	vr_remember_entry(r, r->last + 1, out);
-	if (r->last == r->committed)
+	vr_remember_entry(r, r->log.last + 1, out);
+	if (r->log.last == r->log.committed)
 		r->progress_ns = r->me.now_ns;
-	r->last++;
-	vr_order_send(r, r->last, member_others(&r->me), out);
-	r->told = r->committed;
+	r->log.last++;
+	vr_order_send(r, r->log.last, member_others(&r->me), out);
+	r->told = r->log.committed;
 	if (r->me.quorum == 1)
-		vr_order_decide(r, r->last, out);
+		vr_order_decide(r, r->log.last, out);
 	else
 		vr_order_sync(r, out);
 }
@@ -69,10 +63,10 @@ void
 vr_order_send(struct vr *r, uint64_t seq, uint64_t to, struct outbox *out)
 {
 	uint32_t size;
-	const uint8_t *batch = vr_log_read(r, seq, &size);
+	const uint8_t *batch = log_read(&r->log, seq, &size);
 	struct prepare_head head = {
 	    .life = r->lives[r->me.config.self],
-	    .committed = r->committed,
+	    .committed = r->log.committed,
 	};
 	struct letter letter = {
 	    .type = VR_PREPARE,
@@ -89,18 +83,6 @@ vr_order_send(struct vr *r, uint64_t seq, uint64_t to, struct outbox *out)
 	memcpy(body, &head, sizeof(head));
 	if (size > 0)
 		memcpy(body + sizeof(head), batch, size);
-}
-
-void
-vr_order_requeue(struct vr *r)
-{
-	uint32_t size;
-	requests_requeue(&r->requests);
-	for (uint64_t seq = r->executed + 1; seq <= r->last; seq++) {
-		const uint8_t *batch = vr_log_read(r, seq, &size);
-		if (batch != NULL)
-			requests_mark(&r->requests, batch, size);
-	}
 }
 
 /* ---- PREPARE ------------------------------------------------------------------- */
@@ -144,7 +126,7 @@ vr_order_acknowledge(struct vr *r, struct outbox *out)
 void
 vr_order_sync(const struct vr *r, struct outbox *out)
 {
-	struct word word = {.type = VR_PREPARE_OK, .view = r->me.view, .seq = r->last};
+	struct word word = {.type = VR_PREPARE_OK, .view = r->me.view, .seq = r->log.last};
 	if (!r->me.config.durable)
 		return;
 	vr_say(r, replica_bit(r->me.config.self), &word, out);
@@ -171,7 +153,7 @@ vr_order_on_prepare(struct vr *r, const struct message *m, struct outbox *out)
 	/* The leader of numbered requests may have asked for one; that it is none he decides. */
 	if (r->active && vr_leads(r) && (!r->numbered.on || m->body_size == sizeof(head)))
 		return;
-	bool news = !r->active || h->seq > r->last;
+	bool news = !r->active || h->seq > r->log.last;
 	if (news && vr_log_fits(r, h->seq) && !vr_log_waits(r, h->seq)) {
 		uint32_t size = m->body_size - (uint32_t)sizeof(head);
 		uint8_t *batch = vr_log_write(r, h->seq, size);
@@ -190,13 +172,13 @@ vr_order_on_prepare(struct vr *r, const struct message *m, struct outbox *out)
 		vr_numbered_advance(r, out);
 		return;
 	}
-	if (r->last == r->committed)
+	if (r->log.last == r->log.committed)
 		r->progress_ns = r->me.now_ns;
-	if (vr_log_append(r))
+	if (log_extend(&r->log, r->me.view))
 		vr_order_acknowledge(r, out);
 	vr_order_decide(r, head.committed, out);
-	if (r->heard > r->last)
-		vr_repair_fetch(r, r->last + 1, out);
+	if (r->heard > r->log.last)
+		vr_repair_fetch(r, r->log.last + 1, out);
 }
 
 /* ---- commit ------------------------------------------------------------------------ */
@@ -209,29 +191,20 @@ vr_order_on_prepare(struct vr *r, const struct message *m, struct outbox *out)
 void
 vr_order_on_prepare_ok(struct vr *r, const struct message_header *h, struct outbox *out)
 {
-	struct peer *p = &r->peers[h->sender];
-	uint32_t n = r->me.config.replicas_count;
+	uint64_t *match = r->progress.match;
 	uint32_t itself = r->me.config.durable && RULE(VR_COUNTS_EARLY) ? 0 : 1;
-	uint64_t most = r->committed;
 	if (__builtin_expect(r->announces, 0) && h->sender == r->me.config.self)
 		vr_recover_announce(r, out);
 	if (r->arrival.on)
 		vr_arrival_on_vote(r, h);
-	if (!r->active || !vr_leads(r) || h->view != r->me.view || h->seq <= p->acked)
+	if (!r->active || !vr_leads(r) || h->view != r->me.view || h->seq <= match[h->sender])
 		return;
-	p->acked = h->seq;
+	match[h->sender] = h->seq;
 	const struct word_note *note = (const void *)h->digest;
 	if (note->ask != 0 && !r->numbered.on && h->seq > r->urgent)
 		r->urgent = h->seq;
-	for (uint32_t i = 0; i < n; i++) {
-		uint64_t candidate = r->peers[i].acked;
-		uint32_t count = itself;
-		for (uint32_t j = 0; j < n && candidate > most; j++)
-			count += r->peers[j].acked >= candidate;
-		if (candidate > most && count >= r->me.quorum)
-			most = candidate;
-	}
-	vr_order_decide(r, most, out);
+	vr_order_decide(
+	    r, progress_reached(&r->me, match, r->me.quorum - itself, r->log.committed), out);
 }
 
 void
@@ -239,11 +212,11 @@ vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out)
 {
 	if (seq > r->decided)
 		r->decided = seq;
-	uint64_t agreed = r->numbered.on ? vr_sync_agreed(r) : r->last;
+	uint64_t agreed = r->numbered.on ? vr_sync_agreed(r) : r->log.last;
 	uint64_t committed = r->decided < agreed ? r->decided : agreed;
-	if (!r->active || committed <= r->committed)
+	if (!r->active || committed <= r->log.committed)
 		return;
-	if (r->told == r->committed) {
+	if (r->told == r->log.committed) {
 		/* Siblings that others lead can go on only when these know of it, too. */
 		bool hurry = r->me.config.instances_count > 1 && !r->me.config.leaders_together;
 		r->told_ns = hurry ? 0 : r->me.now_ns + r->tick_ns / TOLD_PART;
@@ -252,7 +225,7 @@ vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out)
 	if (r->me.now_ns - r->progress_ns > timeout_ns / 2 ||
 	    (r->requests.pool.count > 0 && r->me.now_ns - r->requests.head_ns > timeout_ns / 2))
 		r->calm_ns = r->me.now_ns + VR_CALM_TIMEOUTS * timeout_ns;
-	r->committed = committed;
+	r->log.committed = committed;
 	r->progress_ns = r->me.now_ns;
 	/* It goes on: so this view will do, until somebody has to wait again. */
 	r->wanted = 0;
@@ -264,11 +237,12 @@ vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out)
 void
 vr_order_tell(struct vr *r, uint64_t to, bool ask, struct outbox *out)
 {
-	struct word_note note = {.life = r->lives[r->me.config.self], .last = r->last, .ask = ask};
+	struct word_note note = {
+	    .life = r->lives[r->me.config.self], .last = r->log.last, .ask = ask};
 	struct word word = {
 	    .type = VR_COMMIT,
 	    .view = r->me.view,
-	    .seq = r->committed,
+	    .seq = r->log.committed,
 	    .digest32 = (const uint8_t *)&note,
 	};
 	if (r->numbered.on) {
@@ -276,7 +250,7 @@ vr_order_tell(struct vr *r, uint64_t to, bool ask, struct outbox *out)
 		return;
 	}
 	if (to == member_others(&r->me))
-		r->told = r->committed;
+		r->told = r->log.committed;
 	vr_say(r, to, &word, out);
 }
 
@@ -295,8 +269,8 @@ vr_order_on_commit(struct vr *r, const struct message_header *h, struct outbox *
 	vr_order_decide(r, h->seq, out);
 	if (note.ask != 0)
 		vr_order_acknowledge(r, out);
-	if (r->heard > r->last)
-		vr_repair_fetch(r, r->last + 1, out);
+	if (r->heard > r->log.last)
+		vr_repair_fetch(r, r->log.last + 1, out);
 }
 
 /* ---- execution ----------------------------------------------------------------------- */
@@ -313,7 +287,7 @@ is_detoured(const struct delivery *d)
 static bool
 may_execute(const struct vr *r, const struct delivery *d)
 {
-	if (d->seq <= r->committed)
+	if (d->seq <= r->log.committed)
 		return true;
 	/* A speculative reply is useless to a client that does not hear the leader's. */
 	if (r->arrival.on)
@@ -326,16 +300,16 @@ may_execute(const struct vr *r, const struct delivery *d)
 static bool
 all_delivered(const struct vr *r)
 {
-	return r->delivered >= (r->numbered.on ? r->last : r->committed);
+	return r->apply.delivered >= (r->numbered.on ? r->log.last : r->log.committed);
 }
 
 bool
 vr_order_next(const struct vr *r, struct delivery *d)
 {
-	if (all_delivered(r) || r->moving || r->delivered - r->executed >= r->me.config.window)
+	if (all_delivered(r) || !apply_has_room(&r->apply))
 		return false;
-	d->seq = r->delivered + 1;
-	d->batch = vr_log_read(r, d->seq, &d->batch_size);
+	d->seq = r->apply.delivered + 1;
+	d->batch = log_read(&r->log, d->seq, &d->batch_size);
 	d->checkpoint = d->seq % r->interval == 0;
 	return d->batch != NULL && may_execute(r, d);
 }
@@ -344,25 +318,8 @@ bool
 vr_order_ready(const struct vr *r)
 {
 	struct delivery next;
-	return !all_delivered(r) && r->pace.resume_ns == TIME_NEVER && vr_order_next(r, &next) &&
-	       (!r->numbered.on || vr_bundle_room(r));
-}
-
-/* Nobody votes for a checkpoint: what is committed is stable. */
-static void
-checkpoint_take(struct vr *r, uint64_t seq, const uint8_t *state32, struct outbox *out)
-{
-	uint64_t before = r->checkpoint;
-	r->checkpoint = seq;
-	r->pace.misses = 0;
-	memcpy(r->checkpoint32, state32, 32);
-	/* The one before stays, for those who are fetching it. */
-	if (before == 0)
-		return;
-	r->stable = before;
-	struct delivery *d = outbox_deliver(out);
-	d->kind = DELIVERY_STABLE;
-	d->seq = before;
+	return !all_delivered(r) && r->apply.pace.resume_ns == TIME_NEVER &&
+	       vr_order_next(r, &next) && (!r->numbered.on || vr_bundle_room(r));
 }
 
 void
@@ -370,35 +327,35 @@ vr_order_deliver(struct vr *r, struct outbox *out)
 {
 	struct numbered_checkpoint ahead;
 	while (r->numbered.on && vr_sync_checkpoint_next(r, &ahead))
-		checkpoint_take(r, ahead.seq, ahead.state32, out);
+		apply_checkpoint(&r->apply, ahead.seq, ahead.state32, out);
 	vr_remember_stable(r, out);
 	/* A step on a message may deliver a few; what is left is due at the burst's end. */
-	for (uint32_t i = 0; i < VR_DELIVER_MAX && vr_order_ready(r); i++) {
+	for (uint32_t i = 0; i < APPLY_BATCHES_MAX && vr_order_ready(r); i++) {
 		struct delivery *d = outbox_deliver(out);
 		vr_order_next(r, d);
-		r->delivered++;
+		r->apply.delivered++;
 		if (r->numbered.on)
 			vr_bundle_fill(r, d);
-		if (r->me.now_ns < r->pace.end_ns)
-			vr_pace_charge(r, 1ull + d->before);
+		if (r->me.now_ns < r->apply.pace.end_ns)
+			apply_pace_charge(&r->apply, 1ull + d->before);
 	}
 }
 
 static void
 batch_done(struct vr *r, const struct executed *e, struct outbox *out)
 {
-	check(e->seq == r->executed + 1 || (r->numbered.on && e->seq > r->executed));
+	check(e->seq == r->apply.executed + 1 || (r->numbered.on && e->seq > r->apply.executed));
 	if (r->numbered.on)
 		vr_bundle_done(r);
-	r->executed = e->seq;
+	r->apply.executed = e->seq;
 	r->executed_ns = r->me.now_ns;
-	if (++r->view_batches % VR_BACKOFF_BATCHES == 0 &&
-	    r->backoff > (r->me.now_ns < r->calm_ns ? VR_BACKOFF_BUSY : 0))
-		r->backoff--;
-	if (e->state_digest32 != NULL && e->seq > r->committed)
+	uint64_t busy_ns = r->me.config.view_timeout_ns << VR_BACKOFF_BUSY;
+	backoff_on_progress(
+	    &r->backoff, &r->me, BACKOFF_EASE_BATCHES, r->me.now_ns < r->calm_ns ? busy_ns : 0);
+	if (e->state_digest32 != NULL && e->seq > r->log.committed)
 		vr_sync_checkpoint(r, e->seq, e->state_digest32);
 	else if (e->state_digest32 != NULL)
-		checkpoint_take(r, e->seq, e->state_digest32, out);
+		apply_checkpoint(&r->apply, e->seq, e->state_digest32, out);
 	vr_order_deliver(r, out);
 }
 

@@ -68,6 +68,15 @@ renewal_begin(struct vr *r, uint64_t former)
 		r->peers[i].renewal = (struct renewal_answer){0};
 }
 
+static void
+peer_forget(struct vr *r, uint16_t replica)
+{
+	r->peers[replica] = (struct peer){0};
+	r->vitals.peers[replica] = (struct vitals_peer){0};
+	r->progress.match[replica] = 0;
+	r->progress.ranges[replica] = (struct progress_range){0};
+}
+
 bool
 vr_lives_meet(struct vr *r, uint16_t replica, uint64_t life)
 {
@@ -80,7 +89,7 @@ vr_lives_meet(struct vr *r, uint16_t replica, uint64_t life)
 		*known = life;
 		r->lives_news = true;
 		if (RULE(VR_FORMER_LIVES))
-			r->peers[replica] = (struct peer){0};
+			peer_forget(r, replica);
 	} else if (*known != 0 && (r->lost || !RULE(VR_LIFE_UNCONFIRMED))) {
 		vr_lives_begin(r, life);
 	} else if (*known != 0 && life > r->renewal) {
@@ -103,7 +112,7 @@ vr_lives_merge(struct vr *r, const struct message *m)
 }
 
 void
-vr_lives_on_renewal(struct vr *r, uint16_t sender, struct probe probe, struct outbox *out)
+vr_lives_on_renewal(struct vr *r, uint16_t sender, struct vitals_probe probe, struct outbox *out)
 {
 	if (r->lost)
 		return;
@@ -112,7 +121,9 @@ vr_lives_on_renewal(struct vr *r, uint16_t sender, struct probe probe, struct ou
 	probe.kind = PROBE_RENEWED;
 	probe.value = r->lives[sender];
 	probe.clock.nonce = r->lives[r->me.config.self];
-	vr_probe_send(r, replica_bit(sender), probe, out);
+	vitals_send(&r->vitals, replica_bit(sender), probe, out);
+	/* Unlike other probes it is a promise, and waits for the journal. */
+	out->sends[out->sends_count - 1].flags &= (uint8_t)~SEND_FREE;
 }
 
 /*
@@ -122,7 +133,7 @@ vr_lives_on_renewal(struct vr *r, uint16_t sender, struct probe probe, struct ou
  * asks this replica, which then drops that member's answers.
  */
 void
-vr_lives_on_renewed(struct vr *r, uint16_t sender, const struct probe *probe)
+vr_lives_on_renewed(struct vr *r, uint16_t sender, const struct vitals_probe *probe)
 {
 	struct renewal_answer *answer = &r->peers[sender].renewal;
 	uint64_t asked_ns = probe->clock.sent_ns;

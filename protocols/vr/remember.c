@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * What a replica with a journal (engine/disk/durable.h) writes there, and how it goes on from that
- * after a crash. Each record is a message, with a struct mark in place of its digest:
+ * after a crash. Each record is a message with a struct log_mark, whose `log` is 1 + the view whose
+ * log has the batch, or 0 if the batch has just come:
  *
  *     PREPARE         the batch at (view, op-number), once, as it comes
  *     START-VIEW      the log is that of `view` from here on
@@ -30,37 +31,9 @@ struct stand {
 /* ---- writing -------------------------------------------------------------------- */
 
 void
-vr_remember_keep(const struct vr *r, const struct record *record, struct outbox *out)
-{
-	struct message_header header = {
-	    .size = (uint32_t)sizeof(header) + record->body_size,
-	    .cluster = r->me.config.cluster,
-	    .instance = r->me.config.instance,
-	    .sender = r->me.config.self,
-	    .protocol = r->me.config.protocol,
-	    .type = record->type,
-	    .proof = PROOF_NONE,
-	    .version = MESSAGE_VERSION,
-	    .view = record->view,
-	    .seq = record->seq,
-	};
-	struct mark mark = {
-	    .committed = r->committed,
-	    .first = record->first,
-	    .log = record->log,
-	    .base = r->first,
-	};
-	memcpy(header.digest, &mark, sizeof(mark));
-	if (record->awaited)
-		outbox_keep(out, &header, record->body);
-	else
-		outbox_keep_lazily(out, &header, record->body);
-}
-
-void
 vr_remember_entry(const struct vr *r, uint64_t seq, struct outbox *out)
 {
-	struct record record = {
+	struct log_record record = {
 	    .type = VR_PREPARE,
 	    .awaited =
 		r->active && (!vr_leads(r) || r->me.quorum == 1 || r->numbered.on || seq == 1),
@@ -71,7 +44,7 @@ vr_remember_entry(const struct vr *r, uint64_t seq, struct outbox *out)
 	if (__builtin_expect(!r->me.config.durable, 1))
 		return;
 	record.body = vr_log_waiting(r, seq, &record.body_size);
-	vr_remember_keep(r, &record, out);
+	log_keep(&r->log, &record, out);
 }
 
 void
@@ -84,11 +57,11 @@ vr_remember_stand(const struct vr *r, uint64_t view, struct outbox *out)
 	    .lost = r->lost,
 	};
 	uint32_t lives_size = r->me.config.replicas_count * 8u;
-	struct record record = {
+	struct log_record record = {
 	    .type = VR_DO_VIEW_CHANGE,
 	    .awaited = true,
 	    .view = view,
-	    .seq = r->last,
+	    .seq = r->log.last,
 	    .first = vr_remember_first(r),
 	    .body = body,
 	    .body_size = (uint32_t)sizeof(stand) + lives_size,
@@ -97,61 +70,62 @@ vr_remember_stand(const struct vr *r, uint64_t view, struct outbox *out)
 		return;
 	memcpy(body, &stand, sizeof(stand));
 	memcpy(body + sizeof(stand), r->lives, lives_size);
-	vr_remember_keep(r, &record, out);
+	log_keep(&r->log, &record, out);
 }
 
 void
 vr_remember_start(const struct vr *r, struct outbox *out)
 {
-	struct record record = {
+	struct log_record record = {
 	    .type = VR_START_VIEW,
 	    .awaited = true,
 	    .view = r->me.view,
-	    .seq = r->last,
+	    .seq = r->log.last,
 	    .first = r->take.first,
 	};
 	if (r->me.config.durable)
-		vr_remember_keep(r, &record, out);
+		log_keep(&r->log, &record, out);
 }
 
 /* An entry of the log; and one that waits at its place. */
 static void
 slot_restate(const struct vr *r, uint64_t seq, struct outbox *out)
 {
-	struct record record = {
+	struct log_record record = {
 	    .type = VR_PREPARE,
 	    .awaited = true,
 	    .view = r->me.view,
 	    .seq = seq,
 	    .first = vr_remember_first(r),
 	};
-	struct record waiting = record;
-	record.body = vr_log_read(r, seq, &record.body_size);
+	struct log_record waiting = record;
+	record.body = log_read(&r->log, seq, &record.body_size);
 	record.log = r->normal_view + 1;
-	record.view = vr_log_entry_view(r, seq);
+	record.view = log_at(&r->log, seq)->id.term;
 	if (record.body != NULL)
-		vr_remember_keep(r, &record, out);
-	if ((r->active && seq <= r->last && !r->arrival.on) || !vr_log_waits(r, seq))
+		log_keep(&r->log, &record, out);
+	if ((r->active && seq <= r->log.last && !r->arrival.on) || !vr_log_waits(r, seq))
 		return;
 	waiting.body = vr_log_waiting(r, seq, &waiting.body_size);
-	vr_remember_keep(r, &waiting, out);
+	log_keep(&r->log, &waiting, out);
 }
 
 bool
 vr_restate(const void *self, uint64_t part, struct outbox *out)
 {
 	const struct vr *r = self;
-	uint64_t seq = r->stable + part;
-	uint64_t end = r->executed + VR_AHEAD_INTERVALS * r->interval;
-	end = r->last > end ? r->last : end;
+	uint64_t seq = r->apply.stable + part;
+	uint64_t end = r->apply.executed + VR_AHEAD_INTERVALS * r->interval;
+	end = r->log.last > end ? r->log.last : end;
 	/* A rollback lowers `executed`, but entries that were accepted before it still wait. */
-	if (end < r->stable + r->slots_count)
-		end = r->stable + r->slots_count;
+	if (end < r->apply.stable + r->log.slots_count)
+		end = r->apply.stable + r->log.slots_count;
 	if (part == 0) {
 		vr_remember_stand(r, r->me.view, out);
 		vr_remember_session(r, out);
 		if (r->arrival.on) {
-			vr_remember_hash(r, r->stable, vr_arrival_hash(r, r->stable), out);
+			vr_remember_hash(
+			    r, r->apply.stable, vr_arrival_hash(r, r->apply.stable), out);
 			vr_remember_exact(r, out);
 		}
 	} else if (seq <= end) {
@@ -173,45 +147,43 @@ entry_waits(struct vr *r, uint64_t seq)
 
 /* What was committed when the record was written, as far as it is here. */
 static void
-commit(struct vr *r, const struct mark *mark)
+commit(struct vr *r, const struct log_mark *mark)
 {
 	uint32_t size;
-	uint64_t before = r->committed;
-	while (r->committed < mark->committed) {
-		uint64_t seq = r->committed + 1;
-		bool here =
-		    seq >= mark->first ? entry_waits(r, seq) : vr_log_read(r, seq, &size) != NULL;
+	uint64_t before = r->log.committed;
+	while (r->log.committed < mark->committed) {
+		uint64_t seq = r->log.committed + 1;
+		bool here = seq >= mark->first ? entry_waits(r, seq)
+					       : log_read(&r->log, seq, &size) != NULL;
 		if (!here)
 			break;
 		vr_log_commit(r, mark->first);
 	}
-	if (r->arrival.on && mark->first != UINT64_MAX && r->committed > before)
+	if (r->arrival.on && mark->first != UINT64_MAX && r->log.committed > before)
 		vr_arrival_rehash(r, before + 1);
 }
 
 static void
-on_entry(struct vr *r, const struct message *m, const struct mark *mark)
+on_entry(struct vr *r, const struct message *m, const struct log_mark *mark)
 {
 	const struct message_header *h = m->header;
 	bool of_log = mark->log != 0;
 	if (!vr_log_fits(r, h->seq) || m->body_size > r->me.config.batch_size_max)
 		return;
-	bool taken = r->active && h->seq <= r->last && !r->arrival.on;
-	if (of_log ? mark->log != r->normal_view + 1 || h->seq != r->last + 1
+	bool taken = r->active && h->seq <= r->log.last && !r->arrival.on;
+	if (of_log ? mark->log != r->normal_view + 1 || h->seq != r->log.last + 1
 		   : h->view != r->me.view || taken)
 		return;
 	bool arrived = of_log && r->arrival.on;
-	uint8_t *batch =
-	    arrived ? vr_log_put(r, m->body_size) : vr_log_write(r, h->seq, m->body_size);
+	uint8_t *batch = of_log ? log_append(&r->log, arrived ? r->me.view : h->view, m->body_size)
+				: vr_log_write(r, h->seq, m->body_size);
 	if (m->body_size > 0)
 		memcpy(batch, m->body, m->body_size);
 	if (arrived)
 		vr_remember_on_arrived(r);
-	else if (of_log)
-		vr_log_restore(r, h->view);
-	else if (r->active)
-		vr_log_append(r);
-	if (of_log && h->seq == r->committed + 1 && h->seq <= mark->committed)
+	else if (!of_log && r->active)
+		log_extend(&r->log, r->me.view);
+	if (of_log && h->seq == r->log.committed + 1 && h->seq <= mark->committed)
 		vr_log_commit(r, UINT64_MAX);
 }
 
@@ -241,17 +213,17 @@ on_stand(struct vr *r, const struct message *m)
 }
 
 static void
-on_start(struct vr *r, const struct message_header *h, const struct mark *mark)
+on_start(struct vr *r, const struct message_header *h, const struct log_mark *mark)
 {
-	uint64_t first = mark->first > r->committed ? mark->first : r->committed + 1;
-	uint64_t end = h->seq > r->committed ? h->seq : r->committed;
-	if (h->view != r->me.view || r->active || r->committed < mark->committed)
+	uint64_t first = mark->first > r->log.committed ? mark->first : r->log.committed + 1;
+	uint64_t end = h->seq > r->log.committed ? h->seq : r->log.committed;
+	if (h->view != r->me.view || r->active || r->log.committed < mark->committed)
 		return;
 	for (uint64_t seq = first; seq <= end; seq++) {
 		if (!entry_waits(r, seq))
 			return;
 	}
-	vr_log_replace(r, first, end);
+	log_replace(&r->log, (struct log_id){first, r->me.view}, end);
 	if (r->arrival.on)
 		vr_arrival_rehash(r, first);
 	r->numbered.exact = end;
@@ -259,19 +231,19 @@ on_start(struct vr *r, const struct message_header *h, const struct mark *mark)
 	r->announces |= r->lost; /* the crash may have come before the announcement */
 	r->lost = false;
 	r->normal_view = r->me.view;
-	vr_log_append(r);
+	log_extend(&r->log, r->me.view);
 }
 
 void
 vr_remember(struct vr *r, const struct message *m, struct outbox *out)
 {
-	struct mark mark;
+	struct log_mark mark;
 	memcpy(&mark, m->header->digest, sizeof(mark));
 	/*
 	 * A state was fetched that never came to the disk. Nothing has been said since: all is as
 	 * if what came then had been lost, but for views.
 	 */
-	bool behind = r->committed + 1 < mark.base;
+	bool behind = log_is_behind(&r->log, &mark);
 	if (!behind)
 		commit(r, &mark);
 	if (m->header->type == VR_DO_VIEW_CHANGE)
@@ -284,7 +256,7 @@ vr_remember(struct vr *r, const struct message *m, struct outbox *out)
 		vr_remember_on_order(r, m, &mark);
 	else if (m->header->type == VR_SYNC && !behind)
 		vr_remember_on_session(r, m, &mark);
-	r->decided = r->decided > r->committed ? r->decided : r->committed;
+	r->decided = r->decided > r->log.committed ? r->decided : r->log.committed;
 	r->remembered = behind ? 0 : mark.committed;
 	r->resumed = true;
 	vr_order_deliver(r, out);
@@ -303,7 +275,7 @@ vr_remember_begin(struct vr *r, struct outbox *out)
 	r->executed_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
 	requests_moved(&r->requests);
-	vr_order_requeue(r);
+	apply_requeue(&r->apply, &r->log, &r->requests);
 	r->say_due = !r->active;
 	vr_numbered_resume(r);
 	if (vr_leads(r) && (r->me.quorum > 1 || r->numbered.on) && RULE(VR_LEADS_AGAIN))

@@ -30,7 +30,7 @@ static void
 order_keep(
     const struct vr *r, enum order_kept kind, uint64_t seq, uint32_t body_size, struct outbox *out)
 {
-	struct record record = {
+	struct log_record record = {
 	    .type = VR_SYNC,
 	    .awaited = true,
 	    .view = r->me.view,
@@ -41,30 +41,30 @@ order_keep(
 	    .body_size = body_size,
 	};
 	if (r->me.config.durable)
-		vr_remember_keep(r, &record, out);
+		log_keep(&r->log, &record, out);
 }
 
 void
 vr_remember_arrived(const struct vr *r, struct outbox *out)
 {
-	struct record record = {
+	struct log_record record = {
 	    .type = VR_PREPARE,
 	    .awaited = true,
 	    .view = r->me.view,
-	    .seq = r->last,
+	    .seq = r->log.last,
 	    .log = r->normal_view + 1,
 	    .first = UINT64_MAX,
 	};
 	if (__builtin_expect(!r->me.config.durable, 1))
 		return;
-	record.body = vr_log_read(r, r->last, &record.body_size);
-	vr_remember_keep(r, &record, out);
+	record.body = log_read(&r->log, r->log.last, &record.body_size);
+	log_keep(&r->log, &record, out);
 }
 
 void
 vr_remember_empty(const struct vr *r, struct outbox *out)
 {
-	order_keep(r, KEPT_EMPTY, r->last, 0, out);
+	order_keep(r, KEPT_EMPTY, r->log.last, 0, out);
 }
 
 void
@@ -87,10 +87,10 @@ void
 vr_remember_stable(struct vr *r, struct outbox *out)
 {
 	struct arrival *a = &r->arrival;
-	if (!a->on || a->hashed == r->stable)
+	if (!a->on || a->hashed == r->apply.stable)
 		return;
-	a->hashed = r->stable;
-	vr_remember_hash(r, r->stable, vr_arrival_hash(r, r->stable), out);
+	a->hashed = r->apply.stable;
+	vr_remember_hash(r, r->apply.stable, vr_arrival_hash(r, r->apply.stable), out);
 }
 
 /* ---- an order that changes ------------------------------------------------------- */
@@ -101,14 +101,14 @@ vr_remember_room(const struct vr *r, uint64_t first)
 	uint32_t used = sizeof(struct arranged);
 	uint32_t size;
 	if (!r->me.config.durable)
-		return r->last;
-	for (uint64_t seq = first; seq <= r->last; seq++) {
-		const uint8_t *batch = vr_log_read(r, seq, &size);
+		return r->log.last;
+	for (uint64_t seq = first; seq <= r->log.last; seq++) {
+		const uint8_t *batch = log_read(&r->log, seq, &size);
 		used += (uint32_t)sizeof(uint64_t) + (batch == NULL ? 0 : size);
 		if (used > r->arrival.kept_size)
 			return seq - 1;
 	}
-	return r->last;
+	return r->log.last;
 }
 
 void
@@ -143,21 +143,22 @@ arranged_take(struct vr *r, const struct message *m)
 	if (m->body_size < sizeof(head))
 		return;
 	memcpy(&head, m->body, sizeof(head));
-	uint64_t first = head.first > r->committed ? head.first : r->committed + 1;
+	uint64_t first = head.first > r->log.committed ? head.first : r->log.committed + 1;
 	for (uint64_t seq = first; seq <= end; seq++) {
 		if (!vr_log_waits(r, seq))
 			return;
 	}
-	vr_log_replace(r, first, end > r->committed ? end : r->committed);
+	log_replace(&r->log, (struct log_id){first, r->me.view},
+	    end > r->log.committed ? end : r->log.committed);
 	const uint8_t *at = m->body + sizeof(head);
 	for (uint64_t seq = end + 1; at < m->body + m->body_size; seq++) {
 		uint64_t size;
 		memcpy(&size, at, sizeof(size));
 		at += sizeof(size);
-		if (seq == r->last + 1 && size > 0)
-			memcpy(vr_log_put(r, (uint32_t)size), at, size);
-		else if (seq == r->last + 1)
-			vr_log_put(r, 0);
+		if (seq == r->log.last + 1 && size > 0)
+			memcpy(log_append(&r->log, r->me.view, (uint32_t)size), at, size);
+		else if (seq == r->log.last + 1)
+			log_append(&r->log, r->me.view, 0);
 		at += size;
 	}
 	vr_arrival_rehash(r, first);
@@ -169,28 +170,28 @@ arranged_take(struct vr *r, const struct message *m)
 void
 vr_remember_on_arrived(struct vr *r)
 {
-	vr_arrival_rehash(r, r->last);
+	vr_arrival_rehash(r, r->log.last);
 	if (r->active && vr_leads(r))
-		r->numbered.exact = r->last;
+		r->numbered.exact = r->log.last;
 }
 
 static void
 hash_take(struct vr *r, const struct message *m)
 {
 	uint64_t seq = m->header->seq;
-	uint64_t *hash = &r->arrival.hashes[vr_log_place(r, seq)];
+	uint64_t *hash = &r->arrival.hashes[log_index(&r->log, seq)];
 	/* That of the state comes late, if entries behind it came before it was stable. */
-	if (m->body_size != sizeof(*hash) || seq + 1 < r->first)
+	if (m->body_size != sizeof(*hash) || seq + 1 < r->log.first)
 		return;
 	/* The target of an unfinished transfer says nothing about this replica's own entries. */
-	if (seq > r->committed)
+	if (seq > r->log.committed)
 		return;
 	memcpy(hash, m->body, sizeof(*hash));
 	vr_arrival_rehash(r, seq + 1);
 }
 
 void
-vr_remember_on_order(struct vr *r, const struct message *m, const struct mark *mark)
+vr_remember_on_order(struct vr *r, const struct message *m, const struct log_mark *mark)
 {
 	uint64_t seq = m->header->seq;
 	if (mark->log == KEPT_HASH)
@@ -201,8 +202,8 @@ vr_remember_on_order(struct vr *r, const struct message *m, const struct mark *m
 		return;
 	else if (mark->log == KEPT_ARRANGED)
 		arranged_take(r, m);
-	for (; mark->log == KEPT_EMPTY && r->last < seq; r->numbered.exact = r->last) {
-		vr_log_put(r, 0);
-		vr_arrival_rehash(r, r->last);
+	for (; mark->log == KEPT_EMPTY && r->log.last < seq; r->numbered.exact = r->log.last) {
+		log_append(&r->log, r->me.view, 0);
+		vr_arrival_rehash(r, r->log.last);
 	}
 }

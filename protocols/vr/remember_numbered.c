@@ -26,7 +26,7 @@ static void
 session_keep(const struct vr *r, uint64_t log, uint64_t end, struct outbox *out)
 {
 	const struct numbered *n = &r->numbered;
-	struct record record = {
+	struct log_record record = {
 	    .type = VR_SYNC,
 	    .awaited = r->active,
 	    .view = r->me.view,
@@ -36,7 +36,7 @@ session_keep(const struct vr *r, uint64_t log, uint64_t end, struct outbox *out)
 	    .body = n->kept,
 	    .body_size = vr_sync_tail_size(r),
 	};
-	vr_remember_keep(r, &record, out);
+	log_keep(&r->log, &record, out);
 }
 
 void
@@ -73,12 +73,12 @@ vr_remember_session(const struct vr *r, struct outbox *out)
 /* ---- reading -------------------------------------------------------------------- */
 
 void
-vr_remember_on_session(struct vr *r, const struct message *m, const struct mark *mark)
+vr_remember_on_session(struct vr *r, const struct message *m, const struct log_mark *mark)
 {
 	struct numbered *n = &r->numbered;
 	struct numbered_tail head;
 	const uint64_t *bits = (const uint64_t *)(const void *)(m->body + sizeof(head));
-	uint64_t first = r->committed + 1;
+	uint64_t first = r->log.committed + 1;
 	uint64_t end = m->header->seq;
 	bool within = mark->log != 0;
 	if (m->body_size != vr_sync_tail_size(r) || m->header->view != r->me.view ||
@@ -90,12 +90,12 @@ vr_remember_on_session(struct vr *r, const struct message *m, const struct mark 
 	n->base = head.base;
 	if (within) {
 		vr_sync_learn(r, first > mark->log ? first : mark->log, end, bits);
-		vr_log_append(r);
+		log_extend(&r->log, r->me.view);
 		return;
 	}
 	memcpy(n->taken, bits, n->words * 8);
 	n->noops_end = end;
 	n->noops_first = head.first;
 	/* So far the own log is the view's. */
-	vr_sync_put(r, first, mark->first <= r->last ? mark->first - 1 : r->last);
+	vr_sync_put(r, first, mark->first <= r->log.last ? mark->first - 1 : r->log.last);
 }

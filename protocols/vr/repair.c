@@ -25,8 +25,8 @@ fetch_say(struct vr *r, uint64_t seq, uint64_t end, struct outbox *out)
 {
 	struct word_note note = {.life = r->lives[r->me.config.self],
 	    .last = end,
-	    .ask = end == 0 ? r->pace.misses : r->active,
-	    .left = r->fetching};
+	    .ask = end == 0 ? r->apply.pace.misses : r->active,
+	    .left = r->apply.fetching};
 	struct word word = {
 	    .type = VR_FETCH,
 	    .view = r->me.view,
@@ -45,15 +45,12 @@ fetch_say(struct vr *r, uint64_t seq, uint64_t end, struct outbox *out)
 void
 vr_repair_fetch(struct vr *r, uint64_t seq, struct outbox *out)
 {
-	bool late = r->me.now_ns - r->fetched_ns >= VR_FETCH_TICKS * r->tick_ns;
-	uint64_t end = seq;
-	if (r->moving || (seq <= r->fetched_end && !late))
-		return;
-	while (end - seq + 1 < VR_FETCH_ENTRIES && !vr_log_waits(r, end + 1))
-		end++;
-	r->fetched_ns = r->me.now_ns;
-	r->fetched_end = end;
-	fetch_say(r, seq, end, out);
+	/* Retries fall on ticks, which are rounded down. */
+	if (r->me.now_ns - r->gap.asked_ns >=
+	    VR_TICKS_PER_TIMEOUT / PROGRESS_RETRY_PART * r->tick_ns)
+		r->gap.end = 0;
+	if (!r->apply.moving && progress_ask(&r->gap, &r->log, seq))
+		fetch_say(r, seq, r->gap.end, out);
 }
 
 static void
@@ -66,8 +63,8 @@ checkpoint_say(const struct vr *r, uint64_t to, struct outbox *out)
 	struct word word = {
 	    .type = BFT_CHECKPOINT,
 	    .view = r->me.view,
-	    .seq = r->checkpoint,
-	    .digest32 = r->checkpoint32,
+	    .seq = r->apply.checkpoint,
+	    .digest32 = r->apply.checkpoint32,
 	};
 	member_say(&r->me, to, &word, out);
 }
@@ -77,52 +74,44 @@ checkpoint_say(const struct vr *r, uint64_t to, struct outbox *out)
 void
 vr_repair_on_fetch(struct vr *r, const struct message_header *h, struct outbox *out)
 {
-	struct peer *p = &r->peers[h->sender];
 	const struct word_note *note = (const void *)h->digest;
-	if (note->last == 0)
-		vr_pace_ask(r, note->ask, out);
-	if (note->last == 0 && note->left != 0 && note->left >= r->stable &&
-	    note->left <= r->checkpoint) {
-		const struct probe kept = {.kind = PROBE_KEPT, .value = note->left};
-		vr_probe_send(r, replica_bit(h->sender), kept, out);
+	if (note->last == 0 && r->active && vr_leads(r))
+		apply_pace_ask(&r->apply, note->ask, out);
+	if (note->last == 0 && note->left != 0 && note->left >= r->apply.stable &&
+	    note->left <= r->apply.checkpoint) {
+		const struct vitals_probe kept = {.kind = PROBE_KEPT, .value = note->left};
+		vitals_send(&r->vitals, replica_bit(h->sender), kept, out);
 		return;
 	}
 	if (r->lost || h->view != r->me.view)
 		return;
 	if (note->last == 0) {
-		if (r->checkpoint >= h->seq)
+		if (r->apply.checkpoint >= h->seq)
 			checkpoint_say(r, replica_bit(h->sender), out);
 		return;
 	}
 	if (!r->active && (vr_primary(r) != h->sender || note->ask != 0))
 		return;
-	p->answer_next = h->seq;
-	p->answer_end = note->last;
-	r->answers |= replica_bit(h->sender);
+	progress_owe(&r->progress, h->sender, (struct progress_range){h->seq, note->last});
 }
 
 /* One entry, for it may be large. */
 void
 vr_repair_answer(struct vr *r, struct outbox *out)
 {
-	uint32_t peer = (uint32_t)__builtin_ctzll(r->answers);
-	struct peer *p = &r->peers[peer];
-	uint32_t size;
-	bool owed =
-	    p->answer_next != 0 && p->answer_next <= p->answer_end && p->answer_next <= r->last;
-	if (!owed) {
-		r->answers &= ~replica_bit(peer);
+	uint32_t peer, size;
+	uint64_t seq = progress_next(&r->progress, &r->log, &peer);
+	if (seq == 0)
 		return;
-	}
-	bool told = !r->numbered.on || p->answer_next >= vr_sync_first(r);
-	if (told && vr_log_read(r, p->answer_next, &size) != NULL) {
-		vr_order_send(r, p->answer_next++, replica_bit(peer), out);
+	bool told = !r->numbered.on || seq >= vr_sync_first(r);
+	if (told && log_read(&r->log, seq, &size) != NULL) {
+		vr_order_send(r, seq, replica_bit(peer), out);
 		r->figures.resent++;
 		return;
 	}
-	if (r->checkpoint >= p->answer_next)
+	if (r->apply.checkpoint >= seq)
 		checkpoint_say(r, replica_bit(peer), out);
-	r->answers &= ~replica_bit(peer);
+	progress_cancel(&r->progress, peer);
 }
 
 /* ---- the state ------------------------------------------------------------------------ */
@@ -130,10 +119,7 @@ vr_repair_answer(struct vr *r, struct outbox *out)
 static void
 transfer_to(struct vr *r, uint64_t seq, const struct arrival_checkpoint *target, struct outbox *out)
 {
-	struct delivery *d = outbox_deliver(out);
-	d->kind = DELIVERY_TRANSFER;
-	d->seq = seq;
-	memcpy(d->digest, target->state32, 32);
+	apply_fetch(&r->apply, seq, target->state32, out);
 	if (r->arrival.on) {
 		r->arrival.fetching_hash = target->hash;
 		vr_remember_hash(r, seq, target->hash, out);
@@ -141,13 +127,11 @@ transfer_to(struct vr *r, uint64_t seq, const struct arrival_checkpoint *target,
 	/* Speculation ends here; the log stays whole from the checkpoint on, for transfer_tick().
 	 */
 	if (r->numbered.on) {
-		r->executed = r->checkpoint;
-		r->delivered = r->checkpoint;
+		r->apply.executed = r->apply.checkpoint;
+		r->apply.delivered = r->apply.checkpoint;
 		r->numbered.checkpoints_count = 0;
 		r->numbered.undoing = 0; /* a pending rollback gets no answer of its own */
 	}
-	r->moving = true;
-	r->fetching = seq;
 	r->confirmed_ns = r->me.now_ns;
 }
 
@@ -163,16 +147,17 @@ vr_repair_on_checkpoint(struct vr *r, const struct message *m, struct outbox *ou
 	struct arrival_checkpoint target = {0};
 	bool stranded = r->numbered.stranded;
 	bool doubtful = r->me.now_ns - r->confirmed_ns > r->me.config.view_timeout_ns / 2;
-	bool gone =
-	    h->seq > r->fetching + r->interval || doubtful || (stranded && r->fetching == 0);
-	if (h->view != r->me.view || !(stranded || h->seq > r->committed) || (r->moving && !gone))
+	bool gone = h->seq > r->apply.fetching + r->interval || doubtful ||
+		    (stranded && r->apply.fetching == 0);
+	if (h->view != r->me.view || !(stranded || h->seq > r->log.committed) ||
+	    (r->apply.moving && !gone))
 		return;
 	if (r->arrival.on)
 		memcpy(&target, m->body, sizeof(target));
 	else
 		memcpy(target.state32, h->digest, 32);
 	transfer_to(r, h->seq, &target, out);
-	r->pace.misses++;
+	r->apply.pace.misses++;
 	r->figures.transfers++;
 }
 
@@ -186,15 +171,17 @@ transfer_tick(struct vr *r, struct outbox *out)
 	uint64_t wait_ns =
 	    r->me.config.view_timeout_ns * (vr_view_is_doubted(r) ? 1 : ORPHAN_TIMEOUTS);
 	if (r->me.now_ns - r->confirmed_ns < wait_ns || r->numbered.stranded) {
-		fetch_say(r, (r->numbered.stranded ? r->fetching : r->committed) + 1, 0, out);
+		fetch_say(
+		    r, (r->numbered.stranded ? r->apply.fetching : r->log.committed) + 1, 0, out);
 		return;
 	}
-	struct arrival_checkpoint own = {
-	    .hash = r->arrival.on && r->checkpoint != 0 ? vr_arrival_hash(r, r->checkpoint) : 0};
-	memcpy(own.state32, r->checkpoint32, 32);
-	outbox_note(
-	    out, "stops fetching checkpoint %lu: no replica in reach keeps it", r->fetching, 0, 0);
-	transfer_to(r, r->checkpoint, &own, out);
+	struct arrival_checkpoint own = {.hash = r->arrival.on && r->apply.checkpoint != 0
+						     ? vr_arrival_hash(r, r->apply.checkpoint)
+						     : 0};
+	memcpy(own.state32, r->apply.checkpoint32, 32);
+	outbox_note(out, "stops fetching checkpoint %lu: no replica in reach keeps it",
+	    r->apply.fetching, 0, 0);
+	transfer_to(r, r->apply.checkpoint, &own, out);
 }
 
 /*
@@ -207,49 +194,41 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 	/* Slots were committed without this primary: it has been deposed. */
 	bool deposed = moved->seq > r->decided && vr_leads(r) && (r->active || r->take.active) &&
 		       r->me.config.instances_count > 1;
-	r->fetched_end = 0;
+	r->gap.end = 0;
 	vr_bundle_forget(r);
 	/* What was executed in vain could not be undone. */
 	uint64_t undoing = r->numbered.undoing;
 	r->numbered.undoing = 0;
 	if (undoing != 0 && !moved->done && moved->seq >= undoing) {
 		r->numbered.stranded = true;
-		r->fetching = 0;
+		r->apply.fetching = 0;
 		return;
 	}
 	r->numbered.stranded = false;
-	r->moving = false;
-	r->executed = moved->seq;
-	r->delivered = moved->seq;
 	/* Where it stepped back to is committed, but not yet what the journal begins with. */
-	if (moved->seq > r->stable && (undoing == 0 || moved->seq >= undoing))
-		r->stable = moved->seq;
-	if (moved->seq > r->committed) {
-		r->committed = moved->seq;
-		r->first = moved->seq + 1;
+	apply_moved(&r->apply, moved, undoing == 0 || moved->seq >= undoing);
+	if (moved->seq > r->log.committed) {
+		r->log.committed = moved->seq;
+		r->log.first = moved->seq + 1;
 	}
-	r->last = r->last > r->committed ? r->last : r->committed;
-	if (r->arrival.on && moved->done && moved->seq == r->fetching) {
-		r->arrival.hashes[moved->seq % r->slots_count] = r->arrival.fetching_hash;
+	r->log.last = r->log.last > r->log.committed ? r->log.last : r->log.committed;
+	if (r->arrival.on && moved->done && moved->seq == r->apply.fetching) {
+		r->arrival.hashes[moved->seq % r->log.slots_count] = r->arrival.fetching_hash;
 		vr_arrival_rehash(r, moved->seq + 1);
 	}
-	r->decided = r->decided > r->committed ? r->decided : r->committed;
-	if (moved->state_digest32 != NULL && moved->seq > r->checkpoint) {
-		r->checkpoint = moved->seq;
-		memcpy(r->checkpoint32, moved->state_digest32, 32);
-	}
+	r->decided = r->decided > r->log.committed ? r->decided : r->log.committed;
 	r->progress_ns = r->me.now_ns;
 	r->change_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
 	requests_moved(&r->requests);
-	if (r->numbered.exact < r->committed)
-		r->numbered.exact = r->committed;
+	if (r->numbered.exact < r->log.committed)
+		r->numbered.exact = r->log.committed;
 	if (r->tick_at_ns == 0)
 		return; /* out of a snapshot: the journal follows */
 	if (deposed)
 		vr_view_give_up(r, out);
 	if (r->active && !vr_leads(r)) {
-		vr_log_append(r);
+		log_extend(&r->log, r->me.view);
 		vr_order_acknowledge(r, out);
 	}
 	vr_view_advance(r, out);
@@ -261,15 +240,11 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 static void
 primary_tick(struct vr *r, struct outbox *out)
 {
-	uint64_t behind = 0;
 	if (!vr_numbered_may_begin(r, out))
 		return;
 	if (r->arrival.on)
 		vr_arrival_tick(r, out);
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (i != r->me.config.self && r->peers[i].acked < r->last)
-			behind |= replica_bit(i);
-	}
+	uint64_t behind = progress_behind(&r->progress, &r->log);
 	if (r->tick % VR_TICKS_IDLE == 0)
 		behind = member_others(&r->me);
 	vr_order_tell(r, behind, true, out);
@@ -283,7 +258,7 @@ remind(const struct vr *r, struct outbox *out)
 	if (!r->active || pool->first == 0)
 		return;
 	const struct message_header *oldest = pool_request(pool, pool->first - 1);
-	bool widely = r->tick % VR_FETCH_TICKS == 0;
+	bool widely = r->tick % VR_REMIND_TICKS == 0;
 	/* A view change takes a majority that waits, and the client may reach this replica alone.
 	 */
 	if (widely && r->wanted > r->me.view && member_others(&r->me) != 0)
@@ -309,11 +284,11 @@ vr_repair_tick(struct vr *r, struct outbox *out)
 		vr_view_advance(r, out);
 	else if (r->active && r->arrival.on)
 		vr_arrange_tick(r, out);
-	else if (r->active && r->heard > r->last)
+	else if (r->active && r->heard > r->log.last)
 		vr_repair_fetch(r, vr_sync_missing(r), out);
-	uint64_t synced = r->peers[r->me.config.self].acked;
-	if (r->announces || (r->active && vr_leads(r) && synced < r->last))
+	uint64_t synced = r->progress.match[r->me.config.self];
+	if (r->announces || (r->active && vr_leads(r) && synced < r->log.last))
 		vr_order_sync(r, out);
-	if (r->moving && r->numbered.undoing == 0)
+	if (r->apply.moving && r->numbered.undoing == 0)
 		transfer_tick(r, out);
 }

@@ -45,7 +45,7 @@ vr_screen(const void *self, const struct message *m, struct claims *claims)
 	case VR_FETCH:
 		break;
 	case VR_PROBE:
-		body_size = sizeof(struct probe);
+		body_size = sizeof(struct vitals_probe);
 		break;
 	case BFT_CHECKPOINT:
 		body_size = r->arrival.on ? sizeof(struct arrival_checkpoint) : 0;
@@ -91,6 +91,22 @@ life_holds(struct vr *r, const struct message *m)
 	}
 }
 
+/*
+ * Reads are not ordered (section 6.2 of the paper has leases, which trust clocks). The primary
+ * keeps a READ until a slot is executed that it proposed after the READ came: an empty one where
+ * nobody writes, and one for all reads of a burst. So a majority has confirmed the view since, and
+ * every answered write is in the state. That holds with several instances, too, whose slots take
+ * turns: an answered write of another instance was executed after all positions below it, and those
+ * of this instance this primary has committed. Others keep silent: the client has it ordered then.
+ */
+static void
+on_read(struct vr *r, const struct message *m)
+{
+	uint64_t seq = RULE(VR_READS_AT_ONCE) ? r->log.last + 1 : r->apply.executed;
+	if (r->active && vr_leads(r))
+		reads_add(&r->reads, m, (struct reads_barrier){.seq = seq});
+}
+
 static void
 on_message(struct vr *r, const struct event *event, struct outbox *out)
 {
@@ -103,11 +119,11 @@ on_message(struct vr *r, const struct event *event, struct outbox *out)
 	switch (h->type) {
 	case MESSAGE_REQUEST:
 	case BFT_READ:
-		r->probes.timed |= (h->view & REQUEST_TIMED) != 0 && !r->numbered.on;
+		r->vitals.timed |= (h->view & REQUEST_TIMED) != 0 && !r->numbered.on;
 		if ((h->view & CFT_DETOUR) != 0)
 			r->numbered.detour_ns = r->me.now_ns;
 		if (h->type == BFT_READ)
-			vr_reads_take(r, m);
+			on_read(r, m);
 		else
 			requests_take(&r->requests, m, vr_orderer(r), out);
 		break;
@@ -163,8 +179,9 @@ on_message(struct vr *r, const struct event *event, struct outbox *out)
 static bool
 work_left(const struct vr *r)
 {
-	return r->say_due || r->answers != 0 || r->requests.recheck != 0 || vr_order_ready(r) ||
-	       vr_reads_ready(r) || (r->numbered.on && (vr_numbered_owes(r) || vr_arrival_owes(r)));
+	return r->say_due || r->progress.owed != 0 || r->requests.recheck != 0 ||
+	       vr_order_ready(r) || reads_ready(&r->reads, &r->apply) ||
+	       (r->numbered.on && (vr_numbered_owes(r) || vr_arrival_owes(r)));
 }
 
 static void
@@ -172,8 +189,8 @@ work(struct vr *r, struct outbox *out)
 {
 	if (vr_order_ready(r))
 		vr_order_deliver(r, out);
-	else if (vr_reads_ready(r))
-		vr_reads_deliver(r, out);
+	else if (reads_ready(&r->reads, &r->apply))
+		reads_deliver(&r->reads, &r->apply, out);
 	else if (vr_numbered_owes(r))
 		vr_numbered_answer(r, out);
 	else if (vr_arrival_owes(r))
@@ -192,28 +209,18 @@ tell_deadline(const struct vr *r)
 {
 	if (r->numbered.on)
 		return vr_sync_deadline(r);
-	if (!r->active || !vr_leads(r) || r->told >= r->committed)
+	if (!r->active || !vr_leads(r) || r->told >= r->log.committed)
 		return TIME_NEVER;
 	return r->told < r->urgent ? 0 : r->told_ns;
-}
-
-static uint64_t
-probe_deadline(const struct vr *r)
-{
-	return r->probes.timed ? r->probes.clocks.probe_ns : TIME_NEVER;
 }
 
 static void
 on_timeout(struct vr *r, const struct event *event, struct outbox *out)
 {
-	if (r->probes.timed) {
-		clocks_update(&r->probes.clocks, event, out);
-		r->me.wall_us += r->probes.clocks.correction_us;
-	}
-	if (r->pace.resume_ns <= r->me.now_ns)
-		r->pace.resume_ns = TIME_NEVER;
-	if (probe_deadline(r) <= r->me.now_ns)
-		vr_probe_ask(r, out);
+	r->me.wall_us = vitals_wall_us(&r->vitals, event, out);
+	apply_pace_resume(&r->apply);
+	if (vitals_deadline(&r->vitals) <= r->me.now_ns)
+		vitals_ask(&r->vitals, out);
 	else if (vr_order_deadline(r) <= r->me.now_ns)
 		vr_order_propose(r, out);
 	else if (work_left(r))
@@ -234,8 +241,9 @@ vr_deadline(const void *self)
 	const struct vr *r = self;
 	if (work_left(r))
 		return 0;
-	uint64_t at_ns = r->tick_at_ns < r->pace.resume_ns ? r->tick_at_ns : r->pace.resume_ns;
-	uint64_t others_ns[] = {vr_order_deadline(r), tell_deadline(r), probe_deadline(r),
+	uint64_t at_ns =
+	    r->tick_at_ns < r->apply.pace.resume_ns ? r->tick_at_ns : r->apply.pace.resume_ns;
+	uint64_t others_ns[] = {vr_order_deadline(r), tell_deadline(r), vitals_deadline(&r->vitals),
 	    vr_view_deadline(r), r->numbered.on ? vr_numbered_deadline(r) : TIME_NEVER};
 	for (uint32_t i = 0; i < sizeof(others_ns) / sizeof(others_ns[0]); i++)
 		at_ns = others_ns[i] < at_ns ? others_ns[i] : at_ns;
@@ -268,8 +276,7 @@ void
 vr_step(void *self, const struct event *event, struct outbox *out)
 {
 	struct vr *r = self;
-	r->me.now_ns = event->now_ns;
-	r->me.wall_us = event->wall_us;
+	member_on_event(&r->me, event);
 	if (__builtin_expect(r->tick_at_ns == 0, 0) && !remembers(r, event))
 		begin(r, out);
 	vr_view_on_frontier(r, event->frontier);
@@ -292,9 +299,6 @@ vr_step(void *self, const struct event *event, struct outbox *out)
 	case EVENT_SUBMIT:
 		break;
 	}
-	r->figures.view = r->me.view;
-	r->figures.committed = r->committed;
-	r->figures.executed = r->executed;
 }
 
 /* ---- invariants --------------------------------------------------------------------- */
@@ -303,16 +307,16 @@ void
 vr_audit(const void *self)
 {
 	const struct vr *r = self;
-	check(r->executed <= r->delivered);
-	check(r->delivered <= (r->numbered.on ? r->last : r->committed));
-	check(r->committed <= r->last && r->committed <= r->decided);
-	check(r->delivered - r->executed <= r->me.config.window);
+	check(r->apply.executed <= r->apply.delivered);
+	check(r->apply.delivered <= (r->numbered.on ? r->log.last : r->log.committed));
+	check(r->log.committed <= r->log.last && r->log.committed <= r->decided);
+	check(r->apply.delivered - r->apply.executed <= r->me.config.window);
 	check(r->normal_view <= r->me.view);
 	check(!r->active || (!r->lost && !r->take.active && r->normal_view == r->me.view));
 	/* All that is not executed yet is at hand. */
-	for (uint64_t seq = r->executed + 1; seq <= r->last && !r->moving; seq++) {
+	for (uint64_t seq = r->apply.executed + 1; seq <= r->log.last && !r->apply.moving; seq++) {
 		uint32_t size;
-		check(vr_log_read(r, seq, &size) != NULL);
+		check(log_read(&r->log, seq, &size) != NULL);
 	}
 	requests_audit(&r->requests);
 }

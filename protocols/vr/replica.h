@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The state of a VR replica and what its parts share. log.c holds the batches; order.c
- * is the normal case; reads.c what the primary answers beside the order; view.c views
+ * The state of a VR replica and what its parts share. order.c
+ * is the normal case; view.c views
  * and their timers; recover.c lives, and a replica that lost its memory; remember.c one that has
  * it on disk; repair.c what is fetched from others; numbered.h is another normal case, NOPaxos',
  * and arrival.h that of Speculative and Fast Paxos. One machine owns all of it; nothing is
@@ -13,7 +13,9 @@
 #ifndef OSKR_PROTOCOLS_VR_REPLICA_H
 #define OSKR_PROTOCOLS_VR_REPLICA_H
 
-#include "protocols/common/requests.h"
+#include "protocols/common/progress.h"
+#include "protocols/common/reads.h"
+#include "protocols/common/timers.h"
 #include "protocols/vr/arrival.h"
 #include "protocols/vr/mutant.h"
 #include "protocols/vr/numbered.h"
@@ -23,17 +25,13 @@
 enum {
 	VR_SENDS_PER_STEP = 10,
 	VR_DELIVERIES_PER_STEP = 12,
-	VR_DELIVER_MAX = 4,	   /* of them, batches at a time */
 	VR_KEEPS_PER_STEP = 4,	   /* messages for the journal */
 	VR_LOG_INTERVALS = 3,	   /* checkpoint intervals that the log spans, ... */
 	VR_LOG_INTERVALS_KEPT = 4, /* ... from a stable checkpoint on, where there is a journal */
 	VR_AHEAD_INTERVALS = 2,	   /* of them, beyond what is executed */
-	VR_FETCH_ENTRIES = 32,	   /* in the answer to one FETCH */
-	VR_FETCH_TICKS = 4,	   /* until it is asked for again */
+	VR_REMIND_TICKS = 4,	   /* between two reminders to all */
 	VR_TICKS_PER_TIMEOUT = 16, /* looks around */
 	VR_TICKS_IDLE = 8,	   /* ticks between two COMMITs that nobody needs */
-	VR_BACKOFF_MAX = 6,	   /* doublings of the view's timeout */
-	VR_BACKOFF_BATCHES = 8,	   /* executed in a view before one is taken back */
 	VR_BACKOFF_BUSY = 2,	   /* doublings that stay while commits are slow */
 	VR_CALM_TIMEOUTS = 64,	   /* view timeouts for which a slow commit is remembered */
 };
@@ -73,20 +71,6 @@ vr_slots_count(const struct protocol_config *config)
 	       (uint64_t)config->checkpoint_interval;
 }
 
-/* ---- the log (log.c) ----------------------------------------------------------- */
-
-struct entry {
-	uint64_t seq;
-	uint64_t view; /* in which it came here */
-	uint32_t size; /* bytes of the batch */
-};
-
-/* One is in the log, the other waits for a view whose log is on its way. */
-struct slot {
-	struct entry banks[2];
-	uint32_t now;
-};
-
 /* ---- the replica ---------------------------------------------------------------- */
 
 /* Another replica's answers to PROBE_RENEW. */
@@ -98,20 +82,14 @@ struct renewal_answer {
 
 /* What we know and owe of another replica; all zero when it begins a new life. */
 struct peer {
-	uint64_t acked;	 /* in this view: it has all up to there */
 	uint64_t wanted; /* the view that it asked for last */
 	uint64_t wanted_ns;
 	struct {
 		uint64_t view; /* 0: none */
 		uint64_t last;
 		struct summary summary;
-	} change;	      /* its last DO-VIEW-CHANGE */
-	uint64_t answer_next; /* entries that it is still owed; 0: none */
-	uint64_t answer_end;
+	} change;		/* its last DO-VIEW-CHANGE */
 	uint64_t answered_view; /* recovering: 1 + the view in which it has taken note of us */
-	uint64_t probed_ns;	/* when it last answered a probe */
-	uint64_t fit_ns;	/* when it last answered that it could lead */
-	uint64_t disk_ns;	/* its mean disk latency */
 	struct renewal_answer renewal;
 	struct arrival_vote vote;
 };
@@ -126,40 +104,31 @@ struct log_source {
 };
 
 struct vr_figures {
-	uint64_t view;
-	uint64_t committed;
-	uint64_t executed;
 	uint64_t view_changes; /* begun */
 	uint64_t new_views;    /* entered */
 	uint64_t fetches;
 	uint64_t resent;
 	uint64_t transfers;
-	uint64_t reads;
 };
 
 struct vr {
 	struct member me; /* me.view: the one that this replica is in, or is changing to */
+	struct log log;	  /* log.last is the op-number, log.committed the commit-number */
+	struct apply apply;
 	uint64_t interval;
-	uint64_t slots_count;
-	uint64_t slots_inverse; /* 2^64 by that, rounded down */
-	uint64_t ahead;		/* slots beyond what is executed that the log takes */
+	uint64_t ahead; /* slots beyond what is executed that the log takes */
 	uint64_t tick_ns;
 
 	bool active;	      /* the paper's status "normal" */
 	bool lost;	      /* its status "recovering" */
 	uint64_t normal_view; /* the latest whose starting log this replica has taken whole */
-	uint64_t first;	      /* of the log: what is below is in the state alone */
-	uint64_t last;	      /* op-number */
-	uint64_t committed;   /* commit-number, as far as the log goes */
 	uint64_t decided;     /* the highest that any replica has told of */
 	uint64_t rumour;      /* highest commit-number heard of in any view: see view_gather() */
 	uint64_t urgent;      /* backups need the commit-number at once up to here */
-	uint64_t delivered;
-	uint64_t executed;
-	uint64_t told;	   /* commit-number that the others know of */
-	uint64_t heard;	   /* the primary's op-number */
-	uint64_t frontier; /* up to here a sibling instance has delivered: so must we */
-	uint64_t started;  /* what this view began with: see struct summary */
+	uint64_t told;	      /* commit-number that the others know of */
+	uint64_t heard;	      /* the primary's op-number */
+	uint64_t frontier;    /* up to here a sibling instance has delivered: so must we */
+	uint64_t started;     /* what this view began with: see struct summary */
 	uint64_t started_log;
 
 	/* A view's log that is on its way. */
@@ -179,36 +148,17 @@ struct vr {
 	uint64_t told_ns; /* when the others are to hear of `committed`, if nothing tells them */
 	uint64_t tick_at_ns;
 	uint64_t tick;
-	uint64_t fetched_ns;
-	uint64_t fetched_end; /* entries asked for last */
-	uint64_t asked_ns;    /* when a START-VIEW was asked for last */
+	uint64_t asked_ns; /* when a START-VIEW was asked for last */
 	uint64_t executed_ns;
 	uint64_t wanted;  /* the view that this replica would rather be in */
 	uint64_t calm_ns; /* from then on no recent commit has been slow */
-	uint32_t backoff;
-	uint32_t view_batches;
+	struct backoff backoff;
 
-	/* Work left over for the next step. */
-	uint64_t answers; /* peers that are owed entries, mask */
-	bool say_due;	  /* where this replica stands in a view change, or in its recovery */
+	bool say_due; /* it has to say where it stands in a view change, or in its recovery */
 
-	/* State transfer, and the newest checkpoint to offer. */
-	bool moving;
-	uint64_t fetching;
-	uint64_t confirmed_ns; /* when some replica was last known to keep `fetching` */
-	uint64_t checkpoint;
-	uint8_t checkpoint32[32];
-
-	/* See pace.c. */
-	struct {
-		uint64_t misses; /* own transfers begun since it last executed up to a checkpoint */
-		uint64_t slot_ns;   /* pause per slot */
-		uint64_t end_ns;    /* when full speed returns */
-		uint64_t resume_ns; /* when the present pause ends; TIME_NEVER: there is none */
-	} pace;
+	uint64_t confirmed_ns; /* when some replica was last known to keep apply.fetching */
 
 	/* Only with a journal. */
-	uint64_t stable;     /* the checkpoint from which on it may be needed */
 	uint64_t remembered; /* commit-number in the last record that was replayed */
 	bool resumed;	     /* from the journal */
 	bool announces;	     /* that it has recovered, once that is on disk */
@@ -218,15 +168,14 @@ struct vr {
 	uint64_t lives[BFT_REPLICAS_MAX]; /* see recover.c */
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct requests requests;
-	struct pool reads;	/* READs that wait; first come, first served */
-	uint64_t *reads_after;	/* by cell: the slot that is to be executed before */
-	uint64_t reads_highest; /* of them */
-	struct slot *slots;
-	uint8_t *bodies; /* slots_count * 2 * batch_size_max */
+	struct reads reads;
+	struct progress progress; /* match: as of this view */
+	struct progress_gap gap;
 	struct numbered numbered;
 	struct arrival arrival;
 	struct vr_figures figures;
-	struct probes probes;
+	uint64_t sequencer_ns; /* when this view's sequencer last showed that it hears others */
+	struct vitals vitals;
 };
 
 static inline uint16_t
@@ -266,46 +215,62 @@ void vr_step(void *self, const struct event *event, struct outbox *out);
 uint64_t vr_deadline(const void *self);
 void vr_audit(const void *self);
 
-/* ---- log.c ----------------------------------------------------------------------- */
+/* ---- the log ---------------------------------------------------------------------- */
+
+/*
+ * Entries of the present view are staged until all before them have come. The paper's state
+ * transfer (5.2) cuts a log before the new one is here, and so may lose what was committed; here
+ * the old one stands until the new one is whole.
+ */
 
 /*
  * The view whose log it is: the latest that this replica began with its whole log. Not that of
  * the last entry, for one that is committed late may be older than one that was given up.
  */
-uint64_t vr_log_view(const struct vr *r);
-/* seq % slots_count: where the log has it. A division would take longer than what is done there. */
 static inline uint64_t
-vr_log_place(const struct vr *r, uint64_t seq)
+vr_log_view(const struct vr *r)
 {
-	__extension__ unsigned __int128 product = seq;
-	product *= r->slots_inverse;
-	uint64_t place = seq - (uint64_t)(product >> 64) * r->slots_count;
-	return place < r->slots_count ? place : place - r->slots_count;
+	return RULE(VR_ENTRY_VIEW) ? r->normal_view : log_at(&r->log, r->log.last)->id.term;
 }
-/* Is there a place for it, without losing what is not executed yet? */
-bool vr_log_fits(const struct vr *r, uint64_t seq);
-/* Where a batch of `size` bytes goes that is at (me.view, seq); it joins the log later. */
-uint8_t *vr_log_write(struct vr *r, uint64_t seq, uint32_t size);
-/* Is one of this view there that is not in the log yet? */
-bool vr_log_waits(const struct vr *r, uint64_t seq);
-/* A batch of the log, or NULL; an empty one has a place, too. */
-const uint8_t *vr_log_read(const struct vr *r, uint64_t seq, uint32_t *size);
-/* One that vr_log_waits() tells of. */
-const uint8_t *vr_log_waiting(const struct vr *r, uint64_t seq, uint32_t *size);
-/* The view in which an entry of the log came. */
-uint64_t vr_log_entry_view(const struct vr *r, uint64_t seq);
-/* What was written at the log's end has been there before, since this view. */
-void vr_log_restore(struct vr *r, uint64_t view);
-/* The log grows by an entry of this view; where requests are logged as they arrive. */
-uint8_t *vr_log_put(struct vr *r, uint32_t size);
-/* Appends what waits, as far as there is no gap. True: something did. */
-bool vr_log_append(struct vr *r);
-/* The next entry is committed; from `first` on it is the one that waits, and joins the log. */
-void vr_log_commit(struct vr *r, uint64_t first);
-/* The log becomes that of this view: from `first` up to `end` what waits, and no more. */
-void vr_log_replace(struct vr *r, uint64_t first, uint64_t end);
-/* An entry of the log becomes an empty one. */
-void vr_log_void(struct vr *r, uint64_t seq);
+
+/* Is there a place for it, without losing an entry that may still have to be executed? */
+static inline bool
+vr_log_fits(const struct vr *r, uint64_t seq)
+{
+	uint64_t kept = min_u64(r->apply.executed, r->log.committed);
+	return seq > kept && seq - kept <= r->ahead;
+}
+
+/* Stages a batch of this view, and returns where the caller must write its `size` bytes. */
+static inline uint8_t *
+vr_log_write(struct vr *r, uint64_t seq, uint32_t size)
+{
+	check(vr_log_fits(r, seq));
+	return log_stage(&r->log, (struct log_id){seq, r->me.view}, size);
+}
+
+/* Is one of this view staged there? */
+static inline bool
+vr_log_waits(const struct vr *r, uint64_t seq)
+{
+	return log_is_staged(&r->log, (struct log_id){seq, r->me.view});
+}
+
+static inline const uint8_t *
+vr_log_waiting(const struct vr *r, uint64_t seq, uint32_t *size)
+{
+	return log_staged(&r->log, (struct log_id){seq, r->me.view}, size);
+}
+
+/* The next entry is committed; from `first` on it is the staged one, which joins the log. */
+static inline void
+vr_log_commit(struct vr *r, uint64_t first)
+{
+	uint64_t seq = ++r->log.committed;
+	if (seq >= first)
+		log_adopt(&r->log, (struct log_id){seq, r->me.view});
+	r->log.last = max_u64(r->log.last, seq);
+}
 
 /* ---- order.c ---------------------------------------------------------------------- */
 
@@ -330,26 +295,6 @@ void vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out);
 bool vr_order_next(const struct vr *r, struct delivery *d);
 bool vr_order_ready(const struct vr *r);
 void vr_order_deliver(struct vr *r, struct outbox *out);
-/* Requests in batches that are under way count as held, all others as free. */
-void vr_order_requeue(struct vr *r);
-
-/* ---- pace.c ------------------------------------------------------------------------ */
-
-/* Another replica's transfer has missed so many checkpoints. */
-void vr_pace_ask(struct vr *r, uint64_t misses, struct outbox *out);
-/* How many slots the longest pause pays for. */
-uint64_t vr_pace_slots_max(const struct vr *r);
-/* So many slots were delivered before pace.end_ns: a pause begins. */
-void vr_pace_charge(struct vr *r, uint64_t slots);
-
-/* ---- reads.c ----------------------------------------------------------------------- */
-
-size_t vr_reads_size(const struct protocol_config *config);
-void vr_reads_init(struct vr *r, void *memory);
-void vr_reads_take(struct vr *r, const struct message *m);
-bool vr_reads_ready(const struct vr *r);
-void vr_reads_deliver(struct vr *r, struct outbox *out);
-void vr_reads_drop(struct vr *r);
 
 /* ---- view.c ------------------------------------------------------------------------ */
 
@@ -385,8 +330,9 @@ void vr_lives_correct(struct vr *r, const struct message_header *h, struct outbo
 bool vr_lives_merge(struct vr *r, const struct message *m);
 /* Before others are told of `lives`, which they then rely on: journals what has changed. */
 void vr_lives_keep(struct vr *r, struct outbox *out);
-void vr_lives_on_renewal(struct vr *r, uint16_t sender, struct probe probe, struct outbox *out);
-void vr_lives_on_renewed(struct vr *r, uint16_t sender, const struct probe *probe);
+void vr_lives_on_renewal(
+    struct vr *r, uint16_t sender, struct vitals_probe probe, struct outbox *out);
+void vr_lives_on_renewed(struct vr *r, uint16_t sender, const struct vitals_probe *probe);
 void vr_recover_on_recovery(struct vr *r, const struct message *m, struct outbox *out);
 void vr_recover_on_response(struct vr *r, const struct message *m);
 /* People are told that it votes again. */

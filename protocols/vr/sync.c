@@ -75,18 +75,18 @@ bit_at(const struct vr *r, const uint64_t *bits, uint64_t end, uint64_t seq)
 uint64_t
 vr_sync_first(const struct vr *r)
 {
-	uint64_t seq = r->last < places(r) ? 1 : r->last + 1 - places(r);
-	return seq > r->first ? seq : r->first;
+	uint64_t seq = r->log.last < places(r) ? 1 : r->log.last + 1 - places(r);
+	return seq > r->log.first ? seq : r->log.first;
 }
 
 /* Those of the own log. */
 static void
 noops_list(const struct vr *r, uint64_t *bits)
 {
-	for (uint64_t seq = vr_sync_first(r); seq <= r->last && seq <= r->numbered.noop_last;
+	for (uint64_t seq = vr_sync_first(r); seq <= r->log.last && seq <= r->numbered.noop_last;
 	     seq++) {
 		uint32_t size;
-		if (vr_log_read(r, seq, &size) != NULL && size == 0)
+		if (log_read(&r->log, seq, &size) != NULL && size == 0)
 			bit_set(r, bits, seq);
 	}
 }
@@ -102,7 +102,7 @@ vr_sync_tail_write(const struct vr *r, uint8_t *tail)
 	};
 	uint64_t *bits = (uint64_t *)(void *)(tail + sizeof(head));
 	if (r->arrival.on) {
-		head.base = vr_arrival_hash(r, r->last);
+		head.base = vr_arrival_hash(r, r->log.last);
 		head.first = vr_sync_agreed(r);
 	}
 	memcpy(tail, &head, sizeof(head));
@@ -120,8 +120,8 @@ vr_sync_agreed(const struct vr *r)
 	const struct numbered *n = &r->numbered;
 	bool leads = vr_leads(r) && !r->arrival.on;
 	/* What is committed is of every later log. */
-	uint64_t exact = n->exact > r->committed ? n->exact : r->committed;
-	return !n->on || leads || exact > r->last ? r->last : exact;
+	uint64_t exact = n->exact > r->log.committed ? n->exact : r->log.committed;
+	return !n->on || leads || exact > r->log.last ? r->log.last : exact;
 }
 
 uint64_t
@@ -131,13 +131,13 @@ vr_sync_deadline(const struct vr *r)
 	uint64_t slots = (r->interval + NUMBERED_SYNC_SLOTS - 1) / NUMBERED_SYNC_SLOTS;
 	if (!r->active || !vr_leads(r) || n->life == 0)
 		return TIME_NEVER;
-	if (!n->announced || r->last >= n->synced + slots)
+	if (!n->announced || r->log.last >= n->synced + slots)
 		return 0;
-	if ((n->synced < r->urgent && n->synced < r->last) ||
-	    (r->told < r->urgent && r->told < r->committed))
+	if ((n->synced < r->urgent && n->synced < r->log.last) ||
+	    (r->told < r->urgent && r->told < r->log.committed))
 		return 0;
 	uint64_t at_ns = r->arrival.on ? vr_arrival_sync_ns(r) : TIME_NEVER;
-	if (r->last == r->committed && r->told == r->committed)
+	if (r->log.last == r->log.committed && r->told == r->log.committed)
 		return at_ns;
 	uint64_t usual_ns = n->synced_ns + r->tick_ns / NUMBERED_SYNC_PART;
 	return usual_ns < at_ns ? usual_ns : at_ns;
@@ -148,8 +148,8 @@ vr_sync_send(struct vr *r, uint64_t to, struct outbox *out)
 {
 	struct numbered *n = &r->numbered;
 	if (to == member_others(&r->me)) {
-		r->told = r->committed;
-		n->synced = r->last;
+		r->told = r->log.committed;
+		n->synced = r->log.last;
 		n->synced_ns = r->me.now_ns;
 		n->announced = n->life != 0;
 		r->arrival.collision = false;
@@ -164,8 +164,8 @@ static void
 noop_put(struct vr *r, uint64_t seq)
 {
 	struct numbered *n = &r->numbered;
-	if (seq <= r->last)
-		vr_log_void(r, seq);
+	if (seq <= r->log.last)
+		log_void(&r->log, seq);
 	else
 		vr_log_write(r, seq, 0);
 	n->noop_last = seq > n->noop_last ? seq : n->noop_last;
@@ -175,7 +175,7 @@ noop_put(struct vr *r, uint64_t seq)
 static uint64_t
 inexact_first(const struct vr *r)
 {
-	return (r->numbered.exact > r->committed ? r->numbered.exact : r->committed) + 1;
+	return (r->numbered.exact > r->log.committed ? r->numbered.exact : r->log.committed) + 1;
 }
 
 /* Does the leader's log, which ends at `end`, begin beyond it? */
@@ -188,14 +188,16 @@ is_behind(const struct vr *r, uint64_t end)
 uint64_t
 vr_sync_missing(const struct vr *r)
 {
-	return is_behind(r, r->heard) && RULE(VR_NOOPS_GONE) ? r->committed + 1 : r->last + 1;
+	return is_behind(r, r->heard) && RULE(VR_NOOPS_GONE) ? r->log.committed + 1
+							     : r->log.last + 1;
 }
 
 bool
 vr_sync_learn(struct vr *r, uint64_t first, uint64_t end, const uint64_t *bits)
 {
 	bool any = false;
-	for (uint64_t seq = first; seq <= end && (seq <= r->last || vr_log_fits(r, seq)); seq++) {
+	for (uint64_t seq = first; seq <= end && (seq <= r->log.last || vr_log_fits(r, seq));
+	     seq++) {
 		if (bit_at(r, bits, end, seq)) {
 			noop_put(r, seq);
 			any = true;
@@ -224,7 +226,7 @@ vr_sync_on_sync(struct vr *r, const struct message *m, struct outbox *out)
 	r->numbered.sequencer = head.sequencer;
 	r->heard = h->seq > r->heard ? h->seq : r->heard;
 	if (is_behind(r, h->seq)) {
-		vr_repair_fetch(r, r->committed + 1, out);
+		vr_repair_fetch(r, r->log.committed + 1, out);
 		return;
 	}
 	if (r->arrival.on) {
@@ -262,7 +264,7 @@ static void
 noops_add(struct vr *r, uint32_t i, uint64_t last)
 {
 	struct numbered *n = &r->numbered;
-	uint64_t seq = r->committed < n->noops_first ? n->noops_first : r->committed + 1;
+	uint64_t seq = r->log.committed < n->noops_first ? n->noops_first : r->log.committed + 1;
 	for (; seq <= n->noops_end; seq++) {
 		if (bit_at(r, n->changes + i * n->words, last, seq))
 			bit_set(r, n->taken, seq);
@@ -288,7 +290,7 @@ vr_sync_merge(struct vr *r, uint64_t log_view, uint64_t end)
 		uint64_t *own = n->changes + r->me.config.self * n->words;
 		memset(own, 0, n->words * 8);
 		noops_list(r, own);
-		noops_add(r, r->me.config.self, r->last);
+		noops_add(r, r->me.config.self, r->log.last);
 	}
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
@@ -336,19 +338,17 @@ void
 vr_sync_undo(struct vr *r, struct outbox *out)
 {
 	struct numbered *n = &r->numbered;
-	for (uint64_t seq = r->delivered; seq > r->checkpoint; seq--) {
+	for (uint64_t seq = r->apply.delivered; seq > r->apply.checkpoint; seq--) {
 		uint32_t size;
-		const uint8_t *batch = vr_log_read(r, seq, &size);
+		const uint8_t *batch = log_read(&r->log, seq, &size);
 		if (batch != NULL)
 			requests_undone(&r->requests, batch, size);
 	}
-	struct delivery *d = outbox_deliver(out);
-	d->kind = DELIVERY_ROLLBACK;
-	d->seq = r->checkpoint;
-	r->moving = true;
-	n->undoing = r->checkpoint + 1;
-	r->executed = r->checkpoint;
-	r->delivered = r->checkpoint;
+	apply_rollback(r->apply.checkpoint, out);
+	r->apply.moving = true;
+	n->undoing = r->apply.checkpoint + 1;
+	r->apply.executed = r->apply.checkpoint;
+	r->apply.delivered = r->apply.checkpoint;
 	n->checkpoints_count = 0;
 	n->rollbacks++;
 }
@@ -357,14 +357,14 @@ vr_sync_undo(struct vr *r, struct outbox *out)
 uint64_t
 vr_sync_keep(struct vr *r, uint64_t same, struct outbox *out)
 {
-	uint64_t first = r->committed + 1; /* that is executed as something else than it was */
+	uint64_t first = r->log.committed + 1; /* that is executed as something else than it was */
 	if (!r->numbered.on)
 		return same;
 	if (r->arrival.on)
 		first = same + 1;
 	for (uint64_t seq = first; seq <= same; seq++) {
 		uint32_t size;
-		bool known = vr_log_read(r, seq, &size) != NULL;
+		bool known = log_read(&r->log, seq, &size) != NULL;
 		/* Whoever sent the no-ops has only the state there: it may be one. */
 		known &= seq >= r->numbered.noops_first || !RULE(VR_NOOPS_BELOW);
 		bool empty = vr_sync_is_noop(r, seq);
@@ -374,9 +374,11 @@ vr_sync_keep(struct vr *r, uint64_t same, struct outbox *out)
 		else if (first == seq && (size == 0) == empty)
 			first++;
 	}
-	if (r->delivered >= first && !r->moving && RULE(VR_NOT_UNDONE)) {
+	if (r->apply.delivered >= first && !r->apply.moving && RULE(VR_NOT_UNDONE)) {
 		outbox_note(out, "undoes %lu requests that its view no longer has",
-		    r->delivered > r->committed ? r->delivered - r->committed : 0, 0, 0);
+		    r->apply.delivered > r->log.committed ? r->apply.delivered - r->log.committed
+							  : 0,
+		    0, 0);
 		vr_sync_undo(r, out);
 	}
 	vr_sync_put(r, first, same);
@@ -399,7 +401,7 @@ bool
 vr_sync_checkpoint_next(struct vr *r, struct numbered_checkpoint *checkpoint)
 {
 	struct numbered *n = &r->numbered;
-	if (n->checkpoints_count == 0 || n->checkpoints[0].seq > r->committed)
+	if (n->checkpoints_count == 0 || n->checkpoints[0].seq > r->log.committed)
 		return false;
 	*checkpoint = n->checkpoints[0];
 	n->checkpoints_count--;

@@ -50,7 +50,7 @@ vr_view_summarize(struct vr *r, uint8_t type, uint64_t to, struct outbox *out)
 	    .instance = r->me.config.instance,
 	    .body_size = head + tail + (hashes ? vr_choose_size(r) : 0),
 	    .view = r->me.view,
-	    .seq = r->last,
+	    .seq = r->log.last,
 	};
 	if (to == 0)
 		return;
@@ -66,20 +66,14 @@ vr_view_summarize(struct vr *r, uint8_t type, uint64_t to, struct outbox *out)
 
 /* ---- timers ------------------------------------------------------------------------- */
 
-static uint64_t
-timeout_ns(const struct vr *r)
-{
-	return r->me.config.view_timeout_ns << r->backoff;
-}
-
 /* The doubled timeout is for a primary that is slow. A dead one gets the configured timeout. */
 static uint64_t
 expiry_ns(const struct vr *r, uint64_t since_ns)
 {
 	uint64_t least_ns = since_ns + r->me.config.view_timeout_ns;
-	if (r->backoff == 0)
+	if (r->backoff.doublings == 0)
 		return least_ns;
-	uint64_t most_ns = since_ns + timeout_ns(r);
+	uint64_t most_ns = since_ns + backoff_timeout_ns(&r->backoff, &r->me);
 	uint64_t alive_ns = vr_probe_alive_ns(r);
 	return alive_ns < least_ns ? least_ns : alive_ns < most_ns ? alive_ns : most_ns;
 }
@@ -87,7 +81,8 @@ expiry_ns(const struct vr *r, uint64_t since_ns)
 static bool
 slots_wait(const struct vr *r)
 {
-	return r->last > r->committed || r->heard > r->committed || r->frontier > r->committed;
+	return r->log.last > r->log.committed || r->heard > r->log.committed ||
+	       r->frontier > r->log.committed;
 }
 
 void
@@ -116,7 +111,7 @@ uint64_t
 vr_view_deadline(const struct vr *r)
 {
 	uint64_t at_ns = TIME_NEVER;
-	if (r->lost || r->moving || r->wanted > r->me.view)
+	if (r->lost || r->apply.moving || r->wanted > r->me.view)
 		return TIME_NEVER;
 	if (!r->active)
 		return expiry_ns(r, r->change_ns);
@@ -134,8 +129,8 @@ vr_view_deadline(const struct vr *r)
 static bool
 siblings_are_late(const struct vr *r)
 {
-	return r->active && r->me.config.instances_count > 1 && r->delivered > r->executed &&
-	       r->delivered == r->committed &&
+	return r->active && r->me.config.instances_count > 1 &&
+	       r->apply.delivered > r->apply.executed && r->apply.delivered == r->log.committed &&
 	       r->me.now_ns - r->executed_ns >= r->me.config.view_timeout_ns / 4;
 }
 
@@ -170,31 +165,23 @@ view_set(struct vr *r, uint64_t view, struct outbox *out)
 	r->urgent = 0;
 	r->asked_ns = 0;
 	vr_numbered_leave(r);
-	r->answers = 0; /* entries of the log that was this view's are not the next one's */
-	vr_reads_drop(r);
+	r->progress.owed = 0; /* entries of the log that was this view's are not the next one's */
+	reads_drop(&r->reads);
 }
 
 /* The highest view that a majority wants. What was said long ago counts no more. */
 static uint64_t
 view_wanted(const struct vr *r)
 {
-	uint64_t best = r->me.view;
 	uint32_t n = r->me.config.replicas_count;
 	uint64_t wanted[BFT_REPLICAS_MAX];
 	check(n > 0 && n <= BFT_REPLICAS_MAX);
 	for (uint32_t i = 0; i < n; i++) {
 		const struct peer *p = &r->peers[i];
-		bool fresh = r->me.now_ns - p->wanted_ns <= timeout_ns(r);
+		bool fresh = r->me.now_ns - p->wanted_ns <= backoff_timeout_ns(&r->backoff, &r->me);
 		wanted[i] = i == r->me.config.self ? r->wanted : fresh ? p->wanted : 0;
 	}
-	for (uint32_t i = 0; i < n; i++) {
-		uint32_t count = 0;
-		for (uint32_t j = 0; j < n; j++)
-			count += wanted[j] >= wanted[i];
-		if (count >= r->me.quorum && wanted[i] > best)
-			best = wanted[i];
-	}
-	return best;
+	return progress_reached(&r->me, wanted, r->me.quorum, r->me.view);
 }
 
 static void view_gather(struct vr *r, struct outbox *out);
@@ -206,14 +193,14 @@ view_leave(struct vr *r, uint64_t view, struct outbox *out)
 {
 	if (view <= r->me.view || r->lost)
 		return;
-	outbox_note(out, "leaves view %lu for %lu, committed %lu", r->me.view, view, r->committed);
+	outbox_note(
+	    out, "leaves view %lu for %lu, committed %lu", r->me.view, view, r->log.committed);
 	/* One failed view is a crash; another soon after suggests primaries that are only busy. */
 	uint64_t calm_ns = VR_CALM_TIMEOUTS * r->me.config.view_timeout_ns;
 	if (r->active && r->change_ns != 0 && r->me.now_ns - r->change_ns < calm_ns)
 		r->calm_ns = r->me.now_ns + calm_ns;
 	view_set(r, view, out);
-	if (r->backoff < VR_BACKOFF_MAX)
-		r->backoff++;
+	backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 	r->figures.view_changes++;
 	r->say_due = true;
 	view_gather(r, out);
@@ -283,10 +270,10 @@ vr_view_on_want(struct vr *r, const struct message_header *h, struct outbox *out
 static void
 view_enter(struct vr *r, struct outbox *out)
 {
-	uint64_t first = r->take.first > r->committed ? r->take.first : r->committed + 1;
-	uint64_t end = r->take.end > r->committed ? r->take.end : r->committed;
+	uint64_t first = r->take.first > r->log.committed ? r->take.first : r->log.committed + 1;
+	uint64_t end = r->take.end > r->log.committed ? r->take.end : r->log.committed;
 	bool leads = vr_leads(r);
-	vr_log_replace(r, first, end);
+	log_replace(&r->log, (struct log_id){first, r->me.view}, end);
 	if (r->arrival.on)
 		vr_arrival_rehash(r, first);
 	vr_numbered_begin(r);
@@ -300,37 +287,37 @@ view_enter(struct vr *r, struct outbox *out)
 	r->lost = false;
 	r->normal_view = r->me.view;
 	vr_remember_start(r, out);
-	r->started = r->arrival.on ? r->take.start : r->last;
+	r->started = r->arrival.on ? r->take.start : r->log.last;
 	r->started_log = r->take.log_view;
 	r->progress_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
-	r->view_batches = 0;
+	r->backoff.progress = 0;
 	r->wanted = 0;
-	r->told = r->committed;
+	r->told = r->log.committed;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		r->peers[i].acked = r->peers[i].wanted = 0;
-	outbox_note(out, "enters view %lu with %lu batches, committed %lu", r->me.view, r->last,
-	    r->committed);
+		r->progress.match[i] = r->peers[i].wanted = 0;
+	outbox_note(out, "enters view %lu with %lu batches, committed %lu", r->me.view, r->log.last,
+	    r->log.committed);
 	r->figures.new_views++;
 	if (leads) {
 		vr_view_summarize(r, VR_START_VIEW, member_others(&r->me), out);
 	} else {
-		vr_log_append(r);
+		log_extend(&r->log, r->me.view);
 		vr_order_acknowledge(r, out);
 	}
 	if (leads || r->announces)
 		vr_order_sync(r, out);
-	vr_order_requeue(r);
-	vr_order_decide(r, r->me.quorum == 1 ? r->last : r->decided, out);
+	apply_requeue(&r->apply, &r->log, &r->requests);
+	vr_order_decide(r, r->me.quorum == 1 ? r->log.last : r->decided, out);
 }
 
 void
 vr_view_advance(struct vr *r, struct outbox *out)
 {
-	if (!r->take.active || r->moving)
+	if (!r->take.active || r->apply.moving)
 		return;
-	if (r->take.next <= r->committed)
-		r->take.next = r->committed + 1;
+	if (r->take.next <= r->log.committed)
+		r->take.next = r->log.committed + 1;
 	for (; r->take.next <= r->take.end; r->take.next++) {
 		if (vr_sync_is_noop(r, r->take.next) && vr_log_fits(r, r->take.next))
 			vr_log_write(r, r->take.next, 0);
@@ -338,10 +325,10 @@ vr_view_advance(struct vr *r, struct outbox *out)
 			break;
 	}
 	/* What is committed is of every later log, too: so a long one needs no room. */
-	uint64_t before = r->committed;
-	while (r->committed < r->decided && r->committed + 1 < r->take.next)
+	uint64_t before = r->log.committed;
+	while (r->log.committed < r->decided && r->log.committed + 1 < r->take.next)
 		vr_log_commit(r, r->take.first);
-	if (r->arrival.on && r->committed > before)
+	if (r->arrival.on && r->log.committed > before)
 		vr_arrival_rehash(r, before + 1);
 	vr_order_deliver(r, out);
 	if (r->take.next <= r->take.end)
@@ -356,13 +343,13 @@ take_begin(struct vr *r, const struct log_source *source, struct outbox *out)
 {
 	uint64_t same = 0;
 	if (!RULE(VR_LOG_CUT))
-		r->last = r->committed;
+		r->log.last = r->log.committed;
 	if (source->log_view == vr_log_view(r) && !r->lost)
-		same = r->last < source->start ? r->last : source->start;
+		same = r->log.last < source->start ? r->log.last : source->start;
 	if (r->arrival.on)
 		same = vr_choose_same(r, source);
-	if (same < r->committed)
-		same = r->committed;
+	if (same < r->log.committed)
+		same = r->log.committed;
 	same = vr_sync_keep(r, same, out);
 	r->change_ns = r->me.now_ns;
 	r->take.active = true;
@@ -372,7 +359,7 @@ take_begin(struct vr *r, const struct log_source *source, struct outbox *out)
 	r->take.next = same + 1;
 	r->take.end = source->last;
 	r->take.start = source->start;
-	r->fetched_end = 0;
+	r->gap.end = 0;
 	vr_remember_session(r, out);
 	vr_view_advance(r, out);
 }
@@ -389,7 +376,7 @@ take_begin(struct vr *r, const struct log_source *source, struct outbox *out)
 static void
 view_gather(struct vr *r, struct outbox *out)
 {
-	struct log_source best = {r->me.config.self, vr_log_view(r), r->last, r->last, 0};
+	struct log_source best = {r->me.config.self, vr_log_view(r), r->log.last, r->log.last, 0};
 	uint64_t decided = r->decided;
 	uint32_t count = 1;
 	if (r->active || r->take.active || !vr_leads(r))

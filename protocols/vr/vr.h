@@ -21,7 +21,7 @@
  *
  * The primary of view v of instance i is (v + i) mod n. Where it differs from the paper is
  * said at the code: a view is left once a majority wants to (view.c), logs are fetched
- * entry by entry (log.c), and a restarted replica is told from its former life (recover.c).
+ * entry by entry (repair.c), and a restarted replica is told from its former life (recover.c).
  */
 #ifndef OSKR_PROTOCOLS_VR_H
 #define OSKR_PROTOCOLS_VR_H
@@ -39,7 +39,7 @@ enum vr_type {
 	VR_RECOVERY,	   /* struct summary, of which only the lives count */
 	VR_RECOVERY_RESPONSE,
 	VR_SYNC,  /* NOPaxos: as START-VIEW, within a view */
-	VR_PROBE, /* struct probe */
+	VR_PROBE, /* struct vitals_probe */
 	VR_TYPES_END,
 };
 

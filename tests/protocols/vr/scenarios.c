@@ -166,8 +166,8 @@ static bool
 only_primary_has_checkpoint(struct sim *sim)
 {
 	const struct vr *primary = replica(sim, 0);
-	return primary->checkpoint > replica(sim, 1)->decided &&
-	       primary->told < primary->checkpoint;
+	return primary->apply.checkpoint > replica(sim, 1)->decided &&
+	       primary->told < primary->apply.checkpoint;
 }
 
 static void
@@ -210,10 +210,11 @@ log_is_gone(struct sim *sim)
 {
 	const struct vr *follower = replica(sim, 2);
 	struct vr *leader = node_machine(&sim->nodes[0], 0);
-	if (leader->checkpoint <= follower->committed + 4 || leader->checkpoint > follower->last)
+	if (leader->apply.checkpoint <= follower->log.committed + 4 ||
+	    leader->apply.checkpoint > follower->log.last)
 		return false;
 	/* As if the leader had fetched its checkpoint. */
-	leader->first = leader->checkpoint + 1;
+	leader->log.first = leader->apply.checkpoint + 1;
 	return true;
 }
 
@@ -221,14 +222,16 @@ static bool
 transfer_is_journalled(struct sim *sim)
 {
 	const struct journal *journal = sim->nodes[2].replica->archive.journal;
-	return replica(sim, 2)->fetching != 0 && journal_durable(journal) == journal_last(journal);
+	return replica(sim, 2)->apply.fetching != 0 &&
+	       journal_durable(journal) == journal_last(journal);
 }
 
 static bool
 logs_still_differ(struct sim *sim)
 {
 	const struct vr *r = replica(sim, 2);
-	return r->resumed && r->first == 1 && r->last >= 16 && replica(sim, 0)->last < 48 &&
+	return r->resumed && r->log.first == 1 && r->log.last >= 16 &&
+	       replica(sim, 0)->log.last < 48 &&
 	       vr_arrival_hash(r, 16) != vr_arrival_hash(replica(sim, 0), 16);
 }
 
@@ -266,9 +269,9 @@ rollback_is_pending(struct sim *sim, const struct message_header *h, uint16_t to
 {
 	struct vr *r = node_machine(&sim->nodes[to], 0);
 	(void)h;
-	if (r->fetching == 0) {
-		r->moving = true;
-		r->numbered.undoing = r->checkpoint + 1;
+	if (r->apply.fetching == 0) {
+		r->apply.moving = true;
+		r->numbered.undoing = r->apply.checkpoint + 1;
 	}
 	return true;
 }
@@ -289,7 +292,7 @@ transfer_overtakes_a_rollback(void)
 static bool
 caught_up(struct sim *sim)
 {
-	return replica(sim, 2)->executed + 8 > replica(sim, 0)->executed;
+	return replica(sim, 2)->apply.executed + 8 > replica(sim, 0)->apply.executed;
 }
 
 /* At full speed several checkpoints pass during each round of the transfer. */

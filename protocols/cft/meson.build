@@ -5,3 +5,5 @@ protocols_sources += files(
   'sequencer.c',
   'vitals.c',
 )
+subdir('sequenced')
+subdir('viewstamped')

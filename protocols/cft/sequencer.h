@@ -38,7 +38,7 @@ static_assert(sizeof(struct sequencer_stamp) == 32, "takes the digest's place");
 
 /* In place of the digest of a SESSION; view: the session. */
 struct sequencer_order {
-	uint64_t life;	/* the sender's: see vr/recover.c */
+	uint64_t life;	/* the sender's: see viewstamped/recover.c */
 	uint64_t more;	/* requests at a number that the replicas take, beside the first */
 	uint64_t apart; /* 1 + a client, whose request was bad in a batch; 0: it is the leader, who
 			   wants this session */

@@ -2,9 +2,9 @@
 /* What programs, scripts and the simulator know of NOPaxos. Constant. */
 #include "protocols/cft/client.h"
 #include "protocols/cft/sequencer.h"
-#include "protocols/vr/extent.h"
-#include "protocols/vr/mutant.h"
-#include "protocols/vr/vr.h"
+#include "protocols/cft/viewstamped/extent.h"
+#include "protocols/cft/viewstamped/mutant.h"
+#include "protocols/cft/viewstamped/wire.h"
 
 static const struct protocol_rule rules[] = {
     MUTANT(CFT_SLOTS_MIXED, ""),

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 protocols_sources += files(
   'describe.c',
+  'numbered.c',
+  'remember.c',
 )

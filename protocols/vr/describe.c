@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What programs, scripts and the simulator know of Viewstamped Replication. Constant. */
 #include "protocols/cft/client.h"
-#include "protocols/vr/extent.h"
-#include "protocols/vr/mutant.h"
-#include "protocols/vr/vr.h"
+#include "protocols/cft/viewstamped/extent.h"
+#include "protocols/cft/viewstamped/mutant.h"
+#include "protocols/cft/viewstamped/wire.h"
 
 static const struct protocol_rule rules[] = {
     MUTANT(VR_MAJORITY_SHORT, "--faults loss"),

@@ -1,21 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
 protocols_sources += files(
-  'arrange.c',
-  'arrival.c',
-  'bundle.c',
-  'choose.c',
   'describe.c',
-  'extent.c',
-  'machine.c',
-  'numbered.c',
-  'order.c',
-  'probe.c',
-  'recover.c',
-  'remember.c',
-  'remember_arrival.c',
-  'remember_numbered.c',
-  'repair.c',
-  'replica.c',
-  'sync.c',
-  'view.c',
 )

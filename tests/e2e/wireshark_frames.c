@@ -17,7 +17,7 @@
 #include "protocols/neobft/neobft.h"
 #include "protocols/pbft/pbft.h"
 #include "protocols/registry.h"
-#include "protocols/vr/vr.h"
+#include "protocols/cft/viewstamped/wire.h"
 #include "protocols/zyzzyva/zyzzyva.h"
 
 enum { REPLICAS = 4, FRAME_MAX = 1400 };

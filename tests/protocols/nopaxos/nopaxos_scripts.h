@@ -9,7 +9,7 @@
 
 #include "tests/support/scenario_rig.h"
 
-#include "protocols/vr/vr.h"
+#include "protocols/cft/viewstamped/wire.h"
 
 #define VIEW(v) .view = SCENARIO_IS(v)
 /* Nodes behind three replicas and two client nodes. */

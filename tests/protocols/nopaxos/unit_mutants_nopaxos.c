@@ -3,7 +3,7 @@
 #include "tests/protocols/nopaxos/nopaxos_scripts.h"
 #include "tests/support/mutants_rig.h"
 
-#include "protocols/vr/mutant.h"
+#include "protocols/cft/viewstamped/mutant.h"
 
 /* Without the figure that the right protocol shows. */
 static struct scenario ousted_silently;

@@ -3,7 +3,7 @@
 #include "tests/protocols/specpaxos/arrival_scripts.h"
 #include "tests/support/mutants_rig.h"
 
-#include "protocols/vr/mutant.h"
+#include "protocols/cft/viewstamped/mutant.h"
 
 static struct scenario unsynced, by_two;
 

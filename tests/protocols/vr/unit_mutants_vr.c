@@ -3,7 +3,7 @@
 #include "tests/protocols/vr/vr_scripts.h"
 #include "tests/support/mutants_rig.h"
 
-#include "protocols/vr/mutant.h"
+#include "protocols/cft/viewstamped/mutant.h"
 
 static const struct scenario unwritten_batch_scenario = {
     .id = "VR unwritten batch",

@@ -6,7 +6,7 @@
 #include "tests/support/scenario_rig.h"
 
 #define arrival vr_arrival /* the simulator has a struct of that name, too */
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 static inline const struct vr *
 replica(const struct sim *sim, uint16_t node)

@@ -4,7 +4,7 @@
  * who is further behind than the log reaches is told of a checkpoint, and takes the state
  * (section 5.2). Once a tick replicas look around. See replica.h. One core.
  */
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 enum { ORPHAN_TIMEOUTS = 4 }; /* until a transfer is cancelled whose state nobody confirms */
 

@@ -18,7 +18,7 @@
  * votes already. That replica then renews its life: it proposes a higher one, and keeps the old one
  * in its messages until a majority knows the new one. See replica.h. One core.
  */
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 #include "engine/base/random.h"
 

@@ -4,7 +4,7 @@
  * out of the log, one after another, into one batch for all of their slots. See numbered.h. One
  * core.
  */
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 enum {
 	BUNDLE_SIZE = 16384, /* bytes; what does not fit is delivered out of the log */

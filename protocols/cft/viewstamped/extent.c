@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* See extent.h. */
-#include "protocols/vr/extent.h"
+#include "protocols/cft/viewstamped/extent.h"
 
-#include "protocols/vr/remember.h"
+#include "protocols/cft/viewstamped/remember.h"
 
 /* Zero at first. The op-numbers are those of instance 0. */
 struct vr_extent {

@@ -9,7 +9,7 @@
  * disks as it would have found in the memories, but for what nobody has heard of. A leader counts
  * itself when its disk has its log, and does not lead its view again. One core.
  */
-#include "protocols/vr/remember.h"
+#include "protocols/cft/viewstamped/remember.h"
 
 /* In place of a view + 1, in mark.log. */
 enum order_kept {

@@ -20,8 +20,8 @@
  * Owned by struct vr; numbered.c has requests, gaps and replies, bundle.c what is executed
  * together, sync.c what logs lack.
  */
-#ifndef OSKR_PROTOCOLS_VR_NUMBERED_H
-#define OSKR_PROTOCOLS_VR_NUMBERED_H
+#ifndef OSKR_PROTOCOLS_SEQUENCED_H
+#define OSKR_PROTOCOLS_SEQUENCED_H
 
 #include "protocols/common/requests.h"
 

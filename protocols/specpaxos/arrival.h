@@ -21,8 +21,8 @@
  * that with what more than half of the logs agree on. Owned by struct vr; arrival.c has the normal
  * case, arrange.c what differs, choose.c what a view begins with.
  */
-#ifndef OSKR_PROTOCOLS_VR_ARRIVAL_H
-#define OSKR_PROTOCOLS_VR_ARRIVAL_H
+#ifndef OSKR_PROTOCOLS_SPECPAXOS_ARRIVAL_H
+#define OSKR_PROTOCOLS_SPECPAXOS_ARRIVAL_H
 
 #include "protocols/common/requests.h"
 

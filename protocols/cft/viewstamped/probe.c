@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* See probe.h. One core. */
 #include "protocols/cft/sequencer.h"
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 enum { ASK_TICKS = 4 };
 

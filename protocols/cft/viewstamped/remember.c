@@ -19,7 +19,7 @@
  * first batch waits for the disk: an empty journal would not tell that it has led. A backup goes on
  * where it was. See replica.h. One core.
  */
-#include "protocols/vr/remember.h"
+#include "protocols/cft/viewstamped/remember.h"
 
 /* The lives follow. */
 struct stand {

@@ -3,7 +3,7 @@
  * The normal case of Speculative and of Fast Paxos: requests go into the log as they come, and a
  * hash says which. See arrival.h. One core.
  */
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 #include "engine/api/quorum.h"
 

@@ -4,7 +4,7 @@
  * view (section 5.5), by merging logs between views (5.4). Requests need no such care, for at a
  * number all have the same. See numbered.h. One core.
  */
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 /* ---- no-ops as bits ------------------------------------------------------------------- */
 

@@ -6,7 +6,7 @@
 #ifndef OSKR_PROTOCOLS_VR_EXTENT_H
 #define OSKR_PROTOCOLS_VR_EXTENT_H
 
-#include "protocols/vr/vr.h"
+#include "protocols/cft/viewstamped/wire.h"
 
 extern const struct protocol_survey vr_survey;
 

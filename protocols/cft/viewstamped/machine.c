@@ -2,7 +2,7 @@
 /* What the engine knows of VR's replicas and of those that share its code: see replica.h. */
 #include "protocols/cft/reply.h"
 #include "protocols/common/arena.h"
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 /* ---- memory ------------------------------------------------------------------- */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The replica: which part an event is for. See replica.h. One core. */
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 #include "protocols/cft/client.h"
 

@@ -16,11 +16,11 @@
 #include "protocols/common/progress.h"
 #include "protocols/common/reads.h"
 #include "protocols/common/timers.h"
-#include "protocols/vr/arrival.h"
-#include "protocols/vr/mutant.h"
-#include "protocols/vr/numbered.h"
-#include "protocols/vr/probe.h"
-#include "protocols/vr/vr.h"
+#include "protocols/specpaxos/arrival.h"
+#include "protocols/cft/viewstamped/mutant.h"
+#include "protocols/cft/sequenced/sequenced.h"
+#include "protocols/cft/viewstamped/probe.h"
+#include "protocols/cft/viewstamped/wire.h"
 
 enum {
 	VR_SENDS_PER_STEP = 10,

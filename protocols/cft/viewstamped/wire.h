@@ -23,8 +23,8 @@
  * said at the code: a view is left once a majority wants to (view.c), logs are fetched
  * entry by entry (repair.c), and a restarted replica is told from its former life (recover.c).
  */
-#ifndef OSKR_PROTOCOLS_VR_H
-#define OSKR_PROTOCOLS_VR_H
+#ifndef OSKR_PROTOCOLS_VIEWSTAMPED_WIRE_H
+#define OSKR_PROTOCOLS_VIEWSTAMPED_WIRE_H
 
 #include "protocols/common/wire.h"
 

@@ -5,7 +5,7 @@
  * the view for that. Here it need not end, for each answer has the leader's vote: nobody has been
  * told anything that its log does not have. See arrival.h. One core.
  */
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 /* ---- what is the same --------------------------------------------------------------------- */
 

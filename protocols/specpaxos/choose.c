@@ -7,7 +7,7 @@
  * what a client, or the last leader, has taken for agreed on without a SYNC. See arrival.h. One
  * core.
  */
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 /* ---- messages ------------------------------------------------------------------------------- */
 

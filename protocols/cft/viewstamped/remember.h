@@ -4,7 +4,7 @@
 #define OSKR_PROTOCOLS_VR_REMEMBER_H
 
 #include "protocols/common/log_journal.h"
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 /* A SYNC: see remember_numbered.c. */
 void vr_remember_on_session(struct vr *r, const struct message *m, const struct log_mark *mark);

@@ -6,7 +6,7 @@
 #include "protocols/cft/client.h"
 #include "protocols/cft/reply.h"
 #include "protocols/common/batcher.h"
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 enum { TOLD_PART = 4 }; /* of a tick: how long the others wait for the last commit-number */
 

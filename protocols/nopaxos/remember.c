@@ -17,7 +17,7 @@
  * and that is on its disk by then. Who followed goes on in its view, and learns from the next SYNC
  * where no-ops are. One core.
  */
-#include "protocols/vr/remember.h"
+#include "protocols/cft/viewstamped/remember.h"
 
 /* ---- writing -------------------------------------------------------------------- */
 

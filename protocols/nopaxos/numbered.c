@@ -5,7 +5,7 @@
  */
 #include "protocols/cft/reply.h"
 #include "protocols/cft/sequencer.h"
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 enum { NOOPS_PER_STEP = 64 };
 

@@ -6,7 +6,7 @@
  * them leave, and tell the new primary where they stand. Logs travel by FETCH, not in the
  * messages. See replica.h. One core.
  */
-#include "protocols/vr/replica.h"
+#include "protocols/cft/viewstamped/replica.h"
 
 /* ---- messages --------------------------------------------------------------------- */
 

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+protocols_sources += files(
+  'extent.c',
+  'machine.c',
+  'order.c',
+  'probe.c',
+  'recover.c',
+  'remember.c',
+  'repair.c',
+  'replica.c',
+  'view.c',
+)

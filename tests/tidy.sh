@@ -91,14 +91,17 @@ check_crypto_boundary()
 }
 
 # Protocols see the engine, their own folder, what families share, and headers that cannot wait or allocate.
+# Fast Paxos is built on Speculative Paxos.
 check_protocol_boundary()
 {
-	local folder
+	local folder shared
 	for folder in protocols/*/; do
 		folder=${folder%/}
+		shared='bft|cft|common'
+		[[ $folder != protocols/fastpaxos ]] || shared+='|specpaxos'
 		printf '%s\n' "${sources[@]}" | grep "^$folder/" |
 			grep_files -nE '^[[:space:]]*#[[:space:]]*include' |
-			grep -vE "include[[:space:]]*(\"(engine/[^\"]*|protocols/(bft|cft|common)/[^\"]*|$folder/[^\"]*|[^/\"]*)\"|<(assert|inttypes|limits|stdalign|stdbool|stddef|stdint|string)\.h>)" || true
+			grep -vE "include[[:space:]]*(\"(engine/[^\"]*|protocols/($shared)/[^\"]*|$folder/[^\"]*|[^/\"]*)\"|<(assert|inttypes|limits|stdalign|stdbool|stddef|stdint|string)\.h>)" || true
 	done
 }
 

@@ -5,6 +5,7 @@
 #include "protocols/cft/viewstamped/extent.h"
 #include "protocols/cft/viewstamped/mutant.h"
 #include "protocols/cft/viewstamped/wire.h"
+#include "protocols/fastpaxos/fastpaxos.h"
 
 static const struct protocol_rule rules[] = {
     MUTANT(VR_VOTES_BLIND, "--faults crash"),
@@ -30,7 +31,7 @@ const struct protocol fastpaxos_protocol = {
     .sequencer = &sequencer_machine,
     .traits =
 	{
-	    .type_name = vr_type_name,
+	    .type_name = fastpaxos_type_name,
 	    .types_end = VR_TYPES_END,
 	    .leader_type = VR_SYNC,
 	    .vote_type = VR_PREPARE_OK,

@@ -4,7 +4,7 @@
 #include "protocols/cft/sequencer.h"
 #include "protocols/cft/viewstamped/extent.h"
 #include "protocols/cft/viewstamped/mutant.h"
-#include "protocols/cft/viewstamped/wire.h"
+#include "protocols/nopaxos/nopaxos.h"
 
 static const struct protocol_rule rules[] = {
     MUTANT(CFT_SLOTS_MIXED, ""),
@@ -38,7 +38,7 @@ const struct protocol nopaxos_protocol = {
     .sequencer = &sequencer_machine,
     .traits =
 	{
-	    .type_name = vr_type_name,
+	    .type_name = nopaxos_type_name,
 	    .types_end = VR_TYPES_END,
 	    .leader_type = VR_SYNC,
 	    .vote_type = VR_PREPARE_OK,

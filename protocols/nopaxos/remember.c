@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What NOPaxos adds to VR's journal (remember.c), as records of type SYNC:
+ * What NOPaxos adds to VR's journal (viewstamped/remember.c), as records of type SYNC:
  *
  *     in a view           which slots have no request, where the leader or its SYNC said so
  *     as a view begins    the same of the log that it begins with, and its session
@@ -18,6 +18,7 @@
  * where no-ops are. One core.
  */
 #include "protocols/cft/viewstamped/remember.h"
+#include "protocols/nopaxos/nopaxos.h"
 
 /* ---- writing -------------------------------------------------------------------- */
 
@@ -25,7 +26,7 @@
 static void
 session_keep(const struct vr *r, uint64_t log, uint64_t end, struct outbox *out)
 {
-	const struct numbered *n = &r->numbered;
+	const struct nopaxos *n = nopaxos_of(r);
 	struct log_record record = {
 	    .type = VR_SYNC,
 	    .awaited = r->active,
@@ -34,36 +35,36 @@ session_keep(const struct vr *r, uint64_t log, uint64_t end, struct outbox *out)
 	    .log = log,
 	    .first = vr_remember_first(r),
 	    .body = n->kept,
-	    .body_size = vr_sync_tail_size(r),
+	    .body_size = nopaxos_tail_size(r, VR_SYNC),
 	};
 	log_keep(&r->log, &record, out);
 }
 
 void
-vr_remember_noops(
+nopaxos_remember_noops(
     const struct vr *r, uint64_t first, uint64_t end, const uint8_t *tail, struct outbox *out)
 {
 	if (__builtin_expect(!r->me.config.durable, 1) || !RULE(VR_NOOPS_UNKEPT))
 		return;
 	if (tail != NULL)
-		memcpy(r->numbered.kept, tail, vr_sync_tail_size(r));
+		memcpy(nopaxos_of(r)->kept, tail, nopaxos_tail_size(r, VR_SYNC));
 	else
-		vr_sync_tail_write(r, r->numbered.kept);
+		nopaxos_tail_write(r, VR_SYNC, nopaxos_of(r)->kept);
 	session_keep(r, first, end, out);
 }
 
 void
-vr_remember_session(const struct vr *r, struct outbox *out)
+nopaxos_remember_session(const struct vr *r, struct outbox *out)
 {
-	const struct numbered *n = &r->numbered;
-	struct numbered_tail head = {
-	    .life = n->life,
-	    .sequencer = n->sequencer,
+	const struct nopaxos *n = nopaxos_of(r);
+	struct sequenced_tail head = {
+	    .life = n->sequenced.life,
+	    .sequencer = n->sequenced.sequencer,
 	    .base = n->base,
 	    .first = n->noops_first,
 	};
 	bool news = r->active || r->take.active; /* else it is that of a view that never began */
-	if (!r->me.config.durable || !n->on || r->arrival.on || !news)
+	if (!r->me.config.durable || !news)
 		return;
 	memcpy(n->kept, &head, sizeof(head));
 	memcpy(n->kept + sizeof(head), n->taken, n->words * 8);
@@ -73,23 +74,23 @@ vr_remember_session(const struct vr *r, struct outbox *out)
 /* ---- reading -------------------------------------------------------------------- */
 
 void
-vr_remember_on_session(struct vr *r, const struct message *m, const struct log_mark *mark)
+nopaxos_replay(struct vr *r, const struct message *m, const struct log_mark *mark)
 {
-	struct numbered *n = &r->numbered;
-	struct numbered_tail head;
+	struct nopaxos *n = nopaxos_of(r);
+	struct sequenced_tail head;
 	const uint64_t *bits = (const uint64_t *)(const void *)(m->body + sizeof(head));
 	uint64_t first = r->log.committed + 1;
 	uint64_t end = m->header->seq;
 	bool within = mark->log != 0;
-	if (m->body_size != vr_sync_tail_size(r) || m->header->view != r->me.view ||
+	if (m->body_size != nopaxos_tail_size(r, VR_SYNC) || m->header->view != r->me.view ||
 	    (within && !r->active))
 		return;
 	memcpy(&head, m->body, sizeof(head));
-	n->life = head.life;
-	n->sequencer = head.sequencer;
+	n->sequenced.life = head.life;
+	n->sequenced.sequencer = head.sequencer;
 	n->base = head.base;
 	if (within) {
-		vr_sync_learn(r, first > mark->log ? first : mark->log, end, bits);
+		nopaxos_learn(r, first > mark->log ? first : mark->log, end, bits);
 		log_extend(&r->log, r->me.view);
 		return;
 	}
@@ -97,5 +98,5 @@ vr_remember_on_session(struct vr *r, const struct message *m, const struct log_m
 	n->noops_end = end;
 	n->noops_first = head.first;
 	/* So far the own log is the view's. */
-	vr_sync_put(r, first, mark->first <= r->log.last ? mark->first - 1 : r->log.last);
+	nopaxos_put(r, first, mark->first <= r->log.last ? mark->first - 1 : r->log.last);
 }

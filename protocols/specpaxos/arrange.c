@@ -5,7 +5,7 @@
  * the view for that. Here it need not end, for each answer has the leader's vote: nobody has been
  * told anything that its log does not have. See arrival.h. One core.
  */
-#include "protocols/cft/viewstamped/replica.h"
+#include "protocols/specpaxos/arrival.h"
 
 /* ---- what is the same --------------------------------------------------------------------- */
 
@@ -76,7 +76,7 @@ last_shared(struct vr *r, struct range range)
 			continue;
 		}
 		shared = seq;
-		r->arrival.displaced += others;
+		specpaxos_of(r)->displaced += others;
 		others = 0;
 	}
 	return shared;
@@ -87,35 +87,34 @@ last_shared(struct vr *r, struct range range)
 static void
 exact_raise(struct vr *r, uint64_t exact, struct outbox *out)
 {
-	r->numbered.exact = exact;
-	vr_remember_exact(r, out);
+	r->exact = exact;
+	specpaxos_remember_exact(r, out);
 }
 
 /* The leader's entries up to `end` are here. */
 static void
 entries_adopt(struct vr *r, uint64_t end, struct outbox *out)
 {
-	struct numbered *n = &r->numbered;
-	uint64_t first = n->exact + 1;
+	uint64_t first = r->exact + 1;
 	while (first <= end && entry_is_same(r, first))
 		first++;
 	if (first <= end) {
 		uint64_t from = last_shared(r, (struct range){first, end, first}) + 1;
-		uint64_t last = vr_remember_room(r, from);
+		uint64_t last = specpaxos_remember_room(r, from);
 		uint64_t to = end;
 		if (r->apply.delivered >= first && !r->apply.moving)
-			vr_sync_undo(r, out);
+			sequenced_undo(r, out);
 		for (; from <= last && vr_log_fits(r, to + 1); from++) {
 			uint32_t size;
 			const uint8_t *batch = log_read(&r->log, from, &size);
 			memcpy(vr_log_write(r, ++to, size), batch, size);
 		}
-		vr_remember_arranged(r, first, end, to, out);
+		specpaxos_remember_arranged(r, first, end, to, out);
 		log_replace(&r->log, (struct log_id){first, r->me.view}, to);
-		vr_arrival_rehash(r, first);
+		specpaxos_rehash(r, first);
 		apply_requeue(&r->apply, &r->log, &r->requests);
-		r->arrival.arranged += end - first + 1;
-		n->exact = end;
+		specpaxos_of(r)->arranged += end - first + 1;
+		r->exact = end;
 	} else {
 		exact_raise(r, end, out);
 	}
@@ -124,27 +123,26 @@ entries_adopt(struct vr *r, uint64_t end, struct outbox *out)
 static bool
 is_same(const struct vr *r)
 {
-	const struct arrival *a = &r->arrival;
-	return r->log.last >= a->target && vr_arrival_hash(r, a->target) == a->target_hash;
+	const struct specpaxos *a = specpaxos_of(r);
+	return r->log.last >= a->target && specpaxos_hash(r, a->target) == a->target_hash;
 }
 
 /* True: more of the log is now known to be the leader's. */
 static bool
 arrange(struct vr *r, bool late, struct outbox *out)
 {
-	struct arrival *a = &r->arrival;
-	struct numbered *n = &r->numbered;
-	if (r->apply.moving || !r->active || vr_leads(r) || a->target <= n->exact)
+	struct specpaxos *a = specpaxos_of(r);
+	if (r->apply.moving || !r->active || vr_leads(r) || a->target <= r->exact)
 		return false;
 	if (is_same(r)) {
 		exact_raise(r, a->target, out);
 	} else {
-		uint64_t end = n->exact;
+		uint64_t end = r->exact;
 		if (r->log.last < a->target && !late)
 			return false;
 		while (end < a->target && vr_log_waits(r, end + 1))
 			end++;
-		bool room = end < n->exact + a->tentative_max && vr_log_fits(r, end + 1);
+		bool room = end < r->exact + a->tentative_max && vr_log_fits(r, end + 1);
 		if (end < a->target && room) {
 			vr_repair_fetch(r, end + 1, out);
 			return false;
@@ -155,45 +153,64 @@ arrange(struct vr *r, bool late, struct outbox *out)
 }
 
 void
-vr_arrange(struct vr *r, bool late, struct outbox *out)
+specpaxos_arrange(struct vr *r, bool late, struct outbox *out)
 {
 	if (!arrange(r, late, out))
 		return;
-	vr_order_acknowledge(r, out);
+	specpaxos_vote(r, out);
 	vr_order_decide(r, r->decided, out);
 }
 
 void
-vr_arrange_tick(struct vr *r, struct outbox *out)
+specpaxos_arrange_tick(struct vr *r, struct outbox *out)
 {
-	vr_arrange(r, true, out);
-	/* The leader may lack what is here, and then says so: see vr_arrival_tick(). */
-	if (r->log.last > r->numbered.exact)
-		vr_order_acknowledge(r, out);
+	specpaxos_arrange(r, true, out);
+	/* The leader may lack what is here, and then says so: see specpaxos_tick(). */
+	if (r->log.last > r->exact)
+		specpaxos_vote(r, out);
 }
 
-void
-vr_arrange_on_entry(struct vr *r, const struct message *m, uint32_t head, struct outbox *out)
+static void
+entry_take(struct vr *r, const struct message *m, struct outbox *out)
 {
+	const uint32_t head = sizeof(struct prepare_head);
 	uint64_t seq = m->header->seq;
 	uint32_t size = m->body_size - head;
-	if (seq <= r->numbered.exact || !vr_log_fits(r, seq) || vr_log_waits(r, seq))
+	if (seq <= r->exact || !vr_log_fits(r, seq) || vr_log_waits(r, seq))
 		return;
 	memcpy(vr_log_write(r, seq, size), m->body + head, size);
 	vr_remember_entry(r, seq, out);
-	vr_arrange(r, true, out);
+	specpaxos_arrange(r, true, out);
 }
 
 void
-vr_arrange_on_sync(struct vr *r, uint64_t seq, uint64_t hash, struct outbox *out)
+specpaxos_on_prepare(struct vr *r, const struct message *m, struct outbox *out)
 {
-	struct arrival *a = &r->arrival;
+	if (!vr_order_is_current(r, m->header, out))
+		return;
+	if (!r->active) {
+		vr_order_stage(r, m, out);
+		vr_view_advance(r, out);
+	} else if (!vr_leads(r)) {
+		entry_take(r, m, out);
+	}
+}
+
+void
+specpaxos_on_sync(struct vr *r, const struct message *m, struct outbox *out)
+{
+	struct specpaxos *a = specpaxos_of(r);
+	const struct sequenced_tail *tail = (const void *)sequenced_tail_of(r, m);
+	uint64_t seq = m->header->seq;
+	if (!sequenced_on_sync(r, m, out))
+		return;
 	if (r->log.last == r->log.committed)
 		r->progress_ns = r->me.now_ns;
 	if (seq > a->target) {
 		a->target = seq;
-		a->target_hash = hash;
+		a->target_hash = tail->base;
 		r->gap.end = 0;
 	}
 	arrange(r, false, out);
+	sequenced_sync_answer(r, m, out);
 }

@@ -3,9 +3,7 @@
  * The normal case of Speculative and of Fast Paxos: requests go into the log as they come, and a
  * hash says which. See arrival.h. One core.
  */
-#include "protocols/cft/viewstamped/replica.h"
-
-#include "engine/api/quorum.h"
+#include "protocols/specpaxos/arrival.h"
 
 enum {
 	NOOPS_PER_STEP = 64,
@@ -22,7 +20,7 @@ tentative_max(const struct protocol_config *config)
 }
 
 uint32_t
-vr_choose_size_max(const struct protocol_config *config)
+specpaxos_hashes_size_max(const struct protocol_config *config)
 {
 	return (uint32_t)(tentative_max(config) + 1) * 8;
 }
@@ -31,32 +29,31 @@ vr_choose_size_max(const struct protocol_config *config)
 static uint32_t
 kept_size(const struct protocol_config *config)
 {
-	uint32_t hashes = vr_choose_size_max(config);
+	uint32_t hashes = specpaxos_hashes_size_max(config);
 	uint32_t most = hashes > config->batch_size_max ? hashes : config->batch_size_max;
 	return config->durable ? most + (uint32_t)sizeof(uint64_t) * 2 : 0;
 }
 
 size_t
-vr_arrival_size(const struct protocol_config *config)
+specpaxos_hashes_size(const struct protocol_config *config)
 {
-	size_t changes = (size_t)config->replicas_count * vr_choose_size_max(config);
+	size_t changes = (size_t)config->replicas_count * specpaxos_hashes_size_max(config);
 	return bft_rounded(vr_slots_count(config) * sizeof(uint64_t) + changes + kept_size(config));
 }
 
 void
-vr_arrival_init(struct vr *r, bool votes, void *memory)
+specpaxos_hashes_init(struct vr *r, void *memory)
 {
-	struct arrival *a = &r->arrival;
-	a->on = true;
+	struct specpaxos *a = specpaxos_of(r);
 	r->log.stages_apart = true;
-	a->votes = votes;
 	a->superquorum = quorum_super(r->me.config.replicas_count);
 	a->tentative_max = tentative_max(&r->me.config);
 	a->hashes = memory;
 	a->changes = a->hashes + r->log.slots_count;
 	a->kept_size = kept_size(&r->me.config);
-	r->numbered.kept = (uint8_t *)a->changes +
-			   (size_t)r->me.config.replicas_count * vr_choose_size_max(&r->me.config);
+	specpaxos_of(r)->kept =
+	    (uint8_t *)a->changes +
+	    (size_t)r->me.config.replicas_count * specpaxos_hashes_size_max(&r->me.config);
 }
 
 /* ---- the hash ------------------------------------------------------------------------- */
@@ -85,28 +82,22 @@ entry_hash(uint64_t before, const uint8_t *batch, uint32_t size)
 	return mixed(mixed(hash, digest[0]), digest[1]);
 }
 
-uint64_t
-vr_arrival_hash(const struct vr *r, uint64_t seq)
-{
-	return r->arrival.hashes[log_index(&r->log, seq)];
-}
-
 void
-vr_arrival_rehash(struct vr *r, uint64_t first)
+specpaxos_rehash(struct vr *r, uint64_t first)
 {
 	for (uint64_t seq = first; seq <= r->log.last; seq++) {
 		uint32_t size;
 		const uint8_t *batch = log_read(&r->log, seq, &size);
 		check(batch != NULL);
-		r->arrival.hashes[log_index(&r->log, seq)] =
-		    entry_hash(vr_arrival_hash(r, seq - 1), batch, size);
+		specpaxos_of(r)->hashes[log_index(&r->log, seq)] =
+		    entry_hash(specpaxos_hash(r, seq - 1), batch, size);
 	}
 }
 
 void
-vr_arrival_offer(const struct vr *r, uint64_t to, struct outbox *out)
+specpaxos_offer(const struct vr *r, uint64_t to, struct outbox *out)
 {
-	struct arrival_checkpoint checkpoint = {.hash = vr_arrival_hash(r, r->apply.checkpoint)};
+	struct arrival_checkpoint checkpoint = {.hash = specpaxos_hash(r, r->apply.checkpoint)};
 	struct letter letter = {
 	    .type = BFT_CHECKPOINT,
 	    .proof = r->me.config.protocol_proof,
@@ -141,67 +132,71 @@ entry_put(struct vr *r, const uint8_t *batch, uint32_t size, struct outbox *out)
 	uint8_t *place = log_append(&r->log, r->me.view, size);
 	if (size > 0)
 		memcpy(place, batch, size);
-	r->arrival.hashes[log_index(&r->log, seq)] =
-	    entry_hash(vr_arrival_hash(r, seq - 1), place, size);
+	specpaxos_of(r)->hashes[log_index(&r->log, seq)] =
+	    entry_hash(specpaxos_hash(r, seq - 1), place, size);
 	requests_mark(&r->requests, place, size);
 	if (!vr_leads(r))
 		return;
-	r->numbered.exact = seq;
-	r->arrival.weighs = r->arrival.votes;
+	r->exact = seq;
+	specpaxos_of(r)->weighs = true;
 	if (r->me.quorum == 1)
 		vr_order_decide(r, seq, out);
 }
 
+/* The sequencer's numbers count for nothing. */
 void
-vr_arrival_take(struct vr *r, const struct message *m, struct outbox *out)
+specpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 {
-	const struct arrival *a = &r->arrival;
+	const struct message *m = event->message;
+	if (!sequenced_on_stamp(r, event, out) || !sequenced_accept(r, m->header) ||
+	    m->body_size == 0 || !sequenced_all_hold(event))
+		return;
+	const struct specpaxos *a = specpaxos_of(r);
 	const struct batch_cursor cursor = batch_cursor(m->body, m->body_size);
 	uint64_t seq = r->log.last + 1;
 	/* Clients ask it next, and only one that has a session passes anything on. */
-	r->numbered.sequencer = m->header->sender - r->me.config.replicas_count;
+	sequenced_of(r)->sequencer = m->header->sender - r->me.config.replicas_count;
 	if (!r->active || is_known(r, (const void *)cursor.at) || !vr_log_fits(r, seq) ||
-	    (!vr_leads(r) && seq > r->numbered.exact + a->tentative_max))
+	    (!vr_leads(r) && seq > r->exact + a->tentative_max))
 		return;
 	entry_put(r, m->body, m->body_size, out);
-	vr_remember_arrived(r, out);
+	specpaxos_remember_arrived(r, out);
 	if (seq == a->target)
-		vr_arrange(r, false, out);
+		specpaxos_arrange(r, false, out);
 }
 
-/* Where too few agree, clients would wait for nothing: the leader answers what is committed. */
-bool
-vr_arrival_speculates(const struct vr *r)
+static void
+view_reset(struct vr *r)
 {
-	const struct arrival *a = &r->arrival;
-	return a->on && !a->votes && r->active && !r->apply.moving && !(a->few && vr_leads(r)) &&
-	       r->tick_at_ns != 0;
-}
-
-void
-vr_arrival_begin(struct vr *r)
-{
-	struct arrival *a = &r->arrival;
+	struct specpaxos *a = specpaxos_of(r);
+	sequenced_on_enter(r);
 	a->few = false;
 	a->collision = false;
 	a->weighs = false;
 	a->target = r->log.last;
-	a->target_hash = vr_arrival_hash(r, r->log.last);
+	a->target_hash = specpaxos_hash(r, r->log.last);
 	a->voted = r->log.last;
 	a->mark = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		r->peers[i].vote = (struct arrival_vote){0};
+	memset(a->votes, 0, sizeof(a->votes));
+}
+
+/* Only the part that was the last leader's is the same in all logs of its view. */
+void
+specpaxos_on_enter(struct vr *r)
+{
+	view_reset(r);
+	r->started = r->take.start;
 }
 
 void
-vr_arrival_resume(struct vr *r, uint64_t exact)
+specpaxos_resume(struct vr *r)
 {
-	struct arrival *a = &r->arrival;
-	r->numbered.exact = exact < r->log.last ? exact : r->log.last;
-	vr_arrival_begin(r);
+	struct specpaxos *a = specpaxos_of(r);
+	r->exact = min_u64(r->exact, r->log.last);
+	view_reset(r);
 	/* The leader hears once more of what it may not know to be in its order. */
-	a->target = r->numbered.exact;
-	a->target_hash = vr_arrival_hash(r, a->target);
+	a->target = r->exact;
+	a->target_hash = specpaxos_hash(r, a->target);
 	a->voted = a->target;
 	a->hashed = 0;
 }
@@ -209,88 +204,34 @@ vr_arrival_resume(struct vr *r, uint64_t exact)
 /* ---- votes ---------------------------------------------------------------------------------- */
 
 void
-vr_arrival_on_vote(struct vr *r, const struct message_header *h)
+specpaxos_on_vote(struct vr *r, const struct message_header *h, struct outbox *out)
 {
 	const struct word_note *note = (const void *)h->digest;
-	struct arrival_vote *vote = &r->peers[h->sender].vote;
-	if (!r->active || !vr_leads(r) || h->view != r->me.view)
-		return;
-	vote->seq = note->last;
-	vote->hash = note->ask;
-	r->arrival.weighs = r->arrival.votes;
-}
-
-static uint64_t
-agrees_to(const struct vr *r, uint32_t replica)
-{
-	return max_u64(r->progress.match[replica], r->peers[replica].vote.alike);
-}
-
-/* "a fast quorum" has the same request there, the leader with them. */
-static void
-votes_weigh(struct vr *r, struct outbox *out)
-{
-	struct arrival *a = &r->arrival;
-	uint32_t n = r->me.config.replicas_count;
-	uint64_t agreed[BFT_REPLICAS_MAX];
-	uint32_t enough = RULE(VR_MAJORITY_FAST) ? a->superquorum : r->me.quorum;
-	uint32_t itself = r->me.config.durable && RULE(VR_COUNTS_EARLY) ? 0 : 1;
-	a->weighs = false;
-	for (uint32_t i = 0; i < n; i++) {
-		struct arrival_vote *vote = &r->peers[i].vote;
-		if (vote->seq <= vote->alike || vote->seq > r->log.last ||
-		    r->log.last - vote->seq >= r->log.slots_count)
-			continue;
-		if (vr_arrival_hash(r, vote->seq) == vote->hash || !RULE(VR_VOTES_BLIND))
-			vote->alike = vote->seq;
-		else
-			a->collision = true;
-		vote->seq = 0;
+	struct specpaxos *a = specpaxos_of(r);
+	if (r->active && vr_leads(r) && h->view == r->me.view) {
+		a->votes[h->sender].seq = note->last;
+		a->votes[h->sender].hash = note->ask;
+		a->weighs = true;
 	}
-	for (uint32_t i = 0; i < n; i++)
-		agreed[i] = agrees_to(r, i);
-	vr_order_decide(
-	    r, progress_reached(&r->me, agreed, enough - itself, r->log.committed), out);
-}
-
-bool
-vr_arrival_owes(const struct vr *r)
-{
-	const struct arrival *a = &r->arrival;
-	return a->votes && r->active && (vr_leads(r) ? a->weighs : a->voted < r->log.last);
+	vr_order_on_prepare_ok(r, h, out);
 }
 
 void
-vr_arrival_vote(struct vr *r, struct outbox *out)
+specpaxos_vote(struct vr *r, struct outbox *out)
 {
 	struct word_note note = {
 	    .life = r->lives[r->me.config.self],
 	    .last = r->log.last,
-	    .ask = vr_arrival_hash(r, r->log.last),
+	    .ask = specpaxos_hash(r, r->log.last),
 	};
 	struct word word = {
 	    .type = VR_PREPARE_OK,
 	    .view = r->me.view,
-	    .seq = vr_sync_agreed(r),
+	    .seq = specpaxos_agreed(r),
 	    .digest32 = (const uint8_t *)&note,
 	};
-	r->arrival.voted = r->log.last;
+	specpaxos_of(r)->voted = r->log.last;
 	vr_say(r, replica_bit(vr_primary(r)), &word, out);
-}
-
-void
-vr_arrival_answer(struct vr *r, struct outbox *out)
-{
-	if (!vr_leads(r)) {
-		vr_arrival_vote(r, out);
-		return;
-	}
-	/* With a journal its own vote comes when that has the log. */
-	if (r->me.config.durable && r->arrival.voted < r->log.last) {
-		r->arrival.voted = r->log.last;
-		vr_order_sync(r, out);
-	}
-	votes_weigh(r, out);
 }
 
 /*
@@ -302,27 +243,27 @@ others_free(struct vr *r, struct outbox *out)
 {
 	uint64_t end = r->log.last;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (r->peers[i].vote.seq > end)
-			end = r->peers[i].vote.seq;
+		if (specpaxos_of(r)->votes[i].seq > end)
+			end = specpaxos_of(r)->votes[i].seq;
 	}
 	end = end - r->log.last > NOOPS_PER_STEP ? r->log.last + NOOPS_PER_STEP : end;
 	uint64_t before = r->log.last;
 	while (r->log.last < end && vr_log_fits(r, r->log.last + 1))
 		entry_put(r, NULL, 0, out);
 	if (r->log.last > before)
-		vr_remember_empty(r, out);
+		specpaxos_remember_empty(r, out);
 }
 
 void
-vr_arrival_tick(struct vr *r, struct outbox *out)
+specpaxos_tick(struct vr *r, struct outbox *out)
 {
-	struct arrival *a = &r->arrival;
+	struct specpaxos *a = specpaxos_of(r);
 	uint32_t count = 1;
 	/* A SYNC and its answer wait for a disk each. */
 	if (r->me.config.durable && r->tick % DISK_TICKS != 0)
 		return;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		count += i != r->me.config.self && agrees_to(r, i) >= a->mark;
+		count += i != r->me.config.self && specpaxos_agrees_to(r, i) >= a->mark;
 	a->few = count < a->superquorum;
 	if (a->mark == r->log.last)
 		others_free(r, out);
@@ -331,10 +272,66 @@ vr_arrival_tick(struct vr *r, struct outbox *out)
 
 /* Not for each vote that differs: until followers have the leader's order all of them do. */
 uint64_t
-vr_arrival_sync_ns(const struct vr *r)
+specpaxos_sync_ns(const struct vr *r)
 {
-	const struct arrival *a = &r->arrival;
-	if (a->few && r->log.last > r->numbered.synced)
-		return 0;
-	return a->collision ? r->numbered.synced_ns + r->tick_ns / NUMBERED_HOLD_PART : TIME_NEVER;
+	const struct specpaxos *a = specpaxos_of(r);
+	if (a->few && r->log.last > a->sequenced.synced)
+		return sequenced_sync_ns(r, 0);
+	uint64_t soon_ns = a->sequenced.synced_ns + r->tick_ns / SEQUENCED_HOLD_PART;
+	return sequenced_sync_ns(r, a->collision ? soon_ns : TIME_NEVER);
+}
+
+void
+specpaxos_sync_send(struct vr *r, uint64_t to, struct outbox *out)
+{
+	if (to == member_others(&r->me))
+		specpaxos_of(r)->collision = false;
+	sequenced_sync_send(r, to, out);
+}
+
+/* ---- execution ------------------------------------------------------------------------------ */
+
+/* Where too few agree, clients would wait for nothing: the leader answers what is committed. */
+bool
+specpaxos_speculates(const struct vr *r)
+{
+	const struct specpaxos *a = specpaxos_of(r);
+	return a->speculative && r->active && !r->apply.moving && !(a->few && vr_leads(r)) &&
+	       r->tick_at_ns != 0;
+}
+
+static bool
+is_detoured(const struct delivery *d)
+{
+	const struct batch_cursor cursor = batch_cursor(d->batch, d->batch_size);
+	const struct message_header *request = (const void *)cursor.at;
+	return !batch_cursor_done(&cursor) && (request->view & CFT_DETOUR) != 0;
+}
+
+/* A speculative reply is useless to a client that does not hear the leader's. */
+bool
+specpaxos_may_execute(const struct vr *r, const struct delivery *d)
+{
+	return specpaxos_speculates(r) && (vr_leads(r) || !is_detoured(d));
+}
+
+void
+specpaxos_on_executed(struct vr *r, const struct executed *e, struct outbox *out)
+{
+	bool answers = e->seq == 0 || (r->active && vr_leads(r)) || specpaxos_speculates(r);
+	for (uint32_t i = 0; i < e->results_count; i++) {
+		const struct result *result = &e->results[i];
+		uint64_t slot = sequenced_result_slot(r, e, result);
+		/* The slot of the client's latest request; the field has no other use here. */
+		uint64_t *latest = &requests_client(&r->requests, result->client)->batch_mark;
+		if (slot != 0)
+			*latest = slot;
+		if (!apply_result(&r->requests, result, answers))
+			continue;
+		bool final = sequenced_is_final(r, slot) || *latest <= r->log.committed;
+		struct cft_mark mark = sequenced_mark(r, slot);
+		mark.lives ^= specpaxos_hash(r, slot);
+		sequenced_reply(r, final ? NULL : &mark, result, out);
+	}
+	sequenced_on_executed(r, e, out);
 }

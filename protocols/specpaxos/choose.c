@@ -7,47 +7,73 @@
  * what a client, or the last leader, has taken for agreed on without a SYNC. See arrival.h. One
  * core.
  */
-#include "protocols/cft/viewstamped/replica.h"
+#include "protocols/specpaxos/arrival.h"
 
 /* ---- messages ------------------------------------------------------------------------------- */
 
 uint32_t
-vr_choose_size(const struct vr *r)
+specpaxos_tail_size(const struct vr *r, uint8_t type)
 {
-	return (uint32_t)(r->log.last - vr_sync_agreed(r) + 1) * 8;
+	uint64_t hashes = type == VR_DO_VIEW_CHANGE ? r->log.last - specpaxos_agreed(r) + 1 : 0;
+	return (uint32_t)(sizeof(struct sequenced_tail) + hashes * 8);
 }
 
-void
-vr_choose_write(const struct vr *r, uint8_t *hashes)
+static void
+hashes_write(const struct vr *r, uint8_t *hashes)
 {
-	for (uint64_t seq = vr_sync_agreed(r); seq <= r->log.last; seq++, hashes += 8) {
-		uint64_t hash = vr_arrival_hash(r, seq);
+	for (uint64_t seq = specpaxos_agreed(r); seq <= r->log.last; seq++, hashes += 8) {
+		uint64_t hash = specpaxos_hash(r, seq);
 		memcpy(hashes, &hash, 8);
 	}
 }
 
-bool
-vr_choose_fits(const struct vr *r, const struct message *m, uint32_t head)
+void
+specpaxos_tail_write(const struct vr *r, uint8_t type, uint8_t *tail)
 {
-	uint32_t most = vr_choose_size_max(&r->me.config);
+	const struct sequenced_tail head = {
+	    .life = sequenced_of(r)->life,
+	    .sequencer = sequenced_of(r)->sequencer,
+	    .base = specpaxos_hash(r, r->log.last),
+	    .first = specpaxos_agreed(r),
+	};
+	memcpy(tail, &head, sizeof(head));
+	if (type == VR_DO_VIEW_CHANGE)
+		hashes_write(r, tail + sizeof(head));
+}
+
+/* Bytes before the hashes of a DO-VIEW-CHANGE. */
+static uint32_t
+head_size(const struct vr *r)
+{
+	return vr_summary_size(&r->me.config) + (uint32_t)sizeof(struct sequenced_tail);
+}
+
+bool
+specpaxos_change_fits(const struct vr *r, const struct message *m)
+{
+	uint32_t head = head_size(r);
+	uint32_t most = specpaxos_hashes_size_max(&r->me.config);
 	return m->body_size > head && m->body_size - head <= most && (m->body_size - head) % 8 == 0;
 }
 
 static uint64_t *
 hashes_of(const struct vr *r, uint32_t replica)
 {
-	return r->arrival.changes + replica * (r->arrival.tentative_max + 1);
+	return specpaxos_of(r)->changes + replica * (specpaxos_of(r)->tentative_max + 1);
 }
 
 void
-vr_choose_on_change(struct vr *r, const struct message *m, uint32_t head, uint64_t exact)
+specpaxos_on_change(struct vr *r, const struct message *m)
 {
+	const struct sequenced_tail *tail = (const void *)sequenced_tail_of(r, m);
+	uint64_t exact = tail->first;
+	uint32_t head = head_size(r);
 	uint32_t replica = m->header->sender;
 	/* One that names more slots than it has hashes for has fewer. */
 	uint64_t known = exact + (m->body_size - head) / 8 - 1;
 	if (r->peers[replica].change.last > known)
 		r->peers[replica].change.last = known;
-	r->arrival.exact_of[replica] = exact;
+	specpaxos_of(r)->exact_of[replica] = exact;
 	memcpy(hashes_of(r, replica), m->body + head, m->body_size - head);
 }
 
@@ -69,8 +95,8 @@ logs_of(struct vr *r, uint64_t log_view)
 	if (vr_log_view(r) == log_view) {
 		logs.members = replica_bit(r->me.config.self);
 		logs.last[self] = r->log.last;
-		r->arrival.exact_of[self] = vr_sync_agreed(r);
-		vr_choose_write(r, (uint8_t *)hashes_of(r, self));
+		specpaxos_of(r)->exact_of[self] = specpaxos_agreed(r);
+		hashes_write(r, (uint8_t *)hashes_of(r, self));
 	}
 	for (uint16_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
@@ -89,7 +115,7 @@ logs_of(struct vr *r, uint64_t log_view)
 static bool
 log_has(const struct vr *r, const struct logs *logs, uint32_t i, uint64_t seq, uint64_t hash)
 {
-	uint64_t exact = r->arrival.exact_of[i];
+	uint64_t exact = specpaxos_of(r)->exact_of[i];
 	return (logs->members >> i & 1) != 0 && seq >= exact && seq <= logs->last[i] &&
 	       hashes_of(r, i)[seq - exact] == hash;
 }
@@ -98,7 +124,7 @@ log_has(const struct vr *r, const struct logs *logs, uint32_t i, uint64_t seq, u
 static bool
 is_shared(const struct vr *r, const struct logs *logs, uint32_t i, uint64_t seq)
 {
-	uint64_t hash = hashes_of(r, i)[seq - r->arrival.exact_of[i]];
+	uint64_t hash = hashes_of(r, i)[seq - specpaxos_of(r)->exact_of[i]];
 	uint32_t count = 0;
 	for (uint32_t j = 0; j < r->me.config.replicas_count; j++)
 		count += log_has(r, logs, j, seq, hash);
@@ -117,10 +143,10 @@ longest(const struct logs *logs)
 }
 
 void
-vr_choose(struct vr *r, struct log_source *source)
+specpaxos_choose(struct vr *r, struct log_source *source)
 {
 	const struct logs logs = logs_of(r, source->log_view);
-	const uint64_t *exact = r->arrival.exact_of;
+	const uint64_t *exact = specpaxos_of(r)->exact_of;
 	check(logs.members != 0);
 	uint32_t best = (uint32_t)__builtin_ctzll(logs.members);
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
@@ -144,16 +170,33 @@ vr_choose(struct vr *r, struct log_source *source)
 	}
 }
 
-uint64_t
-vr_choose_same(const struct vr *r, const struct log_source *source)
+void
+specpaxos_on_start(struct vr *r, const struct message *m, struct log_source *source)
 {
-	uint64_t exact = vr_sync_agreed(r);
+	source->hash = sequenced_tail_take(r, m).base;
+}
+
+/* So far the own log is the one that the view begins with. */
+static uint64_t
+same_as(const struct vr *r, const struct log_source *source)
+{
+	uint64_t exact = specpaxos_agreed(r);
 	if (r->lost)
 		return 0;
 	if (source->last <= r->log.last && source->last + r->log.slots_count > r->log.last &&
-	    vr_arrival_hash(r, source->last) == source->hash)
+	    specpaxos_hash(r, source->last) == source->hash)
 		return source->last;
 	if (source->log_view != vr_log_view(r))
 		return 0;
 	return exact < source->start ? exact : source->start;
+}
+
+/* Logs of one view need not be prefixes of one another, so VR's rule does not hold. */
+uint64_t
+specpaxos_keep(struct vr *r, const struct log_source *source, uint64_t same, struct outbox *out)
+{
+	(void)same;
+	uint64_t kept = max_u64(same_as(r, source), r->log.committed);
+	sequenced_undo_from(r, kept + 1, out);
+	return kept;
 }

@@ -4,7 +4,7 @@
 #include "protocols/cft/sequencer.h"
 #include "protocols/cft/viewstamped/extent.h"
 #include "protocols/cft/viewstamped/mutant.h"
-#include "protocols/cft/viewstamped/wire.h"
+#include "protocols/specpaxos/replica.h"
 
 static const struct protocol_rule rules[] = {
     MUTANT(CFT_MAJORITY_ENOUGH, "--faults crash"),
@@ -33,7 +33,7 @@ const struct protocol specpaxos_protocol = {
     .sequencer = &sequencer_machine,
     .traits =
 	{
-	    .type_name = vr_type_name,
+	    .type_name = specpaxos_type_name,
 	    .types_end = VR_TYPES_END,
 	    .leader_type = VR_SYNC,
 	    .vote_type = VR_PREPARE_OK,

@@ -5,4 +5,5 @@ protocols_sources += files(
   'choose.c',
   'describe.c',
   'remember.c',
+  'replica.c',
 )

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What Speculative and Fast Paxos add to VR's journal (remember.c). An entry that arrives is a
- * PREPARE of the log; the rest are records of type SYNC, whose mark.log says what they are: see
- * enum kept.
+ * What Speculative and Fast Paxos add to VR's journal (viewstamped/remember.c). An entry that
+ * arrives is a PREPARE of the log; the rest are records of type SYNC, whose mark.log says what they
+ * are: see enum kept.
  *
  * A reply or a vote is about the whole log, which is on disk by then; and so is how much of it is
  * known to be the leader's before that is acknowledged. So a view change finds the same on the
@@ -10,6 +10,7 @@
  * itself when its disk has its log, and does not lead its view again. One core.
  */
 #include "protocols/cft/viewstamped/remember.h"
+#include "protocols/specpaxos/arrival.h"
 
 /* In place of a view + 1, in mark.log. */
 enum order_kept {
@@ -37,7 +38,7 @@ order_keep(
 	    .seq = seq,
 	    .log = kind,
 	    .first = vr_remember_first(r),
-	    .body = r->numbered.kept,
+	    .body = specpaxos_of(r)->kept,
 	    .body_size = body_size,
 	};
 	if (r->me.config.durable)
@@ -45,7 +46,7 @@ order_keep(
 }
 
 void
-vr_remember_arrived(const struct vr *r, struct outbox *out)
+specpaxos_remember_arrived(const struct vr *r, struct outbox *out)
 {
 	struct log_record record = {
 	    .type = VR_PREPARE,
@@ -62,41 +63,41 @@ vr_remember_arrived(const struct vr *r, struct outbox *out)
 }
 
 void
-vr_remember_empty(const struct vr *r, struct outbox *out)
+specpaxos_remember_empty(const struct vr *r, struct outbox *out)
 {
 	order_keep(r, KEPT_EMPTY, r->log.last, 0, out);
 }
 
 void
-vr_remember_exact(const struct vr *r, struct outbox *out)
+specpaxos_remember_exact(const struct vr *r, struct outbox *out)
 {
 	if (RULE(VR_EXACT_UNKEPT))
-		order_keep(r, KEPT_EXACT, r->numbered.exact, 0, out);
+		order_keep(r, KEPT_EXACT, r->exact, 0, out);
 }
 
 void
-vr_remember_hash(const struct vr *r, uint64_t seq, uint64_t hash, struct outbox *out)
+specpaxos_remember_hash(const struct vr *r, uint64_t seq, uint64_t hash, struct outbox *out)
 {
 	if (!r->me.config.durable)
 		return;
-	memcpy(r->numbered.kept, &hash, sizeof(hash));
+	memcpy(specpaxos_of(r)->kept, &hash, sizeof(hash));
 	order_keep(r, KEPT_HASH, seq, sizeof(hash), out);
 }
 
 void
-vr_remember_stable(struct vr *r, struct outbox *out)
+specpaxos_remember_stable(struct vr *r, struct outbox *out)
 {
-	struct arrival *a = &r->arrival;
-	if (!a->on || a->hashed == r->apply.stable)
+	struct specpaxos *a = specpaxos_of(r);
+	if (a->hashed == r->apply.stable)
 		return;
 	a->hashed = r->apply.stable;
-	vr_remember_hash(r, r->apply.stable, vr_arrival_hash(r, r->apply.stable), out);
+	specpaxos_remember_hash(r, r->apply.stable, specpaxos_hash(r, r->apply.stable), out);
 }
 
 /* ---- an order that changes ------------------------------------------------------- */
 
 uint64_t
-vr_remember_room(const struct vr *r, uint64_t first)
+specpaxos_remember_room(const struct vr *r, uint64_t first)
 {
 	uint32_t used = sizeof(struct arranged);
 	uint32_t size;
@@ -105,18 +106,18 @@ vr_remember_room(const struct vr *r, uint64_t first)
 	for (uint64_t seq = first; seq <= r->log.last; seq++) {
 		const uint8_t *batch = log_read(&r->log, seq, &size);
 		used += (uint32_t)sizeof(uint64_t) + (batch == NULL ? 0 : size);
-		if (used > r->arrival.kept_size)
+		if (used > specpaxos_of(r)->kept_size)
 			return seq - 1;
 	}
 	return r->log.last;
 }
 
 void
-vr_remember_arranged(
+specpaxos_remember_arranged(
     const struct vr *r, uint64_t first, uint64_t end, uint64_t last, struct outbox *out)
 {
 	const struct arranged head = {.first = first};
-	uint8_t *at = r->numbered.kept;
+	uint8_t *at = specpaxos_of(r)->kept;
 	if (!r->me.config.durable)
 		return;
 	memcpy(at, &head, sizeof(head));
@@ -129,8 +130,8 @@ vr_remember_arranged(
 		memcpy(at + sizeof(wide), batch, size);
 		at += sizeof(wide) + size;
 	}
-	uint32_t used = (uint32_t)(at - r->numbered.kept);
-	check(used <= r->arrival.kept_size);
+	uint32_t used = (uint32_t)(at - specpaxos_of(r)->kept);
+	check(used <= specpaxos_of(r)->kept_size);
 	order_keep(r, KEPT_ARRANGED, end, used, out);
 }
 
@@ -161,25 +162,25 @@ arranged_take(struct vr *r, const struct message *m)
 			log_append(&r->log, r->me.view, 0);
 		at += size;
 	}
-	vr_arrival_rehash(r, first);
-	r->numbered.exact = end;
+	specpaxos_rehash(r, first);
+	r->exact = end;
 }
 
 /* ---- reading -------------------------------------------------------------------- */
 
 void
-vr_remember_on_arrived(struct vr *r)
+specpaxos_replay_appended(struct vr *r)
 {
-	vr_arrival_rehash(r, r->log.last);
+	specpaxos_rehash(r, r->log.last);
 	if (r->active && vr_leads(r))
-		r->numbered.exact = r->log.last;
+		r->exact = r->log.last;
 }
 
 static void
 hash_take(struct vr *r, const struct message *m)
 {
 	uint64_t seq = m->header->seq;
-	uint64_t *hash = &r->arrival.hashes[log_index(&r->log, seq)];
+	uint64_t *hash = &specpaxos_of(r)->hashes[log_index(&r->log, seq)];
 	/* That of the state comes late, if entries behind it came before it was stable. */
 	if (m->body_size != sizeof(*hash) || seq + 1 < r->log.first)
 		return;
@@ -187,23 +188,23 @@ hash_take(struct vr *r, const struct message *m)
 	if (seq > r->log.committed)
 		return;
 	memcpy(hash, m->body, sizeof(*hash));
-	vr_arrival_rehash(r, seq + 1);
+	specpaxos_rehash(r, seq + 1);
 }
 
 void
-vr_remember_on_order(struct vr *r, const struct message *m, const struct log_mark *mark)
+specpaxos_replay(struct vr *r, const struct message *m, const struct log_mark *mark)
 {
 	uint64_t seq = m->header->seq;
 	if (mark->log == KEPT_HASH)
 		hash_take(r, m);
 	else if (mark->log == KEPT_EXACT)
-		r->numbered.exact = seq;
+		r->exact = seq;
 	else if (m->header->view != r->me.view || !r->active)
 		return;
 	else if (mark->log == KEPT_ARRANGED)
 		arranged_take(r, m);
-	for (; mark->log == KEPT_EMPTY && r->log.last < seq; r->numbered.exact = r->log.last) {
+	for (; mark->log == KEPT_EMPTY && r->log.last < seq; r->exact = r->log.last) {
 		log_append(&r->log, r->me.view, 0);
-		vr_arrival_rehash(r, r->log.last);
+		specpaxos_rehash(r, r->log.last);
 	}
 }

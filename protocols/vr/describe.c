@@ -3,7 +3,7 @@
 #include "protocols/cft/client.h"
 #include "protocols/cft/viewstamped/extent.h"
 #include "protocols/cft/viewstamped/mutant.h"
-#include "protocols/cft/viewstamped/wire.h"
+#include "protocols/vr/vr.h"
 
 static const struct protocol_rule rules[] = {
     MUTANT(VR_MAJORITY_SHORT, "--faults loss"),

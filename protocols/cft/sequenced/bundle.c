@@ -1,26 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Requests that take a slot each are executed together all the same: those of a burst are copied
- * out of the log, one after another, into one batch for all of their slots. See numbered.h. One
+ * out of the log, one after another, into one batch for all of their slots. See sequenced.h. One
  * core.
  */
-#include "protocols/cft/viewstamped/replica.h"
+#include "protocols/cft/sequenced/sequenced.h"
 
-enum {
-	BUNDLE_SIZE = 16384, /* bytes; what does not fit is delivered out of the log */
-	BUNDLES_MAX = 4,     /* with the executor at once */
-};
-
-size_t
-vr_bundle_size(void)
+/* The next slot, if it may be executed. */
+static inline bool
+next_slot(const struct vr *r, struct delivery *d)
 {
-	return (size_t)BUNDLES_MAX * BUNDLE_SIZE;
+	if (r->apply.delivered >= r->log.last || !apply_has_room(&r->apply))
+		return false;
+	d->seq = r->apply.delivered + 1;
+	d->batch = log_read(&r->log, d->seq, &d->batch_size);
+	return d->batch != NULL &&
+	       (d->seq <= r->log.committed || sequenced_of(r)->speculates(r, d));
 }
 
 bool
-vr_bundle_room(const struct vr *r)
+sequenced_is_due(const struct vr *r)
 {
-	return r->numbered.bundles_given - r->numbered.bundles_done < BUNDLES_MAX;
+	const struct sequenced *s = sequenced_of(r);
+	struct delivery next;
+	return next_slot(r, &next) && r->apply.pace.resume_ns == TIME_NEVER &&
+	       s->bundles_given - s->bundles_done < SEQUENCED_BUNDLES_MAX;
 }
 
 /* Slots are counted by results: so it has one request. A time is for its own slot alone, and tells
@@ -29,29 +33,30 @@ static bool
 joins(const struct delivery *d, uint32_t used)
 {
 	const struct message_header *first = (const void *)d->batch;
-	return d->batch_size > 0 && used + d->batch_size <= BUNDLE_SIZE &&
+	return d->batch_size > 0 && used + d->batch_size <= SEQUENCED_BUNDLE_SIZE &&
 	       batch_padded(first->size) == d->batch_size;
 }
 
-void
-vr_bundle_fill(struct vr *r, struct delivery *d)
+/* Adds to the delivery of one slot those that may follow at once. */
+static void
+fill(struct vr *r, struct delivery *d)
 {
-	uint64_t place = r->numbered.bundles_given++ % BUNDLES_MAX;
-	uint8_t *bytes = r->numbered.bundles + place * BUNDLE_SIZE;
+	uint64_t place = sequenced_of(r)->bundles_given++ % SEQUENCED_BUNDLES_MAX;
+	uint8_t *bytes = sequenced_of(r)->bundles + place * SEQUENCED_BUNDLE_SIZE;
 	uint32_t used = d->batch_size;
 	struct delivery next;
 	if (!joins(d, 0))
 		return;
 	uint64_t most =
 	    r->me.now_ns < r->apply.pace.end_ns ? apply_pace_slots_max(&r->apply) : UINT64_MAX;
-	while (!d->checkpoint && d->before + 1ull < most && vr_order_next(r, &next) &&
+	while (!d->checkpoint && d->before + 1ull < most && next_slot(r, &next) &&
 	       joins(&next, used)) {
 		if (d->before == 0)
 			memcpy(bytes, d->batch, used);
 		memcpy(bytes + used, next.batch, next.batch_size);
 		used += next.batch_size;
 		d->seq = next.seq;
-		d->checkpoint = next.checkpoint;
+		d->checkpoint = d->seq % r->interval == 0;
 		d->before++;
 		r->apply.delivered++;
 	}
@@ -61,22 +66,44 @@ vr_bundle_fill(struct vr *r, struct delivery *d)
 	}
 }
 
-uint64_t
-vr_bundle_slot(struct vr *r, uint64_t seq)
+/* A step on a message may deliver a few; what is left is due at the burst's end. */
+void
+sequenced_deliver(struct vr *r, struct outbox *out)
 {
-	return seq == r->apply.executed + 1 ? seq : r->apply.executed + ++r->numbered.results;
+	sequenced_checkpoints_commit(r, out);
+	for (uint32_t i = 0; i < APPLY_BATCHES_MAX && sequenced_is_due(r); i++) {
+		struct delivery *d = apply_batch(&r->me, ++r->apply.delivered, out);
+		d->batch = log_read(&r->log, d->seq, &d->batch_size);
+		fill(r, d);
+		if (r->me.now_ns < r->apply.pace.end_ns)
+			apply_pace_charge(&r->apply, 1ull + d->before);
+	}
 }
 
 void
-vr_bundle_done(struct vr *r)
+sequenced_on_executed(struct vr *r, const struct executed *e, struct outbox *out)
 {
-	r->numbered.bundles_done++;
-	r->numbered.results = 0;
+	struct sequenced *s = sequenced_of(r);
+	if (e->seq == 0 || !e->last)
+		return;
+	check(e->seq > r->apply.executed);
+	s->bundles_done++;
+	s->results = 0;
+	r->apply.executed = e->seq;
+	vr_order_on_progress(r);
+	if (e->state_digest32 != NULL && e->seq > r->log.committed)
+		sequenced_checkpoint(r, e->seq, e->state_digest32);
+	else if (e->state_digest32 != NULL)
+		apply_checkpoint(&r->apply, e->seq, e->state_digest32, out);
+	r->hooks.deliver(r, out);
 }
 
+/* Bundles that were delivered before are not reported any more. */
 void
-vr_bundle_forget(struct vr *r)
+sequenced_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 {
-	r->numbered.bundles_done = r->numbered.bundles_given;
-	r->numbered.results = 0;
+	struct sequenced *s = sequenced_of(r);
+	s->bundles_done = s->bundles_given;
+	s->results = 0;
+	vr_repair_on_state(r, moved, out);
 }

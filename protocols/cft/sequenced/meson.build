@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 protocols_sources += files(
   'bundle.c',
+  'session.c',
+  'speculate.c',
   'sync.c',
 )

@@ -1,180 +1,263 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * NOPaxos (Li et al., OSDI'16): VR's views, logs and recovery, and another normal case. A sequencer
- * numbers the requests (cft/sequencer.h), and each replica writes them into its log by itself:
- *
- *     client     sequencer     leader      followers
- *       REQUEST ->    ORDERED ->  ->            ->    at slot base + number
- *       <----------------------- REPLY                with the result: it executes at once
- *       <----------------------------------- REPLY    (view, slot): "I have it there"
- *                              SYNC ->                where the leader's log is without request
- *                                   <- PREPARE-OK     "mine is the same up to there"
- *
- * A slot is one request, or as many as the sequencer numbers together.
- *
- * The client has its answer when a majority, the leader among them, names the same (view, slot).
- * What a majority has acknowledged after a SYNC is committed: followers execute no more than that.
- *
- * Here a view is a session: whoever replaces a leader or a sequencer, gets new numbers. So nothing
- * is missing at a session's end, for what is not in the log that a view begins with is not in it.
- * Owned by struct vr; numbered.c has requests, gaps and replies, bundle.c what is executed
- * together, sync.c what logs lack.
+ * What NOPaxos, Speculative Paxos and Fast Paxos add to cft/viewstamped/ alike. A sequencer
+ * (cft/sequencer.h) passes requests to all replicas, in one session per view (session.c). The
+ * leader confirms its log now and then by a SYNC (sync.c). Replicas may execute ahead of the
+ * commit-number, several slots at once (bundle.c), and may have to undo that (speculate.c). Owned
+ * by one machine.
  */
 #ifndef OSKR_PROTOCOLS_SEQUENCED_H
 #define OSKR_PROTOCOLS_SEQUENCED_H
 
-#include "protocols/common/requests.h"
+#include "protocols/cft/client.h"
+#include "protocols/cft/reply.h"
+#include "protocols/cft/sequencer.h"
+#include "protocols/cft/viewstamped/machine.h"
 
 enum {
-	NUMBERED_HOLD_PART = 32,    /* of a tick: so long what is missing may be late alone; */
-	NUMBERED_PATIENCE = 4,	    /* so many of these others may take to send it, at least, ... */
-	NUMBERED_PATIENCE_PART = 4, /* ... and at most this part of the view's timeout */
-	NUMBERED_RELAY_TICKS = 2,
-	NUMBERED_SYNC_PART = 4,	      /* of a tick: how long the others wait for a SYNC */
-	NUMBERED_SYNC_SLOTS = 4,      /* so many in a checkpoint's interval, under load */
-	NUMBERED_REPLIES_MAX = 64,    /* a step: those of a batch, at least */
-	NUMBERED_CHECKPOINTS_MAX = 4, /* taken ahead of what is committed */
-	NUMBERED_KEEPS_PER_STEP = 4   /* for the journal, beside VR's */
+	SEQUENCED_HOLD_PART = 32, /* of a tick: how long a missing request may be merely late */
+	SEQUENCED_CHECKPOINTS_MAX = 4, /* taken ahead of what is committed */
+	SEQUENCED_KEEPS_PER_STEP = VR_KEEPS_PER_STEP + 4,
+	SEQUENCED_BUNDLE_SIZE = 16384, /* bytes; what does not fit is delivered out of the log */
+	SEQUENCED_BUNDLES_MAX = 4,     /* with the executor at once */
 };
 
-struct vr;
-
-/* Behind the lives in a message with a struct summary. Then follow the no-ops: a bit for each
-   place of the log, set where there is no request. Where there are none (arrival.h), `base` is the
-   hash of the log, and `first` where it is still known to be the leader's. */
-struct numbered_tail {
+/* Follows the lives in a message with a struct summary. The protocol defines the last two fields.
+ */
+struct sequenced_tail {
 	uint64_t life; /* of the sequencer; 0: it does not matter */
 	uint64_t sequencer;
 	uint64_t base;
-	uint64_t first; /* of the log: below this slot no no-ops are told */
+	uint64_t first;
 };
 
-/* A state that the leader has had, at a slot that may still be given up. */
-struct numbered_checkpoint {
+/* A state at a slot that may still be given up. */
+struct sequenced_checkpoint {
 	uint64_t seq;
 	uint8_t state32[32];
 };
 
-struct numbered {
-	bool on;
-	uint64_t life; /* of the sequencer that numbers this view's requests; 0: not known yet */
-	uint64_t sequencer;   /* its index */
-	bool asked;	      /* the leader: that of this view, for a session */
-	uint64_t base;	      /* its number 1 is the slot behind this one */
-	uint64_t exact;	      /* every no-op of the leader's log is known up to here */
-	uint64_t noop_last;   /* no slot above this is one */
-	uint64_t replied;     /* a follower: clients have been told of all up to here */
-	uint64_t synced;      /* the leader: up to where its last SYNC went, ... */
-	uint64_t synced_ns;   /* ... and when */
-	uint64_t patience_ns; /* the leader: until nobody has what is missing */
-	uint64_t begun_ns;    /* when this replica entered its view; 0: it has been in the first */
-	uint64_t detour_ns;   /* when a request last came that was not sent to a sequencer */
-	uint64_t gap_ns;      /* the next slot is missing since then; 0: it is not */
-	bool gap_asked;	      /* others have been asked for it */
-	bool announced;	      /* the leader: followers have heard of `life` */
-	uint64_t undoing;     /* 1 + the slot that a rollback goes back to; 0: there is none */
-	bool stranded;	      /* what was executed in vain could not be undone: a state is needed */
+/* The first member of the protocol's state at vr_extension(). */
+struct sequenced {
+	/* May this slot be executed, though it is not committed? */
+	bool (*speculates)(const struct vr *r, const struct delivery *d);
+	uint64_t life;	       /* of this view's sequencer; 0: not known yet */
+	uint64_t sequencer;    /* its index */
+	uint64_t sequencer_ns; /* when it last showed that it hears others */
+	bool asked;	       /* the leader has asked it for a session */
+	bool announced;	       /* the leader has told its followers of `life` */
+	uint64_t synced;       /* the end of the log in the leader's last SYNC */
+	uint64_t synced_ns;
+	uint64_t begun_ns;  /* when this replica entered its view; 0: it is still in the first */
+	uint64_t detour_ns; /* when a request last came that was not sent to a sequencer */
 	uint32_t checkpoints_count;
-	struct numbered_checkpoint checkpoints[NUMBERED_CHECKPOINTS_MAX];
-	uint64_t noops_end;   /* the end of the log whose no-ops `taken` has, ... */
-	uint64_t noops_first; /* ... and from where on it has them */
-	uint64_t *taken;      /* no-ops of the view whose log is on its way */
-	uint64_t *changes;    /* and those of each replica's last DO-VIEW-CHANGE */
-	size_t words;	      /* of each */
-	uint8_t *kept;	      /* with a journal: room for a record; see remember_numbered.c */
+	struct sequenced_checkpoint checkpoints[SEQUENCED_CHECKPOINTS_MAX];
 	uint8_t *bundles;
 	uint64_t bundles_given; /* to the executor */
 	uint64_t bundles_done;
-	uint64_t results; /* of the one that is being executed */
+	uint64_t results; /* reported so far of the bundle that is being executed */
 	uint64_t rollbacks;
-	uint64_t noops;
-	uint64_t gaps;
 	uint64_t syncs;
 };
 
-/* ---- numbered.c ------------------------------------------------------------------- */
+static inline struct sequenced *
+sequenced_of(const struct vr *r)
+{
+	return vr_extension(r);
+}
 
-uint32_t vr_numbered_claims(const struct protocol_config *config);
-enum verdict vr_numbered_screen(const struct vr *r, const struct message *m, struct claims *claims);
+/* See vr_layout(). */
+static inline struct arena
+sequenced_layout(struct vr *r, const struct protocol_config *c, size_t extension_size)
+{
+	check(r == NULL || (c->instances_count == 1 && c->sequencers_count >= 1));
+	check(r == NULL || c->replicas_count + c->sequencers_count <= BFT_REPLICAS_MAX);
+	struct arena a = vr_layout(r, c, extension_size);
+	ARENA_BYTES(
+	    &a, sequenced_of(r)->bundles, (size_t)SEQUENCED_BUNDLES_MAX * SEQUENCED_BUNDLE_SIZE);
+	return a;
+}
+
+/* ---- session.c --------------------------------------------------------------------- */
+
 /* An ORDERED or a TICK. */
-void vr_numbered_on_stamp(struct vr *r, const struct event *event, struct outbox *out);
-/* What waits joins the log, and is executed or acknowledged to clients. */
-void vr_numbered_advance(struct vr *r, struct outbox *out);
-/* May the leader begin its view? Only with a sequencer: else one is asked, and then all. */
-bool vr_numbered_may_begin(struct vr *r, struct outbox *out);
-/* Another view: the next sequencer is asked first, for the one so far may be why. */
-void vr_numbered_leave(struct vr *r);
-/* Who numbers this view's requests, as a receiver. */
-uint64_t vr_numbered_sequencer(const struct vr *r);
-void vr_numbered_begin(struct vr *r);
-/* It goes on after a crash, with its log. */
-void vr_numbered_resume(struct vr *r);
-/* When something has to be done about a slot that is missing. */
-uint64_t vr_numbered_deadline(const struct vr *r);
-void vr_numbered_on_gap(struct vr *r, struct outbox *out);
-/* Are there entries that clients are to hear of? */
-bool vr_numbered_owes(const struct vr *r);
-void vr_numbered_answer(struct vr *r, struct outbox *out);
-void vr_numbered_reply(struct vr *r, uint64_t seq, const struct result *result, struct outbox *out);
-/* When the leader sends the oldest request that waits to the sequencer: at once if that of an
-   earlier view may have had it, and soon if no number has come for it. Clients ask again, too, but
-   they wait ever longer. */
-uint64_t vr_numbered_relay_ns(const struct vr *r);
-void vr_numbered_relay(struct vr *r, struct outbox *out);
+enum verdict sequenced_screen(const struct vr *r, const struct message *m, struct claims *claims);
+/* Answers its probe, and lets a leader learn its session. False: it is not of this view. */
+bool sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out);
+/* Sends a SESSION. `apart`: see struct sequencer_order. */
+void sequenced_order(const struct vr *r, uint64_t to, uint64_t apart, struct outbox *out);
+/* A REQUEST that has come without a sequencer. */
+void sequenced_on_request(struct vr *r, const struct message *m, struct outbox *out);
+/*
+ * When the leader sends the oldest request that waits to the sequencer: at once if that of an
+ * earlier view may have had it, and soon if it has not come back. Clients ask again, too, but they
+ * wait ever longer.
+ */
+uint64_t sequenced_relay_ns(const struct vr *r);
+void sequenced_relay(struct vr *r, struct outbox *out);
+/* For the hooks of these names. */
+bool sequenced_may_begin(struct vr *r, struct outbox *out);
+void sequenced_on_leave(struct vr *r);
+void sequenced_on_enter(struct vr *r);
+uint64_t sequenced_sequencer(const struct vr *r);
+uint64_t sequenced_sequencer_ns(const struct vr *r);
+
+/* A stamp of this view's session: can the replica use it? A follower can while it takes the log. */
+static inline bool
+sequenced_accept(struct vr *r, const struct message_header *h)
+{
+	const struct sequencer_stamp *stamp = (const void *)h->digest;
+	if (!r->active && (!r->take.active || vr_leads(r)))
+		return false;
+	if (stamp->deaf == 0)
+		sequenced_of(r)->sequencer_ns = r->me.now_ns;
+	return true;
+}
+
+/* Are all requests of an ORDERED authentic? */
+static inline bool
+sequenced_all_hold(const struct event *event)
+{
+	for (uint32_t i = 0; i < event->claims_count; i++) {
+		if (!event->holds[i])
+			return false;
+	}
+	return true;
+}
+
+/* ---- sync.c ------------------------------------------------------------------------ */
+
+/* When the leader's next SYNC is due; at `latest_ns` in any case. */
+uint64_t sequenced_sync_ns(const struct vr *r, uint64_t latest_ns);
+void sequenced_sync_send(struct vr *r, uint64_t to, struct outbox *out);
+/* True: the follower must compare its log with this SYNC, and call sequenced_sync_answer(). */
+bool sequenced_on_sync(struct vr *r, const struct message *m, struct outbox *out);
+void sequenced_sync_answer(struct vr *r, const struct message *m, struct outbox *out);
+/* Adopts the session that a START-VIEW or SYNC names. */
+struct sequenced_tail sequenced_tail_take(struct vr *r, const struct message *m);
+/* The first slot of the own log that others are told of: what is below comes as a state. */
+uint64_t sequenced_first(const struct vr *r);
+/* Does the leader's log, which ends at `end`, begin beyond what is known to be in this one? */
+bool sequenced_is_behind(const struct vr *r, uint64_t end);
+
+/* Slots that messages tell of: with a journal the log has more. */
+static inline uint64_t
+sequenced_places(const struct vr *r)
+{
+	return VR_LOG_INTERVALS * r->interval;
+}
+
+static inline const uint8_t *
+sequenced_tail_of(const struct vr *r, const struct message *m)
+{
+	return m->body + vr_summary_size(&r->me.config);
+}
+
+/* Up to here the leader's log is known. What is committed is in every later log. */
+static inline uint64_t
+sequenced_exact(const struct vr *r)
+{
+	return max_u64(r->exact, r->log.committed);
+}
 
 /* ---- bundle.c ---------------------------------------------------------------------- */
 
-size_t vr_bundle_size(void);
-/* Does the executor take one more? */
-bool vr_bundle_room(const struct vr *r);
-/* Adds to the delivery of one slot those that may follow at once. */
-void vr_bundle_fill(struct vr *r, struct delivery *d);
-/* The slot of the next result of what is delivered up to `seq`. */
-uint64_t vr_bundle_slot(struct vr *r, uint64_t seq);
-void vr_bundle_done(struct vr *r);
-/* The state has moved: what was delivered is not reported any more. */
-void vr_bundle_forget(struct vr *r);
+/* Would sequenced_deliver() give the executor anything? */
+bool sequenced_is_due(const struct vr *r);
+void sequenced_deliver(struct vr *r, struct outbox *out);
+/* After the results of an EVENT_EXECUTED. */
+void sequenced_on_executed(struct vr *r, const struct executed *e, struct outbox *out);
+void sequenced_on_state(struct vr *r, const struct moved *moved, struct outbox *out);
 
-/* ---- sync.c ------------------------------------------------------------------------- */
+/* The slot of the next result; 0 for an old reply. Call it once for each, in order. */
+static inline uint64_t
+sequenced_result_slot(struct vr *r, const struct executed *e, const struct result *result)
+{
+	uint64_t slot = e->seq;
+	if (slot != 0 && slot != r->apply.executed + 1)
+		slot = r->apply.executed + ++sequenced_of(r)->results;
+	/* A client that has asked a follower may not hear the leader. */
+	const struct message_header *waits = requests_pending(&r->requests, result->client);
+	if (waits != NULL && (waits->view & CFT_DETOUR) != 0)
+		r->urgent = max_u64(r->urgent, slot);
+	return slot;
+}
 
-size_t vr_sync_size(const struct protocol_config *config);
-void vr_sync_init(struct vr *r, void *memory);
-uint32_t vr_sync_tail_size_max(const struct protocol_config *config);
-/* Behind each struct summary with its lives. */
-uint32_t vr_sync_tail_size(const struct vr *r);
-void vr_sync_tail_write(const struct vr *r, uint8_t *tail);
-/* When the followers are to hear from their leader; TIME_NEVER: there is no news. */
-uint64_t vr_sync_deadline(const struct vr *r);
-void vr_sync_send(struct vr *r, uint64_t to, struct outbox *out);
-void vr_sync_on_sync(struct vr *r, const struct message *m, struct outbox *out);
-/* What is to be asked for next: the end of the log, or, where the leader's log has become too short
-   to tell of no-ops, a state. */
-uint64_t vr_sync_missing(const struct vr *r);
-/* The slots `first` to `end`, the last one that the bits are of: no-ops are put where they say so.
-   True: there are any. */
-bool vr_sync_learn(struct vr *r, uint64_t first, uint64_t end, const uint64_t *bits);
-/* The same, by vr_sync_is_noop(). */
-void vr_sync_put(struct vr *r, uint64_t first, uint64_t end);
-/* The first slot of the own log that others are told of: what is below comes as a state. */
-uint64_t vr_sync_first(const struct vr *r);
-/* Up to here the own log is the leader's. */
-uint64_t vr_sync_agreed(const struct vr *r);
-/* Keeps the no-ops of a DO-VIEW-CHANGE. */
-void vr_sync_on_change(struct vr *r, const struct message *m);
-/* The new leader: a slot is a no-op if any log of `log_view` says so. */
-void vr_sync_merge(struct vr *r, uint64_t log_view, uint64_t end);
-/* A follower: those of its START-VIEW. */
-void vr_sync_take(struct vr *r, const struct message *m);
-/* Has the log that is on its way no request there? */
-bool vr_sync_is_noop(const struct vr *r, uint64_t seq);
-/* So much of the own log, of `same` slots, is what the view has there once its no-ops are. They are
-   put there, and what was executed in vain is undone. */
-uint64_t vr_sync_keep(struct vr *r, uint64_t same, struct outbox *out);
-/* Back to the last checkpoint that is committed. */
-void vr_sync_undo(struct vr *r, struct outbox *out);
-/* The leader has executed up to a checkpoint that may not be committed yet. */
-void vr_sync_checkpoint(struct vr *r, uint64_t seq, const uint8_t *state32);
-/* The next of those that are committed by now is forgotten here. False: there is none. */
-bool vr_sync_checkpoint_next(struct vr *r, struct numbered_checkpoint *checkpoint);
+/* ---- speculate.c ------------------------------------------------------------------- */
+
+/* Rolls back to the last checkpoint that is committed. */
+void sequenced_undo(struct vr *r, struct outbox *out);
+/* The same, if a new view's log differs from `first` on and that has been executed. */
+void sequenced_undo_from(struct vr *r, uint64_t first, struct outbox *out);
+/* Keeps a checkpoint that is not committed yet. */
+void sequenced_checkpoint(struct vr *r, uint64_t seq, const uint8_t *state32);
+/* Those that are committed by now become the replica's. */
+void sequenced_checkpoints_commit(struct vr *r, struct outbox *out);
+void sequenced_on_transfer(struct vr *r, const struct message *m, struct outbox *out);
+
+/* ---- replies ----------------------------------------------------------------------- */
+
+/* It hashes all lives that this replica knows, so that no answer counts a forgotten reply. */
+static inline struct cft_mark
+sequenced_mark(const struct vr *r, uint64_t slot)
+{
+	struct cft_mark mark = {.slot = slot, .sequencer = sequenced_of(r)->sequencer};
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		mark.lives = (mark.lives ^ r->lives[i]) * 0x9e3779b97f4a7c15ull;
+	return mark;
+}
+
+/* Is the result of this slot committed? */
+static inline bool
+sequenced_is_final(const struct vr *r, uint64_t slot)
+{
+	return (slot == 0 ? r->apply.executed : slot) <= r->log.committed;
+}
+
+/*
+ * Without a mark the reply is final, an answer by itself. With one it counts only together with
+ * what others say of the slot, so an old or lost result is not sent.
+ */
+static inline void
+sequenced_reply(
+    struct vr *r, const struct cft_mark *mark, const struct result *result, struct outbox *out)
+{
+	const struct cft_mark final = {.sequencer = sequenced_of(r)->sequencer};
+	if (mark == NULL || (mark->slot != 0 && (result->flags & RESULT_LOST) == 0))
+		cft_reply_marked(&r->me.config, &r->me.stamp, r->me.view,
+		    mark != NULL ? mark : &final, result, out);
+}
+
+/* ---- tables ------------------------------------------------------------------------ */
+
+/* clang-format off */
+#define SEQUENCED_MESSAGES(ROW, on_stamp, on_prepare, on_sync) \
+	ROW(MESSAGE_REQUEST, NULL, FROM_ANYONE, BODY_ANY, \
+	    requests_screen(&r->requests, m, claims), sequenced_on_request(r, m, out), IGNORED) \
+	ROW(MESSAGE_ORDERED, NULL, FROM_ANYONE, BODY_ANY, sequenced_screen(r, m, claims), \
+	    on_stamp(r, event, out), IGNORED) \
+	ROW(MESSAGE_TICK, NULL, FROM_ANYONE, BODY_ANY, sequenced_screen(r, m, claims), \
+	    on_stamp(r, event, out), IGNORED) \
+	ROW(VR_PREPARE, "PREPARE", FROM_PEER, BODY_ANY, vr_order_screen(r, m), \
+	    VR_ADMIT(on_prepare(r, m, out)), vr_remember(r, m, out)) \
+	ROW(VR_COMMIT, "COMMIT", FROM_NOBODY, 0, false, IGNORED, IGNORED) \
+	ROW(VR_SYNC, "SYNC", FROM_PEER, vr_view_body_size(r, h->type), true, \
+	    VR_ADMIT_SUMMARY(on_sync(r, m, out)), vr_remember(r, m, out)) \
+	VR_SHARED_MESSAGES(ROW)
+
+/* The beginning of a table. */
+#define SEQUENCED_TIMERS(ROW) \
+	ROW(vitals_deadline(&r->vitals), vitals_ask(&r->vitals, out)) \
+	ROW(sequenced_relay_ns(r), sequenced_relay(r, out)) \
+	ROW(WHEN(sequenced_is_due(r)), r->hooks.deliver(r, out))
+
+#define SEQUENCED_HOOKS \
+	.sequenced = true, \
+	.first_offered = sequenced_first, \
+	.sequencer = sequenced_sequencer, \
+	.sequencer_ns = sequenced_sequencer_ns, \
+	.on_leave = sequenced_on_leave, \
+	.may_begin = sequenced_may_begin
+/* clang-format on */
 
 #endif

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 protocols_sources += files(
   'extent.c',
-  'machine.c',
   'order.c',
   'probe.c',
   'recover.c',

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * VR's own rules that tests break one at a time: see bft/mutant.h. The suite is
- * tests/protocols/vr/unit_mutants_vr.c.
+ * The rules of the VR family that tests break one at a time: see common/mutant.h.
  */
 #ifndef OSKR_PROTOCOLS_VR_MUTANT_H
 #define OSKR_PROTOCOLS_VR_MUTANT_H

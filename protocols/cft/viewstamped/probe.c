@@ -1,24 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* See probe.h. One core. */
-#include "protocols/cft/sequencer.h"
 #include "protocols/cft/viewstamped/replica.h"
 
 enum { ASK_TICKS = 4 };
-
-void
-vr_probe_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
-{
-	const struct message_header *h = event->message->header;
-	const struct sequencer_stamp *stamp = (const void *)h->digest;
-	if (stamp->probe_ns == 0)
-		return;
-	const struct clocks_answer answer = {stamp->nonce, stamp->probe_ns, event->wall_us};
-	uint8_t digest32[32] = {0};
-	memcpy(digest32, &answer, sizeof(answer));
-	vr_say(r, replica_bit(h->sender),
-	    &(struct word){.type = MESSAGE_TICK, .digest32 = digest32}, out);
-	out->sends[out->sends_count - 1].flags |= SEND_FREE;
-}
 
 /* ---- who is alive ------------------------------------------------------------------- */
 
@@ -28,8 +12,9 @@ vr_probe_alive_ns(const struct vr *r)
 	uint64_t at_ns = vr_leads(r)
 			     ? TIME_NEVER
 			     : vitals_alive_ns(&r->vitals, r->vitals.peers[vr_primary(r)].fit_ns);
-	uint64_t sequencer_ns = vitals_alive_ns(&r->vitals, r->sequencer_ns);
-	return r->numbered.on && r->active && sequencer_ns < at_ns ? sequencer_ns : at_ns;
+	if (r->hooks.sequencer_ns == NULL || !r->active)
+		return at_ns;
+	return min_u64(at_ns, vitals_alive_ns(&r->vitals, r->hooks.sequencer_ns(r)));
 }
 
 static bool

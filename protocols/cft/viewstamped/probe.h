@@ -18,8 +18,6 @@ enum probe_kind {
 };
 
 void vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out);
-/* Answers the probe in a sequencer's stamp, if there is one. */
-void vr_probe_on_stamp(struct vr *r, const struct event *event, struct outbox *out);
 void vr_probe_tick(struct vr *r, struct outbox *out);
 /* Until when this view's primary and sequencer count as alive. Only while `backoff` is not 0. */
 uint64_t vr_probe_alive_ns(const struct vr *r);

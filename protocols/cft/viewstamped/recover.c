@@ -73,6 +73,7 @@ peer_forget(struct vr *r, uint16_t replica)
 {
 	r->peers[replica] = (struct peer){0};
 	r->vitals.peers[replica] = (struct vitals_peer){0};
+	VR_HOOK(r->hooks.forget, r, replica);
 	r->progress.match[replica] = 0;
 	r->progress.ranges[replica] = (struct progress_range){0};
 }

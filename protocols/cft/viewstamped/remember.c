@@ -7,7 +7,7 @@
  *     PREPARE         the batch at (view, op-number), once, as it comes
  *     START-VIEW      the log is that of `view` from here on
  *     DO-VIEW-CHANGE  struct stand: `view` has been asked for; or where the replica stands
- *     SYNC            where requests are numbered: see remember_numbered.c
+ *     SYNC            a protocol's own records: see hooks.replay
  *
  * Backups have a batch on disk before PREPARE-OK leaves, and all have the number of a view there
  * before anything is said in it. The primary's PREPARE does not wait: it counts itself among the
@@ -36,7 +36,7 @@ vr_remember_entry(const struct vr *r, uint64_t seq, struct outbox *out)
 	struct log_record record = {
 	    .type = VR_PREPARE,
 	    .awaited =
-		r->active && (!vr_leads(r) || r->me.quorum == 1 || r->numbered.on || seq == 1),
+		r->active && (!vr_leads(r) || r->me.quorum == 1 || r->hooks.sequenced || seq == 1),
 	    .view = r->me.view,
 	    .seq = seq,
 	    .first = vr_remember_first(r),
@@ -104,7 +104,7 @@ slot_restate(const struct vr *r, uint64_t seq, struct outbox *out)
 	record.view = log_at(&r->log, seq)->id.term;
 	if (record.body != NULL)
 		log_keep(&r->log, &record, out);
-	if ((r->active && seq <= r->log.last && !r->arrival.on) || !vr_log_waits(r, seq))
+	if ((r->active && seq <= r->log.last && !r->log.stages_apart) || !vr_log_waits(r, seq))
 		return;
 	waiting.body = vr_log_waiting(r, seq, &waiting.body_size);
 	log_keep(&r->log, &waiting, out);
@@ -122,12 +122,7 @@ vr_restate(const void *self, uint64_t part, struct outbox *out)
 		end = r->apply.stable + r->log.slots_count;
 	if (part == 0) {
 		vr_remember_stand(r, r->me.view, out);
-		vr_remember_session(r, out);
-		if (r->arrival.on) {
-			vr_remember_hash(
-			    r, r->apply.stable, vr_arrival_hash(r, r->apply.stable), out);
-			vr_remember_exact(r, out);
-		}
+		VR_HOOK(r->hooks.restate, r, out);
 	} else if (seq <= end) {
 		slot_restate(r, seq, out);
 	}
@@ -135,15 +130,6 @@ vr_restate(const void *self, uint64_t part, struct outbox *out)
 }
 
 /* ---- reading -------------------------------------------------------------------- */
-
-/* Has the batch come that a view begins with there? That there is none a session's record says. */
-static bool
-entry_waits(struct vr *r, uint64_t seq)
-{
-	if (vr_sync_is_noop(r, seq) && vr_log_fits(r, seq))
-		vr_log_write(r, seq, 0);
-	return vr_log_waits(r, seq);
-}
 
 /* What was committed when the record was written, as far as it is here. */
 static void
@@ -153,14 +139,14 @@ commit(struct vr *r, const struct log_mark *mark)
 	uint64_t before = r->log.committed;
 	while (r->log.committed < mark->committed) {
 		uint64_t seq = r->log.committed + 1;
-		bool here = seq >= mark->first ? entry_waits(r, seq)
+		bool here = seq >= mark->first ? vr_log_gather(r, seq)
 					       : log_read(&r->log, seq, &size) != NULL;
 		if (!here)
 			break;
 		vr_log_commit(r, mark->first);
 	}
-	if (r->arrival.on && mark->first != UINT64_MAX && r->log.committed > before)
-		vr_arrival_rehash(r, before + 1);
+	if (mark->first != UINT64_MAX && r->log.committed > before)
+		VR_HOOK(r->hooks.on_replaced, r, before + 1);
 }
 
 static void
@@ -170,18 +156,18 @@ on_entry(struct vr *r, const struct message *m, const struct log_mark *mark)
 	bool of_log = mark->log != 0;
 	if (!vr_log_fits(r, h->seq) || m->body_size > r->me.config.batch_size_max)
 		return;
-	bool taken = r->active && h->seq <= r->log.last && !r->arrival.on;
+	bool taken = r->active && h->seq <= r->log.last && !r->log.stages_apart;
 	if (of_log ? mark->log != r->normal_view + 1 || h->seq != r->log.last + 1
 		   : h->view != r->me.view || taken)
 		return;
-	bool arrived = of_log && r->arrival.on;
+	bool arrived = of_log && r->log.stages_apart;
 	uint8_t *batch = of_log ? log_append(&r->log, arrived ? r->me.view : h->view, m->body_size)
 				: vr_log_write(r, h->seq, m->body_size);
 	if (m->body_size > 0)
 		memcpy(batch, m->body, m->body_size);
-	if (arrived)
-		vr_remember_on_arrived(r);
-	else if (!of_log && r->active)
+	if (of_log)
+		VR_HOOK(r->hooks.replay_appended, r);
+	else if (r->active)
 		log_extend(&r->log, r->me.view);
 	if (of_log && h->seq == r->log.committed + 1 && h->seq <= mark->committed)
 		vr_log_commit(r, UINT64_MAX);
@@ -205,10 +191,10 @@ on_stand(struct vr *r, const struct message *m)
 		r->lost = stand.lost != 0;
 		r->active = stand.active != 0;
 		r->normal_view = stand.normal_view;
-		r->me.view = h->view;
+		vr_view_assign(r, h->view);
 	} else if (h->view > r->me.view) {
 		r->active = false;
-		r->me.view = h->view;
+		vr_view_assign(r, h->view);
 	}
 }
 
@@ -220,13 +206,12 @@ on_start(struct vr *r, const struct message_header *h, const struct log_mark *ma
 	if (h->view != r->me.view || r->active || r->log.committed < mark->committed)
 		return;
 	for (uint64_t seq = first; seq <= end; seq++) {
-		if (!entry_waits(r, seq))
+		if (!vr_log_gather(r, seq))
 			return;
 	}
 	log_replace(&r->log, (struct log_id){first, r->me.view}, end);
-	if (r->arrival.on)
-		vr_arrival_rehash(r, first);
-	r->numbered.exact = end;
+	VR_HOOK(r->hooks.on_replaced, r, first);
+	r->exact = end;
 	r->active = true;
 	r->announces |= r->lost; /* the crash may have come before the announcement */
 	r->lost = false;
@@ -252,14 +237,12 @@ vr_remember(struct vr *r, const struct message *m, struct outbox *out)
 		on_start(r, m->header, &mark);
 	else if (m->header->type == VR_PREPARE && !behind)
 		on_entry(r, m, &mark);
-	else if (m->header->type == VR_SYNC && !behind && r->arrival.on)
-		vr_remember_on_order(r, m, &mark);
 	else if (m->header->type == VR_SYNC && !behind)
-		vr_remember_on_session(r, m, &mark);
+		VR_HOOK(r->hooks.replay, r, m, &mark);
 	r->decided = r->decided > r->log.committed ? r->decided : r->log.committed;
 	r->remembered = behind ? 0 : mark.committed;
 	r->resumed = true;
-	vr_order_deliver(r, out);
+	r->hooks.deliver(r, out);
 }
 
 /* The first moment of this life, of whatever kind it is. */
@@ -277,7 +260,7 @@ vr_remember_begin(struct vr *r, struct outbox *out)
 	requests_moved(&r->requests);
 	apply_requeue(&r->apply, &r->log, &r->requests);
 	r->say_due = !r->active;
-	vr_numbered_resume(r);
-	if (vr_leads(r) && (r->me.quorum > 1 || r->numbered.on) && RULE(VR_LEADS_AGAIN))
+	VR_HOOK(r->hooks.resume, r);
+	if (vr_leads(r) && (r->me.quorum > 1 || r->hooks.sequenced) && RULE(VR_LEADS_AGAIN))
 		vr_view_give_up(r, out);
 }

@@ -3,15 +3,8 @@
 #ifndef OSKR_PROTOCOLS_VR_REMEMBER_H
 #define OSKR_PROTOCOLS_VR_REMEMBER_H
 
-#include "protocols/common/log_journal.h"
 #include "protocols/cft/viewstamped/replica.h"
-
-/* A SYNC: see remember_numbered.c. */
-void vr_remember_on_session(struct vr *r, const struct message *m, const struct log_mark *mark);
-
-/* The same where requests arrive, and after an entry at the log's end: see remember_arrival.c. */
-void vr_remember_on_order(struct vr *r, const struct message *m, const struct log_mark *mark);
-void vr_remember_on_arrived(struct vr *r);
+#include "protocols/common/log_journal.h"
 
 /* For struct log_mark. */
 static inline uint64_t

@@ -10,13 +10,13 @@ enum { ORPHAN_TIMEOUTS = 4 }; /* until a transfer is cancelled whose state nobod
 
 /* ---- entries ------------------------------------------------------------------------ */
 
-/* Who has the log of this view. What NOPaxos' leader lacks, anybody may have. */
+/* Who has the log of this view. What the leader of sequenced requests lacks, anybody may have. */
 static uint64_t
 sources(const struct vr *r)
 {
 	if (r->take.active)
 		return replica_bit(r->take.from);
-	return r->numbered.on && vr_leads(r) ? r->me.everybody : replica_bit(vr_primary(r));
+	return r->hooks.sequenced && vr_leads(r) ? r->me.everybody : replica_bit(vr_primary(r));
 }
 
 /* Entries `seq` to `end`; `end` 0: a state, which anybody may have. */
@@ -56,8 +56,8 @@ vr_repair_fetch(struct vr *r, uint64_t seq, struct outbox *out)
 static void
 checkpoint_say(const struct vr *r, uint64_t to, struct outbox *out)
 {
-	if (r->arrival.on) {
-		vr_arrival_offer(r, to, out);
+	if (r->hooks.offer != NULL) {
+		r->hooks.offer(r, to, out);
 		return;
 	}
 	struct word word = {
@@ -103,7 +103,7 @@ vr_repair_answer(struct vr *r, struct outbox *out)
 	uint64_t seq = progress_next(&r->progress, &r->log, &peer);
 	if (seq == 0)
 		return;
-	bool told = !r->numbered.on || seq >= vr_sync_first(r);
+	bool told = r->hooks.first_offered == NULL || seq >= r->hooks.first_offered(r);
 	if (told && log_read(&r->log, seq, &size) != NULL) {
 		vr_order_send(r, seq, replica_bit(peer), out);
 		r->figures.resent++;
@@ -116,22 +116,16 @@ vr_repair_answer(struct vr *r, struct outbox *out)
 
 /* ---- the state ------------------------------------------------------------------------ */
 
+/* `m`: the CHECKPOINT that offers the state; NULL: it is the own. */
 static void
-transfer_to(struct vr *r, uint64_t seq, const struct arrival_checkpoint *target, struct outbox *out)
+transfer_to(struct vr *r, const struct message *m, struct outbox *out)
 {
-	apply_fetch(&r->apply, seq, target->state32, out);
-	if (r->arrival.on) {
-		r->arrival.fetching_hash = target->hash;
-		vr_remember_hash(r, seq, target->hash, out);
-	}
-	/* Speculation ends here; the log stays whole from the checkpoint on, for transfer_tick().
-	 */
-	if (r->numbered.on) {
-		r->apply.executed = r->apply.checkpoint;
-		r->apply.delivered = r->apply.checkpoint;
-		r->numbered.checkpoints_count = 0;
-		r->numbered.undoing = 0; /* a pending rollback gets no answer of its own */
-	}
+	if (m == NULL)
+		apply_fetch(&r->apply, r->apply.checkpoint, r->apply.checkpoint32, out);
+	else
+		apply_fetch(
+		    &r->apply, m->header->seq, m->body_size > 0 ? m->body : m->header->digest, out);
+	VR_HOOK(r->hooks.on_transfer, r, m, out);
 	r->confirmed_ns = r->me.now_ns;
 }
 
@@ -144,19 +138,14 @@ void
 vr_repair_on_checkpoint(struct vr *r, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
-	struct arrival_checkpoint target = {0};
-	bool stranded = r->numbered.stranded;
+	bool stranded = r->stranded;
 	bool doubtful = r->me.now_ns - r->confirmed_ns > r->me.config.view_timeout_ns / 2;
 	bool gone = h->seq > r->apply.fetching + r->interval || doubtful ||
 		    (stranded && r->apply.fetching == 0);
 	if (h->view != r->me.view || !(stranded || h->seq > r->log.committed) ||
 	    (r->apply.moving && !gone))
 		return;
-	if (r->arrival.on)
-		memcpy(&target, m->body, sizeof(target));
-	else
-		memcpy(target.state32, h->digest, 32);
-	transfer_to(r, h->seq, &target, out);
+	transfer_to(r, m, out);
 	r->apply.pace.misses++;
 	r->figures.transfers++;
 }
@@ -170,18 +159,13 @@ transfer_tick(struct vr *r, struct outbox *out)
 {
 	uint64_t wait_ns =
 	    r->me.config.view_timeout_ns * (vr_view_is_doubted(r) ? 1 : ORPHAN_TIMEOUTS);
-	if (r->me.now_ns - r->confirmed_ns < wait_ns || r->numbered.stranded) {
-		fetch_say(
-		    r, (r->numbered.stranded ? r->apply.fetching : r->log.committed) + 1, 0, out);
+	if (r->me.now_ns - r->confirmed_ns < wait_ns || r->stranded) {
+		fetch_say(r, (r->stranded ? r->apply.fetching : r->log.committed) + 1, 0, out);
 		return;
 	}
-	struct arrival_checkpoint own = {.hash = r->arrival.on && r->apply.checkpoint != 0
-						     ? vr_arrival_hash(r, r->apply.checkpoint)
-						     : 0};
-	memcpy(own.state32, r->apply.checkpoint32, 32);
 	outbox_note(out, "stops fetching checkpoint %lu: no replica in reach keeps it",
 	    r->apply.fetching, 0, 0);
-	transfer_to(r, r->apply.checkpoint, &own, out);
+	transfer_to(r, NULL, out);
 }
 
 /*
@@ -195,16 +179,15 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 	bool deposed = moved->seq > r->decided && vr_leads(r) && (r->active || r->take.active) &&
 		       r->me.config.instances_count > 1;
 	r->gap.end = 0;
-	vr_bundle_forget(r);
 	/* What was executed in vain could not be undone. */
-	uint64_t undoing = r->numbered.undoing;
-	r->numbered.undoing = 0;
+	uint64_t undoing = r->undoing;
+	r->undoing = 0;
 	if (undoing != 0 && !moved->done && moved->seq >= undoing) {
-		r->numbered.stranded = true;
+		r->stranded = true;
 		r->apply.fetching = 0;
 		return;
 	}
-	r->numbered.stranded = false;
+	r->stranded = false;
 	/* Where it stepped back to is committed, but not yet what the journal begins with. */
 	apply_moved(&r->apply, moved, undoing == 0 || moved->seq >= undoing);
 	if (moved->seq > r->log.committed) {
@@ -212,27 +195,25 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 		r->log.first = moved->seq + 1;
 	}
 	r->log.last = r->log.last > r->log.committed ? r->log.last : r->log.committed;
-	if (r->arrival.on && moved->done && moved->seq == r->apply.fetching) {
-		r->arrival.hashes[moved->seq % r->log.slots_count] = r->arrival.fetching_hash;
-		vr_arrival_rehash(r, moved->seq + 1);
-	}
+	if (moved->done && moved->seq == r->apply.fetching)
+		VR_HOOK(r->hooks.on_fetched, r);
 	r->decided = r->decided > r->log.committed ? r->decided : r->log.committed;
 	r->progress_ns = r->me.now_ns;
 	r->change_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
 	requests_moved(&r->requests);
-	if (r->numbered.exact < r->log.committed)
-		r->numbered.exact = r->log.committed;
+	if (r->exact < r->log.committed)
+		r->exact = r->log.committed;
 	if (r->tick_at_ns == 0)
 		return; /* out of a snapshot: the journal follows */
 	if (deposed)
 		vr_view_give_up(r, out);
 	if (r->active && !vr_leads(r)) {
 		log_extend(&r->log, r->me.view);
-		vr_order_acknowledge(r, out);
+		r->hooks.acknowledge(r, out);
 	}
 	vr_view_advance(r, out);
-	vr_order_deliver(r, out);
+	r->hooks.deliver(r, out);
 }
 
 /* ---- once a tick ------------------------------------------------------------------------ */
@@ -240,14 +221,13 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 static void
 primary_tick(struct vr *r, struct outbox *out)
 {
-	if (!vr_numbered_may_begin(r, out))
+	if (!vr_view_may_begin(r, out))
 		return;
-	if (r->arrival.on)
-		vr_arrival_tick(r, out);
+	VR_HOOK(r->hooks.leader_tick, r, out);
 	uint64_t behind = progress_behind(&r->progress, &r->log);
 	if (r->tick % VR_TICKS_IDLE == 0)
 		behind = member_others(&r->me);
-	vr_order_tell(r, behind, true, out);
+	r->hooks.tell(r, behind, out);
 }
 
 /* The oldest request that waits goes to whoever can help. */
@@ -263,8 +243,8 @@ remind(const struct vr *r, struct outbox *out)
 	 */
 	if (widely && r->wanted > r->me.view && member_others(&r->me) != 0)
 		outbox_relay(out, outbox_send(out, member_others(&r->me)), oldest);
-	else if (widely && r->numbered.on)
-		requests_remind(&r->requests, vr_numbered_sequencer(r), out);
+	else if (widely && r->hooks.sequencer != NULL)
+		requests_remind(&r->requests, r->hooks.sequencer(r), out);
 	else
 		requests_remind(&r->requests, vr_orderer(r), out);
 }
@@ -282,13 +262,11 @@ vr_repair_tick(struct vr *r, struct outbox *out)
 		primary_tick(r, out);
 	else if (r->take.active)
 		vr_view_advance(r, out);
-	else if (r->active && r->arrival.on)
-		vr_arrange_tick(r, out);
-	else if (r->active && r->heard > r->log.last)
-		vr_repair_fetch(r, vr_sync_missing(r), out);
+	else if (r->active)
+		r->hooks.follower_tick(r, out);
 	uint64_t synced = r->progress.match[r->me.config.self];
 	if (r->announces || (r->active && vr_leads(r) && synced < r->log.last))
 		vr_order_sync(r, out);
-	if (r->apply.moving && r->numbered.undoing == 0)
+	if (r->apply.moving && r->undoing == 0)
 		transfer_tick(r, out);
 }

@@ -1,26 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The state of a VR replica and what its parts share. order.c
- * is the normal case; view.c views
- * and their timers; recover.c lives, and a replica that lost its memory; remember.c one that has
- * it on disk; repair.c what is fetched from others; numbered.h is another normal case, NOPaxos',
- * and arrival.h that of Speculative and Fast Paxos. One machine owns all of it; nothing is
- * allocated after init.
+ * The part of a replica that VR, NOPaxos, Speculative Paxos and Fast Paxos share. order.c has
+ * PREPAREs and the commit-number; view.c views and their timers; recover.c lives, and a replica
+ * that lost its memory; remember.c the journal; repair.c what is fetched from others. A protocol
+ * adds its normal case (machine.h) and its own rules (hooks.h). One machine owns all of it; nothing
+ * is allocated after init.
  *
- * `me` is told of no faults, for bft/ asks how many may lie: so its quorum is a
+ * `me` is told of no faults, for common/ asks how many may lie: so its quorum is a
  * majority, and one replica's word is enough.
  */
 #ifndef OSKR_PROTOCOLS_VR_REPLICA_H
 #define OSKR_PROTOCOLS_VR_REPLICA_H
 
+#include "protocols/cft/viewstamped/hooks.h"
+#include "protocols/cft/viewstamped/mutant.h"
+#include "protocols/cft/viewstamped/probe.h"
+#include "protocols/cft/viewstamped/wire.h"
 #include "protocols/common/progress.h"
 #include "protocols/common/reads.h"
 #include "protocols/common/timers.h"
-#include "protocols/specpaxos/arrival.h"
-#include "protocols/cft/viewstamped/mutant.h"
-#include "protocols/cft/sequenced/sequenced.h"
-#include "protocols/cft/viewstamped/probe.h"
-#include "protocols/cft/viewstamped/wire.h"
 
 enum {
 	VR_SENDS_PER_STEP = 10,
@@ -91,7 +89,6 @@ struct peer {
 	} change;		/* its last DO-VIEW-CHANGE */
 	uint64_t answered_view; /* recovering: 1 + the view in which it has taken note of us */
 	struct renewal_answer renewal;
-	struct arrival_vote vote;
 };
 
 /* A log, and who has it. */
@@ -100,7 +97,7 @@ struct log_source {
 	uint64_t log_view;
 	uint64_t start; /* up to here it is that of log_view */
 	uint64_t last;
-	uint64_t hash; /* of all of it: see arrival.h */
+	uint64_t hash; /* of all of it: where a protocol hashes logs */
 };
 
 struct vr_figures {
@@ -115,6 +112,8 @@ struct vr {
 	struct member me; /* me.view: the one that this replica is in, or is changing to */
 	struct log log;	  /* log.last is the op-number, log.committed the commit-number */
 	struct apply apply;
+	uint16_t primary; /* of me.view: see vr_view_assign() */
+	bool leads;
 	uint64_t interval;
 	uint64_t ahead; /* slots beyond what is executed that the log takes */
 	uint64_t tick_ns;
@@ -158,6 +157,11 @@ struct vr {
 
 	uint64_t confirmed_ns; /* when some replica was last known to keep apply.fetching */
 
+	/* Only where replicas execute ahead of the commit-number. */
+	uint64_t exact;	  /* up to here the log is known to be the leader's */
+	uint64_t undoing; /* 1 + the slot that a rollback goes back to; 0: there is none */
+	bool stranded;	  /* a rollback has failed: a state is needed */
+
 	/* Only with a journal. */
 	uint64_t remembered; /* commit-number in the last record that was replayed */
 	bool resumed;	     /* from the journal */
@@ -171,23 +175,37 @@ struct vr {
 	struct reads reads;
 	struct progress progress; /* match: as of this view */
 	struct progress_gap gap;
-	struct numbered numbered;
-	struct arrival arrival;
 	struct vr_figures figures;
-	uint64_t sequencer_ns; /* when this view's sequencer last showed that it hears others */
 	struct vitals vitals;
+	struct vr_hooks hooks;
 };
+
+/* The protocol's own state, which follows in memory: see vr_layout(). Any thread may ask. */
+static inline void *
+vr_extension(const struct vr *r)
+{
+	return (uint8_t *)r + bft_rounded(sizeof(*r));
+}
 
 static inline uint16_t
 vr_primary(const struct vr *r)
 {
-	return bft_primary(&r->me.config, r->me.config.instance, r->me.view);
+	return r->primary;
 }
 
 static inline bool
 vr_leads(const struct vr *r)
 {
-	return vr_primary(r) == r->me.config.self;
+	return r->leads;
+}
+
+/* Nothing else changes me.view. */
+static inline void
+vr_view_assign(struct vr *r, uint64_t view)
+{
+	r->me.view = view;
+	r->primary = bft_primary(&r->me.config, r->me.config.instance, view);
+	r->leads = r->primary == r->me.config.self;
 }
 
 /* Who proposes what clients ask for: 0 while the view is changing. */
@@ -197,23 +215,8 @@ vr_orderer(const struct vr *r)
 	return r->active ? replica_bit(vr_primary(r)) : 0;
 }
 
-/* Where followers speculate: the slot of a client's latest request. VR has no other use for the
- * field. */
-static inline uint64_t *
-vr_client_slot(const struct vr *r, uint16_t client)
-{
-	return &requests_client(&r->requests, client)->batch_mark;
-}
-
 /* Says (type, view, seq) to the replicas of the mask, of which there may be none. */
 void vr_say(const struct vr *r, uint64_t to, const struct word *word, struct outbox *out);
-
-/* ---- replica.c: see struct machine ------------------------------------------------ */
-
-enum verdict vr_screen(const void *self, const struct message *m, struct claims *claims);
-void vr_step(void *self, const struct event *event, struct outbox *out);
-uint64_t vr_deadline(const void *self);
-void vr_audit(const void *self);
 
 /* ---- the log ---------------------------------------------------------------------- */
 
@@ -272,32 +275,58 @@ vr_log_commit(struct vr *r, uint64_t first)
 	r->log.last = max_u64(r->log.last, seq);
 }
 
+/* Is the entry that a new view has at `seq` staged? An empty one is staged now. */
+static inline bool
+vr_log_gather(struct vr *r, uint64_t seq)
+{
+	if (r->hooks.is_noop != NULL && r->hooks.is_noop(r, seq) && vr_log_fits(r, seq))
+		vr_log_write(r, seq, 0);
+	return vr_log_waits(r, seq);
+}
+
+/* Up to here the own log is the leader's. */
+static inline uint64_t
+vr_log_agreed(const struct vr *r)
+{
+	return r->hooks.agreed != NULL ? r->hooks.agreed(r) : r->log.last;
+}
+
 /* ---- order.c ---------------------------------------------------------------------- */
 
-uint64_t vr_order_deadline(const struct vr *r);
-void vr_order_propose(struct vr *r, struct outbox *out);
+/* Sends an entry of the log in a PREPARE of this view. */
 void vr_order_send(struct vr *r, uint64_t seq, uint64_t to, struct outbox *out);
-enum verdict vr_order_screen(const struct vr *r, const struct message *m, struct claims *claims);
-void vr_order_on_prepare(struct vr *r, const struct message *m, struct outbox *out);
-void vr_order_on_prepare_ok(struct vr *r, const struct message_header *h, struct outbox *out);
-void vr_order_on_commit(struct vr *r, const struct message_header *h, struct outbox *out);
-void vr_order_on_executed(struct vr *r, const struct executed *e, struct outbox *out);
-/* To the primary: all up to the op-number is here. */
+/* Is this PREPARE well formed, and not stale? */
+bool vr_order_screen(const struct vr *r, const struct message *m);
+/* Is a PREPARE of this view? If that has not begun here, its START-VIEW is asked for. */
+bool vr_order_is_current(struct vr *r, const struct message_header *h, struct outbox *out);
+/* Stages and journals the batch of a current PREPARE. False: it is known, or does not fit. */
+bool vr_order_stage(struct vr *r, const struct message *m, struct outbox *out);
+/* Is a COMMIT or SYNC of the view that this replica follows? Asks for a later one. */
+bool vr_order_follows(struct vr *r, const struct message_header *h, struct outbox *out);
+/* The usual hooks.acknowledge. */
 void vr_order_acknowledge(struct vr *r, struct outbox *out);
-/* The same to itself, with a journal: it comes back when all that is on disk. */
+/* With a journal: a PREPARE-OK to itself, which comes back when the log is on disk. */
 void vr_order_sync(const struct vr *r, struct outbox *out);
-/* To those who lack something, or, from time to time, to all: how far the primary is. */
-void vr_order_tell(struct vr *r, uint64_t to, bool ask, struct outbox *out);
+/* True: it told the primary something new. */
+bool vr_order_on_prepare_ok(struct vr *r, const struct message_header *h, struct outbox *out);
+/* Commits what `quorum` replicas have reached. Without a journal the primary is always one. */
+void vr_order_count(struct vr *r, const uint64_t *reached, uint32_t quorum, struct outbox *out);
 /* All up to `seq` is committed, as far as the log goes. */
 void vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out);
-/* The next batch that may be executed, if there is one: its seq, bytes, and whether a checkpoint
-   follows. */
-bool vr_order_next(const struct vr *r, struct delivery *d);
-bool vr_order_ready(const struct vr *r);
-void vr_order_deliver(struct vr *r, struct outbox *out);
+
+/* A delivery has been executed: the view's timeout may shrink. */
+static inline void
+vr_order_on_progress(struct vr *r)
+{
+	uint64_t busy_ns = r->me.config.view_timeout_ns << VR_BACKOFF_BUSY;
+	r->executed_ns = r->me.now_ns;
+	backoff_on_progress(
+	    &r->backoff, &r->me, BACKOFF_EASE_BATCHES, r->me.now_ns < r->calm_ns ? busy_ns : 0);
+}
 
 /* ---- view.c ------------------------------------------------------------------------ */
 
+/* When the view's timer expires. */
 uint64_t vr_view_deadline(const struct vr *r);
 void vr_view_on_timer(struct vr *r, struct outbox *out);
 /* Does any other replica want to leave this view? */
@@ -317,7 +346,16 @@ void vr_view_say(struct vr *r, struct outbox *out);
 void vr_view_advance(struct vr *r, struct outbox *out);
 /* struct summary and the lives, in a message of `type`. */
 void vr_view_summarize(struct vr *r, uint8_t type, uint64_t to, struct outbox *out);
+/* Bytes of struct summary and the lives. */
 uint32_t vr_summary_size(const struct protocol_config *config);
+/* Bytes of the whole body of such a message, as this replica would send it. */
+uint32_t vr_view_body_size(const struct vr *r, uint8_t type);
+
+static inline bool
+vr_view_may_begin(struct vr *r, struct outbox *out)
+{
+	return r->hooks.may_begin == NULL || r->hooks.may_begin(r, out);
+}
 
 /* ---- recover.c ---------------------------------------------------------------------- */
 
@@ -348,27 +386,6 @@ void vr_remember_entry(const struct vr *r, uint64_t seq, struct outbox *out);
 void vr_remember_stand(const struct vr *r, uint64_t view, struct outbox *out);
 /* The log has become this view's, which `take` tells of. */
 void vr_remember_start(const struct vr *r, struct outbox *out);
-/* Numbered requests: slots `first` to `end` have been learned to be no-ops, or not, by a SYNC's
-   `tail`; NULL: by this replica itself. */
-void vr_remember_noops(
-    const struct vr *r, uint64_t first, uint64_t end, const uint8_t *tail, struct outbox *out);
-/* Likewise: the session of this view, or of the one whose log is on its way. */
-void vr_remember_session(const struct vr *r, struct outbox *out);
-/* Where requests arrive: the entry at the log's end. */
-void vr_remember_arrived(const struct vr *r, struct outbox *out);
-/* Likewise: a few without requests. */
-void vr_remember_empty(const struct vr *r, struct outbox *out);
-/* More of the log is known to be the leader's. */
-void vr_remember_exact(const struct vr *r, struct outbox *out);
-/* The hash of the log up to a checkpoint: this, or the one that is stable now. */
-void vr_remember_hash(const struct vr *r, uint64_t seq, uint64_t hash, struct outbox *out);
-void vr_remember_stable(struct vr *r, struct outbox *out);
-/* The last entry of those from `first` on that there is room for in such a record. */
-uint64_t vr_remember_room(const struct vr *r, uint64_t first);
-/* The leader's entries `first` to `end` take their places in the log now, and own ones up to `last`
-   theirs behind them; all of them wait. */
-void vr_remember_arranged(
-    const struct vr *r, uint64_t first, uint64_t end, uint64_t last, struct outbox *out);
 /* See machine.restate. */
 bool vr_restate(const void *self, uint64_t part, struct outbox *out);
 /* EVENT_REMEMBERED. */
@@ -382,6 +399,7 @@ void vr_remember_begin(struct vr *r, struct outbox *out);
 void vr_repair_fetch(struct vr *r, uint64_t seq, struct outbox *out);
 void vr_repair_on_fetch(struct vr *r, const struct message_header *h, struct outbox *out);
 void vr_repair_answer(struct vr *r, struct outbox *out);
+/* The digest of the state is the beginning of the body, if there is one. */
 void vr_repair_on_checkpoint(struct vr *r, const struct message *m, struct outbox *out);
 void vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out);
 void vr_repair_tick(struct vr *r, struct outbox *out);

@@ -16,6 +16,13 @@ vr_summary_size(const struct protocol_config *config)
 	return (uint32_t)sizeof(struct summary) + config->replicas_count * 8u;
 }
 
+uint32_t
+vr_view_body_size(const struct vr *r, uint8_t type)
+{
+	uint32_t tail_size = r->hooks.tail_size != NULL ? r->hooks.tail_size(r, type) : 0;
+	return vr_summary_size(&r->me.config) + tail_size;
+}
+
 static uint64_t
 rumour(const struct vr *r)
 {
@@ -42,13 +49,11 @@ vr_view_summarize(struct vr *r, uint8_t type, uint64_t to, struct outbox *out)
 	    .start = type == VR_DO_VIEW_CHANGE ? rumour(r) : r->started,
 	};
 	uint32_t head = vr_summary_size(&r->me.config);
-	uint32_t tail = vr_sync_tail_size(r);
-	bool hashes = r->arrival.on && type == VR_DO_VIEW_CHANGE;
 	struct letter letter = {
 	    .type = type,
 	    .proof = r->me.config.protocol_proof,
 	    .instance = r->me.config.instance,
-	    .body_size = head + tail + (hashes ? vr_choose_size(r) : 0),
+	    .body_size = vr_view_body_size(r, type),
 	    .view = r->me.view,
 	    .seq = r->log.last,
 	};
@@ -58,10 +63,7 @@ vr_view_summarize(struct vr *r, uint8_t type, uint64_t to, struct outbox *out)
 	uint8_t *body = outbox_write(out, outbox_send(out, to), &r->me.stamp, &letter);
 	memcpy(body, &summary, sizeof(summary));
 	memcpy(body + sizeof(summary), r->lives, r->me.config.replicas_count * sizeof(r->lives[0]));
-	if (r->numbered.on)
-		vr_sync_tail_write(r, body + head);
-	if (hashes)
-		vr_choose_write(r, body + head + tail);
+	VR_HOOK(r->hooks.tail_write, r, type, body + head);
 }
 
 /* ---- timers ------------------------------------------------------------------------- */
@@ -115,14 +117,14 @@ vr_view_deadline(const struct vr *r)
 		return TIME_NEVER;
 	if (!r->active)
 		return expiry_ns(r, r->change_ns);
-	/* NOPaxos' leader needs a sequencer, which may be gone. */
-	if (vr_leads(r) && !vr_view_is_doubted(r) && !r->numbered.on)
-		return TIME_NEVER;
 	if (r->requests.pool.count > 0)
 		at_ns = r->requests.head_ns;
 	if (slots_wait(r) && r->progress_ns < at_ns)
 		at_ns = r->progress_ns;
-	return at_ns == TIME_NEVER ? at_ns : expiry_ns(r, at_ns);
+	/* A leader's sequencer may be gone. */
+	if (at_ns == TIME_NEVER || (vr_leads(r) && !r->hooks.sequenced && !vr_view_is_doubted(r)))
+		return TIME_NEVER;
+	return expiry_ns(r, at_ns);
 }
 
 /* All that this instance has decided is delivered, and a sibling's slots are missing. */
@@ -156,7 +158,7 @@ view_set(struct vr *r, uint64_t view, struct outbox *out)
 	check(view > r->me.view);
 	if (RULE(VR_FORGETS_VIEWS))
 		vr_remember_stand(r, view, out);
-	r->me.view = view;
+	vr_view_assign(r, view);
 	r->active = false;
 	r->take.active = false;
 	r->change_ns = r->me.now_ns;
@@ -164,7 +166,7 @@ view_set(struct vr *r, uint64_t view, struct outbox *out)
 	r->heard = 0;
 	r->urgent = 0;
 	r->asked_ns = 0;
-	vr_numbered_leave(r);
+	VR_HOOK(r->hooks.on_leave, r);
 	r->progress.owed = 0; /* entries of the log that was this view's are not the next one's */
 	reads_drop(&r->reads);
 }
@@ -274,11 +276,10 @@ view_enter(struct vr *r, struct outbox *out)
 	uint64_t end = r->take.end > r->log.committed ? r->take.end : r->log.committed;
 	bool leads = vr_leads(r);
 	log_replace(&r->log, (struct log_id){first, r->me.view}, end);
-	if (r->arrival.on)
-		vr_arrival_rehash(r, first);
-	vr_numbered_begin(r);
-	if (r->arrival.on)
-		vr_arrival_begin(r);
+	VR_HOOK(r->hooks.on_replaced, r, first);
+	r->started = r->log.last;
+	r->exact = r->log.last;
+	VR_HOOK(r->hooks.on_enter, r);
 	r->announces |= r->lost && r->me.config.durable;
 	if (r->lost && !r->announces)
 		vr_recover_announce(r, out);
@@ -287,7 +288,6 @@ view_enter(struct vr *r, struct outbox *out)
 	r->lost = false;
 	r->normal_view = r->me.view;
 	vr_remember_start(r, out);
-	r->started = r->arrival.on ? r->take.start : r->log.last;
 	r->started_log = r->take.log_view;
 	r->progress_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
@@ -303,7 +303,7 @@ view_enter(struct vr *r, struct outbox *out)
 		vr_view_summarize(r, VR_START_VIEW, member_others(&r->me), out);
 	} else {
 		log_extend(&r->log, r->me.view);
-		vr_order_acknowledge(r, out);
+		r->hooks.acknowledge(r, out);
 	}
 	if (leads || r->announces)
 		vr_order_sync(r, out);
@@ -318,22 +318,18 @@ vr_view_advance(struct vr *r, struct outbox *out)
 		return;
 	if (r->take.next <= r->log.committed)
 		r->take.next = r->log.committed + 1;
-	for (; r->take.next <= r->take.end; r->take.next++) {
-		if (vr_sync_is_noop(r, r->take.next) && vr_log_fits(r, r->take.next))
-			vr_log_write(r, r->take.next, 0);
-		if (!vr_log_waits(r, r->take.next))
-			break;
-	}
+	while (r->take.next <= r->take.end && vr_log_gather(r, r->take.next))
+		r->take.next++;
 	/* What is committed is of every later log, too: so a long one needs no room. */
 	uint64_t before = r->log.committed;
 	while (r->log.committed < r->decided && r->log.committed + 1 < r->take.next)
 		vr_log_commit(r, r->take.first);
-	if (r->arrival.on && r->log.committed > before)
-		vr_arrival_rehash(r, before + 1);
-	vr_order_deliver(r, out);
+	if (r->log.committed > before)
+		VR_HOOK(r->hooks.on_replaced, r, before + 1);
+	r->hooks.deliver(r, out);
 	if (r->take.next <= r->take.end)
 		vr_repair_fetch(r, r->take.next, out);
-	else if (vr_numbered_may_begin(r, out))
+	else if (vr_view_may_begin(r, out))
 		view_enter(r, out);
 }
 
@@ -346,11 +342,10 @@ take_begin(struct vr *r, const struct log_source *source, struct outbox *out)
 		r->log.last = r->log.committed;
 	if (source->log_view == vr_log_view(r) && !r->lost)
 		same = r->log.last < source->start ? r->log.last : source->start;
-	if (r->arrival.on)
-		same = vr_choose_same(r, source);
 	if (same < r->log.committed)
 		same = r->log.committed;
-	same = vr_sync_keep(r, same, out);
+	if (r->hooks.keep != NULL)
+		same = r->hooks.keep(r, source, same, out);
 	r->change_ns = r->me.now_ns;
 	r->take.active = true;
 	r->take.from = source->replica;
@@ -360,7 +355,7 @@ take_begin(struct vr *r, const struct log_source *source, struct outbox *out)
 	r->take.end = source->last;
 	r->take.start = source->start;
 	r->gap.end = 0;
-	vr_remember_session(r, out);
+	VR_HOOK(r->hooks.journal_view, r, out);
 	vr_view_advance(r, out);
 }
 
@@ -398,9 +393,7 @@ view_gather(struct vr *r, struct outbox *out)
 	if (count < r->me.quorum)
 		return;
 	r->decided = decided;
-	vr_sync_merge(r, best.log_view, best.last);
-	if (r->arrival.on)
-		vr_choose(r, &best);
+	VR_HOOK(r->hooks.choose, r, &best);
 	take_begin(r, &best, out);
 }
 
@@ -418,7 +411,7 @@ vr_view_on_change(struct vr *r, const struct message *m, struct outbox *out)
 	p->change.view = h->view;
 	p->change.last = h->seq;
 	memcpy(&p->change.summary, m->body, sizeof(p->change.summary));
-	vr_sync_on_change(r, m);
+	VR_HOOK(r->hooks.on_change, r, m);
 	rumour_note(r, p->change.summary.committed);
 	want_note(r, h);
 	view_leave(r, h->view, out);
@@ -448,16 +441,16 @@ vr_view_on_start(struct vr *r, const struct message *m, struct outbox *out)
 	const struct message_header *h = m->header;
 	struct summary summary;
 	memcpy(&summary, m->body, sizeof(summary));
+	vr_recover_on_response(r, m);
 	if (h->view < r->me.view || (h->view == r->me.view && (r->active || r->take.active)))
 		return;
 	if (r->lost && !vr_recover_may_enter(r, h))
 		return;
 	if (h->view > r->me.view)
 		view_set(r, h->view, out);
-	vr_sync_take(r, m);
 	if (summary.committed > r->decided)
 		r->decided = summary.committed;
-	const struct log_source source = {
-	    h->sender, summary.log_view, summary.start, h->seq, r->numbered.base};
+	struct log_source source = {h->sender, summary.log_view, summary.start, h->seq, 0};
+	VR_HOOK(r->hooks.on_start, r, m, &source);
 	take_begin(r, &source, out);
 }

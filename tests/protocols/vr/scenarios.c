@@ -2,6 +2,8 @@
 /* The crash-fault modes under wrong clocks, orphaned transfers and primaries that half work. */
 #include "tests/protocols/vr/vr_rig.h"
 
+#include "protocols/specpaxos/arrival.h"
+
 #define CLIENT_NODES  (R(3) | R(4))
 #define SEQUENCER     R(5)
 #define DAY_US	      86400000000ull
@@ -232,7 +234,7 @@ logs_still_differ(struct sim *sim)
 	const struct vr *r = replica(sim, 2);
 	return r->resumed && r->log.first == 1 && r->log.last >= 16 &&
 	       replica(sim, 0)->log.last < 48 &&
-	       vr_arrival_hash(r, 16) != vr_arrival_hash(replica(sim, 0), 16);
+	       specpaxos_hash(r, 16) != specpaxos_hash(replica(sim, 0), 16);
 }
 
 /* The follower's log has two requests in the wrong order, below the checkpoint that it fetches. */
@@ -271,7 +273,7 @@ rollback_is_pending(struct sim *sim, const struct message_header *h, uint16_t to
 	(void)h;
 	if (r->apply.fetching == 0) {
 		r->apply.moving = true;
-		r->numbered.undoing = r->apply.checkpoint + 1;
+		r->undoing = r->apply.checkpoint + 1;
 	}
 	return true;
 }

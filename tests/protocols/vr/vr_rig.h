@@ -5,7 +5,6 @@
 
 #include "tests/support/scenario_rig.h"
 
-#define arrival vr_arrival /* the simulator has a struct of that name, too */
 #include "protocols/cft/viewstamped/replica.h"
 
 static inline const struct vr *

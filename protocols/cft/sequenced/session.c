@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A replica's dealings with its sequencer. See sequenced.h. One core. */
+#include "protocols/cft/sequenced/sequenced.h"
+
+enum { RELAY_TICKS = 2 }; /* until the leader relays a request that has not come back */
+
+/* ---- stamps ------------------------------------------------------------------------ */
+
+/* Each replica judges requests by its own MAC; one that is bad here counts as lost. */
+enum verdict
+sequenced_screen(const struct vr *r, const struct message *m, struct claims *claims)
+{
+	const struct message_header *h = m->header;
+	uint32_t replicas = r->me.config.replicas_count;
+	if (h->proof != PROOF_NONE || h->view < r->me.view || h->sender < replicas ||
+	    h->sender >= replicas + r->me.config.sequencers_count)
+		return VERDICT_DROP;
+	if (h->type == MESSAGE_TICK)
+		return m->body_size == 0 ? VERDICT_STEP : VERDICT_DROP;
+	if (m->body_size == 0 || m->body_size > r->me.config.batch_size_max)
+		return VERDICT_DROP;
+	return requests_screen_batch(&r->requests, m->body, m->body_size, claims);
+}
+
+static void
+probe_answer(struct vr *r, const struct event *event, struct outbox *out)
+{
+	const struct message_header *h = event->message->header;
+	const struct sequencer_stamp *stamp = (const void *)h->digest;
+	if (stamp->probe_ns == 0)
+		return;
+	const struct clocks_answer answer = {stamp->nonce, stamp->probe_ns, event->wall_us};
+	uint8_t digest32[32] = {0};
+	memcpy(digest32, &answer, sizeof(answer));
+	vr_say(r, replica_bit(h->sender),
+	    &(struct word){.type = MESSAGE_TICK, .digest32 = digest32}, out);
+	out->sends[out->sends_count - 1].flags |= SEND_FREE;
+}
+
+bool
+sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
+{
+	const struct message_header *h = event->message->header;
+	const struct sequencer_stamp *stamp = (const void *)h->digest;
+	struct sequenced *s = sequenced_of(r);
+	probe_answer(r, event, out);
+	if (h->view > r->me.view)
+		vr_view_ask(
+		    r, h->view, bft_primary(&r->me.config, r->me.config.instance, h->view), out);
+	if (h->view != r->me.view || r->lost)
+		return false;
+	if (s->life == 0 && vr_leads(r)) {
+		s->life = stamp->life;
+		s->sequencer = h->sender - r->me.config.replicas_count;
+		VR_HOOK(r->hooks.journal_view, r, out);
+		vr_view_advance(r, out);
+	}
+	return true;
+}
+
+/* ---- the session ------------------------------------------------------------------- */
+
+void
+sequenced_order(const struct vr *r, uint64_t to, uint64_t apart, struct outbox *out)
+{
+	const struct sequencer_order order = {
+	    .life = r->lives[r->me.config.self],
+	    .more = r->me.config.batch_count_max - 1,
+	    .apart = apart,
+	};
+	struct word word = {
+	    .type = MESSAGE_SESSION,
+	    .view = r->me.view,
+	    .digest32 = (const uint8_t *)&order,
+	};
+	vr_say(r, to, &word, out);
+	out->sends[out->sends_count - 1].flags |= SEND_FREE;
+}
+
+/* A leader needs a sequencer: first one is asked, then all. */
+bool
+sequenced_may_begin(struct vr *r, struct outbox *out)
+{
+	if (!vr_leads(r) || sequenced_of(r)->life != 0)
+		return true;
+	bool again = sequenced_of(r)->asked;
+	sequenced_order(r, again ? sequencers_all(&r->me.config) : sequenced_sequencer(r), 0, out);
+	sequenced_of(r)->asked = true;
+	return false;
+}
+
+/* The next sequencer is asked first, for the last one may be why the view has failed. */
+void
+sequenced_on_leave(struct vr *r)
+{
+	sequenced_of(r)->life = 0;
+	sequenced_of(r)->asked = false;
+	sequenced_of(r)->sequencer++;
+}
+
+uint64_t
+sequenced_sequencer(const struct vr *r)
+{
+	return sequencer_bit(&r->me.config, sequenced_of(r)->sequencer);
+}
+
+void
+sequenced_on_enter(struct vr *r)
+{
+	struct sequenced *s = sequenced_of(r);
+	s->synced = r->log.last;
+	s->synced_ns = r->me.now_ns;
+	s->announced = true;
+	s->begun_ns = r->me.now_ns;
+	s->sequencer_ns = r->me.now_ns;
+}
+
+uint64_t
+sequenced_sequencer_ns(const struct vr *r)
+{
+	return sequenced_of(r)->sequencer_ns;
+}
+
+/* ---- requests that the sequencer has not seen -------------------------------------- */
+
+void
+sequenced_on_request(struct vr *r, const struct message *m, struct outbox *out)
+{
+	if ((m->header->view & CFT_DETOUR) != 0)
+		sequenced_of(r)->detour_ns = r->me.now_ns;
+	requests_take(&r->requests, m, vr_orderer(r), out);
+}
+
+uint64_t
+sequenced_relay_ns(const struct vr *r)
+{
+	if (r->requests.pool.unordered == 0 || !r->active || !vr_leads(r) || r->apply.moving ||
+	    sequenced_of(r)->life == 0)
+		return TIME_NEVER;
+	uint64_t oldest_ns = requests_oldest_ns(&r->requests);
+	if (oldest_ns <= sequenced_of(r)->begun_ns || oldest_ns <= sequenced_of(r)->detour_ns ||
+	    oldest_ns == TIME_NEVER)
+		return oldest_ns;
+	return oldest_ns + RELAY_TICKS * r->tick_ns;
+}
+
+void
+sequenced_relay(struct vr *r, struct outbox *out)
+{
+	struct pool *pool = &r->requests.pool;
+	uint32_t at = pool_next(pool);
+	check(at != 0);
+	struct send *send = outbox_send(out, sequenced_sequencer(r));
+	outbox_relay(out, send, pool_request(pool, at - 1));
+	pool_order(pool, at - 1);
+}

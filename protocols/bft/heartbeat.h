@@ -15,7 +15,7 @@
 #ifndef OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 #define OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 
-#include "protocols/common/member.h"
+#include "protocols/common/timers.h"
 
 enum { HEARTBEAT_BACKOFF_FREE = 1 }; /* doublings that a view gets without heartbeats */
 
@@ -56,6 +56,20 @@ heartbeat_view_is_viable(const struct heartbeat *h, uint64_t leaders, uint64_t l
 {
 	uint64_t present = h->alive & ~left;
 	return (leaders & ~present) == 0 && quorum_count(present) >= h->me->quorum;
+}
+
+/* The timeout of the present view under a single primary. `asked`: the views that replicas want. */
+static inline uint64_t
+heartbeat_timeout_ns(const struct heartbeat *h, uint32_t doublings, struct column asked)
+{
+	const struct member *me = h->me;
+	if (doublings > HEARTBEAT_BACKOFF_FREE) {
+		uint16_t primary = bft_primary(&me->config, me->config.instance, me->view);
+		if (!heartbeat_view_is_viable(
+			h, replica_bit(primary), column_at_least(asked, me->view + 1)))
+			doublings = HEARTBEAT_BACKOFF_FREE;
+	}
+	return me->config.view_timeout_ns << doublings;
 }
 
 static inline bool

@@ -14,18 +14,8 @@ lives_init(struct lives *l, const struct member *me, uint8_t type)
 static struct message_header
 life_header(const struct lives *l, uint16_t replica, uint64_t life)
 {
-	const struct protocol_config *config = &l->me->config;
-	return (struct message_header){
-	    .size = (uint32_t)sizeof(struct message_header) + SIGNATURE_SIZE,
-	    .cluster = config->cluster,
-	    .instance = config->instance,
-	    .sender = replica,
-	    .protocol = config->protocol,
-	    .type = l->type,
-	    .proof = PROOF_SIGNATURE,
-	    .version = MESSAGE_VERSION,
-	    .seq = life,
-	};
+	struct draft draft = {.type = l->type, .proof = PROVEN_BY(PROOF_SIGNATURE), .seq = life};
+	return member_header(l->me, replica, &draft);
 }
 
 static void
@@ -206,13 +196,15 @@ lives_say(const struct lives *l, struct outbox *out)
 		return;
 	}
 	/* It comes back, and is kept: a life is signed once. */
-	struct letter letter = {
-	    .type = l->type,
-	    .proof = PROOF_SIGNATURE,
-	    .instance = l->me->config.instance,
-	    .seq = life,
-	};
-	outbox_write(out, outbox_send(out, l->me->everybody), &l->me->stamp, &letter);
+	struct draft draft = {.type = l->type, .proof = PROVEN_BY(PROOF_SIGNATURE), .seq = life};
+	member_send(l->me, l->me->everybody, &draft, out);
+}
+
+void
+lives_introduce(const struct lives *l, bool recovering, struct outbox *out)
+{
+	if (recovering || lives_is_adopting(l))
+		lives_say(l, out);
 }
 
 void
@@ -269,14 +261,33 @@ lives_screen_list(const struct lives *l, const uint8_t *list, uint32_t size, str
 			continue;
 		struct message_header *header = claims_scratch(claims);
 		*header = life_header(l, (uint16_t)e[i].replica, e[i].life);
-		struct claim *c = claims_add(claims);
-		c->kind = CLAIM_SIGNATURE;
-		c->key = (uint32_t)e[i].replica;
-		c->size = sizeof(*header);
-		c->data = header;
-		c->proof = e[i].signature64;
+		claims_add_signature(claims, (uint32_t)e[i].replica, header, e[i].signature64);
 	}
 	return true;
+}
+
+bool
+lives_screen_status(
+    const struct lives *l, const struct message *m, uint32_t head_size, struct claims *claims)
+{
+	return m->body_size >= head_size &&
+	       lives_screen_list(l, m->body + head_size, m->body_size - head_size, claims);
+}
+
+void
+lives_send_status(
+    const struct lives *l, uint64_t to, struct draft status, bool answers, struct outbox *out)
+{
+	const void *head = status.body;
+	uint32_t head_size = status.body_size;
+	/* A question does not wait for the disk, which may be busy with an outdated state. */
+	status.flags = answers ? 0 : SEND_FREE;
+	status.body = NULL;
+	status.body_size += answers ? lives_list(l, NULL) * (uint32_t)sizeof(struct life_entry) : 0;
+	uint8_t *body = member_send(l->me, to, &status, out);
+	memcpy(body, head, head_size);
+	if (answers)
+		lives_list(l, (void *)(body + head_size));
 }
 
 void

@@ -124,6 +124,8 @@ uint32_t lives_answers_in(const struct lives *l, uint64_t lowest, uint64_t highe
  * answers do not suffice yet.
  */
 bool lives_estimate(const struct lives *l, uint64_t *executed);
+/* Call before a STATUS goes to all: who does not know a life does not answer in it. */
+void lives_introduce(const struct lives *l, bool recovering, struct outbox *out);
 /* Tells all others of the own life. */
 void lives_say(const struct lives *l, struct outbox *out);
 /* All others are to see each LIFE that is known here. */
@@ -136,7 +138,13 @@ uint32_t lives_list(const struct lives *l, struct life_entry *list);
 /* A list of `size` bytes, perhaps 0, in a message that came. False: it is none. */
 bool lives_screen_list(
     const struct lives *l, const uint8_t *list, uint32_t size, struct claims *claims);
-/* ... and it was proven. */
+/* The same for a STATUS, whose list follows `head_size` bytes. */
+bool lives_screen_status(
+    const struct lives *l, const struct message *m, uint32_t head_size, struct claims *claims);
+/* Sends a STATUS. An answer has the list appended, since its receiver may have forgotten all. */
+void lives_send_status(
+    const struct lives *l, uint64_t to, struct draft status, bool answers, struct outbox *out);
+/* Takes in a list that was proven. */
 void lives_learn(struct lives *l, const uint8_t *list, uint32_t size, uint64_t patience_ns);
 
 #endif

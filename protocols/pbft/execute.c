@@ -142,22 +142,6 @@ execute_confirm(struct pbft *r, const struct slot *s, struct outbox *out)
 
 /* ---- results --------------------------------------------------------------- */
 
-/*
- * A longer timeout that was needed is given up step by step: where messages are slow,
- * each view would else get no further than one batch. Nor does it become shorter than
- * messages take: views would come and go for ever. How long others take to commit what
- * is prepared tells how long that is, and no primary can draw it out.
- */
-static void
-backoff_ease(struct pbft *r)
-{
-	if (r->backoff == 0)
-		return;
-	uint64_t eased_ns = r->me.config.view_timeout_ns << (r->backoff - 1);
-	if (eased_ns >= PBFT_TIMEOUT_HOPS * r->figures.commit_ns)
-		r->backoff--;
-}
-
 static void
 batch_done(struct pbft *r, const struct executed *e, struct outbox *out)
 {
@@ -169,8 +153,9 @@ batch_done(struct pbft *r, const struct executed *e, struct outbox *out)
 	r->executed_ns = r->me.now_ns;
 	const struct slot *s = log_find(r, e->seq);
 	if (s != NULL && s->accepted && s->view == r->me.view) {
-		if (++r->view_batches % PBFT_BACKOFF_BATCHES == 0)
-			backoff_ease(r);
+		/* The commit phase tells how slow messages are, and no primary can draw it out. */
+		backoff_on_progress(&r->backoff, &r->me, BACKOFF_EASE_BATCHES,
+		    PBFT_TIMEOUT_HOPS * r->figures.commit_ns);
 		r->figures.execute_ns +=
 		    (r->me.now_ns - s->accepted_ns) / 16 - r->figures.execute_ns / 16;
 	}

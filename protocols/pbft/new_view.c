@@ -93,7 +93,7 @@ new_view_make(struct pbft *r, struct outbox *out)
 		return;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		if (members >> i & 1)
-			change_parse(r, &r->now[i], &set[count++]);
+			change_parse(r, &r->changes.now[i], &set[count++]);
 	}
 	if (!decide(&config, set, count, d)) {
 		r->new_view_late = true;
@@ -110,45 +110,36 @@ new_view_make(struct pbft *r, struct outbox *out)
 	struct new_view_head head = {
 	    .members = members, .start = d->start, .chosen_count = d->chosen_count};
 	memcpy(head.start32, d->start32, 32);
-	struct letter letter = {
+	struct draft draft = {
 	    .type = PBFT_NEW_VIEW,
-	    .proof = PROOF_SIGNATURE,
-	    .instance = r->me.config.instance,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
 	    .body_size = (uint32_t)(sizeof(head) + (count + d->chosen_count) * 32),
 	    .view = r->me.view,
 	};
-	uint8_t *body = outbox_write(out, outbox_send(out, r->me.everybody), &r->me.stamp, &letter);
+	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	memcpy(body, &head, sizeof(head));
-	body += sizeof(head);
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (members >> i & 1) {
-			memcpy(body, r->now[i].message->digest, 32);
-			body += 32;
-		}
-	}
+	body = changes_write(&r->changes, members, body + sizeof(head));
 	memcpy(body, d->chosen32, d->chosen_count * 32);
 }
 
 /* ---- judging it ------------------------------------------------------------------ */
 
-enum verdict
-new_view_screen(const struct pbft *r, const struct message *m, struct claims *claims)
+bool
+new_view_screen(const struct pbft *r, const struct message *m)
 {
 	const struct message_header *h = m->header;
 	const struct new_view_head *head = (const void *)m->body;
-	if (h->proof != PROOF_SIGNATURE || h->sender != replica_primary(r, h->view) ||
-	    h->view < r->me.view || h->view == 0 || (h->view == r->me.view && r->active) ||
-	    h->size > r->new_view_size || m->body_size < sizeof(*head))
-		return VERDICT_DROP;
-	if (h->view == r->offered.view && digest_equal(h->digest, r->offered.message->digest))
-		return VERDICT_DROP;
+	if (h->sender != replica_primary(r, h->view) || h->view < r->me.view || h->view == 0 ||
+	    (h->view == r->me.view && r->active) || h->size > r->changes.sizes.new_view ||
+	    m->body_size < sizeof(*head))
+		return false;
+	if (h->view == r->changes.offered.view &&
+	    digest_equal(h->digest, r->changes.offered.message->digest))
+		return false;
 	uint64_t digests = quorum_count(head->members) + head->chosen_count;
-	if ((head->members & ~r->me.everybody) != 0 || head->chosen_count > r->window_log ||
-	    quorum_count(head->members) < r->me.quorum ||
-	    m->body_size != sizeof(*head) + digests * 32)
-		return VERDICT_DROP;
-	claims_add_message(claims, m, h->sender, r->me.config.self);
-	return VERDICT_STEP;
+	return (head->members & ~r->me.everybody) == 0 && head->chosen_count <= r->window_log &&
+	       quorum_count(head->members) >= r->me.quorum &&
+	       m->body_size == sizeof(*head) + digests * 32;
 }
 
 /*
@@ -158,66 +149,42 @@ new_view_screen(const struct pbft *r, const struct message *m, struct claims *cl
 static bool
 view_is_plausible(const struct pbft *r, uint64_t view)
 {
-	uint64_t mask = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (r->asked[i] >= view)
-			mask |= replica_bit(i);
-	}
-	return quorum_count(mask) >= quorum_weak(r->me.config.faults);
+	return quorum_count(view_change_askers(r, view)) >= quorum_weak(r->me.config.faults);
 }
 
 void
 new_view_on_message(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	if (m->header->view < r->me.view || (m->header->view == r->me.view && r->active) ||
-	    m->header->view < r->offered.view)
+	    m->header->view < r->changes.offered.view)
 		return;
 	if (m->header->view > r->me.view && !view_is_plausible(r, m->header->view) &&
 	    !view_change_is_settled(r, m->header->view))
 		return;
-	memcpy(r->offered.message, m->header, sizeof(*m->header));
-	memcpy(r->offered.message + 1, m->body, m->header->size - sizeof(*m->header));
-	r->offered.view = m->header->view;
+	change_keep(&r->changes.offered, m);
 	new_view_try(r, out);
 }
 
-static const struct change *
-change_of(const struct pbft *r, uint32_t replica, uint64_t view)
+/* Reads the VIEW-CHANGEs that the NEW-VIEW names, which are here. Returns their number. */
+static uint32_t
+offered_set(const struct pbft *r, struct view_change *set)
 {
-	if (r->now[replica].view == view)
-		return &r->now[replica];
-	return r->next[replica].view == view ? &r->next[replica] : NULL;
-}
-
-/* The VIEW-CHANGEs that the NEW-VIEW names. False: some are not here. */
-static bool
-offered_set(struct pbft *r, struct view_change *set, uint32_t *count)
-{
-	const struct new_view_head *head = (const void *)(r->offered.message + 1);
-	const uint8_t *digest32 = (const uint8_t *)(head + 1);
-	r->wanted = 0;
-	*count = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		const struct change *c = change_of(r, i, r->offered.view);
-		if ((head->members >> i & 1) == 0) {
-			/* Of a superset, too, some rule must hold: but of this set it is asked. */
-			if (!RULE(PBFT_SUPERSET) && c != NULL)
-				change_parse(r, c, &set[(*count)++]);
-			continue;
-		}
-		if (c == NULL || !digest_equal(c->message->digest, digest32))
-			r->wanted |= replica_bit(i);
-		else
-			change_parse(r, c, &set[(*count)++]);
-		digest32 += 32;
+	uint64_t members =
+	    RULE(PBFT_SUPERSET) ? change_members(&r->changes.offered) : r->me.everybody;
+	uint32_t count = 0;
+	for (; members != 0; members &= members - 1) {
+		const struct change *c = changes_find(
+		    &r->changes, (uint32_t)__builtin_ctzll(members), r->changes.offered.view);
+		if (c != NULL)
+			change_parse(r, c, &set[count++]);
 	}
-	return r->wanted == 0;
+	return count;
 }
 
 static bool
 offered_matches(const struct pbft *r, const struct decision *d)
 {
-	const struct new_view_head *head = (const void *)(r->offered.message + 1);
+	const struct new_view_head *head = (const void *)(r->changes.offered.message + 1);
 	const uint8_t *chosen = (const uint8_t *)(head + 1) + quorum_count(head->members) * 32ull;
 	return head->start == d->start && digest_equal(head->start32, d->start32) &&
 	       head->chosen_count == d->chosen_count &&
@@ -265,26 +232,23 @@ highest_known(struct pbft *r)
 static void
 view_enter(struct pbft *r, const struct decision *d, struct outbox *out)
 {
-	struct new_view_raw old = r->entered;
+	struct change old = r->entered;
 	execute_undo_tentative(r, out);
-	for (uint32_t i = 0; i < r->me.config.replicas_count && r->me.view != r->offered.view;
-	     i++) {
-		r->now[i].view = 0;
-		if (r->next[i].view == r->offered.view)
-			view_change_take(&r->now[i], &r->next[i]);
+	if (r->me.view != r->changes.offered.view) {
+		r->me.view = r->changes.offered.view;
+		changes_advance(&r->changes);
 	}
-	r->entered = r->offered;
-	r->offered = old;
-	r->offered.view = 0;
-	r->wanted = 0;
-	r->me.view = r->entered.view;
+	r->entered = r->changes.offered;
+	r->changes.offered = old;
+	r->changes.offered.view = 0;
+	r->changes.wanted = 0;
 	r->active = true;
 	r->new_view_due = false;
 	r->new_view_late = false;
 	r->change_due = false;
 	r->full_ns = 0;
 	r->figures.new_views++;
-	r->view_batches = 0;
+	r->backoff.progress = 0;
 	log_forget_view(r);
 	choices_accept(r, d);
 	r->start = d->start;
@@ -313,10 +277,10 @@ new_view_resume(struct pbft *r, const struct message *m)
 	const struct new_view_head *head = (const void *)m->body;
 	const uint8_t *chosen32 = (const uint8_t *)(head + 1) + quorum_count(head->members) * 32ull;
 	struct decision *d = &r->check_decision;
-	memcpy(r->entered.message, m->header, sizeof(*m->header));
-	memcpy(r->entered.message + 1, m->body, m->header->size - sizeof(*m->header));
-	r->entered.view = m->header->view;
-	r->me.view = m->header->view > r->me.view ? m->header->view : r->me.view;
+	if (m->header->view <= r->entered.view)
+		return;
+	change_keep(&r->entered, m);
+	r->me.view = max_u64(m->header->view, r->me.view);
 	r->active = r->me.view == m->header->view;
 	log_forget_view(r);
 	d->start = head->start;
@@ -332,9 +296,9 @@ new_view_resume(struct pbft *r, const struct message *m)
 void
 new_view_refuse(struct pbft *r, const char *cause, struct outbox *out)
 {
-	uint64_t view = r->offered.view;
-	r->offered.view = 0;
-	r->wanted = 0;
+	uint64_t view = r->changes.offered.view;
+	r->changes.offered.view = 0;
+	r->changes.wanted = 0;
 	r->figures.new_views_refused++;
 	if (view == r->me.view && !r->silent)
 		view_change_begin(r, view + 1, cause, out);
@@ -347,17 +311,17 @@ new_view_try(struct pbft *r, struct outbox *out)
 {
 	struct view_change set[BFT_REPLICAS_MAX];
 	struct decide_config config = view_change_config(r);
-	uint32_t count;
-	if (r->offered.view < r->me.view || (r->offered.view == r->me.view && r->active)) {
-		r->offered.view = 0;
-		r->wanted = 0;
+	if (r->changes.offered.view < r->me.view ||
+	    (r->changes.offered.view == r->me.view && r->active)) {
+		r->changes.offered.view = 0;
+		r->changes.wanted = 0;
 		return;
 	}
-	if (!offered_set(r, set, &count)) {
+	if (!changes_complete(&r->changes)) {
 		r->status_due = true;
 		return;
 	}
-	if (decide(&config, set, count, &r->check_decision) &&
+	if (decide(&config, set, offered_set(r, set), &r->check_decision) &&
 	    offered_matches(r, &r->check_decision)) {
 		view_enter(r, &r->check_decision, out);
 		return;

@@ -5,10 +5,7 @@
  */
 #include "protocols/pbft/replica.h"
 
-enum {
-	PARTIAL_MAX = 1,       /* batches under way beside one that is not full, and itself */
-	PARTIAL_WAIT_PART = 4, /* of the view's timeout: no request waits longer for others */
-};
+#include "protocols/common/batcher.h"
 
 /* ---- the primary's batches ------------------------------------------------- */
 
@@ -35,24 +32,6 @@ null_awaited(const struct pbft *r)
 	return r->awaited != 0 && r->proposed < r->awaited + r->interval;
 }
 
-/*
- * When a batch that is not full goes, and none is under way. Where agreement costs
- * signatures, which is as much as many requests do, it waits for the clients that have
- * asked lately: while they go on coming, no longer after the last than agreement takes.
- * Who is alone does not wait.
- */
-static uint64_t
-partial_deadline(const struct pbft *r)
-{
-	if (r->me.config.protocol_proof != PROOF_SIGNATURE ||
-	    r->requests.pool.unordered >= r->requests.crowd)
-		return 0;
-	uint64_t lull_ns = requests_newest_ns(&r->requests) + r->figures.execute_ns;
-	uint64_t end_ns =
-	    requests_oldest_ns(&r->requests) + r->me.config.view_timeout_ns / PARTIAL_WAIT_PART;
-	return lull_ns < end_ns ? lull_ns : end_ns;
-}
-
 uint64_t
 order_deadline(const struct pbft *r)
 {
@@ -62,13 +41,10 @@ order_deadline(const struct pbft *r)
 		return 0;
 	if (r->requests.pool.unordered == 0)
 		return null_awaited(r) ? r->null_ns : TIME_NEVER;
-	if (requests_are_plenty(&r->requests))
-		return 0;
-	/* A batch that is not full waits while others are under way: it fills meanwhile. */
-	if (r->me.config.batch_adaptive)
-		return r->proposed - r->executed < PARTIAL_MAX ? partial_deadline(r) : TIME_NEVER;
-	uint64_t oldest_ns = requests_oldest_ns(&r->requests);
-	return oldest_ns == TIME_NEVER ? TIME_NEVER : oldest_ns + r->me.config.batch_timeout_ns;
+	/* A partial batch waits for more clients no longer than agreement takes. */
+	bool idle = r->proposed == r->executed;
+	return batcher_deadline(
+	    &r->requests, idle ? batcher_linger(&r->requests, r->figures.execute_ns) : TIME_NEVER);
 }
 
 /*
@@ -81,15 +57,13 @@ order_propose(struct pbft *r, struct outbox *out)
 {
 	uint32_t size;
 	uint32_t count = requests_measure(&r->requests, &size);
-	struct letter letter = {
+	struct draft draft = {
 	    .type = PBFT_PRE_PREPARE,
-	    .proof = r->me.config.protocol_proof,
-	    .instance = r->me.config.instance,
 	    .body_size = size,
 	    .view = r->me.view,
 	    .seq = r->proposed + 1,
 	};
-	uint8_t *body = outbox_write(out, outbox_send(out, r->me.everybody), &r->me.stamp, &letter);
+	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	r->proposed++;
 	requests_write(&r->requests, body, count);
 	if (count == 0)
@@ -99,19 +73,9 @@ order_propose(struct pbft *r, struct outbox *out)
 void
 order_send_pre_prepare(struct pbft *r, const struct slot *s, uint64_t to, struct outbox *out)
 {
-	uint32_t size;
-	const uint8_t *bytes = log_body(r, s, s->digest32, &size);
-	struct letter letter = {
-	    .type = PBFT_PRE_PREPARE,
-	    .proof = r->me.config.protocol_proof,
-	    .instance = r->me.config.instance,
-	    .body_size = size,
-	    .view = r->me.view,
-	    .seq = s->seq,
-	};
-	uint8_t *body = outbox_write(out, outbox_send(out, to), &r->me.stamp, &letter);
-	if (size > 0)
-		memcpy(body, bytes, size);
+	struct draft draft = {.type = PBFT_PRE_PREPARE, .view = r->me.view, .seq = s->seq};
+	draft.body = log_body(r, s, s->digest32, &draft.body_size);
+	member_send(&r->me, to, &draft, out);
 }
 
 void
@@ -166,8 +130,7 @@ blame(struct pbft *r, uint32_t who, uint64_t seq, struct outbox *out)
 void
 order_await(struct pbft *r, uint64_t seq)
 {
-	uint64_t done = r->executed < r->committed ? r->executed : r->committed;
-	if (r->highest <= done)
+	if (r->highest <= replica_done(r))
 		r->progress_ns = r->me.now_ns;
 	if (seq > r->highest)
 		r->highest = seq;
@@ -198,7 +161,7 @@ batch_holds(struct pbft *r, const struct event *event, struct outbox *out)
 	    .data = m->body,
 	    .size = m->body_size,
 	    .holds = event->holds + member_claims_count(m),
-	    .backoff = r->backoff,
+	    .backoff = r->backoff.doublings,
 	};
 	return m->own || requests_hold(&r->requests, &batch, out);
 }
@@ -308,7 +271,7 @@ enum verdict
 order_screen_vote(const struct pbft *r, const struct message *m, struct claims *claims)
 {
 	const struct message_header *h = m->header;
-	if (!member_proof_fits(&r->me, h) || m->body_size != 0 || !log_holds(r, h->seq))
+	if (!member_proof_fits(&r->me, h) || !log_holds(r, h->seq))
 		return VERDICT_DROP;
 	/* The primary's pre-prepare is its prepare, but where that has to wait for its disk. */
 	if (h->type == PBFT_PREPARE &&
@@ -383,6 +346,18 @@ order_commit(struct pbft *r, struct slot *s, uint64_t view, const uint8_t *diges
 	order_count_committed(r);
 }
 
+/* Others have proven that this batch is committed. */
+static void
+slot_learn(
+    struct pbft *r, struct slot *s, uint64_t view, const uint8_t *digest32, struct outbox *out)
+{
+	order_commit(r, s, view, digest32);
+	execute_confirm(r, s, out);
+	status_fetch(r, s, out);
+	order_advance(r, s, out);
+	execute_deliver(r, out);
+}
+
 void
 order_on_vote(struct pbft *r, const struct message *m, struct outbox *out)
 {
@@ -416,13 +391,8 @@ order_on_vote(struct pbft *r, const struct message *m, struct outbox *out)
 	 * follows.
 	 */
 	if (phase == PHASE_COMMIT && !s->committed && (!ours || !r->active) &&
-	    quorum_count(votes_like(r, s, phase, v)) >= r->me.quorum) {
-		order_commit(r, s, v->view, v->digest32);
-		execute_confirm(r, s, out);
-		status_fetch(r, s, out);
-		order_advance(r, s, out);
-		execute_deliver(r, out);
-	}
+	    quorum_count(votes_like(r, s, phase, v)) >= r->me.quorum)
+		slot_learn(r, s, v->view, v->digest32, out);
 }
 
 /*
@@ -447,11 +417,7 @@ order_on_decided(struct pbft *r, const struct message *m, struct outbox *out)
 	if (s->committed ||
 	    quorum_count(votes_like(r, s, PHASE_DECIDED, v)) < quorum_weak(r->me.config.faults))
 		return;
-	order_commit(r, s, VIEW_UNKNOWN, v->digest32);
-	execute_confirm(r, s, out);
-	status_fetch(r, s, out);
-	order_advance(r, s, out);
-	execute_deliver(r, out);
+	slot_learn(r, s, VIEW_UNKNOWN, v->digest32, out);
 }
 
 static void

@@ -28,7 +28,7 @@ recover_on_status(struct pbft *r, uint16_t peer, const struct status_body *b)
 	};
 	/* Others refuse a VIEW-CHANGE under the old number, so the next tick sends another. */
 	if (lives_on_answer(&r->lives, peer, &answer) && !r->active)
-		r->now[r->me.config.self].view = 0;
+		r->changes.now[r->me.config.self].view = 0;
 }
 
 /* The former life voted up to L above the estimate. */

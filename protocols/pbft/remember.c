@@ -215,8 +215,8 @@ stable_infer(struct pbft *r, uint64_t voted, struct outbox *out)
 		checkpoints_prove(&r->checkpoints, seq, own->digest32, out);
 }
 
-static void
-on_life(struct pbft *r, const struct message *m, struct outbox *out)
+void
+remember_on_life(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	struct life_kept head;
 	if (m->body_size < sizeof(head))
@@ -276,8 +276,8 @@ on_commit(struct pbft *r, struct slot *s, const struct message *m)
 	}
 }
 
-static void
-on_slot(struct pbft *r, const struct message *m, struct outbox *out)
+void
+remember_on_slot(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
 	snapshot_trust(r, out);
@@ -301,31 +301,10 @@ on_slot(struct pbft *r, const struct message *m, struct outbox *out)
 }
 
 void
-remember_on_message(struct pbft *r, const struct message *m, struct outbox *out)
+remember_on_view_change(struct pbft *r, uint64_t view)
 {
-	const struct message_header *h = m->header;
-	r->resumed = true;
-	switch (h->type) {
-	case PBFT_STATUS:
-		on_life(r, m, out);
-		break;
-	case PBFT_VIEW_CHANGE:
-		r->active = r->active && h->view <= r->me.view;
-		r->me.view = h->view > r->me.view ? h->view : r->me.view;
-		break;
-	case PBFT_NEW_VIEW:
-		if (h->view > r->entered.view)
-			new_view_resume(r, m);
-		break;
-	case PBFT_BATCH:
-	case PBFT_PREPARE:
-	case PBFT_COMMIT:
-	case PBFT_DECIDED:
-		on_slot(r, m, out);
-		break;
-	default:
-		break;
-	}
+	r->active = r->active && view <= r->me.view;
+	r->me.view = max_u64(view, r->me.view);
 }
 
 /*
@@ -367,8 +346,7 @@ remember_resume(struct pbft *r, struct outbox *out)
 	r->watch_ns = r->me.now_ns;
 	r->watch_executed = r->operations;
 	r->tick_at_ns = r->me.now_ns;
-	if (r->prepared_max > r->reached)
-		r->reached = r->prepared_max;
+	r->reached = max_u64(r->reached, r->prepared_max);
 	for (uint64_t i = 0; i < r->slots_count; i++)
 		r->slots[i].accepted_ns = r->me.now_ns;
 	order_requeue(r);

@@ -2,6 +2,9 @@
 /* The replica: its log, and which phase an event is for. See replica.h. One core. */
 #include "protocols/pbft/replica.h"
 
+#include "protocols/common/arena.h"
+#include "protocols/common/dispatch.h"
+
 /* ---- the log ------------------------------------------------------------------ */
 
 struct slot *
@@ -104,70 +107,43 @@ log_forget_view(struct pbft *r)
 static uint32_t
 claims_per_message(const struct protocol_config *config)
 {
-	uint32_t status = 2u + config->replicas_count;
-	uint32_t batch = 2 + 2 * config->batch_count_max;
-	return status > batch ? status : batch;
+	return 2 + max_u32(config->replicas_count, 2 * config->batch_count_max);
 }
 
-struct layout {
-	size_t requests, slots, votes, changes, views, bodies, end;
-};
-
-static struct layout
-layout_of(const struct protocol_config *c)
+static size_t
+layout(struct pbft *r, const struct protocol_config *c)
 {
-	struct layout l;
 	size_t slots = 3ull * c->checkpoint_interval;
-	size_t n = c->replicas_count;
-	l.requests = bft_rounded(sizeof(struct pbft));
-	l.slots = l.requests + requests_size(c);
-	l.votes = bft_rounded(l.slots + slots * sizeof(struct slot));
-	l.changes = bft_rounded(l.votes + slots * PHASES_COUNT * n * sizeof(struct vote));
-	l.views = bft_rounded(l.changes + 2 * n * bft_rounded(view_change_size_max(c)));
-	l.bodies = bft_rounded(l.views + 2 * bft_rounded(view_change_new_view_size_max(c)));
-	l.end = l.bodies + slots * PBFT_BANKS * c->batch_size_max;
-	return l;
+	struct changes_sizes sizes = {view_change_size_max(c), view_change_new_view_size_max(c),
+	    sizeof(struct new_view_head)};
+	struct arena a = arena_begin(r, sizeof(*r));
+	ARENA_PART(&a, requests_size(c), requests_init, &r->requests, &r->me);
+	ARENA_ARRAY(&a, r->slots, slots);
+	ARENA_ARRAY(&a, r->votes, slots * PHASES_COUNT * c->replicas_count);
+	ARENA_PART(&a, changes_size(c, sizes), changes_init, &r->changes, &r->me, sizes);
+	ARENA_BYTES(&a, r->entered.message, sizes.new_view);
+	ARENA_BYTES(&a, r->bodies, slots * PBFT_BANKS * c->batch_size_max);
+	return a.size;
 }
 
 static size_t
 size(const struct protocol_config *config)
 {
-	return layout_of(config).end;
+	return layout(NULL, config);
 }
 
 static uint32_t
 message_size_max(const struct protocol_config *config)
 {
-	uint32_t change = view_change_size_max(config);
-	uint32_t new_view = view_change_new_view_size_max(config);
-	uint32_t status = status_size_max(config);
-	change = change > new_view ? change : new_view;
-	return change > status ? change : status;
-}
-
-static void
-memory_divide(struct pbft *r, const struct layout *l)
-{
-	const struct protocol_config *c = &r->me.config;
-	uint8_t *base = (uint8_t *)r;
-	size_t change = bft_rounded(view_change_size_max(c));
-	r->slots = (void *)(base + l->slots);
-	r->votes = (void *)(base + l->votes);
-	r->bodies = base + l->bodies;
-	for (uint32_t i = 0; i < c->replicas_count; i++) {
-		r->now[i].message = (void *)(base + l->changes + 2 * i * change);
-		r->next[i].message = (void *)(base + l->changes + (2 * i + 1) * change);
-	}
-	r->entered.message = (void *)(base + l->views);
-	r->offered.message =
-	    (void *)(base + l->views + bft_rounded(view_change_new_view_size_max(c)));
+	uint32_t change =
+	    max_u32(view_change_size_max(config), view_change_new_view_size_max(config));
+	return max_u32(change, status_size_max(config));
 }
 
 static void
 init(void *self, const struct protocol_config *config)
 {
 	struct pbft *r = self;
-	struct layout l = layout_of(config);
 	check(config->checkpoint_interval >= config->window && config->window >= 1);
 	check(2ull * config->checkpoint_interval <= DECIDE_WINDOW_MAX);
 	check(config->view_timeout_ns >= 1000 * PBFT_TICKS_PER_TIMEOUT);
@@ -181,105 +157,12 @@ init(void *self, const struct protocol_config *config)
 	r->tick_ns = config->view_timeout_ns / PBFT_TICKS_PER_TIMEOUT;
 	r->active = true;
 	r->silent = config->restarted && RULE(PBFT_AMNESIA);
-	r->changes_size = view_change_size_max(config);
-	r->new_view_size = view_change_new_view_size_max(config);
-	memory_divide(r, &l);
-	requests_init(&r->requests, &r->me, (uint8_t *)r + l.requests);
+	layout(r, config);
 	checkpoints_init(&r->checkpoints, &r->me, r, pbft_checkpoint_hooks);
 	lives_init(&r->lives, &r->me, PBFT_LIFE);
 }
 
-static enum verdict
-screen(const void *self, const struct message *m, struct claims *claims)
-{
-	const struct pbft *r = self;
-	switch (m->header->type) {
-	case MESSAGE_REQUEST:
-	case BFT_READ:
-		return requests_screen(&r->requests, m, claims);
-	case PBFT_PRE_PREPARE:
-		return order_screen_pre_prepare(r, m, claims);
-	case PBFT_PREPARE:
-	case PBFT_COMMIT:
-	case PBFT_DECIDED:
-		return order_screen_vote(r, m, claims);
-	case BFT_CHECKPOINT:
-		return checkpoints_screen(&r->checkpoints, m, claims);
-	case PBFT_VIEW_CHANGE:
-		return view_change_screen(r, m, claims);
-	case PBFT_NEW_VIEW:
-		return new_view_screen(r, m, claims);
-	case PBFT_STATUS:
-		return status_screen(r, m, claims);
-	case PBFT_FETCH:
-		return status_screen_fetch(r, m, claims);
-	case PBFT_BATCH:
-		return status_screen_batch(r, m, claims);
-	case BFT_COMPLAINT:
-		return requests_screen_complaint(&r->requests, m, claims);
-	case PBFT_LIFE:
-		return lives_screen(&r->lives, m, claims);
-	case PBFT_HEARTBEAT:
-		return heartbeat_screen(&r->heartbeat, m, claims);
-	default:
-		return VERDICT_DROP;
-	}
-}
-
-static void
-on_message(struct pbft *r, const struct event *event, struct outbox *out)
-{
-	const struct message *m = event->message;
-	switch (m->header->type) {
-	case MESSAGE_REQUEST:
-		requests_take(&r->requests, m, replica_orderer(r), out);
-		break;
-	case BFT_READ:
-		execute_on_read(r, m, out);
-		break;
-	case PBFT_PRE_PREPARE:
-		order_on_pre_prepare(r, event, out);
-		break;
-	case PBFT_PREPARE:
-	case PBFT_COMMIT:
-		order_on_vote(r, m, out);
-		break;
-	case PBFT_DECIDED:
-		order_on_decided(r, m, out);
-		break;
-	case BFT_CHECKPOINT:
-		checkpoints_on_message(&r->checkpoints, m, out);
-		break;
-	case PBFT_VIEW_CHANGE:
-		view_change_on_message(r, m, out);
-		break;
-	case PBFT_NEW_VIEW:
-		new_view_on_message(r, m, out);
-		break;
-	case PBFT_STATUS:
-		status_on_message(r, m);
-		break;
-	case PBFT_FETCH:
-		status_on_fetch(r, m, out);
-		break;
-	case PBFT_BATCH:
-		status_on_batch(r, m, out);
-		break;
-	case BFT_COMPLAINT:
-		requests_on_complaint(&r->requests, m, out);
-		break;
-	case PBFT_LIFE:
-		view_change_on_life(r, m);
-		break;
-	case PBFT_HEARTBEAT:
-		heartbeat_on_message(&r->heartbeat, m, r->silent, out);
-		break;
-	default:
-		break;
-	}
-}
-
-/* ---- timers and what is left over ------------------------------------------------- */
+/* ---- events --------------------------------------------------------------------- */
 
 /* Slots of a new view, or that a moved window lets in, a few a step. */
 static void
@@ -293,80 +176,84 @@ slots_resume(struct pbft *r, uint64_t *next, uint64_t end, struct outbox *out)
 	}
 }
 
-static bool
-work_left(const struct pbft *r)
-{
-	return r->change_due || r->new_view_due || r->status_due || r->answers != 0 ||
-	       r->reprepare_next != 0 || r->held_next != 0 || r->requests.recheck != 0 ||
-	       r->lives.due != 0 || execute_ready(r);
-}
-
-static void
-work(struct pbft *r, struct outbox *out)
-{
-	if (r->change_due) {
-		view_change_send(r, out);
-	} else if (r->new_view_due) {
-		new_view_make(r, out);
-	} else if (r->reprepare_next != 0) {
-		slots_resume(r, &r->reprepare_next, r->reprepare_end, out);
-	} else if (r->held_next != 0) {
-		uint64_t end = r->checkpoints.stable + r->window_log;
-		slots_resume(r, &r->held_next, end < r->highest ? end : r->highest, out);
-	} else if (execute_ready(r)) {
-		execute_deliver(r, out);
-	} else if (r->requests.recheck != 0) {
-		requests_recheck(&r->requests, out);
-	} else if (r->status_due) {
-		r->status_due = false;
-		/* First: who does not know its life does not answer it. */
-		if (r->silent || lives_is_adopting(&r->lives))
-			lives_say(&r->lives, out);
-		status_send(r, member_others(&r->me), 0, out);
-	} else if (r->lives.due != 0) {
-		lives_relay(&r->lives, out);
-	} else {
-		status_answer(r, out);
-	}
-}
-
-static void
-on_timeout(struct pbft *r, struct outbox *out)
-{
-	if (work_left(r)) {
-		work(r, out);
-		return;
-	}
-	if (order_deadline(r) <= r->me.now_ns) {
-		order_propose(r, out);
-		return;
-	}
-	/* The rest cannot be in a hurry: the view's timer, and once a tick a look around. */
-	if (view_change_deadline(r) <= r->me.now_ns)
-		view_change_on_timer(r, out);
-	else if (r->tick_at_ns <= r->me.now_ns)
-		status_tick(r, out);
-}
-
 static uint64_t
-deadline(const void *self)
+held_end(const struct pbft *r)
 {
-	const struct pbft *r = self;
-	if (work_left(r))
-		return 0;
-	uint64_t at_ns = r->tick_at_ns;
-	uint64_t propose = order_deadline(r);
-	uint64_t change = view_change_deadline(r);
-	at_ns = propose < at_ns ? propose : at_ns;
-	return change < at_ns ? change : at_ns;
+	return min_u64(r->checkpoints.stable + r->window_log, r->highest);
 }
+
+static void
+on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
+{
+	if (r->me.config.durable && r->me.now_ns == 0)
+		remember_on_state(r, moved, out);
+	else
+		execute_on_state(r, moved, out);
+}
+
+/* clang-format off */
+#define MESSAGES(ROW) \
+	ROW(MESSAGE_REQUEST, NULL, FROM_ANYONE, BODY_ANY, \
+	    requests_screen(&r->requests, m, claims), \
+	    requests_take(&r->requests, m, replica_orderer(r), out), IGNORED) \
+	ROW(BFT_READ, NULL, FROM_ANYONE, BODY_ANY, requests_screen(&r->requests, m, claims), \
+	    execute_on_read(r, m, out), IGNORED) \
+	ROW(BFT_COMPLAINT, NULL, FROM_ANYONE, BODY_ANY, \
+	    requests_screen_complaint(&r->requests, m, claims), \
+	    requests_on_complaint(&r->requests, m, out), IGNORED) \
+	ROW(BFT_CHECKPOINT, NULL, FROM_ANYONE, BODY_ANY, \
+	    checkpoints_screen(&r->checkpoints, m, claims), \
+	    checkpoints_on_message(&r->checkpoints, m, out), IGNORED) \
+	ROW(PBFT_PRE_PREPARE, "PRE-PREPARE", FROM_ANYONE, BODY_ANY, \
+	    order_screen_pre_prepare(r, m, claims), order_on_pre_prepare(r, event, out), IGNORED) \
+	ROW(PBFT_PREPARE, "PREPARE", FROM_ANYONE, 0, order_screen_vote(r, m, claims), \
+	    order_on_vote(r, m, out), remember_on_slot(r, m, out)) \
+	ROW(PBFT_COMMIT, "COMMIT", FROM_ANYONE, 0, order_screen_vote(r, m, claims), \
+	    order_on_vote(r, m, out), remember_on_slot(r, m, out)) \
+	ROW(PBFT_DECIDED, "DECIDED", FROM_ANYONE, 0, order_screen_vote(r, m, claims), \
+	    order_on_decided(r, m, out), remember_on_slot(r, m, out)) \
+	ROW(PBFT_VIEW_CHANGE, "VIEW-CHANGE", FROM_ANYONE, BODY_ANY, \
+	    view_change_screen(r, m, claims), view_change_on_message(r, m, out), \
+	    remember_on_view_change(r, h->view)) \
+	ROW(PBFT_NEW_VIEW, "NEW-VIEW", FROM_SIGNER, BODY_ANY, new_view_screen(r, m), \
+	    new_view_on_message(r, m, out), new_view_resume(r, m)) \
+	ROW(PBFT_STATUS, "STATUS", FROM_PEER, BODY_ANY, \
+	    lives_screen_status(&r->lives, m, sizeof(struct status_body), claims), \
+	    status_on_message(r, m), remember_on_life(r, m, out)) \
+	ROW(PBFT_FETCH, "FETCH", FROM_PEER, 0, log_holds(r, h->seq), status_on_fetch(r, m, out), \
+	    IGNORED) \
+	ROW(PBFT_BATCH, "BATCH", FROM_ANYONE, BODY_ANY, status_screen_batch(r, m, claims), \
+	    status_on_batch(r, m, out), remember_on_slot(r, m, out)) \
+	ROW(PBFT_LIFE, "LIFE", FROM_ANYONE, BODY_ANY, lives_screen(&r->lives, m, claims), \
+	    view_change_on_life(r, m), IGNORED) \
+	ROW(PBFT_HEARTBEAT, "HEARTBEAT", FROM_ANYONE, BODY_ANY, \
+	    heartbeat_screen(&r->heartbeat, m, claims), \
+	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED)
+
+#define TIMERS(ROW) \
+	ROW(WHEN(r->change_due), view_change_send(r, out)) \
+	ROW(WHEN(r->new_view_due), new_view_make(r, out)) \
+	ROW(WHEN(r->reprepare_next != 0), \
+	    slots_resume(r, &r->reprepare_next, r->reprepare_end, out)) \
+	ROW(WHEN(r->held_next != 0), slots_resume(r, &r->held_next, held_end(r), out)) \
+	ROW(WHEN(execute_ready(r)), execute_deliver(r, out)) \
+	ROW(WHEN(r->requests.recheck != 0), requests_recheck(&r->requests, out)) \
+	ROW(WHEN(r->status_due), status_ask(r, out)) \
+	ROW(WHEN(r->lives.due != 0), lives_relay(&r->lives, out)) \
+	ROW(WHEN(r->answers != 0), status_answer(r, out)) \
+	ROW(order_deadline(r), order_propose(r, out)) \
+	ROW(view_change_deadline(r), view_change_on_timer(r, out)) \
+	ROW(r->tick_at_ns, status_tick(r, out))
+/* clang-format on */
+
+DISPATCH_MESSAGES(struct pbft, MESSAGES, pbft_type_name);
+DISPATCH_TIMERS(struct pbft, TIMERS);
 
 static void
 step(void *self, const struct event *event, struct outbox *out)
 {
 	struct pbft *r = self;
-	r->me.now_ns = event->now_ns;
-	r->me.wall_us = event->wall_us;
+	member_on_event(&r->me, event);
 	r->kept = 0;
 	if (__builtin_expect(r->lives.own == 0, 0)) {
 		lives_begin(&r->lives);
@@ -378,36 +265,14 @@ step(void *self, const struct event *event, struct outbox *out)
 	if (__builtin_expect(r->resumed, 0) && event->now_ns != 0)
 		remember_resume(r, out);
 	view_change_on_frontier(r, event->frontier);
-	switch (event->type) {
-	case EVENT_MESSAGE:
-		on_message(r, event, out);
-		break;
-	case EVENT_TIMEOUT:
-		on_timeout(r, out);
-		break;
-	case EVENT_EXECUTED:
-		execute_on_executed(r, &event->executed, out);
-		break;
-	case EVENT_STATE:
-		if (r->me.config.durable && event->now_ns == 0)
-			remember_on_state(r, &event->moved, out);
-		else
-			execute_on_state(r, &event->moved, out);
-		break;
-	case EVENT_REMEMBERED:
-		remember_on_message(r, event->message, out);
-		break;
-	case EVENT_SUBMIT:
-		break;
-	}
+	if (event->type == EVENT_REMEMBERED)
+		r->resumed = true;
+	DISPATCH_EVENT(r, event, out, execute_on_executed, on_state);
 	/* What it answers relies on which former lives it has done with. */
 	if (__builtin_expect(r->lives.changes != r->lives_kept, 0)) {
 		r->lives_kept = r->lives.changes;
 		remember_life(r, out);
 	}
-	r->figures.view = r->me.view;
-	r->figures.stable = r->checkpoints.stable;
-	r->figures.executed = r->executed;
 }
 
 static void
@@ -448,75 +313,26 @@ audit(const void *self)
 	checkpoints_audit(&r->checkpoints);
 }
 
-static bool
-recovering(const void *self)
-{
-	const struct pbft *r = self;
-	return r->silent;
-}
+DISPATCH_GETTER(struct pbft, bool, recovering, r->silent);
 
-static uint64_t
-view(const void *self)
-{
-	const struct pbft *r = self;
-	return r->me.view;
-}
-
-static uint64_t
-none(const void *self)
-{
-	(void)self;
-	return 0;
-}
-
-static void
-figures(const void *self, struct figures *list)
-{
-	const struct pbft *r = self;
-	const struct replica_figures *f = &r->figures;
-	uint64_t violations = __atomic_load_n(&f->conflicts, __ATOMIC_RELAXED) +
-			      __atomic_load_n(&r->checkpoints.conflicts, __ATOMIC_RELAXED);
-	uint64_t culprits = quorum_count(__atomic_load_n(&r->culprits, __ATOMIC_RELAXED));
-	figures_add(list, "view", &f->view, false);
-	figures_add(list, "stable", &f->stable, false);
-	figures_add(list, "executed_seq", &f->executed, false);
-	figures_add(list, "proposals", &r->requests.batches, true);
-	figures_add(list, "requests_proposed", &r->requests.batched, true);
-	figures_add(list, "view_changes", &f->view_changes, true);
-	figures_add(list, "new_views", &f->new_views, true);
-	figures_add(list, "new_views_refused", &f->new_views_refused, true);
-	figures_add(list, "violations", &violations, true);
-	figures_add(list, "culprits", &culprits, false);
-	figures_add(list, "refused", &f->refused, true);
-	figures_add(list, "adopted", &f->adopted, true);
-	figures_add(list, "macs_failed", &r->requests.macs_failed, true);
-	figures_add(list, "pool_full", &r->requests.pool_full, true);
-	figures_add(list, "statuses", &f->statuses, true);
-	figures_add(list, "resent", &f->resent, true);
-	figures_add(list, "fetches", &f->fetches, true);
-	figures_add(list, "batches_served", &f->batches_served, true);
-	figures_add(list, "transfers", &r->checkpoints.transfers, true);
-	figures_add(list, "rollbacks", &f->rollbacks, true);
-	figures_add(list, "prepare_ns", &f->prepare_ns, false);
-	figures_add(list, "commit_ns", &f->commit_ns, false);
-	figures_add(list, "execute_ns", &f->execute_ns, false);
-}
-
-const char *
-pbft_type_name(uint8_t type)
-{
-	static const char *const names[PBFT_TYPES_END - BFT_TYPES_END] = {"PRE-PREPARE", "PREPARE",
-	    "COMMIT", "VIEW-CHANGE", "NEW-VIEW", "STATUS", "FETCH", "BATCH", "DECIDED", "LIFE",
-	    "HEARTBEAT"};
-	return type >= BFT_TYPES_END && type < PBFT_TYPES_END ? names[type - BFT_TYPES_END]
-							      : bft_type_name(type);
-}
+DISPATCH_FIGURES(struct pbft, figures, GAUGE("view", me.view), GAUGE("stable", checkpoints.stable),
+    GAUGE("executed_seq", executed), COUNTER("proposals", requests.batches),
+    COUNTER("requests_proposed", requests.batched), COUNTER("view_changes", figures.view_changes),
+    COUNTER("new_views", figures.new_views),
+    COUNTER("new_views_refused", figures.new_views_refused),
+    {"violations", PEEK(figures.conflicts) + PEEK(checkpoints.conflicts), true},
+    {"culprits", quorum_count(PEEK(culprits)), false}, COUNTER("refused", figures.refused),
+    COUNTER("adopted", figures.adopted), COUNTER("macs_failed", requests.macs_failed),
+    COUNTER("pool_full", requests.pool_full), COUNTER("statuses", figures.statuses),
+    COUNTER("resent", figures.resent), COUNTER("fetches", figures.fetches),
+    COUNTER("batches_served", figures.batches_served), COUNTER("transfers", checkpoints.transfers),
+    COUNTER("rollbacks", figures.rollbacks), GAUGE("prepare_ns", figures.prepare_ns),
+    GAUGE("commit_ns", figures.commit_ns), GAUGE("execute_ns", figures.execute_ns));
 
 const struct machine pbft_replica = {
     .sends_per_step = PBFT_SENDS_PER_STEP,
     .large_per_step = 1,
     .deliveries_per_step = PBFT_DELIVERIES_PER_STEP,
-    .completions_per_step = 0,
     .keeps_per_step = PBFT_KEEPS_PER_STEP,
     .restate = remember_restate,
     .has_gap = remember_has_gap,
@@ -524,12 +340,11 @@ const struct machine pbft_replica = {
     .message_size_max = message_size_max,
     .size = size,
     .init = init,
-    .screen = screen,
+    .screen = dispatch_screen,
     .step = step,
-    .deadline = deadline,
+    .deadline = dispatch_deadline,
     .audit = audit,
-    .view = view,
+    .view = dispatch_view,
     .recovering = recovering,
     .figures = figures,
-    .retransmissions = none,
 };

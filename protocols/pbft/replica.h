@@ -13,10 +13,11 @@
 #ifndef OSKR_PROTOCOLS_PBFT_REPLICA_H
 #define OSKR_PROTOCOLS_PBFT_REPLICA_H
 
+#include "protocols/bft/changes.h"
 #include "protocols/bft/checkpoints.h"
 #include "protocols/bft/heartbeat.h"
-#include "protocols/bft/lives.h"
 #include "protocols/common/replies.h"
+#include "protocols/common/timers.h"
 #include "protocols/pbft/decide.h"
 #include "protocols/pbft/mutant.h"
 #include "protocols/pbft/pbft.h"
@@ -36,8 +37,6 @@ enum {
 	PBFT_TICKS_EACH = 4,	     /* ticks without a move before they become half as many */
 	PBFT_TICKS_DOUBLINGS = 3,    /* as often at least, where fewer than q leave a view */
 	PBFT_TICKS_IDLE = 8,	     /* ticks between two STATUS messages without need */
-	PBFT_BACKOFF_BATCHES = 8,    /* executed in a view before its timeout is halved */
-	PBFT_BACKOFF_MAX = 6,	     /* doublings of the view's timeout */
 	PBFT_TIMEOUT_HOPS = 16,	     /* it is halved to no less than so many commit phases */
 };
 
@@ -132,16 +131,7 @@ struct peer {
 	uint32_t batches; /* sent to it in this tick */
 };
 
-/* A VIEW-CHANGE, whole, in memory of its own. */
-struct change {
-	uint64_t view;			/* 0: none */
-	struct message_header *message; /* changes_size bytes */
-};
-
 struct replica_figures {
-	uint64_t view;
-	uint64_t stable;
-	uint64_t executed;
 	uint64_t view_changes; /* begun */
 	uint64_t new_views;    /* entered */
 	uint64_t conflicts;    /* votes or proposals that contradict earlier ones: faults */
@@ -199,9 +189,8 @@ struct pbft {
 	uint64_t tick_mark;	/* a sum of what grows when something moves, at the last tick */
 	uint64_t tick_executed; /* `executed` at the last tick */
 	uint64_t tick_committed;
-	uint32_t tick_quiet; /* ticks in a row at which nothing had moved */
-	uint32_t backoff;
-	uint32_t view_batches; /* executed of those that this view accepted */
+	uint32_t tick_quiet;	/* ticks in a row at which nothing had moved */
+	struct backoff backoff; /* its progress: batches that this view accepted */
 
 	/* Work left over for the next step. */
 	uint64_t reprepare_next; /* slots of the new view yet to be prepared; 0: none */
@@ -219,19 +208,12 @@ struct pbft {
 	uint32_t kept;	     /* batches for the journal in this step */
 	uint64_t recovery;   /* 0: not known yet */
 	uint64_t settled; /* the view whose makers may be of former lives: see view_is_settled() */
-	struct new_view_raw {
-		uint64_t view; /* 0: none */
-		struct message_header *message;
-	} entered, offered; /* the one that made this view, and one that lacks VIEW-CHANGEs */
-	uint64_t wanted;    /* what `offered` lacks, mask */
-	struct change now[BFT_REPLICAS_MAX];  /* for `view` */
-	struct change next[BFT_REPLICAS_MAX]; /* for a view above it: see next_place() */
-	uint64_t asked[BFT_REPLICAS_MAX];     /* the highest view that each has ever asked for */
-	uint64_t asked_max;		      /* of the others' */
-	struct decision decision;	      /* scratch */
+	struct changes changes;
+	struct change entered;		  /* the NEW-VIEW that made this view */
+	uint64_t asked[BFT_REPLICAS_MAX]; /* the highest view that each has ever asked for */
+	uint64_t asked_max;		  /* of the others' */
+	struct decision decision;	  /* scratch */
 	struct decision check_decision;
-	uint32_t changes_size;
-	uint32_t new_view_size;
 
 	/* A primary much slower than its predecessors. */
 	uint64_t watch_ns;
@@ -283,6 +265,13 @@ static inline bool
 replica_votes(const struct pbft *r)
 {
 	return !r->silent;
+}
+
+/* All up to here is both executed and committed. */
+static inline uint64_t
+replica_done(const struct pbft *r)
+{
+	return min_u64(r->executed, r->committed);
 }
 
 /* ---- the log -------------------------------------------------------------- */
@@ -400,7 +389,8 @@ void view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct 
 void view_change_send(struct pbft *r, struct outbox *out);
 uint64_t view_change_deadline(const struct pbft *r);
 void view_change_on_timer(struct pbft *r, struct outbox *out);
-uint64_t view_change_held(const struct pbft *r); /* VIEW-CHANGEs for `view`, mask */
+/* Who has asked for this view or a higher one, mask. */
+uint64_t view_change_askers(const struct pbft *r, uint64_t view);
 /* Something is unexecuted and somebody should do something about it. */
 bool view_change_waits(const struct pbft *r);
 /* Sibling instances have delivered up to there. */
@@ -414,14 +404,13 @@ void view_change_on_life(struct pbft *r, const struct message *m);
 void view_change_learn(struct pbft *r, const uint8_t *list, uint32_t size);
 
 struct decide_config view_change_config(const struct pbft *r);
-void view_change_take(struct change *to, struct change *from);
 /* Those that nobody may refuse, for all that we know, mask: see lives.h. */
 uint64_t view_change_sound(const struct pbft *r);
 bool view_change_is_settled(const struct pbft *r, uint64_t view);
 
 /* ---- new_view.c ----------------------------------------------------------- */
 
-enum verdict new_view_screen(const struct pbft *r, const struct message *m, struct claims *claims);
+bool new_view_screen(const struct pbft *r, const struct message *m);
 void new_view_on_message(struct pbft *r, const struct message *m, struct outbox *out);
 /* The primary of a view that it is changing to: makes it, if the set decides. */
 void new_view_make(struct pbft *r, struct outbox *out);
@@ -435,15 +424,13 @@ void new_view_resume(struct pbft *r, const struct message *m);
 /* ---- status.c, recover.c -------------------------------------------------- */
 
 uint32_t status_size_max(const struct protocol_config *config);
-enum verdict status_screen(const struct pbft *r, const struct message *m, struct claims *claims);
-enum verdict status_screen_fetch(
-    const struct pbft *r, const struct message *m, struct claims *claims);
 enum verdict status_screen_batch(
     const struct pbft *r, const struct message *m, struct claims *claims);
 void status_on_message(struct pbft *r, const struct message *m);
 void status_on_fetch(struct pbft *r, const struct message *m, struct outbox *out);
 void status_on_batch(struct pbft *r, const struct message *m, struct outbox *out);
-void status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out);
+/* Tells all others where this replica stands. */
+void status_ask(struct pbft *r, struct outbox *out);
 void status_tick(struct pbft *r, struct outbox *out);
 void status_answer(struct pbft *r, struct outbox *out);
 /* The slot's batch is needed and not here: asks somebody, now and then. */
@@ -472,7 +459,9 @@ void remember_vote(struct pbft *r, struct slot *s, const struct word *vote, stru
 void remember_decided(struct pbft *r, struct slot *s, struct outbox *out);
 /* For machine.restate. */
 bool remember_restate(const void *self, uint64_t part, struct outbox *out);
-void remember_on_message(struct pbft *r, const struct message *m, struct outbox *out);
+void remember_on_life(struct pbft *r, const struct message *m, struct outbox *out);
+void remember_on_view_change(struct pbft *r, uint64_t view);
+void remember_on_slot(struct pbft *r, const struct message *m, struct outbox *out);
 void remember_on_state(struct pbft *r, const struct moved *moved, struct outbox *out);
 void remember_resume(struct pbft *r, struct outbox *out);
 

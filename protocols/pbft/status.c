@@ -14,33 +14,6 @@ enum {
 	FETCHES_PER_TICK = 8,  /* asked for, in each part of the log */
 };
 
-static bool
-peer_proof_fits(const struct pbft *r, const struct message *m)
-{
-	return member_proof_fits(&r->me, m->header) && m->header->sender != r->me.config.self;
-}
-
-enum verdict
-status_screen(const struct pbft *r, const struct message *m, struct claims *claims)
-{
-	const uint32_t head = sizeof(struct status_body);
-	if (!peer_proof_fits(r, m) || m->body_size < head)
-		return VERDICT_DROP;
-	claims_add_message(claims, m, m->header->sender, r->me.config.self);
-	return lives_screen_list(&r->lives, m->body + head, m->body_size - head, claims)
-		   ? VERDICT_STEP
-		   : VERDICT_DROP;
-}
-
-enum verdict
-status_screen_fetch(const struct pbft *r, const struct message *m, struct claims *claims)
-{
-	if (!peer_proof_fits(r, m) || m->body_size != 0 || !log_holds(r, m->header->seq))
-		return VERDICT_DROP;
-	claims_add_message(claims, m, m->header->sender, r->me.config.self);
-	return VERDICT_STEP;
-}
-
 /* A batch that was asked for proves itself: its digest is known. */
 enum verdict
 status_screen_batch(const struct pbft *r, const struct message *m, struct claims *claims)
@@ -52,12 +25,7 @@ status_screen_batch(const struct pbft *r, const struct message *m, struct claims
 		return VERDICT_DROP;
 	if (requests_screen_batch(&r->requests, m->body, m->body_size, NULL) == VERDICT_DROP)
 		return VERDICT_DROP;
-	struct claim *c = claims_add(claims);
-	c->kind = CLAIM_DIGEST;
-	c->key = 0;
-	c->size = m->body_size;
-	c->data = m->body;
-	c->proof = h->digest;
+	claims_add_digest(claims, m->body, m->body_size, h->digest);
 	return VERDICT_STEP;
 }
 
@@ -125,17 +93,17 @@ status_size_max(const struct protocol_config *config)
 	       proof_size(config->protocol_proof, config->replicas_count);
 }
 
-void
+static void
 status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 {
 	bool adopting = lives_is_adopting(&r->lives);
 	struct status_body b = {
 	    .stable = r->checkpoints.stable,
-	    .executed = r->executed < r->committed ? r->executed : r->committed,
+	    .executed = replica_done(r),
 	    .prepared = r->prepared_max,
-	    .active = r->active && r->offered.view <= r->me.view,
-	    .changes = view_change_held(r),
-	    .wanted = r->offered.view != 0 ? r->wanted : 0,
+	    .active = r->active && r->changes.offered.view <= r->me.view,
+	    .changes = changes_held(&r->changes),
+	    .wanted = r->changes.offered.view != 0 ? r->changes.wanted : 0,
 	    .nonce = r->silent || adopting ? lives_announced(&r->lives) : 0,
 	    .echo = echo,
 	    .recovery = r->silent ? r->recovery : 0,
@@ -144,24 +112,22 @@ status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 	    .adopting = adopting,
 	};
 	status_fill(r, &b);
-	/* Who recovers has forgotten the others' lives, too: see lives.h. */
-	uint32_t lives = echo != 0 ? lives_list(&r->lives, NULL) : 0;
-	struct letter letter = {
+	struct draft draft = {
 	    .type = PBFT_STATUS,
-	    .proof = r->me.config.protocol_proof,
-	    .instance = r->me.config.instance,
-	    .body_size = (uint32_t)(sizeof(b) + lives * sizeof(struct life_entry)),
-	    .view = r->offered.view > r->me.view ? r->offered.view : r->me.view,
+	    .body_size = sizeof(b),
+	    .view = max_u64(r->changes.offered.view, r->me.view),
+	    .body = &b,
 	};
-	struct send *send = outbox_send(out, to);
-	uint8_t *body = outbox_write(out, send, &r->me.stamp, &letter);
-	memcpy(body, &b, sizeof(b));
-	/* A question. Where a fetched state is not on disk yet, another one may be needed. */
-	if (echo == 0)
-		send->flags |= SEND_FREE;
-	if (lives > 0)
-		lives_list(&r->lives, (void *)(body + sizeof(b)));
+	lives_send_status(&r->lives, to, draft, echo != 0, out);
 	r->figures.statuses++;
+}
+
+void
+status_ask(struct pbft *r, struct outbox *out)
+{
+	r->status_due = false;
+	lives_introduce(&r->lives, r->silent, out);
+	status_send(r, member_others(&r->me), 0, out);
 }
 
 /*
@@ -177,21 +143,19 @@ static uint64_t
 tick_next_ns(struct pbft *r)
 {
 	uint64_t mark = r->me.view + r->executed + r->committed + r->prepared_max +
-			quorum_count(view_change_held(r)) + r->active;
+			quorum_count(changes_held(&r->changes)) + r->active;
 	r->tick_quiet = mark == r->tick_mark ? r->tick_quiet + 1 : 0;
 	r->tick_mark = mark;
-	uint32_t doublings = r->tick_quiet / PBFT_TICKS_EACH;
 	/* Without a quorum no timeout runs that could be doubled: but nothing comes of haste. */
 	bool alone = !r->active && r->full_ns == 0;
 	/* Nor where too few answer a replica that has lost its memory, or cannot reach it. */
 	alone |= r->silent && r->recovery == 0;
 	uint32_t most =
-	    alone || r->backoff > PBFT_TICKS_DOUBLINGS ? PBFT_TICKS_DOUBLINGS : r->backoff;
-	uint64_t wait_ns = r->tick_ns << (doublings < most ? doublings : most);
-	uint64_t round_ns = PBFT_TICK_HOPS * r->figures.commit_ns;
-	uint64_t longest_ns = r->me.config.view_timeout_ns / PBFT_TICKS_LEAST;
-	round_ns = round_ns < longest_ns ? round_ns : longest_ns;
-	return r->me.now_ns + (wait_ns > round_ns ? wait_ns : round_ns);
+	    alone ? PBFT_TICKS_DOUBLINGS : min_u32(r->backoff.doublings, PBFT_TICKS_DOUBLINGS);
+	uint64_t wait_ns = timer_resend_ns(r->tick_ns, r->tick_quiet, PBFT_TICKS_EACH, most);
+	uint64_t round_ns = min_u64(
+	    PBFT_TICK_HOPS * r->figures.commit_ns, r->me.config.view_timeout_ns / PBFT_TICKS_LEAST);
+	return r->me.now_ns + max_u64(wait_ns, round_ns);
 }
 
 /* Is the batch needed: to be executed, or, where the state is beyond it already, for our vote? */
@@ -208,7 +172,7 @@ batch_is_needed(const struct pbft *r, const struct slot *s, uint64_t done)
 static void
 batches_fetch(struct pbft *r, uint64_t from, uint64_t to, uint32_t count, struct outbox *out)
 {
-	uint64_t done = r->executed < r->committed ? r->executed : r->committed;
+	uint64_t done = replica_done(r);
 	for (uint64_t seq = from + 1; seq <= to && count > 0; seq++) {
 		struct slot *s = log_find(r, seq);
 		if (s == NULL || status_missing(s) == NULL || !batch_is_needed(r, s, done))
@@ -227,14 +191,14 @@ status_tick(struct pbft *r, struct outbox *out)
 	requests_look_again(&r->requests);
 	requests_remind(&r->requests, replica_orderer(r), out);
 	bool moved = r->executed != r->tick_executed || r->committed != r->tick_committed;
-	bool needed = r->silent || !r->active || r->checkpoints.moving || r->offered.view != 0 ||
-		      lives_is_adopting(&r->lives) ||
+	bool needed = r->silent || !r->active || r->checkpoints.moving ||
+		      r->changes.offered.view != 0 || lives_is_adopting(&r->lives) ||
 		      r->checkpoints.stable_seen.seq > r->checkpoints.stable ||
 		      (!moved && (view_change_waits(r) || r->heard > r->executed));
 	r->tick_executed = r->executed;
 	r->tick_committed = r->committed;
 	heartbeat_tick(
-	    &r->heartbeat, &(struct heartbeat_status){r->backoff, r->silent, moved}, out);
+	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	if (r->active && replica_leads(r) && !r->silent && heartbeat_disk_is_slow(&r->heartbeat))
 		view_change_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);
@@ -248,11 +212,11 @@ status_tick(struct pbft *r, struct outbox *out)
 		checkpoints_catch_up(&r->checkpoints, out);
 	if (r->new_view_late)
 		r->new_view_due = true;
-	if (!r->active && !r->silent && r->now[r->me.config.self].view != r->me.view)
+	if (!r->active && !r->silent && r->changes.now[r->me.config.self].view != r->me.view)
 		r->change_due = true;
 	if (!moved)
 		order_adopt(r);
-	uint64_t done = r->executed < r->committed ? r->executed : r->committed;
+	uint64_t done = replica_done(r);
 	batches_fetch(r, done, r->highest, FETCHES_PER_TICK, out);
 	/* Others may need our vote where a state that was fetched has led beyond what is stable. */
 	if (!moved)
@@ -310,12 +274,11 @@ status_on_message(struct pbft *r, const struct message *m)
 	p->answer_view = behind && r->active && r->me.view != 0 && r->entered.view == r->me.view;
 	p->answer_changes = 0;
 	if (p->answer_view) {
-		const struct new_view_head *head = (const void *)(r->entered.message + 1);
-		p->answer_changes = head->members;
+		p->answer_changes = change_members(&r->entered);
 		if (m->header->view == r->me.view)
 			p->answer_changes &= b.wanted != 0 ? b.wanted : ~b.changes;
 	} else if (behind && !r->active) {
-		p->answer_changes = view_change_held(r) & changes_in_turn(r, from);
+		p->answer_changes = changes_held(&r->changes) & changes_in_turn(r, from);
 		if (m->header->view == r->me.view)
 			p->answer_changes &= ~b.changes;
 	}
@@ -324,9 +287,7 @@ status_on_message(struct pbft *r, const struct message *m)
 	p->answer_stable = b.stable < checkpoints_voted(&r->checkpoints);
 	uint64_t base = log_base(r);
 	p->answer_seq = (b.executed > base && b.executed < UINT64_MAX / 2 ? b.executed : base) + 1;
-	p->answer_end = p->answer_seq + ANSWER_SLOTS_MAX;
-	if (p->answer_end > r->highest + 1)
-		p->answer_end = r->highest + 1;
+	p->answer_end = min_u64(p->answer_seq + ANSWER_SLOTS_MAX, r->highest + 1);
 	r->answers |= replica_bit(from);
 	/* It recovers: let the log move on although nobody asks for anything. */
 	if (b.recovery > r->checkpoints.stable &&
@@ -390,10 +351,7 @@ static bool
 views_answer(struct pbft *r, struct peer *p, uint64_t to, struct outbox *out)
 {
 	if (p->answer_changes != 0) {
-		uint32_t i = (uint32_t)__builtin_ctzll(p->answer_changes);
-		p->answer_changes &= p->answer_changes - 1;
-		if (r->now[i].view == r->me.view && r->me.view != 0)
-			outbox_relay(out, outbox_send(out, to), r->now[i].message);
+		changes_relay(&r->changes, &p->answer_changes, to, out);
 		return true;
 	}
 	/* After the VIEW-CHANGEs, without which nobody believes in it. */
@@ -455,18 +413,16 @@ status_on_fetch(struct pbft *r, const struct message *m, struct outbox *out)
 		return;
 	p->batches++;
 	r->figures.batches_served++;
-	struct letter letter = {
+	struct draft draft = {
 	    .type = PBFT_BATCH,
-	    .proof = PROOF_NONE,
-	    .instance = r->me.config.instance,
+	    .proof = PROVEN_BY(PROOF_NONE),
 	    .body_size = size,
 	    .view = r->me.view,
 	    .seq = h->seq,
+	    .digest32 = h->digest,
+	    .body = bytes,
 	};
-	struct send *send = outbox_send(out, replica_bit(h->sender));
-	uint8_t *body = outbox_write(out, send, &r->me.stamp, &letter);
-	memcpy(body, bytes, size);
-	memcpy(send->header->digest, h->digest, 32);
+	member_send(&r->me, replica_bit(h->sender), &draft, out);
 }
 
 void

@@ -36,28 +36,24 @@ view_change_new_view_size_max(const struct protocol_config *config)
 
 /* ---- timers ---------------------------------------------------------------- */
 
-static bool
-view_is_viable(const struct pbft *r)
+uint64_t
+view_change_askers(const struct pbft *r, uint64_t view)
 {
-	uint64_t left = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		left |= r->asked[i] > r->me.view ? replica_bit(i) : 0;
-	return heartbeat_view_is_viable(
-	    &r->heartbeat, replica_bit(replica_primary(r, r->me.view)), left);
+	return column_at_least(COLUMN(r->asked, r->me.config.replicas_count), view);
 }
 
 static uint64_t
 timeout_ns(const struct pbft *r)
 {
-	bool cut = r->backoff > HEARTBEAT_BACKOFF_FREE && !view_is_viable(r);
-	return r->me.config.view_timeout_ns << (cut ? HEARTBEAT_BACKOFF_FREE : r->backoff);
+	return heartbeat_timeout_ns(
+	    &r->heartbeat, r->backoff.doublings, COLUMN(r->asked, r->me.config.replicas_count));
 }
 
 static bool
 slots_wait(const struct pbft *r)
 {
 	/* What has been executed tentatively is waited for until it is committed. */
-	uint64_t done = r->executed < r->committed ? r->executed : r->committed;
+	uint64_t done = replica_done(r);
 	bool siblings = r->frontier > r->committed;
 	/* One that recovers may be the primary itself: then nobody else would lead it on. */
 	bool recovering = r->awaited > r->committed && RULE(PBFT_IDLE_SILENT);
@@ -123,9 +119,7 @@ watch_ends(const struct pbft *r)
 uint64_t
 view_change_deadline(const struct pbft *r)
 {
-	uint64_t patience = patience_ends(r);
-	uint64_t watch = watch_ends(r);
-	return patience < watch ? patience : watch;
+	return min_u64(patience_ends(r), watch_ends(r));
 }
 
 /* What this instance has decided is not executed, for a sibling's slots are missing. */
@@ -177,8 +171,7 @@ view_change_on_timer(struct pbft *r, struct outbox *out)
 		r->progress_ns = r->me.now_ns;
 		r->requests.head_ns = r->me.now_ns;
 	} else if (patience_ends(r) <= r->me.now_ns) {
-		if (r->backoff < PBFT_BACKOFF_MAX)
-			r->backoff++;
+		backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 		view_change_begin(r, r->me.view + 1,
 		    r->active ? "leaves view %lu for %lu, executed %lu: a request waits too long"
 			      : "leaves view %lu for %lu, executed %lu: its primary made none",
@@ -190,15 +183,6 @@ view_change_on_timer(struct pbft *r, struct outbox *out)
 }
 
 /* ---- leaving a view --------------------------------------------------------- */
-
-void
-view_change_take(struct change *to, struct change *from)
-{
-	struct change old = *to;
-	*to = *from;
-	*from = old;
-	from->view = 0;
-}
 
 void
 view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbox *out)
@@ -215,11 +199,7 @@ view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbo
 	r->withheld = 0;
 	r->reprepare_next = 0;
 	r->figures.view_changes++;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		r->now[i].view = 0;
-		if (r->next[i].view == view)
-			view_change_take(&r->now[i], &r->next[i]);
-	}
+	changes_advance(&r->changes);
 	/* "stops accepting messages (other than checkpoint, view-change, and new-view)" */
 	execute_undo_tentative(r, out);
 	r->change_due = !r->silent;
@@ -230,8 +210,7 @@ view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbo
 static void
 change_forget(struct pbft *r, uint16_t replica, struct change *c)
 {
-	const struct view_change_head *head = (const void *)(c->message + 1);
-	if (c->view == 0 || head->life >= r->lives.of[replica].met)
+	if (c->view == 0 || c->life >= r->lives.of[replica].met)
 		return;
 	/* What a settled view was made of is gathered one by one, while its makers go on talking.
 	 */
@@ -248,8 +227,8 @@ changes_forget(struct pbft *r, uint16_t replica)
 		return;
 	/* A view that was entered stands: others need what it was made of. */
 	if (!r->active)
-		change_forget(r, replica, &r->now[replica]);
-	change_forget(r, replica, &r->next[replica]);
+		change_forget(r, replica, &r->changes.now[replica]);
+	change_forget(r, replica, &r->changes.next[replica]);
 }
 
 /* See lives.h. No view stands on the word of one that is silent: it believes what is signed. */
@@ -258,7 +237,7 @@ lives_patience_ns(const struct pbft *r)
 {
 	return r->silent || !RULE(PBFT_LIVES_ANY)
 		   ? 0
-		   : r->me.config.replicas_count * (r->me.config.view_timeout_ns << r->backoff);
+		   : r->me.config.replicas_count * backoff_timeout_ns(&r->backoff, &r->me);
 }
 
 void
@@ -388,16 +367,15 @@ view_change_send(struct pbft *r, struct outbox *out)
 	    .preprepared_count = entries_q(r, NULL),
 	};
 	uint32_t entries = head.checkpoints_count + head.prepared_count + head.preprepared_count;
-	struct letter letter = {
+	struct draft draft = {
 	    .type = PBFT_VIEW_CHANGE,
-	    .proof = PROOF_SIGNATURE,
-	    .instance = r->me.config.instance,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
 	    .body_size = (uint32_t)(sizeof(head) + entries * sizeof(struct view_change_entry)),
 	    .view = r->me.view,
 	    .seq = r->checkpoints.stable,
 	};
 	remember_view(r, out);
-	uint8_t *body = outbox_write(out, outbox_send(out, r->me.everybody), &r->me.stamp, &letter);
+	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	struct view_change_entry *list = (void *)(body + sizeof(head));
 	memcpy(body, &head, sizeof(head));
 	list += entries_c(r, list);
@@ -408,21 +386,6 @@ view_change_send(struct pbft *r, struct outbox *out)
 
 /* ---- VIEW-CHANGE ------------------------------------------------------------ */
 
-/*
- * Is it the one that the NEW-VIEW at hand names? A liar may sign several for a
- * view: who got another than the primary's must be able to take the primary's, too.
- */
-static bool
-change_is_named(const struct pbft *r, const struct message_header *h)
-{
-	if (r->offered.view != h->view || (r->wanted >> h->sender & 1) == 0)
-		return false;
-	const struct new_view_head *head = (const void *)(r->offered.message + 1);
-	uint64_t before = head->members & (replica_bit(h->sender) - 1);
-	const uint8_t *digests = (const uint8_t *)(head + 1);
-	return digest_equal(digests + quorum_count(before) * 32ull, h->digest);
-}
-
 enum verdict
 view_change_screen(const struct pbft *r, const struct message *m, struct claims *claims)
 {
@@ -431,49 +394,24 @@ view_change_screen(const struct pbft *r, const struct message *m, struct claims 
 	struct view_change c;
 	if ((h->proof != PROOF_SIGNATURE && RULE(PBFT_UNSIGNED)) ||
 	    h->sender >= r->me.config.replicas_count || h->view < r->me.view || h->view == 0 ||
-	    h->size > r->changes_size)
+	    h->size > r->changes.sizes.view_change)
 		return VERDICT_DROP;
 	/* One a view and replica, and it costs a signature: the first is kept. */
-	bool here = r->now[h->sender].view == h->view || r->next[h->sender].view == h->view;
-	if (here && !change_is_named(r, h))
+	bool here = changes_find(&r->changes, h->sender, h->view) != NULL;
+	if (here && !changes_wants(&r->changes, h))
 		return VERDICT_DROP;
 	if (!view_change_parse(&config, h->view, m->body, m->body_size, &c) ||
-	    (change_is_former(r, m) && !change_is_named(r, h)))
+	    (change_is_former(r, m) && !changes_wants(&r->changes, h)))
 		return VERDICT_DROP;
 	claims_add_message(claims, m, h->sender, r->me.config.self);
 	return VERDICT_STEP;
 }
 
 uint64_t
-view_change_held(const struct pbft *r)
-{
-	uint64_t mask = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (r->now[i].view == r->me.view && r->me.view != 0)
-			mask |= replica_bit(i);
-	}
-	return mask;
-}
-
-uint64_t
 view_change_sound(const struct pbft *r)
 {
-	uint64_t mask = view_change_held(r);
-	for (uint64_t left = mask; left != 0; left &= left - 1) {
-		uint32_t i = (uint32_t)__builtin_ctzll(left);
-		const struct view_change_head *head = (const void *)(r->now[i].message + 1);
-		if (head->life < r->lives.of[i].told && RULE(PBFT_FORMER_CHANGES))
-			mask &= ~replica_bit(i);
-	}
-	return mask;
-}
-
-static void
-change_keep(struct change *c, const struct message *m)
-{
-	memcpy(c->message, m->header, sizeof(*m->header));
-	memcpy(c->message + 1, m->body, m->header->size - sizeof(*m->header));
-	c->view = m->header->view;
+	return RULE(PBFT_FORMER_CHANGES) ? changes_sound(&r->changes, &r->lives)
+					 : changes_held(&r->changes);
 }
 
 /*
@@ -484,15 +422,8 @@ change_keep(struct change *c, const struct message *m)
 static void
 join_others(struct pbft *r, struct outbox *out)
 {
-	uint32_t count = 0;
-	uint64_t smallest = UINT64_MAX;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (i == r->me.config.self || r->asked[i] <= r->me.view)
-			continue;
-		count++;
-		smallest = r->asked[i] < smallest ? r->asked[i] : smallest;
-	}
-	if (count >= quorum_weak(r->me.config.faults) && !r->silent)
+	uint64_t smallest = views_to_join(&r->me, COLUMN(r->asked, r->me.config.replicas_count));
+	if (smallest != 0 && !r->silent)
 		view_change_begin(
 		    r, smallest, "leaves view %lu for %lu, executed %lu: f + 1 others did", out);
 	/* One that comes back from its disk does not lead on: see remember.c. */
@@ -505,17 +436,12 @@ join_others(struct pbft *r, struct outbox *out)
 static void
 changes_gathered(struct pbft *r)
 {
-	uint64_t here = view_change_held(r);
-	uint64_t beyond = 0;
 	if (r->active)
 		return;
 	/* "waits for 2f+1 view-change messages for view v+1" before its timer runs. Who has
 	   gone on to a higher view will not send one for this any more, but it left. */
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (r->asked[i] > r->me.view)
-			beyond |= replica_bit(i);
-	}
-	if (r->full_ns == 0 && quorum_count(here | beyond) >= r->me.quorum)
+	uint64_t left = changes_held(&r->changes) | view_change_askers(r, r->me.view + 1);
+	if (r->full_ns == 0 && quorum_count(left) >= r->me.quorum)
 		r->full_ns = r->me.now_ns;
 	if (quorum_count(view_change_sound(r)) < r->me.quorum)
 		return;
@@ -523,27 +449,12 @@ changes_gathered(struct pbft *r)
 	r->new_view_late = false;
 }
 
-/*
- * Where a VIEW-CHANGE for a higher view is kept, or NULL: the highest of each
- * replica, unless a lower one is what the NEW-VIEW at hand names. That one may
- * never become complete, for others drop theirs when they go on: so what a replica
- * has asked for counts (`asked`) although its message finds no place.
- */
-static struct change *
-next_place(struct pbft *r, const struct message_header *h, bool named)
-{
-	struct change *next = &r->next[h->sender];
-	bool kept_for_offer = r->offered.view > r->me.view && next->view == r->offered.view &&
-			      (r->wanted >> h->sender & 1) == 0;
-	return (h->view > next->view && !kept_for_offer) || named ? next : NULL;
-}
-
 void
 view_change_on_message(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
-	struct change *place = NULL;
-	bool named = change_is_named(r, h);
+	const struct view_change_head *head = (const void *)m->body;
+	bool named = changes_wants(&r->changes, h);
 	if (change_is_former(r, m) && named && view_change_is_settled(r, h->view)) {
 		r->settled = h->view;
 	} else if (change_is_former(r, m)) {
@@ -555,23 +466,18 @@ view_change_on_message(struct pbft *r, const struct message *m, struct outbox *o
 		    "leaves view %lu for %lu, executed %lu: its NEW-VIEW names a former life", out);
 		return;
 	}
-	if (h->view == r->me.view && (named || r->now[h->sender].view != r->me.view)) {
-		place = &r->now[h->sender];
-	} else if (h->view > r->me.view) {
-		place = next_place(r, h, named);
-	}
+	bool kept = changes_add(&r->changes, m, head->life);
+	/* The request counts even if its message has no place. */
 	bool news = h->view > r->asked[h->sender];
 	if (news)
 		r->asked[h->sender] = h->view;
 	if (h->view > r->asked_max && h->sender != r->me.config.self)
 		r->asked_max = h->view;
-	if (place == NULL && !news)
+	if (!kept && !news)
 		return;
-	if (place != NULL)
-		change_keep(place, m);
 	changes_gathered(r);
 	if (h->view > r->me.view)
 		join_others(r, out);
-	if (r->offered.view != 0)
+	if (r->changes.offered.view != 0)
 		new_view_try(r, out);
 }

@@ -331,7 +331,7 @@ static bool
 has_left_unheard(struct sim *sim)
 {
 	const struct pbft *r = machine_of(sim, 2, 0);
-	return r->me.view == 1 && r->now[2].view == 1;
+	return r->me.view == 1 && r->changes.now[2].view == 1;
 }
 
 /* The others have heard it. */

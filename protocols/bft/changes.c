@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See changes.h. One core. */
+#include "protocols/bft/changes.h"
+
+#include "protocols/common/arena.h"
+
+size_t
+changes_size(const struct protocol_config *config, struct changes_sizes sizes)
+{
+	return 2 * bft_rounded(sizes.view_change) * config->replicas_count +
+	       bft_rounded(sizes.new_view);
+}
+
+void
+changes_init(struct changes *c, const struct member *me, struct changes_sizes sizes, void *memory)
+{
+	struct arena a = arena_begin(memory, 0);
+	*c = (struct changes){.me = me, .sizes = sizes};
+	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
+		c->now[i].message = arena_take(&a, sizes.view_change);
+		c->next[i].message = arena_take(&a, sizes.view_change);
+	}
+	c->offered.message = arena_take(&a, sizes.new_view);
+	check(a.size == changes_size(&me->config, sizes));
+}
+
+void
+change_keep(struct change *place, const struct message *m)
+{
+	memcpy(place->message, m->header, sizeof(*m->header));
+	memcpy(place->message + 1, m->body, m->header->size - sizeof(*m->header));
+	place->view = m->header->view;
+}
+
+/*
+ * Of each replica the first VIEW-CHANGE for this view is kept, and the one for its highest view.
+ * What the offered NEW-VIEW names takes precedence over both.
+ */
+static struct change *
+place_of(struct changes *c, const struct message_header *h)
+{
+	uint64_t view = c->me->view;
+	struct change *place = h->view == view ? &c->now[h->sender] : &c->next[h->sender];
+	if (h->view < view)
+		return NULL;
+	if (changes_wants(c, h))
+		return place;
+	if (h->view == view)
+		return place->view != view ? place : NULL;
+	bool offered = c->offered.view > view && place->view == c->offered.view &&
+		       (c->wanted & replica_bit(h->sender)) == 0;
+	return h->view > place->view && !offered ? place : NULL;
+}
+
+bool
+changes_add(struct changes *c, const struct message *m, uint64_t life)
+{
+	struct change *place = place_of(c, m->header);
+	if (place == NULL)
+		return false;
+	change_keep(place, m);
+	place->life = life;
+	return true;
+}
+
+void
+changes_advance(struct changes *c)
+{
+	for (uint32_t i = 0; i < c->me->config.replicas_count; i++) {
+		struct change empty = {.message = c->now[i].message};
+		c->now[i] = empty;
+		if (c->next[i].view == c->me->view) {
+			c->now[i] = c->next[i];
+			c->next[i] = empty;
+		}
+	}
+}
+
+const struct change *
+changes_find(const struct changes *c, uint32_t replica, uint64_t view)
+{
+	if (c->now[replica].view == view)
+		return &c->now[replica];
+	return c->next[replica].view == view ? &c->next[replica] : NULL;
+}
+
+uint64_t
+changes_held(const struct changes *c)
+{
+	uint64_t mask = 0;
+	for (uint32_t i = 0; i < c->me->config.replicas_count && c->me->view != 0; i++)
+		mask |= c->now[i].view == c->me->view ? replica_bit(i) : 0;
+	return mask;
+}
+
+uint64_t
+changes_sound(const struct changes *c, const struct lives *lives)
+{
+	uint64_t mask = changes_held(c);
+	for (uint32_t i = 0; i < c->me->config.replicas_count; i++)
+		mask &= c->now[i].life < lives->of[i].told ? ~replica_bit(i) : UINT64_MAX;
+	return mask;
+}
+
+/* The digest that `offered` has for this member. */
+static const uint8_t *
+digest_named(const struct changes *c, uint32_t member)
+{
+	uint64_t before = change_members(&c->offered) & (replica_bit(member) - 1);
+	const uint8_t *body = (const uint8_t *)(c->offered.message + 1);
+	return body + c->sizes.new_view_head + (size_t)quorum_count(before) * 32;
+}
+
+bool
+changes_complete(struct changes *c)
+{
+	c->wanted = 0;
+	for (uint64_t left = change_members(&c->offered); left != 0; left &= left - 1) {
+		uint32_t i = (uint32_t)__builtin_ctzll(left);
+		const struct change *found = changes_find(c, i, c->offered.view);
+		if (found == NULL || !digest_equal(found->message->digest, digest_named(c, i)))
+			c->wanted |= replica_bit(i);
+	}
+	return c->wanted == 0;
+}
+
+bool
+changes_wants(const struct changes *c, const struct message_header *h)
+{
+	return c->offered.view == h->view && (c->wanted & replica_bit(h->sender)) != 0 &&
+	       digest_equal(digest_named(c, h->sender), h->digest);
+}
+
+uint8_t *
+changes_write(const struct changes *c, uint64_t members, uint8_t *digests)
+{
+	for (; members != 0; members &= members - 1, digests += 32)
+		memcpy(digests, c->now[__builtin_ctzll(members)].message->digest, 32);
+	return digests;
+}
+
+void
+changes_relay(const struct changes *c, uint64_t *owed, uint64_t to, struct outbox *out)
+{
+	const struct change *change = &c->now[__builtin_ctzll(*owed)];
+	*owed &= *owed - 1;
+	if (change->view == c->me->view && change->view != 0)
+		outbox_relay(out, outbox_send(out, to), change->message);
+}

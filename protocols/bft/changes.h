@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The VIEW-CHANGEs that a replica of PBFT or Zyzzyva holds, and the NEW-VIEW that names some of
+ * them. Messages are kept whole, so that they can be relayed. What they say is the protocol's
+ * business, except that a NEW-VIEW's body is a head that begins with the mask of its members,
+ * followed by the digests of their VIEW-CHANGEs. A machine embeds one struct; one core.
+ */
+#ifndef OSKR_PROTOCOLS_BFT_CHANGES_H
+#define OSKR_PROTOCOLS_BFT_CHANGES_H
+
+#include "protocols/bft/lives.h"
+
+/* A VIEW-CHANGE or a NEW-VIEW in memory of its own. */
+struct change {
+	uint64_t view; /* 0: none */
+	uint64_t life; /* of a VIEW-CHANGE's sender */
+	struct message_header *message;
+};
+
+struct changes_sizes {
+	uint32_t view_change; /* the largest message */
+	uint32_t new_view;    /* the largest message */
+	uint32_t new_view_head;
+};
+
+struct changes {
+	const struct member *me;
+	struct changes_sizes sizes;
+	struct change now[BFT_REPLICAS_MAX];  /* for me->view */
+	struct change next[BFT_REPLICAS_MAX]; /* for a higher view */
+	struct change offered;		      /* the NEW-VIEW of a view that has not begun here */
+	uint64_t wanted;		      /* whose VIEW-CHANGEs `offered` lacks, mask */
+};
+
+size_t changes_size(const struct protocol_config *config, struct changes_sizes sizes);
+/* `memory` has changes_size() bytes. It and `me` stay with *c. */
+void changes_init(
+    struct changes *c, const struct member *me, struct changes_sizes sizes, void *memory);
+
+/* Copies the message, which fits. */
+void change_keep(struct change *place, const struct message *m);
+
+/* Keeps a VIEW-CHANGE that was sent in this life, if it has a place. */
+bool changes_add(struct changes *c, const struct message *m, uint64_t life);
+/* me->view has grown: what was kept for the new view moves to `now`. */
+void changes_advance(struct changes *c);
+/* The replica's VIEW-CHANGE for this view, or NULL. */
+const struct change *changes_find(const struct changes *c, uint32_t replica, uint64_t view);
+/* Whose VIEW-CHANGEs for me->view are here, mask. */
+uint64_t changes_held(const struct changes *c);
+/* The same without those of former lives, which somebody may refuse: see lives.h. */
+uint64_t changes_sound(const struct changes *c, const struct lives *lives);
+
+/* Whose VIEW-CHANGEs a NEW-VIEW names, mask. */
+static inline uint64_t
+change_members(const struct change *new_view)
+{
+	return *(const uint64_t *)(const void *)(new_view->message + 1);
+}
+
+/* Sets `wanted`. True: all that `offered` names is here. */
+bool changes_complete(struct changes *c);
+/* Does `offered` lack this very VIEW-CHANGE? A liar may sign several for one view. */
+bool changes_wants(const struct changes *c, const struct message_header *h);
+/* Writes the digests of these members' VIEW-CHANGEs, for a NEW-VIEW. Returns their end. */
+uint8_t *changes_write(const struct changes *c, uint64_t members, uint8_t *digests);
+/* Sends the VIEW-CHANGE of the first replica in *owed, if it is here, and clears that bit. */
+void changes_relay(const struct changes *c, uint64_t *owed, uint64_t to, struct outbox *out);
+
+#endif

@@ -52,17 +52,6 @@ hole_ask(struct zyzzyva *r, struct outbox *out)
 		member_say(&r->me, member_others(&r->me), &word, out);
 }
 
-enum verdict
-hole_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims)
-{
-	const struct message_header *h = m->header;
-	if (!member_proof_fits(&r->me, h) || h->sender == r->me.config.self || m->body_size != 0 ||
-	    h->view != r->me.view || !ledger_holds(r, h->seq))
-		return VERDICT_DROP;
-	claims_add_message(claims, m, h->sender, r->me.config.self);
-	return VERDICT_STEP;
-}
-
 void
 hole_on_message(struct zyzzyva *r, const struct message *m)
 {
@@ -96,16 +85,14 @@ void
 witness_send(struct zyzzyva *r, const struct signed_copy *copy, struct outbox *out)
 {
 	r->figures.witnesses++;
-	struct letter letter = {
+	struct draft draft = {
 	    .type = ZYZZYVA_WITNESS,
-	    .proof = r->me.config.protocol_proof,
 	    .body_size = sizeof(*copy),
 	    .view = r->me.view,
 	    .seq = copy->header.seq,
+	    .body = copy,
 	};
-	uint8_t *body =
-	    outbox_write(out, outbox_send(out, member_others(&r->me)), &r->me.stamp, &letter);
-	memcpy(body, copy, sizeof(*copy));
+	member_send(&r->me, member_others(&r->me), &draft, out);
 }
 
 /* Is it what the primary of this view signs, by what can be seen of it? */
@@ -176,15 +163,14 @@ betrayal_found(struct zyzzyva *r, const struct signed_copy *copy, struct outbox 
 static void
 pom_send(const struct zyzzyva *r, uint64_t view, struct outbox *out)
 {
-	struct letter letter = {
+	struct draft draft = {
 	    .type = ZYZZYVA_POM,
-	    .proof = r->me.config.protocol_proof,
 	    .body_size = sizeof(r->pom),
 	    .view = view,
 	    .seq = r->pom[0].header.seq,
+	    .body = r->pom,
 	};
-	struct send *s = outbox_send(out, member_others(&r->me));
-	memcpy(outbox_write(out, s, &r->me.stamp, &letter), r->pom, sizeof(r->pom));
+	member_send(&r->me, member_others(&r->me), &draft, out);
 }
 
 void
@@ -210,20 +196,16 @@ pom_found(
 	    "leaves view %lu for %lu, executed %lu: its primary signed two histories", out);
 }
 
-enum verdict
+bool
 pom_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims)
 {
 	const struct signed_copy *c = (const void *)m->body;
-	if (!member_proof_fits(&r->me, m->header) || m->body_size != 2 * sizeof(*c) ||
-	    m->header->sender == r->me.config.self)
-		return VERDICT_DROP;
 	if (!copy_fits(r, &c[0]) || !copy_fits(r, &c[1]) || c[0].header.seq != c[1].header.seq ||
 	    digest_equal(c[0].header.digest, c[1].header.digest))
-		return VERDICT_DROP;
-	claims_add_message(claims, m, m->header->sender, r->me.config.self);
+		return false;
 	for (uint32_t i = 0; i < 2; i++)
 		signature_claim(claims, c[i].header.sender, &c[i].header, c[i].signature64);
-	return VERDICT_STEP;
+	return true;
 }
 
 void

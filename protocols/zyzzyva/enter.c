@@ -155,12 +155,12 @@ view_begins(struct zyzzyva *r, struct outbox *out)
 		r->held = p->proof;
 	p->present = false;
 	r->decided = false;
-	r->offered.view = 0;
-	r->wanted = 0;
+	r->changes.offered.view = 0;
+	r->changes.wanted = 0;
 	r->new_view_due = false;
 	r->change_due = false;
 	r->full_ns = 0;
-	r->view_batches = 0;
+	r->backoff.progress = 0;
 	r->proposed = r->top;
 	r->unkept |= NEWS_STAND;
 	r->progress_ns = r->me.now_ns;

@@ -13,16 +13,6 @@ enum {
 
 /* ---- timers ---------------------------------------------------------------- */
 
-static bool
-view_is_viable(const struct zyzzyva *r)
-{
-	uint64_t left = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		left |= r->next[i].view > r->me.view ? replica_bit(i) : 0;
-	return heartbeat_view_is_viable(
-	    &r->heartbeat, replica_bit(replica_primary(r, r->me.view)), left);
-}
-
 /*
  * "if its timer expires before it receives an ORDER-REQ for that request" (3.1,
  * step 4c). The timer is for the oldest request, so that no client can be left out
@@ -32,9 +22,8 @@ static uint64_t
 patience_ends(const struct zyzzyva *r)
 {
 	uint64_t at_ns = TIME_NEVER;
-	bool cut = r->backoff > HEARTBEAT_BACKOFF_FREE && !view_is_viable(r);
-	uint64_t wait_ns = r->me.config.view_timeout_ns
-			   << (cut ? HEARTBEAT_BACKOFF_FREE : r->backoff);
+	uint64_t wait_ns =
+	    heartbeat_timeout_ns(&r->heartbeat, r->backoff.doublings, replica_asked(r));
 	if (r->silent || r->moving || r->stranded)
 		return TIME_NEVER;
 	if (!r->active)
@@ -83,8 +72,9 @@ hate_send(struct zyzzyva *r, struct outbox *out)
 		r->hates_due |= replica_bit(r->me.config.self);
 		return;
 	}
-	struct letter letter = {.type = ZYZZYVA_HATE, .proof = PROOF_SIGNATURE, .view = r->me.view};
-	outbox_write(out, outbox_send(out, r->me.everybody), &r->me.stamp, &letter);
+	struct draft draft = {
+	    .type = ZYZZYVA_HATE, .proof = PROVEN_BY(PROOF_SIGNATURE), .view = r->me.view};
+	member_send(&r->me, r->me.everybody, &draft, out);
 }
 
 /*
@@ -171,8 +161,8 @@ hates_judge(struct zyzzyva *r, struct outbox *out)
 	uint64_t mask = haters(r, r->me.view);
 	if (quorum_count(mask) < quorum_weak(r->me.config.faults) || r->silent)
 		return;
-	if (r->hating && r->backoff < ZYZZYVA_BACKOFF_MAX)
-		r->backoff++;
+	if (r->hating)
+		backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 	leave_begin(r, r->me.view + 1,
 	    "leaves view %lu for %lu, executed %lu: f + 1 hate its primary", out);
 	r->hates_due = enough_haters(r, mask);

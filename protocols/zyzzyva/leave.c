@@ -32,15 +32,6 @@ leave_new_view_size_max(const struct protocol_config *config)
 
 /* ---- leaving a view --------------------------------------------------------- */
 
-static void
-change_take(struct change *to, struct change *from)
-{
-	struct change old = *to;
-	*to = *from;
-	*from = old;
-	from->view = 0;
-}
-
 void
 leave_begin(struct zyzzyva *r, uint64_t view, const char *cause, struct outbox *out)
 {
@@ -62,15 +53,11 @@ leave_begin(struct zyzzyva *r, uint64_t view, const char *cause, struct outbox *
 	r->decided = false;
 	r->stirred = true;
 	r->figures.view_changes++;
-	if (r->offered.view < view)
-		r->offered.view = 0;
+	if (r->changes.offered.view < view)
+		r->changes.offered.view = 0;
 	if (r->pending.present && r->pending.view < view)
 		r->pending.present = false;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		r->now[i].view = 0;
-		if (r->next[i].view == view)
-			change_take(&r->now[i], &r->next[i]);
-	}
+	changes_advance(&r->changes);
 	r->change_due = !r->silent;
 }
 
@@ -92,14 +79,14 @@ leave_send(struct zyzzyva *r, struct outbox *out)
 	};
 	uint32_t held = certificate_signatures_size(head.held.signers);
 	uint32_t stable = certificate_stable_size(head.stable.signers);
-	struct letter letter = {
+	struct draft draft = {
 	    .type = ZYZZYVA_VIEW_CHANGE,
-	    .proof = PROOF_SIGNATURE,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
 	    .body_size = (uint32_t)sizeof(head) + held + stable + (uint32_t)head.entries_count * 32,
 	    .view = r->me.view,
 	    .seq = r->stable,
 	};
-	uint8_t *body = outbox_write(out, outbox_send(out, r->me.everybody), &r->me.stamp, &letter);
+	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	memcpy(body, &head, sizeof(head));
 	body += sizeof(head);
 	memcpy(body, r->held.signatures64, held);
@@ -142,7 +129,7 @@ changes_forget(struct zyzzyva *r)
 		rejoin_raise(r);
 	}
 	for (uint16_t i = 0; i < r->me.config.replicas_count; i++) {
-		struct change *held[] = {&r->now[i], &r->next[i]};
+		struct change *held[] = {&r->changes.now[i], &r->changes.next[i]};
 		for (uint32_t j = 0; j < 2; j++) {
 			if (held[j]->view != 0 && change_is_former(r, i, held[j]->message + 1))
 				held[j]->view = 0;
@@ -173,93 +160,45 @@ leave_learn(struct zyzzyva *r, const uint8_t *list, uint32_t size)
 	changes_forget(r);
 }
 
-/*
- * Is it what the NEW-VIEW names and we lack? A liar may have sent us another one
- * than its primary.
- */
-static bool
-offered_wants(const struct zyzzyva *r, const struct message_header *h)
-{
-	const struct new_view_head *head = (const void *)(r->offered.message + 1);
-	if (r->offered.view != h->view || (r->wanted >> h->sender & 1) == 0)
-		return false;
-	uint64_t before = head->members & (replica_bit(h->sender) - 1);
-	return digest_equal((const uint8_t *)(head + 1) + 32 * quorum_count(before), h->digest);
-}
-
-enum verdict
+bool
 leave_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims)
 {
 	const struct message_header *h = m->header;
 	struct decide_config config = decide_config(r);
 	struct view_change c;
-	if (h->proof != PROOF_SIGNATURE || h->sender >= r->me.config.replicas_count ||
-	    h->view < r->me.view || h->view == 0 || h->size > r->changes_size)
-		return VERDICT_DROP;
+	if (h->view < r->me.view || h->view == 0 || h->size > r->changes.sizes.view_change)
+		return false;
 	if (!decide_parse(&config, h->view, m->body, m->body_size, &c))
-		return VERDICT_DROP;
+		return false;
 	/* One a view, and it costs signatures: the first is kept, but for what a NEW-VIEW
 	   names. */
-	bool kept = r->now[h->sender].view == h->view || r->next[h->sender].view == h->view;
-	if ((kept || change_is_former(r, h->sender, m->body)) && !offered_wants(r, h))
-		return VERDICT_DROP;
-	claims_add_message(claims, m, h->sender, r->me.config.self);
+	bool kept = changes_find(&r->changes, h->sender, h->view) != NULL;
+	if ((kept || change_is_former(r, h->sender, m->body)) && !changes_wants(&r->changes, h))
+		return false;
 	commit_claim(&r->me, &c.head->held, c.held_signatures64, claims);
 	stable_claim(&r->me, &c.head->stable, c.stable_signatures, claims);
-	return VERDICT_STEP;
-}
-
-uint64_t
-leave_held(const struct zyzzyva *r)
-{
-	uint64_t mask = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (r->now[i].view == r->me.view && r->me.view != 0)
-			mask |= replica_bit(i);
-	}
-	return mask;
+	return true;
 }
 
 /* Those that nobody may refuse, for all that we know: see bft/lives.h. */
 static uint64_t
-changes_sound(const struct zyzzyva *r)
+leave_sound(const struct zyzzyva *r)
 {
-	uint64_t mask = leave_held(r);
-	for (uint64_t left = mask; left != 0; left &= left - 1) {
-		uint32_t i = (uint32_t)__builtin_ctzll(left);
-		const struct view_change_head *head = (const void *)(r->now[i].message + 1);
-		if (head->life < r->lives.of[i].told && RULE(ZYZZYVA_FORMER_CHANGES))
-			mask &= ~replica_bit(i);
-	}
-	return mask;
-}
-
-static void
-change_keep(struct change *c, const struct message *m)
-{
-	memcpy(c->message, m->header, sizeof(*m->header));
-	memcpy(c->message + 1, m->body, m->header->size - sizeof(*m->header));
-	c->view = m->header->view;
+	return RULE(ZYZZYVA_FORMER_CHANGES) ? changes_sound(&r->changes, &r->lives)
+					    : changes_held(&r->changes);
 }
 
 /* f + 1 have gone on to higher views: so a correct one has. The smallest of them is joined. */
 static void
 join_others(struct zyzzyva *r, struct outbox *out)
 {
-	uint32_t count = 0;
-	uint64_t smallest = UINT64_MAX;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (i == r->me.config.self || r->next[i].view <= r->me.view)
-			continue;
-		count++;
-		smallest = r->next[i].view < smallest ? r->next[i].view : smallest;
-	}
-	if (count >= quorum_weak(r->me.config.faults) && !r->silent)
+	uint64_t smallest = views_to_join(&r->me, replica_asked(r));
+	if (smallest != 0 && !r->silent)
 		leave_begin(
 		    r, smallest, "leaves view %lu for %lu, executed %lu: f + 1 others did", out);
 	/* One that comes back from its disk does not lead on: see remember.c. */
 	else if (r->me.config.durable && !r->silent &&
-		 r->next[replica_primary(r, r->me.view)].view > r->me.view)
+		 r->changes.next[replica_primary(r, r->me.view)].view > r->me.view)
 		leave_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its primary did", out);
 }
@@ -267,19 +206,15 @@ join_others(struct zyzzyva *r, struct outbox *out)
 static void
 changes_gathered(struct zyzzyva *r)
 {
-	uint64_t here = leave_held(r);
-	uint64_t beyond = 0;
 	if (r->active)
 		return;
 	/* Who has gone on to a higher view will not send one for this any more, but it left. */
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (r->next[i].view > r->me.view)
-			beyond |= replica_bit(i);
-	}
-	if (r->full_ns == 0 && quorum_count(here | beyond) >= r->me.quorum)
+	uint64_t left =
+	    changes_held(&r->changes) | column_at_least(replica_asked(r), r->me.view + 1);
+	if (r->full_ns == 0 && quorum_count(left) >= r->me.quorum)
 		r->full_ns = r->me.now_ns;
-	if (quorum_count(changes_sound(r)) >= r->me.quorum && replica_leads(r) && !r->silent &&
-	    r->offered.view != r->me.view && !r->decided)
+	if (quorum_count(leave_sound(r)) >= r->me.quorum && replica_leads(r) && !r->silent &&
+	    r->changes.offered.view != r->me.view && !r->decided)
 		r->new_view_due = true;
 }
 
@@ -289,32 +224,20 @@ void
 leave_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
-	struct change *place = NULL;
+	const struct view_change_head *head = (const void *)m->body;
 	if (change_is_former(r, h->sender, m->body)) {
 		/* That view never begins here. The next primary is to know why: see bft/lives.h. */
-		if (offered_wants(r, h) && RULE(ZYZZYVA_LIFE_UNSHARED))
+		if (changes_wants(&r->changes, h) && RULE(ZYZZYVA_LIFE_UNSHARED))
 			lives_share(&r->lives);
 		return;
 	}
-	if (h->view == r->me.view &&
-	    (r->now[h->sender].view != r->me.view || offered_wants(r, h))) {
-		place = &r->now[h->sender];
-	} else if (h->view > r->me.view) {
-		/* The highest of each replica, unless a lower one is what a NEW-VIEW names. */
-		struct change *next = &r->next[h->sender];
-		bool wanted = r->offered.view > r->me.view && next->view == r->offered.view &&
-			      (r->wanted >> h->sender & 1) == 0;
-		if ((h->view > next->view && !wanted) || offered_wants(r, h))
-			place = next;
-	}
-	if (place == NULL)
+	if (!changes_add(&r->changes, m, head->life))
 		return;
-	change_keep(place, m);
 	r->stirred = true;
 	changes_gathered(r);
 	if (h->view > r->me.view)
 		join_others(r, out);
-	if (r->offered.view != 0)
+	if (r->changes.offered.view != 0)
 		offered_try(r, out);
 }
 
@@ -334,10 +257,10 @@ change_parse(const struct zyzzyva *r, const struct change *c, struct view_change
 void
 leave_new_view(struct zyzzyva *r, struct outbox *out)
 {
-	struct new_view_head head = {.members = changes_sound(r)};
-	struct letter letter = {
+	struct new_view_head head = {.members = leave_sound(r)};
+	struct draft draft = {
 	    .type = ZYZZYVA_NEW_VIEW,
-	    .proof = PROOF_SIGNATURE,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
 	    .body_size = (uint32_t)sizeof(head) + quorum_count(head.members) * 32,
 	    .view = r->me.view,
 	};
@@ -347,81 +270,48 @@ leave_new_view(struct zyzzyva *r, struct outbox *out)
 	if (quorum_count(head.members) < r->me.quorum || made)
 		return;
 	r->made = r->me.view;
-	uint8_t *body = outbox_write(out, outbox_send(out, r->me.everybody), &r->me.stamp, &letter);
+	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	memcpy(body, &head, sizeof(head));
-	body += sizeof(head);
-	for (uint64_t left = head.members; left != 0; left &= left - 1, body += 32)
-		memcpy(body, r->now[__builtin_ctzll(left)].message->digest, 32);
+	changes_write(&r->changes, head.members, body + sizeof(head));
 }
 
-enum verdict
-leave_screen_new_view(const struct zyzzyva *r, const struct message *m, struct claims *claims)
+/* Has it neither begun here nor been offered? */
+static bool
+view_is_new(const struct zyzzyva *r, uint64_t view)
+{
+	return view > r->changes.offered.view &&
+	       (r->active ? view > r->me.view : view >= r->me.view);
+}
+
+bool
+leave_screen_new_view(const struct zyzzyva *r, const struct message *m)
 {
 	const struct message_header *h = m->header;
 	const struct new_view_head *head = (const void *)m->body;
-	if (h->proof != PROOF_SIGNATURE || h->sender != replica_primary(r, h->view) ||
-	    h->view < r->me.view || h->view == 0 || (h->view == r->me.view && r->active) ||
-	    h->view <= r->offered.view || m->body_size < sizeof(*head) ||
-	    (head->members & ~r->me.everybody) != 0 || quorum_count(head->members) < r->me.quorum ||
-	    m->body_size != sizeof(*head) + quorum_count(head->members) * 32)
-		return VERDICT_DROP;
-	claims_add_message(claims, m, h->sender, r->me.config.self);
-	return VERDICT_STEP;
+	if (h->sender != replica_primary(r, h->view) || !view_is_new(r, h->view) ||
+	    m->body_size < sizeof(*head))
+		return false;
+	return (head->members & ~r->me.everybody) == 0 &&
+	       quorum_count(head->members) >= r->me.quorum &&
+	       m->body_size == sizeof(*head) + quorum_count(head->members) * 32;
 }
 
 /* f + 1 replicas want this view or a higher one: a liar may sign one whose turn is his. */
 static bool
 view_is_plausible(const struct zyzzyva *r, uint64_t view)
 {
-	uint64_t mask = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (r->next[i].view >= view)
-			mask |= replica_bit(i);
-	}
-	return quorum_count(mask) >= quorum_weak(r->me.config.faults);
+	return column_reached_by(replica_asked(r), quorum_weak(r->me.config.faults)) >= view;
 }
 
 void
 leave_on_new_view(struct zyzzyva *r, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
-	if (h->view < r->me.view || (h->view == r->me.view && r->active) ||
-	    h->view <= r->offered.view)
+	if (!view_is_new(r, h->view) || (h->view > r->me.view && !view_is_plausible(r, h->view)))
 		return;
-	if (h->view > r->me.view && !view_is_plausible(r, h->view))
-		return;
-	memcpy(r->offered.message, h, sizeof(*h));
-	memcpy(r->offered.message + 1, m->body, h->size - sizeof(*h));
-	r->offered.view = h->view;
+	change_keep(&r->changes.offered, m);
 	r->stirred = true;
 	offered_try(r, out);
-}
-
-static const struct change *
-change_of(const struct zyzzyva *r, uint32_t replica, uint64_t view)
-{
-	if (r->now[replica].view == view)
-		return &r->now[replica];
-	return r->next[replica].view == view ? &r->next[replica] : NULL;
-}
-
-/* The VIEW-CHANGEs that the NEW-VIEW names. False: some are not here. */
-static bool
-offered_set(struct zyzzyva *r, struct view_change *set, uint32_t *count)
-{
-	const struct new_view_head *head = (const void *)(r->offered.message + 1);
-	const uint8_t *digest32 = (const uint8_t *)(head + 1);
-	r->wanted = 0;
-	*count = 0;
-	for (uint64_t left = head->members; left != 0; left &= left - 1, digest32 += 32) {
-		uint32_t i = (uint32_t)__builtin_ctzll(left);
-		const struct change *c = change_of(r, i, r->offered.view);
-		if (c == NULL || !digest_equal(c->message->digest, digest32))
-			r->wanted |= replica_bit(i);
-		else
-			change_parse(r, c, &set[(*count)++]);
-	}
-	return r->wanted == 0;
 }
 
 static void
@@ -430,18 +320,23 @@ offered_try(struct zyzzyva *r, struct outbox *out)
 	struct view_change set[BFT_REPLICAS_MAX];
 	struct decide_config config = decide_config(r);
 	struct decision d;
-	uint32_t count;
-	if (r->offered.view < r->me.view || r->decided ||
-	    (r->offered.view == r->me.view && r->active)) {
+	uint32_t count = 0;
+	if (r->changes.offered.view < r->me.view || r->decided ||
+	    (r->changes.offered.view == r->me.view && r->active)) {
 		return;
 	}
-	if (!offered_set(r, set, &count)) {
+	if (!changes_complete(&r->changes)) {
 		r->status_due = true;
 		return;
 	}
+	for (uint64_t left = change_members(&r->changes.offered); left != 0; left &= left - 1) {
+		uint32_t member = (uint32_t)__builtin_ctzll(left);
+		change_parse(
+		    r, changes_find(&r->changes, member, r->changes.offered.view), &set[count++]);
+	}
 	decide_history(&config, set, count, &d);
 	struct view_change start = set[d.start];
-	struct pending p = {.view = r->offered.view, .top = d.top};
+	struct pending p = {.view = r->changes.offered.view, .top = d.top};
 	memcpy(p.top32, d.top32, 32);
 	if (p.view > r->me.view)
 		leave_begin(

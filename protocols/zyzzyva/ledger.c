@@ -3,6 +3,8 @@
  */
 #include "protocols/zyzzyva/phases.h"
 
+#include "protocols/common/arena.h"
+
 /* ---- the log ------------------------------------------------------------------ */
 
 struct slot *
@@ -84,38 +86,23 @@ ledger_claims_max(const struct protocol_config *config)
 	return order > change ? order : change;
 }
 
-struct layout {
-	size_t requests, slots, statements, proofs, told, asks, commits, changes, view, bodies, end;
-	size_t change_size, view_size, body_size;
-};
-
-static struct layout
-layout_of(const struct protocol_config *c)
-{
-	struct layout l;
-	size_t slots = 3ull * c->checkpoint_interval + 1;
-	size_t n = c->replicas_count;
-	l.change_size = bft_rounded(leave_size_max(c));
-	l.view_size = bft_rounded(leave_new_view_size_max(c));
-	l.body_size = 32 + c->batch_size_max;
-	l.requests = bft_rounded(sizeof(struct zyzzyva));
-	l.slots = l.requests + requests_size(c);
-	l.statements = bft_rounded(l.slots + slots * sizeof(struct slot));
-	l.proofs = bft_rounded(l.statements + slots * n * sizeof(struct statement));
-	l.told = bft_rounded(l.proofs + slots * proof_size(c->protocol_proof, c->replicas_count));
-	l.asks = bft_rounded(l.told + c->slots_count * sizeof(struct told));
-	l.commits = bft_rounded(l.asks + c->slots_count * sizeof(uint16_t));
-	l.changes = bft_rounded(l.commits + c->slots_count * sizeof(uint16_t));
-	l.view = l.changes + 2 * n * l.change_size;
-	l.bodies = l.view + l.view_size;
-	l.end = l.bodies + slots * ZYZZYVA_BANKS * l.body_size;
-	return l;
-}
-
 size_t
-ledger_size(const struct protocol_config *config)
+ledger_layout(struct zyzzyva *r, const struct protocol_config *c)
 {
-	return layout_of(config).end;
+	size_t slots = 3ull * c->checkpoint_interval + 1;
+	struct changes_sizes sizes = {
+	    leave_size_max(c), leave_new_view_size_max(c), sizeof(struct new_view_head)};
+	struct arena a = arena_begin(r, sizeof(*r));
+	ARENA_PART(&a, requests_size(c), requests_init, &r->requests, &r->me);
+	ARENA_ARRAY(&a, r->slots, slots);
+	ARENA_ARRAY(&a, r->statements, slots * c->replicas_count);
+	ARENA_BYTES(&a, r->proofs, slots * proof_size(c->protocol_proof, c->replicas_count));
+	ARENA_ARRAY(&a, r->told, c->slots_count);
+	ARENA_ARRAY(&a, r->asks, c->slots_count);
+	ARENA_ARRAY(&a, r->commits, c->slots_count);
+	ARENA_PART(&a, changes_size(c, sizes), changes_init, &r->changes, &r->me, sizes);
+	ARENA_BYTES(&a, r->bodies, slots * ZYZZYVA_BANKS * (32 + c->batch_size_max));
+	return a.size;
 }
 
 uint32_t
@@ -128,30 +115,4 @@ ledger_message_max(const struct protocol_config *config)
 		(uint32_t)(sizeof(struct stable_signature) + MAC_SIZE) +
 	    SIGNATURE_SIZE;
 	return change > certificate ? change : certificate;
-}
-
-void
-ledger_init(struct zyzzyva *r)
-{
-	const struct protocol_config *c = &r->me.config;
-	const struct layout layout = layout_of(c);
-	const struct layout *l = &layout;
-	uint8_t *base = (uint8_t *)r;
-	r->slots = (void *)(base + l->slots);
-	r->statements = (void *)(base + l->statements);
-	r->proofs = base + l->proofs;
-	r->proof_size = proof_size(c->protocol_proof, c->replicas_count);
-	r->told = (void *)(base + l->told);
-	r->asks = (void *)(base + l->asks);
-	r->commits = (void *)(base + l->commits);
-	r->bodies = base + l->bodies;
-	r->body_size_max = (uint32_t)l->body_size;
-	for (uint32_t i = 0; i < c->replicas_count; i++) {
-		r->now[i].message = (void *)(base + l->changes + 2 * i * l->change_size);
-		r->next[i].message = (void *)(base + l->changes + (2 * i + 1) * l->change_size);
-	}
-	r->offered.message = (void *)(base + l->view);
-	r->changes_size = leave_size_max(c);
-	r->new_view_size = leave_new_view_size_max(c);
-	requests_init(&r->requests, &r->me, base + l->requests);
 }

@@ -5,11 +5,11 @@
  */
 #include "protocols/zyzzyva/phases.h"
 
+#include "protocols/common/batcher.h"
+
 enum {
-	PARTIAL_MAX = 1,       /* batches under way beside one that is not full */
-	PARTIAL_WAIT_PART = 4, /* of the view's timeout: no request waits longer for others */
-	LULL_PART = 16,	       /* of a tick: nobody has come for so long */
-	PROPOSALS_MAX = 8,     /* in one step, the last of which may be large */
+	LULL_PART = 16,	   /* of a tick: nobody has come for so long */
+	PROPOSALS_MAX = 8, /* in one step, the last of which may be large */
 };
 
 /* ---- the primary's batches ------------------------------------------------- */
@@ -22,23 +22,6 @@ window_open(const struct zyzzyva *r)
 	       r->proposed + 1 - r->executed <= r->me.config.window;
 }
 
-/*
- * When a batch that is not full goes, and none is under way. Where ORDER-REQs are
- * signed, which costs as much as several requests do, it waits for the clients that
- * have asked lately, while they go on coming. Who is alone does not wait.
- */
-static uint64_t
-partial_due_ns(const struct zyzzyva *r)
-{
-	if (r->me.config.protocol_proof != PROOF_SIGNATURE ||
-	    r->requests.pool.unordered >= r->requests.crowd)
-		return 0;
-	uint64_t lull_ns = requests_newest_ns(&r->requests) + r->tick_ns / LULL_PART;
-	uint64_t end_ns =
-	    requests_oldest_ns(&r->requests) + r->me.config.view_timeout_ns / PARTIAL_WAIT_PART;
-	return lull_ns < end_ns ? lull_ns : end_ns;
-}
-
 /* When the next batch is to be proposed. */
 static uint64_t
 proposal_due_ns(const struct zyzzyva *r)
@@ -47,13 +30,9 @@ proposal_due_ns(const struct zyzzyva *r)
 		return TIME_NEVER;
 	if (r->requests.pool.unordered == 0)
 		return r->proposed < r->nulls_until ? r->null_ns : TIME_NEVER;
-	if (requests_are_plenty(&r->requests))
-		return 0;
-	/* A batch that is not full waits while others are under way: it fills meanwhile. */
-	if (r->me.config.batch_adaptive)
-		return r->proposed - r->executed < PARTIAL_MAX ? partial_due_ns(r) : TIME_NEVER;
-	uint64_t oldest_ns = requests_oldest_ns(&r->requests);
-	return oldest_ns == TIME_NEVER ? TIME_NEVER : oldest_ns + r->me.config.batch_timeout_ns;
+	bool idle = r->proposed == r->executed;
+	return batcher_deadline(
+	    &r->requests, idle ? batcher_linger(&r->requests, r->tick_ns / LULL_PART) : TIME_NEVER);
 }
 
 uint64_t
@@ -171,7 +150,7 @@ order_keep(struct zyzzyva *r, struct slot *s, const struct event *event, struct 
 	    .data = m->body + 32,
 	    .size = m->body_size - 32,
 	    .holds = event->holds + member_claims_count(m),
-	    .backoff = r->backoff,
+	    .backoff = r->backoff.doublings,
 	};
 	if (!requests_are_simple(&r->requests, batch.data, batch.size)) {
 		r->figures.refused++;

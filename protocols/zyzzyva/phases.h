@@ -56,7 +56,6 @@ void doubt_ask(struct zyzzyva *r, struct outbox *out);
 /* Something is missing at top + 1: asks the primary for it, later everybody. */
 void hole_note(struct zyzzyva *r);
 void hole_ask(struct zyzzyva *r, struct outbox *out);
-enum verdict hole_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims);
 void hole_on_message(struct zyzzyva *r, const struct message *m);
 enum verdict witness_screen(
     const struct zyzzyva *r, const struct message *m, struct claims *claims);
@@ -65,7 +64,7 @@ void witness_on_message(struct zyzzyva *r, const struct message *m, struct outbo
 void witness_send(struct zyzzyva *r, const struct signed_copy *copy, struct outbox *out);
 /* It told us something else than others: it is hated at once. `copy`: what shows it, or NULL. */
 void betrayal_found(struct zyzzyva *r, const struct signed_copy *copy, struct outbox *out);
-enum verdict pom_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims);
+bool pom_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims);
 void pom_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out);
 /* Where that is why this replica left the view before: says so again. */
 void pom_repeat(const struct zyzzyva *r, struct outbox *out);
@@ -89,14 +88,11 @@ void speculate_on_request(struct zyzzyva *r, const struct message *m, struct out
 
 /* ---- statement.c ---------------------------------------------------------- */
 
-enum verdict statement_screen(
-    const struct zyzzyva *r, const struct message *m, struct claims *claims);
+bool statement_screen(const struct zyzzyva *r, const struct message *m);
 void statement_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out);
 /* A STATEMENT that was proven, however it came. */
 void statement_take(struct zyzzyva *r, const struct message_header *h, const uint8_t *signature64,
     struct outbox *out);
-enum verdict statement_screen_vouch(
-    const struct zyzzyva *r, const struct message *m, struct claims *claims);
 void statement_on_vouch(struct zyzzyva *r, const struct message *m, struct outbox *out);
 /* States that history32 is h of seq in me.view, to those in `to`: once signed, then repeated. */
 void statement_say(
@@ -144,8 +140,7 @@ void commit_send(struct zyzzyva *r, uint16_t client, uint64_t timestamp, const u
 
 /* ---- stability.c --------------------------------------------------------- */
 
-enum verdict stability_screen(
-    const struct zyzzyva *r, const struct message *m, struct claims *claims);
+bool stability_screen(const struct zyzzyva *r, const struct message *m);
 void stability_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out);
 enum verdict stability_screen_stable(
     const struct zyzzyva *r, const struct message *m, struct claims *claims);
@@ -171,9 +166,8 @@ void stability_answer(struct zyzzyva *r, uint64_t stable, uint64_t to, struct ou
 
 uint32_t leave_size_max(const struct protocol_config *config);
 uint32_t leave_new_view_size_max(const struct protocol_config *config);
-enum verdict leave_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims);
-enum verdict leave_screen_new_view(
-    const struct zyzzyva *r, const struct message *m, struct claims *claims);
+bool leave_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims);
+bool leave_screen_new_view(const struct zyzzyva *r, const struct message *m);
 enum verdict leave_screen_hate(
     const struct zyzzyva *r, const struct message *m, struct claims *claims);
 void leave_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out);
@@ -190,7 +184,6 @@ void leave_tick(struct zyzzyva *r, struct outbox *out);
 void leave_explain(struct zyzzyva *r, struct outbox *out);
 /* Others may have certified what this replica has otherwise, or not at all: asks some of them. */
 void certificate_ask(struct zyzzyva *r, struct outbox *out);
-uint64_t leave_held(const struct zyzzyva *r); /* VIEW-CHANGEs for me.view, mask */
 /* The replica says that it is in this life. Once that is believed, former ones count no more. */
 void leave_meet(struct zyzzyva *r, uint16_t replica, uint64_t life);
 void leave_on_life(struct zyzzyva *r, const struct message *m);
@@ -230,21 +223,23 @@ zyzzyva_remember_room(const struct zyzzyva *r)
 /* All bodies of the pending history that differ from ours. False: the rest in the next step. */
 bool zyzzyva_remember_pending(struct zyzzyva *r, struct outbox *out);
 bool zyzzyva_remember_restate(const void *self, uint64_t part, struct outbox *out);
-void zyzzyva_remember_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out);
+void zyzzyva_remember_begin(struct zyzzyva *r);
+void zyzzyva_remember_on_life(struct zyzzyva *r, const struct message *m);
+void zyzzyva_remember_on_stable(struct zyzzyva *r, const struct message *m, struct outbox *out);
+void zyzzyva_remember_on_body(struct zyzzyva *r, const struct message *m);
+void zyzzyva_remember_on_stand(struct zyzzyva *r, const struct message *m);
 void zyzzyva_remember_on_state(struct zyzzyva *r, const struct moved *moved);
 void zyzzyva_remember_resume(struct zyzzyva *r, struct outbox *out);
 
 /* ---- repair.c, rejoin.c -------------------------------------------------- */
 
-enum verdict repair_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims);
-enum verdict repair_screen_fetch(
-    const struct zyzzyva *r, const struct message *m, struct claims *claims);
 enum verdict repair_screen_body(
     const struct zyzzyva *r, const struct message *m, struct claims *claims);
 void repair_on_message(struct zyzzyva *r, const struct message *m);
 void repair_on_fetch(struct zyzzyva *r, const struct message *m, struct outbox *out);
 void repair_on_body(struct zyzzyva *r, const struct message *m, struct outbox *out);
-void repair_send(struct zyzzyva *r, uint64_t to, uint64_t echo, struct outbox *out);
+/* Tells all others where this replica stands. */
+void repair_ask(struct zyzzyva *r, struct outbox *out);
 void repair_tick(struct zyzzyva *r, struct outbox *out);
 void repair_answer(struct zyzzyva *r, struct outbox *out);
 /* The highest certificate of this view. */

@@ -180,15 +180,15 @@ zyzzyva_remember_restate(const void *self, uint64_t part, struct outbox *out)
 /* ---- reading ------------------------------------------------------------------ */
 
 /* It is silent meanwhile, whatever it was. */
-static void
-resume(struct zyzzyva *r)
+void
+zyzzyva_remember_begin(struct zyzzyva *r)
 {
 	r->resumed = true;
 	r->silent = true;
 }
 
-static void
-on_life(struct zyzzyva *r, const struct message *m)
+void
+zyzzyva_remember_on_life(struct zyzzyva *r, const struct message *m)
 {
 	struct life_kept head;
 	if (m->body_size < sizeof(head))
@@ -201,8 +201,8 @@ on_life(struct zyzzyva *r, const struct message *m)
 }
 
 /* What is stable on the own history is executed, and nothing else. */
-static void
-on_stable(struct zyzzyva *r, const struct message *m, struct outbox *out)
+void
+zyzzyva_remember_on_stable(struct zyzzyva *r, const struct message *m, struct outbox *out)
 {
 	struct stable_certificate c;
 	const struct stable_head *head = &c.head;
@@ -232,8 +232,8 @@ follows(const struct zyzzyva *r, const struct slot *s, const struct bank *b)
 	return digest_equal(ledger_bytes(r, s, b), history_at(r, r->top));
 }
 
-static void
-on_body(struct zyzzyva *r, const struct message *m)
+void
+zyzzyva_remember_on_body(struct zyzzyva *r, const struct message *m)
 {
 	const struct message_header *h = m->header;
 	if (h->seq <= r->stable || !ledger_holds(r, h->seq) || m->body_size < 32 ||
@@ -275,8 +275,8 @@ history_take(struct zyzzyva *r, const struct stand *stand)
 }
 
 /* The first one may stand before the bodies, where all has been written again. */
-static void
-on_stand(struct zyzzyva *r, const struct message *m)
+void
+zyzzyva_remember_on_stand(struct zyzzyva *r, const struct message *m)
 {
 	struct stand stand;
 	if (m->body_size < sizeof(stand) ||
@@ -295,34 +295,11 @@ on_stand(struct zyzzyva *r, const struct message *m)
 	memcpy(r->held.signatures64, m->body + sizeof(stand), m->body_size - sizeof(stand));
 }
 
-void
-zyzzyva_remember_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out)
-{
-	resume(r);
-	switch (m->header->type) {
-	case ZYZZYVA_LIFE:
-		on_life(r, m);
-		break;
-	case ZYZZYVA_STABLE:
-		on_stable(r, m, out);
-		break;
-	case ZYZZYVA_ORDER_REQ:
-	case ZYZZYVA_BODY:
-		on_body(r, m);
-		break;
-	case ZYZZYVA_STATUS:
-		on_stand(r, m);
-		break;
-	default:
-		break;
-	}
-}
-
 /* The state is the last snapshot's. Its certificate is in the journal. */
 void
 zyzzyva_remember_on_state(struct zyzzyva *r, const struct moved *moved)
 {
-	resume(r);
+	zyzzyva_remember_begin(r);
 	r->stable = moved->seq;
 	r->top = moved->seq;
 	r->executed = moved->seq;

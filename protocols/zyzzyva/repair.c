@@ -11,33 +11,6 @@ enum {
 	BODIES_PER_TICK = 64,  /* served to one replica */
 };
 
-static bool
-peer_proof_fits(const struct zyzzyva *r, const struct message *m)
-{
-	return member_proof_fits(&r->me, m->header) && m->header->sender != r->me.config.self;
-}
-
-enum verdict
-repair_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims)
-{
-	const uint32_t head = sizeof(struct status_body);
-	if (!peer_proof_fits(r, m) || m->body_size < head)
-		return VERDICT_DROP;
-	claims_add_message(claims, m, m->header->sender, r->me.config.self);
-	return lives_screen_list(&r->lives, m->body + head, m->body_size - head, claims)
-		   ? VERDICT_STEP
-		   : VERDICT_DROP;
-}
-
-enum verdict
-repair_screen_fetch(const struct zyzzyva *r, const struct message *m, struct claims *claims)
-{
-	if (!peer_proof_fits(r, m) || m->body_size != 0 || ledger_find(r, m->header->seq) == NULL)
-		return VERDICT_DROP;
-	claims_add_message(claims, m, m->header->sender, r->me.config.self);
-	return VERDICT_STEP;
-}
-
 /* A body that was asked for proves itself: its digest is known. */
 enum verdict
 repair_screen_body(const struct zyzzyva *r, const struct message *m, struct claims *claims)
@@ -51,18 +24,13 @@ repair_screen_body(const struct zyzzyva *r, const struct message *m, struct clai
 	if (requests_screen_batch(&r->requests, m->body + 32, m->body_size - 32, NULL) ==
 	    VERDICT_DROP)
 		return VERDICT_DROP;
-	struct claim *c = claims_add(claims);
-	c->kind = CLAIM_DIGEST;
-	c->key = 0;
-	c->size = m->body_size;
-	c->data = m->body;
-	c->proof = h->digest;
+	claims_add_digest(claims, m->body, m->body_size, h->digest);
 	return VERDICT_STEP;
 }
 
 /* ---- saying where we stand -------------------------------------------------------- */
 
-void
+static void
 repair_send(struct zyzzyva *r, uint64_t to, uint64_t echo, struct outbox *out)
 {
 	uint64_t adopts = lives_is_adopting(&r->lives) ? ASKS_ADOPTING : ASKS_NOTHING;
@@ -71,30 +39,26 @@ repair_send(struct zyzzyva *r, uint64_t to, uint64_t echo, struct outbox *out)
 	    .top = r->top,
 	    .executed = r->executed,
 	    .active = r->active,
-	    .changes = leave_held(r) & ~(r->offered.view == r->me.view ? r->wanted : 0),
+	    .changes = changes_held(&r->changes) &
+		       ~(r->changes.offered.view == r->me.view ? r->changes.wanted : 0),
 	    .life = lives_announced(&r->lives),
 	    .asks = r->silent ? ASKS_RECOVERING : adopts,
 	    .echo = echo,
 	    .recovery = r->silent ? r->recovery : 0,
 	    .wish = r->told_until,
 	};
-	/* Who recovers has forgotten the others' lives, too: see bft/lives.h. */
-	uint32_t lives = echo != 0 ? lives_list(&r->lives, NULL) : 0;
-	struct letter letter = {
-	    .type = ZYZZYVA_STATUS,
-	    .proof = r->me.config.protocol_proof,
-	    .body_size = (uint32_t)(sizeof(b) + lives * sizeof(struct life_entry)),
-	    .view = r->me.view,
-	};
-	struct send *send = outbox_send(out, to);
-	uint8_t *body = outbox_write(out, send, &r->me.stamp, &letter);
-	memcpy(body, &b, sizeof(b));
-	/* A question. Where a fetched state is not on disk yet, another one may be needed. */
-	if (echo == 0)
-		send->flags |= SEND_FREE;
-	if (lives > 0)
-		lives_list(&r->lives, (void *)(body + sizeof(b)));
+	struct draft draft = {
+	    .type = ZYZZYVA_STATUS, .body_size = sizeof(b), .view = r->me.view, .body = &b};
+	lives_send_status(&r->lives, to, draft, echo != 0, out);
 	r->figures.statuses++;
+}
+
+void
+repair_ask(struct zyzzyva *r, struct outbox *out)
+{
+	r->status_due = false;
+	lives_introduce(&r->lives, r->silent, out);
+	repair_send(r, member_others(&r->me), 0, out);
 }
 
 /* Is something wrong, or under way, that others may help with? */
@@ -123,7 +87,7 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	if (needed || r->tick % ZYZZYVA_TICKS_IDLE == 0)
 		r->status_due = true;
 	heartbeat_tick(
-	    &r->heartbeat, &(struct heartbeat_status){r->backoff, r->silent, moved}, out);
+	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	if (replica_speaks(r) && replica_leads(r) && heartbeat_disk_is_slow(&r->heartbeat))
 		leave_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);
@@ -137,10 +101,10 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	if (behind || r->stranded || r->moving)
 		stability_catch_up(r, out);
 	if (!r->active && !r->silent && !r->pending.certified &&
-	    r->now[r->me.config.self].view != r->me.view)
+	    r->changes.now[r->me.config.self].view != r->me.view)
 		r->change_due = true;
-	if (!r->active && replica_leads(r) && !r->silent && r->offered.view != r->me.view &&
-	    quorum_count(leave_held(r)) >= r->me.quorum)
+	if (!r->active && replica_leads(r) && !r->silent && r->changes.offered.view != r->me.view &&
+	    quorum_count(changes_held(&r->changes)) >= r->me.quorum)
 		r->new_view_due = true;
 	if (r->pending.present && enter_may_follow(r)) {
 		r->walk_due = true;
@@ -187,10 +151,10 @@ answer_views(struct zyzzyva *r, uint16_t from, const struct status_body *b, uint
 	p->answer_view = false;
 	if (!behind || r->active)
 		return;
-	p->answer_changes = leave_held(r) & changes_in_turn(r, from);
+	p->answer_changes = changes_held(&r->changes) & changes_in_turn(r, from);
 	if (view == r->me.view)
 		p->answer_changes &= ~b->changes;
-	p->answer_view = r->offered.view == r->me.view;
+	p->answer_view = r->changes.offered.view == r->me.view;
 }
 
 /*
@@ -231,9 +195,7 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	p->answer_stable = b.stable < r->executed;
 	if (m->header->view == r->me.view && r->active && b.active != 0 && b.top < r->top) {
 		p->answer_seq = (b.top > r->stable ? b.top : r->stable) + 1;
-		p->answer_end = p->answer_seq + ANSWER_SLOTS_MAX;
-		if (p->answer_end > r->top + 1)
-			p->answer_end = r->top + 1;
+		p->answer_end = min_u64(p->answer_seq + ANSWER_SLOTS_MAX, r->top + 1);
 	}
 	r->answers |= replica_bit(from);
 }
@@ -243,10 +205,11 @@ static void
 proof_send(const struct zyzzyva *r, uint8_t type, uint64_t to, const void *head, uint32_t head_size,
     const void *signatures, uint32_t size, struct outbox *out)
 {
-	struct letter letter = {
-	    .type = type, .proof = PROOF_NONE, .body_size = head_size + size, .view = r->me.view};
-	struct send *s = outbox_send(out, to);
-	uint8_t *body = outbox_write(out, s, &r->me.stamp, &letter);
+	struct draft draft = {.type = type,
+	    .proof = PROVEN_BY(PROOF_NONE),
+	    .body_size = head_size + size,
+	    .view = r->me.view};
+	uint8_t *body = member_send(&r->me, to, &draft, out);
 	memcpy(body, head, head_size);
 	memcpy(body + head_size, signatures, size);
 }
@@ -271,17 +234,14 @@ views_answer(struct zyzzyva *r, struct peer *p, uint64_t to, struct outbox *out)
 		return true;
 	}
 	if (p->answer_changes != 0) {
-		uint32_t i = (uint32_t)__builtin_ctzll(p->answer_changes);
-		p->answer_changes &= p->answer_changes - 1;
-		if (r->now[i].view == r->me.view && r->me.view != 0)
-			outbox_relay(out, outbox_send(out, to), r->now[i].message);
+		changes_relay(&r->changes, &p->answer_changes, to, out);
 		return true;
 	}
 	/* After the VIEW-CHANGEs, without which nobody believes in it. */
 	if (p->answer_view) {
 		p->answer_view = false;
-		if (r->offered.view == r->me.view && !r->active)
-			outbox_relay(out, outbox_send(out, to), r->offered.message);
+		if (r->changes.offered.view == r->me.view && !r->active)
+			outbox_relay(out, outbox_send(out, to), r->changes.offered.message);
 		return true;
 	}
 	return false;
@@ -360,17 +320,16 @@ repair_on_fetch(struct zyzzyva *r, const struct message *m, struct outbox *out)
 	if (bank == NULL || !ration_take(r, &p->bodies, BODIES_PER_TICK))
 		return;
 	r->figures.resent++;
-	struct letter letter = {
+	struct draft draft = {
 	    .type = ZYZZYVA_BODY,
-	    .proof = PROOF_NONE,
+	    .proof = PROVEN_BY(PROOF_NONE),
 	    .body_size = bank->size,
 	    .view = r->me.view,
 	    .seq = h->seq,
+	    .digest32 = h->digest,
+	    .body = ledger_bytes(r, s, bank),
 	};
-	struct send *send = outbox_send(out, replica_bit(h->sender));
-	uint8_t *body = outbox_write(out, send, &r->me.stamp, &letter);
-	memcpy(body, ledger_bytes(r, s, bank), bank->size);
-	memcpy(send->header->digest, h->digest, 32);
+	member_send(&r->me, replica_bit(h->sender), &draft, out);
 }
 
 void

@@ -17,8 +17,8 @@
 #ifndef OSKR_PROTOCOLS_ZYZZYVA_REPLICA_H
 #define OSKR_PROTOCOLS_ZYZZYVA_REPLICA_H
 
+#include "protocols/bft/changes.h"
 #include "protocols/bft/heartbeat.h"
-#include "protocols/bft/lives.h"
 #include "protocols/common/replies.h"
 #include "protocols/zyzzyva/decide.h"
 #include "protocols/zyzzyva/mutant.h"
@@ -31,8 +31,6 @@ enum {
 	ZYZZYVA_TICKS_PER_TIMEOUT = 16, /* STATUS messages while nothing moves */
 	ZYZZYVA_TICKS_IDLE = 8,		/* ticks between two STATUS messages without need */
 	ZYZZYVA_TICKS_QUIET = 32,	/* ticks without news after which nothing is sent */
-	ZYZZYVA_BACKOFF_BATCHES = 8,	/* executed in a view before its timeout is halved */
-	ZYZZYVA_BACKOFF_MAX = 6,	/* doublings of the view's timeout */
 	ZYZZYVA_CHECKPOINTS_KEPT = 4,
 	ZYZZYVA_HOLE_TRIES = 2,	     /* FILL-HOLEs after which a certificate is asked for instead */
 	ZYZZYVA_TRIES_AT_ONCE = 4,   /* in vain, before it is tried less often ... */
@@ -114,12 +112,6 @@ struct peer {
 	struct signed_copy hate; /* the HATE of that view, as it signed it */
 };
 
-/* A VIEW-CHANGE, whole, in memory of its own. */
-struct change {
-	uint64_t view;			/* 0: none */
-	struct message_header *message; /* changes_size bytes */
-};
-
 /*
  * The history that a view begins with, on its way: walked down from its top,
  * body by body, until it meets ours at `at`. Within a view: one that q replicas
@@ -164,10 +156,6 @@ struct told {
 };
 
 struct replica_figures {
-	uint64_t view;
-	uint64_t stable;
-	uint64_t executed;
-	uint64_t committed;
 	uint64_t fill_holes;
 	uint64_t covers; /* STATEMENTs of the own history, as primary */
 	uint64_t doubts;
@@ -247,8 +235,7 @@ struct zyzzyva {
 	struct signed_copy pom[2]; /* why we left the view of their headers, if we did */
 	uint64_t hates_due;	   /* whose HATEs have to be passed on, mask */
 	uint64_t tick_executed;
-	uint32_t backoff;
-	uint32_t view_batches;
+	struct backoff backoff;
 
 	/* Work left over for the next step. */
 	uint64_t answers; /* peers that are owed something, mask */
@@ -270,21 +257,13 @@ struct zyzzyva {
 	uint64_t lives_kept; /* lives.changes when the journal had them last */
 
 	/* View changes. */
-	uint64_t recovery;		      /* 0: not known yet */
-	struct change now[BFT_REPLICAS_MAX];  /* for me.view */
-	struct change next[BFT_REPLICAS_MAX]; /* for the highest view above it */
-	struct {
-		uint64_t view; /* 0: none */
-		struct message_header *message;
-	} offered;	 /* the NEW-VIEW of a view that is not begun yet */
-	uint64_t wanted; /* what it names and we lack, mask */
-	uint64_t made;	 /* the last view that this replica has sent one for */
-	bool decided;	 /* it led to `pending` */
+	uint64_t recovery; /* 0: not known yet */
+	struct changes changes;
+	uint64_t made; /* the last view that this replica has sent a NEW-VIEW for */
+	bool decided;  /* the offered NEW-VIEW led to `pending` */
 	struct pending pending;
 	struct confirm confirm;
 	struct commit_certificate held; /* of active_view, the highest */
-	uint32_t changes_size;
-	uint32_t new_view_size;
 
 	/* Checkpoints. */
 	struct stable_certificate stable_proof;		      /* of `stable` */
@@ -348,20 +327,25 @@ replica_speaks(const struct zyzzyva *r)
 	return r->active && !r->silent && !r->stranded;
 }
 
+/* The higher view that each replica has asked for; 0 if it has not. */
+static inline struct column
+replica_asked(const struct zyzzyva *r)
+{
+	return COLUMN_OF(r->changes.next, view, r->me.config.replicas_count);
+}
+
 /* How long a view may take that begins now, or one of its requests. */
 static inline uint64_t
 replica_timeout_ns(const struct zyzzyva *r)
 {
-	return r->me.config.view_timeout_ns << r->backoff;
+	return backoff_timeout_ns(&r->backoff, &r->me);
 }
 
 /* When to try again what has been tried so often in vain. */
 static inline uint64_t
 patience_ns(uint64_t first_ns, uint32_t tries)
 {
-	uint32_t doublings = tries / ZYZZYVA_TRIES_AT_ONCE;
-	return first_ns << (doublings < ZYZZYVA_TRIES_DOUBLINGS ? doublings
-								: ZYZZYVA_TRIES_DOUBLINGS);
+	return timer_resend_ns(first_ns, tries, ZYZZYVA_TRIES_AT_ONCE, ZYZZYVA_TRIES_DOUBLINGS);
 }
 
 /* Is it tried in this tick, too? Others remember for four times as long. */
@@ -461,10 +445,9 @@ struct bank *ledger_bank(const struct slot *s, const uint8_t *digest32);
 uint8_t *ledger_bytes(const struct zyzzyva *r, const struct slot *s, const struct bank *bank);
 /* Keeps a copy. False: all places hold bodies that may still be needed. */
 bool ledger_store(struct zyzzyva *r, struct slot *s, const struct message *m);
-size_t ledger_size(const struct protocol_config *config);
+/* Divides the memory of `r`, and returns its size: see common/arena.h. */
+size_t ledger_layout(struct zyzzyva *r, const struct protocol_config *c);
 uint32_t ledger_message_max(const struct protocol_config *config);
 uint32_t ledger_claims_max(const struct protocol_config *config);
-/* Divides the machine's memory; me.config is set. */
-void ledger_init(struct zyzzyva *r);
 
 #endif

@@ -21,24 +21,20 @@ place_of(const struct zyzzyva *r, const struct checkpoint_vote *list, uint64_t s
 
 /* ---- votes --------------------------------------------------------------------- */
 
-enum verdict
-stability_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims)
+bool
+stability_screen(const struct zyzzyva *r, const struct message *m)
 {
 	const struct message_header *h = m->header;
-	if (h->proof != PROOF_SIGNATURE || h->sender >= r->me.config.replicas_count ||
-	    m->body_size != sizeof(struct checkpoint_pair) || h->instance != 0 ||
-	    h->seq <= r->stable_seen.head.seq || h->seq % r->interval != 0)
-		return VERDICT_DROP;
+	if (h->instance != 0 || h->seq <= r->stable_seen.head.seq || h->seq % r->interval != 0)
+		return false;
 	if (h->sender == r->me.config.self && !m->own)
-		return VERDICT_DROP;
+		return false;
 	const struct checkpoint_vote *vote = place_of(r, r->votes[h->sender], h->seq);
 	if (vote->head.signers != 0 &&
 	    (vote->head.seq > h->seq || (vote->head.seq == h->seq && vote->view >= h->view &&
 					    digest_equal(vote->head.digest32, h->digest))))
-		return VERDICT_DROP;
-	if (!m->own)
-		claims_add_message(claims, m, h->sender, r->me.config.self);
-	return VERDICT_STEP;
+		return false;
+	return true;
 }
 
 /*

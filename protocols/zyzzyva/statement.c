@@ -52,17 +52,6 @@ statement_say(
 	r->figures.statements++;
 }
 
-enum verdict
-statement_screen_vouch(const struct zyzzyva *r, const struct message *m, struct claims *claims)
-{
-	const struct message_header *h = m->header;
-	if (!member_proof_fits(&r->me, h) || h->sender == r->me.config.self || m->body_size != 0 ||
-	    h->view != r->me.view || !ledger_holds(r, h->seq))
-		return VERDICT_DROP;
-	claims_add_message(claims, m, h->sender, r->me.config.self);
-	return VERDICT_STEP;
-}
-
 /*
  * Another replica cannot judge the requests of this batch, or cannot get it, or doubts
  * it: those who have it say so, once for all that a certificate covers.
@@ -88,30 +77,26 @@ statement_on_vouch(struct zyzzyva *r, const struct message *m, struct outbox *ou
 
 /* ---- hearing it ------------------------------------------------------------------ */
 
-enum verdict
-statement_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims)
+bool
+statement_screen(const struct zyzzyva *r, const struct message *m)
 {
 	const struct message_header *h = m->header;
-	if (h->proof != PROOF_SIGNATURE || h->sender >= r->me.config.replicas_count ||
-	    m->body_size != 0 || h->instance != 0 || h->view < r->me.view ||
-	    !ledger_holds(r, h->seq))
-		return VERDICT_DROP;
+	if (h->instance != 0 || h->view < r->me.view || !ledger_holds(r, h->seq))
+		return false;
 	/* It costs a signature: what is known, or covered by a certificate, is of no use. */
 	if (h->sender == r->me.config.self && !m->own)
-		return VERDICT_DROP;
+		return false;
 	const struct slot *s = ledger_find(r, h->seq);
 	if (s != NULL) {
 		const struct statement *t = ledger_statement(r, s, h->sender);
 		if (t->present && (t->view > h->view || (t->view == h->view &&
 							    digest_equal(t->history32, h->digest))))
-			return VERDICT_DROP;
+			return false;
 	}
 	if (!m->own && r->active && h->view == r->me.view &&
 	    (h->seq < r->certified || (h->seq == r->certified && history_is(r, h->seq, h->digest))))
-		return VERDICT_DROP;
-	if (!m->own)
-		claims_add_message(claims, m, h->sender, r->me.config.self);
-	return VERDICT_STEP;
+		return false;
+	return true;
 }
 
 /* A replica's first word of (view, seq) sticks; one of a higher view replaces it. */

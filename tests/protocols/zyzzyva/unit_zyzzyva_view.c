@@ -235,14 +235,14 @@ former_changes_are_void(void)
 	struct changed c = {
 	    .from = 1, .view = 1, .life = 7, .entries = a32 + 1, .entries_count = 1};
 	CU_ASSERT_EQUAL(change_comes(&c), STEPPED);
-	CU_ASSERT_EQUAL(rig.r->next[1].view, 1);
+	CU_ASSERT_EQUAL(rig.r->changes.next[1].view, 1);
 	/* Who recovers is answered when what it said before is forgotten, and not sooner. */
 	life_comes(1, 9, 0);
-	CU_ASSERT_EQUAL(rig.r->next[1].view, 1);
+	CU_ASSERT_EQUAL(rig.r->changes.next[1].view, 1);
 	CU_ASSERT_FALSE(is_answered(1, 9));
 	wait_ns(TICK_NS);
 	life_is_signed(1, 9);
-	CU_ASSERT_EQUAL(rig.r->next[1].view, 0);
+	CU_ASSERT_EQUAL(rig.r->changes.next[1].view, 0);
 	life_comes(1, 9, 0);
 	CU_ASSERT_TRUE(is_answered(1, 9));
 	CU_ASSERT_EQUAL(change_comes(&c), DROPPED);

@@ -78,7 +78,8 @@ enum { COMPLETE_NS = 150000 }; /* replies need a moment */
 static inline bool
 has_left_alone(struct sim *sim)
 {
-	return replica_of(sim, 1)->next[2].view == 1 && replica_of(sim, 3)->next[2].view == 1;
+	return replica_of(sim, 1)->changes.next[2].view == 1 &&
+	       replica_of(sim, 3)->changes.next[2].view == 1;
 }
 
 /* All have executed the same, some way above a checkpoint, and no certificate covers it. */

@@ -75,10 +75,9 @@ view_is_viable(const struct hotstuff *r, uint64_t view)
 	if (proposal_has_failed(r, view))
 		return false;
 	uint64_t both = replica_bit(leader_of(r, view)) | replica_bit(leader_of(r, view + 1));
-	uint64_t left = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		left |= r->timeouts[i].entry.header.view >= view ? replica_bit(i) : 0;
-	return heartbeat_view_is_viable(&r->heartbeat, both, left);
+	struct column given_up =
+	    COLUMN_OF(r->timeouts, entry.header.view, r->me.config.replicas_count);
+	return heartbeat_view_is_viable(&r->heartbeat, both, column_at_least(given_up, view));
 }
 
 /* How long a view may take. */
@@ -86,17 +85,17 @@ static uint64_t
 patience(const struct hotstuff *r, uint64_t view)
 {
 	uint64_t whole_ns = r->me.config.view_timeout_ns;
-	if (r->backoff > HEARTBEAT_BACKOFF_FREE && !view_is_viable(r, view))
+	if (r->backoff.doublings > HEARTBEAT_BACKOFF_FREE && !view_is_viable(r, view))
 		return whole_ns << HEARTBEAT_BACKOFF_FREE;
-	if (r->suspects == 0 || r->backoff > 0 || r->pace_ns == 0 || r->me.config.stable_leader ||
-	    r->barren > 2u * r->me.config.faults || !hangs_on_suspect(r, view))
-		return whole_ns << r->backoff;
+	if (r->suspects == 0 || r->backoff.doublings > 0 || r->pace_ns == 0 ||
+	    r->me.config.stable_leader || r->barren > 2u * r->me.config.faults ||
+	    !hangs_on_suspect(r, view))
+		return whole_ns << r->backoff.doublings;
 	uint64_t least_ns = whole_ns / SUSPECTS_PART_MIN;
 	/* A leader may wait so long for more requests, which the usual view need not have done. */
 	uint64_t filling_ns = r->me.config.batch_adaptive ? 0 : r->me.config.batch_timeout_ns;
 	uint64_t short_ns = PACES_PER_SUSPECT * r->pace_ns + filling_ns;
-	short_ns = short_ns > least_ns ? short_ns : least_ns;
-	return short_ns < whole_ns ? short_ns : whole_ns;
+	return min_u64(max_u64(short_ns, least_ns), whole_ns);
 }
 
 /* A view ends with its QC: how long has it taken, if there was work all the time? */
@@ -156,8 +155,8 @@ pacemaker_enter(struct hotstuff *r, bool failed, struct outbox *out)
 	r->stuck_ticks = 0;
 	r->barren += failed;
 	if (failed && ++r->failures > 2u * config->faults) {
-		r->backoff += r->backoff < HOTSTUFF_BACKOFF_MAX;
-		r->calm = 0;
+		backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
+		r->backoff.progress = 0;
 	}
 	chain_prepare(r);
 }
@@ -185,8 +184,8 @@ pacemaker_on_commit(struct hotstuff *r)
 	}
 	r->failures = 0;
 	r->explained = 0;
-	if (r->backoff > 0 && ++r->calm % HOTSTUFF_BACKOFF_COMMITS == 0)
-		r->backoff--;
+	if (r->backoff.doublings > 0)
+		backoff_on_progress(&r->backoff, &r->me, HOTSTUFF_BACKOFF_COMMITS, 0);
 }
 
 void
@@ -272,9 +271,7 @@ pacemaker_deadline(const struct hotstuff *r)
 	}
 	if (over)
 		return 0;
-	uint64_t at_ns = r->timer_ns + wait_ns;
-	uint64_t end_ns = tenure_deadline(r, wait_ns);
-	return end_ns < at_ns ? end_ns : at_ns;
+	return min_u64(r->timer_ns + wait_ns, tenure_deadline(r, wait_ns));
 }
 
 /* ---- giving a view up --------------------------------------------------------------- */
@@ -291,15 +288,14 @@ timeout_send(struct hotstuff *r, struct outbox *out)
 	}
 	uint32_t certificates = quorum_count(r->high.head.signers) * SIGNATURE_SIZE +
 				(has_tc ? tc_kept_size(&r->tc) : 0);
-	struct letter letter = {
+	struct draft draft = {
 	    .type = HOTSTUFF_TIMEOUT,
-	    .proof = PROOF_SIGNATURE,
-	    .instance = r->me.config.instance,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
 	    .body_size = (uint32_t)sizeof(head) + certificates,
 	    .view = r->view,
 	    .seq = r->high.head.view,
 	};
-	uint8_t *body = outbox_write(out, outbox_send(out, r->me.everybody), &r->me.stamp, &letter);
+	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	memcpy(body, &head, sizeof(head));
 	body = qc_write(&r->high, body + sizeof(head));
 	if (has_tc)
@@ -358,27 +354,25 @@ words_read(const struct hotstuff *r, const struct message *m, struct words *w)
 	       hotstuff_view_after(&r->me.config, w->tc.head.view) == h->view;
 }
 
-enum verdict
+bool
 pacemaker_screen(const struct hotstuff *r, const struct message *m, struct claims *claims)
 {
 	const struct message_header *h = m->header;
 	struct words w;
-	if (h->proof != PROOF_SIGNATURE || h->sender >= r->me.config.replicas_count ||
-	    h->view < r->view)
-		return VERDICT_DROP;
+	if (h->view < r->view)
+		return false;
 	const struct timeout *known = &r->timeouts[h->sender];
 	if ((known->present && known->entry.header.view >= h->view) || !words_read(r, m, &w))
-		return VERDICT_DROP;
+		return false;
 	if (m->own)
-		return VERDICT_STEP;
-	claims_add_message(claims, m, h->sender, r->me.config.self);
+		return true;
 	claims_add_qc(r, &w.high, h->view, claims);
 	if (w.head.has_tc)
 		claims_add_tc(r, &w.tc, claims);
 	if (w.head.vote.view > r->high.head.view)
 		vote_claim(&r->me, &w.head.vote,
 		    m->body + offsetof(struct timeout_head, vote_signature64), claims);
-	return VERDICT_STEP;
+	return true;
 }
 
 /* What it tells beside: where its sender is, and what it voted for last. */

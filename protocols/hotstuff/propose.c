@@ -10,6 +10,8 @@
  */
 #include "protocols/hotstuff/replica.h"
 
+#include "protocols/common/batcher.h"
+
 enum {
 	UNCOMMITTED_MAX =
 	    8,		  /* heights above the committed one at which empty blocks become fillers */
@@ -243,7 +245,7 @@ propose_leads(const struct hotstuff *r)
 static bool
 views_go_well(const struct hotstuff *r)
 {
-	return entered_by_qc(r) && r->suspects == 0 && r->backoff == 0;
+	return entered_by_qc(r) && r->suspects == 0 && r->backoff.doublings == 0;
 }
 
 /*
@@ -276,7 +278,7 @@ partial_deadline(const struct hotstuff *r)
 		return 0;
 	uint64_t lull_ns = requests_newest_ns(q) + r->pace_ns / LULL_PART;
 	uint64_t end_ns = r->timer_ns + r->tick_ns / HOTSTUFF_LEAD_PART;
-	return lull_ns < end_ns ? lull_ns : end_ns;
+	return min_u64(lull_ns, end_ns);
 }
 
 uint64_t
@@ -288,13 +290,7 @@ propose_deadline(const struct hotstuff *r)
 	uint64_t lead_ns = lead_deadline(r);
 	if (!fill)
 		return tail_waits(r) ? lead_ns : TIME_NEVER;
-	if (requests_are_plenty(&r->requests))
-		return 0;
-	if (r->me.config.batch_adaptive) {
-		uint64_t partial_ns = partial_deadline(r);
-		return lead_ns > partial_ns ? lead_ns : partial_ns;
-	}
-	return requests_oldest_ns(&r->requests) + r->me.config.batch_timeout_ns;
+	return batcher_deadline(&r->requests, max_u64(lead_ns, partial_deadline(r)));
 }
 
 /*
@@ -322,15 +318,13 @@ propose_block(struct hotstuff *r, struct outbox *out)
 	uint32_t certificates = quorum_count(r->high.head.signers) * SIGNATURE_SIZE +
 				(has_tc ? tc_kept_size(&r->tc) : 0) +
 				(has_link ? (uint32_t)sizeof(struct qc_head) : 0);
-	struct letter letter = {
+	struct draft draft = {
 	    .type = HOTSTUFF_PROPOSAL,
-	    .proof = r->me.config.protocol_proof,
-	    .instance = r->me.config.instance,
 	    .body_size = (uint32_t)sizeof(head) + certificates + batch_size,
 	    .view = head.view,
 	    .seq = head.height,
 	};
-	uint8_t *body = outbox_write(out, outbox_send(out, r->me.everybody), &r->me.stamp, &letter);
+	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	r->untold = false;
 	r->untold_spare = 0;
 	memcpy(body, &head, sizeof(head));
@@ -357,16 +351,14 @@ propose_block(struct hotstuff *r, struct outbox *out)
 static void
 proposal_send(const struct hotstuff *r, const struct block *b, uint64_t to, struct outbox *out)
 {
-	struct letter letter = {
+	struct draft draft = {
 	    .type = HOTSTUFF_PROPOSAL,
-	    .proof = r->me.config.protocol_proof,
-	    .instance = r->me.config.instance,
 	    .body_size = b->body_size,
 	    .view = b->view,
 	    .seq = b->height,
+	    .body = tree_body(&r->tree, b),
 	};
-	uint8_t *body = outbox_write(out, outbox_send(out, to), &r->me.stamp, &letter);
-	memcpy(body, tree_body(&r->tree, b), b->body_size);
+	member_send(&r->me, to, &draft, out);
 }
 
 void
@@ -493,7 +485,7 @@ batch_is_vouched(
 	    .data = p->batch,
 	    .size = p->batch_size,
 	    .holds = event->holds + member_claims_count(m),
-	    .backoff = r->backoff,
+	    .backoff = r->backoff.doublings,
 	};
 	bool holds = requests_hold(&r->requests, &batch, out);
 	if (!holds)

@@ -112,17 +112,11 @@ stand_keep(const struct hotstuff *r, bool awaited, struct outbox *out)
 	member_keep(&r->me, &word, &kept, out);
 }
 
-static uint64_t
-highest(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* The highest view in which this replica has said anything that binds it. */
 static uint64_t
 view_spoken(const struct hotstuff *r)
 {
-	return highest(r->proposed, highest(r->voted, r->given_up));
+	return max_u64(r->proposed, max_u64(r->voted, r->given_up));
 }
 
 /*
@@ -153,7 +147,7 @@ hotstuff_remember_step(struct hotstuff *r, struct outbox *out)
 		tc_keep_highest(r, out);
 	stand_keep(r, awaited, out);
 	*d = (struct on_disk){
-	    .high = highest(d->high, r->high.head.view),
+	    .high = max_u64(d->high, r->high.head.view),
 	    .tc = r->tc.head.view,
 	    .spoken = awaited ? view_spoken(r) : d->spoken,
 	    .voted = r->voted,
@@ -183,8 +177,8 @@ hotstuff_remember_restate(const void *self, uint64_t part, struct outbox *out)
 /* ---- reading -------------------------------------------------------------------- */
 
 /* As it came, but for the own vote. It may be there twice, or unproven before. */
-static void
-on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
+void
+hotstuff_remember_on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
 	struct proposal p;
 	bool proven = m->header->type != HOTSTUFF_FETCH;
@@ -209,8 +203,8 @@ on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 		propose_accepted(r, b, out);
 }
 
-static void
-on_qc(struct hotstuff *r, const struct message *m, struct outbox *out)
+void
+hotstuff_remember_on_qc(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
 	struct reader reader = {m->body, m->body_size};
 	struct qc qc;
@@ -218,8 +212,8 @@ on_qc(struct hotstuff *r, const struct message *m, struct outbox *out)
 		chain_on_qc(r, &qc, out);
 }
 
-static void
-on_tc(struct hotstuff *r, const struct message *m, struct outbox *out)
+void
+hotstuff_remember_on_tc(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
 	struct reader reader = {m->body, m->body_size};
 	struct tc tc;
@@ -241,8 +235,8 @@ spoken_take(struct hotstuff *r, const struct stand *stand)
 	memcpy(r->voted32, stand->voted32, sizeof(r->voted32));
 }
 
-static void
-on_stand(struct hotstuff *r, const struct message *m, struct outbox *out)
+void
+hotstuff_remember_on_stand(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
 	struct stand stand;
 	struct checkpoint stable;
@@ -258,30 +252,6 @@ on_stand(struct hotstuff *r, const struct message *m, struct outbox *out)
 	stable.seq = stand.stable;
 	memcpy(stable.digest32, stand.stable32, sizeof(stable.digest32));
 	checkpoints_prove(&r->checkpoints, stable.seq, stable.digest32, out);
-}
-
-void
-hotstuff_remember_on_message(struct hotstuff *r, const struct message *m, struct outbox *out)
-{
-	r->resumed = true;
-	switch (m->header->type) {
-	case HOTSTUFF_PROPOSAL:
-	case HOTSTUFF_BLOCK:
-	case HOTSTUFF_FETCH:
-		on_block(r, m, out);
-		break;
-	case HOTSTUFF_CERTIFICATE:
-		on_qc(r, m, out);
-		break;
-	case HOTSTUFF_TIMEOUT:
-		on_tc(r, m, out);
-		break;
-	case HOTSTUFF_STATUS:
-		on_stand(r, m, out);
-		break;
-	default:
-		break;
-	}
 }
 
 /* The state is the last snapshot's, which was stable. */

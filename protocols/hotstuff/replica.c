@@ -2,6 +2,9 @@
 /* The replica: its memory, and which phase an event is for. See replica.h. One core. */
 #include "protocols/hotstuff/replica.h"
 
+#include "protocols/common/arena.h"
+#include "protocols/common/dispatch.h"
+
 /* Heights in which a chain can wait for three good views in a row: so many empty blocks. */
 enum { RESERVE_MIN = 64, RESERVE_PER_REPLICA = 4 };
 
@@ -55,26 +58,21 @@ message_size_max(const struct protocol_config *config)
 	       certificates + (vector > SIGNATURE_SIZE ? vector : SIGNATURE_SIZE);
 }
 
-struct layout {
-	size_t requests, heights, tree, end;
-};
-
-static struct layout
-layout_of(const struct protocol_config *config)
+static size_t
+layout(struct hotstuff *r, const struct protocol_config *config)
 {
 	struct tree_places places = places_of(config);
-	struct layout l;
-	l.requests = bft_rounded(sizeof(struct hotstuff));
-	l.heights = l.requests + requests_size(config);
-	l.tree = l.heights + bft_rounded((places.full + places.light) * sizeof(uint32_t));
-	l.end = l.tree + tree_size(config, &places);
-	return l;
+	struct arena a = arena_begin(r, sizeof(*r));
+	ARENA_PART(&a, requests_size(config), requests_init, &r->requests, &r->me);
+	ARENA_ARRAY(&a, r->heights, places.full + places.light);
+	ARENA_PART(&a, tree_size(config, &places), tree_init, &r->tree, config, &places);
+	return a.size;
 }
 
 static size_t
 size(const struct protocol_config *config)
 {
-	return layout_of(config).end;
+	return layout(NULL, config);
 }
 
 static struct reach
@@ -96,18 +94,13 @@ static void
 init(void *self, const struct protocol_config *config)
 {
 	struct hotstuff *r = self;
-	struct layout l = layout_of(config);
-	struct tree_places places = places_of(config);
-	uint8_t *base = self;
 	check(config->checkpoint_interval >= config->window && config->window >= 1);
 	check(config->view_timeout_ns >= 1000 * HOTSTUFF_TICKS_PER_TIMEOUT);
 	member_init(&r->me, config);
 	heartbeat_init(&r->heartbeat, &r->me, HOTSTUFF_HEARTBEAT);
-	requests_init(&r->requests, &r->me, base + l.requests);
+	layout(r, config);
 	checkpoints_init(
 	    &r->checkpoints, &r->me, r, (struct checkpoints_hooks){reach_of, on_stable, NULL});
-	r->heights = (uint32_t *)(void *)(base + l.heights);
-	tree_init(&r->tree, config, &places, base + l.tree);
 	r->interval = config->checkpoint_interval;
 	r->reserve = reserve_of(config);
 	r->tick_ns = config->view_timeout_ns / HOTSTUFF_TICKS_PER_TIMEOUT;
@@ -125,150 +118,57 @@ init_two_phase(void *self, const struct protocol_config *config)
 	r->two_phase = true;
 }
 
-/* ---- messages ------------------------------------------------------------------------------ */
+/* ---- events -------------------------------------------------------------------------------- */
 
-static enum verdict
-screen(const void *self, const struct message *m, struct claims *claims)
-{
-	const struct hotstuff *r = self;
-	switch (m->header->type) {
-	case MESSAGE_REQUEST:
-	case BFT_READ:
-		return requests_screen(&r->requests, m, claims);
-	case BFT_COMPLAINT:
-		return requests_screen_complaint(&r->requests, m, claims);
-	case BFT_CHECKPOINT:
-		return checkpoints_screen(&r->checkpoints, m, claims);
-	case HOTSTUFF_PROPOSAL:
-		return propose_screen(r, m, claims);
-	case HOTSTUFF_VOTE:
-		return vote_screen(r, m, claims);
-	case HOTSTUFF_TIMEOUT:
-		return pacemaker_screen(r, m, claims);
-	case HOTSTUFF_STATUS:
-		return sync_screen_status(r, m, claims);
-	case HOTSTUFF_CERTIFICATE:
-		return sync_screen_certificate(r, m, claims);
-	case HOTSTUFF_FETCH:
-		return sync_screen_fetch(r, m, claims);
-	case HOTSTUFF_BLOCK:
-		return sync_screen_block(r, m, claims);
-	case HOTSTUFF_HEARTBEAT:
-		return heartbeat_screen(&r->heartbeat, m, claims);
-	default:
-		return VERDICT_DROP;
-	}
-}
+/* clang-format off */
+#define MESSAGES(ROW) \
+	ROW(MESSAGE_REQUEST, NULL, FROM_ANYONE, BODY_ANY, \
+	    requests_screen(&r->requests, m, claims), propose_on_request(r, m, out), IGNORED) \
+	ROW(BFT_READ, NULL, FROM_ANYONE, BODY_ANY, requests_screen(&r->requests, m, claims), \
+	    apply_on_read(r, m, out), IGNORED) \
+	ROW(BFT_COMPLAINT, NULL, FROM_ANYONE, BODY_ANY, \
+	    requests_screen_complaint(&r->requests, m, claims), complain_on_message(r, m, out), \
+	    IGNORED) \
+	ROW(BFT_CHECKPOINT, NULL, FROM_ANYONE, BODY_ANY, \
+	    checkpoints_screen(&r->checkpoints, m, claims), \
+	    checkpoints_on_message(&r->checkpoints, m, out), IGNORED) \
+	ROW(HOTSTUFF_PROPOSAL, "PROPOSAL", FROM_ANYONE, BODY_ANY, propose_screen(r, m, claims), \
+	    propose_on_message(r, event, out), hotstuff_remember_on_block(r, m, out)) \
+	ROW(HOTSTUFF_VOTE, "VOTE", FROM_ANYONE, BODY_ANY, vote_screen(r, m, claims), \
+	    vote_on_message(r, event, out), IGNORED) \
+	ROW(HOTSTUFF_TIMEOUT, "TIMEOUT", FROM_SIGNER, BODY_ANY, pacemaker_screen(r, m, claims), \
+	    pacemaker_on_timeout(r, m, out), hotstuff_remember_on_tc(r, m, out)) \
+	ROW(HOTSTUFF_STATUS, "STATUS", FROM_PEER, sizeof(struct hotstuff_status), true, \
+	    sync_on_status(r, m), hotstuff_remember_on_stand(r, m, out)) \
+	ROW(HOTSTUFF_CERTIFICATE, "CERTIFICATE", FROM_PEER, BODY_ANY, \
+	    sync_screen_certificate(r, m, claims), sync_on_certificate(r, m, out), \
+	    hotstuff_remember_on_qc(r, m, out)) \
+	ROW(HOTSTUFF_FETCH, "FETCH", FROM_REPLICA, 0, !m->own || spare_screen(r, m, claims), \
+	    m->own ? spare_on_proven(r, m, out) : sync_on_fetch(r, m), \
+	    hotstuff_remember_on_block(r, m, out)) \
+	ROW(HOTSTUFF_BLOCK, "BLOCK", FROM_ANYONE, BODY_ANY, sync_screen_block(r, m, claims), \
+	    sync_on_block(r, m, out), hotstuff_remember_on_block(r, m, out)) \
+	ROW(HOTSTUFF_HEARTBEAT, "HEARTBEAT", FROM_ANYONE, BODY_ANY, \
+	    heartbeat_screen(&r->heartbeat, m, claims), \
+	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED)
 
-static void
-on_checkpoint(struct hotstuff *r, const struct message *m, struct outbox *out)
-{
-	checkpoints_on_message(&r->checkpoints, m, out);
-}
+#define TIMERS(ROW) \
+	/* All wait for a block, but it must not repeat requests that have failed a view. */ \
+	ROW(WHEN(r->shun_next != 0), complain_settle(r, out)) \
+	ROW(propose_deadline(r), propose_block(r, out)) \
+	ROW(WHEN(r->untold), sync_tell(r, out)) \
+	/* Every step delivers. */ \
+	ROW(WHEN(apply_ready(r)), IGNORED) \
+	ROW(spare_deadline(r), spare_prove(r, out)) \
+	ROW(sync_tell_deadline(r), sync_tell_spare(r, out)) \
+	ROW(WHEN(sync_owes(r)), sync_answer(r, out)) \
+	ROW(WHEN(r->requests.recheck != 0), requests_recheck(&r->requests, out)) \
+	ROW(pacemaker_deadline(r), pacemaker_on_timer(r, out)) \
+	ROW(r->tick_at_ns, sync_tick(r, out))
+/* clang-format on */
 
-static void
-on_message(struct hotstuff *r, const struct event *event, struct outbox *out)
-{
-	const struct message *m = event->message;
-	switch (m->header->type) {
-	case MESSAGE_REQUEST:
-		propose_on_request(r, m, out);
-		break;
-	case BFT_READ:
-		apply_on_read(r, m, out);
-		break;
-	case BFT_COMPLAINT:
-		complain_on_message(r, m, out);
-		break;
-	case BFT_CHECKPOINT:
-		on_checkpoint(r, m, out);
-		break;
-	case HOTSTUFF_PROPOSAL:
-		propose_on_message(r, event, out);
-		break;
-	case HOTSTUFF_VOTE:
-		vote_on_message(r, event, out);
-		break;
-	case HOTSTUFF_TIMEOUT:
-		pacemaker_on_timeout(r, m, out);
-		break;
-	case HOTSTUFF_STATUS:
-		sync_on_status(r, m);
-		break;
-	case HOTSTUFF_CERTIFICATE:
-		sync_on_certificate(r, m, out);
-		break;
-	case HOTSTUFF_FETCH:
-		if (m->own)
-			spare_on_proven(r, m, out);
-		else
-			sync_on_fetch(r, m);
-		break;
-	case HOTSTUFF_BLOCK:
-		sync_on_block(r, m, out);
-		break;
-	case HOTSTUFF_HEARTBEAT:
-		heartbeat_on_message(&r->heartbeat, m, r->silent, out);
-		break;
-	default:
-		break;
-	}
-}
-
-/* ---- timers and what is left over ------------------------------------------------------------ */
-
-static bool
-work_left(const struct hotstuff *r)
-{
-	return r->untold || sync_owes(r) || r->requests.recheck != 0 || r->shun_next != 0 ||
-	       apply_ready(r);
-}
-
-static void
-on_timeout(struct hotstuff *r, struct outbox *out)
-{
-	/*
-	 * A leader's block first: all others wait for it. But not with requests for which
-	 * the view before may have failed.
-	 */
-	if (r->shun_next != 0)
-		complain_settle(r, out);
-	else if (propose_deadline(r) <= r->me.now_ns)
-		propose_block(r, out);
-	else if (r->untold)
-		sync_tell(r, out);
-	else if (apply_ready(r))
-		return; /* after every step: see step() */
-	else if (spare_deadline(r) <= r->me.now_ns)
-		spare_prove(r, out);
-	else if (sync_tell_deadline(r) <= r->me.now_ns)
-		sync_tell_spare(r, out);
-	else if (sync_owes(r))
-		sync_answer(r, out);
-	else if (r->requests.recheck != 0)
-		requests_recheck(&r->requests, out);
-	else if (pacemaker_deadline(r) <= r->me.now_ns)
-		pacemaker_on_timer(r, out);
-	else if (r->tick_at_ns <= r->me.now_ns)
-		sync_tick(r, out);
-}
-
-static uint64_t
-deadline(const void *self)
-{
-	const struct hotstuff *r = self;
-	uint64_t at_ns = r->tick_at_ns;
-	if (work_left(r))
-		return 0;
-	uint64_t propose = propose_deadline(r);
-	uint64_t view = pacemaker_deadline(r);
-	uint64_t spare = spare_deadline(r);
-	uint64_t tell = sync_tell_deadline(r);
-	at_ns = tell < at_ns ? tell : at_ns;
-	at_ns = propose < at_ns ? propose : at_ns;
-	at_ns = spare < at_ns ? spare : at_ns;
-	return view < at_ns ? view : at_ns;
-}
+DISPATCH_MESSAGES(struct hotstuff, MESSAGES, hotstuff_type_name);
+DISPATCH_TIMERS(struct hotstuff, TIMERS);
 
 /* The nonce only has to differ from earlier ones. No life begins while the journal is read. */
 static void
@@ -285,54 +185,29 @@ begin(struct hotstuff *r, struct outbox *out)
 }
 
 static void
-figures_set(struct hotstuff *r)
+on_state(struct hotstuff *r, const struct moved *moved, struct outbox *out)
 {
-	struct hotstuff_figures *f = &r->figures;
-	f->view = r->view;
-	f->high_view = r->high.head.view;
-	f->locked_view = r->locked.view;
-	f->committed = r->committed;
-	f->stable = r->checkpoints.stable;
-	f->executed = r->executed;
-	f->violations = f->conflicts + r->checkpoints.conflicts;
+	if (r->nonce == 0)
+		hotstuff_remember_on_state(r, moved, out);
+	else
+		apply_on_state(r, moved, out);
 }
 
 static void
 step(void *self, const struct event *event, struct outbox *out)
 {
 	struct hotstuff *r = self;
-	r->me.now_ns = event->now_ns;
-	r->me.wall_us = event->wall_us;
+	member_on_event(&r->me, event);
 	r->frontier = event->frontier;
 	if (__builtin_expect(r->nonce == 0, 0))
 		begin(r, out);
-	switch (event->type) {
-	case EVENT_MESSAGE:
-		on_message(r, event, out);
-		break;
-	case EVENT_TIMEOUT:
-		on_timeout(r, out);
-		break;
-	case EVENT_EXECUTED:
-		apply_on_executed(r, &event->executed, out);
-		break;
-	case EVENT_STATE:
-		if (__builtin_expect(r->nonce == 0, 0))
-			hotstuff_remember_on_state(r, &event->moved, out);
-		else
-			apply_on_state(r, &event->moved, out);
-		break;
-	case EVENT_REMEMBERED:
-		hotstuff_remember_on_message(r, event->message, out);
-		break;
-	case EVENT_SUBMIT:
-		break;
-	}
+	if (event->type == EVENT_REMEMBERED)
+		r->resumed = true;
+	DISPATCH_EVENT(r, event, out, apply_on_executed, on_state);
 	apply_deliver(r, out);
 	pacemaker_watch(r);
 	if (__builtin_expect(r->me.config.durable, 0))
 		hotstuff_remember_step(r, out);
-	figures_set(r);
 }
 
 /* ---- audit, figures ------------------------------------------------------------------------- */
@@ -384,92 +259,46 @@ audit(const void *self)
 	checkpoints_audit(&r->checkpoints);
 }
 
-static bool
-recovering(const void *self)
-{
-	const struct hotstuff *r = self;
-	return r->silent;
-}
+DISPATCH_GETTER(struct hotstuff, bool, recovering, r->silent);
+DISPATCH_GETTER(struct hotstuff, uint64_t, view, r->view / hotstuff_tenure(&r->me.config));
 
-static uint64_t
-view(const void *self)
-{
-	const struct hotstuff *r = self;
-	return r->view / hotstuff_tenure(&r->me.config);
-}
-
-static uint64_t
-none(const void *self)
-{
-	(void)self;
-	return 0;
-}
-
-static void
-figures(const void *self, struct figures *list)
-{
-	const struct hotstuff *r = self;
-	const struct hotstuff_figures *f = &r->figures;
-	figures_add(list, "view", &f->view, false);
-	figures_add(list, "high_qc_view", &f->high_view, false);
-	figures_add(list, "locked_view", &f->locked_view, false);
-	figures_add(list, "committed", &f->committed, false);
-	figures_add(list, "stable", &f->stable, false);
-	figures_add(list, "executed_seq", &f->executed, false);
-	figures_add(list, "proposals", &f->proposals, true);
-	figures_add(list, "requests_proposed", &r->requests.batched, true);
-	figures_add(list, "empty_blocks", &f->empty_blocks, true);
-	figures_add(list, "qcs", &f->qcs, true);
-	figures_add(list, "votes_late", &f->votes_late, true);
-	figures_add(list, "timeouts", &f->timeouts, true);
-	figures_add(list, "tcs", &f->tcs, true);
-	figures_add(list, "forks_abandoned", &f->forks_abandoned, true);
-	figures_add(list, "blocks_fetched", &f->blocks_fetched, true);
-	figures_add(list, "blocks_served", &f->blocks_served, true);
-	figures_add(list, "blocks_lost", &f->blocks_lost, true);
-	figures_add(list, "resent", &f->resent, true);
-	figures_add(list, "relayed", &f->relayed, true);
-	figures_add(list, "transfers", &r->checkpoints.transfers, true);
-	figures_add(list, "violations", &f->violations, true);
-	figures_add(list, "spared", &f->spared, true);
-	figures_add(list, "refused", &f->refused, true);
-	figures_add(list, "macs_failed", &r->requests.macs_failed, true);
-	figures_add(list, "pool_full", &r->requests.pool_full, true);
-	figures_add(list, "safety_faults", &f->safety_faults, true);
-	figures_add(list, "propose_to_commit_ns", &f->propose_to_commit_ns, false);
-}
-
-const char *
-hotstuff_type_name(uint8_t type)
-{
-	static const char *const names[HOTSTUFF_TYPES_END - BFT_TYPES_END] = {
-	    "PROPOSAL", "VOTE", "TIMEOUT", "STATUS", "CERTIFICATE", "FETCH", "BLOCK", "HEARTBEAT"};
-	if (type >= BFT_TYPES_END && type < HOTSTUFF_TYPES_END)
-		return names[type - BFT_TYPES_END];
-	return bft_type_name(type);
-}
+DISPATCH_FIGURES(struct hotstuff, figures, GAUGE("view", view),
+    GAUGE("high_qc_view", high.head.view), GAUGE("locked_view", locked.view),
+    GAUGE("committed", committed), GAUGE("stable", checkpoints.stable),
+    GAUGE("executed_seq", executed), COUNTER("proposals", figures.proposals),
+    COUNTER("requests_proposed", requests.batched), COUNTER("empty_blocks", figures.empty_blocks),
+    COUNTER("qcs", figures.qcs), COUNTER("votes_late", figures.votes_late),
+    COUNTER("timeouts", figures.timeouts), COUNTER("tcs", figures.tcs),
+    COUNTER("forks_abandoned", figures.forks_abandoned),
+    COUNTER("blocks_fetched", figures.blocks_fetched),
+    COUNTER("blocks_served", figures.blocks_served), COUNTER("blocks_lost", figures.blocks_lost),
+    COUNTER("resent", figures.resent), COUNTER("relayed", figures.relayed),
+    COUNTER("transfers", checkpoints.transfers),
+    {"violations", PEEK(figures.conflicts) + PEEK(checkpoints.conflicts), true},
+    COUNTER("spared", figures.spared), COUNTER("refused", figures.refused),
+    COUNTER("macs_failed", requests.macs_failed), COUNTER("pool_full", requests.pool_full),
+    COUNTER("safety_faults", figures.safety_faults),
+    GAUGE("propose_to_commit_ns", figures.propose_to_commit_ns));
 
 /* clang-format off */
-#define HOTSTUFF_MACHINE                                        \
-	.sends_per_step = HOTSTUFF_SENDS_PER_STEP,              \
-	.large_per_step = 1,                                    \
-	.deliveries_per_step = HOTSTUFF_DELIVERIES_PER_STEP,    \
-	.completions_per_step = 0,                              \
-	.keeps_per_step = HOTSTUFF_KEEPS_PER_STEP,              \
-	.restate = hotstuff_remember_restate,                            \
-	.slots_spare = reserve_of,                              \
-	.claims_per_message = claims_per_message,               \
-	.message_size_max = message_size_max,                   \
-	.proposal_head_size = proposal_head_size,               \
-	.size = size,                                           \
-	.screen = screen,                                       \
-	.step = step,                                           \
-	.deadline = deadline,                                   \
-	.audit = audit,                                         \
-	.view = view,                                           \
-	.recovering = recovering,                                           \
-	.figures = figures,                                     \
-	.retransmissions = none
+#define HOTSTUFF_MACHINE \
+	.sends_per_step = HOTSTUFF_SENDS_PER_STEP, \
+	.large_per_step = 1, \
+	.deliveries_per_step = HOTSTUFF_DELIVERIES_PER_STEP, \
+	.keeps_per_step = HOTSTUFF_KEEPS_PER_STEP, \
+	.restate = hotstuff_remember_restate, \
+	.slots_spare = reserve_of, \
+	.claims_per_message = claims_per_message, \
+	.message_size_max = message_size_max, \
+	.proposal_head_size = proposal_head_size, \
+	.size = size, \
+	.screen = dispatch_screen, \
+	.step = step, \
+	.deadline = dispatch_deadline, \
+	.audit = audit, \
+	.view = view, \
+	.recovering = recovering, \
+	.figures = figures
 /* clang-format on */
 
 const struct machine hotstuff_replica = {HOTSTUFF_MACHINE, .init = init};

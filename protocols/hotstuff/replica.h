@@ -35,7 +35,6 @@ enum {
 	HOTSTUFF_TICKS_PER_TIMEOUT = 16, /* of a view, before it is doubled */
 	HOTSTUFF_LEAD_PART = 4, /* of a tick: so long does who is ahead of siblings wait for them */
 	HOTSTUFF_TICKS_IDLE = 8,      /* ticks until the first STATUS without need */
-	HOTSTUFF_BACKOFF_MAX = 6,     /* doublings of a view's timeout */
 	HOTSTUFF_EXPLAINED_MAX = 4,   /* failures between two commits that count as a client's */
 	HOTSTUFF_BACKOFF_COMMITS = 2, /* commits until one doubling is given up */
 	HOTSTUFF_RELAYS_MAX = 8,      /* requests handed on in one step */
@@ -93,12 +92,6 @@ struct on_disk {
 };
 
 struct hotstuff_figures {
-	uint64_t view;
-	uint64_t high_view;
-	uint64_t locked_view;
-	uint64_t committed;
-	uint64_t stable;
-	uint64_t executed;
 	uint64_t proposals;
 	uint64_t empty_blocks; /* of them, without requests */
 	uint64_t qcs;	       /* made of votes */
@@ -111,10 +104,9 @@ struct hotstuff_figures {
 	uint64_t blocks_lost; /* without a place */
 	uint64_t resent;
 	uint64_t relayed;
-	uint64_t conflicts;  /* votes or proposals that contradict earlier ones: faults */
-	uint64_t violations; /* those, and of checkpoints */
-	uint64_t spared;     /* blocks that were not proven when they came, and never had to be */
-	uint64_t refused;    /* proposals that are not voted for because of their requests */
+	uint64_t conflicts; /* votes or proposals that contradict earlier ones: faults */
+	uint64_t spared;    /* blocks that were not proven when they came, and never had to be */
+	uint64_t refused;   /* proposals that are not voted for because of their requests */
 	uint64_t safety_faults;
 	uint64_t propose_to_commit_ns; /* a running mean */
 };
@@ -190,8 +182,7 @@ struct hotstuff {
 	uint32_t explained; /* ... those for which a client may be to blame */
 	uint32_t barren; /* views that ended with a TC since a commit that somebody waited for: */
 	uint64_t wanted; /* ... up to this height */
-	uint32_t backoff;
-	uint32_t calm; /* commits since the last doubling */
+	struct backoff backoff; /* its progress: commits since the last doubling */
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t tick_committed;
@@ -405,8 +396,7 @@ void chain_restart(struct hotstuff *r, uint64_t height, struct outbox *out);
 
 /* ---- pacemaker.c ------------------------------------------------------------ */
 
-enum verdict pacemaker_screen(
-    const struct hotstuff *r, const struct message *m, struct claims *claims);
+bool pacemaker_screen(const struct hotstuff *r, const struct message *m, struct claims *claims);
 void pacemaker_on_timeout(struct hotstuff *r, const struct message *m, struct outbox *out);
 /* A valid TC: its view is above that of the highest known one, or it is of no use. */
 void pacemaker_on_tc(struct hotstuff *r, const struct tc *tc, struct outbox *out);
@@ -434,11 +424,7 @@ void apply_prune(struct hotstuff *r);
 
 /* ---- sync.c, recover.c --------------------------------------------------------- */
 
-enum verdict sync_screen_status(
-    const struct hotstuff *r, const struct message *m, struct claims *claims);
-enum verdict sync_screen_certificate(
-    const struct hotstuff *r, const struct message *m, struct claims *claims);
-enum verdict sync_screen_fetch(
+bool sync_screen_certificate(
     const struct hotstuff *r, const struct message *m, struct claims *claims);
 enum verdict sync_screen_block(
     const struct hotstuff *r, const struct message *m, struct claims *claims);
@@ -472,7 +458,10 @@ void hotstuff_remember_block(struct hotstuff *r, const struct block *b, struct o
 void hotstuff_remember_step(struct hotstuff *r, struct outbox *out);
 /* For machine.restate. */
 bool hotstuff_remember_restate(const void *self, uint64_t part, struct outbox *out);
-void hotstuff_remember_on_message(struct hotstuff *r, const struct message *m, struct outbox *out);
+void hotstuff_remember_on_block(struct hotstuff *r, const struct message *m, struct outbox *out);
+void hotstuff_remember_on_qc(struct hotstuff *r, const struct message *m, struct outbox *out);
+void hotstuff_remember_on_tc(struct hotstuff *r, const struct message *m, struct outbox *out);
+void hotstuff_remember_on_stand(struct hotstuff *r, const struct message *m, struct outbox *out);
 void hotstuff_remember_on_state(struct hotstuff *r, const struct moved *moved, struct outbox *out);
 void hotstuff_remember_resume(struct hotstuff *r, struct outbox *out);
 

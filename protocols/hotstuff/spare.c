@@ -48,7 +48,7 @@ uint64_t
 spare_next(const struct hotstuff *r)
 {
 	uint64_t spare = 0;
-	if (has_siblings(r) || !entered_by_qc(r) || r->suspects != 0 || r->backoff != 0 ||
+	if (has_siblings(r) || !entered_by_qc(r) || r->suspects != 0 || r->backoff.doublings != 0 ||
 	    r->me.config.stable_leader)
 		return 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
@@ -59,9 +59,9 @@ spare_next(const struct hotstuff *r)
 bool
 spare_may_wait(const struct hotstuff *r, uint64_t view, const struct proposal *p)
 {
-	return stands_by(r, view) && p->head.has_tc == 0 && r->suspects == 0 && r->backoff == 0 &&
-	       r->pace_ns != 0 && !r->silent && view >= r->view && view - r->view <= 1 &&
-	       !r->me.config.stable_leader && view > r->spare.needed &&
+	return stands_by(r, view) && p->head.has_tc == 0 && r->suspects == 0 &&
+	       r->backoff.doublings == 0 && r->pace_ns != 0 && !r->silent && view >= r->view &&
+	       view - r->view <= 1 && !r->me.config.stable_leader && view > r->spare.needed &&
 	       r->spare.view <= r->high.head.view &&
 	       p->head.height <= r->high.head.height + HEIGHTS_AHEAD;
 }

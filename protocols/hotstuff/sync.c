@@ -29,22 +29,7 @@ struct answer {
 	struct qc deciding;
 };
 
-static bool
-peer_fits(const struct hotstuff *r, const struct message *m)
-{
-	return member_proof_fits(&r->me, m->header) && m->header->sender != r->me.config.self;
-}
-
 /* ---- STATUS ------------------------------------------------------------------------ */
-
-enum verdict
-sync_screen_status(const struct hotstuff *r, const struct message *m, struct claims *claims)
-{
-	if (!peer_fits(r, m) || m->body_size != sizeof(struct hotstuff_status))
-		return VERDICT_DROP;
-	claims_add_message(claims, m, m->header->sender, r->me.config.self);
-	return VERDICT_STEP;
-}
 
 static void
 status_send(struct hotstuff *r, struct outbox *out)
@@ -57,17 +42,15 @@ status_send(struct hotstuff *r, struct outbox *out)
 	    .high = r->high.head.view,
 	    .nonce = r->silent ? r->nonce : 0,
 	};
-	struct letter letter = {
+	struct draft draft = {
 	    .type = HOTSTUFF_STATUS,
-	    .proof = r->me.config.protocol_proof,
-	    .instance = r->me.config.instance,
 	    .body_size = sizeof(status),
 	    .view = r->view,
 	    .seq = r->silent && is_awaited(r) ? r->floor : 0,
+	    .flags = SEND_FREE,
+	    .body = &status,
 	};
-	struct send *s = outbox_send(out, member_others(&r->me));
-	memcpy(outbox_write(out, s, &r->me.stamp, &letter), &status, sizeof(status));
-	s->flags |= SEND_FREE;
+	member_send(&r->me, member_others(&r->me), &draft, out);
 	r->status_due = false;
 }
 
@@ -106,16 +89,14 @@ certificate_send(struct hotstuff *r, const struct certificate *c, struct outbox 
 	};
 	uint32_t signatures =
 	    quorum_count(r->high.head.signers) + quorum_count(c->deciding->head.signers);
-	struct letter letter = {
+	struct draft draft = {
 	    .type = HOTSTUFF_CERTIFICATE,
-	    .proof = r->me.config.protocol_proof,
-	    .instance = r->me.config.instance,
 	    .body_size = (uint32_t)sizeof(head) + signatures * SIGNATURE_SIZE +
 			 (has_tc ? tc_kept_size(&r->tc) : 0),
 	    .view = r->view,
 	    .seq = r->high.head.view,
 	};
-	uint8_t *body = outbox_write(out, outbox_send(out, c->to), &r->me.stamp, &letter);
+	uint8_t *body = member_send(&r->me, c->to, &draft, out);
 	memcpy(body, &head, sizeof(head));
 	body = qc_write(&r->high, body + sizeof(head));
 	if (has_tc)
@@ -211,18 +192,17 @@ answer_is_news(const struct hotstuff *r, const struct answer *a)
 	return a->deciding.head.height > r->committed && !chain_knows(r, &a->deciding.head);
 }
 
-enum verdict
+bool
 sync_screen_certificate(const struct hotstuff *r, const struct message *m, struct claims *claims)
 {
 	struct answer a;
-	if (!peer_fits(r, m) || !answer_read(r, m, &a) || !answer_is_news(r, &a))
-		return VERDICT_DROP;
-	claims_add_message(claims, m, m->header->sender, r->me.config.self);
+	if (!answer_read(r, m, &a) || !answer_is_news(r, &a))
+		return false;
 	claims_add_qc(r, &a.high, answer_view(r, &a), claims);
 	if (a.head.has_tc)
 		claims_add_tc(r, &a.tc, claims);
 	claims_add_qc(r, &a.deciding, 0, claims);
-	return VERDICT_STEP;
+	return true;
 }
 
 void
@@ -349,17 +329,6 @@ wants_again(struct hotstuff *r, struct outbox *out)
 
 /* ---- blocks -------------------------------------------------------------------------------- */
 
-enum verdict
-sync_screen_fetch(const struct hotstuff *r, const struct message *m, struct claims *claims)
-{
-	if (m->own)
-		return spare_screen(r, m, claims);
-	if (!peer_fits(r, m) || m->body_size != 0)
-		return VERDICT_DROP;
-	claims_add_message(claims, m, m->header->sender, r->me.config.self);
-	return VERDICT_STEP;
-}
-
 void
 sync_on_fetch(struct hotstuff *r, const struct message *m)
 {
@@ -385,17 +354,16 @@ block_answer(struct hotstuff *r, uint32_t peer, struct outbox *out)
 		r->serving &= ~replica_bit(peer);
 		return;
 	}
-	struct letter letter = {
+	struct draft draft = {
 	    .type = HOTSTUFF_BLOCK,
-	    .proof = PROOF_NONE,
-	    .instance = r->me.config.instance,
+	    .proof = PROVEN_BY(PROOF_NONE),
 	    .body_size = b->body_size,
 	    .view = b->view,
 	    .seq = b->height,
+	    .digest32 = b->digest32,
+	    .body = tree_body(&r->tree, b),
 	};
-	struct send *s = outbox_send(out, replica_bit(peer));
-	memcpy(outbox_write(out, s, &r->me.stamp, &letter), tree_body(&r->tree, b), b->body_size);
-	memcpy(s->header->digest, b->digest32, sizeof(b->digest32));
+	member_send(&r->me, replica_bit(peer), &draft, out);
 	memcpy(p->serve32, b->parent.digest32, sizeof(p->serve32));
 	p->serve_left--;
 	p->served++;
@@ -439,12 +407,7 @@ sync_screen_block(const struct hotstuff *r, const struct message *m, struct clai
 	    tree_find(&r->tree, h->digest) != NULL || !block_read(&r->me, m, &p) ||
 	    requests_screen_batch(&r->requests, p.batch, p.batch_size, NULL) == VERDICT_DROP)
 		return VERDICT_DROP;
-	struct claim *c = claims_add(claims);
-	c->kind = CLAIM_DIGEST;
-	c->key = 0;
-	c->size = m->body_size;
-	c->data = m->body;
-	c->proof = h->digest;
+	claims_add_digest(claims, m->body, m->body_size, h->digest);
 	return VERDICT_STEP;
 }
 
@@ -548,7 +511,7 @@ sync_tick(struct hotstuff *r, struct outbox *out)
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
 		r->peers[i].served = 0;
 	heartbeat_tick(
-	    &r->heartbeat, &(struct heartbeat_status){r->backoff, r->silent, moved}, out);
+	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	r->suspects |= r->heartbeat.slow;
 	/* A leader that would stay gives up its next view, as after a crash. */
 	if (r->me.config.stable_leader && heartbeat_disk_is_slow(&r->heartbeat) &&

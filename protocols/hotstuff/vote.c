@@ -167,19 +167,16 @@ block_is_safe(const struct hotstuff *r, const struct block *b)
 static void
 vote_send(struct hotstuff *r, const struct block *b, uint64_t to, struct outbox *out)
 {
-	struct letter letter = {
+	struct draft draft = {
 	    .type = HOTSTUFF_VOTE,
-	    .proof = PROOF_SIGNATURE,
-	    .instance = r->me.config.instance,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
 	    .view = b->view,
 	    .seq = b->height,
+	    .digest32 = b->digest32,
+	    /* With a journal it counts when it is on disk, as others' do. */
+	    .flags = r->me.config.durable && to == own_bit(r) ? SEND_SYNCED : 0,
 	};
-	struct send *s = outbox_send(out, to);
-	outbox_write(out, s, &r->me.stamp, &letter);
-	memcpy(s->header->digest, b->digest32, sizeof(s->header->digest));
-	/* With a journal it counts when it is on disk, as others' do. */
-	if (r->me.config.durable && to == own_bit(r))
-		s->flags |= SEND_SYNCED;
+	member_send(&r->me, to, &draft, out);
 	/* The chain waits for it, and what it commits can be executed meanwhile. */
 	out->urgent = true;
 }

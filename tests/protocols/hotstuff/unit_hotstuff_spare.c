@@ -91,9 +91,9 @@ nobody_is_spare_where_views_fail(void)
 	r->suspects = 1;
 	CU_ASSERT_FALSE(may_wait());
 	r->suspects = 0;
-	r->backoff = 1;
+	r->backoff.doublings = 1;
 	CU_ASSERT_FALSE(may_wait());
-	r->backoff = 0;
+	r->backoff.doublings = 0;
 	proposal.head.has_tc = 1;
 	CU_ASSERT_FALSE(may_wait());
 	proposal.head.has_tc = 0;
@@ -207,9 +207,9 @@ nothing_is_put_off_where_views_fail_or_siblings_are_none(void)
 	r->suspects = 1;
 	CU_ASSERT_EQUAL(propose_deadline(r), 0);
 	r->suspects = 0;
-	r->backoff = 1;
+	r->backoff.doublings = 1;
 	CU_ASSERT_EQUAL(propose_deadline(r), 0);
-	r->backoff = 0;
+	r->backoff.doublings = 0;
 	r->high.head.view--;
 	CU_ASSERT_EQUAL(propose_deadline(r), 0);
 	shut();
@@ -261,9 +261,9 @@ requests_do_not_wait_where_views_fail(void)
 	r->suspects = 1;
 	CU_ASSERT_EQUAL(propose_deadline(r), 0);
 	r->suspects = 0;
-	r->backoff = 1;
+	r->backoff.doublings = 1;
 	CU_ASSERT_EQUAL(propose_deadline(r), 0);
-	r->backoff = 0;
+	r->backoff.doublings = 0;
 	CU_ASSERT_NOT_EQUAL(propose_deadline(r), 0);
 	r->high.head.view--;
 	CU_ASSERT_EQUAL(propose_deadline(r), 0);

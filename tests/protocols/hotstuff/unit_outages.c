@@ -23,7 +23,7 @@ static bool
 outage_is_over(struct sim *sim)
 {
 	for (uint32_t i = 0; i < sim->replicas_count; i++)
-		machine(sim, i)->backoff = 0;
+		machine(sim, i)->backoff.doublings = 0;
 	return machine(sim, 1)->view > OUTAGE_VIEWS;
 }
 
@@ -121,7 +121,7 @@ block_is_dropped(struct sim *sim)
 	const struct qc_head *hidden = &machine(sim, 1)->high.head;
 	bool dropped = hidden->view == HIDDEN_VIEW;
 	for (uint32_t i = 0; i < sim->replicas_count; i++) {
-		machine(sim, i)->backoff = 0;
+		machine(sim, i)->backoff.doublings = 0;
 		dropped &= i == 1 || tree_find(&machine(sim, i)->tree, hidden->digest32) == NULL;
 	}
 	outage_view = dropped ? machine(sim, 2)->view + 1 : outage_view;

@@ -68,16 +68,15 @@ own_place(struct minbft *r, uint64_t seq)
 static void
 own_send(struct minbft *r, const struct proven *own, uint64_t to, struct outbox *out)
 {
-	struct letter letter = {
+	struct draft draft = {
 	    .type = MINBFT_CHECKPOINT,
-	    .proof = PROOF_SIGNATURE,
-	    .instance = r->me.config.instance,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
 	    .body_size = covered_size(&r->me.config),
 	    .seq = own->seq,
+	    .flags = SEND_DIGEST_ONLY,
+	    .body = own->covered,
 	};
-	struct send *s = outbox_send(out, to);
-	memcpy(outbox_write(out, s, &r->me.stamp, &letter), own->covered, letter.body_size);
-	s->flags = SEND_DIGEST_ONLY;
+	member_send(&r->me, to, &draft, out);
 }
 
 void
@@ -230,20 +229,17 @@ void
 minbft_checkpoint_send_stable(struct minbft *r, uint64_t to, struct outbox *out)
 {
 	const struct proven *p = &r->stable;
-	struct letter letter = {
+	struct draft draft = {
 	    .type = MINBFT_STABLE,
-	    .proof = PROOF_NONE,
-	    .instance = r->me.config.instance,
+	    .proof = PROVEN_BY(PROOF_NONE),
 	    .body_size = covered_size(&r->me.config) + (uint32_t)sizeof(uint64_t) +
 			 r->me.quorum * SIGNATURE_SIZE,
 	    .view = r->me.view,
 	    .seq = p->seq,
+	    .digest32 = p->digest32,
 	};
-	struct send *s = outbox_send(out, to);
-	uint8_t *body = outbox_write(out, s, &r->me.stamp, &letter);
-	uint32_t size = minbft_checkpoint_write(r, p, body);
-	check(size == letter.body_size);
-	memcpy(s->header->digest, p->digest32, 32);
+	uint32_t size = minbft_checkpoint_write(r, p, member_send(&r->me, to, &draft, out));
+	check(size == draft.body_size);
 }
 
 enum verdict
@@ -259,23 +255,13 @@ minbft_checkpoint_screen_stable(
 	memcpy(&signers, m->body + covered, sizeof(signers));
 	if ((signers & ~r->me.everybody) != 0 || quorum_count(signers) != r->me.quorum)
 		return VERDICT_DROP;
-	struct claim *c = claims_add(claims);
-	c->kind = CLAIM_DIGEST;
-	c->key = 0;
-	c->size = covered;
-	c->data = m->body;
-	c->proof = h->digest;
+	claims_add_digest(claims, m->body, covered, h->digest);
 	const uint8_t *signature = m->body + covered + sizeof(signers);
 	for (; signers != 0; signers &= signers - 1, signature += SIGNATURE_SIZE) {
 		uint16_t replica = (uint16_t)__builtin_ctzll(signers);
 		struct message_header *header = claims_scratch(claims);
 		*header = signed_header(r, replica, h->seq, h->digest);
-		c = claims_add(claims);
-		c->kind = CLAIM_SIGNATURE;
-		c->key = replica;
-		c->size = sizeof(*header);
-		c->data = header;
-		c->proof = signature;
+		claims_add_signature(claims, replica, header, signature);
 	}
 	return VERDICT_STEP;
 }

@@ -169,7 +169,7 @@ minbft_log_store(struct minbft *r, const struct event *event, uint32_t first, st
 	    .data = m->body + head_size,
 	    .size = m->body_size - head_size,
 	    .holds = event->holds + first,
-	    .backoff = r->backoff,
+	    .backoff = r->backoff.doublings,
 	};
 	bool all = true;
 	for (uint32_t i = first; !m->own && i < event->claims_count; i++)

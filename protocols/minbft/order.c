@@ -5,11 +5,13 @@
  */
 #include "protocols/minbft/replica.h"
 
+#include "protocols/common/batcher.h"
+
 enum {
-	PARTIAL_MAX = 1, /* batches under way beside one that is not full, and itself */
-	ACCEPT_MAX = 4,	 /* COMMITs in a step */
-	DELIVER_MAX = 4, /* batches in a step */
-	EMPTY_PART = 16, /* of a tick, between two empty batches */
+	TIMEOUT_HOPS = 16, /* the view timeout is not halved below so many commits */
+	ACCEPT_MAX = 4,	   /* COMMITs in a step */
+	DELIVER_MAX = 4,   /* batches in a step */
+	EMPTY_PART = 16,   /* of a tick, between two empty batches */
 };
 
 /* ---- the primary's batches -------------------------------------------------------- */
@@ -44,13 +46,7 @@ minbft_order_deadline(const struct minbft *r)
 	if (r->requests.pool.unordered == 0)
 		return minbft_budget_is_low(r) ? r->proposed_ns + r->tick_ns / EMPTY_PART
 					       : TIME_NEVER;
-	if (requests_are_plenty(&r->requests))
-		return 0;
-	/* A batch that is not full waits while others are under way: it fills meanwhile. */
-	if (r->me.config.batch_adaptive)
-		return r->said.slot < r->executed + PARTIAL_MAX ? 0 : TIME_NEVER;
-	uint64_t oldest_ns = requests_oldest_ns(&r->requests);
-	return oldest_ns == TIME_NEVER ? TIME_NEVER : oldest_ns + r->me.config.batch_timeout_ns;
+	return batcher_deadline(&r->requests, r->said.slot <= r->executed ? 0 : TIME_NEVER);
 }
 
 static void
@@ -257,7 +253,8 @@ minbft_order_on_executed(struct minbft *r, const struct executed *e, struct outb
 	r->executed = e->seq;
 	r->progress_ns = r->me.now_ns;
 	if (minbft_active(r))
-		minbft_view_ease(r);
+		backoff_on_progress(
+		    &r->backoff, &r->me, BACKOFF_EASE_BATCHES, TIMEOUT_HOPS * r->figures.commit_ns);
 	if (e->state_digest32 != NULL)
 		minbft_checkpoint_taken(r, e->seq, e->state_digest32, out);
 	r->news = true;

@@ -238,8 +238,8 @@ minbft_remember_restate(const void *self, uint64_t part, struct outbox *out)
 
 /* ---- reading ------------------------------------------------------------------------- */
 
-static void
-on_stand(struct minbft *r, const struct message *m)
+void
+minbft_remember_on_stand(struct minbft *r, const struct message *m)
 {
 	struct stand stand;
 	if (m->body_size != sizeof(stand))
@@ -254,24 +254,8 @@ on_stand(struct minbft *r, const struct message *m)
 }
 
 void
-minbft_remember_message(struct minbft *r, const struct message *m, struct outbox *out)
+minbft_remember_advance(struct minbft *r, struct outbox *out)
 {
-	switch (m->header->type) {
-	case MINBFT_STATUS:
-		on_stand(r, m);
-		break;
-	case MINBFT_STABLE:
-		minbft_checkpoint_on_stable(r, m, out);
-		break;
-	case MINBFT_BODY:
-		minbft_log_restore(r, m);
-		break;
-	case MINBFT_LOG:
-		minbft_stream_on_log(r, m);
-		break;
-	default:
-		break;
-	}
 	minbft_stream_read(r);
 	r->said = r->streams[r->me.config.self].at;
 	r->synced = r->said;

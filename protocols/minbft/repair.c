@@ -36,16 +36,14 @@ minbft_repair_status(struct minbft *r, struct outbox *out)
 		if (minbft_is_recent(r, r->peers[i].heard_ns))
 			b.hears |= replica_bit(i);
 	}
+	r->status = false;
 	r->status_ns = r->me.now_ns;
-	struct letter letter = {
+	struct draft draft = {
 	    .type = MINBFT_STATUS,
-	    .proof = r->me.config.protocol_proof,
-	    .instance = r->me.config.instance,
 	    .body_size = (uint32_t)(sizeof(b) + n * sizeof(uint64_t)),
 	    .view = r->said.change,
 	};
-	uint8_t *body =
-	    outbox_write(out, outbox_send(out, member_others(&r->me)), &r->me.stamp, &letter);
+	uint8_t *body = member_send(&r->me, member_others(&r->me), &draft, out);
 	memcpy(body, &b, sizeof(b));
 	for (uint32_t i = 0; i < n; i++) {
 		const struct stream *stream = &r->streams[i];
@@ -108,9 +106,8 @@ static uint64_t
 tick_next_ns(struct minbft *r, bool moved)
 {
 	r->tick_quiet = moved ? 0 : r->tick_quiet + 1;
-	uint32_t doublings = r->tick_quiet / TICKS_EACH;
 	return r->me.now_ns +
-	       (r->tick_ns << (doublings < TICKS_DOUBLINGS ? doublings : TICKS_DOUBLINGS));
+	       timer_resend_ns(r->tick_ns, r->tick_quiet, TICKS_EACH, TICKS_DOUBLINGS);
 }
 
 /* A view change takes f + 1 expired timers, and the client may reach fewer replicas than that. */
@@ -170,23 +167,6 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 
 /* ---- answering ------------------------------------------------------------------------- */
 
-static bool
-peer_proof_fits(const struct minbft *r, const struct message *m)
-{
-	return member_proof_fits(&r->me, m->header) && m->header->sender != r->me.config.self;
-}
-
-enum verdict
-minbft_repair_screen_status(const struct minbft *r, const struct message *m, struct claims *claims)
-{
-	uint32_t size =
-	    (uint32_t)(sizeof(struct status_body) + r->me.config.replicas_count * sizeof(uint64_t));
-	if (!peer_proof_fits(r, m) || m->body_size != size)
-		return VERDICT_DROP;
-	claims_add_message(claims, m, m->header->sender, r->me.config.self);
-	return VERDICT_STEP;
-}
-
 /*
  * f + 1 answer for each replica, in turn, and each for itself: of those one is correct, and with n
  * that ask, all would send n^3 messages.
@@ -205,8 +185,7 @@ peer_observe(struct minbft *r, const struct message *m, const struct status_body
 {
 	struct peer *p = &r->peers[m->header->sender];
 	uint32_t self = r->me.config.self;
-	uint64_t delay_us =
-	    REQUESTS_LATE_TIMEOUTS * (r->me.config.view_timeout_ns << r->backoff) / 1000;
+	uint64_t delay_us = REQUESTS_LATE_TIMEOUTS * backoff_timeout_ns(&r->backoff, &r->me) / 1000;
 	bool agrees = b->wall_us <= r->me.wall_us + BATCH_TIME_AHEAD_US &&
 		      b->wall_us + BATCH_TIME_AHEAD_US + delay_us >= r->me.wall_us;
 	r->news |= agrees != p->clock_agrees;
@@ -264,17 +243,15 @@ log_send(struct minbft *r, struct peer *p, uint32_t whose, struct outbox *out)
 	}
 	if (count == 0)
 		return false;
-	struct letter letter = {
+	struct draft draft = {
 	    .type = MINBFT_LOG,
-	    .proof = PROOF_NONE,
-	    .instance = r->me.config.instance,
+	    .proof = PROVEN_BY(PROOF_NONE),
 	    .body_size = count * (uint32_t)sizeof(*list),
 	    .view = whose,
 	    .seq = list[0].header.seq,
+	    .body = list,
 	};
-	uint64_t to = replica_bit((uint32_t)(p - r->peers));
-	memcpy(
-	    outbox_write(out, outbox_send(out, to), &r->me.stamp, &letter), list, letter.body_size);
+	member_send(&r->me, replica_bit((uint32_t)(p - r->peers)), &draft, out);
 	r->figures.resent += count;
 	return true;
 }
@@ -301,15 +278,6 @@ minbft_repair_answer(struct minbft *r, struct outbox *out)
 		p->logs[whose]--;
 }
 
-enum verdict
-minbft_repair_screen_fetch(const struct minbft *r, const struct message *m, struct claims *claims)
-{
-	if (!peer_proof_fits(r, m) || m->body_size != 0)
-		return VERDICT_DROP;
-	claims_add_message(claims, m, m->header->sender, r->me.config.self);
-	return VERDICT_STEP;
-}
-
 void
 minbft_repair_on_fetch(struct minbft *r, const struct message *m, struct outbox *out)
 {
@@ -320,17 +288,16 @@ minbft_repair_on_fetch(struct minbft *r, const struct message *m, struct outbox 
 	if (b == NULL || p->bodies >= BODIES_PER_TICK)
 		return;
 	p->bodies++;
-	struct letter letter = {
+	struct draft draft = {
 	    .type = MINBFT_BODY,
-	    .proof = PROOF_NONE,
-	    .instance = r->me.config.instance,
+	    .proof = PROVEN_BY(PROOF_NONE),
 	    .body_size = b->size,
 	    .view = r->me.view,
 	    .seq = h->seq,
+	    .digest32 = h->digest,
+	    .body = minbft_log_bytes(r, s, b),
 	};
-	struct send *send = outbox_send(out, replica_bit(h->sender));
-	memcpy(outbox_write(out, send, &r->me.stamp, &letter), minbft_log_bytes(r, s, b), b->size);
-	memcpy(send->header->digest, h->digest, 32);
+	member_send(&r->me, replica_bit(h->sender), &draft, out);
 	r->figures.resent++;
 }
 
@@ -342,12 +309,7 @@ minbft_repair_screen_body(const struct minbft *r, const struct message *m, struc
 	const struct slot *s = minbft_log_find(r, h->seq);
 	if (h->proof != PROOF_NONE || s == NULL || s->fetches == 0 || m->body_size == 0)
 		return VERDICT_DROP;
-	struct claim *c = claims_add(claims);
-	c->kind = CLAIM_DIGEST;
-	c->key = 0;
-	c->size = m->body_size;
-	c->data = m->body;
-	c->proof = h->digest;
+	claims_add_digest(claims, m->body, m->body_size, h->digest);
 	return minbft_log_screen_body(r, m, claims);
 }
 

@@ -38,7 +38,6 @@ enum {
 	MINBFT_KEEPS_PER_STEP = 4, /* messages for the journal */
 	MINBFT_DELIVERIES_PER_STEP = 16,
 	MINBFT_TICKS_PER_TIMEOUT = 16,
-	MINBFT_BACKOFF_MAX = 6, /* doublings of the view's timeout */
 };
 
 /* What a replica has said by its counter up to some value. */
@@ -177,9 +176,7 @@ struct peer {
 };
 
 struct minbft_figures {
-	uint64_t view;
 	uint64_t stable;
-	uint64_t executed;
 	uint64_t view_changes;
 	uint64_t new_views;
 	uint64_t conflicts;
@@ -216,8 +213,7 @@ struct minbft {
 	uint64_t full_ns; /* when f + 1 had left for said.change; 0: not yet */
 	bool futile;	  /* the view lacks its primary or a quorum, so more time does not help */
 	bool untimely;	  /* the last batch received was refused for its time */
-	uint32_t backoff;
-	uint32_t view_batches;
+	struct backoff backoff;
 	uint64_t tick_ns;
 	uint64_t tick_at_ns;
 	uint64_t tick;
@@ -425,18 +421,13 @@ void minbft_view_on_timer(struct minbft *r, struct outbox *out);
 void minbft_view_tick(struct minbft *r, struct outbox *out);
 /* VIEW-CHANGE, NEW-VIEW, or the COMMIT that enters. True: something was said. */
 bool minbft_view_follow(struct minbft *r, struct outbox *out);
-void minbft_view_ease(struct minbft *r);
 /* What NEW-VIEW must say of these members; FOUND_LATER: not all is read yet. */
 enum found minbft_view_decide(
     const struct minbft *r, uint64_t view, uint64_t members, struct new_view *decision);
 
 /* ---- repair.c ------------------------------------------------------------------- */
 
-enum verdict minbft_repair_screen_status(
-    const struct minbft *r, const struct message *m, struct claims *claims);
 void minbft_repair_on_status(struct minbft *r, const struct message *m);
-enum verdict minbft_repair_screen_fetch(
-    const struct minbft *r, const struct message *m, struct claims *claims);
 void minbft_repair_on_fetch(struct minbft *r, const struct message *m, struct outbox *out);
 enum verdict minbft_repair_screen_body(
     const struct minbft *r, const struct message *m, struct claims *claims);
@@ -460,7 +451,9 @@ bool minbft_remember_read(struct minbft *r, struct outbox *out);
 /* Has a SYNCED sent back when all own messages that were read are on disk, unless they are. */
 void minbft_remember_sync(const struct minbft *r, struct outbox *out);
 void minbft_remember_on_synced(struct minbft *r, const struct message_header *h);
-void minbft_remember_message(struct minbft *r, const struct message *m, struct outbox *out);
+void minbft_remember_on_stand(struct minbft *r, const struct message *m);
+/* Call after each replayed record. */
+void minbft_remember_advance(struct minbft *r, struct outbox *out);
 /* The first event of a life, and of the next one. */
 void minbft_remember_begin(struct minbft *r, struct outbox *out);
 bool minbft_remember_restate(const void *self, uint64_t part, struct outbox *out);

@@ -8,19 +8,15 @@
 #include "protocols/minbft/replica.h"
 
 enum {
-	BACKOFF_BATCHES = 8, /* executed in a view before its timeout is halved */
-	TIMEOUT_HOPS = 16,   /* it is halved to no less than so many times what a commit takes */
-	ASKED_TIMEOUTS = 4,  /* a request that is not repeated for so long counts no more */
+	ASKED_TIMEOUTS = 4, /* a request that is not repeated for so long counts no more */
 };
 
 static uint64_t
 timeout_ns(const struct minbft *r)
 {
-	uint64_t plain_ns = r->me.config.view_timeout_ns;
-	uint32_t doublings = r->views_failed != 0 ? minbft_budget_doublings(r) : 0;
-	if (!r->futile && doublings < r->backoff)
-		doublings = r->backoff;
-	return plain_ns <= TIME_NEVER / 4 >> doublings ? plain_ns << doublings : TIME_NEVER / 4;
+	uint32_t least = r->views_failed != 0 ? minbft_budget_doublings(r) : 0;
+	return timer_doubled(
+	    r->me.config.view_timeout_ns, max_u32(least, r->futile ? 0 : r->backoff.doublings));
 }
 
 /* The doubled timeout is for slow networks. A view that has visibly failed gets the plain one. */
@@ -35,16 +31,6 @@ is_futile(const struct minbft *r)
 			linked |= replica_bit(i);
 	}
 	return quorum_count(linked) < r->me.quorum || (linked & primary) == 0;
-}
-
-/* As with PBFT: see backoff_ease() there. */
-void
-minbft_view_ease(struct minbft *r)
-{
-	if (++r->view_batches % BACKOFF_BATCHES != 0 || r->backoff == 0)
-		return;
-	if (r->me.config.view_timeout_ns << (r->backoff - 1) >= TIMEOUT_HOPS * r->figures.commit_ns)
-		r->backoff--;
 }
 
 /* ---- REQ-VIEW-CHANGE ------------------------------------------------------------------ */
@@ -76,8 +62,8 @@ request_send(const struct minbft *r, struct outbox *out)
 }
 
 /* Batches of this view wait, or requests, or all for a NEW-VIEW. */
-static uint64_t
-patience_ends(const struct minbft *r)
+uint64_t
+minbft_view_deadline(const struct minbft *r)
 {
 	const struct track *primary = &r->streams[minbft_primary(r, r->said.view)].at;
 	uint64_t at_ns = TIME_NEVER;
@@ -93,18 +79,11 @@ patience_ends(const struct minbft *r)
 	return at_ns;
 }
 
-uint64_t
-minbft_view_deadline(const struct minbft *r)
-{
-	return patience_ends(r);
-}
-
 void
 minbft_view_on_timer(struct minbft *r, struct outbox *out)
 {
 	r->asked = r->said.change + 1;
-	if (r->backoff < (r->futile ? 1 : MINBFT_BACKOFF_MAX))
-		r->backoff++;
+	backoff_on_failure(&r->backoff, r->futile ? 1 : BACKOFF_DOUBLINGS_MAX);
 	outbox_note(out,
 	    minbft_active(r) ? "asks for view %lu, executed %lu: a request waits too long"
 			     : "asks for view %lu, executed %lu: the one before never began",
@@ -122,7 +101,7 @@ minbft_view_tick(struct minbft *r, struct outbox *out)
 	/* What it waited for has come: it stays after all. */
 	uint64_t asked = r->asked;
 	r->asked = 0;
-	if (patience_ends(r) > r->me.now_ns + timeout_ns(r) / 2)
+	if (minbft_view_deadline(r) > r->me.now_ns + timeout_ns(r) / 2)
 		return;
 	r->asked = asked;
 	request_send(r, out);
@@ -134,7 +113,6 @@ view_wanted(const struct minbft *r)
 {
 	uint64_t fresh_ns = ASKED_TIMEOUTS * r->me.config.view_timeout_ns;
 	uint64_t views[BFT_REPLICAS_MAX];
-	uint64_t wanted = 0;
 	uint32_t n = r->me.config.replicas_count;
 	for (uint32_t i = 0; i < n; i++) {
 		const struct peer *p = &r->peers[i];
@@ -143,14 +121,7 @@ view_wanted(const struct minbft *r)
 		uint64_t left = i == r->me.config.self ? r->said.change : r->streams[i].at.change;
 		views[i] = asked > left ? asked : left;
 	}
-	for (uint32_t i = 0; i < n; i++) {
-		uint32_t count = 0;
-		for (uint32_t j = 0; j < n; j++)
-			count += views[j] >= views[i];
-		if (count >= quorum_weak(r->me.config.faults) && views[i] > wanted)
-			wanted = views[i];
-	}
-	return wanted;
+	return column_reached_by(COLUMN(views, n), quorum_weak(r->me.config.faults));
 }
 
 /* ---- VIEW-CHANGE ------------------------------------------------------------------------ */
@@ -160,7 +131,7 @@ view_leave(struct minbft *r, struct outbox *out)
 {
 	uint64_t wanted = view_wanted(r);
 	/* Every batch waits for the primary's disk. The others follow when their timers expire. */
-	if (wanted <= r->said.change && minbft_leads(r) && r->view_batches > 0 &&
+	if (wanted <= r->said.change && minbft_leads(r) && r->backoff.progress > 0 &&
 	    heartbeat_disk_is_slow(&r->heartbeat))
 		wanted = r->said.change + 1;
 	if (wanted <= r->said.change || !minbft_stream_is_open(r))
@@ -277,7 +248,7 @@ view_begin(struct minbft *r)
 	r->me.view = r->said.view;
 	r->progress_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
-	r->view_batches = 0;
+	r->backoff.progress = 0;
 	r->figures.new_views++;
 	minbft_order_requeue(r);
 }

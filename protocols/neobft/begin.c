@@ -171,15 +171,15 @@ proof_take(struct neobft *r, const struct begun *begun, struct outbox *out)
 void
 neobft_begin_confirm(const struct neobft *r, struct outbox *out)
 {
-	struct letter letter = {
+	struct draft draft = {
 	    .type = NEOBFT_VIEW_CONFIRM,
-	    .proof = PROOF_SIGNATURE,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
 	    .body_size = sizeof(r->made),
 	    .view = r->made.rank - 1,
 	    .seq = r->made.seq,
+	    .body = &r->made,
 	};
-	uint8_t *body = outbox_write(out, outbox_send(out, r->me.everybody), &r->me.stamp, &letter);
-	memcpy(body, &r->made, sizeof(r->made));
+	member_send(&r->me, r->me.everybody, &draft, out);
 }
 
 void
@@ -240,16 +240,16 @@ neobft_begin_show(const struct neobft *r, uint64_t to, struct outbox *out)
 {
 	const struct begun_head *head = &r->begun.head;
 	uint32_t size = signatures_size(head->signers);
-	struct letter letter = {
+	struct draft draft = {
 	    .type = NEOBFT_VIEW_BEGUN,
-	    .proof = PROOF_NONE,
+	    .proof = PROVEN_BY(PROOF_NONE),
 	    .body_size = (uint32_t)sizeof(*head) + size,
 	    .view = head->start.rank - 1,
 	    .seq = head->start.seq,
 	};
 	if (head->start.rank == 0)
 		return;
-	uint8_t *body = outbox_write(out, outbox_send(out, to), &r->me.stamp, &letter);
+	uint8_t *body = member_send(&r->me, to, &draft, out);
 	memcpy(body, head, sizeof(*head));
 	memcpy(body + sizeof(*head), r->begun.signatures64, size);
 }
@@ -265,32 +265,19 @@ neobft_begin_screen_begun(const struct neobft *r, const struct message *m, struc
 	    m->body_size != sizeof(*head) + signatures_size(head->signers) ||
 	    head->start.rank <= r->start.rank || head->start.rank > UINT64_MAX / 2)
 		return VERDICT_DROP;
-	struct claim *digest = claims_add(claims);
-	digest->kind = CLAIM_DIGEST;
-	digest->key = 0;
-	digest->size = sizeof(head->start);
-	digest->data = &head->start;
-	digest->proof = head->digest32;
+	claims_add_digest(claims, &head->start, sizeof(head->start), head->digest32);
+	struct draft confirm = {
+	    .type = NEOBFT_VIEW_CONFIRM,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
+	    .body_size = sizeof(head->start),
+	    .view = head->start.rank - 1,
+	    .seq = head->start.seq,
+	    .digest32 = head->digest32,
+	};
 	for (uint64_t rest = head->signers; rest != 0; rest &= rest - 1) {
-		struct message_header *signed_header = claims_scratch(claims);
-		*signed_header = (struct message_header){
-		    .size = sizeof(*signed_header) + sizeof(head->start) + SIGNATURE_SIZE,
-		    .cluster = r->me.config.cluster,
-		    .sender = (uint16_t)__builtin_ctzll(rest),
-		    .protocol = r->me.config.protocol,
-		    .type = NEOBFT_VIEW_CONFIRM,
-		    .proof = PROOF_SIGNATURE,
-		    .version = MESSAGE_VERSION,
-		    .view = head->start.rank - 1,
-		    .seq = head->start.seq,
-		};
-		memcpy(signed_header->digest, head->digest32, 32);
-		struct claim *c = claims_add(claims);
-		c->kind = CLAIM_SIGNATURE;
-		c->key = signed_header->sender;
-		c->size = sizeof(*signed_header);
-		c->data = signed_header;
-		c->proof = signature64;
+		struct message_header *header = claims_scratch(claims);
+		*header = member_header(&r->me, (uint16_t)__builtin_ctzll(rest), &confirm);
+		claims_add_signature(claims, header->sender, header, signature64);
 		signature64 += SIGNATURE_SIZE;
 	}
 	return VERDICT_STEP;

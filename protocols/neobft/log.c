@@ -261,9 +261,10 @@ void
 neobft_log_on_gap(struct neobft *r, struct outbox *out)
 {
 	uint64_t to = fetch_from(r);
-	struct letter letter = {
+	struct draft draft = {
 	    .type = NEOBFT_FETCH,
-	    .proof = PROOF_NONE,
+	    .flags = SEND_FREE,
+	    .proof = PROVEN_BY(PROOF_NONE),
 	    .view = r->start.life,
 	    .seq = neobft_number_of(r, r->top + 1),
 	};
@@ -271,11 +272,8 @@ neobft_log_on_gap(struct neobft *r, struct outbox *out)
 	r->figures.fetches++;
 	r->gap_tries++;
 	r->gap_ns = r->me.now_ns + hold_ns(r);
-	if (to == 0)
-		return;
-	struct send *send = outbox_send(out, to);
-	send->flags |= SEND_FREE;
-	outbox_write(out, send, &r->me.stamp, &letter);
+	if (to != 0)
+		member_send(&r->me, to, &draft, out);
 }
 
 void

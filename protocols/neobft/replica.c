@@ -3,6 +3,9 @@
  */
 #include "protocols/neobft/replica.h"
 
+#include "protocols/common/arena.h"
+#include "protocols/common/dispatch.h"
+
 /* ---- memory ------------------------------------------------------------------------------- */
 
 /* With a journal, what leads to a view's beginning stays until that is stable. */
@@ -20,20 +23,26 @@ slots_count(const struct protocol_config *config)
 }
 
 static size_t
+layout(struct neobft *r, const struct protocol_config *config)
+{
+	struct arena a = arena_begin(r, sizeof(*r));
+	ARENA_ARRAY(&a, r->entries, slots_count(config));
+	ARENA_ARRAY(&a, r->whole, config->slots_count);
+	ARENA_BYTES(&a, r->messages, slots_count(config) * neobft_log_message_size(config));
+	ARENA_BYTES(&a, r->bundles, (size_t)NEOBFT_BUNDLES_MAX * NEOBFT_BUNDLE_SIZE);
+	return a.size;
+}
+
+static size_t
 size(const struct protocol_config *config)
 {
-	size_t slots = slots_count(config);
-	return bft_rounded(sizeof(struct neobft)) + bft_rounded(slots * sizeof(struct entry)) +
-	       bft_rounded(config->slots_count * sizeof(uint64_t)) +
-	       slots * neobft_log_message_size(config) +
-	       (size_t)NEOBFT_BUNDLES_MAX * NEOBFT_BUNDLE_SIZE;
+	return layout(NULL, config);
 }
 
 static void
 init(void *self, const struct protocol_config *config)
 {
 	struct neobft *r = self;
-	uint8_t *at = (uint8_t *)self + bft_rounded(sizeof(*r));
 	check(config->instances_count == 1 && config->sequencers_count > 0);
 	check(config->sequencers_count <= NEOBFT_SOURCES_MAX);
 	member_init(&r->me, config);
@@ -43,12 +52,7 @@ init(void *self, const struct protocol_config *config)
 	r->silent = config->restarted && RULE(NEOBFT_AMNESIA);
 	r->message_size = neobft_log_message_size(config);
 	r->gap_ns = TIME_NEVER;
-	r->entries = (struct entry *)(void *)at;
-	at += bft_rounded(r->slots_count * sizeof(struct entry));
-	r->whole = (uint64_t *)(void *)at;
-	at += bft_rounded(config->slots_count * sizeof(uint64_t));
-	r->messages = at;
-	r->bundles = at + r->slots_count * r->message_size;
+	layout(r, config);
 }
 
 static uint32_t
@@ -115,11 +119,12 @@ on_status(struct neobft *r, const struct message_header *h, struct outbox *out)
 static void
 probe_send(const struct neobft *r, struct outbox *out)
 {
-	struct letter letter = {.type = NEOBFT_PROBE, .proof = PROOF_MAC, .seq = r->nonce};
-	uint32_t node = r->me.config.replicas_count + neobft_source(r);
-	struct send *send = outbox_send(out, replica_bit(node));
-	send->flags |= SEND_FREE;
-	outbox_write(out, send, &r->me.stamp, &letter);
+	struct draft draft = {.type = NEOBFT_PROBE,
+	    .flags = SEND_FREE,
+	    .proof = PROVEN_BY(PROOF_MAC),
+	    .seq = r->nonce};
+	member_send(
+	    &r->me, replica_bit(r->me.config.replicas_count + neobft_source(r)), &draft, out);
 }
 
 static void
@@ -148,84 +153,57 @@ on_tick(struct neobft *r, struct outbox *out)
 
 /* ---- events -------------------------------------------------------------- */
 
-static enum verdict
-screen(const void *self, const struct message *m, struct claims *claims)
+/* Sums of these numbers cannot overflow. */
+static bool
+is_bounded(const struct message_header *h)
 {
-	const struct neobft *r = self;
-	const struct message_header *h = m->header;
-	if (h->type == MESSAGE_ORDERED || h->type == MESSAGE_TICK)
-		return neobft_log_screen(r, m, claims);
-	if (h->type == MESSAGE_REQUEST)
-		return h->size <= r->me.config.request_size_max ? VERDICT_STEP : VERDICT_DROP;
-	bool confirms = h->type == NEOBFT_VIEW_CONFIRM;
-	uint32_t body = confirms ? sizeof(struct start) : 0;
-	if (h->type == NEOBFT_VIEW_BEGUN)
-		return neobft_begin_screen_begun(r, m, claims);
-	if (h->type < NEOBFT_STATUS || h->type >= NEOBFT_PROBE || m->body_size != body ||
-	    h->sender >= r->me.config.replicas_count || h->seq > UINT64_MAX / 2 ||
-	    h->view > UINT64_MAX / 2 || (h->sender == r->me.config.self && !confirms))
-		return VERDICT_DROP;
-	/* It binds nobody. */
-	if (h->type == NEOBFT_FETCH)
-		return h->proof == PROOF_NONE ? VERDICT_STEP : VERDICT_DROP;
-	if (h->proof != (confirms ? PROOF_SIGNATURE : r->me.config.protocol_proof))
-		return VERDICT_DROP;
-	claims_add_message(claims, m, h->sender, r->me.config.self);
-	return VERDICT_STEP;
+	return h->seq <= UINT64_MAX / 2 && h->view <= UINT64_MAX / 2;
 }
 
-static void
-on_message(struct neobft *r, const struct event *event, struct outbox *out)
+/* A FETCH binds nobody, so it has no proof. */
+static bool
+fetch_fits(const struct neobft *r, const struct message_header *h)
 {
-	const struct message_header *h = event->message->header;
-	switch (h->type) {
-	case MESSAGE_ORDERED:
-	case MESSAGE_TICK:
-		neobft_log_on_stamp(r, event, out);
-		break;
-	case MESSAGE_REQUEST:
-		neobft_source_relay(r, h, out);
-		break;
-	case NEOBFT_STATUS:
-		on_status(r, h, out);
-		break;
-	case NEOBFT_WISH:
-		neobft_view_on_wish(r, h, out);
-		break;
-	case NEOBFT_VIEW_CHANGE:
-		neobft_view_on_change(r, h, out);
-		break;
-	case NEOBFT_VIEW_START:
-		neobft_view_on_start(r, h, out);
-		break;
-	case NEOBFT_VIEW_CONFIRM:
-		neobft_begin_on_confirm(r, event->message, out);
-		break;
-	case NEOBFT_VIEW_BEGUN:
-		neobft_begin_on_begun(r, event->message, out);
-		break;
-	case NEOBFT_SYNC:
-		neobft_sync_on_message(r, h, out);
-		break;
-	case NEOBFT_STABLE:
-		neobft_sync_on_stable(r, h, out);
-		break;
-	case NEOBFT_FETCH:
-		neobft_log_on_fetch(r, h, out);
-		break;
-	}
+	return h->proof == PROOF_NONE && h->sender < r->me.config.replicas_count &&
+	       h->sender != r->me.config.self && is_bounded(h);
 }
 
-static void
-on_timeout(struct neobft *r, struct outbox *out)
-{
-	if (neobft_execute_ready(r))
-		neobft_execute_deliver(r, out);
-	else if (r->gap_ns <= r->me.now_ns)
-		neobft_log_on_gap(r, out);
-	else if (r->tick_at_ns <= r->me.now_ns)
-		on_tick(r, out);
-}
+/* clang-format off */
+#define MESSAGES(ROW) \
+	ROW(MESSAGE_ORDERED, NULL, FROM_ANYONE, BODY_ANY, neobft_log_screen(r, m, claims), \
+	    neobft_log_on_stamp(r, event, out), IGNORED) \
+	ROW(MESSAGE_TICK, NULL, FROM_ANYONE, BODY_ANY, neobft_log_screen(r, m, claims), \
+	    neobft_log_on_stamp(r, event, out), IGNORED) \
+	ROW(MESSAGE_REQUEST, NULL, FROM_ANYONE, BODY_ANY, \
+	    h->size <= r->me.config.request_size_max, neobft_source_relay(r, h, out), IGNORED) \
+	ROW(NEOBFT_STATUS, "STATUS", FROM_PEER, 0, is_bounded(h), on_status(r, h, out), IGNORED) \
+	ROW(NEOBFT_WISH, "WISH", FROM_PEER, 0, is_bounded(h), neobft_view_on_wish(r, h, out), \
+	    IGNORED) \
+	ROW(NEOBFT_VIEW_CHANGE, "VIEW-CHANGE", FROM_PEER, 0, is_bounded(h), \
+	    neobft_view_on_change(r, h, out), IGNORED) \
+	ROW(NEOBFT_VIEW_START, "VIEW-START", FROM_PEER, 0, is_bounded(h), \
+	    neobft_view_on_start(r, h, out), IGNORED) \
+	ROW(NEOBFT_VIEW_CONFIRM, "VIEW-CONFIRM", FROM_SIGNER, sizeof(struct start), \
+	    is_bounded(h), neobft_begin_on_confirm(r, m, out), IGNORED) \
+	ROW(NEOBFT_VIEW_BEGUN, "VIEW-BEGUN", FROM_ANYONE, BODY_ANY, \
+	    neobft_begin_screen_begun(r, m, claims), neobft_begin_on_begun(r, m, out), IGNORED) \
+	ROW(NEOBFT_SYNC, "SYNC", FROM_PEER, 0, is_bounded(h), neobft_sync_on_message(r, h, out), \
+	    IGNORED) \
+	ROW(NEOBFT_STABLE, "STABLE", FROM_PEER, 0, is_bounded(h), \
+	    neobft_sync_on_stable(r, h, out), IGNORED) \
+	ROW(NEOBFT_FETCH, "FETCH", FROM_ANYONE, 0, fetch_fits(r, h), \
+	    neobft_log_on_fetch(r, h, out), IGNORED) \
+	ROW(NEOBFT_PROBE, "PROBE", FROM_NOBODY, 0, false, IGNORED, IGNORED) \
+	ROW(NEOBFT_PING, "PING", FROM_NOBODY, 0, false, IGNORED, IGNORED)
+
+#define TIMERS(ROW) \
+	ROW(WHEN(neobft_execute_ready(r)), neobft_execute_deliver(r, out)) \
+	ROW(r->gap_ns, neobft_log_on_gap(r, out)) \
+	ROW(r->tick_at_ns, on_tick(r, out))
+/* clang-format on */
+
+DISPATCH_MESSAGES(struct neobft, MESSAGES, neobft_type_name);
+DISPATCH_TIMERS(struct neobft, TIMERS);
 
 /* The first event that is none of the journal's. */
 static void
@@ -244,8 +222,7 @@ static void
 step(void *self, const struct event *event, struct outbox *out)
 {
 	struct neobft *r = self;
-	r->me.now_ns = event->now_ns;
-	r->me.wall_us = event->wall_us;
+	member_on_event(&r->me, event);
 	if (__builtin_expect(r->nonce == 0, 0)) {
 		if (event->type != EVENT_MESSAGE && event->type != EVENT_TIMEOUT) {
 			neobft_remember_step(r, event, out);
@@ -253,37 +230,9 @@ step(void *self, const struct event *event, struct outbox *out)
 		}
 		life_begin(r, event, out);
 	}
-	switch (event->type) {
-	case EVENT_MESSAGE:
-		on_message(r, event, out);
-		break;
-	case EVENT_TIMEOUT:
-		on_timeout(r, out);
-		break;
-	case EVENT_EXECUTED:
-		neobft_execute_on_executed(r, &event->executed, out);
-		break;
-	case EVENT_STATE:
-		neobft_execute_on_state(r, &event->moved, out);
-		break;
-	case EVENT_REMEMBERED:
-	case EVENT_SUBMIT:
-		break;
-	}
+	DISPATCH_EVENT(r, event, out, neobft_execute_on_executed, neobft_execute_on_state);
 	if (__builtin_expect(r->news != 0, 0))
 		neobft_remember_news(r, out);
-	r->figures.view = r->me.view;
-	r->figures.stable = r->stable;
-	r->figures.executed = r->executed;
-}
-
-static uint64_t
-deadline(const void *self)
-{
-	const struct neobft *r = self;
-	if (neobft_execute_ready(r))
-		return 0;
-	return r->gap_ns < r->tick_at_ns ? r->gap_ns : r->tick_at_ns;
 }
 
 /* ---- what others ask ----------------------------------------------------- */
@@ -307,54 +256,15 @@ audit(const void *self)
 	check(r->bundles_given - r->bundles_done <= NEOBFT_BUNDLES_MAX);
 }
 
-static bool
-recovering(const void *self)
-{
-	const struct neobft *r = self;
-	return r->remembered && r->tick_at_ns == 0 ? r->lost : r->silent;
-}
+DISPATCH_GETTER(
+    struct neobft, bool, recovering, r->remembered && r->tick_at_ns == 0 ? r->lost : r->silent);
 
-static uint64_t
-view(const void *self)
-{
-	const struct neobft *r = self;
-	return r->me.view;
-}
-
-static uint64_t
-none(const void *self)
-{
-	(void)self;
-	return 0;
-}
-
-static void
-figures(const void *self, struct figures *list)
-{
-	const struct neobft *r = self;
-	const struct neobft_figures *f = &r->figures;
-	figures_add(list, "view", &f->view, false);
-	figures_add(list, "stable", &f->stable, false);
-	figures_add(list, "executed_seq", &f->executed, false);
-	figures_add(list, "view_changes", &f->view_changes, true);
-	figures_add(list, "new_views", &f->new_views, true);
-	figures_add(list, "violations", &f->conflicts, true);
-	figures_add(list, "gaps", &f->gaps, true);
-	figures_add(list, "fetches", &f->fetches, true);
-	figures_add(list, "rollbacks", &f->rollbacks, true);
-	figures_add(list, "transfers", &f->transfers, true);
-	figures_add(list, "uncovered", &f->uncovered, true);
-}
-
-const char *
-neobft_type_name(uint8_t type)
-{
-	static const char *const names[NEOBFT_TYPES_END - BFT_TYPES_END] = {"STATUS", "WISH",
-	    "VIEW-CHANGE", "VIEW-START", "VIEW-CONFIRM", "VIEW-BEGUN", "SYNC", "STABLE", "FETCH",
-	    "PROBE", "PING"};
-	return type >= BFT_TYPES_END && type < NEOBFT_TYPES_END ? names[type - BFT_TYPES_END]
-								: bft_type_name(type);
-}
+DISPATCH_FIGURES(struct neobft, figures, GAUGE("view", me.view), GAUGE("stable", stable),
+    GAUGE("executed_seq", executed), COUNTER("view_changes", figures.view_changes),
+    COUNTER("new_views", figures.new_views), COUNTER("violations", figures.conflicts),
+    COUNTER("gaps", figures.gaps), COUNTER("fetches", figures.fetches),
+    COUNTER("rollbacks", figures.rollbacks), COUNTER("transfers", figures.transfers),
+    COUNTER("uncovered", figures.uncovered));
 
 const struct machine neobft_replica = {
     .sends_per_step = NEOBFT_SENDS_PER_STEP,
@@ -367,13 +277,12 @@ const struct machine neobft_replica = {
     .proposal_head_size = proposal_head_size,
     .size = size,
     .init = init,
-    .screen = screen,
+    .screen = dispatch_screen,
     .step = step,
-    .deadline = deadline,
+    .deadline = dispatch_deadline,
     .audit = audit,
-    .view = view,
+    .view = dispatch_view,
     .recovering = recovering,
     .figures = figures,
     .restate = neobft_remember_restate,
-    .retransmissions = none,
 };

@@ -13,7 +13,7 @@
 #ifndef OSKR_PROTOCOLS_NEOBFT_REPLICA_H
 #define OSKR_PROTOCOLS_NEOBFT_REPLICA_H
 
-#include "protocols/common/member.h"
+#include "protocols/common/timers.h"
 #include "protocols/neobft/mutant.h"
 #include "protocols/neobft/neobft.h"
 
@@ -24,8 +24,7 @@ enum {
 	NEOBFT_TICKS_IDLE = 8,	       /* ticks between two STATUS messages without need */
 	NEOBFT_HOLD_PART = 16,	       /* of a tick: so long what is missing may be late alone */
 	NEOBFT_HOLD_DOUBLINGS = 5,
-	NEOBFT_BACKOFF_MAX = 6, /* doublings of the view's timeout */
-	NEOBFT_EASE_AFTER = 4,	/* timeouts, until it is halved again */
+	NEOBFT_EASE_AFTER = 4, /* timeouts, until it is halved again */
 	/* Checkpoints remembered of each replica. Who has voted for a stable one knows at least
 	   that of two intervals before, and votes no further than two behind it: that is five, and
 	   the view's beginning. So f + 1 who remember have one in common that they know to be
@@ -98,9 +97,6 @@ struct entry {
 };
 
 struct neobft_figures {
-	uint64_t view;
-	uint64_t stable;
-	uint64_t executed;
 	uint64_t view_changes; /* begun */
 	uint64_t new_views;    /* entered */
 	uint64_t conflicts;    /* votes that contradict earlier ones: faults */
@@ -149,8 +145,8 @@ struct neobft {
 	bool tail;	    /* the state has such a beginning, which may come to nothing */
 	uint8_t tail32[32]; /* that state's digest, once it is executed */
 	uint64_t change_ns; /* when the change began */
-	uint32_t backoff;   /* doublings of the view's timeout */
-	uint64_t eased_ns;  /* when the view began, or the timeout was halved last */
+	struct backoff backoff;
+	uint64_t eased_ns; /* when the view began, or the timeout was halved last */
 	bool stand_due;
 
 	/* Checkpoints. */
@@ -211,7 +207,7 @@ neobft_self(struct neobft *r)
 static inline uint64_t
 neobft_timeout_ns(const struct neobft *r)
 {
-	return r->me.config.view_timeout_ns << r->backoff;
+	return backoff_timeout_ns(&r->backoff, &r->me);
 }
 
 /* May it bind itself? */

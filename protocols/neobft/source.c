@@ -26,16 +26,15 @@ ping_send(struct neobft *r, uint32_t index, const struct source *echoed, struct 
 	    .batch_count_max = config->batch_count_max,
 	    .slots_count = config->slots_count,
 	};
-	const struct letter letter = {
+	const struct draft draft = {
 	    .type = NEOBFT_PING,
-	    .proof = PROOF_MAC,
+	    .proof = PROVEN_BY(PROOF_MAC),
 	    .view = echoed->life,
 	    .seq = r->nonce + ++r->challenges,
+	    .flags = SEND_FREE,
+	    .digest32 = &ping,
 	};
-	struct send *send = outbox_send(out, replica_bit(config->replicas_count + index));
-	send->flags |= SEND_FREE;
-	outbox_write(out, send, &r->me.stamp, &letter);
-	memcpy(send->header->digest, &ping, sizeof(ping));
+	member_send(&r->me, replica_bit(config->replicas_count + index), &draft, out);
 }
 
 static void
@@ -89,7 +88,8 @@ neobft_source_ping(struct neobft *r, struct outbox *out)
 bool
 neobft_source_is_alive(const struct neobft *r, const struct source *s)
 {
-	uint32_t doublings = r->backoff < SILENCE_DOUBLINGS ? r->backoff : SILENCE_DOUBLINGS;
+	uint32_t doublings =
+	    r->backoff.doublings < SILENCE_DOUBLINGS ? r->backoff.doublings : SILENCE_DOUBLINGS;
 	uint64_t silence_ns = r->me.config.view_timeout_ns << doublings;
 	return s->life != 0 && r->me.now_ns - s->heard_ns <= silence_ns &&
 	       r->me.now_ns - s->answered_ns <= UNANSWERED_FACTOR * silence_ns;

@@ -216,10 +216,10 @@ recover_look(struct neobft *r, struct outbox *out)
 static void
 backoff_ease(struct neobft *r)
 {
-	if (r->backoff == 0 ||
+	if (r->backoff.doublings == 0 ||
 	    r->me.now_ns - r->eased_ns < NEOBFT_EASE_AFTER * neobft_timeout_ns(r))
 		return;
-	r->backoff--;
+	r->backoff.doublings--;
 	r->eased_ns = r->me.now_ns;
 }
 

@@ -16,15 +16,7 @@ enum { GRACE_PART = 8 }; /* of the view timeout: a leader waits so long for all 
 static uint64_t
 wish_of(const struct neobft *r, uint32_t count)
 {
-	uint64_t highest = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		uint32_t agree = 0;
-		for (uint32_t j = 0; j < r->me.config.replicas_count; j++)
-			agree += r->peers[j].wish >= r->peers[i].wish;
-		if (agree >= count && r->peers[i].wish > highest)
-			highest = r->peers[i].wish;
-	}
-	return highest;
+	return column_reached_by(COLUMN_OF(r->peers, wish, r->me.config.replicas_count), count);
 }
 
 /* Who counts it among q goes by it: so it is never taken back. */
@@ -55,7 +47,7 @@ neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out)
 	r->offered.present = false;
 	r->me.view = view;
 	r->change_ns = r->me.now_ns;
-	r->backoff += r->backoff < (r->futile ? 1 : NEOBFT_BACKOFF_MAX);
+	backoff_on_failure(&r->backoff, r->futile ? 1 : BACKOFF_DOUBLINGS_MAX);
 	r->futile = false;
 	r->quorum_ns = 0;
 	r->figures.view_changes++;
@@ -224,8 +216,8 @@ number_choose(const struct neobft *r, const struct source *s, uint64_t end)
 {
 	uint32_t next = neobft_sequencer_of(&r->me.config, r->me.view);
 	uint64_t first = s->first > 0 ? s->first - 1 : 0;
-	if (s->last > first && r->backoff > 0)
-		first = s->last - ((s->last - first) >> (r->backoff - 1));
+	if (s->last > first && r->backoff.doublings > 0)
+		first = s->last - ((s->last - first) >> (r->backoff.doublings - 1));
 	if (r->start.rank == 0 || neobft_source(r) != next || s->life != r->start.life)
 		return first;
 	uint64_t number = neobft_number_of(r, end);

@@ -2,8 +2,8 @@
 /*
  * Replies that are an answer if enough of them are alike (Speculative Paxos, NSDI'15, section 4.2):
  * of a superquorum, all from logs that are the same up to this operation. The leader has to be one
- * of them, so that whatever clients were told is in its log: see specpaxos/arrange.c. Pure; owned by one
- * client.
+ * of them, so that whatever clients were told is in its log: see specpaxos/arrange.c. Pure; owned
+ * by one client.
  */
 #ifndef OSKR_PROTOCOLS_CFT_ALIKE_H
 #define OSKR_PROTOCOLS_CFT_ALIKE_H

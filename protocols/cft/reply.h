@@ -14,7 +14,7 @@
  */
 struct cft_mark {
 	uint64_t slot;
-	uint64_t lives;	    /* of all replicas, as far as the sender knows: see viewstamped/recover.c */
+	uint64_t lives; /* of all replicas, as far as the sender knows: see viewstamped/recover.c */
 	uint64_t sequencer; /* who numbers requests: clients ask it next */
 };
 

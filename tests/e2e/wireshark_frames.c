@@ -13,11 +13,11 @@
 #include "engine/api/message.h"
 #include "engine/net/enrol.h"
 #include "engine/net/segment.h"
+#include "protocols/cft/viewstamped/wire.h"
 #include "protocols/hotstuff/hotstuff.h"
 #include "protocols/neobft/neobft.h"
 #include "protocols/pbft/pbft.h"
 #include "protocols/registry.h"
-#include "protocols/cft/viewstamped/wire.h"
 #include "protocols/zyzzyva/zyzzyva.h"
 
 enum { REPLICAS = 4, FRAME_MAX = 1400 };

@@ -203,7 +203,7 @@ audit(const void *self)
 	requests_audit(&r->requests);
 }
 
-DISPATCH_GETTER(struct zyzzyva, bool, recovering, r->silent);
+DISPATCH_GETTER(struct zyzzyva, bool, recovering, r->resumed ? r->returning : r->silent);
 
 DISPATCH_FIGURES(struct zyzzyva, figures, GAUGE("view", me.view), GAUGE("stable", stable),
     GAUGE("executed_seq", executed), GAUGE("committed", certified),

@@ -214,6 +214,7 @@ on_start(struct vr *r, const struct message_header *h, const struct log_mark *ma
 	r->exact = end;
 	r->active = true;
 	r->announces |= r->lost; /* the crash may have come before the announcement */
+	r->recovered_before = true;
 	r->lost = false;
 	r->normal_view = r->me.view;
 	log_extend(&r->log, r->me.view);

@@ -70,7 +70,7 @@ bool
 vr_recovering(const void *self)
 {
 	const struct vr *r = self;
-	return r->lost || r->announces;
+	return r->lost || (r->announces && !r->recovered_before);
 }
 
 bool

@@ -163,10 +163,11 @@ struct vr {
 	bool stranded;	  /* a rollback has failed: a state is needed */
 
 	/* Only with a journal. */
-	uint64_t remembered; /* commit-number in the last record that was replayed */
-	bool resumed;	     /* from the journal */
-	bool announces;	     /* that it has recovered, once that is on disk */
-	bool lives_news;     /* `lives` has changed since it was written */
+	uint64_t remembered;   /* commit-number in the last record that was replayed */
+	bool resumed;	       /* from the journal */
+	bool announces;	       /* that it has recovered, once that is on disk */
+	bool recovered_before; /* the journal showed that at the start */
+	bool lives_news;       /* `lives` has changed since it was written */
 
 	uint64_t renewal; /* the own next life, until a majority knows it; 0: none */
 	uint64_t lives[BFT_REPLICAS_MAX]; /* see recover.c */

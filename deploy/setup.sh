@@ -20,6 +20,8 @@ packages_use=(libcunit1-dev clang libclang-rt-dev dpdk dpdk-dev gnuplot-nox clan
 packages_use+=(redis-server redis-tools python3-redis libhiredis-dev)
 # The library's header is C++, too.
 packages_use+=(g++)
+# The test builds compile many files more than once.
+packages_use+=(ccache)
 # Linters of newer files.
 packages_use+=(clang-tidy flake8 mypy)
 # An emulator of AVX-512, for CPUs without it (tests/wide.sh).

@@ -85,8 +85,8 @@ job_end()
 build_ahead()
 {
 	renice -n 19 -p "$BASHPID"
-	[[ -f build-asan/build.ninja ]] || CC=clang meson setup build-asan "${asan_options[@]}"
-	[[ -f build-clang/build.ninja ]] || CC=clang meson setup build-clang --buildtype=release
+	[[ -f build-asan/build.ninja ]] || CC="ccache clang" meson setup build-asan "${asan_options[@]}"
+	[[ -f build-clang/build.ninja ]] || CC="ccache clang" meson setup build-clang --buildtype=release
 	ninja -j 1 -C build-clang
 	ninja -j 1 -C build-asan
 }
@@ -97,7 +97,7 @@ build()
 	local folder=$1 compiler=$2
 	shift 2
 	if [[ ! -f $folder/build.ninja ]]; then
-		CC=$compiler meson setup "$folder" "$@" || return 1
+		CC="ccache $compiler" meson setup "$folder" "$@" || return 1
 	fi
 	ninja -C "$folder" "${targets[@]}"
 }
@@ -217,7 +217,10 @@ $long || short=(--no-suite long)
 job_start scripts tests/scripts.sh
 step "style" tests/tidy.sh || true
 gcc_built=true
-step "build with gcc, release" build build-gcc gcc --buildtype=release || gcc_built=false
+# Under the name that the quick start uses, its objects are found in the cache.
+gcc=gcc
+[[ ! $(command -v cc) -ef $(command -v gcc) ]] || gcc=cc
+step "build with gcc, release" build build-gcc $gcc --buildtype=release || gcc_built=false
 if $gcc_built; then
 	job_start lint nice -n 19 tests/lint.sh --build build-gcc
 	$quick || job_start builds build_ahead

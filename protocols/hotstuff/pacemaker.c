@@ -369,7 +369,8 @@ pacemaker_screen(const struct hotstuff *r, const struct message *m, struct claim
 	claims_add_qc(r, &w.high, h->view, claims);
 	if (w.head.has_tc)
 		claims_add_tc(r, &w.tc, claims);
-	if (w.head.vote.view > r->high.head.view)
+	/* Not compared with the own highest QC, which chain_admits() may yet lower. */
+	if (w.head.vote.view > w.high.head.view)
 		vote_claim(&r->me, &w.head.vote,
 		    m->body + offsetof(struct timeout_head, vote_signature64), claims);
 	return true;

@@ -189,11 +189,130 @@ late_qc_is_taken_with_its_block(void)
 	late_qc(true);
 }
 
+/* ---- A false vote in the TIMEOUT that makes a replica give its highest QC up ------------------
+ */
+
+static struct qc_kept hidden_qc;
+
+/* Replica 0 lies: it makes the QC with a vote that nobody sees, and shows it to replica 1 alone. */
+static bool
+qc_is_shown_to_one(struct sim *sim)
+{
+	struct vote votes[BFT_REPLICAS_MAX] = {0};
+	struct hotstuff *liar = machine(sim, 0);
+	for (uint32_t i = 0; i < sim->replicas_count; i++)
+		votes[i] = machine(sim, i)->votes[i];
+	if (votes[0].head.view != HIDDEN_VIEW ||
+	    !qc_assemble(&liar->me, votes, &votes[0].head, &hidden_qc))
+		return false;
+	liar->votes[0] = (struct vote){0};
+	memset(liar->voted32, 0, sizeof(liar->voted32));
+	machine(sim, 1)->high = hidden_qc;
+	machine(sim, 1)->view = HIDDEN_VIEW + 1;
+	return true;
+}
+
+static bool
+hidden_qc_is_old(struct sim *sim)
+{
+	for (uint32_t i = 0; i < sim->replicas_count; i++)
+		machine(sim, i)->backoff.doublings = 0;
+	return qc_is_old(machine(sim, 0), &hidden_qc.head, machine(sim, 0)->view);
+}
+
+static void
+vote_falsify(struct scenario_letter *l)
+{
+	struct timeout_head head;
+	memcpy(&head, l->letter->body, sizeof(head));
+	head.vote = hidden_qc.head;
+	head.vote.signers = R(0);
+	memset(head.vote_signature64, 1, sizeof(head.vote_signature64));
+	memcpy(l->letter->body, &head, sizeof(head));
+}
+
+static bool
+is_no_fetch(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->type != HOTSTUFF_FETCH && h->type != HOTSTUFF_BLOCK;
+}
+
+static bool
+hidden_block_is_fetched(struct sim *sim)
+{
+	return tree_find(&machine(sim, 1)->tree, hidden_qc.head.digest32) != NULL;
+}
+
+static bool
+hidden_qc_is_highest(struct sim *sim)
+{
+	return machine(sim, 1)->high.head.view == HIDDEN_VIEW;
+}
+
+/* The two true votes come last. A QC of all three would void whatever replica 1 sends. */
+static void
+false_vote_is_refused_below_an_old_qc(void)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	for (uint32_t i = 0; i < 2; i++) {
+		struct scenario s = {.mode = modes[i],
+		    .clients = 2,
+		    .operations = 30,
+		    .horizon_ns = 3000 * MS,
+		    .faulty = R(0),
+		    .lost = R(0),
+		    .views_max = 4,
+		    .settings = {.view_timeout_ns = 4 * MS},
+		    .rules = {
+			{.when = qc_is_shown_to_one},
+			{.after = 1, .when = hidden_qc_is_old},
+			{.type = HOTSTUFF_TIMEOUT,
+			    .from = R(0),
+			    .to = R(1),
+			    .after = 2,
+			    .act = SCENARIO_MUTATE,
+			    .mutate = vote_falsify},
+			{.after = 3, .when = hidden_block_is_fetched},
+			{.after = 4, .when = hidden_qc_is_highest, CRASH_FOR_GOOD(R(0))},
+			{.type = HOTSTUFF_VOTE,
+			    .from = R(2) | R(3),
+			    .view = SCENARIO_IS(HIDDEN_VIEW),
+			    .until = 4,
+			    .act = SCENARIO_HOLD,
+			    .amount = 4},
+			{.from = R(0),
+			    .to = R(1),
+			    .view = SCENARIO_IS(HIDDEN_VIEW),
+			    .until = 1,
+			    .act = SCENARIO_DROP},
+			{.type = HOTSTUFF_PROPOSAL, .after = 1, .until = 5, .act = SCENARIO_DROP},
+			{.from = R(0), .to = R(1), .after = 1, .until = 3, .act = SCENARIO_DROP},
+			{.type = HOTSTUFF_FETCH, .from = R(1), .until = 3, .act = SCENARIO_DROP},
+			{.from = R(1),
+			    .like = is_no_fetch,
+			    .after = 1,
+			    .until = 5,
+			    .act = SCENARIO_DROP},
+			{.from = R(2) | R(3),
+			    .to = R(1),
+			    .like = is_no_fetch,
+			    .after = 1,
+			    .until = 5,
+			    .act = SCENARIO_DROP},
+			{.when = disks_make_fast},
+		    }};
+		outage_tell(&s, 1);
+	}
+}
+
 static const struct unit_story stories[] = {
     STORY(abandoned_blocks_are_few_and_evict_no_executed_one),
     STORY(heights_last_while_every_second_view_fails),
     STORY(late_qc_of_a_lost_block_is_given_up),
     STORY(late_qc_is_taken_with_its_block),
+    STORY(false_vote_is_refused_below_an_old_qc),
 };
 
 UNIT_MAIN("hotstuff outages", stories)

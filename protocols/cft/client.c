@@ -279,6 +279,13 @@ view(const void *self)
 }
 
 static uint64_t
+term(const void *self)
+{
+	const struct client *c = self;
+	return view(self) / c->ops.config.replicas_count;
+}
+
+static uint64_t
 retransmissions(const void *self)
 {
 	const struct client *c = self;
@@ -294,24 +301,25 @@ figures(const void *self, struct figures *list)
 }
 
 /* They differ in when an operation is answered. */
-#define CLIENT(name, client_size, client_init)        \
-	const struct machine name = {                 \
-	    .sends_per_step = 1,                      \
-	    .large_per_step = 1,                      \
-	    .deliveries_per_step = 0,                 \
-	    .completions_per_step = 1,                \
-	    .claims_per_message = claims_per_message, \
-	    .size = (client_size),                    \
-	    .init = (client_init),                    \
-	    .screen = screen,                         \
-	    .step = step,                             \
-	    .deadline = deadline,                     \
-	    .audit = audit,                           \
-	    .view = view,                             \
-	    .figures = figures,                       \
-	    .retransmissions = retransmissions,       \
+#define CLIENT(name, client_size, client_init, client_view) \
+	const struct machine name = {                       \
+	    .sends_per_step = 1,                            \
+	    .large_per_step = 1,                            \
+	    .deliveries_per_step = 0,                       \
+	    .completions_per_step = 1,                      \
+	    .claims_per_message = claims_per_message,       \
+	    .size = (client_size),                          \
+	    .init = (client_init),                          \
+	    .screen = screen,                               \
+	    .step = step,                                   \
+	    .deadline = deadline,                           \
+	    .audit = audit,                                 \
+	    .view = (client_view),                          \
+	    .figures = figures,                             \
+	    .retransmissions = retransmissions,             \
 	}
 
-CLIENT(cft_client, size, init);
-CLIENT(nopaxos_client, nopaxos_size, nopaxos_init);
-CLIENT(specpaxos_client, specpaxos_size, specpaxos_init);
+CLIENT(cft_client, size, init, view);
+CLIENT(cft_elected_client, size, init, term);
+CLIENT(nopaxos_client, nopaxos_size, nopaxos_init, view);
+CLIENT(specpaxos_client, specpaxos_size, specpaxos_init, view);

@@ -18,6 +18,9 @@ enum { CFT_DETOUR = 1 << 0 };
 
 extern const struct machine cft_client;
 
+/* The same where leaders are elected: replies carry term * n + leader, and its view is the term. */
+extern const struct machine cft_elected_client;
+
 /*
  * The same where a sequencer orders requests: it is asked first, and a reply of one replica counts
  * only with those of others (matches.h). Who gets no answer asks all replicas and sequencers.

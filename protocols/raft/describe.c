@@ -23,7 +23,7 @@ const struct protocol raft_protocol = {
     .flags = PROTOCOL_DURABLE,
     .accepts = ACCEPTS_READ_ONLY,
     .replica = &raft_replica,
-    .client = &cft_client,
+    .client = &cft_elected_client,
     .traits =
 	{
 	    .type_name = raft_type_name,

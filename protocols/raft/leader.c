@@ -106,8 +106,7 @@ raft_propose(struct raft *r, struct outbox *out)
 	if (time_only)
 		batch_time_write(batch, r->me.wall_us);
 	requests_write(&r->requests, batch, count);
-	/* With an empty journal, replica 0 would lead term 0 again after a restart. */
-	log_journal_entry(&r->journal, r->log.last == 1 && RULE(RAFT_FIRST_ENTRY_UNAWAITED), out);
+	log_journal_entry(&r->journal, false, out);
 	if (r->me.quorum > 1)
 		entry_send(r, r->log.last, member_others(&r->me), out);
 	r->leading.commit_sent = r->log.committed;

@@ -21,7 +21,7 @@ enum raft_mutant {
 	RAFT_AMNESIA,				   /* a replica votes after losing its memory */
 	RAFT_RECOVERS_WITHOUT_COMMIT,		   /* recovery needs no new entry */
 	RAFT_ANY_NONCE,				   /* the answer to an earlier start counts */
-	RAFT_FIRST_ENTRY_UNAWAITED,		   /* replica 0 can forget that it led term 0 */
+	RAFT_FIRST_TERM_UNSAVED,		   /* replica 0 can forget that it led term 0 */
 };
 
 #endif

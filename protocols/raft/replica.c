@@ -63,7 +63,7 @@ on_request(struct raft *r, const struct message *m, struct outbox *out)
 		requests_take(&r->requests, m, raft_leader_bit(r), out);
 }
 
-/* Clients send to replica `view` mod n, so `client_view` tells them the leader. */
+/* Replies tell clients the leader: see cft_elected_client. */
 static void
 on_executed(struct raft *r, const struct executed *e, struct outbox *out)
 {
@@ -192,10 +192,9 @@ begin(struct raft *r, struct outbox *out)
 {
 	r->tick_ns = r->me.now_ns + 1;
 	raft_election_timer_reset(r);
-	if (r->recovering)
+	/* With an empty journal, replica 0 would lead term 0 again after a restart. */
+	if (r->recovering || (r->role == RAFT_LEADER && RULE(RAFT_FIRST_TERM_UNSAVED)))
 		raft_persist(r, out);
-	else if (!r->me.config.durable)
-		raft_recovery_tell(r, out);
 }
 
 static void
@@ -222,7 +221,6 @@ static void
 audit(const void *self)
 {
 	const struct raft *r = self;
-	uint32_t batch_size;
 	check(r->apply.executed <= r->apply.delivered);
 	check(r->apply.delivered <= r->log.committed);
 	check(r->log.committed <= r->log.last);
@@ -233,7 +231,7 @@ audit(const void *self)
 	if (r->role == RAFT_LEADER)
 		check(r->log.last_term == r->me.view && !r->apply.moving);
 	for (uint64_t index = r->apply.checkpoint + 1; index <= r->log.last; index++)
-		check(log_read(&r->log, index, &batch_size) != NULL);
+		check(log_term(&r->log, index) != LOG_TERM_UNKNOWN);
 	requests_audit(&r->requests);
 }
 

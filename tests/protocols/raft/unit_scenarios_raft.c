@@ -5,6 +5,8 @@
  */
 #include "tests/protocols/raft/raft_rig.h"
 
+#include "protocols/cft/client.h"
+
 /* ---- The log ------------------------------------------------------------------------------- */
 
 /* Replica 0 is cut off, and appends so many entries that nobody else sees. */
@@ -151,6 +153,15 @@ power_cut_at_first_entry(void)
 	EXPECT(raft(0)->role != RAFT_LEADER);
 }
 
+/* Reads leave no entry, but the next start must not reuse their heartbeat numbers. */
+static void
+power_cut_before_any_entry(void)
+{
+	AWAIT(raft(1)->heard_ns > TIMEOUT_NS / 8);
+	restart(0, FAULT_POWER);
+	EXPECT(raft(0)->role != RAFT_LEADER);
+}
+
 /* ---- Pre-vote and check-quorum ------------------------------------------------------------- */
 
 static void
@@ -251,6 +262,8 @@ transfer_to_lagging_follower(void)
 	serve(0, 20);
 	EXPECT(raft(2)->role == RAFT_LEADER && raft(2)->me.view == 1);
 	EXPECT(play.sim->now_ns - begin_ns < TIMEOUT_NS);
+	const struct sim_node *client = &play.sim->nodes[play.sim->replicas_count];
+	EXPECT(cft_elected_client.view(node_shard(client)->machines[0]) == 1);
 	/* Replies have named the leader, which is not the term modulo n. */
 	lose(clients(0), R(0) | R(1), EVERYTHING);
 	begin_ns = play.sim->now_ns;
@@ -372,7 +385,8 @@ static const struct row rows[] = {
     {NAMED(power_cut_after_vote), DISKS, RAFT_VOTE_UNSAVED, "election safety"},
     {NAMED(entry_replaced_during_write), DISKS, RAFT_SYNC_OF_ANY_TERM, "agreement"},
     {NAMED(entry_replaced_during_write), DISKS, RAFT_COUNTS_UNSYNCED, "agreement"},
-    {NAMED(power_cut_at_first_entry), DISKS, RAFT_FIRST_ENTRY_UNAWAITED, "expected"},
+    {NAMED(power_cut_at_first_entry), DISKS, RAFT_FIRST_TERM_UNSAVED, "expected"},
+    {NAMED(power_cut_before_any_entry), DISKS, RAFT_FIRST_TERM_UNSAVED, "expected"},
     {NAMED(isolated_follower_returns), 0, RAFT_NO_PRE_VOTE, "expected"},
     {NAMED(old_term_has_the_log), 0, RAFT_OLD_TERM_UNANSWERED, "awaited: play.sim->oracle"},
     {NAMED(leader_cannot_receive), 0, RAFT_NO_CHECK_QUORUM, "awaited: play.sim->oracle"},
@@ -437,6 +451,22 @@ scenarios(void)
 	}
 }
 
-static const struct unit_story stories[] = {STORY(scenarios)};
+static void
+unsupported_options_are_refused(void)
+{
+	char *const options[] = {"--instances=2", "--pillars=1"};
+	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+		struct sim_config config = {0};
+		struct config_error error;
+		char *argv[] = {"oskr-sim", "--mode=raft", options[i], NULL};
+		CU_ASSERT_FALSE(sim_options(&config, 3, argv, &error));
+		CU_ASSERT_PTR_NOT_NULL(strstr(error.text, "does not fit mode raft"));
+	}
+}
+
+static const struct unit_story stories[] = {
+    STORY(scenarios),
+    STORY(unsupported_options_are_refused),
+};
 
 UNIT_MAIN("raft", stories)

@@ -162,7 +162,10 @@ on_tick(struct raft *r, struct outbox *out)
 	if (r->role == RAFT_LEADER)
 		raft_leader_tick(r, out);
 	requests_look_again(&r->requests);
-	requests_remind(&r->requests, raft_leader_bit(r), out);
+	/* Not on every tick: copies of a large request would crowd out the replies to the leader.
+	 */
+	if (r->tick % RAFT_TICKS_PER_TIMEOUT == 0)
+		requests_remind(&r->requests, raft_leader_bit(r), out);
 	vitals_disk_probe(&r->vitals, r->log.last + r->me.view, out);
 	r->tick_ns = r->me.now_ns + r->me.config.view_timeout_ns / RAFT_TICKS_PER_TIMEOUT;
 }

@@ -67,6 +67,7 @@ raft_recovery_check(struct raft *r, struct outbox *out)
 	    r->apply.moving)
 		return;
 	r->recovering = false;
+	r->recovery_unsynced = true;
 	raft_election_timer_reset(r);
 	raft_persist(r, out);
 	if (r->me.config.durable)
@@ -80,6 +81,7 @@ raft_recovery_tell(struct raft *r, struct outbox *out)
 {
 	if (r->recovering || !r->recovery_untold)
 		return;
+	r->recovery_unsynced = false;
 	r->recovery_untold = false;
 	outbox_recovered(out, r->me.config.instance, "has recovered: votes again from term %lu on",
 	    r->me.view, 0, 0);

@@ -254,7 +254,7 @@ message_size_max(const struct protocol_config *config)
 }
 
 DISPATCH_GETTER(struct raft, uint16_t, leader, PEEK(leader));
-DISPATCH_GETTER(struct raft, bool, recovering, r->recovering || r->recovery_untold);
+DISPATCH_GETTER(struct raft, bool, recovering, r->recovering || r->recovery_unsynced);
 DISPATCH_GETTER(struct raft, bool, has_gap, log_journal_has_gap(&r->journal));
 DISPATCH_FIGURES(struct raft, figures, GAUGE("view", me.view), GAUGE("committed", log.committed),
     GAUGE("executed_seq", apply.executed), COUNTER("proposals", requests.batches),

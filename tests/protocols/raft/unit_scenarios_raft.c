@@ -365,6 +365,17 @@ late_recovery_reply(void)
 	AWAIT(!raft(2)->recovering);
 }
 
+/* Peers are told at a start whether the data are whole, before the first step. */
+static void
+restart_after_recovery(void)
+{
+	warm_up();
+	restart(2, FAULT_AMNESIA);
+	AWAIT(!raft_replica.recovering(raft(2)));
+	restart(2, FAULT_POWER);
+	EXPECT(!raft_replica.recovering(raft(2)));
+}
+
 /* ---- The table ----------------------------------------------------------------------------- */
 
 struct row {
@@ -398,6 +409,7 @@ static const struct row rows[] = {
     {NAMED(snapshot_source_dies), DISKS, BFT_RIGHT, NULL},
     {NAMED(forgotten_entries), 0, RAFT_AMNESIA, "agreement"},
     {NAMED(forgotten_vote), FIVE, RAFT_RECOVERS_WITHOUT_COMMIT, "expected: raft(4)->log"},
+    {NAMED(restart_after_recovery), DISKS, BFT_RIGHT, NULL},
     {NAMED(late_recovery_reply), 0, RAFT_ANY_NONCE, "expected"},
 };
 

@@ -260,8 +260,8 @@ arrive(struct sim *sim)
 		node_receive(node, a.packet);
 }
 
-static bool
-machines_recover(const struct sim_node *node)
+bool
+sim_node_recovers(const struct sim_node *node)
 {
 	bool any = false;
 	for (uint32_t i = 0; i < node->sim->options.instances; i++)
@@ -279,7 +279,7 @@ recovery_follow(struct sim_node *node)
 		return;
 	/* A power cut can fall between a recovery and its note, which is then lost or repeated. */
 	if (sim->config->drive != NULL && node->disk != NULL && node->machine->recovering != NULL)
-		node->recovering = machines_recover(node);
+		node->recovering = sim_node_recovers(node);
 	else if (sim->config->protocol.announces)
 		node->recovering =
 		    (uint32_t)__builtin_popcountll(node->recovered) < sim->options.instances;

@@ -486,6 +486,8 @@ void sim_views_follow(struct sim *sim, uint64_t view);
 
 /* Somebody has lost his memory, and is not himself again. */
 bool sim_recovers(const struct sim *sim);
+/* Does one of the replica's machines, which have machine.recovering, say that it recovers? */
+bool sim_node_recovers(const struct sim_node *node);
 /* Operations that clients may have asked for by now, and when one more may be. */
 uint64_t sim_allowed(const struct sim *sim);
 uint64_t sim_allowed_next_ns(const struct sim *sim);

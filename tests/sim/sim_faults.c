@@ -29,6 +29,15 @@ node_down(struct sim_node *node)
 	trace_note(node->sim, "node %u goes down", node->index);
 }
 
+static bool
+has_recovered_on_disk(const struct sim_node *node)
+{
+	const struct archive *a = &node->replica->archive;
+	return node->correct && !node->damaged && !a->durable.failed &&
+	       node->machine->recovering != NULL && !sim_node_recovers(node) &&
+	       journal_durable(a->journal) == journal_last(a->journal);
+}
+
 static void
 node_restart(struct sim_node *node)
 {
@@ -39,7 +48,13 @@ node_restart(struct sim_node *node)
 		node->clock_since_ns = sim->now_ns;
 	}
 	if (node->unplugged && !node->forgets) {
+		bool had_recovered = has_recovered_on_disk(node);
 		node_resume(node);
+		/* A process reports this to its peers before its machines have made a step. */
+		if (had_recovered && sim_node_recovers(node))
+			sim_fail(sim,
+			    "recovery: replica %u has its data, but says that it lost them",
+			    node->index);
 		if (node->replica->archive.lost) {
 			node->recovering = true;
 			node->recovered = sim->config->protocol.announces ? 0 : sim->oracle.head;

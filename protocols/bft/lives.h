@@ -19,7 +19,7 @@
  * Others then refuse the present life, so the replica adopts that number. But its next start must
  * exceed every number in its VIEW-CHANGEs. So it uses the higher one only once q replicas, itself
  * included, have acknowledged it: 2q - n > f of these are among those who answer that start. The
- * replica keeps voting meanwhile, and the correct replicas suffice.
+ * replica keeps voting meanwhile. The correct replicas suffice unless three adopt at once.
  *   If a replica that is adopting loses its memory, its next number may be lower than the one in
  * its answers, and nothing shows that these are void. The quorums overlap enough for one of them.
  *

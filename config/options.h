@@ -322,8 +322,6 @@ options_given(const struct options *options, enum option_id option)
 
 void options_print_help(FILE *file, const struct options_program *program);
 void options_print_modes(FILE *file, const struct options_program *program);
-/* The description of each mode, as a JSON array: docs/output.md. */
-void options_print_modes_json(FILE *file, const struct options_program *program);
 void options_print_version(FILE *file, const struct options_program *program);
 
 /* The command line's own words, for results. The value must be in range. */

@@ -8,14 +8,11 @@
 #include "config/options.h"
 #include "engine/api/protocol.h"
 #include "engine/base/check.h"
-#include "engine/kv/kv_size.h"
-#include "engine/load/workload.h"
 
 #include <errno.h>
 #include <string.h>
 
 enum {
-	MIB = 1 << 20,
 	FIELD_SIZE = 100, /* bytes: YCSB's fieldlength */
 };
 
@@ -683,29 +680,6 @@ resolve_fields(
 	    options->record_size, fields, LIMIT_RECORD_SIZE_MIN);
 }
 
-/* What this lets through fits: records, and where a workload inserts, one more of each client. */
-static int
-check_memory(const struct options *options, const struct options_program *program,
-    struct config_error *error)
-{
-	bool inserts = options->workload == WORKLOAD_YCSB_D || options->workload == WORKLOAD_YCSB_E;
-	uint64_t records = (uint64_t)options->records + (inserts ? options->clients : 0);
-	uint64_t size = kv_size_of(records, WORKLOAD_KEY_SIZE, options->record_size);
-	uint64_t size_mib = (size + MIB - 1) / MIB;
-	if (size_mib <= options->app_memory_mib)
-		return 0;
-	if (size_mib > LIMIT_APP_MEMORY_MIB) {
-		return fail(program, error,
-		    "--records %u of --record-size %u are more than any --app-memory holds: "
-		    "give fewer or smaller ones",
-		    options->records, options->record_size);
-	}
-	return fail(program, error,
-	    "--records %u of --record-size %u do not fit --app-memory %u (MiB): "
-	    "give --app-memory %u, or fewer records",
-	    options->records, options->record_size, options->app_memory_mib, (uint32_t)size_mib);
-}
-
 static int
 resolve_ycsb(
     struct options *options, const struct options_program *program, struct config_error *error)
@@ -717,13 +691,7 @@ resolve_ycsb(
 		options->distribution = options->workload == WORKLOAD_YCSB_D ? DISTRIBUTION_LATEST
 									     : DISTRIBUTION_ZIPFIAN;
 	}
-	int result = resolve_fields(options, program, error);
-	if (result != 0)
-		return result;
-	/* Where replicas and clients are told apart, neither knows both figures. */
-	if ((program->program & (PROGRAM_REPLICA | PROGRAM_CLIENT)) != 0)
-		return 0;
-	return check_memory(options, program, error);
+	return resolve_fields(options, program, error);
 }
 
 /* What a process that is one node of a cluster must be told. */

@@ -38,6 +38,7 @@ engine_sources = files(
   'load/workload.c',
   'load/workload_own.c',
   'load/workload_ycsb.c',
+  'load/ycsb_fit.c',
   'load/ycsb_order.c',
   'load/zipf.c',
   'net/assembler.c',

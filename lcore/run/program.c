@@ -12,6 +12,7 @@
 
 #include "engine/apps/app_file.h"
 #include "engine/load/workload_own.h"
+#include "engine/load/ycsb_fit.h"
 #include "lcore/host/data.h"
 #include "lcore/host/signals.h"
 #include "oskr_version.h"
@@ -102,7 +103,8 @@ program_options(struct program_state *p, int argc, char **argv)
 	case OPTIONS_RUN:
 		data_defaults(&p->options);
 		if (file_read(p, &error) == 0 &&
-		    options_resolve(&p->options, &p->description, &error) == 0)
+		    options_resolve(&p->options, &p->description, &error) == 0 &&
+		    ycsb_fit_check(&p->options, &p->description, &error) == 0)
 			break;
 		/* fall through */
 	default:

@@ -7,6 +7,7 @@
 
 #include "config/option_table.h"
 #include "config/text.h"
+#include "engine/load/ycsb_fit.h"
 #include "tests/support/unit.h"
 
 #include <errno.h>
@@ -77,9 +78,10 @@ take_for(struct options *options, const struct options_program *program, struct 
 	memset(options, 0x55, sizeof(*options));
 	memset(error, 0x55, sizeof(*error));
 	int result = options_parse(options, program, command->argc, command->argv, error);
-	if (result == OPTIONS_RUN)
-		result = options_resolve(options, program, error);
-	return result;
+	if (result != OPTIONS_RUN)
+		return result;
+	result = options_resolve(options, program, error);
+	return result == 0 ? ycsb_fit_check(options, program, error) : result;
 }
 
 /* A story's arrangement: options of oskr-cluster that must be accepted. */

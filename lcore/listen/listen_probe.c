@@ -83,8 +83,10 @@ listen_probe_run(struct listen *l)
 {
 	const struct listen_probe *probe = &l->probe;
 	struct listen_peer *p;
-	bool asked =
-	    probe->wanted > probe->asked && probe->answered == probe->asked && probe_ask(l);
+	/* One that only reclaims gives way: a large command needs the whole window. */
+	bool may_ask = !TAILQ_EMPTY(&l->probing) || TAILQ_EMPTY(&l->waiting);
+	bool asked = may_ask && probe->wanted > probe->asked && probe->answered == probe->asked &&
+		     probe_ask(l);
 	while ((p = TAILQ_FIRST(&l->probing)) != NULL &&
 	       (p->probe <= probe->answered || listen_probe_stalled(l) ||
 		   l->now_ns - p->asked_ns >= SECOND_NS)) {

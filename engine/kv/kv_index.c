@@ -216,6 +216,21 @@ kv_index_chain(const struct kv_index *index, uint64_t chain, uint32_t *records)
 	return count;
 }
 
+uint32_t
+kv_index_overflow(const struct kv_index *index, uint64_t chain)
+{
+	const struct kv_bucket *first = &index->buckets[chain];
+	return fresh(index, first) ? first->overflow : 0;
+}
+
+bool
+kv_index_lacks(const struct kv_index *index, uint64_t hash, uint32_t record)
+{
+	struct kv_bucket *first = kv_index_bucket(index, hash);
+	struct place place;
+	return first->overflow > 0 && !place_find(index, first, record, &place);
+}
+
 void
 kv_index_prefetch(const struct kv_index *index, uint64_t hash, bool writes)
 {

@@ -4,7 +4,8 @@
  * the way down the tree, and whose order is that of SCAN. A bucket is one cache line
  * with up to 8 records; where it is full, further ones hang behind it. However keys
  * are made up to meet in one bucket, no chain has more than KV_CHAIN_MAX buckets: the
- * records that would follow are in the tree alone. Owned by one executor.
+ * records that would follow are in the tree alone. So are those that find no spare bucket, as in a
+ * full store whose small keys keep changing. Owned by one executor.
  */
 #ifndef OSKR_ENGINE_KV_INDEX_H
 #define OSKR_ENGINE_KV_INDEX_H
@@ -87,6 +88,12 @@ void kv_index_reset(struct kv_index *index);
 
 /* Writes the records of a chain, at most KV_CHAIN_MAX * KV_BUCKET_RECORDS; returns their number. */
 uint32_t kv_index_chain(const struct kv_index *index, uint64_t chain, uint32_t *records);
+
+/* How many records of a chain are in the tree alone. */
+uint32_t kv_index_overflow(const struct kv_index *index, uint64_t chain);
+
+/* Is this record of the tree one of those? */
+bool kv_index_lacks(const struct kv_index *index, uint64_t hash, uint32_t record);
 
 /* Fetches the first record with the hash's tag, if its bucket is there; `writes`: to change it. */
 void kv_index_prefetch(const struct kv_index *index, uint64_t hash, bool writes);

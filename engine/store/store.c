@@ -488,8 +488,9 @@ transaction_step(struct store_call *c, const struct decoded *command)
 }
 static_assert(STORE_WORK_MAX == 500000, "the errors name it");
 
+/* Returns send_again if it lacked space, and there is garbage. */
 static struct outcome
-transaction_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool reads)
+transaction_try(struct store_call *c, struct cursor cursor, uint32_t count, bool reads)
 {
 	struct state *state = c->store->state;
 	uint32_t i = 0;
@@ -498,7 +499,7 @@ transaction_run(struct store_call *c, struct cursor *cursor, uint32_t count, boo
 		state_savepoint_begin(state);
 	for (; i < count && c->limit == KV_OK && !c->ends; i++) {
 		struct decoded command;
-		bool decoded = list_next(cursor, &command);
+		bool decoded = list_next(&cursor, &command);
 		check(decoded);
 		short_of_space |= transaction_step(c, &command);
 	}
@@ -513,9 +514,27 @@ transaction_run(struct store_call *c, struct cursor *cursor, uint32_t count, boo
 		return needs_room;
 	if (!short_of_space || !kv_store_has_garbage(c->store))
 		return (struct outcome){c->limit, 1};
-	store_reclaim(c);
 	answer_rewind(c, 0);
 	return send_again;
+}
+
+/*
+ * Once all garbage is reclaimed, the verdict falls in the same operation. By the next one more
+ * keys may have expired, and the client would be asked to send it again for ever.
+ */
+static struct outcome
+transaction_run(struct store_call *c, const struct cursor *cursor, uint32_t count, bool reads)
+{
+	int64_t work = c->work;
+	struct outcome outcome = transaction_try(c, *cursor, count, reads);
+	if (outcome.status != send_again.status || outcome.count != send_again.count)
+		return outcome;
+	store_reclaim(c);
+	if (kv_store_has_garbage(c->store))
+		return send_again;
+	c->work = work;
+	c->limit = KV_OK;
+	return transaction_try(c, *cursor, count, reads);
 }
 
 uint32_t

@@ -222,6 +222,7 @@ store_randomkey(struct store_call *c)
 	struct kv_cursor cursor = kv_tree_draw(&store->keys, draw);
 	uint32_t record;
 	for (uint32_t tries = 0; tries < RANDOM_TRIES_MAX; tries++) {
+		c->work -= c->version != COMMANDS_V0;
 		record = kv_tree_next(&store->keys, &cursor);
 		if (record == 0 && store->header->keys.count > 0) {
 			struct kv_key least = kv_key(NULL, 0);

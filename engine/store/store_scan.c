@@ -12,8 +12,9 @@
 
 enum {
 	SCAN_COUNT = 10,
-	SCAN_HEAD_SIZE = 48,  /* two elements, a cursor of 20 digits, the keys' number */
-	CHAINS_PER_UNIT = 16, /* of work, where they are empty */
+	SCAN_HEAD_SIZE = 48,	     /* two elements, a cursor of 20 digits, the keys' number */
+	CHAINS_PER_UNIT = 16,	     /* of work, where they are empty */
+	OVERFLOW_KEYS_MAX = 1 << 14, /* in one answer; a power of four */
 	CHAINS_VISITED_MAX = 1 << 17,
 };
 
@@ -96,7 +97,13 @@ all_add(struct store_call *c, struct store_scan *scan)
 }
 
 /*
- * Chains from the cursor on until enough keys were seen. Returns the next one, or 0 at the
+ * SCAN's cursor is a pass times the number of chains, plus a chain. The last pass is made only if
+ * the first has met a chain with keys that are in the tree alone.
+ */
+enum pass { PASS_CHAINS, PASS_CHAINS_OVERFLOWED, PASS_OVERFLOW };
+
+/*
+ * Chains from the cursor on until enough keys were seen. Returns the next cursor, 0 at the
  * end. A chain whose keys have no room is left for the next call, unless it is the first.
  */
 static uint64_t
@@ -105,12 +112,15 @@ chains_add(struct store_call *c, struct store_scan *scan)
 	const struct kv_index *index = &c->store->index;
 	uint32_t records[KV_CHAIN_MAX * KV_BUCKET_RECORDS];
 	int64_t seen = 0;
-	for (uint64_t chain = scan->cursor; chain < index->chains_count; chain++) {
+	uint64_t pass = scan->cursor / index->chains_count;
+	uint64_t first = scan->cursor % index->chains_count;
+	for (uint64_t chain = first; chain < index->chains_count; chain++) {
 		struct store_answer before = c->answer;
 		uint32_t found_before = scan->found;
-		if (seen >= scan->count || c->work <= 0 ||
-		    chain - scan->cursor >= CHAINS_VISITED_MAX)
-			return chain;
+		if (seen >= scan->count || c->work <= 0 || chain - first >= CHAINS_VISITED_MAX)
+			return pass * index->chains_count + chain;
+		if (c->version != COMMANDS_V0 && kv_index_overflow(index, chain) > 0)
+			pass = PASS_CHAINS_OVERFLOWED;
 		uint32_t size = kv_index_chain(index, chain, records);
 		for (uint32_t i = 0; i < size; i++)
 			key_add(c, scan, records[i]);
@@ -119,10 +129,56 @@ chains_add(struct store_call *c, struct store_scan *scan)
 		if (c->answer.full && found_before > 0 && !c->capped) {
 			c->answer = before;
 			scan->found = found_before;
-			return chain;
+			return pass * index->chains_count + chain;
 		}
 	}
-	return 0;
+	return pass == PASS_CHAINS ? 0 : PASS_OVERFLOW * index->chains_count;
+}
+
+/* Walks the whole tree for the keys that the chains from `first` to below `end` lack. */
+static void
+overflow_walk(struct store_call *c, struct store_scan *scan, uint64_t first, uint64_t end)
+{
+	const struct kv_store *store = c->store;
+	struct kv_key least = kv_key(NULL, 0);
+	struct kv_cursor cursor = kv_tree_seek(&store->keys, &least);
+	uint32_t record;
+	while (!c->answer.full && (record = kv_tree_next(&store->keys, &cursor)) != 0) {
+		struct kv_key key = kv_record_key(&store->heap, record);
+		uint64_t hash = kv_index_hash(&store->index, &key);
+		uint64_t chain = hash & (store->index.chains_count - 1);
+		c->work--;
+		if (chain >= first && chain < end && kv_index_lacks(&store->index, hash, record))
+			key_add(c, scan, record);
+	}
+}
+
+/* A walk is dear, so it serves as many chains as the answer has room for, whatever COUNT says. */
+static uint64_t
+overflow_add(struct store_call *c, struct store_scan *scan)
+{
+	const struct kv_index *index = &c->store->index;
+	const struct store_answer before = c->answer;
+	uint64_t first = scan->cursor % index->chains_count;
+	for (uint64_t wanted = OVERFLOW_KEYS_MAX;; wanted /= 4) {
+		uint64_t end = first;
+		for (uint64_t count = 0; end < index->chains_count && count < wanted; end++)
+			count += kv_index_overflow(index, end);
+		overflow_walk(c, scan, first, end);
+		if (!c->answer.full || c->capped || wanted == 1)
+			return end < index->chains_count ? scan->cursor + (end - first) : 0;
+		c->answer = before;
+		scan->found = 0;
+	}
+}
+
+static uint64_t
+pass_add(struct store_call *c, struct store_scan *scan)
+{
+	uint64_t pass = scan->cursor / c->store->index.chains_count;
+	if (pass > (c->version == COMMANDS_V0 ? PASS_CHAINS : PASS_OVERFLOW))
+		return 0;
+	return pass == PASS_OVERFLOW ? overflow_add(c, scan) : chains_add(c, scan);
 }
 
 /* The cursor of an earlier answer, or 0. */
@@ -184,7 +240,7 @@ store_scan(struct store_call *c)
 	if (!few || (c->answer.full && !c->capped)) {
 		c->answer = before;
 		scan.found = 0;
-		cursor = chains_add(c, &scan);
+		cursor = pass_add(c, &scan);
 	}
 	store_scan_end(c, &scan, cursor);
 }

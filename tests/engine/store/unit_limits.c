@@ -241,6 +241,75 @@ work_counts_copied_bytes_and_long_classes(void)
 	rig_close(&rig);
 }
 
+/* Marks the keys k<number> that a whole SCAN returns. */
+static void
+scan_all(bool *seen)
+{
+	unsigned long long cursor = 0;
+	do {
+		const char *at = rig_ask(&rig, TEXT("SCAN %llu COUNT 100", cursor));
+		const char *end = at + rig.answer.data_size;
+		cursor = strtoull(strchr(at + strlen("*2\r\n"), '\n') + 1, NULL, 10);
+		while ((at = memchr(at, 'k', (size_t)(end - at))) != NULL)
+			seen[strtoul(++at, NULL, 10)] = true;
+	} while (cursor != 0);
+}
+
+/* Long turnover in a full store uses up the index's spare buckets; here they start out used. */
+static void
+scan_returns_keys_that_the_index_lacks(void)
+{
+	enum { KEYS = 180000 };
+	static bool seen[KEYS];
+	uint32_t missed = 0;
+	uint64_t overflow = 0;
+	rig_open(&rig, 16 << 20);
+	struct kv_index *index = &rig_store(&rig)->index;
+	index->header->spares_touched = (uint32_t)(index->buckets_count - index->chains_count);
+	for (uint32_t i = 0; i < KEYS; i++)
+		(void)rig_ask(&rig, TEXT("SET k%u 1", i * 7919 % KEYS));
+	ASK("DBSIZE", ":180000\r\n");
+	for (uint64_t chain = 0; chain < index->chains_count; chain++)
+		overflow += kv_index_overflow(index, chain);
+	CU_ASSERT(overflow > 40000);
+	scan_all(seen);
+	for (uint32_t i = 0; i < KEYS; i++)
+		missed += !seen[i];
+	CU_ASSERT_EQUAL(missed, 0);
+	rig_close(&rig);
+}
+
+static void
+a_transaction_is_refused_while_keys_keep_expiring(void)
+{
+	rig_open(&rig, 1 << 20);
+	rig_time(&rig, 1000);
+	for (uint32_t i = 0; i < 200; i++)
+		(void)rig_ask(&rig, TEXT("SET brief%u 1 PX 1", i));
+	rig_time(&rig, 2000);
+	rig_add_text(&rig, "SETRANGE a 700000 x");
+	rig_add_text(&rig, "COPY a b");
+	CU_ASSERT_EQUAL(rig_run(&rig, COMMANDS_WHOLE), KV_NO_SPACE);
+	CU_ASSERT_EQUAL(rig.answer.count, 1);
+	ASK("EXISTS a", ":0\r\n");
+	rig_close(&rig);
+}
+
+static void
+randomkey_pays_for_expired_keys(void)
+{
+	rig_open(&rig, 4 << 20);
+	rig_time(&rig, 1000);
+	ASK("SET live 1", "+OK\r\n");
+	for (uint32_t i = 0; i < 9000; i++)
+		(void)rig_ask(&rig, TEXT("SET brief%u 1 PX 1", i));
+	rig_time(&rig, 2000);
+	for (uint32_t i = 0; i < 400; i++)
+		rig_add_text(&rig, "RANDOMKEY");
+	CU_ASSERT_EQUAL(rig_run(&rig, COMMANDS_WHOLE), KV_TOO_LARGE);
+	rig_close(&rig);
+}
+
 static void
 fill_up(void)
 {
@@ -281,6 +350,10 @@ static const struct unit_story stories[] = {
 	a_refused_change_keeps_the_first_key_of_a_leaf},
     {"RANDOMKEY finds the one key that lives", randomkey_finds_the_one_key_that_lives},
     {"work counts copied bytes and long classes", work_counts_copied_bytes_and_long_classes},
+    {"SCAN returns keys that the index lacks", scan_returns_keys_that_the_index_lacks},
+    {"a transaction is refused while keys keep expiring",
+	a_transaction_is_refused_while_keys_keep_expiring},
+    {"RANDOMKEY pays for expired keys", randomkey_pays_for_expired_keys},
     {"absent keys are watched exactly", absent_keys_are_watched_exactly},
 };
 

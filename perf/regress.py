@@ -146,7 +146,7 @@ def program_build(folder):
     if not (folder / "build.ninja").exists():
         subprocess.run(["meson", "setup", str(folder), str(runs.ROOT), "--buildtype=release",
                         "-Ddebug=true", f"-Dmarch={MARCH}"], check=True,
-                       env=dict(os.environ, CC="gcc"), stdout=subprocess.DEVNULL)
+                       env=dict(os.environ, CC="ccache gcc"), stdout=subprocess.DEVNULL)
     subprocess.run(["ninja", "-C", str(folder), "oskr-sim"], check=True,
                    stdout=subprocess.DEVNULL)
     return folder / "oskr-sim"

@@ -3,7 +3,7 @@
 # Counts instructions an operation, and compares; perf/regress.py does the work, -h explains.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-for tool in python3 valgrind; do
+for tool in python3 valgrind ccache; do
 	command -v "$tool" >/dev/null || {
 		echo "regress: $tool is missing; run as root: $here/../deploy/setup.sh" >&2
 		exit 2

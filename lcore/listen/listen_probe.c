@@ -59,6 +59,15 @@ probe_ask(struct listen *l)
 	return true;
 }
 
+/* Probes wait their turn, or they would starve a large command, which needs the whole window. */
+static bool
+probe_is_next(const struct listen *l)
+{
+	const struct listen_peer *command = TAILQ_FIRST(&l->waiting);
+	const struct listen_peer *info = TAILQ_FIRST(&l->probing);
+	return command == NULL || (info != NULL && info->asked_ns <= command->asked_ns);
+}
+
 static void
 stall_report(struct listen *l)
 {
@@ -83,10 +92,8 @@ listen_probe_run(struct listen *l)
 {
 	const struct listen_probe *probe = &l->probe;
 	struct listen_peer *p;
-	/* One that only reclaims gives way: a large command needs the whole window. */
-	bool may_ask = !TAILQ_EMPTY(&l->probing) || TAILQ_EMPTY(&l->waiting);
-	bool asked = may_ask && probe->wanted > probe->asked && probe->answered == probe->asked &&
-		     probe_ask(l);
+	bool asked = probe_is_next(l) && probe->wanted > probe->asked &&
+		     probe->answered == probe->asked && probe_ask(l);
 	while ((p = TAILQ_FIRST(&l->probing)) != NULL &&
 	       (p->probe <= probe->answered || listen_probe_stalled(l) ||
 		   l->now_ns - p->asked_ns >= SECOND_NS)) {

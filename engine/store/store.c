@@ -397,21 +397,28 @@ answer_rewind(struct store_call *c, uint32_t size)
 	c->answer.full = false;
 }
 
+/* Runs a command, and undoes every byte of it if it finds no space. */
+static void
+command_try(struct store_call *c, const struct decoded *command)
+{
+	struct state *state = c->store->state;
+	state_savepoint_begin(state);
+	command_run(c, command);
+	if (c->limit == KV_NO_SPACE)
+		state_savepoint_undo(state);
+	state_savepoint_end(state);
+}
+
 /*
- * Runs a command of a pipeline. False: it has no space yet, but more can be reclaimed. The
- * savepoint keeps a failed attempt from leaving garbage of its own, so that retries end.
+ * Runs a command of a pipeline. False: it has no space yet, but more can be reclaimed. A failed
+ * attempt leaves no garbage of its own, so that retries end.
  */
 static bool
 command_run_reclaiming(struct store_call *c, const struct decoded *command)
 {
-	struct state *state = c->store->state;
 	uint32_t begin = c->answer.size;
 	for (bool first = true; kv_store_has_garbage(c->store); first = false) {
-		state_savepoint_begin(state);
-		command_run(c, command);
-		if (c->limit == KV_NO_SPACE)
-			state_savepoint_undo(state);
-		state_savepoint_end(state);
+		command_try(c, command);
 		if (c->limit != KV_NO_SPACE)
 			return true;
 		answer_rewind(c, begin);
@@ -419,7 +426,11 @@ command_run_reclaiming(struct store_call *c, const struct decoded *command)
 			return false;
 		store_reclaim(c);
 	}
-	command_run(c, command);
+	/* A refused one would put its key elsewhere in the index, perhaps behind a SCAN. */
+	if (command->id == COMMAND_RENAME || command->id == COMMAND_RENAMENX)
+		command_try(c, command);
+	else
+		command_run(c, command);
 	return true;
 }
 

@@ -162,9 +162,12 @@ overflow_add(struct store_call *c, struct store_scan *scan)
 	uint64_t first = scan->cursor % index->chains_count;
 	for (uint64_t wanted = OVERFLOW_KEYS_MAX;; wanted /= 4) {
 		uint64_t end = first;
-		for (uint64_t count = 0; end < index->chains_count && count < wanted; end++)
+		uint64_t count = 0;
+		for (; end < index->chains_count && count < wanted; end++)
 			count += kv_index_overflow(index, end);
-		overflow_walk(c, scan, first, end);
+		c->work -= (int64_t)((end - first) / CHAINS_PER_UNIT);
+		if (count > 0)
+			overflow_walk(c, scan, first, end);
 		if (!c->answer.full || c->capped || wanted == 1)
 			return end < index->chains_count ? scan->cursor + (end - first) : 0;
 		c->answer = before;

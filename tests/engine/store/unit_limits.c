@@ -333,7 +333,12 @@ a_refused_change_keeps_the_first_key_of_a_leaf(void)
 		ASK(TEXT("SET a%02u 1 EXAT %u", i, 4000000001u + i), "+OK\r\n");
 	fill_up();
 	CU_ASSERT_EQUAL(strncmp(rig_ask(&rig, "EXPIREAT b31 4000000050"), "-OOM", 4), 0);
+	uint8_t *before = malloc(rig.state.size);
+	check(before != NULL);
+	memcpy(before, rig.state.base, rig.state.size);
 	CU_ASSERT_EQUAL(strncmp(rig_ask(&rig, "RENAME b31 b40"), "-OOM", 4), 0);
+	CU_ASSERT_EQUAL(memcmp(before, rig.state.base, rig.state.size), 0);
+	free(before);
 	ASK("EXPIRETIME b31", ":4000003100\r\n");
 	ASK("KEYS b31", "*1\r\n$3\r\nb31\r\n");
 	kv_store_check(rig_store(&rig));

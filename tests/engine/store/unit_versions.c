@@ -115,7 +115,7 @@ static void
 versions_keep_every_byte(void)
 {
 	CU_ASSERT_EQUAL(history_hash(0), 0x49d52fc1f864dea6);
-	CU_ASSERT_EQUAL(history_hash(1), 0xef6db6493f2e51fe);
+	CU_ASSERT_EQUAL(history_hash(1), 0x224b4d2e286a4c3e);
 }
 
 static const struct unit_story stories[] = {

@@ -74,23 +74,19 @@ def struct_read(text, name, where):
     return fields
 
 
-def types_of(symbol, shared, known):
-    """Names of a protocol's own types: of the header that declares its replica half."""
-    for header in sorted((ROOT / "protocols").glob("*/*.h")):
+def types_of(enum, shared, known):
+    """Names of a protocol's types: those of its enum, and the shared ones that it follows."""
+    for header in sorted((ROOT / "protocols").rglob("*.h")):
         where = header.relative_to(ROOT)
         text = source(where)
-        if not re.search(rf"extern const struct machine [^;]*\b{symbol}_replica\b", text):
+        if f"enum {enum} {{" not in text:
             continue
-        folder = header.parent.name
-        if f"enum {folder}_type" not in text:
-            return {}
-        own = enum_read(text, f"{folder}_type", dict(known), where)
-        includes_shared = "common/wire.h" in header.read_text(encoding="utf-8")
-        named = dict(shared) if includes_shared else {}
+        own = enum_read(text, enum, dict(known), where)
+        named = dict(shared) if min(own.values()) >= shared["BFT_TYPES_END"] else {}
         named.update(own)
         return {value: name.split("_", 1)[1] for name, value in named.items()
                 if not name.endswith("_TYPES_END")}
-    raise NotUnderstood(f"no header declares {symbol}_replica")
+    raise NotUnderstood(f"no header has enum {enum}")
 
 
 def lua_table(name, rows):
@@ -130,7 +126,7 @@ def describe():
     for index, mode in enumerate(modes.read().values()):
         rows.append(f'[{index}] = "{mode.name}"')
         own = ", ".join(f'[{value}] = "{text}"'
-                        for value, text in sorted(types_of(mode.symbol, shared, known).items()))
+                        for value, text in sorted(types_of(mode.types, shared, known).items()))
         own_rows.append(f"[{index}] = {{ {own} }}")
     parts += [lua_table("PROTOCOLS", rows), lua_table("PROTOCOL_TYPES", own_rows)]
     return "\n".join(parts)

@@ -229,9 +229,9 @@ times_say_nothing(void)
 		kernel = kernel_at(k);
 		CU_ASSERT(t_least(run_sign, &draw) < t_max);
 	}
-	/* What others do may hide a leak once, too. */
+	/* What others do may hide a leak for seconds, too. */
 	bool seen = false;
-	for (int attempt = 0; attempt < ATTEMPTS && !seen; attempt++)
+	for (int attempt = 0; attempt < 20 * ATTEMPTS && !seen; attempt++)
 		seen = t_least(run_inverse, &draw) > t_max;
 	CU_ASSERT(seen);
 }

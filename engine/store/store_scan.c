@@ -85,15 +85,19 @@ key_add(struct store_call *c, struct store_scan *scan, uint32_t record)
 	scan->found++;
 }
 
-/* All keys at once, in order: there are few. */
-static void
+/* All keys at once, in order: there are few. False: that is too much work. */
+static bool
 all_add(struct store_call *c, struct store_scan *scan)
 {
 	struct kv_key least = kv_key(NULL, 0);
 	struct kv_cursor cursor = kv_tree_seek(&c->store->keys, &least);
 	uint32_t record;
-	while ((record = kv_tree_next(&c->store->keys, &cursor)) != 0)
+	while ((record = kv_tree_next(&c->store->keys, &cursor)) != 0) {
+		if (c->work <= 0 && c->version != COMMANDS_V0)
+			return false;
 		key_add(c, scan, record);
+	}
+	return true;
 }
 
 /*
@@ -117,7 +121,9 @@ chains_add(struct store_call *c, struct store_scan *scan)
 	for (uint64_t chain = first; chain < index->chains_count; chain++) {
 		struct store_answer before = c->answer;
 		uint32_t found_before = scan->found;
-		if (seen >= scan->count || c->work <= 0 || chain - first >= CHAINS_VISITED_MAX)
+		/* Without one chain, cursor 0 would say that the scan is complete. */
+		bool spent = c->work <= 0 && (chain > first || c->version == COMMANDS_V0);
+		if (seen >= scan->count || spent || chain - first >= CHAINS_VISITED_MAX)
 			return pass * index->chains_count + chain;
 		if (c->version != COMMANDS_V0 && kv_index_overflow(index, chain) > 0)
 			pass = PASS_CHAINS_OVERFLOWED;
@@ -238,9 +244,7 @@ store_scan(struct store_call *c)
 	store_scan_begin(c, &scan);
 	struct store_answer before = c->answer;
 	bool few = scan.cursor == 0 && c->store->header->keys.count <= (uint64_t)scan.count;
-	if (few)
-		all_add(c, &scan);
-	if (!few || (c->answer.full && !c->capped)) {
+	if (!few || !all_add(c, &scan) || (c->answer.full && !c->capped)) {
 		c->answer = before;
 		scan.found = 0;
 		cursor = pass_add(c, &scan);

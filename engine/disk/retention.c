@@ -11,6 +11,7 @@ enum {
 	SEGMENT_SHARE = 8,     /* a segment, the unit that is freed, is this part of the journal */
 	PROGRESS_SHARE = 32,   /* machines get at least this part of it between two compactions */
 	DIRTIED_MIN = 1 << 20, /* page changes whose replay is worth a snapshot: a second or two */
+	WORK_PER_PAGE = 16,    /* units of an application's work that count as one page change */
 	PAGES_PER_ROUND = 64,  /* page changes that earn the snapshot one more round of work */
 	ROUNDS_WAITING = 16,   /* rounds per burst while the replica waits for the snapshot */
 	ROUNDS_MAX = 256,
@@ -34,6 +35,13 @@ excess(uint64_t a, uint64_t b)
 	return a > b ? a - b : 0;
 }
 
+/* A restart repeats reads, too. */
+static uint64_t
+execution_cost(const struct state *state)
+{
+	return state->statistics.pages_dirtied + state->statistics.work / WORK_PER_PAGE;
+}
+
 void
 retention_init(struct retention *r, const struct retention_config *config)
 {
@@ -46,7 +54,7 @@ retention_init(struct retention *r, const struct retention_config *config)
 	    .stable = position,
 	    .noted = position,
 	    .room = journal_size(journal),
-	    .dirtied_compaction = position != 0 ? config->state->statistics.pages_dirtied : 0,
+	    .cost_compaction = position != 0 ? execution_cost(config->state) : 0,
 	};
 }
 
@@ -227,11 +235,11 @@ static void
 compaction_consider(struct retention *r, struct shard *shard)
 {
 	const struct state *state = r->config.state;
-	uint64_t dirtied = state->statistics.pages_dirtied - r->dirtied_compaction;
+	uint64_t cost = execution_cost(state) - r->cost_compaction;
 	bool low = r->room < reserve(r);
 	bool due = r->stable > r->noted &&
 		   (low || r->written > r->config.snapshot_after ||
-		       dirtied > larger(DIRTIED_MIN, 2 * state->size / STATE_PAGE_SIZE));
+		       cost > larger(DIRTIED_MIN, 2 * state->size / STATE_PAGE_SIZE));
 	bool forced = r->requested || (low && r->written >= r->force_at);
 	if (!(due || forced) || r->fetched != 0)
 		return;
@@ -241,7 +249,7 @@ compaction_consider(struct retention *r, struct shard *shard)
 	}
 	r->counters.forced += !due;
 	r->requested = false;
-	r->dirtied_compaction = state->statistics.pages_dirtied;
+	r->cost_compaction = execution_cost(state);
 	r->cut = (struct retention_cut){journal_last(r->journal), r->declared};
 	if (shard->config.machine->restate == NULL)
 		r->cut.last = r->covered.last;

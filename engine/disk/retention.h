@@ -95,9 +95,9 @@ struct retention {
 	uint64_t written;  /* used since the last restatement */
 	uint64_t budget;   /* what machines may write until the snapshot is whole */
 	uint64_t force_at; /* the value of `written` below which no compaction is forced */
-	/* Values of the state's pages_dirtied. */
-	uint64_t dirtied_burst;	     /* at the end of the last burst */
-	uint64_t dirtied_compaction; /* when the last compaction began */
+
+	uint64_t dirtied_burst;	  /* the state's pages_dirtied at the end of the last burst */
+	uint64_t cost_compaction; /* of all execution until the last compaction, in page changes */
 };
 
 /* After the snapshot has been loaded, and before the journal is replayed. */

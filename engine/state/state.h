@@ -83,6 +83,7 @@ struct state_statistics {
 	uint64_t blocks_wrong;	      /* refused by state_install */
 	uint64_t blocks_installed;
 	uint64_t transfers; /* done */
+	uint64_t work;	    /* added by the application; a unit is about one key that was read */
 };
 
 struct state {

@@ -587,6 +587,7 @@ store_execute(
 		outcome = transaction_run(&call, &cursor, count, reads);
 	else
 		outcome = pipeline_run(&call, &cursor, count, reads);
+	store->state->statistics.work += (uint64_t)(STORE_WORK_MAX - call.work);
 	kv_reply_encode(reply, outcome.status, outcome.count);
 	return KV_REPLY_HEADER_SIZE + call.answer.size;
 }

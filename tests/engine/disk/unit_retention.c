@@ -257,6 +257,19 @@ a_resumed_compaction_keeps_its_budget(void)
 }
 
 static void
+costly_reads_start_a_compaction(void)
+{
+	for (uint64_t work = 0; work < 2; work++) {
+		begin(true, 0);
+		rig.state.statistics.work = work << 25;
+		while (rig.executed < INTERVAL + 2)
+			run(1);
+		CU_ASSERT_EQUAL(rig.retention.phase != RETENTION_IDLE, work != 0);
+		end();
+	}
+}
+
+static void
 records_without_progress_are_reclaimed(void)
 {
 	begin(true, INTERVAL);
@@ -303,6 +316,7 @@ static const struct unit_story stories[] = {
     {"load is paced and goes on", load_is_paced_and_goes_on},
     {"crashes in every phase lose nothing", crashes_in_every_phase_lose_nothing},
     {"a resumed compaction keeps its budget", a_resumed_compaction_keeps_its_budget},
+    {"costly reads start a compaction", costly_reads_start_a_compaction},
     {"records without progress are reclaimed", records_without_progress_are_reclaimed},
     {"an incomplete restatement truncates nothing", an_incomplete_restatement_truncates_nothing},
     {"a gap is refused", a_gap_is_refused},

@@ -238,6 +238,11 @@ work_counts_copied_bytes_and_long_classes(void)
 		rig_add_text(&rig, "COPY h g REPLACE");
 	expect_undone("GET a", "-ERR transaction exceeds 500000");
 	CU_ASSERT_EQUAL(strncmp(rig_ask(&rig, TEXT("KEYS *[%01000d]x", 0)), "-ERR", 4), 0);
+	uint64_t work = rig.state.statistics.work;
+	const char *answer = rig_ask(&rig, TEXT("SCAN 0 COUNT 1000 MATCH *[%01000d]x", 0));
+	CU_ASSERT_EQUAL(strncmp(answer, "*2\r\n$1\r\n1\r\n", 11), 0);
+	work = rig.state.statistics.work - work;
+	CU_ASSERT(work >= 500000 && work < 700000);
 	rig_close(&rig);
 }
 

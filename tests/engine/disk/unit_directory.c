@@ -290,6 +290,7 @@ format_1_make(void)
 	CU_ASSERT_EQUAL_FATAL(manifest_read(&m, folder, error), MANIFEST_READ);
 	m = (struct manifest){.format = 1, .id = m.id};
 	manifest_add(&m, "mode", "unreplicated", 0);
+	manifest_add(&m, "app-memory", NULL, 1);
 	CU_ASSERT_TRUE(manifest_write(&m, folder, error));
 	CU_ASSERT_EQUAL(remove(path_of("replica-0/parity-journal")), 0);
 	CU_ASSERT_EQUAL(remove(path_of("replica-0/parity-snapshot")), 0);

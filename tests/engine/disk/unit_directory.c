@@ -340,7 +340,8 @@ interval_accepted(uint64_t mask, uint32_t interval)
 	records_append(j, disk, 0);
 	journal_close(j);
 	disk_close(disk);
-	bool fits = data_interval_fits(&(struct data){.folder = folder}, &plan, error);
+	bool fits = data_interval_fits(
+	    &(struct data){.folder = folder, .manifest.format = 1}, &plan, error);
 	tree_remove(folder);
 	unsynced_count = 0;
 	return fits;

@@ -79,7 +79,7 @@ if ((${#pythons[@]} > 0)); then
 	# One at a time: scripts of different folders may have one name.
 	for file in "${pythons[@]}"; do
 		MYPYPATH=$(dirname "$file"):tests/e2e:deploy mypy --strict --allow-untyped-calls --follow-imports=silent \
-			--cache-dir=/dev/null --no-error-summary "$file" || failed=1
+			--cache-dir="$build/mypy-cache" --no-error-summary "$file" || failed=1
 	done
 fi
 echo "lint: ${#sources[@]} C and ${#pythons[@]} Python files"

@@ -233,10 +233,10 @@ recovery_is_reported_in_a_full_outbox(void)
 {
 	for (uint32_t i = 0; i < OUTBOX_NOTES_MAX; i++)
 		outbox_note(&outbox, "plain", 0, 0, 0);
-	for (uint16_t i = 0; i < OUTBOX_NOTES_MAX; i++)
+	for (uint16_t i = 0; i < (uint16_t)OUTBOX_NOTES_MAX; i++)
 		outbox_recovered(&outbox, i, "has recovered", 0, 0, 0);
 	CU_ASSERT_EQUAL(outbox.notes_count, OUTBOX_NOTES_MAX);
-	for (uint16_t i = 0; i < OUTBOX_NOTES_MAX; i++)
+	for (uint16_t i = 0; i < (uint16_t)OUTBOX_NOTES_MAX; i++)
 		CU_ASSERT(outbox.notes[i].kind == NOTE_RECOVERED && outbox.notes[i].instance == i);
 }
 

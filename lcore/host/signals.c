@@ -5,7 +5,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 static_assert(ATOMIC_BOOL_LOCK_FREE == 2, "usable in a signal handler");
@@ -13,6 +12,7 @@ static_assert(ATOMIC_INT_LOCK_FREE == 2, "usable in a signal handler");
 
 static atomic_int received;
 static atomic_bool *stop_flag;
+static atomic_bool step_down;
 
 /* SA_RESETHAND has put the default action of this signal back: a second one ends the process. */
 static void
@@ -28,18 +28,27 @@ on_signal(int number)
 		atomic_store(stop_flag, true);
 }
 
+static void
+on_step_down(int number)
+{
+	(void)number;
+	atomic_store(&step_down, true);
+}
+
 int
 signals_open(atomic_bool *stop)
 {
 	struct sigaction action = {.sa_handler = on_signal};
 	struct sigaction ignore = {.sa_handler = SIG_IGN};
+	struct sigaction user = {.sa_handler = on_step_down, .sa_flags = SA_RESTART};
 	/* In the handler the signal is not blocked, so that its default action acts at once. */
 	action.sa_flags = (int)(SA_RESTART | SA_RESETHAND | SA_NODEFER);
 	sigemptyset(&action.sa_mask);
 	sigemptyset(&ignore.sa_mask);
+	sigemptyset(&user.sa_mask);
 	stop_flag = stop;
 	if (sigaction(SIGINT, &action, NULL) != 0 || sigaction(SIGTERM, &action, NULL) != 0 ||
-	    sigaction(SIGPIPE, &ignore, NULL) != 0)
+	    sigaction(SIGPIPE, &ignore, NULL) != 0 || sigaction(SIGUSR1, &user, NULL) != 0)
 		return -errno;
 	return 0;
 }
@@ -48,4 +57,10 @@ int
 signals_received(void)
 {
 	return atomic_load_explicit(&received, memory_order_relaxed);
+}
+
+bool
+signals_step_down_take(void)
+{
+	return atomic_exchange(&step_down, false);
 }

@@ -2,13 +2,15 @@
 /*
  * How a run is interrupted: the first SIGINT or SIGTERM asks for a clean end
  * with the summary, the second ends the process at once. SIGPIPE is ignored, so
- * that a reader who has gone shows as a write error. Process-wide state: opened
- * once on the main lcore; the flag may be read on any.
+ * that a reader who has gone shows as a write error. SIGUSR1 asks the leader to
+ * hand over. Process-wide state: opened once on the main lcore; the flags may be
+ * read on any.
  */
 #ifndef OSKR_LCORE_SIGNALS_H
 #define OSKR_LCORE_SIGNALS_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 
 /*
  * Installs the handlers. The first signal also sets *stop, unless `stop` is
@@ -20,5 +22,8 @@ int signals_open(atomic_bool *stop);
 
 /* The signal that asked for the end, 0 while none has. */
 int signals_received(void);
+
+/* True for one caller after each SIGUSR1. */
+bool signals_step_down_take(void);
 
 #endif

@@ -8,6 +8,7 @@
 #include "engine/base/phases.h"
 #include "engine/base/random.h"
 #include "lcore/host/nonce.h"
+#include "lcore/host/signals.h"
 #include "lcore/net/flow.h"
 
 /* So soon an executor or pillar that waits for the other looks again. */
@@ -565,6 +566,27 @@ burst_poll(struct node *node, uint64_t now_ns)
 	return steps + count + paced;
 }
 
+/* Where replicas share a process, the operator's signal is left for the one that leads. */
+static void
+step_down_poll(struct node *node)
+{
+	const struct machine *machine = node_shard_of(node, 0)->config.machine;
+	void *self = node_machine(node, 0);
+	bool able = machine->step_down != NULL;
+	bool leads = able && machine_leader(machine, self, node->options->replicas) == node->index;
+	if ((able && !leads && node->enrolment == NULL) || !signals_step_down_take())
+		return;
+	if (!leads) {
+		notes_say(
+		    &node->notes, able ? "ignores SIGUSR1: it does not lead"
+				       : "ignores SIGUSR1: this mode has no leadership transfer");
+		return;
+	}
+	notes_say(&node->notes, "transfers leadership, as SIGUSR1 asked");
+	machine->step_down(self, LEADER_UNKNOWN);
+	node->wake_ns = 0;
+}
+
 uint32_t
 node_poll(void *self, uint64_t now_ns)
 {
@@ -591,8 +613,10 @@ node_poll(void *self, uint64_t now_ns)
 	uint32_t count = 0;
 	if (node->is_replica) {
 		work = burst_poll(node, now_ns);
-		if (__builtin_expect(now_ns >= node->health.look_ns, 0) && node == replica)
+		if (__builtin_expect(now_ns >= node->health.look_ns, 0) && node == replica) {
 			health_look(node, now_ns);
+			step_down_poll(node);
+		}
 		/*
 		 * What others wait for may wait for what this replica sent to itself, as its vote
 		 * does for its own proposal: before others of the lcore take their time.

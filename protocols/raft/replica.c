@@ -218,6 +218,9 @@ step_down(void *self, uint16_t successor)
 	struct raft *r = self;
 	bool named = successor < r->me.config.replicas_count;
 	raft_transfer_leadership(r, named ? replica_bit(successor) : r->me.everybody);
+	/* Clients wait from now on, so the heartbeat to the successor must not. */
+	if (r->leading.successor != 0)
+		r->tick_ns = min_u64(r->tick_ns, r->me.now_ns);
 }
 
 static void

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import resource
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -15,7 +16,7 @@ import time
 from net_rig import WAIT_S, Store
 
 CASES = ["host_replaced,vr", "memory_lost,vr", "clock_back,nopaxos", "disks_fail,vr",
-         "copy_restored,vr"]
+         "copy_restored,vr", "leader_hands_over,raft"]
 
 
 def start(store: Store) -> None:
@@ -157,10 +158,25 @@ def disks_fail(store: Store) -> None:
     state(store, 0, "up")
 
 
+def leader_hands_over(store: Store) -> None:
+    """The election timeout is as long as any wait here, so only a transfer changes the leader."""
+    patient = ["--view-timeout", str(1000 * WAIT_S)]
+    store.switch()
+    store.replicas(*range(store.count), words=patient)
+    store.front()
+    assert store.ask("incr", "n") == "1"
+    store.children["r1"].send_signal(signal.SIGUSR1)
+    store.says("r1", "it does not lead")
+    store.children["r0"].send_signal(signal.SIGUSR1)
+    store.until("a new leader", lambda: "enters term 1" in store.log("r0"))
+    store.kill("r0")
+    assert store.ask("incr", "n") == "2"
+
+
 def main() -> None:
     stories = {story.__name__: story for story in
                (host_replaced, rolling_backup, memory_lost, clock_back, clock_back_processes,
-                disks_fail, copy_restored)}
+                disks_fail, copy_restored, leader_hands_over)}
     for case in sys.argv[2:] or CASES:
         name, mode = case.split(",")
         begin = time.monotonic()

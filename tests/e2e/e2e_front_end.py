@@ -148,6 +148,27 @@ def large_answers_are_not_lost(folder: str) -> None:
             client.expect(b"", bulk(bytes(MIB - 1) + b"x"))
 
 
+def info_does_not_starve_large_commands(folder: str) -> None:
+    """A large command needs the whole window, and each INFO takes a place in it."""
+    with Service(folder, "-m", "vr", "--app-memory", "16") as store, ThreadPoolExecutor(8) as pool:
+        writer, count = Client(store.port), 2000
+        pollers = [Client(store.port) for _ in range(8)]
+        writer.lines("set small 1", "+OK")
+        # All but its last bytes, so that the write is ready as soon as the pollers have begun.
+        writer.link.sendall(command(b"set", b"large", bytes(MIB))[:-2])
+        for poller in pollers:
+            poller.link.sendall(b"INFO keyspace\r\n" * count)
+        answers = [pool.submit(keyspaces_read, poller, count) for poller in pollers]
+        writer.expect(b"\r\n", b"+OK\r\n")
+        need(any(b"keys=2" in answer.result() for answer in answers), "the write came last")
+
+
+def keyspaces_read(client: Client, count: int) -> bytes:
+    """The answers to all INFOs but the last hundred."""
+    texts = [client.file.read(int(client.file.readline()[1:]) + 2) for _ in range(count)]
+    return b"".join(texts[:-100])
+
+
 def files_run_out(folder: str) -> None:
     with Service(folder, *SMALL) as store:
         pid = store.process.child.pid
@@ -195,5 +216,6 @@ if __name__ == "__main__":
     e2e_listen.STORIES[:] = [
         transactions_are_whole, only_size_limits_counts, small_answers, client_kill_spares_others,
         pipelines_are_answered, endless_pipeline_is_disconnected, large_commands_wait_for_room,
-        large_answers_are_not_lost, files_run_out, info_tells_fill_and_quorum]
+        large_answers_are_not_lost, info_does_not_starve_large_commands, files_run_out,
+        info_tells_fill_and_quorum]
     sys.exit(e2e_listen.main())

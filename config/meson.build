@@ -3,6 +3,7 @@ config_sources = files(
   'cluster_file.c',
   'error.c',
   'memory.c',
+  'modes_json.c',
   'option_table.c',
   'option_value.c',
   'options.c',

@@ -872,8 +872,10 @@ const struct option_row option_table[OPTION_COUNT] = {
     [OPTION_MODES] =
 	{
 	    .name = "modes",
-	    .help = "print the available modes, one a line, and exit",
-	    .parse = option_parse_nothing,
+	    .argument = "[=json]",
+	    .valid = "json, for their full descriptions",
+	    .help = "list the available modes and exit",
+	    .parse = option_parse_modes,
 	    .programs = EVERY,
 	    .group = GROUP_INFORMATION,
 	},

@@ -30,7 +30,7 @@ struct option_choice {
 
 struct option_row {
 	const char *name;     /* long name without dashes */
-	const char *argument; /* NULL: a flag */
+	const char *argument; /* NULL: a flag; in brackets: optional */
 	const char *initial;  /* the default, read as if it were written; NULL: zero */
 	const char *shown;    /* what the help says for the default, else `initial` */
 	const char *help;
@@ -49,6 +49,12 @@ struct option_row {
 
 /* Indexed by enum option_id. */
 extern const struct option_row option_table[OPTION_COUNT];
+
+static inline bool
+option_row_is_optional(const struct option_row *row)
+{
+	return row->argument != NULL && row->argument[0] == '[';
+}
 
 enum { OPTION_VALUES_SIZE = 192 };
 

@@ -306,6 +306,14 @@ option_parse_log_level(const struct option_row *row, const char *text, struct op
 	return 0;
 }
 
+int
+option_parse_modes(const struct option_row *row, const char *text, struct options *options)
+{
+	(void)row;
+	options->modes_json = text != NULL;
+	return text == NULL || strcmp(text, "json") == 0 ? 0 : -1;
+}
+
 /* Rows that ask the program to say something and end: options_parse() acts on them. */
 int
 option_parse_nothing(const struct option_row *row, const char *text, struct options *options)

@@ -42,6 +42,8 @@ build_getopt_table(struct getopt_table *table, const struct options_program *pro
 		if (!row_is_for(row, program))
 			continue;
 		int has_argument = row->argument != NULL ? required_argument : no_argument;
+		if (option_row_is_optional(row))
+			has_argument = optional_argument;
 		table->longs[longs_count++] =
 		    (struct option){row->name, has_argument, NULL, LONG_VALUE + i};
 		if (row->letter != 0)

@@ -76,7 +76,7 @@ print_option(FILE *file, const struct option_row *row, const struct layout *layo
 	    row->letter != 0 ? fprintf(file, "  -%c, ", row->letter) : fprintf(file, "%6s", "");
 	column += fprintf(file, "--%s", row->name);
 	if (row->argument != NULL)
-		column += fprintf(file, " %s", row->argument);
+		column += fprintf(file, option_row_is_optional(row) ? "%s" : " %s", row->argument);
 	if (column + 2 > text) {
 		fputc('\n', file);
 		column = 0;

@@ -38,6 +38,9 @@ configuration(json_t *object, const struct report *r, const struct cluster *c)
 	set_text(object, "protocol", o->mode->name);
 	set_number(object, "n", o->replicas);
 	set_number(object, "f", o->faults);
+	const struct protocol *p = o->mode->protocol;
+	set_number(object, "quorum", quorum_of_kind(p->quorum, o->replicas, o->faults));
+	set_number(object, "reply_quorum", quorum_of_kind(p->reply_quorum, o->replicas, o->faults));
 	set_number(object, "instances", o->instances);
 	set_number(object, "leader_offset", o->leader_offset);
 	set_number(object, "lcores", c->lcores_count);

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/modes_json.h"
 #include "engine/apps/app_file.h"
 #include "engine/load/workload_own.h"
 #include "engine/load/ycsb_fit.h"
@@ -95,7 +96,10 @@ program_options(struct program_state *p, int argc, char **argv)
 		options_print_help(stdout, &p->description);
 		return EXIT_SUCCESS;
 	case OPTIONS_MODES:
-		options_print_modes(stdout, &p->description);
+		if (p->options.modes_json)
+			modes_json_print(stdout, registry_at);
+		else
+			options_print_modes(stdout, &p->description);
 		return EXIT_SUCCESS;
 	case OPTIONS_VERSION:
 		options_print_version(stdout, &p->description);

@@ -29,6 +29,20 @@ protocol_find(struct hub_sequencers *q, const char *mode)
 	return -1;
 }
 
+static int
+fail_mode(const char *mode, struct config_error *error)
+{
+	char names[256] = "";
+	size_t size = 0;
+	for (uint32_t i = 0; i < registry_count() && size < sizeof(names); i++) {
+		if (registry_at(i)->sequencer != NULL)
+			size += (size_t)snprintf(names + size, sizeof(names) - size, "%s%s",
+			    size > 0 ? ", " : "", registry_at(i)->name);
+	}
+	config_error_set(error, 0, "--mode: '%s' has no sequencers; give one of %s", mode, names);
+	return -EINVAL;
+}
+
 static bool
 is_keyed(const struct hub_sequencers *q)
 {
@@ -92,12 +106,8 @@ hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode
 	struct process_keys *keys = &q->keys;
 	char why[KEYS_ERROR_SIZE];
 	int protocol = protocol_find(q, mode);
-	if (protocol < 0) {
-		config_error_set(error, 0,
-		    "--mode: '%s' has no sequencers; give nopaxos, specpaxos, fastpaxos or neobft",
-		    mode);
-		return -EINVAL;
-	}
+	if (protocol < 0)
+		return fail_mode(mode, error);
 	if (q->stamp_batch > 1 && (q->protocol->flags & PROTOCOL_STAMPS_BATCHES) == 0) {
 		config_error_set(error, 0,
 		    "--stamp-batch: does not fit mode %s, which orders requests one by one; leave "

@@ -407,7 +407,8 @@ static const struct broken_line broken_lines[] = {
     {"-m pbft -t", "--clients needs a value", "1..65535"},
     {"-m pbft --json", "--json needs a value", "a file name"},
     /* modes and sizes of groups */
-    {"-m raft", "bad value 'raft' for --mode", "zyzzyva"},
+    {"-m nonesuch", "bad value 'nonesuch' for --mode", "zyzzyva"},
+    {"--modes=xml", "bad value 'xml' for --modes", "give json"},
     {"-m PBFT", "bad value 'PBFT' for --mode", "pbft"},
     {"-m ''", "bad value '' for --mode", "--modes lists"},
     {"-m pbft -f -1", "bad value '-1' for --faults", "0..31"},
@@ -680,7 +681,7 @@ help_has(const char *help, const char *name)
 	for (const char *at = help; (at = strstr(at, line)) != NULL; at++) {
 		char after = at[strlen(line)];
 		bool stands = at - help >= 7 && at[-7] == '\n';
-		if (stands && (after == ' ' || after == '\n'))
+		if (stands && (after == ' ' || after == '[' || after == '\n'))
 			return true;
 	}
 	return false;
@@ -730,6 +731,10 @@ information_is_asked_for(void)
 	    take_for(&o, &cluster, &command, "-t 5 --help --bogus", &error), OPTIONS_HELP);
 	command_close(&command);
 	CU_ASSERT_EQUAL(take_for(&o, &sim, &command, "--modes", &error), OPTIONS_MODES);
+	CU_ASSERT_FALSE(o.modes_json);
+	command_close(&command);
+	CU_ASSERT_EQUAL(take_for(&o, &cluster, &command, "--modes=json", &error), OPTIONS_MODES);
+	CU_ASSERT_TRUE(o.modes_json);
 	command_close(&command);
 	CU_ASSERT_EQUAL(take_for(&o, &client, &command, "--version", &error), OPTIONS_VERSION);
 	command_close(&command);

@@ -379,6 +379,7 @@ def json_fields():
     missing = [field for field in FIELDS if field not in result]
     need(not missing, f"missing in the JSON: {' '.join(missing)}")
     need(result["protocol"] == "unreplicated-signed" and result["clients"] == 7, "wrong fields")
+    need(result["quorum"] == result["reply_quorum"] == 1, "wrong quorums")
     need(0 < result["p50_us"] <= result["p90_us"] <= result["p99_us"] <= result["p999_us"],
          "percentiles do not ascend")
     need(result["p999_us"] <= result["max_us"] * 1.01, "a percentile above the maximum")

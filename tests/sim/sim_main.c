@@ -13,8 +13,10 @@
 
 #include "app_watch.h"
 #include "conditions.h"
+#include "config/modes_json.h"
 #include "engine/apps/app_file.h"
 #include "plot.h"
+#include "protocols/registry.h"
 #include "quorum.h"
 #include "rules.h"
 #include "shrink.h"
@@ -132,7 +134,7 @@ static const char usage[] =
     "      --mutant K       break rule K of quorum; 0 is none (0)\n"
     "      --break NAME     of sim-mutants: break this rule of a protocol\n"
     "      --rules          of sim-mutants: list them, each with its mode\n"
-    "      --modes          list the modes\n"
+    "      --modes[=json]   list the modes\n"
     "      --presets        list the values of --faults that apply to the mode\n"
     "  -h, --help           this text\n"
     "      --version        the version\n"
@@ -198,7 +200,7 @@ static const struct option longs[] = {
     {"break", required_argument, NULL, KEY_BREAK},
     {"rules", no_argument, NULL, KEY_RULES},
     {"until-failure", no_argument, NULL, KEY_UNTIL_FAILURE},
-    {"modes", no_argument, NULL, KEY_MODES},
+    {"modes", optional_argument, NULL, KEY_MODES},
     {"presets", no_argument, NULL, KEY_PRESETS},
     {"grace", required_argument, NULL, KEY_GRACE},
     {"conditions", no_argument, NULL, KEY_CONDITIONS},
@@ -450,16 +452,27 @@ long_find(int key)
 	return 0;
 }
 
+static int
+modes_print(const char *format)
+{
+	if (format == NULL) {
+		options_print_modes(stdout, sim_program());
+	} else if (strcmp(format, "json") == 0) {
+		modes_json_print(stdout, registry_at);
+	} else {
+		fprintf(stderr, "oskr-sim: bad value '%s' for --modes: give json\n", format);
+		return EXIT_USAGE;
+	}
+	return EXIT_SUCCESS;
+}
+
 static void
 help_print(int key)
 {
-	struct sim_protocol p;
 	if (key == 'h')
 		fputs(usage, stdout);
 	if (key == KEY_VERSION)
 		printf("oskr-sim %s\n", sim_program()->version);
-	for (uint32_t i = 0; key == KEY_MODES && sim_mode_at(i, &p); i++)
-		puts(p.protocol->name);
 	if (key == KEY_RULES)
 		rules_print(stdout);
 }
@@ -474,7 +487,9 @@ command_parse(struct command *c, int argc, char **argv)
 		int key = getopt_long(argc, argv, "m:f:n:t:b:w:h", longs, &index);
 		if (key == -1)
 			break;
-		if (key == 'h' || key == KEY_VERSION || key == KEY_MODES || key == KEY_RULES) {
+		if (key == KEY_MODES)
+			return modes_print(optarg);
+		if (key == 'h' || key == KEY_VERSION || key == KEY_RULES) {
 			help_print(key);
 			return EXIT_SUCCESS;
 		}

@@ -53,6 +53,8 @@ RULES = [
      "1 for up, or for the reason why a replica makes no progress"),
     ("/oskr/latency", r"(?P<name>p\d+|min|max)_ns", "oskr_latency_{}_seconds", "gauge",
      "latency of the operations that were measured"),
+    ("/oskr/latency", r"measuring", "oskr_measuring", "gauge",
+     "whether clients are being measured, or served"),
     ("/oskr/shards", NODE + r"/(?P<name>lcore|instances|position|stable)", "oskr_shard_{}", "gauge",
      "of a node's shard"),
     ("/oskr/shards", NODE + r"/(?P<name>\w+)", "oskr_shard_{}_total", "counter",

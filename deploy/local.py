@@ -23,6 +23,7 @@ from pathlib import Path
 
 import local_net
 import local_story
+import modes
 import telemetry
 
 HERE = Path(__file__).resolve().parent
@@ -34,9 +35,7 @@ ASK_END_S = 0.3  # before the end of measuring the client is asked for the last 
 CLIENT_GRACE_S = 120  # that the client may take beyond what it measures
 DEFAULT_SECONDS = 5
 ALL = -1  # replicas, in place of the number of one
-# Modes with sequencers, inside oskr-switch.
-SEQUENCED = ("nopaxos", "specpaxos", "fastpaxos", "neobft")
-SEQUENCERS = 2  # and how many can
+SEQUENCERS = 2  # inside oskr-switch, in modes that have any
 
 
 class RehearsalFailed(Exception):
@@ -124,14 +123,14 @@ class Rehearsal:
         lines += [f"replica {node.mac}%0" for node in self.replicas]
         if self.options.multicast:
             lines.append("multicast 01:00:5e:00:00:01%255")
-        if self.options.mode in SEQUENCED:
+        if "sequenced" in self.options.protocol.flags:
             lines += [f"sequencer 02:6f:73:00:02:{i + 1:02x}%0" for i in range(SEQUENCERS)]
         self.cluster.write_text("\n".join(lines) + "\n", encoding="utf-8")
         self.keys_make()
 
     def keys_make(self):
         kept = ["--add"] if self.options.data else []
-        if self.options.mode == "neobft":
+        if "sequencer_keyed" in self.options.protocol.flags:
             kept += ["--sequencers", str(SEQUENCERS)]
         words = [str(HERE / "keygen.sh"), *kept, str(self.cluster), str(self.options.n), "1"]
         done = subprocess.run(words, stdin=subprocess.DEVNULL, text=True, check=False,
@@ -189,7 +188,7 @@ class Rehearsal:
                  "--folder", str(self.folder), "--script", str(script), "--wait", "--seed",
                  str(self.options.seed), "--idle",
                  "yield" if self.options.idle == "auto" else self.options.idle]
-        if self.options.mode in SEQUENCED:
+        if "sequenced" in self.options.protocol.flags:
             words += ["--sequencers", str(self.cluster), "--mode", self.options.mode,
                       *self.options.stamps, *self.options.proofs]
         self.switch = Process("switch", words, self.out / "switch.log")
@@ -279,12 +278,9 @@ class Rehearsal:
 
     def serving_wait(self):
         """Until Redis clients can connect; times count from then on."""
-        log = Path(self.client.log)
         while self.client.running():
-            text = log.read_text(encoding="utf-8")
-            said = re.search(r"a store for Redis clients on [^;\s]+", text)
-            if said:
-                self.say(f"{said[0]}; Ctrl-C ends it")
+            if (self.telemetry_ask("client", "/oskr/latency") or {}).get("measuring"):
+                self.say(f"a store for Redis clients on {self.options.serves}; Ctrl-C ends it")
                 self.story.begin = time.monotonic()
                 return
             time.sleep(0.02)
@@ -347,9 +343,9 @@ class Rehearsal:
 
     def faults_text(self):
         """f, where it is not what people expect of a replicated protocol."""
-        if self.options.f > 0 or self.options.mode.startswith("unreplicated"):
+        if self.options.f > 0 or not self.options.protocol.replicated:
             return f", f = {self.options.f}"
-        return ", f = 0: none of them may fail; one fault takes 4"
+        return f", f = 0: none of them may fail; one fault takes {self.options.protocol.replicas}"
 
     def say(self, text):
         if not self.options.quiet:
@@ -451,8 +447,10 @@ def options_parser():
     add = parser.add_argument
     add("network", choices=sorted(local_net.NETWORKS))
     add("-m", dest="mode", required=True, help="the protocol, as pbft")
-    add("-n", type=number_of(1, 64), help="replicas (4; unreplicated: 1)")
-    add("-f", type=number_of(0, 31), help="faults to tolerate ((n - 1) / 3)")
+    add("-n", type=number_of(1, 64),
+        help="replicas (4; unreplicated: 1; with trusted counters: 2f + 1)")
+    add("-f", type=number_of(0, 31),
+        help="faults to tolerate ((n - 1) / 3; with trusted counters: (n - 1) / 2)")
     add("--kill", type=event_of("kill"), action="append", default=[], metavar="R@T",
         help="kill replica R, T seconds after measuring began: 0@3s; all@3s: all at once")
     add("--restart", type=event_of("restart"), action="append", default=[], metavar="R@T",
@@ -494,18 +492,37 @@ def client_seconds(words):
     return None
 
 
+def client_address(words):
+    """Where the client listens for Redis clients, or None."""
+    for word, following in zip(words, words[1:] + ["?"]):
+        if word.split("=")[0] == "--listen":
+            return word.partition("=")[2] or following
+    return None
+
+
 def options_read(words):
     split = words.index("--") if "--" in words else len(words)
     parser = options_parser()
     options = parser.parse_args(words[:split])
     options.client = words[split + 1:]
-    single = options.mode.startswith("unreplicated")
+    network = local_net.NETWORKS[options.network]
+    for name in ["oskr-replica", "oskr-client"] + ["oskr-switch"] * network.has_switch:
+        if not os.access(options.build / name, os.X_OK):
+            parser.error(f"{options.build / name} is not there: build it, or give --build")
+    try:
+        options.protocol = modes.find(options.build, options.mode)
+    except modes.Undescribed as error:
+        parser.error(str(error))
+    single = not options.protocol.replicated
+    if "trusted_counter" in options.protocol.flags:  # it takes exactly 2f + 1
+        options.n = options.n or 2 * (1 if options.f is None else options.f) + 1
+        options.f = options.f if options.f is not None else (options.n - 1) // 2
     options.n = options.n or (1 if single else 4)
     options.f = options.f if options.f is not None else (0 if single else (options.n - 1) // 3)
     options.stamps = ["--stamp-batch", str(options.stamp_batch)] if options.stamp_batch else []
     options.proofs = (["--sequencer-auth", options.sequencer_auth] if options.sequencer_auth
                       else [])
-    options.serves = any(word.split("=")[0] == "--listen" for word in options.client)
+    options.serves = client_address(options.client)
     if options.serves:
         options.replicas += ["--workload", "store"]
     elif client_seconds(options.client) is None:
@@ -513,10 +530,9 @@ def options_read(words):
     options.seconds = client_seconds(options.client) or math.inf
     options.patience = options.seconds + CLIENT_GRACE_S
     options.events = sorted(options.kill + options.restart)
-    network = local_net.NETWORKS[options.network]
     if network.needs_root and os.geteuid() != 0:
         parser.error(f"{options.network} needs root; memif does not")
-    if options.mode in SEQUENCED and not network.has_switch:
+    if "sequenced" in options.protocol.flags and not network.has_switch:
         parser.error(f"mode {options.mode} has its sequencers in oskr-switch: take memif")
     if (options.script or options.fault) and not network.has_switch:
         parser.error(f"--script and --fault need oskr-switch: take memif, not {options.network}")
@@ -525,9 +541,6 @@ def options_read(words):
     for _, what, index in options.events:
         if index >= options.n:
             parser.error(f"--{what} {index}: there are replicas 0..{options.n - 1}")
-    for name in ["oskr-replica", "oskr-client"] + ["oskr-switch"] * network.has_switch:
-        if not os.access(options.build / name, os.X_OK):
-            parser.error(f"{options.build / name} is not there: build it, or give --build")
     if options.data:
         options.data = options.data.absolute()
         options.data.mkdir(parents=True, exist_ok=True)

@@ -16,7 +16,7 @@ import report_page  # noqa: E402
 import report_summary  # noqa: E402
 import runs  # noqa: E402
 import sweep  # noqa: E402
-from seed import FEW, ROWS, SEED_NOTE, SEED_POINTS, Row  # noqa: E402
+from seed import ROWS, SEED_NOTE, SEED_POINTS, rows_of  # noqa: E402
 
 # The rows whose curve is drawn, where the build offers their mode.
 CURVES = ("unreplicated", "unreplicated-signed", "vr --adaptive", "pbft --adaptive",
@@ -32,11 +32,9 @@ class Plan:
 
     def __init__(self, modes, smoke):
         known = {row.mode for row in ROWS}
-        # A mode that is newer than the table runs as it is.
-        strange = [mode for mode in modes if mode not in known]
-        rows = [row for row in ROWS if row.mode in modes]
-        rows += [Row(mode, mode, (), FEW) for mode in strange]
-        self.curves = [curve for curve in CURVES if curve.split()[0] in modes] + strange
+        rows = rows_of(modes)
+        self.curves = [curve for curve in CURVES if curve.split()[0] in modes]
+        self.curves += [" ".join([row.mode, *row.extra]) for row in rows if row.mode not in known]
         self.curve_counts = (1, 2, 4, 8, 16, 32, 64, 128, 256)
         if smoke:
             first = {}
@@ -222,12 +220,13 @@ def main(arguments):
     runs.require_program(options.build, "oskr-cluster")
     try:
         options.report.mkdir(parents=True, exist_ok=True)
-        plan = Plan(runs.modes_offered(options.build), options.smoke)
+        modes = runs.modes_offered(options.build)
+        plan = Plan(modes, options.smoke)
         if not plan.runs:
             raise runs.RunFailed("the build offers no mode")
         rings = {}
         records = measure_rows(options, plan, rings)
-        speeds = report_summary.summary_make(records, rings)
+        speeds = report_summary.summary_make(records, modes, rings)
         print("\n==> 4. curve and report", flush=True)
         curve_rows, curve_failures = measure_curve(options, plan)
         draw_curve(options, plan, curve_rows)

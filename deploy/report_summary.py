@@ -10,21 +10,7 @@ these signatures is faster on these lcores.
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
-# What a reader must know of a mode; others are shown by their name alone.
-ABOUT = {
-    "unreplicated": "one server, no replication",
-    "vr": "replicas crash, but do not lie: a majority decides",
-    "raft": "as vr, but the leader is elected",
-    "nopaxos": "as vr, but a sequencer orders requests",
-    "specpaxos": "as vr, but replicas execute in the order of arrival",
-    "fastpaxos": "as vr, but replicas vote for the order of arrival",
-    "pbft": "Castro, Liskov: three phases",
-    "minbft-simulated": "fewer replicas, by a trusted counter, here simulated",
-    "hotstuff": "a new leader each view, signed votes",
-    "hotstuff2": "HotStuff in two phases",
-    "zyzzyva": "speculative: fast while nobody fails",
-    "neobft": "a sequencer that does not lie orders requests",
-}
+from modes import Mode
 
 # From this share on figures say more of the machine's other work: as oskr-cluster warns.
 DISTURBED = 0.05
@@ -49,17 +35,6 @@ class Speed(NamedTuple):
         return self.throughput / self.bound if self.bound else None
 
 
-def replies_needed(protocol: str, replicas: int, faults: int) -> int:
-    """Replies that a client waits for: of all replicas where it is speculative."""
-    if protocol in ("vr", "raft", "fastpaxos"):
-        return 1
-    if protocol == "specpaxos":  # a superquorum: engine/api/quorum.h
-        return (2 * replicas - (replicas // 2 + 1)) // 2 + 1
-    if protocol == "neobft":  # a quorum
-        return (replicas + faults) // 2 + 1
-    return replicas if protocol == "zyzzyva" else faults + 1
-
-
 def signatures_us(result: Mapping[str, Any]) -> float:
     """CPU time of an operation's signatures and verifications, at all nodes together."""
     nodes = result.get("nodes", [])
@@ -73,20 +48,18 @@ def signatures_us(result: Mapping[str, Any]) -> float:
     return float(work_us / operations)
 
 
-def bound_of(protocol: str, result: Mapping[str, Any], pairs_per_s: float) -> float:
+def bound_of(result: Mapping[str, Any], pairs_per_s: float) -> float:
     """Operations a second that messages and signatures alone would allow."""
-    replies = replies_needed(protocol, result.get("n", 1), result.get("f", 0))
-    messages_us = 1e6 * (1 + replies) / 2 / pairs_per_s
+    messages_us = 1e6 * (1 + int(result["reply_quorum"])) / 2 / pairs_per_s
     lcores = int(result.get("lcores", 1))
     return 1e6 / (messages_us + signatures_us(result) / lcores)
 
 
-def bound_believed(protocol: str, result: Mapping[str, Any],
-                   pairs_per_s: float | None) -> float | None:
+def bound_believed(result: Mapping[str, Any], pairs_per_s: float | None) -> float | None:
     """None where the protocol surpassed it: other programs had the CPUs while the ring ran."""
     if not pairs_per_s:
         return None
-    bound = bound_of(protocol, result, pairs_per_s)
+    bound = bound_of(result, pairs_per_s)
     return bound if bound >= result["throughput"] else None
 
 
@@ -95,7 +68,7 @@ def taken_of(result: Mapping[str, Any]) -> float:
     return float(result.get("cpu_taken") or 0) + float(result.get("cpu_stolen") or 0)
 
 
-def summary_make(records: Iterable[Mapping[str, Any]],
+def summary_make(records: Iterable[Mapping[str, Any]], modes: Mapping[str, Mode],
                  pairs_per_s: Mapping[str, float]) -> list[Speed]:
     """A row for each protocol: its first setting in the table, with the most clients."""
     busiest: dict[str, Mapping[str, Any]] = {}
@@ -115,9 +88,9 @@ def summary_make(records: Iterable[Mapping[str, Any]],
         if mode == "unreplicated-signed":
             continue  # the same server: it stands in the table of all settings
         speeds.append(Speed(
-            protocol=mode, about=ABOUT.get(mode, ""), replicas=result.get("n", 1),
+            protocol=mode, about=modes[mode].description, replicas=result.get("n", 1),
             faults=result.get("f", 0), clients=record["clients"],
             throughput=result["throughput"],
-            bound=bound_believed(mode, result, pairs_per_s.get(mode)),
+            bound=bound_believed(result, pairs_per_s.get(mode)),
             alone_us=alone.get(mode), taken=taken_of(result)))
     return speeds

@@ -20,6 +20,7 @@ WARM_S = 0.3
 START_S = 1.5  # of a run, beside what it measures
 
 # Each as fast as it gets with options of its own, from the cheapest kind of failure to the dearest.
+# Other replicated modes are added with the usual options.
 MODES = ("unreplicated", "vr -b 100 --adaptive", "nopaxos", "specpaxos", "fastpaxos", "neobft",
          "neobft --stamp-batch 64", "neobft --stamp-batch 64 --sequencer-auth batch",
          "zyzzyva --adaptive", "pbft --adaptive", "hotstuff --adaptive", "hotstuff2 --adaptive",
@@ -139,6 +140,19 @@ def table_text(rows: list[Row]) -> str:
     return "\n".join(lines) + "\n"
 
 
+def modes_usual(build: Path) -> list[str]:
+    offered = runs.modes_offered(build)
+    tuned = {mode.split()[0] for mode in MODES}
+    return [mode for mode in MODES if mode.split()[0] in offered] + [
+        " ".join([name, *mode.batching]) for name, mode in offered.items()
+        if mode.replicated and name not in tuned]
+
+
+def with_faults(options: argparse.Namespace, mode: str) -> str:
+    described = runs.modes_offered(options.build).get(mode.split()[0])
+    return mode if described and not described.replicated else f"{mode} -f {options.faults}"
+
+
 def measure(options: argparse.Namespace, modes: list[str]) -> dict[str, tuple[list[Result],
                                                                               list[Result]]]:
     """Of each mode the runs with many clients, and those with one. All take turns."""
@@ -146,10 +160,9 @@ def measure(options: argparse.Namespace, modes: list[str]) -> dict[str, tuple[li
     progress = runs.Progress(2 * options.repeats * len(modes))
     for _ in range(options.repeats):
         for mode in modes:
-            faults = [] if mode.startswith("unreplicated") else ["-f", str(options.faults)]
             for kind, clients in enumerate((options.clients, 1)):
                 command = runs.cluster_command(options.build, options.eal, [
-                    "-m", *shlex.split(mode), *faults, "-t", str(clients),
+                    "-m", *shlex.split(with_faults(options, mode)), "-t", str(clients),
                     "-d", f"{options.seconds:g}", "--warm", f"{WARM_S:g}"])
                 result = progress.measure(
                     f"{mode}, {clients} clients", options.seconds + WARM_S + START_S,
@@ -164,8 +177,7 @@ def curves_draw(options: argparse.Namespace, modes: list[str], out: Path) -> int
              "--out", str(out / "curves"), "--repeats", str(options.repeats),
              "--seconds", f"{options.seconds:g}", "-t", f"1,4,16,64,{options.clients}"]
     for mode in modes:
-        faults = "" if mode.startswith("unreplicated") else f" -f {options.faults}"
-        words += ["-m", mode + faults]
+        words += ["-m", with_faults(options, mode)]
     return subprocess.run(words, stdin=subprocess.DEVNULL, check=False).returncode
 
 
@@ -174,9 +186,8 @@ def main(arguments: list[str]) -> int:
     options = options_parse(arguments)
     options.build = options.build.resolve()
     runs.require_program(options.build, "oskr-cluster")
-    offered = runs.modes_offered(options.build)
-    modes = options.mode or [mode for mode in MODES if mode.split()[0] in offered]
     try:
+        modes = options.mode or modes_usual(options.build)
         results = measure(options, modes)
     except runs.RunFailed as failure:
         print(f"compare: {failure}", file=sys.stderr)

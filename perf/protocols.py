@@ -59,10 +59,9 @@ SINGLE_CLIENTS = 64
 class Protocol:
     """What is demanded of one mode, and how many signatures its rules ask for."""
 
-    def __init__(self, name, floors, replies_needed, path=None, busy=BUSY_CLIENTS):
+    def __init__(self, name, floors, path=None, busy=BUSY_CLIENTS):
         self.name = name
         self.floors = floors  # of {row: (field, limit, "at least" or "at most")}
-        self.replies_needed = replies_needed  # by a client, of n and f
         self.path = path  # of n, f: (certificates, signatures, verifications, text)
         self.busy = busy  # clients that keep its batches full
 
@@ -83,25 +82,22 @@ def chain_path(certificates):
 
 PROTOCOLS = (
     Protocol("vr", {"fast": [("throughput", 700e3, "at least")],
-                    "alone": [("of_pbft", 1, "at most")]},
-             lambda n, f: 1),
+                    "alone": [("of_pbft", 1, "at most")]}),
     Protocol("pbft", {"fast": [("throughput", 500e3, "at least"),
                                ("cpu_us_per_op", 4, "at most")],
                       "single": [("throughput", 60e3, "at least")],
                       "alone": [("p50_us", 40, "at most")],
-                      "signed": [("of_bound", 0.8, "at least")]},
-             lambda n, f: f + 1),
+                      "signed": [("of_bound", 0.8, "at least")]}),
     Protocol("hotstuff", {"fast": [("throughput", 200e3, "at least")],
                           "alone": [("of_path", 1.2, "at most")],
                           "signed": [("of_bound", 0.8, "at least")]},
-             lambda n, f: f + 1, chain_path(3), CHAIN_CLIENTS),
+             chain_path(3), CHAIN_CLIENTS),
     Protocol("hotstuff2", {"alone": [("of_path", 1.2, "at most")],
                            "signed": [("of_bound", 0.8, "at least")]},
-             lambda n, f: f + 1, chain_path(2), CHAIN_CLIENTS),
+             chain_path(2), CHAIN_CLIENTS),
     Protocol("zyzzyva", {"fast": [("throughput", 200e3, "at least")],
                          "alone": [("of_pbft", 1, "at most")],
-                         "signed": [("of_bound", 0.8, "at least")]},
-             lambda n, f: 3 * f + 1),
+                         "signed": [("of_bound", 0.8, "at least")]}),
 )
 
 # (key, options, clients), for every protocol; clients None: as many as keep it busy.
@@ -249,8 +245,7 @@ def own_times(row, signatures):
 
 def bound_signed(row, times):
     """The bound on signed replies, and how it comes about."""
-    n, f, lcores = row.last("n"), row.last("f"), row.last("lcores")
-    needed = row.protocol.replies_needed(n, f)
+    n, needed, lcores = row.last("n"), row.last("reply_quorum"), row.last("lcores")
     sign_us, verify_us = runs.median([s for s, _ in times]), runs.median([v for _, v in times])
     work_us = n * sign_us + needed * verify_us
     shares = [result["throughput"] * (n * s + needed * v) / (1e6 * lcores)

@@ -23,8 +23,9 @@ Builds the simulator for one instruction set (x86-64-v3, which valgrind knows an
 machine of the last ten years has), counts the instructions of a run of each row, of all
 replicas and clients, and compares them with perf/regress.json. A row fails that needs more
 than --bound percent above the recorded figure. One that needs less by as much fails, too:
-then --record, so that what was won is kept. What valgrind lacks, SHA and AVX-512, makes
-digests and MACs dearer than they are outside it.
+then --record, so that what was won is kept. A new mode is counted, and compared once it has
+been recorded. What valgrind lacks, SHA and AVX-512, makes digests and MACs dearer than they
+are outside it.
 Exit status: 0 all rows are within the bound; 1 one is not, or a run failed; 2 usage.
 """
 
@@ -35,21 +36,19 @@ MARCH = "x86-64-v3"
 COMMON = ("--faults", "none", "--plain", "--real-crypto", "--seed", "1", "--quiet",
           "-w", "null")
 BUSY = ("-b", "100", "--adaptive", "-t", "64")
+ALONE = ("-b", "1", "-t", "1")
 # (name, options, operations): as many as tell the cost; signatures are dear to count.
+# A mode without a row here gets the usual ones: see rows_of().
 ROWS = (
     ("unreplicated none", ("-m", "unreplicated", "-t", "64"), 6400),
     ("unreplicated-signed", ("-m", "unreplicated-signed", "-t", "64"), 256),
-    ("vr", ("-m", "vr", *BUSY), 6400),
-    ("vr, alone", ("-m", "vr", "-b", "1", "-t", "1"), 320),
-    ("raft", ("-m", "raft", *BUSY), 6400),
-    ("raft, alone", ("-m", "raft", "-b", "1", "-t", "1"), 320),
     ("nopaxos", ("-m", "nopaxos", "-t", "64"), 6400),
     ("nopaxos, batches", ("-m", "nopaxos", "--stamp-batch", "16", "-t", "64"), 6400),
     ("neobft", ("-m", "neobft", "-t", "64"), 3200),
     ("neobft, batches", ("-m", "neobft", "--stamp-batch", "64", "-t", "64"), 3200),
     ("minbft-simulated", ("-m", "minbft-simulated", *BUSY), 128),
     ("pbft fast", ("-m", "pbft", "--profile", "fast", *BUSY), 6400),
-    ("pbft fast, alone", ("-m", "pbft", "--profile", "fast", "-b", "1", "-t", "1"), 320),
+    ("pbft fast, alone", ("-m", "pbft", "--profile", "fast", *ALONE), 320),
     ("pbft seed", ("-m", "pbft", "--profile", "seed", *BUSY), 128),
     ("hotstuff fast", ("-m", "hotstuff", "--profile", "fast", *BUSY), 1280),
     ("hotstuff2 fast", ("-m", "hotstuff2", "--profile", "fast", *BUSY), 1280),
@@ -133,12 +132,22 @@ def options_parse(arguments):
                         default=os.cpu_count() or 1, help="rows at a time (all cores)")
     parser.add_argument("--json", metavar="FILE", help="write everything as JSON, too")
     options = parser.parse_args(arguments)
-    options.chosen = [row for row in ROWS if options.rows in row[0]]
-    if not options.chosen:
-        parser.error(f"no row has '{options.rows}' in its name")
     if options.record and options.rows:
         parser.error("--record is of all rows: leave --rows out")
     return options
+
+
+def rows_of(modes):
+    rows = list(ROWS)
+    tuned = {arguments[1] for _, arguments, _ in ROWS}
+    for name, mode in modes.items():
+        if name in tuned:
+            continue
+        operations = 1280 if mode.fault_model == "byzantine" else 6400
+        rows.append((name, ("-m", name, *mode.batching, "-t", "64"), operations))
+        if mode.batching:
+            rows.append((f"{name}, alone", ("-m", name, *ALONE), 320))
+    return rows
 
 
 def program_build(folder):
@@ -174,6 +183,11 @@ def row_count(program, row):
             "command": " ".join(["oskr-sim", *command[5:]])}
 
 
+def mode_of(figure):
+    words = figure["command"].split()
+    return words[words.index("-m") + 1]
+
+
 def judge(figure, recorded, bound):
     """The share by which it differs, and whether that is allowed."""
     if recorded is None:
@@ -194,8 +208,13 @@ def main(arguments):
     options = options_parse(arguments)
     try:
         program = program_build(Path(options.build).resolve())
+        rows = [row for row in rows_of(runs.modes_offered(program.parent))
+                if options.rows in row[0]]
+        if not rows:
+            sys.stderr.write(f"regress: no row has '{options.rows}' in its name\n")
+            return 2
         with ThreadPoolExecutor(options.jobs) as pool:
-            figures = list(pool.map(lambda row: row_count(program, row), options.chosen))
+            figures = list(pool.map(lambda row: row_count(program, row), rows))
     except subprocess.CalledProcessError as error:
         raise runs.RunFailed(f"{' '.join(map(str, error.cmd))} failed") from error
     table_print(figures)
@@ -205,9 +224,13 @@ def main(arguments):
         return 0
     known = {f["row"]: f for f in json.loads(RECORD.read_text(encoding="utf-8"))} \
         if RECORD.exists() else {}
+    recorded_modes = {mode_of(figure) for figure in known.values()}
     failed = 0
     print()
     for figure in figures:
+        if known and mode_of(figure) not in recorded_modes:
+            print(f"{figure['row']:<26}a mode without a record: not compared until --record")
+            continue
         share, holds = judge(figure, known.get(figure["row"]), options.bound)
         figure["share"], figure["holds"] = share, holds
         failed += not holds

@@ -21,6 +21,8 @@ import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
+sys.path.append(str(ROOT / "deploy"))
+import modes  # noqa: E402
 
 # Time a program may take beyond what it was asked to measure: start, memory, end.
 GRACE_S = 60
@@ -191,9 +193,11 @@ def run_bench(build, eal, arguments):
 
 
 def modes_offered(build):
-    """The modes of this build's oskr-cluster, as it lists them itself."""
-    lines = run_program([str(Path(build) / "oskr-cluster"), "--modes"], 20).splitlines()
-    return [line.split()[0] for line in lines if line.split()]
+    """The descriptions of this build's modes, by name."""
+    try:
+        return modes.read(build)
+    except modes.Undescribed as error:
+        raise RunFailed(str(error)) from None
 
 
 def measure_options(parser):

@@ -86,7 +86,8 @@ class Configuration:
         worth = options.pillars == "all" or 2 < lcores <= len(cpus)
         spread = options.pillars != "none" and worth and instances > 1 and lcores > 1
         self.pillars = min(instances, PILLARS_MAX) if spread else 0
-        is_chain = "hotstuff" in series[1]
+        mode = runs.modes_offered(options.build).get(series[1][0])
+        is_chain = mode is not None and mode.rotates
         self.clients = options.clients or (CLIENTS_CHAIN if is_chain else CLIENTS)
         clients = self.clients * (instances if options.per_instance else 1)
         words = ["-m", *series[1], "-t", str(clients), "--instances", str(instances),

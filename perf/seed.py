@@ -58,3 +58,11 @@ ROWS = (
 SEED_POINTS = {"unreplicated": ((2011, 10.75),), "unreplicated-signed": ((11.8, 91.6), (154, 99.3)),
                "pbft": ((4.9, 717), (8.06, 725)), "hotstuff": ((1.8, 2195), (1.83, 2185)),
                "zyzzyva": ((66.8, 324), (136, 348))}
+
+
+def rows_of(modes):
+    """The rows of these modes. One that has none above is measured with the usual options."""
+    known = {row.mode for row in ROWS}
+    return [row for row in ROWS if row.mode in modes] + [
+        Row(mode.title + ", adaptive" * bool(mode.batching), name, mode.batching, MANY)
+        for name, mode in modes.items() if name not in known]

@@ -89,11 +89,9 @@ def signatures(options):
 def bound(record, taken):
     """The most that its signed replies allow, or None where replies are not signed each."""
     result = record["last"]
-    if result.get("reply_auth") != "sign":
+    if result.get("reply_auth") != "sign" or "reply_quorum" not in result:  # of an older build
         return None
-    n, f = result["n"], result["f"]
-    needed = {"unreplicated-signed": 1, "vr": 1, "raft": 1,
-              "zyzzyva": 3 * f + 1}.get(record["mode"], f + 1)
+    n, needed = result["n"], result["reply_quorum"]
     return 1e6 * result["lcores"] / (n * taken["sign"] + needed * taken["verify"])
 
 
@@ -188,7 +186,7 @@ def main(arguments):
     runs.require_program(options.build, "oskr-cluster")
     try:
         offered = runs.modes_offered(options.build)
-        rows = [r for r in seed.ROWS if r.mode in offered and options.rows in r.label]
+        rows = [r for r in seed.rows_of(offered) if options.rows in r.label]
         if not rows:
             raise runs.RunFailed(f"no row of the build's modes has '{options.rows}' in its name")
         (options.out / "runs").mkdir(parents=True, exist_ok=True)

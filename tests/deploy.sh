@@ -227,7 +227,6 @@ esac
 doctor_tests
 expect "keys are made, and kept" keys_are_made
 expect "the systemd unit" unit_is_sound
-expect "the dissector is of these headers" deploy/wireshark/generate.py --check
 for script in deploy/doctor.sh deploy/keygen.sh deploy/local.sh deploy/exporter; do
 	expect "$script -h" helps "$script"
 done

@@ -16,6 +16,16 @@ if not tests_built
 endif
 
 fs = import('fs')
+
+# The names of all modes. No program can be asked yet, so they come from the registry's list.
+modes = []
+foreach line : fs.read('../protocols/registry.c').split('\n')
+  if line.startswith('\tMODE(')
+    modes += line.split('(')[1].split(')')[0].replace('_', '-')
+  endif
+endforeach
+assert(modes.length() > 0, 'protocols/registry.c lists no MODE()')
+
 unit_suites = [
   ['engine/api/admission', [], []],
   ['engine/apps/app', [], []],
@@ -223,7 +233,7 @@ frames_tool = executable('wireshark_frames', 'e2e/wireshark_frames.c', include_d
   dependencies: [math_dep] + crypto_deps, c_args: '-DNO_COMPAT_IMB_API_053')
 if once
   test('wireshark', find_program('python3'), suite: 'e2e', timeout: 120,
-    args: ['-B', files('e2e/e2e_wireshark.py'), frames_tool])
+    args: ['-B', files('e2e/e2e_wireshark.py'), frames_tool, meson.project_build_root()])
 endif
 
 # An application of one's own, built and run outside of the checkout; and who asks it.

@@ -72,8 +72,13 @@ fake_cluster()
 	import json, os, sys, time
 	words = sys.argv[1:]
 	words = words[words.index("--") + 1:] if "--" in words else words
-	if words == ["--modes"]:
-	    print(os.environ.get("FAKE_MODES", "unreplicated unreplicated-signed").replace(" ", "\n"))
+	if words == ["--modes=json"]:
+	    names = os.environ.get("FAKE_MODES", "unreplicated unreplicated-signed").split()
+	    json.dump([dict(number=i, name=name, alias=None, title=name.title(), flags=[],
+	                    description=f"all about {name}", replicas_per_fault=3, replicas_base=1,
+	                    fault_model="none" if "unreplicated" in name else "byzantine",
+	                    rotates="hotstuff" in name, messages={})
+	               for i, name in enumerate(names)], sys.stdout)
 	    sys.exit(0)
 	if words == ["-h"]:
 	    print(os.environ.get("FAKE_HELP", ""))
@@ -96,6 +101,7 @@ fake_cluster()
 	    {"role": "replica", "lcore": 0}, {"role": "replica", "lcore": 0},
 	    {"role": "replica", "lcore": 0}, {"role": "replica", "lcore": 1},
 	    {"role": "client", "lcore": 1}])
+	figures["reply_quorum"] = 4 if value("-m") == "zyzzyva" else 2
 	for node in figures["nodes"]:
 	    client = node["role"] == "client"
 	    node.update(signatures=0 if client else 100, verifications=200 if client else 0)
@@ -354,7 +360,8 @@ where_tells_failures()
 
 scale_small()
 {
-	perf/scale.sh --build "$fake" --lcores 1 --repeats 2 --seconds 1 --out "$place/scale" "$@"
+	FAKE_MODES="pbft hotstuff" perf/scale.sh --build "$fake" --lcores 1 --repeats 2 --seconds 1 \
+		--out "$place/scale" "$@"
 }
 
 scale_measures()
@@ -465,12 +472,15 @@ scale_tells_failures()
 # Every mode that the build offers has a row, those that the table does not know too.
 report_has_every_mode()
 {
-	FAKE_MODES="unreplicated pbft hotstuff raft" python3 -B deploy/report.py --build "$fake" \
+	FAKE_MODES="unreplicated pbft hotstuff novel" python3 -B deploy/report.py --build "$fake" \
 		--report "$place/every" --smoke
 	python3 -B - "$place/every/results.json" <<-'END'
 	import json, sys
-	modes = [row["mode"] for row in json.load(open(sys.argv[1]))["rows"]]
-	assert modes == ["unreplicated", "pbft", "hotstuff", "raft"], modes
+	report = json.load(open(sys.argv[1]))
+	modes = " ".join(row["mode"] for row in report["rows"])
+	assert modes == "unreplicated pbft hotstuff novel", modes
+	assert "-m novel -b 100 --adaptive -t 400" in report["rows"][-1]["command"]
+	assert report["protocols"][-1]["about"] == "all about novel"
 	END
 }
 
@@ -483,7 +493,7 @@ report_compares_protocols()
 	import json, re, sys
 	report = json.load(open(sys.argv[1] + "/results.json"))
 	page = open(sys.argv[1] + "/index.html").read()
-	names = ["unreplicated", "pbft", "hotstuff", "hotstuff2", "zyzzyva"]
+	names = "unreplicated pbft hotstuff hotstuff2 zyzzyva".split()
 	rows = {row["protocol"]: row for row in report["protocols"]}
 	assert list(rows) == names, rows
 	# The stand-in's ring moves 10 M pairs; a client needs 2 of 4 replies, of Zyzzyva all.
@@ -574,7 +584,7 @@ expect "noise refuses no rivals" refuses perf/noise.sh --rivals 0
 expect "disorder refuses more than all frames" refuses perf/disorder.sh --shares 200
 expect "service refuses no connections" refuses perf/service.sh --connections 0
 expect "service refuses a build that is not there" refuses perf/service.sh --build "$place"
-expect "protocols refuses an unknown mode" refuses perf/protocols.sh -m raft
+expect "protocols refuses an unknown mode" refuses perf/protocols.sh -m nonesuch
 expect "ratio refuses no repeats" refuses perf/ratio.sh --repeats 0
 expect "links refuses a link that is none" refuses perf/links.sh --links pigeon
 expect "scale refuses lcores that are not there" refuses perf/scale.sh --lcores 5000

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes oskr.lua, the Wireshark dissector, from the headers that the decoder is compiled from.
 
-Reads struct message_header, the enums of message types and proofs, struct segment_fields and
-the registry of protocols; everything else of the dissector is dissector.lua.
+Reads struct message_header, the enums of message types and proofs, and struct segment_fields, and
+asks a build for the protocols and their messages; everything else is dissector.lua.
 """
 import argparse
 import re
@@ -74,34 +74,17 @@ def struct_read(text, name, where):
     return fields
 
 
-def types_of(enum, shared, known):
-    """Names of a protocol's types: those of its enum, and the shared ones that it follows."""
-    for header in sorted((ROOT / "protocols").rglob("*.h")):
-        where = header.relative_to(ROOT)
-        text = source(where)
-        if f"enum {enum} {{" not in text:
-            continue
-        own = enum_read(text, enum, dict(known), where)
-        named = dict(shared) if min(own.values()) >= shared["BFT_TYPES_END"] else {}
-        named.update(own)
-        return {value: name.split("_", 1)[1] for name, value in named.items()
-                if not name.endswith("_TYPES_END")}
-    raise NotUnderstood(f"no header has enum {enum}")
-
-
 def lua_table(name, rows):
     return "\n".join([f"local {name} = {{"] + [f"\t{row}," for row in rows] + ["}"])
 
 
-def describe():
+def describe(build):
     """The tables that stand before dissector.lua."""
     message = source("engine/api/message.h")
     known = {}
     sizes = enum_read(message, "", known, "engine/api/message.h")
     types = enum_read(message, "message_type", known, "engine/api/message.h")
     proofs = enum_read(message, "proof_kind", known, "engine/api/message.h")
-    shared = enum_read(source("protocols/common/wire.h"), "bft_type", known,
-                       "protocols/common/wire.h")
     port = re.search(r"CLUSTER_PORT = (\d+)", source("config/cluster_file.h"))
     enrol = re.search(r"ENROL_PROTOCOL = (\d+)", source("engine/net/enrol.h"))
     if port is None or enrol is None:
@@ -123,16 +106,16 @@ def describe():
                                      for name, value in types.items()
                                      if name != "MESSAGE_PROTOCOL"]))
     rows, own_rows = [f'[{enrol[1]}] = "enrolment"'], []
-    for index, mode in enumerate(modes.read().values()):
-        rows.append(f'[{index}] = "{mode.name}"')
-        own = ", ".join(f'[{value}] = "{text}"'
-                        for value, text in sorted(types_of(mode.types, shared, known).items()))
-        own_rows.append(f"[{index}] = {{ {own} }}")
+    for mode in modes.read(build).values():
+        rows.append(f'[{mode.number}] = "{mode.name}"')
+        own = ", ".join(f'[{value}] = "{name.replace("-", "_")}"'
+                        for value, name in mode.messages.items())
+        own_rows.append(f"[{mode.number}] = {{ {own} }}")
     parts += [lua_table("PROTOCOLS", rows), lua_table("PROTOCOL_TYPES", own_rows)]
     return "\n".join(parts)
 
 
-def make():
+def make(build):
     body = (HERE / "dissector.lua").read_text(encoding="utf-8")
     mark = "-- TABLES --\n"
     if body.count(mark) != 1:
@@ -140,7 +123,7 @@ def make():
     note = ("-- Made by deploy/wireshark/generate.py from engine/api/message.h, "
             "engine/net/segment.h and\n"
             "-- protocols/: change those, or dissector.lua, and run it again.\n")
-    return body.replace(mark, note + describe() + "\n")
+    return body.replace(mark, note + describe(build) + "\n")
 
 
 def main():
@@ -149,10 +132,12 @@ def main():
         description="Makes deploy/wireshark/oskr.lua from the headers of the wire format.")
     parser.add_argument("--check", action="store_true",
                         help="change nothing; exit status 1 when oskr.lua is not up to date")
+    parser.add_argument("--build", type=Path, default=modes.OWN_BUILD, metavar="DIR",
+                        help="an up-to-date build, whose programs name the messages (build)")
     arguments = parser.parse_args()
     try:
-        text = make()
-    except NotUnderstood as error:
+        text = make(arguments.build)
+    except (NotUnderstood, modes.Undescribed) as error:
         print(f"generate.py: {error}", file=sys.stderr)
         return EXIT_STALE
     path = HERE / "oskr.lua"

@@ -129,11 +129,16 @@ report_fill_latency(void *self, struct telemetry_rows *rows)
 	/* 32 KiB; telemetry's threads come one at a time. */
 	static struct histogram all;
 	const struct cluster *c = self;
+	bool measuring = false;
 	histogram_init(&all);
 	for (uint32_t i = 0; i < c->nodes_count; i++) {
-		if (!c->nodes[i].is_replica)
-			histogram_read(&all, &c->nodes[i].client->latency);
+		const struct node *node = &c->nodes[i];
+		if (node->is_replica)
+			continue;
+		histogram_read(&all, &node->client->latency);
+		measuring |= atomic_load(&node->phase) == CLIENT_MEASURE;
 	}
+	telemetry_number(rows, measuring, "measuring");
 	telemetry_number(rows, all.count, "count");
 	telemetry_number(rows, all.sum_low_ns, "sum_ns");
 	telemetry_number(rows, histogram_min(&all), "min_ns");

@@ -17,7 +17,6 @@ import tempfile
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-MODES = ("unreplicated", "pbft", "hotstuff", "hotstuff2", "zyzzyva", "vr", "nopaxos")
 EAL = ("--no-huge", "--no-shconf", "-m", "512", "--no-pci")
 
 # What is broken, by the compiler's arguments, and words that name it. Two of each kind that shows
@@ -107,7 +106,8 @@ def header() -> None:
 
 def simulated() -> None:
     """The sum of all accounts stays, whatever fails."""
-    for mode in MODES:
+    for described in json.loads(run([program("oskr-sim"), "--modes=json"]).stdout):
+        mode = described["name"]
         done = run([program("oskr-sim"), "-m", mode, "--app", "bank.so", "--seeds", "20",
                     "--quiet"])
         need(done.returncode == 0 and "failures 0" in done.stdout, done.stdout + done.stderr)

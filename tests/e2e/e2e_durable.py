@@ -23,18 +23,14 @@ import e2e_process_rig as rig
 from e2e_listen import RUN_S, Service, words
 from e2e_process_rig import Failed, need
 
-MODES = ["unreplicated", "pbft", "hotstuff", "hotstuff2", "zyzzyva", "vr", "nopaxos",
-         "raft", "minbft-simulated", "neobft", "specpaxos", "fastpaxos"]
 SHARES = {
     "killed_under_load": ["unreplicated", "pbft", "hotstuff2"],
     "processes_killed_at_once": ["hotstuff", "zyzzyva", "vr"],
     "ended_and_started": ["pbft"],
+    "damaged_and_mended": ["vr"],  # the engine does it for all, and the simulator tries them
 }
-# The engine does it for all, and the simulator tries them: the last one alone, unless it is named.
-MENDED = ["pbft", "hotstuff", "hotstuff2", "zyzzyva", "vr"]
 # Small, so that snapshots and the end of the journal come soon.
 SMALL = ["--app-memory", "16", "--checkpoint-interval", "16"]
-TRUSTED = ["-n", "3", "-f", "1"]  # what local.sh has else, minbft-simulated refuses
 LIVES = 4
 FILES_S = 180 * rig.SLOW
 CONNECTIONS = 12
@@ -45,7 +41,7 @@ LOCAL = os.path.join(rig.DEPLOY, "local.sh")
 
 
 def modes_of(story: str) -> list[str]:
-    return MODES if story in sys.argv else SHARES[story]
+    return rig.modes_with(listen.build, "durable") if story in sys.argv else SHARES[story]
 
 
 def killed(store: Service) -> None:
@@ -102,8 +98,7 @@ def processes_killed_at_once(folder: str) -> None:
     for mode in modes_of("processes_killed_at_once"):
         port = listen.port_free()
         history = os.path.join(folder, f"{mode}-processes")
-        sizes = TRUSTED if mode == "minbft-simulated" else []
-        command = [LOCAL, "memif", "-m", mode, *sizes, "--build", listen.build, "--out",
+        command = [LOCAL, "memif", "-m", mode, "--build", listen.build, "--out",
                    os.path.join(folder, f"{mode}-out"), "--data", os.path.join(folder, f"{mode}-r"),
                    "--kill", "all@1s", "--restart", "all@1.5s", "--kill", "all@5s", "--restart",
                    "all@5.5s", "--replicas", " ".join(SMALL), "--", "--listen", f"127.0.0.1:{port}"]
@@ -215,7 +210,11 @@ def rotten(folder: str, journal: str) -> None:
 def damaged_and_mended(folder: str) -> None:
     """One replica's disk is damaged, then that of the next one: nothing that was stored is lost."""
     harms = {"journal": "is damaged", "snapshot": "is damaged", "": "hold no journal"}
-    for mode in MENDED if "damaged_and_mended" in sys.argv else MENDED[-1:]:
+    beyond_repair = [*rig.modes_with(listen.build, "single"),
+                     *rig.modes_with(listen.build, "trusted_counter")]
+    for mode in modes_of("damaged_and_mended"):
+        if mode in beyond_repair:
+            continue
         data = os.path.join(folder, mode)
         for replica, (what, said) in enumerate([("", ""), *harms.items()]):
             own = os.path.join(data, f"replica-{replica - 1}")

@@ -25,7 +25,6 @@ import e2e_process_rig as rig
 from e2e_process_rig import SLOW, Failed, Process, need
 
 ROOT = os.path.abspath(os.path.join(__file__, "../../.."))
-MODES = ["unreplicated", "pbft", "hotstuff", "hotstuff2", "zyzzyva", "vr", "raft"]
 RUN_S = 60 * SLOW
 FOUND, NOT_FOUND, BAD_CALL, NO_ANSWER, NOT_TAKEN = range(5)
 CC = ["cc", "-std=c99", "-Wall", "-Wextra", "-Wpedantic", "-Werror"]
@@ -191,7 +190,9 @@ def nothing_else_is_exported(_folder: str) -> None:
 
 def every_mode(folder: str) -> None:
     large = random.Random(1).randbytes(1 << 20)
-    for mode in MODES:
+    for mode in rig.modes_with(build):
+        if mode in rig.modes_with(build, "sequenced"):
+            continue  # --serve refuses them
         with Service(folder, mode) as service:
             cluster = service.cluster
             kv(cluster, "put", "greeting", "hello")

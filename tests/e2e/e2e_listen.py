@@ -21,8 +21,6 @@ from typing import Any
 import e2e_process_rig as rig
 from e2e_process_rig import EAL, SLOW, Failed, Process, Skipped, need
 
-MODES = ["unreplicated", "pbft", "hotstuff", "hotstuff2", "zyzzyva", "vr",
-         "nopaxos", "specpaxos", "fastpaxos", "neobft", "raft"]
 RUN_S = 60 * SLOW
 MIB = 1 << 20
 # What all connections' buffers and the answers that replicas keep may take, and some more.
@@ -111,7 +109,7 @@ def python_redis() -> Any:
 
 def commands_everywhere(folder: str) -> None:
     """Each mode serves redis-cli, in both versions of the protocol."""
-    for mode in MODES:
+    for mode in rig.modes_with(build):
         with Service(folder, "-m", mode) as store:
             need(store.cli("set", "greeting", "hello") == "OK", f"{mode}: set")
             need(store.cli("get", "greeting") == "hello", f"{mode}: get")

@@ -20,11 +20,12 @@ import tempfile
 import time
 
 import e2e_listen as listen
-from e2e_durable import CONNECTIONS, MODES, SHARES, SMALL, Doomed, judged
-from e2e_process_rig import Failed, need
+from e2e_durable import CONNECTIONS, SHARES, SMALL, Doomed, judged
+from e2e_process_rig import Failed, modes_with, need
 
-# The last two are nopaxos but for the order of requests, which the simulator tries.
-SHORT = [mode for mode in MODES[:-2] if mode not in SHARES["killed_under_load"]]
+# A short run omits the modes that e2e_durable.py kills in one process, and those that differ from
+# another only in signatures or in how requests are ordered, which the simulator tries.
+OMITTED = [*SHARES["killed_under_load"], "unreplicated-signed", "specpaxos", "fastpaxos"]
 CYCLES = 3  # where nobody says how many
 HISTORY_CYCLES = 8  # are judged together; then the store begins anew
 LOAD_S = 1.0  # of clients, beyond the cut
@@ -75,13 +76,16 @@ def main() -> int:
     parser.add_argument("build", help="folder with the programs")
     parser.add_argument("--cycles", type=int, default=CYCLES, help=f"of each mode ({CYCLES})")
     parser.add_argument("--seed", type=int, default=1, help="of times and clients (1)")
-    parser.add_argument("-m", dest="modes", action="append", choices=MODES,
-                        help="a mode alone; may be repeated")
+    parser.add_argument("-m", dest="modes", action="append", help="a mode alone; may be repeated")
     options = parser.parse_args()
     listen.build = os.path.abspath(options.build)
+    modes = modes_with(listen.build, "durable")
+    if unknown := set(options.modes or ()) - set(modes):
+        parser.error(f"no durable mode is named {unknown.pop()}")
+    if options.cycles <= CYCLES:
+        modes = [mode for mode in modes if mode not in OMITTED]
     try:
-        # A short run is for the modes that e2e_durable.py does not kill in one process.
-        for mode in options.modes or (MODES if options.cycles > CYCLES else SHORT):
+        for mode in options.modes or modes:
             cycles_run(mode, options.cycles, options.seed)
     except (Failed, subprocess.SubprocessError) as failed:
         print(f"FAILED: {failed}", file=sys.stderr)

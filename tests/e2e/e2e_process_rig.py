@@ -14,10 +14,15 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import Any, Union
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "deploy"))
+import modes  # noqa: E402
 
 SLOW = 4 if os.environ.get("ASAN_OPTIONS") is not None else 1
 START_S = 30 * SLOW
@@ -35,6 +40,11 @@ class Failed(Exception):
 
 class Skipped(Exception):
     """A story that this machine cannot play."""
+
+
+def modes_with(build: str, *flags: str) -> list[str]:
+    """The names of the build's modes that have all of these flags."""
+    return [name for name, mode in modes.read(build).items() if set(flags) <= set(mode.flags)]
 
 
 def need(truth: object, text: str) -> None:
@@ -194,7 +204,7 @@ class Cluster:
         self.helpers = helpers  # lcores of each process beside those of its queues
         self.pillars = pillars  # of each replica
         self.eal: dict[int, list[str]] = {}  # of a node by its number: DPDK's further arguments
-        self.count = 1 if mode.startswith("unreplicated") else len(MACS)
+        self.count = len(MACS) if modes.find(programs, mode).replicated else 1
         self.file = os.path.join(folder, "quad")
         self.replicas: dict[int, Process] = {}
         self.starts = 0

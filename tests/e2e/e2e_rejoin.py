@@ -52,7 +52,7 @@ def host_replaced(store: Store) -> None:
         assert get.communicate()[0] == b"kept\n"
     store.says("r0", "has recovered")
     store.says("r1", "recovers its data")
-    if store.mode != "minbft-simulated":  # its counter is gone for good
+    if "trusted_counter" not in store.protocol.flags:  # its counter is gone for good
         store.says("r1", "has recovered")
         store.kill("r0")
         assert store.ask("get", "key") == "kept"

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Wireshark dissector says of messages what the decoder's own structures say.
 
-Usage: e2e_wireshark.py WIRESHARK_FRAMES
+Usage: e2e_wireshark.py WIRESHARK_FRAMES BUILD
 Also: oskr.lua is what generate.py makes of the present headers.
 """
 import os
@@ -60,7 +60,8 @@ def dissected(capture):
 
 
 def main():
-    check = subprocess.run([FOLDER / "generate.py", "--check"], check=False)
+    check = subprocess.run([FOLDER / "generate.py", "--check", "--build", sys.argv[2]],
+                           check=False)
     need(check.returncode == 0, "oskr.lua is not up to date")
     with tempfile.TemporaryDirectory() as folder:
         os.umask(0o022)

@@ -17,8 +17,6 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "deploy"))
 import modes  # noqa: E402
 
 KEYGEN = Path(__file__).resolve().parents[2] / "deploy" / "keygen.sh"
-REPLICAS = {name: mode.replicas for name, mode in modes.read().items()}
-SEQUENCED = {name for name, mode in modes.read().items() if mode.sequenced}
 WAIT_S = 60
 
 
@@ -29,7 +27,8 @@ class Store:
         self.build = Path(build).resolve()
         self.mode = mode
         self.durable = durable
-        self.count = REPLICAS[mode]
+        self.protocol = modes.read(self.build)[mode]
+        self.count = self.protocol.replicas
         self.temporary = tempfile.TemporaryDirectory(prefix="oskr-")
         self.folder = Path(self.temporary.name)
         self.file = str(self.folder / "c")
@@ -100,11 +99,11 @@ class Store:
         lines += [f"replica 02:6f:73:00:00:0{i + 1}%0" for i in range(self.count)]
         names = ",".join([f"r{i}" for i in range(self.count)] + ["front"])
         words = ["--names", names, "--folder", str(self.folder)]
-        if self.mode in SEQUENCED:
+        if "sequenced" in self.protocol.flags:
             lines.append("sequencer 02:6f:73:00:02:01%0")
             words += ["--sequencers", self.file, "--mode", self.mode]
         Path(self.file).write_text("\n".join(lines) + "\n")
-        keyed = ["--sequencers", "1"] if self.mode == "neobft" else []
+        keyed = ["--sequencers", "1"] if "sequencer_keyed" in self.protocol.flags else []
         subprocess.run([str(KEYGEN), *keyed, self.file, str(self.count), "1"], check=True,
                        capture_output=True)
         self.spawn("switch", "oskr-switch", words)

@@ -20,8 +20,6 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "deploy"))
 import modes  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
-REPLICAS = {name: mode.replicas for name, mode in modes.read().items()}
-SEQUENCED = {name for name, mode in modes.read().items() if mode.sequenced}
 LAYOUTS = ("embedded", "processes")
 START_S = 300
 STOP_S = 60
@@ -38,6 +36,15 @@ class Refused(Failure):
 def need(condition: object, text: str) -> None:
     if not condition:
         raise Failure(text)
+
+
+def described(build: Path) -> dict[str, modes.Mode]:
+    """The build's modes that can run a durable store."""
+    try:
+        offered = modes.read_any_release(build)
+    except modes.Undescribed as error:
+        raise Failure(str(error)) from None
+    return {name: mode for name, mode in offered.items() if "durable" in mode.flags}
 
 
 def free_port() -> int:
@@ -99,7 +106,8 @@ class Cluster:
         self.top = top
         self.mode = mode
         self.embedded = layout == "embedded"
-        self.count = REPLICAS[mode]
+        self.flags = described(build)[mode].flags
+        self.count = described(build)[mode].replicas
         self.disks = top / "disks"  # everything that survives a restart
         self.hosts = ["cluster"] if self.embedded else [f"r{i}" for i in range(self.count)]
         self.front = "cluster" if self.embedded else "front"
@@ -191,9 +199,9 @@ class Cluster:
             return
         lines = [f"f {int(self.count > 1)}"]
         lines += [f"replica {self.mac(name)}%0" for name in self.hosts]
-        lines += ["sequencer 02:6f:73:00:02:01%0"] * (self.mode in SEQUENCED)
+        lines += ["sequencer 02:6f:73:00:02:01%0"] * ("sequenced" in self.flags)
         (self.disks / "c").write_text("\n".join(lines) + "\n")
-        sequencers = ["--sequencers", "1"] * (self.mode == "neobft")
+        sequencers = ["--sequencers", "1"] * ("sequencer_keyed" in self.flags)
         subprocess.run([ROOT / "deploy/keygen.sh", *sequencers, self.disks / "c", str(self.count),
                         "1"], check=True, capture_output=True)
 
@@ -215,7 +223,7 @@ class Cluster:
         if name == "switch":
             for stale in sockets.glob("*.sock"):
                 stale.unlink()
-            sequencers = ["--sequencers", file, "--mode", self.mode] * (self.mode in SEQUENCED)
+            sequencers = ["--sequencers", file, "--mode", self.mode] * ("sequenced" in self.flags)
             return ["oskr-switch", *eal, "--", "--names", ",".join(self.nodes[1:]),
                     "--folder", str(sockets), *sequencers]
         common = [*eal, f"--vdev=net_memif0,role=client,id=0,socket={sockets}/{name}.sock,"

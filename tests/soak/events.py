@@ -225,7 +225,7 @@ class Event:
         """A replica that has lost data counts as faulty until it says that it has recovered."""
         self.trial.advance(0.1)
         self.trial.catch_up()
-        if self.cluster.mode == "minbft-simulated":  # it has lost its trusted counter for good
+        if "trusted_counter" in self.cluster.flags:  # it has lost that for good
             self.trial.degraded = True
             return
         need(self.traffic.wait(self.has_recovered, self.trial.recovery_s),
@@ -233,10 +233,12 @@ class Event:
         self.trial.seen["recoveries"] += 1
 
     def has_recovered(self) -> bool:
-        output = self.cluster.running[self.host].output()
-        if "without memory" in output or "without its memory" in output:
-            return "has recovered" in output
-        return self.cluster.view("health")[self.victim] in ("up", None)  # 0.2.0 does not tell
+        health = self.cluster.view("health")[self.victim]
+        if health is not None:
+            return bool(health == "up")
+        output = self.cluster.running[self.host].output()  # 0.2.0 tells it only in its log
+        return "has recovered" in output or not ("without memory" in output or
+                                                 "without its memory" in output)
 
     def reconfigure(self, options: list[str]) -> bool:
         """The options must either work, or be refused with the files untouched."""

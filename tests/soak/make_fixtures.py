@@ -13,7 +13,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import writes
-from cluster import LAYOUTS, REPLICAS, SEQUENCED, Cluster, Failure, need
+from cluster import LAYOUTS, Cluster, Failure, described, need
 from fixture import Contents, contents, pack
 from resp import Command, Connection
 
@@ -30,7 +30,7 @@ def started(cluster: Cluster, options: str = "--app-memory 8") -> Connection:
 
 def snapshot_and_tail(cluster: Cluster) -> list[Contents]:
     options = "--app-memory 8"
-    if cluster.mode in SEQUENCED and not cluster.embedded:
+    if "sequenced" in cluster.flags and not cluster.embedded:
         options += " --checkpoint-interval 32"  # the default of 0.2.0 makes journals of 5 GB
     # On a busy machine, large values would otherwise cause one view change after another.
     link = started(cluster, options + " --view-timeout 2000" * (cluster.count > 1))
@@ -142,8 +142,6 @@ def failed_views(cluster: Cluster) -> list[Contents]:
 
 
 RECIPES: dict[str, tuple[str, str, Callable[[Cluster], list[Contents]]]] = {
-    **{f"{mode}-{layout}": (mode, layout, snapshot_and_tail)
-       for mode in REPLICAS for layout in LAYOUTS},
     "flushall": ("unreplicated", "embedded", lambda cluster: flushed(cluster, "FLUSHALL")),
     "flushdb": ("unreplicated", "embedded", lambda cluster: flushed(cluster, "FLUSHDB")),
     "stuck-first-snapshot": ("vr", "embedded", first_snapshot),
@@ -163,11 +161,13 @@ def main() -> None:
     parser.add_argument("names", nargs="*", help="default: all but stuck-* and lost-* of 0.2.0")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    if unknown := set(options.names) - set(RECIPES):
+    recipes = {f"{mode}-{layout}": (mode, layout, snapshot_and_tail)
+               for mode in described(options.build) for layout in LAYOUTS} | RECIPES
+    if unknown := set(options.names) - set(recipes):
         parser.exit(2, f"make_fixtures: no fixture is named {unknown.pop()}\n")
-    usual = [name for name in RECIPES if not name.startswith(("stuck", "lost"))]
+    usual = [name for name in recipes if not name.startswith(("stuck", "lost"))]
     for name in options.names or usual:
-        mode, layout, recipe = RECIPES[name]
+        mode, layout, recipe = recipes[name]
         path = options.out / f"{name}.xz"
         with tempfile.TemporaryDirectory(prefix="oskr-") as top:
             with Cluster(options.build, Path(top), mode, layout) as cluster:

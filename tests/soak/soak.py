@@ -23,7 +23,7 @@ from collections import Counter
 from pathlib import Path
 from typing import NoReturn
 
-from cluster import LAYOUTS, REPLICAS, Cluster, Failure, need
+from cluster import LAYOUTS, Cluster, Failure, described, need
 from events import EVENTS, Event, clocks_install, is_possible
 from loads import LOADS, MIB, Load, draw_load
 from models import ABSENT, Shape, Strings
@@ -157,8 +157,7 @@ def parse_options() -> argparse.Namespace:
     parser = Parser(prog="tests/soak.sh", description=__doc__)
     add = parser.add_argument
     add("--build", type=Path, default=Path("build"), metavar="DIR", help="the programs (build)")
-    add("-m", "--mode", nargs="+", choices=REPLICAS, default=list(REPLICAS), metavar="MODE",
-        help="modes that take turns (all)")
+    add("-m", "--mode", nargs="+", metavar="MODE", help="modes that take turns (all)")
     add("--layout", choices=LAYOUTS, help="oskr-cluster, or a process per node (drawn)")
     add("--minutes", type=float, help="end the load after this time (2, unless --seeds is given)")
     add("--seed", type=int, default=random.randrange(1000000), help="the first seed (random)")
@@ -179,6 +178,13 @@ def parse_options() -> argparse.Namespace:
     for program in ("cluster", "replica", "client", "switch", "data"):
         if not (options.build / f"oskr-{program}").exists():
             parser.error(f"{options.build} has no oskr-{program}: build it, or give --build")
+    try:
+        offered = list(described(options.build))
+    except Failure as failure:
+        parser.error(str(failure))
+    options.mode = options.mode or offered
+    if unknown := set(options.mode) - set(offered):
+        parser.error(f"no mode is named {unknown.pop()}: give some of {' '.join(offered)}")
     if options.capacity and not options.seeds:
         options.seeds = len(options.mode)
     options.minutes = options.minutes or (float("inf") if options.seeds else 2)

@@ -2,7 +2,10 @@
 /* See registry.h. */
 #include "protocols/registry.h"
 
-/* MODE(x) is the x_protocol of a describe.c. */
+/*
+ * MODE(x) is the x_protocol of a describe.c, and x is its name with _ for -. The tests' build files
+ * take the names from here, because they need them before any program exists.
+ */
 /* clang-format off */
 #define MODES(MODE) \
 	MODE(unreplicated) \
@@ -16,7 +19,7 @@
 	MODE(specpaxos) \
 	MODE(fastpaxos) \
 	MODE(neobft) \
-	MODE(minbft) \
+	MODE(minbft_simulated) \
 	MODE(raft) \
 	/* The position is the number on the wire and on disk: add new modes above this line. */
 /* clang-format on */

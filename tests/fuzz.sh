@@ -8,8 +8,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 build="build-fuzz"
 mapfile -t all < <(printf '%s\n' tests/fuzz/fuzz_*.c | sed 's|.*/fuzz_||; s|\.c$||')
-# What has state to go deep into, and takes long for one input: so many shares of the time.
-stateful=" executor hotstuff minbft neobft pbft replica transfer zyzzyva "
+# These and the protocols have deep state and slow inputs, so they get several shares of the time.
+stateful=" executor replica transfer "
 stateful_shares=4
 seconds=
 targets=()
@@ -93,7 +93,7 @@ export ASAN_OPTIONS=detect_stack_use_after_return=0:quarantine_size_mb=8 UBSAN_O
 
 shares_of()
 {
-	[[ $stateful != *" $1 "* ]] || { echo "$stateful_shares" && return; }
+	[[ $stateful != *" $1 "* && ! -d protocols/$1 ]] || { echo "$stateful_shares" && return; }
 	echo 1
 }
 

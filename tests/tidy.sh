@@ -110,6 +110,20 @@ check_layers()
 	printf '%s\n' "${sources[@]}" | python3 -B tests/layers.py
 }
 
+# Four quoted mode names in a row are a list that the next protocol would be missing from: ask the
+# registry, or a program's --modes=json. Exempt are the protocols' own tests, the pinned numbers on
+# disk, and compare.py, which adds the modes that it does not list.
+check_mode_lists()
+{
+	local names name exempt
+	exempt='protocols/meson\.build|tests/protocols/(?!common/)\w+/.*'
+	exempt+='|tests/engine/disk/unit_directory\.c|perf/compare\.py'
+	names=$(sed -n 's/^\tMODE(\(.*\)).*/\1/p' protocols/registry.c | tr _ - | paste -sd '|')
+	name="[\"']($names)[\"']"
+	files .c .h .py .sh meson.build | grep -vxP "$exempt" |
+		grep_files -lzP "($name,\s*){3}$name"
+}
+
 check_format()
 {
 	((${#sources[@]} == 0)) ||
@@ -242,6 +256,7 @@ check "only lcore/ and mains include DPDK" check_dpdk_boundary
 check "only crypto/ includes crypto libraries" check_crypto_boundary
 check "protocols include the engine alone" check_protocol_boundary
 check "includes point down the layers" check_layers
+check "no hand-kept lists of modes" check_mode_lists
 check "clang-format" check_format
 check "no file over $file_lines_max lines" check_file_lines
 check "no function over $function_lines_max lines" check_function_lines

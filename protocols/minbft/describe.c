@@ -15,7 +15,7 @@ static const struct protocol_rule rules[] = {
     {0},
 };
 
-const struct protocol minbft_protocol = {
+const struct protocol minbft_simulated_protocol = {
     .name = "minbft-simulated",
     .alias = "minbft",
     .title = "MinBFT",

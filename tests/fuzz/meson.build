@@ -12,25 +12,26 @@ fuzz_targets = [
   ['executor', [], [], []],
   ['frame', files('../../lcore/net/frame.c'), march_args, [fuzz_dpdk]],
   ['history', linear_sources, [], []],
-  ['hotstuff', files('../sim/hotstuff_parts.c'), [], crypto_deps],
   ['hub_script', files('../../lcore/switch/hub.c', '../../lcore/switch/hub_script.c'), [], []],
   ['journal', files('../sim/disk_fake.c'), [], []],
   ['keys', [], [], crypto_deps],
   ['lives', [], [], []],
   ['message', [], [], []],
   ['neighbour', [], march_args, [fuzz_dpdk]],
-  ['minbft', [], [], crypto_deps],
-  ['neobft', [], [], crypto_deps],
   ['options', [], [], []],
-  ['pbft', [], [], crypto_deps],
-  ['raft', [], [], []],
   ['replica', [], [], crypto_deps],
   ['resp', [], [], crypto_deps],
   ['segmenter', [], [], []],
   ['store', [], [], []],
   ['transfer', [], [], []],
-  ['zyzzyva', [], [], crypto_deps],
 ]
+# A protocol's fuzzer is found by the name of its directory.
+fuzz_parts = {'hotstuff': files('../sim/hotstuff_parts.c')}
+foreach name : protocol_folders
+  if fs.exists('fuzz_' + name + '.c')
+    fuzz_targets += [[name, fuzz_parts.get(name, []), [], crypto_deps]]
+  endif
+endforeach
 
 if get_option('fuzz') and cc.get_id() != 'clang'
   error('-Dfuzz=true needs clang (CC=clang meson setup ...): libFuzzer is a part of it')

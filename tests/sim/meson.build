@@ -146,61 +146,6 @@ foreach run : [
     suite: ['sim', 'simulated'], timeout: 900, env: untouched)
 endforeach
 
-# Clients ask for the time, and replicas' clocks differ. With nobody to judge it, a leader's clock
-# that is hours ahead is everybody's.
-time_seeds = get_option('b_sanitize') == 'none' ? '60' : '6'
-foreach mode : ['unreplicated', 'pbft', 'hotstuff', 'hotstuff2', 'zyzzyva', 'vr', 'nopaxos',
-    'specpaxos', 'fastpaxos', 'neobft', 'minbft-simulated', 'raft']
-  test('sim_time_' + mode, sim_here,
-    args: ['-m', mode, '--timed', '--seeds', time_seeds, '--quiet'],
-    suite: ['sim', 'simulated'], timeout: 900, env: untouched)
-  if get_option('b_sanitize') == 'none' and mode in ['pbft', 'hotstuff', 'hotstuff2', 'zyzzyva']
-    foreach rule : ['BFT_TIME_AHEAD', 'BFT_TIME_LATE']
-      test('sim_' + rule.to_lower() + '_' + mode, find_program('caught.sh'),
-        args: [sim_mutants, rule, 'time: ',
-          '-m', mode, '--timed', '--faults', 'byzantine', '--seeds', '200'],
-        suite: ['sim', 'simulated'], timeout: 300, env: untouched)
-    endforeach
-  endif
-endforeach
-
-# Replicas with a disk, whose power is cut: of one, and of all at once. Where messages do not wait
-# for the disk, something that was answered is lost. A few seeds each: tests/campaign.sh has the rest,
-# with --presets 'power disk'.
-disk_seeds = get_option('b_sanitize') == 'none' ? '15' : '3'
-foreach mode : ['unreplicated', 'pbft', 'hotstuff', 'hotstuff2', 'zyzzyva', 'vr', 'nopaxos',
-    'minbft-simulated', 'specpaxos', 'fastpaxos', 'neobft', 'raft']
-  test('sim_power_' + mode, sim_here,
-    args: ['-m', mode, '--faults', 'power', '--seeds', disk_seeds, '--quiet'],
-    suite: ['sim', 'simulated'], timeout: 900, env: untouched)
-  # Journals fill up; sanitizers see the same code in the other two. PBFT writes more for each, and
-  # HotStuff takes a view for each.
-  if get_option('b_sanitize') == 'none' and mode not in ['specpaxos', 'fastpaxos']
-    test('sim_full_' + mode, sim_here,
-      args: ['-m', mode, '--faults', 'power', '--seeds', disk_seeds, '--quiet',
-        '--checkpoint-interval', '8', '--batch', '1',
-        '--ops', mode in ['pbft', 'hotstuff', 'hotstuff2'] ? '600' : '2000'],
-      suite: ['sim', 'simulated'], timeout: 900, env: untouched)
-  endif
-  test('sim_disk_' + mode, sim_here,
-    args: ['-m', mode, '--disk', '--seeds', disk_seeds, '--quiet'],
-    suite: ['sim', 'simulated'], timeout: 900, env: untouched)
-  if get_option('b_sanitize') == 'none' and mode in ['unreplicated', 'vr', 'nopaxos', 'fastpaxos', 'neobft']
-    test('sim_unawaited_' + mode, find_program('caught.sh'),
-      args: [sim_mutants, 'BFT_UNAWAITED', mode == 'vr' ? 'agreement: ' : 'durability: ', '-m', mode,
-        '--instances', '1', '--faults', 'power', '--checkpoint-interval', '256', '--seeds', '200'],
-      suite: ['sim', 'simulated'], timeout: 300, env: untouched)
-  endif
-endforeach
-
-# Their disks are damaged, too.
-foreach mode : ['pbft', 'hotstuff', 'hotstuff2', 'vr', 'zyzzyva', 'nopaxos', 'specpaxos', 'neobft',
-    'raft']
-  test('sim_damage_' + mode, sim_here,
-    args: ['-m', mode, '--faults', 'disk', '--seeds', disk_seeds, '--quiet'],
-    suite: ['sim', 'simulated'], timeout: 900, env: untouched)
-endforeach
-
 # Zyzzyva's rules for its disk, each broken; and MinBFT's, and VR's.
 if get_option('b_sanitize') == 'none'
   test('sim_minbft_read_unkept', find_program('caught.sh'),
@@ -271,11 +216,6 @@ bank = shared_module('bank', '../../docs/examples/bank.c', include_directories: 
   name_prefix: '', override_options: suite_options)
 shared_module('faulty', '../e2e/app_faults.c', include_directories: app_inc, name_prefix: '',
   build_by_default: false)
-foreach mode : ['unreplicated', 'pbft', 'hotstuff2', 'zyzzyva', 'vr', 'nopaxos', 'specpaxos']
-  test('sim_app_' + mode, sim_here,
-    args: ['-m', mode, '--app', bank, '--seeds', pillar_seeds, '--quiet'],
-    suite: ['sim', 'simulated'], timeout: 600, env: untouched)
-endforeach
 
 # A slice of what tests/campaign.sh does for hours: the gcc build's, for sim_hash has seen that the
 # others do the very same; and a few seeds of it where sanitizers look on. It limits CPU time by

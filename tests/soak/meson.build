@@ -13,8 +13,10 @@ if once
   }
   foreach suite, listed : fixtures
     names = listed
-    foreach mode : ['unreplicated', 'unreplicated-signed', 'vr', 'nopaxos', 'specpaxos',
-      'fastpaxos', 'pbft', 'hotstuff', 'hotstuff2', 'zyzzyva', 'neobft', 'minbft-simulated']
+    foreach mode : modes
+      if not fs.exists('../data/0.2.0' / mode + '-embedded.xz')
+        continue  # newer than that release
+      endif
       if suite == 'e2e'
         names += mode + '-embedded'
       elif mode != 'vr'

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "protocols/registry.h"
 #include "tests/sim/scenario.h"
 #include "tests/support/sanitized.h"
 
@@ -25,9 +26,6 @@
 #define ALL	 (REPLICAS | CLIENTS)
 
 enum { SCENARIO_SEEDS = SANITIZED ? 1 : 5 };
-
-/* Those that survive f liars: each goes through the scenarios that name no mode. */
-static const char *const byzantine_modes[] = {"pbft", "hotstuff", "zyzzyva"};
 
 static inline void
 scenario_tell_mode(const struct scenario *s)
@@ -60,6 +58,23 @@ scenario_tell_forms(const struct scenario *s)
 		scenario_tell_mode(&spread);
 }
 
+/*
+ * A scenario that names no mode has a leader that orders requests, and 3f + 1 replicas. Modes with
+ * a sequencer or trusted counters have scenarios of their own, and HotStuff-2 adapts these in its
+ * suite.
+ */
+static inline bool
+scenario_fits(const struct scenario *s, const struct protocol *p)
+{
+	bool lies = s->faulty != 0 || s->twin != 0;
+	if ((p->flags & (PROTOCOL_SINGLE | PROTOCOL_SEQUENCED | PROTOCOL_TRUSTED)) != 0 ||
+	    strcmp(p->name, "hotstuff2") == 0)
+		return false;
+	if (s->instances > 1 && (p->accepts & ACCEPTS_INSTANCES) == 0)
+		return false;
+	return !lies || p->fault_model == TOLERATES_BYZANTINE;
+}
+
 static inline void
 scenario_tell(const struct scenario *s)
 {
@@ -67,21 +82,15 @@ scenario_tell(const struct scenario *s)
 		scenario_tell_forms(s);
 		return;
 	}
-	for (size_t i = 0; i < sizeof(byzantine_modes) / sizeof(byzantine_modes[0]); i++) {
+	for (uint32_t i = 0; i < registry_count(); i++) {
+		const struct protocol *p = registry_at(i);
 		struct scenario one = *s;
-		one.mode = byzantine_modes[i];
-		scenario_tell_forms(&one);
+		one.mode = p->name;
+		if (p->fault_model == TOLERATES_CRASHES)
+			one.replicas = (uint16_t)(3 * (s->faults != 0 ? s->faults : 1) + 1);
+		if (scenario_fits(s, p))
+			scenario_tell_forms(&one);
 	}
-	if (s->faulty != 0 || s->twin != 0)
-		return;
-	/* Nobody lies: so it is told of VR and Raft, too, with as many replicas as the others. */
-	struct scenario honest = *s;
-	honest.mode = "vr";
-	honest.replicas = (uint16_t)(3 * (s->faults != 0 ? s->faults : 1) + 1);
-	scenario_tell_forms(&honest);
-	honest.mode = "raft";
-	if (s->instances <= 1)
-		scenario_tell_mode(&honest);
 }
 
 #define STORY(name)         \

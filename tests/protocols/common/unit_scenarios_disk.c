@@ -1,20 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Replicas with a disk: what takes several steps. Cuts of power are drawn by seeds
- * (sim/meson.build).
+ * (../meson.build).
  */
 #include "tests/protocols/common/disk_scripts.h"
 
 #include "protocols/pbft/pbft.h"
-#include "protocols/raft/raft.h"
 #include "protocols/zyzzyva/zyzzyva.h"
 
-/* Where leaders take turns, who hears nothing fails whenever it is its turn. */
-static const struct {
-	const char *name;
-	uint64_t views_max;
-} disk_modes[] = {{"pbft", 0}, {"hotstuff", 200}, {"hotstuff2", 200}, {"zyzzyva", 0}, {"vr", 0},
-    {"nopaxos", 0}, {"raft", 0}};
+/* Where leaders take turns, a replica that hears nothing fails whenever it is its turn. */
+enum { ROTATING_VIEWS_MAX = 200 };
 
 static uint64_t
 position_of(struct sim *sim, uint16_t node)
@@ -69,9 +64,10 @@ static bool
 is_of_the_log(struct sim *sim, const struct message_header *h, uint16_t to)
 {
 	(void)to;
-	/* Raft's leader offers a snapshot only to a follower that rejects its heartbeats. */
-	if (sim->config->protocol.protocol->replica == &raft_replica)
-		return h->type == RAFT_APPEND_ENTRIES;
+	/* Without CHECKPOINT messages, a snapshot is offered to whoever rejects heartbeats. */
+	const struct protocol_traits *traits = sim->config->protocol.known;
+	if (traits->checkpoint_type == 0)
+		return h->type == traits->leader_type;
 	return h->type >= MESSAGE_PROTOCOL && h->type != BFT_CHECKPOINT;
 }
 
@@ -171,14 +167,28 @@ new_view_is_made_once(void)
 /* ---- In all modes ------------------------------------------------------------------------------
  */
 
+/*
+ * The scripts take four replicas with disks, which rules out trusted counters. Of the modes with a
+ * sequencer, only NOPaxos sends the messages that they wait for.
+ */
+static bool
+fits(const struct protocol *p)
+{
+	if ((p->flags & PROTOCOL_SEQUENCED) != 0)
+		return strcmp(p->name, "nopaxos") == 0;
+	return (p->flags & (PROTOCOL_DURABLE | PROTOCOL_SINGLE | PROTOCOL_TRUSTED)) ==
+	       PROTOCOL_DURABLE;
+}
+
 static void
 tell_all(const struct scenario *scenario, bool in_turn)
 {
-	for (size_t i = 0; i < sizeof(disk_modes) / sizeof(disk_modes[0]); i++) {
-		if (disk_modes[i].views_max > 0 && !in_turn)
+	for (uint32_t i = 0; i < registry_count(); i++) {
+		const struct protocol *p = registry_at(i);
+		if (!fits(p) || (p->traits.rotates && !in_turn))
 			continue;
-		struct scenario s = told_of(scenario, disk_modes[i].name);
-		s.views_max = disk_modes[i].views_max;
+		struct scenario s = told_of(scenario, p->name);
+		s.views_max = p->traits.rotates ? ROTATING_VIEWS_MAX : 0;
 		s.replicas = 4;
 		scenario_tell(&s);
 	}

@@ -1,4 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
+mode_settings += {
+  # HotStuff-2 executes applications by the same code.
+  'hotstuff': {'full_ops': 600, 'judges_time': true, 'omit': ['app']},
+  'hotstuff2': {'full_ops': 600, 'judges_time': true},
+}
 protocol_units += {
   'hotstuff_certificate': files('unit_hotstuff_certificate.c'),
   'hotstuff_spare': files('unit_hotstuff_spare.c'),

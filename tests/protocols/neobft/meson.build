@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+mode_settings += {'neobft': {'unawaited': 'durability'}}
 protocol_scenarios += {
   'scenarios_neobft': files('unit_scenarios_neobft.c'),
 }

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+mode_settings += {'nopaxos': {'unawaited': 'durability'}}
 protocol_scenarios += {
   'scenarios_nopaxos': files('unit_scenarios_nopaxos.c'),
 }

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+mode_settings += {'pbft': {'full_ops': 600, 'judges_time': true}}
 protocol_units += {
   'pbft_client': files('unit_pbft_client.c'),
   'pbft_client_asks': files('unit_pbft_client_asks.c'),

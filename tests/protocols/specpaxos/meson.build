@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
+# Its journal is truncated by the same code as that of NOPaxos.
+mode_settings += {'specpaxos': {'omit': ['full']}}
 protocol_scenarios += {
   'scenarios_arrival': files('unit_scenarios_arrival.c'),
 }

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+mode_settings += {'vr': {'unawaited': 'agreement'}}
 protocol_scenarios += {
   'scenarios_vr': files('unit_scenarios_vr.c'),
 }

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+mode_settings += {'zyzzyva': {'judges_time': true}}
 protocol_units += {
   'zyzzyva_client': files('unit_zyzzyva_client.c'),
   'zyzzyva_decide': files('unit_zyzzyva_decide.c'),

@@ -6,6 +6,7 @@ sim_library_sources = files(
   'app_watch.c',
   'bound_hotstuff.c',
   'bound_pbft.c',
+  'bound_sequenced.c',
   'bound_zyzzyva.c',
   'conditions.c',
   'disk_damage.c',

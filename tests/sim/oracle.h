@@ -95,7 +95,7 @@ struct oracle {
 	uint64_t shared_seen;	/* by the clients of mix_store.c */
 	bool gaps;		/* positions whose content nobody knows any more */
 	bool executes_early;	/* only a power cut can undo an execution, until it is on disk */
-	struct votes committed; /* in that case: the hash of each position that was on disk */
+	struct votes committed; /* hashes of positions: oracle_synced(), bound_sequenced() */
 	struct votes votes;
 	uint64_t views_failed; /* that a replica of the core gave up, where views rotate; ... */
 	uint64_t views_failed_core;   /* ... though their leader is of the core, too; ... */

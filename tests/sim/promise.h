@@ -39,6 +39,9 @@ void bound_pbft(struct oracle *o, uint16_t node, const struct message *m);
 void bound_hotstuff(struct oracle *o, uint16_t node, const struct message *m);
 void bound_hotstuff2(struct oracle *o, uint16_t node, const struct message *m);
 
+/* Replicas of the crash-fault modes with a sequencer commit the same batch in a slot. */
+void bound_sequenced(struct oracle *o, uint16_t node, const struct message *m);
+
 /* Votes of one view make a checkpoint stable. */
 void bound_zyzzyva(struct oracle *o, uint16_t node, const struct message *m);
 

@@ -148,6 +148,18 @@ nopaxos_on_change(struct vr *r, const struct message *m)
 	    sequenced_tail_of(r, m) + sizeof(struct sequenced_tail), n->words * 8);
 }
 
+/*
+ * The sender may be the only one of the majority that has acknowledged a no-op, and have it in its
+ * state alone. Other logs may have a request there.
+ */
+bool
+nopaxos_needs_state(const struct vr *r, const struct message *m)
+{
+	const struct summary *summary = (const void *)m->body;
+	const struct sequenced_tail *tail = (const void *)sequenced_tail_of(r, m);
+	return summary->log_view >= vr_log_view(r) && tail->first > r->log.committed + 1;
+}
+
 /* Adds the no-ops of replica i, whose log ends at `last`: those above what is committed here. */
 static void
 noops_add(struct vr *r, uint32_t i, uint64_t last)
@@ -221,6 +233,8 @@ nopaxos_keep(struct vr *r, const struct log_source *source, uint64_t same, struc
 {
 	uint64_t first = r->log.committed + 1; /* that is executed as something else than it was */
 	(void)source;
+	/* A late request may be staged where the no-ops are no longer told. */
+	r->take.floor = nopaxos_of(r)->noops_first;
 	for (uint64_t seq = first; seq <= same; seq++) {
 		uint32_t size;
 		bool known = log_read(&r->log, seq, &size) != NULL;

@@ -93,6 +93,7 @@ void nopaxos_put(struct vr *r, uint64_t first, uint64_t end);
 uint32_t nopaxos_tail_size(const struct vr *r, uint8_t type);
 void nopaxos_tail_write(const struct vr *r, uint8_t type, uint8_t *tail);
 void nopaxos_on_change(struct vr *r, const struct message *m);
+bool nopaxos_needs_state(const struct vr *r, const struct message *m);
 void nopaxos_choose(struct vr *r, struct log_source *source);
 void nopaxos_on_start(struct vr *r, const struct message *m, struct log_source *source);
 uint64_t nopaxos_keep(

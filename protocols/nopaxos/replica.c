@@ -76,6 +76,7 @@ static const struct vr_hooks hooks = {
     .tail_size = nopaxos_tail_size,
     .tail_write = nopaxos_tail_write,
     .on_change = nopaxos_on_change,
+    .needs_state = nopaxos_needs_state,
     .choose = nopaxos_choose,
     .on_start = nopaxos_on_start,
     .keep = nopaxos_keep,

@@ -59,6 +59,10 @@ sequenced_on_sync(struct vr *r, const struct message *m, struct outbox *out)
 	const struct message_header *h = m->header;
 	if (!vr_order_follows(r, h, out))
 		return false;
+	/* Replies match only if the leader knows of the same lives: see sequenced_mark(). */
+	if (memcmp(vr_lives_of(m), r->lives, r->me.config.replicas_count * sizeof(r->lives[0])) !=
+	    0)
+		vr_lives_correct(r, h, out);
 	sequenced_tail_take(r, m);
 	r->heard = max_u64(r->heard, h->seq);
 	if (!sequenced_is_behind(r, h->seq))

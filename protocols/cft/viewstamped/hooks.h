@@ -45,6 +45,8 @@ struct vr_hooks {
 	uint32_t (*tail_size)(const struct vr *r, uint8_t type);
 	void (*tail_write)(const struct vr *r, uint8_t type, uint8_t *tail);
 	void (*on_change)(struct vr *r, const struct message *m); /* a DO-VIEW-CHANGE is kept */
+	/* Does that DO-VIEW-CHANGE count only once this replica has its sender's state? */
+	bool (*needs_state)(const struct vr *r, const struct message *m);
 	/* The new leader has chosen a log by VR's rule, and may revise that. */
 	void (*choose)(struct vr *r, struct log_source *source);
 	/* A follower accepts a START-VIEW. */

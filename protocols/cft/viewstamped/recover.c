@@ -102,7 +102,7 @@ vr_lives_meet(struct vr *r, uint16_t replica, uint64_t life)
 bool
 vr_lives_merge(struct vr *r, const struct message *m)
 {
-	const uint64_t *lives = (const uint64_t *)(const void *)(m->body + sizeof(struct summary));
+	const uint64_t *lives = vr_lives_of(m);
 	uint16_t sender = m->header->sender;
 	vr_lives_meet(r, r->me.config.self, lives[r->me.config.self]);
 	if (!vr_lives_meet(r, sender, lives[sender]))
@@ -170,13 +170,18 @@ vr_recover_on_recovery(struct vr *r, const struct message *m, struct outbox *out
 		vr_view_want(r, out);
 }
 
+/* Had the sender taken note of the present life when it sent this? */
+static bool
+is_answer(const struct vr *r, const struct message *m)
+{
+	return vr_lives_of(m)[r->me.config.self] == r->lives[r->me.config.self];
+}
+
 void
 vr_recover_on_response(struct vr *r, const struct message *m)
 {
-	const uint64_t *lives = (const uint64_t *)(const void *)(m->body + sizeof(struct summary));
-	uint16_t self = r->me.config.self;
 	uint64_t *view = &r->peers[m->header->sender].answered_view;
-	if (!r->lost || lives[self] != r->lives[self] || m->header->view < *view)
+	if (!r->lost || !is_answer(r, m) || m->header->view < *view)
 		return;
 	r->say_due |= *view == 0;
 	*view = m->header->view + 1;
@@ -195,9 +200,11 @@ vr_recover_announce(struct vr *r, struct outbox *out)
 		    r->me.config.instance, r->me.view, 0);
 }
 
+/* An earlier START-VIEW of the same view may lack what the former life has acknowledged. */
 bool
-vr_recover_may_enter(const struct vr *r, const struct message_header *start)
+vr_recover_may_enter(const struct vr *r, const struct message *m)
 {
+	const struct message_header *start = m->header;
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		uint64_t view = r->peers[i].answered_view;
@@ -205,6 +212,5 @@ vr_recover_may_enter(const struct vr *r, const struct message_header *start)
 		if (view > start->view + 1 && RULE(VR_RECOVERS_ALONE))
 			return false;
 	}
-	return (count >= r->me.quorum || !RULE(VR_RECOVERS_ALONE)) &&
-	       r->peers[start->sender].answered_view == start->view + 1;
+	return (count >= r->me.quorum || !RULE(VR_RECOVERS_ALONE)) && is_answer(r, m);
 }

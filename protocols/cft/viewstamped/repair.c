@@ -19,22 +19,22 @@ sources(const struct vr *r)
 	return r->hooks.sequenced && vr_leads(r) ? r->me.everybody : replica_bit(vr_primary(r));
 }
 
-/* Entries `seq` to `end`; `end` 0: a state, which anybody may have. */
+/* Asks the mask for a range of entries, or with `end` 0 for a state. */
 static void
-fetch_say(struct vr *r, uint64_t seq, uint64_t end, struct outbox *out)
+fetch_say(struct vr *r, struct progress_range range, uint64_t to, struct outbox *out)
 {
 	struct word_note note = {.life = r->lives[r->me.config.self],
-	    .last = end,
-	    .ask = end == 0 ? r->apply.pace.misses : r->active,
+	    .last = range.end,
+	    .ask = range.end == 0 ? r->apply.pace.misses : r->active,
 	    .left = r->apply.fetching};
 	struct word word = {
 	    .type = VR_FETCH,
 	    .view = r->me.view,
-	    .seq = seq,
+	    .seq = range.next,
 	    .digest32 = (const uint8_t *)&note,
 	};
 	r->figures.fetches++;
-	uint64_t to = (end == 0 ? r->me.everybody : sources(r)) & member_others(&r->me);
+	to &= member_others(&r->me);
 	vr_say(r, to, &word, out);
 	/* A state that is on its way may be gone, and all else waits until one is on disk. */
 	if (to != 0)
@@ -50,7 +50,15 @@ vr_repair_fetch(struct vr *r, uint64_t seq, struct outbox *out)
 	    VR_TICKS_PER_TIMEOUT / PROGRESS_RETRY_PART * r->tick_ns)
 		r->gap.end = 0;
 	if (!r->apply.moving && progress_ask(&r->gap, &r->log, seq))
-		fetch_say(r, seq, r->gap.end, out);
+		fetch_say(r, (struct progress_range){seq, r->gap.end}, sources(r), out);
+}
+
+void
+vr_repair_catch_up(struct vr *r, uint16_t replica, struct outbox *out)
+{
+	uint64_t seq = r->log.committed + 1;
+	if (!r->apply.moving)
+		fetch_say(r, (struct progress_range){seq, seq}, replica_bit(replica), out);
 }
 
 static void
@@ -160,7 +168,8 @@ transfer_tick(struct vr *r, struct outbox *out)
 	uint64_t wait_ns =
 	    r->me.config.view_timeout_ns * (vr_view_is_doubted(r) ? 1 : ORPHAN_TIMEOUTS);
 	if (r->me.now_ns - r->confirmed_ns < wait_ns || r->stranded) {
-		fetch_say(r, (r->stranded ? r->apply.fetching : r->log.committed) + 1, 0, out);
+		uint64_t seq = (r->stranded ? r->apply.fetching : r->log.committed) + 1;
+		fetch_say(r, (struct progress_range){seq, 0}, r->me.everybody, out);
 		return;
 	}
 	outbox_note(out, "stops fetching checkpoint %lu: no replica in reach keeps it",

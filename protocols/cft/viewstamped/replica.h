@@ -61,6 +61,12 @@ struct summary {
 	uint64_t start;	   /* ... up to here; DO-VIEW-CHANGE: the sender's `rumour` */
 };
 
+static inline const uint64_t *
+vr_lives_of(const struct message *m)
+{
+	return (const void *)(m->body + sizeof(struct summary));
+}
+
 /* Slots of the log. */
 static inline uint64_t
 vr_slots_count(const struct protocol_config *config)
@@ -139,6 +145,7 @@ struct vr {
 		uint64_t first;
 		uint64_t end;
 		uint64_t start; /* see struct log_source */
+		uint64_t floor; /* hooks.keep may set it: what is missing below comes as a state */
 	} take;
 
 	/* Timers. */
@@ -364,7 +371,7 @@ vr_view_may_begin(struct vr *r, struct outbox *out)
 bool vr_lives_meet(struct vr *r, uint16_t replica, uint64_t life);
 /* Gives this replica, which is recovering, a new life above `former`. */
 void vr_lives_begin(struct vr *r, uint64_t former);
-/* Tells the sender of a message that was dropped for its life which life is known here. */
+/* Tells the sender of a message with an outdated life which lives are known here. */
 void vr_lives_correct(struct vr *r, const struct message_header *h, struct outbox *out);
 bool vr_lives_merge(struct vr *r, const struct message *m);
 /* Before others are told of `lives`, which they then rely on: journals what has changed. */
@@ -377,7 +384,7 @@ void vr_recover_on_response(struct vr *r, const struct message *m);
 /* People are told that it votes again. */
 void vr_recover_announce(struct vr *r, struct outbox *out);
 /* Does its START-VIEW lead a replica that lost its memory to all that it may have promised? */
-bool vr_recover_may_enter(const struct vr *r, const struct message_header *start);
+bool vr_recover_may_enter(const struct vr *r, const struct message *m);
 
 /* ---- remember.c: what goes to the journal; without one nothing does ------------------- */
 
@@ -398,6 +405,8 @@ void vr_remember_begin(struct vr *r, struct outbox *out);
 
 /* Asks whoever has the log of this view for what is missing from `seq` on. */
 void vr_repair_fetch(struct vr *r, uint64_t seq, struct outbox *out);
+/* Asks for the next slot to commit, which that replica answers with a CHECKPOINT. */
+void vr_repair_catch_up(struct vr *r, uint16_t replica, struct outbox *out);
 void vr_repair_on_fetch(struct vr *r, const struct message_header *h, struct outbox *out);
 void vr_repair_answer(struct vr *r, struct outbox *out);
 /* The digest of the state is the beginning of the body, if there is one. */

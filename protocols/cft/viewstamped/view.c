@@ -318,7 +318,8 @@ vr_view_advance(struct vr *r, struct outbox *out)
 		return;
 	if (r->take.next <= r->log.committed)
 		r->take.next = r->log.committed + 1;
-	while (r->take.next <= r->take.end && vr_log_gather(r, r->take.next))
+	while (r->take.next >= r->take.floor && r->take.next <= r->take.end &&
+	       vr_log_gather(r, r->take.next))
 		r->take.next++;
 	/* What is committed is of every later log, too: so a long one needs no room. */
 	uint64_t before = r->log.committed;
@@ -408,6 +409,13 @@ vr_view_on_change(struct vr *r, const struct message *m, struct outbox *out)
 		vr_view_summarize(r, VR_START_VIEW, replica_bit(h->sender), out);
 		return;
 	}
+	if (r->hooks.needs_state != NULL && r->hooks.needs_state(r, m)) {
+		want_note(r, h);
+		view_leave(r, h->view, out);
+		if (!r->take.active)
+			vr_repair_catch_up(r, h->sender, out);
+		return;
+	}
 	p->change.view = h->view;
 	p->change.last = h->seq;
 	memcpy(&p->change.summary, m->body, sizeof(p->change.summary));
@@ -444,7 +452,7 @@ vr_view_on_start(struct vr *r, const struct message *m, struct outbox *out)
 	vr_recover_on_response(r, m);
 	if (h->view < r->me.view || (h->view == r->me.view && (r->active || r->take.active)))
 		return;
-	if (r->lost && !vr_recover_may_enter(r, h))
+	if (r->lost && !vr_recover_may_enter(r, m))
 		return;
 	if (h->view > r->me.view)
 		view_set(r, h->view, out);

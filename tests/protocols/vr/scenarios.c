@@ -162,6 +162,80 @@ higher_life_restarts_recovery(void)
 		{.at_ns = 125 * MS, .when = is_still_recovering}}});
 }
 
+static bool
+majority_has_answered(struct sim *sim)
+{
+	const struct vr *r = replica(sim, 2);
+	return r->lost && r->peers[0].answered_view != 0 && r->peers[1].answered_view != 0;
+}
+
+static bool
+has_recovered(struct sim *sim)
+{
+	return replica(sim, 2)->active;
+}
+
+static bool
+is_from_slot_20_on(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->seq >= 20;
+}
+
+/* Replica 0 lacks what 1 and 2 have committed. The view's first START-VIEW lacks it, too. */
+static void
+old_start_view_recovers_nobody(void)
+{
+	const struct fault planned[] = {during(FAULT_CRASH, R(0), 20 * MS, 150 * MS)};
+	tell((struct scenario){.story = "old START-VIEW",
+	    PLANNED(planned),
+	    .settings = {.checkpoint_interval = 64},
+	    .rules = {
+		{.type = VR_START_VIEW, .to = R(2), .times = 1, .act = SCENARIO_HOLD, .amount = 6},
+		{.from = R(1) | SEQUENCER, .to = R(0), .at_ns = 200 * MS, .act = SCENARIO_DROP},
+		{.at_ns = 300 * MS,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_AMNESIA, .from = R(2), .end_ns = MS}},
+		{.type = VR_RECOVERY_RESPONSE,
+		    .from = R(0),
+		    .act = SCENARIO_DELAY,
+		    .amount = MS / 2},
+		{.type = VR_START_VIEW, .after = 3, .nth = 2, .act = SCENARIO_DELAY, .amount = MS},
+		{.after = 3, .when = majority_has_answered},
+		{.type = VR_PREPARE,
+		    .after = 3,
+		    .until = 8,
+		    .like = is_from_slot_20_on,
+		    .act = SCENARIO_DROP},
+		{.at_ns = 304 * MS},
+		{.after = 6,
+		    .when = has_recovered,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_CRASH, .from = R(1)}}}});
+}
+
+static const char *
+few_requests_were_repeated(struct sim *sim)
+{
+	uint64_t repeated = 0;
+	for (uint16_t i = 0; i < sim->clients_count; i++)
+		repeated += scenario_figure(sim, sim->replicas_count + i, "retransmissions");
+	return repeated == 0 ? view_kept(sim) : "replies do not match";
+}
+
+/* Replies count together only if their senders know of the same lives. */
+static void
+leader_learns_of_a_life(void)
+{
+	const struct fault planned[] = {
+	    during(FAULT_AMNESIA, R(2), 100 * MS, 110 * MS), parted(R(2), R(0), 1000 * MS)};
+	tell((struct scenario){.story = "life unknown to the leader",
+	    .mode = "nopaxos",
+	    PLANNED(planned),
+	    .expect = few_requests_were_repeated});
+}
+
 /* ---- state transfer ----------------------------------------------------------------- */
 
 static bool
@@ -492,11 +566,159 @@ fetched_no_op_is_merged(void)
 	    .expect = one_view_change});
 }
 
+/* ---- no-ops that only a state has ---------------------------------------------------- */
+
+static bool
+no_op_is_below_a_checkpoint(struct sim *sim)
+{
+	const struct vr *leader = replica(sim, 0);
+	return leader->apply.checkpoint >= 24 && leader->log.last > 24;
+}
+
+static bool
+has_recovered_from_a_state(struct sim *sim)
+{
+	return has_recovered(sim) && replica(sim, 2)->log.first > 20;
+}
+
+/* The next leader has a request in that slot, and has heard of no no-op. */
+static void
+no_op_in_a_state_is_merged(void)
+{
+	tell((struct scenario){.story = "no-op in a state",
+	    .mode = "nopaxos",
+	    .rules = {{.type = MESSAGE_ORDERED,
+			  .to = R(0) | R(2),
+			  .view = SCENARIO_IS(0),
+			  .seq = SCENARIO_IS(20),
+			  .act = SCENARIO_DROP},
+		{.type = VR_PREPARE, .from = R(1), .view = SCENARIO_IS(0), .act = SCENARIO_DROP},
+		{.type = VR_SYNC,
+		    .to = R(1),
+		    .view = SCENARIO_IS(0),
+		    .after = 1,
+		    .act = SCENARIO_DROP},
+		{.when = no_op_is_below_a_checkpoint,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_AMNESIA, .from = R(2), .end_ns = MS}},
+		{.after = 4,
+		    .when = has_recovered_from_a_state,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_CRASH, .from = R(0)}}},
+	    .expect = one_view_change});
+}
+
+static bool
+takes_the_log(struct sim *sim)
+{
+	return replica(sim, 2)->take.active;
+}
+
+/* Slot 20 is a no-op. Its request arrives after a START-VIEW that no longer tells of that. */
+static void
+late_request_fills_no_old_slot(void)
+{
+	tell((struct scenario){.story = "late request",
+	    .mode = "nopaxos",
+	    .rules = {{.type = MESSAGE_ORDERED,
+			  .view = SCENARIO_IS(0),
+			  .like = is_from_slot_20_on,
+			  .act = SCENARIO_DROP},
+		{.type = MESSAGE_TICK, .view = SCENARIO_IS(0), .after = 1, .act = SCENARIO_DROP},
+		{.type = MESSAGE_ORDERED,
+		    .to = R(2),
+		    .view = SCENARIO_IS(1),
+		    .seq = SCENARIO_IS(1),
+		    .act = SCENARIO_HOLD,
+		    .amount = 7},
+		{.type = MESSAGE_ORDERED,
+		    .view = SCENARIO_IS(1),
+		    .seq = SCENARIO_IS(1),
+		    .act = SCENARIO_DROP},
+		{.type = VR_START_VIEW, .to = R(2), .until = 6, .act = SCENARIO_DROP},
+		{.at_ns = 500 * MS}, {.after = 6, .when = takes_the_log},
+		{.type = BFT_CHECKPOINT, .act = SCENARIO_DELAY, .amount = 3 * MS}}});
+}
+
+/* ---- replies between views ----------------------------------------------------------- */
+
+static bool
+has_executed_slot_20(struct sim *sim)
+{
+	return replica(sim, 0)->apply.executed >= 20;
+}
+
+/*
+ * In one burst the old leader delivers slot 20 and leaves its view. View 1 has the same request
+ * there, but at its leader alone, which then dies.
+ */
+static void
+old_leader_vouches_for_no_new_view(void)
+{
+	tell((struct scenario){.story = "reply between views",
+	    .mode = "nopaxos",
+	    .clients = 1,
+	    .rules = {{.type = VR_SYNC,
+			  .seq = SCENARIO_IS(19),
+			  .times = 1,
+			  .act = SCENARIO_FAULT,
+			  .fault = {.kind = FAULT_PAUSE, .from = R(0)}},
+		{.type = VR_PREPARE_OK,
+		    .to = R(0),
+		    .after = 1,
+		    .times = 2,
+		    .act = SCENARIO_DELAY,
+		    .amount = 10 * MS},
+		{.type = VR_START_VIEW_CHANGE,
+		    .to = R(0),
+		    .until = 5,
+		    .act = SCENARIO_DELAY,
+		    .amount = 3 * MS},
+		{.type = MESSAGE_REPLY,
+		    .from = R(1),
+		    .view = SCENARIO_IS(1),
+		    .seq = SCENARIO_IS(20)},
+		{.type = MESSAGE_TICK,
+		    .to = R(1),
+		    .after = 4,
+		    .nth = 4,
+		    .times = 1,
+		    .act = SCENARIO_HEAL,
+		    .amount = 1},
+		{.after = 5,
+		    .when = has_executed_slot_20,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_CRASH, .from = R(1)}},
+		{.type = MESSAGE_ORDERED,
+		    .to = R(1) | R(2),
+		    .view = SCENARIO_IS(0),
+		    .after = 1,
+		    .act = SCENARIO_DROP},
+		{.type = MESSAGE_ORDERED,
+		    .to = R(0) | R(2),
+		    .view = SCENARIO_IS(1),
+		    .act = SCENARIO_DROP},
+		{.type = MESSAGE_TICK,
+		    .to = R(0) | R(2),
+		    .after = 1,
+		    .until = 6,
+		    .act = SCENARIO_DROP},
+		{.type = MESSAGE_REQUEST, .to = R(2), .after = 1, .until = 6, .act = SCENARIO_DROP},
+		{.type = VR_FETCH, .after = 1, .until = 6, .act = SCENARIO_DROP},
+		{.type = VR_SYNC, .view = SCENARIO_IS(1), .act = SCENARIO_DROP},
+		{.type = VR_START_VIEW,
+		    .to = R(0),
+		    .view = SCENARIO_IS(1),
+		    .act = SCENARIO_DROP}}});
+}
+
 static const struct unit_story stories[] = {
     STORY(one_wrong_clock),
     STORY(late_recovery),
     STORY(late_recovery_stalls_no_majority),
     STORY(higher_life_restarts_recovery),
+    STORY(old_start_view_recovers_nobody),
+    STORY(leader_learns_of_a_life),
     STORY(primary_offers_a_state_and_dies),
     STORY(unfinished_transfer_vouches_for_no_log),
     STORY(transfer_overtakes_a_rollback),
@@ -510,6 +732,9 @@ static const struct unit_story stories[] = {
     STORY(holder_of_the_best_log_dies),
     STORY(deaf_sequencer_gets_no_longer_timeout),
     STORY(fetched_no_op_is_merged),
+    STORY(no_op_in_a_state_is_merged),
+    STORY(late_request_fills_no_old_slot),
+    STORY(old_leader_vouches_for_no_new_view),
 };
 
 UNIT_MAIN("vr_scenarios", stories)

@@ -153,10 +153,8 @@ depth_adapt(struct disk_real *d, uint64_t took_ns)
 	atomic_store_explicit(&d->disk.depth, depth, memory_order_relaxed);
 }
 
-/* Its creator is bound to an lcore's CPU: a writer may run on any, and sleeps as long as it says.
- */
-static void
-thread_free(void)
+void
+disk_thread_unbind(void)
 {
 	cpu_set_t all;
 	memset(&all, UINT8_MAX, sizeof(all));
@@ -201,7 +199,7 @@ thread_run(void *self)
 	struct disk_thread *t = self;
 	struct disk_real *d = t->disk;
 	struct disk_write write;
-	thread_free();
+	disk_thread_unbind();
 	for (;;) {
 		uint32_t heard = atomic_load_explicit(&d->bell, memory_order_acquire);
 		if (!write_take(d, &write)) {

@@ -37,4 +37,7 @@ void disk_cut(struct disk *disk);
 /* Ends what is under way. NULL does nothing. */
 void disk_close(struct disk *disk);
 
+/* For a thread that an lcore started: it may run on any CPU, and sleeps no longer than it asks. */
+void disk_thread_unbind(void);
+
 #endif

@@ -596,13 +596,13 @@ node_poll(void *self, uint64_t now_ns)
 	if (__builtin_expect(life != NODE_RUNS, 0)) {
 		if (life == NODE_HELD)
 			return held_poll(node, now_ns);
+		if (life == NODE_OPENS)
+			return 0;
 		killed_poll(node);
 		if (life == NODE_RESTARTS && node == replica)
 			replica_restart(node);
 		else if (life == NODE_RETURNS)
-			node_life_set(node, node->owner->reopen(node, node->cluster, false)
-						? NODE_RUNS
-						: NODE_KILLED);
+			node->owner->reopen(node);
 		return 0;
 	}
 	if (node != replica && __builtin_expect(atomic_load_explicit(&replica->generation,

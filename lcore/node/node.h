@@ -43,6 +43,7 @@ enum node_life {
 	NODE_KILLED,   /* set by the control: nothing is done, what comes is lost */
 	NODE_RESTARTS, /* set by the control: the spare takes over; then NODE_RUNS */
 	NODE_RETURNS,  /* likewise, with --data: opened again from its disk; then NODE_RUNS */
+	NODE_OPENS,    /* another thread owns the node while it does that: lcore/run/power.h */
 	NODE_HELD,     /* only its enrolment runs: lcore/run/process_roster.h */
 };
 
@@ -54,8 +55,8 @@ struct node_owner {
 	uint32_t (*health)(const struct cluster *c, uint16_t replica, uint64_t now_ns);
 	/* Why the replica is in NODE_HELD. */
 	enum health_state (*held)(const struct cluster *c);
-	/* Opens the replica from its disk again. False: it stays down. */
-	bool (*reopen)(struct node *node, struct cluster *c, bool forget);
+	/* Opens the replica from its disk again, and sets its life. */
+	void (*reopen)(struct node *node);
 	/* Updates what a replica process tells its peers. True: call it again soon. */
 	bool (*announce)(struct cluster *c, uint64_t now_ns);
 	/* A quorum has accepted a client process, which may now send requests. */

@@ -57,6 +57,7 @@ report_fill_view(void *self, struct telemetry_rows *rows)
 	    [NODE_KILLED] = "killed",
 	    [NODE_RESTARTS] = "restarts",
 	    [NODE_RETURNS] = "restarts",
+	    [NODE_OPENS] = "restarts",
 	    [NODE_HELD] = "runs"};
 	const struct cluster *c = self;
 	for (uint32_t i = 0; i < c->nodes_count; i++) {

@@ -25,6 +25,7 @@
 #include "lcore/run/guests.h"
 #include "lcore/run/listen_cluster.h"
 #include "lcore/run/owner.h"
+#include "lcore/run/power.h"
 
 enum {
 	ERROR_SIZE = 256,
@@ -805,6 +806,7 @@ cluster_run(struct cluster *c)
 		rte_eal_remote_launch(loop_run, &c->loops[i], c->lcores->list[i].lcore);
 	loop_run(&c->loops[0]);
 	rte_eal_mp_wait_lcore();
+	power_end(c);
 	crash_end(&c->control.crash, c->control.last.at_ns);
 }
 

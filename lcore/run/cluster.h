@@ -10,6 +10,8 @@
 #ifndef OSKR_LCORE_CLUSTER_H
 #define OSKR_LCORE_CLUSTER_H
 
+#include <pthread.h>
+
 #include "config/memory.h"
 #include "engine/load/recorder.h"
 #include "engine/node/placement.h"
@@ -70,6 +72,8 @@ struct cluster {
 	struct control control;
 	struct data data; /* with --data */
 	struct disk *disks[LIMIT_REPLICAS];
+	pthread_t loader; /* loads the replica of --restart-at from its disk */
+	bool loading;	  /* that thread has been started */
 };
 
 /*

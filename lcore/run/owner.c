@@ -51,7 +51,7 @@ owner_attach(struct cluster *c, struct node *node)
 	static const struct node_owner callbacks = {
 	    .health = owner_health,
 	    .held = held,
-	    .reopen = power_reopen,
+	    .reopen = power_return,
 	    .announce = announce,
 	    .enrolled = enrolled,
 	};

@@ -47,3 +47,38 @@ power_reopen(struct node *node, struct cluster *c, bool forget)
 	notes_say(&node->notes, why);
 	return false;
 }
+
+static void
+reopen(struct node *node)
+{
+	node_life_set(node, power_reopen(node, node->cluster, false) ? NODE_RUNS : NODE_KILLED);
+}
+
+static void *
+loader_run(void *node)
+{
+	disk_thread_unbind();
+	reopen(node);
+	return NULL;
+}
+
+void
+power_return(struct node *node)
+{
+	struct cluster *c = node->cluster;
+	if (c->options->power_cut_ns == 0) {
+		check(!c->loading);
+		node_life_set(node, NODE_OPENS);
+		c->loading = pthread_create(&c->loader, NULL, loader_run, node) == 0;
+	}
+	if (!c->loading)
+		reopen(node);
+}
+
+void
+power_end(struct cluster *c)
+{
+	if (c->loading)
+		pthread_join(c->loader, NULL);
+	c->loading = false;
+}

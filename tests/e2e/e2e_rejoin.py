@@ -16,7 +16,7 @@ import time
 from net_rig import WAIT_S, Store
 
 CASES = ["host_replaced,vr", "memory_lost,vr", "clock_back,nopaxos", "disks_fail,vr",
-         "copy_restored,vr", "leader_hands_over,raft"]
+         "copy_restored,vr", "leader_hands_over,raft", "leader_loads_slowly,vr"]
 
 
 def start(store: Store) -> None:
@@ -173,10 +173,22 @@ def leader_hands_over(store: Store) -> None:
     assert store.ask("incr", "n") == "2"
 
 
+def leader_loads_slowly(store: Store) -> None:
+    """The other replicas share its lcore, and serve while it reads its disk."""
+    hang = store.folder / "hang"
+    preload(store, OSKR_TEST_HANG_READS=str(hang))
+    store.embedded("--kill-leader-at", "0.5", "--restart-at", "2")
+    hang.touch()
+    store.says("front", "starts from its disk")
+    assert store.ask("-r", "3", "incr", "n").split() == ["1", "2", "3"]
+    hang.unlink()
+    store.says("front", "has caught up")
+
+
 def main() -> None:
     stories = {story.__name__: story for story in
                (host_replaced, rolling_backup, memory_lost, clock_back, clock_back_processes,
-                disks_fail, copy_restored, leader_hands_over)}
+                disks_fail, copy_restored, leader_hands_over, leader_loads_slowly)}
     for case in sys.argv[2:] or CASES:
         name, mode = case.split(",")
         begin = time.monotonic()

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * For LD_PRELOAD: the time of day is OSKR_TEST_AHEAD seconds ahead, and writes hang while the file
- * OSKR_TEST_HANG exists.
+ * For LD_PRELOAD: the time of day is OSKR_TEST_AHEAD seconds ahead, writes hang while the file
+ * OSKR_TEST_HANG exists, and reads while OSKR_TEST_HANG_READS does.
  */
 #include <stdlib.h>
 #include <sys/syscall.h>
@@ -10,6 +10,7 @@
 
 int shim_clock(clockid_t which, struct timespec *now) __asm__("clock_gettime");
 ssize_t shim_write(int file, const void *bytes, size_t size, off_t at) __asm__("pwrite64");
+ssize_t shim_read(int file, void *bytes, size_t size, off_t at) __asm__("pread64");
 
 int
 shim_clock(clockid_t which, struct timespec *now)
@@ -21,11 +22,24 @@ shim_clock(clockid_t which, struct timespec *now)
 	return result;
 }
 
+static void
+hang(const char *variable)
+{
+	const char *path = getenv(variable);
+	while (path != NULL && access(path, F_OK) == 0)
+		usleep(10000);
+}
+
 ssize_t
 shim_write(int file, const void *bytes, size_t size, off_t at)
 {
-	const char *path = getenv("OSKR_TEST_HANG");
-	while (path != NULL && access(path, F_OK) == 0)
-		usleep(10000);
+	hang("OSKR_TEST_HANG");
 	return syscall(SYS_pwrite64, file, bytes, size, at);
+}
+
+ssize_t
+shim_read(int file, void *bytes, size_t size, off_t at)
+{
+	hang("OSKR_TEST_HANG_READS");
+	return syscall(SYS_pread64, file, bytes, size, at);
 }

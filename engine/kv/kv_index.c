@@ -166,6 +166,38 @@ kv_index_remove(struct kv_index *index, uint64_t hash, uint32_t record)
 }
 
 void
+kv_index_pack(struct kv_index *index, uint64_t hash)
+{
+	struct kv_bucket *first = kv_index_bucket(index, hash);
+	struct kv_bucket *last = first;
+	uint32_t free_count = 0;
+	if (first->more == 0)
+		return;
+	for (;; last = &index->buckets[last->more]) {
+		for (uint32_t i = 0; i < KV_BUCKET_RECORDS; i++)
+			free_count += last->records[i] == 0;
+		if (last->more == 0)
+			break;
+	}
+	if (free_count < KV_BUCKET_RECORDS)
+		return;
+	state_modify(index->state, last, sizeof(*last));
+	for (uint32_t i = 0; i < KV_BUCKET_RECORDS; i++) {
+		struct place place;
+		if (last->records[i] == 0)
+			continue;
+		bool found = place_find(index, first, 0, &place);
+		check(found && place.bucket != last);
+		state_modify(index->state, place.bucket, sizeof(*place.bucket));
+		place.bucket->records[place.at] = last->records[i];
+		place.bucket->tags[place.at] = last->tags[i];
+		last->records[i] = 0;
+		last->tags[i] = 0;
+	}
+	spare_give(index, first, last);
+}
+
+void
 kv_index_replace(struct kv_index *index, uint64_t hash, uint32_t record, uint32_t record_new)
 {
 	struct place place;

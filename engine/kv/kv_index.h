@@ -4,8 +4,8 @@
  * the way down the tree, and whose order is that of SCAN. A bucket is one cache line
  * with up to 8 records; where it is full, further ones hang behind it. However keys
  * are made up to meet in one bucket, no chain has more than KV_CHAIN_MAX buckets: the
- * records that would follow are in the tree alone. So are those that find no spare bucket, as in a
- * full store whose small keys keep changing. Owned by one executor.
+ * records that would follow are in the tree alone. So are those that find no spare bucket, which
+ * happens only where chains are not packed after removals. Owned by one executor.
  */
 #ifndef OSKR_ENGINE_KV_INDEX_H
 #define OSKR_ENGINE_KV_INDEX_H
@@ -76,6 +76,9 @@ uint32_t kv_index_find(const struct kv_index *index, const struct kv_tree *tree,
 
 void kv_index_insert(struct kv_index *index, uint64_t hash, uint32_t record);
 void kv_index_remove(struct kv_index *index, uint64_t hash, uint32_t record);
+
+/* After a removal: frees the chain's last bucket if the others have room for its records. */
+void kv_index_pack(struct kv_index *index, uint64_t hash);
 
 /* The record has moved. */
 void kv_index_replace(struct kv_index *index, uint64_t hash, uint32_t record, uint32_t record_new);

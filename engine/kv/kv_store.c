@@ -176,6 +176,8 @@ kv_store_remove(struct kv_store *store, struct kv_place *place)
 		kv_store_side_set(store, place, 0);
 	kv_tree_remove(&store->keys, &place->key);
 	kv_index_remove(&store->index, place->hash, place->record);
+	if (store->packs)
+		kv_index_pack(&store->index, place->hash);
 	kv_record_free(&store->heap, place->record);
 	place->record = 0;
 }
@@ -281,6 +283,8 @@ kv_store_rename(struct kv_store *store, struct kv_place *from, struct kv_place *
 	moved(store, to, record);
 	kv_record_free(&store->heap, replaced);
 	kv_store_changed(store, to);
+	if (store->packs)
+		kv_index_pack(&store->index, from->hash);
 	from->record = 0;
 	return true;
 }

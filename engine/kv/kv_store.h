@@ -43,6 +43,7 @@ struct kv_store {
 	uint64_t now_us; /* as agreed; not in the region: the executor tells it */
 	uint64_t now_ms;
 	struct agreed_time *time; /* the executor's; NULL without one */
+	bool packs; /* the operation in execution packs the index; those of 0.2.0 must not */
 };
 static_assert(sizeof(struct kv_store) <= APP_SELF_SIZE_MAX, "fits the executor's place for it");
 

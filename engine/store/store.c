@@ -568,6 +568,7 @@ store_execute(
 		kv_reply_encode(reply, KV_TOO_LARGE, 0);
 		return KV_REPLY_HEADER_SIZE;
 	}
+	store->packs = cursor.version != COMMANDS_V0;
 	if (!reads)
 		kv_store_collect(store, (uint32_t)(words - count));
 	struct store_call call = {
@@ -587,6 +588,7 @@ store_execute(
 		outcome = transaction_run(&call, &cursor, count, reads);
 	else
 		outcome = pipeline_run(&call, &cursor, count, reads);
+	store->packs = false;
 	store->state->statistics.work += (uint64_t)(STORE_WORK_MAX - call.work);
 	kv_reply_encode(reply, outcome.status, outcome.count);
 	return KV_REPLY_HEADER_SIZE + call.answer.size;

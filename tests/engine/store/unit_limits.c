@@ -260,7 +260,27 @@ scan_all(bool *seen)
 	} while (cursor != 0);
 }
 
-/* Long turnover in a full store uses up the index's spare buckets; here they start out used. */
+static void
+turnover_needs_no_more_buckets(void)
+{
+	uint32_t count = 0;
+	rig_open(&rig, 2 << 20);
+	struct kv_index *index = &rig_store(&rig)->index;
+	while (*rig_ask(&rig, TEXT("SET k%u 1", count)) == '+')
+		count++;
+	uint32_t spares = index->header->spares_touched;
+	for (uint32_t i = 0; i < count / 20; i++)
+		ASK(TEXT("DEL k%u", i), ":1\r\n");
+	for (uint32_t i = count / 20; i < 8 * count; i++) {
+		(void)rig_ask(&rig, TEXT("DEL k%u", i));
+		(void)rig_ask(&rig, TEXT("SET k%u 1", i + count - count / 20));
+	}
+	CU_ASSERT(rig_store(&rig)->header->keys.count > count - count / 8);
+	CU_ASSERT(index->header->spares_touched <= spares + spares / 50);
+	rig_close(&rig);
+}
+
+/* Turnover in a full store of 0.2.0 used up the index's spare buckets; here they start out used. */
 static void
 scan_returns_keys_that_the_index_lacks(void)
 {
@@ -360,6 +380,7 @@ static const struct unit_story stories[] = {
 	a_refused_change_keeps_the_first_key_of_a_leaf},
     {"RANDOMKEY finds the one key that lives", randomkey_finds_the_one_key_that_lives},
     {"work counts copied bytes and long classes", work_counts_copied_bytes_and_long_classes},
+    {"turnover needs no more buckets", turnover_needs_no_more_buckets},
     {"SCAN returns keys that the index lacks", scan_returns_keys_that_the_index_lacks},
     {"a transaction is refused while keys keep expiring",
 	a_transaction_is_refused_while_keys_keep_expiring},

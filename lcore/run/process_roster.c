@@ -112,6 +112,21 @@ files_release(struct process *p)
 	return false;
 }
 
+/* The highest position that more than `liars` replicas report to have reached. */
+static uint64_t
+position_vouched(const struct roster *r, uint32_t liars)
+{
+	uint64_t highest = 0;
+	for (uint32_t i = 0; i < r->config.replicas_count; i++) {
+		uint32_t reached = 0;
+		for (uint32_t k = 0; k < r->config.replicas_count; k++)
+			reached += r->words[k].position >= r->words[i].position;
+		if (reached > liars)
+			highest = RTE_MAX(highest, r->words[i].position);
+	}
+	return highest;
+}
+
 static void
 admit(struct process *p, uint64_t now_ns)
 {
@@ -136,8 +151,8 @@ admit(struct process *p, uint64_t now_ns)
 		    "its directory is an old copy, and no quorum has current ones: the "
 		    "cluster goes on from the newest copy, without what was written after it");
 	own->moved_ns = now_ns;
-	for (uint32_t i = 0; i < r->config.replicas_count; i++)
-		own->target = RTE_MAX(own->target, r->words[i].position);
+	own->target =
+	    position_vouched(r, options_mode_honest(p->options.mode) ? 0 : p->options.faults);
 }
 
 /* A replica without its memory announces its recovery itself. */
@@ -147,7 +162,10 @@ recovery_announce(struct process *p, uint64_t now_ns)
 	struct process_roster *own = &p->roster;
 	const struct roster *r = &own->roster;
 	struct node *node = &p->cluster.nodes[0];
-	bool settled = r->position >= own->target || now_ns - own->moved_ns >= CAUGHT_UP_NS;
+	const struct protocol_config *config = &p->cluster.plan.protocol;
+	bool near = r->position + (uint64_t)config->window * config->instances_count >= own->target;
+	bool settled =
+	    r->position >= own->target || (near && now_ns - own->moved_ns >= CAUGHT_UP_NS);
 	own->announces &= !r->lost;
 	if (!own->announces || !settled || node->replica->transfer.active ||
 	    health_of(node) != HEALTH_UP ||

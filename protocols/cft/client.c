@@ -25,6 +25,7 @@ enum sent_flags {
 /* The path to one instance. */
 struct route {
 	uint64_t view;	   /* the highest that a reply told of */
+	uint64_t primary;  /* of that view, as a mask */
 	uint64_t trial_ns; /* when the next trial is due; TIME_NEVER: one is under way */
 	uint32_t misses;   /* answers in a row that the usual path did not bring */
 };
@@ -56,6 +57,13 @@ size(const struct protocol_config *config)
 }
 
 static void
+route_reset(struct client *c, uint16_t instance, uint64_t view)
+{
+	uint16_t primary = bft_primary(&c->ops.config, instance, view);
+	c->routes[instance] = (struct route){.view = view, .primary = 1ull << primary};
+}
+
+static void
 init(void *self, const struct protocol_config *config)
 {
 	struct client *c = self;
@@ -63,6 +71,8 @@ init(void *self, const struct protocol_config *config)
 	c->everybody = quorum_everybody(config->replicas_count);
 	c->routes = (struct route *)(void *)((uint8_t *)(c + 1) + client_slots_size(config));
 	c->sent = (uint8_t *)(c->routes + config->instances_count);
+	for (uint16_t i = 0; i < config->instances_count; i++)
+		route_reset(c, i, 0);
 }
 
 /* What comes behind that is aligned to 8. */
@@ -126,57 +136,50 @@ screen(const void *self, const struct message *m, struct claims *claims)
 	return VERDICT_STEP;
 }
 
-static void
-ask(const struct client *c, uint32_t index, bool all, struct outbox *out)
+static inline __attribute__((always_inline)) void
+ask(const struct client *c, uint32_t index, uint8_t sent, uint64_t to, struct outbox *out)
 {
-	const struct protocol_config *config = &c->ops.config;
-	uint16_t instance = client_slots_instance(&c->ops, index);
-	uint64_t sequencer = c->speculative ? c->alike.sequencer : c->matches.sequencer;
-	uint64_t first = c->sequenced
-			     ? sequencer_bit(config, sequencer)
-			     : 1ull << bft_primary(config, instance, c->routes[instance].view);
-	bool detour = (c->sent[index] & SENT_DETOUR) != 0;
-	if (detour)
-		first = quorum_everybody(config->replicas_count);
 	struct client_ask ask = {
-	    .to = all ? c->everybody : first,
-	    .flags = detour ? CFT_DETOUR : 0,
-	    .type = (c->sent[index] & SENT_READ) != 0 ? BFT_READ : MESSAGE_REQUEST,
-	    .proof = config->request_proof,
+	    .to = to,
+	    .flags = (sent & SENT_DETOUR) != 0 ? CFT_DETOUR : 0,
+	    .type = (sent & SENT_READ) != 0 ? BFT_READ : MESSAGE_REQUEST,
+	    .proof = c->ops.config.request_proof,
 	};
 	client_slots_send(&c->ops, index, &ask, out);
 }
 
-static void
-on_submit(struct client *c, const struct event *event, struct outbox *out)
+/* The usual path has missed answers: an operation tries it again, or takes the detour. */
+static uint8_t
+path_choose(const struct client *c, struct route *route, uint8_t sent, uint64_t now_ns)
 {
-	uint32_t index = client_slots_submit(&c->ops, &event->submit, event->now_ns);
-	struct route *route = &c->routes[client_slots_instance(&c->ops, index)];
-	c->sent[index] = c->ops.config.reads && event->submit.read_only ? SENT_READ : 0;
-	if (route->misses > 0 && route->trial_ns <= event->now_ns) {
-		c->sent[index] |= SENT_TRIAL;
+	if (route->trial_ns <= now_ns) {
 		route->trial_ns = TIME_NEVER;
-	} else if (route->misses >= MISSES_DETOUR && c->everybody != 1) {
-		c->sent[index] = SENT_DETOUR;
+		return sent | SENT_TRIAL;
 	}
-	if (c->speculative)
-		alike_begin(&c->alike, index);
-	else if (c->sequenced)
-		c->matches.list[index].voters = 0;
-	ask(c, index, false, out);
+	return route->misses >= MISSES_DETOUR && c->everybody != 1 ? SENT_DETOUR : sent;
 }
 
-/* Is operation `index` answered, now that this reply is here? */
-static bool
-is_answered(struct client *c, uint32_t index, const struct message *m, struct matched *answer)
+static __attribute__((noinline)) void
+on_submit(struct client *c, const struct event *event, struct outbox *out)
 {
-	uint32_t head;
-	if (!c->speculative)
-		return !c->sequenced || matches_take(&c->matches, index, m, answer);
-	if (!alike_take(&c->alike, &c->ops.config, index, m, &head))
-		return false;
-	*answer = (struct matched){m->body + head, m->body_size - head};
-	return true;
+	const struct protocol_config *config = &c->ops.config;
+	uint32_t index = client_slots_submit(&c->ops, &event->submit, event->now_ns);
+	struct route *route = &c->routes[client_slots_instance(&c->ops, index)];
+	uint8_t sent = config->reads && event->submit.read_only ? SENT_READ : 0;
+	uint64_t to = route->primary;
+	if (c->sequenced && c->speculative) {
+		alike_begin(&c->alike, index);
+		to = sequencer_bit(config, c->alike.sequencer);
+	} else if (c->sequenced) {
+		c->matches.list[index].voters = 0;
+		to = sequencer_bit(config, c->matches.sequencer);
+	}
+	if (route->misses > 0) {
+		sent = path_choose(c, route, sent, event->now_ns);
+		to = sent == SENT_DETOUR ? quorum_everybody(config->replicas_count) : to;
+	}
+	c->sent[index] = sent;
+	ask(c, index, sent, to, out);
 }
 
 /* An operation is answered: what does that say about the usual path? */
@@ -196,19 +199,40 @@ route_learn(struct client *c, struct route *route, uint8_t sent, uint64_t now_ns
 	}
 }
 
-static void
-on_reply(struct client *c, const struct event *event, struct outbox *out)
+/* The route of an operation that this reply answers, or helps to answer. */
+static inline struct route *
+route_follow(struct client *c, uint32_t index, const struct message_header *reply)
+{
+	uint16_t instance = client_slots_instance(&c->ops, index);
+	if (reply->view > c->routes[instance].view)
+		route_reset(c, instance, reply->view);
+	return &c->routes[instance];
+}
+
+/* Is operation `index` answered, now that this reply of a sequenced mode is here? */
+static inline bool
+is_answered(struct client *c, uint32_t index, const struct message *m, struct matched *answer)
+{
+	uint32_t head;
+	if (!c->speculative)
+		return matches_take(&c->matches, index, m, answer);
+	if (!alike_take(&c->alike, &c->ops.config, index, m, &head))
+		return false;
+	*answer = (struct matched){m->body + head, m->body_size - head};
+	return true;
+}
+
+static inline __attribute__((always_inline)) void
+on_reply(struct client *c, const struct event *event, bool sequenced, struct outbox *out)
 {
 	const struct message *m = event->message;
 	if (!client_slots_awaits(&c->ops, m->header))
 		return; /* its twin came earlier in the same burst */
 	uint32_t index = client_slots_index(&c->ops, m->header);
-	struct route *route = &c->routes[client_slots_instance(&c->ops, index)];
-	if (m->header->view > route->view)
-		*route = (struct route){.view = m->header->view};
+	struct route *route = route_follow(c, index, m->header);
 	struct matched answer = {m->body, m->body_size};
 	bool lost = m->header->type == MESSAGE_REPLY_LOST;
-	if (!lost && !is_answered(c, index, m, &answer))
+	if (sequenced && !lost && !is_answered(c, index, m, &answer))
 		return;
 	route_learn(c, route, c->sent[index], event->now_ns);
 	struct completion *done = client_slots_complete(&c->ops, index, event->now_ns, out);
@@ -217,8 +241,21 @@ on_reply(struct client *c, const struct event *event, struct outbox *out)
 	done->data = answer.data;
 }
 
+/* Apart, so that a single reply does not save the registers that counting them needs. */
+static __attribute__((noinline)) void
+on_sequenced_reply(struct client *c, const struct event *event, struct outbox *out)
+{
+	on_reply(c, event, true, out);
+}
+
+static __attribute__((noinline)) void
+on_single_reply(struct client *c, const struct event *event, struct outbox *out)
+{
+	on_reply(c, event, false, out);
+}
+
 /* One retransmission a step: the next is due at once, so the engine comes back. */
-static void
+static __attribute__((noinline)) void
 on_timeout(struct client *c, uint64_t now_ns, struct outbox *out)
 {
 	uint32_t index = client_slots_expire(&c->ops, now_ns);
@@ -233,28 +270,21 @@ on_timeout(struct client *c, uint64_t now_ns, struct outbox *out)
 	} else {
 		client_slots_again(&c->ops, index, now_ns);
 	}
-	ask(c, index, true, out);
+	ask(c, index, c->sent[index], c->everybody, out);
 }
 
 static void
 step(void *self, const struct event *event, struct outbox *out)
 {
 	struct client *c = self;
-	switch (event->type) {
-	case EVENT_MESSAGE:
-		on_reply(c, event, out);
-		break;
-	case EVENT_TIMEOUT:
-		on_timeout(c, event->now_ns, out);
-		break;
-	case EVENT_SUBMIT:
+	if (event->type == EVENT_SUBMIT)
 		on_submit(c, event, out);
-		break;
-	case EVENT_EXECUTED:
-	case EVENT_STATE:
-	case EVENT_REMEMBERED:
-		break;
-	}
+	else if (event->type == EVENT_MESSAGE && c->sequenced)
+		on_sequenced_reply(c, event, out);
+	else if (event->type == EVENT_MESSAGE)
+		on_single_reply(c, event, out);
+	else if (event->type == EVENT_TIMEOUT)
+		on_timeout(c, event->now_ns, out);
 }
 
 static uint64_t

@@ -33,12 +33,32 @@ window_adapt(struct caller *c, const struct caller_slot *slot)
 		c->window_size_max = CALLER_WINDOW_SIZE_MIN;
 }
 
+/*
+ * An operation that later ones have overtaken is not waiting in a queue, so answers to earlier ones
+ * win it no time. A deposed leader, for one, passes its requests on very slowly.
+ */
+static void
+outstanding_remove(struct caller *c, struct caller_slot *slot)
+{
+	uint64_t now_ns = c->shard->now_ns;
+	struct caller_slot *earlier = TAILQ_PREV(slot, caller_slots, link);
+	const struct caller_slot *next = TAILQ_NEXT(slot, link);
+	if (earlier == NULL) {
+		c->oldest_ns =
+		    next != NULL && next->overtaken_ns != 0 ? next->overtaken_ns : now_ns;
+		c->progress_ns = now_ns;
+	}
+	while (earlier != NULL && earlier->overtaken_ns == 0) {
+		earlier->overtaken_ns = now_ns;
+		earlier = TAILQ_PREV(earlier, caller_slots, link);
+	}
+	TAILQ_REMOVE(&c->outstanding, slot, link);
+}
+
 static void
 window_leave(struct caller *c, struct caller_slot *slot, uint32_t answer_size)
 {
-	if (slot == TAILQ_FIRST(&c->outstanding))
-		c->oldest_ns = c->progress_ns = c->shard->now_ns;
-	TAILQ_REMOVE(&c->outstanding, slot, link);
+	outstanding_remove(c, slot);
 	window_adapt(c, slot);
 	c->full = false;
 	c->window_size -= slot->size;

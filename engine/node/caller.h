@@ -37,7 +37,8 @@ struct caller_slot {
 	TAILQ_ENTRY(caller_slot) link;
 	uint64_t token;
 	uint64_t asked_ns;
-	uint32_t size; /* its share of the window */
+	uint64_t overtaken_ns; /* when a later operation was first answered; 0: none was */
+	uint32_t size;	       /* its share of the window */
 };
 
 struct caller_answer {
@@ -70,7 +71,7 @@ struct caller {
 	uint32_t idle_count; /* slots without an operation outstanding */
 	uint32_t *idle;	     /* stack of slot indexes */
 	struct caller_slot *slots;
-	TAILQ_HEAD(, caller_slot) outstanding; /* oldest first */
+	TAILQ_HEAD(caller_slots, caller_slot) outstanding; /* oldest first */
 	uint32_t outstanding_max;
 	uint32_t window_size;	  /* bytes in use */
 	uint32_t window_size_max; /* the present limit */
@@ -78,8 +79,8 @@ struct caller {
 	bool full; /* an operation did not fit the window, and none was answered since */
 	uint64_t retry_ns;
 	uint64_t latency_ns;  /* of the slowest recent answer, fading with each further one */
-	uint64_t oldest_ns;   /* when the oldest operation became the oldest */
-	uint64_t progress_ns; /* the same, or when a segment last moved */
+	uint64_t oldest_ns;   /* when the oldest operation became the oldest, or was overtaken */
+	uint64_t progress_ns; /* when it became the oldest, or a segment last moved */
 	uint64_t segments;    /* sent and received until then */
 	struct caller_counters counters;
 };

@@ -280,6 +280,27 @@ large_operations_get_time_by_their_size(void)
 	rig_close();
 }
 
+/* The fourth is answered at once. Answers to the first two trickle in, and win the third no time.
+ */
+static void
+overtaken_operations_are_asked_again(void)
+{
+	const uint64_t step_ns = (CALLER_OLDEST_RETRIES / 2 + 1) * (uint64_t)RETRY_NS;
+	rig_open_paced(true);
+	caller_run(&rig.caller, 1000, NULL, 0);
+	for (uint64_t token = 0; token < SLOTS; token++)
+		CU_ASSERT(ask(token, "op"));
+	answer(3, false, 2000);
+	rig.caller.latency_ns = step_ns;
+	answer(0, false, 2000 + step_ns);
+	CU_ASSERT_EQUAL(rig.io.frames_count, SLOTS);
+	answer(1, false, 2000 + 2 * step_ns - 2 * RETRY_NS - 1);
+	CU_ASSERT_EQUAL(rig.io.frames_count, SLOTS);
+	caller_run(&rig.caller, 2000 + 2 * step_ns, NULL, 0);
+	CU_ASSERT_EQUAL(rig.io.frames_count, SLOTS + 1);
+	rig_close();
+}
+
 static const struct unit_story stories[] = {
     {"answers find who asked", answers_find_who_asked},
     {"each slot has one operation", each_slot_has_one_operation},
@@ -287,6 +308,7 @@ static const struct unit_story stories[] = {
     {"a lost answer is an answer", a_lost_answer_is_an_answer},
     {"slow answers shrink the window", slow_answers_shrink_the_window},
     {"large operations get time by their size", large_operations_get_time_by_their_size},
+    {"overtaken operations are asked again", overtaken_operations_are_asked_again},
 };
 
 UNIT_MAIN("caller", stories)

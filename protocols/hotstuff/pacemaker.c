@@ -256,12 +256,29 @@ resigns(const struct hotstuff *r)
 	       !r->broken && !r->checkpoints.moving;
 }
 
+static uint32_t
+timeouts_count(const struct hotstuff *r, uint64_t view)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		count += r->timeouts[i].present && r->timeouts[i].entry.header.view == view;
+	return count;
+}
+
+/* Others may need its TIMEOUT though it has no work itself: clients may not reach it. */
+static bool
+timeout_is_awaited(const struct hotstuff *r)
+{
+	return r->given_up >= r->view &&
+	       timeouts_count(r, r->view) >= quorum_weak(r->me.config.faults);
+}
+
 uint64_t
 pacemaker_deadline(const struct hotstuff *r)
 {
 	uint64_t wait_ns = patience(r, r->view);
 	bool over = resigns(r);
-	if (!r->working && !over)
+	if (!r->working && !over && !timeout_is_awaited(r))
 		return TIME_NEVER;
 	/* Said again while nobody follows: it may have been lost. */
 	if (r->given_up >= r->view) {
@@ -388,15 +405,6 @@ words_learn(struct hotstuff *r, const struct words *w, struct outbox *out)
 	struct vote vote = {.head = w->head.vote};
 	memcpy(vote.signature64, w->head.vote_signature64, sizeof(vote.signature64));
 	vote_record(r, &vote, out);
-}
-
-static uint32_t
-timeouts_count(const struct hotstuff *r, uint64_t view)
-{
-	uint32_t count = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		count += r->timeouts[i].present && r->timeouts[i].entry.header.view == view;
-	return count;
 }
 
 void

@@ -224,7 +224,7 @@ branches_mark(struct tree *t, const struct tree_keep *keep)
 		branch_mark(t, tree_find(t, keep->branches[i].digest32), keep->stable);
 }
 
-/* Does `a` go before `b`? What is stable by height, the rest by view. */
+/* Does `a` go before `b`? What is stable by height, the rest by last need and view. */
 static bool
 goes_first(const struct block *a, const struct block *b, uint64_t stable)
 {
@@ -232,7 +232,9 @@ goes_first(const struct block *a, const struct block *b, uint64_t stable)
 	bool b_old = b->justify.height < stable;
 	if (a_old != b_old)
 		return a_old;
-	return a_old ? a->height < b->height : a->view < b->view;
+	if (a_old)
+		return a->height < b->height;
+	return a->needed != b->needed ? a->needed < b->needed : a->view < b->view;
 }
 
 bool

@@ -43,6 +43,7 @@ struct block {
 	uint64_t view;
 	uint64_t height;
 	uint64_t tc_high;    /* the highest QC that its TC's signers had; 0: it has no TC */
+	uint64_t needed;     /* the last view in which it came, or a vote or QC rested on it */
 	uint64_t arrived_ns; /* as a proposal, for figures; 0: it was fetched */
 	uint32_t body_size;
 	uint32_t batch_at;   /* offset in the body */
@@ -129,8 +130,8 @@ struct tree_keep {
 
 /*
  * Makes a place free for a block (with a batch or without): what is
- * stable goes first, the lowest of it, then what is on no branch of *keep, of
- * the lowest view. False: there is nothing that may go.
+ * stable goes first, the lowest of it, then what is on no branch of *keep, the
+ * least recently needed. False: there is nothing that may go.
  */
 bool tree_make_room(struct tree *t, bool batch, const struct tree_keep *keep);
 /*

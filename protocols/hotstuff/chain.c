@@ -49,7 +49,7 @@ lock(struct hotstuff *r, const struct qc_head *head)
 
 /*
  * HotStuff-2 (Malkhi & Nayak, 2023), Jolteon's rules: a replica is locked on the
- * highest QC whose block it has, and a two-chain of consecutive views commits its tail.
+ * highest QC that it has voted on (vote.c), and a two-chain of consecutive views commits its tail.
  */
 static void
 judge_two_phase(struct hotstuff *r, const struct block *b1, struct outbox *out)
@@ -203,49 +203,61 @@ certify(struct hotstuff *r, struct block *b, struct outbox *out)
 
 /* ---- QCs ----------------------------------------------------------------------------------- */
 
-/* Can a leader of `view` count on getting the block that this QC certifies? */
-static bool
-qc_is_usable(const struct hotstuff *r, const struct qc_head *head, uint64_t view)
+/*
+ * Can a leader of `view` count on getting the block that this QC certifies, and its ancestors? NULL
+ * if so, else the highest one that is missing here.
+ */
+static const struct qc_head *
+qc_lacks(const struct hotstuff *r, const struct qc_head *head, uint64_t view)
 {
 	if (!qc_is_old(r, head, view) || head->height < r->committed)
-		return true;
+		return NULL;
 	if (head->height == r->committed && (!r->root_known || chain_is_root(r, head)))
-		return true;
-	return tree_find(&r->tree, head->digest32) != NULL;
+		return NULL;
+	const struct block *b = tree_find(&r->tree, head->digest32);
+	for (; b != NULL && b->parent.height > r->committed; b = tree_parent(&r->tree, b))
+		head = &b->parent;
+	return b == NULL ? head : NULL;
 }
 
 /*
- * Replaces the highest QC, whose block nobody may have, by a lower one. Safety needs only that a
- * replica reports the QC of each block that it voted for, or a higher one: its lock covers those.
+ * Replaces the highest QC, whose branch nobody may have, by a lower one: the one that is shown, or
+ * that of the block last voted for. Safety needs no more than that, and the lock.
  */
 static void
-high_retreat(struct hotstuff *r, const struct qc *qc, uint64_t view)
+high_retreat(struct hotstuff *r, const struct qc *shown, uint64_t view)
 {
 	struct tc tc = {.head = r->tc.head, .entries = (const uint8_t *)r->tc.entries};
-	if (qc->head.view < r->locked.view || (view <= r->view && !tc_is_shown(&tc, &qc->head)))
-		return;
-	for (uint32_t i = 0; i < r->tree.places_count; i++) {
-		if (r->tree.blocks[i].certified && r->tree.blocks[i].view > qc->head.view)
-			return;
+	struct qc qc = *shown;
+	const struct block *voted = tree_find(&r->tree, r->voted32);
+	if (voted != NULL && voted->justify.view > qc.head.view) {
+		qc.head = voted->justify;
+		qc.signatures = tree_body(&r->tree, voted) + sizeof(struct block_head);
 	}
-	qc_keep(&r->high, qc);
+	if (qc.head.view < max_u64(r->locked.view, r->decided.view) ||
+	    (view <= r->view && !tc_is_shown(&tc, &qc.head)))
+		return;
+	for (uint32_t i = 0; i < r->tree.places_count; i++)
+		r->tree.blocks[i].certified &= r->tree.blocks[i].view <= qc.head.view;
+	qc_keep(&r->high, &qc);
 	r->on_disk.high = 0;
 	chain_prepare(r);
 }
 
 /*
  * Voters cannot keep the blocks of all failed views, and any of them may have a QC that turns up
- * late. So an old QC counts only with its block. No TC then names a QC that nobody can extend.
+ * late. So an old QC counts only with its branch. No TC then names a QC that nobody can extend.
  */
 bool
 chain_admits(struct hotstuff *r, const struct qc *qc, uint64_t view, struct outbox *out)
 {
 	const struct qc_head *high = &r->high.head;
 	uint64_t latest = view > r->view ? view : r->view;
-	if (qc_is_usable(r, qc->head.view > high->view ? &qc->head : high, latest))
+	if (qc_lacks(r, qc->head.view > high->view ? &qc->head : high, latest) == NULL)
 		return true;
-	if (!qc_is_usable(r, &qc->head, latest)) {
-		sync_want(r, &qc->head, out);
+	const struct qc_head *missing = qc_lacks(r, &qc->head, latest);
+	if (missing != NULL) {
+		sync_want(r, missing, out);
 		r->status_gap = 1;
 		return false;
 	}
@@ -275,8 +287,6 @@ chain_on_qc(struct hotstuff *r, const struct qc *qc, struct outbox *out)
 		    head->view, head->height, out);
 	}
 	struct block *b = tree_find(&r->tree, head->digest32);
-	if (r->two_phase && b != NULL)
-		lock(r, head);
 	if (b == NULL) {
 		if (higher)
 			sync_want(r, head, out);
@@ -368,6 +378,7 @@ chain_is_whole(struct hotstuff *r, const struct block *b, struct outbox *out)
 			hotstuff_remember_block(r, parent, out);
 			return false; /* one record per step: the next tick goes on */
 		}
+		parent->needed = r->view;
 		b = parent;
 	}
 	return b->parent.height == r->committed &&
@@ -464,6 +475,7 @@ keep_of(const struct hotstuff *r, struct qc_head branches[HOTSTUFF_BRANCHES])
 	branches[3] = r->deciding.head;
 	memcpy(branches[4].digest32, r->tip32, sizeof(r->tip32));
 	memcpy(branches[5].digest32, r->candidate32, sizeof(r->candidate32));
+	memcpy(branches[6].digest32, r->voted32, sizeof(r->voted32));
 	uint64_t stable = r->checkpoints.stable;
 	return (struct tree_keep){stable, branches, HOTSTUFF_BRANCHES};
 }
@@ -483,7 +495,10 @@ chain_add(struct hotstuff *r, const struct message *m, const struct proposal *p)
 			r->heights[moved->height % r->tree.places_count] =
 			    (uint32_t)(moved - r->tree.blocks) + 1;
 	}
-	return tree_add(&r->tree, m, p);
+	struct block *b = tree_add(&r->tree, m, p);
+	if (b != NULL)
+		b->needed = r->view;
+	return b;
 }
 
 /*

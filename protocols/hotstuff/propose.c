@@ -372,12 +372,15 @@ propose_again(struct hotstuff *r, struct outbox *out)
 	r->figures.resent++;
 }
 
-/* A QC that chain_admits() may make the highest one is proven even if its block is certified. */
+/*
+ * A QC that may become the highest one is proven even if its block is certified: chain_admits() may
+ * go back to an old one, and as far as the lock.
+ */
 void
 claims_add_qc(const struct hotstuff *r, const struct qc *qc, uint64_t view, struct claims *claims)
 {
 	bool known = chain_knows(r, &qc->head) && !qc_is_old(r, &qc->head, view) &&
-		     tree_find(&r->tree, qc->head.digest32) != NULL;
+		     qc->head.view <= r->locked.view;
 	if (!known && !qc_is_genesis(&qc->head) && !justify_is_kept(r, qc))
 		qc_claim(&r->me, qc, &r->votes[r->me.config.self], claims);
 }

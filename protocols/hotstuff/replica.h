@@ -40,7 +40,7 @@ enum {
 	HOTSTUFF_RELAYS_MAX = 8,      /* requests handed on in one step */
 	HOTSTUFF_COMPLAINTS_MAX = 16, /* that are heard of one replica, between two checkpoints */
 	HOTSTUFF_VIEWS_KEPT = 8,      /* proposals of so many views ago may still be of use */
-	HOTSTUFF_BRANCHES = 6,	      /* branches of the tree that are never evicted */
+	HOTSTUFF_BRANCHES = 7,	      /* branches of the tree that are never evicted */
 	HOTSTUFF_COMPLAINED_MAX = 256,
 };
 
@@ -351,7 +351,7 @@ void vote_resume(struct hotstuff *r, struct outbox *out);
 bool chain_knows(const struct hotstuff *r, const struct qc_head *head);
 /*
  * May a message with this valid QC be used? `view` is where its TC leads, 0 without one. If so, the
- * caller has to learn that TC. If not, the QC's block is asked for.
+ * caller has to learn that TC. If not, what is missing of the QC's branch is asked for.
  */
 bool chain_admits(struct hotstuff *r, const struct qc *qc, uint64_t view, struct outbox *out);
 /* A valid QC. Where its view is above the highest known one's, its signatures were proven. */

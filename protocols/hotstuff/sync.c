@@ -430,7 +430,10 @@ sync_on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 	hotstuff_remember_block(r, b, out);
 	/* chain_admits() has refused its QC, which the answer to a STATUS shows again. */
 	if (b->view > r->high.head.view) {
-		r->status_due = true;
+		if (b->parent.height > r->committed && tree_parent(&r->tree, b) == NULL)
+			sync_want(r, &b->parent, out);
+		else
+			r->status_due = true;
 		return;
 	}
 	chain_on_fetched(r, b, out);

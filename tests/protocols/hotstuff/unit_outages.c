@@ -307,12 +307,245 @@ false_vote_is_refused_below_an_old_qc(void)
 	}
 }
 
+/* ---- A liar withholds the QCs of two branches ------------------------------------------------ */
+
+/* Blocks of replica 0, after failed views. The third extends the first; the second is beside them.
+ */
+enum { FIRST, SECOND, THIRD, WITHHELD_COUNT, WITHHELD_APART = 4 };
+
+enum withholding {
+	SHOWN_TO_ALL,	  /* the third QC, when the first block is gone */
+	SHOWN_TO_LAGGARD, /* the same, to replica 1, which is too far behind to find it old */
+	SHOWN_TO_VOTER,	  /* replica 1 alone votes for the third block, then sees the second QC */
+};
+
+static enum withholding withholding;
+static struct qc_kept withheld[WITHHELD_COUNT];
+static struct qc_kept public_qc;
+
+static uint64_t
+withheld_view(uint32_t index)
+{
+	return HIDDEN_VIEW + WITHHELD_APART * (index + 1);
+}
+
+/* Replica 0 completes the QC with a vote that nobody else sees. */
+static void
+qc_withhold(struct sim *sim, uint32_t index)
+{
+	struct vote votes[BFT_REPLICAS_MAX] = {0};
+	struct hotstuff *liar = machine(sim, 0);
+	for (uint32_t i = 0; i < sim->replicas_count; i++)
+		votes[i] = machine(sim, i)->votes[i];
+	if (votes[0].head.view != withheld_view(index) ||
+	    !qc_assemble(&liar->me, votes, &votes[0].head, &withheld[index]))
+		return;
+	liar->votes[0] = (struct vote){0};
+	memset(liar->voted32, 0, sizeof(liar->voted32));
+}
+
+static void
+first_qc_disown(struct hotstuff *liar)
+{
+	liar->high = public_qc;
+	liar->locked = (struct qc_head){0};
+	for (uint32_t i = 0; i < liar->tree.places_count; i++)
+		liar->tree.blocks[i].certified &= liar->tree.blocks[i].view < HIDDEN_VIEW;
+}
+
+static const struct qc_kept *
+last_qc(void)
+{
+	return &withheld[withholding == SHOWN_TO_VOTER ? SECOND : THIRD];
+}
+
+/* The block that the liar will not send. */
+static const struct qc_head *
+lost_block(void)
+{
+	return &withheld[withholding == SHOWN_TO_VOTER ? SECOND : FIRST].head;
+}
+
+/* Plays the liar. True once no correct replica has the lost block. */
+static bool
+qcs_are_withheld(struct sim *sim)
+{
+	struct hotstuff *liar = machine(sim, 0);
+	uint64_t third = withheld_view(THIRD);
+	for (uint32_t i = 0; i < WITHHELD_COUNT; i++)
+		qc_withhold(sim, i);
+	if (liar->given_up == third - 1 && liar->high.head.view < HIDDEN_VIEW) {
+		public_qc = liar->high;
+		liar->high = withheld[FIRST];
+	}
+	if (withholding == SHOWN_TO_VOTER && machine(sim, 1)->voted == third)
+		first_qc_disown(liar);
+	if (withheld[THIRD].head.view != 0) {
+		liar->high = withheld[SECOND];
+		memcpy(liar->candidate32, withheld[THIRD].head.digest32, 32); /* keeps the block */
+	}
+	bool gone = liar->view > third;
+	for (uint32_t i = 0; i < sim->replicas_count; i++) {
+		machine(sim, i)->backoff.doublings = 0;
+		gone &= i == 0 || tree_find(&machine(sim, i)->tree, lost_block()->digest32) == NULL;
+	}
+	return gone;
+}
+
+static bool
+is_withheld(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	uint64_t third = withheld_view(THIRD);
+	bool fetches = h->type == HOTSTUFF_FETCH || h->type == HOTSTUFF_BLOCK;
+	uint64_t cut_view = withholding == SHOWN_TO_VOTER ? third : HIDDEN_VIEW;
+	bool cut = withholding != SHOWN_TO_ALL && machine(sim, 1)->view >= cut_view &&
+		   (h->sender == 1 || to == 1);
+	if (h->type == MESSAGE_REQUEST)
+		return false;
+	if (h->type == HOTSTUFF_BLOCK && digest_equal(h->digest, lost_block()->digest32))
+		return machine(sim, 2)->view > third + WITHHELD_APART;
+	if (h->type == HOTSTUFF_PROPOSAL && h->view == third && withholding == SHOWN_TO_VOTER)
+		return to != 1;
+	if (h->type == HOTSTUFF_PROPOSAL && h->view >= HIDDEN_VIEW)
+		return to == 1 || h->view == HIDDEN_VIEW || h->view > third || h->sender != 0;
+	if (h->type == HOTSTUFF_VOTE && h->view >= HIDDEN_VIEW)
+		return true;
+	if (h->sender == 0 && h->type == HOTSTUFF_CERTIFICATE && h->seq >= HIDDEN_VIEW &&
+	    withholding == SHOWN_TO_VOTER)
+		return true;
+	return cut && !fetches;
+}
+
+static void
+last_qc_show(struct scenario_letter *l)
+{
+	const struct certificate_head head = {.high = last_qc()->head};
+	l->letter->header->type = HOTSTUFF_CERTIFICATE;
+	memcpy(l->letter->body, &head, sizeof(head));
+	l->letter->body_size =
+	    (uint32_t)(qc_write(last_qc(), l->letter->body + sizeof(head)) - l->letter->body);
+}
+
+enum { SHOWINGS = 8 }; /* a millisecond apart, so that blocks can be fetched in between */
+
+static uint64_t shown_ns;
+static uint32_t shown_count;
+
+static bool
+shows_again(struct sim *sim)
+{
+	if (sim->now_ns < shown_ns + MS)
+		return false;
+	shown_ns = sim->now_ns;
+	shown_count++;
+	return true;
+}
+
+static bool
+has_shown_enough(struct sim *sim)
+{
+	(void)sim;
+	return shown_count == SHOWINGS;
+}
+
+static void
+qcs_withhold(enum withholding how)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	for (uint32_t i = 0; i < 2; i++) {
+		struct scenario s = {.mode = modes[i],
+		    .clients = 2,
+		    .operations = 30,
+		    .horizon_ns = 3000 * MS,
+		    .faulty = R(0),
+		    .lost = R(0),
+		    .views_max = 4,
+		    .settings = {.view_timeout_ns = 4 * MS},
+		    .rules = {
+			{.when = qcs_are_withheld},
+			{.after = 1,
+			    .when = shows_again,
+			    .times = SHOWINGS,
+			    .act = SCENARIO_FORGE,
+			    .mutate = last_qc_show,
+			    .fault = {.from = R(0),
+				.to = how == SHOWN_TO_ALL ? REPLICAS & ~R(0) : R(1)}},
+			{.after = 2, .when = has_shown_enough, CRASH_FOR_GOOD(R(0))},
+			{.from = REPLICAS,
+			    .to = REPLICAS,
+			    .like = is_withheld,
+			    .until = 3,
+			    .act = SCENARIO_DROP},
+			{.when = disks_make_fast},
+		    }};
+		withholding = how;
+		shown_ns = 0;
+		shown_count = 0;
+		memset(withheld, 0, sizeof(withheld));
+		outage_tell(&s, 1);
+	}
+}
+
+static void
+late_qc_without_ancestors_is_refused(void)
+{
+	qcs_withhold(SHOWN_TO_ALL);
+}
+
+static void
+laggard_gives_up_a_qc_without_ancestors(void)
+{
+	qcs_withhold(SHOWN_TO_LAGGARD);
+}
+
+static void
+voter_returns_to_a_qc_that_it_alone_knows(void)
+{
+	qcs_withhold(SHOWN_TO_VOTER);
+}
+
+/* ---- A TIMEOUT that only its sender's disk remembers ------------------------------------------
+ */
+
+/* Clients do not reach replica 3. It gives a view up with the others, and restarts. */
+static void
+timeout_is_repeated_without_work(void)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	for (uint32_t i = 0; i < 2; i++) {
+		struct scenario s = {.mode = modes[i],
+		    .clients = 1,
+		    .operations = 30,
+		    .horizon_ns = 300 * MS,
+		    .lost = R(0),
+		    .rules = {
+			{.at_ns = 100 * MS, CRASH_FOR_GOOD(R(0))},
+			{.type = HOTSTUFF_TIMEOUT,
+			    .from = R(3),
+			    .after = 1,
+			    .times = 1,
+			    POWER_CUT(R(3), MS)},
+			{.type = HOTSTUFF_TIMEOUT,
+			    .from = R(3),
+			    .after = 1,
+			    .times = 3,
+			    .act = SCENARIO_DROP},
+			{.from = CLIENTS, .to = R(3), .lasting = true, .act = SCENARIO_DROP},
+		    }};
+		outage_tell(&s, 1);
+	}
+}
+
 static const struct unit_story stories[] = {
     STORY(abandoned_blocks_are_few_and_evict_no_executed_one),
     STORY(heights_last_while_every_second_view_fails),
     STORY(late_qc_of_a_lost_block_is_given_up),
     STORY(late_qc_is_taken_with_its_block),
     STORY(false_vote_is_refused_below_an_old_qc),
+    STORY(late_qc_without_ancestors_is_refused),
+    STORY(laggard_gives_up_a_qc_without_ancestors),
+    STORY(voter_returns_to_a_qc_that_it_alone_knows),
+    STORY(timeout_is_repeated_without_work),
 };
 
 UNIT_MAIN("hotstuff outages", stories)

@@ -28,6 +28,7 @@ view_enter(struct neobft *r, const struct start *start, struct outbox *out)
 	r->offered.present = false;
 	r->change_ns = r->me.now_ns;
 	r->eased_ns = r->me.now_ns;
+	r->trusted_ns = r->me.now_ns;
 	if (r->nonce != 0)
 		outbox_note(out, "view %lu begins at slot %lu", r->me.view, start->seq, 0);
 }

@@ -115,7 +115,7 @@ on_status(struct neobft *r, const struct message_header *h, struct outbox *out)
 		neobft_sync_say(r, replica_bit(h->sender), standing.stable, out);
 }
 
-/* It asks its sequencer to number a message of its own, and recovers when that is stable. */
+/* It asks its sequencer to number a message of its own, behind which all take a checkpoint. */
 static void
 probe_send(const struct neobft *r, struct outbox *out)
 {
@@ -142,7 +142,8 @@ on_tick(struct neobft *r, struct outbox *out)
 	r->behind = false;
 	if (neobft_speaks(r) && r->voted > r->stable)
 		neobft_sync_say(r, member_others(&r->me), r->stable, out);
-	if (probes && (r->probe == 0 || r->probe_rank != r->start.rank))
+	if ((probes && (r->probe == 0 || r->probe_rank != r->start.rank)) ||
+	    neobft_view_is_doubted(r))
 		probe_send(r, out);
 	/* Others may have dropped what is fetched, for a later one. */
 	if ((!r->moving && (r->stranded || stuck)) || r->fetching.seq != 0)
@@ -211,6 +212,7 @@ life_begin(struct neobft *r, const struct event *event, struct outbox *out)
 {
 	r->nonce = neobft_nonce(&r->me.config, event);
 	r->change_ns = r->me.now_ns;
+	r->trusted_ns = r->me.now_ns;
 	r->tick_at_ns = r->me.now_ns + r->tick_ns;
 	if (r->remembered)
 		neobft_remember_resume(r, out);

@@ -146,7 +146,8 @@ struct neobft {
 	uint8_t tail32[32]; /* that state's digest, once it is executed */
 	uint64_t change_ns; /* when the change began */
 	struct backoff backoff;
-	uint64_t eased_ns; /* when the view began, or the timeout was halved last */
+	uint64_t eased_ns;   /* when the view began, or the timeout was halved last */
+	uint64_t trusted_ns; /* when a checkpoint became stable, or none was called for */
 	bool stand_due;
 
 	/* Checkpoints. */
@@ -323,6 +324,8 @@ void neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out);
 void neobft_view_stand(struct neobft *r, struct outbox *out);
 /* Goes on with the change, as far as what is known allows. */
 void neobft_view_advance(struct neobft *r, struct outbox *out);
+/* Is a checkpoint needed, to show that this view still has a quorum? */
+bool neobft_view_is_doubted(const struct neobft *r);
 void neobft_view_tick(struct neobft *r, struct outbox *out);
 
 /* ---- begin.c -------------------------------------------------------------------------- */

@@ -243,6 +243,7 @@ neobft_sync_settle(struct neobft *r, struct outbox *out)
 	if (proven->seq > r->start.seq)
 		backoff_ease(r);
 	r->stable = proven->seq;
+	r->trusted_ns = r->me.now_ns;
 	r->anchor = proven->seq > r->anchor ? proven->seq : r->anchor;
 	neobft_remember_settled(r, own);
 	struct delivery *d = outbox_deliver(out);

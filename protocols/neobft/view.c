@@ -8,7 +8,10 @@
  */
 #include "protocols/neobft/replica.h"
 
-enum { GRACE_PART = 8 }; /* of the view timeout: a leader waits so long for all VIEW-CHANGEs */
+enum {
+	GRACE_PART = 8, /* of the view timeout: a leader waits so long for all VIEW-CHANGEs */
+	CHALLENGE_TIMEOUTS = 3, /* after a lone WISH, a view has so long for a stable checkpoint */
+};
 
 /* ---- wishes ---------------------------------------------------------------------------- */
 
@@ -357,10 +360,32 @@ is_expired(struct neobft *r)
 	       (!r->active || r->me.now_ns - r->top_ns > neobft_timeout_ns(r));
 }
 
+/*
+ * Replicas do not see whether their replies make answers. One that wishes for another view may have
+ * left this one, or be cut off from its sequencer, and may be needed for the quorum. It may also
+ * lie. So its WISH does not end the view, but calls for a stable checkpoint of what was executed.
+ */
+static bool
+is_challenged(const struct neobft *r)
+{
+	bool content = r->peers[r->me.config.self].wish <= r->me.view;
+	return neobft_speaks(r) && content && r->executed > r->stable && wish_of(r, 1) > r->me.view;
+}
+
+bool
+neobft_view_is_doubted(const struct neobft *r)
+{
+	return is_challenged(r) && r->voted <= r->stable &&
+	       r->me.now_ns - r->trusted_ns > r->me.config.view_timeout_ns;
+}
+
 void
 neobft_view_tick(struct neobft *r, struct outbox *out)
 {
-	if (is_expired(r))
+	if (!is_challenged(r))
+		r->trusted_ns = r->me.now_ns;
+	if (is_expired(r) ||
+	    r->me.now_ns - r->trusted_ns > CHALLENGE_TIMEOUTS * neobft_timeout_ns(r))
 		neobft_view_wish(r, r->me.view + 1, out);
 	if (neobft_self(r)->wish > r->me.view || !r->active)
 		wish_say(r, out);

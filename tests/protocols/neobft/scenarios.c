@@ -397,6 +397,53 @@ leader_dies_as_an_outage_ends(void)
 	});
 }
 
+/* Replica 1 counts three WISHes, and the two that stay in the view know of one. */
+static void
+former_wish_takes_one_replica_away(void)
+{
+	tell((struct scenario){
+	    .story = "a replica leaves on the WISHes of a former life and of one that then dies",
+	    .lost = R(3),
+	    .clients = 2,
+	    .operations = 60,
+	    .horizon_ns = 400 * MS,
+	    .timeouts_max = 14,
+	    .settings = {.checkpoint_interval = 128},
+	    .rules =
+		{
+		    {.type = NEOBFT_WISH, .from = R(0), .to = R(1), .times = 1, RESTART(R(0))},
+		    {.type = NEOBFT_VIEW_CHANGE, .from = R(1), VIEW(1), .times = 1, CRASH(R(3))},
+		    {.from = S(0), .to = R(0), .at_ns = 50 * MS, .until = 1, .act = SCENARIO_DROP},
+		    {.from = S(0), .to = R(3), .at_ns = 300 * MS, .act = SCENARIO_DROP},
+		    {.type = NEOBFT_WISH,
+			.from = R(0) | R(3),
+			.to = REPLICAS & ~R(1),
+			.until = 2,
+			.act = SCENARIO_DROP},
+		},
+	});
+}
+
+static void
+needed_replica_is_cut_from_the_sequencer(void)
+{
+	tell((struct scenario){
+	    .story = "one replica is dead, and another hears only the second sequencer",
+	    .sequencers = 2,
+	    .lost = R(3),
+	    .clients = 2,
+	    .operations = 60,
+	    .horizon_ns = 200 * MS,
+	    .timeouts_max = 14,
+	    .settings = {.checkpoint_interval = 128},
+	    .rules =
+		{
+		    {.at_ns = 100 * MS, CRASH(R(3))},
+		    {.from = S(0), .to = R(2), .after = 1, .lasting = true, .act = SCENARIO_DROP},
+		},
+	});
+}
+
 static const struct unit_story stories[] = {
     STORY(sequencer_clock_is_wrong),
     STORY(liar_backs_the_wrong_clock),
@@ -409,6 +456,8 @@ static const struct unit_story stories[] = {
     STORY(liar_tells_the_leader_alone),
     STORY(views_begin_without_checkpoints),
     STORY(leader_dies_as_an_outage_ends),
+    STORY(former_wish_takes_one_replica_away),
+    STORY(needed_replica_is_cut_from_the_sequencer),
 };
 
 UNIT_MAIN("neobft_faults", stories)

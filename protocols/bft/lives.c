@@ -4,10 +4,15 @@
 
 #include "engine/base/random.h"
 
+/* A start's questions count up from a nonce, so their upper bits tell it from other starts. */
+enum { QUESTION_BITS = 24 };
+
 void
 lives_init(struct lives *l, const struct member *me, uint8_t type)
 {
-	*l = (struct lives){.me = me, .type = type};
+	uint64_t start = random_mix(me->config.nonce) >> (QUESTION_BITS + 2) | 1;
+	*l = (struct lives){.me = me, .type = type, .question = start << QUESTION_BITS};
+	l->question_first = l->question;
 }
 
 /* LIFE as its sender signs it: all of it follows from these two, so lists need no more. */
@@ -18,11 +23,14 @@ life_header(const struct lives *l, uint16_t replica, uint64_t life)
 	return member_header(l->me, replica, &draft);
 }
 
+/* All answers so far are about a lower number. */
 static void
-answers_forget(struct lives *l, uint64_t replicas)
+answers_forget(struct lives *l)
 {
-	l->answered &= ~replicas;
-	l->answered_adopting &= ~replicas;
+	l->answered = 0;
+	l->question_first = ++l->question;
+	for (uint32_t i = 0; i < l->me->config.replicas_count; i++)
+		l->of[i].start = 0;
 }
 
 static void
@@ -33,9 +41,9 @@ life_note(struct lives *l, const struct life_entry *entry, uint64_t patience_ns)
 		return;
 	bool rare = of->told == 0 || l->me->now_ns - of->told_ns >= patience_ns;
 	if (entry->replica != l->me->config.self)
-		answers_forget(l, replica_bit((uint32_t)entry->replica));
+		l->answered &= ~replica_bit((uint32_t)entry->replica);
 	else if (entry->life > l->own)
-		answers_forget(l, l->me->everybody);
+		answers_forget(l);
 	l->changes++;
 	of->told = entry->life;
 	of->told_ns = l->me->now_ns;
@@ -83,21 +91,44 @@ lives_raise(struct lives *l)
 
 /* ---- answers --------------------------------------------------------------- */
 
-bool
-lives_on_answer(struct lives *l, uint16_t replica, const struct life_answer *answer)
+/* True: q replicas knew the announced life when the question that this answers was sent. */
+static bool
+adoption_on_answer(struct lives *l, struct life *of, const struct life_answer *answer)
 {
-	if (answer->echo != lives_announced(l) || answer->life < l->of[replica].told ||
-	    answer->executed > UINT64_MAX / 2)
+	uint64_t start = answer->question != 0 ? answer->question >> QUESTION_BITS : answer->life;
+	if (answer->echo < l->question_first || answer->echo > l->question)
 		return false;
-	answers_forget(l, replica_bit(replica));
-	*(answer->adopting ? &l->answered_adopting : &l->answered) |= replica_bit(replica);
-	l->of[replica].answer = *answer;
-	uint32_t others = quorum_count(l->answered) + (l->answered_adopting != 0);
-	if (!lives_is_adopting(l) || others + 1 < l->me->quorum)
+	if (of->start != start) {
+		of->start = start;
+		of->since = l->question + 1;
+		of->until = 0;
+	}
+	of->until = max_u64(of->until, answer->echo);
+	uint32_t knew = 1;
+	for (uint32_t i = 0; i < l->me->config.replicas_count; i++) {
+		const struct life *peer = &l->of[i];
+		knew +=
+		    peer->start != 0 && peer->since <= answer->echo && answer->echo <= peer->until;
+	}
+	if (knew < l->me->quorum)
 		return false;
 	l->own = lives_announced(l);
 	l->changes++;
 	return true;
+}
+
+bool
+lives_on_answer(struct lives *l, uint16_t replica, const struct life_answer *answer)
+{
+	if (answer->life < l->of[replica].told || answer->executed > UINT64_MAX / 2)
+		return false;
+	if (lives_is_adopting(l))
+		return adoption_on_answer(l, &l->of[replica], answer);
+	if (answer->echo == l->own && answer->question == 0) {
+		l->answered |= replica_bit(replica);
+		l->of[replica].answer = *answer;
+	}
+	return false;
 }
 
 uint32_t
@@ -201,8 +232,9 @@ lives_say(const struct lives *l, struct outbox *out)
 }
 
 void
-lives_introduce(const struct lives *l, bool recovering, struct outbox *out)
+lives_introduce(struct lives *l, bool recovering, struct outbox *out)
 {
+	l->question += lives_is_adopting(l);
 	if (recovering || lives_is_adopting(l))
 		lives_say(l, out);
 }

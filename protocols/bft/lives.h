@@ -18,10 +18,12 @@
  * Adoption. A start that never recovered may have signed a higher number, which turns up later.
  * Others then refuse the present life, so the replica adopts that number. But its next start must
  * exceed every number in its VIEW-CHANGEs. So it uses the higher one only once q replicas, itself
- * included, have acknowledged it: 2q - n > f of these are among those who answer that start. The
- * replica keeps voting meanwhile. The correct replicas suffice unless three adopt at once.
- *   If a replica that is adopting loses its memory, its next number may be lower than the one in
- * its answers, and nothing shows that these are void. The quorums overlap enough for one of them.
+ * included, knew it at the same moment: from then on each recovery hears of it, as above. The
+ * replica keeps voting meanwhile.
+ *   Those who answer may be adopting, too. If one of them loses its memory, its next number may be
+ * lower than the one in its answers, and nothing shows that these are void. So questions are
+ * numbered, and a replica counts only if the same start of it has answered both before a question
+ * was sent and after (a double collect). Nor does a recovery count answers of one that is adopting.
  *
  * Liveness. Liars could tell each of some replicas alone of a life, and sign their VIEW-CHANGEs in
  * an earlier one: then somebody refuses each NEW-VIEW, and no view ever begins. So a life counts
@@ -52,12 +54,12 @@ static_assert(sizeof(struct life_entry) == 80, "no padding");
 
 /* What a STATUS says in reply to one that asked. */
 struct life_answer {
-	uint64_t echo;	   /* the life that it acknowledges */
+	uint64_t echo;	   /* the lives_question() that it answers */
 	uint64_t life;	   /* of its sender */
 	uint64_t executed; /* its sender has executed up to here */
 	uint64_t highest;  /* the highest sequence number that its sender can vouch for */
 	uint64_t view;	   /* that its sender entered last */
-	bool adopting;	   /* its sender's own life is not acknowledged yet */
+	uint64_t question; /* its sender's own, if that is adopting a life; else 0 */
 };
 
 struct life {
@@ -66,16 +68,21 @@ struct life {
 	uint64_t met;			     /* what it said in lives before this one is void */
 	uint8_t signature64[SIGNATURE_SIZE]; /* of `told` */
 	struct life_answer answer;	     /* valid if the replica is in `answered` */
+	/* While this replica is adopting a life: what the other one has acknowledged. */
+	uint64_t start; /* tells its starts apart; 0: it has not answered */
+	uint64_t since; /* the first question that was sent after that start had answered */
+	uint64_t until; /* the last question that it has answered */
 };
 
 struct lives {
 	const struct member *me;
 	uint8_t type;	   /* of LIFE, in this protocol: no body; header.seq is the life */
 	uint64_t own;	   /* this replica's life, in its VIEW-CHANGEs; 0 before the first step */
-	uint64_t answered; /* who has acknowledged lives_announced(), mask */
-	uint64_t answered_adopting; /* the same, but is adopting a life itself */
-	uint64_t due;		    /* whose LIFEs are to be shown to all others, mask */
-	uint64_t changes;	    /* grows with whatever the journal has to keep */
+	uint64_t answered; /* who has acknowledged `own` in a recovery, mask */
+	uint64_t question; /* the number of the last one in an adoption */
+	uint64_t question_first; /* of those about lives_announced() */
+	uint64_t due;		 /* whose LIFEs are to be shown to all others, mask */
+	uint64_t changes;	 /* grows with whatever the journal has to keep */
 	struct life of[BFT_REPLICAS_MAX];
 };
 
@@ -108,6 +115,15 @@ lives_is_adopting(const struct lives *l)
 	return lives_announced(l) != l->own;
 }
 
+/* What a STATUS asks others to echo; 0: nothing. */
+static inline uint64_t
+lives_question(const struct lives *l, bool recovering)
+{
+	if (lives_is_adopting(l))
+		return l->question;
+	return recovering ? l->own : 0;
+}
+
 /* Sets `own` in the first step. */
 void lives_begin(struct lives *l);
 /* Sets `own` after the journal has been replayed. */
@@ -125,7 +141,7 @@ uint32_t lives_answers_in(const struct lives *l, uint64_t lowest, uint64_t highe
  */
 bool lives_estimate(const struct lives *l, uint64_t *executed);
 /* Call before a STATUS goes to all: who does not know a life does not answer in it. */
-void lives_introduce(const struct lives *l, bool recovering, struct outbox *out);
+void lives_introduce(struct lives *l, bool recovering, struct outbox *out);
 /* Tells all others of the own life. */
 void lives_say(const struct lives *l, struct outbox *out);
 /* All others are to see each LIFE that is known here. */

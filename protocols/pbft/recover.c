@@ -24,7 +24,7 @@ recover_on_status(struct pbft *r, uint16_t peer, const struct status_body *b)
 	    .executed = b->executed,
 	    .highest = b->prepared,
 	    .view = b->entered,
-	    .adopting = b->adopting != 0,
+	    .question = b->adopting != 0 ? b->nonce : 0,
 	};
 	/* Others refuse a VIEW-CHANGE under the old number, so the next tick sends another. */
 	if (lives_on_answer(&r->lives, peer, &answer) && !r->active)

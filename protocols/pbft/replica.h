@@ -108,7 +108,7 @@ struct status_body {
 	uint64_t wanted;   /* VIEW-CHANGEs that a NEW-VIEW names and it lacks, mask */
 	uint64_t bodies;   /* bit i: it has the batch of executed + 1 + i */
 	uint64_t ready;	   /* bit i: executed + 1 + i is prepared there */
-	uint64_t nonce;	   /* its life, if it asks for answers; else 0 */
+	uint64_t nonce;	   /* lives_question(), if it asks for answers; else 0 */
 	uint64_t echo;	   /* the nonce of the replica that this answers */
 	uint64_t recovery; /* it is silent until this is stable; 0: not, or not known yet */
 	uint64_t entered;  /* the view that it entered last */

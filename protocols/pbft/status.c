@@ -96,7 +96,6 @@ status_size_max(const struct protocol_config *config)
 static void
 status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 {
-	bool adopting = lives_is_adopting(&r->lives);
 	struct status_body b = {
 	    .stable = r->checkpoints.stable,
 	    .executed = replica_done(r),
@@ -104,12 +103,12 @@ status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 	    .active = r->active && r->changes.offered.view <= r->me.view,
 	    .changes = changes_held(&r->changes),
 	    .wanted = r->changes.offered.view != 0 ? r->changes.wanted : 0,
-	    .nonce = r->silent || adopting ? lives_announced(&r->lives) : 0,
+	    .nonce = lives_question(&r->lives, r->silent),
 	    .echo = echo,
 	    .recovery = r->silent ? r->recovery : 0,
 	    .entered = r->entered.view,
 	    .life = lives_announced(&r->lives),
-	    .adopting = adopting,
+	    .adopting = lives_is_adopting(&r->lives),
 	};
 	status_fill(r, &b);
 	struct draft draft = {

@@ -16,7 +16,7 @@ rejoin_on_status(struct zyzzyva *r, uint16_t peer, uint64_t view, const struct s
 	    .life = b->life,
 	    .executed = b->executed,
 	    .highest = b->top,
-	    .adopting = b->asks == ASKS_ADOPTING,
+	    .question = b->asks > ASKS_RECOVERING ? b->asks : 0,
 	};
 	/* Who is in a higher view may have left this one for good: see decide.h. */
 	if (!r->silent || view <= r->me.view || !RULE(ZYZZYVA_FORMER_CHANGES))

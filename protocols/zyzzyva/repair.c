@@ -33,7 +33,6 @@ repair_screen_body(const struct zyzzyva *r, const struct message *m, struct clai
 static void
 repair_send(struct zyzzyva *r, uint64_t to, uint64_t echo, struct outbox *out)
 {
-	uint64_t adopts = lives_is_adopting(&r->lives) ? ASKS_ADOPTING : ASKS_NOTHING;
 	struct status_body b = {
 	    .stable = r->stable,
 	    .top = r->top,
@@ -42,7 +41,7 @@ repair_send(struct zyzzyva *r, uint64_t to, uint64_t echo, struct outbox *out)
 	    .changes = changes_held(&r->changes) &
 		       ~(r->changes.offered.view == r->me.view ? r->changes.wanted : 0),
 	    .life = lives_announced(&r->lives),
-	    .asks = r->silent ? ASKS_RECOVERING : adopts,
+	    .asks = r->silent ? ASKS_RECOVERING : lives_question(&r->lives, false),
 	    .echo = echo,
 	    .recovery = r->silent ? r->recovery : 0,
 	    .wish = r->told_until,
@@ -189,7 +188,7 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	answer_views(r, from, &b, m->header->view);
 	/* One that recovers, too, knows too little: see bft/lives.h. */
 	p->answer_status = b.asks != ASKS_NOTHING && !r->silent && has_executed(r) &&
-			   lives_may_answer(&r->lives, from, b.life, b.asks == ASKS_ADOPTING);
+			   lives_may_answer(&r->lives, from, b.life, b.asks > ASKS_RECOVERING);
 	if (b.life < r->lives.of[from].told && RULE(ZYZZYVA_LIFE_UNTOLD))
 		r->lives.due |= replica_bit(from);
 	p->answer_stable = b.stable < r->executed;
@@ -288,7 +287,8 @@ repair_answer(struct zyzzyva *r, struct outbox *out)
 	if (p->answer_status) {
 		/* Alone, for it may be large. */
 		p->answer_status = false;
-		repair_send(r, to, p->status.life, out);
+		bool adopts = p->status.asks > ASKS_RECOVERING;
+		repair_send(r, to, adopts ? p->status.asks : p->status.life, out);
 		return;
 	}
 	if (p->answer_seq == 0)

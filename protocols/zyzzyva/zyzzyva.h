@@ -111,7 +111,8 @@ struct new_view_head {
 	uint64_t members; /* whose VIEW-CHANGEs it stands on, mask */
 };
 
-enum status_asks { ASKS_NOTHING, ASKS_RECOVERING, ASKS_ADOPTING };
+/* Any higher value is the lives_question() of a replica that is adopting a life. */
+enum status_asks { ASKS_NOTHING, ASKS_RECOVERING };
 
 /*
  * Body of STATUS: where its sender stands. header.view is its view. In answers to one that
@@ -124,8 +125,8 @@ struct status_body {
 	uint64_t active;   /* 1: in the view of the header; 0: changing to it */
 	uint64_t changes;  /* VIEW-CHANGEs for that view that it holds, mask */
 	uint64_t life;	   /* a number that grows with each start of its sender */
-	uint64_t asks; /* enum status_asks: why it wants an answer that has its life in `echo` */
-	uint64_t echo; /* the life of the replica that this answers; 0: it is no answer */
+	uint64_t asks;	   /* enum status_asks: why it wants an answer */
+	uint64_t echo; /* the question that this answers, or the life of who recovers; 0: none */
 	uint64_t recovery; /* it is silent until this is stable; 0: not, or not known yet */
 	uint64_t wish;	   /* so far the log has to get for those who recover, as it was told */
 };

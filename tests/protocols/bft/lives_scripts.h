@@ -248,4 +248,49 @@ adopted_life(void)
 	return after_orphan_life(s, 201 * MS, 1);
 }
 
+/* Each of the last 2f + 1 replicas gets the LIFEs of all of them, as an earlier start signed it. */
+static inline bool
+orphans_return(struct sim *sim)
+{
+	for (uint16_t from = (uint16_t)sim->options.faults; from < sim->replicas_count; from++) {
+		struct message_header life = {
+		    .size = sizeof(life),
+		    .cluster = sim->plan.protocol.cluster,
+		    .sender = from,
+		    .protocol = sim->plan.protocol.protocol,
+		    .type = LIVES_TYPE(LIFE),
+		    .version = MESSAGE_VERSION,
+		    .seq = ORPHAN,
+		};
+		for (uint16_t to = (uint16_t)sim->options.faults; to < sim->replicas_count; to++) {
+			struct lie_letter letter;
+			check(lie_open(sim, &letter, &life, sizeof(life)));
+			letter.proof = PROOF_SIGNATURE;
+			link_pass(sim, 0, to, lie_seal(&sim->nodes[from], &letter, to, 0));
+		}
+	}
+	return true;
+}
+
+/* The first f replicas crash for good, and the next view needs all others under new numbers. */
+static inline struct scenario
+all_adopt(uint16_t faults)
+{
+	return (struct scenario){
+	    .id = "all adopt",
+	    .story = "all replicas that are left adopt a higher life at once",
+	    .mode = LIVES_MODE,
+	    .faults = faults,
+	    .lost = R(faults) - 1,
+	    .horizon_ns = 100 * MS,
+	    .answered_ns = 2000 * MS,
+	    .rules = {{.at_ns = 50 * MS, .when = orphans_return},
+		{.at_ns = 50 * MS,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_CRASH, .from = R(faults) - 1},
+		    .lasting = true}},
+	    .expect = view_moved,
+	};
+}
+
 #endif

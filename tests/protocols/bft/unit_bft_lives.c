@@ -229,10 +229,12 @@ others_are_shown_why(void)
 
 /* ---- answers --------------------------------------------------------------- */
 
+#define ADOPTING (1ull << 40) /* the question of a replica that is adopting a life itself */
+
 static bool
-answer_comes(uint16_t sender, uint64_t echo, bool adopting)
+answer_comes(uint16_t sender, uint64_t echo, uint64_t question)
 {
-	struct life_answer answer = {.echo = echo, .life = 5, .adopting = adopting};
+	struct life_answer answer = {.echo = echo, .life = 5, .question = question};
 	return lives_on_answer(&rig.a.lives, sender, &answer);
 }
 
@@ -242,16 +244,23 @@ answers_of_former_lives_are_void(void)
 	uint64_t executed;
 	rig_open();
 	rig.a.lives.own = 9;
-	answer_comes(0, 9, false);
-	answer_comes(B, 9, false);
-	answer_comes(LIAR, 9, true);
+	answer_comes(0, 9, 0);
+	answer_comes(B, 9, 0);
+	answer_comes(LIAR, 9, ADOPTING);
 	CU_ASSERT_FALSE(lives_estimate(&rig.a.lives, &executed));
-	answer_comes(LIAR, 9, false);
+	answer_comes(LIAR, 9, 0);
 	CU_ASSERT_TRUE(lives_estimate(&rig.a.lives, &executed));
 	CU_ASSERT_TRUE(life_comes(&rig.a, B, 6));
 	CU_ASSERT_FALSE(lives_estimate(&rig.a.lives, &executed));
-	answer_comes(B, 9, false);
+	answer_comes(B, 9, 0);
 	CU_ASSERT_FALSE(lives_estimate(&rig.a.lives, &executed));
+}
+
+static uint64_t
+question_goes(void)
+{
+	lives_introduce(&rig.a.lives, false, step());
+	return lives_question(&rig.a.lives, false);
 }
 
 static void
@@ -259,18 +268,26 @@ adoption_needs_a_quorum(void)
 {
 	rig_open();
 	rig.a.lives.own = 9;
-	answer_comes(0, 9, false);
-	answer_comes(B, 9, false);
+	CU_ASSERT_TRUE(life_comes(&rig.a, A, 15));
+	uint64_t lower = question_goes();
+	answer_comes(0, lower, 0);
 	CU_ASSERT_TRUE(life_comes(&rig.a, A, 20));
 	CU_ASSERT_EQUAL(lives_announced(&rig.a.lives), 20);
-	CU_ASSERT_FALSE(answer_comes(0, 9, false));
-	CU_ASSERT_FALSE(answer_comes(LIAR, 20, true));
-	CU_ASSERT_FALSE(answer_comes(LIAR, 20, false));
-	CU_ASSERT_FALSE(answer_comes(LIAR, 20, true));
-	/* Of those that are adopting, too, only one counts. */
-	CU_ASSERT_FALSE(answer_comes(B, 20, true));
+	CU_ASSERT_FALSE(answer_comes(0, lower, 0));
+	uint64_t first = question_goes();
+	CU_ASSERT_FALSE(answer_comes(LIAR, first, ADOPTING));
+	CU_ASSERT_FALSE(answer_comes(B, first, ADOPTING));
+	/* Only answers to a later question show that both knew it at the same moment. */
+	uint64_t second = question_goes();
+	CU_ASSERT_FALSE(answer_comes(B, first, ADOPTING));
+	CU_ASSERT_FALSE(answer_comes(LIAR, second, ADOPTING + 1));
+	CU_ASSERT_FALSE(answer_comes(0, second, 0));
+	/* B has restarted, and may not have known it in between. */
+	CU_ASSERT_FALSE(answer_comes(B, second, 2 * ADOPTING));
+	uint64_t third = question_goes();
+	CU_ASSERT_FALSE(answer_comes(B, third, 2 * ADOPTING));
 	CU_ASSERT_EQUAL(rig.a.lives.own, 9);
-	CU_ASSERT_TRUE(answer_comes(B, 20, false));
+	CU_ASSERT_TRUE(answer_comes(LIAR, third, ADOPTING + 2));
 	CU_ASSERT_EQUAL(rig.a.lives.own, 20);
 }
 

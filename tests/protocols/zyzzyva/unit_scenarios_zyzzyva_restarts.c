@@ -87,6 +87,11 @@ higher_life_is_adopted(void)
 	scenario_tell(&s);
 	s = adopted_life();
 	scenario_tell(&s);
+	for (uint16_t faults = 1; faults <= 2; faults++) {
+		s = all_adopt(faults);
+		s.disk = faults == 2;
+		scenario_tell(&s);
+	}
 }
 
 static const struct unit_story stories[] = {

@@ -39,6 +39,10 @@ stable_advance(struct checkpoints *c, uint64_t seq, struct outbox *out)
 	check(seq > before);
 	c->stable = seq;
 	memcpy(c->stable32, c->stable_seen.digest32, sizeof(c->stable32));
+	/* It may be stable here before the own vote, which others need if f voters are down. */
+	struct checkpoint *vote = place_of(c, c->votes[c->me->config.self], seq);
+	if (vote->seq < seq)
+		*vote = c->stable_seen;
 	struct delivery *d = outbox_deliver(out);
 	d->kind = DELIVERY_STABLE;
 	d->seq = seq;
@@ -70,6 +74,13 @@ checkpoints_settle(struct checkpoints *c, struct outbox *out)
 }
 
 void
+checkpoints_vouch(struct checkpoints *c, uint64_t seq, const uint8_t *digest32)
+{
+	if (seq > c->vouched_seen.seq)
+		checkpoint_set(&c->vouched_seen, seq, digest32);
+}
+
+void
 checkpoints_prove(struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out)
 {
 	if (seq <= c->stable_seen.seq)
@@ -95,9 +106,8 @@ vote_keep(struct checkpoints *c, uint16_t replica, uint64_t seq, const uint8_t *
 	return true;
 }
 
-/* "2f+1 checkpoint messages for n with the same digest d signed by different replicas" (4.3) */
-static void
-votes_judge(struct checkpoints *c, const struct checkpoint *voted, struct outbox *out)
+static uint32_t
+votes_count(struct checkpoints *c, const struct checkpoint *voted)
 {
 	uint64_t mask = 0;
 	for (uint32_t i = 0; i < c->me->config.replicas_count; i++) {
@@ -105,21 +115,47 @@ votes_judge(struct checkpoints *c, const struct checkpoint *voted, struct outbox
 		if (vote->seq == voted->seq && digest_equal(vote->digest32, voted->digest32))
 			mask |= replica_bit(i);
 	}
+	return quorum_count(mask);
+}
+
+/* "2f+1 checkpoint messages for n with the same digest d signed by different replicas" (4.3) */
+static void
+votes_judge(struct checkpoints *c, const struct checkpoint *voted, struct outbox *out)
+{
+	uint32_t count = votes_count(c, voted);
 	uint32_t weak = quorum_weak(c->me->config.faults);
 	uint32_t needed = RULE(BFT_STABLE_WEAK) ? c->me->quorum : weak;
 	/* One of f + 1 is correct: such a state may be fetched, though not yet relied on. */
-	if (quorum_count(mask) >= weak && voted->seq > c->vouched_seen.seq)
-		c->vouched_seen = *voted;
-	if (quorum_count(mask) >= needed)
+	if (count >= weak)
+		checkpoints_vouch(c, voted->seq, voted->digest32);
+	if (count >= needed)
 		checkpoints_prove(c, voted->seq, voted->digest32, out);
+}
+
+static void
+vote_cast(struct checkpoints *c, const struct checkpoint *own, struct outbox *out)
+{
+	if (!vote_keep(c, c->me->config.self, own->seq, own->digest32))
+		return;
+	struct word word = {BFT_CHECKPOINT, c->me->view, own->seq, own->digest32};
+	/* Others will drop the log that leads there, so the vote waits for the disk. */
+	member_keep(c->me, &word, &(struct kept){0}, out);
+	member_say(c->me, member_others(c->me), &word, out);
+	votes_judge(c, own, out);
 }
 
 void
 checkpoints_on_message(struct checkpoints *c, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
+	const struct checkpoint *vote = place_of(c, c->votes[h->sender], h->seq);
 	if (h->seq > c->stable && vote_keep(c, h->sender, h->seq, h->digest))
-		votes_judge(c, place_of(c, c->votes[h->sender], h->seq), out);
+		votes_judge(c, vote, out);
+	/* A fetched state has skipped it. With f voters down it needs this replica's vote, too. */
+	if (vote->seq > c->stable && vote->seq < c->skipped &&
+	    checkpoints_own(c, vote->seq) == NULL &&
+	    votes_count(c, vote) >= quorum_weak(c->me->config.faults))
+		vote_cast(c, vote, out);
 }
 
 void
@@ -131,13 +167,7 @@ checkpoints_vote(struct checkpoints *c, struct outbox *out)
 		if (own->seq <= c->stable || own->seq > reach.executed ||
 		    own->seq > reach.committed)
 			continue;
-		if (!vote_keep(c, c->me->config.self, own->seq, own->digest32))
-			continue;
-		struct word word = {BFT_CHECKPOINT, c->me->view, own->seq, own->digest32};
-		/* Others will drop the log that leads there, so the vote waits for the disk. */
-		member_keep(c->me, &word, &(struct kept){0}, out);
-		member_say(c->me, member_others(c->me), &word, out);
-		votes_judge(c, own, out);
+		vote_cast(c, own, out);
 	}
 }
 

@@ -85,7 +85,10 @@ void checkpoints_noted(
 /* Votes for what has been reached and is committed, once each: after `committed` grew. */
 void checkpoints_vote(struct checkpoints *c, struct outbox *out);
 
-/* It is proven otherwise than by votes (a new view stands on it, say). */
+/* f + 1 replicas have this state: it may be fetched, but is not stable by that. */
+void checkpoints_vouch(struct checkpoints *c, uint64_t seq, const uint8_t *digest32);
+
+/* It is proven stable otherwise than by these votes. */
 void checkpoints_prove(
     struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out);
 

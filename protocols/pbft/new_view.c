@@ -181,14 +181,20 @@ offered_set(const struct pbft *r, struct view_change *set)
 	return count;
 }
 
+/* The digests that a NEW-VIEW chose. */
+static const uint8_t *
+head_choices(const struct new_view_head *head)
+{
+	return (const uint8_t *)(head + 1) + quorum_count(head->members) * 32ull;
+}
+
 static bool
 offered_matches(const struct pbft *r, const struct decision *d)
 {
 	const struct new_view_head *head = (const void *)(r->changes.offered.message + 1);
-	const uint8_t *chosen = (const uint8_t *)(head + 1) + quorum_count(head->members) * 32ull;
 	return head->start == d->start && digest_equal(head->start32, d->start32) &&
 	       head->chosen_count == d->chosen_count &&
-	       memcmp(chosen, d->chosen32, d->chosen_count * 32) == 0;
+	       memcmp(head_choices(head), d->chosen32, d->chosen_count * 32) == 0;
 }
 
 /* Accepts the new view's choices: as if each had been pre-prepared by its primary. */
@@ -200,13 +206,8 @@ choices_accept(struct pbft *r, const struct decision *d)
 		if (!log_holds(r, seq))
 			continue;
 		struct slot *s = log_slot(r, seq);
-		s->accepted = true;
-		s->vouched = true;
-		s->view = r->me.view;
-		s->accepted_ns = r->me.now_ns;
 		s->fetches = 0;
-		memcpy(s->digest32, d->chosen32[i], 32);
-		order_count_votes(r, s);
+		order_accept(r, s, d->chosen32[i]);
 	}
 	r->reprepare_next = d->start + 1;
 	r->reprepare_end = d->start + d->chosen_count;
@@ -265,17 +266,28 @@ view_enter(struct pbft *r, const struct decision *d, struct outbox *out)
 	outbox_note(out, "enters view %lu from checkpoint %lu with %lu batches", r->me.view,
 	    d->start, d->chosen_count);
 	remember_view(r, out);
-	if (d->start > r->checkpoints.stable)
-		checkpoints_prove(&r->checkpoints, d->start, d->start32, out);
+	/*
+	 * Only votes make it stable. This replica may be the one correct member that has it: if it
+	 * dropped the log below, and the others never entered, no later view could be decided.
+	 */
+	checkpoints_vouch(&r->checkpoints, d->start, d->start32);
 	if (d->start > r->executed && !r->checkpoints.moving)
 		checkpoints_catch_up(&r->checkpoints, out);
+}
+
+const uint8_t *
+new_view_choice(const struct pbft *r, uint64_t seq)
+{
+	const struct new_view_head *head = (const void *)(r->entered.message + 1);
+	if (r->entered.view == 0 || seq <= head->start || seq - head->start > head->chosen_count)
+		return NULL;
+	return head_choices(head) + (seq - head->start - 1) * 32;
 }
 
 void
 new_view_resume(struct pbft *r, const struct message *m)
 {
 	const struct new_view_head *head = (const void *)m->body;
-	const uint8_t *chosen32 = (const uint8_t *)(head + 1) + quorum_count(head->members) * 32ull;
 	struct decision *d = &r->check_decision;
 	if (m->header->view <= r->entered.view)
 		return;
@@ -285,7 +297,7 @@ new_view_resume(struct pbft *r, const struct message *m)
 	log_forget_view(r);
 	d->start = head->start;
 	d->chosen_count = head->chosen_count;
-	memcpy(d->chosen32, chosen32, head->chosen_count * 32);
+	memcpy(d->chosen32, head_choices(head), head->chosen_count * 32);
 	choices_accept(r, d);
 	r->start = d->start;
 	r->proposed = d->start + d->chosen_count;

@@ -152,6 +152,17 @@ order_count_votes(struct pbft *r, struct slot *s)
 	}
 }
 
+void
+order_accept(struct pbft *r, struct slot *s, const uint8_t *digest32)
+{
+	s->accepted = true;
+	s->vouched = true;
+	s->view = r->me.view;
+	s->accepted_ns = r->me.now_ns;
+	memcpy(s->digest32, digest32, 32);
+	order_count_votes(r, s);
+}
+
 /* Are its requests authentic to this replica? Of those that are not, the others hear. */
 static bool
 batch_holds(struct pbft *r, const struct event *event, struct outbox *out)
@@ -186,8 +197,10 @@ order_on_pre_prepare(struct pbft *r, const struct event *event, struct outbox *o
 		return;
 	struct slot *s = log_slot(r, h->seq);
 	/* "it has not accepted a pre-prepare message for view v and sequence number n
-	   containing a different digest" (4.2) */
-	if (s->accepted && !digest_equal(s->digest32, h->digest)) {
+	   containing a different digest" (4.2). The NEW-VIEW is one, also for slots that were
+	   beyond the log when it came. */
+	const uint8_t *before32 = s->accepted ? s->digest32 : new_view_choice(r, h->seq);
+	if (before32 != NULL && !digest_equal(before32, h->digest)) {
 		blame(r, h->sender, h->seq, out);
 		return;
 	}
@@ -233,12 +246,7 @@ slot_adopt(struct pbft *r, struct slot *s)
 		    quorum_count(votes_like(r, s, PHASE_PREPARE, v)) <
 			quorum_weak(r->me.config.faults))
 			continue;
-		s->accepted = true;
-		s->vouched = true;
-		s->view = r->me.view;
-		s->accepted_ns = r->me.now_ns;
-		memcpy(s->digest32, v->digest32, 32);
-		order_count_votes(r, s);
+		order_accept(r, s, v->digest32);
 		order_await(r, s->seq);
 		return true;
 	}
@@ -255,9 +263,16 @@ order_adopt(struct pbft *r)
 		end = min_u64(end, r->proposed);
 		r->accepted_max = max_u64(r->accepted_max, r->committed);
 	}
-	for (uint64_t seq = r->committed + 1; seq <= end && seq <= r->heard; seq++) {
-		struct slot *s = log_find(r, seq);
-		if (s == NULL || s->accepted || !slot_is_open(r, seq) || !slot_adopt(r, s))
+	end = min_u64(end, max_u64(r->heard, r->highest));
+	for (uint64_t seq = r->committed + 1; seq <= end; seq++) {
+		/* What the NEW-VIEW chose may have been beyond the log then. */
+		const uint8_t *chosen32 = slot_is_open(r, seq) ? new_view_choice(r, seq) : NULL;
+		struct slot *s = chosen32 != NULL ? log_slot(r, seq) : log_find(r, seq);
+		if (s == NULL || s->accepted || !slot_is_open(r, seq))
+			continue;
+		if (chosen32 != NULL)
+			order_accept(r, s, chosen32);
+		else if (!slot_adopt(r, s))
 			continue;
 		r->figures.adopted++;
 		if (r->held_next == 0 || seq < r->held_next)
@@ -352,6 +367,9 @@ slot_learn(
     struct pbft *r, struct slot *s, uint64_t view, const uint8_t *digest32, struct outbox *out)
 {
 	order_commit(r, s, view, digest32);
+	/* It votes all the same: with f of those voters down, the others need its COMMIT. */
+	if (view == r->me.view && r->active && !s->accepted && slot_is_open(r, s->seq))
+		order_accept(r, s, digest32);
 	execute_confirm(r, s, out);
 	status_fetch(r, s, out);
 	order_advance(r, s, out);

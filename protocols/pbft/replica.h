@@ -345,6 +345,8 @@ void order_on_vote(struct pbft *r, const struct message *m, struct outbox *out);
 uint64_t order_deadline(const struct pbft *r);
 /* Accepts what others have prepared and the primary did not tell us of; order_advance() is due. */
 void order_adopt(struct pbft *r);
+/* Accepts a batch in this view without its PRE-PREPARE: a correct replica vouches for it. */
+void order_accept(struct pbft *r, struct slot *s, const uint8_t *digest32);
 /* The votes that came before the pre-prepare. */
 void order_count_votes(struct pbft *r, struct slot *s);
 /* `committed` goes as far as the slots above it are. */
@@ -418,6 +420,8 @@ void new_view_make(struct pbft *r, struct outbox *out);
 void new_view_try(struct pbft *r, struct outbox *out);
 /* Nobody enters it from here: so the next view is asked for. */
 void new_view_refuse(struct pbft *r, const char *cause, struct outbox *out);
+/* The digest that the view entered last chose for seq, or NULL: it left that open. */
+const uint8_t *new_view_choice(const struct pbft *r, uint64_t seq);
 /* This NEW-VIEW was entered before a crash. */
 void new_view_resume(struct pbft *r, const struct message *m);
 

@@ -328,11 +328,9 @@ slot_answer(struct pbft *r, struct slot *s, const struct peer *p, struct outbox 
 		};
 		member_say(&r->me, to, &word, out);
 		r->figures.resent++;
-		/* f may be down: then f others need not know that it is decided, and lack this
-		 * vote. */
-		if (s->view == r->me.view && p->status_view == r->me.view)
-			vote_resend(r, s, PHASE_COMMIT, to, out);
-	} else {
+	}
+	/* f may be down: then f others need not know that it is decided, and lack these votes. */
+	if (!s->committed || (s->view == r->me.view && p->status_view == r->me.view)) {
 		if (!ready || p->status_view != r->me.view)
 			vote_resend(r, s, PHASE_PREPARE, to, out);
 		vote_resend(r, s, PHASE_COMMIT, to, out);

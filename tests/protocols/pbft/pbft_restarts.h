@@ -212,8 +212,11 @@ static const struct scenario late_lie_scenario = {
 		.from = R(0),
 		.to = R(3),
 		.nth = 20,
-		.amount = MS,
+		.amount = 5 * MS,
 		.act = SCENARIO_DELAY},
+	    /* Without enough votes to adopt a batch, it learns the decision from DECIDEDs. */
+	    {.type = PBFT_PREPARE, .from = R(1), .to = R(3), .after = 2, .act = SCENARIO_DROP},
+	    {.type = PBFT_COMMIT, .from = R(1), .to = R(3), .after = 2, .act = SCENARIO_DROP},
 	},
     .expect = nobody_contradicted,
 };

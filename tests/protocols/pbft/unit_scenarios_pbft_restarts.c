@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* PBFT after a fetched state and after a restart: the scenarios of pbft_restarts.h. */
+#include "tests/protocols/pbft/pbft_minorities.h"
 #include "tests/protocols/pbft/pbft_restarts.h"
 
 #define LIVES_MODE	 "pbft"
@@ -17,6 +18,8 @@ TELL(late_change)
 TELL(kept_change)
 TELL(hasty_answers)
 TELL(set_back)
+TELL(late_choice)
+TELL(unvoted)
 
 /* Each knows all others' lives, also of those that had recovered when it lost its memory. */
 static const char *
@@ -90,6 +93,31 @@ higher_life_is_adopted(void)
 	scenario_tell(&s);
 	s = adopted_life();
 	scenario_tell(&s);
+	for (uint16_t faults = 1; faults <= 2; faults++) {
+		s = all_adopt(faults);
+		s.disk = faults == 2;
+		scenario_tell(&s);
+	}
+}
+
+/* Replica 3 lacks its PREPARE; or it never had the PRE-PREPARE, and so has not voted. */
+static void
+committed_replica_votes(void)
+{
+	struct scenario s = lone_commit((struct scenario_rule){.type = PBFT_PREPARE, .to = R(3)});
+	scenario_tell(&s);
+	s = lone_commit((struct scenario_rule){.type = PBFT_PRE_PREPARE, .to = R(2)});
+	scenario_tell(&s);
+}
+
+static void
+start_is_not_stable(void)
+{
+	struct scenario s = lone_start_scenario;
+	scenario_tell(&s);
+	s.disk = true;
+	s.settings.tentative = true;
+	scenario_tell(&s);
 }
 
 static const struct unit_story stories[] = {
@@ -104,6 +132,10 @@ static const struct unit_story stories[] = {
     STORY(kept_change),
     STORY(hasty_answers),
     STORY(set_back),
+    STORY(late_choice),
+    STORY(unvoted),
+    STORY(committed_replica_votes),
+    STORY(start_is_not_stable),
     STORY(idle_restarts_are_survived),
     STORY(lives_are_shared),
     STORY(higher_life_is_adopted),

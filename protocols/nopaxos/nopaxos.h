@@ -39,6 +39,7 @@ struct nopaxos {
 	uint64_t replied;     /* a follower: clients have been told of all up to here */
 	uint64_t patience_ns; /* the leader: how long others may take to send what is missing */
 	uint64_t gap_ns;      /* the next slot is missing since then; 0: it is not */
+	uint64_t repeat_ns;   /* the least time until an unfinished range is asked for again */
 	bool gap_asked;	      /* others have been asked for it */
 	uint64_t *taken;      /* no-ops of the view whose log is on its way */
 	uint64_t noops_first; /* the first and last slot that `taken` covers */

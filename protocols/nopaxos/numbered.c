@@ -183,6 +183,13 @@ nopaxos_on_gap(struct vr *r, struct outbox *out)
 		noops_write(r, out);
 		return;
 	}
+	/* A range of large entries takes a while, so repeated requests back off. */
+	uint64_t age_ns = r->me.now_ns - r->gap.asked_ns;
+	bool repeats = !vr_leads(r) && nopaxos_missing(r) <= r->gap.end;
+	if (repeats && age_ns < n->repeat_ns)
+		return;
+	uint64_t most_ns = r->me.config.view_timeout_ns / PATIENCE_PART;
+	n->repeat_ns = repeats ? min_u64(2 * age_ns, most_ns) : 0;
 	r->gap.end = 0;
 	vr_repair_fetch(r, nopaxos_missing(r), out);
 }

@@ -150,7 +150,7 @@ struct vr {
 
 	/* Timers. */
 	uint64_t progress_ns; /* when the lowest uncommitted slot became that */
-	uint64_t change_ns;   /* when the view was left */
+	uint64_t change_ns;   /* when the view was left, or the next one's log last grew */
 	uint64_t told_ns; /* when the others are to hear of `committed`, if nothing tells them */
 	uint64_t tick_at_ns;
 	uint64_t tick;

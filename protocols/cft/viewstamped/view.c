@@ -318,9 +318,12 @@ vr_view_advance(struct vr *r, struct outbox *out)
 		return;
 	if (r->take.next <= r->log.committed)
 		r->take.next = r->log.committed + 1;
+	/* A log that keeps arriving is no reason to give up the view, however long it takes. */
 	while (r->take.next >= r->take.floor && r->take.next <= r->take.end &&
-	       vr_log_gather(r, r->take.next))
+	       vr_log_gather(r, r->take.next)) {
 		r->take.next++;
+		r->change_ns = r->me.now_ns;
+	}
 	/* What is committed is of every later log, too: so a long one needs no room. */
 	uint64_t before = r->log.committed;
 	while (r->log.committed < r->decided && r->log.committed + 1 < r->take.next)

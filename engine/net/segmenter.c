@@ -3,6 +3,7 @@
 #include "engine/net/segmenter.h"
 
 #include "engine/base/random.h"
+#include "engine/net/resend.h"
 
 enum {
 	ALIGNMENT = 64,
@@ -25,10 +26,11 @@ struct buffer {
 	uint16_t instance; /* the whole message's, or the client's slot */
 	uint64_t to;
 	uint64_t id;
-	uint64_t order;	       /* of posting; then of the end of sending */
-	uint64_t repair_mask;  /* peers with repairs pending */
-	uint64_t repair_known; /* peers whose struct repair is in use */
-	uint32_t total;	       /* bytes */
+	uint64_t order;		/* of posting; then of the end of sending */
+	uint64_t held_until_ns; /* for a congested peer: it is not lent before; or 0 */
+	uint64_t repair_mask;	/* peers with repairs pending */
+	uint64_t repair_known;	/* peers whose struct repair is in use */
+	uint32_t total;		/* bytes */
 	uint32_t segments;
 	uint32_t next;	    /* the first segment never sent */
 	uint32_t repairs;   /* segments pending for all peers */
@@ -46,6 +48,7 @@ struct repair {
 struct segmenter {
 	struct segmenter_config config;
 	struct segmenter_counters counters;
+	uint64_t now_ns;
 	uint64_t order_next;
 	uint64_t ids_drawn;
 	size_t stride; /* bytes from one large buffer to the next */
@@ -62,6 +65,7 @@ struct segmenter {
 	struct repair *rows; /* by buffer and peer */
 	uint64_t *bits;	     /* by buffer, peer, word: segments to send again */
 	uint8_t *memory;     /* the large buffers */
+	struct resend resend;
 };
 
 /* One segment to one envelope. */
@@ -83,6 +87,8 @@ struct layout {
 
 static struct layout lay_out(const struct segmenter_config *config);
 static void buffer_forget(struct segmenter *s, struct buffer *b);
+static bool is_resend(const struct segmenter *s, const struct buffer *b);
+static bool resend_admit(struct segmenter *s, struct buffer *b);
 static void taken_forget(struct segmenter *s, const struct outbox *out);
 static void lend(struct segmenter *s, struct outbox *out, uint32_t index);
 static uint64_t message_id(struct segmenter *s, const struct message_header *header);
@@ -99,6 +105,18 @@ static inline uint32_t
 index_of(const struct segmenter *s, const struct buffer *b)
 {
 	return (uint32_t)(b - s->buffers);
+}
+
+static inline uint32_t
+peer_of(const struct buffer *b)
+{
+	return (uint32_t)__builtin_ctzll(b->to);
+}
+
+static inline bool
+is_held(const struct segmenter *s, const struct buffer *b)
+{
+	return s->now_ns < b->held_until_ns;
 }
 
 static inline uint8_t *
@@ -150,6 +168,12 @@ segmenter_init(void *memory, const struct segmenter_config *config)
 }
 
 void
+segmenter_advance(struct segmenter *s, uint64_t now_ns)
+{
+	s->now_ns = now_ns;
+}
+
+void
 segmenter_refill(struct segmenter *s, struct outbox *out)
 {
 	check(out->large_count <= out->large_ready);
@@ -163,9 +187,15 @@ segmenter_refill(struct segmenter *s, struct outbox *out)
 	s->lent_count = 0;
 	out->large_count = 0;
 	out->large_ready = 0;
+	uint32_t held_count = 0;
 	for (uint32_t i = 0; i < s->config.buffers_count; i++) {
-		if (s->buffers[i].state == BUFFER_FREE)
+		struct buffer *b = &s->buffers[i];
+		if (b->state == BUFFER_FREE)
 			lend(s, out, i);
+		else if (!is_held(s, b))
+			b->held_until_ns = 0;
+		else
+			held_count += b->state == BUFFER_SENT;
 	}
 	/* "Oldest fully-sent first": a selection sort of at most OUTBOX_LARGE_MAX. */
 	uint64_t after = 0;
@@ -173,7 +203,7 @@ segmenter_refill(struct segmenter *s, struct outbox *out)
 		uint32_t oldest = UINT32_MAX;
 		for (uint32_t i = 0; i < s->config.buffers_count; i++) {
 			const struct buffer *b = &s->buffers[i];
-			if (b->state != BUFFER_SENT || b->order <= after)
+			if (b->state != BUFFER_SENT || b->order <= after || is_held(s, b))
 				continue;
 			if (oldest == UINT32_MAX || b->order < s->buffers[oldest].order)
 				oldest = i;
@@ -183,7 +213,7 @@ segmenter_refill(struct segmenter *s, struct outbox *out)
 		after = s->buffers[oldest].order;
 		lend(s, out, oldest);
 	}
-	check(s->lent_count + s->sending_count == s->config.buffers_count);
+	check(s->lent_count + s->sending_count + held_count == s->config.buffers_count);
 }
 
 void
@@ -199,7 +229,6 @@ segmenter_post(struct segmenter *s, const struct send *send)
 	check(header->size >= sizeof(*header));
 	check(header->size <= s->config.message_size_max);
 	buffer_forget(s, b);
-	b->state = BUFFER_SENDING;
 	b->posted = true;
 	b->to = send->to;
 	b->client = send->client;
@@ -211,6 +240,12 @@ segmenter_post(struct segmenter *s, const struct send *send)
 	b->segments = segment_count(header->size, s->slice);
 	b->next = 0;
 	b->peer_turn = 0;
+	if (is_resend(s, b) && !resend_admit(s, b)) {
+		b->state = BUFFER_FREE;
+		s->counters.shed++;
+		return;
+	}
+	b->state = BUFFER_SENDING;
 	check(s->sending_count < OUTBOX_LARGE_MAX);
 	s->sending[s->sending_count++] = (uint8_t)index_of(s, b);
 	s->counters.messages++;
@@ -222,6 +257,8 @@ segmenter_nack(struct segmenter *s, uint64_t now_ns, const struct message *m)
 	uint32_t peer;
 	enum segmenter_drop drop;
 	struct buffer *b = nack_buffer(s, m, &peer, &drop);
+	if (b != NULL || drop == SEGMENTER_DROP_UNKNOWN)
+		resend_nack(&s->resend, m->header, b == NULL, now_ns);
 	if (b == NULL) {
 		s->counters.drops[drop]++;
 		return;
@@ -230,6 +267,8 @@ segmenter_nack(struct segmenter *s, uint64_t now_ns, const struct message *m)
 	if (row == NULL)
 		return;
 	s->counters.nacks++;
+	if (b->state == BUFFER_SENT && is_held(s, b))
+		b->held_until_ns = now_ns + RESEND_QUIET_NS;
 	for (uint32_t at = 0; at < m->body_size; at += (uint32_t)sizeof(struct segment_range)) {
 		struct segment_range range;
 		memcpy(&range, m->body + at, sizeof(range));
@@ -319,6 +358,53 @@ buffer_forget(struct segmenter *s, struct buffer *b)
 	b->repairs = 0;
 	b->repair_mask = 0;
 	b->repair_known = 0;
+}
+
+/* Is it a message of the kind that resend.h controls? */
+static bool
+is_resend(const struct segmenter *s, const struct buffer *b)
+{
+	return b->segments >= RESEND_SEGMENTS_MIN && __builtin_popcountll(b->to) == 1 &&
+	       !s->config.from_client && s->config.buffers_count >= 2 * RESEND_PLACES;
+}
+
+static bool
+is_copy(const struct segmenter *s, const struct buffer *a, const struct buffer *b)
+{
+	return a->total == b->total && memcmp(buffer_bytes(s, index_of(s, a)),
+					   buffer_bytes(s, index_of(s, b)), a->total) == 0;
+}
+
+/*
+ * False: the peer is congested, and this message is on its way already or finds no place. When all
+ * places are taken, a peer gets one from another that has at least two more.
+ */
+static bool
+resend_admit(struct segmenter *s, struct buffer *b)
+{
+	uint8_t counts[SEGMENT_REPLICAS_MAX] = {0};
+	uint32_t held_count = 0;
+	struct buffer *victim = NULL;
+	if (!resend_is_congested(&s->resend, peer_of(b), s->now_ns))
+		return true;
+	for (uint32_t i = 0; i < s->config.buffers_count; i++) {
+		struct buffer *held = &s->buffers[i];
+		if (!is_held(s, held))
+			continue;
+		if (held->to == b->to && is_copy(s, held, b))
+			return false;
+		held_count++;
+		if (++counts[peer_of(held)] > 1)
+			victim = held;
+	}
+	if (held_count == RESEND_PLACES) {
+		/* With more congested peers than places, the others still get what they can. */
+		if (victim == NULL || counts[peer_of(victim)] < counts[peer_of(b)] + 2)
+			return counts[peer_of(b)] == 0;
+		victim->held_until_ns = 0;
+	}
+	b->held_until_ns = UINT64_MAX;
+	return true;
 }
 
 /* A step has overwritten what it took: neither repaired nor, unless posted, of use. */
@@ -419,6 +505,11 @@ fresh_pump(struct segmenter *s, struct outbox *out, const struct stamp *stamp)
 		return;
 	b->state = BUFFER_SENT;
 	b->order = ++s->order_next;
+	if (is_resend(s, b))
+		resend_record(&s->resend,
+		    (struct resend_record){.id = b->id, .sent_ns = s->now_ns, .peer = peer_of(b)});
+	if (is_held(s, b))
+		b->held_until_ns = s->now_ns + resend_hold_ns(&s->resend, peer_of(b));
 	s->sending_count--;
 	for (uint32_t i = at; i < s->sending_count; i++)
 		s->sending[i] = s->sending[i + 1];

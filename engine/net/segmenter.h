@@ -9,7 +9,8 @@
  *
  * Free buffers are lent first, then the kept ones, sent longest ago first. A
  * kept buffer that is lent still answers NACKs until a step takes it. One that
- * is still being sent is never lent. A retention time is not promised.
+ * is still being sent is never lent, nor is one that is held for a
+ * congested peer (resend.h). Otherwise a retention time is not promised.
  *
  * What a NACK can cost is bounded: per buffer and peer so many NACKs a
  * millisecond, and in all so many times the message. Who does not know the
@@ -53,6 +54,7 @@ struct segmenter_counters {
 	uint64_t repairs;  /* segments sent again, to one peer */
 	uint64_t nacks;	   /* obeyed */
 	uint64_t unposted; /* buffers that a step took and nobody posted */
+	uint64_t shed;	   /* messages to a congested peer that were not sent */
 	uint64_t drops[SEGMENTER_DROPS_COUNT];
 };
 
@@ -64,6 +66,9 @@ size_t segmenter_size(const struct segmenter_config *config);
 /* Makes a segmenter in `memory`, which need not be zeroed; touches no buffer. */
 struct segmenter *segmenter_init(void *memory, const struct segmenter_config *config);
 
+/* Tells the time, before a burst. It never goes back. */
+void segmenter_advance(struct segmenter *s, uint64_t now_ns);
+
 /*
  * Lends buffers to out->large[] anew, after everything taken from the last
  * lending has been posted: what was taken and not posted is free again.
@@ -73,7 +78,7 @@ void segmenter_refill(struct segmenter *s, struct outbox *out);
 /*
  * Takes a sealed message in a lent buffer (send->large != 0) for sending, to
  * the replicas in send->to (the own bit removed) or, when that is 0, to the
- * client. Once per lent buffer.
+ * client. Once per lent buffer. A message to a congested peer may be dropped.
  */
 void segmenter_post(struct segmenter *s, const struct send *send);
 

@@ -771,6 +771,8 @@ shard_run(struct shard *s, uint64_t now_ns, const struct datagram *list, uint32_
 	check(count <= SHARD_BURST_MAX);
 	check(now_ns >= s->now_ns);
 	s->now_ns = now_ns;
+	if (s->segmenter != NULL)
+		segmenter_advance(s->segmenter, now_ns);
 	phase_enter(PHASE_PARSE);
 	if (s->outbox.sends_ready < OUTBOX_SENDS_MAX / 2)
 		shard_flush(s);

@@ -170,6 +170,7 @@ segments_add(const struct shard *s, struct count_rows *rows)
 	const struct assembler_counters *in = assembler_counters(s->assembler);
 	row(rows, "large_sent", &out->messages);
 	row(rows, "large_unposted", &out->unposted);
+	row(rows, "large_shed", &out->shed);
 	row(rows, "segments_sent", &out->segments);
 	row(rows, "segments_repaired", &out->repairs);
 	row(rows, "nacks_obeyed", &out->nacks);

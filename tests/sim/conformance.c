@@ -6,10 +6,11 @@
 
 #include "sim_modes.h"
 
-#define US	   UINT64_C(1000)
-#define MS	   UINT64_C(1000000)
-#define TIMEOUT_NS (250 * MS)
-#define DAY_US	   UINT64_C(86400000000)
+#define US	       UINT64_C(1000)
+#define MS	       UINT64_C(1000000)
+#define TIMEOUT_NS     (250 * MS)
+#define LARGE_DELAY_NS (20 * MS)
+#define DAY_US	       UINT64_C(86400000000)
 
 enum {
 	CLIENTS = 2,
@@ -21,6 +22,10 @@ enum {
 	LEAPS_PER_VIEW = 12,
 	LATENCY_MAX_US = 5000, /* "network speed": a hundred hops, a tenth of a client's retry */
 	STEPS_MAX = 6000000,
+	LARGE_SIZE = 96 * 1024, /* bytes: 200 segments, so 1 % loss hits most messages */
+	LARGE_OPERATIONS = 40,
+	LARGE_WINDOW = OUTBOX_LARGE_MAX + 4,
+	LARGE_COPIES_MAX = 12, /* exclusive; relays and retransmitted requests count too */
 };
 
 enum point_kind { POINT_NONE, POINT_SEND, POINT_WRITE, POINT_TRANSFER };
@@ -29,8 +34,10 @@ static struct play {
 	const struct conformance_run *run;
 	enum point_kind counted;
 	uint64_t points_count;
-	uint16_t actor; /* the replica that sent or wrote at the point */
-	uint16_t peer;	/* the receiver of that message */
+	uint16_t actor;	       /* the replica that sent or wrote at the point */
+	uint16_t peer;	       /* the receiver of that message */
+	uint64_t watched;      /* mask of nodes */
+	uint64_t watched_size; /* bytes that replicas have sent to them */
 	bool reached;
 	bool cut_in_burst; /* the sender's power goes at the point: the rest of its burst is lost */
 } play;
@@ -428,6 +435,35 @@ clock_back(struct sim *sim)
 	connected(sim);
 }
 
+/*
+ * A replica misses large operations, and is then needed for the quorum on a slow and lossy network.
+ * Variants: another backup dies; the leader dies, with disks; nobody is behind, but the window is
+ * full.
+ */
+static void
+large_behind(struct sim *sim)
+{
+	serve(sim, CLIENTS);
+	uint64_t late = backup(sim);
+	uint64_t other = bit((sim_leader(sim) + 1u) % sim->replicas_count);
+	uint32_t off = switch_off(sim, late);
+	if (play.run->variant != 2)
+		serve(sim, LARGE_OPERATIONS);
+	lose(sim, play.run->variant == 1 ? bit(sim_leader(sim)) : other);
+	uint64_t all = replicas(sim);
+	start(sim,
+	    (struct fault){.kind = FAULT_SLOW, .from = all, .to = all, .amount = LARGE_DELAY_NS});
+	start(sim, (struct fault){.kind = FAULT_LOSS, .from = all, .to = all, .amount = 10});
+	stop(sim, off);
+	play.watched = late;
+	connected(sim);
+	serve(sim, 0);
+	uint64_t copies = play.watched_size / (sim->operations * LARGE_SIZE);
+	if (copies >= LARGE_COPIES_MAX)
+		sim_fail(sim, "repair: a replica was sent %" PRIu64 " times the operations' bytes",
+		    copies);
+}
+
 enum { POWER_FLAGS = CONFORMANCE_DISK | CONFORMANCE_SINGLE | CONFORMANCE_POINTS };
 
 static const struct conformance_case cases[] = {
@@ -444,6 +480,7 @@ static const struct conformance_case cases[] = {
     {"sequencer-deaf", sequencer_deaf, 4, CONFORMANCE_SEQUENCED},
     {"clock-ahead", clock_ahead, 4, CONFORMANCE_TIMED},
     {"clock-back", clock_back, 2, CONFORMANCE_AMNESIA},
+    {"large-behind", large_behind, 3, CONFORMANCE_LARGE},
 };
 
 /* ---- Running ------------------------------------------------------------------ */
@@ -465,6 +502,8 @@ on_message(void *self, struct sim *sim, struct sim_passage *passage)
 	const struct message_header *header = (const void *)passage->packet->data;
 	bool transfers = header->type == MESSAGE_FETCH || header->type == MESSAGE_BLOCKS;
 	(void)self;
+	if (passage->from < sim->replicas_count && (play.watched & bit(passage->to)) != 0)
+		play.watched_size += header->size;
 	if (play.counted == POINT_SEND && play.reached)
 		return !play.cut_in_burst;
 	if (passage->from < sim->replicas_count &&
@@ -496,6 +535,24 @@ drive(struct sim *sim)
 {
 	sim->operations = 0;
 	play.run->what->drive(sim);
+}
+
+/* As in a service, but with small frames: the number of segments matters, not their bytes. */
+static void
+large_configure(struct sim_config *config)
+{
+	struct options *o = &config->options;
+	config->workload = SIM_ECHO;
+	config->paced = true;
+	/* A chain of digests is fetched one link at a time, in two round trips each. */
+	config->grace = 4 * LARGE_DELAY_NS * LARGE_OPERATIONS / TIMEOUT_NS;
+	o->app = APP_ECHO;
+	o->request_size = LARGE_SIZE;
+	o->reply_size = sizeof(uint64_t);
+	o->mtu = LIMIT_MTU_MIN;
+	o->clients = LARGE_WINDOW;
+	o->window = LARGE_WINDOW;
+	o->checkpoint_interval = 2 * LARGE_OPERATIONS;
 }
 
 const struct conformance_case *
@@ -547,6 +604,8 @@ conformance_run(const struct conformance_run *run, struct sim_report *report)
 		o->checkpoint_interval = INTERVAL;
 	if (o->mode->durable && ((flags & CONFORMANCE_DISK) != 0 || run->variant % 2 == 1))
 		o->data = "disk";
+	if ((flags & CONFORMANCE_LARGE) != 0)
+		large_configure(&config);
 	config.seed = run->seed;
 	config.preset = PRESET_NONE;
 	config.drawn = false;
@@ -554,7 +613,7 @@ conformance_run(const struct conformance_run *run, struct sim_report *report)
 	config.steps_max = STEPS_MAX;
 	config.audit_every = 16;
 	config.timed = (flags & CONFORMANCE_TIMED) != 0;
-	config.grace = run->grace;
+	config.grace += run->grace;
 	config.trace = run->trace;
 	config.script = &script;
 	config.around = &around;

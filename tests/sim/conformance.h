@@ -17,6 +17,7 @@ enum conformance_flags {
 	CONFORMANCE_TIMED = 1 << 4,	/* clients ask for the agreed time */
 	CONFORMANCE_POINTS = 1 << 5,	/* repeated with the fault at each point of the run */
 	CONFORMANCE_SPEED = 1 << 6,	/* measures latency, with the default checkpoint interval */
+	CONFORMANCE_LARGE = 1 << 7,	/* operations take hundreds of frames */
 };
 
 struct conformance_case {

@@ -98,6 +98,7 @@ workloads_open(struct sim *sim)
 	    .protocol = sim->config->protocol.protocol,
 	    .protocol_index = sim->config->protocol.index,
 	    .client_nodes_count = sim->clients_count,
+	    .service = sim->config->paced,
 	};
 	for (uint16_t i = 0; i < sim->clients_count; i++) {
 		struct workload *w = workload_make(sim, i);

@@ -176,6 +176,7 @@ struct sim_config {
 	bool timed;	 /* clients ask for the time, and replicas differ about it */
 	bool drawn;	 /* sizes that the options leave open are drawn from the seed */
 	bool conditions; /* they are counted: conditions.h */
+	bool paced;	 /* shards are those of a service */
 	bool real_crypto;
 	FILE *trace;			 /* NULL: none */
 	const struct schedule *schedule; /* NULL: drawn from the seed */

@@ -3,6 +3,7 @@
  * engine/net/segmenter.c: hostile NACKs, repairs and their limits, whose turn it is,
  * the life of a lent buffer. One core.
  */
+#include "engine/net/resend.h"
 #include "tests/engine/net/segment_rig.h"
 
 /* A NACK made by hand. */
@@ -436,6 +437,80 @@ ids_differ_each_time(void)
 	CU_ASSERT_NOT_EQUAL(ids[0], 0);
 }
 
+enum { LONG_SIZE = RESEND_SEGMENTS_MIN * SLICE };
+
+/* Returns whether the message left. Its first segment replaces *first, if that is not NULL. */
+static bool
+long_send(struct node *n, uint64_t seq, uint16_t peer, struct datagram *first)
+{
+	struct datagram list[RESEND_SEGMENTS_MIN];
+	message_post(n, LONG_SIZE, seq, 1ull << peer);
+	uint32_t count = pump_all(n, list, RESEND_SEGMENTS_MIN);
+	uint32_t kept = count > 0 && first != NULL;
+	if (kept) {
+		free(first->bytes);
+		*first = list[0];
+	}
+	list_free(list + kept, count - kept);
+	return count > 0;
+}
+
+/* Returns whether the message could still be repaired. */
+static bool
+long_nack(struct node *n, uint64_t now_ns, uint16_t peer, const struct datagram *first)
+{
+	struct datagram repair;
+	segmenter_advance(n->segmenter, now_ns);
+	nack_give(n, now_ns, nack_make(first, peer, &(struct segment_range){0, 1}, 1));
+	uint32_t count = pump_all(n, &repair, 1);
+	list_free(&repair, count);
+	return count > 0;
+}
+
+/* A burst overwrites its own first message, whose NACK comes 40 ms later. */
+static void
+overrun(struct node *n, uint64_t now_ns, uint16_t peer, uint16_t nack_sender)
+{
+	struct datagram first = {0};
+	for (uint64_t seq = 0; seq <= OUTBOX_LARGE_MAX; seq++)
+		CU_ASSERT_FATAL(long_send(n, 100 + seq, peer, seq == 0 ? &first : NULL));
+	CU_ASSERT_FALSE(long_nack(n, now_ns + 40 * MS, nack_sender, &first));
+	free(first.bytes);
+}
+
+static void
+a_congested_peer_gets_the_first_messages(void)
+{
+	struct node a;
+	struct datagram first = {0};
+	struct segmenter_config out = segmenter_default();
+	struct assembler_config in = assembler_default();
+	out.buffers_count = OUTBOX_LARGE_MAX;
+	node_open(&a, 1, &out, &in);
+	overrun(&a, 0, 2, 3); /* not the receiver's NACK */
+	overrun(&a, 40 * MS, 2, 2);
+	CU_ASSERT_FATAL(long_send(&a, 1, 2, &first));
+	CU_ASSERT_FALSE(long_send(&a, 1, 2, NULL)); /* a copy */
+	for (uint64_t seq = 2; seq < 10; seq++)
+		CU_ASSERT_EQUAL(long_send(&a, seq, 2, NULL), seq <= RESEND_PLACES);
+	CU_ASSERT_EQUAL(segmenter_counters(a.segmenter)->shed, 6);
+	/* Others are served, in the remaining buffers. */
+	overrun(&a, 80 * MS, 3, 3);
+	CU_ASSERT(long_nack(&a, 120 * MS, 2, &first));
+	/* Two congested peers share the places. */
+	for (uint64_t seq = 1; seq < 10; seq++)
+		CU_ASSERT_EQUAL(long_send(&a, seq, 3, NULL), seq <= RESEND_PLACES / 2);
+	/* Places are free when NACKs stop, and later the limit ends. */
+	segmenter_advance(a.segmenter, 200 * MS);
+	for (uint64_t seq = 1; seq < 10; seq++)
+		CU_ASSERT_EQUAL(long_send(&a, seq, 2, NULL), seq <= RESEND_PLACES);
+	segmenter_advance(a.segmenter, 120 * MS + RESEND_CONGESTED_NS);
+	for (uint64_t seq = 1; seq < 10; seq++)
+		CU_ASSERT(long_send(&a, seq, 2, NULL));
+	free(first.bytes);
+	node_close(&a);
+}
+
 static const struct unit_story stories[] = {
     {"one lost segment costs one", one_lost_segment_costs_one},
     {"hostile NACKs are dropped", hostile_nacks_are_dropped},
@@ -450,6 +525,7 @@ static const struct unit_story stories[] = {
     {"segments say whose message it is", segments_say_whose_message_it_is},
     {"posted, pumped before the refill: kept", posted_but_pumped_before_the_refill_is_kept},
     {"ids differ each time", ids_differ_each_time},
+    {"a congested peer gets the first messages", a_congested_peer_gets_the_first_messages},
 };
 
 UNIT_MAIN("segmenter", stories)

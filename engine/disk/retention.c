@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "engine/base/mutant.h"
 #include "engine/disk/journal_block.h"
 
 enum {
@@ -70,7 +71,8 @@ state_has(const struct retention *r, uint64_t position)
 void
 retention_declared(struct retention *r, uint64_t position)
 {
-	r->declared = larger(r->declared, position);
+	if (RULE(ENGINE_CUT_UNCOVERED) || state_has(r, position))
+		r->declared = larger(r->declared, position);
 }
 
 void
@@ -133,6 +135,9 @@ snapshot_run(struct retention *r)
 	uint64_t dirtied = r->config.state->statistics.pages_dirtied;
 	uint64_t rounds = smaller((dirtied - r->dirtied_burst) / PAGES_PER_ROUND, ROUNDS_MAX);
 	r->dirtied_burst = dirtied;
+	if ((!RULE(ENGINE_UNDO_OVERWRITES) || !RULE(ENGINE_CUT_UNCOVERED)) &&
+	    !state_has(r, snapshots_copying(snapshots)))
+		snapshots_cancel(snapshots);
 	if (r->throttled || r->fetched != 0)
 		rounds += ROUNDS_WAITING;
 	snapshots_run(snapshots);
@@ -225,6 +230,7 @@ compaction_is_possible(struct retention *r, struct shard *shard)
 	/* What a transfer is about to replace may have been speculation that was given up. */
 	bool complete =
 	    state->transferring || size.bytes >= state_input_since(state, r->declared); /* 3 */
+	complete |= !RULE(ENGINE_CUT_UNCOVERED) || !RULE(ENGINE_EXECUTED_EVICTED);
 	r->counters.oversized += !fits;
 	r->counters.incomplete += !complete;
 	return fits && complete;
@@ -435,7 +441,7 @@ growth_needed(const struct retention *r, struct shard *shard)
 bool
 retention_resume(struct retention *r, struct shard *shard, char *error)
 {
-	if (has_gap(r, shard)) {
+	if (has_gap(r, shard) && RULE(ENGINE_CUT_UNCOVERED)) {
 		snprintf(error, JOURNAL_ERROR_SIZE,
 		    "operations are missing between its snapshot and its journal: restore a "
 		    "backup, "
@@ -449,5 +455,6 @@ retention_resume(struct retention *r, struct shard *shard, char *error)
 	}
 	r->phase = RETENTION_IDLE;
 	uint64_t growth = growth_needed(r, shard);
-	return growth == 0 || journal_grow(r->journal, growth, error);
+	return growth == 0 || !RULE(ENGINE_ABANDONED_KEPT) ||
+	       journal_grow(r->journal, growth, error);
 }

@@ -4,6 +4,7 @@
 
 #include "engine/apps/app_file.h"
 #include "engine/base/check.h"
+#include "engine/base/mutant.h"
 #include "engine/kv/kv_size.h"
 #include "engine/state/transfer.h"
 
@@ -278,6 +279,8 @@ plan_journal_size(const struct protocol_config *p, const struct protocol *protoc
 	uint64_t votes = batches * PLAN_WRITES_PER_BATCH * DISK_UNIT;
 	uint64_t restated = 4 * slots * (proposal_head_size(p, protocol) + DISK_UNIT);
 	uint64_t overhead = votes > restated ? votes : restated;
+	if (!RULE(ENGINE_ABANDONED_KEPT))
+		batches = 5ull * p->checkpoint_interval;
 	return (batches * p->batch_size_max + overhead) * p->instances_count;
 }
 

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "engine/base/mutant.h"
 #include "engine/base/phases.h"
 
 /* What lacks envelopes is tried again after so long. */
@@ -253,7 +254,8 @@ state_adopted(struct replica *r, uint64_t position, bool was_here)
 			retention_rewind(&r->archive.retention, position);
 	}
 	stable_note(r, position);
-	if (r->archive.journal != NULL && position != 0)
+	if (r->archive.journal != NULL && position != 0 &&
+	    (!was_here || RULE(ENGINE_ADOPTED_UNSAVED)))
 		retention_fetched(&r->archive.retention, position);
 }
 

@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 
 #include "engine/base/check.h"
+#include "engine/base/mutant.h"
 
 enum {
 	HASH_STRIDE = 1088, /* bytes from one prefixed block to the next: cache lines */
@@ -499,6 +500,10 @@ undo_shrink(struct state *state)
 {
 	struct undo *undo = &state->undo;
 	uint32_t spared = 1u + state->savepoint;
+	if (!RULE(ENGINE_UNDO_OVERWRITES) || !RULE(ENGINE_CUT_UNCOVERED)) {
+		while (undo->used >= state->undo_count && undo->marks_count >= spared)
+			undo_mark_remove(undo, 0);
+	}
 	while (undo->used >= state->undo_count && undo->marks_count > spared) {
 		if (mark_drop(state, undo->marks_count - spared))
 			continue;

@@ -7,6 +7,7 @@
 #include "protocols/cft/alike.h"
 #include "protocols/cft/matches.h"
 #include "protocols/cft/sequencer.h"
+#include "protocols/common/mutant.h"
 #include "protocols/common/wire.h"
 
 enum {
@@ -156,7 +157,8 @@ path_choose(const struct client *c, struct route *route, uint8_t sent, uint64_t 
 		route->trial_ns = TIME_NEVER;
 		return sent | SENT_TRIAL;
 	}
-	return route->misses >= MISSES_DETOUR && c->everybody != 1 ? SENT_DETOUR : sent;
+	bool detours = route->misses >= MISSES_DETOUR && c->everybody != 1 && RULE(CFT_NO_DETOUR);
+	return detours ? SENT_DETOUR : sent;
 }
 
 static __attribute__((noinline)) void

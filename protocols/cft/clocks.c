@@ -3,6 +3,7 @@
 #include "protocols/cft/clocks.h"
 
 #include "engine/api/quorum.h"
+#include "protocols/common/mutant.h"
 
 enum {
 	AGREE_US = 750000, /* clocks this close confirm each other */
@@ -81,7 +82,7 @@ evaluate(struct clocks *c, struct outbox *out)
 		fresh |= 1ull << i;
 		confirmed += confirms(c, &c->readings[i]);
 	}
-	bool disagrees = confirmed < minority;
+	bool disagrees = confirmed < minority && RULE(CFT_CLOCK_TRUSTED);
 	bool replica = c->config->self < c->config->replicas_count;
 	/* A bare majority disagrees. If no other replica answers soon, old readings decide. */
 	bool tie = disagrees && replica && quorum_count(fresh) == minority;

@@ -2,6 +2,7 @@
 /* See vitals.h. */
 #include "protocols/cft/vitals.h"
 
+#include "protocols/common/mutant.h"
 #include "protocols/common/progress.h"
 
 enum {
@@ -115,7 +116,8 @@ disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)
 	if (v->slow_ns == 0)
 		v->slow_ns = me->now_ns;
 	uint64_t wait_ns = SLOW_TIMEOUTS * me->config.view_timeout_ns << v->resignations;
-	if (me->now_ns - v->slow_ns < wait_ns || latency_ns < v->disk_ns)
+	if (me->now_ns - v->slow_ns < wait_ns || latency_ns < v->disk_ns ||
+	    !RULE(CFT_SLOW_DISK_LEADS))
 		return 0;
 	v->resignations += v->resignations < RESIGNATIONS_MAX;
 	v->slow_ns = 0;

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The rules that tests break one at a time, to see that the simulator notices.
- * RULE(x) is simply true in every build but those of the mutants' suites
- * (-DBFT_MUTANTS), where it is false for the one rule that `bft_mutant` names.
+ * The rules of several protocols that tests break one at a time: see engine/base/mutant.h.
  * A protocol's own rules are numbered on from BFT_MUTANTS_COUNT, in its mutant.h.
  */
 #ifndef OSKR_PROTOCOLS_BFT_MUTANT_H
 #define OSKR_PROTOCOLS_BFT_MUTANT_H
 
+#include "engine/base/mutant.h"
+
 enum bft_mutant {
-	BFT_RIGHT,	     /* no rule is broken */
-	BFT_STABLE_WEAK,     /* a checkpoint is stable at f + 1 */
-	BFT_TWICE,	     /* a duplicate in flight is proposed again */
+	BFT_STABLE_WEAK = ENGINE_MUTANTS_COUNT, /* a checkpoint is stable at f + 1 */
+	BFT_TWICE,				/* a duplicate in flight is proposed again */
 	BFT_SESSIONS_LOST,   /* clients' sessions are not part of the checkpoint */
 	BFT_UNREMINDED,	     /* a request that waits is relayed when it comes, and never again */
 	BFT_SKIPPED,	     /* below a fetched state no checkpoint becomes stable */
@@ -21,15 +20,11 @@ enum bft_mutant {
 	CFT_SLOTS_MIXED,     /* clients count replies that name different slots */
 	CFT_MAJORITY_ENOUGH, /* or take a majority's where it takes a superquorum's */
 	CFT_LEADER_LEFT_OUT, /* and the leader need not be in it */
+	CFT_CLOCK_TRUSTED,   /* the proposer's clock is used unchecked */
+	CFT_NO_DETOUR,	     /* clients always try the leader first */
+	CFT_SLOW_DISK_LEADS, /* a leader with a slow disk never resigns */
 	BFT_MUTANTS_COUNT,
 };
-
-#ifdef BFT_MUTANTS
-extern unsigned bft_mutant; /* in wire.c */
-#define RULE(which) (bft_mutant != (unsigned)(which))
-#else
-#define RULE(which) true
-#endif
 
 /* A row of protocol.rules. */
 /* clang-format off */

@@ -476,7 +476,7 @@ keep_of(const struct hotstuff *r, struct qc_head branches[HOTSTUFF_BRANCHES])
 	memcpy(branches[4].digest32, r->tip32, sizeof(r->tip32));
 	memcpy(branches[5].digest32, r->candidate32, sizeof(r->candidate32));
 	memcpy(branches[6].digest32, r->voted32, sizeof(r->voted32));
-	uint64_t stable = r->checkpoints.stable;
+	uint64_t stable = RULE(ENGINE_EXECUTED_EVICTED) ? r->checkpoints.stable : r->executed;
 	return (struct tree_keep){stable, branches, HOTSTUFF_BRANCHES};
 }
 
@@ -511,7 +511,8 @@ chain_sweep(struct hotstuff *r)
 	struct qc_head branches[HOTSTUFF_BRANCHES];
 	uint64_t view = r->view > HOTSTUFF_VIEWS_KEPT ? r->view - HOTSTUFF_VIEWS_KEPT : 0;
 	view = view < r->high.head.view ? view : r->high.head.view;
-	if (r->swept > r->tc.head.view || r->swept == view || !r->whole)
+	if (r->swept > r->tc.head.view || r->swept == view || !r->whole ||
+	    !RULE(ENGINE_EXECUTED_EVICTED) || !RULE(ENGINE_ABANDONED_KEPT))
 		return;
 	struct tree_keep keep = keep_of(r, branches);
 	r->swept = view;

@@ -18,6 +18,9 @@
 static const struct protocol_rule rules[] = {
     MUTANT(BFT_UNAWAITED, "--disk"),
     MUTANT(HOTSTUFF_PROPOSES_AGAIN, "--disk"),
+    MUTANT(ENGINE_EXECUTED_EVICTED, "--faults swarm -f 1 -n 4 --disk"),
+    MUTANT(ENGINE_ABANDONED_KEPT, "--faults swarm -f 1 -n 4 --disk"),
+    MUTANT(HOTSTUFF_NO_FILLERS, "--faults swarm -f 1 -n 4 --disk"),
     {0},
 };
 

@@ -28,6 +28,7 @@ enum hotstuff_mutant {
 	HOTSTUFF_VOTE_FORGOTTEN,  /* with a disk: a vote is not known after a crash, ... */
 	HOTSTUFF_LOCK_FORGOTTEN,  /* ... or the lock, */
 	HOTSTUFF_PROPOSES_AGAIN,  /* ... or that a block may have been proposed */
+	HOTSTUFF_NO_FILLERS,	  /* every block takes a height, until none is left */
 	HOTSTUFF_MUTANTS_COUNT,
 };
 

@@ -190,6 +190,8 @@ heights_are_used_up(const struct hotstuff *r)
 static bool
 view_takes_requests(const struct hotstuff *r, uint64_t view)
 {
+	if (!RULE(ENGINE_EXECUTED_EVICTED) || !RULE(ENGINE_ABANDONED_KEPT))
+		return true;
 	return view <=
 	       r->high.head.view + (r->me.config.faults + 3u) * hotstuff_tenure(&r->me.config);
 }
@@ -199,7 +201,7 @@ may_propose(const struct hotstuff *r)
 {
 	if (!leads(r, r->view) || r->proposed >= r->view || r->given_up >= r->view ||
 	    r->view <= r->floor || r->view <= r->led || r->silent || r->broken ||
-	    r->checkpoints.moving)
+	    r->checkpoints.moving || (!RULE(HOTSTUFF_NO_FILLERS) && heights_are_used_up(r)))
 		return false;
 	/* What the parent holds must be known, or it would be proposed again. */
 	bool parent = digest_equal(r->tip32, r->high.head.digest32) && r->whole;
@@ -306,7 +308,7 @@ propose_block(struct hotstuff *r, struct outbox *out)
 	bool has_link = justified != NULL && block_is_filler(justified);
 	bool fill = may_fill(r) && !(has_tc && has_link);
 	uint32_t count = fill ? requests_measure(&r->requests, &batch_size) : 0;
-	bool filler = count == 0 &&
+	bool filler = count == 0 && RULE(HOTSTUFF_NO_FILLERS) &&
 		      (heights_are_used_up(r) || height_next(r) > r->committed + UNCOMMITTED_MAX);
 	struct block_head head = {
 	    .view = r->view,

@@ -46,7 +46,8 @@ minbft_budget_is_heard(const struct minbft *r)
 bool
 minbft_budget_is_freed(const struct minbft *r, const struct track *own)
 {
-	return own->counter + 2 * r->interval + SLACK >= r->said.counter;
+	return own->counter + 2 * r->interval + SLACK >= r->said.counter ||
+	       !RULE(MINBFT_STALE_TRACKS);
 }
 
 bool
@@ -70,6 +71,8 @@ minbft_budget_is_low(const struct minbft *r)
 uint32_t
 minbft_budget_doublings(const struct minbft *r)
 {
+	if (!RULE(MINBFT_VIEWS_UNBUDGETED))
+		return 0;
 	uint32_t allowed = r->futile ? VIEWS_FUTILE : VIEWS_FREE;
 	uint32_t excess = r->views_failed > allowed ? r->views_failed - allowed : 0;
 	uint32_t doublings = r->futile ? excess : excess / 2;

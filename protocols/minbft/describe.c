@@ -12,6 +12,11 @@ static const struct protocol_rule rules[] = {
     MUTANT(MINBFT_SAID_EARLY, "--disk"),
     MUTANT(MINBFT_READ_UNKEPT, "--disk"),
     MUTANT(MINBFT_RESTATED_LESS, "--disk"),
+    MUTANT(MINBFT_VIEWS_UNBUDGETED, "--faults swarm -f 1 -n 3"),
+    MUTANT(MINBFT_OLD_TIME_TAKEN, "--faults swarm -f 1 -n 3"),
+    MUTANT(MINBFT_START_UNCHECKED, "--faults swarm-lies -f 2"),
+    MUTANT(MINBFT_STALE_TRACKS, "--faults swarm-lies"),
+    MUTANT(MINBFT_STARTS_DISPLACED, "--faults swarm-lies"),
     {0},
 };
 

@@ -282,11 +282,12 @@ minbft_log_is_here(struct minbft *r, uint64_t view, uint64_t seq, bool late)
 	if (start == NULL)
 		return false;
 	/* A view's log includes its beginning, whatever slot a liar names: minbft_view_decide(). */
-	seq = seq > start->slot ? seq : start->slot;
+	if (seq < start->slot && RULE(MINBFT_START_UNCHECKED))
+		seq = start->slot;
 	bool here = seq <= r->executed + r->slots_count;
 	uint64_t end = here ? seq : r->executed;
 	/* All of them, so that all that is missing is asked for at once. */
 	for (uint64_t at = r->executed + 1; at <= end; at++)
-		here &= is_right(r, view, at, late);
+		here &= is_right(r, view, at, late || !RULE(MINBFT_OLD_TIME_TAKEN));
 	return here;
 }

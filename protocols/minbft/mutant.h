@@ -19,6 +19,11 @@ enum minbft_mutant {
 	MINBFT_SAID_EARLY,	 /* others hear it before it is on its speaker's disk */
 	MINBFT_READ_UNKEPT,	 /* what others say is on their disks alone */
 	MINBFT_RESTATED_LESS,	 /* what no checkpoint covers goes with the journal's old part */
+	MINBFT_VIEWS_UNBUDGETED, /* failed views use up counter values at full speed */
+	MINBFT_OLD_TIME_TAKEN,	 /* a new view takes over batches of any age */
+	MINBFT_START_UNCHECKED,	 /* a log is checked only up to the slot a member names */
+	MINBFT_STALE_TRACKS,	 /* a checkpoint need not free any counter values */
+	MINBFT_STARTS_DISPLACED, /* a fifth unjudged NEW-VIEW displaces the first */
 	MINBFT_MUTANTS_COUNT,
 };
 

@@ -182,6 +182,18 @@ start_judge(struct minbft *r, struct entry *e)
 	return holds;
 }
 
+/* For a mutant: only the last four of a replica's unjudged NEW-VIEWs are kept. */
+static void
+starts_displace(struct minbft *r, uint32_t who)
+{
+	uint32_t count = 0;
+	for (uint64_t c = r->streams[who].at.counter; c > r->streams[who].base.counter; c--) {
+		struct entry *e = place_of(r, who, c);
+		if (e->verdict == START_UNSURE && ++count > 4)
+			e->verdict = START_NONE;
+	}
+}
+
 /* One may rest on another. Verdicts are stored with the messages, so none displaces another. */
 static void
 starts_judge(struct minbft *r)
@@ -190,6 +202,8 @@ starts_judge(struct minbft *r)
 		r->rejudge = false;
 		for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 			const struct stream *s = &r->streams[i];
+			if (!RULE(MINBFT_STARTS_DISPLACED))
+				starts_displace(r, i);
 			for (uint64_t c = s->base.counter + 1; c <= s->at.counter; c++) {
 				struct entry *e = place_of(r, i, c);
 				if (e->verdict == START_UNSURE && start_judge(r, e))

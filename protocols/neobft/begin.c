@@ -114,7 +114,8 @@ static bool
 is_bypassed(const struct neobft *r, uint64_t rank)
 {
 	uint32_t count = 0;
-	if (r->me.view < rank || r->peers[neobft_leader(r)].rank >= rank || is_held(r, rank))
+	if (r->me.view < rank || r->peers[neobft_leader(r)].rank >= rank || is_held(r, rank) ||
+	    !RULE(NEOBFT_ADOPTS_UNHELD))
 		return false;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct stand *stand = &r->peers[i].stand;
@@ -129,7 +130,8 @@ neobft_begin_advance(struct neobft *r, struct outbox *out)
 	const struct start *next = &r->next.head.start;
 	struct vote state = {.rank = next->rank, .seq = next->seq};
 	memcpy(state.state32, next->state32, 32);
-	if (can_build(r, state.seq)) {
+	bool undone = !r->me.config.durable && r->executed != state.seq;
+	if (can_build(r, state.seq) && (RULE(NEOBFT_ADOPTS_UNHELD) || !undone)) {
 		const uint8_t *built32 =
 		    RULE(NEOBFT_STATE_KEPT) ? build(r, state.seq, out) : state.state32;
 		if (built32 == NULL)
@@ -146,7 +148,7 @@ neobft_begin_advance(struct neobft *r, struct outbox *out)
 		return;
 	}
 	/* Those who hold it may have dropped the state for a later checkpoint: see sync.c. */
-	if (is_held(r, state.rank))
+	if (is_held(r, state.rank) || !RULE(NEOBFT_ADOPTS_UNHELD))
 		neobft_begin_adopt(r, out);
 	if (r->fetching.seq != state.seq || r->fetching.rank != state.rank)
 		neobft_execute_fetch(r, &state, out);

@@ -18,6 +18,12 @@ static const struct protocol_rule rules[] = {
     MUTANT(NEOBFT_LEAVES_UNKEPT, "--disk"),
     MUTANT(NEOBFT_RESTATED_LESS, "--disk"),
     MUTANT(NEOBFT_NOT_RETRACED, "--disk"),
+    MUTANT(NEOBFT_ADOPTS_UNHELD, "--faults swarm -f 1 -n 4"),
+    MUTANT(NEOBFT_DEAF_KEPT, "--faults swarm -f 1 -n 4"),
+    MUTANT(NEOBFT_CLOCK_TRUSTED, "--faults swarm -f 1 -n 4"),
+    MUTANT(NEOBFT_END_LEAST, "--faults swarm-lies"),
+    MUTANT(NEOBFT_TICKS_BELIEVED, "--faults swarm-lies"),
+    MUTANT(NEOBFT_LIMITS_OWN, "--faults swarm-lies"),
     {0},
 };
 

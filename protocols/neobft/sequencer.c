@@ -311,6 +311,8 @@ on_ping(struct sequencer *s, const struct event *event, struct outbox *out)
 	if (!s->reports.known)
 		return;
 	s->limits.request_size_max = smaller(own->request_size_max, agreed[NEOBFT_REQUEST_SIZE]);
+	if (!RULE(NEOBFT_LIMITS_OWN))
+		s->limits.request_size_max = own->request_size_max;
 	s->limits.batch_size_max = (uint32_t)agreed[NEOBFT_BATCH_SIZE];
 	s->limits.batch_count_max = smaller(own->batch_count_max, agreed[NEOBFT_BATCH_COUNT]);
 	s->limits.slots_count = smaller(own->slots_count, agreed[NEOBFT_CLIENT_SLOTS]);
@@ -322,7 +324,8 @@ time_read(struct sequencer *s, const struct event *event, struct outbox *out)
 {
 	if (!s->reports.known)
 		return false;
-	s->wall_us = neobft_reports_time_us(&s->reports, event);
+	s->wall_us = RULE(NEOBFT_CLOCK_TRUSTED) ? neobft_reports_time_us(&s->reports, event)
+						: event->wall_us;
 	bool ahead = event->wall_us > s->wall_us;
 	uint64_t off_us = ahead ? event->wall_us - s->wall_us : s->wall_us - event->wall_us;
 	if (off_us != 0 && !s->overruled)

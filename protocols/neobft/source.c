@@ -41,8 +41,10 @@ static void
 echo_take(struct neobft *r, struct source *s, uint64_t life, const struct tick *tick)
 {
 	uint64_t challenge = tick->challenge - r->nonce;
-	if (tick->asker != replica_bit(r->me.config.self) || challenge <= s->answered ||
-	    challenge > r->challenges)
+	bool fresh = tick->asker == replica_bit(r->me.config.self) && challenge > s->answered &&
+		     challenge <= r->challenges;
+	bool gone = r->me.now_ns - s->heard_ns > r->me.config.view_timeout_ns;
+	if (!fresh && (RULE(NEOBFT_TICKS_BELIEVED) || life == s->life || (life < s->life && !gone)))
 		return;
 	/* The first PING to a life may have echoed another, and reported nothing. */
 	s->ping_tick = life == s->life ? r->tick + PING_TICKS : 0;
@@ -92,7 +94,8 @@ neobft_source_is_alive(const struct neobft *r, const struct source *s)
 	    r->backoff.doublings < SILENCE_DOUBLINGS ? r->backoff.doublings : SILENCE_DOUBLINGS;
 	uint64_t silence_ns = r->me.config.view_timeout_ns << doublings;
 	return s->life != 0 && r->me.now_ns - s->heard_ns <= silence_ns &&
-	       r->me.now_ns - s->answered_ns <= UNANSWERED_FACTOR * silence_ns;
+	       (r->me.now_ns - s->answered_ns <= UNANSWERED_FACTOR * silence_ns ||
+		   !RULE(NEOBFT_DEAF_KEPT));
 }
 
 void

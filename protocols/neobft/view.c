@@ -237,7 +237,7 @@ offer_make(struct neobft *r)
 	if (r->quorum_ns == 0)
 		r->quorum_ns = r->me.now_ns;
 	bool waited = r->me.now_ns - r->quorum_ns >= neobft_timeout_ns(r) / GRACE_PART;
-	if ((!end_extend(r, &end) && !waited) || end < r->anchor)
+	if ((RULE(NEOBFT_END_LEAST) && !end_extend(r, &end) && !waited) || end < r->anchor)
 		return;
 	r->offered.present = true;
 	r->offered.seq = end;

@@ -37,6 +37,9 @@ enum pbft_mutant {
 	PBFT_RESTATED_LESS,	  /* with a disk: what is written again lacks the slots */
 	PBFT_LEADS_ON,		  /* with a disk: a primary leads on after a crash */
 	PBFT_LIFE_UNACKNOWLEDGED, /* a higher own life is adopted at once */
+	PBFT_WINDOW_UNKEPT,	  /* votes leave before their window is on disk */
+	PBFT_SNAPSHOT_STABLE,	  /* a restart takes any snapshot for stable */
+	PBFT_RESTARTS_CLIMB,	  /* a restart between views asks for the next */
 	PBFT_MUTANTS_COUNT,
 };
 

@@ -71,7 +71,7 @@ remember_life(const struct pbft *r, struct outbox *out)
 void
 remember_stable(struct pbft *r, struct outbox *out)
 {
-	if (!r->me.config.durable)
+	if (!r->me.config.durable || !RULE(PBFT_WINDOW_UNKEPT))
 		return;
 	life_keep(r, true, out);
 	r->kept++;
@@ -207,7 +207,7 @@ snapshot_trust(struct pbft *r, struct outbox *out)
 static void
 stable_infer(struct pbft *r, uint64_t voted, struct outbox *out)
 {
-	if (voted <= r->checkpoints.stable + r->window_log)
+	if (voted <= r->checkpoints.stable + r->window_log || !RULE(PBFT_WINDOW_UNKEPT))
 		return;
 	uint64_t seq = (voted - r->window_log + r->interval - 1) / r->interval * r->interval;
 	const struct checkpoint *own = checkpoints_own(&r->checkpoints, seq);
@@ -225,7 +225,7 @@ remember_on_life(struct pbft *r, const struct message *m, struct outbox *out)
 	if (!r->replay.begun)
 		r->replay.base = head.stable;
 	r->replay.begun = true;
-	if (head.exact != 0)
+	if (head.exact != 0 && RULE(PBFT_SNAPSHOT_STABLE))
 		r->replay.snapshot.seq = 0;
 	snapshot_trust(r, out);
 	r->lives.own = m->header->seq;
@@ -353,7 +353,7 @@ remember_resume(struct pbft *r, struct outbox *out)
 	if (r->silent)
 		return;
 	r->change_due = !r->active;
-	if (replica_leads(r) && RULE(PBFT_LEADS_ON))
+	if ((replica_leads(r) && RULE(PBFT_LEADS_ON)) || (!r->active && !RULE(PBFT_RESTARTS_CLIMB)))
 		view_change_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: it led that when it ended", out);
 	if (!RULE(PBFT_LEADS_ON)) {

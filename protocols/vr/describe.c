@@ -13,6 +13,17 @@ static const struct protocol_rule rules[] = {
     MUTANT(VR_COUNTS_EARLY, "--disk"),
     MUTANT(VR_FORGETS_VIEWS, "--disk"),
     MUTANT(VR_LEADS_AGAIN, "--disk"),
+    MUTANT(ENGINE_CUT_UNCOVERED, "--faults swarm -f 1 -n 3 --disk"),
+    MUTANT(ENGINE_UNDO_OVERWRITES, "--faults swarm -f 1 -n 3 --disk"),
+    MUTANT(VR_TRANSFER_ENDLESS, "--faults swarm -f 1 -n 3"),
+    MUTANT(VR_DEPOSED_LEADS, "--faults swarm -f 2 -n 5"),
+    MUTANT(VR_FIRST_UNAWAITED, "--faults swarm -f 1 -n 3 --disk"),
+    MUTANT(VR_VIEW_UNTOLD, "--faults swarm -f 1 -n 3"),
+    MUTANT(VR_LIFE_BY_CLOCK, "--faults swarm -f 1 -n 3"),
+    MUTANT(CFT_NO_DETOUR, "--faults swarm -f 1 -n 3"),
+    MUTANT(CFT_SLOW_DISK_LEADS, "--faults swarm -f 1 -n 3 --disk"),
+    MUTANT(VR_WAITS_ALONE, "--faults swarm -f 1 -n 3"),
+    MUTANT(CFT_CLOCK_TRUSTED, "--faults swarm -f 1 -n 3"),
     {0},
 };
 

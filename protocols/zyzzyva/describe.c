@@ -12,6 +12,7 @@ static const struct protocol_rule rules[] = {
     MUTANT(ZYZZYVA_ORDER_UNKEPT, "--disk"),
     MUTANT(ZYZZYVA_STAND_UNKEPT, "--disk"),
     MUTANT(ZYZZYVA_LEADS_ON, "--disk"),
+    MUTANT(ENGINE_ADOPTED_UNSAVED, "--faults swarm -f 1 -n 4 --disk"),
     {0},
 };
 

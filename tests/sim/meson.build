@@ -87,7 +87,11 @@ if get_option('b_sanitize') == 'none'
   mutants_options = ['optimization=' + (cc.get_id() == 'gcc' ? '2' : '0')]
   lib_mutants = static_library('mutants', sim_library_sources, protocols_sources,
     include_directories: root_inc, c_args: '-DBFT_MUTANTS', override_options: mutants_options)
-  sim_mutants = executable('sim-mutants', sim_main_source, include_directories: root_inc,
+  # The engine's files with rules replace those of its library.
+  engine_mutants = files('../../engine/disk/retention.c', '../../engine/node/plan.c',
+    '../../engine/node/replica.c', '../../engine/state/state.c')
+  sim_mutants = executable('sim-mutants', sim_main_source, engine_mutants,
+    include_directories: root_inc,
     link_with: [lib_mutants, lib_engine, lib_crypto, lib_config],
     dependencies: [math_dep] + crypto_deps, c_args: '-DBFT_MUTANTS',
     link_args: '-Wl,--wrap=journal_durable')

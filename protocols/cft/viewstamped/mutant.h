@@ -22,6 +22,12 @@ enum vr_mutant {
 	VR_OTHERS_UNHEARD,   /* who waits for a sibling instance helps nobody out of this one's view
 			      */
 	VR_LIFE_UNCONFIRMED, /* a replica votes under a new life that no majority knows of */
+	VR_TRANSFER_ENDLESS, /* a transfer is never cancelled or redirected */
+	VR_DEPOSED_LEADS,    /* a primary leads on from a sibling's state */
+	VR_FIRST_UNAWAITED,  /* the very first batch does not wait for the disk */
+	VR_VIEW_UNTOLD,	     /* an active replica does not tell its view */
+	VR_LIFE_BY_CLOCK,    /* lives are clock readings; a lower one is ignored */
+	VR_WAITS_ALONE,	     /* a waiting request is relayed to the primary only */
 	/* NOPaxos: */
 	VR_NOOPS_UNAWAITED, /* the leader goes on though its no-op is known to nobody else */
 	VR_NOOPS_OF_ALL,    /* a new view takes no-ops of logs of older views */

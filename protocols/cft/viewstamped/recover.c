@@ -27,6 +27,8 @@ enum { NONCE_BITS = 40 };
 static uint64_t
 life_above(const struct vr *r, uint64_t former)
 {
+	if (!RULE(VR_LIFE_BY_CLOCK))
+		return former != 0 ? former + 1 : r->me.now_ns | 1;
 	uint64_t nonce = random_mix(r->me.config.nonce ^ r->me.now_ns) >> (64 - NONCE_BITS);
 	return ((former >> NONCE_BITS) + 1) << NONCE_BITS | nonce;
 }
@@ -55,7 +57,7 @@ vr_lives_keep(struct vr *r, struct outbox *out)
 void
 vr_lives_correct(struct vr *r, const struct message_header *h, struct outbox *out)
 {
-	if (!r->lost && h->type != VR_RECOVERY_RESPONSE)
+	if (!r->lost && h->type != VR_RECOVERY_RESPONSE && RULE(VR_LIFE_BY_CLOCK))
 		vr_view_summarize(
 		    r, VR_RECOVERY_RESPONSE, replica_bit(h->sender) & member_others(&r->me), out);
 }

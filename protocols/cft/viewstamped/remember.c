@@ -35,8 +35,8 @@ vr_remember_entry(const struct vr *r, uint64_t seq, struct outbox *out)
 {
 	struct log_record record = {
 	    .type = VR_PREPARE,
-	    .awaited =
-		r->active && (!vr_leads(r) || r->me.quorum == 1 || r->hooks.sequenced || seq == 1),
+	    .awaited = r->active && (!vr_leads(r) || r->me.quorum == 1 || r->hooks.sequenced ||
+					(seq == 1 && RULE(VR_FIRST_UNAWAITED))),
 	    .view = r->me.view,
 	    .seq = seq,
 	    .first = vr_remember_first(r),

@@ -148,8 +148,8 @@ vr_repair_on_checkpoint(struct vr *r, const struct message *m, struct outbox *ou
 	const struct message_header *h = m->header;
 	bool stranded = r->stranded;
 	bool doubtful = r->me.now_ns - r->confirmed_ns > r->me.config.view_timeout_ns / 2;
-	bool gone = h->seq > r->apply.fetching + r->interval || doubtful ||
-		    (stranded && r->apply.fetching == 0);
+	bool gone = h->seq > r->apply.fetching + r->interval ||
+		    (doubtful && RULE(VR_TRANSFER_ENDLESS)) || (stranded && r->apply.fetching == 0);
 	if (h->view != r->me.view || !(stranded || h->seq > r->log.committed) ||
 	    (r->apply.moving && !gone))
 		return;
@@ -167,7 +167,7 @@ transfer_tick(struct vr *r, struct outbox *out)
 {
 	uint64_t wait_ns =
 	    r->me.config.view_timeout_ns * (vr_view_is_doubted(r) ? 1 : ORPHAN_TIMEOUTS);
-	if (r->me.now_ns - r->confirmed_ns < wait_ns || r->stranded) {
+	if (r->me.now_ns - r->confirmed_ns < wait_ns || r->stranded || !RULE(VR_TRANSFER_ENDLESS)) {
 		uint64_t seq = (r->stranded ? r->apply.fetching : r->log.committed) + 1;
 		fetch_say(r, (struct progress_range){seq, 0}, r->me.everybody, out);
 		return;
@@ -215,7 +215,7 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 		r->exact = r->log.committed;
 	if (r->tick_at_ns == 0)
 		return; /* out of a snapshot: the journal follows */
-	if (deposed)
+	if (deposed && RULE(VR_DEPOSED_LEADS))
 		vr_view_give_up(r, out);
 	if (r->active && !vr_leads(r)) {
 		log_extend(&r->log, r->me.view);
@@ -247,7 +247,7 @@ remind(const struct vr *r, struct outbox *out)
 	if (!r->active || pool->first == 0)
 		return;
 	const struct message_header *oldest = pool_request(pool, pool->first - 1);
-	bool widely = r->tick % VR_REMIND_TICKS == 0;
+	bool widely = r->tick % VR_REMIND_TICKS == 0 && RULE(VR_WAITS_ALONE);
 	/* A view change takes a majority that waits, and the client may reach this replica alone.
 	 */
 	if (widely && r->wanted > r->me.view && member_others(&r->me) != 0)

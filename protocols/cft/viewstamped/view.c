@@ -225,7 +225,8 @@ vr_view_want(struct vr *r, struct outbox *out)
 void
 vr_view_say(struct vr *r, struct outbox *out)
 {
-	struct word_note note = {.life = r->lives[r->me.config.self], .left = r->me.view};
+	struct word_note note = {.life = r->lives[r->me.config.self],
+	    .left = r->active && !RULE(VR_VIEW_UNTOLD) ? 0 : r->me.view};
 	struct word word = {
 	    .type = VR_START_VIEW_CHANGE,
 	    .view = r->wanted > r->me.view ? r->wanted : r->me.view,

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Rules that tests break one at a time, to confirm that the simulator notices. RULE(x) is true in
+ * every build but those with -DBFT_MUTANTS, where it is false for the rule that `bft_mutant` names.
+ * The engine's rules come first; protocols/common/mutant.h continues the numbering.
+ */
+#ifndef OSKR_ENGINE_MUTANT_H
+#define OSKR_ENGINE_MUTANT_H
+
+#include <stdbool.h>
+
+enum engine_mutant {
+	BFT_RIGHT,		 /* no rule is broken */
+	ENGINE_UNDO_OVERWRITES,	 /* a full undo log drops its oldest checkpoints */
+	ENGINE_CUT_UNCOVERED,	 /* the same, and truncation ignores that the snapshot is older */
+	ENGINE_ADOPTED_UNSAVED,	 /* a state adopted without a transfer gets no snapshot */
+	ENGINE_EXECUTED_EVICTED, /* HotStuff evicts executed blocks, and truncation ignores that */
+	ENGINE_ABANDONED_KEPT,	 /* HotStuff keeps abandoned batches; the journal lacks the room */
+	ENGINE_MUTANTS_COUNT,
+};
+
+#ifdef BFT_MUTANTS
+extern unsigned bft_mutant; /* in protocols/common/wire.c */
+#define RULE(which) (bft_mutant != (unsigned)(which))
+#else
+#define RULE(which) true
+#endif
+
+#endif

@@ -47,6 +47,7 @@ sim_library_sources = files(
   'sim_views.c',
   'swarm.c',
   'swarm_draw.c',
+  'swarm_focus.c',
   'swarm_sizes.c',
   'votes.c',
   'witness.c',

@@ -117,7 +117,10 @@ node_follow(struct sim_node *node)
 		paused |= f->kind == FAULT_PAUSE;
 		rate = f->kind == FAULT_CLOCK_RATE ? f->amount : rate;
 		broken |= f->kind == FAULT_BROKEN_DISK;
-		sim->oracle.clock_behind |= f->kind == FAULT_WALL_CLOCK && (int64_t)f->amount < 0;
+		/* Byzantine modes never accept the time of a clock that stays behind. */
+		sim->oracle.clock_behind |=
+		    f->kind == FAULT_WALL_CLOCK && (int64_t)f->amount < 0 &&
+		    (f->end_ns != FAULT_NEVER || !sim->config->protocol.byzantine);
 		disk_ns = f->kind == FAULT_SLOW_DISK ? f->amount : disk_ns;
 		node->wall_offset_us += f->kind == FAULT_WALL_CLOCK ? f->amount : 0;
 	}

@@ -26,6 +26,7 @@ static struct play {
 	uint64_t round_ns;   /* the time of the next round */
 	uint64_t drained_ns; /* messages and writes that faults have delayed are through by then */
 	uint64_t cut_off;    /* replicas that clients will never reach again, mask */
+	uint64_t slow;	     /* replicas whose disks stay slow, mask */
 	uint32_t awaited;    /* enum fault_cue; CUES_COUNT: none, or it was given */
 	uint16_t actor;	     /* the replica that gave the last cue */
 	uint16_t peer;	     /* the receiver, if that cue was a message between replicas */
@@ -173,13 +174,19 @@ lasting_admit(struct sim *sim, const struct fault *f)
 	uint64_t clients = ((1ull << sim->clients_count) - 1) << sim->replicas_count;
 	uint64_t node = (f->from & clients) != 0 ? f->to : f->from;
 	const struct fault loss = {.kind = FAULT_CRASH, .end_ns = FAULT_NEVER, .from = node};
-	if (steps_exceed(sim, &loss) || (node & sim->config->protocol.needed) != 0)
+	/* A replica that only misses requests still votes, so one such does not count. */
+	bool spared = f->kind == FAULT_ONE_WAY && f->from == clients && play.cut_off == 0 &&
+		      swarm_is_focused(sim->config->preset, sim->config->seed) &&
+		      sim->options.faults > 0;
+	if ((!spared && steps_exceed(sim, &loss)) || (node & sim->config->protocol.needed) != 0)
 		return false;
 	uint64_t replica = node & ((1ull << sim->replicas_count) - 1);
 	sim->steps.lost |= replica;
 	sim->service.impaired |= node;
 	if (f->from == clients)
 		play.cut_off |= replica;
+	else if (f->kind == FAULT_SLOW_DISK)
+		play.slow |= replica;
 	else
 		sim->core &= ~node;
 	return true;
@@ -246,19 +253,32 @@ heal(struct sim *sim)
 	trace_note(sim, "only lasting faults are left");
 }
 
-/* Clients that reach only backups do not wait for a timer each time, or get another leader. */
+/*
+ * Clients that reach only backups do not wait for a timer each time, nor does any client wait for a
+ * leader's slow disk; or they get another leader.
+ */
 static void
 speed_judge(struct sim *sim)
 {
 	uint64_t timeout_ns = sim->options.view_timeout_ns;
+	/* A disk counts as slow only after many writes. */
+	if (play.slow != 0) {
+		ask(sim, 2ull * SPEED_ROUNDS * sim->options.clients);
+		elapse(sim, 15 * timeout_ns);
+	}
 	elapse(sim, 15 * timeout_ns);
 	uint64_t view = sim->view_common;
-	uint64_t end_ns = sim->now_ns + SPEED_ROUNDS * timeout_ns / 2;
+	uint64_t end_ns =
+	    sim->now_ns + SPEED_ROUNDS * timeout_ns / (play.cut_off != 0 ? 2 : SWARM_SLOW_PART);
 	ask(sim, (uint64_t)SPEED_ROUNDS * sim->options.clients);
 	while (sim->oracle.asked < sim->operations && sim_event(sim, end_ns))
 		;
-	if (sim->oracle.asked < sim->operations && sim->view_common == view &&
-	    (play.cut_off >> sim_leader(sim) & 1) != 0)
+	if (sim->oracle.asked == sim->operations || sim->view_common != view)
+		return;
+	if ((play.slow >> sim_leader(sim) & 1) != 0)
+		sim_fail(
+		    sim, "speed: the leader stays, and each operation waits for its slow disk");
+	if ((play.cut_off >> sim_leader(sim) & 1) != 0)
 		sim_fail(sim, "speed: clients do not reach the leader, which stays, and an "
 			      "operation takes over half a view timeout");
 }
@@ -278,7 +298,8 @@ swarm_drive(struct sim *sim)
 		fault_start(sim, *f);
 	}
 	heal(sim);
-	if (play.cut_off != 0 && play.cut_off == sim->service.impaired && sim->liars == 0 &&
+	uint64_t hindered = play.cut_off != 0 ? play.cut_off : play.slow;
+	if (hindered != 0 && hindered == sim->service.impaired && sim->liars == 0 &&
 	    sim->options.clients <= 4 && !sim->config->protocol.known->rotates)
 		speed_judge(sim);
 	ask(sim, 3ull * sim->options.checkpoint_interval + sim->options.clients +

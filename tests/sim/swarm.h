@@ -11,6 +11,8 @@
 
 #include "sim.h"
 
+enum { SWARM_SLOW_PART = 4 }; /* of the view timeout: a write to a disk that stays slow */
+
 /* swarm_sizes.c: draws what the options leave open. Valid until the next call. */
 const struct sim_config *swarm_configure(const struct sim_config *given);
 /* Lowers capacities of the plan, before nodes are opened. */
@@ -18,6 +20,9 @@ void swarm_capacities_draw(struct sim *sim);
 
 /* swarm_draw.c: draws sim->schedule. */
 void swarm_schedule_draw(struct sim *sim, const struct fault_model *model);
+
+/* swarm_focus.c: every fourth run without liars aims all its steps at a minority. */
+bool swarm_is_focused(enum preset preset, uint64_t seed);
 
 /* swarm.c: moves the faults that have steps from sim->schedule to sim->cued. */
 void swarm_steps_take(struct sim *sim);

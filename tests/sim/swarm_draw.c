@@ -1,97 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The schedule of a swarm run. See swarm.h. One thread. */
-#include "swarm.h"
+#include "swarm_drawer.h"
 
 enum { STREAM_SCHEDULE = 22, STEPS_MAX = 200, ALWAYS = 1000 };
-
-#define HOUR_US UINT64_C(3600000000)
-
-struct drawer {
-	struct random random;
-	struct sim *sim;
-	const struct fault_model *model;
-	uint64_t timeout_ns;
-	uint64_t replicas; /* masks of nodes */
-	uint64_t clients;
-	uint64_t sequencers;
-	uint64_t all;
-	uint64_t liars;
-	uint64_t victim;      /* a replica that is struck more often, so that faults compound */
-	uint64_t wrong_clock; /* the one node whose time of day may be wrong */
-	uint64_t cues;	      /* the run's subset, mask */
-	bool had_outage;
-	struct fault step; /* timing of the faults that are added next */
-};
-
-static uint64_t
-below(struct drawer *d, uint64_t end)
-{
-	return random_below(&d->random, end);
-}
-
-static bool
-chance(struct drawer *d, uint32_t percent)
-{
-	return below(d, 100) < percent;
-}
-
-static uint64_t
-one_of(struct drawer *d, uint64_t mask)
-{
-	for (uint64_t left = below(d, (uint64_t)__builtin_popcountll(mask)); left > 0; left--)
-		mask &= mask - 1;
-	return mask & -mask;
-}
-
-/* A subset that is not empty. */
-static uint64_t
-some_of(struct drawer *d, uint64_t mask)
-{
-	uint64_t some = random_next(&d->random) & mask;
-	return some != 0 ? some : one_of(d, mask);
-}
-
-static uint64_t
-target(struct drawer *d)
-{
-	const uint64_t roles[] = {ROLE_LEADER, ROLE_LEADER, ROLE_ACTOR, ROLE_ACTOR, ROLE_PEER,
-	    d->victim, d->victim, one_of(d, d->replicas)};
-	return roles[below(d, sizeof(roles) / sizeof(roles[0]))];
-}
-
-/* Spread over all scales from one hop to `most_ns`. */
-static uint64_t
-span(struct drawer *d, uint64_t most_ns)
-{
-	return 1 + below(d, 1 + (most_ns >> below(d, 10)));
-}
-
-/* Its faults last for a time, or for some steps, or until the horizon. */
-static void
-step_next(struct drawer *d)
-{
-	struct fault *s = &d->step;
-	s->step++;
-	s->cue = (uint8_t)__builtin_ctzll(one_of(d, d->cues));
-	s->lag_ns = s->cue == CUE_TIME ? span(d, 6 * d->timeout_ns)
-		    : chance(d, 60)    ? 0
-				       : below(d, 8 * d->model->delay_ns);
-	s->until = chance(d, 35) ? 0 : (uint8_t)(s->step + 1 + below(d, chance(d, 80) ? 3 : 30));
-	s->end_ns = s->until != 0 ? 1000 * d->timeout_ns : span(d, 10 * d->timeout_ns);
-}
-
-static void
-add(struct drawer *d, struct fault f)
-{
-	f.step = d->step.step;
-	f.cue = d->step.cue;
-	f.lag_ns = d->step.lag_ns;
-	if (f.end_ns == 0) {
-		f.end_ns = d->step.end_ns;
-		f.until = d->step.until;
-	}
-	schedule_add(&d->sim->schedule, &f);
-}
 
 /* ---- Kinds of steps ------------------------------------------------------------- */
 
@@ -142,12 +53,6 @@ types_draw(struct drawer *d)
 	if (f.amount == 0)
 		f.amount = some_of(d, some_of(d, UINT32_MAX));
 	add(d, f);
-}
-
-static enum fault_kind
-off_kind(const struct drawer *d)
-{
-	return d->model->durable ? FAULT_POWER : FAULT_CRASH;
 }
 
 static void
@@ -388,6 +293,10 @@ swarm_schedule_draw(struct sim *sim, const struct fault_model *model)
 	if (chance(&d, 60))
 		kinds = some_of(&d, kinds);
 	parts_draw(&d);
+	if (swarm_is_focused(model->preset, model->seed)) {
+		swarm_focus_draw(&d);
+		return;
+	}
 	for (uint64_t steps = 1 + below(&d, chance(&d, 3) ? STEPS_MAX : 14); d.step.step < steps;) {
 		step_next(&d);
 		do

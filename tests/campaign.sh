@@ -15,6 +15,7 @@ first=1
 chunk=200
 modes=
 presets="none loss crash byzantine twins plots all swarm swarm-lies"
+presets_given=
 slice=false
 mutants=false
 resume=false
@@ -38,7 +39,7 @@ usage()
 	  --mutants        with each rule broken that sim-mutants lists: how many seeds it takes
 	                   until one is missed, at most as many as --seeds says (20000); the
 	                   simulator is build/tests/sim/sim-mutants, the faults those of plots, or
-	                   what the rule names
+	                   what the rule names; with one of --presets, only the rules that name it
 	  --power N        instead, with real files: a store loses its power N times in each mode
 	                   that can have --data, under load, and all answers are held against each
 	                   other (tests/e2e/e2e_power.py); a thousand take hours
@@ -56,7 +57,7 @@ while (($# > 0)); do
 	case $1 in
 	--minutes) minutes=$2 && shift ;;
 	--seeds) seeds=$2 && shift ;;
-	--presets) presets=$2 && shift ;;
+	--presets) presets=$2 presets_given=yes && shift ;;
 	--cores) cores=$2 && shift ;;
 	--program) program=$2 && shift ;;
 	--modes) modes=$2 && shift ;;
@@ -86,26 +87,33 @@ if [[ -n $power ]]; then
 		"${only[@]}"
 fi
 
-# A line for each rule: the first seed that misses it, what is broken then, CPU time. With nothing
-# broken that seed must pass, or it shows something else.
+# A line for each rule: the first seed that shows it, what is broken then, CPU time. A seed that also
+# fails with nothing broken shows something else: it is reported, and the search goes on.
 if $mutants; then
 	missed=0
-	printf '%-26s %8s %9s  %s\n' rule seeds "CPU s" "what is broken then"
+	last=$((first + ${seeds:-20000} - 1))
+	printf '%-26s %-16s %8s %9s  %s\n' rule mode seeds "CPU s" "what is broken then"
 	while read -r rule options; do
+		[[ -z $presets_given || "$options " == *"--faults $presets "* ]] || continue
 		read -r -a run <<<"$options"
-		log=$("$program" --faults plots -m "${run[@]}" --break "$rule" --first "$first" \
-			--seeds "${seeds:-20000}" --until-failure --no-shrink --quiet) || true
-		seed=$(awk '/^seed .*FAILED/ { print $2; exit }' <<<"$log")
-		broken=$(awk '/^seed .*FAILED/ { getline; sub(/^ +/, ""); print; exit }' <<<"$log")
-		if [[ -z $seed ]]; then
-			broken="NOT FOUND" missed=1
-		elif ! "$program" --faults plots -m "${run[@]}" --seed "$seed" --no-shrink --quiet \
-			>/dev/null; then
-			broken="FAILS WITH NOTHING BROKEN, TOO: $broken" missed=1
-		fi
-		awk -v rule="$rule" -v broken="$broken" '/^seeds / {
-			printf "%-26s %8d %9.1f  %.60s\n", rule, $2, $18, broken
-		}' <<<"$log"
+		for ((from = first; from <= last; from = seed + 1)); do
+			log=$("$program" --faults plots -m "${run[@]}" --break "$rule" --first "$from" \
+				--seeds $((last - from + 1)) --until-failure --no-shrink --quiet) || true
+			seed=$(awk '/^seed .*FAILED/ { print $2; exit }' <<<"$log")
+			broken=$(awk '/^seed .*FAILED/ { getline; sub(/^ +/, ""); print; exit }' <<<"$log")
+			next=$last
+			if [[ -z $seed ]]; then
+				broken="NOT FOUND" missed=1
+			elif ! "$program" --faults plots -m "${run[@]}" --seed "$seed" --no-shrink \
+				--quiet >/dev/null; then
+				broken="FAILS WITH NOTHING BROKEN, TOO: $broken" missed=1 next=$seed
+			fi
+			awk -v rule="$rule" -v mode="${run[0]}" -v broken="$broken" \
+				-v before=$((from - first)) '/^seeds / {
+				printf "%-26s %-16s %8d %9.1f  %.60s\n", rule, mode, before + $2, $18, broken
+			}' <<<"$log"
+			seed=$next
+		done
 	done < <("$program" --rules)
 	exit "$missed"
 fi

@@ -150,5 +150,10 @@ log_replace(struct log *log, struct log_id first, uint64_t end)
 {
 	for (struct log_id id = first; id.seq <= end; id.seq++)
 		log_adopt(log, id);
+	/* Beyond the new end, staged entries are looked for in the log's own bank. */
+	for (struct log_id id = {end + 1, first.term}; id.seq <= log->last; id.seq++) {
+		if (!log->stages_apart && log_is_staged(log, id))
+			log_adopt(log, id);
+	}
 	log->last = end;
 }

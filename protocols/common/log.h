@@ -100,7 +100,7 @@ const uint8_t *log_staged(const struct log *log, struct log_id id, uint32_t *siz
 void log_adopt(struct log *log, struct log_id id);
 /* Appends the staged entries of `term` that follow without a gap. True: there were some. */
 bool log_extend(struct log *log, uint64_t term);
-/* The log ends with the staged entries from `first` to `end`, all of one term. */
+/* The log ends with the staged entries from `first` to `end`, all of one term. Later ones stay. */
 void log_replace(struct log *log, struct log_id first, uint64_t end);
 
 #endif

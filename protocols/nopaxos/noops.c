@@ -132,8 +132,9 @@ nopaxos_on_sync(struct vr *r, const struct message *m, struct outbox *out)
 	uint64_t first = sequenced_exact(r) + 1;
 	if (!sequenced_on_sync(r, m, out))
 		return;
+	/* Only those that fit now: replay has more room, and would rebuild too long a log. */
 	if (nopaxos_learn(r, first, m->header->seq, bits))
-		nopaxos_remember_noops(r, first, m->header->seq, tail, out);
+		nopaxos_remember_noops(r, first, r->exact, tail, out);
 	nopaxos_advance(r, out);
 	sequenced_sync_answer(r, m, out);
 }

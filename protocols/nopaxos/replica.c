@@ -52,7 +52,7 @@ on_enter(struct vr *r)
 	sequenced_on_enter(r);
 	if (vr_leads(r))
 		n->base = r->log.last;
-	n->noop_last = r->log.last;
+	n->noop_last = r->log.last + r->ahead; /* some may be staged already */
 	n->replied = r->log.committed;
 	n->gap_ns = 0;
 	n->gap_asked = false;

@@ -197,12 +197,14 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 		return;
 	}
 	r->stranded = false;
+	/* Even with a whole log, replay cannot get here without the state: a sibling has a gap. */
+	bool skips = r->me.config.durable && r->me.config.instances_count > 1 &&
+		     moved->seq > r->apply.executed;
 	/* Where it stepped back to is committed, but not yet what the journal begins with. */
 	apply_moved(&r->apply, moved, undoing == 0 || moved->seq >= undoing);
-	if (moved->seq > r->log.committed) {
-		r->log.committed = moved->seq;
+	if (moved->seq > r->log.committed || skips)
 		r->log.first = moved->seq + 1;
-	}
+	r->log.committed = max_u64(r->log.committed, moved->seq);
 	r->log.last = r->log.last > r->log.committed ? r->log.last : r->log.committed;
 	if (moved->done && moved->seq == r->apply.fetching)
 		VR_HOOK(r->hooks.on_fetched, r);

@@ -2,6 +2,7 @@
 mode_settings += {'vr': {'unawaited': 'agreement'}}
 protocol_scenarios += {
   'scenarios_vr': files('unit_scenarios_vr.c'),
+  'scenarios_replay': files('unit_scenarios_replay.c'),
 }
 protocol_mutants += {
   'mutants_vr': files('unit_mutants_vr.c'),

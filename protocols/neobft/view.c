@@ -10,7 +10,7 @@
 
 enum {
 	GRACE_PART = 8, /* of the view timeout: a leader waits so long for all VIEW-CHANGEs */
-	CHALLENGE_TIMEOUTS = 3, /* after a lone WISH, a view has so long for a stable checkpoint */
+	CHALLENGE_TIMEOUTS = 2, /* plain ones that a lone WISH allows beyond the view's timeout */
 };
 
 /* ---- wishes ---------------------------------------------------------------------------- */
@@ -341,6 +341,23 @@ cannot_begin(const struct neobft *r)
 	       (r->made.rank == r->me.view + 1 && r->made_from != r->start.rank);
 }
 
+/*
+ * The doubled timeout is of use only while the view has its quorum and, until it begins, its
+ * leader. Those who stay may still be slow, so such a view is not futile: the timeout doubles.
+ */
+static uint64_t
+patience_ns(const struct neobft *r)
+{
+	uint64_t staying = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		if (!is_unlinked(r, i) && r->peers[i].wish <= r->me.view)
+			staying |= replica_bit(i);
+	}
+	bool led = r->active || (staying & replica_bit((uint32_t)neobft_leader(r))) != 0;
+	bool viable = neobft_awaits_state(r) || (led && quorum_count(staying) >= r->me.quorum);
+	return viable ? neobft_timeout_ns(r) : r->me.config.view_timeout_ns;
+}
+
 /* The doubled timeout is for slow networks. A view that has visibly failed gets the plain one. */
 static bool
 is_expired(struct neobft *r)
@@ -356,8 +373,8 @@ is_expired(struct neobft *r)
 	}
 	if (r->futile || starved)
 		return age_ns > r->me.config.view_timeout_ns;
-	return age_ns > neobft_timeout_ns(r) &&
-	       (!r->active || r->me.now_ns - r->top_ns > neobft_timeout_ns(r));
+	uint64_t wait_ns = patience_ns(r);
+	return age_ns > wait_ns && (!r->active || r->me.now_ns - r->top_ns > wait_ns);
 }
 
 /*
@@ -384,8 +401,8 @@ neobft_view_tick(struct neobft *r, struct outbox *out)
 {
 	if (!is_challenged(r))
 		r->trusted_ns = r->me.now_ns;
-	if (is_expired(r) ||
-	    r->me.now_ns - r->trusted_ns > CHALLENGE_TIMEOUTS * neobft_timeout_ns(r))
+	uint64_t challenge_ns = CHALLENGE_TIMEOUTS * r->me.config.view_timeout_ns + patience_ns(r);
+	if (is_expired(r) || r->me.now_ns - r->trusted_ns > challenge_ns)
 		neobft_view_wish(r, r->me.view + 1, out);
 	if (neobft_self(r)->wish > r->me.view || !r->active)
 		wish_say(r, out);

@@ -444,6 +444,45 @@ needed_replica_is_cut_from_the_sequencer(void)
 	});
 }
 
+/* The outage ends in view 6, with the second sequencer, replica 2 as leader, and 64 timeouts. */
+static void
+cut_from_the_sequencer_after_an_outage(uint64_t replica, uint64_t cut_ns)
+{
+	tell((struct scenario){
+	    .story = "after an outage, one replica is dead and another hears only one sequencer",
+	    .sequencers = 2,
+	    .lost = R(3),
+	    .clients = 2,
+	    .operations = 60,
+	    .horizon_ns = 1500 * MS,
+	    .timeouts_max = 20, /* two retries of a client take 12 */
+	    .settings = {.checkpoint_interval = 128},
+	    .rules =
+		{
+		    {.at_ns = 50 * MS, RESTART(S(0))},
+		    {.type = NEOBFT_VIEW_START, .after = 1, .act = SCENARIO_DROP},
+		    {.from = S(1),
+			.to = replica,
+			.at_ns = cut_ns,
+			.lasting = true,
+			.act = SCENARIO_DROP},
+		    {.at_ns = 1495 * MS, CRASH(R(3))},
+		},
+	});
+}
+
+static void
+backup_is_cut_from_the_sequencer_after_an_outage(void)
+{
+	cut_from_the_sequencer_after_an_outage(R(1), 1499 * MS); /* the view still begins */
+}
+
+static void
+leader_is_cut_from_the_sequencer_after_an_outage(void)
+{
+	cut_from_the_sequencer_after_an_outage(R(2), 1000 * MS);
+}
+
 static const struct unit_story stories[] = {
     STORY(sequencer_clock_is_wrong),
     STORY(liar_backs_the_wrong_clock),
@@ -458,6 +497,8 @@ static const struct unit_story stories[] = {
     STORY(leader_dies_as_an_outage_ends),
     STORY(former_wish_takes_one_replica_away),
     STORY(needed_replica_is_cut_from_the_sequencer),
+    STORY(backup_is_cut_from_the_sequencer_after_an_outage),
+    STORY(leader_is_cut_from_the_sequencer_after_an_outage),
 };
 
 UNIT_MAIN("neobft_faults", stories)

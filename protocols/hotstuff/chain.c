@@ -203,12 +203,8 @@ certify(struct hotstuff *r, struct block *b, struct outbox *out)
 
 /* ---- QCs ----------------------------------------------------------------------------------- */
 
-/*
- * Can a leader of `view` count on getting the block that this QC certifies, and its ancestors? NULL
- * if so, else the highest one that is missing here.
- */
-static const struct qc_head *
-qc_lacks(const struct hotstuff *r, const struct qc_head *head, uint64_t view)
+const struct qc_head *
+chain_lacks(const struct hotstuff *r, const struct qc_head *head, uint64_t view)
 {
 	if (!qc_is_old(r, head, view) || head->height < r->committed)
 		return NULL;
@@ -253,9 +249,9 @@ chain_admits(struct hotstuff *r, const struct qc *qc, uint64_t view, struct outb
 {
 	const struct qc_head *high = &r->high.head;
 	uint64_t latest = view > r->view ? view : r->view;
-	if (qc_lacks(r, qc->head.view > high->view ? &qc->head : high, latest) == NULL)
+	if (chain_lacks(r, qc->head.view > high->view ? &qc->head : high, latest) == NULL)
 		return true;
-	const struct qc_head *missing = qc_lacks(r, &qc->head, latest);
+	const struct qc_head *missing = chain_lacks(r, &qc->head, latest);
 	if (missing != NULL) {
 		sync_want(r, missing, out);
 		r->status_gap = 1;

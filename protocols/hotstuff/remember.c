@@ -6,7 +6,7 @@
  *     PROPOSAL     a block: its certificates are proven, its requests authentic here
  *     BLOCK        the same, but it was fetched, or some of its requests are not authentic here
  *     FETCH        a block that a spare replica has not proven
- *     CERTIFICATE  the highest QC, where no block on disk has it
+ *     CERTIFICATE  the highest QC, where it is old or no block on disk has it
  *     TIMEOUT      the highest TC, likewise
  *     STATUS       struct stand: what this replica has said, its lock, what is decided
  *
@@ -60,7 +60,8 @@ hotstuff_remember_block(struct hotstuff *r, const struct block *b, struct outbox
 	if (__builtin_expect(!r->me.config.durable, 1))
 		return;
 	block_keep(r, b, out);
-	if (!b->unproven && b->justify.view > r->on_disk.high)
+	if (!b->unproven && b->justify.view > r->on_disk.high &&
+	    !qc_is_old(r, &b->justify, r->view))
 		r->on_disk.high = b->justify.view;
 }
 
@@ -208,8 +209,10 @@ hotstuff_remember_on_qc(struct hotstuff *r, const struct message *m, struct outb
 {
 	struct reader reader = {m->body, m->body_size};
 	struct qc qc;
-	if (reader_take(&reader, &qc.head, sizeof(qc.head)) && qc_read(&r->me, &reader, &qc))
-		chain_on_qc(r, &qc, out);
+	if (!reader_take(&reader, &qc.head, sizeof(qc.head)) || !qc_read(&r->me, &reader, &qc))
+		return;
+	qc_keep(&r->replayed, &qc);
+	chain_on_qc(r, &qc, out);
 }
 
 void
@@ -273,6 +276,12 @@ hotstuff_remember_resume(struct hotstuff *r, struct outbox *out)
 		r->locked = (struct qc_head){0};
 	if (RULE(HOTSTUFF_PROPOSES_AGAIN))
 		r->led = view_spoken(r) + 1;
+	/*
+	 * Earlier records may have brought back a QC that was given up. Others refuse whatever
+	 * shows it, also a TC that they need to get to this view.
+	 */
+	struct qc last = {.head = r->replayed.head, .signatures = r->replayed.signatures64[0]};
+	chain_admits(r, &last, r->view, out);
 	chain_seek(r, out);
 	/* Their leader sends them again to those who lack them. */
 	for (uint32_t i = 0; i < r->tree.places_count; i++) {

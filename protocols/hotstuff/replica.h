@@ -30,7 +30,7 @@ enum {
 	HOTSTUFF_DELIVERIES_PER_STEP = 24,
 	HOTSTUFF_DELIVER_MAX = 4,	 /* of them, batches */
 	HOTSTUFF_KEEPS_PER_STEP = 8,	 /* for the journal: a block, certificates, votes */
-	HOTSTUFF_WANTS_MAX = 4,		 /* blocks asked for at a time */
+	HOTSTUFF_WANTS_MAX = 4,		 /* blocks asked for at a time, of anybody */
 	HOTSTUFF_FIRSTS = 64,		 /* views of which the first proposal is remembered */
 	HOTSTUFF_TICKS_PER_TIMEOUT = 16, /* of a view, before it is doubled */
 	HOTSTUFF_LEAD_PART = 4, /* of a tick: so long does who is ahead of siblings wait for them */
@@ -209,11 +209,12 @@ struct hotstuff {
 	bool lacking;	      /* at the last tick something was missing */
 	uint64_t status_gap;  /* ticks until the next STATUS, where something is missing */
 	uint64_t status_tick; /* of the last one */
-	struct want wants[HOTSTUFF_WANTS_MAX];
+	struct want wants[HOTSTUFF_WANTS_MAX + BFT_REPLICAS_MAX]; /* shared, then one per peer */
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct heartbeat heartbeat;
 	struct on_disk on_disk;
 	struct hotstuff_figures figures;
+	struct qc_kept replayed; /* the journal's last record of the highest QC */
 };
 
 /* ---- who is who ----------------------------------------------------------- */
@@ -354,6 +355,12 @@ bool chain_knows(const struct hotstuff *r, const struct qc_head *head);
  * caller has to learn that TC. If not, what is missing of the QC's branch is asked for.
  */
 bool chain_admits(struct hotstuff *r, const struct qc *qc, uint64_t view, struct outbox *out);
+/*
+ * Can a leader of `view` count on getting the block that this QC certifies, and its ancestors? NULL
+ * if so, else the highest one that is missing here.
+ */
+const struct qc_head *chain_lacks(
+    const struct hotstuff *r, const struct qc_head *head, uint64_t view);
 /* A valid QC. Where its view is above the highest known one's, its signatures were proven. */
 void chain_on_qc(struct hotstuff *r, const struct qc *qc, struct outbox *out);
 /* Does a QC name it that is known, or that a block here carries? */

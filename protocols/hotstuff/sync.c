@@ -29,6 +29,9 @@ struct answer {
 	struct qc deciding;
 };
 
+static void want_of_peer(
+    struct hotstuff *r, uint32_t peer, const struct qc_head *head, struct outbox *out);
+
 /* ---- STATUS ------------------------------------------------------------------------ */
 
 static void
@@ -209,8 +212,14 @@ void
 sync_on_certificate(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
 	struct answer a;
-	if (!answer_read(r, m, &a) || !chain_admits(r, &a.high, answer_view(r, &a), out))
+	if (!answer_read(r, m, &a))
 		return;
+	uint64_t view = answer_view(r, &a);
+	if (!chain_admits(r, &a.high, view, out)) {
+		want_of_peer(r, m->header->sender,
+		    chain_lacks(r, &a.high.head, max_u64(view, r->view)), out);
+		return;
+	}
 	chain_on_qc(r, &a.high, out);
 	if (a.head.has_tc)
 		pacemaker_on_tc(r, &a.tc, out);
@@ -251,34 +260,57 @@ want_ask(struct hotstuff *r, struct want *w, struct outbox *out)
 	out->sends[out->sends_count - 1].flags |= SEND_FREE;
 }
 
-void
-sync_want(struct hotstuff *r, const struct qc_head *head, struct outbox *out)
+/* False: the block is needed, but all shared places are taken. */
+static bool
+want_shared(struct hotstuff *r, const struct qc_head *head, struct outbox *out)
 {
 	struct want *free = NULL;
 	/* Too far away: the state is fetched, not the blocks. */
 	if (head->height < r->committed || head->height > height_max(r) || r->checkpoints.moving)
-		return;
+		return true;
 	/* At the committed height only a filler that may yet be extended is of use. */
 	if (head->height == r->committed && (head->view < r->locked.view || chain_is_root(r, head)))
-		return;
+		return true;
 	for (uint32_t i = 0; i < HOTSTUFF_WANTS_MAX; i++) {
 		struct want *w = &r->wants[i];
 		if (w->height == head->height && digest_equal(w->digest32, head->digest32))
-			return;
+			return true;
 		if (w->height == 0)
 			free = w;
 	}
 	if (free == NULL)
-		return;
+		return false;
 	*free = (struct want){.height = head->height, .signers = head->signers};
 	memcpy(free->digest32, head->digest32, sizeof(free->digest32));
 	want_ask(r, free, out);
+	return true;
+}
+
+void
+sync_want(struct hotstuff *r, const struct qc_head *head, struct outbox *out)
+{
+	(void)want_shared(r, head, out);
+}
+
+/*
+ * A liar can fill the shared places with QCs of abandoned blocks, and no tick asks again for the
+ * branch of a refused QC. So the peer that has shown it is asked once, from a place of its own.
+ */
+static void
+want_of_peer(struct hotstuff *r, uint32_t peer, const struct qc_head *head, struct outbox *out)
+{
+	struct want *w = &r->wants[HOTSTUFF_WANTS_MAX + peer];
+	if (want_shared(r, head, out))
+		return;
+	*w = (struct want){.height = head->height, .signers = replica_bit(peer)};
+	memcpy(w->digest32, head->digest32, sizeof(w->digest32));
+	want_ask(r, w, out);
 }
 
 static struct want *
 want_find(const struct hotstuff *r, const uint8_t *digest32)
 {
-	for (uint32_t i = 0; i < HOTSTUFF_WANTS_MAX; i++) {
+	for (uint32_t i = 0; i < HOTSTUFF_WANTS_MAX + (uint32_t)r->me.config.replicas_count; i++) {
 		const struct want *w = &r->wants[i];
 		if (w->height != 0 && digest_equal(w->digest32, digest32))
 			return (struct want *)(uintptr_t)w;
@@ -430,10 +462,13 @@ sync_on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 	hotstuff_remember_block(r, b, out);
 	/* chain_admits() has refused its QC, which the answer to a STATUS shows again. */
 	if (b->view > r->high.head.view) {
-		if (b->parent.height > r->committed && tree_parent(&r->tree, b) == NULL)
+		uint32_t place = (uint32_t)(w - r->wants);
+		if (b->parent.height <= r->committed || tree_parent(&r->tree, b) != NULL)
+			r->status_due = true;
+		else if (place < HOTSTUFF_WANTS_MAX)
 			sync_want(r, &b->parent, out);
 		else
-			r->status_due = true;
+			want_of_peer(r, place - HOTSTUFF_WANTS_MAX, &b->parent, out);
 		return;
 	}
 	chain_on_fetched(r, b, out);

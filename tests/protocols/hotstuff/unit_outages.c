@@ -128,12 +128,21 @@ block_is_dropped(struct sim *sim)
 	return dropped;
 }
 
+/* Replica 1 has given the QC up, and is one view ahead by a TC that it alone has. */
+static bool
+is_ahead_on_disk(struct sim *sim)
+{
+	const struct hotstuff *r = machine(sim, 1);
+	return r->high.head.view < HIDDEN_VIEW && r->given_up > machine(sim, 2)->view &&
+	       sim->now_ns >= r->repeat_ns + MS;
+}
+
 /*
  * Nobody lies. Replica 1 is cut off, and only then gets the last vote. Each of the others stores
  * its own proposals until the block is evicted. Then one of them crashes, and replica 1 is needed.
  */
 static void
-late_qc(bool collector_has_block)
+late_qc(bool collector_has_block, bool collector_restarts)
 {
 	static const char *const modes[] = {"hotstuff", "hotstuff2"};
 	for (uint32_t i = 0; i < 2; i++) {
@@ -172,6 +181,11 @@ late_qc(bool collector_has_block)
 			{.to = R(1), .after = 1, .until = 2, .act = SCENARIO_DROP},
 			{.when = disks_make_fast},
 		    }};
+		if (collector_restarts) {
+			s.rules[7].until = 11;
+			s.rules[10] = (struct scenario_rule){
+			    .after = 2, .when = is_ahead_on_disk, POWER_CUT(R(1), MS)};
+		}
 		outage_view = UINT64_MAX;
 		outage_tell(&s, 1);
 	}
@@ -180,13 +194,19 @@ late_qc(bool collector_has_block)
 static void
 late_qc_of_a_lost_block_is_given_up(void)
 {
-	late_qc(false);
+	late_qc(false, false);
 }
 
 static void
 late_qc_is_taken_with_its_block(void)
 {
-	late_qc(true);
+	late_qc(true, false);
+}
+
+static void
+late_qc_stays_given_up_after_a_restart(void)
+{
+	late_qc(false, true);
 }
 
 /* ---- A false vote in the TIMEOUT that makes a replica give its highest QC up ------------------
@@ -504,6 +524,137 @@ voter_returns_to_a_qc_that_it_alone_knows(void)
 	qcs_withhold(SHOWN_TO_VOTER);
 }
 
+/* ---- A liar keeps a laggard asking for abandoned blocks -------------------------------------- */
+
+static struct qc_kept lures[HOTSTUFF_WANTS_MAX];
+static uint32_t lures_count;
+static uint64_t lured_ns;
+
+/* Replica 0 completes QCs with votes that nobody else sees. True once the blocks are dropped. */
+static bool
+lures_are_ready(struct sim *sim)
+{
+	struct vote votes[BFT_REPLICAS_MAX] = {0};
+	struct hotstuff *liar = machine(sim, 0);
+	for (uint32_t i = 0; i < sim->replicas_count; i++) {
+		votes[i] = machine(sim, i)->votes[i];
+		machine(sim, i)->backoff.doublings = 0;
+	}
+	if (lures_count < HOTSTUFF_WANTS_MAX && votes[0].head.view >= HIDDEN_VIEW &&
+	    qc_assemble(&liar->me, votes, &votes[0].head, &lures[lures_count])) {
+		lures_count++;
+		liar->votes[0] = (struct vote){0};
+		memset(liar->voted32, 0, sizeof(liar->voted32));
+	}
+	const struct hotstuff *r = machine(sim, 2);
+	bool ready = lures_count == HOTSTUFF_WANTS_MAX && qc_is_old(r, &r->high.head, r->view);
+	for (uint32_t i = 0; i < lures_count; i++) {
+		for (uint32_t j = 0; j < sim->replicas_count; j++)
+			ready &= tree_find(&machine(sim, j)->tree, lures[i].head.digest32) == NULL;
+	}
+	return ready;
+}
+
+/* After the lures one block gets a QC that the others know, and then all views fail. */
+static bool
+is_lost_to_lure(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	if (h->sender == 1 || to == 1)
+		return machine(sim, 2)->view >= HIDDEN_VIEW;
+	if (h->type == HOTSTUFF_VOTE)
+		return h->view >= HIDDEN_VIEW;
+	return h->type == HOTSTUFF_PROPOSAL && machine(sim, 2)->high.head.view >= HIDDEN_VIEW;
+}
+
+/* The liar need flood only around the tick at which a request for a block expires. */
+static bool
+laggard_has_room(struct sim *sim)
+{
+	bool room = false;
+	for (uint32_t i = 0; i < HOTSTUFF_WANTS_MAX; i++) {
+		const struct want *w = &machine(sim, 1)->wants[i];
+		room |= w->height == 0 || w->tries >= 3 * sim->replicas_count;
+	}
+	if (!room || sim->now_ns < shown_ns + MS / 250)
+		return false;
+	shown_ns = sim->now_ns;
+	return true;
+}
+
+static bool
+laggard_is_lured(struct sim *sim)
+{
+	lured_ns = sim->now_ns;
+	return machine(sim, 1)->wants[HOTSTUFF_WANTS_MAX - 1].height != 0;
+}
+
+static bool
+laggard_has_caught_up(struct sim *sim)
+{
+	if (sim->now_ns > lured_ns + 2 * sim->options.view_timeout_ns)
+		sim_fail(sim, "the laggard does not get the block of the highest QC");
+	return machine(sim, 1)->view == machine(sim, 2)->view;
+}
+
+static bool
+is_no_lure(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->type != HOTSTUFF_CERTIFICATE || h->seq != 0;
+}
+
+static void
+lure_show(struct scenario_letter *l)
+{
+	const struct qc_kept *lure = &lures[shown_count++ % HOTSTUFF_WANTS_MAX];
+	const struct certificate_head head = {.deciding = lure->head};
+	l->letter->header->type = HOTSTUFF_CERTIFICATE;
+	memcpy(l->letter->body, &head, sizeof(head));
+	l->letter->body_size =
+	    (uint32_t)(qc_write(lure, l->letter->body + sizeof(head)) - l->letter->body);
+}
+
+static void
+laggard_fetches_an_old_qc_despite_lures(void)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	for (uint32_t i = 0; i < 2; i++) {
+		struct scenario s = {.mode = modes[i],
+		    .clients = 2,
+		    .operations = 30,
+		    .horizon_ns = 600 * MS,
+		    .faulty = R(0),
+		    .lost = R(0),
+		    .views_max = 4,
+		    .settings = {.view_timeout_ns = 4 * MS},
+		    .rules = {
+			{.when = lures_are_ready},
+			{.after = 1,
+			    .when = laggard_has_room,
+			    .until = 4,
+			    .times = UINT32_MAX,
+			    .act = SCENARIO_FORGE,
+			    .amount = HOTSTUFF_WANTS_MAX,
+			    .mutate = lure_show,
+			    .fault = {.from = R(0), .to = R(1)}},
+			{.after = 2, .when = laggard_is_lured},
+			{.after = 3, .when = laggard_has_caught_up, CRASH_FOR_GOOD(R(0))},
+			{.from = R(0), .like = is_no_lure, .after = 1, .act = SCENARIO_DROP},
+			{.from = REPLICAS,
+			    .to = REPLICAS,
+			    .like = is_lost_to_lure,
+			    .until = 3,
+			    .act = SCENARIO_DROP},
+			{.when = disks_make_fast},
+		    }};
+		shown_ns = 0;
+		shown_count = 0;
+		lures_count = 0;
+		outage_tell(&s, 1);
+	}
+}
+
 /* ---- A TIMEOUT that only its sender's disk remembers ------------------------------------------
  */
 
@@ -541,10 +692,12 @@ static const struct unit_story stories[] = {
     STORY(heights_last_while_every_second_view_fails),
     STORY(late_qc_of_a_lost_block_is_given_up),
     STORY(late_qc_is_taken_with_its_block),
+    STORY(late_qc_stays_given_up_after_a_restart),
     STORY(false_vote_is_refused_below_an_old_qc),
     STORY(late_qc_without_ancestors_is_refused),
     STORY(laggard_gives_up_a_qc_without_ancestors),
     STORY(voter_returns_to_a_qc_that_it_alone_knows),
+    STORY(laggard_fetches_an_old_qc_despite_lures),
     STORY(timeout_is_repeated_without_work),
 };
 

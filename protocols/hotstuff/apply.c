@@ -12,7 +12,9 @@
  * those were delivered at once, two idle instances would chase each other without
  * end, each one's surplus being what the other has to reach. So while no request
  * waits, empty blocks at the end do: until the siblings' frontier has come there, or
- * there are more of them than a checkpoint's interval.
+ * there are more of them than a checkpoint's interval. Replicas may differ on whether a
+ * request waits, so each follows its peers, too: one that went ahead alone would give up
+ * views in the siblings, where nobody else has a reason to propose.
  */
 uint64_t
 apply_due(const struct hotstuff *r)
@@ -21,6 +23,7 @@ apply_due(const struct hotstuff *r)
 	uint64_t slack = idle ? r->interval : 0;
 	uint64_t due = r->committed > slack ? r->committed - slack : 0;
 	due = r->asked > due ? r->asked : due;
+	due = r->followed > due ? r->followed : due;
 	due = r->frontier > due ? r->frontier : due;
 	return due < r->committed ? due : r->committed;
 }

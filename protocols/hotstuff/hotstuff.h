@@ -106,7 +106,10 @@ struct timeout_head {
 };
 static_assert(sizeof(struct timeout_head) == 184, "no padding");
 
-/* Body of STATUS: where its sender stands. header.view is its view. */
+/*
+ * Body of STATUS: where its sender stands. header.view is its view. With several instances,
+ * header.seq of a sender that is not recovering is the height that it has delivered.
+ */
 struct hotstuff_status {
 	uint64_t stable;    /* height of its stable checkpoint */
 	uint64_t committed; /* height up to which it has committed and executed */

@@ -158,6 +158,7 @@ struct hotstuff {
 	uint64_t committed;
 	uint64_t delivered;
 	uint64_t executed;  /* reported by the executor */
+	uint64_t followed;  /* the highest committed height that a peer says it has delivered */
 	uint64_t asked;	    /* the highest committed block with requests: its height */
 	bool root_known;    /* false: `committed` came with a state, without its block */
 	uint8_t root32[32]; /* the block at `committed` */

@@ -45,11 +45,13 @@ status_send(struct hotstuff *r, struct outbox *out)
 	    .high = r->high.head.view,
 	    .nonce = r->silent ? r->nonce : 0,
 	};
+	uint64_t floor = is_awaited(r) ? r->floor : 0;
+	uint64_t delivered = has_siblings(r) ? r->delivered : 0;
 	struct draft draft = {
 	    .type = HOTSTUFF_STATUS,
 	    .body_size = sizeof(status),
 	    .view = r->view,
-	    .seq = r->silent && is_awaited(r) ? r->floor : 0,
+	    .seq = r->silent ? floor : delivered,
 	    .flags = SEND_FREE,
 	    .body = &status,
 	};
@@ -71,7 +73,11 @@ sync_on_status(struct hotstuff *r, const struct message *m)
 	p->status_view = m->header->view;
 	p->answered_ns = r->me.now_ns;
 	r->answers |= bit;
-	recover_help(r, m->header->seq);
+	uint64_t seq = m->header->seq;
+	if (p->status.nonce != 0 || !has_siblings(r))
+		recover_help(r, seq);
+	else if (seq > r->followed)
+		r->followed = seq < r->committed ? seq : r->committed;
 }
 
 struct certificate {

@@ -32,3 +32,9 @@ foreach name, seed : {'own_proposal_lost': '91160', 'own_vote_lost': '91182',
     args: ['-m', 'hotstuff', '--faults', 'swarm', '--seed', seed, '--no-shrink'],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach
+
+# A replica that catches up executes an instance's last empty blocks; the others must follow it.
+test('hotstuff_empty_tail', sim_here,
+  args: ['-m', 'hotstuff2', '--faults', 'swarm', '--seed', '91101', '--view-timeout', '47',
+    '--retry', '10', '--no-shrink'],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

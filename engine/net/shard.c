@@ -193,6 +193,8 @@ shard_open(const struct shard_config *config)
 	s->config = *config;
 	if (s->config.instance_stride == 0)
 		s->config.instance_stride = 1;
+	if (s->config.loops_max == 0 || s->config.loops_max > SHARD_LOOPS_MAX)
+		s->config.loops_max = SHARD_LOOPS_MAX;
 	constants_set(s);
 	s->claims = block_take(sizeof(struct claims));
 	s->slots_count = config->protocol->slots_count;
@@ -257,7 +259,7 @@ loop_at(const struct shard *s, uint32_t index)
 static void
 loop_add(struct shard *s, const struct send *send)
 {
-	if (s->loops_count == SHARD_LOOPS_MAX) {
+	if (s->loops_count == s->config.loops_max) {
 		s->counters.drops[SHARD_DROP_LOOP]++;
 		return;
 	}

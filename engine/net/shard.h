@@ -107,6 +107,7 @@ struct shard_config {
 	uint32_t large_count;			/* outgoing large buffers */
 	uint64_t id_seed;	   /* secret bits, for the ids of large messages without a proof */
 	uint32_t assemblies_count; /* incoming */
+	uint32_t loops_max;	   /* optional: fewer than SHARD_LOOPS_MAX */
 	bool paced;		   /* needs segmentation */
 	const struct crypto_ops *crypto_ops;
 	struct crypto *crypto; /* the caller's */

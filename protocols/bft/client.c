@@ -48,10 +48,9 @@ layout_of(const struct protocol_config *config, const struct bft_asking *asking)
 	size_t slots = config->slots_count;
 	struct layout l;
 	l.cell_size = (uint32_t)bft_rounded(config->result_size_max + asking->head_size);
-	l.cells_count = config->slots_count;
-	bool shared = (uint64_t)l.cell_size * slots > CELLS_SIZE_MAX;
-	if (shared)
-		l.cells_count = (uint32_t)(CELLS_SIZE_MAX / l.cell_size);
+	uint64_t fit = config->held_max != 0 ? config->held_max : CELLS_SIZE_MAX / l.cell_size;
+	bool shared = fit < slots;
+	l.cells_count = shared ? (uint32_t)fit : config->slots_count;
 	l.operations = bft_rounded(sizeof(struct client));
 	l.slots = l.operations + bft_rounded(client_slots_size(config));
 	l.spare = l.slots + slots * sizeof(struct slot);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "engine/api/batch.h"
+#include "engine/api/protocol.h"
 
 /* Bytes for all cells; what comes when they are full is left to its client's retry. */
 #define POOL_SIZE_MAX (256ull << 20)
@@ -40,11 +41,13 @@ struct pool {
 };
 
 static inline uint32_t
-pool_cells_count(uint32_t slots_count, uint32_t request_size_max)
+pool_cells_count(const struct protocol_config *config, uint32_t slots_count)
 {
-	uint64_t fit = POOL_SIZE_MAX / batch_padded(request_size_max);
+	uint64_t fit = POOL_SIZE_MAX / batch_padded(config->request_size_max);
 	if (fit < 64)
 		fit = 64;
+	if (config->held_max != 0)
+		fit = config->held_max;
 	return slots_count < fit ? slots_count : (uint32_t)fit;
 }
 

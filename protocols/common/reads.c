@@ -7,7 +7,7 @@ cells_count(const struct protocol_config *config)
 {
 	uint32_t clients =
 	    (config->slots_count + config->instances_count - 1) / config->instances_count;
-	return config->reads ? pool_cells_count(clients, config->request_size_max) : 0;
+	return config->reads ? pool_cells_count(config, clients) : 0;
 }
 
 size_t

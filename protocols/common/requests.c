@@ -22,7 +22,7 @@ layout_of(const struct protocol_config *config)
 	size_t cell_size = batch_padded(config->request_size_max);
 	uint32_t clients_count =
 	    (config->slots_count + config->instances_count - 1) / config->instances_count;
-	l.cells_count = pool_cells_count(clients_count, config->request_size_max);
+	l.cells_count = pool_cells_count(config, clients_count);
 	l.clients = 0;
 	l.cells = l.clients + clients_count * sizeof(struct client_state);
 	l.bytes = l.cells + bft_rounded(l.cells_count * sizeof(struct pool_cell));

@@ -7,18 +7,11 @@
 
 enum { STREAM_RESET = 0xc10c, FAILING_PPM = 300000 };
 
-/* Would this fault leave more than f replicas without what they promised? */
+/* Would more than f replicas be without what they promised? One that still recovers counts once. */
 static bool
 amnesia_refused(const struct sim *sim, const struct fault *f)
 {
-	if (!fault_forgets(f->kind))
-		return false;
-	for (uint16_t i = 0; i < sim->replicas_count; i++) {
-		const struct sim_node *node = &sim->nodes[i];
-		if ((f->from >> i & 1) != 0 && (node->recovering || node->forgets))
-			return true;
-	}
-	return steps_exceed(sim, f);
+	return fault_forgets(f->kind) && steps_exceed(sim, f);
 }
 
 void

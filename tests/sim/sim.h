@@ -369,8 +369,10 @@ struct sim {
 	jmp_buf escape;
 	uint8_t *scratch;      /* where liars write */
 	uint32_t message_room; /* bytes there: of the largest message, in segments or not */
-	uint64_t late_ns;      /* a liar sends what is sent now so much later */
-	uint64_t lane_ns;      /* what one unit tells another is seen after up to so long */
+	uint32_t client_result_size_max; /* bytes that clients have room for; 0: as planned */
+	uint32_t loops_max;		 /* see struct shard_config */
+	uint64_t late_ns;		 /* a liar sends what is sent now so much later */
+	uint64_t lane_ns; /* what one unit tells another is seen after up to so long */
 	struct executor_observer observers[SIM_NODES_MAX];
 };
 

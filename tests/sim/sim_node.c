@@ -315,6 +315,7 @@ shard_config(struct sim_node *node)
 		: plan_shard(&sim->plan, protocol, replica ? 1ull << node->identity : 0);
 	shard.crypto_ops = crypto_ops_of_node(sim);
 	shard.crypto = node->crypto;
+	shard.loops_max = sim->loops_max;
 	shard.io = (struct shard_io){
 	    .self = &node->units[0], .refill = refill, .transmit = transmit, .note = note_take};
 	shard.id_seed = sim_draw(sim, 77, node->index);
@@ -438,6 +439,8 @@ client_make(struct sim_node *node)
 	protocol.slot_first = (uint16_t)plan_slot_first(&sim->plan, number);
 	protocol.slots_count = plan_slots_count(&sim->plan, &sim->options, number);
 	protocol.timed = sim->config->timed;
+	if (sim->client_result_size_max != 0)
+		protocol.result_size_max = sim->client_result_size_max;
 	struct client_config config = {.shard = shard_config(node), .workload = node->workload};
 	config.shard.protocol = &protocol;
 	node->client = calloc(1, sizeof(*node->client));
@@ -866,7 +869,10 @@ node_run(struct sim_node *node)
 		node->idle_count++;
 	if (steps == 0 && node->disk != NULL && node->correct) {
 		const struct journal *journal = node->replica->archive.journal;
-		if (journal_durable(journal) == journal_last(journal))
+		/* After a failure it executes what its journal no longer takes, and tells nobody.
+		 */
+		if (!node->replica->archive.durable.failed &&
+		    journal_durable(journal) == journal_last(journal))
 			oracle_synced(&sim->oracle, node->index);
 	}
 	unit->bursts++;

@@ -15,6 +15,8 @@ enum { SWARM_SLOW_PART = 4 }; /* of the view timeout: a write to a disk that sta
 
 /* swarm_sizes.c: draws what the options leave open. Valid until the next call. */
 const struct sim_config *swarm_configure(const struct sim_config *given);
+/* A third of the unfocused runs: more clients, the least capacities, and steps that fill them. */
+bool swarm_is_strained(enum preset preset, uint64_t seed);
 /* Lowers capacities of the plan, before nodes are opened. */
 void swarm_capacities_draw(struct sim *sim);
 

@@ -232,6 +232,87 @@ static void (*const draws[])(struct drawer *d) = {noise_draw, partition_draw, li
     crash_draw, restart_draw, blackout_draw, amnesia_draw, sequencer_draw, disk_draw, clock_draw,
     quiet_draw, outage_draw, client_lie_draw};
 
+/* ---- Steps of strained runs ----------------------------------------------------- */
+
+/* The next step has this cue, and its faults last until the one after it begins. */
+static void
+step_on(struct drawer *d, enum fault_cue cue)
+{
+	step_next(d);
+	d->step.cue = (uint8_t)cue;
+	d->step.until = (uint8_t)(d->step.step + 1);
+	d->step.end_ns = 1000 * d->timeout_ns;
+}
+
+/* A replica loses its memory, and then its memory or its power again while it recovers. */
+static void
+relapse_draw(struct drawer *d)
+{
+	static const enum fault_cue cues[] = {CUE_TIME, CUE_TIME, CUE_SENT, CUE_FETCHING};
+	struct fault f = {.kind = FAULT_AMNESIA, .from = d->victim};
+	if (!d->model->amnesia || d->model->single)
+		return;
+	for (uint64_t left = 2 + below(d, 3); left > 0; left--) {
+		step_on(d, cues[below(d, sizeof(cues) / sizeof(cues[0]))]);
+		d->step.lag_ns = span(d, 2 * d->timeout_ns);
+		f.end_ns = span(d, 4 * d->model->delay_ns);
+		add(d, f);
+		f.kind = FAULT_AMNESIA;
+		if (d->model->durable && chance(d, 50))
+			f.kind = chance(d, 50) ? FAULT_DAMAGE : FAULT_POWER;
+	}
+}
+
+/* A replica that only clients reach falls behind. Liars send it false blocks of the state. */
+static void
+laggard_draw(struct drawer *d)
+{
+	uint64_t laggard = chance(d, 50) ? ROLE_LEADER : one_of(d, d->replicas & ~d->liars);
+	step_on(d, CUE_ANSWERED);
+	d->step.until++;
+	add(d, (struct fault){.kind = FAULT_PARTITION, .from = laggard, .to = d->replicas});
+	for (uint32_t i = 0; i < 2; i++) {
+		step_on(d, CUE_LOADED);
+		noise_draw(d);
+	}
+	if (d->liars != 0)
+		add(d, (struct fault){.kind = FAULT_DIGEST,
+			   .end_ns = FAULT_NEVER,
+			   .from = d->liars,
+			   .to = d->replicas & ~d->liars,
+			   .amount = ALWAYS,
+			   .type = MESSAGE_BLOCKS});
+}
+
+/* Under load and loss, liars repeat their requests for segments, or any message, many times. */
+static void
+flood_draw(struct drawer *d)
+{
+	struct fault f = {.kind = FAULT_FLOOD, .from = d->liars, .to = d->all & ~d->liars};
+	f.type = chance(d, 50) ? MESSAGE_SEGMENT_NACK : 0;
+	f.amount = f.type != 0 ? ALWAYS : 1 + below(d, 100);
+	step_on(d, CUE_ANSWERED);
+	add(d, (struct fault){
+		   .kind = FAULT_LOSS, .from = d->all, .to = d->all, .amount = 1 + below(d, 200)});
+	if (d->liars != 0)
+		add(d, f);
+	step_on(d, CUE_LOADED);
+	client_lie_draw(d);
+	noise_draw(d);
+}
+
+static void
+strains_draw(struct drawer *d)
+{
+	static void (*const strains[])(struct drawer * d) = {
+	    laggard_draw, flood_draw, relapse_draw};
+	for (size_t i = 0; i < sizeof(strains) / sizeof(strains[0]); i++) {
+		/* Steps are numbered in a byte. */
+		if (d->step.step < STEPS_MAX && chance(d, 50))
+			strains[i](d);
+	}
+}
+
 /* ---- The run -------------------------------------------------------------------- */
 
 /* What holds from the start: who lies, whose clock may be wrong, how fast each disk is. */
@@ -305,5 +386,7 @@ swarm_schedule_draw(struct sim *sim, const struct fault_model *model)
 		if (d.liars != 0 && chance(&d, d.step.step < 15 ? 50 : 5))
 			(chance(&d, 85) ? lie_draw : conspiracy_draw)(&d);
 	}
+	if (swarm_is_strained(model->preset, model->seed))
+		strains_draw(&d);
 	ending_draw(&d);
 }

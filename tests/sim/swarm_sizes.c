@@ -5,6 +5,10 @@
 enum {
 	STREAM_CLUSTER = 20,
 	STREAM_CAPACITIES = 21,
+	STREAM_CROWD = 25,
+	STREAM_SCARCITY = 26,
+	STREAM_STRAINED = 27,
+	RESULT_SMALL_SIZE = 64,	  /* bytes */
 	TIMEOUT_NS = 50000000,	  /* far above any round trip or write without a fault */
 	VALUE_HUGE_SIZE = 100000, /* bytes: batches, not votes, fill the journal */
 };
@@ -52,6 +56,30 @@ options_draw(struct sim_config *c, struct random *r)
 		o->app_memory_mib = 1;
 }
 
+bool
+swarm_is_strained(enum preset preset, uint64_t seed)
+{
+	struct random r;
+	random_init(&r, seed, STREAM_STRAINED);
+	return random_below(&r, 3) == 0 && !swarm_is_focused(preset, seed);
+}
+
+/* Enough clients and large messages to use up the capacities of scarcity_draw(). */
+static void
+crowd_draw(struct sim_config *c, struct sim_surroundings *around)
+{
+	struct options *o = &c->options;
+	struct random r;
+	random_init(&r, c->seed, STREAM_CROWD);
+	option_set(o, OPTION_CLIENTS, &o->clients, PICK(&r, 4, 8, 16));
+	if (PICK(&r, 0, 0, 1))
+		around->client_nodes = SIM_CLIENT_NODES_MAX;
+	if (PICK(&r, 0, 1)) {
+		c->value_size_max = 3000;
+		option_set(o, OPTION_MTU, &o->mtu, 1500);
+	}
+}
+
 const struct sim_config *
 swarm_configure(const struct sim_config *given)
 {
@@ -83,12 +111,44 @@ swarm_configure(const struct sim_config *given)
 	config.timed |= config.workload == SIM_STORE;
 	if (random_below(&r, 12) == 0 && config.workload == SIM_STORE)
 		config.value_size_max = VALUE_HUGE_SIZE;
+	else if (swarm_is_strained(given->preset, given->seed))
+		crowd_draw(&config, &around);
 	options_draw(&config, &r);
 	config.around = &around;
 	config.settings = &settings;
 	config.drive = swarm_drive;
 	config.audit_every = given->audit_every != 0 ? given->audit_every : 8;
 	return &config;
+}
+
+/* Capacities that a real cluster uses up only with thousands of clients. */
+static void
+scarcity_draw(struct sim *sim)
+{
+	struct plan *plan = &sim->plan;
+	struct session_options *sessions = &plan->executor.sessions;
+	struct random r;
+	random_init(&r, sim->config->seed, STREAM_SCARCITY);
+	plan->paced = PICK(&r, 0, 1) && plan->message_size_max > 0;
+	plan->protocol.held_max = PICK(&r, 0, 0, 1, 2, 4);
+	if (PICK(&r, 0, 1))
+		plan->archive.waiting_max = PICK(&r, 4, 16);
+	if (PICK(&r, 0, 1))
+		plan->assemblies_count = 2u * (sim->replicas_count + sim->sequencers_count);
+	if (PICK(&r, 0, 1) && plan->executor.undo_count > 0)
+		plan->executor.undo_count = 4;
+	if (PICK(&r, 0, 0, 1)) {
+		sessions->ring_size = plan->protocol.result_size_max;
+		sessions->cell_size = 0;
+	}
+	if (PICK(&r, 0, 0, 0, 1))
+		sim->client_result_size_max = RESULT_SMALL_SIZE;
+	sim->loops_max = PICK(&r, 0, 1, 2);
+	trace_note(sim,
+	    "strained: %u client nodes, held %u, waiting %u, assemblies %u, results %u, loops %u%s",
+	    sim->clients_count, plan->protocol.held_max, plan->archive.waiting_max,
+	    plan->assemblies_count, sim->client_result_size_max, sim->loops_max,
+	    plan->paced ? ", paced" : "");
 }
 
 /* Journals, their buffers and the protocols' logs are small anyway, by the checkpoint interval. */
@@ -109,6 +169,8 @@ swarm_capacities_draw(struct sim *sim)
 		sessions->ring_size = 2ull * sessions->cell_size;
 		sessions->cell_size = 0;
 	}
+	if (swarm_is_strained(sim->config->preset, sim->config->seed))
+		scarcity_draw(sim);
 	trace_note(sim,
 	    "%u replicas, %u instances, %u clients, batch %u, interval %u, undo log %u, "
 	    "values %u%s%s%s%s%s%s%s",

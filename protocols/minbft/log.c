@@ -98,10 +98,14 @@ struct body *
 minbft_log_room(struct minbft *r, struct slot *s)
 {
 	const uint8_t *ours = minbft_log_digest(r, r->said.view, s->seq);
-	/* What it has proposed it reads later: till then nobody else may have the body. */
+	/*
+	 * What it has proposed it reads later: till then nobody else may have the body. What it has
+	 * asked for stays, too, or a liar could displace it by PREPAREs that no log has.
+	 */
 	for (uint32_t i = 0; i < MINBFT_BANKS; i++) {
 		struct body *b = &s->banks[i];
 		bool needed = b->pending || b->own == r->said.view + 1 ||
+			      digest_equal(b->digest32, s->wanted32) ||
 			      (s->decided && digest_equal(b->digest32, s->final32)) ||
 			      (ours != NULL && digest_equal(b->digest32, ours));
 		if (b->size == 0 || !needed)
@@ -182,9 +186,22 @@ minbft_log_store(struct minbft *r, const struct event *event, uint32_t first, st
 	r->figures.refused += !b->authentic;
 	memcpy(b->digest32, m->header->digest, 32);
 	memcpy(minbft_log_bytes(r, s, b), m->body, m->body_size);
-	s->fetches = 0;
+	if (digest_equal(b->digest32, s->wanted32))
+		s->fetches = 0;
 	r->news = true;
 	minbft_remember_body(r, s, b, out);
+}
+
+/* The bank that it had: the journal does not tell why the batch in the other one was needed. */
+static struct body *
+bank_restored(struct minbft *r, struct slot *s, const struct message_header *h)
+{
+	struct body *known = minbft_log_body(r, s, h->digest);
+	if ((h->view & (MINBFT_FIRST_BANK | MINBFT_SECOND_BANK)) == 0)
+		return known == NULL ? minbft_log_room(r, s) : NULL;
+	if (known != NULL)
+		*known = (struct body){0};
+	return &s->banks[(h->view & MINBFT_SECOND_BANK) != 0];
 }
 
 void
@@ -194,7 +211,7 @@ minbft_log_restore(struct minbft *r, const struct message *m)
 	if (!minbft_log_holds(r, h->seq) || m->body_size == 0 || m->body_size > r->body_size_max)
 		return;
 	struct slot *s = minbft_log_slot(r, h->seq);
-	struct body *b = minbft_log_body(r, s, h->digest) == NULL ? minbft_log_room(r, s) : NULL;
+	struct body *b = bank_restored(r, s, h);
 	if (b == NULL)
 		return;
 	*b = (struct body){

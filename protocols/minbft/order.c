@@ -69,6 +69,7 @@ minbft_order_propose(struct minbft *r, struct outbox *out)
 	r->said.slot++;
 	r->said.counter++;
 	struct slot *slot = minbft_log_slot(r, r->said.slot);
+	memset(slot->wanted32, 0, sizeof(slot->wanted32));
 	struct body *b = minbft_log_room(r, slot);
 	uint32_t head = minbft_log_head_size(r, slot->seq);
 	struct letter letter = {

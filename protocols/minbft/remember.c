@@ -3,7 +3,7 @@
  * What a replica with a journal (engine/disk/durable.h) writes there, and how it goes on from that
  * after a crash. Each record is a message:
  *
- *     BODY        a batch, as it comes. In place of its view: what was found of it
+ *     BODY        a batch, as it comes. In place of its view: what was found of it, and its bank
  *     LOG         what replicas said by their counters, in the order in which it was read here
  *     STABLE      a proven checkpoint; without signatures: the one that all are read from
  *     CHECKPOINT  it votes for one, and so others may forget what leads there
@@ -44,7 +44,8 @@ minbft_remember_body(
 {
 	struct word word = {
 	    .type = MINBFT_BODY,
-	    .view = (b->authentic ? MINBFT_AUTHENTIC : 0) | (b->timely ? MINBFT_TIMELY : 0),
+	    .view = (b->authentic ? MINBFT_AUTHENTIC : 0) | (b->timely ? MINBFT_TIMELY : 0) |
+		    (b == s->banks ? MINBFT_FIRST_BANK : MINBFT_SECOND_BANK),
 	    .seq = s->seq,
 	    .digest32 = b->digest32,
 	};

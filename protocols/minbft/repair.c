@@ -59,7 +59,7 @@ body_fetch(struct minbft *r, struct slot *s, struct outbox *out)
 {
 	uint32_t n = r->me.config.replicas_count;
 	uint32_t primary = minbft_primary(r, r->said.view);
-	uint32_t whom = (primary + s->fetches) % n;
+	uint32_t whom = (primary + s->turn++) % n;
 	if (whom == r->me.config.self)
 		whom = (whom + 1) % n;
 	struct word word = {

@@ -116,16 +116,18 @@ struct body {
 	uint64_t own;	/* 1 + the view in which this replica proposed it; 0: another did */
 };
 
-/* The same in the journal, in place of a view. */
-enum { MINBFT_AUTHENTIC = 1, MINBFT_TIMELY = 2 };
+/* The same in the journal, in place of a view; and its bank, which older journals do not name. */
+enum { MINBFT_AUTHENTIC = 1, MINBFT_TIMELY = 2, MINBFT_FIRST_BANK = 4, MINBFT_SECOND_BANK = 8 };
+static_assert(MINBFT_BANKS == 2, "each has a flag");
 
 struct slot {
 	uint64_t seq; /* 0: never used */
 	bool decided; /* final32 is its batch */
 	uint8_t final32[32];
 	uint8_t wanted32[32]; /* asked for */
-	uint32_t fetches;
-	uint64_t read_ns; /* when its PREPARE was read */
+	uint32_t fetches;     /* for wanted32 */
+	uint32_t turn;	      /* who is asked next, from the primary on: it never starts over */
+	uint64_t read_ns;     /* when its PREPARE was read */
 	struct body banks[MINBFT_BANKS];
 };
 

@@ -98,12 +98,16 @@ void checkpoints_prove(
  */
 void checkpoints_settle(struct checkpoints *c, struct outbox *out);
 
-/* Is a checkpoint known, by f + 1 or q votes, that this replica has not executed up to? */
+/*
+ * Is a checkpoint known, by f + 1 or q votes, that this replica has not executed up to? Tentative
+ * execution does not count: those who could confirm it may have dropped their logs.
+ */
 static inline bool
 checkpoints_behind(const struct checkpoints *c)
 {
-	uint64_t executed = c->hooks.reach(c->self).executed;
-	return c->stable_seen.seq > executed || c->vouched_seen.seq > executed;
+	struct reach reach = c->hooks.reach(c->self);
+	uint64_t done = reach.executed < reach.committed ? reach.executed : reach.committed;
+	return c->stable_seen.seq > done || c->vouched_seen.seq > done;
 }
 
 /*

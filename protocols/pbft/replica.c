@@ -54,14 +54,41 @@ log_has_body(const struct slot *s, const uint8_t *digest32)
 	return digest_is_zero(digest32);
 }
 
-/* Prepared, committed, or accepted and perhaps in execution: such a batch stays. */
-static bool
-bank_is_needed(const struct slot *s, const struct bank *b)
+/* How much a batch is needed. */
+enum need { NEED_NONE, NEED_IN_VIEW, NEED_ALWAYS };
+
+static enum need
+bank_need(const struct slot *s, const struct bank *b)
 {
-	return b->full && ((s->has_p && digest_equal(b->digest32, s->p.digest32)) ||
-			      (s->committed && digest_equal(b->digest32, s->final32)) ||
-			      (s->accepted && digest_equal(b->digest32, s->digest32)) ||
-			      (s->wanted && digest_equal(b->digest32, s->wanted32)));
+	if (!b->full)
+		return NEED_NONE;
+	if ((s->has_p && digest_equal(b->digest32, s->p.digest32)) ||
+	    (s->committed && digest_equal(b->digest32, s->final32)))
+		return NEED_ALWAYS;
+	if ((s->accepted && digest_equal(b->digest32, s->digest32)) ||
+	    (s->wanted && digest_equal(b->digest32, s->wanted32)))
+		return NEED_IN_VIEW;
+	return NEED_NONE;
+}
+
+/*
+ * Between views, what was only accepted makes room for a batch that is committed, or that the next
+ * view needs. A batch in the journal has had room before.
+ */
+static struct bank *
+bank_choose(const struct pbft *r, struct slot *s, const uint8_t *digest32)
+{
+	bool accepted = s->accepted && digest_equal(digest32, s->digest32);
+	bool displaces = r->resumed || (!r->active && !accepted);
+	struct bank *chosen = NULL;
+	for (uint32_t i = 0; i < PBFT_BANKS; i++) {
+		enum need need = bank_need(s, &s->banks[i]);
+		if (need == NEED_NONE)
+			return &s->banks[i];
+		if (need == NEED_IN_VIEW && displaces)
+			chosen = &s->banks[i];
+	}
+	return chosen;
 }
 
 bool
@@ -69,18 +96,15 @@ log_store_body(struct pbft *r, struct slot *s, const uint8_t *digest32, const st
 {
 	if (log_has_body(s, digest32))
 		return true;
-	for (uint32_t i = 0; i < PBFT_BANKS; i++) {
-		struct bank *b = &s->banks[i];
-		if (bank_is_needed(s, b))
-			continue;
-		b->full = true;
-		b->kept = false;
-		b->size = m->body_size;
-		memcpy(b->digest32, digest32, 32);
-		memcpy(bank_bytes(r, s, i), m->body, m->body_size);
-		return true;
-	}
-	return false;
+	struct bank *b = bank_choose(r, s, digest32);
+	if (b == NULL)
+		return false;
+	b->full = true;
+	b->kept = false;
+	b->size = m->body_size;
+	memcpy(b->digest32, digest32, 32);
+	memcpy(bank_bytes(r, s, (uint32_t)(b - s->banks)), m->body, m->body_size);
+	return true;
 }
 
 /* A new view: what was said in the old one stays in P, Q and the votes. */

@@ -86,6 +86,79 @@ static const struct scenario unvoted_scenario = {
     .expect = view_kept,
 };
 
+/* ---- A checkpoint whose batch is tentative at a replica that must vote for it ---------------- */
+
+static bool
+is_lost_around_tentative(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	if (h->type == BFT_CHECKPOINT)
+		return h->sender == 1 && to != 0;
+	return to == 3 && h->seq == 8 && (h->type == PBFT_COMMIT || h->type == PBFT_DECIDED);
+}
+
+static bool
+first_is_stable(struct sim *sim)
+{
+	return machine_of(sim, 0, 0)->checkpoints.stable == 8;
+}
+
+/* Replica 0 has dropped its log, so only replica 2 can tell replica 3 that batch 8 is committed. */
+static const struct scenario unconfirmed_scenario = {
+    .id = "unconfirmed",
+    .story = "too few replicas can confirm a tentative batch below a checkpoint",
+    .mode = "pbft",
+    .lost = R(1),
+    .horizon_ns = 200 * MS,
+    .settings = {.tentative = true},
+    .rules =
+	{
+	    {.from = REPLICAS, .like = is_lost_around_tentative, .until = 2, .act = SCENARIO_DROP},
+	    {.when = first_is_stable,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_CRASH, .from = R(1)},
+		.lasting = true},
+	},
+    .expect = view_kept,
+};
+
+/* ---- A third batch at one sequence number ---------------------------------------------------- */
+
+/* Replica 3 alone prepares a batch in view 0, accepts another in view 1, and misses view 2. */
+static bool
+is_lost_around_third(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	switch (h->type) {
+	case PBFT_PREPARE:
+		return h->seq >= 5 && (h->view == 1 || (h->view == 0 && to != 3));
+	case PBFT_COMMIT:
+		return h->seq >= 5 && h->view < 3;
+	case PBFT_VIEW_CHANGE:
+		return h->sender == 3 && h->view < 3;
+	case PBFT_NEW_VIEW:
+		return h->view == 2 && to == 3;
+	default:
+		return false;
+	}
+}
+
+static const char *
+fourth_view_stays(struct sim *sim)
+{
+	return machine_of(sim, 0, 0)->me.view == 3 ? NULL : "view 3 was not the last";
+}
+
+static const struct scenario third_batch_scenario = {
+    .id = "third batch",
+    .story = "a new primary needs a batch where it has prepared one and accepted another",
+    .mode = "pbft",
+    .window = 1,
+    .timed = true,
+    .rules = {{.from = REPLICAS, .like = is_lost_around_third, .act = SCENARIO_DROP}},
+    .expect = fourth_view_stays,
+};
+
 /* ---- A checkpoint that only f + 1 replicas have taken ---------------------------------------- */
 
 static bool

@@ -20,6 +20,8 @@ TELL(hasty_answers)
 TELL(set_back)
 TELL(late_choice)
 TELL(unvoted)
+TELL(unconfirmed)
+TELL(third_batch)
 
 /* Each knows all others' lives, also of those that had recovered when it lost its memory. */
 static const char *
@@ -134,6 +136,8 @@ static const struct unit_story stories[] = {
     STORY(set_back),
     STORY(late_choice),
     STORY(unvoted),
+    STORY(unconfirmed),
+    STORY(third_batch),
     STORY(committed_replica_votes),
     STORY(start_is_not_stable),
     STORY(idle_restarts_are_survived),

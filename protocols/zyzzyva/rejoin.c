@@ -16,11 +16,13 @@ rejoin_on_status(struct zyzzyva *r, uint16_t peer, uint64_t view, const struct s
 	    .life = b->life,
 	    .executed = b->executed,
 	    .highest = b->top,
+	    .view = view,
 	    .question = b->asks > ASKS_RECOVERING ? b->asks : 0,
 	};
-	/* Who is in a higher view may have left this one for good: see decide.h. */
-	if (!r->silent || view <= r->me.view || !RULE(ZYZZYVA_FORMER_CHANGES))
-		lives_on_answer(&r->lives, peer, &answer);
+	/* It has refused former lives since its first answer, whichever view it went to later. */
+	if ((r->lives.answered & replica_bit(peer)) != 0)
+		answer.view = min_u64(view, r->lives.of[peer].answer.view);
+	lives_on_answer(&r->lives, peer, &answer);
 }
 
 void
@@ -47,10 +49,22 @@ estimate_make(struct zyzzyva *r)
 	return true;
 }
 
+/*
+ * Who is in a higher view may have left this one for good: see decide.h. Its answer serves for the
+ * estimate all the same, without which an idle cluster has no reason to follow it there.
+ */
+static bool
+views_fit(const struct zyzzyva *r)
+{
+	return lives_answers_in(&r->lives, 0, r->me.view) >= r->me.quorum ||
+	       !RULE(ZYZZYVA_FORMER_CHANGES);
+}
+
 void
 rejoin_check(struct zyzzyva *r, struct outbox *out)
 {
-	if (r->silent && (r->recovery != 0 || estimate_make(r)) && r->stable >= r->recovery) {
+	if (r->silent && (r->recovery != 0 || estimate_make(r)) && r->stable >= r->recovery &&
+	    views_fit(r)) {
 		r->silent = false;
 		r->unkept |= NEWS_LIFE;
 	}
@@ -114,10 +128,11 @@ rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b)
 		r->owed_ns = r->me.now_ns;
 }
 
+/* Also while the window is full: no checkpoint becomes stable in a view that too many have left. */
 uint64_t
 rejoin_owed_ns(const struct zyzzyva *r)
 {
-	if (r->owed_until <= r->top || r->top - r->stable >= r->window_log)
+	if (r->owed_until <= r->top)
 		return TIME_NEVER;
 	return r->owed_ns > r->progress_ns ? r->owed_ns : r->progress_ns;
 }

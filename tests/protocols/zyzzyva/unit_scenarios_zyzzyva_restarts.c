@@ -76,6 +76,46 @@ lives_are_shared(void)
 	}
 }
 
+/* ---- A recovery while one replica is alone in a higher view -------------------------------- */
+
+/* Replicas 1 and 2 miss what is ordered, and only replica 2 sees both HATEs. */
+static bool
+is_lost_around_hates(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	if (h->type == ZYZZYVA_HATE)
+		return to != 2;
+	return (to == 1 || to == 2) && (h->type == ZYZZYVA_ORDER_REQ || h->type == ZYZZYVA_BODY);
+}
+
+static bool
+third_has_left(struct sim *sim)
+{
+	return replica_of(sim, 0)->changes.next[2].view == 1;
+}
+
+/* Replica 2 restarts from its disk without the HATEs, so nobody follows it into view 1. */
+static const struct scenario lone_leaver_scenario = {
+    .id = "lone leaver",
+    .story = "a replica recovers while nobody asks, and a peer is alone in a higher view",
+    .mode = "zyzzyva",
+    .disk = true,
+    .operations = 10,
+    .rules =
+	{
+	    {.from = REPLICAS, .like = is_lost_around_hates, .until = 2, .act = SCENARIO_DROP},
+	    {.when = third_has_left,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_POWER, .from = R(2), .end_ns = MS}},
+	    {.at_ns = 250 * MS,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_PAUSE, .from = CLIENTS}},
+	    RESTART(3),
+	    {.after = 4, .when = all_have_recovered},
+	},
+};
+
+TELL(lone_leaver)
 TELL(idle_restarts)
 TELL(former_life)
 TELL(set_back)
@@ -97,6 +137,7 @@ higher_life_is_adopted(void)
 static const struct unit_story stories[] = {
     STORY(idle_restarts),
     STORY(idle_in_every_size),
+    STORY(lone_leaver),
     STORY(former_life),
     STORY(set_back),
     STORY(lives_are_shared),

@@ -202,20 +202,14 @@ raft_heartbeat(struct raft *r, uint64_t to, struct outbox *out)
 
 /* ---- Leadership transfer ------------------------------------------------------------------- */
 
-/* The leader stops appending. When the successor has the whole log, it gets TIMEOUT-NOW. */
+/* The leader stops appending. The first candidate to confirm the whole log gets TIMEOUT-NOW. */
 void
 raft_transfer_leadership(struct raft *r, uint64_t candidates)
 {
-	const uint64_t *matches = r->leading.progress.match;
 	candidates &= member_others(&r->me);
 	if (r->role != RAFT_LEADER || r->leading.successor != 0 || candidates == 0)
 		return;
-	uint32_t best = (uint32_t)__builtin_ctzll(candidates);
-	for (uint32_t i = best + 1; i < r->me.config.replicas_count; i++) {
-		if ((candidates & replica_bit(i)) != 0 && matches[i] > matches[best])
-			best = i;
-	}
-	r->leading.successor = replica_bit(best);
+	r->leading.successor = candidates;
 	r->leading.transfer_ns = r->me.now_ns;
 	r->counts.handovers++;
 }
@@ -238,8 +232,10 @@ raft_on_append_reply(struct raft *r, const struct message_header *h, struct outb
 		r->leading.commit_urgent = max_u64(r->leading.commit_urgent, h->seq);
 	round_answered(r, h->sender, reply->round);
 	match_advance(r, h->sender, h->seq, out);
-	if (replica_bit(h->sender) == r->leading.successor && h->seq == r->log.last)
+	if ((r->leading.successor & replica_bit(h->sender)) != 0 && h->seq == r->log.last) {
+		r->leading.successor = replica_bit(h->sender);
 		raft_send(r, r->leading.successor, (struct draft){.type = RAFT_TIMEOUT_NOW}, out);
+	}
 }
 
 void
@@ -247,8 +243,7 @@ raft_leader_tick(struct raft *r, struct outbox *out)
 {
 	struct raft_leading *l = &r->leading;
 	if (l->successor != 0 && r->me.now_ns - l->transfer_ns > r->timeout_ns) {
-		outbox_note(out, "keeps leading term %lu: replica %lu has not taken over",
-		    r->me.view, (uint64_t)__builtin_ctzll(l->successor), 0);
+		outbox_note(out, "keeps leading term %lu: nobody has taken over", r->me.view, 0, 0);
 		l->successor = 0;
 	}
 	bool all = r->tick % RAFT_RESEND_TICKS == 0 || l->commit_sent < r->log.committed ||

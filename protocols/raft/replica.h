@@ -39,8 +39,8 @@ struct raft_leading {
 	uint64_t commit_sent;	/* the commit index that was last sent to all */
 	uint64_t commit_urgent; /* up to here a follower needs the commit index at once */
 	uint64_t round;		/* see struct raft_heartbeat */
-	uint64_t successor;	/* mask of the replica that leadership is being transferred to */
-	uint64_t transfer_ns;	/* when that transfer began */
+	uint64_t successor; /* during a transfer: mask of the candidates, then of the chosen one */
+	uint64_t transfer_ns; /* when that transfer began */
 	struct progress progress;
 	uint64_t rounds[BFT_REPLICAS_MAX]; /* the highest that each replica has answered */
 	struct {

@@ -167,9 +167,9 @@ def leader_hands_over(store: Store) -> None:
     assert store.ask("incr", "n") == "1"
     store.children["r1"].send_signal(signal.SIGUSR1)
     store.says("r1", "it does not lead")
+    store.kill("r1")
     store.children["r0"].send_signal(signal.SIGUSR1)
-    store.until("a new leader", lambda: "enters term 1" in store.log("r0"))
-    store.kill("r0")
+    store.says("r0", "enters term 1, led by replica 2")
     assert store.ask("incr", "n") == "2"
 
 

@@ -151,8 +151,9 @@ admit(struct process *p, uint64_t now_ns)
 		    "its directory is an old copy, and no quorum has current ones: the "
 		    "cluster goes on from the newest copy, without what was written after it");
 	own->moved_ns = now_ns;
-	own->target =
-	    position_vouched(r, options_mode_honest(p->options.mode) ? 0 : p->options.faults);
+	uint32_t liars = options_mode_honest(p->options.mode) ? 0 : p->options.faults;
+	uint32_t heard = quorum_count(roster_heard(r, now_ns));
+	own->target = position_vouched(r, heard > liars ? liars : 0);
 }
 
 /* A replica without its memory announces its recovery itself. */

@@ -35,6 +35,12 @@ on_step_down(int number)
 	atomic_store(&step_down, true);
 }
 
+void
+signals_prepare(void)
+{
+	(void)signal(SIGUSR1, SIG_IGN);
+}
+
 int
 signals_open(atomic_bool *stop)
 {

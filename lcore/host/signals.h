@@ -12,6 +12,9 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+/* Keeps SIGUSR1 from ending a program that has not called signals_open() yet. */
+void signals_prepare(void);
+
 /*
  * Installs the handlers. The first signal also sets *stop, unless `stop` is
  * NULL; it must outlive the process's last signal. Call it after launch_eal():

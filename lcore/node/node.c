@@ -532,8 +532,10 @@ held_poll(struct node *node, uint64_t now_ns)
 	endpoint_pace(node->endpoint, now_ns);
 	node->lost_frames += enrolment_poll(node->enrolment, now_ns, node->datagrams, count);
 	endpoint_release(node->endpoint);
-	if (node->of == NULL && now_ns >= node->health.look_ns)
+	if (node->of == NULL && now_ns >= node->health.look_ns) {
 		health_look(node, now_ns);
+		(void)signals_step_down_take();
+	}
 	return count;
 }
 

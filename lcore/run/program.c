@@ -43,6 +43,7 @@ void
 program_describe(
     struct program_state *p, enum program program, const char *name, const char *summary)
 {
+	signals_prepare();
 	p->description = (struct options_program){
 	    .name = name,
 	    .version = OSKR_VERSION,

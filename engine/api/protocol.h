@@ -205,7 +205,7 @@ struct machine {
 	bool (*restate)(const void *self, uint64_t part, struct outbox *out);
 	/* Optional, after replay: are executed batches missing between snapshot and journal? */
 	bool (*has_gap)(const void *self);
-	/* Optional: as many of its first parts, not 0 alone, follow each stable checkpoint. */
+	/* Optional: how many parts follow a stable checkpoint. UINT64_MAX: compact at the start. */
 	uint64_t (*restate_first)(const void *self);
 	/*
 	 * Replica with a trusted counter and a journal: the value given last, by what it remembers;

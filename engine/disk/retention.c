@@ -207,6 +207,22 @@ must_wait(const struct retention *r)
 
 /* ---- Compaction --------------------------------------------------------- */
 
+/*
+ * After replay a machine may ask for all of its parts (UINT64_MAX) by machine.restate_first: the
+ * journal has records that must never be replayed again. No machine steps until they are truncated.
+ */
+static bool
+machines_await_compaction(const struct shard *shard)
+{
+	const struct machine *machine = shard->config.machine;
+	for (uint32_t i = 0; machine->restate_first != NULL && i < shard->config.machines_count;
+	     i++) {
+		if (machine->restate_first(shard->machines[i]) == UINT64_MAX)
+			return true;
+	}
+	return false;
+}
+
 /* Where machines do not restate, each record up to `last` is a batch up to the frontier. */
 static void
 cuts_advance(struct retention *r, const struct shard *shard, uint64_t last)
@@ -376,7 +392,9 @@ retention_run(struct retention *r, struct shard *shard)
 		r->next = 0;
 	else if (may_begin && snapshots_writing(snapshots) == 0)
 		snapshot_begin(r);
-	bool throttled = ready && must_wait(r);
+	bool throttled =
+	    ready &&
+	    (must_wait(r) || (r->phase != RETENTION_IDLE && machines_await_compaction(shard)));
 	r->counters.throttles += throttled && !r->throttled;
 	r->throttled = throttled;
 	return ready && !throttled;
@@ -449,6 +467,7 @@ retention_resume(struct retention *r, struct shard *shard, char *error)
 		return false;
 	}
 	room_note(r);
+	r->requested = machines_await_compaction(shard);
 	if (r->phase == RETENTION_SNAPSHOTTING && snapshot_can_reach(r, r->cut.position)) {
 		budget_set(r);
 		return true;

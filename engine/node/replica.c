@@ -891,6 +891,7 @@ remember(struct replica *r, char *error)
 	shard_remembered(r->shard);
 	if (!r->archive.forgets && !retention_resume(&r->archive.retention, r->shard, error))
 		return false;
-	r->shard->outbox.keeps_ready = r->archive.forgets ? 0 : durable_room(&r->archive.durable);
+	bool waits = r->archive.forgets || r->archive.retention.requested;
+	r->shard->outbox.keeps_ready = waits ? 0 : durable_room(&r->archive.durable);
 	return true;
 }

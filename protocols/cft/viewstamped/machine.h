@@ -133,6 +133,7 @@ void vr_audit(const void *self);
 	.recovering = vr_recovering, \
 	.has_gap = vr_has_gap, \
 	.restate = vr_restate, \
+	.restate_first = vr_restate_first, \
 	.retransmissions = vr_retransmissions
 /* clang-format on */
 

@@ -129,6 +129,17 @@ vr_restate(const void *self, uint64_t part, struct outbox *out)
 	return seq <= end;
 }
 
+/*
+ * Records that were skipped for want of a state must go before this replica does anything. On top
+ * of a later snapshot they would count again, and displace what it has journalled since.
+ */
+uint64_t
+vr_restate_first(const void *self)
+{
+	const struct vr *r = self;
+	return r->skipped && r->tick_at_ns == 0 ? UINT64_MAX : 1;
+}
+
 /* ---- reading -------------------------------------------------------------------- */
 
 /* What was committed when the record was written, as far as it is here. */
@@ -243,6 +254,7 @@ vr_remember(struct vr *r, const struct message *m, struct outbox *out)
 		VR_HOOK(r->hooks.replay, r, m, &mark);
 	r->decided = r->decided > r->log.committed ? r->decided : r->log.committed;
 	r->remembered = behind ? 0 : mark.committed;
+	r->skipped |= behind;
 	r->resumed = true;
 	r->hooks.deliver(r, out);
 }

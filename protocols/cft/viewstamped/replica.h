@@ -172,6 +172,7 @@ struct vr {
 	/* Only with a journal. */
 	uint64_t remembered;   /* commit-number in the last record that was replayed */
 	bool resumed;	       /* from the journal */
+	bool skipped;	       /* replay has ignored records: see vr_restate_first() */
 	bool announces;	       /* that it has recovered, once that is on disk */
 	bool recovered_before; /* the journal showed that at the start */
 	bool lives_news;       /* `lives` has changed since it was written */
@@ -396,6 +397,8 @@ void vr_remember_stand(const struct vr *r, uint64_t view, struct outbox *out);
 void vr_remember_start(const struct vr *r, struct outbox *out);
 /* See machine.restate. */
 bool vr_restate(const void *self, uint64_t part, struct outbox *out);
+/* See machine.restate_first. */
+uint64_t vr_restate_first(const void *self);
 /* EVENT_REMEMBERED. */
 void vr_remember(struct vr *r, const struct message *m, struct outbox *out);
 /* The first event of this life. */

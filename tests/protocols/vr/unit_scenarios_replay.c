@@ -96,16 +96,23 @@ sibling_has_passed_the_checkpoint(struct sim *sim)
 	       log_drop(sim, 0);
 }
 
-/* Its snapshot takes long, as that of a large state does. */
+/* Replica 2 has fetched a state whose snapshot takes long, as that of a large state does. */
 static bool
-sibling_is_a_log_ahead(struct sim *sim)
+snapshot_hangs(struct sim *sim)
 {
 	struct retention *retention = &sim->nodes[2].replica->archive.retention;
 	if (retention->fetched == 0)
 		return false;
 	retention->next = retention->fetched;
 	retention->next_record = UINT64_MAX;
-	return sibling(sim)->log.committed > 12 + 5 * INTERVAL && is_on_disk(sim, 2);
+	return true;
+}
+
+static bool
+sibling_is_a_log_ahead(struct sim *sim)
+{
+	return snapshot_hangs(sim) && sibling(sim)->log.committed > 12 + 5 * INTERVAL &&
+	       is_on_disk(sim, 2);
 }
 
 /* Instance 1 has all slots of the state that instance 0 fetches, and which misses the disk. */
@@ -128,6 +135,68 @@ static void
 sibling_state_leaves_no_gap(void)
 {
 	scenario_tell_mode(&sibling_state_leaves_no_gap_scenario); /* pillars have no disks */
+}
+
+/* ---- records that a replay has skipped ------------------------------------------------- */
+
+static bool
+leader_has_slot_40(struct sim *sim)
+{
+	return replica(sim, 0)->log.last >= 40;
+}
+
+static bool
+late_request_is_on_disk(struct sim *sim)
+{
+	return replica(sim, 2)->log.last > 40 && is_on_disk(sim, 2);
+}
+
+static bool
+state_is_on_disk(struct sim *sim)
+{
+	const struct replica *r = sim->nodes[2].replica;
+	return r != NULL && replica(sim, 2)->log.committed >= 40 &&
+	       r->archive.retention.fetched == 0;
+}
+
+static bool
+commits_are_on_disk(struct sim *sim)
+{
+	return replica(sim, 2)->log.committed >= 43 && is_on_disk(sim, 2);
+}
+
+/*
+ * Replica 2 logs a late request in slot 41, on top of a state that misses the disk. After a restart
+ * it fetches that state again, and logs the right request. The second restart finds both.
+ */
+static const struct scenario skipped_records_stay_void_scenario = {
+    .id = "R05",
+    .story = "a state that reaches the disk at the second attempt",
+    .mode = "specpaxos",
+    .disk = true,
+    .clients = 1,
+    .operations = 100,
+    .settings = {.view_timeout_ns = 200 * MS},
+    .rules = {{.when = leader_has_slot_40},
+	{.type = MESSAGE_ORDERED,
+	    .to = R(2),
+	    .seq = SCENARIO_IS(30),
+	    .act = SCENARIO_HOLD,
+	    .amount = 5},
+	{.to = R(2), .until = 1, .act = SCENARIO_DROP},
+	{.type = MESSAGE_ORDERED, .after = 1, .until = 7, .optional = true, .act = SCENARIO_DROP},
+	{.when = snapshot_hangs}, {.after = 5, .when = late_request_is_on_disk, POWER_CUT(R(2))},
+	{.after = 6, .when = state_is_on_disk},
+	{.after = 7, .when = commits_are_on_disk, POWER_CUT(R(2))}},
+};
+
+static void
+skipped_records_stay_void(void)
+{
+	struct scenario fast = skipped_records_stay_void_scenario;
+	fast.mode = "fastpaxos";
+	scenario_tell(&skipped_records_stay_void_scenario);
+	scenario_tell(&fast);
 }
 
 /* ---- no-ops ---------------------------------------------------------------------------- */
@@ -217,6 +286,7 @@ TELL(no_ops_that_did_not_fit)
 static const struct unit_story stories[] = {
     STORY(early_entry_survives),
     STORY(sibling_state_leaves_no_gap),
+    STORY(skipped_records_stay_void),
     STORY(staged_no_op_is_listed),
     STORY(no_ops_that_did_not_fit),
 };

@@ -189,7 +189,7 @@ if get_option('b_sanitize') == 'none'
       '--instances', '1', '--first', '1']],
     'HOTSTUFF_TC_UNBOUND': ['certificates: ', ['-m', 'hotstuff2', '--instances', '1',
       '--plot', 'silent', '--first', '150']],
-    'HOTSTUFF_FORMER_VOTES': ['views: ', ['-m', 'hotstuff2', '--first', '640']],
+    'HOTSTUFF_FORMER_VOTES': ['progress: ', ['-m', 'hotstuff2', '--first', '640']],
     'HOTSTUFF_LOCK_IGNORED': ['locks: ', ['-m', 'hotstuff2', '--faults', 'byzantine']],
     'ZYZZYVA_VOTES_MIXED': ['checkpoints: ', ['-m', 'zyzzyva', '--first', '150']],
     'ZYZZYVA_HATES_OUTDONE': ['liveness: ', ['-m', 'zyzzyva', '--faults', 'byzantine',

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-mode_settings += {'nopaxos': {'unawaited': 'durability'}}
+mode_settings += {'nopaxos': {'unawaited': 'agreement'}}
 protocol_scenarios += {
   'scenarios_nopaxos': files('unit_scenarios_nopaxos.c'),
 }

@@ -128,6 +128,7 @@ transmit(void *self, struct send *sends, uint32_t count)
 			envelopes_return(d, &sends[i], 1);
 		else
 			wait_add(d, &sends[i], synced ? journal_last(d->journal) : number);
+		sends[i].owner = NULL; /* the envelope is no longer the caller's */
 		sent = i + 1;
 	}
 	if (count > sent)

@@ -135,8 +135,9 @@ snapshot_run(struct retention *r)
 	uint64_t dirtied = r->config.state->statistics.pages_dirtied;
 	uint64_t rounds = smaller((dirtied - r->dirtied_burst) / PAGES_PER_ROUND, ROUNDS_MAX);
 	r->dirtied_burst = dirtied;
-	if ((!RULE(ENGINE_UNDO_OVERWRITES) || !RULE(ENGINE_CUT_UNCOVERED)) &&
-	    !state_has(r, snapshots_copying(snapshots)))
+	bool unguarded = !RULE(ENGINE_UNDO_OVERWRITES);
+	unguarded |= !RULE(ENGINE_CUT_UNCOVERED);
+	if (unguarded && !state_has(r, snapshots_copying(snapshots)))
 		snapshots_cancel(snapshots);
 	if (r->throttled || r->fetched != 0)
 		rounds += ROUNDS_WAITING;
@@ -246,7 +247,8 @@ compaction_is_possible(struct retention *r, struct shard *shard)
 	/* What a transfer is about to replace may have been speculation that was given up. */
 	bool complete =
 	    state->transferring || size.bytes >= state_input_since(state, r->declared); /* 3 */
-	complete |= !RULE(ENGINE_CUT_UNCOVERED) || !RULE(ENGINE_EXECUTED_EVICTED);
+	complete |= !RULE(ENGINE_CUT_UNCOVERED);
+	complete |= !RULE(ENGINE_EXECUTED_EVICTED);
 	r->counters.oversized += !fits;
 	r->counters.incomplete += !complete;
 	return fits && complete;

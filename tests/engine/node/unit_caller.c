@@ -294,7 +294,7 @@ overtaken_operations_are_asked_again(void)
 	rig.caller.latency_ns = step_ns;
 	answer(0, false, 2000 + step_ns);
 	CU_ASSERT_EQUAL(rig.io.frames_count, SLOTS);
-	answer(1, false, 2000 + 2 * step_ns - 2 * RETRY_NS - 1);
+	answer(1, false, 2000 + 2 * step_ns - 2ull * RETRY_NS - 1);
 	CU_ASSERT_EQUAL(rig.io.frames_count, SLOTS);
 	caller_run(&rig.caller, 2000 + 2 * step_ns, NULL, 0);
 	CU_ASSERT_EQUAL(rig.io.frames_count, SLOTS + 1);

@@ -53,6 +53,22 @@ median_us(const struct clocks *c, uint64_t replicas)
 	return (uint64_t)sorted[(count - 1) / 2];
 }
 
+/*
+ * The correction to the local or a fresh clock, whichever is nearest to `near_us`. Old readings
+ * only choose among these: they are too far ahead themselves if the monotonic clock has jumped.
+ */
+static uint64_t
+nearest_us(const struct clocks *c, uint64_t fresh, uint64_t near_us)
+{
+	uint64_t best_us = 0;
+	for (; fresh != 0; fresh &= fresh - 1) {
+		uint64_t us = c->readings[__builtin_ctzll(fresh)].offset_us - c->offset_us;
+		if (distance(us, near_us) < distance(best_us, near_us))
+			best_us = us;
+	}
+	return best_us;
+}
+
 static void
 report(struct clocks *c, bool disagrees, struct outbox *out)
 {
@@ -93,7 +109,8 @@ evaluate(struct clocks *c, struct outbox *out)
 	c->settled =
 	    !disagrees || quorum_count(fresh) > minority ||
 	    (tie && c->now_ns >= c->tie_ns + c->config->view_timeout_ns / TIES_PER_TIMEOUT);
-	c->correction_us = disagrees ? median_us(c, tie ? c->known : fresh) : 0;
+	c->correction_us =
+	    disagrees ? nearest_us(c, fresh, median_us(c, tie ? c->known : fresh)) : 0;
 	if (c->settled)
 		report(c, disagrees, out);
 }

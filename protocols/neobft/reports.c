@@ -5,21 +5,52 @@
 #include "engine/api/batch.h"
 #include "engine/api/quorum.h"
 
-/* The highest value that `count` reporters reach. */
+enum { STEP_US = 250000 }; /* the local clocks have moved this far apart: one was stepped */
+
 static int64_t
-highest(const struct neobft_reports *reports, const int64_t *values, uint32_t count)
+own_offset_us(const struct event *event)
+{
+	return (int64_t)(event->wall_us - event->now_ns / 1000);
+}
+
+/* The highest value that `count` of the mask's replicas reach. */
+static int64_t
+highest(uint64_t replicas, const int64_t *values, uint32_t count)
 {
 	int64_t best = INT64_MIN;
-	for (uint64_t each = reports->reporters; each != 0; each &= each - 1) {
+	for (uint64_t each = replicas; each != 0; each &= each - 1) {
 		int64_t value = values[__builtin_ctzll(each)];
 		uint32_t reach = 0;
-		for (uint64_t rest = reports->reporters; rest != 0 && value > best;
-		     rest &= rest - 1)
+		for (uint64_t rest = replicas; rest != 0 && value > best; rest &= rest - 1)
 			reach += values[__builtin_ctzll(rest)] >= value;
 		if (reach >= count)
 			best = value;
 	}
 	return best;
+}
+
+/* A clock reading is extrapolated by the monotonic clock, which may be the one that has jumped. */
+static uint64_t
+fresh(const struct neobft_reports *reports, const struct event *event)
+{
+	uint64_t replicas = 0;
+	for (uint64_t each = reports->reporters; each != 0; each &= each - 1) {
+		uint64_t moved_us = (uint64_t)own_offset_us(event) -
+				    (uint64_t)reports->own_offsets_us[__builtin_ctzll(each)];
+		if (moved_us + STEP_US <= 2ull * STEP_US)
+			replicas |= each & -each;
+	}
+	return replicas;
+}
+
+static void
+agree(struct neobft_reports *reports, uint32_t faults, const struct event *event)
+{
+	reports->fresh = fresh(reports, event);
+	for (uint32_t i = 0; i < NEOBFT_REPORTED_COUNT; i++) {
+		uint64_t replicas = i <= NEOBFT_OFFSET_MAX ? reports->fresh : reports->reporters;
+		reports->agreed[i] = highest(replicas, reports->values[i], quorum_weak(faults));
+	}
 }
 
 void
@@ -43,10 +74,19 @@ neobft_reports_add(struct neobft_reports *reports, uint32_t faults, const struct
 	reports->pulses[h->sender] = ping.pulses;
 	reports->reporters |= 1ull << h->sender;
 	reports->known = quorum_count(reports->reporters) > 2 * faults;
-	for (uint32_t i = 0; i < NEOBFT_REPORTED_COUNT; i++) {
+	reports->own_offsets_us[h->sender] = own_offset_us(event);
+	for (uint32_t i = 0; i < NEOBFT_REPORTED_COUNT; i++)
 		reports->values[i][h->sender] = values[i];
-		reports->agreed[i] = highest(reports, reports->values[i], quorum_weak(faults));
-	}
+	agree(reports, faults, event);
+}
+
+bool
+neobft_reports_time_is_known(
+    struct neobft_reports *reports, uint32_t faults, const struct event *event)
+{
+	if (fresh(reports, event) != reports->fresh)
+		agree(reports, faults, event);
+	return quorum_count(reports->fresh) > 2 * faults;
 }
 
 uint64_t

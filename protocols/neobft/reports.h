@@ -27,7 +27,9 @@ enum neobft_reported {
 struct neobft_reports {
 	bool known; /* 2f + 1 replicas have reported, so `agreed` is valid */
 	uint64_t reporters;
-	uint64_t pulses[NEOBFT_REPORTS_MAX]; /* echoed by each replica's latest report */
+	uint64_t fresh; /* those that have reported since the last step of a local clock */
+	int64_t own_offsets_us[NEOBFT_REPORTS_MAX]; /* the sequencer's offset at each report */
+	uint64_t pulses[NEOBFT_REPORTS_MAX];	    /* echoed by each replica's latest report */
 	int64_t values[NEOBFT_REPORTED_COUNT][NEOBFT_REPORTS_MAX];
 	int64_t agreed[NEOBFT_REPORTED_COUNT];
 };
@@ -35,7 +37,11 @@ struct neobft_reports {
 /* Records an authentic PING that echoes a TICK of this life, unless it is a replay. */
 void neobft_reports_add(struct neobft_reports *reports, uint32_t faults, const struct event *event);
 
-/* The event's time of day, or the replicas' if that is over a second off. Requires `known`. */
+/* Have 2f + 1 replicas reported since the last step of a local clock? */
+bool neobft_reports_time_is_known(
+    struct neobft_reports *reports, uint32_t faults, const struct event *event);
+
+/* The event's time of day, or the replicas' if that is over a second off. Only if it is known. */
 uint64_t neobft_reports_time_us(const struct neobft_reports *reports, const struct event *event);
 
 #endif

@@ -322,7 +322,7 @@ on_ping(struct sequencer *s, const struct event *event, struct outbox *out)
 static bool
 time_read(struct sequencer *s, const struct event *event, struct outbox *out)
 {
-	if (!s->reports.known)
+	if (!neobft_reports_time_is_known(&s->reports, s->config.faults, event))
 		return false;
 	s->wall_us = RULE(NEOBFT_CLOCK_TRUSTED) ? neobft_reports_time_us(&s->reports, event)
 						: event->wall_us;

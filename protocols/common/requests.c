@@ -539,6 +539,19 @@ requests_remind(const struct requests *q, uint64_t orderer, struct outbox *out)
 	outbox_relay(out, outbox_send(out, orderer), pool_request(&q->pool, q->pool.first - 1));
 }
 
+bool
+requests_spread(struct requests *q, struct outbox *out)
+{
+	uint64_t timeout_ns = q->me->config.view_timeout_ns;
+	uint64_t others = member_others(q->me);
+	if (q->pool.first == 0 || others == 0 || q->me->now_ns - q->head_ns <= timeout_ns ||
+	    q->me->now_ns - q->spread_ns < timeout_ns / 2)
+		return false;
+	q->spread_ns = q->me->now_ns;
+	outbox_relay(out, outbox_send(out, others), pool_request(&q->pool, q->pool.first - 1));
+	return true;
+}
+
 void
 requests_on_new(struct requests *q, uint16_t client, uint64_t timestamp)
 {

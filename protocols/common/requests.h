@@ -56,6 +56,7 @@ struct requests {
 	struct client_state *clients; /* of the slots that are this instance's, without gaps */
 	uint64_t places;	      /* 2^32 by the number of instances, rounded up */
 	uint64_t head_ns;	      /* when the oldest pending request became that */
+	uint64_t spread_ns;	      /* when requests_spread() last relayed one */
 	uint64_t executed_seq;	      /* of the last batch of replies_send(); 0: not told */
 	uint64_t batch_mark;
 	uint32_t round;		/* how often all requests became free for a batch again */
@@ -339,6 +340,13 @@ void requests_look_again(struct requests *q);
  * wait for what the leader has never heard of would leave each view. At most one send.
  */
 void requests_remind(const struct requests *q, uint64_t orderer, struct outbox *out);
+
+/*
+ * Once a tick, before requests_remind(): relays a request that has waited for a view timeout to all
+ * other replicas, twice per timeout. Its client may reach only this one, which cannot replace a
+ * leader alone. True: it was sent.
+ */
+bool requests_spread(struct requests *q, struct outbox *out);
 
 /*
  * While `recheck` is not 0: looks up what waits in the reply cache, at most

@@ -114,18 +114,10 @@ tick_next_ns(struct minbft *r, bool moved)
 static void
 request_spread(struct minbft *r, struct outbox *out)
 {
-	const struct pool *pool = &r->requests.pool;
-	bool alone = minbft_active(r) ? r->asked > r->said.change : r->full_ns == 0;
 	/* A step has room for one large message, which minbft_stream_repeat() may need. */
 	bool room = r->streams[r->me.config.self].at.counter >= r->said.counter;
-	if (alone && room && pool->first != 0 &&
-	    r->me.now_ns - r->spread_ns >= TICKS_IDLE * r->tick_ns) {
-		r->spread_ns = r->me.now_ns;
-		outbox_relay(out, outbox_send(out, member_others(&r->me)),
-		    pool_request(pool, pool->first - 1));
-	} else {
+	if (!room || !requests_spread(&r->requests, out))
 		requests_remind(&r->requests, minbft_orderer(r), out);
-	}
 }
 
 void

@@ -221,7 +221,6 @@ struct minbft {
 	uint64_t tick;
 	uint64_t status_ns; /* when the last STATUS was sent */
 	uint64_t awake_ns;  /* the sum of all tick intervals: a clock without pauses and jumps */
-	uint64_t spread_ns; /* when a request was last relayed to all */
 	uint64_t tick_mark;
 	uint32_t tick_quiet;
 

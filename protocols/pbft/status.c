@@ -188,7 +188,8 @@ status_tick(struct pbft *r, struct outbox *out)
 	r->tick_at_ns = tick_next_ns(r);
 	r->tick++;
 	requests_look_again(&r->requests);
-	requests_remind(&r->requests, replica_orderer(r), out);
+	if (!requests_spread(&r->requests, out))
+		requests_remind(&r->requests, replica_orderer(r), out);
 	bool moved = r->executed != r->tick_executed || r->committed != r->tick_committed;
 	bool needed = r->silent || !r->active || r->checkpoints.moving ||
 		      r->changes.offered.view != 0 || lives_is_adopting(&r->lives) ||

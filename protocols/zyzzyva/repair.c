@@ -78,7 +78,8 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	bool needed = help_needed(r, moved);
 	r->tick++;
 	requests_look_again(&r->requests);
-	requests_remind(&r->requests, replica_orderer(r), out);
+	if (!requests_spread(&r->requests, out))
+		requests_remind(&r->requests, replica_orderer(r), out);
 	r->tick_executed = r->executed;
 	r->quiet = r->stirred || needed ? 0 : r->quiet + 1;
 	r->stirred = false;

@@ -152,6 +152,7 @@ struct told {
 	uint64_t wanted_timestamp;
 	uint64_t promised; /* operations of which LOCAL-COMMITs are sent without an ASK */
 	uint32_t repeated; /* low bits of the timestamp that the client last asked about again */
+	uint32_t spread;   /* the same bits of the last final operation that was relayed to all */
 	uint32_t repeats;  /* how often it did */
 };
 

@@ -6,7 +6,8 @@
 #include "protocols/zyzzyva/phases.h"
 
 enum {
-	REPEATS_MIN = 5,	  /* questions about one operation, after which it is made final */
+	REPEATS_FINAL = 4, /* questions about a final operation, after which all others get it */
+	REPEATS_MIN = 5,   /* questions about one operation, after which it is made final */
 	REPEATS_RELAYED_MAX = 32, /* replicas in different views must not relay for ever */
 };
 
@@ -140,22 +141,27 @@ speculate_on_executed(struct zyzzyva *r, const struct executed *e, struct outbox
 
 /*
  * The client may reach fewer than q replicas. If it lacks replies, the others get its request, so
- * rarely that their relays die out. If it lacks LOCAL-COMMITs, the operation is made final.
+ * rarely that their relays die out, and once more when the operation is final. If it lacks
+ * LOCAL-COMMITs, the operation is made final.
  */
 void
 speculate_on_repeat(struct zyzzyva *r, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
 	struct told *t = &r->told[h->sender];
-	if (t->timestamp != h->seq || t->seq <= r->stable || !r->active)
+	if (t->timestamp != h->seq || !r->active)
 		return;
 	t->repeats = t->repeated == (uint32_t)h->seq ? t->repeats + 1 : 1;
 	t->repeated = (uint32_t)h->seq;
 	uint64_t to = 0;
 	if (h->type == MESSAGE_REQUEST) {
-		if (t->repeats % (2u * r->me.config.replicas_count) == 0)
+		bool final = t->seq <= r->stable && t->repeats >= REPEATS_FINAL &&
+			     t->spread != (uint32_t)h->seq;
+		if (final)
+			t->spread = (uint32_t)h->seq;
+		if (final || t->repeats % (2u * r->me.config.replicas_count) == 0)
 			to = member_others(&r->me);
-	} else if (t->repeats >= REPEATS_MIN) {
+	} else if (t->repeats >= REPEATS_MIN && t->seq > r->stable) {
 		checkpoint_force(r, t->seq);
 		if (t->repeats <= REPEATS_RELAYED_MAX)
 			to = replica_orderer(r) & member_others(&r->me);
@@ -175,10 +181,9 @@ speculate_on_request(struct zyzzyva *r, const struct message *m, struct outbox *
 {
 	const struct message_header *h = m->header;
 	const struct told *t = &r->told[h->sender];
-	if (t->timestamp == h->seq && t->seq > r->stable) {
+	if (t->timestamp == h->seq && t->seq > r->stable)
 		doubt_begin(r, t->seq, out);
-		speculate_on_repeat(r, m, out);
-	}
+	speculate_on_repeat(r, m, out);
 	requests_take(&r->requests, m, replica_orderer(r), out);
 	r->stirred = true;
 }

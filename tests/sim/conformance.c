@@ -303,7 +303,10 @@ thousand_views(struct sim *sim)
 	connected(sim);
 }
 
-/* Variants: the others have served since their last view change; they have not. */
+/*
+ * Variants: the others have served since their last view change; they have not; they have, and
+ * clients now reach only the replica that is behind.
+ */
 static void
 views_behind(struct sim *sim)
 {
@@ -311,9 +314,13 @@ views_behind(struct sim *sim)
 	uint64_t late = backup(sim);
 	uint32_t off = switch_off(sim, late);
 	views_pass(sim, 50);
-	if (variant() == 0)
+	if (variant() != 1)
 		serve(sim, SHORT_OPERATIONS);
 	leader_lose(sim, late);
+	if (variant() == 2)
+		start(sim,
+		    (struct fault){
+			.kind = FAULT_ONE_WAY, .from = clients(sim), .to = replicas(sim) & ~late});
 	stop(sim, off);
 	connected(sim);
 }
@@ -353,13 +360,14 @@ leader_unreachable(struct sim *sim)
 	speed_expect(sim, leader);
 }
 
-/* The leader dies, and requests do not reach one of the backups. */
+/* The leader dies. Variants: requests do not reach one of the backups; they reach only that one. */
 static void
 backup_unreachable(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
 	elapse(sim, TIMEOUT_NS);
-	start(sim, (struct fault){.kind = FAULT_ONE_WAY, .from = clients(sim), .to = backup(sim)});
+	uint64_t deaf = variant() == 0 ? backup(sim) : replicas(sim) & ~backup(sim);
+	start(sim, (struct fault){.kind = FAULT_ONE_WAY, .from = clients(sim), .to = deaf});
 	leader_lose(sim, 0);
 	connected(sim);
 }
@@ -397,16 +405,27 @@ sequencer_deaf(struct sim *sim)
 	connected(sim);
 }
 
-/* Variants: the leader's time of day is a day ahead; the sequencer's, or else a backup's. */
+/*
+ * Variants: the leader's time of day is a day ahead; the sequencer's, or else a backup's; both
+ * again, and then a backup dies and the monotonic clock of the wrong one jumps.
+ */
 static void
 clock_ahead(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
 	uint64_t other = sequencers(sim) != 0 ? sequencers(sim) & -sequencers(sim) : backup(sim);
-	uint64_t wrong = variant() == 0 ? bit(sim_leader(sim)) : other;
+	uint64_t wrong = variant() % 2 == 0 ? bit(sim_leader(sim)) : other;
 	start(sim, (struct fault){.kind = FAULT_WALL_CLOCK, .from = wrong, .amount = DAY_US});
 	sim->core &= ~wrong;
 	sim->service.impaired = wrong;
+	if (variant() >= 2) {
+		serve(sim, SHORT_OPERATIONS);
+		uint32_t off = switch_off(sim, wrong != backup(sim) ? backup(sim) : 0);
+		sim_clocks_leap(sim, wrong, 32 * TIMEOUT_NS);
+		ask(sim, CLIENTS);
+		elapse(sim, 2 * TIMEOUT_NS);
+		stop(sim, off);
+	}
 	connected(sim);
 }
 
@@ -471,14 +490,14 @@ static const struct conformance_case cases[] = {
     {"power-after-send", power_after_send, 3, POWER_FLAGS},
     {"transfer-crash", transfer_crash, 8, CONFORMANCE_POINTS},
     {"thousand-views", thousand_views, 6, 0},
-    {"views-behind", views_behind, 4, 0},
+    {"views-behind", views_behind, 6, 0},
     {"views-ahead", views_ahead, 2, 0},
     {"leader-unreachable", leader_unreachable, 4, CONFORMANCE_SPEED},
-    {"backup-unreachable", backup_unreachable, 2, 0},
+    {"backup-unreachable", backup_unreachable, 4, 0},
     {"leader-disk-slow", leader_disk_slow, 1, CONFORMANCE_DISK | CONFORMANCE_SPEED},
     {"leader-disk-hangs", leader_disk_hangs, 1, CONFORMANCE_DISK},
     {"sequencer-deaf", sequencer_deaf, 4, CONFORMANCE_SEQUENCED},
-    {"clock-ahead", clock_ahead, 4, CONFORMANCE_TIMED},
+    {"clock-ahead", clock_ahead, 8, CONFORMANCE_TIMED},
     {"clock-back", clock_back, 2, CONFORMANCE_AMNESIA},
     {"large-behind", large_behind, 3, CONFORMANCE_LARGE},
 };

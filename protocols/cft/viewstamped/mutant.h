@@ -27,7 +27,7 @@ enum vr_mutant {
 	VR_FIRST_UNAWAITED,  /* the very first batch does not wait for the disk */
 	VR_VIEW_UNTOLD,	     /* an active replica does not tell its view */
 	VR_LIFE_BY_CLOCK,    /* lives are clock readings; a lower one is ignored */
-	VR_WAITS_ALONE,	     /* a waiting request is relayed to the primary only */
+	VR_WAITS_ALONE,	     /* a replica that waits alone gets no other to join it */
 	/* NOPaxos: */
 	VR_NOOPS_UNAWAITED, /* the leader goes on though its no-op is known to nobody else */
 	VR_NOOPS_OF_ALL,    /* a new view takes no-ops of logs of older views */

@@ -71,6 +71,31 @@ source_is_gone(const struct vr *r)
 }
 
 void
+vr_probe_on_complaint(struct vr *r)
+{
+	if (r->complaints.last_ns == 0)
+		r->complaints.first_ns = r->me.now_ns;
+	r->complaints.last_ns = r->me.now_ns;
+}
+
+/*
+ * A backup that waits for nothing runs no view timer, but the others may need it for a majority.
+ * While one of them complains it probes the primary, and joins in if that stays silent.
+ */
+static void
+complaints_tick(struct vr *r, struct outbox *out)
+{
+	if (r->me.now_ns - r->complaints.last_ns > r->me.config.view_timeout_ns / 2 || !r->active ||
+	    vr_leads(r) || r->wanted > r->me.view || !RULE(VR_WAITS_ALONE) ||
+	    !RULE(VR_OTHERS_UNHEARD))
+		r->complaints.last_ns = 0;
+	uint64_t since_ns = max_u64(r->complaints.first_ns, r->vitals.peers[vr_primary(r)].fit_ns);
+	if (r->complaints.last_ns != 0 &&
+	    r->me.now_ns - since_ns > backoff_timeout_ns(&r->backoff, &r->me))
+		vr_view_want(r, out);
+}
+
+void
 vr_probe_tick(struct vr *r, struct outbox *out)
 {
 	if (r->renewal != 0) {
@@ -80,7 +105,9 @@ vr_probe_tick(struct vr *r, struct outbox *out)
 	}
 	if (source_is_gone(r))
 		vr_view_give_up(r, out);
-	if ((r->tick % ASK_TICKS == 0 && r->backoff.doublings > 0) ||
+	complaints_tick(r, out);
+	bool doubts = r->backoff.doublings > 0 || r->complaints.last_ns != 0;
+	if ((r->tick % ASK_TICKS == 0 && doubts) ||
 	    (r->active && vr_leads(r) && vitals_disk_is_slow(&r->vitals)))
 		vitals_ask(&r->vitals, out);
 	vitals_disk_probe(&r->vitals, r->log.last, out);

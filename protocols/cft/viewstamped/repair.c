@@ -243,21 +243,14 @@ primary_tick(struct vr *r, struct outbox *out)
 
 /* The oldest request that waits goes to whoever can help. */
 static void
-remind(const struct vr *r, struct outbox *out)
+remind(struct vr *r, struct outbox *out)
 {
-	const struct pool *pool = &r->requests.pool;
-	if (!r->active || pool->first == 0)
+	if (RULE(VR_WAITS_ALONE) && requests_spread(&r->requests, out))
 		return;
-	const struct message_header *oldest = pool_request(pool, pool->first - 1);
-	bool widely = r->tick % VR_REMIND_TICKS == 0 && RULE(VR_WAITS_ALONE);
-	/* A view change takes a majority that waits, and the client may reach this replica alone.
-	 */
-	if (widely && r->wanted > r->me.view && member_others(&r->me) != 0)
-		outbox_relay(out, outbox_send(out, member_others(&r->me)), oldest);
-	else if (widely && r->hooks.sequencer != NULL)
-		requests_remind(&r->requests, r->hooks.sequencer(r), out);
-	else
-		requests_remind(&r->requests, vr_orderer(r), out);
+	bool sequenced = r->hooks.sequencer != NULL && r->tick % VR_REMIND_TICKS == 0;
+	if (r->active)
+		requests_remind(
+		    &r->requests, sequenced ? r->hooks.sequencer(r) : vr_orderer(r), out);
 }
 
 void

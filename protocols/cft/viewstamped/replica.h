@@ -27,7 +27,7 @@ enum {
 	VR_LOG_INTERVALS = 3,	   /* checkpoint intervals that the log spans, ... */
 	VR_LOG_INTERVALS_KEPT = 4, /* ... from a stable checkpoint on, where there is a journal */
 	VR_AHEAD_INTERVALS = 2,	   /* of them, beyond what is executed */
-	VR_REMIND_TICKS = 4,	   /* between two reminders to all */
+	VR_REMIND_TICKS = 4,	   /* between two reminders to the sequencer */
 	VR_TICKS_PER_TIMEOUT = 16, /* looks around */
 	VR_TICKS_IDLE = 8,	   /* ticks between two COMMITs that nobody needs */
 	VR_BACKOFF_BUSY = 2,	   /* doublings that stay while commits are slow */
@@ -159,6 +159,10 @@ struct vr {
 	uint64_t wanted;  /* the view that this replica would rather be in */
 	uint64_t calm_ns; /* from then on no recent commit has been slow */
 	struct backoff backoff;
+	struct {
+		uint64_t first_ns;
+		uint64_t last_ns; /* 0: there is none */
+	} complaints;		  /* the current series of START-VIEW-CHANGEs from others */
 
 	bool say_due; /* it has to say where it stands in a view change, or in its recovery */
 

@@ -254,6 +254,7 @@ want_note(struct vr *r, const struct message_header *h)
 void
 vr_view_on_want(struct vr *r, const struct message_header *h, struct outbox *out)
 {
+	vr_probe_on_complaint(r);
 	if (r->active && h->view <= r->me.view) {
 		if (vr_leads(r))
 			vr_view_summarize(r, VR_START_VIEW, replica_bit(h->sender), out);
@@ -294,6 +295,7 @@ view_enter(struct vr *r, struct outbox *out)
 	r->requests.head_ns = r->me.now_ns;
 	r->backoff.progress = 0;
 	r->wanted = 0;
+	r->complaints.last_ns = 0;
 	r->told = r->log.committed;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
 		r->progress.match[i] = r->peers[i].wanted = 0;

@@ -712,6 +712,25 @@ old_leader_vouches_for_no_new_view(void)
 		    .act = SCENARIO_DROP}}});
 }
 
+/* Replica 0 has left view 0 but never begins view 1, so it relays nothing to the idle replica 2. */
+static void
+idle_backup_joins_a_view_change(void)
+{
+	struct fault planned[] = {
+	    during(FAULT_ONE_WAY, CLIENT_NODES, 1000 * MS, FAULT_NEVER),
+	    during(FAULT_CRASH, R(1), 1000 * MS, FAULT_NEVER),
+	};
+	planned[0].to = R(2);
+	tell((struct scenario){.story = "only a replica between views gets requests",
+	    .mode = "vr",
+	    .lost = R(1),
+	    .answered_ns = 400 * MS,
+	    PLANNED(planned),
+	    .rules = {
+		{.from = R(0), .view = SCENARIO_IS(0), .at_ns = 100 * MS, .act = SCENARIO_DROP},
+		{.type = VR_START_VIEW, .from = R(1), .to = R(0), .act = SCENARIO_DROP}}});
+}
+
 static const struct unit_story stories[] = {
     STORY(one_wrong_clock),
     STORY(late_recovery),
@@ -728,6 +747,7 @@ static const struct unit_story stories[] = {
     STORY(power_cut_after_the_first_answer),
     STORY(slow_disk_loses_the_lead),
     STORY(clients_reach_only_backups),
+    STORY(idle_backup_joins_a_view_change),
     STORY(busy_primary_is_kept),
     STORY(holder_of_the_best_log_dies),
     STORY(deaf_sequencer_gets_no_longer_timeout),

@@ -191,6 +191,14 @@ remember_restate(const void *self, uint64_t part, struct outbox *out)
 	return part < r->slots_count && RULE(PBFT_RESTATED_LESS);
 }
 
+/* On top of a later snapshot void records would count again, so they go before the first step. */
+uint64_t
+remember_restate_first(const void *self)
+{
+	const struct pbft *r = self;
+	return r->replay.skipped && r->resumed ? UINT64_MAX : 1;
+}
+
 /* ---- reading ------------------------------------------------------------------ */
 
 /* The journal does not say what is stable: it is lost, or release 0.2.0 began it. */
@@ -225,6 +233,7 @@ remember_on_life(struct pbft *r, const struct message *m, struct outbox *out)
 	if (!r->replay.begun)
 		r->replay.base = head.stable;
 	r->replay.begun = true;
+	r->replay.exact = head.exact != 0;
 	if (head.exact != 0 && RULE(PBFT_SNAPSHOT_STABLE))
 		r->replay.snapshot.seq = 0;
 	snapshot_trust(r, out);
@@ -276,6 +285,20 @@ on_commit(struct pbft *r, struct slot *s, const struct message *m)
 	}
 }
 
+/*
+ * A fetched state has missed the disk, so replay does not reach the checkpoint that opened the
+ * window for this vote. The vote never left, and a VIEW-CHANGE could not report it. A decision that
+ * follows may have counted it. Release 0.2.0 could leave such a gap below votes that it had sent.
+ */
+static bool
+record_is_void(const struct pbft *r, const struct message_header *h)
+{
+	const struct checkpoints *c = &r->checkpoints;
+	bool vote = h->type == PBFT_PREPARE || h->type == PBFT_COMMIT;
+	return r->replay.exact && c->stable_seen.seq > c->stable &&
+	       h->seq > c->stable + r->window_log && (vote || r->replay.skipped);
+}
+
 void
 remember_on_slot(struct pbft *r, const struct message *m, struct outbox *out)
 {
@@ -283,6 +306,10 @@ remember_on_slot(struct pbft *r, const struct message *m, struct outbox *out)
 	snapshot_trust(r, out);
 	if (h->type == PBFT_PREPARE || h->type == PBFT_COMMIT)
 		stable_infer(r, h->seq, out);
+	if (record_is_void(r, h)) {
+		r->replay.skipped = true;
+		return;
+	}
 	if (!log_holds(r, h->seq))
 		return;
 	struct slot *s = log_slot(r, h->seq);

@@ -359,6 +359,7 @@ const struct machine pbft_replica = {
     .deliveries_per_step = PBFT_DELIVERIES_PER_STEP,
     .keeps_per_step = PBFT_KEEPS_PER_STEP,
     .restate = remember_restate,
+    .restate_first = remember_restate_first,
     .has_gap = remember_has_gap,
     .claims_per_message = claims_per_message,
     .message_size_max = message_size_max,

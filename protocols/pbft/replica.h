@@ -227,6 +227,8 @@ struct pbft {
 		struct checkpoint snapshot; /* the loaded state, until the first record is read */
 		bool begun;		    /* a STATUS record has been read */
 		uint64_t base;		    /* the stable checkpoint of the first such record */
+		bool exact;		    /* `exact` of the last such record */
+		bool skipped;		    /* it has ignored votes: see record_is_void() */
 	} replay;
 	struct replica_figures figures;
 	struct requests requests;
@@ -463,6 +465,8 @@ void remember_vote(struct pbft *r, struct slot *s, const struct word *vote, stru
 void remember_decided(struct pbft *r, struct slot *s, struct outbox *out);
 /* For machine.restate. */
 bool remember_restate(const void *self, uint64_t part, struct outbox *out);
+/* For machine.restate_first. */
+uint64_t remember_restate_first(const void *self);
 void remember_on_life(struct pbft *r, const struct message *m, struct outbox *out);
 void remember_on_view_change(struct pbft *r, uint64_t view);
 void remember_on_slot(struct pbft *r, const struct message *m, struct outbox *out);

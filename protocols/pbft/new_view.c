@@ -303,6 +303,7 @@ new_view_resume(struct pbft *r, const struct message *m)
 	r->proposed = d->start + d->chosen_count;
 	r->accepted_max = r->proposed;
 	order_await(r, r->proposed);
+	checkpoints_vouch(&r->checkpoints, head->start, head->start32);
 }
 
 void

@@ -478,7 +478,8 @@ bool
 requests_hold(struct requests *q, const struct request_batch *batch, struct outbox *out)
 {
 	bool has_time = batch_time(batch->data, batch->size) != NULL;
-	if (__builtin_expect(has_time, 0) && !time_holds(q, batch, out))
+	q->untimely = __builtin_expect(has_time, 0) && !time_holds(q, batch, out);
+	if (q->untimely)
 		return false;
 	if (q->me->config.request_proof == PROOF_NONE)
 		return true;

@@ -67,6 +67,7 @@ struct requests {
 	uint8_t crowd_round;	/* its number */
 	uint32_t moves;		/* of the state: requests may have been executed unseen */
 	bool timed;		/* the batch that was measured begins with the time */
+	bool untimely;		/* the last requests_hold() refused a batch for its time */
 	/* Figures. */
 	uint64_t batches;     /* written */
 	uint64_t batched;     /* requests in them */

@@ -248,6 +248,7 @@ view_enter(struct pbft *r, const struct decision *d, struct outbox *out)
 	r->new_view_late = false;
 	r->change_due = false;
 	r->full_ns = 0;
+	r->untimely = 0;
 	r->figures.new_views++;
 	r->backoff.progress = 0;
 	log_forget_view(r);

@@ -174,7 +174,11 @@ batch_holds(struct pbft *r, const struct event *event, struct outbox *out)
 	    .holds = event->holds + member_claims_count(m),
 	    .backoff = r->backoff.doublings,
 	};
-	return m->own || requests_hold(&r->requests, &batch, out);
+	if (m->own || requests_hold(&r->requests, &batch, out))
+		return true;
+	if (r->requests.untimely)
+		r->untimely = max_u64(r->untimely, m->header->seq);
+	return false;
 }
 
 /*

@@ -184,6 +184,7 @@ struct pbft {
 	uint64_t progress_ns; /* when the lowest unexecuted slot became that */
 	uint64_t executed_ns; /* when a batch was executed last */
 	uint64_t full_ns;     /* when q VIEW-CHANGEs for `view` were in; 0: not yet */
+	uint64_t untimely;    /* the last batch of this view that was refused for its time */
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t tick_mark;	/* a sum of what grows when something moves, at the last tick */

@@ -42,11 +42,15 @@ view_change_askers(const struct pbft *r, uint64_t view)
 	return column_at_least(COLUMN(r->asked, r->me.config.replicas_count), view);
 }
 
+/* More time does not cure a wrong clock, though its primary sends heartbeats. */
 static uint64_t
 timeout_ns(const struct pbft *r)
 {
+	uint32_t doublings = r->backoff.doublings;
+	if (doublings > HEARTBEAT_BACKOFF_FREE && r->active && r->untimely > r->committed)
+		doublings = HEARTBEAT_BACKOFF_FREE;
 	return heartbeat_timeout_ns(
-	    &r->heartbeat, r->backoff.doublings, COLUMN(r->asked, r->me.config.replicas_count));
+	    &r->heartbeat, doublings, COLUMN(r->asked, r->me.config.replicas_count));
 }
 
 static bool

@@ -68,6 +68,31 @@ order_propose(struct pbft *r, struct outbox *out)
 	requests_write(&r->requests, body, count);
 	if (count == 0)
 		r->null_ns = r->me.now_ns + r->tick_ns / 16;
+	if (!log_holds(r, r->proposed))
+		return;
+	struct slot *s = log_slot(r, r->proposed);
+	s->accepted_ns = r->me.now_ns;
+	log_store_proposal(r, s, body, size);
+}
+
+/* Under overload all copies may be dropped, the own one too. Then repair has nothing to send. */
+void
+order_repeat(struct pbft *r, struct outbox *out)
+{
+	if (!r->active || !replica_leads(r))
+		return;
+	for (uint64_t seq = r->committed + 1; seq <= r->proposed; seq++) {
+		const struct slot *s = log_find(r, seq);
+		struct draft draft = {.type = PBFT_PRE_PREPARE, .view = r->me.view, .seq = seq};
+		if (s == NULL || s->accepted || r->me.now_ns - s->accepted_ns < r->tick_ns)
+			continue;
+		draft.body = log_proposal(r, s, &draft.body_size);
+		if (draft.body == NULL)
+			continue;
+		member_send(&r->me, r->me.everybody, &draft, out);
+		r->figures.resent++;
+		return;
+	}
 }
 
 void

@@ -99,12 +99,34 @@ log_store_body(struct pbft *r, struct slot *s, const uint8_t *digest32, const st
 	struct bank *b = bank_choose(r, s, digest32);
 	if (b == NULL)
 		return false;
-	b->full = true;
-	b->kept = false;
-	b->size = m->body_size;
+	if (!(b->pending && m->own && b->size == m->body_size))
+		memcpy(bank_bytes(r, s, (uint32_t)(b - s->banks)), m->body, m->body_size);
+	*b = (struct bank){.size = m->body_size, .full = true};
 	memcpy(b->digest32, digest32, 32);
-	memcpy(bank_bytes(r, s, (uint32_t)(b - s->banks)), m->body, m->body_size);
 	return true;
+}
+
+void
+log_store_proposal(struct pbft *r, struct slot *s, const uint8_t *body, uint32_t size)
+{
+	for (uint32_t i = 0; i < PBFT_BANKS; i++) {
+		if (bank_need(s, &s->banks[i]) != NEED_NONE)
+			continue;
+		s->banks[i] = (struct bank){.size = size, .pending = true};
+		memcpy(bank_bytes(r, s, i), body, size);
+		return;
+	}
+}
+
+const uint8_t *
+log_proposal(const struct pbft *r, const struct slot *s, uint32_t *size)
+{
+	for (uint32_t i = 0; i < PBFT_BANKS; i++) {
+		*size = s->banks[i].size;
+		if (s->banks[i].pending)
+			return bank_bytes(r, s, i);
+	}
+	return NULL;
 }
 
 /* A new view: what was said in the old one stays in P, Q and the votes. */
@@ -123,6 +145,8 @@ log_forget_view(struct pbft *r)
 		s->commits = 0;
 		s->view = 0;
 		s->prepared_ns = 0;
+		for (uint32_t bank = 0; bank < PBFT_BANKS; bank++)
+			s->banks[bank].pending = false;
 	}
 }
 

@@ -63,7 +63,8 @@ struct bank {
 	uint8_t digest32[32];
 	uint32_t size;
 	bool full;
-	bool kept; /* it is in the journal, if there is one */
+	bool kept;    /* it is in the journal, if there is one */
+	bool pending; /* not full yet: an own proposal, whose digest comes back with it */
 };
 
 /* One sequence number. */
@@ -84,7 +85,7 @@ struct slot {
 	uint64_t view;	   /* of the acceptance */
 	uint64_t prepares; /* who has voted for (view, digest), masks */
 	uint64_t commits;
-	uint64_t accepted_ns;
+	uint64_t accepted_ns; /* until then, at the primary: when it was proposed */
 	uint64_t prepared_ns;
 	uint64_t fetched_ns; /* when its batch was asked for last */
 	uint32_t fetches;
@@ -333,6 +334,10 @@ bool log_has_body(const struct slot *s, const uint8_t *digest32);
 /* Keeps a copy. False: all places hold batches that may still be needed. */
 bool log_store_body(
     struct pbft *r, struct slot *s, const uint8_t *digest32, const struct message *m);
+/* Keeps a copy of an own proposal, if there is a place, in case it never comes back. */
+void log_store_proposal(struct pbft *r, struct slot *s, const uint8_t *body, uint32_t size);
+/* That copy, or NULL. */
+const uint8_t *log_proposal(const struct pbft *r, const struct slot *s, uint32_t *size);
 void log_forget_view(struct pbft *r);
 
 /* ---- order.c -------------------------------------------------------------- */
@@ -357,6 +362,8 @@ void order_count_committed(struct pbft *r);
 /* Q: "the requests that have pre-prepared", per digest the highest view. */
 void order_remember(struct slot *s, uint64_t view, const uint8_t *digest32);
 void order_propose(struct pbft *r, struct outbox *out);
+/* Sends the oldest own proposal again that has not come back for a tick. It may be large. */
+void order_repeat(struct pbft *r, struct outbox *out);
 /* This replica has said it: PREPARE or COMMIT. */
 void order_own_vote(struct pbft *r, struct slot *s, const struct word *word);
 /* (seq, digest) is decided. */

@@ -216,6 +216,7 @@ status_tick(struct pbft *r, struct outbox *out)
 		r->change_due = true;
 	if (!moved)
 		order_adopt(r);
+	order_repeat(r, out);
 	uint64_t done = replica_done(r);
 	batches_fetch(r, done, r->highest, FETCHES_PER_TICK, out);
 	/* Others may need our vote where a state that was fetched has led beyond what is stable. */

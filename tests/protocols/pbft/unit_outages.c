@@ -9,6 +9,13 @@ machine(const struct sim *sim, uint32_t node)
 	return node_machine(&sim->nodes[node], 0);
 }
 
+static bool
+journal_is_on_disk(const struct sim *sim, uint32_t node)
+{
+	const struct journal *journal = sim->nodes[node].replica->archive.journal;
+	return journal_durable(journal) == journal_last(journal);
+}
+
 #define BASE (2 * K)
 #define SLOT (BASE + 2 * K + 1) /* the first beyond the window of checkpoint BASE */
 
@@ -127,6 +134,48 @@ restarts_between_views_ask_for_the_same_view(void)
 	outage_tell(&s, 1);
 }
 
+/* Only replicas 0 and 1 commit above BASE in view 0, and they make view 1 with replica 2. */
+static bool
+is_kept_from_two(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	bool decides =
+	    h->type == PBFT_COMMIT || h->type == PBFT_DECIDED || h->type == BFT_CHECKPOINT;
+	if (h->type == PBFT_VIEW_CHANGE)
+		return h->sender == 3 && to == 1;
+	return h->type == MESSAGE_BLOCKS || (decides && to >= 2 && is_above_base(sim, h, to));
+}
+
+static bool
+new_view_is_on_disk(struct sim *sim)
+{
+	return machine(sim, 2)->entered.view == 1 && journal_is_on_disk(sim, 2) &&
+	       machine(sim, 3)->entered.view == 1 && journal_is_on_disk(sim, 3);
+}
+
+static const char *
+second_view_serves(struct sim *sim)
+{
+	return machine(sim, 1)->me.view == 1 ? NULL : "the view's checkpoint was not fetched";
+}
+
+static void
+start_of_view_is_fetched_after_a_restart(void)
+{
+	struct scenario s = {.mode = "pbft",
+	    .lost = R(0),
+	    .operations = 40,
+	    .horizon_ns = 300 * MS,
+	    .settings = {.view_timeout_ns = 100 * MS},
+	    .expect = second_view_serves,
+	    .rules = {
+		{.when = new_view_is_on_disk, POWER_CUT(R(2) | R(3), MS)},
+		{.after = 1, CRASH_FOR_GOOD(R(0))},
+		{.from = REPLICAS, .like = is_kept_from_two, .until = 1, .act = SCENARIO_DROP},
+		{.when = disks_make_fast},
+	    }};
+	outage_tell(&s, 1);
+}
+
 static const char *
 life_is_lowest(struct sim *sim)
 {
@@ -140,6 +189,174 @@ first_life_does_not_come_from_the_clock(void)
 {
 	struct scenario s = {
 	    .mode = "pbft", .operations = 10, .horizon_ns = 50 * MS, .expect = life_is_lowest};
+	outage_tell(&s, 1);
+}
+
+/* ---- A fetched state that misses the disk ---------------------------------------------- */
+
+/* Replica 3 fetches the state at this checkpoint. The slot after it is contested. */
+static uint64_t fetched_seq;
+
+static bool
+state_is_stable(struct sim *sim)
+{
+	return machine(sim, 0)->checkpoints.stable >= fetched_seq;
+}
+
+/* Its snapshot takes long, as that of a large state does. */
+static bool
+snapshot_hangs(struct sim *sim)
+{
+	struct retention *retention = &sim->nodes[3].replica->archive.retention;
+	if (retention->fetched == 0)
+		return false;
+	retention->next = retention->fetched;
+	retention->next_record = UINT64_MAX;
+	return true;
+}
+
+static bool
+commit_is_on_disk(struct sim *sim)
+{
+	const struct slot *s = log_find(machine(sim, 3), fetched_seq + 1);
+	return s != NULL && s->commit_sent && journal_is_on_disk(sim, 3);
+}
+
+static bool
+decision_is_on_disk(struct sim *sim)
+{
+	return sim->nodes[3].replica != NULL && machine(sim, 3)->executed > fetched_seq &&
+	       journal_is_on_disk(sim, 3);
+}
+
+static bool
+is_above_fetched(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->view == 0 && h->seq > fetched_seq;
+}
+
+/* In view 0 replica 1 does not prepare the contested slot, and only replica 3 commits it. */
+static bool
+is_contested(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	bool first = h->seq == fetched_seq + 1 && machine(sim, 0)->me.view == 0;
+	if (h->type == PBFT_VIEW_CHANGE)
+		return h->sender == 2 && to == 1;
+	if (!is_above_fetched(sim, h, to))
+		return false;
+	if (h->type == PBFT_PREPARE)
+		return !first || to == 1;
+	return (h->type == PBFT_COMMIT || h->type == PBFT_DECIDED) && (!first || to != 3);
+}
+
+static void
+claims_withdraw(struct scenario_letter *l)
+{
+	struct view_change_head *head = (void *)l->letter->body;
+	if (l->letter->header->sender != 0)
+		return;
+	head->prepared_count = 0;
+	head->preprepared_count = 0;
+	l->letter->body_size =
+	    (uint32_t)(sizeof(*head) + head->checkpoints_count * sizeof(struct view_change_entry));
+}
+
+/*
+ * Replica 3 commits a batch with its own vote, which never leaves, and forgets both in a restart.
+ * View 1 decides another batch there. The second restart finds the fetched state, and both batches.
+ */
+static void
+skipped_records_stay_void(void)
+{
+	struct scenario s = {.mode = "pbft",
+	    .faulty = R(0),
+	    .operations = 60,
+	    .horizon_ns = 600 * MS,
+	    .settings = {.view_timeout_ns = 100 * MS},
+	    .rules = {
+		{.when = state_is_stable},
+		{.after = 1, .when = snapshot_hangs},
+		{.after = 2, .when = decision_is_on_disk, POWER_CUT(R(3), MS)},
+		{.after = 3, .type = PBFT_NEW_VIEW},
+		{.after = 4, .when = decision_is_on_disk, POWER_CUT(R(3), MS)},
+		{.to = R(3), .until = 1, .act = SCENARIO_DROP},
+		{.type = PBFT_PRE_PREPARE,
+		    .like = is_above_fetched,
+		    .until = 2,
+		    .act = SCENARIO_DROP},
+		{.to = R(3), .like = is_above_fetched, .after = 3, .act = SCENARIO_DROP},
+		{.from = REPLICAS, .like = is_contested, .until = 4, .act = SCENARIO_DROP},
+		{.type = PBFT_VIEW_CHANGE,
+		    .from = R(0),
+		    .act = SCENARIO_MUTATE,
+		    .mutate = claims_withdraw},
+		{.when = disks_make_fast},
+	    }};
+	fetched_seq = 4 * K;
+	outage_tell(&s, 1);
+}
+
+/* After the restart the log still holds the slot, but a VIEW-CHANGE does not reach that far. */
+static void
+votes_beyond_the_window_are_void(void)
+{
+	struct scenario s = {.mode = "pbft",
+	    .operations = 60,
+	    .horizon_ns = 600 * MS,
+	    .settings = {.view_timeout_ns = 100 * MS},
+	    .rules = {
+		{.when = state_is_stable},
+		{.after = 1, .when = snapshot_hangs},
+		{.after = 2, .when = commit_is_on_disk, POWER_CUT(R(3), MS)},
+		{.after = 3, .type = PBFT_NEW_VIEW},
+		{.to = R(3), .until = 1, .act = SCENARIO_DROP},
+		{.type = PBFT_PRE_PREPARE,
+		    .like = is_above_fetched,
+		    .until = 2,
+		    .act = SCENARIO_DROP},
+		{.type = PBFT_COMMIT,
+		    .from = REPLICAS & ~R(3),
+		    .like = is_above_fetched,
+		    .act = SCENARIO_DROP},
+		{.type = MESSAGE_BLOCKS, .after = 3, .until = 4, .act = SCENARIO_DROP},
+		{.when = disks_make_fast},
+	    }};
+	fetched_seq = 2 * K;
+	outage_tell(&s, 1);
+}
+
+/* ---- A wrong clock --------------------------------------------------------------------- */
+
+static bool
+is_of_first_views(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->view < 4;
+}
+
+/* Four failed views take 15 timeouts. Replica 0 leads the fifth, which could take 16. */
+static void
+wrong_clock_gets_no_long_timeout(void)
+{
+	static const struct fault behind = {.kind = FAULT_WALL_CLOCK,
+	    .from = R(0),
+	    .end_ns = FAULT_NEVER,
+	    .amount = (uint64_t)INT64_C(-3600000000)};
+	struct scenario s = {.mode = "pbft",
+	    .lost = R(0),
+	    .timed = true,
+	    .operations = 20,
+	    .horizon_ns = 340 * MS,
+	    .timeouts_max = 6,
+	    .planned = &behind,
+	    .planned_count = 1,
+	    .rules = {
+		{.type = PBFT_PREPARE, .like = is_of_first_views, .act = SCENARIO_DROP},
+		{.when = disks_make_fast},
+	    }};
 	outage_tell(&s, 1);
 }
 
@@ -171,13 +388,35 @@ static const struct scenario own_copy_lost_scenario = {
     .expect = view_kept,
 };
 
+static const struct scenario all_copies_lost_scenario = {
+    .id = "all copies lost",
+    .story = "a proposal reaches nobody, not even its primary",
+    .mode = "pbft",
+    .rules =
+	{
+	    {.type = PBFT_PRE_PREPARE,
+		.to = REPLICAS & ~R(0),
+		.at_ns = 100 * MS,
+		.times = 3,
+		.act = SCENARIO_DROP},
+	    {.after = 1, .when = own_proposal_is_dropped},
+	},
+    .expect = view_kept,
+};
+
 TELL(own_copy_lost)
+TELL(all_copies_lost)
 
 static const struct unit_story stories[] = {
     STORY(own_copy_lost),
+    STORY(all_copies_lost),
+    STORY(wrong_clock_gets_no_long_timeout),
     STORY(window_is_on_disk_before_its_votes),
     STORY(fetched_state_is_not_stable_after_a_restart),
+    STORY(votes_beyond_the_window_are_void),
+    STORY(skipped_records_stay_void),
     STORY(restarts_between_views_ask_for_the_same_view),
+    STORY(start_of_view_is_fetched_after_a_restart),
     STORY(first_life_does_not_come_from_the_clock),
 };
 

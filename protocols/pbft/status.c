@@ -188,7 +188,8 @@ status_tick(struct pbft *r, struct outbox *out)
 	r->tick_at_ns = tick_next_ns(r);
 	r->tick++;
 	requests_look_again(&r->requests);
-	if (!requests_spread(&r->requests, out))
+	bool spread = requests_spread(&r->requests, out);
+	if (!spread)
 		requests_remind(&r->requests, replica_orderer(r), out);
 	bool moved = r->executed != r->tick_executed || r->committed != r->tick_committed;
 	bool needed = r->silent || !r->active || r->checkpoints.moving ||
@@ -216,7 +217,9 @@ status_tick(struct pbft *r, struct outbox *out)
 		r->change_due = true;
 	if (!moved)
 		order_adopt(r);
-	order_repeat(r, out);
+	/* A step has room for one large message. */
+	if (!spread)
+		order_repeat(r, out);
 	uint64_t done = replica_done(r);
 	batches_fetch(r, done, r->highest, FETCHES_PER_TICK, out);
 	/* Others may need our vote where a state that was fetched has led beyond what is stable. */

@@ -217,8 +217,9 @@ chain_lacks(const struct hotstuff *r, const struct qc_head *head, uint64_t view)
 }
 
 /*
- * Replaces the highest QC, whose branch nobody may have, by a lower one: the one that is shown, or
- * that of the block last voted for. Safety needs no more than that, and the lock.
+ * Replaces the highest QC, whose branch nobody may have, by a lower one: the one that is shown,
+ * that of the block last voted for, or that of the recovery. Safety needs no more than that, and
+ * the lock.
  */
 static void
 high_retreat(struct hotstuff *r, const struct qc *shown, uint64_t view)
@@ -230,6 +231,9 @@ high_retreat(struct hotstuff *r, const struct qc *shown, uint64_t view)
 		qc.head = voted->justify;
 		qc.signatures = tree_body(&r->tree, voted) + sizeof(struct block_head);
 	}
+	if (r->recovered.head.view > qc.head.view)
+		qc = (struct qc){
+		    .head = r->recovered.head, .signatures = r->recovered.signatures64[0]};
 	if (qc.head.view < max_u64(r->locked.view, r->decided.view) ||
 	    (view <= r->view && !tc_is_shown(&tc, &qc.head)))
 		return;

@@ -70,6 +70,8 @@ recover_is_done(struct hotstuff *r, struct outbox *out)
 	r->silent = false;
 	if (r->high.head.view > r->locked.view)
 		r->locked = r->high.head;
+	r->recovered = r->high;
+	hotstuff_remember_recovered(r, out);
 	outbox_recovered(out, r->me.config.instance,
 	    "has recovered: votes again beyond view %lu, locked on view %lu", r->floor,
 	    r->locked.view, 0);

@@ -6,7 +6,8 @@
  *     PROPOSAL     a block: its certificates are proven, its requests authentic here
  *     BLOCK        the same, but it was fetched, or some of its requests are not authentic here
  *     FETCH        a block that a spare replica has not proven
- *     CERTIFICATE  the highest QC, where it is old or no block on disk has it
+ *     CERTIFICATE  the highest QC, where it is old or no block on disk has it; with seq
+ *                  QC_RECOVERED, the one that recovery has locked on
  *     TIMEOUT      the highest TC, likewise
  *     STATUS       struct stand: what this replica has said, its lock, what is decided
  *
@@ -21,6 +22,8 @@
  * view it proposes nothing new, and gives it up at once. See replica.h. One core.
  */
 #include "protocols/hotstuff/replica.h"
+
+enum { QC_HIGHEST, QC_RECOVERED };
 
 /* Body of STATUS in the journal. */
 struct stand {
@@ -66,19 +69,27 @@ hotstuff_remember_block(struct hotstuff *r, const struct block *b, struct outbox
 }
 
 static void
-high_keep(const struct hotstuff *r, struct outbox *out)
+certificate_keep(const struct hotstuff *r, uint64_t which, struct outbox *out)
 {
-	struct word word = {.type = HOTSTUFF_CERTIFICATE, .view = r->high.head.view};
-	uint32_t signatures = quorum_count(r->high.head.signers) * SIGNATURE_SIZE;
+	const struct qc_kept *qc = which == QC_RECOVERED ? &r->recovered : &r->high;
+	struct word word = {.type = HOTSTUFF_CERTIFICATE, .view = qc->head.view, .seq = which};
+	uint32_t signatures = quorum_count(qc->head.signers) * SIGNATURE_SIZE;
 	struct kept kept = {
-	    .body = (const uint8_t *)&r->high,
-	    .size = (uint32_t)sizeof(r->high.head) + signatures,
+	    .body = (const uint8_t *)qc,
+	    .size = (uint32_t)sizeof(qc->head) + signatures,
 	    .lazily = true,
 	};
 	static_assert(
 	    offsetof(struct qc_kept, signatures64) == sizeof(struct qc_head), "one piece");
-	if (r->high.head.view != 0)
+	if (qc->head.view != 0)
 		member_keep(&r->me, &word, &kept, out);
+}
+
+void
+hotstuff_remember_recovered(const struct hotstuff *r, struct outbox *out)
+{
+	if (r->me.config.durable)
+		certificate_keep(r, QC_RECOVERED, out);
 }
 
 static void
@@ -143,7 +154,7 @@ hotstuff_remember_step(struct hotstuff *r, struct outbox *out)
 		return;
 	/* They prove the view that it speaks in: to those who recover, too (recover.c). */
 	if (r->high.head.view > d->high)
-		high_keep(r, out);
+		certificate_keep(r, QC_HIGHEST, out);
 	if (r->tc.head.view > d->tc)
 		tc_keep_highest(r, out);
 	stand_keep(r, awaited, out);
@@ -164,7 +175,9 @@ hotstuff_remember_restate(const void *self, uint64_t part, struct outbox *out)
 {
 	const struct hotstuff *r = self;
 	if (part == 0) {
-		high_keep(r, out);
+		if (r->recovered.head.view >= r->locked.view)
+			certificate_keep(r, QC_RECOVERED, out);
+		certificate_keep(r, QC_HIGHEST, out);
 		tc_keep_highest(r, out);
 		stand_keep(r, true, out);
 		return true;
@@ -212,6 +225,8 @@ hotstuff_remember_on_qc(struct hotstuff *r, const struct message *m, struct outb
 	if (!reader_take(&reader, &qc.head, sizeof(qc.head)) || !qc_read(&r->me, &reader, &qc))
 		return;
 	qc_keep(&r->replayed, &qc);
+	if (m->header->seq == QC_RECOVERED)
+		r->recovered = r->replayed;
 	chain_on_qc(r, &qc, out);
 }
 

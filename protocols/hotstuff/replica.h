@@ -215,7 +215,8 @@ struct hotstuff {
 	struct heartbeat heartbeat;
 	struct on_disk on_disk;
 	struct hotstuff_figures figures;
-	struct qc_kept replayed; /* the journal's last record of the highest QC */
+	struct qc_kept replayed;  /* the journal's last record of the highest QC */
+	struct qc_kept recovered; /* the QC that recovery has locked on; view 0: none */
 };
 
 /* ---- who is who ----------------------------------------------------------- */
@@ -462,6 +463,8 @@ void recover_help(struct hotstuff *r, uint64_t view);
 
 /* A block has found its place in the tree. */
 void hotstuff_remember_block(struct hotstuff *r, const struct block *b, struct outbox *out);
+/* Recovery has set `recovered`. */
+void hotstuff_remember_recovered(const struct hotstuff *r, struct outbox *out);
 /* After each step, with a journal: what it said, and knows now. */
 void hotstuff_remember_step(struct hotstuff *r, struct outbox *out);
 /* For machine.restate. */

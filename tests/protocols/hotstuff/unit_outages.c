@@ -351,13 +351,13 @@ withheld_view(uint32_t index)
 
 /* Replica 0 completes the QC with a vote that nobody else sees. */
 static void
-qc_withhold(struct sim *sim, uint32_t index)
+qc_withhold(struct sim *sim, uint32_t index, uint64_t view)
 {
 	struct vote votes[BFT_REPLICAS_MAX] = {0};
 	struct hotstuff *liar = machine(sim, 0);
 	for (uint32_t i = 0; i < sim->replicas_count; i++)
 		votes[i] = machine(sim, i)->votes[i];
-	if (votes[0].head.view != withheld_view(index) ||
+	if (votes[0].head.view != view ||
 	    !qc_assemble(&liar->me, votes, &votes[0].head, &withheld[index]))
 		return;
 	liar->votes[0] = (struct vote){0};
@@ -393,7 +393,7 @@ qcs_are_withheld(struct sim *sim)
 	struct hotstuff *liar = machine(sim, 0);
 	uint64_t third = withheld_view(THIRD);
 	for (uint32_t i = 0; i < WITHHELD_COUNT; i++)
-		qc_withhold(sim, i);
+		qc_withhold(sim, i, withheld_view(i));
 	if (liar->given_up == third - 1 && liar->high.head.view < HIDDEN_VIEW) {
 		public_qc = liar->high;
 		liar->high = withheld[FIRST];
@@ -437,13 +437,19 @@ is_withheld(struct sim *sim, const struct message_header *h, uint16_t to)
 }
 
 static void
-last_qc_show(struct scenario_letter *l)
+qc_show(struct scenario_letter *l, const struct qc_kept *qc)
 {
-	const struct certificate_head head = {.high = last_qc()->head};
+	const struct certificate_head head = {.high = qc->head};
 	l->letter->header->type = HOTSTUFF_CERTIFICATE;
 	memcpy(l->letter->body, &head, sizeof(head));
 	l->letter->body_size =
-	    (uint32_t)(qc_write(last_qc(), l->letter->body + sizeof(head)) - l->letter->body);
+	    (uint32_t)(qc_write(qc, l->letter->body + sizeof(head)) - l->letter->body);
+}
+
+static void
+last_qc_show(struct scenario_letter *l)
+{
+	qc_show(l, last_qc());
 }
 
 enum { SHOWINGS = 8 }; /* a millisecond apart, so that blocks can be fetched in between */
@@ -522,6 +528,133 @@ static void
 voter_returns_to_a_qc_that_it_alone_knows(void)
 {
 	qcs_withhold(SHOWN_TO_VOTER);
+}
+
+/* ---- A replica recovers with a withheld QC --------------------------------------------------- */
+
+/* Of seven replicas. Replica 0 leads both views, and VOTERS are one short of a quorum. */
+enum { RECOVERY_VIEW = 14, LOST_VIEW = 21, SEVEN = 0x7f, VOTERS = 0x3c };
+
+static bool
+views_fail(struct sim *sim)
+{
+	return machine(sim, 2)->view > HIDDEN_VIEW;
+}
+
+static bool
+first_qc_is_withheld(struct sim *sim)
+{
+	if (machine(sim, 0)->view == RECOVERY_VIEW)
+		qc_withhold(sim, FIRST, RECOVERY_VIEW);
+	return withheld[FIRST].head.view != 0;
+}
+
+static bool
+second_qc_is_withheld(struct sim *sim)
+{
+	qc_withhold(sim, SECOND, LOST_VIEW);
+	return withheld[SECOND].head.view != 0 && machine(sim, 6)->locked.view == RECOVERY_VIEW;
+}
+
+static void
+withheld_qc_show(struct scenario_letter *l)
+{
+	qc_show(l, &withheld[withheld[SECOND].head.view != 0 ? SECOND : FIRST]);
+}
+
+static bool
+second_block_is_dropped(struct sim *sim)
+{
+	bool dropped = machine(sim, 6)->high.head.view == LOST_VIEW;
+	for (uint32_t i = 1; i < sim->replicas_count; i++)
+		dropped &=
+		    tree_find(&machine(sim, i)->tree, withheld[SECOND].head.digest32) == NULL;
+	return dropped;
+}
+
+static bool
+is_lost_around_recovery(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	machine(sim, to == 6 ? 0 : to)->backoff.doublings = 0;
+	if (h->type == HOTSTUFF_PROPOSAL && h->view == RECOVERY_VIEW)
+		return to == 1;
+	if (h->type == HOTSTUFF_PROPOSAL && h->view >= HIDDEN_VIEW)
+		return (R(to) & VOTERS) == 0 ||
+		       (h->view != LOST_VIEW && (R(h->sender) & VOTERS) == 0);
+	if (h->type == HOTSTUFF_VOTE)
+		return h->view >= HIDDEN_VIEW;
+	return withheld[FIRST].head.view != 0 && (h->sender == 6 || to == 6);
+}
+
+static bool
+compaction_request(struct sim *sim)
+{
+	struct retention *retention = &sim->nodes[6].replica->archive.retention;
+	retention->requested = true;
+	retention->counters.compactions = 0;
+	return true;
+}
+
+static bool
+is_compacted(struct sim *sim)
+{
+	return sim->nodes[6].replica->archive.retention.counters.compactions > 0;
+}
+
+static bool
+is_back(struct sim *sim)
+{
+	return sim->nodes[6].up && second_block_is_dropped(sim);
+}
+
+/*
+ * Replica 6 recovers with a QC that only the liar knows, and is locked on it. It then takes a
+ * higher one, whose block gets lost. When f replicas have crashed, the others need its TIMEOUTs.
+ */
+static void
+recovered_replica_returns_to_its_lock(void)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	for (uint32_t i = 0; i < 2; i++) {
+		struct scenario s = {.mode = modes[i],
+		    .faults = 2,
+		    .clients = 2,
+		    .operations = 30,
+		    .horizon_ns = 2000 * MS,
+		    .faulty = R(0),
+		    .lost = R(0) | R(1),
+		    .views_max = 8,
+		    .settings = {.view_timeout_ns = 4 * MS},
+		    .rules = {
+			{.when = views_fail,
+			    .act = SCENARIO_FAULT,
+			    .fault = {.kind = FAULT_AMNESIA, .from = R(6), .end_ns = MS}},
+			{.when = first_qc_is_withheld,
+			    .act = SCENARIO_FORGE,
+			    .mutate = withheld_qc_show,
+			    .fault = {.from = R(0), .to = R(6)}},
+			{.after = 2,
+			    .when = second_qc_is_withheld,
+			    .act = SCENARIO_FORGE,
+			    .mutate = withheld_qc_show,
+			    .fault = {.from = R(0), .to = R(6)}},
+			{.after = 3, .when = is_back, CRASH_FOR_GOOD(R(0) | R(1))},
+			{.from = SEVEN,
+			    .to = SEVEN,
+			    .like = is_lost_around_recovery,
+			    .until = 4,
+			    .act = SCENARIO_DROP},
+			{.when = disks_make_fast},
+		    }};
+		/* HotStuff-2 also has to find the QC in a compacted journal. */
+		if (i == 1) {
+			s.rules[6] = (struct scenario_rule){.after = 3, .when = compaction_request};
+			s.rules[7] = (struct scenario_rule){
+			    .after = 7, .when = is_compacted, POWER_CUT(R(6), MS)};
+		}
+		memset(withheld, 0, sizeof(withheld));
+		outage_tell(&s, 1);
+	}
 }
 
 /* ---- A liar keeps a laggard asking for abandoned blocks -------------------------------------- */
@@ -697,6 +830,7 @@ static const struct unit_story stories[] = {
     STORY(late_qc_without_ancestors_is_refused),
     STORY(laggard_gives_up_a_qc_without_ancestors),
     STORY(voter_returns_to_a_qc_that_it_alone_knows),
+    STORY(recovered_replica_returns_to_its_lock),
     STORY(laggard_fetches_an_old_qc_despite_lures),
     STORY(timeout_is_repeated_without_work),
 };

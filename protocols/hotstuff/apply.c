@@ -15,11 +15,15 @@
  * there are more of them than a checkpoint's interval. Replicas may differ on whether a
  * request waits, so each follows its peers, too: one that went ahead alone would give up
  * views in the siblings, where nobody else has a reason to propose.
+ *
+ * Replay does not tell an idle instance of the frontier. Where reads are not ordered, it holds
+ * nothing back: the first read after a restart must see every write that was answered before.
  */
 uint64_t
 apply_due(const struct hotstuff *r)
 {
-	bool idle = has_siblings(r) && r->requests.pool.unordered == 0;
+	bool replays_for_reads = r->nonce == 0 && r->me.config.reads;
+	bool idle = has_siblings(r) && r->requests.pool.unordered == 0 && !replays_for_reads;
 	uint64_t slack = idle ? r->interval : 0;
 	uint64_t due = r->committed > slack ? r->committed - slack : 0;
 	due = r->asked > due ? r->asked : due;

@@ -820,6 +820,62 @@ timeout_is_repeated_without_work(void)
 	}
 }
 
+/* ---- The first read after a restart ---------------------------------------------------------- */
+
+static bool
+all_requests_are_executed(struct sim *sim)
+{
+	bool all = true;
+	for (uint32_t i = 0; i < sim->options.instances; i++) {
+		const struct hotstuff *r = node_machine(&sim->nodes[0], i);
+		all &= r->executed >= r->asked;
+	}
+	return all;
+}
+
+static bool
+answers_are_durable(struct sim *sim)
+{
+	const struct journal *journal = sim->nodes[0].replica->archive.journal;
+	return all_requests_are_executed(sim) && journal_durable(journal) == journal_last(journal);
+}
+
+static bool
+is_down(struct sim *sim)
+{
+	return !sim->nodes[0].up;
+}
+
+/* A read that arrives during replay is answered from this state, before any timer fires. */
+static bool
+replay_judge(struct sim *sim)
+{
+	if (sim->nodes[0].up && !all_requests_are_executed(sim))
+		sim_fail(sim, "after replay a read would miss a write that was answered");
+	return sim->nodes[0].up;
+}
+
+static void
+replay_executes_what_waited_for_an_idle_instance(void)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	for (uint32_t i = 0; i < 2; i++) {
+		struct scenario s = {.mode = modes[i],
+		    .clients = 2,
+		    .instances = 2,
+		    .operations = 30,
+		    .horizon_ns = 200 * MS,
+		    .settings = {.reads = true},
+		    .rules = {
+			{.at_ns = 100 * MS, .when = answers_are_durable, POWER_CUT(REPLICAS, MS)},
+			{.after = 1, .when = is_down},
+			{.after = 2, .when = replay_judge},
+			{.when = disks_make_fast},
+		    }};
+		outage_tell(&s, 3);
+	}
+}
+
 static const struct unit_story stories[] = {
     STORY(abandoned_blocks_are_few_and_evict_no_executed_one),
     STORY(heights_last_while_every_second_view_fails),
@@ -833,6 +889,7 @@ static const struct unit_story stories[] = {
     STORY(recovered_replica_returns_to_its_lock),
     STORY(laggard_fetches_an_old_qc_despite_lures),
     STORY(timeout_is_repeated_without_work),
+    STORY(replay_executes_what_waited_for_an_idle_instance),
 };
 
 UNIT_MAIN("hotstuff outages", stories)

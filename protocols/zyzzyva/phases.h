@@ -248,6 +248,8 @@ void repair_send_certificate(const struct zyzzyva *r, uint64_t to, struct outbox
 /* A replica of this view says where it stands: it may answer what we ask. */
 void rejoin_on_status(struct zyzzyva *r, uint16_t peer, uint64_t view, const struct status_body *b);
 void rejoin_check(struct zyzzyva *r, struct outbox *out);
+/* The checkpoint that a recovering replica asks the others for; 0: none. */
+uint64_t rejoin_goal(const struct zyzzyva *r);
 /* Others know of a life that this one is not later than. */
 void rejoin_raise(struct zyzzyva *r);
 /* A replica says how far the log has to get for those who recover, or recovers itself. */

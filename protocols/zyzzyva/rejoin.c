@@ -76,6 +76,22 @@ rejoin_check(struct zyzzyva *r, struct outbox *out)
 	    "has recovered: speaks again beyond %lu, in view %lu", r->recovery, r->me.view, 0);
 }
 
+/*
+ * q answers may give no estimate, if one replica alone has the last batches, or be of views that do
+ * not fit. In an idle cluster they would stay so. A log that has to move brings the others
+ * together.
+ */
+uint64_t
+rejoin_goal(const struct zyzzyva *r)
+{
+	if (!r->silent || r->recovery > r->stable)
+		return r->silent ? r->recovery : 0;
+	uint64_t executed;
+	bool fit = r->recovery != 0 ? views_fit(r) : lives_estimate(&r->lives, &executed);
+	bool stuck = !fit && quorum_count(r->lives.answered) >= r->me.quorum;
+	return stuck ? r->stable + r->window_log : r->recovery;
+}
+
 /* ---- what the others do for it ----------------------------------------------------- */
 
 /* The highest wish that `count` replicas have, or a higher one; 0: there is none. */

@@ -43,7 +43,7 @@ repair_send(struct zyzzyva *r, uint64_t to, uint64_t echo, struct outbox *out)
 	    .life = lives_announced(&r->lives),
 	    .asks = r->silent ? ASKS_RECOVERING : lives_question(&r->lives, false),
 	    .echo = echo,
-	    .recovery = r->silent ? r->recovery : 0,
+	    .recovery = rejoin_goal(r),
 	    .wish = r->told_until,
 	};
 	struct draft draft = {

@@ -127,7 +127,7 @@ struct status_body {
 	uint64_t life;	   /* a number that grows with each start of its sender */
 	uint64_t asks;	   /* enum status_asks: why it wants an answer */
 	uint64_t echo; /* the question that this answers, or the life of who recovers; 0: none */
-	uint64_t recovery; /* it is silent until this is stable; 0: not, or not known yet */
+	uint64_t recovery; /* it is silent at least until this is stable; 0: not, or unknown */
 	uint64_t wish;	   /* so far the log has to get for those who recover, as it was told */
 };
 static_assert(sizeof(struct status_body) == 80, "no padding");

@@ -115,7 +115,95 @@ static const struct scenario lone_leaver_scenario = {
 	},
 };
 
+static bool
+log_is_filled(struct sim *sim)
+{
+	const struct zyzzyva *r = sim->nodes[3].up ? replica_of(sim, 3) : NULL;
+	return r != NULL && r->recovery != 0 && r->stable > r->recovery;
+}
+
+static bool
+fourth_has_recovered(struct sim *sim)
+{
+	return !replica_of(sim, 3)->returning;
+}
+
+static bool
+is_lost_around_three_hates(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	bool misses = to == 4 && (h->type == ZYZZYVA_ORDER_REQ || h->type == ZYZZYVA_BODY);
+	return misses || is_lost_around_hates(sim, h, to);
+}
+
+/* The answers of replica 6 are lost, so the recovery has to count that of replica 2. */
+static const struct scenario lone_leaver_of_seven_scenario = {
+    .id = "lone leaver, n = 7",
+    .story = "a peer crashes after the log was filled, and the one in a higher view is needed",
+    .mode = "zyzzyva",
+    .faults = 2,
+    .disk = true,
+    .operations = 10,
+    .lost = R(6),
+    .rules =
+	{
+	    {.from = 0x7f, .like = is_lost_around_three_hates, .until = 2, .act = SCENARIO_DROP},
+	    {.when = third_has_left,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_POWER, .from = R(2), .end_ns = MS}},
+	    {.at_ns = 250 * MS,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_PAUSE, .from = R(7) | R(8)}},
+	    RESTART(3),
+	    {.type = ZYZZYVA_STATUS, .from = R(6), .to = R(3), .after = 4, .act = SCENARIO_DROP},
+	    {.after = 4,
+		.when = log_is_filled,
+		.lasting = true,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_CRASH, .from = R(6)}},
+	    {.after = 6, .when = fourth_has_recovered},
+	},
+};
+
+/* ---- A recovery while one replica has executed more than all others ------------------------ */
+
+static bool
+backup_is_ahead_on_disk(struct sim *sim)
+{
+	const struct journal *journal = sim->nodes[1].replica->archive.journal;
+	return replica_of(sim, 1)->executed > replica_of(sim, 2)->top &&
+	       journal_durable(journal) == journal_last(journal);
+}
+
+/* Replica 1 cannot relay the ORDER-REQ after its restart, and the client is gone. */
+static const struct scenario lone_executor_scenario = {
+    .id = "lone executor",
+    .story = "the primary recovers while nobody asks, and one backup alone has its last batch",
+    .mode = "zyzzyva",
+    .disk = true,
+    .clients = 2,
+    .operations = 20,
+    .rules =
+	{
+	    {.type = ZYZZYVA_ORDER_REQ,
+		.at_ns = 250 * MS,
+		.times = 1,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_PAUSE, .from = CLIENTS}},
+	    {.to = R(2) | R(3), .after = 1, .until = 4, .act = SCENARIO_DROP},
+	    {.after = 1,
+		.when = backup_is_ahead_on_disk,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_POWER, .from = R(1), .end_ns = MS}},
+	    {.after = 3,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_AMNESIA, .from = R(0), .end_ns = MS}},
+	    {.after = 4, .at_ns = 270 * MS, .when = all_have_recovered},
+	},
+};
+
 TELL(lone_leaver)
+TELL(lone_leaver_of_seven)
+TELL(lone_executor)
 TELL(idle_restarts)
 TELL(former_life)
 TELL(set_back)
@@ -138,6 +226,8 @@ static const struct unit_story stories[] = {
     STORY(idle_restarts),
     STORY(idle_in_every_size),
     STORY(lone_leaver),
+    STORY(lone_leaver_of_seven),
+    STORY(lone_executor),
     STORY(former_life),
     STORY(set_back),
     STORY(lives_are_shared),

@@ -46,10 +46,14 @@ echo_take(struct neobft *r, struct source *s, uint64_t life, const struct tick *
 	bool gone = r->me.now_ns - s->heard_ns > r->me.config.view_timeout_ns;
 	if (!fresh && (RULE(NEOBFT_TICKS_BELIEVED) || life == s->life || (life < s->life && !gone)))
 		return;
-	/* The first PING to a life may have echoed another, and reported nothing. */
-	s->ping_tick = life == s->life ? r->tick + PING_TICKS : 0;
+	/*
+	 * A PING that echoed another life has reported nothing. So a new life is due one at once,
+	 * and the answers that replayed TICKs cause must not put off the next one again and again.
+	 */
 	if (life != s->life)
 		*s = (struct source){.life = life};
+	else if (r->tick >= s->ping_tick)
+		s->ping_tick = r->tick + PING_TICKS;
 	s->answered = challenge;
 	s->answered_ns = r->me.now_ns;
 }

@@ -91,17 +91,31 @@ tick_record(struct sim *sim, const struct message_header *h, uint16_t to)
 	return true;
 }
 
-static bool
-ticks_replay(struct sim *sim)
+static void
+tick_replay(struct sim *sim, uint32_t life)
 {
-	for (uint16_t i = 0; i < 6; i++) {
-		const struct message_header *h = (const void *)ticks[i % 2];
+	const struct message_header *h = (const void *)ticks[life];
+	for (uint16_t to = 0; to < 3; to++) {
 		const struct arrival arrival = {.at_ns = sim->now_ns + 20000,
 		    .packet = packet_make(h, h->size),
 		    .from = 3,
-		    .to = i / 2};
+		    .to = to};
 		network_post(&sim->network, &arrival);
 	}
+}
+
+static bool
+former_tick_replay(struct sim *sim)
+{
+	tick_replay(sim, 0);
+	return true;
+}
+
+static bool
+ticks_replay(struct sim *sim)
+{
+	tick_replay(sim, 0);
+	tick_replay(sim, 1);
 	return true;
 }
 
@@ -122,6 +136,28 @@ ticks_are_replayed(void)
 			.times = UINT32_MAX,
 			.lasting = true,
 			.when = ticks_replay},
+		},
+	});
+}
+
+/* Only a PING that names the sequencer's life reports the replica's clock. */
+static void
+replayed_ticks_displace_no_report(void)
+{
+	tell((struct scenario){
+	    .story = "a liar replays TICKs of a former life, and the sequencer's clock is stepped",
+	    .timed = true,
+	    .faulty = R(3),
+	    .rules =
+		{
+		    {.type = MESSAGE_TICK, .to = R(0), .until = 3, .like = tick_record},
+		    {.at_ns = 50 * MS, RESTART(S(0))},
+		    {.at_ns = 200 * MS, CLOCK(S(0), DAY_US)},
+		    {.at_ns = 150 * MS,
+			.every_ns = 4 * MS,
+			.times = UINT32_MAX,
+			.lasting = true,
+			.when = former_tick_replay},
 		},
 	});
 }
@@ -489,6 +525,7 @@ static const struct unit_story stories[] = {
     STORY(sequencer_is_deaf),
     STORY(clients_reach_replicas_only),
     STORY(ticks_are_replayed),
+    STORY(replayed_ticks_displace_no_report),
     STORY(request_is_oversized),
     STORY(proof_comes_late),
     STORY(fetched_beginning_is_abandoned),

@@ -150,10 +150,27 @@ refill(void *self, struct send *sends, uint32_t count)
 }
 
 static void
+announce(struct durable *d)
+{
+	if (d->failed || d->held || journal_durable(d->journal) < d->announce_number)
+		return;
+	for (; d->announcing != 0; d->announcing &= d->announcing - 1)
+		d->io.note(d->io.self, &d->announcements[__builtin_ctzll(d->announcing)]);
+}
+
+static void
 note(void *self, const struct note *written)
 {
 	struct durable *d = self;
-	d->io.note(d->io.self, written);
+	if (written->kind != NOTE_RECOVERED) {
+		d->io.note(d->io.self, written);
+		return;
+	}
+	check(written->instance < LIMIT_INSTANCES);
+	d->announcements[written->instance] = *written;
+	d->announcing |= UINT64_C(1) << written->instance;
+	d->announce_number = d->awaited;
+	announce(d);
 }
 
 struct shard_io
@@ -200,6 +217,8 @@ durable_release(struct durable *d)
 	uint32_t released = 0;
 	if (__builtin_expect(journal_failed(d->journal), 0))
 		durable_fail(d);
+	if (__builtin_expect(d->announcing != 0, 0))
+		announce(d);
 	if (d->count == 0 || d->held)
 		return 0;
 	uint64_t number = journal_durable(d->journal);

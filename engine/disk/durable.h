@@ -18,6 +18,7 @@
 #ifndef OSKR_ENGINE_DURABLE_H
 #define OSKR_ENGINE_DURABLE_H
 
+#include "config/limits.h"
 #include "engine/disk/journal.h"
 #include "engine/net/shard.h"
 
@@ -53,6 +54,10 @@ struct durable {
 	bool held;	    /* nothing leaves, whatever is on disk: see retention_fetched() */
 	struct send *sends; /* ring of `capacity`: those that wait, in their order */
 	uint64_t *numbers;  /* likewise: the record that each waits for */
+	/* Operators stop the next replica on a NOTE_RECOVERED, so it waits like a message. */
+	uint64_t announcing;	  /* mask of the instances whose note waits */
+	uint64_t announce_number; /* the record that these wait for */
+	struct note announcements[LIMIT_INSTANCES];
 };
 
 /* Bytes that durable_open() takes, beside the struct itself. */

@@ -481,7 +481,7 @@ node_spare_open(struct node *node, const struct node_config *config)
 bool
 node_recovering(const struct node *node)
 {
-	bool any = node->replica->archive.forgets;
+	bool any = node->replica->archive.forgets || node->replica->archive.durable.announcing != 0;
 	for (uint32_t i = 0; i < node->pillars_count; i++)
 		any |= __atomic_load_n(&node->pillars[i].pillar_lost, __ATOMIC_RELAXED);
 	return any || shard_recovering(node->replica->shard);

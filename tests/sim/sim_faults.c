@@ -42,7 +42,14 @@ node_restart(struct sim_node *node)
 	}
 	if (node->unplugged && !node->forgets) {
 		bool had_recovered = has_recovered_on_disk(node);
+		uint64_t unannounced = node->replica->archive.durable.announcing;
 		node_resume(node);
+		/* The cut may have come between a recovery's write and its note. */
+		for (; unannounced != 0; unannounced &= unannounced - 1) {
+			uint32_t instance = (uint32_t)__builtin_ctzll(unannounced);
+			if (!node->machine->recovering(node_machine(node, instance)))
+				node->recovered |= 1ull << instance;
+		}
 		/* A process reports this to its peers before its machines have made a step. */
 		if (had_recovered && sim_node_recovers(node))
 			sim_fail(sim,

@@ -130,6 +130,27 @@ waits_for_nothing_that_was_kept_lazily(void)
 }
 
 static void
+announces_a_recovery_when_it_is_on_disk(void)
+{
+	begin(0);
+	keep();
+	ours.note(ours.self, &(struct note){.kind = NOTE_RECOVERED, .instance = 0});
+	ours.note(ours.self, &(struct note){.kind = NOTE_RECOVERED, .instance = 2});
+	ours.note(ours.self, &(struct note){.kind = NOTE_PLAIN});
+	durable_release(&durable);
+	CU_ASSERT_EQUAL(notes, 1);
+	durable.held = true;
+	wait_for_disk();
+	durable_release(&durable);
+	CU_ASSERT_EQUAL(notes, 1);
+	durable.held = false;
+	durable_release(&durable);
+	durable_release(&durable);
+	CU_ASSERT_EQUAL(notes, 3);
+	end();
+}
+
+static void
 silent_when_the_disk_has_failed(void)
 {
 	begin(1000000);
@@ -204,6 +225,7 @@ room_is_what_the_journal_takes(void)
 static const struct unit_story stories[] = {
     {"waits for the disk", waits_for_the_disk},
     {"waits for nothing that was kept lazily", waits_for_nothing_that_was_kept_lazily},
+    {"announces a recovery when it is on disk", announces_a_recovery_when_it_is_on_disk},
     {"silent when the disk has failed", silent_when_the_disk_has_failed},
     {"keeps nothing after a failed snapshot", keeps_nothing_after_a_failed_snapshot},
     {"gives no more than can wait", gives_no_more_than_can_wait},

@@ -45,17 +45,18 @@ recover_on_answer(struct hotstuff *r, uint16_t peer, struct outbox *out)
 	recover_is_done(r, out);
 }
 
-/* Is the highest QC's block here, and what it stands on? */
+/* Is the highest QC's block here, and what it stands on? Others may need even a filler from here.
+ */
 static bool
 has_state(struct hotstuff *r, struct outbox *out)
 {
 	const struct qc_head *high = &r->high.head;
 	if (r->checkpoints.moving)
 		return false;
-	if (high->height <= r->committed)
+	if (high->height < r->committed || chain_is_root(r, high))
 		return true;
 	const struct block *b = tree_find(&r->tree, high->digest32);
-	return b != NULL && chain_is_whole(r, b, out);
+	return b != NULL && (b->height == r->committed || chain_is_whole(r, b, out));
 }
 
 bool

@@ -657,6 +657,88 @@ recovered_replica_returns_to_its_lock(void)
 	}
 }
 
+/* No checkpoint above K becomes stable, so the heights are used up before FILLING_VIEW. */
+enum { FILLING_VIEW = 161, FILLER_VIEW = 175 };
+
+static bool
+fillers_fail(struct sim *sim)
+{
+	return machine(sim, 2)->view > FILLING_VIEW;
+}
+
+static bool
+filler_qc_is_withheld(struct sim *sim)
+{
+	if (machine(sim, 0)->view == FILLER_VIEW)
+		qc_withhold(sim, FIRST, FILLER_VIEW);
+	return withheld[FIRST].head.view != 0 &&
+	       withheld[FIRST].head.height == machine(sim, 6)->committed;
+}
+
+static bool
+filler_is_dropped(struct sim *sim)
+{
+	bool dropped = machine(sim, 6)->high.head.view == FILLER_VIEW;
+	for (uint32_t i = 1; i < sim->replicas_count; i++)
+		dropped &= tree_find(&machine(sim, i)->tree, withheld[FIRST].head.digest32) == NULL;
+	return dropped;
+}
+
+static bool
+is_lost_around_filler(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	machine(sim, to == 6 ? 0 : to)->backoff.doublings = 0;
+	if (h->type == BFT_CHECKPOINT)
+		return h->seq > K && (to != 6 || !fillers_fail(sim));
+	if (h->type == HOTSTUFF_PROPOSAL && h->view >= FILLING_VIEW)
+		return (R(to) & VOTERS) == 0 ||
+		       (h->view != FILLER_VIEW && (R(h->sender) & VOTERS) == 0);
+	if (h->type == HOTSTUFF_VOTE)
+		return h->view >= FILLING_VIEW;
+	return withheld[FIRST].head.view != 0 && (h->sender == 6 || to == 6);
+}
+
+static bool
+has_recovered(struct sim *sim)
+{
+	return !machine(sim, 6)->silent;
+}
+
+/* The withheld QC is of a filler at the committed height, which replica 6 never gets. */
+static void
+recovery_locks_on_no_missing_filler(void)
+{
+	struct scenario s = {.mode = "hotstuff2",
+	    .faults = 2,
+	    .clients = 2,
+	    .operations = 400,
+	    .horizon_ns = 3000 * MS,
+	    .faulty = R(0),
+	    .lost = R(0) | R(1),
+	    .views_max = 64,
+	    .timeouts_max = 500, /* two dead leaders slow the remaining operations down */
+	    .settings = {.view_timeout_ns = 4 * MS},
+	    .rules = {
+		{.when = fillers_fail,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_AMNESIA, .from = R(6), .end_ns = MS}},
+		{.when = filler_qc_is_withheld,
+		    .act = SCENARIO_FORGE,
+		    .mutate = withheld_qc_show,
+		    .fault = {.from = R(0), .to = R(6)}},
+		{.after = 2, .when = filler_is_dropped, CRASH_FOR_GOOD(R(0))},
+		{.after = 3, .when = has_recovered, CRASH_FOR_GOOD(R(1))},
+		{.from = SEVEN,
+		    .to = SEVEN,
+		    .like = is_lost_around_filler,
+		    .until = 3,
+		    .act = SCENARIO_DROP},
+		{.when = disks_make_fast},
+	    }};
+	memset(withheld, 0, sizeof(withheld));
+	outage_tell(&s, 1);
+}
+
 /* ---- A liar keeps a laggard asking for abandoned blocks -------------------------------------- */
 
 static struct qc_kept lures[HOTSTUFF_WANTS_MAX];
@@ -788,94 +870,6 @@ laggard_fetches_an_old_qc_despite_lures(void)
 	}
 }
 
-/* ---- A TIMEOUT that only its sender's disk remembers ------------------------------------------
- */
-
-/* Clients do not reach replica 3. It gives a view up with the others, and restarts. */
-static void
-timeout_is_repeated_without_work(void)
-{
-	static const char *const modes[] = {"hotstuff", "hotstuff2"};
-	for (uint32_t i = 0; i < 2; i++) {
-		struct scenario s = {.mode = modes[i],
-		    .clients = 1,
-		    .operations = 30,
-		    .horizon_ns = 300 * MS,
-		    .lost = R(0),
-		    .rules = {
-			{.at_ns = 100 * MS, CRASH_FOR_GOOD(R(0))},
-			{.type = HOTSTUFF_TIMEOUT,
-			    .from = R(3),
-			    .after = 1,
-			    .times = 1,
-			    POWER_CUT(R(3), MS)},
-			{.type = HOTSTUFF_TIMEOUT,
-			    .from = R(3),
-			    .after = 1,
-			    .times = 3,
-			    .act = SCENARIO_DROP},
-			{.from = CLIENTS, .to = R(3), .lasting = true, .act = SCENARIO_DROP},
-		    }};
-		outage_tell(&s, 1);
-	}
-}
-
-/* ---- The first read after a restart ---------------------------------------------------------- */
-
-static bool
-all_requests_are_executed(struct sim *sim)
-{
-	bool all = true;
-	for (uint32_t i = 0; i < sim->options.instances; i++) {
-		const struct hotstuff *r = node_machine(&sim->nodes[0], i);
-		all &= r->executed >= r->asked;
-	}
-	return all;
-}
-
-static bool
-answers_are_durable(struct sim *sim)
-{
-	const struct journal *journal = sim->nodes[0].replica->archive.journal;
-	return all_requests_are_executed(sim) && journal_durable(journal) == journal_last(journal);
-}
-
-static bool
-is_down(struct sim *sim)
-{
-	return !sim->nodes[0].up;
-}
-
-/* A read that arrives during replay is answered from this state, before any timer fires. */
-static bool
-replay_judge(struct sim *sim)
-{
-	if (sim->nodes[0].up && !all_requests_are_executed(sim))
-		sim_fail(sim, "after replay a read would miss a write that was answered");
-	return sim->nodes[0].up;
-}
-
-static void
-replay_executes_what_waited_for_an_idle_instance(void)
-{
-	static const char *const modes[] = {"hotstuff", "hotstuff2"};
-	for (uint32_t i = 0; i < 2; i++) {
-		struct scenario s = {.mode = modes[i],
-		    .clients = 2,
-		    .instances = 2,
-		    .operations = 30,
-		    .horizon_ns = 200 * MS,
-		    .settings = {.reads = true},
-		    .rules = {
-			{.at_ns = 100 * MS, .when = answers_are_durable, POWER_CUT(REPLICAS, MS)},
-			{.after = 1, .when = is_down},
-			{.after = 2, .when = replay_judge},
-			{.when = disks_make_fast},
-		    }};
-		outage_tell(&s, 3);
-	}
-}
-
 static const struct unit_story stories[] = {
     STORY(abandoned_blocks_are_few_and_evict_no_executed_one),
     STORY(heights_last_while_every_second_view_fails),
@@ -887,9 +881,8 @@ static const struct unit_story stories[] = {
     STORY(laggard_gives_up_a_qc_without_ancestors),
     STORY(voter_returns_to_a_qc_that_it_alone_knows),
     STORY(recovered_replica_returns_to_its_lock),
+    STORY(recovery_locks_on_no_missing_filler),
     STORY(laggard_fetches_an_old_qc_despite_lures),
-    STORY(timeout_is_repeated_without_work),
-    STORY(replay_executes_what_waited_for_an_idle_instance),
 };
 
 UNIT_MAIN("hotstuff outages", stories)

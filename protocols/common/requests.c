@@ -188,6 +188,7 @@ requests_take(struct requests *q, const struct message *m, uint64_t orderer, str
 	}
 	const struct message_header *pending = requests_pending(q, h->sender);
 	if (pending != NULL && pending->seq >= h->seq && pending->proof == h->proof) {
+		q->repeated = true;
 		/* Nor did a full queue, or a state on its way, let the cache be asked for good. */
 		if (pending->seq == h->seq && q->pool.cells[c->cell - 1].doubtful)
 			replies_recall(h->sender, h->seq, out);
@@ -545,10 +546,12 @@ requests_spread(struct requests *q, struct outbox *out)
 {
 	uint64_t timeout_ns = q->me->config.view_timeout_ns;
 	uint64_t others = member_others(q->me);
-	if (q->pool.first == 0 || others == 0 || q->me->now_ns - q->head_ns <= timeout_ns ||
-	    q->me->now_ns - q->spread_ns < timeout_ns / 2)
+	if (!q->repeated || q->pool.first == 0 || others == 0 ||
+	    q->me->now_ns - q->head_ns <= timeout_ns ||
+	    q->me->now_ns - q->spread_ns < timeout_ns / 2 || !RULE(BFT_UNREMINDED))
 		return false;
 	q->spread_ns = q->me->now_ns;
+	q->repeated = false;
 	outbox_relay(out, outbox_send(out, others), pool_request(&q->pool, q->pool.first - 1));
 	return true;
 }

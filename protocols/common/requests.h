@@ -68,6 +68,7 @@ struct requests {
 	uint32_t moves;		/* of the state: requests may have been executed unseen */
 	bool timed;		/* the batch that was measured begins with the time */
 	bool untimely;		/* the last requests_hold() refused a batch for its time */
+	bool repeated; /* a pending request has come again since the last requests_spread() */
 	/* Figures. */
 	uint64_t batches;     /* written */
 	uint64_t batched;     /* requests in them */
@@ -344,8 +345,8 @@ void requests_remind(const struct requests *q, uint64_t orderer, struct outbox *
 
 /*
  * Once a tick, before requests_remind(): relays a request that has waited for a view timeout to all
- * other replicas, twice per timeout. Its client may reach only this one, which cannot replace a
- * leader alone. True: it was sent.
+ * other replicas, twice per timeout while requests are retransmitted. Its client may reach only
+ * this one, which cannot replace a leader alone. True: it was sent.
  */
 bool requests_spread(struct requests *q, struct outbox *out);
 

@@ -247,7 +247,9 @@ remind(struct vr *r, struct outbox *out)
 {
 	if (RULE(VR_WAITS_ALONE) && requests_spread(&r->requests, out))
 		return;
-	bool sequenced = r->hooks.sequencer != NULL && r->tick % VR_REMIND_TICKS == 0;
+	/* A sequencer numbers every copy, and a replica that hears nothing would never stop. */
+	bool sequenced =
+	    r->hooks.sequencer != NULL && r->tick % VR_REMIND_TICKS == 0 && r->wanted <= r->me.view;
 	if (r->active)
 		requests_remind(
 		    &r->requests, sequenced ? r->hooks.sequencer(r) : vr_orderer(r), out);

@@ -432,7 +432,12 @@ static const struct scenario withheld = {
 		.act = SCENARIO_DELAY,
 		.amount = 2 * MS,
 		.lasting = true},
-	    {.type = PBFT_BATCH, .from = R(3), .act = SCENARIO_DROP, .lasting = true},
+	    /* With some seeds view 1 proposes the same batch again, and nobody asks for it. */
+	    {.type = PBFT_BATCH,
+		.from = R(3),
+		.act = SCENARIO_DROP,
+		.lasting = true,
+		.optional = true},
 	    {.type = PBFT_NEW_VIEW,
 		.from = R(3),
 		.act = SCENARIO_DROP,

@@ -58,6 +58,11 @@ static const struct scenario older_entry_scenario = {
 	    {.act = SCENARIO_FAULT,
 		.when = view_two_commits,
 		.fault = {.kind = FAULT_CRASH, .from = R(2), .end_ns = 300 * MS}},
+	    {.type = MESSAGE_REQUEST,
+		.from = R(1),
+		.until = 8,
+		.act = SCENARIO_DROP,
+		.optional = true},
 	},
     .expect = view_moved,
 };

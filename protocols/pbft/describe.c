@@ -17,7 +17,7 @@ static const struct protocol_rule rules[] = {
     MUTANT(PBFT_RESTATED_LESS, "--disk"),
     MUTANT(PBFT_LEADS_ON, "--disk"),
     MUTANT(PBFT_WINDOW_UNKEPT, "--faults swarm -f 1 -n 4 --disk"),
-    MUTANT(PBFT_SNAPSHOT_STABLE, "--faults swarm -f 2 -n 7 --disk"),
+    MUTANT(PBFT_SNAPSHOT_STABLE, "--faults swarm -f 2 -n 7 --instances 1 --disk"),
     MUTANT(PBFT_RESTARTS_CLIMB, "--faults swarm -f 1 -n 4 --disk"),
     MUTANT(ENGINE_UNDO_OVERWRITES, "--faults swarm -f 1 -n 4 --disk"),
     {0},

@@ -16,7 +16,7 @@ static const struct protocol_rule rules[] = {
     MUTANT(ENGINE_CUT_UNCOVERED, "--faults swarm -f 1 -n 3 --disk"),
     MUTANT(ENGINE_UNDO_OVERWRITES, "--faults swarm -f 1 -n 3 --disk"),
     MUTANT(VR_TRANSFER_ENDLESS, "--faults swarm -f 1 -n 3"),
-    MUTANT(VR_DEPOSED_LEADS, "--faults swarm -f 2 -n 5"),
+    MUTANT(VR_DEPOSED_LEADS, "--faults swarm -f 1 -n 3 --instances 2"),
     MUTANT(VR_FIRST_UNAWAITED, "--faults swarm -f 1 -n 3 --disk"),
     MUTANT(VR_VIEW_UNTOLD, "--faults swarm -f 1 -n 3"),
     MUTANT(VR_LIFE_BY_CLOCK, "--faults swarm -f 1 -n 3"),

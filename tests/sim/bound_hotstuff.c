@@ -4,6 +4,7 @@
 
 #include "hotstuff_parts.h"
 #include "promise.h"
+#include "protocols/hotstuff/replica.h"
 
 static uint64_t
 justified_by(struct oracle *o, const uint8_t *digest32)
@@ -57,4 +58,30 @@ bound_hotstuff2(struct oracle *o, uint16_t node, const struct message *m)
 		block_note(o, m);
 	else if (m->header->type == HOTSTUFF_VOTE)
 		lock_judge(o, node, m->header, 0);
+}
+
+/*
+ * Half of the journal is reserved for the next restatement (engine/disk/retention.h). Simulated
+ * batches are too small to use that up, so they are counted against the plan for the largest ones.
+ */
+void
+state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
+{
+	if (!node->wrote || opened)
+		return;
+	const struct hotstuff *r = node_machine(node, instance);
+	struct protocol_config large = node->sim->plan.protocol;
+	large.batch_size_max = INT32_MAX;
+	large.instances_count = 1;
+	uint64_t reserve = plan_journal_size(&large, node->sim->config->protocol.protocol) / 2;
+	uint64_t batches = 0;
+	for (uint32_t i = 0; i < r->tree.full_count; i++) {
+		const struct block *b = &r->tree.blocks[i];
+		batches += b->used && b->batch_size > 0 && b->height >= r->checkpoints.stable;
+	}
+	if (batches > reserve / INT32_MAX)
+		sim_fail(node->sim,
+		    "disk: replica %u keeps %" PRIu64 " batches, but its journal reserves room for "
+		    "%" PRIu64,
+		    node->index, batches, reserve / INT32_MAX);
 }

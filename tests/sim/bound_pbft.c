@@ -11,6 +11,7 @@
 #include "protocols/common/wire.h"
 #include "protocols/pbft/decide.h"
 #include "protocols/pbft/pbft.h"
+#include "protocols/pbft/replica.h"
 
 /* A checkpoint may be stable where q voted for it: the correct ones of them are seen here. */
 static void
@@ -87,4 +88,30 @@ bound_pbft(struct oracle *o, uint16_t node, const struct message *m)
 		prepared_note(o, node, m->header);
 	else if (m->header->type == PBFT_VIEW_CHANGE)
 		change_judge(o, node, m);
+}
+
+/* The own vote counts before it has left. A replica whose journal is lost trusts its snapshot. */
+void
+state_pbft(struct sim_node *node, uint16_t instance, bool opened)
+{
+	struct sim *sim = node->sim;
+	const struct pbft *r = node_machine(node, instance);
+	uint64_t stable = r->checkpoints.stable;
+	uint64_t voters = *votes_word(
+	    &sim->oracle.votes, with_seq(about(instance, ABOUT_CHECKPOINT, 0, 0), stable));
+	voters |= 1ull << node->index | (sim->liars & quorum_everybody(sim->replicas_count));
+	if (node->damaged_ever)
+		return;
+	if (stable != 0 && quorum_count(voters) < r->me.quorum)
+		sim_fail(sim,
+		    "checkpoints: replica %u has %" PRIu64 " of instance %u stable with %u votes",
+		    node->index, stable, instance, quorum_count(voters));
+	uint64_t *proven =
+	    votes_word(&sim->oracle.votes, about(instance, ABOUT_PROVEN, node->index, 0));
+	if (opened && stable > *proven)
+		sim_fail(sim,
+		    "checkpoints: replica %u restarts with %" PRIu64
+		    " of instance %u stable, but had proof only of %" PRIu64,
+		    node->index, stable, instance, *proven);
+	*proven = max_u64(*proven, r->checkpoints.stable_seen.seq);
 }

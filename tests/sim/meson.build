@@ -5,14 +5,17 @@ sim_library_sources = files(
   'app_image.c',
   'app_watch.c',
   'bound_hotstuff.c',
+  'bound_neobft.c',
   'bound_pbft.c',
   'bound_sequenced.c',
+  'bound_vr.c',
   'bound_zyzzyva.c',
   'conditions.c',
   'disk_damage.c',
   'disk_fake.c',
   'fault.c',
   'hotstuff_parts.c',
+  'invariants.c',
   'lie.c',
   'lie_batch.c',
   'lie_hotstuff.c',
@@ -199,6 +202,21 @@ if get_option('b_sanitize') == 'none'
   }
     test('sim_' + rule.to_lower(), find_program('caught.sh'),
       args: [sim_mutants, rule, found[0], '--faults', 'plots', '--seeds', '2000'] + found[1],
+      suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+  endforeach
+endif
+
+# The invariants of swarm runs (invariants.h). The seeds begin at one that shows it.
+if get_option('b_sanitize') == 'none'
+  foreach rule, found : {
+    'VR_DEPOSED_LEADS': ['deposed: ', 'vr', '2', '134', []],
+    'NEOBFT_ADOPTS_UNHELD': ['unheld: ', 'neobft', '1', '116', []],
+    'PBFT_SNAPSHOT_STABLE': ['checkpoints: ', 'pbft', '2', '31', ['--disk']],
+    'ENGINE_ABANDONED_KEPT': ['disk: ', 'hotstuff', '1', '2', ['--disk']],
+  }
+    test('sim_' + rule.to_lower(), find_program('caught.sh'),
+      args: [sim_mutants, rule, found[0], '--faults', 'swarm', '-f', '1', '-m', found[1],
+        '--instances', found[2], '--first', found[3], '--seeds', '1000'] + found[4],
       suite: ['sim', 'simulated'], timeout: 300, env: untouched)
   endforeach
 endif

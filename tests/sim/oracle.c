@@ -8,6 +8,7 @@
 
 #include "engine/api/batch.h"
 #include "engine/kv/kv_op.h"
+#include "invariants.h"
 #include "protocols/common/requests.h"
 #include "sim.h"
 #include "witness.h"
@@ -398,6 +399,7 @@ oracle_batch(void *context, const struct executor_batch *batch)
 	if (o->sim->config->trace != NULL)
 		trace_note(o->sim, "replica %u executes position %" PRIu64 ", %016" PRIx64, r->node,
 		    batch->position, hash);
+	invariants_executing(&o->sim->nodes[r->node], batch->position - 1);
 	if (batch->position > o->head)
 		o->head = batch->position;
 	if (o->tentative) {

@@ -18,6 +18,8 @@ enum {
 	ABOUT_CHECKPOINT,
 	ABOUT_JUSTIFIED,
 	ABOUT_LOCK,
+	ABOUT_PROVEN,
+	ABOUT_BEGUN,
 };
 
 static inline uint64_t
@@ -41,6 +43,18 @@ void bound_hotstuff2(struct oracle *o, uint16_t node, const struct message *m);
 
 /* Replicas of the crash-fault modes with a sequencer commit the same batch in a slot. */
 void bound_sequenced(struct oracle *o, uint16_t node, const struct message *m);
+
+/* A primary knows of no commit that took a later view. */
+void bound_vr(struct oracle *o, uint16_t node, const struct message *m);
+
+/* A stable checkpoint has the votes of a quorum, and a restart makes none stable. */
+void state_pbft(struct sim_node *node, uint16_t instance, bool opened);
+
+/* The journal has room to restate the tree, however large its batches are. */
+void state_hotstuff(struct sim_node *node, uint16_t instance, bool opened);
+
+/* Some replica has the state with which the latest view begins. */
+void state_neobft(struct sim_node *node, uint16_t instance, bool opened);
 
 /* Votes of one view make a checkpoint stable. */
 void bound_zyzzyva(struct oracle *o, uint16_t node, const struct message *m);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "app_watch.h"
+#include "invariants.h"
 #include "mix.h"
 #include "swarm.h"
 
@@ -305,6 +306,7 @@ run_node(struct sim *sim, struct sim_node *node)
 	node_run(node);
 	if (node->replica == NULL)
 		return;
+	invariants_judge(node);
 	recovery_follow(node);
 	steps_follow(sim);
 	if (node->correct) {

@@ -85,6 +85,8 @@ struct sim_hooks {
 	/* Judges a message by what its sender said before (promise.h); NULL: nothing more. */
 	void (*bound)(struct oracle *o, uint16_t node, const struct message *m);
 	const struct sim_lies *lies; /* NULL: what lie.c knows of all protocols */
+	/* Optional: judges a machine after each burst, and when it was `opened`: invariants.h. */
+	void (*state)(struct sim_node *node, uint16_t instance, bool opened);
 };
 
 /* A protocol and what the simulator needs to know of it. */
@@ -279,7 +281,9 @@ struct sim_node {
 	bool hasty;	    /* a tentative answer was in its last burst */
 	uint64_t sends;	    /* so far: numbers the lies */
 	bool roused;	    /* its last burst was not of other liars' messages alone */
-	uint32_t old_count;
+	uint64_t adoptions; /* states that it has taken from others, as invariants.c last saw */
+	uint64_t adopted;   /* the position of the last one */
+	uint64_t uint32_t old_count;
 	struct packet *old[SIM_OLD_MAX]; /* what a liar sent or saw before */
 };
 

@@ -6,6 +6,7 @@
 #include "conditions.h"
 #include "crypto/keys.h"
 #include "engine/load/workload_own.h"
+#include "invariants.h"
 #include "sim.h"
 #include "tests/sim/disk_damage.h"
 
@@ -273,6 +274,7 @@ transmit(void *self, struct send *sends, uint32_t count)
 			    s->to >> node->sim->replicas_count >> node->sim->sequencers_count == 0);
 			check(s->header->size <= s->capacity);
 			node->sends++;
+			invariants_sent(node, s);
 			bool heard =
 			    s->to != 1ull << node->identity || (s->flags & SEND_SYNCED) != 0;
 			if (node->disk != NULL && node->correct && node->replica != NULL && heard)
@@ -423,6 +425,7 @@ replica_make(struct sim_node *node, bool restarted)
 		sim_fail(sim, "disk: replica %u does not start: %s", node->index, error);
 	}
 	check(result == 0);
+	invariants_opened(node);
 	if (node->correct && resumed)
 		oracle_replica_remembers(&sim->oracle, node->index);
 	if (node->correct && (!resumed || node->replica->archive.lost))

@@ -23,7 +23,7 @@ void swarm_capacities_draw(struct sim *sim);
 /* swarm_draw.c: draws sim->schedule. */
 void swarm_schedule_draw(struct sim *sim, const struct fault_model *model);
 
-/* swarm_focus.c: every fourth run without liars aims all its steps at a minority. */
+/* swarm_focus.c: three in eight runs without liars aim all their steps at a minority. */
 bool swarm_is_focused(enum preset preset, uint64_t seed);
 
 /* swarm.c: moves the faults that have steps from sim->schedule to sim->cued. */

@@ -3,7 +3,8 @@
  * Focused swarm runs. Independent steps rarely leave a replica in an unusual state and then depend
  * on it. These runs do so in rounds of four phases, each drawn by itself: a minority is separated;
  * time passes in some way; the minority rejoins; and on a cue the power fails. After the last round
- * other replicas fail for good, so that the quorum needs the minority. See swarm.h. One thread.
+ * other replicas fail for good, so that the quorum needs the minority. A third of the focused runs
+ * have one round of another kind, in which the others progress unevenly. See swarm.h. One thread.
  */
 #include "swarm_drawer.h"
 
@@ -14,10 +15,16 @@ enum {
 	UNTIL_OPEN = UINT8_MAX, /* a step that never begins: separation_end() sets the real one */
 };
 
+static bool
+is_uneven(uint64_t seed)
+{
+	return seed % 8 == 1;
+}
+
 bool
 swarm_is_focused(enum preset preset, uint64_t seed)
 {
-	return preset == PRESET_SWARM && seed % 4 == 3;
+	return preset == PRESET_SWARM && (seed % 4 == 3 || is_uneven(seed));
 }
 
 /* Begins a step, whose faults last until the next. It need not have any. */
@@ -196,10 +203,53 @@ lasting_draw(struct drawer *d, uint64_t minority)
 			.kind = FAULT_ONE_WAY, .from = d->clients, .to = one_of(d, d->replicas)});
 }
 
+/* ---- Uneven progress ------------------------------------------------------------ */
+
+/*
+ * A minority falls behind, and catches up while only some of the others learn what is committed.
+ * On a cue it may lose its power, and those who are ahead fail for good.
+ */
+static void
+uneven_draw(struct drawer *d)
+{
+	static const enum fault_cue cues[] = {
+	    CUE_FETCHING, CUE_FETCHING, CUE_FETCHED, CUE_FETCHED, CUE_STABLE};
+	uint64_t minority = chance(d, 40) ? 1 : d->victim;
+	uint64_t others = d->replicas != minority ? d->replicas & ~minority : minority;
+	uint64_t behind = some_of(d, others);
+	uint32_t commits =
+	    d->model->stages[1] != 0 ? d->model->stages[1] : ~sim_normal_case(d->sim);
+	uint64_t hidden = chance(d, 50) ? commits : types_pick(d);
+	phase_begin(d, chance(d, 50) ? CUE_ANSWERED : CUE_LOADED, 0);
+	d->step.until = UNTIL_OPEN;
+	add(d, (struct fault){.kind = FAULT_PARTITION, .from = minority, .to = others});
+	for (uint64_t left = chance(d, 35) ? 0 : 1 + below(d, 6); left > 0; left--)
+		load_draw(d, minority);
+	phase_begin(d, CUE_TIME, 0);
+	d->step.until = (uint8_t)(d->step.step + 4);
+	add(d, (struct fault){
+		   .kind = FAULT_UNHEARD, .from = d->replicas, .to = behind, .amount = hidden});
+	separation_end(d);
+	phase_begin(d, chance(d, 25) ? CUE_EXECUTED : CUE_STABLE, 0);
+	phase_begin(d, ANY_OF(d, cues), 0);
+	if (chance(d, 50))
+		phase_begin(d, CUE_TIME, span(d, d->timeout_ns));
+	if (d->model->durable && chance(d, 50))
+		add(d, (struct fault){
+			   .kind = FAULT_POWER, .from = minority, .end_ns = d->model->delay_ns});
+	for (uint32_t left = d->model->faults; left > 0 && (others & ~behind) != 0; left--)
+		lasting_add(
+		    d, (struct fault){.kind = FAULT_CRASH, .from = one_of(d, others & ~behind)});
+}
+
 void
 swarm_focus_draw(struct drawer *d)
 {
 	uint64_t minority;
+	if (is_uneven(d->model->seed)) {
+		uneven_draw(d);
+		return;
+	}
 	if (d->wrong_clock != 0 && chance(d, 25)) {
 		phase_begin(d, CUE_TIME, 0);
 		lasting_add(d, (struct fault){.kind = FAULT_WALL_CLOCK,

@@ -283,7 +283,7 @@ struct sim_node {
 	bool roused;	    /* its last burst was not of other liars' messages alone */
 	uint64_t adoptions; /* states that it has taken from others, as invariants.c last saw */
 	uint64_t adopted;   /* the position of the last one */
-	uint64_t uint32_t old_count;
+	uint32_t old_count;
 	struct packet *old[SIM_OLD_MAX]; /* what a liar sent or saw before */
 };
 

@@ -81,7 +81,7 @@ local PROTOCOLS = {
 local PROTOCOL_TYPES = {
 	[0] = { [16] = "BATCH" },
 	[1] = { [16] = "BATCH" },
-	[2] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "PRE_PREPARE", [22] = "PREPARE", [23] = "COMMIT", [24] = "VIEW_CHANGE", [25] = "NEW_VIEW", [26] = "STATUS", [27] = "FETCH", [28] = "BATCH", [29] = "DECIDED", [30] = "LIFE", [31] = "HEARTBEAT" },
+	[2] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "PRE_PREPARE", [22] = "PREPARE", [23] = "COMMIT", [24] = "VIEW_CHANGE", [25] = "NEW_VIEW", [26] = "STATUS", [27] = "FETCH", [28] = "BATCH", [29] = "DECIDED", [30] = "LIFE", [31] = "HEARTBEAT", [32] = "RECALL" },
 	[3] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "PROPOSAL", [22] = "VOTE", [23] = "TIMEOUT", [24] = "STATUS", [25] = "CERTIFICATE", [26] = "FETCH", [27] = "BLOCK", [28] = "HEARTBEAT" },
 	[4] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "PROPOSAL", [22] = "VOTE", [23] = "TIMEOUT", [24] = "STATUS", [25] = "CERTIFICATE", [26] = "FETCH", [27] = "BLOCK", [28] = "HEARTBEAT" },
 	[5] = { [16] = "READ", [17] = "REPLY_DIGEST", [18] = "MUST_SIGN", [19] = "COMPLAINT", [20] = "CHECKPOINT", [21] = "ORDER_REQ", [22] = "STATEMENT", [23] = "ASK", [24] = "STATED", [25] = "COMMIT", [26] = "LOCAL_COMMIT", [27] = "FILL_HOLE", [28] = "VOUCH", [29] = "WITNESS", [30] = "POM", [31] = "HATE", [32] = "VIEW_CHANGE", [33] = "NEW_VIEW", [34] = "STABLE", [35] = "CERTIFICATE", [36] = "STATUS", [37] = "FETCH", [38] = "BODY", [39] = "LIFE", [40] = "HEARTBEAT" },

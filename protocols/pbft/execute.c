@@ -201,6 +201,28 @@ execute_on_read(struct pbft *r, const struct message *m, struct outbox *out)
 		replies_read(m, out);
 }
 
+/*
+ * A client that needs q replies may need that of a replica which it cannot reach. An executed
+ * request is not relayed, for it would go round for ever: the others get a RECALL instead.
+ */
+void
+execute_on_retry(struct pbft *r, const struct message_header *h, struct outbox *out)
+{
+	struct word word = {.type = PBFT_RECALL, .view = h->sender, .seq = h->seq};
+	if ((r->me.config.reads || r->me.config.tentative) &&
+	    h->seq == requests_client(&r->requests, h->sender)->executed)
+		member_say(&r->me, member_others(&r->me), &word, out);
+}
+
+void
+execute_on_recall(struct pbft *r, const struct message_header *h, struct outbox *out)
+{
+	uint16_t client = (uint16_t)h->view;
+	if (h->view == client && requests_has_client(&r->requests, client) && h->seq != 0 &&
+	    h->seq >= requests_client(&r->requests, client)->executed)
+		replies_recall(client, h->seq, out);
+}
+
 void
 execute_on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 {

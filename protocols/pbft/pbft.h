@@ -18,6 +18,7 @@
  *     now and then:<-   STATUS    ->     answered with what its sender lacks,
  *                  <-   DECIDED   ->     which batch was committed, too
  *                  <- FETCH, BATCH ->    a batch by its digest
+ *                  <-   RECALL    ->     a client still lacks replies: send yours again
  *                  <-    LIFE     ->     signed: it lost its memory, and began anew
  *
  * The primary of view v of instance i is (v + i) mod n.
@@ -39,6 +40,7 @@ enum pbft_type {
 	PBFT_DECIDED,	/* no body; digest: of the batch committed at seq; f + 1 are proof */
 	PBFT_LIFE,	/* no body; seq: its sender's life. Signed: see bft/lives.h */
 	PBFT_HEARTBEAT, /* see bft/heartbeat.h */
+	PBFT_RECALL,	/* no body; view: a client's slot, seq: the timestamp of its request */
 	PBFT_TYPES_END,
 };
 

@@ -231,6 +231,14 @@ held_end(const struct pbft *r)
 }
 
 static void
+on_request(struct pbft *r, const struct message *m, struct outbox *out)
+{
+	if (__builtin_expect((m->header->view & BFT_WHOLE) != 0, 0))
+		execute_on_retry(r, m->header, out);
+	requests_take(&r->requests, m, replica_orderer(r), out);
+}
+
+static void
 on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 {
 	if (r->me.config.durable && r->me.now_ns == 0)
@@ -242,8 +250,7 @@ on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 /* clang-format off */
 #define MESSAGES(ROW) \
 	ROW(MESSAGE_REQUEST, NULL, FROM_ANYONE, BODY_ANY, \
-	    requests_screen(&r->requests, m, claims), \
-	    requests_take(&r->requests, m, replica_orderer(r), out), IGNORED) \
+	    requests_screen(&r->requests, m, claims), on_request(r, m, out), IGNORED) \
 	ROW(BFT_READ, NULL, FROM_ANYONE, BODY_ANY, requests_screen(&r->requests, m, claims), \
 	    execute_on_read(r, m, out), IGNORED) \
 	ROW(BFT_COMPLAINT, NULL, FROM_ANYONE, BODY_ANY, \
@@ -276,7 +283,8 @@ on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 	    view_change_on_life(r, m), IGNORED) \
 	ROW(PBFT_HEARTBEAT, "HEARTBEAT", FROM_ANYONE, BODY_ANY, \
 	    heartbeat_screen(&r->heartbeat, m, claims), \
-	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED)
+	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED) \
+	ROW(PBFT_RECALL, "RECALL", FROM_PEER, 0, true, execute_on_recall(r, h, out), IGNORED)
 
 #define TIMERS(ROW) \
 	ROW(WHEN(r->change_due), view_change_send(r, out)) \

@@ -383,6 +383,9 @@ bool execute_ready(const struct pbft *r);
 void execute_on_executed(struct pbft *r, const struct executed *e, struct outbox *out);
 void execute_on_state(struct pbft *r, const struct moved *moved, struct outbox *out);
 void execute_on_read(struct pbft *r, const struct message *m, struct outbox *out);
+/* A REQUEST, before requests_take(). At most one send. */
+void execute_on_retry(struct pbft *r, const struct message_header *h, struct outbox *out);
+void execute_on_recall(struct pbft *r, const struct message_header *h, struct outbox *out);
 void execute_undo_tentative(struct pbft *r, struct outbox *out);
 /* A slot is committed: what was executed of it tentatively stands, or is undone. */
 void execute_confirm(struct pbft *r, const struct slot *s, struct outbox *out);

@@ -404,10 +404,30 @@ static const struct scenario all_copies_lost_scenario = {
     .expect = view_kept,
 };
 
+/* With unordered reads a write needs q replies: those of all three replicas that are left. */
+static const struct scenario reply_lost_scenario = {
+    .id = "reply lost",
+    .story = "a reply is lost of a replica that the quorum needs, and that clients do not reach",
+    .mode = "pbft",
+    .lost = R(3),
+    .operations = 60,
+    .horizon_ns = 200 * MS,
+    .answered_ns = 1000 * MS,
+    .settings = {.reads = true},
+    .rules =
+	{
+	    {CRASH_FOR_GOOD(R(3))},
+	    {.from = CLIENTS, .to = R(2), .lasting = true, .act = SCENARIO_DROP},
+	    {.from = R(2), .to = CLIENTS, .times = 10, .act = SCENARIO_DROP},
+	},
+};
+
+TELL(reply_lost)
 TELL(own_copy_lost)
 TELL(all_copies_lost)
 
 static const struct unit_story stories[] = {
+    STORY(reply_lost),
     STORY(own_copy_lost),
     STORY(all_copies_lost),
     STORY(wrong_clock_gets_no_long_timeout),

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 enum {
+	STEP_EVENTS = 50000, /* that each step adds to the limit of a run: there may be hundreds */
 	STREAM_PLAY = 23,
 	CUE_TIMEOUTS = 4, /* a step begins without its cue after so many view timeouts */
 	LEAP_TIMEOUTS = 32,
@@ -153,6 +154,7 @@ cue_await(struct sim *sim, const struct fault *f)
 	}
 	play.awaited = CUES_COUNT;
 	elapse(sim, f->lag_ns);
+	sim->steps_max += STEP_EVENTS;
 	trace_note(sim, "step %u, on cue %s", f->step, cue_name(f->cue));
 }
 

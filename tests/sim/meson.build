@@ -210,9 +210,9 @@ endif
 if get_option('b_sanitize') == 'none'
   foreach rule, found : {
     'VR_DEPOSED_LEADS': ['deposed: ', 'vr', '2', '134', []],
-    'NEOBFT_ADOPTS_UNHELD': ['unheld: ', 'neobft', '1', '116', []],
-    'PBFT_SNAPSHOT_STABLE': ['checkpoints: ', 'pbft', '2', '31', ['--disk']],
-    'ENGINE_ABANDONED_KEPT': ['disk: ', 'hotstuff', '1', '2', ['--disk']],
+    'NEOBFT_ADOPTS_UNHELD': ['unheld: ', 'neobft', '1', '159', []],
+    'PBFT_SNAPSHOT_STABLE': ['checkpoints: ', 'pbft', '2', '80', ['--disk']],
+    'ENGINE_ABANDONED_KEPT': ['disk: ', 'hotstuff', '1', '17', ['--disk']],
   }
     test('sim_' + rule.to_lower(), find_program('caught.sh'),
       args: [sim_mutants, rule, found[0], '--faults', 'swarm', '-f', '1', '-m', found[1],
@@ -220,6 +220,11 @@ if get_option('b_sanitize') == 'none'
       suite: ['sim', 'simulated'], timeout: 300, env: untouched)
   endforeach
 endif
+
+# Relayed requests reach the primary while its journal has no free buffer.
+test('sim_inbox_waits_for_disk', sim_here,
+  args: ['-m', 'pbft', '-f', '1', '--disk', '--faults', 'swarm', '--seed', '50051', '--quiet'],
+  suite: ['sim', 'simulated'], env: untouched)
 
 # HotStuff's votes that do not wait, and a leader that forgets what it proposed. remember_hotstuff
 # breaks its other rules.

@@ -671,11 +671,15 @@ node_receive(struct sim_node *node, struct packet *packet)
 		node->wake_ns = at_ns;
 }
 
-/* A pillar that has to wait for the executor leaves its inbox as it is. */
+/* As in lcore/node/node.c, input waits for the executor or, in swarms only, for a busy disk. */
 static bool
 receives(const struct sim_unit *unit)
 {
-	return unit->pillar == NULL || pillar_open_for_more(unit->pillar);
+	const struct replica *replica = unit->node->replica;
+	if (unit->pillar != NULL)
+		return pillar_open_for_more(unit->pillar);
+	return replica == NULL || replica_takes_more(replica) || replica->shard->config.paced ||
+	       !preset_is_swarm(unit->node->sim->config->preset);
 }
 
 /*

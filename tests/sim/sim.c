@@ -540,13 +540,19 @@ core_settle(struct sim *sim)
 	}
 }
 
-/* A client that has lied may be answered never, and would ask for ever. */
+/*
+ * A client that has lied may be answered never, and would ask for ever. So may a replica that stays
+ * cut off while it recovers: in some modes each of its questions takes a slot.
+ */
 static void
-liars_hush(struct sim *sim)
+askers_hush(struct sim *sim)
 {
+	uint64_t lost = sim->service.impaired & ~sim->core;
 	for (uint16_t i = 0; i < sim->nodes_count; i++) {
 		struct sim_node *node = &sim->nodes[i];
-		if (node->client == NULL || node->correct || !node->up)
+		bool lied = node->client != NULL && !node->correct;
+		bool cut_off = node->recovering && (lost >> i & 1) != 0;
+		if (!(lied || cut_off) || !node->up)
 			continue;
 		node_down(node);
 		node_wake(node);
@@ -562,7 +568,7 @@ core_stay(struct sim *sim)
 {
 	uint64_t stay_ns = 2 * sim->plan.protocol.view_timeout_ns;
 	uint64_t since_ns = sim->now_ns;
-	liars_hush(sim);
+	askers_hush(sim);
 	while (sim_event(sim, since_ns + stay_ns)) {
 		if (core_equal(sim))
 			continue;

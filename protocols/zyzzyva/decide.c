@@ -109,18 +109,20 @@ void
 decide_history(const struct decide_config *config, const struct view_change *set, uint32_t count,
     struct decision *d)
 {
-	const struct commit_head *held = &set[0].head->held;
+	uint32_t holder = 0;
 	uint64_t group = 0;
 	check(count >= config->me->quorum && count <= BFT_REPLICAS_MAX);
 	d->start = 0;
 	for (uint32_t i = 1; i < count; i++) {
 		if (set[i].head->stable.seq > set[d->start].head->stable.seq)
 			d->start = i;
-		if (held_beats(&set[i].head->held, held))
-			held = &set[i].head->held;
+		if (held_beats(&set[i].head->held, &set[holder].head->held))
+			holder = i;
 	}
+	const struct commit_head *held = &set[holder].head->held;
 	const struct stable_head *stable = &set[d->start].head->stable;
 	bool beyond = held->seq > stable->seq;
+	d->holder = beyond ? holder : DECIDE_NOBODY;
 	d->top = beyond ? held->seq : stable->seq;
 	memcpy(d->top32, beyond ? held->history32 : stable->pair.history32, 32);
 	for (uint32_t i = 0; i < count; i++) {

@@ -86,9 +86,12 @@ struct decide_config {
 	uint64_t window_log; /* L: how far histories reach above a stable checkpoint */
 };
 
+enum { DECIDE_NOBODY = BFT_REPLICAS_MAX };
+
 struct decision {
-	uint32_t start; /* the member with the highest stable checkpoint */
-	uint64_t top;	/* the new history's last sequence number, and h there */
+	uint32_t start;	 /* the member with the highest stable checkpoint */
+	uint32_t holder; /* the member with the certificate that counts; DECIDE_NOBODY: none does */
+	uint64_t top;	 /* the new history's last sequence number, and h there */
 	uint8_t top32[32];
 };
 

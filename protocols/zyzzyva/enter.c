@@ -45,7 +45,7 @@ enter_again(struct zyzzyva *r)
 void
 enter_fetch(struct zyzzyva *r, struct outbox *out)
 {
-	const struct pending *p = &r->pending;
+	struct pending *p = &r->pending;
 	if (!p->present || p->linked || p->at <= r->stable || !ledger_holds(r, p->at))
 		return;
 	struct slot *s = ledger_slot(r, p->at);
@@ -62,6 +62,9 @@ enter_fetch(struct zyzzyva *r, struct outbox *out)
 	s->fetches++;
 	s->fetched_ns = r->me.now_ns;
 	r->figures.fetches++;
+	/* Everybody has been asked in vain: see members_choose() in leave.c. */
+	if (++p->fetches == r->me.config.replicas_count && p->holder != DECIDE_NOBODY)
+		r->peers[p->holder].unserved = p->view;
 }
 
 /* What a moved checkpoint leaves of the walk. False: it is a history without the checkpoint. */
@@ -101,6 +104,7 @@ walk(struct zyzzyva *r, struct pending *p, struct outbox *out)
 		memcpy(s->chain32, p->at32, 32);
 		memcpy(p->at32, ledger_bytes(r, s, bank), 32);
 		p->at--;
+		p->fetches = 0;
 		s->fetches = 0;
 		s->fetched_ns = 0;
 	}
@@ -167,6 +171,8 @@ view_begins(struct zyzzyva *r, struct outbox *out)
 	r->requests.head_ns = r->me.now_ns;
 	r->stirred = true;
 	r->figures.new_views++;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		r->peers[i].unserved = 0;
 	orders_requeue(r);
 	outbox_note(out, "enters view %lu at %lu; its history was the same up to %lu", r->me.view,
 	    r->top, fork < before ? fork : before);
@@ -262,7 +268,12 @@ static struct pending
 pending_of(const struct commit_head *head, const uint8_t *signatures64)
 {
 	struct pending p = {
-	    .present = true, .view = head->view, .top = head->seq, .certified = true};
+	    .present = true,
+	    .view = head->view,
+	    .top = head->seq,
+	    .certified = true,
+	    .holder = DECIDE_NOBODY,
+	};
 	memcpy(p.top32, head->history32, 32);
 	p.proof.head = *head;
 	memcpy(p.proof.signatures64, signatures64, certificate_signatures_size(head->signers));

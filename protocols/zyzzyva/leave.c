@@ -253,11 +253,46 @@ change_parse(const struct zyzzyva *r, const struct change *c, struct view_change
 	check(ok);
 }
 
+/* The member whose certificate held up the latest view, mask; 0: none has held one up. */
+static uint64_t
+member_suspected(const struct zyzzyva *r, uint64_t members)
+{
+	uint64_t suspect = 0;
+	uint64_t view = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		if ((members & replica_bit(i)) != 0 && r->peers[i].unserved > view) {
+			view = r->peers[i].unserved;
+			suspect = replica_bit(i);
+		}
+	}
+	return suspect;
+}
+
+/*
+ * A liar can keep the certificate of a view's beginning to itself until later views have displaced
+ * its bodies everywhere. No view begins with a set in which that certificate counts. Any q members
+ * are safe, so the primary leaves out those whose bodies did not come, and waits a little for
+ * others. A correct replica serves the bodies of its certificate. So once the network is timely,
+ * the latest suspects are liars, and each of them holds up one view. 0: wait.
+ */
+static uint64_t
+members_choose(const struct zyzzyva *r)
+{
+	uint64_t members = leave_sound(r);
+	uint64_t suspect = member_suspected(r, members);
+	while (suspect != 0 && quorum_count(members) > r->me.quorum) {
+		members &= ~suspect;
+		suspect = member_suspected(r, members);
+	}
+	bool early = r->full_ns == 0 || r->me.now_ns - r->full_ns < replica_timeout_ns(r) / 4;
+	return suspect != 0 && early ? 0 : members;
+}
+
 /* "<NEW-VIEW, v + 1, P>": it names the set, and everybody decides over that. */
 void
 leave_new_view(struct zyzzyva *r, struct outbox *out)
 {
-	struct new_view_head head = {.members = leave_sound(r)};
+	struct new_view_head head = {.members = members_choose(r)};
 	struct draft draft = {
 	    .type = ZYZZYVA_NEW_VIEW,
 	    .proof = PROVEN_BY(PROOF_SIGNATURE),
@@ -318,6 +353,7 @@ static void
 offered_try(struct zyzzyva *r, struct outbox *out)
 {
 	struct view_change set[BFT_REPLICAS_MAX];
+	uint32_t members[BFT_REPLICAS_MAX];
 	struct decide_config config = decide_config(r);
 	struct decision d;
 	uint32_t count = 0;
@@ -331,6 +367,7 @@ offered_try(struct zyzzyva *r, struct outbox *out)
 	}
 	for (uint64_t left = change_members(&r->changes.offered); left != 0; left &= left - 1) {
 		uint32_t member = (uint32_t)__builtin_ctzll(left);
+		members[count] = member;
 		change_parse(
 		    r, changes_find(&r->changes, member, r->changes.offered.view), &set[count++]);
 	}
@@ -338,6 +375,7 @@ offered_try(struct zyzzyva *r, struct outbox *out)
 	struct view_change start = set[d.start];
 	struct pending p = {.view = r->changes.offered.view, .top = d.top};
 	memcpy(p.top32, d.top32, 32);
+	p.holder = d.holder != DECIDE_NOBODY ? members[d.holder] : DECIDE_NOBODY;
 	if (p.view > r->me.view)
 		leave_begin(
 		    r, p.view, "leaves view %lu for %lu, executed %lu: that has begun", out);

@@ -110,6 +110,7 @@ struct peer {
 	uint64_t hated;	     /* 1 + the last view whose primary it hated */
 	uint64_t hated_ns;
 	struct signed_copy hate; /* the HATE of that view, as it signed it */
+	uint64_t unserved; /* the last view that lacked the bodies of its certificate; 0: none */
 };
 
 /*
@@ -126,6 +127,8 @@ struct pending {
 	uint8_t top32[32];
 	uint64_t at; /* chain32 is known above; h wanted at `at` is at32 */
 	uint8_t at32[32];
+	uint32_t fetches; /* of the body at `at` */
+	uint32_t holder;  /* the replica whose certificate a NEW-VIEW rests on, or DECIDE_NOBODY */
 	struct commit_certificate proof;
 };
 

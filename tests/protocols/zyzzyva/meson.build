@@ -5,6 +5,7 @@ protocol_units += {
   'zyzzyva_decide': files('unit_zyzzyva_decide.c'),
   'zyzzyva_proof': files('unit_zyzzyva_proof.c'),
   'zyzzyva_view': files('unit_zyzzyva_view.c'),
+  'zyzzyva_withheld': files('unit_zyzzyva_withheld.c'),
   'zyzzyva_word': files('unit_zyzzyva_word.c'),
 }
 protocol_scenarios += {

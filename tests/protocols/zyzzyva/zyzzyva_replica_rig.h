@@ -104,7 +104,7 @@ open_with(const struct protocol_config *config)
 	rig.now_ns = 100 * MS;
 	size_t size = zyzzyva_replica.size(config);
 	rig.memory = aligned_alloc(64, (size + 63) / 64 * 64);
-	CU_ASSERT_PTR_NOT_NULL_FATAL(rig.memory);
+	check(rig.memory != NULL);
 	memset(rig.memory, 0, size);
 	rig.r = (void *)rig.memory;
 	zyzzyva_replica.init(rig.r, config);
@@ -150,10 +150,9 @@ message_seal(struct message_header *h, uint32_t key, uint8_t flags)
 	if (size > 0 && (h->proof != PROOF_NONE || (flags & SEND_DIGEST) != 0))
 		digest_of(body, size, h->digest);
 	memset(body + size, 0, proof);
-	if (h->proof == PROOF_VECTOR)
-		toy_proof(key, h, body + size + SELF * MAC_SIZE, MAC_SIZE);
-	else if (proof > 0)
-		toy_proof(key, h, body + size, proof);
+	uint32_t each = h->proof == PROOF_VECTOR ? MAC_SIZE : proof;
+	for (uint32_t at = 0; at < proof; at += each)
+		toy_proof(key, h, body + size + at, each);
 }
 
 /* What was sent is sealed and written down. */
@@ -166,7 +165,7 @@ sends_keep(void)
 		if ((s->flags & SEND_CHAINED) != 0)
 			memcpy(s->header + 1, rig.out.sends[i - 1].header->digest, 32);
 		if ((s->flags & SEND_SEALED) == 0)
-			message_seal(s->header, SELF, s->flags);
+			message_seal(s->header, rig.config.self, s->flags);
 		struct letter_sent *l = &rig.sent[rig.sent_count++];
 		l->to = s->to;
 		l->client = s->client;
@@ -349,7 +348,7 @@ burst_end(void)
 		if (rig.own_next < rig.sent_count) {
 			const struct letter_sent *l = &rig.sent[rig.own_next++];
 			memcpy(copy, l->bytes, sizeof(copy));
-			if ((l->to >> SELF & 1) != 0)
+			if ((l->to >> rig.config.self & 1) != 0)
 				hear(copy, true);
 		} else if (zyzzyva_replica.deadline(rig.r) <= rig.now_ns) {
 			struct event event = {.type = EVENT_TIMEOUT};

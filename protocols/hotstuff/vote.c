@@ -211,11 +211,22 @@ vote_try(struct hotstuff *r, struct outbox *out)
 	vote_send(r, b, collectors(r, b->view) | own_bit(r), out);
 }
 
+/* The block last voted for, while its view has no QC and was not given up; else NULL. */
+static const struct block *
+vote_open(const struct hotstuff *r)
+{
+	const struct block *b = tree_find(&r->tree, r->voted32);
+	if (b == NULL || b->view != r->voted || b->view <= r->high.head.view ||
+	    r->given_up >= b->view)
+		return NULL;
+	return b;
+}
+
 void
 vote_resume(struct hotstuff *r, struct outbox *out)
 {
-	const struct block *b = tree_find(&r->tree, r->voted32);
-	if (b == NULL || b->view != r->voted || b->view <= r->high.head.view)
+	const struct block *b = vote_open(r);
+	if (b == NULL)
 		return;
 	r->voted_ns = r->me.now_ns;
 	vote_send(r, b, collectors(r, b->view) | own_bit(r), out);
@@ -224,9 +235,8 @@ vote_resume(struct hotstuff *r, struct outbox *out)
 void
 vote_again(struct hotstuff *r, struct outbox *out)
 {
-	const struct block *b = tree_find(&r->tree, r->voted32);
-	if (b == NULL || b->view != r->voted || b->view <= r->high.head.view ||
-	    r->given_up >= b->view)
+	const struct block *b = vote_open(r);
+	if (b == NULL)
 		return;
 	uint64_t to = leads(r, b->view + 1) ? 0 : collectors(r, b->view) & ~own_bit(r);
 	/* The own copy is dropped like any message when the shard has no room. */

@@ -247,6 +247,22 @@ votes_and_locks_come_back(void)
 	free(r);
 }
 
+/* The vote may never have left, and must not follow the TIMEOUT. */
+static void
+no_vote_comes_back_in_a_view_given_up(void)
+{
+	begin();
+	hear_blocks(1, 3);
+	for (uint32_t i = 0; i < 64 && r->given_up < 3; i++) {
+		now_ns += TIMEOUT_NS;
+		step(&(struct event){.type = EVENT_TIMEOUT, .now_ns = now_ns, .frontier = 5});
+	}
+	crash_after(records_count);
+	CU_ASSERT_EQUAL(r->given_up, 3);
+	CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, 3), 0);
+	free(r);
+}
+
 /* With either rule broken it says after the crash what it must not. */
 static void
 what_is_forgotten_shows(void)
@@ -357,6 +373,7 @@ static const struct unit_story stories[] = {
     {"a vote waits for its block and itself", a_vote_waits_for_its_block_and_itself},
     {"the first proposal waits", the_first_proposal_waits},
     {"votes and locks come back", votes_and_locks_come_back},
+    {"no vote comes back in a view given up", no_vote_comes_back_in_a_view_given_up},
     {"what is forgotten shows", what_is_forgotten_shows},
     {"each part of a journal is a state", each_part_of_a_journal_is_a_state},
     {"what is restated suffices", what_is_restated_suffices},

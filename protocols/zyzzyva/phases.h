@@ -248,6 +248,8 @@ void repair_send_certificate(const struct zyzzyva *r, uint64_t to, struct outbox
 /* A replica of this view says where it stands: it may answer what we ask. */
 void rejoin_on_status(struct zyzzyva *r, uint16_t peer, uint64_t view, const struct status_body *b);
 void rejoin_check(struct zyzzyva *r, struct outbox *out);
+/* The view in the header of an answer to a recovering replica. */
+uint64_t rejoin_view_answered(const struct zyzzyva *r);
 /* The checkpoint that a recovering replica asks the others for; 0: none. */
 uint64_t rejoin_goal(const struct zyzzyva *r);
 /* Others know of a life that this one is not later than. */

@@ -50,8 +50,21 @@ estimate_make(struct zyzzyva *r)
 }
 
 /*
- * Who is in a higher view may have left this one for good: see decide.h. Its answer serves for the
- * estimate all the same, without which an idle cluster has no reason to follow it there.
+ * The last view that this replica may have helped to begin, also in a former life: see decide.h.
+ * One that it has only asked for does not count. Nobody need follow it there.
+ */
+uint64_t
+rejoin_view_answered(const struct zyzzyva *r)
+{
+	if (r->active || r->decided || r->pending.present)
+		return r->me.view;
+	uint64_t stable_view = r->stable != 0 ? r->stable_proof.signatures[0].view : 0;
+	return min_u64(r->me.view, max_u64(stable_view, max_u64(r->active_view, r->confirm.view)));
+}
+
+/*
+ * A higher view may have begun with a former life's VIEW-CHANGE: see decide.h. An answer from there
+ * serves for the estimate all the same, without which an idle cluster has no reason to follow.
  */
 static bool
 views_fit(const struct zyzzyva *r)

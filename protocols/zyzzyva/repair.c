@@ -31,8 +31,10 @@ repair_screen_body(const struct zyzzyva *r, const struct message *m, struct clai
 /* ---- saying where we stand -------------------------------------------------------- */
 
 static void
-repair_send(struct zyzzyva *r, uint64_t to, uint64_t echo, struct outbox *out)
+repair_send(struct zyzzyva *r, uint64_t to, const struct status_body *question, struct outbox *out)
 {
+	bool recovers = question != NULL && question->asks == ASKS_RECOVERING;
+	uint64_t echo = question == NULL ? 0 : recovers ? question->life : question->asks;
 	struct status_body b = {
 	    .stable = r->stable,
 	    .top = r->top,
@@ -47,7 +49,11 @@ repair_send(struct zyzzyva *r, uint64_t to, uint64_t echo, struct outbox *out)
 	    .wish = r->told_until,
 	};
 	struct draft draft = {
-	    .type = ZYZZYVA_STATUS, .body_size = sizeof(b), .view = r->me.view, .body = &b};
+	    .type = ZYZZYVA_STATUS,
+	    .body_size = sizeof(b),
+	    .view = recovers ? rejoin_view_answered(r) : r->me.view,
+	    .body = &b,
+	};
 	lives_send_status(&r->lives, to, draft, echo != 0, out);
 	r->figures.statuses++;
 }
@@ -57,7 +63,7 @@ repair_ask(struct zyzzyva *r, struct outbox *out)
 {
 	r->status_due = false;
 	lives_introduce(&r->lives, r->silent, out);
-	repair_send(r, member_others(&r->me), 0, out);
+	repair_send(r, member_others(&r->me), NULL, out);
 }
 
 /* Is something wrong, or under way, that others may help with? */
@@ -288,8 +294,7 @@ repair_answer(struct zyzzyva *r, struct outbox *out)
 	if (p->answer_status) {
 		/* Alone, for it may be large. */
 		p->answer_status = false;
-		bool adopts = p->status.asks > ASKS_RECOVERING;
-		repair_send(r, to, adopts ? p->status.asks : p->status.life, out);
+		repair_send(r, to, &p->status, out);
 		return;
 	}
 	if (p->answer_seq == 0)

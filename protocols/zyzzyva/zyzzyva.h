@@ -116,7 +116,7 @@ enum status_asks { ASKS_NOTHING, ASKS_RECOVERING };
 
 /*
  * Body of STATUS: where its sender stands. header.view is its view. In answers to one that
- * recovers, the lives that its sender knows follow (bft/lives.h).
+ * recovers it is rejoin_view_answered(), and the lives that its sender knows follow (bft/lives.h).
  */
 struct status_body {
 	uint64_t stable;

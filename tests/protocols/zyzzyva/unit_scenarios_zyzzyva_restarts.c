@@ -135,7 +135,10 @@ is_lost_around_three_hates(struct sim *sim, const struct message_header *h, uint
 	return misses || is_lost_around_hates(sim, h, to);
 }
 
-/* The answers of replica 6 are lost, so the recovery has to count that of replica 2. */
+/*
+ * The answers of replica 6 are lost, so the recovery has to count that of replica 2. Then one more
+ * crashes, so that the others have to follow replica 2.
+ */
 static const struct scenario lone_leaver_of_seven_scenario = {
     .id = "lone leaver, n = 7",
     .story = "a peer crashes after the log was filled, and the one in a higher view is needed",
@@ -143,7 +146,7 @@ static const struct scenario lone_leaver_of_seven_scenario = {
     .faults = 2,
     .disk = true,
     .operations = 10,
-    .lost = R(6),
+    .lost = R(5) | R(6),
     .rules =
 	{
 	    {.from = 0x7f, .like = is_lost_around_three_hates, .until = 2, .act = SCENARIO_DROP},
@@ -160,7 +163,45 @@ static const struct scenario lone_leaver_of_seven_scenario = {
 		.lasting = true,
 		.act = SCENARIO_FAULT,
 		.fault = {.kind = FAULT_CRASH, .from = R(6)}},
-	    {.after = 6, .when = fourth_has_recovered},
+	    {.after = 6,
+		.when = fourth_has_recovered,
+		.lasting = true,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_CRASH, .from = R(5)}},
+	},
+};
+
+/* Replica 6 votes for checkpoints, so until it crashes nobody has a reason to leave the view. */
+static const struct scenario lone_leaver_and_liar_scenario = {
+    .id = "lone leaver and liar",
+    .story = "a liar withholds its answer, and the peer in a higher view is needed",
+    .mode = "zyzzyva",
+    .faults = 2,
+    .disk = true,
+    .operations = 10,
+    .faulty = R(6),
+    .lost = R(5),
+    .rules =
+	{
+	    {.from = 0x7f, .like = is_lost_around_three_hates, .until = 2, .act = SCENARIO_DROP},
+	    {.when = third_has_left,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_POWER, .from = R(2), .end_ns = MS}},
+	    {.at_ns = 250 * MS,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_PAUSE, .from = R(7) | R(8)}},
+	    RESTART(3),
+	    {.type = ZYZZYVA_STATUS,
+		.from = R(6),
+		.to = R(3),
+		.after = 4,
+		.lasting = true,
+		.act = SCENARIO_DROP},
+	    {.after = 4,
+		.when = all_have_recovered,
+		.lasting = true,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_CRASH, .from = R(5) | R(6)}},
 	},
 };
 
@@ -203,6 +244,7 @@ static const struct scenario lone_executor_scenario = {
 
 TELL(lone_leaver)
 TELL(lone_leaver_of_seven)
+TELL(lone_leaver_and_liar)
 TELL(lone_executor)
 TELL(idle_restarts)
 TELL(former_life)
@@ -227,6 +269,7 @@ static const struct unit_story stories[] = {
     STORY(idle_in_every_size),
     STORY(lone_leaver),
     STORY(lone_leaver_of_seven),
+    STORY(lone_leaver_and_liar),
     STORY(lone_executor),
     STORY(former_life),
     STORY(set_back),

@@ -258,6 +258,38 @@ former_changes_are_void(void)
 	close_replica();
 }
 
+static uint64_t
+view_answered(void)
+{
+	wait_ns(TICK_NS);
+	forget_sent();
+	life_comes(2, 9, 0);
+	CU_ASSERT_FATAL(is_answered(2, 9));
+	return sent_to(ZYZZYVA_STATUS, 1u << 2)->view;
+}
+
+/* A view that it has only asked for does not hold a recovery up; one that it confirmed does. */
+static void
+answers_name_the_view_confirmed(void)
+{
+	open_story();
+	grow(0, 1, 2);
+	leave_view();
+	changes_for(1, 0, 2);
+	changes_for(1, 1, 2);
+	life_is_signed(2, 9);
+	new_view_write(1, 0xb);
+	uint64_t new_view[LETTER_SIZE / 8];
+	memcpy(new_view, rig.incoming, sizeof(new_view));
+	CU_ASSERT_EQUAL(view_answered(), 0);
+	memcpy(rig.incoming, new_view, sizeof(new_view));
+	CU_ASSERT_EQUAL(arrive(), STEPPED);
+	CU_ASSERT_EQUAL(view_answered(), 1);
+	leave_view();
+	CU_ASSERT_EQUAL(view_answered(), 1);
+	close_replica();
+}
+
 /* A NEW-VIEW names one: it is refused, and all others hear why. */
 static void
 former_changes_are_explained(void)
@@ -605,6 +637,7 @@ stable_is_of_one_view(void)
 static const struct unit_story stories[] = {
     {"a former life's VIEW-CHANGEs are void", former_changes_are_void},
     {"a NEW-VIEW of former lives is refused aloud", former_changes_are_explained},
+    {"answers name the view that was confirmed", answers_name_the_view_confirmed},
     {"who recovers learns lives again", lives_are_learnt_again},
     {"votes are of one view", votes_are_of_one_view},
     {"a stable checkpoint's are of one view", stable_is_of_one_view},

@@ -68,6 +68,12 @@ minbft_budget_is_low(const struct minbft *r)
 	return r->views_failed >= VIEWS_HURRIED;
 }
 
+bool
+minbft_budget_affords_futility(const struct minbft *r)
+{
+	return r->views_failed < VIEWS_HURRIED || !RULE(MINBFT_VIEWS_UNBUDGETED);
+}
+
 uint32_t
 minbft_budget_doublings(const struct minbft *r)
 {

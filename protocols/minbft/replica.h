@@ -213,7 +213,8 @@ struct minbft {
 	uint64_t asked; /* the view that this replica asks for; at most said.change: none */
 	uint64_t progress_ns;
 	uint64_t full_ns; /* when f + 1 had left for said.change; 0: not yet */
-	bool futile;	  /* the view lacks its primary or a quorum, so more time does not help */
+	bool futile;	  /* the view has visibly failed, so more time does not help */
+	bool isolated;	  /* no quorum with usable clocks is heard, so no other view helps either */
 	bool untimely;	  /* the last batch received was refused for its time */
 	struct backoff backoff;
 	uint64_t tick_ns;
@@ -306,6 +307,8 @@ bool minbft_budget_is_freed(const struct minbft *r, const struct track *own);
 bool minbft_budget_allows(const struct minbft *r, uint64_t seq);
 /* Should the primary fill the log up to the next checkpoint with empty batches? */
 bool minbft_budget_is_low(const struct minbft *r);
+/* May it ask for a view although no quorum is heard? */
+bool minbft_budget_affords_futility(const struct minbft *r);
 /* The least doublings of the view timeout. */
 uint32_t minbft_budget_doublings(const struct minbft *r);
 

@@ -19,18 +19,35 @@ timeout_ns(const struct minbft *r)
 	    r->me.config.view_timeout_ns, max_u32(least, r->futile ? 0 : r->backoff.doublings));
 }
 
-/* The doubled timeout is for slow networks. A view that has visibly failed gets the plain one. */
+/* Was the primary's next batch refused for its time? It cannot be retracted. */
 static bool
-is_futile(const struct minbft *r)
+next_is_untimely(const struct minbft *r)
+{
+	struct slot *s = minbft_log_find(r, r->said.slot + 1);
+	if (!minbft_active(r) || s == NULL)
+		return false;
+	const uint8_t *digest32 = minbft_log_digest(r, r->said.view, s->seq);
+	const struct body *b = digest32 != NULL ? minbft_log_body(r, s, digest32) : NULL;
+	return b != NULL && b->authentic && !b->timely;
+}
+
+/* The doubled timeout is for slow networks. A view that has visibly failed gets the plain one. */
+static void
+view_judge(struct minbft *r)
 {
 	uint64_t primary = replica_bit(minbft_primary(r, r->said.change));
-	uint64_t linked = replica_bit(r->me.config.self);
+	uint64_t heard = replica_bit(r->me.config.self);
+	uint64_t linked = heard;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
-		if (minbft_is_recent(r, p->linked_ns) && (p->clock_agrees || !r->untimely))
-			linked |= replica_bit(i);
+		if (!p->clock_agrees && r->untimely)
+			continue;
+		heard |= minbft_is_recent(r, p->heard_ns) ? replica_bit(i) : 0;
+		linked |= minbft_is_recent(r, p->linked_ns) ? replica_bit(i) : 0;
 	}
-	return quorum_count(linked) < r->me.quorum || (linked & primary) == 0;
+	r->isolated = quorum_count(heard) < r->me.quorum;
+	r->futile =
+	    quorum_count(linked) < r->me.quorum || (linked & primary) == 0 || next_is_untimely(r);
 }
 
 /* ---- REQ-VIEW-CHANGE ------------------------------------------------------------------ */
@@ -69,6 +86,8 @@ minbft_view_deadline(const struct minbft *r)
 	uint64_t at_ns = TIME_NEVER;
 	if (r->silent || r->checkpoints.moving || r->asked > r->said.change)
 		return TIME_NEVER;
+	if (r->isolated && !minbft_budget_affords_futility(r))
+		return TIME_NEVER;
 	if (!minbft_active(r))
 		return r->full_ns == 0 ? TIME_NEVER : r->full_ns + timeout_ns(r);
 	if (r->requests.pool.count > 0)
@@ -83,7 +102,9 @@ void
 minbft_view_on_timer(struct minbft *r, struct outbox *out)
 {
 	r->asked = r->said.change + 1;
-	backoff_on_failure(&r->backoff, r->futile ? 1 : BACKOFF_DOUBLINGS_MAX);
+	/* The tolerated age of a batch grows with the doublings. */
+	backoff_on_failure(
+	    &r->backoff, r->futile && !next_is_untimely(r) ? 1 : BACKOFF_DOUBLINGS_MAX);
 	outbox_note(out,
 	    minbft_active(r) ? "asks for view %lu, executed %lu: a request waits too long"
 			     : "asks for view %lu, executed %lu: the one before never began",
@@ -95,7 +116,7 @@ minbft_view_on_timer(struct minbft *r, struct outbox *out)
 void
 minbft_view_tick(struct minbft *r, struct outbox *out)
 {
-	r->futile = is_futile(r);
+	view_judge(r);
 	if (r->asked <= r->said.change)
 		return;
 	/* What it waited for has come: it stays after all. */
@@ -139,7 +160,7 @@ view_leave(struct minbft *r, struct outbox *out)
 	outbox_note(
 	    out, "leaves view %lu for %lu, executed %lu", r->said.view, wanted, r->executed);
 	r->said.change = wanted;
-	r->futile = is_futile(r);
+	view_judge(r);
 	r->full_ns = 0;
 	r->figures.view_changes++;
 	minbft_stream_say(r, MINBFT_VIEW_CHANGE, wanted, NULL, out);

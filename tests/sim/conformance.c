@@ -429,6 +429,20 @@ clock_ahead(struct sim *sim)
 	connected(sim);
 }
 
+/* Variants: a long outage ends with a leader whose clock is a day ahead; a day behind. */
+static void
+clock_wrong_after_outage(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	views_pass(sim, TRUSTED_VIEWS_MIN);
+	uint64_t wrong = bit(sim_leader(sim));
+	uint64_t amount = variant() == 0 ? DAY_US : -DAY_US;
+	start(sim, (struct fault){.kind = FAULT_WALL_CLOCK, .from = wrong, .amount = amount});
+	sim->core &= ~wrong;
+	sim->service.impaired = wrong;
+	connected(sim);
+}
+
 /* A replica loses its memory twice, and its clock is set back in between. */
 static void
 clock_back(struct sim *sim)
@@ -498,6 +512,7 @@ static const struct conformance_case cases[] = {
     {"leader-disk-hangs", leader_disk_hangs, 1, CONFORMANCE_DISK},
     {"sequencer-deaf", sequencer_deaf, 4, CONFORMANCE_SEQUENCED},
     {"clock-ahead", clock_ahead, 8, CONFORMANCE_TIMED},
+    {"clock-after-outage", clock_wrong_after_outage, 4, CONFORMANCE_TIMED},
     {"clock-back", clock_back, 2, CONFORMANCE_AMNESIA},
     {"large-behind", large_behind, 3, CONFORMANCE_LARGE},
 };

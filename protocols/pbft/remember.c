@@ -184,7 +184,7 @@ remember_restate(const void *self, uint64_t part, struct outbox *out)
 		remember_view(r, out);
 		return true;
 	}
-	uint64_t seq = r->checkpoints.stable + part;
+	uint64_t seq = log_base(r) + part;
 	const struct slot *s = &r->slots[seq % r->slots_count];
 	if (s->seq == seq)
 		slot_restate(r, s, out);

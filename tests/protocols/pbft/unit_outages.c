@@ -327,6 +327,76 @@ votes_beyond_the_window_are_void(void)
 	outage_tell(&s, 1);
 }
 
+/* ---- A fetched state far above the stable checkpoint ----------------------------------- */
+
+static bool
+compaction_is_requested(struct sim *sim)
+{
+	if (!decision_is_on_disk(sim))
+		return false;
+	sim->nodes[3].replica->archive.retention.requested = true;
+	return true;
+}
+
+static bool
+journal_is_compacted(struct sim *sim)
+{
+	const struct retention *retention = &sim->nodes[3].replica->archive.retention;
+	return !retention->requested && retention->phase == RETENTION_IDLE;
+}
+
+static bool
+replay_is_checked(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)h;
+	(void)to;
+	if (machine(sim, 3)->executed <= fetched_seq)
+		sim_fail(sim, "restart: replica 3 has forgotten a batch that it answered");
+	return true;
+}
+
+/* The batches that it still prepares make a restatement look complete to the engine. */
+static bool
+is_decision_missed(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	bool early = h->type == BFT_CHECKPOINT && h->seq < fetched_seq;
+	return is_above_base(sim, h, to) &&
+	       (early || h->type == PBFT_COMMIT || h->type == PBFT_DECIDED);
+}
+
+static bool
+snapshot_is_whole(struct sim *sim)
+{
+	return snapshots_whole(sim->nodes[3].replica->archive.snapshots) >= fetched_seq;
+}
+
+/* Replica 3 fetches a state for which it gets no quorum, restarts, and executes on top of it. */
+static void
+batches_above_a_fetched_state_survive_compaction(void)
+{
+	struct scenario s = {.mode = "pbft",
+	    .faults = 2,
+	    .operations = 100,
+	    .horizon_ns = 1200 * MS,
+	    .settings = {.view_timeout_ns = 200 * MS},
+	    .rules = {
+		{.when = state_is_stable},
+		{.after = 1, .when = snapshot_is_whole, POWER_CUT(R(3), MS)},
+		{.after = 2, .when = compaction_is_requested},
+		{.after = 3, .when = journal_is_compacted, POWER_CUT(R(3), MS)},
+		{.after = 4, .type = PBFT_STATUS, .from = R(3), .like = replay_is_checked},
+		{.to = R(3), .like = is_decision_missed, .until = 2, .act = SCENARIO_DROP},
+		{.type = BFT_CHECKPOINT,
+		    .from = 0x70,
+		    .to = R(3),
+		    .until = 5,
+		    .act = SCENARIO_DROP},
+		{.when = disks_make_fast},
+	    }};
+	fetched_seq = BASE + 3 * K;
+	outage_tell(&s, 1);
+}
+
 /* ---- A wrong clock --------------------------------------------------------------------- */
 
 static bool
@@ -435,6 +505,7 @@ static const struct unit_story stories[] = {
     STORY(fetched_state_is_not_stable_after_a_restart),
     STORY(votes_beyond_the_window_are_void),
     STORY(skipped_records_stay_void),
+    STORY(batches_above_a_fetched_state_survive_compaction),
     STORY(restarts_between_views_ask_for_the_same_view),
     STORY(start_of_view_is_fetched_after_a_restart),
     STORY(first_life_does_not_come_from_the_clock),

@@ -358,6 +358,22 @@ strand(struct neobft *r)
 	top_advance(r);
 }
 
+/*
+ * What it said on top of a fetched state that missed the disk never left. It must not leave now: a
+ * VIEW-CHANGE would report a lower bound.
+ */
+static void
+promises_cut(struct neobft *r)
+{
+	r->bound = min_u64(r->bound, r->top);
+	r->voted = min_u64(r->voted, r->top);
+	for (uint32_t i = 0; i < NEOBFT_VOTES_KEPT; i++) {
+		struct vote *vote = &neobft_self(r)->votes[i];
+		if (vote->rank == r->start.rank && vote->seq > r->top)
+			*vote = (struct vote){0};
+	}
+}
+
 void
 neobft_remember_resume(struct neobft *r, struct outbox *out)
 {
@@ -380,7 +396,7 @@ neobft_remember_resume(struct neobft *r, struct outbox *out)
 	else if (!r->stranded && r->voted > r->executed && r->voted > start->seq &&
 		 r->voted <= r->top)
 		r->retrace = r->voted;
-	r->bound = r->bound < r->top ? r->bound : r->top;
+	promises_cut(r);
 	r->unproven = r->active ? 0 : r->bound + 1;
 	neobft_log_restart(r);
 	if (r->stranded)

@@ -519,6 +519,91 @@ leader_is_cut_from_the_sequencer_after_an_outage(void)
 	cut_from_the_sequencer_after_an_outage(R(2), 1000 * MS);
 }
 
+/* ---- a fetched state that misses the disk ---------------------------------------------------- */
+
+static bool
+others_are_far_ahead(struct sim *sim)
+{
+	return replica_of(sim, 0)->stable >= 40;
+}
+
+/* Its snapshot takes long, as that of a large state does. */
+static bool
+snapshot_hangs(struct sim *sim)
+{
+	struct retention *retention = &sim->nodes[3].replica->archive.retention;
+	if (retention->fetched == 0)
+		return false;
+	retention->next = retention->fetched;
+	retention->next_record = UINT64_MAX;
+	return true;
+}
+
+static bool
+unsent_vote_is_on_disk(struct sim *sim)
+{
+	const struct archive *archive = &sim->nodes[3].replica->archive;
+	return replica_of(sim, 3)->voted > archive->retention.fetched &&
+	       journal_durable(archive->journal) == journal_last(archive->journal);
+}
+
+static bool
+sync_is_checked(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	const struct neobft *r = replica_of(sim, 3);
+	(void)to;
+	if (h->view + 1 == r->start.rank && h->seq > r->top)
+		sim_fail(sim, "restart: replica 3 votes beyond its log");
+	return true;
+}
+
+static bool
+is_after_the_fetched(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->seq > 40;
+}
+
+/* Replica 3 keeps a vote in its old log that it never sees become stable. */
+static bool
+is_lost_on_the_way(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)to;
+	return h->type == NEOBFT_SYNC || h->type == NEOBFT_STABLE || replica_of(sim, 3)->voted >= 8;
+}
+
+static void
+votes_above_a_lost_state_are_void(void)
+{
+	tell((struct scenario){
+	    .story = "a replica votes on top of a fetched state, which a power cut takes away",
+	    .disk = true,
+	    .settings = {.view_timeout_ns = 100 * MS},
+	    .rules =
+		{
+		    {.when = others_are_far_ahead},
+		    {.after = 1, .when = snapshot_hangs},
+		    {.after = 2,
+			.when = unsent_vote_is_on_disk,
+			.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_POWER, .from = R(3), .end_ns = MS}},
+		    {.type = NEOBFT_SYNC, .from = R(3), .after = 3, .like = sync_is_checked},
+		    {.to = R(3), .like = is_lost_on_the_way, .until = 1, .act = SCENARIO_DROP},
+		    {.type = MESSAGE_ORDERED,
+			.to = R(3),
+			.after = 1,
+			.until = 2,
+			.act = SCENARIO_DROP},
+		    {.type = NEOBFT_SYNC,
+			.from = R(1) | R(2),
+			.like = is_after_the_fetched,
+			.until = 4,
+			.act = SCENARIO_DROP},
+		},
+	});
+}
+
 static const struct unit_story stories[] = {
     STORY(sequencer_clock_is_wrong),
     STORY(liar_backs_the_wrong_clock),
@@ -536,6 +621,7 @@ static const struct unit_story stories[] = {
     STORY(needed_replica_is_cut_from_the_sequencer),
     STORY(backup_is_cut_from_the_sequencer_after_an_outage),
     STORY(leader_is_cut_from_the_sequencer_after_an_outage),
+    STORY(votes_above_a_lost_state_are_void),
 };
 
 UNIT_MAIN("neobft_faults", stories)

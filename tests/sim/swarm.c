@@ -275,7 +275,7 @@ speed_judge(struct sim *sim)
 	ask(sim, (uint64_t)SPEED_ROUNDS * sim->options.clients);
 	while (sim->oracle.asked < sim->operations && sim_event(sim, end_ns))
 		;
-	if (sim->oracle.asked == sim->operations || sim->view_common != view)
+	if (sim->oracle.asked >= sim->operations || sim->view_common != view)
 		return;
 	if ((play.slow >> sim_leader(sim) & 1) != 0)
 		sim_fail(

@@ -102,11 +102,18 @@ noop_put(struct vr *r, uint64_t seq)
 	n->noop_last = seq > n->noop_last ? seq : n->noop_last;
 }
 
+/* Are there slots of which this follower can no longer learn whether they are no-ops? */
+static bool
+noops_are_gone(const struct vr *r)
+{
+	return sequenced_exact(r) + 1 < nopaxos_of(r)->told_first;
+}
+
 uint64_t
 nopaxos_missing(const struct vr *r)
 {
-	return sequenced_is_behind(r, r->heard) && RULE(VR_NOOPS_GONE) ? r->log.committed + 1
-								       : r->log.last + 1;
+	bool behind = sequenced_is_behind(r, r->heard) || noops_are_gone(r);
+	return behind && RULE(VR_NOOPS_GONE) ? r->log.committed + 1 : r->log.last + 1;
 }
 
 bool
@@ -128,10 +135,16 @@ void
 nopaxos_on_sync(struct vr *r, const struct message *m, struct outbox *out)
 {
 	const uint8_t *tail = sequenced_tail_of(r, m);
-	const uint64_t *bits = (const void *)(tail + sizeof(struct sequenced_tail));
+	const struct sequenced_tail *head = (const void *)tail;
+	const uint64_t *bits = (const void *)(head + 1);
 	uint64_t first = sequenced_exact(r) + 1;
 	if (!sequenced_on_sync(r, m, out))
 		return;
+	nopaxos_of(r)->told_first = head->first;
+	if (noops_are_gone(r)) {
+		vr_repair_fetch(r, r->log.committed + 1, out);
+		return;
+	}
 	/* Only those that fit now: replay has more room, and would rebuild too long a log. */
 	if (nopaxos_learn(r, first, m->header->seq, bits))
 		nopaxos_remember_noops(r, first, r->exact, tail, out);

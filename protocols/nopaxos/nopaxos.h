@@ -36,6 +36,7 @@ struct nopaxos {
 	struct sequenced sequenced;
 	uint64_t base;	      /* the session's number 1 is the slot behind this one */
 	uint64_t noop_last;   /* no slot above this is a no-op */
+	uint64_t told_first;  /* a follower: the leader's SYNCs tell of no no-ops below this slot */
 	uint64_t replied;     /* a follower: clients have been told of all up to here */
 	uint64_t patience_ns; /* the leader: how long others may take to send what is missing */
 	uint64_t gap_ns;      /* the next slot is missing since then; 0: it is not */

@@ -79,12 +79,13 @@ sequenced_sync_answer(struct vr *r, const struct message *m, struct outbox *out)
 	vr_order_decide(r, summary->committed, out);
 }
 
+/* An entry beyond the log's end evicts an old one, too, even if it never joins the log. */
 uint64_t
 sequenced_first(const struct vr *r)
 {
-	uint64_t seq =
-	    r->log.last < sequenced_places(r) ? 1 : r->log.last + 1 - sequenced_places(r);
-	return seq > r->log.first ? seq : r->log.first;
+	uint64_t untold = r->log.last - min_u64(r->log.last, sequenced_places(r));
+	uint64_t evicted = r->staged - min_u64(r->staged, r->log.slots_count);
+	return max_u64(max_u64(untold, evicted) + 1, r->log.first);
 }
 
 bool

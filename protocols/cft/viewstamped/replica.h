@@ -171,6 +171,7 @@ struct vr {
 	/* Only where replicas execute ahead of the commit-number. */
 	uint64_t exact;	  /* up to here the log is known to be the leader's */
 	uint64_t undoing; /* 1 + the slot that a rollback goes back to; 0: there is none */
+	uint64_t staged;  /* the highest slot that was ever staged: see sequenced_first() */
 	bool stranded;	  /* a rollback has failed: a state is needed */
 
 	/* Only with a journal. */
@@ -262,6 +263,7 @@ static inline uint8_t *
 vr_log_write(struct vr *r, uint64_t seq, uint32_t size)
 {
 	check(vr_log_fits(r, seq));
+	r->staged = max_u64(r->staged, seq);
 	return log_stage(&r->log, (struct log_id){seq, r->me.view}, size);
 }
 

@@ -229,6 +229,83 @@ static const struct scenario two_slots_scenario = {
     .expect = view_moved,
 };
 
+/* With checkpoints every 8 slots a log has 24 places: slot 27 takes that of slot 3. */
+enum { EVICTED_SEQ = 3, EVICTING_SEQ = EVICTED_SEQ + 24 };
+
+static inline bool
+before_the_gap(struct sim *sim, const struct message_header *header, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return header->seq >= EVICTED_SEQ && header->seq < EVICTING_SEQ - 4;
+}
+
+/*
+ * Replica 2 has a request where the others have a no-op, and hears no SYNC. The first one that it
+ * gets is from a leader that has a gap, and has staged a later request at that no-op's place.
+ */
+static const struct scenario noop_evicted_scenario = {
+    .id = "NOPaxos no-op evicted",
+    .story = "a request that comes early displaces a no-op that a follower has not heard of",
+    .mode = "nopaxos",
+    .clients = 12,
+    .horizon_ns = 10 * MS,
+    .settings = {.view_timeout_ns = 200 * MS},
+    .rules =
+	{
+	    {.type = MESSAGE_ORDERED,
+		.to = R(0) | R(1),
+		.seq = SCENARIO_IS(EVICTED_SEQ),
+		.act = SCENARIO_DROP},
+	    {.type = VR_PREPARE, .to = R(0), .act = SCENARIO_DROP, .optional = true},
+	    {.type = MESSAGE_ORDERED,
+		.to = R(0),
+		.seq = SCENARIO_IS(EVICTING_SEQ - 6),
+		.act = SCENARIO_DELAY,
+		.amount = MS},
+	    {.type = MESSAGE_ORDERED,
+		.to = R(0),
+		.seq = SCENARIO_IS(EVICTING_SEQ - 3),
+		.act = SCENARIO_DROP},
+	    {.type = VR_SYNC, .to = R(2), .like = before_the_gap, .act = SCENARIO_DROP},
+	},
+    .expect = view_kept,
+};
+
+static inline bool
+leader_zero_passed_the_gap(struct sim *sim)
+{
+	return scenario_figure(sim, 0, "executed_seq") > EVICTING_SEQ;
+}
+
+/* The same between views: replica 1 leads next, and only replica 2 could tell it of the no-op. */
+static const struct scenario noop_evicted_change_scenario = {
+    .id = "NOPaxos no-op evicted before a view change",
+    .story = "a request that comes early displaces a no-op that the next leader has not heard of",
+    .mode = "nopaxos",
+    .clients = 12,
+    .horizon_ns = 100 * MS,
+    .rules =
+	{
+	    {.type = MESSAGE_ORDERED,
+		.to = R(0) | R(2),
+		VIEW(0),
+		.seq = SCENARIO_IS(EVICTED_SEQ),
+		.act = SCENARIO_DROP},
+	    {.type = VR_PREPARE, VIEW(0), .act = SCENARIO_DROP},
+	    {.type = VR_SYNC, .to = R(1), VIEW(0), .after = 1, .act = SCENARIO_DROP},
+	    {.type = MESSAGE_ORDERED,
+		.to = R(2),
+		VIEW(0),
+		.seq = SCENARIO_IS(EVICTING_SEQ - 3),
+		.act = SCENARIO_DROP},
+	    {.act = SCENARIO_FAULT,
+		.when = leader_zero_passed_the_gap,
+		.fault = {.kind = FAULT_CRASH, .from = R(0), .end_ns = 80 * MS}},
+	},
+    .expect = view_moved,
+};
+
 /* ---- an ousted leader ------------------------------------------------------------------------ */
 
 static inline const char *

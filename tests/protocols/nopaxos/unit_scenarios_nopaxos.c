@@ -11,6 +11,8 @@ TELL(gap_alone)
 TELL(noop_kept)
 TELL(noop_older)
 TELL(two_slots)
+TELL(noop_evicted)
+TELL(noop_evicted_change)
 TELL(ousted)
 TELL(sequencer_gone)
 TELL(sequencer_restarts)
@@ -34,6 +36,8 @@ static const struct unit_story stories[] = {
     STORY(noop_kept),
     STORY(noop_older),
     STORY(two_slots),
+    STORY(noop_evicted),
+    STORY(noop_evicted_change),
     STORY(ousted),
     STORY(sequencer_gone),
     STORY(sequencer_restarts),

@@ -202,6 +202,8 @@ void
 nopaxos_answer(struct vr *r, struct outbox *out)
 {
 	uint32_t most = r->me.config.batch_count_max;
+	/* A fetched state may stand for billions of slots. */
+	nopaxos_of(r)->replied = max_u64(nopaxos_of(r)->replied, r->log.first - 1);
 	for (uint32_t i = 0; i + most <= NOPAXOS_REPLIES_MAX && nopaxos_owes(r);) {
 		uint32_t size;
 		uint64_t seq = ++nopaxos_of(r)->replied;

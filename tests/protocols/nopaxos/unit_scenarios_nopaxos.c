@@ -2,6 +2,31 @@
 /* NOPaxos by itself: the scenarios of nopaxos_scripts.h. */
 #include "tests/protocols/nopaxos/nopaxos_scripts.h"
 
+#include "protocols/nopaxos/nopaxos.h"
+
+/* As if a follower had fetched a state after days away. It must not visit each slot below. */
+static const char *
+fetched_slots_are_skipped(struct sim *sim)
+{
+	struct vr *r = node_machine(&sim->nodes[1], 0);
+	const struct log before = r->log;
+	r->log.last = r->log.committed = 1ull << 50;
+	r->log.first = r->log.last + 1;
+	nopaxos_answer(r, NULL);
+	bool owes = nopaxos_owes(r);
+	r->log = before;
+	return owes ? "it still owes replies" : NULL;
+}
+
+static const struct scenario far_behind_scenario = {
+    .id = "N16",
+    .story = "a follower owes no replies for the slots of a state",
+    .mode = "nopaxos",
+    .operations = 10,
+    .horizon_ns = 10 * MS,
+    .expect = fetched_slots_are_skipped,
+};
+
 TELL(drop_follower)
 TELL(drop_leader)
 TELL(drop_all)
@@ -20,6 +45,7 @@ TELL(session_twice)
 TELL(both_gone)
 TELL(noop_on_disk)
 TELL(behind)
+TELL(far_behind)
 TELL(batch_answered)
 TELL(batch_lost)
 TELL(batch_bad_follower)
@@ -45,6 +71,7 @@ static const struct unit_story stories[] = {
     STORY(both_gone),
     STORY(noop_on_disk),
     STORY(behind),
+    STORY(far_behind),
     STORY(batch_answered),
     STORY(batch_lost),
     STORY(batch_bad_follower),

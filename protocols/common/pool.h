@@ -18,7 +18,8 @@
 
 struct pool_cell {
 	uint64_t arrived_ns;
-	uint32_t next; /* 1 + cell behind it; 0: none. Of a free cell: the next free one */
+	uint64_t relayed_ns; /* when it was last sent to a leader; 0: never */
+	uint32_t next;	     /* 1 + cell behind it; 0: none. Of a free cell: the next free one */
 	uint32_t previous;
 	uint32_t size; /* bytes of the request, as in a batch; 0: the cell is free */
 	bool ordered;  /* some batch under way holds it */

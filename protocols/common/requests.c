@@ -105,6 +105,29 @@ pending_drop(struct requests *q, struct client_state *c)
 
 /* "If the replica is not the primary, it relays the request to the primary." (4.1) */
 static void
+request_relay(struct requests *q, uint32_t cell, uint64_t orderer, struct outbox *out)
+{
+	if (orderer == 0 || orderer == replica_bit(q->me->config.self))
+		return;
+	q->pool.cells[cell].relayed_ns = q->me->now_ns;
+	outbox_relay(out, outbox_send(out, orderer), pool_request(&q->pool, cell));
+}
+
+/*
+ * The first relay may be lost, or have gone to a former leader. The pause keeps a request from
+ * bouncing between two replicas that take each other for the leader.
+ */
+static void
+request_repeated(struct requests *q, uint32_t cell, uint64_t orderer, struct outbox *out)
+{
+	const struct pool_cell *c = &q->pool.cells[cell];
+	uint64_t pause_ns = q->me->config.view_timeout_ns / REQUESTS_RELAY_PART;
+	q->repeated = true;
+	if (q->reminds && pool_is_free(&q->pool, cell) && q->me->now_ns - c->relayed_ns >= pause_ns)
+		request_relay(q, cell, orderer, out);
+}
+
+static void
 request_keep(struct requests *q, const struct message *m, uint64_t orderer, struct outbox *out)
 {
 	struct client_state *c = requests_client(q, m->header->sender);
@@ -125,8 +148,7 @@ request_keep(struct requests *q, const struct message *m, uint64_t orderer, stru
 		pool_doubt(&q->pool, cell);
 		replies_recall(m->header->sender, m->header->seq, out);
 	}
-	if (orderer != 0 && orderer != replica_bit(q->me->config.self))
-		outbox_relay(out, outbox_send(out, orderer), pool_request(&q->pool, cell));
+	request_relay(q, cell, orderer, out);
 }
 
 /*
@@ -188,7 +210,7 @@ requests_take(struct requests *q, const struct message *m, uint64_t orderer, str
 	}
 	const struct message_header *pending = requests_pending(q, h->sender);
 	if (pending != NULL && pending->seq >= h->seq && pending->proof == h->proof) {
-		q->repeated = true;
+		request_repeated(q, c->cell - 1, orderer, out);
 		/* Nor did a full queue, or a state on its way, let the cache be asked for good. */
 		if (pending->seq == h->seq && q->pool.cells[c->cell - 1].doubtful)
 			replies_recall(h->sender, h->seq, out);
@@ -531,12 +553,13 @@ requests_look_again(struct requests *q)
 }
 
 void
-requests_remind(const struct requests *q, uint64_t orderer, struct outbox *out)
+requests_remind(struct requests *q, uint64_t orderer, struct outbox *out)
 {
 	uint64_t wait_ns = q->me->config.view_timeout_ns / REQUESTS_REMIND_PART;
 	check((orderer & (orderer - 1)) == 0);
+	q->reminds = RULE(BFT_UNREMINDED);
 	if (q->pool.first == 0 || orderer == 0 || orderer == replica_bit(q->me->config.self) ||
-	    q->me->now_ns - q->head_ns < wait_ns || !RULE(BFT_UNREMINDED))
+	    q->me->now_ns - q->head_ns < wait_ns || !q->reminds)
 		return;
 	outbox_relay(out, outbox_send(out, orderer), pool_request(&q->pool, q->pool.first - 1));
 }

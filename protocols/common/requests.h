@@ -29,6 +29,7 @@ enum {
 	REQUESTS_CROWD_BATCHES = 16,   /* of ours, among which clients are counted */
 	REQUESTS_RELAPSES_MAX = 7,     /* relapses that are told apart: 4 to that power as many */
 	REQUESTS_REMIND_PART = 4,      /* of the view's timeout: the oldest is relayed again then */
+	REQUESTS_RELAY_PART = 8,       /* of that timeout: the pause before a retry is relayed */
 	REQUESTS_LATE_TIMEOUTS = 4,    /* of the view, that a batch may be on its way */
 };
 
@@ -69,6 +70,7 @@ struct requests {
 	bool timed;		/* the batch that was measured begins with the time */
 	bool untimely;		/* the last requests_hold() refused a batch for its time */
 	bool repeated; /* a pending request has come again since the last requests_spread() */
+	bool reminds;  /* the protocol repeats its relays by requests_remind(), not by itself */
 	/* Figures. */
 	uint64_t batches;     /* written */
 	uint64_t batched;     /* requests in them */
@@ -340,8 +342,9 @@ void requests_look_again(struct requests *q);
  * requests_take()), if it has been the oldest for a while. When it came, nobody may have ordered
  * requests, or it was somebody else, and its client need not ask again. But f + 1 replicas that
  * wait for what the leader has never heard of would leave each view. At most one send.
+ * From the first call on, requests_take() also relays the retries of any request that waits.
  */
-void requests_remind(const struct requests *q, uint64_t orderer, struct outbox *out);
+void requests_remind(struct requests *q, uint64_t orderer, struct outbox *out);
 
 /*
  * Once a tick, before requests_remind(): relays a request that has waited for a view timeout to all

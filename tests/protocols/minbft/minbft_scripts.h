@@ -212,6 +212,13 @@ static const struct scenario late_commit_scenario = {
 		.fault = {.from = R(2), .to = R(0) | R(1)},
 		.amount = 8,
 		.mutate = commits_late},
+	    /* The two primaries must propose different requests. */
+	    {.type = MESSAGE_REQUEST,
+		.from = R(1) | R(2),
+		.to = R(0),
+		.until = 5,
+		.act = SCENARIO_DROP,
+		.optional = true},
 	},
     .expect = view_moved,
 };

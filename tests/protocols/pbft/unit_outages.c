@@ -492,11 +492,30 @@ static const struct scenario reply_lost_scenario = {
 	},
 };
 
+/* A reminder covers one request per quarter of a view timeout, and so prevents a view change. */
+static const struct scenario relays_are_lost_scenario = {
+    .id = "relays lost",
+    .story = "many clients do not reach the primary, and their relayed requests are lost",
+    .mode = "pbft",
+    .clients = 100,
+    .operations = 100,
+    .horizon_ns = 200 * MS,
+    .answered_ns = 1000 * MS,
+    .settings = {.view_timeout_ns = 200 * MS},
+    .rules =
+	{
+	    {.from = CLIENTS, .to = R(0), .lasting = true, .act = SCENARIO_DROP},
+	    {.type = MESSAGE_REQUEST, .from = REPLICAS, .times = 150, .act = SCENARIO_DROP},
+	},
+};
+
+TELL(relays_are_lost)
 TELL(reply_lost)
 TELL(own_copy_lost)
 TELL(all_copies_lost)
 
 static const struct unit_story stories[] = {
+    STORY(relays_are_lost),
     STORY(reply_lost),
     STORY(own_copy_lost),
     STORY(all_copies_lost),

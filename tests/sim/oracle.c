@@ -249,6 +249,9 @@ time_fits(const struct oracle *o, const struct oracle_slot *s, uint64_t time_us)
 	uint64_t late_us = SIM_CLOCKS_APART_US;
 	if (!o->sim->config->timed || s->executed == 0 || !o->requests_bound || o->clock_behind)
 		return;
+	/* A view change cannot refuse what a liar has accepted by its counter: docs/minbft.md. */
+	if (o->sim->liars != 0 && o->sim->options.mode->trusted && sim_view_moved(o->sim))
+		return;
 	if (o->sim->liars != 0)
 		late_us += BATCH_TIME_AHEAD_US +
 			   REQUESTS_LATE_TIMEOUTS * (config->view_timeout_ns << BACKOFF_MAX) / 1000;

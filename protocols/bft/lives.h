@@ -39,8 +39,7 @@
 #ifndef OSKR_PROTOCOLS_BFT_LIVES_H
 #define OSKR_PROTOCOLS_BFT_LIVES_H
 
-#include "protocols/common/member.h"
-#include "protocols/common/numbers.h"
+#include "protocols/common/timers.h"
 
 enum { LIFE_FIRST = 1 };
 
@@ -99,6 +98,18 @@ static inline bool
 lives_may_answer(const struct lives *l, uint16_t replica, uint64_t life, bool adopting)
 {
 	return life == (adopting ? l->of[replica].told : l->of[replica].met);
+}
+
+/*
+ * How long after a replica's last life a further one is believed: the time of n views. A view that
+ * has executed something is not being spoiled, so the doublings of an earlier outage do not count.
+ */
+static inline uint64_t
+lives_patience_ns(const struct member *me, const struct backoff *backoff, bool active)
+{
+	bool works = active && backoff->progress > 0;
+	return me->config.replicas_count *
+	       (works ? me->config.view_timeout_ns : backoff_timeout_ns(backoff, me));
 }
 
 /* The own life as STATUS and LIFE tell it. */

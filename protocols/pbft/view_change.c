@@ -237,17 +237,17 @@ changes_forget(struct pbft *r, uint16_t replica)
 
 /* See lives.h. No view stands on the word of one that is silent: it believes what is signed. */
 static uint64_t
-lives_patience_ns(const struct pbft *r)
+life_wait_ns(const struct pbft *r)
 {
 	return r->silent || !RULE(PBFT_LIVES_ANY)
 		   ? 0
-		   : r->me.config.replicas_count * backoff_timeout_ns(&r->backoff, &r->me);
+		   : lives_patience_ns(&r->me, &r->backoff, r->active);
 }
 
 void
 view_change_meet(struct pbft *r, uint16_t replica, uint64_t life)
 {
-	lives_meet(&r->lives, replica, life, lives_patience_ns(r));
+	lives_meet(&r->lives, replica, life, life_wait_ns(r));
 	changes_forget(r, replica);
 }
 
@@ -265,7 +265,7 @@ lives_apply(struct pbft *r)
 void
 view_change_on_life(struct pbft *r, const struct message *m)
 {
-	lives_on_message(&r->lives, m, lives_patience_ns(r));
+	lives_on_message(&r->lives, m, life_wait_ns(r));
 	lives_apply(r);
 }
 
@@ -274,7 +274,7 @@ view_change_learn(struct pbft *r, const uint8_t *list, uint32_t size)
 {
 	if (size == 0)
 		return;
-	lives_learn(&r->lives, list, size, lives_patience_ns(r));
+	lives_learn(&r->lives, list, size, life_wait_ns(r));
 	lives_apply(r);
 }
 

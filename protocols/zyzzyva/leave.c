@@ -111,11 +111,11 @@ change_is_former(const struct zyzzyva *r, uint16_t sender, const void *body)
 
 /* See bft/lives.h. No view begins by the word of one that is silent: it believes what is signed. */
 static uint64_t
-lives_patience_ns(const struct zyzzyva *r)
+life_wait_ns(const struct zyzzyva *r)
 {
 	return r->silent || !RULE(ZYZZYVA_LIVES_ANY)
 		   ? 0
-		   : r->me.config.replicas_count * replica_timeout_ns(r);
+		   : lives_patience_ns(&r->me, &r->backoff, r->active);
 }
 
 /* Something may have been learnt of others' lives. */
@@ -140,14 +140,14 @@ changes_forget(struct zyzzyva *r)
 void
 leave_meet(struct zyzzyva *r, uint16_t replica, uint64_t life)
 {
-	lives_meet(&r->lives, replica, life, lives_patience_ns(r));
+	lives_meet(&r->lives, replica, life, life_wait_ns(r));
 	changes_forget(r);
 }
 
 void
 leave_on_life(struct zyzzyva *r, const struct message *m)
 {
-	lives_on_message(&r->lives, m, lives_patience_ns(r));
+	lives_on_message(&r->lives, m, life_wait_ns(r));
 	changes_forget(r);
 }
 
@@ -156,7 +156,7 @@ leave_learn(struct zyzzyva *r, const uint8_t *list, uint32_t size)
 {
 	if (size == 0)
 		return;
-	lives_learn(&r->lives, list, size, lives_patience_ns(r));
+	lives_learn(&r->lives, list, size, life_wait_ns(r));
 	changes_forget(r);
 }
 

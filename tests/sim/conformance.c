@@ -468,6 +468,25 @@ clock_back(struct sim *sim)
 	connected(sim);
 }
 
+/* Timeouts are still long from an outage, and a replica of the idle cluster restarts twice. */
+static void
+amnesia_after_outage(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	views_pass(sim, TRUSTED_VIEWS_MIN);
+	serve(sim, CLIENTS);
+	uint64_t victim = backup(sim);
+	for (uint32_t life = 0; life < 2; life++) {
+		uint32_t off = start(sim, (struct fault){.kind = FAULT_AMNESIA, .from = victim});
+		elapse(sim, MS);
+		stop(sim, off);
+		elapse(sim, life == 0 ? TIMEOUT_NS / 8 : 20 * TIMEOUT_NS);
+	}
+	if (sim_recovers(sim))
+		sim_fail(sim, "recovery: it takes over 20 view timeouts");
+	connected(sim);
+}
+
 /*
  * A replica misses large operations, and is then needed for the quorum on a slow and lossy network.
  * Variants: another backup dies; the leader dies, with disks; nobody is behind, but the window is
@@ -514,6 +533,7 @@ static const struct conformance_case cases[] = {
     {"clock-ahead", clock_ahead, 8, CONFORMANCE_TIMED},
     {"clock-after-outage", clock_wrong_after_outage, 4, CONFORMANCE_TIMED},
     {"clock-back", clock_back, 2, CONFORMANCE_AMNESIA},
+    {"amnesia-after-outage", amnesia_after_outage, 2, CONFORMANCE_AMNESIA},
     {"large-behind", large_behind, 3, CONFORMANCE_LARGE},
 };
 

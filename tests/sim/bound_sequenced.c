@@ -24,7 +24,8 @@ void
 bound_sequenced(struct oracle *o, uint16_t node, const struct message *m)
 {
 	(void)m;
-	if (node >= o->sim->replicas_count)
+	/* A lone replica commits before its disk has the entry: see oracle_synced(). */
+	if (node >= o->sim->replicas_count || o->executes_early)
 		return;
 	const struct vr *r = node_machine(&o->sim->nodes[node], 0);
 	/* The commit-number at the last call. A restart may have lowered it since. */

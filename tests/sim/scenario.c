@@ -384,7 +384,7 @@ settings_of(const struct scenario *s)
 static bool
 config_fill(struct sim_config *config, const struct scenario *s)
 {
-	bool ok = sim_config_make(config, s->mode, or_default(s->faults, 1));
+	bool ok = sim_config_make(config, s->mode, s->replicas == 1 ? 0 : or_default(s->faults, 1));
 	struct options *o = &config->options;
 	o->replicas = or_default(s->replicas, o->replicas);
 	o->clients = or_default(s->clients, 6);

@@ -85,7 +85,7 @@ struct scenario {
 	const char *mode; /* NULL: the suite says, see scenario_rig.h */
 	/* The cluster; 0: the default. */
 	uint16_t faults;      /* 1 */
-	uint16_t replicas;    /* the least */
+	uint16_t replicas;    /* the least; 1: f is 0 */
 	uint16_t clients;     /* 6, on two nodes */
 	uint16_t instances;   /* 1; more: the rig runs it with pillars, too */
 	uint16_t pillars;     /* 0 */

@@ -209,6 +209,14 @@ on_stand(struct vr *r, const struct message *m)
 	}
 }
 
+/* A lone replica commits its no-ops before it writes the record that holds them. */
+static void
+on_sync(struct vr *r, const struct message *m, const struct log_mark *mark)
+{
+	VR_HOOK(r->hooks.replay, r, m, mark);
+	commit(r, mark);
+}
+
 static void
 on_start(struct vr *r, const struct message_header *h, const struct log_mark *mark)
 {
@@ -251,7 +259,7 @@ vr_remember(struct vr *r, const struct message *m, struct outbox *out)
 	else if (m->header->type == VR_PREPARE && !behind)
 		on_entry(r, m, &mark);
 	else if (m->header->type == VR_SYNC && !behind)
-		VR_HOOK(r->hooks.replay, r, m, &mark);
+		on_sync(r, m, &mark);
 	r->decided = r->decided > r->log.committed ? r->decided : r->log.committed;
 	r->remembered = behind ? 0 : mark.committed;
 	r->skipped |= behind;

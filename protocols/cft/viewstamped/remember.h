@@ -6,11 +6,11 @@
 #include "protocols/cft/viewstamped/replica.h"
 #include "protocols/common/log_journal.h"
 
-/* For struct log_mark. */
+/* For struct log_mark. A recovery that starts over keeps the staged entries that it committed. */
 static inline uint64_t
 vr_remember_first(const struct vr *r)
 {
-	return r->take.active ? r->take.first : UINT64_MAX;
+	return r->take.active || r->lost ? r->take.first : UINT64_MAX;
 }
 
 #endif

@@ -283,12 +283,79 @@ static const struct scenario no_ops_that_did_not_fit_scenario = {
 };
 TELL(no_ops_that_did_not_fit)
 
+static bool
+no_op_is_on_disk(struct sim *sim)
+{
+	return scenario_figure(sim, 0, "no_ops") > 0 && is_on_disk(sim, 0);
+}
+
+/* A lone replica commits a no-op at once, so the record that holds it already calls it committed.
+ */
+static const struct scenario lone_no_op_leaves_no_gap_scenario = {
+    .id = "R06",
+    .story = "a no-op is the last record of a lone replica",
+    .mode = "nopaxos",
+    .disk = true,
+    .replicas = 1,
+    .clients = 1,
+    .operations = 20,
+    .rules = {{.type = MESSAGE_ORDERED, .seq = SCENARIO_IS(3), .times = 1, .act = SCENARIO_DROP},
+	{.when = no_op_is_on_disk, POWER_CUT(R(0))}},
+};
+TELL(lone_no_op_leaves_no_gap)
+
+/* ---- a recovery that starts over -------------------------------------------------------- */
+
+static bool
+is_beyond_slot_2(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)to;
+	return h->seq > 2 && sim->nodes[2].replica != NULL && replica(sim, 2)->lost;
+}
+
+static bool
+ended_life_meets_a_commit(struct sim *sim)
+{
+	return sim->nodes[2].replica != NULL && replica(sim, 2)->lost &&
+	       replica(sim, 2)->log.committed == 2 && ended_life_arrives(sim, 2, 0);
+}
+
+static bool
+new_life_is_on_disk(struct sim *sim)
+{
+	return !replica(sim, 2)->take.active && !replica(sim, 2)->lives_news && is_on_disk(sim, 2);
+}
+
+/* Replica 2 has committed two entries of the log that it fetches when it needs a higher life. */
+static const struct scenario abandoned_log_leaves_no_gap_scenario = {
+    .id = "R07",
+    .story = "a recovery starts over in the middle of a log",
+    .mode = "vr",
+    .disk = true,
+    .operations = 60,
+    .horizon_ns = 200 * MS,
+    .settings = {.checkpoint_interval = 64},
+    .rules = {{.at_ns = 50 * MS,
+		  .act = SCENARIO_FAULT,
+		  .fault = {.kind = FAULT_AMNESIA, .from = R(2), .end_ns = MS}},
+	{.type = VR_PREPARE,
+	    .to = R(2),
+	    .like = is_beyond_slot_2,
+	    .until = 4,
+	    .act = SCENARIO_DROP},
+	{.after = 1, .when = ended_life_meets_a_commit},
+	{.after = 3, .when = new_life_is_on_disk, POWER_CUT(R(2))}},
+};
+TELL(abandoned_log_leaves_no_gap)
+
 static const struct unit_story stories[] = {
     STORY(early_entry_survives),
     STORY(sibling_state_leaves_no_gap),
     STORY(skipped_records_stay_void),
     STORY(staged_no_op_is_listed),
     STORY(no_ops_that_did_not_fit),
+    STORY(lone_no_op_leaves_no_gap),
+    STORY(abandoned_log_leaves_no_gap),
 };
 
 UNIT_MAIN("replay", stories)

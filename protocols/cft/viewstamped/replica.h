@@ -290,13 +290,19 @@ vr_log_commit(struct vr *r, uint64_t first)
 	r->log.last = max_u64(r->log.last, seq);
 }
 
-/* Is the entry that a new view has at `seq` staged? An empty one is staged now. */
+/*
+ * Is the entry that a new view has at `seq` staged? An empty one is staged now, if it fits. If not,
+ * what waits there may be a late request from before a cancelled transfer lowered `executed`.
+ */
 static inline bool
 vr_log_gather(struct vr *r, uint64_t seq)
 {
-	if (r->hooks.is_noop != NULL && r->hooks.is_noop(r, seq) && vr_log_fits(r, seq))
-		vr_log_write(r, seq, 0);
-	return vr_log_waits(r, seq);
+	if (r->hooks.is_noop == NULL || !r->hooks.is_noop(r, seq))
+		return vr_log_waits(r, seq);
+	if (!vr_log_fits(r, seq))
+		return false;
+	vr_log_write(r, seq, 0);
+	return true;
 }
 
 /* Up to here the own log is the leader's. */

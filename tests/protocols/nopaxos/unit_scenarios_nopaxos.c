@@ -27,6 +27,81 @@ static const struct scenario far_behind_scenario = {
     .expect = fetched_slots_are_skipped,
 };
 
+/* View 0 ends at slot 12. Slot 25 fits a log that has executed 12, but not one at checkpoint 8. */
+enum { LAST_OF_VIEW_0 = 12, NO_OP_SLOT = 25 };
+
+static const struct vr *
+replica(const struct sim *sim, uint16_t node)
+{
+	return node_machine(&sim->nodes[node], 0);
+}
+
+static bool
+is_beyond_view_0(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->seq > LAST_OF_VIEW_0;
+}
+
+static bool
+no_op_is_committed(struct sim *sim)
+{
+	return replica(sim, 1)->log.committed >= NO_OP_SLOT;
+}
+
+static bool
+follower_takes_the_log(struct sim *sim)
+{
+	return replica(sim, 2)->take.active;
+}
+
+static bool
+follower_fetches_a_state(struct sim *sim)
+{
+	return replica(sim, 2)->apply.moving;
+}
+
+static bool
+follower_has_given_up(struct sim *sim)
+{
+	return !follower_fetches_a_state(sim);
+}
+
+/*
+ * Replica 2 fetches view 1's log, and gets a late request where that has a no-op. It cancels a
+ * state transfer and so returns to its checkpoint, from where the no-op's slot does not fit.
+ * Node 4 is the sequencer.
+ */
+static const struct scenario noop_out_of_reach_scenario = {
+    .id = "N17",
+    .story = "a late request waits at a no-op's slot while a transfer is cancelled",
+    .mode = "nopaxos",
+    .clients = 1,
+    .operations = 100,
+    .horizon_ns = 600 * MS,
+    .rules =
+	{
+	    {.from = R(4), VIEW(0), .like = is_beyond_view_0, .act = SCENARIO_DROP},
+	    {.when = no_op_is_committed},
+	    {.type = VR_START_VIEW, .to = R(2), .until = 2, .act = SCENARIO_DROP},
+	    {.after = 2, .when = follower_takes_the_log},
+	    {.type = MESSAGE_ORDERED,
+		VIEW(1),
+		.seq = SCENARIO_IS(NO_OP_SLOT - LAST_OF_VIEW_0),
+		.act = SCENARIO_HOLD,
+		.amount = 4},
+	    {.when = follower_fetches_a_state},
+	    {.type = VR_PREPARE,
+		.to = R(2),
+		.seq = SCENARIO_IS(LAST_OF_VIEW_0 + 1),
+		.act = SCENARIO_HOLD,
+		.amount = 6},
+	    {.after = 6, .when = follower_has_given_up},
+	    {.from = R(2), .after = 6, .until = 8, .act = SCENARIO_DROP},
+	},
+};
+
 TELL(drop_follower)
 TELL(drop_leader)
 TELL(drop_all)
@@ -38,6 +113,7 @@ TELL(noop_older)
 TELL(two_slots)
 TELL(noop_evicted)
 TELL(noop_evicted_change)
+TELL(noop_out_of_reach)
 TELL(ousted)
 TELL(sequencer_gone)
 TELL(sequencer_restarts)
@@ -64,6 +140,7 @@ static const struct unit_story stories[] = {
     STORY(two_slots),
     STORY(noop_evicted),
     STORY(noop_evicted_change),
+    STORY(noop_out_of_reach),
     STORY(ousted),
     STORY(sequencer_gone),
     STORY(sequencer_restarts),

@@ -64,12 +64,16 @@ orderer(const struct hotstuff *r)
 	return replica_bit(leader_of(r, view_reached(r)));
 }
 
-/* To everybody, where it is the turn of one who may be silent: f + 1 timers have to run. */
+/*
+ * To everybody, where it is the turn of one who may be silent, or where the own turn waits for a
+ * view that only this replica may have given up: f + 1 timers have to run.
+ */
 static uint64_t
 relay_targets(const struct hotstuff *r)
 {
 	uint64_t view = view_next(r);
-	return is_suspect(r, view) ? member_others(&r->me) : replica_bit(leader_of(r, view));
+	bool all = is_suspect(r, view) || (r->given_up >= r->view && leads(r, view));
+	return all ? member_others(&r->me) : replica_bit(leader_of(r, view));
 }
 
 void

@@ -77,6 +77,19 @@ help_needed(const struct zyzzyva *r, bool moved)
 	       (!moved && (boundary || r->requests.pool.count > 0));
 }
 
+/*
+ * An overloaded primary can lose its own copy of an ORDER-REQ, and then cannot order further ones.
+ * It still sends heartbeats, so its backups would wait for their longest timeout.
+ */
+static bool
+proposal_is_lost(struct zyzzyva *r, bool moved)
+{
+	bool waits = replica_speaks(r) && replica_leads(r) && r->proposing && !r->moving &&
+		     r->proposed > r->top && !moved;
+	r->lost_ticks = waits ? r->lost_ticks + 1 : 0;
+	return r->lost_ticks > ZYZZYVA_TICKS_PER_TIMEOUT;
+}
+
 void
 repair_tick(struct zyzzyva *r, struct outbox *out)
 {
@@ -97,6 +110,9 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	if (replica_speaks(r) && replica_leads(r) && heartbeat_disk_is_slow(&r->heartbeat))
 		leave_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: its own disk is slow", out);
+	if (proposal_is_lost(r, moved))
+		leave_begin(r, r->me.view + 1,
+		    "leaves view %lu for %lu, executed %lu: it has lost its own proposal", out);
 	leave_tick(r, out);
 	cover_ask(r, out);
 	doubt_ask(r, out);

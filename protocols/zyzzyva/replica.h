@@ -218,6 +218,7 @@ struct zyzzyva {
 
 	/* Timers. */
 	uint64_t progress_ns;  /* when the lowest unaccepted seq became that */
+	uint64_t lost_ticks;   /* ticks for which the primary's own ORDER-REQ has not come back */
 	uint64_t untimely;     /* the last batch of this view that was refused for its time */
 	uint64_t full_ns;      /* when q VIEW-CHANGEs for the view were in; 0: not yet */
 	uint64_t uncovered_ns; /* since when there has been more */

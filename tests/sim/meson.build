@@ -127,6 +127,11 @@ conformance = executable('conformance', 'conformance.c', 'conformance_main.c', k
 if get_option('b_sanitize') == 'none'
   test('conformance', conformance, args: ['-e', '37'], suite: ['sim', 'simulated'], timeout: 900,
     env: untouched)
+  # In these seeds the only replica that clients reach leads next; a primary loses its own proposal.
+  foreach run : [['hotstuff', 'views-behind', '3'], ['zyzzyva', 'clock-after-outage', '2']]
+    test('conformance_' + run[0], conformance, args: ['-m', run[0], '-c', run[1], '-s', run[2]],
+      suite: ['sim', 'simulated'], env: untouched)
+  endforeach
 endif
 test('sim_faultless_preset', sim_here,
   args: ['-m', 'unreplicated', '--faults', 'twins', '--seeds', '10', '--quiet'],

@@ -14,7 +14,7 @@ folder=campaign
 first=1
 chunk=200
 modes=
-presets="none loss crash byzantine twins plots all swarm swarm-lies"
+presets="none loss crash byzantine twins plots power disk all swarm swarm-lies"
 presets_given=
 slice=false
 mutants=false
@@ -121,6 +121,8 @@ if $slice; then
 	folder=$(mktemp -d)
 	trap 'rm -rf "$folder"' EXIT
 	chunk=$slice_chunk
+	# Each mode has tests of its own for these two.
+	presets=${presets/ power disk/}
 fi
 mkdir -p "$folder"
 $resume || rm -f "$folder"/*.log

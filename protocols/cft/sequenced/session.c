@@ -44,12 +44,18 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	const struct sequencer_stamp *stamp = (const void *)h->digest;
 	struct sequenced *s = sequenced_of(r);
 	probe_answer(r, event, out);
-	if (h->view > r->me.view)
+	bool needs_session = s->life == 0 && vr_leads(r);
+	if (h->view > r->me.view) {
 		vr_view_ask(
 		    r, h->view, bft_primary(&r->me.config, r->me.config.instance, h->view), out);
+		/* Sessions only rise, and this one may be of an earlier cluster: nobody answers. */
+		if (needs_session)
+			vr_view_leave(r, h->view, out);
+		return false;
+	}
 	if (h->view != r->me.view || r->lost)
 		return false;
-	if (s->life == 0 && vr_leads(r)) {
+	if (needs_session) {
 		s->life = stamp->life;
 		s->sequencer = h->sender - r->me.config.replicas_count;
 		VR_HOOK(r->hooks.journal_view, r, out);

@@ -357,6 +357,8 @@ void vr_view_on_frontier(struct vr *r, uint64_t frontier);
 void vr_view_ask(struct vr *r, uint64_t view, uint16_t whom, struct outbox *out);
 /* This replica wants the next view: others hear of it until it has moved on. */
 void vr_view_want(struct vr *r, struct outbox *out);
+/* This replica leaves its view for `view`, if that is later. Others follow when they hear of it. */
+void vr_view_leave(struct vr *r, uint64_t view, struct outbox *out);
 /* This replica leaves the view, and others need not agree: it will never lead it again. */
 void vr_view_give_up(struct vr *r, struct outbox *out);
 void vr_view_on_want(struct vr *r, const struct message_header *h, struct outbox *out);

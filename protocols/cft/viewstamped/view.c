@@ -190,8 +190,8 @@ static void view_gather(struct vr *r, struct outbox *out);
 
 /* "When replica i receives startviewchange messages for its view-number from f other
    replicas, it sends a doviewchange message to the node that will be the primary" (4.2, 2) */
-static void
-view_leave(struct vr *r, uint64_t view, struct outbox *out)
+void
+vr_view_leave(struct vr *r, uint64_t view, struct outbox *out)
 {
 	if (view <= r->me.view || r->lost)
 		return;
@@ -211,7 +211,7 @@ view_leave(struct vr *r, uint64_t view, struct outbox *out)
 void
 vr_view_give_up(struct vr *r, struct outbox *out)
 {
-	view_leave(r, r->me.view + 1, out);
+	vr_view_leave(r, r->me.view + 1, out);
 }
 
 void
@@ -219,7 +219,7 @@ vr_view_want(struct vr *r, struct outbox *out)
 {
 	r->wanted = r->me.view + 1;
 	r->say_due = true;
-	view_leave(r, view_wanted(r), out);
+	vr_view_leave(r, view_wanted(r), out);
 }
 
 void
@@ -265,8 +265,8 @@ vr_view_on_want(struct vr *r, const struct message_header *h, struct outbox *out
 	/* A majority let it go, and it cannot come back: it "receives a startviewchange message
 	   for a view with a larger number than its own view-number" (4.2, 1). */
 	const struct word_note *note = (const void *)h->digest;
-	view_leave(r, note->left, out);
-	view_leave(r, view_wanted(r), out);
+	vr_view_leave(r, note->left, out);
+	vr_view_leave(r, view_wanted(r), out);
 }
 
 /* ---- the new primary -------------------------------------------------------------------- */
@@ -417,7 +417,7 @@ vr_view_on_change(struct vr *r, const struct message *m, struct outbox *out)
 	}
 	if (r->hooks.needs_state != NULL && r->hooks.needs_state(r, m)) {
 		want_note(r, h);
-		view_leave(r, h->view, out);
+		vr_view_leave(r, h->view, out);
 		if (!r->take.active)
 			vr_repair_catch_up(r, h->sender, out);
 		return;
@@ -428,7 +428,7 @@ vr_view_on_change(struct vr *r, const struct message *m, struct outbox *out)
 	VR_HOOK(r->hooks.on_change, r, m);
 	rumour_note(r, p->change.summary.committed);
 	want_note(r, h);
-	view_leave(r, h->view, out);
+	vr_view_leave(r, h->view, out);
 	view_gather(r, out);
 }
 

@@ -102,6 +102,36 @@ static const struct scenario noop_out_of_reach_scenario = {
 	},
 };
 
+enum { OLD_SESSION = 1000 };
+
+/* A sequencer has no keys, so the first SESSION can stand in for one of an earlier cluster. */
+static bool
+becomes_old_session(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	((struct message_header *)h)->view = OLD_SESSION;
+	return true;
+}
+
+static const struct fault replica_2_is_down = {
+    .kind = FAULT_CRASH, .from = R(2), .end_ns = TIME_NEVER};
+
+/* With one replica down, too few ask that view's leader for it to go there. */
+static const struct scenario old_session_scenario = {
+    .id = "N18",
+    .story = "a new cluster finds its sequencer in the session of an earlier one",
+    .mode = "nopaxos",
+    .operations = 20,
+    .horizon_ns = 10 * MS,
+    .answered_ns = 200 * MS,
+    .lost = R(2),
+    .views_max = OLD_SESSION + 3,
+    .planned = &replica_2_is_down,
+    .planned_count = 1,
+    .rules = {{.type = MESSAGE_SESSION, VIEW(0), .like = becomes_old_session, .times = 1}},
+};
+
 TELL(drop_follower)
 TELL(drop_leader)
 TELL(drop_all)
@@ -118,6 +148,7 @@ TELL(ousted)
 TELL(sequencer_gone)
 TELL(sequencer_restarts)
 TELL(session_twice)
+TELL(old_session)
 TELL(both_gone)
 TELL(noop_on_disk)
 TELL(behind)
@@ -145,6 +176,7 @@ static const struct unit_story stories[] = {
     STORY(sequencer_gone),
     STORY(sequencer_restarts),
     STORY(session_twice),
+    STORY(old_session),
     STORY(both_gone),
     STORY(noop_on_disk),
     STORY(behind),

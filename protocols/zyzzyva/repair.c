@@ -122,7 +122,8 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	bool behind = r->stable_seen.head.seq > r->executed && !moved;
 	if (behind || r->stranded || r->moving)
 		stability_catch_up(r, out);
-	if (!r->active && !r->silent && !r->pending.certified &&
+	bool begun = r->pending.present && r->pending.certified;
+	if (!r->active && !r->silent && !begun &&
 	    r->changes.now[r->me.config.self].view != r->me.view)
 		r->change_due = true;
 	if (!r->active && replica_leads(r) && !r->silent && r->changes.offered.view != r->me.view &&

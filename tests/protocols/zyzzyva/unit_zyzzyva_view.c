@@ -73,6 +73,27 @@ others_are_joined(void)
 	close_replica();
 }
 
+/* No copy of it arrives, not even the own one. An earlier view has begun by a certificate. */
+static void
+lost_change_is_repeated(void)
+{
+	struct point p = {.view = 1, .seq = 2, .history32 = a32[2], .signers = 7};
+	open_story();
+	grow(0, 1, 2);
+	CU_ASSERT_EQUAL(certificate_comes(&p), STEPPED);
+	CU_ASSERT_FATAL(rig.r->active && rig.r->me.view == 1);
+	CU_ASSERT_EQUAL(word_comes(1, ZYZZYVA_HATE, 1, 0), STEPPED);
+	message_write(2, ZYZZYVA_HATE, PROOF_SIGNATURE, NULL, 0)->view = 1;
+	message_seal((void *)rig.incoming, 2, 0);
+	CU_ASSERT_EQUAL(hear(rig.incoming, false), STEPPED);
+	step(&(struct event){.type = EVENT_TIMEOUT});
+	CU_ASSERT_PTR_NOT_NULL(sent_to(ZYZZYVA_VIEW_CHANGE, 0xf));
+	forget_sent();
+	wait_ns(2 * TICK_NS);
+	CU_ASSERT_PTR_NOT_NULL(sent_to(ZYZZYVA_VIEW_CHANGE, 0xf));
+	close_replica();
+}
+
 /* Who has left says and takes nothing of the old view any more. */
 static void
 old_view_is_over(void)
@@ -635,6 +656,7 @@ stable_is_of_one_view(void)
 }
 
 static const struct unit_story stories[] = {
+    {"a lost VIEW-CHANGE is repeated", lost_change_is_repeated},
     {"a former life's VIEW-CHANGEs are void", former_changes_are_void},
     {"a NEW-VIEW of former lives is refused aloud", former_changes_are_explained},
     {"answers name the view that was confirmed", answers_name_the_view_confirmed},

@@ -50,6 +50,8 @@
  * Nor does it recover in a view below one for which it saw a set complete: q left for that,
  * and none of them votes in lower views for a checkpoint beyond what any had executed when it
  * started, which its recovery waits for. So its answers name that checkpoint's view at least.
+ *   This assumes that those who confirm decided over one set. A VIEW-CONFIRM does not name it,
+ * so with f >= 2 it fails for sets with different former lives: see Limits in docs/zyzzyva.md.
  *   The published rule took the highest sequence number of whatever view: so a
  * certificate that never made anything complete could undo a later view's fast
  * path (arXiv:1712.01367, section 3).

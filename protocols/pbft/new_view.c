@@ -88,8 +88,8 @@ new_view_make(struct pbft *r, struct outbox *out)
 	uint64_t members = members_choose(r);
 	uint32_t count = 0;
 	r->new_view_due = false;
-	/* It comes back when it is on its way to the others, which the disk may hold up. */
-	if (r->me.config.durable && r->made == r->me.view)
+	/* The own copy may be late or lost. A second NEW-VIEW could contradict the first. */
+	if (r->made == r->me.view)
 		return;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		if (members >> i & 1)

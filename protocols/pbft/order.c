@@ -75,21 +75,26 @@ order_propose(struct pbft *r, struct outbox *out)
 	log_store_proposal(r, s, body, size);
 }
 
-/* Under overload all copies may be dropped, the own one too. Then repair has nothing to send. */
+/*
+ * Under overload all copies may be dropped, the own one too. Then repair has nothing to send.
+ * After its view only this replica still needs the proposal: see late_proposal_remember().
+ */
 void
 order_repeat(struct pbft *r, struct outbox *out)
 {
-	if (!r->active || !replica_leads(r))
-		return;
-	for (uint64_t seq = r->committed + 1; seq <= r->proposed; seq++) {
+	for (uint64_t seq = r->committed + 1; seq <= r->heard && log_holds(r, seq); seq++) {
 		const struct slot *s = log_find(r, seq);
-		struct draft draft = {.type = PBFT_PRE_PREPARE, .view = r->me.view, .seq = seq};
-		if (s == NULL || s->accepted || r->me.now_ns - s->accepted_ns < r->tick_ns)
+		if (s == NULL)
 			continue;
+		struct draft draft = {
+		    .type = PBFT_PRE_PREPARE, .view = s->pending_view, .seq = seq};
+		bool late = s->pending_view < r->me.view;
 		draft.body = log_proposal(r, s, &draft.body_size);
-		if (draft.body == NULL)
+		if (draft.body == NULL ||
+		    (!late && (s->accepted || r->me.now_ns - s->accepted_ns < r->tick_ns)))
 			continue;
-		member_send(&r->me, r->me.everybody, &draft, out);
+		member_send(
+		    &r->me, late ? replica_bit(r->me.config.self) : r->me.everybody, &draft, out);
 		r->figures.resent++;
 		return;
 	}
@@ -127,7 +132,7 @@ order_screen_pre_prepare(const struct pbft *r, const struct message *m, struct c
 	const struct message_header *h = m->header;
 	/* "from the primary of v only"; a replica that is ahead in views needs it no more. */
 	if (!member_proof_fits(&r->me, h) || h->sender != replica_primary(r, h->view) ||
-	    h->view < r->me.view || m->body_size > r->me.config.batch_size_max)
+	    (h->view < r->me.view && !m->own) || m->body_size > r->me.config.batch_size_max)
 		return VERDICT_DROP;
 	if (!log_holds(r, h->seq) || (m->body_size == 0 && !digest_is_zero(h->digest)))
 		return VERDICT_DROP;
@@ -217,11 +222,34 @@ slot_is_open(const struct pbft *r, uint64_t seq)
 	return log_holds(r, seq) && (seq > r->start || !RULE(PBFT_BELOW_START));
 }
 
+/*
+ * An own proposal of a view that is over. Backups count it as the primary's PREPARE, so it belongs
+ * in Q. Else a prepared batch might be in the Q of only f correct replicas, and no new view could
+ * choose it or drop it. With a journal only the primary's explicit PREPARE counts.
+ */
+static void
+late_proposal_remember(struct pbft *r, const struct message_header *h)
+{
+	struct slot *s = log_find(r, h->seq);
+	if (s == NULL)
+		return;
+	if (s->pending_view == h->view)
+		log_forget_proposal(s);
+	for (uint32_t i = 0; i < s->q_count; i++) {
+		if (s->q[i].view >= h->view && digest_equal(s->q[i].digest32, h->digest))
+			return;
+	}
+	if (!r->me.config.durable)
+		order_remember(s, h->view, h->digest);
+}
+
 void
 order_on_pre_prepare(struct pbft *r, const struct event *event, struct outbox *out)
 {
 	const struct message *m = event->message;
 	const struct message_header *h = m->header;
+	if (m->own && h->view < r->me.view)
+		late_proposal_remember(r, h);
 	if (h->view != r->me.view || !r->active || !slot_is_open(r, h->seq))
 		return;
 	struct slot *s = log_slot(r, h->seq);

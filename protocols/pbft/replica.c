@@ -76,19 +76,22 @@ bank_need(const struct slot *s, const struct bank *b)
  * view needs. A batch in the journal has had room before.
  */
 static struct bank *
-bank_choose(const struct pbft *r, struct slot *s, const uint8_t *digest32)
+bank_choose(const struct pbft *r, struct slot *s, const uint8_t *digest32, bool own)
 {
 	bool accepted = s->accepted && digest_equal(digest32, s->digest32);
 	bool displaces = r->resumed || (!r->active && !accepted);
 	struct bank *chosen = NULL;
+	struct bank *spare = NULL;
 	for (uint32_t i = 0; i < PBFT_BANKS; i++) {
 		enum need need = bank_need(s, &s->banks[i]);
-		if (need == NEED_NONE)
+		if (need == NEED_NONE && s->banks[i].pending == own)
 			return &s->banks[i];
+		if (need == NEED_NONE)
+			spare = &s->banks[i];
 		if (need == NEED_IN_VIEW && displaces)
 			chosen = &s->banks[i];
 	}
-	return chosen;
+	return spare != NULL ? spare : chosen;
 }
 
 bool
@@ -96,7 +99,7 @@ log_store_body(struct pbft *r, struct slot *s, const uint8_t *digest32, const st
 {
 	if (log_has_body(s, digest32))
 		return true;
-	struct bank *b = bank_choose(r, s, digest32);
+	struct bank *b = bank_choose(r, s, digest32, m->own);
 	if (b == NULL)
 		return false;
 	if (!(b->pending && m->own && b->size == m->body_size))
@@ -109,6 +112,8 @@ log_store_body(struct pbft *r, struct slot *s, const uint8_t *digest32, const st
 void
 log_store_proposal(struct pbft *r, struct slot *s, const uint8_t *body, uint32_t size)
 {
+	log_forget_proposal(s);
+	s->pending_view = r->me.view;
 	for (uint32_t i = 0; i < PBFT_BANKS; i++) {
 		if (bank_need(s, &s->banks[i]) != NEED_NONE)
 			continue;
@@ -129,6 +134,13 @@ log_proposal(const struct pbft *r, const struct slot *s, uint32_t *size)
 	return NULL;
 }
 
+void
+log_forget_proposal(struct slot *s)
+{
+	for (uint32_t i = 0; i < PBFT_BANKS; i++)
+		s->banks[i].pending = false;
+}
+
 /* A new view: what was said in the old one stays in P, Q and the votes. */
 void
 log_forget_view(struct pbft *r)
@@ -145,8 +157,6 @@ log_forget_view(struct pbft *r)
 		s->commits = 0;
 		s->view = 0;
 		s->prepared_ns = 0;
-		for (uint32_t bank = 0; bank < PBFT_BANKS; bank++)
-			s->banks[bank].pending = false;
 	}
 }
 

@@ -82,8 +82,9 @@ struct slot {
 	bool has_p;
 	bool wanted; /* a new view that is being made needs the batch of wanted32 */
 	uint8_t q_count;
-	uint64_t view;	   /* of the acceptance */
-	uint64_t prepares; /* who has voted for (view, digest), masks */
+	uint64_t view;	       /* of the acceptance */
+	uint64_t pending_view; /* of the own proposal in a pending bank */
+	uint64_t prepares;     /* who has voted for (view, digest), masks */
 	uint64_t commits;
 	uint64_t accepted_ns; /* until then, at the primary: when it was proposed */
 	uint64_t prepared_ns;
@@ -336,8 +337,9 @@ bool log_store_body(
     struct pbft *r, struct slot *s, const uint8_t *digest32, const struct message *m);
 /* Keeps a copy of an own proposal, if there is a place, in case it never comes back. */
 void log_store_proposal(struct pbft *r, struct slot *s, const uint8_t *body, uint32_t size);
-/* That copy, or NULL. */
+/* That copy, or NULL. It outlasts its view, but yields to a batch that has no other place. */
 const uint8_t *log_proposal(const struct pbft *r, const struct slot *s, uint32_t *size);
+void log_forget_proposal(struct slot *s);
 void log_forget_view(struct pbft *r);
 
 /* ---- order.c -------------------------------------------------------------- */

@@ -474,6 +474,84 @@ static const struct scenario all_copies_lost_scenario = {
     .expect = view_kept,
 };
 
+/* Empties the node's receive queue if a message of this type to itself waits there. */
+static bool
+own_copy_drop(struct sim_node *node, uint8_t type)
+{
+	const struct sim_unit *unit = &node->units[0];
+	for (uint32_t i = 0; i < unit->inbox_count; i++) {
+		uint32_t at = (unit->inbox_first + i) % SIM_INBOX_MAX;
+		const struct message_header *h = (const void *)unit->inbox[at]->data;
+		if (unit->inbox_own[at] && h->type == type) {
+			node_inbox_clear(node);
+			return true;
+		}
+	}
+	return false;
+}
+
+static bool
+view_ends_without_own_copies(struct sim *sim)
+{
+	own_copy_drop(&sim->nodes[0], PBFT_PRE_PREPARE);
+	return machine(sim, 0)->me.view > 0;
+}
+
+/* No view can choose or drop replica 2's batch, unless the primary has it in Q, too. */
+static const struct scenario own_copy_late_scenario = {
+    .id = "own copy late",
+    .story = "a primary leaves its view before it gets its copy of a batch that one has prepared",
+    .mode = "pbft",
+    .lost = R(3),
+    .operations = 30,
+    .horizon_ns = 200 * MS,
+    .answered_ns = 5000 * MS,
+    .rules =
+	{
+	    {.when = view_ends_without_own_copies},
+	    {.type = PBFT_PRE_PREPARE, .to = R(1), .until = 1, .act = SCENARIO_DROP},
+	    {.type = PBFT_PREPARE, .from = R(3), .to = R(0) | R(1), .act = SCENARIO_DROP},
+	    {.type = PBFT_COMMIT, .from = R(2), .times = 1},
+	    {.after = 4, CRASH_FOR_GOOD(R(3))},
+	},
+};
+
+static bool
+own_new_view_is_dropped(struct sim *sim)
+{
+	return own_copy_drop(&sim->nodes[1], PBFT_NEW_VIEW);
+}
+
+static bool
+new_view_is_checked(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	const struct new_view_head *head = (const void *)(h + 1);
+	(void)to;
+	if (head->members != (REPLICAS & ~R(3)))
+		sim_fail(sim, "view change: replica 1 signs a second NEW-VIEW for view 1");
+	return true;
+}
+
+/* With a liar's help, backups could prepare different batches after different NEW-VIEWs. */
+static const struct scenario new_view_once_scenario = {
+    .id = "new view once",
+    .story = "another VIEW-CHANGE reaches a primary before the copy of its NEW-VIEW",
+    .mode = "pbft",
+    .operations = 30,
+    .horizon_ns = 200 * MS,
+    .rules =
+	{
+	    {.when = own_new_view_is_dropped},
+	    {.type = PBFT_PRE_PREPARE, .view = SCENARIO_IS(0), .act = SCENARIO_DROP},
+	    {.type = PBFT_VIEW_CHANGE,
+		.from = R(3),
+		.to = R(1),
+		.act = SCENARIO_DELAY,
+		.amount = MS / 4},
+	    {.type = PBFT_NEW_VIEW, .view = SCENARIO_IS(1), .like = new_view_is_checked},
+	},
+};
+
 /* With unordered reads a write needs q replies: those of all three replicas that are left. */
 static const struct scenario reply_lost_scenario = {
     .id = "reply lost",
@@ -513,12 +591,16 @@ TELL(relays_are_lost)
 TELL(reply_lost)
 TELL(own_copy_lost)
 TELL(all_copies_lost)
+TELL(own_copy_late)
+TELL(new_view_once)
 
 static const struct unit_story stories[] = {
     STORY(relays_are_lost),
     STORY(reply_lost),
     STORY(own_copy_lost),
     STORY(all_copies_lost),
+    STORY(own_copy_late),
+    STORY(new_view_once),
     STORY(wrong_clock_gets_no_long_timeout),
     STORY(window_is_on_disk_before_its_votes),
     STORY(fetched_state_is_not_stable_after_a_restart),

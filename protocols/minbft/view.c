@@ -40,10 +40,13 @@ view_judge(struct minbft *r)
 	uint64_t linked = heard;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
-		if (!p->clock_agrees && r->untimely)
-			continue;
-		heard |= minbft_is_recent(r, p->heard_ns) ? replica_bit(i) : 0;
-		linked |= minbft_is_recent(r, p->linked_ns) ? replica_bit(i) : 0;
+		bool usable = p->clock_agrees || !r->untimely;
+		/* A long delay looks like a wrong clock until the tolerance has grown. */
+		if (minbft_is_recent(r, p->heard_ns) &&
+		    (usable || r->backoff.doublings < BACKOFF_DOUBLINGS_MAX))
+			heard |= replica_bit(i);
+		if (minbft_is_recent(r, p->linked_ns) && usable)
+			linked |= replica_bit(i);
 	}
 	r->isolated = quorum_count(heard) < r->me.quorum;
 	r->futile =
@@ -103,8 +106,7 @@ minbft_view_on_timer(struct minbft *r, struct outbox *out)
 {
 	r->asked = r->said.change + 1;
 	/* The tolerated age of a batch grows with the doublings. */
-	backoff_on_failure(
-	    &r->backoff, r->futile && !next_is_untimely(r) ? 1 : BACKOFF_DOUBLINGS_MAX);
+	backoff_on_failure(&r->backoff, r->futile && !r->untimely ? 1 : BACKOFF_DOUBLINGS_MAX);
 	outbox_note(out,
 	    minbft_active(r) ? "asks for view %lu, executed %lu: a request waits too long"
 			     : "asks for view %lu, executed %lu: the one before never began",

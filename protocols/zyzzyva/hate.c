@@ -164,7 +164,9 @@ hates_judge(struct zyzzyva *r, struct outbox *out)
 	uint64_t mask = haters(r, r->me.view);
 	if (quorum_count(mask) < quorum_weak(r->me.config.faults) || r->silent)
 		return;
-	if (r->hating)
+	/* Also if what it waited for came while its HATE was under way: the timeout was too short.
+	 */
+	if (r->hating || r->peers[r->me.config.self].hated > r->me.view)
 		backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 	leave_begin(r, r->me.view + 1,
 	    "leaves view %lu for %lu, executed %lu: f + 1 hate its primary", out);

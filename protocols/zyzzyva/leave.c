@@ -300,9 +300,8 @@ leave_new_view(struct zyzzyva *r, struct outbox *out)
 	    .view = r->me.view,
 	};
 	r->new_view_due = false;
-	/* It comes back when it is on its way to the others, which the disk may hold up. */
-	bool made = r->me.config.durable && r->made == r->me.view;
-	if (quorum_count(head.members) < r->me.quorum || made)
+	/* The own copy may be late or lost. A second NEW-VIEW could contradict the first. */
+	if (quorum_count(head.members) < r->me.quorum || r->made == r->me.view)
 		return;
 	r->made = r->me.view;
 	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);

@@ -443,6 +443,22 @@ clock_wrong_after_outage(struct sim *sim)
 	connected(sim);
 }
 
+/* Messages between replicas take 16, 5 or 1 timeouts, so timeouts and the tolerated age of a batch
+ * grow. */
+static void
+network_slow(struct sim *sim)
+{
+	uint64_t all = replicas(sim);
+	uint64_t delay_ns = (variant() == 0 ? 16 : variant() == 1 ? 5 : 1) * TIMEOUT_NS;
+	serve(sim, SHORT_OPERATIONS);
+	uint32_t slow = start(
+	    sim, (struct fault){.kind = FAULT_SLOW, .from = all, .to = all, .amount = delay_ns});
+	serve(sim, 2ull * CLIENTS);
+	stop(sim, slow);
+	elapse(sim, 32 * TIMEOUT_NS);
+	connected(sim);
+}
+
 /* A replica loses its memory twice, and its clock is set back in between. */
 static void
 clock_back(struct sim *sim)
@@ -532,6 +548,7 @@ static const struct conformance_case cases[] = {
     {"sequencer-deaf", sequencer_deaf, 4, CONFORMANCE_SEQUENCED},
     {"clock-ahead", clock_ahead, 8, CONFORMANCE_TIMED},
     {"clock-after-outage", clock_wrong_after_outage, 4, CONFORMANCE_TIMED},
+    {"network-slow", network_slow, 6, CONFORMANCE_TIMED},
     {"clock-back", clock_back, 2, CONFORMANCE_AMNESIA},
     {"amnesia-after-outage", amnesia_after_outage, 2, CONFORMANCE_AMNESIA},
     {"large-behind", large_behind, 3, CONFORMANCE_LARGE},

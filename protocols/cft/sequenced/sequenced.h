@@ -217,14 +217,16 @@ sequenced_is_final(const struct vr *r, uint64_t slot)
 /*
  * Without a mark the reply is final, an answer by itself. With one it counts only together with
  * what others say of the slot, so an old or lost result is not sent. Nor is one of a batch that was
- * delivered just before a view change: it would vouch for the next view's log.
+ * delivered just before a view change: it would vouch for the next view's log. After a failed
+ * rollback nothing is sent, for the reply cache still holds results that were given up.
  */
 static inline void
 sequenced_reply(
     struct vr *r, const struct cft_mark *mark, const struct result *result, struct outbox *out)
 {
 	const struct cft_mark final = {.sequencer = sequenced_of(r)->sequencer};
-	if (mark == NULL || (r->active && mark->slot != 0 && (result->flags & RESULT_LOST) == 0))
+	if (mark == NULL ? !r->stranded
+			 : r->active && mark->slot != 0 && (result->flags & RESULT_LOST) == 0)
 		cft_reply_marked(&r->me.config, &r->me.stamp, r->me.view,
 		    mark != NULL ? mark : &final, result, out);
 }

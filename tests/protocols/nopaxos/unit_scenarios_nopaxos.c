@@ -132,6 +132,64 @@ static const struct scenario old_session_scenario = {
     .rules = {{.type = MESSAGE_SESSION, VIEW(0), .like = becomes_old_session, .times = 1}},
 };
 
+/* Once replica 0 is ahead of the others, it loses the checkpoint that it would roll back to. */
+static bool
+leader_cannot_undo(struct sim *sim)
+{
+	struct executor *executor = &sim->nodes[0].replica->executor;
+	if (replica(sim, 0)->apply.executed < LAST_OF_VIEW_0 + 3)
+		return false;
+	executor_release(executor, executor_position(executor));
+	return true;
+}
+
+static bool
+is_no_start_view(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->type != VR_START_VIEW;
+}
+
+static bool
+leader_is_stranded(struct sim *sim)
+{
+	return replica(sim, 0)->stranded;
+}
+
+/* After its pause, replica 0 finds clients' retries and the START-VIEW in one burst. */
+static const struct scenario stranded_scenario = {
+    .id = "N19",
+    .story = "an ousted leader is asked for a result that it fails to undo",
+    .mode = "nopaxos",
+    .operations = 60,
+    .horizon_ns = 200 * MS,
+    .rules =
+	{
+	    {.type = MESSAGE_ORDERED,
+		.to = R(1) | R(2),
+		VIEW(0),
+		.like = is_beyond_view_0,
+		.act = SCENARIO_DROP},
+	    {.when = leader_cannot_undo,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_PAUSE, .from = R(0), .end_ns = 80 * MS}},
+	    {.when = leader_is_stranded},
+	    {.from = R(0), .to = R(1) | R(2), .after = 1, .until = 3, .act = SCENARIO_DROP},
+	    {.from = R(1) | R(2) | S(0),
+		.after = 2,
+		.until = 3,
+		.to = R(0) | CLIENT_NODE(0) | CLIENT_NODE(1),
+		.like = is_no_start_view,
+		.act = SCENARIO_DROP},
+	    {.from = CLIENT_NODE(0),
+		.to = R(1) | R(2) | S(0),
+		.after = 2,
+		.until = 3,
+		.act = SCENARIO_DROP},
+	},
+};
+
 TELL(drop_follower)
 TELL(drop_leader)
 TELL(drop_all)
@@ -145,6 +203,7 @@ TELL(noop_evicted)
 TELL(noop_evicted_change)
 TELL(noop_out_of_reach)
 TELL(ousted)
+TELL(stranded)
 TELL(sequencer_gone)
 TELL(sequencer_restarts)
 TELL(session_twice)
@@ -173,6 +232,7 @@ static const struct unit_story stories[] = {
     STORY(noop_evicted_change),
     STORY(noop_out_of_reach),
     STORY(ousted),
+    STORY(stranded),
     STORY(sequencer_gone),
     STORY(sequencer_restarts),
     STORY(session_twice),

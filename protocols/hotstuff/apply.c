@@ -119,11 +119,25 @@ apply_on_executed(struct hotstuff *r, const struct executed *e, struct outbox *o
 	checkpoints_taken(&r->checkpoints, taken.seq, taken.digest32, out);
 }
 
+/*
+ * A replica that answered a write must know of it in every later read. Recovery restores the lock,
+ * but not what a former life executed: the QC that committed it may be of an abandoned branch. All
+ * of that is in views below `floor`, and so it precedes any committed block of a later view.
+ */
+static bool
+has_former_writes(const struct hotstuff *r)
+{
+	if (r->floor == 0)
+		return !r->silent;
+	const struct block *last = chain_at(r, r->executed);
+	return last != NULL && last->view >= r->floor;
+}
+
 /* What is executed is always committed. */
 void
 apply_on_read(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
-	if (!r->checkpoints.moving && !r->broken)
+	if (!r->checkpoints.moving && !r->broken && has_former_writes(r))
 		replies_read(m, out);
 }
 

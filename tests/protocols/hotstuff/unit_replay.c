@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a HotStuff replica must do right after a restart from its disk. */
+/* What a HotStuff replica must do right after a restart. */
 #include "protocols/hotstuff/replica.h"
 #include "tests/protocols/pbft/outage_rig.h"
 
@@ -86,9 +86,124 @@ timeout_is_repeated_without_work(void)
 	}
 }
 
+/* ---- Reads after a memory loss --------------------------------------------------------------- */
+
+static uint64_t deciding_view; /* its QC commits the first block; the next leader alone has it */
+
+static struct hotstuff *
+machine(const struct sim *sim, uint64_t node)
+{
+	return node_machine(&sim->nodes[node % 4], 0);
+}
+
+/* Replicas by their place after the leader of the deciding view. */
+enum { FIRST_RESTARTED, COLLECTOR, SECOND_RESTARTED, LAGGARD };
+
+static uint64_t
+mask_of(uint32_t role)
+{
+	return R((deciding_view + role) % 4);
+}
+
+/* No two views in a row succeed, so nothing further is committed. */
+static bool
+is_every_second(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)to;
+	for (uint32_t i = 0; i < sim->replicas_count; i++) {
+		if (sim->nodes[i].up)
+			machine(sim, i)->backoff.doublings = 0;
+	}
+	return h->view > deciding_view && (h->view - deciding_view) % 2 == 1;
+}
+
+static bool
+branch_is_abandoned(struct sim *sim)
+{
+	bool all = true;
+	for (uint32_t role = 0; role < 4; role++) {
+		all &= role == COLLECTOR ||
+		       machine(sim, deciding_view + role)->high.head.view > deciding_view;
+	}
+	return all;
+}
+
+static bool
+write_is_answered(struct sim *sim)
+{
+	bool all = true;
+	for (uint32_t role = 0; role < LAGGARD; role++)
+		all &= machine(sim, deciding_view + role)->executed > 0;
+	return all;
+}
+
+static bool
+first_has_recovered(struct sim *sim)
+{
+	const struct hotstuff *r = machine(sim, deciding_view + FIRST_RESTARTED);
+	return sim->nodes[deciding_view % 4].up && r->floor != 0 && !r->silent;
+}
+
+/*
+ * Nobody lies. Three replicas answer a write whose deciding QC is on an abandoned branch. Two of
+ * them restart in turn, and the block that shows the commit does not reach them or the fourth.
+ */
+static void
+forgotten_write_is_not_missed_by_reads(void)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	for (uint32_t i = 0; i < 2; i++) {
+		deciding_view = 3 - i;
+		struct scenario s = {.mode = modes[i],
+		    .clients = 60,
+		    .operations = 100,
+		    .horizon_ns = 400 * MS,
+		    .settings = {.reads = true, .view_timeout_ns = 4 * MS},
+		    .rules = {
+			{.when = branch_is_abandoned},
+			{.after = 1,
+			    .when = write_is_answered,
+			    .act = SCENARIO_FAULT,
+			    .fault = {.kind = FAULT_AMNESIA,
+				.from = mask_of(FIRST_RESTARTED),
+				.end_ns = MS}},
+			{.after = 2,
+			    .when = first_has_recovered,
+			    .act = SCENARIO_FAULT,
+			    .fault = {.kind = FAULT_AMNESIA,
+				.from = mask_of(SECOND_RESTARTED),
+				.end_ns = MS}},
+			{.type = HOTSTUFF_PROPOSAL, .like = is_every_second, .act = SCENARIO_DROP},
+			{.type = HOTSTUFF_PROPOSAL,
+			    .to = mask_of(LAGGARD),
+			    .view = SCENARIO_IS(deciding_view),
+			    .act = SCENARIO_DROP},
+			{.type = HOTSTUFF_BLOCK,
+			    .view = SCENARIO_IS(deciding_view),
+			    .act = SCENARIO_DROP},
+			{.type = HOTSTUFF_CERTIFICATE,
+			    .from = mask_of(COLLECTOR),
+			    .until = 1,
+			    .act = SCENARIO_DROP},
+			{.type = HOTSTUFF_TIMEOUT,
+			    .from = mask_of(COLLECTOR),
+			    .until = 1,
+			    .optional = true,
+			    .act = SCENARIO_DROP},
+		    }};
+		struct sim_report report;
+		/* With this seed a later read asks for the key of that write. */
+		scenario_run(&s, 2, getenv("OSKR_SCENARIO") != NULL ? stdout : NULL, &report);
+		CU_ASSERT_FALSE(report.failed);
+		if (report.failed)
+			printf("\n    %s: %s\n", s.mode, report.violation);
+	}
+}
+
 static const struct unit_story stories[] = {
     STORY(replay_executes_what_waited_for_an_idle_instance),
     STORY(timeout_is_repeated_without_work),
+    STORY(forgotten_write_is_not_missed_by_reads),
 };
 
 UNIT_MAIN("hotstuff replay", stories)

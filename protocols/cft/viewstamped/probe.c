@@ -85,9 +85,9 @@ vr_probe_on_complaint(struct vr *r)
 static void
 complaints_tick(struct vr *r, struct outbox *out)
 {
+	bool helps = RULE(VR_WAITS_ALONE) ? RULE(VR_OTHERS_UNHEARD) : false;
 	if (r->me.now_ns - r->complaints.last_ns > r->me.config.view_timeout_ns / 2 || !r->active ||
-	    vr_leads(r) || r->wanted > r->me.view || !RULE(VR_WAITS_ALONE) ||
-	    !RULE(VR_OTHERS_UNHEARD))
+	    vr_leads(r) || r->wanted > r->me.view || !helps)
 		r->complaints.last_ns = 0;
 	uint64_t since_ns = max_u64(r->complaints.first_ns, r->vitals.peers[vr_primary(r)].fit_ns);
 	if (r->complaints.last_ns != 0 &&

@@ -125,6 +125,20 @@ changes_complete(struct changes *c)
 }
 
 bool
+changes_endorsable(struct changes *c, const struct lives *lives)
+{
+	if (!changes_complete(c))
+		return false;
+	for (uint64_t left = change_members(&c->offered); left != 0; left &= left - 1) {
+		uint32_t i = (uint32_t)__builtin_ctzll(left);
+		uint64_t life = i == c->me->config.self ? lives->own : lives->of[i].met;
+		if (changes_find(c, i, c->offered.view)->life < life)
+			return false;
+	}
+	return true;
+}
+
+bool
 changes_wants(const struct changes *c, const struct message_header *h)
 {
 	return c->offered.view == h->view && (c->wanted & replica_bit(h->sender)) != 0 &&

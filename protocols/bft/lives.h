@@ -9,11 +9,12 @@
  * proposed by a nonce; a peer that knows a higher one refuses it and relays that one's signed LIFE,
  * and the replica counts on from there.
  *
- * Safety. Replica r recovers when q others have answered it. A view needs q replicas, too: so one
- * of those that answered, which refuses r's former lives. It may lose its memory itself. But then
- * it recovers by the answers of q others who may vote, and each of these brings all lives that its
- * sender knows, signed. Of those others n - 1 - q at most have never heard of r's life, and f - 1
- * lie: together fewer than q. An answer counts only while no later life of its sender is known.
+ * Safety. Replica r recovers when q others have answered it. A view needs q replicas that endorse
+ * one set (endorsements.h): so one of those that answered, which refuses r's former lives. It may
+ * lose its memory itself. But then it recovers by the answers of q others who may vote, and each of
+ * these brings all lives that its sender knows, signed. Of those others n - 1 - q at most have
+ * never heard of r's life, and f - 1 lie: together fewer than q. An answer counts only while no
+ * later life of its sender is known.
  *
  * Adoption. A start that never recovered may have signed a higher number, which turns up later.
  * Others then refuse the present life, so the replica adopts that number. But its next start must
@@ -57,7 +58,7 @@ struct life_answer {
 	uint64_t life;	   /* of its sender */
 	uint64_t executed; /* its sender has executed up to here */
 	uint64_t highest;  /* the highest sequence number that its sender can vouch for */
-	uint64_t view;	   /* that its sender entered last */
+	uint64_t view;	   /* that its sender entered or endorsed last */
 	uint64_t question; /* its sender's own, if that is adopting a life; else 0 */
 };
 

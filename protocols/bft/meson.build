@@ -3,6 +3,7 @@ protocols_sources += files(
   'changes.c',
   'checkpoints.c',
   'client.c',
+  'endorsements.c',
   'heartbeat.c',
   'lives.c',
 )

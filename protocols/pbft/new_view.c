@@ -318,6 +318,45 @@ new_view_refuse(struct pbft *r, const char *cause, struct outbox *out)
 		view_change_begin(r, view + 1, cause, out);
 }
 
+/*
+ * One correct replica that enters on a void VIEW-CHANGE is too many: with f liars its Q makes a
+ * later view choose another batch than the committed one (A2). See bft/endorsements.h.
+ */
+static bool
+offered_is_proven(struct pbft *r, struct outbox *out)
+{
+	const struct change *offered = &r->changes.offered;
+	if (!r->silent &&
+	    (changes_endorsable(&r->changes, &r->lives) || !RULE(PBFT_FORMER_CHANGES))) {
+		if (offered->view > r->me.view && endorsements_are_needed(&r->endorsements))
+			view_change_begin(r, offered->view,
+			    "leaves view %lu for %lu, executed %lu: f + 1 others did", out);
+		endorsements_give(&r->endorsements, offered->message);
+	}
+	if (!endorsements_prove(&r->endorsements, offered->message))
+		return false;
+	endorsements_conclude(&r->endorsements, offered->message);
+	return true;
+}
+
+void
+new_view_on_endorse(struct pbft *r, const struct message_header *h, struct outbox *out)
+{
+	const struct change *offered = &r->changes.offered;
+	endorsements_note(&r->endorsements, h);
+	if (offered->view == h->view && endorsements_prove(&r->endorsements, offered->message))
+		new_view_try(r, out);
+}
+
+const struct change *
+new_view_present(const struct pbft *r)
+{
+	const struct change *c = r->active ? &r->entered : &r->changes.offered;
+	/* Nobody makes view 0: all begin in it. */
+	bool here = c->view == r->me.view && c->view != 0;
+	return here && (r->active || r->changes.wanted == 0) ? c : NULL;
+}
+
 /* "verifies the correctness of O by performing a computation similar to the one used by
    the primary" (OSDI'99, 4.4), over the very set that the primary names. */
 void
@@ -325,6 +364,7 @@ new_view_try(struct pbft *r, struct outbox *out)
 {
 	struct view_change set[BFT_REPLICAS_MAX];
 	struct decide_config config = view_change_config(r);
+	r->offered_due = false;
 	if (r->changes.offered.view < r->me.view ||
 	    (r->changes.offered.view == r->me.view && r->active)) {
 		r->changes.offered.view = 0;
@@ -335,10 +375,16 @@ new_view_try(struct pbft *r, struct outbox *out)
 		r->status_due = true;
 		return;
 	}
-	if (decide(&config, set, offered_set(r, set), &r->check_decision) &&
-	    offered_matches(r, &r->check_decision)) {
-		view_enter(r, &r->check_decision, out);
+	if (!decide(&config, set, offered_set(r, set), &r->check_decision) ||
+	    !offered_matches(r, &r->check_decision)) {
+		new_view_refuse(
+		    r, "leaves view %lu for %lu, executed %lu: its NEW-VIEW is wrong", out);
 		return;
 	}
-	new_view_refuse(r, "leaves view %lu for %lu, executed %lu: its NEW-VIEW is wrong", out);
+	if (!offered_is_proven(r, out)) {
+		if (!view_change_is_settled(r, r->changes.offered.view))
+			return;
+		r->settled = r->changes.offered.view;
+	}
+	view_enter(r, &r->check_decision, out);
 }

@@ -15,6 +15,7 @@
  *     every K:     <- CHECKPOINT  ->     the state's digest; stable at q
  *     on a timer:  <- VIEW-CHANGE ->     signed: P and Q, claims without proof
  *              NEW-VIEW ->               signed: which VIEW-CHANGEs, what follows
+ *                  <-   ENDORSE   ->     if n > q + 1: none of them is of a former life
  *     now and then:<-   STATUS    ->     answered with what its sender lacks,
  *                  <-   DECIDED   ->     which batch was committed, too
  *                  <- FETCH, BATCH ->    a batch by its digest
@@ -41,6 +42,7 @@ enum pbft_type {
 	PBFT_LIFE,	/* no body; seq: its sender's life. Signed: see bft/lives.h */
 	PBFT_HEARTBEAT, /* see bft/heartbeat.h */
 	PBFT_RECALL,	/* no body; view: a client's slot, seq: the timestamp of its request */
+	PBFT_ENDORSE,	/* see bft/endorsements.h */
 	PBFT_TYPES_END,
 };
 

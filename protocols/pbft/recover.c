@@ -45,8 +45,8 @@ estimate_make(struct pbft *r)
 /*
  * The former life may have asked for a view, and its VIEW-CHANGE may be on its way still: it says
  * nothing of what this life votes for. Whoever answers us accepts it no more (bft/lives.h).
- * A view needs q replicas, so one of any q that have answered: it has entered the view before it
- * answered, or never does with that VIEW-CHANGE. Here q have answered who had entered no view
+ * A view needs q endorsements, so that of one of any q that have answered: it gave that before it
+ * answered, or never does for that VIEW-CHANGE. Here q have answered who had endorsed no view
  * above ours; as we vote in none below ours, no view above our votes stands on a former life.
  */
 static bool

@@ -6,6 +6,7 @@
  *     STATUS       struct life_kept: its life, the checkpoint that is stable, others' lives
  *     VIEW-CHANGE  it has asked for `view`
  *     NEW-VIEW     whole: it has entered `view`, with what that chose
+ *     ENDORSE      as it is sent: the NEW-VIEW that it has endorsed last
  *     BATCH        the batch of `digest`, once for each slot
  *     PREPARE      (view, seq, digest) is pre-prepared here: an entry of Q
  *     COMMIT       it is prepared here: an entry of P; body: the view that P tells
@@ -182,6 +183,7 @@ remember_restate(const void *self, uint64_t part, struct outbox *out)
 	if (part == 0) {
 		remember_life(r, out);
 		remember_view(r, out);
+		endorsements_keep(&r->endorsements, out);
 		return true;
 	}
 	uint64_t seq = log_base(r) + part;

@@ -218,6 +218,7 @@ init(void *self, const struct protocol_config *config)
 	layout(r, config);
 	checkpoints_init(&r->checkpoints, &r->me, r, pbft_checkpoint_hooks);
 	lives_init(&r->lives, &r->me, PBFT_LIFE);
+	endorsements_init(&r->endorsements, &r->me, PBFT_ENDORSE);
 }
 
 /* ---- events --------------------------------------------------------------------- */
@@ -294,11 +295,16 @@ on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 	ROW(PBFT_HEARTBEAT, "HEARTBEAT", FROM_ANYONE, BODY_ANY, \
 	    heartbeat_screen(&r->heartbeat, m, claims), \
 	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED) \
-	ROW(PBFT_RECALL, "RECALL", FROM_PEER, 0, true, execute_on_recall(r, h, out), IGNORED)
+	ROW(PBFT_RECALL, "RECALL", FROM_PEER, 0, true, execute_on_recall(r, h, out), IGNORED) \
+	ROW(PBFT_ENDORSE, "ENDORSE", FROM_PEER, 0, endorsements_screen(&r->endorsements, h), \
+	    new_view_on_endorse(r, h, out), endorsements_note(&r->endorsements, h))
 
 #define TIMERS(ROW) \
 	ROW(WHEN(r->change_due), view_change_send(r, out)) \
 	ROW(WHEN(r->new_view_due), new_view_make(r, out)) \
+	ROW(WHEN(endorsements_are_due(&r->endorsements)), \
+	    endorsements_send(&r->endorsements, out)) \
+	ROW(WHEN(r->offered_due), new_view_try(r, out)) \
 	ROW(WHEN(r->reprepare_next != 0), \
 	    slots_resume(r, &r->reprepare_next, r->reprepare_end, out)) \
 	ROW(WHEN(r->held_next != 0), slots_resume(r, &r->held_next, held_end(r), out)) \

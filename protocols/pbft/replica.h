@@ -15,6 +15,7 @@
 
 #include "protocols/bft/changes.h"
 #include "protocols/bft/checkpoints.h"
+#include "protocols/bft/endorsements.h"
 #include "protocols/bft/heartbeat.h"
 #include "protocols/common/replies.h"
 #include "protocols/common/timers.h"
@@ -113,7 +114,7 @@ struct status_body {
 	uint64_t nonce;	   /* lives_question(), if it asks for answers; else 0 */
 	uint64_t echo;	   /* the nonce of the replica that this answers */
 	uint64_t recovery; /* it is silent until this is stable; 0: not, or not known yet */
-	uint64_t entered;  /* the view that it entered last */
+	uint64_t entered;  /* the view that it entered or endorsed last */
 	uint64_t life;	   /* of the sender: see bft/lives.h */
 	uint64_t adopting; /* 1: it asks although it has its memory, for `life` is new */
 };
@@ -204,6 +205,7 @@ struct pbft {
 	bool new_view_due;
 	bool new_view_late; /* cannot be decided or made yet */
 	uint64_t withheld;  /* who tells of prepared batches that nobody gives, mask */
+	bool offered_due;   /* the offered NEW-VIEW is to be judged again */
 	bool status_due;
 
 	/* View changes. */
@@ -237,6 +239,7 @@ struct pbft {
 	struct requests requests;
 	struct checkpoints checkpoints;
 	struct lives lives;
+	struct endorsements endorsements;
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct heartbeat heartbeat;
 	struct slot *slots;
@@ -431,7 +434,10 @@ bool new_view_screen(const struct pbft *r, const struct message *m);
 void new_view_on_message(struct pbft *r, const struct message *m, struct outbox *out);
 /* The primary of a view that it is changing to: makes it, if the set decides. */
 void new_view_make(struct pbft *r, struct outbox *out);
-/* Enters the offered one if it is right and all that it names is here. */
+void new_view_on_endorse(struct pbft *r, const struct message_header *h, struct outbox *out);
+/* The NEW-VIEW of the present view, entered or waiting for endorsements; NULL: there is none. */
+const struct change *new_view_present(const struct pbft *r);
+/* Enters the offered one if it is right and proven, and all that it names is here. */
 void new_view_try(struct pbft *r, struct outbox *out);
 /* Nobody enters it from here: so the next view is asked for. */
 void new_view_refuse(struct pbft *r, const char *cause, struct outbox *out);

@@ -106,7 +106,7 @@ status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 	    .nonce = lives_question(&r->lives, r->silent),
 	    .echo = echo,
 	    .recovery = r->silent ? r->recovery : 0,
-	    .entered = r->entered.view,
+	    .entered = max_u64(r->entered.view, endorsements_view(&r->endorsements)),
 	    .life = lives_announced(&r->lives),
 	    .adopting = lives_is_adopting(&r->lives),
 	};
@@ -213,6 +213,8 @@ status_tick(struct pbft *r, struct outbox *out)
 		checkpoints_catch_up(&r->checkpoints, out);
 	if (r->new_view_late)
 		r->new_view_due = true;
+	/* While it waits for endorsements, answers and lives come that change the verdict. */
+	r->offered_due = r->changes.offered.view != 0 && r->changes.wanted == 0;
 	if (!r->active && !r->silent && r->changes.now[r->me.config.self].view != r->me.view)
 		r->change_due = true;
 	if (!moved)
@@ -274,11 +276,13 @@ status_on_message(struct pbft *r, const struct message *m)
 	p->status_view = m->header->view;
 	bool behind =
 	    m->header->view < r->me.view || (m->header->view == r->me.view && b.active == 0);
-	/* Nobody makes view 0: all begin in it. */
-	p->answer_view = behind && r->active && r->me.view != 0 && r->entered.view == r->me.view;
+	const struct change *present = new_view_present(r);
+	p->answer_view = behind && present != NULL;
+	if (behind && (endorsements_are_needed(&r->endorsements) || b.nonce != 0))
+		endorsements_repeat(&r->endorsements, from);
 	p->answer_changes = 0;
 	if (p->answer_view) {
-		p->answer_changes = change_members(&r->entered);
+		p->answer_changes = change_members(present);
 		if (m->header->view == r->me.view)
 			p->answer_changes &= b.wanted != 0 ? b.wanted : ~b.changes;
 	} else if (behind && !r->active) {
@@ -359,8 +363,9 @@ views_answer(struct pbft *r, struct peer *p, uint64_t to, struct outbox *out)
 	/* After the VIEW-CHANGEs, without which nobody believes in it. */
 	if (p->answer_view) {
 		p->answer_view = false;
-		if (r->entered.view == r->me.view && r->me.view != 0 && r->active)
-			outbox_relay(out, outbox_send(out, to), r->entered.message);
+		const struct change *present = new_view_present(r);
+		if (present != NULL)
+			outbox_relay(out, outbox_send(out, to), present->message);
 		return true;
 	}
 	return false;

@@ -288,10 +288,10 @@ change_is_former(const struct pbft *r, const struct message *m)
 
 /*
  * One that recovers may come to a view whose makers have begun new lives since, and which nobody
- * leaves. It enters when q others answer that they are in it: then no lower view can commit
- * anything any more. What was committed there, with the votes of such a maker's new life, is below
- * the checkpoint for which this one waits from then on (recover_anew), so it never votes against
- * it.
+ * leaves. It enters when q others answer that they have entered or endorsed it: then no lower view
+ * can commit anything any more. What was committed there, with the votes of such a maker's new
+ * life, is below the checkpoint for which this one waits from then on (recover_anew), so it never
+ * votes against it.
  */
 bool
 view_change_is_settled(const struct pbft *r, uint64_t view)

@@ -43,15 +43,15 @@
  * left: that life's VIEW-CHANGE must not count then. So each names its life, a number that
  * grows with each start. Who answers a recovering replica notes its life first, and takes no
  * VIEW-CHANGE of an earlier one from then on, alone or in a NEW-VIEW's set. Recovery needs
- * the answers of q others, and a view q confirmations: they share a correct replica. If that
+ * the answers of q others, and a view q endorsements: they share a correct replica. If that
  * one had decided on the view before it answered, its answer counts only once the recovering
  * replica is there, too, which then says nothing in lower views. Else it refuses the set.
  *   It may lose its memory itself, and what it had noted: that it learns again (bft/lives.h).
  * Nor does it recover in a view below one for which it saw a set complete: q left for that,
  * and none of them votes in lower views for a checkpoint beyond what any had executed when it
  * started, which its recovery waits for. So its answers name that checkpoint's view at least.
- *   This assumes that those who confirm decided over one set. A VIEW-CONFIRM does not name it,
- * so with f >= 2 it fails for sets with different former lives: see Limits in docs/zyzzyva.md.
+ *   A VIEW-CONFIRM does not name the set, and a liar could show each replica another one with the
+ * same decision. So q endorse one set before any confirms it (bft/endorsements.h).
  *   The published rule took the highest sequence number of whatever view: so a
  * certificate that never made anything complete could undo a later view's fast
  * path (arXiv:1712.01367, section 3).

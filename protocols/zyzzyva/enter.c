@@ -217,11 +217,39 @@ history_follows(struct zyzzyva *r, struct outbox *out)
 	orders_advance(r, out);
 }
 
+/* Is the pending history that of the offered NEW-VIEW, and still to be confirmed here? */
+static bool
+confirm_is_open(const struct zyzzyva *r)
+{
+	const struct pending *p = &r->pending;
+	return p->present && !p->certified && !r->silent && r->confirm.view != p->view &&
+	       r->changes.offered.view == p->view;
+}
+
+/* A VIEW-CONFIRM does not name the set, so that is agreed on first: see bft/endorsements.h. */
+static bool
+confirm_is_due(const struct zyzzyva *r)
+{
+	return confirm_is_open(r) &&
+	       endorsements_prove(&r->endorsements, r->changes.offered.message);
+}
+
+void
+enter_on_endorse(struct zyzzyva *r, const struct message_header *h)
+{
+	endorsements_note(&r->endorsements, h);
+	r->walk_due |= confirm_is_due(r);
+}
+
 void
 enter_walk(struct zyzzyva *r, struct outbox *out)
 {
 	struct pending *p = &r->pending;
 	r->walk_due = false;
+	/* The set is checked now, for this replica may have been recovering when it decided. */
+	if (confirm_is_open(r) &&
+	    (changes_endorsable(&r->changes, &r->lives) || !RULE(ZYZZYVA_FORMER_CHANGES)))
+		endorsements_give(&r->endorsements, r->changes.offered.message);
 	if (!p->present || !enter_may_follow(r) || (r->active && (r->moving || r->stranded)))
 		return;
 	if (r->active && history_is(r, p->top, p->top32)) {
@@ -250,7 +278,8 @@ enter_walk(struct zyzzyva *r, struct outbox *out)
 		return;
 	}
 	struct slot *s = ledger_slot(r, p->top);
-	if (!p->certified && r->confirm.view != p->view && !r->silent) {
+	if (confirm_is_due(r)) {
+		endorsements_conclude(&r->endorsements, r->changes.offered.message);
 		r->confirm = (struct confirm){.view = p->view, .seq = p->top};
 		memcpy(r->confirm.history32, p->top32, 32);
 		r->unkept |= NEWS_STAND;

@@ -194,6 +194,7 @@ void leave_learn(struct zyzzyva *r, const uint8_t *list, uint32_t size);
 void enter_begin(struct zyzzyva *r, const struct pending *p, struct outbox *out);
 /* Goes on with the pending history: bodies, our STATEMENT, the view. */
 void enter_walk(struct zyzzyva *r, struct outbox *out);
+void enter_on_endorse(struct zyzzyva *r, const struct message_header *h);
 /* A commit certificate that was proven, of whatever view. */
 void enter_certificate(struct zyzzyva *r, const struct commit_head *head,
     const uint8_t *signatures64, struct outbox *out);

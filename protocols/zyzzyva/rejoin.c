@@ -59,7 +59,8 @@ rejoin_view_answered(const struct zyzzyva *r)
 	if (r->active || r->decided || r->pending.present)
 		return r->me.view;
 	uint64_t stable_view = r->stable != 0 ? r->stable_proof.signatures[0].view : 0;
-	return min_u64(r->me.view, max_u64(stable_view, max_u64(r->active_view, r->confirm.view)));
+	uint64_t helped = max_u64(r->confirm.view, endorsements_view(&r->endorsements));
+	return min_u64(r->me.view, max_u64(stable_view, max_u64(r->active_view, helped)));
 }
 
 /*

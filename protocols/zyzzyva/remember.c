@@ -8,6 +8,7 @@
  *     ORDER-REQ  the body at seq: the history of `view` goes on with it
  *     BODY       the same, of a history that `view` may begin with, or that q replicas have in it
  *     STATUS     struct stand: its view, highest certificate, its history's top
+ *     ENDORSE    as it is sent: the NEW-VIEW that it has endorsed last
  *
  * What it says, in a REPLY or signed, is about its history, which is on its disk by then. So n
  * equal replies are n histories on disk, and a certificate is on the disks of those who tell
@@ -169,6 +170,7 @@ zyzzyva_remember_restate(const void *self, uint64_t part, struct outbox *out)
 		if (r->fetching != 0)
 			stable_keep(r, &r->fetch_proof, out);
 		stand_keep(r, out);
+		endorsements_keep(&r->endorsements, out);
 		return true;
 	}
 	const struct slot *s = ledger_find(r, r->stable + part);

@@ -178,6 +178,8 @@ answer_views(struct zyzzyva *r, uint16_t from, const struct status_body *b, uint
 	if (view == r->me.view)
 		p->answer_changes &= ~b->changes;
 	p->answer_view = r->changes.offered.view == r->me.view;
+	if (endorsements_are_needed(&r->endorsements))
+		endorsements_repeat(&r->endorsements, from);
 }
 
 /*

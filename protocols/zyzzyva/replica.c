@@ -37,6 +37,7 @@ init(void *self, const struct protocol_config *config)
 	r->returning = config->restarted;
 	r->hole_ns = TIME_NEVER;
 	lives_init(&r->lives, &r->me, ZYZZYVA_LIFE);
+	endorsements_init(&r->endorsements, &r->me, ZYZZYVA_ENDORSE);
 	r->proof_size = proof_size(config->protocol_proof, config->replicas_count);
 	r->body_size_max = 32 + config->batch_size_max;
 	ledger_layout(r, config);
@@ -98,11 +99,15 @@ init(void *self, const struct protocol_config *config)
 	    leave_on_life(r, m), zyzzyva_remember_on_life(r, m)) \
 	ROW(ZYZZYVA_HEARTBEAT, "HEARTBEAT", FROM_ANYONE, BODY_ANY, \
 	    heartbeat_screen(&r->heartbeat, m, claims), \
-	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED)
+	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED) \
+	ROW(ZYZZYVA_ENDORSE, "ENDORSE", FROM_PEER, 0, endorsements_screen(&r->endorsements, h), \
+	    enter_on_endorse(r, h), endorsements_note(&r->endorsements, h))
 
 #define TIMERS(ROW) \
 	ROW(WHEN(r->change_due), leave_send(r, out)) \
 	ROW(WHEN(r->new_view_due), leave_new_view(r, out)) \
+	ROW(WHEN(endorsements_are_due(&r->endorsements)), \
+	    endorsements_send(&r->endorsements, out)) \
 	ROW(WHEN(r->hates_due != 0), leave_explain(r, out)) \
 	ROW(WHEN(r->walk_due), enter_walk(r, out)) \
 	ROW(WHEN(r->advance_due), orders_advance(r, out)) \

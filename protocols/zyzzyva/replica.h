@@ -18,6 +18,7 @@
 #define OSKR_PROTOCOLS_ZYZZYVA_REPLICA_H
 
 #include "protocols/bft/changes.h"
+#include "protocols/bft/endorsements.h"
 #include "protocols/bft/heartbeat.h"
 #include "protocols/common/replies.h"
 #include "protocols/zyzzyva/decide.h"
@@ -295,6 +296,7 @@ struct zyzzyva {
 	struct replica_figures figures;
 	struct requests requests;
 	struct lives lives;
+	struct endorsements endorsements;
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct heartbeat heartbeat;
 	struct slot *slots;

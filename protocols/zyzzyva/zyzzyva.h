@@ -30,6 +30,7 @@
  *     on a timer:       <-  HATE   ->     "I hate the primary"; f + 1: leave the view
  *                       <- VIEW-CHANGE -> signed: CC, history since the stable checkpoint
  *                     NEW-VIEW ->         signed: which VIEW-CHANGEs
+ *                       <-  ENDORSE  ->   if n > q + 1: none of them is of a former life
  *                       <- STATEMENT ->   (VIEW-CONFIRM) q for the top of the new history:
  *                                         the new view's first CC, and its beginning
  *     now and then:     <- STATUS ->      answered by STABLE, CERTIFICATE and the above
@@ -67,6 +68,7 @@ enum zyzzyva_type {
 	ZYZZYVA_BODY,	      /* body: as in its ORDER-REQ; no proof: its digest was asked for */
 	ZYZZYVA_LIFE,	      /* no body; seq: its sender's life. Signed: see bft/lives.h */
 	ZYZZYVA_HEARTBEAT,    /* see bft/heartbeat.h */
+	ZYZZYVA_ENDORSE,      /* see bft/endorsements.h */
 	ZYZZYVA_TYPES_END,
 };
 

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Stories of protocols/bft/endorsements.h that PBFT and Zyzzyva share. Who includes this has
+ * included cluster_rig.h, and defines RIG_TYPE(name), its message types, RIG_REPLICA(i), the
+ * machine of replica i, and the three functions below. One thread.
+ */
+#ifndef OSKR_TESTS_BFT_ENDORSEMENT_STORIES_H
+#define OSKR_TESTS_BFT_ENDORSEMENT_STORIES_H
+
+#define ALL 0x7full
+
+static void view_leave(uint16_t replica, struct outbox *out);
+/* Replica 1's NEW-VIEW for view 1. set[i] is the VIEW-CHANGE of member i. */
+static struct packet new_view_forge(uint64_t members, const struct packet *set);
+/* The view that an answer to a recovery names. */
+static uint64_t answer_view(const struct packet *status);
+
+/* The replica asks for the next view. Returns its VIEW-CHANGE. */
+static inline struct packet
+leaves(uint16_t replica)
+{
+	struct node *node = &rig.nodes[replica];
+	view_leave(replica, outbox_open(node));
+	node_work(node);
+	rig_deliver();
+	return node->last[RIG_TYPE(VIEW_CHANGE)];
+}
+
+/*
+ * The replica asks for view 1 unheard, loses its memory, and recovers in view 0. The replicas in
+ * `unaware` do not hear it any more. Returns its VIEW-CHANGE, which is void now.
+ */
+static inline struct packet
+leaves_and_forgets(uint16_t replica, uint64_t unaware)
+{
+	rig.cut_off = replica_bit(replica);
+	struct packet change = leaves(replica);
+	rig.cut_off = 0;
+	for (; unaware != 0; unaware &= unaware - 1)
+		rig.nodes[__builtin_ctzll(unaware)].deaf |= replica_bit(replica);
+	rig_start(replica, true);
+	rig_wait(150);
+	CU_ASSERT_FALSE_FATAL(RIG_REPLICA(replica)->silent);
+	CU_ASSERT_EQUAL_FATAL(RIG_REPLICA(replica)->me.view, 0);
+	return change;
+}
+
+/* Shows the replica a NEW-VIEW with its set. The `liars` say that it is proven. */
+static inline void
+new_view_show(uint16_t to, uint64_t members, const struct packet *set, uint64_t liars)
+{
+	struct packet new_view = new_view_forge(members, set);
+	for (uint32_t turn = 0; turn < 2; turn++) {
+		for (uint64_t left = members; left != 0; left &= left - 1)
+			rig_give(to, set[__builtin_ctzll(left)]);
+		rig_give(to, new_view);
+	}
+	struct draft endorse = {.type = RIG_TYPE(ENDORSE),
+	    .view = 1,
+	    .seq = ENDORSEMENT_PROVEN,
+	    .digest32 = new_view.header.digest};
+	for (; liars != 0; liars &= liars - 1)
+		rig_give(to, packet_forge((uint16_t)__builtin_ctzll(liars), endorse));
+}
+
+static inline void
+expect_written(uint64_t replicas, uint64_t view)
+{
+	for (; replicas != 0; replicas &= replicas - 1) {
+		uint16_t i = (uint16_t)__builtin_ctzll(replicas);
+		CU_ASSERT_NOT_EQUAL(rig.nodes[i].written, 0);
+		CU_ASSERT_TRUE(RIG_REPLICA(i)->active);
+		CU_ASSERT_EQUAL(RIG_REPLICA(i)->me.view, view);
+	}
+}
+
+/* The view needs all that are left, and their first NEW-VIEW and endorsements are lost. */
+static inline void
+view_begins_with_f_down(void)
+{
+	rig_open(2, false);
+	leaves_and_forgets(4, replica_bit(6));
+	rig.nodes[6].deaf = 0;
+	rig.cut_off = replica_bit(0) | replica_bit(2);
+	rig.lossy = 1ull << RIG_TYPE(NEW_VIEW) | 1ull << RIG_TYPE(ENDORSE);
+	rig_request(ALL & ~rig.cut_off);
+	for (uint32_t i = 0; i < 100 && RIG_REPLICA(1)->changes.offered.view == 0; i++)
+		rig_wait(1);
+	rig.lossy = 1ull << RIG_TYPE(ENDORSE);
+	rig_wait(3);
+	CU_ASSERT_FALSE(RIG_REPLICA(1)->active);
+	rig.lossy = 0;
+	rig_wait(8);
+	expect_written(ALL & ~rig.cut_off, 1);
+}
+
+/* Of the q that began the view only f + 1 are left when two late replicas return. */
+static inline void
+late_replicas_enter(void)
+{
+	rig_open(2, false);
+	rig.cut_off = replica_bit(5) | replica_bit(6);
+	for (uint16_t i = 2; i < 5; i++)
+		leaves(i);
+	rig_wait(100);
+	rig.cut_off = replica_bit(0) | replica_bit(2);
+	rig.nodes[5].deaf = replica_bit(6);
+	rig_wait(20);
+	rig_request(ALL & ~rig.cut_off);
+	rig_wait(2);
+	rig.nodes[5].deaf = 0;
+	rig_wait(8);
+	expect_written(ALL & ~rig.cut_off, 1);
+}
+
+/* Replica 6 endorses view 1, which never begins. Replica 3 must not count its answer for view 0. */
+static inline void
+endorsement_outlasts_a_restart(void)
+{
+	struct packet set[N_MAX];
+	rig_open(2, true);
+	rig.cut_off = ALL;
+	for (uint16_t i = 2; i < rig.config.replicas_count; i++)
+		set[i] = leaves(i);
+	new_view_show(6, 0x7c, set, 0);
+	rig_start(6, false);
+	rig.cut_off = ALL & ~replica_bit(3) & ~replica_bit(6);
+	rig_start(3, true);
+	const struct packet *status = &rig.nodes[6].last[RIG_TYPE(STATUS)];
+	for (uint32_t i = 0; i < 8 && status->to != replica_bit(3); i++)
+		rig_wait(1);
+	CU_ASSERT_EQUAL_FATAL(status->to, replica_bit(3));
+	CU_ASSERT_EQUAL(answer_view(status), 1);
+}
+
+#endif

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* PBFT's view change with VIEW-CHANGEs of former lives, on seven replicas or four. */
+#include "protocols/pbft/replica.h"
+
+#define RIG_MACHINE    pbft_replica
+#define RIG_TYPE(name) PBFT_##name
+#define RIG_REPLICA(i) ((struct pbft *)rig.nodes[i].me)
+#include "tests/protocols/bft/cluster_rig.h"
+
+#include "tests/protocols/bft/endorsement_stories.h"
+
+static void
+view_leave(uint16_t replica, struct outbox *out)
+{
+	struct pbft *r = RIG_REPLICA(replica);
+	view_change_begin(r, r->me.view + 1, "leaves view %lu for %lu, executed %lu", out);
+}
+
+static const struct decision *
+decision_of(uint64_t members, const struct packet *set)
+{
+	static struct decision d;
+	struct decide_config config = view_change_config(RIG_REPLICA(0));
+	struct view_change parsed[N_MAX];
+	uint32_t count = 0;
+	for (; members != 0; members &= members - 1) {
+		const struct packet *p = &set[__builtin_ctzll(members)];
+		uint32_t size = p->header.size - (uint32_t)sizeof(p->header) - SIGNATURE_SIZE;
+		CU_ASSERT_FATAL(view_change_parse(
+		    &config, p->header.view, p->bytes + sizeof(p->header), size, &parsed[count++]));
+	}
+	CU_ASSERT_FATAL(decide(&config, parsed, count, &d));
+	return &d;
+}
+
+static struct packet
+new_view_forge(uint64_t members, const struct packet *set)
+{
+	const struct decision *d = decision_of(members, set);
+	struct new_view_head head = {
+	    .members = members, .start = d->start, .chosen_count = d->chosen_count};
+	uint8_t body[PACKET_SIZE / 2];
+	uint32_t size = sizeof(head);
+	memcpy(head.start32, d->start32, 32);
+	memcpy(body, &head, size);
+	for (; members != 0; members &= members - 1, size += 32)
+		memcpy(body + size, set[__builtin_ctzll(members)].header.digest, 32);
+	memcpy(body + size, d->chosen32, d->chosen_count * 32);
+	return packet_forge(1, (struct draft){.type = PBFT_NEW_VIEW,
+				   .proof = PROVEN_BY(PROOF_SIGNATURE),
+				   .view = 1,
+				   .body = body,
+				   .body_size = size + (uint32_t)d->chosen_count * 32});
+}
+
+static uint64_t
+answer_view(const struct packet *status)
+{
+	struct status_body b;
+	memcpy(&b, status->bytes + sizeof(status->header), sizeof(b));
+	return b.entered;
+}
+
+/* A VIEW-CHANGE for view 2, by which the empty batch was prepared at seq in view 1. */
+static struct packet
+change_forge(uint16_t liar, uint64_t seq)
+{
+	struct {
+		struct view_change_head head;
+		struct view_change_entry entries[2];
+	} body = {{.stable = RIG_REPLICA(liar)->checkpoints.stable,
+		      .life = LIFE_FIRST,
+		      .prepared_count = 1,
+		      .preprepared_count = 1},
+	    {{.seq = seq, .view = 1}, {.seq = seq, .view = 1}}};
+	return packet_forge(liar, (struct draft){.type = PBFT_VIEW_CHANGE,
+				      .proof = PROVEN_BY(PROOF_SIGNATURE),
+				      .view = 2,
+				      .body = &body,
+				      .body_size = sizeof(body)});
+}
+
+/*
+ * Replica 6 misses the recovery of replica 4. A write commits without 5 and 6. Then 0 and 1 lie:
+ * they show 6 a view 1 with the void VIEW-CHANGE, and propose the empty batch in the write's place.
+ * If 6 accepted that, f + 1 replicas would have it in Q, and view 2 would choose it.
+ */
+static void
+unaware_replica_does_not_undo_a_write(void)
+{
+	struct packet set[N_MAX];
+	rig_open(2, false);
+	set[4] = leaves_and_forgets(4, replica_bit(6));
+	rig.cut_off = replica_bit(5) | replica_bit(6);
+	rig_request(replica_bit(0));
+	rig_wait(1);
+	expect_written(0x1f, 0);
+	uint64_t seq = rig.nodes[0].written;
+
+	rig.cut_off = ALL;
+	set[5] = leaves(5);
+	set[6] = leaves(6);
+	set[0] = packet_as(0, set[5]);
+	set[1] = packet_as(1, set[5]);
+	new_view_show(6, 0x73, set, 0x03);
+	CU_ASSERT_FALSE(RIG_REPLICA(6)->active);
+	rig_give(
+	    6, packet_forge(1, (struct draft){.type = PBFT_PRE_PREPARE, .view = 1, .seq = seq}));
+
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++) {
+		set[i] = change_forge(i, seq);
+		while (i >= 2 && RIG_REPLICA(i)->me.view < 2)
+			set[i] = leaves(i);
+	}
+	const struct decision *d = decision_of(ALL, set);
+	CU_ASSERT_FATAL(d->start < seq && seq <= d->start + d->chosen_count);
+	CU_ASSERT_FALSE(digest_is_zero(d->chosen32[seq - d->start - 1]));
+}
+
+/* Of four replicas all others know of a recovery. The recovered one must refuse, too. */
+static void
+own_former_life_is_refused(void)
+{
+	struct packet set[N_MAX];
+	rig_open(1, false);
+	set[2] = leaves_and_forgets(2, 0);
+	rig.cut_off = ALL;
+	set[3] = leaves(3);
+	set[1] = packet_as(1, set[3]);
+	new_view_show(2, 0x0e, set, replica_bit(1));
+	CU_ASSERT_EQUAL(RIG_REPLICA(2)->me.view, 1);
+	CU_ASSERT_EQUAL(RIG_REPLICA(2)->entered.view, 0);
+}
+
+/* A replica that is recovering has forgotten the others' lives, so it cannot check a set. */
+static void
+recovering_replica_waits_for_a_proof(void)
+{
+	struct packet set[N_MAX];
+	rig_open(1, false);
+	set[2] = leaves_and_forgets(2, 0);
+	rig.cut_off = ALL;
+	set[3] = leaves(3);
+	set[1] = packet_as(1, set[3]);
+	rig_start(3, true);
+	new_view_show(3, 0x0e, set, replica_bit(1));
+	CU_ASSERT_EQUAL(RIG_REPLICA(3)->entered.view, 0);
+}
+
+static const struct unit_story stories[] = {
+    {"a replica that missed a recovery does not undo a write",
+	unaware_replica_does_not_undo_a_write},
+    {"a replica refuses its own former life", own_former_life_is_refused},
+    {"a recovering replica waits for a proof", recovering_replica_waits_for_a_proof},
+    {"a view begins after a recovery with f replicas down", view_begins_with_f_down},
+    {"late replicas enter a view with f replicas down", late_replicas_enter},
+    {"an endorsement outlasts a restart from disk", endorsement_outlasts_a_restart},
+};
+
+UNIT_MAIN("pbft_lives", stories)

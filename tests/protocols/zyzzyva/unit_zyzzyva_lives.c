@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Zyzzyva's view change with VIEW-CHANGEs of former lives, on seven replicas. */
+#include "protocols/zyzzyva/phases.h"
+
+#define RIG_MACHINE    zyzzyva_replica
+#define RIG_TYPE(name) ZYZZYVA_##name
+#define RIG_REPLICA(i) ((struct zyzzyva *)rig.nodes[i].me)
+#include "tests/protocols/bft/cluster_rig.h"
+
+#include "tests/protocols/bft/endorsement_stories.h"
+
+static void
+view_leave(uint16_t replica, struct outbox *out)
+{
+	struct zyzzyva *r = RIG_REPLICA(replica);
+	leave_begin(r, r->me.view + 1, "leaves view %lu for %lu, executed %lu", out);
+}
+
+static struct packet
+new_view_forge(uint64_t members, const struct packet *set)
+{
+	uint64_t body[1 + 4 * N_MAX] = {members};
+	uint32_t words = 1;
+	for (; members != 0; members &= members - 1, words += 4)
+		memcpy(&body[words], set[__builtin_ctzll(members)].header.digest, 32);
+	return packet_forge(1, (struct draft){.type = ZYZZYVA_NEW_VIEW,
+				   .proof = PROVEN_BY(PROOF_SIGNATURE),
+				   .view = 1,
+				   .body = body,
+				   .body_size = 8 * words});
+}
+
+static uint64_t
+answer_view(const struct packet *status)
+{
+	return status->header.view;
+}
+
+static struct packet
+certificate_forge(const struct commit_head *head)
+{
+	uint8_t body[sizeof(*head) + (size_t)N_MAX * SIGNATURE_SIZE];
+	uint32_t size = sizeof(*head);
+	memcpy(body, head, size);
+	for (uint64_t left = head->signers; left != 0; left &= left - 1, size += SIGNATURE_SIZE) {
+		uint16_t signer = (uint16_t)__builtin_ctzll(left);
+		struct message_header header;
+		statement_header(&rig.config, head, signer, &header);
+		toy_proof(signer, &header, body + size, SIGNATURE_SIZE);
+	}
+	return packet_forge(0, (struct draft){.type = ZYZZYVA_CERTIFICATE,
+				   .proof = PROVEN_BY(PROOF_NONE),
+				   .view = head->view,
+				   .body = body,
+				   .body_size = size});
+}
+
+/*
+ * Replicas 4, 2 and 3 recover in turn, and one correct replica misses each recovery. A write
+ * completes without 5 and 6. Then 0 and 1 lie: 4, 5 and 6 each get the set whose void member they
+ * do not know. All three sets lead to the same history, which lacks the write.
+ */
+static void
+three_sets_do_not_undo_a_write(void)
+{
+	static const uint16_t unknown[N_MAX] = {[4] = 2, [5] = 3, [6] = 4};
+	struct packet set[N_MAX];
+	rig_open(2, false);
+	set[4] = leaves_and_forgets(4, replica_bit(6));
+	set[2] = leaves_and_forgets(2, replica_bit(4));
+	set[3] = leaves_and_forgets(3, replica_bit(5));
+	rig.cut_off = replica_bit(5) | replica_bit(6);
+	rig_request(replica_bit(0));
+	rig_wait(1);
+	struct commit_head head = {.seq = rig.nodes[0].written, .signers = 0x1f};
+	memcpy(head.history32, history_at(RIG_REPLICA(0), head.seq), 32);
+	for (uint16_t i = 0; i < 5; i++) {
+		rig_give(i, certificate_forge(&head));
+		CU_ASSERT_EQUAL_FATAL(RIG_REPLICA(i)->certified, head.seq);
+	}
+
+	rig.cut_off = 0x0f;
+	leaves(4);
+	set[5] = leaves(5);
+	set[6] = leaves(6);
+	set[0] = packet_as(0, set[5]);
+	set[1] = packet_as(1, set[5]);
+	head = (struct commit_head){.view = 1, .signers = 0x03};
+	for (uint16_t i = 4; i < rig.config.replicas_count; i++) {
+		const struct zyzzyva *r = RIG_REPLICA(i);
+		new_view_show(i, 0x63 | replica_bit(unknown[i]), set, 0x03);
+		CU_ASSERT_TRUE(r->decided);
+		CU_ASSERT_EQUAL(r->confirm.view, 0);
+		head.signers |= r->confirm.view == 1 ? replica_bit(i) : 0;
+		head.seq = r->confirm.seq;
+		memcpy(head.history32, r->confirm.history32, 32);
+	}
+	for (uint16_t i = 2; i < 5; i++) {
+		if (head.signers == 0x73)
+			rig_give(i, certificate_forge(&head));
+		CU_ASSERT_NOT_EQUAL(rig.nodes[i].written, 0);
+	}
+}
+
+static const struct unit_story stories[] = {
+    {"three sets with different former lives do not undo a write", three_sets_do_not_undo_a_write},
+    {"a view begins after a recovery with f replicas down", view_begins_with_f_down},
+    {"late replicas enter a view with f replicas down", late_replicas_enter},
+    {"an endorsement outlasts a restart from disk", endorsement_outlasts_a_restart},
+};
+
+UNIT_MAIN("zyzzyva_lives", stories)

@@ -6,6 +6,7 @@
 
 enum {
 	STEP_EVENTS = 50000, /* that each step adds to the limit of a run: there may be hundreds */
+	LEAP_EVENTS = 10000, /* that each leap adds: it forces a view change */
 	STREAM_PLAY = 23,
 	CUE_TIMEOUTS = 4, /* a step begins without its cue after so many view timeouts */
 	LEAP_TIMEOUTS = 32,
@@ -200,6 +201,7 @@ leaps_make(struct sim *sim, const struct fault *f)
 	const struct sim_surroundings *a = &sim->around;
 	trace_note(sim, "clocks leap %" PRIu64 " times", f->amount);
 	sim->report->faults[FAULT_LEAPS] += f->amount;
+	sim->steps_max += f->amount * LEAP_EVENTS;
 	ask(sim, 1);
 	for (uint64_t i = 0; i < f->amount; i++) {
 		elapse(sim, LEAP_HOPS * (a->delay_min_ns + a->delay_spread_ns + a->disk_ns));

@@ -143,13 +143,17 @@ has_spoken(const struct hotstuff *r)
 	       r->proposed > d->spoken + (d->spoken > 0);
 }
 
-/* What is decided others can tell again. Answers may rest on it, though: see apply.c. */
+/*
+ * What is decided others can tell again. Answers may rest on it, though (apply.c), and on whatever
+ * lets it be committed later, such as a fetched block.
+ */
 void
 hotstuff_remember_step(struct hotstuff *r, struct outbox *out)
 {
 	struct on_disk *d = &r->on_disk;
 	bool decided = r->decided.height > d->decided;
-	bool awaited = has_spoken(r) || (decided && r->me.config.reads);
+	bool awaited =
+	    has_spoken(r) || (r->me.config.reads && (decided || r->committed != d->committed));
 	if (!awaited && !decided && r->checkpoints.stable == d->stable)
 		return;
 	/* They prove the view that it speaks in: to those who recover, too (recover.c). */
@@ -165,6 +169,7 @@ hotstuff_remember_step(struct hotstuff *r, struct outbox *out)
 	    .voted = r->voted,
 	    .given_up = r->given_up,
 	    .decided = r->decided.height,
+	    .committed = r->committed,
 	    .stable = r->checkpoints.stable,
 	    .silent = r->silent,
 	};

@@ -86,7 +86,8 @@ struct on_disk {
 	uint64_t spoken; /* the last in which it said what waited for the disk */
 	uint64_t voted;
 	uint64_t given_up;
-	uint64_t decided; /* a height, as is this: */
+	uint64_t decided; /* a height, as are these: */
+	uint64_t committed;
 	uint64_t stable;
 	bool silent;
 };

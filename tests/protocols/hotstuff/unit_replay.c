@@ -57,6 +57,60 @@ replay_executes_what_waited_for_an_idle_instance(void)
 	}
 }
 
+static bool
+decision_is_durable_without_its_block(struct sim *sim)
+{
+	const struct hotstuff *r = node_machine(&sim->nodes[0], 0);
+	const struct journal *journal = sim->nodes[0].replica->archive.journal;
+	return r->decided.height > r->committed &&
+	       journal_durable(journal) == journal_last(journal);
+}
+
+static bool
+first_write_judge(struct sim *sim)
+{
+	if (!sim->nodes[0].up)
+		return false;
+	const struct hotstuff *r = node_machine(&sim->nodes[0], 0);
+	if (r->executed == 0)
+		sim_fail(sim, "after replay a read would miss a write that was answered");
+	return true;
+}
+
+/* Replica 0 fetches the first block when it is decided, answers its write, and loses its power. */
+static void
+answer_waits_for_a_fetched_block(void)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	for (uint32_t i = 0; i < 2; i++) {
+		struct scenario s = {.mode = modes[i],
+		    .clients = 1,
+		    .operations = 10,
+		    .horizon_ns = 300 * MS,
+		    .settings = {.reads = true},
+		    .rules = {
+			{.when = decision_is_durable_without_its_block},
+			{.type = MESSAGE_REPLY,
+			    .from = R(0),
+			    .after = 1,
+			    .times = 1,
+			    POWER_CUT(R(0), MS)},
+			{.after = 2, .when = is_down},
+			{.after = 3, .when = first_write_judge},
+			{.type = HOTSTUFF_PROPOSAL,
+			    .to = R(0),
+			    .view = SCENARIO_IS(1),
+			    .act = SCENARIO_DROP},
+			{.type = HOTSTUFF_BLOCK,
+			    .to = R(0),
+			    .view = SCENARIO_IS(1),
+			    .until = 1,
+			    .act = SCENARIO_DROP},
+		    }};
+		outage_tell(&s, 6);
+	}
+}
+
 /* Clients do not reach replica 3. It gives a view up with the others, and restarts. */
 static void
 timeout_is_repeated_without_work(void)
@@ -202,6 +256,7 @@ forgotten_write_is_not_missed_by_reads(void)
 
 static const struct unit_story stories[] = {
     STORY(replay_executes_what_waited_for_an_idle_instance),
+    STORY(answer_waits_for_a_fetched_block),
     STORY(timeout_is_repeated_without_work),
     STORY(forgotten_write_is_not_missed_by_reads),
 };

@@ -408,6 +408,8 @@ void view_change_on_message(struct pbft *r, const struct message *m, struct outb
 void view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbox *out);
 void view_change_send(struct pbft *r, struct outbox *out);
 uint64_t view_change_deadline(const struct pbft *r);
+/* Between views: starts the wait for the NEW-VIEW once q replicas are known to have left. */
+void view_change_start_timer(struct pbft *r);
 void view_change_on_timer(struct pbft *r, struct outbox *out);
 /* Who has asked for this view or a higher one, mask. */
 uint64_t view_change_askers(const struct pbft *r, uint64_t view);

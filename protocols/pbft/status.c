@@ -274,6 +274,8 @@ status_on_message(struct pbft *r, const struct message *m)
 	p->answered_ns = r->me.now_ns;
 	p->status = b;
 	p->status_view = m->header->view;
+	if (r->me.config.durable)
+		view_change_start_timer(r);
 	bool behind =
 	    m->header->view < r->me.view || (m->header->view == r->me.view && b.active == 0);
 	const struct change *present = new_view_present(r);

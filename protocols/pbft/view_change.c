@@ -437,16 +437,27 @@ join_others(struct pbft *r, struct outbox *out)
 		    "leaves view %lu for %lu, executed %lu: its primary did", out);
 }
 
+/* "waits for 2f+1 view-change messages for view v+1" before its timer runs. */
+void
+view_change_start_timer(struct pbft *r)
+{
+	if (r->active || r->full_ns != 0)
+		return;
+	/* Who has gone on to a higher view will not send one for this any more, but it left. */
+	uint64_t left = changes_held(&r->changes) | view_change_askers(r, r->me.view + 1);
+	/* Nor will one that has entered and then restarted: the journal has no VIEW-CHANGEs. */
+	for (uint32_t i = 0; i < r->me.config.replicas_count && r->me.config.durable; i++)
+		left |= r->peers[i].status.entered >= r->me.view ? replica_bit(i) : 0;
+	if (quorum_count(left) >= r->me.quorum)
+		r->full_ns = r->me.now_ns;
+}
+
 static void
 changes_gathered(struct pbft *r)
 {
 	if (r->active)
 		return;
-	/* "waits for 2f+1 view-change messages for view v+1" before its timer runs. Who has
-	   gone on to a higher view will not send one for this any more, but it left. */
-	uint64_t left = changes_held(&r->changes) | view_change_askers(r, r->me.view + 1);
-	if (r->full_ns == 0 && quorum_count(left) >= r->me.quorum)
-		r->full_ns = r->me.now_ns;
+	view_change_start_timer(r);
 	if (quorum_count(view_change_sound(r)) < r->me.quorum)
 		return;
 	r->new_view_due = replica_leads(r) && !r->silent;

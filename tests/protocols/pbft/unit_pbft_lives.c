@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* PBFT's view change with VIEW-CHANGEs of former lives, on seven replicas or four. */
+/* PBFT's view change with former lives and restarts from disk, on seven replicas or four. */
 #include "protocols/pbft/replica.h"
 
 #define RIG_MACHINE    pbft_replica
@@ -147,6 +147,70 @@ recovering_replica_waits_for_a_proof(void)
 	CU_ASSERT_EQUAL(RIG_REPLICA(3)->entered.view, 0);
 }
 
+/* The `members` ask for view 1 unheard, and those in `entering` enter it. */
+static void
+view_change_interrupt(uint64_t members, uint64_t entering)
+{
+	struct packet set[N_MAX];
+	rig.cut_off = ALL;
+	for (uint64_t left = members; left != 0; left &= left - 1)
+		set[__builtin_ctzll(left)] = leaves((uint16_t)__builtin_ctzll(left));
+	for (; entering != 0; entering &= entering - 1) {
+		uint16_t i = (uint16_t)__builtin_ctzll(entering);
+		new_view_show(i, members, set, members & ~replica_bit(i));
+		CU_ASSERT_TRUE_FATAL(RIG_REPLICA(i)->active);
+	}
+}
+
+/*
+ * Only replica 2 executes a write and enters view 1. After a power cut that view's primary stays
+ * down. Replica 2 waits for nothing and has no VIEW-CHANGE to show, but it has left view 0.
+ */
+static void
+restarted_replica_counts_as_having_left(void)
+{
+	rig_open(1, true);
+	rig.lossy = 1ull << PBFT_COMMIT;
+	rig_request(replica_bit(0));
+	rig_wait(1);
+	rig.lossy = 0;
+	rig.cut_off = ALL;
+	rig_give(2, rig.nodes[0].last[PBFT_COMMIT]);
+	rig_give(2, rig.nodes[1].last[PBFT_COMMIT]);
+	expect_written(replica_bit(2), 0);
+	view_change_interrupt(0x0e, replica_bit(2));
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		rig_start(i, false);
+	rig.cut_off = replica_bit(1);
+	rig_wait(2);
+	/* Replicas 0 and 3 do not enter view 1: the VIEW-CHANGE of replica 1 is gone. */
+	rig_request(0x0d);
+	rig_wait(80);
+	expect_written(0x0d, 2);
+}
+
+/* Release 0.2.0 entered views without endorsements. Here three of seven did. */
+static void
+journal_without_endorsements_resumes(void)
+{
+	rig_open(2, true);
+	view_change_interrupt(0x3e, 0x1c);
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++) {
+		struct node *node = &rig.nodes[i];
+		uint32_t count = 0;
+		for (uint32_t j = 0; j < node->journal_count; j++) {
+			if (node->journal[j].header.type != PBFT_ENDORSE)
+				node->journal[count++] = node->journal[j];
+		}
+		node->journal_count = count;
+		rig_start(i, false);
+	}
+	rig.cut_off = replica_bit(1) | replica_bit(6);
+	rig_request(0x3d);
+	rig_wait(80);
+	expect_written(0x3d, 2);
+}
+
 static const struct unit_story stories[] = {
     {"a replica that missed a recovery does not undo a write",
 	unaware_replica_does_not_undo_a_write},
@@ -155,6 +219,9 @@ static const struct unit_story stories[] = {
     {"a view begins after a recovery with f replicas down", view_begins_with_f_down},
     {"late replicas enter a view with f replicas down", late_replicas_enter},
     {"an endorsement outlasts a restart from disk", endorsement_outlasts_a_restart},
+    {"a replica that entered a view and restarted counts as having left",
+	restarted_replica_counts_as_having_left},
+    {"a journal without endorsements resumes a view change", journal_without_endorsements_resumes},
 };
 
 UNIT_MAIN("pbft_lives", stories)

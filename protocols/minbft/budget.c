@@ -62,7 +62,8 @@ minbft_budget_is_low(const struct minbft *r)
 {
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct stream *s = &r->streams[i];
-		if (s->at.counter - s->base.counter > 2 * r->interval + SLACK)
+		uint64_t ample = s->base.counter + 2 * r->interval + SLACK;
+		if (s->at.counter > ample && minbft_stream_coverable(r, i).counter > ample)
 			return true;
 	}
 	return r->views_failed >= VIEWS_HURRIED;

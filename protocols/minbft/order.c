@@ -58,7 +58,7 @@ head_write(const struct minbft *r, uint8_t *body)
 	*head = (struct prepare_head){
 	    .slot = r->said.slot, .view = r->said.view, .tracks_count = count};
 	for (uint32_t i = 0; i < count; i++)
-		tracks[i] = i == r->me.config.self ? r->said : r->streams[i].at;
+		tracks[i] = i == r->me.config.self ? r->said : minbft_stream_coverable(r, i);
 }
 
 void

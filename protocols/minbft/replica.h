@@ -17,6 +17,7 @@
  * its story behind a COMMIT that it wants to hide. So the PREPARE of a checkpoint's slot lists all
  * tracks as the primary knows them, who can have read of no later slot; whoever commits it has read
  * the same, and f + 1 sign it with the state. Who comes back with that state reads on from there.
+ * A track stops before its first VIEW-CHANGE for a later view, which all must be able to judge.
  */
 #ifndef OSKR_PROTOCOLS_MINBFT_REPLICA_H
 #define OSKR_PROTOCOLS_MINBFT_REPLICA_H
@@ -341,6 +342,8 @@ const struct start *minbft_stream_start(const struct minbft *r, uint64_t view);
 enum found { FOUND, FOUND_LATER, FOUND_NEVER };
 enum found minbft_stream_change(
     const struct minbft *r, uint32_t who, uint64_t view, struct track *track);
+/* How far a checkpoint that is proposed now may cover what `who` said. */
+struct track minbft_stream_coverable(const struct minbft *r, uint32_t who);
 /* The same tracks as read here, right after the PREPARE of this view and slot? False, too, where
    this replica has not read so far. */
 bool minbft_stream_tracks_hold(

@@ -352,6 +352,25 @@ minbft_stream_change(const struct minbft *r, uint32_t who, uint64_t view, struct
 	return s->base.change < view ? FOUND_NEVER : FOUND_LATER;
 }
 
+/* The last number that a checkpoint covers already, stable or not. */
+static uint64_t
+counter_covered(const struct minbft *r, uint32_t who)
+{
+	return max_u64(r->marks[who].counter, r->streams[who].base.counter);
+}
+
+struct track
+minbft_stream_coverable(const struct minbft *r, uint32_t who)
+{
+	const struct stream *s = &r->streams[who];
+	struct track t = s->at;
+	while (t.change > r->said.view && t.counter > counter_covered(r, who)) {
+		uint64_t before = t.counter - 1;
+		t = before == s->base.counter ? s->base : place_of(r, who, before)->after;
+	}
+	return t;
+}
+
 bool
 minbft_stream_tracks_hold(
     const struct minbft *r, const struct prepare_head *head, const struct track *tracks)
@@ -363,8 +382,9 @@ minbft_stream_tracks_hold(
 		const struct stream *s = &r->streams[i];
 		uint64_t counter = tracks[i].counter;
 		const struct track *here = &s->at;
-		if (counter > s->at.counter || counter < r->marks[i].counter ||
-		    counter < s->base.counter)
+		uint64_t covered = counter_covered(r, i);
+		if (counter > s->at.counter || counter < covered ||
+		    (counter > covered && tracks[i].change > head->view))
 			return false;
 		if (counter < s->at.counter) {
 			const struct entry *e = minbft_stream_find(r, i, counter);

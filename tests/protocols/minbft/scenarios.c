@@ -410,11 +410,13 @@ decoys_displace_batches(void)
 
 /* ---- counter values -------------------------------------------------------------------------- */
 
-static bool tracks_are_stale;
+/* What a lying primary does to the body of its PREPAREs; NULL: nothing. */
+static void (*tracks_alter)(const struct minbft *r, void *body);
 
 static void
-tracks_clear(void *body)
+tracks_clear(const struct minbft *r, void *body)
 {
+	(void)r;
 	struct prepare_head *head = body;
 	struct track *tracks = (void *)(head + 1);
 	for (uint64_t i = 1; i < head->tracks_count; i++)
@@ -427,22 +429,22 @@ void counted_alter(struct sim_node *node, struct send *send) __asm__("__wrap_lie
 void
 counted_alter(struct sim_node *node, struct send *send)
 {
-	if (!tracks_are_stale || send->header->type != MINBFT_PREPARE)
+	if (tracks_alter == NULL || send->header->type != MINBFT_PREPARE)
 		return;
 	const struct minbft *r = node_machine(node, 0);
 	struct prepare_head *head = (void *)(send->header + 1);
 	struct slot *s = minbft_log_find(r, head->slot);
-	tracks_clear(head);
+	tracks_alter(r, head);
 	for (uint32_t i = 0; i < MINBFT_BANKS; i++) {
 		if (s->banks[i].pending)
-			tracks_clear(minbft_log_bytes(r, s, &s->banks[i]));
+			tracks_alter(r, minbft_log_bytes(r, s, &s->banks[i]));
 	}
 }
 
 static void
 primary_lists_stale_tracks(void)
 {
-	tracks_are_stale = true;
+	tracks_alter = tracks_clear;
 	tell((struct scenario){
 	    .story = "a primary's checkpoints cover nothing that the backups said",
 	    .faulty = R(0),
@@ -450,7 +452,79 @@ primary_lists_stale_tracks(void)
 	    .operations = 1500,
 	    .rules = {{.at_ns = 990 * MS, CRASH(R(0))}},
 	});
-	tracks_are_stale = false;
+	tracks_alter = NULL;
+}
+
+/* Replica 1 announces view 1 ahead of time: it is to begin at the next checkpoint. */
+static bool
+new_view_predict(struct sim *sim)
+{
+	const struct minbft *r = replica_of(sim, 0);
+	uint64_t members = (R(r->me.quorum) - 1) << 1;
+	forged_slot = (r->said.slot / r->interval + 1) * r->interval;
+	SAY(1, VIEW_CHANGE, .view = 1);
+	SAY(1, NEW_VIEW, .view = 1, .digest = {.members = members, .slot = forged_slot});
+	return true;
+}
+
+static bool
+is_beyond_the_prediction(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	if (h->type == MINBFT_CHECKPOINT || h->type == MINBFT_STABLE)
+		return h->seq >= forged_slot;
+	return is_repair(sim, h, to) || (h->type == MINBFT_PREPARE && h->seq > forged_slot);
+}
+
+static bool
+view_0_is_over(struct sim *sim)
+{
+	return replica_of(sim, 2)->said.view > 0;
+}
+
+static void
+tracks_extend(const struct minbft *r, void *body)
+{
+	struct prepare_head *head = body;
+	struct track *tracks = (void *)(head + 1);
+	if (head->tracks_count > 0)
+		tracks[1] = r->streams[1].at;
+}
+
+/*
+ * The members enter view 1 before that checkpoint is stable for them. If it covered the NEW-VIEW,
+ * the other correct replica could judge neither that view nor any that goes on from it.
+ */
+static void
+checkpoint_precedes_a_predicted_view(void)
+{
+	struct scenario s = {
+	    .story = "a liar sends a NEW-VIEW before the checkpoint that it begins with",
+	    .faulty = R(1),
+	    .batch = 1,
+	    .settings = {.checkpoint_interval = 16},
+	    .rules =
+		{
+		    {.at_ns = 20 * MS, .when = is_calm, CRASH(R(1))},
+		    {.after = 1, .when = new_view_predict},
+		    {.after = 2, .when = view_0_is_over},
+		    {.from = R(0),
+			.to = R(2),
+			.like = is_beyond_the_prediction,
+			.after = 2,
+			.until = 3,
+			.act = SCENARIO_DROP},
+		},
+	};
+	tell(s);
+	s.story = "a liar sends a NEW-VIEW early, and a lying primary's checkpoint covers it";
+	s.faults = 2;
+	s.faulty = R(0) | R(1);
+	s.rules[3].from = R(0) | R(2) | R(3) | R(4);
+	s.rules[3].to = R(2) | R(3);
+	s.rules[4] = (struct scenario_rule){.after = 3, CRASH(R(0))};
+	tracks_alter = tracks_extend;
+	tell(s);
+	tracks_alter = NULL;
 }
 
 static void
@@ -505,6 +579,7 @@ static const struct unit_story stories[] = {
     STORY(liar_answers_with_decoys),
     STORY(decoys_displace_batches),
     STORY(primary_lists_stale_tracks),
+    STORY(checkpoint_precedes_a_predicted_view),
     STORY(backup_is_unheard),
     STORY(batches_are_lost_for_long),
 };

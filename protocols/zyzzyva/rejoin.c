@@ -145,6 +145,9 @@ rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b)
 		if (wish > r->told_until)
 			r->told_until = wish;
 	}
+	/* One that has left the view has no objection to leaving it, whatever it was told. */
+	if (r->me.config.durable && r->changes.next[peer].view > r->me.view)
+		wish = max_u64(wish, r->told_until);
 	if (r->peers[peer].wish == wish && r->peers[r->me.config.self].wish == r->told_until)
 		return;
 	r->peers[peer].wish = wish;
@@ -156,6 +159,21 @@ rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b)
 	r->stirred |= r->nulls_until > top;
 	if (!owed)
 		r->owed_ns = r->me.now_ns;
+}
+
+/*
+ * A replica that left the view alone and restarted from its disk cannot show why. The rest may be
+ * fewer than q and not notice, because all that they have is certified. The log gets beyond its
+ * window only if q take part, so this wish ends in a stable checkpoint or in a new view. Either
+ * answers a waiting client.
+ */
+void
+rejoin_probe_quorum(struct zyzzyva *r)
+{
+	if (!r->me.config.durable || column_at_least(replica_asked(r), r->me.view + 1) == 0)
+		return;
+	r->told_until = max_u64(r->told_until, r->stable + r->window_log + r->interval);
+	r->stirred = true;
 }
 
 /* Also while the window is full: no checkpoint becomes stable in a view that too many have left. */

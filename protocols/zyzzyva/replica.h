@@ -211,7 +211,7 @@ struct zyzzyva {
 	uint64_t heard;	      /* the highest seq that the primary of this view ordered */
 	uint64_t covered;     /* the primary has signed this history so far, or q have */
 	uint64_t proposed;    /* by this replica as primary of this view */
-	uint64_t told_until;  /* somebody recovers, and told us that the log is to get so far */
+	uint64_t told_until;  /* the log is to get so far, for a recovery or a waiting client */
 	uint64_t nulls_until; /* ... or a correct replica: so far the primary orders */
 	uint64_t owed_until;  /* ... so many that a correct primary knows: its backups expect it */
 	uint64_t owed_ns;     /* since when that is above the top */

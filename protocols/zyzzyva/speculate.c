@@ -153,6 +153,8 @@ speculate_on_repeat(struct zyzzyva *r, const struct message *m, struct outbox *o
 		return;
 	t->repeats = t->repeated == (uint32_t)h->seq ? t->repeats + 1 : 1;
 	t->repeated = (uint32_t)h->seq;
+	if (t->repeats >= REPEATS_MIN && t->seq > r->stable)
+		rejoin_probe_quorum(r);
 	uint64_t to = 0;
 	if (h->type == MESSAGE_REQUEST) {
 		bool final = t->seq <= r->stable && t->repeats >= REPEATS_FINAL &&

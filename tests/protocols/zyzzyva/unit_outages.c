@@ -123,9 +123,56 @@ history_adopted_without_a_transfer_is_on_disk(void)
 	outage_tell(&s, 6);
 }
 
+static bool
+leaver_is_down(struct sim *sim)
+{
+	return !sim->nodes[3].up;
+}
+
+static bool
+write_is_certified(struct sim *sim)
+{
+	return machine(sim, 0)->certified > 0 && machine(sim, 1)->certified > 0 &&
+	       machine(sim, 2)->certified > 0;
+}
+
+/*
+ * Replica 3 leaves view 0 alone, and a restart takes its reasons. The others certify the only
+ * write. One of them, the primary or a backup, crashes while its LOCAL-COMMIT waits for the disk.
+ */
+static void
+certified_write_is_answered_after_a_replica_left_alone(void)
+{
+	for (uint32_t lost = 0; lost < 2; lost++) {
+		struct scenario s = {.mode = "zyzzyva",
+		    .clients = 1,
+		    .operations = 1,
+		    .horizon_ns = MS,
+		    .lost = R(lost),
+		    .rules = {
+			{.type = ZYZZYVA_VIEW_CHANGE,
+			    .from = R(3),
+			    .times = 1,
+			    POWER_CUT(R(3), MS)},
+			{.after = 1, .when = leaver_is_down},
+			{.when = write_is_certified, CRASH_FOR_GOOD(R(lost))},
+			{.type = MESSAGE_REQUEST, .to = R(0), .until = 2, .act = SCENARIO_DROP},
+			{.type = ZYZZYVA_HATE,
+			    .to = R(0) | R(1) | R(2),
+			    .until = 3,
+			    .act = SCENARIO_DROP},
+		    }};
+		/* The only operation begins at the horizon. */
+		for (uint32_t i = 0; i < SCENARIO_RULES_MAX; i++)
+			s.rules[i].lasting = true;
+		outage_tell(&s, 2);
+	}
+}
+
 static const struct unit_story stories[] = {
     STORY(first_order_waits_for_the_journal),
     STORY(history_adopted_without_a_transfer_is_on_disk),
+    STORY(certified_write_is_answered_after_a_replica_left_alone),
 };
 
 UNIT_MAIN("zyzzyva outages", stories)

@@ -167,6 +167,9 @@ speculate_on_repeat(struct zyzzyva *r, const struct message *m, struct outbox *o
 		checkpoint_force(r, t->seq);
 		if (t->repeats <= REPEATS_RELAYED_MAX)
 			to = replica_orderer(r) & member_others(&r->me);
+		/* The primary may be down, and nobody else waits for it. */
+		if (t->repeats % (2u * r->me.config.replicas_count) == 0)
+			to = member_others(&r->me);
 	}
 	if (to != 0 && h->size <= ENVELOPE_SIZE_MIN)
 		outbox_relay(out, outbox_send(out, to), h);

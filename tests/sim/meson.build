@@ -133,6 +133,10 @@ if get_option('b_sanitize') == 'none'
       suite: ['sim', 'simulated'], env: untouched)
   endforeach
 endif
+# The primary dies after a certificate, and the client does not reach a replica that it needs.
+test('sim_zyzzyva_commit_relayed', sim_here,
+  args: ['-m', 'zyzzyva', '--faults', 'swarm', '--seed', '1000451', '--quiet'],
+  suite: ['sim', 'simulated'], env: untouched)
 test('sim_faultless_preset', sim_here,
   args: ['-m', 'unreplicated', '--faults', 'twins', '--seeds', '10', '--quiet'],
   should_fail: true, suite: ['sim', 'simulated'], env: untouched)

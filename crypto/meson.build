@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-crypto_sources = files('ecdsa.c', 'equal.c', 'key_tables.c', 'keys.c', 'keys_save.c', 'link.c', 'merkle.c',
+crypto_sources = files('ecdsa.c', 'equal.c', 'header_mac.c', 'key_tables.c', 'keys.c', 'keys_save.c', 'link.c', 'merkle.c',
   'multibuffer.c', 'process_keys.c', 'process_lock.c', 'prover.c',
   'real.c', 'signer.c', 'toy.c', 'usig.c')
 

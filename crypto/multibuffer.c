@@ -18,6 +18,7 @@
 #include <time.h>
 
 #include "crypto/crypto.h"
+#include "crypto/header_mac.h"
 #include "engine/base/check.h"
 
 enum {
@@ -56,6 +57,7 @@ multibuffer_open(struct multibuffer *m, const struct multibuffer_options *option
 	}
 	bool avx2 = narrow_is_avx2(features);
 	m->has_sha = (features & IMB_FEATURE_SHANI) != 0;
+	m->own_header_mac = !options->library_only;
 	m->narrow_name = avx2 ? "avx2" : "sse";
 	int status = manager_open(&m->narrow, flags, avx2 ? init_mb_mgr_avx2 : init_mb_mgr_sse);
 	bool wide = (features & IMB_CPUFLAGS_AVX512) == IMB_CPUFLAGS_AVX512;
@@ -317,8 +319,8 @@ digest_run(const struct multibuffer *m, struct IMB_MGR *manager, const struct di
 
 /* ---- MACs --------------------------------------------------------------- */
 
-void
-multibuffer_mac(struct multibuffer *m, const struct mac_job *jobs, uint32_t count)
+static void
+mac_by_library(struct multibuffer *m, const struct mac_job *jobs, uint32_t count)
 {
 	struct IMB_JOB *slots[BURST];
 	struct IMB_MGR *manager =
@@ -339,6 +341,23 @@ multibuffer_mac(struct multibuffer *m, const struct mac_job *jobs, uint32_t coun
 			suite_write(m, manager, slot, MULTIBUFFER_MAC);
 		}
 		slots_run(manager, slots, chunk);
+	}
+}
+
+/* Splits the jobs into runs of headers and runs of other sizes, which are rare. */
+void
+multibuffer_mac(struct multibuffer *m, const struct mac_job *jobs, uint32_t count)
+{
+	uint32_t end;
+	for (uint32_t start = 0; start < count; start = end) {
+		bool headers = jobs[start].size == HEADER_MAC_DATA_SIZE;
+		end = start + 1;
+		while (end < count && (jobs[end].size == HEADER_MAC_DATA_SIZE) == headers)
+			end++;
+		if (headers && m->own_header_mac)
+			header_mac_run(jobs + start, end - start);
+		else
+			mac_by_library(m, jobs + start, end - start);
 	}
 }
 

@@ -41,6 +41,7 @@ struct signatures {
 
 struct jobs {
 	struct multibuffer multibuffer;
+	struct multibuffer library; /* IPsec-MB alone, for comparison */
 	struct cmac_key cmac_key;
 	struct hmac_key hmac_key;
 	uint32_t burst;
@@ -201,6 +202,14 @@ cmac_round(void *self)
 }
 
 static uint32_t
+cmac_library_round(void *self)
+{
+	struct jobs *j = self;
+	multibuffer_mac(&j->library, j->macs, j->burst);
+	return j->burst;
+}
+
+static uint32_t
 hmac_round(void *self)
 {
 	struct jobs *j = self;
@@ -215,6 +224,7 @@ static const struct {
     {"sha256", digest_round},
     {"aes-cmac", cmac_round},
     {"hmac-sha256", hmac_round},
+    {"aes-cmac-library", cmac_library_round},
 };
 
 static void
@@ -244,7 +254,10 @@ bench_crypto(const struct bench_settings *s)
 	static struct jobs jobs;
 	const struct multibuffer_options options = {0};
 	char error[ERROR_SIZE] = "";
-	if (multibuffer_open(&jobs.multibuffer, &options, error) != 0) {
+	const struct multibuffer_options library = {.library_only = true};
+	if (multibuffer_open(&jobs.multibuffer, &options, error) != 0 ||
+	    multibuffer_open(&jobs.library, &library, error) != 0) {
+		multibuffer_close(&jobs.multibuffer);
 		fprintf(stderr, "bench: crypto: %s\n", error);
 		return -1;
 	}
@@ -264,5 +277,6 @@ bench_crypto(const struct bench_settings *s)
 		}
 	}
 	multibuffer_close(&jobs.multibuffer);
+	multibuffer_close(&jobs.library);
 	return 0;
 }

@@ -13,12 +13,13 @@ enum { BURST_MAX = 130, SIZE_MAX_TESTED = MULTIBUFFER_MAC_SIZE_MAX };
 
 static uint8_t data[BURST_MAX + SIZE_MAX_TESTED];
 
-/* 0: narrow, 1: wide, 2: narrow without SHA-NI, 3: as measured. */
+/* IPsec-MB alone (0: narrow, 1: wide, 2: narrow without SHA-NI), or 3: as programs open it. */
 static void
 way_open(struct multibuffer *m, uint32_t way)
 {
 	char error[256];
-	struct multibuffer_options options = {.fixed = way != 3, .no_sha = way == 2};
+	struct multibuffer_options options = {
+	    .fixed = way != 3, .no_sha = way == 2, .library_only = way != 3};
 	CU_ASSERT_EQUAL_FATAL(multibuffer_open(m, &options, error), 0);
 	if (way == 3)
 		return;
@@ -124,6 +125,33 @@ cmac_bursts(void)
 	}
 }
 
+/* Headers at every alignment with mixed keys, in bursts that fill 8, 4 and single lanes. */
+static void
+header_macs_equal_the_librarys(void)
+{
+	static struct cmac_key keys[BURST_MAX];
+	static uint8_t macs[2][BURST_MAX + 1][17];
+	struct mac_job jobs[BURST_MAX];
+	struct multibuffer ways[2];
+	way_open(&ways[0], 0);
+	way_open(&ways[1], 3);
+	CU_ASSERT(!ways[0].own_header_mac && ways[1].own_header_mac);
+	for (uint32_t i = 0; i < BURST_MAX; i++)
+		multibuffer_cmac_key(&ways[0], data + 3 * i, &keys[i]);
+	for (uint32_t burst = 0; burst <= BURST_MAX; burst++) {
+		memset(macs, 0, sizeof(macs));
+		for (uint32_t way = 0; way < 2; way++) {
+			for (uint32_t i = 0; i < burst; i++)
+				jobs[i] = (struct mac_job){data + burst + 7 * i,
+				    &keys[i * i % BURST_MAX], macs[way][i], 64};
+			multibuffer_mac(&ways[way], jobs, burst);
+		}
+		CU_ASSERT_EQUAL(memcmp(macs[0], macs[1], sizeof(macs[0])), 0);
+	}
+	multibuffer_close(&ways[0]);
+	multibuffer_close(&ways[1]);
+}
+
 static void
 hmac_bursts(void)
 {
@@ -183,6 +211,7 @@ static const struct unit_story stories[] = {
     {"AES-CMAC of RFC 4493", cmac_published},
     {"HMAC-SHA-256 of RFC 4231", hmac_published},
     {"CMAC bursts of 1 to 130", cmac_bursts},
+    {"header MACs equal the library's", header_macs_equal_the_librarys},
     {"HMAC bursts of 1 to 130", hmac_bursts},
     {"equality and erasure", equality},
 };

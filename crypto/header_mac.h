@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * AES-CMAC (RFC 4493) of message headers, which all have four blocks. At this size IPsec-MB spends
+ * most of its time on managing jobs, so headers are interleaved here with plain AES-NI. A header
+ * takes 40 AES rounds, or 20 cycles on two AES units; VAES is no faster, because each header has
+ * its own key and loading the round keys is the limit. There is no state.
+ */
+#ifndef OSKR_CRYPTO_HEADER_MAC_H
+#define OSKR_CRYPTO_HEADER_MAC_H
+
+#include "crypto/multibuffer.h"
+
+enum { HEADER_MAC_DATA_SIZE = 64 };
+
+/* Writes each job's MAC. Every job has HEADER_MAC_DATA_SIZE bytes, and the CPU has AES-NI. */
+void header_mac_run(const struct mac_job *jobs, uint32_t count);
+
+#endif

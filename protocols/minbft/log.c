@@ -138,20 +138,22 @@ minbft_log_screen_body(const struct minbft *r, const struct message *m, struct c
 	return requests_screen_batch(&r->requests, m->body + size, m->body_size - size, claims);
 }
 
-/* An own one was kept when it was written; its digest is known now. */
-static bool
-own_store(struct minbft *r, struct slot *s, const struct message *m, struct outbox *out)
+struct body *
+minbft_log_name(const struct minbft *r, uint64_t seq, const struct message_header *prepare)
 {
-	for (uint32_t i = 0; m->own && i < MINBFT_BANKS; i++) {
+	struct slot *s = minbft_log_find(r, seq);
+	for (uint32_t i = 0; s != NULL && i < MINBFT_BANKS; i++) {
 		struct body *b = &s->banks[i];
-		if (!b->pending || b->size != m->body_size)
+		if (!b->pending || b->own != prepare->view + 1)
 			continue;
-		memcpy(b->digest32, m->header->digest, 32);
+		struct body *copy = minbft_log_body(r, s, prepare->digest);
+		if (copy != NULL)
+			*copy = (struct body){0};
+		memcpy(b->digest32, prepare->digest, 32);
 		b->pending = false;
-		minbft_remember_body(r, s, b, out);
-		return true;
+		return b;
 	}
-	return false;
+	return NULL;
 }
 
 void
@@ -163,9 +165,12 @@ minbft_log_store(struct minbft *r, const struct event *event, uint32_t first, st
 	if (!minbft_log_holds(r, head.slot))
 		return;
 	struct slot *s = minbft_log_slot(r, head.slot);
-	if (own_store(r, s, m, out) || minbft_log_body(r, s, m->header->digest) != NULL)
+	struct body *b = m->own ? minbft_log_name(r, head.slot, m->header) : NULL;
+	if (b != NULL)
+		minbft_remember_body(r, s, b, out);
+	if (minbft_log_body(r, s, m->header->digest) != NULL)
 		return;
-	struct body *b = minbft_log_room(r, s);
+	b = minbft_log_room(r, s);
 	if (b == NULL)
 		return;
 	uint32_t head_size = minbft_log_head_size(r, head.slot);
@@ -241,6 +246,35 @@ body_want(struct minbft *r, struct slot *s, const uint8_t *digest32)
 	r->stuck |= s->fetches == 0;
 }
 
+static const struct track *
+tracks_of(const struct minbft *r, const struct slot *s, const struct body *b)
+{
+	return (const void *)(minbft_log_bytes(r, s, b) + sizeof(struct prepare_head));
+}
+
+/*
+ * Does a checkpoint cover all that the one before does in this view's log? Else replicas that begin
+ * with it would need messages that others have dropped. An executed one is in r->marks instead.
+ */
+static bool
+tracks_advance(const struct minbft *r, uint64_t view, uint64_t seq, const struct track *tracks)
+{
+	uint64_t before = seq - r->interval;
+	if (before <= r->executed)
+		return true;
+	const uint8_t *digest32 = minbft_log_digest(r, view, before);
+	struct slot *s = minbft_log_find(r, before);
+	const struct body *b =
+	    s != NULL && digest32 != NULL ? minbft_log_body(r, s, digest32) : NULL;
+	if (b == NULL)
+		return false;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		if (tracks[i].counter < tracks_of(r, s, b)[i].counter)
+			return false;
+	}
+	return true;
+}
+
 /* `late`: its time may be long past. */
 static bool
 is_right(struct minbft *r, uint64_t view, uint64_t seq, bool late)
@@ -265,8 +299,9 @@ is_right(struct minbft *r, uint64_t view, uint64_t seq, bool late)
 	if (said.slot != seq || said.view != h->view || !b->authentic || !timely ||
 	    time_is_ahead(r, bytes + head, b->size - head))
 		return false;
-	return said.tracks_count == 0 ||
-	       minbft_stream_tracks_hold(r, &said, (const void *)(bytes + sizeof(said)));
+	const struct track *tracks = tracks_of(r, s, b);
+	return said.tracks_count == 0 || (minbft_stream_tracks_hold(r, &said, tracks) &&
+					     tracks_advance(r, view, seq, tracks));
 }
 
 /*
@@ -287,9 +322,7 @@ minbft_log_is_right(struct minbft *r, uint64_t seq)
 		return true;
 	struct slot *s = minbft_log_slot(r, seq);
 	const struct body *b = minbft_log_body(r, s, minbft_log_digest(r, view, seq));
-	const struct track *tracks =
-	    (const void *)(minbft_log_bytes(r, s, b) + sizeof(struct prepare_head));
-	return minbft_budget_is_freed(r, &tracks[r->me.config.self]);
+	return minbft_budget_is_freed(r, &tracks_of(r, s, b)[r->me.config.self]);
 }
 
 bool

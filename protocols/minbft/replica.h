@@ -370,6 +370,9 @@ uint8_t *minbft_log_bytes(const struct minbft *r, const struct slot *s, const st
 struct body *minbft_log_body(const struct minbft *r, struct slot *s, const uint8_t *digest32);
 /* A place for one more body; NULL: all are needed. */
 struct body *minbft_log_room(struct minbft *r, struct slot *s);
+/* Gives the batch of an own PREPARE its digest, and returns it; NULL: none was waiting for it. */
+struct body *minbft_log_name(
+    const struct minbft *r, uint64_t seq, const struct message_header *prepare);
 /* A PREPARE's or BODY's: kept, if it fits. `first`: of the claims about its requests. */
 void minbft_log_store(
     struct minbft *r, const struct event *event, uint32_t first, struct outbox *out);

@@ -142,6 +142,9 @@ judge(const struct minbft *r, const struct message_header *h, struct track *t)
 	/* Who has asked for a view says nothing more in an earlier one. */
 	if (h->view != t->change && (RULE(MINBFT_LATE_COMMIT) || h->view != t->view))
 		return false;
+	/* A slot that wrapped around would take back what was accepted. */
+	if (t->slot == UINT64_MAX)
+		return false;
 	t->view = h->view;
 	switch (h->type) {
 	case MINBFT_PREPARE:
@@ -280,6 +283,10 @@ stream_advance(struct minbft *r, uint32_t who)
 		r->fresh[r->fresh_count++] = e->said;
 	if (e->said.header.type == MINBFT_PREPARE)
 		slot_await(r, &e->said.header, to.slot);
+	/* If its own copy was lost, the header came from a peer. That never happens with a journal.
+	 */
+	if (e->said.header.type == MINBFT_PREPARE && who == r->me.config.self)
+		minbft_log_name(r, to.slot, &e->said.header);
 	if (to.slot > r->committed)
 		r->counts = true;
 	if (e->said.header.type == MINBFT_NEW_VIEW)

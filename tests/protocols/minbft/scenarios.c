@@ -152,6 +152,34 @@ member_understates_its_log(void)
 	});
 }
 
+static bool
+slot_wrap(struct sim *sim)
+{
+	SAY(1, RESUME, .digest = {.members = UINT64_MAX}); /* the place of struct resume's slot */
+	SAY(1, COMMIT, .view = 0);
+	SAY(1, VIEW_CHANGE, .view = 2);
+	return true;
+}
+
+static void
+member_wraps_its_slot(void)
+{
+	tell((struct scenario){
+	    .story = "a liar counts its slot beyond 2^64, which hides its COMMITs from a new view",
+	    .faulty = R(1),
+	    .horizon_ns = 300 * MS,
+	    .operations = 100,
+	    .settings = {.checkpoint_interval = 256},
+	    .rules =
+		{
+		    {.at_ns = 60 * MS, CRASH(R(1))},
+		    {.after = 1, .when = slot_wrap},
+		    {.from = R(0), .to = R(2), .at_ns = 20 * MS, .act = SCENARIO_DROP},
+		    {.from = R(1), .like = is_repair, .act = SCENARIO_DROP},
+		},
+	});
+}
+
 static const char *
 no_old_time(struct sim *sim)
 {
@@ -238,6 +266,68 @@ own_vote_is_unwritten(void)
 			.fault = {.kind = FAULT_POWER, .from = R(1), .end_ns = MS}},
 		},
 	    .timed = true,
+	});
+}
+
+static bool
+is_batch_before_view_3(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->view < 3 &&
+	       (h->type == MINBFT_BODY || (h->type == MINBFT_PREPARE && h->view > 0));
+}
+
+/* As a full receive queue does. */
+static bool
+own_prepare_drop(struct sim *sim)
+{
+	struct sim_unit *unit = &sim->nodes[0].units[0];
+	if (unit->inbox_count == 0)
+		return false;
+	struct packet *last =
+	    unit->inbox[(unit->inbox_first + unit->inbox_count - 1) % SIM_INBOX_MAX];
+	const struct message_header *h = (const void *)last->data;
+	if (h->type != MINBFT_PREPARE || h->view != 0)
+		return false;
+	unit->inbox_count--;
+	packet_release(last);
+	return true;
+}
+
+static bool
+view_1_begins(struct sim *sim)
+{
+	return replica_of(sim, 1)->said.view == 1;
+}
+
+/* Replica 0 learns of its own PREPARE by a LOG. Its batch must not pass for that of view 3. */
+static void
+own_prepare_never_returns(void)
+{
+	tell((struct scenario){
+	    .story =
+		"a primary loses its own copy of a PREPARE, and later proposes that slot again",
+	    .timed = true,
+	    .clients = 2,
+	    .batch = 1,
+	    .window = 1,
+	    .rules =
+		{
+		    {.at_ns = 20 * MS, .when = is_calm},
+		    {.after = 1, .when = view_1_begins},
+		    {.from = R(0) | R(1) | R(2),
+			.after = 1,
+			.like = is_batch_before_view_3,
+			.act = SCENARIO_DROP},
+		    {.type = MINBFT_PREPARE,
+			VIEW(0),
+			.to = R(1) | R(2),
+			.after = 1,
+			.act = SCENARIO_HOLD,
+			.amount = 2},
+		    {.after = 1, .times = UINT32_MAX, .when = own_prepare_drop},
+		},
 	});
 }
 
@@ -455,6 +545,69 @@ primary_lists_stale_tracks(void)
 	tracks_alter = NULL;
 }
 
+/* Empty batches up to two checkpoints. The second covers less of the backups than the first. */
+static bool
+tracks_recede(struct sim *sim)
+{
+	const struct minbft *r = replica_of(sim, 1);
+	uint64_t first = r->checkpoints.stable + r->interval;
+	forged_slot = first + r->interval;
+	for (uint64_t slot = r->said.slot + 1; slot <= forged_slot; slot++) {
+		struct {
+			struct prepare_head head;
+			struct track tracks[3];
+		} body = {{.slot = slot, .tracks_count = slot % r->interval == 0 ? 3 : 0},
+		    {{.counter = slot, .slot = slot}}};
+		for (uint32_t i = 1; i < 3; i++)
+			body.tracks[i] = slot == first ? r->streams[i].at : r->streams[i].base;
+		SAY(0, PREPARE, .body = &body, .body_size = minbft_log_head_size(r, slot));
+	}
+	return true;
+}
+
+static bool
+is_calm_between_checkpoints(struct sim *sim)
+{
+	const struct minbft *r = replica_of(sim, 1);
+	return is_calm(sim) && r->executed == r->checkpoints.stable + r->interval - 2;
+}
+
+static bool
+backups_are_compacted(struct sim *sim)
+{
+	bool all = true;
+	for (uint32_t i = 1; i < 3; i++) {
+		struct retention *retention = &sim->nodes[i].replica->archive.retention;
+		if (replica_of(sim, i)->checkpoints.stable < forged_slot)
+			return false;
+		retention->requested = retention->cut.position < forged_slot;
+		all &= !retention->requested && retention->phase == RETENTION_IDLE;
+	}
+	return all;
+}
+
+/* A journal holds only what lies above the highest track, so a replica would find a gap there. */
+static void
+primary_lists_receding_tracks(void)
+{
+	tell((struct scenario){
+	    .story = "a checkpoint covers less than the one before, and the power fails",
+	    .faulty = R(0),
+	    .disk = true,
+	    .batch = 1,
+	    .clients = 2,
+	    .rules =
+		{
+		    {.at_ns = 20 * MS, .when = is_calm_between_checkpoints, CRASH(R(0))},
+		    {.after = 1, .when = tracks_recede},
+		    {.after = 2,
+			.when = backups_are_compacted,
+			.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_POWER, .from = R(1) | R(2), .end_ns = MS}},
+		},
+	});
+}
+
 /* Replica 1 announces view 1 ahead of time: it is to begin at the next checkpoint. */
 static bool
 new_view_predict(struct sim *sim)
@@ -573,12 +726,15 @@ batches_are_lost_for_long(void)
 
 static const struct unit_story stories[] = {
     STORY(member_understates_its_log),
+    STORY(member_wraps_its_slot),
     STORY(primary_clock_is_behind),
     STORY(liar_buries_its_new_view),
     STORY(own_vote_is_unwritten),
+    STORY(own_prepare_never_returns),
     STORY(liar_answers_with_decoys),
     STORY(decoys_displace_batches),
     STORY(primary_lists_stale_tracks),
+    STORY(primary_lists_receding_tracks),
     STORY(checkpoint_precedes_a_predicted_view),
     STORY(backup_is_unheard),
     STORY(batches_are_lost_for_long),

@@ -165,7 +165,8 @@ struct neobft {
 	/* Timers. */
 	uint64_t gap_ns; /* when what is missing is asked for next; TIME_NEVER: nothing is */
 	uint32_t gap_tries;
-	uint64_t top_ns; /* when the log got longer, or lacked nothing */
+	uint64_t top_ns;  /* when the log got longer, or lacked nothing */
+	uint64_t kept_ns; /* when the sequencer last had the number that the log needs next */
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t tick_executed;

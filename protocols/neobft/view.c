@@ -319,13 +319,19 @@ neobft_view_advance(struct neobft *r, struct outbox *out)
 
 /* ---- now and then -------------------------------------------------------- */
 
-/* Has the view's sequencer failed, or dropped a number that this log still lacks? */
+/* Has the view's sequencer dropped a number that this log still lacks? */
+static bool
+is_outrun(const struct neobft *r)
+{
+	return r->sources[neobft_source(r)].first > neobft_number_of(r, r->top + 1);
+}
+
+/* Has the view's sequencer failed, or dropped the view's first number? */
 static bool
 is_starved(const struct neobft *r)
 {
-	bool dropped = r->sources[neobft_source(r)].first > neobft_number_of(r, r->top + 1);
 	return !neobft_log_is_fed(r) ||
-	       (dropped && r->top == r->start.seq &&
+	       (is_outrun(r) && r->top == r->start.seq &&
 		   r->me.now_ns - r->top_ns > r->me.config.view_timeout_ns);
 }
 
@@ -374,7 +380,9 @@ is_expired(struct neobft *r)
 	if (r->futile || starved)
 		return age_ns > r->me.config.view_timeout_ns;
 	uint64_t wait_ns = patience_ns(r);
-	return age_ns > wait_ns && (!r->active || r->me.now_ns - r->top_ns > wait_ns);
+	/* A log that only other replicas can supply may grow at a liar's pace. */
+	uint64_t stuck_ns = r->me.now_ns - min_u64(r->top_ns, r->kept_ns);
+	return age_ns > wait_ns && (!r->active || stuck_ns > wait_ns);
 }
 
 /*
@@ -401,6 +409,8 @@ neobft_view_tick(struct neobft *r, struct outbox *out)
 {
 	if (!is_challenged(r))
 		r->trusted_ns = r->me.now_ns;
+	if (!r->active || !is_outrun(r))
+		r->kept_ns = r->me.now_ns;
 	uint64_t challenge_ns = CHALLENGE_TIMEOUTS * r->me.config.view_timeout_ns + patience_ns(r);
 	if (is_expired(r) || r->me.now_ns - r->trusted_ns > challenge_ns)
 		neobft_view_wish(r, r->me.view + 1, out);

@@ -92,9 +92,8 @@ tick_record(struct sim *sim, const struct message_header *h, uint16_t to)
 }
 
 static void
-tick_replay(struct sim *sim, uint32_t life)
+liar_replays(struct sim *sim, const struct message_header *h)
 {
-	const struct message_header *h = (const void *)ticks[life];
 	for (uint16_t to = 0; to < 3; to++) {
 		const struct arrival arrival = {.at_ns = sim->now_ns + 20000,
 		    .packet = packet_make(h, h->size),
@@ -107,15 +106,15 @@ tick_replay(struct sim *sim, uint32_t life)
 static bool
 former_tick_replay(struct sim *sim)
 {
-	tick_replay(sim, 0);
+	liar_replays(sim, (const void *)ticks[0]);
 	return true;
 }
 
 static bool
 ticks_replay(struct sim *sim)
 {
-	tick_replay(sim, 0);
-	tick_replay(sim, 1);
+	liar_replays(sim, (const void *)ticks[0]);
+	liar_replays(sim, (const void *)ticks[1]);
 	return true;
 }
 
@@ -197,6 +196,79 @@ request_is_oversized(void)
 			.fault = {.from = C(1), .to = S(0)}},
 		},
 	    .expect = view_kept,
+	});
+}
+
+/* The first ORDEREDs of a flood, which the sequencer has dropped by its end. */
+enum { HOARD_MAX = 512, FLOOD_BURST = 50, FLOOD_BURSTS = 180 };
+static uint64_t hoard[HOARD_MAX][64];
+
+static void
+flood_write(struct scenario_letter *l)
+{
+	l->letter->header->type = MESSAGE_REQUEST;
+	l->letter->header->sender = 5;
+	l->letter->header->seq = 1;
+	l->letter->proof = PROOF_MAC;
+	if (l->number == 0)
+		memset(hoard, 0, sizeof(hoard));
+}
+
+static bool
+ordered_hoard(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	check(h->size <= sizeof(hoard[0]));
+	if (h->seq < HOARD_MAX)
+		memcpy(hoard[h->seq], h, h->size);
+	return true;
+}
+
+static bool
+flood_is_over(struct sim *sim)
+{
+	return replica_of(sim, 3)->sources[0].last >= FLOOD_BURST * FLOOD_BURSTS;
+}
+
+static bool
+hoard_drip(struct sim *sim)
+{
+	const struct neobft *r = replica_of(sim, 0);
+	uint64_t number = neobft_number_of(r, r->top + 1);
+	if (number < HOARD_MAX && hoard[number][0] != 0)
+		liar_replays(sim, (const void *)hoard[number]);
+	return true;
+}
+
+static void
+liar_drips_dropped_numbers(void)
+{
+	tell((struct scenario){
+	    .story = "a liar alone has what the sequencer has dropped, and passes it on slowly",
+	    .faulty = R(3) | C(1),
+	    .operations = 60,
+	    .horizon_ns = 200 * MS,
+	    .timeouts_max = 10,
+	    .rules =
+		{
+		    {.at_ns = 100 * MS,
+			.every_ns = MS / 1000,
+			.times = FLOOD_BURST * FLOOD_BURSTS,
+			.until = 2,
+			.act = SCENARIO_FORGE,
+			.amount = FLOOD_BURST,
+			.mutate = flood_write,
+			.fault = {.from = C(1), .to = S(0)}},
+		    {.after = 1, .when = flood_is_over},
+		    {.type = MESSAGE_ORDERED, .to = R(3), .after = 1, .like = ordered_hoard},
+		    {.type = MESSAGE_ORDERED, .after = 1, .until = 2, .act = SCENARIO_DROP},
+		    {.after = 2,
+			.every_ns = 10 * MS,
+			.times = UINT32_MAX,
+			.lasting = true,
+			.when = hoard_drip},
+		},
 	});
 }
 
@@ -612,6 +684,7 @@ static const struct unit_story stories[] = {
     STORY(ticks_are_replayed),
     STORY(replayed_ticks_displace_no_report),
     STORY(request_is_oversized),
+    STORY(liar_drips_dropped_numbers),
     STORY(proof_comes_late),
     STORY(fetched_beginning_is_abandoned),
     STORY(liar_tells_the_leader_alone),

@@ -359,6 +359,18 @@ remember_has_gap(const void *self)
 }
 
 /*
+ * A read must see every write that was answered before the crash, though its decision may have
+ * missed the disk. This instance's are in slots that it had prepared or knows to be committed. A
+ * sibling's may be later in the merged order, but not later than this instance's next slot.
+ */
+static uint64_t
+answered_at_most(const struct pbft *r)
+{
+	uint64_t known = max_u64(r->prepared_max, r->committed);
+	return r->me.config.instances_count > 1 ? known + 1 : known;
+}
+
+/*
  * The first event after the restart. Between two views the replica repeats its VIEW-CHANGE, which
  * may differ from the first one but reports the same votes. Only a primary moves on: it does not
  * know which NEW-VIEW and proposals it has sent.
@@ -375,7 +387,7 @@ remember_resume(struct pbft *r, struct outbox *out)
 	r->watch_ns = r->me.now_ns;
 	r->watch_executed = r->operations;
 	r->tick_at_ns = r->me.now_ns;
-	r->reached = max_u64(r->reached, r->prepared_max);
+	r->reached = max_u64(r->reached, answered_at_most(r));
 	for (uint64_t i = 0; i < r->slots_count; i++)
 		r->slots[i].accepted_ns = r->me.now_ns;
 	order_requeue(r);

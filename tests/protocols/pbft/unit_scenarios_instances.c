@@ -193,6 +193,64 @@ static const struct scenario sibling_checkpoint_scenario = {
     .expect = sibling_fetched,
 };
 
+static bool
+of_first_instance(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	return !of_second_instance(sim, h, to);
+}
+
+/* A reply names its client in `instance`. */
+static bool
+answers_write_of_first(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	const struct oracle_slot *slot = &sim->oracle.slots[h->instance];
+	(void)to;
+	return h->instance % 2 == 0 && !slot->list[slot->count - 1].read_only;
+}
+
+/*
+ * The power fails right after the replies to a write of instance 0, before its decision is on disk.
+ * Instance 1 has executed all that it has prepared, so nothing in its own log is in doubt.
+ */
+static const struct scenario sibling_write_scenario = {
+    .id = "sibling's write",
+    .story = "after a power cut one instance gets reads before the other has redone a write",
+    .mode = "pbft",
+    .instances = 2,
+    .clients = 16,
+    .operations = 60,
+    .horizon_ns = 300 * MS,
+    .disk = true,
+    .settings = {.reads = true},
+    .rules =
+	{
+	    {.act = SCENARIO_FAULT,
+		.at_ns = 1,
+		.fault = {.kind = FAULT_SLOW_DISK, .from = REPLICAS, .amount = MS / 2}},
+	    {.type = MESSAGE_REPLY,
+		.like = answers_write_of_first,
+		.nth = 12,
+		.times = 1,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_POWER, .from = REPLICAS, .end_ns = MS}},
+	    {.from = REPLICAS,
+		.to = REPLICAS,
+		.like = of_first_instance,
+		.after = 2,
+		.act = SCENARIO_DROP},
+	},
+};
+
+/* After the third write, and after the fifth. Pillars have no disk. */
+static void
+sibling_write(void)
+{
+	struct scenario s = sibling_write_scenario;
+	scenario_tell_mode(&s);
+	s.rules[1].nth = 20;
+	scenario_tell_mode(&s);
+}
+
 TELL(slow_executor)
 TELL(watched_sibling)
 TELL(idle_sibling)
@@ -205,6 +263,7 @@ static const struct unit_story stories[] = {
     STORY(idle_sibling),
     STORY(sibling_fetches),
     STORY(sibling_checkpoint),
+    STORY(sibling_write),
 };
 
 UNIT_MAIN("scenarios_instances", stories)

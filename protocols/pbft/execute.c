@@ -261,6 +261,8 @@ execute_on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 		r->accepted_max = r->executed;
 	r->progress_ns = r->me.now_ns;
 	requests_moved(&r->requests);
+	/* A transfer may lead back: the log then has requests that have left the pool. */
+	order_mark(r);
 	checkpoints_resume(&r->checkpoints, moved, out);
 	execute_deliver(r, out);
 }

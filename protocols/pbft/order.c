@@ -112,13 +112,19 @@ void
 order_requeue(struct pbft *r)
 {
 	requests_requeue(&r->requests);
+	order_mark(r);
+}
+
+void
+order_mark(struct pbft *r)
+{
 	for (uint64_t seq = r->executed + 1; seq <= r->highest; seq++) {
 		struct slot *s = log_find(r, seq);
 		uint32_t size;
 		const uint8_t *body;
-		if (s == NULL || !s->accepted)
+		if (s == NULL || !(s->accepted || s->committed))
 			continue;
-		body = log_body(r, s, s->digest32, &size);
+		body = log_body(r, s, s->committed ? s->final32 : s->digest32, &size);
 		if (body != NULL)
 			requests_mark(&r->requests, body, size);
 	}

@@ -380,6 +380,8 @@ void order_advance(struct pbft *r, struct slot *s, struct outbox *out);
 void order_send_pre_prepare(struct pbft *r, const struct slot *s, uint64_t to, struct outbox *out);
 /* After a view change: requests that no batch of the new view holds are proposed again. */
 void order_requeue(struct pbft *r);
+/* Keeps the requests of batches that are still to be executed out of new proposals. */
+void order_mark(struct pbft *r);
 
 /* ---- execute.c ------------------------------------------------------------ */
 

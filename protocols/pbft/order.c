@@ -18,6 +18,14 @@ window_open(const struct pbft *r)
 	       r->proposed < r->accepted_max + PBFT_UNLOOPED_MAX;
 }
 
+static bool
+next_slot_is_taken(const struct pbft *r)
+{
+	uint64_t seq = r->proposed + 1;
+	const struct slot *s = &r->slots[seq % r->slots_count];
+	return seq <= r->heard && s->seq == seq && log_proposal_is_owed(r, s);
+}
+
 /* A slot that siblings, or a recovering replica, wait for is filled even without requests. */
 static bool
 null_wanted(const struct pbft *r)
@@ -35,7 +43,7 @@ null_awaited(const struct pbft *r)
 uint64_t
 order_deadline(const struct pbft *r)
 {
-	if (!window_open(r))
+	if (!window_open(r) || next_slot_is_taken(r))
 		return TIME_NEVER;
 	if (null_wanted(r))
 		return 0;

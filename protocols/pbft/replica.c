@@ -71,6 +71,20 @@ bank_need(const struct slot *s, const struct bank *b)
 	return NEED_NONE;
 }
 
+bool
+log_proposal_is_owed(const struct pbft *r, const struct slot *s)
+{
+	uint32_t size;
+	if (log_proposal(r, s, &size) == NULL || s->pending_view == r->me.view ||
+	    r->me.config.durable || s->committed || s->seq <= r->committed)
+		return false;
+	for (uint32_t i = 0; i < s->q_count; i++) {
+		if (s->q[i].view == s->pending_view)
+			return false;
+	}
+	return true;
+}
+
 /*
  * Between views, what was only accepted makes room for a batch that is committed, or that the next
  * view needs. A batch in the journal has had room before.
@@ -84,6 +98,8 @@ bank_choose(const struct pbft *r, struct slot *s, const uint8_t *digest32, bool 
 	struct bank *spare = NULL;
 	for (uint32_t i = 0; i < PBFT_BANKS; i++) {
 		enum need need = bank_need(s, &s->banks[i]);
+		if (s->banks[i].pending && log_proposal_is_owed(r, s))
+			continue;
 		if (need == NEED_NONE && s->banks[i].pending == own)
 			return &s->banks[i];
 		if (need == NEED_NONE)

@@ -340,8 +340,13 @@ bool log_store_body(
     struct pbft *r, struct slot *s, const uint8_t *digest32, const struct message *m);
 /* Keeps a copy of an own proposal, if there is a place, in case it never comes back. */
 void log_store_proposal(struct pbft *r, struct slot *s, const uint8_t *body, uint32_t size);
-/* That copy, or NULL. It outlasts its view, but yields to a batch that has no other place. */
+/* That copy, or NULL. It outlasts its view. */
 const uint8_t *log_proposal(const struct pbft *r, const struct slot *s, uint32_t *size);
+/*
+ * Its view is over and Q still lacks it. Until order_repeat() has brought it back, it yields
+ * neither to another batch nor to a new proposal.
+ */
+bool log_proposal_is_owed(const struct pbft *r, const struct slot *s);
 void log_forget_proposal(struct slot *s);
 void log_forget_view(struct pbft *r);
 

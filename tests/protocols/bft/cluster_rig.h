@@ -44,8 +44,9 @@ struct node {
 static struct {
 	struct protocol_config config;
 	uint64_t now_ns;
-	uint64_t cut_off; /* replicas that neither hear nor are heard, mask */
-	uint64_t lossy;	  /* types of messages that are lost, mask */
+	uint64_t cut_off;  /* replicas that neither hear nor are heard, mask */
+	uint64_t lossy;	   /* types of messages that are lost, mask */
+	uint64_t unlooped; /* types of messages whose sender loses its own copy, mask */
 	struct node nodes[N_MAX];
 	struct packet queue[QUEUE_MAX];
 	uint32_t queued;
@@ -226,7 +227,9 @@ rig_deliver(void)
 			bool lost = (rig.cut_off & (replica_bit(to) | replica_bit(p->from))) != 0 ||
 				    (rig.nodes[to].deaf >> p->from & 1) != 0 ||
 				    (rig.lossy >> p->header.type & 1) != 0;
-			if ((p->to >> to & 1) != 0 && (to == p->from || !lost))
+			if (to == p->from)
+				lost = (rig.unlooped >> p->header.type & 1) != 0;
+			if ((p->to >> to & 1) != 0 && !lost)
 				node_hear(&rig.nodes[to], p, to == p->from);
 		}
 	}

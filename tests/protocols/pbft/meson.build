@@ -5,6 +5,7 @@ protocol_units += {
   'pbft_client_asks': files('unit_pbft_client_asks.c'),
   'pbft_decide': files('unit_pbft_decide.c'),
   'pbft_lives': files('unit_pbft_lives.c'),
+  'pbft_proposals': files('unit_pbft_proposals.c'),
 }
 protocol_scenarios += {
   'scenarios_changes': files('unit_scenarios_changes.c'),

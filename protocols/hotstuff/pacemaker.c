@@ -74,10 +74,16 @@ view_is_viable(const struct hotstuff *r, uint64_t view)
 {
 	if (proposal_has_failed(r, view))
 		return false;
-	uint64_t both = replica_bit(leader_of(r, view)) | replica_bit(leader_of(r, view + 1));
+	uint64_t needed = replica_bit(leader_of(r, view));
+	/*
+	 * With f replicas down, a commit may need the view before a dead leader's. It is cut short
+	 * only for a vote that went to that leader alone: the TIMEOUT tells the vote to all.
+	 */
+	if (r->voted >= view && !is_suspect(r, view + 1))
+		needed |= replica_bit(leader_of(r, view + 1));
 	struct column given_up =
 	    COLUMN_OF(r->timeouts, entry.header.view, r->me.config.replicas_count);
-	return heartbeat_view_is_viable(&r->heartbeat, both, column_at_least(given_up, view));
+	return heartbeat_view_is_viable(&r->heartbeat, needed, column_at_least(given_up, view));
 }
 
 /* How long a view may take. */

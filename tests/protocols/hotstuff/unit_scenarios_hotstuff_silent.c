@@ -4,6 +4,7 @@
  * instances follow each other with empty blocks, none of them goes on for ever. See
  * unit_scenarios_hotstuff.c.
  */
+#include "protocols/hotstuff/replica.h"
 #include "tests/protocols/hotstuff/hotstuff_rig.h"
 
 /*
@@ -112,6 +113,45 @@ static const struct scenario barren_scenario = {
     .expect = failed_no_faster,
 };
 
+static bool
+one_is_answered(struct sim *sim)
+{
+	return sim->oracle.answered > 0;
+}
+
+/* A liar achieves this by showing replica 1 alone, and late, the QC of each view that it leads. */
+static bool
+one_suspects_nothing(struct sim *sim, const struct message_header *header, uint16_t to)
+{
+	struct hotstuff *r = node_machine(&sim->nodes[1], 0);
+	(void)header;
+	(void)to;
+	r->suspects &= ~R(0);
+	return true;
+}
+
+/* Three views in a row must succeed, so the one before the dead replica's needs a long timeout. */
+static const struct scenario slow_network_scenario = {
+    .id = "dead, slow network",
+    .story = "a replica is down, and each message takes three view timeouts",
+    .mode = "hotstuff",
+    .lost = R(0),
+    .clients = 1,
+    .operations = 20,
+    .horizon_ns = 600 * MS,
+    .settings = {.view_timeout_ns = 4 * MS},
+    .rules =
+	{
+	    {.act = SCENARIO_FAULT, .lasting = true, .fault = {.kind = FAULT_CRASH, .from = R(0)}},
+	    {.from = REPLICAS,
+		.to = REPLICAS,
+		.like = one_suspects_nothing,
+		.act = SCENARIO_DELAY,
+		.amount = 12 * MS},
+	    {.when = one_is_answered},
+	},
+};
+
 /* ---- Several instances -------------------------------------------------------------- */
 
 static const struct scenario one_client_scenario = {
@@ -146,6 +186,7 @@ static const struct scenario few_clients_scenario = {
 TELL(short_turns)
 TELL(spare_needed)
 TELL(barren)
+TELL(slow_network)
 TELL(one_client)
 TELL(few_clients)
 
@@ -153,6 +194,7 @@ static const struct unit_story stories[] = {
     STORY(short_turns),
     STORY(spare_needed),
     STORY(barren),
+    STORY(slow_network),
     STORY(one_client),
     STORY(few_clients),
 };

@@ -457,7 +457,7 @@ void sync_tell_spare(struct hotstuff *r, struct outbox *out);
 void recover_on_answer(struct hotstuff *r, uint16_t peer, struct outbox *out);
 /* May this replica speak? If it lost its memory, perhaps from now on. */
 bool recover_is_done(struct hotstuff *r, struct outbox *out);
-/* Another one recovers, and needs a QC of `view`, or a later one. */
+/* Another one recovers, or lacks a commit, and needs a QC of `view`, or a later one. */
 void recover_help(struct hotstuff *r, uint64_t view);
 
 /* ---- remember.c: a replica with a journal; without one, nothing happens ------------ */

@@ -59,6 +59,19 @@ status_send(struct hotstuff *r, struct outbox *out)
 	r->status_due = false;
 }
 
+/*
+ * The peer has our highest QC, lacks a commit, and has given the view up. Perhaps nobody can show
+ * it the deciding QC any more. Where writes need q replies, the chain goes on until it commits,
+ * too.
+ */
+static bool
+needs_another_commit(const struct hotstuff *r, uint32_t peer)
+{
+	const struct hotstuff_status *status = &r->peers[peer].status;
+	return r->me.config.reads && status->committed < r->committed &&
+	       status->high == r->high.head.view && r->timeouts[peer].entry.header.view == r->view;
+}
+
 /* "messages are retransmitted at a bounded rate": who floods gains nothing. */
 void
 sync_on_status(struct hotstuff *r, const struct message *m)
@@ -78,6 +91,8 @@ sync_on_status(struct hotstuff *r, const struct message *m)
 		recover_help(r, seq);
 	else if (seq > r->followed)
 		r->followed = seq < r->committed ? seq : r->committed;
+	if (needs_another_commit(r, m->header->sender))
+		recover_help(r, r->view);
 }
 
 struct certificate {

@@ -254,11 +254,100 @@ forgotten_write_is_not_missed_by_reads(void)
 	}
 }
 
+/* ---- A commit that nobody can prove any more ------------------------------------------------- */
+
+enum { LAST_FAILED_VIEW = 18 }; /* by then eight heights are uncommitted, and blocks are fillers */
+
+/* Replicas by their place after the leader of the deciding view. */
+enum { WITNESS, FIRST_TOLD, SECOND_TOLD, UNTOLD };
+
+static bool
+is_lost(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	for (uint32_t i = 0; i < sim->replicas_count; i++) {
+		if (sim->nodes[i].up)
+			machine(sim, i)->backoff.doublings = 0;
+	}
+	if (h->view == deciding_view)
+		return R(to) == mask_of(UNTOLD);
+	return h->view == deciding_view + 2 || (h->view <= LAST_FAILED_VIEW && h->view % 2 == 0);
+}
+
+static bool
+follows_deciding_proposal(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->view >= deciding_view && h->type != HOTSTUFF_PROPOSAL;
+}
+
+static bool
+two_have_a_later_qc(struct sim *sim)
+{
+	return machine(sim, deciding_view + FIRST_TOLD)->high.head.view > deciding_view &&
+	       machine(sim, deciding_view + SECOND_TOLD)->high.head.view > deciding_view;
+}
+
+static bool
+two_have_committed(struct sim *sim)
+{
+	return machine(sim, deciding_view + FIRST_TOLD)->committed > 0 &&
+	       machine(sim, deciding_view + SECOND_TOLD)->committed > 0;
+}
+
+/*
+ * Nobody lies. One replica has the QC of a filler that commits a write. It shows the QC to two that
+ * have a later one, and crashes. They have no work left, but the client needs a third reply.
+ */
+static void
+laggard_gets_a_commit_that_nobody_can_show(void)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	for (uint32_t i = 0; i < 2; i++) {
+		deciding_view = LAST_FAILED_VIEW + 3 - i;
+		struct scenario s = {.mode = modes[i],
+		    .clients = 1,
+		    .operations = 10,
+		    .horizon_ns = 200 * MS,
+		    .answered_ns = 1000 * MS,
+		    .lost = mask_of(WITNESS),
+		    .settings = {.reads = true,
+			.view_timeout_ns = 4 * MS,
+			.checkpoint_interval = 16},
+		    .rules = {
+			{.when = two_have_a_later_qc},
+			{.after = 1, .when = two_have_committed, CRASH_FOR_GOOD(mask_of(WITNESS))},
+			{.type = HOTSTUFF_PROPOSAL, .like = is_lost, .act = SCENARIO_DROP},
+			/* The witness stays in the view until two TIMEOUTs have told their votes.
+			 */
+			{.type = HOTSTUFF_TIMEOUT,
+			    .from = mask_of(UNTOLD),
+			    .to = mask_of(WITNESS),
+			    .view = SCENARIO_IS(deciding_view),
+			    .act = SCENARIO_DROP},
+			{.from = mask_of(WITNESS),
+			    .to = mask_of(UNTOLD),
+			    .like = follows_deciding_proposal,
+			    .act = SCENARIO_DROP},
+			{.from = mask_of(WITNESS),
+			    .like = follows_deciding_proposal,
+			    .until = 1,
+			    .act = SCENARIO_DROP},
+		    }};
+		struct sim_report report;
+		scenario_run(&s, 1, getenv("OSKR_SCENARIO") != NULL ? stdout : NULL, &report);
+		CU_ASSERT_FALSE(report.failed);
+		if (report.failed)
+			printf("\n    %s: %s\n", s.mode, report.violation);
+	}
+}
+
 static const struct unit_story stories[] = {
     STORY(replay_executes_what_waited_for_an_idle_instance),
     STORY(answer_waits_for_a_fetched_block),
     STORY(timeout_is_repeated_without_work),
     STORY(forgotten_write_is_not_missed_by_reads),
+    STORY(laggard_gets_a_commit_that_nobody_can_show),
 };
 
 UNIT_MAIN("hotstuff replay", stories)

@@ -15,6 +15,7 @@
 enum {
 	UNCOMMITTED_MAX =
 	    8,		  /* heights above the committed one at which empty blocks become fillers */
+	TAIL_MAX = 2,	  /* uncommitted blocks at the end of an idle chain */
 	COMMIT_VIEWS = 4, /* good views in a row that show every replica a commit */
 	LULL_PART = 4, /* of a view: so long do no requests come, where no more are on their way */
 };
@@ -214,11 +215,14 @@ may_propose(const struct hotstuff *r)
 		   tree_find(&r->tree, r->tip32) != NULL);
 }
 
-/* May the next block hold requests? Not above 2K, nor when execution does not keep up. */
+/*
+ * May the next block hold requests? Not above 2K, nor when execution does not keep up. With K = 1
+ * the uncommitted blocks at the end of an idle chain would take all of that room.
+ */
 static bool
 may_fill(const struct hotstuff *r)
 {
-	return height_next(r) <= r->checkpoints.stable + 2 * r->interval &&
+	return height_next(r) <= r->checkpoints.stable + max_u64(2 * r->interval, TAIL_MAX + 1) &&
 	       r->committed - r->executed < r->me.config.window && view_takes_requests(r, r->view);
 }
 

@@ -35,6 +35,12 @@ foreach name, seed : {'own_proposal_lost': '91160', 'own_vote_lost': '91182',
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach
 
+# The end of an idle chain must leave room for a request.
+test('hotstuff_interval_of_one', sim_here,
+  args: ['-m', 'hotstuff', '--faults', 'none', '--plain', '--ops', '10', '-t', '1', '--window', '1',
+    '--checkpoint-interval', '1', '--no-shrink'],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+
 # A replica that catches up executes an instance's last empty blocks; the others must follow it.
 test('hotstuff_empty_tail', sim_here,
   args: ['-m', 'hotstuff2', '--faults', 'swarm', '--seed', '91101', '--view-timeout', '47',

@@ -536,6 +536,9 @@ propose_accepted(struct hotstuff *r, struct block *b, struct outbox *out)
 	/* Its votes, or its children, were here before it. */
 	if (chain_names(r, b))
 		chain_on_fetched(r, b, out);
+	/* A late block must not take the leader off the branch that it has to extend. */
+	else if (b->view < r->view)
+		chain_prepare(r);
 }
 
 /*

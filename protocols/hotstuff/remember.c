@@ -220,6 +220,8 @@ hotstuff_remember_on_block(struct hotstuff *r, const struct message *m, struct o
 	b->unproven = !proven && !chain_names(r, b);
 	if (!b->unproven)
 		propose_accepted(r, b, out);
+	/* Restated blocks come in any order, and the last one may be named by a link alone. */
+	chain_advance(r, out);
 }
 
 void

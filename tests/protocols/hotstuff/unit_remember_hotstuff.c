@@ -159,9 +159,8 @@ hear_blocks(uint64_t first, uint64_t last)
 		hear_block(view, view - 1, (uint8_t)view);
 }
 
-/* The power goes when the disk has so many records; the new life begins at its first timer. */
 static void
-crash_after(uint32_t count)
+replay(uint32_t count)
 {
 	free(r);
 	open_replica();
@@ -171,6 +170,13 @@ crash_after(uint32_t count)
 		m.body_size = m.header->size - (uint32_t)sizeof(*m.header);
 		step(&(struct event){.type = EVENT_REMEMBERED, .message = &m});
 	}
+}
+
+/* The power goes when the disk has so many records; the new life begins at its first timer. */
+static void
+crash_after(uint32_t count)
+{
+	replay(count);
 	now_ns += 1000;
 	step(&(struct event){.type = EVENT_TIMEOUT, .now_ns = now_ns});
 }
@@ -368,7 +374,56 @@ only_the_right_link_gets_a_vote(void)
 	}
 }
 
+/* A read may follow the replay at once, and places in the tree are reused in any order. */
+static void
+replay_commits_a_block_that_only_a_link_names(void)
+{
+	struct qc_head first = qc_of(1);
+	struct qc_head justify = first;
+	begin();
+	hear_block(1, 0, 1);
+	for (uint8_t view = 2; view <= 7; view++) {
+		struct block_head head = {
+		    .view = view, .height = justify.height + (view > 3), .justify = justify};
+		hear_head(head, view == 3 || view == 4 ? &first : NULL, view);
+		justify = qc_of(view);
+		justify.height = head.height;
+	}
+	CU_ASSERT_EQUAL(r->committed, 2);
+	/* The first filler is forgotten. */
+	tree_remove(&r->tree, tree_find(&r->tree, qc_of(2).digest32));
+	records_count = 0;
+	for (uint64_t part = 0; part <= r->tree.places_count; part++) {
+		out.keeps_ready = RECORDS_MAX;
+		hotstuff_replica.restate(r, part == 0 ? 0 : r->tree.places_count + 1 - part, &out);
+	}
+	replay(records_count);
+	CU_ASSERT_EQUAL(r->committed, 2);
+	CU_ASSERT_EQUAL(r->delivered, 2);
+	free(r);
+}
+
+/* The leader before it could do this in every round, so that no three views in a row succeed. */
+static void
+a_late_proposal_does_not_stop_the_next_leader(void)
+{
+	struct tc_entry entries[QUORUM] = {0};
+	struct tc tc = {.head = {.view = 4, .signers = 0xd}, .entries = (const uint8_t *)entries};
+	begin();
+	hear_blocks(1, 3);
+	pacemaker_on_tc(r, &tc, &out);
+	CU_ASSERT_TRUE(r->view == 5 && leads(r, 5));
+	hear_block(4, 3, 4);
+	step(&(struct event){.type = EVENT_TIMEOUT, .now_ns = now_ns});
+	CU_ASSERT_EQUAL(said(HOTSTUFF_PROPOSAL, 5), 1);
+	free(r);
+}
+
 static const struct unit_story stories[] = {
+    {"replay commits a block that only a link names",
+	replay_commits_a_block_that_only_a_link_names},
+    {"a late proposal does not stop the next leader",
+	a_late_proposal_does_not_stop_the_next_leader},
     {"only the right link gets a vote", only_the_right_link_gets_a_vote},
     {"a vote waits for its block and itself", a_vote_waits_for_its_block_and_itself},
     {"the first proposal waits", the_first_proposal_waits},

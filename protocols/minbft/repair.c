@@ -129,6 +129,8 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 		r->peers[i].bodies = 0;
 	}
 	bool moved = mark != r->tick_mark;
+	/* A liar's messages move the mark, too. */
+	bool stalled = !moved || r->me.now_ns - r->progress_ns > r->me.config.view_timeout_ns / 2;
 	bool waits = r->requests.pool.count > 0 || r->committed > r->executed || streams_wait(r) ||
 		     !minbft_active(r) || r->stable.seq > r->checkpoints.stable ||
 		     r->checkpoints.moving;
@@ -141,7 +143,7 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 	minbft_view_tick(r, out);
 	request_spread(r, out);
 	r->awake_ns += r->tick_at_ns - r->me.now_ns;
-	if (!moved) {
+	if (stalled) {
 		minbft_stream_repeat(r, out);
 		minbft_remember_sync(r, out);
 		minbft_checkpoint_repeat(r, out);
@@ -149,7 +151,7 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 	/* Under load messages keep coming, although the others have dropped the batches it needs.
 	 */
 	bool outrun = r->stable.seq > r->executed + r->slots_count;
-	if ((!moved || outrun) && checkpoints_behind(&r->checkpoints))
+	if ((stalled || outrun) && checkpoints_behind(&r->checkpoints))
 		checkpoints_catch_up(&r->checkpoints, out);
 	bodies_fetch(r, true, out);
 	r->status |= (waits && !moved) || streams_wait(r) ||

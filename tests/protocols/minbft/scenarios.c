@@ -680,6 +680,36 @@ checkpoint_precedes_a_predicted_view(void)
 	tracks_alter = NULL;
 }
 
+static bool
+liar_chatters(struct sim *sim)
+{
+	SAY(1, VIEW_CHANGE, .view = 1000 + crypto_usig(sim->nodes[1].crypto)->counter);
+	return true;
+}
+
+static void
+liar_feigns_progress(void)
+{
+	tell((struct scenario){
+	    .story = "CHECKPOINTs are lost, and a liar's chatter looks like progress",
+	    .faulty = R(1),
+	    .batch = 1,
+	    .horizon_ns = 100 * MS,
+	    .timeouts_max = 10,
+	    .rules =
+		{
+		    {.type = MINBFT_CHECKPOINT, .act = SCENARIO_DROP},
+		    {.at_ns = 50 * MS, CRASH(R(1))},
+		    {.after = 2,
+			.at_ns = 50 * MS,
+			.every_ns = MS / 2,
+			.times = UINT32_MAX,
+			.lasting = true,
+			.when = liar_chatters},
+		},
+	});
+}
+
 static void
 backup_is_unheard(void)
 {
@@ -736,6 +766,7 @@ static const struct unit_story stories[] = {
     STORY(primary_lists_stale_tracks),
     STORY(primary_lists_receding_tracks),
     STORY(checkpoint_precedes_a_predicted_view),
+    STORY(liar_feigns_progress),
     STORY(backup_is_unheard),
     STORY(batches_are_lost_for_long),
 };

@@ -382,6 +382,8 @@ neobft_remember_resume(struct neobft *r, struct outbox *out)
 	r->silent = r->lost;
 	r->eased_ns = r->me.now_ns;
 	self->wish = self->wish > r->me.view ? self->wish : r->me.view;
+	/* The journal does not tell whether it began with a loss of memory. */
+	r->former_wish = r->me.view + NEOBFT_WISHES_AHEAD;
 	if (r->executed >= start->seq && r->settled.rank != start->rank)
 		strand(r);
 	else if (r->executed < start->seq && !neobft_remember_leads(r, start->seq))

@@ -24,7 +24,8 @@ enum {
 	NEOBFT_TICKS_IDLE = 8,	       /* ticks between two STATUS messages without need */
 	NEOBFT_HOLD_PART = 16,	       /* of a tick: so long what is missing may be late alone */
 	NEOBFT_HOLD_DOUBLINGS = 5,
-	NEOBFT_EASE_AFTER = 4, /* timeouts, until it is halved again */
+	NEOBFT_WISHES_AHEAD = 2, /* views: a replica leaves for the next, and gives that up alone */
+	NEOBFT_EASE_AFTER = 4,	 /* timeouts, until it is halved again */
 	/* Checkpoints remembered of each replica. Who has voted for a stable one knows at least
 	   that of two intervals before, and votes no further than two behind it: that is five, and
 	   the view's beginning. So f + 1 who remember have one in common that they know to be
@@ -161,6 +162,7 @@ struct neobft {
 	uint64_t challenges; /* PINGs sent */
 	uint64_t probe;	     /* the slot of the own PROBE; 0: it has none */
 	uint64_t probe_rank;
+	uint64_t former_wish; /* the highest view that a former life may have wished for */
 
 	/* Timers. */
 	uint64_t gap_ns; /* when what is missing is asked for next; TIME_NEVER: nothing is */

@@ -203,6 +203,7 @@ recover_look(struct neobft *r, struct outbox *out)
 		return;
 	r->silent = false;
 	r->news |= NEOBFT_NEWS_SAID;
+	r->former_wish = r->me.view + NEOBFT_WISHES_AHEAD;
 	r->voted = r->stable;
 	r->bound = r->executed > r->stable ? r->executed : r->stable;
 	outbox_recovered(out, r->me.config.instance,

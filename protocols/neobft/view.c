@@ -145,6 +145,9 @@ neobft_view_on_change(struct neobft *r, const struct message_header *h, struct o
 		neobft_log_advance(r);
 		neobft_view_advance(r, out);
 	}
+	/* The sender may have left on a WISH of this replica's former life, which must stand. */
+	if (neobft_speaks(r) && h->view > r->me.view && r->me.view < r->former_wish)
+		neobft_view_wish(r, r->me.view + 1, out);
 }
 
 /* Does this word count for where the view begins? It is of the log that stays, and no former

@@ -532,6 +532,45 @@ former_wish_takes_one_replica_away(void)
 	});
 }
 
+static bool
+is_for_a_client_or_a_wish(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	return (CLIENTS >> to & 1) != 0 || (h->type == NEOBFT_WISH && to != 1);
+}
+
+/* The liar's SYNCs make checkpoints stable, so the view seems to have its quorum. */
+static void
+former_wish_leaves_the_quorum_to_a_liar(void)
+{
+	tell((struct scenario){
+	    .story = "a replica leaves on a former life's WISH, and a liar votes but never replies",
+	    .faulty = R(3),
+	    .clients = 2,
+	    .operations = 60,
+	    .horizon_ns = 400 * MS,
+	    .timeouts_max = 14,
+	    .settings = {.checkpoint_interval = 128},
+	    .rules =
+		{
+		    {.type = NEOBFT_WISH, .from = R(0), .to = R(1), .times = 1, RESTART(R(0))},
+		    {.type = NEOBFT_VIEW_CHANGE, .from = R(1), VIEW(1)},
+		    {.from = S(0), .to = R(0), .at_ns = 50 * MS, .until = 1, .act = SCENARIO_DROP},
+		    {.from = S(0), .to = R(3), .at_ns = 300 * MS, .until = 2, .act = SCENARIO_DROP},
+		    {.type = NEOBFT_WISH,
+			.from = R(0),
+			.to = REPLICAS & ~R(1),
+			.until = 2,
+			.act = SCENARIO_DROP},
+		    {.from = R(3),
+			.at_ns = 300 * MS,
+			.like = is_for_a_client_or_a_wish,
+			.lasting = true,
+			.act = SCENARIO_DROP},
+		},
+	});
+}
+
 static void
 needed_replica_is_cut_from_the_sequencer(void)
 {
@@ -691,6 +730,7 @@ static const struct unit_story stories[] = {
     STORY(views_begin_without_checkpoints),
     STORY(leader_dies_as_an_outage_ends),
     STORY(former_wish_takes_one_replica_away),
+    STORY(former_wish_leaves_the_quorum_to_a_liar),
     STORY(needed_replica_is_cut_from_the_sequencer),
     STORY(backup_is_cut_from_the_sequencer_after_an_outage),
     STORY(leader_is_cut_from_the_sequencer_after_an_outage),

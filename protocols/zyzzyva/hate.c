@@ -97,6 +97,8 @@ certificate_ask(struct zyzzyva *r, struct outbox *out)
 	struct word word = {.type = ZYZZYVA_VOUCH, .view = r->me.view, .seq = r->certified + 1};
 	uint32_t n = r->me.config.replicas_count;
 	uint64_t asked = 0;
+	if (n == 1)
+		return;
 	for (uint32_t i = 0; i <= r->me.config.faults; i++)
 		asked |= replica_bit((r->me.config.self + r->asked_next++ % (n - 1) + 1) % n);
 	if (r->active && RULE(ZYZZYVA_HATE_UNINFORMED))

@@ -257,6 +257,8 @@ uint64_t rejoin_goal(const struct zyzzyva *r);
 void rejoin_raise(struct zyzzyva *r);
 /* A replica says how far the log has to get for those who recover, or recovers itself. */
 void rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b);
+/* The log has to get to seq for a waiting client. The next STATUS tells the others. */
+void rejoin_wish_own(struct zyzzyva *r, uint64_t seq);
 /* A client keeps asking about an operation that is not stable: has the view still a quorum? */
 void rejoin_probe_quorum(struct zyzzyva *r);
 /* The log stands still although the primary is to move it: since when, or TIME_NEVER. */

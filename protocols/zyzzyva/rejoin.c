@@ -108,6 +108,19 @@ rejoin_goal(const struct zyzzyva *r)
 
 /* ---- what the others do for it ----------------------------------------------------- */
 
+/*
+ * Has a replica left this view that may have no HATEs to show? One that restarts from its disk has
+ * lost them, and a primary that gives up never had any.
+ */
+static bool
+leaver_is_unexplained(const struct zyzzyva *r)
+{
+	uint64_t left = column_at_least(replica_asked(r), r->me.view + 1);
+	if (!r->me.config.durable)
+		left &= replica_bit(replica_primary(r, r->me.view));
+	return left != 0;
+}
+
 /* The highest wish that `count` replicas have, or a higher one; 0: there is none. */
 static uint64_t
 wish_of(const struct zyzzyva *r, uint32_t count)
@@ -146,7 +159,7 @@ rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b)
 			r->told_until = wish;
 	}
 	/* One that has left the view has no objection to leaving it, whatever it was told. */
-	if (r->me.config.durable && r->changes.next[peer].view > r->me.view)
+	if (r->changes.next[peer].view > r->me.view && leaver_is_unexplained(r))
 		wish = max_u64(wish, r->told_until);
 	if (r->peers[peer].wish == wish && r->peers[r->me.config.self].wish == r->told_until)
 		return;
@@ -161,19 +174,24 @@ rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b)
 		r->owed_ns = r->me.now_ns;
 }
 
+void
+rejoin_wish_own(struct zyzzyva *r, uint64_t seq)
+{
+	r->told_until = max_u64(r->told_until, seq);
+	r->stirred = true;
+}
+
 /*
- * A replica that left the view alone and restarted from its disk cannot show why. The rest may be
- * fewer than q and not notice, because all that they have is certified. The log gets beyond its
- * window only if q take part, so this wish ends in a stable checkpoint or in a new view. Either
- * answers a waiting client.
+ * Nobody follows a replica that left the view alone and cannot show why. The rest may be fewer than
+ * q and not notice, because all that they have is certified. The log gets beyond its window only if
+ * q take part, so this wish ends in a stable checkpoint or in a new view. Either answers a waiting
+ * client.
  */
 void
 rejoin_probe_quorum(struct zyzzyva *r)
 {
-	if (!r->me.config.durable || column_at_least(replica_asked(r), r->me.view + 1) == 0)
-		return;
-	r->told_until = max_u64(r->told_until, r->stable + r->window_log + r->interval);
-	r->stirred = true;
+	if (leaver_is_unexplained(r))
+		rejoin_wish_own(r, r->stable + r->window_log + r->interval);
 }
 
 /* Also while the window is full: no checkpoint becomes stable in a view that too many have left. */

@@ -3,6 +3,7 @@ mode_settings += {'zyzzyva': {'judges_time': true}}
 protocol_units += {
   'zyzzyva_client': files('unit_zyzzyva_client.c'),
   'zyzzyva_decide': files('unit_zyzzyva_decide.c'),
+  'zyzzyva_idle': files('unit_zyzzyva_idle.c'),
   'zyzzyva_lives': files('unit_zyzzyva_lives.c'),
   'zyzzyva_proof': files('unit_zyzzyva_proof.c'),
   'zyzzyva_view': files('unit_zyzzyva_view.c'),

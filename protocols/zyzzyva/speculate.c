@@ -43,13 +43,27 @@ speculate_deliver(struct zyzzyva *r, struct outbox *out)
 
 /* ---- results ------------------------------------------------------------------ */
 
+static uint64_t
+checkpoint_above(const struct zyzzyva *r, uint64_t seq)
+{
+	return (seq + r->interval - 1) / r->interval * r->interval;
+}
+
 /* The primary fills the log up to the next checkpoint, below which f + 1 replies suffice. */
 static void
 checkpoint_force(struct zyzzyva *r, uint64_t seq)
 {
-	uint64_t checkpoint = (seq + r->interval - 1) / r->interval * r->interval;
+	uint64_t checkpoint = checkpoint_above(r, seq);
 	if (replica_leads(r) && checkpoint > r->nulls_until)
 		r->nulls_until = checkpoint;
+}
+
+/* The same, and backups insist on it, for the primary may be down: see rejoin_wish(). */
+static void
+checkpoint_demand(struct zyzzyva *r, uint64_t seq)
+{
+	checkpoint_force(r, seq);
+	rejoin_wish_own(r, checkpoint_above(r, seq));
 }
 
 /*
@@ -68,7 +82,7 @@ reply(struct zyzzyva *r, const struct result *result, uint64_t seq, struct outbo
 		head.seq = 0;
 		form.tentative = false;
 	} else if ((result->flags & RESULT_LOST) != 0) {
-		checkpoint_force(r, seq);
+		checkpoint_demand(r, seq);
 		return; /* only a final reply may say so */
 	} else if (!replica_speaks(r) || history32 == NULL) {
 		return; /* a view that is changing has no history to speak of */
@@ -104,6 +118,9 @@ results(struct zyzzyva *r, const struct executed *e, struct outbox *out)
 		if (!again) {
 			r->told[result->client].timestamp = result->timestamp;
 			r->told[result->client].seq = e->seq;
+		} else if (r->told[result->client].seq <= r->stable) {
+			/* It may have come with a state, and its repeats count all the same. */
+			r->told[result->client].timestamp = result->timestamp;
 		}
 		uint64_t seq = again ? told_seq(r, result->client, result->timestamp) : e->seq;
 		if (seq == UINT64_MAX)
@@ -171,7 +188,9 @@ speculate_on_repeat(struct zyzzyva *r, const struct message *m, struct outbox *o
 		if (t->repeats % (2u * r->me.config.replicas_count) == 0)
 			to = member_others(&r->me);
 	}
-	if (to != 0 && h->size <= ENVELOPE_SIZE_MIN)
+	/* A step has one large send, and requests_take() relays what it takes for unexecuted. */
+	bool executed = h->seq <= requests_client(&r->requests, h->sender)->executed;
+	if (to != 0 && (executed || h->type != MESSAGE_REQUEST))
 		outbox_relay(out, outbox_send(out, to), h);
 }
 

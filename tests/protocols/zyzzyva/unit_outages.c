@@ -123,6 +123,13 @@ history_adopted_without_a_transfer_is_on_disk(void)
 	outage_tell(&s, 6);
 }
 
+static void
+rules_make_lasting(struct scenario *s)
+{
+	for (uint32_t i = 0; i < SCENARIO_RULES_MAX; i++)
+		s->rules[i].lasting = true;
+}
+
 static bool
 leaver_is_down(struct sim *sim)
 {
@@ -163,16 +170,101 @@ certified_write_is_answered_after_a_replica_left_alone(void)
 			    .act = SCENARIO_DROP},
 		    }};
 		/* The only operation begins at the horizon. */
-		for (uint32_t i = 0; i < SCENARIO_RULES_MAX; i++)
-			s.rules[i].lasting = true;
+		rules_make_lasting(&s);
 		outage_tell(&s, 2);
 	}
+}
+
+static bool
+is_large(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->size > ENVELOPE_SIZE_MIN;
+}
+
+/* The client does not reach a replica whose reply it needs, and loses the first one. */
+static void
+large_request_is_relayed_again(void)
+{
+	struct scenario s = {.mode = "zyzzyva",
+	    .clients = 1,
+	    .operations = 14,
+	    .value_size = 4000,
+	    .horizon_ns = MS,
+	    .lost = R(1),
+	    .rules = {
+		{.type = MESSAGE_REQUEST, .like = is_large, .times = 1},
+		{.after = 1, CRASH_FOR_GOOD(R(1))},
+		{.from = CLIENTS, .to = R(3), .after = 1, .act = SCENARIO_DROP},
+		{.from = R(3), .to = CLIENTS, .after = 1, .times = 1, .act = SCENARIO_DROP},
+	    }};
+	rules_make_lasting(&s);
+	outage_tell(&s, 2);
+}
+
+/* Two of seven crash, the primary after it has signed. The client does not reach a third one. */
+static void
+large_commit_is_relayed(void)
+{
+	struct scenario s = {.mode = "zyzzyva",
+	    .faults = 2,
+	    .clients = 1,
+	    .operations = 1,
+	    .horizon_ns = 50 * MS,
+	    .lost = R(0) | R(6),
+	    .rules = {
+		{.at_ns = 1, CRASH_FOR_GOOD(R(6))},
+		{.type = ZYZZYVA_COMMIT, .like = is_large, .times = 1, CRASH_FOR_GOOD(R(0))},
+		{.from = R(7) | R(8), .to = R(4), .act = SCENARIO_DROP},
+	    }};
+	rules_make_lasting(&s);
+	outage_tell(&s, 1);
+}
+
+static bool
+caches_shrink(struct sim *sim)
+{
+	for (uint32_t i = 0; i < sim->replicas_count; i++) {
+		sim->nodes[i].replica->executor.session.cell_size = 0;
+		sim->nodes[i].replica->executor.session.ring_size = 0;
+	}
+	return true;
+}
+
+static bool
+is_uncached(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return (h->view & BFT_REPLY_TENTATIVE) != 0 && h->size > 400;
+}
+
+/* Only a final reply may say that a result is lost, and the primary is to bring that about. */
+static void
+lost_result_is_reported_without_the_primary(void)
+{
+	struct scenario s = {.mode = "zyzzyva",
+	    .clients = 1,
+	    .operations = 40,
+	    .value_size = 1000,
+	    .horizon_ns = 100 * MS,
+	    .lost = R(0),
+	    .rules = {
+		{.when = caches_shrink},
+		{.type = MESSAGE_REPLY, .like = is_uncached, .act = SCENARIO_DROP},
+		{.after = 2, CRASH_FOR_GOOD(R(0))},
+	    }};
+	outage_tell(&s, 2);
 }
 
 static const struct unit_story stories[] = {
     STORY(first_order_waits_for_the_journal),
     STORY(history_adopted_without_a_transfer_is_on_disk),
     STORY(certified_write_is_answered_after_a_replica_left_alone),
+    STORY(large_request_is_relayed_again),
+    STORY(large_commit_is_relayed),
+    STORY(lost_result_is_reported_without_the_primary),
 };
 
 UNIT_MAIN("zyzzyva outages", stories)

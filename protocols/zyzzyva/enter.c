@@ -79,6 +79,7 @@ walk_trim(struct zyzzyva *r, struct pending *p)
 	else if (s != NULL)
 		memcpy(p->at32, s->chain32, 32);
 	p->at = r->stable;
+	p->linked = false; /* a later view may have made another history stable */
 	return s != NULL;
 }
 
@@ -88,9 +89,9 @@ walk(struct zyzzyva *r, struct pending *p, struct outbox *out)
 {
 	while (!history_is(r, p->at, p->at32)) {
 		if (p->at <= r->stable) {
-			/* Stable histories are part of what is decided: more than f lied. */
+			/* A later view has given this history up, or more than f lied. */
 			p->present = false;
-			r->figures.conflicts++;
+			r->figures.conflicts += r->stable_proof.signatures[0].view <= p->view;
 			return false;
 		}
 		struct slot *s = ledger_slot(r, p->at);

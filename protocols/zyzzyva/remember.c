@@ -146,7 +146,11 @@ zyzzyva_remember_pending(struct zyzzyva *r, struct outbox *out)
 	return true;
 }
 
-/* All that is known of a slot, once more. */
+/*
+ * The slot's bodies once more: the history's, and those kept for this view. What an earlier view
+ * might have begun with is served by the holders of its certificate, whose history it is. Here it
+ * could outgrow the journal's reserve (engine/disk/retention.h).
+ */
 static void
 slot_restate(const struct zyzzyva *r, const struct slot *s, struct outbox *out)
 {
@@ -155,7 +159,7 @@ slot_restate(const struct zyzzyva *r, const struct slot *s, struct outbox *out)
 		bool ours = s->seq <= r->top && digest_equal(b->digest32, s->history32);
 		struct word order = {.type = ZYZZYVA_ORDER_REQ, .view = r->active_view};
 		struct word body = {.type = ZYZZYVA_BODY, .view = b->kept - 1};
-		if (b->full && b->kept != 0)
+		if (b->full && b->kept != 0 && (ours || b->kept > r->me.view))
 			body_keep(r, s, b, ours ? &order : &body, out);
 	}
 }

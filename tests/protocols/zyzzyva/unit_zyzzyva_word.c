@@ -444,6 +444,103 @@ recovering_is_silent(void)
 	close_replica();
 }
 
+/* ---- histories that were given up ------------------------------------------------------------ */
+
+/* It has a up to 4, and confirms b up to 5 for view 1. */
+static void
+confirm_b(void)
+{
+	struct changed c = {.view = 1, .entries = b32 + 1, .entries_count = 5};
+	open_story();
+	grow(0, a32, 1, 1, 4);
+	for (uint64_t seq = 1; seq <= 5; seq++)
+		imagine(b32, 2, 0, seq);
+	leave_view();
+	for (c.from = 0; c.from < 3; c.from++)
+		CU_ASSERT_EQUAL(change_comes(&c), STEPPED);
+	CU_ASSERT_EQUAL(new_view_comes(1, 0x7), STEPPED);
+	for (uint64_t seq = 5; seq > 0; seq--)
+		CU_ASSERT_EQUAL(body_comes(b32, 2, 0, seq), STEPPED);
+	CU_ASSERT_PTR_NOT_NULL_FATAL(stated_of(1, 5));
+}
+
+/* A later view has made a stable before the other confirmations of b arrive. */
+static void
+confirmed_yields_to_stable(void)
+{
+	confirm_b();
+	stable_write(4, a32[4]);
+	struct stable_head *head = (void *)((struct message_header *)(void *)rig.incoming + 1);
+	for (uint16_t i = 0; i < (uint16_t)QUORUM; i++)
+		stable_sign_in(head, i, 2, (struct stable_signature *)(void *)(head + 1) + i);
+	CU_ASSERT_EQUAL(arrive(), STEPPED);
+	CU_ASSERT_EQUAL_FATAL(rig.r->stable, 4);
+	wait_ns(2ull * TICK_NS);
+	CU_ASSERT_FALSE(rig.r->pending.present);
+	states(0, 1, 5, b32[5]);
+	states(1, 1, 5, b32[5]);
+	CU_ASSERT_FALSE(rig.r->active);
+	CU_ASSERT_EQUAL(figure("violations"), 0);
+	close_replica();
+}
+
+static uint32_t
+body_count(void *keeper, const struct message_header *h, const uint8_t *rest, bool awaited)
+{
+	(void)rest;
+	(void)awaited;
+	*(uint32_t *)keeper += h->type == ZYZZYVA_ORDER_REQ || h->type == ZYZZYVA_BODY;
+	return UINT32_MAX;
+}
+
+/* As if a journal had a for view 0, and b for view 1. */
+static uint32_t
+bodies_restated(void)
+{
+	uint32_t count = 0;
+	for (uint64_t seq = 1; seq <= 5; seq++) {
+		const struct slot *s = ledger_find(rig.r, seq);
+		if (seq <= 4)
+			ledger_bank(s, a32[seq])->kept = 1;
+		ledger_bank(s, b32[seq])->kept = 2;
+	}
+	rig.out = (struct outbox){.keep = body_count, .keeper = &count, .keeps_ready = UINT32_MAX};
+	for (uint64_t part = 0; zyzzyva_replica.restate(rig.r, part, &rig.out);)
+		part++;
+	return count;
+}
+
+/* The journal has room for one history, and for another one while a view is about to begin. */
+static void
+abandoned_is_not_restated(void)
+{
+	confirm_b();
+	CU_ASSERT_EQUAL(bodies_restated(), 4 + 5);
+	leave_view();
+	CU_ASSERT_EQUAL(bodies_restated(), 4);
+	rig.moves_later = true;
+	view_begins_at(&(struct point){.view = 2, .seq = 5, .history32 = b32[5], .signers = 7});
+	CU_ASSERT_EQUAL(bodies_restated(), 5);
+	close_replica();
+}
+
+/* The client reaches this replica alone, which has its operation from a fetched state. */
+static void
+fetched_is_relayed(void)
+{
+	open_story();
+	grow(0, a32, 1, 1, 3);
+	memset(b32[4], 'b', 32);
+	stable_write(4, b32[4]);
+	CU_ASSERT_EQUAL(arrive(), STEPPED);
+	wait_ns(2ull * TICK_NS);
+	CU_ASSERT_EQUAL_FATAL(rig.transfers, 1);
+	for (uint32_t i = 0; i < 2 * N; i++)
+		CU_ASSERT_EQUAL(request_comes(1, 3), STEPPED);
+	CU_ASSERT_PTR_NOT_NULL(sent_to(MESSAGE_REQUEST, 0x7));
+	close_replica();
+}
+
 static const struct unit_story stories[] = {
     {"a fork is not stated where the former history was", fork_is_not_stated},
     {"a fork is not covered by what it leaves", fork_is_not_covered},
@@ -457,6 +554,9 @@ static const struct unit_story stories[] = {
     {"what is not in a fetched state is due", fetched_forgets},
     {"recovery is estimated by q", recovery_is_estimated},
     {"who recovers is silent", recovering_is_silent},
+    {"a confirmed history yields to a stable one", confirmed_yields_to_stable},
+    {"an abandoned history is not restated", abandoned_is_not_restated},
+    {"a request that a fetched state has is relayed", fetched_is_relayed},
 };
 
 UNIT_MAIN("zyzzyva_word", stories)

@@ -6,6 +6,7 @@
 
 #include "crypto/multibuffer.h"
 #include "crypto/reference.h"
+#include "crypto/sha_pair.h"
 #include "tests/support/unit.h"
 #include "tests/vectors/hex.h"
 #include "tests/vectors/sha256.h"
@@ -205,12 +206,36 @@ thresholds(void)
 	multibuffer_close(&m);
 }
 
+static void
+pairs(void)
+{
+	enum { SIZE = SHA_PAIR_HEAD_SIZE + SHA_PAIR_PAGE_SIZE };
+	sha_pair_function *digest = sha_pair_find();
+	for (uint32_t round = 0; digest != NULL && round < 20; round++) {
+		uint8_t messages[2][SIZE];
+		struct sha_pair pair = {.fetches = {data, data, data, data}};
+		for (uint32_t i = 0; i < 2; i++) {
+			for (uint32_t at = 0; at < SIZE; at++)
+				messages[i][at] = (uint8_t)((at + 1) * (at + round) * (i + 3) >> 3);
+			memcpy(pair.heads[i], messages[i], SHA_PAIR_HEAD_SIZE);
+			pair.pages[i] = messages[i] + SHA_PAIR_HEAD_SIZE;
+		}
+		digest(&pair);
+		for (uint32_t i = 0; i < 2; i++) {
+			uint8_t expected[DIGEST_SIZE];
+			reference_digest(messages[i], SIZE, expected);
+			CU_ASSERT_EQUAL(memcmp(pair.digests[i], expected, DIGEST_SIZE), 0);
+		}
+	}
+}
+
 static const struct unit_story stories[] = {
     {"published examples", published},
     {"pattern against two other implementations", pattern},
     {"bursts of 1 to 130, equal and mixed lengths", bursts},
     {"many jobs and a long one", large},
     {"exact buffers", exact},
+    {"pairs of pages", pairs},
     {"thresholds are repeatable where fixed", thresholds},
 };
 

@@ -2,9 +2,11 @@
 /* See pages.h. Main thread only. */
 #include "lcore/host/pages.h"
 
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 
 #ifndef MADV_COLLAPSE
 #define MADV_COLLAPSE 25
@@ -15,6 +17,11 @@ enum { LINE_SIZE = 512 };
 static const uint64_t LARGE = 2 << 20;
 /* A sanitizer's shadow is terabytes of address space, nearly all of it untouched. */
 static const uint64_t MAPPING_MAX = 1ull << 37;
+
+struct mapping {
+	uint64_t from;
+	uint64_t to;
+};
 
 /* Of the mapping's whole large pages. */
 static uint64_t
@@ -35,20 +42,20 @@ mapping_enlarge(uint64_t from, uint64_t to)
 }
 
 /*
- * One line of /proc/self/maps: "from-to rwxp offset device inode  name". The heap
- * and anonymous memory have inode 0, and the memory file that DPDK makes where
- * it does without hugepages has a name that says so.
+ * The line that begins a mapping in /proc/self/smaps: "from-to rwxp offset device inode  name".
+ * The heap and anonymous memory have inode 0, and the memory file that DPDK makes where it does
+ * without hugepages has a name that says so. Other mappings are read as empty.
  */
-static uint64_t
-line_enlarge(const char *line)
+static void
+mapping_read(const char *line, struct mapping *mapping)
 {
 	unsigned long from, to, inode;
 	char may[5];
-	if (sscanf(line, "%lx-%lx %4s %*s %*s %lu", &from, &to, may, &inode) != 4 ||
-	    may[0] != 'r' || may[1] != 'w' || strstr(line, "[stack]") != NULL ||
-	    (inode != 0 && strstr(line, "/memfd:nohuge") == NULL))
-		return 0;
-	return mapping_enlarge(from, to);
+	if (sscanf(line, "%lx-%lx %4s %*s %*s %lu", &from, &to, may, &inode) != 4)
+		return;
+	bool own = may[0] == 'r' && may[1] == 'w' && strstr(line, "[stack]") == NULL &&
+		   (inode == 0 || strstr(line, "/memfd:nohuge") != NULL);
+	*mapping = (struct mapping){.from = from, .to = own ? to : from};
 }
 
 uint64_t
@@ -59,8 +66,36 @@ pages_enlarge(void)
 	FILE *maps = fopen("/proc/self/maps", "re");
 	if (maps == NULL)
 		return 0;
-	while (fgets(line, sizeof(line), maps) != NULL)
-		moved += line_enlarge(line);
+	while (fgets(line, sizeof(line), maps) != NULL) {
+		struct mapping mapping = {0};
+		mapping_read(line, &mapping);
+		moved += mapping_enlarge(mapping.from, mapping.to);
+	}
+	fclose(maps);
+	return moved;
+}
+
+/* A mapping's last line has its flags; "hg" stands for MADV_HUGEPAGE. */
+uint64_t
+pages_enlarge_advised(void)
+{
+	char line[LINE_SIZE];
+	struct mapping mapping = {0};
+	uint64_t moved = 0;
+	FILE *maps = fopen("/proc/self/smaps", "re");
+	if (maps == NULL)
+		return 0;
+	prctl(PR_SET_THP_DISABLE, 0ul, 0ul, 0ul, 0ul);
+	while (fgets(line, sizeof(line), maps) != NULL) {
+		mapping_read(line, &mapping);
+		if (strncmp(line, "VmFlags:", 8) != 0)
+			continue;
+		if (strstr(line, " hg") != NULL)
+			moved += mapping_enlarge(mapping.from, mapping.to);
+		else
+			madvise((void *)(uintptr_t)mapping.from, mapping.to - mapping.from,
+			    MADV_NOHUGEPAGE);
+	}
 	fclose(maps);
 	return moved;
 }

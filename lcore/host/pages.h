@@ -20,4 +20,11 @@
  */
 uint64_t pages_enlarge(void);
 
+/*
+ * The same for a store, but only for mappings whose owner has asked for large pages; all others
+ * keep small ones. Every slot of a store's log has room for the largest value, and most hold a
+ * few bytes: each would take a large page. Undoes PR_SET_THP_DISABLE.
+ */
+uint64_t pages_enlarge_advised(void);
+
 #endif

@@ -179,10 +179,7 @@ listen_open(struct listen *l, const struct options *options, char *error)
 	TAILQ_INIT(&l->parked);
 	TAILQ_INIT(&l->probing);
 	files_raise(l);
-	/*
-	 * Every batch of a log has room for the largest value, and most have a few bytes: each
-	 * would take a huge page, zeroed when it is touched first, in the midst of an answer.
-	 */
+	/* Buffers and logs are sparse; pages_enlarge_advised() exempts the replicated state. */
 	prctl(PR_SET_THP_DISABLE, 1ul, 0ul, 0ul, 0ul);
 	if (l->epoll < 0 || !memory_open(l))
 		return fail(error,

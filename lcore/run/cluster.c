@@ -801,7 +801,10 @@ cluster_open(struct cluster *c, const struct cluster_config *config, char *error
 void
 cluster_run(struct cluster *c)
 {
-	pages_enlarge();
+	if (c->options->workload == WORKLOAD_STORE)
+		pages_enlarge_advised();
+	else
+		pages_enlarge();
 	for (uint32_t i = 1; i < c->lcores_count; i++)
 		rte_eal_remote_launch(loop_run, &c->loops[i], c->lcores->list[i].lcore);
 	loop_run(&c->loops[0]);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "tests/support/unit.h"
@@ -86,9 +87,28 @@ twice_is_harmless(void)
 	munmap(at, MAPPING);
 }
 
+/* The last story: what is not advised keeps small pages for good. */
+static void
+a_store_enlarges_only_what_is_advised(void)
+{
+	bool offered = kernel_offers();
+	prctl(PR_SET_THP_DISABLE, 1ul, 0ul, 0ul, 0ul);
+	uint8_t *state = mapping_take();
+	madvise(state, MAPPING, MADV_HUGEPAGE);
+	uint8_t *sparse = mapping_take();
+	uint64_t moved = pages_enlarge_advised();
+	CU_ASSERT(mapping_holds(state));
+	CU_ASSERT(!offered || moved >= TOUCHED - LARGE);
+	sparse[TOUCHED + 2 * LARGE] = 1;
+	CU_ASSERT_EQUAL(pages_present(sparse + TOUCHED + LARGE, MAPPING - TOUCHED - LARGE), 1);
+	munmap(sparse, MAPPING);
+	munmap(state, MAPPING);
+}
+
 static const struct unit_story stories[] = {
     {"contents stay, and the untouched stays away", contents_stay_and_the_untouched_stays_away},
     {"twice is harmless", twice_is_harmless},
+    {"a store enlarges only what is advised", a_store_enlarges_only_what_is_advised},
 };
 
 UNIT_MAIN("pages", stories)

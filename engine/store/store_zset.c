@@ -82,11 +82,29 @@ zset_score_remove(struct store_call *c, uint32_t member)
 
 /* ---- numbers ----------------------------------------------------------- */
 
+/* Up to 15 digits, which a double holds exactly: most scores, and strtod() is slow. */
+static bool
+digits_read(const struct command_argument *argument, double *score)
+{
+	int64_t number = 0;
+	if (argument->size == 0 || argument->size > 15)
+		return false;
+	for (uint32_t i = 0; i < argument->size; i++) {
+		if (argument->bytes[i] < '0' || argument->bytes[i] > '9')
+			return false;
+		number = 10 * number + (argument->bytes[i] - '0');
+	}
+	*score = (double)number;
+	return true;
+}
+
 bool
 zset_score_read(const struct command_argument *argument, double *score)
 {
 	char text[512];
 	char *end = text;
+	if (digits_read(argument, score))
+		return true;
 	if (argument->size > 0 && argument->size < sizeof(text) && !isspace(argument->bytes[0])) {
 		memcpy(text, argument->bytes, argument->size);
 		text[argument->size] = '\0';

@@ -36,6 +36,7 @@ struct pair {
 	uint64_t code;
 	struct command_argument name;
 	uint32_t member; /* 0: none */
+	uint32_t place;	 /* by this score, once pair_insert() has found or made one; else 0 */
 	struct element_key key;
 };
 
@@ -54,6 +55,7 @@ pair_next(struct store_call *c, const struct addition *a, struct store_words *wo
 	}
 	element_named(c, &a->l, &p->name, &p->key);
 	p->member = element_find(c, &p->key);
+	p->place = 0;
 	c->work--;
 }
 
@@ -97,12 +99,24 @@ pair_insert(struct store_call *c, struct addition *a, struct pair *p)
 		chain_link(c->store, p->member, MARK);
 		collection_count_add(c, &a->l, 1);
 	}
-	uint32_t place = place_find(c, a, p);
-	if (place == 0)
-		place = zset_score_insert(c->store, a->l.side, p->code, &p->name);
-	if (place != 0)
-		chain_link(c->store, place, MARK);
-	return place != 0;
+	p->place = place_find(c, a, p);
+	if (p->place == 0)
+		p->place = zset_score_insert(c->store, a->l.side, p->code, &p->name);
+	if (p->place != 0)
+		chain_link(c->store, p->place, MARK);
+	return p->place != 0;
+}
+
+static void
+pair_settle(struct store_call *c, const struct pair *p, bool undo)
+{
+	if (p->place == 0)
+		return;
+	if (p->member != 0 && !(undo && is_marked(c, p->member)) &&
+	    zset_code_of(c->store, p->member) == p->code)
+		chain_link(c->store, p->place, 0);
+	else
+		place_remove(c, p->place);
 }
 
 /* Places that no member has taken go, and marks; `undo`: with the new members. */
@@ -112,14 +126,8 @@ settle(struct store_call *c, struct addition *a, bool undo)
 	struct pair p;
 	for (struct store_words words = a->pairs; words.left > 0;) {
 		pair_next(c, a, &words, &p);
-		uint32_t place = place_find(c, a, &p);
-		if (place == 0)
-			continue;
-		if (p.member != 0 && !(undo && is_marked(c, p.member)) &&
-		    zset_code_of(c->store, p.member) == p.code)
-			chain_link(c->store, place, 0);
-		else
-			place_remove(c, place);
+		p.place = place_find(c, a, &p);
+		pair_settle(c, &p, undo);
 	}
 	for (struct store_words words = a->pairs; undo && words.left > 0;) {
 		pair_next(c, a, &words, &p);
@@ -133,7 +141,7 @@ settle(struct store_call *c, struct addition *a, bool undo)
 /* ---- what always succeeds ---------------------------------------------- */
 
 static void
-pair_apply(struct store_call *c, struct addition *a, struct pair *p)
+pair_apply(struct store_call *c, struct addition *a, const struct pair *p)
 {
 	if (p->member != 0 && is_marked(c, p->member)) {
 		chain_link(c->store, p->member, 0);
@@ -153,10 +161,29 @@ pair_apply(struct store_call *c, struct addition *a, struct pair *p)
 	kv_record_write(&c->store->heap, p->member, 0, (const uint8_t *)&bytes, sizeof(bytes));
 	a->updated++;
 	/* The former place, unless a word asks for it: then it is settled in the end. */
-	p->code = before;
-	uint32_t place = place_find(c, a, p);
+	struct element_key key;
+	zset_key(a->l.side, before, &p->name, &key);
+	uint32_t place = kv_tree_find(&c->store->scores, &key.key);
 	if (place != 0 && !is_marked(c, place))
 		place_remove(c, place);
+}
+
+/* `last` is as pair_insert() left it. If it is the only pair, it need not be looked up again. */
+static void
+pairs_apply(struct store_call *c, struct addition *a, const struct pair *last)
+{
+	struct pair p;
+	if (a->pairs.left == 2) {
+		pair_apply(c, a, last);
+		pair_settle(c, last, false);
+		c->work -= 2; /* the rules charge for every pass */
+		return;
+	}
+	for (struct store_words words = a->pairs; words.left > 0;) {
+		pair_next(c, a, &words, &p);
+		pair_apply(c, a, &p);
+	}
+	settle(c, a, false);
 }
 
 /* False, with an error as the answer: no space, and nothing has changed. */
@@ -171,12 +198,8 @@ addition_run(struct store_call *c, struct addition *a)
 	}
 	if (!space && a->l.side != 0)
 		settle(c, a, true);
-	for (struct store_words words = a->pairs; space && words.left > 0;) {
-		pair_next(c, a, &words, &p);
-		pair_apply(c, a, &p);
-	}
 	if (space)
-		settle(c, a, false);
+		pairs_apply(c, a, &p);
 	if (!space || a->added + a->updated > 0)
 		collection_end(c, &a->l);
 	if (!space)

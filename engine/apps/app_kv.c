@@ -39,6 +39,7 @@ kv_prefetch(const void *self, const struct app_op *ops, uint32_t count)
 {
 	const struct kv_store *store = self;
 	uint64_t hashes[APP_BURST_MAX];
+	const uint8_t *targets[APP_BURST_MAX];
 	bool writes[APP_BURST_MAX];
 	uint32_t hashes_count = 0;
 	check(count <= APP_BURST_MAX);
@@ -54,11 +55,16 @@ kv_prefetch(const void *self, const struct app_op *ops, uint32_t count)
 			       ops[i].bytes, ops[i].size, &key, &writes[hashes_count])) {
 			continue;
 		}
-		hashes[hashes_count] = kv_index_hash(&store->index, &key);
-		__builtin_prefetch(kv_index_bucket(&store->index, hashes[hashes_count++]));
+		hashes[hashes_count++] = kv_index_hash(&store->index, &key);
 	}
-	for (uint32_t i = 0; i < hashes_count; i++)
-		kv_index_prefetch(&store->index, hashes[i], writes[i]);
+	if (hashes_count == 0)
+		return;
+	kv_index_prefetch_buckets(&store->index, hashes, hashes_count);
+	kv_index_prefetch_records(&store->index, hashes, hashes_count, targets);
+	for (uint32_t i = 0; i < hashes_count; i++) {
+		if (writes[i])
+			state_prefetch(store->state, targets[i]);
+	}
 }
 
 /* What is no operation changes nothing either. */

@@ -2,6 +2,8 @@
 /* Chains of buckets. See kv_index.h. The executor's core. */
 #include "engine/kv/kv_index.h"
 
+#include <emmintrin.h>
+
 #include "engine/base/check.h"
 
 __extension__ typedef unsigned __int128 wide;
@@ -66,20 +68,29 @@ key_equals(const struct kv_heap *heap, uint32_t record, const struct kv_key *key
 	       (key->size == 0 || memcmp(r->key, key->bytes, key->size) == 0);
 }
 
+/* Bit i: place i has the hash's tag. A loop's exit would be mispredicted. */
+static uint32_t
+tags_equal(const struct kv_bucket *bucket, uint64_t hash)
+{
+	static_assert(sizeof(bucket->tags) == sizeof(__m128i), "one comparison");
+	__m128i equal = _mm_cmpeq_epi16(
+	    _mm_loadu_si128((const void *)bucket->tags), _mm_set1_epi16((short)kv_index_tag(hash)));
+	return (uint32_t)_mm_movemask_epi8(_mm_packs_epi16(equal, _mm_setzero_si128()));
+}
+
 uint32_t
 kv_index_find(const struct kv_index *index, const struct kv_tree *tree, const struct kv_key *key,
     uint64_t hash)
 {
 	const struct kv_bucket *first = kv_index_bucket(index, hash);
 	const struct kv_bucket *bucket = first;
-	uint16_t tag = kv_index_tag(hash);
 	if (!fresh(index, first))
 		return 0;
 	for (;;) {
-		for (uint32_t i = 0; i < KV_BUCKET_RECORDS; i++) {
-			uint32_t record = bucket->records[i];
-			if (bucket->tags[i] == tag && record != 0 &&
-			    key_equals(index->heap, record, key))
+		for (uint32_t places = tags_equal(bucket, hash); places != 0;
+		     places &= places - 1) {
+			uint32_t record = bucket->records[__builtin_ctz(places)];
+			if (record != 0 && key_equals(index->heap, record, key))
 				return record;
 		}
 		if (bucket->more == 0)
@@ -263,20 +274,33 @@ kv_index_lacks(const struct kv_index *index, uint64_t hash, uint32_t record)
 	return first->overflow > 0 && !place_find(index, first, record, &place);
 }
 
+/*
+ * A prefetch that misses the TLB holds up the instructions behind it. So addresses are computed
+ * first, and the loops that prefetch are short enough for their misses to overlap.
+ */
 void
-kv_index_prefetch(const struct kv_index *index, uint64_t hash, bool writes)
+kv_index_prefetch_buckets(const struct kv_index *index, const uint64_t *hashes, uint32_t count)
 {
-	const struct kv_bucket *bucket = kv_index_bucket(index, hash);
-	uint32_t place = 0;
-	while (place < KV_BUCKET_RECORDS && bucket->tags[place] != kv_index_tag(hash))
-		place++;
-	if (place == KV_BUCKET_RECORDS || bucket->records[place] == 0 || !fresh(index, bucket))
-		return;
-	const uint8_t *record = kv_heap_at(index->heap, bucket->records[place]);
-	__builtin_prefetch(record);
-	__builtin_prefetch(record + KV_UNIT_SIZE);
-	if (writes)
-		state_prefetch(index->state, record);
+	for (uint32_t i = 0; i < count; i++)
+		__builtin_prefetch(kv_index_bucket(index, hashes[i]));
+}
+
+void
+kv_index_prefetch_records(
+    const struct kv_index *index, const uint64_t *hashes, uint32_t count, const uint8_t **targets)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		const struct kv_bucket *bucket = kv_index_bucket(index, hashes[i]);
+		uint32_t places = fresh(index, bucket) ? tags_equal(bucket, hashes[i]) : 0;
+		uint32_t record = places != 0 ? bucket->records[__builtin_ctz(places)] : 0;
+		targets[i] = record != 0 ? kv_heap_at(index->heap, record) : (const void *)bucket;
+		if (record == 0 && bucket->more != 0)
+			__builtin_prefetch(&index->buckets[bucket->more]);
+	}
+	for (uint32_t i = 0; i < count; i++) {
+		__builtin_prefetch(targets[i]);
+		__builtin_prefetch(targets[i] + KV_UNIT_SIZE);
+	}
 }
 
 static bool

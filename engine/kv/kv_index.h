@@ -98,7 +98,13 @@ uint32_t kv_index_overflow(const struct kv_index *index, uint64_t chain);
 /* Is this record of the tree one of those? */
 bool kv_index_lacks(const struct kv_index *index, uint64_t hash, uint32_t record);
 
-/* Fetches the first record with the hash's tag, if its bucket is there; `writes`: to change it. */
-void kv_index_prefetch(const struct kv_index *index, uint64_t hash, bool writes);
+/*
+ * Fetch the first buckets of several keys; and, some time later, the records that have their tags.
+ * A target is what a write would probably change: that record, or else the bucket.
+ */
+void kv_index_prefetch_buckets(
+    const struct kv_index *index, const uint64_t *hashes, uint32_t count);
+void kv_index_prefetch_records(
+    const struct kv_index *index, const uint64_t *hashes, uint32_t count, const uint8_t **targets);
 
 #endif

@@ -54,6 +54,7 @@ kv_store_open(struct kv_store *store, const struct app_options *options, struct 
 	if (header == NULL || table == NULL || store->heap.spans == NULL ||
 	    store->heap.units == NULL)
 		return -ENOMEM;
+	state_populate(state, table, kv_index_chains(heap) * sizeof(struct kv_bucket));
 	store->state = state;
 	store->header = header;
 	store->keys = (struct kv_tree){.heap = &store->heap, .header = &header->keys};

@@ -60,14 +60,32 @@ entry_compare(const struct kv_tree *tree, const struct kv_key *key, const struct
 	return kv_key_compare(key, &other);
 }
 
+/* Fetches the records that the next three steps of a binary search may compare. */
+static void
+pivots_prefetch(const struct kv_tree *tree, const struct kv_node *node, uint32_t low, uint32_t high)
+{
+	uint32_t bounds[9] = {[0] = low, [8] = high + 1};
+	for (uint32_t step = 4; step > 0; step /= 2) {
+		for (uint32_t i = step; i < 8; i += 2 * step) {
+			uint32_t middle = (bounds[i - step] + bounds[i + step] - 1) / 2;
+			bounds[i] = middle + 1;
+			if (middle < high)
+				__builtin_prefetch(kv_record_at(tree->heap, node->records[middle]));
+		}
+	}
+}
+
 /* Number of the node's entries that are not above the key. */
 static uint32_t
 node_rank(const struct kv_tree *tree, const struct kv_node *node, const struct kv_key *key)
 {
 	uint32_t low = 0;
 	uint32_t high = node->count;
-	while (low < high) {
+	for (uint32_t step = 0; low < high; step++) {
 		uint32_t middle = (low + high) / 2;
+		/* Keys with a long common prefix are compared by their records at every step. */
+		if (step % 3 == 0 && key->head == node->heads[middle])
+			pivots_prefetch(tree, node, low, high);
 		if (entry_compare(tree, key, node, middle) >= 0)
 			low = middle + 1;
 		else
@@ -84,6 +102,9 @@ descend(const struct kv_tree *tree, const struct kv_key *key, struct path *path)
 	path->found = 0;
 	for (uint32_t level = tree->header->levels; level-- > 0;) {
 		const struct kv_node *node = node_at(tree, ref);
+		/* The lowest levels of a large tree are not in the cache. */
+		if (level + 2 < tree->header->levels)
+			undo_prefetch((const uint8_t *)node);
 		uint32_t rank = node_rank(tree, node, key);
 		uint32_t index = rank > 0 ? rank - 1 : 0;
 		path->steps[level] = (struct step){.node = ref, .index = index};

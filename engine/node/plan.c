@@ -10,6 +10,9 @@
 
 /* Eight segments of the largest size that the format allows. */
 #define PLAN_JOURNAL_SIZE_MAX (8ull << 30)
+/* More pages than a few commands return to. Benchmarks prefer throughput, and hash only at
+ * checkpoints. */
+#define PLAN_QUEUED_MAX 32
 
 static uint8_t
 request_proof(const struct options *options)
@@ -192,7 +195,9 @@ plan_executor(struct plan *plan, const struct plan_input *input)
 		},
 	    .result_size_max = result_size_max,
 	    .marks_max = 2,
+	    .queued_max = o->workload == WORKLOAD_STORE ? PLAN_QUEUED_MAX : 0,
 	    .huge_pages = true,
+	    .populate = o->workload == WORKLOAD_STORE,
 	};
 }
 

@@ -355,9 +355,11 @@ state_options(const struct executor_options *options)
 	    .undo_count = options->undo_count,
 	    .checkpoints_max = options->checkpoints_max,
 	    .marks_max = options->marks_max,
+	    .queued_max = options->queued_max,
 	    .huge_pages = options->huge_pages,
 	    .populate = options->populate,
 	    .digester = options->digester,
+	    .pair = options->pair,
 	};
 }
 

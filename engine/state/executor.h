@@ -59,9 +59,11 @@ struct executor_options {
 	uint32_t undo_count;	    /* blocks of history (engine/state/state.h); 0: none */
 	uint32_t checkpoints_max;   /* checkpoints needed at once */
 	uint32_t marks_max;	    /* marks and checkpoints alive at once */
+	uint32_t queued_max;	    /* dirty pages that wait for a checkpoint; 0: all */
 	bool huge_pages;
-	bool populate; /* the undo log resident from the start */
+	bool populate; /* hash tables are resident from the start */
 	struct digester digester;
+	sha_pair_function *pair;		  /* as in struct state_options */
 	const struct executor_observer *observer; /* outlives the executor; NULL: nobody */
 };
 

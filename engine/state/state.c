@@ -13,10 +13,13 @@
 enum {
 	HASH_STRIDE = 1088, /* bytes from one prefixed block to the next: cache lines */
 	HASH_INPUT_SIZE = STATE_HASH_PREFIX + STATE_PAGE_SIZE,
+	HUGE_PAGE_SIZE = 2 << 20,
 	CURSOR_LEVEL_SHIFT = 40,
 };
 static_assert(HASH_INPUT_SIZE <= HASH_STRIDE, "a block and its prefix fit");
 static_assert((int)UNDO_BLOCK_SIZE == STATE_PAGE_SIZE, "a version is a block");
+static_assert((int)SHA_PAIR_HEAD_SIZE == STATE_HASH_PREFIX, "a head is a prefix");
+static_assert((int)SHA_PAIR_PAGE_SIZE == STATE_PAGE_SIZE, "blocks are hashed in place");
 static_assert(STATE_FANOUT == 32, "index / STATE_FANOUT is the parent's index");
 
 #define STATE_SIZE_MAX (1ull << 40) /* bytes: block indexes are 32 bits */
@@ -27,6 +30,7 @@ static const uint8_t zero_block[STATE_PAGE_SIZE];
 struct layout {
 	uint64_t blocks;
 	uint64_t stale;
+	uint64_t queue;
 	uint64_t undo_blocks;
 	uint64_t versions;
 	uint64_t marks;
@@ -74,6 +78,12 @@ stale_set(struct state *state, uint32_t level, uint32_t index)
 	*stale_word(state, level, index) |= 1ull << (index & 63);
 }
 
+static inline void
+stale_clear(struct state *state, uint32_t level, uint32_t index)
+{
+	*stale_word(state, level, index) &= ~(1ull << (index & 63));
+}
+
 static inline bool
 is_top(const struct state *state, uint32_t level)
 {
@@ -116,13 +126,13 @@ state_open(struct state *state, const struct state_options *options)
 	/* Advice only: without huge pages everything works, with more TLB misses. */
 	if (options->huge_pages)
 		(void)madvise(memory, layout.size, MADV_HUGEPAGE);
-	if (options->populate)
-		(void)madvise(memory + layout.undo_blocks,
-		    (size_t)state->undo_count << STATE_PAGE_SHIFT, MADV_POPULATE_WRITE);
+	state->populate = options->populate;
 	state->memory = memory;
 	state->memory_size = layout.size;
 	state->base = memory;
 	state->stale = (uint64_t *)(void *)(memory + layout.stale);
+	state->queue = (uint32_t *)(void *)(memory + layout.queue);
+	state->round = 1;
 	state->undo.blocks = (struct undo_block *)(void *)(memory + layout.blocks);
 	state->undo.bytes = memory + layout.undo_blocks;
 	state->undo.versions = (struct undo_version *)(void *)(memory + layout.versions);
@@ -155,6 +165,27 @@ state_reserve(struct state *state, uint64_t size, uint64_t alignment)
 }
 
 void
+state_populate(struct state *state, void *at, uint64_t size)
+{
+	volatile uint8_t *bytes = at;
+	for (uint64_t i = 0; state->populate && i < size; i += HUGE_PAGE_SIZE)
+		bytes[i] = bytes[i];
+}
+
+/* The page no longer has the digest that is kept above it. */
+static void
+page_outdate(struct state *state, uint32_t page)
+{
+	stale_set(state, 0, page);
+	state->unhashed++;
+	if (state->queued_max == 0 || state->undo.blocks[page].round == state->round)
+		return;
+	check(state->queue_end < state->blocks_count[0]);
+	state->undo.blocks[page].round = state->round;
+	state->queue[state->queue_end++] = page;
+}
+
+void
 state_modify_pages(struct state *state, uint64_t first, uint64_t last)
 {
 	check(first <= last);
@@ -164,8 +195,8 @@ state_modify_pages(struct state *state, uint64_t first, uint64_t last)
 		if (state->undo.blocks[page].epoch == state->undo.epoch)
 			continue;
 		touch(state, page);
-		state->unhashed += !stale_test(state, 0, (uint32_t)page);
-		stale_set(state, 0, (uint32_t)page);
+		if (!stale_test(state, 0, (uint32_t)page))
+			page_outdate(state, (uint32_t)page);
 		state->statistics.pages_dirtied++;
 	}
 }
@@ -437,7 +468,7 @@ state_transfer_install(struct state *state, const struct state_block *block, con
 		want_children(state, block, bytes);
 	touch(state, block_number(state, level, index));
 	memcpy(block_bytes(state, block_number(state, level, index)), bytes, STATE_PAGE_SIZE);
-	*stale_word(state, level, index) &= ~(1ull << (index & 63));
+	stale_clear(state, level, index);
 	check(state->missing[level] > 0);
 	state->missing[level]--;
 	state->statistics.blocks_installed++;
@@ -554,17 +585,23 @@ mark_push(struct state *state, uint64_t seq, bool checkpoint)
 
 /* ---- digests ----------------------------------------------------------- */
 
+static void
+prefix_write(const struct state *state, const struct state_block *block, uint8_t *prefix)
+{
+	/* The top block's digest is the root: it covers the region's size. */
+	uint64_t index = is_top(state, block->level) ? state->blocks_count[0] : block->index;
+	memcpy(prefix, &index, sizeof(index));
+	memcpy(prefix + 8, &block->level, sizeof(block->level));
+	memcpy(prefix + 12, &hash_tag, sizeof(hash_tag));
+}
+
 /* Writes a block with its prefix as input `lane` of the next hash burst. */
 static void
 hash_input_write(
     struct state *state, uint32_t lane, const struct state_block *block, const uint8_t *bytes)
 {
 	uint8_t *input = state->hash_input + (size_t)lane * HASH_STRIDE;
-	/* The top block's digest is the root: it covers the region's size. */
-	uint64_t index = is_top(state, block->level) ? state->blocks_count[0] : block->index;
-	memcpy(input, &index, sizeof(index));
-	memcpy(input + 8, &block->level, sizeof(block->level));
-	memcpy(input + 12, &hash_tag, sizeof(hash_tag));
+	prefix_write(state, block, input);
 	memcpy(input + STATE_HASH_PREFIX, bytes, STATE_PAGE_SIZE);
 }
 
@@ -601,9 +638,52 @@ digest_store(struct state *state, uint32_t level, uint32_t index, const uint8_t 
 	memcpy(above, digest32, DIGEST_SIZE);
 }
 
+/* Hashes two blocks, which may be the same, in place. */
+static void
+hash_pair(struct state *state, uint32_t level, const uint32_t indexes[2],
+    const uint8_t *const fetches[SHA_PAIR_FETCHES])
+{
+	struct sha_pair pair;
+	bool zero[2];
+	memcpy(pair.fetches, fetches, sizeof(pair.fetches));
+	for (uint32_t i = 0; i < 2; i++) {
+		const uint8_t *above = digest_above(state, level, indexes[i]);
+		__builtin_prefetch(above);
+		if (!is_top(state, level))
+			state_prefetch(state, above);
+		prefix_write(state, &(struct state_block){level, indexes[i]}, pair.heads[i]);
+		pair.pages[i] = block_bytes(state, block_number(state, level, indexes[i]));
+		zero[i] = digest_is_zero(state, level, pair.pages[i]);
+	}
+	if (!zero[0] || !zero[1])
+		state->pair(&pair);
+	for (uint32_t i = 0; i < (indexes[0] == indexes[1] ? 1u : 2u); i++) {
+		state->statistics.blocks_hashed += !zero[i];
+		digest_store(state, level, indexes[i], zero[i] ? zero_block : pair.digests[i]);
+	}
+}
+
+static void
+hash_pairs(struct state *state, uint32_t level, const uint32_t *indexes, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i += 2) {
+		const uint8_t *fetches[SHA_PAIR_FETCHES];
+		for (uint32_t k = 0; k < SHA_PAIR_FETCHES; k++) {
+			uint32_t next = i + 2 + k < count ? i + 2 + k : i;
+			fetches[k] = block_bytes(state, block_number(state, level, indexes[next]));
+		}
+		const uint32_t two[2] = {indexes[i], indexes[i + 1 < count ? i + 1 : i]};
+		hash_pair(state, level, two, fetches);
+	}
+}
+
 static void
 hash_blocks(struct state *state, uint32_t level, const uint32_t *indexes, uint32_t count)
 {
+	if (state->pair != NULL) {
+		hash_pairs(state, level, indexes, count);
+		return;
+	}
 	struct digest_job jobs[STATE_HASH_BURST];
 	uint32_t jobs_count = 0;
 	check(count <= STATE_HASH_BURST);
@@ -652,6 +732,59 @@ rehash_level(struct state *state, uint32_t level)
 	hash_blocks(state, level, indexes, count);
 }
 
+/* The first `count` pages of the queue have been hashed. */
+static void
+queue_pop(struct state *state, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t page = state->queue[state->queue_first++];
+		stale_clear(state, 0, page);
+		/* The next write must set its stale bit. */
+		undo_rearm(&state->undo, page);
+	}
+	state->unhashed -= count;
+}
+
+void
+state_hash_queued(struct state *state)
+{
+	check(!state->transferring && !state->savepoint);
+	while (state_queued(state) > state->queued_max) {
+		uint32_t due = (state_queued(state) - state->queued_max + 1) & ~1u;
+		uint32_t count = due < STATE_HASH_BURST ? due : STATE_HASH_BURST;
+		hash_blocks(state, 0, state->queue + state->queue_first, count);
+		queue_pop(state, count);
+	}
+}
+
+void
+state_hash_meanwhile(struct state *state, const uint8_t *const at[2])
+{
+	const uint8_t *fetches[SHA_PAIR_FETCHES];
+	uint32_t count = 0;
+	if (state->undo_count == 0)
+		return;
+	for (uint32_t i = 0; i < 2; i++) {
+		if (at[i] == NULL)
+			continue;
+		uint64_t page = (uint64_t)(at[i] - state->base) >> STATE_PAGE_SHIFT;
+		if (state->undo.blocks[page].epoch != state->undo.epoch)
+			fetches[count++] = block_bytes(state, page);
+	}
+	if (state->pair == NULL || state_queued(state) <= state->queued_max) {
+		while (count > 0)
+			undo_prefetch(fetches[--count]);
+		return;
+	}
+	check(!state->transferring && !state->savepoint);
+	const uint32_t *pages = state->queue + state->queue_first;
+	undo_next_bytes(&state->undo, fetches + 2);
+	while (count < 2)
+		fetches[count++] = fetches[2];
+	hash_pair(state, 0, pages, fetches);
+	queue_pop(state, 2);
+}
+
 /* From the pages up: afterwards no block is stale and target32 is the root. */
 void
 state_rehash(struct state *state)
@@ -659,6 +792,9 @@ state_rehash(struct state *state)
 	for (uint32_t level = 0; level < state->levels; level++)
 		rehash_level(state, level);
 	state->unhashed = 0;
+	state->queue_first = 0;
+	state->queue_end = 0;
+	state->round++;
 	/* All pages are clean: the next write to each must set its stale bit. */
 	state->undo.epoch++;
 }
@@ -705,10 +841,12 @@ shape(struct state *state, const struct state_options *options)
 	} while (true);
 	state->size = pages << STATE_PAGE_SHIFT;
 	state->undo_count = options->undo_count;
+	state->queued_max = options->undo_count == 0 ? 0 : options->queued_max;
 	state->marks_max = options->undo_count == 0 ? 1 : options->marks_max;
 	state->undo.marks_max = state->marks_max + 1;
 	state->undo.capacity = undo_capacity(options, number);
 	state->digester = options->digester;
+	state->pair = options->pair;
 }
 
 /* The offset of a part of `size` bytes at the end of the layout, which grows. */
@@ -730,6 +868,8 @@ lay_out(const struct state *state)
 	(void)lay_part(&layout, blocks << STATE_PAGE_SHIFT);
 	layout.blocks = lay_part(&layout, blocks * sizeof(struct undo_block));
 	layout.stale = lay_part(&layout, words * sizeof(uint64_t));
+	uint64_t queued = state->queued_max == 0 ? 0 : state->blocks_count[0];
+	layout.queue = lay_part(&layout, queued * sizeof(uint32_t));
 	layout.marks = lay_part(&layout, state->undo.marks_max * sizeof(struct undo_mark));
 	layout.hash_input = lay_part(&layout, (uint64_t)STATE_HASH_BURST * HASH_STRIDE);
 	layout.hash_output = lay_part(&layout, (uint64_t)STATE_HASH_BURST * DIGEST_SIZE);

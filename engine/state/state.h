@@ -36,6 +36,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "crypto/sha_pair.h"
 #include "engine/base/digest.h"
 #include "engine/state/undo.h"
 
@@ -55,9 +56,11 @@ struct state_options {
 	uint32_t undo_count;	  /* the undo log's budget, in blocks; 0: no history at all */
 	uint32_t checkpoints_max; /* checkpoints that the caller needs at once */
 	uint32_t marks_max;	  /* marks and checkpoints alive at once, at least 2 */
+	uint32_t queued_max;	  /* dirty pages beyond this are hashed between batches; 0: none */
 	bool huge_pages;	  /* ask for transparent huge pages */
-	bool populate;		  /* make the undo log resident at open: no page fault later */
+	bool populate;		  /* heed state_populate() */
 	struct digester digester;
+	sha_pair_function *pair; /* optional: a faster way to the same digests */
 };
 
 /* A block's place: level 0 is a page, above it are the tree's blocks. */
@@ -94,11 +97,17 @@ struct state {
 	uint8_t *hash_output; /* STATE_HASH_BURST digests */
 	uint32_t undo_count;
 	uint32_t marks_max;
-	uint64_t pinned;     /* a checkpoint that state_release() spares; 0: none */
-	uint64_t input_size; /* bytes of executed batches, added by the owner; rolls back */
-	uint64_t unhashed;   /* pages changed since the tree was last brought up to date */
-	bool savepoint;	     /* the newest mark is a savepoint */
+	uint64_t pinned;      /* a checkpoint that state_release() spares; 0: none */
+	uint64_t input_size;  /* bytes of executed batches, added by the owner; rolls back */
+	uint64_t unhashed;    /* pages changed since the tree was last brought up to date */
+	uint32_t *queue;      /* those pages, once each, in the order of their first change */
+	uint32_t queue_first; /* pages before this one have been hashed early */
+	uint32_t queue_end;
+	uint32_t queued_max;
+	uint32_t round; /* counts updates of the tree; a page that has this round was queued */
+	bool savepoint; /* the newest mark is a savepoint */
 	bool transferring;
+	bool populate;
 	uint32_t levels; /* of blocks, level 0 included, at least 2 */
 	uint32_t blocks_count[STATE_LEVELS_MAX];
 	uint64_t blocks_first[STATE_LEVELS_MAX]; /* number of a level's first block */
@@ -111,6 +120,7 @@ struct state {
 	uint64_t memory_size;	       /* bytes of address space */
 	void *memory;
 	struct digester digester;
+	sha_pair_function *pair; /* optional: a faster way to the same digests */
 	struct state_statistics statistics;
 };
 
@@ -128,12 +138,18 @@ void state_close(struct state *state);
  */
 void *state_reserve(struct state *state, uint64_t size, uint64_t alignment);
 
+/*
+ * Only at start: touches each huge page of a part that is written at random, such as a hash table.
+ * Otherwise the first batch would wait until the kernel has zeroed all of it.
+ */
+void state_populate(struct state *state, void *at, uint64_t size);
+
 /* The slow path of state_modify. */
 void state_modify_pages(struct state *state, uint64_t first, uint64_t last);
 
 /*
  * Must come before every write of `size` bytes at `at`, inside the region.
- * Holds until the next mark, checkpoint, savepoint or rollback, or the batch's end.
+ * Holds until the next mark, checkpoint, savepoint, rollback or hashing, or the batch's end.
  */
 static inline void
 state_modify(struct state *state, const void *at, size_t size)
@@ -156,6 +172,13 @@ state_prefetch(const struct state *state, const void *at)
 	uint64_t offset = (uint64_t)((const uint8_t *)at - state->base);
 	__builtin_prefetch(&state->undo.blocks[offset >> STATE_PAGE_SHIFT]);
 }
+
+/*
+ * Uses the time that memory takes to answer: hashes two queued pages, if any are due, and meanwhile
+ * fetches what writes at `at[0]` and `at[1]` will copy (NULL: no write). May be called wherever a
+ * savepoint may begin.
+ */
+void state_hash_meanwhile(struct state *state, const uint8_t *const at[2]);
 
 /* ---- marks and checkpoints --------------------------------------------- */
 
@@ -186,12 +209,27 @@ void state_release(struct state *state, uint64_t seq);
 /* Brings the tree up to date. No root depends on when this is done. */
 void state_rehash(struct state *state);
 
-/* Between batches: hashes early, so that a checkpoint's pause does not grow with the region. */
+static inline uint32_t
+state_queued(const struct state *state)
+{
+	return state->queue_end - state->queue_first;
+}
+
+/* The slow path of state_limit_unhashed. */
+void state_hash_queued(struct state *state);
+
+/*
+ * Between batches: hashes early, so that a checkpoint's pause is short. The queue spreads
+ * scattered writes over the interval. A page passes it once, so one that is written again and again
+ * is hashed only twice; STATE_UNHASHED_MAX bounds the number of those.
+ */
 static inline void
 state_limit_unhashed(struct state *state)
 {
 	if (__builtin_expect(state->unhashed > STATE_UNHASHED_MAX, 0) && state->undo_count != 0)
 		state_rehash(state);
+	else if (state_queued(state) > state->queued_max)
+		state_hash_queued(state);
 }
 
 /* How much input_size has grown since mark or checkpoint `seq`; 0 when that is not kept. */

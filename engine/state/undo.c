@@ -84,11 +84,13 @@ bool
 undo_save(struct undo *u, uint32_t block, const uint8_t *bytes)
 {
 	struct undo_block *b = &u->blocks[block];
+	uint64_t saved = b->epoch & ~UNDO_REARMED;
 	b->epoch = u->epoch;
 	if (u->marks_count == 0)
 		return false;
 	struct undo_mark *mark = undo_mark_at(u, u->marks_count - 1);
-	if (is_since(u, b->newest, mark))
+	/* No version is younger than the last save, and looking at one is a cache miss. */
+	if ((saved == 0 || saved >= mark->epoch) && is_since(u, b->newest, mark))
 		return false;
 	check(u->used < u->capacity);
 	u->used++;
@@ -107,6 +109,7 @@ undo_save(struct undo *u, uint32_t block, const uint8_t *bytes)
 	u->versions[b->newest].newer = number;
 	b->newest = number;
 	mark->versions = number;
+	__builtin_prefetch(&u->versions[u->versions[u->free].next]);
 	return true;
 }
 

@@ -14,11 +14,14 @@
 #define OSKR_ENGINE_UNDO_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "engine/base/digest.h"
 
 enum { UNDO_BLOCK_SIZE = 1024 };
+
+#define UNDO_REARMED (1ull << 63)
 
 /* Versions are numbered from 1; 0 ends a list. */
 struct undo_version {
@@ -31,8 +34,9 @@ struct undo_version {
 };
 
 struct undo_block {
-	uint64_t epoch;	 /* of the last undo_save() */
+	uint64_t epoch;	 /* of the last undo_save(), perhaps with UNDO_REARMED; 0: unknown */
 	uint32_t newest; /* the block's latest version */
+	uint32_t round;	 /* belongs to the caller */
 };
 
 struct undo_mark {
@@ -67,6 +71,31 @@ undo_mark_at(const struct undo *u, uint32_t index)
 {
 	uint32_t at = u->marks_first + index;
 	return &u->marks[at < u->marks_max ? at : at - u->marks_max];
+}
+
+/* Fetches a block's worth of cache lines. */
+static inline void
+undo_prefetch(const uint8_t *bytes)
+{
+	for (uint32_t at = 0; at < UNDO_BLOCK_SIZE; at += 64)
+		__builtin_prefetch(bytes + at);
+}
+
+/* Has the block's epoch differ from the log's, so that the caller's fast path misses once. */
+static inline void
+undo_rearm(struct undo *u, uint32_t block)
+{
+	u->blocks[block].epoch |= UNDO_REARMED;
+}
+
+/* Where the next two versions will be written. */
+static inline void
+undo_next_bytes(const struct undo *u, const uint8_t *bytes[2])
+{
+	uint32_t fresh = u->peak < u->capacity ? u->peak + 1 : u->peak;
+	uint32_t second = u->versions[u->free].next;
+	bytes[0] = u->bytes + (size_t)(u->free != 0 ? u->free : fresh) * UNDO_BLOCK_SIZE;
+	bytes[1] = u->bytes + (size_t)(second != 0 ? second : fresh) * UNDO_BLOCK_SIZE;
 }
 
 /* Opens an interval. The table of marks must have room. */

@@ -233,20 +233,59 @@ store_is_read_only(const uint8_t *op, uint32_t op_size)
 	return !list_check(op, op_size, &reads, &words) || reads;
 }
 
+/* The command's first key, and whether it may write. False: it has none. */
+static bool
+command_key(struct decoded *command, struct kv_key *key, bool *writes)
+{
+	if (command->id >= COMMANDS_COUNT || commands[command->id].key_first != 1 ||
+	    command->arguments.left == 0)
+		return false;
+	struct command_argument name = store_word(&command->arguments);
+	*key = kv_key(name.bytes, name.size);
+	*writes = (commands[command->id].flags & COMMAND_READS) == 0;
+	return name.size <= COMMAND_KEY_SIZE_MAX;
+}
+
 bool
 store_first_key(const uint8_t *op, uint32_t op_size, struct kv_key *key, bool *writes)
 {
 	struct cursor cursor;
 	struct decoded command;
 	uint32_t count;
-	if (!list_begin(op, op_size, &count, &cursor) || count == 0 ||
-	    !list_next(&cursor, &command) || command.id >= COMMANDS_COUNT ||
-	    commands[command.id].key_first != 1 || command.arguments.left == 0)
-		return false;
-	struct command_argument name = store_word(&command.arguments);
-	*key = kv_key(name.bytes, name.size);
-	*writes = (commands[command.id].flags & COMMAND_READS) == 0;
-	return name.size <= COMMAND_KEY_SIZE_MAX;
+	return list_begin(op, op_size, &count, &cursor) && count > 0 &&
+	       list_next(&cursor, &command) && command_key(&command, key, writes);
+}
+
+/* ---- prefetching ------------------------------------------------------- */
+
+enum { AHEAD_COUNT = 16 }; /* commands whose cache misses overlap */
+
+/*
+ * Fetches the buckets of the next `count` commands, and then the records. `targets` gets what each
+ * will probably write, or NULL.
+ */
+static void
+ahead_fetch(const struct kv_store *store, struct cursor cursor, uint32_t count,
+    const uint8_t *targets[AHEAD_COUNT])
+{
+	uint64_t hashes[AHEAD_COUNT] = {0};
+	bool writes[AHEAD_COUNT] = {false};
+	count = count < AHEAD_COUNT ? count : AHEAD_COUNT;
+	for (uint32_t i = 0; i < count; i++) {
+		struct decoded command;
+		struct kv_key key;
+		if (list_next(&cursor, &command) && command_key(&command, &key, &writes[i]))
+			hashes[i] = kv_index_hash(&store->index, &key);
+	}
+	kv_index_prefetch_buckets(&store->index, hashes, count);
+	state_hash_meanwhile(store->state, (const uint8_t *[2]){NULL, NULL});
+	kv_index_prefetch_records(&store->index, hashes, count, targets);
+	for (uint32_t i = 0; i < AHEAD_COUNT; i++) {
+		if (writes[i])
+			state_prefetch(store->state, targets[i]);
+		else
+			targets[i] = NULL;
+	}
 }
 
 /* ---- what is common to commands ---------------------------------------- */
@@ -254,6 +293,8 @@ store_first_key(const uint8_t *op, uint32_t op_size, struct kv_key *key, bool *w
 bool
 store_is(const struct command_argument *argument, const char *word)
 {
+	if (argument->size > 0 && (argument->bytes[0] | 0x20) != (word[0] | 0x20))
+		return false;
 	return argument->size == strlen(word) &&
 	       strncasecmp((const char *)argument->bytes, word, argument->size) == 0;
 }
@@ -438,10 +479,15 @@ command_run_reclaiming(struct store_call *c, const struct decoded *command)
 static struct outcome
 pipeline_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool reads)
 {
+	const uint8_t *targets[AHEAD_COUNT];
 	uint32_t i = 0;
 	for (; i < count && c->work > 0 && !c->ends; i++) {
 		struct decoded command;
 		uint32_t begin = c->answer.size;
+		if (count > 1 && i % AHEAD_COUNT == 0)
+			ahead_fetch(c->store, *cursor, count - i, targets);
+		if (count > 1 && i % 2 == 0 && !reads)
+			state_hash_meanwhile(c->store->state, targets + i % AHEAD_COUNT);
 		bool decoded = list_next(cursor, &command);
 		check(decoded);
 		if (c->answer.capacity - begin < STORE_ANSWER_SMALL)

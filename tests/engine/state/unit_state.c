@@ -31,6 +31,17 @@ set(struct state *s, uint64_t at, uint8_t value)
 	s->base[at] = value;
 }
 
+static void
+toy_pair(struct sha_pair *pair)
+{
+	for (uint32_t i = 0; i < 2; i++) {
+		uint8_t input[STATE_HASH_PREFIX + STATE_PAGE_SIZE];
+		memcpy(input, pair->heads[i], STATE_HASH_PREFIX);
+		memcpy(input + STATE_HASH_PREFIX, pair->pages[i], STATE_PAGE_SIZE);
+		toy_digest(input, sizeof(input), pair->digests[i]);
+	}
+}
+
 /* Some random writes, a few of them of zeroes and some across pages. */
 static void
 scribble(struct state *s, uint64_t *seed, uint32_t count)
@@ -40,6 +51,7 @@ scribble(struct state *s, uint64_t *seed, uint32_t count)
 		uint64_t at = toy_below(seed, (uint32_t)s->size - size);
 		state_modify(s, s->base + at, size);
 		memset(s->base + at, (int)toy_below(seed, 4), size);
+		state_hash_meanwhile(s, (const uint8_t *[2]){s->base + at, NULL});
 	}
 }
 
@@ -167,6 +179,30 @@ one_path_is_hashed(void)
 	state_close(&s);
 }
 
+/* Each page is written in two batches in a row, and page 0 in all. */
+static void
+scattered_writes_are_hashed_before_the_checkpoint(void)
+{
+	for (uint32_t pairs = 0; pairs < 2; pairs++) {
+		struct state s;
+		struct state_options o = options;
+		o.queued_max = 8;
+		o.pair = pairs ? toy_pair : NULL;
+		open_state(&s, &o);
+		state_mark(&s, 0);
+		for (uint32_t page = 1; page <= 2000; page++) {
+			set(&s, 0, (uint8_t)page);
+			set(&s, (page - 1) * STATE_PAGE_SIZE + 1, 1);
+			set(&s, page * STATE_PAGE_SIZE, 1);
+			state_limit_unhashed(&s);
+		}
+		CU_ASSERT(s.unhashed <= 1 + o.queued_max);
+		CU_ASSERT(s.statistics.blocks_hashed <= 2001);
+		expect_root(&s, 1);
+		state_close(&s);
+	}
+}
+
 static void
 root_is_of_the_content_alone(void)
 {
@@ -279,6 +315,7 @@ remember(struct state *s, struct copy *copy, uint64_t seq, bool checkpoint)
 	}
 }
 
+/* Two seeds each hash only at checkpoints, early in bursts, and early in pairs. */
 static void
 marks_and_rollbacks_at_random(void)
 {
@@ -286,12 +323,16 @@ marks_and_rollbacks_at_random(void)
 	for (uint64_t seed = 1; seed <= 6; seed++) {
 		uint64_t random = seed;
 		struct state s;
-		open_state(&s, &options);
+		struct state_options o = options;
+		o.queued_max = seed > 2 ? 3 : 0;
+		o.pair = seed > 4 ? toy_pair : NULL;
+		open_state(&s, &o);
 		uint32_t count = 0;
 		for (uint32_t i = 0; i < COPIES; i++)
 			copies[i].pages = malloc(s.size);
 		for (uint64_t seq = 1; seq < 60; seq++) {
 			scribble(&s, &random, toy_below(&random, 60));
+			state_limit_unhashed(&s);
 			if (count < COPIES)
 				remember(&s, &copies[count++], seq, toy_below(&random, 3) == 0);
 			if (toy_below(&random, 6) == 0) {
@@ -608,6 +649,7 @@ static const struct unit_story stories[] = {
     {"untouched memory costs nothing", untouched_memory_costs_nothing},
     {"the root covers the size", root_covers_the_size},
     {"one page dirties one path", one_path_is_hashed},
+    {"scattered writes are hashed early", scattered_writes_are_hashed_before_the_checkpoint},
     {"the root is of the content alone", root_is_of_the_content_alone},
     {"regions of every shape have roots", small_regions_have_roots},
     {"marks and rollbacks at random", marks_and_rollbacks_at_random},

@@ -100,6 +100,7 @@ const struct app app_kv = {
     .execute = kv_execute,
     .prefetch = kv_prefetch,
     .is_read_only = kv_is_read_only,
+    .reuses_reply = store_reuses_reply,
     .time_set = kv_time_set,
     .time_attach = kv_time_attach,
 };

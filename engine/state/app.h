@@ -62,6 +62,8 @@ struct app {
 	void (*prefetch)(const void *self, const struct app_op *ops, uint32_t count);
 	/* True: executing it changes nothing. Pure. */
 	bool (*is_read_only)(const uint8_t *op, uint32_t op_size);
+	/* Optional: may its cached reply overwrite the client's previous one? Pure. */
+	bool (*reuses_reply)(const uint8_t *op, uint32_t op_size);
 	/*
 	 * Optional: told the agreed time before what is executed next, whenever it may have
 	 * changed, after a rollback or a transfer, too. Microseconds since 1970, the same at all

@@ -318,8 +318,13 @@ execute(struct executor *executor, uint32_t index, uint8_t *reply, struct result
 		result->size = executor->app->execute(
 		    executor->app_self, op->bytes, op->size, reply, executor->result_size_max);
 		check(result->size <= executor->result_size_max);
-		session_record(
-		    &executor->session, request->client, request->timestamp, reply, result->size);
+		if (executor->app->reuses_reply != NULL &&
+		    executor->app->reuses_reply(op->bytes, op->size))
+			session_record_reusing(&executor->session, request->client,
+			    request->timestamp, reply, result->size);
+		else
+			session_record(&executor->session, request->client, request->timestamp,
+			    reply, result->size);
 		executor->statistics.executed++;
 		break;
 	case SESSION_DUPLICATE:

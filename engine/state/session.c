@@ -79,6 +79,7 @@ session_record_reply(
 {
 	entry->size = size;
 	entry->position = 0;
+	entry->capacity = 0;
 	if (size <= SESSION_INLINE_SIZE) {
 		/* The whole array, so that an entry depends on its last operation only. */
 		memcpy(entry->reply, reply, size);
@@ -91,6 +92,31 @@ session_record_reply(
 		    cell_write(session, (uint64_t)(entry - session->entries), reply, size);
 	else if (size <= session->ring_size)
 		entry->position = ring_append(session, reply, size);
+}
+
+void
+session_record_reusing(
+    struct session *session, uint16_t slot, uint64_t timestamp, const uint8_t *reply, uint32_t size)
+{
+	struct session_entry *entry = &session->entries[slot];
+	uint64_t position = entry->position;
+	uint32_t capacity = entry->capacity;
+	if (size <= SESSION_INLINE_SIZE) {
+		session_record(session, slot, timestamp, reply, size);
+		entry->position = capacity != 0 ? position : 0;
+		entry->capacity = capacity;
+	} else if (size > capacity || session->ring->head - position > session->ring_size / 4) {
+		session_record(session, slot, timestamp, reply, size);
+		entry->capacity = session->cell_size == 0 && size <= session->ring_size ? size : 0;
+	} else {
+		uint8_t *place = session->ring_bytes + position % session->ring_size;
+		state_modify(session->state, entry, sizeof(*entry));
+		state_modify(session->state, place, size);
+		entry->timestamp = timestamp;
+		entry->size = size;
+		memset(entry->reply, 0, SESSION_INLINE_SIZE);
+		memcpy(place, reply, size);
+	}
 }
 
 bool

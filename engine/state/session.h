@@ -38,7 +38,7 @@ struct session_entry {
 	uint64_t timestamp; /* of the last executed operation; 0: none yet */
 	uint64_t position;  /* in the ring's endless sequence of bytes, of a large reply */
 	uint32_t size;	    /* bytes of the reply */
-	uint32_t reserved;  /* zero */
+	uint32_t capacity;  /* bytes at `position` that the next reply may overwrite */
 	uint8_t reply[SESSION_INLINE_SIZE];
 };
 static_assert(sizeof(struct session_entry) == 128, "eight entries a page");
@@ -101,9 +101,17 @@ session_record(
 	struct session_entry *entry = &session->entries[slot];
 	state_modify(session->state, entry, sizeof(*entry));
 	entry->timestamp = timestamp;
-	if (size != 0 || entry->size != 0)
+	if (size != 0 || entry->size != 0 || entry->capacity != 0)
 		session_record_reply(session, entry, reply, size);
 }
+
+/*
+ * The same, but a reply goes where the slot's previous one was, if it fits and that place is in the
+ * ring's newest quarter. A steady load then leaves most of the ring untouched: it needs no memory,
+ * no undo log and no hashing.
+ */
+void session_record_reusing(
+    struct session *session, uint16_t slot, uint64_t timestamp, const uint8_t *reply, uint32_t size);
 
 /*
  * The reply to the slot's last executed operation: *reply and *size, in the

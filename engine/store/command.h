@@ -63,7 +63,9 @@ enum commands_version {
 	/* Release 0.2.0: a limit fails one command of a transaction; no wide counts, no `room`. */
 	COMMANDS_V0,
 	COMMANDS_V1,
-	COMMANDS_VERSION = COMMANDS_V1, /* what clients send */
+	/* A cached reply overwrites its client's previous one (engine/state/session.h). */
+	COMMANDS_V2,
+	COMMANDS_VERSION = COMMANDS_V2, /* what clients send */
 };
 
 /* On the wire and in what is stored: numbers never change, new ones come at the end. */

@@ -233,6 +233,14 @@ store_is_read_only(const uint8_t *op, uint32_t op_size)
 	return !list_check(op, op_size, &reads, &words) || reads;
 }
 
+bool
+store_reuses_reply(const uint8_t *op, uint32_t op_size)
+{
+	struct cursor cursor;
+	uint32_t count;
+	return list_begin(op, op_size, &count, &cursor) && cursor.version >= COMMANDS_V2;
+}
+
 /* The command's first key, and whether it may write. False: it has none. */
 static bool
 command_key(struct decoded *command, struct kv_key *key, bool *writes)

@@ -29,6 +29,9 @@ uint32_t store_execute(
 /* True: executing it changes nothing. Pure. */
 bool store_is_read_only(const uint8_t *op, uint32_t op_size);
 
+/* Is it a list whose version lets its cached reply overwrite the previous one? Pure. */
+bool store_reuses_reply(const uint8_t *op, uint32_t op_size);
+
 /* The key of a list's first command, and whether it may write: to fetch it ahead. False: none. */
 bool store_first_key(const uint8_t *op, uint32_t op_size, struct kv_key *key, bool *writes);
 

@@ -261,7 +261,46 @@ rollback_takes_sessions_back(void)
 	state_close(&rig.state);
 }
 
+/* A reply is never wrong, and is lost only after three quarters of the ring have been written. */
+static void
+replies_reuse_their_places(void)
+{
+	enum { BUSY = 6 };
+	struct rig rig;
+	struct {
+		uint64_t timestamp;
+		uint64_t head;
+		uint32_t size;
+	} last[BUSY] = {0};
+	uint8_t reply[RING_SIZE];
+	uint64_t seed = 1;
+	rig_open(&rig);
+	for (uint64_t timestamp = 1; timestamp < 5000; timestamp++) {
+		bool steady = timestamp < 200;
+		uint16_t slot = (uint16_t)toy_below(&seed, steady ? 2 : BUSY);
+		uint32_t size = toy_below(&seed, steady ? 2 : 5) * 110 + toy_below(&seed, 2);
+		memset(reply, (int)(timestamp & 255), size);
+		if (steady || toy_below(&seed, 8) > 0)
+			session_record_reusing(&rig.session, slot, timestamp, reply, size);
+		else
+			session_record(&rig.session, slot, timestamp, reply, size);
+		uint64_t head = rig.session.ring->head;
+		CU_ASSERT(!steady || head <= 2 * (110 + 111));
+		last[slot].timestamp = timestamp;
+		last[slot].head = head;
+		last[slot].size = size;
+		for (uint16_t i = 0; i < BUSY; i++) {
+			const uint8_t *bytes;
+			bool kept = session_recall(&rig.session, i, &bytes, &size);
+			CU_ASSERT(!kept || recalled(&rig, i, last[i].timestamp, last[i].size));
+			CU_ASSERT(kept || head - last[i].head > RING_SIZE / 4 * 3);
+		}
+	}
+	state_close(&rig.state);
+}
+
 static const struct unit_story stories[] = {
+    {"replies reuse their places", replies_reuse_their_places},
     {"options are judged", options_are_judged},
     {"timestamps grow", timestamps_grow},
     {"the last timestamp hurts its client only", last_timestamp_hurts_its_client_only},

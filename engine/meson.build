@@ -72,6 +72,7 @@ engine_sources = files(
   'state/undo.c',
   'store/command.c',
   'store/store.c',
+  'store/store_ahead.c',
   'store/store_algebra.c',
   'store/store_answer.c',
   'store/store_collection.c',

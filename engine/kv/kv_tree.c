@@ -6,6 +6,9 @@
 
 static_assert(KV_NODE_ENTRIES_MIN >= 2, "no node but the root can become empty");
 
+enum { STEP_FIRST = 32 };
+static_assert(2 * STEP_FIRST - 1 == KV_NODE_ENTRIES, "a search stays inside the node");
+
 /* A step of the way down: the entry taken, or in a leaf the place looked for. */
 struct step {
 	uint32_t node;
@@ -75,16 +78,38 @@ pivots_prefetch(const struct kv_tree *tree, const struct kv_node *node, uint32_t
 	}
 }
 
+/* A step of a binary search, without branches: they would be mispredicted. */
+static uint32_t
+heads_step(const struct kv_node *node, uint64_t head, uint32_t below, uint32_t step)
+{
+	uint32_t last = below + step - 1;
+	uint32_t inside = last < node->count;
+	uint32_t smaller = node->heads[last] < head;
+	return below + (step & (0u - (inside & smaller)));
+}
+
+/* Number of the node's heads below `head`. */
+static uint32_t
+heads_below(const struct kv_node *node, uint64_t head)
+{
+	uint32_t below = 0;
+	for (uint32_t step = STEP_FIRST; step > 0; step /= 2)
+		below = heads_step(node, head, below, step);
+	return below;
+}
+
 /* Number of the node's entries that are not above the key. */
 static uint32_t
 node_rank(const struct kv_tree *tree, const struct kv_node *node, const struct kv_key *key)
 {
-	uint32_t low = 0;
-	uint32_t high = node->count;
+	uint32_t low = heads_below(node, key->head);
+	if (low == node->count || node->heads[low] != key->head)
+		return low;
+	/* Keys with a long common prefix are compared by their records. */
+	uint32_t high = key->head == UINT64_MAX ? node->count : heads_below(node, key->head + 1);
 	for (uint32_t step = 0; low < high; step++) {
 		uint32_t middle = (low + high) / 2;
-		/* Keys with a long common prefix are compared by their records at every step. */
-		if (step % 3 == 0 && key->head == node->heads[middle])
+		if (step % 3 == 0 && high - low > 1)
 			pivots_prefetch(tree, node, low, high);
 		if (entry_compare(tree, key, node, middle) >= 0)
 			low = middle + 1;
@@ -125,6 +150,33 @@ kv_tree_find(const struct kv_tree *tree, const struct kv_key *key)
 	struct path path;
 	descend(tree, key, &path);
 	return path.found;
+}
+
+void
+kv_tree_prefetch(
+    const struct kv_tree *tree, const uint64_t *heads, uint32_t count, uint32_t *records)
+{
+	const struct kv_node *nodes[KV_GUESSES_MAX];
+	uint32_t ranks[KV_GUESSES_MAX];
+	check(count <= KV_GUESSES_MAX && tree->header->levels > 0);
+	for (uint32_t i = 0; i < count; i++)
+		records[i] = tree->header->root;
+	for (uint32_t level = tree->header->levels; level-- > 0;) {
+		for (uint32_t i = 0; i < count; i++) {
+			nodes[i] = node_at(tree, records[i]);
+			ranks[i] = 0;
+		}
+		for (uint32_t step = STEP_FIRST; step > 0; step /= 2) {
+			for (uint32_t i = 0; i < count; i++)
+				ranks[i] = heads_step(nodes[i], heads[i] + 1, ranks[i], step);
+		}
+		for (uint32_t i = 0; i < count; i++) {
+			const uint32_t *refs = level > 0 ? nodes[i]->children : nodes[i]->records;
+			records[i] = refs[ranks[i] - (ranks[i] > 0)];
+		}
+	}
+	for (uint32_t i = 0; i < count; i++)
+		__builtin_prefetch(kv_record_at(tree->heap, records[i]));
 }
 
 /* The least record of the leaf has changed: say so above it. */

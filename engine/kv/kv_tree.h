@@ -84,6 +84,15 @@ uint64_t kv_tree_rank(const struct kv_tree *tree, const struct kv_key *key);
 /* The record with so many before it; there is one, or it is the end. */
 struct kv_cursor kv_tree_at(const struct kv_tree *tree, uint64_t rank);
 
+enum { KV_GUESSES_MAX = 32 };
+
+/*
+ * Fetches the way to the records that probably have these heads, and the records, which it writes.
+ * The searches advance together, so that their cache misses overlap. The tree must not be empty.
+ */
+void kv_tree_prefetch(
+    const struct kv_tree *tree, const uint64_t *heads, uint32_t count, uint32_t *records);
+
 /* Below 0, 0, or above it, as with memcmp(). */
 int kv_key_compare(const struct kv_key *a, const struct kv_key *b);
 

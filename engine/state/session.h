@@ -110,8 +110,8 @@ session_record(
  * ring's newest quarter. A steady load then leaves most of the ring untouched: it needs no memory,
  * no undo log and no hashing.
  */
-void session_record_reusing(
-    struct session *session, uint16_t slot, uint64_t timestamp, const uint8_t *reply, uint32_t size);
+void session_record_reusing(struct session *session, uint16_t slot, uint64_t timestamp,
+    const uint8_t *reply, uint32_t size);
 
 /*
  * The reply to the slot's last executed operation: *reply and *size, in the

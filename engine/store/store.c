@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "engine/store/store_ahead.h"
 #include "engine/store/store_call.h"
 #include "engine/store/store_commands.h"
 
@@ -264,36 +265,24 @@ store_first_key(const uint8_t *op, uint32_t op_size, struct kv_key *key, bool *w
 	       list_next(&cursor, &command) && command_key(&command, key, writes);
 }
 
-/* ---- prefetching ------------------------------------------------------- */
-
-enum { AHEAD_COUNT = 16 }; /* commands whose cache misses overlap */
-
-/*
- * Fetches the buckets of the next `count` commands, and then the records. `targets` gets what each
- * will probably write, or NULL.
- */
+/* Prefetches for the next `count` commands, as far as store_ahead() looks. */
 static void
-ahead_fetch(const struct kv_store *store, struct cursor cursor, uint32_t count,
-    const uint8_t *targets[AHEAD_COUNT])
+list_prefetch(
+    const struct store_call *c, struct cursor cursor, uint32_t count, struct store_ahead *ahead)
 {
-	uint64_t hashes[AHEAD_COUNT] = {0};
-	bool writes[AHEAD_COUNT] = {false};
-	count = count < AHEAD_COUNT ? count : AHEAD_COUNT;
+	count = count < STORE_AHEAD_COUNT ? count : STORE_AHEAD_COUNT;
 	for (uint32_t i = 0; i < count; i++) {
 		struct decoded command;
 		struct kv_key key;
-		if (list_next(&cursor, &command) && command_key(&command, &key, &writes[i]))
-			hashes[i] = kv_index_hash(&store->index, &key);
+		bool decoded = list_next(&cursor, &command);
+		check(decoded);
+		ahead->writes[i] = false;
+		bool keyed = command_key(&command, &key, &ahead->writes[i]);
+		ahead->hashes[i] = keyed ? kv_index_hash(&c->store->index, &key) : 0;
+		ahead->ids[i] = keyed ? (enum command_id)command.id : COMMAND_NONE;
+		ahead->words[i] = command.arguments;
 	}
-	kv_index_prefetch_buckets(&store->index, hashes, count);
-	state_hash_meanwhile(store->state, (const uint8_t *[2]){NULL, NULL});
-	kv_index_prefetch_records(&store->index, hashes, count, targets);
-	for (uint32_t i = 0; i < AHEAD_COUNT; i++) {
-		if (writes[i])
-			state_prefetch(store->state, targets[i]);
-		else
-			targets[i] = NULL;
-	}
+	store_ahead(c, ahead, count);
 }
 
 /* ---- what is common to commands ---------------------------------------- */
@@ -487,15 +476,16 @@ command_run_reclaiming(struct store_call *c, const struct decoded *command)
 static struct outcome
 pipeline_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool reads)
 {
-	const uint8_t *targets[AHEAD_COUNT];
+	struct store_ahead ahead;
 	uint32_t i = 0;
 	for (; i < count && c->work > 0 && !c->ends; i++) {
 		struct decoded command;
 		uint32_t begin = c->answer.size;
-		if (count > 1 && i % AHEAD_COUNT == 0)
-			ahead_fetch(c->store, *cursor, count - i, targets);
+		if (count > 1 && i % STORE_AHEAD_COUNT == 0)
+			list_prefetch(c, *cursor, count - i, &ahead);
 		if (count > 1 && i % 2 == 0 && !reads)
-			state_hash_meanwhile(c->store->state, targets + i % AHEAD_COUNT);
+			state_hash_meanwhile(
+			    c->store->state, ahead.targets + i % STORE_AHEAD_COUNT);
 		bool decoded = list_next(cursor, &command);
 		check(decoded);
 		if (c->answer.capacity - begin < STORE_ANSWER_SMALL)

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Prefetching for the next commands of a pipeline. In a large store each command has a chain of
+ * cache misses, of 100 to 200 ns each: its bucket, its record, and the way down to an element.
+ * Here those of several commands overlap. Only hints: no command depends on them. One executor.
+ */
+#ifndef OSKR_ENGINE_STORE_AHEAD_H
+#define OSKR_ENGINE_STORE_AHEAD_H
+
+#include "engine/store/store_call.h"
+
+enum { STORE_AHEAD_COUNT = 16 };
+
+struct store_ahead {
+	enum command_id ids[STORE_AHEAD_COUNT];	     /* COMMAND_NONE: it has no key */
+	struct store_words words[STORE_AHEAD_COUNT]; /* the arguments behind the key */
+	uint64_t hashes[STORE_AHEAD_COUNT];	     /* of the keys */
+	bool writes[STORE_AHEAD_COUNT];
+	/* Written by store_ahead(): what each command will probably write, or NULL. */
+	const uint8_t *targets[STORE_AHEAD_COUNT];
+};
+
+/* The caller has described `count` commands. May hash pages, as state_hash_meanwhile() does. */
+void store_ahead(const struct store_call *c, struct store_ahead *ahead, uint32_t count);
+
+#endif

@@ -6,6 +6,7 @@
 #include "protocols/minbft/replica.h"
 
 #include "protocols/common/batcher.h"
+#include "protocols/common/progress.h"
 
 enum {
 	TIMEOUT_HOPS = 16, /* the view timeout is not halved below so many commits */
@@ -167,16 +168,19 @@ vote_of(const struct minbft *r, uint32_t who)
 	return r->me.config.durable && who == r->me.config.self ? &r->synced : &r->streams[who].at;
 }
 
-/* So many tracks are in this view, and at seq or beyond. */
-static uint32_t
-tracks_beyond(const struct minbft *r, uint64_t view, uint64_t seq)
+/* How far f + 1 have accepted this view's log. A liar cannot retract a vote by moving on. */
+static uint64_t
+slot_accepted(const struct minbft *r, uint64_t view)
 {
-	uint32_t count = 0;
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+	uint64_t slots[BFT_REPLICAS_MAX];
+	uint32_t n = r->me.config.replicas_count;
+	for (uint32_t i = 0; i < n; i++) {
 		const struct track *t = vote_of(r, i);
-		count += t->view == view && t->slot >= seq;
+		if (t->view > view)
+			t = minbft_stream_left(r, i, view);
+		slots[i] = t->view == view ? t->slot : 0;
 	}
-	return count;
+	return progress_reached(&r->me, slots, r->me.quorum, r->committed);
 }
 
 /* "f + 1 COMMITs, the PREPARE included": of one counter after another, so of all before, too. */
@@ -185,12 +189,15 @@ minbft_order_count(struct minbft *r)
 {
 	uint64_t decided = r->committed;
 	uint64_t view = 0;
+	const struct track *counted = NULL;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct track *t = vote_of(r, i);
-		if (t->slot <= decided || tracks_beyond(r, t->view, t->slot) < r->me.quorum)
+		if (t->slot <= decided || (counted != NULL && counted->view == t->view))
 			continue;
-		decided = t->slot;
-		view = t->view;
+		counted = t;
+		uint64_t slot = slot_accepted(r, t->view);
+		view = slot > decided ? t->view : view;
+		decided = max_u64(decided, slot);
 	}
 	r->counts = false;
 	while (r->committed < decided && minbft_log_holds(r, r->committed + 1)) {

@@ -63,7 +63,11 @@ body_fetch(struct minbft *r, struct slot *s, struct outbox *out)
 	if (whom == r->me.config.self)
 		whom = (whom + 1) % n;
 	struct word word = {
-	    .type = MINBFT_FETCH, .view = r->me.view, .seq = s->seq, .digest32 = s->wanted32};
+	    .type = MINBFT_FETCH,
+	    .view = (uint64_t)(whom + 1) << MINBFT_ASKED_SHIFT | r->me.view,
+	    .seq = s->seq,
+	    .digest32 = s->wanted32,
+	};
 	member_say(&r->me, replica_bit(whom), &word, out);
 	s->fetches++;
 	r->figures.fetches++;
@@ -200,9 +204,14 @@ minbft_repair_on_status(struct minbft *r, const struct message *m)
 	struct peer *p = &r->peers[from];
 	memcpy(&b, m->body, sizeof(b));
 	peer_observe(r, m, &b);
-	/* Who floods gains nothing. */
-	if (r->me.now_ns - p->answered_ns < r->tick_ns / 4)
+	/* Who floods gains nothing, and old ones that a liar replays do not displace a new one. */
+	bool newest = b.wall_us > p->newest_us;
+	if (r->me.now_ns - (newest ? p->newest_ns : p->answered_ns) < r->tick_ns / 4)
 		return;
+	if (newest) {
+		p->newest_us = b.wall_us;
+		p->newest_ns = r->me.now_ns;
+	}
 	p->answered_ns = r->me.now_ns;
 	p->stable = b.stable;
 	p->owed = 0;
@@ -279,7 +288,10 @@ minbft_repair_on_fetch(struct minbft *r, const struct message *m, struct outbox 
 	struct slot *s = minbft_log_find(r, h->seq);
 	const struct body *b = s != NULL ? minbft_log_body(r, s, h->digest) : NULL;
 	struct peer *p = &r->peers[h->sender];
-	if (b == NULL || p->bodies >= BODIES_PER_TICK)
+	/* A liar that was asked must not use up the sender's share here by replays. */
+	uint64_t asked = h->view >> MINBFT_ASKED_SHIFT;
+	if (b == NULL || p->bodies >= BODIES_PER_TICK ||
+	    (asked != 0 && asked - 1 != r->me.config.self))
 		return;
 	p->bodies++;
 	struct draft draft = {

@@ -163,6 +163,9 @@ struct status_body {
 	uint64_t hears; /* mask of the replicas heard lately; 0 if the sender does not vote */
 };
 
+/* From this bit on, a FETCH's view is 1 + the replica that is asked; 0: any. */
+enum { MINBFT_ASKED_SHIFT = 56 };
+
 struct peer {
 	uint64_t asked; /* the view that it asks for by REQ-VIEW-CHANGE, ... */
 	uint64_t asked_ns;
@@ -171,9 +174,11 @@ struct peer {
 	uint64_t acknowledged; /* it has read this replica's messages up to here */
 	bool clock_agrees;     /* with this host's, by its last STATUS */
 	uint64_t answered_ns;
-	uint64_t stable; /* of its last STATUS */
-	uint64_t owed;	 /* whose messages it is to be sent, mask */
-	uint32_t bodies; /* sent in this tick */
+	uint64_t newest_us; /* the latest time of day in a STATUS that was answered */
+	uint64_t newest_ns; /* when that one came */
+	uint64_t stable;    /* of its last STATUS */
+	uint64_t owed;	    /* whose messages it is to be sent, mask */
+	uint32_t bodies;    /* sent in this tick */
 	uint64_t read[BFT_REPLICAS_MAX];
 	uint8_t logs[BFT_REPLICAS_MAX]; /* LOGs that it may be sent still */
 };
@@ -338,6 +343,8 @@ void minbft_stream_repeat(struct minbft *r, struct outbox *out);
 const struct entry *minbft_stream_find(const struct minbft *r, uint32_t who, uint64_t counter);
 /* The beginning of a view, if its NEW-VIEW is valid and not covered yet; else NULL. */
 const struct start *minbft_stream_start(const struct minbft *r, uint64_t view);
+/* The track of `who`, which is in a later view now, before it entered one; at least its base. */
+const struct track *minbft_stream_left(const struct minbft *r, uint32_t who, uint64_t view);
 /* The track that it had when it asked for `view`. */
 enum found { FOUND, FOUND_LATER, FOUND_NEVER };
 enum found minbft_stream_change(

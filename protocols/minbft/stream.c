@@ -313,24 +313,42 @@ minbft_stream_read(struct minbft *r)
 
 /* ---- what was said before ---------------------------------------------------------- */
 
-/* A binary search: the views of a stream's tracks never fall. */
-const struct start *
-minbft_stream_start(const struct minbft *r, uint64_t view)
+/*
+ * The first number above the base with which `who` is in this view or a later one; else the first
+ * unread one. A binary search: the views of a stream's tracks never fall.
+ */
+static uint64_t
+counter_entering(const struct minbft *r, uint32_t who, uint64_t view)
 {
-	uint32_t primary = minbft_primary(r, view);
-	uint64_t low = r->streams[primary].base.counter + 1;
-	uint64_t high = r->streams[primary].at.counter;
-	if (low > high)
-		return NULL;
+	uint64_t low = r->streams[who].base.counter + 1;
+	uint64_t high = r->streams[who].at.counter + 1;
 	while (low < high) {
 		uint64_t middle = low + (high - low) / 2;
-		if (place_of(r, primary, middle)->after.view < view)
+		if (place_of(r, who, middle)->after.view < view)
 			low = middle + 1;
 		else
 			high = middle;
 	}
-	const struct entry *e = place_of(r, primary, low);
+	return low;
+}
+
+const struct start *
+minbft_stream_start(const struct minbft *r, uint64_t view)
+{
+	uint32_t primary = minbft_primary(r, view);
+	uint64_t counter = counter_entering(r, primary, view);
+	if (counter > r->streams[primary].at.counter)
+		return NULL;
+	const struct entry *e = place_of(r, primary, counter);
 	return e->verdict == START_VALID && e->start.view == view ? &e->start : NULL;
+}
+
+const struct track *
+minbft_stream_left(const struct minbft *r, uint32_t who, uint64_t view)
+{
+	const struct stream *s = &r->streams[who];
+	uint64_t last = counter_entering(r, who, view + 1) - 1;
+	return last == s->base.counter ? &s->base : &place_of(r, who, last)->after;
 }
 
 enum found

@@ -1,70 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* MinBFT under liars that send well-formed sequences, wrong clocks, and long outages. */
-#include "tests/protocols/minbft/minbft_scripts.h"
+#include "tests/protocols/minbft/minbft_statements.h"
 
 #include "engine/kv/kv_op.h"
 
 #define CRASH(who) \
 	.act = SCENARIO_FAULT, .lasting = true, .fault = {.kind = FAULT_CRASH, .from = (who)}
 
-/* What a crashed liar says to all, under its counter's next value. */
-struct statement {
-	uint16_t from;
-	uint8_t type;
-	uint64_t view;
-	struct new_view digest;
-	const void *body;
-	uint32_t body_size;
-};
-#define SAY(who, what, ...) \
-	say(sim, &(struct statement){.from = (who), .type = MINBFT_##what, __VA_ARGS__})
-
 static const struct minbft *
 replica_of(struct sim *sim, uint32_t index)
 {
 	return node_machine(&sim->nodes[index], 0);
-}
-
-static struct message_header
-header_of(const struct sim *sim, uint8_t type)
-{
-	return (struct message_header){
-	    .size = sizeof(struct message_header),
-	    .cluster = sim->plan.protocol.cluster,
-	    .protocol = sim->plan.protocol.protocol,
-	    .type = type,
-	    .version = MESSAGE_VERSION,
-	};
-}
-
-static struct packet *
-seal(struct sim *sim, const struct statement *s)
-{
-	struct message_header h = header_of(sim, s->type);
-	struct lie_letter letter;
-	h.sender = s->from;
-	h.view = s->view;
-	h.seq = crypto_usig(sim->nodes[s->from].crypto)->counter + 1;
-	memcpy(h.digest, &s->digest, sizeof(h.digest));
-	lie_open(sim, &letter, &h, sizeof(h));
-	letter.proof = PROOF_COUNTER;
-	letter.body_size = s->body_size;
-	if (s->body_size > 0)
-		memcpy(letter.body, s->body, s->body_size);
-	return lie_seal(&sim->nodes[s->from], &letter, 2, 0);
-}
-
-static void
-say(struct sim *sim, const struct statement *s)
-{
-	struct packet *packet = seal(sim, s);
-	for (uint16_t to = 0; to < sim->replicas_count; to++) {
-		if (to == s->from)
-			continue;
-		packet->references++;
-		link_pass(sim, s->from, to, packet);
-	}
-	packet_release(packet);
 }
 
 static void
@@ -176,6 +122,66 @@ member_wraps_its_slot(void)
 		    {.after = 1, .when = slot_wrap},
 		    {.from = R(0), .to = R(2), .at_ns = 20 * MS, .act = SCENARIO_DROP},
 		    {.from = R(1), .like = is_repair, .act = SCENARIO_DROP},
+		},
+	});
+}
+
+static bool
+two_have_executed(struct sim *sim)
+{
+	return replica_of(sim, 0)->executed == forged_slot &&
+	       replica_of(sim, 1)->executed == forged_slot;
+}
+
+static bool
+liar_moves_on(struct sim *sim)
+{
+	SAY(3, VIEW_CHANGE, .view = 5);
+	SAY(3, COMMIT, .view = 5);
+	return true;
+}
+
+static bool
+is_of_agreement(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	return h->proof == PROOF_COUNTER || is_repair(sim, h, to);
+}
+
+static void
+view_1_request(struct scenario_letter *l)
+{
+	l->letter->header->type = MINBFT_REQ_VIEW_CHANGE;
+	l->letter->header->view = 1;
+	l->letter->proof = l->sim->plan.protocol.protocol_proof;
+	l->letter->body_size = 0;
+}
+
+#define ASKS_REPLICA_2(who)                                                           \
+	.every_ns = 10 * MS, .times = UINT32_MAX, .act = SCENARIO_FORGE, .amount = 1, \
+	.mutate = view_1_request, .fault = {.from = (who), .to = R(2)}
+
+/* The liars make replica 2 leave alone, so it cannot accept the batch. The client needs its reply.
+ */
+static void
+voter_moves_on(void)
+{
+	tell((struct scenario){
+	    .story = "a liar's COMMIT decides a slot, and a replica reads it with a later view's",
+	    .faults = 2,
+	    .faulty = R(3) | R(4),
+	    .clients = 1,
+	    .operations = 20,
+	    .horizon_ns = 200 * MS,
+	    .settings = {.checkpoint_interval = 64},
+	    .rules =
+		{
+		    {.at_ns = 20 * MS, .when = is_calm, CRASH(R(4))},
+		    {.after = 1, .when = two_have_executed, CRASH(R(3))},
+		    {.after = 2, .when = liar_moves_on},
+		    {.after = 2, ASKS_REPLICA_2(R(3))},
+		    {.after = 2, ASKS_REPLICA_2(R(4))},
+		    {.from = R(3), .to = ~(R(0) | R(1) | R(2)), .after = 1, .act = SCENARIO_DROP},
+		    {.to = R(2), .after = 1, .like = is_of_agreement, .act = SCENARIO_DROP},
 		},
 	});
 }
@@ -710,6 +716,104 @@ liar_feigns_progress(void)
 	});
 }
 
+static uint64_t recorded[64];
+
+static bool
+record(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	check(h->size <= sizeof(recorded));
+	memcpy(recorded, h, h->size);
+	return true;
+}
+
+static bool
+replay(struct sim *sim)
+{
+	const struct message_header *h = (const void *)recorded;
+	link_pass(sim, 1, 0, packet_make(h, h->size));
+	return true;
+}
+
+static bool
+is_far_from_a_checkpoint(struct sim *sim)
+{
+	return replica_of(sim, 0)->said.slot >= 150;
+}
+
+/* The answers to the old STATUS end before the message that replica 2 lacks. */
+static void
+liar_replays_a_status(void)
+{
+	tell((struct scenario){
+	    .story = "a liar replays a backup's old STATUS just before each new one",
+	    .faulty = R(1),
+	    .batch = 1,
+	    .operations = 300,
+	    .horizon_ns = 200 * MS,
+	    .timeouts_max = 20,
+	    .settings = {.checkpoint_interval = 256},
+	    .rules =
+		{
+		    {.type = MINBFT_STATUS, .from = R(2), .times = 1, .like = record},
+		    {.after = 1, .when = is_far_from_a_checkpoint, CRASH(R(1))},
+		    {.type = MINBFT_PREPARE,
+			.to = R(2),
+			.after = 2,
+			.times = 1,
+			.act = SCENARIO_DROP},
+		    {.type = MINBFT_STATUS,
+			.from = R(2),
+			.to = R(0),
+			.after = 2,
+			.when = replay,
+			.lasting = true,
+			.act = SCENARIO_DELAY,
+			.amount = MS / 10},
+		},
+	});
+}
+
+static bool
+replay_often(struct sim *sim)
+{
+	for (uint32_t i = 0; i < 100; i++)
+		replay(sim);
+	return true;
+}
+
+/* Replica 2 has asked the liar for an earlier batch. Only the primary has the one that it lacks. */
+static void
+liar_replays_a_fetch(void)
+{
+	tell((struct scenario){
+	    .story = "a liar replays a backup's old FETCH just before each new one",
+	    .faulty = R(1),
+	    .batch = 1,
+	    .clients = 1,
+	    .operations = 50,
+	    .horizon_ns = 200 * MS,
+	    .timeouts_max = 20,
+	    .settings = {.checkpoint_interval = 256},
+	    .rules =
+		{
+		    {.type = MINBFT_FETCH, .from = R(2), .to = R(1), .times = 1, .like = record},
+		    {.after = 1, .when = is_calm, CRASH(R(1))},
+		    {.type = MINBFT_PREPARE, .to = R(2), .act = SCENARIO_DROP},
+		    {.type = MINBFT_BODY, .to = R(2), .until = 1, .act = SCENARIO_DROP},
+		    {.type = MINBFT_FETCH,
+			.from = R(2),
+			.to = R(0),
+			.after = 2,
+			.when = replay_often,
+			.lasting = true,
+			.act = SCENARIO_DELAY,
+			.amount = MS / 5},
+		},
+	});
+}
+
 static void
 backup_is_unheard(void)
 {
@@ -757,6 +861,7 @@ batches_are_lost_for_long(void)
 static const struct unit_story stories[] = {
     STORY(member_understates_its_log),
     STORY(member_wraps_its_slot),
+    STORY(voter_moves_on),
     STORY(primary_clock_is_behind),
     STORY(liar_buries_its_new_view),
     STORY(own_vote_is_unwritten),
@@ -767,6 +872,8 @@ static const struct unit_story stories[] = {
     STORY(primary_lists_receding_tracks),
     STORY(checkpoint_precedes_a_predicted_view),
     STORY(liar_feigns_progress),
+    STORY(liar_replays_a_status),
+    STORY(liar_replays_a_fetch),
     STORY(backup_is_unheard),
     STORY(batches_are_lost_for_long),
 };

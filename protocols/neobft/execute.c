@@ -53,7 +53,7 @@ neobft_execute_ready(const struct neobft *r)
 	return (r->delivered < end_of(r) || (r->starting && !r->tail)) && has_room(r);
 }
 
-/* Who asks for a whole result gets it from this replica, too. */
+/* Who asks for a whole result gets it from this replica, too, whatever a liar replays. */
 static void
 whole_note(struct neobft *r, const struct delivery *d)
 {
@@ -62,7 +62,8 @@ whole_note(struct neobft *r, const struct delivery *d)
 		const struct message_header *request = (const void *)cursor.at;
 		cursor.at += batch_padded(request->size);
 		if (__builtin_expect((request->view & BFT_WHOLE) != 0, 0))
-			r->whole[request->sender] = request->seq;
+			r->whole[request->sender] =
+			    max_u64(r->whole[request->sender], request->seq);
 	}
 }
 

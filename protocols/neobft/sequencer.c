@@ -17,6 +17,7 @@ enum {
 	SENT_AGAIN_MAX = 32,	 /* for one FETCH */
 	TICKS_PER_TIMEOUT = 128, /* of the view: the first TICK comes so soon after a request */
 	TICK_DOUBLINGS_MAX = 4,	 /* then they become rarer */
+	PROBES_PER_TIMEOUT = 4,	 /* at most */
 	REPLICAS_MAX = 64,
 };
 
@@ -48,6 +49,7 @@ struct sequencer {
 	uint64_t tick_ns;
 	uint32_t ticks;	       /* since the last request */
 	uint64_t probing;      /* who wants a number for nothing, mask */
+	uint64_t probe_turns;  /* the replicas after the one that got the last, mask */
 	uint64_t probe_ns;     /* when the next of them gets one */
 	uint64_t probes_given; /* figures */
 	uint64_t sent_again;
@@ -240,13 +242,18 @@ order(struct sequencer *s, const struct message *m, struct outbox *out)
 		batch_close(s, out);
 }
 
-/* Not often: each costs a checkpoint. */
+/*
+ * In turns and not often, for a liar may ask all the time. Each makes a checkpoint, which displaces
+ * the one that a lagging replica is fetching.
+ */
 static void
 probe_order(struct sequencer *s, uint64_t now_ns, struct outbox *out)
 {
-	uint32_t replica = (uint32_t)__builtin_ctzll(s->probing);
-	s->probing &= s->probing - 1;
-	s->probe_ns = now_ns + s->config.view_timeout_ns / TICKS_PER_TIMEOUT;
+	uint64_t waiting = s->probing & s->probe_turns;
+	uint32_t replica = (uint32_t)__builtin_ctzll(waiting != 0 ? waiting : s->probing);
+	s->probing &= ~(1ull << replica);
+	s->probe_turns = ~1ull << replica;
+	s->probe_ns = now_ns + s->config.view_timeout_ns / PROBES_PER_TIMEOUT;
 	s->probes_given++;
 	ring_reserve(s, 0);
 	keep(s, 0);

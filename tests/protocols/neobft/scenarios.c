@@ -272,6 +272,131 @@ liar_drips_dropped_numbers(void)
 	});
 }
 
+static void
+probe_write(struct scenario_letter *l)
+{
+	l->letter->header->type = NEOBFT_PROBE;
+	l->letter->proof = PROOF_MAC;
+	l->letter->body_size = 0;
+}
+
+static bool
+last_has_recovered(struct sim *sim)
+{
+	const struct neobft *r = sim->nodes[6].up ? replica_of(sim, 6) : NULL;
+	return r != NULL && r->me.config.restarted && !r->silent;
+}
+
+static void
+liar_floods_probes(void)
+{
+	tell((struct scenario){
+	    .story = "a liar sends PROBEs all the time, and a replica needs one to recover",
+	    .faults = 2,
+	    .faulty = R(0),
+	    .operations = 30,
+	    .horizon_ns = 100 * MS,
+	    .rules =
+		{
+		    {.at_ns = 20 * MS, RESTART(R(6))}, {.after = 1, .when = last_has_recovered},
+		    {.after = 1,
+			.until = 2,
+			.every_ns = MS / 20,
+			.times = UINT32_MAX,
+			.act = SCENARIO_FORGE,
+			.amount = 1,
+			.mutate = probe_write,
+			.fault = {.from = R(0), .to = R(9)}}, /* the sequencer */
+		},
+	});
+}
+
+/* Each PROBE makes a checkpoint, and replicas drop the one before, which replica 3 is fetching. */
+static void
+probes_outrun_a_transfer(void)
+{
+	tell((struct scenario){
+	    .story = "a liar sends PROBEs instead of replies, and a replica needs a state transfer",
+	    .faulty = R(0),
+	    .operations = 100,
+	    .horizon_ns = 100 * MS,
+	    .timeouts_max = 14,
+	    .rules =
+		{
+		    {.to = R(3), .act = SCENARIO_DROP},
+		    {.from = R(0),
+			.to = CLIENTS,
+			.at_ns = 90 * MS,
+			.lasting = true,
+			.act = SCENARIO_DROP},
+		    {.at_ns = 90 * MS,
+			.every_ns = MS / 10,
+			.times = 4000,
+			.lasting = true,
+			.act = SCENARIO_FORGE,
+			.amount = 1,
+			.mutate = probe_write,
+			.fault = {.from = R(0), .to = S(0)}},
+		},
+	});
+}
+
+/* Of each client, a first attempt that asks for whole results. Replicas see it in an ORDERED. */
+static uint64_t old_requests[16][256];
+
+static bool
+old_request_follows(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	struct message_header *old = (void *)old_requests[h->sender];
+	check(h->size <= sizeof(old_requests[0]));
+	if ((h->view & BFT_WHOLE) == 0)
+		return false;
+	if (old->size == 0 && h->view >> BFT_ATTEMPT_SHIFT == 0)
+		memcpy(old, h, h->size);
+	if (old->size == 0 || old->seq >= h->seq)
+		return false;
+	const struct message_header *both[] = {h, old};
+	for (uint32_t i = 0; i < 2; i++) {
+		const struct arrival arrival = {.at_ns = sim->now_ns + 20000,
+		    .packet = packet_make(both[i], both[i]->size),
+		    .from = 3,
+		    .to = to};
+		network_post(&sim->network, &arrival);
+	}
+	return true;
+}
+
+static bool
+old_requests_clear(struct sim *sim)
+{
+	(void)sim;
+	memset(old_requests, 0, sizeof(old_requests));
+	return true;
+}
+
+static void
+liar_replays_a_request(void)
+{
+	tell((struct scenario){
+	    .story = "a liar withholds whole results, and replays an old request after each retry",
+	    .faulty = R(3),
+	    .clients = 2,
+	    .operations = 100,
+	    .value_size = 512,
+	    .stamp_batch = 4,
+	    .horizon_ns = 200 * MS,
+	    .rules =
+		{
+		    {.when = old_requests_clear, CRASH(R(3))},
+		    {.type = MESSAGE_REQUEST,
+			.to = S(0),
+			.like = old_request_follows,
+			.lasting = true,
+			.act = SCENARIO_DROP},
+		},
+	});
+}
+
 /* ---- view changes ---------------------------------------------------------------------------- */
 
 static bool
@@ -724,6 +849,9 @@ static const struct unit_story stories[] = {
     STORY(replayed_ticks_displace_no_report),
     STORY(request_is_oversized),
     STORY(liar_drips_dropped_numbers),
+    STORY(liar_floods_probes),
+    STORY(probes_outrun_a_transfer),
+    STORY(liar_replays_a_request),
     STORY(proof_comes_late),
     STORY(fetched_beginning_is_abandoned),
     STORY(liar_tells_the_leader_alone),

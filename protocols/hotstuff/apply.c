@@ -123,14 +123,20 @@ apply_on_executed(struct hotstuff *r, const struct executed *e, struct outbox *o
  * A replica that answered a write must know of it in every later read. Recovery restores the lock,
  * but not what a former life executed: the QC that committed it may be of an abandoned branch. All
  * of that is in views below `floor`, and so it precedes any committed block of a later view.
+ *
+ * A journal that was written without --read-only may lack the decision of an answered write. But
+ * one of any q replicas has voted for that write's block, in a view below its `resumed_view`.
  */
 static bool
 has_former_writes(const struct hotstuff *r)
 {
-	if (r->floor == 0)
-		return !r->silent;
+	uint64_t view = max_u64(r->floor, r->resumed_view);
+	if (r->silent && r->floor == 0)
+		return false;
+	if (view == 0)
+		return true;
 	const struct block *last = chain_at(r, r->executed);
-	return last != NULL && last->view >= r->floor;
+	return last != NULL && last->view >= view;
 }
 
 /* What is executed is always committed. */

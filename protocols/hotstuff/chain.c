@@ -385,6 +385,23 @@ chain_is_whole(struct hotstuff *r, const struct block *b, struct outbox *out)
 	       (!r->root_known || digest_equal(b->parent.digest32, r->root32));
 }
 
+/*
+ * Of the tree's 4K places for batches, K are for what is committed and not yet stable. The rest
+ * must hold four branches: those of the highest QC, the lock, the last vote and the deciding QC.
+ */
+bool
+chain_takes_batch(const struct hotstuff *r, const struct qc_head *parent)
+{
+	uint64_t batches_max = max_u64(3 * r->interval / 4, 1);
+	uint64_t batches = 0;
+	if (parent->height < r->committed + batches_max)
+		return true;
+	const struct block *b = tree_find(&r->tree, parent->digest32);
+	for (; b != NULL && b->height > r->committed; b = tree_parent(&r->tree, b))
+		batches += b->batch_size > 0;
+	return batches < batches_max;
+}
+
 void
 chain_seek(struct hotstuff *r, struct outbox *out)
 {

@@ -28,9 +28,6 @@
  */
 #include "protocols/hotstuff/replica.h"
 
-/* A request waits for a block, and that for three more to stand on it. */
-enum { VIEWS_PER_REQUEST = 4 };
-
 enum {
 	PACES_PER_SUSPECT = 4,	 /* what a suspect's view may take: so many usual ones, ... */
 	SUSPECTS_PART_MIN = 256, /* ... and no less than this part of a timeout */
@@ -188,6 +185,7 @@ pacemaker_on_commit(struct hotstuff *r)
 		r->barren = 0;
 		r->wanted = wanted;
 	}
+	r->lag_ns = r->me.now_ns;
 	r->failures = 0;
 	r->explained = 0;
 	if (r->backoff.doublings > 0)
@@ -209,6 +207,35 @@ pacemaker_on_tc(struct hotstuff *r, const struct tc *tc, struct outbox *out)
 
 /* ---- timers ----------------------------------------------------------------------- */
 
+/*
+ * Leaders that stay could serve all but one client: the oldest request has its time, too. So have
+ * siblings, to whom fillers are of no use, and a replica that recovers and needs the next tenure
+ * (recover.c). A liar that claims to recover has no correct leader replaced sooner than a client
+ * could.
+ */
+static uint64_t
+tenure_deadline(const struct hotstuff *r, uint64_t wait_ns)
+{
+	uint64_t since_ns = r->requests.pool.count > 0 ? r->requests.head_ns : TIME_NEVER;
+	if (is_awaited(r))
+		since_ns = min_u64(since_ns, r->push_ns);
+	if (r->frontier > r->committed)
+		since_ns = min_u64(since_ns, r->lag_ns);
+	if (!r->me.config.stable_leader || since_ns == TIME_NEVER)
+		return TIME_NEVER;
+	return max_u64(since_ns, r->tenure_ns) + HOTSTUFF_VIEWS_PER_REQUEST * wait_ns;
+}
+
+/* The leader has begun another view without the oldest request, whose time was over. */
+static bool
+oldest_is_passed_over(const struct hotstuff *r)
+{
+	const struct pool *pool = &r->requests.pool;
+	return r->me.config.stable_leader && pool->first != 0 &&
+	       pool_is_free(pool, pool->first - 1) &&
+	       r->timer_ns >= tenure_deadline(r, patience(r, r->view));
+}
+
 bool
 pacemaker_waits(const struct hotstuff *r)
 {
@@ -219,10 +246,11 @@ pacemaker_waits(const struct hotstuff *r)
 	/*
 	 * What is committed waits for siblings, and so may room for more: no leader of this
 	 * instance is to blame. If views were given up for that, the empty blocks that follow
-	 * would keep this instance ahead of them for ever.
+	 * would keep this instance ahead of them for ever. A leader that does so itself is to
+	 * blame.
 	 */
 	if (has_siblings(r) && r->executed < apply_due(r))
-		return false;
+		return oldest_is_passed_over(r);
 	return r->requests.pool.count > 0;
 }
 
@@ -235,23 +263,16 @@ pacemaker_watch(struct hotstuff *r)
 		r->stuck_ticks = 0;
 	}
 	r->working = waits;
+	if (r->frontier <= r->committed)
+		r->lag_ns = r->me.now_ns;
 }
 
-/*
- * Leaders that stay could serve all but one client: the oldest request has its time, too.
- * So has who recovers, and needs the next tenure (recover.c). A liar that claims to do so
- * again and again has no correct leader replaced sooner than a client could.
- */
-static uint64_t
-tenure_deadline(const struct hotstuff *r, uint64_t wait_ns)
+/* A TIMEOUT alone would not end it: the next QC may always come before the others' TIMEOUTs. */
+bool
+pacemaker_tenure_is_over(const struct hotstuff *r)
 {
-	uint64_t since_ns = r->requests.pool.count > 0 ? r->requests.head_ns : TIME_NEVER;
-	if (is_awaited(r) && r->push_ns < since_ns)
-		since_ns = r->push_ns;
-	if (!r->me.config.stable_leader || since_ns == TIME_NEVER)
-		return TIME_NEVER;
-	since_ns = since_ns > r->tenure_ns ? since_ns : r->tenure_ns;
-	return since_ns + VIEWS_PER_REQUEST * wait_ns;
+	return r->me.config.stable_leader && pacemaker_waits(r) &&
+	       r->me.now_ns >= tenure_deadline(r, patience(r, r->view));
 }
 
 /* After a crash: its leader may have proposed in this view, and does not know what. */

@@ -223,7 +223,8 @@ static bool
 may_fill(const struct hotstuff *r)
 {
 	return height_next(r) <= r->checkpoints.stable + max_u64(2 * r->interval, TAIL_MAX + 1) &&
-	       r->committed - r->executed < r->me.config.window && view_takes_requests(r, r->view);
+	       r->committed - r->executed < r->me.config.window &&
+	       view_takes_requests(r, r->view) && chain_takes_batch(r, &r->high.head);
 }
 
 /*
@@ -291,6 +292,20 @@ partial_deadline(const struct hotstuff *r)
 	return min_u64(lull_ns, end_ns);
 }
 
+/*
+ * Requests have long found no room, because this instance is ahead of its siblings. A liar can keep
+ * it ahead with the empty blocks that others add to its own. So the leader keeps its turn until
+ * there is room, or the view fails.
+ */
+static bool
+waits_for_room(const struct hotstuff *r)
+{
+	if (r->me.config.stable_leader || !propose_leads(r) || r->requests.pool.unordered == 0)
+		return false;
+	uint64_t wait_ns = HOTSTUFF_VIEWS_PER_REQUEST * r->me.config.view_timeout_ns;
+	return r->me.now_ns - requests_oldest_ns(&r->requests) >= wait_ns;
+}
+
 uint64_t
 propose_deadline(const struct hotstuff *r)
 {
@@ -299,7 +314,7 @@ propose_deadline(const struct hotstuff *r)
 	bool fill = may_fill(r) && r->requests.pool.unordered > 0;
 	uint64_t lead_ns = lead_deadline(r);
 	if (!fill)
-		return tail_waits(r) ? lead_ns : TIME_NEVER;
+		return tail_waits(r) && !waits_for_room(r) ? lead_ns : TIME_NEVER;
 	return batcher_deadline(&r->requests, max_u64(lead_ns, partial_deadline(r)));
 }
 

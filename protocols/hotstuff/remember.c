@@ -298,6 +298,7 @@ hotstuff_remember_resume(struct hotstuff *r, struct outbox *out)
 		r->locked = (struct qc_head){0};
 	if (RULE(HOTSTUFF_PROPOSES_AGAIN))
 		r->led = view_spoken(r) + 1;
+	r->resumed_view = view_spoken(r) + 1;
 	/*
 	 * Earlier records may have brought back a QC that was given up. Others refuse whatever
 	 * shows it, also a TC that they need to get to this view.

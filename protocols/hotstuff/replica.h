@@ -42,6 +42,8 @@ enum {
 	HOTSTUFF_VIEWS_KEPT = 8,      /* proposals of so many views ago may still be of use */
 	HOTSTUFF_BRANCHES = 7,	      /* branches of the tree that are never evicted */
 	HOTSTUFF_COMPLAINED_MAX = 256,
+	/* A request waits for a block, and that for three more to stand on it. */
+	HOTSTUFF_VIEWS_PER_REQUEST = 4,
 };
 
 /* The first proposal of a view. */
@@ -179,6 +181,7 @@ struct hotstuff {
 	uint64_t timer_ns;  /* since when */
 	uint64_t repeat_ns; /* when the TIMEOUT was said last */
 	uint64_t tenure_ns; /* since when the leader has been it */
+	uint64_t lag_ns;    /* since when siblings have waited for the next commit */
 	uint64_t pace_ns;   /* what views take that end well: a running mean; 0: none has yet */
 	uint32_t failures;  /* views that ended with a TC since the last commit, save for */
 	uint32_t explained; /* ... those for which a client may be to blame */
@@ -202,11 +205,12 @@ struct hotstuff {
 	/* Repair. */
 	uint64_t nonce;
 	uint64_t recovered_by; /* who has answered, mask */
-	uint64_t floor;	  /* a former life may have spoken in views up to here; 0: there is none */
-	uint64_t push_to; /* somebody recovers, and needs a QC of this view or a later one */
-	uint64_t push_ns; /* since when */
-	uint64_t answers; /* who is owed an answer, masks */
-	uint64_t serving; /* ... blocks */
+	uint64_t floor; /* a former life may have spoken in views up to here; 0: there is none */
+	uint64_t resumed_view; /* the first that it had not spoken in when it restarted from disk */
+	uint64_t push_to;      /* somebody recovers, and needs a QC of this view or a later one */
+	uint64_t push_ns;      /* since when */
+	uint64_t answers;      /* who is owed an answer, masks */
+	uint64_t serving;      /* ... blocks */
 	bool status_due;
 	bool lacking;	      /* at the last tick something was missing */
 	uint64_t status_gap;  /* ticks until the next STATUS, where something is missing */
@@ -374,6 +378,8 @@ void chain_on_fetched(struct hotstuff *r, struct block *b, struct outbox *out);
 void chain_advance(struct hotstuff *r, struct outbox *out);
 /* Is every ancestor here, down to what is committed? Asks for the first that is not. */
 bool chain_is_whole(struct hotstuff *r, const struct block *b, struct outbox *out);
+/* May a block with requests extend `parent`, whose branch is here? */
+bool chain_takes_batch(const struct hotstuff *r, const struct qc_head *parent);
 /* Asks for what is missing of the highest QC's branch, and of what is decided. */
 void chain_seek(struct hotstuff *r, struct outbox *out);
 /*
@@ -415,6 +421,8 @@ void pacemaker_enter(struct hotstuff *r, bool failed, struct outbox *out);
 void pacemaker_on_commit(struct hotstuff *r);
 /* Something waits to be done, so somebody has to do something about it. */
 bool pacemaker_waits(const struct hotstuff *r);
+/* Has a leader that stays kept somebody waiting for too long? It then gets no vote. */
+bool pacemaker_tenure_is_over(const struct hotstuff *r);
 uint64_t pacemaker_deadline(const struct hotstuff *r);
 void pacemaker_on_timer(struct hotstuff *r, struct outbox *out);
 /* After each step: the timer begins to run when there is something to wait for. */

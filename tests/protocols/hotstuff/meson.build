@@ -26,6 +26,9 @@ test('outages_hotstuff', executable('unit_outages_hotstuff', 'unit_outages.c', k
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)
 test('replay_hotstuff', executable('unit_replay_hotstuff', 'unit_replay.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)
+test('starvation_hotstuff',
+  executable('unit_starvation_hotstuff', 'unit_starvation.c', kwargs: sim_build),
+  suite: ['unit', 'simulated'], timeout: 300, env: untouched)
 
 # After a long outage, none of these may cost the doubled view timeout.
 foreach name, seed : {'own_proposal_lost': '91160', 'own_vote_lost': '91182',

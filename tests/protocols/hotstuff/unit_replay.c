@@ -111,6 +111,38 @@ answer_waits_for_a_fetched_block(void)
 	}
 }
 
+/* Clients still wait for q replies, which only makes a stale read less likely. */
+static bool
+replicas_order_reads(struct sim *sim)
+{
+	for (uint32_t i = 0; i < sim->replicas_count; i++) {
+		struct hotstuff *r = node_machine(&sim->nodes[i], 0);
+		r->me.config.reads = false;
+	}
+	return true;
+}
+
+/* Without --read-only no answer waits for the disk to have the decision. The restart turns it on.
+ */
+static void
+reads_see_what_was_written_without_read_only(void)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	for (uint32_t i = 0; i < 2; i++) {
+		struct scenario s = {.mode = modes[i],
+		    .clients = 60,
+		    .operations = 100,
+		    .horizon_ns = 200 * MS,
+		    .settings = {.reads = true},
+		    .rules = {
+			{.when = replicas_order_reads},
+			{.type = MESSAGE_REPLY, .nth = 3, .times = 1, POWER_CUT(REPLICAS, MS)},
+			{.from = REPLICAS, .to = REPLICAS, .after = 2, .act = SCENARIO_DROP},
+		    }};
+		outage_tell(&s, 2);
+	}
+}
+
 /* Clients do not reach replica 3. It gives a view up with the others, and restarts. */
 static void
 timeout_is_repeated_without_work(void)
@@ -345,6 +377,7 @@ laggard_gets_a_commit_that_nobody_can_show(void)
 static const struct unit_story stories[] = {
     STORY(replay_executes_what_waited_for_an_idle_instance),
     STORY(answer_waits_for_a_fetched_block),
+    STORY(reads_see_what_was_written_without_read_only),
     STORY(timeout_is_repeated_without_work),
     STORY(forgotten_write_is_not_missed_by_reads),
     STORY(laggard_gets_a_commit_that_nobody_can_show),

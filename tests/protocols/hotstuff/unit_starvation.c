@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A lying leader keeps HotStuff's views going, and clients waiting. */
+#include "protocols/hotstuff/replica.h"
+#include "tests/protocols/hotstuff/hotstuff_forms.h"
+
+#define TIMEOUT_NS (4 * MS)
+
+static struct hotstuff *
+machine(const struct sim *sim, uint32_t node, uint32_t instance)
+{
+	return node_machine(&sim->nodes[node], instance);
+}
+
+static bool
+of_second_instance(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return h->instance == 1;
+}
+
+/* The liar's rules last, so a run that it stalls ends after `answered_ns`. */
+static void
+tell(struct scenario *s, bool stable_leader)
+{
+	static const char *const modes[] = {"hotstuff", "hotstuff2"};
+	struct sim_report report;
+	leaders_stay = stable_leader;
+	s->answered_ns = 150 * TIMEOUT_NS;
+	s->views_max = 150;
+	s->lost = s->faulty;
+	s->settings.view_timeout_ns = TIMEOUT_NS;
+	for (uint32_t i = 0; i < 2; i++) {
+		s->mode = modes[i];
+		scenario_run(s, 1, getenv("OSKR_SCENARIO") != NULL ? stdout : NULL, &report);
+		CU_ASSERT_FALSE(report.failed);
+		if (report.failed)
+			printf("\n    %s: %s\n", s->mode, report.violation);
+	}
+}
+
+/* Replica 1 commits nothing in the second instance, so its blocks there soon are fillers. */
+static bool
+liar_forgets_commits(struct sim *sim)
+{
+	machine(sim, 1, 1)->decided.height = UINT32_MAX;
+	return true;
+}
+
+/* The only client is of the first instance, which waits for heights of the second. */
+static void
+fillers_do_not_keep_a_sibling_waiting(void)
+{
+	struct scenario s = {.instances = 2,
+	    .clients = 1,
+	    .operations = 10,
+	    .horizon_ns = 10 * MS,
+	    .faulty = R(1),
+	    .rules = {
+		{.when = liar_forgets_commits},
+		{.type = BFT_CHECKPOINT, .to = R(1), .lasting = true, .act = SCENARIO_DROP},
+		{.type = HOTSTUFF_PROPOSAL,
+		    .from = R(1),
+		    .like = of_second_instance,
+		    .lasting = true,
+		    .act = SCENARIO_DELAY,
+		    .amount = TIMEOUT_NS / 4},
+	    }};
+	tell(&s, true);
+}
+
+/* Replica 0 proposes one empty block after the other, up to four windows ahead of execution. */
+static bool
+liar_hurries(struct sim *sim)
+{
+	struct hotstuff *liar = machine(sim, 0, 0);
+	bool goes_on = liar->committed < liar->executed + 4ull * sim->options.window;
+	for (uint32_t i = 0; i < liar->tree.places_count; i++)
+		liar->tree.blocks[i].pushed = goes_on;
+	liar->filled = goes_on;
+	liar->suspects = R(BFT_REPLICAS_MAX - 1);
+	return false;
+}
+
+#define LIAR_HURRIES                                                                       \
+	{.when = liar_hurries, .lasting = true, .optional = true},                         \
+	{                                                                                  \
+		.type = MESSAGE_REQUEST, .to = R(0), .lasting = true, .act = SCENARIO_DROP \
+	}
+
+/* Its links are the fastest, so its next proposal always comes before the others' TIMEOUTs. */
+static void
+leader_does_not_outrun_timeouts(void)
+{
+	struct scenario s = {.clients = 1,
+	    .operations = 10,
+	    .horizon_ns = 10 * MS,
+	    .faulty = R(0),
+	    .rules = {
+		LIAR_HURRIES,
+		{.type = HOTSTUFF_TIMEOUT, .to = R(0), .lasting = true, .act = SCENARIO_DROP},
+		{.type = HOTSTUFF_CERTIFICATE, .from = R(0), .lasting = true, .act = SCENARIO_DROP},
+		{.from = REPLICAS & ~R(0),
+		    .to = REPLICAS & ~R(0),
+		    .lasting = true,
+		    .act = SCENARIO_DELAY,
+		    .amount = TIMEOUT_NS / 8},
+	    }};
+	tell(&s, true);
+}
+
+/* The first instance is always ahead, so it always seems to wait for its sibling. */
+static void
+leader_does_not_hide_behind_a_sibling(void)
+{
+	struct scenario s = {.instances = 2,
+	    .clients = 1,
+	    .operations = 10,
+	    .horizon_ns = 10 * MS,
+	    .faulty = R(0),
+	    .rules = {
+		LIAR_HURRIES,
+		{.type = HOTSTUFF_PROPOSAL,
+		    .like = of_second_instance,
+		    .lasting = true,
+		    .act = SCENARIO_DELAY,
+		    .amount = TIMEOUT_NS / 40},
+	    }};
+	tell(&s, true);
+}
+
+/* Replica 0 gives its views up, at a pace that keeps the first instance four windows ahead. */
+static bool
+liar_resigns(struct sim *sim)
+{
+	struct hotstuff *liar = machine(sim, 0, 0);
+	for (uint32_t i = 0; i < sim->replicas_count; i++)
+		sim->nodes[i].disk->options.latency_ns = MS / 50;
+	liar->floor = UINT32_MAX; /* proposes nothing */
+	if (liar->committed < liar->executed + 4ull * sim->options.window)
+		liar->led = liar->view;
+	return false;
+}
+
+/* The empty blocks that follow each TC lead back to the liar's turn. */
+static void
+leaders_in_turn_wait_for_room(void)
+{
+	struct scenario s = {.instances = 2,
+	    .clients = 1,
+	    .operations = 6,
+	    .horizon_ns = 10 * MS,
+	    .disk = true,
+	    .faulty = R(0),
+	    .rules = {
+		{.when = liar_resigns, .lasting = true, .optional = true},
+		{.type = HOTSTUFF_PROPOSAL,
+		    .from = R(0),
+		    .like = of_second_instance,
+		    .lasting = true,
+		    .act = SCENARIO_DELAY,
+		    .amount = TIMEOUT_NS / 2},
+	    }};
+	tell(&s, false);
+}
+
+enum { SHORT_INTERVAL = 2, PILED_VIEW = 4 * 4 * SHORT_INTERVAL + 1 };
+
+/* Replica 0 puts requests into each of its blocks. Timeouts that double would only add ticks. */
+static bool
+batches_are_piled_up(struct sim *sim)
+{
+	struct hotstuff *liar = machine(sim, 0, 0);
+	liar->interval = 100;
+	liar->me.config.checkpoint_interval = 100;
+	for (uint32_t i = 0; i < sim->replicas_count; i++)
+		machine(sim, i, 0)->backoff.doublings = 0;
+	return machine(sim, 2, 0)->view > PILED_VIEW;
+}
+
+/*
+ * Replica 1 votes for a batch of its own, and then misses the liar's, none of which is committed.
+ * When the liar has gone, replica 1 needs a place for each of them.
+ */
+static void
+uncommitted_batches_leave_room_for_a_fork(void)
+{
+	struct scenario s = {.clients = 16,
+	    .batch = 1,
+	    .window = SHORT_INTERVAL,
+	    .operations = 20,
+	    .horizon_ns = 300 * MS,
+	    .faulty = R(0),
+	    .settings = {.checkpoint_interval = SHORT_INTERVAL},
+	    .rules = {
+		{.when = batches_are_piled_up,
+		    .lasting = true,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_CRASH, .from = R(0)}},
+		{.type = HOTSTUFF_PROPOSAL,
+		    .from = REPLICAS & ~R(0),
+		    .until = 1,
+		    .act = SCENARIO_DROP},
+		{.type = HOTSTUFF_PROPOSAL, .to = R(1), .until = 1, .act = SCENARIO_DROP},
+		{.type = HOTSTUFF_BLOCK, .to = R(1), .until = 1, .act = SCENARIO_DROP},
+	    }};
+	tell(&s, false);
+}
+
+static const struct unit_story stories[] = {
+    STORY(fillers_do_not_keep_a_sibling_waiting),
+    STORY(leader_does_not_outrun_timeouts),
+    STORY(leader_does_not_hide_behind_a_sibling),
+    STORY(leaders_in_turn_wait_for_room),
+    STORY(uncommitted_batches_leave_room_for_a_fork),
+};
+
+UNIT_MAIN("hotstuff starvation", stories)

@@ -205,8 +205,7 @@ has_gone_on(const struct view_change *c, const struct view_change_entry *e)
 /*
  * Not in the paper, whose Q has no bound. Whose P tells of a batch that cannot have been committed:
  * f + 1 have pre-prepared another one there since, so a correct one has, in a view that had not to
- * keep this one. Without that, a replica that alone has it prepared could hold up every new view
- * when the others' Q know of it no more.
+ * keep this one. A voter drops a batch from Q only when correct replicas can show that (qset.h).
  */
 static uint64_t
 prepared_in_vain(

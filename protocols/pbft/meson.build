@@ -6,6 +6,7 @@ protocols_sources += files(
   'execute.c',
   'new_view.c',
   'order.c',
+  'qset.c',
   'recover.c',
   'remember.c',
   'replica.c',

@@ -7,6 +7,18 @@
 
 #include "protocols/common/batcher.h"
 
+/*
+ * Does the proposal count as its primary's PREPARE? Only where it is sure of a pin in that
+ * replica's Q. Not with a journal (remember.c). Not if a NEW-VIEW chose it: the primary may never
+ * enter its own view. And after view 0 not the empty batch, which is proposed where none is free.
+ */
+static bool
+proposal_is_vote(const struct pbft *r, const struct slot *s)
+{
+	return !r->me.config.durable &&
+	       (s->view == 0 || (s->seq > r->reprepare_end && !digest_is_zero(s->digest32)));
+}
+
 /* ---- the primary's batches ------------------------------------------------- */
 
 static bool
@@ -24,6 +36,13 @@ next_slot_is_taken(const struct pbft *r)
 	uint64_t seq = r->proposed + 1;
 	const struct slot *s = &r->slots[seq % r->slots_count];
 	return seq <= r->heard && s->seq == seq && log_proposal_is_owed(r, s);
+}
+
+static bool
+next_slot_lacks_pin(struct pbft *r)
+{
+	const struct slot *s = r->proposed < r->heard ? log_find(r, r->proposed + 1) : NULL;
+	return s != NULL && s->q.pins_count == QSET_PINS_MAX;
 }
 
 /* A slot that siblings, or a recovering replica, wait for is filled even without requests. */
@@ -63,8 +82,8 @@ order_deadline(const struct pbft *r)
 void
 order_propose(struct pbft *r, struct outbox *out)
 {
-	uint32_t size;
-	uint32_t count = requests_measure(&r->requests, &size);
+	uint32_t size = 0;
+	uint32_t count = next_slot_lacks_pin(r) ? 0 : requests_measure(&r->requests, &size);
 	struct draft draft = {
 	    .type = PBFT_PRE_PREPARE,
 	    .body_size = size,
@@ -239,7 +258,7 @@ slot_is_open(const struct pbft *r, uint64_t seq)
 /*
  * An own proposal of a view that is over. Backups count it as the primary's PREPARE, so it belongs
  * in Q. Else a prepared batch might be in the Q of only f correct replicas, and no new view could
- * choose it or drop it. With a journal only the primary's explicit PREPARE counts.
+ * choose it or drop it. If its pin was taken meanwhile, q have pre-prepared a later batch.
  */
 static void
 late_proposal_remember(struct pbft *r, const struct message_header *h)
@@ -249,12 +268,12 @@ late_proposal_remember(struct pbft *r, const struct message_header *h)
 		return;
 	if (s->pending_view == h->view)
 		log_forget_proposal(s);
-	for (uint32_t i = 0; i < s->q_count; i++) {
-		if (s->q[i].view >= h->view && digest_equal(s->q[i].digest32, h->digest))
-			return;
-	}
-	if (!r->me.config.durable)
-		order_remember(s, h->view, h->digest);
+	if (r->me.config.durable)
+		return;
+	if (qset_has_room(&s->q, h->digest, 0))
+		qset_pin(&s->q, h->view, h->digest);
+	else
+		qset_add(&s->q, h->view, h->digest);
 }
 
 void
@@ -359,10 +378,10 @@ order_screen_vote(const struct pbft *r, const struct message *m, struct claims *
 	const struct message_header *h = m->header;
 	if (!member_proof_fits(&r->me, h) || !log_holds(r, h->seq))
 		return VERDICT_DROP;
-	/* The primary's pre-prepare is its prepare, but where that has to wait for its disk. */
+	/* See proposal_is_vote(). */
 	if (h->type == PBFT_PREPARE &&
 	    (h->view < r->me.view ||
-		(h->sender == replica_primary(r, h->view) && !r->me.config.durable)))
+		(h->view == 0 && h->sender == replica_primary(r, 0) && !r->me.config.durable)))
 		return VERDICT_DROP;
 	const struct slot *s = &r->slots[h->seq % r->slots_count];
 	/* What is prepared, or committed, needs no further votes: they are not even proven. */
@@ -484,6 +503,18 @@ order_on_vote(struct pbft *r, const struct message *m, struct outbox *out)
 		slot_learn(r, s, v->view, v->digest32, out);
 }
 
+/* One that comes before the proposal is dropped: repair brings it again. */
+void
+order_on_accepted(struct pbft *r, const struct message_header *h, struct outbox *out)
+{
+	struct slot *s = log_find(r, h->seq);
+	if (s == NULL || !s->accepted || s->view != h->view ||
+	    !digest_equal(s->digest32, h->digest))
+		return;
+	s->accepts |= replica_bit(h->sender);
+	order_advance(r, s, out);
+}
+
 /*
  * f + 1 that say "committed": one of them is correct. So who has missed it need
  * not gather q votes of one view, which may be there no more.
@@ -539,40 +570,6 @@ order_own_vote(struct pbft *r, struct slot *s, const struct word *word)
 		s->commits |= replica_bit(r->me.config.self);
 }
 
-/*
- * The place in Q of what is forgotten: the oldest, but never what P tells of, which no new view
- * could choose if nobody vouched for it. As for others' P, decide.c knows what has been given up.
- */
-static uint32_t
-slot_oldest(const struct slot *s)
-{
-	uint32_t oldest = PBFT_Q_MAX;
-	for (uint32_t i = 0; i < PBFT_Q_MAX; i++) {
-		if (s->has_p && digest_equal(s->q[i].digest32, s->p.digest32))
-			continue;
-		if (oldest == PBFT_Q_MAX || s->q[i].view < s->q[oldest].view)
-			oldest = i;
-	}
-	return oldest;
-}
-
-void
-order_remember(struct slot *s, uint64_t view, const uint8_t *digest32)
-{
-	uint32_t place = s->q_count;
-	for (uint32_t i = 0; i < s->q_count; i++) {
-		if (digest_equal(s->q[i].digest32, digest32))
-			place = i;
-	}
-	if (place == PBFT_Q_MAX) {
-		place = slot_oldest(s);
-	} else if (place == s->q_count) {
-		s->q_count++;
-	}
-	s->q[place].view = view;
-	memcpy(s->q[place].digest32, digest32, 32);
-}
-
 /* Backups that have prepared what was pre-prepared; the primary's pre-prepare is none of them. */
 static uint64_t
 slot_backups(const struct pbft *r, const struct slot *s)
@@ -581,11 +578,10 @@ slot_backups(const struct pbft *r, const struct slot *s)
 	return RULE(PBFT_PRIMARY_PREPARES) ? s->prepares & ~primary : s->prepares | primary;
 }
 
-/* With a journal the primary says PREPARE, too, and its pre-prepare is none: see remember.c. */
 static bool
 slot_has_prepares(const struct pbft *r, const struct slot *s)
 {
-	if (__builtin_expect(r->me.config.durable, 0))
+	if (__builtin_expect(!proposal_is_vote(r, s), 0))
 		return quorum_count(s->prepares) >= r->me.quorum;
 	return quorum_count(slot_backups(r, s)) >= r->me.quorum - 1;
 }
@@ -621,12 +617,39 @@ slot_remember_prepared(struct pbft *r, struct slot *s)
 	memcpy(s->p.digest32, s->digest32, 32);
 }
 
+/*
+ * A vote may take an older one's pin once q replicas have pre-prepared this batch, or it is
+ * committed: then no new view needs the older one (qset.h). Until then the replica says ACCEPTED,
+ * which helps nobody to prepare, so that replicas without a free pin can count each other.
+ */
+static bool
+slot_make_room(struct pbft *r, struct slot *s, struct outbox *out)
+{
+	uint64_t self = replica_bit(r->me.config.self);
+	/* An own proposal that has not come back has a claim to a pin. */
+	if (s->q.count == 0 || s->committed ||
+	    qset_has_room(&s->q, s->digest32, log_proposal_is_owed(r, s)))
+		return true;
+	uint64_t primary = proposal_is_vote(r, s) ? replica_bit(replica_primary(r, s->view)) : 0;
+	if (quorum_count(s->prepares | s->accepts | primary | self) >= r->me.quorum)
+		return true;
+	if ((s->accepts & self) == 0) {
+		struct word word = {PBFT_ACCEPTED, s->view, s->seq, s->digest32};
+		s->accepts |= self;
+		qset_add(&s->q, s->view, s->digest32);
+		remember_vote(r, s, &word, out);
+		member_say(&r->me, member_others(&r->me), &word, out);
+	}
+	return false;
+}
+
 static void
 slot_prepare(struct pbft *r, struct slot *s, struct outbox *out)
 {
 	if (!s->vouched) {
 		/* f prepares and the primary: one of f + 1 is correct and vouches for it. */
-		uint64_t backups = s->prepares & ~replica_bit(replica_primary(r, s->view));
+		uint64_t backups =
+		    (s->prepares | s->accepts) & ~replica_bit(replica_primary(r, s->view));
 		s->vouched =
 		    quorum_count(backups) >= r->me.config.faults && r->me.config.faults > 0;
 	}
@@ -635,9 +658,11 @@ slot_prepare(struct pbft *r, struct slot *s, struct outbox *out)
 	/* Nothing else will ever prepare there: a vote for it would only stand in Q. */
 	if (s->committed && !digest_equal(s->final32, s->digest32) && RULE(PBFT_AGAINST_DECIDED))
 		return;
+	if (!slot_make_room(r, s, out))
+		return;
 	s->prepare_sent = true;
-	order_remember(s, r->me.view, s->digest32);
-	if (!replica_leads(r) || r->me.config.durable)
+	qset_pin(&s->q, r->me.view, s->digest32);
+	if (!replica_leads(r) || !proposal_is_vote(r, s))
 		slot_vote(r, s, PHASE_PREPARE, out);
 }
 

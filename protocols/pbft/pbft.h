@@ -12,6 +12,7 @@
  *                  <-   COMMIT    ->     all: "q replicas say so"
  *        <--------- REPLY                after execution; f + 1 that match count
  *
+ *     rarely:      <-  ACCEPTED   ->     before PREPARE, if Q has no room for the vote
  *     every K:     <- CHECKPOINT  ->     the state's digest; stable at q
  *     on a timer:  <- VIEW-CHANGE ->     signed: P and Q, claims without proof
  *              NEW-VIEW ->               signed: which VIEW-CHANGEs, what follows
@@ -43,6 +44,7 @@ enum pbft_type {
 	PBFT_HEARTBEAT, /* see bft/heartbeat.h */
 	PBFT_RECALL,	/* no body; view: a client's slot, seq: the timestamp of its request */
 	PBFT_ENDORSE,	/* see bft/endorsements.h */
+	PBFT_ACCEPTED,	/* like PREPARE, but no vote: see qset.h */
 	PBFT_TYPES_END,
 };
 

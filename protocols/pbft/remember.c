@@ -8,7 +8,8 @@
  *     NEW-VIEW     whole: it has entered `view`, with what that chose
  *     ENDORSE      as it is sent: the NEW-VIEW that it has endorsed last
  *     BATCH        the batch of `digest`, once for each slot
- *     PREPARE      (view, seq, digest) is pre-prepared here: an entry of Q
+ *     PREPARE      (view, seq, digest) is pre-prepared here: a pinned entry of Q
+ *     ACCEPTED     an entry of Q without a pin: see qset.h
  *     COMMIT       it is prepared here: an entry of P; body: the view that P tells
  *     DECIDED      it is committed, and executed next
  *
@@ -161,8 +162,10 @@ slot_restate(const struct pbft *r, const struct slot *s, struct outbox *out)
 		if (s->banks[i].kept)
 			bank_keep(r, s, &s->banks[i], out);
 	}
-	for (uint32_t i = 0; i < s->q_count; i++) {
-		struct word word = {PBFT_PREPARE, s->q[i].view, s->seq, s->q[i].digest32};
+	for (uint32_t i = 0; i < s->q.count; i++) {
+		const struct seen *q = &s->q.entries[i];
+		uint8_t type = s->q.pinned[i] ? PBFT_PREPARE : PBFT_ACCEPTED;
+		struct word word = {type, q->view, s->seq, q->digest32};
 		member_keep(&r->me, &word, &(struct kept){0}, out);
 	}
 	if (own->present) {
@@ -257,7 +260,7 @@ own_vote(struct pbft *r, struct slot *s, const struct message_header *h)
 static void
 on_prepare(struct pbft *r, struct slot *s, const struct message_header *h)
 {
-	order_remember(s, h->view, h->digest);
+	qset_pin(&s->q, h->view, h->digest);
 	if (h->view != r->me.view || !r->active)
 		return;
 	s->accepted = true;
@@ -296,7 +299,7 @@ static bool
 record_is_void(const struct pbft *r, const struct message_header *h)
 {
 	const struct checkpoints *c = &r->checkpoints;
-	bool vote = h->type == PBFT_PREPARE || h->type == PBFT_COMMIT;
+	bool vote = h->type == PBFT_ACCEPTED || h->type == PBFT_PREPARE || h->type == PBFT_COMMIT;
 	return r->replay.exact && c->stable_seen.seq > c->stable &&
 	       h->seq > c->stable + r->window_log && (vote || r->replay.skipped);
 }
@@ -319,6 +322,8 @@ remember_on_slot(struct pbft *r, const struct message *m, struct outbox *out)
 		log_store_body(r, s, h->digest, m);
 		for (uint32_t i = 0; i < PBFT_BANKS; i++)
 			s->banks[i].kept |= digest_equal(s->banks[i].digest32, h->digest);
+	} else if (h->type == PBFT_ACCEPTED) {
+		qset_add(&s->q, h->view, h->digest);
 	} else if (h->type == PBFT_PREPARE) {
 		on_prepare(r, s, h);
 	} else if (h->type == PBFT_COMMIT) {

@@ -78,8 +78,8 @@ log_proposal_is_owed(const struct pbft *r, const struct slot *s)
 	if (log_proposal(r, s, &size) == NULL || s->pending_view == r->me.view ||
 	    r->me.config.durable || s->committed || s->seq <= r->committed)
 		return false;
-	for (uint32_t i = 0; i < s->q_count; i++) {
-		if (s->q[i].view == s->pending_view)
+	for (uint32_t i = 0; i < s->q.count; i++) {
+		if (s->q.entries[i].view == s->pending_view)
 			return false;
 	}
 	return true;
@@ -171,6 +171,7 @@ log_forget_view(struct pbft *r)
 		s->prepared = false;
 		s->prepares = 0;
 		s->commits = 0;
+		s->accepts = 0;
 		s->view = 0;
 		s->prepared_ns = 0;
 	}
@@ -313,7 +314,9 @@ on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED) \
 	ROW(PBFT_RECALL, "RECALL", FROM_PEER, 0, true, execute_on_recall(r, h, out), IGNORED) \
 	ROW(PBFT_ENDORSE, "ENDORSE", FROM_PEER, 0, endorsements_screen(&r->endorsements, h), \
-	    new_view_on_endorse(r, h, out), endorsements_note(&r->endorsements, h))
+	    new_view_on_endorse(r, h, out), endorsements_note(&r->endorsements, h)) \
+	ROW(PBFT_ACCEPTED, "ACCEPTED", FROM_PEER, 0, log_holds(r, h->seq), \
+	    order_on_accepted(r, h, out), remember_on_slot(r, m, out))
 
 #define TIMERS(ROW) \
 	ROW(WHEN(r->change_due), view_change_send(r, out)) \

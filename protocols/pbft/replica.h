@@ -22,11 +22,11 @@
 #include "protocols/pbft/decide.h"
 #include "protocols/pbft/mutant.h"
 #include "protocols/pbft/pbft.h"
+#include "protocols/pbft/qset.h"
 
 enum {
 	PBFT_BANKS = 2,	       /* batches that a slot keeps: the prepared and a newer one */
 	PBFT_FETCH_LIKELY = 4, /* times that only those are asked who have voted for a batch */
-	PBFT_Q_MAX = 4,	       /* digests pre-prepared at a slot that are remembered */
 	PBFT_SENDS_PER_STEP = 24,
 	PBFT_DELIVERIES_PER_STEP = 16,
 	PBFT_KEEPS_PER_STEP = 8,     /* for the journal: batches, and what else may be large */
@@ -54,12 +54,6 @@ struct vote {
 	bool present;
 };
 
-/* A digest and the view it was seen in: an entry of P or Q. */
-struct seen {
-	uint64_t view;
-	uint8_t digest32[32];
-};
-
 struct bank {
 	uint8_t digest32[32];
 	uint32_t size;
@@ -81,12 +75,12 @@ struct slot {
 	/* For good. */
 	bool committed; /* final32 is the batch of this sequence number */
 	bool has_p;
-	bool wanted; /* a new view that is being made needs the batch of wanted32 */
-	uint8_t q_count;
+	bool wanted;	       /* a new view that is being made needs the batch of wanted32 */
 	uint64_t view;	       /* of the acceptance */
 	uint64_t pending_view; /* of the own proposal in a pending bank */
 	uint64_t prepares;     /* who has voted for (view, digest), masks */
 	uint64_t commits;
+	uint64_t accepts;     /* who has said ACCEPTED of it, mask */
 	uint64_t accepted_ns; /* until then, at the primary: when it was proposed */
 	uint64_t prepared_ns;
 	uint64_t fetched_ns; /* when its batch was asked for last */
@@ -97,7 +91,7 @@ struct slot {
 	uint8_t final32[32];
 	uint8_t wanted32[32];
 	struct seen p;
-	struct seen q[PBFT_Q_MAX];
+	struct qset q;
 	struct bank banks[PBFT_BANKS];
 };
 
@@ -358,6 +352,7 @@ enum verdict order_screen_vote(
     const struct pbft *r, const struct message *m, struct claims *claims);
 void order_on_pre_prepare(struct pbft *r, const struct event *event, struct outbox *out);
 void order_on_decided(struct pbft *r, const struct message *m, struct outbox *out);
+void order_on_accepted(struct pbft *r, const struct message_header *h, struct outbox *out);
 void order_on_vote(struct pbft *r, const struct message *m, struct outbox *out);
 /* When a batch can be proposed: 0 now, TIME_NEVER not as things stand. */
 uint64_t order_deadline(const struct pbft *r);
@@ -369,8 +364,6 @@ void order_accept(struct pbft *r, struct slot *s, const uint8_t *digest32);
 void order_count_votes(struct pbft *r, struct slot *s);
 /* `committed` goes as far as the slots above it are. */
 void order_count_committed(struct pbft *r);
-/* Q: "the requests that have pre-prepared", per digest the highest view. */
-void order_remember(struct slot *s, uint64_t view, const uint8_t *digest32);
 void order_propose(struct pbft *r, struct outbox *out);
 /* Sends the oldest own proposal again that has not come back for a tick. It may be large. */
 void order_repeat(struct pbft *r, struct outbox *out);
@@ -487,7 +480,7 @@ void remember_stable(struct pbft *r, struct outbox *out);
 bool remember_has_gap(const void *self);
 /* The view that it has entered last, and one that it has asked for since. */
 void remember_view(const struct pbft *r, struct outbox *out);
-/* PREPARE or COMMIT, which is said next. */
+/* ACCEPTED, PREPARE or COMMIT, which is said next. */
 void remember_vote(struct pbft *r, struct slot *s, const struct word *vote, struct outbox *out);
 /* It is committed, and executed next. */
 void remember_decided(struct pbft *r, struct slot *s, struct outbox *out);

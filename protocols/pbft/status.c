@@ -342,7 +342,10 @@ slot_answer(struct pbft *r, struct slot *s, const struct peer *p, struct outbox 
 	}
 	/* f may be down: then f others need not know that it is decided, and lack these votes. */
 	if (!s->committed || (s->view == r->me.view && p->status_view == r->me.view)) {
-		if (!ready || p->status_view != r->me.view)
+		if (!s->prepare_sent && (s->accepts & replica_bit(r->me.config.self)) != 0)
+			member_say(&r->me, to,
+			    &(struct word){PBFT_ACCEPTED, s->view, s->seq, s->digest32}, out);
+		else if (!ready || p->status_view != r->me.view)
 			vote_resend(r, s, PHASE_PREPARE, to, out);
 		vote_resend(r, s, PHASE_COMMIT, to, out);
 	}

@@ -21,7 +21,7 @@ uint32_t
 view_change_size_max(const struct protocol_config *config)
 {
 	uint64_t window = 2ull * config->checkpoint_interval;
-	uint64_t entries = CHECKPOINTS_KEPT + 1 + window * (1 + PBFT_Q_MAX);
+	uint64_t entries = CHECKPOINTS_KEPT + 1 + window * (1 + QSET_MAX);
 	return (uint32_t)(sizeof(struct message_header) + sizeof(struct view_change_head) +
 			  entries * sizeof(struct view_change_entry) + SIGNATURE_SIZE);
 }
@@ -325,11 +325,12 @@ entries_q(const struct pbft *r, struct view_change_entry *list)
 	for (uint64_t seq = r->checkpoints.stable + 1; seq <= r->checkpoints.stable + r->window_log;
 	     seq++) {
 		const struct slot *s = &r->slots[seq % r->slots_count];
-		for (uint32_t i = 0; s->seq == seq && i < s->q_count; i++) {
+		for (uint32_t i = 0; s->seq == seq && i < s->q.count; i++) {
+			const struct seen *q = &s->q.entries[i];
 			if (list != NULL) {
 				list[count] =
-				    (struct view_change_entry){.seq = seq, .view = s->q[i].view};
-				memcpy(list[count].digest32, s->q[i].digest32, 32);
+				    (struct view_change_entry){.seq = seq, .view = q->view};
+				memcpy(list[count].digest32, q->digest32, 32);
 			}
 			count++;
 		}

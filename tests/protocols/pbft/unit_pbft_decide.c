@@ -206,23 +206,40 @@ given_up_is_no_obstacle(void)
 	CU_ASSERT_TRUE(chosen(0, 0xbb));
 }
 
-/* Q has few places: the oldest goes, but not what the same replica's P tells of. */
-static void
-prepared_stays_in_q(void)
+/* Puts the batch of this view into Q. Returns the views that Q has then, mask. */
+static uint32_t
+q_after(struct qset *q, uint8_t view, bool vote)
 {
-	struct slot s = {.has_p = true};
-	memset(s.p.digest32, 1, sizeof(s.p.digest32));
-	for (uint8_t view = 1; view <= PBFT_Q_MAX + 2; view++) {
-		memset(s.digest32, view, sizeof(s.digest32));
-		order_remember(&s, view, s.digest32);
+	uint32_t views = 0;
+	(vote ? qset_pin : qset_add)(q, view, entry(0, 0, view).digest32);
+	for (uint32_t i = 0; i < q->count; i++) {
+		CU_ASSERT_EQUAL(q->entries[i].digest32[0], q->entries[i].view);
+		views |= 1u << q->entries[i].view;
 	}
-	CU_ASSERT_EQUAL(s.q_count, PBFT_Q_MAX);
-	uint32_t kept = 0;
-	for (uint32_t i = 0; i < PBFT_Q_MAX; i++) {
-		CU_ASSERT_EQUAL(s.q[i].digest32[0], s.q[i].view);
-		kept |= 1u << s.q[i].view;
-	}
-	CU_ASSERT_EQUAL(kept, 1u << 1 | 1u << 4 | 1u << 5 | 1u << 6);
+	return views;
+}
+
+/* Q has few places: the oldest entry goes, but neither a pinned one nor one of the last two. */
+static void
+votes_stay_in_q(void)
+{
+	struct qset q = {0};
+	for (uint8_t view = 1; view <= 6; view++)
+		q_after(&q, view, view <= QSET_PINS_MAX);
+	CU_ASSERT_EQUAL(q_after(&q, 3, false), 1u << 1 | 1u << 2 | 1u << 5 | 1u << 6);
+	CU_ASSERT_TRUE(qset_has_room(&q, entry(0, 0, 1).digest32, 0));
+	CU_ASSERT_FALSE(qset_has_room(&q, entry(0, 0, 6).digest32, 0));
+	CU_ASSERT_EQUAL(q_after(&q, 7, true), 1u << 2 | 1u << 5 | 1u << 6 | 1u << 7);
+}
+
+/* A journal of an earlier release has up to four votes for a slot, in any order and repeatedly. */
+static void
+four_votes_are_read(void)
+{
+	static const uint8_t views[] = {4, 1, 3, 2, 1, 2, 3, 4};
+	struct qset q = {0};
+	for (uint32_t i = 0; i < sizeof(views); i++)
+		CU_ASSERT_TRUE(q_after(&q, views[i], true) == 0x1e || i < 3);
 }
 
 /* The highest checkpoint that f + 1 have and q have not passed. */
@@ -287,7 +304,8 @@ static const struct unit_story stories[] = {
     {"older vouching does not count", older_vouching_does_not_count},
     {"null needs a quorum", null_needs_a_quorum},
     {"what was given up is no obstacle", given_up_is_no_obstacle},
-    {"what is prepared stays in Q", prepared_stays_in_q},
+    {"votes stay in Q", votes_stay_in_q},
+    {"four votes are read from a journal", four_votes_are_read},
     {"the start is vouched for", start_is_vouched_for},
     {"bodies are checked", bodies_are_checked},
 };

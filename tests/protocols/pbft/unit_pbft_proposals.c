@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a PBFT primary must not propose again, and must not forget to have proposed. */
+/* What a PBFT primary must not propose again, and which proposals no replica may forget. */
 #include "protocols/pbft/replica.h"
 
 #define RIG_MACHINE    pbft_replica
@@ -141,10 +141,169 @@ proposal_outlasts_the_next_turn(void)
 	expect_service();
 }
 
+static void
+votes_are_lost(uint16_t faults, bool durable)
+{
+	rig_open(faults, durable);
+	rig.lossy = 1ull << MESSAGE_REQUEST | 1ull << PBFT_PRE_PREPARE | 1ull << PBFT_PREPARE |
+		    1ull << PBFT_COMMIT | 1ull << PBFT_ACCEPTED;
+}
+
+/* Replica 0 lies: it shows these replicas a batch that no other view has. */
+static void
+liar_proposes(uint64_t view, uint64_t hearing)
+{
+	struct packet request = request_forge(1 + view);
+	struct draft draft = {.type = PBFT_PRE_PREPARE, .view = view, .seq = 1};
+	draft.body = request.bytes;
+	draft.body_size = request.header.size;
+	for (; hearing != 0; hearing &= hearing - 1) {
+		uint16_t replica = (uint16_t)__builtin_ctzll(hearing);
+		rig_give(replica, packet_forge(0, draft));
+		CU_ASSERT_TRUE_FATAL(log_find(RIG_REPLICA(replica), 1)->accepted);
+	}
+}
+
+/* It does so in each of its next `count` views. Returns the last of them. */
+static uint64_t
+liar_leads(uint64_t count, uint64_t hearing)
+{
+	uint64_t view = RIG_REPLICA(0)->me.view;
+	for (; count > 0; count--) {
+		view += rig.config.replicas_count;
+		leave(RIG_REPLICA(0)->me.everybody & ~rig.cut_off, view);
+		liar_proposes(view, hearing);
+	}
+	return view;
+}
+
+/* Replica 1 alone prepares the liar's next batch, with the votes of `voters`, and is cut off. */
+static void
+prepared_alone(uint64_t voters)
+{
+	liar_leads(1, R(1) | voters);
+	rig_give(1, packet_as(0, rig.nodes[1].last[PBFT_PREPARE]));
+	prepares(1, voters);
+	rig.cut_off = R(1);
+}
+
+/* With f replicas down for good, the others execute a write in `view` or soon after. */
+static void
+expect_service_without(uint64_t down, uint64_t view)
+{
+	uint64_t running = RIG_REPLICA(0)->me.everybody & ~down;
+	rig.cut_off = down;
+	rig.lossy = 0;
+	rig.unlooped = 0;
+	heard_only_by(0, 0);
+	leave(running, view);
+	rig_request(running);
+	rig_wait(12);
+	for (; running != 0; running &= running - 1)
+		CU_ASSERT_NOT_EQUAL(rig.nodes[__builtin_ctzll(running)].written, 0);
+}
+
+static void
+liar_cannot_evict(void)
+{
+	/* The next view is led by replica 1, 2 or 3. */
+	for (uint64_t next = 1; next <= 3; next++) {
+		votes_are_lost(1, false);
+		prepared_alone(R(2));
+		expect_service_without(R(0), liar_leads(QSET_MAX, R(2)) + next);
+	}
+}
+
+static void
+liar_cannot_evict_in_many_views(void)
+{
+	votes_are_lost(1, false);
+	prepared_alone(R(2));
+	expect_service_without(R(0), liar_leads(200, R(2)) + 1);
+	votes_are_lost(2, false);
+	prepared_alone(R(2) | R(3) | R(6));
+	expect_service_without(R(0) | R(6), liar_leads(50, R(2) | R(3)) + 1);
+}
+
+static void
+liar_cannot_evict_with_a_power_cut(void)
+{
+	votes_are_lost(1, true);
+	prepared_alone(R(2));
+	uint64_t view = liar_leads(QSET_MAX, R(2));
+	for (uint16_t i = 1; i < rig.config.replicas_count; i++)
+		rig_start(i, false);
+	expect_service_without(R(0), view + 1);
+}
+
+/* No correct replica has room for another vote, the next primary included. */
+static void
+full_replicas_go_on(void)
+{
+	for (uint32_t durable = 0; durable < 2; durable++) {
+		votes_are_lost(1, durable);
+		expect_service_without(R(0), liar_leads(QSET_PINS_MAX, 0xe) + 1);
+		CU_ASSERT_EQUAL(rig.nodes[1].written, 2);
+	}
+}
+
+/* Replaces the journal with what a compaction writes. */
+static void
+journal_compact(uint16_t replica)
+{
+	struct node *node = &rig.nodes[replica];
+	node->journal_count = 0;
+	for (uint64_t part = 0; remember_restate(node->me, part, outbox_open(node)); part++)
+		continue;
+}
+
+/* Replica 2 unpins the prepared batch once the liar and replica 3 have said ACCEPTED. */
+static void
+accepted_outlasts_a_restart(void)
+{
+	for (uint32_t compacted = 0; compacted < 2; compacted++) {
+		votes_are_lost(1, true);
+		liar_leads(QSET_PINS_MAX, R(3));
+		prepared_alone(R(2));
+		liar_leads(QSET_PINS_MAX - 1, R(2));
+		liar_leads(1, R(2) | R(3));
+		rig_give(2, packet_as(0, rig.nodes[3].last[PBFT_ACCEPTED]));
+		CU_ASSERT_FALSE(log_find(RIG_REPLICA(2), 1)->prepare_sent);
+		rig_give(2, rig.nodes[3].last[PBFT_ACCEPTED]);
+		CU_ASSERT_TRUE(log_find(RIG_REPLICA(2), 1)->prepare_sent);
+		uint64_t view = liar_leads(QSET_MAX - 1, R(2));
+		if (compacted)
+			journal_compact(3);
+		rig_start(3, false);
+		expect_service_without(R(0), view + 1);
+	}
+}
+
+/* Replica 2 has sent the NEW-VIEW, but never enters it. The liar votes for what that chose. */
+static void
+new_view_is_no_vote(void)
+{
+	votes_are_lost(1, false);
+	prepared_alone(R(2));
+	rig.cut_off = R(3);
+	rig.unlooped = 1ull << PBFT_NEW_VIEW;
+	leave(0x7, 6);
+	CU_ASSERT_EQUAL_FATAL(RIG_REPLICA(1)->entered.view, 6);
+	CU_ASSERT_EQUAL_FATAL(RIG_REPLICA(2)->entered.view, 4);
+	rig_give(1, packet_as(0, rig.nodes[1].last[PBFT_PREPARE]));
+	expect_service_without(R(0), 7);
+}
+
 static const struct unit_story stories[] = {
     {"a write is not ordered again when the state moves back", write_is_not_ordered_again},
     {"a proposal that has not come back outlasts a later batch", proposal_outlasts_a_later_batch},
     {"a proposal that has not come back outlasts the next turn", proposal_outlasts_the_next_turn},
+    {"a liar cannot push a prepared batch out of Q", liar_cannot_evict},
+    {"nor in many views", liar_cannot_evict_in_many_views},
+    {"nor with a power cut", liar_cannot_evict_with_a_power_cut},
+    {"replicas without a free pin go on", full_replicas_go_on},
+    {"ACCEPTED outlasts a restart", accepted_outlasts_a_restart},
+    {"a NEW-VIEW is not its primary's PREPARE", new_view_is_no_vote},
 };
 
 UNIT_MAIN("pbft_proposals", stories)

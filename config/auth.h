@@ -24,6 +24,7 @@ enum signatures {
 	SIGNATURES_AVX512,   /* eight at a time */
 	SIGNATURES_PORTABLE, /* plain C, by tables for known keys */
 	SIGNATURES_LIBRARY,  /* libsecp256k1 */
+	SIGNATURES_AVX2,     /* four at a time */
 };
 
 enum profile {

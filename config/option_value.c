@@ -27,6 +27,7 @@ const struct option_choice option_choices_auth[] = {
 const struct option_choice option_choices_signatures[] = {
     {"auto", SIGNATURES_AUTO},
     {"avx512", SIGNATURES_AVX512},
+    {"avx2", SIGNATURES_AVX2},
     {"portable", SIGNATURES_PORTABLE},
     {"library", SIGNATURES_LIBRARY},
     {NULL, 0},

@@ -31,12 +31,12 @@ struct crypto_backend {
 
 	/*
 	 * This node's signatures, and those of any. Both only read the context: several
-	 * lcores of a team do it at a time, each for `share` jobs, since fewer would take
-	 * less time than calling another lcore.
+	 * lcores of a team do it at a time, each for a multiple of `share` jobs, since fewer would
+	 * take less time than calling another lcore. Up to `share_max`, more jobs are cheaper each.
 	 */
 	void (*sign)(void *context, const struct sign_job *jobs, uint32_t count);
 	void (*verify)(void *context, struct verify_job *jobs, uint32_t count);
-	uint32_t share;
+	uint32_t share, share_max;
 };
 
 /* The time stamp counter: what signatures take, measured where they are made. */

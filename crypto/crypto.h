@@ -26,6 +26,7 @@ struct crypto; /* opaque */
  */
 struct crypto_team {
 	void *self;
+	uint32_t lcores_count; /* that may take part, this one included; at least 1 */
 	/*
 	 * Calls job(context, i) once for each i below count, on this lcore and on others
 	 * at the same time, and returns when all have returned. What they wrote is seen.
@@ -40,6 +41,7 @@ enum crypto_signatures {
 	CRYPTO_SIGNATURES_AVX512,   /* eight at a time, in the lanes of AVX-512 IFMA */
 	CRYPTO_SIGNATURES_PORTABLE, /* plain C, by tables for known keys */
 	CRYPTO_SIGNATURES_LIBRARY,  /* libsecp256k1 */
+	CRYPTO_SIGNATURES_AVX2,	    /* four at a time, in the lanes of AVX2 */
 };
 
 /* Everybody whose proofs are made or checked. */
@@ -107,7 +109,7 @@ struct usig *crypto_usig(struct crypto *c);
 /* Reads single words that the object's lcore writes; any thread. */
 void crypto_count(const struct crypto *c, struct crypto_counters *counters);
 
-/* What this way, or AUTO, is on this CPU: "avx512", "portable" or "library". */
+/* What this way, or AUTO, is on this CPU: "avx512", "avx2", "portable" or "library". */
 const char *crypto_signatures_name(enum crypto_signatures path);
 
 /* Can this CPU go this way? */

@@ -10,9 +10,13 @@ curve_wide_args = ['-march=x86-64-v4', '-mavx512ifma', '-mavx512vbmi2',
   '-mprefer-vector-width=512']
 curve_wide = static_library('curve_wide', 'curve/kernel_wide.c', include_directories: root_inc,
   c_args: curve_wide_args, override_options: ['optimization=3', 'b_sanitize=none'])
+# The one for AVX2 is too much for them as well: tests/meson.build gives them a compact build.
+curve_avx2_args = ['-march=x86-64-v2', '-mavx2']
+curve_avx2 = static_library('curve_avx2', 'curve/kernel_avx2.c', include_directories: root_inc,
+  c_args: curve_avx2_args, override_options: ['optimization=3', 'b_sanitize=none'])
 curve_sha = static_library('curve_sha', 'curve/nonce_sha.c', include_directories: root_inc,
   c_args: ['-march=x86-64-v2', '-msha'], override_options: 'optimization=3')
 # gcc 12 takes twice the time for a nonce where it may use AVX-512 for single words.
 lib_curve = static_library('curve', 'curve/cpu.c', 'curve/inverse.c', 'curve/kernel_portable.c',
-  include_directories: root_inc, c_args: '-march=x86-64-v2', link_whole: [curve_sha, curve_wide],
-  override_options: 'optimization=3')
+  include_directories: root_inc, c_args: '-march=x86-64-v2',
+  link_whole: [curve_avx2, curve_sha, curve_wide], override_options: 'optimization=3')

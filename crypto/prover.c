@@ -303,7 +303,7 @@ kept_set(struct prover_kept *kept, enum prover_known known, uint32_t node,
 static uint32_t
 share_of(const struct crypto *c, uint32_t i, uint32_t *first)
 {
-	uint32_t each = c->backend.share;
+	uint32_t each = c->share_jobs;
 	*first = i * each;
 	return c->jobs_count - *first < each ? c->jobs_count - *first : each;
 }
@@ -330,12 +330,24 @@ share_sign(void *context, uint32_t i)
 	c->share_cycles[i] = crypto_cycles() - begin;
 }
 
+/* Jobs are cheaper in large shares, as long as every lcore of the team can get one. */
+static uint32_t
+share_jobs_of(const struct crypto *c)
+{
+	if (c->team == NULL)
+		return PROVER_BURST;
+	uint32_t each = c->backend.share;
+	while (each < c->backend.share_max && each * c->team->lcores_count < c->jobs_count)
+		each += c->backend.share;
+	return each;
+}
+
 /* Returns the cycles that all of them took. */
 static uint64_t
 jobs_run(struct crypto *c, void (*share)(void *context, uint32_t i))
 {
-	uint32_t each = c->backend.share;
-	uint32_t shares = (c->jobs_count + each - 1) / each;
+	c->share_jobs = share_jobs_of(c);
+	uint32_t shares = (c->jobs_count + c->share_jobs - 1) / c->share_jobs;
 	uint64_t cycles = 0;
 	if (c->team != NULL && shares > 1) {
 		c->team->share(c->team->self, share, c, shares);

@@ -79,6 +79,7 @@ struct crypto {
 	struct verify_job verify_jobs[PROVER_BURST];
 	struct prover_kept *verify_kept[PROVER_BURST]; /* where each verdict is remembered */
 	uint32_t jobs_count;
+	uint32_t share_jobs;		     /* in each share of them but the last */
 	uint64_t share_cycles[PROVER_BURST]; /* that each share of them took */
 	uint32_t job_claims[PROVER_BURST];   /* of the claims of a chunk: the job that decides it */
 	struct merkle_claim merkle_claims[PROVER_BURST];

@@ -103,6 +103,7 @@ real_keys(struct real *r, const struct crypto_config *config, char *error)
 		return status;
 	}
 	r->crypto.backend.share = signer_share(&r->signer);
+	r->crypto.backend.share_max = signer_share_max(&r->signer);
 	ecdsa_own_public(&r->signer.ecdsa, own33);
 	if (memcmp(own33, config->public_keys[config->self], sizeof(own33)) != 0) {
 		snprintf(error, 256,

@@ -17,8 +17,12 @@ enum {
 	 * signature of the library's is worth that, or a full vector of lanes.
 	 */
 	SHARE_WIDE = 8,
+	SHARE_AVX2 = 4,
 	SHARE_PORTABLE = 2,
 	SHARE_LIBRARY = 1,
+	SHARE_AVX2_MAX = 16, /* a full tree (curve/tree.h) */
+	/* Without a table, a vector of AVX2 takes as long as two of the library's verifications. */
+	ANY_AVX2_MIN = 3,
 };
 
 static const struct curve_kernel *
@@ -26,9 +30,13 @@ kernel_of(enum crypto_signatures path)
 {
 	switch (path) {
 	case CRYPTO_SIGNATURES_AUTO:
-		return curve_wide_runs() ? &curve_wide : &curve_portable;
+		if (curve_wide_runs())
+			return &curve_wide;
+		return curve_avx2_runs() ? &curve_avx2 : &curve_portable;
 	case CRYPTO_SIGNATURES_AVX512:
 		return curve_wide_runs() ? &curve_wide : NULL;
+	case CRYPTO_SIGNATURES_AVX2:
+		return curve_avx2_runs() ? &curve_avx2 : NULL;
 	case CRYPTO_SIGNATURES_PORTABLE:
 		return &curve_portable;
 	case CRYPTO_SIGNATURES_LIBRARY:
@@ -47,7 +55,7 @@ crypto_signatures_name(enum crypto_signatures path)
 bool
 crypto_signatures_run(enum crypto_signatures path)
 {
-	return path != CRYPTO_SIGNATURES_AVX512 || curve_wide_runs();
+	return path == CRYPTO_SIGNATURES_LIBRARY || kernel_of(path) != NULL;
 }
 
 int
@@ -133,6 +141,8 @@ verify_some(
 		claims[asked++] = (struct curve_claim){
 		    jobs[i].digest32, jobs[i].sig64, known ? (const void *)key->rows : &key->point};
 	}
+	if (!known && s->kernel == &curve_avx2 && asked % SHARE_AVX2 < ANY_AVX2_MIN)
+		asked -= asked % SHARE_AVX2;
 	if (asked == 0)
 		return;
 	if (known)
@@ -170,5 +180,13 @@ signer_share(const struct signer *s)
 {
 	if (s->kernel == NULL)
 		return SHARE_LIBRARY;
-	return s->kernel->verify_any != NULL ? SHARE_WIDE : SHARE_PORTABLE;
+	if (s->kernel == &curve_avx2)
+		return SHARE_AVX2;
+	return s->kernel == &curve_wide ? SHARE_WIDE : SHARE_PORTABLE;
+}
+
+uint32_t
+signer_share_max(const struct signer *s)
+{
+	return s->kernel == &curve_avx2 ? SHARE_AVX2_MAX : signer_share(s);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Signatures in bursts, by the best path that the CPU has: in the lanes of
- * AVX-512 IFMA, by tables in plain C, or one by one by libsecp256k1. All give
- * the same bytes and the same verdicts: the library decides what a faster path
+ * AVX-512 IFMA or of AVX2, by tables in plain C, or one by one by libsecp256k1. All
+ * give the same bytes and the same verdicts: the library decides what a faster path
  * is not sure of. One object a lcore; signing and verifying only read it.
  */
 #ifndef OSKR_CRYPTO_SIGNER_H
@@ -44,5 +44,8 @@ void signer_verify(const struct signer *s, struct verify_job *jobs, uint32_t cou
 
 /* How many signatures are worth another lcore's attention. */
 uint32_t signer_share(const struct signer *s);
+
+/* The multiple of that beyond which more signatures at a time save little. */
+uint32_t signer_share_max(const struct signer *s);
 
 #endif

@@ -206,6 +206,7 @@ toy_open(const struct crypto_config *config, char *error)
 	    .sign = toy_sign,
 	    .verify = toy_verify,
 	    .share = 1,
+	    .share_max = 1,
 	};
 	if (prover_open(&t->crypto, config, error) != 0 || toy_secret(config, error) != 0 ||
 	    toy_keys(t, config, error) != 0 || prover_open_merkle(&t->crypto, error) != 0) {

@@ -65,7 +65,7 @@ usage(FILE *out)
 	    "  --repeats N    repeats, an odd number up to %u (%u)\n"
 	    "  --beside       sign, verify: the other lcores do the same meanwhile, uncounted\n"
 	    "  --signatures PATH\n"
-	    "                 sign, verify: auto, portable or library (auto)\n"
+	    "                 sign, verify: auto, avx2, portable or library (auto)\n"
 	    "  --folder DIR   disk: measure there (.)\n"
 	    "  --json [FILE]  write the objects to FILE, too\n"
 	    "  -h, --help     this\n\n"
@@ -229,12 +229,12 @@ signatures_parse(const char *text, enum crypto_signatures *path)
 	static const struct {
 		const char *name;
 		enum crypto_signatures path;
-	} paths[] = {{"auto", CRYPTO_SIGNATURES_AUTO}, {"portable", CRYPTO_SIGNATURES_PORTABLE},
-	    {"library", CRYPTO_SIGNATURES_LIBRARY}};
+	} paths[] = {{"auto", CRYPTO_SIGNATURES_AUTO}, {"avx2", CRYPTO_SIGNATURES_AVX2},
+	    {"portable", CRYPTO_SIGNATURES_PORTABLE}, {"library", CRYPTO_SIGNATURES_LIBRARY}};
 	for (uint32_t i = 0; text != NULL && i < sizeof(paths) / sizeof(paths[0]); i++) {
 		if (strcmp(text, paths[i].name) == 0) {
 			*path = paths[i].path;
-			return true;
+			return crypto_signatures_run(*path);
 		}
 	}
 	return false;
@@ -272,7 +272,7 @@ option_parse(struct arguments *a, char **argv, int *i)
 		       wrong(option, "takes an odd number from 1 to 99");
 	if (strcmp(option, "--signatures") == 0)
 		return signatures_parse(value, &a->settings.signatures) ||
-		       wrong(option, "takes auto, portable or library");
+		       wrong(option, "takes auto, avx2 (if the CPU has it), portable or library");
 	if (strcmp(option, "--folder") == 0 && value != NULL) {
 		a->settings.folder = value;
 		return true;

@@ -23,7 +23,7 @@ enum {
 
 static const uint32_t bursts[] = {1, 4, 8, 64};
 static const enum crypto_signatures paths[] = {
-    CRYPTO_SIGNATURES_AVX512, CRYPTO_SIGNATURES_PORTABLE};
+    CRYPTO_SIGNATURES_AVX512, CRYPTO_SIGNATURES_AVX2, CRYPTO_SIGNATURES_PORTABLE};
 
 struct race {
 	struct signer signer;

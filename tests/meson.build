@@ -116,8 +116,17 @@ test('disk_tsan', disk_test, suite: ['unit', 'tsan'], timeout: 120)
 # Signatures in bursts: against libsecp256k1, in lanes of every kind; and what they let others see.
 curve_emulated = static_library('curve_emulated', 'crypto/curve_emulated.c', include_directories: root_inc,
   override_options: suite_options)
+# Sanitizers get the AVX2 kernel without inlining and unrolling, in place of the library's.
+curve_avx2_checked = []
+curve_avx2_test_args = curve_avx2_args
+if get_option('b_sanitize') != 'none'
+  curve_avx2_test_args += '-DCURVE_COMPACT'
+  curve_avx2_checked = static_library('curve_avx2_checked', '../crypto/curve/kernel_avx2.c',
+    include_directories: root_inc, c_args: curve_avx2_test_args, override_options: suite_options)
+endif
 foreach name : ['crypto_curve', 'crypto_secrets']
   unit = executable('unit_' + name, 'crypto/unit_' + name + '.c', include_directories: root_inc,
+    link_whole: curve_avx2_checked,
     link_with: [curve_emulated, lib_crypto, lib_engine, lib_config], c_args: unit_args,
     dependencies: [cunit_dep, math_dep] + crypto_deps, override_options: suite_options)
   # Sanitizers have stacks and times of their own.
@@ -125,6 +134,10 @@ foreach name : ['crypto_curve', 'crypto_secrets']
     test(name, unit, suite: 'unit', timeout: 300)
   endif
 endforeach
+unit = executable('unit_crypto_avx2', 'crypto/unit_crypto_avx2.c', include_directories: root_inc,
+  link_with: lib_engine, c_args: unit_args + curve_avx2_test_args,
+  dependencies: [cunit_dep, math_dep, crypto_ssl_dep], override_options: suite_options)
+test('crypto_avx2', unit, suite: 'unit', timeout: 120)
 if get_option('b_sanitize') == 'none'
   # What tests/wide.sh runs, on a machine without files: built when it asks.
   curve_alone = {'include_directories': root_inc, 'link_with': [lib_curve, lib_engine], 'link_args': '-static',
@@ -138,10 +151,11 @@ if get_option('b_sanitize') == 'none'
         dependency('libsecp256k1', static: true)])
   endforeach
   # Without AVX-512, which valgrind does not know.
-  foreach lanes, optimization : {'1': '3', '8': '1'}
+  foreach lanes, optimization : {'1': '3', 'avx2': '3', '8': '1'}
     secrets = executable('curve_secrets_' + lanes, 'crypto/curve_secrets.c', '../crypto/curve/inverse.c',
       '../crypto/equal.c', include_directories: root_inc,
-      c_args: ['-march=x86-64-v2', '-DCURVE_LANES=' + lanes],
+      c_args: lanes == 'avx2' ? curve_avx2_args + '-DCURVE_AVX2'
+        : ['-march=x86-64-v2', '-DCURVE_LANES=' + lanes],
       override_options: 'optimization=' + optimization)
     test('curve_secrets_' + lanes, find_program('valgrind'), args: ['--quiet', secrets],
       suite: 'unit', timeout: 300)

@@ -15,6 +15,12 @@ curve_wide_runs(void)
 	       __builtin_cpu_supports("fma");
 }
 
+bool
+curve_avx2_runs(void)
+{
+	return __builtin_cpu_supports("avx2");
+}
+
 /* Compilers' names for this one differ: leaf 7, EBX, bit 29. */
 curve_nonce
 curve_nonce_find(void)

@@ -153,12 +153,14 @@ field_mirror(struct field a, vec_mask lanes)
 
 #if defined(CURVE_LANES) && CURVE_LANES == 1
 #include "crypto/curve/columns_one.h"
+#elif defined(CURVE_AVX2)
+#include "crypto/curve/columns_avx2.h"
 #else
 #include "crypto/curve/columns.h"
 #endif
 
 /* Factors loose, the product raw. */
-CURVE_INLINE struct field
+CURVE_PRODUCT struct field
 field_multiply(struct field a, struct field b)
 {
 	struct field_columns c = field_columns_none();
@@ -166,14 +168,14 @@ field_multiply(struct field a, struct field b)
 	return field_fold(c);
 }
 
-CURVE_INLINE struct field
+CURVE_PRODUCT struct field
 field_square(struct field a)
 {
 	return field_fold(field_columns_square(&a));
 }
 
 /* a * b + c * d, reduced once. */
-CURVE_INLINE struct field
+CURVE_PRODUCT struct field
 field_multiply_twice(struct field a, struct field b, struct field c, struct field d)
 {
 	struct field_columns columns = field_columns_none();

@@ -97,10 +97,12 @@ struct curve_kernel {
 void curve_sign_table(const uint64_t *rows, uint64_t *out);
 
 extern const struct curve_kernel curve_wide;	 /* AVX-512 IFMA; see curve_wide_runs() */
+extern const struct curve_kernel curve_avx2;	 /* see curve_avx2_runs() */
 extern const struct curve_kernel curve_portable; /* plain C */
 
-/* Does this CPU have what curve_wide needs, and was it built? */
+/* Does this CPU have what curve_wide needs, and what curve_avx2 does? */
 bool curve_wide_runs(void);
+bool curve_avx2_runs(void);
 
 /* For curve_tables.nonce. */
 curve_nonce curve_nonce_find(void);

@@ -7,14 +7,6 @@
 #include "crypto/curve/sign.h"
 #include "crypto/curve/table.h"
 
-/* What compilers spill of sign_some()'s registers lies below its caller's frame. */
-static __attribute__((noinline)) void
-stack_erase(void)
-{
-	uint8_t below[24576];
-	crypto_erase(below, sizeof(below));
-}
-
 static bool
 kernel_sign(const struct curve_tables *t, const struct curve_secret *secret,
     const struct curve_order *orders, uint32_t count)

@@ -30,6 +30,38 @@ static const uint64_t SCALAR_R_HALF[5] = {0xd0b997e4df5f8, 0xca85bafe22016, 0xa2
 static const uint64_t SCALAR_FIELD_EXCESS[5] = {0xda1722fc9baee, 0x1950b75fc4402, 0x1455123, 0, 0};
 
 /* Tidy factors whose product is below 2^512; the result is tidy and below 1.07 n. */
+#ifdef CURVE_AVX2
+CURVE_PRODUCT struct field
+scalar_multiply(struct field a, struct field b)
+{
+	/* Ten steps of 26 bits, on the columns of columns_avx2.h, which stay below 2^57. */
+	struct field_columns c = field_columns_none();
+	field_columns_add(&c, &a, &b);
+	vec t[20];
+	CURVE_UNROLL
+	for (int i = 0; i < 20; i++)
+		t[i] = i < 19 ? field_column(&c, i) : vec_all(0);
+	CURVE_UNROLL
+	for (int i = 0; i < 10; i++) {
+		vec times = vec_lower26(vec_product32(t[i], vec_all(SCALAR_INVERSE_52)));
+		CURVE_UNROLL
+		for (int j = 0; j < 10; j++) {
+			vec half = vec_lower26(vec_all(SCALAR_ORDER[j / 2] >> j % 2 * 26));
+			t[i + j] = column_add(t[i + j], times, half);
+		}
+		t[i + 1] = vec_add(t[i + 1], vec_shr(t[i], 26));
+	}
+	struct field out;
+	vec carry = vec_all(0);
+	CURVE_UNROLL
+	for (int i = 0; i < 5; i++) {
+		vec odd = t[11 + i + i];
+		out.limb[i] = vec_add(vec_add(t[10 + i + i], carry), vec_shl(vec_lower26(odd), 26));
+		carry = vec_shr(odd, 26);
+	}
+	return field_tidy(out);
+}
+#else
 CURVE_INLINE struct field
 scalar_multiply(struct field a, struct field b)
 {
@@ -61,6 +93,7 @@ scalar_multiply(struct field a, struct field b)
 		out.limb[i] = t[i];
 	return field_tidy(out);
 }
+#endif
 
 /* The lanes in which a, which is tidy, is below a constant. */
 CURVE_INLINE vec_mask

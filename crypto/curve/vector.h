@@ -2,9 +2,9 @@
 /*
  * Lanes: VEC_LANES independent words of 64 bits that are worked on at once. All
  * arithmetic of crypto/curve/ is written on them and compiled for each kind:
- * CURVE_WIDE is AVX-512's eight (vector_wide.h), else CURVE_LANES says how many
- * in plain C (vector_plain.h). The types are plain values; a mask has a bit for
- * each lane, VEC_EVERY has all.
+ * CURVE_WIDE is AVX-512's eight (vector_wide.h), CURVE_AVX2 four (vector_avx2.h),
+ * else CURVE_LANES says how many in plain C (vector_plain.h). The types are plain
+ * values; a mask has a bit for each lane, VEC_EVERY has all.
  *
  *   vec_all(x)                x in every lane
  *   vec_add, _sub, _and, _or  word by word; vec_shl, _shr, _sar: all by one count
@@ -28,14 +28,26 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* Tests define CURVE_COMPACT where a compiler would take minutes to inline and unroll. */
 #if defined(CURVE_LANES) && CURVE_LANES > 1
+#define CURVE_COMPACT
+#endif
+
+#ifdef CURVE_COMPACT
 #define CURVE_INLINE static inline __attribute__((unused))
 #else
 #define CURVE_INLINE static inline __attribute__((always_inline, unused))
 #endif
 
+/* A product by AVX2 is hundreds of instructions: copies would not fit the caches for code. */
+#ifdef CURVE_AVX2
+#define CURVE_PRODUCT static __attribute__((noinline, unused))
+#else
+#define CURVE_PRODUCT CURVE_INLINE
+#endif
+
 /* Loops over limbs must be unrolled for their vectors to stay in registers. */
-#if defined(CURVE_LANES) && CURVE_LANES > 1
+#ifdef CURVE_COMPACT
 #define CURVE_UNROLL
 #elif defined(__clang__)
 #define CURVE_UNROLL _Pragma("clang loop unroll(full)")
@@ -56,6 +68,8 @@
 
 #ifdef CURVE_WIDE
 #include "crypto/curve/vector_wide.h"
+#elif defined(CURVE_AVX2)
+#include "crypto/curve/vector_avx2.h"
 #else
 #include "crypto/curve/vector_plain.h"
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Lanes in plain C: one, which is what CPUs without AVX-512 run, or eight, by
+ * Lanes in plain C: one, which is what CPUs without AVX2 run, or eight, by
  * which tests see the code of vector_wide.h's lanes on every machine and under
  * tools that know no AVX-512. See vector.h for what each function does. No
  * branch and no address depends on a value here.

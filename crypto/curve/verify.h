@@ -12,6 +12,9 @@
 
 #include "crypto/curve/kernel.h"
 #include "crypto/curve/point.h"
+#ifdef CURVE_AVX2
+#include "crypto/curve/tree.h"
+#endif
 
 enum {
 	VERIFY_VECTORS = (CURVE_BURST + VEC_LANES - 1) / VEC_LANES,
@@ -38,7 +41,8 @@ struct rows {
 /* Of one vector of signatures. */
 struct verify_burst {
 	struct field r, z, s;
-	struct field before; /* the product of all s before this one */
+	struct field before;	       /* the product of all s before this one */
+	struct field half_u1, half_u2; /* below 1.07 n */
 	uint64_t keys[VEC_LANES];
 	vec_mask in_range;
 	vec_mask small; /* r + n may be an x, too */
@@ -125,23 +129,29 @@ rows_share(struct rows *rows, unsigned share)
 		for (unsigned lane = 0; lane < VEC_LANES; lane++) {
 			unsigned row = i * lanes + lane % lanes;
 			at[lane] = rows->at[row][lane];
-			minus |= rows->minus[row] & (vec_mask)(1u << lane);
+			minus = (vec_mask)(minus | (rows->minus[row] & 1u << lane));
 		}
 		memcpy(rows->at[i], at, sizeof(at));
 		rows->minus[i] = minus;
 	}
 }
 
-/* u1 * G + u2 * Q by tables of both; the halves of u1 and u2 are below 1.07 n. */
+/* The rows of u1 * G, then those of u2 * Q. */
+static void
+verify_rows(const struct curve_tables *t, const struct verify_burst *b, struct rows *rows)
+{
+	rows_find(digits_of_half(b->half_u1, HALF_BASE), CURVE_BASE_BITS,
+	    vec_all((uintptr_t)t->base), rows->at, rows->minus);
+	rows_find(digits_of_half(b->half_u2, HALF_KEY), CURVE_KEY_BITS, vec_load(b->keys),
+	    rows->at + BASE_WINDOWS, rows->minus + BASE_WINDOWS);
+}
+
+/* u1 * G + u2 * Q by tables of both. */
 static struct point
-verify_sum(const struct curve_tables *t, const struct verify_burst *b, struct field half_u1,
-    struct field half_u2, unsigned share)
+verify_sum(const struct curve_tables *t, const struct verify_burst *b, unsigned share)
 {
 	struct rows rows;
-	rows_find(digits_of_half(half_u1, HALF_BASE), CURVE_BASE_BITS, vec_all((uintptr_t)t->base),
-	    rows.at, rows.minus);
-	rows_find(digits_of_half(half_u2, HALF_KEY), CURVE_KEY_BITS, vec_load(b->keys),
-	    rows.at + BASE_WINDOWS, rows.minus + BASE_WINDOWS);
+	verify_rows(t, b, &rows);
 	if (share == 0)
 		return rows_add(&rows, VERIFY_ROWS);
 	rows_share(&rows, share);
@@ -200,16 +210,11 @@ verify_judge(const struct verify_burst *b, const struct point *sum, uint32_t cou
 	}
 }
 
-/* How a vector's u1 * G + u2 * Q is made. */
-typedef struct point (*verify_adder)(const struct curve_tables *t, const struct verify_burst *b,
-    struct field half_u1, struct field half_u2, unsigned share);
-
-/* At most CURVE_BURST claims. */
-CURVE_INLINE void
-verify_some(const struct curve_tables *t, const struct curve_claim *claims, uint32_t count,
-    unsigned share, verify_adder add, uint8_t *verdicts)
+/* Reads at most CURVE_BURST claims, and computes their u1 and u2. Returns how many vectors. */
+static uint32_t
+verify_prepare(
+    struct verify_burst *bursts, const struct curve_claim *claims, uint32_t count, unsigned share)
 {
-	struct verify_burst bursts[VERIFY_VECTORS];
 	uint32_t each = VEC_LANES >> share;
 	uint32_t vectors = (count + each - 1) / each;
 	struct field all = field_constant(SCALAR_R);
@@ -222,14 +227,79 @@ verify_some(const struct curve_tables *t, const struct curve_claim *claims, uint
 	}
 	all = scalar_invert(all, NULL);
 	for (uint32_t v = vectors; v-- > 0;) {
-		const struct verify_burst *b = &bursts[v];
+		struct verify_burst *b = &bursts[v];
 		struct field half = scalar_multiply(all, b->before); /* 1/(2 s) */
 		all = scalar_multiply(all, b->s);
-		struct point sum =
-		    add(t, b, scalar_multiply(b->z, half), scalar_multiply(b->r, half), share);
-		verify_judge(b, &sum, count - v * each, share, verdicts + v * each);
+		b->half_u1 = scalar_multiply(b->z, half);
+		b->half_u2 = scalar_multiply(b->r, half);
+	}
+	return vectors;
+}
+
+/* How a vector's u1 * G + u2 * Q is made. */
+typedef struct point (*verify_adder)(
+    const struct curve_tables *t, const struct verify_burst *b, unsigned share);
+
+/* At most CURVE_BURST claims. */
+CURVE_INLINE void
+verify_some(const struct curve_tables *t, const struct curve_claim *claims, uint32_t count,
+    unsigned share, verify_adder add, uint8_t *verdicts)
+{
+	struct verify_burst bursts[VERIFY_VECTORS];
+	uint32_t each = VEC_LANES >> share;
+	uint32_t vectors = verify_prepare(bursts, claims, count, share);
+	for (uint32_t v = 0; v < vectors; v++) {
+		struct point sum = add(t, &bursts[v], share);
+		verify_judge(&bursts[v], &sum, count - v * each, share, verdicts + v * each);
 	}
 }
+
+#ifdef CURVE_AVX2
+/* The generator's terms come first, and only at the last level may their number be odd. */
+static_assert(BASE_WINDOWS % (TREE_SPAN / 2) == 0 && KEY_WINDOWS % TREE_SPAN == 0,
+    "the tree never adds a multiple of the key to one of the generator");
+static_assert(TREE_SPAN * CURVE_BASE_BITS < 256 && TREE_SPAN * CURVE_KEY_BITS < 256,
+    "the tree never adds equal or opposite points");
+
+/* Makes the rows of tree->vectors vectors the tree's terms. */
+static void
+verify_plant(const struct curve_tables *t, const struct verify_burst *bursts, struct tree *tree)
+{
+	enum { AHEAD = 8 }; /* rows between asking for one and reading it */
+	for (uint32_t v = 0; v < tree->vectors; v++) {
+		struct rows rows;
+		verify_rows(t, &bursts[v], &rows);
+		for (uint32_t i = 0; i < AHEAD; i++)
+			rows_ask(rows.at[i]);
+		for (uint32_t i = 0; i < VERIFY_ROWS; i++) {
+			if (i + AHEAD < VERIFY_ROWS)
+				rows_ask(rows.at[i + AHEAD]);
+			tree_set(tree, v, i, rows_read(rows.at[i]), rows.minus[i]);
+		}
+	}
+}
+
+/* As verify_some() with verify_sum(), for a signature in each lane. */
+static __attribute__((noinline)) void
+verify_by_trees(const struct curve_tables *t, const struct curve_claim *claims, uint32_t count,
+    uint8_t *verdicts)
+{
+	struct verify_burst bursts[VERIFY_VECTORS];
+	struct affine terms[TREE_VECTORS * VERIFY_ROWS];
+	struct tree_pair pairs[TREE_VECTORS * VERIFY_ROWS / 2];
+	uint32_t vectors = verify_prepare(bursts, claims, count, 0);
+	for (uint32_t done = 0; done < vectors;) {
+		struct tree tree = {terms, pairs, tree_vectors(vectors - done), VERIFY_ROWS};
+		verify_plant(t, bursts + done, &tree);
+		tree_reduce(&tree, NULL);
+		for (uint32_t v = 0; v < tree.vectors; v++, done++) {
+			struct point sum = tree_sum(&tree, v);
+			uint32_t first = done * VEC_LANES;
+			verify_judge(&bursts[done], &sum, count - first, 0, verdicts + first);
+		}
+	}
+}
+#endif
 
 /* The most lanes that so few signatures can share evenly. */
 CURVE_INLINE unsigned
@@ -247,6 +317,12 @@ verify_known(const struct curve_tables *t, const struct curve_claim *claims, uin
 {
 	for (uint32_t done = 0; done < count; done += CURVE_BURST) {
 		uint32_t some = count - done < CURVE_BURST ? count - done : CURVE_BURST;
+#ifdef CURVE_AVX2
+		if (verify_share(some) == 0) {
+			verify_by_trees(t, claims + done, some, verdicts + done);
+			continue;
+		}
+#endif
 		verify_some(
 		    t, claims + done, some, verify_share(some), verify_sum, verdicts + done);
 	}

@@ -245,14 +245,13 @@ odds_sum(const struct odds *o, const struct split splits[VEC_LANES])
 
 /* As verify_sum(), for points instead of tables. */
 static struct point
-verify_sum_any(const struct curve_tables *t, const struct verify_burst *b, struct field half_u1,
-    struct field half_u2, unsigned share)
+verify_sum_any(const struct curve_tables *t, const struct verify_burst *b, unsigned share)
 {
 	(void)share;
 	uint64_t u2[4][VEC_LANES];
 	struct split splits[VEC_LANES];
 	vec words[4];
-	struct field doubled = field_tidy(field_add(half_u2, half_u2));
+	struct field doubled = field_tidy(field_add(b->half_u2, b->half_u2));
 	field_to_words(scalar_reduce_once(scalar_reduce_once(doubled)), words);
 	for (int i = 0; i < 4; i++)
 		vec_store(u2[i], words[i]);
@@ -268,8 +267,8 @@ verify_sum_any(const struct curve_tables *t, const struct verify_burst *b, struc
 	struct point sum = {.x = q.x, .y = q.y, .zz = field_product(z, z)};
 	sum.zzz = field_product(z, sum.zz);
 	struct rows rows;
-	rows_find(digits_of_half(half_u1, HALF_BASE), CURVE_BASE_BITS, vec_all((uintptr_t)t->base),
-	    rows.at, rows.minus);
+	rows_find(digits_of_half(b->half_u1, HALF_BASE), CURVE_BASE_BITS,
+	    vec_all((uintptr_t)t->base), rows.at, rows.minus);
 	vec_mask turned = 0;
 	for (unsigned i = 0; i < BASE_WINDOWS; i++) {
 		if (i + VERIFY_AHEAD < BASE_WINDOWS)

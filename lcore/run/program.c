@@ -21,6 +21,7 @@
 
 /* The command line's ways are the crypto's. */
 static_assert((int)SIGNATURES_AVX512 == (int)CRYPTO_SIGNATURES_AVX512 &&
+		  (int)SIGNATURES_AVX2 == (int)CRYPTO_SIGNATURES_AVX2 &&
 		  (int)SIGNATURES_PORTABLE == (int)CRYPTO_SIGNATURES_PORTABLE &&
 		  (int)SIGNATURES_LIBRARY == (int)CRYPTO_SIGNATURES_LIBRARY,
     "one order");
@@ -120,8 +121,10 @@ program_options(struct program_state *p, int argc, char **argv)
 	if (p->options.app == APP_FILE && app_file_load(p->options.app_file, fault) != 0)
 		return program_fail(p, "%s", fault);
 	if (!crypto_signatures_run((enum crypto_signatures)p->options.signatures))
-		return program_fail(
-		    p, "--signatures avx512 needs a CPU with AVX-512 IFMA: give auto or portable");
+		return program_fail(p, "--signatures %s: give auto or portable",
+		    p->options.signatures == SIGNATURES_AVX2
+			? "avx2 needs a CPU with AVX2"
+			: "avx512 needs a CPU with AVX-512 IFMA");
 	for (uint32_t i = 0; i < registry_count(); i++) {
 		if (strcmp(registry_at(i)->name, p->options.mode->name) == 0)
 			p->protocol_index = (uint8_t)i;

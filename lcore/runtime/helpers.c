@@ -188,7 +188,9 @@ helpers_open(const struct helpers_config *config)
 	for (uint32_t i = 0; i < config->callers_count; i++) {
 		struct caller *c = &h->callers[i];
 		*c = (struct caller){.helpers = h, .index = i, .next = i % config->helpers_count};
-		c->team = (struct crypto_team){.self = c, .share = share};
+		c->team = (struct crypto_team){.self = c,
+		    .lcores_count = config->helpers_count + !config->mutual,
+		    .share = share};
 	}
 	for (uint32_t i = 0; i < config->helpers_count; i++)
 		h->list[i] = (struct helper){.helpers = h, .index = i};

@@ -518,7 +518,7 @@ static const struct broken_line broken_lines[] = {
     {"-m vr --auth batch", "bad value 'batch' for --auth", "one of none, mac, sign"},
     {"-m pbft --request-auth batch", "'batch' for --request-auth", "none, mac, sign"},
     {"-m pbft --reply-auth all", "'all' for --reply-auth", "none, mac, sign, batch"},
-    {"-m pbft --signatures gpu", "'gpu' for --signatures", "auto, avx512, portable, library"},
+    {"-m pbft --signatures gpu", "'gpu' for --signatures", "auto, avx512, avx2, portable, library"},
     {"-m pbft --app sql", "bad value 'sql' for --app", "null, echo, kv"},
     {"-m pbft --idle spin", "bad value 'spin' for --idle", "poll, pause, yield, sleep"},
     {"-m pbft --cores 2", "bad value '2' for --cores", "all, one"},

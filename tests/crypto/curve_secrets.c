@@ -2,8 +2,8 @@
 /*
  * Does signing depend on secrets by a branch or an address? Under valgrind: the
  * key, and all that is made of it, is marked as undefined, and memcheck reports
- * each jump and each address that depends on undefined bytes. Built for one lane
- * and for eight, without AVX-512, which valgrind does not know.
+ * each jump and each address that depends on undefined bytes. Built for one lane,
+ * for AVX2, and for eight lanes without AVX-512, which valgrind does not know.
  *
  * Then it leaks on purpose, and memcheck must report that.
  */
@@ -14,7 +14,8 @@
 #define curve_reveal(value, size) ((void)VALGRIND_MAKE_MEM_DEFINED(value, size))
 #include "crypto/curve/kernel_functions.h"
 
-enum { COUNT = 11 };
+/* With AVX2, enough for two trees, one of them with all levels. */
+enum { COUNT = VEC_LANES == 4 ? 27 : 11, SKIPPED = 77 };
 
 static const struct curve_point generator = {
     {0x59f2815b16f81798, 0x029bfcdb2dce28d9, 0x55a06295ce870b07, 0x79be667ef9dcbbac,
@@ -54,6 +55,8 @@ main(void)
 	static uint8_t made[COUNT][64];
 	struct curve_order orders[COUNT];
 	struct curve_secret secret = {{0x12, 0x34, 0x56}, {0x78, 0x9a}};
+	if (VEC_LANES == 4 && !__builtin_cpu_supports("avx2"))
+		return SKIPPED;
 	if (!RUNNING_ON_VALGRIND) {
 		fprintf(stderr, "curve_secrets: run it under valgrind\n");
 		return 2;

@@ -28,9 +28,9 @@ static const struct curve_kernel *
 kernel_at(uint32_t i)
 {
 	static const struct curve_kernel *const kernels[] = {
-	    &curve_portable, &curve_emulated, &curve_wide};
+	    &curve_portable, &curve_emulated, &curve_avx2, &curve_wide};
 	const char *wanted = getenv("OSKR_CURVE_KERNEL");
-	uint32_t count = sizeof(kernels) / sizeof(kernels[0]) - !curve_wide_runs();
+	uint32_t count = 2u + curve_avx2_runs() + curve_wide_runs();
 	if (record != NULL)
 		return NULL;
 	for (uint32_t k = 0; k < count; k++) {
@@ -220,20 +220,51 @@ edge_values(void)
 
 /* z = -r d: the sum is the point at infinity. */
 static void
+infinity_draw(struct batch_signature *s)
+{
+	bytes_draw(s->sig64, 64);
+	s->sig64[0] &= 0x7f;
+	s->sig64[32] &= 0x3f;
+	memcpy(s->digest32, keys[s->key].secret32, 32);
+	CU_ASSERT(secp256k1_ec_seckey_tweak_mul(library, s->digest32, s->sig64));
+	CU_ASSERT(secp256k1_ec_seckey_negate(library, s->digest32));
+}
+
+static void
 sums_at_infinity(void)
 {
 	keys_open();
 	for (uint32_t i = 0; i < COUNT; i++) {
-		struct batch_signature *s = &signatures[i];
-		s->key = i % KEYS;
-		bytes_draw(s->sig64, 64);
-		s->sig64[0] &= 0x7f;
-		s->sig64[32] &= 0x3f;
-		memcpy(s->digest32, keys[s->key].secret32, 32);
-		CU_ASSERT(secp256k1_ec_seckey_tweak_mul(library, s->digest32, s->sig64));
-		CU_ASSERT(secp256k1_ec_seckey_negate(library, s->digest32));
+		signatures[i].key = i % KEYS;
+		infinity_draw(&signatures[i]);
 	}
 	CU_ASSERT_EQUAL(verdicts_agree(COUNT, COUNT), 0);
+}
+
+/*
+ * A burst shares its inversions, and a zero in one would spoil all. With the generator as the key,
+ * and u1 = u2 or -u2, the rows of both tables add up to equal or opposite points.
+ */
+static void
+bad_among_good(void)
+{
+	const uint32_t count = COUNT / 4, every = 7, bad = (count + every - 1) / every;
+	keys_open();
+	for (uint32_t i = 0; i < count; i++) {
+		struct batch_signature *s = &signatures[i];
+		s->key = i % every == 0 ? i / every % 2 : RELATED + i % FAMILY;
+		bytes_draw(s->digest32, 32);
+		library_sign(s);
+		if (i % every != 0)
+			continue;
+		if (i % 3 == 0)
+			infinity_draw(s);
+		else if (i % 3 == 1)
+			memcpy(s->digest32, s->sig64, 32);
+		else
+			memset(s->sig64 + 32, 0, 32);
+	}
+	CU_ASSERT_EQUAL(verdicts_agree(count, bad), count - bad);
 }
 
 /*
@@ -410,6 +441,7 @@ static const struct unit_story stories[] = {
     {"keys that are related to the generator", related_keys},
     {"r, s and digests at their edges", edge_values},
     {"sums at infinity", sums_at_infinity},
+    {"bad signatures among good ones", bad_among_good},
     {"an x above the order", x_above_the_order},
     {"chosen multiples of both points", chosen_multiples},
     {"signatures are the library's bytes", same_bytes},

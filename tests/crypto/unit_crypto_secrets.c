@@ -23,7 +23,8 @@
 
 enum {
 	STACK_SIZE = 1 << 20,
-	COUNT = 5, /* signatures on that stack */
+	COUNT = 27, /* signatures on that stack, at most */
+	FEW = 5,
 	TIMES = 20000,
 	ATTEMPTS = 8,
 };
@@ -35,12 +36,12 @@ static const double t_max = 5;
 static const struct curve_kernel *
 kernel_at(uint32_t i)
 {
+	static const struct curve_kernel *const kernels[] = {
+	    &curve_portable, &curve_avx2, &curve_wide};
 	const char *wanted = getenv("OSKR_CURVE_KERNEL");
 	if (wanted != NULL && strcmp(wanted, curve_wide.name) == 0)
-		i++;
-	if (i == 0)
-		return &curve_portable;
-	return i == 1 && curve_wide_runs() ? &curve_wide : NULL;
+		i += 2;
+	return i < 1u + curve_avx2_runs() + curve_wide_runs() ? kernels[i] : NULL;
 }
 
 /* ---- What is left on the stack ------------------------------------------------------ */
@@ -50,6 +51,7 @@ static struct curve_secret secret;
 static uint8_t digests[COUNT][32];
 static uint8_t made[COUNT][64];
 
+static uint32_t signed_count;
 static bool good;
 
 static void
@@ -58,7 +60,23 @@ sign_here(void)
 	struct curve_order orders[COUNT];
 	for (int i = 0; i < COUNT; i++)
 		orders[i] = (struct curve_order){digests[i], made[i]};
-	good = kernel->sign(key_tables_base(kernel), &secret, orders, COUNT);
+	good = kernel->sign(key_tables_base(kernel), &secret, orders, signed_count);
+}
+
+/* Signs so many digests on a clean stack. */
+static void
+sign_on(uint8_t *stack, uint32_t count)
+{
+	ucontext_t here, there;
+	signed_count = count;
+	good = false;
+	memset(stack, 0, STACK_SIZE);
+	CU_ASSERT_EQUAL_FATAL(getcontext(&there), 0);
+	there.uc_stack = (stack_t){.ss_sp = stack, .ss_size = STACK_SIZE};
+	there.uc_link = &here;
+	makecontext(&there, sign_here, 0);
+	CU_ASSERT_EQUAL_FATAL(swapcontext(&here, &there), 0);
+	CU_ASSERT(good);
 }
 
 /* How many times a word is on the stack, at any byte. */
@@ -112,18 +130,10 @@ nothing_stays(void)
 	}
 	CU_ASSERT_PTR_NOT_NULL(kernel_at(0));
 	for (uint32_t k = 0; kernel_at(k) != NULL; k++) {
-		ucontext_t here, there;
 		kernel = kernel_at(k);
-		good = false;
-		memset(stack, 0, STACK_SIZE);
-		CU_ASSERT_EQUAL_FATAL(getcontext(&there), 0);
-		there.uc_stack = (stack_t){.ss_sp = stack, .ss_size = STACK_SIZE};
-		there.uc_link = &here;
-		makecontext(&there, sign_here, 0);
-		CU_ASSERT_EQUAL_FATAL(swapcontext(&here, &there), 0);
-		CU_ASSERT(good);
+		sign_on(stack, FEW);
 		CU_ASSERT_EQUAL(number_found(stack, secret.key32), 0);
-		for (int i = 0; i < COUNT; i++) {
+		for (int i = 0; i < FEW; i++) {
 			const uint8_t *digest = digests[i];
 			uint8_t nonce[1][32];
 			nonces_make(secret.key32, &digest, nonce);
@@ -134,6 +144,28 @@ nothing_stays(void)
 		CU_ASSERT(number_found(stack, secret.key32) > 0);
 	}
 	munmap(stack, STACK_SIZE);
+}
+
+/* Nor anything that is made of them, such as a row of the table: another key leaves the same. */
+static void
+nothing_derived_stays(void)
+{
+	static _Alignas(64) uint8_t stack[STACK_SIZE], before[STACK_SIZE];
+	static const uint32_t counts[] = {1, FEW, COUNT};
+	for (uint32_t k = 0; kernel_at(k) != NULL; k++) {
+		kernel = kernel_at(k);
+		for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
+			/* The first of three turns may bind symbols and make tables. */
+			for (int turn = 0; turn < 3; turn++) {
+				memcpy(before, stack, STACK_SIZE);
+				secret.key32[9]++;
+				secret.seed32[9]++;
+				sign_on(stack, counts[i]);
+			}
+			/* The top holds the registers of the test itself. */
+			CU_ASSERT_EQUAL(memcmp(before, stack, STACK_SIZE - 256), 0);
+		}
+	}
 }
 
 /* ---- Times ------------------------------------------------------------------------------- */
@@ -178,8 +210,8 @@ t_of(const uint64_t *cycles, const uint8_t *classes)
 static void
 run_sign(const struct curve_secret *s)
 {
-	struct curve_order order = {digests[0], made[0]};
-	kernel->sign(key_tables_base(kernel), s, &order, 1);
+	struct curve_order orders[2] = {{digests[0], made[0]}, {digests[1], made[1]}};
+	kernel->sign(key_tables_base(kernel), s, orders, signed_count);
 }
 
 /* Takes a time that depends on the number: the test must see that. */
@@ -227,7 +259,9 @@ times_say_nothing(void)
 	random_init(&draw, 2017, 0);
 	for (uint32_t k = 0; kernel_at(k) != NULL; k++) {
 		kernel = kernel_at(k);
-		CU_ASSERT(t_least(run_sign, &draw) < t_max);
+		/* AVX2 goes another way for more than one. */
+		for (signed_count = 1; signed_count <= 1u + (kernel == &curve_avx2); signed_count++)
+			CU_ASSERT(t_least(run_sign, &draw) < t_max);
 	}
 	/* What others do may hide a leak for seconds, too. */
 	bool seen = false;
@@ -238,6 +272,7 @@ times_say_nothing(void)
 
 static const struct unit_story stories[] = {
     {"nothing secret stays on the stack", nothing_stays},
+    {"nothing derived from a secret stays on the stack", nothing_derived_stays},
     {"times say nothing of the key", times_say_nothing},
 };
 

@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "crypto/ecdsa.h"
+#include "crypto/key_tables.h"
 #include "crypto/reference.h"
+#include "crypto/signer.h"
 #include "tests/support/unit.h"
 #include "tests/vectors/ecdsa.h"
 #include "tests/vectors/hex.h"
@@ -187,12 +189,40 @@ unfit_keys(void)
 	ecdsa_close(&e);
 }
 
+/* Keys without a table: a path may leave a part of a burst to the library, but loses none. */
+static void
+bursts_without_tables(void)
+{
+	enum { COUNT = 9 };
+	const uint8_t secret32[CRYPTO_SECRET_SIZE] = {1, 2, 3}, digest32[32] = {4, 5, 6};
+	uint8_t public33[CRYPTO_PUBLIC_SIZE], sigs64[2][64];
+	struct signer s;
+	CU_ASSERT_EQUAL_FATAL(signer_open(&s, secret32, 2, CRYPTO_SIGNATURES_AUTO), 0);
+	ecdsa_own_public(&s.ecdsa, public33);
+	CU_ASSERT_FATAL(signer_key_set(&s, 0, public33) && signer_key_set(&s, 1, public33));
+	key_tables_give(s.keys[1].rows);
+	s.keys[1].rows = NULL;
+	ecdsa_sign(&s.ecdsa, digest32, sigs64[0]);
+	ecdsa_sign(&s.ecdsa, secret32, sigs64[1]);
+	for (uint32_t count = 1; count <= COUNT; count++) {
+		struct verify_job jobs[COUNT];
+		for (uint32_t i = 0; i < count; i++)
+			jobs[i] =
+			    (struct verify_job){digest32, sigs64[i % 3 == 1], i != 2, i % 3 == 1};
+		signer_verify(&s, jobs, count);
+		for (uint32_t i = 0; i < count; i++)
+			CU_ASSERT_EQUAL(jobs[i].holds, i % 3 != 1);
+	}
+	signer_close(&s);
+}
+
 static const struct unit_story stories[] = {
     {"deterministic signatures of RFC 6979", deterministic},
     {"published signatures, high s refused", published},
     {"special values of r and s", special},
     {"each flipped bit is refused", bits},
     {"unfit keys", unfit_keys},
+    {"bursts of keys without tables", bursts_without_tables},
 };
 
 UNIT_MAIN("ecdsa", stories)

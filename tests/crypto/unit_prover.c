@@ -99,6 +99,7 @@ domains(void)
 /* ---- A team ------------------------------------------------------------------ */
 
 static uint32_t shared_jobs;
+static struct crypto_team team;
 
 /* Nothing may depend on the order in which jobs are done. */
 static void
@@ -113,7 +114,6 @@ share_backwards(void *self, void (*job)(void *context, uint32_t i), void *contex
 static struct crypto *
 open_with_team(const struct fixture *f, uint16_t node, enum crypto_signatures path)
 {
-	static const struct crypto_team team = {.share = share_backwards};
 	char error[256];
 	struct crypto_config config = fixture_config(f, node);
 	config.team = &team;
@@ -123,10 +123,11 @@ open_with_team(const struct fixture *f, uint16_t node, enum crypto_signatures pa
 
 /* What a team signs and verifies is what one lcore does alone, false ones among them. */
 static void
-team_agrees_by(enum crypto_signatures path, uint32_t shares)
+team_agrees_by(enum crypto_signatures path, uint32_t lcores, uint32_t shares)
 {
 	enum { COUNT = 40 };
 	struct fixture *f = &fixture;
+	team = (struct crypto_team){.lcores_count = lcores, .share = share_backwards};
 	fixture_open(f, &crypto_real);
 	struct crypto *signer = open_with_team(f, 1, path);
 	struct crypto *verifier = open_with_team(f, 0, path);
@@ -162,10 +163,16 @@ team_agrees_by(enum crypto_signatures path, uint32_t shares)
 static void
 team_agrees(void)
 {
-	team_agrees_by(CRYPTO_SIGNATURES_LIBRARY, 32);
-	team_agrees_by(CRYPTO_SIGNATURES_PORTABLE, 16);
+	team_agrees_by(CRYPTO_SIGNATURES_LIBRARY, 2, 32);
+	team_agrees_by(CRYPTO_SIGNATURES_PORTABLE, 2, 16);
 	if (crypto_signatures_run(CRYPTO_SIGNATURES_AVX512))
-		team_agrees_by(CRYPTO_SIGNATURES_AVX512, 4);
+		team_agrees_by(CRYPTO_SIGNATURES_AVX512, 2, 4);
+	/* AVX2 takes up to four vectors, if the team is small. */
+	if (crypto_signatures_run(CRYPTO_SIGNATURES_AVX2)) {
+		team_agrees_by(CRYPTO_SIGNATURES_AVX2, 15, 8);
+		team_agrees_by(CRYPTO_SIGNATURES_AVX2, 3, 3);
+		team_agrees_by(CRYPTO_SIGNATURES_AVX2, 2, 2);
+	}
 }
 
 static const struct unit_story stories[] = {

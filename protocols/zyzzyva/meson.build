@@ -13,6 +13,7 @@ protocols_sources += files(
   'ledger.c',
   'order.c',
   'rejoin.c',
+  'relay.c',
   'remember.c',
   'repair.c',
   'replica.c',

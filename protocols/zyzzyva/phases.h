@@ -82,9 +82,16 @@ void speculate_on_state(struct zyzzyva *r, const struct moved *moved, struct out
 void speculate_undo(struct zyzzyva *r, uint64_t fork, struct outbox *out);
 /* The state of seq was fetched: it takes the place of all that was executed. */
 void speculate_replace(struct zyzzyva *r, uint64_t seq);
-/* A client asks again, by REQUEST, ASK or COMMIT. At most one send. */
-void speculate_on_repeat(struct zyzzyva *r, const struct message *m, struct outbox *out);
+/* A client asks again, by REQUEST, ASK or COMMIT. */
+void speculate_on_repeat(struct zyzzyva *r, const struct message_header *h);
 void speculate_on_request(struct zyzzyva *r, const struct message *m, struct outbox *out);
+
+/* ---- relay.c -------------------------------------------------------------- */
+
+/* Handles a REQUEST, ASK or COMMIT that came bare, and relays it if the answer is overdue. */
+void relay_on_client(struct zyzzyva *r, const struct message *m, struct outbox *out);
+enum verdict relay_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims);
+void relay_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out);
 
 /* ---- statement.c ---------------------------------------------------------- */
 

@@ -48,7 +48,7 @@ init(void *self, const struct protocol_config *config)
 /* clang-format off */
 #define MESSAGES(ROW) \
 	ROW(MESSAGE_REQUEST, NULL, FROM_ANYONE, BODY_ANY, \
-	    requests_screen(&r->requests, m, claims), speculate_on_request(r, m, out), IGNORED) \
+	    requests_screen(&r->requests, m, claims), relay_on_client(r, m, out), IGNORED) \
 	ROW(BFT_COMPLAINT, NULL, FROM_ANYONE, BODY_ANY, \
 	    requests_screen_complaint(&r->requests, m, claims), \
 	    requests_on_complaint(&r->requests, m, out), IGNORED) \
@@ -59,11 +59,10 @@ init(void *self, const struct protocol_config *config)
 	ROW(ZYZZYVA_STATEMENT, "STATEMENT", FROM_SIGNER, 0, statement_screen(r, m), \
 	    statement_on_message(r, m, out), IGNORED) \
 	ROW(ZYZZYVA_ASK, "ASK", FROM_ANYONE, BODY_ANY, statement_screen_client(r, m, claims), \
-	    (statement_on_ask(r, m, out), speculate_on_repeat(r, m, out)), IGNORED) \
+	    relay_on_client(r, m, out), IGNORED) \
 	ROW(ZYZZYVA_STATED, "STATED", FROM_NOBODY, 0, false, IGNORED, IGNORED) \
 	ROW(ZYZZYVA_COMMIT, "COMMIT", FROM_ANYONE, BODY_ANY, \
-	    statement_screen_client(r, m, claims), \
-	    (statement_on_commit(r, m, out), speculate_on_repeat(r, m, out)), IGNORED) \
+	    statement_screen_client(r, m, claims), relay_on_client(r, m, out), IGNORED) \
 	ROW(ZYZZYVA_LOCAL_COMMIT, "LOCAL-COMMIT", FROM_NOBODY, 0, false, IGNORED, IGNORED) \
 	ROW(ZYZZYVA_FILL_HOLE, "FILL-HOLE", FROM_PEER, 0, \
 	    h->view == r->me.view && ledger_holds(r, h->seq), hole_on_message(r, m), IGNORED) \
@@ -101,7 +100,9 @@ init(void *self, const struct protocol_config *config)
 	    heartbeat_screen(&r->heartbeat, m, claims), \
 	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED) \
 	ROW(ZYZZYVA_ENDORSE, "ENDORSE", FROM_PEER, 0, endorsements_screen(&r->endorsements, h), \
-	    enter_on_endorse(r, h), endorsements_note(&r->endorsements, h))
+	    enter_on_endorse(r, h), endorsements_note(&r->endorsements, h)) \
+	ROW(ZYZZYVA_RELAY, "RELAY", FROM_ANYONE, BODY_ANY, relay_screen(r, m, claims), \
+	    relay_on_message(r, m, out), IGNORED)
 
 #define TIMERS(ROW) \
 	ROW(WHEN(r->change_due), leave_send(r, out)) \

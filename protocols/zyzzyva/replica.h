@@ -6,7 +6,7 @@
  * speculate.c (speculation, replies), statement.c (commit certificates), commit.c
  * (commits among replicas),
  * stability.c, hate.c (why a view is left), leave.c with decide.c, enter.c (the new
- * view's history), repair.c, rejoin.c; what is known of requests and clients is in
+ * view's history), repair.c, relay.c, rejoin.c; what is known of requests and clients is in
  * bft/. One machine owns all of it; nothing is allocated after init.
  *
  * The log has places for seq = stable .. stable + 3K. The present history, which
@@ -63,11 +63,11 @@ struct statement {
 struct slot {
 	uint64_t seq;
 	bool used;
-	bool ordered; /* `order` is the primary's ORDER-REQ of order.view */
-	bool vouched; /* its requests are authentic, as far as we or f others can tell */
-	bool refused; /* its predecessor is not ours */
-	bool stating; /* the own STATEMENT is on its way, for `askers`, too */
-	bool asked;   /* a replica wants the own STATEMENT when there is one */
+	bool ordered;	    /* `order` is the primary's ORDER-REQ of order.view */
+	bool vouched;	    /* its requests are authentic, as far as we or f others can tell */
+	bool refused;	    /* its predecessor is not ours */
+	bool stating;	    /* the own STATEMENT is on its way, for `askers`, too */
+	bool asked;	    /* a replica wants the own STATEMENT when there is one */
 	uint32_t fetches;
 	uint64_t fetched_ns;
 	uint64_t stating_ns;
@@ -154,10 +154,10 @@ struct told {
 	uint64_t asked_timestamp;
 	uint64_t wanted; /* seq that a LOCAL-COMMIT is due of, once it is certified; 0: none */
 	uint64_t wanted_timestamp;
-	uint64_t promised; /* operations of which LOCAL-COMMITs are sent without an ASK */
-	uint32_t repeated; /* low bits of the timestamp that the client last asked about again */
-	uint32_t spread;   /* the same bits of the last final operation that was relayed to all */
-	uint32_t repeats;  /* how often it did */
+	uint64_t executed_ns;  /* when the last request was executed here */
+	uint32_t relayed_tick; /* low bits of the tick of its last RELAY */
+	uint16_t promised;     /* operations of which LOCAL-COMMITs are sent without an ASK */
+	uint8_t relayed_types; /* the types relayed in that tick, mask */
 };
 
 struct replica_figures {
@@ -292,6 +292,7 @@ struct zyzzyva {
 	uint64_t pause_end_ns; /* when they have waited for company for long enough */
 	uint64_t echo;	       /* seq of the primary's STATEMENT that is to be joined; 0: none */
 	struct told *told;     /* of all slots of the cluster */
+	struct ration relays;
 
 	struct replica_figures figures;
 	struct requests requests;
@@ -347,6 +348,15 @@ static inline uint64_t
 replica_timeout_ns(const struct zyzzyva *r)
 {
 	return backoff_timeout_ns(&r->backoff, &r->me);
+}
+
+/* Is the client's message about an operation that was executed so many view timeouts ago? */
+static inline bool
+told_is_overdue(const struct zyzzyva *r, const struct message_header *h, uint32_t timeouts)
+{
+	const struct told *t = &r->told[h->sender];
+	return t->timestamp == h->seq &&
+	       r->me.now_ns - t->executed_ns >= timeouts * r->me.config.view_timeout_ns;
 }
 
 /* When to try again what has been tried so often in vain. */

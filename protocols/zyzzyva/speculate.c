@@ -5,11 +5,7 @@
  */
 #include "protocols/zyzzyva/phases.h"
 
-enum {
-	REPEATS_FINAL = 4, /* questions about a final operation, after which all others get it */
-	REPEATS_MIN = 5,   /* questions about one operation, after which it is made final */
-	REPEATS_RELAYED_MAX = 32, /* replicas in different views must not relay for ever */
-};
+enum { FINAL_TIMEOUTS = 4 }; /* a client that still asks after so many is given a final answer */
 
 /* ---- delivery ---------------------------------------------------------------- */
 
@@ -118,8 +114,10 @@ results(struct zyzzyva *r, const struct executed *e, struct outbox *out)
 		if (!again) {
 			r->told[result->client].timestamp = result->timestamp;
 			r->told[result->client].seq = e->seq;
+			r->told[result->client].executed_ns = r->me.now_ns;
 		} else if (r->told[result->client].seq <= r->stable) {
-			/* It may have come with a state, and its repeats count all the same. */
+			/* It may have come with a state, and its repeats are relayed all the same.
+			 */
 			r->told[result->client].timestamp = result->timestamp;
 		}
 		uint64_t seq = again ? told_seq(r, result->client, result->timestamp) : e->seq;
@@ -128,7 +126,8 @@ results(struct zyzzyva *r, const struct executed *e, struct outbox *out)
 		reply(r, result, seq, out);
 		if (r->told[result->client].promised == 0 || seq <= r->stable)
 			continue;
-		r->told[result->client].promised -= !again;
+		if (!again)
+			r->told[result->client].promised--;
 		commit_want(r, result->client, result->timestamp, seq);
 	}
 }
@@ -156,42 +155,16 @@ speculate_on_executed(struct zyzzyva *r, const struct executed *e, struct outbox
 	}
 }
 
-/*
- * The client may reach fewer than q replicas. If it lacks replies, the others get its request, so
- * rarely that their relays die out, and once more when the operation is final. If it lacks
- * LOCAL-COMMITs, the operation is made final.
- */
+/* A client that keeps asking for LOCAL-COMMITs may never get q: its operation is made final. */
 void
-speculate_on_repeat(struct zyzzyva *r, const struct message *m, struct outbox *out)
+speculate_on_repeat(struct zyzzyva *r, const struct message_header *h)
 {
-	const struct message_header *h = m->header;
-	struct told *t = &r->told[h->sender];
-	if (t->timestamp != h->seq || !r->active)
+	const struct told *t = &r->told[h->sender];
+	if (!told_is_overdue(r, h, FINAL_TIMEOUTS) || t->seq <= r->stable || !r->active)
 		return;
-	t->repeats = t->repeated == (uint32_t)h->seq ? t->repeats + 1 : 1;
-	t->repeated = (uint32_t)h->seq;
-	if (t->repeats >= REPEATS_MIN && t->seq > r->stable)
-		rejoin_probe_quorum(r);
-	uint64_t to = 0;
-	if (h->type == MESSAGE_REQUEST) {
-		bool final = t->seq <= r->stable && t->repeats >= REPEATS_FINAL &&
-			     t->spread != (uint32_t)h->seq;
-		if (final)
-			t->spread = (uint32_t)h->seq;
-		if (final || t->repeats % (2u * r->me.config.replicas_count) == 0)
-			to = member_others(&r->me);
-	} else if (t->repeats >= REPEATS_MIN && t->seq > r->stable) {
+	rejoin_probe_quorum(r);
+	if (h->type != MESSAGE_REQUEST)
 		checkpoint_force(r, t->seq);
-		if (t->repeats <= REPEATS_RELAYED_MAX)
-			to = replica_orderer(r) & member_others(&r->me);
-		/* The primary may be down, and nobody else waits for it. */
-		if (t->repeats % (2u * r->me.config.replicas_count) == 0)
-			to = member_others(&r->me);
-	}
-	/* A step has one large send, and requests_take() relays what it takes for unexecuted. */
-	bool executed = h->seq <= requests_client(&r->requests, h->sender)->executed;
-	if (to != 0 && (executed || h->type != MESSAGE_REQUEST))
-		outbox_relay(out, outbox_send(out, to), h);
 }
 
 /*
@@ -207,7 +180,6 @@ speculate_on_request(struct zyzzyva *r, const struct message *m, struct outbox *
 	const struct told *t = &r->told[h->sender];
 	if (t->timestamp == h->seq && t->seq > r->stable)
 		doubt_begin(r, t->seq, out);
-	speculate_on_repeat(r, m, out);
 	requests_take(&r->requests, m, replica_orderer(r), out);
 	r->stirred = true;
 }

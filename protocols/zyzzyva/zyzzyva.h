@@ -24,6 +24,7 @@
  *     a gap:            FILL-HOLE ->      answered with ORDER-REQs, passed on
  *     on a resend:      <-  VOUCH  ->     for a CC of what the client asks about
  *                       <- WITNESS ->     what the primary signed of it
+ *     overdue:          <-  RELAY  ->     what the client sends, for those it cannot reach
  *     two that differ:  <-   POM   ->     proof of misbehaviour: a new view at once
  *     every K:          <- STATEMENT ->   a CC at each replica, which then votes:
  *                       <- CHECKPOINT ->  signed: state and history; stable at q
@@ -69,6 +70,7 @@ enum zyzzyva_type {
 	ZYZZYVA_LIFE,	      /* no body; seq: its sender's life. Signed: see bft/lives.h */
 	ZYZZYVA_HEARTBEAT,    /* see bft/heartbeat.h */
 	ZYZZYVA_ENDORSE,      /* see bft/endorsements.h */
+	ZYZZYVA_RELAY,	      /* body: a client's REQUEST, ASK or COMMIT; no proof else */
 	ZYZZYVA_TYPES_END,
 };
 

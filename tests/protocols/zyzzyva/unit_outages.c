@@ -193,6 +193,7 @@ large_request_is_relayed_again(void)
 	    .value_size = 4000,
 	    .horizon_ns = MS,
 	    .lost = R(1),
+	    .timeouts_max = 10,
 	    .rules = {
 		{.type = MESSAGE_REQUEST, .like = is_large, .times = 1},
 		{.after = 1, CRASH_FOR_GOOD(R(1))},
@@ -213,6 +214,7 @@ large_commit_is_relayed(void)
 	    .operations = 1,
 	    .horizon_ns = 50 * MS,
 	    .lost = R(0) | R(6),
+	    .timeouts_max = 10,
 	    .rules = {
 		{.at_ns = 1, CRASH_FOR_GOOD(R(6))},
 		{.type = ZYZZYVA_COMMIT, .like = is_large, .times = 1, CRASH_FOR_GOOD(R(0))},

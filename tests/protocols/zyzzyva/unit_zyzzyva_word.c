@@ -535,9 +535,10 @@ fetched_is_relayed(void)
 	CU_ASSERT_EQUAL(arrive(), STEPPED);
 	wait_ns(2ull * TICK_NS);
 	CU_ASSERT_EQUAL_FATAL(rig.transfers, 1);
-	for (uint32_t i = 0; i < 2 * N; i++)
+	wait_ns(rig.r->me.config.view_timeout_ns);
+	for (uint32_t i = 0; i < 2; i++)
 		CU_ASSERT_EQUAL(request_comes(1, 3), STEPPED);
-	CU_ASSERT_PTR_NOT_NULL(sent_to(MESSAGE_REQUEST, 0x7));
+	CU_ASSERT_PTR_NOT_NULL(sent_to(ZYZZYVA_RELAY, 0x7));
 	close_replica();
 }
 

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A client may not reach all the replicas whose answers it needs. Once its answer is overdue, a
+ * replica that has executed the operation relays whatever the client still sends to all others.
+ * A RELAY wraps the message, so its receivers handle it as the client's but never relay it again.
+ * See replica.h. One core.
+ */
+#include "protocols/zyzzyva/phases.h"
+
+enum { RELAYS_PER_TICK = 64 }; /* for all clients together */
+
+/* Each type is relayed once per tick, so that a REQUEST cannot crowd out the ASK that follows. */
+static bool
+relay_is_allowed(struct zyzzyva *r, struct told *t, uint8_t type)
+{
+	uint32_t tick = (uint32_t)(r->me.now_ns / r->tick_ns);
+	uint8_t bit = type == MESSAGE_REQUEST ? 1 : type == ZYZZYVA_ASK ? 2 : 4;
+	if (t->relayed_tick != tick)
+		t->relayed_types = 0;
+	if ((t->relayed_types & bit) != 0 || !ration_take(r, &r->relays, RELAYS_PER_TICK))
+		return false;
+	t->relayed_tick = tick;
+	t->relayed_types |= bit;
+	return true;
+}
+
+static void
+client_handle(struct zyzzyva *r, const struct message *m, struct outbox *out)
+{
+	if (m->header->type == MESSAGE_REQUEST)
+		speculate_on_request(r, m, out);
+	else if (m->header->type == ZYZZYVA_ASK)
+		statement_on_ask(r, m, out);
+	else
+		statement_on_commit(r, m, out);
+	speculate_on_repeat(r, m->header);
+}
+
+void
+relay_on_client(struct zyzzyva *r, const struct message *m, struct outbox *out)
+{
+	const struct message_header *h = m->header;
+	struct told *t = &r->told[h->sender];
+	uint32_t large_count = out->large_count;
+	client_handle(r, m, out);
+	if (!told_is_overdue(r, h, 1))
+		return;
+	/* A step has only one large send. */
+	if (member_others(&r->me) == 0 || out->large_count != large_count ||
+	    !relay_is_allowed(r, t, h->type))
+		return;
+	struct draft draft = {
+	    .type = ZYZZYVA_RELAY,
+	    .proof = PROVEN_BY(PROOF_NONE),
+	    .body_size = h->size,
+	    .view = r->me.view,
+	    .body = h,
+	};
+	member_send(&r->me, member_others(&r->me), &draft, out);
+}
+
+/* The client's message proves itself. */
+enum verdict
+relay_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims)
+{
+	struct message inner;
+	if (m->header->proof != PROOF_NONE ||
+	    message_parse(&r->me.scope, m->body, m->body_size, &inner) != PARSE_OK)
+		return VERDICT_DROP;
+	if (inner.header->type == MESSAGE_REQUEST)
+		return requests_screen(&r->requests, &inner, claims);
+	if (inner.header->type == ZYZZYVA_ASK || inner.header->type == ZYZZYVA_COMMIT)
+		return statement_screen_client(r, &inner, claims);
+	return VERDICT_DROP;
+}
+
+void
+relay_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out)
+{
+	struct message inner;
+	bool parsed = message_parse(&r->me.scope, m->body, m->body_size, &inner) == PARSE_OK;
+	check(parsed);
+	client_handle(r, &inner, out);
+}

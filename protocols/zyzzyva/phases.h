@@ -219,8 +219,7 @@ void enter_fetch(struct zyzzyva *r, struct outbox *out);
 /* At the end of a step: what has changed is on disk before anything leaves that was said in it. */
 void zyzzyva_remember_news(struct zyzzyva *r, struct outbox *out);
 /* The history goes on with this body. */
-void zyzzyva_remember_order(
-    struct zyzzyva *r, const struct slot *s, struct bank *b, struct outbox *out);
+void zyzzyva_remember_order(struct zyzzyva *r, struct slot *s, struct bank *b, struct outbox *out);
 /* May a further body be kept in this step? */
 static inline bool
 zyzzyva_remember_room(const struct zyzzyva *r)

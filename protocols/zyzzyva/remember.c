@@ -115,15 +115,22 @@ body_keep(const struct zyzzyva *r, const struct slot *s, const struct bank *b,
 	member_keep(&r->me, &word, &(struct kept){ledger_bytes(r, s, b), b->size, false}, out);
 }
 
+static void
+bank_kept(struct slot *s, struct bank *b, uint64_t view)
+{
+	b->kept = 1 + view;
+	s->journalled = (uint8_t)(b - s->banks);
+}
+
 void
-zyzzyva_remember_order(struct zyzzyva *r, const struct slot *s, struct bank *b, struct outbox *out)
+zyzzyva_remember_order(struct zyzzyva *r, struct slot *s, struct bank *b, struct outbox *out)
 {
 	struct word word = {.type = ZYZZYVA_ORDER_REQ, .view = r->me.view};
 	if (__builtin_expect(!r->me.config.durable, 1))
 		return;
 	if (RULE(ZYZZYVA_ORDER_UNKEPT))
 		body_keep(r, s, b, &word, out);
-	b->kept = 1 + r->me.view;
+	bank_kept(s, b, r->me.view);
 	r->kept++;
 }
 
@@ -135,12 +142,12 @@ zyzzyva_remember_pending(struct zyzzyva *r, struct outbox *out)
 	for (uint64_t seq = p->at + 1; r->me.config.durable && seq <= p->top; seq++) {
 		struct slot *s = ledger_slot(r, seq);
 		struct bank *b = ledger_bank(s, s->chain32);
-		if (b->kept == 1 + p->view)
+		if (b->kept == 1 + p->view && b == &s->banks[s->journalled])
 			continue;
 		if (!zyzzyva_remember_room(r))
 			return false;
 		body_keep(r, s, b, &word, out);
-		b->kept = 1 + p->view;
+		bank_kept(s, b, p->view);
 		r->kept++;
 	}
 	return true;
@@ -149,13 +156,13 @@ zyzzyva_remember_pending(struct zyzzyva *r, struct outbox *out)
 /*
  * The slot's bodies once more: the history's, and those kept for this view. What an earlier view
  * might have begun with is served by the holders of its certificate, whose history it is. Here it
- * could outgrow the journal's reserve (engine/disk/retention.h).
+ * could outgrow the journal's reserve (engine/disk/retention.h). The last one written stays last.
  */
 static void
 slot_restate(const struct zyzzyva *r, const struct slot *s, struct outbox *out)
 {
-	for (uint32_t i = 0; i < ZYZZYVA_BANKS; i++) {
-		const struct bank *b = &s->banks[i];
+	for (uint32_t i = 1; i <= ZYZZYVA_BANKS; i++) {
+		const struct bank *b = &s->banks[(s->journalled + i) % ZYZZYVA_BANKS];
 		bool ours = s->seq <= r->top && digest_equal(b->digest32, s->history32);
 		struct word order = {.type = ZYZZYVA_ORDER_REQ, .view = r->active_view};
 		struct word body = {.type = ZYZZYVA_BODY, .view = b->kept - 1};
@@ -249,7 +256,7 @@ zyzzyva_remember_on_body(struct zyzzyva *r, const struct message *m)
 	if (!ledger_store(r, s, m))
 		return;
 	struct bank *b = ledger_bank(s, h->digest);
-	b->kept = 1 + h->view;
+	bank_kept(s, b, h->view);
 	b->view = h->view > b->view ? h->view : b->view;
 	if (h->type != ZYZZYVA_ORDER_REQ || h->view != r->active_view || !follows(r, s, b))
 		return;

@@ -68,6 +68,7 @@ struct slot {
 	bool refused;	    /* its predecessor is not ours */
 	bool stating;	    /* the own STATEMENT is on its way, for `askers`, too */
 	bool asked;	    /* a replica wants the own STATEMENT when there is one */
+	uint8_t journalled; /* the bank that was written last: a replay may evict any other */
 	uint32_t fetches;
 	uint64_t fetched_ns;
 	uint64_t stating_ns;

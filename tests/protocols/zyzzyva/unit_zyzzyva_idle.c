@@ -149,11 +149,111 @@ relayed_asks_make_the_write_final(void)
 	CU_ASSERT_EQUAL(replica(1)->stable, rig.config.checkpoint_interval);
 }
 
+/* ---- A primary that lies --------------------------------------------------------------------- */
+
+enum { VICTIM = 3, CHAIN_MAX = 8 };
+
+/* The ORDER-REQs of a history, by sequence number. */
+struct chain {
+	struct packet orders[CHAIN_MAX + 1];
+};
+
+/* It is `base` below `first`. There it has a request with this timestamp, then empty batches. */
+static void
+chain_fork(struct chain *c, const struct chain *base, uint64_t first, uint64_t timestamp)
+{
+	struct packet request = packet_forge(
+	    CLIENT, (struct draft){.type = MESSAGE_REQUEST, .seq = timestamp, .body_size = 8});
+	packet_seal(&request.header, KEY_CLIENT + CLIENT, 0);
+	*c = *base;
+	for (uint64_t seq = first; seq <= CHAIN_MAX; seq++) {
+		uint8_t body[256];
+		uint32_t size = seq == first ? request.header.size : 0;
+		memcpy(body, c->orders[seq - 1].header.digest, 32);
+		memcpy(body + 32, request.bytes, size);
+		c->orders[seq] = packet_forge(0, (struct draft){.type = ZYZZYVA_ORDER_REQ,
+						     .seq = seq,
+						     .body_size = 32 + size,
+						     .body = body});
+	}
+}
+
+static struct packet
+body_of(const struct packet *order)
+{
+	struct packet p = *order;
+	p.header.size -= proof_size(p.header.proof, rig.config.replicas_count);
+	p.header.type = ZYZZYVA_BODY;
+	p.header.proof = PROOF_NONE;
+	return p;
+}
+
+/* The others certify this history up to `top`. The victim gets the bodies from `first` on. */
+static void
+chain_certify(const struct chain *c, uint64_t first, uint64_t top)
+{
+	struct commit_certificate proof = {.head = {.seq = top, .signers = 0x7}};
+	memcpy(proof.head.history32, c->orders[top].header.digest, 32);
+	for (uint16_t i = 0; i < 3; i++) {
+		struct message_header h;
+		statement_header(&rig.config, &proof.head, i, &h);
+		toy_proof(i, &h, proof.signatures64[i], SIGNATURE_SIZE);
+	}
+	rig_give(VICTIM, packet_forge(1, (struct draft){.type = ZYZZYVA_CERTIFICATE,
+					     .proof = PROVEN_BY(PROOF_NONE),
+					     .body_size = sizeof(proof.head) + 3 * SIGNATURE_SIZE,
+					     .body = &proof}));
+	rig_wait(4);
+	for (uint64_t seq = top; seq >= first; seq--)
+		rig_give(VICTIM, body_of(&c->orders[seq]));
+}
+
+/* No deferred work runs before the next message of the same burst. */
+static void
+burst_give(struct packet p)
+{
+	static const bool holds[] = {true, true, true, true};
+	struct node *node = &rig.nodes[VICTIM];
+	struct message m;
+	check(message_parse(&node->me->scope, p.bytes, p.header.size, &m) == PARSE_OK);
+	node_step(node, (struct event){.type = EVENT_MESSAGE, .message = &m, .holds = holds});
+}
+
+/*
+ * Three forks fill the banks of slot 4 with bodies of one view. The certified body is journalled,
+ * and another order for that slot follows it there before the certified history is adopted.
+ */
+static void
+adopted_history_survives_a_restart(void)
+{
+	static const struct chain empty;
+	static struct chain certified, forked;
+	rig_open(1, true);
+	rig.cut_off = replica_bit(VICTIM);
+	chain_fork(&certified, &empty, 1, 1);
+	for (uint64_t first = 1; first <= 3; first++) {
+		chain_fork(&forked, &certified, first, 1 + first);
+		for (uint64_t seq = first; seq <= 4; seq++)
+			rig_give(VICTIM, forked.orders[seq]);
+		chain_certify(&certified, first, first);
+		CU_ASSERT_EQUAL_FATAL(replica(VICTIM)->certified, first);
+	}
+	chain_fork(&forked, &certified, 4, 5);
+	chain_certify(&certified, 5, CHAIN_MAX);
+	burst_give(body_of(&certified.orders[4]));
+	burst_give(forked.orders[4]);
+	rig_wait(4);
+	CU_ASSERT_EQUAL_FATAL(replica(VICTIM)->certified, CHAIN_MAX);
+	rig_start(VICTIM, false);
+	CU_ASSERT_EQUAL(replica(VICTIM)->certified, CHAIN_MAX);
+}
+
 static const struct unit_story stories[] = {
     {"each overdue repeat is relayed", each_overdue_repeat_is_relayed},
     {"a replica that has left the view relays", lone_leaver_relays},
     {"relays are bounded", relays_are_bounded},
     {"relayed ASKs make the write final", relayed_asks_make_the_write_final},
+    {"an adopted history survives a restart", adopted_history_survives_a_restart},
     {"a lone leave ends without a journal, too", lone_leave_ends_without_a_journal},
     {"a single replica has nobody to ask", single_replica_has_nobody_to_ask},
 };

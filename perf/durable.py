@@ -3,11 +3,12 @@
 """What --data costs: the store with it and without, beside what the bare disk does, a redis-server
 that writes each command to disk (appendfsync always), and an etcd of three nodes.
 
-All are on one disk, and take turns, --repeats times over; medians count. Clients write: so many
-connections, each with one SET outstanding. redis-benchmark takes most of a CPU for that, so where
-there are few it measures itself; the replicas' own clients show what these can do. A median latency
-of one sync is the least there can be: one of a disk that as many write to at once as there are
-replicas, for these share it here.
+All are on one disk, and take turns, --repeats times over; medians count. Clients overwrite random
+ones of --keys keys: so many connections, each with one SET outstanding, or a pipeline of 16. redis-
+benchmark takes most of a CPU for that, so where there are few it measures itself; the replicas' own
+clients show what these can do, with 10,000 keys. etcd gets only one key of 3 bytes. A median
+latency of one sync is the least there can be: one of a disk that as many write to at once as there
+are replicas, for these share it here.
 """
 from __future__ import annotations
 
@@ -20,48 +21,33 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
-from typing import NamedTuple
 
 import service
 from runs import install_signals
-from service import Failed
+from service import Failed, Figure, Row
 
 WITHOUT, WITH, BARE = "store", "store, --data", "bare disk"
 OWN, SHARED = "own clients, --data", "bare disk, shared"
-RATE, P50 = 1, 4  # columns of redis-benchmark's
+REDIS, PIPELINED = "redis, fsync always", ", -P 16"
+OWN_KEYS = 10000
 
 
-class Figure(NamedTuple):
-    rate: float  # writes a second
-    p50_ms: float
-
-
-def sets(words: list[str], folder: str, asked: argparse.Namespace) -> Figure:
-    """`words` start a server that speaks Redis's protocol on PORT."""
-    port = service.port_free()
-    with service.Server([word.replace("PORT", str(port)) for word in words], port, folder):
-        count = asked.connections * 20
-        while True:
-            done = subprocess.run(
-                ["redis-benchmark", "-p", str(port), "-t", "set", "-c", str(asked.connections),
-                 "-n", str(count), "-r", "10000", "--csv"], capture_output=True, text=True,
-                check=False)
-            rows = [line.split(",") for line in done.stdout.splitlines()]
-            if done.returncode != 0 or len(rows) != 2 or "Error" in done.stderr:
-                raise Failed(f"redis-benchmark: {done.stdout}{done.stderr}")
-            rate, p50_ms = (float(rows[1][i].strip('"')) for i in (RATE, P50))
-            if count > rate * asked.seconds / 2:
-                return Figure(rate, p50_ms)
-            count = int(rate * asked.seconds)
+def sets(words: list[str], folder: str, asked: argparse.Namespace) -> Row:
+    """`words` start a server that speaks Redis's protocol on PORT. By the suffix of the name."""
+    loads = service.loads_all(asked)
+    return service.measure_redis(words, {"": loads["SET"], PIPELINED: loads["SET -P 16"]}, folder,
+                                 asked)
 
 
 def cluster(asked: argparse.Namespace) -> list[str]:
+    # Blocks are powers of two, and the tree takes its share.
+    memory_mib = 32 + (2 * asked.keys * (asked.size + 64) >> 20)
     return [str(asked.build / "oskr-cluster"), "--no-huge", "--no-shconf", "--no-pci", "-m", "1024",
             "--file-prefix", f"oskr-durable-{os.getpid()}", "--", "-m", asked.mode, "--app-memory",
-            "32"]
+            str(memory_mib)]
 
 
-def store(data: list[str], folder: str, asked: argparse.Namespace) -> Figure:
+def store(data: list[str], folder: str, asked: argparse.Namespace) -> Row:
     return sets([*cluster(asked), "--listen", "127.0.0.1:PORT", *data], folder, asked)
 
 
@@ -77,27 +63,27 @@ def run(words: list[str], folder: str, asked: argparse.Namespace) -> dict[str, f
     return told
 
 
-def own(data: list[str], folder: str, asked: argparse.Namespace) -> Figure:
-    """The same writes by the replicas' own clients."""
-    told = run(["-w", "ycsb-update", "--records", "10000", "--record-size", "16", "-b", "100",
-                "--adaptive", "-t", str(asked.connections), "-d", str(asked.seconds), *data],
-               folder, asked)
-    return Figure(told["throughput"], told["p50_us"] / 1e3)
+def own(data: list[str], folder: str, asked: argparse.Namespace) -> Row:
+    """The same writes by the replicas' own clients, to fewer keys: they load them one by one."""
+    told = run(["-w", "ycsb-update", "--records", str(OWN_KEYS), "--record-size", str(asked.size),
+                "--distribution", "uniform", "-b", "100", "--adaptive", "-t",
+                str(asked.connections), "-d", str(asked.seconds), *data], folder, asked)
+    return {"": Figure(told["throughput"], 0,
+                       *(told[name] / 1e3 for name in ("p50_us", "p99_us", "max_us")))}
 
 
-def redis(folder: str, asked: argparse.Namespace) -> Figure:
+def redis(folder: str, asked: argparse.Namespace) -> Row:
     return sets(["redis-server", "--port", "PORT", "--bind", "127.0.0.1", "--save", "", "--dir",
                  folder, "--appendonly", "yes", "--appendfsync", "always"], folder, asked)
 
 
-def etcd(folder: str, asked: argparse.Namespace) -> Figure:
+def etcd(folder: str, asked: argparse.Namespace) -> Row:
     """As many connections; its latency is the mean, reckoned from the rate."""
-    put = service.measure_etcd(folder, folder, asked)[0]
-    assert put is not None
-    return Figure(put.rate, 1000 * asked.connections / put.rate)
+    put = service.measure_etcd(folder, folder, asked)["SET"]
+    return {"": Figure(put.rate, 0, 1000 * asked.connections / put.rate)}
 
 
-def bare(writers: int, folder: str, asked: argparse.Namespace) -> Figure:
+def bare(writers: int, folder: str, asked: argparse.Namespace) -> Row:
     """Each writes 4 KiB after 4 KiB, on disk before the next."""
     words = [str(asked.build / "perf" / "bench"), "disk", "--folder", folder, "--repeats", "1"]
     running = [subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
@@ -107,8 +93,8 @@ def bare(writers: int, folder: str, asked: argparse.Namespace) -> Figure:
         if child.returncode != 0:
             raise Failed(f"bench disk: {error.strip()}")
     firsts = [json.loads(output.splitlines()[0]) for output, _ in told]
-    return Figure(sum(first["ops_per_s"] for first in firsts),
-                  statistics.mean(first["ns_per_op"] for first in firsts) / 1e6)
+    return {"": Figure(sum(first["ops_per_s"] for first in firsts), 0,
+                       statistics.mean(first["ns_per_op"] for first in firsts) / 1e6)}
 
 
 def replicas_count(asked: argparse.Namespace) -> int:
@@ -116,36 +102,39 @@ def replicas_count(asked: argparse.Namespace) -> int:
         return int(run(["-d", "0.1", "--warm", "0"], folder, asked)["n"])
 
 
-def measure(asked: argparse.Namespace) -> dict[str, Figure]:
+def measure(asked: argparse.Namespace) -> Row:
     writers = replicas_count(asked)
-    turns: dict[str, Callable[[str], Figure]] = {
+    turns: dict[str, Callable[[str], Row]] = {
         WITHOUT: lambda folder: store([], folder, asked),
         WITH: lambda folder: store(["--data", f"{folder}/data"], folder, asked),
         OWN: lambda folder: own(["--data", f"{folder}/data"], folder, asked),
         "own clients": lambda folder: own([], folder, asked),
         BARE: lambda folder: bare(1, folder, asked),
         SHARED: lambda folder: bare(writers, folder, asked),
-        "redis, fsync always": lambda folder: redis(folder, asked),
+        REDIS: lambda folder: redis(folder, asked),
     }
     if shutil.which("etcd") is not None:
         turns["etcd x 3"] = lambda folder: etcd(folder, asked)
-    figures: dict[str, list[Figure]] = {name: [] for name in turns}
+    rows: list[Row] = []
     for _ in range(asked.repeats):
+        rows.append({})
         for name, turn in turns.items():
             with tempfile.TemporaryDirectory(prefix="oskr-durable-", dir=asked.disk) as folder:
-                figures[name].append(turn(folder))
-    return {name: Figure(*(statistics.median(column) for column in zip(*list_)))
-            for name, list_ in figures.items()}
+                rows[-1].update({name + suffix: figure for suffix, figure in turn(folder).items()})
+    return service.median(rows)
 
 
-def table_print(table: dict[str, Figure], asked: argparse.Namespace) -> None:
-    ours, sync_ms = table[WITH], table[SHARED].p50_ms
-    print(f"{asked.mode}, {asked.connections} connections, {asked.disk}; medians of "
-          f"{asked.repeats}")
-    print(f"{'':<24}{'writes/s':>10}{'p50 ms':>10}{'in syncs':>10}   writes/s with --data to these")
+def table_print(table: Row, asked: argparse.Namespace) -> None:
+    sync_ms = table[SHARED].p50_ms
+    print(f"{asked.mode}, {asked.keys} keys of {asked.size} bytes, {asked.connections} "
+          f"connections, {asked.disk}; medians of {asked.repeats}")
+    print(f"{'':<27}{'writes/s':>9}{'p50 ms':>8}{'in syncs':>9}{'p99 ms':>8}{'max ms':>8}"
+          "   writes/s with --data to these")
     for name, figure in table.items():
-        print(f"{name:<24}{figure.rate:>10.0f}{figure.p50_ms:>10.3f}"
-              f"{figure.p50_ms / sync_ms:>10.2f}   {ours.rate / figure.rate:.2f}")
+        ours = table[WITH + PIPELINED if name.endswith(PIPELINED) else WITH]
+        print(f"{name:<27}{figure.rate:>9.0f}{figure.p50_ms:>8.3f}{figure.p50_ms / sync_ms:>9.2f}"
+              f"{service.known(figure.p99_ms, 8, 1)}{service.known(figure.max_ms, 8, 1)}"
+              f"   {ours.rate / figure.rate:.2f}")
 
 
 def options_parse() -> argparse.Namespace:

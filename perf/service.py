@@ -2,14 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """The store's speed beside a redis-server and an etcd of three nodes, on this machine.
 
-Each is started, asked by the same client with the same arguments, and ended, in turn and --repeats
-times over; medians count. redis-benchmark asks the store and the redis-server; etcd is asked by
-perf/etcd_load.c, which does what redis-benchmark does: so many connections, each with one request
-outstanding, one key, a value of 3 bytes. The redis-server writes nothing to disk, as the store's
-replicas do not; etcd always has a log, which is in memory once, and once on disk.
+Each is started, filled with --keys keys, asked by the same client with the same arguments, and
+ended, in turn and --repeats times over; medians count. redis-benchmark asks the store and the
+redis-server for random keys, and every SET changes its value. etcd is asked by perf/etcd_load.c,
+without pipelines, and only for one key of 3 bytes. The redis-server writes nothing to disk, as the
+store's replicas do not; etcd always has a log, which is in memory once, and once on disk.
 
 CPU is the time that all processes of a server take for a request. Where others use the machine, it
-tells more than the rates.
+tells more than the rates. MiB is the resident memory of the whole process after a load, with all
+its replicas.
 """
 from __future__ import annotations
 
@@ -32,20 +33,30 @@ ROOT = Path(__file__).resolve().parent.parent
 START_S = 30
 ELECTION_S = 60
 SETTLE_S = 0.5
-# Name, redis-benchmark's test, commands at once.
-COLUMNS = [("SET", "set", 1), ("GET", "get", 1), ("SET -P 16", "set", 16),
-           ("GET -P 16", "get", 16)]
+RANDOM = "__rand_int__"  # redis-benchmark puts twelve random digits in its place
+LARGE_SIZE, LARGE_KEYS = 16384, 3000
+FILL_COUNT = 1000  # keys sent at once
 ETCD_MISSING = ("service: etcd is left out: it is not on PATH. apt-get install etcd-server, or "
                 "micromamba create -p DIR -c conda-forge etcd, and PATH=DIR/bin:$PATH")
 
 
+class Load(NamedTuple):
+    command: list[str]
+    depth: int  # commands at once
+    keys: int
+
+
 class Figure(NamedTuple):
-    """What one column says of a server."""
+    """What a server does under one load. Latencies and memory are 0 if they are not known."""
     rate: float    # requests a second
     cpu_us: float  # a request
+    p50_ms: float = 0
+    p99_ms: float = 0
+    max_ms: float = 0
+    memory_mib: float = 0
 
 
-Row = list[Optional[Figure]]
+Row = dict[str, Figure]  # by the load's name
 
 
 class Failed(Exception):
@@ -88,6 +99,10 @@ class Server:
         words = Path(f"/proc/{self.child.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(words[11]) + int(words[12])) / os.sysconf("SC_CLK_TCK")
 
+    def memory_mib(self) -> float:
+        pages = int(Path(f"/proc/{self.child.pid}/statm").read_text().split()[1])
+        return pages * os.sysconf("SC_PAGE_SIZE") / (1 << 20)
+
     def __exit__(self, *_: object) -> None:
         if self.child.poll() is None:
             self.child.send_signal(signal.SIGINT)
@@ -98,31 +113,74 @@ class Server:
             self.child.wait()
 
 
-def redis_figure(server: Server, test: str, depth: int, asked: argparse.Namespace) -> Figure:
+def set_command(prefix: str, size: int) -> list[str]:
+    """Rewriting a page with the same bytes would spare a replica some hashing."""
+    value = RANDOM if size >= len(RANDOM) else ""
+    return ["SET", prefix + RANDOM, value.ljust(size, "x")]
+
+
+def loads_all(asked: argparse.Namespace) -> dict[str, Load]:
+    write, read = set_command("key:", asked.size), ["GET", "key:" + RANDOM]
+    return {
+        "SET": Load(write, 1, asked.keys),
+        "GET": Load(read, 1, asked.keys),
+        "SET -P 16": Load(write, 16, asked.keys),
+        "GET -P 16": Load(read, 16, asked.keys),
+        "ZADD -P 16": Load(["ZADD", "zset", RANDOM, "member:" + RANDOM], 16, asked.keys),
+        "SET 16 KiB": Load(set_command("large:", LARGE_SIZE), 1, min(asked.keys, LARGE_KEYS)),
+    }
+
+
+def fill(server: Server, load: Load) -> None:
+    """Runs a load's command once for each key, so that all servers hold the same data."""
+    words = [word.replace(RANDOM, "0" * len(RANDOM)) for word in load.command]
+    form = f"*{len(words)}\r\n" + "".join(
+        f"${len(word)}\r\n{marked.replace(RANDOM, '{0:012}')}\r\n"
+        for word, marked in zip(words, load.command))
+    with socket.create_connection(("127.0.0.1", server.port), timeout=START_S) as link, \
+            link.makefile("rb") as replies:
+        for first in range(0, load.keys, FILL_COUNT):
+            keys = range(first, min(first + FILL_COUNT, load.keys))
+            link.sendall("".join(map(form.format, keys)).encode())
+            for _ in keys:
+                line = replies.readline()
+                if line[:1] not in (b"+", b":"):
+                    raise Failed(f"{server.words[0]} does not take {load.keys} keys: {line!r}")
+
+
+def redis_figure(server: Server, load: Load, asked: argparse.Namespace) -> Figure:
     """Of as many requests as take about --seconds."""
-    count = 20000 * depth
+    count = 20 * asked.connections * load.depth
     while True:
-        begin, cpu_s = time.monotonic(), server.cpu_s()
+        cpu_s = server.cpu_s()
         done = subprocess.run(
-            ["redis-benchmark", "-p", str(server.port), "-t", test, "-c", str(asked.connections),
-             "-n", str(count), "-P", str(depth), "--csv"], capture_output=True, text=True,
-            check=False)
-        took = time.monotonic() - begin
+            ["redis-benchmark", "-p", str(server.port), "-c", str(asked.connections), "-n",
+             str(count), "-P", str(load.depth), "-r", str(load.keys), "--csv", *load.command],
+            capture_output=True, text=True, check=False)
         rows = [line.split(",") for line in done.stdout.splitlines()]
         if done.returncode != 0 or len(rows) != 2 or "Error" in done.stderr:
-            raise Failed(f"redis-benchmark: {done.stdout}{done.stderr}")
-        if took > asked.seconds / 2:
-            return Figure(float(rows[1][1].strip('"')), (server.cpu_s() - cpu_s) * 1e6 / count)
-        count = int(count * min(10.0, 1.1 * asked.seconds / took))
+            raise Failed(f"redis-benchmark: {done.stdout[-200:]}{done.stderr}")
+        rate, _, _, p50_ms, _, p99_ms, max_ms = (float(word.strip('"')) for word in rows[1][1:])
+        if count > rate * asked.seconds / 2:
+            return Figure(rate, (server.cpu_s() - cpu_s) * 1e6 / count, p50_ms, p99_ms, max_ms,
+                          server.memory_mib())
+        count = int(min(100.0 * count, rate * asked.seconds))
 
 
-def measure_redis(words: list[str], folder: str, asked: argparse.Namespace) -> Row:
+def measure_redis(words: list[str], loads: dict[str, Load], folder: str,
+                  asked: argparse.Namespace) -> Row:
     """`words` start a server that speaks Redis's protocol on PORT."""
     port = port_free()
-    words = [word.replace("PORT", str(port)) for word in words]
-    with Server(words, port, folder) as server:
+    row: Row = {}
+    with Server([word.replace("PORT", str(port)) for word in words], port, folder) as server:
         time.sleep(SETTLE_S)
-        return [redis_figure(server, test, depth, asked) for _, test, depth in COLUMNS]
+        strings = loads_all(asked)["SET"]
+        fill(server, strings)
+        for name, load in loads.items():
+            if load.command[0] != "GET" and load.command != strings.command:
+                fill(server, load)
+            row[name] = redis_figure(server, load, asked)
+    return row
 
 
 def redis_words() -> list[str]:
@@ -174,7 +232,7 @@ def measure_etcd(logs: str, folder: str, asked: argparse.Namespace) -> Row:
     clients = [port_free() for _ in range(3)]
     peers = [port_free() for _ in range(3)]
     started: list[Server] = []
-    row: Row = []
+    row: Row = {}
     with tempfile.TemporaryDirectory(dir=logs) as data:
         try:
             started += [Server(etcd_words(i, clients, peers, data), clients[i], folder)
@@ -182,42 +240,45 @@ def measure_etcd(logs: str, folder: str, asked: argparse.Namespace) -> Row:
             for server in started:
                 server.__enter__()
             etcd_wait(clients, asked)
-            for what in ("put", "get"):
+            for name, what in ("SET", "put"), ("GET", "get"):
                 cpu_s = sum(server.cpu_s() for server in started)
                 rate = etcd_ask(what, asked.seconds, asked.connections, clients, asked)
                 cpu_s = sum(server.cpu_s() for server in started) - cpu_s
-                row.append(Figure(rate, cpu_s * 1e6 / (rate * asked.seconds)))
+                row[name] = Figure(rate, cpu_s * 1e6 / (rate * asked.seconds))
         finally:
             for server in started:
                 server.__exit__()
-    return row + [None, None]
+    return row
 
 
 def median(rows: list[Row]) -> Row:
-    figures = [[figure for figure in column if figure is not None] for column in zip(*rows)]
-    return [Figure(statistics.median(figure.rate for figure in column),
-                   statistics.median(figure.cpu_us for figure in column)) if column else None
-            for column in figures]
+    return {name: Figure(*(statistics.median(row[name][i] for row in rows)
+                           for i in range(len(Figure._fields))))
+            for name in rows[0]}
+
+
+def known(figure: float, width: int, digits: int) -> str:
+    return f"{figure:>{width}.{digits}f}" if figure > 0 else "-".rjust(width)
 
 
 def table_print(table: dict[str, Row], asked: argparse.Namespace) -> None:
-    print(f"requests a second of {asked.connections} connections, share of redis-server's, and CPU "
-          f"us a request; medians of {asked.repeats}")
-    print((" " * 22 + "".join(f"{name:>10}{'':13}" for name, _, _ in COLUMNS)).rstrip())
-    for name, row in table.items():
-        text = f"{name:<22}"
-        for figure, redis in zip(row, table["redis-server"]):
-            if figure is None or redis is None:
-                text += f"{'-':>10}{'':13}"
-            else:
-                text += (f"{figure.rate:>10.0f}{100 * figure.rate / redis.rate:>5.0f} %"
-                         f"{figure.cpu_us:>6.{0 if figure.cpu_us >= 100 else 1}f}")
-        print(text.rstrip())
+    print(f"{asked.keys} keys of {asked.size} bytes, {asked.connections} connections; medians of "
+          f"{asked.repeats}")
+    width = max(map(len, table))
+    print(f"{'':<{12 + width}}{'requests/s':>11}{'share':>7}{'CPU us':>8}{'p99 ms':>8}"
+          f"{'max ms':>8}{'MiB':>6}")
+    for load, redis in table["redis-server"].items():
+        for name, row in table.items():
+            if load in row:
+                figure = row[load]
+                print(f"{load if figure is redis else '':<12}{name:<{width}}{figure.rate:>11.0f}"
+                      f"{100 * figure.rate / redis.rate:>5.0f} %{figure.cpu_us:>8.1f}"
+                      f"{known(figure.p99_ms, 8, 1)}{known(figure.max_ms, 8, 1)}"
+                      f"{known(figure.memory_mib, 6, 0)}")
     for etcd in (name for name in table if name.startswith("etcd")):
         for mode in asked.modes.split(","):
-            times = [f"{ours.rate / theirs.rate:.1f} times its {name}s"
-                     for ours, theirs, (name, _, _) in zip(table[mode], table[etcd], COLUMNS)
-                     if ours is not None and theirs is not None]
+            times = [f"{table[mode][load].rate / theirs.rate:.1f} times its {load}s"
+                     for load, theirs in table[etcd].items() if load in table[mode]]
             print(f"{mode} beside {etcd}: {', '.join(times)}")
 
 
@@ -228,6 +289,8 @@ def parser_make(name: str, description: Optional[str]) -> OptionParser:
         formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False)
     parser.add_argument("--build", type=Path, default=ROOT / "build", help="build folder (build)")
     parser.add_argument("--connections", type=int, default=50, help="(50)")
+    parser.add_argument("--keys", type=int, default=300000, help="(300000)")
+    parser.add_argument("--size", type=int, default=100, help="bytes of a value (100)")
     parser.add_argument("--seconds", type=float, default=2, help="of each measurement (2)")
     parser.add_argument("--repeats", type=int, default=3, help="runs of everything (3)")
     parser.add_argument("--disk", default="/var/tmp", metavar="DIR",
@@ -242,8 +305,8 @@ def parser_end(parser: OptionParser, *programs: str) -> argparse.Namespace:
     for program in (asked.build / name for name in programs):
         if not os.access(program, os.X_OK):
             parser.error(f"{program} is missing: ninja -C {asked.build}")
-    if asked.connections < 1 or asked.repeats < 1 or asked.seconds <= 0:
-        parser.error("--connections, --repeats and --seconds must be above 0")
+    if min(asked.connections, asked.keys, asked.size, asked.repeats, asked.seconds) <= 0:
+        parser.error("--connections, --keys, --size, --repeats and --seconds must be above 0")
     if shutil.which("redis-benchmark") is None or shutil.which("redis-server") is None:
         parser.error("redis-server and redis-tools are missing; as root: deploy/setup.sh")
     return asked
@@ -256,7 +319,14 @@ def options_parse() -> argparse.Namespace:
                         help="for oskr-cluster, as '--window 4'")
     parser.add_argument("--eal", type=str.split, default=[], metavar="WORDS",
                         help="DPDK's arguments, as '--no-huge -m 512'")
-    return parser_end(parser, "oskr-cluster", "perf/etcd_load")
+    parser.add_argument("--loads", type=lambda text: text.split(","), metavar="NAMES",
+                        help="only these, as 'SET -P 16,GET' (all)")
+    asked = parser_end(parser, "oskr-cluster", "perf/etcd_load")
+    loads = loads_all(asked)
+    if not set(asked.loads or []) <= set(loads):
+        parser.error(f"--loads takes {', '.join(loads)}")
+    asked.loads = {name: loads[name] for name in asked.loads or loads}
+    return asked
 
 
 def measure(asked: argparse.Namespace) -> dict[str, Row]:
@@ -264,10 +334,10 @@ def measure(asked: argparse.Namespace) -> dict[str, Row]:
     for _ in range(asked.repeats):
         with tempfile.TemporaryDirectory(prefix="oskr-") as folder:
             rows.setdefault("redis-server", []).append(
-                measure_redis(redis_words(), folder, asked))
+                measure_redis(redis_words(), asked.loads, folder, asked))
             for mode in asked.modes.split(","):
                 rows.setdefault(mode, []).append(
-                    measure_redis(store_words(mode, asked), folder, asked))
+                    measure_redis(store_words(mode, asked), asked.loads, folder, asked))
             if shutil.which("etcd") is not None:
                 for name, logs in ("in memory", "/dev/shm"), ("on disk", asked.disk):
                     rows.setdefault(f"etcd x 3, log {name}", []).append(

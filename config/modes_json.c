@@ -35,6 +35,7 @@ static const struct bit_name flags[] = {
     {PROTOCOL_REQUESTS_SIGNED, "requests_signed"},
     {PROTOCOL_VOTES_SIGNED, "votes_signed"},
     {PROTOCOL_REPLIES_SIGNED, "replies_signed"},
+    {PROTOCOL_READS_DEFAULT, "reads_default"},
     {0},
 };
 

@@ -299,12 +299,22 @@ const struct option_row option_table[OPTION_COUNT] = {
     [OPTION_READ_ONLY] =
 	{
 	    .name = "read-only",
-	    .shown = "off",
+	    .shown = "off; on for oskr-cluster's durable store",
 	    .help = "serve read-only operations without ordering them; writes then wait for a "
 		    "quorum",
 	    .parse = option_parse_flag,
 	    FIELD(reads),
 	    .programs = NODES,
+	    .group = GROUP_PROTOCOL,
+	},
+    [OPTION_ORDERED_READS] =
+	{
+	    .name = "ordered-reads",
+	    .shown = "off",
+	    .help = "order and journal reads even where --read-only is the default",
+	    .parse = option_parse_flag,
+	    FIELD(ordered_reads),
+	    .programs = PROGRAM_CLUSTER,
 	    .group = GROUP_PROTOCOL,
 	},
     [OPTION_PROFILE] =

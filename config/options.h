@@ -50,6 +50,7 @@ enum option_id {
 	OPTION_WAIT_ALL,
 	OPTION_TENTATIVE,
 	OPTION_READ_ONLY,
+	OPTION_ORDERED_READS,
 	OPTION_PROFILE,
 	OPTION_AUTH,
 	OPTION_REQUEST_AUTH,
@@ -212,6 +213,7 @@ struct options {
 	bool stable_leader; /* a leader stays until it fails, where others would take turns */
 	bool tentative;	    /* execute before commit */
 	bool reads;	    /* read-only operations are not ordered */
+	bool ordered_reads; /* they are, although `reads` would be the default */
 
 	enum profile profile;
 	enum auth auth;

@@ -109,7 +109,7 @@ resolve_single(
 {
 	static const enum option_id replicated[] = {OPTION_CHECKPOINT_INTERVAL, OPTION_VIEW_TIMEOUT,
 	    OPTION_WATCH_PRIMARY, OPTION_LEADER_OFFSET, OPTION_STABLE_LEADER, OPTION_TENTATIVE,
-	    OPTION_READ_ONLY, OPTION_KILL_LEADER_AT, OPTION_RESTART_AT};
+	    OPTION_KILL_LEADER_AT, OPTION_RESTART_AT};
 	for (size_t i = 0; i < sizeof(replicated) / sizeof(replicated[0]); i++) {
 		/* What is kept on disk is checkpoints, too. */
 		bool used = options->data != NULL && replicated[i] == OPTION_CHECKPOINT_INTERVAL;
@@ -259,6 +259,23 @@ check_accepted(const struct options *options, const struct options_program *prog
 	if (options->pillars > 0 && (protocol->accepts & ACCEPTS_PILLARS) == 0)
 		return fail(
 		    program, error, "--pillars does not fit mode %s: give 0", protocol->name);
+	return 0;
+}
+
+/*
+ * An ordered read costs a disk write. Separate processes must agree on --read-only, and a client
+ * does not know whether the replicas have --data, so only oskr-cluster changes the default.
+ */
+static int
+resolve_reads(
+    struct options *options, const struct options_program *program, struct config_error *error)
+{
+	const struct protocol *protocol = options->mode->protocol;
+	if (options->ordered_reads && options->reads)
+		return fail(program, error, "--ordered-reads contradicts %s: leave one out", "--read-only");
+	if (program->program == PROGRAM_CLUSTER && options_service(options) &&
+	    options->data != NULL && !options->ordered_reads && protocol != NULL)
+		options->reads |= (protocol->flags & PROTOCOL_READS_DEFAULT) != 0;
 	return 0;
 }
 
@@ -745,6 +762,8 @@ options_resolve(
 		result = check_accepted(options, program, error);
 	if (result == 0)
 		result = check_data(options, program, error);
+	if (result == 0)
+		result = resolve_reads(options, program, error);
 	if (result == 0)
 		result = resolve_workload(options, program, error);
 	if (result == 0)

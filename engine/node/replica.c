@@ -628,28 +628,29 @@ recall_begin(struct replica *r)
 	return false;
 }
 
-/* An operation that turns out to write is dropped: its client has it ordered. */
+/* A read that this state or the agreed time cannot answer is refused: its client orders it. */
 static bool
 read_begin(struct replica *r)
 {
-	while (r->reads_count > 0) {
-		const struct replica_read *read = &r->reads[r->reads_first];
-		struct result *result = &r->results[0];
-		r->reads_first = (r->reads_first + 1) % REPLICA_READS_MAX;
-		r->reads_count--;
-		*result = (struct result){
-		    .client = read->client, .flags = RESULT_READ, .timestamp = read->timestamp};
-		r->executor.wall_us = r->shard->wall_us;
-		if (executor_position(&r->executor) < r->reads_from ||
-		    executor_execute_read_only(&r->executor, read->op, read->op_size, result) !=
-			EXECUTOR_READ_DONE) {
-			r->counters.reads_dropped++;
-			continue;
-		}
-		slice_begin(r, read->instance, 0, 1);
-		return true;
+	if (r->reads_count == 0)
+		return false;
+	const struct replica_read *read = &r->reads[r->reads_first];
+	struct result *result = &r->results[0];
+	const struct result empty = {
+	    .client = read->client, .flags = RESULT_READ, .timestamp = read->timestamp};
+	r->reads_first = (r->reads_first + 1) % REPLICA_READS_MAX;
+	r->reads_count--;
+	*result = empty;
+	r->executor.wall_us = r->shard->wall_us;
+	if (executor_position(&r->executor) < r->reads_from ||
+	    executor_execute_read_only(&r->executor, read->op, read->op_size, result) !=
+		EXECUTOR_READ_DONE) {
+		r->counters.reads_dropped++;
+		*result = empty;
+		result->flags |= RESULT_LOST;
 	}
-	return false;
+	slice_begin(r, read->instance, 0, 1);
+	return true;
 }
 
 /* An instance whose siblings are ahead fills its slot, so the merge never waits on

@@ -177,7 +177,7 @@ slot_clear(struct client *c, uint32_t index, uint64_t now_ns)
 	slot->cell = 0;
 	slot->votes.voted = 0;
 	slot->votes.count = 0;
-	slot->signers = 0;
+	slot->objectors = 0;
 	slot->reading = false;
 	slot->hurried = false;
 	if (c->probe == index + 1) {
@@ -224,6 +224,8 @@ shape_fits(const struct client *c, const struct message *m)
 	case MESSAGE_REPLY_LOST:
 	case BFT_MUST_SIGN:
 		return m->body_size == 0 && !read;
+	case BFT_READ:
+		return m->body_size == 0 && read;
 	default:
 		return false;
 	}
@@ -238,7 +240,7 @@ is_awaited(const struct client *c, const struct message_header *h)
 	const struct slot *slot = &c->slots[client_slots_index(&c->ops, h)];
 	/* Only a vector of MACs can hold at some replicas and not at others. */
 	if (h->type == BFT_MUST_SIGN)
-		return c->ops.config.request_proof == PROOF_VECTOR && !slot->must_sign;
+		return c->ops.config.request_proof == PROOF_VECTOR && !slot->must_sign && !slot->reading;
 	/* A timestamp is either a READ's or a REQUEST's, never both. */
 	return slot->reading == ((h->view & BFT_REPLY_READ) != 0);
 }
@@ -441,7 +443,7 @@ sign_from_now(struct client *c, struct slot *slot)
 	slot->must_sign = true;
 	slot->on_trial = false;
 	slot->retries = 0;
-	slot->signers = 0;
+	slot->objectors = 0;
 	slot->signed_left = (uint16_t)(SIGNED_LEAST << slot->signed_doublings);
 	if (slot->signed_doublings < SIGNED_DOUBLINGS_MAX)
 		slot->signed_doublings++;
@@ -705,11 +707,21 @@ static void
 on_must_sign(struct client *c, uint32_t index, const struct event *event, struct outbox *out)
 {
 	struct slot *slot = &c->slots[index];
-	slot->signers |= 1ull << event->message->header->sender;
-	if (quorum_count(slot->signers) < quorum_weak(c->ops.config.faults))
+	slot->objectors |= 1ull << event->message->header->sender;
+	if (quorum_count(slot->objectors) < quorum_weak(c->ops.config.faults))
 		return;
 	sign_from_now(c, slot);
 	ask_again(c, index, event->now_ns, out);
+}
+
+/* After f + 1 refusals no q replies can match, and f liars cannot have every read ordered. */
+static void
+on_read_refused(struct client *c, uint32_t index, const struct event *event, struct outbox *out)
+{
+	struct slot *slot = &c->slots[index];
+	slot->objectors |= 1ull << event->message->header->sender;
+	if (quorum_count(slot->objectors) >= quorum_weak(c->ops.config.faults))
+		read_fall_back(c, index, event->now_ns, out);
 }
 
 static void
@@ -727,6 +739,8 @@ on_message(struct client *c, const struct event *event, struct outbox *out)
 		return; /* answered by another message of the same burst, or only late */
 	if (h->type == BFT_MUST_SIGN)
 		on_must_sign(c, index, event, out);
+	else if (h->type == BFT_READ)
+		on_read_refused(c, index, event, out);
 	else
 		on_reply(c, index, event, out);
 }
@@ -790,9 +804,9 @@ audit_slot(const struct client *c, uint32_t index)
 	const struct slot *slot = &c->slots[index];
 	check(slot->votes.count <= c->ops.config.replicas_count);
 	audit_votes(c, index);
-	check(quorum_count(slot->signers) <= c->ops.config.faults);
+	check(quorum_count(slot->objectors) <= c->ops.config.faults);
 	if (!c->ops.list[index].outstanding) {
-		check(slot->votes.voted == 0 && slot->signers == 0);
+		check(slot->votes.voted == 0 && slot->objectors == 0);
 		check(slot->cell == 0 && !slot->reading && !slot->hurried);
 	}
 	check(!slot->must_sign || !slot->on_trial);

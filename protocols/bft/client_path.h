@@ -16,7 +16,7 @@
 
 struct slot {
 	alignas(64) struct votes votes;
-	uint64_t signers;	  /* who wants this operation signed */
+	uint64_t objectors;	  /* who wants this operation signed or, if it is a READ, ordered */
 	uint32_t cell;		  /* 1 + the one that holds a result; 0: none */
 	uint32_t body_size;	  /* of the result; in the cell, unless it is too large for that */
 	bool reading;		  /* the operation went out as a READ */

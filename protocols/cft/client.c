@@ -126,7 +126,7 @@ screen(const void *self, const struct message *m, struct claims *claims)
 {
 	const struct client *c = self;
 	const struct message_header *h = m->header;
-	if (h->type != MESSAGE_REPLY && h->type != MESSAGE_REPLY_LOST)
+	if (h->type != MESSAGE_REPLY && h->type != MESSAGE_REPLY_LOST && h->type != BFT_READ)
 		return VERDICT_DROP;
 	if (h->sender >= c->ops.config.replicas_count ||
 	    !client_slots_proof_fits(&c->ops, h->proof))
@@ -256,6 +256,26 @@ on_single_reply(struct client *c, const struct event *event, struct outbox *out)
 	on_reply(c, event, false, out);
 }
 
+/* Under a timestamp of its own: no late answer to the READ counts for the request. */
+static void
+read_fall_back(struct client *c, uint32_t index, uint64_t now_ns)
+{
+	c->sent[index] ^= SENT_READ;
+	c->reads_ordered++;
+	client_slots_restart(&c->ops, index, now_ns);
+}
+
+static __attribute__((noinline)) void
+on_read_refused(struct client *c, const struct event *event, struct outbox *out)
+{
+	const struct message_header *h = event->message->header;
+	uint32_t index = client_slots_index(&c->ops, h);
+	if (!client_slots_awaits(&c->ops, h) || (c->sent[index] & SENT_READ) == 0)
+		return;
+	read_fall_back(c, index, event->now_ns);
+	ask(c, index, c->sent[index], route_follow(c, index, h)->primary, out);
+}
+
 /* One retransmission a step: the next is due at once, so the engine comes back. */
 static __attribute__((noinline)) void
 on_timeout(struct client *c, uint64_t now_ns, struct outbox *out)
@@ -264,14 +284,10 @@ on_timeout(struct client *c, uint64_t now_ns, struct outbox *out)
 	if (index == WHEEL_NONE)
 		return;
 	c->sent[index] |= SENT_AGAIN;
-	if ((c->sent[index] & SENT_READ) != 0) {
-		/* Under a timestamp of its own: no late answer to the READ counts for it. */
-		c->sent[index] ^= SENT_READ;
-		c->reads_ordered++;
-		client_slots_restart(&c->ops, index, now_ns);
-	} else {
+	if ((c->sent[index] & SENT_READ) != 0)
+		read_fall_back(c, index, now_ns);
+	else
 		client_slots_again(&c->ops, index, now_ns);
-	}
 	ask(c, index, c->sent[index], c->everybody, out);
 }
 
@@ -281,6 +297,8 @@ step(void *self, const struct event *event, struct outbox *out)
 	struct client *c = self;
 	if (event->type == EVENT_SUBMIT)
 		on_submit(c, event, out);
+	else if (event->type == EVENT_MESSAGE && event->message->header->type == BFT_READ)
+		on_read_refused(c, event, out);
 	else if (event->type == EVENT_MESSAGE && c->sequenced)
 		on_sequenced_reply(c, event, out);
 	else if (event->type == EVENT_MESSAGE)

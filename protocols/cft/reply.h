@@ -6,7 +6,7 @@
 #ifndef OSKR_PROTOCOLS_CFT_REPLY_H
 #define OSKR_PROTOCOLS_CFT_REPLY_H
 
-#include "engine/api/protocol.h"
+#include "protocols/common/wire.h"
 
 /*
  * Where a reply counts only with others of the same slot: in front of the result, or, where there
@@ -33,7 +33,7 @@ cft_reply_lost(const struct protocol_config *config, const struct stamp *stamp, 
     const struct result *result, struct outbox *out)
 {
 	struct letter letter = {
-	    .type = MESSAGE_REPLY_LOST,
+	    .type = bft_lost_type(result),
 	    .proof = config->reply_proof,
 	    .instance = result->client,
 	    .view = view,

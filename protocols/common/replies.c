@@ -30,7 +30,7 @@ replies_write_as(const struct member *me, bool whole, const struct result *resul
 	bool digest = !lost && digest_suffices(me, whole, result);
 	struct send *s = outbox_send_client(out, result->client);
 	struct letter letter = {
-	    .type = lost     ? MESSAGE_REPLY_LOST
+	    .type = lost     ? bft_lost_type(result)
 		    : digest ? BFT_REPLY_DIGEST
 			     : MESSAGE_REPLY,
 	    .proof = me->config.reply_proof,

@@ -13,7 +13,7 @@
 #include "engine/base/check.h"
 
 enum bft_type {
-	BFT_READ = MESSAGE_PROTOCOL, /* client -> replicas: a request that is not ordered */
+	BFT_READ = MESSAGE_PROTOCOL, /* a request that is not ordered; sent back empty: refused */
 	BFT_REPLY_DIGEST,	     /* as REPLY, without body; digest: the result's */
 	BFT_MUST_SIGN,		     /* replica -> client: its MACs do not hold here */
 	BFT_COMPLAINT,		     /* replica -> replicas; seq: a client whose MACs fail */
@@ -44,6 +44,13 @@ enum bft_reply_flags {
 	BFT_REPLY_READ = 1 << 1,      /* to a READ: q must match */
 	BFT_REPLY_SHIFT = 2,
 };
+
+/* The message that stands for a result with RESULT_LOST. */
+static inline uint8_t
+bft_lost_type(const struct result *result)
+{
+	return (result->flags & RESULT_READ) != 0 ? BFT_READ : MESSAGE_REPLY_LOST;
+}
 
 /* Parts of a machine's memory begin on cache lines. */
 static inline size_t

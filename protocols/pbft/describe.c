@@ -33,7 +33,7 @@ const struct protocol pbft_protocol = {
     .replicas_base = 1,
     .quorum = QUORUM_OF_BYZANTINE,
     .reply_quorum = QUORUM_OF_WEAK,
-    .flags = PROTOCOL_DURABLE,
+    .flags = PROTOCOL_DURABLE | PROTOCOL_READS_DEFAULT,
     .accepts = ACCEPTS_INSTANCES | ACCEPTS_PILLARS | ACCEPTS_READ_ONLY | ACCEPTS_TENTATIVE |
 	       ACCEPTS_WATCH_PRIMARY,
     .replica = &pbft_replica,

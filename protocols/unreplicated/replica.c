@@ -4,11 +4,13 @@
  * options say: there is no agreement whose cost a fuller one would share), batches
  * execute in order, each result becomes a reply.
  * Timestamps decide: a duplicate in flight is dropped, one that was executed
- * brings its cached reply back.
+ * brings its cached reply back. A READ is executed at once, on a state that has every answered
+ * write; its reply waits for the journal like any other, so it reveals only durable writes.
  */
 #include "engine/api/admission.h"
 #include "engine/api/batch.h"
 #include "protocols/cft/reply.h"
+#include "protocols/common/replies.h"
 #include "protocols/unreplicated/unreplicated.h"
 
 enum { OPEN_MAX = 64 }; /* batches: LIMIT_BATCHES_OPEN */
@@ -70,7 +72,8 @@ screen(const void *self, const struct message *m, struct claims *claims)
 {
 	const struct replica *r = self;
 	const struct message_header *h = m->header;
-	if (h->type != MESSAGE_REQUEST || h->proof != r->config.request_proof)
+	bool read = h->type == BFT_READ && r->config.reads;
+	if ((h->type != MESSAGE_REQUEST && !read) || h->proof != r->config.request_proof)
 		return VERDICT_DROP;
 	if (h->sender >= r->config.slots_count || h->size > r->config.request_size_max)
 		return VERDICT_DROP;
@@ -174,7 +177,8 @@ reply(struct replica *r, const struct result *result, struct outbox *out)
 {
 	if (result->flags & (RESULT_STALE | RESULT_NEW))
 		return;
-	admission_executed(&r->admissions[result->client], result->timestamp);
+	if ((result->flags & RESULT_READ) == 0)
+		admission_executed(&r->admissions[result->client], result->timestamp);
 	cft_reply(&r->config, &r->stamp, 0, result, out);
 }
 
@@ -234,7 +238,10 @@ step(void *self, const struct event *event, struct outbox *out)
 	r->wall_us = event->wall_us;
 	switch (event->type) {
 	case EVENT_MESSAGE:
-		on_request(r, event->message, out);
+		if (event->message->header->type == BFT_READ)
+			replies_read(event->message, out);
+		else
+			on_request(r, event->message, out);
 		break;
 	case EVENT_TIMEOUT:
 		/* A sibling instance is ahead: an empty batch keeps the merge going. */

@@ -24,6 +24,7 @@ static const struct protocol_rule rules[] = {
     MUTANT(CFT_SLOW_DISK_LEADS, "--faults swarm -f 1 -n 3 --disk"),
     MUTANT(VR_WAITS_ALONE, "--faults swarm -f 1 -n 3"),
     MUTANT(CFT_CLOCK_TRUSTED, "--faults swarm -f 1 -n 3"),
+    MUTANT(VR_READS_BEFORE_START, "--faults swarm -f 1 -n 3 --instances 1 --read-only"),
     {0},
 };
 
@@ -37,7 +38,7 @@ const struct protocol vr_protocol = {
     .replicas_base = 1,
     .quorum = QUORUM_OF_MAJORITY,
     .reply_quorum = QUORUM_OF_ONE,
-    .flags = PROTOCOL_DURABLE,
+    .flags = PROTOCOL_DURABLE | PROTOCOL_READS_DEFAULT,
     .accepts = ACCEPTS_INSTANCES | ACCEPTS_PILLARS | ACCEPTS_READ_ONLY,
     .replica = &vr_replica,
     .client = &cft_client,

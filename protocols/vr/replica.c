@@ -3,6 +3,7 @@
 #include "protocols/cft/reply.h"
 #include "protocols/cft/viewstamped/machine.h"
 #include "protocols/common/batcher.h"
+#include "protocols/vr/reads.h"
 #include "protocols/vr/vr.h"
 
 /* ---- the primary ------------------------------------------------------------------- */
@@ -12,23 +13,6 @@ on_request(struct vr *r, const struct message *m, struct outbox *out)
 {
 	r->vitals.timed |= (m->header->view & REQUEST_TIMED) != 0;
 	requests_take(&r->requests, m, vr_orderer(r), out);
-}
-
-/*
- * Reads are not ordered (section 6.2 of the paper has leases, which trust clocks). The primary
- * keeps a READ until a slot is executed that it proposed after the READ came: an empty one where
- * nobody writes, and one for all reads of a burst. So a majority has confirmed the view since, and
- * every answered write is in the state. That holds with several instances, too, whose slots take
- * turns: an answered write of another instance was executed after all positions below it, and those
- * of this instance this primary has committed. Others keep silent: the client has it ordered then.
- */
-static void
-on_read(struct vr *r, const struct message *m)
-{
-	uint64_t seq = RULE(VR_READS_AT_ONCE) ? r->log.last + 1 : r->apply.executed;
-	r->vitals.timed |= (m->header->view & REQUEST_TIMED) != 0;
-	if (r->active && vr_leads(r))
-		reads_add(&r->reads, m, (struct reads_barrier){.seq = seq});
 }
 
 static inline uint64_t
@@ -78,6 +62,8 @@ on_prepare_ok(struct vr *r, const struct message_header *h, struct outbox *out)
 	const struct word_note *note = (const void *)h->digest;
 	if (vr_order_on_prepare_ok(r, h, out) && note->ask != 0)
 		r->urgent = max_u64(r->urgent, h->seq);
+	if (note->round != 0)
+		vr_reads_on_answer(r, h);
 }
 
 /* When the others are to hear of the commit-number, if no PREPARE tells them. */
@@ -154,6 +140,8 @@ on_commit(struct vr *r, const struct message_header *h, struct outbox *out)
 	vr_order_decide(r, h->seq, out);
 	if (note->ask != 0)
 		vr_order_acknowledge(r, out);
+	if (note->round != 0)
+		vr_reads_answer(r, note->round, out);
 	gap_fill(r, out);
 }
 
@@ -190,7 +178,7 @@ on_executed(struct vr *r, const struct executed *e, struct outbox *out)
 	ROW(MESSAGE_REQUEST, NULL, FROM_ANYONE, BODY_ANY, \
 	    requests_screen(&r->requests, m, claims), on_request(r, m, out), IGNORED) \
 	ROW(BFT_READ, NULL, FROM_ANYONE, BODY_ANY, \
-	    requests_screen(&r->requests, m, claims), on_read(r, m), IGNORED) \
+	    requests_screen(&r->requests, m, claims), vr_reads_on_read(r, m), IGNORED) \
 	ROW(VR_PREPARE, "PREPARE", FROM_PEER, BODY_ANY, vr_order_screen(r, m), \
 	    VR_ADMIT(on_prepare(r, m, out)), vr_remember(r, m, out)) \
 	ROW(VR_PREPARE_OK, "PREPARE-OK", FROM_REPLICA, 0, true, \
@@ -207,6 +195,7 @@ on_executed(struct vr *r, const struct executed *e, struct outbox *out)
 	ROW(propose_deadline(r), propose(r, out)) \
 	ROW(WHEN(apply_is_due(&r->apply, &r->log)), deliver(r, out)) \
 	ROW(WHEN(reads_ready(&r->reads, &r->apply)), reads_deliver(&r->reads, &r->apply, out)) \
+	ROW(WHEN(vr_reads_round_is_due(r)), vr_reads_round_begin(r, out)) \
 	VR_DEFERRED_TIMERS(ROW) \
 	ROW(commit_deadline(r), commit_send(r, member_others(&r->me), false, out)) \
 	VR_LAST_TIMERS(ROW)

@@ -446,7 +446,7 @@ static const struct broken_line broken_lines[] = {
     {"-m unreplicated --kill-leader-at 1", "--kill-leader-at does nothing in mode unrep", "out"},
     {"-m unreplicated --restart-at 1", "--restart-at does nothing in mode unrep", "leave it"},
     {"-m unreplicated-signed --tentative", "--tentative does nothing in mode", "leave it out"},
-    {"-m unreplicated --read-only", "--read-only does nothing in mode unrep", "leave it out"},
+    {"-m vr --read-only --ordered-reads", "--ordered-reads contradicts", "leave one out"},
     {"-m unreplicated --view-timeout 9", "--view-timeout does nothing in mode", "leave it out"},
     {"-m unreplicated --checkpoint-interval 9", "--checkpoint-interval does nothing", "out"},
     {"-m unreplicated --watch-primary", "--watch-primary does nothing in mode", "leave it out"},

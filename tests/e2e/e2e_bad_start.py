@@ -87,7 +87,7 @@ OURS = [
     ("--restart-at", GOOD + ["--restart-at", "0.1"]),
     ("--tentative", GOOD + ["--tentative"]),
     ("--tentative", PBFT + ["--tentative", "--instances", "2"]),
-    ("--read-only", GOOD + ["--read-only"]),
+    ("--ordered-reads", PBFT + ["--read-only", "--ordered-reads"]),
     ("--watch-primary", GOOD + ["--watch-primary"]),
     ("--view-timeout", GOOD + ["--view-timeout", "10"]),
     ("--checkpoint-interval", GOOD + ["--checkpoint-interval", "64"]),

@@ -187,6 +187,8 @@ static void
 answer_seen(uint16_t replica, uint16_t slot, const struct message *m)
 {
 	struct honest *h = &honest[slot];
+	if (m->header->type == BFT_READ)
+		return; /* refused: the request follows with the next retry */
 	if (m->header->type == BFT_MUST_SIGN) {
 		h->signs = true;
 		return;

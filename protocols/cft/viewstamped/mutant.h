@@ -43,6 +43,8 @@ enum vr_mutant {
 	VR_VOTES_BLIND,	  /* the leader counts votes for another log than its own */
 	VR_EXACT_UNKEPT,  /* how much of a log is the leader's is not in the journal */
 	VR_MAJORITY_FAST, /* a majority's votes commit without a SYNC */
+	/* VR: */
+	VR_READS_BEFORE_START, /* a read does not wait for the log that the view began with */
 	VR_MUTANTS_COUNT,
 };
 

@@ -43,7 +43,11 @@ struct word_note {
 			  0: a state */
 	uint64_t ask;  /* COMMIT: 1: say how far you are; FETCH: 1: of this view's log, or for a
 			  state pace.misses; PREPARE-OK:  1: a client waits here */
-	uint64_t left; /* START-VIEW-CHANGE: the sender's view; FETCH of a state: its checkpoint */
+	union {
+		uint64_t left;	/* START-VIEW-CHANGE: the sender's view; FETCH of a state: its
+				   checkpoint */
+		uint64_t round; /* COMMIT and the PREPARE-OK that answers it: see vr/reads.c */
+	};
 };
 static_assert(sizeof(struct word_note) == 32, "takes the digest's place");
 
@@ -187,6 +191,7 @@ struct vr {
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct requests requests;
 	struct reads reads;
+	uint64_t rounds[BFT_REPLICAS_MAX]; /* of reads: the last that each has answered, or we sent */
 	struct progress progress; /* match: as of this view */
 	struct progress_gap gap;
 	struct vr_figures figures;

@@ -108,7 +108,26 @@ a_read_without_answer_is_ordered(void)
 	rig_close(client);
 }
 
+static void
+a_refused_read_is_ordered_at_once(void)
+{
+	three_open();
+	ask(FIRST_SLOT, true, 0);
+	client->out.sends_count = 0;
+	reply_make(FIRST_SLOT, 1)->type = BFT_READ;
+	CU_ASSERT_EQUAL(arrive(client, 1), VERDICT_STEP);
+	expect_ask(1 << 0, MESSAGE_REQUEST, 2);
+	/* A request cannot be refused. */
+	client->out.sends_count = 0;
+	reply_make(FIRST_SLOT, 2)->type = BFT_READ;
+	arrive(client, 2);
+	CU_ASSERT_EQUAL(client->out.sends_count, 0);
+	CU_ASSERT_EQUAL(client->out.completions_count, 0);
+	rig_close(client);
+}
+
 static const struct unit_story stories[] = {
+    {"a refused read is ordered at once", a_refused_read_is_ordered_at_once},
     {"the primary is asked", the_primary_is_asked},
     {"all are asked later", all_are_asked_later},
     {"a read without answer is ordered", a_read_without_answer_is_ordered},

@@ -191,6 +191,21 @@ reads_need_q(void)
 }
 
 static void
+reads_fall_back_after_weak_quorum_of_refusals(void)
+{
+	open_reads(4, 1);
+	submit_read();
+	expect_read();
+	says(0, BFT_READ, reading, "");
+	says(0, BFT_READ, reading, "");
+	expect_nothing();
+	says(1, BFT_READ, reading, "");
+	expect_fallback(0);
+	CU_ASSERT_EQUAL(says(2, BFT_READ, reading, ""), DROPPED);
+	client_close();
+}
+
+static void
 reads_fall_back_at_the_timer(void)
 {
 	open_reads(4, 1);
@@ -461,6 +476,7 @@ replies_have_the_agreed_proof(void)
 }
 
 static const struct unit_story stories[] = {
+    {"reads fall back after f + 1 refusals", reads_fall_back_after_weak_quorum_of_refusals},
     {"retransmissions to all", retransmissions_to_all},
     {"many late at once", many_late_at_once},
     {"views are followed", views_are_followed},

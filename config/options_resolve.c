@@ -171,11 +171,6 @@ check_data(const struct options *options, const struct options_program *program,
 		    "--data: mode %s keeps all in memory: leave it out, or take another mode, such "
 		    "as vr",
 		    options->mode->name);
-	if (options->pillars > 0)
-		return fail(program, error,
-		    "--data does not fit --pillars %u, for one lcore writes a replica's journal: "
-		    "leave --pillars out",
-		    options->pillars);
 	if (options->history != NULL)
 		return fail(program, error,
 		    "--history does not fit --data %s: what was there before is in no history. "

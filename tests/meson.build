@@ -268,7 +268,8 @@ executable('redis_history', 'e2e/redis_history.c', include_directories: root_inc
 process_scripts = ['e2e_bad_process', 'e2e_data', 'e2e_device', 'e2e_exporter']
 # These wait for processes most of the time: in one build.
 if once
-  process_scripts += ['e2e_durable', 'e2e_listen', 'e2e_power', 'e2e_restart', 'e2e_terms']
+  process_scripts += ['e2e_durable', 'e2e_listen', 'e2e_power', 'e2e_reads', 'e2e_restart',
+    'e2e_terms']
 endif
 foreach script : process_scripts
   test(script, find_program('python3'), suite: 'e2e', timeout: 900, is_parallel: false,

@@ -16,6 +16,8 @@ enum engine_mutant {
 	ENGINE_ADOPTED_UNSAVED,	 /* a state adopted without a transfer gets no snapshot */
 	ENGINE_EXECUTED_EVICTED, /* HotStuff evicts executed blocks, and truncation ignores that */
 	ENGINE_ABANDONED_KEPT,	 /* HotStuff keeps abandoned batches; the journal lacks the room */
+	ENGINE_FEED_UNAWAITED,	 /* a pillar's records count as durable once the journal has them */
+	ENGINE_BARRIER_OMITTED,	 /* a pillar waits for its own records alone */
 	ENGINE_MUTANTS_COUNT,
 };
 

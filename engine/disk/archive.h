@@ -33,6 +33,8 @@ struct archive_config {
 	uint32_t blocks_count;	   /* buffers: so many may be on their way to the disk */
 	uint64_t snapshot_after;   /* bytes journalled between two snapshots */
 	uint32_t waiting_max;	   /* envelopes that may wait for the disk */
+	uint32_t feeds_count;	   /* one for each pillar */
+	uint64_t feed_size;	   /* bytes of each */
 	bool forget;		   /* what is there is an old copy: it is treated like damage */
 	bool peers;  /* others have the state, too: damage is no reason not to start */
 	char *error; /* ARCHIVE_ERROR_SIZE bytes: why replica_open() gave -EIO */
@@ -56,6 +58,13 @@ struct archive {
 	bool state_lost;   /* the state must be opened anew */
 	char damage[ARCHIVE_ERROR_SIZE]; /* what is damaged; empty: nothing */
 };
+
+/* Bytes of the journal that full feeds may take: small records grow there, and blocks are padded. */
+static inline uint64_t
+archive_queued_size(const struct archive_config *config)
+{
+	return 2 * config->feed_size * config->feeds_count;
+}
 
 /* Bytes that archive_open() takes, for a state whose region has so many. */
 uint64_t archive_memory(const struct archive_config *config, uint64_t region_size);

@@ -20,6 +20,7 @@ durable_open(struct durable *d, const struct durable_config *config)
 {
 	*d = (struct durable){
 	    .journal = config->journal,
+	    .feed = config->feed,
 	    .io = config->io,
 	    .message_size_max = config->message_size_max,
 	    .own_mask = config->own_mask,
@@ -40,6 +41,24 @@ durable_close(struct durable *d)
 	free(d->sends);
 	free(d->numbers);
 	*d = (struct durable){0};
+}
+
+static uint64_t
+records_last(const struct durable *d)
+{
+	return d->feed != NULL ? d->feed->writer.last : journal_last(d->journal);
+}
+
+static uint64_t
+records_durable(const struct durable *d)
+{
+	return d->feed != NULL ? d->feed->writer.durable : journal_durable(d->journal);
+}
+
+bool
+durable_is_settled(const struct durable *d)
+{
+	return !d->held && records_durable(d) >= d->awaited;
 }
 
 /* The io takes an envelope back without sending it, where its message went elsewhere. */
@@ -65,25 +84,37 @@ wait_add(struct durable *d, const struct send *send, uint64_t number)
 uint32_t
 durable_room(const struct durable *d)
 {
+	if (d->feed != NULL)
+		return feed_room(d->feed);
 	return d->failed ? UINT32_MAX : journal_ready(d->journal, d->message_size_max);
 }
 
-static uint32_t
-keep(void *self, const struct message_header *header, const uint8_t *rest, bool awaited)
+void
+durable_keep(
+    struct durable *d, const struct message_header *header, const uint8_t *rest, bool awaited)
 {
-	struct durable *d = self;
 	const struct journal_part parts[] = {
 	    {header, sizeof(*header)}, {rest, header->size - (uint32_t)sizeof(*header)}};
 	check(header->size <= d->message_size_max);
 	/* A failed snapshot leaves the journal working, but nothing truncates it any more. */
 	if (__builtin_expect(d->failed, 0))
-		return durable_room(d);
-	uint64_t number = journal_append(d->journal, JOURNAL_KEPT, parts, 2);
-	check(number != 0 || journal_failed(d->journal));
+		return;
+	if (d->feed != NULL) {
+		feed_append(d->feed, header, rest, awaited);
+	} else {
+		uint64_t number = journal_append(d->journal, JOURNAL_KEPT, parts, 2);
+		check(number != 0 || journal_failed(d->journal));
+	}
 	if (awaited && !d->restating)
-		d->awaited = journal_last(d->journal);
+		d->awaited = records_last(d);
 	d->counters.kept++;
-	return durable_room(d);
+}
+
+static uint32_t
+keep(void *self, const struct message_header *header, const uint8_t *rest, bool awaited)
+{
+	durable_keep(self, header, rest, awaited);
+	return durable_room(self);
 }
 
 /*
@@ -116,7 +147,7 @@ transmit(void *self, struct send *sends, uint32_t count)
 		envelopes_return(d, sends, count);
 		return;
 	}
-	bool free = !d->held && journal_durable(d->journal) >= number;
+	bool free = durable_is_settled(d);
 	uint32_t sent = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		bool synced = (sends[i].flags & SEND_SYNCED) != 0;
@@ -127,7 +158,7 @@ transmit(void *self, struct send *sends, uint32_t count)
 		if (__builtin_expect(is_lost(d, &sends[i]), 0))
 			envelopes_return(d, &sends[i], 1);
 		else
-			wait_add(d, &sends[i], synced ? journal_last(d->journal) : number);
+			wait_add(d, &sends[i], synced ? records_last(d) : number);
 		sends[i].owner = NULL; /* the envelope is no longer the caller's */
 		sent = i + 1;
 	}
@@ -152,7 +183,7 @@ refill(void *self, struct send *sends, uint32_t count)
 static void
 announce(struct durable *d)
 {
-	if (d->failed || d->held || journal_durable(d->journal) < d->announce_number)
+	if (d->failed || d->held || records_durable(d) < d->announce_number)
 		return;
 	for (; d->announcing != 0; d->announcing &= d->announcing - 1)
 		d->io.note(d->io.self, &d->announcements[__builtin_ctzll(d->announcing)]);
@@ -206,7 +237,7 @@ durable_fail(struct durable *d)
 	d->failed = true;
 	d->counters.silent += d->count;
 	drop(d);
-	if (d->io.note != NULL)
+	if (d->io.note != NULL && d->feed == NULL)
 		d->io.note(d->io.self,
 		    &(struct note){.text = "its disk has failed: it says nothing any more"});
 }
@@ -215,13 +246,13 @@ uint32_t
 durable_release(struct durable *d)
 {
 	uint32_t released = 0;
-	if (__builtin_expect(journal_failed(d->journal), 0))
+	if (__builtin_expect(d->feed != NULL ? d->feed->writer.failed : journal_failed(d->journal), 0))
 		durable_fail(d);
 	if (__builtin_expect(d->announcing != 0, 0))
 		announce(d);
 	if (d->count == 0 || d->held)
 		return 0;
-	uint64_t number = journal_durable(d->journal);
+	uint64_t number = records_durable(d);
 	for (;;) {
 		uint32_t ready = ready_count(d, number);
 		if (ready == 0)

@@ -19,11 +19,13 @@
 #define OSKR_ENGINE_DURABLE_H
 
 #include "config/limits.h"
+#include "engine/disk/feed.h"
 #include "engine/disk/journal.h"
 #include "engine/net/shard.h"
 
 struct durable_config {
 	struct journal *journal;   /* open, and read to its end; outlives this */
+	struct feed *feed;	   /* a pillar has this in place of the journal */
 	struct shard_io io;	   /* where messages go */
 	uint32_t waiting_max;	   /* envelopes that may wait */
 	uint32_t message_size_max; /* bytes of a message to be kept */
@@ -40,6 +42,7 @@ struct durable_counters {
 
 struct durable {
 	struct journal *journal;
+	struct feed *feed;
 	struct shard_io io;
 	struct durable_counters counters;
 	uint32_t message_size_max;
@@ -51,6 +54,7 @@ struct durable {
 	uint64_t awaited; /* the last record that what is sent waits for */
 	bool restating;	  /* what is kept has been there before: engine/disk/restate.h */
 	bool failed;
+	bool others_wait;   /* the owner's: pillars wait for this journal */
 	bool held;	    /* nothing leaves, whatever is on disk: see retention_fetched() */
 	struct send *sends; /* ring of `capacity`: those that wait, in their order */
 	uint64_t *numbers;  /* likewise: the record that each waits for */
@@ -73,6 +77,13 @@ struct shard_io durable_io(struct durable *d);
 /* Messages that the journal takes now, however large: for outbox.keeps_ready. */
 uint32_t durable_room(const struct durable *d);
 
+/* As outbox_keep(); there must be room. */
+void durable_keep(
+    struct durable *d, const struct message_header *header, const uint8_t *rest, bool awaited);
+
+/* Could a message leave now without waiting? */
+bool durable_is_settled(const struct durable *d);
+
 /* Sends what need not wait any longer. Cheap enough for every poll. Returns how many. */
 uint32_t durable_release(struct durable *d);
 
@@ -83,7 +94,7 @@ void durable_fail(struct durable *d);
 static inline bool
 durable_waits(const struct durable *d)
 {
-	return d->count > 0;
+	return d->count > 0 || d->others_wait;
 }
 
 #endif

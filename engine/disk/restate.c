@@ -25,7 +25,7 @@ restating_measure(struct shard *shard)
 	out->keep = count;
 	out->keeper = &size;
 	out->keeps_ready = UINT32_MAX;
-	for (uint32_t i = 0; i < shard->config.machines_count; i++) {
+	for (uint32_t i = 0; i < shard_machines_held(shard); i++) {
 		bool more = machine->restate != NULL;
 		for (uint64_t part = 0; more; part++) {
 			uint64_t records = size.records;
@@ -80,7 +80,7 @@ restating_run(struct restating *r, struct durable *d, struct shard *shard)
 		return true;
 	/* Nobody waits for it: all of that had been on its way before. */
 	d->restating = true;
-	while (machine->restate != NULL && r->machine < shard->config.machines_count) {
+	while (machine->restate != NULL && r->machine < shard_machines_held(shard)) {
 		if (durable_room(d) < machine->keeps_per_step) {
 			d->restating = false;
 			return false;

@@ -153,11 +153,12 @@ snapshot_run(struct retention *r)
 
 /* ---- The journal's space ------------------------------------------------ */
 
-/* A step needs room for its worst case; the journal's buffers are sized for that. */
+/* A step needs room for its worst case, which the journal's buffers and the feeds are sized for. */
 static uint64_t
 step_space(const struct retention *r)
 {
-	return (r->config.blocks_count + 1ull) * (journal_units(r->config.block_size) + DISK_UNIT);
+	return (r->config.blocks_count + 1ull) * (journal_units(r->config.block_size) + DISK_UNIT) +
+ r->config.queued_size;
 }
 
 static uint64_t
@@ -216,7 +217,7 @@ static bool
 machines_await_compaction(const struct shard *shard)
 {
 	const struct machine *machine = shard->config.machine;
-	for (uint32_t i = 0; machine->restate_first != NULL && i < shard->config.machines_count;
+	for (uint32_t i = 0; machine->restate_first != NULL && i < shard_machines_held(shard);
 	     i++) {
 		if (machine->restate_first(shard->machines[i]) == UINT64_MAX)
 			return true;
@@ -228,10 +229,20 @@ machines_await_compaction(const struct shard *shard)
 static void
 cuts_advance(struct retention *r, const struct shard *shard, uint64_t last)
 {
+	uint32_t instances = shard->config.machines_count + shard->lent_count;
 	if (r->uncovered.position > r->stable)
 		return;
 	r->covered = r->uncovered;
-	r->uncovered = (struct retention_cut){last, shard->frontier * shard->config.machines_count};
+	r->uncovered = (struct retention_cut){last, larger(shard->frontier, r->kept_seq) * instances};
+}
+
+/* False: pillars run the machines, and must pause before these are restated. */
+static bool
+machines_are_held(struct retention *r, const struct shard *shard)
+{
+	r->awaits_pause = shard->lent_count > 0 && !shard->lent_paused &&
+			  shard->config.machine->restate != NULL;
+	return !r->awaits_pause;
 }
 
 static bool
@@ -265,7 +276,7 @@ compaction_consider(struct retention *r, struct shard *shard)
 		   (low || r->written > r->config.snapshot_after ||
 		       cost > larger(DIRTIED_MIN, 2 * state->size / STATE_PAGE_SIZE));
 	bool forced = r->requested || (low && r->written >= r->force_at);
-	if (!(due || forced) || r->fetched != 0)
+	if (!(due || forced) || r->fetched != 0 || !machines_are_held(r, shard))
 		return;
 	if (!compaction_is_possible(r, shard)) {
 		r->force_at = r->written + 1;
@@ -338,17 +349,19 @@ truncating_run(struct retention *r)
 static bool
 compaction_run(struct retention *r, struct shard *shard)
 {
+	r->awaits_pause = false;
 	if (r->phase == RETENTION_SNAPSHOTTING)
 		snapshotting_run(r);
 	if (r->phase == RETENTION_TRUNCATING)
 		truncating_run(r);
 	if (r->phase == RETENTION_IDLE)
 		compaction_consider(r, shard);
-	if (r->phase != RETENTION_RESTATING && !r->restating.due && r->stable > r->noted) {
+	if (r->phase != RETENTION_RESTATING && !r->restating.due && r->stable > r->noted &&
+	    machines_are_held(r, shard)) {
 		r->noted = r->stable;
 		restating_begin(&r->restating, false);
 	}
-	if (!restating_run(&r->restating, r->config.durable, shard))
+	if (r->awaits_pause || !restating_run(&r->restating, r->config.durable, shard))
 		return false;
 	if (r->phase == RETENTION_RESTATING)
 		restating_end(r, shard);

@@ -33,6 +33,7 @@ struct retention_config {
 	uint64_t snapshot_after;   /* bytes journalled between two compactions */
 	uint32_t block_size;	   /* bytes of one of the journal's buffers */
 	uint32_t blocks_count;	   /* the number of those buffers */
+	uint64_t queued_size;	   /* bytes of the journal that pillars may need before they pause */
 };
 
 /* Records up to `last` are obsolete once a snapshot reaches `position`. A stored format. */
@@ -74,6 +75,7 @@ struct retention {
 	enum retention_rewind rewind;
 	bool requested; /* compact at the next opportunity, however much room there is */
 	bool throttled; /* machines are waiting for a snapshot */
+	bool awaits_pause; /* of the pillars, whose machines are to be restated */
 	bool gap;	/* replay found a truncation that the snapshot does not reach */
 
 	/* Positions of checkpoints; 0: none. */
@@ -89,6 +91,7 @@ struct retention {
 	/* For machines that do not restate: the best cut at or below `stable`, and the next. */
 	struct retention_cut covered;
 	struct retention_cut uncovered;
+	uint64_t kept_seq; /* the highest slot that pillars have journalled, delivered or not */
 
 	/* Bytes of the journal. */
 	uint64_t room;	   /* the free space at the last look */

@@ -145,6 +145,10 @@ machines_open(struct shard *s)
 		return s->config.machines_count == 0;
 	for (uint32_t i = 0; i < s->config.machines_count; i++) {
 		protocol.instance = instance_of(s, i);
+		if (s->config.lender != NULL) {
+			s->machines[i] = s->config.lender->machines[protocol.instance];
+			continue;
+		}
 		s->machines[i] = block_take(machine_size(&s->config));
 		if (s->machines[i] == NULL)
 			return false;
@@ -212,7 +216,8 @@ shard_close(struct shard *s)
 {
 	if (s == NULL)
 		return;
-	for (uint32_t i = 0; s->machines != NULL && i < s->config.machines_count; i++)
+	uint32_t owned = s->config.lender == NULL ? s->config.machines_count + s->lent_count : 0;
+	for (uint32_t i = 0; s->machines != NULL && i < owned; i++)
 		block_free(s->machines[i]);
 	free(s->machines);
 	block_free(s->segmenter);

@@ -101,6 +101,7 @@ struct shard_config {
 	uint32_t machines_count;		/* instances here; 0: the owner alone */
 	uint16_t instance_first;		/* the first machine's, ... */
 	uint16_t instance_stride;		/* ... and from one to the next; 0: 1 */
+	const struct shard *lender; /* optional: has these instances' machines; outlives this */
 	uint64_t own_mask;			/* the own replica's bit; 0: a client node */
 	uint32_t envelope_size;			/* bytes of a message in an envelope */
 	uint32_t message_size_max;		/* bytes; 0: no segmentation */
@@ -131,6 +132,8 @@ struct shard {
 	struct message_scope scope;
 	struct stamp stamp;
 	void **machines;
+	uint32_t lent_count; /* of `machines`, which other shards run: see shard_lend() */
+	bool lent_paused;    /* the owner's: those shards leave them untouched for now */
 	struct segmenter *segmenter; /* NULL without segmentation */
 	struct assembler *assembler;
 	struct backlog backlog;	 /* of a paced shard */
@@ -185,6 +188,21 @@ bool shard_remember(struct shard *s, const uint8_t *bytes, uint32_t size);
 
 /* That was all: from now on outbox_keep() gives to the journal. */
 void shard_remembered(struct shard *s);
+
+/* From now on other shards run all the machines (config.lender). This one still frees them. */
+static inline void
+shard_lend(struct shard *s)
+{
+	s->lent_count = s->config.machines_count;
+	s->config.machines_count = 0;
+}
+
+/* How many of s->machines this shard's core may read now. */
+static inline uint32_t
+shard_machines_held(const struct shard *s)
+{
+	return s->config.machines_count + (s->lent_paused ? s->lent_count : 0);
+}
 
 /* After a step: what it delivered, from number `delivered` on, and what it noted. */
 void shard_stepped(struct shard *s, uint32_t machine, uint32_t delivered);

@@ -10,6 +10,7 @@
 #ifndef OSKR_ENGINE_ANSWERS_H
 #define OSKR_ENGINE_ANSWERS_H
 
+#include "engine/disk/durable.h"
 #include "engine/node/parcel.h"
 #include "engine/state/merge.h"
 
@@ -25,6 +26,7 @@ struct answers {
 	struct shard *shard;	   /* with all machines, or with none */
 	struct parcel_link *links; /* to each pillar; the caller's */
 	uint32_t links_count;	   /* 0: the machines are here */
+	const struct durable *durable; /* with pillars and a disk; else NULL */
 	struct answers_counters counters;
 	struct parcel *filling[PILLARS_MAX];
 	uint64_t told[PILLARS_MAX]; /* the frontier, last */

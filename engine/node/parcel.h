@@ -38,6 +38,8 @@ struct lane {
 
 struct parcel {
 	uint64_t frontier; /* answers: the highest slot that any instance has delivered */
+	uint64_t kept;	   /* deliveries: the end of the records that precede them in the feed */
+	bool unsettled;	   /* answers: they may depend on records that are not durable yet */
 	uint32_t size;	   /* bytes that fit */
 	uint32_t used;
 	uint32_t read; /* bytes that the reader is through with */

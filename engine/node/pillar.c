@@ -4,6 +4,8 @@
 
 #include <errno.h>
 
+#include "engine/base/mutant.h"
+
 /* What lacks envelopes or a parcel is tried again after so long. */
 #define BLOCKED_RETRY_NS 100000ull
 
@@ -32,6 +34,28 @@ pillar_memory(const struct pillar_config *config)
 	return sizeof(struct pillar) + shard_memory(&shard);
 }
 
+/* The machines go on from where replay has left them. Returns 0 or -ENOMEM. */
+static int
+machines_borrow(struct pillar *p, struct replica *r, struct shard_config *shard)
+{
+	const struct durable *executor = &r->archive.durable;
+	const struct durable_config durable = {
+	    .feed = &r->feeds[p->index],
+	    .io = shard->io,
+	    .waiting_max = executor->capacity - OUTBOX_SENDS_MAX,
+	    .message_size_max = executor->message_size_max,
+	    .own_mask = executor->own_mask,
+	};
+	if (durable_open(&p->durable, &durable) != 0)
+		return -ENOMEM;
+	shard->io = durable_io(&p->durable);
+	shard->lender = r->shard;
+	p->told = r->merge.frontier;
+	for (uint32_t i = 0; i < shard->machines_count; i++)
+		p->machines[i].slot_next = r->merge.slots_next[p->index + i * p->pillars_count];
+	return 0;
+}
+
 int
 pillar_open(struct pillar *p, const struct pillar_config *config)
 {
@@ -45,14 +69,25 @@ pillar_open(struct pillar *p, const struct pillar_config *config)
 	for (uint32_t i = 0; i < shard.machines_count; i++)
 		p->machines[i].slot_next = 1;
 	shard.owner = p;
+	bool durable = config->replica != NULL && config->replica->feeds != NULL;
+	if (durable && machines_borrow(p, config->replica, &shard) != 0)
+		return -ENOMEM;
 	p->shard = shard_open(&shard);
-	return p->shard == NULL ? -ENOMEM : 0;
+	if (p->shard == NULL) {
+		durable_close(&p->durable);
+		return -ENOMEM;
+	}
+	p->shard->frontier = p->told;
+	p->shard->outbox.keep = durable ? shard.io.keep : NULL;
+	p->shard->outbox.keeper = shard.io.self;
+	return 0;
 }
 
 void
 pillar_close(struct pillar *p)
 {
 	shard_close(p->shard);
+	durable_close(&p->durable);
 	p->shard = NULL;
 }
 
@@ -70,6 +105,7 @@ parcel_send(struct pillar *p)
 {
 	struct lane *lane = &p->link->deliveries;
 	p->giving->read = 0;
+	p->giving->kept = p->durable.feed != NULL ? feed_flush(p->durable.feed) : 0;
 	p->counters.parcels++;
 	lane->give(lane->self, p->giving);
 	p->giving = NULL;
@@ -264,6 +300,22 @@ idle_fill(struct pillar *p)
 	return any;
 }
 
+/* Answers reveal the state, and so other pillars' records. False: the feed has no room. */
+static bool
+barrier_append(struct pillar *p)
+{
+	struct durable *d = &p->durable;
+	if (!p->reading->unsettled || d->failed || !RULE(ENGINE_BARRIER_OMITTED))
+		return true;
+	if (durable_room(d) == 0)
+		return false;
+	feed_append_barrier(d->feed);
+	d->awaited = d->feed->writer.last;
+	p->shard->outbox.keeps_ready = durable_room(d);
+	p->reading->unsettled = false;
+	return true;
+}
+
 enum progress { PROGRESS_MADE, PROGRESS_BLOCKED, PROGRESS_DONE };
 
 /* The next piece of work. `parcels`: how many more may be begun in this burst. */
@@ -279,8 +331,11 @@ work(struct pillar *p, uint32_t *parcels)
 		record_end(p);
 		return PROGRESS_MADE;
 	}
-	if (!pillar_ready(p) || (*parcels == 0 && p->reading->read == 0))
+	(void)pillar_ready(p);
+	if (p->reading == NULL || (*parcels == 0 && p->reading->read == 0))
 		return idle_fill(p) ? PROGRESS_MADE : PROGRESS_DONE;
+	if (!barrier_append(p))
+		return PROGRESS_BLOCKED;
 	if (p->reading->read == 0) {
 		*parcels -= 1;
 		p->told = p->reading->frontier;
@@ -327,14 +382,45 @@ reads_drop(struct pillar *p)
 	out->deliveries_count = kept;
 }
 
+static void
+disk_look(struct pillar *p)
+{
+	struct durable *d = &p->durable;
+	feed_look(d->feed);
+	d->held = feed_is_held(d->feed);
+	p->shard->outbox.keeps_ready = durable_room(d);
+}
+
+/* Without room in the feed no machine steps, so a pause begins once all deliveries are given. */
+static uint32_t
+disk_report(struct pillar *p)
+{
+	struct feed *f = p->durable.feed;
+	bool given = p->shard->outbox.deliveries_count == 0 && p->giving == NULL;
+	bool stalled = pillar_is_stalled(p);
+	feed_flush(f);
+	disk_look(p);
+	p->more |= stalled && !pillar_is_stalled(p);
+	if (given || f->writer.pause % 2 == 0)
+		feed_confirm(f, p->counters.parcels);
+	return durable_release(&p->durable);
+}
+
 uint32_t
 pillar_run(struct pillar *p, uint64_t now_ns, const struct datagram *list, uint32_t count)
 {
 	uint64_t stepped = p->counters.parcels;
 	bool answers = p->reading != NULL;
+	/* A pause begins after a burst, so that none of its datagrams is dropped for it. */
+	if (pillar_is_stalled(p))
+		disk_look(p);
+	else if (p->durable.feed != NULL)
+		p->durable.held = feed_is_held(p->durable.feed);
 	uint32_t steps = shard_run(p->shard, now_ns, list, count);
 	if (p->shard->outbox.deliveries_count > 0)
 		reads_drop(p);
+	if (p->durable.feed != NULL)
+		steps += disk_report(p);
 	return steps + answers + (uint32_t)(p->counters.parcels - stepped);
 }
 
@@ -343,6 +429,9 @@ pillar_deadline(const struct pillar *p)
 {
 	uint64_t now_ns = p->shard->now_ns;
 	uint64_t at_ns = shard_deadline(p->shard);
+	/* Timers must wait for the feed, whose next report makes the pillar ready. */
+	if (pillar_is_stalled(p))
+		return now_ns + BLOCKED_RETRY_NS;
 	if (p->more)
 		return now_ns;
 	if (p->blocked && now_ns + BLOCKED_RETRY_NS < at_ns)

@@ -16,18 +16,23 @@
  *  - ROLLBACK is for replicas on one lcore: the machine goes on behind it at
  *    once, which is right only where nothing is under way.
  *
+ * With a disk, the replica replays the journal into the machines before the pillar borrows them.
+ * Their records then reach the journal through a feed (engine/disk/feed.h). A message waits for the
+ * pillar's own records, and for all that the executor's answers so far may depend on.
+ *
  * One core owns it.
  */
 #ifndef OSKR_ENGINE_PILLAR_H
 #define OSKR_ENGINE_PILLAR_H
 
-#include "engine/node/answers.h"
+#include "engine/node/replica.h"
 
 struct pillar_config {
 	struct shard_config shard; /* drain, owner, machines and instances are set here */
 	uint16_t index;		   /* of pillars_count */
 	uint16_t pillars_count;
 	struct parcel_link *link; /* to the executor; open; outlives the pillar */
+	struct replica *replica;  /* open, and has not run yet; needed only if it has a disk */
 };
 
 /* Written by the owner's core alone. */
@@ -49,6 +54,7 @@ struct pillar_machine {
 struct pillar {
 	struct shard *shard;
 	struct parcel_link *link;
+	struct durable durable; /* zero without a disk */
 	uint16_t index;
 	uint16_t pillars_count;
 	uint16_t instances_count; /* of the replica */
@@ -80,20 +86,36 @@ uint64_t pillar_memory(const struct pillar_config *config);
 int pillar_open(struct pillar *p, const struct pillar_config *config);
 void pillar_close(struct pillar *p);
 
-/* Are there answers to step? Cheap enough for every poll. */
+/* Are there answers to step, or news of the disk? Cheap enough for every poll. */
 static inline bool
 pillar_ready(struct pillar *p)
 {
 	if (p->reading == NULL)
 		p->reading = p->link->answers.take(p->link->answers.self);
-	return p->reading != NULL;
+	return p->reading != NULL || (p->durable.feed != NULL && feed_has_report(p->durable.feed));
 }
 
-/* False: the executor is behind, and datagrams had better wait where they are. */
+/* Is its feed full, or has it been asked to pause? Then no machine steps. */
+static inline bool
+pillar_is_stalled(const struct pillar *p)
+{
+	const struct shard *s = p->shard;
+	return p->durable.feed != NULL && s->outbox.keeps_ready < s->config.machine->keeps_per_step;
+}
+
+/* False: the executor or the disk is behind, and datagrams had better wait where they are. */
 static inline bool
 pillar_open_for_more(const struct pillar *p)
 {
-	return p->shard->outbox.deliveries_count == 0;
+	const struct shard *s = p->shard;
+	return (s->config.paced || !pillar_is_stalled(p)) && s->outbox.deliveries_count == 0;
+}
+
+/* Has a machine lost its memory, and is its recovery not complete and on disk yet? */
+static inline bool
+pillar_recovering(const struct pillar *p)
+{
+	return p->durable.announcing != 0 || shard_recovering(p->shard);
 }
 
 /* One burst; returns the steps made, 0 when idle. */

@@ -289,6 +289,19 @@ plan_journal_size(const struct protocol_config *p, const struct protocol *protoc
 	return (batches * p->batch_size_max + overhead) * p->instances_count;
 }
 
+/* A pause may fill the feeds twice in a row, and only half of the journal is reserve. */
+void
+plan_feeds(struct archive_config *archive, const struct protocol *protocol, uint32_t pillars_count)
+{
+	if (pillars_count == 0)
+		return;
+	archive->feeds_count = pillars_count;
+	archive->feed_size = feed_size(
+	    archive->message_size_max, protocol->replica->keeps_per_step, archive->block_size);
+	archive->journal_size += 4 * archive_queued_size(archive);
+	archive->journal_size_min = archive->journal_size;
+}
+
 static void
 plan_archive(struct plan *plan, const struct protocol *protocol)
 {
@@ -336,8 +349,10 @@ plan_make(struct plan *plan, const struct plan_input *input)
 		plan_history(plan, input->protocol->replica);
 	}
 	const struct protocol_config *p = &plan->protocol;
-	if (p->durable)
+	if (p->durable) {
 		plan_archive(plan, input->protocol);
+		plan_feeds(&plan->archive, input->protocol, o->pillars);
+	}
 	plan->envelope_size = plan_envelope_size(o);
 	uint32_t largest = message_size_max(plan, input);
 	plan->message_size_max = largest > plan->envelope_size ? largest : 0;

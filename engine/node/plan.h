@@ -99,6 +99,10 @@ uint32_t plan_envelope_size(const struct options *options);
 /* Bytes that a replica's journal needs at least. */
 uint64_t plan_journal_size(const struct protocol_config *p, const struct protocol *protocol);
 
+/* Gives each pillar a feed (engine/disk/feed.h), and enlarges the journal for them. */
+void plan_feeds(
+    struct archive_config *archive, const struct protocol *protocol, uint32_t pillars_count);
+
 /* Envelopes that may wait for a replica's disk. */
 uint32_t plan_waiting_max(uint32_t slots_count);
 

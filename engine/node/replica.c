@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "engine/base/mutant.h"
 #include "engine/base/phases.h"
@@ -62,7 +63,9 @@ shard_make(struct replica *r, const struct replica_config *config)
 	};
 	shard.drain = drain;
 	shard.owner = r;
-	if (config->pillars_count > 0)
+	/* With a journal the machines replay it here, and pillars borrow them afterwards. */
+	bool alone = config->pillars_count == 0 || r->archive.journal != NULL;
+	if (!alone)
 		shard.machines_count = 0;
 	if (shard.protocol->replicas_count > 1) {
 		shard.screen = screen;
@@ -72,7 +75,7 @@ shard_make(struct replica *r, const struct replica_config *config)
 	r->shard = shard_open(&shard);
 	r->answers.shard = r->shard;
 	r->answers.links = config->links;
-	r->answers.links_count = config->pillars_count;
+	r->answers.links_count = alone ? 0 : config->pillars_count;
 	return r->shard != NULL;
 }
 
@@ -91,12 +94,33 @@ archive_start(struct replica *r, const struct replica_config *config)
 	    .snapshot_after = archive.snapshot_after,
 	    .block_size = archive.block_size,
 	    .blocks_count = archive.blocks_count,
+	    .queued_size = archive_queued_size(&archive),
 	};
 	retention_init(&r->archive.retention, &retention);
 	if (!r->archive.state_lost)
 		return 0;
 	executor_close(&r->executor);
 	return executor_open(&r->executor, &config->executor);
+}
+
+/* After replay. Returns 0 or -ENOMEM. */
+static int
+machines_lend(struct replica *r, const struct replica_config *config)
+{
+	const struct archive_config *archive = &config->archive;
+	check(archive->feeds_count == config->pillars_count);
+	r->feeds = aligned_alloc(alignof(struct feed), archive->feeds_count * sizeof(struct feed));
+	if (r->feeds == NULL)
+		return -ENOMEM;
+	for (; r->feeds_count < archive->feeds_count; r->feeds_count++) {
+		struct feed *f = &r->feeds[r->feeds_count];
+		if (feed_open(f, archive->feed_size, archive->message_size_max) != 0)
+			return -ENOMEM;
+	}
+	shard_lend(r->shard);
+	r->answers.links_count = config->pillars_count;
+	r->answers.durable = &r->archive.durable;
+	return 0;
 }
 
 int
@@ -114,7 +138,6 @@ replica_open(struct replica *r, const struct replica_config *config)
 		return error;
 	}
 	bool archived = config->archive.disk != NULL;
-	check(!archived || config->pillars_count == 0);
 	error = archived ? archive_start(r, config) : 0;
 	if (error != 0) {
 		replica_close(r);
@@ -129,6 +152,8 @@ replica_open(struct replica *r, const struct replica_config *config)
 	/* The beginning has a name: everything may be undone before the first checkpoint. */
 	if (archived) {
 		error = remember(r, config->archive.error) ? 0 : -EIO;
+		if (error == 0 && config->pillars_count > 0)
+			error = machines_lend(r, config);
 		if (error != 0)
 			replica_close(r);
 		return error;
@@ -141,6 +166,9 @@ replica_open(struct replica *r, const struct replica_config *config)
 void
 replica_close(struct replica *r)
 {
+	for (uint32_t i = 0; i < r->feeds_count; i++)
+		feed_close(&r->feeds[i]);
+	free(r->feeds);
 	shard_close(r->shard);
 	archive_close(&r->archive);
 	executor_close(&r->executor);
@@ -457,15 +485,23 @@ parcel_take(struct replica *r, struct lane *empty, struct parcel *p)
 	r->taken[r->taken_count++] = (struct replica_parcel){empty, p};
 }
 
+/* As on one lcore, the journal gets a step's records before its deliveries are carried out. */
 static void
 parcels_take(struct replica *r)
 {
-	while (replica_ready(r)) {
+	for (bool any = true; any;) {
+		any = false;
+		(void)replica_ready(r);
+		replica_feeds_drain(r);
 		for (uint32_t i = 0; i < r->answers.links_count; i++) {
 			struct parcel *p = r->incoming[i];
+			if (p == NULL || (r->feeds != NULL && r->feeds[i].reader.tail < p->kept))
+				continue;
 			r->incoming[i] = NULL;
-			if (p != NULL)
-				parcel_take(r, &r->answers.links[i].deliveries_empty, p);
+			parcel_take(r, &r->answers.links[i].deliveries_empty, p);
+			if (r->feeds != NULL)
+				r->feeds[i].reader.parcels++;
+			any = true;
 		}
 	}
 }
@@ -791,7 +827,7 @@ replica_deadline(const struct replica *r)
 	uint64_t at_ns = shard_deadline(r->shard);
 	if (r->archive.journal != NULL) {
 		uint64_t disk_ns = archive_deadline(&r->archive, now_ns);
-		if (!replica_takes_more(r) && disk_ns > now_ns + DISK_LOOK_NS)
+		if ((!replica_takes_more(r) || replica_feeds_wait(r)) && disk_ns > now_ns + DISK_LOOK_NS)
 			disk_ns = now_ns + DISK_LOOK_NS;
 		at_ns = disk_ns < at_ns ? disk_ns : at_ns;
 	}
@@ -804,15 +840,6 @@ replica_deadline(const struct replica *r)
 }
 
 /* ---- what is on disk --------------------------------------------------- */
-
-uint32_t
-replica_archive(struct replica *r, bool idle)
-{
-	r->shard->outbox.keeps_ready = archive_run(&r->archive, r->shard);
-	if (idle)
-		archive_wake(&r->archive);
-	return durable_release(&r->archive.durable);
-}
 
 /* A message of a former life; what it leads to is done before the next one. */
 static bool
@@ -829,44 +856,6 @@ message_remember(void *context, const struct journal_record *record)
 	check(!r->blocked);
 	retention_replayed(&r->archive.retention, r->shard, record->number);
 	return true;
-}
-
-enum replica_stall
-replica_stalled(const struct replica *r)
-{
-	const struct archive *a = &r->archive;
-	if (a->durable.failed)
-		return REPLICA_STALL_DISK_FAILED;
-	if (a->journal != NULL && retention_exhausted(&a->retention))
-		return REPLICA_STALL_JOURNAL_FULL;
-	if (r->transfer.active)
-		return REPLICA_STALL_FETCHING;
-	if (a->durable.held || a->retention.throttled)
-		return REPLICA_STALL_SNAPSHOT;
-	bool behind = !replica_takes_more(r) || durable_waits(&a->durable);
-	return behind ? REPLICA_STALL_DISK_BEHIND : REPLICA_STALL_NONE;
-}
-
-const char *
-replica_stall_name(enum replica_stall stall)
-{
-	static const char *const names[] = {
-	    [REPLICA_STALL_NONE] = "none",
-	    [REPLICA_STALL_DISK_FAILED] = "disk_failed",
-	    [REPLICA_STALL_DISK_BEHIND] = "disk_behind",
-	    [REPLICA_STALL_JOURNAL_FULL] = "journal_full",
-	    [REPLICA_STALL_FETCHING] = "fetching_state",
-	    [REPLICA_STALL_SNAPSHOT] = "writing_snapshot",
-	};
-	return names[stall];
-}
-
-bool
-replica_is_lost(const struct replica *r)
-{
-	const struct shard_config *shard = &r->shard->config;
-	return r->archive.lost || (shard->machine->counter != NULL && shard->machines_count > 0 &&
-				      shard->machine->counter(r->shard->machines[0]) == UINT64_MAX);
 }
 
 /* The state is the last snapshot's: machines hear of that, then of what came after it. */

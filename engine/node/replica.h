@@ -128,6 +128,10 @@ struct replica {
 	struct parcel *incoming[PILLARS_MAX];
 	uint32_t taken_count;
 	struct replica_parcel taken[PILLARS_MAX * PARCELS_MAX];
+	/* With a disk, each pillar's way to the journal. */
+	struct feed *feeds;
+	uint32_t feeds_count;
+	uint32_t feeds_first; /* to be drained, modulo their count */
 };
 
 /* Bytes that replica_open() takes, for the memory plan. */
@@ -146,7 +150,7 @@ void replica_reads_drop(struct replica *r);
 /* Gives the pillars their parcels back; returns how many. */
 uint32_t replica_parcels_return(struct replica *r);
 
-/* Have the pillars delivered something? Cheap enough for every poll. */
+/* Have the pillars delivered or journalled something? Cheap enough for every poll. */
 static inline bool
 replica_ready(struct replica *r)
 {
@@ -155,10 +159,16 @@ replica_ready(struct replica *r)
 		struct lane *lane = &r->answers.links[i].deliveries;
 		if (r->incoming[i] == NULL)
 			r->incoming[i] = lane->take(lane->self);
-		any |= r->incoming[i] != NULL;
+		any |= r->incoming[i] != NULL || (r->feeds != NULL && feed_has_news(&r->feeds[i]));
 	}
 	return any;
 }
+
+/* Moves the pillars' records to the journal, as far as it takes them. */
+void replica_feeds_drain(struct replica *r);
+
+/* Do any still wait for that? */
+bool replica_feeds_wait(const struct replica *r);
 
 /* False: its disk is behind. What comes meanwhile had better wait in its queue. */
 static inline bool

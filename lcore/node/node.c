@@ -129,6 +129,7 @@ pillar_make(struct node *node, const struct node_config *config, struct shard_co
 	    .index = index,
 	    .pillars_count = of->pillars_count,
 	    .link = &lanes_links(lanes)[index],
+	    .replica = config->archive != NULL ? of->replica : NULL,
 	};
 	/* Ids of large messages are a shard's own. */
 	options.shard.id_seed ^= random_mix(1u + index);
@@ -143,10 +144,12 @@ static bool
 pillars_make(struct node *node, const struct node_config *config, struct shard_config *shard)
 {
 	shard->id_seed = config->id_seed;
-	node->pillar_lost = config->restarted;
 	node->pillar = pillar_make(node, config, shard, node->of->lanes);
-	if (node->pillar == NULL || !config->spare)
-		return node->pillar != NULL;
+	if (node->pillar == NULL)
+		return false;
+	node->pillar_lost = pillar_recovering(node->pillar);
+	if (!config->spare)
+		return true;
 	shard->id_seed = config->id_seed_spare;
 	node->pillar_spare = pillar_make(node, config, shard, node->of->lanes_spare);
 	return node->pillar_spare != NULL;
@@ -435,7 +438,7 @@ pillar_poll(struct node *node, uint64_t now_ns, uint32_t count)
 		return 0;
 	p->shard->wall_us = wall_now_us(&node->wall, now_ns);
 	uint32_t steps = pillar_run(p, now_ns, node->datagrams, count);
-	if (__builtin_expect(node->pillar_lost, 0) && !shard_recovering(p->shard))
+	if (__builtin_expect(node->pillar_lost, 0) && !pillar_recovering(p))
 		__atomic_store_n(&node->pillar_lost, false, __ATOMIC_RELAXED);
 	node->wake_ns = pillar_deadline(p);
 	if (p->blocked && node->wake_ns > now_ns + PARCEL_RETRY_NS)
@@ -459,14 +462,17 @@ replica_restart(struct node *node)
 	node_life_set(node, NODE_RUNS);
 }
 
-bool
-node_spare_open(struct node *node, const struct node_config *config)
+static bool
+spare_lanes_open(struct node *node, const struct node_config *config)
 {
 	struct lanes_config lanes = lanes_config(config->plan, node->index);
-	check(node_life(node) == NODE_HELD && node->spare == NULL);
 	lanes.life = 1;
-	if (node->pillars_count > 0 && (node->lanes_spare = lanes_open(&lanes)) == NULL)
-		return false;
+	return node->pillars_count == 0 || (node->lanes_spare = lanes_open(&lanes)) != NULL;
+}
+
+static bool
+spare_pillars_open(struct node *node, const struct node_config *config)
+{
 	for (uint32_t i = 0; i < node->pillars_count; i++) {
 		struct node *pillar = &node->pillars[i];
 		struct shard_config own = shard_plan(pillar, config);
@@ -474,6 +480,15 @@ node_spare_open(struct node *node, const struct node_config *config)
 		if (pillar->pillar_spare == NULL)
 			return false;
 	}
+	return true;
+}
+
+bool
+node_spare_open(struct node *node, const struct node_config *config)
+{
+	check(node_life(node) == NODE_HELD && node->spare == NULL);
+	if (!spare_lanes_open(node, config) || !spare_pillars_open(node, config))
+		return false;
 	struct shard_config shard = shard_plan(node, config);
 	node->spare = replica_make(node, config, &shard, node->lanes_spare, true);
 	return node->spare != NULL;
@@ -492,13 +507,20 @@ bool
 node_replica_renew(struct node *node, const struct node_config *config)
 {
 	struct shard_config shard = shard_plan(node, config);
-	check(node->former == NULL && node->pillars_count == 0);
-	struct replica *replica = replica_make(node, config, &shard, NULL, false);
+	check(node->former == NULL && node->lanes_spare == NULL);
+	if (!spare_lanes_open(node, config))
+		return false;
+	struct replica *replica = replica_make(node, config, &shard, node->lanes_spare, false);
 	if (replica == NULL)
 		return false;
 	node->former = node->replica;
 	__atomic_store_n(&node->replica, replica, __ATOMIC_RELEASE);
 	node->wake_ns = 0;
+	if (!spare_pillars_open(node, config))
+		return false;
+	for (uint32_t i = 0; i < node->pillars_count; i++)
+		__atomic_store_n(&node->pillars[i].pillar_lost, true, __ATOMIC_RELAXED);
+	atomic_fetch_add_explicit(&node->generation, 1, memory_order_release);
 	return true;
 }
 
@@ -510,6 +532,7 @@ pillar_restart(struct node *node)
 	node->pillar_former = node->pillar;
 	endpoint_forget(node->endpoint);
 	endpoint_reclaim(node->endpoint, &node->pillar_former->shard->outbox);
+	durable_close(&node->pillar_former->durable);
 	__atomic_store_n(&node->pillar, node->pillar_spare, __ATOMIC_RELEASE);
 	node->pillar_spare = NULL;
 	node->wake_ns = 0;
@@ -604,7 +627,7 @@ node_poll(void *self, uint64_t now_ns)
 		killed_poll(node);
 		if (life == NODE_RESTARTS && node == replica)
 			replica_restart(node);
-		else if (life == NODE_RETURNS)
+		else if (life == NODE_RETURNS && node == replica)
 			node->owner->reopen(node);
 		return 0;
 	}

@@ -199,7 +199,7 @@ cluster_buffers_count(const struct cluster *c, bool segments)
 	uint32_t gateways = c->guests_count > 0;
 	uint32_t sequencers = c->process == NULL ? c->options->sequencers : 0;
 	return (c->nodes_count + gateways + pillars + sequencers) * BUFFERS_PER_NODE +
-	       (c->options->data != NULL ? c->nodes_count * waiting_max(c) : 0) +
+	       (c->options->data != NULL ? (c->nodes_count + pillars) * waiting_max(c) : 0) +
 	       c->options->clients * per_client + c->lcores_count * BUFFER_CACHE_COUNT * 3 / 2 +
 	       (options_service(c->options) ? (c->nodes_count + pillars) * FLOW_QUEUED_MAX / 2
 					    : 0) +

@@ -547,7 +547,6 @@ static const struct broken_line broken_lines[] = {
     {"-m pbft --app bank.so --listen 127.0.0.1:1", "--listen speaks to the store kv", "bank.so"},
     {"-m pbft --app bank.so --records 5", "--records does nothing with --workload own", "ycsb-a"},
     {"-m pbft --data d", "--data: mode pbft keeps all in memory", "another mode"},
-    {"-m vr --data d --instances 2 --pillars 2", "--data does not fit --pillars 2", "leave"},
     {"-m unreplicated --data d --history h", "--history does not fit --data", "Leave one out"},
     {"-m pbft --app null -w ycsb-a", "--workload ycsb-a needs --app kv, not null", "leave --app"},
     {"-m pbft --app kv -w null", "--workload null needs --app null, not kv", "leave --app out"},

@@ -65,13 +65,15 @@ class Doomed(Store):
 
 
 def killed_under_load(folder: str) -> None:
-    """Redis clients in each life; all that they were told is one history."""
+    """Redis clients in each life; all that they were told is one history. The lives of pbft's
+    directory are with and without pillars in turn."""
     for mode in modes_of("killed_under_load"):
         data = os.path.join(folder, mode)
         files = []
         for life in range(LIVES):
             files.append(os.path.join(folder, f"{mode}-{life}"))
-            with Doomed(folder, "-m", mode, "--data", data, *SMALL) as store:
+            cores = ["--instances", "2", "--pillars", str(life % 2 * 2)] if mode == "pbft" else []
+            with Doomed(folder, "-m", mode, "--data", data, *SMALL, *cores) as store:
                 # On a busy disk, a new journal's first write can take longer than this life.
                 subprocess.run(["redis-cli", "-p", str(store.port), "dbsize"], check=True,
                                capture_output=True, timeout=RUN_S)
@@ -151,7 +153,6 @@ def starts_refused(folder: str) -> None:
         refused("another process", "-m", "unreplicated", "--data", data, "-d", "1")
     refused("was written with", "-m", "unreplicated", "--data", data, "-d", "1")
     refused("No such file", "-m", "unreplicated", "--data", "/nowhere/data", "-d", "1")
-    refused("--data", "-m", "pbft", "--pillars", "1", "--data", data, "-d", "1")
     journal = os.path.join(data, "replica-0", "journal-0000")
     os.rename(journal, journal + ".gone")
     refused("journal-0000", "-m", "unreplicated", "--listen",

@@ -92,7 +92,8 @@ if get_option('b_sanitize') == 'none'
   lib_mutants = static_library('mutants', sim_library_sources, protocols_sources,
     include_directories: root_inc, c_args: '-DBFT_MUTANTS', override_options: mutants_options)
   # The engine's files with rules replace those of its library.
-  engine_mutants = files('../../engine/disk/retention.c', '../../engine/node/plan.c',
+  engine_mutants = files('../../engine/disk/feed.c', '../../engine/disk/retention.c',
+    '../../engine/node/pillar.c', '../../engine/node/plan.c',
     '../../engine/node/replica.c', '../../engine/state/state.c')
   sim_mutants = executable('sim-mutants', sim_main_source, engine_mutants,
     include_directories: root_inc,
@@ -161,6 +162,12 @@ foreach run : [
 ]
   test('sim_pillars_@0@_@1@'.format(run[0], run[1]), sim_here,
     args: ['-m', run[0], '--instances', run[1], '--seeds', pillar_seeds, '--quiet', run[2]],
+    suite: ['sim', 'simulated'], timeout: 900, env: untouched)
+endforeach
+foreach mode : ['unreplicated', 'vr', 'pbft', 'hotstuff2']
+  test('sim_pillars_disk_' + mode, sim_here,
+    args: ['-m', mode, '--faults', 'swarm', '--disk', '--instances', '3', '--pillars', '2',
+      '--seeds', get_option('b_sanitize') == 'none' ? '12' : '2', '--quiet'],
     suite: ['sim', 'simulated'], timeout: 900, env: untouched)
 endforeach
 

@@ -533,7 +533,14 @@ void *node_machine(const struct sim_node *node, uint32_t instance);
 
 /* ---- sim_unit.c: several units of one node --------------------------------- */
 
-/* Opens the links to the node's pillars, and the pillars. */
+/* After a burst: wakes each unit to which the other end of a feed has reported. */
+void units_wake_by_feeds(struct sim_node *node);
+
+/* The instances whose recovery note waits for the disk, as a mask. */
+uint64_t node_unannounced(const struct sim_node *node);
+
+/* Opens the links to the node's pillars; then, once its replica is open, the pillars. */
+void links_open(struct sim_node *node);
 void units_open(struct sim_node *node, const struct pillar_config *config);
 void units_close(struct sim_node *node);
 /* When something that another unit gave it can be seen; FAULT_NEVER. */

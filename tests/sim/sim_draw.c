@@ -173,8 +173,7 @@ pillars_draw(struct sim *sim)
 	/* Scripts count on steps that follow each other soon. */
 	if (!sim->config->drawn)
 		sim->lane_ns = scales_ns[2];
-	if (options_given(o, OPTION_PILLARS) || !sim->config->drawn || o->instances == 1 ||
-	    o->data != NULL)
+	if (options_given(o, OPTION_PILLARS) || !sim->config->drawn || o->instances == 1)
 		return;
 	uint32_t most = o->instances < SIM_PILLARS_MAX ? o->instances : SIM_PILLARS_MAX;
 	if (word % 4 != 0)

@@ -42,7 +42,7 @@ node_restart(struct sim_node *node)
 	}
 	if (node->unplugged && !node->forgets) {
 		bool had_recovered = has_recovered_on_disk(node);
-		uint64_t unannounced = node->replica->archive.durable.announcing;
+		uint64_t unannounced = node_unannounced(node);
 		node_resume(node);
 		/* The cut may have come between a recovery's write and its note. */
 		for (; unannounced != 0; unannounced &= unannounced - 1) {

@@ -362,6 +362,7 @@ archive_config(struct sim_node *node, char *error)
 	archive.journal_size = plan_journal_size(p, sim->config->protocol.protocol);
 	archive.block_size = DISK_BLOCK_MESSAGES * (archive.message_size_max + PLAN_RECORD_HEAD);
 	archive.blocks_count = DISK_BLOCKS;
+	plan_feeds(&archive, sim->config->protocol.protocol, node->pillars_count);
 	/* In a fifth of the runs not before the journal is full. */
 	uint64_t late = sim_draw(sim, STREAM_DISK + 2, 0) % 5;
 	archive.snapshot_after = late == 4 ? UINT64_MAX : (uint64_t)DISK_SNAPSHOT_MIN << late;
@@ -404,8 +405,7 @@ replica_make(struct sim_node *node, bool restarted)
 	if (node->correct)
 		config.executor.observer = &sim->observers[node->index];
 	if (node->pillars_count > 0) {
-		struct pillar_config pillar = {.shard = config.shard};
-		units_open(node, &pillar);
+		links_open(node);
 		config.pillars_count = node->pillars_count;
 		config.links = node->links;
 	}
@@ -425,6 +425,7 @@ replica_make(struct sim_node *node, bool restarted)
 		sim_fail(sim, "disk: replica %u does not start: %s", node->index, error);
 	}
 	check(result == 0);
+	units_open(node, &(struct pillar_config){.shard = config.shard, .replica = node->replica});
 	invariants_opened(node);
 	if (node->correct && resumed)
 		oracle_replica_remembers(&sim->oracle, node->index);
@@ -787,7 +788,7 @@ unit_audit(struct sim_unit *unit)
 		node->machine->audit(s->machines[i]);
 	int64_t known = s->outbox.sends_ready;
 	if (node->disk != NULL)
-		known += node->replica->archive.durable.count;
+		known += unit->pillar != NULL ? unit->pillar->durable.count : node->replica->archive.durable.count;
 	if (unit->envelopes_out != known)
 		sim_fail(node->sim, "memory: node %u lost %ld envelopes", node->index,
 		    (long)(unit->envelopes_out - known));
@@ -895,4 +896,5 @@ node_run(struct sim_node *node)
 	unit->busy_until_ns =
 	    sim->now_ns + sim->around.service_ns + sim->around.service_ns / 10 * count;
 	unit_wake(unit);
+	units_wake_by_feeds(node);
 }

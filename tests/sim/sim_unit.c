@@ -55,6 +55,19 @@ lane_ns(const struct sim_lane *lane)
 	return lane->count > 0 ? lane->at_ns[lane->first] : FAULT_NEVER;
 }
 
+static bool
+feeds_have_news(const struct sim_unit *unit)
+{
+	const struct replica *r = unit->node->replica;
+	if (unit->index > 0)
+		return r->feeds != NULL && feed_has_report(&r->feeds[unit->index - 1]);
+	for (uint32_t i = 0; i < r->feeds_count; i++) {
+		if (feed_has_news(&r->feeds[i]))
+			return true;
+	}
+	return false;
+}
+
 uint64_t
 unit_news_ns(const struct sim_unit *unit)
 {
@@ -67,7 +80,18 @@ unit_news_ns(const struct sim_unit *unit)
 		uint64_t at_ns = lane_ns(&node->units[i].lanes[0]);
 		least_ns = at_ns < least_ns ? at_ns : least_ns;
 	}
+	if (feeds_have_news(unit))
+		least_ns = 0;
 	return least_ns < node->sim->now_ns ? node->sim->now_ns : least_ns;
+}
+
+void
+units_wake_by_feeds(struct sim_node *node)
+{
+	for (uint32_t i = 0; node->pillars_count > 0 && i <= node->pillars_count; i++) {
+		if (feeds_have_news(&node->units[i]))
+			unit_wake(&node->units[i]);
+	}
 }
 
 struct sim_unit *
@@ -88,13 +112,12 @@ lane_of(struct sim_unit *pillar, uint32_t lane, struct sim_unit *taker)
 }
 
 void
-units_open(struct sim_node *node, const struct pillar_config *config)
+links_open(struct sim_node *node)
 {
 	struct sim *sim = node->sim;
 	for (uint16_t i = 0; i < node->pillars_count; i++) {
 		struct sim_unit *unit = &node->units[1 + i];
 		struct parcel_link *link = &node->links[i];
-		struct pillar_config pillar = *config;
 		*link = (struct parcel_link){
 		    .deliveries = lane_of(unit, 0, &node->units[0]),
 		    .deliveries_empty = lane_of(unit, 1, unit),
@@ -104,9 +127,18 @@ units_open(struct sim_node *node, const struct pillar_config *config)
 		/* Few parcels, so that it happens that there is none. */
 		link->count = 1 + (uint32_t)(sim_draw(sim, DRAW_LANE, i) % PARCELS_MAX);
 		check(parcel_link_open(link, plan_body_size_max(&sim->plan)));
+	}
+}
+
+void
+units_open(struct sim_node *node, const struct pillar_config *config)
+{
+	for (uint16_t i = 0; i < node->pillars_count; i++) {
+		struct sim_unit *unit = &node->units[1 + i];
+		struct pillar_config pillar = *config;
 		pillar.index = i;
 		pillar.pillars_count = node->pillars_count;
-		pillar.link = link;
+		pillar.link = &node->links[i];
 		pillar.shard.io.self = unit;
 		pillar.shard.id_seed ^= random_mix(1u + i);
 		unit->pillar = calloc(1, sizeof(*unit->pillar));
@@ -124,4 +156,13 @@ units_close(struct sim_node *node)
 		unit->pillar = NULL;
 		parcel_link_close(&node->links[i]);
 	}
+}
+
+uint64_t
+node_unannounced(const struct sim_node *node)
+{
+	uint64_t mask = node->replica->archive.durable.announcing;
+	for (uint32_t i = 1; i <= node->pillars_count; i++)
+		mask |= node->units[i].pillar->durable.announcing;
+	return mask;
 }

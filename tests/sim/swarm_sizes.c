@@ -50,7 +50,7 @@ options_draw(struct sim_config *c, struct random *r)
 	if (!options_given(o, OPTION_RETRY))
 		o->retry_ns = o->view_timeout_ns / 5; /* as with the defaults */
 	o->given |= 1ull << OPTION_RETRY;
-	if (PICK(r, 0, 1, 1) && o->mode->durable && o->pillars == 0)
+	if (PICK(r, 0, 1, 1) && o->mode->durable)
 		o->data = "disk";
 	if (c->workload == SIM_STORE)
 		o->app_memory_mib = 1;

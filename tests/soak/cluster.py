@@ -113,6 +113,7 @@ class Cluster:
         self.front = "cluster" if self.embedded else "front"
         self.nodes = self.hosts if self.embedded else ["switch", *self.hosts, "front"]
         self.options: list[str] = []  # for the programs that run replicas
+        self.pillars = 0  # of each replica, with one instance each
         self.env: dict[str, dict[str, str]] = {name: {} for name in self.nodes}
         self.running: dict[str, Process] = {}
         self.port = 0  # 0 while no front end listens
@@ -198,6 +199,7 @@ class Cluster:
         if self.embedded:
             return
         lines = [f"f {int(self.count > 1)}"]
+        lines += [f"instances {self.pillars}"] * bool(self.pillars)
         lines += [f"replica {self.mac(name)}%0" for name in self.hosts]
         lines += ["sequencer 02:6f:73:00:02:01%0"] * ("sequenced" in self.flags)
         (self.disks / "c").write_text("\n".join(lines) + "\n")
@@ -215,10 +217,15 @@ class Cluster:
         return self.running[name]
 
     def command(self, name: str) -> list[str]:
-        if self.embedded:
-            return ["oskr-cluster", "-m", self.mode, "--data", f"{self.disks}/data", *self.options]
         cpus = ",".join(map(str, os.sched_getaffinity(0)))
-        eal = ["--no-huge", "--no-shconf", "-m", "256", "--no-pci", "--lcores", f"0@({cpus})"]
+        count = self.pillars if name in self.hosts else 0
+        lcores = ["--lcores", ",".join(f"{i}@({cpus})" for i in range(1 + count))]
+        pillars = ["--pillars", str(count)] * bool(count)
+        if self.embedded:
+            spread = [*lcores, "--", "--instances", str(count), *pillars] * bool(count)
+            return ["oskr-cluster", *spread, "-m", self.mode, "--data", f"{self.disks}/data",
+                    *self.options]
+        eal = ["--no-huge", "--no-shconf", "-m", "256", "--no-pci", *lcores]
         file, sockets = str(self.disks / "c"), self.top / "run"
         if name == "switch":
             for stale in sockets.glob("*.sock"):
@@ -233,4 +240,5 @@ class Cluster:
         disk = self.disks / name
         disk.mkdir(exist_ok=True)
         return ["oskr-replica", *common, "-i", name[1:], "--workload", "store", "--quiet",
-                "--state", f"{disk}/replica.ran", "--data", f"{disk}/data", *self.options]
+                "--state", f"{disk}/replica.ran", "--data", f"{disk}/data", *pillars,
+                *self.options]

@@ -107,7 +107,7 @@ def save_telemetry(cluster: Cluster) -> None:
 
 def repeat_command(seed: int, mode: str, layout: str, options: argparse.Namespace) -> str:
     words = ["tests/soak.sh", "-m", mode, "--layout", layout, "--seed", str(seed), "--seeds", "1"]
-    for name in ("build", "bound", "app_memory", "rounds", "load", "event"):
+    for name in ("build", "bound", "app_memory", "pillars", "rounds", "load", "event"):
         if value := getattr(options, name):
             words += ["--" + name.replace("_", "-"),
                       *(value if isinstance(value, list) else [str(value)])]
@@ -121,6 +121,7 @@ def run_seed(seed: int, deadline: float, options: argparse.Namespace) -> Trial:
     top = Path(tempfile.mkdtemp(prefix="oskr-soak-"))
     cluster = Cluster(options.build, top, mode, layout)
     cluster.options = ["--app-memory", str(options.app_memory)] * bool(options.app_memory)
+    cluster.pillars = options.pillars or 0
     clocks_install(cluster, options.clock_library)
     memory = (options.app_memory or DEFAULT_MEMORY_MIB) * MIB
     trial = Trial(cluster, memory, options.bound, deadline)
@@ -167,12 +168,13 @@ def parse_options() -> argparse.Namespace:
     add("--event", nargs="+", choices=EVENTS, metavar="NAME", help="some of: " + " ".join(EVENTS))
     add("--bound", type=float, default=5, metavar="S", help="seconds a client may wait (5)")
     add("--app-memory", type=int, metavar="MIB", help="store size; loads scale with it (256)")
+    add("--pillars", type=int, metavar="N", help="run N instances on N pillars per replica (none)")
     add("--capacity", action="store_true", help="fill, overwrite, kill and read back one store "
         "per mode, instead of running rounds")
     add("--keep-going", action="store_true", help="go on with the next seed after a failure")
     add("--keep-data", action="store_true", help="keep a failed store's data beside its logs")
     options = parser.parse_args()
-    for name in ("minutes", "seeds", "rounds", "bound", "app_memory"):
+    for name in ("minutes", "seeds", "rounds", "bound", "app_memory", "pillars"):
         if getattr(options, name) is not None and not getattr(options, name) > 0:
             parser.error(f"--{name.replace('_', '-')} must be positive")
     for program in ("cluster", "replica", "client", "switch", "data"):

@@ -67,6 +67,7 @@ enum option_id {
 	OPTION_LISTEN,
 	OPTION_SERVE,
 	OPTION_DATA,
+	OPTION_FRONT_ENDS,
 	OPTION_MAX_CONNECTIONS,
 	OPTION_IDLE_TIMEOUT,
 	OPTION_REQUIREPASS_FILE,
@@ -235,6 +236,7 @@ struct options {
 	const char *data;	      /* folder where all outlasts the process; NULL: in memory */
 	bool data_old;		      /* it is of format 1: the defaults of that time apply */
 	uint32_t connections_max;     /* of theirs */
+	uint32_t front_ends;	      /* of oskr-cluster: client nodes that share the address */
 	uint64_t idle_timeout_ns;     /* 0: they may be silent for ever */
 	const char *requirepass_file; /* NULL: no password */
 

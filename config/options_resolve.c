@@ -267,7 +267,8 @@ resolve_reads(
 {
 	const struct protocol *protocol = options->mode->protocol;
 	if (options->ordered_reads && options->reads)
-		return fail(program, error, "--ordered-reads contradicts %s: leave one out", "--read-only");
+		return fail(
+		    program, error, "--ordered-reads contradicts %s: leave one out", "--read-only");
 	if (program->program == PROGRAM_CLUSTER && options_service(options) &&
 	    options->data != NULL && !options->ordered_reads && protocol != NULL)
 		options->reads |= (protocol->flags & PROTOCOL_READS_DEFAULT) != 0;
@@ -506,14 +507,17 @@ resolve_listen(
 	static const enum option_id loads[] = {OPTION_RATE, OPTION_SECONDS, OPTION_WARM,
 	    OPTION_REQUEST_SIZE, OPTION_REPLY_SIZE, OPTION_RECORDS, OPTION_RECORD_SIZE,
 	    OPTION_FIELDS, OPTION_DISTRIBUTION, OPTION_HISTORY};
-	static const enum option_id services[] = {
-	    OPTION_MAX_CONNECTIONS, OPTION_IDLE_TIMEOUT, OPTION_REQUIREPASS_FILE};
+	static const enum option_id services[] = {OPTION_FRONT_ENDS, OPTION_MAX_CONNECTIONS,
+	    OPTION_IDLE_TIMEOUT, OPTION_REQUIREPASS_FILE};
 	for (size_t i = 0; options->listen == NULL && i < sizeof(services) / sizeof(services[0]);
 	     i++) {
 		if (options_given(options, services[i]))
 			return fail(program, error, "--%s needs --listen ADDR:PORT",
 			    option_table[services[i]].name);
 	}
+	if (options->front_ends > 1 && options->serve != NULL)
+		return fail(program, error, "--front-ends %u does not fit --serve: give 1",
+		    options->front_ends);
 	bool service = options_service(options);
 	const char *way = options->listen != NULL ? "listen" : "serve";
 	for (size_t i = 0; service && i < sizeof(loads) / sizeof(loads[0]); i++) {

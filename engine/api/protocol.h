@@ -241,7 +241,8 @@ enum protocol_flags {
 	PROTOCOL_TRUSTED = 1 << 6, /* each replica has a trusted counter: with it f of exactly
 				      2f + 1 may lie, and nobody may lose its memory */
 	PROTOCOL_REQUESTS_SIGNED = 1 << 9, /* requests are signed unless asked otherwise */
-	PROTOCOL_READS_DEFAULT = 1 << 10,  /* a durable store has --read-only unless asked otherwise */
+	PROTOCOL_READS_DEFAULT = 1
+				 << 10, /* a durable store has --read-only unless asked otherwise */
 };
 
 enum tolerance { TOLERATES_NOTHING, TOLERATES_CRASHES, TOLERATES_BYZANTINE };

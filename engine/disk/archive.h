@@ -59,7 +59,8 @@ struct archive {
 	char damage[ARCHIVE_ERROR_SIZE]; /* what is damaged; empty: nothing */
 };
 
-/* Bytes of the journal that full feeds may take: small records grow there, and blocks are padded. */
+/* Bytes of the journal that full feeds may take: small records grow there, and blocks are padded.
+ */
 static inline uint64_t
 archive_queued_size(const struct archive_config *config)
 {

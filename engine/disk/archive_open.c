@@ -61,7 +61,8 @@ archive_memory(const struct archive_config *config, uint64_t region_size)
 	const struct state state = {.size = region_size};
 	struct journal_options journal = journal_options(config);
 	return journal_memory(&journal) + snapshots_memory(&state) +
-	       durable_memory(config->waiting_max) * (1 + config->feeds_count) + config->feeds_count * config->feed_size;
+	       durable_memory(config->waiting_max) * (1 + config->feeds_count) +
+	       config->feeds_count * config->feed_size;
 }
 
 uint64_t

@@ -246,7 +246,8 @@ uint32_t
 durable_release(struct durable *d)
 {
 	uint32_t released = 0;
-	if (__builtin_expect(d->feed != NULL ? d->feed->writer.failed : journal_failed(d->journal), 0))
+	if (__builtin_expect(
+		d->feed != NULL ? d->feed->writer.failed : journal_failed(d->journal), 0))
 		durable_fail(d);
 	if (__builtin_expect(d->announcing != 0, 0))
 		announce(d);

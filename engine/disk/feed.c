@@ -187,8 +187,8 @@ feed_drain(struct feed *f, struct durable *d, bool permitted)
 		if (entry->kind == ENTRY_AWAITED || entry->kind == ENTRY_LAZY) {
 			if (durable_room(d) == 0)
 				break;
-			durable_keep(d, header, (const uint8_t *)(header + 1),
-			    entry->kind == ENTRY_AWAITED);
+			durable_keep(
+			    d, header, (const uint8_t *)(header + 1), entry->kind == ENTRY_AWAITED);
 			number = journal_last(d->journal);
 			r->kept_seq = header->seq > r->kept_seq ? header->seq : r->kept_seq;
 		}

@@ -31,7 +31,7 @@ struct feed_writer {
 	uint64_t tail;
 	uint64_t durable; /* records up to this number are on disk */
 	uint64_t pause;	  /* counts requests to pause and to resume; odd: pause */
-	bool failed; /* the disk has */
+	bool failed;	  /* the disk has */
 };
 
 /* The pillar's records up to `last` are durable once the journal's record `number` is. */

@@ -158,7 +158,7 @@ static uint64_t
 step_space(const struct retention *r)
 {
 	return (r->config.blocks_count + 1ull) * (journal_units(r->config.block_size) + DISK_UNIT) +
- r->config.queued_size;
+	       r->config.queued_size;
 }
 
 static uint64_t
@@ -233,15 +233,16 @@ cuts_advance(struct retention *r, const struct shard *shard, uint64_t last)
 	if (r->uncovered.position > r->stable)
 		return;
 	r->covered = r->uncovered;
-	r->uncovered = (struct retention_cut){last, larger(shard->frontier, r->kept_seq) * instances};
+	r->uncovered =
+	    (struct retention_cut){last, larger(shard->frontier, r->kept_seq) * instances};
 }
 
 /* False: pillars run the machines, and must pause before these are restated. */
 static bool
 machines_are_held(struct retention *r, const struct shard *shard)
 {
-	r->awaits_pause = shard->lent_count > 0 && !shard->lent_paused &&
-			  shard->config.machine->restate != NULL;
+	r->awaits_pause =
+	    shard->lent_count > 0 && !shard->lent_paused && shard->config.machine->restate != NULL;
 	return !r->awaits_pause;
 }
 

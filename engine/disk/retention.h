@@ -33,7 +33,7 @@ struct retention_config {
 	uint64_t snapshot_after;   /* bytes journalled between two compactions */
 	uint32_t block_size;	   /* bytes of one of the journal's buffers */
 	uint32_t blocks_count;	   /* the number of those buffers */
-	uint64_t queued_size;	   /* bytes of the journal that pillars may need before they pause */
+	uint64_t queued_size; /* bytes of the journal that pillars may need before they pause */
 };
 
 /* Records up to `last` are obsolete once a snapshot reaches `position`. A stored format. */
@@ -73,10 +73,10 @@ struct retention {
 	struct retention_counters counters;
 	enum retention_phase phase;
 	enum retention_rewind rewind;
-	bool requested; /* compact at the next opportunity, however much room there is */
-	bool throttled; /* machines are waiting for a snapshot */
+	bool requested;	   /* compact at the next opportunity, however much room there is */
+	bool throttled;	   /* machines are waiting for a snapshot */
 	bool awaits_pause; /* of the pillars, whose machines are to be restated */
-	bool gap;	/* replay found a truncation that the snapshot does not reach */
+	bool gap;	   /* replay found a truncation that the snapshot does not reach */
 
 	/* Positions of checkpoints; 0: none. */
 	uint64_t declared;    /* the highest that a machine has called stable */

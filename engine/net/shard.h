@@ -102,14 +102,14 @@ struct shard_config {
 	uint16_t instance_first;		/* the first machine's, ... */
 	uint16_t instance_stride;		/* ... and from one to the next; 0: 1 */
 	const struct shard *lender; /* optional: has these instances' machines; outlives this */
-	uint64_t own_mask;			/* the own replica's bit; 0: a client node */
-	uint32_t envelope_size;			/* bytes of a message in an envelope */
-	uint32_t message_size_max;		/* bytes; 0: no segmentation */
-	uint32_t large_count;			/* outgoing large buffers */
-	uint64_t id_seed;	   /* secret bits, for the ids of large messages without a proof */
-	uint32_t assemblies_count; /* incoming */
-	uint32_t loops_max;	   /* optional: fewer than SHARD_LOOPS_MAX */
-	bool paced;		   /* needs segmentation */
+	uint64_t own_mask;	    /* the own replica's bit; 0: a client node */
+	uint32_t envelope_size;	    /* bytes of a message in an envelope */
+	uint32_t message_size_max;  /* bytes; 0: no segmentation */
+	uint32_t large_count;	    /* outgoing large buffers */
+	uint64_t id_seed;	    /* secret bits, for the ids of large messages without a proof */
+	uint32_t assemblies_count;  /* incoming */
+	uint32_t loops_max;	    /* optional: fewer than SHARD_LOOPS_MAX */
+	bool paced;		    /* needs segmentation */
 	const struct crypto_ops *crypto_ops;
 	struct crypto *crypto; /* the caller's */
 	struct shard_io io;
@@ -132,8 +132,8 @@ struct shard {
 	struct message_scope scope;
 	struct stamp stamp;
 	void **machines;
-	uint32_t lent_count; /* of `machines`, which other shards run: see shard_lend() */
-	bool lent_paused;    /* the owner's: those shards leave them untouched for now */
+	uint32_t lent_count;	     /* of `machines`, which other shards run: see shard_lend() */
+	bool lent_paused;	     /* the owner's: those shards have paused */
 	struct segmenter *segmenter; /* NULL without segmentation */
 	struct assembler *assembler;
 	struct backlog backlog;	 /* of a paced shard */

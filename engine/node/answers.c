@@ -14,7 +14,8 @@ parcel_send(struct answers *a, uint32_t pillar)
 	struct lane *lane = &a->links[pillar].answers;
 	struct parcel *p = a->filling[pillar];
 	p->frontier = a->shard->frontier;
-	p->unsettled = a->durable != NULL && (a->durable->failed || !durable_is_settled(a->durable));
+	p->unsettled =
+	    a->durable != NULL && (a->durable->failed || !durable_is_settled(a->durable));
 	p->read = 0;
 	a->filling[pillar] = NULL;
 	a->told[pillar] = p->frontier;

@@ -23,9 +23,9 @@ struct answers_counters {
 };
 
 struct answers {
-	struct shard *shard;	   /* with all machines, or with none */
-	struct parcel_link *links; /* to each pillar; the caller's */
-	uint32_t links_count;	   /* 0: the machines are here */
+	struct shard *shard;	       /* with all machines, or with none */
+	struct parcel_link *links;     /* to each pillar; the caller's */
+	uint32_t links_count;	       /* 0: the machines are here */
 	const struct durable *durable; /* with pillars and a disk; else NULL */
 	struct answers_counters counters;
 	struct parcel *filling[PILLARS_MAX];

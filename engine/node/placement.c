@@ -94,6 +94,7 @@ place(struct placement *placement, const struct placement_costs *costs,
 	uint32_t nodes_wanted =
 	    counts->client_nodes_max > 0 ? counts->client_nodes_max : LIMIT_CLIENT_NODES;
 	uint32_t nodes_max = smaller(counts->cpus, nodes_wanted);
+	nodes_max = nodes_max > counts->client_nodes_min ? nodes_max : counts->client_nodes_min;
 	uint32_t nodes = smaller(smaller(client_lcores, clients_count), nodes_max);
 	/* The last node may not be left without slots. */
 	uint32_t per_node = (clients_count + nodes - 1) / nodes;
@@ -128,6 +129,8 @@ placement_make(struct placement *placement, const struct placement_costs *costs,
 	check(replicas_count >= 1 && replicas_count <= LIMIT_REPLICAS && counts->clients >= 1);
 	check(counts->pillars <= LIMIT_PILLARS && counts->cpus >= 1);
 	uint32_t own = smaller((lcores_count + 1) / 2, replicas_count * (1 + counts->pillars));
+	if (counts->client_nodes_min > 1)
+		own = smaller(own, lcores_count - smaller(counts->client_nodes_min, lcores_count));
 	double apart = place(placement, costs, counts, own);
 	struct placement mixed;
 	if (lcores_count == 1 || counts->clients < lcores_count)

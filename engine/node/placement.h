@@ -30,6 +30,7 @@ struct placement_counts {
 	uint32_t pillars;  /* of each replica: 0 .. LIMIT_PILLARS */
 	uint32_t clients;
 	uint32_t client_nodes_max; /* 0: as many as are good */
+	uint32_t client_nodes_min; /* as far as lcores and clients go */
 };
 
 /* By the kinds of proof that `options` ask for. */

@@ -827,7 +827,8 @@ replica_deadline(const struct replica *r)
 	uint64_t at_ns = shard_deadline(r->shard);
 	if (r->archive.journal != NULL) {
 		uint64_t disk_ns = archive_deadline(&r->archive, now_ns);
-		if ((!replica_takes_more(r) || replica_feeds_wait(r)) && disk_ns > now_ns + DISK_LOOK_NS)
+		if ((!replica_takes_more(r) || replica_feeds_wait(r)) &&
+		    disk_ns > now_ns + DISK_LOOK_NS)
 			disk_ns = now_ns + DISK_LOOK_NS;
 		at_ns = disk_ns < at_ns ? disk_ns : at_ns;
 	}

@@ -112,7 +112,11 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 	    {"faults", apart ? "cluster file" : "--faults", NULL, p->faults},
 	    {"instances", apart ? "cluster file" : "--instances", NULL, p->instances_count},
 	    {"clients", apart ? "--slots and client nodes" : "--clients", NULL, plan->slots_total},
-	    {"clients-per-node", apart ? "--slots" : "--cores", NULL, plan->slots_per_node},
+	    {"clients-per-node",
+		apart			   ? "--slots"
+		: options_service(options) ? "--front-ends"
+					   : "--cores",
+		NULL, plan->slots_per_node},
 	    {"app", "--app", plan->executor.app->name, 0},
 	    {"app-memory", "--app-memory", NULL, options->app_memory_mib},
 	    {"seed", "--seed", NULL, options->seed},

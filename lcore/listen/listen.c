@@ -20,6 +20,7 @@ enum {
 	FILES_SPARE = 32,     /* of these, the ones that it may open while it serves */
 	LOOK_MS = 1000,	      /* between two looks for idle connections */
 	TEXT_SPARE = 64 << 10,
+	ID_BITS = 40, /* of a connection's id; those above tell the front end */
 };
 
 static const uint64_t SOCKET_MARK = UINT64_MAX;
@@ -55,7 +56,7 @@ password_read(struct listen *l, const char *path, char *error)
 }
 
 static bool
-address_open(struct listen *l, const struct options *o, char *error)
+address_open(struct listen *l, const struct options *o, uint32_t index, char *error)
 {
 	if (!listen_address_parse(&l->address, o->listen))
 		return fail(error,
@@ -68,7 +69,8 @@ address_open(struct listen *l, const struct options *o, char *error)
 		    "an "
 		    "address of this machine alone, as 127.0.0.1:%u",
 		    o->listen, l->address.port);
-	l->socket = listen_address_open(&l->address);
+	enum listen_sharing first = o->front_ends > 1 ? LISTEN_FIRST : LISTEN_ALONE;
+	l->socket = listen_address_open(&l->address, index == 0 ? first : LISTEN_JOINS);
 	if (l->socket >= 0)
 		return true;
 	int reason = -l->socket;
@@ -83,10 +85,10 @@ address_open(struct listen *l, const struct options *o, char *error)
 
 /* Each connection is a file: as many as the system lets this process have. */
 static void
-files_raise(struct listen *l)
+files_raise(const struct listen *l, uint32_t count)
 {
 	struct rlimit limit;
-	rlim_t wanted = l->peers_max + FILES_OWN_MAX;
+	rlim_t wanted = (rlim_t)count * l->peers_max + FILES_OWN_MAX;
 	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
 		return;
 	if (limit.rlim_cur < wanted) {
@@ -163,11 +165,12 @@ memory_open(struct listen *l)
 }
 
 bool
-listen_open(struct listen *l, const struct options *options, char *error)
+listen_open(struct listen *l, const struct options *options, uint32_t index, char *error)
 {
 	*l = (struct listen){
 	    .peers_max = options->connections_max,
 	    .idle_timeout_ns = options->idle_timeout_ns,
+	    .next_id = (uint64_t)index << ID_BITS,
 	    .socket = -1,
 	    .epoll = epoll_create1(EPOLL_CLOEXEC),
 	    .spare_file = open("/dev/null", O_RDONLY | O_CLOEXEC),
@@ -178,7 +181,7 @@ listen_open(struct listen *l, const struct options *options, char *error)
 	TAILQ_INIT(&l->active);
 	TAILQ_INIT(&l->parked);
 	TAILQ_INIT(&l->probing);
-	files_raise(l);
+	files_raise(l, index + 1);
 	/* Buffers and logs are sparse; pages_enlarge_advised() exempts the replicated state. */
 	prctl(PR_SET_THP_DISABLE, 1ul, 0ul, 0ul, 0ul);
 	if (l->epoll < 0 || !memory_open(l))
@@ -187,7 +190,7 @@ listen_open(struct listen *l, const struct options *options, char *error)
 		    l->peers_max);
 	bool socket = options->listen != NULL;
 	if (!password_read(l, options->requirepass_file, error) ||
-	    (socket && !address_open(l, options, error)))
+	    (socket && !address_open(l, options, index, error)))
 		return false;
 	l->server.blocks = &l->blocks;
 	l->server.op_size_max = l->turn.op_size_max;

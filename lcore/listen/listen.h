@@ -161,9 +161,10 @@ struct listen {
 
 /*
  * Takes the address and the memory, and reads the password. False with one line in `error`
- * (LISTEN_ERROR_SIZE); listen_close() undoes what was done.
+ * (LISTEN_ERROR_SIZE); listen_close() undoes what was done. The front ends of one process share
+ * the address, and are opened in the order of their `index`.
  */
-bool listen_open(struct listen *l, const struct options *options, char *error);
+bool listen_open(struct listen *l, const struct options *options, uint32_t index, char *error);
 void listen_close(struct listen *l);
 
 /* All that it takes, its client node's shard included. */

@@ -70,7 +70,7 @@ listen_address_text(const struct sockaddr_storage *bytes, char *text)
 }
 
 int
-listen_address_open(const struct listen_address *address)
+listen_address_open(const struct listen_address *address, enum listen_sharing sharing)
 {
 	const int on = 1;
 	int family = address->bytes.ss_family;
@@ -80,8 +80,13 @@ listen_address_open(const struct listen_address *address)
 	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 	if (family == AF_INET6)
 		setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
-	if (bind(fd, (const struct sockaddr *)&address->bytes, address->size) == 0 &&
-	    listen(fd, BACKLOG) == 0)
+	if (sharing == LISTEN_JOINS)
+		setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
+	bool bound = bind(fd, (const struct sockaddr *)&address->bytes, address->size) == 0;
+	/* Only now, so that the first socket does not join those of another program. */
+	if (bound && sharing == LISTEN_FIRST)
+		setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
+	if (bound && listen(fd, BACKLOG) == 0)
 		return fd;
 	int error = -errno;
 	close(fd);

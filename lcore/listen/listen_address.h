@@ -27,7 +27,10 @@ bool listen_address_loopback(const struct listen_address *address);
 /* "127.0.0.1:6379", "[::1]:6379"; `text` has LISTEN_ADDRESS_TEXT_SIZE. */
 void listen_address_text(const struct sockaddr_storage *bytes, char *text);
 
+/* The kernel spreads connections over the sockets that share an address. */
+enum listen_sharing { LISTEN_ALONE, LISTEN_FIRST, LISTEN_JOINS };
+
 /* A socket that listens there and never blocks, or a negative errno. */
-int listen_address_open(const struct listen_address *address);
+int listen_address_open(const struct listen_address *address, enum listen_sharing sharing);
 
 #endif

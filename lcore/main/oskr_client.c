@@ -100,7 +100,7 @@ main(int argc, char **argv)
 	if (!program_outputs(&program))
 		return PROGRAM_BAD_START;
 	bool listens = program.options.listen != NULL;
-	if (listens && !listen_open(&listen, &program.options, error))
+	if (listens && !listen_open(&listen, &program.options, 0, error))
 		return program_fail(&program, "%s", error);
 	launch_look(&program.machine);
 	status = program_start(&program, process_memory_mib(&program.options, 1), 1);

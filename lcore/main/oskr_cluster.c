@@ -63,20 +63,22 @@ main(int argc, char **argv)
 	if (!program_outputs(&program))
 		return PROGRAM_BAD_START;
 	launch_look(&program.machine);
-	static struct listen listen;
+	static struct listen listens[LIMIT_CLIENT_NODES];
 	char error[LISTEN_ERROR_SIZE];
 	bool service = options_service(o);
-	if (service && !listen_open(&listen, o, error))
-		return program_fail(&program, "%s", error);
+	for (uint32_t i = 0; service && i < o->front_ends; i++) {
+		if (!listen_open(&listens[i], o, i, error))
+			return program_fail(&program, "%s", error);
+	}
 	/* One lcore that sleeps serves all; see listen_wait.c. */
-	uint32_t cores = o->cores == CORES_ONE || service ? 1 : 0;
+	uint32_t cores = o->cores == CORES_ONE || (service && o->front_ends == 1) ? 1 : 0;
 	uint32_t memory_mib = cluster_memory_mib(o, cores == 1 ? 1 : program.machine.cpus_count);
 	status = program_start(&program, memory_mib, cores);
 	if (status != PROGRAM_GOES_ON)
 		return status;
-	status = cluster_main(&program, service ? &listen : NULL);
-	if (service)
-		listen_close(&listen);
+	status = cluster_main(&program, service ? listens : NULL);
+	for (uint32_t i = 0; service && i < o->front_ends; i++)
+		listen_close(&listens[i]);
 	launch_end();
 	return status;
 }

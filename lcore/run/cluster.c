@@ -73,8 +73,8 @@ lcores_divide(struct cluster *c)
 	    .replicas = c->replicas_count,
 	    .pillars = c->options->pillars,
 	    .clients = c->options->clients,
-	    /* All connections are one node's. */
-	    .client_nodes_max = options_service(c->options) ? 1 : 0,
+	    .client_nodes_max = options_service(c->options) ? c->options->front_ends : 0,
+	    .client_nodes_min = c->options->front_ends,
 	};
 	placement_make(&c->placement, &costs, &counts);
 	c->clients_count = (uint16_t)c->placement.client_nodes;
@@ -427,6 +427,13 @@ timestamps_resume(struct cluster *c)
 	c->plan.protocol.timestamp_first = timestamps_next(first, nonce_draw());
 }
 
+static struct listen *
+listen_of(const struct cluster *c, const struct cluster_config *config, uint32_t node)
+{
+	bool listens = config->listen != NULL && node >= c->replicas_count;
+	return listens ? &config->listen[node - c->replicas_count] : NULL;
+}
+
 static bool
 nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
 {
@@ -478,7 +485,7 @@ nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
 			},
 		    .spare = c->options->restart_ns > 0 && !kept,
 		    .workload = c->nodes[i].workload,
-		    .listen = i == c->replicas_count ? config->listen : NULL,
+		    .listen = listen_of(c, config, i),
 		    .pillars = spread ? &c->pillars[i * c->plan.pillars_count] : NULL,
 		    .places = places,
 		    .observer = i == c->observed ? recorder_log_observer(c->log) : NULL,
@@ -735,6 +742,25 @@ cluster_team(struct cluster *c, uint32_t lcore)
 	return c->helpers == NULL ? NULL : helpers_team(c->helpers, lcore);
 }
 
+static bool
+nodes_place(struct cluster *c, char *error)
+{
+	if (c->helpers_count >= c->lcores_count) {
+		snprintf(error, ERROR_SIZE,
+		    "--helpers %u need more lcores than there are (%u): give EAL more with -l",
+		    c->helpers_count, c->lcores_count);
+		return false;
+	}
+	lcores_divide(c);
+	if (c->clients_count >= c->options->front_ends)
+		return true;
+	snprintf(error, ERROR_SIZE,
+	    "--front-ends %u need an lcore and a share of --clients each: give fewer, or EAL more "
+	    "lcores with -l",
+	    c->options->front_ends);
+	return false;
+}
+
 bool
 cluster_open(struct cluster *c, const struct cluster_config *config, char *error)
 {
@@ -746,13 +772,8 @@ cluster_open(struct cluster *c, const struct cluster_config *config, char *error
 	    .replicas_count = (uint16_t)config->options->replicas,
 	    .data.file = -1,
 	};
-	if (c->helpers_count >= c->lcores_count) {
-		snprintf(error, ERROR_SIZE,
-		    "--helpers %u need more lcores than there are (%u): give EAL more with -l",
-		    c->helpers_count, c->lcores_count);
+	if (!nodes_place(c, error))
 		return false;
-	}
-	lcores_divide(c);
 	if (!loops_open(c, config)) {
 		snprintf(error, ERROR_SIZE, "not enough memory for %u nodes", c->nodes_count);
 		return false;
@@ -793,8 +814,8 @@ cluster_open(struct cluster *c, const struct cluster_config *config, char *error
 	};
 	control_init(&c->control, &control);
 	loop_add(&c->loops[0], control_poll, &c->control);
-	if (config->listen != NULL)
-		listen_waits(config->listen, c, c->nodes[c->replicas_count].lcore);
+	for (uint32_t i = 0; config->listen != NULL && i < c->clients_count; i++)
+		listen_waits(&config->listen[i], c, c->nodes[c->replicas_count + i].lcore);
 	return true;
 }
 

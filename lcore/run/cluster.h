@@ -30,7 +30,7 @@ struct cluster_config {
 	const struct launch_lcores *lcores; /* one loop each; outlives the cluster */
 	enum loop_idle idle;
 	const struct clock *clock;
-	struct listen *listen; /* operations come from there, not from workloads; or NULL */
+	struct listen *listen; /* of each client node, in place of its workload; or NULL */
 	/*
 	 * NULL, or what puts something of the caller's between a node and the switch: called
 	 * for each node while the cluster is opened; the queue it returns is the node's, and is

@@ -77,7 +77,9 @@ listen_waits(struct listen *l, struct cluster *cluster, uint32_t lcore)
 	}
 	check(l->notes != NULL);
 	l->loop = &cluster->loops[lcore];
-	if (options_given(cluster->options, OPTION_IDLE))
+	/* This front end cannot tell whether replicas on its lcore have work from the others. */
+	bool shared = cluster->options->front_ends > 1 && l->loop->tasks_count > 1;
+	if (options_given(cluster->options, OPTION_IDLE) || shared)
 		return;
 	l->loop->wait = wait_idle;
 	l->loop->wait_self = l;

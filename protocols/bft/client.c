@@ -240,7 +240,8 @@ is_awaited(const struct client *c, const struct message_header *h)
 	const struct slot *slot = &c->slots[client_slots_index(&c->ops, h)];
 	/* Only a vector of MACs can hold at some replicas and not at others. */
 	if (h->type == BFT_MUST_SIGN)
-		return c->ops.config.request_proof == PROOF_VECTOR && !slot->must_sign && !slot->reading;
+		return c->ops.config.request_proof == PROOF_VECTOR && !slot->must_sign &&
+		       !slot->reading;
 	/* A timestamp is either a READ's or a REQUEST's, never both. */
 	return slot->reading == ((h->view & BFT_REPLY_READ) != 0);
 }

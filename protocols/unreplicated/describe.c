@@ -12,7 +12,6 @@ type_name(uint8_t type)
 
 static const struct protocol_rule rules[] = {
     MUTANT(BFT_UNAWAITED, "--disk"),
-    MUTANT(ENGINE_BARRIER_OMITTED, "--instances 2 --pillars 2 --disk"),
     {0},
 };
 

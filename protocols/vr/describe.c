@@ -24,8 +24,6 @@ static const struct protocol_rule rules[] = {
     MUTANT(CFT_SLOW_DISK_LEADS, "--faults swarm -f 1 -n 3 --disk"),
     MUTANT(VR_WAITS_ALONE, "--faults swarm -f 1 -n 3"),
     MUTANT(CFT_CLOCK_TRUSTED, "--faults swarm -f 1 -n 3"),
-    MUTANT(VR_READS_BEFORE_START, "--faults swarm -f 1 -n 3 --instances 1 --read-only"),
-    MUTANT(ENGINE_FEED_UNAWAITED, "--faults power -f 1 -n 3 --instances 2 --pillars 2 --disk"),
     {0},
 };
 

@@ -139,6 +139,22 @@ def ended_and_started(folder: str) -> None:
             need(store.cli("set", "greeting", "again") == "OK", f"{mode}: set again")
 
 
+def front_ends_share_the_store(folder: str) -> None:
+    """Connections spread over two lcores, whose increments all count, also after kill -9."""
+    options = ["-m", "vr", "--data", os.path.join(folder, "data"), *SMALL, "--instances", "2",
+               "--pillars", "2", "--front-ends", "2"]
+    if len(rig.cpus()) < 2:
+        raise rig.Skipped("two front ends need two CPUs")
+    for life, kind in enumerate([Doomed, Store]):
+        with kind(folder, *options) as store:
+            front_ends = {int(store.cli("client", "id")) >> 40 for _ in range(40)}
+            need(front_ends == {0, 1}, f"connections came to front ends {front_ends}")
+            subprocess.run(["redis-benchmark", "-p", str(store.port), "-n", "2000", "-c", "20",
+                            "incr", "count"], check=True, capture_output=True, timeout=RUN_S)
+            count = store.cli("get", "count")
+            need(count == str(2000 * (life + 1)), f"life {life}: the count is {count}")
+
+
 def starts_refused(folder: str) -> None:
     """One line that says what to do, and exit status 2."""
     data = os.path.join(folder, "data")
@@ -276,7 +292,7 @@ def kept(store: Store, life: int) -> None:
 
 
 STORIES = [killed_under_load, processes_killed_at_once, ended_and_started, damaged_and_mended,
-           damaged_too_much, starts_refused, processes_refused]
+           damaged_too_much, front_ends_share_the_store, starts_refused, processes_refused]
 
 
 def main() -> int:

@@ -149,6 +149,7 @@ test('traces', find_program('..' / 'traces.py'), args: sim_here, suite: ['sim', 
 # Several instances, on one lcore or with pillars, as the seed says; and one with a pillar of its
 # own. Fewer seeds where sanitizers look on.
 pillar_seeds = get_option('b_sanitize') == 'none' ? '40' : '4'
+pillar_disk = ['--faults', 'swarm', '--disk', '--pillars', '2']
 foreach run : [
   ['pbft', '1', ['--pillars', '1']],
   ['pbft', '2', []],
@@ -159,15 +160,13 @@ foreach run : [
   ['hotstuff', '1', ['--pillars', '1']],
   ['hotstuff2', '1', ['--pillars', '1']],
   ['unreplicated', '4', []],
+  ['unreplicated', '2', pillar_disk],
+  ['vr', '2', pillar_disk],
+  ['pbft', '3', pillar_disk],
+  ['hotstuff2', '2', pillar_disk],
 ]
   test('sim_pillars_@0@_@1@'.format(run[0], run[1]), sim_here,
     args: ['-m', run[0], '--instances', run[1], '--seeds', pillar_seeds, '--quiet', run[2]],
-    suite: ['sim', 'simulated'], timeout: 900, env: untouched)
-endforeach
-foreach mode : ['unreplicated', 'vr', 'pbft', 'hotstuff2']
-  test('sim_pillars_disk_' + mode, sim_here,
-    args: ['-m', mode, '--faults', 'swarm', '--disk', '--instances', '3', '--pillars', '2',
-      '--seeds', get_option('b_sanitize') == 'none' ? '12' : '2', '--quiet'],
     suite: ['sim', 'simulated'], timeout: 900, env: untouched)
 endforeach
 

@@ -281,8 +281,7 @@ recovery_follow(struct sim_node *node)
 		return;
 	/* A power cut can fall between a recovery and its note, which is then lost or repeated. */
 	if (sim->config->drive != NULL && node->disk != NULL && node->machine->recovering != NULL)
-		node->recovering =
-		    sim_node_recovers(node) || node_unannounced(node) != 0;
+		node->recovering = sim_node_recovers(node) || node_unannounced(node) != 0;
 	else if (sim->config->protocol.announces)
 		node->recovering =
 		    (uint32_t)__builtin_popcountll(node->recovered) < sim->options.instances;

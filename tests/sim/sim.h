@@ -533,8 +533,8 @@ void *node_machine(const struct sim_node *node, uint32_t instance);
 
 /* ---- sim_unit.c: several units of one node --------------------------------- */
 
-/* After a burst: wakes each unit to which the other end of a feed has reported. */
-void units_wake_by_feeds(struct sim_node *node);
+/* As unit_wake(); also wakes each unit to which the burst has reported through a feed. */
+void unit_wake_after_burst(struct sim_unit *unit);
 
 /* The instances whose recovery note waits for the disk, as a mask. */
 uint64_t node_unannounced(const struct sim_node *node);

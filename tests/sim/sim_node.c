@@ -788,7 +788,8 @@ unit_audit(struct sim_unit *unit)
 		node->machine->audit(s->machines[i]);
 	int64_t known = s->outbox.sends_ready;
 	if (node->disk != NULL)
-		known += unit->pillar != NULL ? unit->pillar->durable.count : node->replica->archive.durable.count;
+		known += unit->pillar != NULL ? unit->pillar->durable.count
+					      : node->replica->archive.durable.count;
 	if (unit->envelopes_out != known)
 		sim_fail(node->sim, "memory: node %u lost %ld envelopes", node->index,
 		    (long)(unit->envelopes_out - known));
@@ -895,6 +896,5 @@ node_run(struct sim_node *node)
 			  node->index);
 	unit->busy_until_ns =
 	    sim->now_ns + sim->around.service_ns + sim->around.service_ns / 10 * count;
-	unit_wake(unit);
-	units_wake_by_feeds(node);
+	unit_wake_after_burst(unit);
 }

@@ -86,8 +86,10 @@ unit_news_ns(const struct sim_unit *unit)
 }
 
 void
-units_wake_by_feeds(struct sim_node *node)
+unit_wake_after_burst(struct sim_unit *unit)
 {
+	struct sim_node *node = unit->node;
+	unit_wake(unit);
 	for (uint32_t i = 0; node->pillars_count > 0 && i <= node->pillars_count; i++) {
 		if (feeds_have_news(&node->units[i]))
 			unit_wake(&node->units[i]);

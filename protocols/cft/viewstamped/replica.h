@@ -191,8 +191,9 @@ struct vr {
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct requests requests;
 	struct reads reads;
-	uint64_t rounds[BFT_REPLICAS_MAX]; /* of reads: the last that each has answered, or we sent */
-	struct progress progress; /* match: as of this view */
+	uint64_t
+	    rounds[BFT_REPLICAS_MAX]; /* of reads: the last that each has answered, or we sent */
+	struct progress progress;     /* match: as of this view */
 	struct progress_gap gap;
 	struct vr_figures figures;
 	struct vitals vitals;

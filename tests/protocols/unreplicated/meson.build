@@ -9,3 +9,4 @@ protocol_units += {
   'unreplicated': files('unit_unreplicated.c'),
   'unreplicated_client': files('unit_unreplicated_client.c'),
 }
+protocol_mutants += {'mutants_unreplicated': files('unit_mutants_unreplicated.c')}

@@ -204,7 +204,8 @@ screened_out_by_the_client(void)
 	for (uint8_t type = 0; type < 32; type++) {
 		reply_make(12, 1)->type = type;
 		struct message m = parsed(client->incoming);
-		bool known = type == MESSAGE_REPLY || type == MESSAGE_REPLY_LOST || type == BFT_READ;
+		bool known =
+		    type == MESSAGE_REPLY || type == MESSAGE_REPLY_LOST || type == BFT_READ;
 		CU_ASSERT_EQUAL(rig_screen(client, &m), known ? VERDICT_STEP : VERDICT_DROP);
 	}
 	reply_make(12, 1);

@@ -38,7 +38,38 @@ static const struct scenario crossed_waits_scenario = {
 	    .fault = {.kind = FAULT_CRASH, .from = R(0) | R(1)}}},
 };
 
+static bool
+acknowledges_entries(struct sim *sim, const struct message_header *header, uint16_t to)
+{
+	(void)sim, (void)to;
+	return header->seq != 0;
+}
+
+/* Clients that have missed a reply learn the new view from a repeated one, and go on to read. */
+static const struct scenario early_reads_scenario = {
+    .id = "VR early reads",
+    .story = "a new primary's view is confirmed for reads before its log is committed",
+    .mode = "vr",
+    .clients = 48,
+    .batch = 16,
+    .operations = 6000,
+    .lost = R(0),
+    .settings = {.reads = true},
+    .rules = {{.type = MESSAGE_REPLY, .to = R(4), .at_ns = 90 * MS, .until = 3, .act = SCENARIO_DROP},
+	{.type = MESSAGE_REPLY,
+	    .from = R(0),
+	    .to = R(3),
+	    .at_ns = 100 * MS,
+	    .times = 1,
+	    .lasting = true,
+	    .act = SCENARIO_FAULT,
+	    .fault = {.kind = FAULT_CRASH, .from = R(0)}},
+	{.type = VR_START_VIEW, .times = 1},
+	{.type = VR_PREPARE_OK, VIEW(1), .like = acknowledges_entries, .act = SCENARIO_DROP}},
+};
+
 static const struct mutant mutants[] = {
+    {"reads before the view's log", &early_reads_scenario, 40, VR_READS_BEFORE_START, 0},
     {"a restarted primary leads on", &unwritten_batch_scenario, 10, VR_LEADS_AGAIN, 0},
     {"waiting for a sibling blocks view changes", &crossed_waits_scenario, 10, VR_OTHERS_UNHEARD,
 	0},

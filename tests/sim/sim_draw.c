@@ -13,6 +13,7 @@ enum {
 	STREAM_SWARM = 4,
 	STREAM_SETTINGS = 5,
 	STREAM_PILLARS = 0x9111a, /* of sim_draw() */
+	STREAM_READS = 0x4ead5,
 	STREAM_INSTANCES = 0x1257a,
 	STREAM_FAULTS = 0xfa175,
 	STREAM_OPERATIONS = 0x09e7a,
@@ -305,6 +306,20 @@ settings_drawn(const struct sim *sim)
 	return settings;
 }
 
+/* The few that a mode without replication has. */
+static void
+single_settings_set(struct sim *sim)
+{
+	const struct sim_config *config = sim->config;
+	struct options *o = &sim->options;
+	if (config->settings != NULL)
+		o->reads |= config->settings->reads;
+	else if (config->drawn)
+		o->reads |= sim_draw(sim, STREAM_READS, 0) % 3 == 0;
+	if (o->data != NULL && o->checkpoint_interval < o->window)
+		o->checkpoint_interval = o->window;
+}
+
 /* Options that were given stay. */
 static void
 settings_set(struct sim *sim, const struct sim_settings *settings)
@@ -356,8 +371,10 @@ sim_sizes_draw(struct sim *sim)
 		sim->around = *config->around;
 	load_set(sim);
 	nodes_count(sim);
-	if ((config->protocol.protocol->flags & PROTOCOL_SINGLE) != 0)
+	if ((config->protocol.protocol->flags & PROTOCOL_SINGLE) != 0) {
+		single_settings_set(sim);
 		return;
+	}
 	struct sim_settings settings = {0};
 	if (config->settings != NULL)
 		settings = *config->settings;

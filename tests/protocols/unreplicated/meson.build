@@ -9,4 +9,5 @@ protocol_units += {
   'unreplicated': files('unit_unreplicated.c'),
   'unreplicated_client': files('unit_unreplicated_client.c'),
 }
-protocol_mutants += {'mutants_unreplicated': files('unit_mutants_unreplicated.c')}
+protocol_mutants += {'mutants_unreplicated': files('unit_mutants_unreplicated.c',
+  '../../../engine/disk/feed.c', '../../../engine/node/pillar.c')}

@@ -24,8 +24,9 @@ static const struct scenario cut_after_reply_scenario = {
 };
 
 static const struct mutant mutants[] = {
-    {"a pillar does not wait for the disk", &cut_after_reply_scenario, 10, ENGINE_FEED_UNAWAITED, 0},
-    {"nor for its siblings' records", &cut_after_reply_scenario, 40, ENGINE_BARRIER_OMITTED, 0},
+    {"a pillar does not wait for the disk", &cut_after_reply_scenario, 10, ENGINE_FEED_UNAWAITED,
+	0},
+    {"nor for its siblings' records", &cut_after_reply_scenario, 200, ENGINE_BARRIER_OMITTED, 0},
 };
 
 static void

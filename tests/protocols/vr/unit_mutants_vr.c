@@ -55,7 +55,12 @@ static const struct scenario early_reads_scenario = {
     .operations = 6000,
     .lost = R(0),
     .settings = {.reads = true},
-    .rules = {{.type = MESSAGE_REPLY, .to = R(4), .at_ns = 90 * MS, .until = 3, .act = SCENARIO_DROP},
+    .rules = {{.type = MESSAGE_REPLY,
+		  .to = R(4),
+		  .at_ns = 60 * MS,
+		  .until = 3,
+		  .optional = true,
+		  .act = SCENARIO_DROP},
 	{.type = MESSAGE_REPLY,
 	    .from = R(0),
 	    .to = R(3),
@@ -69,7 +74,7 @@ static const struct scenario early_reads_scenario = {
 };
 
 static const struct mutant mutants[] = {
-    {"reads before the view's log", &early_reads_scenario, 40, VR_READS_BEFORE_START, 0},
+    {"reads before the view's log", &early_reads_scenario, 60, VR_READS_BEFORE_START, 0},
     {"a restarted primary leads on", &unwritten_batch_scenario, 10, VR_LEADS_AGAIN, 0},
     {"waiting for a sibling blocks view changes", &crossed_waits_scenario, 10, VR_OTHERS_UNHEARD,
 	0},

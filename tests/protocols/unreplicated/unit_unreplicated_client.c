@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The client of protocols/unreplicated by itself, step by step. */
+#include "protocols/common/wire.h"
 #include "tests/protocols/unreplicated/unreplicated_rig.h"
 
 static void

@@ -95,7 +95,10 @@ struct slot {
 	struct bank banks[PBFT_BANKS];
 };
 
-/* Body of STATUS; in answers to one that recovers, the lives that its sender knows follow. */
+/*
+ * Body of STATUS; in answers to one that recovers, the lives that its sender knows follow. The
+ * header's seq is a number that grows with each STATUS of a life.
+ */
 struct status_body {
 	uint64_t stable;   /* h */
 	uint64_t executed; /* and committed: all up to here */
@@ -119,7 +122,11 @@ struct peer {
 	struct status_body status; /* the last, of `status_view` */
 	uint64_t status_view;
 	uint64_t answered_ns;
-	uint64_t answer_seq; /* next slot of the answer under way; 0: none */
+	uint64_t newest_life;	/* of its newest STATUS that was answered */
+	uint64_t newest_number; /* of that STATUS */
+	uint64_t newest_ns;	/* when that STATUS came */
+	uint64_t former_ns;	/* when a STATUS of a former life was last refused with a LIFE */
+	uint64_t answer_seq;	/* next slot of the answer under way; 0: none */
 	uint64_t answer_end;
 	uint64_t answer_changes; /* VIEW-CHANGEs still to be relayed, mask */
 	bool answer_view;	 /* the NEW-VIEW, too */
@@ -184,6 +191,7 @@ struct pbft {
 	uint64_t untimely;    /* the last batch of this view that was refused for its time */
 	uint64_t tick_at_ns;
 	uint64_t tick;
+	uint64_t status_number; /* of the last own STATUS */
 	uint64_t tick_mark;	/* a sum of what grows when something moves, at the last tick */
 	uint64_t tick_executed; /* `executed` at the last tick */
 	uint64_t tick_committed;

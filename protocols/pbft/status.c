@@ -12,6 +12,7 @@ enum {
 	ANSWER_SENDS = 6,      /* in one step */
 	BATCHES_PER_TICK = 64, /* served to one replica */
 	FETCHES_PER_TICK = 8,  /* asked for, in each part of the log */
+	ASKED_SHIFT = 56,      /* from this bit on a FETCH's view is 1 + who is asked; 0: anybody */
 };
 
 /* A batch that was asked for proves itself: its digest is known. */
@@ -57,7 +58,7 @@ status_fetch(struct pbft *r, struct slot *s, struct outbox *out)
 		ask &= ask - 1;
 	struct word word = {
 	    .type = PBFT_FETCH,
-	    .view = r->me.view,
+	    .view = ((uint64_t)__builtin_ctzll(ask) + 1) << ASKED_SHIFT | r->me.view,
 	    .seq = s->seq,
 	    .digest32 = digest32,
 	};
@@ -111,10 +112,13 @@ status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 	    .adopting = lives_is_adopting(&r->lives),
 	};
 	status_fill(r, &b);
+	/* The clock carries the number over a restart from disk, which keeps the life. */
+	r->status_number = max_u64(r->status_number + 1, r->me.wall_us);
 	struct draft draft = {
 	    .type = PBFT_STATUS,
 	    .body_size = sizeof(b),
 	    .view = max_u64(r->changes.offered.view, r->me.view),
+	    .seq = r->status_number,
 	    .body = &b,
 	};
 	lives_send_status(&r->lives, to, draft, echo != 0, out);
@@ -248,6 +252,39 @@ changes_in_turn(const struct pbft *r, uint16_t asking)
 	return mask;
 }
 
+/*
+ * "messages are retransmitted at a bounded rate": who floods gains nothing. Anybody can replay an
+ * old STATUS, so one that is newer than all before has a share of its own, and ends the answer to
+ * an old one. False: the share is used up.
+ */
+static bool
+share_take(const struct pbft *r, struct peer *p, uint64_t life, uint64_t number)
+{
+	bool newest = life != p->newest_life ? life > p->newest_life : number > p->newest_number;
+	uint64_t last_ns = newest ? p->newest_ns : p->answered_ns;
+	if ((p->answer_seq != 0 && last_ns == p->answered_ns) ||
+	    r->me.now_ns - last_ns < r->tick_ns / 4)
+		return false;
+	p->answered_ns = r->me.now_ns;
+	if (newest) {
+		p->newest_life = life;
+		p->newest_number = number;
+		p->newest_ns = r->me.now_ns;
+	}
+	return true;
+}
+
+/* The sender of a former life's STATUS may be alive, and not know of the higher number. */
+static void
+former_refuse(struct pbft *r, uint16_t from)
+{
+	struct peer *p = &r->peers[from];
+	if (r->me.now_ns - p->former_ns < r->tick_ns / 4 || !RULE(PBFT_LIFE_UNTOLD))
+		return;
+	p->former_ns = r->me.now_ns;
+	r->lives.due |= replica_bit(from);
+}
+
 void
 status_on_message(struct pbft *r, const struct message *m)
 {
@@ -258,20 +295,13 @@ status_on_message(struct pbft *r, const struct message *m)
 	view_change_learn(r, m->body + sizeof(b), m->body_size - (uint32_t)sizeof(b));
 	recover_on_status(r, from, &b);
 	view_change_meet(r, from, b.life);
-	bool former = b.life < r->lives.of[from].told;
-	/* "messages are retransmitted at a bounded rate": who floods gains nothing. */
-	if (p->answer_seq != 0 || r->me.now_ns - p->answered_ns < r->tick_ns / 4)
-		return;
-	if (former ||
-	    (b.nonce != 0 && !lives_may_answer(&r->lives, from, b.life, b.adopting != 0))) {
-		/* Its sender may be alive, and not know of the higher number. */
-		if (former && RULE(PBFT_LIFE_UNTOLD)) {
-			p->answered_ns = r->me.now_ns;
-			r->lives.due |= replica_bit(from);
-		}
+	if (b.life < r->lives.of[from].told) {
+		former_refuse(r, from);
 		return;
 	}
-	p->answered_ns = r->me.now_ns;
+	if ((b.nonce != 0 && !lives_may_answer(&r->lives, from, b.life, b.adopting != 0)) ||
+	    !share_take(r, p, b.life, m->header->seq))
+		return;
 	p->status = b;
 	p->status_view = m->header->view;
 	if (r->me.config.durable)
@@ -283,7 +313,7 @@ status_on_message(struct pbft *r, const struct message *m)
 	if (behind && (endorsements_are_needed(&r->endorsements) || b.nonce != 0))
 		endorsements_repeat(&r->endorsements, from);
 	p->answer_changes = 0;
-	if (p->answer_view) {
+	if (behind && present != NULL) {
 		p->answer_changes = change_members(present);
 		if (m->header->view == r->me.view)
 			p->answer_changes &= b.wanted != 0 ? b.wanted : ~b.changes;
@@ -418,7 +448,10 @@ status_on_fetch(struct pbft *r, const struct message *m, struct outbox *out)
 	struct slot *s = log_find(r, h->seq);
 	struct peer *p = &r->peers[h->sender];
 	uint32_t size;
-	if (s == NULL || p->batches >= BATCHES_PER_TICK)
+	/* A liar that was asked must not use up the sender's share here by replays. */
+	uint64_t asked = h->view >> ASKED_SHIFT;
+	if (s == NULL || p->batches >= BATCHES_PER_TICK ||
+	    (asked != 0 && asked - 1 != r->me.config.self))
 		return;
 	const uint8_t *bytes = log_body(r, s, h->digest, &size);
 	if (bytes == NULL || size == 0)

@@ -44,6 +44,7 @@ struct node {
 static struct {
 	struct protocol_config config;
 	uint64_t now_ns;
+	uint64_t wall_us;
 	uint64_t cut_off;  /* replicas that neither hear nor are heard, mask */
 	uint64_t lossy;	   /* types of messages that are lost, mask */
 	uint64_t unlooped; /* types of messages whose sender loses its own copy, mask */
@@ -171,6 +172,7 @@ node_step(struct node *node, struct event event)
 	struct result result;
 	for (uint32_t next = 0, count = 0;; next++) {
 		event.now_ns = node->me->now_ns = event.type == EVENT_REMEMBERED ? 0 : rig.now_ns;
+		event.wall_us = rig.wall_us;
 		struct outbox *out = outbox_open(node);
 		RIG_MACHINE.step(node->me, &event, out);
 		RIG_MACHINE.audit(node->me);

@@ -6,6 +6,7 @@ protocol_units += {
   'pbft_decide': files('unit_pbft_decide.c'),
   'pbft_lives': files('unit_pbft_lives.c'),
   'pbft_proposals': files('unit_pbft_proposals.c'),
+  'pbft_replays': files('unit_pbft_replays.c'),
 }
 protocol_scenarios += {
   'scenarios_changes': files('unit_scenarios_changes.c'),

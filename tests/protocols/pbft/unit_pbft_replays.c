@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A liar replays what a correct PBFT replica once asked, to use up its share of the answers. */
+#include "protocols/pbft/replica.h"
+
+#define RIG_MACHINE    pbft_replica
+#define RIG_REPLICA(i) ((struct pbft *)rig.nodes[i].me)
+#include "tests/protocols/bft/cluster_rig.h"
+
+enum {
+	LIAR = 0,
+	VICTIM = 3,
+	SLOTS = 40,   /* more than one answer covers */
+	FETCHES = 64, /* as many as are served in a tick */
+};
+
+/* The log is long, and every replica has sent a STATUS. */
+static void
+cluster_open(bool durable)
+{
+	rig_open(1, durable);
+	rig.config.checkpoint_interval = 64;
+	rig.wall_us = 1000000;
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++) {
+		rig.nodes[i].journal_count = 0;
+		rig_start(i, false);
+	}
+	rig_wait(4 * PBFT_TICKS_IDLE);
+}
+
+/* For a quarter of a tick. The liar's copies come just before what the victim sends. */
+static void
+replay(const struct packet *old, uint32_t copies)
+{
+	rig.now_ns += TICK_NS / 4;
+	for (uint16_t i = 0; i < (uint16_t)VICTIM; i++) {
+		node_work(&rig.nodes[i]);
+		for (uint32_t j = 0; j < copies && i != LIAR; j++)
+			node_hear(&rig.nodes[i], old, false);
+	}
+	node_work(&rig.nodes[VICTIM]);
+	rig_deliver();
+}
+
+static void
+replay_for_long(struct packet old, uint32_t copies)
+{
+	for (uint32_t i = 0; i < 16 * PBFT_TICKS_PER_TIMEOUT; i++)
+		replay(&old, copies);
+}
+
+/* The liar, who is the primary, orders a request without the victim and falls silent. */
+static void
+victim_misses(uint64_t timestamp)
+{
+	struct packet p = packet_forge(
+	    CLIENT, (struct draft){.type = MESSAGE_REQUEST, .seq = timestamp, .body_size = 8});
+	packet_seal(&p.header, KEY_CLIENT + CLIENT, 0);
+	rig.cut_off = replica_bit(VICTIM);
+	rig_give(LIAR, p);
+	rig_wait(1);
+	rig.cut_off = replica_bit(LIAR);
+}
+
+/* With --read-only the client needs the victim's reply. */
+static void
+status_is_replayed(void)
+{
+	cluster_open(false);
+	struct packet old = rig.nodes[VICTIM].last[PBFT_STATUS];
+	for (uint32_t i = 0; i < SLOTS; i++) {
+		struct outbox *out = outbox_open(&rig.nodes[LIAR]);
+		order_propose(RIG_REPLICA(LIAR), out);
+		sends_queue(&rig.nodes[LIAR], out);
+		rig_deliver();
+	}
+	victim_misses(1);
+	replay_for_long(old, 1);
+	CU_ASSERT_EQUAL(rig.nodes[1].written, SLOTS + 1);
+	CU_ASSERT_EQUAL(rig.nodes[VICTIM].written, SLOTS + 1);
+}
+
+static void
+fetch_is_replayed(void)
+{
+	const struct packet *fetch = &rig.nodes[VICTIM].last[PBFT_FETCH];
+	cluster_open(false);
+	victim_misses(1);
+	while (fetch->to == 0)
+		replay(NULL, 0);
+	struct packet old = *fetch;
+	CU_ASSERT_EQUAL_FATAL(old.to, replica_bit(LIAR));
+	victim_misses(2);
+	replay_for_long(old, FETCHES);
+	CU_ASSERT_EQUAL(RIG_REPLICA(1)->executed, 2);
+	CU_ASSERT_EQUAL(RIG_REPLICA(VICTIM)->executed, 2);
+}
+
+/* The third life begins with a lower number than the second, as after a reboot. */
+static void
+former_life_is_replayed(void)
+{
+	cluster_open(false);
+	for (uint32_t life = 2; life <= 3; life++) {
+		struct packet old = rig.nodes[VICTIM].last[PBFT_STATUS];
+		rig_start(VICTIM, true);
+		if (life == 3)
+			RIG_REPLICA(VICTIM)->lives.own = LIFE_FIRST + 1;
+		replay_for_long(old, 1);
+		replay_for_long(old, 1);
+		CU_ASSERT_NOT_EQUAL(RIG_REPLICA(VICTIM)->recovery, 0);
+	}
+}
+
+/* A restart from disk keeps the life, so only the clock tells a new STATUS from an old one. */
+static void
+former_start_is_replayed(void)
+{
+	cluster_open(true);
+	struct packet old = rig.nodes[VICTIM].last[PBFT_STATUS];
+	rig.wall_us += 1000;
+	rig_start(VICTIM, false);
+	rig_wait(PBFT_TICKS_IDLE);
+	CU_ASSERT_TRUE(rig.nodes[VICTIM].last[PBFT_STATUS].header.seq > old.header.seq);
+}
+
+static const struct unit_story stories[] = {
+    {"an old STATUS does not displace a new one", status_is_replayed},
+    {"a FETCH counts only where it was sent", fetch_is_replayed},
+    {"a former life's STATUS does not hold up a recovery", former_life_is_replayed},
+    {"a STATUS after a restart from disk is the newer one", former_start_is_replayed},
+};
+
+UNIT_MAIN("pbft_replays", stories)

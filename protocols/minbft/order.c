@@ -9,11 +9,47 @@
 #include "protocols/common/progress.h"
 
 enum {
-	TIMEOUT_HOPS = 16, /* the view timeout is not halved below so many commits */
-	ACCEPT_MAX = 4,	   /* COMMITs in a step */
-	DELIVER_MAX = 4,   /* batches in a step */
-	EMPTY_PART = 16,   /* of a tick, between two empty batches */
+	TIMEOUT_HOPS = 16,  /* the view timeout is not halved below so many commits */
+	ACCEPT_MAX = 4,	    /* COMMITs in a step */
+	DELIVER_MAX = 4,    /* batches in a step */
+	EMPTY_PART = 16,    /* of a tick, between two empty batches */
+	IDLE_INTERVALS = 2, /* checkpoint intervals of idle batches per view timeout */
 };
+
+/* ---- idle batches ----------------------------------------------------------------- */
+
+/*
+ * A batch without a new request is idle. It costs a liar nothing, and brings on a checkpoint, which
+ * displaces the one that a lagging replica is fetching. So idle batches drain from a leaky bucket.
+ */
+static void
+idle_count(struct minbft *r, const struct executed *e)
+{
+	for (uint32_t i = 0; i < e->results_count && !r->useful; i++)
+		r->useful = (e->results[i].flags & (RESULT_DUPLICATE | RESULT_STALE)) == 0;
+	if (!e->last)
+		return;
+	if (!r->useful && !r->remembering)
+		r->drained_ns = max_u64(r->drained_ns, r->me.now_ns) +
+				r->me.config.view_timeout_ns / (IDLE_INTERVALS * r->interval);
+	r->useful = false;
+}
+
+/* When the primary may propose the next empty batch. */
+static uint64_t
+idle_deadline(const struct minbft *r)
+{
+	uint64_t burst_ns = r->me.config.view_timeout_ns;
+	return max_u64(r->proposed_ns + r->tick_ns / EMPTY_PART,
+	    r->drained_ns > burst_ns ? r->drained_ns - burst_ns : 0);
+}
+
+/* Backups allow twice the burst of a correct primary. Then they pause until a later tick. */
+static bool
+idle_is_excessive(const struct minbft *r)
+{
+	return r->drained_ns > r->me.now_ns + 2 * r->me.config.view_timeout_ns;
+}
 
 /* ---- the primary's batches -------------------------------------------------------- */
 
@@ -45,8 +81,7 @@ minbft_order_deadline(const struct minbft *r)
 	if (!window_open(r))
 		return TIME_NEVER;
 	if (r->requests.pool.unordered == 0)
-		return minbft_budget_is_low(r) ? r->proposed_ns + r->tick_ns / EMPTY_PART
-					       : TIME_NEVER;
+		return minbft_budget_is_low(r) ? idle_deadline(r) : TIME_NEVER;
 	return batcher_deadline(&r->requests, r->said.slot <= r->executed ? 0 : TIME_NEVER);
 }
 
@@ -144,7 +179,7 @@ minbft_order_accept(struct minbft *r, struct outbox *out)
 		return false;
 	if (resume(r, out))
 		return true;
-	if (!minbft_active(r) || minbft_leads(r))
+	if (!minbft_active(r) || minbft_leads(r) || idle_is_excessive(r))
 		return false;
 	for (uint32_t i = 0; i < ACCEPT_MAX && minbft_stream_is_open(r); i++) {
 		uint64_t seq = r->said.slot + 1;
@@ -255,7 +290,10 @@ void
 minbft_order_on_executed(struct minbft *r, const struct executed *e, struct outbox *out)
 {
 	replies_send(&r->requests, e, false, out);
-	if (e->seq == 0 || !e->last)
+	if (e->seq == 0)
+		return;
+	idle_count(r, e);
+	if (!e->last)
 		return;
 	check(e->seq == r->executed + 1);
 	r->executed = e->seq;

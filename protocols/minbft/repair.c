@@ -186,6 +186,11 @@ peer_observe(struct minbft *r, const struct message *m, const struct status_body
 	uint64_t delay_us = REQUESTS_LATE_TIMEOUTS * backoff_timeout_ns(&r->backoff, &r->me) / 1000;
 	bool agrees = b->wall_us <= r->me.wall_us + BATCH_TIME_AHEAD_US &&
 		      b->wall_us + BATCH_TIME_AHEAD_US + delay_us >= r->me.wall_us;
+	if (agrees)
+		p->agreed_tick = r->tick;
+	/* A replayed one looks like a wrong clock. It must not undo the last before that is used.
+	 */
+	agrees |= p->clock_agrees && p->agreed_tick == r->tick;
 	r->news |= agrees != p->clock_agrees;
 	p->clock_agrees = agrees;
 	p->heard_ns = r->awake_ns;
@@ -196,6 +201,26 @@ peer_observe(struct minbft *r, const struct message *m, const struct status_body
 	p->acknowledged = read > p->acknowledged ? read : p->acknowledged;
 }
 
+/*
+ * Who floods gains nothing, and old ones that a liar replays do not displace a new one. Times that
+ * are ahead are kept apart, or all would look old once a wrong clock has been corrected.
+ */
+static bool
+status_admit(const struct minbft *r, struct peer *p, uint64_t wall_us)
+{
+	uint64_t ahead_us = r->me.wall_us + BATCH_TIME_AHEAD_US;
+	if (p->newest[0].wall_us > ahead_us)
+		p->newest[0].wall_us = 0; /* this host's clock has been set back */
+	struct newest *newest = &p->newest[wall_us > ahead_us];
+	bool newer = wall_us > newest->wall_us;
+	if (r->me.now_ns - (newer ? newest->came_ns : p->answered_ns) < r->tick_ns / 4)
+		return false;
+	if (newer)
+		*newest = (struct newest){.wall_us = wall_us, .came_ns = r->me.now_ns};
+	p->answered_ns = r->me.now_ns;
+	return true;
+}
+
 void
 minbft_repair_on_status(struct minbft *r, const struct message *m)
 {
@@ -204,15 +229,8 @@ minbft_repair_on_status(struct minbft *r, const struct message *m)
 	struct peer *p = &r->peers[from];
 	memcpy(&b, m->body, sizeof(b));
 	peer_observe(r, m, &b);
-	/* Who floods gains nothing, and old ones that a liar replays do not displace a new one. */
-	bool newest = b.wall_us > p->newest_us;
-	if (r->me.now_ns - (newest ? p->newest_ns : p->answered_ns) < r->tick_ns / 4)
+	if (!status_admit(r, p, b.wall_us))
 		return;
-	if (newest) {
-		p->newest_us = b.wall_us;
-		p->newest_ns = r->me.now_ns;
-	}
-	p->answered_ns = r->me.now_ns;
 	p->stable = b.stable;
 	p->owed = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {

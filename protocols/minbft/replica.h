@@ -166,19 +166,25 @@ struct status_body {
 /* From this bit on, a FETCH's view is 1 + the replica that is asked; 0: any. */
 enum { MINBFT_ASKED_SHIFT = 56 };
 
+/* The answered STATUS with the latest time of day. */
+struct newest {
+	uint64_t wall_us;
+	uint64_t came_ns;
+};
+
 struct peer {
 	uint64_t asked; /* the view that it asks for by REQ-VIEW-CHANGE, ... */
 	uint64_t asked_ns;
 	uint64_t heard_ns;  /* awake_ns when its last STATUS came */
 	uint64_t linked_ns; /* when it last heard this replica, voted, and had not left our view */
 	uint64_t acknowledged; /* it has read this replica's messages up to here */
-	bool clock_agrees;     /* with this host's, by its last STATUS */
+	bool clock_agrees;     /* with this host's, by its last STATUS or one of the same tick */
+	uint64_t agreed_tick;  /* the last tick in which a STATUS agreed */
 	uint64_t answered_ns;
-	uint64_t newest_us; /* the latest time of day in a STATUS that was answered */
-	uint64_t newest_ns; /* when that one came */
-	uint64_t stable;    /* of its last STATUS */
-	uint64_t owed;	    /* whose messages it is to be sent, mask */
-	uint32_t bodies;    /* sent in this tick */
+	struct newest newest[2]; /* [1]: of those whose time is ahead of this host's clock */
+	uint64_t stable;	 /* of its last STATUS */
+	uint64_t owed;		 /* whose messages it is to be sent, mask */
+	uint32_t bodies;	 /* sent in this tick */
 	uint64_t read[BFT_REPLICAS_MAX];
 	uint8_t logs[BFT_REPLICAS_MAX]; /* LOGs that it may be sent still */
 };
@@ -208,6 +214,8 @@ struct minbft {
 	uint64_t delivered;
 	uint64_t committed;
 	uint64_t proposed_ns;
+	uint64_t drained_ns; /* when the bucket of this view's idle batches is empty: order.c */
+	bool useful;	     /* the batch that is being executed has a new request */
 	struct track marks[BFT_REPLICAS_MAX]; /* those of the last checkpoint that was executed */
 	uint64_t floor; /* the view in which the stable checkpoint's slot was proposed */
 	struct start starts[MINBFT_STARTS];

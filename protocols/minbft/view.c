@@ -272,6 +272,7 @@ view_begin(struct minbft *r)
 	r->progress_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
 	r->backoff.progress = 0;
+	r->drained_ns = 0;
 	r->figures.new_views++;
 	minbft_order_requeue(r);
 }

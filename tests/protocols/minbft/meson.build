@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 protocol_scenarios += {
   'scenarios_minbft': files('unit_scenarios_minbft.c'),
+  'replays_minbft': files('unit_replays_minbft.c'),
 }
 protocol_mutants += {
   'mutants_minbft': files('unit_mutants_minbft.c'),

@@ -103,7 +103,7 @@ on_status(struct neobft *r, const struct message_header *h, struct outbox *out)
 	struct standing standing;
 	memcpy(&standing, h->digest, sizeof(standing));
 	struct peer *p = &r->peers[h->sender];
-	p->rank = standing.rank;
+	p->rank = max_u64(p->rank, standing.rank); /* a liar may replay an old one */
 	p->heard_ns = r->me.now_ns;
 	if ((standing.hears & replica_bit(r->me.config.self)) != 0)
 		p->linked_ns = r->me.now_ns;

@@ -61,8 +61,8 @@ struct stand {
 /* What we know of another replica, or of this one. */
 struct peer {
 	uint64_t wish;
-	uint64_t rank;	    /* of its log, by its last STATUS */
-	uint64_t heard_ns;  /* when that came */
+	uint64_t rank;	    /* of its log: the highest that a STATUS has told */
+	uint64_t heard_ns;  /* when its last STATUS came */
 	uint64_t linked_ns; /* when it last said that it hears this replica and can lead */
 	struct stand stand;
 	struct start confirmed; /* the beginning that it confirms, ... */

@@ -18,6 +18,8 @@ enum {
 	TICKS_PER_TIMEOUT = 128, /* of the view: the first TICK comes so soon after a request */
 	TICK_DOUBLINGS_MAX = 4,	 /* then they become rarer */
 	PROBES_PER_TIMEOUT = 4,	 /* at most */
+	REPEATS_PER_TIMEOUT = 2, /* checkpoint intervals of requests that are not new, at most */
+	INTERVAL_ASSUMED = 256,	 /* oskr-switch is not told the checkpoint interval */
 	REPLICAS_MAX = 64,
 };
 
@@ -28,10 +30,16 @@ struct kept {
 	struct probe probe; /* where there is no request */
 };
 
-/* A client slot's last retry that was numbered. */
+/* One transmission of a request. */
 struct retry {
 	uint64_t timestamp;
-	uint64_t attempt;
+	uint64_t attempt; /* twice that in the header, plus 1 if it asks for whole results */
+};
+
+/* What has come from a client slot. */
+struct slot {
+	struct retry retried; /* the last retry; a first one may set it back */
+	struct retry newest;
 };
 
 struct sequencer {
@@ -51,12 +59,14 @@ struct sequencer {
 	uint64_t probing;      /* who wants a number for nothing, mask */
 	uint64_t probe_turns;  /* the replicas after the one that got the last, mask */
 	uint64_t probe_ns;     /* when the next of them gets one */
+	uint64_t repeats_ns;   /* when repeats_left is renewed */
+	uint32_t repeats_left; /* numbers for requests that are not new */
 	uint64_t probes_given; /* figures */
 	uint64_t sent_again;
 	uint64_t nonces[REPLICAS_MAX];
 	struct kept list[KEPT_MAX];
 	struct neobft_reports reports;
-	struct retry *retries;
+	struct slot *slots;
 	struct protocol_config limits; /* `config`, lowered to what the replicas accept */
 	uint8_t *ring;
 	/* Requests that get the next number, when the burst ends or no more fit; at `written`. */
@@ -95,7 +105,7 @@ static size_t
 size(const struct protocol_config *config)
 {
 	return sizeof(struct sequencer) + ring_size(config) +
-	       config->slots_count * sizeof(struct retry);
+	       config->slots_count * sizeof(struct slot);
 }
 
 static void
@@ -110,7 +120,7 @@ init(void *self, const struct protocol_config *config)
 	s->first = 1;
 	s->ring_size = ring_size(config);
 	s->ring = (uint8_t *)(s + 1);
-	s->retries = (struct retry *)(void *)(s->ring + s->ring_size);
+	s->slots = (struct slot *)(void *)(s->ring + s->ring_size);
 	s->limits = *config;
 	s->limits.batch_size_max = UINT32_MAX;
 }
@@ -342,17 +352,46 @@ time_read(struct sequencer *s, const struct event *event, struct outbox *out)
 	return true;
 }
 
-/* A relayed request arrives several times, and is numbered once. */
 static bool
-retry_admit(struct sequencer *s, const struct message_header *h)
+retry_is_newer(const struct retry *a, const struct retry *b)
 {
-	struct retry *last = &s->retries[h->sender];
-	const struct retry retry = {.timestamp = h->seq, .attempt = h->view >> BFT_ATTEMPT_SHIFT};
-	bool newer = retry.timestamp != last->timestamp ? retry.timestamp > last->timestamp
-							: retry.attempt > last->attempt;
-	if (retry.attempt != 0 && !newer)
+	return a->timestamp != b->timestamp ? a->timestamp > b->timestamp : a->attempt > b->attempt;
+}
+
+/* Replayed requests would make checkpoints faster than a lagging replica can fetch them. */
+static bool
+repeat_admit(struct sequencer *s, uint64_t now_ns)
+{
+	if (now_ns >= s->repeats_ns) {
+		uint32_t interval = s->config.checkpoint_interval;
+		s->repeats_ns = now_ns + s->config.view_timeout_ns / REPEATS_PER_TIMEOUT;
+		s->repeats_left = interval != 0 ? interval : INTERVAL_ASSUMED;
+	}
+	if (s->repeats_left == 0)
 		return false;
-	*last = retry;
+	s->repeats_left--;
+	return true;
+}
+
+/*
+ * A relayed request arrives several times, and is numbered once. Other requests that are not new
+ * are rationed: they may be replays, but also a first retry, or of a client that has restarted.
+ */
+static bool
+request_admit(struct sequencer *s, const struct message_header *h, uint64_t now_ns)
+{
+	struct slot *slot = &s->slots[h->sender];
+	bool whole = (h->view & BFT_WHOLE) != 0;
+	uint64_t attempt = h->view >> BFT_ATTEMPT_SHIFT;
+	const struct retry retry = {.timestamp = h->seq, .attempt = 2 * attempt + whole};
+	if (whole) {
+		if (attempt != 0 && !retry_is_newer(&retry, &slot->retried))
+			return false;
+		slot->retried = retry;
+	}
+	if (!retry_is_newer(&retry, &slot->newest))
+		return repeat_admit(s, now_ns);
+	slot->newest = retry;
 	return true;
 }
 
@@ -370,7 +409,7 @@ on_message(struct sequencer *s, const struct event *event, struct outbox *out)
 	} else {
 		if ((h->view & REQUEST_TIMED) != 0 && !time_read(s, event, out))
 			return;
-		if ((h->view & BFT_WHOLE) != 0 && !retry_admit(s, h))
+		if (!request_admit(s, h, event->now_ns))
 			return;
 		order(s, event->message, out);
 		s->ticks = 0;

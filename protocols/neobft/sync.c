@@ -101,11 +101,15 @@ void
 neobft_sync_on_stable(struct neobft *r, const struct message_header *h, struct outbox *out)
 {
 	struct vote stable = {.rank = h->view + 1, .seq = h->seq};
+	struct vote *known = &r->peers[h->sender].stable;
 	uint32_t count = 0;
 	memcpy(stable.state32, h->digest, 32);
-	r->peers[h->sender].stable = stable;
+	/* An older one may be a liar's replay. It counts, but does not displace the latest. */
+	if (stable.rank != known->rank ? stable.rank > known->rank : stable.seq >= known->seq)
+		*known = stable;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		count += memcmp(&r->peers[i].stable, &stable, sizeof(stable)) == 0;
+		count +=
+		    i == h->sender || memcmp(&r->peers[i].stable, &stable, sizeof(stable)) == 0;
 	if (stable.rank != r->start.rank || stable.seq <= r->proven.seq)
 		return;
 	const struct vote *passed = passed_find(r);

@@ -2,6 +2,7 @@
 mode_settings += {'neobft': {'unawaited': 'durability'}}
 protocol_scenarios += {
   'scenarios_neobft': files('unit_scenarios_neobft.c'),
+  'replays_neobft': files('unit_replays_neobft.c'),
 }
 protocol_mutants += {
   'mutants_neobft': files('unit_mutants_neobft.c'),

@@ -208,8 +208,9 @@ flood_write(struct scenario_letter *l)
 {
 	l->letter->header->type = MESSAGE_REQUEST;
 	l->letter->header->sender = 5;
-	l->letter->header->seq = 1;
+	l->letter->header->seq = l->number + 1;
 	l->letter->proof = PROOF_MAC;
+	l->sim->around.delay_spread_ns = 0; /* requests that are overtaken would be rationed */
 	if (l->number == 0)
 		memset(hoard, 0, sizeof(hoard));
 }

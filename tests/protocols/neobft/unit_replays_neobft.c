@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* NeoBFT with a liar that withholds its replies, and keeps replica 3 from catching up. */
+#include "tests/protocols/neobft/neobft_scripts.h"
+
+#include "tests/support/scenario_replay.h"
+
+#define LOST	  .lasting = true, .act = SCENARIO_DROP
+#define WITHHOLDS .from = R(0), .to = CLIENTS | R(3), .at_ns = 90 * MS, LOST
+
+static void
+tell(struct scenario s)
+{
+	s.id = s.story;
+	s.mode = "neobft";
+	s.faulty = R(0);
+	s.operations = 200;
+	s.horizon_ns = 100 * MS;
+	s.answered_ns = 2000 * MS;
+	s.timeouts_max = 20;
+	scenario_tell(&s);
+}
+
+static bool
+is_of_client_0(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	return h->sender == 0 && replay_keep(sim, h, to);
+}
+
+static bool
+request_replay(struct sim *sim)
+{
+	replay_post(sim, replay_kept(0), (uint16_t)__builtin_ctzll(S(0)));
+	return true;
+}
+
+static void
+requests_outrun_a_transfer(void)
+{
+	tell((struct scenario){
+	    .story = "a replayed request makes checkpoints faster than they can be fetched",
+	    .rules =
+		{
+		    {.type = MESSAGE_REQUEST, .times = 1, .like = is_of_client_0},
+		    {.to = R(3), .act = SCENARIO_DROP},
+		    {WITHHOLDS},
+		    {.at_ns = 99 * MS,
+			.every_ns = MS / 25,
+			.times = 12000,
+			.lasting = true,
+			.when = request_replay},
+		},
+	});
+}
+
+static void
+status_hides_a_view(void)
+{
+	tell((struct scenario){
+	    .story = "an old STATUS denies that its sender is in the view whose beginning is gone",
+	    .rules =
+		{
+		    {.type = NEOBFT_STATUS, .from = R(1), .times = 1, .like = replay_keep},
+		    {.to = R(3), .act = SCENARIO_DROP},
+		    {WITHHOLDS},
+		    {.at_ns = 20 * MS,
+			.act = SCENARIO_FAULT,
+			.fault = {.kind = FAULT_AMNESIA, .from = S(0), .end_ns = MS}},
+		    {.type = NEOBFT_STATUS, .from = R(1), .to = R(3), .like = replay_after, LOST},
+		},
+	});
+}
+
+static void
+stable_hides_a_checkpoint(void)
+{
+	tell((struct scenario){
+	    .story = "an old STABLE follows each new one, so that no two agree",
+	    .rules =
+		{
+		    {.type = NEOBFT_STABLE, .from = R(1), .times = 1, .like = replay_keep},
+		    {.type = NEOBFT_STABLE, .from = R(2), .times = 1, .like = replay_keep},
+		    {.to = R(3), .act = SCENARIO_DROP},
+		    {WITHHOLDS},
+		    {.type = NEOBFT_STABLE, .to = R(3), .like = replay_after, LOST},
+		},
+	});
+}
+
+static const struct unit_story stories[] = {
+    STORY(requests_outrun_a_transfer),
+    STORY(status_hides_a_view),
+    STORY(stable_hides_a_checkpoint),
+};
+
+UNIT_MAIN("replays_neobft", stories)

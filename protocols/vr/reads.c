@@ -18,6 +18,9 @@ vr_reads_on_read(struct vr *r, const struct message *m)
 		return;
 	if (RULE(VR_READS_BEFORE_START))
 		barrier.seq = max_u64(barrier.seq, r->started);
+	/* A lone replica keeps its view across a restart, but may have lost its last commits. */
+	if (r->me.quorum == 1)
+		barrier.seq = r->log.last;
 	if (r->me.config.instances_count > 1 || r->vitals.clocks.correction_us != 0 ||
 	    !vitals_time_is_known(&r->vitals))
 		barrier = (struct reads_barrier){.seq = r->log.last + 1};

@@ -348,6 +348,22 @@ static const struct scenario abandoned_log_leaves_no_gap_scenario = {
 };
 TELL(abandoned_log_leaves_no_gap)
 
+/* ---- a read before the first commit ----------------------------------------------------- */
+
+static const struct scenario lone_replica_reads_its_last_entry_scenario = {
+    .id = "R08",
+    .story = "a lone replica loses power after a write, and its first message then is a READ",
+    .mode = "vr",
+    .replicas = 1,
+    .clients = 1,
+    .disk = true,
+    .operations = 200,
+    .settings = {.reads = true, .view_timeout_ns = 200 * MS},
+    .rules = {{.type = BFT_READ, .act = SCENARIO_DELAY, .amount = 2 * MS},
+	{.type = BFT_READ, POWER_CUT(R(0))}},
+};
+TELL(lone_replica_reads_its_last_entry)
+
 static const struct unit_story stories[] = {
     STORY(early_entry_survives),
     STORY(sibling_state_leaves_no_gap),
@@ -356,6 +372,7 @@ static const struct unit_story stories[] = {
     STORY(no_ops_that_did_not_fit),
     STORY(lone_no_op_leaves_no_gap),
     STORY(abandoned_log_leaves_no_gap),
+    STORY(lone_replica_reads_its_last_entry),
 };
 
 UNIT_MAIN("replay", stories)

@@ -96,7 +96,9 @@ read_is_timeless(
 {
 	const struct app *app = executor->app;
 	uint64_t agreed_us = executor->header->time_us;
-	if (app->time_set == NULL || agreed_us == 0 || executor->wall_us <= agreed_us)
+	/* Until an operation has been ordered, it is unknown whether clients ask for the time. */
+	bool untimed = agreed_us == 0 && executor->statistics.executed > 0;
+	if (app->time_set == NULL || untimed || executor->wall_us <= agreed_us)
 		return true;
 	uint8_t *again = executor->results + ((executor->result_size_max + 7u) & ~7u);
 	time_tell(executor, executor->wall_us);

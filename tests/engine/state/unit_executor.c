@@ -704,10 +704,14 @@ outdated_reads_are_ordered(void)
 	o.app = &app_clock;
 	CU_ASSERT_EQUAL_FATAL(executor_open(e, &o), 0);
 	const struct clock_app *app = (const void *)e->app_self;
-	/* Nobody has asked for the time yet: it is the same everywhere, and costs nothing. */
+	/* The very first operation must not be told that it is 1970. */
 	e->wall_us = 3 * HOUR_US;
+	CU_ASSERT_EQUAL(executor_execute_read_only(e, hour, 1, &r), EXECUTOR_READ_WRITES);
+	/* Clients do not ask for the time: it is the same everywhere, and costs nothing. */
+	time_after(e, 0);
+	uint64_t told = app->told;
 	CU_ASSERT_EQUAL(executor_execute_read_only(e, hour, 1, &r), EXECUTOR_READ_DONE);
-	CU_ASSERT_EQUAL(app->told, 1);
+	CU_ASSERT_EQUAL(app->told, told + 1);
 	time_after(e, 3 * HOUR_US + 5);
 	CU_ASSERT_EQUAL(executor_execute_read_only(e, hour, 1, &r), EXECUTOR_READ_DONE);
 	e->wall_us = 4 * HOUR_US - 1;

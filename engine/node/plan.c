@@ -290,6 +290,12 @@ plan_journal_size(const struct protocol_config *p, const struct protocol *protoc
 }
 
 /* A pause may fill the feeds twice in a row, and only half of the journal is reserve. */
+uint64_t
+plan_feeds_share(const struct archive_config *archive)
+{
+	return 4 * archive_queued_size(archive);
+}
+
 void
 plan_feeds(struct archive_config *archive, const struct protocol *protocol, uint32_t pillars_count)
 {
@@ -298,8 +304,11 @@ plan_feeds(struct archive_config *archive, const struct protocol *protocol, uint
 	archive->feeds_count = pillars_count;
 	archive->feed_size = feed_size(
 	    archive->message_size_max, protocol->replica->keeps_per_step, archive->block_size);
-	archive->journal_size += 4 * archive_queued_size(archive);
-	archive->journal_size_min = archive->journal_size;
+	uint64_t size = archive->journal_size + plan_feeds_share(archive);
+	/* Segment headers take a part, so a journal at the limit has less than that for records. */
+	uint64_t usable = PLAN_JOURNAL_SIZE_MAX - PLAN_JOURNAL_SIZE_MAX / 1024;
+	archive->journal_size = size < PLAN_JOURNAL_SIZE_MAX ? size : PLAN_JOURNAL_SIZE_MAX;
+	archive->journal_size_min = size < usable ? size : usable;
 }
 
 static void

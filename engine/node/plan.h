@@ -103,6 +103,9 @@ uint64_t plan_journal_size(const struct protocol_config *p, const struct protoco
 void plan_feeds(
     struct archive_config *archive, const struct protocol *protocol, uint32_t pillars_count);
 
+/* Bytes of the journal that are set aside for these feeds. */
+uint64_t plan_feeds_share(const struct archive_config *archive);
+
 /* Envelopes that may wait for a replica's disk. */
 uint32_t plan_waiting_max(uint32_t slots_count);
 

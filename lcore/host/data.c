@@ -197,7 +197,7 @@ journal_suffices(const struct plan *plan, char *error)
 	uint64_t batch = p->batch_size_max + PLAN_WRITES_PER_BATCH * DISK_UNIT;
 	uint64_t need =
 	    batch * 2 * PLAN_LOG_INTERVALS * p->checkpoint_interval * p->instances_count;
-	uint64_t size = plan->archive.journal_size;
+	uint64_t size = plan->archive.journal_size - plan_feeds_share(&plan->archive);
 	return need <= size || data_fail(error,
 				   "--data: these options need a journal of %lu MiB, and the limit "
 				   "is %lu MiB: give "

@@ -6,6 +6,7 @@
 #include "engine/node/plan.h"
 
 #include "engine/api/batch.h"
+#include "engine/disk/journal_scan.h"
 #include "tests/support/unit.h"
 
 /* The largest message of the protocol's own, as a log of two intervals makes it. */
@@ -372,6 +373,19 @@ bursts_are_short_where_signatures_come(void)
 	CU_ASSERT_EQUAL(plan.client_burst_max, SHARD_BURST_MAX);
 }
 
+static void
+pillars_keep_the_journal_within_its_format(void)
+{
+	struct options o = usual;
+	o.data = "data";
+	o.pillars = 1;
+	o.checkpoint_interval = 1024;
+	struct plan plan = plan_of(&o, LIMIT_VALUE_SIZE, 8);
+	CU_ASSERT_EQUAL(plan.archive.journal_size, 8 * JOURNAL_SEGMENT_SIZE_MAX);
+	/* Else a start would try to enlarge the largest segments. */
+	CU_ASSERT(plan.archive.journal_size_min <= 8 * (JOURNAL_SEGMENT_SIZE_MAX - DISK_UNIT));
+}
+
 static const struct unit_story stories[] = {
     {"extremes", extremes},
     {"proofs as asked", proofs_as_asked},
@@ -382,6 +396,7 @@ static const struct unit_story stories[] = {
     {"processes have their places", processes_have_their_places},
     {"shards of replicas and clients", shards_of_replicas_and_clients},
     {"bursts are short where signatures come", bursts_are_short_where_signatures_come},
+    {"pillars keep the journal within its format", pillars_keep_the_journal_within_its_format},
 };
 
 UNIT_MAIN("plan", stories)

@@ -97,12 +97,16 @@ feed_is_held(const struct feed *f)
 	return (load(&f->from_reader.flags) & FEED_HELD) != 0;
 }
 
-/* One record's worth may be skipped at the end of the ring. */
+/* No record wraps, so both pieces of the free space count separately. */
 uint32_t
 feed_room(const struct feed *f)
 {
-	uint64_t records = (f->size - (f->writer.head - f->writer.tail)) / f->record_size;
-	return f->writer.pause % 2 == 0 && records > 0 ? (uint32_t)records - 1 : 0;
+	const struct feed_writer *w = &f->writer;
+	uint64_t free = f->size - (w->head - w->tail);
+	uint64_t left = f->size - w->head % f->size;
+	uint64_t first = left < free ? left : free;
+	uint64_t records = first / f->record_size + (free - first) / f->record_size;
+	return w->pause % 2 == 0 ? (uint32_t)records : 0;
 }
 
 static struct entry *

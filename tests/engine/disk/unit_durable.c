@@ -222,6 +222,28 @@ room_is_what_the_journal_takes(void)
 	end();
 }
 
+/* outbox_keep() checks the room before each record, wherever the ring wraps. */
+static void
+a_record_takes_one_of_a_feeds_room(void)
+{
+	enum { KEEPS = 2 };
+	static const uint8_t rest[MESSAGE];
+	const struct message_header header = {.size = MESSAGE};
+	struct feed feed;
+	CU_ASSERT_EQUAL_FATAL(feed_open(&feed, feed_size(MESSAGE, KEEPS, MESSAGE / 2), MESSAGE), 0);
+	feed.writer.pause = 2;
+	for (uint64_t position = 0; position < feed.size; position += 8) {
+		feed.writer.head = position;
+		feed.writer.tail = position;
+		CU_ASSERT_FATAL(feed_room(&feed) >= KEEPS);
+		for (uint32_t room = feed_room(&feed); room > 0; room--) {
+			CU_ASSERT_FATAL(feed_room(&feed) >= room);
+			feed_append(&feed, &header, rest, true);
+		}
+	}
+	feed_close(&feed);
+}
+
 static const struct unit_story stories[] = {
     {"waits for the disk", waits_for_the_disk},
     {"waits for nothing that was kept lazily", waits_for_nothing_that_was_kept_lazily},
@@ -230,6 +252,7 @@ static const struct unit_story stories[] = {
     {"keeps nothing after a failed snapshot", keeps_nothing_after_a_failed_snapshot},
     {"gives no more than can wait", gives_no_more_than_can_wait},
     {"room is what the journal takes", room_is_what_the_journal_takes},
+    {"a record takes one of a feed's room", a_record_takes_one_of_a_feeds_room},
 };
 
 UNIT_MAIN("durable", stories)

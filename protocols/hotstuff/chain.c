@@ -390,16 +390,32 @@ chain_is_whole(struct hotstuff *r, const struct block *b, struct outbox *out)
  * must hold four branches: those of the highest QC, the lock, the last vote and the deciding QC.
  */
 bool
-chain_takes_batch(const struct hotstuff *r, const struct qc_head *parent)
+chain_takes_batch(const struct hotstuff *r, const struct qc_head *parent, uint64_t committed)
 {
 	uint64_t batches_max = max_u64(3 * r->interval / 4, 1);
 	uint64_t batches = 0;
-	if (parent->height < r->committed + batches_max)
+	if (parent->height < committed + batches_max)
 		return true;
 	const struct block *b = tree_find(&r->tree, parent->digest32);
-	for (; b != NULL && b->height > r->committed; b = tree_parent(&r->tree, b))
+	for (; b != NULL && b->height > committed; b = tree_parent(&r->tree, b))
 		batches += b->batch_size > 0;
 	return batches < batches_max;
+}
+
+/* A QC of an abandoned block may have committed more here. Voters need not have fillers either. */
+uint64_t
+chain_committed_for_all(const struct hotstuff *r)
+{
+	uint64_t stable = r->checkpoints.stable;
+	const struct block *b = tree_find(&r->tree, r->high.head.digest32);
+	for (; b != NULL && b->height > stable; b = tree_parent(&r->tree, b)) {
+		if (b->view != b->justify.view + 1)
+			continue;
+		const struct block *b1 = r->two_phase ? b : tree_justified(&r->tree, b);
+		if (b1 != NULL && !block_is_filler(b1) && b1->view == b1->justify.view + 1)
+			return min_u64(max_u64(b1->parent.height, stable), r->committed);
+	}
+	return stable;
 }
 
 void

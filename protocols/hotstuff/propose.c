@@ -222,9 +222,11 @@ may_propose(const struct hotstuff *r)
 static bool
 may_fill(const struct hotstuff *r)
 {
+	/* Views may be failing because the voters lack a commit, and so count more batches. */
+	uint64_t committed = r->failures > 0 ? chain_committed_for_all(r) : r->committed;
 	return height_next(r) <= r->checkpoints.stable + max_u64(2 * r->interval, TAIL_MAX + 1) &&
 	       r->committed - r->executed < r->me.config.window &&
-	       view_takes_requests(r, r->view) && chain_takes_batch(r, &r->high.head);
+	       view_takes_requests(r, r->view) && chain_takes_batch(r, &r->high.head, committed);
 }
 
 /*

@@ -378,8 +378,10 @@ void chain_on_fetched(struct hotstuff *r, struct block *b, struct outbox *out);
 void chain_advance(struct hotstuff *r, struct outbox *out);
 /* Is every ancestor here, down to what is committed? Asks for the first that is not. */
 bool chain_is_whole(struct hotstuff *r, const struct block *b, struct outbox *out);
-/* May a block with requests extend `parent`, whose branch is here? */
-bool chain_takes_batch(const struct hotstuff *r, const struct qc_head *parent);
+/* May a block with requests extend `parent`, whose branch is here, if so much is committed? */
+bool chain_takes_batch(const struct hotstuff *r, const struct qc_head *parent, uint64_t committed);
+/* The height that anybody with the branch of the highest QC has committed, or finds stable. */
+uint64_t chain_committed_for_all(const struct hotstuff *r);
 /* Asks for what is missing of the highest QC's branch, and of what is decided. */
 void chain_seek(struct hotstuff *r, struct outbox *out);
 /*

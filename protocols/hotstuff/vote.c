@@ -202,7 +202,8 @@ vote_try(struct hotstuff *r, struct outbox *out)
 	/* All ancestors are here, so whoever makes a QC has somewhere to fetch them from. */
 	if (!chain_link_holds(r, b, out) || !chain_is_whole(r, b, out))
 		return;
-	if ((b->batch_size > 0 && !chain_takes_batch(r, &b->parent)) || pacemaker_tenure_is_over(r))
+	if ((b->batch_size > 0 && !chain_takes_batch(r, &b->parent, r->committed)) ||
+	    pacemaker_tenure_is_over(r))
 		return;
 	if (r->two_phase && b->justify.view > r->locked.view)
 		r->locked = b->justify;

@@ -207,12 +207,53 @@ uncommitted_batches_leave_room_for_a_fork(void)
 	tell(&s, false);
 }
 
+static bool
+has_qc_of_the_fork(struct sim *sim)
+{
+	return machine(sim, 3, 0)->high.head.view >= 5;
+}
+
+/*
+ * Replica 0 crashes with the QC that commits the first batch. Only replica 3 gets it, when it has a
+ * higher one, and so cannot show it. The others still count that batch as uncommitted.
+ */
+static void
+leader_counts_batches_as_its_voters_do(void)
+{
+	struct scenario s = {.batch = 1,
+	    .operations = 20,
+	    .horizon_ns = 50 * MS,
+	    .faulty = R(0),
+	    .settings = {.checkpoint_interval = 5},
+	    .rules = {
+		{.when = has_qc_of_the_fork},
+		{.type = HOTSTUFF_PROPOSAL,
+		    .from = R(0),
+		    .to = R(3),
+		    .times = 1,
+		    .act = SCENARIO_HOLD,
+		    .amount = 1},
+		{.after = 2,
+		    .lasting = true,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_CRASH, .from = R(0)}},
+		{.type = HOTSTUFF_PROPOSAL, .from = R(0), .to = R(1) | R(2), .act = SCENARIO_DROP},
+		{.type = HOTSTUFF_PROPOSAL,
+		    .view = SCENARIO_IS(3),
+		    .to = R(1),
+		    .act = SCENARIO_DROP},
+		{.type = HOTSTUFF_PROPOSAL, .view = SCENARIO_IS(6), .act = SCENARIO_DROP},
+	    }};
+	tell(&s, false);
+}
+
 static const struct unit_story stories[] = {
     STORY(fillers_do_not_keep_a_sibling_waiting),
     STORY(leader_does_not_outrun_timeouts),
     STORY(leader_does_not_hide_behind_a_sibling),
     STORY(leaders_in_turn_wait_for_room),
     STORY(uncommitted_batches_leave_room_for_a_fork),
+    STORY(leader_counts_batches_as_its_voters_do),
 };
 
 UNIT_MAIN("hotstuff starvation", stories)

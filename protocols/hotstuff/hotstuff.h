@@ -36,8 +36,9 @@ enum hotstuff_type {
 	HOTSTUFF_STATUS,      /* struct hotstuff_status; seq: its sender recovers, and needs a QC of
 				 this view or a later one; 0: it needs none */
 	HOTSTUFF_CERTIFICATE, /* struct certificate_head, signatures of its QC, TC */
-	HOTSTUFF_FETCH,	      /* no body; digest: of the wanted block, at height seq; view: the
-				 height from which on down its sender needs no ancestors */
+	HOTSTUFF_FETCH,	      /* no body; digest: of the wanted block, at height seq, which has a
+				 question_address(); view: the height from which on down its
+				 sender needs no ancestors */
 	HOTSTUFF_BLOCK,	      /* body: as in its PROPOSAL; no proof: its digest was asked for */
 	HOTSTUFF_HEARTBEAT,   /* see bft/heartbeat.h */
 	HOTSTUFF_TYPES_END,
@@ -113,7 +114,7 @@ static_assert(sizeof(struct timeout_head) == 184, "no padding");
 struct hotstuff_status {
 	uint64_t stable;    /* height of its stable checkpoint */
 	uint64_t committed; /* height up to which it has committed and executed */
-	uint64_t high;	    /* view of its highest QC */
+	uint64_t high;	    /* view of its highest QC; in a recovery, a question_number() */
 	uint64_t nonce;	    /* of its recovery; 0: it is not recovering */
 };
 static_assert(sizeof(struct hotstuff_status) == 32, "no padding");

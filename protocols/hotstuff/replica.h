@@ -20,6 +20,7 @@
 
 #include "protocols/bft/checkpoints.h"
 #include "protocols/bft/heartbeat.h"
+#include "protocols/bft/questions.h"
 #include "protocols/common/replies.h"
 #include "protocols/common/requests.h"
 #include "protocols/hotstuff/block.h"
@@ -66,6 +67,8 @@ struct peer {
 	struct hotstuff_status status; /* the last that is answered */
 	uint64_t status_view;
 	uint64_t answered_ns;
+	uint64_t newest;      /* the highest number of a STATUS in a recovery */
+	uint64_t newest_ns;   /* when such a one was last answered */
 	uint64_t serve_floor; /* heights of the blocks that it fetches: above this */
 	uint32_t serve_left;  /* blocks; 0: none */
 	uint32_t served;      /* in this tick */
@@ -212,9 +215,10 @@ struct hotstuff {
 	uint64_t answers;      /* who is owed an answer, masks */
 	uint64_t serving;      /* ... blocks */
 	bool status_due;
-	bool lacking;	      /* at the last tick something was missing */
-	uint64_t status_gap;  /* ticks until the next STATUS, where something is missing */
-	uint64_t status_tick; /* of the last one */
+	bool lacking;		/* at the last tick something was missing */
+	uint64_t status_gap;	/* ticks until the next STATUS, where something is missing */
+	uint64_t status_tick;	/* of the last one */
+	uint64_t status_number; /* of the last one in a recovery */
 	struct want wants[HOTSTUFF_WANTS_MAX + BFT_REPLICAS_MAX]; /* shared, then one per peer */
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct heartbeat heartbeat;

@@ -42,7 +42,7 @@ status_send(struct hotstuff *r, struct outbox *out)
 	struct hotstuff_status status = {
 	    .stable = r->checkpoints.stable,
 	    .committed = all ? r->committed : r->executed,
-	    .high = r->high.head.view,
+	    .high = r->silent ? question_number(&r->me, &r->status_number) : r->high.head.view,
 	    .nonce = r->silent ? r->nonce : 0,
 	};
 	uint64_t floor = is_awaited(r) ? r->floor : 0;
@@ -65,24 +65,36 @@ status_send(struct hotstuff *r, struct outbox *out)
  * too.
  */
 static bool
-needs_another_commit(const struct hotstuff *r, uint32_t peer)
+needs_another_commit(const struct hotstuff *r, uint32_t peer, const struct hotstuff_status *status)
 {
-	const struct hotstuff_status *status = &r->peers[peer].status;
 	return r->me.config.reads && status->committed < r->committed &&
 	       status->high == r->high.head.view && r->timeouts[peer].entry.header.view == r->view;
 }
 
-/* "messages are retransmitted at a bounded rate": who floods gains nothing. */
+/*
+ * "messages are retransmitted at a bounded rate": who floods gains nothing. The answer to a
+ * replayed STATUS serves its sender as well, unless that recovers and needs its nonce back.
+ */
 void
 sync_on_status(struct hotstuff *r, const struct message *m)
 {
 	uint64_t bit = replica_bit(m->header->sender);
 	struct peer *p = &r->peers[m->header->sender];
+	struct hotstuff_status status;
+	memcpy(&status, m->body, sizeof(status));
+	/* This has a rate of its own, which replays do not use up. */
+	if (!r->silent && needs_another_commit(r, m->header->sender, &status) &&
+	    r->me.now_ns - r->push_ns >= r->tick_ns / 4)
+		recover_help(r, r->view);
+	bool newest = status.nonce != 0 && question_is_newest(&p->newest, status.high);
+	uint64_t last_ns = newest ? p->newest_ns : p->answered_ns;
 	/* One that lost its memory, too, has nothing to show. */
-	if (r->silent || (r->answers & bit) != 0 ||
-	    (p->answered_ns != 0 && r->me.now_ns - p->answered_ns < r->tick_ns / 4))
+	if (r->silent || (!newest && (r->answers & bit) != 0) ||
+	    (last_ns != 0 && r->me.now_ns - last_ns < r->tick_ns / 4))
 		return;
-	memcpy(&p->status, m->body, sizeof(p->status));
+	if (newest)
+		p->newest_ns = r->me.now_ns;
+	p->status = status;
 	p->status_view = m->header->view;
 	p->answered_ns = r->me.now_ns;
 	r->answers |= bit;
@@ -91,8 +103,6 @@ sync_on_status(struct hotstuff *r, const struct message *m)
 		recover_help(r, seq);
 	else if (seq > r->followed)
 		r->followed = seq < r->committed ? seq : r->committed;
-	if (needs_another_commit(r, m->header->sender))
-		recover_help(r, r->view);
 }
 
 struct certificate {
@@ -274,7 +284,7 @@ want_ask(struct hotstuff *r, struct want *w, struct outbox *out)
 	struct word word = {
 	    .type = HOTSTUFF_FETCH,
 	    .view = w->height > r->committed ? r->committed : w->height - 1,
-	    .seq = w->height,
+	    .seq = question_address(ask) | w->height,
 	    .digest32 = w->digest32,
 	};
 	member_say(&r->me, ask & -ask, &word, out);
@@ -388,7 +398,8 @@ sync_on_fetch(struct hotstuff *r, const struct message *m)
 	const struct message_header *h = m->header;
 	struct peer *p = &r->peers[h->sender];
 	const struct block *b = tree_find(&r->tree, h->digest);
-	if (b == NULL || b->unproven || p->served >= BLOCKS_PER_TICK)
+	if (b == NULL || b->unproven || p->served >= BLOCKS_PER_TICK ||
+	    !question_is_for(&r->me, h->seq))
 		return;
 	p->serve_left = BLOCKS_PER_FETCH;
 	p->serve_floor = h->view;

@@ -45,11 +45,9 @@ hole_ask(struct zyzzyva *r, struct outbox *out)
 	if (lost)
 		return;
 	/* What they sent is not good here: a certificate is, and bodies by their digests. */
-	word.type = ZYZZYVA_VOUCH;
-	word.seq = r->heard;
 	r->walk_due |= r->pending.present;
 	if (r->heard > r->top)
-		member_say(&r->me, member_others(&r->me), &word, out);
+		statement_request(r, r->heard, member_others(&r->me), out);
 }
 
 void

@@ -54,8 +54,7 @@ cover_ask(struct zyzzyva *r, struct outbox *out)
 	if (!replica_speaks(r) || replica_leads(r) || r->top <= r->covered ||
 	    r->me.now_ns - r->uncovered_ns < 2 * cover_patience_ns(r))
 		return;
-	struct word word = {.type = ZYZZYVA_VOUCH, .view = r->me.view, .seq = r->top};
-	member_say(&r->me, replica_bit(replica_primary(r, r->me.view)), &word, out);
+	statement_request(r, r->top, replica_bit(replica_primary(r, r->me.view)), out);
 }
 
 bool
@@ -142,10 +141,9 @@ doubt_ask(struct zyzzyva *r, struct outbox *out)
 		return;
 	struct slot *s = ledger_slot(r, r->doubt);
 	statement_say(r, s, s->history32, r->me.everybody, out);
-	struct word word = {.type = ZYZZYVA_VOUCH, .view = r->me.view, .seq = s->seq};
 	uint64_t to = silent_about(r, s);
 	if (to != 0)
-		member_say(&r->me, to, &word, out);
+		statement_request(r, s->seq, to, out);
 	if (cover_find(r, s->seq, &copy))
 		witness_send(r, &copy, out);
 }

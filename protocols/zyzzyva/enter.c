@@ -57,7 +57,11 @@ enter_fetch(struct zyzzyva *r, struct outbox *out)
 	for (uint32_t skip = s->fetches % quorum_count(ask); skip > 0; skip--)
 		ask &= ask - 1;
 	struct word word = {
-	    .type = ZYZZYVA_FETCH, .view = r->me.view, .seq = p->at, .digest32 = p->at32};
+	    .type = ZYZZYVA_FETCH,
+	    .view = question_address(ask) | r->me.view,
+	    .seq = p->at,
+	    .digest32 = p->at32,
+	};
 	member_say(&r->me, ask & -ask, &word, out);
 	s->fetches++;
 	s->fetched_ns = r->me.now_ns;

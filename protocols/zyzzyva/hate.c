@@ -94,7 +94,6 @@ hate_send(struct zyzzyva *r, struct outbox *out)
 void
 certificate_ask(struct zyzzyva *r, struct outbox *out)
 {
-	struct word word = {.type = ZYZZYVA_VOUCH, .view = r->me.view, .seq = r->certified + 1};
 	uint32_t n = r->me.config.replicas_count;
 	uint64_t asked = 0;
 	if (n == 1)
@@ -102,7 +101,7 @@ certificate_ask(struct zyzzyva *r, struct outbox *out)
 	for (uint32_t i = 0; i <= r->me.config.faults; i++)
 		asked |= replica_bit((r->me.config.self + r->asked_next++ % (n - 1) + 1) % n);
 	if (r->active && RULE(ZYZZYVA_HATE_UNINFORMED))
-		member_say(&r->me, asked, &word, out);
+		statement_request(r, r->certified + 1, asked, out);
 }
 
 /* Those that are not known to have left the view, too. */

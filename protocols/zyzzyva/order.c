@@ -222,8 +222,7 @@ slot_vouched(struct zyzzyva *r, struct slot *s, struct outbox *out)
 		return s->vouched;
 	s->fetched_ns = r->me.now_ns;
 	r->figures.refused++;
-	struct word word = {.type = ZYZZYVA_VOUCH, .view = r->me.view, .seq = s->seq};
-	member_say(&r->me, member_others(&r->me), &word, out);
+	statement_request(r, s->seq, member_others(&r->me), out);
 	return false;
 }
 

@@ -100,6 +100,8 @@ void statement_on_message(struct zyzzyva *r, const struct message *m, struct out
 /* A STATEMENT that was proven, however it came. */
 void statement_take(struct zyzzyva *r, const struct message_header *h, const uint8_t *signature64,
     struct outbox *out);
+/* Sends a VOUCH to the replicas of the mask `to` (not 0). */
+void statement_request(struct zyzzyva *r, uint64_t seq, uint64_t to, struct outbox *out);
 void statement_on_vouch(struct zyzzyva *r, const struct message *m, struct outbox *out);
 /* States that history32 is h of seq in me.view, to those in `to`: once signed, then repeated. */
 void statement_say(
@@ -262,7 +264,7 @@ uint64_t rejoin_goal(const struct zyzzyva *r);
 /* Others know of a life that this one is not later than. */
 void rejoin_raise(struct zyzzyva *r);
 /* A replica says how far the log has to get for those who recover, or recovers itself. */
-void rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b);
+void rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b, bool newest);
 /* The log has to get to seq for a waiting client. The next STATUS tells the others. */
 void rejoin_wish_own(struct zyzzyva *r, uint64_t seq);
 /* A client keeps asking about an operation that is not stable: has the view still a quorum? */

@@ -147,7 +147,7 @@ wish_of(const struct zyzzyva *r, uint32_t count)
  * for f - 1 replicas at most are faulty beside the one that recovers.
  */
 void
-rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b)
+rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b, bool newest)
 {
 	uint32_t weak = quorum_weak(r->me.config.faults);
 	uint64_t top = r->top > r->stable ? r->top : r->stable;
@@ -161,6 +161,9 @@ rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b)
 	/* One that has left the view has no objection to leaving it, whatever it was told. */
 	if (r->changes.next[peer].view > r->me.view && leaver_is_unexplained(r))
 		wish = max_u64(wish, r->told_until);
+	/* A replay takes no wish back, or it would restart the primary's timer. */
+	if (!newest)
+		wish = max_u64(wish, r->peers[peer].wish);
 	if (r->peers[peer].wish == wish && r->peers[r->me.config.self].wish == r->told_until)
 		return;
 	r->peers[peer].wish = wish;

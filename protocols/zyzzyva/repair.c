@@ -52,6 +52,7 @@ repair_send(struct zyzzyva *r, uint64_t to, const struct status_body *question, 
 	    .type = ZYZZYVA_STATUS,
 	    .body_size = sizeof(b),
 	    .view = recovers ? rejoin_view_answered(r) : r->me.view,
+	    .seq = question != NULL ? question_address(to) : question_number(&r->me, &r->question),
 	    .body = &b,
 	};
 	lives_send_status(&r->lives, to, draft, echo != 0, out);
@@ -198,16 +199,26 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	struct status_body b;
 	uint16_t from = m->header->sender;
 	struct peer *p = &r->peers[from];
+	uint64_t seq = m->header->seq;
+	/* A liar can ask with another's life, and pass the answer on as an acknowledgement of it.
+	 */
+	if (!question_is_for(&r->me, seq))
+		return;
+	bool newest =
+	    seq >> QUESTION_ADDRESS_SHIFT == 0 && question_is_newest(&p->newest_status, seq);
 	memcpy(&b, m->body, sizeof(b));
 	leave_learn(r, m->body + sizeof(b), m->body_size - (uint32_t)sizeof(b));
 	rejoin_on_status(r, from, m->header->view, &b);
 	/* Before it is answered: see decide.h. */
 	leave_meet(r, from, b.life);
-	rejoin_wish(r, from, &b);
+	rejoin_wish(r, from, &b, newest);
 	news(r, &b, m->header->view);
 	/* "messages are retransmitted at a bounded rate": who floods gains nothing. */
-	if (p->answer_seq != 0 || r->me.now_ns - p->answered_ns < r->tick_ns / 4)
+	if ((p->answer_seq != 0 && !newest) ||
+	    r->me.now_ns - (newest ? p->newest_ns : p->answered_ns) < r->tick_ns / 4)
 		return;
+	if (newest)
+		p->newest_ns = r->me.now_ns;
 	p->answered_ns = r->me.now_ns;
 	p->status = b;
 	p->status_view = m->header->view;
@@ -342,7 +353,8 @@ repair_on_fetch(struct zyzzyva *r, const struct message *m, struct outbox *out)
 	const struct slot *s = ledger_find(r, h->seq);
 	struct peer *p = &r->peers[h->sender];
 	const struct bank *bank = s != NULL ? ledger_bank(s, h->digest) : NULL;
-	if (bank == NULL || !ration_take(r, &p->bodies, BODIES_PER_TICK))
+	if (bank == NULL || !question_is_for(&r->me, h->view) ||
+	    !ration_take(r, &p->bodies, BODIES_PER_TICK))
 		return;
 	r->figures.resent++;
 	struct draft draft = {

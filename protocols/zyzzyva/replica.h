@@ -20,6 +20,7 @@
 #include "protocols/bft/changes.h"
 #include "protocols/bft/endorsements.h"
 #include "protocols/bft/heartbeat.h"
+#include "protocols/bft/questions.h"
 #include "protocols/common/replies.h"
 #include "protocols/zyzzyva/decide.h"
 #include "protocols/zyzzyva/mutant.h"
@@ -96,7 +97,10 @@ struct peer {
 	struct status_body status; /* the last, of `status_view` */
 	uint64_t status_view;
 	uint64_t answered_ns;
-	uint64_t answer_seq; /* next slot of the answer under way; 0: none */
+	uint64_t newest_status; /* the highest number of a STATUS */
+	uint64_t newest_ns;	/* when such a one was last answered */
+	uint64_t newest_vouch;	/* the highest number of a VOUCH */
+	uint64_t answer_seq;	/* next slot of the answer under way; 0: none */
 	uint64_t answer_end;
 	uint64_t hole_end; /* what FILL-HOLEs have brought it since hole_ns lies below */
 	uint64_t hole_ns;
@@ -107,9 +111,9 @@ struct peer {
 	bool answer_stable;
 	uint64_t wish; /* how far the log has to get, it says, for those who recover */
 	struct ration bodies;
-	struct ration vouches;
-	struct ration holes; /* slots */
-	uint64_t hated;	     /* 1 + the last view whose primary it hated */
+	struct ration vouches[2]; /* for those that may be replays, and for the newest */
+	struct ration holes;	  /* slots */
+	uint64_t hated;		  /* 1 + the last view whose primary it hated */
 	uint64_t hated_ns;
 	struct signed_copy hate; /* the HATE of that view, as it signed it */
 	uint64_t unserved; /* the last view that lacked the bodies of its certificate; 0: none */
@@ -243,6 +247,7 @@ struct zyzzyva {
 	struct signed_copy pom[2]; /* why we left the view of their headers, if we did */
 	uint64_t hates_due;	   /* whose HATEs have to be passed on, mask */
 	uint64_t tick_executed;
+	uint64_t question; /* the number of the last own STATUS or VOUCH */
 	struct backoff backoff;
 
 	/* Work left over for the next step. */

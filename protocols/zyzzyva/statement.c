@@ -52,6 +52,14 @@ statement_say(
 	r->figures.statements++;
 }
 
+void
+statement_request(struct zyzzyva *r, uint64_t seq, uint64_t to, struct outbox *out)
+{
+	uint64_t number[4] = {question_number(&r->me, &r->question)};
+	struct word word = {ZYZZYVA_VOUCH, r->me.view, seq, (const uint8_t *)number};
+	member_say(&r->me, to, &word, out);
+}
+
 /*
  * Another replica cannot judge the requests of this batch, or cannot get it, or doubts
  * it: those who have it say so, once for all that a certificate covers.
@@ -63,8 +71,11 @@ statement_on_vouch(struct zyzzyva *r, const struct message *m, struct outbox *ou
 	struct peer *p = &r->peers[h->sender];
 	if (h->view != r->me.view || !replica_speaks(r) || h->seq > r->top || h->seq <= r->stable)
 		return;
+	uint64_t number;
+	memcpy(&number, h->digest, sizeof(number));
+	bool newest = question_is_newest(&p->newest_vouch, number);
 	/* A correct one asks once a tick, where it lacks something. */
-	if (!ration_take(r, &p->vouches, VOUCHES_PER_TICK))
+	if (!ration_take(r, &p->vouches[newest], VOUCHES_PER_TICK))
 		return;
 	if (h->seq <= r->certified && r->held.head.seq >= h->seq) {
 		repair_send_certificate(r, replica_bit(h->sender), out);

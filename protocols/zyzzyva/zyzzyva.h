@@ -56,7 +56,8 @@ enum zyzzyva_type {
 	ZYZZYVA_COMMIT,	      /* client -> replicas; seq: its timestamp; body: a certificate */
 	ZYZZYVA_LOCAL_COMMIT, /* replica -> client; no body; digest: h. seq: its timestamp */
 	ZYZZYVA_FILL_HOLE,    /* no body: ORDER-REQs of this view from seq on are missing */
-	ZYZZYVA_VOUCH,	      /* no body: the STATEMENT of (view, seq) is wanted, or a CC of it */
+	ZYZZYVA_VOUCH,	      /* no body: the STATEMENT of (view, seq) is wanted, or a CC of it.
+				 The digest begins with a question_number() */
 	ZYZZYVA_WITNESS,      /* body: signed_copy, of the primary's */
 	ZYZZYVA_POM,	      /* body: two of signed_copy that contradict each other */
 	ZYZZYVA_HATE,	      /* no body: the primary of this view is hated */
@@ -64,8 +65,10 @@ enum zyzzyva_type {
 	ZYZZYVA_NEW_VIEW,     /* body: new_view_head, then a digest a member. Signed */
 	ZYZZYVA_STABLE,	      /* body: a stable checkpoint's certificate; no proof else */
 	ZYZZYVA_CERTIFICATE,  /* body: a commit certificate; no proof else */
-	ZYZZYVA_STATUS,	      /* body: status_body */
-	ZYZZYVA_FETCH,	      /* no body; digest: of the wanted ORDER-REQ's body, at seq */
+	ZYZZYVA_STATUS,	      /* body: status_body; seq: a question_number(), or in an answer a
+				 question_address() */
+	ZYZZYVA_FETCH,	      /* no body; digest: of the wanted ORDER-REQ's body, at seq. The view
+				 has a question_address() */
 	ZYZZYVA_BODY,	      /* body: as in its ORDER-REQ; no proof: its digest was asked for */
 	ZYZZYVA_LIFE,	      /* no body; seq: its sender's life. Signed: see bft/lives.h */
 	ZYZZYVA_HEARTBEAT,    /* see bft/heartbeat.h */

@@ -97,6 +97,21 @@ certificate_send(uint32_t how)
 		message_send(fuzz_take(&in, 1));
 }
 
+/* Wraps whatever he has seen, as if it were a client's message. */
+static void
+relay_send(uint32_t how)
+{
+	const struct sent *k = past_take();
+	uint32_t size = 0;
+	message_begin(ATTACKER, ZYZZYVA_RELAY, PROOF_NONE);
+	if (!body_add(&size, k->bytes, k->size))
+		return;
+	if (how & 8)
+		bytes_alter(size);
+	if (message_seal(ATTACKER, size, 0))
+		message_send(fuzz_take(&in, 1));
+}
+
 /* A client of his wants STATEMENTs of what somebody ordered. */
 static void
 ask_send(uint32_t how)
@@ -236,9 +251,11 @@ static void
 attacker_votes(void)
 {
 	static void (*const acts[])(uint32_t how) = {word_send, certificate_send, word_send,
-	    ask_send, copies_send, change_send, new_view_send, word_send};
+	    ask_send, copies_send, change_send, new_view_send, word_send, relay_send};
 	uint32_t how = (uint32_t)fuzz_take(&in, 1);
-	acts[fuzz_below(&in, sizeof(acts) / sizeof(acts[0]))](how);
+	/* The corpus names the first eight by the low bits. */
+	uint32_t which = (uint32_t)fuzz_take(&in, 1);
+	acts[which >= 0xf0 ? 8 : which % 8](how);
 }
 
 /* The newest that says what h of a sequence number is. */

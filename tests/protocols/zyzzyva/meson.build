@@ -6,6 +6,7 @@ protocol_units += {
   'zyzzyva_idle': files('unit_zyzzyva_idle.c'),
   'zyzzyva_lives': files('unit_zyzzyva_lives.c'),
   'zyzzyva_proof': files('unit_zyzzyva_proof.c'),
+  'zyzzyva_questions': files('unit_zyzzyva_questions.c'),
   'zyzzyva_view': files('unit_zyzzyva_view.c'),
   'zyzzyva_withheld': files('unit_zyzzyva_withheld.c'),
   'zyzzyva_word': files('unit_zyzzyva_word.c'),

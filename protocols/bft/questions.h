@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Each replica has a limited share of a peer's answers. A message is authentic to all replicas and
+ * for ever, so a liar could use up that share by replays. Therefore a message for one replica names
+ * it, and a question to several is numbered: one newer than all before has a share of its own.
+ * Release 0.2.0 sends zero for both, and ignores them. Pure; any core.
+ */
+#ifndef OSKR_PROTOCOLS_BFT_QUESTIONS_H
+#define OSKR_PROTOCOLS_BFT_QUESTIONS_H
+
+#include "protocols/common/member.h"
+#include "protocols/common/numbers.h"
+
+/* From this bit on, a header field is 1 + the replica that the message is for; 0: any. */
+enum { QUESTION_ADDRESS_SHIFT = 56 };
+
+/* The bits that name the lowest replica of `to`, a mask that is not 0. */
+static inline uint64_t
+question_address(uint64_t to)
+{
+	return ((uint64_t)__builtin_ctzll(to) + 1) << QUESTION_ADDRESS_SHIFT;
+}
+
+static inline bool
+question_is_for(const struct member *me, uint64_t field)
+{
+	uint64_t address = field >> QUESTION_ADDRESS_SHIFT;
+	return address == 0 || address - 1 == me->config.self;
+}
+
+/* The number after *last. It follows the time of day, which carries it over a restart. */
+static inline uint64_t
+question_number(const struct member *me, uint64_t *last)
+{
+	*last = max_u64(*last + 1, me->wall_us);
+	return *last;
+}
+
+/* Is the number above *newest? Then it takes its place. */
+static inline bool
+question_is_newest(uint64_t *newest, uint64_t number)
+{
+	bool above = number > *newest;
+	*newest = max_u64(*newest, number);
+	return above;
+}
+
+#endif

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A liar replays a HotStuff replica's questions, to use up that replica's share of answers. */
+#include "protocols/hotstuff/replica.h"
+
+#define RIG_MACHINE hotstuff_replica
+#include "tests/protocols/bft/replays.h"
+
+enum { VICTIM = 0, LIAR = 3 };
+
+static struct hotstuff *
+replica(uint16_t index)
+{
+	return (struct hotstuff *)rig.nodes[index].me;
+}
+
+/* The victim has asked the liar for an empty block. Later it misses those with the write. */
+static void
+replayed_fetch_keeps_no_block_away(void)
+{
+	rig_open(1, false);
+	rig.nodes[VICTIM].deaf = replica_bit(1);
+	rig.lossy = 1ull << HOTSTUFF_BLOCK;
+	for (uint16_t i = 1; i < rig.config.replicas_count; i++)
+		recover_help(replica(i), 1);
+	struct packet fetch = replay_record(VICTIM, HOTSTUFF_FETCH, LIAR);
+	rig.nodes[VICTIM].deaf = rig.lossy = 0;
+	rig_wait(4);
+	rig.cut_off = replica_bit(VICTIM);
+	rig_request(0xe);
+	rig_wait(4);
+	rig.cut_off = replica_bit(LIAR);
+	replay_wait(&fetch, 1, SHARE_MAX);
+	CU_ASSERT_NOT_EQUAL(rig.nodes[1].written, 0);
+	CU_ASSERT_NOT_EQUAL(rig.nodes[VICTIM].written, 0);
+}
+
+static void
+replayed_status_does_not_stop_a_recovery(void)
+{
+	rig_open(2, false);
+	struct packet status = replay_record(VICTIM, HOTSTUFF_STATUS, LIAR);
+	rig.cut_off = replica_bit(LIAR);
+	rig_start(VICTIM, true);
+	replay_wait(&status, 1, 1);
+	CU_ASSERT_FALSE(replica(VICTIM)->silent);
+}
+
+/* The victim has given the view up, and only its STATUS shows that it needs a further commit. */
+static void
+replayed_status_hides_no_missing_commit(void)
+{
+	rig_open(1, false);
+	struct packet old = replay_record(VICTIM, HOTSTUFF_STATUS, LIAR);
+	rig_request(0xf);
+	rig_wait(2);
+	struct hotstuff *peer = replica(1);
+	struct hotstuff_status status = {.high = peer->high.head.view};
+	peer->me.config.reads = true;
+	peer->timeouts[VICTIM].entry.header.view = peer->view;
+	rig_give(1, old);
+	rig_give(1, packet_forge(VICTIM, (struct draft){.type = HOTSTUFF_STATUS,
+					     .body_size = sizeof(status),
+					     .view = peer->view,
+					     .body = &status}));
+	CU_ASSERT_TRUE(peer->push_to > status.high);
+}
+
+static const struct unit_story stories[] = {
+    {"a replayed FETCH keeps no block away", replayed_fetch_keeps_no_block_away},
+    {"a replayed STATUS does not stop a recovery", replayed_status_does_not_stop_a_recovery},
+    {"a replayed STATUS hides no missing commit", replayed_status_hides_no_missing_commit},
+};
+
+UNIT_MAIN("hotstuff questions", stories)

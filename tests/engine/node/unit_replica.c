@@ -142,8 +142,12 @@ read_is_answered_from_the_present_state(void)
 		d->batch_size = i == 0 ? get_size : put_size;
 	}
 	world_tick(w);
-	CU_ASSERT_EQUAL_FATAL(fake_of(w, 0, 0)->results_count, 2);
-	const struct fake_result *r = result_of(w, 0, 0);
+	CU_ASSERT_EQUAL_FATAL(fake_of(w, 0, 0)->results_count, 3);
+	const struct fake_result *refusal = result_of(w, 0, 0);
+	CU_ASSERT_EQUAL(refusal->timestamp, 11);
+	CU_ASSERT_EQUAL(refusal->flags, RESULT_READ | RESULT_LOST);
+	CU_ASSERT_EQUAL(refusal->size, 0);
+	const struct fake_result *r = refusal - 1;
 	CU_ASSERT_EQUAL(r->seq, 0);
 	CU_ASSERT_EQUAL(r->client, 3);
 	CU_ASSERT_EQUAL(r->timestamp, 10);
@@ -252,7 +256,8 @@ reads_see_nothing_older_than_before(void)
 		d->batch = get;
 		d->batch_size = get_size;
 		world_tick(w);
-		CU_ASSERT_EQUAL(fake_of(w, 0, 0)->results_count, before + i);
+		CU_ASSERT_EQUAL(fake_of(w, 0, 0)->results_count, before + 1);
+		CU_ASSERT_EQUAL(result_of(w, 0, 0)->flags, RESULT_READ | (i == 0 ? RESULT_LOST : 0));
 		CU_ASSERT_EQUAL(w->nodes[0].replica.counters.reads_dropped, 1);
 		if (i == 0)
 			say_batch(w, 0, 2, &b[1]);

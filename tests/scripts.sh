@@ -567,7 +567,7 @@ chmod +x "$fake/oskr-cluster" "$fake/perf/bench"
 
 for script in deploy/setup.sh deploy/quickstart.sh perf/sweep.sh perf/ratio.sh \
 	perf/protocols.sh perf/links.sh perf/scale.sh perf/regress.sh perf/where.sh perf/noise.sh \
-	perf/service.sh perf/artifact.sh perf/disorder.sh \
+	perf/service.sh perf/artifact.sh perf/disorder.sh perf/lcores.sh \
 	tests/run.sh tests/tidy.sh tests/lint.sh tests/wide.sh; do
 	expect "$script -h" helps "$script"
 	expect "$script refuses an unknown option" refuses "$script" --no-such-option

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What /oskr/info and /oskr/stats answer. DPDK's telemetry thread; reads only. */
+#include <rte_cycles.h>
 #include <rte_mempool.h>
 
 #include "lcore/report/counts.h"
@@ -25,6 +26,7 @@ report_fill_info(void *self, struct telemetry_rows *rows)
 	telemetry_text(rows, auth_name(o->request_auth), "request_auth");
 	telemetry_text(rows, auth_name(o->reply_auth), "reply_auth");
 	telemetry_number(rows, memory_plan_total(&c->memory), "memory_bytes");
+	telemetry_number(rows, rte_get_tsc_hz(), "cycles_per_second");
 }
 
 /* The pool of packet buffers: a leak is a `used` that grows while the load does not. */

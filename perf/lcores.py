@@ -1,0 +1,84 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Where a durable store on many lcores spends its CPU time, and which part limits it.
+
+One oskr-cluster runs with an lcore for each executor, pillar and front end, and takes pipelined
+SETs from redis-benchmark. Each lcore's busy time comes from telemetry, without the time that it
+was preempted. The figures are therefore meaningful on fewer CPUs than lcores, although bursts are
+larger there than on dedicated CPUs. Disk threads are not included.
+"""
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+import tempfile
+from typing import Any
+
+import runs
+import service
+
+import modes
+import telemetry
+
+
+def store_words(asked: argparse.Namespace, prefix: str, folder: str, port: int) -> list[str]:
+    replicas = modes.find(asked.build, asked.mode).replicas
+    count = replicas * (1 + asked.pillars) + asked.front_ends
+    cpus = sorted(os.sched_getaffinity(0))
+    lcores = ",".join(f"{i}@{cpus[i % len(cpus)]}" for i in range(count))
+    return [str(asked.build / "oskr-cluster"), "--lcores", lcores, f"--file-prefix={prefix}", "--",
+            "-m", asked.mode, "--instances", str(asked.pillars), "--pillars", str(asked.pillars),
+            "--front-ends", str(asked.front_ends), "--listen", f"127.0.0.1:{port}",
+            "--data", f"{folder}/data", *["--idle", "sleep"] * (count > len(cpus))]
+
+
+def ask(prefix: str, command: str) -> dict[str, Any]:
+    with telemetry.Connection(next(iter(telemetry.socket_paths(prefix).values()))) as connection:
+        return dict(connection.ask(command))
+
+
+def measure(asked: argparse.Namespace) -> None:
+    prefix, port = f"oskr-lcores-{os.getpid()}", service.port_free()
+    load = service.loads_all(asked)["SET -P 16"]
+    with tempfile.TemporaryDirectory(dir=asked.disk) as folder, \
+            service.Server(store_words(asked, prefix, folder, port), port, folder) as server:
+        service.fill(server, load)
+        before = {**ask(prefix, "/oskr/shards"), **ask(prefix, "/oskr/stats")}
+        figure = service.redis_figure(server, load, asked)
+        after = {**ask(prefix, "/oskr/shards"), **ask(prefix, "/oskr/stats")}
+        cycles_per_us = ask(prefix, "/oskr/info")["cycles_per_second"] / 1e6
+    grown = {key: after[key] - before[key] for key in after if isinstance(after[key], int)}
+    commands = sum(count for key, count in grown.items() if key.endswith("/completed"))
+    costs = {key.partition("/")[0]: cycles / cycles_per_us / commands
+             for key, cycles in grown.items() if key.endswith("/busy_cycles")}
+    print(f"{asked.mode}: {figure.rate:.0f} SETs a second on {len(os.sched_getaffinity(0))} CPUs, "
+          f"p99 {figure.p99_ms:.1f} ms\nlcore  {'part':<22}us per SET")
+    for name in sorted(costs, key=lambda part: int(after[f"{part}/lcore"])):
+        print(f"{after[f'{name}/lcore']:>5}  {name:<22}{costs[name]:>10.2f}")
+    busiest = max(costs, key=costs.__getitem__)
+    print(f"{busiest} is the busiest. With a CPU for each lcore it would allow "
+          f"{1e6 / costs[busiest]:.0f} SETs a second.")
+
+
+def main() -> int:
+    parser = service.parser_make("lcores", __doc__)
+    parser.add_argument("-m", "--mode", default="vr", help="(vr)")
+    parser.add_argument("--pillars", type=int, default=3, help="of each replica (3)")
+    parser.add_argument("--front-ends", type=int, default=3, help="(3)")
+    asked = service.parser_end(parser, "oskr-cluster")
+    if min(asked.pillars, asked.front_ends) < 1:
+        parser.error("--pillars and --front-ends must be above 0")
+    runs.install_signals()
+    try:
+        measure(asked)
+    except (service.Failed, telemetry.Unreachable, modes.Undescribed) as failed:
+        print(f"lcores: {failed}", file=sys.stderr)
+        return 1
+    except KeyboardInterrupt:
+        return 130
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

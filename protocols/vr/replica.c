@@ -136,7 +136,7 @@ on_commit(struct vr *r, const struct message_header *h, struct outbox *out)
 	const struct word_note *note = (const void *)h->digest;
 	if (!vr_order_follows(r, h, out))
 		return;
-	r->heard = max_u64(r->heard, note->last);
+	vr_view_on_heard(r, note->last);
 	vr_order_decide(r, h->seq, out);
 	if (note->ask != 0)
 		vr_order_acknowledge(r, out);

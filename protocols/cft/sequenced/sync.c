@@ -64,7 +64,7 @@ sequenced_on_sync(struct vr *r, const struct message *m, struct outbox *out)
 	    0)
 		vr_lives_correct(r, h, out);
 	sequenced_tail_take(r, m);
-	r->heard = max_u64(r->heard, h->seq);
+	vr_view_on_heard(r, h->seq);
 	if (!sequenced_is_behind(r, h->seq))
 		return true;
 	vr_repair_fetch(r, r->log.committed + 1, out);

@@ -359,6 +359,8 @@ void vr_view_on_timer(struct vr *r, struct outbox *out);
 /* Does any other replica want to leave this view? */
 bool vr_view_is_doubted(const struct vr *r);
 void vr_view_on_frontier(struct vr *r, uint64_t frontier);
+/* The primary's log reaches `last`. If nothing was waiting, the view's timer starts now. */
+void vr_view_on_heard(struct vr *r, uint64_t last);
 /* A message shows that a later view has begun: its primary is asked for the log. */
 void vr_view_ask(struct vr *r, uint64_t view, uint16_t whom, struct outbox *out);
 /* This replica wants the next view: others hear of it until it has moved on. */

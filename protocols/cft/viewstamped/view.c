@@ -95,6 +95,14 @@ vr_view_on_frontier(struct vr *r, uint64_t frontier)
 	r->frontier = frontier;
 }
 
+void
+vr_view_on_heard(struct vr *r, uint64_t last)
+{
+	if (!slots_wait(r))
+		r->progress_ns = r->me.now_ns;
+	r->heard = max_u64(r->heard, last);
+}
+
 bool
 vr_view_is_doubted(const struct vr *r)
 {

@@ -259,7 +259,8 @@ check_accepted(const struct options *options, const struct options_program *prog
 
 /*
  * An ordered read costs a disk write. Separate processes must agree on --read-only, and a client
- * does not know whether the replicas have --data, so only oskr-cluster changes the default.
+ * does not know whether the replicas have --data, so only oskr-cluster changes the default. With
+ * --serve it does not either: programs that stay connected across a restart need the same terms.
  */
 static int
 resolve_reads(
@@ -269,8 +270,9 @@ resolve_reads(
 	if (options->ordered_reads && options->reads)
 		return fail(
 		    program, error, "--ordered-reads contradicts %s: leave one out", "--read-only");
-	if (program->program == PROGRAM_CLUSTER && options_service(options) &&
-	    options->data != NULL && !options->ordered_reads && protocol != NULL)
+	if (program->program == PROGRAM_CLUSTER && options->listen != NULL &&
+	    options->serve == NULL && options->data != NULL && !options->ordered_reads &&
+	    protocol != NULL)
 		options->reads |= (protocol->flags & PROTOCOL_READS_DEFAULT) != 0;
 	return 0;
 }

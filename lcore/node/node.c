@@ -124,6 +124,7 @@ pillar_make(struct node *node, const struct node_config *config, struct shard_co
 	protocol.jitter_seed = protocol.nonce;
 	protocol.restarted = config->restarted || lanes == of->lanes_spare;
 	shard->protocol = &protocol;
+	node->pause.counted_ns_max = protocol.view_timeout_ns / PAUSE_TIMEOUT_SHARE;
 	struct pillar_config options = {
 	    .shard = *shard,
 	    .index = index,
@@ -437,10 +438,11 @@ pillar_poll(struct node *node, uint64_t now_ns, uint32_t count)
 	if (!answered && asleep(node, count, now_ns))
 		return 0;
 	p->shard->wall_us = wall_now_us(&node->wall, now_ns);
-	uint32_t steps = pillar_run(p, now_ns, node->datagrams, count);
+	uint64_t timers_ns = pause_clock_ns(&node->pause, now_ns, node->wake_ns);
+	uint32_t steps = pillar_run(p, timers_ns, node->datagrams, count);
 	if (__builtin_expect(node->pillar_lost, 0) && !pillar_recovering(p))
 		__atomic_store_n(&node->pillar_lost, false, __ATOMIC_RELAXED);
-	node->wake_ns = pillar_deadline(p);
+	node->wake_ns = pause_real_ns(&node->pause, pillar_deadline(p));
 	if (p->blocked && node->wake_ns > now_ns + PARCEL_RETRY_NS)
 		node->wake_ns = now_ns + PARCEL_RETRY_NS;
 	return steps;

@@ -257,7 +257,8 @@ reads_see_nothing_older_than_before(void)
 		d->batch_size = get_size;
 		world_tick(w);
 		CU_ASSERT_EQUAL(fake_of(w, 0, 0)->results_count, before + 1);
-		CU_ASSERT_EQUAL(result_of(w, 0, 0)->flags, RESULT_READ | (i == 0 ? RESULT_LOST : 0));
+		CU_ASSERT_EQUAL(
+		    result_of(w, 0, 0)->flags, RESULT_READ | (i == 0 ? RESULT_LOST : 0));
 		CU_ASSERT_EQUAL(w->nodes[0].replica.counters.reads_dropped, 1);
 		if (i == 0)
 			say_batch(w, 0, 2, &b[1]);

@@ -7,7 +7,11 @@
  */
 #include "protocols/zyzzyva/phases.h"
 
-enum { RELAYS_PER_TICK = 64 }; /* for all clients together */
+enum {
+	RELAYS_PER_TICK = 64, /* for all clients together */
+	LARGE_SIZE = 8192,    /* bytes of a message from which copies would slow a repair down */
+	LARGE_TIMEOUTS = 4,   /* view timeouts before the first such RELAY, and between two */
+};
 
 /* Each type is relayed once per tick, so that a REQUEST cannot crowd out the ASK that follows. */
 static bool
@@ -22,6 +26,13 @@ relay_is_allowed(struct zyzzyva *r, struct told *t, uint8_t type)
 	t->relayed_tick = tick;
 	t->relayed_types |= bit;
 	return true;
+}
+
+static bool
+large_is_due(const struct zyzzyva *r, const struct told *t)
+{
+	uint64_t since_ns = max_u64(t->executed_ns, t->large_relayed_ns);
+	return r->me.now_ns - since_ns >= LARGE_TIMEOUTS * r->me.config.view_timeout_ns;
 }
 
 static void
@@ -43,12 +54,14 @@ relay_on_client(struct zyzzyva *r, const struct message *m, struct outbox *out)
 	struct told *t = &r->told[h->sender];
 	uint32_t large_count = out->large_count;
 	client_handle(r, m, out);
-	if (!told_is_overdue(r, h, 1))
+	if (!told_is_overdue(r, h, 1) || (h->size >= LARGE_SIZE && !large_is_due(r, t)))
 		return;
 	/* A step has only one large send. */
 	if (member_others(&r->me) == 0 || out->large_count != large_count ||
 	    !relay_is_allowed(r, t, h->type))
 		return;
+	if (h->size >= LARGE_SIZE)
+		t->large_relayed_ns = r->me.now_ns;
 	struct draft draft = {
 	    .type = ZYZZYVA_RELAY,
 	    .proof = PROVEN_BY(PROOF_NONE),

@@ -159,10 +159,11 @@ struct told {
 	uint64_t asked_timestamp;
 	uint64_t wanted; /* seq that a LOCAL-COMMIT is due of, once it is certified; 0: none */
 	uint64_t wanted_timestamp;
-	uint64_t executed_ns;  /* when the last request was executed here */
-	uint32_t relayed_tick; /* low bits of the tick of its last RELAY */
-	uint16_t promised;     /* operations of which LOCAL-COMMITs are sent without an ASK */
-	uint8_t relayed_types; /* the types relayed in that tick, mask */
+	uint64_t executed_ns;	   /* when the last request was executed here */
+	uint64_t large_relayed_ns; /* when a large message of it was last relayed */
+	uint32_t relayed_tick;	   /* low bits of the tick of its last RELAY */
+	uint16_t promised;	   /* operations of which LOCAL-COMMITs are sent without an ASK */
+	uint8_t relayed_types;	   /* the types relayed in that tick, mask */
 };
 
 struct replica_figures {

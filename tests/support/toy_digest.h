@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "crypto/sha_pair.h"
 #include "engine/base/digest.h"
 
 static inline void
@@ -54,6 +55,17 @@ static inline uint32_t
 toy_below(uint64_t *seed, uint32_t bound)
 {
 	return (uint32_t)(toy_random(seed) % bound);
+}
+
+static inline void
+toy_pair(struct sha_pair *pair)
+{
+	for (uint32_t i = 0; i < 2; i++) {
+		uint8_t input[SHA_PAIR_HEAD_SIZE + SHA_PAIR_PAGE_SIZE];
+		memcpy(input, pair->heads[i], SHA_PAIR_HEAD_SIZE);
+		memcpy(input + SHA_PAIR_HEAD_SIZE, pair->pages[i], SHA_PAIR_PAGE_SIZE);
+		toy_digest(input, sizeof(input), pair->digests[i]);
+	}
 }
 
 #endif

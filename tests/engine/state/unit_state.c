@@ -31,17 +31,6 @@ set(struct state *s, uint64_t at, uint8_t value)
 	s->base[at] = value;
 }
 
-static void
-toy_pair(struct sha_pair *pair)
-{
-	for (uint32_t i = 0; i < 2; i++) {
-		uint8_t input[STATE_HASH_PREFIX + STATE_PAGE_SIZE];
-		memcpy(input, pair->heads[i], STATE_HASH_PREFIX);
-		memcpy(input + STATE_HASH_PREFIX, pair->pages[i], STATE_PAGE_SIZE);
-		toy_digest(input, sizeof(input), pair->digests[i]);
-	}
-}
-
 /* Some random writes, a few of them of zeroes and some across pages. */
 static void
 scribble(struct state *s, uint64_t *seed, uint32_t count)
@@ -179,7 +168,25 @@ one_path_is_hashed(void)
 	state_close(&s);
 }
 
-/* Each page is written in two batches in a row, and page 0 in all. */
+/* Each page is written in two batches in a row, and page 0 in all. Ends with checkpoint `seq`. */
+static void
+scatter(struct state *s, uint8_t seq)
+{
+	uint64_t before = s->statistics.blocks_hashed;
+	for (uint32_t page = 1; page <= 2000; page++) {
+		set(s, 0, (uint8_t)page);
+		set(s, (page - 1) * STATE_PAGE_SIZE + 1, seq);
+		set(s, page * STATE_PAGE_SIZE, seq);
+		state_hash_meanwhile(s, (const uint8_t *[2]){NULL, NULL});
+		state_limit_unhashed(s);
+	}
+	CU_ASSERT(s->unhashed <= 1 + s->queued_max);
+	CU_ASSERT(s->statistics.blocks_hashed - before <= 2001);
+	expect_root(s, seq);
+	/* The checkpoint has added page 0 and the tree. */
+	CU_ASSERT(s->statistics.blocks_hashed - before < 2100);
+}
+
 static void
 scattered_writes_are_hashed_before_the_checkpoint(void)
 {
@@ -190,15 +197,8 @@ scattered_writes_are_hashed_before_the_checkpoint(void)
 		o.pair = pairs ? toy_pair : NULL;
 		open_state(&s, &o);
 		state_mark(&s, 0);
-		for (uint32_t page = 1; page <= 2000; page++) {
-			set(&s, 0, (uint8_t)page);
-			set(&s, (page - 1) * STATE_PAGE_SIZE + 1, 1);
-			set(&s, page * STATE_PAGE_SIZE, 1);
-			state_limit_unhashed(&s);
-		}
-		CU_ASSERT(s.unhashed <= 1 + o.queued_max);
-		CU_ASSERT(s.statistics.blocks_hashed <= 2001);
-		expect_root(&s, 1);
+		scatter(&s, 1);
+		scatter(&s, 2);
 		state_close(&s);
 	}
 }
@@ -387,6 +387,29 @@ rollback_opens_its_interval_again(void)
 	state_close(&s);
 }
 
+/* The undo log's capacity counts on it: neither hashing nor a savepoint makes a second copy. */
+static void
+interval_holds_one_version_of_a_page(void)
+{
+	struct state s;
+	struct state_options o = options;
+	o.queued_max = 1;
+	open_state(&s, &o);
+	state_mark(&s, 1);
+	set(&s, 0, 1);
+	set(&s, STATE_PAGE_SIZE, 1);
+	state_limit_unhashed(&s);
+	uint32_t used = s.undo.used;
+	set(&s, 0, 2);
+	state_savepoint_begin(&s);
+	set(&s, 0, 3);
+	state_savepoint_undo(&s);
+	state_savepoint_end(&s);
+	set(&s, 0, 4);
+	CU_ASSERT_EQUAL(s.undo.used, used);
+	state_close(&s);
+}
+
 static void
 rollback_before_a_checkpoint_makes_its_tree_stale(void)
 {
@@ -571,8 +594,10 @@ transfer_may_change_its_target(void)
 	struct state a, b;
 	uint64_t random = 77;
 	uint8_t roots[2][DIGEST_SIZE];
+	struct state_options queued = options;
+	queued.queued_max = 3;
 	open_state(&a, &options);
-	open_state(&b, &options);
+	open_state(&b, &queued);
 	scribble(&a, &random, 500);
 	state_checkpoint(&a, 100, roots[0]);
 	scribble(&a, &random, 50);
@@ -583,6 +608,8 @@ transfer_may_change_its_target(void)
 		struct state_block wanted;
 		uint64_t seq = blocks % 2 == 0 ? 100 : 200;
 		state_transfer_begin(&b, seq, roots[blocks % 2]);
+		/* Hashing a page now would overwrite its wanted digest. */
+		CU_ASSERT_EQUAL(state_queued(&b), 0);
 		for (uint32_t i = 0; i < blocks; i++) {
 			if (state_transfer_next(&b, &cursor, &wanted, 1) == 1)
 				CU_ASSERT_EQUAL(state_transfer_install(
@@ -654,6 +681,7 @@ static const struct unit_story stories[] = {
     {"regions of every shape have roots", small_regions_have_roots},
     {"marks and rollbacks at random", marks_and_rollbacks_at_random},
     {"a rollback opens its interval again", rollback_opens_its_interval_again},
+    {"an interval holds one version of a page", interval_holds_one_version_of_a_page},
     {"rollback before a checkpoint", rollback_before_a_checkpoint_makes_its_tree_stale},
     {"unknown marks are refused", unknown_marks_are_refused},
     {"history off copies nothing", history_off_copies_nothing},

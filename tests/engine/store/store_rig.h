@@ -37,8 +37,9 @@ rig_store(struct store_rig *rig)
 	return (struct kv_store *)(void *)rig->self;
 }
 
+/* With a `queued_max` pages are hashed between commands, as in the real programs. */
 static inline void
-rig_open(struct store_rig *rig, uint64_t memory_size)
+rig_open_queued(struct store_rig *rig, uint64_t memory_size, uint32_t queued_max)
 {
 	struct app_options o = {.memory_size = memory_size, .hash_seed = 5};
 	memset(rig, 0, sizeof(*rig));
@@ -46,7 +47,9 @@ rig_open(struct store_rig *rig, uint64_t memory_size)
 	    .size = app_kv.region_size(&o) + 1,
 	    .undo_count = 60000,
 	    .marks_max = 1000,
+	    .queued_max = queued_max,
 	    .digester = {.burst = toy_digest_burst},
+	    .pair = queued_max != 0 ? toy_pair : NULL,
 	};
 	check(state_open(&rig->state, &s) == 0);
 	check(app_kv.open(rig->self, &o, &rig->state) == 0);
@@ -55,6 +58,12 @@ rig_open(struct store_rig *rig, uint64_t memory_size)
 	rig->reply = malloc(APP_REPLY_SIZE_MAX + 1);
 	check(rig->op != NULL && rig->reply != NULL);
 	rig->op_size = commands_begin(rig->op, 0);
+}
+
+static inline void
+rig_open(struct store_rig *rig, uint64_t memory_size)
+{
+	rig_open_queued(rig, memory_size, 0);
 }
 
 static inline void

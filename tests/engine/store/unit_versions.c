@@ -4,6 +4,7 @@
  * keep every byte of its requests, replies and state. This hashes all three over a long random
  * history. The hash of version 0 was computed with the engine of release 0.2.0. A change that
  * moves the hash of a released version needs a new enum commands_version, not a new hash.
+ * The same history shows that a checkpoint's digest depends on those bytes alone.
  */
 #include "tests/engine/store/store_rig.h"
 #include "tests/support/unit.h"
@@ -118,8 +119,66 @@ versions_keep_every_byte(void)
 	CU_ASSERT_EQUAL(history_hash(1), 0x224b4d2e286a4c3e);
 }
 
+/* Brings `copy` up to date from the bytes alone, as a replica that has fetched them would be. */
+static bool
+roots_agree(struct state *copy, uint64_t seq)
+{
+	uint8_t roots[2][DIGEST_SIZE];
+	for (uint64_t at = 0; at < copy->size; at += STATE_PAGE_SIZE) {
+		if (memcmp(copy->base + at, rig.state.base + at, STATE_PAGE_SIZE) == 0)
+			continue;
+		state_modify(copy, copy->base + at, STATE_PAGE_SIZE);
+		memcpy(copy->base + at, rig.state.base + at, STATE_PAGE_SIZE);
+	}
+	state_checkpoint(copy, seq, roots[0]);
+	state_checkpoint(&rig.state, seq, roots[1]);
+	state_release(&rig.state, seq);
+	return memcmp(roots[0], roots[1], DIGEST_SIZE) == 0;
+}
+
+/* A sorted set of `members` makes the trees deep enough for pipelines to prefetch elements. */
+static void
+history_hashed_early(uint64_t memory_size, uint32_t members)
+{
+	struct state copy;
+	seed = 1;
+	rig_open_queued(&rig, memory_size, 1);
+	const struct state_options options = {
+	    .size = rig.state.size, .digester = {.burst = toy_digest_burst}};
+	CU_ASSERT_EQUAL_FATAL(state_open(&copy, &options), 0);
+	for (uint32_t i = 0; i < members; i++) {
+		char text[32];
+		snprintf(text, sizeof(text), "ZADD deep %u %u", i, i);
+		(void)rig_ask(&rig, text);
+	}
+	CU_ASSERT(members == 0 || rig_store(&rig)->scores.header->levels > 2);
+	for (uint32_t i = 1; i <= 600; i++) {
+		rig_time(&rig, 5 * i);
+		for (uint32_t count = toy_below(&seed, 40); count > 0; count--)
+			command_add();
+		rig_add_text(&rig, i % 2 == 0 ? "ZADD deep 7" : "ZADD deep x 7");
+		rig_add_text(&rig, i % 2 == 0 ? "ZADD deep 1 7" : "ZINCRBY deep 1 7");
+		(void)rig_run(&rig, i % 9 == 0 ? COMMANDS_WHOLE : 0);
+		if (i % 7 == 0)
+			CU_ASSERT(state_rollback(&rig.state, i - 1));
+		CU_ASSERT_FATAL(roots_agree(&copy, i));
+	}
+	kv_store_check(rig_store(&rig));
+	state_close(&copy);
+	rig_close(&rig);
+}
+
+/* A write that relies on an earlier command's state_modify() would leave a stale digest. */
+static void
+hashing_between_commands_keeps_the_root(void)
+{
+	history_hashed_early(1 << 17, 0);
+	history_hashed_early(1 << 21, 4000);
+}
+
 static const struct unit_story stories[] = {
     {"versions keep every byte", versions_keep_every_byte},
+    {"hashing between commands keeps the root", hashing_between_commands_keeps_the_root},
 };
 
 UNIT_MAIN("store_versions", stories)

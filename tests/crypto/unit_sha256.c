@@ -211,14 +211,22 @@ pairs(void)
 {
 	enum { SIZE = SHA_PAIR_HEAD_SIZE + SHA_PAIR_PAGE_SIZE };
 	sha_pair_function *digest = sha_pair_find();
+	struct multibuffer m;
+	char error[256];
+	const struct multibuffer_options fixed = {.fixed = true};
+	CU_ASSERT_EQUAL_FATAL(multibuffer_open(&m, &fixed, error), 0);
+	CU_ASSERT_EQUAL(digest != NULL, m.has_sha);
+	multibuffer_close(&m);
 	for (uint32_t round = 0; digest != NULL && round < 20; round++) {
 		uint8_t messages[2][SIZE];
+		uint8_t pages[2][SHA_PAIR_PAGE_SIZE]; /* apart from their heads */
 		struct sha_pair pair = {.fetches = {data, data, data, data}};
 		for (uint32_t i = 0; i < 2; i++) {
 			for (uint32_t at = 0; at < SIZE; at++)
 				messages[i][at] = (uint8_t)((at + 1) * (at + round) * (i + 3) >> 3);
 			memcpy(pair.heads[i], messages[i], SHA_PAIR_HEAD_SIZE);
-			pair.pages[i] = messages[i] + SHA_PAIR_HEAD_SIZE;
+			memcpy(pages[i], messages[i] + SHA_PAIR_HEAD_SIZE, SHA_PAIR_PAGE_SIZE);
+			pair.pages[i] = pages[i];
 		}
 		digest(&pair);
 		for (uint32_t i = 0; i < 2; i++) {

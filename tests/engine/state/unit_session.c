@@ -299,8 +299,41 @@ replies_reuse_their_places(void)
 	state_close(&rig.state);
 }
 
+static void
+rollback_takes_an_overwritten_reply_back(void)
+{
+	struct rig rig;
+	uint8_t reply[200];
+	rig_open(&rig);
+	for (uint8_t timestamp = 1; timestamp <= 2; timestamp++) {
+		state_mark(&rig.state, timestamp);
+		memset(reply, timestamp, sizeof(reply));
+		session_record_reusing(&rig.session, 3, timestamp, reply, sizeof(reply));
+	}
+	CU_ASSERT_EQUAL(rig.session.ring->head, sizeof(reply));
+	CU_ASSERT(state_rollback(&rig.state, 2));
+	CU_ASSERT_EQUAL(session_judge(&rig.session, 3, 2), SESSION_NEW);
+	CU_ASSERT(recalled(&rig, 3, 1, sizeof(reply)));
+	state_close(&rig.state);
+}
+
+static void
+oversized_reply_leaves_no_place_to_reuse(void)
+{
+	static const uint8_t reply[RING_SIZE + 1];
+	struct rig rig;
+	rig_open(&rig);
+	request(&rig, 0, 1, 200);
+	session_record_reusing(&rig.session, 1, 1, reply, sizeof(reply));
+	session_record_reusing(&rig.session, 1, 2, reply, 200);
+	CU_ASSERT(recalled(&rig, 0, 1, 200));
+	state_close(&rig.state);
+}
+
 static const struct unit_story stories[] = {
     {"replies reuse their places", replies_reuse_their_places},
+    {"a rollback takes an overwritten reply back", rollback_takes_an_overwritten_reply_back},
+    {"an oversized reply leaves no place to reuse", oversized_reply_leaves_no_place_to_reuse},
     {"options are judged", options_are_judged},
     {"timestamps grow", timestamps_grow},
     {"the last timestamp hurts its client only", last_timestamp_hurts_its_client_only},

@@ -97,7 +97,7 @@ struct slot {
 
 /*
  * Body of STATUS; in answers to one that recovers, the lives that its sender knows follow. The
- * header's seq is a number that grows with each STATUS of a life.
+ * header's seq is a question_number(); in such an answer it has a question_address(), too.
  */
 struct status_body {
 	uint64_t stable;   /* h */

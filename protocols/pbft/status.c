@@ -5,6 +5,7 @@
  * at a bounded rate. Batches are fetched by their digest. See replica.h. One
  * core.
  */
+#include "protocols/bft/questions.h"
 #include "protocols/pbft/replica.h"
 
 enum {
@@ -12,7 +13,6 @@ enum {
 	ANSWER_SENDS = 6,      /* in one step */
 	BATCHES_PER_TICK = 64, /* served to one replica */
 	FETCHES_PER_TICK = 8,  /* asked for, in each part of the log */
-	ASKED_SHIFT = 56,      /* from this bit on a FETCH's view is 1 + who is asked; 0: anybody */
 };
 
 /* A batch that was asked for proves itself: its digest is known. */
@@ -58,7 +58,7 @@ status_fetch(struct pbft *r, struct slot *s, struct outbox *out)
 		ask &= ask - 1;
 	struct word word = {
 	    .type = PBFT_FETCH,
-	    .view = ((uint64_t)__builtin_ctzll(ask) + 1) << ASKED_SHIFT | r->me.view,
+	    .view = question_address(ask) | r->me.view,
 	    .seq = s->seq,
 	    .digest32 = digest32,
 	};
@@ -112,13 +112,12 @@ status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 	    .adopting = lives_is_adopting(&r->lives),
 	};
 	status_fill(r, &b);
-	/* The clock carries the number over a restart from disk, which keeps the life. */
-	r->status_number = max_u64(r->status_number + 1, r->me.wall_us);
+	uint64_t address = echo != 0 ? question_address(to) : 0;
 	struct draft draft = {
 	    .type = PBFT_STATUS,
 	    .body_size = sizeof(b),
 	    .view = max_u64(r->changes.offered.view, r->me.view),
-	    .seq = r->status_number,
+	    .seq = address | question_number(&r->me, &r->status_number),
 	    .body = &b,
 	};
 	lives_send_status(&r->lives, to, draft, echo != 0, out);
@@ -293,14 +292,17 @@ status_on_message(struct pbft *r, const struct message *m)
 	struct peer *p = &r->peers[from];
 	memcpy(&b, m->body, sizeof(b));
 	view_change_learn(r, m->body + sizeof(b), m->body_size - (uint32_t)sizeof(b));
-	recover_on_status(r, from, &b);
+	/* A liar can ask with another's nonce, and pass the answer on as an acknowledgement. */
+	if (question_is_for(&r->me, m->header->seq))
+		recover_on_status(r, from, &b);
 	view_change_meet(r, from, b.life);
 	if (b.life < r->lives.of[from].told) {
 		former_refuse(r, from);
 		return;
 	}
+	uint64_t number = m->header->seq & ((1ull << QUESTION_ADDRESS_SHIFT) - 1);
 	if ((b.nonce != 0 && !lives_may_answer(&r->lives, from, b.life, b.adopting != 0)) ||
-	    !share_take(r, p, b.life, m->header->seq))
+	    !share_take(r, p, b.life, number))
 		return;
 	p->status = b;
 	p->status_view = m->header->view;
@@ -449,9 +451,7 @@ status_on_fetch(struct pbft *r, const struct message *m, struct outbox *out)
 	struct peer *p = &r->peers[h->sender];
 	uint32_t size;
 	/* A liar that was asked must not use up the sender's share here by replays. */
-	uint64_t asked = h->view >> ASKED_SHIFT;
-	if (s == NULL || p->batches >= BATCHES_PER_TICK ||
-	    (asked != 0 && asked - 1 != r->me.config.self))
+	if (s == NULL || p->batches >= BATCHES_PER_TICK || !question_is_for(&r->me, h->view))
 		return;
 	const uint8_t *bytes = log_body(r, s, h->digest, &size);
 	if (bytes == NULL || size == 0)

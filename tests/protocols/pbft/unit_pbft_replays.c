@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A liar replays what a correct PBFT replica once asked, to use up its share of the answers. */
+/* A liar replays a PBFT replica's questions, or passes on answers that were meant for itself. */
 #include "protocols/pbft/replica.h"
 
 #define RIG_MACHINE    pbft_replica
@@ -8,6 +8,7 @@
 
 enum {
 	LIAR = 0,
+	PEER = 1,
 	VICTIM = 3,
 	SLOTS = 40,   /* more than one answer covers */
 	FETCHES = 64, /* as many as are served in a tick */
@@ -123,11 +124,37 @@ former_start_is_replayed(void)
 	CU_ASSERT_TRUE(rig.nodes[VICTIM].last[PBFT_STATUS].header.seq > old.header.seq);
 }
 
+/* The peer's answer to the victim's last LIFE and STATUS, sent in the name of `asker`. */
+static struct packet
+answer_to(uint16_t asker)
+{
+	const struct packet *answer = &rig.nodes[PEER].last[PBFT_STATUS];
+	rig_give(PEER, packet_as(asker, rig.nodes[VICTIM].last[PBFT_LIFE]));
+	rig_give(PEER, packet_as(asker, rig.nodes[VICTIM].last[PBFT_STATUS]));
+	CU_ASSERT_EQUAL_FATAL(answer->to, replica_bit(asker));
+	return *answer;
+}
+
+/* The liar signs the victim's life as its own. The peer has not heard of the victim's. */
+static void
+answer_is_passed_on(void)
+{
+	rig_open(2, false);
+	rig.cut_off = replica_bit(VICTIM);
+	rig_start(VICTIM, true);
+	rig_wait(2);
+	rig_give(VICTIM, answer_to(LIAR));
+	CU_ASSERT_EQUAL(RIG_REPLICA(VICTIM)->lives.answered, 0);
+	rig_give(VICTIM, answer_to(VICTIM));
+	CU_ASSERT_EQUAL(RIG_REPLICA(VICTIM)->lives.answered, replica_bit(PEER));
+}
+
 static const struct unit_story stories[] = {
     {"an old STATUS does not displace a new one", status_is_replayed},
     {"a FETCH counts only where it was sent", fetch_is_replayed},
     {"a former life's STATUS does not hold up a recovery", former_life_is_replayed},
     {"a STATUS after a restart from disk is the newer one", former_start_is_replayed},
+    {"an answer to a liar acknowledges no other life", answer_is_passed_on},
 };
 
 UNIT_MAIN("pbft_replays", stories)

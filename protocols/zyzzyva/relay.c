@@ -11,20 +11,33 @@ enum {
 	RELAYS_PER_TICK = 64, /* for all clients together */
 	LARGE_SIZE = 8192,    /* bytes of a message from which copies would slow a repair down */
 	LARGE_TIMEOUTS = 4,   /* view timeouts before the first such RELAY, and between two */
+	PERIOD_TIMEOUTS = 4,  /* view timeouts in which each client has its turn */
+	PERIOD_TICKS = PERIOD_TIMEOUTS * ZYZZYVA_TICKS_PER_TIMEOUT,
 };
 
-/* Each type is relayed once per tick, so that a REQUEST cannot crowd out the ASK that follows. */
+/*
+ * Each type is relayed once per tick, so that a REQUEST cannot crowd out the ASK that follows.
+ * Replays of idle clients' requests can use up the shared limit, so a client that has waited for a
+ * whole period may exceed it once per period and type.
+ */
 static bool
-relay_is_allowed(struct zyzzyva *r, struct told *t, uint8_t type)
+relay_is_allowed(struct zyzzyva *r, const struct message_header *h)
 {
+	struct told *t = &r->told[h->sender];
 	uint32_t tick = (uint32_t)(r->me.now_ns / r->tick_ns);
-	uint8_t bit = type == MESSAGE_REQUEST ? 1 : type == ZYZZYVA_ASK ? 2 : 4;
+	uint8_t bit = h->type == MESSAGE_REQUEST ? 1 : h->type == ZYZZYVA_ASK ? 2 : 4;
 	if (t->relayed_tick != tick)
 		t->relayed_types = 0;
-	if ((t->relayed_types & bit) != 0 || !ration_take(r, &r->relays, RELAYS_PER_TICK))
+	if (t->relayed_tick / PERIOD_TICKS != tick / PERIOD_TICKS)
+		t->period_types = 0;
+	if ((t->relayed_types & bit) != 0)
+		return false;
+	bool owed = (t->period_types & bit) == 0 && told_is_overdue(r, h, PERIOD_TIMEOUTS);
+	if (!ration_take(r, &r->relays, RELAYS_PER_TICK) && !owed)
 		return false;
 	t->relayed_tick = tick;
 	t->relayed_types |= bit;
+	t->period_types |= bit;
 	return true;
 }
 
@@ -58,7 +71,7 @@ relay_on_client(struct zyzzyva *r, const struct message *m, struct outbox *out)
 		return;
 	/* A step has only one large send. */
 	if (member_others(&r->me) == 0 || out->large_count != large_count ||
-	    !relay_is_allowed(r, t, h->type))
+	    !relay_is_allowed(r, h))
 		return;
 	if (h->size >= LARGE_SIZE)
 		t->large_relayed_ns = r->me.now_ns;

@@ -164,6 +164,7 @@ struct told {
 	uint32_t relayed_tick;	   /* low bits of the tick of its last RELAY */
 	uint16_t promised;	   /* operations of which LOCAL-COMMITs are sent without an ASK */
 	uint8_t relayed_types;	   /* the types relayed in that tick, mask */
+	uint8_t period_types;	   /* ... and in that tick's period */
 };
 
 struct replica_figures {

@@ -130,6 +130,47 @@ relays_are_bounded(void)
 	CU_ASSERT_FALSE(has_replied(3));
 }
 
+enum { IDLE_FIRST = CLIENT + 1, IDLE_END = IDLE_FIRST + 64 };
+
+/* A liar replays the last requests of idle clients to replica 1. Nobody else gets the RELAYs. */
+static void
+idle_clients_replay(void)
+{
+	rig.lossy = 1ull << ZYZZYVA_RELAY;
+	for (uint16_t client = IDLE_FIRST; client < IDLE_END; client++) {
+		struct packet p = packet_forge(
+		    client, (struct draft){.type = MESSAGE_REQUEST, .seq = 1, .body_size = 8});
+		packet_seal(&p.header, KEY_CLIENT + client, 0);
+		/* The rig executes for one client only. */
+		replica(1)->told[client].timestamp = 1;
+		requests_client(&replica(1)->requests, client)->executed = 1;
+		rig_give(1, p);
+	}
+	rig.lossy = 0;
+}
+
+/* The replays use up the shared limit in each tick, before the client's repeat arrives. */
+static void
+replays_do_not_crowd_out_a_client(void)
+{
+	uint32_t replies = 0;
+	rig_open(1, false);
+	rig.config.slots_count = IDLE_END;
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		rig_start(i, false);
+	rig_request(0x1);
+	rig_wait(4 * ZYZZYVA_TICKS_PER_TIMEOUT + 1);
+	for (uint32_t i = 0; i < 8 * ZYZZYVA_TICKS_PER_TIMEOUT; i++) {
+		idle_clients_replay();
+		replies_forget();
+		rig_request(0x2);
+		replies += has_replied(3);
+		rig_wait(1);
+	}
+	CU_ASSERT_TRUE(replies >= 2);
+	CU_ASSERT_TRUE(replies <= 3);
+}
+
 /* The client reaches one backup, and may hear too few replicas for a certificate. */
 static void
 relayed_asks_make_the_write_final(void)
@@ -252,6 +293,7 @@ static const struct unit_story stories[] = {
     {"each overdue repeat is relayed", each_overdue_repeat_is_relayed},
     {"a replica that has left the view relays", lone_leaver_relays},
     {"relays are bounded", relays_are_bounded},
+    {"replays do not crowd out a client", replays_do_not_crowd_out_a_client},
     {"relayed ASKs make the write final", relayed_asks_make_the_write_final},
     {"an adopted history survives a restart", adopted_history_survives_a_restart},
     {"a lone leave ends without a journal, too", lone_leave_ends_without_a_journal},

@@ -4,11 +4,11 @@
 that writes each command to disk (appendfsync always), and an etcd of three nodes.
 
 All are on one disk, and take turns, --repeats times over; medians count. Clients overwrite random
-ones of --keys keys: so many connections, each with one SET outstanding, or a pipeline of 16. redis-
-benchmark takes most of a CPU for that, so where there are few it measures itself; the replicas' own
-clients show what these can do, with 10,000 keys. etcd gets only one key of 3 bytes. A median
-latency of one sync is the least there can be: one of a disk that as many write to at once as there
-are replicas, for these share it here.
+ones of --keys keys: so many connections, each with one SET outstanding, or a pipeline of 16.
+redis-benchmark takes most of a CPU for that, so where there are few it measures itself; the
+replicas' own clients show what these can do, with 10,000 keys. etcd gets only one key of 3 bytes.
+Lone GETs come from one connection. A median latency of one sync is the least there can be: one of a
+disk that as many write to at once as there are replicas, for these share it here.
 """
 from __future__ import annotations
 
@@ -29,14 +29,16 @@ from service import Failed, Figure, Row
 WITHOUT, WITH, BARE = "store", "store, --data", "bare disk"
 OWN, SHARED = "own clients, --data", "bare disk, shared"
 REDIS, PIPELINED = "redis, fsync always", ", -P 16"
+READS = ", lone GETs"
 OWN_KEYS = 10000
 
 
 def sets(words: list[str], folder: str, asked: argparse.Namespace) -> Row:
     """`words` start a server that speaks Redis's protocol on PORT. By the suffix of the name."""
     loads = service.loads_all(asked)
-    return service.measure_redis(words, {"": loads["SET"], PIPELINED: loads["SET -P 16"]}, folder,
-                                 asked)
+    chosen = {"": loads["SET"], PIPELINED: loads["SET -P 16"],
+              READS: loads["GET"]._replace(connections=1)}
+    return service.measure_redis(words, chosen, folder, asked)
 
 
 def cluster(asked: argparse.Namespace) -> list[str]:
@@ -128,11 +130,11 @@ def table_print(table: Row, asked: argparse.Namespace) -> None:
     sync_ms = table[SHARED].p50_ms
     print(f"{asked.mode}, {asked.keys} keys of {asked.size} bytes, {asked.connections} "
           f"connections, {asked.disk}; medians of {asked.repeats}")
-    print(f"{'':<27}{'writes/s':>9}{'p50 ms':>8}{'in syncs':>9}{'p99 ms':>8}{'max ms':>8}"
-          "   writes/s with --data to these")
+    print(f"{'':<32}{'ops/s':>9}{'p50 ms':>8}{'in syncs':>9}{'p99 ms':>8}{'max ms':>8}"
+          "   ops/s with --data to these")
     for name, figure in table.items():
-        ours = table[WITH + PIPELINED if name.endswith(PIPELINED) else WITH]
-        print(f"{name:<27}{figure.rate:>9.0f}{figure.p50_ms:>8.3f}{figure.p50_ms / sync_ms:>9.2f}"
+        ours = table[WITH + next(end for end in (PIPELINED, READS, "") if name.endswith(end))]
+        print(f"{name:<32}{figure.rate:>9.0f}{figure.p50_ms:>8.3f}{figure.p50_ms / sync_ms:>9.2f}"
               f"{service.known(figure.p99_ms, 8, 1)}{service.known(figure.max_ms, 8, 1)}"
               f"   {ours.rate / figure.rate:.2f}")
 

@@ -44,6 +44,7 @@ class Load(NamedTuple):
     command: list[str]
     depth: int  # commands at once
     keys: int
+    connections: int = 0  # 0: as --connections says
 
 
 class Figure(NamedTuple):
@@ -150,11 +151,12 @@ def fill(server: Server, load: Load) -> None:
 
 def redis_figure(server: Server, load: Load, asked: argparse.Namespace) -> Figure:
     """Of as many requests as take about --seconds."""
-    count = 20 * asked.connections * load.depth
+    connections = load.connections or asked.connections
+    count = 20 * connections * load.depth
     while True:
         cpu_s = server.cpu_s()
         done = subprocess.run(
-            ["redis-benchmark", "-p", str(server.port), "-c", str(asked.connections), "-n",
+            ["redis-benchmark", "-p", str(server.port), "-c", str(connections), "-n",
              str(count), "-P", str(load.depth), "-r", str(load.keys), "--csv", *load.command],
             capture_output=True, text=True, check=False)
         rows = [line.split(",") for line in done.stdout.splitlines()]

@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Where a durable store on many lcores spends its CPU time, and which part limits it.
 
-One oskr-cluster runs with an lcore for each executor, pillar and front end, and takes pipelined
-SETs from redis-benchmark. Each lcore's busy time comes from telemetry, without the time that it
-was preempted. The figures are therefore meaningful on fewer CPUs than lcores, although bursts are
-larger there than on dedicated CPUs. Disk threads are not included.
+One oskr-cluster with pillars takes pipelined SETs from redis-benchmark, which gets one CPU. Each
+executor, pillar and front end has an lcore of its own if there are enough CPUs. Otherwise they
+share lcores, and there may be fewer front ends; telemetry still tells each part's busy time, but
+without the cache misses between cores. Disk threads are not included.
 """
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ import telemetry
 
 def store_words(asked: argparse.Namespace, prefix: str, folder: str, port: int) -> list[str]:
     replicas = modes.find(asked.build, asked.mode).replicas
-    count = replicas * (1 + asked.pillars) + asked.front_ends
+    wanted = replicas * (1 + asked.pillars) + asked.front_ends
     cpus = sorted(os.sched_getaffinity(0))
-    lcores = ",".join(f"{i}@{cpus[i % len(cpus)]}" for i in range(count))
-    return [str(asked.build / "oskr-cluster"), "--lcores", lcores, f"--file-prefix={prefix}", "--",
-            "-m", asked.mode, "--instances", str(asked.pillars), "--pillars", str(asked.pillars),
-            "--front-ends", str(asked.front_ends), "--listen", f"127.0.0.1:{port}",
-            "--data", f"{folder}/data", *["--idle", "sleep"] * (count > len(cpus))]
+    cpus = cpus[:max(1, min(wanted, len(cpus) - 1))]
+    return [str(asked.build / "oskr-cluster"), "-l", ",".join(map(str, cpus)),
+            f"--file-prefix={prefix}", "--", "-m", asked.mode, "--instances", str(asked.pillars),
+            "--pillars", str(asked.pillars), "--front-ends", str(min(asked.front_ends, len(cpus))),
+            "--listen", f"127.0.0.1:{port}", "--data", f"{folder}/data"]
 
 
 def ask(prefix: str, command: str) -> dict[str, Any]:
@@ -50,14 +50,14 @@ def measure(asked: argparse.Namespace) -> None:
         cycles_per_us = ask(prefix, "/oskr/info")["cycles_per_second"] / 1e6
     grown = {key: after[key] - before[key] for key in after if isinstance(after[key], int)}
     commands = sum(count for key, count in grown.items() if key.endswith("/completed"))
-    costs = {key.partition("/")[0]: cycles / cycles_per_us / commands
-             for key, cycles in grown.items() if key.endswith("/busy_cycles")}
+    parts = [key.removesuffix("/lcore") for key in after if key.endswith("/lcore")]
+    costs = {part: grown[f"{part}/busy_cycles"] / cycles_per_us / commands for part in parts}
     print(f"{asked.mode}: {figure.rate:.0f} SETs a second on {len(os.sched_getaffinity(0))} CPUs, "
           f"p99 {figure.p99_ms:.1f} ms\nlcore  {'part':<22}us per SET")
     for name in sorted(costs, key=lambda part: int(after[f"{part}/lcore"])):
         print(f"{after[f'{name}/lcore']:>5}  {name:<22}{costs[name]:>10.2f}")
     busiest = max(costs, key=costs.__getitem__)
-    print(f"{busiest} is the busiest. With a CPU for each lcore it would allow "
+    print(f"{busiest} is the busiest. With a CPU of its own it would allow "
           f"{1e6 / costs[busiest]:.0f} SETs a second.")
 
 

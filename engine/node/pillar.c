@@ -382,13 +382,16 @@ reads_drop(struct pillar *p)
 	out->deliveries_count = kept;
 }
 
-static void
+/* Sends what has become durable at once, so that no later message overtakes it. Returns how many.
+ */
+static uint32_t
 disk_look(struct pillar *p)
 {
 	struct durable *d = &p->durable;
 	feed_look(d->feed);
 	d->held = feed_is_held(d->feed);
 	p->shard->outbox.keeps_ready = durable_room(d);
+	return durable_release(d);
 }
 
 /* Without room in the feed no machine steps, so a pause begins once all deliveries are given. */
@@ -399,11 +402,11 @@ disk_report(struct pillar *p)
 	bool given = p->shard->outbox.deliveries_count == 0 && p->giving == NULL;
 	bool stalled = pillar_is_stalled(p);
 	feed_flush(f);
-	disk_look(p);
+	uint32_t released = disk_look(p);
 	p->more |= stalled && !pillar_is_stalled(p);
 	if (given || f->writer.pause % 2 == 0)
 		feed_confirm(f, p->counters.parcels);
-	return durable_release(&p->durable);
+	return released;
 }
 
 uint32_t
@@ -411,12 +414,13 @@ pillar_run(struct pillar *p, uint64_t now_ns, const struct datagram *list, uint3
 {
 	uint64_t stepped = p->counters.parcels;
 	bool answers = p->reading != NULL;
+	uint32_t steps = 0;
 	/* A pause begins after a burst, so that none of its datagrams is dropped for it. */
 	if (pillar_is_stalled(p))
-		disk_look(p);
+		steps = disk_look(p);
 	else if (p->durable.feed != NULL)
-		p->durable.held = feed_is_held(p->durable.feed);
-	uint32_t steps = shard_run(p->shard, now_ns, list, count);
+		p->durable.held |= feed_is_held(p->durable.feed);
+	steps += shard_run(p->shard, now_ns, list, count);
 	if (p->shard->outbox.deliveries_count > 0)
 		reads_drop(p);
 	if (p->durable.feed != NULL)

@@ -271,3 +271,8 @@ if cc.get_id() == 'gcc' or get_option('b_sanitize') != 'none'
   test('sim_slice', find_program('..' / 'campaign.sh'), args: [slice, '--program', sim_here],
     suite: 'sim', timeout: 0, env: untouched)
 endif
+
+# A pillar's vote waits for the disk, and its later TIMEOUT must not overtake it.
+test('sim_pillar_sends_in_order', sim_here,
+  args: ['-m', 'hotstuff', '--faults', 'swarm', '--seed', '3000047', '--quiet'],
+  suite: ['sim', 'simulated'], env: untouched)

@@ -67,6 +67,9 @@ disk_sample(struct heartbeat *h, uint64_t latency_ns)
 	for (uint64_t left = h->alive; left != 0; left &= left - 1)
 		faster += h->disk_ns[__builtin_ctzll(left)] < latency_ns / SLOW_FACTOR;
 	h->slow &= ~replica_bit(self);
+	/* After an idle time the others have not answered yet: that does not clear the disk. */
+	if (disk_is_doubtful(h) && quorum_count(h->alive) <= h->me->quorum)
+		return;
 	if (!disk_is_doubtful(h) || faster < h->me->quorum)
 		h->slow_count = 0;
 	else if (h->slow_count < SLOW_SAMPLES)

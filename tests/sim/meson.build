@@ -276,3 +276,7 @@ endif
 test('sim_pillar_sends_in_order', sim_here,
   args: ['-m', 'hotstuff', '--faults', 'swarm', '--seed', '3000047', '--quiet'],
   suite: ['sim', 'simulated'], env: untouched)
+# The cluster is idle for a while before the leader has taken enough samples of its slow disk.
+test('sim_slow_disk_across_idle_time', sim_here,
+  args: ['-m', 'pbft', '--faults', 'swarm', '--seed', '4000071', '--quiet'],
+  suite: ['sim', 'simulated'], env: untouched)

@@ -15,6 +15,15 @@ enum {
 	PERIOD_TICKS = PERIOD_TIMEOUTS * ZYZZYVA_TICKS_PER_TIMEOUT,
 };
 
+/* An ASK of another view counts as a type of its own: it may be a replay that nobody answers. */
+static uint8_t
+type_bit(const struct zyzzyva *r, const struct message_header *h)
+{
+	if (h->type == ZYZZYVA_ASK)
+		return h->view >> ZYZZYVA_ASK_SHIFT == r->active_view ? 2 : 8;
+	return h->type == MESSAGE_REQUEST ? 1 : 4;
+}
+
 /*
  * Each type is relayed once per tick, so that a REQUEST cannot crowd out the ASK that follows.
  * Replays of idle clients' requests can use up the shared limit, so a client that has waited for a
@@ -25,7 +34,7 @@ relay_is_allowed(struct zyzzyva *r, const struct message_header *h)
 {
 	struct told *t = &r->told[h->sender];
 	uint32_t tick = (uint32_t)(r->me.now_ns / r->tick_ns);
-	uint8_t bit = h->type == MESSAGE_REQUEST ? 1 : h->type == ZYZZYVA_ASK ? 2 : 4;
+	uint8_t bit = type_bit(r, h);
 	if (t->relayed_tick != tick)
 		t->relayed_types = 0;
 	if (t->relayed_tick / PERIOD_TICKS != tick / PERIOD_TICKS)

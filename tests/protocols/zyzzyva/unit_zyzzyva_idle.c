@@ -171,17 +171,55 @@ replays_do_not_crowd_out_a_client(void)
 	CU_ASSERT_TRUE(replies <= 3);
 }
 
+static struct packet
+ask_forge(uint64_t view)
+{
+	struct ask_body body = {.seq = 1};
+	memcpy(body.history32, history_at(replica(2), 1), 32);
+	struct packet ask = packet_forge(CLIENT, (struct draft){.type = ZYZZYVA_ASK,
+						     .view = view << ZYZZYVA_ASK_SHIFT,
+						     .seq = 1,
+						     .body_size = sizeof(body),
+						     .body = &body});
+	packet_seal(&ask.header, KEY_CLIENT + CLIENT, 0);
+	return ask;
+}
+
+/*
+ * The client reaches replica 2 only. The primary of view 1 is faulty: it orders no empty batches,
+ * and replays the client's ASK of view 0 in each tick.
+ */
+static void
+stale_asks_do_not_crowd_out_the_current_one(void)
+{
+	rig_open(1, false);
+	rig.lossy = 1ull << ZYZZYVA_STATEMENT;
+	rig_request(0x1);
+	rig_wait(1);
+	struct packet stale = ask_forge(0);
+	rig_wait(ZYZZYVA_TICKS_PER_TIMEOUT + 2);
+	rig.lossy = 0;
+	rig_wait(ZYZZYVA_TICKS_PER_TIMEOUT);
+	CU_ASSERT_EQUAL_FATAL(replica(2)->active_view, 1);
+	rig.cut_off = replica_bit(1);
+	for (uint32_t i = 0; i < 16 * ZYZZYVA_TICKS_PER_TIMEOUT; i++) {
+		rig_give(2, stale);
+		rig_request(0x4);
+		rig_give(2, ask_forge(1));
+		rig_wait(1);
+	}
+	CU_ASSERT_EQUAL(replica(2)->me.view, 1);
+	CU_ASSERT_EQUAL(replica(2)->stable, 0);
+	CU_ASSERT_NOT_EQUAL(rig.nodes[0].last[ZYZZYVA_LOCAL_COMMIT].header.size, 0);
+	CU_ASSERT_NOT_EQUAL(rig.nodes[3].last[ZYZZYVA_LOCAL_COMMIT].header.size, 0);
+}
+
 /* The client reaches one backup, and may hear too few replicas for a certificate. */
 static void
 relayed_asks_make_the_write_final(void)
 {
-	struct ask_body body = {.seq = 1};
 	wait_begin();
-	memcpy(body.history32, history_at(replica(1), 1), 32);
-	struct packet ask = packet_forge(
-	    CLIENT, (struct draft){
-			.type = ZYZZYVA_ASK, .seq = 1, .body_size = sizeof(body), .body = &body});
-	packet_seal(&ask.header, KEY_CLIENT + CLIENT, 0);
+	struct packet ask = ask_forge(0);
 	rig_give(1, ask);
 	rig_wait(3 * ZYZZYVA_TICKS_PER_TIMEOUT);
 	CU_ASSERT_EQUAL(replica(0)->top, 1);
@@ -294,6 +332,7 @@ static const struct unit_story stories[] = {
     {"a replica that has left the view relays", lone_leaver_relays},
     {"relays are bounded", relays_are_bounded},
     {"replays do not crowd out a client", replays_do_not_crowd_out_a_client},
+    {"stale ASKs do not crowd out the current one", stale_asks_do_not_crowd_out_the_current_one},
     {"relayed ASKs make the write final", relayed_asks_make_the_write_final},
     {"an adopted history survives a restart", adopted_history_survives_a_restart},
     {"a lone leave ends without a journal, too", lone_leave_ends_without_a_journal},

@@ -121,6 +121,7 @@ static_assert(sizeof(struct status_body) == 112, "no padding");
 struct peer {
 	struct status_body status; /* the last, of `status_view` */
 	uint64_t status_view;
+	uint64_t entered; /* the highest that a STATUS has told: a liar may replay an old one */
 	uint64_t answered_ns;
 	uint64_t newest_life;	/* of its newest STATUS that was answered */
 	uint64_t newest_number; /* of that STATUS */

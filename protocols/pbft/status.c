@@ -306,6 +306,7 @@ status_on_message(struct pbft *r, const struct message *m)
 		return;
 	p->status = b;
 	p->status_view = m->header->view;
+	p->entered = max_u64(p->entered, b.entered);
 	if (r->me.config.durable)
 		view_change_start_timer(r);
 	bool behind =

@@ -448,7 +448,7 @@ view_change_start_timer(struct pbft *r)
 	uint64_t left = changes_held(&r->changes) | view_change_askers(r, r->me.view + 1);
 	/* Nor will one that has entered and then restarted: the journal has no VIEW-CHANGEs. */
 	for (uint32_t i = 0; i < r->me.config.replicas_count && r->me.config.durable; i++)
-		left |= r->peers[i].status.entered >= r->me.view ? replica_bit(i) : 0;
+		left |= r->peers[i].entered >= r->me.view ? replica_bit(i) : 0;
 	if (quorum_count(left) >= r->me.quorum)
 		r->full_ns = r->me.now_ns;
 }

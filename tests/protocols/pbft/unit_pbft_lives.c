@@ -189,6 +189,46 @@ restarted_replica_counts_as_having_left(void)
 	expect_written(0x0d, 2);
 }
 
+/*
+ * The same with two that have entered, of seven. Liars 0 and 1 say nothing, but follow each STATUS
+ * of these two with one of view 0.
+ */
+static void
+replayed_status_does_not_hide_a_view(void)
+{
+	rig_open(2, true);
+	rig_wait(PBFT_TICKS_IDLE);
+	const struct packet old[] = {
+	    rig.nodes[2].last[PBFT_STATUS], rig.nodes[3].last[PBFT_STATUS]};
+	rig.lossy = 1ull << PBFT_COMMIT;
+	rig_request(replica_bit(0));
+	rig_wait(1);
+	rig.lossy = 0;
+	rig.cut_off = ALL;
+	for (uint16_t i = 0; i < 4; i++) {
+		uint16_t voter = i < 2 ? i : (uint16_t)(i + 2);
+		rig_give(2, rig.nodes[voter].last[PBFT_COMMIT]);
+		rig_give(3, rig.nodes[voter].last[PBFT_COMMIT]);
+	}
+	expect_written(0x0c, 0);
+	view_change_interrupt(0x3e, 0x0c);
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++) {
+		rig_start(i, false);
+		rig_wait(2);
+	}
+	rig.cut_off = 0x03;
+	rig_request(0x7c);
+	for (uint32_t tick = 0; tick < 10 * PBFT_TICKS_PER_TIMEOUT; tick++) {
+		rig_wait(1);
+		rig.now_ns += TICK_NS / 4;
+		for (uint16_t i = 4; i < rig.config.replicas_count; i++) {
+			rig_give(i, old[0]);
+			rig_give(i, old[1]);
+		}
+	}
+	expect_written(0x7c, 2);
+}
+
 /* Release 0.2.0 entered views without endorsements. Here three of seven did. */
 static void
 journal_without_endorsements_resumes(void)
@@ -221,6 +261,8 @@ static const struct unit_story stories[] = {
     {"an endorsement outlasts a restart from disk", endorsement_outlasts_a_restart},
     {"a replica that entered a view and restarted counts as having left",
 	restarted_replica_counts_as_having_left},
+    {"a replayed STATUS does not hide that a replica has entered a view",
+	replayed_status_does_not_hide_a_view},
     {"a journal without endorsements resumes a view change", journal_without_endorsements_resumes},
 };
 

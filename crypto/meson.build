@@ -17,6 +17,8 @@ curve_avx2 = static_library('curve_avx2', 'curve/kernel_avx2.c', include_directo
 curve_sha = static_library('curve_sha', 'curve/nonce_sha.c', include_directories: root_inc,
   c_args: ['-march=x86-64-v2', '-msha'], override_options: 'optimization=3')
 # gcc 12 takes twice the time for a nonce where it may use AVX-512 for single words.
+# With sanitizers, unrolling the portable kernel would take minutes.
+curve_args = get_option('b_sanitize') == 'none' ? [] : ['-DCURVE_COMPACT']
 lib_curve = static_library('curve', 'curve/cpu.c', 'curve/inverse.c', 'curve/kernel_portable.c',
-  include_directories: root_inc, c_args: '-march=x86-64-v2',
+  include_directories: root_inc, c_args: ['-march=x86-64-v2', curve_args],
   link_whole: [curve_avx2, curve_sha, curve_wide], override_options: 'optimization=3')

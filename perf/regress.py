@@ -57,8 +57,10 @@ ROWS = (
 
 # Where an instruction is: by library, else by the source's path; the first that fits.
 PLACES = (
-    ("signatures", re.compile(r"libsecp256k1|(^|/)crypto/(curve/|ecdsa|signer|key_tables)")),
-    ("digests, MACs", re.compile(r"^[?]+$|libcrypto|(^|/)crypto/")),  # IPsec-MB has no lines
+    ("signatures",
+     re.compile(r"libsecp256k1|avx2?intrin|(^|/)crypto/(curve/|ecdsa|signer|key_tables)")),
+    # IPsec-MB has no lines.
+    ("digests, MACs", re.compile(r"^[?]+$|libcrypto|[ew]mmintrin|(^|/)crypto/")),
     ("simulator", re.compile(r"(^|/)tests/")),
     ("protocol", re.compile(r"(^|/)protocols/")),
     ("parse, screen", re.compile(r"(^|/)engine/\w+/(message|claims)")),

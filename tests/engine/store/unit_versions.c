@@ -153,7 +153,7 @@ history_hashed_early(uint64_t memory_size, uint32_t members)
 	}
 	CU_ASSERT(members == 0 || rig_store(&rig)->scores.header->levels > 2);
 	for (uint32_t i = 1; i <= 600; i++) {
-		rig_time(&rig, 5 * i);
+		rig_time(&rig, 5ull * i);
 		for (uint32_t count = toy_below(&seed, 40); count > 0; count--)
 			command_add();
 		rig_add_text(&rig, i % 2 == 0 ? "ZADD deep 7" : "ZADD deep x 7");

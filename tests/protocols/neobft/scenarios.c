@@ -229,7 +229,7 @@ ordered_hoard(struct sim *sim, const struct message_header *h, uint16_t to)
 static bool
 flood_is_over(struct sim *sim)
 {
-	return replica_of(sim, 3)->sources[0].last >= FLOOD_BURST * FLOOD_BURSTS;
+	return replica_of(sim, 3)->sources[0].last >= (uint64_t)FLOOD_BURST * FLOOD_BURSTS;
 }
 
 static bool

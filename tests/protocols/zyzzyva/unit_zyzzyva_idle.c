@@ -137,7 +137,7 @@ static void
 idle_clients_replay(void)
 {
 	rig.lossy = 1ull << ZYZZYVA_RELAY;
-	for (uint16_t client = IDLE_FIRST; client < IDLE_END; client++) {
+	for (uint16_t client = IDLE_FIRST; client < (uint16_t)IDLE_END; client++) {
 		struct packet p = packet_forge(
 		    client, (struct draft){.type = MESSAGE_REQUEST, .seq = 1, .body_size = 8});
 		packet_seal(&p.header, KEY_CLIENT + client, 0);
@@ -280,7 +280,7 @@ chain_certify(const struct chain *c, uint64_t first, uint64_t top)
 	}
 	rig_give(VICTIM, packet_forge(1, (struct draft){.type = ZYZZYVA_CERTIFICATE,
 					     .proof = PROVEN_BY(PROOF_NONE),
-					     .body_size = sizeof(proof.head) + 3 * SIGNATURE_SIZE,
+					     .body_size = sizeof(proof.head) + 3ul * SIGNATURE_SIZE,
 					     .body = &proof}));
 	rig_wait(4);
 	for (uint64_t seq = top; seq >= first; seq--)

@@ -244,6 +244,50 @@ a_record_takes_one_of_a_feeds_room(void)
 	feed_close(&feed);
 }
 
+/* Returns how many of its records the pillar is told are durable. */
+static uint64_t
+feed_told(struct feed *feed)
+{
+	feed_report(feed, &durable);
+	feed_look(feed);
+	return feed->writer.durable;
+}
+
+/* One drain for each record. The last is a barrier, which by itself would wait for none of them. */
+static void
+drains_beyond_a_feeds_marks_join_the_last(void)
+{
+	enum { EARLY = FEED_MARKS_MAX + 6, LATE = 30 };
+	const struct message_header header = {.size = sizeof(header)};
+	struct feed feed;
+	begin(0);
+	CU_ASSERT_EQUAL_FATAL(feed_open(&feed, feed_size(MESSAGE, 2, 0), MESSAGE), 0);
+	feed_resume(&feed);
+	for (uint32_t round = 0; round < 3; round++) {
+		uint64_t before = feed_told(&feed);
+		for (uint32_t i = 1; i <= EARLY + LATE; i++) {
+			if (i < EARLY + LATE)
+				feed_append(&feed, &header, NULL, false);
+			else
+				feed_append_barrier(&feed);
+			feed_flush(&feed);
+			CU_ASSERT_EQUAL(feed_drain(&feed, &durable, true), 1);
+			if (i == EARLY)
+				journal_push(durable.journal);
+			CU_ASSERT_EQUAL(feed_told(&feed), before);
+		}
+		CU_ASSERT_EQUAL(feed.reader.marks_count, FEED_MARKS_MAX);
+		disk_fake_time(&disk, disk.now_ns + 3ull * LATENCY_NS);
+		journal_push(durable.journal);
+		CU_ASSERT(journal_durable(durable.journal) < journal_last(durable.journal));
+		CU_ASSERT_EQUAL(feed_told(&feed), before + FEED_MARKS_MAX - 1);
+		wait_for_disk();
+		CU_ASSERT_EQUAL(feed_told(&feed), before + EARLY + LATE);
+	}
+	feed_close(&feed);
+	end();
+}
+
 static const struct unit_story stories[] = {
     {"waits for the disk", waits_for_the_disk},
     {"waits for nothing that was kept lazily", waits_for_nothing_that_was_kept_lazily},
@@ -253,6 +297,7 @@ static const struct unit_story stories[] = {
     {"gives no more than can wait", gives_no_more_than_can_wait},
     {"room is what the journal takes", room_is_what_the_journal_takes},
     {"a record takes one of a feed's room", a_record_takes_one_of_a_feeds_room},
+    {"drains beyond a feed's marks join the last", drains_beyond_a_feeds_marks_join_the_last},
 };
 
 UNIT_MAIN("durable", stories)

@@ -43,11 +43,16 @@ execution_cost(const struct state *state)
 	return state->statistics.pages_dirtied + state->statistics.work / WORK_PER_PAGE;
 }
 
-void
+bool
 retention_init(struct retention *r, const struct retention_config *config)
 {
 	uint64_t position = snapshots_whole(config->snapshots);
 	struct journal *journal = config->durable->journal;
+	uint64_t lacking = excess(config->journal_size_min, journal_size(journal));
+	uint64_t growth = journal_units(lacking / SEGMENT_SHARE);
+	if (growth != 0 && RULE(ENGINE_ABANDONED_KEPT) &&
+	    !journal_grow(journal, growth, config->error))
+		return false;
 	*r = (struct retention){
 	    .config = *config,
 	    .journal = journal,
@@ -57,6 +62,7 @@ retention_init(struct retention *r, const struct retention_config *config)
 	    .room = journal_size(journal),
 	    .cost_compaction = position != 0 ? execution_cost(config->state) : 0,
 	};
+	return true;
 }
 
 /* ---- Checkpoints and snapshots ------------------------------------------ */
@@ -461,15 +467,13 @@ has_gap(const struct retention *r, const struct shard *shard)
 	return gap;
 }
 
-/* Bytes by which each segment must grow, so that a compaction fits now and in future. */
+/* Bytes by which each segment must grow, so that a compaction fits now. */
 static uint64_t
 growth_needed(const struct retention *r, struct shard *shard)
 {
 	struct restating_size size = restating_measure(shard);
-	uint64_t now = excess(compaction_space(r, &size), r->room);
-	uint64_t later =
-	    excess(r->config.journal_size_min, journal_size(r->journal)) / SEGMENT_SHARE;
-	return journal_units(larger(now != 0 ? now + step_space(r) : 0, later));
+	uint64_t lacking = excess(compaction_space(r, &size), r->room);
+	return lacking != 0 ? journal_units(lacking + step_space(r)) : 0;
 }
 
 bool

@@ -34,6 +34,7 @@ struct retention_config {
 	uint32_t block_size;	   /* bytes of one of the journal's buffers */
 	uint32_t blocks_count;	   /* the number of those buffers */
 	uint64_t queued_size; /* bytes of the journal that pillars may need before they pause */
+	char *error;	      /* JOURNAL_ERROR_SIZE bytes: why retention_init() failed */
 };
 
 /* Records up to `last` are obsolete once a snapshot reaches `position`. A stored format. */
@@ -103,8 +104,11 @@ struct retention {
 	uint64_t cost_compaction; /* of all execution until the last compaction, in page changes */
 };
 
-/* After the snapshot has been loaded, and before the journal is replayed. */
-void retention_init(struct retention *r, const struct retention_config *config);
+/*
+ * After the snapshot has been loaded, and before the journal is replayed. False, with a line in
+ * config->error: the journal cannot be enlarged to journal_size_min.
+ */
+bool retention_init(struct retention *r, const struct retention_config *config);
 
 /* During replay: takes a record. False: it is not one of ours. */
 bool retention_replay(struct retention *r, const struct journal_record *record);

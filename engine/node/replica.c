@@ -95,8 +95,10 @@ archive_start(struct replica *r, const struct replica_config *config)
 	    .block_size = archive.block_size,
 	    .blocks_count = archive.blocks_count,
 	    .queued_size = archive_queued_size(&archive),
+	    .error = archive.error,
 	};
-	retention_init(&r->archive.retention, &retention);
+	if (!retention_init(&r->archive.retention, &retention))
+		return -EIO;
 	if (!r->archive.state_lost)
 		return 0;
 	executor_close(&r->executor);

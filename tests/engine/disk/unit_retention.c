@@ -33,6 +33,7 @@ static struct rig {
 	uint64_t lag;	    /* batches between the newest checkpoint and the stable one */
 	uint64_t omitted;   /* batches that a faulty restatement leaves out */
 	uint64_t pause_max; /* the most ticks without a step */
+	uint64_t queued;    /* bytes of the journal that pillars may need */
 	bool stuck;	    /* steps journal the same batch again and again */
 	char error[JOURNAL_ERROR_SIZE];
 } rig;
@@ -116,6 +117,9 @@ start(void)
 	    .state = &rig.state,
 	    .durable = &rig.durable,
 	    .snapshots = snapshots_open(&place, &rig.state, rig.error),
+	    .journal_size_min = 8ull * (SEGMENT_SIZE - DISK_UNIT) + 4 * rig.queued,
+	    .queued_size = rig.queued,
+	    .error = rig.error,
 	    .snapshot_after = 2ull * SEGMENT_SIZE,
 	    .block_size = BLOCK_SIZE,
 	    .blocks_count = BLOCKS,
@@ -123,7 +127,7 @@ start(void)
 	CU_ASSERT_FATAL(durable.journal != NULL && config.snapshots != NULL);
 	CU_ASSERT_FATAL(snapshots_load(config.snapshots, &found, rig.error) && !found.damaged);
 	CU_ASSERT_EQUAL_FATAL(durable_open(&rig.durable, &durable), 0);
-	retention_init(&rig.retention, &config);
+	CU_ASSERT_FATAL(retention_init(&rig.retention, &config));
 	rig.executed = rig.stable = rig.shard.frontier = found.seq;
 	if (found.seq == 0)
 		state_mark(&rig.state, 0);
@@ -256,6 +260,27 @@ a_resumed_compaction_keeps_its_budget(void)
 	end();
 }
 
+/* Without the room for them, no later compaction would fit. */
+static void
+a_start_in_any_phase_makes_room_for_new_pillars(void)
+{
+	for (enum retention_phase phase = RETENTION_IDLE; phase <= RETENTION_TRUNCATING; phase++) {
+		begin(true, INTERVAL);
+		run(20);
+		while (rig.retention.phase != phase)
+			run(1);
+		run(phase == RETENTION_SNAPSHOTTING ? 10 : 0);
+		rig.queued = 6ull * SEGMENT_SIZE;
+		restart();
+		CU_ASSERT(phase != RETENTION_SNAPSHOTTING || rig.retention.phase == phase);
+		run(6000);
+		CU_ASSERT_FALSE(retention_exhausted(&rig.retention));
+		CU_ASSERT(run(1500) > INTERVAL);
+		restart();
+		end();
+	}
+}
+
 static void
 costly_reads_start_a_compaction(void)
 {
@@ -316,6 +341,8 @@ static const struct unit_story stories[] = {
     {"load is paced and goes on", load_is_paced_and_goes_on},
     {"crashes in every phase lose nothing", crashes_in_every_phase_lose_nothing},
     {"a resumed compaction keeps its budget", a_resumed_compaction_keeps_its_budget},
+    {"a start in any phase makes room for new pillars",
+	a_start_in_any_phase_makes_room_for_new_pillars},
     {"costly reads start a compaction", costly_reads_start_a_compaction},
     {"records without progress are reclaimed", records_without_progress_are_reclaimed},
     {"an incomplete restatement truncates nothing", an_incomplete_restatement_truncates_nothing},

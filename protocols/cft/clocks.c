@@ -133,6 +133,13 @@ clocks_update(struct clocks *c, const struct event *event, struct outbox *out)
 		c->probe_ns = retry_ns;
 }
 
+bool
+clocks_own_is_right(const struct clocks *c, uint64_t now_ns, uint64_t wall_us)
+{
+	return c->settled && c->correction_us == 0 &&
+	       distance(wall_us - now_ns / 1000, c->offset_us) <= STALE_US;
+}
+
 void
 clocks_probed(struct clocks *c)
 {

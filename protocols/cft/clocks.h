@@ -43,6 +43,9 @@ struct clocks {
 /* Brings `settled`, `correction_us` and `probe_ns` up to date; call it before they are read. */
 void clocks_update(struct clocks *c, const struct event *event, struct outbox *out);
 
+/* Does this local reading need no correction? It notices a step since clocks_update(). */
+bool clocks_own_is_right(const struct clocks *c, uint64_t now_ns, uint64_t wall_us);
+
 /* The owner is sending a probe to all replicas. */
 void clocks_probed(struct clocks *c);
 

@@ -89,6 +89,14 @@ vitals_time_is_known(const struct vitals *v)
 	return !v->timed || v->clocks.settled;
 }
 
+/* On a READ: may the local clock tell whether a key has expired? Else a batch must bring the time.
+ */
+static inline bool
+vitals_clock_is_right(const struct vitals *v)
+{
+	return !v->timed || clocks_own_is_right(&v->clocks, v->me->now_ns, v->me->wall_us);
+}
+
 /* The corrected time of day. Call it on each EVENT_TIMEOUT. */
 static inline uint64_t
 vitals_wall_us(struct vitals *v, const struct event *event, struct outbox *out)

@@ -159,9 +159,7 @@ raft_on_read(struct raft *r, const struct message *m)
 		barrier.seq = max_u64(barrier.seq, r->leading.noop_index);
 	if (!RULE(RAFT_ROUND_REUSED))
 		barrier.round = 1;
-	/* Reads notice expired keys by the local clock. If that is wrong, an entry brings the time.
-	 */
-	if (r->vitals.clocks.correction_us != 0)
+	if (!vitals_clock_is_right(&r->vitals))
 		barrier.seq = r->leading.needed = r->log.last + 1;
 	reads_add(&r->reads, m, barrier);
 }

@@ -7,7 +7,7 @@
  *
  * In two cases the read waits for a new slot instead, which also confirms the view. With several
  * instances, only the next slot follows all answered writes of the others in the merged order. And
- * if this host's clock is wrong, the slot brings the time by which keys expire.
+ * if this host's clock may be wrong, the slot brings the time by which keys expire.
  */
 void
 vr_reads_on_read(struct vr *r, const struct message *m)
@@ -21,8 +21,7 @@ vr_reads_on_read(struct vr *r, const struct message *m)
 	/* A lone replica keeps its view across a restart, but may have lost its last commits. */
 	if (r->me.quorum == 1)
 		barrier.seq = r->log.last;
-	if (r->me.config.instances_count > 1 || r->vitals.clocks.correction_us != 0 ||
-	    !vitals_time_is_known(&r->vitals))
+	if (r->me.config.instances_count > 1 || !vitals_clock_is_right(&r->vitals))
 		barrier = (struct reads_barrier){.seq = r->log.last + 1};
 	if (!RULE(VR_READS_AT_ONCE))
 		barrier = (struct reads_barrier){.seq = r->apply.executed};

@@ -2,6 +2,7 @@
 /* The crash-fault modes under wrong clocks, orphaned transfers and primaries that half work. */
 #include "tests/protocols/vr/vr_rig.h"
 
+#include "protocols/raft/raft.h"
 #include "protocols/specpaxos/arrival.h"
 
 #define CLIENT_NODES  (R(3) | R(4))
@@ -76,6 +77,57 @@ one_wrong_clock(void)
 		    .planned_count = later ? 2 : 1,
 		    .settings = {.view_timeout_ns = 100 * MS, .reads = i < 8},
 		    .expect = time_is_right});
+	}
+}
+
+static uint32_t stale_answers;
+
+/* By a clock that is a day behind, only a recent agreed time shows that a key has expired. */
+static bool
+stale_answer_count(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	const struct sim_node *leader = &sim->nodes[0];
+	uint64_t true_us = SIM_EPOCH_US + sim->now_ns / 1000;
+	(void)h;
+	(void)to;
+	stale_answers += leader->wall_offset_us != 0 &&
+			 leader->replica->executor.header->time_us + 1000000 < true_us;
+	return true;
+}
+
+static const char *
+no_answer_is_stale(struct sim *sim)
+{
+	uint32_t count = stale_answers;
+	stale_answers = 0;
+	return count > 0 ? "a read is answered by a wrong clock" : view_kept(sim);
+}
+
+/* Operations are seconds apart. The step comes as a READ is sent, or is just being checked then. */
+static void
+read_meets_a_clock_step(void)
+{
+	for (uint32_t i = 0; i < 4; i++) {
+		tell((struct scenario){.story = "a read meets a clock step",
+		    .mode = i < 2 ? "vr" : "raft",
+		    .timed = true,
+		    .clients = 1,
+		    .horizon_ns = 30000 * MS,
+		    .operations = 20,
+		    .settings = {.view_timeout_ns = 400 * MS, .reads = true},
+		    .rules = {{.type = BFT_READ,
+				  .act = SCENARIO_FAULT,
+				  .fault = {.kind = FAULT_WALL_CLOCK,
+				      .from = R(0),
+				      .end_ns = 300 * MS,
+				      .amount = -DAY_US}},
+			{.type = BFT_READ, .act = SCENARIO_DELAY, .amount = i % 2 * (60 * MS)},
+			{.type = i < 2 ? VR_PROBE : RAFT_PROBE,
+			    .to = R(0),
+			    .act = SCENARIO_DELAY,
+			    .amount = 80 * MS},
+			{.type = MESSAGE_REPLY, .from = R(0), .like = stale_answer_count}},
+		    .expect = no_answer_is_stale});
 	}
 }
 
@@ -733,6 +785,7 @@ idle_backup_joins_a_view_change(void)
 
 static const struct unit_story stories[] = {
     STORY(one_wrong_clock),
+    STORY(read_meets_a_clock_step),
     STORY(late_recovery),
     STORY(late_recovery_stalls_no_majority),
     STORY(higher_life_restarts_recovery),

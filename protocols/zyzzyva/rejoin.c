@@ -169,9 +169,8 @@ rejoin_wish(struct zyzzyva *r, uint16_t peer, const struct status_body *b, bool 
 	r->peers[peer].wish = wish;
 	r->peers[r->me.config.self].wish = r->told_until;
 	r->owed_until = wish_of(r, weak + r->me.config.faults);
-	r->nulls_until = wish_of(r, weak);
-	if (r->nulls_until < r->told_until)
-		r->nulls_until = r->told_until;
+	/* It only grows, or a liar's next wish would cancel the batches for a waiting client. */
+	r->nulls_until = max_u64(r->nulls_until, max_u64(wish_of(r, weak), r->told_until));
 	r->stirred |= r->nulls_until > top;
 	if (!owed)
 		r->owed_ns = r->me.now_ns;

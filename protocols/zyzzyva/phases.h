@@ -91,7 +91,7 @@ void speculate_on_request(struct zyzzyva *r, const struct message *m, struct out
 /* Handles a REQUEST, ASK or COMMIT that came bare, and relays it if the answer is overdue. */
 void relay_on_client(struct zyzzyva *r, const struct message *m, struct outbox *out);
 enum verdict relay_screen(const struct zyzzyva *r, const struct message *m, struct claims *claims);
-void relay_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out);
+void relay_on_message(struct zyzzyva *r, const struct event *event, struct outbox *out);
 
 /* ---- statement.c ---------------------------------------------------------- */
 
@@ -113,6 +113,9 @@ bool statement_gather(const struct zyzzyva *r, const struct slot *s, uint64_t vi
 void statement_certified(struct zyzzyva *r, const struct commit_head *head,
     const uint8_t *signatures64, struct outbox *out);
 enum verdict statement_screen_client(
+    const struct zyzzyva *r, const struct message *m, struct claims *claims);
+/* The same of an ASK or COMMIT, but without the client's proof and number. */
+enum verdict statement_screen_body(
     const struct zyzzyva *r, const struct message *m, struct claims *claims);
 void statement_on_ask(struct zyzzyva *r, const struct message *m, struct outbox *out);
 void statement_on_commit(struct zyzzyva *r, const struct message *m, struct outbox *out);

@@ -101,8 +101,8 @@ init(void *self, const struct protocol_config *config)
 	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED) \
 	ROW(ZYZZYVA_ENDORSE, "ENDORSE", FROM_PEER, 0, endorsements_screen(&r->endorsements, h), \
 	    enter_on_endorse(r, h), endorsements_note(&r->endorsements, h)) \
-	ROW(ZYZZYVA_RELAY, "RELAY", FROM_ANYONE, BODY_ANY, relay_screen(r, m, claims), \
-	    relay_on_message(r, m, out), IGNORED)
+	ROW(ZYZZYVA_RELAY, "RELAY", FROM_PEER, BODY_ANY, relay_screen(r, m, claims), \
+	    relay_on_message(r, event, out), IGNORED)
 
 #define TIMERS(ROW) \
 	ROW(WHEN(r->change_due), leave_send(r, out)) \

@@ -229,26 +229,27 @@ is_certified(const struct zyzzyva *r, uint64_t view, uint64_t seq, const uint8_t
 }
 
 enum verdict
-statement_screen_client(const struct zyzzyva *r, const struct message *m, struct claims *claims)
+statement_screen_body(const struct zyzzyva *r, const struct message *m, struct claims *claims)
 {
-	const struct message_header *h = m->header;
 	const struct commit_head *head = (const void *)m->body;
-	if (!client_fits(r, h))
-		return VERDICT_DROP;
-	if (h->type == ZYZZYVA_ASK) {
-		if (m->body_size != sizeof(struct ask_body))
-			return VERDICT_DROP;
-		claims_add_message(claims, m, KEY_CLIENT + h->sender, r->me.config.self);
-		return VERDICT_STEP;
-	}
+	if (m->header->type == ZYZZYVA_ASK)
+		return m->body_size == sizeof(struct ask_body) ? VERDICT_STEP : VERDICT_DROP;
 	if (m->body_size < sizeof(*head) || !certificate_signers_fit(&r->me, head->signers) ||
 	    m->body_size != sizeof(*head) + certificate_signatures_size(head->signers) ||
 	    head->view != r->me.view)
 		return VERDICT_DROP;
-	claims_add_message(claims, m, KEY_CLIENT + h->sender, r->me.config.self);
 	if (!is_certified(r, head->view, head->seq, head->history32))
 		commit_claim(&r->me, head, (const uint8_t *)(head + 1), claims);
 	return VERDICT_STEP;
+}
+
+enum verdict
+statement_screen_client(const struct zyzzyva *r, const struct message *m, struct claims *claims)
+{
+	if (!client_fits(r, m->header))
+		return VERDICT_DROP;
+	claims_add_message(claims, m, KEY_CLIENT + m->header->sender, r->me.config.self);
+	return statement_screen_body(r, m, claims);
 }
 
 static void

@@ -73,7 +73,7 @@ enum zyzzyva_type {
 	ZYZZYVA_LIFE,	      /* no body; seq: its sender's life. Signed: see bft/lives.h */
 	ZYZZYVA_HEARTBEAT,    /* see bft/heartbeat.h */
 	ZYZZYVA_ENDORSE,      /* see bft/endorsements.h */
-	ZYZZYVA_RELAY,	      /* body: a client's REQUEST, ASK or COMMIT; no proof else */
+	ZYZZYVA_RELAY,	      /* body: a client's REQUEST, ASK or COMMIT; see relay.c */
 	ZYZZYVA_TYPES_END,
 };
 

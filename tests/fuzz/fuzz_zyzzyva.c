@@ -103,7 +103,7 @@ relay_send(uint32_t how)
 {
 	const struct sent *k = past_take();
 	uint32_t size = 0;
-	message_begin(ATTACKER, ZYZZYVA_RELAY, PROOF_NONE);
+	message_begin(ATTACKER, ZYZZYVA_RELAY, plan.protocol.protocol_proof);
 	if (!body_add(&size, k->bytes, k->size))
 		return;
 	if (how & 8)

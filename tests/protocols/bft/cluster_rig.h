@@ -48,6 +48,7 @@ static struct {
 	uint64_t cut_off;  /* replicas that neither hear nor are heard, mask */
 	uint64_t lossy;	   /* types of messages that are lost, mask */
 	uint64_t unlooped; /* types of messages whose sender loses its own copy, mask */
+	bool tampering;	   /* proofs may be invalid; otherwise that is a bug */
 	struct node nodes[N_MAX];
 	struct packet queue[QUEUE_MAX];
 	uint32_t queued;
@@ -209,7 +210,9 @@ node_hear(struct node *node, const struct packet *p, bool own)
 	check(claims.count <= sizeof(holds));
 	for (uint32_t i = 0; i < claims.count; i++) {
 		holds[i] = toy_claim_holds(&claims.list[i]);
-		check(holds[i]);
+		check(holds[i] || rig.tampering);
+		if (!holds[i] && !claims.list[i].optional)
+			return;
 	}
 	node_step(node, (struct event){.type = EVENT_MESSAGE,
 			    .message = &m,

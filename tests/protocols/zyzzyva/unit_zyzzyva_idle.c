@@ -23,6 +23,17 @@ request_hear(uint16_t to)
 	node_work(&rig.nodes[to]);
 }
 
+/* No deferred work runs before the next message of the same burst. */
+static void
+burst_give(uint16_t to, struct packet p)
+{
+	static const bool holds[] = {true, true, true, true};
+	struct node *node = &rig.nodes[to];
+	struct message m;
+	check(message_parse(&node->me->scope, p.bytes, p.header.size, &m) == PARSE_OK);
+	node_step(node, (struct event){.type = EVENT_MESSAGE, .message = &m, .holds = holds});
+}
+
 static void
 request_repeat(uint64_t to, uint32_t times)
 {
@@ -228,6 +239,163 @@ relayed_asks_make_the_write_final(void)
 	CU_ASSERT_EQUAL(replica(1)->stable, rig.config.checkpoint_interval);
 }
 
+/* A liar's status names another wish each time. The primary fills the log all the same. */
+static void
+changing_wishes_do_not_stop_empty_batches(void)
+{
+	wait_begin();
+	rig_wait(4 * ZYZZYVA_TICKS_PER_TIMEOUT);
+	rig.cut_off = replica_bit(3);
+	struct packet ask = ask_forge(0);
+	for (uint64_t i = 1; i <= 8; i++) {
+		struct status_body b = {.top = 1, .executed = 1, .active = 1, .life = 1, .wish = i};
+		struct packet status = packet_forge(
+		    3, (struct draft){.type = ZYZZYVA_STATUS, .body_size = sizeof(b), .body = &b});
+		burst_give(0, ask);
+		burst_give(0, status);
+		rig_wait(1);
+	}
+	CU_ASSERT_EQUAL(replica(1)->stable, rig.config.checkpoint_interval);
+}
+
+/* ---- Copies with damaged MACs ---------------------------------------------------------------- */
+
+enum { RELAYER = 1 }; /* the only replica that the client reaches */
+
+static struct packet
+request_forge(uint64_t timestamp)
+{
+	struct packet p = packet_forge(
+	    CLIENT, (struct draft){.type = MESSAGE_REQUEST, .seq = timestamp, .body_size = 8});
+	packet_seal(&p.header, KEY_CLIENT + CLIENT, 0);
+	return p;
+}
+
+/* Replicas 0 to 2 certify the history up to `seq`. */
+static struct packet
+commit_forge(uint64_t seq)
+{
+	struct commit_certificate proof = {.head = {.seq = seq, .signers = 0x7}};
+	memcpy(proof.head.history32, history_at(replica(2), seq), 32);
+	for (uint16_t i = 0; i < 3; i++) {
+		struct message_header h;
+		statement_header(&rig.config, &proof.head, i, &h);
+		toy_proof(i, &h, proof.signatures64[i], SIGNATURE_SIZE);
+	}
+	struct packet p =
+	    packet_forge(CLIENT, (struct draft){.type = ZYZZYVA_COMMIT,
+				     .seq = 1,
+				     .body_size = sizeof(proof.head) + 3ul * SIGNATURE_SIZE,
+				     .body = &proof});
+	packet_seal(&p.header, KEY_CLIENT + CLIENT, 0);
+	return p;
+}
+
+/* A copy whose MAC is valid at the relayer only. */
+static struct packet
+damaged(struct packet p)
+{
+	uint8_t *macs = p.bytes + p.header.size - proof_size(PROOF_VECTOR, 4);
+	for (size_t i = 0; i < 4; i++)
+		macs[i * MAC_SIZE] ^= i != RELAYER;
+	rig.tampering = true;
+	return p;
+}
+
+/* The liar's copy arrives first in each tick. Does replica 3 answer the client? */
+static bool
+is_answered_despite(struct packet copy, struct packet own, uint8_t answer)
+{
+	rig.nodes[3].last[answer].header.size = 0;
+	for (uint32_t i = 0; i < 2 * ZYZZYVA_TICKS_PER_TIMEOUT; i++) {
+		rig_give(RELAYER, copy);
+		rig_give(RELAYER, own);
+		rig_wait(1);
+	}
+	return rig.nodes[3].last[answer].header.size != 0;
+}
+
+static void
+damaged_copies_do_not_crowd_out_a_client(void)
+{
+	wait_begin();
+	CU_ASSERT_TRUE(is_answered_despite(damaged(ask_forge(0)), ask_forge(0), ZYZZYVA_STATED));
+	wait_begin();
+	CU_ASSERT_TRUE(
+	    is_answered_despite(damaged(commit_forge(1)), commit_forge(1), ZYZZYVA_LOCAL_COMMIT));
+	wait_begin();
+	CU_ASSERT_TRUE(
+	    is_answered_despite(damaged(request_forge(1)), request_forge(1), MESSAGE_REPLY));
+}
+
+/* Replica 3 has missed the write, and the others have a certificate without it. */
+static void
+lagging_replica_needs_no_valid_copy(void)
+{
+	rig_open(1, false);
+	rig.cut_off = replica_bit(3);
+	rig_request(0x1);
+	rig_wait(1);
+	for (uint16_t i = 0; i < 3; i++)
+		rig_give(i, commit_forge(1));
+	rig_wait(16 * ZYZZYVA_TICKS_PER_TIMEOUT);
+	rig.cut_off = 0;
+	CU_ASSERT_TRUE(
+	    is_answered_despite(damaged(request_forge(1)), request_forge(1), MESSAGE_REPLY));
+}
+
+/* The first ASK and REQUEST ask for less than their repeats: no STATEMENT, no whole result. */
+static void
+first_attempts_do_not_crowd_out_repeats(void)
+{
+	wait_begin();
+	rig_give(3, commit_forge(1));
+	struct packet again = ask_forge(0);
+	again.header.view |= ZYZZYVA_ASK_AGAIN;
+	packet_seal(&again.header, KEY_CLIENT + CLIENT, 0);
+	CU_ASSERT_TRUE(is_answered_despite(ask_forge(0), again, ZYZZYVA_STATED));
+	rig_give(RELAYER, request_forge(1));
+	CU_ASSERT_EQUAL(requests_client(&replica(3)->requests, CLIENT)->whole, 1);
+}
+
+static struct packet
+relay_forge(struct packet inner)
+{
+	return packet_forge(
+	    2, (struct draft){
+		   .type = ZYZZYVA_RELAY, .body_size = inner.header.size, .body = inner.bytes});
+}
+
+/* A replica's word orders nothing, certifies nothing, and a stranger's counts for nothing. */
+static void
+forged_relays_have_no_effect(void)
+{
+	wait_begin();
+	rig_give(0, relay_forge(damaged(request_forge(2))));
+	rig_wait(4);
+	CU_ASSERT_EQUAL(replica(0)->top, 1);
+
+	struct packet commit = commit_forge(1);
+	commit.bytes[sizeof(commit.header) + sizeof(struct commit_head)] ^= 1;
+	rig_give(0, relay_forge(commit));
+	CU_ASSERT_EQUAL(replica(0)->certified, 0);
+
+	struct packet foreign = relay_forge(ask_forge(0));
+	packet_seal(&foreign.header, KEY_CLIENT + CLIENT, 0);
+	rig_give(0, foreign);
+	CU_ASSERT_EQUAL(rig.nodes[0].last[ZYZZYVA_STATED].header.size, 0);
+
+	/* A LOCAL-COMMIT of another history would replace the right one at the client. */
+	replica(0)->nulls_until = 2;
+	rig_wait(4);
+	rig_give(0, relay_forge(damaged(commit_forge(2))));
+	CU_ASSERT_EQUAL(rig.nodes[0].last[ZYZZYVA_LOCAL_COMMIT].header.size, 0);
+
+	rig_give(0, relay_forge(request_forge(2)));
+	rig_wait(4);
+	CU_ASSERT_EQUAL(replica(0)->top, 3);
+}
+
 /* ---- A primary that lies --------------------------------------------------------------------- */
 
 enum { VICTIM = 3, CHAIN_MAX = 8 };
@@ -287,17 +455,6 @@ chain_certify(const struct chain *c, uint64_t first, uint64_t top)
 		rig_give(VICTIM, body_of(&c->orders[seq]));
 }
 
-/* No deferred work runs before the next message of the same burst. */
-static void
-burst_give(struct packet p)
-{
-	static const bool holds[] = {true, true, true, true};
-	struct node *node = &rig.nodes[VICTIM];
-	struct message m;
-	check(message_parse(&node->me->scope, p.bytes, p.header.size, &m) == PARSE_OK);
-	node_step(node, (struct event){.type = EVENT_MESSAGE, .message = &m, .holds = holds});
-}
-
 /*
  * Three forks fill the banks of slot 4 with bodies of one view. The certified body is journalled,
  * and another order for that slot follows it there before the certified history is adopted.
@@ -319,8 +476,8 @@ adopted_history_survives_a_restart(void)
 	}
 	chain_fork(&forked, &certified, 4, 5);
 	chain_certify(&certified, 5, CHAIN_MAX);
-	burst_give(body_of(&certified.orders[4]));
-	burst_give(forked.orders[4]);
+	burst_give(VICTIM, body_of(&certified.orders[4]));
+	burst_give(VICTIM, forked.orders[4]);
 	rig_wait(4);
 	CU_ASSERT_EQUAL_FATAL(replica(VICTIM)->certified, CHAIN_MAX);
 	rig_start(VICTIM, false);
@@ -334,6 +491,11 @@ static const struct unit_story stories[] = {
     {"replays do not crowd out a client", replays_do_not_crowd_out_a_client},
     {"stale ASKs do not crowd out the current one", stale_asks_do_not_crowd_out_the_current_one},
     {"relayed ASKs make the write final", relayed_asks_make_the_write_final},
+    {"changing wishes do not stop empty batches", changing_wishes_do_not_stop_empty_batches},
+    {"damaged copies do not crowd out a client", damaged_copies_do_not_crowd_out_a_client},
+    {"a lagging replica needs no valid copy", lagging_replica_needs_no_valid_copy},
+    {"first attempts do not crowd out repeats", first_attempts_do_not_crowd_out_repeats},
+    {"forged RELAYs have no effect", forged_relays_have_no_effect},
     {"an adopted history survives a restart", adopted_history_survives_a_restart},
     {"a lone leave ends without a journal, too", lone_leave_ends_without_a_journal},
     {"a single replica has nobody to ask", single_replica_has_nobody_to_ask},

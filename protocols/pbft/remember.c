@@ -7,7 +7,7 @@
  *     VIEW-CHANGE  it has asked for `view`
  *     NEW-VIEW     whole: it has entered `view`, with what that chose
  *     ENDORSE      as it is sent: the NEW-VIEW that it has endorsed last
- *     BATCH        the batch of `digest`, once for each slot
+ *     BATCH        the batch of `digest`, once for each slot; view: 1 + the bank that holds it
  *     PREPARE      (view, seq, digest) is pre-prepared here: a pinned entry of Q
  *     ACCEPTED     an entry of Q without a pin: see qset.h
  *     COMMIT       it is prepared here: an entry of P; body: the view that P tells
@@ -98,7 +98,7 @@ remember_view(const struct pbft *r, struct outbox *out)
 static void
 bank_keep(const struct pbft *r, const struct slot *s, const struct bank *b, struct outbox *out)
 {
-	struct word word = {.type = PBFT_BATCH, .seq = s->seq, .digest32 = b->digest32};
+	struct word word = {PBFT_BATCH, 1 + (uint64_t)(b - s->banks), s->seq, b->digest32};
 	struct kept kept = {0};
 	kept.body = log_body(r, s, b->digest32, &kept.size);
 	member_keep(&r->me, &word, &kept, out);
@@ -319,9 +319,7 @@ remember_on_slot(struct pbft *r, const struct message *m, struct outbox *out)
 		return;
 	struct slot *s = log_slot(r, h->seq);
 	if (h->type == PBFT_BATCH) {
-		log_store_body(r, s, h->digest, m);
-		for (uint32_t i = 0; i < PBFT_BANKS; i++)
-			s->banks[i].kept |= digest_equal(s->banks[i].digest32, h->digest);
+		log_restore_body(r, s, m);
 	} else if (h->type == PBFT_ACCEPTED) {
 		qset_add(&s->q, h->view, h->digest);
 	} else if (h->type == PBFT_PREPARE) {

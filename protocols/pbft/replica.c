@@ -125,6 +125,29 @@ log_store_body(struct pbft *r, struct slot *s, const uint8_t *digest32, const st
 	return true;
 }
 
+/*
+ * A batch is journalled once, and replay cannot tell which batches later votes will need. So each
+ * goes back to the bank that it had. Release 0.2.0 did not record that.
+ */
+void
+log_restore_body(struct pbft *r, struct slot *s, const struct message *m)
+{
+	const struct message_header *h = m->header;
+	uint32_t bank = 0;
+	for (uint32_t i = 0; i < PBFT_BANKS; i++) {
+		if (digest_equal(s->banks[i].digest32, h->digest))
+			s->banks[i] = (struct bank){0};
+	}
+	while (bank < PBFT_BANKS && (h->view != 0 ? h->view != bank + 1 : s->banks[bank].full))
+		bank++;
+	struct bank *b = bank < PBFT_BANKS ? &s->banks[bank] : bank_choose(r, s, h->digest, false);
+	if (b == NULL)
+		return;
+	memcpy(bank_bytes(r, s, (uint32_t)(b - s->banks)), m->body, m->body_size);
+	*b = (struct bank){.size = m->body_size, .full = true, .kept = true};
+	memcpy(b->digest32, h->digest, 32);
+}
+
 void
 log_store_proposal(struct pbft *r, struct slot *s, const uint8_t *body, uint32_t size)
 {

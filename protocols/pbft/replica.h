@@ -341,6 +341,8 @@ bool log_has_body(const struct slot *s, const uint8_t *digest32);
 /* Keeps a copy. False: all places hold batches that may still be needed. */
 bool log_store_body(
     struct pbft *r, struct slot *s, const uint8_t *digest32, const struct message *m);
+/* Keeps a copy of a BATCH record of the journal. */
+void log_restore_body(struct pbft *r, struct slot *s, const struct message *m);
 /* Keeps a copy of an own proposal, if there is a place, in case it never comes back. */
 void log_store_proposal(struct pbft *r, struct slot *s, const uint8_t *body, uint32_t size);
 /* That copy, or NULL. It outlasts its view. */

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 mode_settings += {'pbft': {'full_ops': 600, 'judges_time': true}}
 protocol_units += {
+  'pbft_batches': files('unit_pbft_batches.c'),
   'pbft_client': files('unit_pbft_client.c'),
   'pbft_client_asks': files('unit_pbft_client_asks.c'),
   'pbft_decide': files('unit_pbft_decide.c'),

@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * See heartbeat.h. The message has no body: header.view holds flags, header.seq the disk latency.
- * It waits for the sender's disk like a vote, so a replica whose disk hangs falls silent. One core.
+ * See heartbeat.h. The message has no body: header.view holds flags and a question_number(),
+ * header.seq the disk latency. It waits for the sender's disk like a vote, so a replica whose disk
+ * hangs falls silent. One core.
  */
 #include "protocols/bft/heartbeat.h"
+
+#include "protocols/bft/questions.h"
 
 enum {
 	FLAG_ASKS = 1 << 0,
 	FLAG_UNABLE = 1 << 1, /* the sender recovers, or hears no quorum */
 	FLAG_SLOW = 1 << 2,
+	NUMBER_SHIFT = 8,
 	BEATS_PER_TIMEOUT = 4,
 	SILENCE_TIMEOUTS = 2, /* view timeouts after which a replica counts as dead */
 	TICKS_PER_PROBE = 16, /* while the disk is fast */
@@ -44,7 +48,8 @@ beat(struct heartbeat *h, uint64_t flags, struct outbox *out)
 		return;
 	struct word word = {
 	    .type = h->type,
-	    .view = flags | (heartbeat_disk_is_slow(h) ? FLAG_SLOW : 0),
+	    .view = flags | (heartbeat_disk_is_slow(h) ? FLAG_SLOW : 0) |
+		    question_number(me, &h->number) << NUMBER_SHIFT,
 	    .seq = h->disk_ns[me->config.self],
 	};
 	h->sent_ns = me->now_ns;
@@ -92,6 +97,23 @@ disk_probe(struct heartbeat *h, struct outbox *out)
 	out->sends[out->sends_count - 1].flags |= SEND_SYNCED;
 }
 
+/*
+ * A liar could replay a heartbeat that says "unable", and so deny every view its long timeout. An
+ * old number counts only while no new ones come, since the sender's clock may have been set back.
+ */
+static bool
+beat_is_current(struct heartbeat *h, const struct message_header *header)
+{
+	const struct member *me = h->me;
+	uint16_t from = header->sender;
+	if (question_is_newest(&h->newest[from], header->view >> NUMBER_SHIFT)) {
+		h->newest_until_ns[from] =
+		    me->now_ns + SILENCE_TIMEOUTS * me->config.view_timeout_ns;
+		return true;
+	}
+	return me->now_ns >= h->newest_until_ns[from];
+}
+
 void
 heartbeat_on_message(
     struct heartbeat *h, const struct message *m, bool recovering, struct outbox *out)
@@ -102,6 +124,8 @@ heartbeat_on_message(
 		disk_sample(h, h->me->now_ns - header->seq);
 		return;
 	}
+	if (!beat_is_current(h, header))
+		return;
 	h->heard_ns[header->sender] = h->me->now_ns;
 	h->disk_ns[header->sender] = header->seq;
 	h->alive = (header->view & FLAG_UNABLE) == 0 ? h->alive | bit : h->alive & ~bit;

@@ -29,6 +29,9 @@ struct heartbeat {
 	uint64_t asked_ns;  /* the last tick at which this replica wanted heartbeats */
 	uint64_t ticks;	    /* ticks with progress */
 	uint64_t probed_ns; /* the start of the disk probe under way; 0: there is none */
+	uint64_t number;    /* of the last own heartbeat */
+	uint64_t newest[BFT_REPLICAS_MAX];	    /* the highest number of each replica */
+	uint64_t newest_until_ns[BFT_REPLICAS_MAX]; /* until then its lower ones are ignored */
 	uint64_t heard_ns[BFT_REPLICAS_MAX];
 	uint64_t disk_ns[BFT_REPLICAS_MAX]; /* the last sample of each replica */
 };

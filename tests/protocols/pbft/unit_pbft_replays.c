@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A liar replays a PBFT replica's questions, or passes on answers that were meant for itself. */
+/* A liar replays a PBFT replica's questions or heartbeats, or passes on answers meant for itself.
+ */
 #include "protocols/pbft/replica.h"
 
 #define RIG_MACHINE    pbft_replica
@@ -12,6 +13,7 @@ enum {
 	VICTIM = 3,
 	SLOTS = 40,   /* more than one answer covers */
 	FETCHES = 64, /* as many as are served in a tick */
+	SLOW_TICKS = 3 * PBFT_TICKS_PER_TIMEOUT,
 };
 
 /* The log is long, and every replica has sent a STATUS. */
@@ -149,12 +151,75 @@ answer_is_passed_on(void)
 	CU_ASSERT_EQUAL(RIG_REPLICA(VICTIM)->lives.answered, replica_bit(PEER));
 }
 
+/* A quarter of a tick passes. Messages take SLOW_TICKS, but own copies come back at once. */
+static void
+slow_step(void)
+{
+	static uint64_t sent_ns[QUEUE_MAX];
+	uint32_t next = rig.queued;
+	rig.now_ns += TICK_NS / 4;
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		node_work(&rig.nodes[i]);
+	for (; rig.delivered != next; rig.delivered++) {
+		const struct packet *p = &rig.queue[rig.delivered % QUEUE_MAX];
+		if (rig.now_ns - sent_ns[rig.delivered % QUEUE_MAX] <
+		    (uint64_t)SLOW_TICKS * TICK_NS)
+			break;
+		for (uint16_t to = LIAR + 1; to < rig.config.replicas_count; to++) {
+			if (p->from != LIAR && p->from != to && (p->to & replica_bit(to)) != 0)
+				node_hear(&rig.nodes[to], p, false);
+		}
+	}
+	for (; next != rig.queued; next++) {
+		const struct packet *p = &rig.queue[next % QUEUE_MAX];
+		sent_ns[next % QUEUE_MAX] = rig.now_ns;
+		if ((p->to & replica_bit(p->from)) != 0)
+			node_hear(&rig.nodes[p->from], p, true);
+	}
+}
+
+/* A replica's first heartbeat says that it hears no quorum. The liar only repeats these. */
+static void
+heartbeat_is_replayed(void)
+{
+	struct packet first[VICTIM + 1] = {0};
+	cluster_open(false);
+	rig.cut_off = replica_bit(LIAR);
+	rig_request(member_others(rig.nodes[LIAR].me));
+	for (uint32_t i = 0; i < 4 * 100 * PBFT_TICKS_PER_TIMEOUT; i++) {
+		slow_step();
+		for (uint16_t from = LIAR + 1; from <= VICTIM; from++) {
+			if (first[from].to == 0)
+				first[from] = rig.nodes[from].last[PBFT_HEARTBEAT];
+			for (uint16_t to = LIAR + 1; to <= VICTIM && first[from].to != 0; to++)
+				node_hear(&rig.nodes[to], &first[from], false);
+		}
+	}
+	CU_ASSERT_NOT_EQUAL(rig.nodes[PEER].written, 0);
+}
+
+/* The peer's clock is set back across a restart from disk, so its numbers are lower. */
+static void
+heartbeat_follows_a_clock_set_back(void)
+{
+	cluster_open(true);
+	for (uint32_t start = 0; start < 2; start++) {
+		RIG_REPLICA(PEER)->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+		rig_wait(4 * PBFT_TICKS_PER_TIMEOUT);
+		CU_ASSERT_NOT_EQUAL(RIG_REPLICA(VICTIM)->heartbeat.alive & replica_bit(PEER), 0);
+		rig.wall_us /= 2;
+		rig_start(PEER, false);
+	}
+}
+
 static const struct unit_story stories[] = {
     {"an old STATUS does not displace a new one", status_is_replayed},
     {"a FETCH counts only where it was sent", fetch_is_replayed},
     {"a former life's STATUS does not hold up a recovery", former_life_is_replayed},
     {"a STATUS after a restart from disk is the newer one", former_start_is_replayed},
     {"an answer to a liar acknowledges no other life", answer_is_passed_on},
+    {"old heartbeats do not cut a slow network's timeout", heartbeat_is_replayed},
+    {"heartbeats count after a clock was set back", heartbeat_follows_a_clock_set_back},
 };
 
 UNIT_MAIN("pbft_replays", stories)

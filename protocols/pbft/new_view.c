@@ -144,12 +144,15 @@ new_view_screen(const struct pbft *r, const struct message *m)
 
 /*
  * f + 1 replicas want this view or a higher one: so a correct one does. A liar
- * may sign a NEW-VIEW for any view whose turn is his.
+ * may sign a NEW-VIEW for any view whose turn is his. A replica that recovers also needs
+ * f + 1 answers from there: a NEW-VIEW that nobody enters would keep it out of the present view.
  */
 static bool
 view_is_plausible(const struct pbft *r, uint64_t view)
 {
-	return quorum_count(view_change_askers(r, view)) >= quorum_weak(r->me.config.faults);
+	uint32_t weak = quorum_weak(r->me.config.faults);
+	return quorum_count(view_change_askers(r, view)) >= weak &&
+	       (!r->silent || lives_answers_in(&r->lives, view, UINT64_MAX) >= weak);
 }
 
 void

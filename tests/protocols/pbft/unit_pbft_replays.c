@@ -5,7 +5,7 @@
 
 #define RIG_MACHINE    pbft_replica
 #define RIG_REPLICA(i) ((struct pbft *)rig.nodes[i].me)
-#include "tests/protocols/bft/cluster_rig.h"
+#include "tests/protocols/bft/replays.h"
 
 enum {
 	LIAR = 0,
@@ -188,11 +188,11 @@ heartbeat_is_replayed(void)
 	rig_request(member_others(rig.nodes[LIAR].me));
 	for (uint32_t i = 0; i < 4 * 100 * PBFT_TICKS_PER_TIMEOUT; i++) {
 		slow_step();
-		for (uint16_t from = LIAR + 1; from <= VICTIM; from++) {
+		for (uint16_t from = LIAR + 1; from < rig.config.replicas_count; from++) {
 			if (first[from].to == 0)
 				first[from] = rig.nodes[from].last[PBFT_HEARTBEAT];
-			for (uint16_t to = LIAR + 1; to <= VICTIM && first[from].to != 0; to++)
-				node_hear(&rig.nodes[to], &first[from], false);
+			if (first[from].to != 0)
+				replay_once(&first[from]);
 		}
 	}
 	CU_ASSERT_NOT_EQUAL(rig.nodes[PEER].written, 0);
@@ -212,6 +212,47 @@ heartbeat_follows_a_clock_set_back(void)
 	}
 }
 
+static void
+view_leave(uint16_t replica, uint64_t view)
+{
+	view_change_begin(RIG_REPLICA(replica), view, "leaves", outbox_open(&rig.nodes[replica]));
+	node_work(&rig.nodes[replica]);
+}
+
+/*
+ * View 1 serves, but two replicas ask for view 2, and one of them loses its memory. That view's
+ * primary sends it a NEW-VIEW that names VIEW-CHANGEs which nobody has.
+ */
+static void
+higher_view_is_feigned(void)
+{
+	const uint16_t liar = 2;
+	const uint16_t alone = 6;
+	rig_open(2, false);
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		view_leave(i, 1);
+	rig_wait(2);
+	view_leave(alone, 2);
+	view_leave(VICTIM, 2);
+	rig_deliver();
+	struct packet change = rig.nodes[alone].last[PBFT_VIEW_CHANGE];
+	struct packet feigned = rig.nodes[PEER].last[PBFT_NEW_VIEW];
+	feigned.header.view = 2;
+	struct packet former = rig.nodes[VICTIM].last[PBFT_VIEW_CHANGE];
+	rig_start(VICTIM, true);
+	node_hear(&rig.nodes[VICTIM], &former, false);
+	node_hear(&rig.nodes[VICTIM], &change, false);
+	change = packet_as(liar, change);
+	feigned = packet_as(liar, feigned);
+	node_hear(&rig.nodes[VICTIM], &change, false);
+	for (uint32_t i = 0; i < 100 * PBFT_TICKS_PER_TIMEOUT; i++) {
+		node_hear(&rig.nodes[VICTIM], &feigned, false);
+		rig_wait(1);
+	}
+	CU_ASSERT_EQUAL(RIG_REPLICA(PEER)->me.view, 1);
+	CU_ASSERT_FALSE(RIG_REPLICA(VICTIM)->silent);
+}
+
 static const struct unit_story stories[] = {
     {"an old STATUS does not displace a new one", status_is_replayed},
     {"a FETCH counts only where it was sent", fetch_is_replayed},
@@ -220,6 +261,7 @@ static const struct unit_story stories[] = {
     {"an answer to a liar acknowledges no other life", answer_is_passed_on},
     {"old heartbeats do not cut a slow network's timeout", heartbeat_is_replayed},
     {"heartbeats count after a clock was set back", heartbeat_follows_a_clock_set_back},
+    {"a feigned NEW-VIEW does not hold up a recovery", higher_view_is_feigned},
 };
 
 UNIT_MAIN("pbft_replays", stories)

@@ -392,6 +392,12 @@ ask_again(struct client *c, uint32_t index, uint64_t now_ns, struct outbox *out)
 {
 	struct slot *slot = &c->slots[index];
 	slot->retries++;
+	/* f + 1 replies came in time, so nobody is busy: the retries are for final ones. */
+	if (c->asking.sequencer_of != NULL && c->ops.list[index].tries == 0 &&
+	    votes_most(&slot->votes) >= quorum_weak(c->ops.config.faults)) {
+		client_slots_untime(&c->ops, index);
+		c->ops.doublings = 0;
+	}
 	client_slots_again(&c->ops, index, now_ns);
 	if (c->ops.doublings >= c->asking.wary_doublings)
 		c->wary_left = c->asking.wary;

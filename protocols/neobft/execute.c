@@ -149,12 +149,26 @@ neobft_execute_deliver(struct neobft *r, struct outbox *out)
  * requests of a view are the sequencer's, in its order, so who has executed this one there has all
  * before it. One send.
  */
-static void
-reply(const struct neobft *r, const struct result *result, struct outbox *out)
+static inline void
+reply(const struct neobft *r, const struct result *result, bool tentative, struct outbox *out)
 {
-	const struct reply_form form = {.tentative = true};
+	const struct reply_form form = {.tentative = tentative};
 	bool whole = r->whole[result->client] >= result->timestamp;
 	replies_write_as(&r->me, whole, result, &form, out);
+}
+
+/*
+ * Once a checkpoint after an earlier retry is stable, the result is final and f + 1 replies
+ * suffice. That many correct replicas have voted for the checkpoint, so clients do not depend on
+ * one that lags.
+ */
+static __attribute__((cold, noinline)) void
+reply_again(struct neobft *r, const struct result *result, struct outbox *out)
+{
+	struct retry *first = &r->retries[result->client];
+	if (first->seq == 0 || first->timestamp != result->timestamp)
+		*first = (struct retry){.timestamp = result->timestamp, .seq = r->delivered};
+	reply(r, result, first->seq > r->stable, out);
 }
 
 void
@@ -162,8 +176,11 @@ neobft_execute_on_executed(struct neobft *r, const struct executed *e, struct ou
 {
 	bool speaks = neobft_speaks(r) && r->retrace == 0;
 	for (uint32_t i = 0; speaks && i < e->results_count; i++) {
-		if ((e->results[i].flags & (RESULT_STALE | RESULT_NEW)) == 0)
-			reply(r, &e->results[i], out);
+		const struct result *result = &e->results[i];
+		if ((result->flags & (RESULT_STALE | RESULT_NEW | RESULT_DUPLICATE)) == 0)
+			reply(r, result, true, out);
+		else if ((result->flags & (RESULT_STALE | RESULT_NEW)) == 0)
+			reply_again(r, result, out);
 	}
 	if (!e->last || e->seq == 0)
 		return;
@@ -225,6 +242,8 @@ neobft_execute_on_state(struct neobft *r, const struct moved *moved, struct outb
 	r->executed = moved->seq;
 	r->delivered = moved->seq;
 	recent_cut(r, moved->seq);
+	/* The slots of these retries may hold other requests from now on. */
+	memset(r->retries, 0, r->me.config.slots_count * sizeof(*r->retries));
 	if (neobft_awaits_state(r) && fetched.rank == r->next.head.start.rank && fetched.seq != 0 &&
 	    moved->done && moved->seq == fetched.seq)
 		neobft_begin_adopt(r, out);

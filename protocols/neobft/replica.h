@@ -97,6 +97,12 @@ struct entry {
 	uint64_t seq;
 };
 
+/* A client's request that was ordered again after it had been executed. */
+struct retry {
+	uint64_t timestamp;
+	uint64_t seq; /* the state after this slot has its result; 0: none */
+};
+
 struct neobft_figures {
 	uint64_t view_changes; /* begun */
 	uint64_t new_views;    /* entered */
@@ -193,6 +199,7 @@ struct neobft {
 	uint8_t *messages;
 	uint8_t *bundles;
 	size_t message_size;
+	struct retry *retries; /* of each client slot, since the state last moved */
 };
 
 static inline uint64_t

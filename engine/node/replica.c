@@ -60,6 +60,7 @@ shard_make(struct replica *r, const struct replica_config *config)
 	    .state = &r->executor.state,
 	    .envelope_size = shard.envelope_size,
 	    .message_size_max = shard.message_size_max,
+	    .persistent = shard.machine->counter != NULL,
 	};
 	shard.drain = drain;
 	shard.owner = r;
@@ -267,6 +268,8 @@ stable_note(struct replica *r, uint64_t position)
 	if (!state_root(&r->executor.state, release, root32))
 		return;
 	r->transfer.stable = release;
+	if (r->transfer.holders != 0)
+		transfer_holds_expire(&r->transfer, r->shard->now_ns);
 	if (archived)
 		retention_stable(&r->archive.retention, release);
 	else

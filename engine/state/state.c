@@ -44,7 +44,7 @@ static void shape(struct state *state, const struct state_options *options);
 static struct layout lay_out(const struct state *state);
 static void touch(struct state *state, uint64_t number);
 static void mark_push(struct state *state, uint64_t seq, bool checkpoint);
-static const struct undo_mark *checkpoint_find(const struct state *state, uint64_t seq);
+static struct undo_mark *checkpoint_find(const struct state *state, uint64_t seq);
 static void digest_of(
     struct state *state, const struct state_block *block, const uint8_t *bytes, uint8_t *digest32);
 
@@ -287,11 +287,20 @@ state_release(struct state *state, uint64_t seq)
 	struct undo *undo = &state->undo;
 	uint32_t index = 0;
 	while (index < undo->marks_count && undo_mark_at(undo, index)->seq < seq) {
-		if (state->pinned != 0 && undo_mark_at(undo, index)->seq == state->pinned)
+		const struct undo_mark *mark = undo_mark_at(undo, index);
+		if (mark->held || (state->pinned != 0 && mark->seq == state->pinned))
 			index++;
 		else
 			undo_mark_remove(undo, index);
 	}
+}
+
+void
+state_hold(struct state *state, uint64_t seq, bool held)
+{
+	struct undo_mark *mark = checkpoint_find(state, seq);
+	if (mark != NULL)
+		mark->held = held;
 }
 
 uint64_t
@@ -556,11 +565,11 @@ touch(struct state *state, uint64_t number)
 	    undo_save(&state->undo, (uint32_t)number, block_bytes(state, number));
 }
 
-static const struct undo_mark *
+static struct undo_mark *
 checkpoint_find(const struct state *state, uint64_t seq)
 {
 	for (uint32_t i = state->undo.marks_count; i-- > 0;) {
-		const struct undo_mark *mark = undo_mark_at(&state->undo, i);
+		struct undo_mark *mark = undo_mark_at(&state->undo, i);
 		if (mark->checkpoint && mark->seq == seq)
 			return mark;
 	}

@@ -203,8 +203,11 @@ void state_checkpoint(struct state *state, uint64_t seq, uint8_t *root32);
  */
 bool state_rollback(struct state *state, uint64_t seq);
 
-/* Forgets marks and checkpoints below `seq`, except the pinned one. */
+/* Forgets marks and checkpoints below `seq`, except the pinned one and those that are held. */
 void state_release(struct state *state, uint64_t seq);
+
+/* Sets whether state_release() spares checkpoint `seq`. Does nothing when that is not kept. */
+void state_hold(struct state *state, uint64_t seq, bool held);
 
 /* Brings the tree up to date. No root depends on when this is done. */
 void state_rehash(struct state *state);

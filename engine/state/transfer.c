@@ -15,13 +15,23 @@
 /* A liar is left out, twice as long each time; one without the checkpoint, shortly. */
 #define WRONG_REST_NS (1000 * MILLISECOND_NS)
 #define GONE_REST_NS  (50 * MILLISECOND_NS)
+/* A peer that is still fetching asks again within a timeout and a rest. */
+#define HOLD_NS (3 * TIMEOUT_NS_MAX)
 
 enum {
+	STAY_PATIENCES = 8, /* the time that a target is given at first */
+	STAY_DOUBLINGS_MAX = 16,
 	STRIKES_SHIFT_MAX = 6, /* left out for 64 s at most */
 	EXPIRY_FACTOR = 4,     /* a fetch lasts this many timeouts, though blocks trickle */
 	PEER_NONE = TRANSFER_PEERS_MAX,
 	HEADER_SIZE = sizeof(struct message_header),
 };
+
+static inline uint64_t
+earlier(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
 
 /* Each message has one receiver, so where protocols use MACs one MAC is enough. */
 static uint8_t
@@ -86,10 +96,52 @@ transfer_init(struct transfer *t, const struct transfer_config *config)
 	    .protocol = protocol->protocol,
 	};
 	t->proof = proof_of(protocol);
+	t->stay.patience_ns = config->persistent ? protocol->view_timeout_ns / 2 : 0;
 	shape(t, config);
 	check(protocol->replicas_count == 1 || t->blocks_per_message >= 1);
 	for (uint32_t i = 0; i < TRANSFER_PEERS_MAX; i++)
 		t->asks[i].timeout_ns = t->timeout_ns_min;
+}
+
+/* ---- holding checkpoints for peers ------------------------------------- */
+
+static void
+hold_end(struct transfer *t, uint32_t peer)
+{
+	uint64_t position = t->serves[peer].held;
+	bool shared = false;
+	t->serves[peer].held = 0;
+	t->holders &= ~(1ull << peer);
+	for (uint32_t i = 0; i < t->stamp.replicas_count; i++)
+		shared |= t->serves[i].held == position;
+	state_hold(t->state, position, shared);
+}
+
+/* A peer has one hold. It only moves forward, so a replayed fetch does not displace it. */
+static void
+hold_renew(struct transfer *t, uint64_t now_ns, uint32_t peer)
+{
+	struct transfer_serve *serve = &t->serves[peer];
+	uint8_t root32[DIGEST_SIZE];
+	if (serve->position == 0 || serve->position < serve->held ||
+	    !state_root(t->state, serve->position, root32))
+		return;
+	if (serve->held != 0)
+		hold_end(t, peer);
+	serve->held = serve->position;
+	serve->held_ns = now_ns;
+	t->holders |= 1ull << peer;
+	state_hold(t->state, serve->held, true);
+}
+
+void
+transfer_holds_expire(struct transfer *t, uint64_t now_ns)
+{
+	for (uint64_t left = t->holders; left != 0; left &= left - 1) {
+		uint32_t peer = (uint32_t)__builtin_ctzll(left);
+		if (now_ns - t->serves[peer].held_ns > HOLD_NS)
+			hold_end(t, peer);
+	}
 }
 
 /* ---- what comes in ----------------------------------------------------- */
@@ -135,7 +187,7 @@ transfer_screen(const struct transfer *t, const struct message *m, struct claims
 }
 
 static void
-on_fetch(struct transfer *t, const struct message *m)
+on_fetch(struct transfer *t, uint64_t now_ns, const struct message *m)
 {
 	struct transfer_serve *serve = &t->serves[m->header->sender];
 	t->counters.fetched++;
@@ -148,6 +200,8 @@ on_fetch(struct transfer *t, const struct message *m)
 	serve->next = 0;
 	serve->count = m->body_size / (uint32_t)sizeof(struct state_block);
 	memcpy(serve->blocks, m->body, m->body_size);
+	if (t->stay.patience_ns != 0)
+		hold_renew(t, now_ns, m->header->sender);
 }
 
 /* The peer owes nothing more: what has not come is asked of whoever is next. */
@@ -253,6 +307,7 @@ on_blocks(struct transfer *t, uint64_t now_ns, const struct message *m)
 	memcpy(&head, m->body, sizeof(head));
 	if (head.flags & BLOCKS_GONE) {
 		t->counters.gone++;
+		t->stay.gone |= 1ull << m->header->sender;
 		ask->stable = head.stable;
 		ask->rest_ns = now_ns + GONE_REST_NS;
 		ask_release(t, ask);
@@ -263,8 +318,10 @@ on_blocks(struct transfer *t, uint64_t now_ns, const struct message *m)
 		ask_wronged(t, now_ns, ask);
 		return;
 	}
-	if (ask->waiting != before)
+	if (ask->waiting != before) {
 		ask_pleased(t, now_ns, ask);
+		t->stay.progress_ns = now_ns;
+	}
 	if (ask->waiting == 0) {
 		t->asked_count--;
 	} else if (head.flags & BLOCKS_LAST) {
@@ -278,17 +335,21 @@ void
 transfer_step(struct transfer *t, uint64_t now_ns, const struct message *m)
 {
 	if (m->header->type == MESSAGE_FETCH)
-		on_fetch(t, m);
+		on_fetch(t, now_ns, m);
 	else
 		on_blocks(t, now_ns, m);
 }
 
 /* ---- fetching ---------------------------------------------------------- */
 
-void
-transfer_begin(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t *root32)
+static void
+target_set(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t *root32)
 {
 	state_transfer_begin(t->state, position, root32);
+	t->stay.begun_ns = now_ns;
+	t->stay.progress_ns = now_ns;
+	t->stay.gone = 0;
+	t->stay.next = 0;
 	t->active = true;
 	t->dry = false;
 	t->position = position;
@@ -304,6 +365,55 @@ transfer_begin(struct transfer *t, uint64_t now_ns, uint64_t position, const uin
 		if (ask->strikes == 0)
 			ask->rest_ns = now_ns;
 	}
+}
+
+/*
+ * When a later target may replace this one: after a wait without a block, or when its time is up,
+ * because a liar may trickle a checkpoint that nobody else has. That time doubles until a transfer
+ * ends, so it comes to suffice for a correct source.
+ */
+static uint64_t
+stay_end_ns(const struct transfer *t)
+{
+	const struct transfer_stay *s = &t->stay;
+	return earlier(s->progress_ns + s->patience_ns,
+	    s->begun_ns + (STAY_PATIENCES * s->patience_ns << s->doublings));
+}
+
+/* A deferred target has aged, and may be gone too. So a fresh one is awaited for a while. */
+static uint64_t
+stay_deadline(const struct transfer *t)
+{
+	return t->stay.next == 0 ? TIME_NEVER : stay_end_ns(t) + t->stay.patience_ns;
+}
+
+static void
+stay_leave(struct transfer *t, uint64_t now_ns)
+{
+	struct transfer_stay *s = &t->stay;
+	bool served = s->progress_ns > s->begun_ns && now_ns < s->progress_ns + s->patience_ns;
+	s->doublings += served && s->doublings < STAY_DOUBLINGS_MAX;
+	target_set(t, now_ns, s->next, s->next32);
+}
+
+static bool
+gone_everywhere(const struct transfer *t)
+{
+	return (uint32_t)__builtin_popcountll(t->stay.gone) + 1 == t->stamp.replicas_count;
+}
+
+void
+transfer_begin(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t *root32)
+{
+	if (!t->active || t->stay.patience_ns == 0 || position <= t->position ||
+	    gone_everywhere(t)) {
+		target_set(t, now_ns, position, root32);
+		return;
+	}
+	t->stay.next = position;
+	memcpy(t->stay.next32, root32, DIGEST_SIZE);
+	if (now_ns >= stay_end_ns(t))
+		stay_leave(t, now_ns);
 }
 
 void
@@ -322,11 +432,15 @@ transfer_cancel(struct transfer *t)
 	t->asked_count = 0;
 	t->retries_count = 0;
 	t->active = false;
+	t->stay.next = 0;
+	t->stay.doublings = 0;
 }
 
 void
 transfer_expire(struct transfer *t, uint64_t now_ns)
 {
+	if (now_ns >= stay_deadline(t) && !transfer_done(t))
+		stay_leave(t, now_ns);
 	for (uint32_t i = 0; t->asked_count > 0 && i < t->stamp.replicas_count; i++) {
 		struct transfer_ask *ask = &t->asks[i];
 		if (ask->waiting == 0 || ask->expiry_ns > now_ns)
@@ -585,12 +699,6 @@ transfer_write(struct transfer *t, uint64_t now_ns, struct outbox *out)
 /* ---- time -------------------------------------------------------------- */
 
 static inline uint64_t
-earlier(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
-static inline uint64_t
 later(uint64_t a, uint64_t b)
 {
 	return a > b ? a : b;
@@ -635,5 +743,5 @@ transfer_deadline(const struct transfer *t, uint64_t now_ns)
 	uint64_t at_ns = serve_deadline(t, now_ns);
 	if (t->active)
 		at_ns = earlier(at_ns, state_transfer_done(t->state) ? now_ns : ask_deadline(t));
-	return later(at_ns, now_ns);
+	return later(earlier(at_ns, stay_deadline(t)), now_ns);
 }

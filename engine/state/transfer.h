@@ -24,6 +24,10 @@
  * its place: who floods loses only his own answers. An answer is small because
  * the request is: up to 32 KiB for 0.4 KiB, to a replica that proved itself.
  *
+ * Where clients may need the reply of every correct replica, transfers are persistent: a source
+ * holds the checkpoint that a peer is fetching, and the peer finishes it though later ones are
+ * named. Nobody waits for a fetching peer: a faulty one costs the memory of one checkpoint.
+ *
  * Pure: time, memory and envelopes are given. Owned by one replica, on one core.
  */
 #ifndef OSKR_ENGINE_TRANSFER_H
@@ -89,6 +93,8 @@ struct transfer_ask {
 struct transfer_serve {
 	uint64_t number;
 	uint64_t position;
+	uint64_t held;	    /* position of the checkpoint that is held for it; 0: none */
+	uint64_t held_ns;   /* when it last asked for that one */
 	uint64_t window_ms; /* of the rate's bound */
 	uint32_t window_blocks;
 	uint32_t next; /* blocks[next .. count - 1] are to be served */
@@ -118,6 +124,18 @@ struct transfer_config {
 	struct state *state;
 	uint32_t envelope_size;	   /* bytes of a message in an envelope */
 	uint32_t message_size_max; /* bytes; 0: no large messages */
+	bool persistent;	   /* needs room for one more checkpoint per peer */
+};
+
+/* Whether a persistent transfer stays with its target. */
+struct transfer_stay {
+	uint64_t patience_ns; /* how long it waits for a block; 0: transfers are not persistent */
+	uint64_t begun_ns;
+	uint64_t progress_ns; /* when the last block was installed, or else begun_ns */
+	uint64_t gone;	      /* mask of the peers that no longer have the target */
+	uint32_t doublings;   /* of the time that a target is given */
+	uint64_t next;	      /* position of the latest target that was deferred; 0: none */
+	uint8_t next32[DIGEST_SIZE];
 };
 
 struct transfer {
@@ -139,6 +157,8 @@ struct transfer {
 	uint64_t window_ms; /* of the bound on what is served in all */
 	uint32_t window_blocks;
 	uint32_t retries_count;
+	uint64_t holders; /* mask of the peers for which a checkpoint is held */
+	struct transfer_stay stay;
 	struct transfer_counters counters;
 	struct transfer_ask asks[TRANSFER_PEERS_MAX];
 	struct transfer_serve serves[TRANSFER_PEERS_MAX];
@@ -163,7 +183,8 @@ void transfer_step(struct transfer *t, uint64_t now_ns, const struct message *m)
 
 /*
  * Sets the target: the checkpoint at `position`, whose root the caller has
- * reason to trust. Replaces a target that has not been reached.
+ * reason to trust. Replaces a target that has not been reached. A persistent transfer that makes
+ * progress may end at its earlier target instead: see t->position.
  */
 void transfer_begin(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t *root32);
 
@@ -184,6 +205,9 @@ transfer_busy(const struct transfer *t)
 {
 	return t->active || t->serves_count > 0;
 }
+
+/* Ends the holds of peers that have stopped fetching. Call it before checkpoints are released. */
+void transfer_holds_expire(struct transfer *t, uint64_t now_ns);
 
 /* Is over with those that were asked and did not answer. Before transfer_write. */
 void transfer_expire(struct transfer *t, uint64_t now_ns);

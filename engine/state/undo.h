@@ -44,6 +44,7 @@ struct undo_mark {
 	uint32_t versions; /* the list of versions saved in its interval */
 	/* The remaining fields belong to the caller. */
 	bool checkpoint;
+	bool held; /* a peer is fetching it */
 	uint64_t seq;
 	uint64_t input_size;
 	uint8_t root32[DIGEST_SIZE];

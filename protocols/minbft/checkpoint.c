@@ -281,4 +281,7 @@ minbft_checkpoint_on_stable(struct minbft *r, const struct message *m, struct ou
 	for (uint64_t left = p->signers; left != 0; left &= left - 1, signature += SIGNATURE_SIZE)
 		memcpy(p->signatures[__builtin_ctzll(left)], signature, SIGNATURE_SIZE);
 	stable_reached(r, out);
+	/* By the next tick its sender may have dropped this checkpoint for a later one. */
+	if (!r->remembering && (r->checkpoints.moving || minbft_is_outrun(r)))
+		checkpoints_catch_up(&r->checkpoints, out);
 }

@@ -152,10 +152,7 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 		minbft_remember_sync(r, out);
 		minbft_checkpoint_repeat(r, out);
 	}
-	/* Under load messages keep coming, although the others have dropped the batches it needs.
-	 */
-	bool outrun = r->stable.seq > r->executed + r->slots_count;
-	if ((stalled || outrun) && checkpoints_behind(&r->checkpoints))
+	if ((stalled || minbft_is_outrun(r)) && checkpoints_behind(&r->checkpoints))
 		checkpoints_catch_up(&r->checkpoints, out);
 	bodies_fetch(r, true, out);
 	r->status |= (waits && !moved) || streams_wait(r) ||

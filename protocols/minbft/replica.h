@@ -281,6 +281,13 @@ minbft_active(const struct minbft *r)
 	return r->said.view == r->said.change;
 }
 
+/* Have the others dropped the batches that it needs? Under load, messages keep coming anyway. */
+static inline bool
+minbft_is_outrun(const struct minbft *r)
+{
+	return r->stable.seq > r->executed + r->slots_count;
+}
+
 static inline bool
 minbft_leads(const struct minbft *r)
 {

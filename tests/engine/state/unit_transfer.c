@@ -5,6 +5,8 @@
  */
 #include "tests/engine/node/replica_fixture.h"
 
+#define PATIENCE_NS UINT64_C(100000000)
+
 enum {
 	ASKER = 3,
 	VALUE_SIZE = 4096,
@@ -766,6 +768,71 @@ passed_checkpoint_is_not_fetched(void)
 	world_delete(w);
 }
 
+/* Its transfers are persistent, and the asker has begun one. */
+static struct world *
+persistent_world(uint64_t *seq)
+{
+	struct world *w = filled_world(4, seq);
+	for (uint32_t i = 0; i < FIXTURE_REPLICAS; i++)
+		transfer_of(w, i)->stay.patience_ns = PATIENCE_NS;
+	ask(w, *seq - 1);
+	while (w->nodes[ASKER].replica.executor.state.statistics.blocks_installed < 100)
+		world_tick(w);
+	return w;
+}
+
+static void
+held_checkpoint_is_finished_and_then_released(void)
+{
+	uint64_t seq;
+	uint8_t root32[DIGEST_SIZE];
+	struct world *w = persistent_world(&seq);
+	const struct state *source = &w->nodes[0].replica.executor.state;
+	uint64_t first = seq - 1;
+	for (uint32_t i = 0; i < 10; i++) {
+		fill(w, 7, &seq, 1, 2);
+		ask(w, seq - 1);
+	}
+	run_until_moved(w, 1);
+	CU_ASSERT_EQUAL(fake_of(w, ASKER, 0)->moves[0].seq, first);
+	/* A peer has one hold, on what it fetched last. */
+	uint64_t second = seq - 1;
+	ask(w, second);
+	run_until_moved(w, 2);
+	fill(w, 7, &seq, 1, 2);
+	CU_ASSERT_FALSE(state_root(source, first, root32));
+	CU_ASSERT(state_root(source, second, root32));
+	w->now_ns += 4000000000;
+	fill(w, 7, &seq, 1, 2);
+	CU_ASSERT_FALSE(state_root(source, second, root32));
+	world_delete(w);
+}
+
+/* A target that trickles is left when its time is up; one that stalls, without a new request. */
+static void
+persistent_transfer_leaves_a_useless_target(void)
+{
+	uint64_t seq;
+	const uint8_t root32[DIGEST_SIZE] = {1};
+	struct world *w = persistent_world(&seq);
+	struct transfer *t = transfer_of(w, ASKER);
+	uint64_t now_ns = w->now_ns;
+	for (uint64_t patiences = 8; patiences <= 16; patiences *= 2, seq++) {
+		uint64_t begun_ns = t->stay.begun_ns;
+		while (t->position != seq && now_ns < begun_ns + 100 * PATIENCE_NS) {
+			t->stay.progress_ns = now_ns += PATIENCE_NS / 2;
+			transfer_begin(t, now_ns, seq, root32);
+		}
+		CU_ASSERT_EQUAL((now_ns - begun_ns) / PATIENCE_NS, patiences);
+	}
+	transfer_begin(t, now_ns, seq, root32);
+	transfer_expire(t, now_ns + PATIENCE_NS);
+	CU_ASSERT_EQUAL(t->position, seq - 1);
+	transfer_expire(t, now_ns + 2 * PATIENCE_NS);
+	CU_ASSERT_EQUAL(t->position, seq);
+	world_delete(w);
+}
+
 static const struct unit_story stories[] = {
     {"a large state comes through loss", large_state_comes_through_loss},
     {"a liar is left out", liar_is_left_out},
@@ -793,6 +860,9 @@ static const struct unit_story stories[] = {
     {"a transfer is deterministic", transfer_is_deterministic},
     {"a server waits for envelopes", server_waits_for_envelopes},
     {"a passed checkpoint is not fetched", passed_checkpoint_is_not_fetched},
+    {"a held checkpoint is finished, and then released",
+	held_checkpoint_is_finished_and_then_released},
+    {"a persistent transfer leaves a useless target", persistent_transfer_leaves_a_useless_target},
 };
 
 UNIT_MAIN("transfer", stories)

@@ -26,6 +26,7 @@ enum {
 	LARGE_OPERATIONS = 40,
 	LARGE_WINDOW = OUTBOX_LARGE_MAX + 4,
 	LARGE_COPIES_MAX = 12, /* exclusive; relays and retransmitted requests count too */
+	OUTPACED_ANSWERS = 5,
 };
 
 enum point_kind { POINT_NONE, POINT_SEND, POINT_WRITE, POINT_TRANSFER };
@@ -38,6 +39,8 @@ static struct play {
 	uint16_t peer;	       /* the receiver of that message */
 	uint64_t watched;      /* mask of nodes */
 	uint64_t watched_size; /* bytes that replicas have sent to them */
+	uint64_t withholding;  /* mask of replicas that serve no state */
+	uint64_t blocks_ns;    /* added to the delay of each BLOCKS */
 	bool reached;
 	bool cut_in_burst; /* the sender's power goes at the point: the rest of its burst is lost */
 } play;
@@ -532,12 +535,56 @@ large_behind(struct sim *sim)
 		    copies);
 }
 
+/* Each idle client asks once per millisecond, until the last one has begun its next operation. */
+static void
+answer_expect_under_load(struct sim *sim)
+{
+	const struct oracle_slot *last = &sim->oracle.slots[CLIENTS - 1];
+	uint64_t end_ns = sim->now_ns + 10 * TIMEOUT_NS;
+	for (uint32_t count = last->count; last->count == count; elapse(sim, MS)) {
+		if (sim->now_ns > end_ns)
+			sim_fail(sim, "outpaced: a client has no answer for 10 view timeouts");
+		ask(sim, sim->oracle.answered + CLIENTS - sim->operations);
+	}
+}
+
+/*
+ * A replica lags under steady writes. Another one votes, but serves no state and replies to the
+ * writer alone. Variants: the lagging replica's link is fast; a transfer takes many checkpoint
+ * intervals; so does a round trip, which is beyond what 2f + 1 replicas promise (docs/state.md).
+ */
+static void
+transfer_outpaced(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	uint64_t late = backup(sim);
+	uint64_t last = bit(sim->replicas_count + CLIENTS - 1);
+	uint32_t off = switch_off(sim, late);
+	serve(sim, LONG_OPERATIONS / 3);
+	play.withholding = bit((sim_leader(sim) + 1u) % sim->replicas_count);
+	play.blocks_ns = variant() == 0 ? 0 : LARGE_DELAY_NS;
+	uint64_t delay_ns = variant() == 2 && !sim->options.mode->trusted ? LARGE_DELAY_NS : 0;
+	uint32_t slow = start(
+	    sim, (struct fault){
+		     .kind = FAULT_SLOW, .from = everybody(sim), .to = late, .amount = delay_ns});
+	uint32_t mute =
+	    start(sim, (struct fault){.kind = FAULT_ONE_WAY, .from = play.withholding, .to = last});
+	stop(sim, off);
+	for (uint32_t i = 0; i <= OUTPACED_ANSWERS; i++)
+		answer_expect_under_load(sim);
+	stop(sim, slow);
+	stop(sim, mute);
+	play.withholding = 0;
+	connected(sim);
+}
+
 enum { POWER_FLAGS = CONFORMANCE_DISK | CONFORMANCE_SINGLE | CONFORMANCE_POINTS };
 
 static const struct conformance_case cases[] = {
     {"power-after-write", power_after_write, 3, POWER_FLAGS},
     {"power-after-send", power_after_send, 3, POWER_FLAGS},
     {"transfer-crash", transfer_crash, 8, CONFORMANCE_POINTS},
+    {"transfer-outpaced", transfer_outpaced, 6, CONFORMANCE_BYZANTINE},
     {"thousand-views", thousand_views, 6, 0},
     {"views-behind", views_behind, 6, 0},
     {"views-ahead", views_ahead, 2, 0},
@@ -575,6 +622,11 @@ on_message(void *self, struct sim *sim, struct sim_passage *passage)
 	(void)self;
 	if (passage->from < sim->replicas_count && (play.watched & bit(passage->to)) != 0)
 		play.watched_size += header->size;
+	if (header->type == MESSAGE_BLOCKS) {
+		passage->later_ns += play.blocks_ns;
+		if ((play.withholding & bit(passage->from)) != 0)
+			return false;
+	}
 	if (play.counted == POINT_SEND && play.reached)
 		return !play.cut_in_burst;
 	if (passage->from < sim->replicas_count &&
@@ -641,6 +693,8 @@ conformance_applies(const struct conformance_case *c, const struct sim_protocol 
 	if ((c->flags & CONFORMANCE_SEQUENCED) != 0 && (flags & PROTOCOL_SEQUENCED) == 0)
 		return false;
 	if ((c->flags & CONFORMANCE_AMNESIA) != 0 && !protocol->amnesia)
+		return false;
+	if ((c->flags & CONFORMANCE_BYZANTINE) != 0 && !protocol->byzantine)
 		return false;
 	return (c->flags & CONFORMANCE_SINGLE) != 0 || (flags & PROTOCOL_SINGLE) == 0;
 }

@@ -18,6 +18,7 @@ enum conformance_flags {
 	CONFORMANCE_POINTS = 1 << 5,	/* repeated with the fault at each point of the run */
 	CONFORMANCE_SPEED = 1 << 6,	/* measures latency, with the default checkpoint interval */
 	CONFORMANCE_LARGE = 1 << 7,	/* operations take hundreds of frames */
+	CONFORMANCE_BYZANTINE = 1 << 8, /* only applies where replicas may lie */
 };
 
 struct conformance_case {

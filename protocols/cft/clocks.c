@@ -92,6 +92,7 @@ evaluate(struct clocks *c, struct outbox *out)
 	uint32_t minority = c->config->replicas_count / 2u;
 	uint32_t confirmed = 0;
 	uint64_t fresh = 0;
+	bool was_right = clocks_own_is_right(c);
 	for (uint32_t i = 0; i < c->config->replicas_count; i++) {
 		if (!is_fresh(c, i))
 			continue;
@@ -111,6 +112,7 @@ evaluate(struct clocks *c, struct outbox *out)
 	    (tie && c->now_ns >= c->tie_ns + c->config->view_timeout_ns / TIES_PER_TIMEOUT);
 	c->correction_us =
 	    disagrees ? nearest_us(c, fresh, median_us(c, tie ? c->known : fresh)) : 0;
+	c->lapsed |= was_right && !clocks_own_is_right(c);
 	if (c->settled)
 		report(c, disagrees, out);
 }
@@ -131,13 +133,6 @@ clocks_update(struct clocks *c, const struct event *event, struct outbox *out)
 		c->probe_ns = 0;
 	else if (!c->settled && retry_ns < c->probe_ns)
 		c->probe_ns = retry_ns;
-}
-
-bool
-clocks_own_is_right(const struct clocks *c, uint64_t now_ns, uint64_t wall_us)
-{
-	return c->settled && c->correction_us == 0 &&
-	       distance(wall_us - now_ns / 1000, c->offset_us) <= STALE_US;
 }
 
 void

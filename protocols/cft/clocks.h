@@ -37,14 +37,19 @@ struct clocks {
 	uint64_t known;	     /* mask of replicas with a reading */
 	bool settled;	     /* the corrected clock may be used */
 	bool disagrees;	     /* no majority confirms the local clock, and the log says so */
+	bool lapsed;	     /* clocks_own_is_right() has turned false; the owner clears it */
 	struct clocks_reading readings[BFT_REPLICAS_MAX];
 };
 
 /* Brings `settled`, `correction_us` and `probe_ns` up to date; call it before they are read. */
 void clocks_update(struct clocks *c, const struct event *event, struct outbox *out);
 
-/* Does this local reading need no correction? It notices a step since clocks_update(). */
-bool clocks_own_is_right(const struct clocks *c, uint64_t now_ns, uint64_t wall_us);
+/* Is the local clock known to need no correction? */
+static inline bool
+clocks_own_is_right(const struct clocks *c)
+{
+	return c->settled && c->correction_us == 0;
+}
 
 /* The owner is sending a probe to all replicas. */
 void clocks_probed(struct clocks *c);

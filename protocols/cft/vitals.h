@@ -8,6 +8,7 @@
 #define OSKR_PROTOCOLS_CFT_VITALS_H
 
 #include "protocols/cft/clocks.h"
+#include "protocols/common/reads.h"
 
 enum vitals_kind {
 	VITALS_ASK,
@@ -94,15 +95,25 @@ vitals_time_is_known(const struct vitals *v)
 static inline bool
 vitals_clock_is_right(const struct vitals *v)
 {
-	return !v->timed || clocks_own_is_right(&v->clocks, v->me->now_ns, v->me->wall_us);
+	return !v->timed || clocks_own_is_right(&v->clocks);
 }
 
-/* The corrected time of day. Call it on each EVENT_TIMEOUT. */
+/*
+ * The corrected time of day. Call it on each EVENT_TIMEOUT, before reads are delivered. It drops
+ * the waiting reads if the clock that they rely on has come into doubt; clients have them ordered.
+ */
 static inline uint64_t
-vitals_wall_us(struct vitals *v, const struct event *event, struct outbox *out)
+vitals_wall_us(struct vitals *v, struct reads *reads, const struct event *event, struct outbox *out)
 {
-	if (v->timed)
-		clocks_update(&v->clocks, event, out);
+	if (!v->timed)
+		return event->wall_us;
+	clocks_update(&v->clocks, event, out);
+	if (v->clocks.lapsed) {
+		uint64_t confirmed = reads->confirmed; /* the leader stays, and so do its rounds */
+		reads_drop(reads);
+		reads->confirmed = confirmed;
+		v->clocks.lapsed = false;
+	}
 	return event->wall_us + v->clocks.correction_us;
 }
 

@@ -208,7 +208,7 @@ step(void *self, const struct event *event, struct outbox *out)
 	if (r->tick_ns == 0 && (event->type == EVENT_MESSAGE || event->type == EVENT_TIMEOUT))
 		begin(r, out);
 	if (event->type == EVENT_TIMEOUT)
-		r->me.wall_us = vitals_wall_us(&r->vitals, event, out);
+		r->me.wall_us = vitals_wall_us(&r->vitals, &r->reads, event, out);
 	DISPATCH_EVENT(r, event, out, on_executed, raft_on_state);
 }
 

@@ -108,7 +108,7 @@ vr_step_begin(struct vr *r, const struct event *event, struct outbox *out)
 		vr_view_on_frontier(r, event->frontier);
 	if (event->type != EVENT_TIMEOUT)
 		return;
-	r->me.wall_us = vitals_wall_us(&r->vitals, event, out);
+	r->me.wall_us = vitals_wall_us(&r->vitals, &r->reads, event, out);
 	apply_pace_resume(&r->apply);
 }
 

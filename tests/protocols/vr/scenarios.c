@@ -131,6 +131,44 @@ read_meets_a_clock_step(void)
 	}
 }
 
+static bool
+begins_a_round(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	static uint64_t last;
+	const struct word_note *note = (const void *)h->digest;
+	const struct raft_heartbeat *heartbeat = (const void *)h->digest;
+	uint64_t round = h->type == VR_COMMIT ? note->round : heartbeat->round;
+	bool begins = round > last;
+	(void)sim;
+	(void)to;
+	last = round;
+	return begins;
+}
+
+/* The step comes after the leader has accepted the READ, while it confirms its view. */
+static void
+clock_steps_under_a_waiting_read(void)
+{
+	for (uint32_t i = 0; i < 2; i++) {
+		tell((struct scenario){.story = "a clock steps under a waiting read",
+		    .mode = i == 0 ? "vr" : "raft",
+		    .timed = true,
+		    .clients = 1,
+		    .horizon_ns = 30000 * MS,
+		    .operations = 20,
+		    .settings = {.view_timeout_ns = 400 * MS, .reads = true},
+		    .rules = {{.type = i == 0 ? VR_COMMIT : RAFT_HEARTBEAT,
+				  .like = begins_a_round,
+				  .act = SCENARIO_FAULT,
+				  .fault = {.kind = FAULT_WALL_CLOCK,
+				      .from = R(0),
+				      .end_ns = 300 * MS,
+				      .amount = -DAY_US}},
+			{.type = MESSAGE_REPLY, .from = R(0), .like = stale_answer_count}},
+		    .expect = no_answer_is_stale});
+	}
+}
+
 /* ---- lives -------------------------------------------------------------------------- */
 
 static bool
@@ -786,6 +824,7 @@ idle_backup_joins_a_view_change(void)
 static const struct unit_story stories[] = {
     STORY(one_wrong_clock),
     STORY(read_meets_a_clock_step),
+    STORY(clock_steps_under_a_waiting_read),
     STORY(late_recovery),
     STORY(late_recovery_stalls_no_majority),
     STORY(higher_life_restarts_recovery),

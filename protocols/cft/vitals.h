@@ -98,6 +98,18 @@ vitals_clock_is_right(const struct vitals *v)
 	return !v->timed || clocks_own_is_right(&v->clocks);
 }
 
+/* requests_measure(). While the clock is wrong, reads need the time from any batch. */
+static inline uint32_t
+vitals_batch_measure(const struct vitals *v, struct requests *q, uint32_t *size)
+{
+	uint32_t count = requests_measure(q, size);
+	if (v->clocks.correction_us != 0 && count > 0 && !q->timed) {
+		q->timed = true;
+		*size += BATCH_TIME_SIZE;
+	}
+	return count;
+}
+
 /*
  * The corrected time of day. Call it on each EVENT_TIMEOUT, before reads are delivered. It drops
  * the waiting reads if the clock that they rely on has come into doubt; clients have them ordered.

@@ -100,7 +100,7 @@ void
 raft_propose(struct raft *r, struct outbox *out)
 {
 	uint32_t size;
-	uint32_t count = requests_measure(&r->requests, &size);
+	uint32_t count = vitals_batch_measure(&r->vitals, &r->requests, &size);
 	bool time_only = count == 0 && r->vitals.timed;
 	uint8_t *batch = log_append(&r->log, r->me.view, time_only ? BATCH_TIME_SIZE : size);
 	if (time_only)

@@ -36,7 +36,7 @@ static void
 propose(struct vr *r, struct outbox *out)
 {
 	uint32_t size;
-	uint32_t count = requests_measure(&r->requests, &size);
+	uint32_t count = vitals_batch_measure(&r->vitals, &r->requests, &size);
 	/* Reads notice expiry by the local clock. If that is wrong, their slot brings the time. */
 	bool time_only = count == 0 && r->vitals.clocks.correction_us != 0;
 	uint8_t *batch = vr_log_write(r, r->log.last + 1, time_only ? BATCH_TIME_SIZE : size);

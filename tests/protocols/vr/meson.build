@@ -10,6 +10,8 @@ protocol_mutants += {
 
 test('vr_scenarios', executable('vr_scenarios', 'scenarios.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)
+test('vr_clocks', executable('vr_clocks', 'clocks.c', kwargs: sim_build),
+  suite: ['unit', 'simulated'], timeout: 900, env: untouched)
 
 if once
   shifted_clock = shared_module('shifted_clock', '../../soak/clock.c', name_prefix: '')

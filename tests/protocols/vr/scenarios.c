@@ -1,20 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The crash-fault modes under wrong clocks, orphaned transfers and primaries that half work. */
-#include "tests/protocols/vr/vr_rig.h"
+/* The crash-fault modes under restarts, orphaned transfers and primaries that half work. */
+#include "tests/protocols/vr/stories.h"
 
-#include "protocols/raft/raft.h"
 #include "protocols/specpaxos/arrival.h"
-
-#define CLIENT_NODES  (R(3) | R(4))
-#define SEQUENCER     R(5)
-#define DAY_US	      86400000000ull
-#define PLANNED(list) .planned = (list), .planned_count = sizeof(list) / sizeof((list)[0])
-
-static struct fault
-during(enum fault_kind kind, uint64_t nodes, uint64_t start_ns, uint64_t end_ns)
-{
-	return (struct fault){.kind = kind, .from = nodes, .start_ns = start_ns, .end_ns = end_ns};
-}
 
 static struct fault
 parted(uint64_t these, uint64_t those, uint64_t end_ns)
@@ -22,151 +10,6 @@ parted(uint64_t these, uint64_t those, uint64_t end_ns)
 	struct fault f = during(FAULT_PARTITION, these, 100 * MS, end_ns);
 	f.to = those;
 	return f;
-}
-
-/* In the scenario's mode, or else in all four. */
-static void
-tell(struct scenario s)
-{
-	static const char *const modes[] = {"vr", "nopaxos", "specpaxos", "fastpaxos"};
-	uint32_t count = s.mode == NULL ? 4 : 1;
-	struct sim_report report;
-	for (uint32_t i = 0; i < count; i++) {
-		s.mode = count > 1 ? modes[i] : s.mode;
-		/* Four runs in all. */
-		for (uint64_t seed = 1; seed <= (SANITIZED ? 1 : 4 / count); seed++) {
-			scenario_run(&s, seed + i, NULL, &report);
-			CU_ASSERT_FALSE(report.failed);
-			if (report.failed)
-				printf("\n    %s, %s, seed %lu: %s\n", s.story, s.mode,
-				    (unsigned long)(seed + i), report.violation);
-		}
-	}
-}
-
-/* ---- clocks ------------------------------------------------------------------------- */
-
-static const char *
-time_is_right(struct sim *sim)
-{
-	uint64_t time_us = sim->nodes[1].replica->executor.header->time_us;
-	uint64_t horizon_us = SIM_EPOCH_US + sim->around.horizon_ns / 1000;
-	if (time_us + 1000000 < horizon_us || time_us > horizon_us + 2000000)
-		return "the agreed time is wrong";
-	return view_kept(sim);
-}
-
-/* From the start, or later and with the third replica gone. */
-static void
-one_wrong_clock(void)
-{
-	const uint64_t nodes[] = {R(0), R(1), SEQUENCER};
-	for (uint32_t i = 0; i < 12; i++) {
-		bool later = (i & 2) != 0;
-		struct fault planned[] = {
-		    during(FAULT_WALL_CLOCK, nodes[i / 4], later ? 400 * MS : 0, FAULT_NEVER),
-		    during(FAULT_CRASH, R(2), 300 * MS, FAULT_NEVER),
-		};
-		planned[0].amount = (i & 1) != 0 ? DAY_US : -DAY_US;
-		tell((struct scenario){.story = "one wrong clock",
-		    .mode = nodes[i / 4] == SEQUENCER ? "nopaxos" : "vr",
-		    .timed = true,
-		    .horizon_ns = 2500 * MS,
-		    .operations = 100,
-		    .planned = planned,
-		    .planned_count = later ? 2 : 1,
-		    .settings = {.view_timeout_ns = 100 * MS, .reads = i < 8},
-		    .expect = time_is_right});
-	}
-}
-
-static uint32_t stale_answers;
-
-/* By a clock that is a day behind, only a recent agreed time shows that a key has expired. */
-static bool
-stale_answer_count(struct sim *sim, const struct message_header *h, uint16_t to)
-{
-	const struct sim_node *leader = &sim->nodes[0];
-	uint64_t true_us = SIM_EPOCH_US + sim->now_ns / 1000;
-	(void)h;
-	(void)to;
-	stale_answers += leader->wall_offset_us != 0 &&
-			 leader->replica->executor.header->time_us + 1000000 < true_us;
-	return true;
-}
-
-static const char *
-no_answer_is_stale(struct sim *sim)
-{
-	uint32_t count = stale_answers;
-	stale_answers = 0;
-	return count > 0 ? "a read is answered by a wrong clock" : view_kept(sim);
-}
-
-/* Operations are seconds apart. The step comes as a READ is sent, or is just being checked then. */
-static void
-read_meets_a_clock_step(void)
-{
-	for (uint32_t i = 0; i < 4; i++) {
-		tell((struct scenario){.story = "a read meets a clock step",
-		    .mode = i < 2 ? "vr" : "raft",
-		    .timed = true,
-		    .clients = 1,
-		    .horizon_ns = 30000 * MS,
-		    .operations = 20,
-		    .settings = {.view_timeout_ns = 400 * MS, .reads = true},
-		    .rules = {{.type = BFT_READ,
-				  .act = SCENARIO_FAULT,
-				  .fault = {.kind = FAULT_WALL_CLOCK,
-				      .from = R(0),
-				      .end_ns = 300 * MS,
-				      .amount = -DAY_US}},
-			{.type = BFT_READ, .act = SCENARIO_DELAY, .amount = i % 2 * (60 * MS)},
-			{.type = i < 2 ? VR_PROBE : RAFT_PROBE,
-			    .to = R(0),
-			    .act = SCENARIO_DELAY,
-			    .amount = 80 * MS},
-			{.type = MESSAGE_REPLY, .from = R(0), .like = stale_answer_count}},
-		    .expect = no_answer_is_stale});
-	}
-}
-
-static bool
-begins_a_round(struct sim *sim, const struct message_header *h, uint16_t to)
-{
-	static uint64_t last;
-	const struct word_note *note = (const void *)h->digest;
-	const struct raft_heartbeat *heartbeat = (const void *)h->digest;
-	uint64_t round = h->type == VR_COMMIT ? note->round : heartbeat->round;
-	bool begins = round > last;
-	(void)sim;
-	(void)to;
-	last = round;
-	return begins;
-}
-
-/* The step comes after the leader has accepted the READ, while it confirms its view. */
-static void
-clock_steps_under_a_waiting_read(void)
-{
-	for (uint32_t i = 0; i < 2; i++) {
-		tell((struct scenario){.story = "a clock steps under a waiting read",
-		    .mode = i == 0 ? "vr" : "raft",
-		    .timed = true,
-		    .clients = 1,
-		    .horizon_ns = 30000 * MS,
-		    .operations = 20,
-		    .settings = {.view_timeout_ns = 400 * MS, .reads = true},
-		    .rules = {{.type = i == 0 ? VR_COMMIT : RAFT_HEARTBEAT,
-				  .like = begins_a_round,
-				  .act = SCENARIO_FAULT,
-				  .fault = {.kind = FAULT_WALL_CLOCK,
-				      .from = R(0),
-				      .end_ns = 300 * MS,
-				      .amount = -DAY_US}},
-			{.type = MESSAGE_REPLY, .from = R(0), .like = stale_answer_count}},
-		    .expect = no_answer_is_stale});
-	}
 }
 
 /* ---- lives -------------------------------------------------------------------------- */
@@ -822,9 +665,6 @@ idle_backup_joins_a_view_change(void)
 }
 
 static const struct unit_story stories[] = {
-    STORY(one_wrong_clock),
-    STORY(read_meets_a_clock_step),
-    STORY(clock_steps_under_a_waiting_read),
     STORY(late_recovery),
     STORY(late_recovery_stalls_no_majority),
     STORY(higher_life_restarts_recovery),

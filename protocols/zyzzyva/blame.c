@@ -93,16 +93,19 @@ witness_send(struct zyzzyva *r, const struct signed_copy *copy, struct outbox *o
 	member_send(&r->me, member_others(&r->me), &draft, out);
 }
 
-/* Is it what the primary of this view signs, by what can be seen of it? */
+/*
+ * Is it what the primary of this view signs, by what can be seen of it? A certificate keeps only
+ * the signature of a STATEMENT, so that header must be exactly what statement_header() makes.
+ */
 static bool
 copy_fits(const struct zyzzyva *r, const struct signed_copy *c)
 {
 	const struct message_header *h = &c->header;
-	return (h->type == ZYZZYVA_ORDER_REQ || h->type == ZYZZYVA_STATEMENT) &&
-	       h->view == r->me.view && h->sender == replica_primary(r, h->view) &&
-	       h->proof == PROOF_SIGNATURE && h->cluster == r->me.config.cluster &&
-	       h->protocol == r->me.config.protocol && h->instance == 0 &&
-	       h->version == MESSAGE_VERSION;
+	bool statement = h->type == ZYZZYVA_STATEMENT && h->size == sizeof(*c);
+	return (h->type == ZYZZYVA_ORDER_REQ || statement) && h->view == r->me.view &&
+	       h->sender == replica_primary(r, h->view) && h->proof == PROOF_SIGNATURE &&
+	       h->cluster == r->me.config.cluster && h->protocol == r->me.config.protocol &&
+	       h->instance == 0 && h->version == MESSAGE_VERSION;
 }
 
 enum verdict

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A liar replays a Zyzzyva replica's questions, or passes on answers that were meant for itself. */
+/*
+ * A liar replays a Zyzzyva replica's questions, passes on answers that were meant for itself, or
+ * signs what its receiver cannot show to others.
+ */
 #include "protocols/zyzzyva/phases.h"
 
 #define RIG_MACHINE zyzzyva_replica
@@ -116,12 +119,48 @@ answer_to_a_liar_acknowledges_no_other_life(void)
 	CU_ASSERT_EQUAL(replica(VICTIM)->lives.answered, 0);
 }
 
+/* The primary's STATEMENT of its first batch, signed with a wrong size. */
+static struct packet
+odd_witness_forge(void)
+{
+	struct signed_copy copy;
+	struct commit_head head = {.seq = 1};
+	memcpy(head.history32, history_at(replica(PRIMARY), 1), 32);
+	statement_header(&rig.config, &head, PRIMARY, &copy.header);
+	copy.header.size += 8;
+	toy_proof(PRIMARY, &copy.header, copy.signature64, SIGNATURE_SIZE);
+	return packet_forge(PRIMARY,
+	    (struct draft){.type = ZYZZYVA_WITNESS, .body = &copy, .body_size = sizeof(copy)});
+}
+
+/* In a certificate that signature would be invalid, and with it its holder's VIEW-CHANGEs. */
+static void
+odd_witness_spoils_no_certificate(void)
+{
+	rig_open(1, false);
+	rig.tampering = true;
+	rig.lossy = 1ull << ZYZZYVA_STATEMENT;
+	primary_orders_up_to(1);
+	rig.cut_off = replica_bit(PRIMARY);
+	rig.lossy = 0;
+	rig_give(VICTIM, odd_witness_forge());
+	for (uint16_t i = VICTIM; i != PRIMARY; i--) {
+		rig_give(i, packet_forge(PRIMARY, (struct draft){.type = ZYZZYVA_VOUCH, .seq = 1}));
+		rig_give(VICTIM, rig.nodes[i].last[ZYZZYVA_STATEMENT]);
+	}
+	CU_ASSERT_EQUAL_FATAL(replica(VICTIM)->certified, 1);
+	rig_request(0xe);
+	rig_wait(100 * TIMEOUT_TICKS);
+	CU_ASSERT_NOT_EQUAL(rig.nodes[VICTIM].written, 0);
+}
+
 static const struct unit_story stories[] = {
     {"a replayed FETCH keeps no body away", replayed_fetch_keeps_no_body_away},
     {"a replayed VOUCH keeps no certificate away", replayed_vouch_keeps_no_certificate_away},
     {"a replayed STATUS does not stop a recovery", replayed_status_does_not_stop_a_recovery},
     {"a replayed STATUS does not excuse the primary", replayed_status_does_not_excuse_the_primary},
     {"an answer to a liar acknowledges no other life", answer_to_a_liar_acknowledges_no_other_life},
+    {"a WITNESS with a wrong size spoils no certificate", odd_witness_spoils_no_certificate},
 };
 
 UNIT_MAIN("zyzzyva questions", stories)

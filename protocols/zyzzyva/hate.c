@@ -189,6 +189,8 @@ leave_on_timer(struct zyzzyva *r, struct outbox *out)
 void
 leave_tick(struct zyzzyva *r, struct outbox *out)
 {
+	/* VIEW-CHANGEs that came during a recovery were not acted on, and repeats are dropped. */
+	leave_join(r, out);
 	/* Others may not know yet why we left. */
 	if (!r->active && r->full_ns == 0 && r->me.view > 0 &&
 	    r->tick % TICKS_PER_EXPLANATION == 0) {

@@ -189,8 +189,8 @@ leave_sound(const struct zyzzyva *r)
 }
 
 /* f + 1 have gone on to higher views: so a correct one has. The smallest of them is joined. */
-static void
-join_others(struct zyzzyva *r, struct outbox *out)
+void
+leave_join(struct zyzzyva *r, struct outbox *out)
 {
 	uint64_t smallest = views_to_join(&r->me, replica_asked(r));
 	if (smallest != 0 && !r->silent)
@@ -236,7 +236,7 @@ leave_on_message(struct zyzzyva *r, const struct message *m, struct outbox *out)
 	r->stirred = true;
 	changes_gathered(r);
 	if (h->view > r->me.view)
-		join_others(r, out);
+		leave_join(r, out);
 	if (r->changes.offered.view != 0)
 		offered_try(r, out);
 }

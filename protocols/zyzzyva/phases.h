@@ -187,6 +187,8 @@ void leave_on_new_view(struct zyzzyva *r, const struct message *m, struct outbox
 void leave_on_hate(struct zyzzyva *r, const struct message *m, struct outbox *out);
 /* Leaves the view for a higher one. */
 void leave_begin(struct zyzzyva *r, uint64_t view, const char *cause, struct outbox *out);
+/* Follows those whose VIEW-CHANGEs show that this view is over. */
+void leave_join(struct zyzzyva *r, struct outbox *out);
 void leave_send(struct zyzzyva *r, struct outbox *out);
 void leave_new_view(struct zyzzyva *r, struct outbox *out);
 uint64_t leave_deadline(const struct zyzzyva *r);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Zyzzyva's view change with VIEW-CHANGEs of former lives, on seven replicas. */
+/* Zyzzyva's view change with VIEW-CHANGEs of former lives, and at the end of a recovery. */
 #include "protocols/zyzzyva/phases.h"
 
 #define RIG_MACHINE    zyzzyva_replica
@@ -102,11 +102,40 @@ three_sets_do_not_undo_a_write(void)
 	}
 }
 
+/*
+ * Just before replica 3 has recovered, the primary restarts from its disk and replica 1 follows it
+ * out of the view. Neither has a HATE to show. Replica 2 hears nothing of it, and then stays down.
+ */
+static void
+recovered_replica_joins_those_who_left(void)
+{
+	rig_open(1, true);
+	rig_start(3, true);
+	const struct zyzzyva *r = RIG_REPLICA(3);
+	rig.lossy = 1ull << BFT_CHECKPOINT;
+	rig_wait(4);
+	rig.lossy = 0;
+	rig.cut_off = replica_bit(3);
+	rig_wait(ZYZZYVA_TICKS_PER_TIMEOUT);
+	CU_ASSERT_FATAL(r->recovery != 0 && RIG_REPLICA(1)->stable >= r->recovery);
+	rig.cut_off = replica_bit(2);
+	rig_start(0, false);
+	node_work(&rig.nodes[0]);
+	rig_deliver();
+	CU_ASSERT_FATAL(r->silent && column_at_least(replica_asked(r), 1) == 0x3);
+	rig_wait(ZYZZYVA_TICKS_PER_TIMEOUT);
+	CU_ASSERT_FALSE_FATAL(r->silent);
+	rig_request(0xb);
+	rig_wait(10 * ZYZZYVA_TICKS_PER_TIMEOUT);
+	CU_ASSERT_NOT_EQUAL(rig.nodes[3].written, 0);
+}
+
 static const struct unit_story stories[] = {
     {"three sets with different former lives do not undo a write", three_sets_do_not_undo_a_write},
     {"a view begins after a recovery with f replicas down", view_begins_with_f_down},
     {"late replicas enter a view with f replicas down", late_replicas_enter},
     {"an endorsement outlasts a restart from disk", endorsement_outlasts_a_restart},
+    {"a recovered replica joins those who left meanwhile", recovered_replica_joins_those_who_left},
 };
 
 UNIT_MAIN("zyzzyva_lives", stories)

@@ -150,7 +150,7 @@ odd_witness_spoils_no_certificate(void)
 	}
 	CU_ASSERT_EQUAL_FATAL(replica(VICTIM)->certified, 1);
 	rig_request(0xe);
-	rig_wait(100 * TIMEOUT_TICKS);
+	rig_wait(10 * TIMEOUT_TICKS);
 	CU_ASSERT_NOT_EQUAL(rig.nodes[VICTIM].written, 0);
 }
 

@@ -155,11 +155,22 @@ view_is_plausible(const struct pbft *r, uint64_t view)
 	       (!r->silent || lives_answers_in(&r->lives, view, UINT64_MAX) >= weak);
 }
 
+/* A lying primary may repeat a second NEW-VIEW while the VIEW-CHANGEs of the first are fetched. */
+static bool
+offered_prevails(const struct pbft *r, const struct message_header *h)
+{
+	const struct change *offered = &r->changes.offered;
+	if (offered->view != h->view)
+		return offered->view > h->view;
+	return endorsements_prove(&r->endorsements, offered->message) &&
+	       !endorsements_prove(&r->endorsements, h);
+}
+
 void
 new_view_on_message(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	if (m->header->view < r->me.view || (m->header->view == r->me.view && r->active) ||
-	    m->header->view < r->changes.offered.view)
+	    offered_prevails(r, m->header))
 		return;
 	if (m->header->view > r->me.view && !view_is_plausible(r, m->header->view) &&
 	    !view_change_is_settled(r, m->header->view))

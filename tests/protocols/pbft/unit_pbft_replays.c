@@ -253,6 +253,43 @@ higher_view_is_feigned(void)
 	CU_ASSERT_FALSE(RIG_REPLICA(VICTIM)->silent);
 }
 
+/*
+ * The primary of view 1 serves all others. To a recovering replica it shows a second VIEW-CHANGE,
+ * and again and again a second NEW-VIEW, which names that and one that nobody has. At first the real
+ * NEW-VIEW is lost.
+ */
+static void
+second_new_view_is_repeated(void)
+{
+	const uint16_t liar = 1;
+	rig_open(2, false);
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		view_leave(i, 1);
+	rig_wait(2);
+	struct packet change = rig.nodes[liar].last[PBFT_VIEW_CHANGE];
+	struct packet second = rig.nodes[liar].last[PBFT_NEW_VIEW];
+	((struct view_change_head *)(void *)(change.bytes + sizeof(change.header)))->life++;
+	change = packet_as(liar, change);
+	uint8_t *named = second.bytes + sizeof(second.header) + sizeof(struct new_view_head);
+	named[0] ^= 1;
+	memcpy(named + 32, change.header.digest, 32);
+	second = packet_as(liar, second);
+	rig_start(VICTIM, true);
+	node_hear(&rig.nodes[VICTIM], &change, false);
+	rig.lossy = 1ull << PBFT_NEW_VIEW;
+	rig_wait(2);
+	rig.lossy = 0;
+	for (uint32_t i = 0; i < 4 * 100 * PBFT_TICKS_PER_TIMEOUT; i++) {
+		rig.now_ns += TICK_NS / 4;
+		node_hear(&rig.nodes[VICTIM], &second, false);
+		for (uint16_t j = 0; j < rig.config.replicas_count; j++)
+			node_work(&rig.nodes[j]);
+		rig_deliver();
+	}
+	CU_ASSERT_EQUAL(RIG_REPLICA(0)->me.view, 1);
+	CU_ASSERT_FALSE(RIG_REPLICA(VICTIM)->silent);
+}
+
 static const struct unit_story stories[] = {
     {"an old STATUS does not displace a new one", status_is_replayed},
     {"a FETCH counts only where it was sent", fetch_is_replayed},
@@ -262,6 +299,7 @@ static const struct unit_story stories[] = {
     {"old heartbeats do not cut a slow network's timeout", heartbeat_is_replayed},
     {"heartbeats count after a clock was set back", heartbeat_follows_a_clock_set_back},
     {"a feigned NEW-VIEW does not hold up a recovery", higher_view_is_feigned},
+    {"nor does a second NEW-VIEW for the present view", second_new_view_is_repeated},
 };
 
 UNIT_MAIN("pbft_replays", stories)

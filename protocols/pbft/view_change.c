@@ -465,13 +465,26 @@ changes_gathered(struct pbft *r)
 	r->new_view_late = false;
 }
 
+/*
+ * May the offered NEW-VIEW name former lives? A liar can vote in a view and not answer, so that it
+ * never counts as settled. But a proven set has no void member (bft/endorsements.h).
+ */
+static bool
+offered_outlives_makers(const struct pbft *r)
+{
+	const struct change *offered = &r->changes.offered;
+	return view_change_is_settled(r, offered->view) ||
+	       (r->silent && endorsements_prove(&r->endorsements, offered->message) &&
+		   RULE(PBFT_MAKERS_GONE));
+}
+
 void
 view_change_on_message(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
 	const struct view_change_head *head = (const void *)m->body;
 	bool named = changes_wants(&r->changes, h);
-	if (change_is_former(r, m) && named && view_change_is_settled(r, h->view)) {
+	if (change_is_former(r, m) && named && offered_outlives_makers(r)) {
 		r->settled = h->view;
 	} else if (change_is_former(r, m)) {
 		if (!named)

@@ -255,8 +255,8 @@ higher_view_is_feigned(void)
 
 /*
  * The primary of view 1 serves all others. To a recovering replica it shows a second VIEW-CHANGE,
- * and again and again a second NEW-VIEW, which names that and one that nobody has. At first the real
- * NEW-VIEW is lost.
+ * and again and again a second NEW-VIEW, which names that and one that nobody has. At first the
+ * real NEW-VIEW is lost.
  */
 static void
 second_new_view_is_repeated(void)
@@ -290,6 +290,30 @@ second_new_view_is_repeated(void)
 	CU_ASSERT_FALSE(RIG_REPLICA(VICTIM)->silent);
 }
 
+/*
+ * One replica has skipped view 1, so that view serves with a liar's votes. The liar is among its
+ * makers. It tells a recovering replica of a new life, and does not answer it.
+ */
+static void
+maker_feigns_a_restart(void)
+{
+	const uint16_t liar = 2;
+	const uint16_t alone = 6;
+	rig_open(2, false);
+	view_leave(alone, 2);
+	for (uint16_t i = 0; i < alone; i++)
+		view_leave(i, 1);
+	rig_wait(2);
+	struct draft life = {
+	    .type = PBFT_LIFE, .proof = PROVEN_BY(PROOF_SIGNATURE), .seq = LIFE_FIRST + 1};
+	rig_start(VICTIM, true);
+	rig.nodes[VICTIM].deaf = replica_bit(liar);
+	rig_give(VICTIM, packet_forge(liar, life));
+	rig_wait(100 * PBFT_TICKS_PER_TIMEOUT);
+	CU_ASSERT_EQUAL(RIG_REPLICA(PEER)->me.view, 1);
+	CU_ASSERT_FALSE(RIG_REPLICA(VICTIM)->silent);
+}
+
 static const struct unit_story stories[] = {
     {"an old STATUS does not displace a new one", status_is_replayed},
     {"a FETCH counts only where it was sent", fetch_is_replayed},
@@ -300,6 +324,7 @@ static const struct unit_story stories[] = {
     {"heartbeats count after a clock was set back", heartbeat_follows_a_clock_set_back},
     {"a feigned NEW-VIEW does not hold up a recovery", higher_view_is_feigned},
     {"nor does a second NEW-VIEW for the present view", second_new_view_is_repeated},
+    {"nor does a maker of that view that feigns a restart", maker_feigns_a_restart},
 };
 
 UNIT_MAIN("pbft_replays", stories)

@@ -76,7 +76,7 @@ view_is_viable(const struct hotstuff *r, uint64_t view)
 	 * With f replicas down, a commit may need the view before a dead leader's. It is cut short
 	 * only for a vote that went to that leader alone: the TIMEOUT tells the vote to all.
 	 */
-	if (r->voted >= view && !is_suspect(r, view + 1))
+	if (r->voted >= view && !votes_go_to_all(r, view))
 		needed |= replica_bit(leader_of(r, view + 1));
 	struct column given_up =
 	    COLUMN_OF(r->timeouts, entry.header.view, r->me.config.replicas_count);

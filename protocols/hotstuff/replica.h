@@ -249,6 +249,18 @@ is_suspect(const struct hotstuff *r, uint64_t view)
 	return (r->suspects >> leader_of(r, view) & 1) != 0;
 }
 
+/*
+ * Do the votes of this view go to all, and not just to the next leader? They do if that one may be
+ * silent. And three phases may need the QC that a liar collects, who can escape suspicion by a late
+ * QC of its own view: so they also do while views fail n or more after the last commit.
+ */
+static inline bool
+votes_go_to_all(const struct hotstuff *r, uint64_t view)
+{
+	bool stalled = r->tc.head.view >= r->decided.view + r->me.config.replicas_count;
+	return is_suspect(r, view + 1) || (stalled && !r->two_phase && !r->me.config.stable_leader);
+}
+
 /* Else by the highest TC, which whoever is to follow needs. */
 static inline bool
 entered_by_qc(const struct hotstuff *r)

@@ -49,11 +49,10 @@ is_surplus(const struct hotstuff *r, const struct message *m, const struct claim
 	return quorum_count(voters & ~replica_bit(m->header->sender)) >= r->me.quorum;
 }
 
-/* The votes of a view go to the next leader; to all, if that one may be silent. */
 static uint64_t
 collectors(const struct hotstuff *r, uint64_t view)
 {
-	return is_suspect(r, view + 1) ? r->me.everybody : replica_bit(leader_of(r, view + 1));
+	return votes_go_to_all(r, view) ? r->me.everybody : replica_bit(leader_of(r, view + 1));
 }
 
 static bool

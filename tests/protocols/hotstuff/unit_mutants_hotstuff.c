@@ -182,6 +182,12 @@ static const struct fault gaps_unheard[] = {
     SCRIPT_CUT(11, R(2), REPLICAS),
 };
 
+static bool
+liar_echoes_but_seventh(struct sim *sim, const struct message_header *header, uint16_t to)
+{
+	return header->view != 7 && liar_echoes(sim, header, to);
+}
+
 static const struct scenario gaps = {
     .id = "M gaps",
     .story = "two branches have three blocks each, and none of consecutive views",
@@ -191,8 +197,19 @@ static const struct scenario gaps = {
     .planned = gaps_unheard,
     .planned_count = sizeof(gaps_unheard) / sizeof(gaps_unheard[0]),
     .rules = {SCRIPT_RUSH, SCRIPT_LIAR, SCRIPT_FORK,
-	SCRIPT_ECHO(HOTSTUFF_VOTE, R(1) | R(3), vote_copy),
-	SCRIPT_ECHO(HOTSTUFF_TIMEOUT, R(1) | R(3), timeout_copy)},
+	{.type = HOTSTUFF_VOTE,
+	    .from = R(1) | R(3),
+	    .like = liar_echoes_but_seventh,
+	    .act = SCENARIO_FORGE,
+	    .fault = {.from = R(0), .to = R(1) | R(2) | R(3)},
+	    .mutate = vote_copy},
+	SCRIPT_ECHO(HOTSTUFF_TIMEOUT, R(1) | R(3), timeout_copy),
+	/* By now votes go to all. Only replica 2 is to have the certificate of block 7. */
+	{.type = HOTSTUFF_VOTE,
+	    .to = R(0) | R(1) | R(3),
+	    .view = SCENARIO_IS(7),
+	    .optional = true,
+	    .act = SCENARIO_DROP}},
     .expect = view_moved,
 };
 

@@ -94,10 +94,10 @@ static void
 timeouts_race(uint64_t view)
 {
 	static const uint16_t second[REPLICAS] = {[1] = 2, [2] = 1, [3] = 2};
-	for (uint16_t i = 1; i < rig.config.replicas_count; i++)
+	for (uint16_t i = 1; i < (uint16_t)REPLICAS; i++)
 		rig.nodes[i].deaf = replica_bit(second[i]);
 	wait_for_view(view);
-	for (uint16_t i = 1; i < rig.config.replicas_count; i++) {
+	for (uint16_t i = 1; i < (uint16_t)REPLICAS; i++) {
 		rig.nodes[i].deaf = 0;
 		rig_give(i, rig.nodes[second[i]].last[HOTSTUFF_TIMEOUT]);
 	}
@@ -136,7 +136,7 @@ a_late_qc_does_not_let_a_liar_stop_commits(void)
 	while (rig.nodes[1].written == 0 && round < ROUNDS)
 		round_spoil(++round * (uint64_t)REPLICAS);
 	CU_ASSERT_EQUAL(round, 1);
-	for (uint16_t i = 1; i < rig.config.replicas_count; i++)
+	for (uint16_t i = 1; i < (uint16_t)REPLICAS; i++)
 		CU_ASSERT_NOT_EQUAL(rig.nodes[i].written, 0);
 }
 

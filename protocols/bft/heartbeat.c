@@ -15,6 +15,7 @@ enum {
 	NUMBER_SHIFT = 8,
 	BEATS_PER_TIMEOUT = 4,
 	SILENCE_TIMEOUTS = 2, /* view timeouts after which a replica counts as dead */
+	SILENCE_WRITES = 4, /* and own writes on top: its heartbeats may wait for a disk as slow */
 	TICKS_PER_PROBE = 16, /* while the disk is fast */
 	SLOW_PART = 32,	      /* a write within this part of the view timeout is never slow */
 	SLOW_FACTOR = 8,      /* a slow write takes so many times as long as the others' */
@@ -68,6 +69,8 @@ disk_sample(struct heartbeat *h, uint64_t latency_ns)
 	uint16_t self = h->me->config.self;
 	uint32_t faster = 0;
 	h->probed_ns = 0;
+	h->writing_ns = 0;
+	h->sampled_ns = h->me->now_ns;
 	h->disk_ns[self] = latency_ns;
 	for (uint64_t left = h->alive; left != 0; left &= left - 1)
 		faster += h->disk_ns[__builtin_ctzll(left)] < latency_ns / SLOW_FACTOR;
@@ -92,7 +95,10 @@ disk_probe(struct heartbeat *h, struct outbox *out)
 	if (h->probed_ns != 0 && me->now_ns - h->probed_ns < me->config.view_timeout_ns)
 		return;
 	h->probed_ns = me->now_ns;
-	member_keep(me, &word, &(struct kept){.lazily = true}, out);
+	if (h->writing_ns == 0) {
+		h->writing_ns = me->now_ns;
+		member_keep(me, &word, &(struct kept){.lazily = true}, out);
+	}
 	member_say(me, replica_bit(me->config.self), &word, out);
 	out->sends[out->sends_count - 1].flags |= SEND_SYNCED;
 }
@@ -121,11 +127,13 @@ heartbeat_on_message(
 	const struct message_header *header = m->header;
 	uint64_t bit = replica_bit(header->sender);
 	if (m->own) {
-		disk_sample(h, h->me->now_ns - header->seq);
+		if (h->writing_ns != 0 && header->seq >= h->writing_ns)
+			disk_sample(h, h->me->now_ns - header->seq);
 		return;
 	}
 	if (!beat_is_current(h, header))
 		return;
+	h->heard |= bit;
 	h->heard_ns[header->sender] = h->me->now_ns;
 	h->disk_ns[header->sender] = header->seq;
 	h->alive = (header->view & FLAG_UNABLE) == 0 ? h->alive | bit : h->alive & ~bit;
@@ -135,19 +143,41 @@ heartbeat_on_message(
 		beat(h, recovering ? FLAG_UNABLE : 0, out);
 }
 
+/*
+ * Forgets the replicas that are silent for too long. Returns whether the disk must be measured anew
+ * because one has become overdue: an earlier latency must not prolong the wait for it.
+ */
+static bool
+silence_judge(struct heartbeat *h)
+{
+	const struct member *me = h->me;
+	uint64_t timeout_ns = me->config.view_timeout_ns;
+	uint64_t write_ns = h->disk_ns[me->config.self];
+	bool overdue = false;
+	if (h->writing_ns != 0)
+		write_ns = max_u64(write_ns, me->now_ns - h->writing_ns);
+	for (uint64_t left = h->heard; left != 0; left &= left - 1) {
+		uint64_t heard_ns = h->heard_ns[__builtin_ctzll(left)];
+		uint64_t silence_ns = me->now_ns - heard_ns;
+		if (silence_ns >= SILENCE_TIMEOUTS * timeout_ns + SILENCE_WRITES * write_ns)
+			h->heard &= ~(left & -left);
+		else
+			overdue |=
+			    silence_ns >= timeout_ns && h->sampled_ns < heard_ns + timeout_ns;
+	}
+	return overdue;
+}
+
 void
 heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struct outbox *out)
 {
 	const struct member *me = h->me;
-	uint64_t heard = replica_bit(me->config.self);
-	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
-		if (me->now_ns - h->heard_ns[i] < SILENCE_TIMEOUTS * me->config.view_timeout_ns)
-			heard |= replica_bit(i);
-	}
+	bool overdue = silence_judge(h) && me->config.durable;
+	uint64_t heard = h->heard | replica_bit(me->config.self);
 	h->alive &= heard;
 	h->slow &= heard;
 	bool writes = me->config.durable && status->progressed;
-	if (writes && (disk_is_doubtful(h) || ++h->ticks % TICKS_PER_PROBE == 0))
+	if (overdue || (writes && (disk_is_doubtful(h) || ++h->ticks % TICKS_PER_PROBE == 0)))
 		disk_probe(h, out);
 	bool unable = status->recovering || quorum_count(heard) < me->quorum;
 	if (status->backoff > HEARTBEAT_BACKOFF_FREE || (writes && disk_is_doubtful(h))) {

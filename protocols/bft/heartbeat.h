@@ -23,13 +23,16 @@ struct heartbeat {
 	const struct member *me;
 	uint8_t type;	     /* of the message in this protocol */
 	uint32_t slow_count; /* consecutive samples in which the own disk was the slow one */
+	uint64_t heard;	     /* mask: other replicas that were recently heard */
 	uint64_t alive;	     /* mask: replicas that were recently heard, and can take part */
 	uint64_t slow;	     /* mask: replicas that call their disk slow, this one included */
 	uint64_t sent_ns;
-	uint64_t asked_ns;  /* the last tick at which this replica wanted heartbeats */
-	uint64_t ticks;	    /* ticks with progress */
-	uint64_t probed_ns; /* the start of the disk probe under way; 0: there is none */
-	uint64_t number;    /* of the last own heartbeat */
+	uint64_t asked_ns;   /* the last tick at which this replica wanted heartbeats */
+	uint64_t ticks;	     /* ticks with progress */
+	uint64_t probed_ns;  /* the start of the disk probe under way; 0: there is none */
+	uint64_t writing_ns; /* the start of the first probe since the last sample; 0: none */
+	uint64_t sampled_ns; /* when the last probe came back */
+	uint64_t number;     /* of the last own heartbeat */
 	uint64_t newest[BFT_REPLICAS_MAX];	    /* the highest number of each replica */
 	uint64_t newest_until_ns[BFT_REPLICAS_MAX]; /* until then its lower ones are ignored */
 	uint64_t heard_ns[BFT_REPLICAS_MAX];

@@ -9,6 +9,7 @@ enum {
 	ALIVE_TIMEOUTS = 3, /* view timeouts that an answer counts for */
 	SLOW_TIMEOUTS = 2,  /* view timeouts that a leader puts up with a slow disk */
 	SLOW_FACTOR = 8,    /* by which a majority's disks must be faster */
+	REMEASURE_PART = 4, /* of the view timeout: a lower latency barely prolongs an election */
 	SLOW_PART = 32,	    /* a disk that takes less of the view timeout is never slow */
 	DISK_PART = 16,	    /* of the view timeout, until a disk probe is repeated */
 	DISK_PENDING_MAX = 16,
@@ -55,6 +56,15 @@ vitals_ask(struct vitals *v, struct outbox *out)
 		clocks_probed(&v->clocks);
 }
 
+static void
+disk_probe_send(struct vitals *v, struct outbox *out)
+{
+	const struct member *me = v->me;
+	v->disk_due_ns = me->now_ns + (me->config.view_timeout_ns / DISK_PART << v->disk_pending);
+	v->disk_pending += v->disk_pending < DISK_PENDING_MAX;
+	vitals_send(v, replica_bit(me->config.self), question(v, VITALS_DISK), out);
+}
+
 void
 vitals_disk_probe(struct vitals *v, uint64_t written, struct outbox *out)
 {
@@ -62,9 +72,19 @@ vitals_disk_probe(struct vitals *v, uint64_t written, struct outbox *out)
 	if (!me->config.durable || v->disk_written == written || v->disk_due_ns > me->now_ns)
 		return;
 	v->disk_written = written;
-	v->disk_due_ns = me->now_ns + (me->config.view_timeout_ns / DISK_PART << v->disk_pending);
-	v->disk_pending += v->disk_pending < DISK_PENDING_MAX;
-	vitals_send(v, replica_bit(me->config.self), question(v, VITALS_DISK), out);
+	disk_probe_send(v, out);
+}
+
+void
+vitals_disk_remeasure(struct vitals *v, struct outbox *out)
+{
+	const struct member *me = v->me;
+	if (v->disk_ns <= me->config.view_timeout_ns / REMEASURE_PART ||
+	    v->disk_due_ns > me->now_ns)
+		return;
+	member_keep(me, &(struct word){.type = v->type}, &(struct kept){.lazily = true}, out);
+	v->disk_replaced = true;
+	disk_probe_send(v, out);
 }
 
 uint64_t
@@ -102,7 +122,8 @@ disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)
 	uint64_t faster = 0;
 	v->disk_due_ns = 0;
 	v->disk_pending = 0;
-	v->disk_ns += latency_ns / 4 - v->disk_ns / 4;
+	v->disk_ns = v->disk_replaced ? latency_ns : v->disk_ns + latency_ns / 4 - v->disk_ns / 4;
+	v->disk_replaced = false;
 	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
 		const struct vitals_peer *peer = &v->peers[i];
 		if (vitals_alive_ns(v, peer->fit_ns) > me->now_ns &&

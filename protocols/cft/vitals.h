@@ -39,6 +39,7 @@ struct vitals {
 	const struct member *me;
 	uint8_t type; /* of the probe message */
 	bool timed; /* set by the owner: clients use the agreed time, so `clocks` is kept current */
+	bool disk_replaced;    /* the next sample replaces the mean */
 	uint32_t resignations; /* times that the disk was found too slow; each doubles the wait */
 	uint32_t disk_pending; /* disk probes since one came back; each doubles the pause */
 	uint64_t disk_ns;      /* running mean of the own disk's latency */
@@ -62,6 +63,11 @@ void vitals_send(
 void vitals_ask(struct vitals *v, struct outbox *out);
 /* Times the journal's pending writes, if `written` has changed. Call it once a tick. */
 void vitals_disk_probe(struct vitals *v, uint64_t written, struct outbox *out);
+/*
+ * Replaces a high mean by the latency of a new write, since the disk may have recovered while
+ * nothing was written. Call it after vitals_disk_probe(), while the latency prolongs a wait.
+ */
+void vitals_disk_remeasure(struct vitals *v, struct outbox *out);
 /*
  * Takes a probe of the right size. Returns 0, or, if this leader should resign because of its disk,
  * the mask of a majority whose disks are far faster.

@@ -167,6 +167,8 @@ on_tick(struct raft *r, struct outbox *out)
 	if (r->tick % RAFT_TICKS_PER_TIMEOUT == 0)
 		requests_remind(&r->requests, raft_leader_bit(r), out);
 	vitals_disk_probe(&r->vitals, r->log.last + r->me.view, out);
+	if (r->me.now_ns - r->heard_ns >= r->me.config.view_timeout_ns / 2)
+		vitals_disk_remeasure(&r->vitals, out);
 	r->tick_ns = r->me.now_ns + r->me.config.view_timeout_ns / RAFT_TICKS_PER_TIMEOUT;
 }
 

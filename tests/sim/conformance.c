@@ -396,6 +396,29 @@ leader_disk_hangs(struct sim *sim)
 	connected(sim);
 }
 
+/*
+ * Timeouts have doubled to their limit. Clients are served while writes take several timeouts, and
+ * the disks are fast again when the leader dies. Variants: all disks are slow; one backup's is.
+ */
+static void
+disks_healed(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	views_pass(sim, TRUSTED_VIEWS_MIN);
+	serve(sim, CLIENTS);
+	uint64_t slow = variant() == 0 ? replicas(sim) : backup(sim);
+	uint64_t write_ns = (variant() == 0 ? 3 : 20) * TIMEOUT_NS;
+	uint32_t fault =
+	    start(sim, (struct fault){.kind = FAULT_SLOW_DISK, .from = slow, .amount = write_ns});
+	serve(sim, CLIENTS);
+	stop(sim, fault);
+	elapse(sim, 100 * TIMEOUT_NS);
+	serve(sim, CLIENTS);
+	elapse(sim, TIMEOUT_NS / 2);
+	leader_lose(sim, 0);
+	connected(sim);
+}
+
 /* Variants: the sequencer hears no client; it hears nobody. It goes on sending. */
 static void
 sequencer_deaf(struct sim *sim)
@@ -598,6 +621,7 @@ static const struct conformance_case cases[] = {
     {"network-slow", network_slow, 6, CONFORMANCE_TIMED},
     {"clock-back", clock_back, 2, CONFORMANCE_AMNESIA},
     {"amnesia-after-outage", amnesia_after_outage, 2, CONFORMANCE_AMNESIA},
+    {"disks-healed", disks_healed, 2, CONFORMANCE_DISK},
     {"large-behind", large_behind, 3, CONFORMANCE_LARGE},
 };
 

@@ -58,13 +58,16 @@ enum delivery_kind {
 	DELIVERY_STABLE,   /* the checkpoint at seq is stable: older history may go */
 	DELIVERY_ROLLBACK, /* undo what was executed after seq; EVENT_STATE follows */
 	DELIVERY_TRANSFER, /* fetch the state of checkpoint (seq, digest); EVENT_STATE follows */
+	/* Persistent transfers only (engine/state/transfer.h). `client` is a replica. */
+	DELIVERY_HOLD,	/* keep the checkpoint at seq for it, instead of the last one; 0: none */
+	DELIVERY_OFFER, /* it holds the proven checkpoint (seq, digest) for this replica */
 };
 
 /* Work for the executor, in the order given; batches in the order of `seq`. */
 struct delivery {
 	enum delivery_kind kind;
 	uint16_t instance;  /* set by the shard: the machine that delivers */
-	uint16_t client;    /* RECALL, READ */
+	uint16_t client;    /* RECALL, READ, HOLD, OFFER */
 	bool checkpoint;    /* BATCH: take the state's digest right after it */
 	bool mark;	    /* BATCH: a later ROLLBACK may name its seq */
 	bool supersedes;    /* TRANSFER: states fetched earlier, at seq or above, are abandoned */

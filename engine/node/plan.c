@@ -223,9 +223,9 @@ plan_history(struct plan *plan, const struct machine *machine)
 	/* Beside those in the log: the stable checkpoint, and one that a snapshot is copying. */
 	uint32_t spare = machine->slots_spare != NULL ? machine->slots_spare(p) : 0;
 	e->checkpoints_max = PLAN_LOG_INTERVALS + 1 + spare / p->checkpoint_interval + 2;
-	/* With a trusted counter transfers are persistent: each peer may have one held. */
+	/* With a trusted counter transfers are persistent: each peer may have two held. */
 	if (machine->counter != NULL)
-		e->checkpoints_max += p->replicas_count - 1u;
+		e->checkpoints_max += 2 * (p->replicas_count - 1u);
 	e->marks_max = (uint32_t)batches + e->checkpoints_max;
 }
 

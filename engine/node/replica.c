@@ -445,6 +445,12 @@ delivery_take(struct replica *r, const struct delivery *d)
 	case DELIVERY_TRANSFER:
 		transfer_start(r, d);
 		break;
+	case DELIVERY_HOLD:
+		transfer_hold(&r->transfer, d->client, slot_position(r, d->seq));
+		break;
+	case DELIVERY_OFFER:
+		transfer_offer(&r->transfer, d->client, slot_position(r, d->seq), d->digest);
+		break;
 	}
 }
 

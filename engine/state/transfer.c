@@ -106,15 +106,31 @@ transfer_init(struct transfer *t, const struct transfer_config *config)
 /* ---- holding checkpoints for peers ------------------------------------- */
 
 static void
+hold_update(struct transfer *t, uint64_t position)
+{
+	bool held = false;
+	for (uint32_t i = 0; i < t->stamp.replicas_count; i++)
+		held |= t->serves[i].held == position || t->serves[i].offered == position;
+	if (position != 0)
+		state_hold(t->state, position, held);
+}
+
+static void
 hold_end(struct transfer *t, uint32_t peer)
 {
 	uint64_t position = t->serves[peer].held;
-	bool shared = false;
 	t->serves[peer].held = 0;
 	t->holders &= ~(1ull << peer);
-	for (uint32_t i = 0; i < t->stamp.replicas_count; i++)
-		shared |= t->serves[i].held == position;
-	state_hold(t->state, position, shared);
+	hold_update(t, position);
+}
+
+void
+transfer_hold(struct transfer *t, uint32_t peer, uint64_t position)
+{
+	uint64_t before = t->serves[peer].offered;
+	t->serves[peer].offered = position;
+	hold_update(t, before);
+	hold_update(t, position);
 }
 
 /* A peer has one hold. It only moves forward, so a replayed fetch does not displace it. */
@@ -387,13 +403,35 @@ stay_deadline(const struct transfer *t)
 	return t->stay.next == 0 ? TIME_NEVER : stay_end_ns(t) + t->stay.patience_ns;
 }
 
+/* Each offer gets its turn, and then the latest target, so a liar cannot displace any of them. */
 static void
 stay_leave(struct transfer *t, uint64_t now_ns)
 {
 	struct transfer_stay *s = &t->stay;
 	bool served = s->progress_ns > s->begun_ns && now_ns < s->progress_ns + s->patience_ns;
 	s->doublings += served && s->doublings < STAY_DOUBLINGS_MAX;
+	while (s->turn < t->stamp.replicas_count) {
+		const struct transfer_offer *offer = &s->offers[s->turn++];
+		if (offer->position == 0)
+			continue;
+		uint64_t next = s->next;
+		target_set(t, now_ns, offer->position, offer->root32);
+		s->next = next;
+		return;
+	}
+	s->turn = 0;
 	target_set(t, now_ns, s->next, s->next32);
+}
+
+/* An offer only moves forward, so a replayed one does not displace it. */
+void
+transfer_offer(struct transfer *t, uint32_t peer, uint64_t position, const uint8_t *root32)
+{
+	struct transfer_offer *offer = &t->stay.offers[peer];
+	if (!t->active || position <= offer->position)
+		return;
+	offer->position = position;
+	memcpy(offer->root32, root32, DIGEST_SIZE);
 }
 
 static bool
@@ -405,14 +443,13 @@ gone_everywhere(const struct transfer *t)
 void
 transfer_begin(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t *root32)
 {
-	if (!t->active || t->stay.patience_ns == 0 || position <= t->position ||
-	    gone_everywhere(t)) {
+	if (!t->active || t->stay.patience_ns == 0 || position <= t->position) {
 		target_set(t, now_ns, position, root32);
 		return;
 	}
 	t->stay.next = position;
 	memcpy(t->stay.next32, root32, DIGEST_SIZE);
-	if (now_ns >= stay_end_ns(t))
+	if (now_ns >= stay_end_ns(t) || gone_everywhere(t))
 		stay_leave(t, now_ns);
 }
 
@@ -432,8 +469,7 @@ transfer_cancel(struct transfer *t)
 	t->asked_count = 0;
 	t->retries_count = 0;
 	t->active = false;
-	t->stay.next = 0;
-	t->stay.doublings = 0;
+	t->stay = (struct transfer_stay){.patience_ns = t->stay.patience_ns};
 }
 
 void

@@ -26,7 +26,9 @@
  *
  * Where clients may need the reply of every correct replica, transfers are persistent: a source
  * holds the checkpoint that a peer is fetching, and the peer finishes it though later ones are
- * named. Nobody waits for a fetching peer: a faulty one costs the memory of one checkpoint.
+ * named. The latest checkpoint may always be gone when a FETCH arrives, so a source also holds one
+ * that its protocol has offered, and the peer tries the offers in turn. Nobody waits for a fetching
+ * peer: a faulty one costs the memory of two checkpoints.
  *
  * Pure: time, memory and envelopes are given. Owned by one replica, on one core.
  */
@@ -95,6 +97,7 @@ struct transfer_serve {
 	uint64_t position;
 	uint64_t held;	    /* position of the checkpoint that is held for it; 0: none */
 	uint64_t held_ns;   /* when it last asked for that one */
+	uint64_t offered;   /* position of the checkpoint that it is offered; 0: none */
 	uint64_t window_ms; /* of the rate's bound */
 	uint32_t window_blocks;
 	uint32_t next; /* blocks[next .. count - 1] are to be served */
@@ -124,7 +127,13 @@ struct transfer_config {
 	struct state *state;
 	uint32_t envelope_size;	   /* bytes of a message in an envelope */
 	uint32_t message_size_max; /* bytes; 0: no large messages */
-	bool persistent;	   /* needs room for one more checkpoint per peer */
+	bool persistent;	   /* needs room for two more checkpoints per peer */
+};
+
+/* A proven checkpoint that a peer claims to hold for this replica. */
+struct transfer_offer {
+	uint64_t position; /* 0: none */
+	uint8_t root32[DIGEST_SIZE];
 };
 
 /* Whether a persistent transfer stays with its target. */
@@ -136,6 +145,8 @@ struct transfer_stay {
 	uint32_t doublings;   /* of the time that a target is given */
 	uint64_t next;	      /* position of the latest target that was deferred; 0: none */
 	uint8_t next32[DIGEST_SIZE];
+	uint32_t turn; /* whose offer is tried next; replicas_count: `next` is */
+	struct transfer_offer offers[TRANSFER_PEERS_MAX];
 };
 
 struct transfer {
@@ -205,6 +216,12 @@ transfer_busy(const struct transfer *t)
 {
 	return t->active || t->serves_count > 0;
 }
+
+/* Holds the checkpoint that the peer is offered, instead of the previous one. 0: none. */
+void transfer_hold(struct transfer *t, uint32_t peer, uint64_t position);
+
+/* Notes a peer's offer for the running transfer. The caller has reason to trust the root. */
+void transfer_offer(struct transfer *t, uint32_t peer, uint64_t position, const uint8_t *root32);
 
 /* Ends the holds of peers that have stopped fetching. Call it before checkpoints are released. */
 void transfer_holds_expire(struct transfer *t, uint64_t now_ns);

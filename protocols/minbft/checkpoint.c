@@ -15,11 +15,19 @@ covered_size(const struct protocol_config *config)
 	return (uint32_t)(sizeof(struct covered) + config->replicas_count * sizeof(struct track));
 }
 
+static uint32_t
+stable_size(const struct minbft *r)
+{
+	return covered_size(&r->me.config) + (uint32_t)sizeof(uint64_t) +
+	       r->me.quorum * SIGNATURE_SIZE;
+}
+
 uint32_t
 minbft_checkpoint_size_max(const struct protocol_config *config)
 {
 	return (uint32_t)(sizeof(struct message_header) + sizeof(uint64_t)) + covered_size(config) +
-	       config->replicas_count * SIGNATURE_SIZE;
+	       32 + (config->faults + 1u) * SIGNATURE_SIZE +
+	       proof_size(config->protocol_proof, config->replicas_count);
 }
 
 /* ---- what a stable checkpoint ends --------------------------------------------------- */
@@ -232,8 +240,7 @@ minbft_checkpoint_send_stable(struct minbft *r, uint64_t to, struct outbox *out)
 	struct draft draft = {
 	    .type = MINBFT_STABLE,
 	    .proof = PROVEN_BY(PROOF_NONE),
-	    .body_size = covered_size(&r->me.config) + (uint32_t)sizeof(uint64_t) +
-			 r->me.quorum * SIGNATURE_SIZE,
+	    .body_size = stable_size(r),
 	    .view = r->me.view,
 	    .seq = p->seq,
 	    .digest32 = p->digest32,
@@ -242,28 +249,36 @@ minbft_checkpoint_send_stable(struct minbft *r, uint64_t to, struct outbox *out)
 	check(size == draft.body_size);
 }
 
+/* Adds the claims of a STABLE's body. */
+static enum verdict
+proof_screen(const struct minbft *r, uint64_t seq, const uint8_t *digest32, const uint8_t *body,
+    struct claims *claims)
+{
+	uint32_t covered = covered_size(&r->me.config);
+	uint64_t signers;
+	memcpy(&signers, body + covered, sizeof(signers));
+	if (seq % r->interval != 0 || (signers & ~r->me.everybody) != 0 ||
+	    quorum_count(signers) != r->me.quorum)
+		return VERDICT_DROP;
+	claims_add_digest(claims, body, covered, digest32);
+	const uint8_t *signature = body + covered + sizeof(signers);
+	for (; signers != 0; signers &= signers - 1, signature += SIGNATURE_SIZE) {
+		uint16_t replica = (uint16_t)__builtin_ctzll(signers);
+		struct message_header *header = claims_scratch(claims);
+		*header = signed_header(r, replica, seq, digest32);
+		claims_add_signature(claims, replica, header, signature);
+	}
+	return VERDICT_STEP;
+}
+
 enum verdict
 minbft_checkpoint_screen_stable(
     const struct minbft *r, const struct message *m, struct claims *claims)
 {
 	const struct message_header *h = m->header;
-	uint32_t covered = covered_size(&r->me.config);
-	uint64_t signers;
-	if (h->proof != PROOF_NONE || h->seq <= r->stable.seq || h->seq % r->interval != 0 ||
-	    m->body_size != covered + sizeof(signers) + (size_t)r->me.quorum * SIGNATURE_SIZE)
+	if (h->proof != PROOF_NONE || h->seq <= r->stable.seq || m->body_size != stable_size(r))
 		return VERDICT_DROP;
-	memcpy(&signers, m->body + covered, sizeof(signers));
-	if ((signers & ~r->me.everybody) != 0 || quorum_count(signers) != r->me.quorum)
-		return VERDICT_DROP;
-	claims_add_digest(claims, m->body, covered, h->digest);
-	const uint8_t *signature = m->body + covered + sizeof(signers);
-	for (; signers != 0; signers &= signers - 1, signature += SIGNATURE_SIZE) {
-		uint16_t replica = (uint16_t)__builtin_ctzll(signers);
-		struct message_header *header = claims_scratch(claims);
-		*header = signed_header(r, replica, h->seq, h->digest);
-		claims_add_signature(claims, replica, header, signature);
-	}
-	return VERDICT_STEP;
+	return proof_screen(r, h->seq, h->digest, m->body, claims);
 }
 
 void
@@ -284,4 +299,79 @@ minbft_checkpoint_on_stable(struct minbft *r, const struct message *m, struct ou
 	/* By the next tick its sender may have dropped this checkpoint for a later one. */
 	if (!r->remembering && (r->checkpoints.moving || minbft_is_outrun(r)))
 		checkpoints_catch_up(&r->checkpoints, out);
+}
+
+/* ---- OFFER ----------------------------------------------------------------------------- */
+
+static void
+hold(struct minbft *r, uint32_t peer, uint64_t seq, struct outbox *out)
+{
+	struct delivery *d = outbox_deliver(out);
+	d->kind = DELIVERY_HOLD;
+	d->client = (uint16_t)peer;
+	d->seq = seq;
+	r->peers[peer].offered = seq;
+	r->peers[peer].offer_lost = false;
+}
+
+/* The same checkpoint is offered until the peer has reached it, however many follow. */
+void
+minbft_checkpoint_offer(struct minbft *r, uint32_t peer, struct outbox *out)
+{
+	struct peer *p = &r->peers[peer];
+	if (p->offered != 0 && (p->offered <= p->executed || p->offer_lost))
+		hold(r, peer, 0, out);
+	if (p->offered == 0) {
+		bool here = r->checkpoints.stable == r->stable.seq &&
+			    r->checkpoints.skipped <= r->stable.seq;
+		if (!here || !minbft_outruns(r, p->executed))
+			return;
+		hold(r, peer, r->stable.seq, out);
+		memcpy(p->offer, r->stable.digest32, 32);
+		minbft_checkpoint_write(r, &r->stable, p->offer + 32);
+	}
+	struct draft draft = {
+	    .type = MINBFT_OFFER,
+	    .body_size = 32 + stable_size(r),
+	    .view = r->me.view,
+	    .seq = p->offered,
+	    .body = p->offer,
+	};
+	member_send(&r->me, replica_bit(peer), &draft, out);
+}
+
+void
+minbft_checkpoint_expire(struct minbft *r, struct outbox *out)
+{
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		if (r->peers[i].offered != 0 && !minbft_is_recent(r, r->peers[i].heard_ns)) {
+			hold(r, i, 0, out);
+			return;
+		}
+	}
+}
+
+/* Unlike a STABLE it proves its sender, and counts although a later checkpoint is known. */
+enum verdict
+minbft_checkpoint_screen_offer(
+    const struct minbft *r, const struct message *m, struct claims *claims)
+{
+	const struct message_header *h = m->header;
+	if (!member_proof_fits(&r->me, h) || h->seq <= r->delivered || h->seq > r->stable.seq ||
+	    m->body_size != 32 + stable_size(r))
+		return VERDICT_DROP;
+	claims_add_message(claims, m, h->sender, r->me.config.self);
+	return proof_screen(r, h->seq, m->body, m->body + 32, claims);
+}
+
+void
+minbft_checkpoint_on_offer(struct minbft *r, const struct message *m, struct outbox *out)
+{
+	if (!r->checkpoints.moving || m->header->seq <= r->delivered)
+		return;
+	struct delivery *d = outbox_deliver(out);
+	d->kind = DELIVERY_OFFER;
+	d->client = m->header->sender;
+	d->seq = m->header->seq;
+	memcpy(d->digest, ((const struct covered *)(m->body + 32))->state32, 32);
 }

@@ -19,6 +19,7 @@
  *                  <-   COMMIT   ->        of the NEW-VIEW: all that it contains
  *     now and then:<-   STATUS    ->       answered with what its sender lacks:
  *                  <- LOG, STABLE ->       what anybody said by his counter; a proven checkpoint
+ *                  <-    OFFER    ->       a proven checkpoint that is held for who lags
  *                  <- FETCH, BODY ->       a batch by its digest
  *
  * The primary of view v is v mod n.
@@ -43,6 +44,7 @@ enum minbft_type {
 	MINBFT_BODY,			/* likewise, with it */
 	MINBFT_SYNCED,			/* to oneself: the own messages up to seq are on disk */
 	MINBFT_HEARTBEAT,		/* bft/heartbeat.h; here only to compare disks */
+	MINBFT_OFFER, /* body: a STABLE's digest and body. Its sender holds that state */
 	MINBFT_TYPES_END,
 };
 

@@ -318,6 +318,9 @@ minbft_order_on_state(struct minbft *r, const struct moved *moved, struct outbox
 		r->committed = moved->seq;
 	r->progress_ns = r->me.now_ns;
 	requests_moved(&r->requests);
+	/* The offered checkpoints may have gone with the old state. */
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
+		r->peers[i].offer_lost = true;
 	minbft_checkpoint_settle(r, out);
 	r->news = true;
 }

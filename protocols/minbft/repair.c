@@ -154,6 +154,7 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 	}
 	if ((stalled || minbft_is_outrun(r)) && checkpoints_behind(&r->checkpoints))
 		checkpoints_catch_up(&r->checkpoints, out);
+	minbft_checkpoint_expire(r, out);
 	bodies_fetch(r, true, out);
 	r->status |= (waits && !moved) || streams_wait(r) ||
 		     r->me.now_ns - r->status_ns >= TICKS_IDLE * r->tick_ns;
@@ -229,6 +230,8 @@ minbft_repair_on_status(struct minbft *r, const struct message *m)
 	if (!status_admit(r, p, b.wall_us))
 		return;
 	p->stable = b.stable;
+	p->executed = b.executed;
+	p->offer_due = p->offered != 0 || minbft_outruns(r, b.executed);
 	p->owed = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		memcpy(&p->read[i], m->body + sizeof(b) + i * sizeof(uint64_t), sizeof(uint64_t));
@@ -236,7 +239,7 @@ minbft_repair_on_status(struct minbft *r, const struct message *m)
 		if (p->read[i] < r->streams[i].heard && is_in_turn(r, i, from))
 			p->owed |= replica_bit(i);
 	}
-	if (p->owed != 0 || p->stable < r->stable.seq)
+	if (p->owed != 0 || p->offer_due || p->stable < r->stable.seq)
 		r->answers |= replica_bit(from);
 }
 
@@ -283,6 +286,11 @@ minbft_repair_answer(struct minbft *r, struct outbox *out)
 	if (p->stable < r->stable.seq) {
 		p->stable = r->stable.seq;
 		minbft_checkpoint_send_stable(r, replica_bit(peer), out);
+		return;
+	}
+	if (p->offer_due) {
+		p->offer_due = false;
+		minbft_checkpoint_offer(r, peer, out);
 		return;
 	}
 	if (p->owed == 0) {

@@ -10,7 +10,7 @@
 static uint32_t
 claims_per_message(const struct protocol_config *config)
 {
-	uint32_t stable = 2u + config->replicas_count;
+	uint32_t stable = 3u + config->replicas_count;
 	uint32_t log = MINBFT_LOG_MAX;
 	uint32_t batch = 3 + 2 * config->batch_count_max;
 	stable = stable > log ? stable : log;
@@ -50,6 +50,8 @@ layout(struct minbft *r, const struct protocol_config *c)
 		ARENA_ARRAY(&a, r->streams[i].ring, minbft_budget_size(c));
 	for (uint32_t i = 0; i < MINBFT_VOTES_KEPT; i++)
 		ARENA_BYTES(&a, r->own[i].covered, covered);
+	for (uint32_t i = 0; i < c->replicas_count; i++)
+		ARENA_BYTES(&a, r->peers[i].offer, minbft_checkpoint_size_max(c));
 	ARENA_BYTES(&a, r->stable.covered, covered);
 	ARENA_BYTES(&a, r->taken.covered, covered);
 	ARENA_ARRAY(&a, r->stable.signatures, c->replicas_count);
@@ -134,6 +136,9 @@ advance(struct minbft *r, struct outbox *out)
 	ROW(MINBFT_STABLE, "STABLE", FROM_ANYONE, BODY_ANY, \
 	    minbft_checkpoint_screen_stable(r, m, claims), \
 	    minbft_checkpoint_on_stable(r, m, out), minbft_checkpoint_on_stable(r, m, out)) \
+	ROW(MINBFT_OFFER, "OFFER", FROM_ANYONE, BODY_ANY, \
+	    minbft_checkpoint_screen_offer(r, m, claims), minbft_checkpoint_on_offer(r, m, out), \
+	    IGNORED) \
 	ROW(MINBFT_STATUS, "STATUS", FROM_PEER, \
 	    sizeof(struct status_body) + r->me.config.replicas_count * sizeof(uint64_t), true, \
 	    minbft_repair_on_status(r, m), minbft_remember_on_stand(r, m)) \

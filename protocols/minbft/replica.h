@@ -183,6 +183,11 @@ struct peer {
 	uint64_t answered_ns;
 	struct newest newest[2]; /* [1]: of those whose time is ahead of this host's clock */
 	uint64_t stable;	 /* of its last STATUS */
+	uint64_t executed;	 /* likewise */
+	uint64_t offered;	 /* the checkpoint that is held for it; 0: none */
+	uint8_t *offer;		 /* the body of that OFFER */
+	bool offer_due;		 /* its last STATUS may need an OFFER */
+	bool offer_lost;	 /* the state has moved since `offered` was chosen */
 	uint64_t owed;		 /* whose messages it is to be sent, mask */
 	uint32_t bodies;	 /* sent in this tick */
 	uint64_t read[BFT_REPLICAS_MAX];
@@ -281,11 +286,18 @@ minbft_active(const struct minbft *r)
 	return r->said.view == r->said.change;
 }
 
+/* Is the stable checkpoint more than a log's length beyond this slot? */
+static inline bool
+minbft_outruns(const struct minbft *r, uint64_t executed)
+{
+	return r->stable.seq > executed && r->stable.seq - executed > r->slots_count;
+}
+
 /* Have the others dropped the batches that it needs? Under load, messages keep coming anyway. */
 static inline bool
 minbft_is_outrun(const struct minbft *r)
 {
-	return r->stable.seq > r->executed + r->slots_count;
+	return minbft_outruns(r, r->executed);
 }
 
 static inline bool
@@ -438,6 +450,13 @@ void minbft_checkpoint_taken(
 /* The state has moved, or more is executed. */
 void minbft_checkpoint_settle(struct minbft *r, struct outbox *out);
 void minbft_checkpoint_send_stable(struct minbft *r, uint64_t to, struct outbox *out);
+/* Answers a STATUS: offers a checkpoint to a peer that is outrun, or ends the offer. */
+void minbft_checkpoint_offer(struct minbft *r, uint32_t peer, struct outbox *out);
+/* Ends one offer whose peer is silent, if there is any. */
+void minbft_checkpoint_expire(struct minbft *r, struct outbox *out);
+enum verdict minbft_checkpoint_screen_offer(
+    const struct minbft *r, const struct message *m, struct claims *claims);
+void minbft_checkpoint_on_offer(struct minbft *r, const struct message *m, struct outbox *out);
 void minbft_checkpoint_repeat(struct minbft *r, struct outbox *out);
 /* A STABLE's body; returns its size. */
 uint32_t minbft_checkpoint_write(const struct minbft *r, const struct proven *p, uint8_t *body);

@@ -574,7 +574,7 @@ answer_expect_under_load(struct sim *sim)
 /*
  * A replica lags under steady writes. Another one votes, but serves no state and replies to the
  * writer alone. Variants: the lagging replica's link is fast; a transfer takes many checkpoint
- * intervals; so does a round trip, which is beyond what 2f + 1 replicas promise (docs/state.md).
+ * intervals; so does a round trip.
  */
 static void
 transfer_outpaced(struct sim *sim)
@@ -586,7 +586,7 @@ transfer_outpaced(struct sim *sim)
 	serve(sim, LONG_OPERATIONS / 3);
 	play.withholding = bit((sim_leader(sim) + 1u) % sim->replicas_count);
 	play.blocks_ns = variant() == 0 ? 0 : LARGE_DELAY_NS;
-	uint64_t delay_ns = variant() == 2 && !sim->options.mode->trusted ? LARGE_DELAY_NS : 0;
+	uint64_t delay_ns = variant() == 2 ? LARGE_DELAY_NS : 0;
 	uint32_t slow = start(
 	    sim, (struct fault){
 		     .kind = FAULT_SLOW, .from = everybody(sim), .to = late, .amount = delay_ns});

@@ -802,7 +802,12 @@ held_checkpoint_is_finished_and_then_released(void)
 	fill(w, 7, &seq, 1, 2);
 	CU_ASSERT_FALSE(state_root(source, first, root32));
 	CU_ASSERT(state_root(source, second, root32));
+	/* An offer holds it, too, until it is withdrawn. */
+	transfer_hold(transfer_of(w, 0), 1, second);
 	w->now_ns += 4000000000;
+	fill(w, 7, &seq, 1, 2);
+	CU_ASSERT(state_root(source, second, root32));
+	transfer_hold(transfer_of(w, 0), 1, 0);
 	fill(w, 7, &seq, 1, 2);
 	CU_ASSERT_FALSE(state_root(source, second, root32));
 	world_delete(w);
@@ -830,6 +835,25 @@ persistent_transfer_leaves_a_useless_target(void)
 	CU_ASSERT_EQUAL(t->position, seq - 1);
 	transfer_expire(t, now_ns + 2 * PATIENCE_NS);
 	CU_ASSERT_EQUAL(t->position, seq);
+	world_delete(w);
+}
+
+/* Peer 0 always has a later offer, and old ones of peer 2 are replayed. */
+static void
+offers_take_turns(void)
+{
+	uint64_t seq;
+	const uint8_t root32[DIGEST_SIZE] = {1};
+	struct world *w = persistent_world(&seq);
+	struct transfer *t = transfer_of(w, ASKER);
+	const uint64_t expected[] = {seq + 10, seq + 1, seq + 12, seq + 13, seq + 1};
+	transfer_offer(t, 2, seq + 1, root32);
+	for (uint32_t i = 0; i < sizeof(expected) / sizeof(*expected); i++) {
+		transfer_offer(t, 0, seq + 10 + i, root32);
+		transfer_offer(t, 2, seq, root32);
+		transfer_begin(t, w->now_ns += PATIENCE_NS, seq + 10 + i, root32);
+		CU_ASSERT_EQUAL(t->position, expected[i]);
+	}
 	world_delete(w);
 }
 
@@ -863,6 +887,7 @@ static const struct unit_story stories[] = {
     {"a held checkpoint is finished, and then released",
 	held_checkpoint_is_finished_and_then_released},
     {"a persistent transfer leaves a useless target", persistent_transfer_leaves_a_useless_target},
+    {"offers take turns", offers_take_turns},
 };
 
 UNIT_MAIN("transfer", stories)

@@ -60,6 +60,7 @@ struct parcel_link {
 /* A record of deliveries; the operation of a DELIVERY_READ follows it. */
 struct parcel_delivery {
 	struct delivery delivery; /* of a READ, `batch` points behind */
+	uint64_t wall_us;	  /* the time of day at which it was delivered */
 	uint32_t moves;		  /* EVENT_STATEs that its machine had been told of */
 };
 

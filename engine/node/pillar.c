@@ -154,7 +154,8 @@ delivery_give(struct pillar *p, const struct delivery *d)
 	if (parcel == NULL)
 		return false;
 	struct parcel_delivery *record = parcel_add(parcel, sizeof(*record));
-	*record = (struct parcel_delivery){.delivery = *d, .moves = machine->moves};
+	*record = (struct parcel_delivery){
+	    .delivery = *d, .wall_us = p->shard->wall_us, .moves = machine->moves};
 	delivery_note(machine, d);
 	if (d->kind == DELIVERY_READ) {
 		uint8_t *op = parcel_add(parcel, op_size);

@@ -388,7 +388,7 @@ recall_push(struct replica *r, const struct delivery *d)
 }
 
 static void
-read_push(struct replica *r, const struct delivery *d)
+read_push(struct replica *r, const struct delivery *d, uint64_t wall_us)
 {
 	if (r->reads_count == REPLICA_READS_MAX) {
 		r->counters.reads_dropped++;
@@ -399,6 +399,7 @@ read_push(struct replica *r, const struct delivery *d)
 	    .instance = d->instance,
 	    .op_size = d->batch_size,
 	    .timestamp = d->timestamp,
+	    .wall_us = wall_us,
 	    .op = d->batch,
 	    .client = d->client,
 	};
@@ -424,7 +425,7 @@ batch_push(struct replica *r, const struct delivery *d)
 }
 
 static void
-delivery_take(struct replica *r, const struct delivery *d)
+delivery_take(struct replica *r, const struct delivery *d, uint64_t wall_us)
 {
 	switch (d->kind) {
 	case DELIVERY_BATCH:
@@ -434,7 +435,7 @@ delivery_take(struct replica *r, const struct delivery *d)
 		recall_push(r, d);
 		break;
 	case DELIVERY_READ:
-		read_push(r, d);
+		read_push(r, d, wall_us);
 		break;
 	case DELIVERY_STABLE:
 		stable_note(r, slot_position(r, d->seq));
@@ -479,7 +480,7 @@ record_take(struct replica *r, const struct parcel_delivery *record)
 		r->counters.batches_forgotten++;
 		return;
 	}
-	delivery_take(r, d);
+	delivery_take(r, d, record->wall_us);
 }
 
 static void
@@ -535,7 +536,7 @@ deliveries_take(struct replica *r)
 {
 	struct outbox *out = &r->shard->outbox;
 	for (uint32_t i = 0; i < out->deliveries_count; i++)
-		delivery_take(r, &out->deliveries[i]);
+		delivery_take(r, &out->deliveries[i], r->shard->wall_us);
 	out->deliveries_count = 0;
 	if (r->answers.links_count > 0)
 		parcels_take(r);
@@ -688,7 +689,7 @@ read_begin(struct replica *r)
 	r->reads_first = (r->reads_first + 1) % REPLICA_READS_MAX;
 	r->reads_count--;
 	*result = empty;
-	r->executor.wall_us = r->shard->wall_us;
+	r->executor.wall_us = read->wall_us;
 	if (executor_position(&r->executor) < r->reads_from ||
 	    executor_execute_read_only(&r->executor, read->op, read->op_size, result) !=
 		EXECUTOR_READ_DONE) {

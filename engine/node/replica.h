@@ -61,6 +61,7 @@ struct replica_read {
 	uint32_t instance;
 	uint32_t op_size;
 	uint64_t timestamp;
+	uint64_t wall_us; /* at its delivery: the protocol has not checked any later reading */
 	const uint8_t *op;
 	uint16_t client;
 };

@@ -274,6 +274,53 @@ read_travels_with_its_bytes(void)
 	close_rig();
 }
 
+enum { EXPIRY_US = 1000000 };
+
+static bool expired;
+
+static void
+expiring_time_set(void *self, uint64_t time_us)
+{
+	(void)self;
+	expired = time_us >= EXPIRY_US;
+}
+
+static uint32_t
+expiring_execute(void *self, const uint8_t *op, uint32_t op_size, uint8_t *result, uint32_t room)
+{
+	(void)self;
+	(void)room;
+	memcpy(result, op, op_size);
+	return expired ? 0 : op_size;
+}
+
+/* The clock is set back after the pillar has delivered the read, before the executor runs it. */
+static void
+read_travels_with_its_time(void)
+{
+	for (uint64_t late = 0; late < 2; late++) {
+		uint8_t op[RIG_OP_SIZE];
+		open_rig(1, 1, 0);
+		struct app app = *rig.replica.executor.app;
+		app.time_set = expiring_time_set;
+		app.execute = expiring_execute;
+		rig.replica.executor.app = &app;
+		struct scribe *s = rig_scribe(&rig, 0);
+		scribe_op(s, 9, 0, op);
+		s->also = (struct delivery){.kind = DELIVERY_READ,
+		    .client = 1,
+		    .timestamp = 9,
+		    .batch = op,
+		    .batch_size = sizeof(op)};
+		rig.pillars[0].shard->wall_us = EXPIRY_US - 1 + late;
+		rig.replica.shard->wall_us = 1;
+		run_all(1);
+		CU_ASSERT_EQUAL(rig.replica.executor.statistics.read_only, 1 - late);
+		CU_ASSERT_EQUAL(rig.replica.counters.reads_dropped, late);
+		close_rig();
+	}
+}
+
 /* The executor is late, and when it comes the read's bytes are another message's. */
 static void
 read_that_has_to_wait_is_dropped(void)
@@ -401,6 +448,7 @@ static const struct unit_story stories[] = {
     {"a silent instance hears of the frontier", silent_instance_hears_of_the_frontier},
     {"a reply is recalled", reply_is_recalled},
     {"a read travels with its bytes", read_travels_with_its_bytes},
+    {"a read travels with its time", read_travels_with_its_time},
     {"a read that has to wait is dropped", read_that_has_to_wait_is_dropped},
     {"a read that fits no parcel is dropped", read_that_fits_no_parcel_is_dropped},
     {"answers from before a transfer are dropped", answers_from_before_a_transfer_are_dropped},

@@ -330,11 +330,15 @@ leave_screen_new_view(const struct zyzzyva *r, const struct message *m)
 	       m->body_size == sizeof(*head) + quorum_count(head->members) * 32;
 }
 
-/* f + 1 replicas want this view or a higher one: a liar may sign one whose turn is his. */
+/*
+ * f + 1 replicas want this view or a higher one: a liar may sign one whose turn is his. A replica
+ * that recovers cannot tell which VIEW-CHANGEs are void, so it waits for the view's certificate.
+ */
 static bool
 view_is_plausible(const struct zyzzyva *r, uint64_t view)
 {
-	return column_reached_by(replica_asked(r), quorum_weak(r->me.config.faults)) >= view;
+	return !r->silent &&
+	       column_reached_by(replica_asked(r), quorum_weak(r->me.config.faults)) >= view;
 }
 
 void

@@ -130,12 +130,59 @@ recovered_replica_joins_those_who_left(void)
 	CU_ASSERT_NOT_EQUAL(rig.nodes[3].written, 0);
 }
 
+/* The primary of view 1 gets in first with a NEW-VIEW that names VIEW-CHANGEs which nobody has. */
+static void
+bogus_new_view_keeps_nobody_out(void)
+{
+	const struct packet nothing[N_MAX] = {0};
+	struct packet set[2];
+	rig_open(1, false);
+	rig.cut_off = replica_bit(3);
+	for (uint16_t i = 0; i < 2; i++)
+		set[i] = leaves(i);
+	rig_wait(4);
+	for (uint16_t i = 0; i < 2; i++)
+		rig_give(3, set[i]);
+	struct packet bogus = new_view_forge(0x7, nothing);
+	const struct zyzzyva *r = RIG_REPLICA(3);
+	rig_give(3, bogus);
+	CU_ASSERT_EQUAL_FATAL(r->changes.offered.view, 1);
+	rig.cut_off = 0;
+	for (uint32_t i = 0; i < 10 * ZYZZYVA_TICKS_PER_TIMEOUT; i++) {
+		rig_give(3, bogus);
+		rig_wait(1);
+	}
+	CU_ASSERT_TRUE(!r->silent && r->active && r->me.view == 1);
+}
+
+/* Replica 6 has forgotten which lives are over. A liar shows it a view made of four such lives. */
+static void
+void_view_draws_nobody_away(void)
+{
+	struct packet set[N_MAX];
+	rig_open(2, false);
+	for (uint16_t i = 2; i < 6; i++)
+		set[i] = leaves_and_forgets(i, 0);
+	set[1] = packet_as(1, set[2]);
+	rig_start(6, true);
+	struct packet new_view = new_view_forge(0x3e, set);
+	for (uint16_t i = 1; i < 6; i++)
+		node_hear(&rig.nodes[6], &set[i], false);
+	node_hear(&rig.nodes[6], &new_view, false);
+	rig_wait(20 * ZYZZYVA_TICKS_PER_TIMEOUT);
+	const struct zyzzyva *r = RIG_REPLICA(6);
+	CU_ASSERT_EQUAL(RIG_REPLICA(0)->me.view, 0);
+	CU_ASSERT_TRUE(!r->silent && r->active && r->me.view == 0);
+}
+
 static const struct unit_story stories[] = {
     {"three sets with different former lives do not undo a write", three_sets_do_not_undo_a_write},
     {"a view begins after a recovery with f replicas down", view_begins_with_f_down},
     {"late replicas enter a view with f replicas down", late_replicas_enter},
     {"an endorsement outlasts a restart from disk", endorsement_outlasts_a_restart},
     {"a recovered replica joins those who left meanwhile", recovered_replica_joins_those_who_left},
+    {"a bogus NEW-VIEW keeps nobody out of its view", bogus_new_view_keeps_nobody_out},
+    {"a view of former lives draws nobody out of the present one", void_view_draws_nobody_away},
 };
 
 UNIT_MAIN("zyzzyva_lives", stories)

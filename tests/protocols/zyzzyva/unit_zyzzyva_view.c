@@ -365,7 +365,7 @@ lives_are_learnt_again(void)
 	close_replica();
 }
 
-/* Who lost its memory joins nobody by itself, but what f + 1 have left for; without a word. */
+/* Who lost its memory joins no view change, but follows a view that has begun; without a word. */
 static void
 who_recovers_follows(void)
 {
@@ -381,11 +381,10 @@ who_recovers_follows(void)
 	changes_for(5, 2, 2);
 	CU_ASSERT_EQUAL(rig.r->me.view, 0);
 	CU_ASSERT_EQUAL(new_view_comes(5, 7), STEPPED);
+	CU_ASSERT_EQUAL(rig.r->me.view, 0);
+	struct point p = {.view = 5, .seq = 2, .history32 = a32[2], .signers = 7};
+	CU_ASSERT_EQUAL(certificate_comes(&p), STEPPED);
 	CU_ASSERT_EQUAL(rig.r->me.view, 5);
-	for (uint16_t i = 0; i < 3; i++) {
-		CU_ASSERT_FALSE(rig.r->active);
-		CU_ASSERT_EQUAL(states(i, 5, 2, a32[2]), STEPPED);
-	}
 	CU_ASSERT(rig.r->active);
 	CU_ASSERT_PTR_NULL(sent_to(ZYZZYVA_STATEMENT, 0));
 	CU_ASSERT_PTR_NULL(sent_to(ZYZZYVA_VIEW_CHANGE, 0));

@@ -29,7 +29,7 @@ enum pbft_mutant {
 	PBFT_AGAINST_DECIDED,	 /* votes for a batch where another is known to be committed */
 	PBFT_BELOW_START,   /* accepts proposals at or below the checkpoint a view starts from */
 	PBFT_LIFE_UNTOLD,   /* who begins a life that is no later one never learns it */
-	PBFT_MAKERS_GONE,   /* who recovers cannot enter a view whose makers have restarted since */
+	PBFT_MAKERS_GONE,   /* no way into a view without its NEW-VIEW and all that it names */
 	PBFT_LIFE_UNSHARED, /* who refuses a former life's VIEW-CHANGE does not say why */
 	PBFT_LIVES_ANY,	    /* a new life is believed however many there were */
 	PBFT_COMMITTED_UNAWAITED, /* what is committed beyond a new view's batches is not fetched */

@@ -144,36 +144,21 @@ new_view_screen(const struct pbft *r, const struct message *m)
 
 /*
  * f + 1 replicas want this view or a higher one: so a correct one does. A liar
- * may sign a NEW-VIEW for any view whose turn is his. A replica that recovers also needs
- * f + 1 answers from there: a NEW-VIEW that nobody enters would keep it out of the present view.
+ * may sign a NEW-VIEW for any view whose turn is his.
  */
 static bool
 view_is_plausible(const struct pbft *r, uint64_t view)
 {
-	uint32_t weak = quorum_weak(r->me.config.faults);
-	return quorum_count(view_change_askers(r, view)) >= weak &&
-	       (!r->silent || lives_answers_in(&r->lives, view, UINT64_MAX) >= weak);
-}
-
-/* A lying primary may repeat a second NEW-VIEW while the VIEW-CHANGEs of the first are fetched. */
-static bool
-offered_prevails(const struct pbft *r, const struct message_header *h)
-{
-	const struct change *offered = &r->changes.offered;
-	if (offered->view != h->view)
-		return offered->view > h->view;
-	return endorsements_prove(&r->endorsements, offered->message) &&
-	       !endorsements_prove(&r->endorsements, h);
+	return quorum_count(view_change_askers(r, view)) >= quorum_weak(r->me.config.faults);
 }
 
 void
 new_view_on_message(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	if (m->header->view < r->me.view || (m->header->view == r->me.view && r->active) ||
-	    offered_prevails(r, m->header))
+	    m->header->view < r->changes.offered.view)
 		return;
-	if (m->header->view > r->me.view && !view_is_plausible(r, m->header->view) &&
-	    !view_change_is_settled(r, m->header->view))
+	if (m->header->view > r->me.view && !view_is_plausible(r, m->header->view))
 		return;
 	change_keep(&r->changes.offered, m);
 	new_view_try(r, out);
@@ -268,8 +253,6 @@ view_enter(struct pbft *r, const struct decision *d, struct outbox *out)
 	log_forget_view(r);
 	choices_accept(r, d);
 	r->start = d->start;
-	if (r->silent && r->settled == r->me.view)
-		recover_anew(r);
 	r->proposed = d->start + d->chosen_count;
 	r->accepted_max = r->proposed;
 	r->highest = highest_known(r);
@@ -366,8 +349,8 @@ const struct change *
 new_view_present(const struct pbft *r)
 {
 	const struct change *c = r->active ? &r->entered : &r->changes.offered;
-	/* Nobody makes view 0: all begin in it. */
-	bool here = c->view == r->me.view && c->view != 0;
+	/* Nobody makes view 0: all begin in it. Nor can new_view_follow()'s stand-in be shown. */
+	bool here = c->view == r->me.view && c->view != 0 && change_members(c) != 0;
 	return here && (r->active || r->changes.wanted == 0) ? c : NULL;
 }
 
@@ -395,10 +378,77 @@ new_view_try(struct pbft *r, struct outbox *out)
 		    r, "leaves view %lu for %lu, executed %lu: its NEW-VIEW is wrong", out);
 		return;
 	}
-	if (!offered_is_proven(r, out)) {
-		if (!view_change_is_settled(r, r->changes.offered.view))
-			return;
-		r->settled = r->changes.offered.view;
+	if (offered_is_proven(r, out))
+		view_enter(r, &r->check_decision, out);
+}
+
+/* ---- entering without it --------------------------------------------------------- */
+
+void
+new_view_tell(const struct pbft *r, uint64_t to, struct outbox *out)
+{
+	const struct new_view_head *head = (const void *)(r->entered.message + 1);
+	if (!r->active || r->entered.view == 0)
+		return;
+	struct word word = {
+	    .type = PBFT_ENTERED, .view = r->entered.view, .seq = head->start + head->chosen_count};
+	member_say(&r->me, to, &word, out);
+}
+
+/* Each ENTERED stays true, and the most useful one is kept: so a replay changes nothing. */
+void
+new_view_on_entered(struct pbft *r, const struct message_header *h)
+{
+	struct peer *p = &r->peers[h->sender];
+	if (h->view < p->begun_view || (h->view == p->begun_view && h->seq >= p->begun_end))
+		return;
+	p->begun_view = h->view;
+	p->begun_end = h->seq;
+}
+
+uint64_t
+new_view_begun(const struct pbft *r, uint64_t end)
+{
+	uint64_t highest = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		uint64_t view = r->peers[i].begun_view;
+		uint32_t there = 0;
+		if (view <= highest || view < r->me.view + r->active)
+			continue;
+		for (uint32_t j = 0; j < r->me.config.replicas_count; j++)
+			there += r->peers[j].begun_view == view && r->peers[j].begun_end <= end;
+		if (there >= quorum_weak(r->me.config.faults))
+			highest = view;
 	}
-	view_enter(r, &r->check_decision, out);
+	return highest;
+}
+
+/*
+ * One of the f + 1 is correct, so a right and proven NEW-VIEW leaves all above our stable
+ * checkpoint open, and below it we do not vote. An unsigned NEW-VIEW without members or choices
+ * stands in for that one, here and in the journal.
+ */
+void
+new_view_follow(struct pbft *r, struct outbox *out)
+{
+	uint64_t view = new_view_begun(r, r->checkpoints.stable);
+	struct decision *d = &r->check_decision;
+	struct change *offered = &r->changes.offered;
+	if (view == 0 || !RULE(PBFT_MAKERS_GONE))
+		return;
+	struct new_view_head head = {.start = r->checkpoints.stable};
+	struct draft draft = {
+	    .type = PBFT_NEW_VIEW,
+	    .proof = PROVEN_BY(PROOF_NONE),
+	    .body_size = sizeof(head),
+	    .view = view,
+	};
+	memcpy(head.start32, r->checkpoints.stable32, 32);
+	*offered->message = member_header(&r->me, replica_primary(r, view), &draft);
+	memcpy(offered->message + 1, &head, sizeof(head));
+	offered->view = view;
+	d->start = head.start;
+	d->chosen_count = 0;
+	memcpy(d->start32, head.start32, 32);
+	view_enter(r, d, out);
 }

@@ -60,8 +60,15 @@ recover_check(struct pbft *r, struct outbox *out)
 {
 	if (r->recovery == 0 && !estimate_make(r))
 		return;
-	if (r->checkpoints.stable < r->recovery || !views_fit(r))
+	if (r->checkpoints.stable < r->recovery)
 		return;
+	if (!views_fit(r)) {
+		/* The estimate is older than the present view: the log has to pass its beginning.
+		 */
+		if (new_view_begun(r, UINT64_MAX) != 0)
+			recover_anew(r);
+		return;
+	}
 	r->silent = false;
 	remember_life(r, out);
 	if (r->me.config.instances_count == 1)
@@ -72,4 +79,6 @@ recover_check(struct pbft *r, struct outbox *out)
 		outbox_recovered(out, r->me.config.instance,
 		    "instance %lu has recovered: votes again beyond %lu, in view %lu",
 		    r->me.config.instance, r->recovery, r->me.view);
+	/* VIEW-CHANGEs that came meanwhile were not acted on, and repeats are dropped. */
+	view_change_join(r, out);
 }

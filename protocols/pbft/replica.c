@@ -339,7 +339,9 @@ on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 	ROW(PBFT_ENDORSE, "ENDORSE", FROM_PEER, 0, endorsements_screen(&r->endorsements, h), \
 	    new_view_on_endorse(r, h, out), endorsements_note(&r->endorsements, h)) \
 	ROW(PBFT_ACCEPTED, "ACCEPTED", FROM_PEER, 0, log_holds(r, h->seq), \
-	    order_on_accepted(r, h, out), remember_on_slot(r, m, out))
+	    order_on_accepted(r, h, out), remember_on_slot(r, m, out)) \
+	ROW(PBFT_ENTERED, "ENTERED", FROM_PEER, 0, h->view >= r->me.view, \
+	    new_view_on_entered(r, h), IGNORED)
 
 #define TIMERS(ROW) \
 	ROW(WHEN(r->change_due), view_change_send(r, out)) \

@@ -121,7 +121,9 @@ static_assert(sizeof(struct status_body) == 112, "no padding");
 struct peer {
 	struct status_body status; /* the last, of `status_view` */
 	uint64_t status_view;
-	uint64_t entered; /* the highest that a STATUS has told: a liar may replay an old one */
+	uint64_t entered;    /* the highest that a STATUS has told: a liar may replay an old one */
+	uint64_t begun_view; /* of its ENTERED */
+	uint64_t begun_end;  /* the last sequence number that its NEW-VIEW decided */
 	uint64_t answered_ns;
 	uint64_t newest_life;	/* of its newest STATUS that was answered */
 	uint64_t newest_number; /* of that STATUS */
@@ -133,6 +135,7 @@ struct peer {
 	bool answer_view;	 /* the NEW-VIEW, too */
 	bool answer_status;	 /* a STATUS back: it is recovering */
 	bool answer_stable;
+	bool answer_entered;
 	uint32_t batches; /* sent to it in this tick */
 };
 
@@ -215,7 +218,6 @@ struct pbft {
 	uint64_t lives_kept; /* lives.changes when the journal had them last */
 	uint32_t kept;	     /* batches for the journal in this step */
 	uint64_t recovery;   /* 0: not known yet */
-	uint64_t settled; /* the view whose makers may be of former lives: see view_is_settled() */
 	struct changes changes;
 	struct change entered;		  /* the NEW-VIEW that made this view */
 	uint64_t asked[BFT_REPLICAS_MAX]; /* the highest view that each has ever asked for */
@@ -439,7 +441,8 @@ void view_change_learn(struct pbft *r, const uint8_t *list, uint32_t size);
 struct decide_config view_change_config(const struct pbft *r);
 /* Those that nobody may refuse, for all that we know, mask: see lives.h. */
 uint64_t view_change_sound(const struct pbft *r);
-bool view_change_is_settled(const struct pbft *r, uint64_t view);
+/* Follows those whose VIEW-CHANGEs show that this view is over. */
+void view_change_join(struct pbft *r, struct outbox *out);
 
 /* ---- new_view.c ----------------------------------------------------------- */
 
@@ -456,6 +459,13 @@ void new_view_try(struct pbft *r, struct outbox *out);
 void new_view_refuse(struct pbft *r, const char *cause, struct outbox *out);
 /* The digest that the view entered last chose for seq, or NULL: it left that open. */
 const uint8_t *new_view_choice(const struct pbft *r, uint64_t seq);
+/* Sends ENTERED, if this replica is in a view that a NEW-VIEW has made. */
+void new_view_tell(const struct pbft *r, uint64_t to, struct outbox *out);
+void new_view_on_entered(struct pbft *r, const struct message_header *h);
+/* A view ahead that f + 1 have entered by NEW-VIEWs that decide nothing above `end`; 0: none. */
+uint64_t new_view_begun(const struct pbft *r, uint64_t end);
+/* Enters a view whose beginning lies below the stable checkpoint, whatever has been offered. */
+void new_view_follow(struct pbft *r, struct outbox *out);
 /* This NEW-VIEW was entered before a crash. */
 void new_view_resume(struct pbft *r, const struct message *m);
 

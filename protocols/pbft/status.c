@@ -210,6 +210,7 @@ status_tick(struct pbft *r, struct outbox *out)
 		r->peers[i].batches = 0;
 	if (needed || r->tick % PBFT_TICKS_IDLE == 0)
 		r->status_due = true;
+	new_view_follow(r, out);
 	if (r->silent)
 		recover_check(r, out);
 	if (!moved && checkpoints_behind(&r->checkpoints))
@@ -312,6 +313,7 @@ status_on_message(struct pbft *r, const struct message *m)
 	bool behind =
 	    m->header->view < r->me.view || (m->header->view == r->me.view && b.active == 0);
 	const struct change *present = new_view_present(r);
+	p->answer_entered = m->header->view != r->me.view || b.active == 0;
 	p->answer_view = behind && present != NULL;
 	if (behind && (endorsements_are_needed(&r->endorsements) || b.nonce != 0))
 		endorsements_repeat(&r->endorsements, from);
@@ -394,6 +396,11 @@ slot_answer(struct pbft *r, struct slot *s, const struct peer *p, struct outbox 
 static bool
 views_answer(struct pbft *r, struct peer *p, uint64_t to, struct outbox *out)
 {
+	if (p->answer_entered) {
+		p->answer_entered = false;
+		new_view_tell(r, to, out);
+		return true;
+	}
 	if (p->answer_changes != 0) {
 		changes_relay(&r->changes, &p->answer_changes, to, out);
 		return true;

@@ -216,10 +216,6 @@ change_forget(struct pbft *r, uint16_t replica, struct change *c)
 {
 	if (c->view == 0 || c->life >= r->lives.of[replica].met)
 		return;
-	/* What a settled view was made of is gathered one by one, while its makers go on talking.
-	 */
-	if (r->silent && c->view == r->settled)
-		return;
 	c->view = 0;
 	r->asked[replica] = 0;
 }
@@ -284,20 +280,6 @@ change_is_former(const struct pbft *r, const struct message *m)
 {
 	const struct view_change_head *head = (const void *)m->body;
 	return head->life < r->lives.of[m->header->sender].met && RULE(PBFT_FORMER_CHANGES);
-}
-
-/*
- * One that recovers may come to a view whose makers have begun new lives since, and which nobody
- * leaves. It enters when q others answer that they have entered or endorsed it: then no lower view
- * can commit anything any more. What was committed there, with the votes of such a maker's new
- * life, is below the checkpoint for which this one waits from then on (recover_anew), so it never
- * votes against it.
- */
-bool
-view_change_is_settled(const struct pbft *r, uint64_t view)
-{
-	return r->silent && lives_answers_in(&r->lives, view, view) >= r->me.quorum &&
-	       RULE(PBFT_MAKERS_GONE);
 }
 
 static uint32_t
@@ -424,8 +406,8 @@ view_change_sound(const struct pbft *r)
  * replicas for views greater than its current view, it sends a view-change
  * message for the smallest view in the set" (OSDI'99, 4.5.2).
  */
-static void
-join_others(struct pbft *r, struct outbox *out)
+void
+view_change_join(struct pbft *r, struct outbox *out)
 {
 	uint64_t smallest = views_to_join(&r->me, COLUMN(r->asked, r->me.config.replicas_count));
 	if (smallest != 0 && !r->silent)
@@ -465,29 +447,13 @@ changes_gathered(struct pbft *r)
 	r->new_view_late = false;
 }
 
-/*
- * May the offered NEW-VIEW name former lives? A liar can vote in a view and not answer, so that it
- * never counts as settled. But a proven set has no void member (bft/endorsements.h).
- */
-static bool
-offered_outlives_makers(const struct pbft *r)
-{
-	const struct change *offered = &r->changes.offered;
-	return view_change_is_settled(r, offered->view) ||
-	       (r->silent && endorsements_prove(&r->endorsements, offered->message) &&
-		   RULE(PBFT_MAKERS_GONE));
-}
-
 void
 view_change_on_message(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
 	const struct view_change_head *head = (const void *)m->body;
-	bool named = changes_wants(&r->changes, h);
-	if (change_is_former(r, m) && named && offered_outlives_makers(r)) {
-		r->settled = h->view;
-	} else if (change_is_former(r, m)) {
-		if (!named)
+	if (change_is_former(r, m)) {
+		if (!changes_wants(&r->changes, h))
 			return;
 		if (RULE(PBFT_LIFE_UNSHARED))
 			lives_share(&r->lives);
@@ -506,7 +472,7 @@ view_change_on_message(struct pbft *r, const struct message *m, struct outbox *o
 		return;
 	changes_gathered(r);
 	if (h->view > r->me.view)
-		join_others(r, out);
+		view_change_join(r, out);
 	if (r->changes.offered.view != 0)
 		new_view_try(r, out);
 }

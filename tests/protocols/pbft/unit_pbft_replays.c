@@ -295,15 +295,22 @@ second_new_view_is_repeated(void)
  * makers. It tells a recovering replica of a new life, and does not answer it.
  */
 static void
-maker_feigns_a_restart(void)
+maker_feigns_after(uint64_t restarted)
 {
 	const uint16_t liar = 2;
 	const uint16_t alone = 6;
 	rig_open(2, false);
 	view_leave(alone, 2);
+	rig.cut_off = restarted != 0 ? replica_bit(VICTIM) : 0;
 	for (uint16_t i = 0; i < alone; i++)
 		view_leave(i, 1);
 	rig_wait(2);
+	rig.cut_off = 0;
+	rig_wait(PBFT_TICKS_PER_TIMEOUT);
+	for (; restarted != 0; restarted &= restarted - 1) {
+		rig_start((uint16_t)__builtin_ctzll(restarted), true);
+		rig_wait(10 * PBFT_TICKS_PER_TIMEOUT);
+	}
 	struct draft life = {
 	    .type = PBFT_LIFE, .proof = PROVEN_BY(PROOF_SIGNATURE), .seq = LIFE_FIRST + 1};
 	rig_start(VICTIM, true);
@@ -312,6 +319,149 @@ maker_feigns_a_restart(void)
 	rig_wait(100 * PBFT_TICKS_PER_TIMEOUT);
 	CU_ASSERT_EQUAL(RIG_REPLICA(PEER)->me.view, 1);
 	CU_ASSERT_FALSE(RIG_REPLICA(VICTIM)->silent);
+}
+
+static void
+maker_feigns_a_restart(void)
+{
+	maker_feigns_after(0);
+}
+
+/* Fewer than f + 1 VIEW-CHANGEs are left that would make the NEW-VIEW plausible. */
+static void
+most_makers_are_gone(void)
+{
+	maker_feigns_after(replica_bit(0) | replica_bit(4) | replica_bit(5));
+}
+
+/* Another VIEW-CHANGE of the primary of view 1, which leads to the same decision. */
+static struct packet
+change_variant(uint64_t variant)
+{
+	struct packet p = rig.nodes[1].last[PBFT_VIEW_CHANGE];
+	((struct view_change_head *)(void *)(p.bytes + sizeof(p.header)))->life += variant;
+	return packet_as(1, p);
+}
+
+/* Ahead of each relayed VIEW-CHANGE the victim is offered the NEW-VIEW that its sender lacks. */
+static void
+deliver_between(const struct packet *views)
+{
+	for (; rig.delivered != rig.queued; rig.delivered++) {
+		const struct packet *p = &rig.queue[rig.delivered % QUEUE_MAX];
+		if (p->header.type == PBFT_VIEW_CHANGE) {
+			const struct packet *view = &views[p->from != 2];
+			struct packet endorse =
+			    packet_forge(1, (struct draft){.type = PBFT_ENDORSE,
+						.view = 1,
+						.seq = ENDORSEMENT_PROVEN,
+						.digest32 = view->header.digest});
+			node_hear(&rig.nodes[VICTIM], &endorse, false);
+			node_hear(&rig.nodes[VICTIM], view, false);
+		}
+		for (uint64_t to = p->to; to != 0; to &= to - 1)
+			node_hear(
+			    &rig.nodes[__builtin_ctzll(to)], p, __builtin_ctzll(to) == p->from);
+	}
+}
+
+/*
+ * Replicas 0 and 2 enter view 1 by NEW-VIEWs that name different VIEW-CHANGEs of its primary. That
+ * one alternates them to the victim, and shows it a third. Then the view needs the victim's votes.
+ */
+static void
+two_new_views_alternate(void)
+{
+	rig_open(1, false);
+	rig.lossy = 1ull << PBFT_NEW_VIEW | 1ull << PBFT_STATUS;
+	rig.unlooped = 1ull << PBFT_NEW_VIEW;
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		view_leave(i, 1);
+	rig_deliver();
+	struct packet second = change_variant(1);
+	struct packet views[] = {
+	    rig.nodes[1].last[PBFT_NEW_VIEW], rig.nodes[1].last[PBFT_NEW_VIEW]};
+	uint8_t *named = views[1].bytes + sizeof(views[1].header) + sizeof(struct new_view_head);
+	memcpy(named + 32, second.header.digest, 32);
+	views[1] = packet_as(1, views[1]);
+	for (uint16_t i = 0; i != VICTIM; i++)
+		rig_give(i, views[i / 2]);
+	rig_give(2, second);
+	rig.lossy = rig.unlooped = 0;
+	rig_start(VICTIM, true);
+	struct packet third = change_variant(2);
+	node_hear(&rig.nodes[VICTIM], &third, false);
+	for (uint32_t i = 0; i < 4 * 10 * PBFT_TICKS_PER_TIMEOUT; i++) {
+		rig.now_ns += TICK_NS / 4;
+		for (uint16_t j = 0; j < rig.config.replicas_count; j++)
+			node_work(&rig.nodes[j]);
+		deliver_between(views);
+	}
+	CU_ASSERT_FALSE_FATAL(RIG_REPLICA(VICTIM)->silent);
+	rig.cut_off = replica_bit(0);
+	rig_request(0xe);
+	rig_wait(2);
+	CU_ASSERT_EQUAL(RIG_REPLICA(VICTIM)->me.view, 1);
+	CU_ASSERT_NOT_EQUAL(rig.nodes[VICTIM].written, 0);
+}
+
+/* The victim gets no NEW-VIEW and no VIEW-CHANGE at all, and later restarts from its disk. */
+static void
+view_is_entered_without_new_view(void)
+{
+	rig_open(1, true);
+	rig.cut_off = replica_bit(VICTIM);
+	for (uint16_t i = 0; i != VICTIM; i++)
+		view_leave(i, 1);
+	rig_wait(2);
+	rig.cut_off = 0;
+	rig.lossy = 1ull << PBFT_NEW_VIEW | 1ull << PBFT_VIEW_CHANGE;
+	rig_wait(PBFT_TICKS_PER_TIMEOUT);
+	CU_ASSERT_TRUE(RIG_REPLICA(VICTIM)->active && RIG_REPLICA(VICTIM)->me.view == 1);
+	rig_start(VICTIM, false);
+	CU_ASSERT_TRUE(RIG_REPLICA(VICTIM)->active && RIG_REPLICA(VICTIM)->me.view == 1);
+}
+
+/* Neither f replicas suffice, nor a NEW-VIEW that decides something above the stable checkpoint. */
+static void
+entered_needs_a_correct_replica(void)
+{
+	rig_open(1, false);
+	struct draft entered = {.type = PBFT_ENTERED, .view = 4};
+	rig_give(VICTIM, packet_forge(LIAR, entered));
+	entered.seq = 1;
+	rig_give(VICTIM, packet_forge(PEER, entered));
+	rig_wait(PBFT_TICKS_PER_TIMEOUT);
+	CU_ASSERT_EQUAL(RIG_REPLICA(VICTIM)->me.view, 0);
+	entered.seq = 0;
+	rig_give(VICTIM, packet_forge(PEER, entered));
+	entered.view = 3;
+	rig_give(VICTIM, packet_forge(PEER, entered));
+	rig_wait(PBFT_TICKS_PER_TIMEOUT);
+	CU_ASSERT_EQUAL(RIG_REPLICA(VICTIM)->me.view, 4);
+}
+
+/* Two replicas leave just before the victim has recovered. The fourth stays down from then on. */
+static void
+recovered_replica_joins_those_who_left(void)
+{
+	rig_open(1, false);
+	rig_start(VICTIM, true);
+	const struct pbft *r = RIG_REPLICA(VICTIM);
+	for (uint32_t i = 0; i < 1000 && (r->recovery == 0 || r->checkpoints.stable < r->recovery);
+	     i++) {
+		rig.now_ns += TICK_NS / 16;
+		for (uint16_t j = 0; j < rig.config.replicas_count; j++)
+			node_work(&rig.nodes[j]);
+		rig_deliver();
+	}
+	rig.cut_off = replica_bit(2);
+	view_leave(0, 1);
+	view_leave(1, 1);
+	rig_deliver();
+	CU_ASSERT_TRUE_FATAL(r->silent);
+	rig_wait(10 * PBFT_TICKS_PER_TIMEOUT);
+	CU_ASSERT_TRUE(!r->silent && r->active && r->me.view == 1);
 }
 
 static const struct unit_story stories[] = {
@@ -325,6 +475,11 @@ static const struct unit_story stories[] = {
     {"a feigned NEW-VIEW does not hold up a recovery", higher_view_is_feigned},
     {"nor does a second NEW-VIEW for the present view", second_new_view_is_repeated},
     {"nor does a maker of that view that feigns a restart", maker_feigns_a_restart},
+    {"even if most other makers have restarted", most_makers_are_gone},
+    {"nor do two right NEW-VIEWs in turn", two_new_views_alternate},
+    {"a view is entered without its NEW-VIEW", view_is_entered_without_new_view},
+    {"but only on a correct replica's word", entered_needs_a_correct_replica},
+    {"a recovered replica joins those who left meanwhile", recovered_replica_joins_those_who_left},
 };
 
 UNIT_MAIN("pbft_replays", stories)

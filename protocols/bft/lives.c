@@ -117,6 +117,21 @@ adoption_on_answer(struct lives *l, struct life *of, const struct life_answer *a
 	return true;
 }
 
+/*
+ * A replica's lowest `executed` counts, and its latest `highest`. While the log grows, the latest
+ * `executed` of the primary may always be beyond what any other replica has reported.
+ */
+static void
+answer_keep(struct lives *l, uint16_t replica, struct life_answer answer)
+{
+	struct life_answer *kept = &l->of[replica].answer;
+	answer.highest = max_u64(answer.highest, answer.executed);
+	if ((l->answered & replica_bit(replica)) != 0)
+		answer.executed = min_u64(answer.executed, kept->executed);
+	l->answered |= replica_bit(replica);
+	*kept = answer;
+}
+
 bool
 lives_on_answer(struct lives *l, uint16_t replica, const struct life_answer *answer)
 {
@@ -124,10 +139,8 @@ lives_on_answer(struct lives *l, uint16_t replica, const struct life_answer *ans
 		return false;
 	if (lives_is_adopting(l))
 		return adoption_on_answer(l, &l->of[replica], answer);
-	if (answer->echo == l->own && answer->question == 0) {
-		l->answered |= replica_bit(replica);
-		l->of[replica].answer = *answer;
-	}
+	if (answer->echo == l->own && answer->question == 0)
+		answer_keep(l, replica, *answer);
 	return false;
 }
 
@@ -155,8 +168,7 @@ estimate_fits(const struct lives *l, const struct life_answer *candidate)
 	for (uint64_t left = l->answered; left != 0; left &= left - 1) {
 		const struct life_answer *a = &l->of[__builtin_ctzll(left)].answer;
 		below += a->executed <= candidate->executed;
-		plausible +=
-		    a != candidate && max_u64(a->highest, a->executed) >= candidate->executed;
+		plausible += a != candidate && a->highest >= candidate->executed;
 	}
 	return below >= l->me->quorum && plausible >= l->me->config.faults;
 }

@@ -256,6 +256,26 @@ answers_of_former_lives_are_void(void)
 	CU_ASSERT_FALSE(lives_estimate(&rig.a.lives, &executed));
 }
 
+/* Under load the primary's answer is always beyond what the others know at that moment. */
+static void
+estimate_is_found_while_the_log_grows(void)
+{
+	const uint16_t others[] = {0, B, LIAR};
+	uint64_t executed = 0;
+	rig_open();
+	rig.a.lives.own = 9;
+	for (uint64_t top = 100; top <= 120; top += 20) {
+		CU_ASSERT_FALSE(lives_estimate(&rig.a.lives, &executed));
+		for (uint32_t i = 0; i < 3; i++) {
+			struct life_answer answer = {
+			    .echo = 9, .executed = top + (i == 0 ? 10 : 0)};
+			lives_on_answer(&rig.a.lives, others[i], &answer);
+		}
+	}
+	CU_ASSERT_TRUE(lives_estimate(&rig.a.lives, &executed));
+	CU_ASSERT_EQUAL(executed, 110);
+}
+
 static uint64_t
 question_goes(void)
 {
@@ -352,6 +372,7 @@ static const struct unit_story stories[] = {
     {"the own life is signed once", own_life_is_signed_once},
     {"others are shown why", others_are_shown_why},
     {"answers of former lives are void", answers_of_former_lives_are_void},
+    {"an estimate is found while the log grows", estimate_is_found_while_the_log_grows},
     {"adoption needs a quorum", adoption_needs_a_quorum},
     {"lists tell all", lists_tell_all},
     {"lists are checked", lists_are_checked},

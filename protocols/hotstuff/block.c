@@ -224,7 +224,22 @@ branches_mark(struct tree *t, const struct tree_keep *keep)
 		branch_mark(t, tree_find(t, keep->branches[i].digest32), keep->stable);
 }
 
-/* Does `a` go before `b`? What is stable by height, the rest by last need and view. */
+static void
+parents_mark(struct tree *t)
+{
+	for (uint32_t i = 0; i < t->places_count; i++)
+		t->blocks[i].extended = false;
+	for (uint32_t i = 0; i < t->places_count; i++) {
+		struct block *parent = t->blocks[i].used ? tree_parent(t, &t->blocks[i]) : NULL;
+		if (parent != NULL)
+			parent->extended = true;
+	}
+}
+
+/*
+ * Does `a` go before `b`? What is stable by height, the rest by last need, then leaves first, then
+ * by view. All blocks of a restated journal have the same last need.
+ */
 static bool
 goes_first(const struct block *a, const struct block *b, uint64_t stable)
 {
@@ -234,7 +249,9 @@ goes_first(const struct block *a, const struct block *b, uint64_t stable)
 		return a_old;
 	if (a_old)
 		return a->height < b->height;
-	return a->needed != b->needed ? a->needed < b->needed : a->view < b->view;
+	if (a->needed != b->needed)
+		return a->needed < b->needed;
+	return a->extended != b->extended ? b->extended : a->view < b->view;
 }
 
 bool
@@ -244,6 +261,7 @@ tree_make_room(struct tree *t, bool batch, const struct tree_keep *keep)
 	if (*free_list(t, batch) != 0)
 		return true;
 	branches_mark(t, keep);
+	parents_mark(t);
 	/* A place for a batch serves both; one without does not serve a batch. */
 	uint32_t end = batch ? t->full_count : t->places_count;
 	for (uint32_t i = 0; i < end; i++) {

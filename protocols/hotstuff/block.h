@@ -55,7 +55,8 @@ struct block {
 	bool vouched;	/* proposed to this replica, with requests that are authentic here */
 	bool committed;
 	bool unproven; /* its certificates have not been looked at: see spare.c */
-	bool marked;   /* scratch of tree_make_room() */
+	bool marked;   /* scratch of tree_make_room(), as is this: */
+	bool extended; /* a child of it is here */
 };
 
 static inline bool

@@ -260,6 +260,19 @@ spoken_take(struct hotstuff *r, const struct stand *stand)
 	memcpy(r->voted32, stand->voted32, sizeof(r->voted32));
 }
 
+/*
+ * As chain_is_whole() did before the crash. A block is written only once, so a full tree must not
+ * evict one now that it kept then.
+ */
+static void
+branch_need(struct hotstuff *r, const uint8_t *end32)
+{
+	const struct block *end = tree_find(&r->tree, end32);
+	for (struct block *b = end != NULL ? tree_parent(&r->tree, end) : NULL;
+	     b != NULL && b->height > r->committed; b = tree_parent(&r->tree, b))
+		b->needed = r->view;
+}
+
 void
 hotstuff_remember_on_stand(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
@@ -268,6 +281,9 @@ hotstuff_remember_on_stand(struct hotstuff *r, const struct message *m, struct o
 	if (m->body_size != sizeof(stand))
 		return;
 	memcpy(&stand, m->body, sizeof(stand));
+	if (!digest_equal(stand.voted32, r->voted32))
+		branch_need(r, stand.voted32);
+	branch_need(r, r->high.head.digest32);
 	spoken_take(r, &stand);
 	if (stand.locked.view > r->locked.view)
 		r->locked = stand.locked;

@@ -8,7 +8,7 @@
 #include "protocols/hotstuff/replica.h"
 
 enum {
-	RECORDS_MAX = 64,
+	RECORDS_MAX = 1024,
 	RECORD_SIZE = 4096,
 	SENDS = OUTBOX_SENDS_MAX,
 	TIMEOUT_NS = 16 * 1000 * 1000,
@@ -419,7 +419,63 @@ a_late_proposal_does_not_stop_the_next_leader(void)
 	free(r);
 }
 
+static void
+hear_block_at(uint64_t view, uint64_t parent, uint64_t height)
+{
+	struct block_head head = {.view = view, .height = height, .justify = qc_of(parent)};
+	head.justify.height = height - 1;
+	hear_head(head, NULL, (uint8_t)view);
+	CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, view), 1);
+}
+
+/*
+ * Failed views fill the tree with children of block 1. A rival branch has the highest QC for two
+ * views, and then the QC of the last child turns up, so that block 1 is committed after all.
+ */
+static void
+commit_from_a_full_tree(bool restated)
+{
+	begin();
+	uint64_t rival = r->tree.places_count + 2;
+	hear_block_at(1, 0, 1);
+	for (uint64_t view = 2; view < rival; view++)
+		hear_block_at(view, 1, 2);
+	hear_block_at(rival, 0, 1);
+	hear_block_at(rival + 1, 1, 2);
+	if (restated) {
+		records_count = 0;
+		for (uint64_t part = 0; part <= r->tree.places_count; part++) {
+			out.keeps_ready = RECORDS_MAX;
+			hotstuff_replica.restate(r, part, &out);
+		}
+	}
+	hear_block_at(rival + 2, rival, 2);
+	hear_block_at(rival + 3, rival, 2);
+	hear_block_at(rival + 4, rival + 1, 3);
+	for (uint64_t i = 1; i <= 3; i++)
+		hear_block_at(rival + 4 + i, rival + 3 + i, 3 + i);
+	CU_ASSERT_EQUAL(r->committed, 3);
+	crash_after(records_count);
+	CU_ASSERT_EQUAL(r->committed, 3);
+	free(r);
+}
+
+static void
+replay_evicts_no_block_that_a_recent_vote_needs(void)
+{
+	commit_from_a_full_tree(false);
+}
+
+static void
+nor_does_the_replay_of_a_restated_tree(void)
+{
+	commit_from_a_full_tree(true);
+}
+
 static const struct unit_story stories[] = {
+    {"replay evicts no block that a recent vote needs",
+	replay_evicts_no_block_that_a_recent_vote_needs},
+    {"nor does the replay of a restated tree", nor_does_the_replay_of_a_restated_tree},
     {"replay commits a block that only a link names",
 	replay_commits_a_block_that_only_a_link_names},
     {"a late proposal does not stop the next leader",

@@ -143,6 +143,13 @@ heartbeat_on_message(
 		beat(h, recovering ? FLAG_UNABLE : 0, out);
 }
 
+uint64_t
+heartbeat_disk_wait_ns(const struct heartbeat *h)
+{
+	uint64_t writing_ns = h->writing_ns != 0 ? h->me->now_ns - h->writing_ns : 0;
+	return SILENCE_WRITES * max_u64(h->disk_ns[h->me->config.self], writing_ns);
+}
+
 /*
  * Forgets the replicas that are silent for too long. Returns whether the disk must be measured anew
  * because one has become overdue: an earlier latency must not prolong the wait for it.
@@ -152,14 +159,12 @@ silence_judge(struct heartbeat *h)
 {
 	const struct member *me = h->me;
 	uint64_t timeout_ns = me->config.view_timeout_ns;
-	uint64_t write_ns = h->disk_ns[me->config.self];
+	uint64_t limit_ns = SILENCE_TIMEOUTS * timeout_ns + heartbeat_disk_wait_ns(h);
 	bool overdue = false;
-	if (h->writing_ns != 0)
-		write_ns = max_u64(write_ns, me->now_ns - h->writing_ns);
 	for (uint64_t left = h->heard; left != 0; left &= left - 1) {
 		uint64_t heard_ns = h->heard_ns[__builtin_ctzll(left)];
 		uint64_t silence_ns = me->now_ns - heard_ns;
-		if (silence_ns >= SILENCE_TIMEOUTS * timeout_ns + SILENCE_WRITES * write_ns)
+		if (silence_ns >= limit_ns)
 			h->heard &= ~(left & -left);
 		else
 			overdue |=

@@ -55,6 +55,8 @@ void heartbeat_on_message(
     struct heartbeat *h, const struct message *m, bool recovering, struct outbox *out);
 /* Call twice per view timeout or more often. At most two sends. */
 void heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struct outbox *out);
+/* How long a message may wait for this replica's disk, as last measured; 0 without a disk. */
+uint64_t heartbeat_disk_wait_ns(const struct heartbeat *h);
 
 /* Are the `leaders` of a view alive, and a quorum, not counting those that have `left` it? */
 static inline bool

@@ -53,7 +53,8 @@ hangs_on_suspect(const struct hotstuff *r, uint64_t view)
 
 /*
  * More time does not help a proposal that this replica has refused. Nor can a leader repeat one
- * whose own copy was dropped; its TIMEOUT shortens the view for the others.
+ * whose own copy was dropped; its TIMEOUT shortens the view for the others. That copy may also be
+ * waiting for the disk, behind earlier messages.
  */
 static bool
 proposal_has_failed(const struct hotstuff *r, uint64_t view)
@@ -62,7 +63,8 @@ proposal_has_failed(const struct hotstuff *r, uint64_t view)
 		const struct block *b = tree_find(&r->tree, r->candidate32);
 		return b != NULL && !b->vouched;
 	}
-	uint64_t wait_ns = r->me.config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE;
+	uint64_t wait_ns = (r->me.config.view_timeout_ns << HEARTBEAT_BACKOFF_FREE) +
+			   heartbeat_disk_wait_ns(&r->heartbeat);
 	return r->proposed == view && r->me.now_ns - r->proposed_ns >= wait_ns;
 }
 

@@ -51,3 +51,7 @@ test('hotstuff_empty_tail', sim_here,
   args: ['-m', 'hotstuff2', '--faults', 'swarm', '--seed', '91101', '--view-timeout', '47',
     '--retry', '10', '--no-shrink'],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+
+# A proposal that waits for a slow disk is not lost.
+test('hotstuff_slow_disks', sim_here, args: ['--replay', files('slow_disks.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

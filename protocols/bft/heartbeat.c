@@ -151,6 +151,21 @@ heartbeat_disk_wait_ns(const struct heartbeat *h)
 }
 
 /*
+ * Its heartbeats may wait for a disk that is slower than this replica's. Waiting for it costs
+ * nothing while there is no quorum without it.
+ */
+static bool
+is_worth_waiting_for(const struct heartbeat *h, uint32_t replica, uint64_t silence_ns)
+{
+	const struct member *me = h->me;
+	uint64_t write_ns =
+	    min_u64(h->disk_ns[replica], me->config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX);
+	return quorum_count(h->heard & h->alive & ~replica_bit(replica)) + 1 < me->quorum &&
+	       silence_ns <
+		   SILENCE_TIMEOUTS * me->config.view_timeout_ns + SILENCE_WRITES * write_ns;
+}
+
+/*
  * Forgets the replicas that are silent for too long. Returns whether the disk must be measured anew
  * because one has become overdue: an earlier latency must not prolong the wait for it.
  */
@@ -162,10 +177,11 @@ silence_judge(struct heartbeat *h)
 	uint64_t limit_ns = SILENCE_TIMEOUTS * timeout_ns + heartbeat_disk_wait_ns(h);
 	bool overdue = false;
 	for (uint64_t left = h->heard; left != 0; left &= left - 1) {
-		uint64_t heard_ns = h->heard_ns[__builtin_ctzll(left)];
+		uint32_t i = (uint32_t)__builtin_ctzll(left);
+		uint64_t heard_ns = h->heard_ns[i];
 		uint64_t silence_ns = me->now_ns - heard_ns;
-		if (silence_ns >= limit_ns)
-			h->heard &= ~(left & -left);
+		if (silence_ns >= limit_ns && !is_worth_waiting_for(h, i, silence_ns))
+			h->heard &= ~replica_bit(i);
 		else
 			overdue |=
 			    silence_ns >= timeout_ns && h->sampled_ns < heard_ns + timeout_ns;
@@ -182,7 +198,11 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 	h->alive &= heard;
 	h->slow &= heard;
 	bool writes = me->config.durable && status->progressed;
-	if (overdue || (writes && (disk_is_doubtful(h) || ++h->ticks % TICKS_PER_PROBE == 0)))
+	/* Views may fail because others do not know how slow this disk is. */
+	bool stale = me->config.durable && status->backoff == BACKOFF_DOUBLINGS_MAX &&
+		     me->now_ns - h->sampled_ns >= me->config.view_timeout_ns << status->backoff;
+	if (overdue || stale ||
+	    (writes && (disk_is_doubtful(h) || ++h->ticks % TICKS_PER_PROBE == 0)))
 		disk_probe(h, out);
 	bool unable = status->recovering || quorum_count(heard) < me->quorum;
 	if (status->backoff > HEARTBEAT_BACKOFF_FREE || (writes && disk_is_doubtful(h))) {

@@ -52,6 +52,8 @@ test('hotstuff_empty_tail', sim_here,
     '--retry', '10', '--no-shrink'],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 
-# A proposal that waits for a slow disk is not lost.
-test('hotstuff_slow_disks', sim_here, args: ['--replay', files('slow_disks.schedule')],
-  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+# A proposal or a heartbeat that waits for a slow disk is not lost.
+foreach name : ['slow_disks', 'slow_voter']
+  test('hotstuff_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
+    suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+endforeach

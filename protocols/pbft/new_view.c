@@ -143,13 +143,25 @@ new_view_screen(const struct pbft *r, const struct message *m)
 }
 
 /*
+ * A recovering replica has forgotten which lives are over, so old words could lead it into a view
+ * that only a former life has entered. It needs f + 1 answers from that view or a higher one.
+ */
+static bool
+view_is_remembered(const struct pbft *r, uint64_t view)
+{
+	return !r->silent ||
+	       lives_answers_in(&r->lives, view, UINT64_MAX) >= quorum_weak(r->me.config.faults);
+}
+
+/*
  * f + 1 replicas want this view or a higher one: so a correct one does. A liar
  * may sign a NEW-VIEW for any view whose turn is his.
  */
 static bool
 view_is_plausible(const struct pbft *r, uint64_t view)
 {
-	return quorum_count(view_change_askers(r, view)) >= quorum_weak(r->me.config.faults);
+	return quorum_count(view_change_askers(r, view)) >= quorum_weak(r->me.config.faults) &&
+	       view_is_remembered(r, view);
 }
 
 void
@@ -388,22 +400,43 @@ void
 new_view_tell(const struct pbft *r, uint64_t to, struct outbox *out)
 {
 	const struct new_view_head *head = (const void *)(r->entered.message + 1);
-	if (!r->active || r->entered.view == 0)
+	if (!r->active || r->entered.view == 0 || r->silent)
 		return;
+	uint64_t life[4] = {r->lives.own};
 	struct word word = {
-	    .type = PBFT_ENTERED, .view = r->entered.view, .seq = head->start + head->chosen_count};
+	    .type = PBFT_ENTERED,
+	    .view = r->entered.view,
+	    .seq = head->start + head->chosen_count,
+	    .digest32 = (const uint8_t *)life,
+	};
 	member_say(&r->me, to, &word, out);
 }
 
-/* Each ENTERED stays true, and the most useful one is kept: so a replay changes nothing. */
+/* The most useful ENTERED of the latest life is kept: so a replay changes nothing. */
 void
 new_view_on_entered(struct pbft *r, const struct message_header *h)
 {
 	struct peer *p = &r->peers[h->sender];
-	if (h->view < p->begun_view || (h->view == p->begun_view && h->seq >= p->begun_end))
+	uint64_t life;
+	memcpy(&life, h->digest, sizeof(life));
+	bool better = h->view != p->begun_view ? h->view > p->begun_view : h->seq < p->begun_end;
+	if (life != p->begun_life ? life < p->begun_life : !better)
 		return;
+	p->begun_life = life;
 	p->begun_view = h->view;
 	p->begun_end = h->seq;
+}
+
+/*
+ * With four or five replicas one of them may enter a view alone. If it then loses its memory, it
+ * can recover in a lower view, so its former life's word counts no more.
+ */
+static bool
+peer_has_begun(const struct pbft *r, uint32_t replica, uint64_t view, uint64_t end)
+{
+	const struct peer *p = &r->peers[replica];
+	return p->begun_view == view && p->begun_end <= end &&
+	       p->begun_life >= r->lives.of[replica].told;
 }
 
 uint64_t
@@ -413,10 +446,11 @@ new_view_begun(const struct pbft *r, uint64_t end)
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		uint64_t view = r->peers[i].begun_view;
 		uint32_t there = 0;
-		if (view <= highest || view < r->me.view + r->active)
+		if (view <= highest || view < r->me.view + r->active ||
+		    !view_is_remembered(r, view))
 			continue;
 		for (uint32_t j = 0; j < r->me.config.replicas_count; j++)
-			there += r->peers[j].begun_view == view && r->peers[j].begun_end <= end;
+			there += peer_has_begun(r, j, view, end);
 		if (there >= quorum_weak(r->me.config.faults))
 			highest = view;
 	}

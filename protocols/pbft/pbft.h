@@ -45,7 +45,7 @@ enum pbft_type {
 	PBFT_RECALL,	/* no body; view: a client's slot, seq: the timestamp of its request */
 	PBFT_ENDORSE,	/* see bft/endorsements.h */
 	PBFT_ACCEPTED,	/* like PREPARE, but no vote: see qset.h */
-	PBFT_ENTERED,	/* no body: its sender's NEW-VIEW of this view decides nothing above seq */
+	PBFT_ENTERED,	/* no body; seq: the last that its NEW-VIEW decided; digest: its life */
 	PBFT_TYPES_END,
 };
 

@@ -123,6 +123,7 @@ struct peer {
 	uint64_t status_view;
 	uint64_t entered;    /* the highest that a STATUS has told: a liar may replay an old one */
 	uint64_t begun_view; /* of its ENTERED */
+	uint64_t begun_life; /* in which it said that */
 	uint64_t begun_end;  /* the last sequence number that its NEW-VIEW decided */
 	uint64_t answered_ns;
 	uint64_t newest_life;	/* of its newest STATUS that was answered */
@@ -459,7 +460,7 @@ void new_view_try(struct pbft *r, struct outbox *out);
 void new_view_refuse(struct pbft *r, const char *cause, struct outbox *out);
 /* The digest that the view entered last chose for seq, or NULL: it left that open. */
 const uint8_t *new_view_choice(const struct pbft *r, uint64_t seq);
-/* Sends ENTERED, if this replica is in a view that a NEW-VIEW has made. */
+/* Sends ENTERED, if this replica votes in a view that a NEW-VIEW has made. */
 void new_view_tell(const struct pbft *r, uint64_t to, struct outbox *out);
 void new_view_on_entered(struct pbft *r, const struct message_header *h);
 /* A view ahead that f + 1 have entered by NEW-VIEWs that decide nothing above `end`; 0: none. */

@@ -10,6 +10,7 @@
 enum {
 	LIAR = 0,
 	PEER = 1,
+	WITNESS = 2,
 	VICTIM = 3,
 	SLOTS = 40,   /* more than one answer covers */
 	FETCHES = 64, /* as many as are served in a tick */
@@ -64,18 +65,23 @@ victim_misses(uint64_t timestamp)
 	rig.cut_off = replica_bit(LIAR);
 }
 
+static void
+liar_proposes(void)
+{
+	struct outbox *out = outbox_open(&rig.nodes[LIAR]);
+	order_propose(RIG_REPLICA(LIAR), out);
+	sends_queue(&rig.nodes[LIAR], out);
+	rig_deliver();
+}
+
 /* With --read-only the client needs the victim's reply. */
 static void
 status_is_replayed(void)
 {
 	cluster_open(false);
 	struct packet old = rig.nodes[VICTIM].last[PBFT_STATUS];
-	for (uint32_t i = 0; i < SLOTS; i++) {
-		struct outbox *out = outbox_open(&rig.nodes[LIAR]);
-		order_propose(RIG_REPLICA(LIAR), out);
-		sends_queue(&rig.nodes[LIAR], out);
-		rig_deliver();
-	}
+	for (uint32_t i = 0; i < SLOTS; i++)
+		liar_proposes();
 	victim_misses(1);
 	replay_for_long(old, 1);
 	CU_ASSERT_EQUAL(rig.nodes[1].written, SLOTS + 1);
@@ -464,6 +470,111 @@ recovered_replica_joins_those_who_left(void)
 	CU_ASSERT_TRUE(!r->silent && r->active && r->me.view == 1);
 }
 
+/*
+ * The peer alone enters view 1, says so, and loses its memory. Late COMMITs for a whole log let it
+ * recover in view 0, where the liar goes on in spite of its VIEW-CHANGE. Returns the former life.
+ */
+static const struct node *
+view_is_forgotten(void)
+{
+	static struct node former;
+	rig_open(1, false);
+	rig.lossy = 1ull << PBFT_COMMIT;
+	for (uint32_t i = 0; i < 2 * rig.config.checkpoint_interval; i++)
+		liar_proposes();
+	rig.cut_off = replica_bit(LIAR) | replica_bit(WITNESS);
+	view_leave(PEER, 1);
+	view_leave(VICTIM, 1);
+	rig_deliver();
+	rig.lossy |= 1ull << PBFT_NEW_VIEW | 1ull << PBFT_VIEW_CHANGE;
+	rig_give(PEER, packet_as(LIAR, rig.nodes[VICTIM].last[PBFT_VIEW_CHANGE]));
+	rig_wait(2);
+	former = rig.nodes[PEER];
+	CU_ASSERT_EQUAL_FATAL(former.last[PBFT_ENTERED].header.view, 1);
+	RIG_REPLICA(LIAR)->null_ns = TIME_NEVER; /* it fills no log */
+	rig_start(PEER, true);
+	rig.cut_off = 0;
+	rig_wait(4);
+	rig.lossy = 0;
+	rig_wait(10 * PBFT_TICKS_PER_TIMEOUT);
+	CU_ASSERT_TRUE_FATAL(!RIG_REPLICA(PEER)->silent && RIG_REPLICA(PEER)->me.view == 0);
+	return &former;
+}
+
+static void
+witness_alone_commits(void)
+{
+	rig_give(WITNESS, rig.nodes[LIAR].last[PBFT_COMMIT]);
+	rig_give(WITNESS, rig.nodes[PEER].last[PBFT_COMMIT]);
+}
+
+/* View 0 commits an empty batch and the write. View 1 would put the write in the first place. */
+static void
+former_life_has_entered(void)
+{
+	struct packet entered = view_is_forgotten()->last[PBFT_ENTERED];
+	RIG_REPLICA(LIAR)->awaited = 0;
+	rig.lossy = 1ull << PBFT_COMMIT;
+	liar_proposes();
+	witness_alone_commits();
+	rig_request(replica_bit(LIAR) | replica_bit(PEER));
+	if (RIG_REPLICA(LIAR)->requests.pool.unordered != 0)
+		liar_proposes();
+	witness_alone_commits();
+	CU_ASSERT_NOT_EQUAL_FATAL(rig.nodes[WITNESS].written, 0);
+	rig.cut_off = replica_bit(WITNESS);
+	rig_give(VICTIM, entered);
+	rig_give(VICTIM, packet_as(LIAR, entered));
+	rig_give(PEER, packet_as(LIAR, entered));
+	rig_give(LIAR, packet_as(WITNESS, entered));
+	rig_wait(PBFT_TICKS_PER_TIMEOUT / 2);
+	rig.lossy = 0;
+	rig_wait(10 * PBFT_TICKS_PER_TIMEOUT);
+	CU_ASSERT_EQUAL(rig.nodes[VICTIM].written, rig.nodes[WITNESS].written);
+}
+
+/* The victim loses its memory, too. Before any answer the liar shows it the forgotten view. */
+static void
+forgotten_view_is_shown(bool whole)
+{
+	const struct packet *former = view_is_forgotten()->last;
+	struct packet change = rig.nodes[VICTIM].last[PBFT_VIEW_CHANGE];
+	struct packet word = former[PBFT_ENTERED];
+	RIG_REPLICA(LIAR)->null_ns = 0;
+	rig.cut_off = replica_bit(VICTIM);
+	rig_start(VICTIM, true);
+	if (whole) {
+		rig_give(VICTIM, change);
+		rig_give(VICTIM, packet_as(LIAR, change));
+		rig_give(VICTIM, former[PBFT_VIEW_CHANGE]);
+		rig_give(VICTIM, former[PBFT_NEW_VIEW]);
+		word = packet_forge(PEER, (struct draft){.type = PBFT_ENDORSE,
+					      .view = 1,
+					      .seq = ENDORSEMENT_PROVEN,
+					      .digest32 = former[PBFT_NEW_VIEW].header.digest});
+	}
+	rig_give(VICTIM, word);
+	rig_give(VICTIM, packet_as(LIAR, word));
+	rig_wait(2);
+	CU_ASSERT_EQUAL(RIG_REPLICA(VICTIM)->me.view, 0);
+	rig.cut_off = 0;
+	rig_wait(10 * PBFT_TICKS_PER_TIMEOUT);
+	CU_ASSERT_FALSE(RIG_REPLICA(VICTIM)->silent);
+	CU_ASSERT_EQUAL(RIG_REPLICA(VICTIM)->me.view, 0);
+}
+
+static void
+forgotten_view_is_told(void)
+{
+	forgotten_view_is_shown(false);
+}
+
+static void
+forgotten_view_is_endorsed(void)
+{
+	forgotten_view_is_shown(true);
+}
+
 static const struct unit_story stories[] = {
     {"an old STATUS does not displace a new one", status_is_replayed},
     {"a FETCH counts only where it was sent", fetch_is_replayed},
@@ -480,6 +591,9 @@ static const struct unit_story stories[] = {
     {"a view is entered without its NEW-VIEW", view_is_entered_without_new_view},
     {"but only on a correct replica's word", entered_needs_a_correct_replica},
     {"a recovered replica joins those who left meanwhile", recovered_replica_joins_those_who_left},
+    {"a former life's ENTERED does not undo a write", former_life_has_entered},
+    {"nor does it lead a recovering replica into a forgotten view", forgotten_view_is_told},
+    {"nor does a former life's ENDORSE", forgotten_view_is_endorsed},
 };
 
 UNIT_MAIN("pbft_replays", stories)

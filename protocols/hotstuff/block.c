@@ -140,6 +140,17 @@ free_list(struct tree *t, bool batch)
 	return !batch && t->light_free != 0 ? &t->light_free : &t->full_free;
 }
 
+static void
+displaced_note(struct tree *t, const struct block *place)
+{
+	static const uint8_t unused32[32];
+	if (digest_equal(place->digest32, unused32) || tree_find(t, place->digest32) != NULL)
+		return;
+	t->displaced.present = true;
+	t->displaced.parent_height = place->justify.height;
+	memcpy(t->displaced.digest32, place->digest32, sizeof(place->digest32));
+}
+
 struct block *
 tree_add(struct tree *t, const struct message *m, const struct proposal *p)
 {
@@ -150,6 +161,7 @@ tree_add(struct tree *t, const struct message *m, const struct proposal *p)
 	uint32_t place = *list;
 	struct block *b = &t->blocks[place - 1];
 	check(!b->used);
+	displaced_note(t, b);
 	*list = b->next;
 	*b = (struct block){
 	    .justify = p->head.justify,
@@ -184,7 +196,9 @@ tree_remove(struct tree *t, struct block *b)
 		at = &t->blocks[*at - 1].next;
 	*at = b->next;
 	uint32_t *list = place <= t->full_count ? &t->full_free : &t->light_free;
-	*b = (struct block){.next = *list};
+	struct block vacant = {.justify = b->justify, .next = *list};
+	memcpy(vacant.digest32, b->digest32, sizeof(vacant.digest32));
+	*b = vacant;
 	*list = place;
 	t->used_count--;
 }
@@ -289,6 +303,7 @@ tree_compact(struct tree *t, const struct tree_keep *keep)
 	check(t->light_free != 0);
 	struct block *from = &t->blocks[place];
 	struct block *to = &t->blocks[t->light_free - 1];
+	displaced_note(t, to);
 	t->light_free = to->next;
 	*to = *from;
 	memcpy(tree_body(t, to), tree_body(t, from), from->body_size);

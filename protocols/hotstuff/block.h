@@ -35,7 +35,7 @@ uint32_t block_head_size_max(uint32_t quorum);
  */
 bool block_read(const struct member *me, const struct message *m, struct proposal *p);
 
-/* A block that has a place. */
+/* A block that has a place. A free place keeps `digest32` and `justify` of its last block. */
 struct block {
 	uint8_t digest32[32];
 	struct qc_head justify; /* of the block that it extends */
@@ -71,6 +71,13 @@ block_has_link(const struct block *b)
 	return b->parent.view != b->justify.view;
 }
 
+/* A removed block whose place has been used again. */
+struct displaced {
+	bool present;
+	uint64_t parent_height;
+	uint8_t digest32[32];
+};
+
 struct tree {
 	struct block *blocks;
 	uint32_t *heads; /* hash table: 1 + place */
@@ -83,6 +90,7 @@ struct tree {
 	uint32_t used_count;
 	size_t full_size; /* bytes of a place */
 	size_t light_size;
+	struct displaced displaced; /* set by tree_add() and tree_compact(); the owner clears it */
 };
 
 /* How many places: `full` for any block, `light` more for blocks without a batch. */

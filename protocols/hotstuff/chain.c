@@ -513,24 +513,35 @@ keep_of(const struct hotstuff *r, struct qc_head branches[HOTSTUFF_BRANCHES])
 	return (struct tree_keep){stable, branches, HOTSTUFF_BRANCHES};
 }
 
+/* Frees a place for a batch by moving an empty block. False: none can move. */
+static bool
+compact(struct hotstuff *r, const struct tree_keep *keep)
+{
+	const struct block *moved = tree_compact(&r->tree, keep);
+	if (moved != NULL && moved->committed)
+		r->heights[moved->height % r->tree.places_count] =
+		    (uint32_t)(moved - r->tree.blocks) + 1;
+	return moved != NULL;
+}
+
 struct block *
-chain_add(struct hotstuff *r, const struct message *m, const struct proposal *p)
+chain_add(struct hotstuff *r, const struct message *m, const struct proposal *p, struct outbox *out)
 {
 	struct qc_head branches[HOTSTUFF_BRANCHES];
 	struct tree_keep keep = keep_of(r, branches);
-	if (!tree_make_room(&r->tree, p->batch_size > 0, &keep)) {
-		const struct block *moved = tree_compact(&r->tree, &keep);
-		if (moved == NULL) {
-			r->figures.blocks_lost++;
-			return NULL;
-		}
-		if (moved->committed)
-			r->heights[moved->height % r->tree.places_count] =
-			    (uint32_t)(moved - r->tree.blocks) + 1;
+	bool batch = p->batch_size > 0;
+	/* Replay places blocks differently, so the place that was freed may not hold a batch. */
+	if (r->nonce == 0 && batch && r->tree.full_free == 0 &&
+	    tree_make_room(&r->tree, false, &keep) && r->tree.full_free == 0)
+		compact(r, &keep);
+	if (!tree_make_room(&r->tree, batch, &keep) && !compact(r, &keep)) {
+		r->figures.blocks_lost++;
+		return NULL;
 	}
 	struct block *b = tree_add(&r->tree, m, p);
 	if (b != NULL)
 		b->needed = r->view;
+	hotstuff_remember_displaced(r, out);
 	return b;
 }
 

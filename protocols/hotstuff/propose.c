@@ -527,7 +527,7 @@ static struct block *
 block_keep(
     struct hotstuff *r, const struct event *event, const struct proposal *p, struct outbox *out)
 {
-	struct block *b = chain_add(r, event->message, p);
+	struct block *b = chain_add(r, event->message, p, out);
 	if (b == NULL)
 		return NULL;
 	b->arrived_ns = r->me.now_ns;

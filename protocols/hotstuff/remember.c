@@ -5,7 +5,8 @@
  *
  *     PROPOSAL     a block: its certificates are proven, its requests authentic here
  *     BLOCK        the same, but it was fetched, or some of its requests are not authentic here
- *     FETCH        a block that a spare replica has not proven
+ *     FETCH        a block that a spare replica has not proven; without a body, one that has
+ *                  lost its place in the tree
  *     CERTIFICATE  the highest QC, where it is old or no block on disk has it; with seq
  *                  QC_RECOVERED, the one that recovery has locked on
  *     TIMEOUT      the highest TC, likewise
@@ -66,6 +67,21 @@ hotstuff_remember_block(struct hotstuff *r, const struct block *b, struct outbox
 	if (!b->unproven && b->justify.view > r->on_disk.high &&
 	    !qc_is_old(r, &b->justify, r->view))
 		r->on_disk.high = b->justify.view;
+}
+
+/*
+ * A block is written only once, so replay must evict none that the tree has kept. It could not
+ * tell which those are: it knows neither of sweeps nor when a restated block was last needed.
+ * Stable blocks go first in any case.
+ */
+void
+hotstuff_remember_displaced(struct hotstuff *r, struct outbox *out)
+{
+	struct displaced *gone = &r->tree.displaced;
+	struct word word = {.type = HOTSTUFF_FETCH, .digest32 = gone->digest32};
+	if (r->me.config.durable && gone->present && gone->parent_height >= r->checkpoints.stable)
+		member_keep(&r->me, &word, &(struct kept){.lazily = true}, out);
+	gone->present = false;
 }
 
 static void
@@ -195,12 +211,24 @@ hotstuff_remember_restate(const void *self, uint64_t part, struct outbox *out)
 
 /* ---- reading -------------------------------------------------------------------- */
 
+static void
+displaced_remove(struct hotstuff *r, const uint8_t *digest32)
+{
+	struct block *b = tree_find(&r->tree, digest32);
+	if (b != NULL && !b->committed)
+		tree_remove(&r->tree, b);
+}
+
 /* As it came, but for the own vote. It may be there twice, or unproven before. */
 void
 hotstuff_remember_on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
 	struct proposal p;
 	bool proven = m->header->type != HOTSTUFF_FETCH;
+	if (!proven && m->body_size == 0) {
+		displaced_remove(r, m->header->digest);
+		return;
+	}
 	if (!block_read(&r->me, m, &p))
 		return;
 	if (proven && p.head.has_tc)
@@ -213,7 +241,7 @@ hotstuff_remember_on_block(struct hotstuff *r, const struct message *m, struct o
 	/* What is stable may be told a little later here than it was then. */
 	if (b == NULL && p.head.height >= r->committed &&
 	    p.head.height <= height_max(r) + r->interval)
-		b = chain_add(r, m, &p);
+		b = chain_add(r, m, &p, out);
 	if (b == NULL)
 		return;
 	b->vouched = m->header->type == HOTSTUFF_PROPOSAL;
@@ -261,8 +289,8 @@ spoken_take(struct hotstuff *r, const struct stand *stand)
 }
 
 /*
- * As chain_is_whole() did before the crash. A block is written only once, so a full tree must not
- * evict one now that it kept then.
+ * As chain_is_whole() did before the crash. Replay has to choose what to evict where the journal
+ * of an earlier release does not say, or where less is stable than was then.
  */
 static void
 branch_need(struct hotstuff *r, const uint8_t *end32)

@@ -416,7 +416,8 @@ void chain_prepare(struct hotstuff *r);
  * given up; once such a block is committed, all who see that have the same.
  */
 void chain_count_filled(struct hotstuff *r);
-struct block *chain_add(struct hotstuff *r, const struct message *m, const struct proposal *p);
+struct block *chain_add(
+    struct hotstuff *r, const struct message *m, const struct proposal *p, struct outbox *out);
 /* Drops the blocks of failed views that can no longer be committed. */
 void chain_sweep(struct hotstuff *r);
 /* Is it known to name the committed block at `committed`, which need not be here? */
@@ -490,6 +491,8 @@ void recover_help(struct hotstuff *r, uint64_t view);
 
 /* A block has found its place in the tree. */
 void hotstuff_remember_block(struct hotstuff *r, const struct block *b, struct outbox *out);
+/* Before that: the block that had the place, if any, is gone. */
+void hotstuff_remember_displaced(struct hotstuff *r, struct outbox *out);
 /* Recovery has set `recovered`. */
 void hotstuff_remember_recovered(const struct hotstuff *r, struct outbox *out);
 /* After each step, with a journal: what it said, and knows now. */

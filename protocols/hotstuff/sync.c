@@ -487,7 +487,7 @@ sync_on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 	w->height = 0;
 	if (p.head.height < r->committed || p.head.height > height_max(r))
 		return;
-	struct block *b = chain_add(r, m, &p);
+	struct block *b = chain_add(r, m, &p, out);
 	if (b == NULL)
 		return;
 	r->figures.blocks_fetched++;

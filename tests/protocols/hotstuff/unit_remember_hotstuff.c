@@ -27,6 +27,7 @@ static struct hotstuff *r;
 static struct outbox out;
 static uint64_t envelopes[SENDS][RECORD_SIZE / 8];
 static uint64_t now_ns;
+static uint32_t batch_size; /* of the blocks that are heard; all zeros */
 
 static uint32_t
 keep(void *self, const struct message_header *header, const uint8_t *rest, bool awaited)
@@ -93,17 +94,16 @@ qc_of(uint64_t view)
 	return head;
 }
 
-/* An empty block; `link` is NULL where it has none. */
+/* `link` is NULL where the block has none. */
 static void
-hear_head(struct block_head head, const struct qc_head *link, uint8_t digest)
+hear_as(uint8_t type, struct block_head head, const struct qc_head *link, uint8_t digest)
 {
 	static uint64_t body[RECORD_SIZE / 8];
 	uint64_t view = head.view;
 	uint64_t parent = head.justify.view;
 	head.has_tc = parent + 1 != view;
 	head.has_link = link != NULL;
-	struct message_header header = {
-	    .type = HOTSTUFF_PROPOSAL, .view = view, .seq = head.height};
+	struct message_header header = {.type = type, .view = view, .seq = head.height};
 	uint8_t *at = (uint8_t *)body + sizeof(head);
 	memset(body, 0, sizeof(body));
 	memcpy(body, &head, sizeof(head));
@@ -131,6 +131,7 @@ hear_head(struct block_head head, const struct qc_head *link, uint8_t digest)
 		memcpy(at, link, sizeof(*link));
 		at += sizeof(*link);
 	}
+	at += batch_size;
 	header.digest[0] = digest;
 	header.sender = hotstuff_leader(&r->me.config, 0, view);
 	struct message m = {
@@ -142,6 +143,12 @@ hear_head(struct block_head head, const struct qc_head *link, uint8_t digest)
 	    .message = &m,
 	    .holds = holds,
 	    .claims_count = 16});
+}
+
+static void
+hear_head(struct block_head head, const struct qc_head *link, uint8_t digest)
+{
+	hear_as(HOTSTUFF_PROPOSAL, head, link, digest);
 }
 
 /* A block of `view` upon that of `parent`; with a TC where that is not the view before. */
@@ -428,6 +435,30 @@ hear_block_at(uint64_t view, uint64_t parent, uint64_t height)
 	CU_ASSERT_EQUAL(said(HOTSTUFF_VOTE, view), 1);
 }
 
+static void
+restate(void)
+{
+	records_count = 0;
+	for (uint64_t part = 0; part <= r->tree.places_count; part++) {
+		out.keeps_ready = RECORDS_MAX;
+		hotstuff_replica.restate(r, part, &out);
+	}
+}
+
+/* Leaves a journal as earlier releases wrote it. */
+static void
+displacements_strip(void)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < records_count; i++) {
+		const struct message_header *h = (const void *)records[i].bytes;
+		if (h->type != HOTSTUFF_FETCH || h->size > sizeof(*h))
+			records[count++] = records[i];
+	}
+	CU_ASSERT_TRUE(count < records_count);
+	records_count = count;
+}
+
 /*
  * Failed views fill the tree with children of block 1. A rival branch has the highest QC for two
  * views, and then the QC of the last child turns up, so that block 1 is committed after all.
@@ -442,19 +473,15 @@ commit_from_a_full_tree(bool restated)
 		hear_block_at(view, 1, 2);
 	hear_block_at(rival, 0, 1);
 	hear_block_at(rival + 1, 1, 2);
-	if (restated) {
-		records_count = 0;
-		for (uint64_t part = 0; part <= r->tree.places_count; part++) {
-			out.keeps_ready = RECORDS_MAX;
-			hotstuff_replica.restate(r, part, &out);
-		}
-	}
+	if (restated)
+		restate();
 	hear_block_at(rival + 2, rival, 2);
 	hear_block_at(rival + 3, rival, 2);
 	hear_block_at(rival + 4, rival + 1, 3);
 	for (uint64_t i = 1; i <= 3; i++)
 		hear_block_at(rival + 4 + i, rival + 3 + i, 3 + i);
 	CU_ASSERT_EQUAL(r->committed, 3);
+	displacements_strip();
 	crash_after(records_count);
 	CU_ASSERT_EQUAL(r->committed, 3);
 	free(r);
@@ -472,7 +499,83 @@ nor_does_the_replay_of_a_restated_tree(void)
 	commit_from_a_full_tree(true);
 }
 
+/* Failed views evict block 2, then its QC turns up and it is fetched. Returns the next view. */
+static uint64_t
+fetch_into_a_full_tree(void)
+{
+	begin();
+	uint64_t view = 2;
+	hear_block_at(1, 0, 1);
+	for (; view < r->tree.places_count + 3; view++)
+		hear_block_at(view, 1, 2);
+	CU_ASSERT_PTR_NULL(tree_find(&r->tree, qc_of(2).digest32));
+	hear_block(view, 2, (uint8_t)view);
+	hear_as(HOTSTUFF_BLOCK, (struct block_head){.view = 2, .height = 2, .justify = qc_of(1)},
+	    NULL, 2);
+	CU_ASSERT_EQUAL(r->figures.blocks_fetched, 1);
+	return view + 1;
+}
+
+/* Views from `view` on commit `parent`, a block at height 2; then the power goes. */
+static void
+commit_and_crash(uint64_t view, uint64_t parent)
+{
+	hear_block_at(view, parent, 3);
+	for (uint64_t i = 1; i <= 3; i++)
+		hear_block_at(view + i, view + i - 1, 3 + i);
+	CU_ASSERT_EQUAL(r->committed, 3);
+	crash_after(records_count);
+	CU_ASSERT_EQUAL(r->committed, 3);
+	free(r);
+}
+
+static void
+replay_keeps_an_old_block_fetched_before_a_restatement(void)
+{
+	uint64_t view = fetch_into_a_full_tree();
+	restate();
+	hear_block_at(view, 1, 2);
+	commit_and_crash(view + 1, 2);
+}
+
+/* The sweep drops block 2, which was needed later than block 21. */
+static void
+replay_keeps_no_swept_block_in_place_of_another(void)
+{
+	uint64_t view = fetch_into_a_full_tree();
+	hear_block_at(view++, 20, 3);
+	chain_sweep(r);
+	CU_ASSERT_PTR_NULL(tree_find(&r->tree, qc_of(2).digest32));
+	while (r->tree.used_count < r->tree.places_count)
+		hear_block_at(view++, 20, 3);
+	commit_and_crash(view, 21);
+}
+
+/* After a restatement, other empty blocks lie in the places that can hold a batch. */
+static void
+replay_makes_room_for_a_batch_without_a_loss(void)
+{
+	bool had[UINT8_MAX];
+	uint64_t view = fetch_into_a_full_tree();
+	hear_block_at(view, 1, 2);
+	restate();
+	batch_size = 64;
+	hear_block_at(view + 1, view, 3);
+	batch_size = 0;
+	for (uint64_t v = 1; v <= view + 1; v++)
+		had[v] = tree_find(&r->tree, qc_of(v).digest32) != NULL;
+	crash_after(records_count);
+	for (uint64_t v = 1; v <= view + 1; v++)
+		CU_ASSERT_EQUAL(tree_find(&r->tree, qc_of(v).digest32) != NULL, had[v]);
+	free(r);
+}
+
 static const struct unit_story stories[] = {
+    {"replay makes room for a batch without a loss", replay_makes_room_for_a_batch_without_a_loss},
+    {"replay keeps an old block fetched before a restatement",
+	replay_keeps_an_old_block_fetched_before_a_restatement},
+    {"replay keeps no swept block in place of another",
+	replay_keeps_no_swept_block_in_place_of_another},
     {"replay evicts no block that a recent vote needs",
 	replay_evicts_no_block_that_a_recent_vote_needs},
     {"nor does the replay of a restated tree", nor_does_the_replay_of_a_restated_tree},

@@ -4,7 +4,8 @@
  * after a crash. Each record is a message:
  *
  *     PROPOSAL     a block: its certificates are proven, its requests authentic here
- *     BLOCK        the same, but it was fetched, or some of its requests are not authentic here
+ *     BLOCK        the same, but it was fetched, or some of its requests are not authentic here;
+ *                  without a body, the last committed block of a restatement
  *     FETCH        a block that a spare replica has not proven; without a body, one that has
  *                  lost its place in the tree
  *     CERTIFICATE  the highest QC, where it is old or no block on disk has it; with seq
@@ -191,6 +192,15 @@ hotstuff_remember_step(struct hotstuff *r, struct outbox *out)
 	};
 }
 
+/* While a block is missing below the decided one, that one does not show what is committed. */
+static void
+committed_keep(const struct hotstuff *r, struct outbox *out)
+{
+	struct word word = {.type = HOTSTUFF_BLOCK, .seq = r->committed, .digest32 = r->root32};
+	if (r->root_known && r->committed < r->decided.height)
+		member_keep(&r->me, &word, &(struct kept){.lazily = true}, out);
+}
+
 bool
 hotstuff_remember_restate(const void *self, uint64_t part, struct outbox *out)
 {
@@ -206,6 +216,8 @@ hotstuff_remember_restate(const void *self, uint64_t part, struct outbox *out)
 	const struct block *b = &r->tree.blocks[part - 1];
 	if (b->used && b->height >= r->checkpoints.stable)
 		block_keep(r, b, out);
+	if (part == r->tree.places_count)
+		committed_keep(r, out);
 	return part < r->tree.places_count;
 }
 
@@ -219,16 +231,29 @@ displaced_remove(struct hotstuff *r, const uint8_t *digest32)
 		tree_remove(&r->tree, b);
 }
 
+static void
+committed_take(struct hotstuff *r, const uint8_t *digest32, struct outbox *out)
+{
+	const struct block *b = tree_find(&r->tree, digest32);
+	struct qc_head decided = r->decided;
+	if (b == NULL || b->height > decided.height)
+		return;
+	r->decided = (struct qc_head){.view = b->view, .height = b->height};
+	memcpy(r->decided.digest32, digest32, sizeof(r->decided.digest32));
+	chain_advance(r, out);
+	r->decided = decided;
+}
+
 /* As it came, but for the own vote. It may be there twice, or unproven before. */
 void
 hotstuff_remember_on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
 	struct proposal p;
 	bool proven = m->header->type != HOTSTUFF_FETCH;
-	if (!proven && m->body_size == 0) {
+	if (m->header->type == HOTSTUFF_FETCH && m->body_size == 0)
 		displaced_remove(r, m->header->digest);
-		return;
-	}
+	if (m->header->type == HOTSTUFF_BLOCK && m->body_size == 0)
+		committed_take(r, m->header->digest, out);
 	if (!block_read(&r->me, m, &p))
 		return;
 	if (proven && p.head.has_tc)

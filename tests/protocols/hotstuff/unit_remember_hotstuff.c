@@ -570,7 +570,26 @@ replay_makes_room_for_a_batch_without_a_loss(void)
 	free(r);
 }
 
+/* Block 7 is missing. */
+static void
+a_restatement_keeps_what_is_committed_below_a_gap(void)
+{
+	begin();
+	hear_blocks(1, 6);
+	hear_blocks(8, 12);
+	CU_ASSERT_TRUE(r->committed == 3 && r->decided.height == 9);
+	restate();
+	crash_after(records_count);
+	CU_ASSERT_TRUE(r->committed == 3 && r->decided.height == 9);
+	hear_as(HOTSTUFF_BLOCK, (struct block_head){.view = 7, .height = 7, .justify = qc_of(6)},
+	    NULL, 7);
+	CU_ASSERT_EQUAL(r->committed, 9);
+	free(r);
+}
+
 static const struct unit_story stories[] = {
+    {"a restatement keeps what is committed below a gap",
+	a_restatement_keeps_what_is_committed_below_a_gap},
     {"replay makes room for a batch without a loss", replay_makes_room_for_a_batch_without_a_loss},
     {"replay keeps an old block fetched before a restatement",
 	replay_keeps_an_old_block_fetched_before_a_restatement},

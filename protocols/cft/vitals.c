@@ -35,7 +35,8 @@ vitals_send(const struct vitals *v, uint64_t to, struct vitals_probe probe, stru
 		return;
 	struct send *send = outbox_send(out, to);
 	memcpy(outbox_write(out, send, &v->me->stamp, &letter), &probe, sizeof(probe));
-	send->flags |= probe.kind == VITALS_DISK ? SEND_SYNCED : SEND_FREE;
+	send->flags |=
+	    probe.kind == VITALS_DISK || probe.kind == VITALS_LAG ? SEND_SYNCED : SEND_FREE;
 }
 
 static struct vitals_probe
@@ -85,6 +86,13 @@ vitals_disk_remeasure(struct vitals *v, struct outbox *out)
 	member_keep(me, &(struct word){.type = v->type}, &(struct kept){.lazily = true}, out);
 	v->disk_replaced = true;
 	disk_probe_send(v, out);
+}
+
+void
+vitals_disk_watch(struct vitals *v, struct outbox *out)
+{
+	if (disk_lag_probe_is_due(&v->lag, v->me))
+		vitals_send(v, replica_bit(v->me->config.self), question(v, VITALS_LAG), out);
 }
 
 uint64_t
@@ -179,6 +187,10 @@ vitals_take(
 	case VITALS_DISK:
 		if (m->own && ours)
 			return disk_judge(v, event->now_ns - probe.clock.sent_ns, role.leads);
+		return 0;
+	case VITALS_LAG:
+		if (m->own && ours)
+			disk_lag_on_probe(&v->lag, probe.clock.sent_ns);
 		return 0;
 	default:
 		return 0;

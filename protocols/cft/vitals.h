@@ -9,12 +9,14 @@
 
 #include "protocols/cft/clocks.h"
 #include "protocols/common/reads.h"
+#include "protocols/common/timers.h"
 
 enum vitals_kind {
 	VITALS_ASK,
 	VITALS_ANSWER,
 	VITALS_DISK,	  /* to oneself: comes back when the journal is durable */
-	VITALS_KINDS_END, /* further kinds are the owner's */
+	VITALS_KINDS_END, /* the next kinds are the owner's */
+	VITALS_LAG = 64,  /* to oneself, like VITALS_DISK, but it yields no sample */
 };
 
 /* The body of a probe. */
@@ -46,6 +48,7 @@ struct vitals {
 	uint64_t disk_written; /* the argument of the last vitals_disk_probe() that sent one */
 	uint64_t disk_due_ns;  /* when the next disk probe may be sent */
 	uint64_t slow_ns;      /* since when the own disk is the slow one; 0: it is not */
+	struct disk_lag lag;
 	struct clocks clocks;
 	struct vitals_peer peers[BFT_REPLICAS_MAX];
 };
@@ -68,6 +71,8 @@ void vitals_disk_probe(struct vitals *v, uint64_t written, struct outbox *out);
  * nothing was written. Call it after vitals_disk_probe(), while the latency prolongs a wait.
  */
 void vitals_disk_remeasure(struct vitals *v, struct outbox *out);
+/* Keeps `lag` current. Call it once a tick while the disk may be slow. */
+void vitals_disk_watch(struct vitals *v, struct outbox *out);
 /*
  * Takes a probe of the right size. Returns 0, or, if this leader should resign because of its disk,
  * the mask of a majority whose disks are far faster.

@@ -74,6 +74,42 @@ backoff_on_progress(struct backoff *b, const struct member *me, uint32_t each, u
 }
 
 /*
+ * Tells whether messages queue behind the disk, by probes that a replica sends to itself with
+ * SEND_SYNCED. Repeats queue there too, and a machine that has run out of envelopes cannot even
+ * show that it is alive. Zero at first.
+ */
+struct disk_lag {
+	uint64_t sent_ns; /* of the last probe */
+	uint64_t busy_ns; /* since when probes are under way; 0: none is */
+};
+
+/* True: the caller sends a probe now. One that may be lost is replaced after a view timeout. */
+static inline bool
+disk_lag_probe_is_due(struct disk_lag *b, const struct member *me)
+{
+	if (!me->config.durable ||
+	    (b->busy_ns != 0 && me->now_ns - b->sent_ns < me->config.view_timeout_ns))
+		return false;
+	b->sent_ns = me->now_ns;
+	if (b->busy_ns == 0)
+		b->busy_ns = me->now_ns;
+	return true;
+}
+
+static inline void
+disk_lag_on_probe(struct disk_lag *b, uint64_t sent_ns)
+{
+	b->busy_ns = sent_ns < b->sent_ns ? sent_ns : 0;
+}
+
+/* If so, messages should be repeated only once per view timeout. */
+static inline bool
+disk_lag_is_long(const struct disk_lag *b, const struct member *me)
+{
+	return b->busy_ns != 0 && me->now_ns - b->busy_ns > me->config.view_timeout_ns / 4;
+}
+
+/*
  * View synchronisation. If f + 1 other replicas ask for views above this replica's, one of them is
  * correct: returns the lowest of those views, else 0. To jump to the highest view that f + 1
  * support instead, use column_reached_by().

@@ -25,6 +25,8 @@ sequenced_sync_ns(const struct vr *r, uint64_t latest_ns)
 	if (r->log.last == r->log.committed && r->told == r->log.committed)
 		return latest_ns;
 	uint64_t usual_ns = s->synced_ns + r->tick_ns / SYNC_PART;
+	if (disk_lag_is_long(&r->vitals.lag, &r->me))
+		usual_ns = s->synced_ns + r->me.config.view_timeout_ns;
 	return usual_ns < latest_ns ? usual_ns : latest_ns;
 }
 

@@ -110,5 +110,8 @@ vr_probe_tick(struct vr *r, struct outbox *out)
 	if ((r->tick % ASK_TICKS == 0 && doubts) ||
 	    (r->active && vr_leads(r) && vitals_disk_is_slow(&r->vitals)))
 		vitals_ask(&r->vitals, out);
-	vitals_disk_probe(&r->vitals, r->log.last, out);
+	vitals_disk_probe(&r->vitals, r->log.last + r->me.view, out);
+	if (doubts || r->wanted > r->me.view || vitals_disk_is_slow(&r->vitals) ||
+	    r->vitals.disk_pending > 1 || r->vitals.lag.busy_ns != 0)
+		vitals_disk_watch(&r->vitals, out);
 }

@@ -261,8 +261,10 @@ vr_repair_tick(struct vr *r, struct outbox *out)
 	r->tick++;
 	r->tick_at_ns = r->me.now_ns + r->tick_ns;
 	requests_look_again(&r->requests);
-	remind(r, out);
 	vr_probe_tick(r, out);
+	if (disk_lag_is_long(&r->vitals.lag, &r->me) && r->tick % VR_TICKS_PER_TIMEOUT != 0)
+		return;
+	remind(r, out);
 	r->say_due |= r->lost || !r->active || r->wanted > r->me.view;
 	if (r->active && vr_leads(r))
 		primary_tick(r, out);

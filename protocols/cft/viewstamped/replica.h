@@ -31,6 +31,7 @@ enum {
 	VR_TICKS_PER_TIMEOUT = 16, /* looks around */
 	VR_TICKS_IDLE = 8,	   /* ticks between two COMMITs that nobody needs */
 	VR_BACKOFF_BUSY = 2,	   /* doublings that stay while commits are slow */
+	VR_TIMEOUT_COMMITS = 4,	   /* measured commit latencies below which no timeout is halved */
 	VR_CALM_TIMEOUTS = 64,	   /* view timeouts for which a slow commit is remembered */
 };
 
@@ -163,6 +164,7 @@ struct vr {
 	uint64_t wanted;  /* the view that this replica would rather be in */
 	uint64_t calm_ns; /* from then on no recent commit has been slow */
 	struct backoff backoff;
+	uint64_t credited; /* the last slot that counted as progress for `backoff` */
 	struct {
 		uint64_t first_ns;
 		uint64_t last_ns; /* 0: there is none */
@@ -341,14 +343,23 @@ void vr_order_count(struct vr *r, const uint64_t *reached, uint32_t quorum, stru
 /* All up to `seq` is committed, as far as the log goes. */
 void vr_order_decide(struct vr *r, uint64_t seq, struct outbox *out);
 
-/* A delivery has been executed: the view's timeout may shrink. */
+/*
+ * A delivery has been executed: the view's timeout may shrink. Speculation does not count, for it
+ * goes on in views that are too short to commit anything.
+ */
 static inline void
 vr_order_on_progress(struct vr *r)
 {
 	uint64_t busy_ns = r->me.config.view_timeout_ns << VR_BACKOFF_BUSY;
+	uint64_t settled = min_u64(r->apply.executed, r->log.committed);
 	r->executed_ns = r->me.now_ns;
-	backoff_on_progress(
-	    &r->backoff, &r->me, BACKOFF_EASE_BATCHES, r->me.now_ns < r->calm_ns ? busy_ns : 0);
+	if (settled <= r->credited)
+		return;
+	r->credited = settled;
+	uint64_t least_ns = r->me.now_ns < r->calm_ns ? busy_ns : 0;
+	if (r->backoff.doublings > 0)
+		least_ns = max_u64(least_ns, VR_TIMEOUT_COMMITS * vitals_latency_ns(&r->vitals));
+	backoff_on_progress(&r->backoff, &r->me, BACKOFF_EASE_BATCHES, least_ns);
 }
 
 /* ---- view.c ------------------------------------------------------------------------ */

@@ -38,9 +38,9 @@ enum neobft_type {
 	NEOBFT_SYNC,	     /* no body; digest: of the state after seq */
 	NEOBFT_STABLE,	     /* the same: q have said so */
 	NEOBFT_FETCH,	     /* no body; view: a sequencer's life; seq: the number wanted first */
-	NEOBFT_PROBE, /* replica -> sequencer; no body; seq: a number that it has not sent before */
-	NEOBFT_PING,  /* replica -> sequencer; view: its life; seq: a challenge; digest: struct ping
-		       */
+	NEOBFT_PROBE,	     /* to the sequencer, or the own disk; no body; seq: not sent before */
+	NEOBFT_PING, /* replica -> sequencer; view: its life; seq: a challenge; digest: struct ping
+		      */
 	NEOBFT_TYPES_END,
 };
 
@@ -49,7 +49,7 @@ struct standing {
 	uint64_t rank;
 	uint64_t stable;
 	uint64_t hears; /* mask of the replicas heard lately; 0 if the sender cannot lead */
-	uint64_t reserved;
+	uint64_t early; /* 1: it overtakes the sender's lagging disk, so only `hears` counts */
 };
 
 struct leaving {

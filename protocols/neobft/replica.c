@@ -82,9 +82,9 @@ message_size_max(const struct protocol_config *config)
  */
 
 static void
-status_say(const struct neobft *r, struct outbox *out)
+status_say(const struct neobft *r, bool early, struct outbox *out)
 {
-	struct standing standing = {.rank = r->start.rank, .stable = r->stable};
+	struct standing standing = {.rank = r->start.rank, .stable = r->stable, .early = early};
 	for (uint32_t i = 0; i < r->me.config.replicas_count && !r->silent; i++) {
 		if (r->me.now_ns - r->peers[i].heard_ns <= 2 * r->me.config.view_timeout_ns)
 			standing.hears |= replica_bit(i);
@@ -96,6 +96,8 @@ status_say(const struct neobft *r, struct outbox *out)
 	    .digest32 = (const uint8_t *)&standing,
 	};
 	neobft_tell(r, &word, out);
+	if (early && member_others(&r->me) != 0)
+		out->sends[out->sends_count - 1].flags |= SEND_FREE;
 }
 
 static void
@@ -104,10 +106,14 @@ on_status(struct neobft *r, const struct message_header *h, struct outbox *out)
 	struct standing standing;
 	memcpy(&standing, h->digest, sizeof(standing));
 	struct peer *p = &r->peers[h->sender];
-	p->rank = max_u64(p->rank, standing.rank); /* a liar may replay an old one */
 	p->heard_ns = r->me.now_ns;
 	if ((standing.hears & replica_bit(r->me.config.self)) != 0)
 		p->linked_ns = r->me.now_ns;
+	if (standing.early != 0) {
+		p->lagged_ns = r->me.now_ns;
+		return;
+	}
+	p->rank = max_u64(p->rank, standing.rank); /* a liar may replay an old one */
 	r->behind |= standing.rank > r->start.rank;
 	if (standing.rank < r->start.rank)
 		neobft_begin_show(r, replica_bit(h->sender), out);
@@ -129,6 +135,16 @@ probe_send(const struct neobft *r, struct outbox *out)
 }
 
 static void
+lag_probe(struct neobft *r, struct outbox *out)
+{
+	if (!disk_lag_probe_is_due(&r->lag, &r->me))
+		return;
+	struct word word = {.type = NEOBFT_PROBE, .seq = r->me.now_ns};
+	member_say(&r->me, replica_bit(r->me.config.self), &word, out);
+	out->sends[out->sends_count - 1].flags |= SEND_SYNCED;
+}
+
+static void
 on_tick(struct neobft *r, struct outbox *out)
 {
 	bool stuck = r->executed == r->tick_executed;
@@ -137,9 +153,17 @@ on_tick(struct neobft *r, struct outbox *out)
 			r->gap_ns != TIME_NEVER || r->voted > r->stable;
 	r->tick++;
 	r->tick_at_ns = r->me.now_ns + r->tick_ns;
+	lag_probe(r, out);
+	if (disk_lag_is_long(&r->lag, &r->me)) {
+		status_say(r, true, out);
+		if (r->tick % NEOBFT_TICKS_PER_TIMEOUT != 0) {
+			neobft_source_ping(r, out);
+			return;
+		}
+	}
 	r->tick_executed = r->executed;
 	if (troubled || r->tick % NEOBFT_TICKS_IDLE == 0)
-		status_say(r, out);
+		status_say(r, false, out);
 	r->behind = false;
 	if (neobft_speaks(r) && r->voted > r->stable)
 		neobft_sync_say(r, member_others(&r->me), r->stable, out);
@@ -195,7 +219,8 @@ fetch_fits(const struct neobft *r, const struct message_header *h)
 	    neobft_sync_on_stable(r, h, out), IGNORED) \
 	ROW(NEOBFT_FETCH, "FETCH", FROM_ANYONE, 0, fetch_fits(r, h), \
 	    neobft_log_on_fetch(r, h, out), IGNORED) \
-	ROW(NEOBFT_PROBE, "PROBE", FROM_NOBODY, 0, false, IGNORED, IGNORED) \
+	ROW(NEOBFT_PROBE, "PROBE", FROM_SELF, 0, true, disk_lag_on_probe(&r->lag, h->seq), \
+	    IGNORED) \
 	ROW(NEOBFT_PING, "PING", FROM_NOBODY, 0, false, IGNORED, IGNORED)
 
 #define TIMERS(ROW) \

@@ -64,6 +64,7 @@ struct peer {
 	uint64_t rank;	    /* of its log: the highest that a STATUS has told */
 	uint64_t heard_ns;  /* when its last STATUS came */
 	uint64_t linked_ns; /* when it last said that it hears this replica and can lead */
+	uint64_t lagged_ns; /* when it last sent an early STATUS; 0: never */
 	struct stand stand;
 	struct start confirmed; /* the beginning that it confirms, ... */
 	uint8_t digest32[32];	/* ... that one's digest, and its signature */
@@ -153,6 +154,7 @@ struct neobft {
 	uint8_t tail32[32]; /* that state's digest, once it is executed */
 	uint64_t change_ns; /* when the change began */
 	struct backoff backoff;
+	struct disk_lag lag;
 	uint64_t eased_ns;   /* when the view began, or the timeout was halved last */
 	uint64_t trusted_ns; /* when a checkpoint became stable, or none was called for */
 	bool stand_due;

@@ -182,12 +182,27 @@ end_choose(const struct neobft *r)
 	return least;
 }
 
-/* Is this other replica down, cut off in either direction, or recovering? */
+/*
+ * Is this other replica down, cut off in either direction, or recovering? One whose disk is slow or
+ * hangs counts as down, too, unless there is no quorum without such replicas.
+ */
 static bool
 is_unlinked(const struct neobft *r, uint64_t replica)
 {
-	return replica != r->me.config.self &&
-	       r->me.now_ns - r->peers[replica].linked_ns > 2 * r->me.config.view_timeout_ns;
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	uint64_t linked = replica_bit(r->me.config.self);
+	uint64_t prompt = linked;
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		const struct peer *p = &r->peers[i];
+		if (r->me.now_ns - p->linked_ns > 2 * timeout_ns)
+			continue;
+		linked |= replica_bit(i);
+		if (p->lagged_ns == 0 || r->me.now_ns - p->lagged_ns > timeout_ns
+									   << BACKOFF_DOUBLINGS_MAX)
+			prompt |= replica_bit(i);
+	}
+	uint64_t counted = quorum_count(prompt) >= r->me.quorum ? prompt : linked;
+	return (counted & replica_bit((uint32_t)replica)) == 0;
 }
 
 /*

@@ -27,6 +27,9 @@ enum {
 	LARGE_WINDOW = OUTBOX_LARGE_MAX + 4,
 	LARGE_COPIES_MAX = 12, /* exclusive; relays and retransmitted requests count too */
 	OUTPACED_ANSWERS = 5,
+	SLOW_ROUNDS = 10, /* of one operation per client: timeouts are halved again meanwhile */
+	SLOW_SPEEDS = 6,
+	OPTION_SETS = 3,
 };
 
 enum point_kind { POINT_NONE, POINT_SEND, POINT_WRITE, POINT_TRANSFER };
@@ -419,6 +422,37 @@ disks_healed(struct sim *sim)
 	connected(sim);
 }
 
+/*
+ * Clients are served while a quorum needs slow disks. Variants: who is down and who is slow; in odd
+ * ones timeouts have doubled before. The point selects the options and the time of a write.
+ */
+static void
+disks_slow(struct sim *sim)
+{
+	static const uint64_t all_timeouts[SLOW_SPEEDS] = {6, 3, 1, 2, 4, 5};
+	static const uint64_t one_timeouts[SLOW_SPEEDS] = {15, 6, 1, 2, 3, 10};
+	uint64_t speed = (play.run->point - 1) / OPTION_SETS % SLOW_SPEEDS;
+	serve(sim, SHORT_OPERATIONS);
+	if (variant() % 2 == 1) {
+		views_pass(sim, TRUSTED_VIEWS_MIN);
+		serve(sim, CLIENTS);
+	}
+	uint64_t all = replicas(sim);
+	uint64_t leader = bit(sim_leader(sim));
+	uint64_t next = bit((sim_leader(sim) + 1u) % sim->replicas_count);
+	const uint64_t down[] = {0, leader, backup(sim), backup(sim), backup(sim), leader};
+	const uint64_t slow[] = {all, all, all, leader, next, next};
+	struct fault fault = {.kind = FAULT_SLOW_DISK, .from = slow[variant() / 2]};
+	fault.amount = (fault.from == all ? all_timeouts : one_timeouts)[speed] * TIMEOUT_NS;
+	lose(sim, down[variant() / 2]);
+	uint32_t index = start(sim, fault);
+	for (uint32_t i = 0; i < SLOW_ROUNDS; i++)
+		serve(sim, CLIENTS);
+	stop(sim, index);
+	elapse(sim, 100 * TIMEOUT_NS);
+	connected(sim);
+}
+
 /* Variants: the sequencer hears no client; it hears nobody. It goes on sending. */
 static void
 sequencer_deaf(struct sim *sim)
@@ -622,6 +656,7 @@ static const struct conformance_case cases[] = {
     {"clock-back", clock_back, 2, CONFORMANCE_AMNESIA},
     {"amnesia-after-outage", amnesia_after_outage, 2, CONFORMANCE_AMNESIA},
     {"disks-healed", disks_healed, 2, CONFORMANCE_DISK},
+    {"disks-slow", disks_slow, 12, CONFORMANCE_DISK | CONFORMANCE_GRID},
     {"large-behind", large_behind, 3, CONFORMANCE_LARGE},
 };
 
@@ -702,6 +737,17 @@ large_configure(struct sim_config *config)
 	o->checkpoint_interval = 2 * LARGE_OPERATIONS;
 }
 
+/* Set 0 is the default, which also stands in for options that the mode lacks. */
+static void
+options_vary(struct sim_config *config, uint64_t set)
+{
+	struct options *o = &config->options;
+	uint32_t accepts = config->protocol.protocol->accepts;
+	o->stable_leader = set == 1 && (accepts & ACCEPTS_STABLE_LEADER) != 0;
+	o->tentative = set == 1 && (accepts & ACCEPTS_TENTATIVE) != 0;
+	o->instances = set == 2 && config->protocol.instances ? 2 : 1;
+}
+
 const struct conformance_case *
 conformance_at(uint32_t index)
 {
@@ -727,7 +773,7 @@ bool
 conformance_run(const struct conformance_run *run, struct sim_report *report)
 {
 	static const struct sim_script script = {NULL, on_message, on_event, on_end};
-	static const struct sim_surroundings around = {
+	struct sim_surroundings around = {
 	    .delay_min_ns = 20 * US,
 	    .delay_spread_ns = 60 * US,
 	    .service_ns = 2 * US,
@@ -738,6 +784,11 @@ conformance_run(const struct conformance_run *run, struct sim_report *report)
 	    .bounded = true,
 	};
 	uint32_t flags = run->what->flags;
+	bool grid = (flags & CONFORMANCE_GRID) != 0;
+	if (grid && run->point > (uint64_t)OPTION_SETS * SLOW_SPEEDS) {
+		*report = (struct sim_report){0};
+		return false;
+	}
 	struct sim_config config;
 	check(sim_config_make(&config, run->mode, 1));
 	struct options *o = &config.options;
@@ -749,12 +800,16 @@ conformance_run(const struct conformance_run *run, struct sim_report *report)
 	o->app_memory_mib = 1;
 	o->view_timeout_ns = TIMEOUT_NS;
 	o->sequencers = o->sequencers > 0 ? 2 : 0;
-	if ((flags & CONFORMANCE_SPEED) == 0)
+	/* Each retry takes a slot there, so a tiny log or journal would never catch up. */
+	around.journal_roomy = grid && o->sequencers > 0;
+	if ((flags & CONFORMANCE_SPEED) == 0 && !around.journal_roomy)
 		o->checkpoint_interval = INTERVAL;
 	if (o->mode->durable && ((flags & CONFORMANCE_DISK) != 0 || run->variant % 2 == 1))
 		o->data = "disk";
 	if ((flags & CONFORMANCE_LARGE) != 0)
 		large_configure(&config);
+	if (grid)
+		options_vary(&config, (run->point - 1) % OPTION_SETS);
 	config.seed = run->seed;
 	config.preset = PRESET_NONE;
 	config.drawn = false;
@@ -769,5 +824,5 @@ conformance_run(const struct conformance_run *run, struct sim_report *report)
 	config.drive = drive;
 	play = (struct play){.run = run};
 	sim_run(&config, report);
-	return play.reached;
+	return grid || play.reached;
 }

@@ -19,6 +19,7 @@ enum conformance_flags {
 	CONFORMANCE_SPEED = 1 << 6,	/* measures latency, with the default checkpoint interval */
 	CONFORMANCE_LARGE = 1 << 7,	/* operations take hundreds of frames */
 	CONFORMANCE_BYZANTINE = 1 << 8, /* only applies where replicas may lie */
+	CONFORMANCE_GRID = 1 << 9,	/* points select options and the size of the fault */
 };
 
 struct conformance_case {

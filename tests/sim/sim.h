@@ -129,6 +129,7 @@ struct sim_surroundings {
 	uint32_t inbox_max;  /* datagrams in a receive queue; 0: SIM_INBOX_MAX */
 	bool clocks_reset;   /* a restart sets the timer clock anew */
 	bool polls_back_off; /* idle replicas poll their disks less and less often */
+	bool journal_roomy;  /* its buffers are a product's, not so small that they fill often */
 	bool bounded; /* timeouts suit the network and the disks, so sim_service.c judges the run */
 };
 
@@ -617,5 +618,13 @@ void lie_rerun_free(struct sim *sim);
 void trace_message(
     struct sim *sim, uint16_t from, uint16_t to, const struct packet *packet, const char *verdict);
 void trace_note(struct sim *sim, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Of a journal's buffer: two of the largest records, so that the journal is often full. */
+static inline uint32_t
+sim_block_size(const struct sim *sim, uint32_t record_size)
+{
+	bool raised = sim->around.journal_roomy && 2 * record_size < PLAN_BLOCK_SIZE_MIN;
+	return raised ? PLAN_BLOCK_SIZE_MIN : 2 * record_size;
+}
 
 #endif

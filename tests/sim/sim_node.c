@@ -34,7 +34,6 @@ enum {
 	POLL_NS = 10000,
 	POLL_DOUBLINGS_MAX = 10,
 	DISK_ID = 0x5eed,
-	DISK_BLOCK_MESSAGES = 2,
 	DISK_BLOCKS = 6,
 	DISK_SNAPSHOT_MIN = 16384,
 };
@@ -360,7 +359,7 @@ archive_config(struct sim_node *node, char *error)
 	};
 	archive.create = create;
 	archive.journal_size = plan_journal_size(p, sim->config->protocol.protocol);
-	archive.block_size = DISK_BLOCK_MESSAGES * (archive.message_size_max + PLAN_RECORD_HEAD);
+	archive.block_size = sim_block_size(sim, archive.message_size_max + PLAN_RECORD_HEAD);
 	archive.blocks_count = DISK_BLOCKS;
 	plan_feeds(&archive, sim->config->protocol.protocol, node->pillars_count);
 	/* In a fifth of the runs not before the journal is full. */

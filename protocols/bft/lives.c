@@ -118,16 +118,19 @@ adoption_on_answer(struct lives *l, struct life *of, const struct life_answer *a
 }
 
 /*
- * A replica's lowest `executed` counts, and its latest `highest`. While the log grows, the latest
- * `executed` of the primary may always be beyond what any other replica has reported.
+ * A replica's lowest `executed` counts, and its greatest `highest`, so a replay takes nothing back.
+ * While the log grows, the latest `executed` of the primary may always be beyond what any other
+ * replica has reported.
  */
 static void
 answer_keep(struct lives *l, uint16_t replica, struct life_answer answer)
 {
 	struct life_answer *kept = &l->of[replica].answer;
 	answer.highest = max_u64(answer.highest, answer.executed);
-	if ((l->answered & replica_bit(replica)) != 0)
+	if ((l->answered & replica_bit(replica)) != 0) {
 		answer.executed = min_u64(answer.executed, kept->executed);
+		answer.highest = max_u64(answer.highest, kept->highest);
+	}
 	l->answered |= replica_bit(replica);
 	*kept = answer;
 }

@@ -26,6 +26,9 @@ recover_on_status(struct pbft *r, uint16_t peer, const struct status_body *b)
 	    .view = b->entered,
 	    .question = b->adopting != 0 ? b->nonce : 0,
 	};
+	/* Within a life the view only grows: a lower one is from a late or replayed answer. */
+	if ((r->lives.answered & replica_bit(peer)) != 0)
+		answer.view = max_u64(answer.view, r->lives.of[peer].answer.view);
 	/* Others refuse a VIEW-CHANGE under the old number, so the next tick sends another. */
 	if (lives_on_answer(&r->lives, peer, &answer) && !r->active)
 		r->changes.now[r->me.config.self].view = 0;
@@ -63,10 +66,9 @@ recover_check(struct pbft *r, struct outbox *out)
 	if (r->checkpoints.stable < r->recovery)
 		return;
 	if (!views_fit(r)) {
-		/* The estimate is older than the present view: the log has to pass its beginning.
-		 */
+		/* The present view began after the estimate: the log has to pass that point. */
 		if (new_view_begun(r, UINT64_MAX) != 0)
-			recover_anew(r);
+			r->recovery = r->checkpoints.stable + r->window_log;
 		return;
 	}
 	r->silent = false;

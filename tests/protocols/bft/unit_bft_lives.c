@@ -276,6 +276,24 @@ estimate_is_found_while_the_log_grows(void)
 	CU_ASSERT_EQUAL(executed, 110);
 }
 
+/* The first answers give no estimate, and a liar repeats them after the later ones. */
+static void
+estimate_is_found_despite_replays(void)
+{
+	const uint16_t others[] = {0, B, LIAR};
+	const uint64_t tops[] = {100, 120, 100};
+	uint64_t executed = 0;
+	rig_open();
+	rig.a.lives.own = 9;
+	for (uint32_t i = 0; i < 9; i++) {
+		struct life_answer answer = {
+		    .echo = 9, .executed = tops[i / 3] + (i % 3 == 0 ? 10 : 0)};
+		lives_on_answer(&rig.a.lives, others[i % 3], &answer);
+	}
+	CU_ASSERT_TRUE(lives_estimate(&rig.a.lives, &executed));
+	CU_ASSERT_EQUAL(executed, 110);
+}
+
 static uint64_t
 question_goes(void)
 {
@@ -373,6 +391,7 @@ static const struct unit_story stories[] = {
     {"others are shown why", others_are_shown_why},
     {"answers of former lives are void", answers_of_former_lives_are_void},
     {"an estimate is found while the log grows", estimate_is_found_while_the_log_grows},
+    {"and although old answers are replayed", estimate_is_found_despite_replays},
     {"adoption needs a quorum", adoption_needs_a_quorum},
     {"lists tell all", lists_tell_all},
     {"lists are checked", lists_are_checked},

@@ -575,6 +575,81 @@ forgotten_view_is_endorsed(void)
 	forgotten_view_is_shown(true);
 }
 
+/* The victim restarts and is cut off once it has its estimate. Returns the answers so far. */
+static const struct packet *
+answers_record(void)
+{
+	static struct packet answers[BFT_REPLICAS_MAX];
+	rig_open(2, false);
+	rig.cut_off = replica_bit(VICTIM);
+	rig_start(VICTIM, true);
+	rig_wait(2);
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++) {
+		if (i == VICTIM)
+			continue;
+		rig_give(i, rig.nodes[VICTIM].last[PBFT_LIFE]);
+		rig_give(i, rig.nodes[VICTIM].last[PBFT_STATUS]);
+		answers[i] = rig.nodes[i].last[PBFT_STATUS];
+		rig_give(VICTIM, answers[i]);
+	}
+	rig_wait(PBFT_TICKS_PER_TIMEOUT);
+	CU_ASSERT_NOT_EQUAL_FATAL(RIG_REPLICA(VICTIM)->recovery, 0);
+	return answers;
+}
+
+/* The others go to view 1, the liar falls silent, and the victim is reconnected. */
+static void
+view_changes_meanwhile(void)
+{
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++) {
+		if (i != VICTIM)
+			view_leave(i, 1);
+	}
+	rig_wait(2);
+	rig.cut_off = replica_bit(LIAR);
+}
+
+/* The old answers of `senders` reach the victim again after each new one, or before it. */
+static void
+answers_replay(const struct packet *answers, uint64_t senders, bool before)
+{
+	for (uint32_t i = 0; i < 4 * 100 * PBFT_TICKS_PER_TIMEOUT; i++) {
+		rig.now_ns += TICK_NS / 4;
+		for (uint16_t j = 0; j < rig.config.replicas_count; j++)
+			node_work(&rig.nodes[j]);
+		if (!before)
+			rig_deliver();
+		for (uint64_t left = senders; left != 0; left &= left - 1)
+			node_hear(&rig.nodes[VICTIM], &answers[__builtin_ctzll(left)], false);
+		rig_deliver();
+	}
+	CU_ASSERT_EQUAL(RIG_REPLICA(PEER)->me.view, 1);
+	CU_ASSERT_EQUAL(RIG_REPLICA(VICTIM)->me.view, 1);
+	CU_ASSERT_FALSE(RIG_REPLICA(VICTIM)->silent);
+}
+
+/* Three answers from view 0 are no quorum, and the two others are not f + 1. */
+static void
+answers_of_a_lower_view_are_replayed(void)
+{
+	const struct packet *answers = answers_record();
+	view_changes_meanwhile();
+	rig.lossy = 1ull << PBFT_NEW_VIEW;
+	answers_replay(answers, replica_bit(4) | replica_bit(5) | replica_bit(6), false);
+}
+
+/* View 1 begins beyond the estimate and the stable checkpoint, and the cluster is idle. */
+static void
+answers_of_a_shorter_log_are_replayed(void)
+{
+	const struct packet *answers = answers_record();
+	for (uint64_t i = 0; i <= RIG_REPLICA(VICTIM)->recovery; i++)
+		liar_proposes();
+	view_changes_meanwhile();
+	rig.lossy = 1ull << PBFT_NEW_VIEW;
+	answers_replay(answers, member_others(rig.nodes[VICTIM].me) & ~replica_bit(LIAR), true);
+}
+
 static const struct unit_story stories[] = {
     {"an old STATUS does not displace a new one", status_is_replayed},
     {"a FETCH counts only where it was sent", fetch_is_replayed},
@@ -594,6 +669,8 @@ static const struct unit_story stories[] = {
     {"a former life's ENTERED does not undo a write", former_life_has_entered},
     {"nor does it lead a recovering replica into a forgotten view", forgotten_view_is_told},
     {"nor does a former life's ENDORSE", forgotten_view_is_endorsed},
+    {"old answers do not hide the present view", answers_of_a_lower_view_are_replayed},
+    {"nor keep the log short of its beginning", answers_of_a_shorter_log_are_replayed},
 };
 
 UNIT_MAIN("pbft_replays", stories)

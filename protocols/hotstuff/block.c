@@ -11,19 +11,18 @@ block_head_size_max(uint32_t quorum)
 }
 
 /*
- * How its view was entered: by the QC of the view before, or by a TC that leads
- * there. One of them, never both: there is one way to write a block. With leaders that
+ * How its view was entered: by the QC of the view before, or by a TC.
+ * One of them, never both: there is one way to write a block. With leaders that
  * stay, the QC may be of a later view than the TC, of which others heard late.
  */
 static bool
-entry_is_proven(const struct member *me, const struct proposal *p)
+entry_is_proven(const struct proposal *p)
 {
 	uint64_t view = p->head.view;
 	if (p->head.has_tc == 0)
 		return p->head.justify.view + 1 == view;
 	return p->head.has_tc == 1 && p->head.justify.view + 1 != view &&
-	       tc_is_shown(&p->tc, &p->head.justify) &&
-	       hotstuff_view_after(&me->config, p->tc.head.view) == view;
+	       tc_is_shown(&p->tc, &p->head.justify);
 }
 
 /* A link takes the room of the TC or of the batch, so the largest block stays as large. */
@@ -36,7 +35,7 @@ link_read(struct reader *reader, struct proposal *p)
 }
 
 bool
-block_read(const struct member *me, const struct message *m, struct proposal *p)
+block_read_accepted(const struct member *me, const struct message *m, struct proposal *p)
 {
 	struct reader reader = {m->body, m->body_size};
 	if (!reader_take(&reader, &p->head, sizeof(p->head)))
@@ -57,7 +56,15 @@ block_read(const struct member *me, const struct message *m, struct proposal *p)
 		return false;
 	p->batch = reader.at;
 	p->batch_size = reader.left;
-	return p->batch_size <= me->config.batch_size_max && entry_is_proven(me, p);
+	return p->batch_size <= me->config.batch_size_max && entry_is_proven(p);
+}
+
+bool
+block_read(const struct member *me, const struct message *m, struct proposal *p)
+{
+	return block_read_accepted(me, m, p) &&
+	       (p->head.has_tc == 0 ||
+		   hotstuff_view_after(&me->config, p->tc.head.view) == p->head.view);
 }
 
 /* ---- places ------------------------------------------------------------------------ */

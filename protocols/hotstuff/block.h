@@ -34,6 +34,11 @@ uint32_t block_head_size_max(uint32_t quorum);
  * entered). Signatures are not proven, requests not looked at.
  */
 bool block_read(const struct member *me, const struct message *m, struct proposal *p);
+/*
+ * The same for a block from the journal, or one that a QC names. It may be older than a change of
+ * --stable-leader, so its TC need not lead to its view by today's rule.
+ */
+bool block_read_accepted(const struct member *me, const struct message *m, struct proposal *p);
 
 /* A block that has a place. A free place keeps `digest32` and `justify` of its last block. */
 struct block {

@@ -254,7 +254,7 @@ hotstuff_remember_on_block(struct hotstuff *r, const struct message *m, struct o
 		displaced_remove(r, m->header->digest);
 	if (m->header->type == HOTSTUFF_BLOCK && m->body_size == 0)
 		committed_take(r, m->header->digest, out);
-	if (!block_read(&r->me, m, &p))
+	if (!block_read_accepted(&r->me, m, &p))
 		return;
 	if (proven && p.head.has_tc)
 		pacemaker_on_tc(r, &p.tc, out);

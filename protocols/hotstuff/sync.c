@@ -468,7 +468,7 @@ sync_screen_block(const struct hotstuff *r, const struct message *m, struct clai
 	const struct message_header *h = m->header;
 	struct proposal p;
 	if (h->proof != PROOF_NONE || !is_wanted(r, h->digest, claims) ||
-	    tree_find(&r->tree, h->digest) != NULL || !block_read(&r->me, m, &p) ||
+	    tree_find(&r->tree, h->digest) != NULL || !block_read_accepted(&r->me, m, &p) ||
 	    requests_screen_batch(&r->requests, p.batch, p.batch_size, NULL) == VERDICT_DROP)
 		return VERDICT_DROP;
 	claims_add_digest(claims, m->body, m->body_size, h->digest);
@@ -482,7 +482,7 @@ sync_on_block(struct hotstuff *r, const struct message *m, struct outbox *out)
 	struct want *w = want_find(r, m->header->digest);
 	struct proposal p;
 	if (w == NULL || tree_find(&r->tree, m->header->digest) != NULL ||
-	    !block_read(&r->me, m, &p) || p.head.height != w->height)
+	    !block_read_accepted(&r->me, m, &p) || p.head.height != w->height)
 		return;
 	w->height = 0;
 	if (p.head.height < r->committed || p.head.height > height_max(r))

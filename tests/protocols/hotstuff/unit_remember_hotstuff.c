@@ -27,6 +27,7 @@ static struct hotstuff *r;
 static struct outbox out;
 static uint64_t envelopes[SENDS][RECORD_SIZE / 8];
 static uint64_t now_ns;
+static bool stable_leader;
 static uint32_t batch_size; /* of the blocks that are heard; all zeros */
 
 static uint32_t
@@ -66,6 +67,7 @@ open_replica(void)
 	    .instances_count = 1,
 	    .slots_count = 4,
 	    .durable = true,
+	    .stable_leader = stable_leader,
 	    .protocol_proof = PROOF_VECTOR,
 	    .request_proof = PROOF_VECTOR,
 	    .reply_proof = PROOF_MAC,
@@ -587,7 +589,34 @@ a_restatement_keeps_what_is_committed_below_a_gap(void)
 	free(r);
 }
 
+/* Block 3 has a TC that would lead to another view now. It is replayed, or lost and fetched. */
+static void
+blocks_outlast_a_change_of_stable_leader(void)
+{
+	struct block_head head = {.view = 3, .height = 2, .justify = qc_of(1)};
+	for (uint32_t fetched = 0; fetched < 2; fetched++) {
+		begin();
+		hear_block(1, 0, 1);
+		if (!fetched)
+			hear_head(head, NULL, 3);
+		for (uint8_t view = 4; view <= 7; view++) {
+			struct block_head next = {
+			    .view = view, .height = view - 1u, .justify = qc_of(view - 1u)};
+			next.justify.height--;
+			hear_head(next, NULL, view);
+		}
+		stable_leader = true;
+		crash_after(records_count);
+		stable_leader = false;
+		if (fetched)
+			hear_as(HOTSTUFF_BLOCK, head, NULL, 3);
+		CU_ASSERT_EQUAL(r->committed, 3);
+		free(r);
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"blocks outlast a change of --stable-leader", blocks_outlast_a_change_of_stable_leader},
     {"a restatement keeps what is committed below a gap",
 	a_restatement_keeps_what_is_committed_below_a_gap},
     {"replay makes room for a batch without a loss", replay_makes_room_for_a_batch_without_a_loss},

@@ -90,8 +90,7 @@ complaints_tick(struct vr *r, struct outbox *out)
 	    vr_leads(r) || r->wanted > r->me.view || !helps)
 		r->complaints.last_ns = 0;
 	uint64_t since_ns = max_u64(r->complaints.first_ns, r->vitals.peers[vr_primary(r)].fit_ns);
-	if (r->complaints.last_ns != 0 &&
-	    r->me.now_ns - since_ns > backoff_timeout_ns(&r->backoff, &r->me))
+	if (r->complaints.last_ns != 0 && r->me.now_ns - since_ns > r->me.config.view_timeout_ns)
 		vr_view_want(r, out);
 }
 

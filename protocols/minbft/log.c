@@ -187,7 +187,7 @@ minbft_log_store(struct minbft *r, const struct event *event, uint32_t first, st
 	b->timely = m->own || requests_hold(&r->requests, &batch, out);
 	b->authentic =
 	    (all || b->timely) && requests_are_simple(&r->requests, batch.data, batch.size);
-	r->untimely = b->authentic && !b->timely;
+	r->untimely |= b->authentic && !b->timely;
 	r->figures.refused += !b->authentic;
 	memcpy(b->digest32, m->header->digest, 32);
 	memcpy(minbft_log_bytes(r, s, b), m->body, m->body_size);

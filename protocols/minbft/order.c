@@ -298,9 +298,11 @@ minbft_order_on_executed(struct minbft *r, const struct executed *e, struct outb
 	check(e->seq == r->executed + 1);
 	r->executed = e->seq;
 	r->progress_ns = r->me.now_ns;
-	if (minbft_active(r))
+	if (minbft_active(r)) {
+		r->untimely = false;
 		backoff_on_progress(
 		    &r->backoff, &r->me, BACKOFF_EASE_BATCHES, TIMEOUT_HOPS * r->figures.commit_ns);
+	}
 	if (e->state_digest32 != NULL)
 		minbft_checkpoint_taken(r, e->seq, e->state_digest32, out);
 	r->news = true;

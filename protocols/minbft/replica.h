@@ -234,7 +234,7 @@ struct minbft {
 	uint64_t full_ns; /* when f + 1 had left for said.change; 0: not yet */
 	bool futile;	  /* the view has visibly failed, so more time does not help */
 	bool isolated;	  /* no quorum with usable clocks is heard, so no other view helps either */
-	bool untimely;	  /* the last batch received was refused for its time */
+	bool untimely;	  /* a batch was refused for its time since the view last made progress */
 	struct backoff backoff;
 	uint64_t tick_ns;
 	uint64_t tick_at_ns;

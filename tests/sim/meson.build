@@ -276,6 +276,14 @@ endif
 test('sim_pillar_sends_in_order', sim_here,
   args: ['-m', 'hotstuff', '--faults', 'swarm', '--seed', '3000047', '--quiet'],
   suite: ['sim', 'simulated'], env: untouched)
+# A replica 30 views behind asks for a view, and the only other one follows a dead primary.
+test('sim_vr_stale_complaint', sim_here,
+  args: ['-m', 'vr', '--faults', 'swarm', '--seed', '8000179', '--quiet'],
+  suite: ['sim', 'simulated'], env: untouched)
+# After 56 failed views, an empty batch follows those of a primary whose clock is wrong.
+test('sim_minbft_wrong_clock_after_outage', sim_here,
+  args: ['-m', 'minbft-simulated', '--faults', 'swarm-lies', '--seed', '8000155', '--quiet'],
+  suite: ['sim', 'simulated'], env: untouched)
 # The cluster is idle for a while before the leader has taken enough samples of its slow disk.
 test('sim_slow_disk_across_idle_time', sim_here,
   args: ['-m', 'pbft', '--faults', 'swarm', '--seed', '4000071', '--quiet'],

@@ -327,8 +327,7 @@ status_on_message(struct pbft *r, const struct message *m)
 		if (m->header->view == r->me.view)
 			p->answer_changes &= ~b.changes;
 	}
-	/* One that recovers, too, knows too little: see lives.h. */
-	p->answer_status = b.nonce != 0 && !r->silent;
+	p->answer_status = b.nonce != 0;
 	p->answer_stable = b.stable < checkpoints_voted(&r->checkpoints);
 	uint64_t base = log_base(r);
 	p->answer_seq = (b.executed > base && b.executed < UINT64_MAX / 2 ? b.executed : base) + 1;
@@ -416,6 +415,16 @@ views_answer(struct pbft *r, struct peer *p, uint64_t to, struct outbox *out)
 	return false;
 }
 
+/*
+ * A recovery relies on answers that reach every checkpoint that their senders have voted for. One
+ * that recovers, too, knows too little (lives.h), and a failed undo leads back for a while.
+ */
+static bool
+position_is_telling(const struct pbft *r)
+{
+	return !r->silent && replica_done(r) >= checkpoints_voted(&r->checkpoints);
+}
+
 /* One step's share of what others are owed. */
 void
 status_answer(struct pbft *r, struct outbox *out)
@@ -426,9 +435,10 @@ status_answer(struct pbft *r, struct outbox *out)
 	uint32_t sent = 0;
 	if (views_answer(r, p, to, out))
 		return;
-	if (p->answer_status) {
+	bool asked = p->answer_status;
+	p->answer_status = false;
+	if (asked && position_is_telling(r)) {
 		/* Alone, for it may be large. */
-		p->answer_status = false;
 		status_send(r, to, p->status.nonce, out);
 		return;
 	}

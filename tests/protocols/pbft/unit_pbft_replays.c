@@ -650,6 +650,49 @@ answers_of_a_shorter_log_are_replayed(void)
 	answers_replay(answers, member_others(rig.nodes[VICTIM].me) & ~replica_bit(LIAR), true);
 }
 
+/* The replica leaves its view, cannot undo its tentative batch, and begins to redo its log. */
+static void
+undo_fails(uint16_t replica)
+{
+	struct node *node = &rig.nodes[replica];
+	struct event failed = {.type = EVENT_STATE, .now_ns = rig.now_ns};
+	CU_ASSERT_NOT_EQUAL_FATAL(RIG_REPLICA(replica)->tentative.seq, 0);
+	failed.moved.seq = RIG_REPLICA(replica)->tentative.seq;
+	view_change_begin(RIG_REPLICA(replica), 1, "%lu %lu %lu", outbox_open(node));
+	pbft_replica.step(node->me, &failed, outbox_open(node));
+	CU_ASSERT_EQUAL_FATAL(RIG_REPLICA(replica)->executed, 0);
+}
+
+/* Only the primary has seen the first checkpoint become stable. Then it loses its memory. */
+static void
+redone_log_lowers_no_estimate(void)
+{
+	const uint16_t primary = 0;
+	rig_open(1, false);
+	rig.config.tentative = true;
+	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
+		rig_start(i, false);
+	rig.cut_off = replica_bit(VICTIM);
+	rig.lossy = 1ull << BFT_CHECKPOINT;
+	for (uint32_t i = 0; i < rig.config.checkpoint_interval; i++)
+		liar_proposes();
+	rig_give(primary, rig.nodes[PEER].last[BFT_CHECKPOINT]);
+	rig_give(primary, rig.nodes[WITNESS].last[BFT_CHECKPOINT]);
+	uint64_t votable = 3ull * rig.config.checkpoint_interval;
+	CU_ASSERT_TRUE_FATAL(log_votable(RIG_REPLICA(primary), votable));
+	rig.lossy |= 1ull << PBFT_COMMIT;
+	liar_proposes();
+	undo_fails(PEER);
+	undo_fails(WITNESS);
+	rig.cut_off = 0;
+	rig_start(primary, true);
+	rig_wait(4);
+	for (uint16_t i = PEER; i <= (uint16_t)WITNESS; i++)
+		node_step(&rig.nodes[i], (struct event){.type = EVENT_STATE, .moved.done = true});
+	rig_wait(PBFT_TICKS_PER_TIMEOUT);
+	CU_ASSERT_TRUE(RIG_REPLICA(primary)->recovery >= votable);
+}
+
 static const struct unit_story stories[] = {
     {"an old STATUS does not displace a new one", status_is_replayed},
     {"a FETCH counts only where it was sent", fetch_is_replayed},
@@ -671,6 +714,7 @@ static const struct unit_story stories[] = {
     {"nor does a former life's ENDORSE", forgotten_view_is_endorsed},
     {"old answers do not hide the present view", answers_of_a_lower_view_are_replayed},
     {"nor keep the log short of its beginning", answers_of_a_shorter_log_are_replayed},
+    {"a log that is being redone lowers no estimate", redone_log_lowers_no_estimate},
 };
 
 UNIT_MAIN("pbft_replays", stories)

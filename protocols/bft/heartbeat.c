@@ -133,7 +133,10 @@ heartbeat_on_message(
 	}
 	if (!beat_is_current(h, header))
 		return;
+	if (h->heard == 0)
+		h->beating_ns = h->me->now_ns;
 	h->heard |= bit;
+	h->late &= ~bit;
 	h->heard_ns[header->sender] = h->me->now_ns;
 	h->disk_ns[header->sender] = header->seq;
 	h->alive = (header->view & FLAG_UNABLE) == 0 ? h->alive | bit : h->alive & ~bit;
@@ -150,19 +153,23 @@ heartbeat_disk_wait_ns(const struct heartbeat *h)
 	return SILENCE_WRITES * max_u64(h->disk_ns[h->me->config.self], writing_ns);
 }
 
-/*
- * Its heartbeats may wait for a disk that is slower than this replica's. Waiting for it costs
- * nothing while there is no quorum without it.
- */
+/* Its heartbeats may wait for a disk that is slower than this replica's. */
 static bool
-is_worth_waiting_for(const struct heartbeat *h, uint32_t replica, uint64_t silence_ns)
+disk_explains_silence(const struct heartbeat *h, uint32_t replica)
 {
 	const struct member *me = h->me;
 	uint64_t write_ns =
 	    min_u64(h->disk_ns[replica], me->config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX);
-	return quorum_count(h->heard & h->alive & ~replica_bit(replica)) + 1 < me->quorum &&
-	       silence_ns <
-		   SILENCE_TIMEOUTS * me->config.view_timeout_ns + SILENCE_WRITES * write_ns;
+	return me->now_ns - h->heard_ns[replica] <
+	       SILENCE_TIMEOUTS * me->config.view_timeout_ns + SILENCE_WRITES * write_ns;
+}
+
+/* Waiting for it, even as a leader, costs nothing while there is no quorum without it. */
+static bool
+is_worth_waiting_for(const struct heartbeat *h, uint32_t replica)
+{
+	return quorum_count(h->heard & h->alive & ~replica_bit(replica)) + 1 < h->me->quorum &&
+	       disk_explains_silence(h, replica);
 }
 
 /*
@@ -180,13 +187,32 @@ silence_judge(struct heartbeat *h)
 		uint32_t i = (uint32_t)__builtin_ctzll(left);
 		uint64_t heard_ns = h->heard_ns[i];
 		uint64_t silence_ns = me->now_ns - heard_ns;
-		if (silence_ns >= limit_ns && !is_worth_waiting_for(h, i, silence_ns))
+		if (silence_ns >= limit_ns && !is_worth_waiting_for(h, i))
 			h->heard &= ~replica_bit(i);
 		else
 			overdue |=
 			    silence_ns >= timeout_ns && h->sampled_ns < heard_ns + timeout_ns;
 	}
+	h->late |= h->alive & ~h->heard & member_others(me);
+	for (uint64_t left = h->late; left != 0; left &= left - 1) {
+		if (!disk_explains_silence(h, (uint32_t)__builtin_ctzll(left)))
+			h->late &= ~(left & -left);
+	}
 	return overdue;
+}
+
+/*
+ * Views may fail because others do not know how slow this disk is. The own timeout need not grow
+ * then: this replica hears everybody, and only follows the others from view to view.
+ */
+static bool
+sample_is_stale(const struct heartbeat *h, uint32_t backoff)
+{
+	uint64_t now_ns = h->me->now_ns;
+	uint64_t longest_ns = h->me->config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX;
+	bool lasting = h->heard != 0 && now_ns - h->beating_ns >= longest_ns;
+	return (lasting || backoff == BACKOFF_DOUBLINGS_MAX) &&
+	       now_ns - h->sampled_ns >= longest_ns;
 }
 
 void
@@ -198,13 +224,11 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 	h->alive &= heard;
 	h->slow &= heard;
 	bool writes = me->config.durable && status->progressed;
-	/* Views may fail because others do not know how slow this disk is. */
-	bool stale = me->config.durable && status->backoff == BACKOFF_DOUBLINGS_MAX &&
-		     me->now_ns - h->sampled_ns >= me->config.view_timeout_ns << status->backoff;
+	bool stale = me->config.durable && sample_is_stale(h, status->backoff);
 	if (overdue || stale ||
 	    (writes && (disk_is_doubtful(h) || ++h->ticks % TICKS_PER_PROBE == 0)))
 		disk_probe(h, out);
-	bool unable = status->recovering || quorum_count(heard) < me->quorum;
+	bool unable = status->recovering || quorum_count(heard | h->late) < me->quorum;
 	if (status->backoff > HEARTBEAT_BACKOFF_FREE || (writes && disk_is_doubtful(h))) {
 		h->asked_ns = me->now_ns;
 		beat(h, FLAG_ASKS | (unable ? FLAG_UNABLE : 0), out);

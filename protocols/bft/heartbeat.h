@@ -25,9 +25,11 @@ struct heartbeat {
 	uint32_t slow_count; /* consecutive samples in which the own disk was the slow one */
 	uint64_t heard;	     /* mask: other replicas that were recently heard */
 	uint64_t alive;	     /* mask: replicas that were recently heard, and can take part */
+	uint64_t late;	     /* mask: no longer alive, but their own disks may explain that */
 	uint64_t slow;	     /* mask: replicas that call their disk slow, this one included */
 	uint64_t sent_ns;
 	uint64_t asked_ns;   /* the last tick at which this replica wanted heartbeats */
+	uint64_t beating_ns; /* since when some other replica has been heard all the time */
 	uint64_t ticks;	     /* ticks with progress */
 	uint64_t probed_ns;  /* the start of the disk probe under way; 0: there is none */
 	uint64_t writing_ns; /* the start of the first probe since the last sample; 0: none */
@@ -58,12 +60,15 @@ void heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, 
 /* How long a message may wait for this replica's disk, as last measured; 0 without a disk. */
 uint64_t heartbeat_disk_wait_ns(const struct heartbeat *h);
 
-/* Are the `leaders` of a view alive, and a quorum, not counting those that have `left` it? */
+/*
+ * Are the `leaders` of a view alive, and a quorum, not counting those that have `left` it? The late
+ * ones count for the quorum: a liar that seems to stand in for them need not take part.
+ */
 static inline bool
 heartbeat_view_is_viable(const struct heartbeat *h, uint64_t leaders, uint64_t left)
 {
-	uint64_t present = h->alive & ~left;
-	return (leaders & ~present) == 0 && quorum_count(present) >= h->me->quorum;
+	return (leaders & ~(h->alive & ~left)) == 0 &&
+	       quorum_count((h->alive | h->late) & ~left) >= h->me->quorum;
 }
 
 /* The timeout of the present view under a single primary. `asked`: the views that replicas want. */

@@ -8,6 +8,7 @@ protocol_units += {
   'pbft_lives': files('unit_pbft_lives.c'),
   'pbft_proposals': files('unit_pbft_proposals.c'),
   'pbft_replays': files('unit_pbft_replays.c'),
+  'pbft_slow_disk': files('unit_pbft_slow_disk.c'),
 }
 protocol_scenarios += {
   'scenarios_changes': files('unit_scenarios_changes.c'),

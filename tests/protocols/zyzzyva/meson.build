@@ -7,6 +7,7 @@ protocol_units += {
   'zyzzyva_lives': files('unit_zyzzyva_lives.c'),
   'zyzzyva_proof': files('unit_zyzzyva_proof.c'),
   'zyzzyva_questions': files('unit_zyzzyva_questions.c'),
+  'zyzzyva_slow_disk': files('unit_zyzzyva_slow_disk.c'),
   'zyzzyva_view': files('unit_zyzzyva_view.c'),
   'zyzzyva_withheld': files('unit_zyzzyva_withheld.c'),
   'zyzzyva_word': files('unit_zyzzyva_word.c'),

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A liar sends prompt heartbeats but no votes, so each quorum needs the replica with a slow disk.
+ * Who includes this defines RIG_MACHINE, RIG_HEARTBEAT (the message type) and RIG_LEAVE (the
+ * function that sends a VIEW-CHANGE). Static; one thread.
+ */
+#ifndef OSKR_TESTS_BFT_SLOW_DISK_STORIES_H
+#define OSKR_TESTS_BFT_SLOW_DISK_STORIES_H
+
+#include "tests/protocols/bft/cluster_rig.h"
+
+enum {
+	LIAR = 0,
+	PEER = 1,
+	SLOW = 3,
+	TIMEOUT_NS = 16 * TICK_NS,
+	WRITE_NS = 15 * TIMEOUT_NS, /* the limit in docs/durability.md */
+	PATIENCE_TIMEOUTS = 3000,
+	HELD_MAX = 8192,
+};
+
+/* What the slow replica has sent waits here for the records that it kept before. */
+static struct {
+	uint64_t synced_ns; /* when all records so far are on disk */
+	uint32_t count;
+	uint32_t released;
+	uint64_t due_ns[HELD_MAX];
+	struct packet packets[HELD_MAX];
+} disk;
+
+static void
+packet_give(const struct packet *p, uint64_t to)
+{
+	for (to &= p->to & ~replica_bit(LIAR); to != 0; to &= to - 1)
+		node_hear(&rig.nodes[__builtin_ctzll(to)], p, __builtin_ctzll(to) == p->from);
+}
+
+/* New records begin a write, or go with the one after the write that is under way. */
+static void
+disk_write(void)
+{
+	if (rig.nodes[SLOW].journal_count != 0 && disk.synced_ns < rig.now_ns + WRITE_NS)
+		disk.synced_ns = max_u64(disk.synced_ns, rig.now_ns) + WRITE_NS;
+	for (uint32_t i = 0; i < rig.config.replicas_count; i++)
+		rig.nodes[i].journal_count = 0;
+}
+
+/* An own copy comes back at once, unless it is a probe of the disk. */
+static uint64_t
+held_for(const struct packet *p)
+{
+	if (p->from != SLOW)
+		return 0;
+	return p->header.type == RIG_HEARTBEAT ? UINT64_MAX : ~replica_bit(SLOW);
+}
+
+static void
+tick_pass(void)
+{
+	rig.now_ns += TICK_NS;
+	for (uint32_t i = LIAR + 1; i < rig.config.replicas_count; i++)
+		node_work(&rig.nodes[i]);
+	while (true) {
+		disk_write();
+		if (rig.delivered != rig.queued) {
+			const struct packet *p = &rig.queue[rig.delivered++ % QUEUE_MAX];
+			if ((held_for(p) & p->to) != 0) {
+				check(disk.count - disk.released < HELD_MAX);
+				disk.due_ns[disk.count % HELD_MAX] = disk.synced_ns;
+				disk.packets[disk.count++ % HELD_MAX] = *p;
+			}
+			packet_give(p, ~held_for(p));
+		} else if (disk.released != disk.count &&
+			   disk.due_ns[disk.released % HELD_MAX] <= rig.now_ns) {
+			const struct packet *p = &disk.packets[disk.released++ % HELD_MAX];
+			packet_give(p, held_for(p));
+		} else {
+			return;
+		}
+	}
+}
+
+static void
+liar_beats(uint64_t number)
+{
+	struct packet p =
+	    packet_forge(LIAR, (struct draft){.type = RIG_HEARTBEAT, .view = number << 8});
+	p.to = member_others(rig.nodes[LIAR].me);
+	packet_give(&p, p.to);
+}
+
+/* The liar leads view 0, and asks for `liars_view` unless that is 0. */
+static void
+write_is_executed(uint64_t liars_view)
+{
+	rig_open(1, true);
+	disk.synced_ns = disk.count = disk.released = 0;
+	rig.cut_off = replica_bit(LIAR);
+	rig_request(member_others(rig.nodes[LIAR].me));
+	if (liars_view != 0) {
+		struct outbox *out = outbox_open(&rig.nodes[LIAR]);
+		rig.nodes[LIAR].me->view = liars_view;
+		RIG_LEAVE((void *)rig.nodes[LIAR].me, out);
+		sends_queue(&rig.nodes[LIAR], out);
+	}
+	while (rig.now_ns / TIMEOUT_NS < PATIENCE_TIMEOUTS && rig.nodes[PEER].written == 0) {
+		liar_beats(rig.now_ns);
+		tick_pass();
+	}
+	CU_ASSERT_NOT_EQUAL(rig.nodes[PEER].written, 0);
+}
+
+static void
+liar_withholds_votes(void)
+{
+	write_is_executed(0);
+}
+
+static void
+liar_leaves_every_view(void)
+{
+	write_is_executed(1000000);
+}
+
+static const struct unit_story stories[] = {
+    {"a slow disk is waited for although a prompt liar seems to stand in", liar_withholds_votes},
+    {"and although that liar has left every view", liar_leaves_every_view},
+};
+
+#endif

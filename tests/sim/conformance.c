@@ -791,6 +791,9 @@ conformance_run(const struct conformance_run *run, struct sim_report *report)
 	}
 	struct sim_config config;
 	check(sim_config_make(&config, run->mode, 1));
+	/* Crash-tolerant modes lack the options of set 1, and have five replicas instead. */
+	if (grid && (run->point - 1) % OPTION_SETS == 1 && !config.protocol.byzantine)
+		check(sim_config_make(&config, run->mode, 2));
 	struct options *o = &config.options;
 	o->clients = CLIENTS;
 	o->batch = 1;

@@ -132,6 +132,10 @@ if get_option('b_sanitize') == 'none'
     test('conformance_' + run[0], conformance, args: ['-m', run[0], '-c', run[1], '-s', run[2]],
       suite: ['sim', 'simulated'], env: untouched)
   endforeach
+  # Four backups with idle disks repeat their questions to a primary with a slow one.
+  test('conformance_nopaxos', conformance,
+    args: ['-m', 'nopaxos', '-c', 'disks-slow', '-v', '0', '-p', '2'],
+    suite: ['sim', 'simulated'], env: untouched)
 endif
 # The primary dies after a certificate, and the client does not reach a replica that it needs.
 test('sim_zyzzyva_commit_relayed', sim_here,

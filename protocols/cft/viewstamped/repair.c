@@ -100,6 +100,13 @@ vr_repair_on_fetch(struct vr *r, const struct message_header *h, struct outbox *
 	}
 	if (!r->active && (vr_primary(r) != h->sender || note->ask != 0))
 		return;
+	struct peer *p = &r->peers[h->sender];
+	bool repeats = p->fetch.view == h->view && p->fetch.seq == h->seq;
+	if (repeats && vr_answer_is_queued(r, p->fetch.at_ns))
+		return;
+	p->fetch.view = h->view;
+	p->fetch.seq = h->seq;
+	p->fetch.at_ns = r->me.now_ns;
 	progress_owe(&r->progress, h->sender, (struct progress_range){h->seq, note->last});
 }
 

@@ -93,6 +93,12 @@ struct renewal_answer {
 struct peer {
 	uint64_t wanted; /* the view that it asked for last */
 	uint64_t wanted_ns;
+	uint64_t shown_ns; /* when a START-VIEW was last repeated to it */
+	struct {
+		uint64_t view;
+		uint64_t seq;
+		uint64_t at_ns;
+	} fetch; /* its last FETCH of entries that was answered */
 	struct {
 		uint64_t view; /* 0: none */
 		uint64_t last;
@@ -360,6 +366,16 @@ vr_order_on_progress(struct vr *r)
 	if (r->backoff.doublings > 0)
 		least_ns = max_u64(least_ns, VR_TIMEOUT_COMMITS * vitals_latency_ns(&r->vitals));
 	backoff_on_progress(&r->backoff, &r->me, BACKOFF_EASE_BATCHES, least_ns);
+}
+
+/*
+ * Does an answer that was sent at `sent_ns` still wait for a lagging disk? A peer whose own disk is
+ * idle repeats its question at the full rate, and more answers would only use up the envelopes.
+ */
+static inline bool
+vr_answer_is_queued(const struct vr *r, uint64_t sent_ns)
+{
+	return disk_lag_is_long(&r->vitals.lag, &r->me) && sent_ns >= r->vitals.lag.busy_ns;
 }
 
 /* ---- view.c ------------------------------------------------------------------------ */

@@ -252,6 +252,16 @@ vr_view_say(struct vr *r, struct outbox *out)
 }
 
 static void
+start_repeat(struct vr *r, uint16_t backup, struct outbox *out)
+{
+	struct peer *p = &r->peers[backup];
+	if (vr_answer_is_queued(r, p->shown_ns))
+		return;
+	p->shown_ns = r->me.now_ns;
+	vr_view_summarize(r, VR_START_VIEW, replica_bit(backup), out);
+}
+
+static void
 want_note(struct vr *r, const struct message_header *h)
 {
 	struct peer *p = &r->peers[h->sender];
@@ -265,7 +275,7 @@ vr_view_on_want(struct vr *r, const struct message_header *h, struct outbox *out
 	vr_probe_on_complaint(r);
 	if (r->active && h->view <= r->me.view) {
 		if (vr_leads(r))
-			vr_view_summarize(r, VR_START_VIEW, replica_bit(h->sender), out);
+			start_repeat(r, h->sender, out);
 		return;
 	}
 	want_note(r, h);
@@ -420,7 +430,7 @@ vr_view_on_change(struct vr *r, const struct message *m, struct outbox *out)
 	if (r->lost || h->view < r->me.view)
 		return;
 	if (r->active && h->view == r->me.view) {
-		vr_view_summarize(r, VR_START_VIEW, replica_bit(h->sender), out);
+		start_repeat(r, h->sender, out);
 		return;
 	}
 	if (r->hooks.needs_state != NULL && r->hooks.needs_state(r, m)) {

@@ -313,11 +313,15 @@ minbft_orderer(const struct minbft *r)
 	return minbft_active(r) ? replica_bit(minbft_primary(r, r->said.view)) : 0;
 }
 
-/* A replica that is up sends a STATUS about twice per view timeout, whatever the latency. */
+/*
+ * A replica that is up sends a STATUS about twice per view timeout, whatever the latency. But it
+ * waits for the sender's disk, which may be as slow as this one.
+ */
 static inline bool
 minbft_is_recent(const struct minbft *r, uint64_t status_ns)
 {
-	return r->awake_ns - status_ns <= 2 * r->me.config.view_timeout_ns;
+	return r->awake_ns - status_ns <=
+	       2 * r->me.config.view_timeout_ns + heartbeat_disk_wait_ns(&r->heartbeat);
 }
 
 /* To whom it says something by its counter first: see remember.c. */

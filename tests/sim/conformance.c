@@ -29,6 +29,7 @@ enum {
 	OUTPACED_ANSWERS = 5,
 	SLOW_ROUNDS = 10, /* of one operation per client: timeouts are halved again meanwhile */
 	SLOW_SPEEDS = 6,
+	SLOW_VIEWS_MAX = 4 * SLOW_ROUNDS,
 	OPTION_SETS = 3,
 };
 
@@ -446,8 +447,12 @@ disks_slow(struct sim *sim)
 	fault.amount = (fault.from == all ? all_timeouts : one_timeouts)[speed] * TIMEOUT_NS;
 	lose(sim, down[variant() / 2]);
 	uint32_t index = start(sim, fault);
+	uint64_t first = sim->view_common;
 	for (uint32_t i = 0; i < SLOW_ROUNDS; i++)
 		serve(sim, CLIENTS);
+	if (sim->options.mode->trusted && sim->view_common > first + SLOW_VIEWS_MAX)
+		sim_fail(sim, "views: %" PRIu64 " have used up counter values",
+		    sim->view_common - first);
 	stop(sim, index);
 	elapse(sim, 100 * TIMEOUT_NS);
 	connected(sim);

@@ -103,9 +103,19 @@ disk_probe(struct heartbeat *h, struct outbox *out)
 	out->sends[out->sends_count - 1].flags |= SEND_SYNCED;
 }
 
+/* How long a replica that has reported this disk latency may be silent. */
+static uint64_t
+silence_explained_ns(const struct heartbeat *h, uint64_t disk_ns)
+{
+	uint64_t timeout_ns = h->me->config.view_timeout_ns;
+	return SILENCE_TIMEOUTS * timeout_ns +
+	       SILENCE_WRITES * min_u64(disk_ns, timeout_ns << BACKOFF_DOUBLINGS_MAX);
+}
+
 /*
  * A liar could replay a heartbeat that says "unable", and so deny every view its long timeout. An
- * old number counts only while no new ones come, since the sender's clock may have been set back.
+ * old number counts only once a new one is overdue, since the sender's clock may have been set
+ * back.
  */
 static bool
 beat_is_current(struct heartbeat *h, const struct message_header *header)
@@ -113,8 +123,7 @@ beat_is_current(struct heartbeat *h, const struct message_header *header)
 	const struct member *me = h->me;
 	uint16_t from = header->sender;
 	if (question_is_newest(&h->newest[from], header->view >> NUMBER_SHIFT)) {
-		h->newest_until_ns[from] =
-		    me->now_ns + SILENCE_TIMEOUTS * me->config.view_timeout_ns;
+		h->newest_until_ns[from] = me->now_ns + silence_explained_ns(h, header->seq);
 		return true;
 	}
 	return me->now_ns >= h->newest_until_ns[from];
@@ -157,11 +166,7 @@ heartbeat_disk_wait_ns(const struct heartbeat *h)
 static bool
 disk_explains_silence(const struct heartbeat *h, uint32_t replica)
 {
-	const struct member *me = h->me;
-	uint64_t write_ns =
-	    min_u64(h->disk_ns[replica], me->config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX);
-	return me->now_ns - h->heard_ns[replica] <
-	       SILENCE_TIMEOUTS * me->config.view_timeout_ns + SILENCE_WRITES * write_ns;
+	return h->me->now_ns - h->heard_ns[replica] < silence_explained_ns(h, h->disk_ns[replica]);
 }
 
 /* Waiting for it, even as a leader, costs nothing while there is no quorum without it. */

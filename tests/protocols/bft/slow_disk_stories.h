@@ -17,6 +17,7 @@ enum {
 	WRITE_NS = 15 * TIMEOUT_NS, /* the limit in docs/durability.md */
 	PATIENCE_TIMEOUTS = 3000,
 	HELD_MAX = 8192,
+	UNABLE = 1 << 1, /* a flag of heartbeats */
 };
 
 /* What the slow replica has sent waits here for the records that it kept before. */
@@ -89,9 +90,18 @@ liar_beats(uint64_t number)
 	packet_give(&p, p.to);
 }
 
+/* What the slow replica said in an earlier outage, when its disk was fast and it heard nobody. */
+static void
+liar_replays(void)
+{
+	struct packet p = packet_forge(SLOW, (struct draft){.type = RIG_HEARTBEAT, .view = UNABLE});
+	p.to = member_others(rig.nodes[SLOW].me);
+	packet_give(&p, p.to);
+}
+
 /* The liar leads view 0, and asks for `liars_view` unless that is 0. */
 static void
-write_is_executed(uint64_t liars_view)
+write_is_executed(uint64_t liars_view, bool replays)
 {
 	rig_open(1, true);
 	disk.synced_ns = disk.count = disk.released = 0;
@@ -105,6 +115,8 @@ write_is_executed(uint64_t liars_view)
 	}
 	while (rig.now_ns / TIMEOUT_NS < PATIENCE_TIMEOUTS && rig.nodes[PEER].written == 0) {
 		liar_beats(rig.now_ns);
+		if (replays)
+			liar_replays();
 		tick_pass();
 	}
 	CU_ASSERT_NOT_EQUAL(rig.nodes[PEER].written, 0);
@@ -113,18 +125,26 @@ write_is_executed(uint64_t liars_view)
 static void
 liar_withholds_votes(void)
 {
-	write_is_executed(0);
+	write_is_executed(0, false);
 }
 
 static void
 liar_leaves_every_view(void)
 {
-	write_is_executed(1000000);
+	write_is_executed(1000000, false);
+}
+
+static void
+liar_replays_heartbeats(void)
+{
+	write_is_executed(0, true);
+	write_is_executed(1000000, true);
 }
 
 static const struct unit_story stories[] = {
     {"a slow disk is waited for although a prompt liar seems to stand in", liar_withholds_votes},
     {"and although that liar has left every view", liar_leaves_every_view},
+    {"and although it replays an old heartbeat during each write", liar_replays_heartbeats},
 };
 
 #endif

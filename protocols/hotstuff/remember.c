@@ -359,6 +359,21 @@ hotstuff_remember_on_state(struct hotstuff *r, const struct moved *moved, struct
 	apply_on_state(r, moved, out);
 }
 
+/*
+ * With --stable-leader its last TC led to the next tenure. Without, that view is out of reach, and
+ * a vote in any view before it would be unsafe.
+ */
+static void
+tenure_check(const struct hotstuff *r, struct outbox *out)
+{
+	uint64_t spoken = view_spoken(r);
+	if (!r->me.config.stable_leader && spoken > r->view && spoken % HOTSTUFF_TENURE == 0)
+		outbox_note(out,
+		    "stopped in a leader change, cannot vote before view %lu: "
+		    "serve a request with --stable-leader first",
+		    spoken, 0, 0);
+}
+
 /* The first event of the new life. The own vote is said again, also to be signed for TIMEOUTs. */
 void
 hotstuff_remember_resume(struct hotstuff *r, struct outbox *out)
@@ -368,6 +383,7 @@ hotstuff_remember_resume(struct hotstuff *r, struct outbox *out)
 	if (RULE(HOTSTUFF_PROPOSES_AGAIN))
 		r->led = view_spoken(r) + 1;
 	r->resumed_view = view_spoken(r) + 1;
+	tenure_check(r, out);
 	/*
 	 * Earlier records may have brought back a QC that was given up. Others refuse whatever
 	 * shows it, also a TC that they need to get to this view.

@@ -28,6 +28,7 @@ static struct outbox out;
 static uint64_t envelopes[SENDS][RECORD_SIZE / 8];
 static uint64_t now_ns;
 static bool stable_leader;
+static bool misconfigured;  /* the journal does not fit the options, so no invariant holds */
 static uint32_t batch_size; /* of the blocks that are heard; all zeros */
 
 static uint32_t
@@ -54,7 +55,8 @@ step(const struct event *event)
 	out.keeps_ready = RECORDS_MAX;
 	out.keep = event->now_ns != 0 ? keep : NULL;
 	hotstuff_replica.step(r, event, &out);
-	hotstuff_replica.audit(r);
+	if (!misconfigured)
+		hotstuff_replica.audit(r);
 }
 
 static void
@@ -96,6 +98,20 @@ qc_of(uint64_t view)
 	return head;
 }
 
+static struct tc_entry
+entry_of(uint16_t signer, uint64_t view, uint64_t high)
+{
+	struct message_header header = {
+	    .type = HOTSTUFF_TIMEOUT,
+	    .sender = signer,
+	    .proof = PROOF_SIGNATURE,
+	    .version = MESSAGE_VERSION,
+	    .view = view,
+	    .seq = high,
+	};
+	return (struct tc_entry){.header = header};
+}
+
 /* `link` is NULL where the block has none. */
 static void
 hear_as(uint8_t type, struct block_head head, const struct qc_head *link, uint8_t digest)
@@ -115,14 +131,7 @@ hear_as(uint8_t type, struct block_head head, const struct qc_head *link, uint8_
 		memcpy(at, &tc, sizeof(tc));
 		at += sizeof(tc);
 		for (uint16_t signer = 0; signer < 4; signer++) {
-			struct tc_entry entry = {.header = {
-						     .type = HOTSTUFF_TIMEOUT,
-						     .sender = signer,
-						     .proof = PROOF_SIGNATURE,
-						     .version = MESSAGE_VERSION,
-						     .view = view - 1,
-						     .seq = parent,
-						 }};
+			struct tc_entry entry = entry_of(signer, view - 1, parent);
 			if ((tc.signers >> signer & 1) == 0)
 				continue;
 			memcpy(at, &entry, sizeof(entry));
@@ -615,7 +624,45 @@ blocks_outlast_a_change_of_stable_leader(void)
 	}
 }
 
+static bool
+asks_for_stable_leader(void)
+{
+	for (uint32_t i = 0; i < out.notes_count; i++) {
+		if (strstr(out.notes[i].text, "--stable-leader") != NULL)
+			return true;
+	}
+	return false;
+}
+
+/* It has given up the next leader's first view, to which its TC leads only with the option. */
+static void
+a_leader_change_without_stable_leader_is_reported(void)
+{
+	struct tc_entry entries[QUORUM] = {entry_of(0, 2, 0), entry_of(2, 2, 0), entry_of(3, 2, 0)};
+	struct tc tc = {.head = {.view = 2, .signers = 0xd}, .entries = (const uint8_t *)entries};
+	stable_leader = true;
+	begin();
+	hear_block(1, 0, 1);
+	pacemaker_on_tc(r, &tc, &out);
+	for (uint32_t i = 0; i < 64 && r->given_up < HOTSTUFF_TENURE; i++) {
+		now_ns += TIMEOUT_NS;
+		step(&(struct event){.type = EVENT_TIMEOUT, .now_ns = now_ns, .frontier = 5});
+	}
+	for (uint32_t i = 0; i < 2; i++) {
+		stable_leader = i == 1;
+		misconfigured = !stable_leader;
+		crash_after(records_count);
+		CU_ASSERT_EQUAL(r->voted, HOTSTUFF_TENURE);
+		CU_ASSERT_EQUAL(r->view, stable_leader ? HOTSTUFF_TENURE : 3);
+		CU_ASSERT_EQUAL(asks_for_stable_leader(), !stable_leader);
+	}
+	stable_leader = false;
+	free(r);
+}
+
 static const struct unit_story stories[] = {
+    {"a leader change without --stable-leader is reported",
+	a_leader_change_without_stable_leader_is_reported},
     {"blocks outlast a change of --stable-leader", blocks_outlast_a_change_of_stable_leader},
     {"a restatement keeps what is committed below a gap",
 	a_restatement_keeps_what_is_committed_below_a_gap},

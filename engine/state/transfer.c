@@ -21,8 +21,9 @@
 enum {
 	STAY_PATIENCES = 8, /* the time that a target is given at first */
 	STAY_DOUBLINGS_MAX = 16,
-	STRIKES_SHIFT_MAX = 6, /* left out for 64 s at most */
-	EXPIRY_FACTOR = 4,     /* a fetch lasts this many timeouts, though blocks trickle */
+	SLOW_DOUBLINGS_MAX = 4, /* of TIMEOUT_NS_MAX, for a peer whose answers come even later */
+	STRIKES_SHIFT_MAX = 6,	/* left out for 64 s at most */
+	EXPIRY_FACTOR = 4,	/* a fetch lasts this many timeouts, though blocks trickle */
 	PEER_NONE = TRANSFER_PEERS_MAX,
 	HEADER_SIZE = sizeof(struct message_header),
 };
@@ -162,6 +163,20 @@ transfer_holds_expire(struct transfer *t, uint64_t now_ns)
 
 /* ---- what comes in ----------------------------------------------------- */
 
+static uint64_t
+ask_timeout_ns_max(const struct transfer_ask *ask)
+{
+	return TIMEOUT_NS_MAX << ask->slow_doublings;
+}
+
+/* Does a late answer show that even the longest timeout is too short for this peer? */
+static bool
+answer_is_too_slow(const struct transfer_ask *ask, uint64_t number)
+{
+	return number < ask->number && ask->timeout_ns == ask_timeout_ns_max(ask) &&
+	       ask->slow_doublings < SLOW_DOUBLINGS_MAX;
+}
+
 static bool
 fetch_valid(const struct message *m)
 {
@@ -194,7 +209,9 @@ transfer_screen(const struct transfer *t, const struct message *m, struct claims
 			return VERDICT_DROP;
 	} else {
 		/* Numbers only grow: what is not the last fetch's answer never will be. */
-		if (h->type != MESSAGE_BLOCKS || h->view != t->asks[h->sender].number ||
+		const struct transfer_ask *ask = &t->asks[h->sender];
+		if (h->type != MESSAGE_BLOCKS ||
+		    (h->view != ask->number && !answer_is_too_slow(ask, h->view)) ||
 		    !blocks_valid(m, &head))
 			return VERDICT_DROP;
 	}
@@ -237,10 +254,8 @@ ask_release(struct transfer *t, struct transfer_ask *ask)
 static void
 ask_disappointed(uint64_t now_ns, struct transfer_ask *ask)
 {
-	ask->timeout_ns *= 2;
-	if (ask->timeout_ns > TIMEOUT_NS_MAX)
-		ask->timeout_ns = TIMEOUT_NS_MAX;
-	ask->rest_ns = now_ns + ask->timeout_ns;
+	ask->timeout_ns = earlier(2 * ask->timeout_ns, ask_timeout_ns_max(ask));
+	ask->rest_ns = now_ns + earlier(ask->timeout_ns, TIMEOUT_NS_MAX);
 }
 
 /* A block came: patience is four times what it took. Trickling prolongs nothing for ever. */
@@ -251,7 +266,9 @@ ask_pleased(struct transfer *t, uint64_t now_ns, struct transfer_ask *ask)
 		uint64_t timeout_ns = 4 * (now_ns - ask->sent_ns);
 		if (timeout_ns < t->timeout_ns_min)
 			timeout_ns = t->timeout_ns_min;
-		ask->timeout_ns = timeout_ns < TIMEOUT_NS_MAX ? timeout_ns : TIMEOUT_NS_MAX;
+		if (timeout_ns < TIMEOUT_NS_MAX)
+			ask->slow_doublings = 0;
+		ask->timeout_ns = earlier(timeout_ns, ask_timeout_ns_max(ask));
 		ask->useful = true;
 	}
 	uint64_t end_ns = ask->sent_ns + EXPIRY_FACTOR * ask->timeout_ns;
@@ -314,6 +331,7 @@ on_blocks(struct transfer *t, uint64_t now_ns, const struct message *m)
 	if (!t->active || ask->waiting == 0 || m->header->view != ask->number ||
 	    m->header->seq != t->position) {
 		t->counters.late++;
+		ask->slow_doublings += answer_is_too_slow(ask, m->header->view);
 		/* It was cut off, or slow, and is there now: it need not rest. */
 		if (ask->overdue && ask->strikes == 0)
 			ask->rest_ns = now_ns;

@@ -79,15 +79,16 @@ static_assert(sizeof(struct message_header) + TRANSFER_FETCH_MAX * sizeof(struct
 struct transfer_ask {
 	uint64_t number; /* of the last fetch; only grows */
 	uint64_t sent_ns;
-	uint64_t expiry_ns;  /* then the rest is asked of others */
-	uint64_t timeout_ns; /* patience, by how quick it has been */
-	uint64_t rest_ns;    /* left out until then */
-	uint64_t stable;     /* as of its last answer that said `gone` */
-	uint32_t waiting;    /* bit i: blocks[i] has not come; 0: idle */
-	uint32_t strikes;    /* wrong blocks */
-	bool useful;	     /* a block of this fetch has come */
-	bool hedged;	     /* somebody else was asked for the same */
-	bool overdue;	     /* its answer to this fetch did not come in time, and not since */
+	uint64_t expiry_ns;	 /* then the rest is asked of others */
+	uint64_t timeout_ns;	 /* patience, by how quick it has been */
+	uint64_t rest_ns;	 /* left out until then */
+	uint64_t stable;	 /* as of its last answer that said `gone` */
+	uint32_t waiting;	 /* bit i: blocks[i] has not come; 0: idle */
+	uint32_t strikes;	 /* wrong blocks */
+	uint32_t slow_doublings; /* of the longest timeout, because answers came even later */
+	bool useful;		 /* a block of this fetch has come */
+	bool hedged;		 /* somebody else was asked for the same */
+	bool overdue;		 /* its answer to this fetch did not come in time, and not since */
 	struct state_block blocks[TRANSFER_FETCH_MAX];
 };
 

@@ -524,6 +524,24 @@ network_slow(struct sim *sim)
 	connected(sim);
 }
 
+/* A replica that the quorum needs must fetch a state over round trips of two seconds. */
+static void
+slow_behind(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	uint64_t all = replicas(sim);
+	uint32_t off = switch_off(sim, backup(sim));
+	serve(sim, 2ull * LONG_OPERATIONS);
+	uint32_t slow = start(sim,
+	    (struct fault){.kind = FAULT_SLOW, .from = all, .to = all, .amount = 4 * TIMEOUT_NS});
+	lose(sim, bit((sim_leader(sim) + 1u) % sim->replicas_count));
+	stop(sim, off);
+	serve(sim, 2ull * CLIENTS);
+	stop(sim, slow);
+	elapse(sim, 100 * TIMEOUT_NS);
+	connected(sim);
+}
+
 /* A replica loses its memory twice, and its clock is set back in between. */
 static void
 clock_back(struct sim *sim)
@@ -658,6 +676,7 @@ static const struct conformance_case cases[] = {
     {"clock-ahead", clock_ahead, 8, CONFORMANCE_TIMED},
     {"clock-after-outage", clock_wrong_after_outage, 4, CONFORMANCE_TIMED},
     {"network-slow", network_slow, 6, CONFORMANCE_TIMED},
+    {"slow-behind", slow_behind, 2, CONFORMANCE_RETRIES},
     {"clock-back", clock_back, 2, CONFORMANCE_AMNESIA},
     {"amnesia-after-outage", amnesia_after_outage, 2, CONFORMANCE_AMNESIA},
     {"disks-healed", disks_healed, 2, CONFORMANCE_DISK},
@@ -814,6 +833,8 @@ conformance_run(const struct conformance_run *run, struct sim_report *report)
 		o->checkpoint_interval = INTERVAL;
 	if (o->mode->durable && ((flags & CONFORMANCE_DISK) != 0 || run->variant % 2 == 1))
 		o->data = "disk";
+	if ((flags & CONFORMANCE_RETRIES) != 0 && o->sequencers > 0)
+		o->checkpoint_interval = 8 * INTERVAL;
 	if ((flags & CONFORMANCE_LARGE) != 0)
 		large_configure(&config);
 	if (grid)

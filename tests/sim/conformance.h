@@ -20,6 +20,7 @@ enum conformance_flags {
 	CONFORMANCE_LARGE = 1 << 7,	/* operations take hundreds of frames */
 	CONFORMANCE_BYZANTINE = 1 << 8, /* only applies where replicas may lie */
 	CONFORMANCE_GRID = 1 << 9,	/* points select options and the size of the fault */
+	CONFORMANCE_RETRIES = 1 << 10,	/* behind a sequencer, the log has room for many retries */
 };
 
 struct conformance_case {

@@ -119,8 +119,9 @@ votes_request(const struct raft *r, struct outbox *out)
 void
 raft_election_tick(struct raft *r, struct outbox *out)
 {
-	uint64_t most_ns =
-	    r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * vitals_latency_ns(&r->vitals);
+	/* No latency is known while this replica's probes wait for its own disk. */
+	uint64_t latency_ns = max_u64(vitals_latency_ns(&r->vitals), r->vitals.disk_ns);
+	uint64_t most_ns = r->me.config.view_timeout_ns + LATENCIES_PER_TIMEOUT * latency_ns;
 	r->timeout_ns = min_u64(backoff_timeout_ns(&r->backoff, &r->me), most_ns);
 	if (r->jitter_ns >= r->timeout_ns / JITTER_PART)
 		r->jitter_ns %= r->timeout_ns / JITTER_PART;

@@ -542,6 +542,24 @@ slow_behind(struct sim *sim)
 	connected(sim);
 }
 
+/* The leader dies and the next replica lags, so the one with a very slow disk has to help it. */
+static void
+disk_slow_behind(struct sim *sim)
+{
+	serve(sim, SHORT_OPERATIONS);
+	uint32_t off = switch_off(sim, bit((sim_leader(sim) + 1u) % sim->replicas_count));
+	serve(sim, 2ull * LONG_OPERATIONS);
+	uint32_t slow = start(
+	    sim, (struct fault){
+		     .kind = FAULT_SLOW_DISK, .from = backup(sim), .amount = 15 * TIMEOUT_NS});
+	lose(sim, bit(sim_leader(sim)));
+	stop(sim, off);
+	serve(sim, 2ull * CLIENTS);
+	stop(sim, slow);
+	elapse(sim, 100 * TIMEOUT_NS);
+	connected(sim);
+}
+
 /* A replica loses its memory twice, and its clock is set back in between. */
 static void
 clock_back(struct sim *sim)
@@ -677,6 +695,7 @@ static const struct conformance_case cases[] = {
     {"clock-after-outage", clock_wrong_after_outage, 4, CONFORMANCE_TIMED},
     {"network-slow", network_slow, 6, CONFORMANCE_TIMED},
     {"slow-behind", slow_behind, 2, CONFORMANCE_RETRIES},
+    {"disk-slow-behind", disk_slow_behind, 1, CONFORMANCE_DISK | CONFORMANCE_RETRIES},
     {"clock-back", clock_back, 2, CONFORMANCE_AMNESIA},
     {"amnesia-after-outage", amnesia_after_outage, 2, CONFORMANCE_AMNESIA},
     {"disks-healed", disks_healed, 2, CONFORMANCE_DISK},
@@ -828,12 +847,13 @@ conformance_run(const struct conformance_run *run, struct sim_report *report)
 	o->view_timeout_ns = TIMEOUT_NS;
 	o->sequencers = o->sequencers > 0 ? 2 : 0;
 	/* Each retry takes a slot there, so a tiny log or journal would never catch up. */
-	around.journal_roomy = grid && o->sequencers > 0;
+	bool retries = (flags & CONFORMANCE_RETRIES) != 0;
+	around.journal_roomy = (grid || retries) && o->sequencers > 0;
 	if ((flags & CONFORMANCE_SPEED) == 0 && !around.journal_roomy)
 		o->checkpoint_interval = INTERVAL;
 	if (o->mode->durable && ((flags & CONFORMANCE_DISK) != 0 || run->variant % 2 == 1))
 		o->data = "disk";
-	if ((flags & CONFORMANCE_RETRIES) != 0 && o->sequencers > 0)
+	if (retries && o->sequencers > 0)
 		o->checkpoint_interval = 8 * INTERVAL;
 	if ((flags & CONFORMANCE_LARGE) != 0)
 		large_configure(&config);

@@ -78,7 +78,9 @@ vote_screen(const struct hotstuff *r, const struct message *m, struct claims *cl
 	    (known->head.view > h->view ||
 		(known->head.view == h->view && digest_equal(known->head.digest32, h->digest))))
 		return VERDICT_DROP;
-	if (!m->own && !is_surplus(r, m, claims))
+	/* A surplus vote may be sent on to this replica, which must not send a forgery of its own.
+	 */
+	if (!m->own && (h->sender == r->me.config.self || !is_surplus(r, m, claims)))
 		claims_add_message(claims, m, h->sender, r->me.config.self);
 	return VERDICT_STEP;
 }

@@ -29,7 +29,8 @@
 #include "protocols/hotstuff/replica.h"
 
 enum {
-	PACES_PER_SUSPECT = 4,	 /* what a suspect's view may take: so many usual ones, ... */
+	PACES_PER_TIMEOUT = 4, /* usual views that a timeout must span, or any failure doubles it */
+	PACES_PER_SUSPECT = 4, /* what a suspect's view may take: so many usual ones, ... */
 	SUSPECTS_PART_MIN = 256, /* ... and no less than this part of a timeout */
 	PACE_WEIGHT = 8,	 /* of one view in the mean: its reciprocal */
 };
@@ -159,7 +160,8 @@ pacemaker_enter(struct hotstuff *r, bool failed, struct outbox *out)
 	r->view = view;
 	r->stuck_ticks = 0;
 	r->barren += failed;
-	if (failed && ++r->failures > 2u * config->faults) {
+	bool tight = backoff_timeout_ns(&r->backoff, &r->me) < PACES_PER_TIMEOUT * r->pace_ns;
+	if (failed && (++r->failures > 2u * config->faults || tight)) {
 		backoff_on_failure(&r->backoff, BACKOFF_DOUBLINGS_MAX);
 		r->backoff.progress = 0;
 	}
@@ -191,7 +193,8 @@ pacemaker_on_commit(struct hotstuff *r)
 	r->failures = 0;
 	r->explained = 0;
 	if (r->backoff.doublings > 0)
-		backoff_on_progress(&r->backoff, &r->me, HOTSTUFF_BACKOFF_COMMITS, 0);
+		backoff_on_progress(
+		    &r->backoff, &r->me, HOTSTUFF_BACKOFF_COMMITS, PACES_PER_TIMEOUT * r->pace_ns);
 }
 
 void

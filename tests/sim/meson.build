@@ -288,6 +288,10 @@ test('sim_vr_stale_complaint', sim_here,
 test('sim_minbft_wrong_clock_after_outage', sim_here,
   args: ['-m', 'minbft-simulated', '--faults', 'swarm-lies', '--seed', '8000155', '--quiet'],
   suite: ['sim', 'simulated'], env: untouched)
+# Usual views take half a timeout: without longer timeouts, over 200 of them fail.
+test('sim_hotstuff_tight_timeout', sim_here,
+  args: ['-m', 'hotstuff', '--faults', 'plots', '--seed', '11000116', '--quiet'],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 # The cluster is idle for a while before the leader has taken enough samples of its slow disk.
 test('sim_slow_disk_across_idle_time', sim_here,
   args: ['-m', 'pbft', '--faults', 'swarm', '--seed', '4000071', '--quiet'],

@@ -24,6 +24,7 @@ enum {
 	QUIET_RETRIES = 200,	   /* ... with so many times a retry's interval */
 	QUIET_TIMEOUTS = 200,	   /* the same in view timeouts, where those suit the network */
 	VIEW_PATIENCE = 70, /* timeouts, which double up to six times, without a view change */
+	BLOCKED_FACTOR = 4, /* of a hop on links that keep order: a late message delays the next */
 	CHAIN_HOPS = 12,    /* from a request by its leader and four blocks to its reply; or by two
 			       instances in turn */
 	MAPPED_SIZE = 256 * 1024, /* bytes: see sim_run() */
@@ -501,7 +502,8 @@ rounds_ns(const struct sim *sim)
 {
 	const struct sim_surroundings *a = &sim->around;
 	uint64_t rounds = sim->operations / sim->options.clients + 1;
-	return rounds * CHAIN_HOPS * (a->delay_min_ns + a->delay_spread_ns);
+	uint64_t blocked = a->fifo && a->tail > 0 ? BLOCKED_FACTOR : 1;
+	return rounds * CHAIN_HOPS * blocked * (a->delay_min_ns + a->delay_spread_ns);
 }
 
 /*

@@ -5,6 +5,26 @@
 #include "promise.h"
 #include "protocols/neobft/replica.h"
 
+/*
+ * A replica that has missed a view may reach the next one's state by its old log, which differs in
+ * empty slots and duplicates. The equal digest then spares it a transfer.
+ */
+void
+follow_neobft(struct sim_node *node)
+{
+	const struct neobft *r = node_machine(node, 0);
+	struct oracle *o = &node->sim->oracle;
+	uint64_t *own = votes_word(&o->votes, about(0, ABOUT_BEGUN, node->index + 1u, 0));
+	uint64_t before = *own;
+	*own = r->start.rank;
+	for (uint64_t rank = before + 1; rank < r->start.rank; rank++) {
+		if (*votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, rank)) != 0)
+			oracle_state_adopted(o, node->identity, r->start.seq);
+	}
+	if (r->start.rank > before)
+		*votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, r->start.rank)) = 1;
+}
+
 /* Adopting a beginning discards the log, so whoever does it first must have the state. */
 void
 state_neobft(struct sim_node *node, uint16_t instance, bool opened)

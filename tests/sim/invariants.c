@@ -70,6 +70,9 @@ invariants_sent(struct sim_node *node, const struct send *send)
 void
 invariants_judge(struct sim_node *node)
 {
+	const struct sim_hooks *hooks = node->sim->config->protocol.hooks;
+	if (hooks->follow != NULL && node->correct && node->replica != NULL)
+		hooks->follow(node);
 	if (node->disk != NULL && is_judged(node))
 		adoption_follow(node, position_of(node->replica));
 	machines_judge(node, false);

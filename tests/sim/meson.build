@@ -292,6 +292,10 @@ test('sim_minbft_wrong_clock_after_outage', sim_here,
 test('sim_hotstuff_tight_timeout', sim_here,
   args: ['-m', 'hotstuff', '--faults', 'plots', '--seed', '11000116', '--quiet'],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+# A replica misses a view, and its old log leads to the state with which the next one begins.
+test('sim_neobft_view_missed', sim_here,
+  args: ['-m', 'neobft', '--faults', 'all', '--seed', '11000129', '--quiet'],
+  suite: ['sim', 'simulated'], env: untouched)
 # The cluster is idle for a while before the leader has taken enough samples of its slow disk.
 test('sim_slow_disk_across_idle_time', sim_here,
   args: ['-m', 'pbft', '--faults', 'swarm', '--seed', '4000071', '--quiet'],

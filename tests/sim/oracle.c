@@ -448,6 +448,15 @@ oracle_synced(struct oracle *o, uint16_t node)
 }
 
 void
+oracle_state_adopted(struct oracle *o, uint16_t node, uint64_t position)
+{
+	struct oracle_replica *r = &o->replicas[node];
+	uint64_t first = position > o->undone_max ? position - o->undone_max : 1;
+	for (uint64_t p = first; p < position && p < r->own_capacity; p++)
+		r->own[p] = 0;
+}
+
+void
 oracle_checkpoint(void *context, uint64_t position, const uint8_t *digest32)
 {
 	struct oracle_replica *r = context;

@@ -119,6 +119,10 @@ void oracle_replica_set(struct oracle *o, uint16_t node, const struct executor *
 /* It is idle, and its journal is durable: what it has executed never changes. */
 void oracle_synced(struct oracle *o, uint16_t node);
 
+/* It has taken the state at `position` by its digest: as after a transfer, the way there is void.
+ */
+void oracle_state_adopted(struct oracle *o, uint16_t node, uint64_t position);
+
 /* Its power is gone; its executor is still there. */
 void oracle_replica_unplugged(struct oracle *o, uint16_t node);
 

@@ -54,6 +54,7 @@ void state_pbft(struct sim_node *node, uint16_t instance, bool opened);
 void state_hotstuff(struct sim_node *node, uint16_t instance, bool opened);
 
 /* Some replica has the state with which the latest view begins. */
+void follow_neobft(struct sim_node *node);
 void state_neobft(struct sim_node *node, uint16_t instance, bool opened);
 
 /* Votes of one view make a checkpoint stable. */

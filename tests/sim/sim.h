@@ -87,6 +87,8 @@ struct sim_hooks {
 	const struct sim_lies *lies; /* NULL: what lie.c knows of all protocols */
 	/* Optional: judges a machine after each burst, and when it was `opened`: invariants.h. */
 	void (*state)(struct sim_node *node, uint16_t instance, bool opened);
+	/* Optional: after each burst, tells the oracle what the engine does not see. */
+	void (*follow)(struct sim_node *node);
 };
 
 /* A protocol and what the simulator needs to know of it. */

@@ -21,16 +21,16 @@ enum { OPERATIONS_DEFAULT = 300, STEPS_DEFAULT = 3000000 };
 static_assert(TYPE_BIT_ORDERED == FAULT_ORDERED, "faults use the masks of struct protocol_traits");
 
 static const struct sim_hooks hooks[] = {
-    {"pbft", NULL, bound_pbft, &pbft_lies, state_pbft},
-    {"hotstuff", hotstuff_certificates, bound_hotstuff, &hotstuff_lies, state_hotstuff},
-    {"hotstuff2", hotstuff_certificates, bound_hotstuff2, &hotstuff_lies, state_hotstuff},
-    {"zyzzyva", NULL, bound_zyzzyva, &zyzzyva_lies, NULL},
-    {"vr", NULL, bound_vr, NULL, NULL},
-    {"nopaxos", NULL, bound_sequenced, NULL, NULL},
-    {"specpaxos", NULL, bound_sequenced, NULL, NULL},
-    {"fastpaxos", NULL, bound_sequenced, NULL, NULL},
-    {"neobft", NULL, NULL, &neobft_lies, state_neobft},
-    {"minbft-simulated", NULL, NULL, &minbft_lies, NULL},
+    {"pbft", NULL, bound_pbft, &pbft_lies, state_pbft, NULL},
+    {"hotstuff", hotstuff_certificates, bound_hotstuff, &hotstuff_lies, state_hotstuff, NULL},
+    {"hotstuff2", hotstuff_certificates, bound_hotstuff2, &hotstuff_lies, state_hotstuff, NULL},
+    {"zyzzyva", NULL, bound_zyzzyva, &zyzzyva_lies, NULL, NULL},
+    {"vr", NULL, bound_vr, NULL, NULL, NULL},
+    {"nopaxos", NULL, bound_sequenced, NULL, NULL, NULL},
+    {"specpaxos", NULL, bound_sequenced, NULL, NULL, NULL},
+    {"fastpaxos", NULL, bound_sequenced, NULL, NULL, NULL},
+    {"neobft", NULL, NULL, &neobft_lies, state_neobft, follow_neobft},
+    {"minbft-simulated", NULL, NULL, &minbft_lies, NULL, NULL},
     {0},
 };
 

@@ -18,11 +18,12 @@ follow_neobft(struct sim_node *node)
 	uint64_t before = *own;
 	*own = r->start.rank;
 	for (uint64_t rank = before + 1; rank < r->start.rank; rank++) {
-		if (*votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, rank)) != 0)
-			oracle_state_adopted(o, node->identity, r->start.seq);
+		uint64_t missed = *votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, rank));
+		if (missed != 0)
+			oracle_positions_void(o, node->identity, missed, r->start.seq);
 	}
 	if (r->start.rank > before)
-		*votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, r->start.rank)) = 1;
+		*votes_word(&o->votes, about(0, ABOUT_BEGUN, 0, r->start.rank)) = r->start.seq;
 }
 
 /* Adopting a beginning discards the log, so whoever does it first must have the state. */

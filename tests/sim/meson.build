@@ -294,7 +294,7 @@ test('sim_hotstuff_tight_timeout', sim_here,
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 # A replica misses a view, and its old log leads to the state with which the next one begins.
 test('sim_neobft_view_missed', sim_here,
-  args: ['-m', 'neobft', '--faults', 'all', '--seed', '11000129', '--quiet'],
+  args: ['-m', 'neobft', '--faults', 'all', '--seed', '11000154', '--quiet'],
   suite: ['sim', 'simulated'], env: untouched)
 # The cluster is idle for a while before the leader has taken enough samples of its slow disk.
 test('sim_slow_disk_across_idle_time', sim_here,

@@ -448,11 +448,10 @@ oracle_synced(struct oracle *o, uint16_t node)
 }
 
 void
-oracle_state_adopted(struct oracle *o, uint16_t node, uint64_t position)
+oracle_positions_void(struct oracle *o, uint16_t node, uint64_t first, uint64_t end)
 {
 	struct oracle_replica *r = &o->replicas[node];
-	uint64_t first = position > o->undone_max ? position - o->undone_max : 1;
-	for (uint64_t p = first; p < position && p < r->own_capacity; p++)
+	for (uint64_t p = first; p < end && p < r->own_capacity; p++)
 		r->own[p] = 0;
 }
 

@@ -119,9 +119,9 @@ void oracle_replica_set(struct oracle *o, uint16_t node, const struct executor *
 /* It is idle, and its journal is durable: what it has executed never changes. */
 void oracle_synced(struct oracle *o, uint16_t node);
 
-/* It has taken the state at `position` by its digest: as after a transfer, the way there is void.
+/* It has taken the state at `end` by its digest: what it executed from `first` on does not count.
  */
-void oracle_state_adopted(struct oracle *o, uint16_t node, uint64_t position);
+void oracle_positions_void(struct oracle *o, uint16_t node, uint64_t first, uint64_t end);
 
 /* Its power is gone; its executor is still there. */
 void oracle_replica_unplugged(struct oracle *o, uint16_t node);

@@ -140,8 +140,31 @@ a_late_qc_does_not_let_a_liar_stop_commits(void)
 		CU_ASSERT_NOT_EQUAL(rig.nodes[i].written, 0);
 }
 
+/* Replica 2 collects the votes of view 1, and a quorum's are being verified in the same burst. */
+static void
+a_surplus_vote_in_the_own_name_is_verified(void)
+{
+	static struct claims claims;
+	static const uint16_t senders[REPLICAS] = {0, 1, 3, 2};
+	struct packet votes[REPLICAS];
+	rig_open(1, false);
+	for (uint32_t i = 0; i < REPLICAS; i++) {
+		struct message m;
+		votes[i] = packet_forge(senders[i], (struct draft){.type = HOTSTUFF_VOTE,
+							.proof = PROVEN_BY(PROOF_SIGNATURE),
+							.view = 1,
+							.seq = 1});
+		check(message_parse(&replica(2)->me.scope, votes[i].bytes, votes[i].header.size,
+			  &m) == PARSE_OK);
+		m.own = false;
+		CU_ASSERT_EQUAL(RIG_MACHINE.screen(replica(2), &m, &claims), VERDICT_STEP);
+		CU_ASSERT_EQUAL(claims.count, i + 1);
+	}
+}
+
 static const struct unit_story stories[] = {
     {"a late QC does not let a liar stop commits", a_late_qc_does_not_let_a_liar_stop_commits},
+    {"a surplus vote in the own name is verified", a_surplus_vote_in_the_own_name_is_verified},
 };
 
 UNIT_MAIN("hotstuff collector", stories)

@@ -7,6 +7,7 @@
 
 enum {
 	ALIVE_TIMEOUTS = 3, /* view timeouts that an answer counts for */
+	MUTE_WRITES = 4,    /* of a peer: so much longer its answer counts for the latency */
 	SLOW_TIMEOUTS = 2,  /* view timeouts that a leader puts up with a slow disk */
 	SLOW_FACTOR = 8,    /* by which a majority's disks must be faster */
 	REMEASURE_PART = 4, /* of the view timeout: a lower latency barely prolongs an election */
@@ -114,7 +115,9 @@ vitals_latency_ns(const struct vitals *v)
 	uint64_t speeds[BFT_REPLICAS_MAX] = {0}; /* complements of latencies */
 	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
 		const struct vitals_peer *peer = &v->peers[i];
-		if (vitals_alive_ns(v, peer->answered_ns) > me->now_ns)
+		/* A peer cannot answer while all its envelopes wait for its disk. */
+		uint64_t mute_ns = MUTE_WRITES * peer->disk_ns;
+		if (vitals_alive_ns(v, peer->answered_ns) + mute_ns > me->now_ns)
 			speeds[i] = ~(peer->round_trip_ns + peer->disk_ns);
 	}
 	speeds[me->config.self] = UINT64_MAX;

@@ -14,6 +14,8 @@
 
 enum {
 	CLIENTS = 2,
+	CROWD = 200,
+	CROWD_WINDOW = 64,
 	INTERVAL = 4,	       /* batches between checkpoints */
 	SHORT_OPERATIONS = 10, /* two checkpoints, and a tail */
 	LONG_OPERATIONS = 150, /* more than any log or tree of blocks holds */
@@ -542,19 +544,21 @@ slow_behind(struct sim *sim)
 	connected(sim);
 }
 
-/* The leader dies and the next replica lags, so the one with a very slow disk has to help it. */
+/* The leader dies, and a very slow disk is needed: by a replica that lags, or by many clients. */
 static void
-disk_slow_behind(struct sim *sim)
+disk_slow_needed(struct sim *sim)
 {
+	bool crowd = (play.run->what->flags & CONFORMANCE_CROWD) != 0;
 	serve(sim, SHORT_OPERATIONS);
-	uint32_t off = switch_off(sim, bit((sim_leader(sim) + 1u) % sim->replicas_count));
-	serve(sim, 2ull * LONG_OPERATIONS);
+	uint32_t off =
+	    switch_off(sim, crowd ? 0 : bit((sim_leader(sim) + 1u) % sim->replicas_count));
+	serve(sim, crowd ? 0 : 2ull * LONG_OPERATIONS);
 	uint32_t slow = start(
 	    sim, (struct fault){
 		     .kind = FAULT_SLOW_DISK, .from = backup(sim), .amount = 15 * TIMEOUT_NS});
 	lose(sim, bit(sim_leader(sim)));
 	stop(sim, off);
-	serve(sim, 2ull * CLIENTS);
+	serve(sim, crowd ? CROWD : 2ull * CLIENTS);
 	stop(sim, slow);
 	elapse(sim, 100 * TIMEOUT_NS);
 	connected(sim);
@@ -695,7 +699,8 @@ static const struct conformance_case cases[] = {
     {"clock-after-outage", clock_wrong_after_outage, 4, CONFORMANCE_TIMED},
     {"network-slow", network_slow, 6, CONFORMANCE_TIMED},
     {"slow-behind", slow_behind, 2, CONFORMANCE_RETRIES},
-    {"disk-slow-behind", disk_slow_behind, 1, CONFORMANCE_DISK | CONFORMANCE_RETRIES},
+    {"disk-slow-behind", disk_slow_needed, 1, CONFORMANCE_DISK | CONFORMANCE_RETRIES},
+    {"disk-slow-crowd", disk_slow_needed, 1, CONFORMANCE_DISK | CONFORMANCE_CROWD},
     {"clock-back", clock_back, 2, CONFORMANCE_AMNESIA},
     {"amnesia-after-outage", amnesia_after_outage, 2, CONFORMANCE_AMNESIA},
     {"disks-healed", disks_healed, 2, CONFORMANCE_DISK},
@@ -809,6 +814,9 @@ conformance_applies(const struct conformance_case *c, const struct sim_protocol 
 		return false;
 	if ((c->flags & CONFORMANCE_BYZANTINE) != 0 && !protocol->byzantine)
 		return false;
+	if ((c->flags & CONFORMANCE_CROWD) != 0 &&
+	    (protocol->byzantine || (flags & PROTOCOL_SEQUENCED) != 0))
+		return false;
 	return (c->flags & CONFORMANCE_SINGLE) != 0 || (flags & PROTOCOL_SINGLE) == 0;
 }
 
@@ -857,6 +865,11 @@ conformance_run(const struct conformance_run *run, struct sim_report *report)
 		o->checkpoint_interval = 8 * INTERVAL;
 	if ((flags & CONFORMANCE_LARGE) != 0)
 		large_configure(&config);
+	if ((flags & CONFORMANCE_CROWD) != 0) {
+		o->clients = CROWD;
+		o->window = CROWD_WINDOW;
+		o->checkpoint_interval = 16 * CROWD_WINDOW;
+	}
 	if (grid)
 		options_vary(&config, (run->point - 1) % OPTION_SETS);
 	config.seed = run->seed;

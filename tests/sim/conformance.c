@@ -544,7 +544,10 @@ slow_behind(struct sim *sim)
 	connected(sim);
 }
 
-/* The leader dies, and a very slow disk is needed: by a replica that lags, or by many clients. */
+/*
+ * The leader dies, and a very slow disk is needed: by a replica that lags, or by many clients.
+ * Behind a sequencer many clients meet moderately slow disks, since their retries take slots.
+ */
 static void
 disk_slow_needed(struct sim *sim)
 {
@@ -553,12 +556,13 @@ disk_slow_needed(struct sim *sim)
 	uint32_t off =
 	    switch_off(sim, crowd ? 0 : bit((sim_leader(sim) + 1u) % sim->replicas_count));
 	serve(sim, crowd ? 0 : 2ull * LONG_OPERATIONS);
-	uint32_t slow = start(
-	    sim, (struct fault){
-		     .kind = FAULT_SLOW_DISK, .from = backup(sim), .amount = 15 * TIMEOUT_NS});
+	bool all = crowd && sequencers(sim) != 0;
+	uint32_t slow = start(sim, (struct fault){.kind = FAULT_SLOW_DISK,
+				       .from = all ? replicas(sim) : backup(sim),
+				       .amount = all ? TIMEOUT_NS / 2 : 15 * TIMEOUT_NS});
 	lose(sim, bit(sim_leader(sim)));
 	stop(sim, off);
-	serve(sim, crowd ? CROWD : 2ull * CLIENTS);
+	serve(sim, crowd ? (all ? 4ull : 1) * CROWD : 2ull * CLIENTS);
 	stop(sim, slow);
 	elapse(sim, 100 * TIMEOUT_NS);
 	connected(sim);
@@ -814,8 +818,7 @@ conformance_applies(const struct conformance_case *c, const struct sim_protocol 
 		return false;
 	if ((c->flags & CONFORMANCE_BYZANTINE) != 0 && !protocol->byzantine)
 		return false;
-	if ((c->flags & CONFORMANCE_CROWD) != 0 &&
-	    (protocol->byzantine || (flags & PROTOCOL_SEQUENCED) != 0))
+	if ((c->flags & CONFORMANCE_CROWD) != 0 && protocol->byzantine)
 		return false;
 	return (c->flags & CONFORMANCE_SINGLE) != 0 || (flags & PROTOCOL_SINGLE) == 0;
 }
@@ -855,7 +858,7 @@ conformance_run(const struct conformance_run *run, struct sim_report *report)
 	o->view_timeout_ns = TIMEOUT_NS;
 	o->sequencers = o->sequencers > 0 ? 2 : 0;
 	/* Each retry takes a slot there, so a tiny log or journal would never catch up. */
-	bool retries = (flags & CONFORMANCE_RETRIES) != 0;
+	bool retries = (flags & (CONFORMANCE_RETRIES | CONFORMANCE_CROWD)) != 0;
 	around.journal_roomy = (grid || retries) && o->sequencers > 0;
 	if ((flags & CONFORMANCE_SPEED) == 0 && !around.journal_roomy)
 		o->checkpoint_interval = INTERVAL;
@@ -868,7 +871,7 @@ conformance_run(const struct conformance_run *run, struct sim_report *report)
 	if ((flags & CONFORMANCE_CROWD) != 0) {
 		o->clients = CROWD;
 		o->window = CROWD_WINDOW;
-		o->checkpoint_interval = 16 * CROWD_WINDOW;
+		o->checkpoint_interval = (o->sequencers > 0 ? 1 : 16) * CROWD_WINDOW;
 	}
 	if (grid)
 		options_vary(&config, (run->point - 1) % OPTION_SETS);

@@ -21,8 +21,7 @@ enum conformance_flags {
 	CONFORMANCE_BYZANTINE = 1 << 8, /* only applies where replicas may lie */
 	CONFORMANCE_GRID = 1 << 9,	/* points select options and the size of the fault */
 	CONFORMANCE_RETRIES = 1 << 10,	/* behind a sequencer, the log has room for many retries */
-	CONFORMANCE_CROWD =
-	    1 << 11, /* many clients and a wide window; crash faults, no sequencer */
+	CONFORMANCE_CROWD = 1 << 11,	/* many clients and a wide window; crash faults only */
 };
 
 struct conformance_case {

@@ -11,9 +11,10 @@
 #include "protocols/common/wire.h"
 
 enum {
-	MISSES_DETOUR = 2,    /* one late answer is a lost frame or a busy primary */
-	SEQUENCED_BURST = 16, /* retries that go to sequencers at once; then one per --retry */
-	MISSES_MAX = 7,	      /* each doubles the time until the usual path is tried again */
+	MISSES_DETOUR = 2, /* one late answer is a lost frame or a busy primary */
+	SEQUENCED_BURST =
+	    16,		/* retries that go to sequencers at once; then about one per --retry */
+	MISSES_MAX = 7, /* each doubles the time until the usual path is tried again */
 };
 
 /* How an operation was sent. */
@@ -38,7 +39,7 @@ struct client {
 	struct route *routes;	/* by instance */
 	uint8_t *sent;		/* by slot: enum sent_flags */
 	uint64_t reads_ordered; /* after all */
-	uint64_t retries_ns;	/* runs ahead by --retry for each retry that went to sequencers */
+	uint64_t retries_ns;	/* runs ahead with each retry that went to sequencers */
 	bool sequenced;
 	bool speculative; /* answers are replies that are alike; else those that match */
 	struct matches matches;
@@ -281,18 +282,19 @@ on_read_refused(struct client *c, const struct event *event, struct outbox *out)
 
 /*
  * A sequencer gives every copy a slot of the log, so the retries of many operations could fill it
- * faster than it advances. They are limited in rate. The others go to the replicas alone, whose
- * leader passes each request on once.
+ * faster than it advances. They are limited in rate, and repeated ones cost more. The others go to
+ * the replicas alone, whose leader passes each request on once.
  */
 static uint64_t
-retry_receivers(struct client *c, uint64_t now_ns)
+retry_receivers(struct client *c, uint32_t index, uint64_t now_ns)
 {
 	const struct protocol_config *config = &c->ops.config;
 	if (!c->sequenced)
 		return c->everybody;
 	if (c->retries_ns > now_ns + SEQUENCED_BURST * config->retry_ns)
 		return quorum_everybody(config->replicas_count);
-	c->retries_ns = (c->retries_ns > now_ns ? c->retries_ns : now_ns) + config->retry_ns;
+	c->retries_ns = (c->retries_ns > now_ns ? c->retries_ns : now_ns) +
+			(config->retry_ns << c->ops.list[index].tries) / 2;
 	return c->everybody;
 }
 
@@ -308,7 +310,7 @@ on_timeout(struct client *c, uint64_t now_ns, struct outbox *out)
 		read_fall_back(c, index, now_ns);
 	else
 		client_slots_again(&c->ops, index, now_ns);
-	ask(c, index, c->sent[index], retry_receivers(c, now_ns), out);
+	ask(c, index, c->sent[index], retry_receivers(c, index, now_ns), out);
 }
 
 static void

@@ -546,7 +546,7 @@ slow_behind(struct sim *sim)
 
 /*
  * The leader dies, and a very slow disk is needed: by a replica that lags, or by many clients.
- * Behind a sequencer many clients meet moderately slow disks, since their retries take slots.
+ * Behind a sequencer many clients meet three timeouts on all disks, since their retries take slots.
  */
 static void
 disk_slow_needed(struct sim *sim)
@@ -559,7 +559,7 @@ disk_slow_needed(struct sim *sim)
 	bool all = crowd && sequencers(sim) != 0;
 	uint32_t slow = start(sim, (struct fault){.kind = FAULT_SLOW_DISK,
 				       .from = all ? replicas(sim) : backup(sim),
-				       .amount = all ? TIMEOUT_NS / 2 : 15 * TIMEOUT_NS});
+				       .amount = (all ? 3 : 15) * TIMEOUT_NS});
 	lose(sim, bit(sim_leader(sim)));
 	stop(sim, off);
 	serve(sim, crowd ? (all ? 4ull : 1) * CROWD : 2ull * CLIENTS);

@@ -12,9 +12,10 @@
 
 enum {
 	MISSES_DETOUR = 2, /* one late answer is a lost frame or a busy primary */
-	SEQUENCED_BURST =
-	    16,		/* retries that go to sequencers at once; then about one per --retry */
-	MISSES_MAX = 7, /* each doubles the time until the usual path is tried again */
+	MISSES_MAX = 7,	   /* each doubles the time until the usual path is tried again */
+	/* Retries that may go to sequencers: */
+	SEQUENCED_BURST = 16,  /* at once; then about one per --retry */
+	CREDIT_PER_ANSWER = 2, /* on top; above 1, so that a backlog drains ever faster */
 };
 
 /* How an operation was sent. */
@@ -40,6 +41,7 @@ struct client {
 	uint8_t *sent;		/* by slot: enum sent_flags */
 	uint64_t reads_ordered; /* after all */
 	uint64_t retries_ns;	/* runs ahead with each retry that went to sequencers */
+	uint32_t credit;	/* retries that answers have earned; about one per slot at most */
 	bool sequenced;
 	bool speculative; /* answers are replies that are alike; else those that match */
 	struct matches matches;
@@ -104,6 +106,7 @@ sequenced_init(struct client *c, const struct protocol_config *config)
 	init(c, config);
 	c->sequenced = true;
 	c->retries_ns = 0;
+	c->credit = 0;
 	c->everybody = quorum_everybody(config->replicas_count + config->sequencers_count);
 }
 
@@ -240,6 +243,8 @@ on_reply(struct client *c, const struct event *event, bool sequenced, struct out
 	bool lost = m->header->type == MESSAGE_REPLY_LOST;
 	if (sequenced && !lost && !is_answered(c, index, m, &answer))
 		return;
+	if (sequenced && c->credit < c->ops.config.slots_count)
+		c->credit += CREDIT_PER_ANSWER;
 	route_learn(c, route, c->sent[index], event->now_ns);
 	struct completion *done = client_slots_complete(&c->ops, index, event->now_ns, out);
 	done->lost = lost;
@@ -282,8 +287,9 @@ on_read_refused(struct client *c, const struct event *event, struct outbox *out)
 
 /*
  * A sequencer gives every copy a slot of the log, so the retries of many operations could fill it
- * faster than it advances. They are limited in rate, and repeated ones cost more. The others go to
- * the replicas alone, whose leader passes each request on once.
+ * faster than it advances. Answers show that it does advance, and earn credit. Without credit
+ * retries are limited in rate, and repeated ones cost more. The others go to the replicas alone,
+ * whose leader passes each request on once; after that, replicas repeat only their oldest.
  */
 static uint64_t
 retry_receivers(struct client *c, uint32_t index, uint64_t now_ns)
@@ -291,6 +297,10 @@ retry_receivers(struct client *c, uint32_t index, uint64_t now_ns)
 	const struct protocol_config *config = &c->ops.config;
 	if (!c->sequenced)
 		return c->everybody;
+	if (c->credit > 0) {
+		c->credit--;
+		return c->everybody;
+	}
 	if (c->retries_ns > now_ns + SEQUENCED_BURST * config->retry_ns)
 		return quorum_everybody(config->replicas_count);
 	c->retries_ns = (c->retries_ns > now_ns ? c->retries_ns : now_ns) +

@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "conformance_nodes.h"
 #include "sim_modes.h"
 
 #define US	       UINT64_C(1000)
@@ -29,7 +30,8 @@ enum {
 	LARGE_WINDOW = OUTBOX_LARGE_MAX + 4,
 	LARGE_COPIES_MAX = 12, /* exclusive; relays and retransmitted requests count too */
 	OUTPACED_ANSWERS = 5,
-	SLOW_ROUNDS = 10, /* of one operation per client: timeouts are halved again meanwhile */
+	OUTAGE_TIMEOUTS = 16, /* to answer a crowd whose requests were lost */
+	SLOW_ROUNDS = 10,     /* of one operation per client: timeouts are halved again meanwhile */
 	SLOW_SPEEDS = 6,
 	SLOW_VIEWS_MAX = 4 * SLOW_ROUNDS,
 	OPTION_SETS = 3,
@@ -52,43 +54,6 @@ static struct play {
 } play;
 
 /* ---- Steps of a case ---------------------------------------------------------- */
-
-static uint64_t
-bit(uint32_t node)
-{
-	return 1ull << node;
-}
-
-static uint64_t
-replicas(const struct sim *sim)
-{
-	return bit(sim->replicas_count) - 1;
-}
-
-static uint64_t
-clients(const struct sim *sim)
-{
-	return (bit(sim->clients_count) - 1) << sim->replicas_count;
-}
-
-static uint64_t
-everybody(const struct sim *sim)
-{
-	return bit(sim->nodes_count) - 1;
-}
-
-static uint64_t
-sequencers(const struct sim *sim)
-{
-	return everybody(sim) & ~replicas(sim) & ~clients(sim);
-}
-
-/* The replica that leads last. */
-static uint64_t
-backup(const struct sim *sim)
-{
-	return bit((sim_leader(sim) + sim->replicas_count - 1u) % sim->replicas_count);
-}
 
 /* The variant, apart from whether it has disks. */
 static uint64_t
@@ -568,6 +533,31 @@ disk_slow_needed(struct sim *sim)
 	connected(sim);
 }
 
+/*
+ * Many requests are lost in a short outage, and only further copies at a sequencer help. Variants:
+ * the leader's relays are lost as well; clients never reach the replicas directly.
+ */
+static void
+sequencer_outage(struct sim *sim)
+{
+	serve(sim, 2ull * CROWD);
+	struct fault cut = {.kind = FAULT_ONE_WAY, .from = clients(sim), .to = replicas(sim)};
+	uint32_t direct = variant() == 1 ? start(sim, cut) : 0;
+	cut.from = variant() == 1 ? clients(sim) : everybody(sim);
+	cut.to = sequencers(sim);
+	uint32_t outage = start(sim, cut);
+	ask(sim, CROWD);
+	elapse(sim, 4 * TIMEOUT_NS / 5);
+	stop(sim, outage);
+	elapse(sim, OUTAGE_TIMEOUTS * TIMEOUT_NS);
+	if (sim->oracle.answered < sim->operations)
+		sim_fail(sim, "speed: %" PRIu64 " operations still wait after the outage",
+		    sim->operations - sim->oracle.answered);
+	if (variant() == 1)
+		stop(sim, direct);
+	connected(sim);
+}
+
 /* A replica loses its memory twice, and its clock is set back in between. */
 static void
 clock_back(struct sim *sim)
@@ -699,6 +689,7 @@ static const struct conformance_case cases[] = {
     {"leader-disk-slow", leader_disk_slow, 1, CONFORMANCE_DISK | CONFORMANCE_SPEED},
     {"leader-disk-hangs", leader_disk_hangs, 1, CONFORMANCE_DISK},
     {"sequencer-deaf", sequencer_deaf, 4, CONFORMANCE_SEQUENCED},
+    {"sequencer-outage", sequencer_outage, 4, CONFORMANCE_SEQUENCED | CONFORMANCE_CROWD},
     {"clock-ahead", clock_ahead, 8, CONFORMANCE_TIMED},
     {"clock-after-outage", clock_wrong_after_outage, 4, CONFORMANCE_TIMED},
     {"network-slow", network_slow, 6, CONFORMANCE_TIMED},

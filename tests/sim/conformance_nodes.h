@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The groups of nodes that conformance cases aim faults at, as masks. One thread. */
+#ifndef OSKR_TESTS_SIM_CONFORMANCE_NODES_H
+#define OSKR_TESTS_SIM_CONFORMANCE_NODES_H
+
+#include "sim.h"
+
+static inline uint64_t
+bit(uint32_t node)
+{
+	return 1ull << node;
+}
+
+static inline uint64_t
+replicas(const struct sim *sim)
+{
+	return bit(sim->replicas_count) - 1;
+}
+
+static inline uint64_t
+clients(const struct sim *sim)
+{
+	return (bit(sim->clients_count) - 1) << sim->replicas_count;
+}
+
+static inline uint64_t
+everybody(const struct sim *sim)
+{
+	return bit(sim->nodes_count) - 1;
+}
+
+static inline uint64_t
+sequencers(const struct sim *sim)
+{
+	return everybody(sim) & ~replicas(sim) & ~clients(sim);
+}
+
+/* The replica that leads last. */
+static inline uint64_t
+backup(const struct sim *sim)
+{
+	return bit((sim_leader(sim) + sim->replicas_count - 1u) % sim->replicas_count);
+}
+
+#endif

@@ -21,6 +21,16 @@ vr_reads_round_is_due(const struct vr *r)
 	return r->reads.highest.round > r->rounds[r->me.config.self];
 }
 
+/*
+ * The last round if reads still wait for it, else 0. Heartbeats repeat it: a full queue takes no
+ * read that would begin another one.
+ */
+static inline uint64_t
+vr_reads_round_open(const struct vr *r)
+{
+	return r->reads.highest.round > r->reads.confirmed ? r->rounds[r->me.config.self] : 0;
+}
+
 void vr_reads_round_begin(struct vr *r, struct outbox *out);
 /* An active backup answers a round of its view's primary. */
 void vr_reads_answer(const struct vr *r, uint64_t round, struct outbox *out);

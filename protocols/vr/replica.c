@@ -80,8 +80,10 @@ commit_deadline(const struct vr *r)
 static void
 commit_send(struct vr *r, uint64_t to, bool ask, struct outbox *out)
 {
-	struct word_note note = {
-	    .life = r->lives[r->me.config.self], .last = r->log.last, .ask = ask};
+	struct word_note note = {.life = r->lives[r->me.config.self],
+	    .last = r->log.last,
+	    .ask = ask,
+	    .round = ask ? vr_reads_round_open(r) : 0};
 	struct word word = {
 	    .type = VR_COMMIT,
 	    .view = r->me.view,

@@ -664,6 +664,34 @@ idle_backup_joins_a_view_change(void)
 		{.type = VR_START_VIEW, .from = R(1), .to = R(0), .act = SCENARIO_DROP}}});
 }
 
+/* ---- reads -------------------------------------------------------------------------- */
+
+static bool
+read_queue_is_full(struct sim *sim)
+{
+	const struct pool *pool = &replica(sim, 0)->reads.pool;
+	return pool->count == pool->cells_count;
+}
+
+static const char *
+reads_are_served(struct sim *sim)
+{
+	return scenario_figure(sim, 0, "reads") < 30 ? "reads stay ordered" : view_kept(sim);
+}
+
+/* The full queue takes no new read, whose round would make up for the lost ones. */
+static void
+lost_rounds_fill_the_read_queue(void)
+{
+	tell((struct scenario){.story = "lost rounds",
+	    .mode = "vr",
+	    .operations = 600,
+	    .settings = {.reads = true},
+	    .rules = {{.type = VR_COMMIT, .until = 2, .act = SCENARIO_DROP},
+		{.when = read_queue_is_full}},
+	    .expect = reads_are_served});
+}
+
 static const struct unit_story stories[] = {
     STORY(late_recovery),
     STORY(late_recovery_stalls_no_majority),
@@ -687,6 +715,7 @@ static const struct unit_story stories[] = {
     STORY(no_op_in_a_state_is_merged),
     STORY(late_request_fills_no_old_slot),
     STORY(old_leader_vouches_for_no_new_view),
+    STORY(lost_rounds_fill_the_read_queue),
 };
 
 UNIT_MAIN("vr_scenarios", stories)

@@ -59,15 +59,20 @@ vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 	}
 }
 
-/* A new primary cannot begin while the replica whose log it chose does not answer. */
+/*
+ * A new primary cannot begin if the replica whose log it chose does not answer, or has lost its
+ * memory. A new life erases that replica's DO-VIEW-CHANGE.
+ */
 static bool
 source_is_gone(const struct vr *r)
 {
-	return r->take.active && vr_leads(r) && r->take.from != r->me.config.self &&
-	       r->take.next <= r->take.end && r->backoff.doublings > 0 &&
-	       r->me.now_ns - r->change_ns > r->me.config.view_timeout_ns &&
-	       vitals_alive_ns(&r->vitals, r->vitals.peers[r->take.from].answered_ns) <=
-		   r->me.now_ns;
+	uint32_t source = r->take.from;
+	if (!r->take.active || !vr_leads(r) || source == r->me.config.self ||
+	    r->take.next > r->take.end || r->backoff.doublings == 0 ||
+	    r->me.now_ns - r->change_ns <= r->me.config.view_timeout_ns)
+		return false;
+	return r->peers[source].change.view != r->me.view ||
+	       vitals_alive_ns(&r->vitals, r->vitals.peers[source].answered_ns) <= r->me.now_ns;
 }
 
 void

@@ -465,6 +465,30 @@ holder_of_the_best_log_dies(void)
 		    .fault = {.kind = FAULT_CRASH, .from = R(0)}}}});
 }
 
+/* As above, but the holder is back at once, and answers probes while it waits for a view. */
+static void
+holder_of_the_best_log_forgets_it(void)
+{
+	tell((struct scenario){.story = "best log forgotten",
+	    .mode = "vr",
+	    .horizon_ns = 400 * MS,
+	    .timeouts_max = 4,
+	    .rules = {{.type = VR_PREPARE, .from = R(0), .act = SCENARIO_DROP},
+		{.type = VR_DO_VIEW_CHANGE, .like = before_view_4, .act = SCENARIO_DROP},
+		{.type = VR_DO_VIEW_CHANGE,
+		    .from = R(2),
+		    .until = 4,
+		    .optional = true,
+		    .act = SCENARIO_DROP},
+		{.type = VR_FETCH,
+		    .to = R(0),
+		    .view = SCENARIO_IS(4),
+		    .times = 1,
+		    .lasting = true,
+		    .act = SCENARIO_FAULT,
+		    .fault = {.kind = FAULT_AMNESIA, .from = R(0), .end_ns = MS}}}});
+}
+
 static void
 deaf_sequencer_gets_no_longer_timeout(void)
 {
@@ -710,6 +734,7 @@ static const struct unit_story stories[] = {
     STORY(idle_backup_joins_a_view_change),
     STORY(busy_primary_is_kept),
     STORY(holder_of_the_best_log_dies),
+    STORY(holder_of_the_best_log_forgets_it),
     STORY(deaf_sequencer_gets_no_longer_timeout),
     STORY(fetched_no_op_is_merged),
     STORY(no_op_in_a_state_is_merged),

@@ -19,6 +19,8 @@ become_follower(struct raft *r)
 		r->leader = RAFT_NOBODY;
 		r->leading.progress.owed = 0;
 		reads_drop(&r->reads);
+		/* Its entries may be replaced, so their requests must be relayed again. */
+		requests_requeue(&r->requests);
 	}
 	r->role = RAFT_FOLLOWER;
 }

@@ -206,6 +206,18 @@ leader_cannot_receive(void)
 	serve(0, 1);
 }
 
+/* Its entries are replaced, and their clients reach no other replica. */
+static void
+deposed_leader_relays(void)
+{
+	leader_appends_alone(WINDOW);
+	elect(1);
+	join(R(0), R(1) | R(2));
+	uint64_t begin_ns = play.sim->now_ns;
+	answers_await(WINDOW);
+	EXPECT(play.sim->now_ns - begin_ns < (WINDOW - 1) * TIMEOUT_NS);
+}
+
 /* ---- ReadIndex ----------------------------------------------------------------------------- */
 
 /* etcd #20418: a deposed leader wakes up to reads, and to replies from before its pause. */
@@ -401,6 +413,7 @@ static const struct row rows[] = {
     {NAMED(isolated_follower_returns), 0, RAFT_NO_PRE_VOTE, "expected"},
     {NAMED(old_term_has_the_log), 0, RAFT_OLD_TERM_UNANSWERED, "awaited: play.sim->oracle"},
     {NAMED(leader_cannot_receive), 0, RAFT_NO_CHECK_QUORUM, "awaited: play.sim->oracle"},
+    {NAMED(deposed_leader_relays), 0, BFT_RIGHT, NULL},
     {NAMED(paused_leader_reads), READS, RAFT_ROUND_REUSED, "linearizability"},
     {NAMED(read_after_election), DISKS | READS, RAFT_READS_BEFORE_NOOP, "linearizability"},
     {NAMED(transfer_to_lagging_follower), 0, BFT_RIGHT, NULL},

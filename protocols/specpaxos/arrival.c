@@ -300,19 +300,29 @@ specpaxos_speculates(const struct vr *r)
 	       r->tick_at_ns != 0;
 }
 
+/* Does a follower leave this request until it is committed? */
 static bool
-is_detoured(const struct delivery *d)
+awaits_commit(const struct vr *r, const struct delivery *d)
 {
 	const struct batch_cursor cursor = batch_cursor(d->batch, d->batch_size);
 	const struct message_header *request = (const void *)cursor.at;
-	return !batch_cursor_done(&cursor) && (request->view & CFT_DETOUR) != 0;
+	if (batch_cursor_done(&cursor))
+		return false;
+	/* A speculative reply is useless to a client that does not hear the leader's. */
+	if ((request->view & CFT_DETOUR) != 0)
+		return true;
+	/*
+	 * Execution stops the view's timer for a waiting request. A leader that does not hear the
+	 * sequencer displaces every copy by a no-op, and would find nobody to leave the view with.
+	 */
+	return r->requests.pool.count > 0 &&
+	       requests_pending(&r->requests, request->sender) != NULL && vr_view_is_doubted(r);
 }
 
-/* A speculative reply is useless to a client that does not hear the leader's. */
 bool
 specpaxos_may_execute(const struct vr *r, const struct delivery *d)
 {
-	return specpaxos_speculates(r) && (vr_leads(r) || !is_detoured(d));
+	return specpaxos_speculates(r) && (vr_leads(r) || !awaits_commit(r, d));
 }
 
 void

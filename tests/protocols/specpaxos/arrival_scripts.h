@@ -209,6 +209,22 @@ static const struct scenario sequencer_scenario = {
     .expect = view_moved,
 };
 
+/* Its no-ops keep committing, and followers execute each retry before it is displaced again. */
+static const struct scenario leader_cut_scenario = {
+    .id = "arrival leader cut",
+    .story = "the sequencer reaches the followers, but never again the leader",
+    .operations = 100,
+    .horizon_ns = 20 * MS,
+    .answered_ns = 200 * MS,
+    .lost = R(0),
+    .rules = {{.from = 1ull << 5,
+	.to = R(0),
+	.when = some_answers,
+	.lasting = true,
+	.act = SCENARIO_DROP}},
+    .expect = view_moved,
+};
+
 static const struct scenario behind_scenario = {
     .id = "arrival behind",
     .story = "a follower is behind all logs, and takes the state",

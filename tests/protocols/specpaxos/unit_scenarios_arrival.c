@@ -28,6 +28,7 @@ BOTH(synced)
 TELL(by_two)
 TELL(leaderless)
 BOTH(sequencer)
+BOTH(leader_cut)
 BOTH(behind)
 
 static const struct unit_story stories[] = {
@@ -41,6 +42,7 @@ static const struct unit_story stories[] = {
     STORY(by_two),
     STORY(leaderless),
     STORY(sequencer),
+    STORY(leader_cut),
     STORY(behind),
 };
 

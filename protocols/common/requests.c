@@ -49,6 +49,7 @@ requests_init(struct requests *q, const struct member *me, void *memory)
 	    .me = me,
 	    .clients = (void *)(base + l.clients),
 	    .places = ((1ull << 32) + config->instances_count - 1) / config->instances_count,
+	    .logged_count_max = config->batch_count_max,
 	    .crowd_round = 1,
 	};
 	pool_init(&q->pool, (void *)(base + l.cells), base + l.bytes, l.cells_count,
@@ -420,14 +421,14 @@ requests_screen_batch(
 {
 	const struct protocol_config *config = &q->me->config;
 	struct batch_cursor cursor = batch_cursor(batch, size);
+	uint32_t count_max = claims != NULL ? config->batch_count_max : q->logged_count_max;
 	uint32_t count = 0;
 	/* Nobody asks for the time alone. */
 	if (size > 0 && batch_cursor_done(&cursor))
 		return VERDICT_DROP;
 	while (!batch_cursor_done(&cursor)) {
 		struct message request;
-		if (count++ == config->batch_count_max ||
-		    !batch_next(&cursor, &q->me->scope, &request) ||
+		if (count++ == count_max || !batch_next(&cursor, &q->me->scope, &request) ||
 		    !request_fits(q, request.header))
 			return VERDICT_DROP;
 		requests_prefetch(q, request.header->sender);

@@ -60,6 +60,12 @@ struct requests {
 	uint64_t spread_ns;	      /* when requests_spread() last relayed one */
 	uint64_t executed_seq;	      /* of the last batch of replies_send(); 0: not told */
 	uint64_t batch_mark;
+	/*
+	 * Requests in a batch that is screened without claims. The owner may raise it: a journal
+	 * can hold batches from before a restart with a lower limit, which other replicas have to
+	 * fetch.
+	 */
+	uint32_t logged_count_max;
 	uint32_t round;		/* how often all requests became free for a batch again */
 	uint32_t recheck;	/* 1 + next pool cell to be looked up after a transfer; 0: none */
 	uint32_t crowd;		/* clients that had requests in some batches of ours, lately */
@@ -222,7 +228,8 @@ struct request_batch {
 /*
  * Is the batch well formed, no more than batch_count_max requests, each of which
  * might be let in here? (Else VERDICT_DROP.) Adds claims that each is authentic, as
- * optional ones: at most two a request. `claims` NULL: only the form is looked at.
+ * optional ones: at most two a request. `claims` NULL: only the form is looked at,
+ * and the limit is logged_count_max.
  */
 enum verdict requests_screen_batch(
     const struct requests *q, const uint8_t *batch, uint32_t size, struct claims *claims);

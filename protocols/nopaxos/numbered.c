@@ -201,14 +201,17 @@ nopaxos_on_gap(struct vr *r, struct outbox *out)
 void
 nopaxos_answer(struct vr *r, struct outbox *out)
 {
-	uint32_t most = r->me.config.batch_count_max;
 	/* A fetched state may stand for billions of slots. */
 	nopaxos_of(r)->replied = max_u64(nopaxos_of(r)->replied, r->log.first - 1);
-	for (uint32_t i = 0; i + most <= NOPAXOS_REPLIES_MAX && nopaxos_owes(r);) {
-		uint32_t size;
-		uint64_t seq = ++nopaxos_of(r)->replied;
+	for (uint32_t i = 0; nopaxos_owes(r);) {
+		uint32_t size = 0;
+		uint64_t seq = nopaxos_of(r)->replied + 1;
 		const uint8_t *batch = log_read(&r->log, seq, &size);
-		struct batch_cursor cursor = batch_cursor(batch, batch == NULL ? 0 : size);
+		/* By its size, for an old batch may exceed the present --stamp-batch. */
+		if (i > 0 && i + size / sizeof(struct message_header) > NOPAXOS_REPLIES_MAX)
+			return;
+		nopaxos_of(r)->replied = seq;
+		struct batch_cursor cursor = batch_cursor(batch, size);
 		struct cft_mark mark = sequenced_mark(r, seq);
 		for (; !batch_cursor_done(&cursor); i++) {
 			/* It was screened when it came. */

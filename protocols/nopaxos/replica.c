@@ -137,9 +137,11 @@ size(const struct protocol_config *config)
 static void
 init(void *self, const struct protocol_config *config)
 {
-	vr_init(self, config, &hooks);
-	layout(self, config);
-	sequenced_of(self)->speculates = speculates;
+	struct vr *r = self;
+	vr_init(r, config, &hooks);
+	layout(r, config);
+	r->requests.logged_count_max = NOPAXOS_REPLIES_MAX;
+	sequenced_of(r)->speculates = speculates;
 }
 
 /* That each request is authentic, and its operation. */

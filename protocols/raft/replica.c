@@ -37,6 +37,7 @@ init(void *self, const struct protocol_config *config)
 	honest.faults = 0; /* no replica lies, so a quorum is a majority */
 	member_init(&r->me, &honest);
 	layout(r, config);
+	r->requests.logged_count_max = UINT32_MAX;
 	apply_init(&r->apply, &r->me);
 	vitals_init(&r->vitals, &r->me, RAFT_PROBE);
 	r->journal = (struct log_journal){.log = &r->log,

@@ -230,8 +230,10 @@ size(const struct protocol_config *config)
 static void
 init(void *self, const struct protocol_config *config)
 {
-	vr_init(self, config, &hooks);
-	vr_layout(self, config, 0);
+	struct vr *r = self;
+	vr_init(r, config, &hooks);
+	vr_layout(r, config, 0);
+	r->requests.logged_count_max = UINT32_MAX;
 }
 
 const struct machine vr_replica = {

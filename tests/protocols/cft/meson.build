@@ -3,3 +3,6 @@ protocol_units += {
   'cft_client': files('unit_cft_client.c'),
   'sequencer': files('unit_sequencer.c'),
 }
+protocol_scenarios += {
+  'scenarios_cft': files('unit_scenarios_cft.c'),
+}

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Scenarios that several crash-tolerant modes share. Three replicas and two client nodes. */
+#include "tests/support/scenario_rig.h"
+
+#define SEQUENCER (1ull << 5)
+
+static bool
+some_answers(struct sim *sim)
+{
+	return sim->oracle.answered >= 1;
+}
+
+/* Nodes that start from now on have --batch 1 and --stamp-batch 1, and the same sizes. */
+static bool
+batch_is_lowered(struct sim *sim)
+{
+	if (sim->oracle.answered < 60)
+		return false;
+	sim->plan.protocol.batch_count_max = 1;
+	return true;
+}
+
+/* A store's manifest allows it: the size of its batches follows from the largest request. */
+static const struct scenario batch_lowered_scenario = {
+    .id = "batch lowered",
+    .story = "all restart with smaller batches, and a replica that lacks old ones is needed",
+    .clients = 24,
+    .batch = 8,
+    .operations = 120,
+    .disk = true,
+    .horizon_ns = 500 * MS,
+    .answered_ns = 2000 * MS,
+    .settings = {.checkpoint_interval = 256, .view_timeout_ns = 50 * MS},
+    .lost = R(0),
+    .rules =
+	{
+	    {.to = R(2), .until = 2, .act = SCENARIO_DROP},
+	    {.when = batch_is_lowered,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_POWER, .from = R(0) | R(1) | R(2), .end_ns = 10 * MS}},
+	    {.from = R(0), .after = 2, .lasting = true, .act = SCENARIO_DROP},
+	},
+};
+
+static void
+batch_lowered(void)
+{
+	struct scenario s = batch_lowered_scenario;
+	s.mode = "vr";
+	scenario_tell(&s);
+	s.mode = "raft";
+	scenario_tell(&s);
+	s.mode = "nopaxos";
+	s.stamp_batch = 8;
+	/* Requests pile up, and are numbered together. */
+	s.rules[3] = (struct scenario_rule){.when = some_answers,
+	    .act = SCENARIO_FAULT,
+	    .fault = {.kind = FAULT_PAUSE, .from = SEQUENCER, .end_ns = 10 * MS}};
+	scenario_tell(&s);
+}
+
+static const struct unit_story stories[] = {
+    STORY(batch_lowered),
+};
+
+UNIT_MAIN("scenarios_cft", stories)

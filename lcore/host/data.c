@@ -98,6 +98,23 @@ name_sync(const struct data *d, const char *name, char *error)
 	       data_fail(error, "--data %.160s/%.20s: %s", d->folder, name, strerror(number));
 }
 
+/*
+ * Replicas that may lie refuse a batch above their limit, even one from a peer's journal. So the
+ * manifest has the highest limit so far. A store's batch-size does not tell it.
+ */
+static bool
+batch_count_is_recorded(const struct options *options)
+{
+	return !options_mode_honest(options->mode) && !options_mode_single(options->mode);
+}
+
+static bool
+batch_count_grows(const struct data *d, const struct options *options, const struct plan *plan)
+{
+	return batch_count_is_recorded(options) &&
+	       plan->protocol.batch_count_max > manifest_number(&d->manifest, "batch-count");
+}
+
 /* In the order of the file; those of a process of its own come last. Returns how many. */
 static uint32_t
 terms_fill(struct term *terms, const struct data *d, const struct options *options,
@@ -137,13 +154,17 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 	/* By the views' numbers replicas know whose proof a request has. */
 	const struct term sequencers = {
 	    "sequencers", apart ? "cluster file" : "--sequencers", NULL, options->sequencers};
+	const struct term batch_count = {"batch-count",
+	    options->mode->sequenced ? "--stamp-batch" : "--batch", NULL, p->batch_count_max};
 	enum { COMMON = sizeof(common) / sizeof(common[0]), OWN = sizeof(own) / sizeof(own[0]) };
-	static_assert(COMMON + OWN + 1 <= MANIFEST_TERMS_MAX, "all of them");
+	static_assert(COMMON + OWN + 2 <= MANIFEST_TERMS_MAX, "all of them");
 	memcpy(terms, common, sizeof(common));
 	memcpy(terms + COMMON, own, sizeof(own));
 	uint32_t count = apart ? COMMON + OWN : COMMON;
 	if (options->mode->sequencer_keyed)
 		terms[count++] = sequencers;
+	if (batch_count_is_recorded(options))
+		terms[count++] = batch_count;
 	return count;
 }
 
@@ -164,6 +185,8 @@ terms_compare(
 		const char *name = terms[i].name;
 		const char *was = manifest_text(&d->manifest, name);
 		manifest_add(&now, name, terms[i].text, terms[i].number);
+		if (strcmp(name, "batch-count") == 0 && batch_count_grows(d, options, plan))
+			continue;
 		if (was != NULL && strcmp(was, now.terms[i].value) != 0)
 			return data_fail(error,
 			    "--data %.80s: it was written with \"%s %.24s\", not \"%s %.24s\": "
@@ -277,7 +300,7 @@ data_ready(struct data *d, const struct options *options, const struct plan *pla
 	struct term terms[MANIFEST_TERMS_MAX];
 	if (!name_sync(d, ".", error))
 		return false;
-	if (is_current(d))
+	if (is_current(d) && !batch_count_grows(d, options, plan))
 		return true;
 	uint32_t count = terms_fill(terms, d, options, plan);
 	manifest_init(&d->manifest, d->manifest.id);

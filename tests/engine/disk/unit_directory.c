@@ -395,6 +395,45 @@ a_manifest_is_whole_and_of_this_release(void)
 	close(file);
 }
 
+static bool
+starts_with_batch(const struct options_mode *mode, uint32_t batch)
+{
+	const struct options options = {.mode = mode, .app_memory_mib = 1};
+	const struct plan plan = {
+	    .protocol = {.replicas_count = 1,
+		.instances_count = 1,
+		.checkpoint_interval = 2,
+		.batch_count_max = batch},
+	    .executor = {.app = app_find("null"), .sessions = {.slots_count = 1}},
+	    .archive = {.journal_size = 1 << 19},
+	};
+	struct data d;
+	unsynced_count = 0;
+	CU_ASSERT_FATAL(data_open(&d, folder, error));
+	bool starts =
+	    data_fits(&d, &options, &plan, error) && data_ready(&d, &options, &plan, error);
+	data_close(&d);
+	return starts;
+}
+
+/* The size of a batch stays the same, as in a store. */
+static void
+byzantine_batches_only_grow(void)
+{
+	struct options_mode mode = {.name = "pbft", .replicas_per_fault = 3};
+	CU_ASSERT_TRUE(starts_with_batch(&mode, 8));
+	CU_ASSERT_FALSE(starts_with_batch(&mode, 7));
+	CU_ASSERT_PTR_NOT_NULL(strstr(error, "--batch"));
+	CU_ASSERT_TRUE(starts_with_batch(&mode, 10));
+	CU_ASSERT_FALSE(starts_with_batch(&mode, 8));
+	CU_ASSERT_TRUE(starts_with_batch(&mode, 10));
+	tree_remove(folder);
+	mode = (struct options_mode){.name = "vr", .replicas_per_fault = 2, .honest = true};
+	CU_ASSERT_TRUE(starts_with_batch(&mode, 8));
+	CU_ASSERT_TRUE(starts_with_batch(&mode, 7));
+	tree_remove(folder);
+}
+
 /* Journals and clients name a protocol by its index: new ones go at the end. */
 static void
 protocols_keep_their_numbers(void)
@@ -412,6 +451,7 @@ static const struct unit_story stories[] = {
     {"skipped checkpoints do not hide the interval", skipped_checkpoints_do_not_hide_the_interval},
     {"only threads write records", only_threads_write_records},
     {"a manifest is whole and of this release", a_manifest_is_whole_and_of_this_release},
+    {"Byzantine batches only grow", byzantine_batches_only_grow},
     {"protocols keep their numbers", protocols_keep_their_numbers},
 };
 

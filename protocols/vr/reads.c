@@ -49,6 +49,9 @@ vr_reads_round_begin(struct vr *r, struct outbox *out)
 	    .digest32 = (const uint8_t *)&note,
 	};
 	check(r->active && vr_leads(r));
+	/* With an empty journal, a restart would lead view 0 again and reuse its rounds. */
+	if (r->me.view == 0 && r->log.last == 0 && r->rounds[r->me.config.self] == 0)
+		vr_remember_stand(r, r->me.view, out);
 	r->told = r->log.committed;
 	round_count(r, r->me.config.self, note.round);
 	vr_say(r, member_others(&r->me), &word, out);

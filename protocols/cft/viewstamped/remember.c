@@ -16,8 +16,8 @@
  *
  * Thus others may have more of a view's log than its primary finds on its disk. It would fill
  * those places anew: so it never leads that view again, and asks for the next one. Only its very
- * first batch waits for the disk: an empty journal would not tell that it has led. A backup goes on
- * where it was. See replica.h. One core.
+ * first batch or read waits for the disk: an empty journal would not tell that it has led. A backup
+ * goes on where it was. See replica.h. One core.
  */
 #include "protocols/cft/viewstamped/remember.h"
 

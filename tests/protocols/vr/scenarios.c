@@ -716,6 +716,47 @@ lost_rounds_fill_the_read_queue(void)
 	    .expect = reads_are_served});
 }
 
+static bool
+has_round(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return ((const struct word_note *)(const void *)h->digest)->round != 0;
+}
+
+/*
+ * The first primary has only seen reads when it loses power. After its restart, confirmations from
+ * before arrive together with the reads of a client that has not heard of the next view.
+ */
+static void
+power_cut_after_reads_alone(void)
+{
+	const struct fault planned[] = {
+	    during(FAULT_PAUSE, R(4), 0, 500 * MS),
+	    during(FAULT_POWER, R(0), 10 * MS, 490 * MS),
+	};
+	tell((struct scenario){.story = "reads alone",
+	    .mode = "vr",
+	    .disk = true,
+	    .clients = 16,
+	    .operations = 600,
+	    .settings = {.reads = true},
+	    PLANNED(planned),
+	    .rules = {{.type = MESSAGE_REQUEST, .to = R(0), .act = SCENARIO_DROP},
+		{.type = VR_PREPARE_OK,
+		    .from = R(1) | R(2),
+		    .to = R(0),
+		    .until = 4,
+		    .act = SCENARIO_HOLD,
+		    .amount = 4},
+		{.from = R(1) | R(2), .to = R(0), .act = SCENARIO_DROP},
+		{.type = VR_COMMIT,
+		    .from = R(0),
+		    .like = has_round,
+		    .at_ns = 500 * MS,
+		    .optional = true}}});
+}
+
 static const struct unit_story stories[] = {
     STORY(late_recovery),
     STORY(late_recovery_stalls_no_majority),
@@ -741,6 +782,7 @@ static const struct unit_story stories[] = {
     STORY(late_request_fills_no_old_slot),
     STORY(old_leader_vouches_for_no_new_view),
     STORY(lost_rounds_fill_the_read_queue),
+    STORY(power_cut_after_reads_alone),
 };
 
 UNIT_MAIN("vr_scenarios", stories)

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "crypto/multibuffer.h"
+#include "crypto/sha_pages.h"
 #include "crypto/signer.h"
 #include "lcore/host/signals.h"
 #include "perf/bench.h"
@@ -248,6 +249,43 @@ jobs_fill(struct jobs *j)
 	}
 }
 
+struct pages {
+	struct sha_pages_hasher hasher;
+	struct sha_pages job;
+	uint8_t bytes[SHA_PAGES_LANES_MAX][SHA_PAGES_PAGE_SIZE];
+};
+
+static uint32_t
+pages_round(void *self)
+{
+	struct pages *p = self;
+	p->hasher.digest(&p->job);
+	return p->job.count;
+}
+
+/* Each way of hashing the state's pages that this CPU has. */
+static void
+pages_measure(const struct bench_settings *s)
+{
+	static struct pages pages;
+	for (uint32_t lanes = 1; lanes <= SHA_PAGES_LANES_MAX; lanes++) {
+		pages.job.pages[lanes - 1] = pages.bytes[lanes - 1];
+		pages.job.count = lanes;
+		pages.hasher = sha_pages_find(lanes);
+		if (pages.hasher.lanes != lanes)
+			continue;
+		double ns = bench_ns_per_op(s, pages_round, &pages);
+		if (signals_received() != 0)
+			return;
+		bench_begin("crypto");
+		bench_text("job", "sha256-page");
+		bench_integer("bytes", SHA_PAGES_PAGE_SIZE);
+		bench_integer("burst", lanes);
+		bench_rate(ns);
+		bench_end();
+	}
+}
+
 int
 bench_crypto(const struct bench_settings *s)
 {
@@ -276,6 +314,7 @@ bench_crypto(const struct bench_settings *s)
 			bench_end();
 		}
 	}
+	pages_measure(s);
 	multibuffer_close(&jobs.multibuffer);
 	multibuffer_close(&jobs.library);
 	return 0;

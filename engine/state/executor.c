@@ -366,7 +366,7 @@ state_options(const struct executor_options *options)
 	    .huge_pages = options->huge_pages,
 	    .populate = options->populate,
 	    .digester = options->digester,
-	    .pair = options->pair,
+	    .hasher = options->hasher,
 	};
 }
 

@@ -63,7 +63,7 @@ struct executor_options {
 	bool huge_pages;
 	bool populate; /* hash tables are resident from the start */
 	struct digester digester;
-	sha_pair_function *pair;		  /* as in struct state_options */
+	struct sha_pages_hasher hasher;		  /* as in struct state_options */
 	const struct executor_observer *observer; /* outlives the executor; NULL: nobody */
 };
 

@@ -18,8 +18,8 @@ enum {
 };
 static_assert(HASH_INPUT_SIZE <= HASH_STRIDE, "a block and its prefix fit");
 static_assert((int)UNDO_BLOCK_SIZE == STATE_PAGE_SIZE, "a version is a block");
-static_assert((int)SHA_PAIR_HEAD_SIZE == STATE_HASH_PREFIX, "a head is a prefix");
-static_assert((int)SHA_PAIR_PAGE_SIZE == STATE_PAGE_SIZE, "blocks are hashed in place");
+static_assert((int)SHA_PAGES_HEAD_SIZE == STATE_HASH_PREFIX, "a head is a prefix");
+static_assert((int)SHA_PAGES_PAGE_SIZE == STATE_PAGE_SIZE, "blocks are hashed in place");
 static_assert(STATE_FANOUT == 32, "index / STATE_FANOUT is the parent's index");
 
 #define STATE_SIZE_MAX (1ull << 40) /* bytes: block indexes are 32 bits */
@@ -647,50 +647,50 @@ digest_store(struct state *state, uint32_t level, uint32_t index, const uint8_t 
 	memcpy(above, digest32, DIGEST_SIZE);
 }
 
-/* Hashes two blocks, which may be the same, in place. */
+/* Hashes up to one block for each lane, in place. The caller has set the job's fetches. */
 static void
-hash_pair(struct state *state, uint32_t level, const uint32_t indexes[2],
-    const uint8_t *const fetches[SHA_PAIR_FETCHES])
+hash_lanes(struct state *state, uint32_t level, const uint32_t *indexes, uint32_t count,
+    struct sha_pages *job)
 {
-	struct sha_pair pair;
-	bool zero[2];
-	memcpy(pair.fetches, fetches, sizeof(pair.fetches));
-	for (uint32_t i = 0; i < 2; i++) {
+	uint32_t zeros = 0; /* bit i: block i */
+	job->count = 0;
+	for (uint32_t i = 0; i < count; i++) {
 		const uint8_t *above = digest_above(state, level, indexes[i]);
+		const uint8_t *bytes = block_bytes(state, block_number(state, level, indexes[i]));
 		__builtin_prefetch(above);
 		if (!is_top(state, level))
 			state_prefetch(state, above);
-		prefix_write(state, &(struct state_block){level, indexes[i]}, pair.heads[i]);
-		pair.pages[i] = block_bytes(state, block_number(state, level, indexes[i]));
-		zero[i] = digest_is_zero(state, level, pair.pages[i]);
+		prefix_write(state, &(struct state_block){level, indexes[i]}, job->heads[job->count]);
+		if (digest_is_zero(state, level, bytes))
+			zeros |= 1u << i;
+		else
+			job->pages[job->count++] = bytes;
 	}
-	if (!zero[0] || !zero[1])
-		state->pair(&pair);
-	for (uint32_t i = 0; i < (indexes[0] == indexes[1] ? 1u : 2u); i++) {
-		state->statistics.blocks_hashed += !zero[i];
-		digest_store(state, level, indexes[i], zero[i] ? zero_block : pair.digests[i]);
-	}
+	if (job->count > 0)
+		state->hasher.digest(job);
+	state->statistics.blocks_hashed += job->count;
+	for (uint32_t i = 0, lane = 0; i < count; i++)
+		digest_store(state, level, indexes[i], zeros >> i & 1 ? zero_block : job->digests[lane++]);
 }
 
 static void
-hash_pairs(struct state *state, uint32_t level, const uint32_t *indexes, uint32_t count)
+hash_in_place(struct state *state, uint32_t level, const uint32_t *indexes, uint32_t count)
 {
-	for (uint32_t i = 0; i < count; i += 2) {
-		const uint8_t *fetches[SHA_PAIR_FETCHES];
-		for (uint32_t k = 0; k < SHA_PAIR_FETCHES; k++) {
-			uint32_t next = i + 2 + k < count ? i + 2 + k : i;
-			fetches[k] = block_bytes(state, block_number(state, level, indexes[next]));
-		}
-		const uint32_t two[2] = {indexes[i], indexes[i + 1 < count ? i + 1 : i]};
-		hash_pair(state, level, two, fetches);
+	uint32_t lanes = state->hasher.lanes;
+	struct sha_pages job;
+	for (uint32_t i = 0; i < count; i += lanes) {
+		job.fetches_count = 0;
+		for (uint32_t next = i + lanes; next < count && next < i + 3 * lanes; next++)
+			job.fetches[job.fetches_count++] = block_bytes(state, block_number(state, level, indexes[next]));
+		hash_lanes(state, level, indexes + i, count - i < lanes ? count - i : lanes, &job);
 	}
 }
 
 static void
 hash_blocks(struct state *state, uint32_t level, const uint32_t *indexes, uint32_t count)
 {
-	if (state->pair != NULL) {
-		hash_pairs(state, level, indexes, count);
+	if (state->hasher.digest != NULL) {
+		hash_in_place(state, level, indexes, count);
 		return;
 	}
 	struct digest_job jobs[STATE_HASH_BURST];
@@ -758,8 +758,9 @@ void
 state_hash_queued(struct state *state)
 {
 	check(!state->transferring && !state->savepoint);
+	uint32_t lanes = state_lanes(state);
 	while (state_queued(state) > state->queued_max) {
-		uint32_t due = (state_queued(state) - state->queued_max + 1) & ~1u;
+		uint32_t due = (state_queued(state) - state->queued_max + lanes - 1) & -lanes;
 		uint32_t count = due < STATE_HASH_BURST ? due : STATE_HASH_BURST;
 		hash_blocks(state, 0, state->queue + state->queue_first, count);
 		queue_pop(state, count);
@@ -767,31 +768,32 @@ state_hash_queued(struct state *state)
 }
 
 void
-state_hash_meanwhile(struct state *state, const uint8_t *const at[2])
+state_hash_meanwhile(struct state *state, const uint8_t *const *at)
 {
-	const uint8_t *fetches[SHA_PAIR_FETCHES];
+	uint32_t lanes = state_lanes(state);
 	uint32_t count = 0;
+	struct sha_pages job;
 	if (state->undo_count == 0)
 		return;
-	for (uint32_t i = 0; i < 2; i++) {
+	for (uint32_t i = 0; at != NULL && i < lanes; i++) {
 		if (at[i] == NULL)
 			continue;
 		uint64_t page = (uint64_t)(at[i] - state->base) >> STATE_PAGE_SHIFT;
 		if (state->undo.blocks[page].epoch != state->undo.epoch)
-			fetches[count++] = block_bytes(state, page);
+			job.fetches[count++] = block_bytes(state, page);
 	}
-	if (state->pair == NULL || state_queued(state) <= state->queued_max) {
+	/* A call without writes leaves a pass for the next, which has more to fetch. */
+	uint32_t spared = state->queued_max + (at == NULL ? lanes : 0);
+	if (state->hasher.digest == NULL || state_queued(state) <= spared) {
 		while (count > 0)
-			undo_prefetch(fetches[--count]);
+			undo_prefetch(job.fetches[--count]);
 		return;
 	}
 	check(!state->transferring && !state->savepoint);
-	const uint32_t *pages = state->queue + state->queue_first;
-	undo_next_bytes(&state->undo, fetches + 2);
-	while (count < 2)
-		fetches[count++] = fetches[2];
-	hash_pair(state, 0, pages, fetches);
-	queue_pop(state, 2);
+	undo_next_bytes(&state->undo, job.fetches + count, lanes);
+	job.fetches_count = count + lanes;
+	hash_lanes(state, 0, state->queue + state->queue_first, lanes, &job);
+	queue_pop(state, lanes);
 }
 
 /* From the pages up: afterwards no block is stale and target32 is the root. */
@@ -814,7 +816,8 @@ static bool
 options_valid(const struct state_options *options)
 {
 	return options->size > 0 && options->size <= STATE_SIZE_MAX &&
-	       (options->undo_count == 0 || options->marks_max >= 2);
+	       (options->undo_count == 0 || options->marks_max >= 2) &&
+	       options->hasher.lanes <= options->queued_max + 1;
 }
 
 /* Each checkpoint, the oldest mark, the newest mark and a savepoint may save every block. */
@@ -855,7 +858,7 @@ shape(struct state *state, const struct state_options *options)
 	state->undo.marks_max = state->marks_max + 1;
 	state->undo.capacity = undo_capacity(options, number);
 	state->digester = options->digester;
-	state->pair = options->pair;
+	state->hasher = options->hasher;
 }
 
 /* The offset of a part of `size` bytes at the end of the layout, which grows. */

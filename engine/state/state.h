@@ -36,7 +36,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "crypto/sha_pair.h"
+#include "crypto/sha_pages.h"
 #include "engine/base/digest.h"
 #include "engine/state/undo.h"
 
@@ -60,7 +60,7 @@ struct state_options {
 	bool huge_pages;	  /* ask for transparent huge pages */
 	bool populate;		  /* heed state_populate() */
 	struct digester digester;
-	sha_pair_function *pair; /* optional: a faster way to the same digests */
+	struct sha_pages_hasher hasher; /* optional: a faster way to the same digests */
 };
 
 /* A block's place: level 0 is a page, above it are the tree's blocks. */
@@ -120,7 +120,7 @@ struct state {
 	uint64_t memory_size;	       /* bytes of address space */
 	void *memory;
 	struct digester digester;
-	sha_pair_function *pair; /* optional: a faster way to the same digests */
+	struct sha_pages_hasher hasher; /* optional: a faster way to the same digests */
 	struct state_statistics statistics;
 };
 
@@ -173,12 +173,19 @@ state_prefetch(const struct state *state, const void *at)
 	__builtin_prefetch(&state->undo.blocks[offset >> STATE_PAGE_SHIFT]);
 }
 
+/* How many pages are hashed together: a power of two. */
+static inline uint32_t
+state_lanes(const struct state *state)
+{
+	return state->hasher.digest != NULL ? state->hasher.lanes : 2;
+}
+
 /*
- * Uses the time that memory takes to answer: hashes two queued pages, if any are due, and meanwhile
- * fetches what writes at `at[0]` and `at[1]` will copy (NULL: no write). May be called wherever a
- * savepoint may begin.
+ * Uses the time that memory takes to answer: hashes queued pages, if any are due, and meanwhile
+ * fetches what the next state_lanes() writes will copy. `at` has their addresses; it or any of them
+ * may be NULL. May be called wherever a savepoint may begin.
  */
-void state_hash_meanwhile(struct state *state, const uint8_t *const at[2]);
+void state_hash_meanwhile(struct state *state, const uint8_t *const *at);
 
 /* ---- marks and checkpoints --------------------------------------------- */
 

@@ -89,14 +89,15 @@ undo_rearm(struct undo *u, uint32_t block)
 	u->blocks[block].epoch |= UNDO_REARMED;
 }
 
-/* Where the next two versions will be written. */
+/* Where the next `count` versions will be written. */
 static inline void
-undo_next_bytes(const struct undo *u, const uint8_t *bytes[2])
+undo_next_bytes(const struct undo *u, const uint8_t **bytes, uint32_t count)
 {
-	uint32_t fresh = u->peak < u->capacity ? u->peak + 1 : u->peak;
-	uint32_t second = u->versions[u->free].next;
-	bytes[0] = u->bytes + (size_t)(u->free != 0 ? u->free : fresh) * UNDO_BLOCK_SIZE;
-	bytes[1] = u->bytes + (size_t)(second != 0 ? second : fresh) * UNDO_BLOCK_SIZE;
+	uint32_t fresh = u->peak;
+	for (uint32_t i = 0, free = u->free; i < count; i++, free = u->versions[free].next) {
+		fresh += free == 0 && fresh < u->capacity;
+		bytes[i] = u->bytes + (size_t)(free != 0 ? free : fresh) * UNDO_BLOCK_SIZE;
+	}
 }
 
 /* Opens an interval. The table of marks must have room. */

@@ -483,7 +483,7 @@ pipeline_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool r
 		uint32_t begin = c->answer.size;
 		if (count > 1 && i % STORE_AHEAD_COUNT == 0)
 			list_prefetch(c, *cursor, count - i, &ahead);
-		if (count > 1 && i % 2 == 0 && !reads)
+		if (count > 1 && (i & (state_lanes(c->store->state) - 1)) == 0 && !reads)
 			state_hash_meanwhile(
 			    c->store->state, ahead.targets + i % STORE_AHEAD_COUNT);
 		bool decoded = list_next(cursor, &command);

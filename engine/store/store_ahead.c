@@ -7,6 +7,7 @@
 enum { LEVELS_CACHED = 2 }; /* a tree that has no more is probably in the cache */
 
 static_assert(2 * STORE_AHEAD_COUNT <= KV_GUESSES_MAX, "an old and a new score for each");
+static_assert(STORE_AHEAD_COUNT % SHA_PAGES_LANES_MAX == 0, "each lane has a target");
 
 /* Which argument behind the key names an element, counted from 1; 0: none does. */
 static const uint8_t name_positions[COMMANDS_COUNT] = {
@@ -44,7 +45,7 @@ store_ahead(const struct store_call *c, struct store_ahead *ahead, uint32_t coun
 	const struct kv_store *store = c->store;
 	check(count <= STORE_AHEAD_COUNT);
 	kv_index_prefetch_buckets(&store->index, ahead->hashes, count);
-	state_hash_meanwhile(store->state, (const uint8_t *[2]){NULL, NULL});
+	state_hash_meanwhile(store->state, NULL);
 	kv_index_prefetch_records(&store->index, ahead->hashes, count, ahead->targets);
 	if (store->elements.header->levels > LEVELS_CACHED)
 		elements_fetch(c, ahead, count);

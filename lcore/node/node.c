@@ -55,7 +55,8 @@ replica_make(struct node *node, const struct node_config *config, struct shard_c
 	node->pause.counted_ns_max = protocol.view_timeout_ns / PAUSE_TIMEOUT_SHARE;
 	struct replica_config options = {.shard = *shard, .executor = config->plan->executor};
 	options.executor.digester = (struct digester){digest, node->crypto};
-	options.executor.pair = options.executor.queued_max != 0 ? sha_pair_find() : NULL;
+	if (options.executor.queued_max != 0)
+		options.executor.hasher = sha_pages_find(SHA_PAGES_LANES_MAX);
 	/* One life is watched: what comes after a restart begins in the middle. */
 	options.executor.observer = restarted ? NULL : config->observer;
 	if (config->archive != NULL)

@@ -6,7 +6,7 @@
 
 #include "crypto/multibuffer.h"
 #include "crypto/reference.h"
-#include "crypto/sha_pair.h"
+#include "crypto/sha_pages.h"
 #include "tests/support/unit.h"
 #include "tests/vectors/hex.h"
 #include "tests/vectors/sha256.h"
@@ -207,33 +207,44 @@ thresholds(void)
 }
 
 static void
-pairs(void)
+pages_expect(struct sha_pages_hasher hasher, uint32_t count)
 {
-	enum { SIZE = SHA_PAIR_HEAD_SIZE + SHA_PAIR_PAGE_SIZE };
-	sha_pair_function *digest = sha_pair_find();
+	enum { SIZE = SHA_PAGES_HEAD_SIZE + SHA_PAGES_PAGE_SIZE };
+	uint8_t messages[SHA_PAGES_LANES_MAX][SIZE];
+	uint8_t pages[SHA_PAGES_LANES_MAX][SHA_PAGES_PAGE_SIZE]; /* apart from their heads */
+	struct sha_pages job = {.count = count, .fetches_count = 2 * (hasher.lanes - count + 1)};
+	for (uint32_t i = 0; i < job.fetches_count; i++)
+		job.fetches[i] = pages[0];
+	for (uint32_t i = 0; i < count; i++) {
+		for (uint32_t at = 0; at < SIZE; at++)
+			messages[i][at] = (uint8_t)((at + 1) * (at + count) * (i + 3) >> 3);
+		memcpy(job.heads[i], messages[i], SHA_PAGES_HEAD_SIZE);
+		memcpy(pages[i], messages[i] + SHA_PAGES_HEAD_SIZE, SHA_PAGES_PAGE_SIZE);
+		job.pages[i] = pages[i];
+	}
+	hasher.digest(&job);
+	for (uint32_t i = 0; i < count; i++) {
+		uint8_t expected[DIGEST_SIZE];
+		reference_digest(messages[i], SIZE, expected);
+		CU_ASSERT_EQUAL(memcmp(job.digests[i], expected, DIGEST_SIZE), 0);
+	}
+}
+
+static void
+pages(void)
+{
 	struct multibuffer m;
 	char error[256];
 	const struct multibuffer_options fixed = {.fixed = true};
 	CU_ASSERT_EQUAL_FATAL(multibuffer_open(&m, &fixed, error), 0);
-	CU_ASSERT_EQUAL(digest != NULL, m.has_sha);
+	CU_ASSERT_EQUAL(sha_pages_find(2).lanes, m.has_sha ? 2 : 0);
+	CU_ASSERT(m.wide == NULL || sha_pages_find(16).lanes == 16);
 	multibuffer_close(&m);
-	for (uint32_t round = 0; digest != NULL && round < 20; round++) {
-		uint8_t messages[2][SIZE];
-		uint8_t pages[2][SHA_PAIR_PAGE_SIZE]; /* apart from their heads */
-		struct sha_pair pair = {.fetches = {data, data, data, data}};
-		for (uint32_t i = 0; i < 2; i++) {
-			for (uint32_t at = 0; at < SIZE; at++)
-				messages[i][at] = (uint8_t)((at + 1) * (at + round) * (i + 3) >> 3);
-			memcpy(pair.heads[i], messages[i], SHA_PAIR_HEAD_SIZE);
-			memcpy(pages[i], messages[i] + SHA_PAIR_HEAD_SIZE, SHA_PAIR_PAGE_SIZE);
-			pair.pages[i] = pages[i];
-		}
-		digest(&pair);
-		for (uint32_t i = 0; i < 2; i++) {
-			uint8_t expected[DIGEST_SIZE];
-			reference_digest(messages[i], SIZE, expected);
-			CU_ASSERT_EQUAL(memcmp(pair.digests[i], expected, DIGEST_SIZE), 0);
-		}
+	for (uint32_t lanes_max = 1; lanes_max <= SHA_PAGES_LANES_MAX; lanes_max *= 2) {
+		struct sha_pages_hasher hasher = sha_pages_find(lanes_max);
+		CU_ASSERT(hasher.lanes <= lanes_max);
+		for (uint32_t count = 1; count <= hasher.lanes; count++)
+			pages_expect(hasher, count);
 	}
 }
 
@@ -243,7 +254,7 @@ static const struct unit_story stories[] = {
     {"bursts of 1 to 130, equal and mixed lengths", bursts},
     {"many jobs and a long one", large},
     {"exact buffers", exact},
-    {"pairs of pages", pairs},
+    {"pages in place, on each path and in each number", pages},
     {"thresholds are repeatable where fixed", thresholds},
 };
 

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "crypto/sha_pair.h"
+#include "crypto/sha_pages.h"
 #include "engine/base/digest.h"
 
 static inline void
@@ -58,13 +58,13 @@ toy_below(uint64_t *seed, uint32_t bound)
 }
 
 static inline void
-toy_pair(struct sha_pair *pair)
+toy_pages(struct sha_pages *job)
 {
-	for (uint32_t i = 0; i < 2; i++) {
-		uint8_t input[SHA_PAIR_HEAD_SIZE + SHA_PAIR_PAGE_SIZE];
-		memcpy(input, pair->heads[i], SHA_PAIR_HEAD_SIZE);
-		memcpy(input + SHA_PAIR_HEAD_SIZE, pair->pages[i], SHA_PAIR_PAGE_SIZE);
-		toy_digest(input, sizeof(input), pair->digests[i]);
+	for (uint32_t i = 0; i < job->count; i++) {
+		uint8_t input[SHA_PAGES_HEAD_SIZE + SHA_PAGES_PAGE_SIZE];
+		memcpy(input, job->heads[i], SHA_PAGES_HEAD_SIZE);
+		memcpy(input + SHA_PAGES_HEAD_SIZE, job->pages[i], SHA_PAGES_PAGE_SIZE);
+		toy_digest(input, sizeof(input), job->digests[i]);
 	}
 }
 

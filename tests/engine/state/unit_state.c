@@ -40,7 +40,7 @@ scribble(struct state *s, uint64_t *seed, uint32_t count)
 		uint64_t at = toy_below(seed, (uint32_t)s->size - size);
 		state_modify(s, s->base + at, size);
 		memset(s->base + at, (int)toy_below(seed, 4), size);
-		state_hash_meanwhile(s, (const uint8_t *[2]){s->base + at, NULL});
+		state_hash_meanwhile(s, (const uint8_t *[SHA_PAGES_LANES_MAX]){s->base + at});
 	}
 }
 
@@ -177,7 +177,7 @@ scatter(struct state *s, uint8_t seq)
 		set(s, 0, (uint8_t)page);
 		set(s, (page - 1) * STATE_PAGE_SIZE + 1, seq);
 		set(s, page * STATE_PAGE_SIZE, seq);
-		state_hash_meanwhile(s, (const uint8_t *[2]){NULL, NULL});
+		state_hash_meanwhile(s, NULL);
 		state_limit_unhashed(s);
 	}
 	CU_ASSERT(s->unhashed <= 1 + s->queued_max);
@@ -190,11 +190,11 @@ scatter(struct state *s, uint8_t seq)
 static void
 scattered_writes_are_hashed_before_the_checkpoint(void)
 {
-	for (uint32_t pairs = 0; pairs < 2; pairs++) {
+	for (uint32_t lanes = 0; lanes <= 8; lanes = lanes == 0 ? 2 : 4 * lanes) {
 		struct state s;
 		struct state_options o = options;
 		o.queued_max = 8;
-		o.pair = pairs ? toy_pair : NULL;
+		o.hasher = (struct sha_pages_hasher){lanes != 0 ? toy_pages : NULL, lanes};
 		open_state(&s, &o);
 		state_mark(&s, 0);
 		scatter(&s, 1);
@@ -324,8 +324,9 @@ marks_and_rollbacks_at_random(void)
 		uint64_t random = seed;
 		struct state s;
 		struct state_options o = options;
-		o.queued_max = seed > 2 ? 3 : 0;
-		o.pair = seed > 4 ? toy_pair : NULL;
+		o.queued_max = seed == 6 ? 15 : seed > 2 ? 3 : 0;
+		if (seed > 4)
+			o.hasher = (struct sha_pages_hasher){toy_pages, seed == 6 ? 16 : 2};
 		open_state(&s, &o);
 		uint32_t count = 0;
 		for (uint32_t i = 0; i < COPIES; i++)

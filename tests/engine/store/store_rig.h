@@ -37,7 +37,7 @@ rig_store(struct store_rig *rig)
 	return (struct kv_store *)(void *)rig->self;
 }
 
-/* With a `queued_max` pages are hashed between commands, as in the real programs. */
+/* With a `queued_max` pages are hashed between commands, as in the real programs. It is 2^n - 1. */
 static inline void
 rig_open_queued(struct store_rig *rig, uint64_t memory_size, uint32_t queued_max)
 {
@@ -49,7 +49,7 @@ rig_open_queued(struct store_rig *rig, uint64_t memory_size, uint32_t queued_max
 	    .marks_max = 1000,
 	    .queued_max = queued_max,
 	    .digester = {.burst = toy_digest_burst},
-	    .pair = queued_max != 0 ? toy_pair : NULL,
+	    .hasher = {queued_max != 0 ? toy_pages : NULL, queued_max + 1},
 	};
 	check(state_open(&rig->state, &s) == 0);
 	check(app_kv.open(rig->self, &o, &rig->state) == 0);

@@ -98,13 +98,15 @@ struct body *
 minbft_log_room(struct minbft *r, struct slot *s)
 {
 	const uint8_t *ours = minbft_log_digest(r, r->said.view, s->seq);
+	/* Until it has read its own NEW-VIEW, it cannot tell which batch that view's log has. */
+	bool unread = r->streams[r->me.config.self].at.view < r->said.view;
 	/*
 	 * What it has proposed it reads later: till then nobody else may have the body. What it has
 	 * asked for stays, too, or a liar could displace it by PREPAREs that no log has.
 	 */
 	for (uint32_t i = 0; i < MINBFT_BANKS; i++) {
 		struct body *b = &s->banks[i];
-		bool needed = b->pending || b->own == r->said.view + 1 ||
+		bool needed = unread || b->pending || b->own == r->said.view + 1 ||
 			      digest_equal(b->digest32, s->wanted32) ||
 			      (s->decided && digest_equal(b->digest32, s->final32)) ||
 			      (ours != NULL && digest_equal(b->digest32, ours));
@@ -340,4 +342,17 @@ minbft_log_is_here(struct minbft *r, uint64_t view, uint64_t seq, bool late)
 	for (uint64_t at = r->executed + 1; at <= end; at++)
 		here &= is_right(r, view, at, late || !RULE(MINBFT_OLD_TIME_TAKEN));
 	return here;
+}
+
+/* It may be the only correct replica that has an accepted batch, which every later view needs. */
+void
+minbft_log_audit(const struct minbft *r)
+{
+	const struct track *own = &r->streams[r->me.config.self].at;
+	for (uint64_t seq = r->executed + 1; seq <= own->slot && !r->silent; seq++) {
+		const uint8_t *digest32 = minbft_log_digest(r, own->view, seq);
+		struct slot *s = minbft_log_find(r, seq);
+		if (digest32 != NULL && s != NULL && minbft_log_holds(r, seq))
+			check(minbft_log_body(r, s, digest32) != NULL);
+	}
 }

@@ -218,27 +218,55 @@ minbft_view_decide(
 	return FOUND;
 }
 
+static bool
+has_left(const struct minbft *r, const struct track *t)
+{
+	return t->change == r->said.change && t->view < t->change;
+}
+
+/* Adds replicas whose logs are no later than `latest`, until there are f + 1. */
+static uint64_t
+members_up_to(const struct minbft *r, const struct track *latest, uint64_t members)
+{
+	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
+		const struct track *t = &r->streams[i].at;
+		if (quorum_count(members) < r->me.quorum && has_left(r, t) && !track_is_later(t, latest))
+			members |= replica_bit(i);
+	}
+	return members;
+}
+
+/* Each round of turns is twice as long as the last, so that a turn comes to outlast a fetch. */
+static uint32_t
+turn_of_candidates(const struct minbft *r)
+{
+	uint64_t waited_ns = r->me.now_ns - r->full_ns + r->tick_ns;
+	uint64_t round_ns = 1ull << (63 - __builtin_clzll(waited_ns | 1));
+	return (uint32_t)((waited_ns - round_ns) / (round_ns / r->me.config.replicas_count + 1));
+}
+
 /*
- * f + 1 that have left for it, this replica among them. If one had accepted more than this replica,
+ * f + 1 that have left for it, this replica among them. If the latest of their logs is not its own,
  * that must be here, and right: a liar's PREPARE may have no batch at all. Whatever a correct
  * replica accepted can be had from it. A batch that was too old on arrival may have been in time
  * there, so it is taken on the word of a member whose clock is right.
+ *
+ * A slot has room for one batch beside the own, so only one log is fetched at a time.
  */
 static uint64_t
 members_choose(struct minbft *r)
 {
-	const struct track *own = &r->streams[r->me.config.self].at;
-	uint64_t members = replica_bit(r->me.config.self);
-	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		/* A slot fetches one batch at a time, so candidates take turns. */
-		uint32_t who = (uint32_t)((r->tick + i) % r->me.config.replicas_count);
+	uint32_t n = r->me.config.replicas_count;
+	uint64_t self = replica_bit(r->me.config.self);
+	uint64_t members = members_up_to(r, &r->streams[r->me.config.self].at, self);
+	uint32_t turn = turn_of_candidates(r);
+	for (uint32_t i = 0; i < n && quorum_count(members) < r->me.quorum; i++) {
+		uint32_t who = (turn + i) % n;
 		const struct track *t = &r->streams[who].at;
-		if (t->change != r->said.change || t->view >= t->change ||
-		    quorum_count(members) == r->me.quorum)
+		uint64_t chosen = has_left(r, t) ? members_up_to(r, t, self | replica_bit(who)) : 0;
+		if (quorum_count(chosen) < r->me.quorum || (members & replica_bit(who)) != 0)
 			continue;
-		if (!track_is_later(t, own) ||
-		    minbft_log_is_here(r, t->view, t->slot, r->peers[who].clock_agrees))
-			members |= replica_bit(who);
+		return minbft_log_is_here(r, t->view, t->slot, r->peers[who].clock_agrees) ? chosen : 0;
 	}
 	return members;
 }

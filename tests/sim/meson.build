@@ -300,3 +300,7 @@ test('sim_neobft_view_missed', sim_here,
 test('sim_slow_disk_across_idle_time', sim_here,
   args: ['-m', 'pbft', '--faults', 'swarm', '--seed', '4000071', '--quiet'],
   suite: ['sim', 'simulated'], env: untouched)
+# A fetched batch arrives between a primary's NEW-VIEW and its reading of that message.
+test('sim_minbft_accepted_batch_stays', sim_here,
+  args: ['-m', 'minbft-simulated', '--faults', 'swarm-lies', '--seed', '20000023', '--quiet'],
+  suite: ['sim', 'simulated'], env: untouched)

@@ -2,6 +2,7 @@
 protocol_scenarios += {
   'scenarios_minbft': files('unit_scenarios_minbft.c'),
   'replays_minbft': files('unit_replays_minbft.c'),
+  'rivals_minbft': files('unit_rivals_minbft.c'),
 }
 protocol_mutants += {
   'mutants_minbft': files('unit_mutants_minbft.c'),

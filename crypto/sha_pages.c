@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#define WITH_SHA __attribute__((target("sha,sse4.1")))
+#define WITH_SHA    __attribute__((target("sha,sse4.1")))
 #define WITH_AVX512 __attribute__((target("avx512f,avx512bw")))
 
 enum {
@@ -136,8 +136,9 @@ pair_digest(struct sha_pages *job, const uint32_t lanes[2], uint32_t fetch, uint
 		const uint8_t *blocks[2];
 		for (uint32_t lane = 0; lane < 2; lane++) {
 			blocks[lane] = i == 0 ? first[lane]
-				       : i == BLOCKS - 1 ? last[lane]
-				       : pages[lane] + i * BLOCK_SIZE - SHA_PAGES_HEAD_SIZE;
+				       : i == BLOCKS - 1
+					   ? last[lane]
+					   : pages[lane] + i * BLOCK_SIZE - SHA_PAGES_HEAD_SIZE;
 		}
 		for (uint32_t k = fetch; i < BLOCKS - 1 && k < fetch_end; k++)
 			__builtin_prefetch(job->fetches[k] + i * BLOCK_SIZE);
@@ -160,8 +161,8 @@ pairs_digest(struct sha_pages *job)
 
 /* ---- sixteen messages, with AVX-512: a vector holds one word of each --- */
 
-#define XOR3(a, b, c) _mm512_ternarylogic_epi32(a, b, c, 0x96)
-#define CHOOSE(a, b, c) _mm512_ternarylogic_epi32(a, b, c, 0xca)
+#define XOR3(a, b, c)	  _mm512_ternarylogic_epi32(a, b, c, 0x96)
+#define CHOOSE(a, b, c)	  _mm512_ternarylogic_epi32(a, b, c, 0xca)
 #define MAJORITY(a, b, c) _mm512_ternarylogic_epi32(a, b, c, 0xe8)
 #define BIG_SIGMA(x, i, j, k) \
 	XOR3(_mm512_ror_epi32(x, i), _mm512_ror_epi32(x, j), _mm512_ror_epi32(x, k))
@@ -179,7 +180,8 @@ bytes_swap(__m512i words)
 static inline WITH_AVX512 void
 transpose(__m512i rows[WIDE_LANES])
 {
-	const __m512i low = _mm512_set_epi32(23, 7, 22, 6, 21, 5, 20, 4, 19, 3, 18, 2, 17, 1, 16, 0);
+	const __m512i low =
+	    _mm512_set_epi32(23, 7, 22, 6, 21, 5, 20, 4, 19, 3, 18, 2, 17, 1, 16, 0);
 	const __m512i high = _mm512_add_epi32(low, _mm512_set1_epi32(8));
 #pragma GCC unroll 4
 	for (uint32_t pass = 0; pass < 4; pass++) {
@@ -240,7 +242,8 @@ wide_digest(struct sha_pages *job)
 	for (uint32_t i = 0; i < WIDE_LANES; i++) {
 		uint32_t lane = i < job->count ? i : 0;
 		pages[i] = job->pages[lane];
-		line[i] = bytes_swap(_mm512_broadcast_i32x4(_mm_loadu_si128((void *)job->heads[lane])));
+		line[i] =
+		    bytes_swap(_mm512_broadcast_i32x4(_mm_loadu_si128((void *)job->heads[lane])));
 	}
 	transpose(line);
 	for (uint32_t i = 0; i < 8; i++)

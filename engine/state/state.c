@@ -660,7 +660,8 @@ hash_lanes(struct state *state, uint32_t level, const uint32_t *indexes, uint32_
 		__builtin_prefetch(above);
 		if (!is_top(state, level))
 			state_prefetch(state, above);
-		prefix_write(state, &(struct state_block){level, indexes[i]}, job->heads[job->count]);
+		prefix_write(
+		    state, &(struct state_block){level, indexes[i]}, job->heads[job->count]);
 		if (digest_is_zero(state, level, bytes))
 			zeros |= 1u << i;
 		else
@@ -670,7 +671,8 @@ hash_lanes(struct state *state, uint32_t level, const uint32_t *indexes, uint32_
 		state->hasher.digest(job);
 	state->statistics.blocks_hashed += job->count;
 	for (uint32_t i = 0, lane = 0; i < count; i++)
-		digest_store(state, level, indexes[i], zeros >> i & 1 ? zero_block : job->digests[lane++]);
+		digest_store(
+		    state, level, indexes[i], zeros >> i & 1 ? zero_block : job->digests[lane++]);
 }
 
 static void
@@ -681,7 +683,8 @@ hash_in_place(struct state *state, uint32_t level, const uint32_t *indexes, uint
 	for (uint32_t i = 0; i < count; i += lanes) {
 		job.fetches_count = 0;
 		for (uint32_t next = i + lanes; next < count && next < i + 3 * lanes; next++)
-			job.fetches[job.fetches_count++] = block_bytes(state, block_number(state, level, indexes[next]));
+			job.fetches[job.fetches_count++] =
+			    block_bytes(state, block_number(state, level, indexes[next]));
 		hash_lanes(state, level, indexes + i, count - i < lanes ? count - i : lanes, &job);
 	}
 }

@@ -230,7 +230,8 @@ members_up_to(const struct minbft *r, const struct track *latest, uint64_t membe
 {
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct track *t = &r->streams[i].at;
-		if (quorum_count(members) < r->me.quorum && has_left(r, t) && !track_is_later(t, latest))
+		if (quorum_count(members) < r->me.quorum && has_left(r, t) &&
+		    !track_is_later(t, latest))
 			members |= replica_bit(i);
 	}
 	return members;
@@ -266,7 +267,8 @@ members_choose(struct minbft *r)
 		uint64_t chosen = has_left(r, t) ? members_up_to(r, t, self | replica_bit(who)) : 0;
 		if (quorum_count(chosen) < r->me.quorum || (members & replica_bit(who)) != 0)
 			continue;
-		return minbft_log_is_here(r, t->view, t->slot, r->peers[who].clock_agrees) ? chosen : 0;
+		return minbft_log_is_here(r, t->view, t->slot, r->peers[who].clock_agrees) ? chosen
+											   : 0;
 	}
 	return members;
 }

@@ -30,7 +30,11 @@ three_logs_differ(void)
 		    {.type = MINBFT_BODY, .until = 1, .act = SCENARIO_DROP},
 		    {.type = MINBFT_NEW_VIEW, .to = R(0) | R(1), .until = 1, .act = SCENARIO_DROP},
 		    {.type = MINBFT_LOG, .to = R(0) | R(1), .until = 1, .act = SCENARIO_DROP},
-		    {.type = MINBFT_BODY, .seq = SCENARIO_IS(1), .after = 1, .act = SCENARIO_DELAY, .amount = 3 * MS},
+		    {.type = MINBFT_BODY,
+			.seq = SCENARIO_IS(1),
+			.after = 1,
+			.act = SCENARIO_DELAY,
+			.amount = 3 * MS},
 		},
 	    .expect = view_3_has_begun,
 	};

@@ -343,16 +343,3 @@ minbft_log_is_here(struct minbft *r, uint64_t view, uint64_t seq, bool late)
 		here &= is_right(r, view, at, late || !RULE(MINBFT_OLD_TIME_TAKEN));
 	return here;
 }
-
-/* It may be the only correct replica that has an accepted batch, which every later view needs. */
-void
-minbft_log_audit(const struct minbft *r)
-{
-	const struct track *own = &r->streams[r->me.config.self].at;
-	for (uint64_t seq = r->executed + 1; seq <= own->slot && !r->silent; seq++) {
-		const uint8_t *digest32 = minbft_log_digest(r, own->view, seq);
-		struct slot *s = minbft_log_find(r, seq);
-		if (digest32 != NULL && s != NULL && minbft_log_holds(r, seq))
-			check(minbft_log_body(r, s, digest32) != NULL);
-	}
-}

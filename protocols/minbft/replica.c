@@ -207,7 +207,6 @@ audit(const void *self)
 		check(s->at.counter - s->base.counter <= r->ring_size);
 	}
 	check(r->streams[r->me.config.self].at.counter <= r->said.counter || r->silent);
-	minbft_log_audit(r);
 	requests_audit(&r->requests);
 	checkpoints_audit(&r->checkpoints);
 }

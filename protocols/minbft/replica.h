@@ -426,7 +426,6 @@ bool minbft_log_is_right(struct minbft *r, uint64_t seq);
 /* The same for all slots of a view's log that are not executed, up to seq. `late`: their times may
    be long past. */
 bool minbft_log_is_here(struct minbft *r, uint64_t view, uint64_t seq, bool late);
-void minbft_log_audit(const struct minbft *r);
 
 /* ---- order.c -------------------------------------------------------------------- */
 

@@ -5,6 +5,7 @@ sim_library_sources = files(
   'app_image.c',
   'app_watch.c',
   'bound_hotstuff.c',
+  'bound_minbft.c',
   'bound_neobft.c',
   'bound_pbft.c',
   'bound_sequenced.c',
@@ -299,8 +300,4 @@ test('sim_neobft_view_missed', sim_here,
 # The cluster is idle for a while before the leader has taken enough samples of its slow disk.
 test('sim_slow_disk_across_idle_time', sim_here,
   args: ['-m', 'pbft', '--faults', 'swarm', '--seed', '4000071', '--quiet'],
-  suite: ['sim', 'simulated'], env: untouched)
-# A fetched batch arrives between a primary's NEW-VIEW and its reading of that message.
-test('sim_minbft_accepted_batch_stays', sim_here,
-  args: ['-m', 'minbft-simulated', '--faults', 'swarm-lies', '--seed', '20000023', '--quiet'],
   suite: ['sim', 'simulated'], env: untouched)

@@ -53,6 +53,9 @@ void state_pbft(struct sim_node *node, uint16_t instance, bool opened);
 /* The journal has room to restate the tree, however large its batches are. */
 void state_hotstuff(struct sim_node *node, uint16_t instance, bool opened);
 
+/* A replica has the batches that it has accepted. */
+void state_minbft(struct sim_node *node, uint16_t instance, bool opened);
+
 /* Some replica has the state with which the latest view begins. */
 void follow_neobft(struct sim_node *node);
 void state_neobft(struct sim_node *node, uint16_t instance, bool opened);

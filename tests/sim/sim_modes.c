@@ -30,7 +30,7 @@ static const struct sim_hooks hooks[] = {
     {"specpaxos", NULL, bound_sequenced, NULL, NULL, NULL},
     {"fastpaxos", NULL, bound_sequenced, NULL, NULL, NULL},
     {"neobft", NULL, NULL, &neobft_lies, state_neobft, follow_neobft},
-    {"minbft-simulated", NULL, NULL, &minbft_lies, NULL, NULL},
+    {"minbft-simulated", NULL, NULL, &minbft_lies, state_minbft, NULL},
     {0},
 };
 

@@ -41,8 +41,37 @@ three_logs_differ(void)
 	scenario_tell(&story);
 }
 
+/* A replica reads its own message within a burst or two, too soon for a rule to intervene. */
+static bool
+new_view_is_imagined(struct sim *sim)
+{
+	struct minbft *r = node_shard(&sim->nodes[0])->machines[0];
+	const uint8_t *digest32 = minbft_log_digest(r, 0, 1);
+	if (digest32 == NULL)
+		return false;
+	struct slot *s = minbft_log_find(r, 1);
+	r->said.view = 3;
+	const struct body *room = minbft_log_room(r, s);
+	r->said.view = 0;
+	CU_ASSERT(room != NULL && room != minbft_log_body(r, s, digest32));
+	return true;
+}
+
+static void
+rival_arrives_with_the_new_view(void)
+{
+	static const struct scenario story = {
+	    .id = "late rival",
+	    .story = "a fetched batch reaches a primary before it has read its own NEW-VIEW",
+	    .mode = MINBFT,
+	    .rules = {{.when = new_view_is_imagined}},
+	};
+	scenario_tell(&story);
+}
+
 static const struct unit_story stories[] = {
     STORY(three_logs_differ),
+    STORY(rival_arrives_with_the_new_view),
 };
 
 UNIT_MAIN("rivals_minbft", stories)

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a MinBFT replica must keep. See promise.h. One thread. */
+#include <inttypes.h>
+
+#include "promise.h"
+#include "protocols/minbft/replica.h"
+
+/* It may be the only correct replica that has an accepted batch, which every later view needs. */
+void
+state_minbft(struct sim_node *node, uint16_t instance, bool opened)
+{
+	const struct minbft *r = node_machine(node, instance);
+	const struct track *own = &r->streams[r->me.config.self].at;
+	(void)opened;
+	for (uint64_t seq = r->executed + 1; seq <= own->slot && !r->silent; seq++) {
+		const uint8_t *digest32 = minbft_log_digest(r, own->view, seq);
+		struct slot *s = minbft_log_find(r, seq);
+		if (digest32 != NULL && s != NULL && minbft_log_holds(r, seq) &&
+		    minbft_log_body(r, s, digest32) == NULL)
+			sim_fail(node->sim,
+			    "dropped: replica %u lacks the batch that it accepted at %" PRIu64,
+			    node->index, seq);
+	}
+}

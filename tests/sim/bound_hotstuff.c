@@ -10,7 +10,7 @@ static uint64_t
 justified_by(struct oracle *o, const uint8_t *digest32)
 {
 	return *votes_word(
-	    &o->votes, about(0, ABOUT_JUSTIFIED, packet_hash(digest32, DIGEST_SIZE), 0));
+	    &o->votes, about(0, ABOUT_JUSTIFIED, 0, packet_hash(digest32, DIGEST_SIZE)));
 }
 
 /* The views of a block's certificate, and of that one's block's. Liars' blocks are not known. */
@@ -23,16 +23,16 @@ block_note(struct oracle *o, const struct message *m)
 	const struct qc_head qc = qc_head_read(m->body, &parts.qc);
 	uint64_t hash = packet_hash(m->header->digest, DIGEST_SIZE);
 	uint64_t below = justified_by(o, qc.digest32);
-	*votes_word(&o->votes, about(0, ABOUT_JUSTIFIED, hash, 0)) = qc.view;
-	*votes_word(&o->votes, about(0, ABOUT_JUSTIFIED, hash, 1)) = below;
+	*votes_word(&o->votes, about(0, ABOUT_JUSTIFIED, 0, hash)) = qc.view;
+	*votes_word(&o->votes, about(0, ABOUT_JUSTIFIED, 1, hash)) = below;
 }
 
 static void
 lock_judge(struct oracle *o, uint16_t node, const struct message_header *h, uint64_t phase)
 {
 	uint64_t hash = packet_hash(h->digest, DIGEST_SIZE);
-	uint64_t view = *votes_word(&o->votes, about(0, ABOUT_JUSTIFIED, hash, 0));
-	uint64_t locks = *votes_word(&o->votes, about(0, ABOUT_JUSTIFIED, hash, phase));
+	uint64_t view = *votes_word(&o->votes, about(0, ABOUT_JUSTIFIED, 0, hash));
+	uint64_t locks = *votes_word(&o->votes, about(0, ABOUT_JUSTIFIED, phase, hash));
 	uint64_t *locked = votes_word(&o->votes, about(h->instance, ABOUT_LOCK, node, 0));
 	if (view != 0 && view < *locked)
 		sim_fail(o->sim,

@@ -22,9 +22,11 @@ enum {
 	ABOUT_BEGUN,
 };
 
+/* A key for the table of votes. Only `view` has room for a hash. */
 static inline uint64_t
 about(uint16_t instance, uint32_t type, uint64_t who, uint64_t view)
 {
+	check(who <= UINT32_MAX);
 	return random_mix(random_mix(who << 32 | (uint64_t)instance << 16 | type) ^ view);
 }
 

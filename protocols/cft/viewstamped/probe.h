@@ -18,7 +18,7 @@ enum probe_kind {
 };
 
 void vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out);
-/* Another replica has asked for a view, whichever: it is not being served. */
+/* Another replica has asked for a view, or to recover: it is not being served. */
 void vr_probe_on_complaint(struct vr *r);
 void vr_probe_tick(struct vr *r, struct outbox *out);
 /* Until when this view's primary and sequencer count as alive. Only while `backoff` is not 0. */

@@ -167,6 +167,9 @@ vr_recover_on_recovery(struct vr *r, const struct message *m, struct outbox *out
 	if (r->active)
 		vr_view_summarize(r, vr_leads(r) ? VR_START_VIEW : VR_RECOVERY_RESPONSE,
 		    replica_bit(sender), out);
+	/* Recovery needs a primary, and in an idle cluster no timer notices a dead one. */
+	if (vr_view_deadline(r) == TIME_NEVER)
+		vr_probe_on_complaint(r);
 	/* Nobody leads this view any more. */
 	if (vr_primary(r) == sender && r->wanted <= r->me.view)
 		vr_view_want(r, out);

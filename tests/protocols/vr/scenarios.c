@@ -65,6 +65,29 @@ late_recovery_stalls_no_majority(void)
 }
 
 static bool
+replica_3_votes(struct sim *sim)
+{
+	return !replica(sim, 3)->lost;
+}
+
+/* No request makes the backups notice that the primary is dead, but a recovery needs one. */
+static void
+idle_recovery_replaces_a_dead_primary(void)
+{
+	const struct fault planned[] = {
+	    during(FAULT_QUIET, 0, 200 * MS, 900 * MS),
+	    during(FAULT_CRASH, R(0), 300 * MS, FAULT_NEVER),
+	    during(FAULT_AMNESIA, R(3), 400 * MS, 410 * MS),
+	};
+	tell((struct scenario){.story = "idle recovery",
+	    .faults = 2,
+	    .lost = R(0),
+	    PLANNED(planned),
+	    .rules = {
+		{.at_ns = 420 * MS, .when = replica_3_votes, .until = 2}, {.at_ns = 880 * MS}}});
+}
+
+static bool
 ended_life_meets_a_fetch(struct sim *sim)
 {
 	const struct vr *r = replica(sim, 2);
@@ -760,6 +783,7 @@ power_cut_after_reads_alone(void)
 static const struct unit_story stories[] = {
     STORY(late_recovery),
     STORY(late_recovery_stalls_no_majority),
+    STORY(idle_recovery_replaces_a_dead_primary),
     STORY(higher_life_restarts_recovery),
     STORY(old_start_view_recovers_nobody),
     STORY(leader_learns_of_a_life),

@@ -6,15 +6,22 @@ enum { ASK_TICKS = 4 };
 
 /* ---- who is alive ------------------------------------------------------------------- */
 
+/* A replica whose journal is full makes no step, so it hears nobody: that silence does not count.
+ */
+static uint64_t
+alive_ns(const struct vr *r, uint64_t heard_ns)
+{
+	return vitals_alive_ns(&r->vitals, max_u64(heard_ns, r->woken_ns));
+}
+
 uint64_t
 vr_probe_alive_ns(const struct vr *r)
 {
-	uint64_t at_ns = vr_leads(r)
-			     ? TIME_NEVER
-			     : vitals_alive_ns(&r->vitals, r->vitals.peers[vr_primary(r)].fit_ns);
+	uint64_t at_ns =
+	    vr_leads(r) ? TIME_NEVER : alive_ns(r, r->vitals.peers[vr_primary(r)].fit_ns);
 	if (r->hooks.sequencer_ns == NULL || !r->active)
 		return at_ns;
-	return min_u64(at_ns, vitals_alive_ns(&r->vitals, r->hooks.sequencer_ns(r)));
+	return min_u64(at_ns, alive_ns(r, r->hooks.sequencer_ns(r)));
 }
 
 static bool
@@ -72,7 +79,7 @@ source_is_gone(const struct vr *r)
 	    r->me.now_ns - r->change_ns <= r->me.config.view_timeout_ns)
 		return false;
 	return r->peers[source].change.view != r->me.view ||
-	       vitals_alive_ns(&r->vitals, r->vitals.peers[source].answered_ns) <= r->me.now_ns;
+	       alive_ns(r, r->vitals.peers[source].answered_ns) <= r->me.now_ns;
 }
 
 void

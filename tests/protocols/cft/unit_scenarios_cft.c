@@ -59,8 +59,45 @@ batch_lowered(void)
 	scenario_tell(&s);
 }
 
+/* The simulator's journal has room for a few entries, as a product's has for a few large ones. */
+static const struct scenario journal_full_scenario = {
+    .id = "journal full",
+    .story = "a view's log fills the journal's buffers, and a write takes three timeouts or more",
+    .clients = 24,
+    .operations = 40,
+    .disk = true,
+    .horizon_ns = 100 * MS,
+    .answered_ns = 2000 * MS,
+    .views_max = 100,
+    .timeouts_max = 1000,
+    .settings = {.checkpoint_interval = 128, .view_timeout_ns = 2 * MS},
+    .lost = R(0),
+    .rules =
+	{
+	    {.when = some_answers,
+		.lasting = true,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_SLOW_DISK, .from = R(1) | R(2), .amount = 6 * MS}},
+	    {.after = 1,
+		.lasting = true,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_CRASH, .from = R(0)}},
+	},
+};
+
+static void
+journal_full(void)
+{
+	struct scenario s = journal_full_scenario;
+	s.mode = "nopaxos";
+	scenario_tell(&s);
+	s.mode = "specpaxos";
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
     STORY(batch_lowered),
+    STORY(journal_full),
 };
 
 UNIT_MAIN("scenarios_cft", stories)

@@ -431,7 +431,8 @@ proof_choose(struct client *c, struct slot *slot)
 {
 	if (slot->reading)
 		return;
-	if (slot->must_sign && slot->signed_left == 0) {
+	/* Signatures that got no answer before a vector did may no longer be looked at. */
+	if (slot->must_sign && (slot->signed_left == 0 || !signs_now(slot))) {
 		slot->must_sign = false;
 		slot->on_trial = true;
 		c->slots_signed--;
@@ -462,9 +463,9 @@ on_submit(struct client *c, const struct event *event, struct outbox *out)
 {
 	uint32_t index = client_slots_submit(&c->ops, &event->submit, event->now_ns);
 	check(c->slots[index].votes.voted == 0);
-	c->slots[index].retries = 0;
 	c->slots[index].reading = c->ops.config.reads && event->submit.read_only;
 	proof_choose(c, &c->slots[index]);
+	c->slots[index].retries = 0;
 	if (c->wary_left > 0 || c->slots[index].on_trial) {
 		ask(c, index, true, out);
 		c->wary_left -= c->wary_left > 0;

@@ -3,6 +3,7 @@
 #include "protocols/common/requests.h"
 
 #include "protocols/common/mutant.h"
+#include "protocols/common/numbers.h"
 #include "protocols/common/replies.h"
 
 /* The digest of a complaint that is said again. */
@@ -51,6 +52,7 @@ requests_init(struct requests *q, const struct member *me, void *memory)
 	    .places = ((1ull << 32) + config->instances_count - 1) / config->instances_count,
 	    .logged_count_max = config->batch_count_max,
 	    .crowd_round = 1,
+	    .lenient_until_ns = config->durable || config->restarted ? TIME_NEVER : 0,
 	};
 	pool_init(&q->pool, (void *)(base + l.cells), base + l.bytes, l.cells_count,
 	    config->request_size_max);
@@ -88,7 +90,7 @@ requests_screen(const struct requests *q, const struct message *m, struct claims
 		return VERDICT_DROP;
 	/* A signature is dear to check: not of clients of whom nobody complains. */
 	bool signs = c->may_sign || c->complaints != 0 || config->request_proof == PROOF_SIGNATURE;
-	if (h->proof == PROOF_SIGNATURE && !signs)
+	if (h->proof == PROOF_SIGNATURE && !signs && q->me->now_ns >= q->lenient_until_ns)
 		return VERDICT_DROP;
 	claims_add_message(claims, m, KEY_CLIENT + h->sender, config->self);
 	return VERDICT_STEP;
@@ -194,6 +196,11 @@ requests_take(struct requests *q, const struct message *m, uint64_t orderer, str
 	struct client_state *c = requests_client(q, h->sender);
 	check((orderer & (orderer - 1)) == 0);
 	requests_ease(q, c);
+	if (__builtin_expect(q->me->now_ns < q->lenient_until_ns, 0)) {
+		c->may_sign |= h->proof == PROOF_SIGNATURE;
+		q->lenient_until_ns = min_u64(q->lenient_until_ns,
+		    q->me->now_ns + REQUESTS_LENIENT_TIMEOUTS * q->me->config.view_timeout_ns);
+	}
 	if (c->must_sign && h->seq > c->executed && !signing_settle(q, m, out)) {
 		/* One that was executed while the state was fetched is answered all the same. */
 		if (!requests_is_settled(q, c))

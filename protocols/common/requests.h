@@ -25,6 +25,7 @@
 enum {
 	REQUESTS_COMPLAINTS_MAX = 4,   /* sent in one step, of one batch */
 	REQUESTS_RECALLS_MAX = 4,      /* delivered in one step of requests_recheck() */
+	REQUESTS_LENIENT_TIMEOUTS = 10, /* from the first request after a restart */
 	REQUESTS_SIGNED_BATCHES = 512, /* that a client has to sign for, the first time */
 	REQUESTS_CROWD_BATCHES = 16,   /* of ours, among which clients are counted */
 	REQUESTS_RELAPSES_MAX = 7,     /* relapses that are told apart: 4 to that power as many */
@@ -60,6 +61,8 @@ struct requests {
 	uint64_t spread_ns;	      /* when requests_spread() last relayed one */
 	uint64_t executed_seq;	      /* of the last batch of replies_send(); 0: not told */
 	uint64_t batch_mark;
+	/* A restart forgets who has to sign. Until this time, any client may. */
+	uint64_t lenient_until_ns;
 	/*
 	 * Requests in a batch that is screened without claims. The owner may raise it: a journal
 	 * can hold batches from before a restart with a lower limit, which other replicas have to

@@ -176,6 +176,24 @@ a_signature_that_held_in_a_batch_is_accepted_by_who_knows_no_complaint(void)
 }
 
 static void
+a_restarted_replica_checks_any_signature_for_a_while(void)
+{
+	rig_open();
+	rig.me.config.durable = true;
+	requests_init(&rig.requests, &rig.me, rig.memory);
+	rig.me.now_ns = 1000 * rig.me.config.view_timeout_ns;
+	CU_ASSERT(is_let_in(CLIENT, 1, PROOF_SIGNATURE));
+	struct message m = request_of(CLIENT, 1, PROOF_SIGNATURE);
+	requests_take(&rig.requests, &m, 0, &rig.out);
+	rig.me.now_ns += 10 * rig.me.config.view_timeout_ns - 1;
+	CU_ASSERT(is_let_in(CLIENT + 1, 1, PROOF_SIGNATURE));
+	rig.me.now_ns++;
+	CU_ASSERT_FALSE(is_let_in(CLIENT + 1, 1, PROOF_SIGNATURE));
+	CU_ASSERT(is_let_in(CLIENT, 2, PROOF_SIGNATURE));
+	rig_close();
+}
+
+static void
 a_vector_that_does_not_hold_is_complained_of_once_told(void)
 {
 	rig_open();
@@ -219,6 +237,8 @@ static const struct unit_story stories[] = {
 	one_complaint_opens_the_door_and_f_plus_one_shut_the_other},
     {"a signature that held in a batch is accepted by who knows no complaint",
 	a_signature_that_held_in_a_batch_is_accepted_by_who_knows_no_complaint},
+    {"a restarted replica checks any signature for a while",
+	a_restarted_replica_checks_any_signature_for_a_while},
     {"a vector that does not hold is complained of, once told",
 	a_vector_that_does_not_hold_is_complained_of_once_told},
     {"who must sign is answered from the cache of a state that was fetched",

@@ -352,6 +352,24 @@ f_plus_one_make_us_sign(void)
 }
 
 static void
+an_answered_vector_ends_the_signing(void)
+{
+	open_reads(4, 1);
+	submit();
+	must_sign(0);
+	must_sign(1);
+	for (uint32_t i = 0; i < 2; i++)
+		wait_for_send();
+	expect_sent(everybody(), MESSAGE_REQUEST, BFT_WHOLE, PROOF_VECTOR);
+	for (uint16_t from = 0; from < 3; from++)
+		body(from, "x");
+	expect_result("x");
+	submit();
+	expect_sent(everybody(), MESSAGE_REQUEST, BFT_WHOLE, PROOF_VECTOR);
+	client_close();
+}
+
+static void
 only_vectors_give_way_to_signatures(void)
 {
 	static const uint8_t proofs[] = {PROOF_NONE, PROOF_MAC, PROOF_SIGNATURE};
@@ -488,6 +506,7 @@ static const struct unit_story stories[] = {
     {"reads are ordered unless asked otherwise", reads_are_ordered_unless_asked_otherwise},
     {"f cannot make us sign", f_cannot_make_us_sign},
     {"f + 1 make us sign", f_plus_one_make_us_sign},
+    {"an answered vector ends the signing", an_answered_vector_ends_the_signing},
     {"only vectors give way to signatures", only_vectors_give_way_to_signatures},
     {"forged senders", forged_senders},
     {"old timestamps", old_timestamps},

@@ -13,6 +13,7 @@ enum {
 	TICKS_IDLE = 8,	     /* ticks between two STATUS messages without need */
 	TICKS_EACH = 4,	     /* ticks without a move before they become half as many */
 	TICKS_DOUBLINGS = 3,
+	VIEWS_LAG_MAX = 8, /* a replica further behind does not follow the view changes */
 };
 
 uint32_t
@@ -197,7 +198,8 @@ peer_observe(struct minbft *r, const struct message *m, const struct status_body
 	r->news |= agrees != p->clock_agrees;
 	p->clock_agrees = agrees;
 	p->heard_ns = r->awake_ns;
-	if ((b->hears & replica_bit(self)) != 0 && m->header->view <= r->said.change)
+	if ((b->hears & replica_bit(self)) != 0 && m->header->view <= r->said.change &&
+	    r->said.change - m->header->view <= VIEWS_LAG_MAX)
 		p->linked_ns = r->awake_ns;
 	uint64_t read;
 	memcpy(&read, m->body + sizeof(*b) + self * sizeof(read), sizeof(read));

@@ -352,7 +352,7 @@ f_plus_one_make_us_sign(void)
 }
 
 static void
-an_answered_vector_ends_the_signing(void)
+vector_is_answered(void)
 {
 	open_reads(4, 1);
 	submit();
@@ -364,8 +364,18 @@ an_answered_vector_ends_the_signing(void)
 	for (uint16_t from = 0; from < 3; from++)
 		body(from, "x");
 	expect_result("x");
+}
+
+static void
+an_answered_vector_ends_the_signing(void)
+{
+	vector_is_answered();
 	submit();
 	expect_sent(everybody(), MESSAGE_REQUEST, BFT_WHOLE, PROOF_VECTOR);
+	client_close();
+	vector_is_answered();
+	submit_read();
+	expect_sent(everybody(), BFT_READ, BFT_WHOLE, PROOF_VECTOR);
 	client_close();
 }
 

@@ -485,7 +485,7 @@ const struct option_row option_table[OPTION_COUNT] = {
 	    .argument = "DIR",
 	    .shown = "none",
 	    .help = "keep all data in DIR, where the next start finds it: an answer means that the "
-		    "operation is on disk. Not with --pillars",
+		    "operation is on disk",
 	    .parse = option_parse_text,
 	    .valid = "a folder's name that does not begin with -",
 	    FIELD(data),

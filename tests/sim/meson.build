@@ -301,3 +301,11 @@ test('sim_neobft_view_missed', sim_here,
 test('sim_slow_disk_across_idle_time', sim_here,
   args: ['-m', 'pbft', '--faults', 'swarm', '--seed', '4000071', '--quiet'],
   suite: ['sim', 'simulated'], env: untouched)
+# The client has backed off in full, and its first retry after the outage goes to the idle sequencer.
+test('sim_neobft_retries_reach_each_sequencer', sim_here,
+  args: ['-m', 'neobft', '--faults', 'swarm', '--seed', '23000092', '--quiet'],
+  suite: ['sim', 'simulated'], env: untouched)
+# After 56 failed views, the next primary is a replica that has stayed in view 3.
+test('sim_minbft_primary_far_behind', sim_here,
+  args: ['-m', 'minbft-simulated', '--faults', 'swarm-lies', '--seed', '23000154', '--quiet'],
+  suite: ['sim', 'simulated'], env: untouched)

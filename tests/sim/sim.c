@@ -341,6 +341,10 @@ sim_event(struct sim *sim, uint64_t until_ns)
 	if (at_ns > until_ns || at_ns == FAULT_NEVER)
 		return false;
 	check(at_ns >= sim->now_ns);
+	/* Polls for a write do not count: the run's time limit bounds them. */
+	if (at_ns > sim->now_ns && at_ns == next->wake_ns && next->idle_count > 0 &&
+	    next->disk != NULL && next->disk->writes_count > 0)
+		sim->steps_max++;
 	sim->now_ns = at_ns;
 	if (++sim->report->events > sim->steps_max)
 		sim_fail(sim, "progress: more than %" PRIu64 " events", sim->steps_max);

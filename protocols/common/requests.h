@@ -23,15 +23,15 @@
 #include "protocols/common/pool.h"
 
 enum {
-	REQUESTS_COMPLAINTS_MAX = 4,   /* sent in one step, of one batch */
-	REQUESTS_RECALLS_MAX = 4,      /* delivered in one step of requests_recheck() */
+	REQUESTS_COMPLAINTS_MAX = 4,	/* sent in one step, of one batch */
+	REQUESTS_RECALLS_MAX = 4,	/* delivered in one step of requests_recheck() */
 	REQUESTS_LENIENT_TIMEOUTS = 10, /* from the first request after a restart */
-	REQUESTS_SIGNED_BATCHES = 512, /* that a client has to sign for, the first time */
-	REQUESTS_CROWD_BATCHES = 16,   /* of ours, among which clients are counted */
-	REQUESTS_RELAPSES_MAX = 7,     /* relapses that are told apart: 4 to that power as many */
-	REQUESTS_REMIND_PART = 4,      /* of the view's timeout: the oldest is relayed again then */
-	REQUESTS_RELAY_PART = 8,       /* of that timeout: the pause before a retry is relayed */
-	REQUESTS_LATE_TIMEOUTS = 4,    /* of the view, that a batch may be on its way */
+	REQUESTS_SIGNED_BATCHES = 512,	/* that a client has to sign for, the first time */
+	REQUESTS_CROWD_BATCHES = 16,	/* of ours, among which clients are counted */
+	REQUESTS_RELAPSES_MAX = 7,	/* relapses that are told apart: 4 to that power as many */
+	REQUESTS_REMIND_PART = 4,   /* of the view's timeout: the oldest is relayed again then */
+	REQUESTS_RELAY_PART = 8,    /* of that timeout: the pause before a retry is relayed */
+	REQUESTS_LATE_TIMEOUTS = 4, /* of the view, that a batch may be on its way */
 };
 
 /* A client slot. One cache line. */

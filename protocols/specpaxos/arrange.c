@@ -82,6 +82,27 @@ last_shared(struct vr *r, struct range range)
 	return shared;
 }
 
+/*
+ * The first request that a no-op displaces waits in the pool, as if its client had sent it here:
+ * the leader hears of it, and the view's timer runs. Retries would not do, for one that the
+ * sequencer's copy has overtaken counts as executed.
+ */
+static void
+displaced_keep(struct vr *r, const struct range *range, struct outbox *out)
+{
+	for (uint64_t seq = range->first; seq <= min_u64(range->end, r->log.last); seq++) {
+		uint32_t size;
+		const uint8_t *batch = log_read(&r->log, seq, &size);
+		struct batch_cursor cursor = batch_cursor(batch, size);
+		struct message request;
+		if (is_given_up(r, range, seq) && !batch_cursor_done(&cursor) &&
+		    batch_next(&cursor, &r->me.scope, &request)) {
+			requests_take(&r->requests, &request, vr_orderer(r), out);
+			return;
+		}
+	}
+}
+
 /* ---- the leader's order --------------------------------------------------------------------- */
 
 static void
@@ -99,11 +120,13 @@ entries_adopt(struct vr *r, uint64_t end, struct outbox *out)
 	while (first <= end && entry_is_same(r, first))
 		first++;
 	if (first <= end) {
-		uint64_t from = last_shared(r, (struct range){first, end, first}) + 1;
+		const struct range range = {first, end, first};
+		uint64_t from = last_shared(r, range) + 1;
 		uint64_t last = specpaxos_remember_room(r, from);
 		uint64_t to = end;
 		if (r->apply.delivered >= first && !r->apply.moving)
 			sequenced_undo(r, out);
+		displaced_keep(r, &range, out);
 		for (; from <= last && vr_log_fits(r, to + 1); from++) {
 			uint32_t size;
 			const uint8_t *batch = log_read(&r->log, from, &size);

@@ -225,6 +225,42 @@ static const struct scenario leader_cut_scenario = {
     .expect = view_moved,
 };
 
+static inline bool
+latency_is_learnt(struct sim *sim)
+{
+	return sim->oracle.answered >= 20;
+}
+
+/*
+ * Followers have executed each retry when its direct copy comes. The client is so patient that no
+ * limit keeps its retries from the sequencer, which is node 4 here, behind the client.
+ */
+static const struct scenario overtaken_scenario = {
+    .id = "arrival overtaken",
+    .mode = "specpaxos",
+    .story = "only replicas reach the leader, and the sequencer's copies overtake a client's",
+    .clients = 1,
+    .operations = 21,
+    .horizon_ns = 4000 * MS,
+    .answered_ns = 2000 * MS,
+    .lost = R(0),
+    .rules =
+	{
+	    {.from = 1ull << 3 | 1ull << 4,
+		.to = R(0),
+		.when = latency_is_learnt,
+		.lasting = true,
+		.act = SCENARIO_DROP},
+	    {.from = 1ull << 3,
+		.to = R(0) | R(1) | R(2),
+		.lasting = true,
+		.act = SCENARIO_DELAY,
+		.amount = 200000},
+	    {.type = MESSAGE_REPLY, .lasting = true, .act = SCENARIO_DELAY, .amount = 100 * MS},
+	},
+    .expect = view_moved,
+};
+
 static const struct scenario behind_scenario = {
     .id = "arrival behind",
     .story = "a follower is behind all logs, and takes the state",

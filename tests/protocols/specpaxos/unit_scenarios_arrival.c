@@ -29,6 +29,7 @@ TELL(by_two)
 TELL(leaderless)
 BOTH(sequencer)
 BOTH(leader_cut)
+TELL(overtaken)
 BOTH(behind)
 
 static const struct unit_story stories[] = {
@@ -43,6 +44,7 @@ static const struct unit_story stories[] = {
     STORY(leaderless),
     STORY(sequencer),
     STORY(leader_cut),
+    STORY(overtaken),
     STORY(behind),
 };
 

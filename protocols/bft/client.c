@@ -378,18 +378,6 @@ ask_first(struct client *c, uint32_t index, struct outbox *out)
 	ask(c, index, (c->tardy & replier_bit(c, index)) != 0, out);
 }
 
-/* Only one sequencer is in use, so all of them must have their turn within the longest interval. */
-static void
-interval_share(struct client *c, uint32_t index, uint64_t now_ns)
-{
-	uint32_t count = c->ops.config.sequencers_count;
-	if (count < 2)
-		return;
-	uint64_t due_ns = now_ns + client_slots_interval_max_ns(&c->ops.config) / count;
-	if (due_ns < c->ops.wheel.entries[index].due_ns)
-		wheel_arm(&c->ops.wheel, index, due_ns);
-}
-
 /*
  * "If the client does not receive replies soon enough, it broadcasts the request
  * to all replicas." (OSDI'99, 4.1) "[It] retransmits the request as usual,
@@ -411,7 +399,7 @@ ask_again(struct client *c, uint32_t index, uint64_t now_ns, struct outbox *out)
 		c->ops.doublings = 0;
 	}
 	client_slots_again(&c->ops, index, now_ns);
-	interval_share(c, index, now_ns);
+	client_slots_share(&c->ops, index, now_ns);
 	if (c->ops.doublings >= c->asking.wary_doublings)
 		c->wary_left = c->asking.wary;
 	ask(c, index, true, out);
@@ -477,7 +465,7 @@ on_submit(struct client *c, const struct event *event, struct outbox *out)
 {
 	uint32_t index = client_slots_submit(&c->ops, &event->submit, event->now_ns);
 	check(c->slots[index].votes.voted == 0);
-	interval_share(c, index, event->now_ns);
+	client_slots_share(&c->ops, index, event->now_ns);
 	c->slots[index].reading = c->ops.config.reads && event->submit.read_only;
 	proof_choose(c, &c->slots[index]);
 	c->slots[index].retries = 0;

@@ -117,7 +117,7 @@ vitals_latency_ns(const struct vitals *v)
 		const struct vitals_peer *peer = &v->peers[i];
 		/* A peer cannot answer while all its envelopes wait for its disk. */
 		uint64_t mute_ns = MUTE_WRITES * peer->disk_ns;
-		if (vitals_alive_ns(v, peer->answered_ns) + mute_ns > me->now_ns)
+		if (!peer->abstains && vitals_alive_ns(v, peer->answered_ns) + mute_ns > me->now_ns)
 			speeds[i] = ~(peer->round_trip_ns + peer->disk_ns);
 	}
 	speeds[me->config.self] = UINT64_MAX;
@@ -175,11 +175,13 @@ vitals_take(
 		probe.clock.wall_us = event->wall_us;
 		probe.disk_ns = v->disk_ns;
 		probe.fit = role.fit;
+		probe.value = role.abstains;
 		vitals_send(v, replica_bit(m->header->sender), probe, out);
 		return 0;
 	case VITALS_ANSWER:
 		peer->answered_ns = event->now_ns;
 		peer->disk_ns = probe.disk_ns;
+		peer->abstains = probe.value != 0;
 		if (ours)
 			peer->round_trip_ns = event->now_ns - probe.clock.sent_ns;
 		if (probe.fit != 0)

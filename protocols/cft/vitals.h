@@ -23,7 +23,7 @@ enum vitals_kind {
 struct vitals_probe {
 	struct clocks_answer clock;
 	uint64_t disk_ns; /* ANSWER: the sender's mean disk latency */
-	uint64_t value;	  /* for the owner's kinds */
+	uint64_t value;	  /* ANSWER: 1 if the sender abstains; else for the owner's kinds */
 	uint32_t kind;
 	uint16_t timed; /* ASK: clients use the agreed time */
 	uint16_t fit;	/* ANSWER: the sender could lead */
@@ -35,6 +35,7 @@ struct vitals_peer {
 	uint64_t fit_ns; /* when it last answered that it could lead */
 	uint64_t disk_ns;
 	uint64_t round_trip_ns;
+	bool abstains;
 };
 
 struct vitals {
@@ -56,7 +57,8 @@ struct vitals {
 /* What the owner is at the moment. */
 struct vitals_role {
 	bool leads;
-	bool fit; /* it could lead */
+	bool fit;      /* it could lead */
+	bool abstains; /* it neither votes nor acknowledges, so its latency must not count */
 };
 
 void vitals_init(struct vitals *v, const struct member *me, uint8_t type);

@@ -96,7 +96,10 @@ static void
 on_probe(struct raft *r, const struct event *event, struct outbox *out)
 {
 	const struct vitals_role role = {
-	    .leads = r->role == RAFT_LEADER, .fit = !r->recovering && !r->apply.moving};
+	    .leads = r->role == RAFT_LEADER,
+	    .fit = !r->recovering && !r->apply.moving,
+	    .abstains = r->recovering,
+	};
 	uint64_t faster = vitals_take(&r->vitals, event, role, out);
 	if (faster == 0)
 		return;

@@ -41,7 +41,7 @@ void
 vr_probe_on_message(struct vr *r, const struct event *event, struct outbox *out)
 {
 	const struct message *m = event->message;
-	const struct vitals_role role = {r->active && vr_leads(r), is_fit(r)};
+	const struct vitals_role role = {.leads = r->active && vr_leads(r), .fit = is_fit(r)};
 	struct vitals_probe probe;
 	memcpy(&probe, m->body, sizeof(probe));
 	switch (probe.kind) {

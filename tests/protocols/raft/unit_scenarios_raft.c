@@ -388,6 +388,35 @@ restart_after_recovery(void)
 	EXPECT(!raft_replica.recovering(raft(2)));
 }
 
+/* The former leader answers probes at once, but only the two others can elect its successor. */
+static void
+election_beside_recovery(struct fault slowness)
+{
+	warm_up();
+	uint32_t slow = begin(slowness);
+	restart(0, FAULT_AMNESIA);
+	play.candidates = ANYONE;
+	uint64_t end_ns = play.sim->now_ns + 200 * TIMEOUT_NS;
+	while (raft(0)->recovering && play.sim->now_ns < end_ns)
+		elapse(TIMEOUT_NS);
+	EXPECT(!raft(0)->recovering);
+	end(slow);
+}
+
+static void
+recovery_with_slow_disk(void)
+{
+	election_beside_recovery(
+	    (struct fault){.kind = FAULT_SLOW_DISK, .from = R(1), .amount = 4 * TIMEOUT_NS});
+}
+
+static void
+recovery_with_slow_link(void)
+{
+	election_beside_recovery((struct fault){
+	    .kind = FAULT_SLOW, .from = R(1) | R(2), .to = R(1) | R(2), .amount = 2 * TIMEOUT_NS});
+}
+
 /* ---- The table ----------------------------------------------------------------------------- */
 
 struct row {
@@ -423,6 +452,8 @@ static const struct row rows[] = {
     {NAMED(forgotten_entries), 0, RAFT_AMNESIA, "agreement"},
     {NAMED(forgotten_vote), FIVE, RAFT_RECOVERS_WITHOUT_COMMIT, "expected: raft(4)->log"},
     {NAMED(restart_after_recovery), DISKS, BFT_RIGHT, NULL},
+    {NAMED(recovery_with_slow_disk), DISKS, BFT_RIGHT, NULL},
+    {NAMED(recovery_with_slow_link), 0, BFT_RIGHT, NULL},
     {NAMED(late_recovery_reply), 0, RAFT_ANY_NONCE, "expected"},
 };
 

@@ -396,7 +396,7 @@ config_fill(struct sim_config *config, const struct scenario *s)
 	o->window = or_default(s->window, 4);
 	o->mtu = or_default(s->mtu, 9000);
 	o->adaptive = true;
-	o->retry_ns = settings_of(s).view_timeout_ns * 3 / 4;
+	o->retry_ns = s->retry_ns != 0 ? s->retry_ns : settings_of(s).view_timeout_ns * 3 / 4;
 	if (s->auth != AUTH_NONE)
 		o->auth = s->auth;
 	if (s->request_auth != AUTH_NONE)
@@ -452,6 +452,7 @@ scenario_run(const struct scenario *s, uint64_t seed, FILE *trace, struct sim_re
 	    .horizon_ns = s->horizon_ns > 0 ? s->horizon_ns : 1000 * (uint64_t)MS,
 	    .answered_ns = s->answered_ns,
 	    .client_nodes = 2,
+	    .held_max = s->held_max,
 	};
 	if (!config_fill(&config, s)) {
 		*report = (struct sim_report){.failed = true};

@@ -96,6 +96,8 @@ struct scenario {
 	uint32_t stamp_batch; /* requests at one number of theirs: 1 */
 	uint32_t value_size;  /* 64 bytes at most */
 	uint32_t operations;  /* 250: of them 150 before the horizon */
+	uint32_t held_max;    /* requests in a replica's pool: one of each client */
+	uint64_t retry_ns;    /* three quarters of the view timeout */
 	uint64_t horizon_ns;  /* 1 s */
 	uint64_t answered_ns; /* so long after it, all must be answered; 0: 300 s */
 	enum auth auth;	      /* AUTH_NONE: mac */

@@ -109,6 +109,7 @@ workloads_open(struct sim *sim)
 		input.result_size_max = workload_result_size_max(w);
 	}
 	plan_make(&sim->plan, &input);
+	sim->plan.protocol.held_max = sim->around.held_max;
 	if (preset_is_swarm(sim->config->preset))
 		swarm_capacities_draw(sim);
 	if (sim->config->workload == SIM_OWN) {

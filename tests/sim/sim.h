@@ -129,6 +129,7 @@ struct sim_surroundings {
 	uint16_t client_nodes;
 	uint64_t disk_ns;    /* the least time of a write; 0: drawn */
 	uint32_t inbox_max;  /* datagrams in a receive queue; 0: SIM_INBOX_MAX */
+	uint32_t held_max;   /* see struct protocol_config */
 	bool clocks_reset;   /* a restart sets the timer clock anew */
 	bool polls_back_off; /* idle replicas poll their disks less and less often */
 	bool journal_roomy;  /* its buffers are a product's, not so small that they fill often */

@@ -218,7 +218,9 @@ vr_repair_on_state(struct vr *r, const struct moved *moved, struct outbox *out)
 	r->decided = r->decided > r->log.committed ? r->decided : r->log.committed;
 	r->progress_ns = r->me.now_ns;
 	r->change_ns = r->me.now_ns;
-	r->requests.head_ns = r->me.now_ns;
+	/* Rollbacks can follow each other for as long as a leader displaces every request. */
+	if (undoing == 0)
+		r->requests.head_ns = r->me.now_ns;
 	requests_moved(&r->requests);
 	if (r->exact < r->log.committed)
 		r->exact = r->log.committed;

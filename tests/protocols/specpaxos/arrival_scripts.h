@@ -261,6 +261,26 @@ static const struct scenario overtaken_scenario = {
     .expect = view_moved,
 };
 
+/* Followers execute the retries that their pools have no room for, and roll back each time. */
+static const struct scenario crowded_scenario = {
+    .id = "arrival crowded",
+    .mode = "specpaxos",
+    .story = "only replicas reach the leader, and more clients retry than a pool holds",
+    .clients = 100,
+    .held_max = 16,
+    .retry_ns = 5 * MS,
+    .horizon_ns = 50 * MS,
+    .answered_ns = 4000 * MS,
+    .settings = {.view_timeout_ns = 200 * MS},
+    .lost = R(0),
+    .rules = {{.from = 1ull << 3 | 1ull << 4 | 1ull << 5,
+	.to = R(0),
+	.when = many_answers,
+	.lasting = true,
+	.act = SCENARIO_DROP}},
+    .expect = view_moved,
+};
+
 static const struct scenario behind_scenario = {
     .id = "arrival behind",
     .story = "a follower is behind all logs, and takes the state",

@@ -30,6 +30,7 @@ TELL(leaderless)
 BOTH(sequencer)
 BOTH(leader_cut)
 TELL(overtaken)
+TELL(crowded)
 BOTH(behind)
 
 static const struct unit_story stories[] = {
@@ -45,6 +46,7 @@ static const struct unit_story stories[] = {
     STORY(sequencer),
     STORY(leader_cut),
     STORY(overtaken),
+    STORY(crowded),
     STORY(behind),
 };
 

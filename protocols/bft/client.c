@@ -11,6 +11,8 @@
  */
 #include "protocols/bft/client_path.h"
 
+#include "protocols/common/numbers.h"
+
 /* Bytes of all cells together; the replicas keep as much for replies. */
 #define CELLS_SIZE_MAX (256ull << 20)
 
@@ -308,7 +310,8 @@ sequencer_address(
     const struct client *c, const struct slot *slot, uint64_t view, struct client_ask *ask)
 {
 	const struct protocol_config *config = &c->ops.config;
-	uint64_t sequencer = c->asking.sequencer_of(config, view + slot->retries);
+	uint64_t sequencer =
+	    (c->asking.sequencer_of(config, view) + slot->retries) % config->sequencers_count;
 	ask->to = 1ull << (config->replicas_count + sequencer);
 	if (slot->retries < 2 && c->wary_left == 0)
 		return;
@@ -391,6 +394,10 @@ static void
 ask_again(struct client *c, uint32_t index, uint64_t now_ns, struct outbox *out)
 {
 	struct slot *slot = &c->slots[index];
+	/* Whole rounds are taken off, so that no turn is skipped. */
+	if (slot->retries == UINT8_MAX)
+		slot->retries -=
+		    (uint8_t)(VECTOR_RETRIES * max_u32(c->ops.config.sequencers_count, 1));
 	slot->retries++;
 	/* f + 1 replies came in time, so nobody is busy: the retries are for final ones. */
 	if (c->asking.sequencer_of != NULL && c->ops.list[index].tries == 0 &&

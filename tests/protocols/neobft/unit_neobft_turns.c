@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Every sequencer has its turn: in the views, and in a client's retries. */
+#include "config/limits.h"
+#include "protocols/neobft/neobft.h"
+
+#define RIG_CLIENT	    neobft_client
+#define RIG_PROTOCOL	    2
+#define RIG_INSTANCES	    1
+#define RIG_RESULT_SIZE_MAX 64
+#include "tests/protocols/bft/bft_client_rig.h"
+
+enum { REPLICAS_MOST = 56, RETRIES = 600 };
+
+static void
+sequencers_meet_a_correct_leader(void)
+{
+	for (uint16_t n = 1; n <= REPLICAS_MOST; n++) {
+		for (uint16_t count = 1; count <= LIMIT_SEQUENCERS; count++) {
+			struct protocol_config config = config_of(n, (uint16_t)((n - 1) / 3));
+			uint64_t leaders[LIMIT_SEQUENCERS] = {0};
+			config.sequencers_count = count;
+			for (uint64_t view = 0; view < (uint64_t)n * count; view++)
+				leaders[neobft_sequencer_of(&config, view)] |= 1ull << view % n;
+			for (uint16_t i = 0; i < count; i++)
+				CU_ASSERT(quorum_count(leaders[i]) > config.faults);
+		}
+	}
+}
+
+/* The longest time for which an unanswered request does not go to one of the sequencers. */
+static uint64_t
+longest_gap_ns(uint16_t n, uint16_t count)
+{
+	struct protocol_config config = config_of(n, (uint16_t)((n - 1) / 3));
+	static const uint8_t op[8];
+	uint64_t asked_ns[LIMIT_SEQUENCERS] = {0};
+	uint64_t longest_ns = 0;
+	config.sequencers_count = count;
+	client_open(&config);
+	step(&(struct event){.type = EVENT_SUBMIT, .submit = {op, sizeof(op), SLOT, false}});
+	for (uint32_t retry = 0; retry < RETRIES; retry++) {
+		wait_for_send();
+		for (uint16_t i = 0; i < count; i++) {
+			if (rig.now_ns - asked_ns[i] > longest_ns)
+				longest_ns = rig.now_ns - asked_ns[i];
+			if ((rig.out.sends[0].to >> (n + i) & 1) != 0)
+				asked_ns[i] = rig.now_ns;
+		}
+	}
+	client_close();
+	return longest_ns;
+}
+
+static void
+retries_reach_each_sequencer_in_time(void)
+{
+	for (uint16_t n = 4; n <= 7; n += 3) {
+		for (uint16_t count = 1; count <= LIMIT_SEQUENCERS; count++) {
+			uint64_t gap_ns = longest_gap_ns(n, count);
+			if (gap_ns > 32ull * RETRY_NS)
+				printf("\n    %u replicas, %u sequencers: %.0f times --retry", n,
+				    count, (double)gap_ns / RETRY_NS);
+			CU_ASSERT(gap_ns <= 32ull * RETRY_NS);
+		}
+	}
+}
+
+static const struct unit_story stories[] = {
+    {"sequencers meet a correct leader", sequencers_meet_a_correct_leader},
+    {"retries reach each sequencer in time", retries_reach_each_sequencer_in_time},
+};
+
+UNIT_MAIN("neobft_turns", stories)

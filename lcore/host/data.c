@@ -286,7 +286,7 @@ data_fits(struct data *d, const struct options *options, const struct plan *plan
 	if (!d->made)
 		return terms_compare(d, options, plan, error) &&
 		       manifest_keys_exist(m, d->folder, error) && memory_fits(d, plan, error) &&
-		       (is_current(d) || data_interval_fits(d, plan, error)) &&
+		       (is_current(d) || data_interval_fits(d, options, plan, error)) &&
 		       orphans_of_upgrade_absent(m, d->folder, error);
 	if (getrandom(&m->id, sizeof(m->id), 0) != sizeof(m->id))
 		return data_fail(error, "the system gives no random bytes");

@@ -15,6 +15,7 @@ enum {
 	OLD_SEGMENTS = 8,
 	OLD_LOG_INTERVALS = 4,
 	MARKS_CONCLUSIVE = 3, /* fewer may be the ends of state transfers */
+	PACE_MIN = 16,	      /* shorter steps may repeat between restarts by chance */
 };
 
 /* In batches per instance. */
@@ -26,6 +27,7 @@ struct evidence {
 	uint64_t last;	   /* the latest */
 	uint64_t step;	   /* its distance from the one before, or from 0 */
 	uint64_t divisor;  /* the greatest common one of all */
+	uint64_t pace;	   /* the latest step that came twice in a row, to a multiple of it */
 	uint64_t batches;  /* on record, as far as they can be told by their time */
 	uint64_t batch_us; /* the latest such time */
 };
@@ -61,6 +63,8 @@ record_note(void *context, const struct journal_record *record)
 	if (position > e->last) {
 		if (e->marks++ == 0)
 			e->first = position;
+		if (position - e->last == e->step && position % e->step == 0 && e->step >= PACE_MIN)
+			e->pace = e->step;
 		e->step = position - e->last;
 		e->last = position;
 		e->divisor = divisor_common(e->divisor, position);
@@ -108,8 +112,19 @@ steps_explained(const struct evidence *e, uint64_t interval, uint64_t most)
 	return e->batches < e->divisor * e->instances_count || most / interval == 1;
 }
 
+/* In NeoBFT each view begins with a stable checkpoint, at any slot. Only equal steps count. */
+static void
+beginnings_discount(struct evidence *e)
+{
+	e->marks = e->pace != 0 ? MARKS_CONCLUSIVE : 0;
+	e->divisor = e->step = e->first = e->pace;
+	e->last = e->marks * e->pace;
+	e->batches = 0;
+}
+
 bool
-data_interval_fits(const struct data *d, const struct plan *plan, char *error)
+data_interval_fits(
+    const struct data *d, const struct options *options, const struct plan *plan, char *error)
 {
 	const struct protocol_config *p = &plan->protocol;
 	uint64_t interval = p->checkpoint_interval;
@@ -120,6 +135,10 @@ data_interval_fits(const struct data *d, const struct plan *plan, char *error)
 		(void)snprintf(path, sizeof(path), "%s/replica-%u", d->folder, i);
 		evidence_gather(&e, path);
 		if (e.divisor == interval || (e.step == interval && e.last % interval == 0))
+			return true;
+		if (options->mode->sequencer_keyed && e.divisor % interval != 0)
+			beginnings_discount(&e);
+		if (e.divisor == interval)
 			return true;
 		if (e.segment_size != 0 && e.marks >= best.marks)
 			best = e;

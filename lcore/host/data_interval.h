@@ -10,6 +10,7 @@
 #include "lcore/host/data.h"
 
 /* False with one line in `error`: the directory was written with another interval. */
-bool data_interval_fits(const struct data *d, const struct plan *plan, char *error);
+bool data_interval_fits(
+    const struct data *d, const struct options *options, const struct plan *plan, char *error);
 
 #endif

@@ -141,9 +141,21 @@ def failed_views(cluster: Cluster) -> list[Contents]:
     return [found]
 
 
+def five_sequencers(cluster: Cluster) -> list[Contents]:
+    """Each start begins a view. From view 4 on, later releases choose other sequencers.
+
+    Each view also begins with a stable checkpoint, which is no multiple of the interval.
+    """
+    for start in range(6):
+        link = started(cluster, "--app-memory 8 --sequencers 5")
+        writes.every_write(link, f"start{start}:")
+    return [contents(link)]
+
+
 RECIPES: dict[str, tuple[str, str, Callable[[Cluster], list[Contents]]]] = {
     "flushall": ("unreplicated", "embedded", lambda cluster: flushed(cluster, "FLUSHALL")),
     "flushdb": ("unreplicated", "embedded", lambda cluster: flushed(cluster, "FLUSHDB")),
+    "five-sequencers": ("neobft", "embedded", five_sequencers),
     "stuck-first-snapshot": ("vr", "embedded", first_snapshot),
     "stuck-first-snapshot-alone": ("unreplicated", "embedded", first_snapshot),
     "stuck-larger-interval": ("unreplicated", "embedded", larger_interval),

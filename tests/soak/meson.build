@@ -7,7 +7,8 @@ shared_module('soak_clock', 'clock.c', build_by_default: once)
 if once
   # Each protocol's journal is opened in every run; the remaining layouts with --long.
   fixtures = {
-    'e2e': ['flushall', 'flushdb', 'vr-processes', 'stuck-failed-views', 'stuck-first-snapshot',
+    'e2e': ['five-sequencers', 'flushall', 'flushdb', 'vr-processes',
+      'stuck-failed-views', 'stuck-first-snapshot',
       'stuck-larger-interval', 'stuck-undo-overflow'],
     'long': ['stuck-first-snapshot-alone'],
   }

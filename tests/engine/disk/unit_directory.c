@@ -316,7 +316,7 @@ an_upgrade_can_crash_anywhere(void)
 
 /* A journal of 0.2.0 with room for an interval of 4, and the stable checkpoints in `mask`. */
 static bool
-interval_accepted(uint64_t mask, uint32_t interval)
+interval_accepted_in(const struct options_mode *mode, uint64_t mask, uint32_t interval)
 {
 	const struct plan plan = {
 	    .protocol = {
@@ -330,7 +330,7 @@ interval_accepted(uint64_t mask, uint32_t interval)
 	    .disk = disk, .name = "journal", .owner = {.id = 1}, .blocks_count = 2};
 	check(disk != NULL && journal_create(&options, &shape, error));
 	struct journal *j = journal_open(&options, error);
-	for (uint64_t seq = 1; seq <= 32; seq++) {
+	for (uint64_t seq = 1; seq <= (mask >> 33 != 0 ? 63 : 32); seq++) {
 		const struct journal_part parts[] = {{batch, sizeof(batch)}, {&seq, sizeof(seq)}};
 		batch_time_write(batch + sizeof(struct message_header), seq);
 		check(journal_append(j, JOURNAL_KEPT, &parts[0], 1) != 0);
@@ -340,11 +340,17 @@ interval_accepted(uint64_t mask, uint32_t interval)
 	records_append(j, disk, 0);
 	journal_close(j);
 	disk_close(disk);
-	bool fits = data_interval_fits(
-	    &(struct data){.folder = folder, .manifest.format = 1}, &plan, error);
+	bool fits = data_interval_fits(&(struct data){.folder = folder, .manifest.format = 1},
+	    &(struct options){.mode = mode}, &plan, error);
 	tree_remove(folder);
 	unsynced_count = 0;
 	return fits;
+}
+
+static bool
+interval_accepted(uint64_t mask, uint32_t interval)
+{
+	return interval_accepted_in(&(struct options_mode){0}, mask, interval);
 }
 
 static void
@@ -355,6 +361,12 @@ skipped_checkpoints_do_not_hide_the_interval(void)
 	CU_ASSERT_FALSE(interval_accepted(1 << 8 | 1 << 16 | 1 << 24, 4));
 	CU_ASSERT_FALSE(interval_accepted(1 << 8, 3));
 	CU_ASSERT_FALSE(interval_accepted(1 << 4, 2));
+	/* NeoBFT's views begin with checkpoints at any slot. */
+	const struct options_mode neobft = {.sequencer_keyed = true};
+	const uint64_t paced = 1 << 5 | 1 << 16 | 1ull << 32 | 1ull << 48 | 1ull << 51;
+	CU_ASSERT_TRUE(interval_accepted_in(&neobft, 1 << 3 | 1 << 4 | 1 << 7, 4));
+	CU_ASSERT_TRUE(interval_accepted_in(&neobft, paced, 16));
+	CU_ASSERT_FALSE(interval_accepted_in(&neobft, paced, 4));
 }
 
 static void

@@ -14,8 +14,8 @@ enum {
 	OLD_VOTES_SIZE = 6 * DISK_UNIT,
 	OLD_SEGMENTS = 8,
 	OLD_LOG_INTERVALS = 4,
-	MARKS_CONCLUSIVE = 3, /* fewer may be the ends of state transfers */
-	PACE_MIN = 16,	      /* shorter steps may repeat between restarts by chance */
+	MARKS_CONCLUSIVE = 3,  /* fewer may be the ends of state transfers */
+	RUN_INTERVALS_MAX = 3, /* half of what NeoBFT's log holds */
 };
 
 /* In batches per instance. */
@@ -27,7 +27,9 @@ struct evidence {
 	uint64_t last;	   /* the latest */
 	uint64_t step;	   /* its distance from the one before, or from 0 */
 	uint64_t divisor;  /* the greatest common one of all */
-	uint64_t pace;	   /* the latest step that came twice in a row, to a multiple of it */
+	uint64_t step_max; /* between two of them */
+	uint64_t run;	   /* numbered requests on record since the latest */
+	uint64_t run_max;
 	uint64_t batches;  /* on record, as far as they can be told by their time */
 	uint64_t batch_us; /* the latest such time */
 };
@@ -57,15 +59,20 @@ record_note(void *context, const struct journal_record *record)
 			e->batch_us = time->us;
 		}
 	}
+	if (record->kind <= JOURNAL_KEPT && record->size >= HEAD &&
+	    record->bytes[offsetof(struct message_header, type)] == MESSAGE_ORDERED &&
+	    ++e->run > e->run_max)
+		e->run_max = e->run;
 	if (record->kind == JOURNAL_STABLE && record->size == sizeof(position))
 		memcpy(&position, record->bytes, sizeof(position));
 	position /= e->instances_count;
 	if (position > e->last) {
 		if (e->marks++ == 0)
 			e->first = position;
-		if (position - e->last == e->step && position % e->step == 0 && e->step >= PACE_MIN)
-			e->pace = e->step;
 		e->step = position - e->last;
+		if (e->marks > 1 && e->step > e->step_max)
+			e->step_max = e->step;
+		e->run = 0;
 		e->last = position;
 		e->divisor = divisor_common(e->divisor, position);
 	}
@@ -112,14 +119,14 @@ steps_explained(const struct evidence *e, uint64_t interval, uint64_t most)
 	return e->batches < e->divisor * e->instances_count || most / interval == 1;
 }
 
-/* In NeoBFT each view begins with a stable checkpoint, at any slot. Only equal steps count. */
-static void
-beginnings_discount(struct evidence *e)
+/*
+ * NeoBFT's views begin with stable checkpoints at any slot, so their divisor tells nothing. But no
+ * step may exceed the interval, and all requests between two checkpoints must fit into the log.
+ */
+static bool
+steps_within(const struct evidence *e, uint64_t interval)
 {
-	e->marks = e->pace != 0 ? MARKS_CONCLUSIVE : 0;
-	e->divisor = e->step = e->first = e->pace;
-	e->last = e->marks * e->pace;
-	e->batches = 0;
+	return e->step_max <= interval && e->run_max <= RUN_INTERVALS_MAX * interval;
 }
 
 bool
@@ -129,6 +136,7 @@ data_interval_fits(
 	const struct protocol_config *p = &plan->protocol;
 	uint64_t interval = p->checkpoint_interval;
 	struct evidence best = {0};
+	bool within = options->mode->sequencer_keyed;
 	for (uint32_t i = 0; i < p->replicas_count; i++) {
 		char path[DATA_PATH_SIZE];
 		struct evidence e = {.instances_count = p->instances_count};
@@ -136,10 +144,7 @@ data_interval_fits(
 		evidence_gather(&e, path);
 		if (e.divisor == interval || (e.step == interval && e.last % interval == 0))
 			return true;
-		if (options->mode->sequencer_keyed && e.divisor % interval != 0)
-			beginnings_discount(&e);
-		if (e.divisor == interval)
-			return true;
+		within &= steps_within(&e, interval);
 		if (e.segment_size != 0 && e.marks >= best.marks)
 			best = e;
 	}
@@ -150,6 +155,14 @@ data_interval_fits(
 	bool sized = d->manifest.format == 1;
 	uint64_t most = sized ? interval_max(&best, p) : interval;
 	uint64_t least = best.batches / p->instances_count / OLD_LOG_INTERVALS;
+	if (within && interval <= most)
+		return true;
+	if (options->mode->sequencer_keyed && best.marks > 0 &&
+	    !steps_explained(&best, interval, most))
+		return data_fail(error,
+		    "--data %.100s: it was not written with --checkpoint-interval %lu: give the "
+		    "same as before",
+		    d->folder, interval);
 	if (best.marks > 0 && !steps_explained(&best, interval, most))
 		return data_fail(error,
 		    "--data %.100s: its checkpoints are %lu batches apart, not %lu: give the same "

@@ -51,22 +51,12 @@ is_stored(const struct neobft *r, uint64_t seq)
 	return e->seq == seq && e->rank == r->start.rank;
 }
 
-/* A view change may need a log that 0.2.0 stored, whose rounds always start n + 1 apart. */
-static bool
-is_source(const struct neobft *r, uint16_t sender)
-{
-	uint32_t n = r->me.config.replicas_count;
-	uint64_t view = r->start.rank - 1;
-	return sender == n + neobft_source(r) ||
-	       (!r->active && sender == n + (view / n + view) % r->me.config.sequencers_count);
-}
-
 /* Is it of the log's view, and missing there? */
 static bool
 is_wanted(const struct neobft *r, const struct message_header *h)
 {
 	if (r->start.rank == 0 || h->view != r->start.life || h->seq <= r->start.number ||
-	    !is_source(r, h->sender))
+	    h->sender != r->me.config.replicas_count + neobft_source(r))
 		return false;
 	uint64_t seq = slot_of(r, h->seq);
 	return seq > r->top && seq <= neobft_last(r) && !is_stored(r, seq);

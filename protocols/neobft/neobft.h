@@ -111,23 +111,11 @@ struct begun_head {
 };
 static_assert(sizeof(struct begun_head) == 104, "no padding");
 
-/*
- * Who numbers the requests of a view. Every sequencer must meet more than f leaders. With rounds of
- * n views that start n + 1 sequencers apart, it meets one in gcd(n + 1, sequencers). Where that is
- * too few, rounds start one apart.
- */
+/* Who numbers the requests of a view: all leaders meet all sequencers. */
 static inline uint32_t
 neobft_sequencer_of(const struct protocol_config *config, uint64_t view)
 {
-	uint32_t n = config->replicas_count;
-	uint32_t gcd = config->sequencers_count;
-	for (uint32_t rest = (n + 1) % gcd; rest != 0;) {
-		uint32_t next = gcd % rest;
-		gcd = rest;
-		rest = next;
-	}
-	uint64_t stride = n >= gcd * (config->faults + 1u) ? n + 1 : 1;
-	return (uint32_t)((view / n * stride + view % n) % config->sequencers_count);
+	return (uint32_t)((view / config->replicas_count + view) % config->sequencers_count);
 }
 
 /* Names one run of a replica or sequencer, given its first event. Never 0. */

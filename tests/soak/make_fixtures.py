@@ -142,10 +142,7 @@ def failed_views(cluster: Cluster) -> list[Contents]:
 
 
 def five_sequencers(cluster: Cluster) -> list[Contents]:
-    """Each start begins a view. From view 4 on, later releases choose other sequencers.
-
-    Each view also begins with a stable checkpoint, which is no multiple of the interval.
-    """
+    """Each start begins a view, with a stable checkpoint that is no multiple of the interval."""
     for start in range(6):
         link = started(cluster, "--app-memory 8 --sequencers 5")
         writes.every_write(link, f"start{start}:")

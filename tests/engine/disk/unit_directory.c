@@ -324,13 +324,14 @@ interval_accepted_in(const struct options_mode *mode, uint64_t mask, uint32_t in
 	const struct journal_shape shape = {
 	    .segment_size = 1 << 16, .segments_count = 8, .slow = true};
 	_Alignas(8) uint8_t batch[sizeof(struct message_header) + BATCH_TIME_SIZE] = {0};
+	batch[offsetof(struct message_header, type)] = MESSAGE_ORDERED;
 	check(mkdir(folder, 0700) == 0 && mkdir(path_of("replica-0"), 0700) == 0);
 	struct disk *disk = disk_open(path_of("replica-0"), error);
 	const struct journal_options options = {
 	    .disk = disk, .name = "journal", .owner = {.id = 1}, .blocks_count = 2};
 	check(disk != NULL && journal_create(&options, &shape, error));
 	struct journal *j = journal_open(&options, error);
-	for (uint64_t seq = 1; seq <= (mask >> 33 != 0 ? 63 : 32); seq++) {
+	for (uint64_t seq = 1; seq <= 32; seq++) {
 		const struct journal_part parts[] = {{batch, sizeof(batch)}, {&seq, sizeof(seq)}};
 		batch_time_write(batch + sizeof(struct message_header), seq);
 		check(journal_append(j, JOURNAL_KEPT, &parts[0], 1) != 0);
@@ -363,10 +364,13 @@ skipped_checkpoints_do_not_hide_the_interval(void)
 	CU_ASSERT_FALSE(interval_accepted(1 << 4, 2));
 	/* NeoBFT's views begin with checkpoints at any slot. */
 	const struct options_mode neobft = {.sequencer_keyed = true};
-	const uint64_t paced = 1 << 5 | 1 << 16 | 1ull << 32 | 1ull << 48 | 1ull << 51;
-	CU_ASSERT_TRUE(interval_accepted_in(&neobft, 1 << 3 | 1 << 4 | 1 << 7, 4));
-	CU_ASSERT_TRUE(interval_accepted_in(&neobft, paced, 16));
-	CU_ASSERT_FALSE(interval_accepted_in(&neobft, paced, 4));
+	const uint64_t begun =
+	    1 << 1 | 1 << 4 | 1 << 6 | 1 << 8 | 1 << 12 | 1 << 16 | 1 << 20 | 1 << 21;
+	CU_ASSERT_TRUE(interval_accepted_in(&neobft, begun, 4));
+	CU_ASSERT_FALSE(interval_accepted_in(&neobft, begun, 3));
+	CU_ASSERT_FALSE(interval_accepted_in(&neobft, begun, 5));
+	/* The log would not hold the requests behind this one. */
+	CU_ASSERT_FALSE(interval_accepted_in(&neobft, 1 << 1, 4));
 }
 
 static void

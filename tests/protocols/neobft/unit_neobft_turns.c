@@ -9,21 +9,27 @@
 #define RIG_RESULT_SIZE_MAX 64
 #include "tests/protocols/bft/bft_client_rig.h"
 
-enum { REPLICAS_MOST = 56, RETRIES = 600 };
+enum { RETRIES = 600 };
 
 static void
-sequencers_meet_a_correct_leader(void)
+leaders_expect(uint16_t n, uint16_t count)
 {
-	for (uint16_t n = 1; n <= REPLICAS_MOST; n++) {
-		for (uint16_t count = 1; count <= LIMIT_SEQUENCERS; count++) {
-			struct protocol_config config = config_of(n, (uint16_t)((n - 1) / 3));
-			uint64_t leaders[LIMIT_SEQUENCERS] = {0};
-			config.sequencers_count = count;
-			for (uint64_t view = 0; view < (uint64_t)n * count; view++)
-				leaders[neobft_sequencer_of(&config, view)] |= 1ull << view % n;
-			for (uint16_t i = 0; i < count; i++)
-				CU_ASSERT(quorum_count(leaders[i]) > config.faults);
-		}
+	struct protocol_config config = config_of(n, (uint16_t)((n - 1) / 3));
+	uint64_t leaders[LIMIT_SEQUENCERS] = {0};
+	config.sequencers_count = count;
+	for (uint64_t view = 0; view < (uint64_t)n * count; view++)
+		leaders[neobft_sequencer_of(&config, view)] |= 1ull << view % n;
+	for (uint16_t i = 0; i < count; i++)
+		CU_ASSERT_EQUAL(quorum_count(leaders[i]), n);
+}
+
+/* For numbers of sequencers that have no common divisor with n + 1. */
+static void
+sequencers_meet_every_leader(void)
+{
+	for (uint16_t count = 1; count <= 4; count++) {
+		leaders_expect(4, count);
+		leaders_expect(7, (uint16_t)(2 * count - 1));
 	}
 }
 
@@ -55,7 +61,7 @@ static void
 retries_reach_each_sequencer_in_time(void)
 {
 	for (uint16_t n = 4; n <= 7; n += 3) {
-		for (uint16_t count = 1; count <= LIMIT_SEQUENCERS; count++) {
+		for (uint16_t count = 1; count <= (uint16_t)LIMIT_SEQUENCERS; count++) {
 			uint64_t gap_ns = longest_gap_ns(n, count);
 			if (gap_ns > 32ull * RETRY_NS)
 				printf("\n    %u replicas, %u sequencers: %.0f times --retry", n,
@@ -66,7 +72,7 @@ retries_reach_each_sequencer_in_time(void)
 }
 
 static const struct unit_story stories[] = {
-    {"sequencers meet a correct leader", sequencers_meet_a_correct_leader},
+    {"sequencers meet every leader", sequencers_meet_every_leader},
     {"retries reach each sequencer in time", retries_reach_each_sequencer_in_time},
 };
 

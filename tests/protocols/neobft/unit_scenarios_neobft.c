@@ -2,8 +2,6 @@
 /* NeoBFT by itself: the scenarios of neobft_scripts.h and neobft_liar_scripts.h. */
 #include "tests/protocols/neobft/neobft_liar_scripts.h"
 
-enum { CLIENT_NODES = 2 };
-
 TELL(drop_one)
 TELL(drop_all)
 TELL(reordered)
@@ -33,41 +31,6 @@ left_is_left(void)
 	scenario_tell(&left);
 }
 
-/* One sequencer must do, whichever it is and whichever f replicas are down. */
-static void
-last_sequencer_serves(uint16_t faults, uint32_t sequencers, uint64_t down)
-{
-	uint64_t others = ((1ull << (sequencers - 1)) - 1) << (3 * faults + 1 + CLIENT_NODES);
-	const struct scenario s = {
-	    .id = "last sequencer",
-	    .story = "all sequencers but the last are gone for good",
-	    .mode = "neobft",
-	    .faults = faults,
-	    .sequencers = sequencers,
-	    .lost = down,
-	    .horizon_ns = 3000 * MS,
-	    .answered_ns = 20000 * MS,
-	    .rules = {{.act = SCENARIO_FAULT,
-		.at_ns = 200 * MS,
-		.lasting = true,
-		.fault = {.kind = FAULT_CRASH, .from = others | down, .end_ns = FAULT_NEVER / 2}}},
-	    .expect = view_moved,
-	};
-	scenario_tell(&s);
-}
-
-static void
-last_of_five_sequencers(void)
-{
-	last_sequencer_serves(1, 5, 0);
-}
-
-static void
-last_of_four_sequencers(void)
-{
-	last_sequencer_serves(2, 4, R(3));
-}
-
 static const struct unit_story stories[] = {
     STORY(drop_one),
     STORY(drop_all),
@@ -91,8 +54,6 @@ static const struct unit_story stories[] = {
     STORY(former_stand),
     STORY(uncovered),
     STORY(left_is_left),
-    STORY(last_of_five_sequencers),
-    STORY(last_of_four_sequencers),
 };
 
 UNIT_MAIN("scenarios_neobft", stories)

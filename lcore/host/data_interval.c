@@ -7,6 +7,7 @@
 #include "engine/api/batch.h"
 #include "engine/disk/journal_scan.h"
 #include "lcore/host/disk.h"
+#include "protocols/neobft/neobft.h"
 
 /* How release 0.2.0 sized a journal, and how far its logs reached. */
 enum {
@@ -14,8 +15,16 @@ enum {
 	OLD_VOTES_SIZE = 6 * DISK_UNIT,
 	OLD_SEGMENTS = 8,
 	OLD_LOG_INTERVALS = 4,
-	MARKS_CONCLUSIVE = 3,  /* fewer may be the ends of state transfers */
-	RUN_INTERVALS_MAX = 3, /* half of what NeoBFT's log holds */
+	MARKS_CONCLUSIVE = 3,	   /* fewer may be the ends of state transfers */
+	ENTRIES_INTERVALS_MAX = 3, /* half of what NeoBFT's log holds */
+};
+
+/* NeoBFT's views begin with stable checkpoints at any slot. The other checkpoints are periodic. */
+struct periodic {
+	uint64_t divisor; /* the greatest common one, without `latest` */
+	uint64_t latest;  /* 0: it was a beginning, which may be recorded behind it */
+	uint64_t begun;	  /* the latest beginning */
+	uint64_t entries; /* of the log, on record */
 };
 
 /* In batches per instance. */
@@ -27,11 +36,9 @@ struct evidence {
 	uint64_t last;	   /* the latest */
 	uint64_t step;	   /* its distance from the one before, or from 0 */
 	uint64_t divisor;  /* the greatest common one of all */
-	uint64_t step_max; /* between two of them */
-	uint64_t run;	   /* numbered requests on record since the latest */
-	uint64_t run_max;
 	uint64_t batches;  /* on record, as far as they can be told by their time */
 	uint64_t batch_us; /* the latest such time */
+	struct periodic periodic;
 };
 
 static uint64_t
@@ -45,12 +52,30 @@ divisor_common(uint64_t a, uint64_t b)
 	return a;
 }
 
+static void
+periodic_note(struct periodic *p, const struct journal_record *record)
+{
+	struct message_header h = {0};
+	if (record->kind <= JOURNAL_KEPT && record->size >= sizeof(h))
+		memcpy(&h, record->bytes, sizeof(h));
+	p->entries += h.type == MESSAGE_ORDERED;
+	if (h.type == NEOBFT_VIEW_BEGUN)
+		p->begun = h.seq;
+	if (record->kind == JOURNAL_STABLE && record->size == sizeof(p->latest)) {
+		p->divisor = divisor_common(p->divisor, p->latest);
+		memcpy(&p->latest, record->bytes, sizeof(p->latest));
+	}
+	if (p->latest == p->begun)
+		p->latest = 0;
+}
+
 static bool
 record_note(void *context, const struct journal_record *record)
 {
 	enum { HEAD = sizeof(struct message_header) };
 	struct evidence *e = context;
 	uint64_t position = 0;
+	periodic_note(&e->periodic, record);
 	if (record->kind <= JOURNAL_KEPT && record->size > HEAD) {
 		const struct batch_time *time =
 		    batch_time(record->bytes + HEAD, record->size - HEAD);
@@ -59,10 +84,6 @@ record_note(void *context, const struct journal_record *record)
 			e->batch_us = time->us;
 		}
 	}
-	if (record->kind <= JOURNAL_KEPT && record->size >= HEAD &&
-	    record->bytes[offsetof(struct message_header, type)] == MESSAGE_ORDERED &&
-	    ++e->run > e->run_max)
-		e->run_max = e->run;
 	if (record->kind == JOURNAL_STABLE && record->size == sizeof(position))
 		memcpy(&position, record->bytes, sizeof(position));
 	position /= e->instances_count;
@@ -70,9 +91,6 @@ record_note(void *context, const struct journal_record *record)
 		if (e->marks++ == 0)
 			e->first = position;
 		e->step = position - e->last;
-		if (e->marks > 1 && e->step > e->step_max)
-			e->step_max = e->step;
-		e->run = 0;
 		e->last = position;
 		e->divisor = divisor_common(e->divisor, position);
 	}
@@ -119,14 +137,13 @@ steps_explained(const struct evidence *e, uint64_t interval, uint64_t most)
 	return e->batches < e->divisor * e->instances_count || most / interval == 1;
 }
 
-/*
- * NeoBFT's views begin with stable checkpoints at any slot, so their divisor tells nothing. But no
- * step may exceed the interval, and all requests between two checkpoints must fit into the log.
- */
+/* Replay frees the log only at multiples of the interval, and drops what finds no room there. */
 static bool
-steps_within(const struct evidence *e, uint64_t interval)
+periodic_fits(const struct periodic *p, uint64_t interval, uint64_t most)
 {
-	return e->step_max <= interval && e->run_max <= RUN_INTERVALS_MAX * interval;
+	uint64_t divisor = divisor_common(p->divisor, p->latest);
+	return divisor == interval || (divisor % interval == 0 && interval <= most &&
+					  p->entries <= ENTRIES_INTERVALS_MAX * interval);
 }
 
 bool
@@ -136,7 +153,6 @@ data_interval_fits(
 	const struct protocol_config *p = &plan->protocol;
 	uint64_t interval = p->checkpoint_interval;
 	struct evidence best = {0};
-	bool within = options->mode->sequencer_keyed;
 	for (uint32_t i = 0; i < p->replicas_count; i++) {
 		char path[DATA_PATH_SIZE];
 		struct evidence e = {.instances_count = p->instances_count};
@@ -144,7 +160,6 @@ data_interval_fits(
 		evidence_gather(&e, path);
 		if (e.divisor == interval || (e.step == interval && e.last % interval == 0))
 			return true;
-		within &= steps_within(&e, interval);
 		if (e.segment_size != 0 && e.marks >= best.marks)
 			best = e;
 	}
@@ -155,14 +170,15 @@ data_interval_fits(
 	bool sized = d->manifest.format == 1;
 	uint64_t most = sized ? interval_max(&best, p) : interval;
 	uint64_t least = best.batches / p->instances_count / OLD_LOG_INTERVALS;
-	if (within && interval <= most)
-		return true;
-	if (options->mode->sequencer_keyed && best.marks > 0 &&
-	    !steps_explained(&best, interval, most))
-		return data_fail(error,
-		    "--data %.100s: it was not written with --checkpoint-interval %lu: give the "
-		    "same as before",
-		    d->folder, interval);
+	if (options->mode->sequencer_keyed && best.marks > 0) {
+		if (periodic_fits(&best.periodic, interval, most))
+			return true;
+		if (!steps_explained(&best, interval, most))
+			return data_fail(error,
+			    "--data %.100s: its checkpoints do not fit --checkpoint-interval %lu: "
+			    "give the same as before",
+			    d->folder, interval);
+	}
 	if (best.marks > 0 && !steps_explained(&best, interval, most))
 		return data_fail(error,
 		    "--data %.100s: its checkpoints are %lu batches apart, not %lu: give the same "

@@ -18,6 +18,7 @@
 #include "engine/api/batch.h"
 #include "lcore/host/data_interval.h"
 #include "lcore/host/disk.h"
+#include "protocols/neobft/neobft.h"
 #include "protocols/registry.h"
 #include "tests/support/toy_digest.h"
 #include "tests/support/unit.h"
@@ -335,6 +336,10 @@ interval_accepted_in(const struct options_mode *mode, uint64_t mask, uint32_t in
 		const struct journal_part parts[] = {{batch, sizeof(batch)}, {&seq, sizeof(seq)}};
 		batch_time_write(batch + sizeof(struct message_header), seq);
 		check(journal_append(j, JOURNAL_KEPT, &parts[0], 1) != 0);
+		const struct message_header begun = {.type = NEOBFT_VIEW_BEGUN, .seq = seq};
+		if (mask >> seq & seq & 1) /* views begin at odd slots */
+			check(journal_append(j, JOURNAL_KEPT,
+				  &(struct journal_part){&begun, sizeof(begun)}, 1) != 0);
 		if (mask >> seq & 1)
 			check(journal_append(j, JOURNAL_STABLE, &parts[1], 1) != 0);
 	}
@@ -364,11 +369,9 @@ skipped_checkpoints_do_not_hide_the_interval(void)
 	CU_ASSERT_FALSE(interval_accepted(1 << 4, 2));
 	/* NeoBFT's views begin with checkpoints at any slot. */
 	const struct options_mode neobft = {.sequencer_keyed = true};
-	const uint64_t begun =
-	    1 << 1 | 1 << 4 | 1 << 6 | 1 << 8 | 1 << 12 | 1 << 16 | 1 << 20 | 1 << 21;
-	CU_ASSERT_TRUE(interval_accepted_in(&neobft, begun, 4));
-	CU_ASSERT_FALSE(interval_accepted_in(&neobft, begun, 3));
-	CU_ASSERT_FALSE(interval_accepted_in(&neobft, begun, 5));
+	const uint64_t marks = 1 << 1 | 1 << 4 | 1 << 7 | 1 << 12 | 1 << 16 | 1 << 21;
+	for (uint32_t interval = 2; interval <= 16; interval++)
+		CU_ASSERT_EQUAL(interval_accepted_in(&neobft, marks, interval), interval == 4);
 	/* The log would not hold the requests behind this one. */
 	CU_ASSERT_FALSE(interval_accepted_in(&neobft, 1 << 1, 4));
 }

@@ -47,8 +47,8 @@ struct option_row {
 	char letter; /* 0: none */
 };
 
-/* Indexed by enum option_id. */
-extern const struct option_row option_table[OPTION_COUNT];
+const struct option_row *option_row_at(enum option_id id);
+enum option_id option_row_id(const struct option_row *row);
 
 static inline bool
 option_row_is_optional(const struct option_row *row)

@@ -38,7 +38,7 @@ build_getopt_table(struct getopt_table *table, const struct options_program *pro
 	memset(table, 0, sizeof(*table));
 	table->letters[letters_count++] = ':';
 	for (int i = 0; i < OPTION_COUNT; i++) {
-		const struct option_row *row = &option_table[i];
+		const struct option_row *row = option_row_at((enum option_id)i);
 		if (!row_is_for(row, program))
 			continue;
 		int has_argument = row->argument != NULL ? required_argument : no_argument;
@@ -58,10 +58,10 @@ static const struct option_row *
 find_row(int value)
 {
 	if (value >= LONG_VALUE && value < LONG_VALUE + OPTION_COUNT)
-		return &option_table[value - LONG_VALUE];
+		return option_row_at((enum option_id)(value - LONG_VALUE));
 	for (int i = 0; i < OPTION_COUNT; i++) {
-		if (value != 0 && option_table[i].letter == value)
-			return &option_table[i];
+		if (value != 0 && option_row_at((enum option_id)i)->letter == value)
+			return option_row_at((enum option_id)i);
 	}
 	return NULL;
 }
@@ -73,7 +73,7 @@ set_defaults(struct options *options)
 	options->workload_request_size = -1;
 	options->workload_reply_size = -1;
 	for (int i = 0; i < OPTION_COUNT; i++) {
-		const struct option_row *row = &option_table[i];
+		const struct option_row *row = option_row_at((enum option_id)i);
 		if (row->initial != NULL)
 			check(row->parse(row, row->initial, options) == 0);
 	}
@@ -121,7 +121,7 @@ fail_unknown(const struct options_program *program, const char *word, struct con
 	const struct option_row *first = NULL;
 	const struct option_row *second = NULL;
 	for (int i = 0; i < OPTION_COUNT && second == NULL; i++) {
-		const struct option_row *row = &option_table[i];
+		const struct option_row *row = option_row_at((enum option_id)i);
 		if (!row_is_for(row, program) || strncmp(row->name, word + 2, size) != 0)
 			continue;
 		if (first == NULL)
@@ -182,7 +182,7 @@ take(struct options *options, const struct options_program *program, const struc
 	const char *text = row->argument != NULL ? optarg : NULL;
 	if (row->parse(row, text, options) != 0)
 		return fail_value(program, row, text, error);
-	enum option_id option = (enum option_id)(row - option_table);
+	enum option_id option = option_row_id(row);
 	options->given |= (option_mask)1 << option;
 	switch (option) {
 	case OPTION_HELP:

@@ -111,7 +111,7 @@ print_group(FILE *file, const struct options_program *program, enum option_group
 {
 	bool begun = false;
 	for (int i = 0; i < OPTION_COUNT; i++) {
-		const struct option_row *row = &option_table[i];
+		const struct option_row *row = option_row_at((enum option_id)i);
 		if ((row->programs & program->program) == 0 || row->group != group)
 			continue;
 		if (!begun)

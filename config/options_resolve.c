@@ -117,7 +117,7 @@ resolve_single(
 			continue;
 		return fail(program, error,
 		    "--%s does nothing in mode %s, which is not replicated: leave it out",
-		    option_table[replicated[i]].name, options->mode->name);
+		    option_row_at(replicated[i])->name, options->mode->name);
 	}
 	/* The number that is true may be written. */
 	if (options_given(options, OPTION_FAULTS) && options->faults > 0) {
@@ -234,7 +234,7 @@ check_family(const struct options *options, const struct options_program *progra
 		    (needs[i].families & family_of(options->mode)) != 0)
 			continue;
 		return fail(program, error, "--%s does nothing in mode %s, %s: leave it out",
-		    option_table[needs[i].option].name, options->mode->name, needs[i].why);
+		    option_row_at(needs[i].option)->name, options->mode->name, needs[i].why);
 	}
 	return 0;
 }
@@ -515,7 +515,7 @@ resolve_listen(
 	     i++) {
 		if (options_given(options, services[i]))
 			return fail(program, error, "--%s needs --listen ADDR:PORT",
-			    option_table[services[i]].name);
+			    option_row_at(services[i])->name);
 	}
 	if (options->front_ends > 1 && options->serve != NULL)
 		return fail(program, error, "--front-ends %u does not fit --serve: give 1",
@@ -527,7 +527,7 @@ resolve_listen(
 			return fail(program, error,
 			    "--%s is for a workload, and with --%s clients ask what they like: "
 			    "leave one out",
-			    option_table[loads[i]].name, way);
+			    option_row_at(loads[i])->name, way);
 	}
 	if (options->listen != NULL && options->app_file != NULL)
 		return fail(program, error,
@@ -637,7 +637,7 @@ check_workload_options(const struct options *options, const struct options_progr
 			continue;
 		return fail(program, error,
 		    "--%s does nothing with --workload %s: leave it out or give --workload %s",
-		    option_table[needs[i].option].name, options_workload_name(options->workload),
+		    option_row_at(needs[i].option)->name, options_workload_name(options->workload),
 		    needs[i].workload);
 	}
 	return 0;
@@ -653,7 +653,7 @@ resolve_size(const struct options *options, const struct options_program *progra
 	if (options_given(options, option) && *size != (uint32_t)workload_size) {
 		return fail(program, error,
 		    "--%s %u contradicts --workload, which says %u: leave one out",
-		    option_table[option].name, *size, (uint32_t)workload_size);
+		    option_row_at(option)->name, *size, (uint32_t)workload_size);
 	}
 	*size = (uint32_t)workload_size;
 	return 0;

@@ -645,7 +645,7 @@ numbers_keep_to_their_range(void)
 {
 	size_t rows_count = 0;
 	for (int i = 0; i < OPTION_COUNT; i++) {
-		const struct option_row *row = &option_table[i];
+		const struct option_row *row = option_row_at((enum option_id)i);
 		if (row->scale != 0 || row->max == 0)
 			continue;
 		rows_count++;
@@ -693,7 +693,7 @@ the_help_tells_each_option_of_the_program(void)
 	for (size_t p = 0; p < sizeof(programs) / sizeof(programs[0]); p++) {
 		char *help = help_of(programs[p]);
 		for (int i = 0; i < OPTION_COUNT; i++) {
-			const struct option_row *row = &option_table[i];
+			const struct option_row *row = option_row_at((enum option_id)i);
 			bool takes = (row->programs & programs[p]->program) != 0;
 			CU_ASSERT_EQUAL(help_has(help, row->name), takes);
 		}

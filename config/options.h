@@ -192,7 +192,7 @@ struct options {
 	const struct options_mode *mode; /* set by options_resolve() */
 	const char *cluster;		 /* the cluster file; NULL in oskr-cluster */
 	uint32_t index;			 /* which replica, or which client node, this process is */
-	uint32_t life;			 /* of the cluster: see option_table.c */
+	uint32_t life;			 /* of the cluster: see option_rows_protocol.c */
 	const char *state;		 /* a replica's note that it runs; NULL: beside its key */
 	uint32_t faults;		 /* 0 in a mode without replication */
 	uint32_t replicas;		 /* 0 until resolved: the mode's least for `faults` */
@@ -209,12 +209,13 @@ struct options {
 	uint64_t counter_cost_ns;     /* of a call of a simulated trusted counter, beside its MAC */
 	uint32_t checkpoint_interval; /* batches; 0 in a mode without replication */
 	uint64_t view_timeout_ns;
-	bool watch_primary; /* replace one that is much slower than others were */
-	bool wait_all;	    /* a speculative answer counts only when all replicas give it */
-	bool stable_leader; /* a leader stays until it fails, where others would take turns */
-	bool tentative;	    /* execute before commit */
-	bool reads;	    /* read-only operations are not ordered */
-	bool ordered_reads; /* they are, although `reads` would be the default */
+	uint64_t round_trip_ns; /* the longest between two nodes; 0: a local network */
+	bool watch_primary;	/* replace one that is much slower than others were */
+	bool wait_all;		/* a speculative answer counts only when all replicas give it */
+	bool stable_leader;	/* a leader stays until it fails, where others would take turns */
+	bool tentative;		/* execute before commit */
+	bool reads;		/* read-only operations are not ordered */
+	bool ordered_reads;	/* they are, although `reads` would be the default */
 
 	enum profile profile;
 	enum auth auth;

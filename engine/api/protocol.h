@@ -52,6 +52,7 @@ struct protocol_config {
 	bool wait_all;	      /* where answers may be few: only those of all replicas count */
 	uint64_t view_timeout_ns; /* a request known and not executed for so long: a new view */
 	uint64_t batch_timeout_ns;
+	uint64_t round_trip_ns;	  /* the longest between two nodes; 0: a local network */
 	uint64_t retry_ns;	  /* a client asks again after so long */
 	uint64_t timestamp_first; /* client: its requests' timestamps are above this */
 	uint64_t nonce; /* replica, sequencer: random at each start, and no secret; 0 in tests */
@@ -314,6 +315,10 @@ struct protocol {
 	uint32_t flags;		       /* enum protocol_flags */
 	uint32_t accepts;	       /* enum protocol_options */
 	uint32_t window_default;       /* of --window; 0: the general one */
+	/* From a client's request to its answer, in the normal case and with default options. */
+	uint8_t message_delays;
+	uint8_t message_delays_paper;
+	const char *departure; /* from the paper, in one phrase, if it affects figures; or NULL */
 	const struct machine *replica;
 	const struct machine *client;
 	const struct machine *sequencer; /* NULL: it needs none */

@@ -13,5 +13,6 @@ config_sources = files(
   'options_help.c',
   'options_modes.c',
   'options_resolve.c',
+  'round_trip.c',
   'text.c',
 )

@@ -222,6 +222,20 @@ const struct option_row option_rows_protocol[OPTION_COUNT] = {
 	    .programs = REPLICAS,
 	    .group = GROUP_PROTOCOL,
 	},
+    [OPTION_ROUND_TRIP] =
+	{
+	    .name = "round-trip",
+	    .argument = "MS",
+	    .initial = "0",
+	    .help = "milliseconds of the longest round trip between two nodes, which raises the "
+		    "defaults of timeouts, --window and --batch; 0: a local network",
+	    .parse = option_parse_u64,
+	    .max = 5000ull * MILLI_NS,
+	    .scale = MILLI_NS,
+	    FIELD(round_trip_ns),
+	    .programs = NODES,
+	    .group = GROUP_PROTOCOL,
+	},
     [OPTION_WATCH_PRIMARY] =
 	{
 	    .name = "watch-primary",

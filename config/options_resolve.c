@@ -6,6 +6,7 @@
  */
 #include "config/option_table.h"
 #include "config/options.h"
+#include "config/round_trip.h"
 #include "engine/api/protocol.h"
 #include "engine/base/check.h"
 
@@ -775,5 +776,7 @@ options_resolve(
 		result = resolve_ycsb(options, program, error);
 	if (result == 0)
 		result = resolve_auth(options, program, error);
+	if (result == 0)
+		round_trip_derive(options);
 	return result;
 }

@@ -130,6 +130,7 @@ plan_protocol(struct plan *plan, const struct plan_input *input)
 	    .wait_all = o->wait_all,
 	    .view_timeout_ns = o->view_timeout_ns,
 	    .batch_timeout_ns = o->batch_timeout_ns,
+	    .round_trip_ns = o->round_trip_ns,
 	    .retry_ns = o->retry_ns,
 	};
 	p->request_size_max = message_size(input->op_size_max, p->request_proof, o->replicas);

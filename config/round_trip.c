@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * See round_trip.h. Each default is that of a local network plus a term for the distance, so it
+ * grows without a step.
+ */
+#include "config/round_trip.h"
+
+#include "config/option_value.h"
+
+enum {
+	/* Round trips that are added to each time. */
+	RETRY_TRIPS = 4,	/* an answer takes up to 2.5 under a stable leader */
+	VIEW_TIMEOUT_TRIPS = 8, /* a commit, and the repair of two losses on its way */
+	WARM_TRIPS = 20,	/* a first election, and some answers to measure */
+	SECONDS_TRIPS = 50,	/* not added: the shortest measurement */
+	/* Parts of the round trip that each add one more. */
+	WINDOW_STEP_NS = 250 * MICRO_NS,
+	BATCH_STEP_NS = 100 * MICRO_NS,
+	BATCH_ROUNDING = 100,
+};
+
+static uint32_t
+at_most(uint64_t value, uint32_t most)
+{
+	return value < most ? (uint32_t)value : most;
+}
+
+/* Half an interval: the rest of the log covers the time that a checkpoint takes to be stable. */
+static void
+window_derive(struct options *o)
+{
+	uint32_t most = at_most(o->checkpoint_interval / 2, LIMIT_BATCHES_OPEN);
+	if (!options_given(o, OPTION_WINDOW) && o->window < most)
+		o->window = at_most(o->window + o->round_trip_ns / WINDOW_STEP_NS, most);
+}
+
+/*
+ * Where a block must be certified before the next, the batch is all that a round trip orders.
+ * Every mode gets the same, so that they compare. A store and a data directory keep theirs: it is
+ * among the terms that their replicas and files must share, and a cluster may move.
+ */
+static void
+batch_derive(struct options *o)
+{
+	uint64_t more = o->round_trip_ns / BATCH_STEP_NS / BATCH_ROUNDING * BATCH_ROUNDING;
+	if (!options_given(o, OPTION_BATCH) && o->data == NULL && !options_service(o) &&
+	    o->workload != WORKLOAD_STORE)
+		o->batch = at_most(o->batch + more, LIMIT_BATCH_REQUESTS);
+}
+
+void
+round_trip_derive(struct options *o)
+{
+	uint64_t trip_ns = o->round_trip_ns;
+	if (!options_given(o, OPTION_RETRY))
+		o->retry_ns += RETRY_TRIPS * trip_ns;
+	if (!options_given(o, OPTION_VIEW_TIMEOUT))
+		o->view_timeout_ns += VIEW_TIMEOUT_TRIPS * trip_ns;
+	if (!options_given(o, OPTION_WARM) && !options_service(o))
+		o->warm_ns += WARM_TRIPS * trip_ns;
+	if (!options_given(o, OPTION_SECONDS) && o->seconds_ns < SECONDS_TRIPS * trip_ns)
+		o->seconds_ns = SECONDS_TRIPS * trip_ns;
+	if (!options_mode_single(o->mode))
+		window_derive(o);
+	batch_derive(o);
+}

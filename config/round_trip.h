@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The defaults that follow from the network's longest round trip: docs/wide-area.md. Pure; start
+ * only; private to config/.
+ */
+#ifndef OSKR_CONFIG_ROUND_TRIP_H
+#define OSKR_CONFIG_ROUND_TRIP_H
+
+#include "config/options.h"
+
+/*
+ * Raises the timeouts and windows that were not given, by options->round_trip_ns. All other
+ * options must have been resolved. Without a round trip nothing changes.
+ */
+void round_trip_derive(struct options *options);
+
+#endif

@@ -121,6 +121,9 @@ modes_json_print(FILE *file, const struct protocol *(*at)(uint32_t index))
 		    p->replicas_per_fault, p->replicas_base);
 		print_text(file, "quorum", quorums[p->quorum]);
 		print_text(file, "reply_quorum", quorums[p->reply_quorum]);
+		(void)fprintf(file, ",\n  \"message_delays\": %u,\n  \"message_delays_paper\": %u",
+		    p->message_delays, p->message_delays_paper);
+		print_text(file, "departure", p->departure);
 		print_bits(file, "flags", p->flags, flags);
 		print_bits(file, "options", p->accepts, options);
 		(void)fprintf(file, ",\n  \"rotates\": %s", p->traits.rotates ? "true" : "false");

@@ -151,6 +151,11 @@ struct options_mode {
 	bool honest;		     /* it tolerates crashes only */
 };
 
+struct options;
+
+/* Message delays of an ordered operation in the normal case, with these resolved options. */
+uint32_t options_message_delays(const struct options *options);
+
 /* Not replicated: the number of replicas does not follow from that of faults. */
 static inline bool
 options_mode_single(const struct options_mode *mode)

@@ -2,10 +2,12 @@
 /* What a program says about itself: --help, --modes, --version. Start only, main lcore. */
 #include "config/option_table.h"
 #include "config/options.h"
+#include "engine/api/protocol.h"
 #include "engine/base/check.h"
 
 #include <string.h>
 #include <sys/ioctl.h>
+#include <unistd.h>
 
 /* Columns of a line, and that in which descriptions start. */
 struct layout {
@@ -143,8 +145,19 @@ options_print_help(FILE *file, const struct options_program *program)
 void
 options_print_modes(FILE *file, const struct options_program *program)
 {
-	for (uint32_t i = 0; i < program->modes_count; i++)
-		fprintf(file, "%s\n", program->modes[i].name);
+	/* Scripts read the names alone. */
+	bool table = isatty(fileno(file)) == 1;
+	if (table)
+		fprintf(file, "%-20s %6s %6s  %s\n", "mode", "delays", "paper", "departure");
+	for (uint32_t i = 0; i < program->modes_count; i++) {
+		const struct options_mode *mode = &program->modes[i];
+		if (table)
+			fprintf(file, "%-20s %6u %6u  %s\n", mode->name,
+			    mode->protocol->message_delays, mode->protocol->message_delays_paper,
+			    mode->protocol->departure != NULL ? mode->protocol->departure : "-");
+		else
+			fprintf(file, "%s\n", mode->name);
+	}
 }
 
 void

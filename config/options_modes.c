@@ -33,3 +33,12 @@ options_offer_modes(struct options_program *program, const struct protocol *(*at
 	program->modes = modes;
 	program->modes_count = count;
 }
+
+uint32_t
+options_message_delays(const struct options *options)
+{
+	uint32_t delays = options->mode->protocol->message_delays;
+	/* With trusted counters and f = 1, a proposal and a backup's own vote are a quorum. */
+	bool shortcut = options->mode->trusted && options->faults == 1;
+	return shortcut || options->tentative ? delays - 1 : delays;
+}

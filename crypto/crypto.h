@@ -20,6 +20,12 @@ enum {
 
 struct crypto; /* opaque */
 
+/* What other lcores contributed to one call of crypto_team.share. */
+struct crypto_help {
+	uint32_t jobs;
+	uint64_t waited_cycles; /* for which the caller spun on its CPU until they had finished */
+};
+
 /*
  * Lcores that help each other with what takes long: signatures. Whoever has one
  * to give (lcore/runtime/helpers.h) implements it; without one, all is done on this lcore.
@@ -31,7 +37,7 @@ struct crypto_team {
 	 * Calls job(context, i) once for each i below count, on this lcore and on others
 	 * at the same time, and returns when all have returned. What they wrote is seen.
 	 */
-	void (*share)(
+	struct crypto_help (*share)(
 	    void *self, void (*job)(void *context, uint32_t i), void *context, uint32_t count);
 };
 
@@ -97,6 +103,11 @@ struct crypto_counters {
 	uint64_t verifications; /* of signatures that were not remembered */
 	uint64_t sign_cycles;	/* of the time stamp counter, that they took on whatever lcore */
 	uint64_t verify_cycles;
+	uint64_t macs; /* created or checked; this and the next two by crypto_real alone */
+	uint64_t digests;
+	uint64_t hashed_bytes;
+	uint64_t helped_jobs;	/* signatures and verifications that other lcores took over */
+	uint64_t waited_cycles; /* spent spinning until they had finished */
 };
 
 extern const struct crypto_ops crypto_real;

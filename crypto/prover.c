@@ -350,7 +350,9 @@ jobs_run(struct crypto *c, void (*share)(void *context, uint32_t i))
 	uint32_t shares = (c->jobs_count + c->share_jobs - 1) / c->share_jobs;
 	uint64_t cycles = 0;
 	if (c->team != NULL && shares > 1) {
-		c->team->share(c->team->self, share, c, shares);
+		struct crypto_help help = c->team->share(c->team->self, share, c, shares);
+		c->counters.helped_jobs += (uint64_t)c->jobs_count * help.jobs / shares;
+		c->counters.waited_cycles += help.waited_cycles;
 	} else {
 		for (uint32_t i = 0; i < shares; i++)
 			share(c, i);
@@ -748,6 +750,11 @@ crypto_count(const struct crypto *c, struct crypto_counters *counters)
 				__atomic_load_n(&roots->sign_cycles, __ATOMIC_RELAXED);
 	counters->verify_cycles = __atomic_load_n(&c->counters.verify_cycles, __ATOMIC_RELAXED) +
 				  __atomic_load_n(&roots->verify_cycles, __ATOMIC_RELAXED);
+	counters->macs = __atomic_load_n(&c->counters.macs, __ATOMIC_RELAXED);
+	counters->digests = __atomic_load_n(&c->counters.digests, __ATOMIC_RELAXED);
+	counters->hashed_bytes = __atomic_load_n(&c->counters.hashed_bytes, __ATOMIC_RELAXED);
+	counters->helped_jobs = __atomic_load_n(&c->counters.helped_jobs, __ATOMIC_RELAXED);
+	counters->waited_cycles = __atomic_load_n(&c->counters.waited_cycles, __ATOMIC_RELAXED);
 }
 
 void

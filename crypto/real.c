@@ -27,6 +27,11 @@ static void
 real_digest(void *context, const struct digest_job *jobs, uint32_t count)
 {
 	struct real *r = context;
+	uint64_t size = 0;
+	for (uint32_t i = 0; i < count; i++)
+		size += jobs[i].size;
+	r->crypto.counters.digests += count;
+	r->crypto.counters.hashed_bytes += size;
 	multibuffer_digest(&r->multibuffer, jobs, count);
 }
 
@@ -34,6 +39,7 @@ static void
 real_mac(void *context, const struct mac_job *jobs, uint32_t count)
 {
 	struct real *r = context;
+	r->crypto.counters.macs += count;
 	multibuffer_mac(&r->multibuffer, jobs, count);
 }
 

@@ -31,6 +31,9 @@ class Mode(NamedTuple):
     flags: list[str]
     rotates: bool
     messages: dict[str, str]
+    message_delays: int | None = None  # None: a release that does not say
+    message_delays_paper: int | None = None
+    departure: str | None = None
 
     @property
     def replicas(self) -> int:
@@ -68,7 +71,8 @@ def newest_program(build: Path) -> Path:
 def read(build: str | Path) -> dict[str, Mode]:
     """By name, in the order of their numbers on the wire."""
     described = json.loads(ask(newest_program(Path(build)), "--modes=json"))
-    return {mode["name"]: Mode(*(mode[field] for field in Mode._fields)) for mode in described}
+    return {mode["name"]: Mode(**{field: mode[field] for field in Mode._fields if field in mode})
+            for mode in described}
 
 
 @functools.cache

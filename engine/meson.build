@@ -36,6 +36,7 @@ engine_sources = files(
   'kv/kv_tree_check.c',
   'load/history.c',
   'load/recorder.c',
+  'load/timeline.c',
   'load/workload.c',
   'load/workload_own.c',
   'load/workload_ycsb.c',

@@ -2,7 +2,9 @@
 # Folders as disks: threads, but no DPDK.
 disk_sources = files('host/disk.c', 'host/disk_files.c', '../crypto/process_lock.c')
 directory_sources = files('host/data_manifest.c', 'host/data_orphans.c', 'host/data_starts.c', 'host/roster_file.c')
-lcore_sources = directory_sources + files(
+# The fields of a result: jansson, but no DPDK.
+fields_sources = files('report/fields.c')
+lcore_sources = directory_sources + fields_sources + files(
   'host/data.c',
   'host/data_interval.c',
   'host/data_lost.c',
@@ -50,6 +52,7 @@ lcore_sources = directory_sources + files(
   'run/launch_end.c',
   'run/listen_info.c',
   'run/listen_wait.c',
+  'run/meter.c',
   'run/owner.c',
   'run/power.c',
   'run/process.c',

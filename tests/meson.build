@@ -41,6 +41,7 @@ unit_suites = [
   ['engine/net/enrol_terms', [], crypto_deps],
   ['engine/state/executor', [], []],
   ['engine/base/histogram', [], []],
+  ['engine/load/timeline', [], []],
   ['engine/load/history', linear_sources, []],
   ['engine/disk/durable', files('sim/disk_fake.c'), []],
   ['lcore/hub', files('../lcore/switch/hub.c', '../lcore/switch/hub_queue.c'), []],

@@ -20,7 +20,6 @@ enum {
 static_assert(HISTOGRAM_BUCKETS_COUNT % HISTOGRAM_SUB_COUNT == 0, "whole powers of two");
 static_assert(sizeof(struct histogram) <= 40 * 1024, "fits the second-level cache by far");
 
-static uint64_t bucket_highest(uint32_t index);
 static double variance(const struct histogram *h);
 static double square_root(double x);
 
@@ -66,7 +65,7 @@ histogram_percentile(const struct histogram *h, double percentile)
 	for (uint32_t i = 0; i < HISTOGRAM_BUCKETS_COUNT; i++) {
 		below += h->buckets[i];
 		if (below >= rank && below > 0) {
-			uint64_t value_ns = bucket_highest(i);
+			uint64_t value_ns = histogram_bucket_highest(i);
 			return value_ns < h->max_ns ? value_ns : h->max_ns;
 		}
 	}
@@ -118,7 +117,9 @@ write_distribution(const struct histogram *h, FILE *file)
 		if (h->buckets[i] == 0)
 			continue;
 		below += h->buckets[i];
-		uint64_t value_ns = bucket_highest(i) < h->max_ns ? bucket_highest(i) : h->max_ns;
+		uint64_t value_ns = histogram_bucket_highest(i) < h->max_ns
+					? histogram_bucket_highest(i)
+					: h->max_ns;
 		double reached = 100.0 * (double)below / (double)h->count;
 		do {
 			if (percentile > reached || percentile >= 100.0)
@@ -147,9 +148,8 @@ histogram_write_hgrm(const struct histogram *h, FILE *file)
 	    HISTOGRAM_BUCKETS_COUNT / HISTOGRAM_SUB_COUNT, HISTOGRAM_SUB_COUNT);
 }
 
-/* The largest value that the bucket counts. */
-static uint64_t
-bucket_highest(uint32_t index)
+uint64_t
+histogram_bucket_highest(uint32_t index)
 {
 	uint32_t octave = index / HISTOGRAM_SUB_COUNT;
 	uint32_t shift = octave == 0 ? 0 : octave - 1;
@@ -166,7 +166,7 @@ variance(const struct histogram *h)
 	uint64_t low = 0;
 
 	for (uint32_t i = 0; i < HISTOGRAM_BUCKETS_COUNT; i++) {
-		uint64_t high = bucket_highest(i);
+		uint64_t high = histogram_bucket_highest(i);
 		double distance = (double)(low + high) / 2.0 - mean;
 		sum += distance * distance * (double)h->buckets[i];
 		low = high + 1;

@@ -44,6 +44,9 @@ histogram_bucket(uint64_t value_ns)
 	return (shift << HISTOGRAM_SUB_BITS) + (uint32_t)(value_ns >> shift);
 }
 
+/* The largest value that the bucket counts. */
+uint64_t histogram_bucket_highest(uint32_t index);
+
 /* Adds one value. */
 static inline void
 histogram_record(struct histogram *h, uint64_t value_ns)

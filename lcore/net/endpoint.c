@@ -358,6 +358,7 @@ control_send(struct endpoint *e, uint32_t link, struct message_header header)
 	memcpy(header.digest, &e->origin, sizeof(e->origin));
 	memcpy(frame_message(m), &header, sizeof(header));
 	frame_write(m, &e->templates[link], sizeof(header));
+	e->counters.tx_bytes += sizeof(header);
 	tx_put(e, m);
 	e->flow_work++;
 }
@@ -493,6 +494,7 @@ static inline void
 tx_add(struct endpoint *e, struct rte_mbuf *m, const struct frame_template *template, uint32_t size)
 {
 	frame_write(m, template, size);
+	e->counters.tx_bytes += size;
 	if (__builtin_expect(e->flows != NULL, 0))
 		link_send(e, template, m);
 	else
@@ -554,7 +556,10 @@ send_group(struct endpoint *e, const struct send *s)
 		return s->to;
 	if (own != 0 && (m = copied(e, s->header)) == NULL)
 		return own;
+	uint64_t receivers = (uint64_t)__builtin_popcountll(e->others_mask);
 	e->counters.tx_group++;
+	e->counters.tx_copies += receivers - 1;
+	e->counters.tx_bytes += receivers * s->header->size;
 	/* All have as many pillars as the others. */
 	uint32_t replica = (uint32_t)__builtin_ctzll(e->others_mask);
 	frame_write(m, &e->groups[part_of(e, s->header, replica)], s->header->size);

@@ -148,6 +148,16 @@ report_make(struct report *r, const struct cluster *c, const char *eal_line)
 	}
 	busy_shares(r, c);
 	proofs_sum(r, c);
+	r->fields = (struct fields){
+	    .options = c->options,
+	    .seconds = r->seconds,
+	    .operations = r->operations,
+	    .latency = &r->latency,
+	    .timeline = &control->timeline,
+	    .nodes = r->usage,
+	    .nodes_count = meter_usage(
+		&control->first.meter, &control->last.meter, c->loops[0].clock, r->usage),
+	};
 }
 
 static double
@@ -401,6 +411,7 @@ report_print(const struct report *r, const struct cluster *c, FILE *file)
 	    us(histogram_percentile(h, 50)), us(histogram_percentile(h, 90)),
 	    us(histogram_percentile(h, 99)), us(histogram_percentile(h, 99.9)),
 	    us(histogram_max(h)));
+	fields_print(&r->fields, file);
 	fprintf(file, "  CPU time    %.3f us per operation (%s)\n", r->cpu_us_per_op,
 	    c->process == NULL ? "all replicas and clients" : "this process's");
 	fprintf(file, "  busy        replicas %.0f %%, clients %.0f %% of their lcores; lcores",

@@ -8,6 +8,7 @@
 #define OSKR_LCORE_REPORT_H
 
 #include "lcore/host/machine.h"
+#include "lcore/report/fields.h"
 #include "lcore/run/cluster.h"
 #include "lcore/runtime/telemetry.h"
 
@@ -33,6 +34,8 @@ struct report {
 	uint64_t view_changes;
 	struct client_counters totals;
 	struct histogram latency;
+	struct usage usage[USAGE_NODES_MAX];
+	struct fields fields; /* points into this struct and into the cluster */
 	struct machine_facts machine;
 	uint64_t
 	    drops; /* frames and messages that went nowhere, for whatever reason but that ... */

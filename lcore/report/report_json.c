@@ -8,96 +8,11 @@
 #include "lcore/report/report.h"
 
 static void
-set_text(json_t *object, const char *key, const char *text)
-{
-	json_object_set_new(object, key, json_string(text));
-}
-
-static void
-set_number(json_t *object, const char *key, uint64_t number)
-{
-	json_object_set_new(object, key, json_integer((json_int_t)number));
-}
-
-static void
-set_real(json_t *object, const char *key, double number)
-{
-	json_object_set_new(object, key, json_real(number));
-}
-
-static void
-set_bool(json_t *object, const char *key, bool truth)
-{
-	json_object_set_new(object, key, json_boolean(truth));
-}
-
-static void
-configuration(json_t *object, const struct report *r, const struct cluster *c)
-{
-	const struct options *o = r->options;
-	set_text(object, "protocol", o->mode->name);
-	set_number(object, "n", o->replicas);
-	set_number(object, "f", o->faults);
-	const struct protocol *p = o->mode->protocol;
-	set_number(object, "quorum", quorum_of_kind(p->quorum, o->replicas, o->faults));
-	set_number(object, "reply_quorum", quorum_of_kind(p->reply_quorum, o->replicas, o->faults));
-	set_number(object, "instances", o->instances);
-	set_number(object, "leader_offset", o->leader_offset);
-	set_number(object, "lcores", c->lcores_count);
-	set_number(object, "helpers", c->helpers_count);
-	set_number(object, "clients", o->clients);
-	set_number(object, "rate", o->rate);
-	set_number(object, "batch", o->batch);
-	set_bool(object, "adaptive", o->adaptive);
-	set_number(object, "window", o->window);
-	set_number(object, "sequencers", o->sequencers);
-	if (o->mode->trusted)
-		set_real(object, "counter_cost_us", (double)o->counter_cost_ns / 1e3);
-	set_text(object, "profile", profile_name(o->profile));
-	set_text(object, "auth", auth_name(o->auth));
-	set_text(object, "request_auth", auth_name(o->request_auth));
-	set_text(object, "reply_auth", auth_name(o->reply_auth));
-	if (o->mode->sequencer_keyed)
-		set_text(object, "sequencer_auth", auth_name(o->sequencer_auth));
-	set_text(
-	    object, "signatures", crypto_signatures_name((enum crypto_signatures)o->signatures));
-	set_text(object, "app", plan_app(o)->name);
-	set_text(object, "workload", options_workload_name(o->workload));
-	if (o->app == APP_KV) {
-		set_number(object, "records", o->records);
-		set_number(object, "record_size", o->record_size);
-		set_number(object, "fields", o->fields);
-		set_text(object, "record_shape", o->fields > 0 ? "fields" : "value");
-	}
-	set_number(object, "request_size", o->request_size);
-	set_number(object, "reply_size", o->reply_size);
-	set_number(object, "mtu", o->mtu);
-	set_number(object, "checkpoint_interval", o->checkpoint_interval);
-	set_real(object, "view_timeout_ms", (double)o->view_timeout_ns / 1e6);
-	set_bool(object, "watch_primary", o->watch_primary);
-	set_bool(object, "stable_leader", o->stable_leader);
-	set_bool(object, "wait_all", o->wait_all);
-	set_bool(object, "tentative", o->tentative);
-	set_bool(object, "read_only", o->reads);
-	set_real(object, "drop", o->drop);
-	set_number(object, "seed", o->seed);
-	set_text(object, "eal", r->eal_line);
-}
-
-static void
 figures(json_t *object, const struct report *r, const struct cluster *c)
 {
-	const struct histogram *h = &r->latency;
-	set_real(object, "seconds", r->seconds);
-	set_number(object, "operations", r->operations);
-	set_real(object, "throughput", r->throughput);
-	set_real(object, "p50_us", (double)histogram_percentile(h, 50) / 1e3);
-	set_real(object, "p90_us", (double)histogram_percentile(h, 90) / 1e3);
-	set_real(object, "p99_us", (double)histogram_percentile(h, 99) / 1e3);
-	set_real(object, "p999_us", (double)histogram_percentile(h, 99.9) / 1e3);
-	set_real(object, "max_us", (double)histogram_max(h) / 1e3);
-	set_real(object, "min_us", (double)histogram_min(h) / 1e3);
-	set_real(object, "mean_us", histogram_mean(h) / 1e3);
+	set_number(object, "lcores", c->lcores_count);
+	set_number(object, "helpers", c->helpers_count);
+	set_text(object, "eal", r->eal_line);
 	set_number(object, "errors", r->errors);
 	set_number(object, "wrong", r->totals.wrong);
 	set_number(object, "refused", r->totals.refused);
@@ -267,7 +182,7 @@ int
 report_write_json(const struct report *r, const struct cluster *c, const char *path)
 {
 	json_t *object = json_object();
-	configuration(object, r, c);
+	fields_write(&r->fields, object);
 	figures(object, r, c);
 #ifdef OSKR_PHASES
 	phases_add(object, r, c);

@@ -53,6 +53,7 @@ sample(const struct control *c, struct control_sample *s, uint64_t now_ns)
 	*s = (struct control_sample){.at_ns = now_ns, .cpu_ns = machine_cpu_ns()};
 	control_totals(c, &totals);
 	s->measured = totals.measured;
+	meter_read(&s->meter, c->config.loops, c->config.loops_count);
 	for (uint32_t i = 0; i < c->config.loops_count; i++) {
 		const struct loop *loop = &c->config.loops[i];
 		for (uint32_t j = 0; j < loop->tasks_count; j++) {
@@ -159,7 +160,23 @@ begin_measuring(struct control *c, uint64_t now_ns)
 	sample(c, &c->first, now_ns);
 	if (c->config.listen != NULL && !c->config.quiet)
 		listen_welcome(c->config.listen, stdout);
+	if (c->config.listen == NULL)
+		timeline_begin(&c->timeline, now_ns, c->config.measure_ns);
 	crash_begin(&c->crash, now_ns);
+}
+
+static void
+timeline_follow(struct control *c, uint64_t now_ns)
+{
+	const struct histogram *list[LIMIT_CLIENT_NODES];
+	uint32_t count = 0;
+	if (!timeline_due(&c->timeline, now_ns))
+		return;
+	for (uint32_t i = 0; i < c->config.nodes_count; i++) {
+		if (!c->config.nodes[i].is_replica)
+			list[count++] = &c->config.nodes[i].client->latency;
+	}
+	timeline_sample(&c->timeline, now_ns, list, count);
 }
 
 static void
@@ -290,6 +307,7 @@ advance(struct control *c, uint64_t now_ns)
 		break;
 	case CONTROL_MEASURING:
 		crash_follow(c, now_ns);
+		timeline_follow(c, now_ns);
 		if (now_ns >= c->until_ns)
 			begin_drain(c, now_ns);
 		break;

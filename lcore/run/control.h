@@ -12,9 +12,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "engine/load/timeline.h"
 #include "lcore/host/machine.h"
 #include "lcore/node/node.h"
 #include "lcore/run/crash.h"
+#include "lcore/run/meter.h"
 #include "lcore/runtime/loop.h"
 
 enum {
@@ -62,6 +64,7 @@ struct control_sample {
 	uint64_t busy_cycles[CONTROL_LOOPS_MAX][CONTROL_KINDS];
 	uint64_t idle_cycles[CONTROL_LOOPS_MAX][CONTROL_KINDS];
 	uint64_t taken_cycles[CONTROL_LOOPS_MAX]; /* by the kernel: see loop.h */
+	struct meter meter;
 };
 
 enum control_state {
@@ -98,6 +101,7 @@ struct control {
 	struct machine_load load_first; /* of the lcores' CPUs, at the same moments */
 	struct machine_load load_last;
 	struct crash crash;
+	struct timeline timeline; /* of the measurement; a service has none */
 };
 
 void control_init(struct control *c, const struct control_config *config);

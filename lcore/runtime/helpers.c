@@ -2,6 +2,7 @@
 /* See helpers.h. */
 #include "lcore/runtime/helpers.h"
 
+#include <rte_cycles.h>
 #include <rte_pause.h>
 #include <sched.h>
 #include <stdatomic.h>
@@ -17,6 +18,7 @@ enum {
 	INVITATIONS = 8,   /* places in a pipe; a helper that is behind needs no more */
 	SPINS_MAX = 10000, /* rounds of waiting before the CPU is let go: several jobs' time */
 	SLEEP_NS = 50 * 1000,
+	SPIN_CYCLES_MAX = 4000, /* a longer round was interrupted, which the loop accounts for */
 	LINE = 64,
 };
 
@@ -101,24 +103,29 @@ wait_longer(const struct helpers_config *config)
 		nanosleep(&duration, NULL);
 }
 
-static void
+static struct crypto_help
 share(void *self, void (*job)(void *context, uint32_t i), void *context, uint32_t count)
 {
 	struct caller *c = self;
 	if (count == 0)
-		return;
+		return (struct crypto_help){0};
 	c->job = job;
 	c->context = context;
 	atomic_store_explicit(&c->done, 0, memory_order_relaxed);
 	atomic_store_explicit(&c->ticket, (uint64_t)count << 32, memory_order_release);
 	invite(c, count - 1);
-	take_part(c, UINT32_MAX);
+	struct crypto_help help = {.jobs = count - take_part(c, UINT32_MAX)};
+	uint64_t tsc = rte_rdtsc();
 	uint32_t spins = 0;
 	while (atomic_load_explicit(&c->done, memory_order_acquire) < count) {
 		rte_pause();
 		if (++spins > SPINS_MAX)
 			wait_longer(&c->helpers->config);
+		uint64_t cycles = rte_rdtsc() - tsc;
+		help.waited_cycles += cycles <= SPIN_CYCLES_MAX ? cycles : 0;
+		tsc += cycles;
 	}
+	return help;
 }
 
 /* The next who has invited this helper, or NULL. */

@@ -40,6 +40,9 @@ const struct protocol neobft_protocol = {
     .flags = PROTOCOL_DURABLE | PROTOCOL_SPECULATIVE | PROTOCOL_SEQUENCED |
 	     PROTOCOL_SEQUENCER_KEYED | PROTOCOL_STAMPS_BATCHES,
     .window_default = 64,
+    .message_delays = 3,
+    .message_delays_paper = 2,
+    .departure = "after NeoBFT: a trusted sequencer node, and no gap agreement",
     .replica = &neobft_replica,
     .client = &neobft_client,
     .sequencer = &neobft_sequencer,

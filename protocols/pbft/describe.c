@@ -36,6 +36,8 @@ const struct protocol pbft_protocol = {
     .flags = PROTOCOL_DURABLE | PROTOCOL_READS_DEFAULT,
     .accepts = ACCEPTS_INSTANCES | ACCEPTS_PILLARS | ACCEPTS_READ_ONLY | ACCEPTS_TENTATIVE |
 	       ACCEPTS_WATCH_PRIMARY,
+    .message_delays = 5,
+    .message_delays_paper = 5,
     .replica = &pbft_replica,
     .client = &pbft_client,
     .traits =

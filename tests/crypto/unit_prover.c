@@ -102,13 +102,14 @@ static uint32_t shared_jobs;
 static struct crypto_team team;
 
 /* Nothing may depend on the order in which jobs are done. */
-static void
+static struct crypto_help
 share_backwards(void *self, void (*job)(void *context, uint32_t i), void *context, uint32_t count)
 {
 	(void)self;
 	shared_jobs += count;
 	for (uint32_t i = count; i-- > 0;)
 		job(context, i);
+	return (struct crypto_help){.jobs = count, .waited_cycles = 7};
 }
 
 static struct crypto *
@@ -137,6 +138,12 @@ team_agrees_by(enum crypto_signatures path, uint32_t lcores, uint32_t shares)
 	shared_jobs = 0;
 	crypto_real.seal(signer, f->sends, COUNT);
 	CU_ASSERT_EQUAL(shared_jobs, shares);
+	struct crypto_counters counters;
+	crypto_count(signer, &counters);
+	CU_ASSERT(counters.helped_jobs == 32 && counters.waited_cycles == 7 && counters.macs == 8);
+	/* Every body, and the header of each signed message. */
+	CU_ASSERT_EQUAL(counters.digests, COUNT + 32);
+	CU_ASSERT(counters.hashed_bytes > 32 * sizeof(struct message_header) + COUNT * 11);
 	fixture_parse(f, COUNT);
 	/* Number 7 says what was not signed; 3 comes twice, in the same burst. */
 	f->sends[7].header->seq++;

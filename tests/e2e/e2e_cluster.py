@@ -388,6 +388,34 @@ def json_fields():
     need(0 <= result["client_busy"] <= 1 and 0 <= result["replica_busy"] <= 1, "busy shares")
 
 
+def costs_per_operation():
+    """Counts that follow from the protocols, and CPU times that add up."""
+    eal = NO_HUGE + ["-l", cpus(1)]
+    calm = ["-t", "1", "--retry", "2000"]
+    # NOPaxos: a request, its multicast to three replicas, and three replies.
+    for mode, delays, messages in (("unreplicated", 2, 2), ("nopaxos", 3, 7)):
+        result, shown = run_shown(["-m", mode] + calm, eal)
+        slack = 20 / result["operations"]
+        need(result["message_delays"] == delays and not result["simulated"], f"{mode}: delays")
+        need(messages - slack < result["messages_per_op"] < 1.1 * messages + 5 * slack,
+             f"{mode}: {result['messages_per_op']} messages")
+        need(result["bytes_per_op"] >= (42 + 64) * result["messages_per_op"], f"{mode}: bytes")
+        need(result["macs_per_op"] > 4 - slack, f"{mode}: {result['macs_per_op']} MACs")
+        need((result["departure"] or "") in shown and "busiest" in shown, f"{mode}: summary")
+        times = {node["node"]: node["us_per_op"] for node in result["node_costs"]}
+        servers = {name: us for name, us in times.items() if name[0] != "c"}
+        need(servers[result["busiest_node"]] == result["busiest_us_per_op"]
+             == max(servers.values()), f"{mode}: not the busiest")
+        roles = result["replica_us_per_op"] * result["n"] + result["sequencer_us_per_op"]
+        need(abs(sum(servers.values()) - roles) < 0.01 * roles, f"{mode}: CPU times differ")
+        need([step["t"] for step in result["timeline"]]
+             == [i / 10 for i in range(round(SECONDS * 10))], f"{mode}: steps")
+        need(any(step["p50_us"] for step in result["timeline"]), f"{mode}: an empty timeline")
+    result = run(["-m", "pbft", "--instances", "2", "--pillars", "2"], eal)
+    replicas = sum(node["us_per_op"] for node in result["node_costs"] if node["node"][0] == "r")
+    need(abs(replicas / 4 / result["replica_us_per_op"] - 1) < 0.01, "pillars are left out")
+
+
 def hgrm():
     path = os.path.join(folder, "out.hgrm")
     result = run(["-m", "unreplicated", "--hgrm", path])
@@ -569,7 +597,7 @@ STORIES = [one_lcore, two_lcores, shared_lcores, helping_lcores, idle_lcores_hel
            fields_linearizable,
            killed_leader, restarted_leader, killed_leader_linearizable, pillars_linearizable,
            reads_linearizable, json_fields, hgrm, interrupted, interrupted_twice, telemetry,
-           traced, memory_is_constant]
+           traced, memory_is_constant, costs_per_operation]
 
 
 def main():

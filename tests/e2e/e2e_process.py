@@ -40,6 +40,11 @@ def modes(folder, net):
             cluster.start_all()
             result = cluster.client(["-t", "16"])
             need(result["clients"] == 16, f"{result['clients']} clients, not 16")
+            need(result["busiest_node"] is None and result["messages_per_op"] is None,
+                 "a client claims to know the costs of replicas")
+            need([node["node"] for node in result["node_costs"]] == ["c0"]
+                 and result["client_us_per_op"] > 0 and len(result["timeline"]) == 10,
+                 f"the client's own costs: {result['node_costs']}")
             cluster.end_all()
     finally:
         if cluster is not None:

@@ -200,7 +200,7 @@ one_job_at_a_time_for_others(void)
 	    .callers_count = 2, .helpers_count = 2, .mutual = true};
 	open_as(&config);
 	struct desk *d = &desks[0];
-	d->team->share(d->team->self, job_and_look, d, 6);
+	CU_ASSERT_EQUAL(d->team->share(d->team->self, job_and_look, d, 6).jobs, 3);
 	for (uint32_t i = 0; i < 6; i++)
 		CU_ASSERT_EQUAL(d->done[i], 1);
 	CU_ASSERT_EQUAL(helpers_jobs(helpers), 3);

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the nodes of a run have used: CPU time, network and cryptography. Plain data. */
+#ifndef OSKR_ENGINE_USAGE_H
+#define OSKR_ENGINE_USAGE_H
+
+#include <stdint.h>
+
+#include "config/limits.h"
+
+enum { USAGE_NODES_MAX = LIMIT_REPLICAS + LIMIT_CLIENT_NODES + LIMIT_SEQUENCERS };
+
+/* Ethernet, IPv4 and UDP headers of one datagram. */
+enum { USAGE_HEADERS_SIZE = 42 };
+
+/* The values are the first letters of node names: r0, s0, c0. */
+enum usage_role { USAGE_REPLICA = 'r', USAGE_SEQUENCER = 's', USAGE_CLIENT = 'c' };
+
+enum usage_kind {
+	USAGE_CPU_NS,	/* spent on work, by the node's pillars and helpers too */
+	USAGE_MESSAGES, /* datagrams sent to other nodes; a multicast counts once per receiver */
+	USAGE_BYTES,	/* of those datagrams, USAGE_HEADERS_SIZE included */
+	USAGE_MACS,	/* created or checked */
+	USAGE_SIGNATURES,
+	USAGE_VERIFICATIONS,
+	USAGE_DIGESTS,
+	USAGE_HASHED_BYTES,
+	USAGE_KINDS_COUNT,
+};
+
+struct usage {
+	enum usage_role role;
+	uint32_t index; /* among the nodes of its role */
+	uint64_t amounts[USAGE_KINDS_COUNT];
+};
+
+#endif

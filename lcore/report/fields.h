@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The fields of a result (docs/output.md) that real and simulated runs share, as JSON and as
+ * lines of the summary. They are made of plain structs and need no DPDK. Any one thread.
+ */
+#ifndef OSKR_LCORE_FIELDS_H
+#define OSKR_LCORE_FIELDS_H
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "config/options.h"
+#include "engine/load/timeline.h"
+#include "engine/load/usage.h"
+
+/* What was measured. The pointers are borrowed. */
+struct fields {
+	const struct options *options; /* resolved */
+	bool simulated;
+	double seconds;
+	uint64_t operations;
+	const struct histogram *latency;
+	const struct timeline *timeline;
+	/* During the measurement. Without a replica among them, the cluster's sums are unknown. */
+	const struct usage *nodes;
+	uint32_t nodes_count;
+};
+
+/* Adds the options, throughput, latency, costs per operation and timeline to `object`. */
+void fields_write(const struct fields *f, json_t *object);
+
+/* Prints the summary's lines on message delays, departures and costs per operation. */
+void fields_print(const struct fields *f, FILE *file);
+
+static inline void
+set_text(json_t *object, const char *key, const char *text)
+{
+	json_object_set_new(object, key, text != NULL ? json_string(text) : json_null());
+}
+
+static inline void
+set_number(json_t *object, const char *key, uint64_t number)
+{
+	json_object_set_new(object, key, json_integer((json_int_t)number));
+}
+
+/* NAN stands for an unknown figure, and becomes null. */
+static inline void
+set_real(json_t *object, const char *key, double number)
+{
+	json_t *value = json_real(number);
+	json_object_set_new(object, key, value != NULL ? value : json_null());
+}
+
+static inline void
+set_bool(json_t *object, const char *key, bool truth)
+{
+	json_object_set_new(object, key, json_boolean(truth));
+}
+
+#endif

@@ -4,6 +4,9 @@ config_sources = files(
   'error.c',
   'memory.c',
   'modes_json.c',
+  'net_command.c',
+  'net_names.c',
+  'net_scenario.c',
   'option_rows_host.c',
   'option_rows_load.c',
   'option_rows_protocol.c',
@@ -12,7 +15,16 @@ config_sources = files(
   'options.c',
   'options_help.c',
   'options_modes.c',
+  'options_network.c',
   'options_resolve.c',
   'round_trip.c',
   'text.c',
 )
+
+# The preset networks are compiled in, each as one string.
+net_presets = configuration_data()
+foreach name : ['rack', 'region', 'world']
+  net_presets.set_quoted('NET_PRESET_' + name.to_upper(),
+    import('fs').read('networks' / name + '.txt').replace('\n', '\\n'))
+endforeach
+configure_file(output: 'net_presets.h', configuration: net_presets)

@@ -89,6 +89,18 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    .programs = NODES,
 	    .group = GROUP_MACHINE,
 	},
+    [OPTION_NETWORK] =
+	{
+	    .name = "network",
+	    .argument = "NAME|FILE",
+	    .shown = "none",
+	    .help = "the network to model: rack, region, world, or a scenario file with regions, "
+		    "round trips, bandwidth and timed faults; a process of its own only takes its "
+		    "timeouts from it",
+	    FILE_NAME(network),
+	    .programs = EVERY,
+	    .group = GROUP_FAULTS,
+	},
     [OPTION_DROP] =
 	{
 	    .name = "drop",

@@ -89,6 +89,7 @@ enum option_id {
 	OPTION_IP,
 	OPTION_CORES,
 	OPTION_IDLE,
+	OPTION_NETWORK,
 	OPTION_DROP,
 	OPTION_KILL_LEADER_AT,
 	OPTION_RESTART_AT,
@@ -131,6 +132,7 @@ enum idle { IDLE_AUTO, IDLE_POLL, IDLE_PAUSE, IDLE_YIELD, IDLE_SLEEP };
 
 enum cores { CORES_ALL, CORES_ONE };
 
+struct net_scenario;
 struct protocol;
 
 /* A protocol's description, unpacked by options_offer_modes(). Static storage. */
@@ -267,6 +269,10 @@ struct options {
 	enum cores cores;
 	enum idle idle;
 
+	const char *network; /* a preset's name or a file's; NULL when absent */
+	/* What the program does to its network; NULL: nothing. Static: the next resolving reuses
+	 * it. */
+	const struct net_scenario *scenario;
 	double drop;		 /* probability, 0..0.9 */
 	uint64_t kill_leader_ns; /* after the measured phase began; 0: never */
 	uint64_t restart_ns;	 /* likewise, of the replica that was killed */
@@ -318,7 +324,7 @@ int options_resolve_mode(
 
 /*
  * Fills in what depends on other options: mode, replicas, authentication by
- * profile, application, workload, sizes, distribution. Pure. Returns 0, or
+ * profile, application, workload, sizes, distribution. Reads --network. Returns 0, or
  * -EINVAL with one line in `error` for an unknown mode or a contradiction.
  */
 int options_resolve(

@@ -6,6 +6,7 @@
  */
 #include "config/option_table.h"
 #include "config/options.h"
+#include "config/options_network.h"
 #include "config/round_trip.h"
 #include "engine/api/protocol.h"
 #include "engine/base/check.h"
@@ -756,6 +757,8 @@ options_resolve(
 		result = resolve_listen(options, program, error);
 	if (result == 0)
 		result = resolve_replicas(options, program, error);
+	if (result == 0)
+		result = options_resolve_network(options, program, error);
 	if (result == 0)
 		result = resolve_sequenced(options, program, error);
 	if (result == 0)

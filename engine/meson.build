@@ -45,6 +45,8 @@ engine_sources = files(
   'load/zipf.c',
   'net/assembler.c',
   'net/enrol.c',
+  'net/link_model.c',
+  'net/link_queue.c',
   'net/roster.c',
   'net/segmenter.c',
   'net/shard.c',

@@ -69,8 +69,6 @@ lcore_sources = directory_sources + fields_sources + files(
   'runtime/telemetry.c',
   'switch/hub.c',
   'switch/hub_port.c',
-  'switch/hub_queue.c',
-  'switch/hub_script.c',
   'switch/hub_sequencer.c',
   'switch/hub_switch.c',
 )

@@ -33,7 +33,8 @@ enum {
 	QUEUE_MAX = 1 << 20,
 	AGE_S_MAX = 1000 * 1000,
 	DEFAULT_QUEUE = 4096,
-	DEFAULT_AGE_S = 300, /* 802.1D, table 7-5 */
+	NETWORK_FRAMES_MAX = 1 << 18, /* of all ports, unless --queue asks for more */
+	DEFAULT_AGE_S = 300,	      /* 802.1D, table 7-5 */
 	DEFAULT_MTU = 1500,
 };
 
@@ -41,6 +42,8 @@ struct settings {
 	struct hub_switch_config config;
 	const char *folder; /* of the memif sockets; NULL: DPDK's arguments name the ports */
 	const char *script;
+	const char *network;
+	bool queue_given;
 	const char *sequencers; /* a cluster file with some; NULL: none are here */
 	const char *mode;	/* whose they are */
 	uint64_t slots;
@@ -65,6 +68,8 @@ static const char usage[] =
     "                   socket=DIR/NAME.sock,socket-abstract=no. Without --folder\n"
     "                   the ports are those that DPDK's arguments name (--vdev,\n"
     "                   -a), in their order\n"
+    "  --network NAME|FILE  regions, round trips, bandwidth and timed faults: rack,\n"
+    "                   region, world or a scenario (docs/network-model.md)\n"
     "  --script FILE    commands with times (below)\n"
     "  --sequencers CLUSTER  runs the sequencers of this cluster file as further\n"
     "                   ports s0, s1, ...\n"
@@ -79,7 +84,7 @@ static const char usage[] =
     "  --seed N         of all chance (1): the k-th frame of a link always has one\n"
     "                   fate\n"
     "  --queue N        frames that may be on their way to a port, and may wait for\n"
-    "                   it (4096)\n"
+    "                   it (4096, or what --network needs)\n"
     "  --age SECONDS    a MAC is forgotten after so long (300)\n"
     "  --mtu BYTES      the largest frame's payload (1500)\n"
     "  --idle HOW       with nothing to do: yield, sleep or poll (yield)\n"
@@ -104,6 +109,9 @@ static const char usage[] =
     "  corrupt 1%            frames of which one bit is inverted\n"
     "  restart s0            a sequencer of the switch forgets all, as if its host\n"
     "                        had started anew\n"
+    "  crash A               nothing passes to or from A until 'restart A'\n"
+    "  slow A 50ms           all that A sends is late, until 'heal'\n"
+    "  jitter 200us, bandwidth 1Gbit [A], queue 4MiB [A]   change the network\n"
     "  clear                 ends all faults\n"
     "Telemetry: /oskr/info, /oskr/stats (counters of each port and link),\n"
     "/oskr/switch/do, /oskr/switch/start (the script, from its beginning).\n"
@@ -151,7 +159,7 @@ option_take(struct settings *s, int option, const char *value)
 	uint64_t number;
 	switch (option) {
 	case 'n':
-		if (hub_names_parse(&s->config.names, value, &error) == 0)
+		if (net_names_parse(&s->config.names, value, &error) == 0)
 			return -1;
 		fprintf(stderr, "oskr-switch: %s\n", error.text);
 		return EXIT_BAD_START;
@@ -160,6 +168,9 @@ option_take(struct settings *s, int option, const char *value)
 		return -1;
 	case 's':
 		s->script = value;
+		return -1;
+	case 'e':
+		s->network = value;
 		return -1;
 	case 'c':
 		s->sequencers = value;
@@ -226,7 +237,7 @@ settings_read(struct settings *s, int argc, char **argv)
 	    {"mode", 1, NULL, 'o'}, {"slots", 1, NULL, 't'}, {"mtu", 1, NULL, 'm'},
 	    {"stamp-batch", 1, NULL, 'b'}, {"sequencer-auth", 1, NULL, 'p'}, {"idle", 1, NULL, 'i'},
 	    {"wait", 0, NULL, 'w'}, {"quiet", 0, NULL, 'q'}, {"help", 0, NULL, 'h'},
-	    {"version", 0, NULL, 'v'}, {NULL, 0, NULL, 0}};
+	    {"network", 1, NULL, 'e'}, {"version", 0, NULL, 'v'}, {NULL, 0, NULL, 0}};
 	*s = (struct settings){.idle = LOOP_IDLE_YIELD,
 	    .mode = "nopaxos",
 	    .slots = 256,
@@ -251,6 +262,7 @@ settings_read(struct settings *s, int argc, char **argv)
 			    option == ':' ? "a value is missing behind" : "unknown option",
 			    argv[optind - 1], "--help lists the options");
 		s->quiet |= option == 'q';
+		s->queue_given |= option == 'u';
 		s->config.script_waits |= option == 'w';
 		int status = option == 'q' || option == 'w' ? -1 : option_take(s, option, optarg);
 		if (status >= 0)
@@ -365,8 +377,8 @@ order_answer(const char *path, const char *parameters, struct rte_tel_data *data
 	memset(&order, 0, sizeof(order));
 	config_error_clear(&error);
 	order.start = strcmp(path, "/oskr/switch/start") == 0;
-	if (!order.start && hub_command_parse(&order.command, &hub_switch.config.names, "command",
-				text, strlen(text), &error) != 0)
+	if (!order.start && net_command_parse(&order.command, &hub_switch.script, "command",
+				text_of(text), &error) != 0)
 		result = error.text;
 	else if (!hub_switch_order(&hub_switch, &order))
 		result = "busy: earlier commands are under way; ask again";
@@ -409,7 +421,8 @@ summary_print(const struct hub_switch *s)
 	}
 	for (uint32_t from = 0; from < s->ports_count; from++) {
 		for (uint32_t to = 0; to < s->ports_count; to++) {
-			const struct hub_link_counters *c = &s->hub.links[from][to].counters;
+			const struct link_counters *c =
+			    &link_model_path(&s->model, from, to)->counters;
 			if (c->cut + c->lost + c->delayed + c->duplicated + c->corrupted == 0)
 				continue;
 			printf("link %s -> %s: frames %" PRIu64 " cut %" PRIu64 " lost %" PRIu64
@@ -454,6 +467,25 @@ switch_run(const struct settings *settings)
 	return EXIT_SUCCESS;
 }
 
+/* Reads --network and --script, and makes room for the frames that the network holds. */
+static bool
+scenario_load(struct settings *s, struct config_error *error)
+{
+	struct net_scenario *scenario = &hub_switch.script;
+	struct hub_switch_config *c = &s->config;
+	net_scenario_init(scenario, &c->names);
+	if (s->network != NULL && net_scenario_load(scenario, s->network, error) != 0)
+		return false;
+	if (s->script != NULL && net_scenario_load_file(scenario, s->script, error) != 0)
+		return false;
+	if (s->network == NULL || s->queue_given)
+		return true;
+	uint64_t frames = link_model_flight_size(scenario) / c->mtu;
+	while (c->queue_max < frames && 2 * c->queue_max * c->names.count <= NETWORK_FRAMES_MAX)
+		c->queue_max *= 2;
+	return true;
+}
+
 int
 main(int argc, char **argv)
 {
@@ -477,8 +509,7 @@ main(int argc, char **argv)
 		}
 		settings.config.sequencers = &hub_sequencers;
 	}
-	if (settings.script != NULL && hub_script_load(&hub_switch.script, &settings.config.names,
-					   settings.script, &error) != 0) {
+	if (!scenario_load(&settings, &error)) {
 		fprintf(stderr, "oskr-switch: %s\n", error.text);
 		return EXIT_BAD_START;
 	}

@@ -6,9 +6,10 @@
 #include <string.h>
 
 #include "engine/base/check.h"
+#include "engine/base/random.h"
 
 static_assert((HUB_MACS_MAX & (HUB_MACS_MAX - 1)) == 0, "places by mask");
-static_assert(HUB_PORTS_MAX <= 64 && HUB_PORTS_MAX < HUB_PORT_ANY, "sets are 64-bit masks");
+static_assert(HUB_PORTS_MAX <= 64, "sets are 64-bit masks");
 
 static struct hub_mac *mac_find(struct hub *h, const uint8_t *mac, uint64_t now_ns);
 static void mac_learn(struct hub *h, uint32_t port, const uint8_t *mac, uint64_t now_ns);
@@ -20,11 +21,6 @@ hub_init(struct hub *h, const struct hub_config *config)
 	check(config->age_ns > 0);
 	memset(h, 0, sizeof(*h));
 	h->config = *config;
-	for (uint32_t from = 0; from < HUB_PORTS_MAX; from++) {
-		for (uint32_t to = 0; to < HUB_PORTS_MAX; to++)
-			random_init(&h->links[from][to].random, config->seed,
-			    (uint64_t)from * HUB_PORTS_MAX + to);
-	}
 }
 
 static bool
@@ -167,160 +163,4 @@ mac_learn(struct hub *h, uint32_t port, const uint8_t *mac, uint64_t now_ns)
 	memcpy(entry->mac, mac, 6);
 	h->macs_of_port[port]++;
 	h->ports[port].learnt++;
-}
-
-/* ---- fates -------------------------------------------------------------- */
-
-static bool
-drawn(struct random *random, uint32_t ppm)
-{
-	return ppm > 0 && random_below(random, HUB_PPM) < ppm;
-}
-
-/* When one copy arrives. A frame that is not held back never overtakes another. */
-static uint64_t
-due_draw(struct hub_link *link, uint64_t now_ns)
-{
-	const struct hub_faults *f = &link->faults;
-	uint64_t due_ns = now_ns + f->delay_ns;
-	if (f->jitter_ns > 0)
-		due_ns += random_below(&link->random, f->jitter_ns + 1);
-	if (drawn(&link->random, f->reorder_ppm)) {
-		link->counters.reordered++;
-		return due_ns + f->reorder_ns;
-	}
-	if (due_ns < link->last_due_ns)
-		due_ns = link->last_due_ns;
-	link->last_due_ns = due_ns;
-	return due_ns;
-}
-
-struct hub_fate
-hub_judge(struct hub *h, uint32_t from, uint32_t to, uint32_t size, uint64_t now_ns)
-{
-	check(from < h->config.ports_count && to < h->config.ports_count && from != to);
-	check(size > 0 && size < HUB_UNDAMAGED / 8);
-	struct hub_link *link = &h->links[from][to];
-	struct hub_fate fate = {.copies = 0};
-	link->counters.frames++;
-	link->counters.bytes += size;
-	if (((h->partitioned[from] | h->cut[from]) >> to & 1) != 0) {
-		link->counters.cut++;
-		return fate;
-	}
-	if (drawn(&link->random, link->faults.loss_ppm)) {
-		link->counters.lost++;
-		return fate;
-	}
-	fate.copies = 1;
-	if (drawn(&link->random, link->faults.duplicate_ppm)) {
-		link->counters.duplicated++;
-		fate.copies = 2;
-	}
-	for (uint32_t i = 0; i < fate.copies; i++) {
-		fate.due_ns[i] = due_draw(link, now_ns);
-		link->counters.delayed += fate.due_ns[i] > now_ns;
-		fate.damaged_bit[i] = HUB_UNDAMAGED;
-		if (drawn(&link->random, link->faults.corrupt_ppm)) {
-			link->counters.corrupted++;
-			fate.damaged_bit[i] = (uint32_t)random_below(&link->random, 8ull * size);
-		}
-	}
-	check(fate.copies <= HUB_COPIES_MAX);
-	return fate;
-}
-
-/* ---- commands ----------------------------------------------------------- */
-
-static void
-link_command(struct hub *h, const struct hub_command *c, uint32_t from, uint32_t to)
-{
-	struct hub_faults *faults = &h->links[from][to].faults;
-	switch (c->verb) {
-	case HUB_CUT:
-		h->cut[from] |= 1ull << to;
-		break;
-	case HUB_MEND:
-		h->cut[from] &= ~(1ull << to);
-		break;
-	case HUB_LOSS:
-		faults->loss_ppm = c->ppm;
-		break;
-	case HUB_DELAY:
-		faults->delay_ns = c->time_ns;
-		faults->jitter_ns = c->jitter_ns;
-		break;
-	case HUB_REORDER:
-		faults->reorder_ppm = c->ppm;
-		faults->reorder_ns = c->time_ns;
-		break;
-	case HUB_DUPLICATE:
-		faults->duplicate_ppm = c->ppm;
-		break;
-	case HUB_CORRUPT:
-		faults->corrupt_ppm = c->ppm;
-		break;
-	default:
-		break;
-	}
-}
-
-static bool
-link_is_named(const struct hub_command *c, uint32_t from, uint32_t to)
-{
-	return (c->from == HUB_PORT_ANY || c->from == from) &&
-	       (c->to == HUB_PORT_ANY || c->to == to);
-}
-
-static void
-links_command(struct hub *h, const struct hub_command *c)
-{
-	for (uint32_t from = 0; from < h->config.ports_count; from++) {
-		for (uint32_t to = 0; to < h->config.ports_count; to++) {
-			bool named =
-			    link_is_named(c, from, to) || (c->both && link_is_named(c, to, from));
-			if (from != to && named)
-				link_command(h, c, from, to);
-		}
-	}
-}
-
-/* Each port of a group loses the ports of all other groups. */
-static void
-partition(struct hub *h, const struct hub_command *c)
-{
-	uint64_t grouped = 0;
-	for (uint32_t g = 0; g < c->groups_count; g++)
-		grouped |= c->groups[g];
-	memset(h->partitioned, 0, sizeof(h->partitioned));
-	for (uint32_t g = 0; g < c->groups_count; g++) {
-		for (uint32_t port = 0; port < h->config.ports_count; port++) {
-			if ((c->groups[g] >> port & 1) != 0)
-				h->partitioned[port] = grouped & ~c->groups[g];
-		}
-	}
-}
-
-void
-hub_command(struct hub *h, const struct hub_command *c)
-{
-	check(c->verb < HUB_VERBS_COUNT);
-	check(c->from == HUB_PORT_ANY || c->from < h->config.ports_count);
-	check(c->to == HUB_PORT_ANY || c->to < h->config.ports_count);
-	check(c->ppm <= HUB_PPM);
-	check(c->groups_count <= HUB_PORTS_MAX);
-	if (c->verb == HUB_PARTITION)
-		partition(h, c);
-	else if (c->verb != HUB_HEAL && c->verb != HUB_CLEAR && c->verb != HUB_RESTART)
-		links_command(h, c);
-	if (c->verb == HUB_HEAL || c->verb == HUB_CLEAR) {
-		memset(h->partitioned, 0, sizeof(h->partitioned));
-		memset(h->cut, 0, sizeof(h->cut));
-	}
-	if (c->verb != HUB_CLEAR)
-		return;
-	for (uint32_t from = 0; from < HUB_PORTS_MAX; from++) {
-		for (uint32_t to = 0; to < HUB_PORTS_MAX; to++)
-			memset(&h->links[from][to].faults, 0, sizeof(struct hub_faults));
-	}
 }

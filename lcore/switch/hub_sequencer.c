@@ -74,10 +74,10 @@ plan_fill(struct hub_sequencers *q, uint32_t cluster, int protocol)
 }
 
 static int
-names_add(const struct hub_sequencers *q, struct hub_names *names, struct config_error *error)
+names_add(const struct hub_sequencers *q, struct net_names *names, struct config_error *error)
 {
 	for (uint32_t i = 0; i < q->file.sequencers_count; i++) {
-		char name[HUB_NAME_SIZE];
+		char name[NET_NAME_SIZE];
 		snprintf(name, sizeof(name), "s%u", i);
 		for (uint32_t k = 0; k < names->count; k++) {
 			if (strcmp(names->list[k], name) != 0)
@@ -87,10 +87,10 @@ names_add(const struct hub_sequencers *q, struct hub_names *names, struct config
 			    name);
 			return -EINVAL;
 		}
-		if (names->count == HUB_PORTS_MAX) {
+		if (names->count == NET_PORTS_MAX) {
 			config_error_set(error, 0,
 			    "--names: with the sequencers more than %d ports; leave some out",
-			    HUB_PORTS_MAX);
+			    NET_PORTS_MAX);
 			return -EINVAL;
 		}
 		memcpy(names->list[names->count++], name, sizeof(name));
@@ -101,7 +101,7 @@ names_add(const struct hub_sequencers *q, struct hub_names *names, struct config
 
 int
 hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
-    struct hub_names *names, struct config_error *error)
+    struct net_names *names, struct config_error *error)
 {
 	struct process_keys *keys = &q->keys;
 	char why[KEYS_ERROR_SIZE];

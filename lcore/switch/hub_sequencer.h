@@ -9,10 +9,10 @@
 #define OSKR_LCORE_HUB_SEQUENCER_H
 
 #include "config/cluster_file.h"
+#include "config/net_scenario.h"
 #include "crypto/process_keys.h"
 #include "lcore/node/sequencer.h"
 #include "lcore/switch/hub_port.h"
-#include "lcore/switch/hub_script.h"
 
 struct hub_seat {
 	struct hub_port *port;
@@ -48,7 +48,7 @@ struct hub_sequencers {
  * Returns 0, or -EINVAL with one line in `error`.
  */
 int hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
-    struct hub_names *names, struct config_error *error);
+    struct net_names *names, struct config_error *error);
 
 /* Bytes of DPDK's memory for them. */
 uint64_t hub_sequencers_memory(const struct hub_sequencers *q, uint32_t mtu);

@@ -45,12 +45,14 @@ hub_switch_open(
 	check(count >= 2 && count <= HUB_PORTS_MAX);
 	s->config = *config;
 	s->script_runs = !config->script_waits;
-	const struct hub_config hub = {
-	    .ports_count = count, .seed = config->seed, .age_ns = config->age_ns};
+	const struct hub_config hub = {.ports_count = count, .age_ns = config->age_ns};
+	const struct link_model_config model = {.scenario = &s->script, .seed = config->seed};
+	check(s->script.names.count == count);
 	hub_init(&s->hub, &hub);
 	s->pool = buffer_pool_create_device(
 	    "switch", frames_max(count, config->queue_max), device_data_size(config->mtu));
-	if (s->pool == NULL || !hub_queue_open(&s->queue, count, config->queue_max) ||
+	if (s->pool == NULL || !link_model_open(&s->model, &model) ||
+	    !link_queue_open(&s->queue, count, config->queue_max) ||
 	    !pipe_open(&s->orders, "orders", HUB_ORDERS_PIPE) ||
 	    !pipe_open(&s->spent, "spent", HUB_ORDERS_PIPE)) {
 		config_error_set(error, 0,
@@ -98,12 +100,14 @@ sequencers_open(struct hub_switch *s, struct config_error *error)
 }
 
 static void
-command_do(struct hub_switch *s, const struct hub_command *command)
+command_do(struct hub_switch *s, const struct net_command *command)
 {
 	uint32_t first = s->ports_count - s->config.names.inner_count;
-	hub_command(&s->hub, command);
-	if (command->verb == HUB_RESTART)
-		sequencer_restart(&s->config.sequencers->seats[command->from - first].node);
+	for (uint32_t i = first; command->verb == NET_RESTART && i < s->ports_count; i++) {
+		if (link_model_means(&s->model, command->from, i, LINK_NODES_MAX))
+			sequencer_restart(&s->config.sequencers->seats[i - first].node);
+	}
+	link_model_command(&s->model, command, LINK_NODES_MAX);
 }
 
 static int
@@ -135,14 +139,15 @@ void
 hub_switch_close(struct hub_switch *s)
 {
 	uint32_t port;
-	for (void *m; s->queue.items != NULL && (m = hub_queue_pop(&s->queue, UINT64_MAX, &port));)
+	for (void *m; s->queue.items != NULL && (m = link_queue_pop(&s->queue, UINT64_MAX, &port));)
 		rte_pktmbuf_free(m);
 	if (s->config.sequencers != NULL)
 		hub_sequencers_close(s->config.sequencers);
 	for (uint32_t i = 0; i < s->ports_count; i++)
 		hub_port_close(&s->ports[i]);
 	s->ports_count = 0;
-	hub_queue_close(&s->queue);
+	link_queue_close(&s->queue);
+	link_model_close(&s->model);
 	pipe_close(&s->orders);
 	pipe_close(&s->spent);
 	rte_mempool_free(s->pool);
@@ -219,7 +224,7 @@ script_run(struct hub_switch *s, uint64_t now_ns)
 	if (s->script_zero_ns == 0)
 		script_start(s, now_ns);
 	while (s->script_next < s->script.count) {
-		const struct hub_event *event = &s->script.events[s->script_next];
+		const struct net_event *event = &s->script.events[s->script_next];
 		if (event->at_ns > now_ns - s->script_zero_ns)
 			break;
 		command_do(s, &event->command);
@@ -234,9 +239,13 @@ static uint32_t
 late_release(struct hub_switch *s, uint64_t now_ns)
 {
 	uint32_t count = 0;
-	uint32_t port;
-	for (void *m; (m = hub_queue_pop(&s->queue, now_ns, &port)) != NULL; count++)
-		hub_port_push(&s->ports[port], m);
+	for (struct link_item item; link_queue_deliver(&s->queue, &s->model, now_ns, &item);
+	     count++) {
+		if (item.due_ns == LINK_DROPPED)
+			rte_pktmbuf_free(item.frame);
+		else
+			hub_port_push(&s->ports[item.port], item.frame);
+	}
 	return count;
 }
 
@@ -266,9 +275,12 @@ static void
 copy_send(
     struct hub_switch *s, uint32_t to, struct rte_mbuf *frame, uint64_t due_ns, uint64_t now_ns)
 {
-	if (due_ns <= now_ns) {
+	const struct link_node *node = &s->model.nodes[to];
+	const struct link_item item = {
+	    .due_ns = due_ns, .frame = frame, .port = to, .size = frame->pkt_len};
+	if (due_ns <= now_ns && node->bits_per_s == 0 && node->down.free_ns <= now_ns) {
 		hub_port_push(&s->ports[to], frame);
-	} else if (!hub_queue_push(&s->queue, to, due_ns, frame)) {
+	} else if (!link_queue_push(&s->queue, item)) {
 		s->counters.drop_late_full++;
 		rte_pktmbuf_free(frame);
 	}
@@ -277,11 +289,11 @@ copy_send(
 static void
 link_send(struct hub_switch *s, uint32_t from, uint32_t to, struct rte_mbuf *frame, uint64_t now_ns)
 {
-	struct hub_fate fate = hub_judge(&s->hub, from, to, frame->pkt_len, now_ns);
+	struct link_fate fate = link_model_send(&s->model, from, to, frame->pkt_len, now_ns);
 	for (uint32_t i = 0; i < fate.copies; i++) {
 		struct rte_mbuf *copy = frame;
 		rte_pktmbuf_refcnt_update(frame, 1);
-		if (fate.damaged_bit[i] != HUB_UNDAMAGED)
+		if (fate.damaged_bit[i] != LINK_UNDAMAGED)
 			copy = damage(s, frame, fate.damaged_bit[i]);
 		if (copy != NULL)
 			copy_send(s, to, copy, fate.due_ns[i], now_ns);
@@ -333,6 +345,9 @@ fill_port(const struct hub_switch *s, uint32_t i, struct telemetry_rows *rows)
 	telemetry_number(rows, READ(p->tx_frames), "port_%s/tx_frames", name);
 	telemetry_number(rows, READ(p->drop_down), "port_%s/drop_down", name);
 	telemetry_number(rows, READ(p->drop_full), "port_%s/drop_full", name);
+	telemetry_number(rows, READ(s->model.nodes[i].up.overflows), "port_%s/drop_uplink", name);
+	telemetry_number(
+	    rows, READ(s->model.nodes[i].down.overflows), "port_%s/drop_downlink", name);
 	telemetry_number(rows, READ(c->flooded), "port_%s/flooded", name);
 	telemetry_number(rows, READ(c->reserved), "port_%s/drop_reserved", name);
 	telemetry_number(rows, READ(c->learnt), "port_%s/macs_learnt", name);
@@ -343,10 +358,10 @@ fill_port(const struct hub_switch *s, uint32_t i, struct telemetry_rows *rows)
 static void
 fill_link(const struct hub_switch *s, uint32_t from, uint32_t to, struct telemetry_rows *rows)
 {
-	const struct hub_link_counters *c = &s->hub.links[from][to].counters;
+	const struct link_counters *c = &link_model_path(&s->model, from, to)->counters;
 	const char *a = s->config.names.list[from];
 	const char *b = s->config.names.list[to];
-	bool cut = ((READ(s->hub.partitioned[from]) | READ(s->hub.cut[from])) >> to & 1) != 0;
+	bool cut = link_model_blocks(&s->model, from, to);
 	telemetry_number(rows, cut, "link_%s_%s/is_cut", a, b);
 	telemetry_number(rows, READ(c->frames), "link_%s_%s/frames", a, b);
 	telemetry_number(rows, READ(c->bytes), "link_%s_%s/bytes", a, b);

@@ -3,8 +3,8 @@
  * oskr-switch put together: ports, the hub that decides, the frames on their way, the
  * script, and orders that come by telemetry. One lcore polls it.
  *
- *     hub_port_receive -> hub_targets -> for each port: hub_judge -> now or hub_queue
- *     hub_queue_pop -> hub_port_push -> hub_port_send
+ *     hub_port_receive -> hub_targets -> for each port: link_model_send -> now or link_queue
+ *     link_queue_deliver -> hub_port_push -> hub_port_send
  *
  * A frame for several ports is shared, not copied, unless it is damaged on its way.
  */
@@ -13,11 +13,12 @@
 
 #include <rte_mbuf.h>
 
+#include "config/net_scenario.h"
+#include "engine/net/link_queue.h"
 #include "lcore/runtime/pipe.h"
 #include "lcore/runtime/telemetry.h"
+#include "lcore/switch/hub.h"
 #include "lcore/switch/hub_port.h"
-#include "lcore/switch/hub_queue.h"
-#include "lcore/switch/hub_script.h"
 #include "lcore/switch/hub_sequencer.h"
 
 enum {
@@ -28,11 +29,11 @@ enum {
 /* What telemetry asks of the switch. */
 struct hub_order {
 	bool start; /* the script, from its beginning; else `command` */
-	struct hub_command command;
+	struct net_command command;
 };
 
 struct hub_switch_config {
-	struct hub_names names; /* of the ethdev ports 0 .. count - 1 */
+	struct net_names names; /* of the ethdev ports 0 .. count - 1 */
 	uint64_t seed;
 	uint64_t age_ns;
 	uint32_t queue_max; /* frames on their way to a port, and as many that wait for it */
@@ -49,13 +50,14 @@ struct hub_switch_counters {
 
 struct hub_switch {
 	struct hub_switch_config config;
-	struct hub_script script;
+	struct net_scenario script;
 	bool script_runs;
 	uint64_t script_zero_ns; /* when it began */
 	uint32_t script_next;	 /* event */
 	struct rte_mempool *pool;
 	struct hub hub;
-	struct hub_queue queue;
+	struct link_model model;
+	struct link_queue queue;
 	uint64_t now_ns; /* of the round */
 	uint32_t ports_count;
 	struct hub_port ports[HUB_PORTS_MAX];

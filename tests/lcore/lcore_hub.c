@@ -58,10 +58,10 @@ rig_open(const char *script)
 	memset(&hub_switch, 0, sizeof(hub_switch));
 	ports_made = ports_made || ports_make();
 	CU_ASSERT_FATAL(ports_made);
-	CU_ASSERT_EQUAL_FATAL(hub_names_parse(&config.names, "a,b,c", &error), 0);
-	CU_ASSERT_EQUAL_FATAL(hub_script_parse(&hub_switch.script, &config.names, "story", script,
-				  strlen(script), &error),
-	    0);
+	CU_ASSERT_EQUAL_FATAL(net_names_parse(&config.names, "a,b,c", &error), 0);
+	net_scenario_init(&hub_switch.script, &config.names);
+	CU_ASSERT_EQUAL_FATAL(
+	    net_scenario_parse(&hub_switch.script, "story", text_of(script), &error), 0);
 	int result = hub_switch_open(&hub_switch, &config, &error);
 	if (result != 0)
 		printf("%s\n", error.text);
@@ -125,9 +125,8 @@ static void
 order(const char *text)
 {
 	struct hub_order o = {.start = false};
-	CU_ASSERT_EQUAL_FATAL(hub_command_parse(&o.command, &hub_switch.config.names, "order", text,
-				  strlen(text), NULL),
-	    0);
+	CU_ASSERT_EQUAL_FATAL(
+	    net_command_parse(&o.command, &hub_switch.script, "order", text_of(text), NULL), 0);
 	CU_ASSERT(hub_switch_order(&hub_switch, &o));
 }
 
@@ -184,7 +183,7 @@ scripts_run_by_the_clock(void)
 		CU_ASSERT_EQUAL(take(1, NULL), right);
 		CU_ASSERT_EQUAL(take(2, NULL), right);
 	}
-	CU_ASSERT_EQUAL(hub_switch.hub.links[0][1].counters.cut, 2);
+	CU_ASSERT_EQUAL(link_model_path(&hub_switch.model, 0, 1)->counters.cut, 2);
 	/* From the beginning again. */
 	const struct hub_order start = {.start = true};
 	CU_ASSERT(hub_switch_order(&hub_switch, &start));
@@ -328,7 +327,7 @@ short_frames_are_dropped(void)
 static void
 orders_have_a_bound(void)
 {
-	struct hub_order o = {.command = {.verb = HUB_HEAL}};
+	struct hub_order o = {.command = {.verb = NET_HEAL}};
 	uint32_t given = 0;
 	rig_open("");
 	while (given <= HUB_ORDERS_MAX && hub_switch_order(&hub_switch, &o))

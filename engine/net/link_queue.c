@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* See hub_queue.h. */
-#include "lcore/switch/hub_queue.h"
+/* See link_queue.h. */
+#include "engine/net/link_queue.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -8,9 +8,9 @@
 #include "engine/base/check.h"
 
 bool
-hub_queue_open(struct hub_queue *q, uint32_t ports_count, uint32_t port_max)
+link_queue_open(struct link_queue *q, uint32_t ports_count, uint32_t port_max)
 {
-	check(ports_count >= 1 && ports_count <= HUB_PORTS_MAX);
+	check(ports_count >= 1 && ports_count <= LINK_NODES_MAX);
 	check(port_max >= 1);
 	memset(q, 0, sizeof(*q));
 	q->port_max = port_max;
@@ -19,7 +19,7 @@ hub_queue_open(struct hub_queue *q, uint32_t ports_count, uint32_t port_max)
 }
 
 void
-hub_queue_close(struct hub_queue *q)
+link_queue_close(struct link_queue *q)
 {
 	check(q->count == 0);
 	free(q->items);
@@ -27,19 +27,20 @@ hub_queue_close(struct hub_queue *q)
 }
 
 static bool
-is_before(const struct hub_item *a, const struct hub_item *b)
+is_before(const struct link_item *a, const struct link_item *b)
 {
 	return a->due_ns != b->due_ns ? a->due_ns < b->due_ns : a->order < b->order;
 }
 
 bool
-hub_queue_push(struct hub_queue *q, uint32_t port, uint64_t due_ns, void *frame)
+link_queue_push(struct link_queue *q, struct link_item item)
 {
-	check(port < HUB_PORTS_MAX);
-	check(frame != NULL);
+	uint32_t port = item.port;
+	check(port < LINK_NODES_MAX);
+	check(item.frame != NULL);
 	if (q->of_port[port] >= q->port_max)
 		return false;
-	struct hub_item item = {due_ns, q->order++, frame, port};
+	item.order = q->order++;
 	uint32_t at = q->count++;
 	q->of_port[port]++;
 	while (at > 0 && is_before(&item, &q->items[(at - 1) / 2])) {
@@ -52,9 +53,9 @@ hub_queue_push(struct hub_queue *q, uint32_t port, uint64_t due_ns, void *frame)
 
 /* Moves the last item to its place below the root, which has been taken. */
 static void
-root_replace(struct hub_queue *q)
+root_replace(struct link_queue *q)
 {
-	struct hub_item item = q->items[--q->count];
+	struct link_item item = q->items[--q->count];
 	uint32_t at = 0;
 	for (;;) {
 		uint32_t child = 2 * at + 1;
@@ -71,7 +72,7 @@ root_replace(struct hub_queue *q)
 }
 
 void *
-hub_queue_pop(struct hub_queue *q, uint64_t now_ns, uint32_t *port)
+link_queue_pop(struct link_queue *q, uint64_t now_ns, uint32_t *port)
 {
 	if (q->count == 0 || q->items[0].due_ns > now_ns)
 		return NULL;
@@ -81,4 +82,25 @@ hub_queue_pop(struct hub_queue *q, uint64_t now_ns, uint32_t *port)
 	q->of_port[*port]--;
 	root_replace(q);
 	return frame;
+}
+
+bool
+link_queue_deliver(
+    struct link_queue *q, struct link_model *m, uint64_t now_ns, struct link_item *item)
+{
+	while (q->count > 0 && q->items[0].due_ns <= now_ns) {
+		uint64_t due_ns = q->items[0].due_ns;
+		*item = q->items[0];
+		q->of_port[item->port]--;
+		root_replace(q);
+		if (item->size > 0)
+			item->due_ns = link_model_receive(m, item->port, item->size, due_ns);
+		if (item->due_ns == due_ns || item->due_ns == LINK_DROPPED)
+			return true;
+		/* Even if that time has come: frames before it may still be in the heap. */
+		item->size = 0;
+		bool pushed = link_queue_push(q, *item);
+		check(pushed);
+	}
+	return false;
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lcore/switch/hub_script: what people tell the switch. Tables of what is understood and what is
+ * config/net_scenario: scenarios and commands. Tables of what is understood and what is
  * refused, with the message of each; every truncation of a script.
  */
-#include "lcore/switch/hub_script.h"
+#include "config/net_scenario.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -14,24 +14,25 @@
 
 enum { MS = 1000 * 1000 };
 
-static struct hub_names names;
-static struct hub_script script;
-static struct hub_command command;
+static struct net_names names;
+static struct net_scenario script;
+static struct net_command command;
 static struct config_error error;
 
 static int
 parse(const char *text)
 {
-	if (names.count == 0 && hub_names_parse(&names, "r0,r1,r2,r3,client", NULL) != 0)
+	if (names.count == 0 && net_names_parse(&names, "r0,r1,r2,r3,client", NULL) != 0)
 		return 1;
-	return hub_command_parse(&command, &names, "command", text, strlen(text), &error);
+	net_scenario_init(&script, &names);
+	return net_command_parse(&command, &script, "command", text_of(text), &error);
 }
 
 static int
 parse_script(const char *text, size_t size)
 {
 	parse("heal");
-	return hub_script_parse(&script, &names, "faults", text, size, &error);
+	return net_scenario_parse(&script, "faults", (struct text){text, size}, &error);
 }
 
 static void
@@ -39,51 +40,42 @@ understood(void)
 {
 	static const struct {
 		const char *text;
-		struct hub_command right;
+		struct net_command right;
 	} cases[] = {
-	    {"heal", {.verb = HUB_HEAL, .from = HUB_PORT_ANY, .to = HUB_PORT_ANY}},
-	    {"clear # all", {.verb = HUB_CLEAR, .from = HUB_PORT_ANY, .to = HUB_PORT_ANY}},
-	    {"cut r0 -> client", {.verb = HUB_CUT, .from = 0, .to = 4}},
-	    {"cut r0->r2", {.verb = HUB_CUT, .from = 0, .to = 2}},
-	    {"cut r3<->r1", {.verb = HUB_CUT, .from = 3, .to = 1, .both = true}},
-	    {"mend * -> r1", {.verb = HUB_MEND, .from = HUB_PORT_ANY, .to = 1}},
-	    {"mend * -> *", {.verb = HUB_MEND, .from = HUB_PORT_ANY, .to = HUB_PORT_ANY}},
-	    {"loss 0.1",
-		{.verb = HUB_LOSS, .from = HUB_PORT_ANY, .to = HUB_PORT_ANY, .ppm = 100000}},
-	    {"loss 10% r1 -> *", {.verb = HUB_LOSS, .from = 1, .to = HUB_PORT_ANY, .ppm = 100000}},
-	    {"loss 0.000001",
-		{.verb = HUB_LOSS, .from = HUB_PORT_ANY, .to = HUB_PORT_ANY, .ppm = 1}},
-	    {"loss 100%",
-		{.verb = HUB_LOSS, .from = HUB_PORT_ANY, .to = HUB_PORT_ANY, .ppm = 1000000}},
+	    {"heal", {.verb = NET_HEAL, .from = NET_ANY, .to = NET_ANY}},
+	    {"clear # all", {.verb = NET_CLEAR, .from = NET_ANY, .to = NET_ANY}},
+	    {"cut r0 -> client", {.verb = NET_CUT, .from = 0, .to = 4}},
+	    {"cut r0->r2", {.verb = NET_CUT, .from = 0, .to = 2}},
+	    {"cut r3<->r1", {.verb = NET_CUT, .from = 3, .to = 1, .both = true}},
+	    {"mend * -> r1", {.verb = NET_MEND, .from = NET_ANY, .to = 1}},
+	    {"mend * -> *", {.verb = NET_MEND, .from = NET_ANY, .to = NET_ANY}},
+	    {"loss 0.1", {.verb = NET_LOSS, .from = NET_ANY, .to = NET_ANY, .ppm = 100000}},
+	    {"loss 10% r1 -> *", {.verb = NET_LOSS, .from = 1, .to = NET_ANY, .ppm = 100000}},
+	    {"loss 0.000001", {.verb = NET_LOSS, .from = NET_ANY, .to = NET_ANY, .ppm = 1}},
+	    {"loss 100%", {.verb = NET_LOSS, .from = NET_ANY, .to = NET_ANY, .ppm = 1000000}},
 	    {"duplicate 0.0001%",
-		{.verb = HUB_DUPLICATE, .from = HUB_PORT_ANY, .to = HUB_PORT_ANY, .ppm = 1}},
-	    {"corrupt 1",
-		{.verb = HUB_CORRUPT, .from = HUB_PORT_ANY, .to = HUB_PORT_ANY, .ppm = 1000000}},
-	    {"delay 1ms",
-		{.verb = HUB_DELAY, .from = HUB_PORT_ANY, .to = HUB_PORT_ANY, .time_ns = MS}},
+		{.verb = NET_DUPLICATE, .from = NET_ANY, .to = NET_ANY, .ppm = 1}},
+	    {"corrupt 1", {.verb = NET_CORRUPT, .from = NET_ANY, .to = NET_ANY, .ppm = 1000000}},
+	    {"delay 1ms", {.verb = NET_DELAY, .from = NET_ANY, .to = NET_ANY, .time_ns = MS}},
 	    {"delay 0s 200us r0 -> r1",
-		{.verb = HUB_DELAY, .from = 0, .to = 1, .jitter_ns = MS / 5}},
+		{.verb = NET_DELAY, .from = 0, .to = 1, .jitter_ns = MS / 5}},
 	    {"\tdelay  1.5ms\t7ns  r0->r1 ",
-		{.verb = HUB_DELAY, .from = 0, .to = 1, .time_ns = 3 * MS / 2, .jitter_ns = 7}},
-	    {"reorder 5% 2ms", {.verb = HUB_REORDER,
-				   .from = HUB_PORT_ANY,
-				   .to = HUB_PORT_ANY,
+		{.verb = NET_DELAY, .from = 0, .to = 1, .time_ns = 3 * MS / 2, .jitter_ns = 7}},
+	    {"reorder 5% 2ms", {.verb = NET_REORDER,
+				   .from = NET_ANY,
+				   .to = NET_ANY,
 				   .ppm = 50000,
 				   .time_ns = 2 * MS}},
-	    {"reorder 0", {.verb = HUB_REORDER, .from = HUB_PORT_ANY, .to = HUB_PORT_ANY}},
-	    {"partition r0 r1 | r2 r3", {.verb = HUB_PARTITION,
-					    .from = HUB_PORT_ANY,
-					    .to = HUB_PORT_ANY,
-					    .groups_count = 2,
-					    .groups = {3, 12}}},
-	    {"partition r0|r1|r2|client", {.verb = HUB_PARTITION,
-					      .from = HUB_PORT_ANY,
-					      .to = HUB_PORT_ANY,
-					      .groups_count = 4,
-					      .groups = {1, 2, 4, 16}}},
+	    {"reorder 0", {.verb = NET_REORDER, .from = NET_ANY, .to = NET_ANY}},
+	    {"partition r0 r1 | r2 r3",
+		{.verb = NET_PARTITION, .from = NET_ANY, .to = NET_ANY, .group_of = {1, 1, 2, 2}}},
+	    {"partition r0|r1|r2|client", {.verb = NET_PARTITION,
+					      .from = NET_ANY,
+					      .to = NET_ANY,
+					      .group_of = {1, 2, 3, 0, 4}}},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		const struct hub_command *right = &cases[i].right;
+		const struct net_command *right = &cases[i].right;
 		int result = parse(cases[i].text);
 		if (result != 0)
 			printf("%s: %s\n", cases[i].text, error.text);
@@ -95,8 +87,7 @@ understood(void)
 		CU_ASSERT_EQUAL(command.ppm, right->ppm);
 		CU_ASSERT_EQUAL(command.time_ns, right->time_ns);
 		CU_ASSERT_EQUAL(command.jitter_ns, right->jitter_ns);
-		CU_ASSERT_EQUAL(command.groups_count, right->groups_count);
-		CU_ASSERT(memcmp(command.groups, right->groups, sizeof(command.groups)) == 0);
+		CU_ASSERT(memcmp(command.group_of, right->group_of, sizeof(command.group_of)) == 0);
 		CU_ASSERT_EQUAL(error.text[0], '\0');
 	}
 }
@@ -137,11 +128,16 @@ refused(void)
 	    {"partition r0 |", "command: a partition has two groups at least; "},
 	    {"partition | r0", "command: a group before '|' is empty; name its nodes"},
 	    {"partition r0 | r0", "command: node 'r0' is named twice; remove one"},
-	    {"partition r0 | *", "command: no node '*'; "},
+	    {"crash leader", "command: a switch cannot tell who leads; name the replica"},
+	    {"slow r0", "command: bad duration ''; "},
+	    {"bandwidth 1GB", "command: bad bandwidth '1GB'; give 1kbit to 1000Gbit"},
+	    {"bandwidth 0Mbit", "command: bad bandwidth '0Mbit'; "},
+	    {"queue 100", "command: bad size '100'; "},
+	    {"queue 2GiB", "command: bad size '2GiB'; "},
 	    {"at 3 heal", "command: unknown command 'at'; "},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		static const struct hub_command none;
+		static const struct net_command none;
 		CU_ASSERT_EQUAL(parse(cases[i].text), -EINVAL);
 		bool right = strncmp(error.text, cases[i].message, strlen(cases[i].message)) == 0;
 		if (!right)
@@ -165,9 +161,9 @@ scripts_have_times(void)
 {
 	static const struct {
 		uint64_t at_ns;
-		enum hub_verb verb;
-	} right[] = {{0, HUB_LOSS}, {500 * MS, HUB_DELAY}, {3000ull * MS, HUB_PARTITION},
-	    {3000ull * MS, HUB_CUT}, {4500ull * MS, HUB_HEAL}, {10000ull * MS, HUB_CLEAR}};
+		enum net_verb verb;
+	} right[] = {{0, NET_LOSS}, {500 * MS, NET_DELAY}, {3000ull * MS, NET_PARTITION},
+	    {3000ull * MS, NET_CUT}, {4500ull * MS, NET_HEAL}, {10000ull * MS, NET_CLEAR}};
 	CU_ASSERT_EQUAL_FATAL(parse_script(long_script, strlen(long_script)), 0);
 	CU_ASSERT_EQUAL_FATAL(script.count, sizeof(right) / sizeof(right[0]));
 	for (uint32_t i = 0; i < script.count; i++) {
@@ -203,10 +199,10 @@ every_truncation(void)
 static void
 bad_scripts_name_the_line(void)
 {
-	static char many[(HUB_EVENTS_MAX + 1) * 5 + 1];
-	static char wide[HUB_LINE_SIZE_MAX + 2];
-	static char huge[HUB_SCRIPT_SIZE_MAX + 1];
-	for (uint32_t i = 0; i <= HUB_EVENTS_MAX; i++)
+	static char many[(NET_EVENTS_MAX + 1) * 5 + 1];
+	static char wide[NET_LINE_SIZE_MAX + 2];
+	static char huge[NET_FILE_SIZE_MAX + 1];
+	for (uint32_t i = 0; i <= NET_EVENTS_MAX; i++)
 		memcpy(many + (size_t)i * 5, "heal\n", 5);
 	memset(wide, ' ', sizeof(wide));
 	memset(huge, '\n', sizeof(huge));
@@ -218,13 +214,11 @@ bad_scripts_name_the_line(void)
 	    {"heal\nat x heal", 14, "faults:2: bad time 'x' after 'at'; give seconds, as in 2.5"},
 	    {"at", 2, "faults:1: bad time '' after 'at'; "},
 	    {"at 9999999 heal", 15, "faults:1: bad time '9999999' after 'at'; "},
-	    {"at 2 heal\nat 1 heal", 19,
-		"faults:2: this comes earlier than the line before; order lines by time"},
 	    {"at 2", 4, "faults:1: unknown command ''; "},
 	    {"he\0al", 5, "faults:1: the line has a NUL byte; save the file as plain text"},
 	    {many, sizeof(many) - 1, "faults:257: more than 256 commands; shorten the script"},
 	    {wide, sizeof(wide) - 1, "faults:1: the line has 4097 bytes; keep lines within 4096"},
-	    {huge, sizeof(huge), "faults:1: the file has 65537 bytes; at most 65536 are read"},
+	    {huge, sizeof(huge), "faults:1: the file has more than 65536 bytes; shorten it"},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		CU_ASSERT_EQUAL(parse_script(cases[i].text, cases[i].size), -EINVAL);
@@ -245,17 +239,19 @@ other_editors_scripts_are_read(void)
 				   "2 heal\r\n";
 	CU_ASSERT_EQUAL_FATAL(parse_script(text, sizeof(text) - 1), 0);
 	CU_ASSERT_EQUAL_FATAL(script.count, 2);
-	CU_ASSERT_EQUAL(script.events[0].command.verb, HUB_CUT);
+	CU_ASSERT_EQUAL(script.events[0].command.verb, NET_CUT);
 	CU_ASSERT_EQUAL(script.events[0].command.to, 2);
 	CU_ASSERT_FALSE(script.events[0].command.both);
-	CU_ASSERT_EQUAL(script.events[1].command.verb, HUB_HEAL);
+	CU_ASSERT_EQUAL(script.events[1].command.verb, NET_HEAL);
 }
 
 static void
 nul_bytes_are_refused(void)
 {
 	parse("heal");
-	CU_ASSERT_EQUAL(hub_command_parse(&command, &names, "c", "heal #\0", 7, &error), -EINVAL);
+	CU_ASSERT_EQUAL(
+	    net_command_parse(&command, &script, "c", (struct text){"heal #\0", 7}, &error),
+	    -EINVAL);
 	CU_ASSERT_STRING_EQUAL(
 	    error.text, "c: the line has a NUL byte; save the file as plain text");
 }
@@ -267,16 +263,16 @@ files(void)
 	int fd = mkstemp(path);
 	CU_ASSERT_FATAL(fd >= 0);
 	CU_ASSERT_EQUAL(write(fd, "heal\nheel\n", 10), 10);
-	CU_ASSERT_EQUAL(hub_script_load(&script, &names, path, &error), -EINVAL);
+	CU_ASSERT_EQUAL(net_scenario_load_file(&script, path, &error), -EINVAL);
 	CU_ASSERT_PTR_NOT_NULL(strstr(error.text, ":2: unknown command 'heel'"));
 	CU_ASSERT_EQUAL(ftruncate(fd, 5), 0);
-	CU_ASSERT_EQUAL(hub_script_load(&script, &names, path, &error), 0);
+	CU_ASSERT_EQUAL(net_scenario_load_file(&script, path, &error), 0);
 	CU_ASSERT_EQUAL(script.count, 1);
 	close(fd);
 	unlink(path);
-	CU_ASSERT_EQUAL(hub_script_load(&script, &names, path, &error), -ENOENT);
+	CU_ASSERT_EQUAL(net_scenario_load_file(&script, path, &error), -ENOENT);
 	CU_ASSERT_EQUAL(script.count, 0);
-	CU_ASSERT_EQUAL(hub_script_load(&script, &names, "/tmp", &error), -EISDIR);
+	CU_ASSERT_EQUAL(net_scenario_load_file(&script, "/tmp", &error), -EISDIR);
 	CU_ASSERT_PTR_NOT_NULL(strstr(error.text, "; give the path of a script"));
 }
 
@@ -285,21 +281,21 @@ names_are_told_apart(void)
 {
 	static const char *const bad[] = {"", "a,", ",a", "a,,b", "a,b,a", "a b", "a-b", "a_b",
 	    "r0|r1", "*", "abcdefghijklmnopqrst", "\xc3\xa9"};
-	struct hub_names list;
-	char many[HUB_PORTS_MAX * 4 + 8] = "";
+	struct net_names list;
+	char many[NET_PORTS_MAX * 4 + 8] = "";
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-		CU_ASSERT_EQUAL(hub_names_parse(&list, bad[i], &error), -EINVAL);
+		CU_ASSERT_EQUAL(net_names_parse(&list, bad[i], &error), -EINVAL);
 		CU_ASSERT(strncmp(error.text, "--names: ", 9) == 0);
 	}
-	CU_ASSERT_EQUAL(hub_names_parse(&list, "a,B7,abcdefghijklmnopqrs", &error), 0);
+	CU_ASSERT_EQUAL(net_names_parse(&list, "a,B7,abcdefghijklmnopqrs", &error), 0);
 	CU_ASSERT_EQUAL(list.count, 3);
 	CU_ASSERT_STRING_EQUAL(list.list[2], "abcdefghijklmnopqrs");
-	for (uint32_t i = 0; i < HUB_PORTS_MAX; i++)
+	for (uint32_t i = 0; i < NET_PORTS_MAX; i++)
 		snprintf(many + strlen(many), sizeof(many) - strlen(many), i > 0 ? ",%u" : "%u", i);
-	CU_ASSERT_EQUAL(hub_names_parse(&list, many, &error), 0);
-	CU_ASSERT_EQUAL(list.count, HUB_PORTS_MAX);
+	CU_ASSERT_EQUAL(net_names_parse(&list, many, &error), 0);
+	CU_ASSERT_EQUAL(list.count, NET_PORTS_MAX);
 	strcat(many, ",z");
-	CU_ASSERT_EQUAL(hub_names_parse(&list, many, &error), -EINVAL);
+	CU_ASSERT_EQUAL(net_names_parse(&list, many, &error), -EINVAL);
 }
 
 static void
@@ -308,12 +304,13 @@ sequencers_restart(void)
 	parse("heal");
 	names.inner_count = 2; /* r3 and client */
 	CU_ASSERT_EQUAL(parse("restart r3"), 0);
-	CU_ASSERT_EQUAL(command.verb, HUB_RESTART);
+	CU_ASSERT_EQUAL(command.verb, NET_RESTART);
 	CU_ASSERT_EQUAL(command.from, 3);
-	CU_ASSERT_EQUAL(parse("restart r0"), -EINVAL);
-	CU_ASSERT_PTR_NOT_NULL(strstr(error.text, "'r0' is no sequencer of the switch"));
+	CU_ASSERT_EQUAL(parse_script("restart r3", 10), 0);
+	CU_ASSERT_EQUAL(parse_script("restart r0", 10), -EINVAL);
+	CU_ASSERT_PTR_NOT_NULL(strstr(error.text, "faults:1: nothing has crashed by then"));
 	names.inner_count = 0;
-	CU_ASSERT_EQUAL(parse("restart r3"), -EINVAL);
+	CU_ASSERT_EQUAL(parse_script("restart r3", 10), -EINVAL);
 }
 
 static const struct unit_story stories[] = {
@@ -329,4 +326,4 @@ static const struct unit_story stories[] = {
     {"names", names_are_told_apart},
 };
 
-UNIT_MAIN("hub_script", stories)
+UNIT_MAIN("net_scenario", stories)

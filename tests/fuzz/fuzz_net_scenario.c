@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Fuzz target: scripts of oskr-switch. A refusal is one printable line that names the line
+ * Fuzz target: network scenarios. A refusal is one printable line that names the line
  * and leaves nothing behind; what is accepted can be carried out, in order, and each line
  * alone means the same by telemetry as in the script.
  */
 #include <errno.h>
 
+#include "config/net_scenario.h"
+#include "engine/net/link_model.h"
 #include "fuzz.h"
-#include "lcore/switch/hub_script.h"
 
-static struct hub_names names;
-static struct hub_script script;
-static struct hub hub;
+static struct net_names names;
+static struct net_scenario script;
+static struct link_model model;
 
 static void
 refusal_check(const struct config_error *error)
@@ -27,31 +28,37 @@ refusal_check(const struct config_error *error)
 static void
 carry_out(void)
 {
-	const struct hub_config config = {names.count, 1, 1000};
-	hub_init(&hub, &config);
+	const struct link_model_config config = {.scenario = &script, .seed = 1};
+	check(link_model_open(&model, &config));
+	check(link_model_flight_size(&script) > 0 || net_scenario_round_trip_ns(&script) < 2);
 	for (uint32_t i = 0; i < script.count; i++) {
 		check(i == 0 || script.events[i].at_ns >= script.events[i - 1].at_ns);
-		hub_command(&hub, &script.events[i].command);
+		link_model_command(&model, &script.events[i].command, i % names.count);
 		for (uint32_t from = 0; from < names.count; from++) {
 			uint32_t to = (from + 1) % names.count;
-			struct hub_fate fate = hub_judge(&hub, from, to, 64, 1000 + i);
-			check(fate.copies <= HUB_COPIES_MAX);
+			struct link_fate fate = link_model_send(&model, from, to, 64, 1000 + i);
+			check(fate.copies <= LINK_COPIES_MAX);
 			for (uint32_t k = 0; k < fate.copies; k++)
-				check(fate.due_ns[k] >= 1000 + i);
+				check(fate.due_ns[k] >= 1000 + i &&
+				      link_model_receive(&model, to, 64, fate.due_ns[k]) >=
+					  fate.due_ns[k]);
 		}
 	}
+	link_model_close(&model);
 }
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	struct config_error error;
-	struct hub_command command;
-	int status = hub_names_parse(&names, "0,1,2,3,c", &error);
+	struct net_command command;
+	int status = net_names_parse(&names, "0,1,2,3,c,r0,r1,r2,s0", &error);
 	check(status == 0);
 	char *text = (char *)fuzz_copy(bytes, size);
-	memset(&script, 0x55, sizeof(script));
-	status = hub_script_parse(&script, &names, "script", text, size, &error);
+	names.knows_leader = true;
+	names.inner_count = 1;
+	net_scenario_init(&script, &names);
+	status = net_scenario_parse(&script, "script", (struct text){text, size}, &error);
 	check(status == 0 || status == -EINVAL);
 	if (status == 0)
 		carry_out();
@@ -59,8 +66,9 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 		refusal_check(&error);
 	/* As telemetry would have it: one line, no time. */
 	bool one_line = memchr(text, '\n', size) == NULL && memchr(text, '\r', size) == NULL;
-	int alone = hub_command_parse(&command, &names, "command", text, size, &error);
-	if (alone == 0 && one_line && size > 0) {
+	int alone =
+	    net_command_parse(&command, &script, "command", (struct text){text, size}, &error);
+	if (alone == 0 && one_line && size > 0 && command.verb != NET_RESTART) {
 		check(status == 0 && script.count == 1);
 		check(memcmp(&command, &script.events[0].command, sizeof(command)) == 0);
 	}

@@ -150,6 +150,12 @@ oskr_message(const struct oskr *o)
 	return o->message[0] != '\0' ? o->message : oskr_error_text(o->last);
 }
 
+int
+oskr_uncertain(const struct oskr *o)
+{
+	return o->uncertain;
+}
+
 void
 oskr_set_timeout(struct oskr *o, unsigned int milliseconds)
 {
@@ -232,11 +238,13 @@ answered(void *owner, const struct caller_answer *from)
 }
 
 static void
-timeout_explain(struct oskr *o)
+timeout_explain(struct oskr *o, bool uncertain)
 {
 	char text[JOIN_TEXT_SIZE];
 	join_explain(o->join, text);
-	(void)handle_fail(o, OSKR_TIMEOUT, "%s", text);
+	o->uncertain = uncertain;
+	(void)handle_fail(o, OSKR_TIMEOUT, "%s: %.220s",
+	    uncertain ? "may have been executed" : "not executed", text);
 }
 
 /* What waited is gone; what was asked for cannot be taken back, and keeps its slot. */
@@ -246,11 +254,11 @@ timeouts_tell(struct oskr *o, uint64_t now_ns)
 	struct oskr_answer answer = {.error = OSKR_TIMEOUT};
 	struct request *r;
 	while ((r = o->requests.waiting.first) != NULL && r->deadline_ns <= now_ns) {
-		timeout_explain(o);
+		timeout_explain(o, false);
 		end(o, &o->requests.waiting, r, OSKR_TIMEOUT);
 	}
 	while ((r = o->requests.asked.first) != NULL && r->deadline_ns <= now_ns) {
-		timeout_explain(o);
+		timeout_explain(o, !r->read_only);
 		requests_remove(&o->requests.asked, r);
 		r->deadline_ns = UINT64_MAX;
 		requests_add(&o->requests.asked, r);
@@ -427,6 +435,7 @@ handle_waited(void *context, struct oskr_answer *answer)
 	struct handle_wait *wait = context;
 	struct oskr *o = wait->handle;
 	wait->done = true;
+	o->answered_uncertain = o->uncertain;
 	o->answered = *answer;
 	o->answered.data = NULL;
 	if (answer->size > o->answer_room) {
@@ -455,6 +464,7 @@ handle_wait(struct handle_wait *wait, int begun)
 		if (!wait->done)
 			(void)poll(&file, 1, oskr_wait_ms(o));
 	}
+	o->uncertain = o->answered_uncertain;
 	return o->answered.error;
 }
 

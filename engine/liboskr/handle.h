@@ -27,7 +27,9 @@ struct oskr {
 	int last;     /* enum oskr_error of the last function or answer */
 	int failed;   /* enum oskr_error that lasts, or OSKR_OK */
 	uint64_t timeout_ns;
-	uint8_t *answer; /* of the last function that waited */
+	bool uncertain;		 /* the operation that timed out last may take effect */
+	bool answered_uncertain; /* the same of the one that was waited for */
+	uint8_t *answer;	 /* of the last function that waited */
 	size_t answer_room;
 	struct oskr_answer answered;
 	char message[IDENTITY_ERROR_SIZE];

@@ -81,6 +81,12 @@ OSKR_API void oskr_close(struct oskr *o);
 /* More about the last error, with its remedy: one line, valid until the next call. */
 OSKR_API const char *oskr_message(const struct oskr *o);
 
+/*
+ * After OSKR_TIMEOUT, or in the callback that reports it: 1 if the operation may have been
+ * executed or may be later, 0 if it has had no effect and never will.
+ */
+OSKR_API int oskr_uncertain(const struct oskr *o);
+
 /* For how long operations that begin from now on wait for their answer; 0: for ever. 10 s. */
 OSKR_API void oskr_set_timeout(struct oskr *o, unsigned int milliseconds);
 

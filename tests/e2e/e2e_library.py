@@ -265,6 +265,8 @@ def no_cluster_is_an_error_soon(folder: str) -> None:
     said = kv(cluster, "-t", "0.3", "get", "a", status=NO_ANSWER)
     need(time.monotonic() - begin < 5 * SLOW, "it took long")
     need(b"no answer from replica 0, 1, 2, 3" in said, f"it says {said!r}")
+    said = kv(cluster, "-t", "0.3", "put", "a", "1", status=NO_ANSWER)
+    need(b"not executed: " in said, f"it says {said!r}")
 
 
 def files_that_do_not_fit(folder: str) -> None:

@@ -84,7 +84,8 @@ const struct option_row option_rows_load[OPTION_COUNT] = {
 	    .name = "wait",
 	    .argument = "S",
 	    .initial = "30",
-	    .help = "seconds to wait for enough replicas before giving up",
+	    .help = "seconds to wait for enough replicas before giving up; with --listen the "
+		    "default is for ever",
 	    .parse = option_parse_u64,
 	    .min = MILLI_NS,
 	    .max = 3600ull * SECOND_NS,
@@ -166,14 +167,59 @@ const struct option_row option_rows_load[OPTION_COUNT] = {
 	    .programs = CLIENTS,
 	    .group = GROUP_SERVICE,
 	},
+    [OPTION_QUORUM_TIMEOUT] =
+	{
+	    .name = "quorum-timeout",
+	    .argument = "S",
+	    .initial = "0",
+	    .shown = "40 view timeouts, at least 10",
+	    .help = "seconds without any reply from the replicas after which commands get errors; "
+		    "0: they wait for ever",
+	    .parse = option_parse_u64,
+	    .max = 604800ull * SECOND_NS,
+	    .scale = SECOND_NS,
+	    FIELD(quorum_timeout_ns),
+	    .programs = CLIENTS,
+	    .group = GROUP_SERVICE,
+	},
     [OPTION_REQUIREPASS_FILE] =
 	{
 	    .name = "requirepass-file",
 	    .argument = "FILE",
 	    .shown = "none",
 	    .help = "clients must say the password that is this file's first line (AUTH); without "
-		    "one, --listen takes addresses of this machine alone",
+		    "one or --tls-ca, --listen takes addresses of this machine alone",
 	    FILE_NAME(requirepass_file),
+	    .programs = CLIENTS,
+	    .group = GROUP_SERVICE,
+	},
+    [OPTION_TLS_CERT] =
+	{
+	    .name = "tls-cert",
+	    .argument = "FILE",
+	    .shown = "none",
+	    .help = "--listen speaks TLS with this certificate chain (PEM); SIGHUP reloads it",
+	    FILE_NAME(tls_cert),
+	    .programs = CLIENTS,
+	    .group = GROUP_SERVICE,
+	},
+    [OPTION_TLS_KEY] =
+	{
+	    .name = "tls-key",
+	    .argument = "FILE",
+	    .shown = "none",
+	    .help = "the private key of --tls-cert (PEM, not encrypted)",
+	    FILE_NAME(tls_key),
+	    .programs = CLIENTS,
+	    .group = GROUP_SERVICE,
+	},
+    [OPTION_TLS_CA] =
+	{
+	    .name = "tls-ca",
+	    .argument = "FILE",
+	    .shown = "none",
+	    .help = "clients need a certificate from one of these authorities (PEM)",
+	    FILE_NAME(tls_ca),
 	    .programs = CLIENTS,
 	    .group = GROUP_SERVICE,
 	},

@@ -219,7 +219,7 @@ const struct option_row option_rows_protocol[OPTION_COUNT] = {
 	    .max = 60000ull * MILLI_NS,
 	    .scale = MILLI_NS,
 	    FIELD(view_timeout_ns),
-	    .programs = REPLICAS,
+	    .programs = NODES,
 	    .group = GROUP_PROTOCOL,
 	},
     [OPTION_ROUND_TRIP] =

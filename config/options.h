@@ -71,7 +71,11 @@ enum option_id {
 	OPTION_FRONT_ENDS,
 	OPTION_MAX_CONNECTIONS,
 	OPTION_IDLE_TIMEOUT,
+	OPTION_QUORUM_TIMEOUT,
 	OPTION_REQUIREPASS_FILE,
+	OPTION_TLS_CERT,
+	OPTION_TLS_KEY,
+	OPTION_TLS_CA,
 	OPTION_APP,
 	OPTION_APP_MEMORY,
 	OPTION_WORKLOAD,
@@ -248,6 +252,10 @@ struct options {
 	uint32_t front_ends;	      /* of oskr-cluster: client nodes that share the address */
 	uint64_t idle_timeout_ns;     /* 0: they may be silent for ever */
 	const char *requirepass_file; /* NULL: no password */
+	uint64_t quorum_timeout_ns;   /* if it is given; 0: commands wait for ever */
+	const char *tls_cert;	      /* NULL: plain text */
+	const char *tls_key;
+	const char *tls_ca; /* NULL: clients need no certificate */
 
 	enum app_kind app;
 	const char *app_file;	 /* of APP_FILE; else NULL */

@@ -502,6 +502,33 @@ enum {
 	LISTEN_CHECKPOINT_INTERVAL = 32,
 };
 
+static int
+resolve_front_end(
+    struct options *options, const struct options_program *program, struct config_error *error)
+{
+	static const enum option_id services[] = {OPTION_FRONT_ENDS, OPTION_MAX_CONNECTIONS,
+	    OPTION_IDLE_TIMEOUT, OPTION_QUORUM_TIMEOUT, OPTION_REQUIREPASS_FILE, OPTION_TLS_CERT,
+	    OPTION_TLS_KEY, OPTION_TLS_CA};
+	for (size_t i = 0; options->listen == NULL && i < sizeof(services) / sizeof(services[0]);
+	     i++) {
+		if (options_given(options, services[i]))
+			return fail(program, error, "--%s needs --listen ADDR:PORT",
+			    option_row_at(services[i])->name);
+	}
+	bool tls = options->tls_cert != NULL || options->tls_key != NULL || options->tls_ca != NULL;
+	if (tls && (options->tls_cert == NULL || options->tls_key == NULL))
+		return fail(program, error,
+		    "TLS needs both --tls-cert and --tls-key: give --%s FILE",
+		    options->tls_cert == NULL ? "tls-cert" : "tls-key");
+	/* A front end outlasts an outage at its start, like any later one. */
+	if (options->listen != NULL && !options_given(options, OPTION_WAIT))
+		options->wait_ns = UINT64_MAX / 4;
+	if (options->front_ends > 1 && options->serve != NULL)
+		return fail(program, error, "--front-ends %u does not fit --serve: give 1",
+		    options->front_ends);
+	return 0;
+}
+
 /* With --listen and --serve clients ask what they like, for as long as they like: --workload store.
  */
 static int
@@ -511,17 +538,9 @@ resolve_listen(
 	static const enum option_id loads[] = {OPTION_RATE, OPTION_SECONDS, OPTION_WARM,
 	    OPTION_REQUEST_SIZE, OPTION_REPLY_SIZE, OPTION_RECORDS, OPTION_RECORD_SIZE,
 	    OPTION_FIELDS, OPTION_DISTRIBUTION, OPTION_HISTORY};
-	static const enum option_id services[] = {OPTION_FRONT_ENDS, OPTION_MAX_CONNECTIONS,
-	    OPTION_IDLE_TIMEOUT, OPTION_REQUIREPASS_FILE};
-	for (size_t i = 0; options->listen == NULL && i < sizeof(services) / sizeof(services[0]);
-	     i++) {
-		if (options_given(options, services[i]))
-			return fail(program, error, "--%s needs --listen ADDR:PORT",
-			    option_row_at(services[i])->name);
-	}
-	if (options->front_ends > 1 && options->serve != NULL)
-		return fail(program, error, "--front-ends %u does not fit --serve: give 1",
-		    options->front_ends);
+	int result = resolve_front_end(options, program, error);
+	if (result != 0)
+		return result;
 	bool service = options_service(options);
 	const char *way = options->listen != NULL ? "listen" : "serve";
 	for (size_t i = 0; service && i < sizeof(loads) / sizeof(loads[0]); i++) {

@@ -13,12 +13,15 @@ lcore_sources = directory_sources + fields_sources + files(
   'host/process_path.c',
   'host/process_state.c',
   'host/signals.c',
+  'listen/certificates.c',
   'listen/listen.c',
   'listen/listen_address.c',
   'listen/listen_admin.c',
   'listen/listen_flow.c',
   'listen/listen_peer.c',
   'listen/listen_probe.c',
+  'listen/listen_quorum.c',
+  'listen/listen_tls.c',
   'listen/throttle.c',
   'net/buffer.c',
   'net/device.c',
@@ -75,6 +78,9 @@ lcore_sources = directory_sources + fields_sources + files(
 # rte_trace is experimental in DPDK 22.11.
 lib_trace = static_library('trace', 'runtime/trace.c', 'runtime/trace_points.c', include_directories: root_inc,
   c_args: march_args + lto_args + '-DALLOW_EXPERIMENTAL_API', dependencies: dpdk_dep)
+# Apart from lib_crypto, which is part of liboskr.
+lib_tls = static_library('tls', '../crypto/tls.c', '../crypto/tls_server.c',
+  include_directories: root_inc, dependencies: [dependency('libssl'), crypto_ssl_dep])
 lib_lcore = static_library('lcore', lcore_sources, disk_sources, include_directories: root_inc,
   c_args: march_args + lto_args, dependencies: [dpdk_dep, jansson_dep],
-  link_whole: lib_trace)
+  link_with: lib_tls, link_whole: lib_trace)

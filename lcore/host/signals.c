@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <stddef.h>
+#include <sys/eventfd.h>
 
 static_assert(ATOMIC_BOOL_LOCK_FREE == 2, "usable in a signal handler");
 static_assert(ATOMIC_INT_LOCK_FREE == 2, "usable in a signal handler");
@@ -13,6 +14,7 @@ static_assert(ATOMIC_INT_LOCK_FREE == 2, "usable in a signal handler");
 static atomic_int received;
 static atomic_bool *stop_flag;
 static atomic_bool step_down;
+static atomic_int hangup_file = -1;
 
 /* SA_RESETHAND has put the default action of this signal back: a second one ends the process. */
 static void
@@ -33,6 +35,25 @@ on_step_down(int number)
 {
 	(void)number;
 	atomic_store(&step_down, true);
+}
+
+static void
+on_hangup(int number)
+{
+	int saved = errno;
+	(void)number;
+	(void)eventfd_write(hangup_file, 1);
+	errno = saved;
+}
+
+int
+signals_hangup_open(void)
+{
+	struct sigaction action = {.sa_handler = on_hangup, .sa_flags = SA_RESTART};
+	sigemptyset(&action.sa_mask);
+	if (hangup_file < 0)
+		hangup_file = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	return hangup_file >= 0 && sigaction(SIGHUP, &action, NULL) == 0 ? hangup_file : -1;
 }
 
 void

@@ -23,6 +23,12 @@ void signals_prepare(void);
  */
 int signals_open(atomic_bool *stop);
 
+/*
+ * From now on SIGHUP does not end the process, but writes to the eventfd that is returned. Nobody
+ * reads or closes it: any number of epoll sets may watch it, edge-triggered. -1 with errno.
+ */
+int signals_hangup_open(void);
+
 /* The signal that asked for the end, 0 while none has. */
 int signals_received(void);
 

@@ -63,11 +63,11 @@ address_open(struct listen *l, const struct options *o, uint32_t index, char *er
 		    "bad value '%.64s' for --listen: give ADDR:PORT, as 127.0.0.1:6379 or "
 		    "[::1]:6379",
 		    o->listen);
-	if (l->server.password_size == 0 && !listen_address_loopback(&l->address))
+	if (l->server.password_size == 0 && o->tls_ca == NULL &&
+	    !listen_address_loopback(&l->address))
 		return fail(error,
-		    "--listen %s lets anybody in who reaches it: give --requirepass-file FILE, or "
-		    "an "
-		    "address of this machine alone, as 127.0.0.1:%u",
+		    "--listen %s lets anybody in who reaches it: give --requirepass-file FILE, "
+		    "--tls-ca FILE, or an address of this machine alone, as 127.0.0.1:%u",
 		    o->listen, l->address.port);
 	enum listen_sharing first = o->front_ends > 1 ? LISTEN_FIRST : LISTEN_ALONE;
 	l->socket = listen_address_open(&l->address, index == 0 ? first : LISTEN_JOINS);
@@ -138,6 +138,9 @@ listen_memory_term(const struct options *options, const struct shard_config *sha
 			2 * (uint64_t)LIMIT_OPERATION_SIZE + TEXT_SPARE +
 			RESP_WORDS_MAX * sizeof(struct command_argument) +
 			(uint64_t)options->connections_max * sizeof(struct listen_peer);
+	if (options->tls_cert != NULL)
+		size += TLS_OUTPUT_SIZE + (uint64_t)LISTEN_HANDSHAKES_MAX * TLS_HANDSHAKE_SIZE +
+			(uint64_t)options->connections_max * TLS_CONNECTION_SIZE;
 	return (struct memory_term){
 	    "connections", "their buffers and places, slots, large messages", 1, size};
 }
@@ -190,11 +193,13 @@ listen_open(struct listen *l, const struct options *options, uint32_t index, cha
 		    l->peers_max);
 	bool socket = options->listen != NULL;
 	if (!password_read(l, options->requirepass_file, error) ||
+	    !listen_tls_open(l, options, error) ||
 	    (socket && !address_open(l, options, index, error)))
 		return false;
 	l->server.blocks = &l->blocks;
 	l->server.op_size_max = l->turn.op_size_max;
 	l->server.fetches_usage = true;
+	listen_quorum_open(l, options);
 	listen_admin_open(l, options);
 	struct epoll_event event = {.events = EPOLLIN, .data.u64 = SOCKET_MARK};
 	return !socket || epoll_ctl(l->epoll, EPOLL_CTL_ADD, l->socket, &event) == 0;
@@ -211,9 +216,12 @@ void
 listen_close(struct listen *l)
 {
 	for (uint32_t i = 0; l->peers != NULL && i < l->peers_max; i++) {
-		if (l->peers[i].socket >= 0)
-			close(l->peers[i].socket);
+		if (l->peers[i].socket < 0)
+			continue;
+		listen_tls_end(l, &l->peers[i]);
+		close(l->peers[i].socket);
 	}
+	listen_tls_close(l);
 	if (l->socket >= 0)
 		close(l->socket);
 	if (l->epoll >= 0)
@@ -268,8 +276,9 @@ refuse(struct listen *l, int socket)
 	int size = snprintf(line, sizeof(line),
 	    "-ERR max number of clients reached (--max-connections %u, or ulimit -n)\r\n",
 	    l->peers_max);
-	/* Whether it hears that or not. */
-	(void)!send(socket, line, (size_t)size, MSG_NOSIGNAL | MSG_DONTWAIT);
+	/* Whether it hears that or not. A TLS client would take it for a broken handshake. */
+	if (l->tls.certificates == NULL)
+		(void)!send(socket, line, (size_t)size, MSG_NOSIGNAL | MSG_DONTWAIT);
 	l->counters.refused++;
 	close(socket);
 }
@@ -298,7 +307,7 @@ accept_all(struct listen *l)
 			refuse_without_file(l);
 		if (socket < 0)
 			return;
-		if (TAILQ_EMPTY(&l->free))
+		if (TAILQ_EMPTY(&l->free) && !listen_tls_evict(l))
 			refuse(l, socket);
 		else
 			listen_peer_open(l, socket, &address);
@@ -359,6 +368,8 @@ waiting_ask(struct listen *l)
 	uint32_t asked = 0;
 	struct listen_peer *p;
 	while ((p = TAILQ_FIRST(&l->waiting)) != NULL) {
+		if (listen_quorum_refuse(l, p))
+			continue;
 		TAILQ_REMOVE(&l->waiting, p, turn_link);
 		if (!listen_peer_ask(l, p)) {
 			TAILQ_INSERT_HEAD(&l->waiting, p, turn_link);
@@ -375,25 +386,38 @@ waiting_ask(struct listen *l)
 uint32_t
 listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint32_t count)
 {
+	listen_quorum_clock(l, now_ns);
 	l->now_ns = now_ns;
 	if (!l->files_counted)
 		files_count(l);
-	/* Writes that the throttle holds back are not waiting for the replicas. */
-	if (TAILQ_EMPTY(&l->caller.outstanding))
-		l->progress_ns = now_ns;
 	uint32_t steps = caller_run(&l->caller, now_ns, list, count);
+	listen_quorum_run(l);
 	steps += events_take(l);
+	if (!TAILQ_EMPTY(&l->tls.handshakes))
+		steps += listen_tls_run(l);
 	if (now_ns >= l->throttle.tick_ns)
 		throttle_tick(
 		    &l->throttle, now_ns, l->outpaced(l), l->probe.usage.memory_size >> 20);
-	if (l->client->phase == CLIENT_MEASURE) {
+	if (l->client->phase == CLIENT_MEASURE || (!l->quorum.begun && listen_quorum_refuses(l))) {
 		ready_serve(l);
 		listen_flow_run(l);
 		steps += listen_probe_run(l);
+		steps += waiting_ask(l);
 		steps += !TAILQ_EMPTY(&l->ready);
+	} else {
+		steps += waiting_ask(l);
 	}
-	steps += waiting_ask(l);
 	idle_close(l);
 	l->client->idle_count = TAILQ_EMPTY(&l->waiting) ? l->caller.idle_count : 0;
 	return steps;
+}
+
+uint64_t
+listen_deadline(const struct listen *l)
+{
+	uint64_t first_ns = caller_deadline(&l->caller);
+	uint64_t quorum_ns = listen_quorum_deadline(l);
+	uint64_t tls_ns = listen_tls_deadline(l);
+	first_ns = quorum_ns < first_ns ? quorum_ns : first_ns;
+	return tls_ns < first_ns ? tls_ns : first_ns;
 }

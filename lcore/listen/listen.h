@@ -28,6 +28,7 @@
 #include "engine/node/client.h"
 #include "engine/resp/dialog.h"
 #include "engine/resp/spool.h"
+#include "lcore/listen/certificates.h"
 #include "lcore/listen/listen_address.h"
 #include "lcore/listen/throttle.h"
 #include "lcore/runtime/notes.h"
@@ -47,10 +48,12 @@ enum {
 	LISTEN_ROOMS_SIZE = 4 << 20,
 	LISTEN_SETTINGS_MAX = 16,
 	LISTEN_KEEPALIVE_S = 300,
+	LISTEN_HANDSHAKES_MAX = 512, /* begun and unfinished; one more ends the oldest */
 };
 
 enum listen_state {
 	LISTEN_FREE,
+	LISTEN_HANDSHAKES,
 	LISTEN_HEARS,  /* the next commands are read */
 	LISTEN_WAITS,  /* its operation waits for a slot */
 	LISTEN_ASKED,  /* its operation is outstanding */
@@ -64,9 +67,13 @@ struct listen_peer {
 	int socket; /* -1: it has gone, and its operation is still outstanding */
 	uint32_t generation;
 	enum listen_state state;
-	bool readable; /* the kernel may have bytes for us */
-	bool hung_up;  /* it sends no more: what the kernel has is the last of it */
-	bool ready;    /* it is in the list of those who may go on */
+	bool readable;	/* the kernel may have bytes for us */
+	bool hung_up;	/* it sends no more: what the kernel has is the last of it */
+	bool ready;	/* it is in the list of those who may go on */
+	bool buffered;	/* OpenSSL may have bytes for us */
+	bool tls_ended; /* nothing more is decrypted */
+	uint32_t handshake_steps;
+	struct tls *tls; /* NULL: plain text, or the client has sent nothing yet */
 	struct dialog dialog;
 	struct bytes input;	   /* what is no whole command yet, or must wait */
 	uint32_t input_from;	   /* its first byte that is not done with */
@@ -83,21 +90,26 @@ struct listen_peer {
 	uint32_t commands_left;	   /* of it, without an answer */
 	bool op_reads;		   /* it changes nothing */
 	struct turn_script script; /* the rest of it */
+	const uint8_t *undecided;  /* the block of its abandoned write; NULL: it has none */
 	uint64_t opened_ns;
 	uint64_t active_ns; /* when bytes last came or went */
 	uint64_t asked_ns;
 	struct sockaddr_storage address;
-	TAILQ_ENTRY(listen_peer) turn_link;	/* in `free`, `ready` or its state's list */
-	TAILQ_ENTRY(listen_peer) activity_link; /* in `active` */
+	TAILQ_ENTRY(listen_peer) turn_link;	 /* in `free`, `ready` or its state's list */
+	TAILQ_ENTRY(listen_peer) activity_link;	 /* in `active` */
+	TAILQ_ENTRY(listen_peer) handshake_link; /* in `tls.handshakes` */
 };
 TAILQ_HEAD(listen_peers, listen_peer);
 
 struct listen_counters {
 	uint64_t opened;
-	uint64_t refused;  /* one too many */
-	uint64_t evicted;  /* held buffers that others needed */
-	uint64_t timeouts; /* idle for too long */
-	uint64_t commands; /* of the store, answered */
+	uint64_t refused;      /* one too many */
+	uint64_t evicted;      /* held buffers that others needed */
+	uint64_t timeouts;     /* idle for too long */
+	uint64_t commands;     /* of the store, answered */
+	uint64_t not_executed; /* commands that got NOQUORUM */
+	uint64_t uncertain;    /* commands that got UNCERTAIN */
+	uint64_t handshakes_failed;
 	uint32_t open;
 };
 
@@ -111,7 +123,31 @@ struct listen_probe {
 	struct command_usage usage;
 };
 
-#define LISTEN_PROBE_TOKEN UINT64_MAX
+/* Lower tokens are indexes of connections. */
+#define LISTEN_ABANDONED_TOKEN (1ull << 63)
+#define LISTEN_PROBE_TOKEN     UINT64_MAX
+
+struct listen_quorum {
+	uint64_t timeout_ns;
+	uint64_t grace_ns;	  /* no outage begins before this time */
+	uint64_t warned_ns;	  /* when the log last said that no reply comes; 0: they do come */
+	uint32_t abandoned_count; /* operations outstanding whose commands got an error */
+	bool refuses;		  /* false: commands wait through an outage */
+	bool begun;		  /* the replicas have admitted this client node */
+	bool down;		  /* in an outage */
+	bool served;		  /* published: see listen_served() */
+};
+
+struct listen_tls {
+	struct certificates *certificates; /* NULL: plain text */
+	uint8_t *output;		   /* TLS_OUTPUT_SIZE */
+	struct listen_peers handshakes;	   /* all in that state, oldest first */
+	struct listen_peers due;	   /* those of them that have input */
+	uint32_t begun_count;		   /* those of them that have a `tls` */
+	uint64_t timeout_ns;
+	uint64_t next_ns;   /* when the next step may be made */
+	uint64_t logged_ns; /* when a failure was last logged */
+};
 
 struct cluster;
 
@@ -137,7 +173,8 @@ struct listen {
 	uint64_t starved_ns; /* when a connection found the spools full; 0: none has */
 	struct listen_probe probe;
 	uint64_t progress_ns; /* when a reply last came, or none was awaited */
-	uint64_t warned_ns;   /* when the log last said that none comes; 0: they do come */
+	struct listen_quorum quorum;
+	struct listen_tls tls;
 	struct blocks spools;
 	struct blocks blocks;
 	struct dialog_server server;
@@ -190,6 +227,20 @@ void listen_end(struct listen *l);
  */
 uint32_t listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint32_t count);
 
+/* The earliest time at which listen_run() has something to do unasked. */
+uint64_t listen_deadline(const struct listen *l);
+
+/*
+ * Whether the replicas serve this front end: they have admitted it, it is not shutting down, and no
+ * request has gone without any reply for --quorum-timeout (its default, if that is 0). An idle
+ * front end does not notice an outage. Any thread.
+ */
+static inline bool
+listen_served(const struct listen *l)
+{
+	return __atomic_load_n(&l->quorum.served, __ATOMIC_RELAXED);
+}
+
 /* ---- listen_peer.c: one connection ------------------------------------------------------------
  */
 
@@ -211,6 +262,12 @@ void listen_peer_serve(struct listen *l, struct listen_peer *p);
 /* Asks for the operation that waits. False: there is no slot now. */
 bool listen_peer_ask(struct listen *l, struct listen_peer *p);
 
+/*
+ * Answers the rest of its operation with `error`. In LISTEN_ASKED, the operation's block passes to
+ * whoever calls this.
+ */
+void listen_peer_fail(struct listen *l, struct listen_peer *p, const char *error);
+
 /* Of the caller: `owner` is a struct listen. */
 void listen_peer_answered(void *owner, const struct caller_answer *answer);
 
@@ -224,6 +281,18 @@ void listen_flow_flush(struct listen *l, struct listen_peer *p);
 /* Reads at most `size` bytes of commands; 0: there are none now. */
 uint32_t listen_flow_receive(
     struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size);
+
+/* Sending and receiving below TLS. */
+void listen_flow_socket_send(
+    struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint32_t size);
+uint32_t listen_flow_socket_receive(
+    struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size);
+
+static inline bool
+listen_flow_readable(const struct listen_peer *p)
+{
+	return p->readable || p->buffered;
+}
 
 /* Whether more of its commands may be executed, given the answers that it has not read. */
 bool listen_flow_may_execute(const struct listen *l, const struct listen_peer *p);
@@ -255,6 +324,51 @@ bool listen_probe_stalled(const struct listen *l);
 
 /* Once a burst. Returns the steps made. */
 uint32_t listen_probe_run(struct listen *l);
+
+/* ---- listen_quorum.c: errors while the replicas do not answer ---- */
+
+void listen_quorum_open(struct listen *l, const struct options *options);
+
+/* Once a burst each: before l->now_ns is advanced, and after the replies are taken. */
+void listen_quorum_clock(struct listen *l, uint64_t now_ns);
+void listen_quorum_run(struct listen *l);
+uint64_t listen_quorum_deadline(const struct listen *l);
+
+static inline bool
+listen_quorum_refuses(const struct listen *l)
+{
+	return l->quorum.down && l->quorum.refuses;
+}
+
+/* Answers a waiting operation with an error, if it must not be sent. False: it may be. */
+bool listen_quorum_refuse(struct listen *l, struct listen_peer *p);
+
+/* An abandoned operation has been answered. */
+void listen_quorum_answered(struct listen *l, uint64_t token);
+
+/* ---- listen_tls.c: handshakes and records ---- */
+
+/* Does nothing without --tls-cert. False with one line in `error`. */
+bool listen_tls_open(struct listen *l, const struct options *options, char *error);
+void listen_tls_close(struct listen *l);
+
+/* For a connection that was just accepted, and one whose socket is about to be closed. */
+void listen_tls_begin(struct listen *l, struct listen_peer *p);
+void listen_tls_end(struct listen *l, struct listen_peer *p);
+
+/* Queues the next step of its handshake, if it has input. */
+void listen_tls_ready(struct listen *l, struct listen_peer *p);
+
+/* Makes room for a connection by closing a slow handshake. False: there is none. */
+bool listen_tls_evict(struct listen *l);
+
+/* Sending may close the connection; receiving does not. */
+void listen_tls_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint32_t size);
+uint32_t listen_tls_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size);
+
+/* Once a burst. Returns the steps made. */
+uint32_t listen_tls_run(struct listen *l);
+uint64_t listen_tls_deadline(const struct listen *l);
 
 /* ---- listen_admin.c: CLIENT LIST, CLIENT KILL and CONFIG GET ---- */
 

@@ -84,7 +84,8 @@ socket_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint3
 }
 
 void
-listen_flow_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint32_t size)
+listen_flow_socket_send(
+    struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint32_t size)
 {
 	uint32_t done = 0;
 	if (p->socket >= 0 && size > 0 && p->output.size == 0) {
@@ -97,6 +98,15 @@ listen_flow_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, 
 		if (done < size && !spools_evict(l, 0))
 			listen_peer_close(l, p);
 	}
+}
+
+void
+listen_flow_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint32_t size)
+{
+	if (p->tls != NULL)
+		listen_tls_send(l, p, bytes, size);
+	else
+		listen_flow_socket_send(l, p, bytes, size);
 }
 
 void
@@ -114,8 +124,8 @@ listen_flow_flush(struct listen *l, struct listen_peer *p)
 	}
 }
 
-static uint32_t
-socket_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size)
+uint32_t
+listen_flow_socket_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size)
 {
 	if (!p->readable)
 		return 0;
@@ -132,6 +142,13 @@ socket_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t
 	return 0;
 }
 
+static uint32_t
+client_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size)
+{
+	return p->tls != NULL ? listen_tls_receive(l, p, bytes, size)
+			      : listen_flow_socket_receive(l, p, bytes, size);
+}
+
 uint32_t
 listen_flow_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size)
 {
@@ -141,7 +158,7 @@ listen_flow_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uin
 		most = p->granted_ns != 0 ? GRANTED_READ_SIZE : SMALL_SIZE;
 	size = size < most ? size : most;
 	if (p->backlog.size == 0)
-		return socket_receive(l, p, bytes, size);
+		return client_receive(l, p, bytes, size);
 	const uint8_t *first = spool_peek(&p->backlog, &most);
 	size = size < most ? size : most;
 	memcpy(bytes, first, size);
@@ -162,14 +179,14 @@ bool
 listen_flow_read_ahead(struct listen *l, struct listen_peer *p)
 {
 	if (l->spools.used >= SPOOLS_FULL_SIZE) {
-		if (p->readable && l->starved_ns == 0)
+		if (listen_flow_readable(p) && l->starved_ns == 0)
 			l->starved_ns = l->now_ns;
 		return false;
 	}
-	uint32_t size = socket_receive(l, p, l->input, LISTEN_READ_SIZE);
+	uint32_t size = client_receive(l, p, l->input, LISTEN_READ_SIZE);
 	uint32_t kept = spool_append(&p->backlog, &l->spools, l->input, size);
 	check(kept == size);
-	return size > 0;
+	return size > 0 || p->buffered;
 }
 
 bool

@@ -44,6 +44,8 @@ listen_peer_open(struct listen *l, int socket, const struct sockaddr_storage *ad
 	TAILQ_INSERT_TAIL(&l->active, p, activity_link);
 	l->counters.opened++;
 	l->counters.open++;
+	if (l->tls.certificates != NULL)
+		listen_tls_begin(l, p);
 	setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 	setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
 	setsockopt(socket, IPPROTO_TCP, TCP_KEEPIDLE, &after_s, sizeof(after_s));
@@ -71,7 +73,9 @@ static void
 unlist(struct listen *l, struct listen_peer *p)
 {
 	struct listen_peers *list = p->ready ? &l->ready : NULL;
-	if (p->state == LISTEN_WAITS)
+	if (p->state == LISTEN_HANDSHAKES && p->ready)
+		list = &l->tls.due;
+	else if (p->state == LISTEN_WAITS)
 		list = &l->waiting;
 	else if (p->state == LISTEN_PARKED)
 		list = &l->parked;
@@ -79,7 +83,7 @@ unlist(struct listen *l, struct listen_peer *p)
 		list = &l->probing;
 	if (list != NULL)
 		TAILQ_REMOVE(list, p, turn_link);
-	l->waiting_count -= list == &l->waiting;
+	l->waiting_count -= p->state == LISTEN_WAITS;
 	p->ready = false;
 }
 
@@ -88,6 +92,7 @@ listen_peer_close(struct listen *l, struct listen_peer *p)
 {
 	if (p->socket < 0)
 		return;
+	listen_tls_end(l, p);
 	close(p->socket);
 	p->socket = -1;
 	l->counters.open--;
@@ -106,6 +111,8 @@ listen_peer_close(struct listen *l, struct listen_peer *p)
 void
 listen_peer_ready(struct listen *l, struct listen_peer *p)
 {
+	if (p->state == LISTEN_HANDSHAKES)
+		listen_tls_ready(l, p);
 	if (p->ready || (p->state != LISTEN_HEARS && p->state != LISTEN_PAUSED) || p->socket < 0)
 		return;
 	p->ready = true;
@@ -124,7 +131,7 @@ listen_peer_resume(struct listen *l, struct listen_peer *p)
 static bool
 has_more(const struct listen_peer *p)
 {
-	return p->readable || p->backlog.size > 0;
+	return listen_flow_readable(p) || p->backlog.size > 0;
 }
 
 /* Writes what the answers allow to l->text. False: more answers are needed. */
@@ -266,6 +273,32 @@ room_adapt(struct listen_peer *p, uint32_t wanted)
 }
 
 void
+listen_peer_fail(struct listen *l, struct listen_peer *p, const char *error)
+{
+	struct turn_answers answers = {.error = error};
+	bool sent = p->state == LISTEN_ASKED;
+	if (sent) {
+		l->flight_size -= p->op_size;
+		l->rooms_size -= p->room_size;
+	}
+	unlist(l, p);
+	/* In this state, closing the connection leaves its script and its dialog in place. */
+	p->state = LISTEN_ASKED;
+	bool done = play(l, p, &p->script, &answers);
+	check(done);
+	listen_flow_send(l, p, l->text.bytes, l->text.size);
+	if (!sent)
+		blocks_give(&l->blocks, p->block);
+	p->block = NULL;
+	p->state = LISTEN_HEARS;
+	listen_peer_ready(l, p);
+	if (p->socket < 0) {
+		dialog_close(&p->dialog, &l->server);
+		peer_free(l, p);
+	}
+}
+
+void
 listen_peer_answered(void *owner, const struct caller_answer *answer)
 {
 	struct listen *l = owner;
@@ -273,6 +306,10 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 	l->progress_ns = l->now_ns;
 	if (answer->token == LISTEN_PROBE_TOKEN) {
 		listen_probe_answered(l, answer);
+		return;
+	}
+	if (answer->token >= LISTEN_ABANDONED_TOKEN) {
+		listen_quorum_answered(l, answer->token);
 		return;
 	}
 	struct listen_peer *p = &l->peers[answer->token];

@@ -9,8 +9,6 @@
 #include "lcore/listen/listen.h"
 
 static const uint64_t SECOND_NS = 1000000000;
-static const uint64_t WARN_FIRST_NS = 3000000000;
-static const uint64_t WARN_AGAIN_NS = 30000000000;
 
 void
 listen_probe_await(struct listen *l, struct listen_peer *p)
@@ -43,7 +41,7 @@ listen_probe_answered(struct listen *l, const struct caller_answer *answer)
 bool
 listen_probe_stalled(const struct listen *l)
 {
-	return l->now_ns - l->progress_ns >= SECOND_NS;
+	return l->quorum.down || l->now_ns - l->progress_ns >= SECOND_NS;
 }
 
 static bool
@@ -68,31 +66,12 @@ probe_is_next(const struct listen *l)
 	return command == NULL || (info != NULL && info->asked_ns <= command->asked_ns);
 }
 
-static void
-stall_report(struct listen *l)
-{
-	char text[LISTEN_ERROR_SIZE];
-	uint64_t silent_ns = l->now_ns - l->progress_ns;
-	if (silent_ns < WARN_FIRST_NS) {
-		if (l->warned_ns != 0)
-			notes_say(l->notes, "the replicas answer again");
-		l->warned_ns = 0;
-	} else if (l->warned_ns == 0 || l->now_ns - l->warned_ns >= WARN_AGAIN_NS) {
-		l->warned_ns = l->now_ns;
-		(void)snprintf(text, sizeof(text),
-		    "no quorum has answered for %lu s, commands are waiting: INFO replication "
-		    "shows each replica's state",
-		    silent_ns / SECOND_NS);
-		notes_say(l->notes, text);
-	}
-}
-
 uint32_t
 listen_probe_run(struct listen *l)
 {
 	const struct listen_probe *probe = &l->probe;
 	struct listen_peer *p;
-	bool asked = probe_is_next(l) && probe->wanted > probe->asked &&
+	bool asked = l->quorum.begun && probe_is_next(l) && probe->wanted > probe->asked &&
 		     probe->answered == probe->asked && probe_ask(l);
 	while ((p = TAILQ_FIRST(&l->probing)) != NULL &&
 	       (p->probe <= probe->answered || listen_probe_stalled(l) ||
@@ -100,6 +79,5 @@ listen_probe_run(struct listen *l)
 		p->dialog.usage = DIALOG_USAGE_READY;
 		listen_peer_resume(l, p);
 	}
-	stall_report(l);
 	return asked;
 }

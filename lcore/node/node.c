@@ -409,8 +409,8 @@ client_poll(struct node *node, uint64_t now_ns, uint32_t count)
 			     : client_run(node->client, now_ns, node->datagrams, count);
 	if (node->client->counters.completed != completed)
 		answered(node, now_ns);
-	node->wake_ns = node->listen != NULL ? caller_deadline(&node->listen->caller)
-					     : client_deadline(node->client);
+	node->wake_ns =
+	    node->listen != NULL ? listen_deadline(node->listen) : client_deadline(node->client);
 	return steps;
 }
 

@@ -88,6 +88,9 @@ stats_tell(const struct listen *l, struct resp_text *t)
 	    "rejected_connections:%lu\r\nevicted_connections:%lu\r\nidle_connections_closed:%"
 	    "lu\r\n",
 	    l->counters.refused, l->counters.evicted, l->counters.timeouts);
+	resp_print(t, "noquorum_commands:%lu\r\nuncertain_commands:%lu\r\n",
+	    l->counters.not_executed, l->counters.uncertain);
+	resp_print(t, "tls_handshakes_failed:%lu\r\n", l->counters.handshakes_failed);
 	resp_print(t, "answers_lost:%lu\r\nlatency_p50_us:%.1f\r\nlatency_p99_us:%.1f\r\n",
 	    l->client->counters.lost, (double)histogram_percentile(h, 50) / 1e3,
 	    (double)histogram_percentile(h, 99) / 1e3);
@@ -120,6 +123,9 @@ replication_tell(const struct listen *l, struct resp_text *t)
 	resp_print(t, "view:%lu\r\nwrite_slowdown:%u\r\n", view, 1u << l->throttle.level);
 	resp_print(t, "quorum_status:%s\r\nquorum_wait_ms:%lu\r\n",
 	    listen_probe_stalled(l) ? "down" : "up", (l->now_ns - l->progress_ns) / 1000000);
+	resp_print(t, "quorum_timeout_ms:%lu\r\nquorum_refusing:%d\r\nundecided_requests:%u\r\n",
+	    l->quorum.refuses ? l->quorum.timeout_ns / 1000000 : 0, listen_quorum_refuses(l),
+	    l->quorum.abandoned_count);
 }
 
 static const struct {
@@ -179,7 +185,9 @@ listen_welcome(const struct listen *l, FILE *file)
 	else
 		fprintf(file, "  all data is in memory, and gone with this process\n");
 	if (o->listen != NULL)
-		fprintf(file, "  try: redis-cli -p %u set greeting hello\n", l->address.port);
+		fprintf(file, "  try: redis-cli %s%s-p %u set greeting hello\n",
+		    o->tls_cert != NULL ? "--tls --cacert FILE " : "",
+		    o->tls_ca != NULL ? "--cert FILE --key FILE " : "", l->address.port);
 	if (o->app_file != NULL)
 		fprintf(file, "  programs ask it by oskr_call(), with OSKR_CLUSTER=%s/cluster\n",
 		    o->serve);

@@ -38,18 +38,21 @@ def port_free() -> int:
         return port
 
 
-def words(ours: Sequence[str], port: int) -> list[str]:
-    return ([os.path.join(build, "oskr-cluster")] + EAL +
+def words(ours: Sequence[str], port: int, eal: Sequence[str] = ()) -> list[str]:
+    return ([os.path.join(build, "oskr-cluster")] + EAL + list(eal) +
             ["-m", "512", f"--file-prefix=oskr-l{os.getpid()}-{port}", "--"] + list(ours))
 
 
 class Service:
     """A cluster that listens, until the end of the `with`."""
 
-    def __init__(self, folder: str, *ours: str) -> None:
+    def __init__(self, folder: str, *ours: str, patient: bool = True,
+                 eal: Sequence[str] = ()) -> None:
+        """`patient`: commands wait for the replicas, however slow the machine is."""
+        ours += ("--quorum-timeout", "0") * patient
         self.port = port_free()
         address = f"127.0.0.1:{self.port}"
-        self.process = Process(words(["--listen", address, *ours], self.port),
+        self.process = Process(words(["--listen", address, *ours], self.port, eal),
                                os.path.join(folder, f"{self.port}.log"))
 
     def __enter__(self) -> Service:
@@ -60,7 +63,8 @@ class Service:
         status = self.process.end()
         if kind is None:
             need(status == 0, f"exit status {status}: {self.process.tail()}")
-            need("commands in" in self.process.text(), f"no summary: {self.process.tail()}")
+            need(re.search("commands (in|of)", self.process.text()),
+                 f"no summary: {self.process.tail()}")
 
     def connect(self) -> socket.socket:
         link = socket.create_connection(("127.0.0.1", self.port), timeout=RUN_S)

@@ -89,9 +89,13 @@ class Store:
         data = ["--data", str(self.host(index) / "data")] if self.durable else []
         return ["-m", self.mode, "--app-memory", "16", *data]
 
+    def listen(self) -> list[str]:
+        """These tests expect every command to be answered, even across an outage."""
+        return ["--listen", f"127.0.0.1:{self.port}", "--quorum-timeout", "0"]
+
     def embedded(self, *words: str) -> None:
         self.spawn("front", "oskr-cluster",
-                   [*self.storage(0), "--listen", f"127.0.0.1:{self.port}", *words])
+                   [*self.storage(0), *self.listen(), *words])
         self.says("front", "try:")
 
     def switch(self) -> None:
@@ -119,7 +123,7 @@ class Store:
 
     def front(self, *words: str) -> None:
         self.spawn("front", "oskr-client", ["-m", self.mode, "-c", self.file, "--wait", "60",
-                                            "--listen", f"127.0.0.1:{self.port}", *words], "01:01")
+                                            *self.listen(), *words], "01:01")
         self.says("front", "try:")
 
     def ask(self, *command: str) -> str:
@@ -135,7 +139,7 @@ class Store:
             part = ""
             while True:
                 link.send((command + part).encode())
-                rows.update(json.loads(link.recv(65536))[command])
+                rows.update(json.loads(link.recv(65536))[command.split(",")[0]])
                 if "next" not in rows:
                     return rows
                 part = f",{rows.pop('next')}"

@@ -73,13 +73,19 @@ ask(struct asker *a, redisContext *c, struct random *random, struct history_op *
 		op->written = history_value_of(value, (size_t)size);
 }
 
+static bool
+is_error(const redisReply *reply, const char *text)
+{
+	return reply->type == REDIS_REPLY_ERROR && strstr(reply->str, text) != NULL;
+}
+
 /* What the answer says of the operation. False: nothing that it could. */
 static bool
 told(struct history_op *op, const redisReply *reply)
 {
 	op->status = HISTORY_OK;
 	op->response_ns = now_ns();
-	if (reply->type == REDIS_REPLY_ERROR && strstr(reply->str, "its answer is lost") != NULL) {
+	if (is_error(reply, "its answer is lost") || is_error(reply, "UNCERTAIN ")) {
 		op->status = HISTORY_UNKNOWN;
 		op->response_ns = HISTORY_PENDING;
 		return true;
@@ -127,6 +133,11 @@ round_run(struct asker *a, redisContext *c, struct random *random)
 			for (; a->bereaved && i < count; i++)
 				pending_write(a, &ops[i], keys[i]);
 			return false;
+		}
+		/* Left out of the history, so that any effect of it is a violation. */
+		if (is_error(reply, "NOQUORUM ")) {
+			freeReplyObject(reply);
+			continue;
 		}
 		bool right = told(&ops[i], reply);
 		if (!right)

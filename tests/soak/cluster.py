@@ -113,6 +113,7 @@ class Cluster:
         self.front = "cluster" if self.embedded else "front"
         self.nodes = self.hosts if self.embedded else ["switch", *self.hosts, "front"]
         self.options: list[str] = []  # for the programs that run replicas
+        self.front_options: list[str] = []
         self.pillars = 0  # of each replica, with one instance each
         self.env: dict[str, dict[str, str]] = {name: {} for name in self.nodes}
         self.running: dict[str, Process] = {}
@@ -147,7 +148,8 @@ class Cluster:
             process.wait_for("serves")
         if self.front in names:
             port = free_port()
-            self.spawn(self.front, "--listen", f"127.0.0.1:{port}").wait_for("try:")
+            listen = ["--listen", f"127.0.0.1:{port}", *self.front_options]
+            self.spawn(self.front, *listen).wait_for("try:")
             self.port = port
 
     def stop(self, names: Sequence[str] | None = None, how: int = signal.SIGKILL) -> None:

@@ -2,6 +2,7 @@
 """Clients that know what the store must hold. Each owns its keys, so its model is exact.
 
 A write whose connection broke is in doubt: it may take effect once, at any later time, or never.
+So is one that got UNCERTAIN. One that got NOQUORUM must never take effect.
 """
 from __future__ import annotations
 
@@ -18,10 +19,25 @@ from writes import parse
 ABSENT = 0  # the version of a key that does not exist
 TAG_SIZE = 10
 LEASE_S = 12 * 3600
+OUTAGE = ("NOQUORUM ", "UNCERTAIN ")
 
 
 class AnswerLost(Exception):
     """The store says that it executed a command and forgot the answer, as it may after outages."""
+
+
+class Unserved(Exception):
+    """The front end had no quorum. The model has already taken note of what that means."""
+
+
+def is_error(reply: Any, prefix: str | tuple[str, ...]) -> bool:
+    return isinstance(reply, Error) and reply.startswith(prefix)
+
+
+def read_served(reply: Any) -> Any:
+    if is_error(reply, "NOQUORUM "):
+        raise Unserved(reply)
+    return reply
 
 
 def answer(link: Connection) -> Any:
@@ -84,7 +100,9 @@ class Ledger(Model):
             *self.commands("INCR @string; INCR @lease; HINCRBY @hash n 1"), *middle,
             *self.commands(f"SADD @set {self.attempts}; SCARD @set; RPUSH @list x;"
                            "ZINCRBY @zset 1 n")])
-        self.in_doubt -= 1
+        self.in_doubt -= not is_error(results, "UNCERTAIN ")
+        if is_error(results, OUTAGE):
+            raise Unserved(results)
         if isinstance(results, Error):
             need(excessive or "OOM" in results, f"{self.name}: unexpected error: {results}")
             self.refused += "OOM" in results
@@ -97,6 +115,7 @@ class Ledger(Model):
     def verify(self, link: Connection) -> None:
         results = transact(link, self.commands(
             "GET @string; GET @lease; HGET @hash n; SCARD @set; LLEN @list; ZSCORE @zset n"))
+        read_served(results)
         need(not isinstance(results, Error), f"{self.name}: unexpected error: {results}")
         self.judge(results)
 
@@ -172,7 +191,7 @@ class Strings(Model):
             self.change(link, range(self.shape.keys)[first:first + 5000], ABSENT)
 
     def change(self, link: Connection, keys: range, version: int) -> None:
-        done = 0
+        done, outage = 0, None
         try:
             if not self.shape.copies:
                 self.send(link, keys, version)
@@ -183,7 +202,11 @@ class Strings(Model):
                     return
             for key in keys:
                 reply = self.copy(link, key, version) if self.shape.copies else answer(link)
-                if isinstance(reply, Error):
+                if is_error(reply, OUTAGE):
+                    outage = reply
+                    if is_error(reply, "UNCERTAIN "):
+                        self.in_doubt.add((key, version))
+                elif isinstance(reply, Error):
                     need("OOM" in reply and version != ABSENT, f"unexpected error: {reply}")
                     self.refused += 1
                 else:
@@ -193,6 +216,8 @@ class Strings(Model):
         except (OSError, AnswerLost):
             self.in_doubt.update((key, version) for key in keys[done:])
             raise
+        if outage:
+            raise Unserved(outage)
 
     def send(self, link: Connection, keys: range, version: int) -> None:
         if version == ABSENT:
@@ -232,7 +257,7 @@ class Strings(Model):
             return
         for key in keys:
             for _ in range(width):
-                self.judge(key, answer(link))
+                self.judge(key, read_served(answer(link)))
         if self.shape.copies:
             # A transaction in doubt has taken effect, so now every copy must show it.
             self.read(link, keys)

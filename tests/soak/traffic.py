@@ -9,10 +9,11 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from cluster import Cluster, Failure, need
-from models import AnswerLost
+from models import AnswerLost, Unserved
 from resp import Connection
 
 Task = Callable[[Connection], Any]  # called again while it returns something true
+QUORUM_TIMEOUT_S = 10  # the least that a front end has waited when it gives an error
 
 
 class Traffic:
@@ -22,6 +23,7 @@ class Traffic:
         self.healthy_since: float | None = time.monotonic()  # None: no answer is owed
         self.longest_wait_s = 0.0
         self.links: set[Connection] = set()
+        self.unserved_since: dict[Task, float] = {}
         self.errors: list[Exception] = []
         self.closed = threading.Event()
         threading.Thread(target=self.watch, daemon=True).start()
@@ -80,7 +82,8 @@ class Traffic:
                 self.links.add(link)
                 try:
                     while task(link):
-                        pass
+                        self.unserved_since.pop(task, None)
+                    self.unserved_since.pop(task, None)
                 finally:
                     self.links.remove(link)
             return True
@@ -89,7 +92,19 @@ class Traffic:
             need(self.cluster.port != port, f"a running front end dropped a client: {error}")
         except AnswerLost:
             pass
+        except Unserved as error:
+            self.unserved(task, error)
         return False
+
+    def unserved(self, task: Task, error: Unserved) -> None:
+        """Errors for want of a quorum count as one long wait, until the task gets through."""
+        now, healthy_since = time.monotonic(), self.healthy_since
+        since = self.unserved_since.setdefault(task, now - QUORUM_TIMEOUT_S)
+        if healthy_since is not None:
+            wait_s = now - max(since, healthy_since)
+            self.longest_wait_s = max(self.longest_wait_s, wait_s)
+            need(wait_s <= self.bound_s,
+                 f"stall: a healthy quorum left a client with errors for {wait_s:.0f} s: {error}")
 
     def watch(self) -> None:
         while not self.closed.wait(0.05):

@@ -28,6 +28,7 @@ def check(path: Path, top: Path, options: argparse.Namespace) -> None:
     header = unpack(path, top / "disks")
     with Cluster(options.build, top, header["mode"], header["layout"]) as cluster:
         cluster.options = header["options"]
+        cluster.front_options = ["--quorum-timeout", "0"]  # --timeout bounds the replay
         cluster.start()
         with Connection(cluster.port, options.timeout) as link:
             before = contents(link)

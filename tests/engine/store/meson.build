@@ -7,7 +7,9 @@ foreach name : ['limits', 'versions']
   test('store_' + name, unit, suite: 'unit', timeout: 300)
 endforeach
 if once
-  test('e2e_front_end', find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
-    env: untouched + ['PYTHONPATH=' + meson.project_source_root() / 'tests'],
-    args: ['-B', files('../../e2e/e2e_front_end.py'), meson.project_build_root()])
+  foreach script : ['e2e_front_end', 'e2e_quorum', 'e2e_tls']
+    test(script, find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
+      env: untouched + ['PYTHONPATH=' + meson.project_source_root() / 'tests'],
+      args: ['-B', files('../../e2e' / script + '.py'), meson.project_build_root()])
+  endforeach
 endif

@@ -1,0 +1,245 @@
+# SPDX-License-Identifier: Apache-2.0
+"""TLS for Redis clients, with redis-cli, redis-py and Python's ssl module.
+
+    PYTHONPATH=tests e2e_tls.py BUILD_FOLDER [STORY...]
+"""
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+import sys
+from pathlib import Path
+
+import e2e_listen
+from e2e_front_end import SMALL, Client, bulk, command
+from e2e_listen import MIB, RUN_S, Service
+from e2e_process_rig import Failed, cpus, need
+from e2e_quorum import front_end, until
+
+P256 = "ec -pkeyopt ec_paramgen_curve:P-256"
+
+
+def openssl(folder: str, words: str) -> None:
+    subprocess.run(["openssl", *words.split()], cwd=folder, check=True, capture_output=True)
+
+
+def issue(folder: str, name: str, issuer: str = "", days: int = 2, kind: str = P256) -> None:
+    """Writes NAME.key and NAME.crt; the latter ends with the issuer, unless that is the root."""
+    Path(folder, "extensions").write_text(
+        "basicConstraints=critical,CA:TRUE\nkeyUsage=keyCertSign\n" if name.endswith("ca")
+        else "subjectAltName=DNS:localhost,IP:127.0.0.1\n")
+    openssl(folder, f"req -newkey {kind} -nodes -keyout {name}.key -subj /CN={name} -out request")
+    signer = f"-CA {issuer}.crt -CAkey {issuer}.key" if issuer else f"-key {name}.key"
+    openssl(folder, f"x509 -req -in request {signer} -days {days} -extfile extensions "
+            f"-out {name}.crt")
+    if issuer not in ("", "ca"):
+        with Path(folder, f"{name}.crt").open("a") as chain:
+            chain.write(Path(folder, f"{issuer}.crt").read_text())
+
+
+def server_options(folder: str) -> list[str]:
+    issue(folder, "ca")
+    issue(folder, "middle-ca", "ca")
+    issue(folder, "server", "middle-ca")
+    return ["--tls-cert", f"{folder}/server.crt", "--tls-key", f"{folder}/server.key"]
+
+
+def context_of(folder: str, own: str = "") -> ssl.SSLContext:
+    context = ssl.create_default_context(cafile=f"{folder}/ca.crt")
+    if own:
+        context.load_cert_chain(f"{folder}/{own}.crt", f"{folder}/{own}.key")
+    return context
+
+
+class Secure(Client):
+    def __init__(self, port: int, context: ssl.SSLContext) -> None:
+        plain = socket.create_connection(("127.0.0.1", port), timeout=RUN_S)
+        self.link = self.tls = context.wrap_socket(
+            plain, server_hostname="localhost", suppress_ragged_eofs=False)
+        self.file = self.link.makefile("rb")
+
+    def server_name(self) -> str:
+        return str((self.tls.getpeercert() or {})["subject"][0][0][1])
+
+
+def refused(port: int, context: ssl.SSLContext) -> None:
+    with contextlib.suppress(ssl.SSLError, ConnectionError):
+        Secure(port, context).lines("ping", "+PONG")
+        raise Failed("a client was admitted")
+
+
+def closed(link: socket.socket) -> None:
+    with contextlib.suppress(ConnectionError):
+        while link.recv(MIB):
+            pass
+
+
+def real_clients(folder: str) -> None:
+    redis = e2e_listen.python_redis()
+    with Service(folder, *SMALL, *server_options(folder)) as store:
+        need(store.cli("--tls", "--cacert", f"{folder}/ca.crt", "set", "a", "1") == "OK", "set")
+        need("requires TLS" in store.cli("ping"), "a plain-text client is not told")
+        library = redis.Redis(port=store.port, ssl=True, ssl_ca_certs=f"{folder}/ca.crt")
+        large = os.urandom(MIB)
+        need(library.set("large", large) and library.get("large") == large, "a MiB comes back")
+        need(library.pipeline().incr("a").get("a").execute() == [2, b"2"], "a transaction")
+        for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+            context = context_of(folder)
+            context.minimum_version = context.maximum_version = version
+            client = Secure(store.port, context)
+            # More than the sockets hold in both directions, before anything is read.
+            client.expect((command(b"set", b"k", large) + command(b"get", b"k")) * 12,
+                          (b"+OK\r\n" + bulk(large)) * 12)
+            client.expect(command(b"get", b"a") * 50000, bulk(b"2") * 50000)
+            # Each inline command is a turn of its own, and each byte a record.
+            for byte in b"incr n\r\n" * 100 + b"del n\r\n":
+                client.link.send(bytes([byte]))
+            client.expect(b"", b"".join(b":%d\r\n" % i for i in [*range(1, 101), 1]))
+            client.lines("quit", "+OK")
+            need(client.file.read() == b"", "no closing alert")
+        client = Secure(store.port, context_of(folder))
+        os.write(client.link.fileno(), b"\x17\x03\x03\x00\x20" + bytes(32))
+        with contextlib.suppress(ssl.SSLError):
+            closed(client.link)
+        need(library.info()["tls_handshakes_failed"] == 1, "INFO does not count the refusal")
+
+
+def client_certificates(folder: str) -> None:
+    """Of oskr-client, whose replicas are other processes."""
+    options = [*server_options(folder), "--tls-ca", f"{folder}/ca.crt"]
+    issue(folder, "user", "middle-ca")
+    issue(folder, "expired", "ca", days=-1)
+    issue(folder, "stranger")
+    with front_end(folder, *options, "--quorum-timeout", "0") as store:
+        store.cluster.start_all()
+        store.front.wait_text("try: redis-cli --tls")
+        for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+            for own in ("expired", "", "stranger", "user"):
+                context = context_of(folder, own)
+                context.maximum_version = version
+                if own == "user":
+                    Secure(store.port, context).lines("incr n", ":")
+                else:
+                    refused(store.port, context)
+        store.front.wait_text("failed: certificate has expired")
+        shutil.copy(f"{folder}/stranger.crt", f"{folder}/ca.crt")
+        store.front.child.send_signal(signal.SIGHUP)
+        store.front.wait_text("has reloaded")
+        refused(store.port, context)
+
+
+def reload_reaches_every_front_end(folder: str) -> None:
+    lcores = ["--lcores", f"(0-2)@({','.join(map(str, cpus()))})"]
+    options = ["--front-ends", "2", "--idle", "sleep", *server_options(folder)]
+    issue(folder, "renewed", "ca", kind="rsa:2048")
+    context = context_of(folder)
+    with Service(folder, *SMALL, *options, eal=lcores) as store:
+        old = Secure(store.port, context)
+        for end, logged, name in (("crt", "does not match", "server"),
+                                  ("key", "has reloaded", "renewed")):
+            shutil.copy(f"{folder}/renewed.{end}", f"{folder}/server.{end}")
+            store.process.child.send_signal(signal.SIGHUP)
+            until(logged, lambda: store.process.text().count(logged) == 2)
+            names = {Secure(store.port, context).server_name() for _ in range(20)}
+            need(names == {name}, f"after '{logged}': {names}")
+            old.lines("incr n", ":")
+
+
+def hangup_ends_a_plain_server(folder: str) -> None:
+    process = Service(folder, *SMALL).process
+    try:
+        process.wait_text("try:")
+        process.child.send_signal(signal.SIGHUP)
+        need(process.child.wait(RUN_S) == -signal.SIGHUP, "SIGHUP is caught without TLS")
+    finally:
+        process.child.kill()
+
+
+def unfinished_handshakes_are_bounded(folder: str) -> None:
+    options, context = server_options(folder), context_of(folder)
+    with Service(folder, *SMALL, *options, "--idle-timeout", "0.5") as store:
+        silent, slow = store.connect(), store.connect()
+        with contextlib.suppress(ConnectionError):
+            slow.sendall(b"\x16\x03\x01\x3f\x00")
+            until("the timeout", lambda: slow.send(b"\0") != 1)
+        closed(silent)
+    with Service(folder, *SMALL, *options, "--max-connections", "4") as store:
+        client = Secure(store.port, context)
+        client.lines("ping", "+PONG")
+        idlers = [store.connect() for _ in range(3)]
+
+        def admitted() -> bool:
+            with contextlib.suppress(ssl.SSLError, ConnectionError):
+                return bool(Secure(store.port, context))
+            return False
+
+        until("a place", admitted)
+        closed(idlers[0])
+        store.process.wait_text("--max-connections is reached")
+        client.lines("ping", "+PONG")
+
+
+def handshakes_do_not_starve_clients(folder: str) -> None:
+    options, context = server_options(folder), context_of(folder)
+    outgoing = ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname="localhost").do_handshake()
+    hello = outgoing.read()
+    with Service(folder, "-m", "vr", "--app-memory", "8", *options) as store:
+        client, flood = Secure(store.port, context), [store.connect() for _ in range(530)]
+        until("all", lambda: client.info("clients")["connected_clients"] == "531")
+        store.process.child.send_signal(signal.SIGSTOP)
+        for link in flood:
+            link.sendall(hello)
+        client.link.sendall(b"incr n\r\ninfo stats\r\n")
+        store.process.child.send_signal(signal.SIGCONT)
+        # The first failure is the 513th handshake, which displaces the oldest.
+        client.expect(b"", b":1\r\n")
+        stats = client.file.read(int(client.file.readline()[1:]) + 2)
+        need(b"tls_handshakes_failed:0\r" in stats, "a command waited for 512 handshakes")
+        closed(flood[0])
+        store.process.wait_text("too many handshakes are unfinished")
+        Secure(store.port, context).lines("incr n", ":2")
+
+
+def bad_files_are_refused(folder: str) -> None:
+    server_options(folder)
+    issue(folder, "expired", "ca", days=-1)
+    issue(folder, "weak", "ca", kind="rsa:1024")
+    openssl(folder, "pkey -in server.key -aes128 -passout pass:secret -out locked.key")
+    Path(folder, "cut.crt").write_text(Path(folder, "server.crt").read_text()[:-100])
+    os.mkfifo(f"{folder}/fifo")
+    cases = {"server.crt": "give --tls-key", "none.crt server.key": "No such file",
+             "server.key server.key": "no certificate", "server.crt server.crt": "no private key",
+             "server.crt ca.key": "does not match", "server.crt weak.key": "does not match",
+             "server.crt locked.key": "encrypted", "expired.crt expired.key": "expired on 2",
+             "weak.crt weak.key": "too small", "cut.crt server.key": "damaged",
+             "fifo server.key": "regular file", "server.crt server.key ca.key": "--tls-ca",
+             "server.crt server.key expired.crt": "expired on 2"}
+    port = e2e_listen.port_free()
+    for files, expected in cases.items():
+        options = [word for pair in zip(("--tls-cert", "--tls-key", "--tls-ca"), files.split())
+                   for word in pair]
+        words = e2e_listen.words([*SMALL, "--listen", f"127.0.0.1:{port}", *options], port)
+        done = subprocess.run(words, cwd=folder, capture_output=True, text=True, timeout=RUN_S,
+                              check=False)
+        need(done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1,
+             f"{files}: status {done.returncode}: {done.stderr}")
+
+
+def library_needs_no_libssl(folder: str) -> None:
+    library = Path(e2e_listen.build, "engine/liboskr/liboskr.so").read_bytes()
+    need(b"libssl" not in library, "liboskr depends on libssl")
+
+
+if __name__ == "__main__":
+    e2e_listen.STORIES[:] = [
+        real_clients, client_certificates, reload_reaches_every_front_end,
+        hangup_ends_a_plain_server, unfinished_handshakes_are_bounded,
+        handshakes_do_not_starve_clients, bad_files_are_refused, library_needs_no_libssl]
+    sys.exit(e2e_listen.main())

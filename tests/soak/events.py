@@ -84,6 +84,16 @@ class Event:
             self.outrun()
             self.start()
 
+    def outage(self) -> None:
+        """No quorum for so long that the front end answers with errors."""
+        self.trial.advance(self.dice.uniform(0.1, 0.5))
+        away = self.dice.choice([self.others, self.cluster.hosts])
+        with self.traffic.outage():
+            self.stop(away)
+            self.traffic.wait(lambda: self.traffic.unserved_since)
+            self.traffic.sleep(0.5)
+            self.start()
+
     def transfer(self) -> None:
         """Stops the receiver of a state transfer, a source, or all."""
         def is_fetching() -> bool:
@@ -264,10 +274,10 @@ class Event:
 
 EVENTS = {event.__name__: event for event in (
     Event.calm, Event.restart, Event.snapshot, Event.away, Event.transfer, Event.wipe,
-    Event.damage, Event.replace, Event.clock, Event.options)}
+    Event.damage, Event.replace, Event.clock, Event.options, Event.outage)}
 
 
 def is_possible(event: str, cluster: Cluster) -> bool:
-    if event == "replace":
+    if event in ("replace", "outage"):
         return len(cluster.hosts) > 1
     return cluster.count > 1 or event not in ("away", "transfer", "wipe", "damage")

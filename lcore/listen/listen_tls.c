@@ -202,6 +202,11 @@ handshake_start(struct listen *l, struct listen_peer *p)
 		plain_text_refuse(l, p);
 		return;
 	}
+	/* Under overload, every handshake would otherwise begin just before it times out. */
+	if (l->now_ns - p->opened_ns > l->tls.timeout_ns / 4 * 3) {
+		handshake_fail(l, p, "it has timed out");
+		return;
+	}
 	if (l->tls.begun_count == LISTEN_HANDSHAKES_MAX) {
 		struct listen_peer *oldest = TAILQ_FIRST(&l->tls.handshakes);
 		while (oldest->tls == NULL)

@@ -182,6 +182,12 @@ def unfinished_handshakes_are_bounded(folder: str) -> None:
         closed(idlers[0])
         store.process.wait_text("--max-connections is reached")
         client.lines("ping", "+PONG")
+    with Service(folder, *SMALL, *options) as store:
+        begun = [store.connect() for _ in range(513)]
+        for link in begun:
+            link.sendall(b"\x16")
+        store.process.wait_text("too many handshakes are unfinished")
+        Secure(store.port, context).lines("ping", "+PONG")
 
 
 def handshakes_do_not_starve_clients(folder: str) -> None:
@@ -191,19 +197,18 @@ def handshakes_do_not_starve_clients(folder: str) -> None:
         context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname="localhost").do_handshake()
     hello = outgoing.read()
     with Service(folder, "-m", "vr", "--app-memory", "8", *options) as store:
-        client, flood = Secure(store.port, context), [store.connect() for _ in range(530)]
-        until("all", lambda: client.info("clients")["connected_clients"] == "531")
+        client, flood = Secure(store.port, context), [store.connect() for _ in range(100)]
+        until("all", lambda: client.info("clients")["connected_clients"] == "101")
         store.process.child.send_signal(signal.SIGSTOP)
         for link in flood:
             link.sendall(hello)
+            link.shutdown(socket.SHUT_WR)
         client.link.sendall(b"incr n\r\ninfo stats\r\n")
         store.process.child.send_signal(signal.SIGCONT)
-        # The first failure is the 513th handshake, which displaces the oldest.
         client.expect(b"", b":1\r\n")
         stats = client.file.read(int(client.file.readline()[1:]) + 2)
-        need(b"tls_handshakes_failed:0\r" in stats, "a command waited for 512 handshakes")
-        closed(flood[0])
-        store.process.wait_text("too many handshakes are unfinished")
+        need(b"tls_handshakes_failed:100\r" not in stats, "a command waited for all handshakes")
+        until("the flood's end", lambda: client.info("stats")["tls_handshakes_failed"] == "100")
         Secure(store.port, context).lines("incr n", ":2")
 
 

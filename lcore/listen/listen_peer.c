@@ -72,6 +72,7 @@ peer_free(struct listen *l, struct listen_peer *p)
 static void
 unlist(struct listen *l, struct listen_peer *p)
 {
+	l->waiting_count -= p->state == LISTEN_WAITS;
 	struct listen_peers *list = p->ready ? &l->ready : NULL;
 	if (p->state == LISTEN_HANDSHAKES && p->ready)
 		list = &l->tls.due;
@@ -83,7 +84,6 @@ unlist(struct listen *l, struct listen_peer *p)
 		list = &l->probing;
 	if (list != NULL)
 		TAILQ_REMOVE(list, p, turn_link);
-	l->waiting_count -= p->state == LISTEN_WAITS;
 	p->ready = false;
 }
 

@@ -800,5 +800,7 @@ options_resolve(
 		result = resolve_auth(options, program, error);
 	if (result == 0)
 		round_trip_derive(options);
+	if (result == 0)
+		result = options_resolve_events(options, program, error);
 	return result;
 }

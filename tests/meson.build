@@ -310,6 +310,8 @@ foreach script, chosen : {'e2e_bad_start': [], 'e2e_cluster': stories}
     env: untouched,
     args: ['-B', files('e2e' / script + '.py'), meson.project_build_root() / 'oskr-cluster', chosen])
 endforeach
+test('e2e_network', find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
+  env: untouched, args: ['-B', files('e2e/e2e_network.py'), meson.project_build_root()])
 
 subdir('fuzz')
 subdir('sim')

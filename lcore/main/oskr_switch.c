@@ -151,6 +151,25 @@ power_above(uint64_t value)
 	return power;
 }
 
+/* Where an option's value goes that is kept as it is. */
+static const char **
+option_text(struct settings *s, int option)
+{
+	switch (option) {
+	case 'f':
+		return &s->folder;
+	case 's':
+		return &s->script;
+	case 'e':
+		return &s->network;
+	case 'c':
+		return &s->sequencers;
+	default:
+		check(option == 'o');
+		return &s->mode;
+	}
+}
+
 /* One option with a value. Returns -1 when that is fine, else the exit status. */
 static int
 option_take(struct settings *s, int option, const char *value)
@@ -163,21 +182,6 @@ option_take(struct settings *s, int option, const char *value)
 			return -1;
 		fprintf(stderr, "oskr-switch: %s\n", error.text);
 		return EXIT_BAD_START;
-	case 'f':
-		s->folder = value;
-		return -1;
-	case 's':
-		s->script = value;
-		return -1;
-	case 'e':
-		s->network = value;
-		return -1;
-	case 'c':
-		s->sequencers = value;
-		return -1;
-	case 'o':
-		s->mode = value;
-		return -1;
 	case 't':
 		if (text_parse_count(text_of(value), LIMIT_CLIENTS, &s->slots) != 0 ||
 		    s->slots == 0)
@@ -222,8 +226,8 @@ option_take(struct settings *s, int option, const char *value)
 			return refuse("bad --idle", value, "give yield, sleep or poll");
 		return -1;
 	default:
-		check(false);
-		return EXIT_BAD_START;
+		*option_text(s, option) = value;
+		return -1;
 	}
 }
 
@@ -478,7 +482,7 @@ scenario_load(struct settings *s, struct config_error *error)
 		return false;
 	if (s->script != NULL && net_scenario_load_file(scenario, s->script, error) != 0)
 		return false;
-	if (s->network == NULL || s->queue_given)
+	if ((s->network == NULL && scenario->regions.count == 0) || s->queue_given)
 		return true;
 	uint64_t frames = link_model_flight_size(scenario) / c->mtu;
 	while (c->queue_max < frames && 2 * c->queue_max * c->names.count <= NETWORK_FRAMES_MAX)

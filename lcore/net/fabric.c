@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "engine/base/check.h"
-#include "engine/base/random.h"
+#include "engine/net/link_queue.h"
 #include "lcore/net/buffer.h"
 #include "lcore/net/frame.h"
 #include "lcore/net/steer.h"
@@ -43,8 +43,7 @@ struct queue {
 	struct fabric *fabric;
 	uint32_t port;
 	uint32_t lcore;
-	uint32_t rx_turn;     /* the sending lcore whose ring is looked at first */
-	struct random random; /* for drops of what this queue sends */
+	uint32_t rx_turn; /* the sending lcore whose ring is looked at first */
 	struct fabric_counters counters;
 	struct pipe *pipes;   /* one from each sending lcore */
 	struct pipe *ways;    /* to each queue of the fabric: its pipe from this queue's lcore.
@@ -55,6 +54,8 @@ struct queue {
 	struct flow_place *flows; /* NULL unless frames are steered */
 	uint64_t last_mac;	  /* of the frame before, whose port has the one queue last_to */
 	uint32_t last_to;
+	uint64_t polled_ns;	    /* with a link model: when it was last polled */
+	struct link_queue *delayed; /* likewise: frames that have not arrived yet */
 } __rte_cache_aligned;
 
 struct mac_place {
@@ -67,12 +68,15 @@ struct fabric {
 	uint32_t ports_count;
 	uint32_t queues_count;
 	uint64_t group;
-	uint64_t drop_below; /* of a 64-bit random number */
+	struct transit *transit; /* NULL: there is no link model */
+	uint64_t (*now_ns)(void *clock);
+	void *clock;
 	bool steered;
 	alignas(uint32_t) uint8_t rss_key_be[sizeof(rss_key)];
 	struct fabric_port *ports;
 	uint32_t *queues_first; /* of each port, in queues */
 	struct queue *queues;
+	uint8_t queue_ports[PORTS_MAX * FABRIC_QUEUES_MAX]; /* apart from what owners write */
 	struct mac_place macs[MACS_COUNT];
 };
 
@@ -179,16 +183,6 @@ stage_add(struct queue *from, uint32_t to, struct rte_mbuf *m)
 	stage->frames[stage->count++] = m;
 }
 
-static bool
-frame_lost(struct queue *from, struct rte_mbuf *m)
-{
-	if (from->fabric->drop_below == 0 || random_next(&from->random) >= from->fabric->drop_below)
-		return false;
-	from->counters.tx_dropped++;
-	buffer_free(&m, 1);
-	return true;
-}
-
 /* One frame to all members of the group but its sender: shared, not copied. */
 static void
 forward_group(struct queue *from, struct rte_mbuf *m)
@@ -198,8 +192,7 @@ forward_group(struct queue *from, struct rte_mbuf *m)
 		if (!f->ports[port].in_group || port == from->port)
 			continue;
 		rte_mbuf_refcnt_update(m, 1);
-		if (!frame_lost(from, m))
-			stage_add(from, rss_queue(f, port, m), m);
+		stage_add(from, rss_queue(f, port, m), m);
 	}
 	buffer_free(&m, 1);
 }
@@ -212,12 +205,11 @@ forward_slowly(struct queue *from, uint64_t mac, struct rte_mbuf *m)
 	uint32_t port = mac_find(f, mac);
 	if (port < f->ports_count) {
 		uint32_t to = steered_queue(from, port, mac, m);
-		if (f->ports[port].queues_count == 1 && f->drop_below == 0) {
+		if (f->ports[port].queues_count == 1) {
 			from->last_mac = mac;
 			from->last_to = to;
 		}
-		if (!frame_lost(from, m))
-			stage_add(from, to, m);
+		stage_add(from, to, m);
 	} else if (mac == f->group && mac != 0) {
 		forward_group(from, m);
 	} else {
@@ -226,12 +218,19 @@ forward_slowly(struct queue *from, uint64_t mac, struct rte_mbuf *m)
 	}
 }
 
+/* 0 is nobody's: a frame without an Ethernet header has no address. */
+static inline uint64_t
+frame_destination(const struct rte_mbuf *m)
+{
+	if (m->data_len < sizeof(struct rte_ether_hdr))
+		return 0;
+	return mac_number(rte_pktmbuf_mtod(m, const uint8_t *));
+}
+
 static inline void
 forward(struct queue *from, struct rte_mbuf *m)
 {
-	uint64_t mac = 0; /* nobody's: a frame without an Ethernet header has no address */
-	if (m->data_len >= sizeof(struct rte_ether_hdr))
-		mac = mac_number(rte_pktmbuf_mtod(m, const uint8_t *));
+	uint64_t mac = frame_destination(m);
 	if (mac == from->last_mac && mac != 0)
 		stage_add(from, from->last_to, m);
 	else
@@ -266,14 +265,163 @@ rx_burst(void *self, struct rte_mbuf **frames, uint32_t count)
 	return got;
 }
 
+/* ---- with a link model -------------------------------------------------- */
+
+enum { WITHOUT_DOWNLINK = 0 }; /* in place of a time: a frame between queues of one port */
+
+/* Stages and rings hold pairs here, and a pair is never split. */
+static void
+pairs_flush(struct queue *from, uint32_t to)
+{
+	struct stage *stage = &from->stages[to];
+	uint32_t room = pipe_room(&from->ways[to]) & ~1u;
+	uint32_t sent =
+	    pipe_push(&from->ways[to], (void *const *)stage->frames, RTE_MIN(stage->count, room));
+	from->counters.tx_frames += sent / 2;
+	for (uint32_t i = sent; i < stage->count; i += 2) {
+		from->counters.tx_full++;
+		buffer_free(&stage->frames[i], 1);
+	}
+	stage->count = 0;
+}
+
+/* Takes a reference of its own. */
+static void
+pair_add(struct queue *from, uint32_t to, struct rte_mbuf *m, uint64_t due_ns)
+{
+	struct stage *stage = &from->stages[to];
+	static_assert(sizeof(due_ns) == sizeof(void *) && STAGE_COUNT % 2 == 0, "pairs fit");
+	if (stage->count == 0)
+		from->touched[from->touched_count++] = to;
+	else if (stage->count == STAGE_COUNT)
+		pairs_flush(from, to);
+	rte_mbuf_refcnt_update(m, 1);
+	stage->frames[stage->count] = m;
+	memcpy((void *)&stage->frames[stage->count + 1], &due_ns, sizeof(due_ns));
+	stage->count += 2;
+}
+
+/* A damaged frame is lost, as a NIC's frame check would have it: no checksum is read here. */
+static void
+modelled_send(
+    struct queue *from, struct link_model *model, uint32_t to, struct rte_mbuf *m, uint64_t now_ns)
+{
+	uint32_t port = from->fabric->queue_ports[to];
+	if (port == from->port) {
+		pair_add(from, to, m, WITHOUT_DOWNLINK);
+		return;
+	}
+	const struct link_wire *up = &model->nodes[from->port].up;
+	uint64_t overflows = up->overflows;
+	struct link_fate fate = link_model_send(model, from->port, port, m->pkt_len, now_ns);
+	if (up->overflows != overflows)
+		from->counters.tx_overflow++;
+	else if (fate.copies == 0)
+		from->counters.tx_dropped++;
+	for (uint32_t i = 0; i < fate.copies; i++) {
+		if (fate.damaged_bit[i] == LINK_UNDAMAGED)
+			pair_add(from, to, m, fate.due_ns[i]);
+		else
+			from->counters.tx_dropped++;
+	}
+}
+
+static void
+modelled_forward(struct queue *from, struct link_model *model, struct rte_mbuf *m, uint64_t now_ns)
+{
+	const struct fabric *f = from->fabric;
+	uint64_t mac = frame_destination(m);
+	uint32_t port = mac_find(f, mac);
+	if (port < f->ports_count) {
+		modelled_send(from, model, steered_queue(from, port, mac, m), m, now_ns);
+	} else if (mac == f->group && mac != 0) {
+		for (port = 0; port < f->ports_count; port++) {
+			if (f->ports[port].in_group && port != from->port)
+				modelled_send(from, model, rss_queue(f, port, m), m, now_ns);
+		}
+	} else {
+		from->counters.tx_unknown++;
+	}
+}
+
+static void
+modelled_tx_burst(void *self, struct rte_mbuf **frames, uint32_t count)
+{
+	struct queue *from = self;
+	const struct fabric *f = from->fabric;
+	struct link_model *model = transit_model(f->transit, from->lcore);
+	uint64_t now_ns = f->now_ns(f->clock);
+	for (uint32_t i = 0; i < count; i++)
+		modelled_forward(from, model, frames[i], now_ns);
+	buffer_free(frames, count);
+	for (uint32_t i = 0; i < from->touched_count; i++)
+		pairs_flush(from, from->touched[i]);
+	from->touched_count = 0;
+}
+
+/* Moves frames from a ring into the heap. True: the ring may hold more. */
+static bool
+pairs_take(struct queue *q, struct pipe *pipe)
+{
+	struct rte_mbuf *pairs[STAGE_COUNT];
+	uint32_t count = pipe_pull(pipe, (void **)pairs, STAGE_COUNT);
+	for (uint32_t i = 0; i < count; i += 2) {
+		uint64_t due_ns;
+		memcpy(&due_ns, (const void *)&pairs[i + 1], sizeof(due_ns));
+		/* The downlink's time cannot go back for a sender that lost its CPU. */
+		const struct link_item item = {
+		    .due_ns = RTE_MAX(due_ns, q->polled_ns),
+		    .frame = pairs[i],
+		    .port = q->port,
+		    .size = due_ns == WITHOUT_DOWNLINK ? 0 : pairs[i]->pkt_len,
+		};
+		if (link_queue_push(q->delayed, item))
+			continue;
+		q->counters.rx_full++;
+		buffer_free(&pairs[i], 1);
+	}
+	return count == STAGE_COUNT;
+}
+
+static uint32_t
+modelled_rx_burst(void *self, struct rte_mbuf **frames, uint32_t count)
+{
+	struct queue *q = self;
+	const struct fabric *f = q->fabric;
+	struct link_model *model = transit_model(f->transit, q->lcore);
+	uint64_t now_ns = f->now_ns(f->clock);
+	uint32_t got = 0;
+	for (uint32_t lcore = 0; lcore < f->lcores_count; lcore++) {
+		/* A sender that keeps pace must not hold this lcore here. */
+		uint32_t rounds = q->delayed->port_max / (STAGE_COUNT / 2) + 1;
+		while (pairs_take(q, &q->pipes[lcore]) && --rounds > 0)
+			;
+	}
+	for (struct link_item item;
+	     got < count && link_queue_deliver(q->delayed, model, now_ns, &item);) {
+		frames[got] = item.frame;
+		if (item.due_ns != LINK_DROPPED) {
+			got++;
+			continue;
+		}
+		q->counters.rx_overflow++;
+		buffer_free(&frames[got], 1);
+	}
+	q->polled_ns = now_ns;
+	q->counters.rx_frames += got;
+	return got;
+}
+
+/* ---- opening and closing ------------------------------------------------ */
+
 struct port_queue
 fabric_queue(struct fabric *f, uint32_t port, uint32_t queue)
 {
 	check(port < f->ports_count && queue < f->ports[port].queues_count);
 	return (struct port_queue){
 	    .self = &f->queues[f->queues_first[port] + queue],
-	    .rx_burst = rx_burst,
-	    .tx_burst = tx_burst,
+	    .rx_burst = f->transit != NULL ? modelled_rx_burst : rx_burst,
+	    .tx_burst = f->transit != NULL ? modelled_tx_burst : tx_burst,
 	    .in_process = true,
 	};
 }
@@ -293,11 +441,24 @@ queues_total(const struct fabric_config *config)
 	return total;
 }
 
+/* With a link model a frame takes two. */
+static uint32_t
+ring_places(const struct fabric_config *config)
+{
+	return config->ring_size * (config->model.scenario != NULL ? 2 : 1);
+}
+
+struct transit *
+fabric_transit(const struct fabric *f)
+{
+	return f->transit;
+}
+
 uint64_t
 fabric_memory(const struct fabric_config *config)
 {
 	uint64_t queues = queues_total(config);
-	uint64_t ring = pipe_memory(config->ring_size) * config->lcores_count;
+	uint64_t ring = pipe_memory(ring_places(config)) * config->lcores_count;
 	uint64_t flows = config->steered ? FLOWS_COUNT * sizeof(struct flow_place) : 0;
 	uint64_t way = sizeof(struct pipe) + sizeof(struct stage) + sizeof(uint32_t);
 	return queues * (ring + flows + sizeof(struct queue) + queues * way);
@@ -316,11 +477,15 @@ queue_open(struct fabric *f, const struct fabric_config *config, uint32_t index)
 	if (q->pipes == NULL || q->ways == NULL || q->stages == NULL || q->touched == NULL ||
 	    (f->steered && q->flows == NULL))
 		return false;
-	random_init(&q->random, config->seed, index);
+	if (f->transit != NULL) {
+		q->delayed = rte_zmalloc("fabric", sizeof(*q->delayed), RTE_CACHE_LINE_SIZE);
+		if (q->delayed == NULL || !link_queue_open(q->delayed, 1, config->delayed_max))
+			return false;
+	}
 	for (uint32_t lcore = 0; lcore < f->lcores_count; lcore++) {
 		char name[RTE_RING_NAMESIZE];
 		snprintf(name, sizeof(name), "oskr_%u_%u", index, lcore);
-		if (!pipe_open(&q->pipes[lcore], name, config->ring_size))
+		if (!pipe_open(&q->pipes[lcore], name, ring_places(config)))
 			return false;
 	}
 	return true;
@@ -340,12 +505,28 @@ ports_open(struct fabric *f, const struct fabric_config *config)
 			check(p->queue_lcores[i] < f->lcores_count);
 			f->queues[index].fabric = f;
 			f->queues[index].port = port;
+			f->queue_ports[index] = (uint8_t)port;
 			f->queues[index].lcore = p->queue_lcores[i];
 			if (!queue_open(f, config, index))
 				return false;
 		}
 	}
 	return true;
+}
+
+static bool
+model_open(struct fabric *f, const struct fabric_config *config)
+{
+	if (config->model.scenario == NULL)
+		return true;
+	f->transit = transit_open(&config->model, f->lcores_count);
+	for (uint32_t port = 0; f->transit != NULL && port < f->ports_count; port++) {
+		uint64_t lcores = 0;
+		for (uint32_t i = 0; i < config->ports[port].queues_count; i++)
+			lcores |= 1ull << config->ports[port].queue_lcores[i];
+		transit_share(f->transit, port, (uint32_t)__builtin_popcountll(lcores));
+	}
+	return f->transit != NULL;
 }
 
 static void
@@ -361,7 +542,6 @@ struct fabric *
 fabric_open(const struct fabric_config *config)
 {
 	check(config->ports_count >= 1 && config->ports_count <= PORTS_MAX);
-	check(config->drop >= 0 && config->drop < 1);
 	struct fabric *f = rte_zmalloc("fabric", sizeof(*f), RTE_CACHE_LINE_SIZE);
 	if (f == NULL)
 		return NULL;
@@ -369,7 +549,8 @@ fabric_open(const struct fabric_config *config)
 	f->ports_count = config->ports_count;
 	f->queues_count = queues_total(config);
 	f->group = mac_number(config->group.addr_bytes);
-	f->drop_below = (uint64_t)(config->drop * 18446744073709551615.0);
+	f->now_ns = config->now_ns;
+	f->clock = config->clock;
 	f->steered = config->steered;
 	rte_convert_rss_key((const uint32_t *)(const void *)(f->steered ? steer_key40 : rss_key),
 	    (uint32_t *)(void *)f->rss_key_be, sizeof(rss_key));
@@ -377,7 +558,7 @@ fabric_open(const struct fabric_config *config)
 	f->queues_first = rte_calloc("fabric", f->ports_count, sizeof(*f->queues_first), 0);
 	f->queues = rte_calloc("fabric", f->queues_count, sizeof(*f->queues), RTE_CACHE_LINE_SIZE);
 	if (f->ports == NULL || f->queues_first == NULL || f->queues == NULL ||
-	    !ports_open(f, config)) {
+	    !model_open(f, config) || !ports_open(f, config)) {
 		fabric_close(f);
 		return NULL;
 	}
@@ -389,13 +570,21 @@ static void
 queue_close(struct fabric *f, struct queue *q)
 {
 	for (uint32_t lcore = 0; q->pipes != NULL && lcore < f->lcores_count; lcore++) {
-		struct rte_mbuf *m;
+		struct rte_mbuf *m[2]; /* a frame, and its time if there is a link model */
 		if (q->pipes[lcore].ring == NULL)
 			continue;
-		while (pipe_pull(&q->pipes[lcore], (void **)&m, 1) == 1)
-			buffer_free(&m, 1);
+		while (pipe_pull(&q->pipes[lcore], (void **)m, f->transit != NULL ? 2 : 1) > 0)
+			buffer_free(m, 1);
 		pipe_close(&q->pipes[lcore]);
 	}
+	if (q->delayed != NULL) {
+		uint32_t port;
+		for (struct rte_mbuf *m;
+		     (m = link_queue_pop(q->delayed, UINT64_MAX, &port)) != NULL;)
+			buffer_free(&m, 1);
+		link_queue_close(q->delayed);
+	}
+	rte_free(q->delayed);
 	rte_free(q->pipes);
 	rte_free(q->ways);
 	rte_free(q->stages);
@@ -410,6 +599,7 @@ fabric_close(struct fabric *f)
 		return;
 	for (uint32_t i = 0; f->queues != NULL && i < f->queues_count; i++)
 		queue_close(f, &f->queues[i]);
+	transit_close(f->transit);
 	rte_free(f->queues);
 	rte_free(f->queues_first);
 	rte_free(f->ports);

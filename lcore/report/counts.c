@@ -21,6 +21,9 @@ switch_drops_add(const struct fabric_counters *f, struct count_rows *rows)
 	row(rows, "drop_switch_full", &f->tx_full);
 	row(rows, "drop_switch_unknown", &f->tx_unknown);
 	row(rows, "drop_on_purpose", &f->tx_dropped);
+	row(rows, "drop_uplink", &f->tx_overflow);
+	row(rows, "drop_downlink", &f->rx_overflow);
+	row(rows, "drop_delayed_full", &f->rx_full);
 }
 
 /* Queues of a port added up, from the offsets of their words. */

@@ -177,6 +177,7 @@ void
 fields_write(const struct fields *f, json_t *object)
 {
 	options_write(f->options, object);
+	set_text(object, "network", f->options->network);
 	set_bool(object, "simulated", f->simulated);
 	set_number(object, "message_delays", options_message_delays(f->options));
 	set_text(object, "departure", f->options->mode->protocol->departure);

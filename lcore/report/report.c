@@ -309,6 +309,8 @@ crash_print(const struct report *r, const struct crash *k, FILE *file)
 	double after = (double)(k->killed_ns - k->begin_ns) / 1e9;
 	if (k->config.all)
 		fprintf(file, "  fault       the power of all replicas cut after %.2f s\n", after);
+	else if (!k->led)
+		fprintf(file, "  fault       replica %u killed after %.2f s\n", k->victim, after);
 	else
 		fprintf(file,
 		    "  fault       replica %u, primary of view %lu, killed after %.2f s\n",

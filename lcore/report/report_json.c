@@ -178,6 +178,35 @@ crash_object(const struct report *r, const struct crash *k)
 	return object;
 }
 
+static void
+event_add(json_t *array, uint64_t at_ns, const char *what)
+{
+	json_t *object = json_object();
+	set_real(object, "t", (double)at_ns / 1e9);
+	set_text(object, "what", what);
+	json_array_append_new(array, object);
+}
+
+/* What was done during the measurement, in order. */
+static json_t *
+events_array(const struct control *c)
+{
+	json_t *array = json_array();
+	const struct crash *k = &c->crash;
+	bool power_cut = k->config.all && k->killed_ns != 0;
+	for (uint32_t i = 0; i <= c->events.records_count; i++) {
+		const struct event_record *e =
+		    i < c->events.records_count ? &c->events.records[i] : NULL;
+		if (power_cut && (e == NULL || e->at_ns > k->killed_ns - k->begin_ns)) {
+			event_add(array, k->killed_ns - k->begin_ns, "power cut");
+			power_cut = false;
+		}
+		if (e != NULL)
+			event_add(array, e->at_ns, e->what);
+	}
+	return array;
+}
+
 int
 report_write_json(const struct report *r, const struct cluster *c, const char *path)
 {
@@ -189,6 +218,7 @@ report_write_json(const struct report *r, const struct cluster *c, const char *p
 #endif
 	if (c->control.crash.state != CRASH_WAITING)
 		json_object_set_new(object, "crash", crash_object(r, &c->control.crash));
+	json_object_set_new(object, "events", events_array(&c->control));
 	json_object_set_new(object, "machine", machine_object(r));
 	json_object_set_new(object, "nodes", nodes_array(c));
 	if (c->sequencers != NULL)

@@ -3,7 +3,6 @@
 #include "lcore/run/cluster.h"
 
 #include <errno.h>
-#include <rte_cycles.h>
 #include <rte_errno.h>
 #include <rte_launch.h>
 #include <rte_lcore.h>
@@ -20,85 +19,13 @@
 #include "lcore/host/disk.h"
 #include "lcore/host/nonce.h"
 #include "lcore/host/pages.h"
-#include "lcore/net/buffer.h"
-#include "lcore/net/flow.h"
 #include "lcore/run/guests.h"
+#include "lcore/run/layout.h"
 #include "lcore/run/listen_cluster.h"
 #include "lcore/run/owner.h"
 #include "lcore/run/power.h"
 
-enum {
-	ERROR_SIZE = 256,
-	MAC_PREFIX = 0x02, /* locally administered (IEEE 802) */
-	UDP_PORT = 7000,
-	/* What a node may hold: envelopes, a burst in hand, messages to itself. */
-	BUFFERS_PER_NODE = 2 * OUTBOX_SENDS_MAX + 2 * SHARD_BURST_MAX,
-	BUFFERS_FOR_SEGMENTS = 8192, /* in flight, where there are large messages */
-	ADDRESSES_MAX = LIMIT_NODES,
-	MEMORY_SPARE_MIB = 64, /* of EAL's: endpoints, headers, what alignment wastes */
-};
-
-/* Sequencers, of which one works at a time, have an lcore of their own where there are three. */
-static uint32_t
-lcores_for_nodes(const struct cluster *c)
-{
-	uint32_t count = c->lcores_count - c->helpers_count;
-	return c->options->sequencers > 0 && count > 2 ? count - 1 : count;
-}
-
-/* Else they are where the fewest replicas are. */
-static uint32_t
-sequencers_place(const struct cluster *c)
-{
-	uint32_t replicas[LIMIT_LCORES] = {0};
-	uint32_t count = lcores_for_nodes(c);
-	uint32_t least = 0;
-	if (count < c->lcores_count - c->helpers_count)
-		return count;
-	for (uint32_t i = 0; i < c->replicas_count; i++)
-		replicas[c->placement.replicas[i]]++;
-	for (uint32_t i = 1; i < count; i++)
-		least = replicas[i] < replicas[least] ? i : least;
-	return least;
-}
-
-/* Which loops serve whom. */
-static void
-lcores_divide(struct cluster *c)
-{
-	struct placement_costs costs = placement_costs(c->options);
-	struct placement_counts counts = {
-	    .lcores = lcores_for_nodes(c),
-	    .cpus = c->lcores == NULL ? c->lcores_count : c->lcores->cpus_count,
-	    .replicas = c->replicas_count,
-	    .pillars = c->options->pillars,
-	    .clients = c->options->clients,
-	    .client_nodes_max = options_service(c->options) ? c->options->front_ends : 0,
-	    .client_nodes_min = c->options->front_ends,
-	};
-	placement_make(&c->placement, &costs, &counts);
-	c->clients_count = (uint16_t)c->placement.client_nodes;
-	c->nodes_count = (uint32_t)c->replicas_count + c->clients_count;
-	c->guests_count = c->options->serve != NULL ? GUESTS_COUNT : 0;
-	c->sequencers_lcore = sequencers_place(c);
-}
-
-/* Of all client nodes, programs included: each of these may use as many as the first. */
-static uint32_t
-slots_total(const struct cluster *c)
-{
-	return c->options->clients * (1u + c->guests_count);
-}
-
-static uint32_t
-node_lcore(const struct cluster *c, uint32_t node)
-{
-	if (node < c->replicas_count)
-		return c->placement.replicas[node];
-	if (lcores_for_nodes(c) == 1)
-		return 0;
-	return c->placement.replica_lcores + (node - c->replicas_count);
-}
+enum { ERROR_SIZE = 256, ADDRESSES_MAX = LIMIT_NODES };
 
 static bool
 workloads_open(struct cluster *c, char *error)
@@ -111,150 +38,6 @@ workloads_open(struct cluster *c, char *error)
 			return false;
 	}
 	return true;
-}
-
-static void
-addresses_make(const struct cluster *c, struct frame_address *addresses)
-{
-	/* Guests are all at one, behind the last node's; behind them sequencers. */
-	uint32_t guests_end = c->nodes_count + c->guests_count;
-	for (uint32_t i = 0; i < guests_end + c->options->sequencers; i++) {
-		if (i > c->nodes_count && i < guests_end) {
-			addresses[i] = addresses[i - 1];
-			continue;
-		}
-		addresses[i] = (struct frame_address){
-		    .mac.addr_bytes = {MAC_PREFIX, 'o', 's', 'k', (uint8_t)(i >> 8), (uint8_t)i},
-		    .port = UDP_PORT,
-		    .ip = RTE_IPV4(10, 0, (uint8_t)(i >> 8), (uint8_t)(i + 1)),
-		};
-	}
-}
-
-/* Of all replicas. */
-static const struct frame_address group_address = {
-    .mac.addr_bytes = {0x01, 0x00, 0x5e, 0, 0, 1},
-    .port = UDP_PORT,
-    .ip = 239u << 24 | 1,
-};
-
-/* Its place among all nodes' addresses. */
-static uint32_t
-sequencer_node(const struct cluster *c, uint32_t index)
-{
-	return c->nodes_count + c->guests_count + index;
-}
-
-static uint32_t
-sequencer_port(const struct cluster *c, uint32_t index)
-{
-	return c->nodes_count + (c->guests_count > 0) + index;
-}
-
-/* The switch's; `ports` has room for LIMIT_NODES and outlives the configuration. */
-static struct fabric_config
-fabric_plan(const struct cluster *c, struct fabric_port *ports)
-{
-	for (uint32_t i = 0; i < c->nodes_count; i++) {
-		uint32_t pillars = i < c->replicas_count ? c->options->pillars : 0;
-		ports[i].in_group = i < c->replicas_count;
-		ports[i].queues_count = (uint16_t)(1 + pillars);
-		ports[i].queue_lcores[0] = (uint16_t)node_lcore(c, i);
-		for (uint32_t k = 0; k < pillars; k++)
-			ports[i].queue_lcores[1 + k] = c->placement.pillars[i][k];
-	}
-	if (c->guests_count > 0)
-		ports[c->nodes_count] = (struct fabric_port){
-		    .queues_count = 1,
-		    .queue_lcores = {(uint16_t)node_lcore(c, c->replicas_count)},
-		};
-	for (uint32_t i = 0; i < c->options->sequencers; i++)
-		ports[sequencer_port(c, i)] = (struct fabric_port){
-		    .queues_count = 1, .queue_lcores = {(uint16_t)c->sequencers_lcore}};
-	return (struct fabric_config){
-	    .lcores_count = c->lcores_count,
-	    .ports_count = sequencer_port(c, c->options->sequencers),
-	    .ports = ports,
-	    .group = group_address.mac,
-	    .ring_size = plan_ring_size(c->options),
-	    .drop = c->options->drop,
-	    .seed = c->options->seed,
-	    .steered = c->options->pillars > 0,
-	};
-}
-
-/* What waits for a replica's disk, before there is a plan. */
-static uint32_t
-waiting_max(const struct cluster *c)
-{
-	return plan_waiting_max(slots_total(c)) + OUTBOX_SENDS_MAX;
-}
-
-uint32_t
-cluster_buffers_count(const struct cluster *c, bool segments)
-{
-	uint32_t per_client = 2u * c->replicas_count;
-	/* A process of its own has one replica, or none. */
-	uint32_t pillars = RTE_MIN(c->nodes_count, c->replicas_count) * c->options->pillars;
-	uint32_t gateways = c->guests_count > 0;
-	uint32_t sequencers = c->process == NULL ? c->options->sequencers : 0;
-	return (c->nodes_count + gateways + pillars + sequencers) * BUFFERS_PER_NODE +
-	       (c->options->data != NULL ? (c->nodes_count + pillars) * waiting_max(c) : 0) +
-	       c->options->clients * per_client + c->lcores_count * BUFFER_CACHE_COUNT * 3 / 2 +
-	       (options_service(c->options) ? (c->nodes_count + pillars) * FLOW_QUEUED_MAX / 2
-					    : 0) +
-	       (segments ? BUFFERS_FOR_SEGMENTS : 0);
-}
-
-static uint64_t
-network_memory(const struct cluster *c, uint32_t buffers)
-{
-	struct fabric_port ports[LIMIT_NODES] = {0};
-	struct fabric_config config = fabric_plan(c, ports);
-	return fabric_memory(&config) + buffer_pool_memory(buffers, plan_envelope_size(c->options));
-}
-
-uint32_t
-cluster_memory_mib(const struct options *options, uint32_t lcores_count)
-{
-	struct cluster c = {
-	    .options = options,
-	    .lcores_count = lcores_count + options->helpers,
-	    .helpers_count = options->helpers,
-	    .replicas_count = (uint16_t)options->replicas,
-	};
-	lcores_divide(&c);
-	return (uint32_t)(network_memory(&c, cluster_buffers_count(&c, true)) >> 20) +
-	       MEMORY_SPARE_MIB;
-}
-
-static bool
-network_open(struct cluster *c, const struct frame_address *addresses, char *error)
-{
-	struct fabric_port ports[LIMIT_NODES] = {0};
-	struct fabric_config config = fabric_plan(c, ports);
-	for (uint32_t i = 0; i < config.ports_count; i++)
-		ports[i].mac = addresses[i].mac;
-	for (uint32_t i = 0; i < c->options->sequencers; i++)
-		ports[sequencer_port(c, i)].mac = addresses[sequencer_node(c, i)].mac;
-	memory_plan_add(&c->memory, (struct memory_term){"switch",
-					"a ring for each pair of lcore "
-					"and queue",
-					1, fabric_memory(&config)});
-	memory_plan_add(
-	    &c->memory, (struct memory_term){"packet buffers",
-			    "envelopes of every node, two for each client, lcores' caches",
-			    c->pool_count, buffer_pool_memory(1, c->plan.envelope_size)});
-	c->fabric = fabric_open(&config);
-	c->pool = buffer_pool_create("oskr", c->pool_count, c->plan.envelope_size);
-	if (c->fabric != NULL && c->pool != NULL)
-		return true;
-	uint64_t need_mib = network_memory(c, c->pool_count) >> 20;
-	snprintf(error, ERROR_SIZE,
-	    "EAL has too little memory: packets need %lu MiB; give EAL more with -m %lu, or fewer "
-	    "clients with -t",
-	    need_mib, need_mib + MEMORY_SPARE_MIB);
-	return false;
 }
 
 static struct port_queue
@@ -323,10 +106,11 @@ node_crypto(struct cluster *c, uint32_t i, const struct key_pair *pair,
 	    .clients_count = (uint16_t)(c->clients_count + c->guests_count),
 	    .sequencers_count = (uint16_t)sequencers_keyed(c),
 	    .self = (uint16_t)i,
-	    .slots_count = slots_total(c),
+	    .slots_count = layout_slots_total(c),
 	    .slot_clients = c->slot_clients,
 	    .public_keys = public_keys,
-	    .team = cluster_team(c, i < c->nodes_count ? node_lcore(c, i) : c->sequencers_lcore),
+	    .team =
+		cluster_team(c, i < c->nodes_count ? layout_node_lcore(c, i) : c->sequencers_lcore),
 	    .signatures = (enum crypto_signatures)c->options->signatures,
 	    .counter_cost_ns = c->options->counter_cost_ns,
 	};
@@ -345,7 +129,7 @@ node_endpoint(const struct cluster *c, uint32_t i, const struct frame_address *a
 	    .clients_count = (uint16_t)(c->clients_count + c->guests_count),
 	    .sequencers_count = (uint16_t)c->options->sequencers,
 	    .self = (uint16_t)i,
-	    .slots_count = slots_total(c),
+	    .slots_count = layout_slots_total(c),
 	    .slot_clients = c->slot_clients,
 	    .addresses = addresses,
 	    .paced = c->plan.paced,
@@ -363,10 +147,11 @@ sequencers_open(struct cluster *c, const struct cluster_config *config,
 	uint32_t count = c->options->sequencers;
 	c->sequencers = count > 0 ? calloc(count, sizeof(*c->sequencers)) : NULL;
 	for (uint32_t i = 0; i < count; i++) {
-		struct endpoint_config endpoint = node_endpoint(c, sequencer_node(c, i), addresses);
-		endpoint.queue = fabric_queue(c->fabric, sequencer_port(c, i), 0);
-		endpoint.group = &group_address;
-		uint32_t node = sequencer_node(c, i);
+		struct endpoint_config endpoint =
+		    node_endpoint(c, layout_sequencer_node(c, i), addresses);
+		endpoint.queue = fabric_queue(c->fabric, layout_sequencer_port(c, i), 0);
+		endpoint.group = &layout_group_address;
+		uint32_t node = layout_sequencer_node(c, i);
 		struct crypto_config crypto = {0};
 		if (sequencers_keyed(c) > 0)
 			crypto = node_crypto(c, node, &pairs[node], public_keys);
@@ -403,7 +188,7 @@ guests_add(struct cluster *c, const struct cluster_config *config, const struct 
 	struct crypto_config replicas[LIMIT_REPLICAS];
 	struct endpoint_config endpoint = node_endpoint(c, c->nodes_count, addresses);
 	const struct guests_config guests = {c, &endpoint, replicas, pairs};
-	struct loop *loop = &c->loops[node_lcore(c, c->replicas_count)];
+	struct loop *loop = &c->loops[layout_node_lcore(c, c->replicas_count)];
 	endpoint.queue = fabric_queue(c->fabric, c->nodes_count, 0);
 	for (uint32_t i = 0; i < c->replicas_count; i++)
 		replicas[i] = node_crypto(c, i, &pairs[i], public_keys);
@@ -427,6 +212,12 @@ timestamps_resume(struct cluster *c)
 	c->plan.protocol.timestamp_first = timestamps_next(first, nonce_draw());
 }
 
+static bool
+restarts(const struct options *options)
+{
+	return net_scenario_count(options->scenario, NET_RESTART) > 0;
+}
+
 static struct listen *
 listen_of(const struct cluster *c, const struct cluster_config *config, uint32_t node)
 {
@@ -442,8 +233,8 @@ nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
 	uint8_t public_keys[ADDRESSES_MAX][CRYPTO_PUBLIC_SIZE];
 	const uint8_t(*publics)[CRYPTO_PUBLIC_SIZE] =
 	    (const uint8_t(*)[CRYPTO_PUBLIC_SIZE])public_keys;
-	addresses_make(c, addresses);
-	if (!network_open(c, addresses, error))
+	layout_addresses(c, addresses);
+	if (!layout_network_open(c, config->clock, addresses, error))
 		return false;
 	if (!keys_make(c, pairs, public_keys, error))
 		return false;
@@ -483,7 +274,7 @@ nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
 			    .begin_ns = &c->control.first_ns,
 			    .log_type = log_type,
 			},
-		    .spare = c->options->restart_ns > 0 && !kept,
+		    .spare = restarts(c->options) && !kept,
 		    .workload = c->nodes[i].workload,
 		    .listen = listen_of(c, config, i),
 		    .pillars = spread ? &c->pillars[i * c->plan.pillars_count] : NULL,
@@ -494,7 +285,7 @@ nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
 		memcpy(&node.id_seed, pairs[i].secret, sizeof(node.id_seed));
 		memcpy(&node.id_seed_spare, pairs[i].secret + sizeof(node.id_seed),
 		    sizeof(node.id_seed_spare));
-		c->nodes[i].lcore = node_lcore(c, i);
+		c->nodes[i].lcore = layout_node_lcore(c, i);
 		owner_attach(c, &c->nodes[i]);
 		opened = node_open(&c->nodes[i], &node, error);
 		crypto_erase(&crypto, sizeof(crypto));
@@ -541,7 +332,7 @@ plan_set(struct cluster *c, const struct cluster_config *config)
 	    .protocol_index = config->protocol_index,
 	    .client_nodes_count = (uint16_t)(c->clients_count + c->guests_count),
 	    .service = options_service(c->options),
-	    .slots_total = slots_total(c),
+	    .slots_total = layout_slots_total(c),
 	    .slots_stride = c->guests_count > 0 ? c->options->clients : 0,
 	};
 	for (uint32_t i = c->replicas_count; i < c->nodes_count; i++) {
@@ -573,7 +364,7 @@ memory_set(struct cluster *c, const struct cluster_config *config)
 	memory_plan_add(&c->memory,
 	    (struct memory_term){"signature tables", "the generator's and each node's key's", 1,
 		key_tables_memory(c->nodes_count)});
-	if (c->options->restart_ns > 0 || c->options->power_cut_ns > 0) {
+	if (restarts(c->options) || c->options->power_cut_ns > 0) {
 		memory_plan_add(
 		    &c->memory, (struct memory_term){"spare replicas",
 				    "one for each that may start anew", c->replicas_count, size});
@@ -628,32 +419,42 @@ cluster_parts_open(struct cluster *c, const struct cluster_config *config, uint3
 static bool
 loops_open(struct cluster *c, const struct cluster_config *config)
 {
-	if (!cluster_parts_open(c, config, slots_total(c)))
+	if (!cluster_parts_open(c, config, layout_slots_total(c)))
 		return false;
 	uint32_t per_node = (c->options->clients + c->clients_count - 1) / c->clients_count;
-	for (uint32_t i = 0; i < slots_total(c); i++)
+	for (uint32_t i = 0; i < layout_slots_total(c); i++)
 		c->slot_clients[i] = (uint16_t)(i / per_node);
 	return true;
 }
 
-static uint64_t
-recorder_time(void *context)
+/* Replica 0; where some crash, the last one that is not named, for the first ones lead first. */
+static uint32_t
+observed_replica(const struct cluster *c)
 {
-	return clock_ns(context, rte_rdtsc());
+	const struct net_scenario *s = c->options->scenario;
+	if (net_scenario_count(s, NET_CRASH) == 0)
+		return 0;
+	for (uint32_t replica = c->replicas_count - 1u; replica > 0; replica--) {
+		uint32_t region = NET_REGION_FIRST + net_scenario_region(s, replica, 0);
+		bool named = false;
+		for (uint32_t i = 0; i < s->count; i++) {
+			const struct net_command *k = &s->events[i].command;
+			named |= k->verb == NET_CRASH && (k->from == replica || k->from == region);
+		}
+		if (!named)
+			return replica;
+	}
+	return 0;
 }
 
-/*
- * --history: each client node's workload is watched, and the order of one replica:
- * replica 0, or the last one where the leader is to be killed, which replica 0 is at
- * first.
- */
+/* --history: each client node's workload is watched, and the order of one replica. */
 static bool
 recorders_open(struct cluster *c, const struct cluster_config *config)
 {
 	c->observed = UINT32_MAX;
 	if (c->options->history == NULL)
 		return true;
-	c->observed = c->options->kill_leader_ns > 0 ? c->replicas_count - 1u : 0;
+	c->observed = observed_replica(c);
 	c->log = recorder_log_open(&c->plan.executor.scope, c->options->clients);
 	if (c->log == NULL)
 		return false;
@@ -662,7 +463,7 @@ recorders_open(struct cluster *c, const struct cluster_config *config)
 	for (uint32_t i = 0; i < c->clients_count; i++) {
 		struct node *node = &c->nodes[c->replicas_count + i];
 		c->recorders[i] =
-		    recorder_open(node->workload, recorder_time, (void *)(uintptr_t)config->clock);
+		    recorder_open(node->workload, layout_time_ns, (void *)(uintptr_t)config->clock);
 		if (c->recorders[i] == NULL)
 			return false;
 		node->workload = recorder_workload(c->recorders[i]);
@@ -680,8 +481,24 @@ drain_ns(const struct options *options)
 	enum { TIMEOUTS = 4 };
 	uint64_t asked_ns = options->retry_ns << CLIENT_DOUBLINGS_MAX;
 	uint64_t noticed_ns = TIMEOUTS * options->view_timeout_ns;
-	bool fault = options->kill_leader_ns > 0 || options->power_cut_ns > 0;
+	bool fault =
+	    options->network != NULL || options->kill_leader_ns > 0 || options->power_cut_ns > 0;
 	return CONTROL_DRAIN_NS + asked_ns + (fault ? noticed_ns : 0);
+}
+
+/* Of a replica, during the measurement; 0: there is none. */
+static uint64_t
+first_crash_ns(const struct net_scenario *s)
+{
+	for (uint32_t i = 0; s != NULL && i < s->count; i++) {
+		uint32_t target = s->events[i].command.from;
+		bool replica = target < s->names.count
+				   ? net_names_role(&s->names, target) == NET_ROLE_REPLICA
+				   : target != NET_CLIENTS;
+		if (s->events[i].command.verb == NET_CRASH && s->events[i].at_ns > 0 && replica)
+			return s->events[i].at_ns;
+	}
+	return 0;
 }
 
 static struct crash_config
@@ -693,12 +510,11 @@ crash_config(struct cluster *c)
 	    .nodes = c->nodes,
 	    .replicas_count = c->replicas_count,
 	    .nodes_count = c->nodes_count,
-	    .kill_ns = power_ns > 0 ? power_ns : c->options->kill_leader_ns,
+	    .kill_ns = power_ns > 0 ? power_ns : first_crash_ns(c->options->scenario),
 	    .disks = c->options->data != NULL ? c->disks : NULL,
 	    .all = power_ns > 0,
 	    .sequencers = c->sequencers,
 	    .sequencers_count = c->options->sequencers,
-	    .restart_ns = c->options->restart_ns,
 	    .behind_max = (uint64_t)p->checkpoint_interval * p->instances_count,
 	};
 }
@@ -751,7 +567,14 @@ nodes_place(struct cluster *c, char *error)
 		    c->helpers_count, c->lcores_count);
 		return false;
 	}
-	lcores_divide(c);
+	layout_divide(c);
+	uint32_t sites = net_scenario_client_sites(c->options->scenario);
+	if (c->clients_count < sites) {
+		snprintf(error, ERROR_SIZE, "--network places clients in %u regions: give %s %u",
+		    sites, options_service(c->options) ? "--front-ends" : "--clients a multiple of",
+		    sites);
+		return false;
+	}
 	if (c->clients_count >= c->options->front_ends)
 		return true;
 	snprintf(error, ERROR_SIZE,
@@ -759,6 +582,35 @@ nodes_place(struct cluster *c, char *error)
 	    "lcores with -l",
 	    c->options->front_ends);
 	return false;
+}
+
+static bool
+control_open(struct cluster *c, const struct cluster_config *config)
+{
+	struct control_config control = {
+	    .nodes = c->nodes,
+	    .nodes_count = c->nodes_count,
+	    .loops = c->loops,
+	    .loops_count = c->lcores_count,
+	    .warm_ns = c->options->warm_ns,
+	    .measure_ns = c->options->seconds_ns,
+	    .drain_ns = drain_ns(c->options),
+	    .crash = crash_config(c),
+	    .pool = c->pool,
+	    .load = c->options->app == APP_KV && config->listen == NULL,
+	    .listen = config->listen,
+	    .quiet = c->options->quiet,
+	    .clock = config->clock,
+	    .stop = &c->stop,
+	};
+	control_init(&c->control, &control);
+	loop_add(&c->loops[0], control_poll, &c->control);
+	const struct events_config events = {
+	    .model = layout_model(c),
+	    .transit = fabric_transit(c->fabric),
+	    .crash = &c->control.crash,
+	};
+	return events.model.scenario == NULL || events_open(&c->control.events, &events);
 }
 
 bool
@@ -796,24 +648,10 @@ cluster_open(struct cluster *c, const struct cluster_config *config, char *error
 	}
 	if (!nodes_open(c, config, error) || (c->options->data != NULL && !disks_ready(c, error)))
 		return false;
-	struct control_config control = {
-	    .nodes = c->nodes,
-	    .nodes_count = c->nodes_count,
-	    .loops = c->loops,
-	    .loops_count = c->lcores_count,
-	    .warm_ns = c->options->warm_ns,
-	    .measure_ns = c->options->seconds_ns,
-	    .drain_ns = drain_ns(c->options),
-	    .crash = crash_config(c),
-	    .pool = c->pool,
-	    .load = c->options->app == APP_KV && config->listen == NULL,
-	    .listen = config->listen,
-	    .quiet = c->options->quiet,
-	    .clock = config->clock,
-	    .stop = &c->stop,
-	};
-	control_init(&c->control, &control);
-	loop_add(&c->loops[0], control_poll, &c->control);
+	if (!control_open(c, config)) {
+		snprintf(error, ERROR_SIZE, "not enough memory for the scenario");
+		return false;
+	}
 	for (uint32_t i = 0; config->listen != NULL && i < c->clients_count; i++)
 		listen_waits(&config->listen[i], c, c->nodes[c->replicas_count + i].lcore);
 	return true;
@@ -847,6 +685,7 @@ cluster_close(struct cluster *c)
 	c->gateway = NULL;
 	helpers_close(c->helpers);
 	c->helpers = NULL;
+	events_close(&c->control.events);
 	fabric_close(c->fabric);
 	c->fabric = NULL;
 	free(c->nodes);

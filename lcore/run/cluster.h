@@ -72,8 +72,8 @@ struct cluster {
 	struct control control;
 	struct data data; /* with --data */
 	struct disk *disks[LIMIT_REPLICAS];
-	pthread_t loader; /* loads the replica of --restart-at from its disk */
-	bool loading;	  /* that thread has been started */
+	pthread_t loaders[LIMIT_REPLICAS]; /* each loads a restarted replica from its disk */
+	bool loading[LIMIT_REPLICAS];	   /* that thread has been started */
 };
 
 /*

@@ -221,10 +221,14 @@ crash_follow(struct control *c, uint64_t now_ns)
 {
 	char line[CRASH_LINE_SIZE];
 	struct client_counters totals;
-	if (!crash_due(&c->crash, now_ns))
+	bool event = events_due(&c->events, now_ns - c->crash.begin_ns);
+	if (!event && !crash_due(&c->crash, now_ns))
 		return;
 	control_totals(c, &totals);
-	crash_poll(&c->crash, now_ns, totals.measured, line);
+	if (event)
+		events_step(&c->events, now_ns, totals.measured, line);
+	else
+		crash_poll(&c->crash, now_ns, totals.measured, line);
 	if (line[0] == '\0' || c->config.quiet)
 		return;
 	printf("%6.1f s  %-5s  %s\n", (double)(now_ns - c->first_ns) / 1e9, "fault", line);

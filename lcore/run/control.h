@@ -16,6 +16,7 @@
 #include "lcore/host/machine.h"
 #include "lcore/node/node.h"
 #include "lcore/run/crash.h"
+#include "lcore/run/events.h"
 #include "lcore/run/meter.h"
 #include "lcore/runtime/loop.h"
 
@@ -101,6 +102,7 @@ struct control {
 	struct machine_load load_first; /* of the lcores' CPUs, at the same moments */
 	struct machine_load load_last;
 	struct crash crash;
+	struct events events;
 	struct timeline timeline; /* of the measurement; a service has none */
 };
 

@@ -11,7 +11,6 @@ enum { ACT_NS = 1000 * 1000 };
 void
 crash_init(struct crash *c, const struct crash_config *config)
 {
-	check(config->kill_ns > 0 || config->restart_ns == 0);
 	*c = (struct crash){.config = *config};
 }
 
@@ -86,10 +85,10 @@ replicas_return(struct crash *c, uint64_t now_ns)
 	c->state = CRASH_RESTARTED;
 }
 
-/* The leader of instance 0 in that view. During an election any replica will do. */
-static uint16_t
-leader_of(const struct crash *c, uint64_t view)
+uint16_t
+crash_leader(const struct crash *c)
 {
+	uint64_t view = view_common(c);
 	uint32_t count = c->config.replicas_count;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct node *node = &c->config.nodes[i];
@@ -103,31 +102,72 @@ leader_of(const struct crash *c, uint64_t view)
 	return (uint16_t)(view % count);
 }
 
-static void
-victim_kill(struct crash *c, uint64_t now_ns, uint64_t answers)
+bool
+crash_starting(const struct crash *c)
 {
-	double seconds = (double)(now_ns - c->begin_ns) / 1e9;
-	c->view_before = view_common(c);
-	c->victim = leader_of(c, c->view_before);
-	c->killed_ns = now_ns;
-	for (uint32_t i = c->config.replicas_count; i < c->config.nodes_count; i++)
-		node_watch(&c->config.nodes[i], now_ns);
-	recovery_begin(&c->recovery, now_ns, answers, (double)answers / seconds);
-	if (c->config.all)
-		power_cut(c);
-	else if (c->config.disks != NULL)
-		disk_cut(c->config.disks[c->victim]);
-	node_life_set(&c->config.nodes[c->victim], NODE_KILLED);
-	c->state = CRASH_KILLED;
+	for (uint32_t i = 0; i < c->config.replicas_count; i++) {
+		enum node_life life = node_life(&c->config.nodes[i]);
+		if (life != NODE_RUNS && life != NODE_KILLED)
+			return true;
+	}
+	return false;
 }
 
 static void
-victim_restart(struct crash *c, uint64_t now_ns)
+outage_watch(struct crash *c, uint16_t victim, struct crash_moment moment)
 {
-	node_life_set(
-	    &c->config.nodes[c->victim], c->config.disks != NULL ? NODE_RETURNS : NODE_RESTARTS);
-	c->restarted_ns = now_ns;
-	c->state = CRASH_RESTARTED;
+	double seconds = (double)(moment.now_ns - c->begin_ns) / 1e9;
+	c->view_before = view_common(c);
+	c->victim = victim;
+	c->led = victim == crash_leader(c);
+	c->killed_ns = moment.now_ns;
+	for (uint32_t i = c->config.replicas_count; i < c->config.nodes_count; i++)
+		node_watch(&c->config.nodes[i], moment.now_ns);
+	recovery_begin(
+	    &c->recovery, moment.now_ns, moment.answers, (double)moment.answers / seconds);
+	c->state = CRASH_KILLED;
+}
+
+void
+crash_kill(
+    struct crash *c, uint16_t replica, struct crash_moment moment, char line[CRASH_LINE_SIZE])
+{
+	if (!lives(c, replica))
+		return;
+	if (c->state == CRASH_WAITING && moment.now_ns != 0)
+		outage_watch(c, replica, moment);
+	if (replica == crash_leader(c))
+		snprintf(line, CRASH_LINE_SIZE, "replica %u, primary of view %lu, is killed",
+		    replica, view_common(c));
+	else
+		snprintf(line, CRASH_LINE_SIZE, "replica %u is killed", replica);
+	if (c->config.disks != NULL)
+		disk_cut(c->config.disks[replica]);
+	node_life_set(&c->config.nodes[replica], NODE_KILLED);
+}
+
+bool
+crash_restart(
+    struct crash *c, uint16_t replica, struct crash_moment moment, char line[CRASH_LINE_SIZE])
+{
+	bool kept = c->config.disks != NULL;
+	if (node_life(&c->config.nodes[replica]) != NODE_KILLED)
+		return true;
+	if ((c->restarted >> replica & 1) != 0) {
+		snprintf(line, CRASH_LINE_SIZE, "replica %u stays down: it restarts once in a run",
+		    replica);
+		return false;
+	}
+	c->restarted |= 1ull << replica;
+	node_life_set(&c->config.nodes[replica], kept ? NODE_RETURNS : NODE_RESTARTS);
+	if (c->state == CRASH_KILLED && replica == c->victim) {
+		c->restarted_ns = moment.now_ns;
+		c->state = CRASH_RESTARTED;
+	}
+	snprintf(line, CRASH_LINE_SIZE,
+	    kept ? "replica %u starts from its disk" : "replica %u starts anew without memory",
+	    replica);
+	return true;
 }
 
 /* Is the replica within reach of the furthest, and its state whole? */
@@ -162,22 +202,6 @@ victims_caught_up(struct crash *c)
 	return all;
 }
 
-/* While one is dead. */
-static void
-killed_poll(struct crash *c, uint64_t now_ns, char line[CRASH_LINE_SIZE])
-{
-	if (c->config.all) {
-		replicas_return(c, now_ns);
-		snprintf(line, CRASH_LINE_SIZE, "the replicas start from their disks");
-	} else if (c->config.restart_ns != 0 && now_ns - c->begin_ns >= c->config.restart_ns) {
-		victim_restart(c, now_ns);
-		snprintf(line, CRASH_LINE_SIZE,
-		    c->config.disks != NULL ? "replica %u starts from its disk"
-					    : "replica %u starts anew without memory",
-		    c->victim);
-	}
-}
-
 void
 crash_poll(struct crash *c, uint64_t now_ns, uint64_t answers, char line[CRASH_LINE_SIZE])
 {
@@ -190,18 +214,17 @@ crash_poll(struct crash *c, uint64_t now_ns, uint64_t answers, char line[CRASH_L
 		recovery_sample(&c->recovery, now_ns, answers);
 	switch (c->state) {
 	case CRASH_WAITING:
-		if (since_ns < c->config.kill_ns)
+		if (!c->config.all || since_ns < c->config.kill_ns)
 			return;
-		victim_kill(c, now_ns, answers);
-		if (c->config.all)
-			snprintf(line, CRASH_LINE_SIZE, "the power of all replicas is cut");
-		else
-			snprintf(line, CRASH_LINE_SIZE,
-			    "replica %u, primary of view %lu, is killed", c->victim,
-			    c->view_before);
+		outage_watch(c, crash_leader(c), (struct crash_moment){now_ns, answers});
+		power_cut(c);
+		snprintf(line, CRASH_LINE_SIZE, "the power of all replicas is cut");
 		return;
 	case CRASH_KILLED:
-		killed_poll(c, now_ns, line);
+		if (!c->config.all)
+			return;
+		replicas_return(c, now_ns);
+		snprintf(line, CRASH_LINE_SIZE, "the replicas start from their disks");
 		return;
 	case CRASH_RESTARTED:
 		if (!victims_caught_up(c))

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * --kill-leader-at and --restart-at: stops the replica that leads at that time,
- * starts it anew without its memory, and finds out what that did to the service. With --data it
- * loses its power, and comes back with what its disk has; --power-cut-at: so do all at once.
+ * Stops replicas and starts them anew without their memory, as events.h asks, and finds out what
+ * the first crash of the measurement did to the service. With --data a replica loses its power, and
+ * comes back with what its disk has; --power-cut-at: so do all at once.
  * The control's: it is asked in each of its rounds and acts once a millisecond;
  * it reads single words of other lcores, and tells the replica's node what to do
  * by one word (node.h). The main lcore.
@@ -18,10 +18,9 @@ struct crash_config {
 	struct node *nodes; /* replicas first */
 	uint32_t replicas_count;
 	uint32_t nodes_count;
-	uint64_t kill_ns;		   /* after the measured phase began; 0: never */
-	uint64_t restart_ns;		   /* likewise */
-	struct disk **disks;		   /* of all replicas; NULL: they have none */
-	bool all;			   /* at kill_ns the power of all is cut */
+	uint64_t kill_ns;    /* of the first crash, after the measured phase began; 0: never */
+	struct disk **disks; /* of all replicas; NULL: they have none */
+	bool all;	     /* at kill_ns the power of all is cut */
 	struct sequencer_node *sequencers; /* whose power is cut, too, where it is all */
 	uint32_t sequencers_count;
 	uint64_t behind_max; /* positions: who is no further behind has caught up */
@@ -40,6 +39,8 @@ struct crash {
 	uint64_t next_ns;     /* acts no earlier */
 	uint64_t begin_ns;    /* of the measured phase */
 	uint16_t victim;      /* unless it is all */
+	bool led;	      /* the victim was the leader */
+	uint64_t restarted;   /* mask of the replicas that have been restarted */
 	uint64_t view_before; /* of most replicas when it was killed */
 	uint64_t view_after;  /* at the end */
 	uint64_t killed_ns;   /* times of the clock; 0: it has not happened */
@@ -51,6 +52,11 @@ struct crash {
 };
 
 enum { CRASH_LINE_SIZE = 128 };
+
+struct crash_moment {
+	uint64_t now_ns;  /* 0: before the run */
+	uint64_t answers; /* since measuring began */
+};
 
 void crash_init(struct crash *c, const struct crash_config *config);
 
@@ -66,6 +72,20 @@ crash_due(const struct crash *c, uint64_t now_ns)
 
 /* While measuring; `answers` since it began. `line`: what has just happened, for people. */
 void crash_poll(struct crash *c, uint64_t now_ns, uint64_t answers, char line[CRASH_LINE_SIZE]);
+
+/* The leader of instance 0 in the view of most replicas. During an election any replica will do. */
+uint16_t crash_leader(const struct crash *c);
+
+/* Is a replica starting? None may be killed or restarted meanwhile. */
+bool crash_starting(const struct crash *c);
+
+/* Stops a replica, if it runs. */
+void crash_kill(
+    struct crash *c, uint16_t replica, struct crash_moment moment, char line[CRASH_LINE_SIZE]);
+
+/* Starts a replica, if it was killed. False: it stays down, for each has only one spare life. */
+bool crash_restart(
+    struct crash *c, uint16_t replica, struct crash_moment moment, char line[CRASH_LINE_SIZE]);
 
 /* When the loops have ended: joins what the client nodes saw, up to end_ns. */
 void crash_end(struct crash *c, uint64_t end_ns);

@@ -37,7 +37,8 @@ wait_idle(void *self, uint64_t now_ns)
 {
 	const struct listen *l = self;
 	const struct cluster *c = l->cluster;
-	bool alone = c->process == NULL && c->lcores_count == 1;
+	/* Frames that a modelled network delays wake nobody either. */
+	bool alone = c->process == NULL && c->lcores_count == 1 && c->options->network == NULL;
 	uint64_t deadline_ns = nodes_deadline(l->loop);
 	uint64_t longest_us = c->control.config.crash.kill_ns > 0 ? CRASH_US : LONGEST_US;
 	if (!TAILQ_EMPTY(&l->parked) || l->starved_ns != 0 || l->throttle.level > 0)

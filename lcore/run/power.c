@@ -66,19 +66,22 @@ void
 power_return(struct node *node)
 {
 	struct cluster *c = node->cluster;
+	bool *loading = &c->loading[node->index];
 	if (c->options->power_cut_ns == 0) {
-		check(!c->loading);
+		check(!*loading);
 		node_life_set(node, NODE_OPENS);
-		c->loading = pthread_create(&c->loader, NULL, loader_run, node) == 0;
+		*loading = pthread_create(&c->loaders[node->index], NULL, loader_run, node) == 0;
 	}
-	if (!c->loading)
+	if (!*loading)
 		reopen(node);
 }
 
 void
 power_end(struct cluster *c)
 {
-	if (c->loading)
-		pthread_join(c->loader, NULL);
-	c->loading = false;
+	for (uint32_t i = 0; i < c->replicas_count; i++) {
+		if (c->loading[i])
+			pthread_join(c->loaders[i], NULL);
+		c->loading[i] = false;
+	}
 }

@@ -45,6 +45,13 @@ pipe_push(struct pipe *p, void *const *objects, uint32_t count)
 	return rte_ring_sp_enqueue_burst(p->ring, objects, count, NULL);
 }
 
+/* Objects that would go in now. The producer's lcore. */
+static inline uint32_t
+pipe_room(const struct pipe *p)
+{
+	return rte_ring_free_count(p->ring);
+}
+
 /* Takes up to `count` objects; returns how many came out. The consumer's lcore. */
 static inline uint32_t
 pipe_pull(struct pipe *p, void **objects, uint32_t count)

@@ -313,7 +313,76 @@ sequencers_restart(void)
 	CU_ASSERT_EQUAL(parse_script("restart r3", 10), -EINVAL);
 }
 
+static void
+bad_declarations_name_the_line(void)
+{
+	static const struct {
+		const char *text;
+		const char *message;
+	} cases[] = {
+	    {"\nregions a b c\nrtt a b 1ms\nrtt c a 1ms",
+		"faults:2: a round trip is missing; add a line such as 'rtt b c 50ms'"},
+	    {"regions", "faults:1: bad region ''; "},
+	    {"regions a a", "faults:1: the name 'a' is taken; "},
+	    {"regions r0", "faults:1: the name 'r0' is taken; "},
+	    {"regions leader", "faults:1: the name 'leader' is taken; "},
+	    {"regions a\r\nrtt a b 1ms", "faults:2: no region 'b'; "},
+	    {"regions a\nrtt a a 1", "faults:2: bad duration '1'; "},
+	    {"regions a\nplace r0", "faults:2: a region's name is missing"},
+	    {"regions a\nplace r0 a a", "faults:2: 'a' is too much; "},
+	    {"regions a\nplace * a", "faults:2: '*' cannot be placed; "},
+	    {"at 1 regions a", "faults:1: 'regions' holds for the whole run; "},
+	    {"preset moon", "faults:1: no preset 'moon'; "},
+	    {"preset rack\npreset world", "faults:2: there are regions already; "},
+	    {"preset world\n\tjiter 1ms", "faults:2: unknown command 'jiter'; "},
+	    {"at 2 crash r0\nat 1 restart r0", "faults:2: nothing has crashed by then; "},
+	};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		CU_ASSERT_EQUAL(parse_script(cases[i].text, strlen(cases[i].text)), -EINVAL);
+		bool right = strncmp(error.text, cases[i].message, strlen(cases[i].message)) == 0;
+		if (!right)
+			printf("%zu: %s\n", i, error.text);
+		CU_ASSERT(right);
+		CU_ASSERT_EQUAL(script.regions.count, 0);
+	}
+}
+
+/* Only the regions that have nodes count. */
+static void
+presets_have_round_trips(void)
+{
+	static const struct {
+		const char *name;
+		uint32_t replicas;
+		uint64_t round_trip_us;
+	} cases[] = {{"rack", 4, 12}, {"region", 4, 2240}, {"world", 1, 700}, {"world", 3, 232400},
+	    {"world", 64, 313400}};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct net_names cluster;
+		net_names_cluster(&cluster, cases[i].replicas, 0);
+		net_scenario_init(&script, &cluster);
+		CU_ASSERT_EQUAL(net_scenario_load(&script, cases[i].name, &error), 0);
+		CU_ASSERT_EQUAL(net_scenario_round_trip_ns(&script), cases[i].round_trip_us * 1000);
+	}
+	CU_ASSERT_EQUAL(net_scenario_load(&script, "wrold", &error), -ENOENT);
+	CU_ASSERT_PTR_NOT_NULL(strstr(error.text, "give rack, region, world or the path"));
+}
+
+static void
+lines_are_ordered_by_time(void)
+{
+	static const char text[] = "at 2 heal\nat 1  cut r0->r1 # first\nat 2 clear\nqueue 2KiB r1";
+	CU_ASSERT_EQUAL_FATAL(parse_script(text, sizeof(text) - 1), 0);
+	CU_ASSERT_EQUAL(script.events[0].command.amount, 2048);
+	CU_ASSERT_STRING_EQUAL(script.events[1].text, "cut r0 -> r1");
+	CU_ASSERT_EQUAL(script.events[2].line, 1);
+	CU_ASSERT_EQUAL(script.events[3].line, 3);
+}
+
 static const struct unit_story stories[] = {
+    {"bad declarations name the line", bad_declarations_name_the_line},
+    {"presets have round trips", presets_have_round_trips},
+    {"lines are ordered by time", lines_are_ordered_by_time},
     {"sequencers restart", sequencers_restart},
     {"commands that are understood", understood},
     {"commands that are refused, and why", refused},

@@ -18,6 +18,7 @@ enum {
 	PORTS_MAX = 4,
 	RING_SIZE = 64,
 	BURST = 32,
+	MS = 1000 * 1000,
 };
 
 static struct rte_mempool *pool;
@@ -49,8 +50,36 @@ config_make(void)
 	    .ports = ports,
 	    .group = group,
 	    .ring_size = RING_SIZE,
-	    .seed = 1,
 	};
+}
+
+static uint64_t time_ns;
+
+static uint64_t
+time_now(void *clock)
+{
+	return *(const uint64_t *)clock;
+}
+
+/* The ports are r0, r1, r2 and client. */
+static void
+open_modelled(const char *text, uint64_t seed)
+{
+	static struct net_scenario scenario;
+	struct net_names names;
+	net_names_cluster(&names, PORTS_MAX - 1, 0);
+	net_scenario_init(&scenario, &names);
+	CU_ASSERT_EQUAL_FATAL(net_scenario_parse(&scenario, "story", text_of(text), NULL), 0);
+	config_make();
+	config.model = (struct link_model_config){&scenario, 1, seed};
+	config.delayed_max = 2 * RING_SIZE;
+	config.now_ns = time_now;
+	config.clock = &time_ns;
+	time_ns = MS;
+	fabric = fabric_open(&config);
+	CU_ASSERT_PTR_NOT_NULL_FATAL(fabric);
+	for (uint32_t i = 0; i < scenario.count; i++)
+		transit_command(fabric_transit(fabric), &scenario.events[i].command, 0);
 }
 
 static void
@@ -232,9 +261,7 @@ group_frames_are_shared(void)
 static void
 group_frames_do_not_leak(void)
 {
-	config_make();
-	config.drop = 0.3;
-	open_fabric();
+	open_modelled("loss 0.3", 1);
 	for (uint32_t i = 0; i < 20 * RING_SIZE; i++) {
 		send_one(3, frame_to(&group));
 		drain(0, 0);
@@ -279,13 +306,10 @@ full_rings_are_counted(void)
 }
 
 static uint64_t
-count_dropped(double drop, uint64_t seed, uint32_t frames_count)
+count_dropped(const char *loss, uint64_t seed, uint32_t frames_count)
 {
 	struct rte_ether_addr mac = mac_of(1);
-	config_make();
-	config.drop = drop;
-	config.seed = seed;
-	open_fabric();
+	open_modelled(loss, seed);
 	uint64_t arrived = 0;
 	for (uint32_t i = 0; i < frames_count; i++) {
 		send_one(0, frame_to(&mac));
@@ -301,13 +325,66 @@ count_dropped(double drop, uint64_t seed, uint32_t frames_count)
 static void
 losses_have_the_given_probability(void)
 {
-	CU_ASSERT_EQUAL(count_dropped(0, 1, 20000), 0);
-	uint64_t tenth = count_dropped(0.1, 1, 100000);
+	CU_ASSERT_EQUAL(count_dropped("loss 0", 1, 20000), 0);
+	uint64_t tenth = count_dropped("loss 0.1", 1, 100000);
 	CU_ASSERT_TRUE(tenth > 10000 - 475 && tenth < 10000 + 475);
-	CU_ASSERT_EQUAL(count_dropped(0.1, 1, 100000), tenth);
-	CU_ASSERT_NOT_EQUAL(count_dropped(0.1, 2, 100000), tenth);
-	uint64_t most = count_dropped(0.9, 1, 20000);
+	CU_ASSERT_EQUAL(count_dropped("loss 0.1", 1, 100000), tenth);
+	CU_ASSERT_NOT_EQUAL(count_dropped("loss 0.1", 2, 100000), tenth);
+	uint64_t most = count_dropped("loss 0.9", 1, 20000);
 	CU_ASSERT_TRUE(most > 18000 - 213 && most < 18000 + 213);
+}
+
+static void
+frames_take_half_a_round_trip(void)
+{
+	open_modelled("regions a b c\nrtt a b 20ms\nrtt a c 100ms\nrtt b c 1ms\n", 1);
+	send_one(0, frame_to(&group));
+	send_one(0, frame_to(&ports[0].mac));
+	CU_ASSERT_EQUAL(drain(0, 0), 1);
+	time_ns += 10 * MS - 1;
+	CU_ASSERT_EQUAL(drain(1, 0), 0);
+	time_ns++;
+	CU_ASSERT_EQUAL(drain(1, 0), 1);
+	CU_ASSERT_EQUAL(drain(2, 0), 0);
+	time_ns += 40 * MS;
+	CU_ASSERT_EQUAL(drain(2, 0), 1);
+	/* One in a heap and one in a ring are left for the close. */
+	send_one(0, frame_to(&group));
+	CU_ASSERT_EQUAL(drain(1, 0), 0);
+	close_fabric();
+}
+
+/* A frame has 106 bytes, and takes 1 ms at this rate; the queue holds ten. */
+static void
+modelled_queues_fill(void)
+{
+	open_modelled("bandwidth 848kbit r0\nqueue 1060B\n", 1);
+	for (uint32_t i = 0; i < 15; i++) {
+		send_one(0, frame_to(&ports[1].mac));
+		send_one(2, frame_to(&ports[0].mac));
+	}
+	for (uint32_t i = 0; i < 12; i++) {
+		time_ns += MS;
+		CU_ASSERT_EQUAL(drain(1, 0), i < 10);
+		CU_ASSERT_EQUAL(drain(0, 0), i < 10);
+	}
+	CU_ASSERT_EQUAL(fabric_queue_counters(fabric, 0, 0)->tx_overflow, 5);
+	CU_ASSERT_EQUAL(fabric_queue_counters(fabric, 0, 0)->rx_overflow, 5);
+	close_fabric();
+}
+
+static void
+delayed_frames_are_bounded(void)
+{
+	open_modelled("delay 1ms\nduplicate 100%\n", 1);
+	for (uint32_t i = 0; i < RING_SIZE + 3; i++) {
+		send_one(0, frame_to(&ports[1].mac));
+		CU_ASSERT_EQUAL(drain(1, 0), 0);
+	}
+	time_ns += MS;
+	CU_ASSERT_EQUAL(drain(1, 0), 2 * RING_SIZE);
+	CU_ASSERT_EQUAL(fabric_queue_counters(fabric, 1, 0)->rx_full, 6);
+	close_fabric();
 }
 
 static void
@@ -450,6 +527,9 @@ static const struct unit_story stories[] = {
     {"group frames do not leak", group_frames_do_not_leak},
     {"full rings are counted", full_rings_are_counted},
     {"losses have the given probability", losses_have_the_given_probability},
+    {"frames take half a round trip", frames_take_half_a_round_trip},
+    {"modelled queues fill", modelled_queues_fill},
+    {"delayed frames are bounded", delayed_frames_are_bounded},
     {"RSS hash is the published one", rss_hash_is_the_published_one},
     {"RSS spreads flows", rss_spreads_flows},
     {"short frames go to the first queue", short_frames_go_to_the_first_queue},

@@ -339,7 +339,58 @@ orders_have_a_bound(void)
 	rig_close();
 }
 
+/* Polls once a millisecond, from `first` to before `end`; returns what came for the port. */
+static uint32_t
+take_during(uint32_t port, uint64_t first, uint64_t end)
+{
+	for (uint64_t ms = first; ms < end; ms++)
+		hub_switch_poll(&hub_switch, ms * MS);
+	return take(port, NULL);
+}
+
+static void
+regions_crashes_and_slowness(void)
+{
+	rig_open("regions x y\nrtt x y 20ms\nplace b y\nat 20ms slow a 5ms\n"
+		 "at 40ms crash b\nat 60ms restart crashed\nat 60ms heal\n");
+	put(0, PORTS, 1);
+	CU_ASSERT_EQUAL(take_during(2, 1, 2), 1);
+	CU_ASSERT_EQUAL(take_during(1, 2, 11), 0);
+	CU_ASSERT_EQUAL(take_during(1, 11, 12), 1);
+	put(0, PORTS, 2);
+	CU_ASSERT_EQUAL(take_during(1, 21, 36), 0);
+	CU_ASSERT_EQUAL(take_during(1, 36, 37), 1);
+	put(0, PORTS, 3);
+	CU_ASSERT_EQUAL(take_during(1, 41, 61), 0);
+	put(0, PORTS, 4);
+	CU_ASSERT_EQUAL(take_during(1, 61, 72), 1);
+	rig_close();
+}
+
+/* A frame takes 1 ms at this rate, and the queue holds four. */
+static void
+bandwidth_and_queues(void)
+{
+	rig_open("bandwidth 800kbit a\nqueue 400B\n");
+	for (uint8_t i = 0; i < 5; i++) {
+		put(0, PORTS, i);
+		put(1, PORTS, i);
+	}
+	hub_switch_poll(&hub_switch, MS);
+	CU_ASSERT_EQUAL(take(2, NULL), 5);
+	CU_ASSERT_EQUAL(take_during(0, 1, 4), 2);
+	CU_ASSERT_EQUAL(take_during(0, 4, 20), 2);
+	/* A frame for two ports is charged twice. */
+	CU_ASSERT_EQUAL(take(1, NULL), 2);
+	CU_ASSERT_EQUAL(take(2, NULL), 2);
+	CU_ASSERT_EQUAL(hub_switch.model.nodes[0].up.overflows, 6);
+	CU_ASSERT_EQUAL(hub_switch.model.nodes[0].down.overflows, 1);
+	rig_close();
+}
+
 static const struct unit_story stories[] = {
+    {"regions, crashes and slowness", regions_crashes_and_slowness},
+    {"bandwidth and queues", bandwidth_and_queues},
     {"unknown: to all; known: to one", floods_then_knows},
     {"groups reach all others, in order", groups_reach_all},
     {"scripts run by the clock", scripts_run_by_the_clock},

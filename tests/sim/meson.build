@@ -43,6 +43,7 @@ sim_library_sources = files(
   'sim_faults.c',
   'sim_link.c',
   'sim_modes.c',
+  'sim_network.c',
   'sim_node.c',
   'sim_service.c',
   'sim_steps.c',

@@ -24,6 +24,7 @@ struct arrival {
 	struct packet *packet;
 	uint16_t from; /* nodes */
 	uint16_t to;
+	bool received; /* with --network: it has passed the receiver's downlink */
 };
 
 struct network {

@@ -12,6 +12,7 @@
 #include "app_watch.h"
 #include "invariants.h"
 #include "mix.h"
+#include "sim_network.h"
 #include "swarm.h"
 
 enum {
@@ -255,6 +256,8 @@ arrive(struct sim *sim)
 {
 	struct arrival a = network_take(&sim->network);
 	struct sim_node *node = &sim->nodes[a.to];
+	if (sim->modelled != NULL && !sim_network_receive(sim, &a))
+		return;
 	sim_note(sim, sim->now_ns ^ a.packet->hash ^ (uint64_t)a.to << 56);
 	sim->report->delivered++;
 	uint32_t inbox_max = sim->around.inbox_max;
@@ -640,6 +643,7 @@ sim_open(struct sim *sim)
 	sim->nodes = calloc(SIM_NODES_MAX, sizeof(*sim->nodes));
 	check(sim->nodes != NULL);
 	network_init(&sim->network);
+	sim_network_open(sim);
 	schedule_init(&sim->schedule);
 	schedule_make(sim);
 	workloads_open(sim);
@@ -684,6 +688,7 @@ sim_close(struct sim *sim)
 		packet_release(sim->kept[i].arrival.packet);
 	free(sim->kept);
 	network_free(&sim->network);
+	sim_network_close(sim);
 	oracle_close(&sim->oracle);
 	schedule_free(&sim->schedule);
 	schedule_free(&sim->cued);

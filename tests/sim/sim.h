@@ -20,6 +20,7 @@
 #include <setjmp.h>
 
 #include "disk_fake.h"
+#include "engine/net/link_model.h"
 #include "engine/node/client.h"
 #include "engine/node/pillar.h"
 #include "engine/node/plan.h"
@@ -130,6 +131,7 @@ struct sim_surroundings {
 	uint64_t disk_ns;    /* the least time of a write; 0: drawn */
 	uint32_t inbox_max;  /* datagrams in a receive queue; 0: SIM_INBOX_MAX */
 	uint32_t held_max;   /* see struct protocol_config */
+	bool lossy;	     /* --network loses messages to the end */
 	bool clocks_reset;   /* a restart sets the timer clock anew */
 	bool polls_back_off; /* idle replicas poll their disks less and less often */
 	bool journal_roomy;  /* its buffers are a product's, not so small that they fill often */
@@ -349,6 +351,7 @@ struct sim {
 	int16_t twin_of[SIM_NODES_MAX]; /* node that shares the identity, or -1 */
 	uint16_t slot_clients[SIM_SLOTS_MAX];
 	struct network network;
+	struct sim_network *modelled; /* of --network; else NULL */
 	struct schedule schedule;
 	uint32_t schedule_next;		 /* the first that has not started */
 	uint32_t active[SIM_ACTIVE_MAX]; /* faults that have started and not ended */

@@ -5,6 +5,7 @@
  * that were given stay (swarm testing of the rest). See sim.h. One thread.
  */
 #include "sim.h"
+#include "sim_network.h"
 
 enum {
 	US = 1000,
@@ -254,7 +255,10 @@ load_set(struct sim *sim)
 static void
 nodes_count(struct sim *sim)
 {
-	uint32_t nodes = sim->around.client_nodes;
+	uint32_t sites = net_scenario_client_sites(sim->options.scenario);
+	uint32_t nodes = sites > 1 ? sites : sim->around.client_nodes;
+	if (!options_given(&sim->options, OPTION_CLIENTS))
+		sim->options.clients = (sim->options.clients + sites - 1) / sites * sites;
 	nodes = nodes < sim->options.clients ? nodes : sim->options.clients;
 	uint32_t per_node = (sim->options.clients + nodes - 1) / nodes;
 	sim->clients_count = (uint16_t)((sim->options.clients + per_node - 1) / per_node);
@@ -353,6 +357,12 @@ sim_sizes_draw(struct sim *sim)
 	sim->options = config->options;
 	sim->options.seed = config->seed;
 	surroundings_draw(sim, &r);
+	if (sim->options.scenario != NULL) {
+		/* The scenario names the nodes. */
+		sim->options.given |= (option_mask)1 << OPTION_REPLICAS | (option_mask)1
+									      << OPTION_SEQUENCERS;
+		sim_network_surround(sim);
+	}
 	instances_draw(sim);
 	pillars_draw(sim);
 	if (config->drawn) {
@@ -361,7 +371,8 @@ sim_sizes_draw(struct sim *sim)
 	} else {
 		sim->around.client_nodes = 2;
 	}
-	if (config->preset == PRESET_NONE && !config->drawn) { /* for the measurement */
+	if (config->preset == PRESET_NONE && !config->drawn && sim->options.scenario == NULL) {
+		/* For the measurement. */
 		sim->around.delay_min_ns = 10 * US;
 		sim->around.delay_spread_ns = 10 * US;
 		sim->around.tail = 0;

@@ -4,6 +4,7 @@
 
 #include "crypto/usig.h"
 #include "sim.h"
+#include "sim_network.h"
 
 enum { STREAM_RESET = 0xc10c, FAILING_PPM = 300000 };
 
@@ -197,6 +198,7 @@ fault_is_passed(const struct fault *f)
 void
 faults_turn(struct sim *sim)
 {
+	uint64_t command_ns = sim_network_turn(sim);
 	steps_turn(sim, fault_begin);
 	for (uint32_t i = 0; i < sim->active_count;) {
 		if (fault_is_over(sim, &sim->schedule.list[sim->active[i]]))
@@ -217,6 +219,7 @@ faults_turn(struct sim *sim)
 	       fault_is_passed(&sim->schedule.list[sim->schedule_next]))
 		sim->schedule_next++;
 	sim->fault_edge_ns = steps_edge_ns(sim);
+	sim->fault_edge_ns = command_ns < sim->fault_edge_ns ? command_ns : sim->fault_edge_ns;
 	if (sim->schedule_next < sim->schedule.count &&
 	    sim->schedule.list[sim->schedule_next].start_ns < sim->fault_edge_ns)
 		sim->fault_edge_ns = sim->schedule.list[sim->schedule_next].start_ns;

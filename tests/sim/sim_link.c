@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sim_network.h"
 #include "swarm.h"
 
 enum { TAIL_FACTOR = 20, FLIPS_MAX = 3 };
@@ -221,6 +222,27 @@ post(struct sim *sim, uint16_t from, uint16_t to, struct packet *packet, uint64_
 	    &(struct arrival){.at_ns = at_ns, .packet = packet, .from = from, .to = to});
 }
 
+/* What the active faults do to a message. */
+static void
+fate_decide(struct sim *sim, struct fate *fate, const struct sim_passage *passage, uint64_t ordinal)
+{
+	uint16_t from = passage->from;
+	uint16_t to = passage->to;
+	const struct packet *packet = passage->packet;
+	for (uint32_t i = 0; i < sim->active_count; i++) {
+		const struct fault *f = &sim->schedule.list[sim->active[i]];
+		if (f->kind == FAULT_CENSOR && (f->from >> to & 1) != 0 &&
+		    censored(sim, f, from, packet)) {
+			fate->why = "censored";
+			struck(sim, FAULT_CENSOR);
+		}
+		if (!fault_is_network(f->kind) || !concerns(f, packet))
+			continue;
+		if (between(f, from, to) || (f->kind == FAULT_PARTITION && between(f, to, from)))
+			fate_meet(sim, fate, f, from, to, ordinal);
+	}
+}
+
 void
 link_pass(struct sim *sim, uint16_t from, uint16_t to, struct packet *packet)
 {
@@ -237,22 +259,16 @@ link_pass(struct sim *sim, uint16_t from, uint16_t to, struct packet *packet)
 	uint64_t word = sim_draw(sim, (uint64_t)from << 16 | (uint64_t)to << 8 | 0xff, ordinal);
 	if (sim->explicit_only)
 		fate_explicit(sim, &fate, from, to, ordinal);
-	for (uint32_t i = 0; i < sim->active_count; i++) {
-		const struct fault *f = &sim->schedule.list[sim->active[i]];
-		if (f->kind == FAULT_CENSOR && (f->from >> to & 1) != 0 &&
-		    censored(sim, f, from, packet)) {
-			fate.why = "censored";
-			struck(sim, FAULT_CENSOR);
-		}
-		if (!fault_is_network(f->kind) || !concerns(f, packet))
-			continue;
-		if (between(f, from, to) || (f->kind == FAULT_PARTITION && between(f, to, from)))
-			fate_meet(sim, &fate, f, from, to, ordinal);
-	}
+	fate_decide(sim, &fate, &passage, ordinal);
 	const struct message_header *header = (const void *)packet->data;
 	/* What carries no proof is guarded by the link's own checksum: it is lost instead. */
 	if (fate.corrupt && header->proof == PROOF_NONE)
 		fate.why = "corrupt";
+	struct link_fate way = {.copies = 1, .due_ns = {sim->now_ns + delay(sim, word)}};
+	if (sim->modelled != NULL && fate.why == NULL)
+		way = sim_network_send(sim, from, to, packet);
+	if (way.copies == 0)
+		fate.why = "dropped";
 	if (sim->config->trace != NULL)
 		trace_message(sim, from, to, packet,
 		    fate.why != NULL	 ? fate.why
@@ -265,10 +281,14 @@ link_pass(struct sim *sim, uint16_t from, uint16_t to, struct packet *packet)
 		packet_release(packet);
 		return;
 	}
-	uint64_t at_ns = sim->now_ns + delay(sim, word) + fate.extra_ns + sim->late_ns;
+	uint64_t at_ns = way.due_ns[0] + fate.extra_ns + sim->late_ns;
 	at_ns = at_ns < fate.hold_until_ns ? fate.hold_until_ns : at_ns;
 	at_ns += passage.later_ns;
 	passage.copies += fate.duplicate;
+	if (way.copies > 1) {
+		packet->references++;
+		post(sim, from, to, packet, way.due_ns[1]);
+	}
 	for (uint32_t i = 1; i < passage.copies; i++) {
 		packet->references++;
 		post(sim, from, to, packet, at_ns + i * delay(sim, random_mix(word)));

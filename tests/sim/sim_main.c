@@ -21,6 +21,7 @@
 #include "rules.h"
 #include "shrink.h"
 #include "sim_modes.h"
+#include "sim_network.h"
 
 enum {
 	ARGUMENTS_MAX = 64,
@@ -92,6 +93,8 @@ static const char usage[] =
     "                       lives), power (of replicas with a disk), disk (that is\n"
     "                       damaged, too), all, swarm (any subset of faults, on cues, with\n"
     "                       small capacities), or swarm-lies (and liars) (all)\n"
+    "      --network NAME|FILE  rack, region, world or a scenario (docs/network-model.md)\n"
+    "                       in place of the drawn delays; the number of replicas is not drawn\n"
     "      --plot NAME      of --faults plots, this one alone: turns, former-life, stages,\n"
     "                       stages-lies, aside, divided or silent\n"
     "      --disk           replicas have a disk, as with oskr-cluster --data; crash and\n"
@@ -108,7 +111,10 @@ static const char usage[] =
     "                       --stable-leader, --tentative, --read-only, --instances,\n"
     "                       --leader-offset, --pillars, --profile, --auth,\n"
     "                       --request-auth, --reply-auth, --sequencer-auth,\n"
-    "                       --retry, --mtu\n"
+    "                       --retry, --mtu\n";
+
+/* A string of ISO C has 4095 characters at most. */
+static const char usage_runs[] =
     "\n"
     "Which runs:\n"
     "      --seed N         this seed (1)\n"
@@ -221,6 +227,7 @@ static const struct option longs[] = {
     {"leader-offset", required_argument, NULL, KEY_ENGINE},
     {"pillars", required_argument, NULL, KEY_ENGINE},
     {"retry", required_argument, NULL, KEY_ENGINE},
+    {"network", required_argument, NULL, KEY_ENGINE},
     {"mtu", required_argument, NULL, KEY_ENGINE},
     {"checkpoint-interval", required_argument, NULL, KEY_ENGINE},
     {"view-timeout", required_argument, NULL, KEY_ENGINE},
@@ -470,7 +477,7 @@ static void
 help_print(int key)
 {
 	if (key == 'h')
-		fputs(usage, stdout);
+		printf("%s%s", usage, usage_runs);
 	if (key == KEY_VERSION)
 		printf("oskr-sim %s\n", sim_program()->version);
 	if (key == KEY_RULES)
@@ -538,7 +545,8 @@ command_resolve(struct command *c)
 		engine_add(c, "-m");
 		engine_add(c, "pbft");
 	}
-	if (sim_options(&c->config, c->engine_count, c->engine, &error))
+	if (sim_options(&c->config, c->engine_count, c->engine, &error) &&
+	    sim_network_check(&c->config, &error))
 		return true;
 	fprintf(stderr, "%s\n", error.text);
 	return false;

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "sim.h"
+#include "sim_network.h"
 
 enum {
 	VIEWS_HEALED_MAX = 64, /* view changes after the horizon: far above f + 2, ... */
@@ -96,7 +97,8 @@ is_settled(const struct sim *sim)
 	const struct sim_surroundings *a = &sim->around;
 	uint64_t delay_ns =
 	    (a->delay_min_ns + a->delay_spread_ns) * (a->tail > 0 ? TAIL_DELAYS : 1);
-	if (sim->plan.protocol.view_timeout_ns < PATIENT_DELAYS * delay_ns)
+	if (sim->plan.protocol.view_timeout_ns < PATIENT_DELAYS * delay_ns ||
+	    sim_network_disturbs(sim))
 		return false;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		if (sim->schedule.list[sim->active[i]].end_ns != FAULT_NEVER)

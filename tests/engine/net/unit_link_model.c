@@ -290,7 +290,80 @@ full_port_leaves_room_for_others(void)
 	link_queue_close(&queue);
 }
 
+/* ---- scenarios ---------------------------------------------------------- */
+
+static void
+do_line(const char *line)
+{
+	struct net_command command;
+	CU_ASSERT_EQUAL_FATAL(
+	    net_command_parse(&command, &scenario, "line", text_of(line), NULL), 0);
+	do_command(command);
+}
+
+static void
+sixty_four_replicas_on_five_continents(void)
+{
+	static const uint64_t from_virginia_us[] = {300, 93000, 157000, 119000, 202000};
+	model_open(64, 2, "preset world\nplace clients virginia sydney", 1);
+	CU_ASSERT_EQUAL(model.nodes_count, 66);
+	for (uint32_t to = 1; to < 66; to++) {
+		uint64_t now_ns = (uint64_t)to * MS;
+		uint32_t region = to < 64 ? to % 5 : to == 64 ? 0 : 4;
+		/* 125 bytes take 1 us. */
+		uint64_t least_ns = now_ns + US + from_virginia_us[region] * US / 2;
+		uint64_t due_ns = link_model_send(&model, 0, to, 125, now_ns).due_ns[0];
+		CU_ASSERT(due_ns >= least_ns && due_ns <= least_ns + 200ull * US);
+		CU_ASSERT_EQUAL(link_model_receive(&model, to, 125, due_ns), due_ns + US);
+	}
+	/* Half of 313.4 ms and jitter at 1 Gbit/s, and two queues. */
+	CU_ASSERT_EQUAL(link_model_flight_size(&scenario), 19612500 + 2 * 4 * 1024 * 1024);
+}
+
+/* The leader is r1; r0, r2 and the client are in x. */
+static void
+names_stand_for_sets(void)
+{
+	model_open(3, 1, "regions x y\nrtt x y 0ms", 1);
+	uint32_t all = passing(4);
+	do_line("partition leader | *");
+	CU_ASSERT_EQUAL(passing(4), all & ~0x22f2u);
+	do_line("partition x | y r2");
+	CU_ASSERT_EQUAL(passing(4), all & 0x1248u);
+	do_line("heal");
+	do_line("cut clients -> replicas");
+	CU_ASSERT_EQUAL(passing(4), all & 0x0fffu);
+	do_line("crash y");
+	do_line("clear");
+	CU_ASSERT_EQUAL(passing(4), all & ~0x22f2u);
+	do_line("restart crashed");
+	CU_ASSERT_EQUAL(passing(4), all);
+}
+
+/* A small frame behind a large one stays behind it, even if nobody has looked for long. */
+static void
+downlink_keeps_the_order(void)
+{
+	struct link_queue queue;
+	struct link_item item;
+	static const uint32_t sizes[] = {1000, 10, 100};
+	model_open(1, 1, "bandwidth 8Mbit", 1);
+	CU_ASSERT_FATAL(link_queue_open(&queue, 1, 3));
+	for (uint32_t i = 0; i < 3; i++)
+		CU_ASSERT(link_queue_push(&queue,
+		    (struct link_item){.due_ns = 1 + i, .frame = &queue, .size = sizes[i]}));
+	for (uint64_t i = 0, due_ns = 1; i < 3; i++) {
+		due_ns += (uint64_t)sizes[i] * US;
+		CU_ASSERT(link_queue_deliver(&queue, &model, 9ull * MS, &item));
+		CU_ASSERT_EQUAL(item.due_ns, due_ns);
+	}
+	link_queue_close(&queue);
+}
+
 static const struct unit_story stories[] = {
+    {"64 replicas on five continents", sixty_four_replicas_on_five_continents},
+    {"names stand for sets", names_stand_for_sets},
+    {"the downlink keeps the order", downlink_keeps_the_order},
     {"no faults: at once, whole", without_faults_at_once},
     {"a partition splits its groups alone", partition_splits_groups_only},
     {"cuts have a direction", cuts_are_directed},

@@ -78,7 +78,7 @@ subdir('tests')
 
 # The programs land in the build folder's root.
 oskr_programs = {}
-foreach name : ['cluster', 'replica', 'client', 'switch']
+foreach name : ['cluster', 'replica', 'client', 'sequencer', 'switch']
   oskr_programs += {name: executable('oskr-' + name, 'lcore/main/oskr_' + name + '.c',
     include_directories: root_inc,
     link_with: [lib_lcore, lib_protocols, lib_engine, lib_crypto, lib_config],

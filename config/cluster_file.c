@@ -5,6 +5,7 @@
  */
 #include "config/cluster_file.h"
 
+#include "config/cluster_host.h"
 #include "config/text.h"
 #include "engine/base/check.h"
 
@@ -34,6 +35,7 @@ struct parser {
 	int multicast_line;
 	int instances_line;
 	int life_line;
+	int gateway_line; /* the last one */
 	int replica_lines[LIMIT_REPLICAS];
 	int sequencer_lines[LIMIT_SEQUENCERS];
 };
@@ -222,6 +224,13 @@ static int
 check_differ(const struct parser *parser, const struct cluster_address *address,
     const struct cluster_address *other, const char *who, int line)
 {
+	if (address->host[0] != '\0') {
+		if (strcmp(other->host, address->host) != 0 || other->port != address->port)
+			return 0;
+		return fail(parser,
+		    "same host and port as %s in line %d; give one of them another, as HOST:PORT",
+		    who, line);
+	}
 	if (memcmp(other->mac, address->mac, 6) == 0 && other->id == address->id) {
 		return fail(parser,
 		    "same address as %s in line %d; give each node a MAC%%ID of its own", who,
@@ -256,15 +265,32 @@ check_unique(const struct parser *parser, const struct cluster_address *address)
 	return result;
 }
 
-/* "replica" or "sequencer", and where it is. */
+/* "replica HOST[:PORT]", or the same of a sequencer. */
 static int
-parse_node(const struct parser *parser, const struct words *words, struct cluster_address *address)
+parse_host(const struct parser *parser, const struct words *words, struct cluster_address *address)
+{
+	const char *remedy = cluster_host_parse(words->list[1], address);
+	if (remedy != NULL)
+		return fail(parser, "bad host '%.*s'; %s", SHOW(words->list[1]), remedy);
+	if (words->count > 2) {
+		return fail(parser, "unknown word '%.*s' after the host; write '%.*s HOST[:PORT]'",
+		    SHOW(words->list[2]), SHOW(words->list[0]));
+	}
+	return check_unique(parser, address);
+}
+
+/* "replica MAC%ID ...", or the same of a sequencer. */
+static int
+parse_device(
+    const struct parser *parser, const struct words *words, struct cluster_address *address)
 {
 	struct text who = words->list[0];
 	if (words->count < 2 || words->count % 2 != 0) {
 		return fail(parser,
-		    "'%.*s' is incomplete; write '%.*s MAC%%ID [ip A.B.C.D] [port P]%s'", SHOW(who),
-		    SHOW(who), text_equal(who, "replica") ? " [local P]" : "");
+		    "'%.*s' is incomplete; write '%.*s MAC%%ID [ip A.B.C.D] [port P]%s' or '%.*s "
+		    "HOST[:PORT]'",
+		    SHOW(who), SHOW(who), text_equal(who, "replica") ? " [local P]" : "",
+		    SHOW(who));
 	}
 	int result = parse_address(parser, words->list[1], address);
 	if (result == 0 && (address->mac[0] & 1) != 0) {
@@ -289,6 +315,53 @@ parse_node(const struct parser *parser, const struct words *words, struct cluste
 				    "add 'ip A.B.C.D'");
 	}
 	return check_unique(parser, address);
+}
+
+/* "replica" or "sequencer", and where it is. */
+static int
+parse_node(const struct parser *parser, const struct words *words, struct cluster_address *address)
+{
+	struct cluster_file *file = parser->file;
+	struct text word = words->list[1];
+	uint8_t mac[6];
+	if (words->count < 2)
+		return parse_device(parser, words, address);
+	bool host = word.data[0] == '[' ||
+		    (memchr(word.data, '%', word.size) == NULL && text_parse_mac(word, mac) != 0);
+	if (file->replicas_count + file->sequencers_count > 0 && host != file->has_hosts) {
+		return fail(parser, "hosts and MAC addresses are mixed; write all members as %s",
+		    file->has_hosts ? "HOST[:PORT]" : "MAC%ID");
+	}
+	file->has_hosts = host;
+	return host ? parse_host(parser, words, address) : parse_device(parser, words, address);
+}
+
+static int
+parse_gateway(struct parser *parser, const struct words *words)
+{
+	struct cluster_file *file = parser->file;
+	struct text word = words->list[1];
+	const char *slash = words->count == 2 ? memchr(word.data, '/', word.size) : NULL;
+	size_t size = slash != NULL ? (size_t)(slash - word.data) : 0;
+	struct cluster_gateway gateway;
+	uint64_t bits;
+	if (slash == NULL || text_parse_ip((struct text){word.data, size}, &gateway.ip) != 0 ||
+	    !ip_is_host(gateway.ip) ||
+	    text_parse_count((struct text){slash + 1, word.size - size - 1}, 31, &bits) != 0 ||
+	    bits == 0)
+		return fail(parser, "bad gateway; give a router's address and its subnet's prefix "
+				    "length, as in 'gateway 192.0.2.1/24'");
+	if (file->gateways_count == CLUSTER_GATEWAYS_MAX)
+		return fail(parser, "more than %d gateways; remove some", CLUSTER_GATEWAYS_MAX);
+	gateway.mask = UINT32_MAX << (32 - bits);
+	for (uint32_t i = 0; i < file->gateways_count; i++) {
+		const struct cluster_gateway *other = &file->gateways[i];
+		if (((other->ip ^ gateway.ip) & other->mask & gateway.mask) == 0)
+			return fail(parser, "this subnet has a gateway already; remove one");
+	}
+	parser->gateway_line = parser->line;
+	file->gateways[file->gateways_count++] = gateway;
+	return 0;
 }
 
 static int
@@ -354,6 +427,8 @@ parse_directive(struct parser *parser, const struct words *words)
 		return parse_sequencer(parser, words);
 	if (text_equal(directive, "multicast"))
 		return parse_multicast(parser, words);
+	if (text_equal(directive, "gateway"))
+		return parse_gateway(parser, words);
 	if (text_equal(directive, "f")) {
 		int result = claim_line(parser, &parser->f_line, "f");
 		return result != 0 ? result
@@ -372,7 +447,7 @@ parse_directive(struct parser *parser, const struct words *words)
 	}
 	return fail(parser,
 	    "unknown word '%.*s'; a line starts with f, replica, multicast, "
-	    "sequencer, instances, life or #",
+	    "sequencer, gateway, instances, life or #",
 	    SHOW(directive));
 }
 
@@ -451,6 +526,11 @@ check_whole(struct parser *parser, struct cluster_need need)
 	check(need.replicas_base >= 1 && need.replicas_base <= LIMIT_REPLICAS);
 	if (parser->f_line == 0)
 		return fail_at(parser, last, "'f' is missing; add a line 'f 1'");
+	if (file->has_hosts && (file->has_multicast || file->gateways_count > 0)) {
+		return fail_at(parser,
+		    file->has_multicast ? parser->multicast_line : parser->gateway_line,
+		    "this line is for DPDK ports, and the members are hosts; remove it");
+	}
 	uint32_t least = need.replicas_per_fault * file->f + need.replicas_base;
 	if (least > LIMIT_REPLICAS) {
 		return fail_at(parser, parser->f_line,

@@ -3,10 +3,17 @@
  * The cluster file: who the replicas are and where, the same on every node.
  *
  *	f 1
+ *	replica a.example[:7000]
+ *	sequencer [2001:db8::1][:7000]
+ *
+ * for kernel sockets; or, for DPDK ports,
+ *
+ *	f 1
  *	replica 12:34:56:aa:aa:aa%0 [ip 192.0.2.10] [port 7000] [local 40000]
  *	...
  *	multicast 01:00:5e:00:00:01%255
  *	sequencer 12:34:56:bb:bb:00%0 [ip 192.0.2.20] [port 7000]
+ *	gateway 192.0.2.1/24
  *	instances 1
  *	life 1
  *
@@ -27,6 +34,11 @@
 /* The default of `port`. */
 enum { CLUSTER_PORT = 7000 };
 
+enum {
+	CLUSTER_HOST_SIZE = 254, /* the longest name (RFC 1035, 2.3.4) and a NUL */
+	CLUSTER_GATEWAYS_MAX = 64,
+};
+
 /* Where frames for a node, or for the whole group, go. */
 struct cluster_address {
 	uint8_t mac[6];
@@ -38,6 +50,14 @@ struct cluster_address {
 	 * 127.0.0.1. 0: they reach it at `ip` and `port`, as everybody.
 	 */
 	uint16_t local_port;
+	/* A name, or an IP address without brackets; then only `port` is set. Else empty. */
+	char host[CLUSTER_HOST_SIZE];
+};
+
+/* The router of a subnet, for nodes on DPDK ports; in host byte order. */
+struct cluster_gateway {
+	uint32_t ip;
+	uint32_t mask;
 };
 
 struct cluster_file {
@@ -46,11 +66,14 @@ struct cluster_file {
 	uint32_t instances;
 	uint32_t life; /* of the cluster, where --life does not say; 0: not given */
 	bool has_multicast;
+	bool has_hosts; /* its members are hosts, so all nodes use kernel sockets */
 	struct cluster_address replicas[LIMIT_REPLICAS];
 	uint32_t sequencers_count;
 	struct cluster_address sequencers[LIMIT_SEQUENCERS]; /* of modes that have them */
 	/* Its ip is 239.x.y.z of the MAC's last 23 bits (RFC 1112, 6.4; RFC 2365, 6). */
 	struct cluster_address multicast;
+	uint32_t gateways_count;
+	struct cluster_gateway gateways[CLUSTER_GATEWAYS_MAX]; /* of subnets that do not overlap */
 };
 
 /* The least n of the protocol at hand: replicas_per_fault * f + replicas_base. */

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 config_sources = files(
   'cluster_file.c',
+  'cluster_host.c',
   'error.c',
   'memory.c',
   'modes_json.c',

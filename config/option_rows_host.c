@@ -8,6 +8,7 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    .name = "mtu",
 	    .argument = "BYTES",
 	    .initial = "1500",
+	    .shown = "1500; on sockets 1280",
 	    .help = "bytes of an IP packet; larger messages travel in segments",
 	    .parse = option_parse_u32,
 	    .min = LIMIT_MTU_MIN,
@@ -84,7 +85,7 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    .argument = "HOW",
 	    .initial = "auto",
 	    .help = "what an lcore without work does; auto: poll if each has a CPU of its own, "
-		    "and sleep while others want that; else yield",
+		    "and sleep while others want that; else yield; on sockets sleep",
 	    CHOICE(idle),
 	    .programs = NODES,
 	    .group = GROUP_MACHINE,

@@ -269,11 +269,12 @@ struct options {
 	enum distribution distribution;
 	uint64_t seed;
 
-	uint32_t mtu;	  /* bytes */
-	const char *port; /* DPDK's name or number of it; NULL: the only one */
-	uint32_t queues;  /* of the port, each with an lcore */
-	uint32_t helpers; /* lcores that only sign and verify */
-	uint32_t ip;	  /* a client node's address, host order; 0: follows from the MAC */
+	uint32_t mtu;	      /* bytes */
+	uint32_t mtu_reserve; /* bytes of it that the port takes beyond IPv4's and UDP's headers */
+	const char *port;     /* DPDK's name or number of it; NULL: the only one */
+	uint32_t queues;      /* of the port, each with an lcore */
+	uint32_t helpers;     /* lcores that only sign and verify */
+	uint32_t ip;	      /* a client node's address, host order; 0: follows from the MAC */
 	enum cores cores;
 	enum idle idle;
 

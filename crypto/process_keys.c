@@ -93,7 +93,7 @@ sequencers_read(struct process_keys *keys, const char *prefix, uint32_t count, c
 
 bool
 process_keys_sequencers(struct process_keys *keys, const char *prefix, uint32_t count,
-    struct key_pair *own, char *error)
+    uint32_t wanted, struct key_pair *own, char *error)
 {
 	char path[PATH_SIZE];
 	if (!process_keys_replicas(keys, prefix, error) || !clients_read(keys, prefix, error) ||
@@ -101,6 +101,8 @@ process_keys_sequencers(struct process_keys *keys, const char *prefix, uint32_t 
 		return false;
 	for (uint32_t k = 0; k < count; k++) {
 		uint32_t node = (uint32_t)keys->replicas_count + keys->clients_count + k;
+		if ((wanted >> k & 1) == 0)
+			continue;
 		if (!path_write(path, prefix, "sequencer-", k, "pem", error) ||
 		    keys_load_secret(path, &own[k], error) != 0 ||
 		    keys_match(path, &own[k], keys->public_keys[node], error) != 0)

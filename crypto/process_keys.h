@@ -40,11 +40,11 @@ bool process_keys_load(struct process_keys *keys, const struct options *options,
 bool process_keys_replicas(struct process_keys *keys, const char *prefix, char *error);
 
 /*
- * Those of all nodes beside `prefix`, for a process that runs `count` sequencers; their private
- * keys go to `own`, which the caller erases. keys->replicas_count is set. False as above.
+ * Those of all nodes beside `prefix`, with `count` sequencers; the private keys of those in the
+ * mask `wanted` go to `own`, which the caller erases. keys->replicas_count is set. False as above.
  */
 bool process_keys_sequencers(struct process_keys *keys, const char *prefix, uint32_t count,
-    struct key_pair *own, char *error);
+    uint32_t wanted, struct key_pair *own, char *error);
 
 /* The cluster's number of these nodes in this life. Pure. */
 uint32_t process_keys_cluster(

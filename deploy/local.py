@@ -35,7 +35,7 @@ ASK_END_S = 0.3  # before the end of measuring the client is asked for the last 
 CLIENT_GRACE_S = 120  # that the client may take beyond what it measures
 DEFAULT_SECONDS = 5
 ALL = -1  # replicas, in place of the number of one
-SEQUENCERS = 2  # inside oskr-switch, in modes that have any
+SEQUENCERS = 2  # in modes that have any
 
 
 class RehearsalFailed(Exception):
@@ -111,6 +111,7 @@ class Rehearsal:
     def out_clear(self):
         """What a former rehearsal left there is not taken for this one's."""
         names = [node.name for node in self.replicas + [self.client_node]] + ["switch"]
+        names += [f"s{index}" for index in range(SEQUENCERS)]
         for path in self.out.iterdir():
             if path.name.split(".")[0] in names and path.suffix in (".log", ".json"):
                 path.unlink()
@@ -120,11 +121,16 @@ class Rehearsal:
 
     def files_make(self):
         lines = [f"f {self.options.f}"]
-        lines += [f"replica {node.mac}%0" for node in self.replicas]
+        count = len(self.replicas)
+        places = [f"{node.mac}%0" for node in self.replicas]
+        places += [f"02:6f:73:00:02:{i + 1:02x}%0" for i in range(SEQUENCERS)]
+        if self.options.network == "sockets":
+            places = self.network.addresses(len(places))
+        lines += [f"replica {place}" for place in places[:count]]
         if self.options.multicast:
             lines.append("multicast 01:00:5e:00:00:01%255")
         if "sequenced" in self.options.protocol.flags:
-            lines += [f"sequencer 02:6f:73:00:02:{i + 1:02x}%0" for i in range(SEQUENCERS)]
+            lines += [f"sequencer {place}" for place in places[count:]]
         self.cluster.write_text("\n".join(lines) + "\n", encoding="utf-8")
         self.keys_make()
 
@@ -194,6 +200,12 @@ class Rehearsal:
         self.switch = Process("switch", words, self.out / "switch.log")
         self.processes["switch"] = self.switch
         self.wait_ready("switch")
+
+    def sequencer_start(self, index):
+        node = local_net.Node(f"s{index}", "")
+        self.start(node, [self.program("oskr-sequencer"), *self.eal(node.name), "--", "-m",
+                          self.options.mode, "-c", str(self.cluster), "-i", str(index),
+                          *self.options.stamps, *self.options.proofs])
 
     def wait_ready(self, name):
         process = self.processes[name]
@@ -308,6 +320,9 @@ class Rehearsal:
         self.network.open(nodes)
         if self.network.has_switch:
             self.switch_start()
+        elif "sequenced" in self.options.protocol.flags:
+            for index in range(SEQUENCERS):
+                self.sequencer_start(index)
         for index in range(len(self.replicas)):
             self.replica_start(index)
         for node in self.replicas:
@@ -436,10 +451,12 @@ def number_of(least, most):
 def options_parser():
     parser = OptionParser(
         prog="local.sh", allow_abbrev=False,
-        usage="deploy/local.sh memif|netns|tap|xdp -m MODE [OPTION...] [-- CLIENT'S OPTIONS]",
+        usage="deploy/local.sh sockets|memif|netns|tap|xdp -m MODE [OPTION...] "
+              "[-- CLIENT'S OPTIONS]",
         description="Rehearses a cluster on this machine: each replica and the client in a "
                     "process of its own; right answers and a clean end, or exit status 1.",
-        epilog="Networks: memif (shared memory and oskr-switch, any user), netns (a network "
+        epilog="Networks: sockets (UDP on the loopback interface, any user), "
+               "memif (shared memory and oskr-switch, any user), netns (a network "
                "namespace each, veth, a bridge; root), tap (TAP devices and a bridge; root), "
                "xdp (as netns, with AF_XDP in place of af_packet; root). "
                "Exit status: 0 all answers right, all ended cleanly; 1 not so; 2 a bad option, "
@@ -532,8 +549,10 @@ def options_read(words):
     options.events = sorted(options.kill + options.restart)
     if network.needs_root and os.geteuid() != 0:
         parser.error(f"{options.network} needs root; memif does not")
-    if "sequenced" in options.protocol.flags and not network.has_switch:
-        parser.error(f"mode {options.mode} has its sequencers in oskr-switch: take memif")
+    if "sequenced" in options.protocol.flags and options.network not in ("memif", "sockets"):
+        parser.error(f"mode {options.mode} has sequencers: take memif or sockets")
+    if options.multicast and options.network == "sockets":
+        parser.error("--multicast is for DPDK ports: take another network than sockets")
     if (options.script or options.fault) and not network.has_switch:
         parser.error(f"--script and --fault need oskr-switch: take memif, not {options.network}")
     if options.script and not options.script.is_file():

@@ -10,6 +10,7 @@ Each network has
     close()             removes all that open() and attach() made, and nothing else
 """
 import os
+import socket
 import subprocess
 from dataclasses import dataclass
 
@@ -58,6 +59,25 @@ class Memif:
 
     def close(self):
         pass
+
+
+class Sockets(Memif):
+    """UDP sockets on the loopback interface: works for any user."""
+    has_switch = False
+
+    def eal(self, _node):
+        return []
+
+    @staticmethod
+    def addresses(count):
+        """For the cluster file: ports that are free now."""
+        probes = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(count)]
+        for probe in probes:
+            probe.bind(("127.0.0.1", 0))
+        ports = [probe.getsockname()[1] for probe in probes]
+        for probe in probes:
+            probe.close()
+        return [f"localhost:{port}" for port in ports]
 
 
 class Namespaces:
@@ -141,4 +161,4 @@ class Taps(Namespaces):
         run(*link, "addrgenmode", "none", "master", "br0", "up")
 
 
-NETWORKS = {"memif": Memif, "netns": Namespaces, "tap": Taps, "xdp": Xdp}
+NETWORKS = {"memif": Memif, "netns": Namespaces, "sockets": Sockets, "tap": Taps, "xdp": Xdp}

@@ -16,6 +16,7 @@ manuals = {
   'cluster': [oskr_programs['cluster'], 'runs a replicated cluster in one process'],
   'replica': [oskr_programs['replica'], 'runs one replica of a cluster'],
   'client': [oskr_programs['client'], 'measures a cluster of oskr-replica'],
+  'sequencer': [oskr_programs['sequencer'], 'numbers the requests of a cluster on sockets'],
   'switch': [oskr_programs['switch'], 'joins the ports of several processes, with faults'],
   'kv': [oskr_programs['kv'], 'reads and writes the store of a cluster'],
   'data': [oskr_programs['data'], 'looks at what replicas have on disk'],

@@ -22,7 +22,7 @@ class Unreachable(Exception):
 def runtime_folders():
     """Where DPDK keeps its sockets, for this user: the first that is set, as DPDK does."""
     if os.geteuid() == 0:
-        return ["/var/run"]
+        return ["/var/run", "/tmp/oskr-0"]
     folders = [os.environ["XDG_RUNTIME_DIR"]] if os.environ.get("XDG_RUNTIME_DIR") else []
     # What lcore/run/launch_eal.c makes where there is no such folder.
     return folders + [f"/tmp/oskr-{os.geteuid()}", "/tmp"]

@@ -75,6 +75,8 @@ engine_sources = files(
   'state/state.c',
   'state/transfer.c',
   'state/undo.c',
+  'udp/routes.c',
+  'udp/udp.c',
   'store/command.c',
   'store/store.c',
   'store/store_ahead.c',

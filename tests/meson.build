@@ -182,7 +182,7 @@ lcore_test = {
   'dependencies': [cunit_dep, dpdk_dep, jansson_dep, math_dep] + crypto_deps,
 }
 lcore_suites = ['driver', 'frame', 'fabric', 'endpoint', 'interrupted', 'loop', 'memory', 'notes',
-  'outage', 'pages', 'process_state', 'report']
+  'outage', 'pages', 'process_state', 'report', 'sockets']
 foreach name : lcore_suites
   unit = executable('lcore_' + name, 'lcore/lcore_' + name + '.c', kwargs: lcore_test,
     c_args: march_args)
@@ -271,7 +271,7 @@ process_scripts = ['e2e_bad_process', 'e2e_data', 'e2e_device', 'e2e_exporter']
 # These wait for processes most of the time: in one build.
 if once
   process_scripts += ['e2e_durable', 'e2e_listen', 'e2e_power', 'e2e_reads', 'e2e_restart',
-    'e2e_terms']
+    'e2e_sockets', 'e2e_terms']
 endif
 foreach script : process_scripts
   test(script, find_program('python3'), suite: 'e2e', timeout: 900, is_parallel: false,

@@ -59,6 +59,7 @@ crypto_start(struct oskr *o, enum crypto_signatures signatures)
 	    .cluster = keys->cluster,
 	    .replicas_count = keys->replicas_count,
 	    .clients_count = keys->clients_count,
+	    .sequencers_count = keys->sequencers_count,
 	    .self = keys->self,
 	    .slots_count = LIMIT_CLIENTS,
 	    .slot_clients = o->slot_clients,
@@ -94,6 +95,7 @@ join_start(struct oskr *o)
 		    .cluster = keys->cluster,
 		    .replicas_count = keys->replicas_count,
 		    .faults = (uint16_t)o->identity.file.f,
+		    .sequencers_count = (uint16_t)o->identity.file.sequencers_count,
 		    .client = client,
 		    .envelope_size = wire_envelope_size(o->wire),
 		    .timestamp_first = started,
@@ -317,6 +319,7 @@ begin(struct oskr *o, uint64_t now_ns)
 	    .faults = (uint16_t)o->identity.file.f,
 	    .client = (uint16_t)(o->identity.keys.self - o->identity.keys.replicas_count),
 	    .envelope_size = wire_envelope_size(o->wire),
+	    .sequencers_count = (uint16_t)o->identity.file.sequencers_count,
 	    .op_size = waiting_largest(o),
 	};
 	struct caller_config config = {.answered = answered, .owner = o};
@@ -402,6 +405,8 @@ deadline(const struct oskr *o)
 {
 	uint64_t at_ns = requests_deadline(&o->requests);
 	uint64_t tell_ns = join_deadline(o->join);
+	if (wire_pending(o->wire))
+		return 0;
 	if ((!o->begun || o->requests.count > 0) && tell_ns < at_ns)
 		at_ns = tell_ns;
 	if (!o->begun)

@@ -23,11 +23,11 @@ file_load(struct identity *identity, const char *cluster, char *error)
 		snprintf(error, IDENTITY_ERROR_SIZE, "%s", said.text);
 		return false;
 	}
-	if (identity->file.sequencers_count == 0)
+	if (identity->file.sequencers_count == 0 || identity->file.has_hosts)
 		return true;
 	snprintf(error, IDENTITY_ERROR_SIZE,
-	    "%.200s: has 'sequencer' lines, and programs reach replicas alone: use a cluster of "
-	    "another mode",
+	    "%.200s: has 'sequencer' lines with MAC addresses, which programs cannot reach: "
+	    "use hosts, or a cluster of another mode",
 	    cluster);
 	return false;
 }
@@ -145,6 +145,23 @@ key_find(struct identity *identity, const char *cluster, char *error)
 	return true;
 }
 
+/* Only some modes give their sequencers keys. */
+static bool
+sequencers_load(struct identity *identity, const char *cluster, char *error)
+{
+	struct process_keys *keys = &identity->keys;
+	char path[PATH_SIZE];
+	for (uint32_t k = 0; k < identity->file.sequencers_count; k++) {
+		(void)snprintf(path, sizeof(path), "%s-sequencer-%u.pub", cluster, k);
+		if (k == 0 && access(path, F_OK) != 0)
+			break;
+		if (keys_load_public(path, keys->public_keys[keys->self + 1 + k], error) != 0)
+			return false;
+		keys->sequencers_count++;
+	}
+	return true;
+}
+
 bool
 identity_open(struct identity *identity, const char *cluster, const char *key, char *error)
 {
@@ -159,7 +176,7 @@ identity_open(struct identity *identity, const char *cluster, const char *key, c
 				 : key_find(identity, cluster, error);
 	uint32_t life = identity->file.life != 0 ? identity->file.life : 1;
 	keys->cluster = process_keys_cluster(keys, &identity->file, life);
-	return found;
+	return found && sequencers_load(identity, cluster, error);
 }
 
 void

@@ -9,7 +9,11 @@
 static bool
 proofs_fit(const struct enrol_terms *terms, uint16_t replicas_count)
 {
-	uint8_t macs = replicas_count == 1 ? PROOF_MAC : PROOF_VECTOR;
+	const struct protocol *protocol = registry_at(terms->protocol);
+	bool one_checks = protocol->sequencer != NULL
+			      ? (protocol->flags & PROTOCOL_SEQUENCER_KEYED) != 0
+			      : replicas_count == 1;
+	uint8_t macs = one_checks ? PROOF_MAC : PROOF_VECTOR;
 	bool request = terms->request_proof == PROOF_NONE || terms->request_proof == macs ||
 		       terms->request_proof == PROOF_SIGNATURE;
 	return request &&
@@ -28,6 +32,8 @@ terms_fit(const struct enrol_terms *terms, const struct terms_side *side)
 	uint32_t least =
 	    (uint32_t)protocol->replicas_per_fault * side->faults + protocol->replicas_base;
 	if (side->replicas_count < least || (single && side->replicas_count != 1))
+		return false;
+	if (protocol->sequencer != NULL && side->sequencers_count == 0)
 		return false;
 	if (speculative && (terms->instances != 1 || (terms->flags & ENROL_READS) != 0))
 		return false;
@@ -79,6 +85,8 @@ terms_plan(const struct enrol_terms *terms, const struct terms_side *side,
 	    .cluster = side->cluster,
 	    .protocol = terms->protocol,
 	    .replicas_count = n,
+	    .sequencers_count =
+		registry_at(terms->protocol)->sequencer != NULL ? side->sequencers_count : 0,
 	    .faults = side->faults,
 	    .self = side->client,
 	    .instances_count = terms->instances,

@@ -21,6 +21,7 @@ enum {
 struct terms_side {
 	uint32_t cluster; /* its number */
 	uint16_t replicas_count;
+	uint16_t sequencers_count;
 	uint16_t faults;
 	uint16_t client;	  /* which client node it is */
 	uint32_t envelope_size;	  /* bytes of a message in one datagram, as the way carries it */

@@ -15,6 +15,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "engine/udp/routes.h"
+
 enum {
 	ERROR_SIZE = 256,
 	IP_UDP_SIZE = 28,
@@ -22,24 +24,25 @@ enum {
 	RECEIVE_SIZE = (LIMIT_MTU + 63) & ~63, /* replicas may be told another MTU */
 	/* All that a shard sets out, and what it has just given to be sent. */
 	ENVELOPES_MAX = 2 * OUTBOX_SENDS_MAX,
-	SENDS_MAX = 64,	       /* datagrams in a system call */
-	BUFFER_SIZE = 4 << 20, /* bytes that the kernel is asked to hold, as far as it lets */
+	HELLOS_SILENT = 3, /* unanswered, after which a replica's name is looked up again */
 };
 
 struct wire {
-	int socket;
+	struct udp *udp;
+	struct routes *routes;
 	uint16_t replicas_count;
+	uint16_t sequencers_count;
 	uint32_t envelope_size;
 	uint32_t envelope_stride;
 	struct enrol_address address;
-	struct sockaddr_in replicas[LIMIT_REPLICAS];
+	uint32_t hellos[LIMIT_REPLICAS]; /* since each replica was last heard */
 	uint32_t free_count;
 	uint8_t *free[ENVELOPES_MAX];
 	uint8_t *envelopes;
 	uint8_t *received; /* SHARD_BURST_MAX times RECEIVE_SIZE */
 	uint32_t sends_count;
-	struct mmsghdr sends[SENDS_MAX];
-	struct iovec parts[SENDS_MAX];
+	struct udp_datagram sends[UDP_SENDS_MAX];
+	struct udp_route sends_routes[UDP_SENDS_MAX];
 };
 
 static int
@@ -55,17 +58,23 @@ refuse(char *error, const char *what)
 static int
 address_find(const struct wire *w, struct sockaddr_in *own, char *error)
 {
+	struct udp_route route;
+	check(routes_get(w->routes, ROUTES_REPLICA, &route));
+	const struct sockaddr_in first = {
+	    .sin_family = AF_INET,
+	    .sin_port = htons((uint16_t)route.port),
+	    .sin_addr.s_addr = route.peer.s6_addr32[3],
+	};
 	socklen_t size = sizeof(*own);
 	int probe = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (probe < 0)
 		return refuse(error, "the system gives no socket");
-	int result =
-	    connect(probe, (const struct sockaddr *)&w->replicas[0], sizeof(w->replicas[0]));
+	int result = connect(probe, (const struct sockaddr *)&first, sizeof(first));
 	if (result == 0)
 		result = getsockname(probe, (struct sockaddr *)own, &size);
 	if (result != 0) {
 		char ip[INET_ADDRSTRLEN] = "";
-		inet_ntop(AF_INET, &w->replicas[0].sin_addr, ip, sizeof(ip));
+		inet_ntop(AF_INET, &first.sin_addr, ip, sizeof(ip));
 		snprintf(error, ERROR_SIZE,
 		    "there is no way to replica 0 at %s: %s; give this machine an address in the "
 		    "replicas' network",
@@ -99,7 +108,8 @@ interface_mtu(int socket, const char *name)
 	return (uint32_t)request.ifr_mtu;
 }
 
-/* Replicas answer to a MAC and an address: those of the interface that leads to them. */
+/* Replicas on DPDK ports answer to a MAC and an address: those of the interface that leads to them.
+ */
 static int
 place_find(struct wire *w, char *error)
 {
@@ -108,6 +118,10 @@ place_find(struct wire *w, char *error)
 	uint32_t mtu = LIMIT_MTU_MIN;
 	if (address_find(w, &own, error) != 0)
 		return -1;
+	w->udp =
+	    udp_open(&(struct udp_config){udp_mapped(ntohl(own.sin_addr.s_addr)), .plain = true});
+	if (w->udp == NULL)
+		return refuse(error, "the system gives no UDP port");
 	if (getifaddrs(&list) != 0)
 		return refuse(error, "the system does not tell its interfaces");
 	for (const struct ifaddrs *i = list; i != NULL; i = i->ifa_next) {
@@ -118,51 +132,32 @@ place_find(struct wire *w, char *error)
 		if (here.sin_addr.s_addr != own.sin_addr.s_addr)
 			continue;
 		interface_mac(list, i->ifa_name, w->address.mac);
-		mtu = interface_mtu(w->socket, i->ifa_name);
+		mtu = interface_mtu(udp_fd(w->udp), i->ifa_name);
 		break;
 	}
 	freeifaddrs(list);
 	w->address.ip = ntohl(own.sin_addr.s_addr);
+	w->address.port = udp_port(w->udp);
 	w->envelope_size = (mtu < MTU_USUAL ? mtu : MTU_USUAL) - IP_UDP_SIZE;
 	return 0;
 }
 
 /* ---- opening ------------------------------------------------------------------------- */
 
-static void
-replicas_set(struct wire *w, const struct cluster_file *file)
+static int
+socket_open(struct wire *w, const struct cluster_file *file, char *error)
 {
 	w->replicas_count = (uint16_t)file->replicas_count;
-	for (uint32_t i = 0; i < file->replicas_count; i++) {
-		const struct cluster_address *from = &file->replicas[i];
-		bool local = from->local_port != 0;
-		w->replicas[i] = (struct sockaddr_in){
-		    .sin_family = AF_INET,
-		    .sin_port = htons(local ? from->local_port : from->port),
-		    .sin_addr.s_addr = htonl(local ? INADDR_LOOPBACK : from->ip),
-		};
-	}
-}
-
-static int
-socket_open(struct wire *w, char *error)
-{
-	int size = BUFFER_SIZE;
-	struct sockaddr_in own = {.sin_family = AF_INET};
-	socklen_t own_size = sizeof(own);
-	w->socket = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (w->socket < 0)
-		return refuse(error, "the system gives no socket");
-	(void)setsockopt(w->socket, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
-	(void)setsockopt(w->socket, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size));
-	if (place_find(w, error) != 0)
-		return -1;
-	own.sin_addr.s_addr = htonl(w->address.ip);
-	if (bind(w->socket, (const struct sockaddr *)&own, sizeof(own)) != 0 ||
-	    getsockname(w->socket, (struct sockaddr *)&own, &own_size) != 0)
-		return refuse(error, "the system gives no UDP port");
-	w->address.port = ntohs(own.sin_port);
-	return 0;
+	w->sequencers_count = (uint16_t)file->sequencers_count;
+	w->routes = routes_open(file, false);
+	if (w->routes == NULL)
+		return refuse(error, "the system gives no thread to look up names");
+	if (!file->has_hosts)
+		return place_find(w, error);
+	/* Replicas on sockets answer to a HELLO's source, and say how much a datagram holds. */
+	w->envelope_size = MTU_USUAL - IP_UDP_SIZE;
+	w->udp = udp_open(&(struct udp_config){.address = routes_bound(w->routes, ROUTES_CLIENT)});
+	return w->udp != NULL ? 0 : refuse(error, "the system gives no UDP port");
 }
 
 static int
@@ -188,8 +183,7 @@ wire_open(const struct cluster_file *file, char *error)
 		snprintf(error, ERROR_SIZE, "not enough memory");
 		return NULL;
 	}
-	replicas_set(w, file);
-	if (socket_open(w, error) == 0 && memory_take(w, error) == 0)
+	if (socket_open(w, file, error) == 0 && memory_take(w, error) == 0)
 		return w;
 	wire_close(w);
 	return NULL;
@@ -200,8 +194,8 @@ wire_close(struct wire *w)
 {
 	if (w == NULL)
 		return;
-	if (w->socket >= 0)
-		close(w->socket);
+	udp_close(w->udp);
+	routes_close(w->routes);
 	free(w->envelopes);
 	free(w->received);
 	free(w);
@@ -210,7 +204,13 @@ wire_close(struct wire *w)
 int
 wire_fd(const struct wire *w)
 {
-	return w->socket;
+	return udp_fd(w->udp);
+}
+
+bool
+wire_pending(const struct wire *w)
+{
+	return udp_pending(w->udp);
 }
 
 uint32_t
@@ -255,37 +255,30 @@ envelope_free(struct wire *w, void *envelope)
 	w->free[w->free_count++] = envelope;
 }
 
-/* What the kernel does not take is lost: the next one may be for another replica. */
 static void
 sends_flush(struct wire *w)
 {
-	uint32_t done = 0;
-	while (done < w->sends_count) {
-		int sent =
-		    sendmmsg(w->socket, w->sends + done, w->sends_count - done, MSG_DONTWAIT);
-		if (sent < 0 && errno == EINTR)
-			continue;
-		if (sent < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
-			break;
-		done += sent > 0 ? (uint32_t)sent : 1;
-	}
+	udp_send(w->udp, w->sends, w->sends_count);
 	w->sends_count = 0;
 }
 
+/* `receiver` is a replica, or a sequencer behind those. */
 static void
-send_add(struct wire *w, const struct send *s, uint32_t replica)
+send_add(struct wire *w, const struct send *s, uint32_t receiver)
 {
-	check(replica < w->replicas_count);
-	if (w->sends_count == SENDS_MAX)
+	const struct message_header *h = s->header;
+	check(receiver < w->replicas_count + w->sequencers_count);
+	uint32_t route = receiver < w->replicas_count
+			     ? ROUTES_REPLICA + receiver
+			     : ROUTES_SEQUENCER + receiver - w->replicas_count;
+	if (h->protocol == ENROL_PROTOCOL && ++w->hellos[receiver] > HELLOS_SILENT)
+		routes_silent_set(w->routes, route, true);
+	if (w->sends_count == UDP_SENDS_MAX)
 		sends_flush(w);
-	uint32_t at = w->sends_count++;
-	w->parts[at] = (struct iovec){s->header, s->header->size};
-	w->sends[at].msg_hdr = (struct msghdr){
-	    .msg_name = &w->replicas[replica],
-	    .msg_namelen = sizeof(w->replicas[replica]),
-	    .msg_iov = &w->parts[at],
-	    .msg_iovlen = 1,
-	};
+	struct udp_route *to = &w->sends_routes[w->sends_count];
+	if (routes_get(w->routes, route, to))
+		w->sends[w->sends_count++] =
+		    (struct udp_datagram){(const uint8_t *)h, to, .size = h->size, .flow = route};
 }
 
 static void
@@ -322,36 +315,35 @@ wire_reclaim(struct wire *w, struct outbox *out)
 
 /* Proofs decide; this keeps what is none of theirs from taking a place. */
 static bool
-replica_sent(const struct wire *w, const struct sockaddr_in *from)
+replica_sent(struct wire *w, const struct udp_route *from)
 {
+	bool known = false;
 	for (uint32_t i = 0; i < w->replicas_count; i++) {
-		if (w->replicas[i].sin_addr.s_addr == from->sin_addr.s_addr)
-			return true;
+		struct udp_route route;
+		if (!routes_get(w->routes, ROUTES_REPLICA + i, &route) ||
+		    !IN6_ARE_ADDR_EQUAL(&route.peer, &from->peer))
+			continue;
+		known = true;
+		if (route.port == from->port) {
+			w->hellos[i] = 0;
+			routes_silent_set(w->routes, ROUTES_REPLICA + i, false);
+		}
 	}
-	return false;
+	return known;
 }
 
 uint32_t
 wire_receive(struct wire *w, struct datagram *list)
 {
-	struct mmsghdr messages[SHARD_BURST_MAX];
-	struct iovec parts[SHARD_BURST_MAX];
-	struct sockaddr_in from[SHARD_BURST_MAX];
+	struct udp_datagram d;
 	uint32_t count = 0;
-	for (uint32_t i = 0; i < SHARD_BURST_MAX; i++) {
-		parts[i] = (struct iovec){w->received + (size_t)i * RECEIVE_SIZE, RECEIVE_SIZE};
-		messages[i].msg_hdr = (struct msghdr){
-		    .msg_name = &from[i],
-		    .msg_namelen = sizeof(from[i]),
-		    .msg_iov = &parts[i],
-		    .msg_iovlen = 1,
-		};
-	}
-	int got = recvmmsg(w->socket, messages, SHARD_BURST_MAX, MSG_DONTWAIT, NULL);
-	for (int i = 0; i < got; i++) {
-		if ((messages[i].msg_hdr.msg_flags & MSG_TRUNC) == 0 && replica_sent(w, &from[i]))
-			list[count++] = (struct datagram){
-			    .data = parts[i].iov_base, .size = messages[i].msg_len};
+	for (uint32_t i = 0; i < SHARD_BURST_MAX && udp_fetch(w->udp) && udp_next(w->udp, &d);
+	     i++) {
+		uint8_t *aligned = w->received + (size_t)count * RECEIVE_SIZE;
+		if (d.size > RECEIVE_SIZE || !replica_sent(w, d.route))
+			continue;
+		memcpy(aligned, d.data, d.size);
+		list[count++] = (struct datagram){.data = aligned, .size = d.size};
 	}
 	return count;
 }

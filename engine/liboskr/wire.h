@@ -22,6 +22,9 @@ void wire_close(struct wire *w);
 /* The descriptor to wait for. */
 int wire_fd(const struct wire *w);
 
+/* Have datagrams come that the descriptor does not show any more? */
+bool wire_pending(const struct wire *w);
+
 /* Bytes of a message in one datagram that the way to the replicas carries. */
 uint32_t wire_envelope_size(const struct wire *w);
 

@@ -23,6 +23,7 @@ struct guest_replica {
 	uint64_t next_ns;	/* of the next HELLO */
 	uint64_t full_ns;	/* of the next whole frame; 0: not set yet */
 	uint64_t started;	/* what this replica is told: see enrol_guest_raise() */
+	uint32_t hellos;	/* sent */
 	uint32_t fulls;		/* whole frames sent, none of which was answered */
 	struct enrol_body body; /* of its last WELCOME */
 };
@@ -153,7 +154,7 @@ enrol_host_close(struct enrol_host *host)
 }
 
 static void
-arrive(struct enrol_host *host, struct enrol_arrival *arrival, uint64_t now_ns)
+arrive(struct enrol_host *host, struct enrol_arrival *arrival, uint64_t number, uint64_t now_ns)
 {
 	struct enrol_host_client *client = &host->clients[arrival->client];
 	struct enrol_address *address = &host->addresses[arrival->client];
@@ -164,6 +165,9 @@ arrive(struct enrol_host *host, struct enrol_arrival *arrival, uint64_t now_ns)
 	} else {
 		arrival->news =
 		    !client->known || memcmp(address, &arrival->address, sizeof(*address)) != 0;
+		arrival->latest =
+		    !client->known || arrival->started > client->started || number > client->number;
+		client->number = arrival->latest ? number : client->number;
 		*address = arrival->address;
 		client->known = true;
 		client->started = arrival->started;
@@ -209,7 +213,7 @@ enrol_host_take(struct enrol_host *host, const uint8_t *data, uint32_t size, uin
 	};
 	if (body.timestamp > host->clients[client].timestamp)
 		host->clients[client].timestamp = body.timestamp;
-	arrive(host, arrival, now_ns);
+	arrive(host, arrival, m.header->view, now_ns);
 	return true;
 }
 
@@ -295,6 +299,7 @@ hello_write(struct enrol_guest *guest, uint16_t replica, bool full, struct send 
 	    .instance = MESSAGE_INSTANCE_NONE,
 	    .sender = any ? config->self : (uint16_t)(config->terms.slots * config->self),
 	    .type = MESSAGE_HELLO,
+	    .view = ++guest->replicas[replica].hellos,
 	    .seq = guest->replicas[replica].started,
 	};
 	struct enrol_body body = {

@@ -10,6 +10,7 @@
  *
  *     HELLO, WELCOME:  header | struct enrol_body | MAC
  *     header.seq: when the client started; header.protocol: ENROL_PROTOCOL
+ *     header.view of a HELLO: counts them, so that a replay is told from news
  *     header.instance of a WELCOME: the client node's first slot, as in a reply;
  *     of a HELLO: MESSAGE_INSTANCE_NONE, for it goes to the replica's executor
  *
@@ -148,6 +149,7 @@ struct enrol_host;
 struct enrol_host_client {
 	bool known;	  /* it has been here, in this life of the replica */
 	uint64_t started; /* of its latest life */
+	uint64_t number;  /* of that life's latest HELLO */
 	uint64_t answered_ns;
 	uint64_t timestamp; /* the highest that any of its lives said it goes on from */
 };
@@ -156,6 +158,7 @@ struct enrol_host_client {
 struct enrol_arrival {
 	uint16_t client; /* node */
 	bool news;	 /* its first, or from another place than before: take the address */
+	bool latest;	 /* it is no replay: its source is where the client is now */
 	bool answer;	 /* an answer is due: enrol_host_write() */
 	bool full;	 /* it came as a whole frame, and so goes the answer */
 	enum enrol_status status; /* the caller may refuse where this does not */

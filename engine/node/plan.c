@@ -421,7 +421,7 @@ plan_ring_size(const struct options *options)
 uint32_t
 plan_envelope_size(const struct options *options)
 {
-	return options->mtu - PLAN_IP_UDP_SIZE;
+	return options->mtu - options->mtu_reserve - PLAN_IP_UDP_SIZE;
 }
 
 uint32_t

@@ -49,6 +49,9 @@ struct disk_real {
 	_Atomic uint32_t writing;   /* bit i: thread i writes */
 	_Atomic uint32_t bell;	    /* counts calls: threads without work sleep on it */
 	atomic_bool ends;
+	atomic_bool notifies; /* the next two are set: disk_notify() */
+	void (*completed)(void *self);
+	void *completed_self;
 	atomic_bool cut;      /* the power is gone */
 	pthread_mutex_t take; /* held while one is taken, and never waited for */
 	/* ... given by the lcore. */
@@ -69,6 +72,8 @@ now_ns(void)
 	return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
 }
 
+static void disk_wake(void *self);
+
 static bool
 disk_write(void *self, const struct disk_write *write)
 {
@@ -79,6 +84,8 @@ disk_write(void *self, const struct disk_write *write)
 	atomic_store_explicit(write->result, DISK_PENDING, memory_order_relaxed);
 	d->ring[given % RING_SIZE] = *write;
 	atomic_store_explicit(&d->given, given + 1, memory_order_release);
+	if (atomic_load_explicit(&d->notifies, memory_order_relaxed))
+		disk_wake(d);
 	return true;
 }
 
@@ -130,7 +137,8 @@ thread_sleep(struct disk_thread *t, uint32_t heard)
 	const struct timespec duration = {
 	    .tv_nsec = (long)(first ? between(LOOK_NS, share_ns, LOOK_NS_MAX)
 				    : between(RELIEF_NS, share_ns, RELIEF_NS_MAX))};
-	(void)syscall(SYS_futex, &d->bell, FUTEX_WAIT_PRIVATE, heard, &duration, NULL, 0);
+	(void)syscall(SYS_futex, &d->bell, FUTEX_WAIT_PRIVATE, heard,
+	    atomic_load(&d->notifies) ? NULL : &duration, NULL, 0);
 }
 
 /* Somebody who has the time for a system call: an idle lcore, or a thread. */
@@ -190,7 +198,9 @@ write_do(struct disk_real *d, const struct disk_write *write)
 		atomic_store_explicit(&d->active_ns, end_ns, memory_order_release);
 		depth_adapt(d, end_ns - begin_ns);
 	}
-	atomic_fetch_add_explicit(&d->done, 1, memory_order_release);
+	atomic_fetch_add(&d->done, 1);
+	if (atomic_load(&d->notifies))
+		d->completed(d->completed_self);
 }
 
 static void *
@@ -345,6 +355,25 @@ disk_open(const char *folder, char *error)
 }
 
 void
+disk_notify(struct disk *disk, void (*completed)(void *self), void *self)
+{
+	struct disk_real *d = disk->self;
+	if (atomic_load_explicit(&d->notifies, memory_order_relaxed))
+		return;
+	d->completed = completed;
+	d->completed_self = self;
+	atomic_store(&d->notifies, true);
+	thread_call(d);
+}
+
+bool
+disk_busy(const struct disk *disk)
+{
+	const struct disk_real *d = disk->self;
+	return atomic_load(&d->done) != atomic_load_explicit(&d->given, memory_order_relaxed);
+}
+
+void
 disk_cut(struct disk *disk)
 {
 	struct disk_real *d = disk->self;
@@ -358,6 +387,8 @@ disk_close(struct disk *disk)
 		return;
 	struct disk_real *d = disk->self;
 	atomic_store_explicit(&d->ends, true, memory_order_relaxed);
+	for (uint32_t i = 0; i < d->threads_count; i++)
+		thread_call(d);
 	for (uint32_t i = 0; i < d->threads_count; i++)
 		check(pthread_join(d->threads[i].id, NULL) == 0);
 	check(pthread_mutex_destroy(&d->take) == 0);

@@ -34,6 +34,16 @@ struct disk *disk_open_read(const char *folder, char *error);
  */
 void disk_cut(struct disk *disk);
 
+/*
+ * For an lcore that sleeps and may make system calls. From now on each write calls a thread at
+ * once, so the threads stop looking, and a thread calls `completed` after each write. A second
+ * call does nothing. On the lcore that writes.
+ */
+void disk_notify(struct disk *disk, void (*completed)(void *self), void *self);
+
+/* Is a write waiting or in progress? On the same lcore. */
+bool disk_busy(const struct disk *disk);
+
 /* Ends what is under way. NULL does nothing. */
 void disk_close(struct disk *disk);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * oskr-client: one client node on a DPDK port. Says hello to the replicas,
+ * oskr-client: one client node. Says hello to the replicas,
  * loads, measures, reports as oskr-cluster does. Exit status 0 only if every
  * answer was right, 1 if not, 2 when it could not start. The main lcore.
  */
@@ -38,7 +38,7 @@ run(const struct program_state *program, struct process *process)
 	struct telemetry_source source = report_telemetry(&process->cluster);
 	telemetry_open(&source);
 	if (!program->options.quiet) {
-		printf("%s\n", device_text(process->device));
+		printf("%s\n", process_port_text(process));
 		fflush(stdout);
 	}
 	cluster_run(&process->cluster);
@@ -90,8 +90,8 @@ main(int argc, char **argv)
 	static struct listen listen;
 	char error[KEYS_ERROR_SIZE];
 	program_describe(&program, PROGRAM_CLIENT, "oskr-client",
-	    "Runs the clients of one client node on a DPDK port against a cluster of\n"
-	    "oskr-replica, and measures throughput and latency.");
+	    "Runs the clients of one client node on UDP sockets or a DPDK port against a\n"
+	    "cluster of oskr-replica, and measures throughput and latency.");
 	int status = program_options(&program, argc, argv);
 	if (status != PROGRAM_GOES_ON)
 		return status;

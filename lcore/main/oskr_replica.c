@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * oskr-replica: one replica on a DPDK port, until SIGINT or SIGTERM. Reads the
+ * oskr-replica: one replica, until SIGINT or SIGTERM. Reads the
  * cluster file and the keys beside it, notes that it has run, serves. Exit
  * status 0 after a clean end, 2 when it could not start. The main lcore.
  */
@@ -66,7 +66,7 @@ serve(const struct program_state *program, const struct process_config *config,
 	if (process.watch.peers != NULL)
 		(void)process_watch_telemetry(&process.watch);
 	/* With --quiet, too: a service's log says when it began, and how. */
-	printf("%s\nreplica %u of %u (%s) serves%s%s\n", device_text(process.device), o->index,
+	printf("%s\nreplica %u of %u (%s) serves%s%s\n", process_port_text(&process), o->index,
 	    o->replicas, o->mode->name, process.restarted ? ", restarted without its memory" : "",
 	    o->data != NULL ? ", its data on disk" : "");
 	fflush(stdout);
@@ -89,7 +89,8 @@ main(int argc, char **argv)
 	static struct clock clock;
 	char error[KEYS_ERROR_SIZE];
 	program_describe(&program, PROGRAM_REPLICA, "oskr-replica",
-	    "Runs one replica of a cluster on a DPDK port, until it is interrupted.");
+	    "Runs one replica of a cluster, on UDP sockets or a DPDK port, until it is\n"
+	    "interrupted.");
 	int status = program_options(&program, argc, argv);
 	if (status != PROGRAM_GOES_ON)
 		return status;

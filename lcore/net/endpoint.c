@@ -12,6 +12,7 @@
 #include "engine/node/pillar.h"
 #include "lcore/net/buffer.h"
 #include "lcore/net/flow.h"
+#include "lcore/net/sockets.h"
 #include "lcore/net/steer.h"
 
 enum {
@@ -57,6 +58,7 @@ struct endpoint {
 	const uint16_t *slot_clients;
 	struct notes *notes;
 	struct neighbour *neighbour;
+	struct routes *routes;
 	struct frame_address self;
 	struct frame_template groups[1 + LIMIT_PILLARS]; /* of each part */
 	uint64_t steered_ns[LIMIT_REPLICAS + 1]; /* when ports were changed; the group's last */
@@ -168,6 +170,8 @@ static bool
 flows_open(struct endpoint *e, const struct endpoint_config *config, uint32_t count)
 {
 	uint32_t ring = e->queue.in_process ? RING_FRAMES_SWITCH : RING_FRAMES_DEVICE;
+	if (config->ring_frames != 0)
+		ring = RTE_MIN(ring, config->ring_frames);
 	uint32_t senders = e->replicas_count * RTE_MAX(1u, (uint32_t)config->pillars_count) + 1;
 	e->rules.window = RTE_MAX(ring / senders, (uint32_t)WINDOW_MIN);
 	e->rules.patience_ns = config->patience_ns != 0 ? config->patience_ns : PATIENCE_NS;
@@ -216,6 +220,7 @@ endpoint_open(const struct endpoint_config *config)
 	e->self = config->addresses[config->self];
 	e->udp_port = e->self.port;
 	e->neighbour = config->neighbour;
+	e->routes = config->routes;
 	e->clients_unknown = config->clients_unknown;
 	e->parts_max = (uint16_t)parts_max;
 	e->instances_count = config->instances_count;
@@ -431,8 +436,11 @@ probe_answer(struct endpoint *e, const struct message_header *probe)
 	memcpy(&from, probe->digest, sizeof(from));
 	uint32_t link = (uint32_t)e->replicas_count * e->parts_max;
 	if (from.is_client && e->clients_count == 0 && e->own_mask == 0) {
-		/* A sequencer inside oskr-switch knows no clients; its link to itself is unused. */
+		/* A sequencer outside a cluster knows no clients; its link to itself is unused. */
 		link += (uint32_t)e->origin.node - e->replicas_count;
+		if (e->routes != NULL)
+			from.address = sockets_learn(
+			    e->routes, ROUTES_CLIENT + from.node % LIMIT_CLIENT_NODES, probe);
 		frame_template_init(&e->templates[link], &e->self, &from.address);
 	} else if (from.is_client) {
 		if (from.node >= e->clients_count || (e->clients_unknown >> from.node & 1))

@@ -15,6 +15,8 @@
 #include "lcore/net/port.h"
 #include "lcore/runtime/notes.h"
 
+struct routes;
+
 struct endpoint_config {
 	struct port_queue queue;
 	struct rte_mempool *pool; /* shared by all of the process's endpoints */
@@ -41,6 +43,8 @@ struct endpoint_config {
 	bool paced;    /* with flow control (lcore/net/flow.h): the owner calls endpoint_pace() */
 	uint64_t patience_ns;	     /* how long it waits for a receiver; 0: the default */
 	struct neighbour *neighbour; /* sees what is no message; NULL: nobody does */
+	struct routes *routes;	     /* of a port on sockets (sockets.h); else NULL */
+	uint32_t ring_frames;	     /* that a receiver holds, if fewer than a device does; or 0 */
 	struct notes *notes;	     /* where notes go; NULL: nowhere */
 };
 

@@ -9,6 +9,7 @@
 
 #include "engine/base/check.h"
 #include "lcore/net/buffer.h"
+#include "lcore/net/router.h"
 
 enum {
 	ANSWER_NS = 1000000000 / NEIGHBOUR_ANSWERS_PER_S,
@@ -93,8 +94,11 @@ arp_see(struct neighbour *n, const struct seen *seen)
 	memcpy(&arp, seen->data, sizeof(arp));
 	if (arp.arp_hardware != rte_cpu_to_be_16(RTE_ARP_HRD_ETHER) ||
 	    arp.arp_protocol != rte_cpu_to_be_16(RTE_ETHER_TYPE_IPV4) ||
-	    arp.arp_hlen != RTE_ETHER_ADDR_LEN || arp.arp_plen != sizeof(uint32_t) ||
-	    arp.arp_opcode != rte_cpu_to_be_16(RTE_ARP_OP_REQUEST) ||
+	    arp.arp_hlen != RTE_ETHER_ADDR_LEN || arp.arp_plen != sizeof(uint32_t))
+		return;
+	if (n->config.router != NULL)
+		router_see(n->config.router, &arp);
+	if (arp.arp_opcode != rte_cpu_to_be_16(RTE_ARP_OP_REQUEST) ||
 	    arp.arp_data.arp_tip != rte_cpu_to_be_32(n->config.self.ip))
 		return;
 	struct rte_mbuf *m = answer_begin(n, ARP_SIZE);

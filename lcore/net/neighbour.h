@@ -21,13 +21,16 @@ enum {
 	NEIGHBOUR_TEXT_SIZE = 64,
 };
 
+struct router;
+
 struct neighbour_config {
 	struct port_queue queue;
 	struct rte_mempool *pool; /* of the answers; data room of at least FRAME_MESSAGE_OFFSET
 				     and data_max bytes */
 	uint32_t data_max;	  /* bytes of a frame behind Ethernet's and IPv4's headers */
 	struct frame_address self;
-	const char *text; /* the answer to "oskr?", copied */
+	struct router *router; /* is shown ARP packets; NULL: there is none */
+	const char *text;      /* the answer to "oskr?", copied */
 };
 
 /* Its lcore writes, others read single words. */

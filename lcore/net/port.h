@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A place where frames come from and go to: a port of the in-process switch, or
- * of a device. Bursts in, bursts out. A queue belongs to one lcore.
+ * A place where frames come from and go to: a port of the in-process switch, of a
+ * device, or kernel sockets. Bursts in, bursts out. A queue belongs to one lcore.
  */
 #ifndef OSKR_LCORE_PORT_H
 #define OSKR_LCORE_PORT_H

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "lcore/net/neighbour.h"
+#include "lcore/net/sockets.h"
 #include "lcore/node/node.h"
 #include "lcore/node/process_watch.h"
 #include "protocols/registry.h"
@@ -110,12 +111,24 @@ address_of(const struct enrol_address *from)
 	return address;
 }
 
-static void
-client_arrived(struct enrolment *e, struct enrol_arrival *arrival)
+/* A client cannot know its address behind NAT: on sockets it is where its HELLO came from. */
+static struct frame_address
+arrival_address(struct enrolment *e, const struct enrol_arrival *arrival, const uint8_t *hello)
 {
+	uint32_t route = ROUTES_CLIENT + arrival->client;
+	if (e->routes == NULL)
+		return address_of(&arrival->address);
+	if (arrival->status == ENROL_STALE)
+		return sockets_learn(e->routes, ROUTES_REPLY, hello);
+	return arrival->latest ? sockets_learn(e->routes, route, hello) : sockets_address(route);
+}
+
+static void
+client_arrived(struct enrolment *e, struct enrol_arrival *arrival, const uint8_t *hello)
+{
+	const struct frame_address address = arrival_address(e, arrival, hello);
 	struct send send;
 	if (arrival->news) {
-		struct frame_address address = address_of(&arrival->address);
 		endpoint_client_set(e->endpoint, arrival->client, &address);
 		e->places[arrival->client] = address;
 		for (uint32_t i = 0; i < e->lanes_count; i++)
@@ -136,10 +149,8 @@ client_arrived(struct enrolment *e, struct enrol_arrival *arrival)
 	enrol_host_write(e->host, arrival, &send);
 	/* One whose place another process has taken is told where it is itself. */
 	bool elsewhere = arrival->status == ENROL_STALE;
-	if (elsewhere) {
-		struct frame_address address = address_of(&arrival->address);
+	if (elsewhere)
 		endpoint_client_set(e->endpoint, arrival->client, &address);
-	}
 	envelope_post(e, &send);
 	if (elsewhere)
 		endpoint_client_set(e->endpoint, arrival->client, &e->places[arrival->client]);
@@ -168,6 +179,8 @@ static void
 peer_heard(struct enrolment *e, uint16_t replica, uint64_t now_ns)
 {
 	const struct enrol_peer *peer = enrol_peers_at(e->watch->peers, replica);
+	if (peer->about.heard != 0)
+		e->heard_ns[replica] = now_ns;
 	roster_take(e->roster, replica, &peer->about.word, now_ns);
 	e->due_ns = RTE_MIN(e->due_ns, now_ns + ENROL_ANSWER_NS);
 }
@@ -192,7 +205,7 @@ datagram_take(struct enrolment *e, uint64_t now_ns, const struct datagram *d)
 	} else if (e->host == NULL) {
 		return false;
 	} else if (enrol_host_take(e->host, d->data, d->size, now_ns, &arrival)) {
-		client_arrived(e, &arrival);
+		client_arrived(e, &arrival, d->data);
 	}
 	return true;
 }
@@ -248,6 +261,15 @@ abouts_send(struct enrolment *e, uint64_t now_ns)
 	e->due_ns = now_ns + (soon ? ENROL_ANSWER_NS : ENROL_AGAIN_NS);
 }
 
+static void
+silences_tell(struct enrolment *e, uint64_t now_ns)
+{
+	for (uint16_t i = 0; i < e->replicas_count; i++) {
+		bool heard = e->heard_ns[i] != 0 && now_ns < e->heard_ns[i] + ENROL_SILENT_NS;
+		routes_silent_set(e->routes, ROUTES_REPLICA + i, !heard && i != e->node->index);
+	}
+}
+
 uint32_t
 enrolment_poll(struct enrolment *e, uint64_t now_ns, struct datagram *list, uint32_t count)
 {
@@ -265,6 +287,8 @@ enrolment_poll(struct enrolment *e, uint64_t now_ns, struct datagram *list, uint
 		places_hear(e);
 	if (now_ns < e->due_ns)
 		return left;
+	if (e->routes != NULL && (e->watch != NULL || e->guest != NULL))
+		silences_tell(e, now_ns);
 	if (e->watch != NULL)
 		abouts_send(e, now_ns);
 	if (e->guest != NULL) {

@@ -42,11 +42,12 @@ struct enrolment {
 	uint16_t lanes_count;	      /* of a replica */
 	struct frame_address places[LIMIT_CLIENT_NODES]; /* of a replica: those that it knows */
 	struct neighbour *neighbour; /* is told the time of each burst; NULL: there is none */
+	struct routes *routes;	     /* of a port on sockets; else NULL */
 	uint16_t replicas_count;
 	uint16_t faults;
 	uint64_t due_ns;		   /* a client node says HELLO again */
 	uint64_t served;		   /* a client node: by these replicas, at some time */
-	uint64_t heard_ns[LIMIT_REPLICAS]; /* a client node: each replica's last WELCOME */
+	uint64_t heard_ns[LIMIT_REPLICAS]; /* when each replica last showed that it hears us */
 	uint64_t quorum_ns;		   /* the control's: when n - f had answered; 0: not yet */
 	bool begun;			   /* a client node: its operations have begun, or may */
 	bool given_up; /* it was refused after that, by more than f, and said so */

@@ -470,7 +470,9 @@ spare_lanes_open(struct node *node, const struct node_config *config)
 {
 	struct lanes_config lanes = lanes_config(config->plan, node->index);
 	lanes.life = 1;
-	return node->pillars_count == 0 || (node->lanes_spare = lanes_open(&lanes)) != NULL;
+	if (node->pillars_count > 0)
+		__atomic_store_n(&node->lanes_spare, lanes_open(&lanes), __ATOMIC_RELEASE);
+	return node->pillars_count == 0 || node->lanes_spare != NULL;
 }
 
 static bool

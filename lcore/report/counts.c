@@ -50,9 +50,19 @@ ends_row(const struct process *p, struct count_rows *rows, const char *name, siz
 	row(rows, name, &sum);
 }
 
-/* A port's, its device's and its lcores'. */
 static void
-port_drops_add(const struct process *p, struct count_rows *rows)
+sockets_drops_add(const struct process *p, struct count_rows *rows)
+{
+	const struct sockets_counters s = sockets_counters(p->sockets);
+	row(rows, "drop_port_size", &s.rx_size);
+	row(rows, "drop_port_full", &s.udp.tx_full);
+	row(rows, "drop_port_missed", &s.rx_missed);
+	row(rows, "drop_port_refused", &s.udp.tx_refused);
+	row(rows, "drop_port_unresolved", &s.tx_unknown);
+}
+
+static void
+device_drops_add(const struct process *p, struct count_rows *rows)
 {
 	const struct device_status *d = device_status(p->device);
 	queues_row(p, rows, "drop_port_checksum", offsetof(struct device_counters, rx_checksum));
@@ -60,6 +70,16 @@ port_drops_add(const struct process *p, struct count_rows *rows)
 	queues_row(p, rows, "drop_port_full", offsetof(struct device_counters, tx_full));
 	row(rows, "drop_port_missed", &d->missed);
 	row(rows, "drop_port_no_buffer", &d->no_buffer);
+}
+
+/* A port's and its lcores'. */
+static void
+port_drops_add(const struct process *p, struct count_rows *rows)
+{
+	if (p->sockets != NULL)
+		sockets_drops_add(p, rows);
+	else
+		device_drops_add(p, rows);
 	ends_row(p, rows, "drop_handed", offsetof(struct steer_counters, handed_lost));
 	ends_row(p, rows, "drop_sending", offsetof(struct steer_counters, sent_lost));
 }
@@ -73,10 +93,16 @@ process_add(const struct process *p, struct count_rows *rows)
 	    e->host != NULL ? enrol_host_counters(e->host) : enrol_guest_counters(e->guest);
 	ends_row(p, rows, "landed_right", offsetof(struct steer_counters, right));
 	ends_row(p, rows, "handed_over", offsetof(struct steer_counters, handed));
-	queues_row(p, rows, "port_other", offsetof(struct device_counters, rx_other));
-	queues_row(p, rows, "port_joined", offsetof(struct device_counters, rx_joined));
-	row(rows, "link_changes", &device_status(p->device)->link_changes);
-	row(rows, "link_connects", &device_status(p->device)->connects);
+	if (p->sockets != NULL) {
+		const struct sockets_counters s = sockets_counters(p->sockets);
+		row(rows, "port_merged_in", &s.udp.rx_merged);
+		row(rows, "port_merged_out", &s.udp.tx_merged);
+	} else {
+		queues_row(p, rows, "port_other", offsetof(struct device_counters, rx_other));
+		queues_row(p, rows, "port_joined", offsetof(struct device_counters, rx_joined));
+		row(rows, "link_changes", &device_status(p->device)->link_changes);
+		row(rows, "link_connects", &device_status(p->device)->connects);
+	}
 	row(rows, "enrol_taken", &k->taken);
 	row(rows, "enrol_malformed", &k->malformed);
 	row(rows, "enrol_unproven", &k->unproven);

@@ -203,8 +203,10 @@ small_pages_add(struct launch_plan *plan, const struct launch_machine *machine, 
 }
 
 static int
-memory_add(struct launch_plan *plan, const struct launch_machine *machine, uint32_t wanted_mib)
+memory_add(struct launch_plan *plan, const struct launch_machine *machine,
+    const struct launch_request *request)
 {
+	uint32_t wanted_mib = request->memory_mib > 0 ? request->memory_mib : LAUNCH_MEMORY_MIB;
 	uint32_t memory_mib = memory_given(plan, wanted_mib);
 	if (GIVEN(plan, "--no-huge"))
 		return small_pages_add(plan, machine, memory_mib);
@@ -213,6 +215,8 @@ memory_add(struct launch_plan *plan, const struct launch_machine *machine, uint3
 		"--huge-unlink", "--legacy-mem", "--single-file-segments", "--match-allocations",
 		"--proc-type"))
 		return 0;
+	if (request->small_pages)
+		return small_pages_add(plan, machine, memory_mib);
 	plan->hugepages = machine->hugepages_usable && machine->hugepages_free_mib >= memory_mib;
 	if (plan->hugepages) {
 		/* Files that others attach to by this prefix. */
@@ -264,11 +268,10 @@ static int
 missing_add(struct launch_plan *plan, const struct launch_machine *machine,
     const struct launch_request *request)
 {
-	uint32_t memory_mib = request->memory_mib > 0 ? request->memory_mib : LAUNCH_MEMORY_MIB;
 	/* Questions that DPDK answers and ends; and what it will refuse. */
 	if (GIVEN(plan, "-h", "--help", "-v", "--version") || lacks_value(plan))
 		return 0;
-	if (memory_add(plan, machine, memory_mib) != 0 ||
+	if (memory_add(plan, machine, request) != 0 ||
 	    cards_add(plan, machine, request->without_ports) != 0)
 		return -E2BIG;
 	if (GIVEN(plan, "-l", "-c", "--lcores", "-s", "-S", "--main-lcore"))

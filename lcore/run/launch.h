@@ -49,6 +49,7 @@ struct launch_request {
 	bool unbound; /* any CPU may run any lcore: for those that sleep, beside other programs */
 	uint32_t memory_mib; /* what packets and rings take; 0: LAUNCH_MEMORY_MIB */
 	bool without_ports;  /* it uses no device: cards are left alone unless they are named */
+	bool small_pages;    /* it gains nothing from hugepages, and takes none unless told to */
 	/* TYPE:LEVEL each, as DPDK's --log-level takes; TYPE covers its sub-types TYPE.* too. */
 	const char *const *log_levels;
 	uint32_t log_levels_count;

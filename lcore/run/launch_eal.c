@@ -346,25 +346,31 @@ warnings_print(void)
 }
 
 /*
- * DPDK keeps its files in XDG_RUNTIME_DIR or /tmp/dpdk, which belongs to the
- * first user who ran anything. An ordinary user without a usable directory gets
- * one. Quiet when even that fails: DPDK then says so.
+ * DPDK keeps its files in RUNTIME_DIRECTORY; else root's in /var/run, and others' in
+ * XDG_RUNTIME_DIR or /tmp/dpdk, which belongs to the first user who ran anything. A user without a
+ * usable directory gets one. False: even that failed.
  */
-static void
+static bool
 runtime_prepare(void)
 {
-	const char *given = getenv("XDG_RUNTIME_DIR");
-	if (geteuid() == 0 || (given != NULL && access(given, W_OK | X_OK) == 0))
-		return;
+	bool root = getuid() == 0;
+	const char *given = getenv("RUNTIME_DIRECTORY");
+	if (given == NULL)
+		given = root ? "/var/run" : getenv("XDG_RUNTIME_DIR");
+	if (given != NULL && access(given, W_OK | X_OK) == 0)
+		return true;
 	char path[PATH_SIZE];
 	struct stat status;
 	snprintf(path, sizeof(path), "/tmp/oskr-%u", (unsigned int)geteuid());
 	if (mkdir(path, DIRECTORY_MODE) != 0 && errno != EEXIST)
-		return;
+		return false;
 	/* Somebody else's, or a link to elsewhere, is not used. */
-	if (lstat(path, &status) != 0 || !S_ISDIR(status.st_mode) || status.st_uid != geteuid())
-		return;
+	if (lstat(path, &status) != 0 || !S_ISDIR(status.st_mode) || status.st_uid != geteuid() ||
+	    access(path, W_OK) != 0)
+		return false;
+	setenv("RUNTIME_DIRECTORY", path, 1);
 	setenv("XDG_RUNTIME_DIR", path, 1);
+	return true;
 }
 
 /* "99:00.0" is "0000:99:00.0"; what follows a comma are the device's arguments. */
@@ -479,8 +485,13 @@ launch_eal(struct launch_plan *plan)
 		return -ENOTSUP;
 	}
 	char *arguments[LAUNCH_ALL_MAX + 1];
+	static char no_telemetry[] = "--no-telemetry";
+	/* With --no-shconf only the telemetry's socket needs the directory. */
+	if (!runtime_prepare() && plan->prefix_own && plan->eal_argc < LAUNCH_ALL_MAX) {
+		plan->eal_argv[plan->eal_argc++] = no_telemetry;
+		plan->eal_argv[plan->eal_argc] = NULL;
+	}
 	memcpy(arguments, plan->eal_argv, sizeof(arguments));
-	runtime_prepare();
 	rte_log_set_level_pattern("lib.*", RTE_LOG_WARNING);
 	int result = init_recorded(plan);
 	/* getopt has sorted them. */

@@ -17,6 +17,7 @@
 #include "lcore/host/nonce.h"
 #include "lcore/host/process_path.h"
 #include "lcore/net/buffer.h"
+#include "lcore/run/idle.h"
 #include "lcore/run/listen_cluster.h"
 #include "lcore/run/owner.h"
 
@@ -27,26 +28,33 @@ enum {
 	MEMORY_SPARE_MIB = 96, /* of EAL's: the driver, endpoint, rings, what alignment wastes */
 };
 
+static struct frame_address
+member_address(const struct cluster_file *file, uint32_t route)
+{
+	if (file->has_hosts)
+		return sockets_address(route);
+	const struct cluster_address *from = route < ROUTES_SEQUENCER
+						 ? &file->replicas[route]
+						 : &file->sequencers[route - ROUTES_SEQUENCER];
+	struct frame_address address = {.port = from->port, .ip = from->ip};
+	memcpy(address.mac.addr_bytes, from->mac, RTE_ETHER_ADDR_LEN);
+	return address;
+}
+
 /* Where replicas are, and that client nodes are not known yet. */
 static void
 addresses_make(const struct process_config *config, const struct frame_address *self,
     struct frame_address *addresses)
 {
 	const struct process_keys *keys = config->keys;
+	const struct cluster_file *file = &config->program->file;
 	memset(addresses, 0, PROCESS_ADDRESSES * sizeof(*addresses));
-	for (uint32_t i = 0; i < keys->replicas_count; i++) {
-		const struct cluster_address *from = &config->program->file.replicas[i];
-		addresses[i] = (struct frame_address){.port = from->port, .ip = from->ip};
-		memcpy(addresses[i].mac.addr_bytes, from->mac, RTE_ETHER_ADDR_LEN);
-	}
+	for (uint32_t i = 0; i < keys->replicas_count; i++)
+		addresses[i] = member_address(file, ROUTES_REPLICA + i);
 	addresses[keys->self] = *self;
-	for (uint32_t i = 0; i < config->program->options.sequencers; i++) {
-		const struct cluster_address *from = &config->program->file.sequencers[i];
-		struct frame_address *to =
-		    &addresses[keys->replicas_count + keys->clients_count + i];
-		*to = (struct frame_address){.port = from->port, .ip = from->ip};
-		memcpy(to->mac.addr_bytes, from->mac, RTE_ETHER_ADDR_LEN);
-	}
+	for (uint32_t i = 0; i < config->program->options.sequencers; i++)
+		addresses[keys->replicas_count + keys->clients_count + i] =
+		    member_address(file, ROUTES_SEQUENCER + i);
 }
 
 static bool
@@ -94,11 +102,48 @@ device_start(struct process *p, const struct process_config *config, char *error
 }
 
 static bool
+sockets_start(struct process *p, const struct process_config *config, char *error)
+{
+	const struct plan *plan = &p->cluster.plan;
+	const struct sockets_config sockets = {
+	    .file = &config->program->file,
+	    .self = (is_client(config) ? ROUTES_CLIENT : ROUTES_REPLICA) + p->options.index,
+	    .queues_count = p->options.queues,
+	    .envelope_size = plan->envelope_size,
+	    .pillars_count = plan->pillars_count,
+	    .instances_count = plan->protocol.instances_count,
+	};
+	p->sockets = sockets_open(&sockets, error);
+	if (p->sockets == NULL)
+		return false;
+	p->queues_count = sockets.queues_count;
+	p->self = sockets_address(sockets.self);
+	p->enrolment.routes = sockets_routes(p->sockets);
+	return true;
+}
+
+static bool
+port_start(struct process *p, const struct process_config *config, char *error)
+{
+	return config->program->file.has_hosts ? sockets_start(p, config, error)
+					       : device_start(p, config, error);
+}
+
+static struct port_queue
+port_queue(struct process *p, uint32_t queue)
+{
+	if (p->sockets != NULL)
+		return sockets_queue(p->sockets, queue);
+	return router_queue(&p->router, queue, device_queue(p->device, queue));
+}
+
+static bool
 steer_start(struct process *p, const struct process_config *config, char *error)
 {
 	struct port_queue queues[LIMIT_QUEUES];
+	router_init(&p->router, &config->program->file, &p->self, p->cluster.pool);
 	for (uint32_t i = 0; i < p->queues_count; i++)
-		queues[i] = device_queue(p->device, i);
+		queues[i] = port_queue(p, i);
 	const struct steer_config steer = {
 	    .queues_count = p->queues_count,
 	    .queues = queues,
@@ -183,7 +228,8 @@ process_memory_mib(const struct options *options, uint32_t client_nodes)
 	};
 	/* A replica's slots are not known before its keys are: each may be in flight. */
 	p.options.clients = options->slots * client_nodes;
-	uint64_t size = buffer_pool_memory(pool_count(&p), plan_envelope_size(options));
+	uint64_t size =
+	    buffer_pool_memory(pool_count(&p), plan_envelope_size(options) + options->mtu_reserve);
 	return (uint32_t)(size >> 20) + device_memory_mib(options->queues, ends, options->mtu) +
 	       MEMORY_SPARE_MIB;
 }
@@ -240,7 +286,8 @@ pool_start(struct process *p, const struct process_config *config, char *error)
 {
 	struct cluster *c = &p->cluster;
 	c->pool_count = pool_count(p);
-	c->pool = buffer_pool_create("oskr", c->pool_count, c->plan.envelope_size);
+	c->pool = buffer_pool_create("oskr", c->pool_count,
+	    c->plan.envelope_size + (p->sockets != NULL ? SOCKETS_SEAL_SIZE : 0));
 	if (c->pool != NULL)
 		return true;
 	snprintf(error, PROGRAM_ERROR_SIZE,
@@ -257,10 +304,11 @@ neighbour_start(struct process *p, const struct process_config *config)
 	snprintf(text, sizeof(text), "oskr %s %u %s\n", is_client(config) ? "client" : "replica",
 	    o->index, o->mode->name);
 	const struct neighbour_config neighbour = {
-	    .queue = device_queue(p->device, 0),
+	    .queue = port_queue(p, 0),
 	    .pool = p->cluster.pool,
 	    .data_max = p->cluster.plan.envelope_size + sizeof(struct rte_udp_hdr),
 	    .self = p->self,
+	    .router = p->router.gateway.ip != 0 ? &p->router : NULL,
 	    .text = text,
 	};
 	neighbour_init(&p->neighbour, &neighbour);
@@ -461,6 +509,8 @@ node_start(
 	    .parts_max = is_client(config) ? 1 + LIMIT_PILLARS : 0,
 	    .instances_count = c->plan.protocol.instances_count,
 	    .neighbour = &p->neighbour,
+	    .routes = p->enrolment.routes,
+	    .ring_frames = p->sockets != NULL ? sockets_ring_frames(p->sockets) : 0,
 	};
 	struct archive_config archive;
 	bool peers = !is_client(config) && keys->replicas_count > 1;
@@ -522,13 +572,33 @@ control_start(struct process *p, const struct process_config *config)
 	control_init(&c->control, &control);
 	loop_add(&c->loops[0], node_poll, &c->nodes[0]);
 	loop_add(&c->loops[0], control_poll, &c->control);
-	loop_add(&c->loops[0], device_look, p->device);
+	if (p->device != NULL)
+		loop_add(&c->loops[0], device_look, p->device);
+	if (p->router.gateway.ip != 0)
+		loop_add(&c->loops[0], router_poll, &p->router);
 	if (config->listen != NULL)
 		listen_waits(config->listen, c, 0);
 	for (uint32_t k = 0; k < c->nodes[0].pillars_count; k++)
 		loop_add(&c->loops[1 + k], node_poll, &c->pillars[k]);
 	for (uint32_t i = 1 + c->nodes[0].pillars_count; i < p->queues_count; i++)
 		loop_add(&c->loops[i], steer_task, steer_end(p->steer, i));
+}
+
+static bool
+idle_start(struct process *p, char *error)
+{
+	if (p->sockets == NULL || (p->options.idle != IDLE_AUTO && p->options.idle != IDLE_SLEEP))
+		return true;
+	p->idle = idle_open(&p->cluster);
+	if (p->idle == NULL) {
+		snprintf(error, PROGRAM_ERROR_SIZE, "not enough memory or file descriptors");
+		return false;
+	}
+	for (uint32_t i = 0; i < p->queues_count; i++)
+		idle_watch(p->idle, i,
+		    (struct idle_queue){
+			sockets_udp(p->sockets, i), &steer_counters(p->steer, i)->handed});
+	return true;
 }
 
 /* Lcores that serve no queue and no part help, unless it is said how many shall. */
@@ -659,7 +729,7 @@ process_open(struct process *p, const struct process_config *config, char *error
 	if (workload == NULL)
 		return false;
 	bool opened = parts_start(p, config, workload, error) && data_start(p, config, error) &&
-		      device_start(p, config, error) && pool_start(p, config, error) &&
+		      port_start(p, config, error) && pool_start(p, config, error) &&
 		      steer_start(p, config, error);
 	if (opened) {
 		neighbour_start(p, config);
@@ -675,7 +745,7 @@ process_open(struct process *p, const struct process_config *config, char *error
 		control_start(p, config);
 		path_say(p);
 	}
-	return opened;
+	return opened && idle_start(p, error);
 }
 
 uint32_t
@@ -694,6 +764,8 @@ process_close(struct process *p)
 		enrolment_lane_close(&p->lanes[k]);
 	steer_close(p->steer);
 	device_close(p->device);
+	sockets_close(p->sockets);
+	idle_close(p->idle);
 	/* The driver has given back what it was sending. */
 	return c->pool == NULL ? 0 : cluster_buffers_missing(c);
 }
@@ -703,6 +775,12 @@ process_advise(struct process *p, const char *text)
 {
 	snprintf(p->advice, sizeof(p->advice), "%s", text);
 	notes_say(&p->cluster.nodes[0].notes, text);
+}
+
+const char *
+process_port_text(const struct process *p)
+{
+	return p->sockets != NULL ? sockets_text(p->sockets) : device_text(p->device);
 }
 
 bool

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * One node of a cluster as a process of its own, on a DPDK port: a replica
+ * One node of a cluster as a process of its own, on a DPDK port or on sockets: a replica
  * (oskr-replica) or a client node (oskr-client). The first lcore runs the node,
  * the control and the look at the device; a replica's pillars have an lcore each,
  * and a queue of the port where it has as many; where it has more queues than
@@ -15,6 +15,8 @@
 
 #include "crypto/process_keys.h"
 #include "lcore/net/device.h"
+#include "lcore/net/router.h"
+#include "lcore/net/sockets.h"
 #include "lcore/net/steer.h"
 #include "lcore/node/enrolment.h"
 #include "lcore/node/process_watch.h"
@@ -35,7 +37,10 @@ struct process_config {
 struct process {
 	struct cluster cluster;
 	struct options options; /* with all slots, in a replica */
-	struct device *device;
+	struct device *device;	/* its port: one of these two */
+	struct sockets *sockets;
+	struct router router;	  /* of a device */
+	struct idle_lcores *idle; /* on sockets, unless --idle says otherwise */
 	struct steer *steer;
 	struct neighbour neighbour;
 	struct enrolment enrolment;
@@ -64,6 +69,9 @@ bool process_open(struct process *p, const struct process_config *config, char *
 
 /* Returns the packet buffers that are nowhere: leaks. */
 uint32_t process_close(struct process *p);
+
+/* Its port, in one line for people. */
+const char *process_port_text(const struct process *p);
 
 /* Is it a replica that restarted without its memory, and has not recovered? Its first lcore. */
 bool process_lost(const struct process *p);

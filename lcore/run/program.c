@@ -16,6 +16,7 @@
 #include "engine/load/ycsb_fit.h"
 #include "lcore/host/data.h"
 #include "lcore/host/signals.h"
+#include "lcore/net/sockets.h"
 #include "oskr_version.h"
 #include "protocols/registry.h"
 
@@ -54,6 +55,25 @@ program_describe(
 	options_offer_modes(&p->description, registry_at);
 }
 
+/* A cluster file with hosts puts the process on kernel sockets. */
+static int
+sockets_fit(struct options *o, struct config_error *error)
+{
+	o->mtu_reserve = SOCKETS_RESERVE_SIZE;
+	if (!options_given(o, OPTION_MTU))
+		o->mtu = SOCKETS_MTU;
+	if (options_given(o, OPTION_PORT) || options_given(o, OPTION_IP))
+		config_error_set(error, 0,
+		    "%s: names hosts, and --port and --ip are for DPDK ports; leave them out",
+		    o->cluster);
+	else if (o->mtu < LIMIT_MTU_MIN + SOCKETS_RESERVE_SIZE)
+		config_error_set(error, 0, "--mtu %u is too small for sockets; give %d or more",
+		    o->mtu, LIMIT_MTU_MIN + SOCKETS_RESERVE_SIZE);
+	else
+		return 0;
+	return -EINVAL;
+}
+
 /* The cluster file takes the place of --replicas, --faults and --instances. */
 static int
 file_read(struct program_state *p, struct config_error *error)
@@ -74,14 +94,14 @@ file_read(struct program_state *p, struct config_error *error)
 	o->instances = p->file.instances;
 	if (o->mode->sequenced && p->file.sequencers_count == 0) {
 		config_error_set(error, 0,
-		    "%s: has no 'sequencer' line, and mode %s needs one; add 'sequencer MAC%%ID'",
-		    o->cluster, o->mode->name);
+		    "%s: has no 'sequencer' line, and mode %s needs one; add 'sequencer %s'",
+		    o->cluster, o->mode->name, p->file.has_hosts ? "HOST[:PORT]" : "MAC%ID");
 		return -EINVAL;
 	}
 	o->sequencers = p->file.sequencers_count;
 	if (p->file.life != 0 && !options_given(o, OPTION_LIFE))
 		o->life = p->file.life;
-	return 0;
+	return p->file.has_hosts ? sockets_fit(o, error) : 0;
 }
 
 int
@@ -161,9 +181,11 @@ program_start(struct program_state *p, uint32_t memory_mib, uint32_t cores)
 {
 	struct launch_request request = {
 	    .memory_mib = memory_mib > LAUNCH_MEMORY_MIB ? memory_mib : LAUNCH_MEMORY_MIB,
-	    .cores_wanted = cores,
+	    .cores_wanted = cores + (p->file.has_hosts ? p->options.helpers : 0),
 	    /* One that serves connections sleeps between them, and must not wait for a CPU. */
-	    .unbound = options_service(&p->options),
+	    .unbound = options_service(&p->options) || p->file.has_hosts,
+	    .without_ports = p->file.has_hosts,
+	    .small_pages = p->file.has_hosts,
 	    .log_levels = p->options.log_levels,
 	    .log_levels_count = p->options.log_levels_count,
 	};

@@ -49,6 +49,8 @@ struct helpers {
 	struct helpers_config config;
 	struct caller *callers;
 	struct helper *list;
+	void (*invited)(void *self, uint32_t helper); /* or NULL */
+	void *invited_self;
 	struct pipe *pipes; /* caller * helpers_count + helper */
 };
 
@@ -86,6 +88,8 @@ invite(struct caller *c, uint32_t wanted)
 	for (uint32_t i = 0; i < count && wanted > 0; i++) {
 		if (!c->helpers->config.mutual || c->next != c->index) {
 			pipe_push(pipe_between(c->helpers, c->index, c->next), &who, 1);
+			if (c->helpers->invited != NULL)
+				c->helpers->invited(c->helpers->invited_self, c->next);
 			wanted--;
 		}
 		c->next = c->next + 1 < count ? c->next + 1 : 0;
@@ -216,6 +220,13 @@ helpers_close(struct helpers *h)
 	free(h->list);
 	free(h->callers);
 	free(h);
+}
+
+void
+helpers_notify(struct helpers *h, void (*invited)(void *self, uint32_t helper), void *self)
+{
+	h->invited = invited;
+	h->invited_self = self;
 }
 
 uint64_t

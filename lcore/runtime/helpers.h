@@ -44,4 +44,7 @@ uint32_t helpers_poll(void *self, uint64_t now_ns);
 /* Jobs that helpers have done, for display. */
 uint64_t helpers_jobs(const struct helpers *h);
 
+/* For helpers that sleep: a caller calls `invited` for each one that it invites. Before any run. */
+void helpers_notify(struct helpers *h, void (*invited)(void *self, uint32_t helper), void *self);
+
 #endif

@@ -98,6 +98,17 @@ lanes_links(struct lanes *l)
 }
 
 uint64_t
+lanes_given(const struct lanes *l)
+{
+	uint64_t sum = 0;
+	for (uint32_t i = 0; l != NULL && i < l->pillars_count; i++) {
+		for (uint32_t k = 0; k < LANES_PER_LINK; k++)
+			sum += l->pipes[i][k].ring->prod.tail;
+	}
+	return sum;
+}
+
+uint64_t
 lanes_memory(const struct lanes_config *config)
 {
 	uint64_t link =

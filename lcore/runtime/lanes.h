@@ -30,4 +30,7 @@ struct parcel_link *lanes_links(struct lanes *l);
 /* Bytes that lanes_open() takes, for the memory plan. */
 uint64_t lanes_memory(const struct lanes_config *config);
 
+/* A sum that changes whenever either side gives something; 0 of NULL. Any lcore. */
+uint64_t lanes_given(const struct lanes *l);
+
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "lcore/net/buffer.h"
+#include "lcore/net/sockets.h"
 #include "protocols/registry.h"
 
 enum {
@@ -99,9 +100,33 @@ names_add(const struct hub_sequencers *q, struct net_names *names, struct config
 	return 0;
 }
 
+static bool
+file_fits(const struct hub_sequencers *q, const char *path, struct config_error *error)
+{
+	uint32_t count = q->file.sequencers_count;
+	if (q->file.has_hosts && q->only == 0)
+		config_error_set(error, 0, "%s: names hosts; run oskr-sequencer on each", path);
+	else if (!q->file.has_hosts && q->only != 0)
+		config_error_set(
+		    error, 0, "%s: has MAC addresses; run oskr-switch --sequencers", path);
+	else if (q->only >> count != 0)
+		config_error_set(error, 0,
+		    "%s: has %u 'sequencer' lines; add 'sequencer HOST[:PORT]', or give a lower "
+		    "--index",
+		    path, count);
+	else if (count == 0)
+		config_error_set(error, 0,
+		    "%s: has no 'sequencer' line; add 'sequencer MAC%%ID', or leave --sequencers "
+		    "out",
+		    path);
+	else
+		return true;
+	return false;
+}
+
 int
-hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
-    struct net_names *names, struct config_error *error)
+hub_sequencers_load(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
+    struct config_error *error)
 {
 	struct process_keys *keys = &q->keys;
 	char why[KEYS_ERROR_SIZE];
@@ -119,26 +144,28 @@ hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode
 	int result = cluster_file_load(&q->file, path, need, error);
 	if (result != 0)
 		return result;
-	if (q->file.sequencers_count == 0) {
-		config_error_set(error, 0,
-		    "%s: has no 'sequencer' line; add 'sequencer MAC%%ID', or leave --sequencers "
-		    "out",
-		    path);
+	if (!file_fits(q, path, error))
 		return -EINVAL;
-	}
 	keys->replicas_count = (uint16_t)q->file.replicas_count;
 	uint32_t count = q->file.sequencers_count;
-	if (is_keyed(q) ? !process_keys_sequencers(keys, path, count, q->own, why)
+	if (is_keyed(q) ? !process_keys_sequencers(
+			      keys, path, count, q->only != 0 ? q->only : ~0u, q->own, why)
 			: !process_keys_replicas(keys, path, why)) {
 		config_error_set(error, 0, "%s", why);
 		return -EINVAL;
 	}
 	life = life != 0 ? life : q->file.life != 0 ? q->file.life : 1;
 	plan_fill(q, process_keys_cluster(keys, &q->file, life), protocol);
-	result = names_add(q, names, error);
-	if (result == 0)
-		q->count = q->file.sequencers_count;
-	return result;
+	q->count = count;
+	return 0;
+}
+
+int
+hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
+    struct net_names *names, struct config_error *error)
+{
+	int result = hub_sequencers_load(q, path, mode, life, error);
+	return result != 0 ? result : names_add(q, names, error);
 }
 
 uint64_t
@@ -215,15 +242,18 @@ hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu)
 	uint32_t replicas = q->file.replicas_count;
 	q->plan.envelope_size = mtu - PLAN_IP_UDP_SIZE;
 	if (q->pool == NULL)
-		q->pool = buffer_pool_create("sequencers", BUFFERS, q->plan.envelope_size);
+		q->pool = buffer_pool_create("sequencers", BUFFERS,
+		    q->plan.envelope_size + (q->sockets != NULL ? SOCKETS_SEAL_SIZE : 0));
 	if (q->pool == NULL)
 		return false;
 	for (uint32_t i = 0; i < replicas; i++)
-		addresses[i] = address_of(&q->file.replicas[i]);
+		addresses[i] = q->sockets != NULL ? sockets_address(ROUTES_REPLICA + i)
+						  : address_of(&q->file.replicas[i]);
 	for (uint32_t i = 0; i < q->count; i++)
-		addresses[replicas + i] = address_of(&q->file.sequencers[i]);
+		addresses[replicas + i] = q->sockets != NULL ? sockets_address(ROUTES_SEQUENCER + i)
+							     : address_of(&q->file.sequencers[i]);
 	seat->mac = addresses[replicas + index].mac;
-	const struct endpoint_config endpoint = {
+	struct endpoint_config endpoint = {
 	    .queue = {.self = seat, .rx_burst = rx_burst, .tx_burst = tx_burst},
 	    .pool = q->pool,
 	    .envelope_size = q->plan.envelope_size,
@@ -235,6 +265,11 @@ hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu)
 	    .group = q->file.has_multicast ? &group : NULL,
 	    .instances_count = 1,
 	};
+	if (q->sockets != NULL) {
+		endpoint.queue = sockets_queue(q->sockets, 0);
+		endpoint.routes = sockets_routes(q->sockets);
+		endpoint.ring_frames = sockets_ring_frames(q->sockets);
+	}
 	struct crypto_config crypto = {0};
 	if (is_keyed(q))
 		crypto = crypto_of(q, index);

@@ -36,6 +36,9 @@ struct hub_sequencers {
 	struct process_keys keys;
 	struct key_pair own[LIMIT_SEQUENCERS];
 	uint16_t slot_clients[LIMIT_CLIENTS];
+	/* Of oskr-sequencer, which runs one of them without a switch; else zero: */
+	uint32_t only; /* its bit */
+	struct sockets *sockets;
 	/* As the nodes have it, set by the caller: */
 	uint32_t slots; /* of a client node */
 	uint32_t stamp_batch;
@@ -49,6 +52,10 @@ struct hub_sequencers {
  */
 int hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
     struct net_names *names, struct config_error *error);
+
+/* The same without names. */
+int hub_sequencers_load(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
+    struct config_error *error);
 
 /* Bytes of DPDK's memory for them. */
 uint64_t hub_sequencers_memory(const struct hub_sequencers *q, uint32_t mtu);

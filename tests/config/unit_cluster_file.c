@@ -242,6 +242,33 @@ static const struct broken_file broken_files[] = {
     {"f 1\nreplica 12:34:56:aa:aa:aa%0 local 1 local 1\n", 2, "'local' is given twice", "remove"},
     {QUAD "life 0\n", 6, "bad life '0'", "1..4294967295"},
     {QUAD "life 1\nlife 2\n", 7, "'life' was already given in line 6", "remove one"},
+    /* hosts and gateways */
+    {"replica 2001:db8::1\n", 1, "bad host '2001:db8::1'", "in brackets"},
+    {"replica [2001:db8::1\n", 1, "bad host", "in brackets"},
+    {"replica [::1]7000\n", 1, "bad host", "HOST:PORT"},
+    {"replica :7000\n", 1, "bad host", "HOST:PORT"},
+    {"replica [::]\n", 1, "bad host", "IPv6 address"},
+    {"replica [fe80::1%eth0]\n", 1, "bad host", "not link-local"},
+    {"replica a:\n", 1, "bad host", "1..65535"},
+    {"replica a:0\n", 1, "bad host", "1..65535"},
+    {"replica a:65536\n", 1, "bad host", "1..65535"},
+    {"replica a..b\n", 1, "bad host", "letters, digits"},
+    {"replica -a\n", 1, "bad host", "letters, digits"},
+    {"replica a/b\n", 1, "bad host", "letters, digits"},
+    {"replica 192.0.2.256\n", 1, "bad host", "IPv4 address"},
+    {"replica 0.0.0.0\n", 1, "bad host", "IPv4 address"},
+    {"replica 224.0.0.1\n", 1, "bad host", "IPv4 address"},
+    {"replica a port 1\n", 1, "unknown word 'port'", "replica HOST[:PORT]"},
+    {"replica a\nsequencer A:7000\n", 2, "same host and port as replica 0", "HOST:PORT"},
+    {"replica [::1]\nreplica [0::0:1]\n", 2, "same host and port", "HOST:PORT"},
+    {"replica a\n" R0, 2, "mixed", "as HOST[:PORT]"},
+    {R0 "replica a\n", 2, "mixed", "as MAC%ID"},
+    {"f 0\nreplica a\nmulticast 01:00:5e:00:00:01%255\n", 3, "for DPDK ports", "remove it"},
+    {"f 0\ngateway 192.0.2.1/24\nreplica a\n", 2, "for DPDK ports", "remove it"},
+    {"gateway\n", 1, "bad gateway", "192.0.2.1/24"},
+    {"gateway 192.0.2.1\n", 1, "bad gateway", "192.0.2.1/24"},
+    {"gateway 192.0.2.1/0\n", 1, "bad gateway", "192.0.2.1/24"},
+    {"gateway 192.0.2.1/24\ngateway 192.0.0.1/16\n", 2, "has a gateway already", "remove one"},
     /* multicast and instances */
     {QUAD "multicast\n", 6, "'multicast' takes one address", "write 'multicast MAC%ID'"},
     {QUAD "multicast 01:00:5e:00:00:01%255 ip 224.0.0.1\n", 6, "takes one address",
@@ -488,7 +515,31 @@ sequencers_are_read(void)
 	CU_ASSERT_EQUAL(file.sequencers[1].port, 9);
 }
 
+static void
+hosts_and_gateways_are_read(void)
+{
+	static const char hosts[] = "f 0\nreplica A.example\nreplica a.example:1\n"
+				    "replica 192.0.2.1:65535\nsequencer [2001:DB8:0::1]:9";
+	static const char gateways[] = "f 0\n" R0 "gateway 192.0.2.1/24\ngateway 10.0.0.1/8\n";
+	struct cluster_file file;
+	struct config_error error;
+	for (size_t size = 0; size < sizeof(hosts) - 1; size++)
+		CU_ASSERT(parse(&file, hosts, size, need_one, &error) == 0 || all_zero(&file));
+	CU_ASSERT_EQUAL_FATAL(parse(&file, hosts, sizeof(hosts) - 1, need_one, &error), 0);
+	CU_ASSERT(file.has_hosts);
+	CU_ASSERT_STRING_EQUAL(file.replicas[0].host, "a.example");
+	CU_ASSERT_EQUAL(file.replicas[0].port, CLUSTER_PORT);
+	CU_ASSERT_EQUAL(file.replicas[1].port, 1);
+	CU_ASSERT_STRING_EQUAL(file.replicas[2].host, "192.0.2.1");
+	CU_ASSERT_STRING_EQUAL(file.sequencers[0].host, "2001:db8::1");
+	CU_ASSERT_EQUAL(file.sequencers[0].port, 9);
+	CU_ASSERT_EQUAL_FATAL(parse(&file, gateways, sizeof(gateways) - 1, need_one, &error), 0);
+	CU_ASSERT(!file.has_hosts && file.gateways_count == 2);
+	CU_ASSERT(file.gateways[0].ip == 0xc0000201 && file.gateways[0].mask == 0xffffff00);
+}
+
 static const struct unit_story stories[] = {
+    {"hosts and gateways are read", hosts_and_gateways_are_read},
     {"sequencers are read", sequencers_are_read},
     {"the seed's form loads unchanged", the_seed_form_loads},
     {"every word is understood", every_word_is_understood},

@@ -29,6 +29,9 @@ refusal_check(const struct cluster_file *file, const struct config_error *error)
 static int
 address_write(char *at, const char *word, const struct cluster_address *a)
 {
+	if (a->host[0] != '\0')
+		return sprintf(at, strchr(a->host, ':') != NULL ? "%s [%s]:%u\n" : "%s %s:%u\n",
+		    word, a->host, a->port);
 	return sprintf(at, "%s %02x:%02x:%02x:%02x:%02x:%02x%%%u ip %u.%u.%u.%u port %u\n", word,
 	    a->mac[0], a->mac[1], a->mac[2], a->mac[3], a->mac[4], a->mac[5], a->id, a->ip >> 24,
 	    a->ip >> 16 & 255, a->ip >> 8 & 255, a->ip & 255, a->port);
@@ -44,6 +47,13 @@ round_trip(const struct cluster_file *file, struct cluster_need need)
 	int size = sprintf(text, "f %u\ninstances %u\n", file->f, file->instances);
 	for (uint32_t i = 0; i < file->replicas_count; i++)
 		size += address_write(text + size, "replica", &file->replicas[i]);
+	for (uint32_t i = 0; i < file->sequencers_count; i++)
+		size += address_write(text + size, "sequencer", &file->sequencers[i]);
+	for (uint32_t i = 0; i < file->gateways_count; i++) {
+		uint32_t ip = file->gateways[i].ip;
+		size += sprintf(text + size, "gateway %u.%u.%u.%u/%d\n", ip >> 24, ip >> 16 & 255,
+		    ip >> 8 & 255, ip & 255, __builtin_popcount(file->gateways[i].mask));
+	}
 	/* Its IP address follows from the MAC and is not written. */
 	if (file->has_multicast)
 		size += sprintf(text + size, "multicast %02x:%02x:%02x:%02x:%02x:%02x%%%u\n",
@@ -61,8 +71,11 @@ rules_check(const struct cluster_file *file, struct cluster_need need)
 	check(file->instances >= 1 && file->instances <= LIMIT_INSTANCES);
 	for (uint32_t i = 0; i < n; i++) {
 		for (uint32_t j = 0; j < i; j++)
-			check(memcmp(file->replicas[i].mac, file->replicas[j].mac, 6) != 0 ||
-			      file->replicas[i].id != file->replicas[j].id);
+			check(
+			    memcmp(file->replicas[i].mac, file->replicas[j].mac, 6) != 0 ||
+			    file->replicas[i].id != file->replicas[j].id ||
+			    strcmp(file->replicas[i].host, file->replicas[j].host) != 0 ||
+			    (file->has_hosts && file->replicas[i].port != file->replicas[j].port));
 	}
 }
 

@@ -68,12 +68,15 @@ compare(const struct options *o, uint32_t index, uint32_t size)
 	struct enrol_terms terms = terms_of(o, (uint8_t)index, size, &plan);
 	own.replicas_count = (uint16_t)o->replicas;
 	own.faults = (uint16_t)o->faults;
+	CU_ASSERT_EQUAL(terms_fit(&terms, &own), o->sequencers == 0);
+	own.sequencers_count = (uint16_t)o->sequencers;
 	CU_ASSERT_TRUE_FATAL(terms_fit(&terms, &own));
 	terms_plan(&terms, &own, &protocol, &shard);
 	const struct protocol_config *p = &plan.protocol;
 	CU_ASSERT_EQUAL(protocol.cluster, p->cluster);
 	CU_ASSERT_EQUAL(protocol.protocol, index);
 	CU_ASSERT_EQUAL(protocol.replicas_count, p->replicas_count);
+	CU_ASSERT_EQUAL(protocol.sequencers_count, p->sequencers_count);
 	CU_ASSERT_EQUAL(protocol.faults, p->faults);
 	CU_ASSERT_EQUAL(protocol.instances_count, p->instances_count);
 	CU_ASSERT_EQUAL(protocol.slot_first, plan_slot_first(&plan, 2));
@@ -99,8 +102,12 @@ every_mode_is_as_options_have_it(void)
 	static const uint32_t sizes[] = {0, 100, LIMIT_OPERATION_SIZE, 100};
 	for (uint32_t index = 0; index < registry_count(); index++) {
 		bool single = (registry_at(index)->flags & PROTOCOL_SINGLE) != 0;
+		const struct options_mode mode = {
+		    .sequencer_keyed = (registry_at(index)->flags & PROTOCOL_SEQUENCER_KEYED) != 0};
 		for (uint32_t k = 0; k < 4 * 4; k++) {
 			struct options o = usual;
+			o.mode = &mode;
+			o.sequencers = registry_at(index)->sequencer != NULL ? 2 : 0;
 			o.reply_auth = auths[k % 4];
 			o.request_auth = auths[k % 3];
 			/* One replica of a replicated protocol is a cluster, too. */

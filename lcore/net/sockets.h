@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Kernel UDP sockets as the queues of a node, one socket for each. The rest of the node still
+ * deals in frames, but their addresses only name a route (engine/udp/routes.h): sending strips the
+ * headers and looks the route up, and receiving puts headers in front of each datagram.
+ *
+ * The sockets of a replica share its UDP port. With pillars, a filter in the kernel picks the
+ * socket by the message's instance; steer.h hands over what lands elsewhere.
+ *
+ * Opened and closed on the main lcore; a queue belongs to one lcore.
+ */
+#ifndef OSKR_LCORE_SOCKETS_H
+#define OSKR_LCORE_SOCKETS_H
+
+#include "engine/udp/routes.h"
+#include "lcore/net/frame.h"
+#include "lcore/net/port.h"
+
+enum {
+	SOCKETS_ERROR_SIZE = 256,
+	/* Bytes that a datagram may gain on the wire. Buffers have room for them on either side. */
+	SOCKETS_SEAL_SIZE = 48,
+	/* What --mtu must hold beyond the headers of a frame: that, and IPv6's longer header. */
+	SOCKETS_RESERVE_SIZE = SOCKETS_SEAL_SIZE + 20,
+	SOCKETS_MTU = 1280, /* the default: every IPv6 path carries it (RFC 8200, 5) */
+};
+
+struct sockets_config {
+	const struct cluster_file *file;
+	uint32_t self; /* the node's own route */
+	uint32_t queues_count;
+	uint32_t envelope_size; /* bytes of the largest message */
+	uint16_t pillars_count;
+	uint16_t instances_count;
+};
+
+/* Sums over the queues. */
+struct sockets_counters {
+	struct udp_counters udp;
+	uint64_t rx_missed;  /* packets for which the receive buffer had no room */
+	uint64_t rx_size;    /* shorter than a header, or longer than an envelope */
+	uint64_t tx_unknown; /* to a name without an address */
+};
+
+struct sockets;
+
+/* NULL with one line in `error` (SOCKETS_ERROR_SIZE). */
+struct sockets *sockets_open(const struct sockets_config *config, char *error);
+/* All frames that it gave out have been freed. NULL is allowed. */
+void sockets_close(struct sockets *s);
+
+struct port_queue sockets_queue(struct sockets *s, uint32_t queue);
+
+/* For the queue's lcore, to know when it may sleep. */
+const struct udp *sockets_udp(const struct sockets *s, uint32_t queue);
+
+struct routes *sockets_routes(const struct sockets *s);
+
+/* The address by which frames name a route. */
+struct frame_address sockets_address(uint32_t route);
+
+/*
+ * From now on `route` leads to the sender of a message, from the address to which it was sent.
+ * `message` lies in a frame that a queue gave out. Returns sockets_address(route).
+ */
+struct frame_address sockets_learn(struct routes *routes, uint32_t route, const void *message);
+
+/* Full frames that a receive buffer holds. */
+uint32_t sockets_ring_frames(const struct sockets *s);
+
+/* "UDP port 7000, 1 queue, ...". */
+const char *sockets_text(const struct sockets *s);
+
+/* Any thread. */
+struct sockets_counters sockets_counters(const struct sockets *s);
+
+#endif

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Where an lcore sleeps until a descriptor is readable, a deadline comes, or another thread rings.
+ * No ring is lost: one that comes while the lcore is awake prevents its next sleep, and costs no
+ * system call. One lcore sleeps; any thread rings.
+ */
+#ifndef OSKR_LCORE_SLEEPER_H
+#define OSKR_LCORE_SLEEPER_H
+
+#include <poll.h>
+#include <stdalign.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { SLEEPER_FILES_MAX = 8 };
+
+enum sleeper_reason {
+	SLEEPER_LCORE = 1 << 0, /* another lcore may have left work */
+	SLEEPER_DISK = 1 << 1,	/* a write has completed */
+};
+
+struct sleeper {
+	alignas(64) _Atomic uint32_t state; /* reasons that were not taken yet; whether it sleeps */
+	uint32_t files_count;		    /* 0: it is not open */
+	bool slept;
+	struct pollfd files[SLEEPER_FILES_MAX]; /* the first is the eventfd for rings */
+};
+
+/* False with errno set. Closing a zeroed one is allowed. */
+bool sleeper_open(struct sleeper *s);
+void sleeper_close(struct sleeper *s);
+
+/* From now on it does not sleep while `file` is readable. */
+void sleeper_watch(struct sleeper *s, int file);
+
+/* Sleeps for duration_ns at most; a signal ends it, too. Returns the reasons of rings. */
+uint32_t sleeper_sleep(struct sleeper *s, uint64_t duration_ns);
+
+void sleeper_ring(struct sleeper *s, enum sleeper_reason reason);
+
+#endif

@@ -6,8 +6,6 @@
 #include "config/net_command.h"
 
 #include <errno.h>
-#include <stdarg.h>
-#include <stdio.h>
 
 #include "config/net_parser.h"
 
@@ -59,21 +57,18 @@ static const struct {
     [NET_QUEUE] = {"queue", "queue 4MiB [A]", ARGUMENTS_SIZE},
 };
 
-int
-net_parser_fail(const struct net_parser *p, const char *format, ...)
+void
+net_parser_locate(const struct net_parser *p)
 {
-	char text[384];
+	if (p->error == NULL)
+		return;
+	const struct config_error cause = *p->error;
 	size_t size = strlen(p->name);
 	const char *name = size > NAME_SHOWN ? p->name + size - NAME_SHOWN : p->name;
-	va_list arguments;
-	va_start(arguments, format);
-	vsnprintf(text, sizeof(text), format, arguments);
-	va_end(arguments);
 	if (p->line > 0)
-		config_error_set(p->error, p->line, "%s:%d: %s", name, p->line, text);
+		config_error_set(p->error, p->line, "%s:%d: %s", name, p->line, cause.text);
 	else
-		config_error_set(p->error, 0, "%s: %s", name, text);
-	return -EINVAL;
+		config_error_set(p->error, 0, "%s: %s", name, cause.text);
 }
 
 /* ---- words -------------------------------------------------------------- */

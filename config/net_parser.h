@@ -3,6 +3,8 @@
 #ifndef OSKR_CONFIG_NET_PARSER_H
 #define OSKR_CONFIG_NET_PARSER_H
 
+#include <errno.h>
+
 #include "config/net_scenario.h"
 
 enum {
@@ -24,9 +26,12 @@ struct net_parser {
 	struct text words[NET_WORDS_MAX];
 };
 
-/* Sets the error about the line. Returns -EINVAL, as all below do on failure. */
-int net_parser_fail(const struct net_parser *p, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+/* Puts the file's name and the line before the error's text. */
+void net_parser_locate(const struct net_parser *p);
+
+/* Sets the error about the line. Evaluates to -EINVAL, which all below return on failure. */
+#define net_parser_fail(p, ...) \
+	(config_error_set((p)->error, 0, __VA_ARGS__), net_parser_locate(p), -EINVAL)
 
 /* Splits at blanks and around signs, up to the comment. */
 int net_parser_split(struct net_parser *p, struct text line);

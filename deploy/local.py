@@ -147,7 +147,9 @@ class Rehearsal:
     def eal(self, name):
         # Lcores are not bound to CPUs: there are more processes than those.
         cpus = ",".join(str(cpu) for cpu in sorted(os.sched_getaffinity(0)))
-        return ["--no-huge", "--no-shconf", "-m", str(self.options.memory), "--no-pci",
+        # The switch takes what its ports and its network need.
+        memory = [] if name == "switch" else ["-m", str(self.options.memory)]
+        return ["--no-huge", "--no-shconf", *memory, "--no-pci",
                 "--file-prefix", self.prefix(name), "--lcores", f"0@({cpus})"]
 
     def program(self, name):
@@ -492,7 +494,7 @@ def options_parser():
     add("--idle", choices=("auto", "yield", "sleep", "poll"), default="auto",
         help="what processes do when there is nothing to do (auto; oskr-switch then yields)")
     add("--memory", type=number_of(64, 65536), default=512, metavar="MIB",
-        help="DPDK's memory of each process (512)")
+        help="DPDK's memory of each replica and client (512)")
     add("--build", type=Path, default=HERE.parent / "build", help="the build folder (build)")
     add("--out", type=Path, help="where logs and results go (a new folder in /tmp)")
     add("-q", "--quiet", action="store_true", help="print the verdict alone")

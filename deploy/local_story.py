@@ -7,6 +7,8 @@ import re
 UNITS = {"": 1, "s": 1, "ms": 1e-3, "us": 1e-6, "ns": 1e-9}
 OUTAGE_S = 0.1  # without an answer for so long is worth a line
 FATES = ("cut", "lost", "delayed", "reordered", "duplicated", "corrupted")
+# Lines that describe the network, and are no faults.
+DECLARATIONS = ("preset", "regions", "rtt", "place", "jitter", "bandwidth", "queue")
 
 
 def faults_of(script):
@@ -17,7 +19,7 @@ def faults_of(script):
         match = re.fullmatch(r"at\s+(\d+(?:\.\d*)?)(s|ms|us|ns|)\s+(.*)", line)
         if match:
             faults.append((float(match[1]) * UNITS[match[2]], match[3]))
-        elif line:
+        elif line and line.split()[0] not in DECLARATIONS:
             faults.append((0, line))
     return sorted(faults, key=lambda fault: fault[0])
 

@@ -69,8 +69,8 @@ struct fabric {
 	uint32_t queues_count;
 	uint64_t group;
 	struct transit *transit; /* NULL: there is no link model */
-	uint64_t (*now_ns)(void *clock);
-	void *clock;
+	uint64_t (*now_ns)(const void *clock);
+	const void *clock;
 	bool steered;
 	alignas(uint32_t) uint8_t rss_key_be[sizeof(rss_key)];
 	struct fabric_port *ports;

@@ -33,13 +33,13 @@ struct fabric_port {
 struct fabric_config {
 	uint32_t lcores_count;
 	uint32_t ports_count;
-	const struct fabric_port *ports; /* copied */
-	struct rte_ether_addr group;	 /* multicast address; all zero: none */
-	uint32_t ring_size;		 /* frames; a power of two */
-	struct link_model_config model;	 /* whose nodes are the ports; no scenario: none */
-	uint32_t delayed_max;		 /* frames that a queue holds until they arrive */
-	uint64_t (*now_ns)(void *clock); /* the model's time; any lcore */
-	void *clock;
+	const struct fabric_port *ports;       /* copied */
+	struct rte_ether_addr group;	       /* multicast address; all zero: none */
+	uint32_t ring_size;		       /* frames; a power of two */
+	struct link_model_config model;	       /* whose nodes are the ports; no scenario: none */
+	uint32_t delayed_max;		       /* frames that a queue holds until they arrive */
+	uint64_t (*now_ns)(const void *clock); /* the model's time; any lcore */
+	const void *clock;
 	/* Frames are spread as senders that steer reckon (steer.h): by its key and table. A
 	   queue's frames to one address from one port are all of one flow then. */
 	bool steered;

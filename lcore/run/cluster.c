@@ -3,6 +3,7 @@
 #include "lcore/run/cluster.h"
 
 #include <errno.h>
+#include <rte_cycles.h>
 #include <rte_errno.h>
 #include <rte_launch.h>
 #include <rte_lcore.h>
@@ -427,6 +428,12 @@ loops_open(struct cluster *c, const struct cluster_config *config)
 	return true;
 }
 
+static uint64_t
+recorder_time(void *context)
+{
+	return clock_ns(context, rte_rdtsc());
+}
+
 /* Replica 0; where some crash, the last one that is not named, for the first ones lead first. */
 static uint32_t
 observed_replica(const struct cluster *c)
@@ -463,7 +470,7 @@ recorders_open(struct cluster *c, const struct cluster_config *config)
 	for (uint32_t i = 0; i < c->clients_count; i++) {
 		struct node *node = &c->nodes[c->replicas_count + i];
 		c->recorders[i] =
-		    recorder_open(node->workload, layout_time_ns, (void *)(uintptr_t)config->clock);
+		    recorder_open(node->workload, recorder_time, (void *)(uintptr_t)config->clock);
 		if (c->recorders[i] == NULL)
 			return false;
 		node->workload = recorder_workload(c->recorders[i]);

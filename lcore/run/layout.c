@@ -144,6 +144,12 @@ layout_model(const struct cluster *c)
 	};
 }
 
+static uint64_t
+time_ns(const void *clock)
+{
+	return clock_ns(clock, rte_rdtsc());
+}
+
 /* Crashes alone need no model in the switch. */
 static bool
 is_modelled(const struct options *options)
@@ -195,7 +201,7 @@ fabric_plan(const struct cluster *c, struct fabric_port *ports)
 	    .ring_size = plan_ring_size(c->options),
 	    .model = is_modelled(c->options) ? layout_model(c) : (struct link_model_config){0},
 	    .delayed_max = plan_ring_size(c->options) * c->lcores_count + flight_count(c),
-	    .now_ns = layout_time_ns,
+	    .now_ns = time_ns,
 	    .steered = c->options->pillars > 0,
 	};
 }
@@ -251,7 +257,7 @@ layout_network_open(struct cluster *c, const struct clock *clock,
 {
 	struct fabric_port ports[LIMIT_NODES] = {0};
 	struct fabric_config config = fabric_plan(c, ports);
-	config.clock = (void *)(uintptr_t)clock;
+	config.clock = clock;
 	for (uint32_t i = 0; i < config.ports_count; i++)
 		ports[i].mac = addresses[i].mac;
 	for (uint32_t i = 0; i < c->options->sequencers; i++)
@@ -274,10 +280,4 @@ layout_network_open(struct cluster *c, const struct clock *clock,
 	    "clients with -t",
 	    need_mib, need_mib + MEMORY_SPARE_MIB);
 	return false;
-}
-
-uint64_t
-layout_time_ns(void *clock)
-{
-	return clock_ns(clock, rte_rdtsc());
 }

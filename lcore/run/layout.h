@@ -34,7 +34,4 @@ struct link_model_config layout_model(const struct cluster *c);
 bool layout_network_open(struct cluster *c, const struct clock *clock,
     const struct frame_address *addresses, char *error);
 
-/* The time of a struct clock, for those who take a function. */
-uint64_t layout_time_ns(void *clock);
-
 #endif

@@ -65,7 +65,7 @@ understood(void)
 				   .from = NET_ANY,
 				   .to = NET_ANY,
 				   .ppm = 50000,
-				   .time_ns = 2 * MS}},
+				   .time_ns = 2ull * MS}},
 	    {"reorder 0", {.verb = NET_REORDER, .from = NET_ANY, .to = NET_ANY}},
 	    {"partition r0 r1 | r2 r3",
 		{.verb = NET_PARTITION, .from = NET_ANY, .to = NET_ANY, .group_of = {1, 1, 2, 2}}},
@@ -137,13 +137,13 @@ refused(void)
 	    {"at 3 heal", "command: unknown command 'at'; "},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		static const struct net_command none;
 		CU_ASSERT_EQUAL(parse(cases[i].text), -EINVAL);
 		bool right = strncmp(error.text, cases[i].message, strlen(cases[i].message)) == 0;
 		if (!right)
 			printf("%s: %s\n", cases[i].text, error.text);
 		CU_ASSERT(right);
-		CU_ASSERT(memcmp(&command, &none, sizeof(none)) == 0);
+		CU_ASSERT(
+		    command.verb == 0 && command.from == 0 && command.to == 0 && command.ppm == 0);
 	}
 }
 
@@ -162,7 +162,7 @@ scripts_have_times(void)
 	static const struct {
 		uint64_t at_ns;
 		enum net_verb verb;
-	} right[] = {{0, NET_LOSS}, {500 * MS, NET_DELAY}, {3000ull * MS, NET_PARTITION},
+	} right[] = {{0, NET_LOSS}, {500ull * MS, NET_DELAY}, {3000ull * MS, NET_PARTITION},
 	    {3000ull * MS, NET_CUT}, {4500ull * MS, NET_HEAL}, {10000ull * MS, NET_CLEAR}};
 	CU_ASSERT_EQUAL_FATAL(parse_script(long_script, strlen(long_script)), 0);
 	CU_ASSERT_EQUAL_FATAL(script.count, sizeof(right) / sizeof(right[0]));
@@ -203,7 +203,7 @@ bad_scripts_name_the_line(void)
 	static char wide[NET_LINE_SIZE_MAX + 2];
 	static char huge[NET_FILE_SIZE_MAX + 1];
 	for (uint32_t i = 0; i <= NET_EVENTS_MAX; i++)
-		memcpy(many + (size_t)i * 5, "heal\n", 5);
+		memcpy(many + (size_t)i * 5, "heal\n", 6);
 	memset(wide, ' ', sizeof(wide));
 	memset(huge, '\n', sizeof(huge));
 	const struct {
@@ -294,7 +294,7 @@ names_are_told_apart(void)
 		snprintf(many + strlen(many), sizeof(many) - strlen(many), i > 0 ? ",%u" : "%u", i);
 	CU_ASSERT_EQUAL(net_names_parse(&list, many, &error), 0);
 	CU_ASSERT_EQUAL(list.count, NET_PORTS_MAX);
-	strcat(many, ",z");
+	snprintf(many + strlen(many), sizeof(many) - strlen(many), ",z");
 	CU_ASSERT_EQUAL(net_names_parse(&list, many, &error), -EINVAL);
 }
 

@@ -10,6 +10,8 @@
 #include "engine/net/link_model.h"
 #include "fuzz.h"
 
+enum { PORTS = 9 };
+
 static struct net_names names;
 static struct net_scenario script;
 static struct link_model model;
@@ -33,9 +35,9 @@ carry_out(void)
 	check(link_model_flight_size(&script) > 0 || net_scenario_round_trip_ns(&script) < 2);
 	for (uint32_t i = 0; i < script.count; i++) {
 		check(i == 0 || script.events[i].at_ns >= script.events[i - 1].at_ns);
-		link_model_command(&model, &script.events[i].command, i % names.count);
-		for (uint32_t from = 0; from < names.count; from++) {
-			uint32_t to = (from + 1) % names.count;
+		link_model_command(&model, &script.events[i].command, i % PORTS);
+		for (uint32_t from = 0; from < PORTS; from++) {
+			uint32_t to = (from + 1) % PORTS;
 			struct link_fate fate = link_model_send(&model, from, to, 64, 1000 + i);
 			check(fate.copies <= LINK_COPIES_MAX);
 			for (uint32_t k = 0; k < fate.copies; k++)
@@ -45,6 +47,14 @@ carry_out(void)
 		}
 	}
 	link_model_close(&model);
+}
+
+static bool
+commands_equal(const struct net_command *a, const struct net_command *b)
+{
+	return a->verb == b->verb && a->from == b->from && a->to == b->to && a->both == b->both &&
+	       memcmp(a->group_of, b->group_of, sizeof(a->group_of)) == 0 && a->ppm == b->ppm &&
+	       a->time_ns == b->time_ns && a->jitter_ns == b->jitter_ns && a->amount == b->amount;
 }
 
 int
@@ -70,7 +80,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	    net_command_parse(&command, &script, "command", (struct text){text, size}, &error);
 	if (alone == 0 && one_line && size > 0 && command.verb != NET_RESTART) {
 		check(status == 0 && script.count == 1);
-		check(memcmp(&command, &script.events[0].command, sizeof(command)) == 0);
+		check(commands_equal(&command, &script.events[0].command));
 	}
 	free(text);
 	return 0;

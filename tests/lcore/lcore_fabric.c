@@ -56,7 +56,7 @@ config_make(void)
 static uint64_t time_ns;
 
 static uint64_t
-time_now(void *clock)
+time_now(const void *clock)
 {
 	return *(const uint64_t *)clock;
 }

@@ -136,7 +136,7 @@ crash_kind(const struct sim *sim, const struct sim_node *node)
 }
 
 static void
-node_command(struct sim *sim, uint16_t index, enum net_verb verb)
+node_command(struct sim *sim, uint32_t index, enum net_verb verb)
 {
 	struct sim_network *n = sim->modelled;
 	const struct sim_node *node = &sim->nodes[index];
@@ -169,7 +169,7 @@ sim_network_turn(struct sim *sim)
 			return event->at_ns;
 		uint16_t leader = sim_leader(sim);
 		trace_note(sim, "%s%s", event->text, event->at_ns == 0 ? ", from the start" : "");
-		for (uint16_t i = 0; i < n->model.nodes_count; i++) {
+		for (uint32_t i = 0; i < n->model.nodes_count; i++) {
 			if (sim->nodes[i].client == NULL &&
 			    link_model_means(&n->model, c->from, i, leader))
 				node_command(sim, i, c->verb);

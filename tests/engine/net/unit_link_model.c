@@ -134,12 +134,12 @@ delay_keeps_the_order(void)
 		uint64_t now_ns = (uint64_t)i * 10 * MS;
 		uint64_t due_ns = link_model_send(&model, 0, 1, 100, now_ns).due_ns[0];
 		CU_ASSERT(due_ns >= last_ns);
-		CU_ASSERT(due_ns >= now_ns + MS && due_ns <= now_ns + 2 * MS);
+		CU_ASSERT(due_ns >= now_ns + MS && due_ns <= now_ns + 2ull * MS);
 		least_ns = due_ns - now_ns < least_ns ? due_ns - now_ns : least_ns;
 		most_ns = due_ns - now_ns > most_ns ? due_ns - now_ns : most_ns;
 		last_ns = due_ns;
 	}
-	CU_ASSERT(least_ns < MS + MS / 100 && most_ns > 2 * MS - MS / 100);
+	CU_ASSERT(least_ns < MS + MS / 100 && most_ns > 2ull * MS - MS / 100);
 	/* In a burst, each waits for the one before it. */
 	last_ns = 0;
 	for (uint32_t i = 0; i < 1000; i++) {
@@ -156,10 +156,10 @@ reordered_ones_come_late(void)
 	uint32_t late = 0;
 	open_ports(2, 3);
 	do_command((struct net_command){
-	    .verb = NET_REORDER, .from = 0, .to = 1, .ppm = 50000, .time_ns = 2 * MS});
+	    .verb = NET_REORDER, .from = 0, .to = 1, .ppm = 50000, .time_ns = 2ull * MS});
 	for (uint32_t i = 1; i <= FRAMES; i++) {
 		uint64_t due_ns = link_model_send(&model, 0, 1, 100, i).due_ns[0];
-		CU_ASSERT(due_ns == i || due_ns == i + 2 * MS);
+		CU_ASSERT(due_ns == i || due_ns == i + 2ull * MS);
 		late += due_ns != i;
 	}
 	CU_ASSERT(late > FRAMES / 25 && late < FRAMES * 3 / 50);

@@ -35,6 +35,7 @@ struct parser {
 	int multicast_line;
 	int instances_line;
 	int life_line;
+	int encryption_line;
 	int gateway_line; /* the last one */
 	int replica_lines[LIMIT_REPLICAS];
 	int sequencer_lines[LIMIT_SEQUENCERS];
@@ -417,6 +418,17 @@ parse_multicast(struct parser *parser, const struct words *words)
 }
 
 static int
+parse_encryption(struct parser *parser, const struct words *words)
+{
+	if (claim_line(parser, &parser->encryption_line, "encryption") != 0)
+		return -EINVAL;
+	parser->file->encrypted = words->count == 2 && text_equal(words->list[1], "on");
+	if (parser->file->encrypted || (words->count == 2 && text_equal(words->list[1], "off")))
+		return 0;
+	return fail(parser, "bad encryption; write 'encryption on' or 'encryption off'");
+}
+
+static int
 parse_directive(struct parser *parser, const struct words *words)
 {
 	struct text directive = words->list[0];
@@ -429,6 +441,8 @@ parse_directive(struct parser *parser, const struct words *words)
 		return parse_multicast(parser, words);
 	if (text_equal(directive, "gateway"))
 		return parse_gateway(parser, words);
+	if (text_equal(directive, "encryption"))
+		return parse_encryption(parser, words);
 	if (text_equal(directive, "f")) {
 		int result = claim_line(parser, &parser->f_line, "f");
 		return result != 0 ? result
@@ -447,7 +461,7 @@ parse_directive(struct parser *parser, const struct words *words)
 	}
 	return fail(parser,
 	    "unknown word '%.*s'; a line starts with f, replica, multicast, "
-	    "sequencer, gateway, instances, life or #",
+	    "sequencer, gateway, encryption, instances, life or #",
 	    SHOW(directive));
 }
 
@@ -530,6 +544,11 @@ check_whole(struct parser *parser, struct cluster_need need)
 		return fail_at(parser,
 		    file->has_multicast ? parser->multicast_line : parser->gateway_line,
 		    "this line is for DPDK ports, and the members are hosts; remove it");
+	}
+	if (file->encrypted && !file->has_hosts && file->replicas_count > 0) {
+		return fail_at(parser, parser->encryption_line,
+		    "DPDK ports do not encrypt; write the members as HOST[:PORT], or remove this "
+		    "line");
 	}
 	uint32_t least = need.replicas_per_fault * file->f + need.replicas_base;
 	if (least > LIMIT_REPLICAS) {

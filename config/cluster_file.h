@@ -5,6 +5,7 @@
  *	f 1
  *	replica a.example[:7000]
  *	sequencer [2001:db8::1][:7000]
+ *	encryption on
  *
  * for kernel sockets; or, for DPDK ports,
  *
@@ -67,6 +68,7 @@ struct cluster_file {
 	uint32_t life; /* of the cluster, where --life does not say; 0: not given */
 	bool has_multicast;
 	bool has_hosts; /* its members are hosts, so all nodes use kernel sockets */
+	bool encrypted; /* all datagrams go through the secure channel; only with hosts */
 	struct cluster_address replicas[LIMIT_REPLICAS];
 	uint32_t sequencers_count;
 	struct cluster_address sequencers[LIMIT_SEQUENCERS]; /* of modes that have them */

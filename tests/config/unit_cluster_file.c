@@ -269,6 +269,10 @@ static const struct broken_file broken_files[] = {
     {"gateway 192.0.2.1\n", 1, "bad gateway", "192.0.2.1/24"},
     {"gateway 192.0.2.1/0\n", 1, "bad gateway", "192.0.2.1/24"},
     {"gateway 192.0.2.1/24\ngateway 192.0.0.1/16\n", 2, "has a gateway already", "remove one"},
+    {"encryption\n", 1, "bad encryption", "'encryption on'"},
+    {"encryption yes\n", 1, "bad encryption", "'encryption off'"},
+    {"encryption on\nencryption off\n", 2, "already given in line 1", "remove one"},
+    {QUAD "encryption on\n", 6, "DPDK ports do not encrypt", "HOST[:PORT]"},
     /* multicast and instances */
     {QUAD "multicast\n", 6, "'multicast' takes one address", "write 'multicast MAC%ID'"},
     {QUAD "multicast 01:00:5e:00:00:01%255 ip 224.0.0.1\n", 6, "takes one address",
@@ -538,7 +542,21 @@ hosts_and_gateways_are_read(void)
 	CU_ASSERT(file.gateways[0].ip == 0xc0000201 && file.gateways[0].mask == 0xffffff00);
 }
 
+static void
+encryption_is_off_unless_asked_for(void)
+{
+	static const char *const texts[] = {"f 0\nreplica a\nencryption on", "f 0\nreplica a",
+	    "f 0\nreplica a\nencryption off", "f 0\nencryption off\n" R0};
+	struct cluster_file file;
+	struct config_error error;
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+		CU_ASSERT_EQUAL(parse(&file, texts[i], strlen(texts[i]), need_one, &error), 0);
+		CU_ASSERT_EQUAL(file.encrypted, i == 0);
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"encryption is off unless asked for", encryption_is_off_unless_asked_for},
     {"hosts and gateways are read", hosts_and_gateways_are_read},
     {"sequencers are read", sequencers_are_read},
     {"the seed's form loads unchanged", the_seed_form_loads},

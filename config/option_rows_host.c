@@ -169,6 +169,18 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    .programs = CLIENTS,
 	    .group = GROUP_OUTPUT,
 	},
+    [OPTION_HTTP] =
+	{
+	    .name = "http",
+	    .argument = "ADDR:PORT",
+	    .shown = "none",
+	    .help = "serve /livez, /readyz, /metrics and /status there, as 127.0.0.1:9464",
+	    .parse = option_parse_text,
+	    .valid = "an address of this machine and a port, as 127.0.0.1:9464",
+	    FIELD(http),
+	    .programs = NODES,
+	    .group = GROUP_OUTPUT,
+	},
     [OPTION_HGRM] =
 	{
 	    .name = "hgrm",

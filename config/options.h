@@ -99,6 +99,7 @@ enum option_id {
 	OPTION_RESTART_AT,
 	OPTION_POWER_CUT_AT,
 	OPTION_JSON,
+	OPTION_HTTP,
 	OPTION_HGRM,
 	OPTION_HISTORY,
 	OPTION_LOG_LEVEL,
@@ -244,6 +245,7 @@ struct options {
 	uint64_t retry_ns;
 	uint64_t wait_ns; /* for replicas, before the first operation */
 
+	const char *http; /* ADDR:PORT for health and metrics, or NULL */
 	const char *listen;	      /* ADDR:PORT for Redis clients; NULL: there are workloads */
 	const char *serve;	      /* folder for programs of this machine; NULL: none come */
 	const char *data;	      /* folder where all outlasts the process; NULL: in memory */

@@ -54,6 +54,7 @@ engine_sources = files(
   'node/answers.c',
   'node/caller.c',
   'node/client.c',
+  'node/handover.c',
   'node/parcel.c',
   'node/pillar.c',
   'node/placement.c',

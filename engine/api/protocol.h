@@ -143,6 +143,9 @@ figures_add(struct figures *figures, const char *name, const uint64_t *value, bo
 	    (struct figure){name, __atomic_load_n(value, __ATOMIC_RELAXED), adds_up};
 }
 
+/* What a replica cannot order requests without, and does not have. */
+enum machine_lack { LACKS_NOTHING, LACKS_LEADER, LACKS_SEQUENCER };
+
 /*
  * Timers. deadline() is asked after the messages of a burst have been stepped:
  * a machine that wants to act once a burst (to close a batch, say) asks for a
@@ -190,6 +193,8 @@ struct machine {
 	 * ignores it.
 	 */
 	void (*step_down)(void *self, uint16_t successor);
+	/* Replica with peers: what it lacks at the moment. Between views that is a leader. */
+	enum machine_lack (*lacks)(const void *self);
 	/* Replica with peers: it has lost its memory, and does not vote yet. */
 	bool (*recovering)(const void *self);
 	/* Optional: what else people want to see of it. Any thread may ask. */

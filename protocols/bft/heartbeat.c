@@ -12,6 +12,7 @@ enum {
 	FLAG_ASKS = 1 << 0,
 	FLAG_UNABLE = 1 << 1, /* the sender recovers, or hears no quorum */
 	FLAG_SLOW = 1 << 2,
+	FLAG_RESIGNS = 1 << 3, /* the digest is a struct resignation_note */
 	NUMBER_SHIFT = 8,
 	BEATS_PER_TIMEOUT = 4,
 	SILENCE_TIMEOUTS = 2, /* view timeouts after which a replica counts as dead */
@@ -153,6 +154,33 @@ heartbeat_on_message(
 	bool asks = h->me->now_ns - h->asked_ns < h->me->config.view_timeout_ns;
 	if ((header->view & FLAG_ASKS) != 0 && !asks)
 		beat(h, recovering ? FLAG_UNABLE : 0, out);
+}
+
+bool
+heartbeat_on_resignation(struct heartbeat *h, const struct message *m, uint64_t view)
+{
+	const struct message_header *header = m->header;
+	struct resignation_note note;
+	memcpy(&note, header->digest, sizeof(note));
+	if (m->own || (header->view & FLAG_RESIGNS) == 0 || note.turns == 0 ||
+	    note.turns >= h->me->config.replicas_count)
+		return false;
+	if (question_is_newest(&h->newest[header->sender], header->view >> NUMBER_SHIFT))
+		resignation_take(&h->resignation, h->me, view, header);
+	return true;
+}
+
+void
+heartbeat_resign(struct heartbeat *h, uint64_t view, struct outbox *out)
+{
+	const struct member *me = h->me;
+	struct word word = {
+	    .type = h->type,
+	    .view = FLAG_RESIGNS | question_number(me, &h->number) << NUMBER_SHIFT,
+	    .seq = h->disk_ns[me->config.self],
+	};
+	member_say(me, member_others(me), &word, out);
+	resignation_write(&h->resignation, me, view, out->sends[out->sends_count - 1].header);
 }
 
 uint64_t

@@ -15,6 +15,7 @@
 #ifndef OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 #define OSKR_PROTOCOLS_COMMON_WIRE_HEARTBEAT_H
 
+#include "protocols/bft/resignation.h"
 #include "protocols/common/timers.h"
 
 enum { HEARTBEAT_BACKOFF_FREE = 1 }; /* doublings that a view gets without heartbeats */
@@ -39,7 +40,12 @@ struct heartbeat {
 	uint64_t newest_until_ns[BFT_REPLICAS_MAX]; /* until then its lower ones are ignored */
 	uint64_t heard_ns[BFT_REPLICAS_MAX];
 	uint64_t disk_ns[BFT_REPLICAS_MAX]; /* the last sample of each replica */
+	struct resignation resignation;
 };
+
+/* The handler cell of a heartbeat (common/dispatch.h), for a replica in `view`. */
+#define HEARTBEAT_TAKE(view)                                   \
+	(heartbeat_on_resignation(&r->heartbeat, m, view) ? (void)0 : heartbeat_on_message(&r->heartbeat, m, r->silent, out))
 
 /* What the protocol tells at each tick. */
 struct heartbeat_status {
@@ -55,6 +61,10 @@ enum verdict heartbeat_screen(
 /* At most one send. */
 void heartbeat_on_message(
     struct heartbeat *h, const struct message *m, bool recovering, struct outbox *out);
+/* Passes a resignation on to resignation_take(), unless it is replayed. False: it is none. */
+bool heartbeat_on_resignation(struct heartbeat *h, const struct message *m, uint64_t view);
+/* At resignation_deadline(). One send. */
+void heartbeat_resign(struct heartbeat *h, uint64_t view, struct outbox *out);
 /* Call twice per view timeout or more often. At most two sends. */
 void heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struct outbox *out);
 /* How long a message may wait for this replica's disk, as last measured; 0 without a disk. */

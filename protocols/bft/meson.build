@@ -6,4 +6,5 @@ protocols_sources += files(
   'endorsements.c',
   'heartbeat.c',
   'lives.c',
+  'resignation.c',
 )

@@ -66,6 +66,16 @@ member_others(const struct member *me)
 	return me->everybody & ~replica_bit(me->config.self);
 }
 
+/* How many turns after this replica `successor` leads; 1 if that names no other replica. */
+static inline uint32_t
+member_turns_until(const struct member *me, uint16_t successor)
+{
+	uint32_t n = me->config.replicas_count;
+	if (successor >= n || successor == me->config.self)
+		return 1;
+	return (successor + n - me->config.self) % n;
+}
+
 /* Is it from a replica, by what its header says, with the proof that replicas' messages have? */
 static inline bool
 member_proof_fits(const struct member *me, const struct message_header *h)

@@ -259,9 +259,29 @@ pacemaker_waits(const struct hotstuff *r)
 	return r->requests.pool.count > 0;
 }
 
+/*
+ * Where leaders take turns, one that resigns is suspect from then on, so its views end early. It
+ * gives up its next turns, since a good view would clear it.
+ */
+static void
+resignations_note(struct hotstuff *r)
+{
+	uint64_t senders = r->heartbeat.resignation.senders;
+	r->heartbeat.resignation.senders = 0;
+	if (r->me.config.stable_leader)
+		return;
+	r->suspects |= senders;
+	r->resigned = senders | (r->view <= r->resigned_view ? r->resigned : 0);
+	r->resigned_view = r->view + r->me.config.replicas_count;
+	if ((senders & replica_bit(r->me.config.self)) != 0)
+		r->resigned_ns = r->me.now_ns + r->me.config.view_timeout_ns;
+}
+
 void
 pacemaker_watch(struct hotstuff *r)
 {
+	if (__builtin_expect(r->heartbeat.resignation.senders != 0, 0))
+		resignations_note(r);
 	bool waits = pacemaker_waits(r);
 	if (waits && !r->working) {
 		r->timer_ns = r->me.now_ns;
@@ -288,6 +308,13 @@ resigns(const struct hotstuff *r)
 	       !r->broken && !r->checkpoints.moving;
 }
 
+static bool
+is_resigned(const struct hotstuff *r)
+{
+	return resignation_ends(&r->heartbeat.resignation, &r->me, turn_of(r)) && !r->silent &&
+	       r->me.config.stable_leader && !r->broken && !r->checkpoints.moving;
+}
+
 static uint32_t
 timeouts_count(const struct hotstuff *r, uint64_t view)
 {
@@ -309,7 +336,7 @@ uint64_t
 pacemaker_deadline(const struct hotstuff *r)
 {
 	uint64_t wait_ns = patience(r, r->view);
-	bool over = resigns(r);
+	bool over = resigns(r) || is_resigned(r);
 	if (!r->working && !over && !timeout_is_awaited(r))
 		return TIME_NEVER;
 	/* Said again while nobody follows: it may have been lost. */

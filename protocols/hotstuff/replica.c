@@ -150,9 +150,11 @@ init_two_phase(void *self, const struct protocol_config *config)
 	    sync_on_block(r, m, out), hotstuff_remember_on_block(r, m, out)) \
 	ROW(HOTSTUFF_HEARTBEAT, "HEARTBEAT", FROM_ANYONE, BODY_ANY, \
 	    heartbeat_screen(&r->heartbeat, m, claims), \
-	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED)
+	    HEARTBEAT_TAKE(turn_of(r)), IGNORED)
 
 #define TIMERS(ROW) \
+	ROW(resignation_deadline(&r->heartbeat.resignation), \
+	    heartbeat_resign(&r->heartbeat, turn_of(r), out)) \
 	/* All wait for a block, but it must not repeat requests that have failed a view. */ \
 	ROW(WHEN(r->shun_next != 0), complain_settle(r, out)) \
 	ROW(propose_deadline(r), propose_block(r, out)) \
@@ -259,8 +261,17 @@ audit(const void *self)
 	checkpoints_audit(&r->checkpoints);
 }
 
+static void
+step_down(void *self, uint16_t successor)
+{
+	struct hotstuff *r = self;
+	if (!r->silent && (!r->me.config.stable_leader || leads(r, r->view)))
+		resignation_begin(&r->heartbeat.resignation, &r->me, turn_of(r), successor);
+}
+
+DISPATCH_GETTER(struct hotstuff, enum machine_lack, lacks, r->working && r->failures > 0 ? LACKS_LEADER : LACKS_NOTHING);
 DISPATCH_GETTER(struct hotstuff, bool, recovering, r->silent);
-DISPATCH_GETTER(struct hotstuff, uint64_t, view, r->view / hotstuff_tenure(&r->me.config));
+DISPATCH_GETTER(struct hotstuff, uint64_t, view, turn_of(r));
 
 DISPATCH_FIGURES(struct hotstuff, figures, GAUGE("view", view),
     GAUGE("high_qc_view", high.head.view), GAUGE("locked_view", locked.view),
@@ -298,6 +309,8 @@ DISPATCH_FIGURES(struct hotstuff, figures, GAUGE("view", view),
 	.audit = audit, \
 	.view = view, \
 	.recovering = recovering, \
+	.step_down = step_down, \
+	.lacks = lacks, \
 	.figures = figures
 /* clang-format on */
 

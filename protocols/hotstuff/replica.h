@@ -153,6 +153,9 @@ struct hotstuff {
 	uint64_t candidate; /* the last view whose proposal is here, and that: */
 	uint8_t candidate32[32];
 	uint64_t suspects; /* replicas whose last view ended with a TC, mask */
+	uint64_t resigned; /* mask: replicas that have resigned, and stay suspect ... */
+	uint64_t resigned_view; /* ... despite good views up to this one */
+	uint64_t resigned_ns; /* until then it proposes nothing */
 	struct first firsts[HOTSTUFF_FIRSTS];
 	struct vote votes[BFT_REPLICAS_MAX]; /* each replica's in its highest view */
 	struct timeout timeouts[BFT_REPLICAS_MAX];
@@ -240,6 +243,13 @@ static inline bool
 leads(const struct hotstuff *r, uint64_t view)
 {
 	return leader_of(r, view) == r->me.config.self;
+}
+
+/* The number of the present leader's turn, which is one view unless leaders stay. */
+static inline uint64_t
+turn_of(const struct hotstuff *r)
+{
+	return r->view / hotstuff_tenure(&r->me.config);
 }
 
 /* The last view that it led has failed: it may be silent. */

@@ -152,9 +152,11 @@ advance(struct minbft *r, struct outbox *out)
 	    IGNORED) \
 	ROW(MINBFT_HEARTBEAT, "HEARTBEAT", FROM_ANYONE, BODY_ANY, \
 	    heartbeat_screen(&r->heartbeat, m, claims), \
-	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED)
+	    HEARTBEAT_TAKE(r->said.change), IGNORED)
 
 #define TIMERS(ROW) \
+	ROW(resignation_deadline(&r->heartbeat.resignation), \
+	    heartbeat_resign(&r->heartbeat, r->said.change, out)) \
 	ROW(WHEN(r->news), advance(r, out)) \
 	ROW(WHEN(minbft_order_ready(r)), minbft_order_deliver(r, out)) \
 	ROW(WHEN(r->stuck), minbft_repair_missing(r, out)) \
@@ -211,6 +213,15 @@ audit(const void *self)
 	checkpoints_audit(&r->checkpoints);
 }
 
+static void
+step_down(void *self, uint16_t successor)
+{
+	struct minbft *r = self;
+	if (!r->silent && minbft_leads(r))
+		resignation_begin(&r->heartbeat.resignation, &r->me, r->said.change, successor);
+}
+
+DISPATCH_GETTER(struct minbft, enum machine_lack, lacks, minbft_active(r) ? LACKS_NOTHING : LACKS_LEADER);
 DISPATCH_GETTER(struct minbft, bool, recovering, r->silent);
 DISPATCH_GETTER(struct minbft, uint64_t, view, r->said.change);
 DISPATCH_GETTER(struct minbft, uint64_t, counter, r->silent ? UINT64_MAX : r->said.counter);
@@ -240,6 +251,8 @@ const struct machine minbft_replica = {
     .audit = audit,
     .view = view,
     .recovering = recovering,
+    .step_down = step_down,
+    .lacks = lacks,
     .figures = figures,
     .restate = minbft_remember_restate,
     .restate_first = minbft_remember_restate_first,

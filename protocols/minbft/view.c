@@ -81,6 +81,12 @@ request_send(const struct minbft *r, struct outbox *out)
 	member_say(&r->me, member_others(&r->me), &word, out);
 }
 
+static bool
+is_resigned(const struct minbft *r)
+{
+	return resignation_ends(&r->heartbeat.resignation, &r->me, r->said.change);
+}
+
 /* Batches of this view wait, or requests, or all for a NEW-VIEW. */
 uint64_t
 minbft_view_deadline(const struct minbft *r)
@@ -91,6 +97,8 @@ minbft_view_deadline(const struct minbft *r)
 		return TIME_NEVER;
 	if (r->isolated && !minbft_budget_affords_futility(r))
 		return TIME_NEVER;
+	if (is_resigned(r))
+		return 0;
 	if (!minbft_active(r))
 		return r->full_ns == 0 ? TIME_NEVER : r->full_ns + timeout_ns(r);
 	if (r->requests.pool.count > 0)
@@ -104,6 +112,14 @@ minbft_view_deadline(const struct minbft *r)
 void
 minbft_view_on_timer(struct minbft *r, struct outbox *out)
 {
+	if (is_resigned(r)) {
+		r->asked = r->heartbeat.resignation.target;
+		outbox_note(out, "asks for view %lu, executed %lu: its primary resigns", r->asked,
+		    r->executed, 0);
+		request_send(r, out);
+		r->news = true;
+		return;
+	}
 	r->asked = r->said.change + 1;
 	/* The tolerated age of a batch grows with the doublings. */
 	backoff_on_failure(&r->backoff, r->futile && !r->untimely ? 1 : BACKOFF_DOUBLINGS_MAX);

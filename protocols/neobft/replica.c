@@ -284,6 +284,17 @@ audit(const void *self)
 	check(r->bundles_given - r->bundles_done <= NEOBFT_BUNDLES_MAX);
 }
 
+static enum machine_lack
+lacks(const void *self)
+{
+	const struct neobft *r = self;
+	for (uint32_t i = 0; i < r->me.config.sequencers_count; i++) {
+		if (neobft_source_is_alive(r, &r->sources[i]))
+			return r->active ? LACKS_NOTHING : LACKS_LEADER;
+	}
+	return LACKS_SEQUENCER;
+}
+
 DISPATCH_GETTER(
     struct neobft, bool, recovering, r->remembered && r->tick_at_ns == 0 ? r->lost : r->silent);
 
@@ -311,6 +322,7 @@ const struct machine neobft_replica = {
     .audit = audit,
     .view = dispatch_view,
     .recovering = recovering,
+    .lacks = lacks,
     .figures = figures,
     .restate = neobft_remember_restate,
 };

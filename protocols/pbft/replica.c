@@ -334,7 +334,7 @@ on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 	    view_change_on_life(r, m), IGNORED) \
 	ROW(PBFT_HEARTBEAT, "HEARTBEAT", FROM_ANYONE, BODY_ANY, \
 	    heartbeat_screen(&r->heartbeat, m, claims), \
-	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED) \
+	    HEARTBEAT_TAKE(r->me.view), IGNORED) \
 	ROW(PBFT_RECALL, "RECALL", FROM_PEER, 0, true, execute_on_recall(r, h, out), IGNORED) \
 	ROW(PBFT_ENDORSE, "ENDORSE", FROM_PEER, 0, endorsements_screen(&r->endorsements, h), \
 	    new_view_on_endorse(r, h, out), endorsements_note(&r->endorsements, h)) \
@@ -344,6 +344,8 @@ on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 	    new_view_on_entered(r, h), IGNORED)
 
 #define TIMERS(ROW) \
+	ROW(resignation_deadline(&r->heartbeat.resignation), \
+	    heartbeat_resign(&r->heartbeat, r->me.view, out)) \
 	ROW(WHEN(r->change_due), view_change_send(r, out)) \
 	ROW(WHEN(r->new_view_due), new_view_make(r, out)) \
 	ROW(WHEN(endorsements_are_due(&r->endorsements)), \
@@ -429,6 +431,15 @@ audit(const void *self)
 	checkpoints_audit(&r->checkpoints);
 }
 
+static void
+step_down(void *self, uint16_t successor)
+{
+	struct pbft *r = self;
+	if (r->active && !r->silent && replica_leads(r))
+		resignation_begin(&r->heartbeat.resignation, &r->me, r->me.view, successor);
+}
+
+DISPATCH_GETTER(struct pbft, enum machine_lack, lacks, r->active ? LACKS_NOTHING : LACKS_LEADER);
 DISPATCH_GETTER(struct pbft, bool, recovering, r->silent);
 
 DISPATCH_FIGURES(struct pbft, figures, GAUGE("view", me.view), GAUGE("stable", checkpoints.stable),
@@ -463,5 +474,7 @@ const struct machine pbft_replica = {
     .audit = audit,
     .view = dispatch_view,
     .recovering = recovering,
+    .step_down = step_down,
+    .lacks = lacks,
     .figures = figures,
 };

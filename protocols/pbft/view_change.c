@@ -87,6 +87,13 @@ view_change_waits(const struct pbft *r)
 	return r->requests.pool.count > 0 || slots_wait(r);
 }
 
+static bool
+is_resigned(const struct pbft *r)
+{
+	return !r->silent && !r->checkpoints.moving &&
+	       resignation_ends(&r->heartbeat.resignation, &r->me, r->me.view);
+}
+
 /*
  * "A backup is waiting for a request if it received a valid request and has not
  * executed it" (OSDI'99, 4.4). The timer is for the oldest one, so that one
@@ -101,6 +108,8 @@ patience_ends(const struct pbft *r)
 	uint64_t at_ns = TIME_NEVER;
 	if (r->silent || r->checkpoints.moving)
 		return TIME_NEVER;
+	if (is_resigned(r))
+		return 0;
 	if (!r->active)
 		return r->full_ns == 0 ? TIME_NEVER : r->full_ns + timeout_ns(r);
 	if (replica_leads(r) && r->asked_max <= r->me.view)
@@ -170,6 +179,11 @@ watch_judge(struct pbft *r, struct outbox *out)
 void
 view_change_on_timer(struct pbft *r, struct outbox *out)
 {
+	if (is_resigned(r)) {
+		view_change_begin(r, r->heartbeat.resignation.target,
+		    "leaves view %lu for %lu, executed %lu: its primary resigns", out);
+		return;
+	}
 	if (patience_ends(r) <= r->me.now_ns && siblings_are_late(r)) {
 		/* This instance's primary is not to blame: the wait begins anew. */
 		r->progress_ns = r->me.now_ns;

@@ -264,6 +264,8 @@ message_size_max(const struct protocol_config *config)
 
 DISPATCH_GETTER(struct raft, uint16_t, leader, PEEK(leader));
 DISPATCH_GETTER(struct raft, bool, recovering, r->recovering || r->recovery_unsynced);
+DISPATCH_GETTER(struct raft, enum machine_lack, lacks,
+    r->leader == LEADER_UNKNOWN ? LACKS_LEADER : LACKS_NOTHING);
 DISPATCH_GETTER(struct raft, bool, has_gap, log_journal_has_gap(&r->journal));
 DISPATCH_FIGURES(struct raft, figures, GAUGE("view", me.view), GAUGE("committed", log.committed),
     GAUGE("executed_seq", apply.executed), COUNTER("proposals", requests.batches),
@@ -290,6 +292,7 @@ const struct machine raft_replica = {
     .view = dispatch_view,
     .leader = leader,
     .step_down = step_down,
+    .lacks = lacks,
     .recovering = recovering,
     .figures = figures,
     .restate = raft_restate,

@@ -29,6 +29,8 @@ patience_ends(const struct zyzzyva *r)
 	uint64_t wait_ns = heartbeat_timeout_ns(&r->heartbeat, doublings, replica_asked(r));
 	if (r->silent || r->moving || r->stranded)
 		return TIME_NEVER;
+	if (resignation_ends(&r->heartbeat.resignation, &r->me, r->me.view))
+		return 0;
 	if (!r->active)
 		return r->full_ns == 0 ? TIME_NEVER : r->full_ns + wait_ns;
 	if (r->betrayed)

@@ -4,6 +4,8 @@
 
 #include "protocols/common/dispatch.h"
 
+enum { DRAIN_NS = 5000000 }; /* between a primary's last order and its resignation */
+
 static uint32_t
 proposal_head_size(const struct protocol_config *config)
 {
@@ -98,13 +100,15 @@ init(void *self, const struct protocol_config *config)
 	    leave_on_life(r, m), zyzzyva_remember_on_life(r, m)) \
 	ROW(ZYZZYVA_HEARTBEAT, "HEARTBEAT", FROM_ANYONE, BODY_ANY, \
 	    heartbeat_screen(&r->heartbeat, m, claims), \
-	    heartbeat_on_message(&r->heartbeat, m, r->silent, out), IGNORED) \
+	    HEARTBEAT_TAKE(r->me.view), IGNORED) \
 	ROW(ZYZZYVA_ENDORSE, "ENDORSE", FROM_PEER, 0, endorsements_screen(&r->endorsements, h), \
 	    enter_on_endorse(r, h), endorsements_note(&r->endorsements, h)) \
 	ROW(ZYZZYVA_RELAY, "RELAY", FROM_PEER, BODY_ANY, relay_screen(r, m, claims), \
 	    relay_on_message(r, event, out), IGNORED)
 
 #define TIMERS(ROW) \
+	ROW(resignation_deadline(&r->heartbeat.resignation), \
+	    heartbeat_resign(&r->heartbeat, r->me.view, out)) \
 	ROW(WHEN(r->change_due), leave_send(r, out)) \
 	ROW(WHEN(r->new_view_due), leave_new_view(r, out)) \
 	ROW(WHEN(endorsements_are_due(&r->endorsements)), \
@@ -121,7 +125,8 @@ init(void *self, const struct protocol_config *config)
 	ROW(WHEN(r->status_due), repair_ask(r, out)) \
 	ROW(WHEN(r->lives.due != 0), lives_relay(&r->lives, out)) \
 	ROW(WHEN(r->answers != 0), repair_answer(r, out)) \
-	ROW(orders_deadline(r), orders_propose(r, out)) \
+	ROW(r->heartbeat.resignation.sends_left > 0 ? TIME_NEVER : orders_deadline(r), \
+	    orders_propose(r, out)) \
 	ROW(cover_deadline(r), cover_send(r, out)) \
 	ROW(commit_deadline(r), commit_again(r, out)) \
 	ROW(r->hole_ns, hole_ask(r, out)) \
@@ -209,6 +214,18 @@ audit(const void *self)
 	requests_audit(&r->requests);
 }
 
+static void
+step_down(void *self, uint16_t successor)
+{
+	struct zyzzyva *r = self;
+	if (!replica_speaks(r) || !replica_leads(r))
+		return;
+	resignation_begin(&r->heartbeat.resignation, &r->me, r->me.view, successor);
+	/* Clients take several retries to give up a certificate of the old view: let them finish. */
+	r->heartbeat.resignation.send_ns = r->me.now_ns + DRAIN_NS + 2 * r->me.config.round_trip_ns;
+}
+
+DISPATCH_GETTER(struct zyzzyva, enum machine_lack, lacks, r->active ? LACKS_NOTHING : LACKS_LEADER);
 DISPATCH_GETTER(struct zyzzyva, bool, recovering, r->resumed ? r->returning : r->silent);
 
 DISPATCH_FIGURES(struct zyzzyva, figures, GAUGE("view", me.view), GAUGE("stable", stable),
@@ -245,6 +262,8 @@ const struct machine zyzzyva_replica = {
     .audit = audit,
     .view = dispatch_view,
     .recovering = recovering,
+    .step_down = step_down,
+    .lacks = lacks,
     .figures = figures,
     .restate = zyzzyva_remember_restate,
 };

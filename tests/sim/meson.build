@@ -124,6 +124,9 @@ if get_option('b_sanitize') == 'none' and cc.get_id() == 'gcc'
     timeout: 300, env: untouched)
 endif
 
+test('handover', executable('handover', 'handover.c', kwargs: sim_build),
+  suite: ['sim', 'simulated'], env: untouched, timeout: 300)
+
 # What every registered protocol must survive.
 conformance = executable('conformance', 'conformance.c', 'conformance_main.c', kwargs: sim_build)
 if get_option('b_sanitize') == 'none'

@@ -44,6 +44,7 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	const struct sequencer_stamp *stamp = (const void *)h->digest;
 	struct sequenced *s = sequenced_of(r);
 	probe_answer(r, event, out);
+	r->stamp_ns = r->me.now_ns;
 	bool needs_session = s->life == 0 && vr_leads(r);
 	if (h->view > r->me.view) {
 		vr_view_ask(

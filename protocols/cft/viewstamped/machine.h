@@ -80,6 +80,7 @@ vr_admits_summary(struct vr *r, const struct message *m, struct outbox *out)
 
 /* What an earlier step has left over. */
 #define VR_DEFERRED_TIMERS(ROW) \
+	ROW(WHEN(r->successor_view != 0), vr_resign(r, out)) \
 	ROW(WHEN(r->say_due), vr_view_say(r, out)) \
 	ROW(WHEN(r->requests.recheck != 0), requests_recheck(&r->requests, out)) \
 	ROW(WHEN(r->progress.owed != 0), vr_repair_answer(r, out))
@@ -95,6 +96,9 @@ vr_admits_summary(struct vr *r, const struct message *m, struct outbox *out)
 
 /* The first message or timeout of this start. */
 void vr_begin(struct vr *r, struct outbox *out);
+
+/* Leaves for the view that vr_step_down() chose. The others follow at once. */
+void vr_resign(struct vr *r, struct outbox *out);
 
 /* Begins every step. Events before the first message or timeout come from the journal. */
 static inline void
@@ -117,6 +121,8 @@ uint32_t vr_message_size_max(const struct protocol_config *config);
 uint32_t vr_proposal_head_size(const struct protocol_config *config);
 void vr_figures(const void *self, struct figures *list);
 bool vr_recovering(const void *self);
+void vr_step_down(void *self, uint16_t successor);
+enum machine_lack vr_lacks(const void *self);
 bool vr_has_gap(const void *self);
 uint64_t vr_retransmissions(const void *self);
 void vr_audit(const void *self);
@@ -131,6 +137,8 @@ void vr_audit(const void *self);
 	.audit = vr_audit, \
 	.view = dispatch_view, \
 	.recovering = vr_recovering, \
+	.step_down = vr_step_down, \
+	.lacks = vr_lacks, \
 	.has_gap = vr_has_gap, \
 	.restate = vr_restate, \
 	.restate_first = vr_restate_first, \

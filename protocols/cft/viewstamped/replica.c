@@ -73,6 +73,32 @@ vr_recovering(const void *self)
 	return r->lost || (r->announces && !r->recovered_before);
 }
 
+void
+vr_step_down(void *self, uint16_t successor)
+{
+	struct vr *r = self;
+	if (r->active && vr_leads(r) && member_others(&r->me) != 0)
+		r->successor_view = r->me.view + member_turns_until(&r->me, successor);
+}
+
+void
+vr_resign(struct vr *r, struct outbox *out)
+{
+	uint64_t view = r->successor_view;
+	r->successor_view = 0;
+	vr_view_leave(r, view, out);
+}
+
+/* An idle sequencer sends four TICKs per view timeout. */
+enum machine_lack
+vr_lacks(const void *self)
+{
+	const struct vr *r = self;
+	if (r->hooks.sequencer_ns != NULL && vitals_alive_ns(&r->vitals, r->stamp_ns) <= r->me.now_ns)
+		return LACKS_SEQUENCER;
+	return r->active ? LACKS_NOTHING : LACKS_LEADER;
+}
+
 bool
 vr_has_gap(const void *self)
 {

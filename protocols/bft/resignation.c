@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See resignation.h. */
+#include "protocols/bft/resignation.h"
+
+enum { SENDS_PER_TIMEOUT = 32 };
+
+void
+resignation_take(
+    struct resignation *s, const struct member *me, uint64_t view, const struct message_header *h)
+{
+	const struct protocol_config *config = &me->config;
+	struct resignation_note note;
+	memcpy(&note, h->digest, sizeof(note));
+	s->senders |= replica_bit(h->sender);
+	if (note.view != view || view < s->target ||
+	    h->sender != bft_primary(config, config->instance, view))
+		return;
+	bool skips = note.turns > 1 && note.turns <= config->faults + 1u && view >= s->skip_from;
+	s->target = view + (skips ? note.turns : 1);
+	s->until_ns = me->now_ns + config->view_timeout_ns;
+	if (skips)
+		s->skip_from = s->target + config->faults;
+}
+
+void
+resignation_begin(struct resignation *s, const struct member *me, uint64_t view, uint16_t successor)
+{
+	if (member_others(me) == 0)
+		return;
+	s->own = (struct resignation_note){.view = view, .turns = member_turns_until(me, successor)};
+	s->sends_left = RESIGNATION_SENDS;
+	s->send_ns = 0;
+}
+
+void
+resignation_write(
+    struct resignation *s, const struct member *me, uint64_t view, struct message_header *h)
+{
+	check(s->sends_left > 0);
+	s->sends_left--;
+	s->send_ns = me->now_ns + me->config.view_timeout_ns / SENDS_PER_TIMEOUT;
+	memcpy(h->digest, &s->own, sizeof(s->own));
+	resignation_take(s, me, view, h);
+}

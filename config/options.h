@@ -245,7 +245,7 @@ struct options {
 	uint64_t retry_ns;
 	uint64_t wait_ns; /* for replicas, before the first operation */
 
-	const char *http; /* ADDR:PORT for health and metrics, or NULL */
+	const char *http;	      /* ADDR:PORT for health and metrics, or NULL */
 	const char *listen;	      /* ADDR:PORT for Redis clients; NULL: there are workloads */
 	const char *serve;	      /* folder for programs of this machine; NULL: none come */
 	const char *data;	      /* folder where all outlasts the process; NULL: in memory */

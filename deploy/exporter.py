@@ -19,7 +19,8 @@ COMMANDS = ("/oskr/info", "/oskr/stats", "/oskr/view", "/oskr/latency", "/oskr/s
 NODE = r"(?P<node>(?:replica|client)_\d+)"
 
 # (command, pattern of an entry's name, metric, type, what it is). "{}" is the group `name`.
-# A "_total" is a counter; a metric in seconds is divided from nanoseconds.
+# A "_total" is a counter; a metric in seconds is divided from nanoseconds. The programs' own
+# /metrics uses this table too: see metric_rules.py.
 RULES = [
     ("/oskr/stats", r"pool_(?P<pool>\w+)/(?P<name>\w+)", "oskr_pool_{}", "gauge",
      "packet buffers"),

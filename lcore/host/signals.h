@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * How a run is interrupted: the first SIGINT or SIGTERM asks for a clean end
- * with the summary, the second ends the process at once. SIGPIPE is ignored, so
- * that a reader who has gone shows as a write error. SIGUSR1 asks the leader to
- * hand over. Process-wide state: opened once on the main lcore; the flags may be
- * read on any.
+ * with the summary (after SIGTERM a leader hands over first), the second ends the process at once.
+ * SIGPIPE is ignored, so that a reader who has gone shows as a write error. SIGUSR1 asks the leader
+ * to hand over. Process-wide state: opened once on the main lcore; the flags may be read on any.
  */
 #ifndef OSKR_LCORE_SIGNALS_H
 #define OSKR_LCORE_SIGNALS_H

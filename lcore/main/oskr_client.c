@@ -8,9 +8,12 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "lcore/report/http.h"
 #include "lcore/report/report.h"
 #include "lcore/report/results.h"
 #include "lcore/run/process.h"
+
+static struct http http;
 
 /* Microseconds of the wall clock: later than in any former life of this client node. */
 static uint64_t
@@ -41,6 +44,7 @@ run(const struct program_state *program, struct process *process)
 		printf("%s\n", process_port_text(process));
 		fflush(stdout);
 	}
+	http_attach(&http, &process->cluster);
 	cluster_run(&process->cluster);
 	int status = EXIT_FAILURE;
 	if (process->cluster.control.unserved) {
@@ -102,6 +106,8 @@ main(int argc, char **argv)
 	bool listens = program.options.listen != NULL;
 	if (listens && !listen_open(&listen, &program.options, 0, error))
 		return program_fail(&program, "%s", error);
+	if (!http_open(&http, &program))
+		return PROGRAM_BAD_START;
 	launch_look(&program.machine);
 	status = program_start(&program, process_memory_mib(&program.options, 1), 1);
 	if (status != PROGRAM_GOES_ON)
@@ -118,6 +124,7 @@ main(int argc, char **argv)
 	crypto_erase(&keys, sizeof(keys));
 	if (listens)
 		listen_close(&listen);
+	http_close(&http);
 	launch_end();
 	return status;
 }

@@ -6,9 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lcore/report/http.h"
 #include "lcore/report/report.h"
 #include "lcore/report/results.h"
 #include "lcore/run/program.h"
+
+static struct http http;
 
 static int
 cluster_main(const struct program_state *p, struct listen *listen)
@@ -33,6 +36,7 @@ cluster_main(const struct program_state *p, struct listen *listen)
 	program_show_memory(&cluster.memory);
 	struct telemetry_source source = report_telemetry(&cluster);
 	telemetry_open(&source);
+	http_attach(&http, &cluster);
 	cluster_run(&cluster);
 	int status = program_results(p, &cluster);
 	telemetry_close();
@@ -62,6 +66,8 @@ main(int argc, char **argv)
 	}
 	if (!program_outputs(&program))
 		return PROGRAM_BAD_START;
+	if (!http_open(&http, &program))
+		return PROGRAM_BAD_START;
 	launch_look(&program.machine);
 	static struct listen listens[LIMIT_CLIENT_NODES];
 	char error[LISTEN_ERROR_SIZE];
@@ -79,6 +85,7 @@ main(int argc, char **argv)
 	status = cluster_main(&program, service ? listens : NULL);
 	for (uint32_t i = 0; service && i < o->front_ends; i++)
 		listen_close(&listens[i]);
+	http_close(&http);
 	launch_end();
 	return status;
 }

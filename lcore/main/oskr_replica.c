@@ -8,8 +8,11 @@
 #include <stdlib.h>
 
 #include "lcore/host/process_state.h"
+#include "lcore/report/http.h"
 #include "lcore/report/report.h"
 #include "lcore/run/process.h"
+
+static struct http http;
 
 enum { PATH_SIZE = 4096 };
 
@@ -70,6 +73,7 @@ serve(const struct program_state *program, const struct process_config *config,
 	    o->replicas, o->mode->name, process.restarted ? ", restarted without its memory" : "",
 	    o->data != NULL ? ", its data on disk" : "");
 	fflush(stdout);
+	http_attach(&http, &process.cluster);
 	cluster_run(&process.cluster);
 	report_print_served(&process.cluster, stdout);
 	telemetry_close();
@@ -98,6 +102,8 @@ main(int argc, char **argv)
 		return program_fail(&program, "%s", error);
 	if (!life_look(&life, &program, &keys))
 		return PROGRAM_BAD_START;
+	if (!http_open(&http, &program))
+		return PROGRAM_BAD_START;
 	launch_look(&program.machine);
 	status = program_start(&program, process_memory_mib(&program.options, keys.clients_count),
 	    steer_ends(program.options.queues, program.options.pillars));
@@ -113,6 +119,7 @@ main(int argc, char **argv)
 	};
 	status = serve(&program, &config, &life);
 	crypto_erase(&keys, sizeof(keys));
+	http_close(&http);
 	launch_end();
 	return status;
 }

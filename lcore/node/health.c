@@ -6,6 +6,7 @@
 
 #include "engine/api/quorum.h"
 #include "lcore/node/node.h"
+#include "lcore/node/process_watch.h"
 
 enum {
 	LOOK_NS = 100000000,
@@ -42,12 +43,35 @@ static const struct {
 	"a write has failed: repair or replace the disk, and start it again"},
     [HEALTH_OUTPACED] = {"outpaced", false,
 	"writes change the state faster than it can fetch it; front ends slow them down"},
+    [HEALTH_NO_LEADER] = {"no_leader", true, "a view change or election does not complete"},
+    [HEALTH_NO_SEQUENCER] = {"no_sequencer", true, "no sequencer is heard"},
+    [HEALTH_STOPPING] = {"stopping", false, "it was asked to stop"},
+    [HEALTH_STARTING] = {"starting", false, "it opens its data and replays its journal"},
 };
 
 const char *
 health_name(uint32_t state)
 {
 	return state < HEALTH_STATES_COUNT ? states[state].name : "unknown";
+}
+
+const char *
+health_reason(enum health_state state)
+{
+	return states[state].reason;
+}
+
+bool
+health_is_passing(enum health_state state)
+{
+	return states[state].passing;
+}
+
+bool
+health_votes(uint32_t state)
+{
+	return state == HEALTH_UP || state == HEALTH_NO_QUORUM || state == HEALTH_NO_LEADER ||
+	       state == HEALTH_NO_SEQUENCER;
 }
 
 enum health_state
@@ -69,17 +93,59 @@ health_quorum(const struct options *options)
 		   : quorum_size(options->replicas, majority ? 0 : options->faults);
 }
 
-static bool
-has_quorum(const struct node *node, uint64_t now_ns)
+uint64_t
+health_voters(const struct node *node, uint64_t now_ns)
 {
-	uint32_t count = 1;
+	const struct enrolment *e = node->enrolment;
+	uint64_t voters = 0;
 	for (uint16_t i = 0; i < node->options->replicas; i++) {
-		if (i == node->index)
-			continue;
-		uint32_t state = node->owner->health(node->cluster, i, now_ns);
-		count += state == HEALTH_UP || state == HEALTH_NO_QUORUM;
+		if (i != node->index && health_votes(node->owner->health(node->cluster, i, now_ns)))
+			voters |= 1ull << i;
 	}
-	return count >= health_quorum(node->options);
+	/* Replicas that were started with other options are heard, but are of no use. */
+	if (e != NULL && e->watch != NULL)
+		voters &= ~e->watch->states[WATCH_DIFFER].set;
+	if (e != NULL && e->guest != NULL)
+		voters &= ~enrol_guest_refused(e->guest);
+	return voters;
+}
+
+static void
+lack_look(struct node *node)
+{
+	const struct shard *s = node_shard(node);
+	const struct machine *machine = s->config.machine;
+	uint32_t lack = LACKS_NOTHING;
+	for (uint32_t i = 0; machine->lacks != NULL && i < s->config.machines_count; i++)
+		lack = RTE_MAX(lack, (uint32_t)machine->lacks(s->machines[i]));
+	for (uint32_t i = 0; i < node->pillars_count; i++)
+		lack =
+		    RTE_MAX(lack, __atomic_load_n(&node->pillars[i].health.lack, __ATOMIC_RELAXED));
+	__atomic_store_n(&node->health.lack, lack, __ATOMIC_RELAXED);
+}
+
+static enum health_state
+cluster_state(const struct node *node, uint64_t now_ns)
+{
+	if (quorum_count(health_voters(node, now_ns)) + 1 < health_quorum(node->options))
+		return HEALTH_NO_QUORUM;
+	if (node->health.lack == LACKS_SEQUENCER)
+		return HEALTH_NO_SEQUENCER;
+	return node->health.lack == LACKS_LEADER ? HEALTH_NO_LEADER : HEALTH_UP;
+}
+
+/*
+ * Only a new view looks for another sequencer, and only a request would start one. None comes
+ * while load balancers avoid the cluster, so the leader starts it.
+ */
+static void
+sequencer_seek(struct node *node)
+{
+	const struct machine *machine = node_shard(node)->config.machine;
+	if (machine->step_down == NULL || node->pillars_count > 0)
+		return;
+	machine->step_down(node_machine(node, 0), LEADER_UNKNOWN);
+	node->wake_ns = 0;
 }
 
 /* It has lagged for longer than the whole state takes to fetch, and its target keeps moving. */
@@ -107,6 +173,8 @@ running_state(struct node *node, uint64_t now_ns)
 	enum replica_stall stall = replica_stalled(node->replica);
 	bool outpaced = is_outpaced(&node->health, node->replica, now_ns);
 	uint64_t before = node->health.written;
+	bool executes = node->replica->position != node->health.position;
+	node->health.position = node->replica->position;
 	node->health.written = journal != NULL ? journal_durable(journal) : 0;
 	if (stall == REPLICA_STALL_DISK_FAILED)
 		return HEALTH_DISK_FAILED;
@@ -120,9 +188,9 @@ running_state(struct node *node, uint64_t now_ns)
 		return HEALTH_RECOVERING;
 	if (stall == REPLICA_STALL_FETCHING)
 		return HEALTH_FETCHING;
-	if (stall == REPLICA_STALL_SNAPSHOT)
+	if (stall == REPLICA_STALL_SNAPSHOT && !executes)
 		return HEALTH_SNAPSHOT;
-	return has_quorum(node, now_ns) ? HEALTH_UP : HEALTH_NO_QUORUM;
+	return cluster_state(node, now_ns);
 }
 
 void
@@ -130,9 +198,14 @@ health_look(struct node *node, uint64_t now_ns)
 {
 	struct health *h = &node->health;
 	char line[LINE_SIZE];
+	h->look_ns = now_ns + LOOK_NS;
+	lack_look(node);
+	if (node->of != NULL)
+		return;
 	enum health_state found = node_life(node) == NODE_HELD ? node->owner->held(node->cluster)
 							       : running_state(node, now_ns);
-	h->look_ns = now_ns + LOOK_NS;
+	if (node->departure.until_ns != 0)
+		found = HEALTH_STOPPING;
 	h->looks = found == h->found ? h->looks + (h->looks < LASTING_LOOKS) : 0;
 	h->found = found;
 	bool lasts = h->looks == LASTING_LOOKS;
@@ -140,6 +213,8 @@ health_look(struct node *node, uint64_t now_ns)
 		__atomic_store_n(&h->state, found, __ATOMIC_RELAXED);
 	else if (!states[h->state].passing && !node_recovering(node))
 		__atomic_store_n(&h->state, HEALTH_UP, __ATOMIC_RELAXED);
+	if (lasts && found == HEALTH_NO_SEQUENCER)
+		sequencer_seek(node);
 	if (found == h->logged || !(lasts || found == HEALTH_UP || found == HEALTH_DISK_FAILED))
 		return;
 	h->logged = found;

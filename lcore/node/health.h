@@ -7,6 +7,7 @@
 #ifndef OSKR_LCORE_HEALTH_H
 #define OSKR_LCORE_HEALTH_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct node;
@@ -28,6 +29,10 @@ enum health_state {
 	HEALTH_DISK_STALLED,
 	HEALTH_DISK_FAILED,
 	HEALTH_OUTPACED,
+	HEALTH_NO_LEADER,
+	HEALTH_NO_SEQUENCER,
+	HEALTH_STOPPING,
+	HEALTH_STARTING, /* of a process, until its nodes run */
 	HEALTH_STATES_COUNT,
 };
 
@@ -41,9 +46,11 @@ struct health {
 	uint64_t current_ns; /* when it was last up to date */
 	uint64_t targets;    /* transfers that it had begun by then */
 	uint64_t lagged_ns;  /* when it was last seen fetching a state, or storing one */
+	uint64_t position;   /* executed at the last look */
+	uint32_t lack;	     /* enum machine_lack of this node's machines; published by pillars */
 };
 
-/* On the replica's lcore. */
+/* Of a replica or a pillar, on its lcore. */
 void health_look(struct node *node, uint64_t now_ns);
 
 /* Of a replica in this process. Any thread. */
@@ -51,6 +58,16 @@ enum health_state health_of(const struct node *node);
 
 /* `state` may be input. */
 const char *health_name(uint32_t state);
+const char *health_reason(enum health_state state);
+
+/* Is it normal for a moment, so that it only counts when it lasts? */
+bool health_is_passing(enum health_state state);
+
+/* Would a replica in this state vote, given enough others? `state` may be input. */
+bool health_votes(uint32_t state);
+
+/* The replicas other than `node` that are heard and would vote, as a mask. On its lcore. */
+uint64_t health_voters(const struct node *node, uint64_t now_ns);
 
 /* How many replicas must vote for the cluster to make progress. */
 uint32_t health_quorum(const struct options *options);

@@ -250,6 +250,8 @@ node_open(struct node *node, const struct node_config *config, char *error)
 	node->pillars_count = config->pillars != NULL ? config->plan->pillars_count : 0;
 	node->is_replica = node->index < replicas_count;
 	node->workload = config->workload;
+	node->rotates = config->protocol->traits.rotates && !config->plan->protocol.stable_leader;
+	node->departure.config = config->plan->protocol;
 	node->burst_max =
 	    node->is_replica ? config->plan->burst_max : config->plan->client_burst_max;
 	struct notes_config notes = config->notes;
@@ -603,14 +605,14 @@ step_down_poll(struct node *node)
 {
 	const struct machine *machine = node_shard_of(node, 0)->config.machine;
 	void *self = node_machine(node, 0);
-	bool able = machine->step_down != NULL;
+	bool able = machine->step_down != NULL && node->pillars_count == 0;
 	bool leads = able && machine_leader(machine, self, node->options->replicas) == node->index;
 	if ((able && !leads && node->enrolment == NULL) || !signals_step_down_take())
 		return;
 	if (!leads) {
-		notes_say(
-		    &node->notes, able ? "ignores SIGUSR1: it does not lead"
-				       : "ignores SIGUSR1: this mode has no leadership transfer");
+		notes_say(&node->notes,
+		    able ? "ignores SIGUSR1: it does not lead"
+			 : "ignores SIGUSR1: this mode, or --pillars, rules out a transfer");
 		return;
 	}
 	notes_say(&node->notes, "transfers leadership, as SIGUSR1 asked");
@@ -644,10 +646,13 @@ node_poll(void *self, uint64_t now_ns)
 	uint32_t count = 0;
 	if (node->is_replica) {
 		work = burst_poll(node, now_ns);
-		if (__builtin_expect(now_ns >= node->health.look_ns, 0) && node == replica) {
+		if (__builtin_expect(now_ns >= node->health.look_ns, 0)) {
 			health_look(node, now_ns);
-			step_down_poll(node);
+			if (node == replica)
+				step_down_poll(node);
 		}
+		if (__builtin_expect(atomic_load(&replica->departure.successors) != 0, 0))
+			departure_poll(node, now_ns);
 		/*
 		 * What others wait for may wait for what this replica sent to itself, as its vote
 		 * does for its own proposal: before others of the lcore take their time.

@@ -29,6 +29,7 @@
 #include "engine/node/replica.h"
 #include "lcore/listen/listen.h"
 #include "lcore/net/endpoint.h"
+#include "lcore/node/departure.h"
 #include "lcore/node/enrolment.h"
 #include "lcore/node/health.h"
 #include "lcore/runtime/lanes.h"
@@ -67,6 +68,7 @@ struct node {
 	uint16_t index; /* replicas first, then client nodes */
 	bool is_replica;
 	bool paced;	/* as in its plan */
+	bool rotates;	/* leaders take turns also when nothing fails */
 	uint32_t lcore; /* position among the loops */
 	struct endpoint *endpoint;
 	struct crypto *crypto;
@@ -98,6 +100,7 @@ struct node {
 	struct silences silences;
 	struct notes notes;
 	struct health health;	     /* of a replica */
+	struct departure departure;  /* of a replica, or a pillar */
 	struct trace trace;	     /* of a replica */
 	struct wall wall;	     /* of a replica, or a pillar */
 	struct enrolment *enrolment; /* of a process that is one node; NULL in a whole cluster */

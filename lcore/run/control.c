@@ -4,6 +4,7 @@
 
 #include <rte_lcore.h>
 #include <rte_mempool.h>
+#include <signal.h>
 #include <stdio.h>
 
 #include "lcore/host/machine.h"
@@ -354,11 +355,23 @@ interrupt(struct control *c, uint64_t now_ns)
 	finish(c);
 }
 
+/* After SIGTERM a leader hands over first. */
+static bool
+may_stop(struct control *c, uint64_t now_ns)
+{
+	bool over = true;
+	for (uint32_t i = 0; i < c->config.nodes_count && signals_received() == SIGTERM; i++) {
+		if (c->config.nodes[i].is_replica)
+			over &= departure_is_over(&c->config.nodes[i], now_ns);
+	}
+	return over;
+}
+
 uint32_t
 control_poll(void *self, uint64_t now_ns)
 {
 	struct control *c = self;
-	if (c->state < CONTROL_DRAINING && signals_received() != 0)
+	if (c->state < CONTROL_DRAINING && signals_received() != 0 && may_stop(c, now_ns))
 		interrupt(c, now_ns);
 	advance(c, now_ns);
 	gauge_follow(c, now_ns);

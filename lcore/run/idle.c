@@ -68,6 +68,7 @@ exchanges_of(const struct node *node)
 	const struct replica *r = node_replica(node);
 	uint64_t sum = lanes_given(node->lanes) + node_life(node) +
 		       lanes_given(__atomic_load_n(&node->lanes_spare, __ATOMIC_ACQUIRE));
+	sum += atomic_load(&node->departure.successors);
 	for (uint32_t i = 0; i < r->feeds_count; i++)
 		sum += r->feeds[i].from_writer.version + r->feeds[i].from_reader.version;
 	return sum;

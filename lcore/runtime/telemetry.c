@@ -48,6 +48,10 @@ struct telemetry_rows {
 	uint32_t size;	/* bytes of JSON in this part, at most */
 	bool full;	/* all further rows are for the next part, which starts at `next` */
 	uint32_t next;
+	/* In place of `data`, and without parts: see telemetry_visit(). */
+	void (*visit)(void *self, const struct telemetry_row *row);
+	void *visit_self;
+	const char *command;
 };
 
 static const struct {
@@ -69,6 +73,8 @@ static struct telemetry_source source; /* no callbacks while closed */
 static bool
 row_take(struct telemetry_rows *rows, uint32_t value_size)
 {
+	if (rows->visit != NULL)
+		return true;
 	uint32_t index = rows->index++;
 	uint32_t size = TELEMETRY_NAME_SIZE + value_size + ROW_PUNCTUATION_SIZE;
 	if (index < rows->first || rows->full)
@@ -106,6 +112,11 @@ telemetry_number(struct telemetry_rows *rows, uint64_t value, const char *name, 
 	va_start(arguments, name);
 	name_write(written, name, arguments);
 	va_end(arguments);
+	if (rows->visit != NULL) {
+		rows->visit(
+		    rows->visit_self, &(struct telemetry_row){rows->command, written, NULL, value});
+		return;
+	}
 	int result = rte_tel_data_add_dict_uint(rows->data, written, value);
 	check(result == 0);
 }
@@ -121,6 +132,11 @@ telemetry_text(struct telemetry_rows *rows, const char *value, const char *name,
 	va_start(arguments, name);
 	name_write(written, name, arguments);
 	va_end(arguments);
+	if (rows->visit != NULL) {
+		rows->visit(
+		    rows->visit_self, &(struct telemetry_row){rows->command, written, value, 0});
+		return;
+	}
 	snprintf(text, sizeof(text), "%s", value);
 	/* What JSON would escape: the answer's size stays known. */
 	for (char *c = text; *c != '\0'; c++) {
@@ -187,6 +203,19 @@ telemetry_open(const struct telemetry_source *given)
 			return result;
 	}
 	return 0;
+}
+
+void
+telemetry_visit(void (*visit)(void *self, const struct telemetry_row *row), void *self)
+{
+	pthread_mutex_lock(&lock);
+	for (uint32_t i = 0; i < TELEMETRY_COMMANDS_COUNT; i++) {
+		struct telemetry_rows rows = {
+		    .visit = visit, .visit_self = self, .command = commands[i].path};
+		if (source.fill[i] != NULL)
+			source.fill[i](source.self, &rows);
+	}
+	pthread_mutex_unlock(&lock);
 }
 
 /* ---- The end ------------------------------------------------------------ */

@@ -65,6 +65,17 @@ struct telemetry_source {
  */
 int telemetry_open(const struct telemetry_source *source);
 
+/* One row: `text` is NULL where the value is a number. */
+struct telemetry_row {
+	const char *command; /* as "/oskr/stats" */
+	const char *name;
+	const char *text;
+	uint64_t number;
+};
+
+/* Shows `visit` all rows of all commands; none while closed. Any thread but an lcore. */
+void telemetry_visit(void (*visit)(void *self, const struct telemetry_row *row), void *self);
+
 /*
  * Waits for answers under way, of whatever command, and ends DPDK's telemetry: from then on
  * nobody is answered, and what commands look at may go. Also where nothing was opened.

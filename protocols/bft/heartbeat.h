@@ -44,8 +44,10 @@ struct heartbeat {
 };
 
 /* The handler cell of a heartbeat (common/dispatch.h), for a replica in `view`. */
-#define HEARTBEAT_TAKE(view)                                   \
-	(heartbeat_on_resignation(&r->heartbeat, m, view) ? (void)0 : heartbeat_on_message(&r->heartbeat, m, r->silent, out))
+#define HEARTBEAT_TAKE(view)                              \
+	(heartbeat_on_resignation(&r->heartbeat, m, view) \
+		? (void)0                                 \
+		: heartbeat_on_message(&r->heartbeat, m, r->silent, out))
 
 /* What the protocol tells at each tick. */
 struct heartbeat_status {

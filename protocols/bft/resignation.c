@@ -27,7 +27,8 @@ resignation_begin(struct resignation *s, const struct member *me, uint64_t view,
 {
 	if (member_others(me) == 0)
 		return;
-	s->own = (struct resignation_note){.view = view, .turns = member_turns_until(me, successor)};
+	s->own =
+	    (struct resignation_note){.view = view, .turns = member_turns_until(me, successor)};
 	s->sends_left = RESIGNATION_SENDS;
 	s->send_ns = 0;
 }

@@ -30,14 +30,14 @@ struct resignation {
 	uint64_t target;    /* views below this one are given up, ... */
 	uint64_t until_ns;  /* ... for one view timeout */
 	uint64_t skip_from; /* the first view whose leader may skip replicas */
-	uint64_t senders;   /* mask: replicas that resigned, this one included; the owner clears it */
+	uint64_t senders; /* mask: replicas that resigned, this one included; the owner clears it */
 };
 
 enum { RESIGNATION_SENDS = 4 };
 
 /* Acts on the authentic resignation in `h`, if its sender leads the present `view`. */
-void resignation_take(struct resignation *s, const struct member *me, uint64_t view,
-    const struct message_header *h);
+void resignation_take(
+    struct resignation *s, const struct member *me, uint64_t view, const struct message_header *h);
 
 /* This replica, in `view`, resigns: see machine.step_down. */
 void resignation_begin(

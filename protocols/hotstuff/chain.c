@@ -281,7 +281,8 @@ chain_on_qc(struct hotstuff *r, const struct qc *qc, struct outbox *out)
 		/* Nothing more may follow that would tell it. */
 		if (awaited && !is_awaited(r))
 			r->untold = qc_equal(head, &r->made.head);
-		uint64_t kept = r->heartbeat.slow | (head->view <= r->resigned_view ? r->resigned : 0);
+		uint64_t kept =
+		    r->heartbeat.slow | (head->view <= r->resigned_view ? r->resigned : 0);
 		r->suspects &= ~replica_bit(leader_of(r, head->view)) | kept;
 	} else if (head->view == r->high.head.view && !qc_equal(head, &r->high.head)) {
 		safety_fault(r, "SAFETY: two QCs of view %lu, height %lu, committed %lu",

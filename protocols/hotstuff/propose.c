@@ -205,8 +205,9 @@ static bool
 may_propose(const struct hotstuff *r)
 {
 	if (!leads(r, r->view) || r->proposed >= r->view || r->given_up >= r->view ||
-	    r->view <= r->floor || r->view <= r->led || r->me.now_ns < r->resigned_ns || r->silent || r->broken ||
-	    r->checkpoints.moving || (!RULE(HOTSTUFF_NO_FILLERS) && heights_are_used_up(r)))
+	    r->view <= r->floor || r->view <= r->led || r->me.now_ns < r->resigned_ns ||
+	    r->silent || r->broken || r->checkpoints.moving ||
+	    (!RULE(HOTSTUFF_NO_FILLERS) && heights_are_used_up(r)))
 		return false;
 	/* What the parent holds must be known, or it would be proposed again. */
 	bool parent = digest_equal(r->tip32, r->high.head.digest32) && r->whole;

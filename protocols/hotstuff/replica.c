@@ -269,7 +269,8 @@ step_down(void *self, uint16_t successor)
 		resignation_begin(&r->heartbeat.resignation, &r->me, turn_of(r), successor);
 }
 
-DISPATCH_GETTER(struct hotstuff, enum machine_lack, lacks, r->working && r->failures > 0 ? LACKS_LEADER : LACKS_NOTHING);
+DISPATCH_GETTER(struct hotstuff, enum machine_lack, lacks,
+    r->working && r->failures > 0 ? LACKS_LEADER : LACKS_NOTHING);
 DISPATCH_GETTER(struct hotstuff, bool, recovering, r->silent);
 DISPATCH_GETTER(struct hotstuff, uint64_t, view, turn_of(r));
 

@@ -152,10 +152,10 @@ struct hotstuff {
 	uint64_t led; /* it may have proposed before a crash in views up to here; 0: no crash */
 	uint64_t candidate; /* the last view whose proposal is here, and that: */
 	uint8_t candidate32[32];
-	uint64_t suspects; /* replicas whose last view ended with a TC, mask */
-	uint64_t resigned; /* mask: replicas that have resigned, and stay suspect ... */
+	uint64_t suspects;	/* replicas whose last view ended with a TC, mask */
+	uint64_t resigned;	/* mask: replicas that have resigned, and stay suspect ... */
 	uint64_t resigned_view; /* ... despite good views up to this one */
-	uint64_t resigned_ns; /* until then it proposes nothing */
+	uint64_t resigned_ns;	/* until then it proposes nothing */
 	struct first firsts[HOTSTUFF_FIRSTS];
 	struct vote votes[BFT_REPLICAS_MAX]; /* each replica's in its highest view */
 	struct timeout timeouts[BFT_REPLICAS_MAX];

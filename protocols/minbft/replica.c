@@ -221,7 +221,8 @@ step_down(void *self, uint16_t successor)
 		resignation_begin(&r->heartbeat.resignation, &r->me, r->said.change, successor);
 }
 
-DISPATCH_GETTER(struct minbft, enum machine_lack, lacks, minbft_active(r) ? LACKS_NOTHING : LACKS_LEADER);
+DISPATCH_GETTER(
+    struct minbft, enum machine_lack, lacks, minbft_active(r) ? LACKS_NOTHING : LACKS_LEADER);
 DISPATCH_GETTER(struct minbft, bool, recovering, r->silent);
 DISPATCH_GETTER(struct minbft, uint64_t, view, r->said.change);
 DISPATCH_GETTER(struct minbft, uint64_t, counter, r->silent ? UINT64_MAX : r->said.counter);

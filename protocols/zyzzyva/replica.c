@@ -221,7 +221,8 @@ step_down(void *self, uint16_t successor)
 	if (!replica_speaks(r) || !replica_leads(r))
 		return;
 	resignation_begin(&r->heartbeat.resignation, &r->me, r->me.view, successor);
-	/* Clients take several retries to give up a certificate of the old view: let them finish. */
+	/* Clients take several retries to give up a certificate of the old view: let them finish.
+	 */
 	r->heartbeat.resignation.send_ns = r->me.now_ns + DRAIN_NS + 2 * r->me.config.round_trip_ns;
 }
 

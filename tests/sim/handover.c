@@ -195,8 +195,8 @@ mode_passes(const struct protocol *protocol, uint64_t traced)
 		if (play.gap_ns > gaps_ns[play.story])
 			gaps_ns[play.story] = play.gap_ns;
 		if (report.failed)
-			printf("%s, story %d, variant %d, seed %u: %s\n", protocol->name, play.story,
-			    variant, 1 + i, report.violation);
+			printf("%s, story %d, variant %d, seed %u: %s\n", protocol->name,
+			    play.story, variant, 1 + i, report.violation);
 		passed &= !report.failed;
 	}
 	printf("%-12s longest gap in ms: loaded %" PRIu64 ", idle %" PRIu64 ", next down %" PRIu64

@@ -94,7 +94,8 @@ enum machine_lack
 vr_lacks(const void *self)
 {
 	const struct vr *r = self;
-	if (r->hooks.sequencer_ns != NULL && vitals_alive_ns(&r->vitals, r->stamp_ns) <= r->me.now_ns)
+	if (r->hooks.sequencer_ns != NULL &&
+	    vitals_alive_ns(&r->vitals, r->stamp_ns) <= r->me.now_ns)
 		return LACKS_SEQUENCER;
 	return r->active ? LACKS_NOTHING : LACKS_LEADER;
 }

@@ -165,10 +165,10 @@ struct vr {
 	uint64_t told_ns; /* when the others are to hear of `committed`, if nothing tells them */
 	uint64_t tick_at_ns;
 	uint64_t tick;
-	uint64_t woken_ns; /* when a tick was last late by more than a view timeout */
-	uint64_t stamp_ns; /* when a sequencer was last heard */
+	uint64_t woken_ns;	 /* when a tick was last late by more than a view timeout */
+	uint64_t stamp_ns;	 /* when a sequencer was last heard */
 	uint64_t successor_view; /* the view that vr_step_down() asked for; 0: none */
-	uint64_t asked_ns; /* when a START-VIEW was asked for last */
+	uint64_t asked_ns;	 /* when a START-VIEW was asked for last */
 	uint64_t executed_ns;
 	uint64_t wanted;  /* the view that this replica would rather be in */
 	uint64_t calm_ns; /* from then on no recent commit has been slow */

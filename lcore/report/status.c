@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See status.h. */
+#include "lcore/report/status.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include "engine/kv/kv_store.h"
+#include "lcore/host/signals.h"
+#include "lcore/run/process.h"
+#include "oskr_version.h"
+
+enum {
+	SAMPLE_NS = 100000000,
+	LASTING_NS = 1500000000, /* a passing state ends readiness after so long */
+	STAT_BLOCK_SIZE = 512,
+};
+
+enum role { ROLE_NONE, ROLE_LEADER, ROLE_FOLLOWER, ROLE_ROTATING };
+
+static void
+put(struct status_node *n, enum status_word word, uint64_t value)
+{
+	atomic_store_explicit(&n->words[word], value, memory_order_relaxed);
+}
+
+static uint64_t
+get(const struct status_node *n, enum status_word word)
+{
+	return atomic_load_explicit(&n->words[word], memory_order_relaxed);
+}
+
+/* ---- Samples: on the node's lcore ---------------------------------------------------------- */
+
+/* A node becomes ready only when it is found up, and stays so through short troubles. */
+static void
+state_note(struct status_node *n, enum health_state found, uint64_t now_ns)
+{
+	if (found == HEALTH_UP)
+		n->troubled_ns = 0;
+	else if (n->troubled_ns == 0)
+		n->troubled_ns = now_ns;
+	if (get(n, STATUS_STATE) != HEALTH_UP || !health_is_passing(found) ||
+	    now_ns - n->troubled_ns >= LASTING_NS)
+		put(n, STATUS_STATE, found);
+}
+
+static void
+peers_sample(struct status_node *n, uint64_t now_ns)
+{
+	const struct node *node = n->node;
+	const struct roster *roster =
+	    node->is_replica && node->enrolment != NULL ? node->enrolment->roster : NULL;
+	uint64_t heard = 0;
+	uint64_t position = 0;
+	for (uint16_t i = 0; i < node->options->replicas; i++) {
+		if (i == node->index)
+			continue;
+		uint32_t state = node->owner->health(node->cluster, i, now_ns);
+		if (state == HEALTH_UNREACHABLE || state == HEALTH_DOWN)
+			continue;
+		heard++;
+		if (roster != NULL)
+			position = RTE_MAX(position, roster->words[i].position);
+	}
+	put(n, STATUS_HEARD, heard);
+	put(n, STATUS_VOTERS, quorum_count(health_voters(node, now_ns)));
+	put(n, STATUS_PEERS_POSITION, position);
+}
+
+static void
+role_sample(struct status_node *n)
+{
+	const struct node *node = n->node;
+	const struct machine *machine = node_shard_of(node, 0)->config.machine;
+	const void *self = node_machine(node, 0);
+	bool led = !node->rotates && node->health.lack == LACKS_NOTHING && !node_recovering(node);
+	uint16_t leader =
+	    led ? machine_leader(machine, self, node->options->replicas) : LEADER_UNKNOWN;
+	enum role role = leader == node->index ? ROLE_LEADER : ROLE_FOLLOWER;
+	put(n, STATUS_VIEW, machine->view(self));
+	put(n, STATUS_LEADER, leader);
+	put(n, STATUS_ROLE, node->rotates ? ROLE_ROTATING : role);
+}
+
+static void
+store_sample(struct status_node *n)
+{
+	const struct replica *r = n->node->replica;
+	/* A state that is being fetched is a mixture of two. */
+	if (r->transfer.active)
+		return;
+	put(n, STATUS_POSITION, executor_position(&r->executor));
+	if (r->executor.app != &app_kv)
+		return;
+	const struct kv_store *store = (const void *)r->executor.app_self;
+	put(n, STATUS_STORE_USED, store->header->heap.units_used * KV_UNIT_SIZE);
+	put(n, STATUS_STORE_SIZE, (uint64_t)store->heap.spans_count * KV_SPAN_SIZE);
+}
+
+static void
+replica_sample(struct status_node *n, uint64_t now_ns)
+{
+	const struct node *node = n->node;
+	enum health_state published = health_of(node);
+	bool disk_bad = published == HEALTH_DISK_FAILED || published == HEALTH_DISK_STALLED;
+	put(n, STATUS_DISK, disk_bad ? published : HEALTH_UP);
+	if (node_life(node) != NODE_RUNS) {
+		state_note(n, published, now_ns);
+		put(n, STATUS_ROLE, ROLE_NONE);
+		put(n, STATUS_LEADER, LEADER_UNKNOWN);
+		return;
+	}
+	/* It is back with its data, and has yet to catch up with what it missed. */
+	const struct process *process = node->cluster->process;
+	bool behind = process != NULL && process->roster.announces;
+	enum health_state found = node->health.found;
+	state_note(n, found == HEALTH_UP && behind ? HEALTH_RECOVERING : found, now_ns);
+	role_sample(n);
+	store_sample(n);
+}
+
+/* A client node goes by what the replicas say, and a front end also by whether they answer. */
+static enum health_state
+client_state(const struct node *node, uint64_t now_ns)
+{
+	uint64_t voters = health_voters(node, now_ns);
+	enum health_state state = HEALTH_NO_QUORUM;
+	if (quorum_count(voters) < health_quorum(node->options) ||
+	    (node->listen != NULL && listen_probe_stalled(node->listen)))
+		return HEALTH_NO_QUORUM;
+	if (node->enrolment != NULL && !node->enrolment->begun)
+		return HEALTH_JOINING;
+	for (; voters != 0 && state != HEALTH_UP; voters &= voters - 1)
+		state =
+		    node->owner->health(node->cluster, (uint16_t)__builtin_ctzll(voters), now_ns);
+	return state;
+}
+
+static uint32_t
+status_poll(void *self, uint64_t now_ns)
+{
+	struct status_lcore *lcore = self;
+	struct status *s = lcore->status;
+	if (now_ns < lcore->sample_ns)
+		return 0;
+	lcore->sample_ns = now_ns + SAMPLE_NS;
+	atomic_store_explicit(&lcore->turned_ns, now_ns, memory_order_relaxed);
+	for (uint32_t i = 0; i < s->nodes_count; i++) {
+		struct status_node *n = &s->nodes[i];
+		if (&s->lcores[n->lcore] != lcore)
+			continue;
+		peers_sample(n, now_ns);
+		if (n->is_replica)
+			replica_sample(n, now_ns);
+		else
+			state_note(n, client_state(n->node, now_ns), now_ns);
+	}
+	return 0;
+}
+
+static void
+node_add(struct status *s, const struct node *node, uint32_t lcore)
+{
+	check(s->nodes_count < STATUS_NODES_MAX);
+	struct status_node *n = &s->nodes[s->nodes_count++];
+	n->node = node;
+	n->lcore = lcore;
+	n->is_replica = node->is_replica;
+	n->number = node->index - (node->is_replica ? 0 : node->options->replicas);
+	put(n, STATUS_STATE, HEALTH_STARTING);
+	put(n, STATUS_LEADER, LEADER_UNKNOWN);
+}
+
+void
+status_attach(struct status *s, struct cluster *c)
+{
+	check(!atomic_load(&s->attached) && c->lcores_count <= LIMIT_LCORES);
+	s->clock = c->control.config.clock;
+	s->stop = c->loops[0].stop;
+	s->whole = c->process == NULL;
+	s->lcores_count = c->lcores_count;
+	for (uint32_t i = 0; i < c->lcores_count; i++) {
+		struct loop *loop = &c->loops[i];
+		for (uint32_t k = 0; k < loop->tasks_count; k++) {
+			const struct node *node = loop->tasks[k].self;
+			if (loop->tasks[k].poll == node_poll && node->of == NULL)
+				node_add(s, node, i);
+		}
+		s->lcores[i].status = s;
+		loop_add(loop, status_poll, &s->lcores[i]);
+	}
+	atomic_store(&s->attached, true);
+}
+
+/* ---- Verdicts: any thread ------------------------------------------------------------------- */
+
+bool
+status_is_live(const struct status *s, char reason[STATUS_REASON_SIZE])
+{
+	if (!atomic_load(&s->attached) || atomic_load(s->stop))
+		return true;
+	uint64_t now_ns = clock_ns(s->clock, rte_rdtsc());
+	for (uint32_t i = 0; i < s->lcores_count; i++) {
+		uint64_t turned_ns = atomic_load(&s->lcores[i].turned_ns);
+		if (turned_ns == 0 || now_ns < turned_ns + STATUS_STUCK_NS)
+			continue;
+		(void)snprintf(reason, STATUS_REASON_SIZE,
+		    "stuck: lcore %u has not turned for %lu s", i,
+		    (now_ns - turned_ns) / 1000000000);
+		return false;
+	}
+	return true;
+}
+
+static bool
+refuse(char reason[STATUS_REASON_SIZE], const struct status_node *n, enum health_state state)
+{
+	char who[32] = "";
+	bool enrols = n != NULL && !n->is_replica && state == HEALTH_JOINING;
+	if (n != NULL)
+		(void)snprintf(
+		    who, sizeof(who), "%s %u: ", n->is_replica ? "replica" : "client", n->number);
+	(void)snprintf(reason, STATUS_REASON_SIZE, "%s: %s%s", health_name(state), who,
+	    enrols ? "it waits for the replicas to accept it" : health_reason(state));
+	return false;
+}
+
+bool
+status_is_ready(const struct status *s, char reason[STATUS_REASON_SIZE])
+{
+	bool attached = atomic_load(&s->attached);
+	if (!status_is_live(s, reason))
+		return false;
+	if (signals_received() != 0 || (attached && atomic_load(s->stop)))
+		return refuse(reason, NULL, HEALTH_STOPPING);
+	if (!attached)
+		return refuse(reason, NULL, HEALTH_STARTING);
+	for (uint32_t i = 0; i < s->nodes_count; i++) {
+		const struct status_node *n = &s->nodes[i];
+		enum health_state state = (enum health_state)get(n, STATUS_STATE);
+		/* A whole cluster tolerates faulty replicas: its clients know whether it serves. */
+		if (state != HEALTH_UP && !(s->whole && n->is_replica))
+			return refuse(reason, n, state);
+	}
+	return true;
+}
+
+/* ---- /status --------------------------------------------------------------------------------- */
+
+static json_t *
+number(uint64_t value)
+{
+	return json_integer((json_int_t)RTE_MIN(value, (uint64_t)LLONG_MAX));
+}
+
+static json_t *
+disk_json(const struct status *s, const struct status_node *n)
+{
+	char path[PATH_MAX];
+	struct statvfs space;
+	uint64_t used = 0;
+	if (s->options->data == NULL)
+		return json_null();
+	(void)snprintf(path, sizeof(path), "%s/replica-%u", s->options->data, n->number);
+	DIR *folder = opendir(path);
+	bool known = folder != NULL && fstatvfs(dirfd(folder), &space) == 0;
+	for (const struct dirent *entry; known && (entry = readdir(folder)) != NULL;) {
+		struct stat file;
+		if (fstatat(dirfd(folder), entry->d_name, &file, 0) == 0 && S_ISREG(file.st_mode))
+			used += (uint64_t)file.st_blocks * STAT_BLOCK_SIZE;
+	}
+	if (folder != NULL)
+		closedir(folder);
+	uint64_t state = get(n, STATUS_DISK);
+	const char *trouble = state == HEALTH_DISK_FAILED ? "failed" : "stalled";
+	return json_pack("{ss so so}", "state", state == HEALTH_UP ? "ok" : trouble, "used_bytes",
+	    known ? number(used) : json_null(), "free_bytes",
+	    known ? number(space.f_bavail * space.f_frsize) : json_null());
+}
+
+static void
+replica_fill(const struct status *s, const struct status_node *n, json_t *object)
+{
+	static const char *const roles[] = {"none", "leader", "follower", "rotating"};
+	uint64_t leader = get(n, STATUS_LEADER);
+	uint64_t position = get(n, STATUS_POSITION);
+	uint64_t highest = RTE_MAX(position, get(n, STATUS_PEERS_POSITION));
+	uint64_t size = get(n, STATUS_STORE_SIZE);
+	for (uint32_t i = 0; i < s->nodes_count; i++)
+		highest = RTE_MAX(highest, get(&s->nodes[i], STATUS_POSITION));
+	json_object_set_new(object, "role", json_string(roles[get(n, STATUS_ROLE)]));
+	json_object_set_new(object, "view", number(get(n, STATUS_VIEW)));
+	json_object_set_new(
+	    object, "leader", leader == LEADER_UNKNOWN ? json_null() : number(leader));
+	json_object_set_new(object, "position", number(position));
+	json_object_set_new(object, "lag", number(highest - position));
+	json_object_set_new(object, "store",
+	    size == 0 ? json_null()
+		      : json_pack("{so so}", "used_bytes", number(get(n, STATUS_STORE_USED)),
+			    "capacity_bytes", number(size)));
+	json_object_set_new(object, "disk", disk_json(s, n));
+}
+
+json_t *
+status_json(const struct status *s)
+{
+	const struct options *o = s->options;
+	char reason[STATUS_REASON_SIZE] = "";
+	bool live = status_is_live(s, reason);
+	bool ready = status_is_ready(s, reason);
+	json_t *all = json_pack("{ss ss si si sb sb ss s[] s[]}", "version", OSKR_VERSION, "mode",
+	    o->mode->name, "members", (int)o->replicas, "quorum", (int)health_quorum(o), "live",
+	    live, "ready", ready, "reason", reason, "replicas", "clients");
+	uint32_t count = atomic_load(&s->attached) ? s->nodes_count : 0;
+	for (uint32_t i = 0; i < count; i++) {
+		const struct status_node *n = &s->nodes[i];
+		uint32_t state = (uint32_t)get(n, STATUS_STATE);
+		json_t *object = json_pack("{si ss sb so so}", "index", (int)n->number, "state",
+		    health_name(state), "ready", state == HEALTH_UP, "peers_heard",
+		    number(get(n, STATUS_HEARD)), "peers_voting", number(get(n, STATUS_VOTERS)));
+		if (n->is_replica)
+			replica_fill(s, n, object);
+		json_array_append_new(
+		    json_object_get(all, n->is_replica ? "replicas" : "clients"), object);
+	}
+	return all;
+}

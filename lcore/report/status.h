@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Whether this process is live and ready, and what its nodes are doing. A task on each lcore
+ * samples that lcore's nodes ten times a second. Other threads read only those samples, word by
+ * word, so they never wait for an lcore and never touch a node.
+ */
+#ifndef OSKR_LCORE_STATUS_H
+#define OSKR_LCORE_STATUS_H
+
+#include <jansson.h>
+
+#include "lcore/run/cluster.h"
+
+enum { STATUS_NODES_MAX = LIMIT_REPLICAS + LIMIT_CLIENT_NODES, STATUS_REASON_SIZE = 320 };
+
+#define STATUS_STUCK_NS 5000000000ull /* without a round of an lcore's loop */
+
+/* The words of a sample. */
+enum status_word {
+	STATUS_STATE, /* enum health_state; HEALTH_UP: ready */
+	STATUS_ROLE,
+	STATUS_VIEW,
+	STATUS_LEADER, /* LEADER_UNKNOWN: there is none */
+	STATUS_POSITION,
+	STATUS_PEERS_POSITION, /* the highest that a replica of another process reports */
+	STATUS_HEARD,	       /* other replicas */
+	STATUS_VOTERS,	       /* those of them that would vote */
+	STATUS_STORE_USED,     /* bytes */
+	STATUS_STORE_SIZE,     /* bytes; 0: the application is no store */
+	STATUS_DISK,	       /* HEALTH_UP, or what is wrong with it */
+	STATUS_WORDS,
+};
+
+struct status_node {
+	const struct node *node; /* for its lcore alone */
+	uint32_t lcore;
+	uint32_t number; /* among the replicas, or among the client nodes */
+	bool is_replica;
+	uint64_t troubled_ns; /* since when it has not been found up; 0: it is */
+	_Atomic uint64_t words[STATUS_WORDS];
+};
+
+struct status_lcore {
+	alignas(64) struct status *status;
+	uint64_t sample_ns;	    /* when the next sample is due */
+	_Atomic uint64_t turned_ns; /* its last sample; 0: none yet */
+};
+
+/* Zero but for `options`, until status_attach(). */
+struct status {
+	const struct options *options;
+	atomic_bool attached; /* the fields below may be read */
+	const struct clock *clock;
+	const atomic_bool *stop;
+	bool whole; /* all replicas are in this process */
+	uint32_t lcores_count;
+	uint32_t nodes_count;
+	struct status_lcore lcores[LIMIT_LCORES];
+	struct status_node nodes[STATUS_NODES_MAX];
+};
+
+/* Adds its task to the loops, for all nodes that these run. Once, before cluster_run(). */
+void status_attach(struct status *s, struct cluster *c);
+
+/* False with one line in `reason`. Any thread. */
+bool status_is_live(const struct status *s, char reason[STATUS_REASON_SIZE]);
+bool status_is_ready(const struct status *s, char reason[STATUS_REASON_SIZE]);
+
+/* The object of /status; the caller's. NULL: no memory. Any thread but an lcore: it reads disks. */
+json_t *status_json(const struct status *s);
+
+#endif

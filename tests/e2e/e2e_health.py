@@ -1,0 +1,248 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""What --http says while things go wrong, and the hand-over at SIGTERM.
+
+    e2e_health.py BUILD [STORY,MODE...]
+"""
+from __future__ import annotations
+
+import contextlib
+import http.client
+import json
+import os
+import re
+import resource
+import signal
+import socket
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+from e2e_rejoin import preload
+from net_rig import WAIT_S, Store
+import exporter  # net_rig has put deploy/ on the path
+import telemetry
+
+CASES = ["endpoints,vr", "stuck,unreplicated", "quorum_and_disks,vr", "sequencer_lost,nopaxos",
+         "hands_over,vr", "hands_over,pbft", "stop_together,vr"]
+ports: dict[str, int] = {}
+
+
+def served(name: str) -> list[str]:
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        ports[name] = probe.getsockname()[1]
+    return ["--http", f"127.0.0.1:{ports[name]}"]
+
+
+def get(name: str, path: str, method: str = "GET") -> tuple[int, str]:
+    """Status 0: no answer."""
+    link = http.client.HTTPConnection("127.0.0.1", ports[name], timeout=WAIT_S)
+    try:
+        link.request(method, path)
+        reply = link.getresponse()
+        return reply.status, reply.read().decode()
+    except ConnectionError:
+        return 0, ""
+    finally:
+        link.close()
+
+
+def status(name: str) -> Any:
+    return json.loads(get(name, "/status")[1])
+
+
+def replica(name: str) -> Any:
+    return status(name)["replicas"][0]
+
+
+def ready(store: Store, *names: str) -> None:
+    store.until(f"{names} to be ready", lambda: all(get(n, "/readyz")[0] == 200 for n in names))
+
+
+def unready(store: Store, name: str, state: str) -> None:
+    def holds() -> bool:
+        code, text = get(name, "/readyz")
+        return code == 503 and text.startswith(f"{state}: ") and text.count("\n") == 1
+    store.until(f"{state} of {name}", holds)
+
+
+def start(store: Store, *indexes: int, words: tuple[str, ...] = ()) -> None:
+    for i in indexes:
+        store.replicas(i, words=[*served(f"r{i}"), *words])
+
+
+def start_all(store: Store, *words: str) -> list[str]:
+    names = [f"r{i}" for i in range(store.count)] + ["front"]
+    store.switch()
+    start(store, *range(store.count), words=words)
+    store.front(*served("front"))
+    ready(store, *names)
+    return names
+
+
+def series(text: str) -> set[str]:
+    """Names and labels, without the exporter's label `process`."""
+    lines = [re.sub(r'process="\w+",?', "", line).replace("{}", "") for line in text.splitlines()]
+    return {line if line.startswith("#") else line.rsplit(" ", 1)[0] for line in lines}
+
+
+def endpoints(store: Store) -> None:
+    store.embedded(*served("front"))
+    ready(store, "front")
+    empty = replica("front")["store"]["used_bytes"]
+    assert store.ask("set", "secret", "hidden" * 10000) == "OK"
+    store.until("the fill", lambda: replica("front")["store"]["used_bytes"] >= empty + 60000)
+    seen = status("front")
+    assert [r["role"] for r in seen["replicas"]].count("leader") == 1, seen
+    assert 0 < seen["replicas"][0]["store"]["capacity_bytes"] <= 16 << 20, seen
+    assert seen["replicas"][0]["disk"]["used_bytes"] > 0 and seen["clients"][0]["ready"], seen
+    page = get("front", "/metrics")[1]
+    exported = exporter.Page()
+    exporter.process_add(exported, "front", str(store.folder / "dpdk/front/dpdk_telemetry.v2"))
+    expected = series(exported.text())
+    assert len(expected) > 100 and expected <= series(page), expected - series(page)
+    assert "\noskr_ready 1\n" in page and 'oskr_role{node="replica_0",role="' in page
+    assert not re.search("secret|hidden", page + json.dumps(seen))
+    assert [get("front", "/")[0], get("front", "/livez", "POST")[0],
+            get("front", "/" + "x" * 10000)[0] in (0, 414, 431)] == [404, 405, True]
+    connections_are_bounded(store)
+    for address in ("nowhere", f"127.0.0.1:{ports['front']}"):
+        done = subprocess.run([str(store.build / "oskr-cluster"), "-m", "vr", "--http", address],
+                              text=True, capture_output=True, check=False)
+        assert done.returncode == 2 and done.stderr.count("\n") == 1, done
+
+
+def connections_are_bounded(store: Store) -> None:
+    """Silent connections from five addresses: the server closes the surplus, and then the rest."""
+    threads = Path(f"/proc/{store.children['front'].pid}/task")
+    before = len(os.listdir(threads))
+    with contextlib.ExitStack() as stack:
+        links = []
+        for host in range(2, 7):
+            links += [stack.enter_context(socket.create_connection(
+                ("127.0.0.1", ports["front"]), WAIT_S, (f"127.0.0.{host}", 0))) for _ in range(70)]
+            if host == 2:
+                assert get("front", "/livez") == (200, "ok\n")
+        assert store.ask("ping") == "PONG"
+        for link in reversed(links):
+            assert len(os.listdir(threads)) <= before + 64
+            with contextlib.suppress(ConnectionError):
+                assert link.recv(1) == b""
+    ready(store, "front")
+
+
+def stuck(store: Store) -> None:
+    """The main lcore prints a line a second, and blocks when nobody reads them."""
+    reader, writer = os.pipe()
+    store.children["front"] = subprocess.Popen(
+        [str(store.build / "oskr-cluster"), "--no-huge", "--no-shconf", "--no-pci", "-m", "256",
+         "-l", str(min(os.sched_getaffinity(0))), "--", "-m", store.mode, "-d", "600", "--rate",
+         "10", "--idle", "sleep", *served("front")], stdout=writer, env=store.environment)
+    (store.folder / "front.log").touch()
+    ready(store, "front")
+    filler = os.open(f"/proc/self/fd/{writer}", os.O_WRONLY | os.O_NONBLOCK)
+    with contextlib.suppress(BlockingIOError):
+        while True:
+            os.write(filler, b"x")
+    unready(store, "front", "stuck")
+    assert get("front", "/livez")[0] == 503
+    os.read(reader, 1 << 20)
+    ready(store, "front")
+    assert get("front", "/livez")[0] == 200
+
+
+def quorum_and_disks(store: Store) -> None:
+    """Nobody asks while the quorum goes. Later all are heard, but their disks do not work."""
+    hang, slow = store.folder / "hang", store.folder / "slow"
+    names = start_all(store)
+    store.kill("r1", "r2")
+    for name in ("r0", "front"):
+        unready(store, name, "no_quorum")
+        assert get(name, "/livez")[0] == 200
+    assert replica("r0")["peers_heard"] == 0
+    start(store, 2)
+    ready(store, "r0", "r2", "front")
+    preload(store, OSKR_TEST_HANG=str(hang), OSKR_TEST_HANG_READS=str(slow))
+    slow.touch()
+    store.spawn("r1", "oskr-replica", [*store.storage(1), "-c", store.file, "-i", "1", "-w",
+                                       "store", "--state", str(store.host(1) / "ran"),
+                                       *served("r1")], "00:02")
+    unready(store, "r1", "starting")
+    assert get("r1", "/livez")[0] == 200 and "\noskr_ready 0\n" in get("r1", "/metrics")[1]
+    slow.unlink()
+    ready(store, *names)
+    hang.touch()
+    resource.prlimit(store.children["r2"].pid, resource.RLIMIT_FSIZE, (8192, 8192))
+    with subprocess.Popen(["timeout", str(WAIT_S), "redis-cli", "-p", store.port, "set", "key",
+                           "v" * 10000], stdout=subprocess.DEVNULL):
+        for name, state in zip(names, ["no_quorum", "disk_stalled", "disk_failed", "no_quorum"]):
+            unready(store, name, state)
+        assert [replica("r0")["peers_heard"], replica("r2")["disk"]["state"]] == [2, "failed"]
+        hang.unlink()
+    ready(store, "r0", "r1", "front")
+    assert get("r2", "/readyz")[0] == 503
+
+
+def switch_do(store: Store, command: str) -> None:
+    with telemetry.Connection(str(store.folder / "dpdk/switch/dpdk_telemetry.v2")) as link:
+        link.ask(f"/oskr/switch/do,{command}")
+
+
+def sequencer_lost(store: Store) -> None:
+    """The sequencer returns without its session, and no request prompts a new one."""
+    names = start_all(store)
+    switch_do(store, "cut s0 -> *")
+    for name in names:
+        unready(store, name, "no_sequencer")
+    switch_do(store, "restart s0")
+    switch_do(store, "heal")
+    ready(store, *names)
+    assert store.ask("incr", "n") == "1"
+
+
+def stop(store: Store, *names: str) -> None:
+    for name in names:
+        store.children[name].send_signal(signal.SIGTERM)
+    for name in names:
+        assert store.children[name].wait(WAIT_S) == 0
+        del store.children[name]
+
+
+def hands_over(store: Store) -> None:
+    """The view timeout is as long as any wait here, so only a hand-over changes the leader."""
+    start_all(store, "--view-timeout", str(1000 * WAIT_S))
+    with subprocess.Popen(["redis-cli", "-p", store.port, "-r", "200", "incr", "n"],
+                          stdout=subprocess.PIPE) as load:
+        store.until("load", lambda: replica("r0")["position"] > 0)
+        stop(store, "r0")
+        assert load.communicate(timeout=WAIT_S)[0].split() == [b"%d" % i for i in range(1, 201)]
+    store.until("the next leader", lambda: replica("r1")["role"] == "leader")
+    assert store.ask("incr", "n") == "201"
+
+
+def stop_together(store: Store) -> None:
+    names = start_all(store)
+    assert store.ask("set", "n", "201") == "OK"
+    stop(store, *names)
+    assert not any("no successor" in store.log(name) for name in names)
+    start(store, *range(store.count))
+    store.front()
+    assert store.ask("get", "n") == "201"
+
+
+def main() -> None:
+    stories = {story.__name__: story for story in
+               (endpoints, stuck, quorum_and_disks, sequencer_lost, hands_over, stop_together)}
+    for case in sys.argv[2:] or CASES:
+        name, mode = case.split(",")
+        begin = time.monotonic()
+        with Store(sys.argv[1], mode, True) as store:
+            stories[name](store)
+        print(f"{case}: passed ({time.monotonic() - begin:.1f} s)", flush=True)
+
+
+if __name__ == "__main__":
+    main()

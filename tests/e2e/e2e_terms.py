@@ -84,6 +84,8 @@ def odd_options(folder: str) -> None:
             rows = others_of(cluster.replicas[0])
             # From its second start on, its peers know that it has lost its memory.
             known = ("/heard", "3/lost", "3/recovering") if number > 0 else ("/heard",)
+            # After a while it says that it has no quorum of replicas like itself.
+            known += ("3/no_quorum",)
             need({name for name in rows if not name.endswith(known)} == {"replica_3/differs"} and
                  all(rows[f"replica_{i}/heard"] == 1 for i in range(4)), f"/oskr/others: {rows}")
             cluster.kill(3)

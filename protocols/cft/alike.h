@@ -72,4 +72,16 @@ alike_take(struct alike *a, const struct protocol_config *config, uint32_t index
 	return true;
 }
 
+/* Does the latest reply of `replica` to operation `index` differ from another replica's? */
+static inline bool
+alike_differs(const struct alike *a, uint32_t index, uint16_t replica)
+{
+	const uint64_t *votes = a->votes + (size_t)index * a->replicas;
+	for (uint32_t i = 0; i < a->replicas; i++) {
+		if (votes[i] != 0 && votes[i] != votes[replica])
+			return true;
+	}
+	return false;
+}
+
 #endif

@@ -24,6 +24,7 @@ enum sent_flags {
 	SENT_TRIAL = 1 << 1, /* on the usual path, to find out whether that works */
 	SENT_DETOUR = 1 << 2,
 	SENT_AGAIN = 1 << 3,
+	SENT_DISPUTE = 1 << 4, /* to the leader, because replies differed */
 };
 
 /* The path to one instance. */
@@ -231,6 +232,21 @@ is_answered(struct client *c, uint32_t index, const struct message *m, struct ma
 	return true;
 }
 
+/*
+ * Speculative Paxos, section 4.3: replies that differ call for a reconciliation. The leader is
+ * asked once, and again after its own reply, for it may not have had the request before.
+ */
+static void
+dispute(struct client *c, uint32_t index, uint16_t replica, struct outbox *out)
+{
+	uint64_t leader = c->routes[0].primary;
+	bool asked = (c->sent[index] & SENT_DISPUTE) != 0 && leader != 1ull << replica;
+	if (asked || !alike_differs(&c->alike, index, replica))
+		return;
+	c->sent[index] |= SENT_DISPUTE;
+	ask(c, index, c->sent[index], leader, out);
+}
+
 static inline __attribute__((always_inline)) void
 on_reply(struct client *c, const struct event *event, bool sequenced, struct outbox *out)
 {
@@ -241,8 +257,11 @@ on_reply(struct client *c, const struct event *event, bool sequenced, struct out
 	struct route *route = route_follow(c, index, m->header);
 	struct matched answer = {m->body, m->body_size};
 	bool lost = m->header->type == MESSAGE_REPLY_LOST;
-	if (sequenced && !lost && !is_answered(c, index, m, &answer))
+	if (sequenced && !lost && !is_answered(c, index, m, &answer)) {
+		if (c->speculative)
+			dispute(c, index, m->header->sender, out);
 		return;
+	}
 	if (sequenced && c->credit < c->ops.config.slots_count)
 		c->credit += CREDIT_PER_ANSWER;
 	route_learn(c, route, c->sent[index], event->now_ns);

@@ -4,13 +4,15 @@
 #include "protocols/cft/sequencer.h"
 #include "protocols/cft/viewstamped/extent.h"
 #include "protocols/cft/viewstamped/mutant.h"
-#include "protocols/cft/viewstamped/wire.h"
 #include "protocols/fastpaxos/fastpaxos.h"
 
 static const struct protocol_rule rules[] = {
     MUTANT(VR_VOTES_BLIND, "--faults crash"),
     MUTANT(VR_MAJORITY_FAST, "--faults crash"),
     MUTANT(VR_COUNTS_EARLY, "--disk"),
+    MUTANT(VR_VOTES_DROPPED, "--faults crash"),
+    MUTANT(VR_VOTE_UNKEPT, "--disk"),
+    MUTANT(VR_OWN_VOTES_LOST, "--disk"),
     {0},
 };
 
@@ -28,14 +30,14 @@ const struct protocol fastpaxos_protocol = {
     .window_default = 64,
     .message_delays = 4,
     .message_delays_paper = 3,
-    .departure = "multicast passes a node, not a switch; votes are for whole logs",
+    .departure = "multicast passes a node, not a switch; its counter realigns acceptors",
     .replica = &fastpaxos_replica,
     .client = &nopaxos_client,
     .sequencer = &sequencer_machine,
     .traits =
 	{
 	    .type_name = fastpaxos_type_name,
-	    .types_end = VR_TYPES_END,
+	    .types_end = FASTPAXOS_TYPES_END,
 	    .leader_type = VR_SYNC,
 	    .vote_type = VR_PREPARE_OK,
 	    .checkpoint_type = BFT_CHECKPOINT,

@@ -93,7 +93,8 @@ static const struct vr_hooks hooks = {
 
 /* clang-format off */
 #define MESSAGES(ROW) \
-	SEQUENCED_MESSAGES(ROW, nopaxos_on_stamp, nopaxos_on_prepare, nopaxos_on_sync) \
+	SEQUENCED_MESSAGES(ROW, sequenced_on_request, nopaxos_on_stamp, nopaxos_on_prepare, \
+	    nopaxos_on_sync) \
 	ROW(VR_PREPARE_OK, "PREPARE-OK", FROM_REPLICA, 0, true, \
 	    VR_ADMIT(vr_order_on_prepare_ok(r, h, out)), IGNORED) \
 	ROW(VR_DO_VIEW_CHANGE, "DO-VIEW-CHANGE", FROM_PEER, vr_view_body_size(r, h->type), true, \

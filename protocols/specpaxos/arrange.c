@@ -155,6 +155,8 @@ static bool
 arrange(struct vr *r, bool late, struct outbox *out)
 {
 	struct specpaxos *a = specpaxos_of(r);
+	late |= a->disputed > r->exact;
+	a->arranges = r->apply.moving && a->disputed > r->exact;
 	if (r->apply.moving || !r->active || vr_leads(r) || a->target <= r->exact)
 		return false;
 	if (is_same(r)) {
@@ -229,6 +231,7 @@ specpaxos_on_sync(struct vr *r, const struct message *m, struct outbox *out)
 		return;
 	if (r->log.last == r->log.committed)
 		r->progress_ns = r->me.now_ns;
+	a->disputed = max_u64(a->disputed, min_u64(tail->first, seq));
 	if (seq > a->target) {
 		a->target = seq;
 		a->target_hash = tail->base;

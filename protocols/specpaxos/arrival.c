@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The normal case of Speculative and of Fast Paxos: requests go into the log as they come, and a
+ * The normal case of Speculative Paxos: requests go into the log as they come, and a
  * hash says which. See arrival.h. One core.
  */
 #include "protocols/specpaxos/arrival.h"
@@ -82,6 +82,12 @@ entry_hash(uint64_t before, const uint8_t *batch, uint32_t size)
 	return mixed(mixed(hash, digest[0]), digest[1]);
 }
 
+uint64_t
+specpaxos_chain(uint64_t before, const uint8_t *batch, uint32_t size)
+{
+	return entry_hash(before, batch, size);
+}
+
 void
 specpaxos_rehash(struct vr *r, uint64_t first)
 {
@@ -138,7 +144,6 @@ entry_put(struct vr *r, const uint8_t *batch, uint32_t size, struct outbox *out)
 	if (!vr_leads(r))
 		return;
 	r->exact = seq;
-	specpaxos_of(r)->weighs = true;
 	if (r->me.quorum == 1)
 		vr_order_decide(r, seq, out);
 }
@@ -171,13 +176,13 @@ view_reset(struct vr *r)
 	struct specpaxos *a = specpaxos_of(r);
 	sequenced_on_enter(r);
 	a->few = false;
-	a->collision = false;
-	a->weighs = false;
+	a->arranges = false;
+	a->disputed = 0;
+	a->announced = 0;
 	a->target = r->log.last;
 	a->target_hash = specpaxos_hash(r, r->log.last);
-	a->voted = r->log.last;
 	a->mark = 0;
-	memset(a->votes, 0, sizeof(a->votes));
+	memset(a->ends, 0, sizeof(a->ends));
 }
 
 /* Only the part that was the last leader's is the same in all logs of its view. */
@@ -197,7 +202,6 @@ specpaxos_resume(struct vr *r)
 	/* The leader hears once more of what it may not know to be in its order. */
 	a->target = r->exact;
 	a->target_hash = specpaxos_hash(r, a->target);
-	a->voted = a->target;
 	a->hashed = 0;
 }
 
@@ -208,11 +212,8 @@ specpaxos_on_vote(struct vr *r, const struct message_header *h, struct outbox *o
 {
 	const struct word_note *note = (const void *)h->digest;
 	struct specpaxos *a = specpaxos_of(r);
-	if (r->active && vr_leads(r) && h->view == r->me.view) {
-		a->votes[h->sender].seq = note->last;
-		a->votes[h->sender].hash = note->ask;
-		a->weighs = true;
-	}
+	if (r->active && vr_leads(r) && h->view == r->me.view)
+		a->ends[h->sender] = note->last;
 	vr_order_on_prepare_ok(r, h, out);
 }
 
@@ -222,7 +223,6 @@ specpaxos_vote(struct vr *r, struct outbox *out)
 	struct word_note note = {
 	    .life = r->lives[r->me.config.self],
 	    .last = r->log.last,
-	    .ask = specpaxos_hash(r, r->log.last),
 	};
 	struct word word = {
 	    .type = VR_PREPARE_OK,
@@ -230,7 +230,6 @@ specpaxos_vote(struct vr *r, struct outbox *out)
 	    .seq = specpaxos_agreed(r),
 	    .digest32 = (const uint8_t *)&note,
 	};
-	specpaxos_of(r)->voted = r->log.last;
 	vr_say(r, replica_bit(vr_primary(r)), &word, out);
 }
 
@@ -243,8 +242,8 @@ others_free(struct vr *r, struct outbox *out)
 {
 	uint64_t end = r->log.last;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (specpaxos_of(r)->votes[i].seq > end)
-			end = specpaxos_of(r)->votes[i].seq;
+		if (specpaxos_of(r)->ends[i] > end)
+			end = specpaxos_of(r)->ends[i];
 	}
 	end = end - r->log.last > NOOPS_PER_STEP ? r->log.last + NOOPS_PER_STEP : end;
 	uint64_t before = r->log.last;
@@ -263,29 +262,41 @@ specpaxos_tick(struct vr *r, struct outbox *out)
 	if (r->me.config.durable && r->tick % DISK_TICKS != 0)
 		return;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
-		count += i != r->me.config.self && specpaxos_agrees_to(r, i) >= a->mark;
+		count += i != r->me.config.self && r->progress.match[i] >= a->mark;
 	a->few = count < a->superquorum;
 	if (a->mark == r->log.last)
 		others_free(r, out);
 	a->mark = r->log.last;
 }
 
-/* Not for each vote that differs: until followers have the leader's order all of them do. */
+/*
+ * A client whose replies differ asks for a reconciliation (section 4.3) by sending its request to
+ * the leader. One SYNC serves all clients whose requests are in the log by then.
+ */
+void
+specpaxos_on_request(struct vr *r, const struct message *m, struct outbox *out)
+{
+	struct specpaxos *a = specpaxos_of(r);
+	const struct client_state *c = requests_client(&r->requests, m->header->sender);
+	bool served = c->executed >= m->header->seq && c->batch_mark <= a->disputed;
+	if (r->active && vr_leads(r) && !served && RULE(VR_DISPUTE_IGNORED))
+		a->disputed = r->log.last;
+	sequenced_on_request(r, m, out);
+}
+
 uint64_t
 specpaxos_sync_ns(const struct vr *r)
 {
 	const struct specpaxos *a = specpaxos_of(r);
-	if (a->few && r->log.last > a->sequenced.synced)
-		return sequenced_sync_ns(r, 0);
-	uint64_t soon_ns = a->sequenced.synced_ns + r->tick_ns / SEQUENCED_HOLD_PART;
-	return sequenced_sync_ns(r, a->collision ? soon_ns : TIME_NEVER);
+	bool now = a->disputed > a->announced || (a->few && r->log.last > a->sequenced.synced);
+	return sequenced_sync_ns(r, WHEN(now));
 }
 
 void
 specpaxos_sync_send(struct vr *r, uint64_t to, struct outbox *out)
 {
 	if (to == member_others(&r->me))
-		specpaxos_of(r)->collision = false;
+		specpaxos_of(r)->announced = specpaxos_of(r)->disputed;
 	sequenced_sync_send(r, to, out);
 }
 

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Logs in the order in which requests arrive: Speculative Paxos (Ports et al., NSDI'15), and Fast
- * Paxos (Lamport, 2006) as that paper measures it. One node passes all requests on
- * (cft/sequencer.h), so mostly they come in the same order everywhere; its numbers count for
- * nothing here. Whether logs are the same is told by a hash over all that is in them.
+ * Speculative Paxos (Ports et al., NSDI'15): logs in the order in which requests arrive. One node
+ * passes all requests on (cft/sequencer.h), so mostly they come in the same order everywhere; its
+ * numbers count for nothing here. Whether logs are the same is told by a hash over all that is in
+ * them. fastpaxos/ shares the hashes and the journal.
  *
- *                client     leader      followers
- *     ORDERED                 ->            ->      into the next slot of each log
- *     specpaxos:    <-------- REPLY ------- REPLY   (view, slot, hash, result): all execute at once
- *     fastpaxos:              <- PREPARE-OK         (slot, hash)
- *                   <-------- REPLY                 once enough agree, and it is executed
- *     both:                   SYNC ->               slot and hash of the leader's log
- *                             <- PREPARE-OK         "mine is the same up to there"
+ *     client     leader      followers
+ *                  ->            ->      ORDERED: into the next slot of each log
+ *        <-------- REPLY ------- REPLY   (view, slot, hash, result): all execute at once
+ *        REQUEST ->                      only if replies differ: the SYNC follows at once
+ *                  SYNC ->               slot and hash of the leader's log
+ *                  <- PREPARE-OK         "mine is the same up to there"
  *
  * An answer without a SYNC takes a superquorum with the same hash, the leader among them. Any
  * majority shares more than half of its members with that. After a SYNC a majority is enough:
@@ -19,8 +18,7 @@
  *
  * So a new leader begins with the longest log that is known to be the last leader's, and behind
  * that with what more than half of the logs agree on. arrival.c has the normal case,
- * arrange.c what differs, choose.c what a view begins with, and fastpaxos/ the counting of votes.
- * Owned by one machine.
+ * arrange.c what differs, and choose.c what a view begins with. Owned by one machine.
  */
 #ifndef OSKR_PROTOCOLS_SPECPAXOS_ARRIVAL_H
 #define OSKR_PROTOCOLS_SPECPAXOS_ARRIVAL_H
@@ -33,7 +31,7 @@ enum {
 
 /*
  * In struct sequenced_tail, `base` is the hash of the whole log, and up to `first` the log is known
- * to be the leader's.
+ * to be the leader's. In a SYNC, `first` is the leader's `disputed` instead.
  */
 
 /* The body of a CHECKPOINT: who takes that state goes on from this hash. */
@@ -42,19 +40,11 @@ struct arrival_checkpoint {
 	uint64_t hash;
 };
 
-/* What a follower has said of its log without a SYNC. */
-struct arrival_vote {
-	uint64_t seq;
-	uint64_t hash;
-	uint64_t alike; /* up to here it was the same as the leader's */
-};
-
 struct specpaxos {
 	struct sequenced sequenced;
 	bool speculative; /* false in Fast Paxos */
 	bool few;	  /* the leader: too few agree for an answer without a SYNC */
-	bool collision;	  /* the leader: a follower's log has another order */
-	bool weighs;	  /* the leader: its log or a vote has changed since votes were counted */
+	bool arranges;	  /* a follower: a reconciliation has waited for a rollback */
 	uint32_t superquorum;
 	uint64_t tentative_max;
 	uint64_t *hashes;  /* of the log up to each slot, by its place */
@@ -62,15 +52,16 @@ struct specpaxos {
 	uint64_t exact_of[BFT_REPLICAS_MAX]; /* those slots */
 	uint64_t target;      /* a follower: up to here the leader has told of its log, ... */
 	uint64_t target_hash; /* ... which has this hash there */
-	uint64_t voted;	      /* a follower: the leader has heard of all up to here */
-	uint64_t mark;	      /* the leader: where its log ended a tick ago */
-	uint8_t *kept;	      /* with a journal: room for a record */
+	uint64_t disputed;  /* up to here logs are reconciled at once, for replies have differed */
+	uint64_t announced; /* the leader: `disputed` in its last SYNC to all */
+	uint64_t mark;	    /* the leader: where its log ended a tick ago */
+	uint8_t *kept;	    /* with a journal: room for a record */
 	uint32_t kept_size;
-	uint64_t hashed;	/* the checkpoint whose hash the journal has */
-	uint64_t fetching_hash; /* of the log up to the state that is on its way */
-	uint64_t arranged;	/* slots that had another request than the leader's log */
-	uint64_t displaced;	/* requests that the leader did not have */
-	struct arrival_vote votes[BFT_REPLICAS_MAX];
+	uint64_t hashed;		 /* the checkpoint whose hash the journal has */
+	uint64_t fetching_hash;		 /* of the log up to the state that is on its way */
+	uint64_t arranged;		 /* slots that had another request than the leader's log */
+	uint64_t displaced;		 /* requests that the leader did not have */
+	uint64_t ends[BFT_REPLICAS_MAX]; /* the leader: where each follower's log ends */
 };
 
 static inline struct specpaxos *
@@ -93,21 +84,18 @@ specpaxos_agreed(const struct vr *r)
 	return min_u64(sequenced_exact(r), r->log.last);
 }
 
-/* The leader: up to here a follower's log is the same, by a SYNC or by a vote. */
-static inline uint64_t
-specpaxos_agrees_to(const struct vr *r, uint32_t replica)
-{
-	return max_u64(r->progress.match[replica], specpaxos_of(r)->votes[replica].alike);
-}
-
 /* ---- arrival.c: the normal case ---------------------------------------------------- */
 
 size_t specpaxos_hashes_size(const struct protocol_config *config);
 void specpaxos_hashes_init(struct vr *r, void *memory);
+/* The hash of a log that had the hash `before`, and goes on with this entry. */
+uint64_t specpaxos_chain(uint64_t before, const uint8_t *batch, uint32_t size);
 /* Computes the hashes of the slots from `first` on. */
 void specpaxos_rehash(struct vr *r, uint64_t first);
 void specpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out);
-/* A PREPARE-OK, which is also a vote. */
+/* A REQUEST that has come without a sequencer. At the leader it starts a reconciliation. */
+void specpaxos_on_request(struct vr *r, const struct message *m, struct outbox *out);
+/* A PREPARE-OK. */
 void specpaxos_on_vote(struct vr *r, const struct message_header *h, struct outbox *out);
 /* "This is my log", to the leader. */
 void specpaxos_vote(struct vr *r, struct outbox *out);
@@ -136,6 +124,23 @@ void specpaxos_arrange_tick(struct vr *r, struct outbox *out);
 
 /* ---- choose.c: between views ------------------------------------------------------------ */
 
+/* The logs of one view. */
+struct arrival_logs {
+	uint64_t members;		 /* mask */
+	uint64_t last[BFT_REPLICAS_MAX]; /* of each */
+	uint64_t longest;
+	uint32_t answered; /* how many have answered, of older views, too */
+};
+
+/* What a replica's DO-VIEW-CHANGE says of each slot, from its exact one on. */
+static inline uint64_t *
+specpaxos_words(const struct vr *r, uint32_t replica)
+{
+	return specpaxos_of(r)->changes + replica * (specpaxos_of(r)->tentative_max + 1);
+}
+
+/* Sets `source` to the longest exact part among the logs of its view, and returns those logs. */
+struct arrival_logs specpaxos_choose_exact(struct vr *r, struct log_source *source);
 /* Bytes of hashes behind a DO-VIEW-CHANGE, at most. */
 uint32_t specpaxos_hashes_size_max(const struct protocol_config *config);
 /* Has a DO-VIEW-CHANGE a possible size? */
@@ -150,6 +155,15 @@ uint64_t specpaxos_keep(
     struct vr *r, const struct log_source *source, uint64_t same, struct outbox *out);
 
 /* ---- remember.c: what goes to the journal; without one nothing does --------------------- */
+
+/* The kinds of records of type SYNC, in mark.log. A stored format. */
+enum order_kept {
+	KEPT_EXACT,    /* up to seq the log is the leader's */
+	KEPT_EMPTY,    /* up to seq it goes on without requests */
+	KEPT_HASH,     /* what it is up to seq, a checkpoint: its hash follows */
+	KEPT_ARRANGED, /* struct arranged: up to seq it is now what the leader has sent */
+	KEPT_END,      /* Fast Paxos' own kinds follow */
+};
 
 /* The entry at the log's end. */
 void specpaxos_remember_arrived(const struct vr *r, struct outbox *out);

@@ -34,7 +34,7 @@ specpaxos_tail_write(const struct vr *r, uint8_t type, uint8_t *tail)
 	    .life = sequenced_of(r)->life,
 	    .sequencer = sequenced_of(r)->sequencer,
 	    .base = specpaxos_hash(r, r->log.last),
-	    .first = specpaxos_agreed(r),
+	    .first = type == VR_SYNC ? specpaxos_of(r)->disputed : specpaxos_agreed(r),
 	};
 	memcpy(tail, &head, sizeof(head));
 	if (type == VR_DO_VIEW_CHANGE)
@@ -56,12 +56,6 @@ specpaxos_change_fits(const struct vr *r, const struct message *m)
 	return m->body_size > head && m->body_size - head <= most && (m->body_size - head) % 8 == 0;
 }
 
-static uint64_t *
-hashes_of(const struct vr *r, uint32_t replica)
-{
-	return specpaxos_of(r)->changes + replica * (specpaxos_of(r)->tentative_max + 1);
-}
-
 void
 specpaxos_on_change(struct vr *r, const struct message *m)
 {
@@ -74,29 +68,22 @@ specpaxos_on_change(struct vr *r, const struct message *m)
 	if (r->peers[replica].change.last > known)
 		r->peers[replica].change.last = known;
 	specpaxos_of(r)->exact_of[replica] = exact;
-	memcpy(hashes_of(r, replica), m->body + head, m->body_size - head);
+	memcpy(specpaxos_words(r, replica), m->body + head, m->body_size - head);
 }
 
 /* ---- the choice ---------------------------------------------------------------------------------
  */
 
-/* The logs of one view. */
-struct logs {
-	uint64_t members;		 /* mask */
-	uint64_t last[BFT_REPLICAS_MAX]; /* of each */
-	uint32_t answered;		 /* how many have answered, of older views, too */
-};
-
-static struct logs
+static struct arrival_logs
 logs_of(struct vr *r, uint64_t log_view)
 {
-	struct logs logs = {.answered = 1};
+	struct arrival_logs logs = {.answered = 1};
 	uint32_t self = r->me.config.self;
 	if (vr_log_view(r) == log_view) {
 		logs.members = replica_bit(r->me.config.self);
 		logs.last[self] = r->log.last;
 		specpaxos_of(r)->exact_of[self] = specpaxos_agreed(r);
-		hashes_write(r, (uint8_t *)hashes_of(r, self));
+		hashes_write(r, (uint8_t *)specpaxos_words(r, self));
 	}
 	for (uint16_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
@@ -113,18 +100,19 @@ logs_of(struct vr *r, uint64_t log_view)
 
 /* Has the log of replica i this hash there? */
 static bool
-log_has(const struct vr *r, const struct logs *logs, uint32_t i, uint64_t seq, uint64_t hash)
+log_has(
+    const struct vr *r, const struct arrival_logs *logs, uint32_t i, uint64_t seq, uint64_t hash)
 {
 	uint64_t exact = specpaxos_of(r)->exact_of[i];
 	return (logs->members >> i & 1) != 0 && seq >= exact && seq <= logs->last[i] &&
-	       hashes_of(r, i)[seq - exact] == hash;
+	       specpaxos_words(r, i)[seq - exact] == hash;
 }
 
 /* Do more than half have what replica i has up to `seq`? */
 static bool
-is_shared(const struct vr *r, const struct logs *logs, uint32_t i, uint64_t seq)
+is_shared(const struct vr *r, const struct arrival_logs *logs, uint32_t i, uint64_t seq)
 {
-	uint64_t hash = hashes_of(r, i)[seq - specpaxos_of(r)->exact_of[i]];
+	uint64_t hash = specpaxos_words(r, i)[seq - specpaxos_of(r)->exact_of[i]];
 	uint32_t count = 0;
 	for (uint32_t j = 0; j < r->me.config.replicas_count; j++)
 		count += log_has(r, logs, j, seq, hash);
@@ -132,7 +120,7 @@ is_shared(const struct vr *r, const struct logs *logs, uint32_t i, uint64_t seq)
 }
 
 static uint64_t
-longest(const struct logs *logs)
+longest(const struct arrival_logs *logs)
 {
 	uint64_t last = 0;
 	for (uint64_t left = logs->members; left != 0; left &= left - 1) {
@@ -142,10 +130,10 @@ longest(const struct logs *logs)
 	return last;
 }
 
-void
-specpaxos_choose(struct vr *r, struct log_source *source)
+struct arrival_logs
+specpaxos_choose_exact(struct vr *r, struct log_source *source)
 {
-	const struct logs logs = logs_of(r, source->log_view);
+	struct arrival_logs logs = logs_of(r, source->log_view);
 	const uint64_t *exact = specpaxos_of(r)->exact_of;
 	check(logs.members != 0);
 	uint32_t best = (uint32_t)__builtin_ctzll(logs.members);
@@ -154,9 +142,20 @@ specpaxos_choose(struct vr *r, struct log_source *source)
 			best = i;
 	}
 	uint64_t start = exact[best];
-	uint64_t start_hash = hashes_of(r, best)[0];
+	uint64_t start_hash = specpaxos_words(r, best)[0];
 	*source = (struct log_source){best, source->log_view, start, start, start_hash};
-	for (uint64_t seq = longest(&logs); seq > start && RULE(VR_SHARED_LOST); seq--) {
+	logs.longest = longest(&logs);
+	return logs;
+}
+
+void
+specpaxos_choose(struct vr *r, struct log_source *source)
+{
+	const struct arrival_logs logs = specpaxos_choose_exact(r, source);
+	const uint64_t *exact = specpaxos_of(r)->exact_of;
+	uint64_t start = source->start;
+	uint64_t start_hash = source->hash;
+	for (uint64_t seq = logs.longest; seq > start && RULE(VR_SHARED_LOST); seq--) {
 		for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 			if ((logs.members >> i & 1) == 0 || logs.last[i] < seq || exact[i] > seq ||
 			    !log_has(r, &logs, i, start, start_hash) ||
@@ -164,7 +163,7 @@ specpaxos_choose(struct vr *r, struct log_source *source)
 				continue;
 			source->replica = i;
 			source->last = seq;
-			source->hash = hashes_of(r, i)[seq - exact[i]];
+			source->hash = specpaxos_words(r, i)[seq - exact[i]];
 			return;
 		}
 	}

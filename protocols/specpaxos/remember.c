@@ -12,14 +12,6 @@
 #include "protocols/cft/viewstamped/remember.h"
 #include "protocols/specpaxos/arrival.h"
 
-/* In place of a view + 1, in mark.log. */
-enum order_kept {
-	KEPT_EXACT,    /* up to seq the log is the leader's */
-	KEPT_EMPTY,    /* up to seq it goes on without requests */
-	KEPT_HASH,     /* what it is up to seq, a checkpoint: its hash follows */
-	KEPT_ARRANGED, /* struct arranged: up to seq it is now what the leader has sent */
-};
-
 /* Those of the own entries that came later follow, each behind its size. */
 struct arranged {
 	uint64_t first; /* that was another one */
@@ -50,7 +42,7 @@ specpaxos_remember_arrived(const struct vr *r, struct outbox *out)
 {
 	struct log_record record = {
 	    .type = VR_PREPARE,
-	    .awaited = true,
+	    .awaited = RULE(VR_VOTE_UNKEPT),
 	    .view = r->me.view,
 	    .seq = r->log.last,
 	    .log = r->normal_view + 1,

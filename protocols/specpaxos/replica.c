@@ -14,7 +14,7 @@ deliver(struct vr *r, struct outbox *out)
 static void
 forget(struct vr *r, uint16_t replica)
 {
-	specpaxos_of(r)->votes[replica] = (struct arrival_vote){0};
+	specpaxos_of(r)->ends[replica] = 0;
 }
 
 /* The log goes on from the hash that comes with the state. */
@@ -46,7 +46,7 @@ restate(const struct vr *r, struct outbox *out)
 	specpaxos_remember_exact(r, out);
 }
 
-static const struct vr_hooks hooks = {
+const struct vr_hooks specpaxos_hooks = {
     SEQUENCED_HOOKS,
     .deliver = deliver,
     .acknowledge = specpaxos_vote,
@@ -74,9 +74,23 @@ static const struct vr_hooks hooks = {
 
 /* ---- the machine ------------------------------------------------------------------- */
 
-#define TIMERS(ROW) SEQUENCED_TIMERS(ROW) SPECPAXOS_LAST_TIMERS(ROW)
+/* clang-format off */
+#define MESSAGES(ROW) \
+	SEQUENCED_MESSAGES(ROW, specpaxos_on_request, specpaxos_on_stamp, specpaxos_on_prepare, \
+	    specpaxos_on_sync) \
+	ROW(VR_PREPARE_OK, "PREPARE-OK", FROM_REPLICA, 0, true, \
+	    VR_ADMIT(specpaxos_on_vote(r, h, out)), IGNORED) \
+	SPECPAXOS_MESSAGES(ROW)
 
-DISPATCH_MESSAGES(struct vr, SPECPAXOS_MESSAGES, specpaxos_type_name);
+#define TIMERS(ROW) \
+	SEQUENCED_TIMERS(ROW) \
+	ROW(WHEN(specpaxos_of(r)->arranges && !r->apply.moving), specpaxos_arrange(r, true, out)) \
+	VR_DEFERRED_TIMERS(ROW) \
+	ROW(specpaxos_sync_ns(r), specpaxos_sync_send(r, member_others(&r->me), out)) \
+	VR_LAST_TIMERS(ROW)
+/* clang-format on */
+
+DISPATCH_MESSAGES(struct vr, MESSAGES, specpaxos_type_name);
 DISPATCH_TIMERS(struct vr, TIMERS);
 
 static void
@@ -87,32 +101,27 @@ step(void *self, const struct event *event, struct outbox *out)
 	DISPATCH_EVENT(r, event, out, specpaxos_on_executed, sequenced_on_state);
 }
 
-static size_t
-layout(struct vr *r, const struct protocol_config *config)
+struct arena
+specpaxos_layout(struct vr *r, const struct protocol_config *config, size_t extension_size)
 {
-	struct arena a = sequenced_layout(r, config, sizeof(struct specpaxos));
+	struct arena a = sequenced_layout(r, config, extension_size);
 	ARENA_PART(&a, specpaxos_hashes_size(config), specpaxos_hashes_init, r);
-	return a.size;
+	if (r != NULL)
+		sequenced_of(r)->speculates = specpaxos_may_execute;
+	return a;
 }
 
-size_t
-specpaxos_size(const struct protocol_config *config)
+static size_t
+size(const struct protocol_config *config)
 {
-	return layout(NULL, config);
-}
-
-void
-specpaxos_init(void *self, const struct protocol_config *config)
-{
-	vr_init(self, config, &hooks);
-	layout(self, config);
-	sequenced_of(self)->speculates = specpaxos_may_execute;
+	return specpaxos_layout(NULL, config, sizeof(struct specpaxos)).size;
 }
 
 static void
 init(void *self, const struct protocol_config *config)
 {
-	specpaxos_init(self, config);
+	vr_init(self, config, &specpaxos_hooks);
+	specpaxos_layout(self, config, sizeof(struct specpaxos));
 	specpaxos_of(self)->speculative = true;
 }
 
@@ -134,4 +143,11 @@ specpaxos_figures(const void *self, struct figures *list)
 	figures_add(list, "requests_displaced", &a->displaced, true);
 }
 
-const struct machine specpaxos_replica = {SPECPAXOS_MACHINE_FIELDS, .init = init, .step = step};
+const struct machine specpaxos_replica = {
+    SPECPAXOS_MACHINE_FIELDS,
+    .message_size_max = specpaxos_message_size_max,
+    .size = size,
+    .init = init,
+    .step = step,
+    .figures = specpaxos_figures,
+};

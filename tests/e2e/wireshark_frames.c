@@ -14,6 +14,7 @@
 #include "engine/net/enrol.h"
 #include "engine/net/segment.h"
 #include "protocols/cft/viewstamped/wire.h"
+#include "protocols/fastpaxos/wire.h"
 #include "protocols/hotstuff/hotstuff.h"
 #include "protocols/neobft/neobft.h"
 #include "protocols/pbft/pbft.h"
@@ -80,6 +81,7 @@ static const struct type types[] = {
     TYPE("vr", VR_RECOVERY_RESPONSE),
     TYPE("specpaxos", VR_SYNC),
     TYPE("vr", VR_PROBE),
+    TYPE("fastpaxos", FASTPAXOS_VOTE),
     TYPE("neobft", NEOBFT_SYNC),
 };
 

@@ -375,7 +375,8 @@ real_crypto_finds_nothing_different(void)
  * Seeds that failed once, and what was wrong: an answered operation was looked for at a later one's
  * position, where nobody knew its own; a replica that was lied to kept another history; an order of
  * which nobody knew all positions any more was executed again, and its answers compared; what
- * a lone server executed after its disk had failed was taken for committed.
+ * a lone server executed after its disk had failed was taken for committed; a Fast Paxos leader
+ * never repeated its own vote.
  */
 static void
 old_failures_stay_mended(void)
@@ -393,7 +394,8 @@ old_failures_stay_mended(void)
 	    {"neobft", 0, PRESET_LOSS, 62001192}, {"neobft", 0, PRESET_BYZANTINE, 66000045},
 	    {"neobft", 0, PRESET_CRASH, 66005524}, {"neobft", 0, PRESET_ALL, 66005177},
 	    {"neobft", 0, PRESET_CRASH, 68004345}, {"neobft", 0, PRESET_LOSS, 68003095},
-	    {"unreplicated", 0, PRESET_SWARM_LIES, 59}};
+	    {"unreplicated", 0, PRESET_SWARM_LIES, 59}, {"fastpaxos", 0, PRESET_SWARM, 1083},
+	    {"fastpaxos", 0, PRESET_SWARM, 1193}};
 	struct sim_config config;
 	struct sim_report report;
 	for (size_t i = 0; i < sizeof(runs) / sizeof(runs[0]); i++) {

@@ -234,9 +234,9 @@ sequenced_reply(
 /* ---- tables ------------------------------------------------------------------------ */
 
 /* clang-format off */
-#define SEQUENCED_MESSAGES(ROW, on_stamp, on_prepare, on_sync) \
+#define SEQUENCED_MESSAGES(ROW, on_request, on_stamp, on_prepare, on_sync) \
 	ROW(MESSAGE_REQUEST, NULL, FROM_ANYONE, BODY_ANY, \
-	    requests_screen(&r->requests, m, claims), sequenced_on_request(r, m, out), IGNORED) \
+	    requests_screen(&r->requests, m, claims), on_request(r, m, out), IGNORED) \
 	ROW(MESSAGE_ORDERED, NULL, FROM_ANYONE, BODY_ANY, sequenced_screen(r, m, claims), \
 	    on_stamp(r, event, out), IGNORED) \
 	ROW(MESSAGE_TICK, NULL, FROM_ANYONE, BODY_ANY, sequenced_screen(r, m, claims), \

@@ -40,6 +40,7 @@ struct vr_hooks {
 	uint64_t (*sequencer_ns)(const struct vr *r);
 
 	/* A view change, in the order of events. */
+	void (*before_leave)(struct vr *r); /* also in replay; me.view is still the old view */
 	void (*on_leave)(struct vr *r);
 	/* What follows the lives in a message with a struct summary. */
 	uint32_t (*tail_size)(const struct vr *r, uint8_t type);
@@ -54,6 +55,8 @@ struct vr_hooks {
 	/* How much of the own log stays; `same` by VR's rule. Undoes what was executed beyond. */
 	uint64_t (*keep)(
 	    struct vr *r, const struct log_source *source, uint64_t same, struct outbox *out);
+	/* Whom to ask for the entries up to `end` of that log. NULL: take.from. */
+	uint64_t (*holders)(const struct vr *r, uint64_t end);
 	/* Is this slot of the new view's log empty, so that it need not be fetched? */
 	bool (*is_noop)(const struct vr *r, uint64_t seq);
 	/* False: the leader cannot serve yet, and is asked again each tick. */

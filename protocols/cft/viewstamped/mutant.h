@@ -38,11 +38,19 @@ enum vr_mutant {
 	VR_NOOPS_UNKEPT,    /* what is a no-op is not in the journal */
 	VR_SEQUENCER_LIVES, /* a restarted sequencer goes on in the session of its former life */
 	/* Speculative and Fast Paxos: */
-	VR_ORDER_LOST,	  /* a new view takes any log, not the one that is longest the leader's */
-	VR_SHARED_LOST,	  /* nor does it go on with what more than half of them share */
-	VR_VOTES_BLIND,	  /* the leader counts votes for another log than its own */
-	VR_EXACT_UNKEPT,  /* how much of a log is the leader's is not in the journal */
-	VR_MAJORITY_FAST, /* a majority's votes commit without a SYNC */
+	VR_ORDER_LOST,	    /* a new view takes any log, not the one that is longest the leader's */
+	VR_SHARED_LOST,	    /* nor does it go on with what more than half of them share */
+	VR_VOTES_BLIND,	    /* votes for different values count together */
+	VR_EXACT_UNKEPT,    /* how much of a log is the leader's is not in the journal */
+	VR_MAJORITY_FAST,   /* a majority's votes commit without a SYNC */
+	VR_DISPUTE_IGNORED, /* replies that differ wait for the periodic SYNC */
+	VR_OWN_VALUE,	    /* a classic round ignores a value that may have been chosen */
+	VR_VOTES_DROPPED,   /* a classic round erases an acceptor's votes for later slots */
+	VR_VOTE_UNKEPT,	    /* a vote is sent before it is on disk */
+	VR_OWN_VOTES_LOST,  /* a former leader does not report its own votes */
+	VR_PREFIX_ONLY,	    /* a new leader stops at the first slot without a value */
+	VR_LOSERS_DROPPED,  /* a request that lost its slot is not proposed again */
+	VR_NOT_REALIGNED,   /* an acceptor that missed a request stays one slot behind */
 	/* VR: */
 	VR_READS_BEFORE_START, /* a read does not wait for the log that the view began with */
 	VR_MUTANTS_COUNT,

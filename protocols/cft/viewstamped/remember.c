@@ -204,6 +204,7 @@ on_stand(struct vr *r, const struct message *m)
 		r->normal_view = stand.normal_view;
 		vr_view_assign(r, h->view);
 	} else if (h->view > r->me.view) {
+		VR_HOOK(r->hooks.before_leave, r);
 		r->active = false;
 		vr_view_assign(r, h->view);
 	}

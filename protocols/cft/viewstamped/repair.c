@@ -14,6 +14,8 @@ enum { ORPHAN_TIMEOUTS = 4 }; /* until a transfer is cancelled whose state nobod
 static uint64_t
 sources(const struct vr *r)
 {
+	if (r->take.active && r->hooks.holders != NULL)
+		return r->hooks.holders(r, r->gap.end);
 	if (r->take.active)
 		return replica_bit(r->take.from);
 	return r->hooks.sequenced && vr_leads(r) ? r->me.everybody : replica_bit(vr_primary(r));

@@ -166,6 +166,7 @@ view_set(struct vr *r, uint64_t view, struct outbox *out)
 	check(view > r->me.view);
 	if (RULE(VR_FORGETS_VIEWS))
 		vr_remember_stand(r, view, out);
+	VR_HOOK(r->hooks.before_leave, r);
 	vr_view_assign(r, view);
 	r->active = false;
 	r->take.active = false;

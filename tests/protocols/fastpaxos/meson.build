@@ -1,3 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Its journal is truncated by the same code as that of NOPaxos.
 mode_settings += {'fastpaxos': {'omit': ['full'], 'unawaited': 'agreement'}}
+protocol_scenarios += {
+  'scenarios_fastpaxos': files('unit_scenarios_fastpaxos.c'),
+}
+protocol_mutants += {
+  'mutants_fastpaxos': files('unit_mutants_fastpaxos.c'),
+}

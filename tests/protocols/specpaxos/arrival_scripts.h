@@ -7,7 +7,7 @@
 #ifndef OSKR_TESTS_ARRIVAL_SCRIPTS_H
 #define OSKR_TESTS_ARRIVAL_SCRIPTS_H
 
-#include "tests/support/scenario_rig.h"
+#include "tests/support/latency_watch.h"
 
 #include "protocols/cft/viewstamped/wire.h"
 
@@ -43,6 +43,39 @@ static const struct scenario reordered_scenario = {
 	.act = SCENARIO_DELAY,
 	.amount = 200000}},
     .expect = rearranged,
+};
+
+static inline bool
+is_two_behind(struct sim *sim, const struct message_header *header, uint16_t to)
+{
+	(void)sim;
+	(void)to;
+	return header->seq % 60 == 2;
+}
+
+/* A request may meet two reconciliations in a row. */
+static inline const char *
+reconciled_at_once(struct sim *sim)
+{
+	if (sum_of(sim, "rollbacks") == 0)
+		return "no replica had executed another order";
+	return latency_is_within(2 * LATENCY_MAX_NS);
+}
+
+static const struct scenario disputed_scenario = {
+    .id = "arrival disputed",
+    .story = "replies differ, and no timer is needed to reconcile the logs",
+    .mode = "specpaxos",
+    WITHOUT_TIMERS,
+    .rules = {LATENCY_WATCH,
+	{.type = MESSAGE_ORDERED,
+	    .to = R(2),
+	    .seq_every = 60,
+	    .lasting = true,
+	    .act = SCENARIO_HOLD,
+	    .amount = 3},
+	{.type = MESSAGE_ORDERED, .like = is_two_behind, .lasting = true}},
+    .expect = reconciled_at_once,
 };
 
 static const struct scenario drop_follower_scenario = {

@@ -5,7 +5,7 @@
 
 #include "protocols/cft/viewstamped/mutant.h"
 
-static struct scenario unsynced, by_two;
+static struct scenario unsynced, by_two, synced;
 
 static const struct scenario forgotten_sync_scenario = {
     .id = "arrival forgotten sync",
@@ -29,13 +29,14 @@ static const struct mutant speculative[] = {
     {"a client takes a majority's answer", &by_two_scenario, 5, CFT_MAJORITY_ENOUGH, 0},
     {"a client's answer is without the leader", &leaderless_scenario, 5, CFT_LEADER_LEFT_OUT, 0},
     {"a view begins with any log", NULL, 20, VR_ORDER_LOST, PRESET_CRASH},
+    {"replies that differ wait for a timer", &disputed_scenario, 5, VR_DISPUTE_IGNORED, 0},
     {"what most logs share is given up", &unsynced, 5, VR_SHARED_LOST, 0},
 };
 
 static const struct mutant fast[] = {
     {"a majority is a fast quorum", &by_two, 10, VR_MAJORITY_FAST, 0},
-    {"votes for another log count", NULL, 100, VR_VOTES_BLIND, PRESET_CRASH},
-    {"a view begins with any log", NULL, 20, VR_ORDER_LOST, PRESET_CRASH},
+    {"votes for different values count", NULL, 100, VR_VOTES_BLIND, PRESET_CRASH},
+    {"a view begins with any log", &synced, 10, VR_ORDER_LOST, 0},
 };
 
 static void
@@ -43,6 +44,8 @@ mutants_are_caught(void)
 {
 	unsynced = unsynced_scenario;
 	unsynced.mode = "specpaxos";
+	synced = synced_scenario;
+	synced.mode = "fastpaxos";
 	by_two = by_two_scenario;
 	by_two.mode = "fastpaxos";
 	mutants_tell(&(struct mutants){

@@ -18,6 +18,33 @@ tell_both(const struct scenario *scenario)
 		tell_both(&name##_scenario); \
 	}
 
+/* At the leader and at a follower, with timers a hundred times as long, and on links that reorder.
+ */
+static void
+disputed(void)
+{
+	for (uint32_t i = 0; i < 8; i++) {
+		struct scenario one = disputed_scenario;
+		one.rules[1].to = i % 2 == 0 ? R(2) : R(0);
+		one.settings.view_timeout_ns *= i % 4 < 2 ? 1 : 100;
+		one.retry_ns *= i % 4 < 2 ? 1 : 100;
+		one.fifo = i < 4;
+		scenario_tell(&one);
+	}
+}
+
+/* The leader of Fast Paxos need not vote, and fetches what the others have voted for. */
+static void
+leader_cut(void)
+{
+	struct scenario one = leader_cut_scenario;
+	one.mode = "specpaxos";
+	scenario_tell(&one);
+	one.mode = "fastpaxos";
+	one.expect = view_kept;
+	scenario_tell(&one);
+}
+
 BOTH(reordered)
 BOTH(drop_follower)
 BOTH(drop_leader)
@@ -28,13 +55,13 @@ BOTH(synced)
 TELL(by_two)
 TELL(leaderless)
 BOTH(sequencer)
-BOTH(leader_cut)
 TELL(overtaken)
 TELL(crowded)
 BOTH(behind)
 
 static const struct unit_story stories[] = {
     STORY(reordered),
+    STORY(disputed),
     STORY(drop_follower),
     STORY(drop_leader),
     STORY(last_alone),

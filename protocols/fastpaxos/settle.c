@@ -1,0 +1,299 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The leader as learner and coordinator. It counts votes per slot, and appends a slot to its log
+ * when a fast quorum has chosen a value, or when it proposes one in the classic round (coordinated
+ * recovery, section 3.2). See fastpaxos.h. One core.
+ */
+#include "protocols/fastpaxos/fastpaxos.h"
+
+/* ---- ballots ----------------------------------------------------------------------- */
+
+size_t
+fastpaxos_ballot_size(const struct protocol_config *config)
+{
+	return sizeof(struct ballot) + config->replicas_count * sizeof(uint64_t);
+}
+
+static struct ballot *
+ballot_at(const struct vr *r, uint64_t seq)
+{
+	size_t offset = log_index(&r->log, seq) * fastpaxos_ballot_size(&r->me.config);
+	return (void *)(fastpaxos_of(r)->ballots + offset);
+}
+
+/* NULL: nobody has voted there in this view. */
+static struct ballot *
+ballot_of(const struct vr *r, uint64_t seq)
+{
+	struct ballot *b = ballot_at(r, seq);
+	return b->seq == seq && b->view == r->me.view ? b : NULL;
+}
+
+/* The mask of those that have voted for a value. */
+static uint64_t
+backers(const struct ballot *b, uint64_t value)
+{
+	uint64_t mask = 0;
+	for (uint64_t left = b->voters; left != 0; left &= left - 1) {
+		uint32_t i = (uint32_t)__builtin_ctzll(left);
+		if (b->values[i] == value ||
+		    (b->values[i] != FASTPAXOS_NONE && !RULE(VR_VOTES_BLIND)))
+			mask |= replica_bit(i);
+	}
+	return mask;
+}
+
+static uint32_t
+fast_quorum(const struct vr *r)
+{
+	return RULE(VR_MAJORITY_FAST) ? specpaxos_of(r)->superquorum : r->me.quorum;
+}
+
+/* A value that a fast quorum has voted for is chosen, whatever happens in other slots. */
+void
+fastpaxos_tally(struct vr *r, uint32_t replica, uint64_t seq, uint64_t value)
+{
+	struct fastpaxos *f = fastpaxos_of(r);
+	struct ballot *b = ballot_of(r, seq);
+	if (b == NULL && (seq <= r->log.last || !fastpaxos_fits(r, seq)))
+		return;
+	if (b == NULL) {
+		b = ballot_at(r, seq);
+		*b = (struct ballot){.seq = seq, .view = r->me.view};
+	}
+	if ((b->voters & replica_bit(replica)) != 0)
+		return;
+	b->voters |= replica_bit(replica);
+	b->values[replica] = value;
+	f->counts = true;
+	if (value == FASTPAXOS_NONE)
+		return;
+	if (f->top <= r->log.last)
+		f->waiting_ns = r->me.now_ns;
+	f->top = max_u64(f->top, seq);
+	if (quorum_count(b->voters) < fast_quorum(r) || (b->picked && b->pick != value) ||
+	    quorum_count(backers(b, value)) < fast_quorum(r))
+		return;
+	b->pick = value;
+	b->picked = b->chosen = true;
+	f->few = false;
+}
+
+void
+fastpaxos_on_vote(struct vr *r, const struct message *m, struct outbox *out)
+{
+	const struct message_header *h = m->header;
+	uint64_t word;
+	memcpy(&word, m->body, sizeof(word));
+	if (!vr_lives_meet(r, h->sender, word)) {
+		vr_lives_correct(r, h, out);
+		return;
+	}
+	if (!r->active || !vr_leads(r) || h->view != r->me.view)
+		return;
+	for (size_t i = 1; i < m->body_size / sizeof(word); i++) {
+		memcpy(&word, m->body + i * sizeof(word), sizeof(word));
+		fastpaxos_tally(r, h->sender, h->seq + i - 1, word);
+	}
+}
+
+/* It recovers the log alone, so its votes must not have chosen any slot behind that. */
+void
+fastpaxos_forget(struct vr *r, uint16_t replica)
+{
+	uint64_t end = r->log.last + specpaxos_of(r)->tentative_max;
+	for (uint64_t seq = r->log.committed + 1; seq <= end; seq++) {
+		struct ballot *b = ballot_of(r, seq);
+		if (b == NULL || (b->voters & replica_bit(replica)) == 0)
+			continue;
+		b->voters &= ~replica_bit(replica);
+		b->chosen &= seq <= r->log.last;
+	}
+}
+
+/* ---- the classic round ------------------------------------------------------------- */
+
+/*
+ * The votes of a majority serve as phase 1b of the classic round. If they leave a value that a fast
+ * quorum may have voted for, the coordinator must pick it; else it may pick any (figure 2). There
+ * is at most one such value. While there is one, the missing votes are awaited.
+ */
+static bool
+pick(const struct vr *r, struct ballot *b)
+{
+	if (b == NULL || b->picked)
+		return b != NULL;
+	uint32_t missing = r->me.config.replicas_count - quorum_count(b->voters);
+	uint64_t possible = FASTPAXOS_NONE;
+	if (quorum_count(b->voters) < r->me.quorum)
+		return false;
+	for (uint64_t left = b->voters; left != 0 && possible == FASTPAXOS_NONE; left &= left - 1) {
+		uint64_t value = b->values[__builtin_ctzll(left)];
+		if (quorum_count(backers(b, value)) + missing >= fast_quorum(r))
+			possible = value;
+	}
+	if (possible != FASTPAXOS_NONE && !fastpaxos_of(r)->few)
+		return false;
+	bool bound = possible != FASTPAXOS_NONE && RULE(VR_OWN_VALUE);
+	b->pick = bound ? possible : fastpaxos_staged(r, b->seq);
+	b->picked = true;
+	return true;
+}
+
+bool
+fastpaxos_is_picked(const struct vr *r, uint64_t seq, uint64_t value)
+{
+	const struct ballot *b = ballot_of(r, seq);
+	return b != NULL && b->picked && b->pick == value;
+}
+
+/* Has a follower voted for this value in a slot nearby? It proposes it again if it loses. */
+static bool
+is_held_near(const struct vr *r, uint64_t seq, uint64_t value)
+{
+	for (uint64_t at = seq - min_u64(seq - 1, FASTPAXOS_NEAR); at <= seq + FASTPAXOS_NEAR;
+	     at++) {
+		const struct ballot *b = ballot_of(r, at);
+		if (b != NULL && b->picked && b->pick == value)
+			return true;
+		if (b != NULL && !b->picked && (backers(b, value) & member_others(&r->me)) != 0)
+			return true;
+	}
+	return false;
+}
+
+/* The leader's own request has lost its slot, and goes to the sequencer again. */
+static void
+loser_propose(struct vr *r, uint64_t seq, struct outbox *out)
+{
+	uint64_t value = fastpaxos_staged(r, seq);
+	uint32_t size;
+	if (value == FASTPAXOS_NONE || is_held_near(r, seq, value) || !RULE(VR_LOSERS_DROPPED))
+		return;
+	const uint8_t *batch = vr_log_waiting(r, seq, &size);
+	outbox_relay(out, outbox_send(out, sequenced_sequencer(r)),
+	    (const void *)batch_cursor(batch, size).at);
+	specpaxos_of(r)->displaced++;
+}
+
+void
+fastpaxos_supply(
+    struct vr *r, uint64_t seq, const uint8_t *batch, uint32_t size, struct outbox *out)
+{
+	struct fastpaxos *f = fastpaxos_of(r);
+	uint64_t value = fastpaxos_value(batch, size);
+	if (seq <= r->log.last || !vr_log_fits(r, seq) || !fastpaxos_is_picked(r, seq, value) ||
+	    fastpaxos_staged(r, seq) == value)
+		return;
+	loser_propose(r, seq, out);
+	fastpaxos_stage(r, seq, batch, size, out);
+	requests_mark(&r->requests, batch, size);
+	f->own_last = max_u64(f->own_last, seq);
+	f->realigns = f->counts = true;
+}
+
+/* The leader was not among the voters: it asks for the requests of the next slots. */
+static void
+requests_fetch(struct vr *r, struct outbox *out)
+{
+	uint64_t first = r->log.last + 1;
+	uint64_t end = first;
+	if (first <= r->gap.end)
+		return;
+	while (end + 1 < first + PROGRESS_RANGE_MAX && pick(r, ballot_of(r, end + 1)))
+		end++;
+	r->gap.end = end;
+	fastpaxos_fetch(r, first, out);
+}
+
+/*
+ * Phase 2a for a slot that has joined the log; the SYNC that follows completes it. The request goes
+ * to those that may lack it. Followers send back requests that lost, which then need not wait.
+ */
+static void
+propose(struct vr *r, const struct ballot *b, struct outbox *out)
+{
+	struct fastpaxos *f = fastpaxos_of(r);
+	uint64_t agreeing = backers(b, b->pick);
+	f->hurries = f->realigns = true;
+	sequenced_of(r)->detour_ns = r->me.now_ns + r->tick_ns + r->me.config.round_trip_ns;
+	vr_order_send(r, b->seq, member_others(&r->me) & ~agreeing, out);
+}
+
+/* ---- the log ----------------------------------------------------------------------- */
+
+static void
+commit(struct vr *r, struct outbox *out)
+{
+	uint64_t end = r->log.committed;
+	for (; end < r->log.last; end++) {
+		const struct ballot *b = ballot_of(r, end + 1);
+		if (b == NULL || !b->chosen)
+			break;
+	}
+	vr_order_decide(r, r->me.quorum == 1 ? r->log.last : end, out);
+}
+
+/* A step ends with the first slot whose votes differ, because that sends a request. */
+void
+fastpaxos_settle(struct vr *r, struct outbox *out)
+{
+	struct fastpaxos *f = fastpaxos_of(r);
+	uint64_t first = r->log.last + 1;
+	uint64_t end = r->log.last;
+	const struct ballot *disputed = NULL;
+	bool lacks = false;
+	while (disputed == NULL && vr_log_fits(r, end + 1) && pick(r, ballot_of(r, end + 1))) {
+		const struct ballot *b = ballot_of(r, end + 1);
+		if (b->pick == FASTPAXOS_NONE)
+			fastpaxos_stage(r, b->seq, NULL, 0, out);
+		lacks = fastpaxos_staged(r, b->seq) != b->pick;
+		if (lacks)
+			break;
+		end++;
+		f->slots_fast += b->chosen;
+		f->slots_classic += !b->chosen;
+		f->hurries |= !b->chosen;
+		if (b->pick == FASTPAXOS_NONE || backers(b, b->pick) != b->voters)
+			disputed = b;
+	}
+	f->counts = disputed != NULL;
+	if (end >= first) {
+		if (r->log.last == r->log.committed)
+			r->progress_ns = r->me.now_ns;
+		fastpaxos_adopt(r, first, end, out);
+		f->own_last = max_u64(f->own_last, end);
+		f->waiting_ns = r->me.now_ns;
+	}
+	if (disputed != NULL)
+		propose(r, disputed, out);
+	if (lacks)
+		requests_fetch(r, out);
+	commit(r, out);
+}
+
+uint64_t
+fastpaxos_stall_ns(const struct vr *r)
+{
+	const struct fastpaxos *f = fastpaxos_of(r);
+	if (f->top <= r->log.last || !r->active || !vr_leads(r))
+		return TIME_NEVER;
+	return f->waiting_ns + fastpaxos_patience_ns(r);
+}
+
+/* Without the votes of a majority the classic round needs a phase 1 of its own. */
+void
+fastpaxos_on_stall(struct vr *r, struct outbox *out)
+{
+	struct fastpaxos *f = fastpaxos_of(r);
+	f->few = f->counts = f->realigns = true;
+	r->gap.end = 0;
+	f->waiting_ns = r->me.now_ns;
+	vr_view_on_heard(r, f->top);
+	if (pick(r, ballot_of(r, r->log.last + 1)))
+		return;
+	f->asked = f->top;
+	f->voted = r->log.last; /* a busy engine may have dropped its own votes, too */
+	f->hurries = true;
+	fastpaxos_abstain(r, f->asked, out);
+}

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The first command: from a bare machine to measured protocols. Packages and
-# hugepages (deploy/setup.sh), a release build, a few seconds of every protocol
-# that the build offers, a table, a curve, and a report (deploy/report.py).
+# hugepages (deploy/setup.sh), a release build, short runs of every protocol
+# that the build offers, tables, plots, and a report (deploy/report.py).
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -18,8 +18,8 @@ usage()
 	cat <<-END
 	Usage: deploy/quickstart.sh [options]
 
-	Installs what is missing (as root), builds, runs every protocol for a few seconds,
-	and writes report/index.html and report/results.json. Under three minutes after
+	Installs what is missing (as root), builds, compares all protocols in short runs,
+	and writes report/index.html, results.json and plots. Under three minutes after
 	the build. Nothing outside this folder changes but packages and hugepages.
 
 	  --build DIR      build folder (build, or a folder of your own where this one is
@@ -96,7 +96,7 @@ describe()
 	echo "  machine  ${cpu:-unknown}, $(nproc) cores, $((memory_kib / 1048576)) GiB, $system"
 	echo "  user     $user$( ((EUID == 0)) || echo ", not root: installs nothing")"
 	echo "  steps    1. packages and hugepages   2. build in $build"
-	echo "           3. run every protocol for some seconds   4. report in $report"
+	echo "           3. run every protocol   4. report in $report"
 	[[ $(uname -sm) == "Linux x86_64" ]] ||
 		fail 2 "this machine is $(uname -sm): oskr needs Linux on x86-64 (DPDK, IPsec-MB)"
 	((memory_kib >= 2 * 1048576)) ||

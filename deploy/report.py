@@ -1,262 +1,189 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs every protocol of the build for some seconds, and writes the report.
+"""Runs every protocol of the build briefly, and writes the report.
 
-Called by deploy/quickstart.sh after the build. Prints a table beside the
-seed's published figures and a curve in the terminal; writes index.html, which
-needs no other file, and results.json.
+Called by deploy/quickstart.sh after the build. Prints a table for each family and curves in the
+terminal; writes index.html, which needs no other file, results.json, and each plot as SVG and CSV.
 """
 
-import json
 import sys
 import time
 from pathlib import Path
+from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "perf"))
+from harness import cli, lineup, machine, output, papers, plot, runs, seed, turns  # noqa: E402
+
 import report_page  # noqa: E402
 import report_summary  # noqa: E402
-import runs  # noqa: E402
-import sweep  # noqa: E402
-from seed import ROWS, SEED_NOTE, SEED_POINTS, rows_of  # noqa: E402
 
-# The rows whose curve is drawn, where the build offers their mode.
-CURVES = ("unreplicated", "unreplicated-signed", "vr --adaptive", "pbft --adaptive",
-          "hotstuff --adaptive", "hotstuff2 --adaptive", "zyzzyva --adaptive")
-
-# What all runs together may take, and what a run costs beside its measured seconds.
-BUDGET_S = 150
-RUN_OVERHEAD_S = 2
+# What the runs are planned to take, and the time after which no further one begins.
+BUDGET_S, DEADLINE_S = 135, 160
+SECONDS_MIN, SECONDS_MAX, WARM_S = 0.1, 2, 0.15
+EXTENT = papers.Extent(counts=(1, 8, 64, lineup.CLIENTS), sizes=(4, 7, 16))
+EXTENT_SMOKE = papers.Extent(counts=(1, lineup.CLIENTS), sizes=(4, 7))
 
 
-class Plan:
-    """How long and how much: all within the budget, however many modes there are."""
+class Work:
+    """The tables' rows and the plots. A smoke run has each mode once, and plots only two."""
 
-    def __init__(self, modes, smoke):
-        known = {row.mode for row in ROWS}
-        rows = rows_of(modes)
-        self.curves = [curve for curve in CURVES if curve.split()[0] in modes]
-        self.curves += [" ".join([row.mode, *row.extra]) for row in rows if row.mode not in known]
-        self.curve_counts = (1, 2, 4, 8, 16, 32, 64, 128, 256)
-        if smoke:
-            first = {}
-            for row in rows:
-                first.setdefault(row.mode, row)
-            rows = list(first.values())
-            self.curves = self.curves[:1]
-            self.curve_counts = (1, 64)
-        elif len(self.curves) > 4:
-            self.curve_counts = (1, 8, 64, 400)
-        elif len(self.curves) > 3:
-            self.curve_counts = (1, 4, 16, 64, 400)
-        # (row, clients) of each run, in the order of the table.
-        # One client alone says how long an operation takes: for each mode's first row.
-        first = {row.mode: row for row in reversed(rows)}
-        self.runs = [(row, clients) for row in rows
-                     for clients in ((1, row.clients) if not smoke and first[row.mode] is row
-                                     else (row.clients,))]
-        self.warm_s = 0.5
-        self.curve_seconds = 1
-        left_s = BUDGET_S - self.curve_run_count() * (self.curve_seconds + RUN_OVERHEAD_S)
-        each_s = int(left_s / max(len(self.runs), 1)) - RUN_OVERHEAD_S
-        self.seconds = 1 if smoke else max(1, min(5, each_s))
-
-    def curve_run_count(self):
-        return len(self.curves) * len(self.curve_counts)
+    def __init__(self, options: cli.Options) -> None:
+        self.plan = plan = lineup.Plan(options)
+        self.tables: dict[str, list[lineup.Row]] = {}
+        self.firsts: dict[str, lineup.Row] = {}  # by mode: the row with its usual settings
+        for group in lineup.groups(plan.modes):
+            for entry in group.entries:
+                name = entry.words[0]
+                if name in self.firsts and options.smoke:
+                    continue
+                alone = None if name in self.firsts or options.smoke else plan.measure(entry, 1)
+                row = lineup.Row(entry.title, plan.measure(entry, lineup.CLIENTS), alone)
+                self.tables.setdefault(group.title, []).append(row)
+                self.firsts.setdefault(name, row)
+        self.published = {row: plan.measure(lineup.Entry(row.label, (row.mode, *row.extra)),
+                                            row.clients) for row in seed.rows_of(plan.modes)
+                          if row.seed and not options.smoke}
+        self.rows = list(plan.made.values())
+        self.extent = EXTENT_SMOKE if options.smoke else EXTENT
+        self.charts = papers.charts(plan, {key: entries[:1] if options.smoke else entries for
+                                           key, entries in papers.families(plan).items()},
+                                    self.extent)
 
 
-def options_parse(arguments):
-    parser = runs.OptionParser(
-        prog="report", usage="deploy/report.py --build DIR --report DIR [options]",
-        description=__doc__.splitlines()[0], allow_abbrev=False)
-    parser.add_argument("--build", type=Path, required=True, metavar="DIR", help="build folder")
-    parser.add_argument("--report", type=Path, required=True, metavar="DIR",
+def options_parse(arguments: list[str]) -> cli.Options:
+    parser = cli.Parser("report", __doc__)
+    parser.prog, parser.usage = "deploy/report.py", "%(prog)s --report DIR [options]"
+    parser.add_argument("--report", type=cli.path, required=True, metavar="DIR",
                         help="where index.html and results.json go")
     parser.add_argument("--smoke", action="store_true", help="shortest runs")
     parser.add_argument("--no-hugepages", action="store_true", help="measure on 4 KiB pages")
-    options = parser.parse_args(arguments)
-    options.build = options.build.resolve()
-    options.report = options.report.resolve()
+    parser.set_defaults(seconds=SECONDS_MIN, warm=WARM_S)
+    options = parser.read(arguments)
     options.eal = runs.eal_no_hugepages() if options.no_hugepages else []
+    if options.smoke:
+        options.seconds = 0.5  # long enough for an answer on a busy machine
     return options
 
 
-def table_head():
-    return (f"{'':36} {'clients':>7} {'Kops/s':>7} {'median us':>9} {'p99 us':>7} {'CPU us/op':>9}"
-            f"  {'seed, published'}")
+def seconds_affordable(options: cli.Options) -> float:
+    """Of each run, so that all fit the budget. One run shows what starting takes here."""
+    work = Work(options)
+    begin = time.monotonic()
+    turns.Runner(keep_going=True).run(work.rows[-1:], 1)
+    start_s = time.monotonic() - begin - options.seconds - options.warm
+    measures = work.plan.made.values()
+    shortest_s = sum(measure.estimate_s - turns.START_S + start_s for measure in measures)
+    spare_s: float = BUDGET_S - len(work.firsts) * turns.START_S - shortest_s
+    return round(min(SECONDS_MAX, SECONDS_MIN + max(0, spare_s) / len(measures)), 1)
 
 
-def table_line(record):
-    result = record["result"]
-    if result is None:
-        return f"{record['label']:36} {record['clients']:>7} failed: {record['error']}"
-    cpu = result.get("cpu_us_per_op")
-    return (f"{record['label']:36} {record['clients']:>7} {runs.kilo(result['throughput']):>7} "
-            f"{runs.micro(result['p50_us']):>9} {runs.micro(result['p99_us']):>7} "
-            f"{runs.micro(cpu) if isinstance(cpu, (int, float)) else '-':>9}  {record['seed']}")
+def row_records(work: Work) -> list[dict[str, Any]]:
+    labelled = [(f"{row.title} ({title})", measure, "") for title, rows in work.tables.items()
+                for row in rows for measure in lineup.measures_of([row])]
+    labelled += [(row.label, measure, row.seed) for row, measure in work.published.items()]
+    return [{"label": label, "mode": measure.title.split()[0],
+             "clients": int(measure.title.split()[-1]), "command": measure.command,
+             "seed": figures, "result": measure.by_repeat.get(1), "error": measure.errors.get(1)}
+            for label, measure, figures in labelled]
 
 
-def measure_ring(options, rings, mode):
-    """What the machine can move, beside each protocol: a virtual one's speed wanders."""
-    if mode in rings:
-        return
-    try:
-        result = runs.run_bench(options.build, options.eal,
-                                ["ring-echo", "--window", "64", "--seconds", "0.3"])[0]
-        rings[mode] = result["ops_per_s"]
-    except (KeyError, runs.RunFailed) as error:
-        rings[mode] = None
-        sys.stderr.write(f"quickstart: no bound for {mode}: {error}\n")
+def tables_make(work: Work) -> dict[str, output.Table]:
+    tables = {title: lineup.table(rows, work.plan.modes).without("one client")
+              for title, rows in work.tables.items()}
+    figures = {row.label: row.seed for row in work.published}
+    table = lineup.table([lineup.Row(row.label, measure)
+                          for row, measure in work.published.items()], work.plan.modes,
+                         [("<seed, published", lambda row, _: figures[row.title])])
+    tables["Beside the seed's published figures"] = table._replace(
+        notes=[*table.notes, seed.SEED_NOTE])
+    return {title: table for title, table in tables.items() if table.rows}
 
 
-def measure_rows(options, plan, rings):
-    """Runs every row; a row that fails is told and stays in the report."""
-    print(table_head())
-    records = []
-    progress = runs.Progress(len(plan.runs))
-    for row, clients in plan.runs:
-        command = runs.cluster_command(options.build, options.eal, [
-            "-m", row.mode, *row.extra, "-t", str(clients), "-d", str(plan.seconds),
-            "--warm", str(plan.warm_s)])
-        record = {"label": row.label, "mode": row.mode, "clients": clients,
-                  "command": runs.shown(command),
-                  "seed": row.seed if clients == row.clients else "",
-                  "result": None, "error": None}
-        try:
-            record["result"], _ = progress.measure(
-                f"{row.label}, {clients} clients", plan.seconds + RUN_OVERHEAD_S,
-                lambda c=command: runs.run_cluster(c, plan.seconds + plan.warm_s))
-        except runs.RunFailed as error:
-            record["error"] = str(error)
-        records.append(record)
-        print(table_line(record), flush=True)
-        if record["result"] and clients == row.clients:
-            measure_ring(options, rings, row.mode)
-    return records
+def measure_tables(work: Work, runner: turns.Runner) -> list[report_summary.Speed]:
+    """A bare ring runs beside each protocol, because a virtual machine's speed wanders."""
+    options = work.plan.options
+    rings = {name: turns.bench(options, "ring-echo", "--window", "64", "--seconds", "0.2")
+             for name in work.firsts}
+    crypto = turns.Measure("bench crypto", lambda: runs.run_bench(
+        options.build, options.eal, ["crypto", "--seconds", "0.03", "--repeats", "3"]))
+    paired = [one for name, row in work.firsts.items() for one in (row.busy, rings[name])]
+    runner.run([crypto, *paired, *work.rows], 1)
+    for ring in (crypto, *rings.values()):
+        # A bound that is missing, as on one core, leaves the protocols' figures valid.
+        for error in ring.errors.values():
+            runner.failures.remove(error)
+    costs = report_summary.costs_of(crypto.by_repeat.get(1, ()))
+    return report_summary.summary_make(work.firsts, work.plan.modes, {
+        name: ring.median("ops_per_s") for name, ring in rings.items()}, costs)
 
 
-def measure_curve(options, plan):
-    """A short sweep: (its points' rows, failures)."""
-    arguments = ["-t", ",".join(map(str, plan.curve_counts)), "--repeats", "1", "--fresh",
-                 "--seconds", str(plan.curve_seconds), "--warm", str(plan.warm_s),
-                 "--out", str(options.report / "sweep"), "--build", str(options.build)]
-    for curve in plan.curves:
-        arguments += ["-m", curve]
-    settings = sweep.options_parse(arguments)
-    settings.eal = options.eal
-    settings.out = settings.out.resolve()
-    points = sweep.points_make(settings)
-    failures = sweep.measure_all(settings, points, lambda point, repeat, result: None)
-    rows = [{**point.row(), "command": runs.shown(point.command)}
-            for point in points if point.results]
-    return rows, failures
-
-
-def seed_data(curves):
-    """The plot's block of published points for the modes that are drawn."""
-    lines = []
-    for mode in dict.fromkeys(curve.split()[0] for curve in curves):
-        lines += [f"{x} {y}" for x, y in SEED_POINTS.get(mode, ())]
-    return '"seed, published (median)"\n' + "\n".join(lines) + "\n" if lines else ""
-
-
-def draw_curve(options, plan, rows):
-    """Draws in the terminal, and for others than the page as sweep/curve.svg."""
-    if not rows:
-        return
-    folder = options.report / "sweep"
-    data, series = sweep.curve_data(rows)
-    runs.write_atomically(folder / "curve.dat", data)
-    columns = min(runs.terminal_columns(), 100) - 1
-    drawing = sweep.plot(folder / "curve.dat", series, "dumb", size=(columns, 24 + series))
-    print(drawing.strip("\n\f "))
-    reference = None
-    if seed_data(plan.curves):
-        reference = folder / "seed.dat"
-        runs.write_atomically(reference, seed_data(plan.curves))
-    sweep.plot(folder / "curve.dat", series, "svg", folder / "curve.svg", reference)
-
-
-def mode_make(records, root):
-    """How the runs ran, by what the programs say of themselves in their JSON."""
+def report_make(work: Work, speeds: list[report_summary.Speed], failures: list[str],
+                skipped: int) -> dict[str, Any]:
+    options = work.plan.options
+    facts, records = machine.describe(options.build), row_records(work)
     done = [record["result"] for record in records if record["result"]]
     return {
-        "hugepages": bool(done) and all(result.get("hugetlb_bytes", 0) > 0 for result in done),
-        "root": root,
-        "eal": next((result["eal"] for result in done if result.get("eal")), None),
-    }
-
-
-def print_speeds(speeds):
-    """The page's first table, for the terminal."""
-    print(f"{'':14} {'ops/s':>8} {'machine allows':>15} {'reached':>8} {'one client':>11}")
-    for speed in speeds:
-        bound = report_page.rate(speed.bound) if speed.bound else "-"
-        print(f"{speed.protocol:14} {report_page.rate(speed.throughput):>8} {bound:>15} "
-              f"{report_page.percent(speed.share):>8} {report_page.micro(speed.alone_us):>11}")
-
-
-def report_make(options, plan, records, curve_rows, speeds):
-    machine = runs.machine(options.build)
-    return {
-        "finished": time.strftime("%Y-%m-%d %H:%M:%S %z"),
-        "smoke": options.smoke,
-        "machine": machine,
-        "mode": mode_make(records, machine["root"]),
-        "seconds": plan.seconds, "warm_seconds": plan.warm_s,
+        "finished": time.strftime("%Y-%m-%d %H:%M:%S %z"), "smoke": options.smoke,
+        "machine": facts,
+        "mode": {"hugepages": bool(done) and all(one.get("hugetlb_bytes") for one in done),
+                 "root": facts["root"], "eal": done[0].get("eal") if done else None},
+        "seconds": options.seconds, "warm_seconds": options.warm,
         "protocols": [{**speed._asdict(), "share": speed.share} for speed in speeds],
-        "rows": records,
-        "curve_counts": list(plan.curve_counts), "curve_seconds": plan.curve_seconds,
-        "curve": curve_rows,
-        "seed_note": SEED_NOTE,
+        "rows": records, "failures": failures, "skipped": skipped,
+        "curve_counts": list(work.extent.counts), "curve_seconds": options.seconds,
+        "curve": [row for chart in work.charts if isinstance(chart, papers.Load)
+                  for row in chart.rows()],
+        "commands": [command for command, one in work.plan.made.items() if one.results],
+        "seed_note": seed.SEED_NOTE,
     }
 
 
-def errors_counted(records):
-    return sum(record["result"].get("errors") or 0 for record in records if record["result"])
+def draw(work: Work) -> list[plot.Figure]:
+    """Writes the plots' files, and draws the curves in the terminal."""
+    folder = work.plan.options.report
+    charts = [chart for chart in work.charts if chart.measured()]
+    together = papers.Load(work.plan, "curve", "Latency over load")
+    for chart in charts:
+        chart.save(folder)
+        if isinstance(chart, papers.Load):
+            together.points.update(chart.points)
+            print(plot.text(chart.figure(), min(turns.terminal_columns(), 100) - 1) + "\n")
+    if together.points:
+        together.save(folder / "sweep")
+    return [chart.figure() for chart in charts]
 
 
-def main(arguments):
-    runs.install_signals()
+def main(arguments: list[str]) -> int:
+    begin = time.monotonic()
     options = options_parse(arguments)
-    runs.require_program(options.build, "oskr-cluster")
-    try:
-        options.report.mkdir(parents=True, exist_ok=True)
-        modes = runs.modes_offered(options.build)
-        plan = Plan(modes, options.smoke)
-        if not plan.runs:
-            raise runs.RunFailed("the build offers no mode")
-        rings = {}
-        records = measure_rows(options, plan, rings)
-        speeds = report_summary.summary_make(records, modes, rings)
-        print("\n==> 4. curve and report", flush=True)
-        curve_rows, curve_failures = measure_curve(options, plan)
-        draw_curve(options, plan, curve_rows)
-        report = report_make(options, plan, records, curve_rows, speeds)
-        runs.write_atomically(options.report / "results.json",
-                              json.dumps(report, indent=1) + "\n")
-        runs.write_atomically(options.report / "index.html", report_page.page(report, speeds))
-    except KeyboardInterrupt:
-        sys.stderr.write("\nquickstart: interrupted\n")
-        return 130
-    except (OSError, runs.RunFailed) as error:
-        sys.stderr.write(f"quickstart: {error}\n")
-        return 1
-    print(f"\n{SEED_NOTE}\n")
-    print_speeds(speeds)
-    taken = max((report_summary.taken_of(record["result"]) for record in records
-                 if record["result"]), default=0)
-    if taken >= report_summary.DISTURBED:
-        print(f"DISTURBED: other programs took up to {100 * taken:.0f} % of the CPUs; these "
+    runs.require_programs(options.build, "oskr-cluster")
+    options.report.mkdir(parents=True, exist_ok=True)
+    if not options.smoke:
+        options.seconds = seconds_affordable(options)
+    work = Work(options)
+    runner = turns.Runner(keep_going=True)
+    runner.wanted = lambda _: options.smoke or time.monotonic() - begin < DEADLINE_S
+    speeds = measure_tables(work, runner)
+    tables = tables_make(work)
+    for title, table in tables.items():
+        print(f"\n{title}\n{table.text()}", flush=True)
+    print("\n==> 4. plots and report", flush=True)
+    runner.run([measure for chart in work.charts for measure in chart.measures()], 1)
+    skipped = sum(not one.results and not one.errors for one in work.plan.made.values())
+    report = report_make(work, speeds, runner.failures, skipped)
+    output.write_json(options.report / "results.json", report)
+    output.write(options.report / "index.html",
+                 report_page.page(report, speeds, tables, draw(work)))
+    print(report_summary.table(speeds).text())
+    taken = max((runs.taken_of(row["result"]) for row in report["rows"] if row["result"]),
+                default=0)
+    if taken >= runs.DISTURBED:
+        print(f"DISTURBED: other programs took up to {output.percent(taken)} of the CPUs; these "
               "figures are too low")
-    print()
-    print(f"report:  {options.report}/index.html")
-    print(f"figures: {options.report}/results.json")
-    failures = sum(record["result"] is None for record in records) + curve_failures
-    wrong = errors_counted(records)
-    if failures or wrong:
-        sys.stderr.write(f"quickstart: {failures} runs failed, {wrong} operations had a wrong "
-                         "answer\n")
-    return 1 if failures or wrong else 0
+    if skipped:
+        print(f"{skipped} runs were left out to finish in time; perf/run.sh plots has no limit")
+    print(f"\nreport:  {options.report}/index.html\nfigures: {options.report}/results.json")
+    return runner.end()
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    sys.exit(cli.guarded("quickstart", main, sys.argv[1:]))

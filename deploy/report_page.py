@@ -3,21 +3,22 @@
 
 import html
 import math
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-import report_chart
-from report_summary import DISTURBED, Speed, taken_of
+from harness import output, plot, terms
+from harness.output import percent, rate, span
+from harness.runs import DISTURBED, taken_of
+
+from report_summary import Speed
 
 STYLE = """
 :root { color-scheme: light dark; --page: #f6f7f9; --card: #fff; --ink: #16202c; --soft: #586473;
-  --line: #e0e5eb; --bar: #1f6fd6; --mark: #16202c; --warn: #b54708; --warn-page: #fff6ea;
-  --c0: #1f6fd6; --c1: #d9480f; --c2: #2b8a3e; --c3: #9c36b5; --c4: #0c8599; --c5: #c2255c;
-  --c6: #846204; --c7: #5b6675; }
+  --line: #e0e5eb; --bar: #1f6fd6; --mark: #16202c; --warn: #b54708; --warn-page: #fff6ea; }
 @media (prefers-color-scheme: dark) { :root { --page: #0f141a; --card: #171e26; --ink: #e8edf3;
   --soft: #9dabba; --line: #2b3642; --bar: #4c9aff; --mark: #e8edf3; --warn: #ffb066;
-  --warn-page: #2a1f12; --c0: #4c9aff; --c1: #ff8a4c; --c2: #51cf66; --c3: #da77f2; --c4: #3bc9db;
-  --c5: #f783ac; --c6: #e9c46a; --c7: #a9b4c0; } }
+  --warn-page: #2a1f12; } }
 * { box-sizing: border-box; }
 body { margin: 0; background: var(--page); color: var(--ink);
   font: 16px/1.5 system-ui, "Segoe UI", "DejaVu Sans", Helvetica, sans-serif; }
@@ -39,7 +40,7 @@ td:last-child, th:last-child { padding-right: 0; }
 .speeds td:first-child small { display: block; color: var(--soft); font-size: 13px;
   white-space: normal; }
 .speeds .speed b { font-size: 20px; }
-.scale { width: 34%; } .scale div { position: relative; height: 14px; }
+.scale { width: 30%; } .scale div { position: relative; height: 14px; }
 .track { background: var(--line); border-radius: 4px; }
 .track i { position: absolute; inset: 0 auto 0 0; background: var(--bar); border-radius: 4px; }
 .track u { position: absolute; top: -4px; bottom: -4px; width: 3px; margin-left: -1px;
@@ -48,23 +49,26 @@ td:last-child, th:last-child { padding-right: 0; }
   font-weight: 400; }
 .scale span:first-child { transform: none; }
 .scale span:last-child { transform: translateX(-100%); }
-.legend { display: flex; flex-wrap: wrap; gap: 4px 18px; margin: 10px 0 8px; padding: 0;
-  list-style: none; font-size: 14px; }
-.legend i { display: inline-block; width: 14px; height: 4px; border-radius: 2px;
-  margin-right: 7px; vertical-align: middle; }
-svg { display: block; width: 100%; height: auto; font-size: 13px; } svg text { fill: var(--soft); }
-.grid { stroke: var(--line); fill: none; } .series path { fill: none; stroke-width: 2.2; }
+figure { margin: 16px 0 0; } figure + figure { margin-top: 32px; }
+svg { display: block; width: 100%; height: auto; } .wide { max-width: 980px; }
+@media (prefers-color-scheme: dark) {
+  figure { filter: invert(1) hue-rotate(180deg); mix-blend-mode: screen; } }
+h3 { font-size: 16px; margin: 22px 0 0; } .notes { padding-left: 18px; margin: 6px 0 0; }
+.speeds tr.family td { text-align: left; font-weight: 600; color: var(--soft); padding-top: 22px; }
+.speeds td:first-child small.mark { color: var(--warn); }
 .narrow { display: none; }
 summary { cursor: pointer; font-weight: 600; } details > :nth-child(2) { margin-top: 14px; }
-.all { overflow-x: auto; font-size: 14px; } .all td { padding: 7px 10px; }
+.all { overflow-x: auto; font-size: 14px; } .all td, .all th { padding: 7px 8px; }
 .all td.text { white-space: normal; text-align: left; min-width: 150px; color: var(--soft); }
-.all td.failed { color: var(--warn); white-space: normal; text-align: left; }
+.all th.text { text-align: left; } .all td:first-child { white-space: normal; min-width: 130px; }
+.warn { overflow-wrap: anywhere; }
 dl { display: grid; grid-template-columns: max-content 1fr; gap: 5px 18px; }
 dt { color: var(--soft); } dd { margin: 0; overflow-wrap: anywhere; }
 pre { margin: 0; overflow-x: auto; font: 13px/1.6 ui-monospace, "DejaVu Sans Mono", monospace; }
-@media (max-width: 700px) {
+@media (max-width: 760px) {
   main { padding: 22px 14px 40px; } section, details { padding: 16px; } h1 { font-size: 24px; }
-  .wide { display: none; } .narrow { display: block; } .speeds thead { display: none; }
+  .wide { display: none; } .narrow { display: block; max-width: 440px; }
+  .speeds thead { display: none; }
   .speeds tr { display: grid; grid-template-columns: 1fr auto; gap: 2px 12px; padding: 13px 0;
     border-top: 1px solid var(--line); }
   .speeds tr:first-child { border-top: 0; }
@@ -76,36 +80,11 @@ pre { margin: 0; overflow-x: auto; font: 13px/1.6 ui-monospace, "DejaVu Sans Mon
   dl { grid-template-columns: 1fr; gap: 0; } dd { margin-bottom: 8px; }
 }
 """
-STYLE += "".join(f".c{i} path {{ stroke: var(--c{i}); }} .c{i} circle {{ fill: var(--c{i}); }} "
-                 f"i.c{i} {{ background: var(--c{i}); }}\n" for i in range(8))
 
 
 def escape(value: object) -> str:
     """Text for the page."""
     return html.escape(str(value))
-
-
-def rate(value: float) -> str:
-    """Operations a second with three digits that mean something: 4.12 M, 311 K."""
-    for size, unit in ((1e6, "M"), (1e3, "K")):
-        if value >= 0.9995 * size:
-            part = value / size
-            return f"{part:.0f} {unit}" if part >= 99.95 else f"{part:.3g} {unit}"
-    return f"{value:.0f}"
-
-
-def micro(value: float | None) -> str:
-    """A latency in us, or in ms where it is long."""
-    if value is None:
-        return "–"
-    return f"{value / 1000:.3g} ms" if value >= 1000 else f"{value:.3g} µs"
-
-
-def percent(share: float | None) -> str:
-    """A share, one digit more where it is small."""
-    if share is None:
-        return "–"
-    return f"{100 * share:.0f} %" if share >= 0.095 else f"{100 * share:.1f} %"
 
 
 class Scale:
@@ -125,7 +104,7 @@ class Scale:
     def head(self) -> str:
         """The powers of ten above the bars."""
         return "".join(f'<span style="left:{self.at(10.0 ** e):.1f}%">'
-                       f"{report_chart.short(10.0 ** e)}</span>"
+                       f"{rate(10.0 ** e)}</span>"
                        for e in range(self.first, self.last + 1))
 
 
@@ -135,13 +114,18 @@ def speed_row(speed: Speed, scale: Scale) -> str:
     if speed.faults:
         about += f"; {speed.faults} of {speed.replicas} replicas may be faulty"
     mark = f'<u style="left:{scale.at(speed.bound):.1f}%"></u>' if speed.bound else ""
-    return (f"<tr><td><b>{escape(speed.protocol)}</b><small>{escape(about)}</small></td>"
+    notes = f"<small>{escape(about)}</small>"
+    if speed.departure:
+        notes += f"<small>Departure from the paper: {escape(speed.departure)}</small>"
+    if speed.unequal:
+        notes += f'<small class="mark">Unequal terms: {escape(speed.unequal)}</small>'
+    return (f"<tr><td><b>{escape(speed.protocol)}</b>{notes}</td>"
             f'<td class="speed"><b>{rate(speed.throughput)}</b> ops/s</td>'
             f'<td class="scale"><div class="track"><i style="width:'
             f'{scale.at(speed.throughput):.1f}%"></i>{mark}</div></td>'
             f'<td data-label="machine’s bound">{rate(speed.bound) if speed.bound else "–"}</td>'
             f'<td data-label="reached">{percent(speed.share)}</td>'
-            f'<td class="alone" data-label="one client waits">{micro(speed.alone_us)}</td></tr>\n')
+            f'<td class="alone" data-label="one client waits">{span(speed.alone_us)}</td></tr>\n')
 
 
 def speeds_section(speeds: Sequence[Speed]) -> str:
@@ -149,56 +133,58 @@ def speeds_section(speeds: Sequence[Speed]) -> str:
     if not speeds:
         return ""
     scale = Scale(speeds)
-    rows = "".join(speed_row(speed, scale) for speed in speeds)
+    rows = ""
+    for family in dict.fromkeys(speed.fault_model for speed in speeds):
+        name = f"Tolerating {terms.FAULTS[family]}" if family in terms.FAULTS else "One server"
+        rows += f'<tr class="family"><td colspan="6">{name}</td></tr>\n'
+        rows += "".join(speed_row(speed, scale) for speed in speeds if speed.fault_model == family)
     return ('<section><h2>Which protocol, and how fast</h2><p class="soft">Operations a second; '
             "the upright mark is the most that this machine allows.</p>"
             '<table class="speeds"><thead><tr><th>protocol</th><th>speed</th>'
             f'<th class="scale"><div>{scale.head()}</div></th><th>machine’s bound</th>'
             f"<th>reached</th><th>one client waits</th></tr></thead><tbody>\n{rows}</tbody></table>"
-            '<p class="note">Bars are logarithmic. The bound is what a bare ring between two '
-            "lcores moves, measured beside each protocol, for the messages of an operation, and "
-            "the time that the run’s own signatures took. Replicas and clients share the cores; "
-            "requests and replies are empty.</p></section>")
+            '<p class="note">Bars are logarithmic. The bound prices an operation’s messages by a '
+            "bare ring between two lcores, its MACs and digests by bare loops, and its signatures "
+            "by what they took in the run. Replicas and clients share the cores, so speed ranks "
+            "total CPU time; the tables below show the busiest node.</p></section>")
 
 
-def curve_section(report: Mapping[str, Any]) -> str:
-    """Latency over throughput of every mode."""
-    series: dict[str, list[report_chart.Point]] = {}
-    for row in sorted(report["curve"], key=lambda r: int(r["clients"])):
-        series.setdefault(row["series"], []).append((row["throughput"], row["p50_us"]))
-    if not series:
-        return ""
-    legend = "".join(f'<li><i class="c{i}"></i>{escape(title)}</li>'
-                     for i, title in enumerate(series))
-    counts = ", ".join(map(str, report["curve_counts"]))
-    return ('<section><h2>Throughput and latency</h2><p class="soft">Right and below is better.'
-            f'</p><ul class="legend">{legend}</ul>'
-            f"{report_chart.chart(series, report_chart.WIDE, 'wide')}"
-            f"{report_chart.chart(series, report_chart.NARROW, 'narrow')}"
-            f'<p class="note">Each point is a number of clients ({counts}), each with one '
-            f"operation under way, measured for {report['curve_seconds']} s.</p></section>")
+def inline(figure: plot.Figure, width: int, name: str, prefix: str) -> str:
+    """A drawing whose identifiers are its own. Text keeps its size at about this width."""
+    text = plot.svg(figure, width)
+    text = re.sub(r"""(\bid=['"]|href=['"]#|url\(#)""", rf"\1{prefix}", text[text.index("<svg"):])
+    return text.replace("<svg", f'<svg class="{name}" role="img"', 1)
 
 
-def setting_row(record: Mapping[str, Any]) -> str:
-    """One run of the table of all settings."""
-    name = f"<td>{escape(record['label'])}</td><td>{record['clients']}</td>"
-    result = record["result"]
-    if result is None:
-        return f'<tr>{name}<td class="failed" colspan="5">{escape(record["error"])}</td></tr>\n'
-    return (f"<tr>{name}<td>{rate(result['throughput'])}</td><td>{micro(result['p50_us'])}</td>"
-            f"<td>{micro(result['p99_us'])}</td><td>{micro(result.get('cpu_us_per_op'))}</td>"
-            f'<td class="text">{escape(record["seed"])}</td></tr>\n')
+def plots_section(figures: Sequence[plot.Figure]) -> str:
+    """Each plot is there for a wide screen and for a narrow one."""
+    drawn = "".join(f"<figure>{inline(figure, plot.WIDE, 'wide', f'w{i}')}"
+                    f"{inline(figure, plot.NARROW, 'narrow', f'n{i}')}</figure>\n"
+                    for i, figure in enumerate(figures))
+    return (f'<section><h2>Plots</h2><p class="soft">Each is also an SVG and a CSV file beside '
+            f"this page.</p>{drawn}</section>") if figures else ""
 
 
-def settings_section(report: Mapping[str, Any]) -> str:
-    """Every run, the seed's published figures beside."""
-    rows = "".join(map(setting_row, report["rows"]))
-    failed = any(record["result"] is None for record in report["rows"])
-    return (f"<details{' open' if failed else ''}><summary>All settings</summary>"
-            '<div class="all"><table><thead><tr><th>setting</th><th>clients</th><th>ops/s</th>'
-            "<th>median</th><th>99 %</th><th>CPU an operation</th><th>seed, published</th></tr>"
-            f'</thead><tbody>\n{rows}</tbody></table></div><p class="note">'
-            f"{escape(report['seed_note'])}</p></details>")
+def table_html(table: output.Table) -> str:
+    """With its notes."""
+    def row(tag: str, cells: Sequence[str]) -> str:
+        kinds = [' class="text"' * (i > 0 and table.is_text(i)) for i in range(len(cells))]
+        return "<tr>" + "".join(f"<{tag}{kind}>{escape(cell.replace('`', ''))}</{tag}>"
+                                for kind, cell in zip(kinds, cells)) + "</tr>\n"
+
+    head, *rows = table.cells()
+    notes = "".join(f"<li>{escape(note.replace('`', ''))}</li>" for note in table.notes)
+    return (f'<div class="all"><table><thead>{row("th", head)}</thead><tbody>'
+            f'{"".join(row("td", cells) for cells in rows)}</tbody></table></div>'
+            f'<ul class="note notes">{notes}</ul>')
+
+
+def tables_section(tables: Mapping[str, output.Table]) -> str:
+    """The comparisons within each family."""
+    parts = "".join(f"<h3>{escape(title)}</h3>{table_html(one)}" for title, one in tables.items())
+    return ('<section><h2>On equal terms</h2><p class="soft">Message delays are from client to '
+            "client. Messages and bytes are those that all nodes send, and the busiest node’s "
+            "CPU time is per operation.</p>" + parts + "</section>")
 
 
 def machine_section(report: Mapping[str, Any]) -> str:
@@ -213,7 +199,7 @@ def machine_section(report: Mapping[str, Any]) -> str:
             ("build", f"{facts['build_type']}; {facts['compiler']}"), ("DPDK", facts["dpdk"]),
             ("source", facts["source"]), ("EAL", mode["eal"] or "chosen by the program")]
     items = "".join(f"<dt>{name}</dt><dd>{escape(value)}</dd>\n" for name, value in rows)
-    commands = "\n".join(escape(row["command"]) for row in [*report["rows"], *report["curve"]])
+    commands = "\n".join(map(escape, report["commands"]))
     return (f"<details><summary>Machine</summary><dl>\n{items}</dl></details>"
             f"<details><summary>Exact commands</summary><pre>{commands}</pre></details>")
 
@@ -228,7 +214,10 @@ def warnings(report: Mapping[str, Any]) -> str:
     done = [record["result"] for record in report["rows"] if record["result"]]
     most = max(map(taken_of, done), default=0.0)
     build_type = report["machine"]["build_type"]
-    text = ""
+    text = "".join(warning("A run failed.", escape(failure)) for failure in report["failures"])
+    if report["skipped"]:
+        text += warning(f"{report['skipped']} runs were left out to finish in time.",
+                        "<code>perf/run.sh plots</code> has no limit.")
     if most >= DISTURBED:
         hit = sum(taken_of(result) >= DISTURBED for result in done)
         text += warning("Other programs took the CPUs.",
@@ -244,18 +233,30 @@ def warnings(report: Mapping[str, Any]) -> str:
     return text
 
 
-def page(report: Mapping[str, Any], speeds: Sequence[Speed]) -> str:
-    """The whole report."""
+def frame(report: Mapping[str, Any], title: str, body: str) -> str:
+    """A page around its sections."""
     facts = report["machine"]
     return f"""<!DOCTYPE html>
 <html lang="en"><head><meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<title>oskr: measured on this machine</title><style>{STYLE}</style></head><body><main>
-<h1>oskr, measured on this machine</h1>
+<title>{title}</title><style>{STYLE}</style></head><body><main>
+<h1>{title}</h1>
 <p class="soft">{escape(facts['cpu'])}, {facts['cores']} cores; {escape(report['finished'])}</p>
-{warnings(report)}{speeds_section(speeds)}
-{curve_section(report)}
-{settings_section(report)}
-{machine_section(report)}
+{body}
 </main></body></html>
 """
+
+
+def page(report: Mapping[str, Any], speeds: Sequence[Speed], tables: Mapping[str, output.Table],
+         figures: Sequence[plot.Figure]) -> str:
+    """The quick start's report."""
+    return frame(report, "oskr, measured on this machine", "\n".join([
+        warnings(report), speeds_section(speeds), tables_section(tables), plots_section(figures),
+        machine_section(report)]))
+
+
+def plots_page(record: Mapping[str, Any], figures: Sequence[plot.Figure]) -> str:
+    """The page of perf/run.sh plots."""
+    how = "simulated" if any(figure.simulated for figure in figures) else "measured"
+    return frame(record, f"oskr, {how} on this machine",
+                 f"<pre>{escape(record['command'])}</pre>{plots_section(figures)}")

@@ -1,19 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each protocol's speed beside what this machine can do at most.
 
-The bound is arithmetic over two measured things: how many request-reply pairs a bare
-ring moves between two lcores (perf/bench ring-echo, run beside the protocol), and how long
-the signatures of that very run took. Nothing that has to send these messages and to make
-these signatures is faster on these lcores.
+The bound prices what a run did for each operation. Messages cost what they take on a bare ring
+between two lcores, and MACs and digests what they take in a bare loop of full bursts (perf/bench).
+Signatures cost what they took in the run itself. Nothing that does this work is faster on these
+lcores.
 """
 
-from collections.abc import Iterable, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from harness import lineup, output, runs, terms
+from harness.runs import Result
 
 from modes import Mode
 
-# From this share on figures say more of the machine's other work: as oskr-cluster warns.
-DISTURBED = 0.05
+
+class Costs(NamedTuple):
+    """Microseconds of one lcore, at best."""
+
+    mac_us: float
+    hashed_byte_us: float
 
 
 class Speed(NamedTuple):
@@ -21,13 +28,16 @@ class Speed(NamedTuple):
 
     protocol: str
     about: str
+    fault_model: str
     replicas: int
     faults: int
     clients: int
     throughput: float  # operations a second
-    bound: float | None  # likewise; None: the bare ring was not measured, or not left alone
+    bound: float | None  # likewise; None: the bare loops were not measured, or not left alone
     alone_us: float | None  # one client's median latency
     taken: float  # share of the CPUs that others had
+    unequal: str  # how its terms differ from those of its family
+    departure: str
 
     @property
     def share(self) -> float | None:
@@ -35,62 +45,49 @@ class Speed(NamedTuple):
         return self.throughput / self.bound if self.bound else None
 
 
-def signatures_us(result: Mapping[str, Any]) -> float:
-    """CPU time of an operation's signatures and verifications, at all nodes together."""
-    nodes = result.get("nodes", [])
-    operations = sum(node.get("completed", 0) for node in nodes)
-    if not operations:
-        return 0.0
-    sign_us = float(result.get("signature_us") or 0)
-    verify_us = float(result.get("verification_us") or 0)
-    work_us = sum(node.get("signatures", 0) * sign_us + node.get("verifications", 0) * verify_us
-                  for node in nodes)
-    return float(work_us / operations)
+def costs_of(bench: Iterable[Result]) -> Costs | None:
+    """From the results of perf/bench crypto."""
+    macs = [one["ns_per_op"] for one in bench if one["job"] == "aes-cmac"]
+    hashes = [one["ns_per_op"] / one["bytes"] for one in bench if one["job"].startswith("sha256")]
+    return Costs(min(macs) / 1000, min(hashes) / 1000) if macs and hashes else None
 
 
-def bound_of(result: Mapping[str, Any], pairs_per_s: float) -> float:
-    """Operations a second that messages and signatures alone would allow."""
-    messages_us = 1e6 * (1 + int(result["reply_quorum"])) / 2 / pairs_per_s
-    lcores = int(result.get("lcores", 1))
-    return 1e6 / (messages_us + signatures_us(result) / lcores)
-
-
-def bound_believed(result: Mapping[str, Any], pairs_per_s: float | None) -> float | None:
-    """None where the protocol surpassed it: other programs had the CPUs while the ring ran."""
-    if not pairs_per_s:
+def bound_of(result: Result, pairs_per_s: float | None, costs: Costs | None) -> float | None:
+    """None where the protocol surpassed it: other programs had the CPUs while the loops ran."""
+    if not pairs_per_s or not costs:
         return None
-    bound = bound_of(result, pairs_per_s)
+    # Two lcores move two messages for each pair.
+    work_us = (result["messages_per_op"] * 1e6 / pairs_per_s + runs.signatures_us(result)
+               + result["macs_per_op"] * costs.mac_us
+               + result["hashed_bytes_per_op"] * costs.hashed_byte_us)
+    bound = float(1e6 * result["lcores"] / work_us)
     return bound if bound >= result["throughput"] else None
 
 
-def taken_of(result: Mapping[str, Any]) -> float:
-    """What other programs and the host had of the CPUs while it was measured."""
-    return float(result.get("cpu_taken") or 0) + float(result.get("cpu_stolen") or 0)
-
-
-def summary_make(records: Iterable[Mapping[str, Any]], modes: Mapping[str, Mode],
-                 pairs_per_s: Mapping[str, float]) -> list[Speed]:
-    """A row for each protocol: its first setting in the table, with the most clients."""
-    busiest: dict[str, Mapping[str, Any]] = {}
-    alone: dict[str, float] = {}
-    for record in records:
-        mode, result = record["mode"], record["result"]
-        first = busiest.get(mode)
-        if not result or (first and first["label"] != record["label"]):
-            continue
-        if record["clients"] == 1:
-            alone[mode] = result["p50_us"]
-        if first is None or record["clients"] > first["clients"]:
-            busiest[mode] = record
+def summary_make(rows: Mapping[str, lineup.Row], modes: Mapping[str, Mode],
+                 pairs_per_s: Mapping[str, float | None], costs: Costs | None) -> list[Speed]:
+    """From each mode's row with its usual settings; marks are within its family."""
+    results = {name: row.busy.medians() for name, row in rows.items() if row.busy.results}
     speeds = []
-    for mode, record in busiest.items():
-        result = record["result"]
-        if mode == "unreplicated-signed":
-            continue  # the same server: it stands in the table of all settings
+    for name, result in results.items():
+        mode, alone = modes[name], rows[name].alone
+        compared = terms.Comparison({other: one for other, one in results.items()
+                                     if modes[other].fault_model == mode.fault_model}, modes)
         speeds.append(Speed(
-            protocol=mode, about=modes[mode].description, replicas=result.get("n", 1),
-            faults=result.get("f", 0), clients=record["clients"],
-            throughput=result["throughput"],
-            bound=bound_believed(result, pairs_per_s.get(mode)),
-            alone_us=alone.get(mode), taken=taken_of(result)))
+            protocol=name, about=mode.description, fault_model=mode.fault_model,
+            replicas=result["n"], faults=result["f"], clients=result["clients"],
+            throughput=result["throughput"], bound=bound_of(result, pairs_per_s[name], costs),
+            alone_us=alone.median("p50_us") if alone else None, taken=runs.taken_of(result),
+            unequal=compared.marks(name), departure=compared.departure(name)))
     return speeds
+
+
+def table(speeds: Sequence[Speed]) -> output.Table:
+    """The page's first table, for the terminal."""
+    return output.Table(
+        ("", "ops/s", "machine allows", "reached", "one client", "<tolerates",
+         "<unequal terms in its family"),
+        [(speed.protocol + "*" * bool(speed.departure), output.rate(speed.throughput),
+          output.rate(speed.bound), output.percent(speed.share), output.span(speed.alone_us),
+          terms.FAULTS.get(speed.fault_model, ""), speed.unequal) for speed in speeds],
+        [f"* {speed.protocol}: {speed.departure}" for speed in speeds if speed.departure])

@@ -1,10 +1,1 @@
-#!/usr/bin/env bash
-# SPDX-License-Identifier: Apache-2.0
-# Speed beside other work on the same CPUs; perf/noise.py does the work, -h explains.
-set -euo pipefail
-here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-command -v python3 >/dev/null || {
-	echo "noise: python3 is missing; run as root: $here/../deploy/setup.sh" >&2
-	exit 2
-}
-exec python3 -B "$here/noise.py" "$@"
+run.sh

@@ -1,10 +1,1 @@
-#!/usr/bin/env bash
-# SPDX-License-Identifier: Apache-2.0
-# Measures throughput-latency curves; perf/sweep.py does the work, -h explains.
-set -euo pipefail
-here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-command -v python3 >/dev/null || {
-	echo "sweep: python3 is missing; run as root: $here/../deploy/setup.sh" >&2
-	exit 2
-}
-exec python3 -B "$here/sweep.py" "$@"
+run.sh

@@ -68,22 +68,28 @@ helps()
 fake_cluster()
 {
 	cat <<-'END'
-	#!/usr/bin/env python3
+	#!/usr/bin/env -S python3 -S
 	import json, os, sys, time
 	words = sys.argv[1:]
 	words = words[words.index("--") + 1:] if "--" in words else words
 	if words == ["--modes=json"]:
 	    names = os.environ.get("FAKE_MODES", "unreplicated unreplicated-signed").split()
-	    json.dump([dict(number=i, name=name, alias=None, title=name.title(), flags=[],
+	    json.dump([dict(number=i, name=name, alias=None, title=name.title(),
+	                    flags={"neobft": ["sequenced", "stamps_batches"], "hotstuff": ["votes_signed"],
+	                           "minbft-simulated": ["trusted_counter", "requests_signed"]}.get(name, []),
 	                    description=f"all about {name}", replicas_per_fault=3, replicas_base=1,
-	                    fault_model="none" if "unreplicated" in name else "byzantine",
+	                    fault_model="none" if "unreplicated" in name else
+	                    "crash" if name == "raft" else "byzantine",
 	                    rotates="hotstuff" in name, messages={})
 	               for i, name in enumerate(names)], sys.stdout)
 	    sys.exit(0)
 	if words == ["-h"]:
 	    print(os.environ.get("FAKE_HELP", ""))
 	    sys.exit(0)
-	value = lambda name: words[words.index(name) + 1]
+	value = lambda name, usual=None: words[words.index(name) + 1] if name in words else usual
+	if value("--network") == "moon":
+	    print("oskr-cluster: --network: line 2: no such region")
+	    sys.exit(2)
 	with open(os.environ["FAKE_LOG"], "a") as log:
 	    log.write(" ".join(words) + "\n")
 	if os.environ.get("FAKE_SLEEP"):
@@ -106,6 +112,30 @@ fake_cluster()
 	    client = node["role"] == "client"
 	    node.update(signatures=0 if client else 100, verifications=200 if client else 0)
 	    node.update({"completed": 100} if client else {}, rx_frames=300, tx_frames=100)
+	mode, f = value("-m"), int(value("-f", 1))
+	signs = mode == "minbft-simulated"
+	figures.update(protocol=mode, n=3 * f + 1, f=f, clients=clients, batch=int(value("-b", 100)),
+	               adaptive="--adaptive" in words, mtu=int(value("--mtu", 1500)), workload="null",
+	               auth="mac", request_auth=value("--request-auth", "sign" if signs else "mac"),
+	               reply_auth=value("--reply-auth", "sign" if "signed" in mode else "mac"),
+	               message_delays=5, messages_per_op=3.0, bytes_per_op=700.0, macs_per_op=4.0,
+	               hashed_bytes_per_op=100.0, busiest_node="r0", busiest_us_per_op=0.5,
+	               node_costs=[{"node": "r0", "us_per_op": 2.0}, {"node": "c0", "us_per_op": 1.0}],
+	               network=value("--network"), round_trip_ms=300 if "--network" in words else 0,
+	               simulated="testbed" in sys.argv[0], timeline_step_ms=100,
+	               departure="no gap agreement" if mode == "neobft" else None,
+	               timeline=[{"t": i / 10, "throughput": 0 if i == 1 else rate,
+	                          "p50_us": None if i == 1 else 20} for i in range(3)])
+	if signs:
+	    figures["counter_cost_us"] = float(value("--counter-cost", 0))
+	if mode == "neobft":
+	    figures.update(sequencers=1, stamp_batch=int(value("--stamp-batch", 1)))
+	if "--kill-leader-at" in words:
+	    figures["crash"] = {"killed_s": 0.1, "gap_ms": 250}
+	if "--network" in words:
+	    # An operation takes 0.3 s until the mode's capacity is reached.
+	    rate = min(clients / 0.3, 1e6 if mode == "raft" else 1000)
+	    figures.update(throughput=rate, p50_us=clients * 1e6 / rate, p99_us=clients * 2e6 / rate)
 	figures.update(json.loads(os.environ.get("FAKE_MORE", "{}")))
 	if "--instances" in words:
 	    # An operation takes 2 us and 0.1 us for each instance, or ever less; half a
@@ -127,16 +157,22 @@ fake_cluster()
 	    us = clients / 100 * (5 if open(os.environ["FAKE_LOG"]).read().count("\n") == 2 else 1)
 	    figures["phases"] = {side: {"receive": us, "prove": 3 * us, "client": on_clients * us}
 	                         for side, on_clients in (("replicas", 0), ("clients", 1))}
-	json.dump(figures, open(value("--json"), "w"))
+	with open(value("--json"), "w") as file:
+	    json.dump(figures, file)
+	sys.exit("  NOTHING was answered" if value("-d") == "0.001" else 0)
 	END
 }
 
 fake_bench()
 {
 	cat <<-'END'
-	#!/usr/bin/env python3
+	#!/usr/bin/env -S python3 -S
 	import json, os, sys
 	name = sys.argv[sys.argv.index("--") + 1 if "--" in sys.argv else 1]
+	if name == "crypto":
+	    print(json.dumps({"job": "aes-cmac", "bytes": 64, "ns_per_op": 25}))
+	    print(json.dumps({"job": "sha256-page", "bytes": 1024, "ns_per_op": 1024}))
+	    sys.exit(0)
 	ring = float(os.environ.get("FAKE_RING", "1e7"))
 	rate = {"ring-echo": ring, "sign": 5e4, "verify": 4e4}[name]
 	print(json.dumps({"bench": name, "window": 1, "ops_per_s": rate,
@@ -198,7 +234,7 @@ sweep_makes_the_table()
 	perf/sweep.sh --table --build "$fake" --workers 1 --repeats 2 --seconds 1 --out "$place/table"
 	# Three rows with 1 and 64 clients, twice; nothing again.
 	[[ $(wc -l <"$FAKE_LOG") == 16 && $(wc -l <"$place/table/table.csv") == 5 ]]
-	grep -q '^| unreplicated, a signature a reply | 1 | 64 | 50 |.*154 K' "$place/table/table.md"
+	grep -q '^| unreplicated, a signature a reply | 1 | 64 | 50 |.*154 K.*| signed replies |$' "$place/table/table.md"
 	grep -q '<svg' "$place/table/table.svg"
 	python3 -B -m json.tool "$place/table/table.json" >/dev/null
 	: >"$FAKE_LOG"
@@ -259,11 +295,11 @@ artifact_judges()
 	runs=$(python3 -B -c 'import json; print(len(json.load(open("perf/claims.json"))["runs"]))')
 	# Fakes: 3 M ops/s whatever the mode, so that ratios are 1.
 	[[ $status == 1 && $(grep -c -- '--warm 0.3' "$FAKE_LOG") == $((2 * runs)) ]]
-	grep -q '^ *1 .*0.2 to 0.5  MISSED' "$place/artifact.out"
-	grep -q '^ *1 .*0.85 to 1.5  holds' "$place/artifact.out"
-	grep -q '^\$ perf/ratio.sh' "$place/artifact/ratio.txt"
+	grep -q '^1 .*0.2 to 0.5  MISSED' "$place/artifact.out"
+	grep -q '^1 .*0.85 to 1.5  holds' "$place/artifact.out"
+	grep -q '^\$ perf/run.sh ratio' "$place/artifact/ratio.txt"
 	[[ -s $place/artifact/ratio.json ]]
-	grep -q '^| .unreplicated -t 64. | 3 M ops/s | 21.3 us | 3.00 us |$' "$place/artifact/protocols.md"
+	grep -q '^| .unreplicated --mtu 9000 -t 512. | 4 | 3 M | 171 us .*| MTU 9000 |$' "$place/artifact/protocols.md"
 	fails perf/artifact.sh --check "$place/artifact/results.json" >"$place/artifact.again"
 	diff <(grep -E 'holds|MISSED' "$place/artifact.out") <(grep -E 'holds|MISSED' "$place/artifact.again")
 	refuses perf/artifact.sh --check "$place/artifact/ratio.json"
@@ -273,16 +309,100 @@ artifact_judges()
 compare_prints()
 {
 	: >"$FAKE_LOG"
-	FAKE_MODES="unreplicated pbft" \
-		FAKE_MORE='{"signature_us": 0, "verification_us": 0, "replica_us_per_op": 0.5}' \
-		perf/compare.sh --build "$fake" --repeats 2 --seconds 1 -f 2 \
-		--out "$place/compare" >"$place/compare.out" || return 1
-	# Both modes, with many clients and with one, twice; those that are replicated survive two faults.
-	[[ $(wc -l <"$FAKE_LOG") == 8 && $(grep -c -- '-m pbft --adaptive -f 2 ' "$FAKE_LOG") == 4 ]]
-	# Fakes: four replicas at 0.5 us each of 3 us, and 400 frames for 100 operations.
-	grep -q '^| .pbft --adaptive. | 4 | 3000 | 133 us | 133 us | 2 us | 3.00 | 4 | replicas, 67 % | 2.4 M' \
-		"$place/compare.out"
+	FAKE_MODES="unreplicated raft pbft neobft minbft-simulated hotstuff" perf/compare.sh \
+		--build "$fake" --repeats 1 --seconds 1 -f 2 --out "$place/compare" >"$place/told"
+	grep -q -- '^-m pbft -b 64 --adaptive -f 2 -t 512 ' "$FAKE_LOG"
+	grep -q -- '^-m unreplicated -t 1 ' "$FAKE_LOG"
+	python3 -B - "$place/compare/compare.md" <<-'END'
+	import re, sys
+	parts = dict(part.split("\n", 1) for part in open(sys.argv[1]).read().split("## ")[1:])
+	def marks(title):
+	    return dict(re.findall(r"^\| `(.*)` .*\| (.*) \|$", parts[title], re.M))
+	counters = {"minbft-simulated": "0 us per counter call",
+	            "minbft-simulated --counter-cost 16": "16 us per counter call"}
+	for title, requests in (("Byzantine faults, batched", "MACs on requests"),
+	                        ("Byzantine faults, batched, signed requests", "signed requests")):
+	    assert marks(title) == {"pbft": "", "neobft": "", **counters, "hotstuff": "signed votes"}
+	    assert f"f = 2, {requests}," in parts[title] and "batches of up to 64" in parts[title]
+	    assert "Departure of `neobft`: no gap agreement." in parts[title]
+	assert marks("Crash faults, unbatched") == {"raft": ""}
+	assert "no batching" in parts["Byzantine faults, unbatched"]
+	assert ("| `pbft` | 7 | 3 M | 171 us | 171 us | 2 us | 5 | 3 | 700 | 0.5 us (r0) | 3 us "
+	        "| replicas, 67 % |") in parts["Byzantine faults, batched"]
+	END
 	refuses perf/compare.sh --repeats 0
+}
+
+# The marks come from what the runs report: MinBFT's signatures are in no option here.
+sweep_marks_unequal_terms()
+{
+	FAKE_MODES="raft pbft zyzzyva neobft minbft-simulated" perf/run.sh sweep --build "$fake" -t 4 \
+		-m pbft,zyzzyva,minbft-simulated,neobft,raft -m 'pbft --mtu 9000' --repeats 1 \
+		--out "$place/marks"
+	python3 -B - "$place/marks" <<-'END'
+	import csv, sys
+	marks = [row["unequal"] for row in csv.DictReader(open(sys.argv[1] + "/sweep.csv"))]
+	assert marks == ["", "", "signed requests; 0 us per counter call", "no batching",
+	                 "crash faults", "MTU 9000"], marks
+	drawn = open(sys.argv[1] + "/curve.svg").read()
+	for text in ("neobft [2, 3]", "[2] no batching", "[3] departure: no gap agreement"):
+	    assert text in drawn, text
+	assert "simulated)" not in drawn
+	END
+}
+
+sweep_follows_the_network()
+{
+	local words=(perf/sweep.sh --build "$fake" -m 'pbft,raft' --out "$place/world")
+	: >"$FAKE_LOG"
+	FAKE_MODES="raft pbft" "${words[@]}" --network world --simulated >"$place/told"
+	grep -q -- '^-m raft -t 65535 -d 6.05 --warm 6.02 --network world' "$FAKE_LOG"
+	# pbft is saturated by 300 clients: two points beyond that are enough.
+	[[ $(grep -c -- '^-m pbft -t .* -d 6' "$FAKE_LOG") == 4 ]]
+	[[ $(grep 'not reached its knee' "$place/told") == "raft has"* ]]
+	grep -q '^mode (simulated)' "$place/told"
+	grep -q SIMULATED "$place/world/curve.svg"
+	[[ $(grep -c ',True,world,' "$place/world/sweep.csv") == 11 ]]
+	# Simulated runs are never taken for real ones.
+	FAKE_MODES="raft pbft" "${words[@]}" --network world -t 1 --seconds 6.05 --warm 6.02
+	[[ $(grep -c ',False,world,' "$place/world/sweep.csv") == 2 ]]
+	refuses "${words[@]}" --network moon
+	grep -q 'line 2: no such region' "$place/refused.err"
+}
+
+plots_are_written()
+{
+	FAKE_MODES="raft pbft" perf/run.sh plots --build "$fake" -t 1,64 -n 4,64 -m pbft --simulated \
+		--out "$place/plots"
+	for name in load peak failover; do
+		grep -q SIMULATED "$place/plots/$name.svg"
+		grep -q ',True,' "$place/plots/$name.csv"
+	done
+	[[ $(cut -d, -f2,20 "$place/plots/peak.csv" | xargs) == "clients,n 64,4 64,64" ]]
+	grep -q 'leader killed' "$place/plots/failover.svg"
+	[[ $(grep -o '<svg' "$place/plots/index.html" | wc -l) == 6 ]]
+}
+
+# Only what is between the marks changes, and nothing does after a disturbed measurement.
+publish_rewrites_the_pages()
+{
+	local words=(perf/run.sh publish --build "$fake" --repeats 1 --pages "$place/pages"
+		--out "$place/published")
+	mkdir -p "$place/pages/docs" "$fake/meson-info"
+	cp README.md "$place/pages"
+	cp docs/performance.md "$place/pages/docs"
+	export FAKE_MODES=raft
+	refuses "${words[@]}"
+	echo '[{"name": "buildtype", "value": "release"}]' >"$fake/meson-info/intro-buildoptions.json"
+	FAKE_DISTURBED=raft fails "${words[@]}"
+	cmp README.md "$place/pages/README.md"
+	"${words[@]}"
+	for page in README.md docs/performance.md; do
+		grep -q '^| .raft. .* 3 M | 171 us ' "$place/pages/$page"
+		diff <(sed '/<!-- measured/,/<!-- end/d' "$page") \
+			<(sed '/<!-- measured/,/<!-- end/d' "$place/pages/$page")
+	done
+	grep -q '<svg' "$place/pages/docs/failover-crash.svg"
 }
 
 protocols_judges()
@@ -309,7 +429,7 @@ protocols_judges()
 	# One certificate, by hand: on one lcore all of it, one after the other; on lcores of
 	# their own a vote, two verified, and two of those in the certificate.
 	sys.path.insert(0, "perf")
-	from chain_model import Chain
+	from harness.chain_model import Chain
 	assert Chain([0] * 4, 0, 3, 1, 1, (20, 25)).operation_us() == 3 * 20 + 7 * 25
 	assert Chain([0, 1, 2, 3], 4, 3, 1, 1, (20, 25)).operation_us() == 20 + 4 * 25
 	told = {(r["mode"], d["field"]): d["holds"] for r in rows.values() for d in r["demands"]}
@@ -479,7 +599,7 @@ report_has_every_mode()
 	report = json.load(open(sys.argv[1]))
 	modes = " ".join(row["mode"] for row in report["rows"])
 	assert modes == "unreplicated pbft hotstuff novel", modes
-	assert "-m novel -b 100 --adaptive -t 400" in report["rows"][-1]["command"]
+	assert "-m novel -b 64 --adaptive -t 512" in report["rows"][-1]["command"]
 	assert report["protocols"][-1]["about"] == "all about novel"
 	END
 }
@@ -487,32 +607,35 @@ report_has_every_mode()
 # A row for each protocol: its speed, the machine's bound and the share; all of them in the curve.
 report_compares_protocols()
 {
-	FAKE_MODES="unreplicated unreplicated-signed pbft hotstuff hotstuff2 zyzzyva" \
+	FAKE_MODES="unreplicated hotstuff" FAKE_MORE='{"signatures_per_op": 0.01, "signature_us": 10}' \
 		python3 -B deploy/report.py --build "$fake" --report "$place/full" >"$place/told"
 	python3 -B - "$place/full" <<-'END'
 	import json, re, sys
 	report = json.load(open(sys.argv[1] + "/results.json"))
 	page = open(sys.argv[1] + "/index.html").read()
-	names = "unreplicated pbft hotstuff hotstuff2 zyzzyva".split()
+	names = ["unreplicated", "hotstuff"]
 	rows = {row["protocol"]: row for row in report["protocols"]}
 	assert list(rows) == names, rows
-	# The stand-in's ring moves 10 M pairs; a client needs 2 of 4 replies, of Zyzzyva all.
+	# Two lcores over 0.3 us of messages, and 0.1 us each of MACs, digests and signatures.
 	bounds = [round(rows[name]["bound"] / 1e6, 2) for name in names]
-	assert bounds == [6.67, 6.67, 6.67, 6.67, 4.0], bounds
+	assert bounds == [3.33, 3.33], bounds
 	assert all(abs(row["share"] - row["throughput"] / row["bound"]) < 1e-9 and row["alone_us"]
 	           for row in rows.values())
 	table = page[page.index('<table class="speeds">'):page.index("</table>")]
 	for name in names:
 	    row = re.search(f"<tr><td><b>{name}</b>.*?</tr>", table).group()
 	    width = float(re.search(r'<i style="width:([0-9.]+)%', row).group(1))
-	    assert "3 M</b> ops/s" in row and "45 %" in row or name == "zyzzyva" and "75 %" in row, row
+	    assert "3 M</b> ops/s" in row and "90 %" in row, row
 	    assert 10 < width < 100 and "<u style" in row, row
-	drawn = set(re.findall(r"<title>([a-z0-9-]+)", page[page.index("<svg"):]))
-	assert drawn == {*names, "unreplicated-signed"}, drawn
-	assert "prefers-color-scheme: dark" in page and "max-width: 700px" in page
+	for title in ("Latency over load", "Peak throughput over cluster size", "Through a leader"):
+	    assert f"<title>{title}" in page, title
+	ids = re.findall(r"""\bid=['"](\w+)""", page)
+	assert len(ids) == len(set(ids)) and "Byzantine faults, unbatched" in page
+	assert "prefers-color-scheme: dark" in page and "max-width: 760px" in page
 	assert "Other programs took" not in page and "width=device-width" in page
 	END
-	grep -qE '^pbft +3 M +6.67 M +45 %' "$place/told"
+	grep -qE '^hotstuff +3 M +3.33 M +90 %' "$place/told"
+	[[ -s $place/full/peak-byzantine.csv && -s $place/full/sweep/curve.svg ]]
 	fails grep -q DISTURBED "$place/told"
 }
 
@@ -521,7 +644,7 @@ report_warns_of_other_programs()
 	FAKE_DISTURBED=unreplicated FAKE_RING=1e3 python3 -B deploy/report.py --build "$fake" \
 		--report "$place/disturbed" --smoke >"$place/told"
 	# A ring slower than the protocol on it was not left alone: no bound, and no share of it.
-	grep -qE '^unreplicated +3 M +- +– ' "$place/told"
+	grep -qE '^unreplicated +3 M +- +- ' "$place/told"
 	grep -q '^DISTURBED: other programs took up to 33 %' "$place/told"
 	python3 -B - "$place/disturbed/index.html" <<-'END'
 	import sys
@@ -533,7 +656,7 @@ report_warns_of_other_programs()
 
 report_is_whole()
 {
-	python3 -B deploy/report.py --build "$fake" --report "$place/report" --smoke
+	FAKE_MODES=raft python3 -B deploy/report.py --build "$fake" --report "$place/report" --smoke
 	python3 -B -m json.tool "$place/report/results.json" >/dev/null
 	grep -q '<svg' "$place/report/index.html"
 	# Self-contained: nothing is fetched.
@@ -564,14 +687,14 @@ mkdir -p "$fake/perf"
 fake_cluster >"$fake/oskr-cluster"
 fake_bench >"$fake/perf/bench"
 chmod +x "$fake/oskr-cluster" "$fake/perf/bench"
+cp "$fake/oskr-cluster" "$fake/oskr-testbed"
 
-for script in deploy/setup.sh deploy/quickstart.sh perf/sweep.sh perf/ratio.sh \
-	perf/protocols.sh perf/links.sh perf/scale.sh perf/regress.sh perf/where.sh perf/noise.sh \
-	perf/service.sh perf/artifact.sh perf/disorder.sh perf/lcores.sh \
+for script in deploy/setup.sh deploy/quickstart.sh perf/*.sh \
 	tests/run.sh tests/tidy.sh tests/lint.sh tests/wide.sh; do
 	expect "$script -h" helps "$script"
 	expect "$script refuses an unknown option" refuses "$script" --no-such-option
 done
+expect "the front door refuses no command" refuses perf/run.sh
 expect "quickstart refuses a missing folder" refuses deploy/quickstart.sh --build
 expect "wide refuses no checks" refuses tests/wide.sh --checks 0
 expect "wide refuses a build that is not there" refuses tests/wide.sh --build "$place"
@@ -593,6 +716,7 @@ expect "scale refuses instances without one" refuses perf/scale.sh --instances 2
 # A function in `expect` runs without errexit, so each story is a shell of its own.
 for story in sweep_writes_results sweep_resumes sweep_runs_another_command_anew \
 	sweep_fresh_runs_all sweep_takes_rates sweep_makes_the_table sweep_stops_cleanly sweep_tells_failures \
+	sweep_marks_unequal_terms sweep_follows_the_network plots_are_written publish_rewrites_the_pages \
 	ratio_judges where_shares where_tells_failures scale_measures scale_tells scale_divides scale_tells_failures \
 	protocols_judges protocols_needs_a_protocol artifact_judges compare_prints report_has_every_mode \
 	report_compares_protocols report_warns_of_other_programs \

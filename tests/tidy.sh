@@ -111,13 +111,13 @@ check_layers()
 }
 
 # Four quoted mode names in a row are a list that the next protocol would be missing from: ask the
-# registry, or a program's --modes=json. Exempt are the protocols' own tests, the pinned numbers on
-# disk, and compare.py, which adds the modes that it does not list.
+# registry, or a program's --modes=json. Exempt are the protocols' own tests and the pinned numbers on
+# disk.
 check_mode_lists()
 {
 	local names name exempt
 	exempt='protocols/meson\.build|tests/protocols/(?!common/)\w+/.*'
-	exempt+='|tests/engine/disk/unit_directory\.c|perf/compare\.py'
+	exempt+='|tests/engine/disk/unit_directory\.c'
 	names=$(sed -n 's/^\tMODE(\(.*\)).*/\1/p' protocols/registry.c | tr _ - | paste -sd '|')
 	name="[\"']($names)[\"']"
 	files .c .h .py .sh meson.build | grep -vxP "$exempt" |

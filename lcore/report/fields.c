@@ -84,6 +84,9 @@ options_write(const struct options *o, json_t *object)
 	set_bool(object, "adaptive", o->adaptive);
 	set_number(object, "window", o->window);
 	set_number(object, "sequencers", o->sequencers);
+	if (o->sequencers > 0)
+		set_number(object, "stamp_batch", o->stamp_batch);
+	set_real(object, "round_trip_ms", (double)o->round_trip_ns / 1e6);
 	if (o->mode->trusted)
 		set_real(object, "counter_cost_us", (double)o->counter_cost_ns / 1e3);
 	set_text(object, "profile", profile_name(o->profile));

@@ -1,43 +1,25 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The store's speed beside a redis-server and an etcd of three nodes, on this machine.
-
-Each is started, filled with --keys keys, asked by the same client with the same arguments, and
-ended, in turn and --repeats times over; medians count. redis-benchmark asks the store and the
-redis-server for random keys, and every SET changes its value. etcd is asked by perf/etcd_load.c,
-without pipelines, and only for one key of 3 bytes. The redis-server writes nothing to disk, as the
-store's replicas do not; etcd always has a log, which is in memory once, and once on disk.
-
-CPU is the time that all processes of a server take for a request. Where others use the machine, it
-tells more than the rates. MiB is the resident memory of the whole process after a load, with all
-its replicas.
-"""
+"""Servers that speak Redis's protocol, and etcd: starting, filling and measuring them."""
 from __future__ import annotations
 
-import argparse
 import os
-import shutil
 import signal
 import socket
-import statistics
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
-from runs import OptionParser, install_signals
+from harness import cli, runs, turns
+from harness.runs import RunFailed
 
-ROOT = Path(__file__).resolve().parent.parent
 START_S = 30
 ELECTION_S = 60
 SETTLE_S = 0.5
 RANDOM = "__rand_int__"  # redis-benchmark puts twelve random digits in its place
 LARGE_SIZE, LARGE_KEYS = 16384, 3000
 FILL_COUNT = 1000  # keys sent at once
-ETCD_MISSING = ("service: etcd is left out: it is not on PATH. apt-get install etcd-server, or "
-                "micromamba create -p DIR -c conda-forge etcd, and PATH=DIR/bin:$PATH")
 
 
 class Load(NamedTuple):
@@ -58,10 +40,6 @@ class Figure(NamedTuple):
 
 
 Row = dict[str, Figure]  # by the load's name
-
-
-class Failed(Exception):
-    """A program that did not do its part."""
 
 
 def port_free() -> int:
@@ -92,7 +70,7 @@ class Server:
                 if self.child.poll() is not None or time.monotonic() > end:
                     self.__exit__()
                     text = self.log.read_text(errors="replace").splitlines()
-                    raise Failed(f"{' '.join(self.words)}: {' | '.join(text[-3:])}") from None
+                    raise RunFailed(f"{' '.join(self.words)}: {' | '.join(text[-3:])}") from None
                 time.sleep(0.05)
 
     def cpu_s(self) -> float:
@@ -120,7 +98,7 @@ def set_command(prefix: str, size: int) -> list[str]:
     return ["SET", prefix + RANDOM, value.ljust(size, "x")]
 
 
-def loads_all(asked: argparse.Namespace) -> dict[str, Load]:
+def loads_all(asked: cli.Options) -> dict[str, Load]:
     write, read = set_command("key:", asked.size), ["GET", "key:" + RANDOM]
     return {
         "SET": Load(write, 1, asked.keys),
@@ -146,10 +124,10 @@ def fill(server: Server, load: Load) -> None:
             for _ in keys:
                 line = replies.readline()
                 if line[:1] not in (b"+", b":"):
-                    raise Failed(f"{server.words[0]} does not take {load.keys} keys: {line!r}")
+                    raise RunFailed(f"{server.words[0]} does not take {load.keys} keys: {line!r}")
 
 
-def redis_figure(server: Server, load: Load, asked: argparse.Namespace) -> Figure:
+def redis_figure(server: Server, load: Load, asked: cli.Options) -> Figure:
     """Of as many requests as take about --seconds."""
     connections = load.connections or asked.connections
     count = 20 * connections * load.depth
@@ -161,7 +139,7 @@ def redis_figure(server: Server, load: Load, asked: argparse.Namespace) -> Figur
             capture_output=True, text=True, check=False)
         rows = [line.split(",") for line in done.stdout.splitlines()]
         if done.returncode != 0 or len(rows) != 2 or "Error" in done.stderr:
-            raise Failed(f"redis-benchmark: {done.stdout[-200:]}{done.stderr}")
+            raise RunFailed(f"redis-benchmark: {done.stdout[-200:]}{done.stderr}")
         rate, _, _, p50_ms, _, p99_ms, max_ms = (float(word.strip('"')) for word in rows[1][1:])
         if count > rate * asked.seconds / 2:
             return Figure(rate, (server.cpu_s() - cpu_s) * 1e6 / count, p50_ms, p99_ms, max_ms,
@@ -170,7 +148,7 @@ def redis_figure(server: Server, load: Load, asked: argparse.Namespace) -> Figur
 
 
 def measure_redis(words: list[str], loads: dict[str, Load], folder: str,
-                  asked: argparse.Namespace) -> Row:
+                  asked: cli.Options) -> Row:
     """`words` start a server that speaks Redis's protocol on PORT."""
     port = port_free()
     row: Row = {}
@@ -185,16 +163,6 @@ def measure_redis(words: list[str], loads: dict[str, Load], folder: str,
     return row
 
 
-def redis_words() -> list[str]:
-    return ["redis-server", "--port", "PORT", "--save", "", "--appendonly", "no", "--bind",
-            "127.0.0.1"]
-
-
-def store_words(mode: str, asked: argparse.Namespace) -> list[str]:
-    return [str(asked.build / "oskr-cluster"), *asked.eal, *(["--"] if asked.eal else []),
-            "-m", mode, "--listen", "127.0.0.1:PORT", *asked.options]
-
-
 def etcd_words(index: int, clients: list[int], peers: list[int], folder: str) -> list[str]:
     cluster = ",".join(f"n{i}=http://127.0.0.1:{port}" for i, port in enumerate(peers))
     client, peer = (f"http://127.0.0.1:{ports[index]}" for ports in (clients, peers))
@@ -207,30 +175,30 @@ def etcd_words(index: int, clients: list[int], peers: list[int], folder: str) ->
 
 
 def etcd_ask(what: str, seconds: float, connections: int, ports: list[int],
-             asked: argparse.Namespace) -> float:
+             asked: cli.Options) -> float:
     """Requests a second."""
     done = subprocess.run([str(asked.build / "perf" / "etcd_load"), what, str(seconds),
                            str(connections), *map(str, ports)], capture_output=True, text=True,
                           check=False)
     if done.returncode != 0:
-        raise Failed(f"etcd: {done.stderr.strip()}")
+        raise RunFailed(f"etcd: {done.stderr.strip()}")
     return float(done.stdout.split()[0])
 
 
-def etcd_wait(ports: list[int], asked: argparse.Namespace) -> None:
+def etcd_wait(ports: list[int], asked: cli.Options) -> None:
     """Until they have elected a leader, who writes."""
     end = time.monotonic() + ELECTION_S
     while True:
         try:
             etcd_ask("put", 0.1, len(ports), ports, asked)
             return
-        except Failed:
+        except RunFailed:
             if time.monotonic() > end:
                 raise
             time.sleep(SETTLE_S)
 
 
-def measure_etcd(logs: str, folder: str, asked: argparse.Namespace) -> Row:
+def measure_etcd(logs: str, folder: str, asked: cli.Options) -> Row:
     clients = [port_free() for _ in range(3)]
     peers = [port_free() for _ in range(3)]
     started: list[Server] = []
@@ -254,113 +222,22 @@ def measure_etcd(logs: str, folder: str, asked: argparse.Namespace) -> Row:
 
 
 def median(rows: list[Row]) -> Row:
-    return {name: Figure(*(statistics.median(row[name][i] for row in rows)
-                           for i in range(len(Figure._fields))))
+    return {name: Figure(*map(turns.median, zip(*(row[name] for row in rows))))
             for name in rows[0]}
 
 
-def known(figure: float, width: int, digits: int) -> str:
-    return f"{figure:>{width}.{digits}f}" if figure > 0 else "-".rjust(width)
-
-
-def table_print(table: dict[str, Row], asked: argparse.Namespace) -> None:
-    print(f"{asked.keys} keys of {asked.size} bytes, {asked.connections} connections; medians of "
-          f"{asked.repeats}")
-    width = max(map(len, table))
-    print(f"{'':<{12 + width}}{'requests/s':>11}{'share':>7}{'CPU us':>8}{'p99 ms':>8}"
-          f"{'max ms':>8}{'MiB':>6}")
-    for load, redis in table["redis-server"].items():
-        for name, row in table.items():
-            if load in row:
-                figure = row[load]
-                print(f"{load if figure is redis else '':<12}{name:<{width}}{figure.rate:>11.0f}"
-                      f"{100 * figure.rate / redis.rate:>5.0f} %{figure.cpu_us:>8.1f}"
-                      f"{known(figure.p99_ms, 8, 1)}{known(figure.max_ms, 8, 1)}"
-                      f"{known(figure.memory_mib, 6, 0)}")
-    for etcd in (name for name in table if name.startswith("etcd")):
-        for mode in asked.modes.split(","):
-            times = [f"{table[mode][load].rate / theirs.rate:.1f} times its {load}s"
-                     for load, theirs in table[etcd].items() if load in table[mode]]
-            print(f"{mode} beside {etcd}: {', '.join(times)}")
-
-
-def parser_make(name: str, description: Optional[str]) -> OptionParser:
+def parser_make(name: str, about: str | None) -> cli.Parser:
     """With the options of all measurements of a store."""
-    parser = OptionParser(
-        prog=name, usage=f"perf/{name}.sh [options]", description=description,
-        formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False)
-    parser.add_argument("--build", type=Path, default=ROOT / "build", help="build folder (build)")
-    parser.add_argument("--connections", type=int, default=50, help="(50)")
-    parser.add_argument("--keys", type=int, default=300000, help="(300000)")
-    parser.add_argument("--size", type=int, default=100, help="bytes of a value (100)")
-    parser.add_argument("--seconds", type=float, default=2, help="of each measurement (2)")
-    parser.add_argument("--repeats", type=int, default=3, help="runs of everything (3)")
-    parser.add_argument("--disk", default="/var/tmp", metavar="DIR",
+    parser = cli.Parser(name, about)
+    parser.add_argument("--connections", type=cli.number, default=50, help="(50)")
+    parser.add_argument("--keys", type=cli.number, default=300000, help="(300000)")
+    parser.add_argument("--size", type=cli.number, default=100, help="bytes of a value (100)")
+    parser.add_argument("--disk", type=cli.path, default="/var/tmp", metavar="DIR",
                         help="a folder on the disk that is written to (/var/tmp)")
+    parser.shared(repeats=3, seconds=2)
     return parser
 
 
-def parser_end(parser: OptionParser, *programs: str) -> argparse.Namespace:
-    """What was asked for, if it can be done with these programs of the build folder."""
-    asked = parser.parse_args()
-    asked.build = asked.build.resolve()
-    for program in (asked.build / name for name in programs):
-        if not os.access(program, os.X_OK):
-            parser.error(f"{program} is missing: ninja -C {asked.build}")
-    if min(asked.connections, asked.keys, asked.size, asked.repeats, asked.seconds) <= 0:
-        parser.error("--connections, --keys, --size, --repeats and --seconds must be above 0")
-    if shutil.which("redis-benchmark") is None or shutil.which("redis-server") is None:
-        parser.error("redis-server and redis-tools are missing; as root: deploy/setup.sh")
-    return asked
-
-
-def options_parse() -> argparse.Namespace:
-    parser = parser_make("service", __doc__)
-    parser.add_argument("--modes", default="pbft", help="of the store, as pbft,zyzzyva (pbft)")
-    parser.add_argument("--options", type=str.split, default=[], metavar="WORDS",
-                        help="for oskr-cluster, as '--window 4'")
-    parser.add_argument("--eal", type=str.split, default=[], metavar="WORDS",
-                        help="DPDK's arguments, as '--no-huge -m 512'")
-    parser.add_argument("--loads", type=lambda text: text.split(","), metavar="NAMES",
-                        help="only these, as 'SET -P 16,GET' (all)")
-    asked = parser_end(parser, "oskr-cluster", "perf/etcd_load")
-    loads = loads_all(asked)
-    if not set(asked.loads or []) <= set(loads):
-        parser.error(f"--loads takes {', '.join(loads)}")
-    asked.loads = {name: loads[name] for name in asked.loads or loads}
-    return asked
-
-
-def measure(asked: argparse.Namespace) -> dict[str, Row]:
-    rows: dict[str, list[Row]] = {}
-    for _ in range(asked.repeats):
-        with tempfile.TemporaryDirectory(prefix="oskr-") as folder:
-            rows.setdefault("redis-server", []).append(
-                measure_redis(redis_words(), asked.loads, folder, asked))
-            for mode in asked.modes.split(","):
-                rows.setdefault(mode, []).append(
-                    measure_redis(store_words(mode, asked), asked.loads, folder, asked))
-            if shutil.which("etcd") is not None:
-                for name, logs in ("in memory", "/dev/shm"), ("on disk", asked.disk):
-                    rows.setdefault(f"etcd x 3, log {name}", []).append(
-                        measure_etcd(logs, folder, asked))
-    return {name: median(list_) for name, list_ in rows.items()}
-
-
-def main() -> int:
-    asked = options_parse()
-    install_signals()
-    if shutil.which("etcd") is None:
-        print(ETCD_MISSING, file=sys.stderr)
-    try:
-        table_print(measure(asked), asked)
-    except Failed as failed:
-        print(f"service: {failed}", file=sys.stderr)
-        return 1
-    except KeyboardInterrupt:
-        return 130
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def require(asked: cli.Options, *programs: str) -> None:
+    runs.require_programs(asked.build, *programs)
+    runs.require_tools("redis-benchmark", "redis-server")

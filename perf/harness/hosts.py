@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs of a cluster whose processes are on several hosts, for perf/sweep.py --hosts.
+"""Runs of a cluster whose processes are on several hosts, for perf/run.sh sweep --hosts.
 
 The hosts' file has a line for each process, in the order of their indexes, and where their
 programs and the cluster file are (deploy/ansible/site.yml puts them there):
@@ -14,7 +14,6 @@ argument is a line for the host's shell. A replica runs for as long as its stand
 open, so it ends when this program does, however that ends.
 """
 
-import json
 import shlex
 import subprocess
 import tempfile
@@ -22,11 +21,38 @@ import threading
 import time
 from pathlib import Path
 
-import runs
+from harness import lineup, runs, turns
 
 READY_S = 60
 END_S = 30
 READY_MARK = " serves"
+
+
+class Plan(lineup.Plan):
+    """Its measures run on the hosts. There need not be a build on this machine."""
+
+    def __init__(self, options):
+        try:
+            super().__init__(options)
+        except runs.RunFailed:
+            super().__init__(options, {})
+        try:
+            self.hosts = Hosts(options.hosts, options.transport, options.replica_options)
+        except OSError as error:
+            raise runs.BadUsage(f"--hosts: {error}") from None
+
+    def measure(self, entry, clients, more=(), faults=1, **changes):
+        options = self.options
+        # Slots are the same for all processes, so that a session is one.
+        shared = ["-m", *entry.words, "--slots", str(max(options.clients)), *options.extra]
+        load = ["-t", str(clients), *more]
+        title = " ".join([entry.title, *load])
+        load += turns.load_words(options)
+        run_s = options.seconds + options.warm
+        measure = turns.Measure(title, lambda: self.hosts.run(shared, load, run_s), run_s + 2,
+                                ["oskr-client", "--", *shared, *load])
+        measure.identity = [str(options.hosts), measure.command, options.replica_options]
+        return measure
 
 
 class Hosts:
@@ -40,7 +66,7 @@ class Hosts:
             if words:
                 self.line_read(f"{path}:{number}", words)
         if not self.replicas or len(self.clients) != 1:
-            raise runs.RunFailed(f"{path}: 'replica' lines and one 'client' line are expected")
+            raise runs.BadUsage(f"{path}: 'replica' lines and one 'client' line are expected")
 
     def line_read(self, where, words):
         kind, rest = words[0], words[1:]
@@ -49,8 +75,8 @@ class Hosts:
         elif kind in ("replica", "client") and rest:
             (self.replicas if kind == "replica" else self.clients).append((rest[0], rest[1:]))
         else:
-            raise runs.RunFailed(f"{where}: write 'bin DIR', 'cluster FILE', 'replica HOST "
-                                 "ARGUMENTS' or 'client HOST ARGUMENTS'")
+            raise runs.BadUsage(f"{where}: write 'bin DIR', 'cluster FILE', 'replica HOST "
+                                "ARGUMENTS' or 'client HOST ARGUMENTS'")
 
     def words(self, host, line):
         return [word.replace("{host}", host) for word in self.transport] + [line]
@@ -78,13 +104,10 @@ class Hosts:
         if done.returncode != 0:
             raise runs.RunFailed(runs.failure_line([host, "oskr-client"], done.returncode,
                                                    done.stderr))
-        try:
-            return json.loads(done.stdout)
-        except ValueError as error:
-            raise runs.RunFailed(f"client ({host}): no usable JSON: {error}") from None
+        return runs.parsed(f"client ({host})", done.stdout)
 
     def run(self, shared, load, seconds_asked):
-        """One run: options for all, the client's own. (its JSON object, "")"""
+        """One run: options for all, the client's own. Returns the client's result."""
         # All replicas had been stopped: a new life, whose messages are told from the last one's.
         self.life += 1
         started = []
@@ -98,9 +121,7 @@ class Hosts:
             bad = [text for text in [replica.end() for replica in started] if text]
         if bad:
             raise runs.RunFailed("; ".join(bad))
-        if result.get("errors", 1) != 0 or result.get("throughput", 0) <= 0:
-            raise runs.RunFailed(f"wrong or no answers: {result.get('errors')} errors")
-        return result, ""
+        return runs.checked("oskr-client", result)
 
 
 class Replica:

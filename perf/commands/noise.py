@@ -8,7 +8,6 @@ kernel divides CPUs among groups and sessions as well as among threads.
 """
 
 import argparse
-import json
 import os
 import re
 import shlex
@@ -16,9 +15,9 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any
 
-import runs
+from harness import cli, machine, output, runs, turns
 
 EPILOG = """
 Measures in turn, --repeats times over: each mode alone, the share of the CPUs that is left
@@ -29,9 +28,9 @@ beside the rivals, each mode beside the rivals. Then it prints medians:
   ratio    beside / (alone * share): 1 is all that can be had
 
 examples:
-  perf/noise.sh                                          # a busy loop for each CPU of the cluster
-  perf/noise.sh --rivals 1 -m 'pbft --adaptive -t 400'
-  perf/noise.sh --rivals 12 --bursts                     # they work 2 ms, then sleep 8 ms
+  perf/run.sh noise                                      # a busy loop for each CPU of the cluster
+  perf/run.sh noise --rivals 1 -m 'pbft --adaptive -t 400'
+  perf/run.sh noise --rivals 12 --bursts                 # they work 2 ms, then sleep 8 ms
 
 Exit status: 0; 1 a run failed, or with --strict a ratio misses its floor; 2 a bad option.
 """
@@ -107,7 +106,7 @@ class Rivals:
 
 
 def rivals_number(text: str) -> int:
-    value: int = runs.positive_int(text)
+    value: int = cli.number(text)
     if value > RIVALS_MAX:
         raise argparse.ArgumentTypeError(f"{RIVALS_MAX} at most")
     return value
@@ -116,27 +115,17 @@ def rivals_number(text: str) -> int:
 rivals_number.__name__ = "number"
 
 
-def options_parse(arguments: list[str]) -> argparse.Namespace:
-    assert __doc__ is not None
-    parser = runs.OptionParser(
-        prog="noise", usage="perf/noise.sh [options]", description=__doc__,
-        epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False)
-    parser.add_argument("-m", "--mode", action="append", metavar="'MODE OPTIONS'",
+def options_parse(arguments: list[str]) -> cli.Options:
+    parser = cli.Parser("noise", __doc__, EPILOG)
+    parser.add_argument("-m", "--mode", action="append", type=cli.mode, metavar="'MODE OPTIONS'",
                         help="a mode and options of oskr-cluster; again for more (the five modes "
                              "with 400 clients, and with one)")
     parser.add_argument("--rivals", type=rivals_number, metavar="N",
                         help="processes that disturb the cluster (one for each of its CPUs)")
     parser.add_argument("--bursts", action="store_true",
                         help="they sleep for 8 ms after each 2 ms of work")
-    runs.measure_options(parser)
-    parser.set_defaults(repeats=3, seconds=1)
-    options: argparse.Namespace = parser.parse_args(arguments)
-    for words in options.mode or []:
-        try:
-            if not shlex.split(words):
-                parser.error("-m needs a mode")
-        except ValueError as error:
-            parser.error(f"-m {words}: {error}")
+    parser.shared("json", "strict", "eal", repeats=3, seconds=1, warm=WARM_S)
+    options = parser.read(arguments)
     options.mode = options.mode or list(MODES)
     return options
 
@@ -150,112 +139,65 @@ def cpus_of(result: dict[str, Any]) -> list[str]:
         first, _, last = part.partition("-")
         cpus += map(str, range(int(first), int(last or first) + 1))
     if len(cpus) != count:
-        allowed = sorted(os.sched_getaffinity(0))
+        allowed = machine.cpus()
         cpus = [str(allowed[i % len(allowed)]) for i in range(count)]
     return cpus
 
 
 class Noise:
-    """All that is measured; `cpus` is known after the first run."""
+    """All that is measured. Rivals begin after the runs without them, which tell the CPUs."""
 
-    def __init__(self, options: argparse.Namespace) -> None:
+    def __init__(self, options: cli.Options) -> None:
         self.options = options
-        self.cpus: list[str] = []
-        self.alone: dict[str, list[float]] = {mode: [] for mode in options.mode}
-        self.beside: dict[str, list[float]] = {mode: [] for mode in options.mode}
-        self.shares: list[float] = []
+        self.alone = {mode: turns.cluster(options, shlex.split(mode)) for mode in options.mode}
+        self.beside = {mode: self.disturbed(alone) for mode, alone in self.alone.items()}
+        self.shares = turns.Measure("the share that is left", self.share, SHARE_S)
+
+    def cpus(self) -> list[str]:
+        return cpus_of(self.alone[self.options.mode[-1]].results[-1])
+
+    def rivals_count(self) -> int:
+        return self.options.rivals or len(set(self.cpus()))
 
     def rivals(self) -> Rivals:
-        count = self.options.rivals or len(set(self.cpus))
-        return Rivals(["-"] * count, sleep_s=0.008 if self.options.bursts else 0.0)
+        return Rivals(["-"] * self.rivals_count(), sleep_s=0.008 if self.options.bursts else 0.0)
 
-    def run(self, mode: str) -> float:
-        words = ["-m", *shlex.split(mode), "-d", f"{self.options.seconds:g}", "--warm",
-                 f"{WARM_S:g}"]
-        command = runs.cluster_command(self.options.build, self.options.eal, words)
-        result, _ = runs.run_cluster(command, self.options.seconds)
-        self.cpus = cpus_of(result)
-        return float(result["throughput"])
+    def disturbed(self, alone: turns.Measure) -> turns.Measure:
+        def act() -> Any:
+            with self.rivals():
+                return alone.act()
+        return turns.Measure(f"{alone.title}, beside rivals", act, alone.estimate_s)
 
-    def run_alone(self, mode: str) -> None:
-        self.alone[mode].append(self.run(mode))
-
-    def run_beside(self, mode: str) -> None:
-        with self.rivals():
-            self.beside[mode].append(self.run(mode))
-
-    def share(self) -> None:
+    def share(self) -> float:
         """Loops where the lcores are: what they get is what a cluster could have."""
-        with self.rivals(), Rivals(self.cpus) as probe:
+        with self.rivals(), Rivals(self.cpus()) as probe:
             begin, used = time.monotonic(), probe.cpu_s()
             time.sleep(SHARE_S)
             used = probe.cpu_s() - used
-            self.shares.append(used / (time.monotonic() - begin) / len(set(self.cpus)))
-
-    def measure(self) -> None:
-        modes = self.options.mode
-        repeats = self.options.repeats
-        progress = runs.Progress(repeats * (2 * len(modes) + 1))
-
-        def step(what: str, act: Callable[..., None], *of: str) -> None:
-            progress.measure(f"{what} (repeat {repeat} of {repeats})",
-                             self.options.seconds + WARM_S + 1, lambda: act(*of))
-
-        for repeat in range(1, repeats + 1):
-            for mode in modes:
-                step(f"{mode}, alone", self.run_alone, mode)
-            step("the share that is left", self.share)
-            for mode in modes:
-                step(f"{mode}, beside rivals", self.run_beside, mode)
+            return used / (time.monotonic() - begin) / len(set(self.cpus()))
 
     def records(self) -> list[dict[str, Any]]:
-        share = runs.median(self.shares)
+        share = turns.median(self.shares.results)
         records = []
-        for mode in self.options.mode:
-            alone, beside = runs.median(self.alone[mode]), runs.median(self.beside[mode])
+        for mode in self.alone:
+            alone, beside = (side[mode].median("throughput") for side in (self.alone, self.beside))
             ratio = beside / (alone * share)
             records.append({"mode": mode, "alone": alone, "beside": beside, "share": share,
                             "ratio": ratio, "holds": ratio >= FLOOR})
         return records
 
 
-def records_print(records: list[dict[str, Any]], rivals: str) -> None:
-    print(f"beside {rivals}; demanded: a ratio of at least {FLOOR}")
-    print(f"{'mode':32} {'alone':>10} {'beside':>10} {'share':>6} {'ratio':>6}")
-    for record in records:
-        print(f"{record['mode']:32} {runs.kilo(record['alone']) + ' K':>10} "
-              f"{runs.kilo(record['beside']) + ' K':>10} {record['share']:>6.2f} "
-              f"{record['ratio']:>6.2f}  {'holds' if record['holds'] else 'MISSED'}")
-
-
 def main(arguments: list[str]) -> int:
-    runs.install_signals()
     options = options_parse(arguments)
-    runs.require_program(options.build, "oskr-cluster")
-    options.build = options.build.resolve()
+    runs.require_programs(options.build, "oskr-cluster")
     noise = Noise(options)
-    try:
-        noise.measure()
-        records = noise.records()
-        count = options.rivals or len(set(noise.cpus))
-        kind = "bursty processes" if options.bursts else "busy loops"
-        records_print(records, f"{count} {kind}")
-        if options.json:
-            result = {
-                "command": shlex.join(["perf/noise.sh", *arguments]),
-                "finished": time.strftime("%Y-%m-%dT%H:%M:%S%z"),
-                "machine": runs.machine(options.build), "rivals": count, "kind": kind,
-                "shares": noise.shares, "modes": records,
-            }
-            runs.write_atomically(options.json, json.dumps(result, indent=1) + "\n")
-    except KeyboardInterrupt:
-        sys.stderr.write("\nnoise: interrupted\n")
-        return 130
-    except (OSError, runs.RunFailed) as error:
-        sys.stderr.write(f"noise: {error}\n")
-        return 1
+    turns.take([*noise.alone.values(), noise.shares, *noise.beside.values()], options.repeats)
+    records = noise.records()
+    kind = "bursty processes" if options.bursts else "busy loops"
+    print(f"beside {noise.rivals_count()} {kind}; demanded: a ratio of at least {FLOOR}")
+    print(output.Table(("mode", "alone", "beside", "share", "ratio", "<"), [
+        (r["mode"], output.rate(r["alone"]), output.rate(r["beside"]), f"{r['share']:.2f}",
+         f"{r['ratio']:.2f}", output.verdict(r["holds"])) for r in records]).text())
+    output.record(options, rivals=noise.rivals_count(), kind=kind, shares=noise.shares.results,
+                  modes=records)
     return 1 if options.strict and not all(record["holds"] for record in records) else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

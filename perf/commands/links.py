@@ -6,23 +6,18 @@ For each link the same service runs in processes of its own (deploy/local.sh), i
 another testpmd that returns them.
 """
 
-import argparse
-import json
 import os
 import re
 import shlex
-import shutil
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 
-import runs
+from harness import cli, output, runs, turns
 
-sys.path.insert(0, str(runs.ROOT / "deploy"))
-import local  # noqa: E402
-import local_net  # noqa: E402
+import local
+import local_net
 
 EPILOG = """
 Measures, one after the other and --repeats times over, and prints medians:
@@ -43,34 +38,24 @@ SETTLE_S = 1.5  # until testpmd's ports are up
 
 
 def options_parse(arguments):
-    parser = runs.OptionParser(
-        prog="links", usage="perf/links.sh [options]", description=__doc__.splitlines()[0],
-        epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False)
+    parser = cli.Parser("links", __doc__, EPILOG)
     parser.add_argument("-m", "--mode", default="unreplicated",
                         help="the protocol (unreplicated)")
     parser.add_argument("--links", default="memif,netns", metavar="LIST",
                         help="of memif, netns, tap, xdp; all but memif need root (memif,netns)")
     parser.add_argument("--options", type=shlex.split, default=[], metavar="WORDS",
                         help="for replicas and clients, as '--profile fast -b 100 --adaptive'")
-    parser.add_argument("-t", "--clients", type=runs.positive_int, default=64, metavar="N",
+    parser.add_argument("-t", "--clients", type=cli.number, default=64, metavar="N",
                         help="clients (64)")
-    parser.add_argument("--repeats", type=runs.positive_int, default=3, metavar="N",
-                        help="runs of everything; medians count (3)")
-    parser.add_argument("--seconds", type=runs.measured_seconds, default=3, metavar="S",
-                        help="measured seconds of a run (3)")
-    parser.add_argument("--json", type=Path, metavar="FILE", help="write the results there")
-    parser.add_argument("--build", type=Path, default=runs.ROOT / "build", metavar="DIR",
-                        help="build folder (build)")
-    options = parser.parse_args(arguments)
-    options.build = options.build.resolve()
+    parser.shared("json", repeats=3, seconds=3)
+    options = parser.read(arguments)
     options.links = [link for link in options.links.split(",") if link]
     for link in options.links:
         if link not in local_net.NETWORKS:
             parser.error(f"--links {link}: there are {', '.join(sorted(local_net.NETWORKS))}")
         if local_net.NETWORKS[link].needs_root and os.geteuid() != 0:
             parser.error(f"--links {link} needs root; memif does not")
-    if shutil.which("dpdk-testpmd") is None:
-        parser.error("dpdk-testpmd is missing; run as root: deploy/setup.sh")
+    runs.require_tools("dpdk-testpmd")
     return options
 
 
@@ -80,10 +65,8 @@ def tsc_hz(options):
 
 
 def embedded(options):
-    words = ["-m", options.mode, *options.options, "-t", str(options.clients),
-             "-d", f"{options.seconds:g}", "--warm", "1"]
-    result, _ = runs.run_cluster(runs.cluster_command(options.build, [], words),
-                                 options.seconds + 1)
+    result = turns.cluster(options, [options.mode, *options.options,
+                                     "-t", str(options.clients)]).act()
     busy = sum(result["lcores_busy"]) * result["seconds"] * 1e6
     return {"ops_per_s": result["throughput"], "cpu_us_per_op": busy / result["operations"]}
 
@@ -100,16 +83,9 @@ def busy_us(stats, hz):
 
 def over_link(options, link, hz):
     """Counters are of a process's whole life, so they are held against all it executed."""
-    with tempfile.TemporaryDirectory(prefix="oskr-links-") as folder:
-        out = Path(folder)
-        words = [str(runs.ROOT / "deploy/local.sh"), link, "-m", options.mode, "-q",
-                 "--build", str(options.build), "--out", folder,
-                 *(["--all", shlex.join(options.options)] if options.options else []),
-                 "--", "-t", str(options.clients), "-d", f"{options.seconds:g}", "--warm", "1"]
-        runs.run_program(words, options.seconds + 2 * runs.GRACE_S)
-        client = json.loads((out / "client.json").read_text(encoding="utf-8"))
-        replicas = [json.loads(file.read_text(encoding="utf-8"))
-                    for file in sorted(out.glob("r*.stats.json"))]
+    shared = ["--all", shlex.join(options.options)] if options.options else []
+    client = turns.local(options, link, [link, "-m", options.mode, *shared]).act()
+    replicas = client["replicas"]
     node = client["nodes"][0]
     completed = node["completed"]
     client_us = sum(client["lcores_busy"]) * client["seconds"] * 1e6 / client["operations"]
@@ -175,26 +151,18 @@ def testpmd(options, link):
         echo = Echo(local.options_read(words), Path(out), Path(folder))
         try:
             return {"frames_per_s": echo.measure(options.seconds)}
+        except (local.RehearsalFailed, local_net.NetworkFailed, subprocess.TimeoutExpired) as error:
+            raise runs.RunFailed(str(error)) from None
         finally:
             echo.close()
 
 
-def medians(results):
-    return {name: runs.median([result[name] for result in results]) for name in results[0]}
-
-
 def report(options, found):
-    lines = [f"{'':22} {'ops/s':>9} {'median':>9} {'CPU an op':>10} {'frames/s':>10}"]
+    lines = output.Table(("", "ops/s", "median", "CPU an op", "frames/s"), [
+        (name, output.rate(one.get("ops_per_s")), output.span(one.get("p50_us")),
+         output.span(one.get("cpu_us_per_op")), output.rate(one.get("frames_per_s")))
+        for name, one in found.items()]).lines()
     inside = found["embedded"]
-    lines.append(f"{'embedded':22} {runs.kilo(inside['ops_per_s']) + ' K':>9} {'':>9} "
-                 f"{inside['cpu_us_per_op']:>7.2f} us")
-    for link in options.links:
-        mine, theirs = found[link], found[f"{link} testpmd"]
-        lines.append(f"{link:22} {runs.kilo(mine['ops_per_s']) + ' K':>9} "
-                     f"{runs.micro(mine['p50_us']) + ' us':>9} {mine['cpu_us_per_op']:>7.2f} us "
-                     f"{runs.kilo(mine['frames_per_s']) + ' K':>10}")
-        lines.append(f"{link + ', testpmd':22} {'':>9} {'':>9} {'':>10} "
-                     f"{runs.kilo(theirs['frames_per_s']) + ' K':>10}")
     for link in options.links:
         mine = found[link]
         frames = mine["frames_per_s"] / found[f"{link} testpmd"]["frames_per_s"]
@@ -206,40 +174,18 @@ def report(options, found):
 
 
 def main(arguments):
-    runs.install_signals()
     options = options_parse(arguments)
-    for program in ("oskr-cluster", "oskr-replica", "oskr-client", "oskr-switch", "perf/bench"):
-        runs.require_program(options.build, program)
-    try:
-        hz = tsc_hz(options)
-        acts = {"embedded": lambda: embedded(options)}
-        for link in options.links:
-            acts[link] = lambda link=link: over_link(options, link, hz)
-            acts[f"{link} testpmd"] = lambda link=link: testpmd(options, link)
-        results = {name: [] for name in acts}
-        progress = runs.Progress(options.repeats * len(acts))
-        for repeat in range(1, options.repeats + 1):
-            for name, act in acts.items():
-                what = f"{options.mode}, {name} (repeat {repeat} of {options.repeats})"
-                progress.measure(what, options.seconds + 4, lambda n=name, a=act:
-                                 results[n].append(a()))
-        found = {name: medians(list_) for name, list_ in results.items()}
-        report(options, found)
-        if options.json:
-            record = {"command": shlex.join(["perf/links.sh", *arguments]),
-                      "machine": runs.machine(options.build), "mode": options.mode,
-                      "clients": options.clients, "frame_bytes": FRAME_BYTES, "found": found,
-                      "runs": results}
-            runs.write_atomically(options.json, json.dumps(record, indent=1) + "\n")
-    except (runs.RunFailed, local.RehearsalFailed, local_net.NetworkFailed,
-            subprocess.TimeoutExpired) as error:
-        sys.stderr.write(f"links: {error}\n")
-        return 1
-    except KeyboardInterrupt:
-        sys.stderr.write("links: interrupted\n")
-        return 130
+    runs.require_programs(options.build, "oskr-cluster", "oskr-replica", "oskr-client",
+                          "oskr-switch", "perf/bench")
+    hz = tsc_hz(options)
+    acts = {"embedded": lambda: embedded(options)}
+    for link in options.links:
+        acts[link] = lambda link=link: over_link(options, link, hz)
+        acts[f"{link} testpmd"] = lambda link=link: testpmd(options, link)
+    measures = [turns.Measure(name, act, options.seconds + 4) for name, act in acts.items()]
+    turns.take(measures, options.repeats)
+    found = {measure.title: measure.medians() for measure in measures}
+    report(options, found)
+    output.record(options, mode=options.mode, clients=options.clients, frame_bytes=FRAME_BYTES,
+                  found=found, runs={measure.title: measure.results for measure in measures})
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

@@ -6,17 +6,15 @@ faults, with real cryptography, under valgrind's callgrind, and its loop is coun
 without what is the simulator's own.
 """
 
-import argparse
 import json
 import os
 import re
 import subprocess
-import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import runs
+from harness import ROOT, cli, output, runs
 
 EPILOG = """
 Builds the simulator for one instruction set (x86-64-v3, which valgrind knows and every
@@ -29,8 +27,7 @@ are outside it.
 Exit status: 0 all rows are within the bound; 1 one is not, or a run failed; 2 usage.
 """
 
-HERE = Path(__file__).resolve().parent
-RECORD = HERE / "regress.json"
+RECORD = ROOT / "perf" / "regress.json"
 MARCH = "x86-64-v3"
 
 COMMON = ("--faults", "none", "--plain", "--real-crypto", "--seed", "1", "--quiet",
@@ -119,21 +116,17 @@ class Counted:
 
 
 def options_parse(arguments):
-    parser = runs.OptionParser(
-        prog="regress", usage="perf/regress.sh [options]", description=__doc__.splitlines()[0],
-        epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False)
-    parser.add_argument("--build", metavar="DIR", default="build-count",
-                        help="folder of the build that is counted (build-count)")
+    parser = cli.Parser("regress", __doc__, EPILOG, build="build-count")
     parser.add_argument("--bound", metavar="P", type=float, default=5,
                         help="percent that a row may differ (5)")
     parser.add_argument("--rows", metavar="TEXT", default="",
                         help="only rows whose name has this in it")
     parser.add_argument("--record", action="store_true",
                         help="write the figures to perf/regress.json")
-    parser.add_argument("--jobs", metavar="N", type=runs.positive_int,
+    parser.add_argument("--jobs", metavar="N", type=cli.number,
                         default=os.cpu_count() or 1, help="rows at a time (all cores)")
-    parser.add_argument("--json", metavar="FILE", help="write everything as JSON, too")
-    options = parser.parse_args(arguments)
+    parser.shared("json")
+    options = parser.read(arguments)
     if options.record and options.rows:
         parser.error("--record is of all rows: leave --rows out")
     return options
@@ -150,17 +143,6 @@ def rows_of(modes):
         if mode.batching:
             rows.append((f"{name}, alone", ("-m", name, *ALONE), 320))
     return rows
-
-
-def program_build(folder):
-    """The simulator, for an instruction set that valgrind knows, with lines."""
-    if not (folder / "build.ninja").exists():
-        subprocess.run(["meson", "setup", str(folder), str(runs.ROOT), "--buildtype=release",
-                        "-Ddebug=true", f"-Dmarch={MARCH}"], check=True,
-                       env=dict(os.environ, CC="ccache gcc"), stdout=subprocess.DEVNULL)
-    subprocess.run(["ninja", "-C", str(folder), "oskr-sim"], check=True,
-                   stdout=subprocess.DEVNULL)
-    return folder / "oskr-sim"
 
 
 def row_count(program, row):
@@ -200,29 +182,26 @@ def judge(figure, recorded, bound):
 
 def table_print(figures):
     names = [place for place, _ in PLACES]
-    print(f"{'instructions an operation':<26}{'all':>9}" + "".join(f"{n:>15}" for n in names))
-    for figure in figures:
-        print(f"{figure['row']:<26}{figure['instructions']:>9.0f}" + "".join(
-            f"{figure['places'].get(n, 0):>15.0f}" for n in names))
+    print(output.Table(["instructions an operation", "all", *names], [
+        [figure["row"], round(figure["instructions"]), *(round(figure["places"][n]) for n in names)]
+        for figure in figures]).text())
 
 
 def main(arguments):
     options = options_parse(arguments)
-    try:
-        program = program_build(Path(options.build).resolve())
-        rows = [row for row in rows_of(runs.modes_offered(program.parent))
-                if options.rows in row[0]]
-        if not rows:
-            sys.stderr.write(f"regress: no row has '{options.rows}' in its name\n")
-            return 2
-        with ThreadPoolExecutor(options.jobs) as pool:
-            figures = list(pool.map(lambda row: row_count(program, row), rows))
-    except subprocess.CalledProcessError as error:
-        raise runs.RunFailed(f"{' '.join(map(str, error.cmd))} failed") from error
+    runs.require_tools("valgrind")
+    # For an instruction set that valgrind knows, with lines.
+    program = runs.build_variant(options.build, "oskr-sim", "ccache gcc", "-Ddebug=true",
+                                 f"-Dmarch={MARCH}")
+    rows = [row for row in rows_of(runs.modes_offered(options.build)) if options.rows in row[0]]
+    if not rows:
+        raise cli.BadUsage(f"no row has '{options.rows}' in its name")
+    with ThreadPoolExecutor(options.jobs) as pool:
+        figures = list(pool.map(lambda row: row_count(program, row), rows))
     table_print(figures)
     if options.record:
-        RECORD.write_text(json.dumps(figures, indent=1) + "\n", encoding="utf-8")
-        print(f"recorded in {RECORD.relative_to(runs.ROOT)}")
+        output.write_json(RECORD, figures)
+        print(f"recorded in {RECORD.relative_to(ROOT)}")
         return 0
     known = {f["row"]: f for f in json.loads(RECORD.read_text(encoding="utf-8"))} \
         if RECORD.exists() else {}
@@ -239,15 +218,7 @@ def main(arguments):
         text = "was never recorded" if share is None else f"{100 * share:+.1f} % of the recorded"
         print(f"{figure['row']:<26}{text}: {'ok' if holds else 'FAILED'}")
     if options.json:
-        Path(options.json).write_text(json.dumps(figures, indent=1) + "\n", encoding="utf-8")
+        output.write_json(options.json, figures)
     if failed:
-        print("if that is meant: perf/regress.sh --record, and say why in the commit")
+        print("if that is meant: perf/run.sh regress --record, and say why in the commit")
     return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    try:
-        sys.exit(main(sys.argv[1:]))
-    except runs.RunFailed as error:
-        sys.stderr.write(f"regress: {error}\n")
-        sys.exit(1)

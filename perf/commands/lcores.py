@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Where a durable store on many lcores spends its CPU time, and which part limits it.
 
@@ -9,23 +8,20 @@ without the cache misses between cores. Disk threads are not included.
 """
 from __future__ import annotations
 
-import argparse
 import os
-import sys
 import tempfile
 from typing import Any
 
-import runs
-import service
+from harness import cli, machine, output, runs, servers
 
 import modes
 import telemetry
 
 
-def store_words(asked: argparse.Namespace, prefix: str, folder: str, port: int) -> list[str]:
+def store_words(asked: cli.Options, prefix: str, folder: str, port: int) -> list[str]:
     replicas = modes.find(asked.build, asked.mode).replicas
     wanted = replicas * (1 + asked.pillars) + asked.front_ends
-    cpus = sorted(os.sched_getaffinity(0))
+    cpus = machine.cpus()
     cpus = cpus[:max(1, min(wanted, len(cpus) - 1))]
     return [str(asked.build / "oskr-cluster"), "-l", ",".join(map(str, cpus)),
             f"--file-prefix={prefix}", "--", "-m", asked.mode, "--instances", str(asked.pillars),
@@ -38,47 +34,38 @@ def ask(prefix: str, command: str) -> dict[str, Any]:
         return dict(connection.ask(command))
 
 
-def measure(asked: argparse.Namespace) -> None:
-    prefix, port = f"oskr-lcores-{os.getpid()}", service.port_free()
-    load = service.loads_all(asked)["SET -P 16"]
+def measure(asked: cli.Options) -> None:
+    prefix, port = f"oskr-lcores-{os.getpid()}", servers.port_free()
+    load = servers.loads_all(asked)["SET -P 16"]
     with tempfile.TemporaryDirectory(dir=asked.disk) as folder, \
-            service.Server(store_words(asked, prefix, folder, port), port, folder) as server:
-        service.fill(server, load)
+            servers.Server(store_words(asked, prefix, folder, port), port, folder) as server:
+        servers.fill(server, load)
         before = {**ask(prefix, "/oskr/shards"), **ask(prefix, "/oskr/stats")}
-        figure = service.redis_figure(server, load, asked)
+        figure = servers.redis_figure(server, load, asked)
         after = {**ask(prefix, "/oskr/shards"), **ask(prefix, "/oskr/stats")}
         cycles_per_us = ask(prefix, "/oskr/info")["cycles_per_second"] / 1e6
     grown = {key: after[key] - before[key] for key in after if isinstance(after[key], int)}
     commands = sum(count for key, count in grown.items() if key.endswith("/completed"))
     parts = [key.removesuffix("/lcore") for key in after if key.endswith("/lcore")]
     costs = {part: grown[f"{part}/busy_cycles"] / cycles_per_us / commands for part in parts}
-    print(f"{asked.mode}: {figure.rate:.0f} SETs a second on {len(os.sched_getaffinity(0))} CPUs, "
-          f"p99 {figure.p99_ms:.1f} ms\nlcore  {'part':<22}us per SET")
-    for name in sorted(costs, key=lambda part: int(after[f"{part}/lcore"])):
-        print(f"{after[f'{name}/lcore']:>5}  {name:<22}{costs[name]:>10.2f}")
+    print(f"{asked.mode}: {figure.rate:.0f} SETs a second on {len(machine.cpus())} CPUs, "
+          f"p99 {figure.p99_ms:.1f} ms")
+    print(output.Table(("lcore", "<part", "us per SET"), sorted(
+        (after[f"{name}/lcore"], name, f"{cost:.2f}") for name, cost in costs.items())).text())
     busiest = max(costs, key=costs.__getitem__)
     print(f"{busiest} is the busiest. With a CPU of its own it would allow "
           f"{1e6 / costs[busiest]:.0f} SETs a second.")
 
 
-def main() -> int:
-    parser = service.parser_make("lcores", __doc__)
+def main(arguments: list[str]) -> int:
+    parser = servers.parser_make("lcores", __doc__)
     parser.add_argument("-m", "--mode", default="vr", help="(vr)")
-    parser.add_argument("--pillars", type=int, default=3, help="of each replica (3)")
-    parser.add_argument("--front-ends", type=int, default=3, help="(3)")
-    asked = service.parser_end(parser, "oskr-cluster")
-    if min(asked.pillars, asked.front_ends) < 1:
-        parser.error("--pillars and --front-ends must be above 0")
-    runs.install_signals()
+    parser.add_argument("--pillars", type=cli.number, default=3, help="of each replica (3)")
+    parser.add_argument("--front-ends", type=cli.number, default=3, help="(3)")
+    asked = parser.read(arguments)
+    servers.require(asked, "oskr-cluster")
     try:
         measure(asked)
-    except (service.Failed, telemetry.Unreachable, modes.Undescribed) as failed:
-        print(f"lcores: {failed}", file=sys.stderr)
-        return 1
-    except KeyboardInterrupt:
-        return 130
+    except (telemetry.Unreachable, modes.Undescribed) as error:
+        raise runs.RunFailed(str(error)) from None
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

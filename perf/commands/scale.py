@@ -5,20 +5,9 @@ Runs oskr-cluster on more and more lcores, and with more and more instances on a
 prints medians, and fits costs of an operation to them.
 """
 
-import argparse
-import csv
-import io
-import json
-import os
 import shlex
-import subprocess
-import sys
-import time
-from pathlib import Path
 
-import runs
-import scale_model
-import sweep
+from harness import cli, machine, output, plot, runs, scale_model, turns
 
 LIMIT = 1.15  # CPU time an operation with S instances, by that with one
 CLIENTS = 3200  # two batches of 100 in each of 14 instances: one under way, one to come
@@ -72,7 +61,7 @@ class Configuration:
     """A command, and the runs of it by repeat."""
 
     def __init__(self, options, series, kind, lcores, instances):
-        cpus = sorted(os.sched_getaffinity(0))
+        cpus = machine.cpus()
         if kind == "lcores":
             cpus = cpus[:lcores]
             eal = ["-l", ",".join(map(str, cpus))]
@@ -81,39 +70,21 @@ class Configuration:
         else:
             eal = ["--lcores", ",".join(f"{lcore}@{cpus[lcore % len(cpus)]}"
                                         for lcore in range(lcores))]
-        self.series, self.kind = series[0], kind
+        self.series, self.kind = series, kind
         self.lcores, self.instances, self.cpus = lcores, instances, len(cpus)
         worth = options.pillars == "all" or 2 < lcores <= len(cpus)
         spread = options.pillars != "none" and worth and instances > 1 and lcores > 1
         self.pillars = min(instances, PILLARS_MAX) if spread else 0
-        mode = runs.modes_offered(options.build).get(series[1][0])
+        mode = runs.modes_offered(options.build).get(series.split()[0])
         is_chain = mode is not None and mode.rotates
         self.clients = options.clients or (CLIENTS_CHAIN if is_chain else CLIENTS)
         clients = self.clients * (instances if options.per_instance else 1)
-        words = ["-m", *series[1], "-t", str(clients), "--instances", str(instances),
-                 *(["--pillars", str(self.pillars)] if self.pillars else []),
-                 "-d", f"{options.seconds:g}", "--warm", "1"]
-        self.command = runs.cluster_command(options.build, [*options.eal, *eal], words)
-        self.limit_s = options.seconds + 1
-        self.results = {}
-
-    def title(self):
-        return (f"{self.series}: {self.lcores} lcores on {self.cpus} CPUs, "
-                f"{self.instances} instances")
-
-    def once(self, repeat):
-        result, _ = runs.run_cluster(self.command, self.limit_s)
-        for field in ("cpu_us_per_op", "seconds", "operations"):
-            if not isinstance(result.get(field), (int, float)) or result[field] <= 0:
-                raise runs.RunFailed(f"{runs.shown(self.command)}: its JSON has no positive "
-                                     f"number '{field}'")
-        if len(result.get("lcores_busy") or ()) != self.lcores:
-            raise runs.RunFailed(f"{runs.shown(self.command)}: its JSON has not 'lcores_busy' "
-                                 f"of {self.lcores} lcores")
-        if result.get("errors"):
-            raise runs.RunFailed(f"{runs.shown(self.command)}: {result['errors']} operations "
-                                 "had no answer or a wrong one")
-        self.results[repeat] = result
+        words = [*shlex.split(series), "-t", str(clients), "--instances", str(instances),
+                 *(["--pillars", str(self.pillars)] if self.pillars else [])]
+        self.measure = turns.cluster(options, words, ("cpu_us_per_op", "seconds", "operations"),
+                                     eal=[*options.eal, *eal])
+        self.measure.title = f"{series}: {lcores} lcores on {len(cpus)} CPUs, {instances} instances"
+        self.results = self.measure.by_repeat
 
 
 def lcore_us(result):
@@ -122,23 +93,11 @@ def lcore_us(result):
     return [busy * each_us for busy in result["lcores_busy"]]
 
 
-def batch_mean(result):
-    """Requests a batch, empty ones included; None where nodes do not tell."""
-    nodes = [node for node in result.get("nodes") or () if node.get("batches")]
-    batches = sum(node["batches"] for node in nodes)
-    return sum(node["executed"] for node in nodes) / batches if batches else None
-
-
 def row_make(configuration):
     """Medians of a configuration."""
-    results = list(configuration.results.values())
-
-    def median(field):
-        return runs.median([result[field] for result in results])
-
-    each = [runs.median(shares) for shares in zip(*map(lcore_us, results), strict=True)]
-    batches = [batch for batch in map(batch_mean, results) if batch is not None]
-    busy_us = runs.median([sum(lcore_us(result)) for result in results])
+    results, median = configuration.measure.results, configuration.measure.median
+    each = [turns.median(shares) for shares in zip(*map(lcore_us, results), strict=True)]
+    busy_us = turns.median([sum(lcore_us(result)) for result in results])
     return {
         "series": configuration.series, "source": "measured", "kind": configuration.kind,
         "lcores": configuration.lcores, "cpus": configuration.cpus,
@@ -148,7 +107,8 @@ def row_make(configuration):
         "cpu_us_per_op": median("cpu_us_per_op"),
         "interrupted": busy_us > median("cpu_us_per_op"),
         "busiest_us_per_op": max(each), "busiest_lcore": each.index(max(each)),
-        "batch_mean": runs.median(batches), "command": runs.shown(configuration.command),
+        "batch_mean": turns.median(map(runs.batch_mean, results)),
+        "command": configuration.measure.command,
     }
 
 
@@ -162,10 +122,10 @@ def verdicts_make(configurations):
         pairs = [(result, shards[1].results[repeat])
                  for repeat, result in configuration.results.items()
                  if repeat in shards[1].results]
-        ratio = runs.median([sum(lcore_us(many)) / sum(lcore_us(one)) for many, one in pairs])
+        ratio = turns.median([sum(lcore_us(many)) / sum(lcore_us(one)) for many, one in pairs])
         verdicts.append({
             "instances": instances, "ratio": ratio, "limit": LIMIT,
-            "process_ratio": runs.median([many["cpu_us_per_op"] / one["cpu_us_per_op"]
+            "process_ratio": turns.median([many["cpu_us_per_op"] / one["cpu_us_per_op"]
                                           for many, one in pairs]),
             "holds": ratio is not None and ratio <= LIMIT,
         })
@@ -201,55 +161,41 @@ def model_make(options, rows):
 
 
 def parser_make():
-    parser = runs.OptionParser(
-        prog="scale", usage="perf/scale.sh [options]", description=__doc__.splitlines()[0],
-        epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False,
-        conflict_handler="resolve")
-    parser.add_argument("-m", "--modes", action="append", metavar="MODE",
+    parser = cli.Parser("scale", __doc__, EPILOG)
+    parser.add_argument("-m", "--modes", action="append", type=cli.mode, metavar="MODE",
                         help="a mode with its options, may be given several times ("
                              + "; ".join(f"'{mode}'" for mode in MODES) + ")")
-    parser.add_argument("-t", "--clients", type=runs.positive_int, metavar="N",
+    parser.add_argument("-t", "--clients", type=cli.number, metavar="N",
                         help=f"clients of every run ({CLIENTS}; HotStuff: {CLIENTS_CHAIN})")
     parser.add_argument("--floating", action="store_true",
                         help="lcores that share CPUs may run on any of them")
     parser.add_argument("--per-instance", action="store_true",
                         help="-t is of each instance, so that batches stay as large")
-    parser.add_argument("--lcores", type=runs.int_list, metavar="LIST",
+    parser.add_argument("--lcores", type=cli.numbers, metavar="LIST",
+                        default=machine.lcore_counts(),
                         help="lcores with a CPU each (1, 2, 4, .. and all that there are)")
-    parser.add_argument("--instances", type=runs.int_list, default=[1, 2, 4, 8, 14],
+    parser.add_argument("--instances", type=cli.numbers, default=[1, 2, 4, 8, 14],
                         metavar="LIST", help="instances on all CPUs; 1 is among them "
                                              "(1,2,4,8,14)")
-    parser.add_argument("--ahead", type=runs.int_list, default=[14, 30], metavar="LIST",
+    parser.add_argument("--ahead", type=cli.numbers, default=[14, 30], metavar="LIST",
                         help="lcores to which the model's line is continued (14,30)")
     parser.add_argument("--pillars", choices=["auto", "all", "none"], default="auto",
                         metavar="WHEN",
                         help="auto: where each lcore has a CPU; all; none (auto)")
-    parser.add_argument("--out", type=Path, default=Path("scale"), metavar="DIR",
-                        help="where results go (scale)")
-    runs.measure_options(parser)
-    parser.add_argument("--eal", type=shlex.split, default=["--no-pci", "--in-memory"],
-                        metavar="ARGS", help="DPDK's own arguments beside -l and --lcores, one "
-                                             "word ('--no-pci --in-memory')")
-    parser.add_argument("--repeats", type=runs.positive_int, default=3, metavar="N",
-                        help="runs of everything; medians count (3)")
+    parser.shared("json", "strict", repeats=3, seconds=3, out="scale", eal="--no-pci --in-memory")
     return parser
 
 
 def options_parse(arguments):
     parser = parser_make()
-    options = parser.parse_args(arguments)
-    cpus = len(os.sched_getaffinity(0))
-    if options.lcores is None:
-        options.lcores = sorted({1 << i for i in range(cpus.bit_length())} | {cpus})
+    options = parser.read(arguments)
+    cpus = len(machine.cpus())
     if max(options.lcores) > cpus:
         parser.error(f"--lcores {max(options.lcores)}: this machine lets us have 1 to {cpus} "
                      "CPUs")
     if 1 not in options.instances:
         parser.error("--instances has no 1, which the others are held against")
-    options.series = sweep.series_parse([mode + " " for mode in options.modes or MODES])
-    if not options.series:
-        parser.error("-m names no mode")
-    options.build, options.out = options.build.resolve(), options.out.resolve()
+    options.series = list(dict.fromkeys(options.modes or MODES))
     return options
 
 
@@ -268,41 +214,23 @@ def has_pillars(build):
     return "--pillars" in runs.run_program([str(build / "oskr-cluster"), "-h"], 20)
 
 
-def measure_all(options, configurations):
-    """Repeats are outermost, so that a slow spell touches all alike; returns what failed."""
-    progress = runs.Progress(options.repeats * len(configurations))
-    failures = []
-    for repeat in range(1, options.repeats + 1):
-        for made in configurations:
-            what = f"{made.title()} (repeat {repeat} of {options.repeats})"
-            try:
-                progress.measure(what, options.seconds + 2, lambda c=made, r=repeat: c.once(r))
-            except runs.RunFailed as error:
-                failures.append(str(error))
-                sys.stderr.write(f"scale: {error}\n")
-    return failures
-
-
 def table_text(rows):
-    lines = [f"{'':9} {'lcores':>6} {'CPUs':>4} {'S':>3} {'pillars':>7} {'Kops/s':>7} "
-             f"{'median us':>9} {'busy us/op':>11} {'process us/op':>13} "
-             f"{'busiest lcore us/op':>19} {'batch':>6}"]
-    for row in rows:
-        busy = runs.micro(row["busy_us_per_op"]) + ("*" if row["interrupted"] else " ")
-        busiest = f"{runs.micro(row['busiest_us_per_op'])} (#{row['busiest_lcore']})"
-        batch = "" if row["batch_mean"] is None else f"{row['batch_mean']:.3g}"
-        lines.append(f"{row['kind']:9} {row['lcores']:>6} {row['cpus']:>4} "
-                     f"{row['instances']:>3} {row['pillars']:>7} "
-                     f"{runs.kilo(row['throughput']):>7} {runs.micro(row['p50_us']):>9} "
-                     f"{busy:>11} {runs.micro(row['cpu_us_per_op']):>13} {busiest:>19} "
-                     f"{batch:>6}")
+    lines = output.Table(
+        ("", "lcores", "CPUs", "S", "pillars", "Kops/s", "median us", "busy us/op", "process us/op",
+         "busiest lcore us/op", "batch"),
+        [(row["kind"], row["lcores"], row["cpus"], row["instances"], row["pillars"],
+          output.kilo(row["throughput"]), output.digits(row["p50_us"]),
+          output.digits(row["busy_us_per_op"]) + ("*" if row["interrupted"] else " "),
+          output.digits(row["cpu_us_per_op"]),
+          f"{output.digits(row['busiest_us_per_op'])} (#{row['busiest_lcore']})",
+          output.digits(row["batch_mean"])) for row in rows]).lines()
     if any(row["interrupted"] for row in rows):
         lines.append("* more than the process took: the kernel interrupted bursts")
     return lines
 
 
 def verdict_text(verdict):
-    judged = "holds" if verdict["holds"] else "MISSED"
+    judged = output.verdict(verdict["holds"])
     ratio = "not measured"
     if verdict["ratio"] is not None:
         ratio = f"{verdict['ratio']:.3f} times (process: {verdict['process_ratio']:.3f})"
@@ -312,9 +240,9 @@ def verdict_text(verdict):
 def model_text(model):
     if model is None:
         return ["no model: that takes runs with one instance and with several"]
-    lines = [f"{scale_model.MARK}: an operation takes a + b S, a = {runs.micro(model['a_us'])} "
-             f"us, b = {runs.micro(model['b_us'])} us;",
-             f"  u = {runs.micro(model['u_us'])} us, of lcore {model['u_lcore']} of "
+    lines = [f"{scale_model.MARK}: an operation takes a + b S, a = {output.digits(model['a_us'])} "
+             f"us, b = {output.digits(model['b_us'])} us;",
+             f"  u = {output.digits(model['u_us'])} us, of lcore {model['u_lcore']} of "
              f"{model['u_lcores']} at S = {model['u_instances']}",
              f"  residual {model['residual_us']:.3f} us, "
              f"{100 * model['residual_share']:.1f} % of the mean of {model['points']} points; "
@@ -328,9 +256,9 @@ def model_text(model):
     for point in model["line"]:
         measured = ""
         if point["measured"] is not None:
-            measured = (f"; measured {runs.kilo(point['measured'])}, "
+            measured = (f"; measured {output.kilo(point['measured'])}, "
                         f"{point['measured'] / point['throughput']:.2f} of it")
-        lines.append(f"  L = S = {point['lcores']:>2}: {runs.kilo(point['throughput']):>7} "
+        lines.append(f"  L = S = {point['lcores']:>2}: {output.kilo(point['throughput']):>7} "
                      f"Kops/s by {point['bound_by']} ({scale_model.MARK}){measured}")
     return lines
 
@@ -349,61 +277,40 @@ FIELDS = ("series", "source", "kind", "lcores", "cpus", "instances", "pillars", 
 
 
 def sheet(records):
-    out = io.StringIO()
-    writer = csv.DictWriter(out, FIELDS, extrasaction="ignore", lineterminator="\n")
-    writer.writeheader()
-    for record in records:
-        writer.writerows(record["rows"])
-        writer.writerows(record["model"]["line"] if record["model"] else [])
-    return out.getvalue()
+    return [row for record in records
+            for row in [*record["rows"], *(record["model"]["line"] if record["model"] else [])]]
 
 
-def plot_blocks(record, lcores_max):
-    """What scale.gp draws of one mode: five lists of (x, y)."""
-    rows = record["rows"]
-    lcores = [row for row in rows if row["kind"] == "lcores"]
-    model_lcores, model_busy = [], []
-    if record["model"]:
-        costs = scale_model.Costs(*(record["model"][key] for key in ("a_us", "b_us", "u_us")),
-                                  residual=0, mean=0, worst=(), points=0, note="")
-        model_lcores = [(x, costs.throughput(x)[0] / 1000) for x in range(1, lcores_max + 1)]
-        model_busy = [(x, costs.busy_us(x)) for x in range(1, lcores_max + 1)]
-    return [
-        [(row["lcores"], row["throughput"] / 1000) for row in lcores if row["instances"] == 1],
-        [(row["lcores"], row["throughput"] / 1000) for row in lcores
-         if row["instances"] == row["lcores"]],
-        model_lcores,
-        [(row["instances"], row["busy_us_per_op"]) for row in rows
-         if row["kind"] == "instances"],
-        model_busy,
-    ]
-
-
-def chart(options, records):
-    data = io.StringIO()
-    lcores_max = max(*options.lcores, *options.ahead, *options.instances)
-    for record in records:
-        for block in plot_blocks(record, lcores_max):
-            data.write(f'"{record["series"]}"\n')
-            # A block without a point is one that gnuplot draws nothing of.
-            data.writelines(f"{x} {y:.6g}\n" for x, y in block or [(1, float("nan"))])
-            data.write("\n\n")
-    file = options.out / "scale.dat"
-    runs.write_atomically(file, data.getvalue())
-    line = (f"data='{file}'; out='{options.out / 'scale.svg'}'; series={len(records)}; "
-            f"mark='{scale_model.MARK}'")
-    try:
-        subprocess.run(["gnuplot", "-e", line, str(Path(__file__).with_name("scale.gp"))],
-                       check=True, timeout=60, capture_output=True, text=True)
-    except FileNotFoundError:
-        raise runs.RunFailed("gnuplot is missing; run as root: deploy/setup.sh") from None
-    except subprocess.CalledProcessError as error:
-        raise runs.RunFailed(f"gnuplot: {error.stderr.strip()}") from None
+def figure(options, records):
+    """Throughput by lcores and CPU time by instances, with the model's lines dashed."""
+    ahead = range(1, max(*options.lcores, *options.ahead, *options.instances) + 1)
+    speeds, times = [], []
+    for style, record in enumerate(records, 2):
+        name = record["series"]
+        lcores = [row for row in record["rows"] if row["kind"] == "lcores"]
+        speeds += [
+            plot.Series(f"{name}, one instance", [(row["lcores"], row["throughput"])
+                        for row in lcores if row["instances"] == 1], style + 4, "none"),
+            plot.Series(name, [(row["lcores"], row["throughput"]) for row in lcores
+                               if row["instances"] == row["lcores"]], style)]
+        times.append(plot.Series(name, [(row["instances"], row["busy_us_per_op"])
+                                        for row in record["rows"] if row not in lcores], style))
+        if record["model"]:
+            costs = scale_model.Costs(*(record["model"][key] for key in ("a_us", "b_us", "u_us")),
+                                      residual=0, mean=0, worst=(), points=0, note="")
+            line = plot.Series(f"{name}, {scale_model.MARK}", [], style, "dashed")
+            speeds.append(line._replace(points=[(x, costs.throughput(x)[0]) for x in ahead]))
+            times.append(line._replace(points=[(x, costs.busy_us(x)) for x in ahead]))
+    return plot.Figure("Lcores and ordering instances", [
+        plot.Panel(plot.Axis("lcores, each with a CPU and an instance"),
+                   plot.Axis("throughput (operations per second)"), speeds, height=240),
+        plot.Panel(plot.Axis("instances, on all CPUs"),
+                   plot.Axis("busy time per operation", output.span), times, height=240)])
 
 
 def records_make(options, configurations):
     records = []
-    for name, _ in options.series:
+    for name in options.series:
         mine = [c for c in configurations if c.series == name]
         rows = [row_make(c) for c in mine if c.results]
         records.append({"series": name, "rows": rows, "verdicts": verdicts_make(mine),
@@ -411,55 +318,30 @@ def records_make(options, configurations):
     return records
 
 
-def write(options, configurations, records, failures, arguments):
+def write(options, configurations, records, failures):
     told = text(records)
     print(told)
-    result = {
-        "command": shlex.join(["perf/scale.sh", *arguments]),
-        "finished": time.strftime("%Y-%m-%dT%H:%M:%S%z"),
-        "machine": runs.machine(options.build), "repeats": options.repeats,
-        "seconds": options.seconds,
-        "clients": {c.series: c.clients for c in configurations},
-        "clients_per_instance": options.per_instance, "limit": LIMIT,
-        "modes": records, "failures": failures,
-        "results": [{"command": runs.shown(c.command), "repeat": repeat, "result": one}
-                    for c in configurations for repeat, one in c.results.items()],
-    }
-    written = json.dumps(result, indent=1) + "\n"
-    runs.write_atomically(options.out / "scale.txt", told + "\n")
-    runs.write_atomically(options.out / "scale.csv", sheet(records))
-    runs.write_atomically(options.out / "scale.json", written)
-    if options.json:
-        runs.write_atomically(options.json, written)
+    output.write(options.out / "scale.txt", told + "\n")
+    output.write_csv(options.out / "scale.csv", sheet(records), FIELDS)
+    output.write_json(options.out / "scale.json", output.record(
+        options, seconds=options.seconds, clients={c.series: c.clients for c in configurations},
+        clients_per_instance=options.per_instance, limit=LIMIT, modes=records, failures=failures,
+        results=[{"command": c.measure.command, "repeat": repeat, "result": one}
+                 for c in configurations for repeat, one in c.results.items()]))
     if any(record["rows"] for record in records):
-        chart(options, records)
+        plot.save(figure(options, records), options.out / "scale.svg")
     print(f"written: {options.out}/scale.txt, scale.csv, scale.json, scale.svg")
 
 
 def main(arguments):
-    runs.install_signals()
     options = options_parse(arguments)
-    runs.require_program(options.build, "oskr-cluster")
-    try:
-        if not has_pillars(options.build):
-            options.pillars = "none"
-        configurations = configurations_make(options)
-        failures = measure_all(options, configurations)
-        records = records_make(options, configurations)
-        write(options, configurations, records, failures, arguments)
-    except KeyboardInterrupt:
-        sys.stderr.write("\nscale: interrupted\n")
-        return 130
-    except (OSError, runs.RunFailed) as error:
-        sys.stderr.write(f"scale: {error}\n")
-        return 1
-    if failures:
-        sys.stderr.write(f"scale: {len(failures)} of {options.repeats * len(configurations)} "
-                         "runs failed\n")
-        return 1
+    runs.require_programs(options.build, "oskr-cluster")
+    if not has_pillars(options.build):
+        options.pillars = "none"
+    configurations = configurations_make(options)
+    runner = turns.Runner(keep_going=True)
+    runner.run([c.measure for c in configurations], options.repeats)
+    records = records_make(options, configurations)
+    write(options, configurations, records, runner.failures)
     held = all(verdict["holds"] for record in records for verdict in record["verdicts"])
-    return 1 if options.strict and not held else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    return runner.end() or int(options.strict and not held)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What is measured beside the seed's published figures: by the quick start's report and
-by the table of perf/sweep.sh.
+by the table of perf/run.sh table.
 """
 
 import typing
@@ -54,10 +54,6 @@ ROWS = (
     Row("Zyzzyva, seed's profile, batch 100", "zyzzyva", ("--profile", "seed", "-b", "100"), MANY,
         "136 K, 324 us (14 workers); 243 K (30)"),
 )
-# The seed's points that have both a throughput (Kops/s) and a median latency (us).
-SEED_POINTS = {"unreplicated": ((2011, 10.75),), "unreplicated-signed": ((11.8, 91.6), (154, 99.3)),
-               "pbft": ((4.9, 717), (8.06, 725)), "hotstuff": ((1.8, 2195), (1.83, 2185)),
-               "zyzzyva": ((66.8, 324), (136, 348))}
 
 
 def rows_of(modes):

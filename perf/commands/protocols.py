@@ -6,14 +6,7 @@ of runs that alternate with bare signing and verifying loops. The bounds are
 arithmetic over what signatures took in each run; the formulas are printed with their figures.
 """
 
-import argparse
-import json
-import shlex
-import sys
-import time
-
-import chain_model
-import runs
+from harness import chain_model, cli, lineup, output, runs, turns
 
 EPILOG = """
 Measures, one after the other and --repeats times over:
@@ -44,8 +37,9 @@ replicas, f faults and L lcores:
   alone     for protocols whose votes are always signed: the signatures and
             verifications that must follow one another from the request to f + 1 replies.
             That is printed for replicas with an lcore each, and as the nodes lie: those
-            that share one wait for each other's (perf/chain_model.py puts all of them on the
-            lcores, in order). The demand is by the latter, the path that these lcores have.
+            that share one wait for each other's (perf/harness/chain_model.py puts them all
+            on the lcores, in order).
+            The demand is by the latter, the path that these lcores have.
 Beside the bound: what all nodes did sign and verify, agreement and repetitions included,
 and the whole process's CPU time (polling, too) as a multiple of that.
 Exit status: 0; 1 a run failed or gave a wrong answer, or with --strict a demand is missed.
@@ -129,25 +123,14 @@ class Row:
         self.clients = clients
         half = f"{options.seconds / 2:g}"
         arguments = [word.format(half=half) for word in arguments]
-        words = ["-m", protocol.name, *arguments, "-t", str(clients),
-                 "-d", f"{options.seconds:g}", "--warm", "1"]
-        self.title = " ".join(words[1:-4])
-        self.command = runs.cluster_command(options.build, options.eal, words)
-        self.limit_s = options.seconds + 1
-        self.results = []
+        self.measure = turns.cluster(options, [protocol.name, *arguments, "-t", str(clients)],
+                                     FIELDS)
+        self.title = self.measure.title
+        self.median = self.measure.median
 
-    def once(self):
-        result, _ = runs.run_cluster(self.command, self.limit_s)
-        for field in FIELDS:
-            if not isinstance(result.get(field), (int, float)):
-                raise runs.RunFailed(f"{runs.shown(self.command)}: its JSON has no '{field}'")
-        if result.get("errors"):
-            raise runs.RunFailed(f"{runs.shown(self.command)}: {result['errors']} operations "
-                                 "had no answer or a wrong one")
-        self.results.append(result)
-
-    def median(self, field):
-        return runs.median([result[field] for result in self.results])
+    @property
+    def results(self):
+        return self.measure.results
 
     def last(self, field):
         return self.results[-1][field]
@@ -157,25 +140,17 @@ class Signatures:
     """What one signature and one verification take on one of lcores that all do it, in us."""
 
     def __init__(self, options):
-        self.options = options
-        self.values = {"sign": [], "verify": []}
+        self.loops = {name: turns.bench(options, name, "--beside") for name in ("sign", "verify")}
 
-    def once(self, name):
-        result = runs.run_bench(self.options.build, self.options.eal, [name, "--beside"])[0]
-        value = result.get("ops_per_s")
-        if not isinstance(value, (int, float)) or value <= 0:
-            raise runs.RunFailed(f"bench {name}: no positive number 'ops_per_s' in its JSON")
-        self.values[name].append(1e6 / value)
+    def values(self, name):
+        return [1e6 / rate for rate in self.loops[name].values("ops_per_s")]
 
     def us(self, name):
-        return runs.median(self.values[name])
+        return turns.median(self.values(name))
 
 
 def options_parse(arguments):
-    parser = runs.OptionParser(
-        prog="protocols", usage="perf/protocols.sh [options]",
-        description=__doc__.splitlines()[0], epilog=EPILOG,
-        formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False)
+    parser = cli.Parser("protocols", __doc__, EPILOG)
     parser.add_argument("-m", "--modes", metavar="LIST",
                         help="protocols, with commas (all that the build offers, of "
                              + ", ".join(protocol.name for protocol in PROTOCOLS) + ")")
@@ -183,8 +158,8 @@ def options_parse(arguments):
                         help="which rows, with commas ("
                              + ",".join(row[0] for row in ROWS) + "; also "
                              + ",".join(row[0] for row in MORE_ROWS) + ")")
-    runs.measure_options(parser)
-    options = parser.parse_args(arguments)
+    parser.shared("json", "strict", "eal", repeats=5, seconds=3)
+    options = parser.read(arguments)
     options.modes = names_parse(parser, options.modes, [p.name for p in PROTOCOLS])
     options.rows = names_parse(parser, options.rows, [row[0] for row in ROWS + MORE_ROWS])
     return options
@@ -215,17 +190,6 @@ def protocols_chosen(options):
     return chosen
 
 
-def measure_all(options, rows, signatures):
-    """Repeats are outermost, so that a slow spell of the machine touches all alike."""
-    acts = [(f"bench {name}", lambda n=name: signatures.once(n)) for name in signatures.values]
-    acts += [(row.title, row.once) for row in rows]
-    progress = runs.Progress(options.repeats * len(acts))
-    for repeat in range(1, options.repeats + 1):
-        for what, act in acts:
-            progress.measure(f"{what} (repeat {repeat} of {options.repeats})",
-                             options.seconds + 2, act)
-
-
 def placement_us(result, replica_us, clients_us):
     """What one operation costs the busiest lcore, by the nodes that it serves."""
     loads = {}
@@ -246,12 +210,12 @@ def own_times(row, signatures):
 def bound_signed(row, times):
     """The bound on signed replies, and how it comes about."""
     n, needed, lcores = row.last("n"), row.last("reply_quorum"), row.last("lcores")
-    sign_us, verify_us = runs.median([s for s, _ in times]), runs.median([v for _, v in times])
+    sign_us, verify_us = turns.median([s for s, _ in times]), turns.median([v for _, v in times])
     work_us = n * sign_us + needed * verify_us
     shares = [result["throughput"] * (n * s + needed * v) / (1e6 * lcores)
               for result, (s, v) in zip(row.results, times)]
     bound = {
-        "bound": 1e6 * lcores / work_us, "share": runs.median(shares),
+        "bound": 1e6 * lcores / work_us, "share": turns.median(shares),
         "sign_us": sign_us, "verify_us": verify_us,
         "formula": f"{lcores} lcores / ({n} S + {needed} V) = {lcores} / {work_us:.1f} us",
         "signatures_per_op": n, "verifications_per_op": needed,
@@ -278,9 +242,9 @@ def own_signatures(row, times):
                for s, v, (sign_us, verify_us) in zip(made, verified, times)]
     cpu = [result["cpu_us_per_op"] for result in row.results]
     return {
-        "signatures": runs.median(made), "verifications": runs.median(verified),
-        "sum_us": runs.median(sums_us),
-        "cpu_of_sum": runs.median([us / own for us, own in zip(cpu, sums_us)]) if all(sums_us)
+        "signatures": turns.median(made), "verifications": turns.median(verified),
+        "sum_us": turns.median(sums_us),
+        "cpu_of_sum": turns.median([us / own for us, own in zip(cpu, sums_us)]) if all(sums_us)
                       else None,
     }
 
@@ -297,17 +261,17 @@ def bound_path(row, times):
     certificates, signatures, verifications, text = row.protocol.path(n, f)
     latencies = [result["p50_us"] for result in row.results]
     paths_us = [signatures * s + verifications * v for s, v in times]
-    path_us = runs.median(paths_us)
+    path_us = turns.median(paths_us)
     lcores, client = nodes_placed(row.results[-1])
     placed_us = [chain_model.Chain(lcores, client, quorum(n, f), f, certificates, costs)
                  .operation_us() for costs in times]
     return {
         "path_us": path_us, "q": quorum(n, f),
-        "sign_us": runs.median([s for s, _ in times]),
-        "verify_us": runs.median([v for _, v in times]),
-        "apart_share": runs.median([p50 / us for p50, us in zip(latencies, paths_us)]),
-        "placed_path_us": runs.median(placed_us),
-        "share": runs.median([p50 / us for p50, us in zip(latencies, placed_us)]),
+        "sign_us": turns.median([s for s, _ in times]),
+        "verify_us": turns.median([v for _, v in times]),
+        "apart_share": turns.median([p50 / us for p50, us in zip(latencies, paths_us)]),
+        "placed_path_us": turns.median(placed_us),
+        "share": turns.median([p50 / us for p50, us in zip(latencies, placed_us)]),
         "formula": f"{text}, q = {quorum(n, f)}: {signatures} S + {verifications} V = "
                    f"{path_us:.1f} us",
     }
@@ -329,10 +293,10 @@ def silence(row):
     """What one silent replica costs: the medians of its runs."""
     rates = [silent_rates(result) for result in row.results]
     return {
-        "with_ops": runs.median([before for before, _ in rates]),
-        "without_ops": runs.median([after for _, after in rates]),
-        "ratio": runs.median([after / before for before, after in rates]),
-        "gap_ms": runs.median([result["crash"]["gap_ms"] for result in row.results]),
+        "with_ops": turns.median([before for before, _ in rates]),
+        "without_ops": turns.median([after for _, after in rates]),
+        "ratio": turns.median([after / before for before, after in rates]),
+        "gap_ms": turns.median([result["crash"]["gap_ms"] for result in row.results]),
     }
 
 
@@ -364,7 +328,7 @@ def record_make(row, rows, signatures):
                         "kind": kind, "holds": holds})
     return {
         "mode": row.protocol.name, "row": row.key, "title": row.title, "clients": row.clients,
-        "command": runs.shown(row.command), "medians": {f: row.median(f) for f in FIELDS},
+        "command": row.measure.command, "medians": {f: row.median(f) for f in FIELDS},
         "values": {f: [result[f] for result in row.results] for f in FIELDS},
         "bound": bound, "demands": demands,
         "own": own_signatures(row, times),
@@ -372,19 +336,15 @@ def record_make(row, rows, signatures):
     }
 
 
-def figure(value):
-    return f"{runs.kilo(value)} K" if value >= 1000 else f"{value:.3g}"
-
-
-def records_print(records, signatures):
+def records_print(records, signatures, table):
+    figure = output.rate
     print(f"S = {signatures.us('sign'):.1f} us a signature, V = {signatures.us('verify'):.1f} us "
           "a verification, in a bare loop on one lcore while all do; medians")
-    print(f"{'':58} {'ops/s':>8} {'median us':>9} {'p99 us':>7} {'CPU us/op':>9}")
-    for record in records:
+    head, *lines = table.lines()
+    print(head)
+    for record, line in zip(records, lines, strict=True):
         medians = record["medians"]
-        print(f"{record['title']:58} {figure(medians['throughput']):>8} "
-              f"{runs.micro(medians['p50_us']):>9} {runs.micro(medians['p99_us']):>7} "
-              f"{runs.micro(medians['cpu_us_per_op']):>9}")
+        print(line)
         bound = record["bound"] or {}
         if bound:
             print(f"    in these runs S = {bound['sign_us']:.1f} us, V = "
@@ -410,41 +370,23 @@ def records_print(records, signatures):
                   f"{rates['gap_ms']:.0f} ms when it fell silent")
         for demand in record["demands"]:
             print(f"    demanded: {demand['kind']} {figure(demand['limit'])} {demand['unit']}: "
-                  f"{figure(demand['value'])} {'holds' if demand['holds'] else 'MISSED'}")
+                  f"{figure(demand['value'])} {output.verdict(demand['holds'])}")
+    print("\n".join(table.notes))
 
 
 def main(arguments):
-    runs.install_signals()
     options = options_parse(arguments)
-    runs.require_program(options.build, "oskr-cluster")
-    runs.require_program(options.build, "perf/bench")
-    options.build = options.build.resolve()
-    try:
-        rows = [Row(options, protocol, *row) for protocol in protocols_chosen(options)
-                for row in (ROWS if options.rows is None else ROWS + MORE_ROWS)
-                if options.rows is None or row[0] in options.rows]
-        signatures = Signatures(options)
-        measure_all(options, rows, signatures)
-        records = [record_make(row, rows, signatures) for row in rows]
-        records_print(records, signatures)
-        result = {
-            "command": shlex.join(["perf/protocols.sh", *arguments]),
-            "finished": time.strftime("%Y-%m-%dT%H:%M:%S%z"),
-            "machine": runs.machine(options.build), "repeats": options.repeats,
-            "sign_us": signatures.values["sign"], "verify_us": signatures.values["verify"],
-            "rows": records,
-        }
-        if options.json:
-            runs.write_atomically(options.json, json.dumps(result, indent=1) + "\n")
-    except KeyboardInterrupt:
-        sys.stderr.write("\nprotocols: interrupted\n")
-        return 130
-    except (OSError, runs.RunFailed) as error:
-        sys.stderr.write(f"protocols: {error}\n")
-        return 1
+    runs.require_programs(options.build, "oskr-cluster", "perf/bench")
+    rows = [Row(options, protocol, *row) for protocol in protocols_chosen(options)
+            for row in (ROWS if options.rows is None else ROWS + MORE_ROWS)
+            if options.rows is None or row[0] in options.rows]
+    signatures = Signatures(options)
+    turns.take([*signatures.loops.values(), *(row.measure for row in rows)], options.repeats)
+    records = [record_make(row, rows, signatures) for row in rows]
+    records_print(records, signatures, lineup.table(
+        [lineup.Row(row.title, row.measure) for row in rows], runs.modes_offered(options.build),
+        [("all nodes", lambda _, result: output.span(result["cpu_us_per_op"]))]))
+    output.record(options, sign_us=signatures.values("sign"),
+                  verify_us=signatures.values("verify"), rows=records)
     held = all(demand["holds"] for record in records for demand in record["demands"])
     return 1 if options.strict and not held else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Measures the protocol tables and plots of the documentation, and writes them into its pages."""
+
+import re
+import textwrap
+import time
+from pathlib import Path
+
+from commands import disorder, ratio
+from harness import ROOT, cli, lineup, machine, output, papers, plot, runs, turns
+
+EPILOG = """
+Takes under five minutes on two quiet cores. Replaces what stands between <!-- measured: NAME -->
+and <!-- end --> in README.md and docs/performance.md, and writes docs/*.svg. Each plot's CSV file
+and every run go to OUT. Tables get --repeats runs, load curves two, the other plots one.
+
+The pages stay as they are if a run fails twice, if the build is not a release build, or if other
+programs took 5 % of the CPUs in more than a tenth of the runs. --force writes them all the same.
+Exit status: 0 the pages were written; 1 they were not; 2 a bad option.
+"""
+
+PAGES = ("README.md", "docs/performance.md")
+BLOCK = re.compile(r"(<!-- measured: ([\w-]+) -->\n).*?(<!-- end -->)", re.DOTALL)
+BLOCKS = {"headline", "machine", "tables", "plots", "disorder", "ratio"}
+EXTENT = papers.Extent(counts=(1, 8, 64, lineup.CLIENTS), sizes=(4, 7, 10, 16),
+                       peak_counts=(64, lineup.CLIENTS))
+HEADLINE_GROUPS = ("crash", "byzantine")
+Rows = dict[str, list[lineup.Row]]  # by the group's key
+
+
+def options_parse(arguments: list[str]) -> cli.Options:
+    parser = cli.Parser("publish", __doc__, EPILOG)
+    parser.add_argument("--pages", type=cli.path, default=ROOT, metavar="DIR",
+                        help="the folder with README.md and docs/ (this checkout)")
+    parser.add_argument("--force", action="store_true",
+                        help="write the pages whatever the build and the runs, and say so there")
+    parser.shared("eal", repeats=3, seconds=0.3, warm=0.1, out="plots")
+    return parser.read(arguments)
+
+
+def pages_read(folder: Path) -> dict[Path, str]:
+    try:
+        pages = {folder / name: (folder / name).read_text(encoding="utf-8") for name in PAGES}
+    except OSError as error:
+        raise cli.BadUsage(f"--pages: {error}") from None
+    found = {match[2] for text in pages.values() for match in BLOCK.finditer(text)}
+    if found != BLOCKS:
+        raise cli.BadUsage("the pages' <!-- measured: NAME --> blocks are not those that this "
+                           f"command writes; add or remove: {', '.join(sorted(found ^ BLOCKS))}")
+    return pages
+
+
+def take(measures: list[turns.Measure], repeats: int, options: cli.Options) -> None:
+    """A run that fails gets a second try: one stall of the machine can spoil so short a run."""
+    turns.Runner(keep_going=True).run(measures, repeats)
+    for measure in measures:
+        measure.errors.clear()
+    turns.Runner(keep_going=options.force).run(measures, repeats)
+
+
+def disturbed_count(plan: lineup.Plan) -> int:
+    """Raises RunFailed if too many of the runs so far were disturbed."""
+    results = [result for one in plan.made.values() for result in one.results]
+    count = sum(runs.taken_of(result) >= runs.DISTURBED for result in results)
+    if count > len(results) / 10 and not plan.options.force:
+        raise runs.RunFailed(f"other programs disturbed {count} of {len(results)} runs: "
+                             "measure again on a quiet machine, or give --force")
+    return count
+
+
+def paragraph(text: str) -> str:
+    return textwrap.fill(text, 120, break_on_hyphens=False) + "\n"
+
+
+def machine_text(plan: lineup.Plan) -> str:
+    options, disturbed = plan.options, disturbed_count(plan)
+    failed = sum(len(measure.errors) for measure in plan.made.values())
+    facts = machine.describe(options.build)
+    return paragraph(
+        f"Measured by `perf/run.sh publish` on {facts['cpu']}"
+        f"{' (a virtual machine)' * facts['virtual']} with {facts['cores']} cores, "
+        f"{facts['system']} and DPDK {facts['dpdk']}; {facts['build_type']} build of commit "
+        f"{facts['source']}. Tables show medians of {options.repeats} interleaved runs of "
+        f"{options.seconds:g} s."
+        + f" Other programs disturbed {disturbed} runs." * (disturbed > 0)
+        + f" {failed} runs failed and are left out." * (failed > 0))
+
+
+def headline(plan: lineup.Plan, groups: list[lineup.Group], rows: Rows) -> str:
+    """The README has no room for the single client's and the tail's latency."""
+    facts = machine.describe(plan.options.build)
+    parts = [paragraph(f"Measured by `perf/run.sh publish` on {facts['cores']} cores of "
+                       f"{facts['cpu']}, with {lineup.CLIENTS} clients.")]
+    for group in groups:
+        if group.key in HEADLINE_GROUPS:
+            table = lineup.table([row._replace(alone=None) for row in rows[group.key]], plan.modes)
+            parts += [f"**{group.title}**\n", table.without("n", "p99").markdown(),
+                      f"![Latency over load](docs/load-{group.key}.svg)\n"]
+    return "\n".join(parts)
+
+
+def main(arguments: list[str]) -> int:
+    options = options_parse(arguments)
+    pages = pages_read(options.pages)
+    runs.require_tools("gnuplot")
+    runs.require_programs(options.build, "oskr-cluster", "perf/bench")
+    if machine.build_facts(options.build)[0] != "release" and not options.force:
+        raise cli.BadUsage(f"{options.build} is not a release build: give --build, or --force")
+    begin = time.monotonic()
+    plan = lineup.Plan(options)
+    groups = lineup.groups(plan.modes)
+    rows = {group.key: lineup.rows_of(plan, group.entries) for group in groups}
+    take(list(plan.made.values()), options.repeats, options)
+    disturbed_count(plan)
+    charts = papers.charts(plan, papers.families(plan), EXTENT)
+    for chart in charts:
+        take(chart.measures(), min(options.repeats, 1 + isinstance(chart, papers.Load)), options)
+    charts = [chart for chart in charts if chart.measured()]
+    shared = {**vars(options), "clients": 64}
+    late = cli.Options(**{**vars(disorder.options_parse(["--embedded"])), **shared})
+    points = disorder.measure(late)
+    ratios = ratio.ratios_make(ratio.measure(cli.Options(**shared)))
+
+    output.write_json(options.out / "results.json", output.record(
+        options, runs={command: one.results for command, one in plan.made.items()}))
+    blocks = {
+        "headline": headline(plan, groups, rows), "machine": machine_text(plan),
+        "tables": "\n".join(f"#### {group.title}\n\n"
+                            + lineup.table(rows[group.key], plan.modes).markdown()
+                            for group in groups),
+        "plots": "\n".join(f"![{chart.title}]({chart.name}.svg)\n" for chart in charts),
+        "disorder": disorder.table(late, points).markdown(),
+        "ratio": ratio.table(ratios).markdown(),
+    }
+    for chart in charts:
+        chart.save(options.out)
+        plot.save(chart.figure(), options.pages / "docs" / f"{chart.name}.svg")
+    for path, text in pages.items():
+        output.write(path, BLOCK.sub(lambda m: f"{m[1]}\n{blocks[m[2]]}\n{m[3]}", text))
+    print(f"written in {time.monotonic() - begin:.0f} s: {', '.join(PAGES)} and {len(charts)} "
+          f"plots in {options.pages}; CSV files and every run in {options.out}")
+    return 0

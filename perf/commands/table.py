@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The predecessor's table anew: every row, by worker lcores, beside its published figures.
+
+Runs each row of perf/harness/seed.py alone and with the clients that fill its batches, on 1, 2,
+4, ... lcores as far as the machine has them, repeated, and writes medians. Every finished run
+is kept in OUT/runs, and is not run again.
+"""
+
+from typing import Any
+
+from harness import cli, lineup, machine, output, papers, plot, runs, seed, terms, turns
+from harness.runs import Result
+
+EPILOG = """
+Writes table.md, table.csv, table.json and table.svg to OUT. Where a row signs its replies, its
+bound is printed beside it: with n replicas and L lcores no division of that work is faster than
+L / (n S + r V), S and V being what bench sign and bench verify take here, and r the replies
+that a client must verify. Workers above the machine's CPUs are left out: they would measure
+the kernel's scheduler.
+"""
+
+Record = dict[str, Any]
+FIELDS = ("row", "mode", "workers", "clients", "throughput", "bound", "p50_us", "p99_us",
+          "alone_p50_us", "cpu_us_per_op", "seed", *papers.COST_FIELDS, "unequal", "departure")
+
+
+def options_parse(arguments: list[str]) -> cli.Options:
+    parser = cli.Parser("table", __doc__, EPILOG)
+    parser.add_argument("--workers", type=cli.numbers, metavar="LIST",
+                        default=machine.lcore_counts(),
+                        help="lcores of a run (1, 2, 4, ... and all that there are)")
+    parser.add_argument("--rows", default="", metavar="TEXT",
+                        help="only rows whose name has this in it")
+    parser.shared("fresh", repeats=3, seconds=3, warm=1, out="sweep")
+    options = parser.read(arguments)
+    if max(options.workers) > len(machine.cpus()):
+        parser.error(f"--workers {max(options.workers)}: this machine lets us have 1 to "
+                     f"{len(machine.cpus())} CPUs")
+    return options
+
+
+def eal(workers: int) -> list[str]:
+    return ["--no-pci", "--in-memory", "-l", ",".join(map(str, machine.cpus()[:workers]))]
+
+
+def bound(result: Result, sign_us: float, verify_us: float) -> float | None:
+    """The most that its signed replies allow, or None where replies are not signed each."""
+    if result.get("reply_auth") != "sign":
+        return None
+    work_us: float = result["n"] * sign_us + result["reply_quorum"] * verify_us
+    return 1e6 * int(result["lcores"]) / work_us
+
+
+def table(records: list[Record], compared: terms.Comparison) -> output.Table:
+    return output.Table(
+        ("row", "lcores", "clients", "Kops/s", "of the bound", "median", "one client", "all nodes",
+         *lineup.COST_HEAD, "<the seed", "<unequal terms"),
+        [(r["row"], r["workers"], r["clients"], output.kilo(r["throughput"]),
+          f"{r['throughput'] / r['bound']:.2f}" if r["bound"] else "", output.span(r["p50_us"]),
+          output.span(r["alone_p50_us"]), output.span(r["cpu_us_per_op"]),
+          *lineup.cost_cells(compared, r["row"], r), r["seed"], r["unequal"]) for r in records],
+        [*compared.notes(), seed.SEED_NOTE])
+
+
+def figure(records: list[Record], compared: terms.Comparison) -> plot.Figure:
+    titles, notes = compared.legend()
+    order = list(titles)
+    series = [plot.Series(f"{workers} lcore{'s' * (workers > 1)}",
+                          [(r["throughput"], order.index(r["row"])) for r in records
+                           if r["workers"] == workers], 2 + index, "none")
+              for index, workers in enumerate(sorted({r["workers"] for r in records}))]
+    return plot.Figure("Throughput by lcore count", [plot.Panel(
+        plot.Axis(papers.THROUGHPUT, log=True), plot.Axis("", names=list(titles.values())), series,
+        height=24 * len(order))], notes)
+
+
+def main(arguments: list[str]) -> int:
+    options = options_parse(arguments)
+    runs.require_programs(options.build, "oskr-cluster", "perf/bench")
+    modes = runs.modes_offered(options.build)
+    rows = [row for row in seed.rows_of(modes) if options.rows in row.label]
+    if not rows:
+        raise cli.BadUsage(f"no row of the build's modes has '{options.rows}' in its name")
+    loops = [turns.bench(options, name, eal=eal(1)) for name in ("sign", "verify")]
+    turns.take(loops, options.repeats)
+    sign_us, verify_us = (1e6 / loop.median("ops_per_s") for loop in loops)
+    pairs = {(workers, row): [turns.cluster(options, [row.mode, *row.extra, "-t", str(clients)],
+                                            eal=eal(workers)) for clients in (1, row.clients)]
+             for workers in options.workers for row in rows}
+    runner = turns.Runner(True, turns.Kept(options.out / "runs", options.fresh))
+    runner.run([measure for pair in pairs.values() for measure in pair], options.repeats)
+    pairs = {key: pair for key, pair in pairs.items() if all(one.results for one in pair)}
+    if not pairs:
+        return runner.end()
+    compared = terms.Comparison({row.label: busy.medians()
+                                 for (_, row), (_, busy) in pairs.items()}, modes)
+    records: list[Record] = []
+    for (workers, row), (alone, busy) in pairs.items():
+        result = busy.medians()
+        known = {**result, **compared.columns(row.label), "row": row.label, "mode": row.mode,
+                 "workers": workers, "clients": row.clients, "seed": row.seed,
+                 "bound": bound(result, sign_us, verify_us), "alone_p50_us": alone.median("p50_us")}
+        records.append({**{field: known.get(field) for field in FIELDS}, "command": busy.command})
+    whole = output.record(options, sign_us=sign_us, verify_us=verify_us, rows=records)
+    output.write(options.out / "table.md",
+                 f"{whole['machine']['cpu']}, {whole['machine']['cores']} CPUs.\n\n"
+                 + table(records, compared).markdown())
+    output.write_csv(options.out / "table.csv", records, FIELDS)
+    output.write_json(options.out / "table.json", whole)
+    plot.save(figure(records, compared), options.out / "table.svg")
+    print(table(records, compared).text())
+    print(f"written: {options.out}/table.md, table.csv, table.json, table.svg")
+    return runner.end()

@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the commands of perf/run.sh and the quick start's report share.
+
+    cli       options, error lines and exit statuses
+    runs      one run of a program, and its JSON
+    turns     repeated runs that take turns; medians; resuming
+    hosts     a run on several hosts
+    machine   the description of the machine and the build
+    output    numbers, tables, CSV and JSON files
+    plot      SVG, PNG and terminal plots
+    terms     whether runs compare on equal terms
+    lineup    which modes are compared with which, and their tables
+    papers    the standard plots
+    seed, chain_model, scale_model   published figures and bounds
+
+The modules of deploy/ (modes, local, telemetry) can be imported once this package has been.
+"""
+
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "deploy"))

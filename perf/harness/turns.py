@@ -1,0 +1,218 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The runner: things to measure take turns, repeat after repeat, and medians count.
+
+Repeats are the outermost loop, so that a slow spell of the machine touches everything alike.
+"""
+
+import hashlib
+import json
+import os
+import re
+import statistics
+import sys
+import time
+from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
+from typing import Any
+
+from harness import cli, output, runs
+from harness.runs import Result
+
+START_S = 0.5  # what a run usually takes beside the time that it is asked for
+
+
+def median(values: Iterable[Any]) -> Any:
+    """Of those that are numbers; None without any."""
+    known = [value for value in values if isinstance(value, (int, float))]
+    return statistics.median(known) if known else None
+
+
+class Measure:
+    """One thing that is measured again and again, and its results."""
+
+    def __init__(self, title: str, act: Callable[[], Any], estimate_s: float = 1,
+                 command: Sequence[str] = ()) -> None:
+        self.title = title
+        self.act = act
+        self.estimate_s = estimate_s
+        self.command = runs.shown(command)
+        self.identity: object = list(command)  # all that a kept result depends on
+        self.by_repeat: dict[int, Any] = {}
+        self.errors: dict[int, str] = {}  # by repeat
+
+    @property
+    def results(self) -> list[Any]:
+        return list(self.by_repeat.values())
+
+    def values(self, field: str) -> list[Any]:
+        return [result.get(field) for result in self.results]
+
+    def median(self, field: str) -> Any:
+        return median(self.values(field))
+
+    def medians(self) -> Result:
+        """The run of middle throughput, with each number replaced by the median of all runs."""
+        ordered = sorted(self.results, key=lambda result: float(result.get("throughput", 0)))
+        return {field: self.median(field) if isinstance(value, float) else value
+                for field, value in ordered[len(ordered) // 2].items()}
+
+
+def load_words(options: cli.Options) -> list[str]:
+    return ["-d", f"{options.seconds:g}", "--warm", f"{options.warm:g}"]
+
+
+def program_of(options: cli.Options) -> str:
+    return "oskr-testbed" if options.simulated else "oskr-cluster"
+
+
+def command_of(options: cli.Options, arguments: Sequence[str]) -> list[str]:
+    network = ["--network", options.network] if options.network else []
+    return runs.command_of(options.build / program_of(options), options.eal,
+                           [*arguments, *network, *options.extra])
+
+
+def cluster(options: cli.Options, words: Sequence[str], needs: Sequence[str] = (),
+            **changes: object) -> Measure:
+    """A cluster's run. `words` begin with the mode; `changes` replace options, such as `seconds`.
+
+    Its result must have positive numbers in the fields `needs`.
+    """
+    options = cli.Options(**{**vars(options), **changes})
+    command = command_of(options, ["-m", *words, *load_words(options)])
+    run_s = options.seconds + options.warm
+
+    def act() -> Result:
+        result = runs.run_cluster(command, None if options.simulated else run_s)
+        return runs.require_numbers(runs.shown(command), result, *needs)
+
+    measure = Measure(" ".join(words), act, run_s + START_S, command)
+    scenario = Path(options.network or "")
+    measure.identity = [program_of(options), command[1:],
+                        scenario.read_text(errors="replace") if scenario.is_file() else ""]
+    return measure
+
+
+def bench(options: cli.Options, *words: str, eal: Sequence[str] | None = None) -> Measure:
+    """A microbenchmark's first result."""
+    title = "bench " + " ".join(words)
+    return Measure(title, lambda: runs.require_numbers(
+        title, runs.run_bench(options.build, eal or options.eal, words)[0], "ops_per_s"))
+
+
+def local(options: cli.Options, title: str, words: Sequence[str]) -> Measure:
+    """A run of processes by deploy/local.sh."""
+    load = ["-t", str(options.clients), *load_words(options)]
+    return Measure(title, lambda: runs.run_local(options.build, words, load, options.seconds),
+                   options.seconds + options.warm + 4)
+
+
+class Kept:
+    """Finished runs as files, named by their command and repeat, so that a command can resume."""
+
+    def __init__(self, folder: Path, fresh: bool) -> None:
+        self.folder = folder
+        self.fresh = fresh
+        folder.mkdir(parents=True, exist_ok=True)
+
+    def place(self, measure: Measure, repeat: int) -> tuple[Path, str]:
+        key = hashlib.sha256(json.dumps(measure.identity).encode()).hexdigest()
+        slug = re.sub(r"[^a-z0-9]+", "-", measure.title.lower().replace("-t ", "t"))[:80]
+        return self.folder / f"{slug}-{key[:10]}-{repeat}.json", key
+
+    def read(self, measure: Measure, repeat: int) -> Any:
+        file, key = self.place(measure, repeat)
+        try:
+            record = json.loads(file.read_text())
+            return record["result"] if record["key"] == key and not self.fresh else None
+        except (OSError, ValueError, KeyError, TypeError):
+            return None
+
+    def write(self, measure: Measure, repeat: int) -> None:
+        file, key = self.place(measure, repeat)
+        output.write_json(file, {"key": key, "command": measure.command, "repeat": repeat,
+                                 "result": measure.by_repeat[repeat]})
+
+
+class Runner:
+    """Runs measures and shows the progress. By default the first failure ends the command."""
+
+    def __init__(self, keep_going: bool = False, kept: Kept | None = None) -> None:
+        self.keep_going = keep_going
+        self.kept = kept
+        self.wanted: Callable[[Measure], bool] = lambda measure: True  # asked before each run
+        self.done: Callable[[Measure, int], None] = lambda measure, repeat: None  # told after it
+        self.failures: list[str] = []
+        self.count = 0  # of runs that were tried or found
+        self.spent_s = self.estimated_s = 0.0
+
+    def run(self, measures: Iterable[Measure], repeats: int) -> None:
+        """Runs each measure until it has been tried `repeats` times."""
+        unique = list(dict.fromkeys(measures))
+        due = [(measure, repeat) for repeat in range(1, repeats + 1) for measure in unique
+               if repeat not in measure.by_repeat and repeat not in measure.errors]
+        try:
+            for index, (measure, repeat) in enumerate(due):
+                if not self.wanted(measure):
+                    continue
+                self.count += 1
+                found = self.kept.read(measure, repeat) if self.kept else None
+                if found is not None:
+                    measure.by_repeat[repeat] = found
+                    continue
+                pace = self.spent_s / self.estimated_s if self.estimated_s else 1
+                left_s = round(pace * sum(later.estimate_s for later, _ in due[index:]))
+                status(f"[{index + 1}/{len(due)}, {left_s // 60}:{left_s % 60:02d} left] "
+                       f"{measure.title}" + f" (repeat {repeat} of {repeats})" * (repeats > 1))
+                self.once(measure, repeat)
+        except KeyboardInterrupt:
+            if self.kept:
+                raise KeyboardInterrupt(f"finished runs are kept in {self.kept.folder}: the same "
+                                        "command resumes") from None
+            raise
+
+    def once(self, measure: Measure, repeat: int) -> None:
+        begin = time.monotonic()
+        try:
+            try:
+                measure.by_repeat[repeat] = measure.act()
+            finally:
+                status("")
+                self.spent_s += time.monotonic() - begin
+                self.estimated_s += measure.estimate_s
+        except runs.RunFailed as error:
+            if not self.keep_going:
+                raise
+            measure.errors[repeat] = str(error)
+            self.failures.append(str(error))
+            cli.warn(error)
+            return
+        if self.kept:
+            self.kept.write(measure, repeat)
+        self.done(measure, repeat)
+
+    def end(self) -> int:
+        """The exit status."""
+        if self.failures:
+            cli.warn(f"{len(self.failures)} of {self.count} runs failed")
+        return 1 if self.failures else 0
+
+
+def take(measures: Iterable[Measure], repeats: int) -> None:
+    """Runs everything; the first failure raises RunFailed."""
+    Runner().run(measures, repeats)
+
+
+def status(line: str) -> None:
+    """On a terminal each line replaces the last."""
+    if sys.stderr.isatty():
+        sys.stderr.write("\r\033[K" + line[:terminal_columns() - 1])
+    elif line:
+        sys.stderr.write(line + "\n")
+    sys.stderr.flush()
+
+
+def terminal_columns() -> int:
+    try:
+        return max(40, os.get_terminal_size(sys.stderr.fileno()).columns)
+    except OSError:
+        return 100

@@ -52,7 +52,7 @@ const struct protocol neobft_protocol = {
 	    .types_end = NEOBFT_TYPES_END,
 	    .leader_type = NEOBFT_VIEW_START,
 	    .vote_type = NEOBFT_VIEW_CONFIRM,
-	    .leader = bft_primary,
+	    .leader = neobft_leader_of,
 	    .slot_votes = TYPE_BIT(NEOBFT_SYNC),
 	    .stages = {TYPE_BIT_ORDERED | TYPE_BIT(NEOBFT_SYNC) | TYPE_BIT(NEOBFT_STABLE),
 		TYPE_BIT(NEOBFT_VIEW_CONFIRM) | TYPE_BIT(NEOBFT_SYNC)},

@@ -51,12 +51,21 @@ is_stored(const struct neobft *r, uint64_t seq)
 	return e->seq == seq && e->rank == r->start.rank;
 }
 
+/* In a log that 0.2.0 stored, a spare's view had a regular sequencer. The life tells them apart. */
+static bool
+is_source(const struct neobft *r, uint16_t sender)
+{
+	uint32_t index = (uint32_t)sender - r->me.config.replicas_count;
+	return index == neobft_source(r) ||
+	       (!r->active && index == neobft_regular_of(&r->me.config, r->start.rank - 1));
+}
+
 /* Is it of the log's view, and missing there? */
 static bool
 is_wanted(const struct neobft *r, const struct message_header *h)
 {
 	if (r->start.rank == 0 || h->view != r->start.life || h->seq <= r->start.number ||
-	    h->sender != r->me.config.replicas_count + neobft_source(r))
+	    !is_source(r, h->sender))
 		return false;
 	uint64_t seq = slot_of(r, h->seq);
 	return seq > r->top && seq <= neobft_last(r) && !is_stored(r, seq);

@@ -111,11 +111,57 @@ struct begun_head {
 };
 static_assert(sizeof(struct begun_head) == 104, "no padding");
 
-/* Who numbers the requests of a view: all leaders meet all sequencers. */
+static inline uint64_t
+neobft_gcd(uint64_t a, uint64_t b)
+{
+	while (b != 0) {
+		uint64_t rest = a % b;
+		a = b;
+		b = rest;
+	}
+	return a;
+}
+
+/*
+ * Clients of 0.2.0 and the logs that it stored know this one order of the sequencers, in
+ * rounds of n views. If their number is a multiple of n + 1, it leaves out each (n + 1)-th: a
+ * spare.
+ */
+static inline uint32_t
+neobft_regular_of(const struct protocol_config *config, uint64_t view)
+{
+	check(config->sequencers_count > 0);
+	return (uint32_t)((view / config->replicas_count + view) % config->sequencers_count);
+}
+
+/* Who numbers the requests of a view. A spare takes one view of a round, each time another. */
 static inline uint32_t
 neobft_sequencer_of(const struct protocol_config *config, uint64_t view)
 {
-	return (uint32_t)((view / config->replicas_count + view) % config->sequencers_count);
+	uint32_t n = config->replicas_count;
+	uint32_t regular = neobft_regular_of(config, view);
+	if (config->sequencers_count <= n || config->sequencers_count % (n + 1) != 0)
+		return regular;
+	uint32_t spares = config->sequencers_count / (n + 1);
+	bool taken = view / n / spares % (n + 1) == view % n + 1;
+	return taken ? regular - regular % (n + 1) + n : regular;
+}
+
+/*
+ * Each sequencer must meet more than f leaders. If these simply take turns, it meets one in
+ * gcd(n + 1, sequencers). Where that is too few, a leader is skipped whenever the regular order of
+ * the sequencers repeats.
+ */
+static inline uint16_t
+neobft_leader_of(const struct protocol_config *config, uint16_t instance, uint64_t view)
+{
+	uint32_t n = config->replicas_count;
+	uint64_t divisor = neobft_gcd(n + 1, config->sequencers_count);
+	uint64_t period = n * (config->sequencers_count / divisor);
+	check(period > 0);
+	if (n < divisor * (config->faults + 1u))
+		view += view / period;
+	return bft_primary(config, instance, view);
 }
 
 /* Names one run of a replica or sequencer, given its first event. Never 0. */

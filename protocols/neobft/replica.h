@@ -155,8 +155,9 @@ struct neobft {
 	uint64_t change_ns; /* when the change began */
 	struct backoff backoff;
 	struct disk_lag lag;
-	uint64_t eased_ns;   /* when the view began, or the timeout was halved last */
-	uint64_t trusted_ns; /* when a checkpoint became stable, or none was called for */
+	uint64_t eased_ns;	  /* when the view began, or the timeout was halved last */
+	uint64_t trusted_ns;	  /* when a checkpoint became stable, or none was called for */
+	uint32_t spare_doublings; /* views of spares since the last one of a regular sequencer */
 	bool stand_due;
 
 	/* Checkpoints. */
@@ -207,7 +208,7 @@ struct neobft {
 static inline uint64_t
 neobft_leader(const struct neobft *r)
 {
-	return bft_primary(&r->me.config, 0, r->me.view);
+	return neobft_leader_of(&r->me.config, 0, r->me.view);
 }
 
 static inline struct peer *
@@ -235,6 +236,13 @@ static inline uint32_t
 neobft_source(const struct neobft *r)
 {
 	return neobft_sequencer_of(&r->me.config, r->start.rank - 1);
+}
+
+static inline bool
+neobft_is_spare(const struct neobft *r, uint32_t index)
+{
+	uint32_t n = r->me.config.replicas_count;
+	return r->me.config.sequencers_count % (n + 1) == 0 && index % (n + 1) == n;
 }
 
 static inline uint64_t

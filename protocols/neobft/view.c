@@ -45,6 +45,10 @@ neobft_view_leave(struct neobft *r, uint64_t view, struct outbox *out)
 	uint64_t reached = r->delivered < r->top ? r->delivered : r->top;
 	if (r->active && RULE(NEOBFT_BOUND_FORGOTTEN))
 		r->bound = reached > r->bound ? reached : r->bound;
+	if (r->active && !neobft_is_spare(r, neobft_source(r)))
+		r->spare_doublings = 0;
+	else if (r->active && r->spare_doublings < BACKOFF_DOUBLINGS_MAX)
+		r->spare_doublings++;
 	r->active = false;
 	r->starting = false;
 	r->offered.present = false;
@@ -404,6 +408,24 @@ is_expired(struct neobft *r)
 }
 
 /*
+ * Clients of 0.2.0 never ask a spare, so it serves only until a regular sequencer is heard. That
+ * one may be unable to serve, so each attempt to return to it doubles the wait for the next.
+ */
+static bool
+is_spare_relieved(const struct neobft *r)
+{
+	uint64_t wait_ns = r->me.config.view_timeout_ns << r->spare_doublings;
+	if (!r->active || !neobft_is_spare(r, neobft_source(r)) ||
+	    r->me.now_ns - r->change_ns <= wait_ns)
+		return false;
+	for (uint32_t i = 0; i < r->me.config.sequencers_count; i++) {
+		if (!neobft_is_spare(r, i) && neobft_source_is_alive(r, &r->sources[i]))
+			return true;
+	}
+	return false;
+}
+
+/*
  * Replicas do not see whether their replies make answers. One that wishes for another view may have
  * left this one, or be cut off from its sequencer, and may be needed for the quorum. It may also
  * lie. So its WISH does not end the view, but calls for a stable checkpoint of what was executed.
@@ -430,7 +452,7 @@ neobft_view_tick(struct neobft *r, struct outbox *out)
 	if (!r->active || !is_outrun(r))
 		r->kept_ns = r->me.now_ns;
 	uint64_t challenge_ns = CHALLENGE_TIMEOUTS * r->me.config.view_timeout_ns + patience_ns(r);
-	if (is_expired(r) || r->me.now_ns - r->trusted_ns > challenge_ns)
+	if (is_expired(r) || is_spare_relieved(r) || r->me.now_ns - r->trusted_ns > challenge_ns)
 		neobft_view_wish(r, r->me.view + 1, out);
 	if (neobft_self(r)->wish > r->me.view || !r->active)
 		wish_say(r, out);

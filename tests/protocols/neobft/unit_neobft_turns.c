@@ -9,27 +9,35 @@
 #define RIG_RESULT_SIZE_MAX 64
 #include "tests/protocols/bft/bft_client_rig.h"
 
-enum { RETRIES = 600 };
+enum { REPLICAS_MOST = 56, RETRIES = 600 };
 
+/* More than f leaders for each sequencer; and only spares take views from the order of 0.2.0. */
 static void
-leaders_expect(uint16_t n, uint16_t count)
+turns_expect(uint16_t n, uint16_t count)
 {
 	struct protocol_config config = config_of(n, (uint16_t)((n - 1) / 3));
 	uint64_t leaders[LIMIT_SEQUENCERS] = {0};
+	uint64_t asked = 0;
+	uint64_t strangers = 0;
 	config.sequencers_count = count;
-	for (uint64_t view = 0; view < (uint64_t)n * count; view++)
-		leaders[neobft_sequencer_of(&config, view)] |= 1ull << view % n;
+	for (uint64_t view = 0; view < (n + 1ull) * n * count; view++) {
+		uint32_t sequencer = neobft_sequencer_of(&config, view);
+		uint64_t former = (view / n + view) % count;
+		leaders[sequencer] |= 1ull << neobft_leader_of(&config, 0, view);
+		asked |= 1ull << former;
+		strangers |= (uint64_t)(sequencer != former) << sequencer;
+	}
+	CU_ASSERT_EQUAL(asked & strangers, 0);
 	for (uint16_t i = 0; i < count; i++)
-		CU_ASSERT_EQUAL(quorum_count(leaders[i]), n);
+		CU_ASSERT(quorum_count(leaders[i]) > config.faults);
 }
 
-/* For numbers of sequencers that have no common divisor with n + 1. */
 static void
-sequencers_meet_every_leader(void)
+sequencers_meet_a_correct_leader(void)
 {
-	for (uint16_t count = 1; count <= 4; count++) {
-		leaders_expect(4, count);
-		leaders_expect(7, (uint16_t)(2 * count - 1));
+	for (uint16_t n = 1; n <= (uint16_t)REPLICAS_MOST; n++) {
+		for (uint16_t count = 1; count <= (uint16_t)LIMIT_SEQUENCERS; count++)
+			turns_expect(n, count);
 	}
 }
 
@@ -72,7 +80,7 @@ retries_reach_each_sequencer_in_time(void)
 }
 
 static const struct unit_story stories[] = {
-    {"sequencers meet every leader", sequencers_meet_every_leader},
+    {"sequencers meet a correct leader", sequencers_meet_a_correct_leader},
     {"retries reach each sequencer in time", retries_reach_each_sequencer_in_time},
 };
 

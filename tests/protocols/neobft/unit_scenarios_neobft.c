@@ -2,6 +2,8 @@
 /* NeoBFT by itself: the scenarios of neobft_scripts.h and neobft_liar_scripts.h. */
 #include "tests/protocols/neobft/neobft_liar_scripts.h"
 
+enum { CLIENT_NODES = 2, SPARE = 4 };
+
 TELL(drop_one)
 TELL(drop_all)
 TELL(reordered)
@@ -31,6 +33,61 @@ left_is_left(void)
 	scenario_tell(&left);
 }
 
+/* All sequencers but the last are down from 200 ms on, for `outage_ns`. */
+static struct scenario
+outage_of(uint16_t faults, uint32_t sequencers, uint64_t down, uint64_t outage_ns)
+{
+	uint64_t others = ((1ull << (sequencers - 1)) - 1) << (3 * faults + 1 + CLIENT_NODES);
+	return (struct scenario){
+	    .id = "last sequencer",
+	    .story = "one sequencer must do, whichever it is and whichever f replicas are down",
+	    .mode = "neobft",
+	    .faults = faults,
+	    .sequencers = sequencers,
+	    .lost = down,
+	    .horizon_ns = 3000 * MS,
+	    .answered_ns = 20000 * MS,
+	    .rules = {{.act = SCENARIO_FAULT,
+		.at_ns = 200 * MS,
+		.lasting = true,
+		.fault = {.kind = FAULT_CRASH, .from = others | down, .end_ns = outage_ns}}},
+	    .expect = view_moved,
+	};
+}
+
+static void
+last_of_five_sequencers(void)
+{
+	const struct scenario s = outage_of(1, 5, R(1), FAULT_NEVER / 2);
+	scenario_tell(&s);
+}
+
+static void
+last_of_four_sequencers(void)
+{
+	const struct scenario s = outage_of(2, 4, R(3), FAULT_NEVER / 2);
+	scenario_tell(&s);
+}
+
+static const char *
+spare_was_relieved(struct sim *sim)
+{
+	const struct protocol_config config = {.replicas_count = 4, .sequencers_count = 5};
+	uint64_t view = scenario_figure(sim, 0, "view");
+	if (scenario_figure(sim, 0, "new_views") < 2)
+		return "the spare did not serve";
+	return neobft_sequencer_of(&config, view) != SPARE ? NULL : "the spare still serves";
+}
+
+/* Clients of 0.2.0 never ask the fifth sequencer of four replicas. */
+static void
+spare_gives_way(void)
+{
+	struct scenario s = outage_of(1, 5, 0, 1500 * MS);
+	s.expect = spare_was_relieved;
+	scenario_tell(&s);
+}
+
 static const struct unit_story stories[] = {
     STORY(drop_one),
     STORY(drop_all),
@@ -54,6 +111,9 @@ static const struct unit_story stories[] = {
     STORY(former_stand),
     STORY(uncovered),
     STORY(left_is_left),
+    STORY(last_of_five_sequencers),
+    STORY(last_of_four_sequencers),
+    STORY(spare_gives_way),
 };
 
 UNIT_MAIN("scenarios_neobft", stories)

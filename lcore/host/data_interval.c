@@ -4,10 +4,13 @@
 
 #include <string.h>
 
+#include "config/limits.h"
 #include "engine/api/batch.h"
 #include "engine/disk/journal_scan.h"
+#include "engine/disk/snapshot_read.h"
 #include "lcore/host/disk.h"
-#include "protocols/neobft/neobft.h"
+#include "protocols/common/numbers.h"
+#include "protocols/neobft/rehearsal.h"
 
 /* How release 0.2.0 sized a journal, and how far its logs reached. */
 enum {
@@ -15,16 +18,7 @@ enum {
 	OLD_VOTES_SIZE = 6 * DISK_UNIT,
 	OLD_SEGMENTS = 8,
 	OLD_LOG_INTERVALS = 4,
-	MARKS_CONCLUSIVE = 3,	   /* fewer may be the ends of state transfers */
-	ENTRIES_INTERVALS_MAX = 3, /* half of what NeoBFT's log holds */
-};
-
-/* NeoBFT's views begin with stable checkpoints at any slot. The other checkpoints are periodic. */
-struct periodic {
-	uint64_t divisor; /* the greatest common one, without `latest` */
-	uint64_t latest;  /* 0: it was a beginning, which may be recorded behind it */
-	uint64_t begun;	  /* the latest beginning */
-	uint64_t entries; /* of the log, on record */
+	MARKS_CONCLUSIVE = 3, /* fewer may be the ends of state transfers */
 };
 
 /* In batches per instance. */
@@ -38,36 +32,7 @@ struct evidence {
 	uint64_t divisor;  /* the greatest common one of all */
 	uint64_t batches;  /* on record, as far as they can be told by their time */
 	uint64_t batch_us; /* the latest such time */
-	struct periodic periodic;
 };
-
-static uint64_t
-divisor_common(uint64_t a, uint64_t b)
-{
-	while (b != 0) {
-		uint64_t rest = a % b;
-		a = b;
-		b = rest;
-	}
-	return a;
-}
-
-static void
-periodic_note(struct periodic *p, const struct journal_record *record)
-{
-	struct message_header h = {0};
-	if (record->kind <= JOURNAL_KEPT && record->size >= sizeof(h))
-		memcpy(&h, record->bytes, sizeof(h));
-	p->entries += h.type == MESSAGE_ORDERED;
-	if (h.type == NEOBFT_VIEW_BEGUN)
-		p->begun = h.seq;
-	if (record->kind == JOURNAL_STABLE && record->size == sizeof(p->latest)) {
-		p->divisor = divisor_common(p->divisor, p->latest);
-		memcpy(&p->latest, record->bytes, sizeof(p->latest));
-	}
-	if (p->latest == p->begun)
-		p->latest = 0;
-}
 
 static bool
 record_note(void *context, const struct journal_record *record)
@@ -75,7 +40,6 @@ record_note(void *context, const struct journal_record *record)
 	enum { HEAD = sizeof(struct message_header) };
 	struct evidence *e = context;
 	uint64_t position = 0;
-	periodic_note(&e->periodic, record);
 	if (record->kind <= JOURNAL_KEPT && record->size > HEAD) {
 		const struct batch_time *time =
 		    batch_time(record->bytes + HEAD, record->size - HEAD);
@@ -92,34 +56,36 @@ record_note(void *context, const struct journal_record *record)
 			e->first = position;
 		e->step = position - e->last;
 		e->last = position;
-		e->divisor = divisor_common(e->divisor, position);
+		e->divisor = neobft_gcd(e->divisor, position);
 	}
 	return true;
 }
 
-/* What cannot be read is no evidence: opening the replica reports it. */
-static void
-evidence_gather(struct evidence *e, const char *path)
+/* Returns the size of the segments, or 0 if they cannot be read: opening the replica reports that.
+ */
+static uint64_t
+records_read(const char *path, const char *name, journal_reader *reader, void *context)
 {
 	char error[JOURNAL_ERROR_SIZE];
 	struct journal_scan scan;
 	struct disk *disk = disk_open_read(path, error);
 	if (disk == NULL)
-		return;
-	const struct journal_options options = {.disk = disk, .name = "journal"};
-	if (journal_scan_open(&scan, &options, error) &&
-	    journal_scan_read(&scan, record_note, e, error))
-		e->segment_size = scan.segment_size;
+		return 0;
+	const struct journal_options options = {.disk = disk, .name = name};
+	bool read = journal_scan_open(&scan, &options, error) &&
+		    journal_scan_read(&scan, reader, context, error);
+	uint64_t segment_size = read ? scan.segment_size : 0;
 	journal_scan_close(&scan);
 	disk_close(disk);
+	return segment_size;
 }
 
 /* The largest interval that these files were large enough for. */
 static uint64_t
-interval_max(const struct evidence *e, const struct protocol_config *p)
+interval_max(uint64_t segment_size, const struct protocol_config *p)
 {
 	uint64_t batch = (uint64_t)p->batch_size_max + OLD_VOTES_SIZE;
-	return OLD_SEGMENTS * e->segment_size / (OLD_INTERVALS * batch * p->instances_count);
+	return OLD_SEGMENTS * segment_size / (OLD_INTERVALS * batch * p->instances_count);
 }
 
 /*
@@ -137,13 +103,90 @@ steps_explained(const struct evidence *e, uint64_t interval, uint64_t most)
 	return e->batches < e->divisor * e->instances_count || most / interval == 1;
 }
 
-/* Replay frees the log only at multiples of the interval, and drops what finds no room there. */
+/* ---- NeoBFT, whose views and PROBEs put checkpoints at any slot ---------------------------- */
+
+/* Of all replicas in the directory, under one interval. */
+struct outcome {
+	bool loses;
+	bool skipped; /* a replica passed a multiple of the interval without a checkpoint */
+	bool stepped; /* the last two periodic checkpoints of a replica are one interval apart */
+	uint64_t
+	    divisor; /* the greatest common one of all periodic checkpoints; 0: there are none */
+	uint64_t segment_size;
+};
+
 static bool
-periodic_fits(const struct periodic *p, uint64_t interval, uint64_t most)
+record_rehearse(void *context, const struct journal_record *record)
 {
-	uint64_t divisor = divisor_common(p->divisor, p->latest);
-	return divisor == interval || (divisor % interval == 0 && interval <= most &&
-					  p->entries <= ENTRIES_INTERVALS_MAX * interval);
+	if (record->kind <= JOURNAL_KEPT)
+		neobft_rehearsal_add(context, record->bytes, record->size);
+	return true;
+}
+
+static struct outcome
+outcome_of(const struct data *d, const struct protocol_config *p, uint64_t interval)
+{
+	static struct neobft_rehearsal rehearsal;
+	const struct neobft_periodic *periodic = &rehearsal.periodic;
+	struct protocol_config config = *p;
+	struct outcome o = {0};
+	config.checkpoint_interval = (uint32_t)interval;
+	config.durable = true;
+	for (uint32_t i = 0; i < p->replicas_count; i++) {
+		char path[DATA_PATH_SIZE];
+		struct snapshot_last last = {0};
+		(void)snprintf(path, sizeof(path), "%s/replica-%u", d->folder, i);
+		(void)records_read(path, "snapshot", snapshot_last_find, &last);
+		neobft_rehearsal_init(&rehearsal, &config, last.end.seq);
+		uint64_t segment_size = records_read(path, "journal", record_rehearse, &rehearsal);
+		o.segment_size = max_u64(o.segment_size, segment_size);
+		o.loses |= neobft_rehearsal_loses(&rehearsal);
+		o.skipped |= rehearsal.skipped;
+		o.stepped |= periodic->step == interval && periodic->last % interval == 0;
+		o.divisor = neobft_gcd(o.divisor, periodic->divisor);
+	}
+	return o;
+}
+
+/*
+ * Another interval that the checkpoints and the size of the files speak for, or 0. An overflow of
+ * the undo log skipped checkpoints, so their divisor counts against its factors only up to `most`.
+ */
+static uint64_t
+interval_likelier(const struct outcome *o, uint64_t interval, uint64_t most)
+{
+	if (o->stepped)
+		return 0;
+	if (o->divisor % interval == 0 && interval <= most)
+		return o->skipped && o->divisor > interval && o->divisor <= most ? o->divisor : 0;
+	uint64_t other = o->divisor != 0 && o->divisor < most ? o->divisor : most;
+	while (other > 0 && o->divisor % other != 0)
+		other--;
+	return other;
+}
+
+/* An interval that loses nothing is refused only in favour of another one that loses nothing. */
+static bool
+neobft_fits(const struct data *d, const struct protocol_config *p, char *error)
+{
+	uint64_t interval = p->checkpoint_interval;
+	struct outcome o = outcome_of(d, p, interval);
+	if (o.loses)
+		return data_fail(error,
+		    "--data %.100s: --checkpoint-interval %lu would lose requests of its journal: "
+		    "give the same as before",
+		    d->folder, interval);
+	if (o.segment_size == 0)
+		return true;
+	uint64_t most = LIMIT_CHECKPOINT_INTERVAL;
+	if (d->manifest.format == 1)
+		most = min_u64(most, interval_max(o.segment_size, p));
+	uint64_t other = interval_likelier(&o, interval, most);
+	return other == 0 || outcome_of(d, p, other).loses ||
+	       data_fail(error,
+		   "--data %.100s: it was not made for --checkpoint-interval %lu: give the same as "
+		   "before, which seems to be %lu",
+		   d->folder, interval, other);
 }
 
 bool
@@ -153,11 +196,13 @@ data_interval_fits(
 	const struct protocol_config *p = &plan->protocol;
 	uint64_t interval = p->checkpoint_interval;
 	struct evidence best = {0};
+	if (options->mode->sequencer_keyed)
+		return neobft_fits(d, p, error);
 	for (uint32_t i = 0; i < p->replicas_count; i++) {
 		char path[DATA_PATH_SIZE];
 		struct evidence e = {.instances_count = p->instances_count};
 		(void)snprintf(path, sizeof(path), "%s/replica-%u", d->folder, i);
-		evidence_gather(&e, path);
+		e.segment_size = records_read(path, "journal", record_note, &e);
 		if (e.divisor == interval || (e.step == interval && e.last % interval == 0))
 			return true;
 		if (e.segment_size != 0 && e.marks >= best.marks)
@@ -168,17 +213,8 @@ data_interval_fits(
 	/* Under a recovered manifest the files may be of any release, so their size tells nothing.
 	 */
 	bool sized = d->manifest.format == 1;
-	uint64_t most = sized ? interval_max(&best, p) : interval;
+	uint64_t most = sized ? interval_max(best.segment_size, p) : interval;
 	uint64_t least = best.batches / p->instances_count / OLD_LOG_INTERVALS;
-	if (options->mode->sequencer_keyed && best.marks > 0) {
-		if (periodic_fits(&best.periodic, interval, most))
-			return true;
-		if (!steps_explained(&best, interval, most))
-			return data_fail(error,
-			    "--data %.100s: its checkpoints do not fit --checkpoint-interval %lu: "
-			    "give the same as before",
-			    d->folder, interval);
-	}
 	if (best.marks > 0 && !steps_explained(&best, interval, most))
 		return data_fail(error,
 		    "--data %.100s: its checkpoints are %lu batches apart, not %lu: give the same "

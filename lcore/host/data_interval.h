@@ -2,7 +2,8 @@
 /*
  * A manifest of format 1 and a recovered one lack the checkpoint interval, and a wrong one stalls
  * the cluster. Before a start records it for good, it is checked against the positions of the
- * journals' stable checkpoints and the size of their files. Start only; changes nothing.
+ * journals' stable checkpoints and the size of their files. In NeoBFT a wrong one can
+ * lose requests, so the replay is rehearsed. Start only; changes nothing.
  */
 #ifndef OSKR_LCORE_DATA_INTERVAL_H
 #define OSKR_LCORE_DATA_INTERVAL_H

@@ -24,23 +24,6 @@
  */
 #include "protocols/neobft/replica.h"
 
-enum { VOTES_FIRST = NEOBFT_VOTES_KEPT / 2 };
-
-struct memory {
-	uint64_t active;
-	uint64_t silent;
-	uint64_t bound;
-	uint64_t voted;
-	uint64_t wish;
-	struct start made;
-	struct vote votes[VOTES_FIRST];
-	struct vote settled;
-	struct vote installed;
-	struct vote proven;
-	struct vote others[VOTES_FIRST]; /* of the votes; older journals lack them */
-};
-static_assert(sizeof(struct memory) == 104 + (NEOBFT_VOTES_KEPT + 3) * 48, "no padding");
-
 /* ---- writing ------------------------------------------------------------------------------ */
 
 void
@@ -80,7 +63,7 @@ stand_keep(const struct neobft *r, bool lazily, struct outbox *out)
 	    .proven = r->proven,
 	};
 	memcpy(stand.votes, self->votes, sizeof(stand.votes));
-	memcpy(stand.others, self->votes + VOTES_FIRST, sizeof(stand.others));
+	memcpy(stand.others, self->votes + NEOBFT_VOTES_FIRST, sizeof(stand.others));
 	struct kept kept = {(const uint8_t *)&stand, sizeof(stand), lazily};
 	if (r->active || RULE(NEOBFT_LEAVES_UNKEPT))
 		member_keep(&r->me, &word, &kept, out);
@@ -296,7 +279,7 @@ on_stand(struct neobft *r, const struct message *m, struct outbox *out)
 	r->made = stand.made;
 	r->installed = stand.installed;
 	memcpy(neobft_self(r)->votes, stand.votes, sizeof(stand.votes));
-	memcpy(neobft_self(r)->votes + VOTES_FIRST, stand.others, sizeof(stand.others));
+	memcpy(neobft_self(r)->votes + NEOBFT_VOTES_FIRST, stand.others, sizeof(stand.others));
 	const struct vote *known[] = {&stand.proven, &stand.settled, &stand.installed};
 	for (uint32_t i = 0; i < 3; i++)
 		state_know(r, known[i]->rank, known[i]->seq, known[i]->state32);

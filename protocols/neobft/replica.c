@@ -16,8 +16,8 @@ slots_spare(const struct protocol_config *config)
 }
 
 /* See neobft_last(). */
-static uint64_t
-slots_count(const struct protocol_config *config)
+uint64_t
+neobft_slots_count(const struct protocol_config *config)
 {
 	return 4ull * config->checkpoint_interval + 1 + (config->durable ? slots_spare(config) : 0);
 }
@@ -26,10 +26,10 @@ static size_t
 layout(struct neobft *r, const struct protocol_config *config)
 {
 	struct arena a = arena_begin(r, sizeof(*r));
-	ARENA_ARRAY(&a, r->entries, slots_count(config));
+	ARENA_ARRAY(&a, r->entries, neobft_slots_count(config));
 	ARENA_ARRAY(&a, r->whole, config->slots_count);
 	ARENA_ARRAY(&a, r->retries, config->slots_count);
-	ARENA_BYTES(&a, r->messages, slots_count(config) * neobft_log_message_size(config));
+	ARENA_BYTES(&a, r->messages, neobft_slots_count(config) * neobft_log_message_size(config));
 	ARENA_BYTES(&a, r->bundles, (size_t)NEOBFT_BUNDLES_MAX * NEOBFT_BUNDLE_SIZE);
 	return a.size;
 }
@@ -48,7 +48,7 @@ init(void *self, const struct protocol_config *config)
 	check(config->sequencers_count <= NEOBFT_SOURCES_MAX);
 	member_init(&r->me, config);
 	r->interval = config->checkpoint_interval;
-	r->slots_count = slots_count(config);
+	r->slots_count = neobft_slots_count(config);
 	r->tick_ns = config->view_timeout_ns / NEOBFT_TICKS_PER_TIMEOUT + 1;
 	r->silent = config->restarted && RULE(NEOBFT_AMNESIA);
 	r->message_size = neobft_log_message_size(config);

@@ -51,6 +51,24 @@ struct vote {
 	uint8_t state32[32];
 };
 
+enum { NEOBFT_VOTES_FIRST = NEOBFT_VOTES_KEPT / 2 };
+
+/* The body of a STATUS in the journal: see remember.c. */
+struct memory {
+	uint64_t active;
+	uint64_t silent;
+	uint64_t bound;
+	uint64_t voted;
+	uint64_t wish;
+	struct start made;
+	struct vote votes[NEOBFT_VOTES_FIRST];
+	struct vote settled;
+	struct vote installed;
+	struct vote proven;
+	struct vote others[NEOBFT_VOTES_FIRST]; /* of the votes; older journals lack them */
+};
+static_assert(sizeof(struct memory) == 104 + (NEOBFT_VOTES_KEPT + 3) * 48, "no padding");
+
 struct stand {
 	uint64_t view;
 	bool present;
@@ -278,6 +296,11 @@ neobft_awaits_state(const struct neobft *r)
 {
 	return r->next.head.start.rank > r->start.rank;
 }
+
+/* ---- replica.c ------------------------------------------------------------------ */
+
+/* Of the log. */
+uint64_t neobft_slots_count(const struct protocol_config *config);
 
 /* ---- source.c ------------------------------------------------------------------- */
 

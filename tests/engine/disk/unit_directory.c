@@ -19,6 +19,7 @@
 #include "lcore/host/data_interval.h"
 #include "lcore/host/disk.h"
 #include "protocols/neobft/neobft.h"
+#include "protocols/neobft/replica.h"
 #include "protocols/registry.h"
 #include "tests/support/toy_digest.h"
 #include "tests/support/unit.h"
@@ -317,7 +318,7 @@ an_upgrade_can_crash_anywhere(void)
 
 /* A journal of 0.2.0 with room for an interval of 4, and the stable checkpoints in `mask`. */
 static bool
-interval_accepted_in(const struct options_mode *mode, uint64_t mask, uint32_t interval)
+interval_accepted(uint64_t mask, uint32_t interval)
 {
 	const struct plan plan = {
 	    .protocol = {
@@ -325,7 +326,6 @@ interval_accepted_in(const struct options_mode *mode, uint64_t mask, uint32_t in
 	const struct journal_shape shape = {
 	    .segment_size = 1 << 16, .segments_count = 8, .slow = true};
 	_Alignas(8) uint8_t batch[sizeof(struct message_header) + BATCH_TIME_SIZE] = {0};
-	batch[offsetof(struct message_header, type)] = MESSAGE_ORDERED;
 	check(mkdir(folder, 0700) == 0 && mkdir(path_of("replica-0"), 0700) == 0);
 	struct disk *disk = disk_open(path_of("replica-0"), error);
 	const struct journal_options options = {
@@ -336,10 +336,6 @@ interval_accepted_in(const struct options_mode *mode, uint64_t mask, uint32_t in
 		const struct journal_part parts[] = {{batch, sizeof(batch)}, {&seq, sizeof(seq)}};
 		batch_time_write(batch + sizeof(struct message_header), seq);
 		check(journal_append(j, JOURNAL_KEPT, &parts[0], 1) != 0);
-		const struct message_header begun = {.type = NEOBFT_VIEW_BEGUN, .seq = seq};
-		if (mask >> seq & seq & 1) /* views begin at odd slots */
-			check(journal_append(j, JOURNAL_KEPT,
-				  &(struct journal_part){&begun, sizeof(begun)}, 1) != 0);
 		if (mask >> seq & 1)
 			check(journal_append(j, JOURNAL_STABLE, &parts[1], 1) != 0);
 	}
@@ -347,16 +343,10 @@ interval_accepted_in(const struct options_mode *mode, uint64_t mask, uint32_t in
 	journal_close(j);
 	disk_close(disk);
 	bool fits = data_interval_fits(&(struct data){.folder = folder, .manifest.format = 1},
-	    &(struct options){.mode = mode}, &plan, error);
+	    &(struct options){.mode = &(struct options_mode){0}}, &plan, error);
 	tree_remove(folder);
 	unsynced_count = 0;
 	return fits;
-}
-
-static bool
-interval_accepted(uint64_t mask, uint32_t interval)
-{
-	return interval_accepted_in(&(struct options_mode){0}, mask, interval);
 }
 
 static void
@@ -367,13 +357,94 @@ skipped_checkpoints_do_not_hide_the_interval(void)
 	CU_ASSERT_FALSE(interval_accepted(1 << 8 | 1 << 16 | 1 << 24, 4));
 	CU_ASSERT_FALSE(interval_accepted(1 << 8, 3));
 	CU_ASSERT_FALSE(interval_accepted(1 << 4, 2));
-	/* NeoBFT's views begin with checkpoints at any slot. */
-	const struct options_mode neobft = {.sequencer_keyed = true};
-	const uint64_t marks = 1 << 1 | 1 << 4 | 1 << 7 | 1 << 12 | 1 << 16 | 1 << 21;
-	for (uint32_t interval = 2; interval <= 16; interval++)
-		CU_ASSERT_EQUAL(interval_accepted_in(&neobft, marks, interval), interval == 4);
-	/* The log would not hold the requests behind this one. */
-	CU_ASSERT_FALSE(interval_accepted_in(&neobft, 1 << 1, 4));
+}
+
+static void
+message_append(struct journal *j, struct message_header h, const void *body, uint32_t size)
+{
+	const struct journal_part parts[] = {{&h, sizeof(h)}, {body, size}};
+	check(journal_append(j, JOURNAL_KEPT, parts, 2) != 0);
+}
+
+/*
+ * One character per slot: `.` a request, `c` a request with a stable checkpoint, `p` a PROBE and
+ * `b` a view's beginning, which have one too.
+ */
+static void
+neobft_log_append(struct journal *j, const char *log)
+{
+	struct memory stand = {0};
+	struct begun_head begun = {0};
+	for (uint64_t seq = 1; *log != 0; seq++, log++) {
+		const struct message_header ordered = {.size = sizeof(ordered) + (*log != 'p')};
+		if (*log == 'b')
+			begun.start = (struct start){.rank = begun.start.rank + 1, .seq = seq};
+		struct message_header h = {.view = begun.start.rank - 1, .seq = seq};
+		h.type = *log == 'b' ? NEOBFT_VIEW_BEGUN : MESSAGE_ORDERED;
+		if (*log == 'b')
+			message_append(j, h, &begun, sizeof(begun));
+		else
+			message_append(j, h, &ordered, sizeof(ordered));
+		if (*log == '.')
+			continue;
+		stand.others[0] = stand.settled;
+		stand.settled = (struct vote){.rank = begun.start.rank, .seq = seq};
+		stand.votes[0] = stand.proven = stand.settled;
+		h.type = NEOBFT_STATUS;
+		message_append(j, h, &stand, sizeof(stand));
+	}
+}
+
+/* The mask of the intervals up to 31 that open such a journal, whose files have room for 17. */
+static uint32_t
+neobft_intervals_accepted(const char *log)
+{
+	struct plan plan = {.protocol = {.replicas_count = 1, .instances_count = 1}};
+	const struct options start = {.mode = &(struct options_mode){.sequencer_keyed = true}};
+	const struct journal_shape shape = {
+	    .segment_size = 1 << 18, .segments_count = 8, .slow = true};
+	check(mkdir(folder, 0700) == 0 && mkdir(path_of("replica-0"), 0700) == 0);
+	struct disk *disk = disk_open(path_of("replica-0"), error);
+	const struct journal_options options = {
+	    .disk = disk, .name = "journal", .owner = {.id = 1}, .blocks_count = 2};
+	check(disk != NULL && journal_create(&options, &shape, error));
+	struct journal *j = journal_open(&options, error);
+	neobft_log_append(j, log);
+	records_append(j, disk, 0);
+	journal_close(j);
+	disk_close(disk);
+	uint32_t accepted = 0;
+	for (uint32_t interval = 1; interval < 32; interval++) {
+		const struct data d = {.folder = folder, .manifest.format = 1};
+		plan.protocol.checkpoint_interval = interval;
+		accepted |= (uint32_t)data_interval_fits(&d, &start, &plan, error) << interval;
+	}
+	tree_remove(folder);
+	unsynced_count = 0;
+	return accepted;
+}
+
+static void
+neobft_opens_with_its_interval_alone(void)
+{
+	/* PROBEs and beginnings at any slot, also where they look like steps of 2. */
+	CU_ASSERT_EQUAL(neobft_intervals_accepted("b......c..p....c..b..."), 1 << 8);
+	CU_ASSERT_EQUAL(neobft_intervals_accepted("b..............c.b.p.."), 1 << 16);
+	/* Beginnings took every other multiple of 4. Nothing tells that from an interval of 8. */
+	CU_ASSERT_EQUAL(neobft_intervals_accepted("b..b...c...b...c...b.."), 1 << 4 | 1 << 8);
+	/* Without a periodic checkpoint, any interval will do that the log and the files allow. */
+	CU_ASSERT_EQUAL(neobft_intervals_accepted("b..............."), (1 << 18) - (1 << 3));
+}
+
+/* 0.2.0 allowed another interval at each start. */
+static void
+neobft_refuses_an_interval_that_loses_requests(void)
+{
+	/* From 2 to 24, with no checkpoint of that yet. A log of 2 has room up to slot 17. */
+	CU_ASSERT_TRUE(neobft_intervals_accepted("bc.cb............") >> 2 & 1);
+	uint32_t accepted = neobft_intervals_accepted("bc.cb.............");
+	CU_ASSERT_FALSE(accepted >> 2 & 1);
+	CU_ASSERT_TRUE(accepted >> 24 & 1);
 }
 
 static void
@@ -468,6 +539,9 @@ static const struct unit_story stories[] = {
     {"a first start can crash anywhere", a_first_start_can_crash_anywhere},
     {"an upgrade can crash anywhere", an_upgrade_can_crash_anywhere},
     {"skipped checkpoints do not hide the interval", skipped_checkpoints_do_not_hide_the_interval},
+    {"NeoBFT opens with its interval alone", neobft_opens_with_its_interval_alone},
+    {"NeoBFT refuses an interval that loses requests",
+	neobft_refuses_an_interval_that_loses_requests},
     {"only threads write records", only_threads_write_records},
     {"a manifest is whole and of this release", a_manifest_is_whole_and_of_this_release},
     {"Byzantine batches only grow", byzantine_batches_only_grow},

@@ -8,6 +8,7 @@ enum {
 	EXPIRY_PAUSES = 8,   /* of patience_ns each, added to the default expiry */
 	TRIES_SHIFT_MAX = 4, /* back-off doubles no further: 16 times nack_ns */
 	ROUND_NACKS_MAX = 4, /* one NACK names few of the gaps of a large message */
+	EXPIRY_TRIPS = 8,    /* round trips that are added to the expiry */
 	ENDED_REPLICA_IDS = 64,
 	ENDED_CLIENT_BUCKETS = 1024,
 	ENDED_CLIENT_IDS = 8,
@@ -17,6 +18,8 @@ enum {
 #define STALE_NS_DEFAULT  4000000ull
 #define EXPIRY_NS_DEFAULT 1000000000ull
 #define LOSSY_NS	  5000000000ull /* how long a gap counts as a sign of loss */
+#define TRIP_NS_MIN	  16000000ull	/* the back-off covers a shorter measured round trip */
+#define TRIP_NS_MAX	  1000000000ull
 #define TIME_MAX_NS	  UINT64_MAX
 
 static_assert(SEGMENT_RANGES_MAX * sizeof(struct segment_range) <= SEGMENT_SLICE_MIN,
@@ -31,15 +34,17 @@ struct assembly {
 	uint16_t sender;
 	uint16_t instance; /* as its segments have it */
 	uint64_t id;
-	uint64_t opened_ns;
 	uint64_t progress_ns; /* when the last new slice came */
 	uint64_t nack_at_ns;
+	uint64_t expiry_ns;
+	uint64_t nacked_ns; /* the first NACK since the last new slice */
 	uint64_t in_size;   /* bytes of its segments that were kept */
 	uint64_t nack_size; /* bytes of NACKs sent */
 	uint32_t total;	    /* bytes */
 	uint32_t slice;	    /* bytes */
 	uint32_t segments;
 	uint32_t missing; /* segments */
+	uint32_t reach;	  /* 1 + the highest slice that is here */
 	uint32_t tries;	  /* NACK rounds since the last new slice */
 };
 
@@ -48,6 +53,14 @@ struct ended {
 	uint64_t *ids;
 	uint32_t *next;
 	uint32_t count;
+};
+
+/* What is known of the round trip to a replica, or to all clients. */
+struct trip {
+	uint64_t least_ns;  /* from a NACK to its repair; 0: not measured */
+	uint64_t id;	    /* the last message that was given up while a repair was awaited */
+	uint64_t nacked_ns; /* as that message had it */
+	uint32_t reach;	    /* likewise: only a slice below it is surely a repair */
 };
 
 struct assembler {
@@ -64,6 +77,7 @@ struct assembler {
 	uint32_t ended_client_next[ENDED_CLIENT_BUCKETS];
 	uint64_t ended_replica[SEGMENT_REPLICAS_MAX][ENDED_REPLICA_IDS];
 	uint64_t ended_client[ENDED_CLIENT_BUCKETS][ENDED_CLIENT_IDS];
+	struct trip trips[SEGMENT_REPLICAS_MAX + 1];
 	struct assembly *assemblies;
 	uint64_t *bits;	 /* by assembly, word: slices that are here */
 	uint8_t *memory; /* the buffers */
@@ -135,6 +149,30 @@ assembly_bytes(const struct assembler *a, const struct assembly *one)
 	return a->memory + index_of(a, one) * a->stride;
 }
 
+static inline uint32_t
+trip_index(const struct assembly *one)
+{
+	return one->from_client ? SEGMENT_REPLICAS_MAX : one->sender;
+}
+
+/* The least sample counts: a NACK or its answer may have been lost, or have waited. */
+static void
+trip_sample(struct trip *trip, uint64_t took_ns)
+{
+	if (took_ns <= TRIP_NS_MAX && (trip->least_ns == 0 || took_ns < trip->least_ns))
+		trip->least_ns = took_ns | 1;
+}
+
+/* The round trip to the message's sender; 0: it is near, or nothing is known. */
+static inline uint64_t
+trip_ns(const struct assembler *a, const struct assembly *one)
+{
+	uint64_t least_ns = a->trips[trip_index(one)].least_ns;
+	if (a->config.round_trip_ns != 0)
+		return a->config.round_trip_ns;
+	return least_ns >= TRIP_NS_MIN ? least_ns : 0;
+}
+
 size_t
 assembler_size(const struct assembler_config *config)
 {
@@ -194,7 +232,14 @@ assembler_add(struct assembler *a, uint64_t now_ns, const struct message *segmen
 	if (fields.offset != (one->segments - one->missing - 1) * one->slice)
 		a->lossy_until_ns = now_ns + LOSSY_NS;
 	bool patient = a->config.patience_ns > 0 && now_ns >= a->lossy_until_ns;
-	one->nack_at_ns = now_ns + (patient ? a->config.patience_ns : a->config.nack_ns);
+	uint32_t reach = fields.offset / one->slice + 1;
+	if (reach > one->reach)
+		one->reach = reach;
+	else if (one->tries > 0)
+		trip_sample(&a->trips[trip_index(one)], now_ns - one->nacked_ns);
+	/* A long path has more jitter, and a needless NACK brings the whole rest twice. */
+	uint64_t gap_ns = a->config.nack_ns + trip_ns(a, one) / 8;
+	one->nack_at_ns = now_ns + (patient ? a->config.patience_ns : gap_ns);
 	one->tries = 0;
 	/* After a long back-off this is earlier than what was due. */
 	if (one->nack_at_ns < a->deadline_ns && verdict == ASSEMBLER_INCOMPLETE)
@@ -246,10 +291,12 @@ assembler_timeout(
 		}
 		if (now_ns >= one->nack_at_ns && out_has_room(out)) {
 			nacks += nack_round(a, one, out, stamp);
-			one->tries++;
-			one->nack_at_ns = now_ns + back_off_ns(a, one->tries);
+			if (one->tries++ == 0)
+				one->nacked_ns = now_ns;
+			one->nack_at_ns =
+			    now_ns + back_off_ns(a, one->tries) + trip_ns(a, one) * 9 / 8;
 		}
-		uint64_t next_ns = one->opened_ns + a->config.expiry_ns;
+		uint64_t next_ns = one->expiry_ns;
 		if (one->nack_at_ns < next_ns)
 			next_ns = one->nack_at_ns;
 		if (next_ns < a->deadline_ns)
@@ -288,7 +335,7 @@ static bool
 assembly_expired(const struct assembler *a, const struct assembly *one, uint64_t now_ns,
     const struct stamp *stamp)
 {
-	if (now_ns - one->opened_ns >= a->config.expiry_ns)
+	if (now_ns >= one->expiry_ns)
 		return true;
 	if (now_ns < one->nack_at_ns)
 		return false;
@@ -438,15 +485,19 @@ assembly_open(struct assembler *a, uint64_t now_ns, const struct message *m,
 	    .sender = m->header->sender,
 	    .instance = m->header->instance,
 	    .id = m->header->seq,
-	    .opened_ns = now_ns,
 	    .total = fields->total,
 	    .slice = fields->slice,
 	    .segments = segment_count(fields->total, fields->slice),
 	};
 	newcomer.missing = newcomer.segments;
 	struct ended ended = ended_of(a, newcomer.from_client, newcomer.sender);
-	if (ended_has(&ended, newcomer.id))
+	if (ended_has(&ended, newcomer.id)) {
+		struct trip *trip = &a->trips[trip_index(&newcomer)];
+		if (trip->id == newcomer.id && fields->offset / fields->slice < trip->reach)
+			trip_sample(trip, now_ns - trip->nacked_ns);
 		return ASSEMBLER_LATE;
+	}
+	newcomer.expiry_ns = now_ns + a->config.expiry_ns + EXPIRY_TRIPS * trip_ns(a, &newcomer);
 	enum assembler_verdict verdict = assembly_choose(a, now_ns, &newcomer, &one);
 	if (verdict >= ASSEMBLER_DROPS)
 		return verdict;
@@ -455,8 +506,8 @@ assembly_open(struct assembler *a, uint64_t now_ns, const struct message *m,
 	memset(assembly_bits(a, one), 0, (newcomer.segments + 63) / 64 * sizeof(uint64_t));
 	a->newest = index_of(a, one);
 	a->counters.opened++;
-	if (now_ns + a->config.expiry_ns < a->deadline_ns)
-		a->deadline_ns = now_ns + a->config.expiry_ns;
+	if (one->expiry_ns < a->deadline_ns)
+		a->deadline_ns = one->expiry_ns;
 	return ASSEMBLER_INCOMPLETE;
 }
 
@@ -537,6 +588,11 @@ assembly_give_up(struct assembler *a, struct assembly *one)
 	struct ended ended = ended_of(a, one->from_client, one->sender);
 	check(one->state == ASSEMBLY_OPEN);
 	ended_add(&ended, one->id);
+	if (one->tries > 0) {
+		a->trips[trip_index(one)].id = one->id;
+		a->trips[trip_index(one)].nacked_ns = one->nacked_ns;
+		a->trips[trip_index(one)].reach = one->reach;
+	}
 	one->state = ASSEMBLY_FREE;
 }
 

@@ -46,6 +46,9 @@ struct assembler_config {
 	/* Optional: replaces nack_ns for the first NACK while no segment was lost lately. A pause
 	   then more likely means that the sender is waiting for its window or its disk. */
 	uint64_t patience_ns;
+	/* Optional: the longest to a peer. A NACK is not repeated before its answer can have come.
+	   Without it, the time from NACK to repair is measured. */
+	uint64_t round_trip_ns;
 };
 
 /* What became of a segment: the index of a counter. From ASSEMBLER_DROPS on: dropped. */

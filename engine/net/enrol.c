@@ -342,7 +342,8 @@ enrol_guest_full_due(struct enrol_guest *guest, uint64_t now_ns)
 		if (given_up)
 			__atomic_store_n(&guest->cut, guest->cut | 1ull << i, __ATOMIC_RELEASE);
 		replica->fulls += !given_up;
-		replica->full_ns = now_ns + (given_up ? 4 * ENROL_ALIVE_NS : ENROL_AGAIN_NS);
+		uint64_t again_ns = ENROL_AGAIN_NS + guest->desk.config.round_trip_ns / 2;
+		replica->full_ns = now_ns + (given_up ? 4 * ENROL_ALIVE_NS : again_ns);
 		due |= 1ull << i;
 	}
 	return due;

@@ -116,8 +116,9 @@ struct enrol_config {
 	struct crypto *crypto; /* the caller's */
 	uint32_t cluster;
 	uint16_t replicas_count;
-	uint16_t self;	  /* replica index, or client node */
-	uint64_t started; /* guest: later than in any former life */
+	uint16_t self;		/* replica index, or client node */
+	uint64_t round_trip_ns; /* guest: the longest to a replica; 0: a local network */
+	uint64_t started;	/* guest: later than in any former life */
 	struct enrol_terms terms;
 	struct enrol_address address; /* guest: where it is */
 	bool path_known; /* no whole frames are tried: what the network carries is known */

@@ -40,6 +40,7 @@ struct resend_peer {
 };
 
 struct resend {
+	uint64_t round_trip_ns; /* the longest to a peer; 0: a local network */
 	uint32_t record_next;
 	struct resend_record records[RESEND_RECORDS];
 	struct resend_peer peers[SEGMENT_REPLICAS_MAX];
@@ -51,11 +52,18 @@ resend_is_congested(const struct resend *r, uint32_t peer, uint64_t now_ns)
 	return now_ns < r->peers[peer].congested_until_ns;
 }
 
+/* How long after one NACK the next may still come. */
+static inline uint64_t
+resend_quiet_ns(const struct resend *r)
+{
+	return RESEND_QUIET_NS + r->round_trip_ns * 3 / 2;
+}
+
 /* How long after a message's last segment its first NACK may still come. */
 static inline uint64_t
 resend_hold_ns(const struct resend *r, uint32_t peer)
 {
-	return r->peers[peer].delay_ns + RESEND_QUIET_NS;
+	return r->peers[peer].delay_ns + resend_quiet_ns(r);
 }
 
 static inline void
@@ -82,7 +90,7 @@ resend_nack(struct resend *r, const struct message_header *nack, bool overwritte
 		}
 		record->nacked = true;
 		if (overwritten || now_ns < p->congested_until_ns)
-			p->congested_until_ns = now_ns + RESEND_CONGESTED_NS;
+			p->congested_until_ns = now_ns + RESEND_CONGESTED_NS + 4 * r->round_trip_ns;
 		return;
 	}
 }

@@ -217,7 +217,8 @@ asking_step(struct roster *r, uint64_t now_ns)
 	}
 	if (r->enough_ns == 0)
 		r->enough_ns = now_ns;
-	uint64_t grace_ns = creates ? ROSTER_FOUNDING_NS : ROSTER_GRACE_NS;
+	uint64_t grace_ns =
+	    (creates ? ROSTER_FOUNDING_NS : ROSTER_GRACE_NS) + 2 * r->config.round_trip_ns;
 	if (heard != others(r) && now_ns - r->enough_ns < grace_ns)
 		return;
 	r->presumed_new = creates && heard != others(r);

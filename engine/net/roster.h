@@ -99,7 +99,8 @@ struct roster_word {
 static_assert(sizeof(struct roster_word) == 192, "no padding");
 
 struct roster_config {
-	uint64_t nonce; /* random, not 0 */
+	uint64_t nonce;		/* random, not 0 */
+	uint64_t round_trip_ns; /* the longest to a peer, which prolongs the grace */
 	uint32_t self;
 	uint32_t replicas_count;
 	uint32_t quorum;

@@ -59,9 +59,9 @@ struct segmenter {
 	uint32_t sending_count;
 	uint32_t sending_turn;
 	uint32_t repair_turn;
-	uint8_t lent[OUTBOX_LARGE_MAX];	   /* buffer indexes, as in out->large[] */
-	uint8_t sending[OUTBOX_LARGE_MAX]; /* buffer indexes, in the order of posting */
-	struct buffer buffers[OUTBOX_LARGE_MAX];
+	uint8_t lent[OUTBOX_LARGE_MAX];		/* buffer indexes, as in out->large[] */
+	uint8_t sending[SEGMENTER_BUFFERS_MAX]; /* buffer indexes, in the order of posting */
+	struct buffer buffers[SEGMENTER_BUFFERS_MAX];
 	struct repair *rows; /* by buffer and peer */
 	uint64_t *bits;	     /* by buffer, peer, word: segments to send again */
 	uint8_t *memory;     /* the large buffers */
@@ -158,6 +158,7 @@ segmenter_init(void *memory, const struct segmenter_config *config)
 		s->config.nacks_per_ms_max = NACKS_PER_MS_DEFAULT;
 	if (s->config.repair_factor == 0)
 		s->config.repair_factor = REPAIR_FACTOR_DEFAULT;
+	s->resend.round_trip_ns = config->round_trip_ns;
 	s->slice = segment_slice(config->envelope_size);
 	s->words = l.words;
 	s->stride = l.stride;
@@ -190,8 +191,10 @@ segmenter_refill(struct segmenter *s, struct outbox *out)
 	uint32_t held_count = 0;
 	for (uint32_t i = 0; i < s->config.buffers_count; i++) {
 		struct buffer *b = &s->buffers[i];
-		if (b->state == BUFFER_FREE)
+		if (b->state == BUFFER_FREE && s->lent_count < OUTBOX_LARGE_MAX)
 			lend(s, out, i);
+		else if (b->state == BUFFER_FREE)
+			continue;
 		else if (!is_held(s, b))
 			b->held_until_ns = 0;
 		else
@@ -199,7 +202,7 @@ segmenter_refill(struct segmenter *s, struct outbox *out)
 	}
 	/* "Oldest fully-sent first": a selection sort of at most OUTBOX_LARGE_MAX. */
 	uint64_t after = 0;
-	for (;;) {
+	while (s->lent_count < OUTBOX_LARGE_MAX) {
 		uint32_t oldest = UINT32_MAX;
 		for (uint32_t i = 0; i < s->config.buffers_count; i++) {
 			const struct buffer *b = &s->buffers[i];
@@ -213,7 +216,8 @@ segmenter_refill(struct segmenter *s, struct outbox *out)
 		after = s->buffers[oldest].order;
 		lend(s, out, oldest);
 	}
-	check(s->lent_count + s->sending_count + held_count == s->config.buffers_count);
+	check(s->lent_count == OUTBOX_LARGE_MAX ||
+	      s->lent_count + s->sending_count + held_count == s->config.buffers_count);
 }
 
 void
@@ -246,7 +250,7 @@ segmenter_post(struct segmenter *s, const struct send *send)
 		return;
 	}
 	b->state = BUFFER_SENDING;
-	check(s->sending_count < OUTBOX_LARGE_MAX);
+	check(s->sending_count < SEGMENTER_BUFFERS_MAX);
 	s->sending[s->sending_count++] = (uint8_t)index_of(s, b);
 	s->counters.messages++;
 }
@@ -268,7 +272,7 @@ segmenter_nack(struct segmenter *s, uint64_t now_ns, const struct message *m)
 		return;
 	s->counters.nacks++;
 	if (b->state == BUFFER_SENT && is_held(s, b))
-		b->held_until_ns = now_ns + RESEND_QUIET_NS;
+		b->held_until_ns = now_ns + resend_quiet_ns(&s->resend);
 	for (uint32_t at = 0; at < m->body_size; at += (uint32_t)sizeof(struct segment_range)) {
 		struct segment_range range;
 		memcpy(&range, m->body + at, sizeof(range));
@@ -333,7 +337,7 @@ static struct layout
 lay_out(const struct segmenter_config *config)
 {
 	check(config->buffers_count >= 1);
-	check(config->buffers_count <= OUTBOX_LARGE_MAX);
+	check(config->buffers_count <= SEGMENTER_BUFFERS_MAX);
 	check(config->envelope_size >= ENVELOPE_SIZE_MIN);
 	check(config->message_size_max >= sizeof(struct message_header));
 	check(config->message_size_max <= INT32_MAX);

@@ -21,11 +21,14 @@
 
 #include "engine/net/segment.h"
 
+/* Those beyond OUTBOX_LARGE_MAX keep messages for repair over a long round trip. */
+enum { SEGMENTER_BUFFERS_MAX = 64 };
+
 /* Zero in an optional field takes the default. */
 struct segmenter_config {
 	uint32_t message_size_max; /* bytes of a whole message */
 	uint32_t envelope_size;	   /* bytes of a message in an envelope: MTU - 28 */
-	uint32_t buffers_count;	   /* 1 .. OUTBOX_LARGE_MAX */
+	uint32_t buffers_count;	   /* 1 .. SEGMENTER_BUFFERS_MAX */
 	bool from_client;	   /* this node carries client slots */
 	/* Optional: messages under way at once, the oldest first; 2. More would overrun
 	   the share of assemblies that a receiver grants us. */
@@ -33,6 +36,7 @@ struct segmenter_config {
 	uint32_t nacks_per_ms_max; /* optional: accepted per buffer and peer; 8 */
 	/* Optional: segments repaired per buffer and peer, as a multiple of the message's; 4. */
 	uint32_t repair_factor;
+	uint64_t round_trip_ns; /* optional: the longest to a peer */
 	uint64_t id_seed; /* optional: secret random bits, for ids of messages without a proof */
 };
 

@@ -38,6 +38,7 @@ segmenter_config(const struct shard_config *config)
 	    .envelope_size = config->envelope_size,
 	    .buffers_count = config->large_count,
 	    .from_client = config->own_mask == 0,
+	    .round_trip_ns = config->protocol->round_trip_ns,
 	    .id_seed = config->id_seed,
 	    .interleave_max = config->paced ? 1 : 0,
 	};
@@ -55,6 +56,7 @@ assembler_config(const struct shard_config *config)
 	    .instances_count = protocol->instances_count,
 	    .slot_first = protocol->slot_first,
 	    .slots_count = protocol->slots_count,
+	    .round_trip_ns = protocol->round_trip_ns,
 	    .staging_size = config->paced ? 2 * SHARD_BURST_MAX * config->envelope_size : 0,
 	    .patience_ns = config->paced ? shard_patience_ns(protocol, config->own_mask == 0) : 0,
 	};

@@ -22,7 +22,8 @@ window_adapt(struct caller *c, const struct caller_slot *slot)
 	latency_ns = latency_ns < counted_ns_max ? latency_ns : counted_ns_max;
 	c->latency_ns -= c->latency_ns / 8;
 	c->latency_ns = latency_ns > c->latency_ns ? latency_ns : c->latency_ns;
-	if (latency_ns <= CALLER_SLOW_RETRIES * c->retry_ns)
+	c->latency_ns_min = latency_ns < c->latency_ns_min ? latency_ns : c->latency_ns_min;
+	if (latency_ns - c->latency_ns_min <= CALLER_SLOW_RETRIES * c->retry_ns)
 		c->window_size_max += slot->size;
 	else
 		c->window_size_max -=
@@ -115,6 +116,7 @@ caller_open(struct caller *c, const struct caller_config *config)
 	    .slots_count = config->shard.protocol->slots_count,
 	    .outstanding_max = outstanding_max(&config->shard),
 	    .window_size_max = CALLER_WINDOW_SIZE_MIN,
+	    .latency_ns_min = UINT64_MAX,
 	    .retry_ns = config->shard.protocol->retry_ns,
 	};
 	TAILQ_INIT(&c->outstanding);

@@ -26,7 +26,7 @@ enum {
 	/* Paced: a replica's pool has 255 places for requests that may be of the largest size. */
 	CALLER_OUTSTANDING_MAX = 255,
 	/* In units of retry_ns: */
-	CALLER_SLOW_RETRIES = 2,    /* an answer that takes longer shrinks the window */
+	CALLER_SLOW_RETRIES = 2, /* an answer so much slower than the fastest shrinks the window */
 	CALLER_SILENCE_RETRIES = 4, /* without any progress, until timers run */
 	CALLER_MIB_RETRIES = 8,	    /* more, per MiB that replicas must hash and write */
 	CALLER_OLDEST_RETRIES = 32, /* that moving segments may postpone them in all */
@@ -78,10 +78,11 @@ struct caller {
 	uint32_t answer_size;	  /* a moving average: what the next answer is expected to take */
 	bool full; /* an operation did not fit the window, and none was answered since */
 	uint64_t retry_ns;
-	uint64_t latency_ns;  /* of the slowest recent answer, fading with each further one */
-	uint64_t oldest_ns;   /* when the oldest operation became the oldest, or was overtaken */
-	uint64_t progress_ns; /* when it became the oldest, or a segment last moved */
-	uint64_t segments;    /* sent and received until then */
+	uint64_t latency_ns;	 /* of the slowest recent answer, fading with each further one */
+	uint64_t latency_ns_min; /* of any answer: what the distance costs, without a queue */
+	uint64_t oldest_ns;	 /* when the oldest operation became the oldest, or was overtaken */
+	uint64_t progress_ns;	 /* when it became the oldest, or a segment last moved */
+	uint64_t segments;	 /* sent and received until then */
 	struct caller_counters counters;
 };
 

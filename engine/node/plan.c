@@ -13,6 +13,8 @@
 /* More pages than a few commands return to. Benchmarks prefer throughput, and hash only at
  * checkpoints. */
 #define PLAN_QUEUED_MAX 32
+/* So much of the round trip adds an outgoing large buffer. */
+#define PLAN_LARGE_STEP_NS 2000000
 
 static uint8_t
 request_proof(const struct options *options)
@@ -227,6 +229,8 @@ plan_history(struct plan *plan, const struct machine *machine)
 	/* With a trusted counter transfers are persistent: each peer may have two held. */
 	if (machine->counter != NULL)
 		e->checkpoints_max += 2 * (p->replicas_count - 1u);
+	else
+		e->checkpoints_max += p->replicas_count > 1; /* held for distant peers */
 	e->marks_max = (uint32_t)batches + e->checkpoints_max;
 }
 
@@ -381,7 +385,10 @@ plan_make(struct plan *plan, const struct plan_input *input)
 	plan->burst_max = signed_each && single ? burst_signed : SHARD_BURST_MAX;
 	plan->client_burst_max = p->reply_proof == PROOF_SIGNATURE ? burst_signed : plan->burst_max;
 	plan->paced = input->service && plan->message_size_max > 0;
-	plan->large_count = OUTBOX_LARGE_MAX;
+	/* A NACK comes a round trip after its message, which must still be there. */
+	plan->large_count =
+	    smaller(OUTBOX_LARGE_MAX + (uint32_t)(o->round_trip_ns / PLAN_LARGE_STEP_NS),
+		SEGMENTER_BUFFERS_MAX);
 	plan->pillars_count = (uint16_t)o->pillars;
 	plan->assemblies_count = assemblies_count(plan, o->replicas);
 	plan->ring_size = plan_ring_size(o);

@@ -78,6 +78,8 @@ struct endpoint {
 	struct flow_rules rules; /* their clock advances only while the endpoint is polled */
 	struct probe_origin origin;
 	uint64_t paced_ns;
+	struct flow *timed; /* its timed PROBE was echoed in this burst; NULL: no link's was */
+	uint64_t timed_ns;  /* when that PROBE had left */
 	uint32_t flows_count;
 	uint32_t queued;
 	uint32_t flow_work; /* since the last endpoint_pace() */
@@ -372,9 +374,11 @@ static void
 link_probe(struct endpoint *e, uint32_t link)
 {
 	struct flow *f = &e->flows[link];
-	if (flow_probe(f, &e->rules))
-		control_send(e, link,
-		    (struct message_header){.type = ENROL_PROBE, .view = link, .seq = f->sent});
+	if (!flow_probe(f, &e->rules))
+		return;
+	control_send(
+	    e, link, (struct message_header){.type = ENROL_PROBE, .view = link, .seq = f->sent});
+	flow_time_begin(f, e->paced_ns);
 }
 
 /* Sends queued frames as far as the window allows. */
@@ -384,7 +388,7 @@ link_run(struct endpoint *e, uint32_t link)
 	struct flow *f = &e->flows[link];
 	while (f->first != NULL && (flow_open(f, &e->rules) || e->queued > FLOW_QUEUED_MAX)) {
 		tx_put(e, flow_pop(f));
-		f->sent++;
+		flow_send(f, &e->rules);
 		e->queued--;
 		link_probe(e, link);
 	}
@@ -408,6 +412,9 @@ endpoint_pace(struct endpoint *e, uint64_t now_ns)
 	uint32_t queued = e->queued;
 	e->rules.now_ns += queued > 0 && step_ns > PACE_STEP_NS_MAX ? PACE_STEP_NS_MAX : step_ns;
 	e->paced_ns = now_ns;
+	if (e->timed != NULL)
+		flow_time_end(e->timed, now_ns - e->timed_ns);
+	e->timed = NULL;
 	for (uint32_t link = 0; link < e->flows_count && e->queued > 0; link++) {
 		if (e->flows[link].first == NULL)
 			continue;
@@ -459,6 +466,18 @@ probe_answer(struct endpoint *e, const struct message_header *probe)
 			.type = ENROL_ECHO, .view = probe->view, .seq = probe->seq});
 }
 
+/* The clock is that of the last poll, maybe before a sleep: endpoint_pace() ends the timing. */
+static void
+echo_take(struct endpoint *e, struct flow *f, uint64_t count)
+{
+	bool awaited = f->timed > f->echoed;
+	flow_echo(f, &e->rules, count);
+	if (awaited && f->timed <= f->echoed) {
+		e->timed = f;
+		e->timed_ns = f->timed_ns;
+	}
+}
+
 /* Takes PROBEs and ECHOs out of a burst; returns how many datagrams are left. */
 static uint32_t
 controls_take(struct endpoint *e, struct datagram *list, uint32_t count)
@@ -470,7 +489,7 @@ controls_take(struct endpoint *e, struct datagram *list, uint32_t count)
 		if (ours && h->type == ENROL_PROBE)
 			probe_answer(e, h);
 		else if (ours && h->type == ENROL_ECHO && h->view < e->flows_count)
-			flow_echo(&e->flows[h->view], &e->rules, h->seq);
+			echo_take(e, &e->flows[h->view], h->seq);
 		else
 			list[left++] = list[i];
 	}
@@ -493,7 +512,7 @@ group_charge(struct endpoint *e, const struct message_header *header)
 	}
 	for (uint32_t i = 0; i < count; i++) {
 		link_probe(e, links[i]);
-		e->flows[links[i]].sent++;
+		flow_send(&e->flows[links[i]], &e->rules);
 	}
 	return true;
 }

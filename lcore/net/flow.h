@@ -5,9 +5,13 @@
  * soon as it takes it from its ring. At most a window of frames is unechoed; the rest waits here,
  * in order. So the receiver's ring does not overflow, whenever its core gets to run.
  *
+ * On a long path most unechoed frames are on the wire, not in the ring. So the window grows with
+ * the shortest time that an ECHO has taken, and frames beyond the ring's share are paced.
+ *
  * Nothing is retransmitted here: a later ECHO covers lost frames and probes. A receiver that does
  * not echo (dead, very slow, or liboskr) is sent to without a window, so it delays others only
- * briefly. Probes are not authenticated; a forged ECHO can only open the window.
+ * briefly. Probes are not authenticated; a forged ECHO can open the window, or make a long path
+ * look short.
  *
  * Owned by the endpoint's lcore.
  */
@@ -23,6 +27,9 @@ enum {
 	FLOW_PROBE_NS = 2000000, /* between probes while frames wait */
 	FLOW_PROBE_SILENT_NS = 50000000, /* between probes to a receiver that does not echo */
 	FLOW_PROMPT_NS = 10000000,	 /* shorter waits for an ECHO are not held against it */
+	FLOW_STEP_NS = 1000000, /* so much of the round trip adds FLOW_STEP_FRAMES to the window */
+	FLOW_STEP_FRAMES = 64,	/* 750 Mbit/s in frames of 1,500 bytes */
+	FLOW_TRIP_NS_MAX = 1000000000,
 };
 
 /* The same for all links of an endpoint. */
@@ -40,6 +47,10 @@ struct flow {
 	uint64_t probed_ns;
 	uint64_t waits_ns;	/* since when the queue has stood still */
 	uint64_t debt_ns;	/* long waits are forgiven by then, at half the speed of time */
+	uint64_t trip_ns;	/* the shortest from a PROBE to its ECHO; 0: unknown */
+	uint64_t timed;		/* the count of the PROBE that is being timed; 0: none is */
+	uint64_t timed_ns;	/* when it left, by the endpoint's real clock */
+	uint64_t paced_ns;	/* when all that was sent has left at the paced rate */
 	bool echoes;		/* the window applies */
 	struct rte_mbuf *first; /* the queue, chained by `next` */
 	struct rte_mbuf *last;
@@ -49,7 +60,39 @@ struct flow {
 static inline bool
 flow_open(const struct flow *f, const struct flow_rules *rules)
 {
-	return !f->echoes || f->sent - f->echoed < rules->window;
+	uint64_t unechoed = f->sent - f->echoed;
+	if (!f->echoes || unechoed < rules->window)
+		return true;
+	return unechoed < rules->window + f->trip_ns / FLOW_STEP_NS * FLOW_STEP_FRAMES &&
+	       f->paced_ns <
+		   rules->now_ns + (uint64_t)rules->window * FLOW_STEP_NS / FLOW_STEP_FRAMES;
+}
+
+/* Counts a frame as sent. */
+static inline void
+flow_send(struct flow *f, const struct flow_rules *rules)
+{
+	f->sent++;
+	if (f->trip_ns >= FLOW_STEP_NS && f->echoes)
+		f->paced_ns = RTE_MAX(f->paced_ns, rules->now_ns) + FLOW_STEP_NS / FLOW_STEP_FRAMES;
+}
+
+/* A PROBE has left. One at a time is timed. */
+static inline void
+flow_time_begin(struct flow *f, uint64_t clock_ns)
+{
+	if (f->timed > f->echoed)
+		return;
+	f->timed = f->probed;
+	f->timed_ns = clock_ns;
+}
+
+/* The ECHO of the timed PROBE, or of a later one, has come. */
+static inline void
+flow_time_end(struct flow *f, uint64_t took_ns)
+{
+	took_ns = RTE_MIN(took_ns, (uint64_t)FLOW_TRIP_NS_MAX) | 1;
+	f->trip_ns = f->trip_ns == 0 ? took_ns : RTE_MIN(f->trip_ns, took_ns);
 }
 
 /* Takes ownership of a frame of one segment. */
@@ -98,9 +141,9 @@ static inline uint64_t
 flow_debt_ns(const struct flow *f, const struct flow_rules *rules)
 {
 	uint64_t wait_ns = rules->now_ns - f->waits_ns;
-	if (f->first == NULL || wait_ns < FLOW_PROMPT_NS)
+	if (f->first == NULL || wait_ns < FLOW_PROMPT_NS + f->trip_ns)
 		return f->debt_ns;
-	return RTE_MAX(f->debt_ns, f->waits_ns) + 2 * wait_ns;
+	return RTE_MAX(f->debt_ns, f->waits_ns + f->trip_ns) + 2 * (wait_ns - f->trip_ns);
 }
 
 /* Stops waiting for a receiver that has used up the sender's patience. True if it did so now. */

@@ -383,6 +383,7 @@ enrolment_start(struct process *p, const struct process_config *config, char *er
 	    .cluster = config->keys->cluster,
 	    .replicas_count = config->keys->replicas_count,
 	    .self = (uint16_t)p->options.index,
+	    .round_trip_ns = p->options.round_trip_ns,
 	    .started = is_client(config) ? config->started_us << STARTED_SHIFT
 					 : clock_ns(config->clock, rte_rdtsc()),
 	    .terms = terms,

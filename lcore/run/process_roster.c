@@ -28,6 +28,7 @@ config_of(const struct options *o)
 	    .quorum = health_quorum(o),
 	    .liars = honest ? 0 : o->faults,
 	    .durable = o->data != NULL,
+	    .round_trip_ns = o->round_trip_ns,
 	    .merges = honest && !o->mode->sequenced,
 	};
 }

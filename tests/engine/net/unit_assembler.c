@@ -449,6 +449,42 @@ a_forged_client_gains_no_bytes(void)
 	node_close(&b);
 }
 
+/* Slice 1 is lost, and comes a round trip after the first NACK. Returns the NACKs until then. */
+static uint64_t
+far_repair(struct node *b, uint64_t id, uint64_t trip_ns, enum assembler_verdict expected)
+{
+	uint64_t now_ns = id * 10000 * MS;
+	uint64_t before = assembler_counters(b->assembler)->nacks;
+	uint64_t end_ns = UINT64_MAX - 1;
+	for (uint32_t i = 0; i < 10; i += i == 0 ? 2 : 1)
+		CU_ASSERT_EQUAL(add_segment(b, now_ns, 1, id, i), ASSEMBLER_INCOMPLETE);
+	while ((now_ns = assembler_deadline(b->assembler)) < end_ns) {
+		envelopes_set_out(b, ENVELOPES);
+		if (assembler_timeout(b->assembler, now_ns, &b->out, &b->stamp) > 0 &&
+		    now_ns + trip_ns < end_ns)
+			end_ns = now_ns + trip_ns;
+	}
+	CU_ASSERT_EQUAL(add_segment(b, end_ns, 1, id, 1), expected);
+	assembler_release(b->assembler);
+	return assembler_counters(b->assembler)->nacks - before;
+}
+
+static void
+repair_follows_the_round_trip(void)
+{
+	struct node b;
+	struct segmenter_config out = segmenter_default();
+	struct assembler_config in = assembler_default();
+	node_open(&b, 0, &out, &in);
+	CU_ASSERT_EQUAL(far_repair(&b, 1, 300 * MS, ASSEMBLER_LATE), 16);
+	CU_ASSERT_EQUAL(far_repair(&b, 2, 300 * MS, ASSEMBLER_COMPLETE), 1);
+	node_close(&b);
+	in.round_trip_ns = 2000 * MS;
+	node_open(&b, 0, &out, &in);
+	CU_ASSERT_EQUAL(far_repair(&b, 1, 2000 * MS, ASSEMBLER_COMPLETE), 1);
+	node_close(&b);
+}
+
 static const struct unit_story stories[] = {
     {"hostile fields are dropped", hostile_fields_are_dropped},
     {"id zero and other types are malformed", id_zero_and_other_types_are_malformed},
@@ -463,6 +499,7 @@ static const struct unit_story stories[] = {
     {"expiry may come before any NACK", expiry_may_come_before_any_nack},
     {"a NACK names the gaps", a_nack_names_the_gaps},
     {"many gaps take several bounded NACKs", many_gaps_take_several_bounded_nacks},
+    {"repair follows the round trip", repair_follows_the_round_trip},
     {"NACKs are steered", nacks_are_steered},
     {"a forged client gains no bytes", a_forged_client_gains_no_bytes},
 };

@@ -65,6 +65,49 @@ receivers_delay_boundedly(void)
 	CU_ASSERT_EQUAL(waited_ms(UINT32_MAX), 125);
 }
 
+/* Frames that a busy sender gets out in the last of three seconds; and the most in a millisecond.
+ */
+static uint64_t
+sent_over(uint32_t trip_ms, uint32_t *burst)
+{
+	static uint64_t probes[3001];
+	struct flow f = {.echoes = true};
+	struct flow_rules rules = {.patience_ns = 1000 * MS, .window = 100};
+	uint64_t before = 0;
+	*burst = 0;
+	for (uint32_t ms = 1; ms <= 3000; ms++) {
+		bool awaited = f.timed > f.echoed;
+		uint32_t count = 0;
+		rules.now_ns = ms * MS;
+		flow_echo(&f, &rules, ms > trip_ms ? probes[ms - trip_ms] : 0);
+		if (awaited && f.timed <= f.echoed)
+			flow_time_end(&f, rules.now_ns - f.timed_ns);
+		for (; flow_open(&f, &rules); count++) {
+			flow_send(&f, &rules);
+			if (flow_probe(&f, &rules))
+				flow_time_begin(&f, rules.now_ns);
+		}
+		*burst = count > *burst ? count : *burst;
+		probes[ms] = f.probed;
+		before = ms == 2000 ? f.sent : before;
+	}
+	return f.sent - before;
+}
+
+static void
+window_follows_the_round_trip(void)
+{
+	uint32_t burst;
+	CU_ASSERT(sent_over(100, &burst) >= 1000ull * FLOW_STEP_FRAMES * 9 / 10);
+	CU_ASSERT(burst <= 100);
+	/* A late ECHO of a near receiver does not make it look far. */
+	struct flow f = {.echoes = true, .sent = 100};
+	const struct flow_rules rules = {.now_ns = 1000 * MS, .window = 100};
+	flow_time_end(&f, MS / 10);
+	flow_time_end(&f, 100 * MS);
+	CU_ASSERT_FALSE(flow_open(&f, &rules));
+}
+
 static void
 values_are_no_requests(void)
 {
@@ -84,6 +127,7 @@ values_are_no_requests(void)
 static const struct unit_story stories[] = {
     {"a full backlog refuses, and keeps order and bytes", backlog_fills_and_wraps},
     {"only a prompt receiver sets the pace", receivers_delay_boundedly},
+    {"the window follows the round trip", window_follows_the_round_trip},
     {"timestamps come from a record's requests, not their values", values_are_no_requests},
 };
 

@@ -479,6 +479,24 @@ overrun(struct node *n, uint64_t now_ns, uint16_t peer, uint16_t nack_sender)
 }
 
 static void
+more_buffers_keep_more_messages(void)
+{
+	struct node a;
+	struct datagram first = {0};
+	struct segmenter_config out = segmenter_default();
+	struct assembler_config in = assembler_default();
+	out.buffers_count = SEGMENTER_BUFFERS_MAX;
+	node_open(&a, 1, &out, &in);
+	for (uint64_t seq = 0; seq < SEGMENTER_BUFFERS_MAX; seq++)
+		CU_ASSERT_FATAL(long_send(&a, 100 + seq, 2, seq == 0 ? &first : NULL));
+	CU_ASSERT(long_nack(&a, 100 * MS, 2, &first));
+	CU_ASSERT_FATAL(long_send(&a, 1, 2, NULL));
+	CU_ASSERT_FALSE(long_nack(&a, 200 * MS, 2, &first));
+	free(first.bytes);
+	node_close(&a);
+}
+
+static void
 a_congested_peer_gets_the_first_messages(void)
 {
 	struct node a;
@@ -512,6 +530,7 @@ a_congested_peer_gets_the_first_messages(void)
 }
 
 static const struct unit_story stories[] = {
+    {"more buffers keep more messages", more_buffers_keep_more_messages},
     {"one lost segment costs one", one_lost_segment_costs_one},
     {"hostile NACKs are dropped", hostile_nacks_are_dropped},
     {"a client repairs its own reply", a_client_repairs_its_own_reply},

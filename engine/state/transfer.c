@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "engine/state/source.h"
+
 #define MILLISECOND_NS 1000000ull
 
 /* Patience: from a quick network's on, up to four answers of the slowest. */
@@ -15,10 +17,12 @@
 /* A liar is left out, twice as long each time; one without the checkpoint, shortly. */
 #define WRONG_REST_NS (1000 * MILLISECOND_NS)
 #define GONE_REST_NS  (50 * MILLISECOND_NS)
-/* A peer that is still fetching asks again within a timeout and a rest. */
-#define HOLD_NS (3 * TIMEOUT_NS_MAX)
+/* A peer that takes less serves as much as it may, one fetch at a time. */
+#define PIPELINE_TRIP_NS_MIN MILLISECOND_NS
 
 enum {
+	/* Fewer missing blocks are fetched in one round of single fetches. */
+	PIPELINE_MISSING_MIN = TRANSFER_ASKED_MAX * TRANSFER_FETCH_MAX,
 	STAY_PATIENCES = 8, /* the time that a target is given at first */
 	STAY_DOUBLINGS_MAX = 16,
 	SLOW_DOUBLINGS_MAX = 4, /* of TIMEOUT_NS_MAX, for a peer whose answers come even later */
@@ -32,6 +36,12 @@ static inline uint64_t
 earlier(uint64_t a, uint64_t b)
 {
 	return a < b ? a : b;
+}
+
+static inline uint64_t
+later(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
 }
 
 /* Each message has one receiver, so where protocols use MACs one MAC is enough. */
@@ -98,66 +108,42 @@ transfer_init(struct transfer *t, const struct transfer_config *config)
 	};
 	t->proof = proof_of(protocol);
 	t->stay.patience_ns = config->persistent ? protocol->view_timeout_ns / 2 : 0;
+	t->faults = protocol->faults;
 	shape(t, config);
 	check(protocol->replicas_count == 1 || t->blocks_per_message >= 1);
 	for (uint32_t i = 0; i < TRANSFER_PEERS_MAX; i++)
-		t->asks[i].timeout_ns = t->timeout_ns_min;
+		t->asks[i].timeout_ns =
+		    earlier(t->timeout_ns_min + 2 * protocol->round_trip_ns, TIMEOUT_NS_MAX);
 }
 
-/* ---- holding checkpoints for peers ------------------------------------- */
+/* ---- pipelines ----------------------------------------------------------- */
 
+/* The index of the peer's open pipeline, or TRANSFER_PIPELINES. */
+static uint32_t
+pipeline_index(const struct transfer *t, uint32_t peer)
+{
+	uint32_t i = 0;
+	while (i < TRANSFER_PIPELINES && !(t->pipelines[i].open && t->pipelines[i].peer == peer))
+		i++;
+	return i;
+}
+
+/* The peer has answered a single fetch in full. If it is far and much is missing, more go out. */
 static void
-hold_update(struct transfer *t, uint64_t position)
+pipelines_offer(struct transfer *t, uint32_t peer)
 {
-	bool held = false;
-	for (uint32_t i = 0; i < t->stamp.replicas_count; i++)
-		held |= t->serves[i].held == position || t->serves[i].offered == position;
-	if (position != 0)
-		state_hold(t->state, position, held);
-}
-
-static void
-hold_end(struct transfer *t, uint32_t peer)
-{
-	uint64_t position = t->serves[peer].held;
-	t->serves[peer].held = 0;
-	t->holders &= ~(1ull << peer);
-	hold_update(t, position);
-}
-
-void
-transfer_hold(struct transfer *t, uint32_t peer, uint64_t position)
-{
-	uint64_t before = t->serves[peer].offered;
-	t->serves[peer].offered = position;
-	hold_update(t, before);
-	hold_update(t, position);
-}
-
-/* A peer has one hold. It only moves forward, so a replayed fetch does not displace it. */
-static void
-hold_renew(struct transfer *t, uint64_t now_ns, uint32_t peer)
-{
-	struct transfer_serve *serve = &t->serves[peer];
-	uint8_t root32[DIGEST_SIZE];
-	if (serve->position == 0 || serve->position < serve->held ||
-	    !state_root(t->state, serve->position, root32))
+	uint64_t missing = 0;
+	for (uint32_t level = 0; level < t->state->levels; level++)
+		missing += t->state->missing[level];
+	if (t->asks[peer].trip_ns < PIPELINE_TRIP_NS_MIN || missing <= PIPELINE_MISSING_MIN)
 		return;
-	if (serve->held != 0)
-		hold_end(t, peer);
-	serve->held = serve->position;
-	serve->held_ns = now_ns;
-	t->holders |= 1ull << peer;
-	state_hold(t->state, serve->held, true);
-}
-
-void
-transfer_holds_expire(struct transfer *t, uint64_t now_ns)
-{
-	for (uint64_t left = t->holders; left != 0; left &= left - 1) {
-		uint32_t peer = (uint32_t)__builtin_ctzll(left);
-		if (now_ns - t->serves[peer].held_ns > HOLD_NS)
-			hold_end(t, peer);
+	for (struct pipeline *s = t->pipelines; s < t->pipelines + TRANSFER_PIPELINES; s++) {
+		if (!pipeline_is_free(s))
+			continue;
+		s->peer = peer;
+		s->blocks_per_message = t->blocks_per_message;
+		pipeline_open(s, t->asks[peer].trip_ns);
+		return;
 	}
 }
 
@@ -210,31 +196,14 @@ transfer_screen(const struct transfer *t, const struct message *m, struct claims
 	} else {
 		/* Numbers only grow: what is not the last fetch's answer never will be. */
 		const struct transfer_ask *ask = &t->asks[h->sender];
-		if (h->type != MESSAGE_BLOCKS ||
-		    (h->view != ask->number && !answer_is_too_slow(ask, h->view)) ||
-		    !blocks_valid(m, &head))
+		bool awaited = (h->view & TRANSFER_PIPELINED) != 0
+				   ? pipeline_index(t, h->sender) < TRANSFER_PIPELINES
+				   : h->view == ask->number || answer_is_too_slow(ask, h->view);
+		if (h->type != MESSAGE_BLOCKS || !awaited || !blocks_valid(m, &head))
 			return VERDICT_DROP;
 	}
 	claims_add_message(claims, m, h->sender, t->stamp.sender);
 	return VERDICT_STEP;
-}
-
-static void
-on_fetch(struct transfer *t, uint64_t now_ns, const struct message *m)
-{
-	struct transfer_serve *serve = &t->serves[m->header->sender];
-	t->counters.fetched++;
-	if (serve->next < serve->count)
-		t->counters.displaced++;
-	else
-		t->serves_count++;
-	serve->number = m->header->view;
-	serve->position = m->header->seq;
-	serve->next = 0;
-	serve->count = m->body_size / (uint32_t)sizeof(struct state_block);
-	memcpy(serve->blocks, m->body, m->body_size);
-	if (t->stay.patience_ns != 0)
-		hold_renew(t, now_ns, m->header->sender);
 }
 
 /* The peer owes nothing more: what has not come is asked of whoever is next. */
@@ -263,7 +232,8 @@ static void
 ask_pleased(struct transfer *t, uint64_t now_ns, struct transfer_ask *ask)
 {
 	if (!ask->useful) {
-		uint64_t timeout_ns = 4 * (now_ns - ask->sent_ns);
+		ask->trip_ns = now_ns - ask->sent_ns;
+		uint64_t timeout_ns = 4 * ask->trip_ns;
 		if (timeout_ns < t->timeout_ns_min)
 			timeout_ns = t->timeout_ns_min;
 		if (timeout_ns < TIMEOUT_NS_MAX)
@@ -286,41 +256,79 @@ ask_wronged(struct transfer *t, uint64_t now_ns, struct transfer_ask *ask)
 	ask->strikes++;
 	ask->number++;
 	ask->rest_ns = now_ns + (WRONG_REST_NS << shift);
-	ask_release(t, ask);
 }
 
-/* The index of a block that the peer owes us, or TRANSFER_FETCH_MAX. */
-static uint32_t
-ask_find(const struct transfer_ask *ask, const struct state_block *block)
+static void
+ask_refused(struct transfer *t, uint64_t now_ns, uint32_t peer, const struct blocks_head *head)
 {
-	for (uint32_t bits = ask->waiting; bits != 0; bits &= bits - 1) {
-		uint32_t i = (uint32_t)__builtin_ctz(bits);
-		if (ask->blocks[i].level == block->level && ask->blocks[i].index == block->index)
+	t->counters.gone++;
+	t->stay.gone |= 1ull << peer;
+	t->asks[peer].stable = head->stable;
+	t->asks[peer].rest_ns = now_ns + GONE_REST_NS;
+}
+
+/* The index of a block among those of the mask, or TRANSFER_FETCH_MAX. */
+static uint32_t
+block_find(const struct state_block *blocks, uint32_t mask, const struct state_block *block)
+{
+	for (; mask != 0; mask &= mask - 1) {
+		uint32_t i = (uint32_t)__builtin_ctz(mask);
+		if (blocks[i].level == block->level && blocks[i].index == block->index)
 			return i;
 	}
 	return TRANSFER_FETCH_MAX;
 }
 
-/* Installs what we asked for. False: something was wrong, and the rest is not looked at. */
+/*
+ * Installs those of the `asked` blocks that are waiting, and clears their bits. False: something
+ * was wrong, and the rest is not looked at.
+ */
 static bool
 entries_install(
-    struct transfer *t, struct transfer_ask *ask, const uint8_t *entries, uint32_t count)
+    struct transfer *t, const struct message *m, const struct state_block *asked, uint32_t *waiting)
 {
-	for (uint32_t i = 0; i < count; i++) {
-		const uint8_t *at = entries + (size_t)i * sizeof(struct blocks_entry);
+	const uint8_t *at = m->body + sizeof(struct blocks_head);
+	for (; at < m->body + m->body_size; at += sizeof(struct blocks_entry)) {
 		struct state_block block;
 		memcpy(&block, at, sizeof(block));
-		uint32_t index = ask_find(ask, &block);
+		uint32_t index = block_find(asked, *waiting, &block);
 		if (index == TRANSFER_FETCH_MAX)
 			continue;
-		enum state_install verdict =
-		    state_transfer_install(t->state, &block, at + sizeof(block));
-		if (verdict == STATE_WRONG)
+		if (state_transfer_install(t->state, &block, at + sizeof(block)) == STATE_WRONG)
 			return false;
-		ask->waiting &= ~(1u << index);
+		*waiting &= ~(1u << index);
 		t->dry = false;
 	}
 	return true;
+}
+
+/* BLOCKS_LAST is ignored here: it may have overtaken the rest of its answer. */
+static void
+on_pipelined(struct transfer *t, uint64_t now_ns, const struct message *m)
+{
+	uint32_t peer = m->header->sender;
+	uint32_t index = pipeline_index(t, peer);
+	uint64_t number = m->header->view & ~TRANSFER_PIPELINED;
+	struct pipeline *s = &t->pipelines[index % TRANSFER_PIPELINES];
+	const struct pipeline_fetch *fetch =
+	    index < TRANSFER_PIPELINES ? pipeline_find(s, number) : NULL;
+	if (fetch == NULL || m->header->seq != t->position) {
+		t->counters.late++;
+		return;
+	}
+	struct blocks_head head;
+	uint32_t waiting = fetch->waiting;
+	memcpy(&head, m->body, sizeof(head));
+	if (head.flags & BLOCKS_GONE) {
+		ask_refused(t, now_ns, peer, &head);
+		pipeline_abandon(s);
+	} else if (!entries_install(t, m, fetch->blocks, &waiting)) {
+		ask_wronged(t, now_ns, &t->asks[peer]);
+		pipeline_close(s);
+	} else if (waiting != fetch->waiting) {
+		pipeline_receive(s, now_ns, number, fetch->waiting & ~waiting);
+		t->stay.progress_ns = now_ns;
+	}
 }
 
 static void
@@ -340,16 +348,14 @@ on_blocks(struct transfer *t, uint64_t now_ns, const struct message *m)
 	}
 	memcpy(&head, m->body, sizeof(head));
 	if (head.flags & BLOCKS_GONE) {
-		t->counters.gone++;
-		t->stay.gone |= 1ull << m->header->sender;
-		ask->stable = head.stable;
-		ask->rest_ns = now_ns + GONE_REST_NS;
+		ask_refused(t, now_ns, m->header->sender, &head);
 		ask_release(t, ask);
 		return;
 	}
 	uint32_t before = ask->waiting;
-	if (!entries_install(t, ask, m->body + sizeof(head), head.blocks_count)) {
+	if (!entries_install(t, m, ask->blocks, &ask->waiting)) {
 		ask_wronged(t, now_ns, ask);
+		ask_release(t, ask);
 		return;
 	}
 	if (ask->waiting != before) {
@@ -358,6 +364,7 @@ on_blocks(struct transfer *t, uint64_t now_ns, const struct message *m)
 	}
 	if (ask->waiting == 0) {
 		t->asked_count--;
+		pipelines_offer(t, m->header->sender);
 	} else if (head.flags & BLOCKS_LAST) {
 		if (!ask->useful)
 			ask_disappointed(now_ns, ask);
@@ -369,7 +376,9 @@ void
 transfer_step(struct transfer *t, uint64_t now_ns, const struct message *m)
 {
 	if (m->header->type == MESSAGE_FETCH)
-		on_fetch(t, now_ns, m);
+		source_take(t, now_ns, m);
+	else if (m->header->view & TRANSFER_PIPELINED)
+		on_pipelined(t, now_ns, m);
 	else
 		on_blocks(t, now_ns, m);
 }
@@ -391,6 +400,8 @@ target_set(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t
 	t->asked_count = 0;
 	t->retries_count = 0;
 	t->counters.begun++;
+	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++)
+		pipeline_clear(&t->pipelines[i]);
 	for (uint32_t i = 0; i < t->stamp.replicas_count; i++) {
 		struct transfer_ask *ask = &t->asks[i];
 		ask->waiting = 0;
@@ -414,11 +425,31 @@ stay_end_ns(const struct transfer *t)
 	    s->begun_ns + (STAY_PATIENCES * s->patience_ns << s->doublings));
 }
 
+/*
+ * When pipelines stop fetching a target that is no longer the latest. As long as fewer peers have
+ * dropped it than there are correct ones, a correct one serves it.
+ */
+static uint64_t
+pipelines_end_ns(const struct transfer *t)
+{
+	uint32_t gone = (uint32_t)__builtin_popcountll(t->stay.gone);
+	bool open = false;
+	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++)
+		open |= t->pipelines[i].open;
+	if (!open || gone + 1 + t->faults >= t->stamp.replicas_count ||
+	    state_transfer_done(t->state))
+		return 0;
+	return t->stay.progress_ns + TIMEOUT_NS_MAX;
+}
+
 /* A deferred target has aged, and may be gone too. So a fresh one is awaited for a while. */
 static uint64_t
 stay_deadline(const struct transfer *t)
 {
-	return t->stay.next == 0 ? TIME_NEVER : stay_end_ns(t) + t->stay.patience_ns;
+	if (t->stay.next == 0)
+		return TIME_NEVER;
+	return t->stay.patience_ns == 0 ? pipelines_end_ns(t)
+					: stay_end_ns(t) + t->stay.patience_ns;
 }
 
 /* Each offer gets its turn, and then the latest target, so a liar cannot displace any of them. */
@@ -428,7 +459,7 @@ stay_leave(struct transfer *t, uint64_t now_ns)
 	struct transfer_stay *s = &t->stay;
 	bool served = s->progress_ns > s->begun_ns && now_ns < s->progress_ns + s->patience_ns;
 	s->doublings += served && s->doublings < STAY_DOUBLINGS_MAX;
-	while (s->turn < t->stamp.replicas_count) {
+	while (s->patience_ns != 0 && s->turn < t->stamp.replicas_count) {
 		const struct transfer_offer *offer = &s->offers[s->turn++];
 		if (offer->position == 0)
 			continue;
@@ -461,13 +492,20 @@ gone_everywhere(const struct transfer *t)
 void
 transfer_begin(struct transfer *t, uint64_t now_ns, uint64_t position, const uint8_t *root32)
 {
-	if (!t->active || t->stay.patience_ns == 0 || position <= t->position) {
+	bool persistent = t->stay.patience_ns != 0;
+	bool pipelining = t->active && now_ns < pipelines_end_ns(t);
+	if (pipelining && position == t->position &&
+	    memcmp(root32, t->state->target32, DIGEST_SIZE) == 0) {
+		t->stay.next = 0;
+		return;
+	}
+	if (!t->active || !(persistent || pipelining) || position <= t->position) {
 		target_set(t, now_ns, position, root32);
 		return;
 	}
 	t->stay.next = position;
 	memcpy(t->stay.next32, root32, DIGEST_SIZE);
-	if (now_ns >= stay_end_ns(t) || gone_everywhere(t))
+	if (persistent && (now_ns >= stay_end_ns(t) || gone_everywhere(t)))
 		stay_leave(t, now_ns);
 }
 
@@ -484,6 +522,10 @@ transfer_cancel(struct transfer *t)
 {
 	for (uint32_t i = 0; i < t->stamp.replicas_count; i++)
 		t->asks[i].waiting = 0;
+	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++) {
+		pipeline_close(&t->pipelines[i]);
+		pipeline_clear(&t->pipelines[i]);
+	}
 	t->asked_count = 0;
 	t->retries_count = 0;
 	t->active = false;
@@ -495,6 +537,12 @@ transfer_expire(struct transfer *t, uint64_t now_ns)
 {
 	if (now_ns >= stay_deadline(t) && !transfer_done(t))
 		stay_leave(t, now_ns);
+	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++) {
+		if (pipeline_expiry_ns(&t->pipelines[i]) > now_ns)
+			continue;
+		t->counters.expired++;
+		pipeline_close(&t->pipelines[i]);
+	}
 	for (uint32_t i = 0; t->asked_count > 0 && i < t->stamp.replicas_count; i++) {
 		struct transfer_ask *ask = &t->asks[i];
 		if (ask->waiting == 0 || ask->expiry_ns > now_ns)
@@ -505,27 +553,6 @@ transfer_expire(struct transfer *t, uint64_t now_ns)
 		ask->overdue = true;
 		ask_release(t, ask);
 	}
-}
-
-static bool
-peer_idle(const struct transfer *t, uint32_t peer)
-{
-	return peer != t->stamp.sender && t->asks[peer].waiting == 0;
-}
-
-/* The next peer in turn that may be asked, or PEER_NONE. */
-static uint32_t
-peer_pick(const struct transfer *t, uint64_t now_ns)
-{
-	uint32_t count = t->stamp.replicas_count;
-	if (t->asked_count >= TRANSFER_ASKED_MAX)
-		return PEER_NONE;
-	for (uint32_t i = 0; i < count; i++) {
-		uint32_t peer = (t->ask_turn + i) % count;
-		if (peer_idle(t, peer) && t->asks[peer].rest_ns <= now_ns)
-			return peer;
-	}
-	return PEER_NONE;
 }
 
 /* The one that has owed us blocks the longest, of whom nobody else was asked; or PEER_NONE. */
@@ -543,11 +570,81 @@ peer_slowest(const struct transfer *t)
 	return slowest;
 }
 
-/* Blocks to ask for: what was asked for in vain, then what is wanted next. */
+/* What there is to ask any peer for. */
+struct work {
+	bool wanted;	       /* blocks that nobody owes */
+	uint64_t single_ns;    /* when a single fetch may be hedged; TIME_NEVER */
+	uint64_t pipelined_ns; /* when the oldest pipelined one that may be was sent; TIME_NEVER */
+};
+
+static struct work
+work_of(const struct transfer *t)
+{
+	uint32_t slowest = peer_slowest(t);
+	struct work work = {
+	    .wanted = t->retries_count > 0 || !t->dry,
+	    .single_ns = slowest == PEER_NONE ? TIME_NEVER : t->asks[slowest].sent_ns + HEDGE_NS,
+	    .pipelined_ns = TIME_NEVER,
+	};
+	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++) {
+		work.wanted |= pipeline_has_lost(&t->pipelines[i]);
+		work.pipelined_ns =
+		    earlier(work.pipelined_ns, pipeline_unhedged_ns(&t->pipelines[i]));
+	}
+	return work;
+}
+
+/* The age at which a pipelined fetch is repeated to this peer, which would have answered by then.
+ */
+static uint64_t
+peer_hedge_ns(const struct transfer *t, uint32_t peer)
+{
+	return t->asks[peer].trip_ns + t->asks[peer].trip_ns / 4 + HEDGE_NS;
+}
+
+/* When the peer may be asked, and there is something to ask it for; TIME_NEVER. */
+static uint64_t
+peer_due_ns(const struct transfer *t, uint32_t peer, const struct work *work)
+{
+	const struct transfer_ask *ask = &t->asks[peer];
+	uint32_t index = pipeline_index(t, peer);
+	uint64_t ready_ns = ask->rest_ns;
+	if (index < TRANSFER_PIPELINES)
+		ready_ns = later(ready_ns, pipeline_send_ns(&t->pipelines[index]));
+	else if (peer == t->stamp.sender || ask->waiting != 0 ||
+		 t->asked_count >= TRANSFER_ASKED_MAX)
+		return TIME_NEVER;
+	if (work->wanted)
+		return ready_ns;
+	uint64_t hedge_ns = work->single_ns;
+	if (work->pipelined_ns != TIME_NEVER)
+		hedge_ns = earlier(hedge_ns, work->pipelined_ns + peer_hedge_ns(t, peer));
+	return later(ready_ns, hedge_ns);
+}
+
+/* The next peer in turn that is due, or PEER_NONE. */
 static uint32_t
-blocks_take(struct transfer *t, struct state_block *blocks)
+peer_pick(const struct transfer *t, uint64_t now_ns)
+{
+	uint32_t count = t->stamp.replicas_count;
+	struct work work = work_of(t);
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t peer = (t->ask_turn + i) % count;
+		if (peer_due_ns(t, peer, &work) <= now_ns)
+			return peer;
+	}
+	return PEER_NONE;
+}
+
+/* Blocks to ask for: what was asked for in vain, the peer's own first; then what is wanted next. */
+static uint32_t
+blocks_take(struct transfer *t, uint32_t peer, struct state_block *blocks)
 {
 	uint32_t count = 0;
+	uint32_t own = pipeline_index(t, peer);
+	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++)
+		count += pipeline_take_lost(&t->pipelines[(own + i) % TRANSFER_PIPELINES],
+		    blocks + count, TRANSFER_FETCH_MAX - count);
 	while (t->retries_count > 0 && count < TRANSFER_FETCH_MAX)
 		blocks[count++] = t->retries[--t->retries_count];
 	if (count < TRANSFER_FETCH_MAX && !t->dry) {
@@ -561,35 +658,53 @@ blocks_take(struct transfer *t, struct state_block *blocks)
 
 /* What the slowest peer owes, once nothing else is left to ask for. */
 static uint32_t
-blocks_hedge(struct transfer *t, uint64_t now_ns, struct state_block *blocks)
+blocks_hedge(struct transfer *t, uint64_t now_ns, uint32_t peer, struct state_block *blocks)
 {
 	uint32_t slowest = peer_slowest(t);
 	uint32_t count = 0;
-	if (slowest == PEER_NONE || t->asks[slowest].sent_ns + HEDGE_NS > now_ns)
-		return 0;
-	struct transfer_ask *ask = &t->asks[slowest];
-	for (uint32_t bits = ask->waiting; bits != 0; bits &= bits - 1)
-		blocks[count++] = ask->blocks[__builtin_ctz(bits)];
-	ask->hedged = true;
-	t->counters.hedges++;
+	if (slowest != PEER_NONE && t->asks[slowest].sent_ns + HEDGE_NS <= now_ns) {
+		struct transfer_ask *ask = &t->asks[slowest];
+		for (uint32_t bits = ask->waiting; bits != 0; bits &= bits - 1)
+			blocks[count++] = ask->blocks[__builtin_ctz(bits)];
+		ask->hedged = true;
+	}
+	uint64_t age_ns = peer_hedge_ns(t, peer);
+	for (uint32_t i = 0; i < TRANSFER_PIPELINES && count == 0 && now_ns >= age_ns; i++)
+		count = pipeline_hedge(&t->pipelines[i], now_ns - age_ns, blocks);
+	t->counters.hedges += count > 0;
 	return count;
 }
 
-static void
-fetch_write(struct transfer *t, uint32_t peer, uint32_t count, struct outbox *out)
+/* Notes a fetch to a peer without a pipeline, and returns its number. */
+static uint64_t
+ask_send(struct transfer *t, uint64_t now_ns, const struct transfer_fetch *fetch)
 {
-	const struct transfer_ask *ask = &t->asks[peer];
-	struct send *send = outbox_send(out, 1ull << peer);
+	struct transfer_ask *ask = &t->asks[fetch->peer];
+	memcpy(ask->blocks, fetch->blocks, fetch->count * sizeof(*fetch->blocks));
+	ask->waiting = UINT32_MAX >> (32 - fetch->count);
+	ask->sent_ns = now_ns;
+	ask->expiry_ns = now_ns + ask->timeout_ns;
+	ask->useful = false;
+	ask->hedged = false;
+	ask->overdue = false;
+	t->asked_count++;
+	return ++ask->number;
+}
+
+static void
+fetch_write(struct transfer *t, const struct transfer_fetch *fetch, struct outbox *out)
+{
+	struct send *send = outbox_send(out, 1ull << fetch->peer);
 	struct letter letter = {
 	    .type = MESSAGE_FETCH,
 	    .proof = t->proof,
 	    .instance = MESSAGE_INSTANCE_NONE,
-	    .body_size = count * (uint32_t)sizeof(struct state_block),
-	    .view = ask->number,
+	    .body_size = fetch->count * (uint32_t)sizeof(struct state_block),
+	    .view = fetch->number,
 	    .seq = t->position,
 	};
 	uint8_t *body = outbox_write(out, send, &t->stamp, &letter);
-	memcpy(body, ask->blocks, letter.body_size);
+	memcpy(body, fetch->blocks, letter.body_size);
 	send->flags |= SEND_FREE;
 	t->counters.fetches++;
 }
@@ -598,203 +713,55 @@ fetch_write(struct transfer *t, uint32_t peer, uint32_t count, struct outbox *ou
 static bool
 ask_write(struct transfer *t, uint64_t now_ns, struct outbox *out)
 {
-	uint32_t peer = peer_pick(t, now_ns);
-	if (!t->active || peer == PEER_NONE)
-		return false;
-	struct transfer_ask *ask = &t->asks[peer];
-	uint32_t count = blocks_take(t, ask->blocks);
-	if (count == 0 && !state_transfer_done(t->state))
-		count = blocks_hedge(t, now_ns, ask->blocks);
-	if (count == 0)
-		return false;
-	check(count <= TRANSFER_FETCH_MAX);
-	ask->waiting = count == 32 ? UINT32_MAX : (1u << count) - 1;
-	ask->number++;
-	ask->sent_ns = now_ns;
-	ask->expiry_ns = now_ns + ask->timeout_ns;
-	ask->useful = false;
-	ask->hedged = false;
-	ask->overdue = false;
-	t->asked_count++;
-	t->ask_turn = (uint16_t)((peer + 1) % t->stamp.replicas_count);
-	fetch_write(t, peer, count, out);
-	return true;
-}
-
-/* ---- serving ----------------------------------------------------------- */
-
-/* Blocks that may be served to the peer in this millisecond. */
-static uint32_t
-serve_budget(const struct transfer *t, const struct transfer_serve *serve, uint64_t now_ns)
-{
-	uint64_t now_ms = now_ns / MILLISECOND_NS;
-	uint32_t peer = serve->window_ms == now_ms ? serve->window_blocks : 0;
-	uint32_t total = t->window_ms == now_ms ? t->window_blocks : 0;
-	if (peer >= TRANSFER_PEER_BLOCKS_PER_MS || total >= TRANSFER_TOTAL_BLOCKS_PER_MS)
-		return 0;
-	uint32_t left = TRANSFER_PEER_BLOCKS_PER_MS - peer;
-	uint32_t left_total = TRANSFER_TOTAL_BLOCKS_PER_MS - total;
-	return left < left_total ? left : left_total;
-}
-
-/* A message without blocks costs as much as one with. */
-static void
-serve_account(
-    struct transfer *t, struct transfer_serve *serve, uint64_t now_ns, uint32_t blocks_count)
-{
-	uint64_t now_ms = now_ns / MILLISECOND_NS;
-	if (serve->window_ms != now_ms)
-		serve->window_blocks = 0;
-	if (t->window_ms != now_ms)
-		t->window_blocks = 0;
-	serve->window_ms = now_ms;
-	t->window_ms = now_ms;
-	serve->window_blocks += blocks_count > 0 ? blocks_count : 1;
-	t->window_blocks += blocks_count > 0 ? blocks_count : 1;
-}
-
-static uint32_t
-serve_pick(const struct transfer *t, uint64_t now_ns)
-{
-	uint32_t count = t->stamp.replicas_count;
-	for (uint32_t i = 0; t->serves_count > 0 && i < count; i++) {
-		uint32_t peer = (t->serve_turn + i) % count;
-		const struct transfer_serve *serve = &t->serves[peer];
-		if (serve->next < serve->count && serve_budget(t, serve, now_ns) > 0)
-			return peer;
-	}
-	return PEER_NONE;
-}
-
-/* The blocks of one message: where they go, and where they come from. */
-struct collected {
-	uint32_t count;
-	struct state_block blocks[TRANSFER_FETCH_MAX];
-	const uint8_t *bytes[TRANSFER_FETCH_MAX];
-};
-
-/* Moves on in the list; blocks that do not exist are left out. */
-static void
-serve_collect(
-    const struct transfer *t, struct transfer_serve *serve, uint32_t capacity, struct collected *c)
-{
-	while (serve->next < serve->count && c->count < capacity) {
-		const struct state_block *block = &serve->blocks[serve->next++];
-		const uint8_t *bytes = state_block_at(t->state, serve->position, block);
-		if (bytes == NULL)
-			continue;
-		c->blocks[c->count] = *block;
-		c->bytes[c->count++] = bytes;
-	}
-}
-
-static void
-blocks_write(struct transfer *t, uint32_t peer, uint32_t flags, const struct collected *c,
-    struct outbox *out)
-{
-	struct blocks_head head = {.blocks_count = c->count, .flags = flags, .stable = t->stable};
-	struct letter letter = {
-	    .type = MESSAGE_BLOCKS,
-	    .proof = t->proof,
-	    .instance = MESSAGE_INSTANCE_NONE,
-	    .body_size = (uint32_t)(sizeof(head) + c->count * sizeof(struct blocks_entry)),
-	    .view = t->serves[peer].number,
-	    .seq = t->serves[peer].position,
-	};
-	uint8_t *body = outbox_write(out, outbox_send(out, 1ull << peer), &t->stamp, &letter);
-	memcpy(body, &head, sizeof(head));
-	body += sizeof(head);
-	for (uint32_t i = 0; i < c->count; i++, body += sizeof(struct blocks_entry)) {
-		memcpy(body, &c->blocks[i], sizeof(c->blocks[i]));
-		memcpy(body + sizeof(c->blocks[i]), c->bytes[i], STATE_PAGE_SIZE);
-	}
-	t->counters.served += c->count;
-	t->counters.served_bytes += letter.body_size;
-}
-
-/* The next message of the answer to one peer. */
-static bool
-serve_write(struct transfer *t, uint64_t now_ns, struct outbox *out)
-{
-	struct collected collected;
-	uint8_t root32[DIGEST_SIZE];
-	uint32_t flags = 0;
-	uint32_t peer = serve_pick(t, now_ns);
+	uint32_t peer = t->active ? peer_pick(t, now_ns) : PEER_NONE;
 	if (peer == PEER_NONE)
 		return false;
-	struct transfer_serve *serve = &t->serves[peer];
-	uint32_t capacity = serve_budget(t, serve, now_ns);
-	if (capacity > t->blocks_per_message)
-		capacity = t->blocks_per_message;
-	collected.count = 0;
-	if (state_root(t->state, serve->position, root32)) {
-		serve_collect(t, serve, capacity, &collected);
-	} else {
-		serve->next = serve->count;
-		flags = BLOCKS_GONE;
-		t->counters.served_gone++;
-	}
-	if (serve->next == serve->count) {
-		flags |= BLOCKS_LAST;
-		t->serves_count--;
-	}
-	serve_account(t, serve, now_ns, collected.count);
-	t->serve_turn = (uint16_t)((peer + 1) % t->stamp.replicas_count);
-	blocks_write(t, peer, flags, &collected, out);
+	struct transfer_fetch fetch = {.peer = peer};
+	fetch.count = blocks_take(t, peer, fetch.blocks);
+	if (fetch.count == 0 && !state_transfer_done(t->state))
+		fetch.count = blocks_hedge(t, now_ns, peer, fetch.blocks);
+	if (fetch.count == 0)
+		return false;
+	check(fetch.count <= TRANSFER_FETCH_MAX);
+	uint32_t index = pipeline_index(t, peer);
+	if (index < TRANSFER_PIPELINES)
+		fetch.number = TRANSFER_PIPELINED | pipeline_send(&t->pipelines[index], now_ns,
+							fetch.blocks, fetch.count);
+	else
+		fetch.number = ask_send(t, now_ns, &fetch);
+	t->ask_turn = (uint16_t)((peer + 1) % t->stamp.replicas_count);
+	fetch_write(t, &fetch, out);
 	return true;
 }
 
 bool
 transfer_write(struct transfer *t, uint64_t now_ns, struct outbox *out)
 {
-	return ask_write(t, now_ns, out) || serve_write(t, now_ns, out);
+	return ask_write(t, now_ns, out) || source_write(t, now_ns, out);
 }
 
 /* ---- time -------------------------------------------------------------- */
-
-static inline uint64_t
-later(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
 
 /* When the next fetch can be sent or the next one expires. */
 static uint64_t
 ask_deadline(const struct transfer *t)
 {
-	uint64_t expiry_ns = TIME_NEVER;
-	uint64_t idle_ns = TIME_NEVER;
+	struct work work = work_of(t);
+	uint64_t at_ns = TIME_NEVER;
 	for (uint32_t i = 0; i < t->stamp.replicas_count; i++) {
 		const struct transfer_ask *ask = &t->asks[i];
-		if (ask->waiting != 0)
-			expiry_ns = earlier(expiry_ns, ask->expiry_ns);
-		else if (i != t->stamp.sender)
-			idle_ns = earlier(idle_ns, ask->rest_ns);
+		at_ns =
+		    earlier(at_ns, ask->waiting != 0 ? ask->expiry_ns : peer_due_ns(t, i, &work));
 	}
-	if (t->asked_count >= TRANSFER_ASKED_MAX || idle_ns == TIME_NEVER)
-		return expiry_ns;
-	if (t->retries_count > 0 || !t->dry)
-		return earlier(expiry_ns, idle_ns);
-	uint32_t slowest = peer_slowest(t);
-	if (slowest == PEER_NONE)
-		return expiry_ns;
-	return earlier(expiry_ns, later(idle_ns, t->asks[slowest].sent_ns + HEDGE_NS));
-}
-
-static uint64_t
-serve_deadline(const struct transfer *t, uint64_t now_ns)
-{
-	if (t->serves_count == 0)
-		return TIME_NEVER;
-	if (serve_pick(t, now_ns) != PEER_NONE)
-		return now_ns;
-	return (now_ns / MILLISECOND_NS + 1) * MILLISECOND_NS;
+	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++)
+		at_ns = earlier(at_ns, pipeline_expiry_ns(&t->pipelines[i]));
+	return at_ns;
 }
 
 uint64_t
 transfer_deadline(const struct transfer *t, uint64_t now_ns)
 {
-	uint64_t at_ns = serve_deadline(t, now_ns);
+	uint64_t at_ns = source_deadline(t, now_ns);
 	if (t->active)
 		at_ns = earlier(at_ns, state_transfer_done(t->state) ? now_ns : ask_deadline(t));
 	return later(earlier(at_ns, stay_deadline(t)), now_ns);

@@ -24,6 +24,10 @@
  * its place: who floods loses only his own answers. An answer is small because
  * the request is: up to 32 KiB for 0.4 KiB, to a replica that proved itself.
  *
+ * A distant peer gets many fetches at once (engine/state/pipeline.h), and answers them in turn. To
+ * begin again at the root would cost several round trips for each new checkpoint. So the source
+ * holds one checkpoint for such fetches, and the peer completes it before it goes on to the latest.
+ *
  * Where clients may need the reply of every correct replica, transfers are persistent: a source
  * holds the checkpoint that a peer is fetching, and the peer finishes it though later ones are
  * named. The latest checkpoint may always be gone when a FETCH arrives, so a source also holds one
@@ -38,12 +42,16 @@
 #include <assert.h>
 
 #include "engine/api/protocol.h"
+#include "engine/state/pipeline.h"
 #include "engine/state/state.h"
 
 enum {
 	TRANSFER_PEERS_MAX = 64,
-	TRANSFER_FETCH_MAX = 32,	   /* blocks in one fetch; one fetch a peer at once */
-	TRANSFER_ASKED_MAX = 8,		   /* peers asked at once: 256 KiB under way */
+	TRANSFER_FETCH_MAX = 32,	   /* blocks in one fetch */
+	TRANSFER_ASKED_MAX = 8,		   /* peers with a single fetch: 256 KiB under way */
+	TRANSFER_PIPELINES = 4,		   /* peers with pipelined fetches */
+	TRANSFER_QUEUED_MAX = 128,	   /* such fetches that wait at a source */
+	TRANSFER_PEER_QUEUED_MAX = 32,	   /* of one peer: 16 ms of answers */
 	TRANSFER_RETRIES_MAX = 2048,	   /* blocks asked for in vain: one fetch of every peer */
 	TRANSFER_BLOCKS_LARGE = 16,	   /* blocks in one message that travels in segments */
 	TRANSFER_PEER_BLOCKS_PER_MS = 64,  /* served to one peer: 64 MiB a second */
@@ -51,6 +59,11 @@ enum {
 };
 static_assert(TRANSFER_RETRIES_MAX >= TRANSFER_PEERS_MAX * TRANSFER_FETCH_MAX,
     "everything asked for can be asked for again");
+static_assert((int)TRANSFER_FETCH_MAX == (int)PIPELINE_FETCH_BLOCKS, "one kind of message");
+static_assert((int)TRANSFER_PEER_BLOCKS_PER_MS == (int)PIPELINE_BLOCKS_PER_MS, "paced as served");
+
+/* In the number of a pipeline's fetch: it waits behind the one before, instead of replacing it. */
+#define TRANSFER_PIPELINED (1ull << 63)
 
 enum blocks_flags {
 	BLOCKS_LAST = 1 << 0, /* nothing more comes of this fetch */
@@ -81,6 +94,7 @@ struct transfer_ask {
 	uint64_t sent_ns;
 	uint64_t expiry_ns;	 /* then the rest is asked of others */
 	uint64_t timeout_ns;	 /* patience, by how quick it has been */
+	uint64_t trip_ns;	 /* until the first block of its last answer came */
 	uint64_t rest_ns;	 /* left out until then */
 	uint64_t stable;	 /* as of its last answer that said `gone` */
 	uint32_t waiting;	 /* bit i: blocks[i] has not come; 0: idle */
@@ -102,6 +116,16 @@ struct transfer_serve {
 	uint64_t window_ms; /* of the rate's bound */
 	uint32_t window_blocks;
 	uint32_t next; /* blocks[next .. count - 1] are to be served */
+	uint32_t count;
+	uint32_t queued; /* further fetches that wait */
+	struct state_block blocks[TRANSFER_FETCH_MAX];
+};
+
+/* A whole fetch, to or from `peer`. */
+struct transfer_fetch {
+	uint64_t number;
+	uint64_t position;
+	uint32_t peer;
 	uint32_t count;
 	struct state_block blocks[TRANSFER_FETCH_MAX];
 };
@@ -169,12 +193,16 @@ struct transfer {
 	uint64_t window_ms; /* of the bound on what is served in all */
 	uint32_t window_blocks;
 	uint32_t retries_count;
+	uint32_t queued_count;
+	uint32_t faults;  /* f */
 	uint64_t holders; /* mask of the peers for which a checkpoint is held */
 	struct transfer_stay stay;
 	struct transfer_counters counters;
 	struct transfer_ask asks[TRANSFER_PEERS_MAX];
 	struct transfer_serve serves[TRANSFER_PEERS_MAX];
-	struct state_block retries[TRANSFER_RETRIES_MAX]; /* asked for in vain */
+	struct state_block retries[TRANSFER_RETRIES_MAX];  /* asked for in vain */
+	struct transfer_fetch queued[TRANSFER_QUEUED_MAX]; /* in no order */
+	struct pipeline pipelines[TRANSFER_PIPELINES];
 };
 
 /*
@@ -204,7 +232,8 @@ void transfer_begin(struct transfer *t, uint64_t now_ns, uint64_t position, cons
 static inline bool
 transfer_done(const struct transfer *t)
 {
-	return t->active && state_transfer_done(t->state);
+	bool wanted = t->stay.next == 0 || t->stay.patience_ns != 0;
+	return t->active && wanted && state_transfer_done(t->state);
 }
 void transfer_end(struct transfer *t);
 

@@ -17,6 +17,9 @@ enum {
 	WINDOW_STEP_NS = 250 * MICRO_NS,
 	BATCH_STEP_NS = 100 * MICRO_NS,
 	BATCH_ROUNDING = 100,
+	INTERVAL_STEP_NS = 25 * MILLI_NS,
+	INTERVAL_FACTOR_MAX = 4,
+	INTERVAL_REQUEST_SIZE_MAX = 16384, /* bytes: each slot has room for the largest request */
 };
 
 static uint32_t
@@ -36,16 +39,29 @@ window_derive(struct options *o)
 
 /*
  * Where a block must be certified before the next, the batch is all that a round trip orders.
- * Every mode gets the same, so that they compare. A store and a data directory keep theirs: it is
- * among the terms that their replicas and files must share, and a cluster may move.
+ * Every mode gets the same, so that they compare.
  */
 static void
 batch_derive(struct options *o)
 {
 	uint64_t more = o->round_trip_ns / BATCH_STEP_NS / BATCH_ROUNDING * BATCH_ROUNDING;
-	if (!options_given(o, OPTION_BATCH) && o->data == NULL && !options_service(o) &&
-	    o->workload != WORKLOAD_STORE)
+	if (!options_given(o, OPTION_BATCH))
 		o->batch = at_most(o->batch + more, LIMIT_BATCH_REQUESTS);
+}
+
+/*
+ * A sequencer does not queue, so each outstanding request needs a slot. The interval may exceed
+ * LIMIT_CHECKPOINT_INTERVAL here: these protocols' view changes take few bytes for a slot.
+ */
+static void
+interval_derive(struct options *o)
+{
+	bool small = o->app == APP_KV
+			 ? o->record_size <= INTERVAL_REQUEST_SIZE_MAX
+			 : o->app != APP_FILE && o->request_size <= INTERVAL_REQUEST_SIZE_MAX;
+	if (!options_given(o, OPTION_CHECKPOINT_INTERVAL) && o->mode->sequenced && small)
+		o->checkpoint_interval *=
+		    at_most(1 + o->round_trip_ns / INTERVAL_STEP_NS, INTERVAL_FACTOR_MAX);
 }
 
 void
@@ -62,5 +78,9 @@ round_trip_derive(struct options *o)
 		o->seconds_ns = SECONDS_TRIPS * trip_ns;
 	if (!options_mode_single(o->mode))
 		window_derive(o);
+	/* Replicas and their files must agree on the rest, and a store may move to other hosts. */
+	if (o->data != NULL || options_service(o) || o->workload == WORKLOAD_STORE)
+		return;
 	batch_derive(o);
+	interval_derive(o);
 }

@@ -45,6 +45,8 @@ client_open(struct client *c, const struct client_config *config)
 		client_close(c);
 		return -ENOMEM;
 	}
+	c->ramps = config->shard.protocol->sequencers_count > 0 &&
+		   config->shard.protocol->round_trip_ns != 0;
 	c->idle_count = c->slots_count;
 	for (uint32_t i = 0; i < c->slots_count; i++)
 		c->idle[i] = c->slots_count - 1 - i;
@@ -125,6 +127,19 @@ drain(void *owner)
 	phase_enter(before);
 }
 
+/*
+ * Is a slot free to start one? Replicas drop what a sequencer numbers before they know its session.
+ * On a long path that could be a request of every slot, so the load starts slowly there.
+ */
+static inline bool
+slot_is_free(const struct client *c)
+{
+	enum { FIRST = 64, PER_ANSWER = 4 };
+	uint64_t open = c->slots_count - c->idle_count;
+	return c->idle_count > 0 &&
+	       (!c->ramps || open < FIRST + PER_ANSWER * c->counters.completed);
+}
+
 /* May an operation start now? Takes its place in the open loop's schedule. */
 static bool
 start_due(struct client *c, uint64_t *started_ns)
@@ -185,7 +200,7 @@ operations_start(struct client *c)
 {
 	uint32_t started = halves_finish(c);
 	uint64_t started_ns;
-	while (c->idle_count > 0 && shard_room(c->shard, 0) && start_due(c, &started_ns)) {
+	while (slot_is_free(c) && shard_room(c->shard, 0) && start_due(c, &started_ns)) {
 		uint32_t index = c->idle[c->idle_count - 1];
 		uint16_t slot = (uint16_t)(c->slot_first + index);
 		struct workload_op op = {
@@ -226,7 +241,7 @@ client_deadline(const struct client *c)
 	bool running = c->phase == CLIENT_WARM || c->phase == CLIENT_MEASURE;
 	if (c->halves_count > 0)
 		return c->shard->now_ns;
-	if (c->idle_count == 0 || (!loading && !running))
+	if (!slot_is_free(c) || (!loading && !running))
 		return at_ns;
 	bool timed = running && c->interval_ns > 0;
 	uint64_t next_ns = timed ? (uint64_t)c->next_start_ns : c->shard->now_ns;

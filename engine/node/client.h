@@ -53,6 +53,7 @@ struct client {
 	struct workload *workload;
 	enum client_phase phase;
 	bool load_done; /* every record has been handed out */
+	bool ramps;	/* it uses more slots as answers come */
 	uint32_t slot_first;
 	uint32_t slots_count;
 	uint32_t idle_count;   /* slots without an operation outstanding */

@@ -9,12 +9,31 @@
 #include "protocols/common/numbers.h"
 #include "protocols/common/requests.h"
 
-enum { BATCHER_LINGER_PART = 4 }; /* of the view timeout: the longest wait for more clients */
+enum {
+	BATCHER_LINGER_PART = 4, /* of the view timeout: the longest wait for more clients */
+	BATCHER_PER_TRIP = 8,	 /* partial batches in a round trip */
+	BATCHER_INTERVAL_TRIPS =
+	    8, /* a state transfer needs one for each level of the tree, and more */
+};
+
+/*
+ * On a long path partial batches keep a distance. Sent at once, they would use up the window in a
+ * moment, and later requests would wait a whole round trip. Checkpoints would also follow each
+ * other faster than a lagging replica can fetch one, so a short interval halves the rate.
+ */
+static inline uint64_t
+batcher_spaced_ns(const struct requests *q)
+{
+	const struct protocol_config *config = &q->me->config;
+	bool brief = config->checkpoint_interval < BATCHER_INTERVAL_TRIPS * BATCHER_PER_TRIP;
+	return q->written_ns + config->round_trip_ns / (BATCHER_PER_TRIP >> brief);
+}
 
 /*
  * A full batch closes at once, and without requests none does. A partial one closes after
  * --batch-timeout, or with --adaptive at `adaptive_ns`: usually 0 while no batch is in flight, and
- * TIME_NEVER while one is, because the next one fills meanwhile.
+ * TIME_NEVER while one is, because the next one fills meanwhile. On a long path that
+ * wait would double the latency, so only the distance between batches counts.
  */
 static inline uint64_t
 batcher_deadline(const struct requests *q, uint64_t adaptive_ns)
@@ -23,10 +42,14 @@ batcher_deadline(const struct requests *q, uint64_t adaptive_ns)
 		return TIME_NEVER;
 	if (requests_are_plenty(q))
 		return 0;
-	if (q->me->config.batch_adaptive)
-		return adaptive_ns;
+	const struct protocol_config *config = &q->me->config;
+	bool far = config->round_trip_ns > BATCHER_PER_TRIP * config->batch_timeout_ns;
+	if (config->batch_adaptive)
+		return far ? batcher_spaced_ns(q) : adaptive_ns;
 	uint64_t oldest_ns = requests_oldest_ns(q);
-	return oldest_ns == TIME_NEVER ? TIME_NEVER : oldest_ns + q->me->config.batch_timeout_ns;
+	if (oldest_ns == TIME_NEVER)
+		return TIME_NEVER;
+	return max_u64(oldest_ns + config->batch_timeout_ns, far ? batcher_spaced_ns(q) : 0);
 }
 
 /*

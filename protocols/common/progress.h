@@ -10,8 +10,9 @@
 #include "protocols/common/log.h"
 
 enum {
-	PROGRESS_RANGE_MAX = 32, /* entries that are asked for at once */
-	PROGRESS_RETRY_PART = 4, /* of the view timeout, until they are asked for again */
+	PROGRESS_RANGE_MAX = 32,  /* entries that are asked for at once */
+	PROGRESS_STEP_NS = 25000, /* of a long round trip, for each entry of a range */
+	PROGRESS_RETRY_PART = 4,  /* of the view timeout, until they are asked for again */
 };
 
 struct progress_range {
@@ -85,6 +86,15 @@ struct progress_gap {
 	uint64_t asked_ns;
 };
 
+/* Repair takes a round trip for each range, and must be faster than the log grows. */
+static inline uint64_t
+progress_range_max(const struct protocol_config *config)
+{
+	uint64_t far = config->round_trip_ns / PROGRESS_STEP_NS;
+	far = far < config->checkpoint_interval ? far : config->checkpoint_interval;
+	return far > PROGRESS_RANGE_MAX ? far : PROGRESS_RANGE_MAX;
+}
+
 /* Entries are missing from `seq` on. True: ask for those up to gap->end now. */
 static inline bool
 progress_ask(struct progress_gap *gap, const struct log *log, uint64_t seq)
@@ -94,7 +104,7 @@ progress_ask(struct progress_gap *gap, const struct log *log, uint64_t seq)
 	    me->now_ns - gap->asked_ns < me->config.view_timeout_ns / PROGRESS_RETRY_PART)
 		return false;
 	*gap = (struct progress_gap){seq, me->now_ns};
-	while (gap->end - seq + 1 < PROGRESS_RANGE_MAX &&
+	while (gap->end - seq + 1 < progress_range_max(&me->config) &&
 	       !log_is_staged(log, (struct log_id){gap->end + 1, me->view}))
 		gap->end++;
 	return true;

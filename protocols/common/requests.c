@@ -388,8 +388,10 @@ requests_write(struct requests *q, uint8_t *body, uint32_t count)
 	}
 	q->batches++;
 	q->batched += count;
-	if (count > 0)
-		crowd_count(q);
+	if (count == 0)
+		return;
+	q->written_ns = q->me->now_ns;
+	crowd_count(q);
 }
 
 void

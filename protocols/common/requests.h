@@ -58,8 +58,9 @@ struct requests {
 	struct client_state *clients; /* of the slots that are this instance's, without gaps */
 	uint64_t places;	      /* 2^32 by the number of instances, rounded up */
 	uint64_t head_ns;	      /* when the oldest pending request became that */
-	uint64_t spread_ns;	      /* when requests_spread() last relayed one */
-	uint64_t executed_seq;	      /* of the last batch of replies_send(); 0: not told */
+	uint64_t written_ns;   /* when the last batch with requests was written; 0: none was */
+	uint64_t spread_ns;    /* when requests_spread() last relayed one */
+	uint64_t executed_seq; /* of the last batch of replies_send(); 0: not told */
 	uint64_t batch_mark;
 	/* A restart forgets who has to sign. Until this time, any client may. */
 	uint64_t lenient_until_ns;

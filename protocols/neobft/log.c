@@ -8,6 +8,8 @@
 #include "engine/api/batch.h"
 #include "protocols/neobft/replica.h"
 
+static void fetch_ahead(struct neobft *r, struct outbox *out);
+
 uint32_t
 neobft_log_proof_size(const struct protocol_config *config)
 {
@@ -169,6 +171,8 @@ neobft_log_on_stamp(struct neobft *r, const struct event *event, struct outbox *
 			probe_look(r, m, seq);
 	}
 	neobft_log_advance(r);
+	if (__builtin_expect(r->me.config.round_trip_ns != 0, 0))
+		fetch_ahead(r, out);
 	if (!r->active && !r->starting)
 		neobft_view_advance(r, out);
 }
@@ -185,6 +189,7 @@ void
 neobft_log_restart(struct neobft *r)
 {
 	r->heard = r->top;
+	r->asked = r->top;
 	r->gap_ns = TIME_NEVER;
 	r->gap_tries = 0;
 	r->top_ns = r->me.now_ns;
@@ -221,7 +226,9 @@ hold_ns(const struct neobft *r)
 {
 	uint32_t doublings =
 	    r->gap_tries < NEOBFT_HOLD_DOUBLINGS ? r->gap_tries : NEOBFT_HOLD_DOUBLINGS;
-	return (r->tick_ns / NEOBFT_HOLD_PART + 1) << doublings;
+	/* An active replica has asked already: see fetch_ahead(). */
+	uint64_t answer_ns = r->active || r->gap_tries > 0 ? r->me.config.round_trip_ns : 0;
+	return ((r->tick_ns / NEOBFT_HOLD_PART + 1) << doublings) + answer_ns;
 }
 
 void
@@ -264,25 +271,51 @@ fetch_from(const struct neobft *r)
 	return 0;
 }
 
-/* What one answer brought may have been a part of what is missing: the next is asked for at once.
- */
-void
-neobft_log_on_gap(struct neobft *r, struct outbox *out)
+static void
+fetch_say(struct neobft *r, uint64_t to, uint64_t seq, struct outbox *out)
 {
-	uint64_t to = fetch_from(r);
 	struct draft draft = {
 	    .type = NEOBFT_FETCH,
 	    .flags = SEND_FREE,
 	    .proof = PROVEN_BY(PROOF_NONE),
 	    .view = r->start.life,
-	    .seq = neobft_number_of(r, r->top + 1),
+	    .seq = neobft_number_of(r, seq),
 	};
-	r->figures.gaps += r->gap_tries == 0;
 	r->figures.fetches++;
-	r->gap_tries++;
-	r->gap_ns = r->me.now_ns + hold_ns(r);
 	if (to != 0)
 		member_send(&r->me, to, &draft, out);
+}
+
+/*
+ * On a long path, one FETCH in a round trip brings less than the sequencer numbers meanwhile. So
+ * it is asked once for every hole, as soon as that shows.
+ */
+static void
+fetch_ahead(struct neobft *r, struct outbox *out)
+{
+	if (!r->active || !neobft_log_is_fed(r))
+		return;
+	uint64_t sequencer = replica_bit(r->me.config.replicas_count + neobft_source(r));
+	uint64_t end = log_end(r);
+	r->asked = max_u64(r->asked, r->top);
+	for (uint32_t sent = 0; r->asked < end && sent < NEOBFT_FETCHES_AHEAD;) {
+		if (is_stored(r, ++r->asked))
+			continue;
+		fetch_say(r, sequencer, r->asked, out);
+		r->asked = min_u64(r->asked + NEOBFT_FETCHED_MAX - 1, end);
+		sent++;
+	}
+}
+
+/* What one answer brought may have been a part of what is missing: the next is asked for at once.
+ */
+void
+neobft_log_on_gap(struct neobft *r, struct outbox *out)
+{
+	fetch_say(r, fetch_from(r), r->top + 1, out);
+	r->figures.gaps += r->gap_tries == 0;
+	r->gap_tries++;
+	r->gap_ns = r->me.now_ns + hold_ns(r);
 }
 
 void

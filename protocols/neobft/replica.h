@@ -20,6 +20,7 @@
 enum {
 	NEOBFT_SENDS_PER_STEP = 40,
 	NEOBFT_FETCHED_MAX = 32,       /* requests that one FETCH brings */
+	NEOBFT_FETCHES_AHEAD = 32,     /* for later holes, in one step */
 	NEOBFT_TICKS_PER_TIMEOUT = 16, /* of the view */
 	NEOBFT_TICKS_IDLE = 8,	       /* ticks between two STATUS messages without need */
 	NEOBFT_HOLD_PART = 16,	       /* of a tick: so long what is missing may be late alone */
@@ -192,6 +193,7 @@ struct neobft {
 	uint64_t former_wish; /* the highest view that a former life may have wished for */
 
 	/* Timers. */
+	uint64_t asked;	 /* on a long path: holes up to this slot have been asked for once */
 	uint64_t gap_ns; /* when what is missing is asked for next; TIME_NEVER: nothing is */
 	uint32_t gap_tries;
 	uint64_t top_ns;  /* when the log got longer, or lacked nothing */

@@ -80,6 +80,9 @@ nopaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 		return;
 	uint64_t seq = nopaxos_of(r)->base + h->seq;
 	bool news = m->body_size > 0 && (!r->active || seq > r->log.last);
+	/* On a long path gaps come faster than they can be repaired one after the other. */
+	if (r->me.config.round_trip_ns != 0 && r->active && news && seq > r->heard + 1)
+		vr_repair_fetch_ahead(r, r->heard + 1, out);
 	r->heard = seq > r->heard ? seq : r->heard;
 	if (m->body_size > 0 && !news)
 		patience_learn(r, seq);
@@ -142,7 +145,7 @@ nopaxos_gap_ns(const struct vr *r)
 	uint64_t hold_ns = r->tick_ns / SEQUENCED_HOLD_PART + 1;
 	if (n->gap_ns == 0 || !r->active || r->apply.moving || !vr_log_fits(r, r->log.last + 1))
 		return TIME_NEVER;
-	uint64_t least_ns = PATIENCE_HOLDS * hold_ns;
+	uint64_t least_ns = PATIENCE_HOLDS * hold_ns + 2 * r->me.config.round_trip_ns;
 	uint64_t asked_ns = n->patience_ns > least_ns ? n->patience_ns : least_ns;
 	return n->gap_ns + (n->gap_asked ? asked_ns : hold_ns);
 }

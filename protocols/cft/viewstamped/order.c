@@ -14,7 +14,8 @@ void
 vr_order_send(struct vr *r, uint64_t seq, uint64_t to, struct outbox *out)
 {
 	uint32_t size;
-	const uint8_t *batch = log_read(&r->log, seq, &size);
+	const uint8_t *batch =
+	    seq > r->log.last ? vr_log_waiting(r, seq, &size) : log_read(&r->log, seq, &size);
 	struct prepare_head head = {
 	    .life = r->lives[r->me.config.self],
 	    .committed = r->log.committed,

@@ -6,7 +6,10 @@
  */
 #include "protocols/cft/viewstamped/replica.h"
 
-enum { ORPHAN_TIMEOUTS = 4 }; /* until a transfer is cancelled whose state nobody confirms */
+enum {
+	ORPHAN_TIMEOUTS = 4, /* until a transfer is cancelled whose state nobody confirms */
+	FETCH_AHEAD = 2,     /* in word_note.ask: one numbered request, wherever it lies */
+};
 
 /* ---- entries ------------------------------------------------------------------------ */
 
@@ -56,6 +59,32 @@ vr_repair_fetch(struct vr *r, uint64_t seq, struct outbox *out)
 }
 
 void
+vr_repair_fetch_ahead(struct vr *r, uint64_t seq, struct outbox *out)
+{
+	struct word_note note = {
+	    .life = r->lives[r->me.config.self], .last = seq, .ask = FETCH_AHEAD};
+	struct word word = {
+	    .type = VR_FETCH, .view = r->me.view, .seq = seq, .digest32 = (const uint8_t *)&note};
+	if (r->apply.moving || !vr_log_fits(r, seq))
+		return;
+	r->figures.fetches++;
+	vr_say(r, sources(r) & member_others(&r->me), &word, out);
+}
+
+/* At once, so that the next such FETCH does not replace it; also from behind an own gap. */
+static void
+ahead_answer(struct vr *r, const struct message_header *h, struct outbox *out)
+{
+	uint32_t size;
+	bool here = h->seq > r->log.last ? vr_log_fits(r, h->seq) && vr_log_waits(r, h->seq)
+					 : log_read(&r->log, h->seq, &size) != NULL;
+	if (!here || (r->hooks.first_offered != NULL && h->seq < r->hooks.first_offered(r)))
+		return;
+	vr_order_send(r, h->seq, replica_bit(h->sender), out);
+	r->figures.resent++;
+}
+
+void
 vr_repair_catch_up(struct vr *r, uint16_t replica, struct outbox *out)
 {
 	uint64_t seq = r->log.committed + 1;
@@ -102,6 +131,10 @@ vr_repair_on_fetch(struct vr *r, const struct message_header *h, struct outbox *
 	}
 	if (!r->active && (vr_primary(r) != h->sender || note->ask != 0))
 		return;
+	if (note->ask == FETCH_AHEAD) {
+		ahead_answer(r, h, out);
+		return;
+	}
 	struct peer *p = &r->peers[h->sender];
 	bool repeats = p->fetch.view == h->view && p->fetch.seq == h->seq;
 	if (repeats && vr_answer_is_queued(r, p->fetch.at_ns))

@@ -460,6 +460,8 @@ void vr_remember_begin(struct vr *r, struct outbox *out);
 
 /* Asks whoever has the log of this view for what is missing from `seq` on. */
 void vr_repair_fetch(struct vr *r, uint64_t seq, struct outbox *out);
+/* NOPaxos, while active: asks once for a request, whatever earlier gaps there are. */
+void vr_repair_fetch_ahead(struct vr *r, uint64_t seq, struct outbox *out);
 /* Asks for the next slot to commit, which that replica answers with a CHECKPOINT. */
 void vr_repair_catch_up(struct vr *r, uint16_t replica, struct outbox *out);
 void vr_repair_on_fetch(struct vr *r, const struct message_header *h, struct outbox *out);

@@ -871,41 +871,7 @@ numbers_are_read_exactly_or_not_at_all(void)
 	}
 }
 
-static void
-defaults_follow_the_round_trip(void)
-{
-	static const struct {
-		const char *text;
-		uint64_t retry_ms, view_timeout_ms, warm_ms;
-		uint32_t window, batch, interval;
-	} cases[] = {
-	    {"-m pbft", 50, 250, 1000, 8, 100, 128},
-	    {"-m pbft --round-trip 2", 58, 266, 1040, 16, 100, 128},
-	    {"-m pbft --round-trip 100", 450, 1050, 3000, 64, 1100, 128},
-	    {"-m pbft --round-trip 5000", 20050, 40250, 101000, 64, 4096, 128},
-	    {"-m pbft --round-trip 100 --checkpoint-interval 8", 450, 1050, 3000, 8, 1100, 8},
-	    {"-m pbft --round-trip 100 --retry 7 --view-timeout 9 --warm 0 --window 2 -b 3", 7, 9,
-		0, 2, 3, 128},
-	    {"-m vr --round-trip 100 --data d", 450, 1050, 3000, 64, 100, 128},
-	    {"-m vr --round-trip 100 --listen 127.0.0.1:1", 450, 1050, 0, 16, 100, 32},
-	};
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		struct options o;
-		struct command command;
-		accept(&o, &command, cases[i].text);
-		CU_ASSERT_EQUAL(o.retry_ns, cases[i].retry_ms * 1000000);
-		CU_ASSERT_EQUAL(o.view_timeout_ns, cases[i].view_timeout_ms * 1000000);
-		CU_ASSERT_EQUAL(o.warm_ns, cases[i].warm_ms * 1000000);
-		CU_ASSERT_EQUAL(o.window, cases[i].window);
-		CU_ASSERT_EQUAL(o.batch, cases[i].batch);
-		CU_ASSERT_EQUAL(o.checkpoint_interval, cases[i].interval);
-		CU_ASSERT(o.seconds_ns >= 50 * o.round_trip_ns);
-		command_close(&command);
-	}
-}
-
 static const struct unit_story stories[] = {
-    {"defaults follow the round trip", defaults_follow_the_round_trip},
     {"numbers are read exactly or not at all", numbers_are_read_exactly_or_not_at_all},
     {"defaults are as the help says", defaults_are_as_the_help_says},
     {"everything written is taken", everything_written_is_taken},

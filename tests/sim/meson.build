@@ -313,3 +313,9 @@ test('sim_neobft_retries_reach_each_sequencer', sim_here,
 test('sim_minbft_primary_far_behind', sim_here,
   args: ['-m', 'minbft-simulated', '--faults', 'swarm-lies', '--seed', '23000154', '--quiet'],
   suite: ['sim', 'simulated'], env: untouched)
+
+# Every registered mode at 100 ms and on five continents.
+wide_area = executable('wide_area', 'wide_area.c', kwargs: sim_build)
+if get_option('b_sanitize') == 'none'
+  test('wide_area', wide_area, suite: ['sim', 'simulated'], timeout: 900, env: untouched)
+endif

@@ -35,7 +35,7 @@ enum {
 	SIM_MANY_INSTANCES = 3, /* above, runs have more messages */
 	SIM_CLIENT_NODES_MAX = 8,
 	SIM_NODES_MAX = 48, /* a twin is a node too */
-	SIM_SLOTS_MAX = 256,
+	SIM_SLOTS_MAX = 4096,
 	SIM_PILLARS_MAX = 7,
 	SIM_INBOX_MAX = 1024,	  /* datagrams that wait at a unit: its receive queue */
 	SIM_FLIGHT_MAX = 1 << 20, /* datagrams under way: more is a storm */

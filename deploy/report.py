@@ -18,7 +18,7 @@ import report_summary  # noqa: E402
 
 # What the runs are planned to take, and the time after which no further one begins.
 BUDGET_S, DEADLINE_S = 135, 160
-SECONDS_MIN, SECONDS_MAX, WARM_S = 0.1, 2, 0.15
+SECONDS_MIN, SECONDS_MAX, WARM_S = 0.3, 2, 0.15
 EXTENT = papers.Extent(counts=(1, 8, 64, lineup.CLIENTS), sizes=(4, 7, 16))
 EXTENT_SMOKE = papers.Extent(counts=(1, lineup.CLIENTS), sizes=(4, 7))
 
@@ -160,7 +160,7 @@ def main(arguments: list[str]) -> int:
     if not options.smoke:
         options.seconds = seconds_affordable(options)
     work = Work(options)
-    runner = turns.Runner(keep_going=True)
+    runner = turns.Runner(keep_going=True, tries=2)
     runner.wanted = lambda _: options.smoke or time.monotonic() - begin < DEADLINE_S
     speeds = measure_tables(work, runner)
     tables = tables_make(work)

@@ -40,7 +40,7 @@ td:last-child, th:last-child { padding-right: 0; }
 .speeds td:first-child small { display: block; color: var(--soft); font-size: 13px;
   white-space: normal; }
 .speeds .speed b { font-size: 20px; }
-.scale { width: 30%; } .scale div { position: relative; height: 14px; }
+.scale { width: 24%; } .scale div { position: relative; height: 14px; }
 .track { background: var(--line); border-radius: 4px; }
 .track i { position: absolute; inset: 0 auto 0 0; background: var(--bar); border-radius: 4px; }
 .track u { position: absolute; top: -4px; bottom: -4px; width: 3px; margin-left: -1px;
@@ -60,8 +60,8 @@ h3 { font-size: 16px; margin: 22px 0 0; } .notes { padding-left: 18px; margin: 6
 summary { cursor: pointer; font-weight: 600; } details > :nth-child(2) { margin-top: 14px; }
 .all { overflow-x: auto; font-size: 14px; } .all td, .all th { padding: 7px 8px; }
 .all td.text { white-space: normal; text-align: left; min-width: 150px; color: var(--soft); }
-.all th.text { text-align: left; } .all td:first-child { white-space: normal; min-width: 130px; }
-.warn { overflow-wrap: anywhere; }
+.all th.text { text-align: left; } .all td:first-child { white-space: normal; min-width: 150px; }
+.all span { white-space: nowrap; } .warn { overflow-wrap: anywhere; }
 dl { display: grid; grid-template-columns: max-content 1fr; gap: 5px 18px; }
 dt { color: var(--soft); } dd { margin: 0; overflow-wrap: anywhere; }
 pre { margin: 0; overflow-x: auto; font: 13px/1.6 ui-monospace, "DejaVu Sans Mono", monospace; }
@@ -123,7 +123,7 @@ def speed_row(speed: Speed, scale: Scale) -> str:
             f'<td class="speed"><b>{rate(speed.throughput)}</b> ops/s</td>'
             f'<td class="scale"><div class="track"><i style="width:'
             f'{scale.at(speed.throughput):.1f}%"></i>{mark}</div></td>'
-            f'<td data-label="machine’s bound">{rate(speed.bound) if speed.bound else "–"}</td>'
+            f'<td data-label="machine’s bound">{rate(speed.bound)}</td>'
             f'<td data-label="reached">{percent(speed.share)}</td>'
             f'<td class="alone" data-label="one client waits">{span(speed.alone_us)}</td></tr>\n')
 
@@ -169,8 +169,10 @@ def table_html(table: output.Table) -> str:
     """With its notes."""
     def row(tag: str, cells: Sequence[str]) -> str:
         kinds = [' class="text"' * (i > 0 and table.is_text(i)) for i in range(len(cells))]
-        return "<tr>" + "".join(f"<{tag}{kind}>{escape(cell.replace('`', ''))}</{tag}>"
-                                for kind, cell in zip(kinds, cells)) + "</tr>\n"
+        texts = [re.sub(r"--\S+", r"<span>\g<0></span>", escape(cell.replace("`", "")))
+                 for cell in cells]
+        return "<tr>" + "".join(f"<{tag}{kind}>{text}</{tag}>"
+                                for kind, text in zip(kinds, texts)) + "</tr>\n"
 
     head, *rows = table.cells()
     notes = "".join(f"<li>{escape(note.replace('`', ''))}</li>" for note in table.notes)
@@ -259,4 +261,4 @@ def plots_page(record: Mapping[str, Any], figures: Sequence[plot.Figure]) -> str
     """The page of perf/run.sh plots."""
     how = "simulated" if any(figure.simulated for figure in figures) else "measured"
     return frame(record, f"oskr, {how} on this machine",
-                 f"<pre>{escape(record['command'])}</pre>{plots_section(figures)}")
+                 f"<p><code>{escape(record['command'])}</code></p>{plots_section(figures)}")

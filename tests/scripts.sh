@@ -121,7 +121,7 @@ fake_cluster()
 	               message_delays=5, messages_per_op=3.0, bytes_per_op=700.0, macs_per_op=4.0,
 	               hashed_bytes_per_op=100.0, busiest_node="r0", busiest_us_per_op=0.5,
 	               node_costs=[{"node": "r0", "us_per_op": 2.0}, {"node": "c0", "us_per_op": 1.0}],
-	               network=value("--network"), round_trip_ms=300 if "--network" in words else 0,
+	               network=value("--network"), round_trip_ms=250 if mode == "raft" else 300,
 	               simulated="testbed" in sys.argv[0], timeline_step_ms=100,
 	               departure="no gap agreement" if mode == "neobft" else None,
 	               timeline=[{"t": i / 10, "throughput": 0 if i == 1 else rate,
@@ -356,7 +356,7 @@ sweep_follows_the_network()
 	local words=(perf/sweep.sh --build "$fake" -m 'pbft,raft' --out "$place/world")
 	: >"$FAKE_LOG"
 	FAKE_MODES="raft pbft" "${words[@]}" --network world --simulated >"$place/told"
-	grep -q -- '^-m raft -t 65535 -d 6.05 --warm 6.02 --network world' "$FAKE_LOG"
+	grep -q -- '^-m raft -t 65535 -d 6.05 --warm 6.02 --network world --round-trip 300' "$FAKE_LOG"
 	# pbft is saturated by 300 clients: two points beyond that are enough.
 	[[ $(grep -c -- '^-m pbft -t .* -d 6' "$FAKE_LOG") == 4 ]]
 	[[ $(grep 'not reached its knee' "$place/told") == "raft has"* ]]
@@ -650,7 +650,7 @@ report_warns_of_other_programs()
 	import sys
 	page = open(sys.argv[1]).read()
 	assert page.index("Other programs took the CPUs.") < page.index("Which protocol")
-	assert "In 1 of 2 runs, up to 33 %" in page
+	assert "In 1 of 2 runs, up to 33 %" in page and "<li>DISTURBED" in page
 	END
 }
 
@@ -666,9 +666,11 @@ report_is_whole()
 
 report_tells_failures()
 {
+	: >"$FAKE_LOG"
 	FAKE_FAIL=unreplicated-signed fails python3 -B deploy/report.py --build "$fake" \
 		--report "$place/report" --smoke
 	grep -q 'no memory for the pool' "$place/report/index.html"
+	[[ $(grep -c '^-m unreplicated-signed ' "$FAKE_LOG") == 2 ]]
 }
 
 report_tells_wrong_answers()

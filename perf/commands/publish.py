@@ -50,14 +50,6 @@ def pages_read(folder: Path) -> dict[Path, str]:
     return pages
 
 
-def take(measures: list[turns.Measure], repeats: int, options: cli.Options) -> None:
-    """A run that fails gets a second try: one stall of the machine can spoil so short a run."""
-    turns.Runner(keep_going=True).run(measures, repeats)
-    for measure in measures:
-        measure.errors.clear()
-    turns.Runner(keep_going=options.force).run(measures, repeats)
-
-
 def disturbed_count(plan: lineup.Plan) -> int:
     """Raises RunFailed if too many of the runs so far were disturbed."""
     results = [result for one in plan.made.values() for result in one.results]
@@ -110,11 +102,12 @@ def main(arguments: list[str]) -> int:
     plan = lineup.Plan(options)
     groups = lineup.groups(plan.modes)
     rows = {group.key: lineup.rows_of(plan, group.entries) for group in groups}
-    take(list(plan.made.values()), options.repeats, options)
+    runner = turns.Runner(keep_going=options.force, tries=2)
+    runner.run(plan.made.values(), options.repeats)
     disturbed_count(plan)
     charts = papers.charts(plan, papers.families(plan), EXTENT)
     for chart in charts:
-        take(chart.measures(), min(options.repeats, 1 + isinstance(chart, papers.Load)), options)
+        runner.run(chart.measures(), min(options.repeats, 1 + isinstance(chart, papers.Load)))
     charts = [chart for chart in charts if chart.measured()]
     shared = {**vars(options), "clients": 64}
     late = cli.Options(**{**vars(disorder.options_parse(["--embedded"])), **shared})

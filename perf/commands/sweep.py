@@ -55,7 +55,8 @@ def run_printed(measure: turns.Measure, repeat: int) -> None:
     result = measure.by_repeat[repeat]
     print(f"{measure.title:50} #{repeat} {output.rate(result['throughput']):>7} ops/s  median "
           f"{output.span(result['p50_us']):>7}  p99 {output.span(result['p99_us']):>7}"
-          + "  simulated" * bool(result.get("simulated")), flush=True)
+          + "".join(f"  {flag}" for flag in ("simulated", "disturbed") if result.get(flag)),
+          flush=True)
 
 
 def write(options: cli.Options, curve: papers.Load) -> None:
@@ -81,7 +82,11 @@ def main(arguments: list[str]) -> int:
     runs.require_tools("gnuplot")
     if options.hosts is None:
         runs.require_programs(options.build, turns.program_of(options))
-    trip_s = papers.round_trip_s(options, entries[0])
+    trips_s = {papers.round_trip_s(options, entry) for entry in entries}
+    trip_s = max(trips_s)
+    if len(trips_s) > 1:
+        # Fewer replicas span fewer regions, and would derive other batches and timeouts.
+        options.extra += ["--round-trip", f"{1000 * trip_s:g}"]
     papers.defaults_fill(options, trip_s, repeats=3, seconds=5, warm=1)
     to_knee = not options.clients and not options.rates and (options.network or options.simulated)
     counts = papers.client_counts(trip_s) if options.network or options.simulated else COUNTS

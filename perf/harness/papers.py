@@ -38,11 +38,14 @@ def round_trip_s(options: cli.Options, entry: Entry) -> float:
     command = turns.command_of(options, ["-m", *entry.words, "-t", "1", "-d", "0.001",
                                          "--warm", "0"])
     try:
-        return float(runs.run_json(command, runs.GRACE_S, probe=True)["round_trip_ms"]) / 1000
+        result = runs.run_json(command, runs.GRACE_S, probe=True)
     except runs.RunFailed as error:
         if error.status == 2:
             raise runs.BadUsage(str(error).partition("exit status 2: ")[2]) from None
         raise
+    if "round_trip_ms" not in result:
+        raise runs.BadUsage(f"{command[0]} does not report its round trip: build it again")
+    return float(result["round_trip_ms"]) / 1000
 
 
 def defaults_fill(options: cli.Options, trip_s: float, **local: float) -> None:

@@ -128,7 +128,7 @@ def panel_lines(panel: Panel, most: tuple[int, int], terminal: bool = False) -> 
                   f"set label {quoted(text)} at {at:g}, graph 1 offset 0.6, {-0.6 - index % 4} "
                   f"front tc rgb '{SOFT}'"]
     if panel.events and panel.y.log:
-        ys.append(max(ys) * (max(ys) / min(ys)) ** 0.1)  # room for the labels
+        ys.append(max(ys) * (max(ys) / min(ys)) ** 0.25)  # room for the labels
     return [*lines, *axis_lines("x", panel.x, xs or [1], most[0]),
             *axis_lines("y", panel.y, ys or [1], most[1]),
             "plot " + (", ".join(drawn) or "NaN notitle")]

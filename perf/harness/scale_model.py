@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What an operation costs, as a + b S, and the throughput that follows from it.
 
-Pure arithmetic over measured points; perf/scale.py measures, and says in its -h
+Pure arithmetic over measured points; perf/run.sh scale measures, and says in its -h
 what the terms mean.
 """
 

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Mapping
 from pathlib import Path
 
-from harness import output
+from harness import output, runs
 from harness.runs import Result
 
 from modes import Mode
@@ -112,13 +112,18 @@ class Comparison:
         marked = any(map(self.marks, self.results))
         return f"Terms{', unless marked' * marked}: {', '.join(self.common.values())}."
 
+    def warnings(self) -> list[str]:
+        taken = max(map(runs.taken_of, self.results.values()), default=0)
+        text = f"DISTURBED: other programs took up to {output.percent(taken)} of the CPUs."
+        return [text] if taken >= runs.DISTURBED else []
+
     def notes(self) -> list[str]:
         """What belongs below a table."""
         departures: dict[str, dict[str, None]] = {}
         for title, result in self.results.items():
             if self.departure(title):
                 departures.setdefault(self.departure(title), {})[f"`{result['protocol']}`"] = None
-        return [*[SIMULATED + "."] * self.simulated, self.summary(),
+        return [*[SIMULATED + "."] * self.simulated, *self.warnings(), self.summary(),
                 *(f"Departure of {' and '.join(names)}: {text}."
                   for text, names in departures.items())]
 
@@ -131,7 +136,8 @@ class Comparison:
             own = [numbers.setdefault(text, len(numbers) + 1)
                    for text in (self.marks(title), departure) if text]
             titles[title] = title + f" [{', '.join(map(str, own))}]" * bool(own)
-        return titles, [self.summary(), *(f"[{i}] {text}" for text, i in numbers.items())]
+        return titles, [*self.warnings(), self.summary(),
+                        *(f"[{i}] {text}" for text, i in numbers.items())]
 
     def columns(self, title: str) -> dict[str, object]:
         """For a CSV file."""

@@ -136,7 +136,9 @@ class Kept:
 class Runner:
     """Runs measures and shows the progress. By default the first failure ends the command."""
 
-    def __init__(self, keep_going: bool = False, kept: Kept | None = None) -> None:
+    def __init__(self, keep_going: bool = False, kept: Kept | None = None, tries: int = 1) -> None:
+        """More `tries` are for runs so short that one stall of the machine can spoil them."""
+        self.tries = tries
         self.keep_going = keep_going
         self.kept = kept
         self.wanted: Callable[[Measure], bool] = lambda measure: True  # asked before each run
@@ -170,11 +172,20 @@ class Runner:
                                         "command resumes") from None
             raise
 
+    def attempt(self, measure: Measure) -> Any:
+        for _ in range(self.tries - 1):
+            try:
+                return measure.act()
+            except runs.RunFailed as error:
+                status("")
+                cli.warn(f"{error}; trying again")
+        return measure.act()
+
     def once(self, measure: Measure, repeat: int) -> None:
         begin = time.monotonic()
         try:
             try:
-                measure.by_repeat[repeat] = measure.act()
+                measure.by_repeat[repeat] = self.attempt(measure)
             finally:
                 status("")
                 self.spent_s += time.monotonic() - begin

@@ -98,9 +98,12 @@ oskr_sim = executable('oskr-sim', sim_main_source, cpu_source, include_directori
   link_with: [lib_sim, lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: [imb_dep, secp_dep, crypto_ssl_dep, math_dep], link_args: sim_link_args,
   install: true)
+oskr_testbed = executable('oskr-testbed', 'lcore/main/oskr_testbed.c', testbed_sources, cpu_source,
+  include_directories: root_inc, link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
+  dependencies: [jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep], install: true)
 executable('oskr-linear', 'tests/sim/linear_main.c', linear_sources,
   include_directories: root_inc, link_with: lib_engine, dependencies: math_dep)
-oskr_programs += {'kv': oskr_kv, 'data': oskr_data, 'sim': oskr_sim}
+oskr_programs += {'kv': oskr_kv, 'data': oskr_data, 'sim': oskr_sim, 'testbed': oskr_testbed}
 subdir('deploy')
 
 docdir = get_option('datadir') / 'doc/oskr'

@@ -74,7 +74,7 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    .name = "cores",
 	    .argument = "HOW",
 	    .initial = "all",
-	    .help = "CPUs to take when no EAL arguments are given",
+	    .help = "CPUs to take when no EAL arguments are given; one: all nodes share a core",
 	    CHOICE(cores),
 	    .programs = PROGRAM_CLUSTER,
 	    .group = GROUP_MACHINE,
@@ -88,6 +88,36 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 		    "and sleep while others want that; else yield; on sockets sleep",
 	    CHOICE(idle),
 	    .programs = NODES,
+	    .group = GROUP_MACHINE,
+	},
+    [OPTION_NODE_CORES] =
+	{
+	    .name = "node-cores",
+	    .argument = "N",
+	    .shown = "1, and one for each pillar",
+	    .help = "simulated cores of each node; those without a pillar sign and verify",
+	    NUMBER(node_cores, 1, LIMIT_LCORES),
+	    .programs = PROGRAM_TESTBED,
+	    .group = GROUP_MACHINE,
+	},
+    [OPTION_CLIENT_NODES] =
+	{
+	    .name = "client-nodes",
+	    .argument = "N",
+	    .shown = "one for each replica, and at least 4; 1 with --cores one",
+	    .help = "simulated machines that carry the clients",
+	    NUMBER(client_nodes, 1, LIMIT_CLIENT_NODES),
+	    .programs = PROGRAM_TESTBED,
+	    .group = GROUP_MACHINE,
+	},
+    [OPTION_COSTS] =
+	{
+	    .name = "costs",
+	    .argument = "FILE",
+	    .shown = "the built-in costs",
+	    .help = "the CPU costs to charge, as perf/run.sh calibrate writes them",
+	    FILE_NAME(costs),
+	    .programs = PROGRAM_TESTBED,
 	    .group = GROUP_MACHINE,
 	},
     [OPTION_NETWORK] =
@@ -221,6 +251,15 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    FLAG(quiet),
 	    .programs = NODES,
 	    .group = GROUP_OUTPUT,
+	},
+    [OPTION_CRYPTO_COSTS] =
+	{
+	    .name = "crypto-costs",
+	    .help =
+		"measure this machine's cryptography, print that part of a costs file, and exit",
+	    FLAG(crypto_costs),
+	    .programs = PROGRAM_TESTBED,
+	    .group = GROUP_INFORMATION,
 	},
     [OPTION_MODES] =
 	{

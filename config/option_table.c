@@ -20,3 +20,24 @@ option_row_id(const struct option_row *row)
 		id++;
 	return id;
 }
+
+/* The testbed takes the options of oskr-cluster, except those about a real host. */
+static bool
+is_simulated(const struct option_row *row)
+{
+	static const enum option_id real[] = {
+	    OPTION_HELPERS, OPTION_IDLE, OPTION_POWER_CUT_AT, OPTION_HISTORY, OPTION_LOG_LEVEL};
+	for (size_t i = 0; i < sizeof(real) / sizeof(real[0]); i++) {
+		if (row == option_row_at(real[i]))
+			return false;
+	}
+	return (row->programs & PROGRAM_CLUSTER) != 0 && row->group != GROUP_SERVICE;
+}
+
+bool
+option_row_is_for(const struct option_row *row, const struct options_program *program)
+{
+	if ((row->programs & program->program) != 0)
+		return true;
+	return program->program == PROGRAM_TESTBED && is_simulated(row);
+}

@@ -50,6 +50,9 @@ struct option_row {
 const struct option_row *option_row_at(enum option_id id);
 enum option_id option_row_id(const struct option_row *row);
 
+/* Whether the program takes the option. */
+bool option_row_is_for(const struct option_row *row, const struct options_program *program);
+
 static inline bool
 option_row_is_optional(const struct option_row *row)
 {

@@ -23,12 +23,6 @@ struct getopt_table {
 	char letters[2 * OPTION_COUNT + 2];
 };
 
-static bool
-row_is_for(const struct option_row *row, const struct options_program *program)
-{
-	return (row->programs & program->program) != 0;
-}
-
 /* The rows that this program takes, in getopt's form; ':' first keeps it silent. */
 static void
 build_getopt_table(struct getopt_table *table, const struct options_program *program)
@@ -39,7 +33,7 @@ build_getopt_table(struct getopt_table *table, const struct options_program *pro
 	table->letters[letters_count++] = ':';
 	for (int i = 0; i < OPTION_COUNT; i++) {
 		const struct option_row *row = option_row_at((enum option_id)i);
-		if (!row_is_for(row, program))
+		if (!option_row_is_for(row, program))
 			continue;
 		int has_argument = row->argument != NULL ? required_argument : no_argument;
 		if (option_row_is_optional(row))
@@ -87,7 +81,7 @@ is_eal_option(const struct options_program *program, int letter, const char *wor
 	static const char *const longs[] = {"allow", "block", "file-prefix", "huge-dir",
 	    "in-memory", "iova-mode", "lcores", "main-lcore", "no-huge", "no-pci", "no-shconf",
 	    "no-telemetry", "proc-type", "socket-mem", "trace", "vdev"};
-	if (program->program == PROGRAM_SIM)
+	if ((program->program & (PROGRAM_SIM | PROGRAM_TESTBED)) != 0)
 		return false;
 	if (letter != 0)
 		return letter < LONG_VALUE && strchr(letters, letter) != NULL;
@@ -122,7 +116,7 @@ fail_unknown(const struct options_program *program, const char *word, struct con
 	const struct option_row *second = NULL;
 	for (int i = 0; i < OPTION_COUNT && second == NULL; i++) {
 		const struct option_row *row = option_row_at((enum option_id)i);
-		if (!row_is_for(row, program) || strncmp(row->name, word + 2, size) != 0)
+		if (!option_row_is_for(row, program) || strncmp(row->name, word + 2, size) != 0)
 			continue;
 		if (first == NULL)
 			first = row;

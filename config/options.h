@@ -22,6 +22,7 @@ enum program {
 	PROGRAM_REPLICA = 1 << 1, /* oskr-replica */
 	PROGRAM_CLIENT = 1 << 2,  /* oskr-client */
 	PROGRAM_SIM = 1 << 3,	  /* oskr-sim */
+	PROGRAM_TESTBED = 1 << 4, /* oskr-testbed: oskr-cluster in virtual time */
 };
 
 /* The rows of the table, in the order of the help. */
@@ -93,6 +94,9 @@ enum option_id {
 	OPTION_IP,
 	OPTION_CORES,
 	OPTION_IDLE,
+	OPTION_NODE_CORES,
+	OPTION_CLIENT_NODES,
+	OPTION_COSTS,
 	OPTION_NETWORK,
 	OPTION_DROP,
 	OPTION_KILL_LEADER_AT,
@@ -104,6 +108,7 @@ enum option_id {
 	OPTION_HISTORY,
 	OPTION_LOG_LEVEL,
 	OPTION_QUIET,
+	OPTION_CRYPTO_COSTS,
 	OPTION_MODES,
 	OPTION_VERSION,
 	OPTION_HELP,
@@ -279,6 +284,10 @@ struct options {
 	uint32_t ip;	      /* a client node's address, host order; 0: follows from the MAC */
 	enum cores cores;
 	enum idle idle;
+	uint32_t node_cores;   /* of each simulated node; 0: not given */
+	uint32_t client_nodes; /* simulated machines that carry the clients; 0: not given */
+	const char *costs;     /* the testbed's costs file; NULL: the built-in costs */
+	bool crypto_costs;     /* --crypto-costs */
 
 	const char *network; /* a preset's name or a file's; NULL when absent */
 	/* What the program does to its network; NULL: nothing. Static: the next resolving reuses

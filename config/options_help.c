@@ -114,7 +114,7 @@ print_group(FILE *file, const struct options_program *program, enum option_group
 	bool begun = false;
 	for (int i = 0; i < OPTION_COUNT; i++) {
 		const struct option_row *row = option_row_at((enum option_id)i);
-		if ((row->programs & program->program) == 0 || row->group != group)
+		if (!option_row_is_for(row, program) || row->group != group)
 			continue;
 		if (!begun)
 			fprintf(file, "\n%s:\n", group_titles[group]);
@@ -126,7 +126,7 @@ print_group(FILE *file, const struct options_program *program, enum option_group
 void
 options_print_help(FILE *file, const struct options_program *program)
 {
-	bool has_eal = program->program != PROGRAM_SIM;
+	bool has_eal = (program->program & (PROGRAM_SIM | PROGRAM_TESTBED)) == 0;
 	const struct layout layout = layout_of(file);
 	fprintf(file, "Usage: %s %s-m MODE [options]\n", program->name,
 	    has_eal ? "[EAL arguments --] " : "");

@@ -16,4 +16,4 @@ _oskr()
 	fi
 	mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }
-complete -o default -F _oskr oskr-{client,cluster,data,doctor,exporter,keygen,kv,replica,sequencer,sim,switch,telemetry}
+complete -o default -F _oskr oskr-{client,cluster,data,doctor,exporter,keygen,kv,replica,sequencer,sim,switch,telemetry,testbed}

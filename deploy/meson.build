@@ -21,6 +21,7 @@ manuals = {
   'kv': [oskr_programs['kv'], 'reads and writes the store of a cluster'],
   'data': [oskr_programs['data'], 'looks at what replicas have on disk'],
   'sim': [oskr_programs['sim'], 'simulates protocols under faults'],
+  'testbed': [oskr_programs['testbed'], 'simulates the speed of a cluster in virtual time'],
 }
 foreach name, tool : tools
   target = custom_target('oskr-' + name, input: tool[0], output: 'oskr-' + name, command: tool_command,

@@ -4,6 +4,7 @@ disk_sources = files('host/disk.c', 'host/disk_files.c', '../crypto/process_lock
 directory_sources = files('host/data_manifest.c', 'host/data_orphans.c', 'host/data_starts.c', 'host/roster_file.c')
 # The fields of a result: jansson, but no DPDK.
 fields_sources = files('report/fields.c')
+subdir('testbed')
 lcore_sources = directory_sources + fields_sources + files(
   'host/data.c',
   'host/data_interval.c',

@@ -27,6 +27,10 @@ COMMANDS = {
         "noise": "throughput when other programs compete for the CPUs",
         "regress": "instructions per operation, against the recorded counts",
     },
+    "The testbed": {
+        "calibrate": "this machine's CPU costs, for oskr-testbed --costs",
+        "validate": "the testbed against real runs, arithmetic and published figures",
+    },
     "The store": {
         "service": "beside redis-server and etcd",
         "durable": "the cost of --data, beside the raw disk, redis-server and etcd",

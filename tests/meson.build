@@ -314,6 +314,8 @@ foreach script, chosen : {'e2e_bad_start': [], 'e2e_cluster': stories}
 endforeach
 test('e2e_network', find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
   env: untouched, args: ['-B', files('e2e/e2e_network.py'), meson.project_build_root()])
+test('e2e_testbed', find_program('python3'), suite: 'e2e', timeout: 600,
+  env: untouched, args: ['-B', files('e2e/e2e_testbed.py'), meson.project_build_root()])
 
 subdir('fuzz')
 subdir('sim')

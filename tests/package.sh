@@ -71,7 +71,7 @@ test_installed()
 	prefix=$place$(meson introspect --buildoptions "$build" | python3 -c '
 import json, sys
 print(next(o["value"] for o in json.load(sys.stdin) if o["name"] == "prefix"))')
-	for name in client cluster data doctor exporter keygen kv replica sequencer sim switch telemetry; do
+	for name in client cluster data doctor exporter keygen kv replica sequencer sim switch telemetry testbed; do
 		"$prefix/bin/oskr-$name" --help >"$place/help" || fail "oskr-$name --help"
 		! grep -n 'deploy/' "$place/help" || fail "oskr-$name names a file of the checkout"
 		[[ -s $prefix/share/man/man1/oskr-$name.1 ]] || fail "oskr-$name has no man page"

@@ -11,7 +11,8 @@
     terms     whether runs compare on equal terms
     lineup    which modes are compared with which, and their tables
     papers    the standard plots
-    seed, chain_model, scale_model   published figures and bounds
+    costs     the testbed's costs: calibration runs and the fit
+    seed, chain_model, scale_model, paths   published figures and bounds
 
 The modules of deploy/ (modes, local, telemetry) can be imported once this package has been.
 """

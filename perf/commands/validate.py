@@ -1,0 +1,250 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Compares oskr-testbed with real runs, with arithmetic, and with published figures."""
+
+import re
+import tempfile
+import time
+from pathlib import Path
+
+from harness import ROOT, cli, costs, machine, output, paths, runs, seed, turns
+from harness.costs import Setup
+from harness.output import Table
+
+EPILOG = """
+parts:
+  real       oskr-cluster in configurations that calibration does not use; limit 20 %
+  matrix     an idle cluster's latency on the network `world`, against its round trips; limit 1 %
+  uplink     throughput on slow links, against the leader's bandwidth; 80 to 100 % of it
+  published  the predecessor's figures for 14 worker threads
+  scale      throughput from 4 to 64 replicas, and the real time that it takes
+
+Without --costs the machine is calibrated first, in turns with the real runs. --publish writes the
+tables into docs/testbed.md, and makes the calibration the testbed's built-in costs.
+"""
+PAGE = ROOT / "docs/testbed.md"
+REAL_LIMIT = 0.2
+LONG_REPEATS = 2  # of the runs with a long warm-up
+MATRIX_LIMIT = 0.01
+UPLINK_SHARE_MIN = 0.8
+# The window of a measurement cuts through batches that were sent before it began.
+UPLINK_SHARE_MAX = 1.01
+
+# Each differs from all calibration runs in mode, n, authentication or network. Large
+# clusters warm up for longer: a real replica is slow until it has touched every page of its log.
+VALIDATION = (
+    Setup("raft --adaptive -t 400"),
+    Setup("zyzzyva --adaptive -t 400"),
+    Setup("hotstuff2 --adaptive -t 400"),
+    Setup("hotstuff --adaptive -t 1"),
+    Setup("nopaxos -t 200"),
+    Setup("neobft -t 200"),
+    Setup("minbft-simulated --adaptive -t 200"),
+    Setup("pbft -f 5 --adaptive -t 400", 1, "-d 0.4 --warm 2.5"),
+    Setup("vr -f 15 --adaptive -t 400", 1, "-d 0.4 --warm 3.5"),
+    Setup("pbft --profile seed --adaptive -t 400"),
+    Setup("raft -f 2 -b 10 --adaptive -t 100 -w echo:4096/16"),
+    Setup("zyzzyva --adaptive -t 200 -w ycsb-b --records 10000", 1, costs.CHECKPOINTS),
+    Setup("unreplicated-signed -t 256", 2),
+    Setup("unreplicated --reply-auth batch -t 256 -w echo:256/256", 2),
+    Setup("pbft --adaptive -t 400 --network region", 1, "-d 0.2"),
+    Setup("raft -f 2 --adaptive -t 400 --network world", 1, "-d 1.6 --warm 1"),
+)
+
+UPLINK_BITS = 1e9
+UPLINK_SIZE = 8192
+UPLINK_MODES = ("raft -f 2", "pbft -f 1", "pbft -f 5", "hotstuff2 -f 2 --stable-leader")
+
+WORKERS = 14
+# The predecessor's unreplicated server, with one worker, signed 11,800 replies per second.
+PREDECESSOR_SIGN_NS = 1e9 / 11800
+
+SCALE_MODES = {"raft": 2, "pbft": 3, "hotstuff2": 3}  # replicas for each fault
+SCALE_SIZES = (4, 16, 64)
+SCALE_WORDS = "--adaptive -t 400 --warm 0.02 -d 0.1"
+
+Part = tuple[Table, bool]  # and whether all limits hold
+
+
+def signed(error: float) -> str:
+    return f"{100 * error:+.0f} %"
+
+
+def real_part(options: cli.Options, reals: dict[Setup, turns.Measure]) -> Part:
+    rows = []
+    misses = 0
+    for setup, measure in reals.items():
+        real = costs.best(measure)
+        result = setup.simulated(options, options.costs, turns.load_words(options))
+        errors = {field: result[field] / real[field] - 1
+                  for field in ("throughput", "p50_us", "busiest_us_per_op")}
+        holds = max(abs(errors["throughput"]), abs(errors["p50_us"])) <= REAL_LIMIT
+        misses += not holds
+        rows.append([f"`{setup.words}`", setup.cores, output.rate(result["throughput"]),
+                     output.rate(real["throughput"]), signed(errors["throughput"]),
+                     output.span(result["p50_us"]), output.span(real["p50_us"]),
+                     signed(errors["p50_us"]), signed(errors["busiest_us_per_op"]),
+                     output.verdict(holds)])
+    head = ["configuration", "cores", "simulated ops/s", "measured", "error", "simulated median",
+            "measured", "error", "error of busiest node's CPU", "<20 %"]
+    note = (f"Throughput and median are within 20 % in {len(rows) - misses} of {len(rows)} rows. "
+            f"Measured figures are those of the fastest of {options.repeats} runs "
+            f"({min(options.repeats, LONG_REPEATS)} of the long ones) on "
+            f"{machine.describe(options.build)['cpu']}.")
+    return Table(head, rows, [note]), misses == 0
+
+
+def matrix_part(options: cli.Options) -> Part:
+    scenario = (ROOT / "config/networks/world.txt").read_text(encoding="utf-8")
+    rows = []
+    good = True
+    for words, path in paths.PATHS.items():
+        result = costs.simulate(options, f"{words} --adaptive -t 1 --network world", options.costs)
+        expected_ms = path(paths.Matrix(scenario, result["n"], result["f"]))
+        error = result["mean_us"] / 1000 / expected_ms - 1
+        good &= abs(error) <= MATRIX_LIMIT
+        rows.append([f"`{words}`", result["n"], f"{result['mean_us'] / 1000:.1f} ms",
+                     f"{expected_ms:.1f} ms", f"{100 * error:+.1f} %",
+                     output.verdict(abs(error) <= MATRIX_LIMIT)])
+    return Table(["mode", "n", "simulated", "by the matrix", "error", "<1 %"], rows), good
+
+
+def uplink_part(options: cli.Options) -> Part:
+    scenario = options.folder / "uplink.txt"
+    scenario.write_text(f"bandwidth {UPLINK_BITS / 1e9:g}Gbit\nqueue 64MiB\n", encoding="utf-8")
+    rows = []
+    good = True
+    for words in UPLINK_MODES:
+        result = costs.simulate(
+            options, f"{words} -b 4 -t 64 -w echo:{UPLINK_SIZE}/8 --mtu 9000 --round-trip 400 "
+            f"--warm 0.2 -d 1 --network {scenario}", options.costs)
+        bound = UPLINK_BITS / 8 / ((result["n"] - 1) * UPLINK_SIZE)
+        share = result["throughput"] / bound
+        holds = UPLINK_SHARE_MIN <= share <= UPLINK_SHARE_MAX
+        good &= holds
+        rows.append([f"`{words}`", result["n"], f"{result['throughput']:.0f}", f"{bound:.0f}",
+                     output.percent(share), output.verdict(holds)])
+    return Table(["mode", "n", "simulated ops/s", "bound", "share", "<80 to 100 %"], rows), good
+
+
+def predecessor_costs(options: cli.Options) -> Path:
+    """The same costs, with libsecp256k1 slowed down to the predecessor's time to sign."""
+    slow = runs.parsed(str(options.costs), options.costs)
+    library = slow["signatures"]["library"]
+    factor = PREDECESSOR_SIGN_NS / library["sign"][0]
+    for kind in ("sign", "verify"):
+        library[kind] = [round(ns * factor) for ns in library[kind]]
+    file: Path = options.folder / "predecessor.json"
+    costs.write(file, slow)
+    return file
+
+
+def peak_of(options: cli.Options, words: str, clients: int, file: Path) -> float:
+    return max(float(costs.simulate(options, f"{words} -t {count}", file)["throughput"])
+               for count in (clients, 4 * clients))
+
+
+def published_part(options: cli.Options) -> Part:
+    slow = predecessor_costs(options)
+    rows = []
+    for row in seed.ROWS:
+        found = re.search(rf"([\d.]+) K(?:, ([\d.]+) us)? \({WORKERS}\b", row.seed)
+        if found is None:
+            continue
+        words = " ".join([row.mode, *row.extra])
+        place = f"{words} --network rack --node-cores {WORKERS}"
+        like = f"{place} --signatures library"
+        published = 1000 * float(found[1])
+        peak = peak_of(options, like, row.clients, slow)
+        alone = costs.simulate(options, f"{like} -t 1", slow)["p50_us"] if found[2] else None
+        own = peak_of(options, place, row.clients, options.costs)
+        rows.append([f"`{words}`", output.rate(published), output.rate(peak),
+                     f"{peak / published:.2f}", output.span(float(found[2]) if found[2] else None),
+                     output.span(alone), output.rate(own)])
+    return Table(["configuration", "published ops/s", "simulated", "ratio", "published median",
+                  "simulated, one client", "simulated ops/s with oskr's signatures"], rows), True
+
+
+def scale_part(options: cli.Options) -> Part:
+    rows = []
+    begin = time.monotonic()
+    for mode, per_fault in SCALE_MODES.items():
+        results = [costs.simulate(options, f"{mode} --replicas {size} -f {(size - 1) // per_fault} "
+                                  f"{SCALE_WORDS}", options.costs) for size in SCALE_SIZES]
+        rows.append([f"`{mode}`", *(f"{output.rate(result['throughput'])} ops/s, "
+                                    f"{output.span(result['p50_us'])}" for result in results)])
+    note = (f"Simulated throughput and median with `{SCALE_WORDS}`. The table took "
+            f"{time.monotonic() - begin:.0f} s on one core.")
+    return Table(["mode", *(f"n = {size}" for size in SCALE_SIZES)], rows, [note]), True
+
+
+SIMULATED_PARTS = {"matrix": matrix_part, "uplink": uplink_part, "published": published_part,
+                   "scale": scale_part}
+PARTS = ("real", *SIMULATED_PARTS)
+
+
+def part_list(text: str) -> list[str]:
+    if not set(text.split(",")) <= set(PARTS):
+        raise ValueError(text)
+    return text.split(",")
+
+
+def options_read(arguments: list[str]) -> cli.Options:
+    parser = cli.Parser("validate", __doc__, EPILOG)
+    parser.add_argument("--costs", type=cli.path, metavar="FILE", help="the costs to validate")
+    parser.add_argument("--only", type=part_list, default=list(PARTS), metavar="LIST",
+                        help="only these parts")
+    parser.add_argument("--publish", action="store_true",
+                        help="write the tables and the built-in costs into the source tree")
+    costs.options_add(parser)
+    parser.shared("strict")
+    options = parser.read(arguments)
+    if options.publish and (options.costs or len(set(options.only)) < len(PARTS)):
+        parser.error("--publish calibrates and runs all parts: leave --costs and --only out")
+    if options.costs and not options.costs.is_file():
+        parser.error(f"{options.costs} is not there: perf/run.sh calibrate writes it")
+    runs.require_programs(options.build, "oskr-testbed",
+                          *["oskr-cluster"] * ("real" in options.only))
+    return options
+
+
+def parts_measure(options: cli.Options) -> dict[str, Part]:
+    reals = {setup: setup.real(options) for setup in VALIDATION
+             if "real" in options.only and setup.cores <= len(machine.cpus())}
+    calibration = None if options.costs else costs.Calibration(options)
+    long = [measure for setup, measure in reals.items() if "--warm" in setup.times]
+    runner = turns.Runner()
+    runner.wanted = lambda measure: measure not in long or len(measure.results) < LONG_REPEATS
+    runner.run([*(calibration.measures if calibration else ()), *reals.values()], options.repeats)
+    costs.warn_disturbed(list(reals.values()))
+    if calibration:
+        options.costs = options.folder / "costs.json"
+        costs.write(options.costs, calibration.costs())
+    parts = {}
+    for name in options.only:
+        parts[name] = (real_part(options, reals) if name == "real"
+                       else SIMULATED_PARTS[name](options))
+        print(f"\n{name}\n{parts[name][0].text()}", flush=True)
+    return parts
+
+
+def publish(options: cli.Options, parts: dict[str, Part]) -> None:
+    page = PAGE.read_text(encoding="utf-8")
+    for name, (table, _) in parts.items():
+        before, begin, rest = page.partition(f"<!-- measured: {name} -->\n")
+        _, end, after = rest.partition("<!-- end -->")
+        if not end:
+            raise runs.RunFailed(f"{PAGE} lacks the markers of the table '{name}'")
+        page = before + begin + table.markdown() + end + after
+    output.write(PAGE, page)
+    output.write(costs.BUILT_IN, options.costs.read_text(encoding="utf-8"))
+    print(f"\nwrote {PAGE} and {costs.BUILT_IN}; build again to use the costs")
+
+
+def main(arguments: list[str]) -> int:
+    options = options_read(arguments)
+    with tempfile.TemporaryDirectory(prefix="oskr-") as folder:
+        options.folder = Path(folder)
+        parts = parts_measure(options)
+        if options.publish:
+            publish(options, parts)
+    return int(options.strict and not all(holds for _, holds in parts.values()))

@@ -1,0 +1,266 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""oskr-testbed against arithmetic. All time is virtual, so nothing depends on the machine.
+
+    e2e_testbed.py BUILD [STORY...]
+"""
+from __future__ import annotations
+
+import copy
+import json
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[2]
+TIMEOUT_S = 300
+BURSTS = (1, 2, 3, 4, 8, 12, 16, 32, 64)
+BUILT_IN = json.loads((ROOT / "lcore/testbed/costs.json").read_text(encoding="utf-8"))
+# Every pair of nodes is 10 ms apart, one way.
+UNIFORM = "regions a\nrtt a a 20ms\n"
+UNSIGNED = "--request-auth none --reply-auth none"
+
+
+def costs(sign: int = 0, verify: int = 0, mac: int = 0, **engine: float) -> dict[str, Any]:
+    """Everything is free but what is named; a burst is no cheaper than its jobs."""
+    def table(ns: int) -> list[int]:
+        return [ns * count for count in BURSTS]
+
+    return {"machine": "an abacus", "engine": {**dict.fromkeys(BUILT_IN["engine"], 0), **engine},
+            "symmetric": {**dict.fromkeys(BUILT_IN["symmetric"], table(0)), "mac": table(mac)},
+            "signatures_auto": "portable",
+            "signatures": {"portable": {"share": 1, "share_max": 1, "sign": table(sign),
+                                        "verify": table(verify)}}}
+
+
+class Rig:
+    def __init__(self, build: Path, folder: Path) -> None:
+        self.build = build
+        self.folder = folder
+
+    def run(self, words: str, charged: object, scenario: str = "", status: int = 0) -> str:
+        """`charged` is the costs file, as text or as its value."""
+        files = {"costs": charged if isinstance(charged, str) else json.dumps(charged),
+                 "network": scenario}
+        command = [str(self.build / "oskr-testbed")]
+        for name, text in files.items():
+            if text:
+                (self.folder / name).write_text(text, encoding="utf-8")
+                command += [f"--{name}", name]
+        done = subprocess.run([*command, *words.split()], capture_output=True, text=True,
+                              timeout=TIMEOUT_S, check=False, cwd=self.folder)
+        assert done.returncode == status, (words, done.stdout[-2000:], done.stderr[-2000:])
+        return done.stdout + done.stderr
+
+    def result(self, words: str, charged: object, scenario: str = "", status: int = 0) -> Any:
+        self.run(f"{words} --json out.json", charged, scenario, status)
+        return json.loads((self.folder / "out.json").read_text(encoding="utf-8"))
+
+    def modes(self) -> Any:
+        return json.loads(self.run("--modes=json", ""))
+
+
+def near(value: float, expected: float, share: float = 0.02) -> None:
+    assert abs(value - expected) <= share * expected, (value, expected)
+
+
+def idle_latency_is_each_modes_message_delays(rig: Rig) -> None:
+    for mode in rig.modes():
+        result = rig.result(f"-m {mode['name']} -t 1 --rate 2 --warm 1 -d 2", costs(), UNIFORM)
+        assert abs(result["p50_us"] - 10000 * result["message_delays"]) < 1000, \
+            (mode["name"], result["p50_us"])
+
+
+def the_matrix_and_the_leaders_uplink_hold(rig: Rig) -> None:
+    (rig.folder / "costs").write_text(json.dumps(costs(burst=1000)), encoding="utf-8")
+    subprocess.run([ROOT / "perf/run.sh", "validate", "--only", "matrix,uplink", "--strict",
+                    "--costs", rig.folder / "costs", "--build", rig.build],
+                   timeout=TIMEOUT_S, check=True)
+
+
+def each_cost_is_charged_as_often_as_its_work_is_done(rig: Rig) -> None:
+    """One client and one server, 100 bytes each way: the round trip is the sum of all charges."""
+    words = "-m unreplicated -t 1 -w echo:100/100 -d 0.05"
+    base = rig.result(words, costs(execute=10000))
+    size = base["bytes_per_op"] - 2 * 42
+    near(base["p50_us"], 10)
+    # The server's second step is the timer that closes its batch.
+    for name, count in {"burst": 2, "receive": 2, "remote": 2, "step": 3, "message": 2, "send": 2,
+                        "handoff": 2, "operation": 1, "mac": 4, "receive_byte": size,
+                        "remote_byte": size, "send_byte": size, "execute_byte": 200,
+                        "operation_byte": 200}.items():
+        ns = round(20000 / count)
+        charged = costs(execute=10000, **{name: ns})
+        near(rig.result(words, charged)["p50_us"], 10 + ns * count / 1000)
+
+
+def nodes_have_cores_of_their_own_unless_they_share_one(rig: Rig) -> None:
+    words = "-m zyzzyva --adaptive -t 1000 -b 10 -d 0.5"
+    own = rig.result(words, costs(execute=10000))
+    near(own["throughput"], 100000)
+    near(own["busiest_us_per_op"], 10)
+    near(rig.result(f"{words} --cores one", costs(execute=10000))["throughput"], 100000 / 4, 0.05)
+
+
+def helpers_share_signatures_and_pillars_share_ordering(rig: Rig) -> None:
+    for cores in (1, 4):
+        result = rig.result(f"-m unreplicated-signed -t 256 -d 0.5 --node-cores {cores}",
+                            costs(sign=100000))
+        near(result["throughput"], cores * 10000)
+        near(result["busiest_us_per_op"], 100)
+    words = "-m vr --instances 2 --leader-offset 0 --adaptive -t 400 -b 10 -d 0.2"
+    alone = rig.result(words, costs(step=10000))["throughput"]
+    near(rig.result(f"{words} --pillars 2", costs(step=10000))["throughput"], 2 * alone, 0.1)
+
+
+def a_trusted_counter_takes_virtual_time(rig: Rig) -> None:
+    words = "-m minbft-simulated -t 1 --adaptive -d 0.1 --counter-cost"
+    times = [rig.result(f"{words} {us}", costs(burst=1000))["p50_us"] for us in (0, 500)]
+    assert times[0] < 500 and times[1] > 3 * 500, times
+
+
+def an_open_loop_keeps_its_rate(rig: Rig) -> None:
+    result = rig.result("-m pbft --adaptive -t 1000 --rate 10000 -d 0.3", costs(burst=1000),
+                        UNIFORM)
+    near(result["throughput"], 10000)
+    assert [round(step["t"], 1) for step in result["timeline"]] == [0, 0.1, 0.2], result["timeline"]
+
+
+def every_mode_runs_at_its_largest_size(rig: Rig) -> None:
+    for mode in rig.modes():
+        if mode["replicas_per_fault"] == 0:
+            continue
+        # A sequencer takes one of the 64 bits of a mask; trusted counters need exactly 2f + 1.
+        size = 63 if {"sequenced", "trusted_counter"} & set(mode["flags"]) else 64
+        faults = (size - mode["replicas_base"]) // mode["replicas_per_fault"]
+        result = rig.result(f"-m {mode['name']} --replicas {size} -f {faults} -t 4 "
+                            "--client-nodes 2 -d 0.1", costs(burst=10000), UNIFORM)
+        assert result["n"] == size and result["operations"] > 0, mode["name"]
+
+
+def thousands_of_clients_get_checked_answers(rig: Rig) -> None:
+    result = rig.result("-m raft --adaptive -t 5000 -w ycsb-a --records 2000 --warm 0 -d 0.1",
+                        costs(execute_kv=1000), UNIFORM)
+    assert result["loaded"] == 2000 and result["operations"] >= 5000, result["operations"]
+    # Without authentication, damaged frames become wrong answers.
+    result = rig.result(f"-m unreplicated -w echo:500/500 -t 8 -d 0.1 {UNSIGNED}",
+                        costs(burst=10000), "corrupt 1%\n", status=1)
+    assert result["wrong"] > 0 and result["errors"] >= result["wrong"]
+
+
+def the_seed_determines_the_result(rig: Rig) -> None:
+    words = "-m hotstuff2 --adaptive --network region --drop 0.01 -d 0.2 --seed"
+    first, again, other = (rig.result(f"{words} {seed}", "") for seed in (1, 1, 2))
+    assert first == again
+    assert first["mean_us"] != other["mean_us"]
+    assert first["simulated"] and first["costs_machine"] == BUILT_IN["machine"]
+    assert "SIMULATED" in (text := rig.run("-m vr -d 0.01", costs(burst=1000))), text
+    assert "measured on an abacus" in text, text
+
+
+def a_crashed_leader_is_replaced_and_returns(rig: Rig) -> None:
+    """After the restart another replica crashes: progress needs the one that came back."""
+    scenario = UNIFORM + "at 0.5 crash leader\nat 2 restart crashed\nat 4 crash r2\n"
+    for mode in ("vr", "pbft", "vr --instances 2 --pillars 2"):
+        result = rig.result(f"-m {mode} --adaptive -t 8 -d 6", costs(burst=1000), scenario)
+        rates = [step["throughput"] for step in result["timeline"]]
+        assert rates[4] > 0 and rates[6] == 0 and rates[19] > 0 and rates[-1] > 0, (mode, rates)
+        assert result["events"][0] == {"t": 0.5, "what": "crash leader (r0)"}, result["events"]
+        assert result["crash"]["gap_ms"] > 100 and result["crash"]["restarted_s"] == 2
+    result = rig.result("-m raft -t 8 -d 2 --kill-leader-at 0.5", costs(burst=1000), UNIFORM)
+    assert result["crash"]["killed_s"] == 0.5 and result["timeline"][-1]["throughput"] > 0
+
+
+def partitions_and_slow_leaders_take_effect(rig: Rig) -> None:
+    scenario = UNIFORM + "at 0.5 slow leader 30ms\nat 1.5 partition r0 | r1 | r2\n"
+    result = rig.result("-m vr --adaptive -t 4 -d 2 --retry 1000", costs(), scenario, status=1)
+    steps = result["timeline"]
+    near(steps[3]["p50_us"], 40000)
+    near(steps[12]["p50_us"], 40000 + 2 * 30000)
+    assert steps[-1]["throughput"] == 0 and result["errors"] == 4
+
+
+def a_full_queue_drops_and_clients_recover(rig: Rig) -> None:
+    """A slow server's queue fills with retransmissions."""
+    result = rig.result("-m unreplicated -t 500 --cores one --retry 0.1 --warm 0 -d 0.2",
+                        costs(receive=100000), "duplicate 100%\n")
+    assert result["dropped"] > 0 and result["retransmissions"] > 0
+
+
+def damaged(path: str, value: object) -> dict[str, Any]:
+    """Good costs with one value replaced; None removes it."""
+    whole = part = copy.deepcopy(costs())
+    *parents, last = path.split(".")
+    for key in parents:
+        part = part[key]
+    if value is None:
+        del part[last]
+    else:
+        part[last] = value
+    return whole
+
+
+def bad_costs_and_options_get_one_line(rig: Rig) -> None:
+    good = json.dumps(costs())
+    cases: list[tuple[str, object, str]] = [
+        ("", "\n{,}", "costs:2:"), ("", good[:len(good) // 2], "costs:1:"), ("", "[]", "machine"),
+        ("--costs absent", "", "absent"),
+        ("", damaged("machine", "\x1b[2J"), "machine"),
+        ("", damaged("engine.step", None), "engine.step"),
+        ("", damaged("engine.step", -1), "engine.step"),
+        ("", damaged("engine.step", 1e30), "engine.step"),
+        ("", damaged("engine.step", "7"), "engine.step"),
+        ("", damaged("symmetric.mac", [1, 2]), "symmetric.mac"),
+        ("", damaged("signatures.portable.share", 0), "portable.share"),
+        ("", damaged("signatures.portable.verify", None), "portable.verify"),
+        ("", damaged("signatures_auto", "avx2"), "signatures_auto"),
+        ("--signatures library", good, "no --signatures library"),
+        ("--instances 2 --pillars 2 --node-cores 2", good, "give 3 or more"),
+        ("--cores one --node-cores 2", good, "leave one out"),
+        ("--app ./mine.so", good, "use oskr-cluster"),
+        ("--data folder", good, "unknown option"),
+        ("--json absent/out.json", good, "absent/out.json"),
+    ]
+    for words, charged, expected in cases:
+        text = rig.run(f"-m vr {words}", charged, status=2)
+        assert text.count("\n") == 1 and expected in text, (words, text)
+
+
+def measured_cryptography_makes_a_costs_file(rig: Rig) -> None:
+    measured = json.loads(rig.run("--crypto-costs", ""))
+    assert min(measured["signatures"]["library"]["sign"]) > 0
+    rig.run("-m unreplicated-signed -d 0.5 -t 1", {**costs(), **measured})
+
+
+STORIES = (
+    idle_latency_is_each_modes_message_delays,
+    the_matrix_and_the_leaders_uplink_hold,
+    each_cost_is_charged_as_often_as_its_work_is_done,
+    nodes_have_cores_of_their_own_unless_they_share_one,
+    helpers_share_signatures_and_pillars_share_ordering,
+    a_trusted_counter_takes_virtual_time,
+    an_open_loop_keeps_its_rate,
+    every_mode_runs_at_its_largest_size,
+    thousands_of_clients_get_checked_answers,
+    the_seed_determines_the_result,
+    a_crashed_leader_is_replaced_and_returns,
+    partitions_and_slow_leaders_take_effect,
+    a_full_queue_drops_and_clients_recover,
+    bad_costs_and_options_get_one_line,
+    measured_cryptography_makes_a_costs_file,
+)
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory(prefix="oskr-") as folder:
+        rig = Rig(Path(sys.argv[1]).resolve(), Path(folder))
+        for story in STORIES:
+            if len(sys.argv) == 2 or story.__name__ in sys.argv[2:]:
+                story(rig)
+                print(f"ok: {story.__name__.replace('_', ' ')}", flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -4,22 +4,29 @@
 
 enum { SENDS_PER_TIMEOUT = 32 };
 
+uint64_t
+resignation_grant(struct resignation *s, const struct member *me, uint64_t view, uint64_t turns)
+{
+	const struct protocol_config *config = &me->config;
+	if (view < s->target)
+		return s->target;
+	bool skips = turns > 1 && turns <= config->faults + 1u && view >= s->skip_from;
+	s->target = view + (skips ? turns : 1);
+	s->until_ns = me->now_ns + config->view_timeout_ns;
+	if (skips)
+		s->skip_from = s->target + config->faults;
+	return s->target;
+}
+
 void
 resignation_take(
     struct resignation *s, const struct member *me, uint64_t view, const struct message_header *h)
 {
-	const struct protocol_config *config = &me->config;
 	struct resignation_note note;
 	memcpy(&note, h->digest, sizeof(note));
 	s->senders |= replica_bit(h->sender);
-	if (note.view != view || view < s->target ||
-	    h->sender != bft_primary(config, config->instance, view))
-		return;
-	bool skips = note.turns > 1 && note.turns <= config->faults + 1u && view >= s->skip_from;
-	s->target = view + (skips ? note.turns : 1);
-	s->until_ns = me->now_ns + config->view_timeout_ns;
-	if (skips)
-		s->skip_from = s->target + config->faults;
+	if (note.view == view && h->sender == bft_primary(&me->config, me->config.instance, view))
+		(void)resignation_grant(s, me, view, note.turns);
 }
 
 void

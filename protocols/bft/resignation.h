@@ -35,6 +35,10 @@ struct resignation {
 
 enum { RESIGNATION_SENDS = 4 };
 
+/* The leader of the present `view` wants it ended, `turns` ahead. Returns the view to go to. */
+uint64_t resignation_grant(
+    struct resignation *s, const struct member *me, uint64_t view, uint64_t turns);
+
 /* Acts on the authentic resignation in `h`, if its sender leads the present `view`. */
 void resignation_take(
     struct resignation *s, const struct member *me, uint64_t view, const struct message_header *h);

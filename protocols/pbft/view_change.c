@@ -424,14 +424,20 @@ void
 view_change_join(struct pbft *r, struct outbox *out)
 {
 	uint64_t smallest = views_to_join(&r->me, COLUMN(r->asked, r->me.config.replicas_count));
-	if (smallest != 0 && !r->silent)
+	uint64_t wanted = r->asked[replica_primary(r, r->me.view)];
+	if (smallest != 0 && !r->silent) {
 		view_change_begin(
 		    r, smallest, "leaves view %lu for %lu, executed %lu: f + 1 others did", out);
-	/* One that comes back from its disk does not lead on: see remember.c. */
-	else if (r->me.config.durable && r->active && !r->silent &&
-		 r->asked[replica_primary(r, r->me.view)] > r->me.view)
-		view_change_begin(r, r->me.view + 1,
-		    "leaves view %lu for %lu, executed %lu: its primary did", out);
+	} else if (r->me.config.durable && r->active && !r->silent && wanted > r->me.view) {
+		/*
+		 * One that comes back from its disk does not lead on: see remember.c. One that
+		 * resigns may skip replicas that are down, and this can overtake its resignation.
+		 */
+		uint64_t view = resignation_grant(
+		    &r->heartbeat.resignation, &r->me, r->me.view, wanted - r->me.view);
+		view_change_begin(
+		    r, view, "leaves view %lu for %lu, executed %lu: its primary did", out);
+	}
 }
 
 /* "waits for 2f+1 view-change messages for view v+1" before its timer runs. */

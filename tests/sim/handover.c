@@ -18,7 +18,7 @@
 #define TIMEOUT_NS (2000 * MS)
 #define GAP_MAX_NS (TIMEOUT_NS / 10)
 
-enum { CLIENTS = 2, OPERATIONS = 60, INTERVAL = 512, SEEDS = 2 };
+enum { CLIENTS = 2, OPERATIONS = 60, SEEDS = 2 };
 
 enum story {
 	STORY_LOADED,	 /* clients ask all the time */
@@ -150,14 +150,14 @@ configure(struct sim_config *config, const struct protocol *protocol, enum varia
 	o->adaptive = true;
 	o->mtu = LIMIT_MTU;
 	o->app_memory_mib = 1;
-	/* With f replicas down, a message that a checkpoint displaces costs a tick of repair. */
-	o->checkpoint_interval = INTERVAL;
 	o->view_timeout_ns = TIMEOUT_NS;
 	o->data = variant == VARIANT_DISK ? "disk" : NULL;
 	o->stable_leader = variant == VARIANT_STABLE;
 	o->instances = variant == VARIANT_INSTANCES ? 2 : 1;
 	config->preset = PRESET_NONE;
 	config->drawn = false;
+	/* Otherwise a simulated replica drops what comes while its disk is busy. */
+	config->paced = true;
 	config->value_size_max = 64;
 	config->audit_every = 16;
 	config->drive = drive;

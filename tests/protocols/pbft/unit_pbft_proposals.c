@@ -294,6 +294,20 @@ new_view_is_no_vote(void)
 	expect_service_without(R(0), 7);
 }
 
+/* With a journal, a primary's VIEW-CHANGE ends its view. It may come before the resignation. */
+static void
+backups_follow_a_primary_that_skips(void)
+{
+	for (uint64_t wanted = 2; wanted <= 3; wanted++) {
+		rig_open(1, true);
+		rig_request(R(0));
+		rig_wait(1);
+		leave(R(0), wanted);
+		/* At most f replicas are skipped. */
+		CU_ASSERT_EQUAL(RIG_REPLICA(3)->me.view, wanted == 2 ? 2 : 1);
+	}
+}
+
 static const struct unit_story stories[] = {
     {"a write is not ordered again when the state moves back", write_is_not_ordered_again},
     {"a proposal that has not come back outlasts a later batch", proposal_outlasts_a_later_batch},
@@ -304,6 +318,7 @@ static const struct unit_story stories[] = {
     {"replicas without a free pin go on", full_replicas_go_on},
     {"ACCEPTED outlasts a restart", accepted_outlasts_a_restart},
     {"a NEW-VIEW is not its primary's PREPARE", new_view_is_no_vote},
+    {"backups follow a primary that skips a replica", backups_follow_a_primary_that_skips},
 };
 
 UNIT_MAIN("pbft_proposals", stories)

@@ -145,10 +145,10 @@ status_poll(void *self, uint64_t now_ns)
 {
 	struct status_lcore *lcore = self;
 	struct status *s = lcore->status;
+	bool starts = false;
 	if (now_ns < lcore->sample_ns)
 		return 0;
 	lcore->sample_ns = now_ns + SAMPLE_NS;
-	atomic_store_explicit(&lcore->turned_ns, now_ns, memory_order_relaxed);
 	for (uint32_t i = 0; i < s->nodes_count; i++) {
 		struct status_node *n = &s->nodes[i];
 		if (&s->lcores[n->lcore] != lcore)
@@ -158,7 +158,11 @@ status_poll(void *self, uint64_t now_ns)
 			replica_sample(n, now_ns);
 		else
 			state_note(n, client_state(n->node, now_ns), now_ns);
+		/* Once admitted it may open its data again, on this lcore and for as long as at
+		 * first. */
+		starts |= n->is_replica && node_life(n->node) == NODE_HELD;
 	}
+	atomic_store_explicit(&lcore->turned_ns, starts ? 0 : now_ns, memory_order_relaxed);
 	return 0;
 }
 

@@ -43,7 +43,7 @@ struct status_node {
 struct status_lcore {
 	alignas(64) struct status *status;
 	uint64_t sample_ns;	    /* when the next sample is due */
-	_Atomic uint64_t turned_ns; /* its last sample; 0: none yet */
+	_Atomic uint64_t turned_ns; /* its last sample; 0: it is starting */
 };
 
 /* Zero but for `options`, until status_attach(). */

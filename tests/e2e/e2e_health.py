@@ -12,6 +12,7 @@ import json
 import os
 import re
 import resource
+import shutil
 import signal
 import socket
 import subprocess
@@ -25,8 +26,8 @@ from net_rig import WAIT_S, Store
 import exporter  # net_rig has put deploy/ on the path
 import telemetry
 
-CASES = ["endpoints,vr", "stuck,unreplicated", "quorum_and_disks,vr", "sequencer_lost,nopaxos",
-         "hands_over,vr", "hands_over,pbft", "stop_together,vr"]
+CASES = ["endpoints,vr", "stuck,unreplicated", "quorum_and_disks,vr", "old_copy_is_live,vr",
+         "sequencer_lost,nopaxos", "hands_over,vr", "hands_over,pbft", "stop_together,vr"]
 ports: dict[str, int] = {}
 
 
@@ -186,6 +187,35 @@ def quorum_and_disks(store: Store) -> None:
     assert get("r2", "/readyz")[0] == 503
 
 
+def old_copy_is_live(store: Store) -> None:
+    """Its peers refuse a restored directory, and opening that again takes longer than 5 s."""
+    slow, copy = store.folder / "slow", store.folder / "copy"
+    names = start_all(store)
+    store.kill("r2")
+    shutil.copytree(store.host(2), copy)
+    start(store, 2)
+    ready(store, *names)
+    assert store.ask("incr", "n") == "1"
+    store.kill("r2")
+    shutil.rmtree(store.host(2))
+    copy.rename(store.host(2))
+    peers = [store.children["r0"], store.children["r1"]]
+    for peer in peers:
+        peer.send_signal(signal.SIGSTOP)
+    preload(store, OSKR_TEST_HANG_READS=str(slow))
+    start(store, 2)
+    unready(store, "r2", "joining")
+    slow.touch()
+    for peer in peers:
+        peer.send_signal(signal.SIGCONT)
+    time.sleep(7)
+    assert get("r2", "/livez") == (200, "ok\n"), get("r2", "/livez")
+    assert get("r2", "/readyz")[0] == 503
+    slow.unlink()
+    ready(store, *names)
+    store.says("r2", "know a later run")
+
+
 def switch_do(store: Store, command: str) -> None:
     with telemetry.Connection(str(store.folder / "dpdk/switch/dpdk_telemetry.v2")) as link:
         link.ask(f"/oskr/switch/do,{command}")
@@ -235,7 +265,8 @@ def stop_together(store: Store) -> None:
 
 def main() -> None:
     stories = {story.__name__: story for story in
-               (endpoints, stuck, quorum_and_disks, sequencer_lost, hands_over, stop_together)}
+               (endpoints, stuck, quorum_and_disks, old_copy_is_live, sequencer_lost, hands_over,
+                stop_together)}
     for case in sys.argv[2:] or CASES:
         name, mode = case.split(",")
         begin = time.monotonic()

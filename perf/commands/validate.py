@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares oskr-testbed with real runs, with arithmetic, and with published figures."""
 
+import argparse
 import re
 import tempfile
 import time
@@ -184,7 +185,7 @@ PARTS = ("real", *SIMULATED_PARTS)
 
 def part_list(text: str) -> list[str]:
     if not set(text.split(",")) <= set(PARTS):
-        raise ValueError(text)
+        raise argparse.ArgumentTypeError(f"give some of {', '.join(PARTS)}")
     return text.split(",")
 
 

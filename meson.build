@@ -107,5 +107,5 @@ oskr_programs += {'kv': oskr_kv, 'data': oskr_data, 'sim': oskr_sim, 'testbed': 
 subdir('deploy')
 
 docdir = get_option('datadir') / 'doc/oskr'
-install_data('README.md', 'ARCHITECTURE.md', install_dir: docdir)
+install_data('README.md', 'ARCHITECTURE.md', 'SECURITY.md', install_dir: docdir)
 install_subdir('docs', install_dir: docdir)

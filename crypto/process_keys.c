@@ -180,7 +180,8 @@ process_keys_load(struct process_keys *keys, const struct options *options, bool
 	    !clients_read(keys, options->cluster, error) ||
 	    !publics_differ(keys, options->cluster, error) ||
 	    !sequencers_read(keys, options->cluster,
-		options->mode->sequencer_keyed ? file->sequencers_count : 0, error) ||
+		options->mode->sequencer_keyed || file->encrypted ? file->sequencers_count : 0,
+		error) ||
 	    !self_find(keys, options, client, error))
 		return false;
 	if (!path_write(

@@ -5,7 +5,7 @@
  *
  *     FILE-<i>.pem, FILE-client-<k>.pem    this node's own, which no other has
  *     FILE-<i>.pub, FILE-client-<k>.pub    everybody's
- *     FILE-sequencer-<k>.pem and .pub      where the mode's sequencers have keys
+ *     FILE-sequencer-<k>.pem and .pub      with encryption, or where the mode needs them
  *
  * Who has a public key here may be a client node: they are numbered from 0
  * without gaps. The cluster's number follows from what all nodes have alike, so

@@ -19,7 +19,7 @@ nodes every .pub. Nothing is overwritten: if one of the files exists, none is ma
               cluster that grows; to a .pem alone, as openssl wrote it, its .pub; a .pub
               alone is of a node that has its .pem
   --sequencers S  PREFIX-sequencer-0.pem and .pub to PREFIX-sequencer-(S-1).pem and .pub,
-              too: of mode neobft, 1..8
+              too: of mode neobft, or with 'encryption on', 1..8
   -h, --help  print this and exit
 Exit status: 0 all pairs are there; 1 openssl failed; 2 a bad argument, or files in the way.
 END

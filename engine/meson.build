@@ -79,6 +79,7 @@ engine_sources = files(
   'state/transfer.c',
   'state/undo.c',
   'udp/routes.c',
+  'udp/tunnel.c',
   'udp/udp.c',
   'store/command.c',
   'store/store.c',

@@ -32,6 +32,7 @@ unit_suites = [
   ['engine/net/assembler', [], []],
   ['engine/resp/blocks', [], []],
   ['engine/node/caller', [], crypto_deps],
+  ['crypto/channel', [], crypto_deps],
   ['engine/node/client', [], crypto_deps],
   ['config/cluster_file', [], []],
   ['engine/disk/data', files('sim/disk_fake.c'), crypto_deps],
@@ -91,6 +92,7 @@ unit_suites = [
   ['config/text_forms', [], crypto_deps],
   ['crypto/toy', [], crypto_deps],
   ['engine/state/transfer', [], crypto_deps],
+  ['engine/udp/tunnel', [], crypto_deps],
   ['crypto/usig', [], crypto_deps],
   ['engine/base/wheel', [], []],
   ['engine/load/workload', [], []],
@@ -108,7 +110,8 @@ foreach suite : unit_suites
     c_args: unit_args, override_options: suite_options,
     dependencies: [cunit_dep, math_dep] + suite[2])
   # The history's places are many, and most are never touched: meson would have them filled.
-  test(name, unit, suite: 'unit', timeout: 300, workdir: meson.project_source_root(),
+  test(name, unit, suite: name == 'channel' ? ['unit', 'tsan'] : 'unit', timeout: 300,
+    workdir: meson.project_source_root(),
     env: name == 'recorder' ? untouched : [])
 endforeach
 
@@ -273,7 +276,7 @@ process_scripts = ['e2e_bad_process', 'e2e_data', 'e2e_device', 'e2e_exporter']
 # These wait for processes most of the time: in one build.
 if once
   process_scripts += ['e2e_durable', 'e2e_listen', 'e2e_power', 'e2e_reads', 'e2e_restart',
-    'e2e_sockets', 'e2e_terms']
+    'e2e_encryption', 'e2e_sockets', 'e2e_terms']
 endif
 foreach script : process_scripts
   test(script, find_program('python3'), suite: 'e2e', timeout: 900, is_parallel: false,

@@ -122,7 +122,7 @@ handle_open(struct oskr *o, const char *cluster, const char *key)
 		    "no cluster file is named: give one, or set OSKR_CLUSTER to its name");
 	if (!identity_open(&o->identity, cluster, key, error))
 		return handle_fail(o, OSKR_CONFIG, "%s", error);
-	o->wire = wire_open(&o->identity.file, error);
+	o->wire = wire_open(&o->identity, error);
 	if (o->wire == NULL)
 		return handle_fail(o, OSKR_SYSTEM, "%s", error);
 	for (uint32_t i = 0; i < LIMIT_CLIENTS; i++)
@@ -243,10 +243,12 @@ static void
 timeout_explain(struct oskr *o, bool uncertain)
 {
 	char text[JOIN_TEXT_SIZE];
+	const char *mismatch = wire_mismatch(o->wire);
 	join_explain(o->join, text);
 	o->uncertain = uncertain;
 	(void)handle_fail(o, OSKR_TIMEOUT, "%s: %.220s",
-	    uncertain ? "may have been executed" : "not executed", text);
+	    uncertain ? "may have been executed" : "not executed",
+	    mismatch[0] != '\0' ? mismatch : text);
 }
 
 /* What waited is gone; what was asked for cannot be taken back, and keeps its slot. */

@@ -145,7 +145,7 @@ key_find(struct identity *identity, const char *cluster, char *error)
 	return true;
 }
 
-/* Only some modes give their sequencers keys. */
+/* Without encryption, only some modes give their sequencers keys. */
 static bool
 sequencers_load(struct identity *identity, const char *cluster, char *error)
 {
@@ -153,7 +153,7 @@ sequencers_load(struct identity *identity, const char *cluster, char *error)
 	char path[PATH_SIZE];
 	for (uint32_t k = 0; k < identity->file.sequencers_count; k++) {
 		(void)snprintf(path, sizeof(path), "%s-sequencer-%u.pub", cluster, k);
-		if (k == 0 && access(path, F_OK) != 0)
+		if (k == 0 && !identity->file.encrypted && access(path, F_OK) != 0)
 			break;
 		if (keys_load_public(path, keys->public_keys[keys->self + 1 + k], error) != 0)
 			return false;

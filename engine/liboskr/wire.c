@@ -15,7 +15,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "engine/udp/routes.h"
+#include "engine/udp/tunnel.h"
 
 enum {
 	ERROR_SIZE = 256,
@@ -30,6 +30,9 @@ enum {
 struct wire {
 	struct udp *udp;
 	struct routes *routes;
+	struct channel *channel; /* NULL: encryption is off */
+	struct tunnel tunnel;
+	uint8_t *sealed; /* a datagram for each of `sends` */
 	uint16_t replicas_count;
 	uint16_t sequencers_count;
 	uint32_t envelope_size;
@@ -175,15 +178,36 @@ memory_take(struct wire *w, char *error)
 	return 0;
 }
 
+static int
+encryption_start(struct wire *w, const struct process_keys *keys, char *error)
+{
+	const struct tunnel_node node = {.keys = keys,
+	    .own = &keys->own,
+	    .self = ROUTES_CLIENT + (uint32_t)keys->self - keys->replicas_count,
+	    .sockets_count = 1,
+	    .message_size_max = LIMIT_MTU};
+	w->channel = tunnel_channel_open(&node);
+	w->sealed = malloc((size_t)UDP_SENDS_MAX * (w->envelope_stride + CHANNEL_OVERHEAD));
+	if (w->channel == NULL || w->sealed == NULL) {
+		(void)snprintf(error, ERROR_SIZE,
+		    "encryption cannot start: it needs memory, random bytes and AES-NI");
+		return -1;
+	}
+	w->tunnel = (struct tunnel){.udp = w->udp, .routes = w->routes};
+	tunnel_start(&w->tunnel, w->channel, 0);
+	return 0;
+}
+
 struct wire *
-wire_open(const struct cluster_file *file, char *error)
+wire_open(const struct identity *identity, char *error)
 {
 	struct wire *w = calloc(1, sizeof(*w));
 	if (w == NULL) {
 		snprintf(error, ERROR_SIZE, "not enough memory");
 		return NULL;
 	}
-	if (socket_open(w, file, error) == 0 && memory_take(w, error) == 0)
+	if (socket_open(w, &identity->file, error) == 0 && memory_take(w, error) == 0 &&
+	    (!identity->file.encrypted || encryption_start(w, &identity->keys, error) == 0))
 		return w;
 	wire_close(w);
 	return NULL;
@@ -196,6 +220,8 @@ wire_close(struct wire *w)
 		return;
 	udp_close(w->udp);
 	routes_close(w->routes);
+	channel_close(w->channel);
+	free(w->sealed);
 	free(w->envelopes);
 	free(w->received);
 	free(w);
@@ -224,6 +250,12 @@ wire_envelope_size_set(struct wire *w, uint32_t size)
 {
 	check(size <= w->envelope_stride && w->free_count == ENVELOPES_MAX);
 	w->envelope_size = size;
+}
+
+const char *
+wire_mismatch(const struct wire *w)
+{
+	return w->tunnel.mismatch;
 }
 
 const struct enrol_address *
@@ -276,9 +308,12 @@ send_add(struct wire *w, const struct send *s, uint32_t receiver)
 	if (w->sends_count == UDP_SENDS_MAX)
 		sends_flush(w);
 	struct udp_route *to = &w->sends_routes[w->sends_count];
-	if (routes_get(w->routes, route, to))
-		w->sends[w->sends_count++] =
-		    (struct udp_datagram){(const uint8_t *)h, to, .size = h->size, .flow = route};
+	if (!routes_get(w->routes, route, to))
+		return;
+	struct udp_datagram *d = &w->sends[w->sends_count];
+	size_t at = (size_t)w->sends_count * (w->envelope_stride + CHANNEL_OVERHEAD);
+	*d = (struct udp_datagram){(const uint8_t *)h, to, .size = h->size, .flow = route};
+	w->sends_count += w->channel == NULL || tunnel_seal(&w->tunnel, route, d, w->sealed + at);
 }
 
 static void
@@ -340,9 +375,12 @@ wire_receive(struct wire *w, struct datagram *list)
 	for (uint32_t i = 0; i < SHARD_BURST_MAX && udp_fetch(w->udp) && udp_next(w->udp, &d);
 	     i++) {
 		uint8_t *aligned = w->received + (size_t)count * RECEIVE_SIZE;
-		if (d.size > RECEIVE_SIZE || !replica_sent(w, d.route))
+		if (w->channel != NULL)
+			d.size = tunnel_receive(&w->tunnel, &d, aligned);
+		if (d.size == 0 || d.size > RECEIVE_SIZE || !replica_sent(w, d.route))
 			continue;
-		memcpy(aligned, d.data, d.size);
+		if (w->channel == NULL)
+			memcpy(aligned, d.data, d.size);
 		list[count++] = (struct datagram){.data = aligned, .size = d.size};
 	}
 	return count;

@@ -7,16 +7,16 @@
 #ifndef OSKR_CLIENT_WIRE_H
 #define OSKR_CLIENT_WIRE_H
 
-#include "config/cluster_file.h"
+#include "engine/liboskr/identity.h"
 #include "engine/net/enrol.h"
 #include "engine/net/shard.h"
 
 struct wire;
 
 /*
- * To the replicas of the file. NULL with one line in `error` (at least 256 bytes).
+ * To the replicas of the identity's file. NULL with one line in `error` (at least 256 bytes).
  */
-struct wire *wire_open(const struct cluster_file *file, char *error);
+struct wire *wire_open(const struct identity *identity, char *error);
 void wire_close(struct wire *w);
 
 /* The descriptor to wait for. */
@@ -30,6 +30,9 @@ uint32_t wire_envelope_size(const struct wire *w);
 
 /* Replicas take less. Envelopes that are out have the former size, and are to be given back. */
 void wire_envelope_size_set(struct wire *w, uint32_t size);
+
+/* Why a member's encrypted datagrams were refused; else empty. */
+const char *wire_mismatch(const struct wire *w);
 
 /* Where the replicas find this client. */
 const struct enrol_address *wire_address(const struct wire *w);

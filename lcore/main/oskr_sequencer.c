@@ -157,6 +157,9 @@ serve(struct service *s)
 	uint32_t mtu = s->settings.mtu - SOCKETS_RESERVE_SIZE;
 	const struct sockets_config sockets = {
 	    .file = &s->all.file,
+	    .keys = &s->all.keys,
+	    .own = &s->all.own[index],
+	    .requests_only = true,
 	    .self = ROUTES_SEQUENCER + index,
 	    .queues_count = 1,
 	    .envelope_size = mtu - FRAME_IP_UDP_SIZE,

@@ -29,12 +29,14 @@ struct socket_queue {
 	uint64_t rx_size;
 	uint64_t tx_unknown;
 	uint64_t tx_shed;
+	struct tunnel tunnel;
 } __rte_cache_aligned;
 
 struct sockets {
 	uint32_t queues_count;
 	uint32_t envelope_size;
 	struct routes *routes;
+	struct channel *channel; /* NULL: encryption is off */
 	struct rte_mempool *pool;
 	struct frame_template template; /* of received frames; their source is no route */
 	char text[TEXT_SIZE];
@@ -59,6 +61,28 @@ sockets_learn(struct routes *routes, uint32_t route, const void *message)
 
 /* ---- Bursts: every datagram of a queue passes one of these two ------------------------ */
 
+/* Copies or decrypts a datagram into a frame. Returns the message's size; 0: there is none. */
+static uint32_t
+message_take(struct socket_queue *q, const struct udp_datagram *d, struct rte_mbuf *m)
+{
+	bool encrypted = q->tunnel.lane != NULL;
+	uint32_t size = d->size;
+	if (size > q->sockets->envelope_size + (encrypted ? SOCKETS_SEAL_SIZE : 0)) {
+		q->rx_size++;
+		return 0;
+	}
+	if (encrypted)
+		size = tunnel_receive(&q->tunnel, d, frame_message(m));
+	else
+		memcpy(frame_message(m), d->data, size);
+	if (size >= sizeof(struct message_header))
+		return size;
+	if (!encrypted)
+		tunnel_refuse(&q->tunnel, d);
+	q->rx_size += !encrypted || size > 0;
+	return 0;
+}
+
 static uint32_t
 queue_rx(void *self, struct rte_mbuf **frames, uint32_t count)
 {
@@ -72,14 +96,13 @@ queue_rx(void *self, struct rte_mbuf **frames, uint32_t count)
 	while (got < count && udp_pending(q->udp) && buffer_alloc(s->pool, &frames[got], 1) == 1) {
 		struct rte_mbuf *m = frames[got];
 		check(udp_next(q->udp, &d));
-		if (d.size < sizeof(struct message_header) || d.size > s->envelope_size) {
-			q->rx_size++;
+		uint32_t size = message_take(q, &d, m);
+		if (size == 0) {
 			buffer_free(&m, 1);
 			continue;
 		}
 		memcpy(m->buf_addr, d.route, sizeof(*d.route));
-		memcpy(frame_message(m), d.data, d.size);
-		frame_write(m, &s->template, d.size);
+		frame_write(m, &s->template, size);
 		got++;
 	}
 	return got;
@@ -126,7 +149,10 @@ frames_send(struct socket_queue *q, struct rte_mbuf **frames, uint32_t count)
 		}
 		d->data = frame_message(frames[i]);
 		d->size = frames[i]->data_len - (uint32_t)FRAME_HEADERS_SIZE;
-		d->route = &routes[listed++];
+		d->route = &routes[listed];
+		listed +=
+		    q->tunnel.lane == NULL || tunnel_seal(&q->tunnel, route, d,
+						  frame_message(frames[i]) - CHANNEL_HEADER_SIZE);
 	}
 	udp_send(q->udp, list, listed);
 }
@@ -202,11 +228,33 @@ queues_open(struct sockets *s, const struct sockets_config *config, char *error)
 }
 
 static bool
+tunnels_open(struct sockets *s, const struct sockets_config *config, char *error)
+{
+	const struct tunnel_node node = {
+	    config->keys, config->own, config->self, s->queues_count, s->envelope_size};
+	if (config->file->encrypted && (s->channel = tunnel_channel_open(&node)) == NULL) {
+		(void)snprintf(error, SOCKETS_ERROR_SIZE,
+		    "encryption cannot start: it needs memory, random bytes and AES-NI");
+		return false;
+	}
+	for (uint32_t i = 0; i < s->queues_count; i++) {
+		struct socket_queue *q = &s->queues[i];
+		q->tunnel = (struct tunnel){.udp = q->udp,
+		    .routes = s->routes,
+		    .logs = true,
+		    .requests_only = config->requests_only};
+		if (s->channel != NULL)
+			tunnel_start(&q->tunnel, s->channel, i);
+	}
+	return true;
+}
+
+static bool
 parts_open(struct sockets *s, const struct sockets_config *config, char *error)
 {
 	char name[RTE_MEMPOOL_NAMESIZE];
 	s->routes = routes_open(config->file, true);
-	if (s->routes == NULL || !queues_open(s, config, error))
+	if (s->routes == NULL || !queues_open(s, config, error) || !tunnels_open(s, config, error))
 		return false;
 	const struct udp *first = s->queues[0].udp;
 	uint32_t ends_count = RTE_MAX(s->queues_count, config->pillars_count + 1u);
@@ -214,10 +262,10 @@ parts_open(struct sockets *s, const struct sockets_config *config, char *error)
 	s->pool = buffer_pool_create(
 	    name, ends_count * QUEUE_BUFFERS, s->envelope_size + SOCKETS_SEAL_SIZE);
 	(void)snprintf(s->text, sizeof(s->text),
-	    "UDP port %u, mtu %u, %u queue%s, receive buffer %u KiB, %s segmentation offload",
+	    "UDP port %u, mtu %u, %u queue%s, receive buffer %u KiB, %s segmentation offload%s",
 	    udp_port(first), s->envelope_size + FRAME_IP_UDP_SIZE + SOCKETS_RESERVE_SIZE,
 	    s->queues_count, s->queues_count == 1 ? "" : "s", udp_buffer_size(first) >> 10,
-	    udp_offloads(first) ? "with" : "without");
+	    udp_offloads(first) ? "with" : "without", s->channel != NULL ? ", encrypted" : "");
 	return s->pool != NULL;
 }
 
@@ -249,6 +297,7 @@ sockets_close(struct sockets *s)
 		return;
 	for (uint32_t i = 0; i < s->queues_count; i++)
 		udp_close(s->queues[i].udp);
+	channel_close(s->channel);
 	routes_close(s->routes);
 	buffer_pool_free(s->pool);
 	rte_free(s);
@@ -293,6 +342,15 @@ word(const uint64_t *at)
 	return __atomic_load_n(at, __ATOMIC_RELAXED);
 }
 
+static void
+channel_add(struct channel_counters *sum, const struct channel_counters *lane)
+{
+	for (uint32_t i = 0; i < CHANNEL_VERDICTS; i++)
+		sum->received[i] += word(&lane->received[i]);
+	sum->sessions += word(&lane->sessions);
+	sum->unsent += word(&lane->unsent);
+}
+
 struct sockets_counters
 sockets_counters(const struct sockets *s)
 {
@@ -306,7 +364,10 @@ sockets_counters(const struct sockets *s)
 		sum.udp.tx_refused += word(&udp->tx_refused);
 		sum.rx_missed += udp_missed(q->udp);
 		sum.rx_size += word(&q->rx_size);
+		sum.channel.received[CHANNEL_FORGED] += word(&q->tunnel.posed);
 		sum.tx_unknown += word(&q->tx_unknown);
+		if (s->channel != NULL)
+			channel_add(&sum.channel, channel_counters(q->tunnel.lane));
 	}
 	return sum;
 }

@@ -4,6 +4,8 @@
  * deals in frames, but their addresses only name a route (engine/udp/routes.h): sending strips the
  * headers and looks the route up, and receiving puts headers in front of each datagram.
  *
+ * With encryption, each queue has a tunnel (engine/udp/tunnel.h) between frames and datagrams.
+ *
  * The sockets of a replica share its UDP port. With pillars, a filter in the kernel picks the
  * socket by the message's instance; steer.h hands over what lands elsewhere.
  *
@@ -12,14 +14,14 @@
 #ifndef OSKR_LCORE_SOCKETS_H
 #define OSKR_LCORE_SOCKETS_H
 
-#include "engine/udp/routes.h"
+#include "engine/udp/tunnel.h"
 #include "lcore/net/frame.h"
 #include "lcore/net/port.h"
 
 enum {
 	SOCKETS_ERROR_SIZE = 256,
 	/* Bytes that a datagram may gain on the wire. Buffers have room for them on either side. */
-	SOCKETS_SEAL_SIZE = 48,
+	SOCKETS_SEAL_SIZE = CHANNEL_OVERHEAD,
 	/* What --mtu must hold beyond the headers of a frame: that, and IPv6's longer header. */
 	SOCKETS_RESERVE_SIZE = SOCKETS_SEAL_SIZE + 20,
 	SOCKETS_MTU = 1280, /* the default: every IPv6 path carries it (RFC 8200, 5) */
@@ -27,7 +29,10 @@ enum {
 
 struct sockets_config {
 	const struct cluster_file *file;
-	uint32_t self; /* the node's own route */
+	const struct process_keys *keys; /* this and `own` only with encryption */
+	const struct key_pair *own;
+	bool requests_only; /* see struct tunnel */
+	uint32_t self;	    /* the node's own route */
 	uint32_t queues_count;
 	uint32_t envelope_size; /* bytes of the largest message */
 	uint16_t pillars_count;
@@ -37,6 +42,7 @@ struct sockets_config {
 /* Sums over the queues. */
 struct sockets_counters {
 	struct udp_counters udp;
+	struct channel_counters channel;
 	uint64_t rx_missed;  /* packets for which the receive buffer had no room */
 	uint64_t rx_size;    /* shorter than a header, or longer than an envelope */
 	uint64_t tx_unknown; /* to a name without an address */

@@ -119,7 +119,7 @@ arrival_address(struct enrolment *e, const struct enrol_arrival *arrival, const 
 	if (e->routes == NULL)
 		return address_of(&arrival->address);
 	if (arrival->status == ENROL_STALE)
-		return sockets_learn(e->routes, ROUTES_REPLY, hello);
+		return sockets_learn(e->routes, ROUTES_REPLY + arrival->client, hello);
 	return arrival->latest ? sockets_learn(e->routes, route, hello) : sockets_address(route);
 }
 

@@ -59,6 +59,14 @@ sockets_drops_add(const struct process *p, struct count_rows *rows)
 	row(rows, "drop_port_missed", &s.rx_missed);
 	row(rows, "drop_port_refused", &s.udp.tx_refused);
 	row(rows, "drop_port_unresolved", &s.tx_unknown);
+	const uint64_t *received = s.channel.received;
+	const uint64_t unproven =
+	    received[CHANNEL_STRANGER] + received[CHANNEL_MISMATCH] + received[CHANNEL_FORGED];
+	row(rows, "drop_channel_plain", &received[CHANNEL_PLAIN]);
+	row(rows, "drop_channel_unproven", &unproven);
+	row(rows, "drop_channel_stale", &received[CHANNEL_STALE]);
+	row(rows, "drop_channel_replayed", &received[CHANNEL_REPLAYED]);
+	row(rows, "drop_channel_unsent", &s.channel.unsent);
 }
 
 static void
@@ -97,6 +105,7 @@ process_add(const struct process *p, struct count_rows *rows)
 		const struct sockets_counters s = sockets_counters(p->sockets);
 		row(rows, "port_merged_in", &s.udp.rx_merged);
 		row(rows, "port_merged_out", &s.udp.tx_merged);
+		row(rows, "channel_sessions", &s.channel.sessions);
 	} else {
 		queues_row(p, rows, "port_other", offsetof(struct device_counters, rx_other));
 		queues_row(p, rows, "port_joined", offsetof(struct device_counters, rx_joined));

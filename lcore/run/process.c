@@ -107,6 +107,9 @@ sockets_start(struct process *p, const struct process_config *config, char *erro
 	const struct plan *plan = &p->cluster.plan;
 	const struct sockets_config sockets = {
 	    .file = &config->program->file,
+	    .keys = config->keys,
+	    .own = &config->keys->own,
+	    .requests_only = p->options.auth == AUTH_NONE,
 	    .self = (is_client(config) ? ROUTES_CLIENT : ROUTES_REPLICA) + p->options.index,
 	    .queues_count = p->options.queues,
 	    .envelope_size = plan->envelope_size,

@@ -148,14 +148,16 @@ hub_sequencers_load(struct hub_sequencers *q, const char *path, const char *mode
 		return -EINVAL;
 	keys->replicas_count = (uint16_t)q->file.replicas_count;
 	uint32_t count = q->file.sequencers_count;
-	if (is_keyed(q) ? !process_keys_sequencers(
-			      keys, path, count, q->only != 0 ? q->only : ~0u, q->own, why)
-			: !process_keys_replicas(keys, path, why)) {
+	bool keyed = is_keyed(q) || q->file.encrypted;
+	if (keyed ? !process_keys_sequencers(
+			keys, path, count, q->only != 0 ? q->only : ~0u, q->own, why)
+		  : !process_keys_replicas(keys, path, why)) {
 		config_error_set(error, 0, "%s", why);
 		return -EINVAL;
 	}
 	life = life != 0 ? life : q->file.life != 0 ? q->file.life : 1;
-	plan_fill(q, process_keys_cluster(keys, &q->file, life), protocol);
+	keys->cluster = process_keys_cluster(keys, &q->file, life);
+	plan_fill(q, keys->cluster, protocol);
 	q->count = count;
 	return 0;
 }

@@ -32,7 +32,7 @@ struct hub_sequencers {
 	const struct clock *clock;
 	struct rte_mempool *pool;
 	struct hub_seat seats[LIMIT_SEQUENCERS];
-	/* Where the mode's sequencers have keys: */
+	/* With encryption, or where the mode's sequencers have keys: */
 	struct process_keys keys;
 	struct key_pair own[LIMIT_SEQUENCERS];
 	uint16_t slot_clients[LIMIT_CLIENTS];

@@ -1,0 +1,197 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Encrypted clusters on the loopback interface, whose datagrams all pass a recording relay.
+
+Usage: e2e_encryption.py BUILD [STORY or MODE...]
+"""
+import re
+import select
+import shutil
+import socket
+import sys
+import threading
+import urllib.request
+from typing import Any
+
+from e2e_sockets import BUILD, DEPLOY, Cluster, Nat, addresses, sh, until
+import modes
+
+KEY, VALUE = "a-secret-key", "a-secret-value"
+SECRETS = [KEY.encode(), VALUE.encode(), b"01234567890123456789"]
+DATA = b"osk\x05"
+Address = tuple[str, int]
+
+
+class Relay(threading.Thread):
+    """Has a port in place of each member's, and forwards from a further one for each source."""
+
+    def __init__(self, count: int) -> None:
+        super().__init__(daemon=True)
+        self.fronts = [Nat.bound() for _ in range(count)]
+        self.members = [("127.0.0.1", int(place.split(":")[1])) for place in addresses(count)]
+        self.backs: dict[tuple[socket.socket, Address], socket.socket] = {}
+        self.capture: list[tuple[bytes, Address]] = []
+        self.stopped = False
+        self.start()
+
+    def run(self) -> None:
+        while not self.stopped:
+            paths = {back: path for path, back in self.backs.items()}
+            for ready in select.select([*self.fronts, *paths], [], [], 0.1)[0]:
+                data, source = ready.recvfrom(65536)
+                if ready in paths:
+                    via, to = paths[ready]
+                else:
+                    if (ready, source) not in self.backs:
+                        self.backs[ready, source] = Nat.bound()
+                    via, to = self.backs[ready, source], self.members[self.fronts.index(ready)]
+                via.sendto(data, to)
+                self.capture.append((data, to))
+        for each in *self.fronts, *self.backs.values():
+            each.close()
+
+
+class Tapped(Cluster):
+    """Each member's cluster file has its own address, and the relay's for all others."""
+
+    def __init__(self, name: str, *lines: str) -> None:
+        mode = modes.find(BUILD, name)
+        self.names = ["s0"] * ("sequenced" in mode.flags) + [f"r{i}" for i in range(mode.replicas)]
+        self.lines = [f"f {int(mode.replicated)}", *lines]
+        self.relay = Relay(len(self.names))
+        super().__init__(name, self.lines_of("c0"))
+        sh(f"{DEPLOY}/keygen.sh --add --sequencers 1 {self.file} {mode.replicas}")
+
+    def __enter__(self) -> "Tapped":
+        return self
+
+    def __exit__(self, failure: Any, *rest: Any) -> None:
+        self.relay.stopped = True
+        super().__exit__(failure, *rest)
+
+    def lines_of(self, own: str) -> list[str]:
+        ports = [member[1] if name == own else front.getsockname()[1]
+                 for name, member, front in zip(self.names, self.relay.members, self.relay.fronts)]
+        return self.lines + [f"{'replica' if name[0] == 'r' else 'sequencer'} 127.0.0.1:{port}"
+                             for name, port in zip(self.names, ports)]
+
+    def launch(self, name: str, *more: str) -> None:
+        self.file.write_text("\n".join(self.lines_of(name)) + "\n")
+        self.start(name, *more)
+        if name != "c0":
+            until(name, lambda: "UDP port" in self.log(name))
+            self.file.write_text("\n".join(self.lines_of("c0")) + "\n")
+
+    def launch_all(self) -> None:
+        for name in *self.names, "c0":
+            self.launch(name)
+
+    def exposed(self) -> list[bytes]:
+        """Stores and reads secrets, by the front end and liboskr. Returns those on the wire."""
+        self.serves()
+        assert self.redis("set", KEY, VALUE) == "OK"
+        assert self.kv("get", KEY) == VALUE
+        capture = b"".join(data for data, _ in self.relay.capture)
+        assert len(capture) > 400000
+        return [secret for secret in SECRETS if secret in capture]
+
+
+def mode_hides(name: str) -> None:
+    with Tapped(name, "encryption on") as c:
+        c.launch_all()
+        assert not c.exposed()
+        assert all(data.startswith(b"osk") for data, _ in c.relay.capture)
+        assert not any("encryption:" in c.log(node) for node in c.processes)
+
+
+def off() -> None:
+    with Tapped("vr", "encryption off") as c:
+        c.launch_all()
+        assert c.exposed() == SECRETS
+
+
+def replay() -> None:
+    """A replica with pillars and one with queues get their whole capture again, from elsewhere."""
+    ports = []
+    for _ in range(2):
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            ports.append(probe.getsockname()[1])
+
+    def counter(port: int, name: str) -> int:
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://127.0.0.1:{port}/metrics") as page:
+            found = re.findall(rf"^[^#].*{name}.* (\d+)$", page.read().decode(), re.MULTILINE)
+        return sum(map(int, found))
+
+    with Tapped("pbft", "encryption on", "instances 2") as c, Nat.bound() as other:
+        c.launch("r0", "--pillars", "2", "--http", f"127.0.0.1:{ports[0]}")
+        c.launch("r1", "--queues", "3", "--http", f"127.0.0.1:{ports[1]}")
+        for name in "r2", "r3", "c0":
+            c.launch(name)
+        until("a write", lambda: c.redis("set", KEY, "0") == "OK")
+        assert c.redis("-r", "10", "incr", KEY).split()[-1] == "10"
+        for port, member in zip(ports, c.relay.members):
+            def dropped() -> int:
+                return counter(port, "drop_channel_replayed") + counter(port, "drop_channel_stale")
+
+            until("all sessions", lambda: counter(port, "channel_sessions") >= 4)
+            sessions = counter(port, "channel_sessions")
+            capture = [data for data, to in c.relay.capture if to == member]
+            for first in range(0, len(capture), 32):
+                part, before = capture[first:first + 32], dropped()
+                for data in part:
+                    other.sendto(data, member)
+                count = sum(data.startswith(DATA) for data in part)
+                until("the drops", lambda: dropped() >= before + count)
+            assert counter(port, "channel_sessions") == sessions
+        assert c.redis("incr", KEY) == "11"
+        while select.select([other], [], [], 0)[0]:
+            assert other.recv(65536).startswith(b"osk\x02")
+
+
+def restart() -> None:
+    """Every process starts again in turn, and no datagram's header is ever seen twice."""
+    with Tapped("vr", "encryption on") as c:
+        c.launch_all()
+        for turn, name in enumerate([*c.names, "c0"]):
+            until("all replicas", lambda: c.redis("info", "replication").count("state=up") == 3)
+            c.kill(name)
+            c.launch(name)
+            until("a write", lambda: c.redis("set", KEY, str(turn)) == "OK")
+            until("the recovery", lambda: name == "c0" or "recovered" in c.log(name))
+        c.sleeps()
+        nonces = [data[4:7] + data[12:24] for data, _ in c.relay.capture if data[:4] == DATA]
+        assert len(set(nonces)) == len(nonces) > 0
+
+
+def mismatch() -> None:
+    """Replica 1 does not encrypt, and replica 2 has a key that the others do not know."""
+    with Tapped("vr", "encryption on") as c:
+        c.launch("r0")
+        c.lines[1] = "encryption off"
+        c.launch("r1")
+        c.lines[1] = "encryption on"
+        sh(f"{DEPLOY}/keygen.sh {c.folder}/other 1")
+        for end in "pem", "pub":
+            shutil.move(f"{c.folder}/other-0.{end}", f"{c.file}-2.{end}")
+        c.launch("r2")
+        lines = [("r0", "a node .* does not encrypt"), ("r1", "replica 0 .* this node does not"),
+                 ("r0", "replica 2 .* has other keys"), ("r2", "replica 0 .* has other keys")]
+        until("the log", lambda: all(re.search(line, c.log(name)) for name, line in lines))
+        said = c.kv("--timeout", "1", "get", KEY)
+        assert re.search("replica 0 .* has other keys", said), said
+        assert all(len(re.findall(line, c.log(name))) == 1 for name, line in lines)
+
+
+def main() -> None:
+    stories = {story.__name__: story for story in [off, replay, restart, mismatch]}
+    for name in sys.argv[2:] or [*modes.read(BUILD), *stories]:
+        print(name, flush=True)
+        if name in stories:
+            stories[name]()
+        else:
+            mode_hides(name)
+
+
+if __name__ == "__main__":
+    main()

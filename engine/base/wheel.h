@@ -15,7 +15,7 @@
 
 #include "engine/base/check.h"
 
-enum { WHEEL_BUCKETS = 256, WHEEL_WORDS = WHEEL_BUCKETS / 64 };
+enum { WHEEL_BUCKETS = 256, WHEEL_WORDS = WHEEL_BUCKETS / 64, WHEEL_FAR_TICKS = 1 << 24 };
 
 /* What wheel_expire() returns when no timer is due. */
 #define WHEEL_NONE UINT32_MAX
@@ -178,6 +178,9 @@ static inline uint32_t
 wheel_expire(struct wheel *w, uint64_t now_ns)
 {
 	uint64_t now_tick = now_ns / w->tick_ns;
+	/* A clock may begin at the time of day. Skipping whole turns leaves entries in place. */
+	if (now_tick > w->tick + WHEEL_FAR_TICKS)
+		wheel_turn(w, w->tick + ((now_tick - w->tick) / WHEEL_BUCKETS - 1) * WHEEL_BUCKETS);
 	for (;;) {
 		uint64_t at_ns = wheel_deadline(w);
 		if (at_ns == UINT64_MAX || at_ns > now_ns) {

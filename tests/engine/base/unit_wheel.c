@@ -310,7 +310,25 @@ links_are_whole(void)
 	}
 }
 
+/* Turn by turn, the first call would take years. */
+static void
+time_may_begin_far_from_zero(void)
+{
+	const uint64_t start_ns = 1800000000000000000;
+	struct wheel_entry entries[2] = {0};
+	struct wheel w;
+	wheel_init(&w, entries, 10);
+	wheel_arm(&w, 0, start_ns + 500);
+	wheel_arm(&w, 1, start_ns - 5);
+	CU_ASSERT_EQUAL(wheel_expire(&w, start_ns), 1);
+	CU_ASSERT_EQUAL(wheel_expire(&w, start_ns), WHEEL_NONE);
+	CU_ASSERT(wheel_deadline(&w) > start_ns && wheel_deadline(&w) <= start_ns + 500);
+	CU_ASSERT_EQUAL(wheel_expire(&w, start_ns + 499), WHEEL_NONE);
+	CU_ASSERT_EQUAL(wheel_expire(&w, start_ns + 500), 0);
+}
+
 static const struct unit_story stories[] = {
+    {"time may begin far from zero", time_may_begin_far_from_zero},
     {"empty has no deadline", empty_has_no_deadline},
     {"due to the nanosecond", due_to_the_nanosecond},
     {"earlier within the tick", earlier_within_the_tick},

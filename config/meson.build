@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 config_sources = files(
+  'bundle.c',
   'cluster_file.c',
   'cluster_host.c',
   'error.c',
@@ -8,6 +9,7 @@ config_sources = files(
   'net_command.c',
   'net_names.c',
   'net_scenario.c',
+  'option_list.c',
   'option_rows_host.c',
   'option_rows_load.c',
   'option_rows_protocol.c',
@@ -20,6 +22,7 @@ config_sources = files(
   'options_resolve.c',
   'round_trip.c',
   'text.c',
+  'verb.c',
 )
 
 # The preset networks are compiled in, each as one string.

@@ -64,4 +64,8 @@ enum { OPTION_VALUES_SIZE = 192 };
 /* Writes what the row accepts, in words: "a whole number 1..64", "one of a, b". */
 void option_row_values(const struct option_row *row, char text[OPTION_VALUES_SIZE]);
 
+/* Parts of a help text: one option, and the list of modes. */
+void option_row_print(FILE *file, const struct option_row *row);
+void option_modes_print(FILE *file, const struct options_program *program);
+
 #endif

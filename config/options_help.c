@@ -124,13 +124,16 @@ print_group(FILE *file, const struct options_program *program, enum option_group
 }
 
 void
-options_print_help(FILE *file, const struct options_program *program)
+option_row_print(FILE *file, const struct option_row *row)
 {
-	bool has_eal = (program->program & (PROGRAM_SIM | PROGRAM_TESTBED)) == 0;
 	const struct layout layout = layout_of(file);
-	fprintf(file, "Usage: %s %s-m MODE [options]\n", program->name,
-	    has_eal ? "[EAL arguments --] " : "");
-	print_wrapped(file, program->summary, &layout, 0);
+	print_row(file, row, &layout);
+}
+
+void
+option_modes_print(FILE *file, const struct options_program *program)
+{
+	const struct layout layout = layout_of(file);
 	char modes[512] = "Modes:";
 	size_t size = strlen(modes);
 	for (uint32_t i = 0; i < program->modes_count && size < sizeof(modes); i++)
@@ -138,6 +141,17 @@ options_print_help(FILE *file, const struct options_program *program)
 		    modes + size, sizeof(modes) - size, " %s", program->modes[i].name);
 	check(size < sizeof(modes));
 	print_wrapped(file, modes, &layout, 0);
+}
+
+void
+options_print_help(FILE *file, const struct options_program *program)
+{
+	bool has_eal = (program->program & (PROGRAM_SIM | PROGRAM_TESTBED)) == 0;
+	const struct layout layout = layout_of(file);
+	fprintf(file, "Usage: %s %s-m MODE [options]\n", program->name,
+	    has_eal ? "[EAL arguments --] " : "");
+	print_wrapped(file, program->summary, &layout, 0);
+	option_modes_print(file, program);
 	for (int group = 0; group < GROUP_COUNT; group++)
 		print_group(file, program, (enum option_group)group, &layout);
 }

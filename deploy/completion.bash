@@ -5,15 +5,21 @@
 
 _oskr()
 {
-	local program=$1 word=$2 before=$3 words
+	local program=$1 word=$2 before=$3 words verb=()
+	# After a command of oskr come that command's options, or else file names.
+	if [[ ${program##*/} == oskr ]] && ((${COMP_CWORD:-0} > 1)); then
+		verb=("${COMP_WORDS[1]}")
+	fi
 	if [[ $before == -m || $before == --mode ]]; then
 		words=$("$program" --help 2>/dev/null | sed -n '/^Modes: /,/^$/{s/^Modes: //;p}')
 	elif [[ $word == -* ]]; then
-		words=$("$program" --help 2>/dev/null | grep -oE '^ +(-[[:alnum:]], )?--?[[:alnum:]][[:alnum:]-]*')
+		words=$("$program" "${verb[@]}" --help 2>/dev/null | grep -oE '^ +(-[[:alnum:]], )?--?[[:alnum:]][[:alnum:]-]*')
 		words=${words//,/}
+	elif ((${#verb[@]} > 0)); then
+		words=
 	else
 		words=$("$program" --help 2>/dev/null | sed -n 's/^  \([a-z][a-z]*\) .*/\1/p')
 	fi
 	mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }
-complete -o default -F _oskr oskr-{client,cluster,data,doctor,exporter,keygen,kv,replica,sequencer,sim,switch,telemetry,testbed}
+complete -o default -F _oskr oskr oskr-{client,cluster,data,doctor,exporter,keygen,kv,replica,sequencer,sim,switch,telemetry,testbed}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# What is installed beside the programs: tools under names of their own, the systemd unit, man pages,
+# What is installed beside the programs: tools under names of their own, systemd units, man pages,
 # completion.
 bindir = get_option('bindir')
 datadir = get_option('datadir')
@@ -13,6 +13,7 @@ tools = {
   'exporter': ['exporter.py', datadir / 'oskr', 'shows running oskr programs to Prometheus'],
 }
 manuals = {
+  '': [oskr_command, 'makes, runs and watches a replicated store on ordinary hosts'],
   'cluster': [oskr_programs['cluster'], 'runs a replicated cluster in one process'],
   'replica': [oskr_programs['replica'], 'runs one replica of a cluster'],
   'client': [oskr_programs['client'], 'measures a cluster of oskr-replica'],
@@ -32,9 +33,11 @@ endforeach
 install_data('telemetry.py', install_dir: datadir / 'oskr')
 install_symlink('oskr-exporter', install_dir: bindir, pointing_to: '..' / datadir / 'oskr/oskr-exporter')
 
-custom_target('oskr-replica@.service', input: 'systemd/oskr-replica@.service',
-  output: 'oskr-replica@.service', capture: true, install: true, install_dir: 'lib/systemd/system',
-  command: ['sed', 's,/usr/local/bin,' + get_option('prefix') / bindir + ',', '@INPUT@'])
+foreach unit : ['oskr.service', 'oskr-replica@.service']
+  custom_target(unit, input: 'systemd' / unit, output: unit, capture: true, install: true,
+    install_dir: 'lib/systemd/system',
+    command: ['sed', 's,/usr/local/bin,' + get_option('prefix') / bindir + ',', '@INPUT@'])
+endforeach
 
 completions = datadir / 'bash-completion/completions'
 install_data('completion.bash', rename: 'oskr-cluster', install_dir: completions)
@@ -42,11 +45,12 @@ install_data('completion.bash', rename: 'oskr-cluster', install_dir: completions
 # Made of what the programs say themselves, by running them.
 help2man = find_program('help2man', required: get_option('man'))
 foreach name, manual : manuals
+  program = name == '' ? 'oskr' : 'oskr-' + name
   if name != 'cluster'
-    install_symlink('oskr-' + name, install_dir: completions, pointing_to: 'oskr-cluster')
+    install_symlink(program, install_dir: completions, pointing_to: 'oskr-cluster')
   endif
   if help2man.found() and get_option('b_sanitize') == 'none' and meson.can_run_host_binaries()
-    custom_target('oskr-' + name + '.1', output: 'oskr-' + name + '.1', install: true,
+    custom_target(program + '.1', output: program + '.1', install: true,
       install_dir: get_option('mandir') / 'man1', env: {'PYTHONPATH': meson.current_source_dir()},
       command: [help2man, '--no-info', '--name', manual[1], '--version-string',
         meson.project_version(), '--output', '@OUTPUT@', manual[0]])

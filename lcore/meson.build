@@ -5,6 +5,8 @@ directory_sources = files('host/data_manifest.c', 'host/data_orphans.c', 'host/d
 # The fields of a result: jansson, but no DPDK.
 fields_sources = files('report/fields.c')
 subdir('testbed')
+command_sources = files('command/command.c', 'command/init.c', 'command/start.c', 'command/status.c',
+  'command/survey.c')
 lcore_sources = directory_sources + fields_sources + files(
   'host/data.c',
   'host/data_interval.c',
@@ -66,6 +68,7 @@ lcore_sources = directory_sources + fields_sources + files(
   'run/layout.c',
   'run/listen_info.c',
   'run/listen_wait.c',
+  'run/member.c',
   'run/meter.c',
   'run/owner.c',
   'run/power.c',

@@ -71,18 +71,22 @@ test_installed()
 	prefix=$place$(meson introspect --buildoptions "$build" | python3 -c '
 import json, sys
 print(next(o["value"] for o in json.load(sys.stdin) if o["name"] == "prefix"))')
-	for name in client cluster data doctor exporter keygen kv replica sequencer sim switch telemetry testbed; do
-		"$prefix/bin/oskr-$name" --help >"$place/help" || fail "oskr-$name --help"
-		! grep -n 'deploy/' "$place/help" || fail "oskr-$name names a file of the checkout"
-		[[ -s $prefix/share/man/man1/oskr-$name.1 ]] || fail "oskr-$name has no man page"
-		file=$prefix/share/bash-completion/completions/oskr-$name
-		[[ -f $file ]] || fail "oskr-$name has no completion"
-		options_known "$prefix/bin/oskr-$name" "$prefix/share/man/man1/oskr-$name.1"
+	for name in oskr oskr-{client,cluster,data,doctor,exporter,keygen,kv,replica,sequencer,sim,switch,telemetry,testbed}; do
+		"$prefix/bin/$name" --help >"$place/help" || fail "$name --help"
+		! grep -n 'deploy/' "$place/help" || fail "$name names a file of the checkout"
+		[[ -s $prefix/share/man/man1/$name.1 ]] || fail "$name has no man page"
+		file=$prefix/share/bash-completion/completions/$name
+		[[ -f $file ]] || fail "$name has no completion"
+		options_known "$prefix/bin/$name" "$prefix/share/man/man1/$name.1"
 	done
 	"$prefix/bin/oskr-keygen" "$place/keys" 1 >/dev/null
 	unit=$prefix/lib/systemd/system/oskr-replica@.service
 	grep -q "^ExecStart=${prefix#"$place"}/bin/oskr-replica " "$unit" || fail "the unit's ExecStart"
+	grep -q "^ExecStart=${prefix#"$place"}/bin/oskr start " "${unit%/*}/oskr.service" || fail "oskr.service"
 	PATH=$prefix/bin:$PATH bash -c '. "$1"
+		_oskr oskr stat oskr; [[ ${COMPREPLY[*]} == status ]] || exit 1
+		COMP_WORDS=(oskr status --t) COMP_CWORD=2
+		_oskr oskr --t status; [[ ${COMPREPLY[*]} == --timeout ]] || exit 1
 		_oskr oskr-cluster pb -m; [[ ${COMPREPLY[*]} == pbft ]] || exit 1
 		_oskr oskr-cluster --kill-l ""; [[ ${COMPREPLY[*]} == --kill-leader-at ]] || exit 1
 		_oskr oskr-kv ge ""; [[ ${COMPREPLY[*]} == get ]]' bash "$file" || fail "completion"
@@ -112,6 +116,16 @@ run_there()
 	kill -INT $cluster
 	wait $cluster
 	oskr-keygen keys 4 1
+	oskr init -m vr --app-memory 16 localhost:7001 localhost:7002 localhost:7003
+	members=
+	for port in 7001 7002 7003; do
+		oskr start bundles/localhost-$port --data data-$port &
+		members="$members $!"
+	done
+	oskr status --wait 60
+	oskr-kv -c bundles/clients/cluster put greeting hello
+	kill $members
+	for member in $members; do wait $member; done
 	END
 }
 
@@ -196,6 +210,27 @@ serve_there()
 	END
 }
 
+# oskr.service as docs/deployment.md sets it up; it is killed between a write and a read.
+member_there()
+{
+	cat <<-'END'
+	set -eu
+	trap '[ $? = 0 ] || journalctl --no-pager --lines 60 --unit oskr' EXIT
+	cd "$(mktemp -d)"
+	oskr init -m unreplicated --app-memory 16 localhost
+	mkdir -p /etc/oskr && cp -r bundles/localhost /etc/oskr/bundle
+	chown -R oskr: /etc/oskr/bundle && chmod 755 /etc/oskr/bundle
+	systemctl enable --now oskr
+	(cd / && setpriv --reuid nobody oskr status --wait 60)
+	oskr-kv -c bundles/clients/cluster put greeting hello
+	systemctl kill --signal KILL oskr
+	oskr status --wait 60
+	[ "$(oskr-kv -c bundles/clients/cluster get greeting)" = hello ]
+	systemctl stop oskr
+	[ "$(systemctl show --property Result --value oskr)" = success ]
+	END
+}
+
 test_packages()
 {
 	((EUID == 0)) || refuse "--packages needs root"
@@ -212,6 +247,7 @@ test_packages()
 	inside ip link set lo up
 	inside sh -c "$(run_there)" || fail "the cluster"
 	inside sh -c "$(serve_there)" || fail "the services"
+	inside sh -c "$(member_there)" || fail "oskr.service"
 	kill -KILL "$machine"
 	wait "$parent" || machine=
 }

@@ -73,13 +73,14 @@ int
 listen_address_open(const struct listen_address *address, enum listen_sharing sharing)
 {
 	const int on = 1;
+	const int only = sharing != LISTEN_DUAL;
 	int family = address->bytes.ss_family;
 	int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return -errno;
 	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 	if (family == AF_INET6)
-		setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
+		setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &only, sizeof(only));
 	if (sharing == LISTEN_JOINS)
 		setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
 	bool bound = bind(fd, (const struct sockaddr *)&address->bytes, address->size) == 0;

@@ -6,7 +6,6 @@
  */
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "lcore/report/http.h"
 #include "lcore/report/report.h"
@@ -14,15 +13,6 @@
 #include "lcore/run/process.h"
 
 static struct http http;
-
-/* Microseconds of the wall clock: later than in any former life of this client node. */
-static uint64_t
-wall_us(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_REALTIME, &now);
-	return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
 
 /* What only replicas were told, for the report. */
 static void
@@ -117,7 +107,7 @@ main(int argc, char **argv)
 	    .program = &program,
 	    .keys = &keys,
 	    .clock = &clock,
-	    .started_us = wall_us(),
+	    .started_us = process_client_started_us(),
 	    .listen = listens ? &listen : NULL,
 	};
 	status = client_main(&program, &config);

@@ -11,13 +11,14 @@
 #include "config/text.h"
 #include "lcore/host/signals.h"
 #include "lcore/net/sockets.h"
+#include "lcore/run/idle.h"
 #include "lcore/run/launch.h"
 #include "lcore/runtime/loop.h"
 #include "lcore/runtime/sleeper.h"
 #include "lcore/switch/hub_sequencer.h"
 #include "oskr_version.h"
 
-enum { GOES_ON = -1, LONGEST_NS = 100000000, SOON_NS = 1000000 };
+enum { GOES_ON = -1, LONGEST_NS = 100000000 };
 
 struct settings {
 	const char *mode;
@@ -30,7 +31,6 @@ struct settings {
 struct service {
 	struct settings settings;
 	struct hub_sequencers all; /* of which it opens one */
-	struct sockets *sockets;
 	struct sleeper sleeper;
 };
 
@@ -141,9 +141,9 @@ sequencer_wait(void *self, uint64_t now_ns)
 {
 	struct service *s = self;
 	const struct sequencer_node *node = &s->all.seats[s->settings.index].node;
-	uint64_t longest_ns = endpoint_queued(node->endpoint) > 0 ? SOON_NS : LONGEST_NS;
-	if (node->wake_ns > now_ns && !udp_pending(sockets_udp(s->sockets, 0)))
-		(void)sleeper_sleep(&s->sleeper, RTE_MIN(node->wake_ns - now_ns, longest_ns));
+	uint64_t at_ns = idle_sequencer_deadline(node, now_ns);
+	if (at_ns > now_ns && !udp_pending(sockets_udp(s->all.sockets, 0)))
+		(void)sleeper_sleep(&s->sleeper, RTE_MIN(at_ns - now_ns, (uint64_t)LONGEST_NS));
 }
 
 static int
@@ -154,31 +154,20 @@ serve(struct service *s)
 	static struct loop loop;
 	char error[SOCKETS_ERROR_SIZE];
 	uint32_t index = s->settings.index;
-	uint32_t mtu = s->settings.mtu - SOCKETS_RESERVE_SIZE;
-	const struct sockets_config sockets = {
-	    .file = &s->all.file,
-	    .keys = &s->all.keys,
-	    .own = &s->all.own[index],
-	    .requests_only = true,
-	    .self = ROUTES_SEQUENCER + index,
-	    .queues_count = 1,
-	    .envelope_size = mtu - FRAME_IP_UDP_SIZE,
-	};
 	clock_start_real(&clock); /* a sequencer's lives begin at different times of day */
 	signals_open(&stop);
 	s->all.clock = &clock;
-	s->all.sockets = s->sockets = sockets_open(&sockets, error);
-	if (s->sockets == NULL)
+	if (!hub_sequencer_open_sockets(&s->all, index, s->settings.mtu, error))
 		return refuse(error, "");
-	if (!sleeper_open(&s->sleeper) || !hub_sequencer_open(&s->all, index, mtu))
+	if (!sleeper_open(&s->sleeper))
 		return refuse("not enough memory or file descriptors", "");
-	sleeper_watch(&s->sleeper, udp_fd(sockets_udp(s->sockets, 0)));
+	sleeper_watch(&s->sleeper, udp_fd(sockets_udp(s->all.sockets, 0)));
 	loop.clock = &clock;
 	loop.stop = &stop;
 	loop.wait = sequencer_wait;
 	loop.wait_self = s;
 	loop_add(&loop, sequencer_poll, &s->all.seats[index].node);
-	(void)printf("%s\nsequencer %u of %u (%s) serves\n", sockets_text(s->sockets), index,
+	(void)printf("%s\nsequencer %u of %u (%s) serves\n", sockets_text(s->all.sockets), index,
 	    s->all.count, s->settings.mode);
 	(void)fflush(stdout);
 	return loop_run(&loop);
@@ -205,7 +194,6 @@ main(int argc, char **argv)
 		return LAUNCH_EXIT_STATUS;
 	status = serve(&service);
 	hub_sequencers_close(&service.all);
-	sockets_close(service.sockets);
 	sleeper_close(&service.sleeper);
 	launch_end();
 	return status;

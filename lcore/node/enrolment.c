@@ -229,13 +229,27 @@ hellos_send(struct enrolment *e, uint64_t now_ns)
 	e->due_ns = now_ns + ENROL_AGAIN_NS;
 }
 
+/* The replicas whose refusal a client node takes as final. */
+static uint32_t
+refusals_count(const struct enrolment *e)
+{
+	uint64_t refused = enrol_guest_refused(e->guest) & enrol_guest_answered(e->guest);
+	uint32_t count = 0;
+	for (; refused != 0; refused &= refused - 1) {
+		struct enrol_terms theirs;
+		uint16_t replica = (uint16_t)__builtin_ctzll(refused);
+		count += !e->outlasts_loss ||
+			 enrol_guest_status(e->guest, replica, &theirs) != ENROL_FORGOTTEN;
+	}
+	return count;
+}
+
 /* Another process has taken its place, or nobody can serve it any more: it ends, as told. */
 static void
 refusals_look(struct enrolment *e)
 {
 	char text[ENROLMENT_TEXT_SIZE];
-	uint64_t refused = enrol_guest_refused(e->guest) & enrol_guest_answered(e->guest);
-	if (e->given_up || (uint32_t)__builtin_popcountll(refused) <= e->faults)
+	if (e->given_up || refusals_count(e) <= e->faults)
 		return;
 	e->given_up = true;
 	enrolment_explain(e, e->terms, text);
@@ -304,12 +318,11 @@ enrolment_state(struct enrolment *e, uint64_t now_ns)
 {
 	uint64_t answered = enrol_guest_answered(e->guest);
 	uint64_t refused = enrol_guest_refused(e->guest) & answered;
-	uint32_t refusing = (uint32_t)__builtin_popcountll(refused);
 	uint32_t serving = (uint32_t)__builtin_popcountll(answered & ~refused);
 	/* Whether whole frames pass is known soon after the first answer. */
 	uint64_t tried =
 	    e->path_known ? answered : enrol_guest_full(e->guest) | enrol_guest_cut(e->guest);
-	if (refusing > e->faults)
+	if (refusals_count(e) > e->faults)
 		return ENROLMENT_REFUSED;
 	if (serving + e->faults < e->replicas_count)
 		return ENROLMENT_WAITS;

@@ -50,7 +50,8 @@ struct enrolment {
 	uint64_t heard_ns[LIMIT_REPLICAS]; /* when each replica last showed that it hears us */
 	uint64_t quorum_ns;		   /* the control's: when n - f had answered; 0: not yet */
 	bool begun;			   /* a client node: its operations have begun, or may */
-	bool given_up; /* it was refused after that, by more than f, and said so */
+	bool outlasts_loss; /* it waits where too many replicas have lost their data */
+	bool given_up;	    /* it was refused after that, by more than f, and said so */
 };
 
 /* Two words for each client node, of which it may hear twice before it looks. False: no memory. */

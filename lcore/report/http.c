@@ -116,7 +116,7 @@ http_open(struct http *h, const struct program_state *program)
 		    text);
 		return false;
 	}
-	int socket = listen_address_open(&address, LISTEN_ALONE);
+	int socket = listen_address_open(&address, LISTEN_DUAL);
 	if (socket < 0) {
 		program_fail(program,
 		    "--http %s: %s; give a free port on an address of this machine", text,

@@ -44,6 +44,27 @@ fill_pool(const struct cluster *c, struct telemetry_rows *rows)
 	    rows, least == UINT32_MAX ? available : least, "pool_%s/available_min", name);
 }
 
+static void
+fill_nodes(const struct cluster *c, struct telemetry_rows *rows)
+{
+	for (uint32_t i = 0; i < c->nodes_count; i++) {
+		struct count_rows list;
+		const struct node *node = &c->nodes[i];
+		uint32_t number = node->index - (node->is_replica ? 0u : c->replicas_count);
+		counts_all(c, node, &list);
+		for (uint32_t j = 0; j < list.count; j++) {
+			telemetry_number(rows, list.list[j].value, "%s_%u/%s",
+			    node->is_replica ? "replica" : "client", number, list.list[j].name);
+		}
+		struct figures figures;
+		counts_protocol(node, &figures);
+		for (uint32_t j = 0; j < figures.count; j++) {
+			telemetry_number(rows, figures.list[j].value, "%s_%u/protocol/%s",
+			    node->is_replica ? "replica" : "client", number, figures.list[j].name);
+		}
+	}
+}
+
 void
 report_fill_stats(void *self, struct telemetry_rows *rows)
 {
@@ -61,20 +82,9 @@ report_fill_stats(void *self, struct telemetry_rows *rows)
 		telemetry_number(rows, busy, "lcore_%u/busy_cycles", i);
 		telemetry_number(rows, idle, "lcore_%u/idle_cycles", i);
 	}
-	for (uint32_t i = 0; i < c->nodes_count; i++) {
-		struct count_rows list;
-		const struct node *node = &c->nodes[i];
-		uint32_t number = node->index - (node->is_replica ? 0u : c->replicas_count);
-		counts_all(c, node, &list);
-		for (uint32_t j = 0; j < list.count; j++) {
-			telemetry_number(rows, list.list[j].value, "%s_%u/%s",
-			    node->is_replica ? "replica" : "client", number, list.list[j].name);
-		}
-		struct figures figures;
-		counts_protocol(node, &figures);
-		for (uint32_t j = 0; j < figures.count; j++) {
-			telemetry_number(rows, figures.list[j].value, "%s_%u/protocol/%s",
-			    node->is_replica ? "replica" : "client", number, figures.list[j].name);
-		}
+	fill_nodes(c, rows);
+	if (c->front != NULL) {
+		fill_pool(c->front, rows);
+		fill_nodes(c->front, rows);
 	}
 }

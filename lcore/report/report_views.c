@@ -129,7 +129,8 @@ report_fill_latency(void *self, struct telemetry_rows *rows)
 {
 	/* 32 KiB; telemetry's threads come one at a time. */
 	static struct histogram all;
-	const struct cluster *c = self;
+	const struct cluster *own = self;
+	const struct cluster *c = own->front != NULL ? own->front : own;
 	bool measuring = false;
 	histogram_init(&all);
 	for (uint32_t i = 0; i < c->nodes_count; i++) {

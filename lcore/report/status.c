@@ -319,6 +319,8 @@ status_json(const struct status *s)
 	json_t *all = json_pack("{ss ss si si sb sb ss s[] s[]}", "version", OSKR_VERSION, "mode",
 	    o->mode->name, "members", (int)o->replicas, "quorum", (int)health_quorum(o), "live",
 	    live, "ready", ready, "reason", reason, "replicas", "clients");
+	if (s->bundle != NULL)
+		json_object_set_new(all, "bundle", json_deep_copy(s->bundle));
 	uint32_t count = atomic_load(&s->attached) ? s->nodes_count : 0;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct status_node *n = &s->nodes[i];

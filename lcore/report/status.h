@@ -46,9 +46,10 @@ struct status_lcore {
 	_Atomic uint64_t turned_ns; /* its last sample; 0: it is starting */
 };
 
-/* Zero but for `options`, until status_attach(). */
+/* Zero but for `options` and `bundle`, until status_attach(). */
 struct status {
 	const struct options *options;
+	const json_t *bundle; /* what `oskr start` adds to /status, or NULL; constant */
 	atomic_bool attached; /* the fields below may be read */
 	const struct clock *clock;
 	const atomic_bool *stop;

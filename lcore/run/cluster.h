@@ -58,8 +58,9 @@ struct cluster {
 	uint32_t pool_count;
 	atomic_bool stop;
 	struct rte_mempool *pool;
-	struct fabric *fabric;	 /* NULL in a process of its own, */
-	struct process *process; /* which this is then a part of */
+	struct fabric *fabric;	     /* NULL in a process of its own, */
+	struct process *process;     /* which this is then a part of */
+	const struct cluster *front; /* a front end beside that process's replica, or NULL */
 	struct node *nodes;
 	struct node *pillars; /* of all replicas, in turn; node.pillars points to them */
 	struct sequencer_node *sequencers; /* NULL: the mode has none */

@@ -367,11 +367,18 @@ may_stop(struct control *c, uint64_t now_ns)
 	return over;
 }
 
+static bool
+is_asked_to_stop(const struct control *c)
+{
+	const atomic_bool *front_stop = c->config.front_stop;
+	return front_stop != NULL ? atomic_load(front_stop) : signals_received() != 0;
+}
+
 uint32_t
 control_poll(void *self, uint64_t now_ns)
 {
 	struct control *c = self;
-	if (c->state < CONTROL_DRAINING && signals_received() != 0 && may_stop(c, now_ns))
+	if (c->state < CONTROL_DRAINING && is_asked_to_stop(c) && may_stop(c, now_ns))
 		interrupt(c, now_ns);
 	advance(c, now_ns);
 	gauge_follow(c, now_ns);

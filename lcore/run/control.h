@@ -46,6 +46,8 @@ struct control_config {
 	uint64_t wait_ns;	     /* for that, at most */
 	const struct clock *clock;
 	atomic_bool *stop; /* of all loops; set at the end */
+	/* The `stop` of a front end in the same process, which ends first; or NULL. */
+	const atomic_bool *front_stop;
 };
 
 /* Whom an lcore's cycles went to. */

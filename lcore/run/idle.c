@@ -122,7 +122,14 @@ control_deadline(const struct control *c, uint64_t now_ns)
 		return now_ns + ENROLLING_NS;
 	if (c->state == CONTROL_MEASURING)
 		return RTE_MIN(c->until_ns, now_ns + CONTROL_NS);
-	return c->state == CONTROL_DONE ? 0 : now_ns + SOON_NS;
+	return now_ns + SOON_NS;
+}
+
+uint64_t
+idle_sequencer_deadline(const struct sequencer_node *node, uint64_t now_ns)
+{
+	return endpoint_queued(node->endpoint) > 0 ? RTE_MIN(node->wake_ns, now_ns + SOON_NS)
+						   : node->wake_ns;
 }
 
 static uint64_t
@@ -186,6 +193,8 @@ lcore_deadline(struct idle_lcore *l, uint64_t now_ns)
 			at_ns = node_deadline(l, loop->tasks[i].self, now_ns);
 		else if (loop->tasks[i].poll == control_poll)
 			at_ns = control_deadline(loop->tasks[i].self, now_ns);
+		else if (loop->tasks[i].poll == sequencer_poll)
+			at_ns = idle_sequencer_deadline(loop->tasks[i].self, now_ns);
 		first_ns = RTE_MIN(first_ns, at_ns);
 	}
 	return first_ns;

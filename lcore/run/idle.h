@@ -30,4 +30,7 @@ void idle_close(struct idle_lcores *all);
 /* The lcore polls this queue, and wakes for it. */
 void idle_watch(struct idle_lcores *all, uint32_t lcore, struct idle_queue queue);
 
+/* When a sequencer has work, unless a datagram comes before. */
+uint64_t idle_sequencer_deadline(const struct sequencer_node *node, uint64_t now_ns);
+
 #endif

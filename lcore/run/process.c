@@ -289,8 +289,8 @@ pool_start(struct process *p, const struct process_config *config, char *error)
 {
 	struct cluster *c = &p->cluster;
 	c->pool_count = pool_count(p);
-	c->pool = buffer_pool_create("oskr", c->pool_count,
-	    c->plan.envelope_size + (p->sockets != NULL ? SOCKETS_SEAL_SIZE : 0));
+	c->pool = buffer_pool_create(config->shared && is_client(config) ? "front" : "oskr",
+	    c->pool_count, c->plan.envelope_size + (p->sockets != NULL ? SOCKETS_SEAL_SIZE : 0));
 	if (c->pool != NULL)
 		return true;
 	snprintf(error, PROGRAM_ERROR_SIZE,
@@ -588,8 +588,8 @@ control_start(struct process *p, const struct process_config *config)
 		loop_add(&c->loops[i], steer_task, steer_end(p->steer, i));
 }
 
-static bool
-idle_start(struct process *p, char *error)
+bool
+process_idle_open(struct process *p, char *error)
 {
 	if (p->sockets == NULL || (p->options.idle != IDLE_AUTO && p->options.idle != IDLE_SLEEP))
 		return true;
@@ -647,10 +647,11 @@ parts_start(
 	c->process = p;
 	c->lcores = &config->program->lcores;
 	p->ends_count = steer_ends(p->options.queues, p->options.pillars);
+	uint32_t workers_count = p->ends_count + config->lcores_lent;
 	p->options.helpers =
-	    helpers_wanted(&p->options, p->ends_count, config->program->lcores.count);
+	    helpers_wanted(&p->options, workers_count, config->program->lcores.count);
 	c->helpers_count = p->options.helpers;
-	c->lcores_count = p->ends_count + c->helpers_count;
+	c->lcores_count = workers_count + c->helpers_count;
 	c->nodes_count = 1;
 	c->replicas_count = config->keys->replicas_count;
 	c->clients_count = config->keys->clients_count;
@@ -749,7 +750,7 @@ process_open(struct process *p, const struct process_config *config, char *error
 		control_start(p, config);
 		path_say(p);
 	}
-	return opened && idle_start(p, error);
+	return opened && (config->shared || process_idle_open(p, error));
 }
 
 uint32_t

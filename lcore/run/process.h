@@ -8,7 +8,7 @@
  *
  * It is a struct cluster of one node, so that the control, the counters, the
  * telemetry and the reports are those of the embedded cluster. Opened and
- * closed on the main lcore.
+ * closed on the main lcore. member.h runs two of them in one process.
  */
 #ifndef OSKR_LCORE_PROCESS_H
 #define OSKR_LCORE_PROCESS_H
@@ -31,7 +31,9 @@ struct process_config {
 	bool restarted;	     /* replica: it ran before in this life, and has lost its memory */
 	uint64_t started_us; /* client: the wall clock, later than in any former life */
 	struct listen
-	    *listen; /* client: operations come from there, not from a workload; or NULL */
+	    *listen;	      /* client: operations come from there, not from a workload; or NULL */
+	bool shared;	      /* others join its loops, or it theirs: see process_idle_open() */
+	uint32_t lcores_lent; /* to those others: behind its own, and before the helpers */
 };
 
 struct process {
@@ -67,6 +69,12 @@ uint32_t process_memory_mib(const struct options *options, uint32_t client_nodes
 /* False with one line in `error` (PROGRAM_ERROR_SIZE); process_close() undoes what was done. */
 bool process_open(struct process *p, const struct process_config *config, char *error);
 
+/*
+ * Lets the lcores of a process on sockets sleep, once their loops have all tasks. process_open()
+ * does this unless the process is `shared`. False with one line in `error`.
+ */
+bool process_idle_open(struct process *p, char *error);
+
 /* Returns the packet buffers that are nowhere: leaks. */
 uint32_t process_close(struct process *p);
 
@@ -75,6 +83,9 @@ const char *process_port_text(const struct process *p);
 
 /* Is it a replica that restarted without its memory, and has not recovered? Its first lcore. */
 bool process_lost(const struct process *p);
+
+/* Microseconds of the wall clock: for process_config.started_us. */
+uint64_t process_client_started_us(void);
 
 /* A line in the log, which a client node that fails repeats at its end. */
 void process_advise(struct process *p, const char *text);

@@ -290,6 +290,25 @@ hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu)
 	return opened;
 }
 
+bool
+hub_sequencer_open_sockets(struct hub_sequencers *q, uint32_t index, uint32_t mtu, char *error)
+{
+	const struct sockets_config sockets = {
+	    .file = &q->file,
+	    .keys = &q->keys,
+	    .own = &q->own[index],
+	    .requests_only = true,
+	    .self = ROUTES_SEQUENCER + index,
+	    .queues_count = 1,
+	    .envelope_size = mtu - SOCKETS_RESERVE_SIZE - FRAME_IP_UDP_SIZE,
+	};
+	q->sockets = sockets_open(&sockets, error);
+	if (q->sockets == NULL)
+		return false;
+	(void)snprintf(error, SOCKETS_ERROR_SIZE, "not enough memory");
+	return hub_sequencer_open(q, index, mtu - SOCKETS_RESERVE_SIZE);
+}
+
 void
 hub_sequencers_close(struct hub_sequencers *q)
 {
@@ -297,6 +316,8 @@ hub_sequencers_close(struct hub_sequencers *q)
 		sequencer_close(&q->seats[i].node);
 	rte_mempool_free(q->pool);
 	q->pool = NULL;
+	sockets_close(q->sockets);
+	q->sockets = NULL;
 }
 
 uint32_t

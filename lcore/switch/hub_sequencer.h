@@ -62,6 +62,13 @@ uint64_t hub_sequencers_memory(const struct hub_sequencers *q, uint32_t mtu);
 
 /* Opens the `index`-th; its port, `send` and its context are set. False: not enough memory. */
 bool hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu);
+
+/*
+ * The same on a socket of its own, with `mtu` as --mtu has it. False with one line in `error`
+ * (SOCKETS_ERROR_SIZE).
+ */
+bool hub_sequencer_open_sockets(
+    struct hub_sequencers *q, uint32_t index, uint32_t mtu, char *error);
 void hub_sequencers_close(struct hub_sequencers *q);
 
 /* One burst of each. */

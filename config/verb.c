@@ -1,0 +1,322 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See verb.h. */
+#include "config/verb.h"
+
+#include <errno.h>
+#include <getopt.h>
+
+#include "config/bundle.h"
+#include "config/option_table.h"
+
+enum {
+	INIT = 1 << VERB_INIT,
+	START = 1 << VERB_START,
+	STATUS = 1 << VERB_STATUS,
+	/* Rows are numbered by enum option_id, and then by enum verb_option. */
+	ROWS_COUNT = OPTION_COUNT + VERB_OPTIONS_COUNT,
+	LONG_VALUE = 256, /* getopt_long's value for row 0: above every letter */
+};
+
+/* `programs` is a mask of verbs here. A row without `valid` takes a number. */
+static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
+    [VERB_OUTPUT] = {.name = "output",
+	.letter = 'o',
+	.argument = "DIR",
+	.initial = "bundles",
+	.help = "where the bundles go",
+	.valid = "a directory that does not exist",
+	.programs = INIT},
+    [VERB_FAULTS] = {.name = "faults",
+	.letter = 'f',
+	.argument = "N",
+	.shown = "the most that the hosts allow",
+	.help = "faulty members to tolerate",
+	.max = LIMIT_FAULTS,
+	.programs = INIT},
+    [VERB_INSTANCES] = {.name = "instances",
+	.argument = "S",
+	.initial = "1",
+	.help = "ordering instances; --pillars needs one for each",
+	.min = 1,
+	.max = LIMIT_INSTANCES,
+	.programs = INIT},
+    [VERB_SEQUENCERS] = {.name = "sequencers",
+	.argument = "N",
+	.shown = "one more than --faults",
+	.help = "in modes with sequencers, the first N hosts run one",
+	.min = 1,
+	.max = LIMIT_SEQUENCERS,
+	.programs = INIT},
+    [VERB_SPARE_CLIENTS] = {.name = "spare-clients",
+	.argument = "N",
+	.initial = "4",
+	.help = "keys for liboskr programs and further front ends; none can be added later",
+	.max = LIMIT_CLIENT_NODES - 1,
+	.programs = INIT},
+    [VERB_ORDERED_READS] = {.name = "ordered-reads",
+	.help = "order and journal reads even where --read-only is the default",
+	.programs = INIT},
+    [VERB_NO_ENCRYPTION] = {.name = "no-encryption",
+	.help = "send plain text between nodes, on a network that you trust",
+	.programs = INIT},
+    [VERB_DATA] = {.name = "data",
+	.argument = "DIR",
+	.help = "where this member keeps its data; a member needs it",
+	.valid = "a directory, made if its parent exists",
+	.programs = START},
+    [VERB_HTTP] = {.name = "http",
+	.argument = "ADDR:PORT",
+	.shown = "the member's own port, over TCP, where `oskr status` asks",
+	.help = "serve /livez, /readyz, /metrics and /status there",
+	.valid = "an address of this machine and a port",
+	.programs = START},
+    [VERB_LCORES] = {.name = "lcores",
+	.letter = 'l',
+	.argument = "LIST",
+	.shown = "one thread, on any CPU",
+	.help = "a thread on each of these CPUs: replica, pillars, front end, then helpers",
+	.valid = "CPUs, as 0-14",
+	.programs = START},
+    [VERB_INDEX] = {.name = "index",
+	.letter = 'i',
+	.argument = "N",
+	.shown = "the first",
+	.help = "with the bundle `clients`: the spare key for this front end",
+	.max = LIMIT_CLIENT_NODES - 1,
+	.programs = START},
+    [VERB_STATE] = {.name = "state",
+	.argument = "FILE",
+	.shown = "none",
+	.help = "note there that this member has run, so that it never takes an empty --data for "
+		"a new cluster",
+	.valid = "a file on another disk",
+	.programs = START},
+    [VERB_JSON] = {.name = "json", .help = "print one JSON object", .programs = STATUS},
+    [VERB_TIMEOUT] = {.name = "timeout",
+	.argument = "S",
+	.initial = "2",
+	.help = "seconds to wait for the members' answers",
+	.min = 1,
+	.max = 3600000,
+	.scale = 1000,
+	.programs = STATUS},
+    [VERB_WAIT] = {.name = "wait",
+	.argument = "S",
+	.initial = "0",
+	.help = "ask again until all members are ready, for at most so many seconds",
+	.max = 86400000,
+	.scale = 1000,
+	.programs = STATUS},
+    [VERB_HELP] = {.name = "help",
+	.letter = 'h',
+	.help = "print this and exit",
+	.programs = INIT | START | STATUS},
+};
+
+/* Common rows whose defaults differ in a bundle. */
+static const char *const defaults[OPTION_COUNT] = {
+    [OPTION_APP_MEMORY] = "256",
+    [OPTION_MTU] = "1280",
+    [OPTION_CHECKPOINT_INTERVAL] = "32; 64 with sequencers",
+    [OPTION_READ_ONLY] = "on in modes where that saves a disk write",
+    [OPTION_HELPERS] = "the lcores that are left",
+};
+
+static const struct {
+	const char *name;
+	const char *usage;
+	const char *summary;
+	const char *ending;
+} verbs[VERB_COUNT] = {
+    [VERB_INIT] = {"init", "-m MODE [OPTION...] HOST[:PORT]...",
+	"write a bundle of keys and options for each host of a new cluster", ""},
+    [VERB_START] = {"start", "BUNDLE --data DIR [--listen ADDR:PORT] [OPTION...]",
+	"run this host's member until SIGINT or SIGTERM",
+	"\nExit status of start: 0 a clean end; 1 a failure; 2 a bad start.\n"},
+    [VERB_STATUS] = {"status", "[BUNDLE] [OPTION...]", "show how each member is doing",
+	"\nWithout BUNDLE, status tries $OSKR_BUNDLE, ., bundles and /etc/oskr/bundle.\n"
+	"Exit status of status: 0 all are ready; 1 degraded, but a quorum is ready;\n"
+	"2 a bad command line or bundle; 3 no quorum.\n"},
+};
+
+const char *
+verb_name(enum verb verb)
+{
+	return verbs[verb].name;
+}
+
+static bool
+is_per_host(enum option_id id)
+{
+	static const enum option_id own[] = {OPTION_LIFE, OPTION_PILLARS, OPTION_SIGNATURES,
+	    OPTION_RETRY, OPTION_LISTEN, OPTION_MAX_CONNECTIONS, OPTION_IDLE_TIMEOUT,
+	    OPTION_QUORUM_TIMEOUT, OPTION_REQUIREPASS_FILE, OPTION_TLS_CERT, OPTION_TLS_KEY,
+	    OPTION_TLS_CA, OPTION_QUEUES, OPTION_HELPERS, OPTION_IDLE, OPTION_LOG_LEVEL};
+	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
+		if (own[i] == id)
+			return true;
+	}
+	return false;
+}
+
+static const struct option_row *
+row_at(int index)
+{
+	return index < OPTION_COUNT ? option_row_at((enum option_id)index)
+				    : &verb_rows[index - OPTION_COUNT];
+}
+
+/* The verbs in whose help the row is. */
+static uint32_t
+row_verbs(int index)
+{
+	if (index >= OPTION_COUNT)
+		return row_at(index)->programs;
+	if (bundle_holds((enum option_id)index))
+		return INIT;
+	return is_per_host((enum option_id)index) ? START : 0;
+}
+
+static int
+own_take(
+    struct verb_line *line, enum verb_option option, const char *text, struct config_error *error)
+{
+	const struct option_row *row = &verb_rows[option];
+	char values[OPTION_VALUES_SIZE];
+	uint64_t *number = &line->numbers[option];
+	if (row->argument == NULL || (row->valid != NULL && text[0] != '\0' && text[0] != '-'))
+		return 0;
+	int result = row->scale != 0
+			 ? text_parse_decimal(text_of(text), row->scale, row->max, number)
+			 : text_parse_count(text_of(text), row->max, number);
+	if (row->valid == NULL && result == 0 && *number >= row->min)
+		return 0;
+	option_row_values(row, values);
+	config_error_set(error, 0, "bad value '%.64s' for --%s: give %s", text, row->name, values);
+	return -EINVAL;
+}
+
+/* `start` takes the options of a bundle too, if they agree with it. */
+static int
+row_take(struct verb_line *line, enum verb verb, int index, struct config_error *error)
+{
+	const char *text = row_at(index)->argument != NULL ? optarg : NULL;
+	bool shared = index < OPTION_COUNT && bundle_holds((enum option_id)index);
+	uint32_t takers = row_verbs(index);
+	if (((takers | (shared ? START : 0)) >> verb & 1) == 0) {
+		config_error_set(error, 0, "--%s is an option of `oskr %s`: give it there",
+		    row_at(index)->name, verbs[__builtin_ctz(takers)].name);
+		return -EINVAL;
+	}
+	if (index >= OPTION_COUNT) {
+		line->texts[index - OPTION_COUNT] = text != NULL ? text : "";
+		return own_take(line, (enum verb_option)(index - OPTION_COUNT), text, error);
+	}
+	option_list_set(shared ? &line->shared : &line->own, (enum option_id)index, text);
+	return 0;
+}
+
+struct getopt_table {
+	struct option longs[ROWS_COUNT + 1];
+	char letters[2 * ROWS_COUNT + 2];
+	int rows[LONG_VALUE]; /* of each letter */
+};
+
+static void
+table_fill(struct getopt_table *table)
+{
+	size_t longs_count = 0;
+	size_t letters_count = 0;
+	table->letters[letters_count++] = ':';
+	for (int i = 0; i < ROWS_COUNT; i++) {
+		const struct option_row *row = row_at(i);
+		if (row_verbs(i) == 0)
+			continue;
+		table->longs[longs_count++] =
+		    (struct option){row->name, row->argument != NULL, NULL, LONG_VALUE + i};
+		if (row->letter == 0)
+			continue;
+		table->rows[(unsigned char)row->letter] = i;
+		table->letters[letters_count++] = row->letter;
+		if (row->argument != NULL)
+			table->letters[letters_count++] = ':';
+	}
+}
+
+static int
+fail_getopt(int value, const char *word, struct config_error *error)
+{
+	const char letter[] = {'-', (char)optopt, '\0'};
+	const char *what = optopt >= LONG_VALUE ? "takes no value" : "is unknown or ambiguous";
+	config_error_set(error, 0, "option '%.64s' %s",
+	    optopt > 0 && optopt < LONG_VALUE ? letter : word,
+	    value == ':' ? "needs a value" : what);
+	return -EINVAL;
+}
+
+int
+verb_parse(
+    struct verb_line *line, enum verb verb, int argc, char **argv, struct config_error *error)
+{
+	struct getopt_table table = {0};
+	struct options scratch = {0};
+	*line = (struct verb_line){0};
+	table_fill(&table);
+	for (enum verb_option i = 0; i < VERB_OPTIONS_COUNT; i++) {
+		if (verb_rows[i].initial != NULL)
+			(void)own_take(line, i, verb_rows[i].initial, NULL);
+	}
+	line->texts[VERB_OUTPUT] = verb_rows[VERB_OUTPUT].initial;
+	optind = 0; /* glibc: start anew */
+	opterr = 0;
+	for (int value;
+	     (value = getopt_long(argc, argv, table.letters, table.longs, NULL)) != -1;) {
+		if (value == '?' || value == ':')
+			return fail_getopt(value, argv[optind - 1], error);
+		int index = value >= LONG_VALUE ? value - LONG_VALUE : table.rows[value];
+		const struct option_word word = {
+		    (enum option_id)index, row_at(index)->argument != NULL ? optarg : NULL};
+		/* This also bounds the number of --log-level. */
+		if ((index < OPTION_COUNT && option_word_apply(&word, &scratch, error) != 0) ||
+		    row_take(line, verb, index, error) != 0)
+			return -EINVAL;
+	}
+	line->operands = argv + optind;
+	line->operands_count = (uint32_t)(argc - optind);
+	return 0;
+}
+
+static void
+options_print(FILE *file, enum verb verb)
+{
+	(void)fprintf(file, "\nOptions of %s:\n", verbs[verb].name);
+	for (int i = 0; i < ROWS_COUNT; i++) {
+		/* The verb's own rows come first. */
+		int index = (i + OPTION_COUNT) % ROWS_COUNT;
+		struct option_row row = *row_at(index);
+		if (index < OPTION_COUNT && defaults[index] != NULL)
+			row.shown = defaults[index];
+		if (row_verbs(index) >> verb & 1)
+			option_row_print(file, &row);
+	}
+	(void)fputs(verbs[verb].ending, file);
+}
+
+void
+verb_print_help(FILE *file, enum verb verb, const struct options_program *program)
+{
+	enum verb first = verb == VERB_COUNT ? VERB_INIT : verb;
+	enum verb last = verb == VERB_COUNT ? VERB_STATUS : verb;
+	for (enum verb v = first; v <= last; v++)
+		(void)fprintf(file, "%s oskr %s %s\n",
+		    v == first ? "Usage:" : "  or: ", verbs[v].name, verbs[v].usage);
+	(void)fputs("A durable, replicated store for Redis clients, on ordinary hosts.\n\n", file);
+	for (enum verb v = first; v <= last; v++)
+		(void)fprintf(file, "  %-8s %s\n", verbs[v].name, verbs[v].summary);
+	if (first == VERB_INIT) {
+		(void)fputc('\n', file);
+		option_modes_print(file, program);
+	}
+	for (enum verb v = first; v <= last; v++)
+		options_print(file, v);
+}

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The command line of `oskr VERB ...`, and its help. Most options are rows of the common table; a
+ * verb has a few of its own. Start only, main thread.
+ */
+#ifndef OSKR_CONFIG_VERB_H
+#define OSKR_CONFIG_VERB_H
+
+#include "config/option_list.h"
+
+enum verb { VERB_INIT, VERB_START, VERB_STATUS, VERB_COUNT };
+
+enum verb_option {
+	VERB_OUTPUT,
+	VERB_FAULTS,
+	VERB_INSTANCES,
+	VERB_SEQUENCERS,
+	VERB_SPARE_CLIENTS,
+	VERB_ORDERED_READS,
+	VERB_NO_ENCRYPTION,
+	VERB_DATA,
+	VERB_HTTP,
+	VERB_LCORES,
+	VERB_INDEX,
+	VERB_STATE,
+	VERB_JSON,
+	VERB_TIMEOUT,
+	VERB_WAIT,
+	VERB_HELP,
+	VERB_OPTIONS_COUNT,
+};
+
+/* Texts point into argv. */
+struct verb_line {
+	struct option_list shared;	       /* options that belong in a bundle */
+	struct option_list own;		       /* options of this host */
+	const char *texts[VERB_OPTIONS_COUNT]; /* NULL: not given; "" for a flag */
+	uint64_t numbers[VERB_OPTIONS_COUNT];  /* or the default; times in milliseconds */
+	char **operands;
+	uint32_t operands_count;
+};
+
+/* "init" and so on. */
+const char *verb_name(enum verb verb);
+
+/* argv[0] is the verb. May reorder argv. Returns 0, or -EINVAL with one line in `error`. */
+int verb_parse(
+    struct verb_line *line, enum verb verb, int argc, char **argv, struct config_error *error);
+
+/* VERB_COUNT: of all verbs. `program` offers the modes. */
+void verb_print_help(FILE *file, enum verb verb, const struct options_program *program);
+
+#endif

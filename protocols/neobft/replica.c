@@ -295,6 +295,7 @@ lacks(const void *self)
 	return LACKS_SEQUENCER;
 }
 
+DISPATCH_GETTER(struct neobft, uint16_t, leader, (uint16_t)neobft_leader(r));
 DISPATCH_GETTER(
     struct neobft, bool, recovering, r->remembered && r->tick_at_ns == 0 ? r->lost : r->silent);
 
@@ -321,6 +322,7 @@ const struct machine neobft_replica = {
     .deadline = dispatch_deadline,
     .audit = audit,
     .view = dispatch_view,
+    .leader = leader,
     .recovering = recovering,
     .lacks = lacks,
     .figures = figures,

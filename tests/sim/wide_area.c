@@ -97,12 +97,20 @@ views(const struct sim *sim)
 	return sim->report->views_failed;
 }
 
+/* Is the leader elected, rather than a function of the view? */
+static bool
+elects(const struct sim *sim)
+{
+	return sim->config->protocol.protocol->replica->leader != NULL &&
+	       sim->config->protocol.known->leader == NULL;
+}
+
 /* A first election is needed; later ones are not. */
 static uint64_t
 warm(struct sim *sim)
 {
 	serve(sim, 3ull * sim->options.clients);
-	if (views(sim) > (sim->config->protocol.protocol->replica->leader != NULL))
+	if (views(sim) > elects(sim))
 		sim_fail(sim, "%" PRIu64 " view changes at the start", views(sim));
 	return views(sim);
 }
@@ -163,7 +171,7 @@ static void
 loaded(struct sim *sim)
 {
 	uint64_t clients = sim->options.clients;
-	uint64_t first = views(sim) + (sim->config->protocol.protocol->replica->leader != NULL);
+	uint64_t first = views(sim) + elects(sim);
 	ask(sim, (CROWD_ROUNDS + 3) * clients);
 	await(sim, 2 * clients);
 	uint64_t took_ns = await(sim, (CROWD_ROUNDS + 2) * clients);

@@ -62,10 +62,24 @@ last_of_five_sequencers(void)
 	scenario_tell(&s);
 }
 
+/* The status and --kill-leader-at ask the replica. */
+static const char *
+shifted_leader_is_named(struct sim *sim)
+{
+	const struct sim_node *node = &sim->nodes[0];
+	uint64_t view = scenario_figure(sim, 0, "view");
+	uint16_t leader = neobft_leader_of(&sim->plan.protocol, 0, view);
+	if (leader == view % sim->replicas_count)
+		return "the leaders did not shift";
+	uint16_t named = machine_leader(node->machine, node_machine(node, 0), sim->replicas_count);
+	return named == leader ? NULL : "a replica names the wrong leader";
+}
+
 static void
 last_of_four_sequencers(void)
 {
-	const struct scenario s = outage_of(2, 4, R(3), FAULT_NEVER / 2);
+	struct scenario s = outage_of(2, 4, R(3), FAULT_NEVER / 2);
+	s.expect = shifted_leader_is_named;
 	scenario_tell(&s);
 }
 

@@ -148,9 +148,9 @@ neobft_sequencer_of(const struct protocol_config *config, uint64_t view)
 }
 
 /*
- * Each sequencer must meet more than f leaders. If these simply take turns, it meets one in
- * gcd(n + 1, sequencers). Where that is too few, a leader is skipped whenever the regular order of
- * the sequencers repeats.
+ * Each sequencer must meet every leader, for liars can fail the views of all but the correct one
+ * that is bound furthest. If leaders simply take turns, it meets one in gcd(n + 1, sequencers). So
+ * unless that is 1, a leader is skipped whenever the regular order of the sequencers repeats.
  */
 static inline uint16_t
 neobft_leader_of(const struct protocol_config *config, uint16_t instance, uint64_t view)
@@ -159,7 +159,7 @@ neobft_leader_of(const struct protocol_config *config, uint16_t instance, uint64
 	uint64_t divisor = neobft_gcd(n + 1, config->sequencers_count);
 	uint64_t period = n * (config->sequencers_count / divisor);
 	check(period > 0);
-	if (n < divisor * (config->faults + 1u))
+	if (divisor > 1)
 		view += view / period;
 	return bft_primary(config, instance, view);
 }

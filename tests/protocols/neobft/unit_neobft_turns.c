@@ -11,7 +11,7 @@
 
 enum { REPLICAS_MOST = 56, RETRIES = 600 };
 
-/* More than f leaders for each sequencer; and only spares take views from the order of 0.2.0. */
+/* All leaders for each sequencer; and only spares take views from the order of 0.2.0. */
 static void
 turns_expect(uint16_t n, uint16_t count)
 {
@@ -29,11 +29,11 @@ turns_expect(uint16_t n, uint16_t count)
 	}
 	CU_ASSERT_EQUAL(asked & strangers, 0);
 	for (uint16_t i = 0; i < count; i++)
-		CU_ASSERT(quorum_count(leaders[i]) > config.faults);
+		CU_ASSERT_EQUAL(quorum_count(leaders[i]), n);
 }
 
 static void
-sequencers_meet_a_correct_leader(void)
+sequencers_meet_every_leader(void)
 {
 	for (uint16_t n = 1; n <= (uint16_t)REPLICAS_MOST; n++) {
 		for (uint16_t count = 1; count <= (uint16_t)LIMIT_SEQUENCERS; count++)
@@ -80,7 +80,7 @@ retries_reach_each_sequencer_in_time(void)
 }
 
 static const struct unit_story stories[] = {
-    {"sequencers meet a correct leader", sequencers_meet_a_correct_leader},
+    {"sequencers meet every leader", sequencers_meet_every_leader},
     {"retries reach each sequencer in time", retries_reach_each_sequencer_in_time},
 };
 

@@ -83,6 +83,61 @@ last_of_four_sequencers(void)
 	scenario_tell(&s);
 }
 
+/*
+ * Seven replicas, and only the second of two sequencers. Replica 0 is bound furthest. Liars spoil
+ * the last requests for replica 1, and tell it alone that they are not bound to them.
+ */
+static void
+spoiled_leader_is_passed(void)
+{
+	const uint64_t liars = R(3) | R(5);
+	const uint64_t correct = R(0) | R(1) | R(2) | R(4) | R(6);
+	const uint64_t first = 1ull << (7 + CLIENT_NODES);
+	const struct scenario s = {
+	    .id = "spoiled leader",
+	    .story = "the last sequencer must meet a leader that can supply the log",
+	    .mode = "neobft",
+	    .faults = 2,
+	    .sequencers = 2,
+	    .clients = 24,
+	    .operations = 1000,
+	    .settings = {.checkpoint_interval = 1024},
+	    .faulty = liars,
+	    .answered_ns = 20000 * MS,
+	    .rules =
+		{
+		    {.act = SCENARIO_FAULT,
+			.at_ns = 110 * MS,
+			.lasting = true,
+			.fault = {.kind = FAULT_CRASH, .from = first, .end_ns = FAULT_NEVER / 2}},
+		    {.from = first, .to = correct & ~R(0), .at_ns = 100 * MS, .act = SCENARIO_DROP},
+		    {.type = MESSAGE_ORDERED,
+			.from = correct,
+			.to = R(1),
+			.act = SCENARIO_DROP,
+			.optional = true},
+		    {.type = MESSAGE_ORDERED,
+			.from = liars,
+			.to = R(1),
+			.act = SCENARIO_MUTATE,
+			.mutate = spoil_for_third},
+		    {.type = NEOBFT_VIEW_CHANGE,
+			.from = liars,
+			.to = R(1),
+			.act = SCENARIO_MUTATE,
+			.mutate = deny,
+			.lasting = true},
+		    {.from = liars,
+			.to = correct & ~R(1),
+			.at_ns = 110 * MS,
+			.act = SCENARIO_DROP,
+			.lasting = true},
+		},
+	    .expect = view_moved,
+	};
+	scenario_tell(&s);
+}
+
 static const char *
 spare_was_relieved(struct sim *sim)
 {
@@ -127,6 +182,7 @@ static const struct unit_story stories[] = {
     STORY(left_is_left),
     STORY(last_of_five_sequencers),
     STORY(last_of_four_sequencers),
+    STORY(spoiled_leader_is_passed),
     STORY(spare_gives_way),
 };
 

@@ -95,6 +95,28 @@ def rehearse(folder, build):
         network.close()
 
 
+def store_rehearse(folder, build):
+    """store.yml without the package and the service: each host gets its bundle, and keeps it."""
+    hosts = {name: {"oskr_etc": f"{folder}/{name}", "oskr_address": f"localhost:{7001 + i}"}
+             for i, name in enumerate("ab")}
+    inventory = folder / "store.json"
+    inventory.write_text(json.dumps({"members": {"hosts": hosts, "vars": {
+        "ansible_connection": "local", "ansible_python_interpreter": "/usr/bin/python3",
+        "oskr_system": False, "oskr_program": f"{build}/oskr",
+        "oskr_init_options": "-m vr -f 0 --spare-clients 0"}}}), encoding="utf-8")
+    done = playbook(folder, inventory, str(ANSIBLE / "store.yml"))
+    need(done.returncode == 0, f"store.yml: {done.stdout}")
+    for i, name in enumerate(hosts):
+        private = {path.name: path.stat().st_mode & 0o777
+                   for path in (folder / name / "bundle").glob("*.pem")}
+        need(private == {f"cluster-{i}.pem": 0o600, f"cluster-client-{i}.pem": 0o600},
+             f"member {i} has the keys {private}")
+    (folder / "a/bundle/cluster-0.pub").write_text("another key", encoding="utf-8")
+    done = playbook(folder, inventory, str(ANSIBLE / "store.yml"))
+    need(done.returncode != 0 and done.stdout.count("has another bundle") == 1,
+         f"store.yml beside other keys: {done.stdout}")
+
+
 def main():
     build = os.path.abspath(sys.argv[1])
     if shutil.which("ansible-playbook") is None:
@@ -106,6 +128,7 @@ def main():
             done = playbook(folder, ANSIBLE / "inventory.example.yml", "--syntax-check",
                             str(ANSIBLE / book))
             need(done.returncode == 0, f"{book}: {done.stdout}")
+        store_rehearse(folder, build)
         if os.geteuid() != 0 or subprocess.run(["unshare", "-n", "true"], check=False).returncode:
             print("skipped: the run against namespaces needs root")
             return EXIT_SKIPPED

@@ -165,6 +165,8 @@ bool fastpaxos_is_picked(const struct vr *r, uint64_t seq, uint64_t value);
 /* Takes a request that the leader may have picked for `seq` without having it. */
 void fastpaxos_supply(
     struct vr *r, uint64_t seq, const uint8_t *batch, uint32_t size, struct outbox *out);
+/* A request has come after the leader gave up its slot. It is proposed again, if it has none. */
+void fastpaxos_on_late(struct vr *r, const struct message *m, struct outbox *out);
 /* While `counts`: settles the next slots, and commits those that are chosen. */
 void fastpaxos_settle(struct vr *r, struct outbox *out);
 /* When the next slot has waited too long for votes, or for its request. */

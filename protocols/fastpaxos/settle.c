@@ -147,33 +147,63 @@ fastpaxos_is_picked(const struct vr *r, uint64_t seq, uint64_t value)
 	return b != NULL && b->picked && b->pick == value;
 }
 
-/* Has a follower voted for this value in a slot nearby? It proposes it again if it loses. */
-static bool
-is_held_near(const struct vr *r, uint64_t seq, uint64_t value)
+/* What has become of a value in the slots around another. */
+enum prospect { PROSPECT_NONE, PROSPECT_VOTED, PROSPECT_PICKED };
+
+static enum prospect
+prospect_near(const struct vr *r, uint64_t seq, uint64_t value)
 {
+	enum prospect best = PROSPECT_NONE;
 	for (uint64_t at = seq - min_u64(seq - 1, FASTPAXOS_NEAR); at <= seq + FASTPAXOS_NEAR;
 	     at++) {
 		const struct ballot *b = ballot_of(r, at);
 		if (b != NULL && b->picked && b->pick == value)
-			return true;
+			return PROSPECT_PICKED;
 		if (b != NULL && !b->picked && (backers(b, value) & member_others(&r->me)) != 0)
-			return true;
+			best = PROSPECT_VOTED;
 	}
-	return false;
+	return best;
 }
 
-/* The leader's own request has lost its slot, and goes to the sequencer again. */
+/*
+ * The leader's own request has lost its slot, and goes to the sequencer again. If a follower has
+ * voted for it nearby, that one sends it to the pool should it lose there, too. But the pool relays
+ * a request only once, and not while it is marked.
+ */
 static void
 loser_propose(struct vr *r, uint64_t seq, struct outbox *out)
 {
 	uint64_t value = fastpaxos_staged(r, seq);
 	uint32_t size;
-	if (value == FASTPAXOS_NONE || is_held_near(r, seq, value) || !RULE(VR_LOSERS_DROPPED))
+	if (value == FASTPAXOS_NONE || !RULE(VR_LOSERS_DROPPED))
+		return;
+	enum prospect prospect = prospect_near(r, seq, value);
+	if (prospect == PROSPECT_PICKED)
 		return;
 	const uint8_t *batch = vr_log_waiting(r, seq, &size);
-	outbox_relay(out, outbox_send(out, sequenced_sequencer(r)),
-	    (const void *)batch_cursor(batch, size).at);
+	const struct message_header *request = (const void *)batch_cursor(batch, size).at;
+	struct client_state *c = requests_client(&r->requests, request->sender);
+	if (c->marked == request->seq)
+		c->marked--;
+	if (prospect == PROSPECT_VOTED && requests_pending(&r->requests, request->sender) == NULL)
+		return;
+	outbox_relay(out, outbox_send(out, sequenced_sequencer(r)), request);
 	specpaxos_of(r)->displaced++;
+}
+
+/* One that is in the pool has been relayed from there, which happens only once. */
+void
+fastpaxos_on_late(struct vr *r, const struct message *m, struct outbox *out)
+{
+	struct batch_cursor cursor = batch_cursor(m->body, m->body_size);
+	struct message request;
+	if (!batch_next(&cursor, &r->me.scope, &request) || specpaxos_is_known(r, request.header) ||
+	    !RULE(VR_LOSERS_DROPPED))
+		return;
+	if (requests_pending(&r->requests, request.header->sender) != NULL)
+		outbox_relay(out, outbox_send(out, sequenced_sequencer(r)), request.header);
+	else
+		requests_take(&r->requests, &request, vr_orderer(r), out);
 }
 
 void
@@ -245,8 +275,10 @@ fastpaxos_settle(struct vr *r, struct outbox *out)
 	bool lacks = false;
 	while (disputed == NULL && vr_log_fits(r, end + 1) && pick(r, ballot_of(r, end + 1))) {
 		const struct ballot *b = ballot_of(r, end + 1);
-		if (b->pick == FASTPAXOS_NONE)
+		if (b->pick == FASTPAXOS_NONE) {
+			loser_propose(r, b->seq, out);
 			fastpaxos_stage(r, b->seq, NULL, 0, out);
+		}
 		lacks = fastpaxos_staged(r, b->seq) != b->pick;
 		if (lacks)
 			break;

@@ -108,6 +108,8 @@ fastpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 		leader_vote(r, m, seq, out);
 	else if (seq != 0)
 		follower_vote(r, m, seq, out);
+	else if (r->active && vr_leads(r))
+		fastpaxos_on_late(r, m, out);
 }
 
 /* ---- VOTE -------------------------------------------------------------------------- */

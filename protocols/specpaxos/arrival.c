@@ -119,9 +119,8 @@ specpaxos_offer(const struct vr *r, uint64_t to, struct outbox *out)
 
 /* ---- requests --------------------------------------------------------------------------- */
 
-/* A client that asks again, or a copy that comes late: the log has it already. */
-static bool
-is_known(const struct vr *r, const struct message_header *request)
+bool
+specpaxos_is_known(const struct vr *r, const struct message_header *request)
 {
 	const struct client_state *c = requests_client(&r->requests, request->sender);
 	bool marked = c->marked_in == r->requests.round && request->seq <= c->marked;
@@ -161,7 +160,7 @@ specpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 	uint64_t seq = r->log.last + 1;
 	/* Clients ask it next, and only one that has a session passes anything on. */
 	sequenced_of(r)->sequencer = m->header->sender - r->me.config.replicas_count;
-	if (!r->active || is_known(r, (const void *)cursor.at) || !vr_log_fits(r, seq) ||
+	if (!r->active || specpaxos_is_known(r, (const void *)cursor.at) || !vr_log_fits(r, seq) ||
 	    (!vr_leads(r) && seq > r->exact + a->tentative_max))
 		return;
 	entry_put(r, m->body, m->body_size, out);

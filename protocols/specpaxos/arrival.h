@@ -92,6 +92,8 @@ void specpaxos_hashes_init(struct vr *r, void *memory);
 uint64_t specpaxos_chain(uint64_t before, const uint8_t *batch, uint32_t size);
 /* Computes the hashes of the slots from `first` on. */
 void specpaxos_rehash(struct vr *r, uint64_t first);
+/* A client that asks again, or a copy that comes late: the log has it already. */
+bool specpaxos_is_known(const struct vr *r, const struct message_header *request);
 void specpaxos_on_stamp(struct vr *r, const struct event *event, struct outbox *out);
 /* A REQUEST that has come without a sequencer. At the leader it starts a reconciliation. */
 void specpaxos_on_request(struct vr *r, const struct message *m, struct outbox *out);

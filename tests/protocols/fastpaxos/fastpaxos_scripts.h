@@ -163,6 +163,19 @@ static const struct scenario lonely_scenario = {
     .expect = none_was_repeated,
 };
 
+#define REORDERED(name, f)                                                                       \
+	{                                                                                        \
+		.id = (name), .story = "frames overtake each other, and no client has to retry", \
+		.mode = "fastpaxos", .faults = (f), .clients = LATENCY_CLIENTS_MAX,              \
+		.operations = 1000, .window = 64, .horizon_ns = MS, .retry_ns = 1500 * MS,       \
+		.settings = {.view_timeout_ns = 2000 * MS, .checkpoint_interval = 512},          \
+		.rules = {LATENCY_WATCH}, .expect = none_was_repeated,                           \
+	}
+
+/* Some requests lose several times. */
+static const struct scenario reordered_scenario = REORDERED("fast reordered", 1);
+static const struct scenario reordered_five_scenario = REORDERED("fast reordered five", 2);
+
 /* ---- a new leader ------------------------------------------------------------------ */
 
 static inline bool

@@ -8,6 +8,8 @@ TELL(loser)
 TELL(outvoted)
 TELL(bound)
 TELL(lonely)
+TELL(reordered)
+TELL(reordered_five)
 TELL(seen_by_some)
 TELL(beyond_collision)
 TELL(unsent)
@@ -20,6 +22,8 @@ static const struct unit_story stories[] = {
     STORY(outvoted),
     STORY(bound),
     STORY(lonely),
+    STORY(reordered),
+    STORY(reordered_five),
     STORY(seen_by_some),
     STORY(beyond_collision),
     STORY(unsent),

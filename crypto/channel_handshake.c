@@ -82,6 +82,9 @@ void
 channel_handshake_challenge(struct channel_lane *l, struct channel_peer *p, uint64_t session)
 {
 	struct channel_header h = channel_header_to(l->channel, p, CHANNEL_CHALLENGE);
+	/* The peer sends nothing in it yet, and would later believe that we had lost it. */
+	if (session == atomic_load(&p->awaited))
+		return;
 	h.session = session;
 	h.ticket = atomic_load(&p->ticket);
 	post(l, p, &h, NULL, true);
@@ -116,6 +119,7 @@ session_make(
 	    &p->sessions.slots[n->initiator ? p->sessions.previous : p->sessions.next];
 	*s = (struct channel_session){.serial = p->serial,
 	    .id = id,
+	    .ticket = n->initiator ? p->attempt.ticket : 0,
 	    .begun_ns = l->now_ns,
 	    .rekey_ns = l->now_ns + rekey_s * CHANNEL_SECOND_NS};
 	noise_split(n, s->send, s->receive);
@@ -126,6 +130,7 @@ static void
 attempt_end(struct channel_peer *p)
 {
 	p->attempt = (struct channel_header){0};
+	atomic_store(&p->awaited, 0);
 	crypto_erase(&p->noise, sizeof(p->noise));
 }
 
@@ -179,6 +184,7 @@ attempt_begin(const struct channel_lane *l, struct channel_peer *p, enum channel
 	p->attempt = channel_header_to(l->channel, p, type);
 	p->attempt_ns = l->now_ns;
 	draw(p, &p->attempt.session, sizeof(p->attempt.session));
+	atomic_store(&p->awaited, p->attempt.session);
 }
 
 /* A repetition has the same bytes, so the answer counts however long the round trip is. */
@@ -205,7 +211,8 @@ challenge_take(struct channel_lane *l, struct channel_peer *p, const struct chan
 	const struct channel_session *current = &p->sessions.slots[p->sessions.current];
 	bool asked = p->attempt.type != 0 && h->session == p->attempt.session;
 	bool lost = current->serial != 0 && h->session == current->id && l->now_ns >= p->retry_ns;
-	if (!asked && !lost)
+	/* Anybody can fetch a CHALLENGE for an INITIATION on its way; it has the same ticket. */
+	if (!(asked || lost) || h->ticket == (asked ? p->attempt.ticket : current->ticket))
 		return false;
 	if (asked || p->attempt.type != CHANNEL_INITIATION) {
 		attempt_begin(l, p, CHANNEL_INITIATION);

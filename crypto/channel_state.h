@@ -24,6 +24,7 @@ static_assert(CHANNEL_BLOCK_COUNT << CHANNEL_BLOCK_BITS == CHANNEL_EXPIRE_COUNT,
 struct channel_session {
 	uint64_t serial; /* counts a peer's sessions from 1; 0: the slot is empty */
 	uint64_t id;
+	uint64_t ticket; /* that the initiator spent on it */
 	uint64_t begun_ns;
 	uint64_t rekey_ns;
 	uint8_t send[GCM_KEY_SIZE];
@@ -51,6 +52,7 @@ struct channel_peer {
 	/* Read without the lock: */
 	_Atomic uint64_t version; /* changes with `sessions` */
 	_Atomic uint64_t ticket;  /* admits one initiation */
+	_Atomic uint64_t awaited; /* the session id of `attempt` */
 	_Atomic uint32_t heard;	  /* the slot of the last message received */
 	/* Under the lock: */
 	alignas(64) pthread_mutex_t lock;

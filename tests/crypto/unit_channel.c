@@ -291,6 +291,46 @@ damage_costs_no_session_and_no_larger_answer(void)
 	rig_close();
 }
 
+/* What a node answers to DATA that a stranger made up for a session. Size 0: nothing. */
+static struct rig_packet
+challenge_fetch(uint32_t node, uint64_t session)
+{
+	const struct channel *other = rig.channels[1 - node];
+	const uint32_t end = rig.count;
+	struct rig_packet forged = {.size = CHANNEL_OVERHEAD,
+	    .header = channel_header_to(other, other->peers[node], CHANNEL_DATA)};
+	forged.header.session = session;
+	(void)rig_receive(node, 0, forged.data, forged.size);
+	struct rig_packet answer = rig.count > end ? rig.packets[end] : (struct rig_packet){0};
+	rig.count = end;
+	return answer;
+}
+
+/* An INITIATION shows a session's id before either side has that session. */
+static void
+fetched_challenges_begin_no_handshake(void)
+{
+	struct rig_packet fetched[2];
+	rig_reset();
+	(void)rig_send(0, 0);
+	while (rig.delivered < 2)
+		(void)rig_deliver(rig.delivered++, 0);
+	for (uint32_t node = 0; node < 2; node++)
+		fetched[node] = challenge_fetch(node, rig.packets[2].header.session);
+	for (uint32_t round = 0; round < 2; round++) {
+		const uint32_t end = rig.count;
+		rig.now_ns += CHANNEL_RETRY_NS;
+		for (uint32_t node = 0; node < 2; node++) {
+			(void)rig_receive(1 - node, 0, fetched[node].data, fetched[node].size);
+			CU_ASSERT_EQUAL(rig.count, end);
+			rig.count = end;
+		}
+		(void)rig_settle();
+	}
+	CU_ASSERT(rig.received[0] && serial_of(0) == 1 && serial_of(1) == 1);
+	rig_close();
+}
+
 static void
 both_sides_see_a_mismatch(void)
 {
@@ -414,6 +454,7 @@ static const struct unit_story stories[] = {
     {"the window spans lanes", the_window_spans_lanes},
     {"damage costs no session and no larger answer", damage_costs_no_session_and_no_larger_answer},
     {"racing lanes accept each datagram once", racing_lanes_accept_each_datagram_once},
+    {"fetched challenges begin no handshake", fetched_challenges_begin_no_handshake},
     {"both sides see a mismatch", both_sides_see_a_mismatch},
     {"an answer reaches a former process", an_answer_reaches_a_former_process},
     {"keys change without loss", keys_change_without_loss},

@@ -134,6 +134,13 @@ tunnel_refuse(struct tunnel *t, const struct udp_datagram *d)
 		    "encrypts, and this node does not; give all cluster files 'encryption on'");
 }
 
+/* The first type of every protocol is the read that is not ordered (protocols/common/wire.h). */
+static bool
+is_request(uint8_t type)
+{
+	return type == MESSAGE_REQUEST || type == MESSAGE_PROTOCOL;
+}
+
 /* A request, whole or in segments, or what enrolment, flow control and repair need for one. */
 static bool
 is_clients(const uint8_t *message, uint32_t size)
@@ -143,7 +150,7 @@ is_clients(const uint8_t *message, uint32_t size)
 	if (size < sizeof(h))
 		return false;
 	memcpy(&h, message, sizeof(h));
-	if (h.type == MESSAGE_REQUEST || h.protocol == ENROL_PROTOCOL)
+	if (is_request(h.type) || h.protocol == ENROL_PROTOCOL)
 		return true;
 	segment_fields_read(&h, &fields);
 	if ((h.type != MESSAGE_SEGMENT && h.type != MESSAGE_SEGMENT_NACK) ||
@@ -153,7 +160,7 @@ is_clients(const uint8_t *message, uint32_t size)
 		return true;
 	/* The first segment begins with the header of the whole. */
 	return size >= 2 * sizeof(h) &&
-	       message[sizeof(h) + offsetof(struct message_header, type)] == MESSAGE_REQUEST;
+	       is_request(message[sizeof(h) + offsetof(struct message_header, type)]);
 }
 
 uint32_t

@@ -5,6 +5,7 @@
 #include "engine/net/enrol.h"
 #include "engine/net/segment.h"
 #include "engine/udp/tunnel.h"
+#include "protocols/common/wire.h"
 #include "tests/support/unit.h"
 
 enum { REPLICA, CLIENT, PATIENCE_MS = 60000 };
@@ -90,10 +91,12 @@ a_client_cannot_pose_as_a_replica(void)
 		.allowed = true},
 	    {{.from_client = 1, .offset = 1024}, .type = MESSAGE_SEGMENT, .allowed = true},
 	    {{.from_client = 1}, .type = MESSAGE_SEGMENT_NACK, .allowed = true},
-	    {{.from_client = 1}, .type = MESSAGE_PROTOCOL},
+	    {.type = BFT_READ, .allowed = true},
+	    {{.from_client = 1}, .type = MESSAGE_SEGMENT, .inner = BFT_READ, .allowed = true},
+	    {{.from_client = 1}, .type = BFT_TYPES_END},
 	    {.type = MESSAGE_BLOCKS},
 	    {.type = MESSAGE_ORDERED},
-	    {{.from_client = 1}, .type = MESSAGE_SEGMENT, .inner = MESSAGE_PROTOCOL},
+	    {{.from_client = 1}, .type = MESSAGE_SEGMENT, .inner = BFT_READ + 1},
 	    {{.offset = 1024}, .type = MESSAGE_SEGMENT},
 	    {.type = MESSAGE_SEGMENT_NACK},
 	};

@@ -580,6 +580,12 @@ voices_many(const struct enrol_peer *p, uint64_t now_ns)
 	return p->voices >= VOICES_MAX && now_ns - p->voice_ns < ENROL_SILENT_NS;
 }
 
+static bool
+peer_silent(const struct enrol_peer *p, uint64_t now_ns)
+{
+	return p->heard_ns == 0 || now_ns - p->heard_ns >= ENROL_SILENT_NS;
+}
+
 void
 enrol_peers_write(struct enrol_peers *peers, uint16_t replica, uint64_t now_ns, struct send *send)
 {
@@ -598,7 +604,8 @@ enrol_peers_write(struct enrol_peers *peers, uint16_t replica, uint64_t now_ns, 
 	    .heard = p->started,
 	    .word = peers->words[replica],
 	    .flags = (peers->lost ? ENROL_ABOUT_LOST : 0u) | (full_came ? ENROL_ABOUT_FULL : 0u) |
-		     (voices_many(p, now_ns) ? ENROL_ABOUT_TWICE : 0u),
+		     (voices_many(p, now_ns) ? ENROL_ABOUT_TWICE : 0u) |
+		     (peer_silent(p, now_ns) ? ENROL_ABOUT_DEAF : 0u),
 	};
 	memcpy(about.values, peers->values, sizeof(about.values));
 	/* Short ones go on, for they are to arrive whatever the path carries. */
@@ -672,7 +679,7 @@ enrol_peers_take(struct enrol_peers *peers, const uint8_t *data, uint32_t size, 
 	desk->counters.taken++;
 	bool full = m.body_size > sizeof(about);
 	/* It is told at once that it was heard, and that its first whole frame came. */
-	if (p->heard_ns == 0 || life != p->started || (full && p->full_ns == 0))
+	if (peer_silent(p, now_ns) || life != p->started || (full && p->full_ns == 0))
 		peers->next_ns[m.header->sender] = 0;
 	p->heard_ns = now_ns;
 	p->number = m.header->view;
@@ -690,8 +697,7 @@ others_alive(const struct enrol_peers *peers, uint64_t now_ns)
 {
 	uint64_t alive = 0;
 	for (uint32_t i = 0; i < peers->desk.config.replicas_count; i++) {
-		const struct enrol_peer *p = &peers->list[i];
-		if (p->heard_ns != 0 && now_ns - p->heard_ns < ENROL_SILENT_NS)
+		if (!peer_silent(&peers->list[i], now_ns))
 			alive |= 1ull << i;
 	}
 	return alive;

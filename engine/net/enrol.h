@@ -295,6 +295,7 @@ enum enrol_about_flags {
 	ENROL_ABOUT_LOST = 1 << 0,  /* it restarted without its memory, and has not recovered */
 	ENROL_ABOUT_FULL = 1 << 1,  /* the receiver's whole frames reach it */
 	ENROL_ABOUT_TWICE = 1 << 2, /* it hears two processes that say they are the receiver */
+	ENROL_ABOUT_DEAF = 1 << 3,  /* it has not heard the receiver for ENROL_SILENT_NS */
 };
 
 struct enrol_about {

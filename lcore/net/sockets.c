@@ -11,6 +11,7 @@
 
 #include "engine/api/message.h"
 #include "engine/base/check.h"
+#include "engine/net/enrol.h"
 #include "lcore/net/buffer.h"
 
 enum {
@@ -120,6 +121,14 @@ frame_route(const struct rte_mbuf *m, uint32_t *flow)
 	return route;
 }
 
+/* A replica stays silent until one of these reaches it. */
+static bool
+is_about(struct rte_mbuf *m)
+{
+	const struct message_header *h = (const void *)frame_message(m);
+	return h->protocol == ENROL_PROTOCOL && h->type == ENROL_ABOUT;
+}
+
 static void
 frames_send(struct socket_queue *q, struct rte_mbuf **frames, uint32_t count)
 {
@@ -140,7 +149,7 @@ frames_send(struct socket_queue *q, struct rte_mbuf **frames, uint32_t count)
 		}
 		/* Packets for a dead host wait for ARP in the send buffer, which the living need.
 		 */
-		bool silent = routes_silent(table, route);
+		bool silent = routes_silent(table, route) && !is_about(frames[i]);
 		if (silent && backlogged < 0)
 			backlogged = udp_backlogged(q->udp);
 		if (silent && backlogged > 0) {

@@ -179,7 +179,7 @@ static void
 peer_heard(struct enrolment *e, uint16_t replica, uint64_t now_ns)
 {
 	const struct enrol_peer *peer = enrol_peers_at(e->watch->peers, replica);
-	if (peer->about.heard != 0)
+	if ((peer->about.flags & ENROL_ABOUT_DEAF) == 0)
 		e->heard_ns[replica] = now_ns;
 	roster_take(e->roster, replica, &peer->about.word, now_ns);
 	e->due_ns = RTE_MIN(e->due_ns, now_ns + ENROL_ANSWER_NS);

@@ -256,6 +256,11 @@ def routed() -> None:
         until("all replicas", lambda: c.redis("info", "replication").count("state=up") == 3)
         c.kill("r1")
         c.serves()
+        # The address in use dies, while replica 2 goes on sending from the other one.
+        sh("ip netns exec r2 sysctl -qw net.ipv4.conf.eth0.promote_secondaries=1; "
+           "ip -n r2 addr add 10.21.2.8/24 dev eth0; ip -n r2 addr del 10.21.2.9/24 dev eth0")
+        until("the other address", lambda: c.redis("set", "k", "v") == "OK")
+        c.kill("c0")  # a front end that left commands unanswered ends with status 1
     subnets_remove()
 
 

@@ -405,6 +405,24 @@ link_send(struct endpoint *e, const struct frame_template *template, struct rte_
 	e->counters.flow_waited += e->flows[link].first != NULL;
 }
 
+static bool
+is_lone_sequencer(const struct endpoint *e)
+{
+	return e->clients_count == 0 && e->own_mask == 0;
+}
+
+/* A sequencer has no enrolment, so ECHOs tell it who is silent. Unpaced replicas send none. */
+static void
+silences_tell(struct endpoint *e)
+{
+	bool paced = false;
+	for (uint32_t i = 0; i < e->replicas_count; i++)
+		paced |= e->flows[i * e->parts_max].echoed > 0;
+	for (uint32_t i = 0; paced && i < e->replicas_count; i++)
+		routes_silent_set(
+		    e->routes, ROUTES_REPLICA + i, !e->flows[i * e->parts_max].echoes);
+}
+
 uint32_t
 endpoint_pace(struct endpoint *e, uint64_t now_ns)
 {
@@ -423,6 +441,8 @@ endpoint_pace(struct endpoint *e, uint64_t now_ns)
 		link_probe(e, link);
 	}
 	e->congested = e->queued >= FLOW_CONGESTED;
+	if (e->routes != NULL && is_lone_sequencer(e))
+		silences_tell(e);
 	tx_flush(e);
 	uint32_t work = e->flow_work + queued - e->queued;
 	e->flow_work = 0;
@@ -442,7 +462,7 @@ probe_answer(struct endpoint *e, const struct message_header *probe)
 	struct probe_origin from;
 	memcpy(&from, probe->digest, sizeof(from));
 	uint32_t link = (uint32_t)e->replicas_count * e->parts_max;
-	if (from.is_client && e->clients_count == 0 && e->own_mask == 0) {
+	if (from.is_client && is_lone_sequencer(e)) {
 		/* A sequencer outside a cluster knows no clients; its link to itself is unused. */
 		link += (uint32_t)e->origin.node - e->replicas_count;
 		if (e->routes != NULL)

@@ -36,6 +36,7 @@ struct socket_queue {
 struct sockets {
 	uint32_t queues_count;
 	uint32_t envelope_size;
+	uint8_t call_type; /* see is_call() */
 	struct routes *routes;
 	struct channel *channel; /* NULL: encryption is off */
 	struct rte_mempool *pool;
@@ -123,10 +124,10 @@ frame_route(const struct rte_mbuf *m, uint32_t *flow)
 
 /* A replica stays silent until one of these reaches it. */
 static bool
-is_about(struct rte_mbuf *m)
+is_call(const struct sockets *s, struct rte_mbuf *m)
 {
 	const struct message_header *h = (const void *)frame_message(m);
-	return h->protocol == ENROL_PROTOCOL && h->type == ENROL_ABOUT;
+	return h->protocol == ENROL_PROTOCOL && h->type == s->call_type;
 }
 
 static void
@@ -149,7 +150,7 @@ frames_send(struct socket_queue *q, struct rte_mbuf **frames, uint32_t count)
 		}
 		/* Packets for a dead host wait for ARP in the send buffer, which the living need.
 		 */
-		bool silent = routes_silent(table, route) && !is_about(frames[i]);
+		bool silent = routes_silent(table, route) && !is_call(q->sockets, frames[i]);
 		if (silent && backlogged < 0)
 			backlogged = udp_backlogged(q->udp);
 		if (silent && backlogged > 0) {
@@ -290,6 +291,8 @@ sockets_open(const struct sockets_config *config, char *error)
 		return NULL;
 	s->queues_count = config->queues_count;
 	s->envelope_size = config->envelope_size;
+	bool sequencer = config->self >= ROUTES_SEQUENCER && config->self < ROUTES_CLIENT;
+	s->call_type = sequencer ? ENROL_PROBE : ENROL_ABOUT;
 	const struct frame_address nobody = sockets_address(ROUTES_COUNT);
 	const struct frame_address self = sockets_address(config->self);
 	frame_template_init(&s->template, &nobody, &self);

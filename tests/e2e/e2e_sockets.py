@@ -264,6 +264,21 @@ def routed() -> None:
     subnets_remove()
 
 
+def dead_host() -> None:
+    """Packets that wait for a dead replica's ARP reply do not fill the others' send buffers."""
+    sh("""ip link add near type veth peer name far; ip link set near up; ip link set far up
+        ip addr add 10.22.0.1/24 dev near
+        ip ntable change name arp_cache dev near queue 100000 mcast_probes 1000""")
+    lines = ["f 1", "replica 10.22.0.1:7001", "replica 10.22.0.1:7002", "replica 10.22.0.2"]
+    for mode, more in ("vr", []), ("nopaxos", ["s0"]):
+        with Cluster(mode, lines + ["sequencer 10.22.0.1"] * len(more)) as c:
+            for name in *more, "r0", "r1", "c0":
+                c.start(name)
+            c.serves(library=False)
+            assert c.redis("-r", "120", "set", "large", LARGE).split() == ["OK"] * 120
+    sh("ip link del near")
+
+
 def gateway() -> None:
     """DPDK ports in four subnets."""
     subnets()
@@ -290,7 +305,8 @@ def main() -> None:
     if not ISOLATED and subprocess.run([*unshare, "true"], check=False).returncode == 0:
         os.environ["OSKR_TEST_ISOLATED"] = "1"
         os.execvp("unshare", [*unshare, sys.executable, "-B", *sys.argv])
-    stories = {story.__name__: story for story in [lcores, nat] + [routed, gateway] * ISOLATED}
+    isolated = [routed, dead_host, gateway] * ISOLATED
+    stories = {story.__name__: story for story in [lcores, nat] + isolated}
     if ISOLATED:
         isolate()
     for name in sys.argv[2:] or [*modes.read(BUILD), *stories]:

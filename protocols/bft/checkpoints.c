@@ -215,6 +215,8 @@ checkpoints_catch_up(struct checkpoints *c, struct outbox *out)
 	/* A transfer goes on until it is done, or until others have dropped what it is for. */
 	if (c->moving && target->seq == c->fetching)
 		return;
+	if (c->fetching == 0)
+		c->fetching_ns = c->me->now_ns;
 	c->fetching = target->seq;
 	struct delivery *d = outbox_deliver(out);
 	d->kind = DELIVERY_TRANSFER;

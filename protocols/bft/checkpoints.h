@@ -44,10 +44,11 @@ struct checkpoints {
 	const struct member *me;
 	void *self;
 	struct checkpoints_hooks hooks;
-	uint64_t stable;   /* h: proven, and reached by this replica */
-	uint64_t fetching; /* the checkpoint asked for last; 0: none */
-	bool moving;	   /* the state is on its way: nothing is delivered */
-	uint64_t skipped;  /* the state was moved to here: what is below may have no name */
+	uint64_t stable;      /* h: proven, and reached by this replica */
+	uint64_t fetching;    /* the checkpoint asked for last; 0: none */
+	uint64_t fetching_ns; /* since when `fetching` is not 0 */
+	bool moving;	      /* the state is on its way: nothing is delivered */
+	uint64_t skipped;     /* the state was moved to here: what is below may have no name */
 	struct checkpoint vouched_seen; /* f + 1 have it: the state is right, to be fetched */
 	struct checkpoint stable_seen;	/* proven stable, perhaps ahead of us */
 	struct checkpoint own[CHECKPOINTS_KEPT]; /* reached, perhaps tentatively */

@@ -323,6 +323,16 @@ void requests_undone(struct requests *q, const uint8_t *batch, uint32_t size);
  */
 void requests_moved(struct requests *q);
 
+/*
+ * A state transfer that began at `since_ns` has ended. That time is not held against the leader.
+ * The earlier wait still is, or a leader could leave a request out by causing transfers.
+ */
+static inline void
+requests_excuse(struct requests *q, uint64_t since_ns)
+{
+	q->head_ns = q->me->now_ns - (q->head_ns < since_ns ? since_ns - q->head_ns : 0);
+}
+
 /* RESULT_NEW: the cache was asked, and the client's request has not been executed. */
 void requests_on_new(struct requests *q, uint16_t client, uint64_t timestamp);
 

@@ -150,6 +150,8 @@ apply_on_read(struct hotstuff *r, const struct message *m, struct outbox *out)
 void
 apply_on_state(struct hotstuff *r, const struct moved *moved, struct outbox *out)
 {
+	if (r->checkpoints.fetching != 0)
+		requests_excuse(&r->requests, r->checkpoints.fetching_ns);
 	checkpoints_on_state(&r->checkpoints, moved);
 	r->executed = moved->seq;
 	r->delivered = moved->seq;

@@ -313,6 +313,8 @@ minbft_order_on_executed(struct minbft *r, const struct executed *e, struct outb
 void
 minbft_order_on_state(struct minbft *r, const struct moved *moved, struct outbox *out)
 {
+	if (r->checkpoints.fetching != 0)
+		requests_excuse(&r->requests, r->checkpoints.fetching_ns);
 	checkpoints_on_state(&r->checkpoints, moved);
 	r->executed = moved->seq;
 	r->delivered = moved->seq;

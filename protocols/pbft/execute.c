@@ -234,6 +234,8 @@ execute_on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 		r->delivered = 0;
 		return;
 	}
+	if (r->checkpoints.fetching != 0)
+		requests_excuse(&r->requests, r->checkpoints.fetching_ns);
 	bool committed = checkpoints_on_state(&r->checkpoints, moved);
 	/* A sibling fetched a state that f + 1 vouch for: our part of it is decided, too. The
 	   log goes on from there, as a learner's until a checkpoint of ours is stable. */

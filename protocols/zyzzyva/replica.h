@@ -207,6 +207,7 @@ struct zyzzyva {
 	bool moving;	      /* the state is on its way: nothing is delivered */
 	bool stranded;	      /* the state is none of this history: it must be fetched */
 	uint64_t fetching;    /* the checkpoint that is fetched; 0: none */
+	uint64_t fetching_ns; /* since when that is not 0 */
 	uint64_t active_view; /* whose history this is */
 	uint64_t entry;	      /* STATEMENTs of this view are of this seq or later; ENTRY_NEVER */
 	uint64_t stable;      /* proven, and reached by this replica */

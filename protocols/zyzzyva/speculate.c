@@ -269,6 +269,8 @@ speculate_on_state(struct zyzzyva *r, const struct moved *moved, struct outbox *
 		r->executed = moved->seq;
 		r->delivered = moved->seq;
 	}
+	if (fetched)
+		requests_excuse(&r->requests, r->fetching_ns);
 	r->fetching = 0;
 	r->progress_ns = r->me.now_ns;
 	enter_again(r);

@@ -283,6 +283,8 @@ stability_catch_up(struct zyzzyva *r, struct outbox *out)
 	    r->fetching == target->seq)
 		return;
 	r->fetch_proof = r->stable_seen;
+	if (r->fetching == 0)
+		r->fetching_ns = r->me.now_ns;
 	r->fetching = target->seq;
 	r->unkept |= NEWS_STABLE;
 	r->moving = true;

@@ -89,7 +89,8 @@ entries_fetch(struct vr *r, uint64_t first, struct outbox *out)
 {
 	if (first <= r->gap.end && r->me.now_ns - r->gap.asked_ns < fastpaxos_patience_ns(r))
 		return;
-	r->gap.end = min_u64(first + PROGRESS_RANGE_MAX - 1, specpaxos_of(r)->target);
+	r->gap.end =
+	    min_u64(first + progress_range_max(&r->me.config) - 1, specpaxos_of(r)->target);
 	fastpaxos_fetch(r, first, out);
 }
 

@@ -230,7 +230,8 @@ requests_fetch(struct vr *r, struct outbox *out)
 	uint64_t end = first;
 	if (first <= r->gap.end)
 		return;
-	while (end + 1 < first + PROGRESS_RANGE_MAX && pick(r, ballot_of(r, end + 1)))
+	while (
+	    end + 1 < first + progress_range_max(&r->me.config) && pick(r, ballot_of(r, end + 1)))
 		end++;
 	r->gap.end = end;
 	fastpaxos_fetch(r, first, out);

@@ -173,6 +173,16 @@ noops_write(struct vr *r, struct outbox *out)
 	sequenced_sync_send(r, member_others(&r->me), out);
 }
 
+/*
+ * The sequencer is beyond the end of the log, so all replicas drop what it numbers. If the leader
+ * asked for each gap over a long path, retries would use up numbers faster than it gives them up.
+ */
+static bool
+is_overrun(const struct vr *r)
+{
+	return r->me.config.round_trip_ns != 0 && !vr_log_fits(r, r->heard);
+}
+
 /* "a non-leader replica [...] contacts the leader"; he asks all others, once (5.3). */
 void
 nopaxos_on_gap(struct vr *r, struct outbox *out)
@@ -182,7 +192,7 @@ nopaxos_on_gap(struct vr *r, struct outbox *out)
 	n->gaps += first;
 	n->gap_asked = true;
 	n->gap_ns = r->me.now_ns | 1;
-	if (vr_leads(r) && !first) {
+	if (vr_leads(r) && (!first || is_overrun(r))) {
 		noops_write(r, out);
 		return;
 	}

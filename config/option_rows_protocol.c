@@ -201,11 +201,12 @@ const struct option_row option_rows_protocol[OPTION_COUNT] = {
 	    .name = "checkpoint-interval",
 	    .argument = "N",
 	    .initial = "128",
-	    .help = "batches between two checkpoints, per instance; at least --window. "
-		    "Several instances share the default: 128 / --instances, but two "
-		    "windows at least",
+	    .help =
+		"batches between two checkpoints, per instance; at least --window. "
+		"Several instances share the default: 128 / --instances, but two "
+		"windows at least. A store's front end with a sequencer needs the replicas' value",
 	    NUMBER(checkpoint_interval, 1, LIMIT_CHECKPOINT_INTERVAL),
-	    .programs = REPLICAS,
+	    .programs = NODES,
 	    .group = GROUP_PROTOCOL,
 	},
     [OPTION_VIEW_TIMEOUT] =

@@ -84,8 +84,9 @@ serve(struct sim *sim, uint64_t count)
 static uint32_t
 crash(struct sim *sim, uint16_t replica)
 {
-	const struct fault fault = {
-	    .kind = FAULT_CRASH, .from = 1ull << replica, .end_ns = FAULT_NEVER};
+	const struct fault fault = {.kind = sim->options.data != NULL ? FAULT_POWER : FAULT_CRASH,
+	    .from = 1ull << replica,
+	    .end_ns = FAULT_NEVER};
 	uint32_t index = sim_fault_add(sim, &fault);
 	faults_turn(sim);
 	return index;
@@ -184,6 +185,18 @@ loaded(struct sim *sim)
 	bound(sim, "clients / throughput", took_ns / CROWD_ROUNDS, latency_max_ns(sim) + repair_ns);
 }
 
+/* Far more requests than a sequencer's log holds. View changes may follow, but no collapse. */
+static void
+overrun(struct sim *sim)
+{
+	enum { INTERVALS = 24, INTERVAL_TRIPS = 8 };
+	uint64_t count = (uint64_t)INTERVALS * sim->options.checkpoint_interval;
+	ask(sim, count + sim->options.clients);
+	uint64_t took_ns = await(sim, count);
+	serve(sim, 0);
+	bound(sim, "an interval", took_ns / INTERVALS, INTERVAL_TRIPS * trip_ns(sim));
+}
+
 static void
 failover(struct sim *sim)
 {
@@ -232,20 +245,27 @@ ballast_add(struct sim *sim)
 		sim->nodes[i].replica->executor.app = &play.app;
 }
 
-/* A backup misses more than any log holds, and returns while clients go on. */
+/* A backup goes down, and misses more than any log holds. Returns the index of that fault. */
+static uint32_t
+backup_outdate(struct sim *sim, uint16_t *late)
+{
+	warm(sim);
+	*late = (uint16_t)(sim->replicas_count - 1 - (sim_leader(sim) == sim->replicas_count - 1));
+	elapse(sim, 10 * trip_ns(sim));
+	uint32_t off = crash(sim, *late);
+	ballast_add(sim);
+	while (sim->oracle.head < 8ull * sim->options.checkpoint_interval)
+		serve(sim, sim->options.clients);
+	return off;
+}
+
+/* It returns while clients go on. */
 static void
 rejoin(struct sim *sim)
 {
-	uint16_t late = (uint16_t)(sim->replicas_count - 1);
-	warm(sim);
-	late = (uint16_t)(late - (late == sim_leader(sim)));
-	elapse(sim, 10 * trip_ns(sim));
-	uint32_t off = crash(sim, late);
-	ballast_add(sim);
+	uint16_t late;
 	uint64_t interval = sim->options.checkpoint_interval;
-	while (sim->oracle.head < 8 * interval)
-		serve(sim, sim->options.clients);
-	sim_fault_end(sim, off);
+	sim_fault_end(sim, backup_outdate(sim, &late));
 	faults_turn(sim);
 	uint64_t begun_ns = sim->now_ns;
 	const struct replica *r = sim->nodes[late].replica;
@@ -262,15 +282,47 @@ rejoin(struct sim *sim)
 	bound(sim, "catching up", sim->now_ns - begun_ns, 50 * trip_ns(sim));
 }
 
+/*
+ * Requests are lost, and sent again to all replicas just after the backup's restart. There they
+ * wait for longer than a view timeout, until the state has come. The leader is not to blame.
+ */
+static void
+restart(struct sim *sim)
+{
+	uint16_t late;
+	uint32_t off = backup_outdate(sim, &late);
+	const struct fault cut = {.kind = FAULT_ONE_WAY,
+	    .from = 1ull << sim->replicas_count,
+	    .to = (1ull << sim->replicas_count) - 1,
+	    .start_ns = sim->now_ns,
+	    .end_ns = sim->now_ns + trip_ns(sim)};
+	sim_fault_add(sim, &cut);
+	faults_turn(sim);
+	ask(sim, sim->options.clients);
+	elapse(sim, 9 * trip_ns(sim));
+	sim_fault_end(sim, off);
+	faults_turn(sim);
+	elapse(sim, 50 * trip_ns(sim));
+	if (sim->nodes[late].replica->transfer.counters.done == 0)
+		sim_fail(sim, "the state was not fetched");
+	if (node_view(&sim->nodes[late]) > node_view(&sim->nodes[sim_leader(sim)]))
+		sim_fail(sim, "the backup has left the view alone");
+	(void)snprintf(play.figure, sizeof(play.figure), "it has stayed in the view");
+}
+
 static const struct trial trials[] = {
     {"idle", idle, "-w null", 1, false, true},
     {"loaded", loaded, "-w null", CROWD, false, true},
+    {"overrun", overrun, "-w null --checkpoint-interval 256", 1500, true, false},
     {"failover", failover, "-w null", 8, true, true},
     {"large", large, "-w echo --request-size 524288 --reply-size 524288 --checkpoint-interval 32",
 	2, false, false},
     {"rejoin", rejoin, "-w ycsb-a --records 100 --app-memory 16 --checkpoint-interval 32", 8, true,
 	false},
     {"rejoin-disk", rejoin,
+	"-w ycsb-a --records 100 --app-memory 16 --checkpoint-interval 32 --data disk", 8, true,
+	false},
+    {"restart", restart,
 	"-w ycsb-a --records 100 --app-memory 16 --checkpoint-interval 32 --data disk", 8, true,
 	false},
 };
@@ -309,10 +361,8 @@ configure(struct sim_config *config, const char *mode, const char *network)
 	int argc = 0;
 	check(sim_config_make(config, mode, 1));
 	scenario_make(&scenario, &config->options, network);
-	bool halved = trial->clients == CROWD && logs_by_arrival(&config->options);
 	(void)snprintf(line, sizeof(line), "wide_area -m %s -t %u --round-trip %" PRIu64 " %s",
-	    mode, trial->clients >> halved, net_scenario_round_trip_ns(&scenario) / MS,
-	    trial->options);
+	    mode, trial->clients, net_scenario_round_trip_ns(&scenario) / MS, trial->options);
 	char *replicated = strstr(line, " --checkpoint-interval");
 	if (config->options.faults == 0 && replicated != NULL)
 		*replicated = '\0';
@@ -371,7 +421,8 @@ main(int argc, char **argv)
 			const struct trial *trial = play.trial = &trials[k];
 			if (!matches(argc, argv, 1, p->name) ||
 			    !matches(argc, argv, 2, trial->name) ||
-			    (trial->replicated && (p->flags & PROTOCOL_SINGLE) != 0))
+			    (trial->replicated && (p->flags & PROTOCOL_SINGLE) != 0) ||
+			    (trial->drive == overrun && p->sequencer == NULL))
 				continue;
 			bool both = argc <= 3 && trial->world && (p->flags & PROTOCOL_SINGLE) == 0;
 			runs += 1u + both;

@@ -16,6 +16,7 @@
 #include "config/cluster_host.h"
 #include "crypto/keys.h"
 #include "lcore/command/command.h"
+#include "lcore/run/process.h"
 #include "protocols/registry.h"
 
 enum {
@@ -208,6 +209,7 @@ static int
 options_settle(struct init *n, const struct verb_line *line)
 {
 	struct option_list *list = &n->bundle.options;
+	char error[PROGRAM_ERROR_SIZE];
 	bool ordered = line->texts[VERB_ORDERED_READS] != NULL;
 	if (ordered && option_list_find(list, OPTION_READ_ONLY) != NULL)
 		return command_fail("--ordered-reads contradicts --read-only: leave one out");
@@ -220,7 +222,11 @@ options_settle(struct init *n, const struct verb_line *line)
 		return command_fail("--slots %u is too many for %u client keys: give at most %u",
 		    n->program.options.slots, n->clients_count, LIMIT_CLIENTS / n->clients_count);
 	defaults_pin(n);
-	return command_resolve(&n->program, &n->node, &n->bundle) ? 0 : PROGRAM_BAD_START;
+	if (!command_resolve(&n->program, &n->node, &n->bundle))
+		return PROGRAM_BAD_START;
+	return process_journal_suffices(&n->program, n->clients_count, error)
+		   ? 0
+		   : command_fail("%s", error);
 }
 
 /* ---- Files ------------------------------------------------------------------------------ */

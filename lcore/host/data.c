@@ -213,8 +213,8 @@ is_current(const struct data *d)
 }
 
 /* The format limits a journal's size. Half of it must hold the restatement of a full log. */
-static bool
-journal_suffices(const struct plan *plan, char *error)
+bool
+data_journal_suffices(const struct plan *plan, char *error)
 {
 	const struct protocol_config *p = &plan->protocol;
 	uint64_t batch = p->batch_size_max + PLAN_WRITES_PER_BATCH * DISK_UNIT;
@@ -222,7 +222,7 @@ journal_suffices(const struct plan *plan, char *error)
 	    batch * 2 * PLAN_LOG_INTERVALS * p->checkpoint_interval * p->instances_count;
 	uint64_t size = plan->archive.journal_size - plan_feeds_share(&plan->archive);
 	return need <= size || data_fail(error,
-				   "--data: these options need a journal of %lu MiB, and the limit "
+				   "these options need a journal of %lu MiB, and the limit "
 				   "is %lu MiB: give "
 				   "a --checkpoint-interval of at most %lu, or use fewer instances",
 				   need >> 20, size >> 20, size * p->checkpoint_interval / need);
@@ -290,7 +290,7 @@ data_fits(struct data *d, const struct options *options, const struct plan *plan
 		       orphans_of_upgrade_absent(m, d->folder, error);
 	if (getrandom(&m->id, sizeof(m->id), 0) != sizeof(m->id))
 		return data_fail(error, "the system gives no random bytes");
-	return journal_suffices(plan, error) && orphans_remove(d->folder, error);
+	return data_journal_suffices(plan, error) && orphans_remove(d->folder, error);
 }
 
 /* The names are synced at every start: the one before may have been killed just short of that. */

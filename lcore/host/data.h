@@ -47,6 +47,9 @@ void data_defaults(struct options *options);
 bool data_open(struct data *d, const char *folder, char *error);
 void data_close(struct data *d);
 
+/* Can a new folder be made for this plan? data_fits() asks this too. */
+bool data_journal_suffices(const struct plan *plan, char *error);
+
 /* Were the data written with what this run is planned with? */
 bool data_fits(struct data *d, const struct options *options, const struct plan *plan, char *error);
 

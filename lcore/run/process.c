@@ -208,6 +208,23 @@ plan_start(struct process *p, const struct process_config *config, const struct 
 	p->terms = plan_terms(&c->plan, &input);
 }
 
+bool
+process_journal_suffices(const struct program_state *replica, uint32_t client_nodes, char *error)
+{
+	const struct process_keys keys = {.replicas_count = (uint16_t)replica->options.replicas,
+	    .clients_count = (uint16_t)client_nodes};
+	const struct process_config config = {.program = replica, .keys = &keys};
+	struct process p = {.options = replica->options};
+	struct workload *workload = workload_start(&p, &config, error);
+	if (workload == NULL)
+		return false;
+	p.options.data = ""; /* no folder is opened */
+	p.options.clients = p.options.slots * client_nodes;
+	plan_start(&p, &config, workload);
+	workload_close(workload);
+	return data_journal_suffices(&p.cluster.plan, error);
+}
+
 static uint32_t
 pool_count(const struct process *p)
 {

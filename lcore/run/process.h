@@ -66,6 +66,10 @@ struct process {
 /* MiB that EAL's memory must have. */
 uint32_t process_memory_mib(const struct options *options, uint32_t client_nodes);
 
+/* Could this replica start on an empty --data? Needs no EAL. False with one line in `error`. */
+bool process_journal_suffices(
+    const struct program_state *replica, uint32_t client_nodes, char *error);
+
 /* False with one line in `error` (PROGRAM_ERROR_SIZE); process_close() undoes what was done. */
 bool process_open(struct process *p, const struct process_config *config, char *error);
 

@@ -122,11 +122,37 @@ keys_try(struct identity *identity, const char *cluster, bool *busy, char *error
 	return false;
 }
 
+/* Is the cluster file in a bundle (docs/bundle.md) that has a replica's private key? */
+static bool
+is_member_bundle(const struct identity *identity, const char *cluster)
+{
+	char path[PATH_SIZE];
+	const char *slash = strrchr(cluster, '/');
+	int folder_size = slash != NULL ? (int)(slash + 1 - cluster) : 0;
+	(void)snprintf(path, sizeof(path), "%.*sbundle", folder_size, cluster);
+	if (access(path, F_OK) != 0)
+		return false;
+	for (uint32_t i = 0; i < identity->keys.replicas_count; i++) {
+		(void)snprintf(path, sizeof(path), "%s-%u.pem", cluster, i);
+		if (access(path, F_OK) == 0)
+			return true;
+	}
+	return false;
+}
+
 static bool
 key_find(struct identity *identity, const char *cluster, char *error)
 {
 	const struct timespec step = {.tv_nsec = STEP_NS};
 	bool busy = false;
+	/* A lock does not protect a copy, and a member whose key is taken over exits. */
+	if (is_member_bundle(identity, cluster)) {
+		snprintf(error, IDENTITY_ERROR_SIZE,
+		    "%.300s: is in a member's bundle, whose client key belongs to that member's "
+		    "front end: use the bundle `clients`",
+		    cluster);
+		return false;
+	}
 	snprintf(error, IDENTITY_ERROR_SIZE,
 	    "%.300s-client-<k>.pem: there is no client's private key that this user may read: name "
 	    "the file of one",

@@ -3,10 +3,12 @@
 #include "lcore/report/status.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "engine/kv/kv_store.h"
 #include "lcore/host/signals.h"
@@ -233,6 +235,18 @@ refuse(char reason[STATUS_REASON_SIZE], const struct status_node *n, enum health
 	return false;
 }
 
+/* Writes to files that were deleted still succeed, but the next start will not find them. */
+static bool
+data_is_gone(const struct status *s, const struct status_node *n)
+{
+	char path[PATH_MAX];
+	if (s->options->data == NULL || !n->is_replica || get(n, STATUS_STATE) != HEALTH_UP)
+		return false;
+	(void)snprintf(
+	    path, sizeof(path), "%s/replica-%u/journal-0000", s->options->data, n->number);
+	return access(path, F_OK) != 0 && errno == ENOENT;
+}
+
 bool
 status_is_ready(const struct status *s, char reason[STATUS_REASON_SIZE])
 {
@@ -249,6 +263,12 @@ status_is_ready(const struct status *s, char reason[STATUS_REASON_SIZE])
 		/* A whole cluster tolerates faulty replicas: its clients know whether it serves. */
 		if (state != HEALTH_UP && !(s->whole && n->is_replica))
 			return refuse(reason, n, state);
+		if (!s->whole && data_is_gone(s, n)) {
+			(void)snprintf(reason, STATUS_REASON_SIZE,
+			    "%s: replica %u: its data directory was deleted or moved while it ran",
+			    health_name(HEALTH_DISK_FAILED), n->number);
+			return false;
+		}
 	}
 	return true;
 }
@@ -279,7 +299,7 @@ disk_json(const struct status *s, const struct status_node *n)
 	}
 	if (folder != NULL)
 		closedir(folder);
-	uint64_t state = get(n, STATUS_DISK);
+	uint64_t state = data_is_gone(s, n) ? HEALTH_DISK_FAILED : get(n, STATUS_DISK);
 	const char *trouble = state == HEALTH_DISK_FAILED ? "failed" : "stalled";
 	return json_pack("{ss so so}", "state", state == HEALTH_UP ? "ok" : trouble, "used_bytes",
 	    known ? number(used) : json_null(), "free_bytes",

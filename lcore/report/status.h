@@ -63,7 +63,7 @@ struct status {
 /* Adds its task to the loops, for all nodes that these run. Once, before cluster_run(). */
 void status_attach(struct status *s, struct cluster *c);
 
-/* False with one line in `reason`. Any thread. */
+/* False with one line in `reason`. Any thread but an lcore: readiness looks at --data. */
 bool status_is_live(const struct status *s, char reason[STATUS_REASON_SIZE]);
 bool status_is_ready(const struct status *s, char reason[STATUS_REASON_SIZE]);
 

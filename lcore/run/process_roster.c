@@ -63,10 +63,23 @@ process_roster_open(struct process *p, char *error)
 }
 
 static void
-record_store(struct process_roster *own, uint64_t now_ns)
+store_failure_say(struct process *p)
 {
+	char text[ENROLMENT_TEXT_SIZE];
+	(void)snprintf(text, sizeof(text),
+	    "cannot write %.120s/runs: %s; until it can, it confirms no replica's start",
+	    p->roster.file.folder, strerror(p->roster.file.error));
+	notes_say(&p->cluster.nodes[0].notes, text);
+}
+
+static void
+record_store(struct process *p, uint64_t now_ns)
+{
+	struct process_roster *own = &p->roster;
 	struct roster *r = &own->roster;
 	if (roster_file_end(&own->file, false)) {
+		if (own->file.error != 0 && !own->store_fails)
+			store_failure_say(p);
 		own->store_fails = own->file.error != 0;
 		r->dirty |= own->store_fails;
 		if (own->store_fails)
@@ -212,7 +225,7 @@ process_roster_poll(struct process *p, uint64_t now_ns)
 	enum roster_phase before = r->phase;
 	replica_observe(p, now_ns);
 	roster_step(r, now_ns);
-	record_store(&p->roster, now_ns);
+	record_store(p, now_ns);
 	if (r->phase == ROSTER_ADMITTED && before != ROSTER_ADMITTED)
 		admit(p, now_ns);
 	if (r->phase == ROSTER_CONFLICT)

@@ -246,7 +246,7 @@ serve(struct start *s)
 	return outcome(m);
 }
 
-/* The advice of key errors is for loose files: a new key would not be the cluster's. */
+/* The advice of key errors is for loose files: a member has no other key or index. */
 static int
 prepare(struct start *s)
 {
@@ -254,6 +254,10 @@ prepare(struct start *s)
 	const char *state = s->line->texts[VERB_STATE];
 	char error[PROGRAM_ERROR_SIZE];
 	if (!member_prepare(m, error)) {
+		char *index =
+		    m->replica.present ? strstr(error, ", or give another --index") : NULL;
+		if (index != NULL)
+			*index = '\0';
 		char *advice = strstr(error, "keygen") != NULL ? strchr(error, ';') : NULL;
 		if (advice != NULL)
 			*advice = '\0';

@@ -172,7 +172,8 @@ def bundles() -> None:
             ("not replicated", "-m unreplicated a b"), ("another port", "-m nopaxos a a:7100 b"),
             ("--auth none", "-m pbft --auth none a b c d"), ("--mtu", "-m vr --mtu 1 a b c"),
             ("at most 9362", "-m vr --slots 10000 a b c"), ("unknown", "-m vr --colour a b c"),
-            ("oskr start", "-m vr --listen 127.0.0.1:1 a b c"), ("needs a value", "a b c -m")]:
+            ("oskr start", "-m vr --listen 127.0.0.1:1 a b c"), ("needs a value", "a b c -m"),
+            ("need a journal", "-m vr --instances 16 --checkpoint-interval 1024 a b c")]:
         refused(remedy, "init", "-o", "none", *line.split())
         assert not Path("none").exists(), line
 
@@ -247,6 +248,40 @@ def outages() -> None:
         c.reaches(READY)
         c.holds(1, "second")
         assert files == sorted(Path("bundles").rglob("*"))
+
+
+def mistakes() -> None:
+    """Made while the cluster runs, with TLS, a password and --state."""
+    with Cluster("vr", 3) as c:
+        run(*"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key "
+            "-out cert -subj /CN=localhost".split()).check_returncode()
+        Path("password").touch(0o600)
+        Path("password").write_text("sesame\n", encoding="utf-8")
+        c.start(0, more=("--state", "state-0"))
+        c.start(1)
+        c.start(2, more=("--tls-cert=cert", "--tls-key=key", "--requirepass-file=password"))
+        c.reaches(READY)
+        tls = ("--tls", "--cacert", "cert")
+        c.put(0, "kept")
+        assert "NOAUTH" in c.redis(2, *tls, "get", "key")
+        until("a read", lambda: c.redis(2, *tls, "-a", "sesame", "get", "key") == "kept")
+        refused("end it first\n", "start", c.bundles[0], "--data", "other")
+        shutil.copytree(c.bundles[0], "copy")
+        done = run("oskr-kv", "-c", "copy/cluster", "get", "key")
+        assert done.returncode == USAGE and "bundle `clients`" in done.stderr, done
+        shutil.rmtree("data-1")
+        report = c.reaches(DEGRADED, "ready", "disk_failed", "ready")
+        assert report["members"][1]["disk"]["state"] == "failed", report
+        c.kill(2)
+        c.start(2)
+        until("the log", lambda: "cannot write data-1" in Path("1.log").read_text(encoding="utf-8"))
+        # Without --state, these two would form a new cluster.
+        c.kill(0, 1, 2)
+        shutil.rmtree("data-0")
+        c.start(0, more=("--state", "state-0"))
+        c.start(1)
+        until("member 1 stays out",
+              lambda: c.reaches(NO_QUORUM)["members"][1]["state"] == "outdated")
 
 
 def mismatch() -> None:
@@ -326,8 +361,8 @@ def manual() -> None:
 
 
 def main() -> None:
-    stories = {story.__name__: story
-               for story in (bundles, refusals, outages, mismatch, answers, lcores, manual)}
+    stories = {story.__name__: story for story in (
+        bundles, refusals, outages, mistakes, mismatch, answers, lcores, manual)}
     names = sys.argv[2:] or [*stories, *run("oskr-replica", "--modes").stdout.split()]
     for name in names:
         began = time.monotonic()

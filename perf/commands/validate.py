@@ -50,6 +50,18 @@ VALIDATION = (
     Setup("pbft --adaptive -t 400 --network region", 1, "-d 0.2"),
     Setup("raft -f 2 --adaptive -t 400 --network world", 1, "-d 1.6 --warm 1"),
 )
+# These were chosen before the model was last changed, and were not run until it was final.
+# Whoever changes the model to suit one of them moves it up, and chooses another beforehand.
+HELD_OUT = (
+    Setup("raft -f 3 --adaptive -t 300"),
+    Setup("pbft -f 3 --adaptive -t 300", 1, "-d 0.2 --warm 1"),
+    Setup("hotstuff2 -f 2 --adaptive -t 200 -w echo:128/128"),
+    Setup("specpaxos -t 100"),
+    Setup("nopaxos -f 2 -t 64"),
+    Setup("zyzzyva -b 8 --adaptive -t 64 -w echo:2048/32"),
+    Setup("raft --adaptive -t 200 -w ycsb-b --records 10000", 1, costs.CHECKPOINTS),
+    Setup("unreplicated --request-auth sign -t 128", 2),
+)
 
 UPLINK_BITS = 1e9
 UPLINK_SIZE = 8192

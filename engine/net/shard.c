@@ -48,6 +48,9 @@ static struct assembler_config
 assembler_config(const struct shard_config *config)
 {
 	const struct protocol_config *protocol = config->protocol;
+	/* Where a peer's share of the buffers cannot hold a burst, complete messages move out. */
+	bool stages =
+	    config->paced || config->assemblies_count < protocol->replicas_count * SHARD_BURST_MAX;
 	return (struct assembler_config){
 	    .message_size_max = config->message_size_max,
 	    .buffers_count = config->assemblies_count,
@@ -57,7 +60,7 @@ assembler_config(const struct shard_config *config)
 	    .slot_first = protocol->slot_first,
 	    .slots_count = protocol->slots_count,
 	    .round_trip_ns = protocol->round_trip_ns,
-	    .staging_size = config->paced ? 2 * SHARD_BURST_MAX * config->envelope_size : 0,
+	    .staging_size = stages ? 2 * SHARD_BURST_MAX * config->envelope_size : 0,
 	    .patience_ns = config->paced ? shard_patience_ns(protocol, config->own_mask == 0) : 0,
 	};
 }
@@ -326,14 +329,27 @@ shard_flush(struct shard *s)
 	phase_enter(before);
 }
 
-/* Room for a step on a message or a timeout: what the owner has to take may be in the way. */
+/*
+ * Room for a step on a message or a timeout. What the owner has to take may be in the way, and so
+ * may large messages that are still being sent. Only so many of their segments leave early, or one
+ * burst could overrun a receiver's ring.
+ */
 static bool
 room_for_step(struct shard *s)
 {
 	if (shard_has_room(s, 1, 0))
 		return true;
 	s->config.drain(s->config.owner);
-	return shard_room(s, 0);
+	while (!shard_room(s, 0)) {
+		if (s->segmenter == NULL || s->segments_early >= SHARD_SEGMENTS_EARLY_MAX)
+			return false;
+		uint32_t sent =
+		    segmenter_pump(s->segmenter, &s->outbox, &s->stamp, SHARD_SEGMENTS_MAX);
+		if (sent == 0)
+			return false;
+		s->segments_early += sent;
+	}
+	return true;
 }
 
 /* Paced: hands large messages to the io as far as it takes them. True: none is left. */
@@ -780,6 +796,7 @@ shard_run(struct shard *s, uint64_t now_ns, const struct datagram *list, uint32_
 	check(count <= SHARD_BURST_MAX);
 	check(now_ns >= s->now_ns);
 	s->now_ns = now_ns;
+	s->segments_early = 0;
 	if (s->segmenter != NULL)
 		segmenter_advance(s->segmenter, now_ns);
 	phase_enter(PHASE_PARSE);

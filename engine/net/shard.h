@@ -26,13 +26,14 @@
 
 enum {
 	SHARD_BURST_MAX = 64,
-	SHARD_LOOPS_MAX = 16,	       /* large messages to oneself, waiting for the next burst */
-	SHARD_TIMEOUTS_MAX = 32,       /* steps on EVENT_TIMEOUT that a machine gets in a burst */
-	SHARD_SEGMENTS_MAX = 32,       /* segments sent in a burst */
-	SHARD_OWNER_CLAIMS_MAX = 2,    /* of one of the owner's messages */
-	SHARD_BACKLOG_MESSAGES = 32,   /* the backlog holds so many of the largest messages, */
-	SHARD_BACKLOG_SPARE = 1 << 20, /* and so many bytes more */
-	SHARD_BACKLOG_STEPS = 96,      /* per burst: more than can arrive in one */
+	SHARD_LOOPS_MAX = 16,		/* large messages to oneself, waiting for the next burst */
+	SHARD_TIMEOUTS_MAX = 32,	/* steps on EVENT_TIMEOUT that a machine gets in a burst */
+	SHARD_SEGMENTS_MAX = 32,	/* segments sent in a burst */
+	SHARD_SEGMENTS_EARLY_MAX = 256, /* more, to free a large buffer for a step */
+	SHARD_OWNER_CLAIMS_MAX = 2,	/* of one of the owner's messages */
+	SHARD_BACKLOG_MESSAGES = 32,	/* the backlog holds so many of the largest messages, */
+	SHARD_BACKLOG_SPARE = 1 << 20,	/* and so many bytes more */
+	SHARD_BACKLOG_STEPS = 96,	/* per burst: more than can arrive in one */
 };
 
 /* What came in: a message or a segment, without the network's headers. */
@@ -151,6 +152,7 @@ struct shard {
 	uint32_t result_inline_max;  /* bytes of the largest result that fits an envelope */
 	uint32_t loops_count;
 	uint32_t loops_bank;		    /* 0 or 1: the one that steps fill now */
+	uint32_t segments_early;	    /* of this burst's SHARD_SEGMENTS_EARLY_MAX */
 	uint8_t *loops;			    /* SHARD_LOOPS_MAX large messages to oneself, whole */
 	bool loops_own[2][SHARD_LOOPS_MAX]; /* sealed here, not another's that was relayed */
 	struct message messages[SHARD_BURST_MAX + SHARD_LOOPS_MAX];

@@ -540,21 +540,23 @@ loops_are_bounded(void)
 	rig_close(rig);
 }
 
-/* All large buffers are on their way: what may need one is dropped, not lost half. */
+/* All large buffers are on their way: some segments leave early, and then steps are dropped. */
 static void
 no_large_buffer_no_step(void)
 {
 	struct rig *rig = rig_open_large(0);
 	struct burst b = {0};
-	for (uint64_t i = 0; i < OUTBOX_LARGE_MAX + 3; i++)
+	for (uint64_t i = 0; i < SHARD_BURST_MAX; i++)
 		burst_add(&b, &(struct command){.to = 2, .large_size = MESSAGE_SIZE_MAX - 64}, i);
 	burst_run(rig, &b, 5);
-	CU_ASSERT_EQUAL(rig->steps_count, OUTBOX_LARGE_MAX);
-	CU_ASSERT_EQUAL(drops(rig, SHARD_DROP_ROOM), 3);
+	uint32_t steps = rig->steps_count;
+	CU_ASSERT(steps > OUTBOX_LARGE_MAX && steps < SHARD_BURST_MAX);
+	CU_ASSERT_EQUAL(drops(rig, SHARD_DROP_ROOM), SHARD_BURST_MAX - steps);
+	CU_ASSERT_EQUAL(rig->io.frames_count, SHARD_SEGMENTS_EARLY_MAX + SHARD_SEGMENTS_MAX);
 	settle(rig, 5);
 	burst_add(&b, &(struct command){.to = 2, .large_size = 1000}, 20);
 	burst_run(rig, &b, 5);
-	CU_ASSERT_EQUAL(rig->steps_count, OUTBOX_LARGE_MAX + 1);
+	CU_ASSERT_EQUAL(rig->steps_count, steps + 1);
 	rig_close(rig);
 }
 

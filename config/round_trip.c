@@ -19,6 +19,7 @@ enum {
 	BATCH_ROUNDING = 100,
 	INTERVAL_STEP_NS = 25 * MILLI_NS,
 	INTERVAL_FACTOR_MAX = 4,
+	INTERVAL_STEP_CLIENTS = 256,
 	INTERVAL_REQUEST_SIZE_MAX = 16384, /* bytes: each slot has room for the largest request */
 };
 
@@ -50,7 +51,9 @@ batch_derive(struct options *o)
 }
 
 /*
- * A sequencer does not queue, so each outstanding request needs a slot. The interval may exceed
+ * A sequencer does not queue, so each outstanding request needs a slot, and keeps it until a round
+ * of messages has committed it. Each of those may wait behind a request of every client. Separate
+ * processes do not know how many clients there are. The interval may exceed
  * LIMIT_CHECKPOINT_INTERVAL here: these protocols' view changes take few bytes for a slot.
  */
 static void
@@ -59,9 +62,11 @@ interval_derive(struct options *o)
 	bool small = o->app == APP_KV
 			 ? o->record_size <= INTERVAL_REQUEST_SIZE_MAX
 			 : o->app != APP_FILE && o->request_size <= INTERVAL_REQUEST_SIZE_MAX;
+	uint64_t more = o->round_trip_ns / INTERVAL_STEP_NS;
+	if (o->cluster == NULL && o->clients > 0)
+		more += (o->clients - 1) / INTERVAL_STEP_CLIENTS;
 	if (!options_given(o, OPTION_CHECKPOINT_INTERVAL) && o->mode->sequenced && small)
-		o->checkpoint_interval *=
-		    at_most(1 + o->round_trip_ns / INTERVAL_STEP_NS, INTERVAL_FACTOR_MAX);
+		o->checkpoint_interval *= at_most(1 + more, INTERVAL_FACTOR_MAX);
 }
 
 void

@@ -37,6 +37,7 @@ digest(void *context, const struct digest_job *jobs, uint32_t count)
 		a->totals.amounts[USAGE_HASHED_BYTES] += jobs[i].size;
 	}
 	a->totals.amounts[USAGE_DIGESTS] += count;
+	account_charge(a, COST_DIGEST, count);
 	crypto_charge(a, costs_of_burst(&tables[COSTS_DIGEST], count) +
 			     units_time(&tables[COSTS_DIGEST_BLOCK], long_count, further_blocks));
 	a->toy.digest(a->toy.context, jobs, count);
@@ -75,6 +76,8 @@ sign(void *context, const struct sign_job *jobs, uint32_t count)
 {
 	struct account *a = context;
 	a->totals.amounts[USAGE_SIGNATURES] += count;
+	account_charge(a, COST_SIGNATURE, count);
+	account_charge(a, COST_SIGNATURE_CALL, count > 0);
 	crypto_charge(a, costs_of_burst(&a->way->sign, count));
 	a->toy.sign(a->toy.context, jobs, count);
 }
@@ -84,6 +87,8 @@ verify(void *context, struct verify_job *jobs, uint32_t count)
 {
 	struct account *a = context;
 	a->totals.amounts[USAGE_VERIFICATIONS] += count;
+	account_charge(a, COST_SIGNATURE, count);
+	account_charge(a, COST_SIGNATURE_CALL, count > 0);
 	crypto_charge(a, costs_of_burst(&a->way->verify, count));
 	a->toy.verify(a->toy.context, jobs, count);
 }
@@ -119,6 +124,13 @@ share(void *self, void (*job)(void *context, uint32_t i), void *context, uint32_
 	}
 	a->elapsed_ns = end_ns;
 	return help;
+}
+
+double
+account_cold(const struct account *a, uint64_t since_size)
+{
+	double cache_size = a->costs->cache_size;
+	return cache_size > 0 ? -expm1(-(double)since_size / cache_size) : 0;
 }
 
 bool

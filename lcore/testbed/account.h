@@ -21,7 +21,7 @@ struct account_helpers {
 struct account_totals {
 	double cpu_ns;	  /* the helpers' work included, waiting for them excluded */
 	double crypto_ns; /* part of cpu_ns */
-	uint64_t counts[COSTS_COUNT];
+	double counts[COSTS_COUNT];
 	uint64_t amounts[USAGE_KINDS_COUNT]; /* all but USAGE_CPU_NS */
 };
 
@@ -53,12 +53,24 @@ account_now_ns(const struct account *a)
 }
 
 static inline void
-account_charge(struct account *a, enum cost cost, uint64_t count)
+account_charge_part(struct account *a, enum cost cost, double count)
 {
-	double ns = a->costs->ns[cost] * (double)count;
+	double ns = a->costs->ns[cost] * count;
 	a->elapsed_ns += ns;
 	a->totals.cpu_ns += cost == COST_POLL ? 0 : ns;
 	a->totals.counts[cost] += count;
 }
+
+static inline void
+account_charge(struct account *a, enum cost cost, uint64_t count)
+{
+	account_charge_part(a, cost, (double)count);
+}
+
+/*
+ * The share of some memory that has left a core's cache after the core has touched `since_size`
+ * other bytes. Each new line is taken to evict a random one.
+ */
+double account_cold(const struct account *a, uint64_t since_size);
 
 #endif

@@ -23,15 +23,26 @@ const char *const costs_names[COSTS_COUNT] = {
     [COST_MESSAGE] = "message",
     [COST_SEND] = "send",
     [COST_SEND_BYTE] = "send_byte",
+    [COST_DIGEST] = "digest",
+    [COST_SIGNATURE] = "signature",
+    [COST_SIGNATURE_CALL] = "signature_call",
+    [COST_SLOT] = "slot",
     [COST_BATCH] = "batch",
+    [COST_BATCH_BFT] = "batch_bft",
     [COST_EXECUTE] = "execute",
     [COST_EXECUTE_BYTE] = "execute_byte",
     [COST_EXECUTE_BFT] = "execute_bft",
     [COST_LOG_BYTE] = "log_byte",
+    [COST_LOG_BYTE_BFT] = "log_byte_bft",
+    [COST_UNDO] = "undo",
     [COST_EXECUTE_KV] = "execute_kv",
     [COST_OPERATION] = "operation",
     [COST_OPERATION_BYTE] = "operation_byte",
     [COST_OPERATION_KV] = "operation_kv",
+    [COST_COLD_BURST] = "cold_burst",
+    [COST_COLD_RECEIVE] = "cold_receive",
+    [COST_COLD_BYTE] = "cold_byte",
+    [COST_COLD_OPERATION] = "cold_operation",
     [COST_HANDOFF] = "handoff",
 };
 
@@ -65,10 +76,10 @@ refuse(const struct reader *r, const char *section, const char *key, const char 
 }
 
 static bool
-time_read(const json_t *value, double *ns)
+number_read(const json_t *value, double *number)
 {
-	*ns = json_number_value(value);
-	return json_is_number(value) && *ns >= 0 && *ns <= COSTS_NS_MAX;
+	*number = json_number_value(value);
+	return json_is_number(value) && *number >= 0 && *number <= COSTS_NUMBER_MAX;
 }
 
 static bool
@@ -78,7 +89,7 @@ table_read(const struct reader *r, const json_t *parent, const char *section, co
 	const json_t *list = json_object_get(json_object_get(parent, section), key);
 	bool good = json_array_size(list) == COSTS_BURSTS_COUNT;
 	for (uint32_t i = 0; good && i < COSTS_BURSTS_COUNT; i++)
-		good = time_read(json_array_get(list, i), &table->ns[i]);
+		good = number_read(json_array_get(list, i), &table->ns[i]);
 	return good || refuse(r, section, key, "a list of 9 times in ns, from 0 to 1e9");
 }
 
@@ -132,10 +143,12 @@ root_read(const struct reader *r, const json_t *root, struct costs *c)
 {
 	if (!machine_read(r, root, c))
 		return false;
+	if (!number_read(json_object_get(root, "cache_bytes"), &c->cache_size))
+		return refuse(r, "", "cache_bytes", "a size from 0 to 1e9");
 	for (uint32_t i = 0; i < COSTS_COUNT; i++) {
 		const json_t *value =
 		    json_object_get(json_object_get(root, "engine"), costs_names[i]);
-		if (!time_read(value, &c->ns[i]))
+		if (!number_read(value, &c->ns[i]))
 			return refuse(r, "engine", costs_names[i], "a time in ns, from 0 to 1e9");
 	}
 	for (uint32_t i = 0; i < COSTS_PRIMITIVES_COUNT; i++) {

@@ -26,15 +26,28 @@ enum cost {
 	COST_MESSAGE,	   /* writing a message, whatever the number of its receivers */
 	COST_SEND,	   /* a datagram to one receiver */
 	COST_SEND_BYTE,	   /* a byte of each copy that the sender writes */
-	COST_BATCH,	   /* ordering and executing a batch, on each replica */
+	COST_DIGEST,	   /* gathering a digest's input and using its result */
+	COST_SIGNATURE,	   /* the same for signing or verifying */
+	COST_SIGNATURE_CALL, /* a burst of those: unlike in a benchmark, its code and tables are
+				cold */
+	COST_SLOT,  /* a place in the log, on each replica: a batch, or what a sequencer numbers */
+	COST_BATCH, /* handing a batch to the executor, on each replica */
+	COST_BATCH_BFT,	   /* in addition, in a mode that tolerates Byzantine faults */
 	COST_EXECUTE,	   /* an operation, on each replica */
 	COST_EXECUTE_BYTE, /* a byte of an echo's request or reply, on each replica */
 	COST_EXECUTE_BFT,  /* in addition to an operation, in such a mode */
-	COST_LOG_BYTE,	   /* in addition to a byte of an echo's request, in a replicated mode */
-	COST_EXECUTE_KV,   /* in addition, for an operation of the key-value store */
-	COST_OPERATION,	   /* a client generates an operation and checks its answer */
+	COST_LOG_BYTE,	   /* a byte of a logged request: header, proof and an echo's body */
+	COST_LOG_BYTE_BFT, /* in addition, in such a mode: it keeps and compares more copies */
+	COST_UNDO,	 /* copying a block of the state, so that it can be rolled back or served */
+	COST_EXECUTE_KV, /* in addition, for an operation of the key-value store */
+	COST_OPERATION,	 /* a client generates an operation and checks its answer */
 	COST_OPERATION_BYTE, /* a byte of an echo's request or reply, at the client */
 	COST_OPERATION_KV,   /* in addition, for a key-value operation */
+	/* In addition, as far as their memory has left the core's cache (account_cold()): */
+	COST_COLD_BURST,     /* a burst, for the node's own state */
+	COST_COLD_RECEIVE,   /* a datagram from the same core */
+	COST_COLD_BYTE,	     /* a byte of one */
+	COST_COLD_OPERATION, /* an operation, for its client's state on each node */
 	COST_HANDOFF,	     /* latency from one core to another; it keeps no core busy */
 	COSTS_COUNT,
 };
@@ -53,7 +66,7 @@ enum {
 	COSTS_MAC_LONG_SIZE = 256,
 	COSTS_WAYS_COUNT = CRYPTO_SIGNATURES_AVX2 + 1,
 	COSTS_MACHINE_SIZE = 160,
-	COSTS_NS_MAX = 1000000000,
+	COSTS_NUMBER_MAX = 1000000000,
 };
 
 /* The time of one call with costs_bursts[i] jobs: lanes make jobs cheaper in a burst. */
@@ -72,6 +85,7 @@ struct costs_way {
 struct costs {
 	char machine[COSTS_MACHINE_SIZE]; /* where they were measured */
 	double ns[COSTS_COUNT];
+	double cache_size; /* bytes of a core's own cache; 0: nothing ever leaves it */
 	struct costs_table primitives[COSTS_PRIMITIVES_COUNT];
 	struct costs_way ways[COSTS_WAYS_COUNT]; /* by enum crypto_signatures */
 	enum crypto_signatures fastest;		 /* what AUTO is on that machine */

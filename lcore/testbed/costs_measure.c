@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "crypto/keys.h"
 #include "crypto/prover.h"
@@ -21,6 +22,7 @@ enum {
 	ROUNDS_COUNT = 7,		   /* the median counts */
 	ROUND_NS = 1000 * 1000,
 	ERROR_SIZE = 256,
+	CACHE_SIZE_USUAL = 1 << 20, /* where the C library does not know it */
 };
 
 enum work { WORK_MAC, WORK_MAC_LONG, WORK_DIGEST, WORK_DIGEST_LONG, WORK_SIGN, WORK_VERIFY };
@@ -201,7 +203,9 @@ costs_measure_crypto(struct config_error *error)
 	static struct bench bench;
 	char cause[ERROR_SIZE];
 	json_t *ways = json_object();
-	json_t *root = json_pack("{ssso}", "signatures_auto",
+	json_int_t cache_size = sysconf(_SC_LEVEL2_CACHE_SIZE);
+	json_t *root = json_pack("{sIssso}", "cache_bytes",
+	    cache_size > 0 ? cache_size : CACHE_SIZE_USUAL, "signatures_auto",
 	    crypto_signatures_name(CRYPTO_SIGNATURES_AUTO), "signatures", ways);
 	for (uint32_t i = CRYPTO_SIGNATURES_AUTO + 1; i < COSTS_WAYS_COUNT; i++) {
 		enum crypto_signatures way = (enum crypto_signatures)i;

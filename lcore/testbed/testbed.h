@@ -31,7 +31,8 @@ struct testbed_frame {
 	uint32_t holders;
 	uint32_t size;
 	const struct testbed_core *origin;
-	bool own; /* as in struct datagram, if it comes back to its sender */
+	uint64_t touched_size; /* the origin's, when it was written */
+	bool own;	       /* as in struct datagram, if it comes back to its sender */
 	alignas(8) uint8_t data[];
 };
 
@@ -59,8 +60,17 @@ struct testbed_charged {
 	uint64_t steps;
 	uint64_t claims;
 	uint64_t batches;
+	uint64_t stamps;
+	uint64_t blocks_copied;
 	uint64_t executed;
 	uint64_t completed;
+};
+
+/* A lap is one operation of each client that a task serves. */
+struct testbed_lap {
+	uint64_t operations;   /* of this lap so far */
+	uint64_t touched_size; /* the core's, when it began */
+	double cold;	       /* the share of the clients' state that the last lap evicted */
 };
 
 struct testbed_task {
@@ -73,6 +83,8 @@ struct testbed_task {
 	struct pillar *pillar;
 	struct client *client;
 	struct testbed_charged charged;
+	uint64_t touched_size; /* its core's, when its last burst ended */
+	struct testbed_lap lap;
 	struct pause pause;
 	uint64_t wake_ns;	    /* of its next timer or parcel */
 	struct testbed_queue inbox; /* from other nodes */
@@ -98,10 +110,11 @@ struct testbed_node {
 struct testbed_core {
 	struct testbed_task *tasks;
 	uint32_t tasks_count;
-	uint32_t turn;	  /* the task that is polled next */
-	uint32_t bursts;  /* that it has had in this turn */
-	uint64_t free_ns; /* when its last burst ends */
-	uint64_t wake_ns; /* when its next one begins */
+	uint32_t turn;	       /* the task that is polled next */
+	uint32_t bursts;       /* that it has had in this turn */
+	uint64_t free_ns;      /* when its last burst ends */
+	uint64_t wake_ns;      /* when its next one begins */
+	uint64_t touched_size; /* bytes of frames and logs that it has read or written */
 };
 
 /* What became of the first replica that crashed during the measurement. */

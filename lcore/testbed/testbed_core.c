@@ -59,6 +59,82 @@ news(uint64_t *seen, uint64_t counter)
 	return more;
 }
 
+/* Whatever the core touches in a lap comes between two uses of one client's state. */
+static void
+lap_charge(struct testbed_task *task, uint64_t count, uint32_t clients_count)
+{
+	struct testbed_lap *lap = &task->lap;
+	lap->operations += count;
+	if (lap->operations >= clients_count) {
+		uint64_t size = task->core->touched_size - lap->touched_size;
+		double cold = account_cold(&task->account, size * clients_count / lap->operations);
+		*lap = (struct testbed_lap){.touched_size = task->core->touched_size, .cold = cold};
+	}
+	account_charge_part(&task->account, COST_COLD_OPERATION, lap->cold * (double)count);
+}
+
+/* Bytes of a request in a log. The body of a key-value operation is in COST_EXECUTE_KV. */
+static uint64_t
+logged_size(const struct testbed *bed)
+{
+	const struct protocol_config *p = &bed->plan.protocol;
+	return sizeof(struct message_header) + proof_size(p->request_proof, p->replicas_count) +
+	       (bed->options->app == APP_KV ? 0 : bed->options->request_size);
+}
+
+static bool
+is_byzantine(const struct options *o)
+{
+	return !options_mode_single(o->mode) && !options_mode_honest(o->mode);
+}
+
+static uint64_t
+payload_size(const struct options *o)
+{
+	return o->app == APP_ECHO ? (uint64_t)o->request_size + o->reply_size : 0;
+}
+
+/* Behind a sequencer, each of its messages takes a slot, and several are executed as one batch. */
+static void
+log_charge(struct testbed_task *task, uint64_t batches, uint64_t operations)
+{
+	const struct options *o = task->bed->options;
+	struct account *a = &task->account;
+	uint64_t size = operations * logged_size(task->bed);
+	uint64_t stamps = 0;
+	for (uint32_t i = 0; i < o->sequencers; i++)
+		stamps += task->shard->peers[o->replicas + i].messages;
+	account_charge(
+	    a, COST_SLOT, o->sequencers > 0 ? news(&task->charged.stamps, stamps) : batches);
+	account_charge(a, COST_LOG_BYTE, size);
+	task->core->touched_size += size;
+	if (is_byzantine(o)) {
+		account_charge(a, COST_BATCH_BFT, batches);
+		account_charge(a, COST_EXECUTE_BFT, operations);
+		account_charge(a, COST_LOG_BYTE_BFT, size);
+	}
+}
+
+static void
+replica_charge(struct testbed_task *task)
+{
+	const struct options *o = task->bed->options;
+	const struct executor *e = &task->replica->executor;
+	const struct executor_statistics *s = &e->statistics;
+	struct testbed_charged *seen = &task->charged;
+	struct account *a = &task->account;
+	uint64_t count = news(&seen->executed, s->executed + s->read_only + s->duplicates);
+	uint64_t batches = news(&seen->batches, s->batches);
+	account_charge(a, COST_BATCH, batches);
+	account_charge(a, COST_EXECUTE, count);
+	account_charge(a, COST_EXECUTE_BYTE, count * payload_size(o));
+	account_charge(a, COST_EXECUTE_KV, o->app == APP_KV ? count : 0);
+	account_charge(a, COST_UNDO, news(&seen->blocks_copied, e->state.statistics.blocks_copied));
+	lap_charge(task, count, o->clients);
+	if (!options_mode_single(o->mode))
+		log_charge(task, batches, count);
+}
+
 void
 testbed_charge_counted(struct testbed_task *task)
 {
@@ -68,28 +144,18 @@ testbed_charge_counted(struct testbed_task *task)
 	const struct shard_counters *counters = &task->shard->counters;
 	struct testbed_charged *seen = &task->charged;
 	struct account *a = &task->account;
-	uint64_t payload_size = o->app == APP_ECHO ? (uint64_t)o->request_size + o->reply_size : 0;
-	bool replicated = !options_mode_single(o->mode);
-	bool byzantine = replicated && !options_mode_honest(o->mode);
 	uint64_t steps = news(&seen->steps, counters->messages + counters->timeouts);
 	account_charge(a, COST_STEP, steps);
-	account_charge(a, COST_STEP_BFT, byzantine ? steps : 0);
+	account_charge(a, COST_STEP_BFT, is_byzantine(o) ? steps : 0);
 	account_charge(a, COST_CLAIM, news(&seen->claims, counters->claims));
 	if (task->replica != NULL) {
-		const struct executor_statistics *s = &task->replica->executor.statistics;
-		uint64_t count = news(&seen->executed, s->executed + s->read_only + s->duplicates);
-		account_charge(a, COST_BATCH, news(&seen->batches, s->batches));
-		account_charge(a, COST_EXECUTE, count);
-		account_charge(a, COST_EXECUTE_BYTE, count * payload_size);
-		account_charge(a, COST_EXECUTE_BFT, byzantine ? count : 0);
-		account_charge(
-		    a, COST_LOG_BYTE, replicated && payload_size > 0 ? count * o->request_size : 0);
-		account_charge(a, COST_EXECUTE_KV, o->app == APP_KV ? count : 0);
+		replica_charge(task);
 	} else if (task->client != NULL) {
 		uint64_t count = news(&seen->completed, task->client->counters.completed);
 		account_charge(a, COST_OPERATION, count);
-		account_charge(a, COST_OPERATION_BYTE, count * payload_size);
+		account_charge(a, COST_OPERATION_BYTE, count * payload_size(o));
 		account_charge(a, COST_OPERATION_KV, o->app == APP_KV ? count : 0);
+		lap_charge(task, count, task->client->slots_count);
 	}
 }
 
@@ -176,10 +242,13 @@ task_burst(struct testbed_task *task)
 			     : task->node->role == USAGE_REPLICA ? plan->burst_max
 								 : SHARD_BURST_MAX;
 	account_charge(&task->account, COST_BURST, 1);
+	account_charge_part(&task->account, COST_COLD_BURST,
+	    account_cold(&task->account, task->core->touched_size - task->touched_size));
 	uint32_t count =
 	    takes_frames(task) ? testbed_port_receive(task, list, frames, count_max) : 0;
 	uint32_t steps = engine_burst(task, list, count);
 	testbed_charge_counted(task);
+	task->touched_size = task->core->touched_size;
 	for (uint32_t i = 0; i < count; i++)
 		testbed_port_release(frames[i]);
 	if (steps + count == 0)

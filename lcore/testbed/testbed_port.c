@@ -5,14 +5,22 @@
 
 #include "lcore/testbed/testbed.h"
 
-enum { LINE_SIZE = 64 };
+enum {
+	LINE_SIZE = 64,
+	FRAME_OVERHEAD_SIZE = 2 * LINE_SIZE, /* the packet buffer's header, and the network's */
+};
 
 static struct testbed_frame *
 frame_make(const struct testbed_task *task, const void *data, uint32_t size)
 {
 	struct testbed_frame *frame = malloc(sizeof(*frame) + size);
 	check(frame != NULL);
-	*frame = (struct testbed_frame){.holders = 1, .size = size, .origin = task->core};
+	*frame = (struct testbed_frame){
+	    .holders = 1,
+	    .size = size,
+	    .origin = task->core,
+	    .touched_size = task->core->touched_size,
+	};
 	memcpy(frame->data, data, size);
 	return frame;
 }
@@ -131,6 +139,7 @@ message_send(struct testbed_task *task, const struct send *send)
 	uint64_t written = copies ? (uint64_t)__builtin_popcountll(send->to) : 1;
 	account_charge(&task->account, COST_MESSAGE, 1);
 	account_charge(&task->account, COST_SEND_BYTE, written * frame->size);
+	task->core->touched_size += written * (FRAME_OVERHEAD_SIZE + frame->size);
 	if (send->to == 0 && send->client < bed->plan.slots_total)
 		frame_send(task, frame, replicas + bed->slot_clients[send->client]);
 	/* In a mask the sequencers follow the replicas; among the nodes they follow the clients. */
@@ -198,7 +207,13 @@ testbed_port_receive(struct testbed_task *task, struct datagram *list,
 			account_charge(a, COST_REMOTE, 1);
 			account_charge(a, COST_REMOTE_BYTE, frame->size);
 			remote = true;
+		} else {
+			double cold =
+			    account_cold(a, task->core->touched_size - frame->touched_size);
+			account_charge_part(a, COST_COLD_RECEIVE, cold);
+			account_charge_part(a, COST_COLD_BYTE, cold * frame->size);
 		}
+		task->core->touched_size += FRAME_OVERHEAD_SIZE + frame->size;
 	}
 	account_charge(a, COST_REMOTE_BURST, remote);
 	return count;

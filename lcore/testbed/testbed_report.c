@@ -92,8 +92,7 @@ charges_write(const struct testbed *bed, double operations, json_t *node_costs)
 		json_t *entry = json_array_get(node_costs, i);
 		json_t *counts = json_object();
 		for (uint32_t cost = 0; cost < COST_HANDOFF; cost++)
-			set_real(
-			    counts, costs_names[cost], (double)totals->counts[cost] / operations);
+			set_real(counts, costs_names[cost], totals->counts[cost] / operations);
 		set_real(entry, "crypto_us_per_op", totals->crypto_ns / 1e3 / operations);
 		json_object_set_new(entry, "charges_per_op", counts);
 	}

@@ -14,6 +14,7 @@ from harness.output import Table
 EPILOG = """
 parts:
   real       oskr-cluster in configurations that calibration does not use; limit 20 %
+  held-out   the same, in configurations that had no influence on the model either
   matrix     an idle cluster's latency on the network `world`, against its round trips; limit 1 %
   uplink     throughput on slow links, against the leader's bandwidth; 80 to 100 % of it
   published  the predecessor's figures for 14 worker threads
@@ -25,13 +26,13 @@ tables into docs/testbed.md, and makes the calibration the testbed's built-in co
 PAGE = ROOT / "docs/testbed.md"
 REAL_LIMIT = 0.2
 LONG_REPEATS = 2  # of the runs with a long warm-up
+LONG_S = 2
 MATRIX_LIMIT = 0.01
 UPLINK_SHARE_MIN = 0.8
 # The window of a measurement cuts through batches that were sent before it began.
 UPLINK_SHARE_MAX = 1.01
 
-# Each differs from all calibration runs in mode, n, authentication or network. Large
-# clusters warm up for longer: a real replica is slow until it has touched every page of its log.
+# No cost is fitted to these, but their errors showed which kinds of work the model lacked.
 VALIDATION = (
     Setup("raft --adaptive -t 400"),
     Setup("zyzzyva --adaptive -t 400"),
@@ -40,8 +41,8 @@ VALIDATION = (
     Setup("nopaxos -t 200"),
     Setup("neobft -t 200"),
     Setup("minbft-simulated --adaptive -t 200"),
-    Setup("pbft -f 5 --adaptive -t 400", 1, "-d 0.4 --warm 2.5"),
-    Setup("vr -f 15 --adaptive -t 400", 1, "-d 0.4 --warm 3.5"),
+    Setup("pbft -f 5 --adaptive -t 400", 1, "-d 0.4", 2.5),
+    Setup("vr -f 15 --adaptive -t 400", 1, "-d 0.4", 3.5),
     Setup("pbft --profile seed --adaptive -t 400"),
     Setup("raft -f 2 -b 10 --adaptive -t 100 -w echo:4096/16"),
     Setup("zyzzyva --adaptive -t 200 -w ycsb-b --records 10000", 1, costs.CHECKPOINTS),
@@ -54,7 +55,7 @@ VALIDATION = (
 # Whoever changes the model to suit one of them moves it up, and chooses another beforehand.
 HELD_OUT = (
     Setup("raft -f 3 --adaptive -t 300"),
-    Setup("pbft -f 3 --adaptive -t 300", 1, "-d 0.2 --warm 1"),
+    Setup("pbft -f 3 --adaptive -t 300", 1, "-d 0.2", 1),
     Setup("hotstuff2 -f 2 --adaptive -t 200 -w echo:128/128"),
     Setup("specpaxos -t 100"),
     Setup("nopaxos -f 2 -t 64"),
@@ -62,6 +63,8 @@ HELD_OUT = (
     Setup("raft --adaptive -t 200 -w ycsb-b --records 10000", 1, costs.CHECKPOINTS),
     Setup("unreplicated --request-auth sign -t 128", 2),
 )
+
+REAL_PARTS = {"real": VALIDATION, "held-out": HELD_OUT}
 
 UPLINK_BITS = 1e9
 UPLINK_SIZE = 8192
@@ -85,9 +88,9 @@ def signed(error: float) -> str:
 def real_part(options: cli.Options, reals: dict[Setup, turns.Measure]) -> Part:
     rows = []
     misses = 0
-    for setup, measure in reals.items():
+    results = costs.simulate_all(options, reals, options.costs, turns.load_words(options))
+    for (setup, measure), result in zip(reals.items(), results, strict=True):
         real = costs.best(measure)
-        result = setup.simulated(options, options.costs, turns.load_words(options))
         errors = {field: result[field] / real[field] - 1
                   for field in ("throughput", "p50_us", "busiest_us_per_op")}
         holds = max(abs(errors["throughput"]), abs(errors["p50_us"])) <= REAL_LIMIT
@@ -192,7 +195,7 @@ def scale_part(options: cli.Options) -> Part:
 
 SIMULATED_PARTS = {"matrix": matrix_part, "uplink": uplink_part, "published": published_part,
                    "scale": scale_part}
-PARTS = ("real", *SIMULATED_PARTS)
+PARTS = (*REAL_PARTS, *SIMULATED_PARTS)
 
 
 def part_list(text: str) -> list[str]:
@@ -216,15 +219,20 @@ def options_read(arguments: list[str]) -> cli.Options:
     if options.costs and not options.costs.is_file():
         parser.error(f"{options.costs} is not there: perf/run.sh calibrate writes it")
     runs.require_programs(options.build, "oskr-testbed",
-                          *["oskr-cluster"] * ("real" in options.only))
+                          *["oskr-cluster"] * any(name in REAL_PARTS for name in options.only))
     return options
 
 
 def parts_measure(options: cli.Options) -> dict[str, Part]:
-    reals = {setup: setup.real(options) for setup in VALIDATION
-             if "real" in options.only and setup.cores <= len(machine.cpus())}
+    tables = {name: {setup: setup.real(options) for setup in setups
+                     if setup.cores <= len(machine.cpus())}
+              for name, setups in REAL_PARTS.items() if name in options.only}
+    reals = {setup: measure for table in tables.values() for setup, measure in table.items()}
     calibration = None if options.costs else costs.Calibration(options)
-    long = [measure for setup, measure in reals.items() if "--warm" in setup.times]
+    long = [measure for setup, measure in reals.items()
+            if "--warm" in setup.times or setup.paging_s >= LONG_S]
+    if calibration:
+        long.append(calibration.crypto)
     runner = turns.Runner()
     runner.wanted = lambda measure: measure not in long or len(measure.results) < LONG_REPEATS
     runner.run([*(calibration.measures if calibration else ()), *reals.values()], options.repeats)
@@ -234,7 +242,7 @@ def parts_measure(options: cli.Options) -> dict[str, Part]:
         costs.write(options.costs, calibration.costs())
     parts = {}
     for name in options.only:
-        parts[name] = (real_part(options, reals) if name == "real"
+        parts[name] = (real_part(options, tables[name]) if name in tables
                        else SIMULATED_PARTS[name](options))
         print(f"\n{name}\n{parts[name][0].text()}", flush=True)
     return parts

@@ -10,7 +10,8 @@ import math
 import re
 import shlex
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -20,7 +21,7 @@ from harness.runs import Result
 Costs = dict[str, Any]  # a costs file: docs/testbed.md
 BUILT_IN = ROOT / "lcore/testbed/costs.json"
 # Costs change the sizes of bursts, and with them what is counted: the fit is repeated.
-FITS = 3
+FITS = 2
 SWEEPS = 2000
 # Where two counts rise together, this shares their cost out instead of leaving it to noise.
 RIDGE = 0.002
@@ -32,12 +33,14 @@ class Setup(NamedTuple):
     words: str  # the mode and its options
     cores: int = 1  # 1: all nodes share one; 2: one for the only replica, one for the clients
     times: str = ""  # --seconds and --warm of both programs, where the usual ones are too short
+    paging_s: float = 0  # the real run's warm-up, where it takes long to touch all pages of its logs
 
     def real(self, options: cli.Options) -> turns.Measure:
         words = [*shlex.split(self.words), "--idle", "poll", "--helpers", "0"]
         eal = runs.eal_no_hugepages()
         eal[-1] = ",".join(map(str, machine.cpus()[-self.cores:]))
-        return turns.cluster(options, words, eal=eal, extra=self.times.split())
+        return turns.cluster(options, words, eal=eal, extra=self.times.split(),
+                             warm=max(options.warm, self.paging_s))
 
     def simulated(self, options: cli.Options, costs: Path, times: Sequence[str] = ()) -> Result:
         place = "--cores one" if self.cores == 1 else "--client-nodes 1"
@@ -45,20 +48,31 @@ class Setup(NamedTuple):
 
 
 CHECKPOINTS = "-d 0.25"  # several of them: the store has much to hash in each
-# Three modes, at their least n, with MACs or nothing. Validation uses none of these runs.
+# Three modes, at most 11 replicas, no sequencer. Validation uses none of these runs.
 CALIBRATION = (
     Setup("unreplicated -t 1"),
     Setup("unreplicated -t 64"),
     Setup("unreplicated -t 64 --request-auth none --reply-auth none"),
     Setup("unreplicated -t 64 -w echo:1024/1024"),
+    Setup("unreplicated -t 4000"),
+    Setup("unreplicated --reply-auth batch -t 64"),
+    Setup("unreplicated-signed -t 1"),
+    Setup("unreplicated-signed -t 64"),
     Setup("vr --adaptive -t 1"),
     Setup("vr -b 1 -t 64"),
     Setup("vr --adaptive -t 400"),
+    Setup("vr --adaptive -t 3000"),
+    Setup("vr -f 5 --adaptive -t 400", paging_s=0.6),
+    Setup("vr -b 10 --adaptive -t 64 -w echo:3000/16"),
     Setup("vr --adaptive -t 200 -w ycsb-a --records 10000", 1, CHECKPOINTS),
     Setup("pbft --adaptive -t 1"),
+    Setup("pbft --auth sign --adaptive -t 16"),
     Setup("pbft -b 1 -t 64"),
     Setup("pbft --adaptive -t 400"),
     Setup("pbft -b 20 --adaptive -t 100 -w echo:512/64"),
+    Setup("pbft -b 10 --adaptive -t 40 -w echo:3000/16"),
+    Setup("pbft -f 2 --adaptive -t 1000", paging_s=0.6),
+    Setup("pbft --tentative --adaptive -t 200 -w ycsb-a --records 10000", 1, CHECKPOINTS),
     Setup("unreplicated -t 1", 2),
     Setup("unreplicated -t 256", 2),
     Setup("unreplicated -t 256 -w echo:1024/1024", 2),
@@ -67,8 +81,8 @@ ROUND_TRIP = Setup("unreplicated -t 1", 2)  # it has two handoffs
 
 
 def options_add(parser: cli.Parser) -> None:
-    parser.add_argument("--repeats", type=cli.number, default=5, metavar="N",
-                        help="runs of everything real; the fastest counts (5)")
+    parser.add_argument("--repeats", type=cli.number, default=4, metavar="N",
+                        help="runs of everything real; the fastest counts (4)")
     parser.shared(seconds=0.05, warm=0.15)
 
 
@@ -80,6 +94,13 @@ def best(real: turns.Measure) -> Result:
 def simulate(options: cli.Options, words: str, costs: Path) -> Result:
     return runs.run_cluster([str(options.build / "oskr-testbed"), "--costs", str(costs), "-m",
                              *shlex.split(words)], None)
+
+
+def simulate_all(options: cli.Options, setups: Iterable[Setup], costs: Path,
+                 times: Sequence[str] = ()) -> list[Result]:
+    """On all CPUs at once: virtual time cannot be disturbed."""
+    with ThreadPoolExecutor(len(machine.cpus())) as pool:
+        return list(pool.map(lambda setup: setup.simulated(options, costs, times), setups))
 
 
 def write(path: Path, costs: Costs) -> None:
@@ -155,9 +176,10 @@ class Calibration:
             file = Path(folder) / "costs.json"
             for _ in range(FITS):
                 write(file, costs)
+                results = simulate_all(self.options, self.reals, file)
                 engine.update(least_squares([
-                    row for setup, real in self.reals.items()
-                    for row in equations(setup, best(real), setup.simulated(self.options, file))]))
+                    row for (setup, real), result in zip(self.reals.items(), results, strict=True)
+                    for row in equations(setup, best(real), result)]))
             if ROUND_TRIP in self.reals:
                 engine["handoff"] = 0
                 write(file, costs)

@@ -28,7 +28,8 @@ def costs(sign: int = 0, verify: int = 0, mac: int = 0, **engine: float) -> dict
     def table(ns: int) -> list[int]:
         return [ns * count for count in BURSTS]
 
-    return {"machine": "an abacus", "engine": {**dict.fromkeys(BUILT_IN["engine"], 0), **engine},
+    return {"machine": "an abacus", "cache_bytes": 0,
+            "engine": {**dict.fromkeys(BUILT_IN["engine"], 0), **engine},
             "symmetric": {**dict.fromkeys(BUILT_IN["symmetric"], table(0)), "mac": table(mac)},
             "signatures_auto": "portable",
             "signatures": {"portable": {"share": 1, "share_max": 1, "sign": table(sign),
@@ -102,6 +103,30 @@ def nodes_have_cores_of_their_own_unless_they_share_one(rig: Rig) -> None:
     near(own["throughput"], 100000)
     near(own["busiest_us_per_op"], 10)
     near(rig.result(f"{words} --cores one", costs(execute=10000))["throughput"], 100000 / 4, 0.05)
+
+
+def a_log_is_charged_by_slot_and_by_byte(rig: Rig) -> None:
+    def charges(words: str) -> Any:
+        result = rig.result(f"-m {words} -t 100 -w echo:32/8 -d 0.02", costs(burst=1000))
+        return result["node_costs"][0]["charges_per_op"]
+
+    near(charges("vr -b 10")["slot"], 0.1)
+    near(charges("nopaxos")["slot"], 1)
+    small, large = charges("pbft -b 10"), charges("pbft -b 10 -f 2")
+    near(large["log_byte"] - small["log_byte"], 3 * 16, 0.1)  # a MAC for each further replica
+    assert small["log_byte_bft"] == small["log_byte"] and charges("vr")["log_byte_bft"] == 0
+
+
+def nodes_on_one_core_evict_each_others_state(rig: Rig) -> None:
+    def cold(words: str, cache_bytes: int) -> float:
+        result = rig.result(f"-m vr --adaptive -t 400 -d 0.01 {words}",
+                            {**costs(burst=10000), "cache_bytes": cache_bytes})
+        charges = result["node_costs"][0]["charges_per_op"]
+        return float(charges["cold_burst"] / charges["burst"])
+
+    assert cold("", 1 << 20) == cold("--cores one", 0) == 0
+    assert 0 < cold("--cores one", 1 << 20) < cold("--cores one -f 5", 1 << 20) < 1
+    near(cold("--cores one", 1), 1, 0.1)
 
 
 def helpers_share_signatures_and_pillars_share_ordering(rig: Rig) -> None:
@@ -189,6 +214,15 @@ def a_full_queue_drops_and_clients_recover(rig: Rig) -> None:
     assert result["dropped"] > 0 and result["retransmissions"] > 0
 
 
+def a_perfect_network_loses_nothing(rig: Rig) -> None:
+    """Large buffers, assemblies and log slots suffice for what the options put in flight."""
+    for words in ("vr -f 15 --adaptive -t 400", "raft -f 2 -b 10 -t 100 -w echo:4096/16",
+                  "pbft -t 100 -w echo:16/4096", "neobft -f 14 -t 100", "nopaxos -t 1000"):
+        result = rig.result(f"-m {words} --cores one --warm 0 -d 0.02",
+                            costs(burst=1000, step=200))
+        assert result["dropped"] == result["retransmissions"] == 0, words
+
+
 def damaged(path: str, value: object) -> dict[str, Any]:
     """Good costs with one value replaced; None removes it."""
     whole = part = copy.deepcopy(costs())
@@ -208,6 +242,7 @@ def bad_costs_and_options_get_one_line(rig: Rig) -> None:
         ("", "\n{,}", "costs:2:"), ("", good[:len(good) // 2], "costs:1:"), ("", "[]", "machine"),
         ("--costs absent", "", "absent"),
         ("", damaged("machine", "\x1b[2J"), "machine"),
+        ("", damaged("cache_bytes", -1), "cache_bytes"),
         ("", damaged("engine.step", None), "engine.step"),
         ("", damaged("engine.step", -1), "engine.step"),
         ("", damaged("engine.step", 1e30), "engine.step"),
@@ -239,6 +274,8 @@ STORIES = (
     the_matrix_and_the_leaders_uplink_hold,
     each_cost_is_charged_as_often_as_its_work_is_done,
     nodes_have_cores_of_their_own_unless_they_share_one,
+    a_log_is_charged_by_slot_and_by_byte,
+    nodes_on_one_core_evict_each_others_state,
     helpers_share_signatures_and_pillars_share_ordering,
     a_trusted_counter_takes_virtual_time,
     an_open_loop_keeps_its_rate,
@@ -248,6 +285,7 @@ STORIES = (
     a_crashed_leader_is_replaced_and_returns,
     partitions_and_slow_leaders_take_effect,
     a_full_queue_drops_and_clients_recover,
+    a_perfect_network_loses_nothing,
     bad_costs_and_options_get_one_line,
     measured_cryptography_makes_a_costs_file,
 )

@@ -329,19 +329,12 @@ shard_flush(struct shard *s)
 	phase_enter(before);
 }
 
-/*
- * Room for a step on a message or a timeout. What the owner has to take may be in the way, and so
- * may large messages that are still being sent. Only so many of their segments leave early, or one
- * burst could overrun a receiver's ring.
- */
-static bool
-room_for_step(struct shard *s)
+bool
+shard_room_early(struct shard *s)
 {
-	if (shard_has_room(s, 1, 0))
-		return true;
-	s->config.drain(s->config.owner);
 	while (!shard_room(s, 0)) {
-		if (s->segmenter == NULL || s->segments_early >= SHARD_SEGMENTS_EARLY_MAX)
+		if (s->segmenter == NULL || s->config.paced ||
+		    s->segments_early >= SHARD_SEGMENTS_EARLY_MAX)
 			return false;
 		uint32_t sent =
 		    segmenter_pump(s->segmenter, &s->outbox, &s->stamp, SHARD_SEGMENTS_MAX);
@@ -350,6 +343,16 @@ room_for_step(struct shard *s)
 		s->segments_early += sent;
 	}
 	return true;
+}
+
+/* Room for a step on a message or a timeout: what the owner has to take may be in the way. */
+static bool
+room_for_step(struct shard *s)
+{
+	if (shard_has_room(s, 1, 0))
+		return true;
+	s->config.drain(s->config.owner);
+	return shard_room_early(s);
 }
 
 /* Paced: hands large messages to the io as far as it takes them. True: none is left. */

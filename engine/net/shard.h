@@ -256,6 +256,12 @@ shard_room(struct shard *s, uint32_t extra)
 	return shard_has_room(s, 1, extra);
 }
 
+/*
+ * Makes room for a step like shard_room(). Unless the shard is paced, it also frees large buffers
+ * by sending their segments now: a bounded number in a burst, so as not to overrun a receiver.
+ */
+bool shard_room_early(struct shard *s);
+
 /* The earliest time at which shard_run() has something to do unasked. */
 uint64_t shard_deadline(const struct shard *s);
 

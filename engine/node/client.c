@@ -194,13 +194,20 @@ halves_finish(struct client *c)
 	return finished;
 }
 
+/* Large requests must not wait for buffers: fewer would be outstanding than there are slots. */
+static inline bool
+room_for_request(struct client *c)
+{
+	return shard_has_room(c->shard, 1, 0) || shard_room_early(c->shard);
+}
+
 /* Asks for as many operations as are due and there is room for. */
 static uint32_t
 operations_start(struct client *c)
 {
 	uint32_t started = halves_finish(c);
 	uint64_t started_ns;
-	while (slot_is_free(c) && shard_room(c->shard, 0) && start_due(c, &started_ns)) {
+	while (slot_is_free(c) && room_for_request(c) && start_due(c, &started_ns)) {
 		uint32_t index = c->idle[c->idle_count - 1];
 		uint16_t slot = (uint16_t)(c->slot_first + index);
 		struct workload_op op = {

@@ -23,23 +23,38 @@ units_time(const struct costs_table *table, uint32_t count, double units)
 	return count > 0 ? costs_of_burst(table, count) / count * units : 0;
 }
 
+/* Lanes fall idle as the shorter jobs end, so a long job is finished alone. */
+static double
+further_blocks_time(const struct costs_table *table, const struct digest_job *jobs, uint32_t count)
+{
+	double ns = 0;
+	for (uint32_t done = 0;;) {
+		uint32_t busy_count = 0;
+		uint32_t next = UINT32_MAX;
+		for (uint32_t i = 0; i < count; i++) {
+			uint32_t further =
+			    (jobs[i].size + SHA_PADDING_SIZE_MIN - 1) / SHA_BLOCK_SIZE;
+			busy_count += further > done;
+			next = further > done && further < next ? further : next;
+		}
+		if (busy_count == 0)
+			return ns;
+		ns += costs_of_burst(table, busy_count) * (next - done);
+		done = next;
+	}
+}
+
 static void
 digest(void *context, const struct digest_job *jobs, uint32_t count)
 {
 	struct account *a = context;
 	const struct costs_table *tables = a->costs->primitives;
-	uint32_t long_count = 0;
-	uint32_t further_blocks = 0;
-	for (uint32_t i = 0; i < count; i++) {
-		uint32_t further = (jobs[i].size + SHA_PADDING_SIZE_MIN - 1) / SHA_BLOCK_SIZE;
-		further_blocks += further;
-		long_count += further > 0;
+	for (uint32_t i = 0; i < count; i++)
 		a->totals.amounts[USAGE_HASHED_BYTES] += jobs[i].size;
-	}
 	a->totals.amounts[USAGE_DIGESTS] += count;
 	account_charge(a, COST_DIGEST, count);
 	crypto_charge(a, costs_of_burst(&tables[COSTS_DIGEST], count) +
-			     units_time(&tables[COSTS_DIGEST_BLOCK], long_count, further_blocks));
+			     further_blocks_time(&tables[COSTS_DIGEST_BLOCK], jobs, count));
 	a->toy.digest(a->toy.context, jobs, count);
 }
 

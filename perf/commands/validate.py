@@ -46,20 +46,22 @@ VALIDATION = (
     Setup("pbft --profile seed --adaptive -t 400"),
     Setup("raft -f 2 -b 10 --adaptive -t 100 -w echo:4096/16"),
     Setup("zyzzyva --adaptive -t 200 -w ycsb-b --records 10000", 1, costs.CHECKPOINTS),
+    Setup("zyzzyva -b 8 --adaptive -t 64 -w echo:2048/32"),
+    Setup("hotstuff2 -f 2 --adaptive -t 200 -w echo:128/128"),
     Setup("unreplicated-signed -t 256", 2),
     Setup("unreplicated --reply-auth batch -t 256 -w echo:256/256", 2),
     Setup("pbft --adaptive -t 400 --network region", 1, "-d 0.2"),
     Setup("raft -f 2 --adaptive -t 400 --network world", 1, "-d 1.6 --warm 1"),
 )
-# These were chosen before the model was last changed, and were not run until it was final.
-# Whoever changes the model to suit one of them moves it up, and chooses another beforehand.
+# These have had no influence on the model. Whoever changes it because of one of them moves that
+# row to the list above, and chooses another without running it first.
 HELD_OUT = (
     Setup("raft -f 3 --adaptive -t 300"),
     Setup("pbft -f 3 --adaptive -t 300", 1, "-d 0.2", 1),
-    Setup("hotstuff2 -f 2 --adaptive -t 200 -w echo:128/128"),
+    Setup("hotstuff -f 3 --stable-leader --adaptive -t 300", paging_s=0.6),
     Setup("specpaxos -t 100"),
     Setup("nopaxos -f 2 -t 64"),
-    Setup("zyzzyva -b 8 --adaptive -t 64 -w echo:2048/32"),
+    Setup("minbft-simulated -b 16 --adaptive -t 64 -w echo:1800/64"),
     Setup("raft --adaptive -t 200 -w ycsb-b --records 10000", 1, costs.CHECKPOINTS),
     Setup("unreplicated --request-auth sign -t 128", 2),
 )
@@ -76,7 +78,7 @@ PREDECESSOR_SIGN_NS = 1e9 / 11800
 
 SCALE_MODES = {"raft": 2, "pbft": 3, "hotstuff2": 3}  # replicas for each fault
 SCALE_SIZES = (4, 16, 64)
-SCALE_WORDS = "--adaptive -t 400 --warm 0.02 -d 0.1"
+SCALE_WORDS = "--adaptive -t 400 --warm 0.02 -d 0.05"
 
 Part = tuple[Table, bool]  # and whether all limits hold
 
@@ -231,8 +233,6 @@ def parts_measure(options: cli.Options) -> dict[str, Part]:
     calibration = None if options.costs else costs.Calibration(options)
     long = [measure for setup, measure in reals.items()
             if "--warm" in setup.times or setup.paging_s >= LONG_S]
-    if calibration:
-        long.append(calibration.crypto)
     runner = turns.Runner()
     runner.wanted = lambda measure: measure not in long or len(measure.results) < LONG_REPEATS
     runner.run([*(calibration.measures if calibration else ()), *reals.values()], options.repeats)

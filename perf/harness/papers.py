@@ -214,8 +214,14 @@ class Peak(Chart):
         if any(row["busiest_us_per_op"] for row in self.rows()):
             panels.append(panel("busiest_us_per_op", plot.Axis(
                 "busiest node's CPU time per operation", output.span, log=True)))
-        return panels, (f"Best throughput with {' or '.join(map(str, counts))} closed-loop "
-                        "clients; f is the most that n allows.")
+        note = (f"Best throughput with {' or '.join(map(str, counts))} closed-loop "
+                "clients; f is the most that n allows.")
+        lossy = sorted({row.median("n") for points in self.measured().values()
+                        for _, _, row in points if row.median("dropped")})
+        if lossy:
+            note += (f" Frames were dropped at n = {', '.join(f'{n:g}' for n in lossy)}: those "
+                     "points may show a queue's limit, not the protocol's.")
+        return panels, note
 
 
 class Crash(Chart):

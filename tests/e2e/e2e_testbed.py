@@ -221,6 +221,10 @@ def a_perfect_network_loses_nothing(rig: Rig) -> None:
         result = rig.result(f"-m {words} --cores one --warm 0 -d 0.02",
                             costs(burst=1000, step=200))
         assert result["dropped"] == result["retransmissions"] == 0, words
+    # By Little's law, every client has a large request outstanding.
+    result = rig.result("-m zyzzyva -b 8 --adaptive -t 64 -w echo:2048/32 --cores one -d 0.02",
+                        costs(burst=1000, step=200))
+    near(result["throughput"] * result["mean_us"] / 1e6, 64, 0.1)
 
 
 def damaged(path: str, value: object) -> dict[str, Any]:

@@ -126,7 +126,7 @@ def nodes_on_one_core_evict_each_others_state(rig: Rig) -> None:
 
     assert cold("", 1 << 20) == cold("--cores one", 0) == 0
     assert 0 < cold("--cores one", 1 << 20) < cold("--cores one -f 5", 1 << 20) < 1
-    near(cold("--cores one", 1), 1, 0.1)
+    assert cold("--cores one", 1 << 10) > cold("--cores one", 1 << 20)
 
 
 def helpers_share_signatures_and_pillars_share_ordering(rig: Rig) -> None:

@@ -33,7 +33,7 @@ class Setup(NamedTuple):
     words: str  # the mode and its options
     cores: int = 1  # 1: all nodes share one; 2: one for the only replica, one for the clients
     times: str = ""  # --seconds and --warm of both programs, where the usual ones are too short
-    paging_s: float = 0  # the real run's warm-up, where it takes long to touch all pages of its logs
+    paging_s: float = 0  # a longer real warm-up, to touch all pages of the logs
 
     def real(self, options: cli.Options) -> turns.Measure:
         words = [*shlex.split(self.words), "--idle", "poll", "--helpers", "0"]

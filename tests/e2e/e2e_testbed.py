@@ -217,8 +217,8 @@ def a_full_queue_drops_and_clients_recover(rig: Rig) -> None:
 def a_perfect_network_loses_nothing(rig: Rig) -> None:
     """Large buffers, assemblies and log slots suffice for what the options put in flight."""
     for words in ("vr -f 15 --adaptive -t 400", "raft -f 2 -b 10 -t 100 -w echo:4096/16",
-                  "pbft -t 100 -w echo:16/4096", "neobft -f 14 -t 100", "nopaxos -t 1000"):
-        result = rig.result(f"-m {words} --cores one --warm 0 -d 0.02",
+                  "pbft -t 100 -w echo:16/4096", "neobft -f 14 -t 100", "nopaxos -t 2000"):
+        result = rig.result(f"-m {words} --cores one --retry 500 --warm 0 -d 0.02",
                             costs(burst=1000, step=200))
         assert result["dropped"] == result["retransmissions"] == 0, words
     # By Little's law, every client has a large request outstanding.

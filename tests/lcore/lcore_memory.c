@@ -138,6 +138,7 @@ switch_open(const void *self)
 	config_error_clear(&error);
 	for (uint32_t i = 0; i < shape->ports_count; i++)
 		snprintf(config.names.list[i], sizeof(config.names.list[i]), "n%u", i);
+	net_scenario_init(&hub_switch.script, &config.names);
 	int result = hub_switch_open(&hub_switch, &config, &error);
 	if (result != 0)
 		fprintf(stderr, "%u ports: %s\n", shape->ports_count, error.text);

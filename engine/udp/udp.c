@@ -191,10 +191,11 @@ udp_close(struct udp *u)
 /* ---- Sending ----------------------------------------------------------------------- */
 
 static void
-control_add(struct msghdr *header, struct cmsghdr kind, const void *value, size_t size)
+control_add(struct msghdr *header, int level, int type, const void *value, size_t size)
 {
 	uint8_t *at = (uint8_t *)header->msg_control + header->msg_controllen;
-	kind.cmsg_len = CMSG_LEN(size);
+	const struct cmsghdr kind = {
+	    .cmsg_len = CMSG_LEN(size), .cmsg_level = level, .cmsg_type = type};
 	memset(at, 0, CMSG_SPACE(size));
 	memcpy(at, &kind, sizeof(kind));
 	memcpy(at + CMSG_LEN(0), value, size);
@@ -207,13 +208,9 @@ source_add(const struct udp *u, struct msghdr *header, const struct in6_addr *lo
 	const struct in6_pktinfo v6 = {.ipi6_addr = *local};
 	const struct in_pktinfo v4 = {.ipi_spec_dst.s_addr = local->s6_addr32[3]};
 	if (u->family == AF_INET6)
-		control_add(header,
-		    (struct cmsghdr){.cmsg_level = IPPROTO_IPV6, .cmsg_type = IPV6_PKTINFO}, &v6,
-		    sizeof(v6));
+		control_add(header, IPPROTO_IPV6, IPV6_PKTINFO, &v6, sizeof(v6));
 	else
-		control_add(header,
-		    (struct cmsghdr){.cmsg_level = IPPROTO_IP, .cmsg_type = IP_PKTINFO}, &v4,
-		    sizeof(v4));
+		control_add(header, IPPROTO_IP, IP_PKTINFO, &v4, sizeof(v4));
 }
 
 /*
@@ -251,9 +248,7 @@ packet_add(const struct udp *u, struct batch *b, const struct udp_datagram *list
 	/* Last, so that packet_split() can take it off. */
 	const uint16_t segment_size = (uint16_t)first->size;
 	if (header->msg_iovlen > 1)
-		control_add(header,
-		    (struct cmsghdr){.cmsg_level = SOL_UDP, .cmsg_type = UDP_SEGMENT},
-		    &segment_size, sizeof(segment_size));
+		control_add(header, SOL_UDP, UDP_SEGMENT, &segment_size, sizeof(segment_size));
 	return left;
 }
 

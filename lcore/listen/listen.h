@@ -135,7 +135,6 @@ struct listen_quorum {
 	bool refuses;		  /* false: commands wait through an outage */
 	bool begun;		  /* the replicas have admitted this client node */
 	bool down;		  /* in an outage */
-	bool served;		  /* published: see listen_served() */
 };
 
 struct listen_tls {
@@ -229,17 +228,6 @@ uint32_t listen_run(struct listen *l, uint64_t now_ns, const struct datagram *li
 
 /* The earliest time at which listen_run() has something to do unasked. */
 uint64_t listen_deadline(const struct listen *l);
-
-/*
- * Whether the replicas serve this front end: they have admitted it, it is not shutting down, and no
- * request has gone without any reply for --quorum-timeout (its default, if that is 0). An idle
- * front end does not notice an outage. Any thread.
- */
-static inline bool
-listen_served(const struct listen *l)
-{
-	return __atomic_load_n(&l->quorum.served, __ATOMIC_RELAXED);
-}
 
 /* ---- listen_peer.c: one connection ------------------------------------------------------------
  */

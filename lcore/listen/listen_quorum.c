@@ -157,7 +157,4 @@ listen_quorum_run(struct listen *l)
 		   (q->warned_ns == 0 || l->now_ns - q->warned_ns >= WARN_AGAIN_NS)) {
 		silence_log(l, "are waiting");
 	}
-	bool served = l->client->phase == CLIENT_MEASURE && !q->down;
-	if (served != listen_served(l))
-		__atomic_store_n(&q->served, served, __ATOMIC_RELAXED);
 }

@@ -4,6 +4,9 @@
  * which they came: at most one a client slot, in cells of fixed size. The
  * leader takes from it what no batch holds yet, and what is not in doubt: such
  * requests are free. The others' timer is for the oldest. Owned by one machine.
+ *
+ * Where requests may be so large that there is no cell for each slot, there are
+ * also small cells, so that a crowd of ordinary requests still finds room.
  */
 #ifndef OSKR_PROTOCOLS_BFT_POOL_H
 #define OSKR_PROTOCOLS_BFT_POOL_H
@@ -13,8 +16,20 @@
 #include "engine/api/batch.h"
 #include "engine/api/protocol.h"
 
-/* Bytes for all cells; what comes when they are full is left to its client's retry. */
+/* Bytes for all full-size cells; what finds no cell is left to its client's retry. */
 #define POOL_SIZE_MAX (256ull << 20)
+
+enum {
+	POOL_SMALL_SIZE = 4096 + 64, /* no power of two, or all headers would share a cache set */
+	POOL_SMALL_COUNT_MAX = 16384,
+};
+
+/* The small cells come first. */
+struct pool_shape {
+	uint32_t cells_count;
+	uint32_t small_count;
+	uint32_t cell_size; /* of the others */
+};
 
 struct pool_cell {
 	uint64_t arrived_ns;
@@ -31,62 +46,92 @@ struct pool {
 	struct pool_cell *cells;
 	uint8_t *bytes;
 	uint32_t cells_count;
+	uint32_t small_count;
 	uint32_t cell_size;
 	uint32_t first; /* 1 + the oldest; 0: none */
 	uint32_t last;
-	uint32_t free; /* 1 + cell */
+	uint32_t free[2]; /* 1 + cell; full-size, and small */
 	uint32_t count;
 	uint32_t unordered_first; /* 1 + the oldest that may be free; 0: none */
 	uint32_t unordered;	  /* how many are free */
 	uint64_t unordered_size;  /* bytes of those, as in a batch */
 };
 
-static inline uint32_t
-pool_cells_count(const struct protocol_config *config, uint32_t slots_count)
+static inline struct pool_shape
+pool_shape(const struct protocol_config *config, uint32_t slots_count)
 {
-	uint64_t fit = POOL_SIZE_MAX / batch_padded(config->request_size_max);
+	struct pool_shape s = {.cell_size = batch_padded(config->request_size_max)};
+	uint64_t fit = POOL_SIZE_MAX / s.cell_size;
 	if (fit < 64)
 		fit = 64;
 	if (config->held_max != 0)
 		fit = config->held_max;
-	return slots_count < fit ? slots_count : (uint32_t)fit;
+	else if (fit < slots_count && s.cell_size > POOL_SMALL_SIZE)
+		s.small_count =
+		    slots_count < POOL_SMALL_COUNT_MAX ? slots_count : POOL_SMALL_COUNT_MAX;
+	s.cells_count = s.small_count + (slots_count < fit ? slots_count : (uint32_t)fit);
+	return s;
+}
+
+/* Bytes for the requests themselves. */
+static inline size_t
+pool_bytes_size(struct pool_shape s)
+{
+	return (size_t)s.small_count * POOL_SMALL_SIZE +
+	       (size_t)(s.cells_count - s.small_count) * s.cell_size;
 }
 
 static inline void
-pool_init(struct pool *p, struct pool_cell *cells, uint8_t *bytes, uint32_t count, uint32_t size)
+pool_release(struct pool *p, uint32_t cell)
 {
-	*p = (struct pool){
-	    .cells = cells, .bytes = bytes, .cells_count = count, .cell_size = batch_padded(size)};
-	for (uint32_t i = count; i > 0; i--) {
-		cells[i - 1].next = p->free;
-		p->free = i;
-	}
+	uint32_t *list = &p->free[cell < p->small_count];
+	p->cells[cell].next = *list;
+	*list = cell + 1;
+}
+
+static inline void
+pool_init(struct pool *p, struct pool_cell *cells, uint8_t *bytes, struct pool_shape s)
+{
+	*p = (struct pool){.cells = cells,
+	    .bytes = bytes,
+	    .cells_count = s.cells_count,
+	    .small_count = s.small_count,
+	    .cell_size = s.cell_size};
+	for (uint32_t i = s.cells_count; i > 0; i--)
+		pool_release(p, i - 1);
+}
+
+static inline uint8_t *
+pool_bytes(const struct pool *p, uint32_t cell)
+{
+	uint32_t small = cell < p->small_count ? cell : p->small_count;
+	return p->bytes + (size_t)small * POOL_SMALL_SIZE + (size_t)(cell - small) * p->cell_size;
 }
 
 static inline const struct message_header *
 pool_request(const struct pool *p, uint32_t cell)
 {
-	return (
-	    const struct message_header *)(const void *)(p->bytes + (size_t)cell * p->cell_size);
+	return (const struct message_header *)(const void *)pool_bytes(p, cell);
 }
 
 /* Keeps a copy of an authentic request at the end of the line: its cell, or UINT32_MAX. */
 static inline uint32_t
 pool_add(struct pool *p, const struct message *m, uint64_t now_ns)
 {
-	if (p->free == 0)
+	uint32_t size = m->header->size;
+	uint32_t *list = &p->free[p->free[1] != 0 && size <= POOL_SMALL_SIZE];
+	if (*list == 0)
 		return UINT32_MAX;
-	uint32_t cell = p->free - 1;
+	uint32_t cell = *list - 1;
 	struct pool_cell *c = &p->cells[cell];
-	p->free = c->next;
-	if (p->free != 0) {
-		const uint8_t *next = p->bytes + (size_t)(p->free - 1) * p->cell_size;
-		__builtin_prefetch(&p->cells[p->free - 1], 1);
+	*list = c->next;
+	if (*list != 0) {
+		const uint8_t *next = pool_bytes(p, *list - 1);
+		__builtin_prefetch(&p->cells[*list - 1], 1);
 		__builtin_prefetch(next, 1);
 		__builtin_prefetch(next + 64, 1);
 	}
-	uint8_t *at = p->bytes + (size_t)cell * p->cell_size;
-	uint32_t size = m->header->size;
+	uint8_t *at = pool_bytes(p, cell);
 	memcpy(at, m->header, sizeof(struct message_header));
 	memcpy(at + sizeof(struct message_header), m->body, size - sizeof(struct message_header));
 	memset(at + size, 0, batch_padded(size) - size);
@@ -171,8 +216,7 @@ pool_remove(struct pool *p, uint32_t cell)
 	else
 		p->last = c->previous;
 	c->size = 0;
-	c->next = p->free;
-	p->free = cell + 1;
+	pool_release(p, cell);
 	p->count--;
 }
 

@@ -2,29 +2,30 @@
 /* See reads.h. */
 #include "protocols/common/reads.h"
 
-static uint32_t
-cells_count(const struct protocol_config *config)
+static struct pool_shape
+shape_of(const struct protocol_config *config)
 {
 	uint32_t clients =
 	    (config->slots_count + config->instances_count - 1) / config->instances_count;
-	return config->reads ? pool_cells_count(config, clients) : 0;
+	return config->reads ? pool_shape(config, clients) : (struct pool_shape){0};
 }
 
 size_t
 reads_size(const struct protocol_config *config)
 {
 	size_t each = sizeof(struct pool_cell) + sizeof(struct reads_barrier);
-	return bft_rounded(cells_count(config) * (each + batch_padded(config->request_size_max)));
+	struct pool_shape shape = shape_of(config);
+	return bft_rounded(shape.cells_count * each + pool_bytes_size(shape));
 }
 
 void
 reads_init(struct reads *reads, const struct protocol_config *config, void *memory)
 {
-	uint32_t count = cells_count(config);
+	struct pool_shape shape = shape_of(config);
+	uint32_t count = shape.cells_count;
 	struct pool_cell *cells = memory;
 	*reads = (struct reads){.barriers = (void *)(cells + count)};
-	pool_init(&reads->pool, cells, (uint8_t *)(reads->barriers + count), count,
-	    config->request_size_max);
+	pool_init(&reads->pool, cells, (uint8_t *)(reads->barriers + count), shape);
 }
 
 void

@@ -13,21 +13,20 @@ static const uint8_t complaint_again32[32] = {1};
 
 struct layout {
 	size_t clients, cells, bytes, end;
-	uint32_t cells_count;
+	struct pool_shape shape;
 };
 
 static struct layout
 layout_of(const struct protocol_config *config)
 {
 	struct layout l;
-	size_t cell_size = batch_padded(config->request_size_max);
 	uint32_t clients_count =
 	    (config->slots_count + config->instances_count - 1) / config->instances_count;
-	l.cells_count = pool_cells_count(config, clients_count);
+	l.shape = pool_shape(config, clients_count);
 	l.clients = 0;
 	l.cells = l.clients + clients_count * sizeof(struct client_state);
-	l.bytes = l.cells + bft_rounded(l.cells_count * sizeof(struct pool_cell));
-	l.end = l.bytes + bft_rounded(l.cells_count * cell_size);
+	l.bytes = l.cells + bft_rounded(l.shape.cells_count * sizeof(struct pool_cell));
+	l.end = l.bytes + bft_rounded(pool_bytes_size(l.shape));
 	return l;
 }
 
@@ -54,8 +53,7 @@ requests_init(struct requests *q, const struct member *me, void *memory)
 	    .crowd_round = 1,
 	    .lenient_until_ns = config->durable || config->restarted ? TIME_NEVER : 0,
 	};
-	pool_init(&q->pool, (void *)(base + l.cells), base + l.bytes, l.cells_count,
-	    config->request_size_max);
+	pool_init(&q->pool, (void *)(base + l.cells), base + l.bytes, l.shape);
 }
 
 /* ---- requests ------------------------------------------------------------------ */

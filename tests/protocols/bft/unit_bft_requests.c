@@ -495,6 +495,46 @@ leader_is_reminded(void)
 	close_replica();
 }
 
+/* ---- The pool --------------------------------------------------------------------- */
+
+/* Adds requests until the pool is full, and returns how many it took. */
+static uint32_t
+pool_fill(struct pool *p, uint32_t size)
+{
+	static uint64_t bytes[2 * POOL_SMALL_SIZE / 8];
+	struct message_header *header = (void *)bytes;
+	const struct message m = {.header = header, .body = (const uint8_t *)(header + 1)};
+	uint32_t before = p->count;
+	memset(bytes, 0xff, sizeof(bytes));
+	header->size = size;
+	do
+		header->seq = p->count;
+	while (pool_add(p, &m, 0) != UINT32_MAX);
+	return p->count - before;
+}
+
+static void
+small_requests_all_find_room(void)
+{
+	enum { CLIENTS = 1000, LARGEST = 1 << 20, FULL_CELLS = POOL_SIZE_MAX / LARGEST };
+	static struct pool_cell cells[CLIENTS + FULL_CELLS];
+	const struct protocol_config config = {.request_size_max = LARGEST};
+	const struct pool_shape shape = pool_shape(&config, CLIENTS);
+	uint8_t *bytes = malloc(pool_bytes_size(shape));
+	struct pool p;
+	uint64_t seq = 0;
+	pool_init(&p, cells, bytes, shape);
+	CU_ASSERT_EQUAL(pool_fill(&p, POOL_SMALL_SIZE + 1), FULL_CELLS);
+	CU_ASSERT_EQUAL(pool_fill(&p, POOL_SMALL_SIZE), CLIENTS);
+	while (p.first != 0) {
+		CU_ASSERT_EQUAL(pool_request(&p, p.first - 1)->seq, seq++);
+		pool_remove(&p, p.first - 1);
+	}
+	/* Small requests overflow into full-size cells. */
+	CU_ASSERT_EQUAL(pool_fill(&p, REQUEST_SIZE), CLIENTS + FULL_CELLS);
+	free(bytes);
+}
+
 static const struct unit_story stories[] = {
     {"the time is written and judged", time_is_written_and_judged},
     {"a leader is reminded of the oldest", leader_is_reminded},
@@ -508,6 +548,7 @@ static const struct unit_story stories[] = {
     {"a newcomer waits for the cache", newcomer_waits_for_the_cache},
     {"what is ordered stays ordered", ordered_stays_ordered},
     {"the crowd is counted", crowd_is_counted},
+    {"small requests all find room", small_requests_all_find_room},
 };
 
 UNIT_MAIN("bft_requests", stories)

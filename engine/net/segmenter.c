@@ -14,6 +14,7 @@ enum {
 };
 
 #define NACK_WINDOW_NS 1000000ull
+#define FRESH_NS_MAX   1000000000ull /* a process may have been frozen while it sent */
 
 enum buffer_state { BUFFER_FREE, BUFFER_SENDING, BUFFER_SENT };
 
@@ -28,9 +29,11 @@ struct buffer {
 	uint64_t id;
 	uint64_t order;		/* of posting; then of the end of sending */
 	uint64_t held_until_ns; /* for a congested peer: it is not lent before; or 0 */
-	uint64_t repair_mask;	/* peers with repairs pending */
-	uint64_t repair_known;	/* peers whose struct repair is in use */
-	uint32_t total;		/* bytes */
+	uint64_t posted_ns;
+	uint64_t fresh_until_ns; /* once it is sent: copies are dropped before this */
+	uint64_t repair_mask;	 /* peers with repairs pending */
+	uint64_t repair_known;	 /* peers whose struct repair is in use */
+	uint32_t total;		 /* bytes */
 	uint32_t segments;
 	uint32_t next;	    /* the first segment never sent */
 	uint32_t repairs;   /* segments pending for all peers */
@@ -89,6 +92,7 @@ static struct layout lay_out(const struct segmenter_config *config);
 static void buffer_forget(struct segmenter *s, struct buffer *b);
 static bool is_resend(const struct segmenter *s, const struct buffer *b);
 static bool resend_admit(struct segmenter *s, struct buffer *b);
+static bool is_early_copy(const struct segmenter *s, const struct buffer *b, uint8_t type);
 static void taken_forget(struct segmenter *s, const struct outbox *out);
 static void lend(struct segmenter *s, struct outbox *out, uint32_t index);
 static uint64_t message_id(struct segmenter *s, const struct message_header *header);
@@ -244,7 +248,8 @@ segmenter_post(struct segmenter *s, const struct send *send)
 	b->segments = segment_count(header->size, s->slice);
 	b->next = 0;
 	b->peer_turn = 0;
-	if (is_resend(s, b) && !resend_admit(s, b)) {
+	b->posted_ns = s->now_ns;
+	if (is_early_copy(s, b, header->type) || (is_resend(s, b) && !resend_admit(s, b))) {
 		b->state = BUFFER_FREE;
 		s->counters.shed++;
 		return;
@@ -380,6 +385,28 @@ is_copy(const struct segmenter *s, const struct buffer *a, const struct buffer *
 }
 
 /*
+ * Retries and reminders pile up while a long reply or relayed request is being sent, and each asks
+ * for it again. Obeying them all would leave a paced shard no room for its timers, which brings
+ * more reminders. So after such a message, copies are dropped for as long as its sending took.
+ */
+static bool
+is_early_copy(const struct segmenter *s, const struct buffer *b, uint8_t type)
+{
+	if (b->segments < RESEND_SEGMENTS_MIN || s->config.from_client ||
+	    (b->to != 0 && type != MESSAGE_REQUEST))
+		return false;
+	for (uint32_t i = 0; i < s->config.buffers_count; i++) {
+		const struct buffer *earlier = &s->buffers[i];
+		bool fresh = earlier->state == BUFFER_SENDING ||
+			     (earlier->state == BUFFER_SENT && s->now_ns < earlier->fresh_until_ns);
+		if (fresh && earlier != b && earlier->to == b->to &&
+		    earlier->instance == b->instance && is_copy(s, earlier, b))
+			return true;
+	}
+	return false;
+}
+
+/*
  * False: the peer is congested, and this message is on its way already or finds no place. When all
  * places are taken, a peer gets one from another that has at least two more.
  */
@@ -508,6 +535,8 @@ fresh_pump(struct segmenter *s, struct outbox *out, const struct stamp *stamp)
 	if (b->next < b->segments)
 		return;
 	b->state = BUFFER_SENT;
+	uint64_t took_ns = s->now_ns - b->posted_ns;
+	b->fresh_until_ns = s->now_ns + (took_ns < FRESH_NS_MAX ? took_ns : FRESH_NS_MAX);
 	b->order = ++s->order_next;
 	if (is_resend(s, b))
 		resend_record(&s->resend,

@@ -58,7 +58,7 @@ struct segmenter_counters {
 	uint64_t repairs;  /* segments sent again, to one peer */
 	uint64_t nacks;	   /* obeyed */
 	uint64_t unposted; /* buffers that a step took and nobody posted */
-	uint64_t shed;	   /* messages to a congested peer that were not sent */
+	uint64_t shed;	   /* early copies, and messages to a congested peer, that were not sent */
 	uint64_t drops[SEGMENTER_DROPS_COUNT];
 };
 
@@ -82,7 +82,8 @@ void segmenter_refill(struct segmenter *s, struct outbox *out);
 /*
  * Takes a sealed message in a lent buffer (send->large != 0) for sending, to
  * the replicas in send->to (the own bit removed) or, when that is 0, to the
- * client. Once per lent buffer. A message to a congested peer may be dropped.
+ * client. Once per lent buffer. A message to a congested peer may be dropped, and so may
+ * a copy of a long reply or relayed request that has only just been sent.
  */
 void segmenter_post(struct segmenter *s, const struct send *send);
 

@@ -328,7 +328,7 @@ advance(struct control *c, uint64_t now_ns)
 }
 
 /* How near the pool came to its end, as a look each 10 ms sees it. A look reads the
- * ring and every lcore's cache: a few microseconds. */
+ * ring and every lcore's cache: a few microseconds. An idle pool gets fewer. */
 static void
 gauge_follow(struct control *c, uint64_t now_ns)
 {
@@ -337,7 +337,9 @@ gauge_follow(struct control *c, uint64_t now_ns)
 	uint32_t available = rte_mempool_avail_count(c->config.pool);
 	if (available < c->available_min)
 		__atomic_store_n(&c->available_min, available, __ATOMIC_RELAXED);
-	c->next_gauge_ns = now_ns + CONTROL_GAUGE_NS;
+	c->next_gauge_ns =
+	    now_ns + (available == c->available_last ? CONTROL_GAUGE_IDLE_NS : CONTROL_GAUGE_NS);
+	c->available_last = available;
 }
 
 /* The end of a service; of an experiment, as early as the last answers allow. */

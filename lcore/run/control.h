@@ -24,7 +24,8 @@ enum {
 	CONTROL_DRAIN_NS = 2000000000, /* drain_ns, when nothing has gone wrong */
 	CONTROL_DRAINS_MAX = 10,       /* so many drain_ns at most, while answers come */
 	CONTROL_LOOPS_MAX = 64,
-	CONTROL_GAUGE_NS = 10000000, /* between two looks at the pool */
+	CONTROL_GAUGE_NS = 10000000,	   /* between two looks at the pool */
+	CONTROL_GAUGE_IDLE_NS = 100000000, /* if the last two found the same */
 };
 
 struct control_config {
@@ -94,6 +95,7 @@ struct control {
 	uint64_t load_begin_ns;
 	uint64_t load_ns; /* how long loading took */
 	uint64_t next_gauge_ns;
+	uint32_t available_last;
 	uint32_t available_min; /* buffers in the pool at the worst look; telemetry reads */
 	uint64_t loaded;
 	bool unserved;			/* enough replicas did not come, or refused */

@@ -118,11 +118,15 @@ vr_probe_tick(struct vr *r, struct outbox *out)
 		vr_view_give_up(r, out);
 	complaints_tick(r, out);
 	bool doubts = r->backoff.doublings > 0 || r->complaints.last_ns != 0;
-	if ((r->tick % ASK_TICKS == 0 && doubts) ||
-	    (r->active && vr_leads(r) && vitals_disk_is_slow(&r->vitals)))
+	bool slow = vitals_disk_is_slow(&r->vitals);
+	/* Both can last for as long as the cluster is idle, and then no write can be late. */
+	bool idle = r->active && r->complaints.last_ns == 0 && r->requests.pool.count == 0 &&
+		    r->log.committed == r->log.last;
+	bool compares = r->active && vr_leads(r) && slow;
+	if ((r->tick % ASK_TICKS == 0 && (doubts || compares)) || (compares && !idle))
 		vitals_ask(&r->vitals, out);
 	vitals_disk_probe(&r->vitals, r->log.last + r->me.view, out);
-	if (doubts || r->wanted > r->me.view || vitals_disk_is_slow(&r->vitals) ||
-	    r->vitals.disk_pending > 1 || r->vitals.lag.busy_ns != 0)
+	if (((doubts || slow) && !idle) || r->wanted > r->me.view || r->vitals.disk_pending > 1 ||
+	    r->vitals.lag.busy_ns != 0)
 		vitals_disk_watch(&r->vitals, out);
 }

@@ -34,6 +34,7 @@ COMMANDS = {
     "The store": {
         "service": "beside redis-server and etcd",
         "durable": "the cost of --data, beside the raw disk, redis-server and etcd",
+        "etcd": "three members of `oskr start` beside three of etcd; encryption; idle CPU",
         "lcores": "CPU time of each executor, pillar and front end",
     },
     "The documentation": {

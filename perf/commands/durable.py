@@ -64,9 +64,7 @@ def redis(folder: str, asked: cli.Options) -> Row:
 
 
 def etcd(folder: str, asked: cli.Options) -> Row:
-    """As many connections; its latency is the mean, reckoned from the rate."""
-    put = servers.measure_etcd(folder, folder, asked)["SET"]
-    return {"": Figure(put.rate, 0, 1000 * asked.connections / put.rate)}
+    return {"": servers.measure_etcd(folder, folder, asked)["SET"]}
 
 
 def bare(writers: int, folder: str, asked: cli.Options) -> Row:
@@ -121,6 +119,6 @@ def main(arguments: list[str]) -> int:
     parser = servers.parser_make("durable", __doc__)
     parser.add_argument("-m", dest="mode", default="unreplicated", help="of the store")
     asked = parser.read(arguments)
-    servers.require(asked, "oskr-cluster", "perf/bench", "perf/etcd_load")
+    servers.require(asked, "oskr-cluster", "perf/bench", "perf/kv_load")
     table_print(measure(asked), asked)
     return 0

@@ -3,7 +3,7 @@
 
 Each is started, filled with --keys keys, asked by the same client with the same arguments, and
 ended, in turn and --repeats times over; medians count. redis-benchmark asks the store and the
-redis-server for random keys, and every SET changes its value. etcd is asked by perf/etcd_load.c,
+redis-server for random keys, and every SET changes its value. etcd is asked by perf/kv_load.c,
 without pipelines, and only for one key of 3 bytes. The redis-server writes nothing to disk, as the
 store's replicas do not; etcd always has a log, which is in memory once, and once on disk.
 
@@ -18,9 +18,6 @@ import tempfile
 
 from harness import cli, output, runs, servers, turns
 from harness.servers import Row
-
-ETCD_MISSING = ("etcd is left out: it is not on PATH. apt-get install etcd-server, or "
-                "micromamba create -p DIR -c conda-forge etcd, and PATH=DIR/bin:$PATH")
 
 
 def redis_words() -> list[str]:
@@ -60,7 +57,7 @@ def options_parse(arguments: list[str]) -> cli.Options:
     parser.add_argument("--loads", type=lambda text: text.split(","), metavar="NAMES",
                         help="only these, as 'SET -P 16,GET' (all)")
     asked = parser.read(arguments)
-    servers.require(asked, "oskr-cluster", "perf/etcd_load")
+    servers.require(asked, "oskr-cluster", "perf/kv_load")
     loads = servers.loads_all(asked)
     if not set(asked.loads or []) <= set(loads):
         parser.error(f"--loads takes {', '.join(loads)}")
@@ -86,6 +83,6 @@ def measure(asked: cli.Options) -> dict[str, Row]:
 def main(arguments: list[str]) -> int:
     asked = options_parse(arguments)
     if shutil.which("etcd") is None:
-        cli.warn(ETCD_MISSING)
+        cli.warn(f"etcd is left out: {servers.ETCD_MISSING}")
     table_print(measure(asked), asked)
     return 0

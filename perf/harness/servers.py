@@ -2,12 +2,14 @@
 """Servers that speak Redis's protocol, and etcd: starting, filling and measuring them."""
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 import socket
 import subprocess
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -20,6 +22,8 @@ SETTLE_S = 0.5
 RANDOM = "__rand_int__"  # redis-benchmark puts twelve random digits in its place
 LARGE_SIZE, LARGE_KEYS = 16384, 3000
 FILL_COUNT = 1000  # keys sent at once
+ETCD_MISSING = ("it is not on PATH. apt-get install etcd-server, or "
+                "micromamba create -p DIR -c conda-forge etcd, and PATH=DIR/bin:$PATH")
 
 
 class Load(NamedTuple):
@@ -174,51 +178,52 @@ def etcd_words(index: int, clients: list[int], peers: list[int], folder: str) ->
             "--heartbeat-interval", "500", "--election-timeout", "5000"]
 
 
-def etcd_ask(what: str, seconds: float, connections: int, ports: list[int],
-             asked: cli.Options) -> float:
-    """Requests a second."""
-    done = subprocess.run([str(asked.build / "perf" / "etcd_load"), what, str(seconds),
-                           str(connections), *map(str, ports)], capture_output=True, text=True,
-                          check=False)
+def kv_figure(verb: str, cluster: list[Server], asked: cli.Options, **changes: float) -> Figure:
+    """One run of perf/kv_load, its connections spread evenly. `changes` replace options."""
+    load = {**vars(asked), **changes}
+    words = [asked.build / "perf" / "kv_load", verb,
+             *(load[name] for name in ("seconds", "connections", "keys", "size")),
+             *(server.port for server in cluster)]
+    cpu_s = sum(server.cpu_s() for server in cluster)
+    done = subprocess.run(list(map(str, words)), capture_output=True, text=True, check=False)
     if done.returncode != 0:
-        raise RunFailed(f"etcd: {done.stderr.strip()}")
-    return float(done.stdout.split()[0])
+        raise RunFailed(f"{cluster[0].words[0]}: {done.stderr.strip() or 'no answer'}")
+    cpu_s = sum(server.cpu_s() for server in cluster) - cpu_s
+    rate, p50_ms, p99_ms, count = map(float, done.stdout.split())
+    return Figure(rate, cpu_s * 1e6 / count, p50_ms, p99_ms)
 
 
-def etcd_wait(ports: list[int], asked: cli.Options) -> None:
-    """Until they have elected a leader, who writes."""
+@contextlib.contextmanager
+def running(commands: list[list[str]], ports: list[int], folder: str) -> Iterator[list[Server]]:
+    """Servers that may wait for each other before they listen."""
+    with contextlib.ExitStack() as stack:
+        cluster = [stack.push(Server(words, port, folder)) for words, port in zip(commands, ports)]
+        yield [server.__enter__() for server in cluster]
+
+
+@contextlib.contextmanager
+def etcd_cluster(logs: str, folder: str, asked: cli.Options) -> Iterator[list[Server]]:
+    """Three nodes with their data under `logs`, once they have elected a leader."""
+    clients = [port_free() for _ in range(3)]
+    peers = [port_free() for _ in range(3)]
     end = time.monotonic() + ELECTION_S
-    while True:
-        try:
-            etcd_ask("put", 0.1, len(ports), ports, asked)
-            return
-        except RunFailed:
-            if time.monotonic() > end:
-                raise
-            time.sleep(SETTLE_S)
+    with tempfile.TemporaryDirectory(dir=logs) as data, running(
+            [etcd_words(i, clients, peers, data) for i in range(3)], clients, folder) as cluster:
+        while True:
+            try:
+                kv_figure("put", cluster, asked, seconds=0.1, connections=3, keys=1)
+                break
+            except RunFailed:
+                if time.monotonic() > end:
+                    raise
+                time.sleep(SETTLE_S)
+        yield cluster
 
 
 def measure_etcd(logs: str, folder: str, asked: cli.Options) -> Row:
-    clients = [port_free() for _ in range(3)]
-    peers = [port_free() for _ in range(3)]
-    started: list[Server] = []
-    row: Row = {}
-    with tempfile.TemporaryDirectory(dir=logs) as data:
-        try:
-            started += [Server(etcd_words(i, clients, peers, data), clients[i], folder)
-                        for i in range(3)]
-            for server in started:
-                server.__enter__()
-            etcd_wait(clients, asked)
-            for name, what in ("SET", "put"), ("GET", "get"):
-                cpu_s = sum(server.cpu_s() for server in started)
-                rate = etcd_ask(what, asked.seconds, asked.connections, clients, asked)
-                cpu_s = sum(server.cpu_s() for server in started) - cpu_s
-                row[name] = Figure(rate, cpu_s * 1e6 / (rate * asked.seconds))
-        finally:
-            for server in started:
-                server.__exit__()
-    return row
+    with etcd_cluster(logs, folder, asked) as cluster:
+        return {name: kv_figure(verb, cluster, asked, keys=1, size=3)
+                for name, verb in (("SET", "put"), ("GET", "get"))}
 
 
 def median(rows: list[Row]) -> Row:
@@ -226,15 +231,17 @@ def median(rows: list[Row]) -> Row:
             for name in rows[0]}
 
 
-def parser_make(name: str, about: str | None) -> cli.Parser:
+def parser_make(name: str, about: str | None, epilog: str = "", connections: int = 50,
+                repeats: int = 3) -> cli.Parser:
     """With the options of all measurements of a store."""
-    parser = cli.Parser(name, about)
-    parser.add_argument("--connections", type=cli.number, default=50, help="(50)")
+    parser = cli.Parser(name, about, epilog)
+    parser.add_argument("--connections", type=cli.number, default=connections,
+                        help=f"({connections})")
     parser.add_argument("--keys", type=cli.number, default=300000, help="(300000)")
     parser.add_argument("--size", type=cli.number, default=100, help="bytes of a value (100)")
     parser.add_argument("--disk", type=cli.path, default="/var/tmp", metavar="DIR",
                         help="a folder on the disk that is written to (/var/tmp)")
-    parser.shared(repeats=3, seconds=2)
+    parser.shared(repeats=repeats, seconds=2)
     return parser
 
 

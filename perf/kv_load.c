@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Puts to an etcd cluster, or gets from it, as redis-benchmark asks a Redis server: so many
- * connections, each with one request outstanding. It speaks just enough gRPC for that, so that
- * little of the machine's time is the client's: requests are the same few frames of HTTP/2 each
- * time (RFC 9113; headers as literals, RFC 7541), and an answer is what ends their stream.
+ * One client for etcd and for Redis servers on the loopback interface, so that both get the same
+ * load: so many connections, each with one request outstanding, for random keys.
  *
- *     etcd_load put|get SECONDS CONNECTIONS PORT...
+ *     kv_load put|get|set SECONDS CONNECTIONS KEYS SIZE PORT...
  *
- * Prints requests a second and percentiles of their latency in milliseconds. Exit status 0; 1
- * when a request failed.
+ * `put` and `get` are etcd's, `set` is Redis's. Each write has a new value of SIZE bytes. It speaks
+ * just enough gRPC, so that little of the machine's time is the client's: a request is two frames
+ * of HTTP/2 (RFC 9113; headers as literals, RFC 7541), and an answer is what ends their stream.
+ *
+ * Prints requests a second, their median and 99th percentile latency in milliseconds, and their
+ * number. Exit status 0; 1 when a request failed.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -38,6 +40,10 @@ enum {
 	WINDOW = 1 << 30, /* bytes that may come without being asked for anew */
 	BUFFER_SIZE = 1 << 16,
 	CONNECTIONS_MAX = 1000,
+	KEY_SIZE = 16,
+	VALUE_SIZE_MAX = 8000, /* a request fits one frame */
+	REQUEST_SIZE_MAX = VALUE_SIZE_MAX + 256,
+	PORTS_FIRST = 6, /* of the arguments */
 };
 
 struct link {
@@ -51,7 +57,9 @@ struct link {
 
 static struct link links[CONNECTIONS_MAX];
 static struct histogram latency;
-static bool puts_;
+static enum { ETCD_PUT, ETCD_GET, REDIS_SET, VERBS_COUNT } verb;
+static uint32_t keys_count;
+static uint32_t value_size;
 
 static uint64_t
 now_ns(void)
@@ -64,7 +72,7 @@ now_ns(void)
 static void
 fail(const char *what)
 {
-	fprintf(stderr, "etcd_load: %s\n", what);
+	fprintf(stderr, "kv_load: %s\n", what);
 	exit(EXIT_FAILURE);
 }
 
@@ -103,7 +111,7 @@ headers_add(uint8_t *from, uint32_t stream)
 	*at++ = 0x83; /* :method POST */
 	*at++ = 0x86; /* :scheme http */
 	*at++ = 0x04; /* :path */
-	at = text_add(at, puts_ ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range");
+	at = text_add(at, verb == ETCD_PUT ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range");
 	*at++ = 0x01; /* :authority */
 	at = text_add(at, "localhost");
 	*at++ = 0x0f; /* content-type */
@@ -116,26 +124,65 @@ headers_add(uint8_t *from, uint32_t stream)
 	return at;
 }
 
-static void
-ask(struct link *l)
+/* Ends `size` bytes with the decimal digits of `number`, as far as they fit. */
+static uint8_t *
+digits_add(uint8_t *at, uint32_t size, uint64_t number)
 {
-	uint8_t bytes[256];
+	memset(at, '0', size);
+	for (uint32_t i = size; i > 0 && number > 0; number /= 10)
+		at[--i] = (uint8_t)('0' + number % 10);
+	return at + size;
+}
+
+static uint8_t *
+key_add(uint8_t *at)
+{
+	return digits_add(mempcpy(at, "key:", 4), KEY_SIZE - 4, (uint64_t)random() % keys_count);
+}
+
+static uint8_t *
+etcd_request(struct link *l, uint8_t *bytes)
+{
 	l->stream += 2;
 	l->answered = false;
 	uint8_t *data = headers_add(bytes, l->stream);
 	/* No compression, and a size of four bytes; then the protocol buffer. */
 	uint8_t *at = data + FRAME_HEAD_SIZE + 5;
 	*at++ = 0x0a;
-	at = text_add(at, "key:__rand_int__");
-	if (puts_) {
+	*at++ = KEY_SIZE;
+	at = key_add(at);
+	if (verb == ETCD_PUT) {
 		*at++ = 0x12;
-		at = text_add(at, "VXK");
+		if (value_size >= 0x80)
+			*at++ = (uint8_t)(value_size | 0x80);
+		*at++ = (uint8_t)(value_size >= 0x80 ? value_size >> 7 : value_size);
+		at = digits_add(at, value_size, l->asked_ns);
 	}
 	uint32_t size = (uint32_t)(at - data) - FRAME_HEAD_SIZE;
-	frame_begin(data, size, DATA, END_STREAM, l->stream);
-	memcpy(data + FRAME_HEAD_SIZE, (uint8_t[]){0, 0, 0, 0, (uint8_t)(size - 5)}, 5);
+	uint32_t body_size = htonl(size - 5);
+	uint8_t *prefix = frame_begin(data, size, DATA, END_STREAM, l->stream);
+	prefix[0] = 0;
+	memcpy(prefix + 1, &body_size, sizeof(body_size));
+	return at;
+}
+
+static uint8_t *
+redis_request(const struct link *l, uint8_t *at)
+{
+	static const char head[] = "*3\r\n$3\r\nSET\r\n$16\r\n";
+	char line[32];
+	int line_size = snprintf(line, sizeof(line), "\r\n$%u\r\n", value_size);
+	at = key_add(mempcpy(at, head, sizeof(head) - 1));
+	at = digits_add(mempcpy(at, line, (size_t)line_size), value_size, l->asked_ns);
+	return mempcpy(at, "\r\n", 2);
+}
+
+static void
+ask(struct link *l)
+{
+	uint8_t bytes[REQUEST_SIZE_MAX];
 	l->asked_ns = now_ns();
-	link_send(l, bytes, at);
+	link_send(l, bytes, verb == REDIS_SET ? redis_request(l, bytes) : etcd_request(l, bytes));
 }
 
 static void
@@ -152,6 +199,8 @@ begin(struct link *l, uint16_t port)
 	if (connect(l->socket, (const struct sockaddr *)&address, sizeof(address)) != 0)
 		fail("no server there");
 	setsockopt(l->socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+	if (verb == REDIS_SET)
+		return;
 	memcpy(bytes, preface, sizeof(preface) - 1);
 	uint8_t *at = frame_begin(bytes + sizeof(preface) - 1, 0, SETTINGS, 0, 0);
 	at = frame_begin(at, 4, WINDOW_UPDATE, 0, 0);
@@ -184,16 +233,12 @@ frame_take(struct link *l, const uint8_t *head, uint32_t size)
 	return true;
 }
 
-/* Takes what has come, and asks again. Returns how many answers there were: one, or none. */
+/* These two consume what is whole, and return how many answers there were: one, or none. */
 static uint32_t
-link_take(struct link *l)
+etcd_take(struct link *l)
 {
-	ssize_t got = recv(l->socket, l->bytes + l->size, sizeof(l->bytes) - l->size, 0);
 	uint32_t at = 0;
 	uint32_t answers = 0;
-	if (got <= 0)
-		fail("a server closed the connection");
-	l->size += (uint32_t)got;
 	while (l->size - at >= FRAME_HEAD_SIZE) {
 		const uint8_t *head = l->bytes + at;
 		uint32_t size = (uint32_t)head[0] << 16 | (uint32_t)head[1] << 8 | head[2];
@@ -204,6 +249,30 @@ link_take(struct link *l)
 	}
 	l->size -= at;
 	memmove(l->bytes, l->bytes + at, l->size);
+	return answers;
+}
+
+static uint32_t
+redis_take(struct link *l)
+{
+	if (l->bytes[l->size - 1] != '\n')
+		return 0;
+	l->bytes[l->size - 1] = '\0';
+	if (strcmp((const char *)l->bytes, "+OK\r") != 0)
+		fail((const char *)l->bytes);
+	l->size = 0;
+	return 1;
+}
+
+/* Takes what has come, and asks again if that is the answer. */
+static uint32_t
+link_take(struct link *l)
+{
+	ssize_t got = recv(l->socket, l->bytes + l->size, sizeof(l->bytes) - l->size, 0);
+	if (got <= 0)
+		fail("a server closed the connection");
+	l->size += (uint32_t)got;
+	uint32_t answers = verb == REDIS_SET ? redis_take(l) : etcd_take(l);
 	if (answers > 0) {
 		histogram_record(&latency, now_ns() - l->asked_ns);
 		ask(l);
@@ -211,34 +280,55 @@ link_take(struct link *l)
 	return answers;
 }
 
+/* Returns the number of connections; 0: the arguments are bad. */
+static uint32_t
+arguments_take(int argc, char **argv)
+{
+	static const char *const verbs[VERBS_COUNT] = {"put", "get", "set"};
+	if (argc <= PORTS_FIRST)
+		return 0;
+	while (verb < VERBS_COUNT && strcmp(argv[1], verbs[verb]) != 0)
+		verb++;
+	uint32_t count = (uint32_t)atoi(argv[3]);
+	keys_count = (uint32_t)atoi(argv[4]);
+	value_size = (uint32_t)atoi(argv[5]);
+	bool valid = verb < VERBS_COUNT && keys_count > 0 && value_size <= VALUE_SIZE_MAX;
+	return valid && count <= CONNECTIONS_MAX ? count : 0;
+}
+
 int
 main(int argc, char **argv)
 {
-	uint32_t count = argc > 4 ? (uint32_t)atoi(argv[3]) : 0;
+	uint32_t count = arguments_take(argc, argv);
 	int epoll = epoll_create1(0);
-	if (count == 0 || count > CONNECTIONS_MAX) {
-		fprintf(stderr, "usage: etcd_load put|get SECONDS CONNECTIONS PORT...\n");
+	if (count == 0) {
+		fprintf(stderr,
+		    "usage: kv_load put|get|set SECONDS CONNECTIONS KEYS SIZE PORT...; "
+		    "at most %d connections and %d bytes\n",
+		    CONNECTIONS_MAX, VALUE_SIZE_MAX);
 		return 2;
 	}
-	puts_ = strcmp(argv[1], "put") == 0;
 	histogram_init(&latency);
+	srandom((unsigned)now_ns());
 	for (uint32_t i = 0; i < count; i++) {
 		struct epoll_event event = {.events = EPOLLIN, .data.u32 = i};
-		begin(&links[i], (uint16_t)atoi(argv[4 + i % (uint32_t)(argc - 4)]));
+		const char *port = argv[PORTS_FIRST + i % (uint32_t)(argc - PORTS_FIRST)];
+		begin(&links[i], (uint16_t)atoi(port));
 		epoll_ctl(epoll, EPOLL_CTL_ADD, links[i].socket, &event);
-		ask(&links[i]);
 	}
 	uint64_t begin_ns = now_ns();
 	uint64_t end_ns = begin_ns + (uint64_t)(atof(argv[2]) * 1e9);
 	uint64_t answers = 0;
+	for (uint32_t i = 0; i < count; i++)
+		ask(&links[i]);
 	while (now_ns() < end_ns) {
 		struct epoll_event events[CONNECTIONS_MAX];
 		int ready = epoll_wait(epoll, events, CONNECTIONS_MAX, 100);
 		for (int i = 0; i < ready; i++)
 			answers += link_take(&links[events[i].data.u32]);
 	}
-	printf("%.0f %.3f %.3f\n", (double)answers * 1e9 / (double)(now_ns() - begin_ns),
+	printf("%.0f %.3f %.3f %llu\n", (double)answers * 1e9 / (double)(now_ns() - begin_ns),
 	    (double)histogram_percentile(&latency, 50) / 1e6,
-	    (double)histogram_percentile(&latency, 99) / 1e6);
+	    (double)histogram_percentile(&latency, 99) / 1e6, (unsigned long long)answers);
 	return answers > 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Three durable members of `oskr start`, with and without encryption, beside three of etcd.
+
+All nine processes run on the loopback interface and write to one disk. The same client loads one
+cluster at a time, in turn: each connection has one write to a random key outstanding, and the
+members have equal shares of the connections. At the end all are left idle.
+"""
+
+import contextlib
+import functools
+import os
+import resource
+import shutil
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+from commands import publish
+from harness import ROOT, cli, machine, output, runs, servers, turns
+from harness.servers import Figure, Server
+
+EPILOG = """
+Takes a minute and a half, and 15 GB of disk space. Needs etcd on PATH.
+Exit status: 0 done; 1 a run failed, --strict and a target is missed, or --write and other programs
+disturbed the runs; 2 a bad option.
+"""
+
+ENCRYPTED, PLAIN, ETCD = "oskr", "oskr, `--no-encryption`", "etcd"
+MEMBERS = 3
+SPEEDUP_MIN, ENCRYPTION_COST_MAX, IDLE_MAX = 5, 0.15, 0.01
+OTHERS_MAX = 0.1  # of the CPUs; includes the kernel's threads that serve the disk
+IDLE_S = 5
+PAGE = ROOT / "docs" / "etcd.md"
+
+
+@contextlib.contextmanager
+def store_cluster(options: list[str], asked: cli.Options) -> Iterator[list[Server]]:
+    oskr = str(asked.build / "oskr")
+    ports: set[int] = set()
+    while len(ports) < 2 * MEMBERS:
+        ports.add(servers.port_free())
+    own, listening = sorted(ports)[:MEMBERS], sorted(ports)[MEMBERS:]
+    with tempfile.TemporaryDirectory(prefix="oskr-members-", dir=asked.disk) as folder:
+        runs.run_program([oskr, "init", "-m", asked.mode, "-o", f"{folder}/bundles", *options,
+                          *(f"127.0.0.1:{port}" for port in own)], None)
+        commands = [[oskr, "start", f"bundles/127.0.0.1-{port}", "--data", f"data-{port}",
+                     "--listen", f"127.0.0.1:{redis}"] for port, redis in zip(own, listening)]
+        with servers.running(commands, listening, folder) as cluster:
+            runs.run_program([oskr, "status", f"{folder}/bundles", "--wait", "120"], None)
+            servers.fill(cluster[0], servers.loads_all(asked)["SET"])
+            yield cluster
+
+
+def idle_shares(clusters: dict[str, list[Server]]) -> dict[str, float]:
+    """The share of a core that each cluster's busiest member takes."""
+    def used_ns(server: Server) -> int:
+        threads = Path(f"/proc/{server.child.pid}/task").glob("*/schedstat")
+        return sum(int(path.read_text().split()[0]) for path in threads)
+
+    time.sleep(1)
+    before = {server: used_ns(server) for cluster in clusters.values() for server in cluster}
+    time.sleep(IDLE_S)
+    return {name: max(used_ns(server) - before[server] for server in cluster) / IDLE_S / 1e9
+            for name, cluster in clusters.items()}
+
+
+def others_s(clusters: dict[str, list[Server]]) -> float:
+    """CPU time so far that was neither idle, nor a server's, nor a client's."""
+    ticks = list(map(int, machine.read_first("/proc/stat", r"^cpu (.*)$").split()))
+    clients = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return ((sum(ticks[:3]) + sum(ticks[5:8])) / os.sysconf("SC_CLK_TCK")
+            - clients.ru_utime - clients.ru_stime
+            - sum(server.cpu_s() for cluster in clusters.values() for server in cluster))
+
+
+def measure(asked: cli.Options) -> tuple[dict[str, list[Figure]], dict[str, float], float]:
+    """Each cluster's runs and idle share, and the share of the CPUs that others took."""
+    with tempfile.TemporaryDirectory(prefix="oskr-") as logs, \
+            store_cluster([], asked) as encrypted, \
+            store_cluster(["--no-encryption"], asked) as plain, \
+            servers.etcd_cluster(str(asked.disk), logs, asked) as etcd:
+        clusters = {ENCRYPTED: encrypted, PLAIN: plain, ETCD: etcd}
+        measures = [turns.Measure(name.replace("`", ""), functools.partial(
+            servers.kv_figure, "put" if name == ETCD else "set", cluster, asked), asked.seconds)
+            for name, cluster in clusters.items()]
+        for warming in measures:
+            warming.act()
+        begin, before_s = time.monotonic(), others_s(clusters)
+        turns.take(measures, asked.repeats)
+        others = (others_s(clusters) - before_s) / (time.monotonic() - begin)
+        return ({name: one.results for name, one in zip(clusters, measures)},
+                idle_shares(clusters), others / (os.cpu_count() or 1))
+
+
+def figures_table(figures: dict[str, list[Figure]], idle: dict[str, float]) -> output.Table:
+    rows = []
+    for name, results in figures.items():
+        middle = Figure(*map(turns.median, zip(*results)))
+        rates = [figure.rate for figure in results]
+        rows.append((name, output.rate(middle.rate),
+                     f"{output.rate(min(rates))} to {output.rate(max(rates))}",
+                     *map(output.digits, (middle.p50_ms, middle.p99_ms, middle.cpu_us)),
+                     f"{100 * idle[name]:.2f} %"))
+    return output.Table(("", "writes/s", "range", "median, ms", "p99, ms", "CPU us per write",
+                         "idle member"), rows)
+
+
+def targets_table(figures: dict[str, list[Figure]], idle: dict[str, float]) -> output.Table:
+    def ratio_to(name: str) -> float:
+        return float(turns.median(ours.rate / theirs.rate for ours, theirs in
+                                  zip(figures[ENCRYPTED], figures[name], strict=True)))
+
+    speedup, cost = ratio_to(ETCD), 1 - ratio_to(PLAIN)
+    return output.Table(("", "measured", "<target", "<"), [
+        ("writes, relative to etcd", f"{speedup:.1f} times", f"at least {SPEEDUP_MIN}",
+         output.verdict(speedup >= SPEEDUP_MIN)),
+        ("throughput lost to encryption", f"{100 * cost:.1f} %",
+         f"at most {output.percent(ENCRYPTION_COST_MAX)}",
+         output.verdict(cost <= ENCRYPTION_COST_MAX)),
+        ("share of a core when idle", f"{100 * idle[ENCRYPTED]:.2f} %",
+         f"under {100 * IDLE_MAX:g} %", output.verdict(idle[ENCRYPTED] < IDLE_MAX))])
+
+
+def conditions_text(asked: cli.Options) -> str:
+    facts = machine.describe(asked.build)
+    version = machine.captured("etcd", "--version").split()[2]
+    return publish.paragraph(
+        f"Measured by `perf/run.sh etcd` on {facts['cpu']}"
+        f"{' (a virtual machine)' * facts['virtual']} with {facts['cores']} cores: `{asked.mode}` "
+        f"from a {facts['build_type']} build of commit {facts['source']}, and etcd {version}. "
+        f"{asked.connections} connections write {asked.size} bytes to {asked.keys:,} keys. "
+        f"Medians of {asked.repeats} interleaved runs of {asked.seconds:g} s.")
+
+
+def main(arguments: list[str]) -> int:
+    parser = servers.parser_make("etcd", __doc__, EPILOG, connections=400, repeats=7)
+    parser.add_argument("-m", dest="mode", default="vr", help="of the store (vr)")
+    parser.add_argument("--write", action="store_true", help="write the tables into docs/etcd.md")
+    parser.shared("strict")
+    asked = parser.read(arguments)
+    runs.require_programs(asked.build, "oskr", "perf/kv_load")
+    if shutil.which("etcd") is None:
+        raise cli.BadUsage(f"etcd is needed: {servers.ETCD_MISSING}")
+    if asked.write and machine.build_facts(asked.build)[0] != "release":
+        raise cli.BadUsage(f"{asked.build} is not a release build: give --build")
+    figures, idle, others = measure(asked)
+    text = conditions_text(asked)
+    tables = [figures_table(figures, idle), targets_table(figures, idle)]
+    print(text.replace("`", ""), "\n\n".join(table.text() for table in tables), sep="\n")
+    if others > OTHERS_MAX:
+        cli.warn(f"other programs took {output.percent(others)} of the CPUs"
+                 + ", so the page stays as it is: measure on a quiet machine" * asked.write)
+        if asked.write:
+            return 1
+    if asked.write:
+        block = "\n".join([text, *(table.markdown() for table in tables)])
+        output.write(PAGE, publish.BLOCK.sub(lambda found: f"{found[1]}\n{block}\n{found[3]}",
+                                             PAGE.read_text(encoding="utf-8")))
+    return int(asked.strict and any(row[-1] != output.verdict(True) for row in tables[1].rows))

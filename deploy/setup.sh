@@ -16,6 +16,8 @@ packages_build=(gcc libc6-dev meson ninja-build pkg-config libdpdk-dev libipsec-
 # of instructions (valgrind).
 packages_use=(libcunit1-dev clang libclang-rt-dev dpdk dpdk-dev gnuplot-nox clang-format
 	shellcheck iproute2 util-linux iputils-ping ansible-core tshark babeltrace2 valgrind)
+# A host's firewall, in the test of routed subnets.
+packages_use+=(nftables)
 # Clients of the store, and a server to compare it with.
 packages_use+=(redis-server redis-tools python3-redis libhiredis-dev)
 # The library's header is C++, too.

@@ -78,7 +78,7 @@ if ((${#pythons[@]} > 0)); then
 	flake8 --max-line-length 100 --extend-ignore E203,W503 "${pythons[@]}" || failed=1
 	# One at a time: scripts of different folders may have one name.
 	for file in "${pythons[@]}"; do
-		MYPYPATH=$(dirname "$file"):tests/e2e:deploy:perf mypy --strict --allow-untyped-calls --follow-imports=silent \
+		MYPYPATH=$(dirname "$file"):tests/e2e:tests/soak:deploy:perf mypy --strict --allow-untyped-calls --follow-imports=silent \
 			--cache-dir="$build/mypy-cache" --no-error-summary "$file" || failed=1
 	done
 fi

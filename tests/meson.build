@@ -301,6 +301,11 @@ if once
     test(script, find_program('python3'), suite: 'long', timeout: 1800, is_parallel: false,
       env: untouched, args: ['-B', files('e2e' / script + '.py'), meson.project_build_root()])
   endforeach
+  foreach mode : ['vr', 'raft', 'pbft']
+    test('e2e_subnets_' + mode, find_program('python3'), suite: 'long', timeout: 900,
+      is_parallel: false, env: untouched,
+      args: ['-B', files('e2e/e2e_subnets.py'), meson.project_build_root(), mode])
+  endforeach
   test('links', files('../perf/links.sh'), suite: 'long', timeout: 300, is_parallel: false,
     args: ['--build', meson.project_build_root(), '--repeats', '1', '--seconds', '1'])
 endif

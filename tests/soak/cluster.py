@@ -5,6 +5,7 @@ Data, keys, logs and sockets all live under one directory, so clusters can run s
 """
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import signal
@@ -18,6 +19,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "deploy"))
 import modes  # noqa: E402
+from resp import Connection  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
 LAYOUTS = ("embedded", "processes")
@@ -51,6 +53,22 @@ def free_port() -> int:
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         return int(probe.getsockname()[1])
+
+
+class Door:
+    """Where one run of a front end takes clients."""
+
+    def __init__(self, address: str, port: int, password: str = "") -> None:
+        self.address, self.port, self.password = address, port, password
+        self.links: set[Connection] = set()
+        self.closed = False
+
+    def close(self) -> None:
+        """Its clients give up on it, as they would on a host that does not answer."""
+        self.closed = True
+        for link in self.links.copy():
+            with contextlib.suppress(OSError):
+                link.socket.shutdown(socket.SHUT_RDWR)
 
 
 class Process:
@@ -118,11 +136,15 @@ class Cluster:
         self.env: dict[str, dict[str, str]] = {name: {} for name in self.nodes}
         self.running: dict[str, Process] = {}
         self.port = 0  # 0 while no front end listens
+        self.doors: dict[str, Door] = {}  # by node
 
     def __enter__(self) -> Cluster:
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
         self.stop()
 
     def host(self, replica: int) -> str:
@@ -151,6 +173,17 @@ class Cluster:
             listen = ["--listen", f"127.0.0.1:{port}", *self.front_options]
             self.spawn(self.front, *listen).wait_for("try:")
             self.port = port
+            self.open(self.front)
+
+    def open(self, name: str) -> None:
+        """Sends clients to the node, if it has a front end."""
+        if name == self.front:
+            self.doors[name] = Door("127.0.0.1", self.port)
+
+    def shun(self, name: str) -> None:
+        """Moves clients away from a node that is about to fall silent, until open()."""
+        if name in self.doors:
+            self.doors.pop(name).close()
 
     def stop(self, names: Sequence[str] | None = None, how: int = signal.SIGKILL) -> None:
         """Signals the nodes, by default all, and waits for them to exit."""
@@ -161,6 +194,8 @@ class Cluster:
         if self.front in names:
             self.port = 0
         for name in names:
+            if name in self.doors:
+                self.doors.pop(name).closed = True
             self.running[name].child.send_signal(how)
         for name in names:
             process = self.running[name]

@@ -14,6 +14,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 from cluster import Cluster, Refused, need
+from members import Members
+from subnets import SUBNETS
 from trial import Trial, say
 
 DAY_S = 86400
@@ -76,13 +78,30 @@ class Event:
             self.leader_away()
         elif self.dice.random() < 0.3:
             say(f"    SIGSTOP {self.host}")
+            self.cluster.shun(self.host)
             self.cluster.running[self.host].child.send_signal(signal.SIGSTOP)
             self.outrun()
             self.cluster.running[self.host].child.send_signal(signal.SIGCONT)
+            self.cluster.open(self.host)
         else:
             self.stop([self.host])
             self.outrun()
             self.start()
+
+    def partition(self) -> None:
+        """A host's packets vanish for most of a load. It may return in another subnet."""
+        assert isinstance(self.cluster, Members)
+        say(f"    unplugging {self.host}")
+        self.cluster.shun(self.host)
+        self.cluster.network.plug(self.host, False)
+        self.outrun()
+        if self.dice.random() < 0.5:
+            self.cluster.network.plug(self.host, True)
+        else:
+            self.cluster.network.place(self.host, self.dice.randrange(SUBNETS))
+        say(f"    {self.host} is at {self.cluster.network.addresses[self.host]}")
+        self.trial.catch_up()
+        self.cluster.open(self.host)
 
     def outage(self) -> None:
         """No quorum for so long that the front end answers with errors."""
@@ -274,10 +293,12 @@ class Event:
 
 EVENTS = {event.__name__: event for event in (
     Event.calm, Event.restart, Event.snapshot, Event.away, Event.transfer, Event.wipe,
-    Event.damage, Event.replace, Event.clock, Event.options, Event.outage)}
+    Event.damage, Event.replace, Event.clock, Event.options, Event.outage, Event.partition)}
 
 
 def is_possible(event: str, cluster: Cluster) -> bool:
+    if event == "partition":
+        return isinstance(cluster, Members) and cluster.count > 1
     if event in ("replace", "outage"):
         return len(cluster.hosts) > 1
     return cluster.count > 1 or event not in ("away", "transfer", "wipe", "damage")

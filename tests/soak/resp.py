@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import Any
 
 Command = Sequence[bytes | str | int]
+CONNECT_S = 60
 
 
 class Error(str):
@@ -23,8 +24,8 @@ def encode(command: Command) -> bytes:
 class Connection:
     """Raises TimeoutError after `timeout` seconds of silence, ConnectionError when closed."""
 
-    def __init__(self, port: int, timeout: float | None) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port))
+    def __init__(self, port: int, timeout: float | None, address: str = "127.0.0.1") -> None:
+        self.socket = socket.create_connection((address, port), CONNECT_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket.setblocking(False)
         self.timeout = timeout

@@ -23,9 +23,11 @@ from collections import Counter
 from pathlib import Path
 from typing import NoReturn
 
+import subnets
 from cluster import LAYOUTS, Cluster, Failure, described, need
 from events import EVENTS, Event, clocks_install, is_possible
 from loads import LOADS, MIB, Load, draw_load
+from members import Members
 from models import ABSENT, Shape, Strings
 from resp import Connection
 from trial import Trial, say
@@ -119,7 +121,8 @@ def run_seed(seed: int, deadline: float, options: argparse.Namespace) -> Trial:
     layout = options.layout or random.Random(f"{seed} layout").choice(LAYOUTS)
     say(f"seed {seed}: {mode}, {layout}")
     top = Path(tempfile.mkdtemp(prefix="oskr-soak-"))
-    cluster = Cluster(options.build, top, mode, layout)
+    cluster = (Members(options.build, top, mode) if layout == "hosts"
+               else Cluster(options.build, top, mode, layout))
     cluster.options = ["--app-memory", str(options.app_memory)] * bool(options.app_memory)
     cluster.pillars = options.pillars or 0
     clocks_install(cluster, options.clock_library)
@@ -140,7 +143,7 @@ def run_seed(seed: int, deadline: float, options: argparse.Namespace) -> Trial:
         save_telemetry(cluster)
     finally:
         trial.traffic.closed.set()
-        cluster.stop()
+        cluster.close()
         if not trial.seen["failed"]:
             shutil.rmtree(top)
         elif not options.keep_data:
@@ -159,7 +162,8 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("--build", type=Path, default=Path("build"), metavar="DIR", help="the programs (build)")
     add("-m", "--mode", nargs="+", metavar="MODE", help="modes that take turns (all)")
-    add("--layout", choices=LAYOUTS, help="oskr-cluster, or a process per node (drawn)")
+    add("--layout", choices=(*LAYOUTS, "hosts"), help="oskr-cluster, or a process per node "
+        "(drawn); hosts: `oskr start` on three routed subnets, which needs root")
     add("--minutes", type=float, help="end the load after this time (2, unless --seeds is given)")
     add("--seed", type=int, default=random.randrange(1000000), help="the first seed (random)")
     add("--seeds", type=int, metavar="N", help="run this many seeds, each on a new store")
@@ -177,9 +181,13 @@ def parse_options() -> argparse.Namespace:
     for name in ("minutes", "seeds", "rounds", "bound", "app_memory", "pillars"):
         if getattr(options, name) is not None and not getattr(options, name) > 0:
             parser.error(f"--{name.replace('_', '-')} must be positive")
-    for program in ("cluster", "replica", "client", "switch", "data"):
-        if not (options.build / f"oskr-{program}").exists():
-            parser.error(f"{options.build} has no oskr-{program}: build it, or give --build")
+    hosts = options.layout == "hosts"
+    programs = ["oskr"] if hosts else ["oskr-cluster", "oskr-client", "oskr-switch"]
+    for program in (*programs, "oskr-replica", "oskr-data"):
+        if not (options.build / program).exists():
+            parser.error(f"{options.build} has no {program}: build it, or give --build")
+    if hosts and not subnets.isolate(options.build.resolve()):
+        parser.error("--layout hosts makes network namespaces: run it as root")
     try:
         offered = list(described(options.build))
     except Failure as failure:
@@ -203,6 +211,7 @@ def main() -> int:
     longest_wait_s = 0.0
     with tempfile.TemporaryDirectory(prefix="oskr-clock-") as folder:
         # Built here, so that --build can name a release that does not have it.
+        Path(folder).chmod(0o755)  # on hosts, another user runs the programs
         options.clock_library = Path(folder) / "clock.so"
         subprocess.run(["cc", "-D_GNU_SOURCE", "-O2", "-shared", "-fPIC", "-o",
                         options.clock_library, Path(__file__).with_name("clock.c")], check=True)

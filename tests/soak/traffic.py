@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -23,6 +24,7 @@ class Traffic:
         self.healthy_since: float | None = time.monotonic()  # None: no answer is owed
         self.longest_wait_s = 0.0
         self.links: set[Connection] = set()
+        self.turns = itertools.count()  # of the front ends
         self.unserved_since: dict[Task, float] = {}
         self.errors: list[Exception] = []
         self.closed = threading.Event()
@@ -74,22 +76,29 @@ class Traffic:
             self.errors.append(error)
 
     def attempt(self, task: Task) -> bool:
-        port = self.cluster.port
-        if port == 0:
+        doors = list(self.cluster.doors.values())
+        if not doors:
             return False
+        door = doors[next(self.turns) % len(doors)]
         try:
-            with Connection(port, None) as link:
+            with Connection(door.port, None, door.address) as link:
                 self.links.add(link)
+                door.links.add(link)
                 try:
+                    if door.closed:
+                        return False
+                    if door.password:
+                        need(link.call("AUTH", door.password) == "OK", "AUTH was refused")
                     while task(link):
                         self.unserved_since.pop(task, None)
                     self.unserved_since.pop(task, None)
                 finally:
                     self.links.remove(link)
+                    door.links.remove(link)
             return True
-        except ConnectionError as error:
+        except OSError as error:
             time.sleep(0.2)  # if the front end crashed, that is the better report
-            need(self.cluster.port != port, f"a running front end dropped a client: {error}")
+            need(door.closed, f"a running front end dropped a client: {error}")
         except AnswerLost:
             pass
         except Unserved as error:

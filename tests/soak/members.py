@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A store as `oskr init` and `oskr start` make it, on the hosts of subnets.py.
+
+Each member is a replica and a front end; `front` is a further front end on a host of its own.
+Clients are on the router, and take the front ends in turn.
+"""
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+
+import subnets
+from cluster import START_S, Cluster, Door, Process, need
+
+REDIS_PORT = 6379
+PASSWORD = "soak"
+
+
+class Members(Cluster):
+    def __init__(self, build: Path, top: Path, mode: str) -> None:
+        super().__init__(build, top, mode, "hosts")
+        self.nodes = [*self.hosts, self.front]
+        self.network = subnets.Hosts(self.nodes)
+        self.recorded: dict[str, str] = {}  # each bundle's file, as `oskr init` wrote it
+
+    def close(self) -> None:
+        self.stop()
+        self.network.close()
+
+    def start(self, names: Sequence[str] | None = None) -> None:
+        is_new = not self.disks.exists()
+        if is_new:
+            self.provision()
+        names = [name for name in names or self.nodes if name not in self.running]
+        for process in [self.spawn(name) for name in names]:
+            process.wait_for("Redis clients:")
+        if is_new:
+            self.oskr("status", str(self.bundle(self.front)), "--wait", str(START_S))
+        for name in names:
+            self.open(name)
+
+    def open(self, name: str) -> None:
+        self.doors[name] = Door(self.network.addresses[name], REDIS_PORT, PASSWORD)
+
+    def bundle(self, name: str) -> Path:
+        return self.top / "bundles" / ("clients" if name == self.front else f"{name}.example")
+
+    def oskr(self, *words: str) -> None:
+        done = subprocess.run([*subnets.on(self.front), subnets.PROGRAMS / "oskr", *words],
+                              capture_output=True, text=True, check=False)
+        need(done.returncode == 0, f"oskr {words[0]}: {done.stdout}{done.stderr}")
+
+    def provision(self) -> None:
+        password = self.top / "password"
+        password.touch(0o600)
+        password.write_text(PASSWORD)
+        runtimes = [self.top / "run" / name for name in self.nodes]
+        for folder in (self.disks, self.top / "run", *runtimes):
+            folder.mkdir()
+        subnets.give(self.top, self.disks, password, *runtimes)
+        self.oskr("init", "-m", self.mode, "-o", str(self.top / "bundles"), *self.options,
+                  "--instances", str(self.pillars or 1),
+                  *(f"{name}.example" for name in self.hosts))
+        self.recorded = {name: (self.bundle(name) / "bundle").read_text() for name in self.nodes}
+
+    def edit_bundle(self, name: str) -> None:
+        """Puts the present options in the place of the recorded ones."""
+        given = [line.strip() for line in " ".join(self.options).split("--")[1:]]
+        replaced = {"end", *(line.split()[0] for line in given)}
+        kept = [line for line in self.recorded[name].splitlines()
+                if line.partition(" ")[0] not in replaced]
+        (self.bundle(name) / "bundle").write_text("\n".join([*kept, *given, "end\n"]))
+
+    def spawn(self, name: str, *more: str) -> Process:
+        self.edit_bundle(name)
+        words = [*subnets.on(name), str(subnets.PROGRAMS / "oskr"), "start", str(self.bundle(name)),
+                 "--listen", f"0.0.0.0:{REDIS_PORT}", "--requirepass-file", f"{self.top}/password"]
+        if name != self.front:
+            words += ["--data", str(self.disks / name)]
+            words += ["--pillars", str(self.pillars)] * bool(self.pillars)
+        self.running[name] = Process(self.top, name, [*words, *more], self.env[name])
+        return self.running[name]

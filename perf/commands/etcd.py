@@ -66,10 +66,10 @@ def idle_shares(clusters: dict[str, list[Server]]) -> dict[str, float]:
 
 
 def others_s(clusters: dict[str, list[Server]]) -> float:
-    """CPU time so far that was neither idle, nor a server's, nor a client's."""
+    """Other programs' CPU time so far. Interrupts are left out: the load causes most of them."""
     ticks = list(map(int, machine.read_first("/proc/stat", r"^cpu (.*)$").split()))
     clients = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return ((sum(ticks[:3]) + sum(ticks[5:8])) / os.sysconf("SC_CLK_TCK")
+    return (sum(ticks[:3]) / os.sysconf("SC_CLK_TCK")
             - clients.ru_utime - clients.ru_stime
             - sum(server.cpu_s() for cluster in clusters.values() for server in cluster))
 
@@ -137,6 +137,8 @@ def main(arguments: list[str]) -> int:
     parser = servers.parser_make("etcd", __doc__, EPILOG, connections=400, repeats=7)
     parser.add_argument("-m", dest="mode", default="vr", help="of the store (vr)")
     parser.add_argument("--write", action="store_true", help="write the tables into docs/etcd.md")
+    parser.add_argument("--force", action="store_true",
+                        help="write them even if other programs ran, and say so there")
     parser.shared("strict")
     asked = parser.read(arguments)
     runs.require_programs(asked.build, "oskr", "perf/kv_load")
@@ -146,13 +148,12 @@ def main(arguments: list[str]) -> int:
         raise cli.BadUsage(f"{asked.build} is not a release build: give --build")
     figures, idle, others = measure(asked)
     text = conditions_text(asked)
+    if others > OTHERS_MAX:
+        text += f"Other programs took {output.percent(others)} of the CPUs.\n"
     tables = [figures_table(figures, idle), targets_table(figures, idle)]
     print(text.replace("`", ""), "\n\n".join(table.text() for table in tables), sep="\n")
-    if others > OTHERS_MAX:
-        cli.warn(f"other programs took {output.percent(others)} of the CPUs"
-                 + ", so the page stays as it is: measure on a quiet machine" * asked.write)
-        if asked.write:
-            return 1
+    if others > OTHERS_MAX and asked.write and not asked.force:
+        raise runs.RunFailed("the page stays as it is: measure on a quiet machine, or give --force")
     if asked.write:
         block = "\n".join([text, *(table.markdown() for table in tables)])
         output.write(PAGE, publish.BLOCK.sub(lambda found: f"{found[1]}\n{block}\n{found[3]}",

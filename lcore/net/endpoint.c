@@ -80,6 +80,7 @@ struct endpoint {
 	uint64_t paced_ns;
 	struct flow *timed; /* its timed PROBE was echoed in this burst; NULL: no link's was */
 	uint64_t timed_ns;  /* when that PROBE had left */
+	uint32_t templates_count;
 	uint32_t flows_count;
 	uint32_t queued;
 	uint32_t flow_work; /* since the last endpoint_pace() */
@@ -225,6 +226,7 @@ endpoint_open(const struct endpoint_config *config)
 	e->routes = config->routes;
 	e->clients_unknown = config->clients_unknown;
 	e->parts_max = (uint16_t)parts_max;
+	e->templates_count = templates_count;
 	e->instances_count = config->instances_count;
 	e->addresses = (struct frame_address *)(void *)&e->templates[templates_count];
 	memcpy(e->addresses, config->addresses, config->replicas_count * sizeof(*e->addresses));
@@ -411,16 +413,14 @@ is_lone_sequencer(const struct endpoint *e)
 	return e->clients_count == 0 && e->own_mask == 0;
 }
 
-/* A sequencer has no enrolment, so ECHOs tell it who is silent. Unpaced replicas send none. */
+/* A sequencer has no enrolment, so ECHOs tell it who is silent. */
 static void
 silences_tell(struct endpoint *e)
 {
-	bool paced = false;
-	for (uint32_t i = 0; i < e->replicas_count; i++)
-		paced |= e->flows[i * e->parts_max].echoed > 0;
-	for (uint32_t i = 0; paced && i < e->replicas_count; i++)
-		routes_silent_set(
-		    e->routes, ROUTES_REPLICA + i, !e->flows[i * e->parts_max].echoes);
+	for (uint32_t i = 0; i < e->replicas_count; i++) {
+		const struct flow *f = &e->flows[i * e->parts_max];
+		routes_silent_set(e->routes, ROUTES_REPLICA + i, f->probed > 0 && !f->echoes);
+	}
 }
 
 uint32_t
@@ -480,7 +480,7 @@ probe_answer(struct endpoint *e, const struct message_header *probe)
 	} else {
 		link += (uint32_t)e->clients_count + from.node - e->replicas_count;
 	}
-	if (link < e->flows_count)
+	if (link < e->templates_count)
 		control_send(e, link,
 		    (struct message_header){
 			.type = ENROL_ECHO, .view = probe->view, .seq = probe->seq});
@@ -783,7 +783,8 @@ endpoint_receive(struct endpoint *e, struct datagram *list, uint32_t count_max)
 		if (data != NULL)
 			list[count++] = (struct datagram){.data = data, .size = size};
 	}
-	return e->flows != NULL ? controls_take(e, list, count) : count;
+	/* On sockets an unpaced replica echoes too, or a sequencer would take it as silent. */
+	return e->flows != NULL || e->routes != NULL ? controls_take(e, list, count) : count;
 }
 
 void

@@ -291,8 +291,9 @@ sockets_open(const struct sockets_config *config, char *error)
 		return NULL;
 	s->queues_count = config->queues_count;
 	s->envelope_size = config->envelope_size;
-	bool sequencer = config->self >= ROUTES_SEQUENCER && config->self < ROUTES_CLIENT;
-	s->call_type = sequencer ? ENROL_PROBE : ENROL_ABOUT;
+	s->call_type = config->self >= ROUTES_CLIENT	  ? MESSAGE_HELLO
+		       : config->self >= ROUTES_SEQUENCER ? ENROL_PROBE
+							  : ENROL_ABOUT;
 	const struct frame_address nobody = sockets_address(ROUTES_COUNT);
 	const struct frame_address self = sockets_address(config->self);
 	frame_template_init(&s->template, &nobody, &self);

@@ -7,6 +7,7 @@ As root it runs in namespaces of its own, with a read-only /run for the programs
 capability. Other users run the stories on the loopback interface alone.
 """
 import os
+import re
 import select
 import shutil
 import signal
@@ -264,6 +265,31 @@ def routed() -> None:
     subnets_remove()
 
 
+def backlogged_front_end(lines: Sequence[str]) -> None:
+    """One whose retries wait for a dead host still greets the replicas that come back."""
+    with Cluster("vr", lines) as c:
+        def replicas_start() -> None:
+            for name in "r0", "r1":
+                c.start(name, "--data", f"{c.folder}/{name}")
+
+        def backlogged() -> bool:
+            with socket.create_connection(("127.0.0.1", int(c.port))) as link:
+                link.sendall(f"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n${len(LARGE)}\r\n{LARGE}\r\n".encode())
+            buffers = re.findall(r",t(\d+),tb(\d+)", sh("ss -uamn"))
+            return any(4 * int(used) > int(size) for used, size in buffers)
+
+        replicas_start()
+        c.start("c0")
+        c.serves(library=False)
+        for name in "r0", "r1":
+            c.kill(name)
+        until("a backlog", backlogged)
+        until("silence", lambda: c.redis("get", "k").startswith("NOQUORUM"))
+        replicas_start()
+        until("the replicas", lambda: c.redis("set", "k", "v") == "OK")
+        c.kill("c0")
+
+
 def dead_host() -> None:
     """Packets that wait for a dead replica's ARP reply do not fill the others' send buffers."""
     sh("""ip link add near type veth peer name far; ip link set near up; ip link set far up
@@ -276,7 +302,29 @@ def dead_host() -> None:
                 c.start(name)
             c.serves(library=False)
             assert c.redis("-r", "120", "set", "large", LARGE).split() == ["OK"] * 120
+    backlogged_front_end(lines)
     sh("ip link del near")
+
+
+def second_address() -> None:
+    """The first address of every replica's name is dead, and a sequencer has heard none of them."""
+    Path("/etc/hosts").write_text("127.0.0.2 a.test\n127.0.0.3 a.test\n")
+    second = str(socket.getaddrinfo("a.test", None, type=socket.SOCK_DGRAM)[1][4][0])
+    lines = ["f 1", "sequencer 127.0.0.1"] + [f"replica {second}:700{i}" for i in (1, 2, 3)]
+    for workload in "store", "null":  # the latter's replicas use no flow control
+        with Cluster("nopaxos", lines) as c:
+            for name in "r0", "r1", "r2":
+                c.start(name, "-w", workload)
+            until("the replicas", lambda: all("UDP port" in c.log(name) for name in c.processes))
+            c.file.write_text("\n".join(lines).replace(second, "a.test"))
+            c.start("s0")
+            if workload == "store":
+                c.start("c0")
+                c.serves(library=False)
+            else:
+                words = [f"{BUILD}/oskr-client", "-m", "nopaxos", "-c", str(c.file), "--slots",
+                         "64", "-t", "1", "-d", "2"]
+                until("an answer", lambda: re.search(r"\([1-9]\d* operations", c.run(*words)))
 
 
 def gateway() -> None:
@@ -305,7 +353,7 @@ def main() -> None:
     if not ISOLATED and subprocess.run([*unshare, "true"], check=False).returncode == 0:
         os.environ["OSKR_TEST_ISOLATED"] = "1"
         os.execvp("unshare", [*unshare, sys.executable, "-B", *sys.argv])
-    isolated = [routed, dead_host, gateway] * ISOLATED
+    isolated = [routed, dead_host, second_address, gateway] * ISOLATED
     stories = {story.__name__: story for story in [lcores, nat] + isolated}
     if ISOLATED:
         isolate()

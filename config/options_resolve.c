@@ -409,6 +409,9 @@ resolve_replication(
 		return result;
 	if (!options_given(options, OPTION_CHECKPOINT_INTERVAL) && !options->mode->sequenced)
 		options->checkpoint_interval = interval_shared(options);
+	/* A client proposes no batches, and is not told the replicas' window. */
+	if (program->program == PROGRAM_CLIENT && options->checkpoint_interval < options->window)
+		options->window = options->checkpoint_interval;
 	if (options->checkpoint_interval < options->window) {
 		return fail(program, error,
 		    "--checkpoint-interval %u is less than --window %u, and more than one "

@@ -791,6 +791,8 @@ processes_are_told_who_they_are(void)
 	    {&replica, "-m pbft -c quad -i 0 --ip 10.0.0.1", "'--ip'"},
 	    {&client, "-m pbft -c quad -i 2 -t 256 --ip 10.0.0.1 --wait 0.5", NULL},
 	    {&client, "-m pbft -c quad --checkpoint-interval 256", NULL},
+	    {&client, "-m pbft -c quad --checkpoint-interval 4", NULL},
+	    {&replica, "-m pbft -c quad -i 0 --checkpoint-interval 4", "less than --window 8"},
 	    {&client, "-m pbft", "--cluster is missing"},
 	    {&client, "-m pbft -c quad -t 257", "--slots 256"},
 	    {&client, "-m pbft -c quad -t 257 --slots 257", NULL},

@@ -5,12 +5,13 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "crypto/process_lock.h"
 
-enum { PATH_SIZE = 4096, STEP_MS = 20, STEP_NS = STEP_MS * 1000000 };
+enum { PATH_SIZE = 4096, LINE_SIZE = 256, STEP_MS = 20, STEP_NS = STEP_MS * 1000000 };
 static_assert((int)PROCESS_LOCK_ERROR_SIZE <= (int)IDENTITY_ERROR_SIZE, "one line fits");
 
 static bool
@@ -122,22 +123,25 @@ keys_try(struct identity *identity, const char *cluster, bool *busy, char *error
 	return false;
 }
 
-/* Is the cluster file in a bundle (docs/bundle.md) that has a replica's private key? */
+/* Is the cluster file in a bundle (docs/bundle.md) with the line `member N`? */
 static bool
-is_member_bundle(const struct identity *identity, const char *cluster)
+is_member_bundle(const char *cluster)
 {
 	char path[PATH_SIZE];
+	char line[LINE_SIZE];
+	char digit[2];
+	struct stat status;
 	const char *slash = strrchr(cluster, '/');
 	int folder_size = slash != NULL ? (int)(slash + 1 - cluster) : 0;
 	(void)snprintf(path, sizeof(path), "%.*sbundle", folder_size, cluster);
-	if (access(path, F_OK) != 0)
+	FILE *file = stat(path, &status) == 0 && S_ISREG(status.st_mode) ? fopen(path, "re") : NULL;
+	if (file == NULL)
 		return false;
-	for (uint32_t i = 0; i < identity->keys.replicas_count; i++) {
-		(void)snprintf(path, sizeof(path), "%s-%u.pem", cluster, i);
-		if (access(path, F_OK) == 0)
-			return true;
-	}
-	return false;
+	bool member = false;
+	while (!member && fgets(line, sizeof(line), file) != NULL)
+		member = sscanf(line, " member %1[0-9]", digit) == 1;
+	(void)fclose(file);
+	return member;
 }
 
 static bool
@@ -146,7 +150,7 @@ key_find(struct identity *identity, const char *cluster, char *error)
 	const struct timespec step = {.tv_nsec = STEP_NS};
 	bool busy = false;
 	/* A lock does not protect a copy, and a member whose key is taken over exits. */
-	if (is_member_bundle(identity, cluster)) {
+	if (is_member_bundle(cluster)) {
 		snprintf(error, IDENTITY_ERROR_SIZE,
 		    "%.300s: is in a member's bundle, whose client key belongs to that member's "
 		    "front end: use the bundle `clients`",

@@ -269,6 +269,12 @@ def mistakes() -> None:
         shutil.copytree(c.bundles[0], "copy")
         done = run("oskr-kv", "-c", "copy/cluster", "get", "key")
         assert done.returncode == USAGE and "bundle `clients`" in done.stderr, done
+        # A directory of keys is no bundle just because something in it has that name.
+        shutil.copytree("bundles/clients", "keys")
+        shutil.copy("copy/cluster-0.pem", "keys")
+        Path("keys/bundle").write_text("another program's file\n")
+        done = run("oskr-kv", "-c", "keys/cluster", "get", "key")
+        assert done.returncode == 0 and "kept" in done.stdout, done
         shutil.rmtree("data-1")
         report = c.reaches(DEGRADED, "ready", "disk_failed", "ready")
         assert report["members"][1]["disk"]["state"] == "failed", report

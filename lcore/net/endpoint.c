@@ -418,7 +418,10 @@ static void
 silences_tell(struct endpoint *e)
 {
 	for (uint32_t i = 0; i < e->replicas_count; i++) {
-		const struct flow *f = &e->flows[i * e->parts_max];
+		struct flow *f = &e->flows[i * e->parts_max];
+		/* Its ticks would take minutes to fill the window of a long path. */
+		if (f->timed > f->echoed && e->paced_ns - f->timed_ns >= ENROL_SILENT_NS)
+			f->echoes = false;
 		routes_silent_set(e->routes, ROUTES_REPLICA + i, f->probed > 0 && !f->echoes);
 	}
 }

@@ -5,7 +5,9 @@
 #include <unistd.h>
 
 #include "engine/api/message.h"
+#include "engine/net/enrol.h"
 #include "lcore/net/buffer.h"
+#include "lcore/net/endpoint.h"
 #include "lcore/net/sockets.h"
 #include "lcore/runtime/sleeper.h"
 #include "tests/lcore/lcore_eal.h"
@@ -234,6 +236,81 @@ sleeper_misses_nothing(void)
 	rig_close();
 }
 
+/* Node 0 is an unpaced replica. Node 1 is a sequencer, on the client node's port. */
+static struct endpoint *
+end_open(struct sockets *s, uint16_t self)
+{
+	const struct frame_address addresses[] = {
+	    sockets_address(ROUTES_REPLICA), sockets_address(ROUTES_CLIENT)};
+	struct endpoint *e = endpoint_open(&(struct endpoint_config){.queue = sockets_queue(s, 0),
+	    .pool = rig.pool,
+	    .envelope_size = ENVELOPE_SIZE,
+	    .replicas_count = 1,
+	    .sequencers_count = 1,
+	    .self = self,
+	    .addresses = addresses,
+	    .paced = self == 1,
+	    .routes = sockets_routes(s)});
+	CU_ASSERT_PTR_NOT_NULL_FATAL(e);
+	return e;
+}
+
+static void
+end_send(struct endpoint *e, uint32_t count)
+{
+	const struct shard_io io = endpoint_io(e);
+	for (uint32_t i = 0; i < count; i++) {
+		struct send send = {.to = 1};
+		CU_ASSERT_EQUAL_FATAL(io.refill(io.self, &send, 1), 1);
+		*send.header = (struct message_header){.size = sizeof(*send.header)};
+		io.transmit(io.self, &send, 1);
+	}
+}
+
+/* Receives until so many frames have come in all. */
+static void
+end_drain(struct endpoint *e, const struct sockets *s, uint64_t total)
+{
+	struct datagram list[SHARD_BURST_MAX];
+	struct pollfd file = {.fd = udp_fd(sockets_udp(s, 0)), .events = POLLIN};
+	while (endpoint_counters(e)->rx_frames < total) {
+		CU_ASSERT_FATAL(udp_pending(sockets_udp(s, 0)) || poll(&file, 1, WAIT_MS) == 1);
+		(void)endpoint_receive(e, list, SHARD_BURST_MAX);
+		endpoint_release(e);
+	}
+}
+
+static void
+quiet_sequencer_finds_silence(void)
+{
+	const uint64_t trip_ns = 80000000;
+	uint64_t now_ns = 1;
+	rig_open(0);
+	const struct udp_route back = {
+	    udp_mapped(INADDR_LOOPBACK), .port = udp_port(sockets_udp(rig.client, 0))};
+	routes_set(sockets_routes(rig.replica), ROUTES_CLIENT, &back);
+	const struct routes *routes = sockets_routes(rig.client);
+	struct endpoint *replica = end_open(rig.replica, 0);
+	struct endpoint *sequencer = end_open(rig.client, 1);
+	endpoint_pace(sequencer, now_ns);
+	end_send(sequencer, 1);
+	for (uint32_t round = 0; round < 2; round++) {
+		end_drain(replica, rig.replica, endpoint_counters(sequencer)->tx_frames);
+		end_drain(sequencer, rig.client, endpoint_counters(replica)->tx_frames);
+		endpoint_pace(sequencer, now_ns += trip_ns);
+		CU_ASSERT_FALSE(routes_silent(routes, ROUTES_REPLICA));
+		/* Enough for a PROBE, and far less than the window. */
+		end_send(sequencer, BURST);
+		endpoint_pace(sequencer, now_ns += ENROL_SILENT_NS / 2);
+		CU_ASSERT_FALSE(routes_silent(routes, ROUTES_REPLICA));
+		endpoint_pace(sequencer, now_ns += ENROL_SILENT_NS);
+		CU_ASSERT(routes_silent(routes, ROUTES_REPLICA));
+	}
+	endpoint_close(sequencer);
+	endpoint_close(replica);
+	rig_close();
+}
+
 static const struct unit_story stories[] = {
     {"bursts cross whole and in order", bursts_cross},
     {"the same without offload", bursts_cross_without_offload},
@@ -244,6 +321,8 @@ static const struct unit_story stories[] = {
     {"instances land at their pillars, and the port is not shared",
 	instances_land_at_their_pillars},
     {"a sleeper misses no ring and no datagram", sleeper_misses_nothing},
+    {"a sequencer finds a replica silent without filling its window",
+	quiet_sequencer_finds_silence},
 };
 
 int

@@ -290,7 +290,7 @@ def files_that_do_not_fit(folder: str) -> None:
         need(b"no answer from replica" in said, f"it says {said!r}")
         said = kv(service.cluster, "put", "a", "--file", "/dev/null", status=BAD_CALL)
         need(b"give --file right behind put" in said, f"it says {said!r}")
-        for text, words in {"": b"'f' is missing", "f 1\nreplica x\n": b"cluster:2:"}.items():
+        for text, words in {"": b"'f' is missing", "f 1\nreplica 12:34%0\n": b"cluster:2:"}.items():
             with open(f"{other}/cluster", "w", encoding="utf-8") as file:
                 file.write(text)
             said = kv(f"{other}/cluster", "get", "a", status=BAD_CALL)

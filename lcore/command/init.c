@@ -216,6 +216,8 @@ options_settle(struct init *n, const struct verb_line *line)
 	if (!ordered && (n->mode->protocol->flags & PROTOCOL_READS_DEFAULT) != 0)
 		option_list_set(list, OPTION_READ_ONLY, NULL);
 	n->node.program = PROGRAM_REPLICA;
+	/* Members always have --data, and some options depend on that. This one holds nothing. */
+	option_list_set(&n->node.own, OPTION_DATA, "/dev/null");
 	if (!command_resolve(&n->program, &n->node, &n->bundle))
 		return PROGRAM_BAD_START;
 	if (n->program.options.slots * n->clients_count > LIMIT_CLIENTS)

@@ -218,7 +218,6 @@ process_journal_suffices(const struct program_state *replica, uint32_t client_no
 	struct workload *workload = workload_start(&p, &config, error);
 	if (workload == NULL)
 		return false;
-	p.options.data = ""; /* no folder is opened */
 	p.options.clients = p.options.slots * client_nodes;
 	plan_start(&p, &config, workload);
 	workload_close(workload);

@@ -66,7 +66,7 @@ struct process {
 /* MiB that EAL's memory must have. */
 uint32_t process_memory_mib(const struct options *options, uint32_t client_nodes);
 
-/* Could this replica start on an empty --data? Needs no EAL. False with one line in `error`. */
+/* Could this replica start if its --data were empty? Needs no EAL. False: one line in `error`. */
 bool process_journal_suffices(
     const struct program_state *replica, uint32_t client_nodes, char *error);
 

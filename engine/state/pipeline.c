@@ -107,7 +107,7 @@ pipeline_send(struct pipeline *s, uint64_t now_ns, const struct state_block *blo
 	f->count = (uint8_t)count;
 	f->answered = false;
 	f->limited = s->starting
-			 ? s->window < 2 * PIPELINE_BLOCKS_PER_MS * (s->trip_ns / MILLISECOND_NS)
+			 ? s->window < s->trip_ns / MILLISECOND_NS * 2 * PIPELINE_BLOCKS_PER_MS
 			 : 4 * s->awaited >= 3 * s->window;
 	f->limited &= count == PIPELINE_FETCH_BLOCKS;
 	memcpy(f->blocks, blocks, count * sizeof(*blocks));

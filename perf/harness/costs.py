@@ -100,7 +100,8 @@ def simulate_all(options: cli.Options, setups: Iterable[Setup], costs: Path,
                  times: Sequence[str] = ()) -> list[Result]:
     """On all CPUs at once: virtual time cannot be disturbed."""
     with ThreadPoolExecutor(len(machine.cpus())) as pool:
-        return list(pool.map(lambda setup: setup.simulated(options, costs, times), setups))
+        started = [pool.submit(setup.simulated, options, costs, times) for setup in setups]
+        return [run.result() for run in started]
 
 
 def write(path: Path, costs: Costs) -> None:

@@ -143,6 +143,7 @@ neobft_sequencer_of(const struct protocol_config *config, uint64_t view)
 	if (config->sequencers_count <= n || config->sequencers_count % (n + 1) != 0)
 		return regular;
 	uint32_t spares = config->sequencers_count / (n + 1);
+	check(n > 0 && spares > 0);
 	bool taken = view / n / spares % (n + 1) == view % n + 1;
 	return taken ? regular - regular % (n + 1) + n : regular;
 }

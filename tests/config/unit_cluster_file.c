@@ -546,7 +546,7 @@ static void
 encryption_is_off_unless_asked_for(void)
 {
 	static const char *const texts[] = {"f 0\nreplica a\nencryption on", "f 0\nreplica a",
-	    "f 0\nreplica a\nencryption off", "f 0\nencryption off\n" R0};
+	    "f 0\nreplica a\nencryption off", ("f 0\nencryption off\n" R0)};
 	struct cluster_file file;
 	struct config_error error;
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {

@@ -296,7 +296,8 @@ def dead_host() -> None:
         ip addr add 10.22.0.1/24 dev near
         ip ntable change name arp_cache dev near queue 100000 mcast_probes 1000""")
     lines = ["f 1", "replica 10.22.0.1:7001", "replica 10.22.0.1:7002", "replica 10.22.0.2"]
-    for mode, more in ("vr", []), ("nopaxos", ["s0"]):
+    sequencers: dict[str, list[str]] = {"vr": [], "nopaxos": ["s0"]}
+    for mode, more in sequencers.items():
         with Cluster(mode, lines + ["sequencer 10.22.0.1"] * len(more)) as c:
             for name in *more, "r0", "r1", "c0":
                 c.start(name)

@@ -19,7 +19,7 @@ enum {
 	PACKET_COST = 1024,   /* bytes that the kernel charges for a packet beyond its payload */
 	TEXT_SIZE = 256,
 };
-#define ROUTE_NETWORK RTE_IPV4(240, 0, 0, 0) /* reserved, so no host's (RFC 1112, 4) */
+#define ROUTE_NETWORK RTE_IPV4(240u, 0, 0, 0) /* reserved, so no host's (RFC 1112, 4) */
 
 /* A received frame's buffer begins with the route on which it came. */
 static_assert(sizeof(struct udp_route) + SOCKETS_SEAL_SIZE <= FRAME_MESSAGE_OFFSET, "headroom");

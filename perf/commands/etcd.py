@@ -128,7 +128,7 @@ def conditions_text(asked: cli.Options) -> str:
     return publish.paragraph(
         f"Measured by `perf/run.sh etcd` on {facts['cpu']}"
         f"{' (a virtual machine)' * facts['virtual']} with {facts['cores']} cores: `{asked.mode}` "
-        f"from a {facts['build_type']} build of commit {facts['source']}, and etcd {version}. "
+        f"from a {facts['build_type']} build, and etcd {version}. "
         f"{asked.connections} connections write {asked.size} bytes to {asked.keys:,} keys. "
         f"Medians of {asked.repeats} interleaved runs of {asked.seconds:g} s.")
 

@@ -71,8 +71,8 @@ def machine_text(plan: lineup.Plan) -> str:
     return paragraph(
         f"Measured by `perf/run.sh publish` on {facts['cpu']}"
         f"{' (a virtual machine)' * facts['virtual']} with {facts['cores']} cores, "
-        f"{facts['system']} and DPDK {facts['dpdk']}; {facts['build_type']} build of commit "
-        f"{facts['source']}. Tables show medians of {options.repeats} interleaved runs of "
+        f"{facts['system']} and DPDK {facts['dpdk']}; {facts['build_type']} build. "
+        f"Tables show medians of {options.repeats} interleaved runs of "
         f"{options.seconds:g} s."
         + f" Other programs disturbed {disturbed} runs." * (disturbed > 0)
         + f" {failed} runs failed and are left out." * (failed > 0))

@@ -190,6 +190,8 @@ list_next(struct cursor *cursor, struct decoded *command)
 		cursor->at += 4;
 		cursor->left -= 4;
 	}
+	if (cursor->version < COMMANDS_V3 && head[0] > COMMAND_RESETTIME)
+		head[0] = COMMANDS_COUNT;
 	*command = (struct decoded){.id = head[0], .arguments = {cursor->at, count}};
 	for (uint32_t i = 0; i < count; i++) {
 		uint32_t size;

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 crypto_sources = files('channel.c', 'channel_handshake.c', 'ecdsa.c', 'equal.c', 'gcm.c',
   'header_mac.c', 'key_tables.c', 'keys.c', 'keys_save.c', 'link.c', 'merkle.c',
-  'multibuffer.c', 'noise.c', 'process_keys.c', 'process_lock.c', 'prover.c',
+  'multibuffer.c', 'noise.c', 'notary.c', 'process_keys.c', 'process_lock.c', 'prover.c',
   'real.c', 'sha_pages.c', 'signer.c', 'toy.c', 'usig.c')
 
 # ECDSA in bursts. Its loops must be unrolled for their vectors to stay in registers, in every

@@ -164,6 +164,14 @@ kv_store_has_garbage(const struct kv_store *store)
 /* Removes garbage for a few milliseconds at most. Returns its cost, in records removed. */
 uint32_t kv_store_reclaim(struct kv_store *store);
 
+/* Whether the heap has blocks that must outlive all keys, which rules out kv_store_reset(). */
+static inline bool
+kv_store_keeps_blocks(const struct kv_store *store)
+{
+	(void)store;
+	return false;
+}
+
 /* Removes everything, in no time. */
 void kv_store_reset(struct kv_store *store);
 

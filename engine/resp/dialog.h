@@ -66,6 +66,7 @@ struct dialog {
 	struct resp_reader reader;
 	uint64_t id;
 	uint8_t version;   /* of the protocol: 2 or 3 */
+	uint8_t db;	   /* the selected database */
 	bool authentic;	   /* has said the password, or there is none */
 	bool leaving;	   /* closes when all is said */
 	bool multi;	   /* commands are queued */

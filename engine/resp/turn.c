@@ -70,6 +70,7 @@ turn_command(struct turn *t, enum command_id id, const struct command_argument *
 	}
 	t->op_size = size;
 	t->commands_count++;
+	id = command_plain(id);
 	t->reads &= (commands[id].flags & COMMAND_READS) != 0;
 	/* The store answers in RESP3, which has one null where RESP2 has two. */
 	bool array = id == COMMAND_LMPOP || id == COMMAND_ZMPOP ||

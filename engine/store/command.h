@@ -8,7 +8,8 @@
  *                 | KV_COMMANDS | flags | version | room | count | commands
  *     command     0    2                 4
  *                 | id | arguments count | arguments: size (4), bytes
- *                 (a count of COMMAND_COUNT_WIDE is followed by the real one, in 4 bytes)
+ *                 (a count of COMMAND_COUNT_WIDE is followed by the real one, in 4 bytes;
+ *                 since COMMANDS_V3 the id's top 4 bits are the command's database)
  *     reply       as every reply of the store (engine/kv/kv_op.h); its count is that of the
  *                 commands that were executed, its data their answers one after another,
  *                 in RESP3 (https://redis.io/docs/latest/develop/reference/protocol-spec/)
@@ -48,6 +49,8 @@ enum {
 	COMMANDS_WHOLE = 1 << 0,   /* a flag */
 	COMMANDS_ROOM_UNIT = 4096, /* bytes */
 	COMMAND_COUNT_WIDE = UINT16_MAX,
+	COMMAND_DATABASES = 16,
+	COMMAND_DB_SHIFT = 12, /* in an id */
 	/* In a transaction of COMMANDS_V0: commands and their arguments, together. */
 	COMMANDS_WORDS_MAX = 1 << 17,
 	/* Bytes of a user's key, of a field, of a member; values: KV_VALUE_SIZE_MAX. */
@@ -260,6 +263,20 @@ enum command_id {
 	COMMAND_MEMORY,
 	COMMANDS_COUNT,
 };
+
+/* The id under which a command is sent to database `db`. It is no index of commands[]. */
+static inline enum command_id
+command_in(enum command_id id, uint32_t db)
+{
+	return (enum command_id)((uint32_t)id | db << COMMAND_DB_SHIFT);
+}
+
+/* The id without its database. */
+static inline enum command_id
+command_plain(uint32_t id)
+{
+	return (enum command_id)(id & ((1u << COMMAND_DB_SHIFT) - 1));
+}
 
 /* How full the store is; sent as a bulk string. */
 struct command_usage {

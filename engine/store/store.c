@@ -154,6 +154,7 @@ struct cursor {
 
 struct decoded {
 	uint32_t id; /* COMMANDS_COUNT or more: unknown in the list's version */
+	uint32_t db;
 	struct store_words arguments;
 };
 
@@ -192,7 +193,8 @@ list_next(struct cursor *cursor, struct decoded *command)
 	}
 	if (cursor->version < COMMANDS_V3 && head[0] > COMMAND_RESETTIME)
 		head[0] = COMMANDS_COUNT;
-	*command = (struct decoded){.id = head[0], .arguments = {cursor->at, count}};
+	*command = (struct decoded){
+	    command_plain(head[0]), head[0] >> COMMAND_DB_SHIFT, {cursor->at, count}};
 	for (uint32_t i = 0; i < count; i++) {
 		uint32_t size;
 		if (cursor->left < COMMAND_ARGUMENT_HEADER_SIZE)
@@ -366,6 +368,7 @@ command_run(struct store_call *c, const struct decoded *command)
 		return;
 	}
 	c->id = (enum command_id)command->id;
+	store_select(c, command->db);
 	c->words = command->arguments;
 	c->count = command->arguments.left;
 	struct store_words words = c->words;

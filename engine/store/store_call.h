@@ -23,6 +23,7 @@ struct store_call {
 	struct kv_store *store;
 	enum commands_version version;
 	enum command_id id;
+	uint32_t db;						/* set by store_select() */
 	uint32_t count;						/* of arguments */
 	struct command_argument arguments[STORE_WORDS_AT_HAND]; /* the first ones */
 	struct store_words words;				/* all of them */
@@ -55,6 +56,16 @@ store_words_from(const struct store_call *c, uint32_t first)
 	while (first-- > 0)
 		(void)store_word(&words);
 	return words;
+}
+
+/*
+ * Keys are those of this database from here on. Places and collections of another one must not be
+ * used meanwhile. Call it again after undoing a savepoint.
+ */
+static inline void
+store_select(struct store_call *c, uint32_t db)
+{
+	c->db = db;
 }
 
 static inline struct kv_place

@@ -4,6 +4,12 @@
 
 #include "engine/base/check.h"
 
+enum {
+	SPARE_SPANS_MAX = 32, /* that a heap with a parent does not give back, */
+	SPARE_SHARE = 64,     /* but no more than this part of all */
+	SPAN_INDEX_MASK = 0x7fffffff,
+};
+
 /* Free units, pairs, fours, ...: bit i of free[k] is a free block of order k at unit i. */
 struct free_blocks {
 	uint64_t at[KV_ORDERS];
@@ -56,7 +62,7 @@ list_insert(struct kv_heap *heap, uint32_t index, int list)
 	span->previous = 0;
 	if (first != 0) {
 		state_modify(heap->state, &heap->spans[first - 1], sizeof(struct kv_span));
-		heap->spans[first - 1].previous = index + 1;
+		heap->spans[first - 1].previous = (index + 1) & SPAN_INDEX_MASK;
 	}
 	heap->header->lists[list] = index + 1;
 }
@@ -100,11 +106,60 @@ span_set(struct kv_heap *heap, uint32_t index, uint64_t used)
 		list_insert(heap, index, list_new);
 }
 
+/* Puts a span of the parent into the list of empty ones. False: it has none. */
+static bool
+span_borrow(struct kv_heap *heap)
+{
+	uint32_t ref = kv_heap_alloc(heap->parent, KV_ORDER_MAX);
+	if (ref == 0)
+		return false;
+	uint32_t index = (ref - 1) / KV_SPAN_UNITS;
+	state_modify(heap->state, heap->header, sizeof(*heap->header));
+	state_modify(heap->state, &heap->spans[index], sizeof(struct kv_span));
+	heap->header->spans_touched++;
+	heap->spans[index] = (struct kv_span){.kept = 1};
+	list_insert(heap, index, KV_ORDER_MAX);
+	return true;
+}
+
+static uint32_t
+spare_count(const struct kv_heap *heap)
+{
+	uint32_t count = heap->spans_count / SPARE_SHARE;
+	return count < SPARE_SPANS_MAX ? count : SPARE_SPANS_MAX;
+}
+
+/* The span has just become empty. After a reset, the parent may not have come to it yet. */
+static void
+span_return(struct kv_heap *heap, uint32_t index)
+{
+	struct kv_heap *parent = heap->parent;
+	list_remove(heap, index, KV_ORDER_MAX);
+	heap->header->spans_touched--;
+	heap->spans[index].kept = 0;
+	state_modify(heap->state, parent->header, sizeof(*parent->header));
+	parent->header->units_used -= KV_SPAN_UNITS;
+	if (index < parent->header->spans_touched)
+		list_insert(parent, index, KV_ORDER_MAX);
+}
+
+void
+kv_heap_reserve(struct kv_heap *heap)
+{
+	check(heap->parent != NULL);
+	while (heap->header->spans_touched < spare_count(heap) && span_borrow(heap))
+		continue;
+}
+
 /* Puts the next untouched span into the list of empty ones. False: there is none. */
 static bool
 span_touch(struct kv_heap *heap)
 {
 	uint32_t index = heap->header->spans_touched;
+	if (heap->parent != NULL)
+		return span_borrow(heap);
+	while (index < heap->spans_count && heap->spans[index].kept)
+		index++;
 	if (index == heap->spans_count)
 		return false;
 	state_modify(heap->state, heap->header, sizeof(*heap->header));
@@ -116,10 +171,10 @@ span_touch(struct kv_heap *heap)
 }
 
 void
-kv_heap_reset(struct kv_heap *heap)
+kv_heap_reset(struct kv_heap *heap, uint32_t kept_count)
 {
 	state_modify(heap->state, heap->header, sizeof(*heap->header));
-	*heap->header = (struct kv_heap_header){0};
+	*heap->header = (struct kv_heap_header){.units_used = (uint64_t)kept_count * KV_SPAN_UNITS};
 }
 
 uint32_t
@@ -155,9 +210,12 @@ kv_heap_free(struct kv_heap *heap, uint32_t ref, uint32_t order)
 {
 	uint32_t index = (ref - 1) / KV_SPAN_UNITS;
 	uint64_t mask = units_mask(order) << ((ref - 1) % KV_SPAN_UNITS);
-	check(ref != 0 && index < heap->header->spans_touched);
+	check(ref != 0 && (heap->parent != NULL || index < heap->header->spans_touched));
 	check((heap->spans[index].used & mask) == mask);
 	span_set(heap, index, heap->spans[index].used & ~mask);
+	if (heap->parent != NULL && heap->spans[index].used == 0 &&
+	    heap->header->spans_touched > spare_count(heap))
+		span_return(heap, index);
 }
 
 void

@@ -8,6 +8,8 @@
  * that will do is taken first, and no block is larger than a span, so freed
  * memory comes back whatever sizes come and go. Bounded time, deterministic,
  * and spans not used yet are not touched. Owned by one executor.
+ *
+ * A heap with a parent borrows whole spans from it, which stay in place when the parent is reset.
  */
 #ifndef OSKR_ENGINE_KV_HEAP_H
 #define OSKR_ENGINE_KV_HEAP_H
@@ -27,15 +29,16 @@ enum {
 
 /* In the region. */
 struct kv_span {
-	uint64_t used;	   /* bit: the unit is part of a block */
-	uint32_t next;	   /* in its list: index + 1, or 0 */
-	uint32_t previous; /* likewise */
+	uint64_t used;		/* bit: the unit is part of a block */
+	uint32_t next;		/* in its list: index + 1, or 0 */
+	uint32_t previous : 31; /* likewise */
+	uint32_t kept : 1;	/* a heap with a parent has borrowed it */
 };
 static_assert(sizeof(struct kv_span) == 16, "64 spans a page");
 
 /* In the region. */
 struct kv_heap_header {
-	uint32_t spans_touched;	   /* spans from here on have no block */
+	uint32_t spans_touched;	   /* spans from here on have no block; with a parent: borrowed */
 	uint32_t lists[KV_ORDERS]; /* by largest free order: index + 1 of the first span, or 0 */
 	uint64_t units_used;
 };
@@ -46,6 +49,7 @@ struct kv_heap {
 	struct kv_span *spans;
 	uint8_t *units;
 	uint32_t spans_count;
+	struct kv_heap *parent; /* NULL: none; else it has the same spans and units */
 };
 
 /* The smallest order whose block holds `size` bytes, at most KV_SPAN_SIZE. */
@@ -72,7 +76,10 @@ void kv_heap_free(struct kv_heap *heap, uint32_t ref, uint32_t order);
 /* Keeps the first 2^order_new units of a block in place. */
 void kv_heap_shrink(struct kv_heap *heap, uint32_t ref, uint32_t order, uint32_t order_new);
 
-/* Frees all blocks at once, in no time. */
-void kv_heap_reset(struct kv_heap *heap);
+/* Frees all blocks at once, in no time, except the `kept_count` spans that are lent. */
+void kv_heap_reset(struct kv_heap *heap, uint32_t kept_count);
+
+/* With a parent: borrows its spare spans now, so that it can allocate when the parent is full. */
+void kv_heap_reserve(struct kv_heap *heap);
 
 #endif

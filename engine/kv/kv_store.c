@@ -57,6 +57,9 @@ kv_store_open(struct kv_store *store, const struct app_options *options, struct 
 	state_populate(state, table, kv_index_chains(heap) * sizeof(struct kv_bucket));
 	store->state = state;
 	store->header = header;
+	store->kept = store->heap;
+	store->kept.header = &header->kept;
+	store->kept.parent = &store->heap;
 	store->keys = (struct kv_tree){.heap = &store->heap, .header = &header->keys};
 	store->deadlines = (struct kv_tree){.heap = &store->heap, .header = &header->deadlines};
 	store->elements = (struct kv_tree){.heap = &store->heap, .header = &header->elements};
@@ -411,7 +414,7 @@ void
 kv_store_reset(struct kv_store *store)
 {
 	state_modify(store->state, store->header, sizeof(*store->header));
-	kv_heap_reset(&store->heap);
+	kv_heap_reset(&store->heap, store->header->kept.spans_touched);
 	kv_absent_relocate(&store->header->absent, &store->heap);
 	store->header->keys = (struct kv_tree_header){0};
 	store->header->deadlines = (struct kv_tree_header){0};

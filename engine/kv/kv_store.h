@@ -28,6 +28,7 @@ struct kv_store_header {
 	uint64_t versions; /* given to sides so far; never goes back */
 	uint64_t draws;	   /* of random keys */
 	struct kv_absent absent;
+	struct kv_heap_header kept;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 
@@ -35,6 +36,7 @@ struct kv_store {
 	struct state *state;
 	struct kv_store_header *header;
 	struct kv_heap heap;
+	struct kv_heap kept; /* borrows from `heap`, for what outlasts kv_store_reset() */
 	struct kv_tree keys;
 	struct kv_tree deadlines; /* of sides */
 	struct kv_tree elements;  /* of collections: their keys begin with the side's number */

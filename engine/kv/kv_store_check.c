@@ -62,6 +62,7 @@ kv_store_check(const struct kv_store *store)
 		units++;
 	for (uint32_t i = 0; i < KV_ABSENT_SPANS_MAX; i++)
 		units += store->header->absent.spans[i] != 0 ? KV_SPAN_UNITS : 0;
+	units += (uint64_t)store->header->kept.spans_touched * KV_SPAN_UNITS;
 	uint64_t deadlines = 0;
 	uint64_t elements = 0;
 	struct kv_key least = kv_key(NULL, 0);

@@ -27,6 +27,7 @@ struct client_operation {
 	uint32_t op_size;
 	uint16_t tries; /* how often it was sent again, up to CLIENT_DOUBLINGS_MAX */
 	bool outstanding;
+	uint8_t flags; /* REQUEST_SYSTEM, or 0 */
 };
 
 /* Its list and the wheel's entries lie in memory of the machine: see client_slots_init(). */
@@ -174,6 +175,9 @@ client_slots_submit(struct client_slots *c, const struct submit *submit, uint64_
 	o->op = submit->op;
 	o->op_size = submit->op_size;
 	o->outstanding = true;
+	o->flags = submit->system ? REQUEST_SYSTEM : 0;
+	if (submit->timestamp != 0)
+		o->timestamp = submit->timestamp - 1;
 	client_slots_restart(c, index, now_ns);
 	return index;
 }
@@ -195,7 +199,7 @@ client_slots_send(
 	    .proof = ask->proof,
 	    .instance = client_slots_instance(c, index),
 	    .body_size = o->op_size,
-	    .view = ask->flags | (c->config.timed ? REQUEST_TIMED : 0u),
+	    .view = ask->flags | o->flags | (c->config.timed ? REQUEST_TIMED : 0u),
 	    .seq = o->timestamp,
 	};
 	uint8_t *body = outbox_write(out, outbox_send(out, ask->to), &stamp, &letter);

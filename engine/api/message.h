@@ -78,6 +78,8 @@ message_type_name(uint8_t type)
 enum message_request_flags {
 	REQUEST_TIMED =
 	    1 << 1, /* executed at a time that all replicas agree on: engine/api/batch.h */
+	REQUEST_SYSTEM =
+	    1 << 2, /* for the executor, not the application: engine/state/epoch_op.h */
 };
 
 /* The kind fixes the proof's size: see proof_size(). */

@@ -101,6 +101,8 @@ struct submit {
 	uint32_t op_size;
 	uint16_t slot;
 	bool read_only;
+	bool system;	    /* it has REQUEST_SYSTEM */
+	uint64_t timestamp; /* above all that this machine has used for the slot; 0: the next one */
 };
 
 struct event {

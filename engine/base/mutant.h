@@ -18,6 +18,17 @@ enum engine_mutant {
 	ENGINE_ABANDONED_KEPT,	 /* HotStuff keeps abandoned batches; the journal lacks the room */
 	ENGINE_FEED_UNAWAITED,	 /* a pillar's records count as durable once the journal has them */
 	ENGINE_BARRIER_OMITTED,	 /* a pillar waits for its own records alone */
+	ENGINE_STOP_IGNORED,	 /* requests behind STOP are executed */
+	ENGINE_SKIP_RECORDED,	 /* they are skipped, but entered in their sessions */
+	ENGINE_STOP_LOCAL,	 /* STOP is remembered outside the replicated state */
+	ENGINE_STOP_REPLACED,	 /* a later STOP replaces the first */
+	ENGINE_STOPPED_READS,	 /* a frozen state answers unordered reads */
+	ENGINE_TIME_UNFROZEN,	 /* batches behind STOP move the agreed time */
+	ENGINE_FINAL_UNCACHED,	 /* the reply to a system operation cannot be recalled */
+	ENGINE_SESSIONS_CLEARED, /* the opening state has no sessions */
+	ENGINE_CARRIED_RENAMED,	 /* an operation gets a new timestamp in the next epoch */
+	ENGINE_OPENING_UNSAVED,	 /* an epoch begins before its opening snapshot is whole */
+	ENGINE_OPENING_ASSUMED,	 /* a replica without the opening state executes all the same */
 	ENGINE_MUTANTS_COUNT,
 };
 

@@ -24,6 +24,9 @@ enum { ARCHIVE_ERROR_SIZE = JOURNAL_ERROR_SIZE };
 struct archive_config {
 	const struct disk *disk; /* outlives the replica; NULL: it has none */
 	struct journal_owner owner;
+	/* The same in all epochs, while each has its own journal. Without a disk: as the journal.
+	 */
+	struct snapshot_place snapshots;
 	bool create;		   /* nothing is there yet */
 	bool restarted;		   /* the replica has run before: so if `create`, it is lost */
 	uint64_t journal_size;	   /* bytes */
@@ -42,7 +45,8 @@ struct archive_config {
 
 struct archive {
 	struct durable durable;
-	const struct disk *disk;
+	const struct disk *disk; /* the journal's */
+	const struct disk *snapshots_disk;
 	struct journal *journal;
 	struct snapshots *snapshots;
 	struct retention retention;
@@ -77,6 +81,21 @@ uint64_t archive_memory(const struct archive_config *config, uint64_t region_siz
 bool archive_open(struct archive *a, const struct archive_config *config, struct state *state,
     const struct shard_io *io);
 void archive_close(struct archive *a);
+
+/* Makes an empty journal, as config->create does. Any thread. False with a line in config->error.
+ */
+bool archive_journal_create(const struct archive_config *config);
+
+/*
+ * The two halves of archive_open(), for a replica that changes epochs: the snapshots, which it
+ * keeps, and one epoch's journal, which archive_journal_close() closes again. Each heeds
+ * config->create for its own files.
+ */
+bool archive_snapshots_open(
+    struct archive *a, const struct archive_config *config, struct state *state);
+bool archive_journal_open(
+    struct archive *a, const struct archive_config *config, const struct shard_io *io);
+void archive_journal_close(struct archive *a);
 
 /*
  * Opening changes no existing file. This does, once nothing can refuse the start any more: see

@@ -42,17 +42,22 @@ journal_options(const struct archive_config *config)
 	};
 }
 
-/* Files of their full size, so that no disk is full later. */
-static bool
-files_make(const struct archive_config *config, const struct state *state)
+static struct snapshot_place
+snapshot_place(const struct archive_config *config)
+{
+	if (config->snapshots.disk != NULL)
+		return config->snapshots;
+	return (struct snapshot_place){config->disk, config->owner};
+}
+
+bool
+archive_journal_create(const struct archive_config *config)
 {
 	struct journal_options journal = journal_options(config);
 	struct journal_shape shape = journal.fallback;
-	struct snapshot_place place = {config->disk, config->owner};
 	shape.slow = true;
 	shape.lost = config->restarted && config->peers;
-	return journal_create(&journal, &shape, config->error) &&
-	       snapshots_create(&place, state, config->error);
+	return journal_create(&journal, &shape, config->error);
 }
 
 uint64_t
@@ -120,20 +125,33 @@ memory_look(struct archive *a, const struct archive_config *config)
 	return true;
 }
 
-bool
-archive_open(struct archive *a, const struct archive_config *config, struct state *state,
-    const struct shard_io *io)
+static bool
+journal_take(struct archive *a, const struct archive_config *config)
 {
 	struct journal_options journal = journal_options(config);
-	struct snapshot_place place = {config->disk, config->owner};
-	*a = (struct archive){.disk = config->disk, .looks = config->disk->quiet + 1};
-	if (config->create && !files_make(config, state))
+	a->disk = config->disk;
+	a->looks = config->disk->quiet + 1;
+	if (config->create && !archive_journal_create(config))
 		return false;
 	a->journal = journal_open(&journal, config->error);
-	if (a->journal == NULL)
+	return a->journal != NULL;
+}
+
+static bool
+snapshots_take(struct archive *a, const struct archive_config *config, struct state *state)
+{
+	struct snapshot_place place = snapshot_place(config);
+	a->snapshots_disk = place.disk;
+	if (config->create && !snapshots_create(&place, state, config->error))
 		return false;
 	a->snapshots = snapshots_open(&place, state, config->error);
-	if (a->snapshots == NULL || !snapshot_read(a, config) || !memory_look(a, config))
+	return a->snapshots != NULL && snapshot_read(a, config);
+}
+
+static bool
+durable_take(struct archive *a, const struct archive_config *config, const struct shard_io *io)
+{
+	if (!memory_look(a, config))
 		return false;
 	struct durable_config durable = {
 	    .journal = a->journal,
@@ -146,6 +164,41 @@ archive_open(struct archive *a, const struct archive_config *config, struct stat
 		return true;
 	snprintf(config->error, ARCHIVE_ERROR_SIZE, "not enough memory");
 	return false;
+}
+
+bool
+archive_open(struct archive *a, const struct archive_config *config, struct state *state,
+    const struct shard_io *io)
+{
+	*a = (struct archive){0};
+	return journal_take(a, config) && snapshots_take(a, config, state) &&
+	       durable_take(a, config, io);
+}
+
+bool
+archive_snapshots_open(struct archive *a, const struct archive_config *config, struct state *state)
+{
+	*a = (struct archive){0};
+	return snapshots_take(a, config, state);
+}
+
+bool
+archive_journal_open(
+    struct archive *a, const struct archive_config *config, const struct shard_io *io)
+{
+	check(a->snapshots != NULL && a->journal == NULL);
+	return journal_take(a, config) && durable_take(a, config, io);
+}
+
+void
+archive_journal_close(struct archive *a)
+{
+	durable_close(&a->durable);
+	if (a->journal != NULL)
+		journal_close(a->journal);
+	if (a->snapshots != NULL)
+		snapshots_cancel(a->snapshots);
+	*a = (struct archive){.snapshots = a->snapshots, .snapshots_disk = a->snapshots_disk};
 }
 
 bool

@@ -282,9 +282,12 @@ compaction_consider(struct retention *r, struct shard *shard)
 	bool due = r->stable > r->noted &&
 		   (low || r->written > r->config.snapshot_after ||
 		       cost > larger(DIRTIED_MIN, 2 * state->size / STATE_PAGE_SIZE));
+	r->ahead &= r->stable > snapshots_whole(r->config.snapshots);
+	due |= r->ahead;
 	bool forced = r->requested || (low && r->written >= r->force_at);
 	if (!(due || forced) || r->fetched != 0 || !machines_are_held(r, shard))
 		return;
+	r->ahead = false;
 	if (!compaction_is_possible(r, shard)) {
 		r->force_at = r->written + 1;
 		return;

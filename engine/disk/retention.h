@@ -75,6 +75,7 @@ struct retention {
 	enum retention_phase phase;
 	enum retention_rewind rewind;
 	bool requested;	   /* compact at the next opportunity, however much room there is */
+	bool ahead;	   /* try one compaction now: see replica_snapshot_soon() */
 	bool throttled;	   /* machines are waiting for a snapshot */
 	bool awaits_pause; /* of the pillars, whose machines are to be restated */
 	bool gap;	   /* replay found a truncation that the snapshot does not reach */

@@ -51,7 +51,8 @@ struct snapshots {
 	uint64_t old;	/* records below are written again */
 	uint64_t end;	/* number of the record that ends the snapshot; 0: not yet */
 	uint64_t whole; /* checkpoint */
-	uint64_t none;	/* record that says that there was no snapshot; 0: there is no such one */
+	uint64_t none;	/* record that ended a snapshot with seq 0; 0: there is no such one */
+	uint32_t epoch;
 	uint8_t root32[DIGEST_SIZE];
 };
 
@@ -133,12 +134,19 @@ snapshots_memory(const struct state *state)
 
 /* ---- Copying ------------------------------------------------------------ */
 
+/* The state's name of the checkpoint that a snapshot is made of. */
+static uint64_t
+checkpoint_of(uint64_t seq)
+{
+	return seq == SNAPSHOT_OPENING ? 0 : seq;
+}
+
 /* The digests of the GROUP pages that `index` is one of, as of checkpoint `seq`; NULL: dropped. */
 static const uint8_t *
 group_digests(const struct snapshots *s, uint64_t seq, uint64_t index)
 {
 	const struct state_block tree = {.level = 1, .index = (uint32_t)(index / GROUP)};
-	return state_block_at(s->state, seq, &tree);
+	return state_block_at(s->state, checkpoint_of(seq), &tree);
 }
 
 bool
@@ -158,7 +166,7 @@ bool
 snapshots_replace(struct snapshots *s, uint64_t seq)
 {
 	uint8_t root32[DIGEST_SIZE];
-	if (s->seq != 0 || !state_root(s->state, seq, root32))
+	if (s->seq != 0 || !state_root(s->state, checkpoint_of(seq), root32))
 		return false;
 	/* Without a whole one, nothing of what is there is needed, but for the word of that. */
 	if (s->whole == 0 && s->none == 0)
@@ -175,6 +183,37 @@ snapshots_replace(struct snapshots *s, uint64_t seq)
 	return true;
 }
 
+void
+snapshots_begin_epoch(struct snapshots *s, uint64_t epoch)
+{
+	check(s->seq == 0);
+	snapshots_epoch_set(s, epoch);
+	if (snapshots_replace(s, SNAPSHOT_OPENING))
+		return;
+	memset(s->digests, 0, s->pages * sizeof(*s->digests));
+	memset(s->numbers, 0, s->pages * sizeof(*s->numbers));
+	memset(s->root32, 0, DIGEST_SIZE);
+	s->seq = SNAPSHOT_OPENING;
+	s->copying = false;
+	s->copies_count = 0;
+	s->copies_written = 0;
+	s->end = 0;
+	s->old = journal_last(s->journal) + 1;
+}
+
+uint64_t
+snapshots_epoch(const struct snapshots *s)
+{
+	return s->epoch;
+}
+
+void
+snapshots_epoch_set(struct snapshots *s, uint64_t epoch)
+{
+	check(epoch <= UINT32_MAX);
+	s->epoch = (uint32_t)epoch;
+}
+
 /* Does the journal lack the page as it is now, or has it in a segment that is to be free? */
 static bool
 is_due(const struct snapshots *s, uint64_t index, const uint8_t *digest32)
@@ -189,7 +228,8 @@ page_copy(struct snapshots *s, uint64_t index, const uint8_t *digest32)
 	const struct state_block block = {.level = 0, .index = (uint32_t)index};
 	struct copy *copy = &s->copies[s->copies_count++];
 	copy->page.index = index;
-	memcpy(copy->bytes, state_block_at(s->state, s->seq, &block), STATE_PAGE_SIZE);
+	memcpy(
+	    copy->bytes, state_block_at(s->state, checkpoint_of(s->seq), &block), STATE_PAGE_SIZE);
 	memcpy(copy->digest32, digest32, DIGEST_SIZE);
 }
 
@@ -219,7 +259,7 @@ pages_copy(struct snapshots *s)
 	if (s->next < s->pages)
 		return;
 	s->copying = false;
-	check(state_root(s->state, s->seq, s->root32));
+	check(state_root(s->state, checkpoint_of(s->seq), s->root32));
 }
 
 /* ---- Writing ------------------------------------------------------------ */
@@ -250,7 +290,10 @@ copy_write(struct snapshots *s, const struct copy *copy)
 static bool
 end_write(struct snapshots *s)
 {
-	struct snapshot_end end = {.layout = SNAPSHOT_LAYOUT, .pages = s->pages, .seq = s->seq};
+	struct snapshot_end end = {.layout = SNAPSHOT_LAYOUT,
+	    .epoch = s->epoch,
+	    .pages = s->pages,
+	    .seq = checkpoint_of(s->seq)};
 	memcpy(end.root32, s->root32, DIGEST_SIZE);
 	const struct journal_part part = {&end, sizeof(end)};
 	s->end = journal_append(s->journal, JOURNAL_SNAPSHOT, &part, 1);
@@ -285,7 +328,9 @@ snapshots_run(struct snapshots *s)
 	/* The one before is not missed any more: so damage to this one must be noticed. */
 	if (s->seq == 0 || s->end == 0 || !journal_assure(s->journal, s->end))
 		return;
-	s->whole = s->seq;
+	s->whole = checkpoint_of(s->seq);
+	if (s->whole == 0)
+		s->none = s->end;
 	s->seq = 0;
 }
 
@@ -457,7 +502,8 @@ damage_note(struct snapshots *s, struct snapshot_found *found, char *error)
 bool
 snapshots_forget(struct snapshots *s)
 {
-	const struct snapshot_end end = {.layout = SNAPSHOT_LAYOUT, .pages = s->pages};
+	const struct snapshot_end end = {
+	    .layout = SNAPSHOT_LAYOUT, .epoch = s->epoch, .pages = s->pages};
 	const struct journal_part part = {&end, sizeof(end)};
 	if (s->none == 0) {
 		journal_trim(s->journal, journal_last(s->journal) + 1);
@@ -496,7 +542,8 @@ snapshots_load(struct snapshots *s, struct snapshot_found *found, char *error)
 	if (sound && !journal_rewind(s->journal, last.number, error))
 		return false;
 	s->none = last.end.seq == 0 ? last.number : 0;
-	if (sound && last.end.seq == 0)
+	s->epoch = last.end.epoch;
+	if (sound && last.end.seq == 0 && is_zero(last.end.root32))
 		return true;
 	state_clear(s);
 	if (!journal_replay(s->journal, page_read, s, error))

@@ -22,6 +22,9 @@ enum { SNAPSHOT_LAYOUT = 1 }; /* of the region, as executor, sessions and applic
 
 enum { SNAPSHOT_PROGRESS_MAX = 4096 };
 
+/* What snapshots_writing() and snapshots_copying() call the first snapshot of an epoch. */
+#define SNAPSHOT_OPENING UINT64_MAX
+
 struct snapshots;
 
 struct snapshot_place {
@@ -31,7 +34,7 @@ struct snapshot_place {
 
 /* What snapshots_load() found. */
 struct snapshot_found {
-	uint64_t seq; /* its checkpoint's; 0: there is no whole snapshot */
+	uint64_t seq; /* its checkpoint's; 0: an opening state, or no whole snapshot */
 	uint8_t root32[DIGEST_SIZE];
 	bool damaged; /* the state is of no use: it must be opened anew, and come from peers */
 };
@@ -43,11 +46,12 @@ struct snapshot_page {
 
 /*
  * A JOURNAL_SNAPSHOT record: all pages of the checkpoint are in the records before it. With seq 0
- * there is none, and those before are not needed.
+ * that is the epoch's opening state; if the root is zero too, there is no checkpoint, and the
+ * records before are not needed.
  */
 struct snapshot_end {
 	uint32_t layout;
-	uint32_t zero;
+	uint32_t epoch; /* whose journal continues it */
 	uint64_t pages; /* of the region */
 	uint64_t seq;
 	uint8_t root32[DIGEST_SIZE];
@@ -94,6 +98,19 @@ bool snapshots_begin(struct snapshots *s, uint64_t seq);
 
 /* The same, also where `seq` is not above the last snapshot. */
 bool snapshots_replace(struct snapshots *s, uint64_t seq);
+
+/*
+ * Starts the first snapshot of a later epoch: of checkpoint 0, or one without any pages if the
+ * state has no such checkpoint. None may be being written. Its end record commits the replica to
+ * that epoch, and snapshots_whole() is 0 again.
+ */
+void snapshots_begin_epoch(struct snapshots *s, uint64_t epoch);
+
+/* The epoch of the snapshot that was loaded or last begun. */
+uint64_t snapshots_epoch(const struct snapshots *s);
+
+/* Names the epoch of a damaged snapshot, for what is written next. */
+void snapshots_epoch_set(struct snapshots *s, uint64_t epoch);
 
 /* Gives up a snapshot that is still being copied. One that is being written goes on. */
 void snapshots_cancel(struct snapshots *s);

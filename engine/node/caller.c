@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "engine/base/mutant.h"
 #include "engine/base/phases.h"
 
 uint64_t
@@ -82,8 +83,15 @@ drain(void *owner)
 		    .size = done->size,
 		    .lost = done->lost,
 		};
+		c->slots[index].timestamp = done->timestamp;
+		if (c->system && index == 0) {
+			c->system_asked = false;
+			c->answered(c->owner, &answer);
+			continue;
+		}
 		check(c->idle_count < c->slots_count);
 		c->idle[c->idle_count++] = index;
+		c->submitted_count--;
 		window_leave(c, &c->slots[index], done->size);
 		c->counters.answered++;
 		c->counters.lost += done->lost;
@@ -114,30 +122,70 @@ caller_open(struct caller *c, const struct caller_config *config)
 	    .owner = config->owner,
 	    .slot_first = config->shard.protocol->slot_first,
 	    .slots_count = config->shard.protocol->slots_count,
-	    .outstanding_max = outstanding_max(&config->shard),
+	    .system = config->system,
 	    .window_size_max = CALLER_WINDOW_SIZE_MIN,
-	    .latency_ns_min = UINT64_MAX,
-	    .retry_ns = config->shard.protocol->retry_ns,
 	};
+	check(!c->system || c->slots_count >= 2);
 	TAILQ_INIT(&c->outstanding);
 	c->idle = calloc(c->slots_count, sizeof(*c->idle));
 	c->slots = calloc(c->slots_count, sizeof(*c->slots));
+	if (c->idle == NULL || c->slots == NULL || caller_resume(c, &config->shard) != 0) {
+		caller_close(c);
+		return -ENOMEM;
+	}
+	c->idle_count = c->slots_count - c->system;
+	for (uint32_t i = 0; i < c->idle_count; i++)
+		c->idle[i] = c->slots_count - 1 - i;
+	return 0;
+}
+
+/*
+ * An unordered read is ordered in the next epoch, under the timestamp that it has if the machine
+ * has ordered it already: it may have turned out to write.
+ */
+void
+caller_rest(struct caller *c)
+{
+	struct caller_slot *slot;
+	check(c->shard != NULL);
+	shard_close(c->shard);
+	c->shard = NULL;
+	c->system_asked = false;
+	c->submitted_count = 0;
+	c->carrying = TAILQ_FIRST(&c->outstanding);
+	for (slot = c->carrying; slot != NULL; slot = TAILQ_NEXT(slot, link)) {
+		slot->timestamp += slot->unordered + !RULE(ENGINE_CARRIED_RENAMED);
+		slot->unordered = false;
+		slot->carried = true;
+	}
+}
+
+int
+caller_resume(struct caller *c, const struct shard_config *config)
+{
+	struct protocol_config protocol = *config->protocol;
+	struct shard_config shard = *config;
+	check(c->shard == NULL);
+	check(protocol.slot_first == c->slot_first && protocol.slots_count == c->slots_count);
 	/* What comes from outside may set keys that expire. */
-	struct protocol_config protocol = *config->shard.protocol;
-	struct shard_config shard = config->shard;
 	protocol.timed = true;
 	shard.protocol = &protocol;
 	shard.drain = drain;
 	shard.owner = c;
 	shard.machines_count = 1;
 	c->shard = shard_open(&shard);
-	if (c->idle == NULL || c->slots == NULL || c->shard == NULL) {
-		caller_close(c);
+	if (c->shard == NULL)
 		return -ENOMEM;
+	c->outstanding_max = outstanding_max(config);
+	c->retry_ns = protocol.retry_ns;
+	c->reads = protocol.reads;
+	c->latency_ns = 0;
+	c->latency_ns_min = UINT64_MAX;
+	c->segments = 0;
+	for (struct caller_slot *slot = c->slots; slot < c->slots + c->slots_count; slot++) {
+		if (!slot->carried && slot->timestamp < protocol.timestamp_first)
+			slot->timestamp = protocol.timestamp_first;
 	}
-	c->idle_count = c->slots_count;
-	for (uint32_t i = 0; i < c->slots_count; i++)
-		c->idle[i] = c->slots_count - 1 - i;
 	return 0;
 }
 
@@ -150,29 +198,93 @@ caller_close(struct caller *c)
 	*c = (struct caller){0};
 }
 
-bool
-caller_ask(struct caller *c, uint64_t token, const uint8_t *op, uint32_t size, bool read_only)
+/* Gives the slot's operation to the machine. */
+static void
+submit(struct caller *c, struct caller_slot *slot)
 {
-	uint32_t share = size > c->answer_size ? size : c->answer_size;
-	c->full = (c->window_size > 0 && c->window_size + share > c->window_size_max) ||
-		  c->slots_count - c->idle_count == c->outstanding_max;
-	if (c->idle_count == 0 || c->full || !shard_room(c->shard, 0))
-		return false;
-	uint32_t index = c->idle[--c->idle_count];
+	uint32_t index = (uint32_t)(slot - c->slots);
 	struct event event = {
 	    .type = EVENT_SUBMIT,
 	    .now_ns = c->shard->now_ns,
-	    .submit = {op, size, (uint16_t)(c->slot_first + index), read_only},
+	    .submit =
+		{
+		    .op = slot->op,
+		    .op_size = slot->op_size,
+		    .slot = (uint16_t)(c->slot_first + index),
+		    .read_only = slot->unordered,
+		    .system = c->system && index == 0,
+		    .timestamp = slot->timestamp,
+		},
 	};
+	slot->asked_ns = event.now_ns;
+	c->submitted_count += !event.submit.system;
+	shard_step(c->shard, 0, &event);
+}
+
+bool
+caller_ask(struct caller *c, uint64_t token, const uint8_t *op, uint32_t size, bool read_only)
+{
+	if (c->shard == NULL || c->carrying != NULL)
+		return false;
+	uint32_t share = size > c->answer_size ? size : c->answer_size;
+	c->full = (c->window_size > 0 && c->window_size + share > c->window_size_max) ||
+		  c->submitted_count >= c->outstanding_max;
+	if (c->idle_count == 0 || c->full || !shard_room(c->shard, 0))
+		return false;
+	struct caller_slot *slot = &c->slots[c->idle[--c->idle_count]];
 	if (TAILQ_EMPTY(&c->outstanding))
-		c->oldest_ns = c->progress_ns = event.now_ns;
-	c->slots[index] =
-	    (struct caller_slot){.token = token, .asked_ns = event.now_ns, .size = share};
-	TAILQ_INSERT_TAIL(&c->outstanding, &c->slots[index], link);
+		c->oldest_ns = c->progress_ns = c->shard->now_ns;
+	*slot = (struct caller_slot){
+	    .token = token,
+	    .size = share,
+	    .op_size = size,
+	    .op = op,
+	    .timestamp = slot->timestamp + 1,
+	    .unordered = read_only && c->reads,
+	};
+	TAILQ_INSERT_TAIL(&c->outstanding, slot, link);
 	c->window_size += share;
 	c->counters.asked++;
-	shard_step(c->shard, 0, &event);
+	submit(c, slot);
 	return true;
+}
+
+bool
+caller_ask_system(struct caller *c, uint64_t token, const struct epoch_op *op)
+{
+	check(c->system);
+	if (c->shard == NULL || c->system_asked || !shard_room(c->shard, 0))
+		return false;
+	c->system_asked = true;
+	c->system_op = *op;
+	c->slots[0] = (struct caller_slot){
+	    .token = token,
+	    .op_size = sizeof(*op),
+	    .op = (const uint8_t *)&c->system_op,
+	    .timestamp = c->slots[0].timestamp + 1,
+	};
+	submit(c, &c->slots[0]);
+	return true;
+}
+
+/* Asks again for what an earlier epoch left unanswered, as far as there is room. */
+static uint32_t
+carry(struct caller *c)
+{
+	uint32_t count = 0;
+	if (c->submitted_count == 0)
+		c->oldest_ns = c->progress_ns = c->shard->now_ns;
+	for (; c->carrying != NULL && c->submitted_count < c->outstanding_max &&
+	       shard_room(c->shard, 0);
+	     count++) {
+		struct caller_slot *slot = c->carrying;
+		c->carrying = TAILQ_NEXT(slot, link);
+		slot->carried = false;
+		slot->overtaken_ns = 0;
+		submit(c, slot);
+	}
+	shard_flush(c->shard);
+	return count;
 }
 
 /* Until when the protocol's timers are postponed. */
@@ -206,7 +318,10 @@ timers_from_ns(struct caller *c, uint64_t now_ns)
 uint32_t
 caller_run(struct caller *c, uint64_t now_ns, const struct datagram *list, uint32_t count)
 {
+	if (c->shard == NULL)
+		return 0;
 	if (c->shard->config.paced)
 		c->shard->timers_from_ns = timers_from_ns(c, now_ns);
-	return shard_run(c->shard, now_ns, list, count);
+	uint32_t steps = shard_run(c->shard, now_ns, list, count);
+	return c->carrying != NULL ? steps + carry(c) : steps;
 }

@@ -12,6 +12,9 @@
  * Over a paced shard one timer guards all operations, as in TCP: the protocol's retransmission
  * timers are postponed while the oldest operation is answered in time or segments move. Once one
  * of them has had to send, something is being lost, and they run unchanged for a while.
+ *
+ * A caller outlasts an epoch (docs/epochs.md). It gives out the timestamps, so it can hand what is
+ * outstanding to the next epoch's machine under the same slot and timestamp.
  */
 #ifndef OSKR_ENGINE_CALLER_H
 #define OSKR_ENGINE_CALLER_H
@@ -19,6 +22,7 @@
 #include <sys/queue.h>
 
 #include "engine/net/shard.h"
+#include "engine/state/epoch_op.h"
 
 enum {
 	CALLER_WINDOW_SIZE = 4 << 20,
@@ -39,6 +43,11 @@ struct caller_slot {
 	uint64_t asked_ns;
 	uint64_t overtaken_ns; /* when a later operation was first answered; 0: none was */
 	uint32_t size;	       /* its share of the window */
+	uint32_t op_size;
+	const uint8_t *op;
+	uint64_t timestamp; /* of its present or last operation */
+	bool unordered; /* a read, which the machine may have ordered under the next timestamp */
+	bool carried;	/* outstanding, and not yet given to the present machine */
 };
 
 struct caller_answer {
@@ -53,6 +62,7 @@ struct caller_config {
 	/* Takes an answer. Calls no function of the caller: it may ask again after caller_run(). */
 	void (*answered)(void *owner, const struct caller_answer *answer);
 	void *owner;
+	bool system; /* the first of at least two slots is kept for caller_ask_system() */
 };
 
 /* Written by the owner's core alone; others read single words for display. */
@@ -63,7 +73,7 @@ struct caller_counters {
 };
 
 struct caller {
-	struct shard *shard;
+	struct shard *shard; /* NULL: at rest */
 	void (*answered)(void *owner, const struct caller_answer *answer);
 	void *owner;
 	uint32_t slot_first;
@@ -73,6 +83,12 @@ struct caller {
 	struct caller_slot *slots;
 	TAILQ_HEAD(caller_slots, caller_slot) outstanding; /* oldest first */
 	uint32_t outstanding_max;
+	uint32_t submitted_count;     /* of those: given to the present machine */
+	struct caller_slot *carrying; /* the oldest that is not; NULL: none */
+	bool system;
+	bool system_asked; /* and not answered yet */
+	struct epoch_op system_op;
+	bool reads;		  /* the machine does not order read-only operations */
 	uint32_t window_size;	  /* bytes in use */
 	uint32_t window_size_max; /* the present limit */
 	uint32_t answer_size;	  /* a moving average: what the next answer is expected to take */
@@ -100,11 +116,30 @@ void caller_close(struct caller *c);
  */
 bool caller_ask(struct caller *c, uint64_t token, const uint8_t *op, uint32_t size, bool read_only);
 
+/*
+ * Asks for a system operation (engine/state/epoch_op.h), however full the window is. It is copied,
+ * and answered like any other. False: one is outstanding, or nothing can be sent now.
+ */
+bool caller_ask_system(struct caller *c, uint64_t token, const struct epoch_op *op);
+
+/*
+ * Closes the shard, whose envelopes the io must have taken back. Operations stay outstanding,
+ * except a system operation, which is never answered. At rest nothing can be asked.
+ */
+void caller_rest(struct caller *c);
+
+/*
+ * Opens the shard of another epoch, of any mode but with the same slots. caller_run() then asks
+ * again for what is outstanding, oldest first. Returns 0, or -ENOMEM and stays at rest.
+ */
+int caller_resume(struct caller *c, const struct shard_config *config);
+
 /* Sends what was asked since the last burst. */
 static inline void
 caller_flush(struct caller *c)
 {
-	shard_flush(c->shard);
+	if (c->shard != NULL)
+		shard_flush(c->shard);
 }
 
 /* One burst: takes answers, asks late ones again. Returns the steps made, 0 when idle. */
@@ -114,6 +149,10 @@ uint32_t caller_run(struct caller *c, uint64_t now_ns, const struct datagram *li
 static inline uint64_t
 caller_deadline(const struct caller *c)
 {
+	if (c->shard == NULL)
+		return TIME_NEVER;
+	if (c->carrying != NULL && c->submitted_count < c->outstanding_max)
+		return c->shard->now_ns;
 	return shard_deadline(c->shard);
 }
 

@@ -171,7 +171,13 @@ submit(struct client *c, uint32_t index, const struct workload_op *op)
 	struct event event = {
 	    .type = EVENT_SUBMIT,
 	    .now_ns = c->shard->now_ns,
-	    .submit = {op->data, op->size, (uint16_t)(c->slot_first + index), op->read_only},
+	    .submit =
+		{
+		    .op = op->data,
+		    .op_size = op->size,
+		    .slot = (uint16_t)(c->slot_first + index),
+		    .read_only = op->read_only,
+		},
 	};
 	shard_step(c->shard, 0, &event);
 }

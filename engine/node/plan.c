@@ -135,8 +135,11 @@ plan_protocol(struct plan *plan, const struct plan_input *input)
 	    .round_trip_ns = o->round_trip_ns,
 	    .retry_ns = o->retry_ns,
 	};
-	p->request_size_max = message_size(input->op_size_max, p->request_proof, o->replicas);
-	p->result_size_max = larger(input->result_size_max, EXECUTOR_RESULT_SIZE_MIN);
+	uint32_t op_size_min = input->epochs ? sizeof(struct epoch_op) : 0;
+	p->request_size_max =
+	    message_size(larger(input->op_size_max, op_size_min), p->request_proof, o->replicas);
+	p->result_size_max = larger(input->result_size_max,
+	    input->epochs ? sizeof(struct epoch_reply) : EXECUTOR_RESULT_SIZE_MIN);
 	/* A batch, with its own header, head and proof, is a message. */
 	uint32_t request = batch_padded(p->request_size_max);
 	uint32_t head = proposal_head_size(p, input->protocol) + BATCH_TIME_SIZE;
@@ -165,13 +168,18 @@ plan_executor(struct plan *plan, const struct plan_input *input)
 	const struct options *o = input->options;
 	const struct app *app = plan_app(o);
 	uint32_t result_size_max = plan->protocol.result_size_max;
+	/* The layout of the state must not depend on how many seats are taken. */
+	uint32_t slots_count = input->epochs
+				   ? plan_seats_max(plan->slots_per_node) * plan->slots_per_node
+				   : plan->slots_total;
+	check(slots_count >= plan->slots_total);
 	/* A slot's last reply can be asked for again: a cell each, or a ring for all. */
 	uint32_t cell_size =
 	    result_size_max > SESSION_INLINE_SIZE ? (result_size_max + 63) & ~63u : 0;
 	uint64_t ring_size = 0;
 	uint32_t replies_size =
 	    o->workload == WORKLOAD_STORE ? PLAN_REPLIES_SIZE_STORE : PLAN_REPLIES_SIZE_MAX;
-	if ((uint64_t)cell_size * plan->slots_total > replies_size) {
+	if ((uint64_t)cell_size * slots_count > replies_size) {
 		cell_size = 0;
 		ring_size = replies_size;
 	}
@@ -186,7 +194,7 @@ plan_executor(struct plan *plan, const struct plan_input *input)
 		},
 	    .sessions =
 		{
-		    .slots_count = plan->slots_total,
+		    .slots_count = slots_count,
 		    .ring_size = ring_size,
 		    .cell_size = cell_size,
 		},
@@ -209,8 +217,9 @@ plan_executor(struct plan *plan, const struct plan_input *input)
  * mark, and its pages are copied once. Past that budget marks go, but no checkpoint.
  */
 static void
-plan_history(struct plan *plan, const struct machine *machine)
+plan_history(struct plan *plan, const struct plan_input *input)
 {
+	const struct machine *machine = input->protocol->replica;
 	const struct protocol_config *p = &plan->protocol;
 	struct executor_options *e = &plan->executor;
 	uint64_t batches = PLAN_CHECKPOINTS_SPANNED * p->checkpoint_interval + p->window;
@@ -231,6 +240,7 @@ plan_history(struct plan *plan, const struct machine *machine)
 		e->checkpoints_max += 2 * (p->replicas_count - 1u);
 	else
 		e->checkpoints_max += p->replicas_count > 1; /* held for distant peers */
+	e->checkpoints_max += input->epochs;		     /* the opening state */
 	e->marks_max = (uint32_t)batches + e->checkpoints_max;
 }
 
@@ -363,7 +373,7 @@ plan_make(struct plan *plan, const struct plan_input *input)
 		plan->protocol.durable = o->data != NULL;
 		plan->protocol.checkpoint_interval = o->checkpoint_interval;
 		check(o->checkpoint_interval >= o->window);
-		plan_history(plan, input->protocol->replica);
+		plan_history(plan, input);
 	}
 	const struct protocol_config *p = &plan->protocol;
 	if (p->durable) {

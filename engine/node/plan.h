@@ -57,6 +57,8 @@ struct plan_input {
 	uint32_t slots_stride;	  /* from one client node's first slot to the next one's; 0: even */
 	uint64_t timestamp_first; /* as in protocol_config */
 	bool service;		  /* programs ask what they like, at any size: senders are paced */
+	/* It has an administrator: each client node is a seat of slots_stride slots, at least 2. */
+	bool epochs;
 };
 
 struct plan {
@@ -85,6 +87,14 @@ plan_body_size_max(const struct plan *plan)
 }
 
 void plan_make(struct plan *plan, const struct plan_input *input);
+
+/* The seats that a cluster with epochs can ever have, if each has so many slots. */
+static inline uint32_t
+plan_seats_max(uint32_t slots_stride)
+{
+	uint32_t fit = SESSION_SLOTS_MAX / slots_stride;
+	return fit < EPOCH_SEATS_MAX ? fit : EPOCH_SEATS_MAX;
+}
 
 /* What replicas of this plan tell client nodes of other processes. */
 struct enrol_terms plan_terms(const struct plan *plan, const struct plan_input *input);

@@ -2,181 +2,14 @@
 /* See replica.h. One core. */
 #include "engine/node/replica.h"
 
-#include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "engine/base/mutant.h"
 #include "engine/base/phases.h"
+#include "engine/node/replica_inner.h"
 
 /* What lacks envelopes is tried again after so long. */
 #define BLOCKED_RETRY_NS 100000ull
 /* So often is the disk asked while something waits for it. */
 #define DISK_LOOK_NS 10000ull
-
-static void drain(void *owner);
-static enum verdict screen(const void *owner, const struct message *m, struct claims *claims);
-static void step(void *owner, const struct event *event);
-static bool remember(struct replica *r, char *error);
-
-static struct merge_options
-merge_options(const struct replica_config *config)
-{
-	uint32_t queue_count = 1;
-	while (queue_count < config->shard.protocol->window + 1)
-		queue_count *= 2;
-	return (struct merge_options){
-	    .instances_count = config->shard.protocol->instances_count,
-	    .queue_count = queue_count,
-	};
-}
-
-uint64_t
-replica_memory(const struct replica_config *config)
-{
-	struct merge_options merge = merge_options(config);
-	struct shard_config shard = config->shard;
-	if (config->pillars_count > 0)
-		shard.machines_count = 0;
-	uint64_t size = sizeof(struct replica) + shard_memory(&shard) + merge_memory_size(&merge) +
-			executor_memory_size(&config->executor);
-	if (config->shard.protocol->durable)
-		size += archive_memory(&config->archive, executor_region_size(&config->executor));
-	return size;
-}
-
-/* The shard, and what only replicas with peers have: state transfer. */
-static bool
-shard_make(struct replica *r, const struct replica_config *config)
-{
-	struct shard_config shard = config->shard;
-	if (r->archive.journal != NULL)
-		shard.io = durable_io(&r->archive.durable);
-	struct protocol_config protocol = *shard.protocol;
-	protocol.restarted |= r->archive.restarted;
-	shard.protocol = &protocol;
-	struct transfer_config transfer = {
-	    .protocol = shard.protocol,
-	    .state = &r->executor.state,
-	    .envelope_size = shard.envelope_size,
-	    .message_size_max = shard.message_size_max,
-	    .persistent = shard.machine->counter != NULL,
-	};
-	shard.drain = drain;
-	shard.owner = r;
-	/* With a journal the machines replay it here, and pillars borrow them afterwards. */
-	bool alone = config->pillars_count == 0 || r->archive.journal != NULL;
-	if (!alone)
-		shard.machines_count = 0;
-	if (shard.protocol->replicas_count > 1) {
-		shard.screen = screen;
-		shard.step = step;
-	}
-	transfer_init(&r->transfer, &transfer);
-	r->shard = shard_open(&shard);
-	r->answers.shard = r->shard;
-	r->answers.links = config->links;
-	r->answers.links_count = alone ? 0 : config->pillars_count;
-	return r->shard != NULL;
-}
-
-static int
-archive_start(struct replica *r, const struct replica_config *config)
-{
-	struct archive_config archive = config->archive;
-	archive.restarted = config->shard.protocol->restarted;
-	if (!archive_open(&r->archive, &archive, &r->executor.state, &config->shard.io))
-		return -EIO;
-	struct retention_config retention = {
-	    .state = &r->executor.state,
-	    .durable = &r->archive.durable,
-	    .snapshots = r->archive.snapshots,
-	    .journal_size_min = archive.create ? 0 : archive.journal_size_min,
-	    .snapshot_after = archive.snapshot_after,
-	    .block_size = archive.block_size,
-	    .blocks_count = archive.blocks_count,
-	    .queued_size = archive_queued_size(&archive),
-	    .error = archive.error,
-	};
-	if (!retention_init(&r->archive.retention, &retention))
-		return -EIO;
-	if (!r->archive.state_lost)
-		return 0;
-	executor_close(&r->executor);
-	return executor_open(&r->executor, &config->executor);
-}
-
-/* After replay. Returns 0 or -ENOMEM. */
-static int
-machines_lend(struct replica *r, const struct replica_config *config)
-{
-	const struct archive_config *archive = &config->archive;
-	check(archive->feeds_count == config->pillars_count);
-	r->feeds = aligned_alloc(alignof(struct feed), archive->feeds_count * sizeof(struct feed));
-	if (r->feeds == NULL)
-		return -ENOMEM;
-	for (; r->feeds_count < archive->feeds_count; r->feeds_count++) {
-		struct feed *f = &r->feeds[r->feeds_count];
-		if (feed_open(f, archive->feed_size, archive->message_size_max) != 0)
-			return -ENOMEM;
-	}
-	shard_lend(r->shard);
-	r->answers.links_count = config->pillars_count;
-	r->answers.durable = &r->archive.durable;
-	return 0;
-}
-
-int
-replica_open(struct replica *r, const struct replica_config *config)
-{
-	*r = (struct replica){0};
-	check(config->pillars_count <= PILLARS_MAX);
-	struct merge_options options = merge_options(config);
-	int error = merge_open(&r->merge, &options);
-	if (error != 0)
-		return error;
-	error = executor_open(&r->executor, &config->executor);
-	if (error != 0) {
-		merge_close(&r->merge);
-		return error;
-	}
-	bool archived = config->archive.disk != NULL;
-	error = archived ? archive_start(r, config) : 0;
-	if (error != 0) {
-		replica_close(r);
-		return error;
-	}
-	if (!shard_make(r, config)) {
-		replica_close(r);
-		return -ENOMEM;
-	}
-	r->all = UINT64_MAX >> (64 - options.instances_count);
-	r->history = config->executor.undo_count > 0;
-	/* The beginning has a name: everything may be undone before the first checkpoint. */
-	if (archived) {
-		error = remember(r, config->archive.error) ? 0 : -EIO;
-		if (error == 0 && config->pillars_count > 0)
-			error = machines_lend(r, config);
-		if (error != 0)
-			replica_close(r);
-		return error;
-	}
-	if (r->history)
-		executor_mark(&r->executor, 0);
-	return 0;
-}
-
-void
-replica_close(struct replica *r)
-{
-	for (uint32_t i = 0; i < r->feeds_count; i++)
-		feed_close(&r->feeds[i]);
-	free(r->feeds);
-	shard_close(r->shard);
-	archive_close(&r->archive);
-	executor_close(&r->executor);
-	merge_close(&r->merge);
-}
 
 /* ---- moves of the state ------------------------------------------------ */
 
@@ -214,9 +47,8 @@ batches_forget(struct replica *r)
 	r->slice = (struct slice){0};
 }
 
-/* The state has arrived somewhere: every instance is told, and goes on from there. */
-static void
-state_moved(struct replica *r, bool done)
+void
+replica_state_moved(struct replica *r, bool done)
 {
 	merge_restart(&r->merge, executor_position(&r->executor));
 	r->moved = r->all;
@@ -237,18 +69,19 @@ step_back(struct replica *r, uint64_t position)
 static void
 rollback(struct replica *r, const struct delivery *d)
 {
-	if (r->transfer.active) {
+	bool missing = r->opening_state == OPENING_MISSING;
+	if (r->transfer.active && !missing) {
 		r->forgetting = r->all;
 		return;
 	}
 	batches_forget(r);
-	bool done = step_back(r, slot_position(r, d->seq));
+	bool done = missing ? d->seq == 0 : step_back(r, slot_position(r, d->seq));
 	if (done)
 		r->counters.rollbacks++;
 	else
 		r->counters.rollbacks_failed++;
 	r->forgetting = done ? r->all & ~(1ull << d->instance) : r->all;
-	state_moved(r, done);
+	replica_state_moved(r, done);
 }
 
 /* Older history may go; what lies ahead of the state is noted for when it is reached. */
@@ -268,6 +101,10 @@ stable_note(struct replica *r, uint64_t position)
 	if (!state_root(&r->executor.state, release, root32))
 		return;
 	r->transfer.stable = release;
+	if (r->opening_until != 0 && release >= r->opening_until) {
+		state_hold(&r->executor.state, 0, false);
+		r->opening_until = 0;
+	}
 	if (r->transfer.holders != 0)
 		transfer_holds_expire(&r->transfer, r->shard->now_ns);
 	if (archived)
@@ -315,10 +152,14 @@ transfer_start(struct replica *r, const struct delivery *d)
 	/* Nothing is queued and nothing of what comes is executed: see `forgetting`. */
 	r->forgetting = r->all;
 	r->supersedes = d->supersedes;
+	if (r->opening_state == OPENING_MISSING) {
+		transfer_cancel(&r->transfer);
+		r->opening_state = OPENING_HERE;
+	}
 	if (state_is_here(r, position, d->digest)) {
 		transfer_cancel(&r->transfer);
 		state_adopted(r, position, true);
-		state_moved(r, true);
+		replica_state_moved(r, true);
 		return;
 	}
 	if (!r->transfer.active)
@@ -327,7 +168,9 @@ transfer_start(struct replica *r, const struct delivery *d)
 	r->moved = 0;
 	if (r->archive.state_lost)
 		snapshots_salvage(r->archive.snapshots);
-	transfer_begin(&r->transfer, r->shard->now_ns, position, d->digest);
+	bool opening = position == 0 && r->opening.epoch > 0;
+	transfer_begin(
+	    &r->transfer, r->shard->now_ns, position, opening ? r->opening.root32 : d->digest);
 }
 
 /*
@@ -338,13 +181,19 @@ static void
 transfer_finish(struct replica *r)
 {
 	uint64_t position = r->transfer.position;
+	bool asked = r->opening_state != OPENING_MISSING;
 	transfer_end(&r->transfer);
+	if (position == 0 && r->opening.epoch > 0)
+		replica_opening_fetched(r);
+	/* The machines know nothing of it: what they have delivered meanwhile is executed now. */
+	if (!asked)
+		return;
 	bool done = executor_position(&r->executor) == position;
 	if (done)
 		state_adopted(r, position, false);
 	else
 		r->counters.transfers_failed++;
-	state_moved(r, done);
+	replica_state_moved(r, done);
 }
 
 /* EVENT_STATE to an instance that is owed one. False: no room for it. */
@@ -353,7 +202,8 @@ moved_step(struct replica *r)
 {
 	uint32_t instance = (uint32_t)__builtin_ctzll(r->moved);
 	uint64_t position = executor_position(&r->executor);
-	check(!r->running && !r->transfer.active);
+	check(!r->running);
+	check(!r->transfer.active || r->opening_state == OPENING_MISSING);
 	if (r->archive.retention.fetched != 0 && !r->shard->remembering &&
 	    r->shard->config.machine->counter != NULL)
 		return false;
@@ -361,7 +211,8 @@ moved_step(struct replica *r)
 		return false;
 	uint8_t root32[DIGEST_SIZE];
 	bool whole = position % r->merge.instances_count == 0;
-	bool named = whole && r->moved_done && state_root(&r->executor.state, position, root32);
+	bool named = whole && position != 0 && r->moved_done &&
+		     state_root(&r->executor.state, position, root32);
 	struct moved moved = {
 	    .seq = slots_executed(r, instance, position),
 	    .done = r->moved_done,
@@ -727,10 +578,26 @@ idle_fill(struct replica *r)
 
 enum progress { PROGRESS_MADE, PROGRESS_BLOCKED, PROGRESS_DONE };
 
+/* Nothing is executed before the opening state is here, and on disk. */
+static enum progress
+opening_await(struct replica *r)
+{
+	if (r->opening_state == OPENING_MISSING && r->moved == 0)
+		return PROGRESS_DONE;
+	if (r->opening_state == OPENING_MISSING)
+		return moved_step(r) ? PROGRESS_MADE : PROGRESS_BLOCKED;
+	if (snapshots_writing(r->archive.snapshots) == SNAPSHOT_OPENING)
+		return PROGRESS_BLOCKED;
+	r->opening_state = OPENING_HERE;
+	return PROGRESS_MADE;
+}
+
 /* The next piece of work. */
 static enum progress
 work(struct replica *r)
 {
+	if (__builtin_expect(r->opening_state != OPENING_HERE, 0))
+		return opening_await(r);
 	if (r->transfer.active)
 		return PROGRESS_DONE;
 	if (!answers_slice(&r->answers, &r->slice))
@@ -759,15 +626,15 @@ execute(struct replica *r)
 
 /* ---- state transfer ---------------------------------------------------- */
 
-static enum verdict
-screen(const void *owner, const struct message *m, struct claims *claims)
+enum verdict
+replica_screen(const void *owner, const struct message *m, struct claims *claims)
 {
 	const struct replica *r = owner;
 	return transfer_screen(&r->transfer, m, claims);
 }
 
-static void
-step(void *owner, const struct event *event)
+void
+replica_step(void *owner, const struct event *event)
 {
 	struct replica *r = owner;
 	transfer_step(&r->transfer, event->now_ns, event->message);
@@ -818,8 +685,8 @@ lines_drop(struct replica *r)
 }
 
 /* Results first: what others want to know about an old state can wait. */
-static void
-drain(void *owner)
+void
+replica_drain(void *owner)
 {
 	struct replica *r = owner;
 	do {
@@ -850,51 +717,4 @@ replica_deadline(const struct replica *r)
 		return at_ns;
 	uint64_t transfer_ns = transfer_deadline(&r->transfer, now_ns);
 	return transfer_ns < at_ns ? transfer_ns : at_ns;
-}
-
-/* ---- what is on disk --------------------------------------------------- */
-
-/* A message of a former life; what it leads to is done before the next one. */
-static bool
-message_remember(void *context, const struct journal_record *record)
-{
-	struct replica *r = context;
-	if (record->kind == JOURNAL_LOST || retention_replay(&r->archive.retention, record))
-		return true;
-	if (!shard_remember(r->shard, record->bytes, record->size)) {
-		r->archive.unread = true;
-		return false;
-	}
-	drain(r);
-	check(!r->blocked);
-	retention_replayed(&r->archive.retention, r->shard, record->number);
-	return true;
-}
-
-/* The state is the last snapshot's: machines hear of that, then of what came after it. */
-static bool
-remember(struct replica *r, char *error)
-{
-	uint64_t position = executor_position(&r->executor);
-	r->shard->remembering = true;
-	if (position > 0)
-		state_moved(r, true);
-	else if (r->history)
-		executor_mark(&r->executor, 0);
-	drain(r);
-	error[0] = '\0';
-	if (!r->archive.forgets && !journal_replay(r->archive.journal, message_remember, r, error))
-		return false;
-	if (r->archive.unread) {
-		snprintf(error, ARCHIVE_ERROR_SIZE,
-		    "its journal has messages that this release does not read: start the release "
-		    "that wrote them");
-		return false;
-	}
-	shard_remembered(r->shard);
-	if (!r->archive.forgets && !retention_resume(&r->archive.retention, r->shard, error))
-		return false;
-	bool waits = r->archive.forgets || r->archive.retention.requested;
-	r->shard->outbox.keeps_ready = waits ? 0 : durable_room(&r->archive.durable);
-	return true;
 }

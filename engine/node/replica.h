@@ -48,7 +48,18 @@ struct replica_config {
 	uint16_t pillars_count;	       /* 0: the machines are here */
 	struct parcel_link *links;     /* to each pillar; open; outlive the replica */
 	struct archive_config archive; /* without a disk: nothing outlasts the replica */
+	struct epoch_opening opening;  /* of the epoch that the machines run */
 };
+
+/* Whether the state is one of the machines' epoch. */
+enum replica_opening {
+	OPENING_HERE,	 /* it is, or the machines have asked for one */
+	OPENING_MISSING, /* the opening state is being fetched, unknown to the machines */
+	OPENING_SAVING,	 /* it has come, and is not on disk yet */
+};
+
+/* What a replica at rest has yet to begin writing. */
+enum replica_save { REPLICA_SAVE_NOTHING, REPLICA_SAVE_AHEAD, REPLICA_SAVE_OPENING };
 
 struct replica_recall {
 	uint32_t instance;
@@ -83,11 +94,21 @@ struct replica_counters {
 };
 
 struct replica {
+	struct executor executor;
+	struct archive archive; /* on disk; zero: it has none */
+	struct replica_counters counters;
+	bool ran; /* at rest: machines have changed the state, and it has not been turned since */
+	enum replica_save save;
+	uint64_t save_epoch;
+
+	/* From here on, all is of one epoch, and zero at rest. */
 	struct shard *shard;
 	struct merge merge;
-	struct executor executor;
 	struct answers answers;
-	struct replica_counters counters;
+	struct epoch_opening opening;
+	enum replica_opening opening_state;
+	uint64_t
+	    opening_until; /* the stable position that ends the opening state's hold; 0: none */
 
 	/* The batch in execution. */
 	bool running;
@@ -110,7 +131,6 @@ struct replica {
 	bool blocked;	     /* the last burst lacked envelopes */
 	uint64_t stable;     /* position of the newest stable checkpoint, executed or not */
 	struct transfer transfer;
-	struct archive archive; /* on disk; zero: it has none */
 
 	/* Its results, or a recalled one, as far as they have been handed on. */
 	struct slice slice;
@@ -144,6 +164,76 @@ uint64_t replica_memory(const struct replica_config *config);
  */
 int replica_open(struct replica *r, const struct replica_config *config);
 void replica_close(struct replica *r);
+
+/*
+ * Epochs (docs/epochs.md). A replica at rest has its executor and snapshots, but no machines, shard
+ * or journal. Only the functions of this section and replica_close() may be called on it, by any
+ * one thread. A mirror may fill its state, and a lender may read it.
+ *
+ *     start:  replica_open_resting(); replica_epoch() says which epoch to replica_resume()
+ *     change: archive_journal_create() for the next epoch; replica_rest(); replica_turn(), after
+ *             a mirror if it fails; replica_save() until it is done; replica_resume()
+ */
+
+#define REPLICA_EPOCH_UNKNOWN UINT64_MAX
+
+/*
+ * Opens the executor and loads the last snapshot. Of `config` it reads `executor`, for any epoch,
+ * and of `archive` the snapshots' place, `create`, `peers` and `error`. Returns as replica_open().
+ */
+int replica_open_resting(struct replica *r, const struct replica_config *config);
+
+/*
+ * Closes machines, shard and journal; pillars must have stopped. The state is hashed by `digester`
+ * from now on. The epoch cannot be resumed, except by a start from the disk.
+ */
+void replica_rest(struct replica *r, const struct digester *digester);
+
+/*
+ * Opens machines of any mode, n and index for config->opening, which must be the epoch on disk, and
+ * replays its journal; archive.create makes that journal. Returns as replica_open(), but after an
+ * error the caller closes the replica. If the state is not of that epoch, the machines take part
+ * all the same, but nothing is executed until peers have supplied the opening state or a later
+ * checkpoint.
+ */
+int replica_resume(struct replica *r, const struct replica_config *config);
+
+static inline bool
+replica_is_resting(const struct replica *r)
+{
+	return r->shard == NULL;
+}
+
+/*
+ * With a disk: the epoch of its snapshot. REPLICA_EPOCH_UNKNOWN: that is damaged; resume the newest
+ * epoch, in which the replica then counts as having lost its memory.
+ */
+uint64_t replica_epoch(const struct replica *r);
+
+/*
+ * At rest: makes the state the opening one of a later epoch, as executor_turn(). Then
+ * replica_save() commits the replica to that epoch, whose journal must exist. False, and nothing
+ * is written: the state is another.
+ */
+bool replica_turn(struct replica *r, const struct epoch_opening *opening);
+
+/* Likewise, where nobody has the opening state any more. The state on disk is given up. */
+void replica_turn_stateless(struct replica *r, uint64_t epoch);
+
+/*
+ * At rest, between two runs of a mirror: has replica_save() write the present state, so that the
+ * opening snapshot will be small. Only for a replica that is no member of replica_epoch().
+ */
+void replica_store(struct replica *r);
+
+/* At rest: goes on writing, without waiting. Returns 0: all is on disk; -EINPROGRESS; or -EIO. */
+int replica_save(struct replica *r);
+
+/* While machines run: begins a snapshot of the stable checkpoint, for the same reason. */
+void replica_snapshot_soon(struct replica *r);
+
+/* Is that one, or another, still to be completed? */
+bool replica_snapshot_pending(const struct replica *r);
 
 /* Drops the reads that could not be executed in their burst. */
 void replica_reads_drop(struct replica *r);

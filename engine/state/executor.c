@@ -7,13 +7,14 @@
 #include <string.h>
 
 #include "engine/base/check.h"
+#include "engine/base/mutant.h"
+#include "engine/state/executor_epoch.h"
 
 enum { RESULTS_SIZE_MIN = 256 * 1024 };
 
 static const uint64_t header_magic = 0x3130657461747300; /* "\0state01" */
 
 static bool options_valid(const struct executor_options *options);
-static struct state_options state_options(const struct executor_options *options);
 static uint32_t results_size(const struct executor_options *options);
 static int lay_out(struct executor *executor, const struct executor_options *options);
 static void observe(const struct executor *executor, const struct executor_batch *batch);
@@ -21,6 +22,13 @@ static void decode_burst(struct executor *executor);
 static void time_tell(struct executor *executor, uint64_t time_us);
 static void execute(
     struct executor *executor, uint32_t index, uint8_t *reply, struct result *result);
+
+static inline bool
+is_frozen(const struct executor *executor)
+{
+	return RULE(ENGINE_STOP_LOCAL) ? executor->epoch->end.stopped != 0
+				       : executor->stop_executed;
+}
 
 void
 executor_begin(struct executor *executor, const struct executor_batch *batch)
@@ -35,7 +43,8 @@ executor_begin(struct executor *executor, const struct executor_batch *batch)
 	header->batches += 1ull + batch->before;
 	const struct batch_time *time = batch_time(batch->data, batch->size);
 	executor->time.batch_us = time != NULL ? time->us : 0;
-	if (executor->time.batch_us > header->time_us)
+	if (executor->time.batch_us > header->time_us &&
+	    !(is_frozen(executor) && RULE(ENGINE_TIME_UNFROZEN)))
 		header->time_us = executor->time.batch_us;
 	time_tell(executor, header->time_us);
 	executor->cursor = batch_cursor(batch->data, batch->size);
@@ -71,6 +80,8 @@ executor_recall(
 	*result = (struct result){.client = client, .timestamp = timestamp};
 	if (client >= executor->session.slots_count)
 		return false;
+	if (executor_system_recall(executor, result))
+		return true;
 	switch (session_judge(&executor->session, client, timestamp)) {
 	case SESSION_NEW:
 		return false;
@@ -114,7 +125,7 @@ executor_execute_read_only(
 	const struct app *app = executor->app;
 	if (executor->running)
 		return EXECUTOR_READ_BUSY;
-	if (!app->is_read_only(op, op_size))
+	if (!app->is_read_only(op, op_size) || (is_frozen(executor) && RULE(ENGINE_STOPPED_READS)))
 		return EXECUTOR_READ_WRITES;
 	time_tell(executor, executor->header->time_us);
 	if (app->caller_set != NULL)
@@ -168,7 +179,7 @@ executor_release(struct executor *executor, uint64_t position)
 uint64_t
 executor_region_size(const struct executor_options *options)
 {
-	return state_options(options).size;
+	return executor_state_options(options).size;
 }
 
 uint64_t
@@ -176,7 +187,7 @@ executor_memory_size(const struct executor_options *options)
 {
 	if (!options_valid(options))
 		return 0;
-	struct state_options state = state_options(options);
+	struct state_options state = executor_state_options(options);
 	return state_memory_size(&state) + results_size(options);
 }
 
@@ -186,7 +197,7 @@ executor_open(struct executor *executor, const struct executor_options *options)
 	memset(executor, 0, sizeof(*executor));
 	if (!options_valid(options))
 		return -EINVAL;
-	struct state_options state = state_options(options);
+	struct state_options state = executor_state_options(options);
 	int error = state_open(&executor->state, &state);
 	if (error != 0)
 		return error;
@@ -277,6 +288,8 @@ decode_burst(struct executor *executor)
 		    (struct app_op){.bytes = message.body, .size = message.body_size};
 		executor->burst[count++] = (struct executor_request){
 		    .client = message.header->sender,
+		    .system =
+			(message.header->view & REQUEST_SYSTEM) != 0 && executor->seat_slots != 0,
 		    .timestamp = message.header->seq,
 		};
 	}
@@ -305,6 +318,16 @@ answer_duplicate(struct executor *executor, uint16_t client, uint8_t *reply, str
 	result->size = size;
 }
 
+/* A request behind STOP leaves no trace, but has a result: protocols count those. */
+static void
+skip(struct executor *executor, struct result *result)
+{
+	if (!RULE(ENGINE_SKIP_RECORDED))
+		session_record(&executor->session, result->client, result->timestamp, NULL, 0);
+	result->flags = RESULT_STALE;
+	executor->statistics.skipped++;
+}
+
 /* Runs request `index` of the burst, unless it ran before. */
 static void
 execute(struct executor *executor, uint32_t index, uint8_t *reply, struct result *result)
@@ -313,6 +336,14 @@ execute(struct executor *executor, uint32_t index, uint8_t *reply, struct result
 	const struct app_op *op = &executor->burst_ops[index];
 	*result = (struct result){
 	    .client = request->client, .timestamp = request->timestamp, .data = reply};
+	if (__builtin_expect(request->system, 0)) {
+		executor_system_run(executor, op, reply, result);
+		return;
+	}
+	if (__builtin_expect(is_frozen(executor), 0) && RULE(ENGINE_STOP_IGNORED)) {
+		skip(executor, result);
+		return;
+	}
 	switch (session_judge(&executor->session, request->client, request->timestamp)) {
 	case SESSION_NEW:
 		if (executor->app->caller_set != NULL)
@@ -344,6 +375,10 @@ execute(struct executor *executor, uint32_t index, uint8_t *reply, struct result
 static bool
 options_valid(const struct executor_options *options)
 {
+	if (options->verifier.stop_is_signed != NULL &&
+	    (options->app_options.client_slots == 0 ||
+		options->result_size_max < sizeof(struct epoch_reply)))
+		return false;
 	return options->app != NULL && options->app->self_size <= APP_SELF_SIZE_MAX &&
 	       options->sessions.slots_count > 0 &&
 	       options->sessions.slots_count <= SESSION_SLOTS_MAX &&
@@ -351,8 +386,8 @@ options_valid(const struct executor_options *options)
 	       options->result_size_max <= APP_REPLY_SIZE_MAX;
 }
 
-static struct state_options
-state_options(const struct executor_options *options)
+struct state_options
+executor_state_options(const struct executor_options *options)
 {
 	/* The header's page, and a page for the alignment of the application's part. */
 	uint64_t size = 2 * STATE_PAGE_SIZE + session_region_size(&options->sessions) +
@@ -389,6 +424,10 @@ lay_out(struct executor *executor, const struct executor_options *options)
 	executor->header = state_reserve(state, sizeof(*executor->header), STATE_PAGE_SIZE);
 	if (executor->header == NULL)
 		return -ENOMEM;
+	executor->epoch = (void *)((uint8_t *)executor->header + EXECUTOR_EPOCH_OFFSET);
+	executor->verifier = options->verifier;
+	if (options->verifier.stop_is_signed != NULL)
+		executor->seat_slots = options->app_options.client_slots;
 	state_modify(state, executor->header, sizeof(*executor->header));
 	executor->header->magic = header_magic;
 	size_t name_size = strlen(options->app->name);

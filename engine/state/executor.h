@@ -20,12 +20,14 @@
 #include "engine/api/batch.h"
 #include "engine/api/result.h"
 #include "engine/state/app.h"
+#include "engine/state/epoch_op.h"
 #include "engine/state/session.h"
 #include "engine/state/state.h"
 
 enum {
 	EXECUTOR_BURST = APP_BURST_MAX, /* requests decoded and prefetched ahead */
 	EXECUTOR_RESULT_SIZE_MIN = 64,
+	EXECUTOR_EPOCH_OFFSET = 256, /* of struct executor_epoch in the header's page */
 };
 
 /* An ordered batch. */
@@ -65,6 +67,8 @@ struct executor_options {
 	struct digester digester;
 	struct sha_pages_hasher hasher;		  /* as in struct state_options */
 	const struct executor_observer *observer; /* outlives the executor; NULL: nobody */
+	/* With one, a seat has app_options.client_slots slots, and a reply fits result_size_max. */
+	struct epoch_verifier verifier;
 };
 
 struct executor_statistics {
@@ -77,6 +81,7 @@ struct executor_statistics {
 	uint64_t slots_unknown;	    /* requests of slots beyond the table */
 	uint64_t batches_malformed; /* whose rest was skipped */
 	uint64_t read_only;	    /* executed out of order */
+	uint64_t skipped;	    /* ordered behind STOP */
 };
 
 /* The executor's own page of the replicated state: what shaped it, what it did. */
@@ -91,9 +96,29 @@ struct executor_header {
 	uint64_t time_us;  /* latest of all batches' (engine/api/batch.h); 0: none has had one */
 };
 
+/* How the present epoch ends. Zero in an opening state. */
+struct executor_end {
+	uint64_t stopped; /* 1: STOP has been executed */
+	uint8_t next32[DIGEST_SIZE];
+	uint8_t root32[DIGEST_SIZE];
+	/* Each seat's last system operation: no session has it, for sessions are frozen. */
+	uint64_t timestamps[EPOCH_SEATS_MAX];
+	uint8_t verdicts[EPOCH_SEATS_MAX];
+};
+
+/* In the header's page. Zero until a first system operation, so it changes no other digest. */
+struct executor_epoch {
+	uint64_t number;
+	uint8_t configuration32[DIGEST_SIZE]; /* its hash; zero in epoch 0 */
+	struct executor_end end;
+};
+static_assert(sizeof(struct executor_header) <= EXECUTOR_EPOCH_OFFSET, "they do not overlap");
+static_assert(EXECUTOR_EPOCH_OFFSET + sizeof(struct executor_epoch) <= STATE_PAGE_SIZE, "one page");
+
 /* A request decoded ahead; stays valid across slices. */
 struct executor_request {
 	uint16_t client; /* below slots_count */
+	bool system;	 /* engine/state/epoch_op.h */
 	uint64_t timestamp;
 };
 
@@ -103,6 +128,10 @@ struct executor {
 	const struct app *app;
 	const struct executor_observer *observer;
 	struct executor_header *header; /* in the region */
+	struct executor_epoch *epoch;	/* in the same page */
+	struct epoch_verifier verifier;
+	uint32_t seat_slots; /* 0: the cluster has no epochs */
+	bool stop_executed;  /* here, though perhaps undone since: only for ENGINE_STOP_LOCAL */
 	struct agreed_time time;
 	struct message_scope scope;
 	struct batch_cursor cursor;
@@ -161,7 +190,7 @@ bool executor_recall(
 enum executor_read {
 	EXECUTOR_READ_DONE,
 	EXECUTOR_READ_BUSY,   /* a batch is half done: ask again after it */
-	EXECUTOR_READ_WRITES, /* the operation is not read-only: order it */
+	EXECUTOR_READ_WRITES, /* the operation is not read-only, or the state is frozen: order it */
 };
 
 /*
@@ -188,6 +217,29 @@ void executor_mark(struct executor *executor, uint64_t position);
 void executor_checkpoint(struct executor *executor, uint64_t position, uint8_t *digest32);
 bool executor_rollback(struct executor *executor, uint64_t position);
 void executor_release(struct executor *executor, uint64_t position);
+
+/* ---- Epochs (docs/epochs.md) --------------------------------------------- */
+
+/*
+ * Has the state executed STOP? Then *reply is what FINAL would answer. Until a client has that
+ * answer, a rollback may still undo it.
+ */
+bool executor_stopped(const struct executor *executor, struct epoch_reply *reply);
+
+/*
+ * Between batches: makes the state `opening`, if it is that already or is frozen with that root.
+ * It is checkpoint 0 then, the only one kept. False: it is neither.
+ */
+bool executor_turn(struct executor *executor, const struct epoch_opening *opening);
+
+/* The state belongs to no epoch from now on. Its pages stay, so that a transfer fetches less. */
+void executor_disown(struct executor *executor);
+
+/*
+ * Takes what differs between epochs from `options`: scope, verifier, history, digester, observer.
+ * All else must be as it was. Preconditions and result as of state_history_resize().
+ */
+int executor_renew(struct executor *executor, const struct executor_options *options);
 
 /* The position of the last batch, as the replicated state has it. */
 static inline uint64_t

@@ -150,6 +150,8 @@ state_close(struct state *state)
 {
 	if (state->memory != NULL)
 		check(munmap(state->memory, state->memory_size) == 0);
+	if (state->history != NULL)
+		check(munmap(state->history, state->history_size) == 0);
 	memset(state, 0, sizeof(*state));
 }
 
@@ -823,18 +825,6 @@ options_valid(const struct state_options *options)
 	       options->hasher.lanes <= options->queued_max + 1;
 }
 
-/* Each checkpoint, the oldest mark, the newest mark and a savepoint may save every block. */
-static uint32_t
-undo_capacity(const struct state_options *options, uint64_t blocks)
-{
-	uint64_t checkpoints = options->checkpoints_max > STATE_CHECKPOINTS_MIN
-				   ? options->checkpoints_max
-				   : STATE_CHECKPOINTS_MIN;
-	uint64_t intervals = options->undo_count == 0 ? 1 : checkpoints + 3;
-	uint64_t capacity = options->undo_count + intervals * blocks;
-	return capacity < UINT32_MAX ? (uint32_t)capacity : UINT32_MAX - 1;
-}
-
 static void
 shape(struct state *state, const struct state_options *options)
 {
@@ -859,7 +849,7 @@ shape(struct state *state, const struct state_options *options)
 	state->queued_max = options->undo_count == 0 ? 0 : options->queued_max;
 	state->marks_max = options->undo_count == 0 ? 1 : options->marks_max;
 	state->undo.marks_max = state->marks_max + 1;
-	state->undo.capacity = undo_capacity(options, number);
+	state->undo.capacity = state_history_capacity(options, number);
 	state->digester = options->digester;
 	state->hasher = options->hasher;
 }

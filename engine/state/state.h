@@ -119,6 +119,8 @@ struct state {
 	uint64_t reserved;	       /* bytes given out by state_reserve */
 	uint64_t memory_size;	       /* bytes of address space */
 	void *memory;
+	void *history; /* the undo log, once it has outgrown its part of `memory`; else NULL */
+	uint64_t history_size;
 	struct digester digester;
 	struct sha_pages_hasher hasher; /* optional: a faster way to the same digests */
 	struct state_statistics statistics;
@@ -264,6 +266,18 @@ bool state_root(const struct state *state, uint64_t seq, uint8_t *root32);
  */
 const uint8_t *state_block_at(
     const struct state *state, uint64_t seq, const struct state_block *block);
+
+/* Forgets all marks and checkpoints, held ones too, and abandons a transfer where it is. */
+void state_history_clear(struct state *state);
+
+/*
+ * Takes the limits of history from `options`. Nothing may have been written since the oldest mark.
+ * Returns 0, -EINVAL (history cannot be switched on or off) or -ENOMEM.
+ */
+int state_history_resize(struct state *state, const struct state_options *options);
+
+/* Versions that the undo log of a state with so many blocks must have room for. */
+uint32_t state_history_capacity(const struct state_options *options, uint64_t blocks);
 
 /* ---- state transfer, the fetching side --------------------------------- */
 

@@ -94,8 +94,10 @@ if get_option('b_sanitize') == 'none'
   lib_mutants = static_library('mutants', sim_library_sources, protocols_sources,
     include_directories: root_inc, c_args: '-DBFT_MUTANTS', override_options: mutants_options)
   # The engine's files with rules replace those of its library.
-  engine_mutants = files('../../engine/disk/retention.c', '../../engine/node/plan.c',
-    '../../engine/node/replica.c', '../../engine/state/state.c')
+  engine_mutants = files('../../engine/disk/retention.c', '../../engine/node/caller.c',
+    '../../engine/node/plan.c', '../../engine/node/replica.c', '../../engine/node/replica_epoch.c',
+    '../../engine/node/replica_open.c', '../../engine/state/executor.c',
+    '../../engine/state/executor_epoch.c', '../../engine/state/state.c')
   sim_mutants = executable('sim-mutants', sim_main_source, engine_mutants,
     include_directories: root_inc,
     link_with: [lib_mutants, lib_engine, lib_crypto, lib_config],

@@ -51,7 +51,8 @@ longest_gap_ns(uint16_t n, uint16_t count)
 	uint64_t longest_ns = 0;
 	config.sequencers_count = count;
 	client_open(&config);
-	step(&(struct event){.type = EVENT_SUBMIT, .submit = {op, sizeof(op), SLOT, false}});
+	step(&(struct event){
+	    .type = EVENT_SUBMIT, .submit = {.op = op, .op_size = sizeof(op), .slot = SLOT}});
 	for (uint32_t retry = 0; retry < RETRIES; retry++) {
 		wait_for_send();
 		for (uint16_t i = 0; i < count; i++) {

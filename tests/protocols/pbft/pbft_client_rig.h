@@ -40,7 +40,7 @@ submit_op(const void *op, uint32_t size, bool read_only)
 {
 	struct event event = {
 	    .type = EVENT_SUBMIT,
-	    .submit = {op, size, rig.slot, read_only},
+	    .submit = {.op = op, .op_size = size, .slot = rig.slot, .read_only = read_only},
 	};
 	rig.timestamp++;
 	step(&event);

@@ -216,7 +216,7 @@ submit(uint16_t slot, const char *op, uint64_t now_ns)
 	struct event event = {
 	    .type = EVENT_SUBMIT,
 	    .now_ns = now_ns,
-	    .submit = {(const uint8_t *)op, (uint32_t)strlen(op), slot, false},
+	    .submit = {.op = (const uint8_t *)op, .op_size = (uint32_t)strlen(op), .slot = slot},
 	};
 	rig_step(client, &event);
 }

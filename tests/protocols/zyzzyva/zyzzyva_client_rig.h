@@ -42,8 +42,8 @@ open_client(uint16_t n, uint16_t f)
 static inline void
 submit_in(uint16_t slot)
 {
-	struct event event = {
-	    .type = EVENT_SUBMIT, .submit = {(const uint8_t *)"op", 2, slot, false}};
+	struct event event = {.type = EVENT_SUBMIT,
+	    .submit = {.op = (const uint8_t *)"op", .op_size = 2, .slot = slot}};
 	rig.slot = slot;
 	step(&event);
 	CU_ASSERT_EQUAL_FATAL(rig.out.sends_count, 1);

@@ -108,4 +108,12 @@ engine_sources = files(
   'store/store_zset_add.c',
   'store/store_zset_algebra.c',
   'store/store_zset_range.c',
+  'store/stream/stream.c',
+  'store/stream/stream_admin.c',
+  'store/stream/stream_entries.c',
+  'store/stream/stream_group.c',
+  'store/stream/stream_id.c',
+  'store/stream/stream_info.c',
+  'store/stream/stream_pending.c',
+  'store/stream/stream_read.c',
 )

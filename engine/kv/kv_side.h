@@ -16,6 +16,7 @@ enum kv_type {
 	KV_LIST,
 	KV_SET,
 	KV_ZSET,
+	KV_STREAM,
 	KV_TYPES,
 };
 

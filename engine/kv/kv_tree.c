@@ -497,6 +497,22 @@ kv_tree_seek(const struct kv_tree *tree, const struct kv_key *key)
 	return (struct kv_cursor){.node = path.steps[0].node, .index = path.steps[0].index};
 }
 
+uint32_t
+kv_tree_floor(const struct kv_tree *tree, const struct kv_key *key)
+{
+	uint32_t ref = tree->header->root;
+	for (uint32_t level = tree->header->levels; level-- > 0;) {
+		const struct kv_node *node = node_at(tree, ref);
+		uint32_t rank = node_rank(tree, node, key);
+		if (rank == 0)
+			break;
+		if (level == 0)
+			return node->records[rank - 1];
+		ref = node->children[rank - 1];
+	}
+	return 0;
+}
+
 struct kv_cursor
 kv_tree_draw(const struct kv_tree *tree, uint64_t number)
 {

@@ -72,6 +72,9 @@ void kv_tree_swap(struct kv_tree *tree, const struct kv_key *a, const struct kv_
 /* The first record whose key is not below `key`. */
 struct kv_cursor kv_tree_seek(const struct kv_tree *tree, const struct kv_key *key);
 
+/* The last record whose key is not above `key`, or 0. */
+uint32_t kv_tree_floor(const struct kv_tree *tree, const struct kv_key *key);
+
 /* A record that the number leads to, any one as well as another: for random draws. */
 struct kv_cursor kv_tree_draw(const struct kv_tree *tree, uint64_t number);
 

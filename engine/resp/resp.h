@@ -121,6 +121,13 @@ bool resp_item_read(const uint8_t *at, const uint8_t *end, struct resp_item *ite
 const uint8_t *resp_answer_end(const uint8_t *at, const uint8_t *end);
 
 /* Writes such an answer in the text's version. `at` to `end` is exactly one. */
-void resp_answer(struct resp_text *t, const uint8_t *at, const uint8_t *end);
+void resp_answer_shaped(
+    struct resp_text *t, const uint8_t *at, const uint8_t *end, enum command_shape shape);
+
+static inline void
+resp_answer(struct resp_text *t, const uint8_t *at, const uint8_t *end)
+{
+	resp_answer_shaped(t, at, end, SHAPE_PAIRS);
+}
 
 #endif

@@ -220,17 +220,37 @@ pairs_begin(struct resp_text *t, const uint8_t **at, const uint8_t *end)
 	return true;
 }
 
+static bool
+is_null_array(enum command_shape shape, bool first, bool last)
+{
+	return shape == SHAPE_ENTRIES || shape == SHAPE_STREAMS ||
+	       (shape == SHAPE_NULL_ARRAY && first) || (shape == SHAPE_PENDING && last);
+}
+
 void
-resp_answer(struct resp_text *t, const uint8_t *at, const uint8_t *end)
+resp_answer_shaped(
+    struct resp_text *t, const uint8_t *at, const uint8_t *end, enum command_shape shape)
 {
 	struct resp_item item;
+	const uint8_t *begin = at;
+	const uint8_t *pair = NULL; /* of a map that becomes an array: where the next one begins */
 	if (t->version != 2) {
 		resp_write(t, at, (uint32_t)(end - at));
 		return;
 	}
-	bool pairs = pairs_begin(t, &at, end);
+	bool pairs = shape <= SHAPE_NULL_ARRAY && pairs_begin(t, &at, end);
 	for (; at < end && resp_item_read(at, end, &item); at = item.end) {
-		if (!pairs || item.type != '*')
+		if (at == pair) {
+			resp_array(t, 2);
+			pair = resp_answer_end(item.end, end);
+		}
+		if (item.type == '%' && shape == SHAPE_STREAMS && at == begin) {
+			resp_array(t, (uint32_t)(item.follow / 2));
+			pair = item.end;
+		} else if (item.type == '_' && is_null_array(shape, at == begin, item.end == end)) {
+			resp_null_array(t);
+		} else if (!pairs || item.type != '*') {
 			item_write_2(t, &item, at);
+		}
 	}
 }

@@ -42,7 +42,7 @@ turn_entry(struct turn *t, enum turn_kind kind, uint32_t count)
 		return false;
 	memcpy(t->script + t->script_size, &entry, sizeof(entry));
 	/* Only entries of one kind in a row may become one. */
-	t->last = kind == TURN_ANSWERS || kind == TURN_ARRAYS ? t->script_size : UINT32_MAX;
+	t->last = kind >= TURN_ANSWERS ? t->script_size : UINT32_MAX;
 	t->script_size += (uint32_t)sizeof(entry);
 	return true;
 }
@@ -72,10 +72,8 @@ turn_command(struct turn *t, enum command_id id, const struct command_argument *
 	t->commands_count++;
 	id = command_plain(id);
 	t->reads &= (commands[id].flags & COMMAND_READS) != 0;
-	/* The store answers in RESP3, which has one null where RESP2 has two. */
-	bool array = id == COMMAND_LMPOP || id == COMMAND_ZMPOP ||
-		     ((id == COMMAND_LPOP || id == COMMAND_RPOP) && arguments_count == 2);
-	return turn_entry(t, array ? TURN_ARRAYS : TURN_ANSWERS, 1);
+	uint32_t kind = TURN_ANSWERS + (uint32_t)command_shape(id, arguments_count);
+	return turn_entry(t, (enum turn_kind)kind, 1);
 }
 
 struct resp_text
@@ -127,7 +125,7 @@ turn_op_rest(uint8_t *op, uint32_t answered, uint32_t left)
 
 /* One answer of the store, or what stands in its place. False: it has not come. */
 static bool
-answer_take(struct turn_answers *answers, bool array, struct resp_text *text)
+answer_take(struct turn_answers *answers, enum command_shape shape, struct resp_text *text)
 {
 	const uint8_t *end = NULL;
 	if (answers->count > 0) {
@@ -139,10 +137,8 @@ answer_take(struct turn_answers *answers, bool array, struct resp_text *text)
 		}
 	}
 	if (end != NULL) {
-		if (text != NULL && array && *answers->at == '_')
-			resp_null_array(text);
-		else if (text != NULL)
-			resp_answer(text, answers->at, end);
+		if (text != NULL)
+			resp_answer_shaped(text, answers->at, end, shape);
 		answers->at = end;
 		answers->count--;
 		return true;
@@ -177,7 +173,7 @@ exec_refused(struct turn_answers *answers, bool unless, struct resp_text *text)
 	bool refused = answers->at < answers->end && *answers->at == '_';
 	if (refused)
 		resp_null_array(text);
-	answer_take(answers, false, NULL);
+	answer_take(answers, SHAPE_PAIRS, NULL);
 	return refused;
 }
 
@@ -198,16 +194,6 @@ turn_play(struct turn_script *script, struct turn_answers *answers, struct resp_
 			    .at = script->at, .end = script->at + entry.count};
 			script->at += entry.count;
 			return TURN_CALLS;
-		case TURN_ANSWERS:
-		case TURN_ARRAYS:
-			while (entry.count > 0 &&
-			       answer_take(answers, entry.kind == TURN_ARRAYS, text))
-				entry.count--;
-			if (entry.count > 0) {
-				entry_keep(script, (enum turn_kind)entry.kind, entry.count);
-				return TURN_WAITS;
-			}
-			break;
 		case TURN_MARKS:
 			if (answers->count < entry.count && answers->error == NULL)
 				return TURN_WAITS;
@@ -224,7 +210,16 @@ turn_play(struct turn_script *script, struct turn_answers *answers, struct resp_
 			resp_array(text, entry.count);
 			break;
 		default:
-			check(false);
+			check(entry.kind - TURN_ANSWERS < SHAPES_COUNT);
+			while (entry.count > 0 &&
+			       answer_take(
+				   answers, (enum command_shape)(entry.kind - TURN_ANSWERS), text))
+				entry.count--;
+			if (entry.count > 0) {
+				entry_keep(script, (enum turn_kind)entry.kind, entry.count);
+				return TURN_WAITS;
+			}
+			break;
 		}
 		script->at += sizeof(entry);
 	}

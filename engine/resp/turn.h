@@ -25,12 +25,11 @@ enum {
 
 enum turn_kind {
 	TURN_TEXT,	  /* so many bytes, which follow */
-	TURN_ANSWERS,	  /* so many answers of the store */
-	TURN_ARRAYS,	  /* so many answers of the store in which a null is a null array */
 	TURN_DEFERRED,	  /* so many bytes, which follow: the words of a local command to run */
 	TURN_MARKS,	  /* so many answers are marks of keys that are watched: one +OK */
 	TURN_EXEC,	  /* an array of so many answers, which the entries that follow give; ... */
 	TURN_EXEC_UNLESS, /* ... the first answer says whether anything was executed at all */
+	TURN_ANSWERS,	  /* + their enum command_shape: so many answers of the store */
 };
 
 /* While it is made. Both memories are the owner's, and may be shared: one turn is made at a time.

@@ -268,7 +268,7 @@ bool
 state_rollback(struct state *state, uint64_t seq)
 {
 	struct undo *undo = &state->undo;
-	check(!state->savepoint);
+	check(state->savepoints == 0);
 	uint32_t count = marks_through(state, seq);
 	if (count == 0)
 		return false;
@@ -316,24 +316,24 @@ state_input_since(const struct state *state, uint64_t seq)
 void
 state_savepoint_begin(struct state *state)
 {
-	check(!state->savepoint && !state->transferring);
+	check(state->savepoints < STATE_SAVEPOINTS_MAX && !state->transferring);
 	undo_mark_push(&state->undo)->seq = UINT64_MAX;
-	state->savepoint = true;
+	state->savepoints++;
 }
 
 void
 state_savepoint_undo(struct state *state)
 {
-	check(state->savepoint);
+	check(state->savepoints > 0);
 	interval_restore(state);
 }
 
 void
 state_savepoint_end(struct state *state)
 {
-	check(state->savepoint);
+	check(state->savepoints > 0);
 	undo_mark_remove(&state->undo, state->undo.marks_count - 1);
-	state->savepoint = false;
+	state->savepoints--;
 }
 
 bool
@@ -536,12 +536,12 @@ checkpoint_drop(struct state *state, uint32_t count)
 	state->statistics.checkpoints_dropped++;
 }
 
-/* The undo log is over its budget. The newest mark and a savepoint above it stay. */
+/* The undo log is over its budget. The newest mark and the savepoints above it stay. */
 static void
 undo_shrink(struct state *state)
 {
 	struct undo *undo = &state->undo;
-	uint32_t spared = 1u + state->savepoint;
+	uint32_t spared = 1u + state->savepoints;
 	if (!RULE(ENGINE_UNDO_OVERWRITES) || !RULE(ENGINE_CUT_UNCOVERED)) {
 		while (undo->used >= state->undo_count && undo->marks_count >= spared)
 			undo_mark_remove(undo, 0);
@@ -762,7 +762,7 @@ queue_pop(struct state *state, uint32_t count)
 void
 state_hash_queued(struct state *state)
 {
-	check(!state->transferring && !state->savepoint);
+	check(!state->transferring && state->savepoints == 0);
 	uint32_t lanes = state_lanes(state);
 	while (state_queued(state) > state->queued_max) {
 		uint32_t due = (state_queued(state) - state->queued_max + lanes - 1) & -lanes;
@@ -794,7 +794,7 @@ state_hash_meanwhile(struct state *state, const uint8_t *const *at)
 			undo_prefetch(job.fetches[--count]);
 		return;
 	}
-	check(!state->transferring && !state->savepoint);
+	check(!state->transferring && state->savepoints == 0);
 	undo_next_bytes(&state->undo, job.fetches + count, lanes);
 	job.fetches_count = count + lanes;
 	hash_lanes(state, 0, state->queue + state->queue_first, lanes, &job);
@@ -848,7 +848,7 @@ shape(struct state *state, const struct state_options *options)
 	state->undo_count = options->undo_count;
 	state->queued_max = options->undo_count == 0 ? 0 : options->queued_max;
 	state->marks_max = options->undo_count == 0 ? 1 : options->marks_max;
-	state->undo.marks_max = state->marks_max + 1;
+	state->undo.marks_max = state->marks_max + STATE_SAVEPOINTS_MAX;
 	state->undo.capacity = state_history_capacity(options, number);
 	state->digester = options->digester;
 	state->hasher = options->hasher;

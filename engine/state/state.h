@@ -48,6 +48,7 @@ enum {
 	STATE_HASH_BURST = 64,		 /* blocks hashed by one call */
 	STATE_HASH_PREFIX = 16,		 /* bytes before the block: index, level, tag */
 	STATE_CHECKPOINTS_MIN = 6,	 /* the least value of checkpoints_max */
+	STATE_SAVEPOINTS_MAX = 3,	 /* a transaction, a script in it, and a command of that */
 	STATE_UNHASHED_MAX = 128 * 1024, /* dirty pages that may wait for a checkpoint */
 };
 
@@ -104,8 +105,8 @@ struct state {
 	uint32_t queue_first; /* pages before this one have been hashed early */
 	uint32_t queue_end;
 	uint32_t queued_max;
-	uint32_t round; /* counts updates of the tree; a page that has this round was queued */
-	bool savepoint; /* the newest mark is a savepoint */
+	uint32_t round;	    /* counts updates of the tree; a page that has this round was queued */
+	uint8_t savepoints; /* so many of the newest marks are savepoints */
 	bool transferring;
 	bool populate;
 	uint32_t levels; /* of blocks, level 0 included, at least 2 */
@@ -249,7 +250,7 @@ uint64_t state_input_since(const struct state *state, uint64_t seq);
 
 /*
  * A savepoint makes a part of one operation revocable, with or without history. It cannot
- * overflow, and does not nest. Undo restores the content and leaves the savepoint open; every
+ * overflow. Undo restores the content as of the innermost savepoint, and leaves that open; every
  * savepoint must be ended.
  */
 void state_savepoint_begin(struct state *state);

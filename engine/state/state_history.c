@@ -6,14 +6,15 @@
 #include "engine/base/check.h"
 #include "engine/state/state.h"
 
-/* Each checkpoint, the oldest mark, the newest mark and a savepoint may save every block. */
+/* Each checkpoint, the oldest mark, the newest mark and each savepoint may save every block. */
 uint32_t
 state_history_capacity(const struct state_options *options, uint64_t blocks)
 {
 	uint64_t checkpoints = options->checkpoints_max > STATE_CHECKPOINTS_MIN
 				   ? options->checkpoints_max
 				   : STATE_CHECKPOINTS_MIN;
-	uint64_t intervals = options->undo_count == 0 ? 1 : checkpoints + 3;
+	uint64_t intervals =
+	    STATE_SAVEPOINTS_MAX + (options->undo_count == 0 ? 0 : checkpoints + 2);
 	uint64_t capacity = options->undo_count + intervals * blocks;
 	return capacity < UINT32_MAX ? (uint32_t)capacity : UINT32_MAX - 1;
 }
@@ -21,7 +22,7 @@ state_history_capacity(const struct state_options *options, uint64_t blocks)
 void
 state_history_clear(struct state *state)
 {
-	check(!state->savepoint);
+	check(state->savepoints == 0);
 	/* What a transfer misses is stale, so a rehash makes the tree that of the present pages. */
 	if (state->transferring)
 		state_rehash(state);
@@ -78,7 +79,7 @@ state_history_resize(struct state *state, const struct state_options *options)
 		return -EINVAL;
 	if (capacity > undo->capacity || options->marks_max >= undo->marks_max) {
 		check(undo->used == 0);
-		int error = undo_move(state, capacity, options->marks_max + 1);
+		int error = undo_move(state, capacity, options->marks_max + STATE_SAVEPOINTS_MAX);
 		if (error != 0)
 			return error;
 		if (options->huge_pages)

@@ -134,6 +134,21 @@ const struct command commands[COMMANDS_COUNT] = {
     [COMMAND_ZINTERSTORE] = {"ZINTERSTORE", -4, 0, 1, 1, 1},
     [COMMAND_ZDIFFSTORE] = {"ZDIFFSTORE", -4, 0, 1, 1, 1},
     [COMMAND_ZINTERCARD] = {"ZINTERCARD", -3, COMMAND_READS, 0, 0, 0},
+    [COMMAND_XADD] = {"XADD", -5, 0, 1, 1, 1},
+    [COMMAND_XLEN] = {"XLEN", 2, COMMAND_READS, 1, 1, 1},
+    [COMMAND_XRANGE] = {"XRANGE", -4, COMMAND_READS, 1, 1, 1},
+    [COMMAND_XREVRANGE] = {"XREVRANGE", -4, COMMAND_READS, 1, 1, 1},
+    [COMMAND_XDEL] = {"XDEL", -3, 0, 1, 1, 1},
+    [COMMAND_XTRIM] = {"XTRIM", -4, 0, 1, 1, 1},
+    [COMMAND_XSETID] = {"XSETID", -3, 0, 1, 1, 1},
+    [COMMAND_XREAD] = {"XREAD", -4, COMMAND_READS, 0, 0, 0},
+    [COMMAND_XREADGROUP] = {"XREADGROUP", -7, 0, 0, 0, 0},
+    [COMMAND_XGROUP] = {"XGROUP", -2, 0, 2, 2, 1},
+    [COMMAND_XACK] = {"XACK", -4, 0, 1, 1, 1},
+    [COMMAND_XPENDING] = {"XPENDING", -3, COMMAND_READS, 1, 1, 1},
+    [COMMAND_XCLAIM] = {"XCLAIM", -6, 0, 1, 1, 1},
+    [COMMAND_XAUTOCLAIM] = {"XAUTOCLAIM", -6, 0, 1, 1, 1},
+    [COMMAND_XINFO] = {"XINFO", -2, COMMAND_READS, 2, 2, 1},
     [COMMAND_USAGE] = {NULL, 1, 0, 0, 0, 0},
     [COMMAND_RESETTIME] = {"OSKR.RESETTIME", 1, 0, 0, 0, 0},
 };
@@ -147,4 +162,28 @@ command_find(const char *name, uint32_t size)
 			return (enum command_id)i;
 	}
 	return COMMAND_NONE;
+}
+
+enum command_shape
+command_shape(enum command_id id, uint32_t arguments_count)
+{
+	switch (id) {
+	case COMMAND_LPOP:
+	case COMMAND_RPOP:
+		return arguments_count == 2 ? SHAPE_NULL_ARRAY : SHAPE_PAIRS;
+	case COMMAND_LMPOP:
+	case COMMAND_ZMPOP:
+		return SHAPE_NULL_ARRAY;
+	case COMMAND_XRANGE:
+	case COMMAND_XREVRANGE:
+	case COMMAND_XCLAIM:
+		return SHAPE_ENTRIES;
+	case COMMAND_XREAD:
+	case COMMAND_XREADGROUP:
+		return SHAPE_STREAMS;
+	case COMMAND_XPENDING:
+		return SHAPE_PENDING;
+	default:
+		return SHAPE_PAIRS;
+	}
 }

@@ -307,6 +307,19 @@ extern const struct command commands[COMMANDS_COUNT];
 /* The command of that name, in any case; COMMAND_NONE: there is none. */
 enum command_id command_find(const char *name, uint32_t size);
 
+/* The store answers in RESP3. What a translation to RESP2 cannot tell from the answer itself: */
+enum command_shape {
+	SHAPE_PAIRS,	  /* an array of pairs, as of names and scores, becomes a flat one */
+	SHAPE_NULL_ARRAY, /* likewise, and a null is a null array */
+	SHAPE_NESTED,	  /* arrays stay as they are */
+	SHAPE_ENTRIES,	  /* likewise, and every null is a null array */
+	SHAPE_STREAMS,	  /* likewise, and the map is an array of pairs */
+	SHAPE_PENDING,	  /* nested, and a null at the very end is a null array */
+	SHAPES_COUNT,
+};
+
+enum command_shape command_shape(enum command_id id, uint32_t arguments_count);
+
 struct command_argument {
 	const uint8_t *bytes;
 	uint32_t size;

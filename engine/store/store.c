@@ -8,6 +8,7 @@
 #include "engine/store/store_ahead.h"
 #include "engine/store/store_call.h"
 #include "engine/store/store_commands.h"
+#include "engine/store/stream/stream.h"
 
 static void (*const handlers[COMMANDS_COUNT])(struct store_call *) = {
     [COMMAND_GET] = store_get,
@@ -139,6 +140,21 @@ static void (*const handlers[COMMANDS_COUNT])(struct store_call *) = {
     [COMMAND_ZINTERSTORE] = store_zalgebra,
     [COMMAND_ZDIFFSTORE] = store_zalgebra,
     [COMMAND_ZINTERCARD] = store_zintercard,
+    [COMMAND_XADD] = store_xadd,
+    [COMMAND_XLEN] = store_xlen,
+    [COMMAND_XRANGE] = store_xrange,
+    [COMMAND_XREVRANGE] = store_xrange,
+    [COMMAND_XDEL] = store_xdel,
+    [COMMAND_XTRIM] = store_xtrim,
+    [COMMAND_XSETID] = store_xsetid,
+    [COMMAND_XREAD] = store_xread,
+    [COMMAND_XREADGROUP] = store_xread,
+    [COMMAND_XGROUP] = store_xgroup,
+    [COMMAND_XACK] = store_xack,
+    [COMMAND_XPENDING] = store_xpending,
+    [COMMAND_XCLAIM] = store_xclaim,
+    [COMMAND_XAUTOCLAIM] = store_xautoclaim,
+    [COMMAND_XINFO] = store_xinfo,
     [COMMAND_USAGE] = store_usage,
     [COMMAND_RESETTIME] = store_resettime,
 };
@@ -337,7 +353,7 @@ keys_fit(struct store_call *c)
 	const struct command *command = &commands[c->id];
 	struct store_words words = c->words;
 	int32_t last = command->key_last < 0 ? (int32_t)c->count : command->key_last;
-	for (int32_t i = 1; command->key_first != 0 && i <= last; i++) {
+	for (int32_t i = 1; command->key_first != 0 && i <= last && words.left > 0; i++) {
 		struct command_argument word = store_word(&words);
 		if (i >= command->key_first && (i - command->key_first) % command->key_step == 0 &&
 		    word.size > COMMAND_KEY_SIZE_MAX) {

@@ -35,7 +35,7 @@ store_exists(struct store_call *c)
 	answer_integer(&c->answer, count);
 }
 
-static const char *const type_names[KV_TYPES] = {"string", "hash", "list", "set", "zset"};
+static const char *const type_names[KV_TYPES] = {"string", "hash", "list", "set", "zset", "stream"};
 
 const char *
 store_type_name(enum kv_type type)

@@ -35,7 +35,9 @@ word_make(struct world *w, uint8_t *bytes)
 	    "1.5", "*", "NX", "XX", "GT", "LT", "GET", "EX", "PX", "PXAT", "KEEPTTL", "PERSIST",
 	    "COUNT", "MATCH", "TYPE", "REPLACE", "k?", "[a-k]*", "9223372036854775807", "inf",
 	    "WITHSCORES", "LIMIT", "REV", "BYSCORE", "BYLEX", "(1", "[b", "-", "+", "CH", "INCR",
-	    "LEFT", "RIGHT", "BEFORE", "AFTER", "WITHVALUES", "-inf", "100"};
+	    "LEFT", "RIGHT", "BEFORE", "AFTER", "WITHVALUES", "-inf", "100", "GROUP", "STREAMS",
+	    ">", "$", "1-1", "CREATE", "MKSTREAM", "DESTROY", "DELCONSUMER", "STREAM", "FULL",
+	    "MAXLEN", "FORCE"};
 	uint32_t which = (uint32_t)fuzz_take(&w->in, 1);
 	if (which < sizeof(words) / sizeof(words[0]))
 		return (struct command_argument){

@@ -75,16 +75,21 @@ expect_kept(const struct image *image)
 static void
 savepoint_try(uint32_t percent)
 {
-	static uint8_t before[SIZE];
-	memcpy(before, state.base, SIZE);
-	state_savepoint_begin(&state);
-	rewrite(&state, percent);
-	if (toy_below(&seed, 2) == 0) {
-		state_savepoint_undo(&state);
-		CU_ASSERT_EQUAL(memcmp(before, state.base, SIZE), 0);
-		rewrite(&state, percent / 2);
+	static uint8_t before[STATE_SAVEPOINTS_MAX][SIZE];
+	uint32_t depth = 1 + toy_below(&seed, STATE_SAVEPOINTS_MAX);
+	for (uint32_t i = 0; i < depth; i++) {
+		memcpy(before[i], state.base, SIZE);
+		state_savepoint_begin(&state);
+		rewrite(&state, percent);
 	}
-	state_savepoint_end(&state);
+	while (depth-- > 0) {
+		if (toy_below(&seed, 2) == 0) {
+			state_savepoint_undo(&state);
+			CU_ASSERT_EQUAL(memcmp(before[depth], state.base, SIZE), 0);
+			rewrite(&state, percent / 2);
+		}
+		state_savepoint_end(&state);
+	}
 }
 
 static void

@@ -63,6 +63,7 @@ unit_suites = [
   ['engine/api/message', [], []],
   ['config/options', [], []],
   ['config/round_trip', [], []],
+  ['engine/peer/peer', [], crypto_deps],
   ['engine/base/phases', [], []],
   ['engine/node/pillar', [], []],
   ['engine/state/pipeline', files('sim/network.c'), crypto_deps],
@@ -110,7 +111,7 @@ foreach suite : unit_suites
     c_args: unit_args, override_options: suite_options,
     dependencies: [cunit_dep, math_dep] + suite[2])
   # The history's places are many, and most are never touched: meson would have them filled.
-  test(name, unit, suite: name == 'channel' ? ['unit', 'tsan'] : 'unit', timeout: 300,
+  test(name, unit, suite: name in ['channel', 'peer'] ? ['unit', 'tsan'] : 'unit', timeout: 300,
     workdir: meson.project_source_root(),
     env: name == 'recorder' ? untouched : [])
 endforeach

@@ -241,6 +241,7 @@ plan_history(struct plan *plan, const struct plan_input *input)
 	else
 		e->checkpoints_max += p->replicas_count > 1; /* held for distant peers */
 	e->checkpoints_max += input->epochs;		     /* the opening state */
+	e->checkpoints_max += STATE_LENT_MAX;
 	e->marks_max = (uint32_t)batches + e->checkpoints_max;
 }
 

@@ -118,7 +118,7 @@ static void
 state_adopted(struct replica *r, uint64_t position, bool was_here)
 {
 	if (r->supersedes && position != 0) {
-		r->stable = position;
+		r->stable = r->revocable = position;
 		if (r->archive.journal != NULL &&
 		    r->archive.retention.declared >= position + was_here)
 			retention_rewind(&r->archive.retention, position);

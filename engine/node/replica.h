@@ -130,6 +130,7 @@ struct replica {
 	bool history;	     /* marks and checkpoints can be kept */
 	bool blocked;	     /* the last burst lacked envelopes */
 	uint64_t stable;     /* position of the newest stable checkpoint, executed or not */
+	uint64_t revocable;  /* of the last fetched state that a later TRANSFER may supersede */
 	struct transfer transfer;
 
 	/* Its results, or a recalled one, as far as they have been handed on. */
@@ -260,6 +261,13 @@ void replica_feeds_drain(struct replica *r);
 
 /* Do any still wait for that? */
 bool replica_feeds_wait(const struct replica *r);
+
+/* The checkpoints that the state keeps up to this position are irrevocable. */
+static inline uint64_t
+replica_final(const struct replica *r)
+{
+	return r->transfer.stable != r->revocable ? r->transfer.stable : 0;
+}
 
 /* False: its disk is behind. What comes meanwhile had better wait in its queue. */
 static inline bool

@@ -20,10 +20,10 @@ struct peer_view {
 	uint64_t final; /* checkpoints up to this position are irrevocable */
 };
 
-/* Whether a poll has anything to do: one load. The service's `wake` is called when it has. */
+/* Whether a poll may have anything to do; cheap. The service calls `wake` for new requests. */
 bool peer_lender_due(const struct peer_lender *l);
 
-/* Copies 16 blocks at most. Returns 0 if it did nothing. Poll again soon while it is due. */
+/* Copies 16 blocks at most. Returns 0 if nothing is left to do until the state changes. */
 uint32_t peer_lender_poll(struct peer_lender *l, const struct peer_view *view);
 
 #endif

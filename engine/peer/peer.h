@@ -15,7 +15,7 @@ enum {
 	PEER_PORT_OFFSET = 100, /* the service's TCP port is the member's port plus this */
 	PEER_HOST_SIZE = 256,
 	PEER_ERROR_SIZE = 512,
-	PEER_STATEMENT_SIZE_MAX = 64 * 1024,
+	PEER_STATEMENT_SIZE_MAX = 128 * 1024,
 	PEER_KEYS_MAX = 1024, /* that may read the state */
 	PEER_FETCH_MAX = 64,  /* blocks in one request */
 };
@@ -35,6 +35,8 @@ struct peer_layout {
 	uint32_t client_slots;
 	uint32_t reply_size;
 	uint32_t result_size_max;
+	uint32_t cell_size;
+	uint32_t reserved;
 };
 
 /* What a replica vouches for. */
@@ -43,7 +45,7 @@ struct peer_checkpoint {
 	uint8_t root32[DIGEST_SIZE];
 	struct peer_layout layout;
 };
-static_assert(sizeof(struct peer_checkpoint) == 104, "no padding");
+static_assert(sizeof(struct peer_checkpoint) == 112, "no padding");
 
 /* An ordered operation that a checkpoint must include. A timestamp of 0 asks for nothing. */
 struct peer_barrier {

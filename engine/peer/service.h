@@ -23,8 +23,9 @@ struct peer_lender;
 struct peer_service_config {
 	/* Port 0: it only calls others. An empty host: every address of both families. */
 	struct peer_address listen;
-	bool statements; /* false: those that arrive are dropped */
-	/* Optional: called by the driving thread when a statement or the lender awaits the owner.
+	bool statements;  /* false: those that arrive are dropped */
+	uint32_t idle_ms; /* a connection without a whole frame for so long ends; 0: 30 s */
+	/* Optional: a statement or the lender awaits the owner. Must not call the service.
 	 */
 	void (*wake)(void *context);
 	void *context;

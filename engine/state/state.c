@@ -290,7 +290,7 @@ state_release(struct state *state, uint64_t seq)
 	uint32_t index = 0;
 	while (index < undo->marks_count && undo_mark_at(undo, index)->seq < seq) {
 		const struct undo_mark *mark = undo_mark_at(undo, index);
-		if (mark->held || (state->pinned != 0 && mark->seq == state->pinned))
+		if (mark->held || mark->lent || (state->pinned != 0 && mark->seq == state->pinned))
 			index++;
 		else
 			undo_mark_remove(undo, index);

@@ -49,6 +49,7 @@ enum {
 	STATE_HASH_PREFIX = 16,		 /* bytes before the block: index, level, tag */
 	STATE_CHECKPOINTS_MIN = 6,	 /* the least value of checkpoints_max */
 	STATE_SAVEPOINTS_MAX = 3,	 /* a transaction, a script in it, and a command of that */
+	STATE_LENT_MAX = 3,		 /* checkpoints held for mirrors (engine/peer/lender.h) */
 	STATE_UNHASHED_MAX = 128 * 1024, /* dirty pages that may wait for a checkpoint */
 };
 

@@ -45,6 +45,7 @@ struct undo_mark {
 	/* The remaining fields belong to the caller. */
 	bool checkpoint;
 	bool held; /* a peer is fetching it */
+	bool lent; /* a mirror is */
 	uint64_t seq;
 	uint64_t input_size;
 	uint8_t root32[DIGEST_SIZE];

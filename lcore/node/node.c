@@ -7,6 +7,7 @@
 
 #include "engine/base/phases.h"
 #include "engine/base/random.h"
+#include "engine/peer/lender.h"
 #include "lcore/host/nonce.h"
 #include "lcore/host/signals.h"
 #include "lcore/net/flow.h"
@@ -250,6 +251,7 @@ node_open(struct node *node, const struct node_config *config, char *error)
 	node->pillars_count = config->pillars != NULL ? config->plan->pillars_count : 0;
 	node->is_replica = node->index < replicas_count;
 	node->workload = config->workload;
+	node->executor_options = &config->plan->executor;
 	node->rotates = config->protocol->traits.rotates && !config->plan->protocol.stable_leader;
 	node->departure.config = config->plan->protocol;
 	node->burst_max =
@@ -620,6 +622,14 @@ step_down_poll(struct node *node)
 	node->wake_ns = 0;
 }
 
+static uint32_t
+lender_poll(struct node *node)
+{
+	struct replica *r = node->replica;
+	const struct peer_view view = {&r->executor, node->executor_options, replica_final(r)};
+	return peer_lender_due(node->lender) ? peer_lender_poll(node->lender, &view) : 0;
+}
+
 uint32_t
 node_poll(void *self, uint64_t now_ns)
 {
@@ -653,6 +663,8 @@ node_poll(void *self, uint64_t now_ns)
 		}
 		if (__builtin_expect(atomic_load(&replica->departure.successors) != 0, 0))
 			departure_poll(node, now_ns);
+		if (node->lender != NULL)
+			work += lender_poll(node);
 		/*
 		 * What others wait for may wait for what this replica sent to itself, as its vote
 		 * does for its own proposal: before others of the lcore take their time.

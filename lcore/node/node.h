@@ -99,10 +99,12 @@ struct node {
 	uint64_t lost_frames;		  /* replica: came while it was killed */
 	struct silences silences;
 	struct notes notes;
-	struct health health;	     /* of a replica */
-	struct departure departure;  /* of a replica, or a pillar */
-	struct trace trace;	     /* of a replica */
-	struct wall wall;	     /* of a replica, or a pillar */
+	struct health health;	    /* of a replica */
+	struct departure departure; /* of a replica, or a pillar */
+	struct trace trace;	    /* of a replica */
+	struct wall wall;	    /* of a replica, or a pillar */
+	struct peer_lender *lender; /* of a replica with a peer service, which sets it; or NULL */
+	const struct executor_options *executor_options; /* in the plan */
 	struct enrolment *enrolment; /* of a process that is one node; NULL in a whole cluster */
 	struct cluster *cluster;     /* the argument of `owner` */
 	const struct node_owner *owner;

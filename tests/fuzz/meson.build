@@ -20,6 +20,7 @@ fuzz_targets = [
   ['neighbour', [], march_args, [fuzz_dpdk]],
   ['net_scenario', [], [], []],
   ['options', [], [], []],
+  ['peer', [], [], crypto_deps],
   ['replica', [], [], crypto_deps],
   ['resp', [], [], crypto_deps],
   ['segmenter', [], [], []],

@@ -55,7 +55,7 @@ kv_prefetch(const void *self, const struct app_op *ops, uint32_t count)
 			       ops[i].bytes, ops[i].size, &key, &writes[hashes_count])) {
 			continue;
 		}
-		hashes[hashes_count++] = kv_index_hash(&store->index, &key);
+		hashes[hashes_count++] = kv_store_coloured(store, kv_store_hash(store, &key));
 	}
 	if (hashes_count == 0)
 		return;

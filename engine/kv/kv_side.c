@@ -76,16 +76,6 @@ kv_side_expire(struct kv_tree *deadlines, uint32_t ref, uint64_t deadline_ms)
 	return false;
 }
 
-uint32_t
-kv_side_expired(const struct kv_tree *deadlines, uint64_t now_ms)
-{
-	if (deadlines->header->levels == 0)
-		return 0;
-	/* Each node begins with the least record below it; its head is the deadline. */
-	const struct kv_node *root = kv_heap_at(deadlines->heap, deadlines->header->root);
-	return root->heads[0] < now_ms ? root->records[0] : 0;
-}
-
 uint64_t
 kv_side_expired_count(const struct kv_tree *deadlines, uint64_t now_ms)
 {

@@ -60,7 +60,15 @@ void kv_side_free(struct kv_tree *deadlines, uint32_t ref);
 bool kv_side_expire(struct kv_tree *deadlines, uint32_t ref, uint64_t deadline_ms);
 
 /* The side with the earliest deadline, if that is below `now_ms`; else 0. */
-uint32_t kv_side_expired(const struct kv_tree *deadlines, uint64_t now_ms);
+static inline uint32_t
+kv_side_expired(const struct kv_heap *heap, const struct kv_tree_header *deadlines, uint64_t now_ms)
+{
+	if (deadlines->levels == 0)
+		return 0;
+	/* Each node begins with the least record below it; its head is the deadline. */
+	const struct kv_node *root = kv_heap_at(heap, deadlines->root);
+	return root->heads[0] < now_ms ? root->records[0] : 0;
+}
 
 /* How many deadlines are below `now_ms`. Visits their leaves, but no side. */
 uint64_t kv_side_expired_count(const struct kv_tree *deadlines, uint64_t now_ms);

@@ -60,11 +60,10 @@ kv_store_open(struct kv_store *store, const struct app_options *options, struct 
 	store->kept = store->heap;
 	store->kept.header = &header->kept;
 	store->kept.parent = &store->heap;
-	store->keys = (struct kv_tree){.heap = &store->heap, .header = &header->keys};
-	store->deadlines = (struct kv_tree){.heap = &store->heap, .header = &header->deadlines};
 	store->elements = (struct kv_tree){.heap = &store->heap, .header = &header->elements};
 	store->scores =
 	    (struct kv_tree){.heap = &store->heap, .header = &header->scores, .counts = true};
+	kv_database_select(store, 0);
 	store->index = (struct kv_index){
 	    .heap = &store->heap,
 	    .state = state,
@@ -80,8 +79,8 @@ kv_store_open(struct kv_store *store, const struct app_options *options, struct 
 static struct kv_place
 place_of(const struct kv_store *store, const struct kv_key *key)
 {
-	struct kv_place place = {.key = *key, .hash = kv_index_hash(&store->index, key)};
-	place.record = kv_index_find(&store->index, &store->keys, key, place.hash);
+	struct kv_place place = {.key = *key, .hash = kv_store_hash(store, key)};
+	place.record = kv_store_lookup(store, key, place.hash);
 	return place;
 }
 
@@ -99,10 +98,21 @@ struct kv_place
 kv_store_claim(struct kv_store *store, const uint8_t *key, uint32_t size)
 {
 	struct kv_key k = kv_key(key, size);
+	if (store->db != 0)
+		(void)kv_database_table_create(store); /* without it, an insertion fails */
 	struct kv_place place = place_of(store, &k);
 	if (place.record != 0 && kv_store_is_expired(store, place.record))
 		kv_store_remove(store, &place);
 	return place;
+}
+
+bool
+kv_store_owns(const struct kv_store *store, uint32_t record)
+{
+	if (store->header->databases.table == 0)
+		return store->db == 0;
+	struct kv_key key = kv_record_key(&store->heap, record);
+	return place_of(store, &key).record == record;
 }
 
 static void
@@ -125,10 +135,10 @@ moved(struct kv_store *store, struct kv_place *place, uint32_t record)
 	place->record = record;
 }
 
-static void
-index_insert(struct kv_store *store, uint64_t hash, uint32_t record)
+void
+kv_store_index(struct kv_store *store, uint64_t hash, uint32_t record)
 {
-	kv_index_insert(&store->index, hash, record);
+	kv_index_insert(&store->index, kv_store_coloured(store, hash), record);
 	if (store->header->absent.stamps != 0)
 		kv_absent_remove(&store->header->absent, &store->heap, hash);
 }
@@ -139,7 +149,7 @@ insert(struct kv_store *store, uint64_t hash, uint32_t record)
 {
 	if (!kv_tree_insert(&store->keys, record))
 		return false;
-	index_insert(store, hash, record);
+	kv_store_index(store, hash, record);
 	return true;
 }
 
@@ -197,15 +207,14 @@ bool
 kv_store_insert(struct kv_store *store, uint32_t record)
 {
 	struct kv_key key = kv_record_key(&store->heap, record);
-	return insert(store, kv_index_hash(&store->index, &key), record);
+	return insert(store, kv_store_hash(store, &key), record);
 }
 
 void
 kv_store_take(struct kv_store *store, uint32_t record)
 {
 	struct kv_key key = kv_record_key(&store->heap, record);
-	struct kv_place place = {
-	    .key = key, .hash = kv_index_hash(&store->index, &key), .record = record};
+	struct kv_place place = {.key = key, .hash = kv_store_hash(store, &key), .record = record};
 	kv_store_remove(store, &place);
 }
 
@@ -259,8 +268,8 @@ kv_store_side_set(struct kv_store *store, const struct kv_place *place, uint32_t
 	kv_store_changed(store, place);
 }
 
-static void
-hide(struct kv_store *store, const struct kv_place *place)
+void
+kv_store_hide(struct kv_store *store, const struct kv_place *place)
 {
 	kv_tree_remove(&store->keys, &place->key);
 	kv_index_remove(&store->index, place->hash, place->record);
@@ -273,11 +282,11 @@ kv_store_rename(struct kv_store *store, struct kv_place *from, struct kv_place *
 	check(from->record != 0 && from->record != to->record);
 	if (created && !create(store, to, 0))
 		return false;
-	hide(store, from);
+	kv_store_hide(store, from);
 	uint32_t record = kv_record_rename(&store->heap, from->record, &to->key);
 	if (record == 0) {
 		kv_tree_restore(&store->keys, from->record);
-		index_insert(store, from->hash, from->record);
+		kv_store_index(store, from->hash, from->record);
 		if (created)
 			kv_store_remove(store, to);
 		return false;
@@ -319,12 +328,20 @@ kv_store_expire(struct kv_store *store, const struct kv_place *place, uint64_t d
 	return true;
 }
 
+/* Grows whenever a key of this hash is removed, or may have been by a flush. */
+static uint64_t
+removals(const struct kv_store *store, uint64_t hash)
+{
+	return kv_index_removals(&store->index, hash) +
+	       ((uint64_t)store->header->databases.flushes << 32);
+}
+
 /* Of a record its version, odd; where there is none, what has been removed from the bucket. */
 bool
 kv_store_mark(struct kv_store *store, const struct kv_place *place, uint64_t *mark)
 {
 	if (place->record == 0) {
-		*mark = kv_index_removals(&store->index, place->hash) << 1;
+		*mark = removals(store, place->hash) << 1;
 		return true;
 	}
 	if (kv_record_at(&store->heap, place->record)->side == 0) {
@@ -342,7 +359,7 @@ bool
 kv_store_is_marked(const struct kv_store *store, const struct kv_place *place, uint64_t mark)
 {
 	if (place->record == 0)
-		return mark == kv_index_removals(&store->index, place->hash) << 1;
+		return mark == removals(store, place->hash) << 1;
 	uint32_t side = kv_record_at(&store->heap, place->record)->side;
 	return side != 0 && mark == (kv_side_at(&store->heap, side)->version << 1 | 1);
 }
@@ -387,9 +404,8 @@ kv_store_collect(struct kv_store *store, uint32_t add)
 		return;
 	bool full = units - store->heap.header->units_used < units / 16;
 	uint64_t left = (full ? COLLECTED_FULL : COLLECTED) + 2ull * add;
-	uint32_t side;
-	for (; left > 0 && (side = kv_side_expired(&store->deadlines, store->now_ms)) != 0; left--)
-		kv_store_take(store, kv_side_at(&store->heap, side)->owner);
+	while (left > 0 && kv_database_collect(store))
+		left--;
 	for (; left > 0 && store->header->garbage != 0; left--)
 		garbage_remove(store);
 }
@@ -400,10 +416,7 @@ kv_store_reclaim(struct kv_store *store)
 	uint32_t cost = 0;
 	while (cost < RECLAIMED && kv_store_has_garbage(store)) {
 		uint64_t used = store->heap.header->units_used;
-		uint32_t side = kv_side_expired(&store->deadlines, store->now_ms);
-		if (side != 0)
-			kv_store_take(store, kv_side_at(&store->heap, side)->owner);
-		else
+		if (!kv_database_collect(store))
 			garbage_remove(store);
 		cost += 1 + (uint32_t)((used - store->heap.header->units_used) / KV_SPAN_UNITS);
 	}
@@ -421,5 +434,9 @@ kv_store_reset(struct kv_store *store)
 	store->header->elements = (struct kv_tree_header){0};
 	store->header->scores = (struct kv_tree_header){0};
 	store->header->garbage = 0;
+	store->header->databases.table = 0;
+	store->header->databases.flushed = 0;
+	store->header->databases.recolour = 0;
+	kv_store_select(store, store->db);
 	kv_index_reset(&store->index);
 }

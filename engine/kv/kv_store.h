@@ -12,6 +12,7 @@
 #define OSKR_ENGINE_KV_STORE_H
 
 #include "engine/kv/kv_absent.h"
+#include "engine/kv/kv_database.h"
 #include "engine/kv/kv_index.h"
 #include "engine/kv/kv_side.h"
 #include "engine/state/app.h"
@@ -29,6 +30,7 @@ struct kv_store_header {
 	uint64_t draws;	   /* of random keys */
 	struct kv_absent absent;
 	struct kv_heap_header kept;
+	struct kv_databases databases;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 
@@ -36,7 +38,9 @@ struct kv_store {
 	struct state *state;
 	struct kv_store_header *header;
 	struct kv_heap heap;
-	struct kv_heap kept; /* borrows from `heap`, for what outlasts kv_store_reset() */
+	struct kv_heap kept;	  /* borrows from `heap`, for what outlasts kv_store_reset() */
+	uint32_t db;		  /* the selected database; 0 between operations */
+	const uint32_t *recolour; /* of that database, as are the next two */
 	struct kv_tree keys;
 	struct kv_tree deadlines; /* of sides */
 	struct kv_tree elements;  /* of collections: their keys begin with the side's number */
@@ -52,7 +56,7 @@ static_assert(sizeof(struct kv_store) <= APP_SELF_SIZE_MAX, "fits the executor's
 /* A key, and the record that has it. */
 struct kv_place {
 	struct kv_key key;
-	uint64_t hash;
+	uint64_t hash;	 /* kv_store_hash() */
 	uint32_t record; /* 0: none */
 };
 
@@ -62,6 +66,38 @@ uint64_t kv_store_region_size(const struct app_options *options);
 int kv_store_open(struct kv_store *store, const struct app_options *options, struct state *state);
 
 /* ---- keys -------------------------------------------------------------- */
+
+/* All functions on keys mean those of this database from here on. Repeat it after an undo. */
+static inline void
+kv_store_select(struct kv_store *store, uint32_t db)
+{
+	if ((db | store->db) != 0)
+		kv_database_select(store, db);
+}
+
+/* A function of the key and the selected database's number alone. */
+static inline uint64_t
+kv_store_hash(const struct kv_store *store, const struct kv_key *key)
+{
+	return kv_index_hash(&store->index, key) ^ (uint64_t)store->db << KV_TAG_SHIFT;
+}
+
+/* That hash as the index has it: with the database's colour in place of its number. */
+static inline uint64_t
+kv_store_coloured(const struct kv_store *store, uint64_t hash)
+{
+	return hash ^ (uint64_t)*store->recolour << KV_TAG_SHIFT;
+}
+
+/* The key's record, even if it has expired; 0: none. */
+static inline uint32_t
+kv_store_lookup(const struct kv_store *store, const struct kv_key *key, uint64_t hash)
+{
+	return kv_index_find(&store->index, &store->keys, key, kv_store_coloured(store, hash));
+}
+
+/* Is this record of the index one of the selected database? */
+bool kv_store_owns(const struct kv_store *store, uint32_t record);
 
 /* Has the record's time come? */
 static inline bool
@@ -129,6 +165,11 @@ bool kv_store_insert(struct kv_store *store, uint32_t record);
 void kv_store_take(struct kv_store *store, uint32_t record);
 void kv_store_replace(struct kv_store *store, uint32_t record);
 
+/* For those who relink records: takes one out of the tree and the index; enters one in the index.
+ */
+void kv_store_hide(struct kv_store *store, const struct kv_place *place);
+void kv_store_index(struct kv_store *store, uint64_t hash, uint32_t record);
+
 /* When it expires, in ms since 1970; 0: never. */
 uint64_t kv_store_deadline(const struct kv_store *store, const struct kv_place *place);
 
@@ -155,24 +196,20 @@ uint32_t kv_store_element(const struct kv_tree *tree, uint32_t side);
  */
 void kv_store_collect(struct kv_store *store, uint32_t add);
 
-/* Whether expired keys or deleted collections still occupy memory. */
+/* Whether expired keys, deleted collections or flushed databases still occupy memory. */
 static inline bool
 kv_store_has_garbage(const struct kv_store *store)
 {
-	return store->header->garbage != 0 ||
-	       kv_side_expired(&store->deadlines, store->now_ms) != 0;
+	const struct kv_store_header *header = store->header;
+	if ((header->garbage | header->databases.flushed) != 0)
+		return true;
+	if (header->databases.table != 0)
+		return kv_database_expired(store) < KV_DATABASES;
+	return kv_side_expired(&store->heap, &header->deadlines, store->now_ms) != 0;
 }
 
 /* Removes garbage for a few milliseconds at most. Returns its cost, in records removed. */
 uint32_t kv_store_reclaim(struct kv_store *store);
-
-/* Whether the heap has blocks that must outlive all keys, which rules out kv_store_reset(). */
-static inline bool
-kv_store_keeps_blocks(const struct kv_store *store)
-{
-	(void)store;
-	return false;
-}
 
 /* Removes everything, in no time. */
 void kv_store_reset(struct kv_store *store);

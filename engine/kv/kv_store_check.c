@@ -51,11 +51,71 @@ collection_check(const struct kv_store *store, uint32_t side)
 	return count;
 }
 
+struct totals {
+	uint64_t units;
+	uint64_t elements;
+	uint64_t colours; /* a set */
+};
+
+static void
+database_check(const struct kv_store *store, uint32_t db, const struct kv_database_view *view,
+    struct totals *totals)
+{
+	uint64_t colour = *view->recolour ^ db;
+	check(colour < KV_COLOURS && (totals->colours >> colour & 1) == 0);
+	totals->colours |= 1ull << colour;
+	totals->units += (kv_tree_check(&view->keys) + kv_tree_check(&view->deadlines))
+			 << KV_NODE_ORDER;
+	uint64_t deadlines = 0;
+	struct kv_key least = kv_key(NULL, 0);
+	struct kv_cursor cursor = kv_tree_seek(&view->keys, &least);
+	uint32_t ref;
+	while ((ref = kv_tree_next(&view->keys, &cursor)) != 0) {
+		const struct kv_record *record = kv_record_at(&store->heap, ref);
+		struct kv_key key = kv_record_key(&store->heap, ref);
+		uint64_t hash = kv_index_hash(&store->index, &key) ^ colour << KV_TAG_SHIFT;
+		check(kv_index_find(&store->index, &view->keys, &key, hash) == ref);
+		totals->units += record_units(record);
+		if (record->side == 0)
+			continue;
+		check(kv_side_at(&store->heap, record->side)->owner == ref);
+		if (kv_side_deadline(&store->heap, record->side) != 0) {
+			key = kv_record_key(&store->heap, record->side);
+			check(kv_tree_find(&view->deadlines, &key) == record->side);
+			deadlines++;
+		}
+		totals->elements += collection_check(store, record->side);
+		totals->units++;
+	}
+	check(deadlines == view->deadlines.header->count);
+}
+
+static struct totals
+databases_check(const struct kv_store *store)
+{
+	const struct kv_databases *databases = &store->header->databases;
+	struct totals totals = {.units = databases->table != 0 ? 1u << KV_DATABASES_ORDER : 0};
+	check(store->db == 0 && kv_tree_none.count == 0);
+	for (uint32_t db = 0; db < KV_DATABASES; db++) {
+		struct kv_database_view view = kv_database_view(store, db);
+		database_check(store, db, &view, &totals);
+	}
+	for (uint32_t ref = databases->flushed; ref != 0; totals.units++) {
+		struct kv_database *flushed = kv_heap_at(&store->heap, ref);
+		struct kv_database_view view = {{store->keys.heap, &flushed->keys, false},
+		    {store->keys.heap, &flushed->deadlines, false}, &flushed->recolour};
+		check(flushed->keys.count > 0);
+		database_check(store, KV_FLUSHED, &view, &totals);
+		ref = flushed->next;
+	}
+	return totals;
+}
+
 void
 kv_store_check(const struct kv_store *store)
 {
-	uint64_t nodes = kv_tree_check(&store->keys) + kv_tree_check(&store->deadlines);
-	uint64_t units = (nodes << KV_NODE_ORDER) + elements_check(store, &store->elements) +
+	struct totals totals = databases_check(store);
+	uint64_t units = totals.units + elements_check(store, &store->elements) +
 			 elements_check(store, &store->scores);
 	for (uint32_t side = store->header->garbage; side != 0;
 	     side = kv_side_at(&store->heap, side)->owner)
@@ -63,25 +123,6 @@ kv_store_check(const struct kv_store *store)
 	for (uint32_t i = 0; i < KV_ABSENT_SPANS_MAX; i++)
 		units += store->header->absent.spans[i] != 0 ? KV_SPAN_UNITS : 0;
 	units += (uint64_t)store->header->kept.spans_touched * KV_SPAN_UNITS;
-	uint64_t deadlines = 0;
-	uint64_t elements = 0;
-	struct kv_key least = kv_key(NULL, 0);
-	struct kv_cursor cursor = kv_tree_seek(&store->keys, &least);
-	uint32_t ref;
-	while ((ref = kv_tree_next(&store->keys, &cursor)) != 0) {
-		const struct kv_record *record = kv_record_at(&store->heap, ref);
-		struct kv_key key = kv_record_key(&store->heap, ref);
-		uint64_t hash = kv_index_hash(&store->index, &key);
-		check(kv_index_find(&store->index, &store->keys, &key, hash) == ref);
-		units += record_units(record);
-		if (record->side == 0)
-			continue;
-		check(kv_side_at(&store->heap, record->side)->owner == ref);
-		deadlines += kv_side_deadline(&store->heap, record->side) != 0 ? 1 : 0;
-		elements += collection_check(store, record->side);
-		units++;
-	}
-	check(deadlines == store->header->deadlines.count);
-	check(elements == store->header->elements.count || store->header->garbage != 0);
+	check(totals.elements == store->header->elements.count || store->header->garbage != 0);
 	check(units == store->heap.header->units_used);
 }

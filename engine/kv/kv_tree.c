@@ -9,6 +9,8 @@ static_assert(KV_NODE_ENTRIES_MIN >= 2, "no node but the root can become empty")
 enum { STEP_FIRST = 32 };
 static_assert(2 * STEP_FIRST - 1 == KV_NODE_ENTRIES, "a search stays inside the node");
 
+struct kv_tree_header kv_tree_none;
+
 /* A step of the way down: the entry taken, or in a leaf the place looked for. */
 struct step {
 	uint32_t node;
@@ -311,7 +313,7 @@ path_insert(struct kv_tree *tree, struct path *path, uint64_t head, uint32_t rec
 {
 	uint32_t nodes[KV_TREE_LEVELS_MAX];
 	uint32_t nodes_used = 0;
-	if (!nodes_reserve(tree, path, nodes))
+	if (tree->header == &kv_tree_none || !nodes_reserve(tree, path, nodes))
 		return false;
 	struct kv_tree_header *header = tree->header;
 	state_modify(tree->heap->state, header, sizeof(*header));

@@ -36,6 +36,9 @@ struct kv_tree_header {
 	uint32_t levels; /* of nodes; the leaves are level 0 */
 };
 
+/* The header of a tree that stays empty: insertions find no space. */
+extern struct kv_tree_header kv_tree_none;
+
 struct kv_tree {
 	struct kv_heap *heap;
 	struct kv_tree_header *header;

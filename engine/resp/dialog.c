@@ -182,7 +182,8 @@ queue_store(struct dialog *d, const struct dialog_server *server, struct turn *t
 	/* First the word for it: if that has no room here, all is done again. */
 	if (!say(d, turn, "+QUEUED"))
 		return false;
-	bool added = turn_command(&queue, id, words->list + 1, words->count - 1);
+	bool added =
+	    turn_command(&queue, command_in(id, d->queued_db), words->list + 1, words->count - 1);
 	check(added);
 	queue_close(d, &queue);
 	return true;
@@ -214,6 +215,7 @@ queue_local(struct dialog *d, const struct dialog_server *server, struct turn *t
 		return false;
 	queue_close(d, &queue);
 	d->queued_deferred += deferred;
+	local_select(words, &d->queued_db);
 	return true;
 }
 
@@ -316,7 +318,7 @@ watch(struct dialog *d, const struct dialog_server *server, struct turn *turn,
 		const struct command_argument *key = &words->list[i];
 		fits = bytes_append(server->blocks, &d->asked, &key->size, 4) &&
 		       bytes_append(server->blocks, &d->asked, key->bytes, key->size) &&
-		       turn_command(turn, COMMAND_MARK, key, 1);
+		       turn_command(turn, command_in(COMMAND_MARK, d->db), key, 1);
 	}
 	turn->whole = false;
 	turn->script_size = 0;
@@ -353,13 +355,14 @@ marks_note(struct dialog *d, const struct dialog_server *server, struct turn_ans
     struct resp_text *text)
 {
 	const uint8_t *key = d->asked.at;
+	uint32_t size_max = DIALOG_WATCHED_SIZE_MAX + d->asked_count * DIALOG_MARK_DATABASE_SIZE;
 	bool noted = true;
 	for (uint32_t i = 0; i < d->asked_count && noted; i++) {
 		struct command_argument mark;
 		uint32_t key_size;
 		memcpy(&key_size, key, 4);
 		noted = mark_take(marks, &mark) &&
-			d->watched.size + key_size + mark.size + 8 <= DIALOG_WATCHED_SIZE_MAX &&
+			d->watched.size + key_size + mark.size + 8 <= size_max &&
 			bytes_append(server->blocks, &d->watched, key, 4 + key_size) &&
 			bytes_append(server->blocks, &d->watched, &mark.size, 4) &&
 			bytes_append(server->blocks, &d->watched, mark.bytes, mark.size);
@@ -409,6 +412,7 @@ transact(struct dialog *d, const struct dialog_server *server, struct turn *turn
 		bool said = say(d, turn, "+OK");
 		d->multi |= said;
 		d->queued_reads = true;
+		d->queued_db = d->db;
 		return said;
 	}
 	if (local_is(name, "watch")) {
@@ -460,7 +464,7 @@ take_store(struct dialog *d, const struct dialog_server *server, struct turn *tu
 		return refuse(d, turn, "-NOAUTH Authentication required.");
 	if (d->multi)
 		return queue_store(d, server, turn, id, words);
-	if (turn_command(turn, id, words->list + 1, words->count - 1))
+	if (turn_command(turn, command_in(id, d->db), words->list + 1, words->count - 1))
 		return true;
 	return turn_empty(turn) && refuse_size(d, server, turn, "a command");
 }

@@ -17,7 +17,8 @@ enum {
 	DIALOG_NAME_SIZE = 64,
 	DIALOG_PASSWORD_SIZE_MAX = 512,
 	DIALOG_WATCHED_SIZE_MAX = 512 * 1024, /* bytes of keys, each with its overhead */
-	DIALOG_WATCHED_OVERHEAD = 24,	      /* two argument headers and the longest mark */
+	DIALOG_WATCHED_OVERHEAD = 24, /* two argument headers and a mark, without its database */
+	DIALOG_MARK_DATABASE_SIZE = 4,
 };
 
 struct dialog;
@@ -73,6 +74,7 @@ struct dialog {
 	bool spoilt;	   /* one of them was wrong: EXEC will refuse */
 	bool watch_failed; /* EXEC will refuse rather than run unguarded */
 	enum dialog_usage usage;
+	uint8_t queued_db;	  /* of the next queued command: SELECT itself waits for EXEC */
 	uint32_t queued_last;	  /* `last` of the queue as a turn */
 	uint32_t queued_deferred; /* local commands that run at EXEC */
 	uint32_t queued_count;
@@ -149,6 +151,9 @@ const struct local_command *local_find(const char *name, uint32_t size);
 /* Whether it must wait for EXEC, as it may have or show an effect. Its answer is one line's size.
  */
 bool local_is_deferred(const struct local_words *words);
+
+/* If the words are a valid SELECT, writes its database. */
+void local_select(const struct local_words *words, uint8_t *db);
 
 /* Whether the answer to this command, local or not, tells the store's fill or health. */
 bool local_needs_usage(const struct local_words *words);

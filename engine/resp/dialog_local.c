@@ -10,6 +10,7 @@
 #include "crypto/crypto.h"
 #include "engine/resp/dialog.h"
 #include "engine/resp/dialog_about.h"
+#include "engine/store/store_call.h"
 
 /* What each of them is called with. */
 #define ANSWER(name)                                                           \
@@ -64,26 +65,39 @@ ANSWER(reset)
 	(void)words;
 	dialog_forget(d, server);
 	d->version = 2;
+	d->db = 0;
 	d->authentic = server->password_size == 0;
 	d->name[0] = '\0';
 	resp_line(text, "+RESET");
 }
 
-/* There is one keyspace. */
+/* Writes the database that the word names, or returns an error. */
+static const char *
+database_read(const struct command_argument *word, uint8_t *db)
+{
+	int64_t number;
+	if (!store_integer(word->bytes, word->size, &number))
+		return "-ERR value is not an integer or out of range";
+	if (number < INT32_MIN || number > INT32_MAX)
+		return COMMAND_DB_RANGE_ERROR;
+	if (number < 0 || number >= COMMAND_DATABASES)
+		return "-ERR DB index is out of range";
+	*db = (uint8_t)number;
+	return NULL;
+}
+
+void
+local_select(const struct local_words *words, uint8_t *db)
+{
+	if (words->count == 2 && local_is(&words->list[0], "select"))
+		(void)database_read(&words->list[1], db);
+}
+
 ANSWER(select_)
 {
-	(void)d;
 	(void)server;
-	const struct command_argument *index = &words->list[1];
-	bool digits = index->size > 0 && index->size < 10;
-	for (uint32_t i = 0; i < index->size && digits; i++)
-		digits = isdigit(index->bytes[i]);
-	if (!digits)
-		resp_line(text, "-ERR value is not an integer or out of range");
-	else if (index->size == 1 && index->bytes[0] == '0')
-		resp_line(text, "+OK");
-	else
-		resp_line(text, "-ERR DB index is out of range");
+	const char *error = database_read(&words->list[1], &d->db);
+	resp_line(text, "%s", error != NULL ? error : "+OK");
 }
 
 /* ---- Who one is -------------------------------------------------------------------------- */
@@ -230,7 +244,7 @@ local_is_deferred(const struct local_words *words)
 {
 	if (local_is(&words->list[0], "client"))
 		return !local_is(&words->list[1], "list") && !local_is(&words->list[1], "info");
-	return local_is(&words->list[0], "auth");
+	return local_is(&words->list[0], "auth") || local_is(&words->list[0], "select");
 }
 
 ANSWER(info)

@@ -151,6 +151,8 @@ const struct command commands[COMMANDS_COUNT] = {
     [COMMAND_XINFO] = {"XINFO", -2, COMMAND_READS, 2, 2, 1},
     [COMMAND_USAGE] = {NULL, 1, 0, 0, 0, 0},
     [COMMAND_RESETTIME] = {"OSKR.RESETTIME", 1, 0, 0, 0, 0},
+    [COMMAND_MOVE] = {"MOVE", 3, 0, 1, 1, 1},
+    [COMMAND_SWAPDB] = {"SWAPDB", 3, 0, 0, 0, 0},
 };
 
 enum command_id

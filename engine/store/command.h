@@ -278,13 +278,22 @@ command_plain(uint32_t id)
 	return (enum command_id)(id & ((1u << COMMAND_DB_SHIFT) - 1));
 }
 
-/* How full the store is; sent as a bulk string. */
+#define COMMAND_DB_RANGE_ERROR \
+	"-ERR value is out of range, value must between -2147483648 and 2147483647"
+
+struct command_keys {
+	uint64_t count;
+	uint64_t expiring_count;
+};
+
+/* How full the store is; sent as a bulk string, which ends before `others` if they are unused. */
 struct command_usage {
 	uint64_t used_size;
 	uint64_t memory_size;
-	uint64_t keys_count;
+	uint64_t keys_count;	 /* in database 0 */
 	uint64_t expiring_count; /* keys that have a time to live */
 	uint64_t reclaiming;	 /* 1: used_size still includes deleted or expired data */
+	struct command_keys others[COMMAND_DATABASES - 1]; /* databases 1 to 15 */
 };
 
 enum command_flags {

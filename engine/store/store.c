@@ -55,6 +55,8 @@ static void (*const handlers[COMMANDS_COUNT])(struct store_call *) = {
     [COMMAND_PERSIST] = store_persist,
     [COMMAND_FLUSHDB] = store_flush,
     [COMMAND_FLUSHALL] = store_flush,
+    [COMMAND_MOVE] = store_move,
+    [COMMAND_SWAPDB] = store_swapdb,
     [COMMAND_TIME] = store_time,
     [COMMAND_MARK] = store_mark,
     [COMMAND_UNLESS] = store_unless,
@@ -285,6 +287,14 @@ store_first_key(const uint8_t *op, uint32_t op_size, struct kv_key *key, bool *w
 	       list_next(&cursor, &command) && command_key(&command, key, writes);
 }
 
+static uint64_t
+index_hash(const struct kv_store *store, uint32_t db, const struct kv_key *key)
+{
+	uint64_t colour = db == 0 ? store->header->databases.recolour
+				  : db ^ *kv_database_view(store, db).recolour;
+	return kv_index_hash(&store->index, key) ^ colour << KV_TAG_SHIFT;
+}
+
 /* Prefetches for the next `count` commands, as far as store_ahead() looks. */
 static void
 list_prefetch(
@@ -298,7 +308,7 @@ list_prefetch(
 		check(decoded);
 		ahead->writes[i] = false;
 		bool keyed = command_key(&command, &key, &ahead->writes[i]);
-		ahead->hashes[i] = keyed ? kv_index_hash(&c->store->index, &key) : 0;
+		ahead->hashes[i] = keyed ? index_hash(c->store, command.db, &key) : 0;
 		ahead->ids[i] = keyed ? (enum command_id)command.id : COMMAND_NONE;
 		ahead->words[i] = command.arguments;
 	}
@@ -654,6 +664,7 @@ store_execute(
 	else
 		outcome = pipeline_run(&call, &cursor, count, reads);
 	store->packs = false;
+	kv_store_select(store, 0);
 	store->state->statistics.work += (uint64_t)(STORE_WORK_MAX - call.work);
 	kv_reply_encode(reply, outcome.status, outcome.count);
 	return KV_REPLY_HEADER_SIZE + call.answer.size;

@@ -66,6 +66,7 @@ static inline void
 store_select(struct store_call *c, uint32_t db)
 {
 	c->db = db;
+	kv_store_select(c->store, db);
 }
 
 static inline struct kv_place
@@ -218,6 +219,11 @@ bool store_size_fits(struct store_call *c, uint64_t size);
 
 /* As TYPE says it. */
 const char *store_type_name(enum kv_type type);
+
+/* ---- databases (store_databases.c) ------------------------------------- */
+
+/* An argument as the number of a database, or an error as the answer. */
+bool store_database_of(struct store_call *c, const struct command_argument *argument, uint32_t *db);
 
 /* ---- time (store_expire.c) --------------------------------------------- */
 

@@ -33,16 +33,20 @@ void store_exists(struct store_call *c); /* and TOUCH */
 void store_type(struct store_call *c);
 void store_rename(struct store_call *c); /* and RENAMENX */
 void store_copy(struct store_call *c);
-void store_dbsize(struct store_call *c);
-void store_usage(struct store_call *c);
 void store_randomkey(struct store_call *c);
-void store_flush(struct store_call *c); /* FLUSHDB and FLUSHALL */
 void store_mark(struct store_call *c);
 void store_unless(struct store_call *c);
 
 /* store_scan.c */
 void store_scan(struct store_call *c);
 void store_keys(struct store_call *c);
+
+/* store_databases.c */
+void store_move(struct store_call *c);
+void store_swapdb(struct store_call *c);
+void store_flush(struct store_call *c);
+void store_dbsize(struct store_call *c);
+void store_usage(struct store_call *c);
 
 /* store_expire.c */
 void store_expire(struct store_call *c); /* and PEXPIRE, EXPIREAT, PEXPIREAT */

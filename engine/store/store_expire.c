@@ -176,7 +176,7 @@ store_resettime(struct store_call *c)
 {
 	struct kv_store *store = c->store;
 	/* Keys that have expired would come back with an earlier time. */
-	while (kv_side_expired(&store->deadlines, store->now_ms) != 0) {
+	while (kv_database_expired(store) < KV_DATABASES) {
 		if (c->work <= 0) {
 			answer_text(&c->answer, "-TRYAGAIN expired keys are still being removed: "
 						"repeat the command\r\n");

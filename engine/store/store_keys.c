@@ -75,12 +75,12 @@ store_rename(struct store_call *c)
 		answer_ok(&c->answer);
 }
 
-/* COPY's options: REPLACE, and DB, of which there is one. */
+/* COPY's options: REPLACE and DB. */
 static bool
-copy_options(struct store_call *c, bool *replaces)
+copy_options(struct store_call *c, bool *replaces, uint32_t *db)
 {
 	struct store_words words = store_words_from(c, 2);
-	int64_t database;
+	*db = c->db;
 	*replaces = false;
 	while (words.left > 0) {
 		struct command_argument word = store_word(&words);
@@ -93,12 +93,8 @@ copy_options(struct store_call *c, bool *replaces)
 			return false;
 		}
 		word = store_word(&words);
-		if (!store_integer_of(c, &word, &database))
+		if (!store_database_of(c, &word, db))
 			return false;
-		if (database != 0) {
-			answer_text(&c->answer, "-ERR DB index is out of range\r\n");
-			return false;
-		}
 	}
 	return true;
 }
@@ -128,20 +124,13 @@ copy(struct kv_store *store, const struct kv_place *from, struct kv_place *to)
 	return true;
 }
 
-void
-store_copy(struct store_call *c)
+/* Leaves the destination's database selected. */
+static void
+copy_to(struct store_call *c, uint32_t db, bool replaces)
 {
-	const struct command_argument *names = c->arguments;
-	bool replaces;
-	if (!copy_options(c, &replaces))
-		return;
-	if (names[0].size == names[1].size &&
-	    memcmp(names[0].bytes, names[1].bytes, names[0].size) == 0) {
-		answer_text(&c->answer, "-ERR source and destination objects are the same\r\n");
-		return;
-	}
-	struct kv_place from = store_claim(c, &names[0]);
-	struct kv_place to = store_claim(c, &names[1]);
+	struct kv_place from = store_claim(c, &c->arguments[0]);
+	store_select(c, db);
+	struct kv_place to = store_claim(c, &c->arguments[1]);
 	if (from.record == 0 || (to.record != 0 && !replaces)) {
 		answer_integer(&c->answer, 0);
 		return;
@@ -166,50 +155,22 @@ store_copy(struct store_call *c)
 	answer_integer(&c->answer, 1);
 }
 
-/* Keys that have expired but have not been removed yet. */
-static uint64_t
-expired_count(struct store_call *c)
-{
-	uint64_t count = kv_side_expired_count(&c->store->deadlines, c->store->now_ms);
-	c->work -= (int64_t)(count / KV_NODE_ENTRIES_MIN);
-	return count;
-}
-
 void
-store_dbsize(struct store_call *c)
+store_copy(struct store_call *c)
 {
-	uint64_t expired = c->version == COMMANDS_V0 ? 0 : expired_count(c);
-	answer_integer(&c->answer, (int64_t)(c->store->header->keys.count - expired));
-}
-
-void
-store_usage(struct store_call *c)
-{
-	const struct kv_store_header *header = c->store->header;
-	store_reclaim(c);
-	uint64_t expired = expired_count(c);
-	struct command_usage usage = {
-	    .used_size = header->heap.units_used * KV_UNIT_SIZE,
-	    .memory_size = (uint64_t)c->store->heap.spans_count * KV_SPAN_SIZE,
-	    .keys_count = header->keys.count - expired,
-	    .expiring_count = header->deadlines.count - expired,
-	    .reclaiming = kv_store_has_garbage(c->store),
-	};
-	answer_bulk(&c->answer, (const uint8_t *)&usage, sizeof(usage));
-}
-
-void
-store_flush(struct store_call *c)
-{
-	if (c->count > 1 || (c->count == 1 && !store_is(&c->arguments[0], "SYNC") &&
-				!store_is(&c->arguments[0], "ASYNC"))) {
-		store_syntax_error(c);
+	const struct command_argument *names = c->arguments;
+	uint32_t own = c->db;
+	uint32_t db;
+	bool replaces;
+	if (!copy_options(c, &replaces, &db))
+		return;
+	if (db == own && names[0].size == names[1].size &&
+	    memcmp(names[0].bytes, names[1].bytes, names[0].size) == 0) {
+		answer_text(&c->answer, "-ERR source and destination objects are the same\r\n");
 		return;
 	}
-	kv_store_reset(c->store);
-	/* What is left is the table of watched keys, which was moved. */
-	c->work -= (int64_t)(c->store->header->heap.units_used / 16);
-	answer_ok(&c->answer);
+	copy_to(c, db, replaces);
+	store_select(c, own);
 }
 
 /* Any one: where those that were drawn have expired, the next that has not. */
@@ -224,7 +185,7 @@ store_randomkey(struct store_call *c)
 	for (uint32_t tries = 0; tries < RANDOM_TRIES_MAX; tries++) {
 		c->work -= c->version != COMMANDS_V0;
 		record = kv_tree_next(&store->keys, &cursor);
-		if (record == 0 && store->header->keys.count > 0) {
+		if (record == 0 && store->keys.header->count > 0) {
 			struct kv_key least = kv_key(NULL, 0);
 			cursor = kv_tree_seek(&store->keys, &least);
 			continue;
@@ -235,7 +196,7 @@ store_randomkey(struct store_call *c)
 	}
 	/* A live key may lie further on. This has expired keys reclaimed, and the command repeated.
 	 */
-	if (record == 0 && store->header->keys.count > 0 && c->version != COMMANDS_V0) {
+	if (record == 0 && store->keys.header->count > 0 && c->version != COMMANDS_V0) {
 		store_space_error(c);
 		return;
 	}
@@ -255,21 +216,54 @@ struct absent_mark {
 	uint64_t stamp;	   /* in the table of absent keys, which may evict it; 0: none */
 };
 
+/* Follows either kind of mark since COMMANDS_V3, unless it is all zeroes. */
+struct database_mark {
+	uint16_t db;
+	uint16_t swaps;
+};
+
 void
 store_mark(struct store_call *c)
 {
 	struct kv_store *store = c->store;
 	struct kv_place place = store_claim(c, &c->arguments[0]);
+	struct database_mark database = {(uint16_t)c->db, store->header->databases.swaps[c->db]};
+	uint8_t bytes[sizeof(struct absent_mark) + sizeof(database)];
 	uint64_t mark;
+	uint32_t size = sizeof(mark);
 	if (!kv_store_mark(store, &place, &mark)) {
 		store_space_error(c);
-	} else if (place.record != 0 || c->version == COMMANDS_V0) {
-		answer_bulk(&c->answer, (const uint8_t *)&mark, sizeof(mark));
-	} else {
+		return;
+	}
+	memcpy(bytes, &mark, sizeof(mark));
+	if (place.record == 0 && c->version != COMMANDS_V0) {
 		struct absent_mark absent = {
 		    mark, kv_absent_add(&store->header->absent, &store->heap, place.hash)};
-		answer_bulk(&c->answer, (const uint8_t *)&absent, sizeof(absent));
+		memcpy(bytes, &absent, sizeof(absent));
+		size = sizeof(absent);
 	}
+	if (c->version >= COMMANDS_V3 && (database.db != 0 || database.swaps != 0)) {
+		memcpy(bytes + size, &database, sizeof(database));
+		size += (uint32_t)sizeof(database);
+	}
+	answer_bulk(&c->answer, bytes, size);
+}
+
+/* Selects the mark's database, and cuts that part off. False: it has been swapped since. */
+static bool
+database_is_unchanged(struct store_call *c, struct command_argument *marked)
+{
+	struct database_mark database = {0};
+	if (c->version < COMMANDS_V3)
+		return true;
+	if (marked->size % sizeof(uint64_t) == sizeof(database)) {
+		marked->size -= (uint32_t)sizeof(database);
+		memcpy(&database, marked->bytes + marked->size, sizeof(database));
+	}
+	if (database.db >= KV_DATABASES)
+		return false;
+	store_select(c, database.db);
+	return database.swaps == c->store->header->databases.swaps[database.db];
 }
 
 static bool
@@ -286,7 +280,7 @@ is_unchanged(
 	if (marked->size != sizeof(absent) || c->version == COMMANDS_V0)
 		return false;
 	/* The index also has a key that was created and has expired since. */
-	if (kv_index_find(&store->index, &store->keys, &place->key, place->hash) != 0)
+	if (kv_store_lookup(store, &place->key, place->hash) != 0)
 		return false;
 	memcpy(&absent, marked->bytes, sizeof(absent));
 	uint64_t stamp = kv_absent_find(&store->header->absent, &store->heap, place->hash);
@@ -305,8 +299,9 @@ store_unless(struct store_call *c)
 	while (words.left > 0 && !c->ends) {
 		struct command_argument key = store_word(&words);
 		struct command_argument marked = store_word(&words);
+		bool swapped = !database_is_unchanged(c, &marked);
 		struct kv_place place = store_find(c, &key);
-		c->ends = !is_unchanged(c, &place, &marked);
+		c->ends = swapped || !is_unchanged(c, &place, &marked);
 	}
 	if (c->ends)
 		answer_null(&c->answer);

@@ -15,6 +15,7 @@ enum {
 	SCAN_HEAD_SIZE = 48,	     /* two elements, a cursor of 20 digits, the keys' number */
 	CHAINS_PER_UNIT = 16,	     /* of work, where they are empty */
 	OVERFLOW_KEYS_MAX = 1 << 14, /* in one answer; a power of four */
+	FOREIGN_PER_KEY = 16,	     /* keys of other databases that count as one towards COUNT */
 	CHAINS_VISITED_MAX = 1 << 17,
 };
 
@@ -85,6 +86,18 @@ key_add(struct store_call *c, struct store_scan *scan, uint32_t record)
 	scan->found++;
 }
 
+/* As key_add(), for a record of any database. Returns what it counts, in foreign keys. */
+static uint32_t
+chained_add(struct store_call *c, struct store_scan *scan, uint32_t record)
+{
+	if (!kv_store_owns(c->store, record)) {
+		c->work--;
+		return 1;
+	}
+	key_add(c, scan, record);
+	return FOREIGN_PER_KEY;
+}
+
 /* All keys at once, in order: there are few. False: that is too much work. */
 static bool
 all_add(struct store_call *c, struct store_scan *scan)
@@ -123,14 +136,14 @@ chains_add(struct store_call *c, struct store_scan *scan)
 		uint32_t found_before = scan->found;
 		/* Without one chain, cursor 0 would say that the scan is complete. */
 		bool spent = c->work <= 0 && (chain > first || c->version == COMMANDS_V0);
-		if (seen >= scan->count || spent || chain - first >= CHAINS_VISITED_MAX)
+		if (seen >= scan->count * FOREIGN_PER_KEY || spent ||
+		    chain - first >= CHAINS_VISITED_MAX)
 			return pass * index->chains_count + chain;
 		if (c->version != COMMANDS_V0 && kv_index_overflow(index, chain) > 0)
 			pass = PASS_CHAINS_OVERFLOWED;
 		uint32_t size = kv_index_chain(index, chain, records);
 		for (uint32_t i = 0; i < size; i++)
-			key_add(c, scan, records[i]);
-		seen += size;
+			seen += chained_add(c, scan, records[i]);
 		c->work -= chain % CHAINS_PER_UNIT == 0 ? 1 : 0;
 		if (c->answer.full && found_before > 0 && !c->capped) {
 			c->answer = before;
@@ -243,7 +256,7 @@ store_scan(struct store_call *c)
 		return;
 	store_scan_begin(c, &scan);
 	struct store_answer before = c->answer;
-	bool few = scan.cursor == 0 && c->store->header->keys.count <= (uint64_t)scan.count;
+	bool few = scan.cursor == 0 && c->store->keys.header->count <= (uint64_t)scan.count;
 	if (!few || !all_add(c, &scan) || (c->answer.full && !c->capped)) {
 		c->answer = before;
 		scan.found = 0;

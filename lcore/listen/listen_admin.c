@@ -14,10 +14,10 @@ line_tell(const struct listen *l, const struct listen_peer *p, struct resp_text 
 	const struct dialog *d = &p->dialog;
 	listen_address_text(&p->address, address);
 	int size = snprintf(line, sizeof(line),
-	    "id=%lu addr=%s fd=%d name=%s age=%lu idle=%lu flags=N db=0 sub=0 psub=0 multi=%d "
+	    "id=%lu addr=%s fd=%d name=%s age=%lu idle=%lu flags=N db=%u sub=0 psub=0 multi=%d "
 	    "qbuf=%u omem=%u cmd=%s user=default resp=%u lib-name=%s lib-ver=%s\n",
 	    d->id, address, p->socket, d->name, (l->now_ns - p->opened_ns) / NS_PER_SECOND,
-	    (l->now_ns - p->active_ns) / NS_PER_SECOND, d->multi ? (int)d->queued_count : -1,
+	    (l->now_ns - p->active_ns) / NS_PER_SECOND, d->db, d->multi ? (int)d->queued_count : -1,
 	    p->input.size + p->backlog.size, p->output.size, d->command, d->version, d->library,
 	    d->library_version);
 	if (size > 0 && (size_t)size < sizeof(line))
@@ -96,7 +96,7 @@ listen_admin_update(struct listen *l)
 	l->server.settings_count = 0;
 	SETTING(l, "save", "%s", "");
 	SETTING(l, "appendonly", "no");
-	SETTING(l, "databases", "1");
+	SETTING(l, "databases", "%d", COMMAND_DATABASES);
 	SETTING(l, "maxmemory", "%lu", l->probe.usage.memory_size);
 	SETTING(l, "maxmemory-policy", "noeviction");
 	SETTING(l, "maxclients", "%u", l->peers_max);

@@ -28,9 +28,11 @@ listen_probe_answered(struct listen *l, const struct caller_answer *answer)
 	probe->answered = probe->asked;
 	if (answer->lost || !kv_reply_decode(answer->data, answer->size, &reply) ||
 	    !resp_item_read(reply.data, reply.data + reply.data_size, &item) ||
-	    item.body_size != sizeof(probe->usage))
+	    item.body_size < offsetof(struct command_usage, others) ||
+	    item.body_size > sizeof(probe->usage))
 		return;
-	memcpy(&probe->usage, item.body, sizeof(probe->usage));
+	probe->usage = (struct command_usage){0};
+	memcpy(&probe->usage, item.body, item.body_size);
 	probe->usage_ns = l->now_ns;
 	listen_admin_update(l);
 	/* Each probe reclaims some memory, which nothing else does while nobody writes. */

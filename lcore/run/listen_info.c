@@ -66,9 +66,13 @@ static void
 keyspace_tell(const struct listen *l, struct resp_text *t)
 {
 	const struct command_usage *usage = &l->probe.usage;
-	if (usage->keys_count > 0)
-		resp_print(t, "db0:keys=%lu,expires=%lu,avg_ttl=0\r\n", usage->keys_count,
-		    usage->expiring_count);
+	const struct command_keys first = {usage->keys_count, usage->expiring_count};
+	for (uint32_t db = 0; db < COMMAND_DATABASES; db++) {
+		const struct command_keys *keys = db == 0 ? &first : &usage->others[db - 1];
+		if (keys->count > 0)
+			resp_print(t, "db%u:keys=%lu,expires=%lu,avg_ttl=0\r\n", db, keys->count,
+			    keys->expiring_count);
+	}
 }
 
 static void

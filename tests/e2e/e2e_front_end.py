@@ -86,6 +86,22 @@ def small_answers(folder: str) -> None:
         client.lines("zadd z 1 a 2 b 3 c 4 d|zrangebylex z (a [c", ":4|*2|$1|b|$1|c")
 
 
+def databases_are_apart(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        client, other = Client(store.port), Client(store.port)
+        client.lines("set k 0|select 3|setex k 99 3|watch k|select 4|flushdb|multi|select 3|incr k",
+                     "+OK|+OK|+OK|+OK|+OK|+OK|+OK|+Q|+Q")
+        other.lines("incr k", ":1")
+        client.lines("exec|client info", "*2|+OK|:4|$")
+        need(b" db=3 " in client.file.readline() + client.file.readline(), "CLIENT INFO")
+        client.lines("config get databases|watch k", "*2|$|databases|$|16|+OK")
+        info = other.info("keyspace")
+        need(info == {"db0": "keys=1,expires=0,avg_ttl=0", "db3": "keys=1,expires=1,avg_ttl=0"},
+             str(info))
+        other.lines("swapdb 0 3|incr k", "+OK|:5")
+        client.lines("multi|select 0|exec|incr k|reset|incr k", "+OK|+Q|*-1|:2|+RESET|:6")
+
+
 def client_kill_spares_others(folder: str) -> None:
     with Service(folder, *SMALL) as store:
         client, other = Client(store.port), Client(store.port)
@@ -217,5 +233,5 @@ if __name__ == "__main__":
         transactions_are_whole, only_size_limits_counts, small_answers, client_kill_spares_others,
         pipelines_are_answered, endless_pipeline_is_disconnected, large_commands_wait_for_room,
         large_answers_are_not_lost, info_does_not_starve_large_commands, files_run_out,
-        info_tells_fill_and_quorum]
+        info_tells_fill_and_quorum, databases_are_apart]
     sys.exit(e2e_listen.main())

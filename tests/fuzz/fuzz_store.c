@@ -37,7 +37,7 @@ word_make(struct world *w, uint8_t *bytes)
 	    "WITHSCORES", "LIMIT", "REV", "BYSCORE", "BYLEX", "(1", "[b", "-", "+", "CH", "INCR",
 	    "LEFT", "RIGHT", "BEFORE", "AFTER", "WITHVALUES", "-inf", "100", "GROUP", "STREAMS",
 	    ">", "$", "1-1", "CREATE", "MKSTREAM", "DESTROY", "DELCONSUMER", "STREAM", "FULL",
-	    "MAXLEN", "FORCE"};
+	    "MAXLEN", "FORCE", "DB"};
 	uint32_t which = (uint32_t)fuzz_take(&w->in, 1);
 	if (which < sizeof(words) / sizeof(words[0]))
 		return (struct command_argument){
@@ -54,7 +54,9 @@ command_add(struct world *w)
 	static uint8_t bytes[WORDS_MAX][1500];
 	struct command_argument words[WORDS_MAX];
 	enum command_id id = (enum command_id)fuzz_below(&w->in, COMMANDS_COUNT + 1);
-	uint32_t count = fuzz_below(&w->in, WORDS_MAX + 1);
+	uint32_t shape = (uint32_t)fuzz_take(&w->in, 1);
+	uint32_t count = shape % (WORDS_MAX + 1);
+	id = command_in(id, shape < 192 ? 0 : shape < 240 ? 1 : 5);
 	for (uint32_t i = 0; i < count; i++)
 		words[i] = word_make(w, bytes[i]);
 	uint32_t size = commands_append(w->op, w->op_size, sizeof(w->op), id, words, count);

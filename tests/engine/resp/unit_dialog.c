@@ -97,8 +97,10 @@ command_execute(const uint8_t **at, struct resp_text *answers)
 	char line[256];
 	memcpy(head, *at, sizeof(head));
 	*at += COMMAND_HEADER_SIZE;
+	uint32_t db = head[0] >> COMMAND_DB_SHIFT;
+	head[0] = (uint16_t)command_plain(head[0]);
 	const char *name = commands[head[0]].name;
-	int size = snprintf(line, sizeof(line), "+%s", name != NULL ? name : "");
+	int size = snprintf(line, sizeof(line), "+%.0u%s", db, name != NULL ? name : "");
 	bool marked = true;
 	for (uint32_t i = 0; i < head[1]; i++) {
 		uint32_t argument_size;
@@ -221,6 +223,26 @@ a_pipeline_is_one_operation(void)
 	rig.operations = 0;
 	TELLS(GET_A GET_A PING GET_A GET_A GET_A, "+GET a|+GET a|+PONG|+GET a|+GET a|+GET a|");
 	CU_ASSERT_EQUAL(rig.operations, 3);
+	rig_close();
+}
+
+#define SELECT_2 "*2\r\n$6\r\nSELECT\r\n$1\r\n2\r\n"
+
+static void
+commands_carry_their_database(void)
+{
+	rig_open("");
+	TELLS(GET_A SELECT_2 GET_A, "+GET a|+OK|+2GET a|");
+	CU_ASSERT_EQUAL(rig.operations, 1);
+	TELLS("select -1\r\nget a\r\nreset\r\nget a\r\n",
+	    "-ERR DB index is out of range|+2GET a|+RESET|+GET a|");
+	TELLS(MULTI SELECT_2 "discard\r\n" GET_A, "+OK|+QUEUED|+OK|+GET a|");
+	TELLS("watch a\r\n" MULTI SELECT_2, "+OK|+OK|+QUEUED|");
+	rig.mark = 'n';
+	TELLS(EXEC GET_A, "*-1|+GET a|");
+	TELLS(MULTI GET_A SELECT_2 "select 16\r\n" GET_A, "+OK|+QUEUED|+QUEUED|+QUEUED|+QUEUED|");
+	TELLS(EXEC GET_A, "*4|+GET a|+OK|-ERR DB index is out of range|+2GET a|+2GET a|");
+	TELLS(MULTI GET_A EXEC, "+OK|+QUEUED|*1|+2GET a|");
 	rig_close();
 }
 
@@ -399,7 +421,7 @@ connections_are_asked_about(void)
 	TELLS("client kill id 3\r\nclient kill id x\r\n", ":3|-ERR syntax error|");
 	TELLS("config get max* save\r\nconfig get nothing\r\n",
 	    "*6|$4|save|$0||$9|maxmemory|$1|5|$10|maxclients|$1|7|*0|");
-	TELLS("select 0\r\nselect 1\r\nselect x\r\n",
+	TELLS("select 0\r\nselect 16\r\nselect x\r\n",
 	    "+OK|-ERR DB index is out of range|-ERR value is not an integer or out of range|");
 	TELLS("echo hi\r\nping hi\r\nping a b\r\n",
 	    "$2|hi|$2|hi|-ERR wrong number of arguments for 'ping' command|");
@@ -426,6 +448,7 @@ who_leaves_is_told_so(void)
 
 static const struct unit_story stories[] = {
     {"a pipeline is one operation", a_pipeline_is_one_operation},
+    {"commands carry their database", commands_carry_their_database},
     {"a transaction is one operation", a_transaction_is_one_operation},
     {"a wrong command spoils a transaction", a_wrong_command_spoils_a_transaction},
     {"a watched key that changes stops EXEC", a_watched_key_that_changes_stops_exec},

@@ -155,7 +155,7 @@ redis_open(struct redis_rig *r)
 		check(chdir(r->folder) == 0);
 		check(freopen("log", "w", stdout) != NULL);
 		execlp("redis-server", "redis-server", "--port", "0", "--unixsocket", "socket",
-		    "--save", "", "--appendonly", "no", "--databases", "1", (char *)NULL);
+		    "--save", "", "--appendonly", "no", (char *)NULL);
 		_exit(127);
 	}
 	redis_connect(r);

@@ -92,7 +92,7 @@ static const char *const shapes[] = {
     "HRANDFIELD h 100",
     "HRANDFIELD h 100 WITHVALUES",
     "HRANDFIELD h 0",
-    "HRANDFIELD h x",
+    "HRANDFIELD h xx",
     "HRANDFIELD h 3 WITHSCORES",
     "HRANDFIELD h -9223372036854775808",
     "HRANDFIELD h 9223372036854775807 WITHVALUES",
@@ -142,7 +142,7 @@ static const char *const shapes[] = {
     "SPOP s 0",
     "SRANDMEMBER s 100",
     "SRANDMEMBER s 0",
-    "SRANDMEMBER s x",
+    "SRANDMEMBER s xx",
     "SSCAN s 0 COUNT 1000",
     "SSCAN s 0 MATCH p COUNT 1000",
     "SINTER s s",
@@ -302,6 +302,14 @@ static const char *const shapes_large[] = {
     "HGETALL hash",
 };
 
+/* In several databases; the test itself keeps the selected one, as a front end does. */
+static const char *const shapes_databases[] = {"SELECT 00", "SELECT 01", "SELECT 15", "SET k v",
+    "SET k v", "SETEX k t v", "MSET k v k v k v", "HSET h m v", "ZADD z d m", "RPUSH l v", "GET k",
+    "MGET k k k k", "TTL k", "TTL h", "EXPIRE h t", "HGETALL h", "ZRANGE z 0 -1", "LRANGE l 0 -1",
+    "DEL k", "RENAME k k", "MOVE k x", "MOVE k x", "MOVE h x", "MOVE z x", "COPY k k DB x",
+    "COPY h h DB x r", "COPY z z DB x", "COPY l l DB x DB x", "SWAPDB x x", "KEYS p", "KEYS *",
+    "SCAN 0 COUNT 1000", "DBSIZE", "FLUSHDB", "FLUSHALL"};
+
 struct asked {
 	char name[24];
 	struct command_argument words[WORDS_MAX];
@@ -311,6 +319,7 @@ struct asked {
 
 static uint64_t seed;
 static uint64_t now_ms;
+static uint32_t db;
 
 /*
  * What other letters of a shape stand for: one of these. Redis 7 and 8 differ in scores from 1e17
@@ -345,6 +354,8 @@ static const char *const words_of['z' + 1][24] = {
 	" 1", "1 ", "01", "+1", "abc", "-0", "a longer value, of some words", "nan", "inf", "-",
 	"0x10", "1e400", "9223372036854775808"},
     ['w'] = {"NX", "XX", "GT", "LT", "CH", "INCR", "nx", "ch"},
+    ['x'] = {"0", "1", "15", "0", "1", "15", "0", "1", "15", "16", "-1", "x", "", "01",
+	"3000000000"},
     ['y'] = {"hash", "string", "list", "SET", "zset"},
 };
 
@@ -519,7 +530,13 @@ both_agree(struct store_rig *store, struct redis_rig *redis, const char *shape)
 	rig_time(store, now_ms);
 	if (strcmp(a.name, "DBSIZE") == 0)
 		expired_forget(store, redis);
-	rig_add(store, command_find(a.name, (uint32_t)strlen(a.name)), a.words, a.count);
+	if (strcmp(a.name, "SELECT") == 0) {
+		db = (uint32_t)strtoul(a.bytes[0], NULL, 10);
+		a.words[0].size = (uint32_t)snprintf(a.bytes[0], sizeof(a.bytes[0]), "%u", db);
+		return redis_ask(redis, a.name, a.words, 1)[0] == '+';
+	}
+	rig_add(store, command_in(command_find(a.name, (uint32_t)strlen(a.name)), db), a.words,
+	    a.count);
 	CU_ASSERT_EQUAL(rig_run(store, 0), KV_OK);
 	(void)redis_ask(redis, a.name, a.words, a.count);
 	if (answers_agree(&a, (char *)store->reply + KV_REPLY_HEADER_SIZE, (char *)redis->answer))
@@ -537,12 +554,13 @@ streams_agree(const char *const *of, size_t of_count, uint64_t count)
 	static struct store_rig store;
 	static struct redis_rig redis;
 	seed = number_of("OSKR_SEED", 1);
+	db = 0;
 	rig_open(&store, 16 << 20);
 	redis_open(&redis);
 	bool agree = true;
 	for (uint64_t i = 0; i < count && agree; i++) {
 		const char *shape = of[toy_below(&seed, (uint32_t)of_count)];
-		if (strcmp(shape, "FLUSHALL") == 0 && toy_below(&seed, 20) != 0)
+		if (strncmp(shape, "FLUSH", 5) == 0 && toy_below(&seed, 20) != 0)
 			continue;
 		agree = both_agree(&store, &redis, shape);
 		if (!agree)
@@ -568,9 +586,17 @@ large_collections_answer_as_redis_does(void)
 	    number_of("OSKR_COMMANDS", COMMANDS) / 3);
 }
 
+static void
+databases_answer_as_redis_does(void)
+{
+	streams_agree(shapes_databases, sizeof(shapes_databases) / sizeof(shapes_databases[0]),
+	    number_of("OSKR_COMMANDS", COMMANDS) / 6);
+}
+
 static const struct unit_story stories[] = {
     {"the store answers as Redis does", store_answers_as_redis_does},
     {"large collections answer as Redis does", large_collections_answer_as_redis_does},
+    {"databases answer as Redis does", databases_answer_as_redis_does},
 };
 
 int

@@ -329,7 +329,7 @@ check_data()
 	elif [[ $kind == nfs* || $kind == smb* || $kind == cifs ]]; then
 		bad disk "$folder is another machine's ($kind)" "name a folder on a local disk"
 	elif [[ $kind == btrfs || $kind == zfs || $kind == bcachefs ]]; then
-		poor disk "$kind may copy on write: if others fill it, writes can fail in allocated files" \
+		poor disk "$kind may copy on write: if others fill it, compaction can stall despite its reserve" \
 			"keep free space there, or name a folder on ext4 or XFS"
 	elif ! is_direct "$folder"; then
 		poor disk "$kind cannot O_DIRECT: writes go through the page cache, and take longer" \
@@ -339,7 +339,7 @@ check_data()
 	fi
 	if ((free < disk_mib)); then
 		bad room "$free MiB are free, $disk_mib are wanted" \
-			"make room, or run with a smaller --app-memory: it takes four times that"
+			"make room: a replica takes 100 MB and up to five times its data"
 	else
 		ok room "$free MiB are free"
 	fi

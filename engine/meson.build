@@ -14,7 +14,7 @@ engine_sources = files(
   'disk/feed.c',
   'disk/journal.c',
   'disk/journal_block.c',
-  'disk/journal_fill.c',
+  'disk/journal_space.c',
   'disk/journal_open.c',
   'disk/journal_parity.c',
   'disk/journal_prepare.c',

@@ -27,18 +27,19 @@ struct archive_config {
 	/* The same in all epochs, while each has its own journal. Without a disk: as the journal.
 	 */
 	struct snapshot_place snapshots;
-	bool create;		   /* nothing is there yet */
-	bool restarted;		   /* the replica has run before: so if `create`, it is lost */
-	uint64_t journal_size;	   /* bytes */
-	uint64_t journal_size_min; /* bytes that an existing journal must have */
-	uint32_t message_size_max; /* bytes of a message to be kept */
-	uint32_t block_size;	   /* bytes that go to the disk at once; a message fits */
-	uint32_t blocks_count;	   /* buffers: so many may be on their way to the disk */
-	uint64_t snapshot_after;   /* bytes journalled between two snapshots */
-	uint32_t waiting_max;	   /* envelopes that may wait for the disk */
-	uint32_t feeds_count;	   /* one for each pillar */
-	uint64_t feed_size;	   /* bytes of each */
-	bool forget;		   /* what is there is an old copy: it is treated like damage */
+	bool create;		     /* nothing is there yet */
+	bool restarted;		     /* the replica has run before: so if `create`, it is lost */
+	uint64_t journal_size;	     /* bytes */
+	uint64_t journal_size_min;   /* bytes that an existing journal must have */
+	uint32_t message_size_max;   /* bytes of a message to be kept */
+	uint32_t block_size;	     /* bytes that go to the disk at once; a message fits */
+	uint32_t blocks_count;	     /* buffers: so many may be on their way to the disk */
+	uint64_t snapshot_after;     /* bytes journalled between two snapshots, at most, at most */
+	uint64_t snapshot_after_min; /* the same while the data is small; 0: no less */
+	uint32_t waiting_max;	     /* envelopes that may wait for the disk */
+	uint32_t feeds_count;	     /* one for each pillar */
+	uint64_t feed_size;	     /* bytes of each */
+	bool forget;		     /* what is there is an old copy: it is treated like damage */
 	bool peers;  /* others have the state, too: damage is no reason not to start */
 	char *error; /* ARCHIVE_ERROR_SIZE bytes: why replica_open() gave -EIO */
 };
@@ -52,6 +53,7 @@ struct archive {
 	struct retention retention;
 	uint32_t quiet;	   /* bursts since anything was on its way to the disk, ... */
 	uint64_t busy_ns;  /* ... and when that was */
+	uint64_t retry_ns; /* when a full disk is next asked for space */
 	uint32_t looks;	   /* so many at least the journal wants to see, to end what it wrote */
 	bool unread;	   /* it has a message of another release */
 	bool lost;	   /* this start has no memory: there is none, or it is damaged */
@@ -112,11 +114,19 @@ bool archive_loss_write(struct archive *a);
 /* When it wants to be run again, if nothing else happens: soon, where anything is under way. */
 uint64_t archive_deadline(const struct archive *a, uint64_t now_ns);
 
+/* Does the replica wait for disk space? It goes on by itself when there is some. */
+static inline bool
+archive_starved(const struct archive *a)
+{
+	return a->retention.starved ||
+	       atomic_load_explicit(&a->disk->starved, memory_order_relaxed) > 0;
+}
+
 /* For an idle core: starts the writes that somebody waits for. See struct disk. */
 static inline void
 archive_wake(const struct archive *a)
 {
-	if (durable_waits(&a->durable) && a->disk->wake != NULL)
+	if ((durable_waits(&a->durable) || journal_busy(a->journal)) && a->disk->wake != NULL)
 		a->disk->wake(a->disk->self);
 }
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "engine/disk/archive.h"
-#include "engine/disk/archive_size.h"
 
 enum { SEGMENTS = 8 };
 
@@ -37,6 +36,7 @@ journal_options(const struct archive_config *config)
 	    .record_size_max = config->block_size,
 	    .blocks_count = config->blocks_count,
 	    .fills = true,
+	    .sparse = true,
 	    .salvage = config->peers,
 	    .fallback = journal_shape(config),
 	};
@@ -68,14 +68,6 @@ archive_memory(const struct archive_config *config, uint64_t region_size)
 	return journal_memory(&journal) + snapshots_memory(&state) +
 	       durable_memory(config->waiting_max) * (1 + config->feeds_count) +
 	       config->feeds_count * config->feed_size;
-}
-
-uint64_t
-archive_disk_size(const struct archive_config *config, uint64_t region_size)
-{
-	const struct state state = {.size = region_size};
-	struct journal_options journal = journal_options(config);
-	return journal_disk_size(&journal.fallback) + snapshots_disk_size(&state);
 }
 
 /* The last snapshot becomes the state. */

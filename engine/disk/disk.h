@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * What a journal asks of a disk: durable writes that complete later, in any
- * order, and at start files that are there at their full size. The real one is
+ * order, and sparse files whose space it allocates and releases. The real one is
  * lcore/host/disk.h; tests have one in memory that loses, tears and fails by a seed
  * (tests/sim/disk_fake.h). One core uses a disk.
  *
@@ -27,8 +27,21 @@ struct disk_place {
 	uint32_t file; /* what open() returned */
 };
 
+/* On a full disk DISK_ALLOCATE gives -ENOSPC. Writes and extensions wait for space. */
+enum disk_action {
+	DISK_WRITE,
+	DISK_ALLOCATE, /* the place gets space, and keeps its content */
+	DISK_RELEASE,  /* the place loses its space, and may be zero; size 0: to the file's end */
+	DISK_EXTEND,   /* the file's size becomes the place's offset, durably */
+	DISK_EXCHANGE, /* two files swap names, atomically and durably; -EOPNOTSUPP: they cannot */
+};
+
 struct disk_write {
 	struct disk_place place;
+	enum disk_action action;
+	uint32_t other;	     /* the second file of an exchange */
+	uint32_t repeats;    /* further places to allocate or release */
+	uint64_t stride;     /* bytes from one of those places to the next */
 	const void *bytes;   /* stay as they are until the write is done */
 	_Atomic int *result; /* DISK_PENDING until then; 0: it is on disk; else a negative errno */
 };
@@ -39,6 +52,7 @@ struct disk {
 	void *self;
 	/* Writes that are worth to be under way at once; it changes with how fast they are. */
 	_Atomic uint32_t depth;
+	atomic_uint starved; /* writes that are waiting for space */
 	uint32_t quiet; /* pushes of a journal without work, before it writes what nobody awaits */
 	bool parity;	/* journals write parity (journal_parity.h); only tests do without */
 
@@ -54,8 +68,8 @@ struct disk {
 	/* ---- At start and end: these wait, and return 0 or more, or a negative errno. ---- */
 
 	/*
-	 * Makes the file `name`: allocated and zero; filled: written once, so that later writes are
-	 * of data alone. An existing file keeps its content, and is allocated up to `size`.
+	 * Makes the file `name`: sparse; filled: allocated and written once, so that later writes
+	 * are of data alone. An existing file keeps its content, and is extended to `size`.
 	 */
 	int (*make)(void *self, const char *name, uint64_t size, bool filled);
 	/* The number of the file `name`, whose content is on disk from here on. */

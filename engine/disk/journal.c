@@ -37,8 +37,10 @@ static void
 segments_free(struct journal *j)
 {
 	uint64_t freed = JOURNAL_RULE(JOURNAL_STATED) ? j->freed : j->trimmed;
-	while (j->oldest < j->next.segment && j->ends[j->oldest % j->segments_count] < freed)
+	while (j->oldest < j->next.segment && j->ends[j->oldest % j->segments_count] < freed) {
 		j->oldest++;
+		j->space.due = j->space.untidy = true;
+	}
 }
 
 /* ---- Blocks ------------------------------------------------------------- */
@@ -90,7 +92,7 @@ block_write(struct journal *j, struct journal_header *header, const struct journ
 	journal_header_write(j, header, place);
 	struct journal_flight *flight = &j->flights[j->block % JOURNAL_BLOCKS_MAX];
 	const struct disk_write write = {
-	    .place = {.file = j->files[place->segment % j->segments_count],
+	    .place = {.file = journal_file(j, place->segment)->number,
 		.offset = place->offset,
 		.size = (uint32_t)size},
 	    .bytes = header,
@@ -103,8 +105,11 @@ block_write(struct journal *j, struct journal_header *header, const struct journ
 	flight->durable = j->durable;
 	flight->records = header->records;
 	flight->mark = (uint8_t *)header == mark_buffer(j);
+	j->space.cut_wanted &= place->segment == j->next.segment;
+	j->space.due = true;
 	j->next =
 	    (struct journal_position){.segment = place->segment, .offset = place->offset + size};
+	journal_file(j, place->segment)->size = j->next.offset;
 	j->ends[place->segment % j->segments_count] = j->last;
 	j->previous = header->checksum;
 	j->told = j->done;
@@ -132,6 +137,11 @@ filled_send(struct journal *j)
 	j->used = 0;
 	j->records = 0;
 	j->sum = UINT32_MAX;
+	if (__builtin_expect(j->cutting, 0)) {
+		j->next = (struct journal_position){.segment = j->next.segment + 1};
+		j->cutting = j->space.cut_wanted = false;
+		j->space.untidy = true;
+	}
 }
 
 static void
@@ -187,6 +197,7 @@ journal_land(struct journal *j)
 		j->durable = flight->last;
 		j->freed = flight->trimmed;
 		j->assured = flight->durable;
+		j->space.due |= j->space.untidy;
 		if (flight->records > 0)
 			j->weighty = j->done;
 		if (!flight->mark)
@@ -213,7 +224,7 @@ filled_takes(const struct journal *j, uint64_t space)
 {
 	struct journal_position place;
 	uint64_t size = sizeof(struct journal_header) + j->used + space;
-	return j->filling - j->emptied < j->blocks_count && size <= j->block_size &&
+	return !j->cutting && j->filling - j->emptied < j->blocks_count && size <= j->block_size &&
 	       place_find(j, journal_units(size), &place);
 }
 
@@ -260,7 +271,7 @@ places_end(const struct journal *j, uint64_t segment)
 	return filled < whole ? filled : whole;
 }
 
-/* Whole blocks for which there is a place. */
+/* Whole blocks for which there is a place; the count stops once it covers all buffers. */
 static uint64_t
 places_count(const struct journal *j)
 {
@@ -268,9 +279,7 @@ places_count(const struct journal *j)
 	uint64_t free = j->segments_count - (j->next.segment - j->oldest + 1);
 	uint64_t end = places_end(j, j->next.segment);
 	uint64_t count = end > j->next.offset ? (end - j->next.offset) / j->block_size : 0;
-	if (j->blank == 0)
-		return count + free * (whole / j->block_size);
-	for (uint64_t i = 1; end == whole && i <= free; i++) {
+	for (uint64_t i = 1; count < j->blocks_count && end == whole && i <= free; i++) {
 		end = places_end(j, j->next.segment + i);
 		count += end / j->block_size;
 	}
@@ -285,7 +294,7 @@ journal_ready(const struct journal *j, uint32_t size)
 	uint64_t buffers = j->blocks_count - (j->filling - j->emptied);
 	uint64_t places = places_count(j);
 	uint64_t blocks = buffers < places ? buffers : places;
-	if (blocks == 0)
+	if (blocks == 0 || j->cutting)
 		return 0;
 	return (uint32_t)((capacity - j->used) / space + (blocks - 1) * (capacity / space));
 }
@@ -305,8 +314,29 @@ journal_push(struct journal *j)
 	mark_consider(j);
 	if (j->parity != NULL && !parity_push(j->parity))
 		j->failed = true;
-	if (__builtin_expect(j->blank > 0, 0))
-		journal_fill(j);
+	if (j->space.due)
+		journal_space_run(j);
+}
+
+bool
+journal_cut(struct journal *j, uint64_t room)
+{
+	uint64_t free = j->segments_count - (j->next.segment - j->oldest + 1);
+	uint64_t size = journal_units(sizeof(struct journal_header) + j->used) + 2 * DISK_UNIT;
+	if (j->next.offset == 0 || j->next.offset + size > j->segment_size - DISK_UNIT ||
+	    free < 2 || free * (j->segment_size - DISK_UNIT) < room ||
+	    j->space.segment_size_wanted > j->segment_size)
+		return false;
+	if (j->fills && !journal_space_is_ready(j, j->next.segment + 1)) {
+		j->space.due |= !j->space.cut_wanted;
+		j->space.cut_wanted = true;
+		return false;
+	}
+	if (journal_append(j, JOURNAL_CUT, NULL, 0) == 0)
+		return false;
+	j->cutting = true;
+	filled_send(j);
+	return true;
 }
 
 void
@@ -372,6 +402,24 @@ journal_trim_for(const struct journal *j, uint64_t room)
 		free += j->segment_size - DISK_UNIT;
 	}
 	return number;
+}
+
+uint64_t
+journal_trim_to(const struct journal *j, uint64_t size)
+{
+	uint64_t used = j->next.offset;
+	for (uint64_t i = j->next.segment; i-- > j->oldest;) {
+		used += journal_file(j, i)->size;
+		if (used > size)
+			return j->ends[i % j->segments_count] + 1;
+	}
+	return 0;
+}
+
+uint64_t
+journal_segment_used(const struct journal *j)
+{
+	return j->next.offset;
 }
 
 uint64_t

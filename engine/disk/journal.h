@@ -10,8 +10,8 @@
  *	journal_push(j);					once a burst, idle ones too
  *	if (journal_durable(j) >= number)			it may leave
  *
- * Space is a ring of segments: files of one size, taken at start, so a disk is
- * never full later. journal_trim() frees what is not needed any more.
+ * Space is a ring of segments: files of one size, which have disk space only where it is in use
+ * or reserved (journal_space.c). journal_trim() frees what is not needed any more.
  *
  * What was durable is there after any crash, what is there is a prefix of what
  * was appended. Each block has a checksum, names the one before it, and says up
@@ -47,6 +47,7 @@ enum journal_kind {
 	JOURNAL_LOST = 6,     /* what was here before is lost: the replica has no memory of it */
 	JOURNAL_RESTATED = 7, /* a struct retention_cut that is planned (engine/disk/retention.h) */
 	JOURNAL_TRUNCATED = 8, /* a struct retention_cut that has been made */
+	JOURNAL_CUT = 9,       /* the segment ends here (journal_cut()); readers never see it */
 };
 
 /* Whose journal it is: what another one wrote is never taken for ours. */
@@ -64,7 +65,7 @@ struct journal_shape {
 	uint64_t segment_size; /* bytes: blocks_count blocks at least; a multiple of DISK_UNIT */
 	uint64_t segment_size_min; /* of a fallback: if all files are smaller, all are truncated */
 	uint32_t segments_count;   /* JOURNAL_SEGMENTS_MIN at least */
-	bool slow;		   /* the first writes may take longer: then it is made at once */
+	bool slow;		   /* its files are sparse, so it is made at once */
 	bool lost;		   /* it begins with a record JOURNAL_LOST */
 };
 
@@ -75,6 +76,7 @@ struct journal_options {
 	uint32_t record_size_max; /* bytes */
 	uint32_t blocks_count;	  /* buffers: all but one can be under way; at least 2 */
 	bool fills;		  /* where files are new, it writes zeroes ahead of its blocks */
+	bool sparse;		  /* it allocates and releases space; else the files have it all */
 	bool salvage;		  /* damage is no error: what is whole is given */
 	struct journal_shape fallback; /* its shape, if too little is left of it to tell */
 };
@@ -100,9 +102,6 @@ struct journal;
 /* Bytes that journal_open() takes for good, for the memory plan; a segment more while it reads. */
 uint64_t journal_memory(const struct journal_options *options);
 
-/* Bytes of all its files, parity included. */
-uint64_t journal_disk_size(const struct journal_shape *shape);
-
 /* Makes an empty journal where there is none that counts, on disk when it returns. False: one line.
  */
 bool journal_create(
@@ -117,7 +116,7 @@ struct journal *journal_open(const struct journal_options *options, char *error)
 
 /*
  * Ends reading and makes the files ready for writing: stores repairs, replaces missing files,
- * allocates space, and erases what is beyond the end. The first append or push does
+ * and erases what is beyond the end. The first append or push does
  * it for a caller that has not. False: one line in `error`, and the journal has failed.
  */
 bool journal_prepare(struct journal *j, char *error);
@@ -153,7 +152,7 @@ bool journal_rewind(struct journal *j, uint64_t number, char *error);
 
 /*
  * Copies a record, in parts, into the block that is being filled. Returns its number, one more
- * than the last one's; 0: there is no room now, because the disk is behind, nobody
+ * than the last one's; 0: there is no room now, because the disk is behind or full, nobody
  * has trimmed, or a write has failed.
  */
 uint64_t journal_append(struct journal *j, enum journal_kind kind, const struct journal_part *parts,
@@ -195,6 +194,34 @@ uint64_t journal_room_after_trim(const struct journal *j, uint64_t number);
 
 /* Where to trim so that there is `room`, or all that can be; 0: nowhere. */
 uint64_t journal_trim_for(const struct journal *j, uint64_t room);
+
+/* Where to trim so that at most `size` bytes of segments are in use, if possible; 0: nowhere. */
+uint64_t journal_trim_to(const struct journal *j, uint64_t size);
+
+/* Bytes of blocks in the current segment. */
+uint64_t journal_segment_used(const struct journal *j);
+
+/*
+ * Ends the current segment early, so that a trim can free it, if that leaves `room`. Takes a record
+ * number. False: not now; the next file is made ready for a later call.
+ */
+bool journal_cut(struct journal *j, uint64_t room);
+
+/*
+ * Keeps disk space for `reserve` bytes beyond what the buffers need, and keeps freed files for
+ * reuse by the next `spare` bytes.
+ */
+void journal_reserve(struct journal *j, uint64_t reserve, uint64_t spare);
+
+/* Lets journal_size() grow to at least `size`, in the background. */
+void journal_extend(struct journal *j, uint64_t size);
+
+/* The disk has refused space. The journal uses what it has, and asks again at journal_retry(). */
+bool journal_starved(const struct journal *j);
+void journal_retry(struct journal *j);
+
+/* Are further pushes needed, for records or for space? */
+bool journal_busy(const struct journal *j);
 
 /* All records from this number on are there: greater than 1 where a damaged journal was salvaged.
  */

@@ -24,6 +24,48 @@ struct journal_position {
 	uint64_t offset;
 };
 
+/* A segment's file. Sizes are bytes from its beginning. */
+struct journal_file {
+	uint32_t number;       /* the disk's */
+	uint32_t slots;	       /* stripes whose parity slots are allocated */
+	uint32_t slots_extent; /* no slot beyond is allocated */
+	uint64_t held;	       /* allocated */
+	uint64_t extent;       /* nothing beyond is allocated */
+	uint64_t filled;       /* written at least once */
+	uint64_t size;	       /* the blocks of a segment that is in use */
+};
+
+enum journal_task {
+	JOURNAL_TASK_NONE,
+	JOURNAL_TASK_FILL,
+	JOURNAL_TASK_ALLOCATE,
+	JOURNAL_TASK_ALLOCATE_SLOTS,
+	JOURNAL_TASK_RELEASE,
+	JOURNAL_TASK_RELEASE_SLOTS,
+	JOURNAL_TASK_EXCHANGE,
+	JOURNAL_TASK_EXTEND,
+};
+
+/* The state of journal_space.c. */
+struct journal_space {
+	bool due;	      /* journal_space_run() may have work */
+	bool untidy;	      /* there may be space to release or to reuse */
+	bool cut_wanted;      /* the next file is to be made ready */
+	bool scarce;	      /* an allocation has failed, so the next ones are small */
+	bool starved;	      /* a small one has failed too */
+	bool paused;	      /* none is tried before journal_retry() */
+	bool exchange_failed; /* the file system cannot do it */
+	enum journal_task task;
+	_Atomic int result; /* the disk's */
+	uint64_t segment;   /* the one that the task is for */
+	uint64_t end;	    /* the task's new bound; for an exchange, the other segment */
+	uint64_t reserve;   /* as given to journal_reserve() */
+	uint64_t spare;
+	uint64_t segment_size_wanted;
+	uint64_t segment_size_next; /* the size that files are being extended to; 0: none */
+	uint32_t extended;	    /* the number of files that have it */
+};
+
 struct journal {
 	const struct disk *disk;
 	struct journal_owner owner;
@@ -35,6 +77,8 @@ struct journal {
 	bool failed;
 	bool prepared;
 	bool fills;
+	bool sparse;
+	bool cutting;	       /* the block that is being filled ends its segment */
 	struct parity *parity; /* NULL: the disk has none */
 
 	uint8_t *buffers; /* blocks_count, filled in turn; then the mark's */
@@ -61,14 +105,9 @@ struct journal {
 	uint64_t stated;  /* `trimmed` of the last block */
 	uint64_t freed;	  /* `trimmed` of the last block that is on disk */
 	uint64_t oldest;  /* segment that is not free */
-	/* Zeroes go ahead of blocks (journal_fill.c), ... */
-	uint64_t *filled;	 /* bytes of each file that were written once: blocks stay there */
-	uint32_t blank;		 /* files of which that is not all */
-	uint32_t fill_index;	 /* of the file where some are under way, ... */
-	uint32_t fill_size;	 /* ... so many bytes; 0: nowhere */
-	_Atomic int fill_result; /* the disk's */
-	uint64_t *ends;		 /* last record of each segment, at its number mod segments_count */
-	uint32_t files[JOURNAL_SEGMENTS_MAX];
+	uint64_t *ends;	  /* last record of each segment, at its number mod segments_count */
+	struct journal_file *files; /* in the same order */
+	struct journal_space space;
 	struct journal_scan scan; /* until the first append */
 };
 
@@ -79,14 +118,29 @@ void journal_header_write(
 /* Takes note of finished writes. */
 void journal_land(struct journal *j);
 
+static inline struct journal_file *
+journal_file(const struct journal *j, uint64_t segment)
+{
+	return &j->files[segment % j->segments_count];
+}
+
 /* Bytes of a segment where blocks can be, from its beginning on. */
 static inline uint64_t
 journal_filled(const struct journal *j, uint64_t segment)
 {
-	return j->filled[segment % j->segments_count];
+	const struct journal_file *file = journal_file(j, segment);
+	if (j->space.segment_size_next != 0 && segment != j->next.segment)
+		return 0;
+	return j->fills && file->filled < file->held ? file->filled : file->held;
 }
 
-/* Sees to it that blocks find zeroes where they go next: once a push, where any file is blank. */
-void journal_fill(struct journal *j);
+/* Takes from the scan what is known of the files. */
+void journal_space_init(struct journal *j);
+
+/* Provides space where blocks go next, and releases what is free: once a push, while it is due. */
+void journal_space_run(struct journal *j);
+
+/* Could all buffers and the reserve be written to the beginning of this segment? */
+bool journal_space_is_ready(const struct journal *j, uint64_t segment);
 
 #endif

@@ -11,6 +11,8 @@
 #include "engine/base/crc32c.h"
 #include "engine/disk/journal_inner.h"
 
+enum { GROWN_SIZE_MAX = 1 << 30 }; /* of a segment, by journal_grow() */
+
 static uint64_t
 block_size_of(const struct journal_options *options)
 {
@@ -27,15 +29,9 @@ buffers_size(const struct journal_options *options)
 uint64_t
 journal_memory(const struct journal_options *options)
 {
-	return sizeof(struct journal) + 2ull * JOURNAL_SEGMENTS_MAX * sizeof(uint64_t) +
+	return sizeof(struct journal) +
+	       JOURNAL_SEGMENTS_MAX * (sizeof(uint64_t) + sizeof(struct journal_file)) +
 	       buffers_size(options) + sizeof(struct parity);
-}
-
-uint64_t
-journal_disk_size(const struct journal_shape *shape)
-{
-	return shape->segments_count * shape->segment_size +
-	       parity_file_size(shape->segments_count, shape->segment_size);
 }
 
 static bool
@@ -154,20 +150,10 @@ position_restore(struct journal *j)
 		if (header->records > 0)
 			j->weighty = header->block;
 		j->ends[header->segment % j->segments_count] = header->first + header->records - 1;
+		journal_file(j, header->segment)->size = journal_block_end(header);
 	}
-}
-
-/* Where a file was never written, it is to be filled before blocks come. */
-static void
-blank_note(struct journal *j)
-{
-	j->blank = 0;
-	for (uint32_t i = 0; i < j->segments_count; i++) {
-		j->filled[i] = j->fills ? j->scan.segments[i].used : j->segment_size;
-		if (i == j->next.segment % j->segments_count && j->filled[i] < j->next.offset)
-			j->filled[i] = j->next.offset;
-		j->blank += j->filled[i] < j->segment_size;
-	}
+	if (scan->last->kind == JOURNAL_CUT && last->segment + 1 - j->oldest < j->segments_count)
+		j->next = (struct journal_position){.segment = last->segment + 1};
 }
 
 static bool
@@ -185,10 +171,10 @@ restore(struct journal *j, const struct journal_options *options, char *error)
 	if (j->segments_count < JOURNAL_SEGMENTS_MIN || j->segment_size < segment_size_min(options))
 		return complain(error, options, "was made for smaller messages, or fewer at once");
 	j->ends = calloc(j->segments_count, sizeof(*j->ends));
-	j->filled = calloc(j->segments_count, sizeof(*j->filled));
+	j->files = calloc(j->segments_count, sizeof(*j->files));
 	j->buffers = aligned_alloc(DISK_UNIT, buffers_size(options));
 	j->parity = j->disk->parity ? aligned_alloc(DISK_UNIT, sizeof(*j->parity)) : NULL;
-	if (j->ends == NULL || j->filled == NULL || j->buffers == NULL ||
+	if (j->ends == NULL || j->files == NULL || j->buffers == NULL ||
 	    (j->disk->parity && j->parity == NULL))
 		return complain(error, options, strerror(ENOMEM));
 	/* No page fault on the hot path. */
@@ -203,7 +189,8 @@ restore(struct journal *j, const struct journal_options *options, char *error)
 		j->block = j->done + 1;
 	}
 	j->fills = options->fills;
-	blank_note(j);
+	j->sparse = options->sparse;
+	journal_space_init(j);
 	return true;
 }
 
@@ -247,13 +234,13 @@ journal_grow(struct journal *j, uint64_t extra, char *error)
 {
 	check(j->scan.bytes != NULL);
 	check(extra % DISK_UNIT == 0);
-	if (extra > JOURNAL_SEGMENT_SIZE_MAX - j->segment_size) {
+	if (extra > GROWN_SIZE_MAX || j->segment_size > GROWN_SIZE_MAX - extra) {
 		snprintf(error, JOURNAL_ERROR_SIZE, "%.16s: its files cannot grow beyond 1 GiB",
 		    j->scan.name);
 		return false;
 	}
 	j->segment_size += extra;
-	blank_note(j);
+	journal_space_init(j);
 	return true;
 }
 
@@ -280,6 +267,6 @@ journal_close(struct journal *j)
 	free(j->parity);
 	free(j->buffers);
 	free(j->ends);
-	free(j->filled);
+	free(j->files);
 	free(j);
 }

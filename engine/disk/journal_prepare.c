@@ -12,7 +12,7 @@
 #include "engine/disk/journal_repair.h"
 #include "engine/disk/journal_search.h"
 
-/* Creates or extends a file, allocates its holes, and opens it unless it is open. */
+/* Creates or extends a file, and opens it unless it is open. */
 static int
 file_provide(const struct disk *disk, const char *name, uint64_t size, uint32_t *file)
 {
@@ -61,7 +61,6 @@ segments_provide(struct journal *j)
 		uint32_t index = (uint32_t)((j->next.segment + i) % j->segments_count);
 		journal_file_name(name, j->scan.name, index);
 		result = file_provide(j->disk, name, j->segment_size, &j->scan.files[index]);
-		j->files[index] = j->scan.files[index];
 	}
 	return result;
 }
@@ -174,6 +173,7 @@ steps_run(struct journal *j)
 		result = journal_scan_cut(&j->scan);
 	if (result == 0 && j->parity != NULL)
 		result = chain_cover(j);
+	journal_space_init(j);
 	return result;
 }
 

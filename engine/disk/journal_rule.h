@@ -17,6 +17,7 @@ enum journal_rule {
 	JOURNAL_STATED,	  /* a segment is reused when it is on disk that nobody needs it */
 	JOURNAL_FILLED,	  /* no block is written where zeroes are under way */
 	JOURNAL_BEHIND,	  /* what a crash has left behind the last segment is looked for, too */
+	JOURNAL_VACANT,	  /* a free segment keeps its blocks until a later one has a promise */
 	JOURNAL_RULES_COUNT,
 };
 

@@ -133,7 +133,8 @@ chain_check(struct journal_scan *scan, uint32_t begin)
 
 /*
  * Could another block have followed in a part of a file that is gone? It counts as lost then. A
- * block takes a quarter of a segment at most, and begins the next one only if it does not fit.
+ * block takes a quarter of a segment at most, and begins the next one only if it does not fit, or
+ * after a JOURNAL_CUT.
  */
 static void
 tail_check(struct journal_scan *scan)
@@ -147,6 +148,8 @@ tail_check(struct journal_scan *scan)
 	uint64_t next = scan->segments[(last->segment + 1) % scan->files_count].size;
 	bool cut = (own < scan->segment_size && own < end) ||
 		   (end > scan->segment_size && next < block_size_max);
+	if (scan->last->kind == JOURNAL_CUT)
+		cut = next < block_size_max;
 	if (cut && scan->promised <= last->block)
 		scan->promised = last->block + 1;
 }
@@ -244,6 +247,18 @@ journal_scan_close(struct journal_scan *scan)
 	scan->last = NULL;
 }
 
+struct filter {
+	journal_reader *reader;
+	void *context;
+};
+
+static bool
+record_filter(void *context, const struct journal_record *record)
+{
+	const struct filter *filter = context;
+	return record->kind == JOURNAL_CUT || filter->reader(filter->context, record);
+}
+
 /* Gives the records of a block that was found. *more: the reader wants to go on. */
 static bool
 block_read(struct journal_scan *scan, const struct journal_header *header, journal_reader *reader,
@@ -259,7 +274,8 @@ block_read(struct journal_scan *scan, const struct journal_header *header, journ
 	    again->checksum != header->checksum)
 		return journal_search_complain(
 		    error, scan, index, "reads differently the second time: replace the disk");
-	*more = journal_block_read(again, scan->trimmed, reader, context);
+	*more = journal_block_read(
+	    again, scan->trimmed, record_filter, &(struct filter){reader, context});
 	return true;
 }
 

@@ -16,7 +16,7 @@
 #include "engine/disk/journal_parity.h"
 
 #define JOURNAL_NO_FILE		 UINT32_MAX
-#define JOURNAL_SEGMENT_SIZE_MAX (1ull << 30)
+#define JOURNAL_SEGMENT_SIZE_MAX (1ull << 38)
 
 enum journal_unit { JOURNAL_UNIT_UNKNOWN, JOURNAL_UNIT_WHOLE, JOURNAL_UNIT_REPAIRED };
 

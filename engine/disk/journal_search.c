@@ -13,6 +13,7 @@
 #include "engine/disk/journal_rule.h"
 
 enum { MISSING_RUN_MAX = 8 }; /* names that are tried beyond the last file known to exist */
+enum { READ_SIZE_MAX = 1 << 30 };
 
 void
 journal_file_name(char *name, const char *journal, uint32_t index)
@@ -123,12 +124,17 @@ segment_read(struct journal_scan *scan, uint32_t index)
 	const struct journal_segment *segment = &scan->segments[index];
 	uint64_t used = segment->used < segment->size ? segment->used : segment->size;
 	memset(scan->bytes + used, 0, segment->used - used);
-	struct disk_place place = {.file = scan->files[index], .size = (uint32_t)used};
-	int result = used == 0 ? 0 : disk->read(disk->self, &place, scan->bytes);
+	struct disk_place place = {.file = scan->files[index]};
+	int result = 0;
+	for (; result == 0 && place.offset < used; place.offset += place.size) {
+		place.size = (uint32_t)(used - place.offset < READ_SIZE_MAX ? used - place.offset
+									    : READ_SIZE_MAX);
+		result = disk->read(disk->self, &place, scan->bytes + place.offset);
+	}
 	if (result != -EIO)
 		return result;
 	place.size = DISK_UNIT;
-	for (; place.offset < used; place.offset += DISK_UNIT) {
+	for (place.offset = 0; place.offset < used; place.offset += DISK_UNIT) {
 		uint8_t *unit = scan->bytes + place.offset;
 		if (disk->read(disk->self, &place, unit) < 0)
 			memset(unit, 0, DISK_UNIT);

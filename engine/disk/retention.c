@@ -16,6 +16,7 @@ enum {
 	PAGES_PER_ROUND = 64,  /* page changes that earn the snapshot one more round of work */
 	ROUNDS_WAITING = 16,   /* rounds per burst while the replica waits for the snapshot */
 	ROUNDS_MAX = 256,
+	RESERVE_STEP = 256 << 10,
 };
 
 static uint64_t
@@ -43,6 +44,26 @@ execution_cost(const struct state *state)
 	return state->statistics.pages_dirtied + state->statistics.work / WORK_PER_PAGE;
 }
 
+/* Bytes to journal between compactions: enough that snapshots add at most half to the writes. */
+static uint64_t
+cycle_size(const struct retention *r)
+{
+	const struct retention_config *c = &r->config;
+	uint64_t size = larger(c->snapshot_after_min, 2 * snapshots_size(c->snapshots));
+	return c->snapshot_after_min != 0 ? smaller(size, c->snapshot_after) : c->snapshot_after;
+}
+
+/* A restatement has the batches above the stable checkpoint; the buffers' space takes the rest (6).
+ */
+static void
+space_reserve(struct retention *r)
+{
+	uint64_t batches = excess(r->config.state->input_size, r->input_stable);
+	uint64_t size = smaller(batches + batches / 2, journal_size(r->journal) / 2);
+	journal_reserve(
+	    r->journal, (size / RESERVE_STEP + 1) * RESERVE_STEP, larger(cycle_size(r), r->cycle));
+}
+
 bool
 retention_init(struct retention *r, const struct retention_config *config)
 {
@@ -62,6 +83,7 @@ retention_init(struct retention *r, const struct retention_config *config)
 	    .room = journal_size(journal),
 	    .cost_compaction = position != 0 ? execution_cost(config->state) : 0,
 	};
+	space_reserve(r);
 	return true;
 }
 
@@ -86,6 +108,7 @@ retention_stable(struct retention *r, uint64_t position)
 {
 	struct state *state = r->config.state;
 	r->stable = position;
+	r->input_stable = state->input_size - state_input_since(state, position);
 	state->pinned = larger(r->next, snapshots_copying(r->config.snapshots));
 	state_release(state, position);
 	check(state_has(r, position)); /* 1 */
@@ -272,6 +295,25 @@ compaction_is_possible(struct retention *r, struct shard *shard)
 	return fits && complete;
 }
 
+/*
+ * Has the journal outgrown the data? Its segment is cut first, because only whole ones are freed.
+ * That wastes the segment's rest, so it is done only in a journal that is nearly empty.
+ */
+static bool
+cycle_is_over(struct retention *r, const struct shard *shard)
+{
+	uint64_t size = cycle_size(r);
+	if (r->written <= size || size == r->config.snapshot_after)
+		return r->written > size;
+	if (r->segment_end == 0 && journal_cut(r->journal, journal_size(r->journal) / 4 * 3)) {
+		r->segment_end = journal_last(r->journal);
+		r->room = journal_room(r->journal);
+	}
+	if (r->segment_end == 0)
+		return r->written > smaller(2 * size, r->config.snapshot_after);
+	return shard->config.machine->restate != NULL || r->covered.last >= r->segment_end;
+}
+
 /* A restatement is smallest right after a stable checkpoint, so compaction waits for one. */
 static void
 compaction_consider(struct retention *r, struct shard *shard)
@@ -279,17 +321,19 @@ compaction_consider(struct retention *r, struct shard *shard)
 	const struct state *state = r->config.state;
 	uint64_t cost = execution_cost(state) - r->cost_compaction;
 	bool low = r->room < reserve(r);
+	bool over = cycle_is_over(r, shard);
 	bool due = r->stable > r->noted &&
-		   (low || r->written > r->config.snapshot_after ||
-		       cost > larger(DIRTIED_MIN, 2 * state->size / STATE_PAGE_SIZE));
+		   (low || over || cost > larger(DIRTIED_MIN, 2 * state->size / STATE_PAGE_SIZE));
 	r->ahead &= r->stable > snapshots_whole(r->config.snapshots);
 	due |= r->ahead;
-	bool forced = r->requested || (low && r->written >= r->force_at);
+	bool forced =
+	    r->requested || (low && r->written >= r->force_at) || (r->starved && !r->relieved);
 	if (!(due || forced) || r->fetched != 0 || !machines_are_held(r, shard))
 		return;
 	r->ahead = false;
 	if (!compaction_is_possible(r, shard)) {
 		r->force_at = r->written + 1;
+		r->relieved = r->starved;
 		return;
 	}
 	r->counters.forced += !due;
@@ -299,6 +343,9 @@ compaction_consider(struct retention *r, struct shard *shard)
 	if (shard->config.machine->restate == NULL)
 		r->cut.last = r->covered.last;
 	r->noted = r->stable;
+	r->relieved = r->starved;
+	r->segment_end = 0;
+	r->cycle = r->written;
 	r->written = 0;
 	r->phase = RETENTION_RESTATING;
 	restating_begin(&r->restating, true);
@@ -404,6 +451,9 @@ retention_run(struct retention *r, struct shard *shard)
 {
 	struct snapshots *snapshots = r->config.snapshots;
 	room_note(r);
+	space_reserve(r);
+	r->starved = journal_starved(r->journal) || journal_starved(snapshots_journal(snapshots));
+	r->relieved &= r->starved;
 	cuts_advance(r, shard, journal_last(r->journal));
 	snapshot_run(r);
 	bool ready = compaction_run(r, shard);
@@ -422,7 +472,7 @@ retention_run(struct retention *r, struct shard *shard)
 	    (must_wait(r) || (r->phase != RETENTION_IDLE && machines_await_compaction(shard)));
 	r->counters.throttles += throttled && !r->throttled;
 	r->throttled = throttled;
-	return ready && !throttled;
+	return ready && !throttled && !r->starved;
 }
 
 bool

@@ -16,6 +16,7 @@
  *  4. A compaction begins only if it fits, and then ends without a step of any machine. Half of
  *     the journal is reserved for the next one: machines are throttled before they use it up.
  *  5. A start finds a snapshot that reaches the journal's beginning. A gap is damage.
+ *  6. Disk space for the next compaction is reserved. While the disk refuses it, machines wait.
  *
  * Owned by an archive (engine/disk/archive.h), on the replica's core.
  */
@@ -29,10 +30,11 @@ struct retention_config {
 	struct state *state;
 	struct durable *durable;
 	struct snapshots *snapshots;
-	uint64_t journal_size_min; /* a smaller journal is enlarged at a start */
-	uint64_t snapshot_after;   /* bytes journalled between two compactions */
-	uint32_t block_size;	   /* bytes of one of the journal's buffers */
-	uint32_t blocks_count;	   /* the number of those buffers */
+	uint64_t journal_size_min;   /* a smaller journal is enlarged at a start */
+	uint64_t snapshot_after;     /* bytes journalled between two compactions, at most */
+	uint64_t snapshot_after_min; /* the same while the data is small; 0: no less */
+	uint32_t block_size;	     /* bytes of one of the journal's buffers */
+	uint32_t blocks_count;	     /* the number of those buffers */
 	uint64_t queued_size; /* bytes of the journal that pillars may need before they pause */
 	char *error;	      /* JOURNAL_ERROR_SIZE bytes: why retention_init() failed */
 };
@@ -78,6 +80,8 @@ struct retention {
 	bool ahead;	   /* try one compaction now: see replica_snapshot_soon() */
 	bool throttled;	   /* machines are waiting for a snapshot */
 	bool awaits_pause; /* of the pillars, whose machines are to be restated */
+	bool starved;	   /* the disk refuses space */
+	bool relieved;	   /* a compaction has been tried since it did */
 	bool gap;	   /* replay found a truncation that the snapshot does not reach */
 
 	/* Positions of checkpoints; 0: none. */
@@ -93,13 +97,17 @@ struct retention {
 	/* For machines that do not restate: the best cut at or below `stable`, and the next. */
 	struct retention_cut covered;
 	struct retention_cut uncovered;
+	uint64_t
+	    segment_end;   /* the record that has cut a segment for the next compaction; 0: none */
 	uint64_t kept_seq; /* the highest slot that pillars have journalled, delivered or not */
 
 	/* Bytes of the journal. */
-	uint64_t room;	   /* the free space at the last look */
-	uint64_t written;  /* used since the last restatement */
-	uint64_t budget;   /* what machines may write until the snapshot is whole */
-	uint64_t force_at; /* the value of `written` below which no compaction is forced */
+	uint64_t room;	       /* the free space at the last look */
+	uint64_t written;      /* used since the last restatement */
+	uint64_t cycle;	       /* the value of `written` when the last compaction began */
+	uint64_t input_stable; /* the state's input_size at the stable checkpoint */
+	uint64_t budget;       /* what machines may write until the snapshot is whole */
+	uint64_t force_at;     /* the value of `written` below which no compaction is forced */
 
 	uint64_t dirtied_burst;	  /* the state's pages_dirtied at the end of the last burst */
 	uint64_t cost_compaction; /* of all execution until the last compaction, in page changes */

@@ -24,13 +24,17 @@ enum {
 	GROUPS_A_BURST = 16,
 	COPIES_A_BURST = 64, /* pages: some 10 us */
 	WRITES_A_BURST = 32,
+	LINES = STATE_PAGE_SIZE / SNAPSHOT_LINE_SIZE,
+	KEPT_SIZE_MIN = 2 << 20, /* so much may be obsolete, however small the data */
+	RESERVE_STEP = 1 << 20,
 };
 
-/* A page on its way to the journal, where its record is all but the digest. */
+/* A page on its way to the journal, where its record is the page and its lines. */
 struct copy {
 	struct snapshot_page page;
 	uint8_t bytes[STATE_PAGE_SIZE];
 	uint8_t digest32[DIGEST_SIZE];
+	uint8_t lines; /* the number of them in `bytes` */
 };
 static_assert(offsetof(struct copy, bytes) == sizeof(struct snapshot_page), "one piece");
 
@@ -41,6 +45,10 @@ struct snapshots {
 	uint64_t pass;			 /* bytes of the journal that a snapshot may take */
 	uint8_t (*digests)[DIGEST_SIZE]; /* of each page as it was written last; zero: of none */
 	uint64_t *numbers;		 /* of these records; 0: a zero page needs none */
+	uint8_t *lines;			 /* in these records */
+	uint64_t size;			 /* bytes of these records */
+	uint64_t touched;		 /* the state's blocks_touched at the last copy */
+	uint64_t unwritten;		 /* bytes of the copies that are left */
 	struct copy *copies;		 /* room for all pages; resident as far as it was used */
 	uint64_t salvaged;		 /* copies that are of a damaged snapshot */
 	uint64_t copies_count;
@@ -118,6 +126,7 @@ options(const struct snapshot_place *place, const struct state *state)
 	    .record_size_max = (uint32_t)(block_size(state) - sizeof(struct journal_header) -
 					  journal_record_space(0)),
 	    .blocks_count = BUFFERS,
+	    .sparse = true,
 	    .salvage = true,
 	    .fallback = shape(state),
 	};
@@ -128,8 +137,55 @@ snapshots_memory(const struct state *state)
 {
 	const struct snapshot_place nowhere = {0};
 	const struct journal_options journal = options(&nowhere, state);
-	uint64_t page = sizeof(struct copy) + DIGEST_SIZE + sizeof(uint64_t);
+	uint64_t page = sizeof(struct copy) + DIGEST_SIZE + sizeof(uint64_t) + 1;
 	return sizeof(struct snapshots) + journal_memory(&journal) + pages_of(state) * page;
+}
+
+/* ---- Disk space --------------------------------------------------------- */
+
+static uint64_t
+record_space(uint64_t lines)
+{
+	return journal_record_space(sizeof(struct snapshot_page) + lines * SNAPSHOT_LINE_SIZE);
+}
+
+/* Record `number`, with so many lines, is the page's latest. */
+static void
+record_note(struct snapshots *s, uint64_t index, uint64_t number, uint8_t lines)
+{
+	s->size -= s->lines[index] != 0 ? record_space(s->lines[index]) : 0;
+	s->size += lines != 0 ? record_space(lines) : 0;
+	s->lines[index] = lines;
+	s->numbers[index] = lines != 0 ? number : 0;
+}
+
+static uint64_t
+kept_size(const struct snapshots *s)
+{
+	return s->size > KEPT_SIZE_MIN ? s->size : KEPT_SIZE_MIN;
+}
+
+/*
+ * Reserves space for the rest of this snapshot, or for a next one that writes every page. Segments
+ * end between snapshots, at half the size of the data, so that they can be freed in such steps.
+ */
+static void
+space_run(struct snapshots *s)
+{
+	uint64_t fresh = s->state->statistics.blocks_touched - s->touched;
+	uint64_t size = s->size + fresh * record_space(LINES);
+	size = size < s->pass ? size : s->pass;
+	if (s->seq != 0 && !s->copying)
+		size = s->unwritten;
+	journal_reserve(s->journal, ((size + size / 16) / RESERVE_STEP + 1) * RESERVE_STEP, 0);
+	if (s->seq == 0 && s->whole != 0 && journal_segment_used(s->journal) >= kept_size(s) / 2)
+		(void)journal_cut(s->journal, s->pass);
+}
+
+uint64_t
+snapshots_size(const struct snapshots *s)
+{
+	return s->size;
 }
 
 /* ---- Copying ------------------------------------------------------------ */
@@ -180,6 +236,9 @@ snapshots_replace(struct snapshots *s, uint64_t seq)
 	s->end = 0;
 	/* Room for this one, which is there, and then for the next one. */
 	s->old = journal_trim_for(s->journal, 2 * s->pass);
+	uint64_t obsolete = journal_trim_to(s->journal, kept_size(s) * 3 / 2);
+	s->old = obsolete > s->old ? obsolete : s->old;
+	s->unwritten = 0;
 	return true;
 }
 
@@ -192,7 +251,10 @@ snapshots_begin_epoch(struct snapshots *s, uint64_t epoch)
 		return;
 	memset(s->digests, 0, s->pages * sizeof(*s->digests));
 	memset(s->numbers, 0, s->pages * sizeof(*s->numbers));
+	memset(s->lines, 0, s->pages * sizeof(*s->lines));
 	memset(s->root32, 0, DIGEST_SIZE);
+	s->size = 0;
+	s->unwritten = 0;
 	s->seq = SNAPSHOT_OPENING;
 	s->copying = false;
 	s->copies_count = 0;
@@ -227,9 +289,22 @@ page_copy(struct snapshots *s, uint64_t index, const uint8_t *digest32)
 {
 	const struct state_block block = {.level = 0, .index = (uint32_t)index};
 	struct copy *copy = &s->copies[s->copies_count++];
-	copy->page.index = index;
-	memcpy(
-	    copy->bytes, state_block_at(s->state, checkpoint_of(s->seq), &block), STATE_PAGE_SIZE);
+	const uint8_t *line = state_block_at(s->state, checkpoint_of(s->seq), &block);
+	uint64_t present = 0;
+	size_t count = 0;
+	for (uint32_t i = 0; i < LINES; i++, line += SNAPSHOT_LINE_SIZE) {
+		uint64_t words[SNAPSHOT_LINE_SIZE / sizeof(uint64_t)];
+		uint64_t any = 0;
+		memcpy(words, line, sizeof(words));
+		memcpy(copy->bytes + count * SNAPSHOT_LINE_SIZE, words, sizeof(words));
+		for (size_t k = 0; k < sizeof(words) / sizeof(words[0]); k++)
+			any |= words[k];
+		present |= (uint64_t)(any != 0) << i;
+		count += any != 0;
+	}
+	copy->page.index = index | (count < LINES ? present << SNAPSHOT_LINES_SHIFT : 0);
+	copy->lines = (uint8_t)count;
+	s->unwritten += record_space(count);
 	memcpy(copy->digest32, digest32, DIGEST_SIZE);
 }
 
@@ -259,6 +334,7 @@ pages_copy(struct snapshots *s)
 	if (s->next < s->pages)
 		return;
 	s->copying = false;
+	s->touched = s->state->statistics.blocks_touched;
 	check(state_root(s->state, checkpoint_of(s->seq), s->root32));
 }
 
@@ -275,19 +351,20 @@ is_zero(const uint8_t *digest32)
 static bool
 copy_write(struct snapshots *s, const struct copy *copy)
 {
-	bool empty = is_zero(copy->digest32);
+	uint64_t index = copy->page.index & ((1ull << SNAPSHOT_LINES_SHIFT) - 1);
 	const struct journal_part part = {
-	    copy, (uint32_t)(empty ? sizeof(copy->page) : offsetof(struct copy, digest32))};
+	    copy, (uint32_t)sizeof(copy->page) + copy->lines * (uint32_t)SNAPSHOT_LINE_SIZE};
 	uint64_t number = journal_append(s->journal, JOURNAL_BLOCK, &part, 1);
 	if (number == 0)
 		return false;
-	memcpy(s->digests[copy->page.index], copy->digest32, DIGEST_SIZE);
-	s->numbers[copy->page.index] = empty ? 0 : number;
+	memcpy(s->digests[index], copy->digest32, DIGEST_SIZE);
+	record_note(s, index, number, copy->lines);
+	s->unwritten -= record_space(copy->lines);
 	return true;
 }
 
 /* When this record is on disk, what only earlier snapshots need may go: its block says both. */
-static bool
+static void
 end_write(struct snapshots *s)
 {
 	struct snapshot_end end = {.layout = SNAPSHOT_LAYOUT,
@@ -299,7 +376,6 @@ end_write(struct snapshots *s)
 	s->end = journal_append(s->journal, JOURNAL_SNAPSHOT, &part, 1);
 	if (s->end != 0 && s->old > 0)
 		journal_trim(s->journal, s->old);
-	return s->end != 0;
 }
 
 /* False: all that can be appended now is. */
@@ -311,7 +387,12 @@ copies_write(struct snapshots *s)
 			return false;
 		s->copies_written++;
 	}
-	return s->copies_written < s->copies_count || !end_write(s);
+	if (s->copies_written < s->copies_count)
+		return true;
+	/* The record that has cut the last segment may not be on disk yet. */
+	if (journal_durable(s->journal) + 1 >= s->old)
+		end_write(s);
+	return false;
 }
 
 void
@@ -324,6 +405,7 @@ snapshots_run(struct snapshots *s)
 	/* Blocks go when they are full, so nothing is pushed before that. */
 	if (s->seq != 0 && s->end == 0 && copies_write(s))
 		return;
+	space_run(s);
 	journal_push(s->journal);
 	/* The one before is not missed any more: so damage to this one must be noticed. */
 	if (s->seq == 0 || s->end == 0 || !journal_assure(s->journal, s->end))
@@ -371,13 +453,6 @@ snapshots_failed(const struct snapshots *s)
 
 /* ---- Start -------------------------------------------------------------- */
 
-uint64_t
-snapshots_disk_size(const struct state *state)
-{
-	const struct journal_shape wanted = shape(state);
-	return journal_disk_size(&wanted);
-}
-
 struct journal_shape
 snapshots_shape(uint64_t region_size)
 {
@@ -408,9 +483,11 @@ snapshots_open(const struct snapshot_place *place, struct state *state, char *er
 		s->pass = pass_size(state);
 		s->digests = calloc(s->pages, sizeof(*s->digests));
 		s->numbers = calloc(s->pages, sizeof(*s->numbers));
+		s->lines = calloc(s->pages, sizeof(*s->lines));
 		s->copies = calloc(s->pages, sizeof(*s->copies));
 	}
-	if (s == NULL || s->digests == NULL || s->numbers == NULL || s->copies == NULL)
+	if (s == NULL || s->digests == NULL || s->numbers == NULL || s->lines == NULL ||
+	    s->copies == NULL)
 		snprintf(error, JOURNAL_ERROR_SIZE, "snapshot: %s", strerror(ENOMEM));
 	else
 		s->journal = journal_open(&journal, error);
@@ -428,6 +505,7 @@ snapshots_close(struct snapshots *s)
 	journal_close(s->journal);
 	free(s->digests);
 	free(s->numbers);
+	free(s->lines);
 	free(s->copies);
 	free(s);
 }
@@ -439,7 +517,7 @@ page_read(void *context, const struct journal_record *record)
 	uint64_t index;
 	if (!snapshot_page_of(record, s->pages, &index))
 		return true;
-	s->numbers[index] = record->size == sizeof(struct snapshot_page) ? 0 : record->number;
+	record_note(s, index, record->number, (uint8_t)(record->size / SNAPSHOT_LINE_SIZE));
 	snapshot_page_apply(s->state, record);
 	return true;
 }
@@ -505,7 +583,7 @@ snapshots_forget(struct snapshots *s)
 	const struct snapshot_end end = {
 	    .layout = SNAPSHOT_LAYOUT, .epoch = s->epoch, .pages = s->pages};
 	const struct journal_part part = {&end, sizeof(end)};
-	if (s->none == 0) {
+	if (s->none == 0 && journal_durable(s->journal) == journal_last(s->journal)) {
 		journal_trim(s->journal, journal_last(s->journal) + 1);
 		s->none = journal_append(s->journal, JOURNAL_SNAPSHOT, &part, 1);
 	}
@@ -558,5 +636,6 @@ snapshots_load(struct snapshots *s, struct snapshot_found *found, char *error)
 	state_transfer_end(s->state);
 	digests_note(s, found->seq);
 	s->whole = found->seq;
+	s->touched = s->state->statistics.blocks_touched;
 	return true;
 }

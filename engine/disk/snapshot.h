@@ -6,9 +6,9 @@
  * disk takes them; and ends with a record of its position and root. At start the last whole
  * one is read back, and its root proves it. The state's core owns it.
  *
- * Pages that have long been the same are written again before their segment is reused, at
- * most as many as have changed; so the files take about four times the region, and a snapshot
- * that a crash cuts short never costs the one before.
+ * Pages that have long been the same are written again, so that their segment can be freed, and
+ * space for one more copy of all pages is reserved. So the files take two to three times what is
+ * not zero in the region, and a snapshot that a crash cuts short never costs the one before.
  */
 #ifndef OSKR_ENGINE_SNAPSHOT_H
 #define OSKR_ENGINE_SNAPSHOT_H
@@ -39,7 +39,12 @@ struct snapshot_found {
 	bool damaged; /* the state is of no use: it must be opened anew, and come from peers */
 };
 
-/* A JOURNAL_BLOCK record: a page, or, with nothing behind this, one that is zero. */
+enum { SNAPSHOT_LINE_SIZE = 64, SNAPSHOT_LINES_SHIFT = 48 };
+
+/*
+ * A JOURNAL_BLOCK record: a page, or, with nothing behind this, one that is zero. If any of the top
+ * 16 bits of `index` is set, they say which lines of the page follow; the others are zero.
+ */
 struct snapshot_page {
 	uint64_t index;
 };
@@ -132,6 +137,9 @@ uint32_t snapshots_progress(const struct snapshots *s);
 
 /* The last checkpoint that is whole on disk; 0: none. */
 uint64_t snapshots_whole(const struct snapshots *s);
+
+/* Bytes of the records that the last snapshot consists of. */
+uint64_t snapshots_size(const struct snapshots *s);
 
 /* A write failed: as journal_failed(). */
 bool snapshots_failed(const struct snapshots *s);

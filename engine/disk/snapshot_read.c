@@ -21,15 +21,31 @@ snapshot_last_sure(const struct snapshot_last *last, uint64_t sound_from)
 	return sound_from == 1 || sound_from <= last->number;
 }
 
+static uint64_t
+index_of(const struct snapshot_page *page)
+{
+	return page->index & ((1ull << SNAPSHOT_LINES_SHIFT) - 1);
+}
+
+/* Bit i: the record has line i of the page. */
+static uint32_t
+lines_of(const struct journal_record *record)
+{
+	const struct snapshot_page *page = (const void *)record->bytes;
+	uint32_t lines = (uint32_t)(page->index >> SNAPSHOT_LINES_SHIFT);
+	return lines == 0 && record->size > sizeof(*page) ? UINT16_MAX : lines;
+}
+
 bool
 snapshot_page_of(const struct journal_record *record, uint64_t pages, uint64_t *index)
 {
 	const struct snapshot_page *page = (const void *)record->bytes;
-	bool fits =
-	    record->size == sizeof(*page) || record->size == sizeof(*page) + STATE_PAGE_SIZE;
-	if (record->kind != JOURNAL_BLOCK || !fits || page->index >= pages)
+	if (record->kind != JOURNAL_BLOCK || record->size < sizeof(*page))
 		return false;
-	*index = page->index;
+	size_t count = (size_t)__builtin_popcount(lines_of(record));
+	if (record->size != sizeof(*page) + count * SNAPSHOT_LINE_SIZE || index_of(page) >= pages)
+		return false;
+	*index = index_of(page);
 	return true;
 }
 
@@ -37,8 +53,14 @@ void
 snapshot_page_apply(struct state *state, const struct journal_record *record)
 {
 	const struct snapshot_page *page = (const void *)record->bytes;
-	bool zero = record->size == sizeof(*page);
-	snapshot_page_set(state, page->index, zero ? NULL : (const uint8_t *)(page + 1));
+	const uint8_t *line = (const uint8_t *)(page + 1);
+	uint8_t bytes[STATE_PAGE_SIZE] = {0};
+	for (uint32_t lines = lines_of(record); lines != 0; lines &= lines - 1) {
+		memcpy(bytes + (size_t)__builtin_ctz(lines) * SNAPSHOT_LINE_SIZE, line,
+		    SNAPSHOT_LINE_SIZE);
+		line += SNAPSHOT_LINE_SIZE;
+	}
+	snapshot_page_set(state, index_of(page), bytes);
 }
 
 void

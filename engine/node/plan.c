@@ -353,6 +353,7 @@ plan_archive(struct plan *plan, const struct protocol *protocol)
 	    .block_size = larger(message + PLAN_RECORD_HEAD, PLAN_BLOCK_SIZE_MIN),
 	    .blocks_count = PLAN_BLOCKS,
 	    .snapshot_after = size / 4,
+	    .snapshot_after_min = PLAN_SNAPSHOT_AFTER_MIN,
 	    .waiting_max = plan_waiting_max(plan->slots_total),
 	    .peers = p->replicas_count > 1,
 	};

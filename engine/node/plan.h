@@ -27,17 +27,18 @@ enum {
 	 * The library's signatures take as long as hundreds of messages each: bursts are short
 	 * then, so that who signs and who verifies work at the same time.
 	 */
-	PLAN_BURST_SIGNED = 4,		  /* for each lcore that shares a burst's signatures */
-	PLAN_CHECKPOINTS_SPANNED = 2,	  /* intervals that a log may span: L = 2K */
-	PLAN_BLOCKS_PER_REQUEST = 6,	  /* dirtied: its session, an index path, a record */
-	PLAN_UNDO_COUNT_MAX = 128 * 1024, /* blocks of history: 128 MiB a replica */
-	PLAN_JOURNAL_SIZE_MIN = 64 << 20, /* bytes */
-	PLAN_LOG_INTERVALS = 3,		  /* intervals of batches above the stable checkpoint */
-	PLAN_JOURNAL_INTERVALS = 8,	  /* of checkpoints, whose batches are all full */
-	PLAN_BLOCK_SIZE_MIN = 128 << 10,  /* what waits for a busy disk goes in so many at once */
-	PLAN_BLOCKS = 16,		  /* on their way to the disk at once */
-	PLAN_RECORD_HEAD = 64,		  /* bytes that the journal adds, at most */
-	PLAN_KEEPS_SMALL = 4096,	  /* bytes of votes beside a batch */
+	PLAN_BURST_SIGNED = 4,		    /* for each lcore that shares a burst's signatures */
+	PLAN_CHECKPOINTS_SPANNED = 2,	    /* intervals that a log may span: L = 2K */
+	PLAN_BLOCKS_PER_REQUEST = 6,	    /* dirtied: its session, an index path, a record */
+	PLAN_UNDO_COUNT_MAX = 128 * 1024,   /* blocks of history: 128 MiB a replica */
+	PLAN_JOURNAL_SIZE_MIN = 64 << 20,   /* bytes */
+	PLAN_SNAPSHOT_AFTER_MIN = 12 << 20, /* bytes journalled between snapshots of small data */
+	PLAN_LOG_INTERVALS = 3,		    /* intervals of batches above the stable checkpoint */
+	PLAN_JOURNAL_INTERVALS = 8,	    /* of checkpoints, whose batches are all full */
+	PLAN_BLOCK_SIZE_MIN = 128 << 10,    /* what waits for a busy disk goes in so many at once */
+	PLAN_BLOCKS = 16,		    /* on their way to the disk at once */
+	PLAN_RECORD_HEAD = 64,		    /* bytes that the journal adds, at most */
+	PLAN_KEEPS_SMALL = 4096,	    /* bytes of votes beside a batch */
 	PLAN_WRITES_PER_BATCH = 6,
 	PLAN_WAITING_SPARE = 256, /* replies that wait for the disk beside one a slot */
 	PLAN_WAITING_MAX = 16384,

@@ -76,6 +76,8 @@ replica_stalled(const struct replica *r)
 	const struct archive *a = &r->archive;
 	if (a->durable.failed)
 		return REPLICA_STALL_DISK_FAILED;
+	if (a->journal != NULL && archive_starved(a))
+		return REPLICA_STALL_DISK_FULL;
 	if (a->journal != NULL && retention_exhausted(&a->retention))
 		return REPLICA_STALL_JOURNAL_FULL;
 	if (r->transfer.active)
@@ -93,6 +95,7 @@ replica_stall_name(enum replica_stall stall)
 	    [REPLICA_STALL_NONE] = "none",
 	    [REPLICA_STALL_DISK_FAILED] = "disk_failed",
 	    [REPLICA_STALL_DISK_BEHIND] = "disk_behind",
+	    [REPLICA_STALL_DISK_FULL] = "disk_full",
 	    [REPLICA_STALL_JOURNAL_FULL] = "journal_full",
 	    [REPLICA_STALL_FETCHING] = "fetching_state",
 	    [REPLICA_STALL_SNAPSHOT] = "writing_snapshot",

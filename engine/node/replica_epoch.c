@@ -72,6 +72,7 @@ replica_save(struct replica *r)
 	check(replica_is_resting(r));
 	if (snapshots == NULL)
 		return 0;
+	journal_retry(snapshots_journal(snapshots));
 	for (uint32_t i = 0; i < SAVE_ROUNDS; i++) {
 		if (snapshots_writing(snapshots) != 0) {
 			snapshots_run(snapshots);

@@ -93,6 +93,7 @@ archive_start(struct replica *r, const struct replica_config *config)
 	    .snapshots = r->archive.snapshots,
 	    .journal_size_min = archive.create ? 0 : archive.journal_size_min,
 	    .snapshot_after = archive.snapshot_after,
+	    .snapshot_after_min = archive.snapshot_after_min,
 	    .block_size = archive.block_size,
 	    .blocks_count = archive.blocks_count,
 	    .queued_size = archive_queued_size(&archive),

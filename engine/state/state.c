@@ -563,6 +563,7 @@ touch(struct state *state, uint64_t number)
 		return;
 	if (state->undo.used >= state->undo_count)
 		undo_shrink(state);
+	state->statistics.blocks_touched += state->undo.blocks[number].epoch == 0;
 	state->statistics.blocks_copied +=
 	    undo_save(&state->undo, (uint32_t)number, block_bytes(state, number));
 }

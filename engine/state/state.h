@@ -79,6 +79,7 @@ enum state_install {
 
 struct state_statistics {
 	uint64_t pages_dirtied;	      /* first writes in an interval */
+	uint64_t blocks_touched;      /* written for the first time, or again after a rollback */
 	uint64_t blocks_copied;	      /* to the undo log */
 	uint64_t blocks_hashed;	      /* not counting zero blocks */
 	uint64_t marks_dropped;	      /* because the undo log or the table of marks was full */

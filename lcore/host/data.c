@@ -10,7 +10,6 @@
 #include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "engine/apps/app_file.h"
@@ -357,35 +356,12 @@ replica_folder(const struct data *d, uint16_t replica, char path[DATA_PATH_SIZE]
 	return data_fail(error, "--data %.160s: %s", path, strerror(errno));
 }
 
-/* All of it is taken at the first start: a line now is better than one in the midst of that. */
-static bool
-room_look(
-    const struct data *d, const struct plan *plan, uint16_t replica, const char *path, char *error)
-{
-	struct statvfs disk;
-	uint64_t need = archive_disk_size(&plan->archive, executor_region_size(&plan->executor));
-	/* Replicas of one process share a disk. */
-	if (d->member.life == 0)
-		need *= plan->protocol.replicas_count - replica;
-	if (statvfs(path, &disk) != 0)
-		return true;
-	uint64_t free = (uint64_t)disk.f_bavail * disk.f_frsize;
-	if (free >= need)
-		return true;
-	return data_fail(error,
-	    "--data %.100s: it takes %lu MiB, and its disk has %lu MiB free: give a smaller "
-	    "--app-memory, or a folder elsewhere",
-	    path, need >> 20, free >> 20);
-}
-
 struct disk *
 data_disk(struct data *d, const struct plan *plan, uint16_t replica, struct archive_config *archive,
     char *error)
 {
 	char path[DATA_PATH_SIZE];
 	if (!replica_folder(d, replica, path, error))
-		return NULL;
-	if (d->made && !room_look(d, plan, replica, path, error))
 		return NULL;
 	struct disk *disk = disk_open(path, error);
 	*archive = plan->archive;

@@ -32,6 +32,7 @@ enum {
 	DEPTH = 2,		   /* ... or so many, where they take less */
 	MEASURED_NS_MAX = 1000000, /* a write that the kernel put off says no more than that */
 	SETTLE_NS = 1000000,
+	RETRY_NS = 50000000, /* of a write that found no space */
 };
 
 struct disk_thread {
@@ -49,6 +50,7 @@ struct disk_real {
 	_Atomic uint32_t writing;   /* bit i: thread i writes */
 	_Atomic uint32_t bell;	    /* counts calls: threads without work sleep on it */
 	atomic_bool ends;
+	atomic_bool settles;  /* writes give up waiting for space */
 	atomic_bool notifies; /* the next two are set: disk_notify() */
 	void (*completed)(void *self);
 	void *completed_self;
@@ -180,8 +182,25 @@ write_interrupt(struct disk_real *d, const struct disk_write *write)
 	uint64_t fate = (place.offset / DISK_UNIT + units) % FATES;
 	if (fate == TORN)
 		place.size = (uint32_t)(units / 2 * DISK_UNIT);
-	if (fate != LOST)
+	if (fate != LOST && write->action == DISK_WRITE)
 		(void)disk_files_write(&d->files, &place, write->bytes);
+}
+
+/* On a copy-on-write file system even an allocated place may need space. */
+static int
+write_insist(struct disk_real *d, const struct disk_write *write)
+{
+	const struct timespec pause = {.tv_nsec = RETRY_NS};
+	int result = disk_files_act(&d->files, write);
+	if (result != -ENOSPC || write->action == DISK_ALLOCATE)
+		return result;
+	atomic_fetch_add(&d->disk.starved, 1);
+	while (result == -ENOSPC && !atomic_load(&d->settles) && !atomic_load(&d->ends)) {
+		nanosleep(&pause, NULL);
+		result = disk_files_act(&d->files, write);
+	}
+	atomic_fetch_sub(&d->disk.starved, 1);
+	return result;
 }
 
 static void
@@ -192,11 +211,13 @@ write_do(struct disk_real *d, const struct disk_write *write)
 	} else {
 		uint64_t begin_ns = now_ns();
 		atomic_store_explicit(&d->active_ns, begin_ns, memory_order_release);
-		int result = disk_files_write(&d->files, &write->place, write->bytes);
+		int result = write_insist(d, write);
+		bool timed = write->action == DISK_WRITE;
 		atomic_store_explicit(write->result, result, memory_order_release);
 		uint64_t end_ns = now_ns();
 		atomic_store_explicit(&d->active_ns, end_ns, memory_order_release);
-		depth_adapt(d, end_ns - begin_ns);
+		if (timed)
+			depth_adapt(d, end_ns - begin_ns);
 	}
 	atomic_fetch_add(&d->done, 1);
 	if (atomic_load(&d->notifies))
@@ -245,8 +266,10 @@ disk_settle(void *self)
 	const struct timespec moment = {.tv_nsec = SETTLE_NS};
 	struct disk_real *d = self;
 	uint64_t given = atomic_load_explicit(&d->given, memory_order_relaxed);
+	atomic_store(&d->settles, true);
 	while (atomic_load_explicit(&d->done, memory_order_acquire) != given)
 		nanosleep(&moment, NULL);
+	atomic_store(&d->settles, false);
 }
 
 static int

@@ -17,7 +17,7 @@
 #include "engine/base/check.h"
 #include "lcore/host/disk.h"
 
-enum { FILE_MODE = 0600, FILL_SIZE = 1 << 20, PEER_SIZE_MAX = 1 << 30, NAME_SIZE = 64 };
+enum { FILE_MODE = 0600, FILL_SIZE = 1 << 20, PEER_SIZE_MAX = 1 << 30 };
 
 bool
 disk_files_open(struct disk_files *d, const char *folder, bool reads, char *error)
@@ -90,16 +90,20 @@ file_in_place(int file)
 	(void)ioctl(file, FS_IOC_SETFLAGS, &flags);
 }
 
-/* For a file that is short, or sparse as after a restore. */
+/* Returns 0 or an errno. */
 static int
-file_allocate(const struct disk_files *d, const char *name, uint64_t size)
+file_extend(int file, uint64_t size)
+{
+	return ftruncate(file, (off_t)size) == 0 && fsync(file) == 0 ? 0 : errno;
+}
+
+static int
+name_extend(const struct disk_files *d, const char *name, uint64_t size)
 {
 	int file = openat(d->folder, name, O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY);
 	if (file < 0)
 		return -errno;
-	int result = posix_fallocate(file, 0, (off_t)size);
-	if (result == 0 && fsync(file) != 0)
-		result = errno;
+	int result = file_extend(file, size);
 	close(file);
 	return -result;
 }
@@ -109,16 +113,13 @@ int
 disk_files_make(const struct disk_files *d, const char *name, uint64_t size, bool filled)
 {
 	struct stat status;
-	char draft[NAME_SIZE];
+	char draft[DISK_NAME_SIZE];
 	if (snprintf(draft, sizeof(draft), "%s.new", name) >= (int)sizeof(draft))
 		return -ENAMETOOLONG;
 	if (d->reads)
 		return -EROFS;
-	if (fstatat(d->folder, name, &status, 0) == 0) {
-		bool allocated = (uint64_t)status.st_size >= size &&
-				 (uint64_t)status.st_blocks * S_BLKSIZE >= size;
-		return allocated ? 0 : file_allocate(d, name, size);
-	}
+	if (fstatat(d->folder, name, &status, 0) == 0)
+		return (uint64_t)status.st_size >= size ? 0 : name_extend(d, name, size);
 	if (errno != ENOENT)
 		return -errno;
 	int file = openat(d->folder, draft,
@@ -126,7 +127,7 @@ disk_files_make(const struct disk_files *d, const char *name, uint64_t size, boo
 	if (file < 0)
 		return -errno;
 	file_in_place(file);
-	int result = posix_fallocate(file, 0, (off_t)size);
+	int result = ftruncate(file, (off_t)size) == 0 ? 0 : errno;
 	if (result == 0 && filled)
 		result = file_fill(file, size);
 	if (result == 0 && (fsync(file) != 0 || renameat(d->folder, draft, d->folder, name) != 0 ||
@@ -153,6 +154,7 @@ disk_files_add(struct disk_files *d, const char *name)
 		return result;
 	}
 	d->files[d->count] = file;
+	snprintf(d->names[d->count], DISK_NAME_SIZE, "%s", name);
 	return (int)d->count++;
 }
 
@@ -222,6 +224,63 @@ disk_files_write(const struct disk_files *d, const struct disk_place *place, con
 	return 0;
 }
 
+/* A file system that cannot allocate ahead refuses the write instead, which then waits. */
+static int
+places_change(const struct disk_files *d, const struct disk_write *write, int mode)
+{
+	const struct disk_place *place = &write->place;
+	off_t size = place->size;
+	if (size == 0)
+		size = disk_files_size(d, place->file) - (off_t)place->offset;
+	for (uint64_t i = 0; size > 0 && i <= write->repeats;) {
+		off_t offset = (off_t)(place->offset + i * write->stride);
+		if (fallocate(d->files[place->file], mode, offset, size) == 0)
+			i++;
+		else if (errno != EINTR)
+			return errno == EOPNOTSUPP ? 0 : -errno;
+	}
+	return 0;
+}
+
+static int
+names_exchange(struct disk_files *d, uint32_t a, uint32_t b)
+{
+	char name[DISK_NAME_SIZE];
+	if (renameat2(d->folder, d->names[a], d->folder, d->names[b], RENAME_EXCHANGE) != 0)
+		return errno == EIO ? -EIO : -EOPNOTSUPP;
+	memcpy(name, d->names[a], sizeof(name));
+	memcpy(d->names[a], d->names[b], sizeof(name));
+	memcpy(d->names[b], name, sizeof(name));
+	return fsync(d->folder) == 0 ? 0 : -EIO;
+}
+
+int
+disk_files_act(struct disk_files *d, const struct disk_write *write)
+{
+	const struct disk_place *place = &write->place;
+	int result = 0;
+	check(place->file < d->count && write->other < d->count && !d->reads);
+	switch (write->action) {
+	case DISK_WRITE:
+		result = disk_files_write(d, place, write->bytes);
+		break;
+	case DISK_ALLOCATE:
+		result = places_change(d, write, FALLOC_FL_KEEP_SIZE);
+		break;
+	case DISK_RELEASE:
+		/* If it fails, the space merely stays in use. */
+		(void)places_change(d, write, FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE);
+		break;
+	case DISK_EXTEND:
+		result = -file_extend(d->files[place->file], place->offset);
+		break;
+	case DISK_EXCHANGE:
+		result = names_exchange(d, place->file, write->other);
+		break;
+	}
+	return result == -EDQUOT ? -ENOSPC : result;
+}
+
 static void
 peer_file_read(int file, disk_visitor *visit, void *context)
 {
@@ -237,7 +296,7 @@ void
 disk_files_peers_read(
     const struct disk_files *d, const char *name, disk_visitor *visit, void *context)
 {
-	char path[NAME_SIZE];
+	char path[DISK_NAME_SIZE];
 	struct stat own;
 	struct stat peer;
 	if (fstat(d->folder, &own) != 0)

@@ -5,13 +5,14 @@
 
 #include "engine/disk/disk.h"
 
-enum { DISK_FILES_MAX = 1024 };
+enum { DISK_FILES_MAX = 1024, DISK_NAME_SIZE = 64 };
 
 struct disk_files {
 	int folder; /* locked */
 	bool reads; /* and never writes */
 	_Atomic uint32_t count;
 	int files[DISK_FILES_MAX];
+	char names[DISK_FILES_MAX][DISK_NAME_SIZE];
 };
 
 /* False with one line in `error` (DISK_ERROR_SIZE). */
@@ -25,6 +26,9 @@ int64_t disk_files_size(const struct disk_files *d, uint32_t file);
 int64_t disk_files_used(const struct disk_files *d, uint32_t file);
 int disk_files_read(const struct disk_files *d, const struct disk_place *place, void *bytes);
 int disk_files_write(const struct disk_files *d, const struct disk_place *place, const void *bytes);
+
+/* Any action of struct disk_write. Nothing else may use the files of an exchange meanwhile. */
+int disk_files_act(struct disk_files *d, const struct disk_write *write);
 
 /* Peers are the other folders `replica-N` beside this one. They may be in use. */
 void disk_files_peers_read(

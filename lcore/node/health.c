@@ -39,6 +39,7 @@ static const struct {
     [HEALTH_SNAPSHOT] = {"writing_snapshot", true, "it waits for its disk to take a snapshot"},
     [HEALTH_JOURNAL_FULL] = {"journal_full", true, "it waits for a checkpoint to free its journal"},
     [HEALTH_DISK_STALLED] = {"disk_stalled", true, "a write to its disk does not complete"},
+    [HEALTH_DISK_FULL] = {"disk_full", true, "its disk is full: free some space, and it goes on"},
     [HEALTH_DISK_FAILED] = {"disk_failed", false,
 	"a write has failed: repair or replace the disk, and start it again"},
     [HEALTH_OUTPACED] = {"outpaced", false,
@@ -178,6 +179,8 @@ running_state(struct node *node, uint64_t now_ns)
 	node->health.written = journal != NULL ? journal_durable(journal) : 0;
 	if (stall == REPLICA_STALL_DISK_FAILED)
 		return HEALTH_DISK_FAILED;
+	if (stall == REPLICA_STALL_DISK_FULL)
+		return HEALTH_DISK_FULL;
 	if (journal != NULL && node->health.written == before && before < journal_last(journal))
 		return HEALTH_DISK_STALLED;
 	if (stall == REPLICA_STALL_JOURNAL_FULL)

@@ -33,6 +33,7 @@ enum health_state {
 	HEALTH_NO_SEQUENCER,
 	HEALTH_STOPPING,
 	HEALTH_STARTING, /* of a process, until its nodes run */
+	HEALTH_DISK_FULL,
 	HEALTH_STATES_COUNT,
 };
 

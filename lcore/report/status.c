@@ -108,7 +108,8 @@ replica_sample(struct status_node *n, uint64_t now_ns)
 {
 	const struct node *node = n->node;
 	enum health_state published = health_of(node);
-	bool disk_bad = published == HEALTH_DISK_FAILED || published == HEALTH_DISK_STALLED;
+	bool disk_bad = published == HEALTH_DISK_FAILED || published == HEALTH_DISK_STALLED ||
+			published == HEALTH_DISK_FULL;
 	put(n, STATUS_DISK, disk_bad ? published : HEALTH_UP);
 	if (node_life(node) != NODE_RUNS) {
 		state_note(n, published, now_ns);
@@ -300,7 +301,9 @@ disk_json(const struct status *s, const struct status_node *n)
 	if (folder != NULL)
 		closedir(folder);
 	uint64_t state = data_is_gone(s, n) ? HEALTH_DISK_FAILED : get(n, STATUS_DISK);
-	const char *trouble = state == HEALTH_DISK_FAILED ? "failed" : "stalled";
+	const char *trouble = state == HEALTH_DISK_FAILED ? "failed"
+			      : state == HEALTH_DISK_FULL ? "full"
+							  : "stalled";
 	return json_pack("{ss so so}", "state", state == HEALTH_UP ? "ok" : trouble, "used_bytes",
 	    known ? number(used) : json_null(), "free_bytes",
 	    known ? number(space.f_bavail * space.f_frsize) : json_null());

@@ -28,6 +28,86 @@ happens(struct disk_fake *d, uint32_t ppm)
 	return ppm > 0 && random_below(&d->random, MILLION) < ppm;
 }
 
+/* Bytes of the place that are not allocated. */
+static uint64_t
+space_lacking(const struct disk_fake_file *file, uint64_t offset, uint64_t size)
+{
+	uint64_t lacking = 0;
+	for (uint64_t i = offset / DISK_UNIT; i < (offset + size) / DISK_UNIT; i++)
+		lacking += file->held[i] ? 0 : DISK_UNIT;
+	return lacking;
+}
+
+static bool
+space_suffices(const struct disk_fake *d, uint64_t size)
+{
+	return size == 0 || d->options.size_max == 0 || d->taken + size <= d->options.size_max;
+}
+
+static void
+space_take(struct disk_fake *d, struct disk_fake_file *file, uint64_t offset, uint64_t size)
+{
+	d->taken += space_lacking(file, offset, size);
+	memset(file->held + offset / DISK_UNIT, true, size / DISK_UNIT);
+}
+
+static void
+space_release(struct disk_fake *d, struct disk_fake_file *file, uint64_t offset, uint64_t size)
+{
+	d->taken -= size - space_lacking(file, offset, size);
+	memset(file->held + offset / DISK_UNIT, false, size / DISK_UNIT);
+	if (offset >= file->used)
+		return;
+	memset(file->bytes + offset, 0, size < file->used - offset ? size : file->used - offset);
+	file->used = offset + size >= file->used ? offset : file->used;
+}
+
+static int
+file_extend(struct disk_fake_file *file, uint64_t size)
+{
+	uint8_t *bytes = calloc(1, size);
+	bool *held = calloc(size / DISK_UNIT + 1, sizeof(*held));
+	check(bytes != NULL && held != NULL);
+	if (file->bytes != NULL) {
+		memcpy(bytes, file->bytes, file->used);
+		memcpy(held, file->held, file->size / DISK_UNIT);
+	}
+	free(file->bytes);
+	free(file->held);
+	file->bytes = bytes;
+	file->held = held;
+	file->size = size;
+	return 0;
+}
+
+/* Any action but a write. */
+static int
+space_change(struct disk_fake *d, const struct disk_write *write)
+{
+	struct disk_fake_file *file = &d->files[write->place.file];
+	char name[DISK_FAKE_NAME_SIZE];
+	if (write->action == DISK_EXTEND)
+		return file_extend(file, write->place.offset);
+	if (write->action == DISK_EXCHANGE) {
+		memcpy(name, file->name, sizeof(name));
+		memcpy(file->name, d->files[write->other].name, sizeof(name));
+		memcpy(d->files[write->other].name, name, sizeof(name));
+		return 0;
+	}
+	for (uint64_t i = 0; i <= write->repeats; i++) {
+		uint64_t offset = write->place.offset + i * write->stride;
+		uint64_t size = write->place.size != 0 ? write->place.size : file->size - offset;
+		check(offset <= file->size && size <= file->size - offset);
+		if (write->action == DISK_RELEASE)
+			space_release(d, file, offset, size);
+		else if (space_suffices(d, space_lacking(file, offset, size)))
+			space_take(d, file, offset, size);
+		else
+			return -ENOSPC;
+	}
+	return 0;
+}
+
 /* The file whose `place` is written now. */
 static struct disk_fake_file *
 file_written(struct disk_fake *d, const struct disk_place *place)
@@ -35,6 +115,8 @@ file_written(struct disk_fake *d, const struct disk_place *place)
 	struct disk_fake_file *file = file_at(d, place);
 	uint64_t end = place->offset + place->size;
 	file->used = end > file->used ? end : file->used;
+	space_take(d, file, place->offset, place->size);
+	d->written += place->size;
 	return file;
 }
 
@@ -75,26 +157,37 @@ static bool
 fake_write(void *self, const struct disk_write *write)
 {
 	struct disk_fake *d = self;
-	(void)file_at(d, &write->place);
-	check((uintptr_t)write->bytes % DISK_UNIT == 0);
+	void *bytes = NULL;
+	if (write->action != DISK_WRITE && !d->options.slow_space) {
+		atomic_store(write->result, space_change(d, write));
+		return true;
+	}
 	if (d->writes_count == DISK_FAKE_WRITES_MAX)
 		return false;
 	uint64_t latency_ns = d->options.latency_ns;
-	void *bytes = malloc(write->place.size);
-	check(bytes != NULL);
-	memcpy(bytes, write->bytes, write->place.size);
+	if (write->action == DISK_WRITE) {
+		const struct disk_place *place = &write->place;
+		check((uintptr_t)write->bytes % DISK_UNIT == 0);
+		d->unheld += space_lacking(file_at(d, place), place->offset, place->size) != 0;
+		bytes = malloc(place->size);
+		check(bytes != NULL);
+		memcpy(bytes, write->bytes, place->size);
+	}
 	atomic_store(write->result, DISK_PENDING);
 	d->writes[d->writes_count++] = (struct disk_fake_write){
-	    .write = {.place = write->place, .bytes = bytes, .result = write->result},
+	    .write = *write,
 	    .bytes = bytes,
 	    .due_ns = d->now_ns + latency_ns + random_below(&d->random, latency_ns + 1),
 	};
+	d->writes[d->writes_count - 1].write.bytes = bytes;
 	return true;
 }
 
 static int
 write_finish(struct disk_fake *d, const struct disk_write *write)
 {
+	if (write->action != DISK_WRITE)
+		return space_change(d, write);
 	if (happens(d, d->options.failing_ppm)) {
 		write_torn(d, write);
 		return -EIO;
@@ -125,34 +218,19 @@ fake_open(void *self, const char *name)
 }
 
 static int
-file_extend(struct disk_fake_file *file, uint64_t size)
-{
-	uint8_t *bytes = calloc(1, size);
-	check(bytes != NULL);
-	memcpy(bytes, file->bytes, file->used);
-	free(file->bytes);
-	file->bytes = bytes;
-	file->size = size;
-	return 0;
-}
-
-static int
 fake_make(void *self, const char *name, uint64_t size, bool filled)
 {
 	struct disk_fake *d = self;
-	uint64_t taken = 0;
 	int existing = fake_open(self, name);
 	if (existing >= 0 && d->files[existing].size >= size)
 		return 0;
 	if (d->steps_left == 0)
 		return -EIO;
 	d->steps_left--;
-	for (uint32_t i = 0; i < d->files_count; i++)
-		taken += (int)i == existing ? 0 : d->files[i].size;
-	if (d->options.size_max > 0 && taken + size > d->options.size_max)
-		return -ENOSPC;
 	if (existing >= 0)
 		return file_extend(&d->files[existing], size);
+	if (filled && !space_suffices(d, size))
+		return -ENOSPC;
 	uint32_t free = 0;
 	while (free < d->files_count && d->files[free].bytes != NULL)
 		free++;
@@ -160,10 +238,9 @@ fake_make(void *self, const char *name, uint64_t size, bool filled)
 	d->files_count += free == d->files_count;
 	struct disk_fake_file *file = &d->files[free];
 	snprintf(file->name, sizeof(file->name), "%s", name);
-	file->bytes = calloc(1, size);
-	file->size = size;
+	(void)file_extend(file, size);
 	file->used = filled ? size : 0;
-	check(file->bytes != NULL);
+	space_take(d, file, 0, file->used);
 	return 0;
 }
 
@@ -215,6 +292,8 @@ fake_put(void *self, const struct disk_place *place, const void *bytes)
 		d->step_tears = false;
 		return -EIO;
 	}
+	if (!space_suffices(d, space_lacking(file_at(d, place), place->offset, place->size)))
+		return -ENOSPC;
 	d->steps_left--;
 	write_whole(d, &write);
 	return 0;
@@ -257,8 +336,10 @@ disk_fake_close(struct disk_fake *d)
 {
 	while (d->writes_count > 0)
 		write_free(d, 0);
-	for (uint32_t i = 0; i < d->files_count; i++)
+	for (uint32_t i = 0; i < d->files_count; i++) {
 		free(d->files[i].bytes);
+		free(d->files[i].held);
+	}
 	memset(d, 0, sizeof(*d));
 }
 
@@ -294,10 +375,13 @@ disk_fake_crash(struct disk_fake *d)
 {
 	while (d->writes_count > 0) {
 		uint64_t fate = random_below(&d->random, 3);
-		if (fate == 0)
-			write_whole(d, &d->writes[0].write);
-		else if (fate == 1)
-			write_torn(d, &d->writes[0].write);
+		const struct disk_write *write = &d->writes[0].write;
+		if (fate == 0 && write->action != DISK_WRITE)
+			(void)space_change(d, write);
+		else if (fate == 0)
+			write_whole(d, write);
+		else if (fate == 1 && write->action == DISK_WRITE)
+			write_torn(d, write);
 		write_free(d, 0);
 	}
 }
@@ -316,6 +400,8 @@ disk_fake_remove(struct disk_fake *d, const char *name)
 	for (uint32_t i = 0; i < d->files_count; i++) {
 		if (strcmp(d->files[i].name, name) != 0)
 			continue;
+		d->taken -= d->files[i].size - space_lacking(&d->files[i], 0,
+						   d->files[i].size / DISK_UNIT * DISK_UNIT);
 		free(d->files[i].bytes);
 		d->files[i].bytes = NULL;
 		d->files[i].size = 0;

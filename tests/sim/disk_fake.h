@@ -19,16 +19,18 @@ enum {
 
 struct disk_fake_options {
 	uint64_t seed;
-	uint64_t latency_ns;	 /* the least; up to twice as much */
-	uint64_t size_max;	 /* bytes of all files: beyond, the disk is full; 0: never */
-	uint32_t failing_ppm;	 /* writes that fail, which may be there in parts */
+	uint64_t latency_ns;  /* the least; up to twice as much */
+	uint64_t size_max;    /* bytes allocated to all files: beyond, the disk is full; 0: never */
+	uint32_t failing_ppm; /* writes that fail, which may be there in parts */
 	uint32_t misplacing_ppm; /* writes that land in another place, and say that all is well */
+	bool slow_space;	 /* actions other than writes take time too */
 	bool parity;		 /* as in struct disk */
 };
 
 struct disk_fake_file {
 	char name[DISK_FAKE_NAME_SIZE];
 	uint8_t *bytes; /* NULL: there is no such file */
+	bool *held;	/* for each unit: it is allocated */
 	uint64_t size;
 	uint64_t used; /* nothing was ever written behind it */
 };
@@ -50,6 +52,9 @@ struct disk_fake {
 	struct disk_fake_write writes[DISK_FAKE_WRITES_MAX];
 	uint64_t misplaced; /* writes, for tests that want to know */
 	uint64_t torn;	    /* by crashes */
+	uint64_t taken;	    /* bytes that are allocated */
+	uint64_t written;   /* bytes */
+	uint64_t unheld;    /* writes, other than at a start, to places that were not allocated */
 	uint64_t read;	    /* bytes */
 	uint64_t
 	    steps_left; /* calls of make() and put() that succeed; later ones fail, as in a crash */

@@ -365,6 +365,7 @@ archive_config(struct sim_node *node, char *error)
 	/* In a fifth of the runs not before the journal is full. */
 	uint64_t late = sim_draw(sim, STREAM_DISK + 2, 0) % 5;
 	archive.snapshot_after = late == 4 ? UINT64_MAX : (uint64_t)DISK_SNAPSHOT_MIN << late;
+	archive.snapshot_after_min = late >= 2 && late < 4 ? DISK_SNAPSHOT_MIN : 0;
 	archive.error = error;
 	return archive;
 }

@@ -120,7 +120,7 @@ def alone(build: Path, top: Path, _: str) -> None:
         tool(cluster, "verify", 0, "whole")
         cluster.options = []  # the recorded sizes apply
         serves(cluster)
-        need(2 * sparse.stat().st_blocks > path.stat().st_blocks, "a sparse file stays sparse")
+        need((cluster.data(0) / "snapshot-0005").stat().st_size > 0, "a file stays truncated")
 
 
 def upgraded(build: Path, top: Path, _: str) -> None:

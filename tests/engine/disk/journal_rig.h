@@ -8,6 +8,7 @@
 #define OSKR_TESTS_JOURNAL_RIG_H
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "engine/disk/journal.h"
@@ -21,6 +22,7 @@ enum {
 	RIG_LIVES = 10,
 	RIG_LIVES_FULL = 100, /* short ones of a journal that is full most of the time */
 	RIG_STEPS_FULL = 16,
+	RIG_CUT = 0, /* the draw of a record that ends a segment */
 };
 
 struct journal_rig {
@@ -87,14 +89,25 @@ rig_append(struct journal_rig *rig)
 	return true;
 }
 
+/* The first number from `number` on that a replay shows, or `end`. */
+static inline uint64_t
+rig_uncut(const struct journal_rig *rig, uint64_t number, uint64_t end)
+{
+	while (number < end && rig->draws[number] == RIG_CUT)
+		number++;
+	return number;
+}
+
 static inline bool
 rig_compare(void *context, const struct journal_record *record)
 {
 	static uint8_t bytes[RIG_RECORD_MAX + 8];
 	struct journal_rig *rig = context;
+	rig->next = rig->next != 0 ? rig_uncut(rig, rig->next, record->number) : 0;
 	if (rig->next != 0 && record->number != rig->next)
 		rig_fail(rig, "replay leaves records out before", record->number);
-	if (rig->next == 0 && record->number > (rig->trimmed > 0 ? rig->trimmed : 1))
+	if (rig->next == 0 &&
+	    record->number > rig_uncut(rig, rig->trimmed > 0 ? rig->trimmed : 1, record->number))
 		rig_fail(rig, "replay begins late", record->number);
 	rig->next = record->number + 1;
 	if (record->number > rig->last) {
@@ -124,9 +137,9 @@ rig_start(struct journal_rig *rig)
 		rig_fail(rig, "what was durable is lost after", last);
 	if (last > rig->last)
 		rig_fail(rig, "records that nobody appended", last);
-	if (rig->next != 0 && rig->next != last + 1)
+	if (rig->next != 0 && rig_uncut(rig, rig->next, last + 1) != last + 1)
 		rig_fail(rig, "replay ends early", rig->next);
-	if (rig->next == 0 && last >= (rig->trimmed > 0 ? rig->trimmed : 1))
+	if (rig->next == 0 && last >= rig_uncut(rig, rig->trimmed > 0 ? rig->trimmed : 1, last + 1))
 		rig_fail(rig, "replay is empty", last);
 	rig->last = last;
 	rig->durable = last;
@@ -146,9 +159,10 @@ rig_open(struct journal_rig *rig, const struct disk_fake_options *disk)
 	    .record_size_max = RIG_RECORD_MAX,
 	    .blocks_count = RIG_BLOCKS,
 	    .fills = disk->seed / 2 % 2 == 1,
+	    .sparse = disk->slow_space,
 	};
 	struct journal_shape shape = rig_shape;
-	shape.slow = rig->options.fills;
+	shape.slow = rig->options.fills || rig->options.sparse;
 	if (!journal_create(&rig->options, &shape, rig->error) || !rig_start(rig))
 		rig_fail(rig, "no new journal", 0);
 }
@@ -193,6 +207,25 @@ rig_trim(struct journal_rig *rig)
 	journal_trim(rig->journal, rig->trimmed);
 }
 
+/* Now and then: ends a segment, changes what is reserved, enlarges the files, fills the disk. */
+static inline void
+rig_space_stir(struct journal_rig *rig)
+{
+	uint64_t draw = random_next(&rig->random);
+	uint64_t size = journal_size(rig->journal);
+	if (draw % 8 == 0 && rig->last + 1 < RIG_RECORDS_MAX && journal_cut(rig->journal, 0))
+		rig->draws[++rig->last] = RIG_CUT;
+	if (draw % 16 == 1)
+		journal_reserve(rig->journal, (draw >> 8) % size, (draw >> 32 & 1) * size / 4);
+	if (draw % 256 == 2 && size < 1 << 20)
+		journal_extend(rig->journal, size + (draw >> 8) % (4 * size));
+	if (draw % 32 == 3)
+		rig->disk.options.size_max = draw >> 8 & 1 ? rig->disk.taken : 0;
+	journal_retry(rig->journal);
+	if (rig->disk.unheld > 0 || journal_failed(rig->journal))
+		rig_fail(rig, "a write had no space", rig->last);
+}
+
 /* One burst: some records, now and then a trim; time passes. */
 static inline void
 rig_step(struct journal_rig *rig)
@@ -203,6 +236,8 @@ rig_step(struct journal_rig *rig)
 		room = rig_append(rig);
 	if (rig->full ? !room : draw >> 32 & 1)
 		rig_trim(rig);
+	if (rig->options.sparse)
+		rig_space_stir(rig);
 	rig_time(rig, draw >> 40 & 2047);
 }
 
@@ -221,8 +256,10 @@ rig_crash(struct journal_rig *rig)
 static inline void
 rig_lives(struct journal_rig *rig, uint64_t seed)
 {
-	const struct disk_fake_options disk = {
-	    .seed = seed, .latency_ns = 1000ull << seed % 4, .parity = seed % 3 == 2};
+	const struct disk_fake_options disk = {.seed = seed,
+	    .latency_ns = 1000ull << seed % 4,
+	    .parity = seed % 3 == 2,
+	    .slow_space = seed % 5 >= 3};
 	rig_open(rig, &disk);
 	rig->full = seed % 2 == 1;
 	uint32_t lives = rig->full ? RIG_LIVES_FULL : RIG_LIVES;
@@ -277,6 +314,33 @@ rig_leftover(struct journal_rig *rig)
 	memcpy(&magic, bytes + second.offset, sizeof(magic));
 	if (second.file != first.file || magic != 0)
 		rig_fail(rig, "what a crash has left is still there", second.offset);
+	rig_close(rig);
+}
+
+/* A full journal is trimmed whole, and a crash loses the first block of its next segment. */
+static inline void
+rig_emptied(struct journal_rig *rig)
+{
+	const struct disk_fake_options disk = {.seed = 1, .latency_ns = 1000, .slow_space = true};
+	rig_open(rig, &disk);
+	rig->disk.options.slow_space = false;
+	for (uint32_t i = 0; i < 200; i++) {
+		(void)rig_append(rig);
+		rig_settle(rig);
+	}
+	rig->trimmed = rig->durable + 1;
+	journal_trim(rig->journal, rig->trimmed);
+	rig_settle(rig);
+	rig_settle(rig);
+	if (!rig_append(rig))
+		rig_fail(rig, "a trim makes no room", rig->last);
+	for (uint32_t i = 0; i < 20; i++)
+		journal_push(rig->journal);
+	while (rig->disk.writes_count > 0)
+		free(rig->disk.writes[--rig->disk.writes_count].bytes);
+	rig_crash(rig);
+	if (!rig_start(rig))
+		rig_fail(rig, "a crash is taken for damage", 0);
 	rig_close(rig);
 }
 

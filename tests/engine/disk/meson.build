@@ -8,7 +8,7 @@ test('journal_repair',
 
 if once
   crash_points = []
-  foreach call : ['write', 'pwrite64', 'posix_fallocate64', 'fsync', 'rename', 'renameat',
+  foreach call : ['write', 'pwrite64', 'ftruncate64', 'fsync', 'rename', 'renameat',
       'unlinkat', 'mkdir']
     crash_points += '-Wl,--wrap=' + call
   endforeach

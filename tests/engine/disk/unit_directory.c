@@ -81,7 +81,7 @@ unsynced_add(ino_t inode)
 #define WRAPS(name) __asm__("__wrap_" #name) __attribute__((used))
 ssize_t on_write(int file, const void *bytes, size_t size) WRAPS(write);
 ssize_t on_pwrite(int file, const void *bytes, size_t size, off_t at) WRAPS(pwrite64);
-int on_fallocate(int file, off_t at, off_t size) WRAPS(posix_fallocate64);
+int on_ftruncate(int file, off_t size) WRAPS(ftruncate64);
 int on_fsync(int file) WRAPS(fsync);
 int on_renameat(int from_at, const char *from, int to_at, const char *to) WRAPS(renameat);
 int on_rename(const char *from, const char *to) WRAPS(rename);
@@ -105,12 +105,11 @@ on_pwrite(int file, const void *bytes, size_t size, off_t at)
 }
 
 int
-on_fallocate(int file, off_t at, off_t size)
+on_ftruncate(int file, off_t size)
 {
 	crash_point();
 	unsynced_add(inode_of(file, ""));
-	check(fallocate(file, 0, at, size) == 0);
-	return 0;
+	return (int)syscall(SYS_ftruncate, file, size);
 }
 
 int

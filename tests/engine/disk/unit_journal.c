@@ -65,6 +65,13 @@ what_a_crash_has_left_is_erased(void)
 	kept(1);
 }
 
+static void
+the_last_block_outlasts_its_records(void)
+{
+	rig_emptied(&rig);
+	kept(1);
+}
+
 /* It refuses, or the bit was in what nobody needs: then all is there. */
 static void
 rot_is_found(void)
@@ -254,6 +261,7 @@ nothing_at_all_is_no_journal(void)
 }
 
 static const struct unit_story stories[] = {
+    {"the last block outlasts its records", the_last_block_outlasts_its_records},
     {"checksums are CRC-32C", checksums_are_crc32c},
     {"a record is durable when its write is done", a_record_is_durable_when_its_write_is_done},
     {"crashes lose nothing durable", crashes_lose_nothing_durable},

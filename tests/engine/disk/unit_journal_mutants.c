@@ -4,11 +4,11 @@
 
 #include "engine/disk/journal.c"
 #include "engine/disk/journal_block.c"
-#include "engine/disk/journal_fill.c"
 #include "engine/disk/journal_open.c"
 #include "engine/disk/journal_prepare.c"
 #include "engine/disk/journal_scan.c"
 #include "engine/disk/journal_search.c"
+#include "engine/disk/journal_space.c"
 
 #include "tests/engine/disk/journal_rig.h"
 #include "tests/support/unit.h"
@@ -30,6 +30,8 @@ caught(enum journal_rule rule)
 			(void)rig_rot(&rig, seed);
 		if (rig.failure[0] == 0 && seed == 0)
 			rig_leftover(&rig);
+		if (rig.failure[0] == 0 && seed == 0)
+			rig_emptied(&rig);
 	} while (rig.failure[0] == 0 && ++seed < SEEDS);
 	printf(
 	    "\n    rule %u: seed %llu: %s", (unsigned)rule, (unsigned long long)seed, rig.failure);

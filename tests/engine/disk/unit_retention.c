@@ -38,7 +38,7 @@ static struct rig {
 	char error[JOURNAL_ERROR_SIZE];
 } rig;
 
-static const struct journal_options journal_options = {
+static struct journal_options journal_options = {
     .disk = &rig.journal_disk.disk,
     .name = "journal",
     .owner = {.id = 5},
@@ -74,7 +74,8 @@ execute(void)
 	rig.state.input_size += BATCH_SIZE - sizeof(struct message_header);
 	for (uint64_t page = seq % 8; page < PAGES; page += 8) {
 		uint8_t *at = rig.state.base + page * STATE_PAGE_SIZE;
-		state_modify(&rig.state, at, sizeof(seq));
+		state_modify(&rig.state, at, STATE_PAGE_SIZE);
+		memset(at, 1, STATE_PAGE_SIZE);
 		memcpy(at, &seq, sizeof(seq));
 	}
 	if (seq % INTERVAL != 0)
@@ -123,6 +124,7 @@ start(void)
 	    .snapshot_after = 2ull * SEGMENT_SIZE,
 	    .block_size = BLOCK_SIZE,
 	    .blocks_count = BLOCKS,
+	    .snapshot_after_min = journal_options.sparse ? SEGMENT_SIZE / 8 : 0,
 	};
 	CU_ASSERT_FATAL(durable.journal != NULL && config.snapshots != NULL);
 	CU_ASSERT_FATAL(snapshots_load(config.snapshots, &found, rig.error) && !found.damaged);
@@ -154,7 +156,8 @@ crash(void)
 static void
 begin(bool restates, uint64_t lag)
 {
-	const struct journal_shape shape = {.segment_size = SEGMENT_SIZE, .segments_count = 8};
+	const struct journal_shape shape = {
+	    .segment_size = SEGMENT_SIZE, .segments_count = 8, .slow = journal_options.sparse};
 	memset(&rig, 0, sizeof(rig));
 	rig.lag = lag;
 	rig.machine = (struct machine){.keeps_per_step = 2, .restate = restates ? restate : NULL};
@@ -337,6 +340,77 @@ a_gap_is_refused(void)
 	end();
 }
 
+static void
+sparse_begin(bool restates)
+{
+	journal_options.sparse = journal_options.fills = true;
+	begin(restates, 0);
+	rig.snapshot_disk.options.latency_ns = TICK_NS;
+}
+
+static void
+sparse_end(void)
+{
+	CU_ASSERT_EQUAL(rig.journal_disk.unheld + rig.snapshot_disk.unheld, 0);
+	end();
+	journal_options.sparse = journal_options.fills = false;
+}
+
+static void
+freed_files_are_reused_without_new_zeroes(void)
+{
+	for (uint32_t restates = 0; restates < 2; restates++) {
+		sparse_begin(restates);
+		run(3000);
+		uint64_t written = rig.journal_disk.written;
+		uint64_t steps = run(3000);
+		CU_ASSERT(steps * BATCH_SIZE > 4 * journal_size(rig.durable.journal));
+		CU_ASSERT(rig.journal_disk.written - written < steps * BATCH_SIZE * 5 / 4);
+		CU_ASSERT(rig.journal_disk.taken < journal_size(rig.durable.journal) * 3 / 4);
+		sparse_end();
+	}
+}
+
+static uint64_t
+run_retrying(uint64_t ticks)
+{
+	uint64_t steps = 0;
+	for (; ticks > 0; ticks -= 50) {
+		journal_retry(rig.durable.journal);
+		journal_retry(snapshots_journal(rig.retention.config.snapshots));
+		steps += run(50);
+	}
+	return steps;
+}
+
+/* Somebody else takes all space that is free, or is freed later. */
+static void
+a_full_disk_stalls_compacts_restarts_and_resumes(void)
+{
+	for (uint32_t variant = 0; variant < 8; variant++) {
+		sparse_begin(variant % 2 == 0);
+		run(60 + 37 * variant);
+		while (retention_busy(&rig.retention) ||
+		       journal_busy(snapshots_journal(rig.retention.config.snapshots)))
+			run(1);
+		rig.journal_disk.options.size_max = rig.snapshot_disk.options.size_max = 1;
+		uint64_t compactions = rig.retention.counters.compactions;
+		run_retrying(2000);
+		CU_ASSERT(rig.retention.starved);
+		CU_ASSERT_EQUAL(run_retrying(200), 0);
+		CU_ASSERT(rig.retention.counters.compactions > compactions);
+		uint64_t executed = rig.executed;
+		restart();
+		CU_ASSERT_EQUAL(rig.executed, executed);
+		run_retrying(200);
+		CU_ASSERT_FALSE(journal_failed(rig.durable.journal));
+		rig.journal_disk.options.size_max = rig.snapshot_disk.options.size_max = 0;
+		CU_ASSERT(run_retrying(1000) > 4ull * INTERVAL);
+		CU_ASSERT_FALSE(rig.retention.starved);
+		sparse_end();
+	}
+}
+
 static const struct unit_story stories[] = {
     {"load is paced and goes on", load_is_paced_and_goes_on},
     {"crashes in every phase lose nothing", crashes_in_every_phase_lose_nothing},
@@ -346,6 +420,9 @@ static const struct unit_story stories[] = {
     {"costly reads start a compaction", costly_reads_start_a_compaction},
     {"records without progress are reclaimed", records_without_progress_are_reclaimed},
     {"an incomplete restatement truncates nothing", an_incomplete_restatement_truncates_nothing},
+    {"freed files are reused without new zeroes", freed_files_are_reused_without_new_zeroes},
+    {"a full disk stalls, compacts, restarts and resumes",
+	a_full_disk_stalls_compacts_restarts_and_resumes},
     {"a gap is refused", a_gap_is_refused},
 };
 

@@ -10,9 +10,10 @@ Each network has
     close()             removes all that open() and attach() made, and nothing else
 """
 import os
-import socket
 import subprocess
 from dataclasses import dataclass
+
+import free_ports
 
 
 class NetworkFailed(Exception):
@@ -71,13 +72,7 @@ class Sockets(Memif):
     @staticmethod
     def addresses(count):
         """For the cluster file: ports that are free now."""
-        probes = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(count)]
-        for probe in probes:
-            probe.bind(("127.0.0.1", 0))
-        ports = [probe.getsockname()[1] for probe in probes]
-        for probe in probes:
-            probe.close()
-        return [f"localhost:{port}" for port in ports]
+        return [f"localhost:{free_ports.take()}" for _ in range(count)]
 
 
 class Namespaces:

@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from harness import cli, runs, turns
 from harness.runs import RunFailed
+import free_ports
 
 START_S = 30
 ELECTION_S = 60
@@ -47,10 +48,7 @@ Row = dict[str, Figure]  # by the load's name
 
 
 def port_free() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
+    return free_ports.take()
 
 
 class Server:

@@ -14,11 +14,12 @@ import urllib.request
 from typing import Any
 
 from e2e_sockets import BUILD, DEPLOY, Cluster, Nat, addresses, sh, until
+import free_ports
 import modes
 
 KEY, VALUE = "a-secret-key", "a-secret-value"
 SECRETS = [KEY.encode(), VALUE.encode(), b"01234567890123456789"]
-DATA = b"osk\x05"
+CHALLENGE, RESPONSE, DATA = b"osk\x02", b"osk\x04", b"osk\x05"
 Address = tuple[str, int]
 
 
@@ -112,10 +113,7 @@ def off() -> None:
 
 def replay() -> None:
     """A replica with pillars and one with queues get their whole capture again, from elsewhere."""
-    ports = []
-    for _ in range(2):
-        with socket.create_server(("127.0.0.1", 0)) as probe:
-            ports.append(probe.getsockname()[1])
+    ports = [free_ports.take(), free_ports.take()]
 
     def counter(port: int, name: str) -> int:
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -145,8 +143,11 @@ def replay() -> None:
                 until("the drops", lambda: dropped() >= before + count)
             assert counter(port, "channel_sessions") == sessions
         assert c.redis("incr", KEY) == "11"
+        # Of two handshakes that crossed one stays unconfirmed, and its response is repeated.
+        responses = {data for data, _ in c.relay.capture if data.startswith(RESPONSE)}
         while select.select([other], [], [], 0)[0]:
-            assert other.recv(65536).startswith(b"osk\x02")
+            answer = other.recv(65536)
+            assert answer.startswith(CHALLENGE) or answer in responses, answer
 
 
 def restart() -> None:

@@ -24,6 +24,7 @@ from typing import Any
 from e2e_rejoin import preload
 from net_rig import WAIT_S, Store
 import exporter  # net_rig has put deploy/ on the path
+import free_ports
 import telemetry
 
 CASES = ["endpoints,vr", "stuck,unreplicated", "quorum_and_disks,vr", "old_copy_is_live,vr",
@@ -32,9 +33,7 @@ ports: dict[str, int] = {}
 
 
 def served(name: str) -> list[str]:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        ports[name] = probe.getsockname()[1]
+    ports[name] = free_ports.take()
     return ["--http", f"127.0.0.1:{ports[name]}"]
 
 

@@ -20,6 +20,7 @@ from typing import Any
 
 import e2e_process_rig as rig
 from e2e_process_rig import EAL, SLOW, Failed, Process, Skipped, need
+import free_ports  # the rig has put deploy/ on the path
 
 RUN_S = 60 * SLOW
 MIB = 1 << 20
@@ -32,10 +33,7 @@ build = ""
 
 
 def port_free() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
+    return free_ports.take()
 
 
 def words(ours: Sequence[str], port: int, eal: Sequence[str] = ()) -> list[str]:

@@ -19,6 +19,7 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "deploy"))
+import free_ports  # noqa: E402
 import telemetry  # noqa: E402
 
 LOCAL = str(Path(__file__).resolve().parents[2] / "deploy" / "local.sh")
@@ -254,9 +255,7 @@ def interrupted_leaves_nothing():
 
 
 def redis_clients_are_served_until_interrupted():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port = probe.getsockname()[1]
+    port = free_ports.take()
     child = subprocess.Popen(
         [LOCAL, "memif", "-m", "pbft", "--build", build, "--out", tempfile.mkdtemp(dir=folder),
          "--", "--listen", f"127.0.0.1:{port}"],

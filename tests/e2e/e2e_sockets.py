@@ -22,6 +22,7 @@ from typing import Any, Callable, Sequence
 
 DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
 sys.path.insert(0, str(DEPLOY))
+import free_ports  # noqa: E402
 import local_net  # noqa: E402
 import modes  # noqa: E402
 
@@ -61,8 +62,7 @@ class Cluster:
         count = sum(line.startswith("replica") for line in lines)
         keyed = "sequencer_keyed" in modes.find(BUILD, mode).flags
         sh(f"{DEPLOY}/keygen.sh {'--sequencers 1' * keyed} {self.file} {count} 2")
-        with socket.create_server(("127.0.0.1", 0)) as probe:
-            self.port = str(probe.getsockname()[1])
+        self.port = str(free_ports.take())
 
     def __enter__(self) -> "Cluster":
         return self

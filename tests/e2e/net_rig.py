@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "deploy"))
+import free_ports  # noqa: E402
 import modes  # noqa: E402
 
 KEYGEN = Path(__file__).resolve().parents[2] / "deploy" / "keygen.sh"
@@ -34,9 +35,7 @@ class Store:
         self.file = str(self.folder / "c")
         self.children: dict[str, subprocess.Popen[bytes]] = {}
         self.environment = {**os.environ, "RUNTIME_DIRECTORY": str(self.folder)}
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            self.port = str(probe.getsockname()[1])
+        self.port = str(free_ports.take())
 
     def __enter__(self) -> Store:
         return self

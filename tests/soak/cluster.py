@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "deploy"))
+import free_ports  # noqa: E402
 import modes  # noqa: E402
 from resp import Connection  # noqa: E402
 
@@ -50,9 +51,7 @@ def described(build: Path) -> dict[str, modes.Mode]:
 
 
 def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
+    return free_ports.take()
 
 
 class Door:

@@ -57,7 +57,8 @@ struct agent_action {
 	const struct configuration *configuration;
 	uint32_t index; /* of this member in it; CONFIGURATION_NOBODY: it leaves */
 	const uint8_t *root;
-	bool fresh; /* OPEN: it cannot have voted in that epoch. Otherwise it must recover first */
+	/* OPEN: it cannot have voted in that epoch. Otherwise the rules of a lost disk apply. */
+	bool fresh;
 	const struct configuration_member *peer;
 	const struct statement_vote *stop;
 	bool removed; /* EXIT: it has left in good order. Otherwise it lacks its private keys */
@@ -67,6 +68,7 @@ struct agent_action {
 /* What the data directory remembers beside statements. */
 struct agent_identity {
 	uint64_t incarnation;
+	uint64_t opened; /* the last epoch of which it has stored a state */
 	uint32_t id;
 	uint8_t has_served;  /* in any epoch, from this directory */
 	uint8_t has_retired; /* it was removed, and nobody needs it any more */
@@ -81,7 +83,8 @@ struct agent {
 	uint32_t features;
 	struct agent_identity identity;
 	struct agent_facts facts;
-	uint64_t changes, changes_written, changes_saved; /* of what its file holds */
+	/* Changes of what its file holds: made, asked to be saved, written out, durable. */
+	uint64_t changes, changes_asked, changes_written, changes_saved;
 	struct configuration before; /* the head's predecessor, if there is one */
 	bool has_pending;
 	struct configuration pending;  /* the proposed one, or the draft in a newcomer's bundle */
@@ -92,8 +95,9 @@ struct agent {
 	struct statement_vote ends[LIMIT_REPLICAS]; /* by index in the head */
 	uint64_t starters;			    /* a mask of such indexes */
 	bool prepare_due, submit_due, open_told, exit_told;
-	uint64_t final_ns, round_ns, news_ns; /* when to ask, when to send, the last news */
-	bool has_news;
+	uint64_t submit_ns, final_ns; /* not again before then */
+	uint64_t round_ns, news_ns;   /* the last round of requests, and the last news */
+	bool has_news, lags;
 	uint32_t peer_next, peers_due;
 	size_t proposals_size;
 	uint8_t proposals[AGENT_PROPOSALS_SIZE + CHAIN_LINK_SIZE_MAX]; /* as statements */
@@ -139,7 +143,7 @@ void agent_hear(struct agent *a, const uint8_t *reply, size_t size);
 /* The private key of a public one in a configuration, or NULL. */
 const struct key_pair *agent_key(const struct agent *a, const uint8_t *public33);
 
-/* This member's entry in the newest configuration that has one, pending or not: where to listen. */
+/* This member's entry in the head, or else as a leaver or newcomer: where to listen. Or NULL. */
 const struct configuration_member *agent_self(const struct agent *a);
 
 /* The proposed configuration, or NULL. Before any proposal, a newcomer has its bundle's draft. */

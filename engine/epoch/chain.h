@@ -47,6 +47,9 @@ bool chain_head_follow(
  */
 bool chain_append(struct chain *c, const struct notary *notary, const struct statement *link);
 
+/* Whether the statement claims to be the link after the head. Verifies nothing. */
+bool chain_is_next(const struct chain_head *h, const struct statement *link);
+
 /* Whether one more link fits. */
 bool chain_has_room(const struct chain *c);
 

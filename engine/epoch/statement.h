@@ -10,7 +10,8 @@
 #include "engine/epoch/configuration.h"
 
 enum {
-	STATEMENT_BULLETIN_SIZE_MAX = 128 * 1024, /* of a request or a reply */
+	STATEMENT_BULLETIN_SIZE_MAX = 64 * 1024, /* of a request or a reply */
+	STATEMENT_HEADER_SIZE = 8, /* kind and size */
 	STATEMENT_TEXT_SIZE = 256,
 };
 
@@ -28,7 +29,10 @@ enum statement_kind {
 	STATEMENT_END,		 /* a member's vote: STOP is final, with this opening state */
 	STATEMENT_STARTED,	 /* a member's vote: it has a state of this epoch on disk */
 	STATEMENT_REPORT,
-	STATEMENT_IDENTITY, /* only in an agent's file */
+	/* Only in files: */
+	STATEMENT_DRAFT, /* in a newcomer's bundle: a configuration that has it as a member */
+	STATEMENT_IDENTITY,
+	STATEMENT_CHECKSUM, /* the digest of all bytes before it */
 };
 
 struct statement {
@@ -99,10 +103,14 @@ bool statement_next(struct statement_reader *r, struct statement *s);
 /* Copies the body if it has this kind and exactly this size. */
 bool statement_copy(const struct statement *s, enum statement_kind kind, void *body, size_t size);
 
+/* The same for a vote of any kind. */
+bool statement_copy_vote(const struct statement *s, struct statement_vote *v);
+
 /* False, with nothing written, if it does not fit. */
 bool statement_put(
     struct statement_writer *w, enum statement_kind kind, const void *body, size_t size);
-bool statement_put_configuration(struct statement_writer *w, const struct configuration *c);
+bool statement_put_configuration(
+    struct statement_writer *w, enum statement_kind kind, const struct configuration *c);
 bool statement_put_greeting(
     struct statement_writer *w, const struct configuration *last, uint64_t nonce);
 
@@ -116,6 +124,8 @@ void statement_vote_sign(
 /* Whether it was cast in the epoch of `c`, by the member or administrator who may cast it. */
 bool statement_vote_holds(
     const struct statement_vote *v, const struct notary *notary, const struct configuration *c);
+/* Whether one PROPOSE takes the place of another. */
+bool statement_vote_replaces(const struct statement_vote *v, const struct statement_vote *other);
 
 void statement_report_sign(
     struct statement_report *r, const struct notary *notary, const struct key_pair *key);

@@ -25,6 +25,7 @@ engine_sources = files(
   'disk/retention.c',
   'disk/snapshot.c',
   'disk/snapshot_read.c',
+  'epoch/admin.c',
   'epoch/agent.c',
   'epoch/agent_file.c',
   'epoch/agent_hear.c',

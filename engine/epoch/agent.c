@@ -57,10 +57,12 @@ keys_retire(struct agent *a)
 	uint32_t fresh_first = self->keys_count - (self->has_fresh ? AGENT_FRESH_KEYS : 0U);
 	uint8_t kept = 0;
 	for (uint32_t i = 0; i < self->keys_count && !self->has_retired; i++) {
-		if (i >= fresh_first || configuration_has_key(agent_head(a), self->keys[i].public33))
+		if (i >= fresh_first ||
+		    configuration_has_key(agent_head(a), self->keys[i].public33))
 			memmove(&self->keys[kept++], &self->keys[i], sizeof(self->keys[0]));
 	}
-	crypto_erase(&self->keys[kept], (uint32_t)((self->keys_count - kept) * sizeof(self->keys[0])));
+	crypto_erase(
+	    &self->keys[kept], (uint32_t)((self->keys_count - kept) * sizeof(self->keys[0])));
 	a->changes += kept != self->keys_count;
 	self->keys_count = kept;
 }
@@ -206,18 +208,30 @@ is_fresh(const struct agent *a, uint32_t index)
 	       (named != 0 ? named == a->identity.incarnation : a->identity.has_served);
 }
 
+static const char *
+exit_reason(const struct agent *a)
+{
+	if (a->identity.has_retired)
+		return "this member is no longer in the cluster; delete its bundle and data";
+	if (!is_listed(a))
+		return NULL;
+	if (agent_index(a, agent_head(a)) == CONFIGURATION_NOBODY)
+		return "the cluster knows this member by keys that it does not have; use "
+		       "`oskr member replace` and start the new bundle on empty data";
+	return agent_head(a)->features > a->features
+		   ? "the cluster has enabled features that this release lacks; install a later one"
+		   : NULL;
+}
+
 static bool
-exit_next(struct agent *a, struct agent_action *action)
+exit_next(struct agent *a, const char *text, struct agent_action *action)
 {
 	if (a->exit_told || !agent_is_saved(a))
 		return false;
 	a->exit_told = true;
 	action->kind = AGENT_EXIT;
 	action->removed = a->identity.has_retired;
-	action->text = action->removed
-			   ? "this member is no longer in the cluster; delete its bundle and data"
-			   : "the cluster knows this member by keys that it does not have; use "
-			     "`oskr member replace` and start the new bundle on empty data";
+	action->text = text;
 	return true;
 }
 
@@ -279,8 +293,9 @@ send_next(struct agent *a, uint64_t now_ns, struct agent_action *action)
 	bool calm = a->started.kind != 0 && !a->facts.stopped && !a->lags && !a->has_news;
 	bool alone = calm && !a->has_pending && has_quorum_started(a);
 	uint32_t count = agent_head(a)->members_count + (alone ? 0 : other->members_count);
-	uint64_t pause_ns = a->lags ? 0 : (now_ns - a->news_ns) / 2;
-	pause_ns = calm || pause_ns > ROUND_NS_MAX ? ROUND_NS_MAX : pause_ns;
+	uint64_t most_ns = a->lags ? ROUND_NS_MAX / 8 : ROUND_NS_MAX;
+	uint64_t pause_ns = (now_ns - a->news_ns) / 2;
+	pause_ns = calm || pause_ns > most_ns ? most_ns : pause_ns;
 	if (a->has_news || now_ns - a->round_ns >= pause_ns + ROUND_NS_MIN) {
 		a->news_ns = a->has_news ? now_ns : a->news_ns;
 		a->round_ns = now_ns;
@@ -306,7 +321,8 @@ agent_next(struct agent *a, uint64_t now_ns, struct agent_action *action)
 	settle(a, agent_index(a, head));
 	*action = (struct agent_action){
 	    .configuration = head, .index = agent_index(a, head), .root = a->chain.head.root};
-	bool ends = a->identity.has_retired || (is_listed(a) && action->index == CONFIGURATION_NOBODY);
+	const char *ending = exit_reason(a);
+	bool ends = ending != NULL;
 	/* Sending comes first, so that the peers' disks work at the same time. */
 	if (!ends && (client_next(a, now_ns, action) || send_next(a, now_ns, action)))
 		return true;
@@ -316,8 +332,9 @@ agent_next(struct agent *a, uint64_t now_ns, struct agent_action *action)
 		return true;
 	}
 	if (ends)
-		return exit_next(a, action);
-	if (!a->open_told && !agent_is_newcomer(a) && a->facts.epoch != head->epoch &&
+		return exit_next(a, ending, action);
+	if (!a->open_told && !agent_is_newcomer(a) &&
+	    (a->facts.epoch == STATEMENT_NO_EPOCH || a->facts.epoch < head->epoch) &&
 	    (agent_is_saved(a) || !RULE(EPOCH_OPENS_ONCE_SAVED))) {
 		a->open_told = true;
 		action->kind = AGENT_OPEN;

@@ -61,7 +61,7 @@ struct agent_action {
 	bool fresh;
 	const struct configuration_member *peer;
 	const struct statement_vote *stop;
-	bool removed; /* EXIT: it has left in good order. Otherwise it lacks its private keys */
+	bool removed; /* EXIT: it has left in good order. Otherwise it cannot run */
 	const char *text;
 };
 

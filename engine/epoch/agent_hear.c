@@ -193,7 +193,8 @@ vote_is_new(const struct agent *a, const struct statement_vote *v)
 	case STATEMENT_PROPOSE:
 		return statement_vote_replaces(v, &a->propose);
 	case STATEMENT_REKEY:
-		return v->member == a->identity.id && a->started.kind != 0 && !a->identity.has_fresh;
+		return v->member == a->identity.id && a->started.kind != 0 &&
+		       !a->identity.has_fresh;
 	case STATEMENT_STOP:
 		return !a->facts.stopped;
 	case STATEMENT_END:
@@ -307,7 +308,8 @@ report_put(const struct agent *a, struct statement_writer *w, uint64_t nonce)
 		r.verdict = STATEMENT_PREPARING;
 	if (self->has_fresh && (agent_is_saved(a) || !RULE(EPOCH_KEYS_ONCE_SAVED))) {
 		for (uint32_t i = 0; i < AGENT_FRESH_KEYS; i++)
-			memcpy(r.fresh[i], self->keys[self->keys_count - AGENT_FRESH_KEYS + i].public33,
+			memcpy(r.fresh[i],
+			    self->keys[self->keys_count - AGENT_FRESH_KEYS + i].public33,
 			    CRYPTO_PUBLIC_SIZE);
 	}
 	memcpy(r.cluster, agent_head(a)->cluster, sizeof(r.cluster));

@@ -15,8 +15,8 @@ struct signature {
 	uint8_t bytes[NOTARY_SIGNATURE_SIZE];
 };
 
-static_assert(STATEMENT_HEADER_SIZE + sizeof(struct certificate) + LIMIT_REPLICAS * sizeof(struct signature) +
-		      CONFIGURATION_SIZE_MAX <=
+static_assert(STATEMENT_HEADER_SIZE + sizeof(struct certificate) +
+		      LIMIT_REPLICAS * sizeof(struct signature) + CONFIGURATION_SIZE_MAX <=
 		  CHAIN_LINK_SIZE_MAX,
     "the largest link fits");
 
@@ -147,12 +147,27 @@ bool
 chain_append(struct chain *c, const struct notary *notary, const struct statement *link)
 {
 	struct statement_writer w = {c->bytes, sizeof(c->bytes), c->size};
-	if (!chain_has_room(c) ||
-	    !(c->size == 0 ? head_start(&c->head, notary, link) : head_step(&c->head, notary, link)))
+	if (!chain_has_room(c) || !(c->size == 0 ? head_start(&c->head, notary, link)
+						 : head_step(&c->head, notary, link)))
 		return false;
 	check(statement_put(&w, STATEMENT_LINK, link->body, link->size));
 	c->size = w.size;
 	return true;
+}
+
+bool
+chain_load(struct chain *c, const struct notary *notary, const uint8_t *bytes, size_t size)
+{
+	struct statement_reader r = {bytes, size};
+	struct statement_greeting greeting;
+	check(c->size == 0);
+	if (!statement_greeting(&r, &greeting))
+		return false;
+	for (struct statement s; statement_next(&r, &s);) {
+		if (s.kind == STATEMENT_LINK && !chain_append(c, notary, &s))
+			return false;
+	}
+	return r.size == 0 && c->size > 0 && greeting.epoch == c->head.configuration.epoch;
 }
 
 bool

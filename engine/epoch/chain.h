@@ -47,6 +47,9 @@ bool chain_head_follow(
  */
 bool chain_append(struct chain *c, const struct notary *notary, const struct statement *link);
 
+/* Fills an empty chain from a bundle's chain file. False: it is damaged. */
+bool chain_load(struct chain *c, const struct notary *notary, const uint8_t *bytes, size_t size);
+
 /* Whether the statement claims to be the link after the head. Verifies nothing. */
 bool chain_is_next(const struct chain_head *h, const struct statement *link);
 

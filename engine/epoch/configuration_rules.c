@@ -56,7 +56,8 @@ member_fault(const struct configuration *c, uint32_t index)
 	if (m->port > UINT16_MAX - CONFIGURATION_PORT_OFFSET)
 		return "a member also needs its port + 100, so the highest port is 65435";
 	for (const struct configuration_member *other = c->members; other < m; other++) {
-		int distance = m->port > other->port ? m->port - other->port : other->port - m->port;
+		int distance =
+		    m->port > other->port ? m->port - other->port : other->port - m->port;
 		if (other->seat == m->seat)
 			return "two members have the same client key";
 		if (strcmp(other->host, m->host) == 0 &&

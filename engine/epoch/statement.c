@@ -129,6 +129,27 @@ statement_vote_replaces(const struct statement_vote *v, const struct statement_v
 					  : memcmp(v->hash, other->hash, DIGEST_SIZE) > 0;
 }
 
+struct epoch_op
+statement_stop_op(const struct statement_vote *stop)
+{
+	struct epoch_op op = {.kind = EPOCH_OP_STOP, .epoch = stop->epoch};
+	check(stop->kind == STATEMENT_STOP);
+	memcpy(op.next32, stop->hash, DIGEST_SIZE);
+	memcpy(op.sig64, stop->signature, sizeof(op.sig64));
+	return op;
+}
+
+bool
+statement_stop_holds(
+    const struct epoch_op *op, const struct notary *notary, const struct configuration *c)
+{
+	struct statement_vote stop = statement_vote(STATEMENT_STOP, c);
+	stop.epoch = op->epoch;
+	memcpy(stop.hash, op->next32, DIGEST_SIZE);
+	memcpy(stop.signature, op->sig64, sizeof(stop.signature));
+	return statement_vote_holds(&stop, notary, c);
+}
+
 void
 statement_report_sign(
     struct statement_report *r, const struct notary *notary, const struct key_pair *key)

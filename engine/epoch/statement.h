@@ -8,10 +8,11 @@
 #define OSKR_ENGINE_STATEMENT_H
 
 #include "engine/epoch/configuration.h"
+#include "engine/state/epoch_op.h"
 
 enum {
 	STATEMENT_BULLETIN_SIZE_MAX = 64 * 1024, /* of a request or a reply */
-	STATEMENT_HEADER_SIZE = 8, /* kind and size */
+	STATEMENT_HEADER_SIZE = 8,		 /* kind and size */
 	STATEMENT_TEXT_SIZE = 256,
 };
 
@@ -126,6 +127,11 @@ bool statement_vote_holds(
     const struct statement_vote *v, const struct notary *notary, const struct configuration *c);
 /* Whether one PROPOSE takes the place of another. */
 bool statement_vote_replaces(const struct statement_vote *v, const struct statement_vote *other);
+
+/* STOP as an operation, and the executor's check of it in the epoch of `c`. */
+struct epoch_op statement_stop_op(const struct statement_vote *stop);
+bool statement_stop_holds(
+    const struct epoch_op *op, const struct notary *notary, const struct configuration *c);
 
 void statement_report_sign(
     struct statement_report *r, const struct notary *notary, const struct key_pair *key);

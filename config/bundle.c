@@ -59,7 +59,7 @@ member_take(struct bundle *b, const struct line *line, struct config_error *erro
 	uint64_t member = BUNDLE_CLIENTS;
 	if (strcmp(line->name, "member") != 0 || line->value == NULL ||
 	    (strcmp(line->value, "none") != 0 &&
-		text_parse_count(text_of(line->value), LIMIT_REPLICAS - 1, &member) != 0))
+		text_parse_count(text_of(line->value), BUNDLE_CLIENTS - 1, &member) != 0))
 		return refuse(error, "expected 'member N' or 'member none' at", line->name);
 	b->member = (uint32_t)member;
 	return 0;
@@ -173,7 +173,7 @@ bundle_load(struct bundle *b, const char *folder, struct config_error *error)
 void
 bundle_print(const struct bundle *b, FILE *file)
 {
-	(void)fprintf(file, "# Written by oskr init.\nformat %d\n", BUNDLE_FORMAT);
+	(void)fprintf(file, "# Written by oskr.\nformat %d\n", BUNDLE_FORMAT);
 	if (b->member == BUNDLE_CLIENTS)
 		(void)fputs("member none\n", file);
 	else

@@ -14,12 +14,12 @@ enum {
 	BUNDLE_FORMAT = 1,
 	BUNDLE_SIZE_MAX = 8192,
 	BUNDLE_PATH_SIZE = 4096,
-	BUNDLE_CLIENTS = LIMIT_REPLICAS, /* in place of a member: it has the spare client keys */
+	BUNDLE_CLIENTS = INT32_MAX, /* in place of a member: it has no replica */
 };
 
 /* Not to be copied: the options point into it. */
 struct bundle {
-	uint32_t member; /* the index of its replica, front end and sequencer; or BUNDLE_CLIENTS */
+	uint32_t member;	/* its permanent id, or BUNDLE_CLIENTS */
 	uint32_t clients_count; /* client keys of the cluster */
 	struct option_list options;
 	char cluster[BUNDLE_PATH_SIZE]; /* the cluster file's path */

@@ -156,6 +156,18 @@ chain_append(struct chain *c, const struct notary *notary, const struct statemen
 }
 
 bool
+chain_extend(struct chain *c, const struct notary *notary, const struct configuration *next,
+    const struct statement_vote *ends, uint32_t count)
+{
+	uint8_t bytes[CHAIN_LINK_SIZE_MAX];
+	struct statement_writer w = {bytes, sizeof(bytes), 0};
+	struct statement link;
+	check(chain_link_put(&w, next, ends, count));
+	check(statement_next(&(struct statement_reader){bytes, w.size}, &link));
+	return chain_append(c, notary, &link);
+}
+
+bool
 chain_load(struct chain *c, const struct notary *notary, const uint8_t *bytes, size_t size)
 {
 	struct statement_reader r = {bytes, size};
@@ -188,7 +200,8 @@ chain_seek(const struct chain *c, uint64_t epoch)
 }
 
 bool
-chain_at(const struct chain *c, const struct notary *notary, uint64_t epoch, struct chain_head *h)
+chain_recall(
+    const struct chain *c, const struct notary *notary, uint64_t epoch, struct chain_head *h)
 {
 	struct statement_reader r = chain_seek(c, epoch);
 	struct statement s;

@@ -47,6 +47,10 @@ bool chain_head_follow(
  */
 bool chain_append(struct chain *c, const struct notary *notary, const struct statement *link);
 
+/* The same for the link that chain_link_put() writes. */
+bool chain_extend(struct chain *c, const struct notary *notary, const struct configuration *next,
+    const struct statement_vote *ends, uint32_t count);
+
 /* Fills an empty chain from a bundle's chain file. False: it is damaged. */
 bool chain_load(struct chain *c, const struct notary *notary, const uint8_t *bytes, size_t size);
 
@@ -57,7 +61,7 @@ bool chain_is_next(const struct chain_head *h, const struct statement *link);
 bool chain_has_room(const struct chain *c);
 
 /* The head as it was in `epoch`. False: the chain does not reach so far. */
-bool chain_at(
+bool chain_recall(
     const struct chain *c, const struct notary *notary, uint64_t epoch, struct chain_head *h);
 
 /* Writes as many whole links after `epoch` as fit; STATEMENT_NO_EPOCH: from epoch 0 on. */

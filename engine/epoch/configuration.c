@@ -3,6 +3,7 @@
 #include "engine/epoch/configuration.h"
 
 #include "config/bundle.h"
+#include "crypto/process_keys.h"
 #include "protocols/registry.h"
 
 static const uint8_t MAGIC[8] = {'o', 's', 'k', 'r', 'c', 'o', 'n', 'f'};
@@ -223,9 +224,16 @@ configuration_has_key(const struct configuration *c, const uint8_t *public33)
 uint32_t
 configuration_number(const struct configuration *c)
 {
+	struct process_keys keys = {.replicas_count = (uint16_t)c->members_count};
+	struct cluster_file file;
 	uint32_t number;
 	memcpy(&number, c->hash, sizeof(number));
-	return number != 0 ? number : 1;
+	if (c->epoch > 0)
+		return number;
+	for (uint32_t i = 0; i < c->members_count; i++)
+		memcpy(keys.public_keys[i], c->members[i].key, CRYPTO_PUBLIC_SIZE);
+	configuration_cluster_file(c, &file);
+	return process_keys_cluster(&keys, &file, 1);
 }
 
 void

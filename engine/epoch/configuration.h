@@ -98,7 +98,7 @@ bool configuration_seat_vacant(const struct configuration *c, uint32_t seat);
 /* Whether a member, a sequencer, a seat or the administrator has this key. */
 bool configuration_has_key(const struct configuration *c, const uint8_t *public33);
 
-/* The cluster's number in this epoch's messages. Never 0. */
+/* The cluster's number in this epoch's messages; in epoch 0, that of its cluster file. */
 uint32_t configuration_number(const struct configuration *c);
 
 void configuration_cluster_file(const struct configuration *c, struct cluster_file *file);

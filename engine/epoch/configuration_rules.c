@@ -63,7 +63,7 @@ member_fault(const struct configuration *c, uint32_t index)
 		if (strcmp(other->host, m->host) == 0 &&
 		    (distance == 0 || distance == CONFIGURATION_PORT_OFFSET))
 			return "a member needs its port and its port + 100, and another member of "
-			       "that host has one of them";
+			       "that host has one of them: give it another port";
 	}
 	return NULL;
 }

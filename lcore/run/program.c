@@ -76,18 +76,9 @@ sockets_fit(struct options *o, struct config_error *error)
 
 /* The cluster file takes the place of --replicas, --faults and --instances. */
 static int
-file_read(struct program_state *p, struct config_error *error)
+file_apply(struct program_state *p, struct config_error *error)
 {
 	struct options *o = &p->options;
-	bool process = (p->description.program & (PROGRAM_REPLICA | PROGRAM_CLIENT)) != 0;
-	int result = options_resolve_mode(o, &p->description, error);
-	/* Without a file's name options_resolve() says so. */
-	if (!process || result != 0 || o->cluster == NULL)
-		return result;
-	struct cluster_need need = {o->mode->replicas_per_fault, o->mode->replicas_base};
-	result = cluster_file_load(&p->file, o->cluster, need, error);
-	if (result != 0)
-		return result;
 	/* A mode without replication has one replica: the file's first. */
 	o->replicas = options_mode_single(o->mode) ? 1 : p->file.replicas_count;
 	o->faults = p->file.f;
@@ -102,6 +93,54 @@ file_read(struct program_state *p, struct config_error *error)
 	if (p->file.life != 0 && !options_given(o, OPTION_LIFE))
 		o->life = p->file.life;
 	return p->file.has_hosts ? sockets_fit(o, error) : 0;
+}
+
+static int
+file_read(struct program_state *p, struct config_error *error)
+{
+	struct options *o = &p->options;
+	bool process = (p->description.program & (PROGRAM_REPLICA | PROGRAM_CLIENT)) != 0;
+	int result = options_resolve_mode(o, &p->description, error);
+	/* Without a file's name options_resolve() says so. */
+	if (!process || result != 0 || o->cluster == NULL)
+		return result;
+	struct cluster_need need = {o->mode->replicas_per_fault, o->mode->replicas_base};
+	result = cluster_file_load(&p->file, o->cluster, need, error);
+	return result != 0 ? result : file_apply(p, error);
+}
+
+static void
+protocol_find(struct program_state *p)
+{
+	for (uint32_t i = 0; i < registry_count(); i++) {
+		if (strcmp(registry_at(i)->name, p->options.mode->name) == 0)
+			p->protocol_index = (uint8_t)i;
+	}
+	p->protocol = registry_at(p->protocol_index);
+}
+
+int
+program_resolve(struct program_state *p, const struct option_list *words,
+    const struct cluster_file *file, struct config_error *error)
+{
+	struct options *o = &p->options;
+	char name[] = "oskr";
+	check(options_parse(o, &p->description, 1, (char *[]){name, NULL}, error) == OPTIONS_RUN);
+	if (option_list_find(words, OPTION_LOG_LEVEL) != NULL)
+		o->log_levels_count = 0;
+	for (const struct option_word *w = words->words; w < words->words + words->count; w++) {
+		if (!option_word_is_for(w, p->description.program))
+			continue;
+		if (option_word_apply(w, o, error) != 0)
+			return -EINVAL;
+		o->given |= (option_mask)1 << w->id;
+	}
+	p->file = *file;
+	if (options_resolve_mode(o, &p->description, error) != 0 || file_apply(p, error) != 0 ||
+	    options_resolve(o, &p->description, error) != 0)
+		return -EINVAL;
+	protocol_find(p);
+	return 0;
 }
 
 int
@@ -145,11 +184,7 @@ program_options(struct program_state *p, int argc, char **argv)
 		    p->options.signatures == SIGNATURES_AVX2
 			? "avx2 needs a CPU with AVX2"
 			: "avx512 needs a CPU with AVX-512 IFMA");
-	for (uint32_t i = 0; i < registry_count(); i++) {
-		if (strcmp(registry_at(i)->name, p->options.mode->name) == 0)
-			p->protocol_index = (uint8_t)i;
-	}
-	p->protocol = registry_at(p->protocol_index);
+	protocol_find(p);
 	return PROGRAM_GOES_ON;
 }
 

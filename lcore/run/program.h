@@ -9,7 +9,7 @@
 #define OSKR_LCORE_PROGRAM_H
 
 #include "config/cluster_file.h"
-#include "config/options.h"
+#include "config/option_list.h"
 #include "lcore/run/cluster.h"
 #include "lcore/run/launch.h"
 #include "lcore/runtime/loop.h"
@@ -41,6 +41,13 @@ void program_describe(
  * resolved then. Returns PROGRAM_GOES_ON or an exit status.
  */
 int program_options(struct program_state *p, int argc, char **argv);
+
+/*
+ * The same from memory, on any one thread. `p` has been described. Words that are not for this
+ * program are left out; the texts of the others outlive it. Returns 0, or -EINVAL with one line.
+ */
+int program_resolve(struct program_state *p, const struct option_list *words,
+    const struct cluster_file *file, struct config_error *error);
 
 /* What is written at the end must be writable at the start; nothing is left if that fails. */
 bool program_outputs(const struct program_state *p);

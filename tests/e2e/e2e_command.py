@@ -150,11 +150,14 @@ def bundles() -> None:
     done = run("oskr", "init", "-m", "neobft", "--spare-clients", "2", "--round-trip", "20",
                "A.example", "192.0.2.1:7001", "2001:db8::1", "[2001:db8::2]:7002")
     assert done.returncode == 0, done
-    private = {folder.name: sorted(key.stem[len("cluster-"):] for key in folder.glob("*.pem"))
+    private = {folder.name: sorted(key.stem.removeprefix("cluster-")
+                                   for key in folder.glob("*.pem"))
                for folder in Path("bundles").iterdir()}
     assert private == {"a.example": ["0", "client-0", "sequencer-0"],
                        "192.0.2.1-7001": ["1", "client-1", "sequencer-1"],
-                       "2001_db8__1": ["2", "client-2"], "2001_db8__2-7002": ["3", "client-3"],
+                       "2001_db8__1": ["2", "client-2", "sequencer-2"],
+                       "2001_db8__2-7002": ["3", "client-3", "sequencer-3"],
+                       "admin": ["administrator"],
                        "clients": ["client-4", "client-5"]}, private
     for path in [Path("bundles"), *Path().glob("bundles/*"), *Path().glob("bundles/*/*.pem")]:
         assert path.stat().st_mode & 0o077 == 0, path

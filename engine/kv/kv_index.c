@@ -43,9 +43,21 @@ fold(uint64_t a, uint64_t b)
 	return (uint64_t)product ^ (uint64_t)(product >> 64);
 }
 
+/* A function of its own, so that other keys need no such stack frame. */
+static __attribute__((noinline)) uint64_t
+split_hash(const struct kv_index *index, const struct kv_key *key)
+{
+	uint8_t bytes[KV_RECORD_KEY_SIZE_MAX];
+	kv_key_read(index->heap, key, bytes);
+	struct kv_key whole = kv_key(bytes, key->size);
+	return kv_index_hash(index, &whole);
+}
+
 uint64_t
 kv_index_hash(const struct kv_index *index, const struct kv_key *key)
 {
+	if (key->tail != 0)
+		return split_hash(index, key);
 	uint64_t hash = index->seed ^ salts[0];
 	uint32_t at = 0;
 	uint64_t words[2];
@@ -64,6 +76,10 @@ static bool
 key_equals(const struct kv_heap *heap, uint32_t record, const struct kv_key *key)
 {
 	const struct kv_record *r = kv_record_at(heap, record);
+	if (key->size >= KV_KEY_LONG) {
+		struct kv_key own = kv_record_key(heap, record);
+		return own.size == key->size && kv_key_compare_split(heap, &own, key) == 0;
+	}
 	return r->key_size == key->size &&
 	       (key->size == 0 || memcmp(r->key, key->bytes, key->size) == 0);
 }

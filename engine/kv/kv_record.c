@@ -5,9 +5,10 @@
 #include "engine/base/check.h"
 
 static_assert(
-    sizeof(struct kv_record) + KV_RECORD_KEY_SIZE_MAX + 1 + KV_CHUNKS_MAX * sizeof(uint32_t) <=
-	KV_SPAN_SIZE,
+    sizeof(struct kv_record) + KV_KEY_LONG + KV_CHUNKS_MAX * sizeof(uint32_t) <= KV_SPAN_SIZE,
     "the largest value's references fit a block");
+
+enum { KEY_SIZE_MASK = (1 << 11) - 1 };
 
 static struct kv_shape
 shape_of(uint32_t key_size, uint32_t value_size)
@@ -66,15 +67,16 @@ head_create(struct kv_heap *heap, const struct kv_key *key, uint32_t order)
 		return 0;
 	modify_block(heap, ref, order);
 	struct kv_record *record = kv_record_at(heap, ref);
-	check(key->size <= KV_RECORD_KEY_SIZE_MAX);
-	*record = (struct kv_record){.key_size = key->size & KV_RECORD_KEY_SIZE_MAX};
+	check(key->size <= KV_KEY_LONG);
+	*record = (struct kv_record){.key_size = key->size & KEY_SIZE_MASK};
 	if (key->size > 0)
 		memcpy(record->key, key->bytes, key->size);
 	return ref;
 }
 
-uint32_t
-kv_record_create(struct kv_heap *heap, const struct kv_key *key, uint32_t value_size)
+/* With a key as the head block has it. */
+static uint32_t
+record_create(struct kv_heap *heap, const struct kv_key *key, uint32_t value_size)
 {
 	struct kv_shape shape = shape_of(key->size, value_size);
 	uint32_t ref = head_create(heap, key, shape.order);
@@ -88,13 +90,82 @@ kv_record_create(struct kv_heap *heap, const struct kv_key *key, uint32_t value_
 	return ref;
 }
 
-void
-kv_record_free(struct kv_heap *heap, uint32_t ref)
+static void
+record_free(struct kv_heap *heap, uint32_t ref)
 {
 	const struct kv_record *record = kv_record_at(heap, ref);
 	struct kv_shape shape = shape_of(record->key_size, record->value_size);
 	chunks_free(heap, chunks_at(heap, ref, record->key_size), 0, shape.chunks);
 	kv_heap_free(heap, ref, shape.order);
+}
+
+void
+kv_record_free(struct kv_heap *heap, uint32_t ref)
+{
+	uint32_t tail = kv_record_tail(kv_record_at(heap, ref));
+	if (tail != 0)
+		record_free(heap, tail);
+	record_free(heap, ref);
+}
+
+/* A long key as the head block has it, with a tail of its own. */
+struct front {
+	struct kv_key key;
+	uint32_t tail;
+	uint8_t bytes[KV_KEY_LONG];
+};
+
+/* False: no space. */
+static bool
+front_create(struct kv_heap *heap, const struct kv_key *key, struct front *front)
+{
+	const struct kv_key empty = kv_key(NULL, 0);
+	check(key->size >= KV_KEY_LONG && key->size <= KV_RECORD_KEY_SIZE_MAX);
+	front->tail = record_create(heap, &empty, key->size - KV_KEY_FRONT);
+	if (front->tail == 0)
+		return false;
+	if (key->tail != 0)
+		kv_record_copy(heap, key->tail, front->tail);
+	else
+		kv_record_write(
+		    heap, front->tail, 0, key->bytes + KV_KEY_FRONT, key->size - KV_KEY_FRONT);
+	memcpy(front->bytes, key->bytes, KV_KEY_FRONT);
+	memcpy(front->bytes + KV_KEY_FRONT, &front->tail, sizeof(front->tail));
+	front->key = kv_key(front->bytes, KV_KEY_LONG);
+	return true;
+}
+
+/* Tells the tail of a new head block, if there is one, whose it is. */
+static void
+tail_adopt(struct kv_heap *heap, uint32_t head)
+{
+	uint32_t tail = kv_record_tail(kv_record_at(heap, head));
+	if (tail == 0)
+		return;
+	modify_block(heap, tail, 0);
+	kv_record_at(heap, tail)->side = head;
+}
+
+/* Gives the tail to the head that was made of the front, or frees it if that is 0. Returns it. */
+static uint32_t
+front_end(struct kv_heap *heap, const struct front *front, uint32_t head)
+{
+	if (head != 0)
+		tail_adopt(heap, head);
+	else
+		record_free(heap, front->tail);
+	return head;
+}
+
+uint32_t
+kv_record_create(struct kv_heap *heap, const struct kv_key *key, uint32_t value_size)
+{
+	struct front front;
+	if (key->size < KV_KEY_LONG)
+		return record_create(heap, key, value_size);
+	if (!front_create(heap, key, &front))
+		return 0;
+	return front_end(heap, &front, record_create(heap, &front.key, value_size));
 }
 
 /*
@@ -144,14 +215,16 @@ head_replace(struct kv_heap *heap, uint32_t ref, const struct kv_key *key, uint3
 	    record->value_size < value_size ? record->value_size : value_size);
 	chunks_free(heap, chunks_at(heap, ref, record->key_size), new.chunks, old.chunks);
 	kv_heap_free(heap, ref, old.order);
+	tail_adopt(heap, head);
 	return head;
 }
 
 uint32_t
 kv_record_resize(struct kv_heap *heap, uint32_t ref, uint32_t value_size)
 {
-	struct kv_key key = kv_record_key(heap, ref);
-	struct kv_shape old = shape_of(key.size, kv_record_at(heap, ref)->value_size);
+	const struct kv_record *record = kv_record_at(heap, ref);
+	struct kv_key key = kv_key(record->key, record->key_size); /* a long one keeps its tail */
+	struct kv_shape old = shape_of(key.size, record->value_size);
 	struct kv_shape new = shape_of(key.size, value_size);
 	if ((old.chunks == 0) != (new.chunks == 0) || new.order > old.order)
 		return head_replace(heap, ref, &key, value_size);
@@ -169,7 +242,17 @@ kv_record_resize(struct kv_heap *heap, uint32_t ref, uint32_t value_size)
 uint32_t
 kv_record_rename(struct kv_heap *heap, uint32_t ref, const struct kv_key *key)
 {
-	return head_replace(heap, ref, key, kv_record_at(heap, ref)->value_size);
+	uint32_t value_size = kv_record_at(heap, ref)->value_size;
+	uint32_t tail = kv_record_tail(kv_record_at(heap, ref));
+	uint32_t head = 0;
+	struct front front;
+	if (key->size < KV_KEY_LONG)
+		head = head_replace(heap, ref, key, value_size);
+	else if (front_create(heap, key, &front))
+		head = front_end(heap, &front, head_replace(heap, ref, &front.key, value_size));
+	if (head != 0 && tail != 0)
+		record_free(heap, tail);
+	return head;
 }
 
 /* The contiguous bytes of the value at `offset`, below its size, up to *size of them. */
@@ -243,4 +326,39 @@ kv_record_equals(const struct kv_heap *heap, uint32_t ref, const uint8_t *bytes,
 			return false;
 	}
 	return true;
+}
+
+void
+kv_key_read(const struct kv_heap *heap, const struct kv_key *key, uint8_t *bytes)
+{
+	if (key->size > 0)
+		memcpy(bytes, key->bytes, key->tail != 0 ? KV_KEY_FRONT : key->size);
+	if (key->tail != 0)
+		kv_record_read(heap, key->tail, bytes + KV_KEY_FRONT);
+}
+
+/* As piece(), of a key. */
+static const uint8_t *
+key_piece(const struct kv_heap *heap, const struct kv_key *key, uint32_t offset, uint32_t *size)
+{
+	if (key->tail != 0 && offset >= KV_KEY_FRONT)
+		return piece(heap, key->tail, offset - KV_KEY_FRONT, size);
+	if (key->tail != 0 && *size > KV_KEY_FRONT - offset)
+		*size = KV_KEY_FRONT - offset;
+	return key->bytes + offset;
+}
+
+int
+kv_key_compare_split(const struct kv_heap *heap, const struct kv_key *a, const struct kv_key *b)
+{
+	uint32_t size = a->size < b->size ? a->size : b->size;
+	for (uint32_t done = 0, part; done < size; done += part) {
+		part = size - done;
+		const uint8_t *left = key_piece(heap, a, done, &part);
+		const uint8_t *right = key_piece(heap, b, done, &part);
+		int order = memcmp(left, right, part);
+		if (order != 0)
+			return order;
+	}
+	return a->size == b->size ? 0 : a->size < b->size ? -1 : 1;
 }

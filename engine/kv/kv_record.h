@@ -3,6 +3,10 @@
  * Records of the key-value application: a head block with sizes, key and value;
  * or, where that exceeds 4 KiB, with the references of the value's chunks of
  * 4 KiB each. Lives in kv_heap. Owned by one executor.
+ *
+ * A key of KV_KEY_LONG bytes or more is split. The head block has its first KV_KEY_FRONT bytes and
+ * the reference of its tail: a record with an empty key, the rest as its value, and the head as its
+ * side. `key_size` is then KV_KEY_LONG.
  */
 #ifndef OSKR_ENGINE_KV_RECORD_H
 #define OSKR_ENGINE_KV_RECORD_H
@@ -12,7 +16,11 @@
 #include "engine/kv/kv_heap.h"
 #include "engine/kv/kv_op.h"
 
-enum { KV_RECORD_KEY_SIZE_MAX = (1 << 11) - 1 };
+enum {
+	KV_KEY_FRONT = 2016, /* with a score as the value, the head block has 2 KiB */
+	KV_KEY_LONG = KV_KEY_FRONT + 4,
+	KV_RECORD_KEY_SIZE_MAX = (1 << 16) + 16, /* a name, and what a collection puts before it */
+};
 
 struct kv_record {
 	uint32_t value_size : 21; /* at most KV_VALUE_SIZE_MAX */
@@ -26,6 +34,7 @@ static_assert(sizeof(struct kv_record) == 8, "small records fit their blocks");
 struct kv_key {
 	const uint8_t *bytes;
 	uint32_t size; /* at most KV_RECORD_KEY_SIZE_MAX */
+	uint32_t tail; /* if not 0, `bytes` has only the front, and this record has the rest */
 	uint64_t head;
 };
 
@@ -70,12 +79,34 @@ kv_record_at(const struct kv_heap *heap, uint32_t ref)
 	return kv_heap_at(heap, ref);
 }
 
+/* The tail of the record's key; 0: it has none. */
+static inline uint32_t
+kv_record_tail(const struct kv_record *record)
+{
+	uint32_t tail = 0;
+	if (__builtin_expect(record->key_size == KV_KEY_LONG, 0))
+		memcpy(&tail, record->key + KV_KEY_FRONT, sizeof(tail));
+	return tail;
+}
+
+/* Valid as long as the record is. */
 static inline struct kv_key
 kv_record_key(const struct kv_heap *heap, uint32_t ref)
 {
 	const struct kv_record *record = kv_record_at(heap, ref);
-	return kv_key(record->key, record->key_size);
+	struct kv_key key = kv_key(record->key, record->key_size);
+	key.tail = kv_record_tail(record);
+	if (key.tail != 0)
+		key.size = KV_KEY_FRONT + (uint32_t)kv_record_at(heap, key.tail)->value_size;
+	return key;
 }
+
+/* Copies the whole key. */
+void kv_key_read(const struct kv_heap *heap, const struct kv_key *key, uint8_t *bytes);
+
+/* As kv_key_compare(), for keys that may have tails. */
+int kv_key_compare_split(
+    const struct kv_heap *heap, const struct kv_key *a, const struct kv_key *b);
 
 /* A new record whose value's bytes are arbitrary until written; 0: no space. */
 uint32_t kv_record_create(struct kv_heap *heap, const struct kv_key *key, uint32_t value_size);

@@ -4,10 +4,15 @@
 #include "engine/kv/kv_store.h"
 
 static uint64_t
-record_units(const struct kv_record *record)
+record_units(const struct kv_heap *heap, uint32_t ref)
 {
+	const struct kv_record *record = kv_record_at(heap, ref);
+	uint32_t tail = kv_record_tail(record);
+	if (tail != 0)
+		check(kv_record_at(heap, tail)->side == ref);
 	struct kv_shape shape = kv_shape(record->key_size, record->value_size);
-	return (1ull << shape.order) + (uint64_t)shape.chunks * KV_SPAN_UNITS;
+	return (1ull << shape.order) + (uint64_t)shape.chunks * KV_SPAN_UNITS +
+	       (tail != 0 ? record_units(heap, tail) : 0);
 }
 
 /* Units of a tree of elements; those of collections that are there count for them. */
@@ -20,7 +25,7 @@ elements_check(const struct kv_store *store, const struct kv_tree *tree)
 	uint32_t ref;
 	while ((ref = kv_tree_next(tree, &cursor)) != 0) {
 		check(kv_record_at(&store->heap, ref)->side == 0);
-		units += record_units(kv_record_at(&store->heap, ref));
+		units += record_units(&store->heap, ref);
 	}
 	return units;
 }
@@ -75,7 +80,7 @@ database_check(const struct kv_store *store, uint32_t db, const struct kv_databa
 		struct kv_key key = kv_record_key(&store->heap, ref);
 		uint64_t hash = kv_index_hash(&store->index, &key) ^ colour << KV_TAG_SHIFT;
 		check(kv_index_find(&store->index, &view->keys, &key, hash) == ref);
-		totals->units += record_units(record);
+		totals->units += record_units(&store->heap, ref);
 		if (record->side == 0)
 			continue;
 		check(kv_side_at(&store->heap, record->side)->owner == ref);

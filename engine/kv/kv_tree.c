@@ -62,6 +62,8 @@ entry_compare(const struct kv_tree *tree, const struct kv_key *key, const struct
 	if (key->head != node->heads[index])
 		return key->head < node->heads[index] ? -1 : 1;
 	struct kv_key other = kv_record_key(tree->heap, node->records[index]);
+	if ((key->tail | other.tail) != 0)
+		return kv_key_compare_split(tree->heap, key, &other);
 	return kv_key_compare(key, &other);
 }
 

@@ -99,7 +99,7 @@ enum { KV_GUESSES_MAX = 32 };
 void kv_tree_prefetch(
     const struct kv_tree *tree, const uint64_t *heads, uint32_t count, uint32_t *records);
 
-/* Below 0, 0, or above it, as with memcmp(). */
+/* Below 0, 0, or above it, as with memcmp(). Neither key may have a tail. */
 int kv_key_compare(const struct kv_key *a, const struct kv_key *b);
 
 /* Checks every invariant: for tests. Returns the number of nodes. */

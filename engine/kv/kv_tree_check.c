@@ -29,7 +29,7 @@ check_node(const struct kv_tree *tree, uint32_t ref, uint32_t level, struct coun
 		struct kv_key key = kv_record_key(tree->heap, node->records[i]);
 		check(key.head == node->heads[i]);
 		if (i > 0)
-			check(kv_key_compare(&key, &before) > 0);
+			check(kv_key_compare_split(tree->heap, &key, &before) > 0);
 		before = key;
 		if (level == 0)
 			continue;

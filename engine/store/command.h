@@ -54,7 +54,8 @@ enum {
 	/* In a transaction of COMMANDS_V0: commands and their arguments, together. */
 	COMMANDS_WORDS_MAX = 1 << 17,
 	/* Bytes of a user's key, of a field, of a member; values: KV_VALUE_SIZE_MAX. */
-	COMMAND_KEY_SIZE_MAX = 1024,
+	COMMAND_KEY_SIZE_MAX = 1 << 16,
+	COMMAND_KEY_SIZE_MAX_V2 = 1024, /* before COMMANDS_V3 */
 };
 
 /*

@@ -347,13 +347,19 @@ store_arity_error(struct store_call *c)
 	answer_text(&c->answer, text);
 }
 
+void
+store_name_error(struct store_call *c, const char *what)
+{
+	char text[STORE_ANSWER_SMALL];
+	(void)snprintf(
+	    text, sizeof(text), "-ERR %s exceeds %u bytes\r\n", what, store_name_size_max(c));
+	store_limit_error(c, text);
+}
+
 bool
 store_pattern_fits(struct store_call *c, const struct command_argument *pattern)
 {
-	if (pattern->size <= COMMAND_KEY_SIZE_MAX)
-		return true;
-	store_limit_error(c, "-ERR pattern exceeds 1024 bytes\r\n");
-	return false;
+	return store_name_fits(c, pattern, "pattern");
 }
 
 /* The words that are keys may not be longer than keys are. */
@@ -366,14 +372,11 @@ keys_fit(struct store_call *c)
 	for (int32_t i = 1; command->key_first != 0 && i <= last && words.left > 0; i++) {
 		struct command_argument word = store_word(&words);
 		if (i >= command->key_first && (i - command->key_first) % command->key_step == 0 &&
-		    word.size > COMMAND_KEY_SIZE_MAX) {
-			store_limit_error(c, "-ERR key exceeds 1024 bytes\r\n");
+		    !store_name_fits(c, &word, "key"))
 			return false;
-		}
 	}
 	return true;
 }
-static_assert(COMMAND_KEY_SIZE_MAX == 1024, "the errors name it");
 
 static bool
 arity_fits(const struct store_call *c)

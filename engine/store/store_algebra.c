@@ -47,7 +47,7 @@ is_wanted(const struct store_call *c, struct algebra *a, uint32_t record, uint32
 	for (uint32_t i = 0; i < end; i++) {
 		if (i == own)
 			continue;
-		a->steps++;
+		a->steps += algebra_steps(c, record);
 		if ((algebra_member(c, record, a->sides[i]) != 0) !=
 		    (a->operation == ALGEBRA_INTERSECTION))
 			return false;
@@ -66,7 +66,8 @@ set_walk(struct store_call *c, struct algebra *a, uint32_t own)
 	struct element_walk walk = element_walk_all(c, &l);
 	while (a->error == NULL && a->found < a->found_max && !c->answer.full &&
 	       (record = element_next(c, &walk)) != 0) {
-		if (++a->steps > STORE_KEYS_MAX) {
+		a->steps += algebra_steps(c, record);
+		if (a->steps > STORE_KEYS_MAX) {
 			a->error = "-ERR more than 250000 members to compare\r\n";
 		} else if (is_wanted(c, a, record, own)) {
 			a->found++;

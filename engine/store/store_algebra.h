@@ -34,6 +34,13 @@ bool algebra_find(
 /* False: there is an error, which takes the place of what was answered. */
 bool algebra_run(struct store_call *c, struct algebra *a);
 
+/* What one visit or lookup of the member counts: a long one, as one member per KiB. */
+static inline uint32_t
+algebra_steps(const struct store_call *c, uint32_t record)
+{
+	return 1 + store_name_work(kv_record_key(&c->store->heap, record).size);
+}
+
 /* The same member, given by one set's record, in the set of that side; 0: it has none. */
 uint32_t algebra_member(const struct store_call *c, uint32_t record, uint32_t side);
 

@@ -180,6 +180,26 @@ store_limit_error(struct store_call *c, const char *text)
 	answer_text(&c->answer, text);
 }
 
+/* Of a key, a field, a member or a pattern. */
+static inline uint32_t
+store_name_size_max(const struct store_call *c)
+{
+	return c->version < COMMANDS_V3 ? COMMAND_KEY_SIZE_MAX_V2 : COMMAND_KEY_SIZE_MAX;
+}
+
+/* "`what` exceeds ..." */
+void store_name_error(struct store_call *c, const char *what);
+
+/* False, with that error as the answer: it is too long. */
+static inline bool
+store_name_fits(struct store_call *c, const struct command_argument *name, const char *what)
+{
+	if (name->size <= store_name_size_max(c))
+		return true;
+	store_name_error(c, what);
+	return false;
+}
+
 #define STORE_SPACE_ERROR "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 
 static inline void
@@ -239,9 +259,15 @@ bool store_deadline(struct store_call *c, const struct command_argument *argumen
 
 /* ---- patterns (store_match.c) ------------------------------------------ */
 
-/* Does the text match the pattern (`*`, `?`, `[a-z]`, `\x`)? The call pays the work. */
+/*
+ * Does the text match the pattern (`*`, `?`, `[a-z]`, `\x`)? The call pays the work. Where either
+ * is long and the work is overdrawn by STORE_WORK_MAX, it gives up and sets the call's `limit`.
+ */
 bool store_match(struct store_call *c, const struct command_argument *pattern, const uint8_t *text,
     uint32_t size);
+
+/* Did store_match() give up? If so, an error replaces what was answered from `begin` on. */
+bool store_match_failed(struct store_call *c, uint32_t begin);
 
 /* False, with an error as the answer: no pattern may have this size. */
 bool store_pattern_fits(struct store_call *c, const struct command_argument *pattern);

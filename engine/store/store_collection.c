@@ -82,7 +82,7 @@ element_key_in(
     const struct kv_store *store, uint32_t record, uint32_t side, struct element_key *key)
 {
 	struct kv_key own = kv_record_key(&store->heap, record);
-	memcpy(key->bytes, own.bytes, own.size);
+	kv_key_read(&store->heap, &own, key->bytes);
 	number_write(key->bytes, side);
 	key->key = kv_key(key->bytes, own.size);
 }
@@ -149,12 +149,8 @@ collection_copy(struct kv_store *store, uint32_t side)
 bool
 collection_name_fits(struct store_call *c, const struct command_argument *name)
 {
-	if (name->size <= COMMAND_KEY_SIZE_MAX)
-		return true;
-	store_limit_error(c, "-ERR name exceeds 1024 bytes\r\n");
-	return false;
+	return store_name_fits(c, name, "name");
 }
-static_assert(COMMAND_KEY_SIZE_MAX == 1024, "the error names it");
 
 void
 collection_store(struct store_call *c, struct collection *l, struct store_chain *elements)
@@ -265,7 +261,8 @@ elements_add(struct store_call *c, const struct element_key *key,
 {
 	struct kv_heap *heap = &c->store->heap;
 	uint32_t record = kv_record_create(heap, &key->key, value->size);
-	c->work -= STORE_WORK_WRITE + value->size / STATE_PAGE_SIZE;
+	c->work -=
+	    STORE_WORK_WRITE + value->size / STATE_PAGE_SIZE + store_name_work(key->key.size);
 	if (record == 0) {
 		chain_free(c->store, elements);
 		return false;
@@ -329,14 +326,16 @@ element_remove(struct store_call *c, uint32_t record)
 	struct kv_key key = kv_record_key(&c->store->heap, record);
 	kv_tree_remove(&c->store->elements, &key);
 	kv_record_free(&c->store->heap, record);
-	c->work -= STORE_WORK_WRITE;
+	c->work -= STORE_WORK_WRITE + store_name_work(key.size);
 }
 
 void
 element_name_answer(struct store_call *c, uint32_t record)
 {
-	struct command_argument name = element_name(c, record);
+	struct element_key buffer;
+	struct command_argument name = element_name(c, record, &buffer);
 	answer_bulk(&c->answer, name.bytes, name.size);
+	c->work -= store_name_work(name.size);
 }
 
 void
@@ -394,7 +393,7 @@ elements_visit(struct store_call *c, const struct collection *l, struct store_sc
 	uint32_t hash_before = 0;
 	uint32_t record;
 	for (int64_t seen = 0; (record = element_next(c, &walk)) != 0; seen++) {
-		struct command_argument name = element_name(c, record);
+		struct command_argument name = element_name(c, record, &key);
 		uint32_t hash = (uint32_t)kv_record_key(&c->store->heap, record).head;
 		if (seen == 0 || hash != hash_before) {
 			if (seen >= scan->count || c->work <= 0)
@@ -403,7 +402,7 @@ elements_visit(struct store_call *c, const struct collection *l, struct store_sc
 			found_before = scan->found;
 			hash_before = hash;
 		}
-		c->work--;
+		c->work -= 1 + store_name_work(name.size);
 		if (!store_scan_wants(c, scan, &name))
 			continue;
 		kind->add(c, record);

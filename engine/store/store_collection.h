@@ -26,11 +26,31 @@ struct collection {
 	uint32_t side; /* 0: it is not there */
 };
 
-/* The key of an element. */
+/* The key of an element. It is large: neither initialise nor copy it. */
 struct element_key {
 	struct kv_key key; /* its bytes are these: */
 	uint8_t bytes[16 + COMMAND_KEY_SIZE_MAX];
 };
+static_assert(16 + COMMAND_KEY_SIZE_MAX == KV_RECORD_KEY_SIZE_MAX, "it holds any record's key");
+
+/* The record's key from `offset` on. A long one is put together in the buffer. */
+static inline struct command_argument
+store_name_of(
+    const struct kv_store *store, uint32_t record, uint32_t offset, struct element_key *buffer)
+{
+	struct kv_key key = kv_record_key(&store->heap, record);
+	if (key.tail == 0)
+		return (struct command_argument){key.bytes + offset, key.size - offset};
+	kv_key_read(&store->heap, &key, buffer->bytes);
+	return (struct command_argument){buffer->bytes + offset, key.size - offset};
+}
+
+/* Extra work of reading or comparing a key of this size: none unless it is long. */
+static inline uint32_t
+store_name_work(uint32_t size)
+{
+	return size < KV_KEY_LONG ? 0 : size / STATE_PAGE_SIZE;
+}
 
 /* For reads, and for writes. False, with an error as the answer: the key has another type. */
 bool collection_find(struct store_call *c, enum kv_type type, struct collection *l);
@@ -104,11 +124,9 @@ element_find(const struct store_call *c, const struct element_key *key)
 
 /* The element's name behind its number and hash. */
 static inline struct command_argument
-element_name(const struct store_call *c, uint32_t record)
+element_name(const struct store_call *c, uint32_t record, struct element_key *buffer)
 {
-	const struct kv_record *r = kv_record_at(&c->store->heap, record);
-	return (struct command_argument){
-	    r->key + ELEMENT_NAME_OFFSET, r->key_size - (uint32_t)ELEMENT_NAME_OFFSET};
+	return store_name_of(c->store, record, ELEMENT_NAME_OFFSET, buffer);
 }
 
 /*

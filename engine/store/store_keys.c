@@ -204,7 +204,9 @@ store_randomkey(struct store_call *c)
 		answer_null(&c->answer);
 		return;
 	}
-	struct kv_key key = kv_record_key(&store->heap, record);
+	struct element_key buffer;
+	struct command_argument key = store_name_of(store, record, 0, &buffer);
+	c->work -= store_name_work(key.size);
 	answer_bulk(&c->answer, key.bytes, key.size);
 }
 

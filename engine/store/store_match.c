@@ -2,7 +2,7 @@
 /*
  * Patterns as those of KEYS. A star is tried anew one character further each time that
  * what follows it fails, and only the last star is: the work is at most the product of
- * both sizes. Pure; any core.
+ * both sizes, so it has a budget where they are long. Pure; any core.
  */
 #include "engine/store/store_call.h"
 
@@ -60,9 +60,15 @@ store_match(struct store_call *c, const struct command_argument *pattern, const 
 	uint32_t steps = 0;
 	uint32_t star = UINT32_MAX; /* behind the last one */
 	uint32_t star_done = 0;	    /* characters that came before what it stands for, and that */
+	int64_t steps_max = INT64_MAX;
+	if (size > COMMAND_KEY_SIZE_MAX_V2 || pattern->size > COMMAND_KEY_SIZE_MAX_V2)
+		steps_max = (c->work + STORE_WORK_MAX) * STEPS_PER_UNIT;
 	while (done < size) {
 		struct element element = {0};
-		steps++;
+		if (++steps > steps_max) {
+			c->limit = KV_TOO_LARGE;
+			break;
+		}
 		if (at < pattern->size && p[at] == '*') {
 			star = ++at;
 			star_done = done;
@@ -87,6 +93,18 @@ store_match(struct store_call *c, const struct command_argument *pattern, const 
 		at++;
 	return done == size && at == pattern->size;
 }
+
+bool
+store_match_failed(struct store_call *c, uint32_t begin)
+{
+	if (c->limit == KV_OK)
+		return false;
+	c->answer.size = begin;
+	c->answer.full = false;
+	store_limit_error(c, "-ERR matching exceeds 1000000 units of work\r\n");
+	return true;
+}
+static_assert(2 * STORE_WORK_MAX == 1000000, "the error names it");
 
 uint32_t
 store_match_prefix(const struct command_argument *pattern)

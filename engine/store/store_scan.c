@@ -7,7 +7,7 @@
  */
 #include <stdio.h>
 
-#include "engine/store/store_call.h"
+#include "engine/store/store_collection.h"
 #include "engine/store/store_commands.h"
 
 enum {
@@ -74,10 +74,10 @@ static void
 key_add(struct store_call *c, struct store_scan *scan, uint32_t record)
 {
 	const struct kv_store *store = c->store;
-	const struct kv_record *r = kv_record_at(&store->heap, record);
-	struct command_argument name = {r->key, r->key_size};
+	struct element_key buffer;
+	struct command_argument name = store_name_of(store, record, 0, &buffer);
 	struct kv_place place = {.record = record};
-	c->work--;
+	c->work -= 1 + store_name_work(name.size);
 	if (kv_store_is_expired(store, record) || !store_scan_wants(c, scan, &name) ||
 	    (scan->type.bytes != NULL &&
 		!store_is(&scan->type, store_type_name(kv_store_type(store, &place)))))
@@ -91,7 +91,7 @@ static uint32_t
 chained_add(struct store_call *c, struct store_scan *scan, uint32_t record)
 {
 	if (!kv_store_owns(c->store, record)) {
-		c->work--;
+		c->work -= 1 + store_name_work(kv_record_key(&c->store->heap, record).size);
 		return 1;
 	}
 	key_add(c, scan, record);
@@ -238,6 +238,8 @@ void
 store_scan_end(struct store_call *c, const struct store_scan *scan, uint64_t cursor)
 {
 	char digits[24];
+	if (store_match_failed(c, scan->begin))
+		return;
 	uint8_t bytes[SCAN_HEAD_SIZE];
 	struct store_answer head = {.bytes = bytes, .capacity = sizeof(bytes)};
 	int size = snprintf(digits, sizeof(digits), "%llu", (unsigned long long)cursor);
@@ -265,6 +267,14 @@ store_scan(struct store_call *c)
 	store_scan_end(c, &scan, cursor);
 }
 
+static bool
+has_prefix(const struct kv_store *store, uint32_t record, const struct kv_key *prefix)
+{
+	struct kv_key key = kv_record_key(&store->heap, record);
+	key.size = key.size < prefix->size ? key.size : prefix->size;
+	return kv_key_compare_split(&store->heap, &key, prefix) == 0;
+}
+
 void
 store_keys(struct store_call *c)
 {
@@ -278,9 +288,7 @@ store_keys(struct store_call *c)
 	uint32_t seen = 0;
 	uint32_t record;
 	while (!c->answer.full && (record = kv_tree_next(&store->keys, &cursor)) != 0) {
-		const struct kv_record *r = kv_record_at(&store->heap, record);
-		if (r->key_size < prefix.size ||
-		    (prefix.size > 0 && memcmp(r->key, prefix.bytes, prefix.size) != 0))
+		if (!has_prefix(store, record, &prefix))
 			break;
 		if (++seen > STORE_KEYS_MAX || c->work <= 0) {
 			c->answer.size = begin;
@@ -292,5 +300,6 @@ store_keys(struct store_call *c)
 		}
 		key_add(c, &scan, record);
 	}
-	answer_end(&c->answer, begin, '*', scan.found);
+	if (!store_match_failed(c, begin))
+		answer_end(&c->answer, begin, '*', scan.found);
 }

@@ -55,9 +55,9 @@ zset_order(struct kv_store *store, uint32_t side)
 	struct kv_cursor cursor = kv_tree_seek(&store->elements, &first);
 	for (; count > 0; count--) {
 		uint32_t member = kv_tree_next(&store->elements, &cursor);
-		const struct kv_record *r = kv_record_at(&store->heap, member);
-		struct command_argument name = {
-		    r->key + ELEMENT_NAME_OFFSET, r->key_size - (uint32_t)ELEMENT_NAME_OFFSET};
+		struct element_key buffer;
+		struct command_argument name =
+		    store_name_of(store, member, ELEMENT_NAME_OFFSET, &buffer);
 		if (zset_score_insert(store, side, zset_code_of(store, member), &name) == 0)
 			return false;
 	}
@@ -68,7 +68,8 @@ void
 zset_score_remove(struct store_call *c, uint32_t member)
 {
 	struct kv_store *store = c->store;
-	struct command_argument name = element_name(c, member);
+	struct element_key buffer;
+	struct command_argument name = element_name(c, member, &buffer);
 	struct element_key key;
 	uint32_t side;
 	memcpy(&side, kv_record_at(&store->heap, member)->key, sizeof(side));

@@ -42,11 +42,9 @@ void zset_key(
 
 /* Name and score, by the record that has its place by score. */
 static inline struct command_argument
-zset_name_at(const struct kv_store *store, uint32_t record)
+zset_name_at(const struct kv_store *store, uint32_t record, struct element_key *buffer)
 {
-	const struct kv_record *r = kv_record_at(&store->heap, record);
-	return (struct command_argument){
-	    r->key + ZSET_NAME_OFFSET, r->key_size - (uint32_t)ZSET_NAME_OFFSET};
+	return store_name_of(store, record, ZSET_NAME_OFFSET, buffer);
 }
 
 static inline uint64_t

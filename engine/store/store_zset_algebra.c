@@ -49,7 +49,7 @@ member_add(struct store_call *c, struct algebra *a, uint32_t record)
 	double score = 0;
 	for (uint32_t i = 0; i < sets; i++) {
 		uint32_t member = algebra_member(c, record, a->sides[i]);
-		a->steps++;
+		a->steps += algebra_steps(c, record);
 		if (member == 0)
 			continue;
 		double next = weighted(c, a, member, i);

@@ -64,13 +64,14 @@ zset_range_answer(struct store_call *c, const struct zset_range *range, bool sco
 	struct zset_walk walk = zset_walk_begin(c, range);
 	for (uint32_t i = 0; i < range->count && !c->answer.full; i++) {
 		uint32_t record = zset_walk_next(c, &walk);
-		struct command_argument name = zset_name_at(c->store, record);
+		struct element_key buffer;
+		struct command_argument name = zset_name_at(c->store, record, &buffer);
 		if (scores)
 			answer_number(&c->answer, '*', 2);
 		answer_bulk(&c->answer, name.bytes, name.size);
 		if (scores)
 			zset_score_answer(c, zset_code_at(c->store, record));
-		c->work--;
+		c->work -= 1 + store_name_work(name.size);
 	}
 }
 
@@ -81,7 +82,8 @@ zset_range_remove(struct store_call *c, struct collection *l, const struct zset_
 	for (uint32_t i = 0; i < range->count; i++) {
 		struct kv_cursor cursor = kv_tree_at(&c->store->scores, first);
 		uint32_t record = kv_tree_next(&c->store->scores, &cursor);
-		struct command_argument name = zset_name_at(c->store, record);
+		struct element_key buffer;
+		struct command_argument name = zset_name_at(c->store, record, &buffer);
 		struct element_key key;
 		element_named(c, l, &name, &key);
 		uint32_t member = element_find(c, &key);
@@ -176,7 +178,9 @@ name_search(
 	uint64_t high = low + collection_count(c, l);
 	while (low < high) {
 		uint64_t middle = low + (high - low) / 2;
-		struct command_argument name = zset_name_at(c->store, record_at(c, middle));
+		struct element_key buffer;
+		struct command_argument name =
+		    zset_name_at(c->store, record_at(c, middle), &buffer);
 		struct kv_key key = kv_key(name.bytes, name.size);
 		int order = kv_key_compare(&key, &wanted);
 		if (order < 0 || (order == 0 && through))
@@ -425,7 +429,8 @@ range_copy(struct store_call *c, const struct zset_range *range, const struct co
 	struct zset_walk walk = zset_walk_begin(c, range);
 	for (uint32_t i = 0; i < range->count; i++) {
 		uint32_t record = zset_walk_next(c, &walk);
-		struct command_argument name = zset_name_at(c->store, record);
+		struct element_key buffer;
+		struct command_argument name = zset_name_at(c->store, record, &buffer);
 		struct command_argument code = {
 		    kv_record_at(&c->store->heap, record)->key + ZSET_CODE_OFFSET, 8};
 		struct element_key key;

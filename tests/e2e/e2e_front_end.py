@@ -60,7 +60,13 @@ def transactions_are_whole(folder: str) -> None:
                      ":|+OK|+Q|+Q|-EXECABORT Transaction discarded because of: ERR answer|:1")
         client.expect(b"multi\r\n" + command(b"set", b"w", b"x" * 2 * MIB), b"+OK\r\n")
         client.lines("del v|exec|exists v", "-ERR a command exceeds|+Q|-EXECABORT|:1")
-        client.lines(f"watch {'k' * 1025}|multi|del v|exec", "-ERR key exceeds|+OK|+Q|-EXECABORT")
+        key = b"k" * 65536
+        client.expect(command(b"watch", key + b"k"), b"-ERR key exceeds 65536 bytes\r\n")
+        client.lines("multi|del v|exec", "+OK|+Q|-EXECABORT")
+        client.expect(command(b"watch", key) + command(b"set", key, b"1"), b"+OK\r\n" * 2)
+        client.lines("multi|del v|exec", "+OK|+Q|*-1")
+        client.expect(command(b"watch", key), b"+OK\r\n")
+        client.lines("multi|del v|exec", "+OK|+Q|*1|:1")
 
 
 def only_size_limits_counts(folder: str) -> None:

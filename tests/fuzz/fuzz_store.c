@@ -13,7 +13,7 @@
 #include "fuzz.h"
 #include "tests/support/toy_digest.h"
 
-enum { OP_SIZE = 16 * 1024, REPLY_SIZE = 8 * 1024, WORDS_MAX = 8 };
+enum { OP_SIZE = 16 * 1024, REPLY_SIZE = 8 * 1024, WORDS_MAX = 8, WORD_SIZE_MAX = 7000 };
 
 struct world {
 	struct fuzz_reader in;
@@ -42,7 +42,7 @@ word_make(struct world *w, uint8_t *bytes)
 	if (which < sizeof(words) / sizeof(words[0]))
 		return (struct command_argument){
 		    (const uint8_t *)words[which], (uint32_t)strlen(words[which])};
-	uint32_t size = which < 250 ? which % 16 : fuzz_below(&w->in, 1500);
+	uint32_t size = which < 250 ? which % 16 : fuzz_below(&w->in, WORD_SIZE_MAX);
 	memset(bytes, (int)which, size);
 	fuzz_take_bytes(&w->in, bytes, size < 16 ? size : 16);
 	return (struct command_argument){bytes, size};
@@ -51,7 +51,7 @@ word_make(struct world *w, uint8_t *bytes)
 static void
 command_add(struct world *w)
 {
-	static uint8_t bytes[WORDS_MAX][1500];
+	static uint8_t bytes[WORDS_MAX][WORD_SIZE_MAX];
 	struct command_argument words[WORDS_MAX];
 	enum command_id id = (enum command_id)fuzz_below(&w->in, COMMANDS_COUNT + 1);
 	uint32_t shape = (uint32_t)fuzz_take(&w->in, 1);

@@ -4,7 +4,7 @@
 #include "tests/support/unit.h"
 
 static struct store_rig rig;
-static char text[2048];
+static char text[2 * COMMAND_KEY_SIZE_MAX];
 
 #define TEXT(...)	     ((void)snprintf(text, sizeof(text), __VA_ARGS__), text)
 #define ASK(command, answer) CU_ASSERT_STRING_EQUAL(rig_ask(&rig, command), answer)
@@ -36,9 +36,9 @@ every_limit_undoes_a_transaction(void)
 	}
 	expect_undone("LRANGE l 0 -1", "-ERR answer exceeds");
 	expect_undone("ZREMRANGEBYSCORE z 0 35000", "-ERR transaction exceeds 500000");
-	expect_undone(TEXT("ZADD z 1 %01025d", 0), "-ERR name exceeds");
-	expect_undone(TEXT("SET %01025d 1", 0), "-ERR key exceeds");
-	expect_undone(TEXT("KEYS %01025d", 0), "-ERR pattern exceeds");
+	expect_undone(TEXT("ZADD z 1 %065537d", 0), "-ERR name exceeds");
+	expect_undone(TEXT("SET %065537d 1", 0), "-ERR key exceeds");
+	expect_undone(TEXT("KEYS %065537d", 0), "-ERR pattern exceeds");
 	expect_undone("SETRANGE s 1048576 x", "-ERR value exceeds");
 	expect_undone("COPY l m", "-ERR more than 100000");
 	expect_undone("LTRIM l 0 0", "-ERR more than 100000");

@@ -155,13 +155,14 @@ static void
 limits_are_named(void)
 {
 	rig_open(&rig, 8 << 20);
-	CU_ASSERT_STRING_EQUAL(ask_sized(COMMAND_SET, 1024, 1 << 20), "+OK\r\n");
-	CU_ASSERT_EQUAL(strncmp(ask_sized(COMMAND_GET, 1024, 0), "$1048576\r\nxxx", 13), 0);
-	CU_ASSERT_STRING_EQUAL(ask_sized(COMMAND_SET, 1025, 1), "-ERR key exceeds 1024 bytes\r\n");
+	CU_ASSERT_STRING_EQUAL(ask_sized(COMMAND_SET, 65536, 1 << 20), "+OK\r\n");
+	CU_ASSERT_EQUAL(strncmp(ask_sized(COMMAND_GET, 65536, 0), "$1048576\r\nxxx", 13), 0);
+	CU_ASSERT_STRING_EQUAL(
+	    ask_sized(COMMAND_SET, 65537, 1), "-ERR key exceeds 65536 bytes\r\n");
 	CU_ASSERT_STRING_EQUAL(
 	    ask_sized(COMMAND_SET, 1, (1 << 20) + 1), "-ERR value exceeds 1048576 bytes\r\n");
 	CU_ASSERT_STRING_EQUAL(
-	    ask_sized(COMMAND_APPEND, 1024, 1), "-ERR value exceeds 1048576 bytes\r\n");
+	    ask_sized(COMMAND_APPEND, 65536, 1), "-ERR value exceeds 1048576 bytes\r\n");
 	ASK("SETRANGE a 1048576 x", "-ERR value exceeds 1048576 bytes\r\n");
 	ASK("SETRANGE a 1048575 x", ":1048576\r\n");
 	CU_ASSERT_STRING_EQUAL(ask_sized(COMMAND_SET, 0, 3), "+OK\r\n");

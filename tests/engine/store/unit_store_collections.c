@@ -95,8 +95,8 @@ full_store_takes_all_elements_or_none(void)
 static void
 limits_are_named(void)
 {
-	static uint8_t bytes[1025];
-	struct command_argument words[] = {{(const uint8_t *)"c", 1}, {bytes, 1024}, {bytes, 1}};
+	static uint8_t bytes[65537];
+	struct command_argument words[] = {{(const uint8_t *)"c", 1}, {bytes, 65536}, {bytes, 1}};
 	rig_open(&rig, 1 << 20);
 	memset(bytes, 'x', sizeof(bytes));
 	rig_add(&rig, COMMAND_HSET, words, 3);
@@ -106,7 +106,7 @@ limits_are_named(void)
 	rig_add(&rig, COMMAND_HSET, words, 3);
 	CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
 	CU_ASSERT_STRING_EQUAL(
-	    (const char *)rig.answer.data, ":1\r\n_\r\n:0\r\n-ERR name exceeds 1024 bytes\r\n");
+	    (const char *)rig.answer.data, ":1\r\n_\r\n:0\r\n-ERR name exceeds 65536 bytes\r\n");
 	rig_close(&rig);
 }
 

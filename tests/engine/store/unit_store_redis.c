@@ -320,6 +320,7 @@ struct asked {
 static uint64_t seed;
 static uint64_t now_ms;
 static uint32_t db;
+static bool lengthens;
 
 /*
  * What other letters of a shape stand for: one of these. Redis 7 and 8 differ in scores from 1e17
@@ -416,6 +417,23 @@ word_make(char letter, char *at, size_t capacity)
 	return snprintf(at, capacity, "%s", words_of[(int)letter][toy_below(&seed, count)]);
 }
 
+/* Puts a run of letters before a name; its length depends on the name's last character. */
+static struct command_argument
+word_lengthen(char letter, struct command_argument word, uint32_t index)
+{
+	static const uint32_t runs[10] = {
+	    0, 1100, 2003, 2007, 2007, 2018, 6100, 6100, 20000, 65500};
+	static uint8_t bytes[WORDS_MAX][COMMAND_KEY_SIZE_MAX];
+	uint32_t kept = letter == 'j' ? 1 : 0; /* a bound's bracket */
+	if (strchr("khlszumjp", letter) == NULL || word.size <= kept)
+		return word;
+	uint32_t run = runs[(word.bytes[word.size - 1] + 2u) % 10];
+	bytes[index][0] = word.bytes[0];
+	memset(bytes[index] + kept, 'x', run);
+	memcpy(bytes[index] + kept + run, word.bytes + kept, word.size - kept);
+	return (struct command_argument){bytes[index], run + word.size};
+}
+
 /* A command of a random shape. */
 static void
 asked_make(struct asked *a, const char *shape)
@@ -434,6 +452,9 @@ asked_make(struct asked *a, const char *shape)
 			memcpy(word, shape, size);
 		a->words[a->count++] =
 		    (struct command_argument){(const uint8_t *)word, (uint32_t)written};
+		if (lengthens && size == 1)
+			a->words[a->count - 1] =
+			    word_lengthen(*shape, a->words[a->count - 1], a->count - 1);
 	}
 }
 
@@ -456,7 +477,7 @@ static void
 lines_sort(char *text)
 {
 	static char *lines[1 << 15];
-	static char sorted[1 << 18];
+	static char sorted[1 << 21];
 	uint32_t count = 0;
 	size_t size = 0;
 	for (char *line = strtok(text, "\r\n"); line != NULL; line = strtok(NULL, "\r\n"))
@@ -514,6 +535,7 @@ expired_forget(struct store_rig *store, struct redis_rig *redis)
 		char name[24];
 		int size = snprintf(name, sizeof(name), "%s%u", names[i % 7], i / 7);
 		struct command_argument key = {(const uint8_t *)name, (uint32_t)size};
+		key = lengthens ? word_lengthen('k', key, WORDS_MAX - 1) : key;
 		(void)redis_ask(redis, "EXISTS", &key, 1);
 	}
 }
@@ -593,10 +615,22 @@ databases_answer_as_redis_does(void)
 	    number_of("OSKR_COMMANDS", COMMANDS) / 6);
 }
 
+static void
+long_names_answer_as_redis_does(void)
+{
+	lengthens = true;
+	streams_agree(
+	    shapes, sizeof(shapes) / sizeof(shapes[0]), number_of("OSKR_COMMANDS", COMMANDS) / 4);
+	streams_agree(shapes_databases, sizeof(shapes_databases) / sizeof(shapes_databases[0]),
+	    number_of("OSKR_COMMANDS", COMMANDS) / 30);
+	lengthens = false;
+}
+
 static const struct unit_story stories[] = {
     {"the store answers as Redis does", store_answers_as_redis_does},
     {"large collections answer as Redis does", large_collections_answer_as_redis_does},
     {"databases answer as Redis does", databases_answer_as_redis_does},
+    {"long names answer as Redis does", long_names_answer_as_redis_does},
 };
 
 int

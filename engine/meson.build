@@ -34,6 +34,7 @@ engine_sources = files(
   'epoch/configuration_rules.c',
   'epoch/statement.c',
   'kv/kv_absent.c',
+  'kv/kv_compact.c',
   'kv/kv_database.c',
   'kv/kv_heap.c',
   'kv/kv_index.c',

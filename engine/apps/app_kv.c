@@ -14,6 +14,9 @@
 #include "engine/state/app.h"
 #include "engine/store/store.h"
 
+/* Of reclaiming or compaction in one operation, whose sender cannot be asked to repeat it. */
+enum { STEPS_MAX = 16 };
+
 static uint32_t run(
     struct kv_store *store, const struct kv_op *op, uint8_t *reply, uint32_t capacity);
 
@@ -245,15 +248,10 @@ scan(const struct kv_store *store, const struct kv_op *op, uint8_t *reply, uint3
 	return size;
 }
 
-static uint32_t
-run(struct kv_store *store, const struct kv_op *op, uint8_t *reply, uint32_t capacity)
+static enum kv_status
+change(struct kv_store *store, const struct kv_op *op)
 {
 	enum kv_status status = KV_INVALID;
-	if (op->kind == KV_GET)
-		return get(store, op, reply, capacity);
-	if (op->kind == KV_SCAN)
-		return scan(store, op, reply, capacity);
-	kv_store_collect(store, 1);
 	struct kv_place place = kv_store_claim(store, op->key, op->key_size);
 	switch (op->kind) {
 	case KV_PUT:
@@ -274,6 +272,27 @@ run(struct kv_store *store, const struct kv_op *op, uint8_t *reply, uint32_t cap
 	case KV_GET:
 	case KV_SCAN:
 		break;
+	}
+	return status;
+}
+
+static uint32_t
+run(struct kv_store *store, const struct kv_op *op, uint8_t *reply, uint32_t capacity)
+{
+	if (op->kind == KV_GET)
+		return get(store, op, reply, capacity);
+	if (op->kind == KV_SCAN)
+		return scan(store, op, reply, capacity);
+	kv_store_collect(store, 1);
+	enum kv_status status = change(store, op);
+	for (uint32_t i = 0; status == KV_NO_SPACE && op->compacts && i < STEPS_MAX; i++) {
+		if (kv_store_has_garbage(store))
+			(void)kv_store_reclaim(store);
+		else if (kv_compact_is_due(store))
+			(void)kv_compact_step(store);
+		else
+			break;
+		status = change(store, op);
 	}
 	kv_reply_encode(reply, status, 0);
 	return KV_REPLY_HEADER_SIZE;

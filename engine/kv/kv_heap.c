@@ -177,19 +177,10 @@ kv_heap_reset(struct kv_heap *heap, uint32_t kept_count)
 	*heap->header = (struct kv_heap_header){.units_used = (uint64_t)kept_count * KV_SPAN_UNITS};
 }
 
-uint32_t
-kv_heap_alloc(struct kv_heap *heap, uint32_t order)
+/* The span has a free block of that order. */
+static inline uint32_t
+span_alloc(struct kv_heap *heap, uint32_t index, uint32_t order)
 {
-	check(order <= KV_ORDER_MAX);
-	uint32_t list = order;
-	while (list <= KV_ORDER_MAX && heap->header->lists[list] == 0)
-		list++;
-	if (list > KV_ORDER_MAX) {
-		if (!span_touch(heap))
-			return 0;
-		list = KV_ORDER_MAX;
-	}
-	uint32_t index = heap->header->lists[list] - 1;
 	uint64_t used = heap->spans[index].used;
 	struct free_blocks blocks = free_blocks(used);
 	uint64_t candidates = blocks.at[order];
@@ -203,6 +194,34 @@ kv_heap_alloc(struct kv_heap *heap, uint32_t order)
 	uint32_t unit = (uint32_t)__builtin_ctzll(candidates);
 	span_set(heap, index, used | units_mask(order) << unit);
 	return index * KV_SPAN_UNITS + unit + 1;
+}
+
+uint32_t
+kv_heap_alloc(struct kv_heap *heap, uint32_t order)
+{
+	check(order <= KV_ORDER_MAX);
+	uint32_t list = order;
+	while (list <= KV_ORDER_MAX && heap->header->lists[list] == 0)
+		list++;
+	if (list > KV_ORDER_MAX) {
+		if (!span_touch(heap))
+			return 0;
+		list = KV_ORDER_MAX;
+	}
+	return span_alloc(heap, heap->header->lists[list] - 1, order);
+}
+
+uint32_t
+kv_heap_alloc_elsewhere(struct kv_heap *heap, uint32_t ref, uint32_t order)
+{
+	uint32_t own = (ref - 1) / KV_SPAN_UNITS;
+	for (uint32_t list = order; list < KV_ORDER_MAX; list++) {
+		uint32_t first = heap->header->lists[list];
+		first = first == own + 1 ? heap->spans[own].next : first;
+		if (first != 0)
+			return span_alloc(heap, first - 1, order);
+	}
+	return 0;
 }
 
 void

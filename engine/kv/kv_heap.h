@@ -5,8 +5,8 @@
  * is 2^order units, aligned to its size, inside one span; a span's 64-bit mask
  * of used units is all there is to know of it, so buddies merge by themselves.
  * Spans hang in lists by the largest block that is free in them: the smallest
- * that will do is taken first, and no block is larger than a span, so freed
- * memory comes back whatever sizes come and go. Bounded time, deterministic,
+ * that will do is taken first, and no block is larger than a span. Scattered
+ * free blocks are joined by kv_compact.h. Bounded time, deterministic,
  * and spans not used yet are not touched. Owned by one executor.
  *
  * A heap with a parent borrows whole spans from it, which stay in place when the parent is reset.
@@ -69,6 +69,18 @@ kv_heap_at(const struct kv_heap *heap, uint32_t ref)
 
 /* A block, of arbitrary content, or 0: no space. */
 uint32_t kv_heap_alloc(struct kv_heap *heap, uint32_t order);
+
+/* A block of that order in a partly used span other than that of `ref`; 0: there is none. */
+uint32_t kv_heap_alloc_elsewhere(struct kv_heap *heap, uint32_t ref, uint32_t order);
+
+/* Whether a block of that order at `ref`, which may be any number, would be aligned and in range.
+ */
+static inline bool
+kv_heap_may_have(const struct kv_heap *heap, uint32_t ref, uint32_t order)
+{
+	return ref != 0 && (ref - 1) / KV_SPAN_UNITS < heap->header->spans_touched &&
+	       (ref - 1) % (1u << order) == 0;
+}
 
 /* Frees a block that was allocated with this order. */
 void kv_heap_free(struct kv_heap *heap, uint32_t ref, uint32_t order);

@@ -5,11 +5,12 @@
  * the opposite. Decoders trust nothing. Pure; any core.
  *
  *     operation   0      1          2       4            8               12
- *                 | kind | key size | zeroes | value size | expected size | key | expected | value
+ *                 | kind | key size | flags | value size | expected size | key | expected | value
  *     reply       0        1       4       8
  *                 | status | zeroes | count | data
  *
- * A write has its offset where a cas has the expected size.
+ * A write has its offset where a cas has the expected size. Operations with a value may have the
+ * flag KV_OP_COMPACTS.
  *
  * A reply's count is the size of the value (get), the number of records (scan),
  * else 0. A scan's record is: value size (4), key size (1), key, value.
@@ -26,6 +27,7 @@ enum {
 	KV_VALUE_SIZE_MAX = 1 << 20,
 	KV_SCAN_COUNT_MAX = 1000,
 	KV_OP_HEADER_SIZE = 12,
+	KV_OP_COMPACTS = 1 << 0,
 	KV_REPLY_HEADER_SIZE = 8,
 	KV_SCAN_RECORD_HEADER_SIZE = 5,
 };
@@ -61,6 +63,7 @@ struct kv_op {
 	uint32_t expected_size; /* cas; may be KV_EXPECTED_ABSENT */
 	uint32_t offset;	/* write: of the part, in the value */
 	uint32_t limit;		/* scan: 1 .. KV_SCAN_COUNT_MAX */
+	bool compacts; /* memory may be compacted to make space; release 0.2.0 never did that */
 	const uint8_t *key;
 	const uint8_t *value;
 	const uint8_t *expected;
@@ -116,6 +119,7 @@ kv_op_encode(const struct kv_op *op, uint8_t *bytes, uint32_t capacity)
 	memset(bytes, 0, KV_OP_HEADER_SIZE);
 	bytes[0] = (uint8_t)op->kind;
 	bytes[1] = (uint8_t)op->key_size;
+	bytes[2] = op->compacts ? KV_OP_COMPACTS : 0;
 	memcpy(bytes + 4, &number, 4);
 	memcpy(bytes + 8, &expected_size, 4);
 	uint8_t *at = bytes + KV_OP_HEADER_SIZE;
@@ -140,12 +144,15 @@ kv_op_decode(const uint8_t *bytes, uint32_t size, struct kv_op *op)
 	memset(op, 0, sizeof(*op));
 	if (size < KV_OP_HEADER_SIZE || bytes[0] < KV_GET || bytes[0] > KV_WRITE)
 		return false;
-	if (bytes[1] == 0 || bytes[1] > KV_KEY_SIZE_MAX || bytes[2] != 0 || bytes[3] != 0)
+	if (bytes[1] == 0 || bytes[1] > KV_KEY_SIZE_MAX || bytes[3] != 0)
+		return false;
+	if (bytes[2] > (kv_kind_has_value(bytes[0]) ? KV_OP_COMPACTS : 0))
 		return false;
 	memcpy(&number, bytes + 4, 4);
 	memcpy(&expected_size, bytes + 8, 4);
 	op->kind = (enum kv_kind)bytes[0];
 	op->key_size = bytes[1];
+	op->compacts = bytes[2] == KV_OP_COMPACTS;
 	if (op->kind == KV_SCAN)
 		op->limit = number;
 	else

@@ -108,6 +108,22 @@ kv_record_free(struct kv_heap *heap, uint32_t ref)
 	record_free(heap, ref);
 }
 
+bool
+kv_record_is_plausible(const struct kv_heap *heap, uint32_t ref)
+{
+	if (!kv_heap_may_have(heap, ref, 0))
+		return false;
+	const struct kv_record *record = kv_record_at(heap, ref);
+	if (record->key_size > KV_KEY_LONG || record->value_size > KV_VALUE_SIZE_MAX)
+		return false;
+	struct kv_shape shape = shape_of(record->key_size, record->value_size);
+	bool plausible = kv_heap_may_have(heap, ref, shape.order);
+	for (uint32_t i = 0; plausible && i < shape.chunks; i++)
+		plausible =
+		    kv_heap_may_have(heap, chunks_at(heap, ref, record->key_size)[i], KV_ORDER_MAX);
+	return plausible;
+}
+
 /* A long key as the head block has it, with a tail of its own. */
 struct front {
 	struct kv_key key;
@@ -135,9 +151,8 @@ front_create(struct kv_heap *heap, const struct kv_key *key, struct front *front
 	return true;
 }
 
-/* Tells the tail of a new head block, if there is one, whose it is. */
-static void
-tail_adopt(struct kv_heap *heap, uint32_t head)
+void
+kv_record_adopt_tail(struct kv_heap *heap, uint32_t head)
 {
 	uint32_t tail = kv_record_tail(kv_record_at(heap, head));
 	if (tail == 0)
@@ -151,7 +166,7 @@ static uint32_t
 front_end(struct kv_heap *heap, const struct front *front, uint32_t head)
 {
 	if (head != 0)
-		tail_adopt(heap, head);
+		kv_record_adopt_tail(heap, head);
 	else
 		record_free(heap, front->tail);
 	return head;
@@ -215,7 +230,7 @@ head_replace(struct kv_heap *heap, uint32_t ref, const struct kv_key *key, uint3
 	    record->value_size < value_size ? record->value_size : value_size);
 	chunks_free(heap, chunks_at(heap, ref, record->key_size), new.chunks, old.chunks);
 	kv_heap_free(heap, ref, old.order);
-	tail_adopt(heap, head);
+	kv_record_adopt_tail(heap, head);
 	return head;
 }
 

@@ -119,6 +119,12 @@ void kv_record_free(struct kv_heap *heap, uint32_t ref);
  */
 uint32_t kv_record_resize(struct kv_heap *heap, uint32_t ref, uint32_t value_size);
 
+/* Whether reading any reference as a record, with its value, stays inside the heap. */
+bool kv_record_is_plausible(const struct kv_heap *heap, uint32_t ref);
+
+/* Tells the tail of a new head block, if there is one, whose it is. */
+void kv_record_adopt_tail(struct kv_heap *heap, uint32_t head);
+
 /* Gives the record another key; moves it, or returns 0 as kv_record_resize() does. */
 uint32_t kv_record_rename(struct kv_heap *heap, uint32_t ref, const struct kv_key *key);
 

@@ -123,9 +123,8 @@ side_modify(struct kv_store *store, uint32_t record, uint32_t side)
 	r->side = side;
 }
 
-/* The record has moved: who names it learns of it. */
-static void
-moved(struct kv_store *store, struct kv_place *place, uint32_t record)
+void
+kv_store_moved(struct kv_store *store, struct kv_place *place, uint32_t record)
 {
 	uint32_t side = kv_record_at(&store->heap, record)->side;
 	kv_tree_replace(&store->keys, &place->key, record);
@@ -178,7 +177,7 @@ kv_store_resize(struct kv_store *store, struct kv_place *place, uint32_t value_s
 	if (record == 0)
 		return false;
 	if (record != place->record)
-		moved(store, place, record);
+		kv_store_moved(store, place, record);
 	return true;
 }
 
@@ -225,7 +224,7 @@ kv_store_replace(struct kv_store *store, uint32_t record)
 	struct kv_place place = place_of(store, &key);
 	uint32_t former = place.record;
 	kv_store_side_set(store, &place, 0);
-	moved(store, &place, record);
+	kv_store_moved(store, &place, record);
 	kv_record_free(&store->heap, former);
 }
 
@@ -293,7 +292,7 @@ kv_store_rename(struct kv_store *store, struct kv_place *from, struct kv_place *
 	}
 	uint32_t replaced = to->record;
 	kv_store_side_set(store, to, 0);
-	moved(store, to, record);
+	kv_store_moved(store, to, record);
 	kv_record_free(&store->heap, replaced);
 	kv_store_changed(store, to);
 	if (store->packs)
@@ -400,14 +399,19 @@ void
 kv_store_collect(struct kv_store *store, uint32_t add)
 {
 	uint64_t units = (uint64_t)store->heap.spans_count * KV_SPAN_UNITS;
-	if (!kv_store_has_garbage(store))
+	if (!kv_store_has_garbage(store)) {
+		if (store->header->compaction.free_least != 0)
+			kv_compact_observe(store);
 		return;
+	}
 	bool full = units - store->heap.header->units_used < units / 16;
 	uint64_t left = (full ? COLLECTED_FULL : COLLECTED) + 2ull * add;
 	while (left > 0 && kv_database_collect(store))
 		left--;
 	for (; left > 0 && store->header->garbage != 0; left--)
 		garbage_remove(store);
+	if (left > 0)
+		kv_compact_observe(store);
 }
 
 uint32_t

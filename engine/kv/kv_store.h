@@ -12,6 +12,7 @@
 #define OSKR_ENGINE_KV_STORE_H
 
 #include "engine/kv/kv_absent.h"
+#include "engine/kv/kv_compact.h"
 #include "engine/kv/kv_database.h"
 #include "engine/kv/kv_index.h"
 #include "engine/kv/kv_side.h"
@@ -31,6 +32,7 @@ struct kv_store_header {
 	struct kv_absent absent;
 	struct kv_heap_header kept;
 	struct kv_databases databases;
+	struct kv_compaction compaction;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 
@@ -169,6 +171,9 @@ void kv_store_replace(struct kv_store *store, uint32_t record);
  */
 void kv_store_hide(struct kv_store *store, const struct kv_place *place);
 void kv_store_index(struct kv_store *store, uint64_t hash, uint32_t record);
+
+/* The place's record has been copied to `record`, which takes its place. */
+void kv_store_moved(struct kv_store *store, struct kv_place *place, uint32_t record);
 
 /* When it expires, in ms since 1970; 0: never. */
 uint64_t kv_store_deadline(const struct kv_store *store, const struct kv_place *place);

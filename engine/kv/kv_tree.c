@@ -491,6 +491,58 @@ kv_tree_swap(struct kv_tree *tree, const struct kv_key *a, const struct kv_key *
 	path_set_record(tree, &path_b, b, path_a.found);
 }
 
+/* The node's level on the way to its first record; the tree's `levels` if it is not on it. */
+static uint32_t
+node_find(const struct kv_tree *tree, uint32_t ref, struct path *path)
+{
+	struct kv_key key = kv_record_key(tree->heap, node_at(tree, ref)->records[0]);
+	uint32_t level = 0;
+	descend(tree, &key, path);
+	while (level < tree->header->levels && path->steps[level].node != ref)
+		level++;
+	return level;
+}
+
+bool
+kv_tree_has_node(const struct kv_tree *tree, uint32_t ref)
+{
+	struct path path = {0};
+	return node_find(tree, ref, &path) < tree->header->levels;
+}
+
+/* The leaf to the left of the path's; 0: there is none. */
+static uint32_t
+leaf_before(const struct kv_tree *tree, const struct path *path)
+{
+	uint32_t level = 1;
+	while (level < tree->header->levels && path->steps[level].index == 0)
+		level++;
+	if (level == tree->header->levels)
+		return 0;
+	uint32_t ref =
+	    node_at(tree, path->steps[level].node)->children[path->steps[level].index - 1];
+	while (--level > 0)
+		ref = node_at(tree, ref)->children[node_at(tree, ref)->count - 1];
+	return ref;
+}
+
+void
+kv_tree_node_replace(struct kv_tree *tree, uint32_t ref, uint32_t to)
+{
+	struct path path = {0};
+	uint32_t level = node_find(tree, ref, &path);
+	check(level < tree->header->levels);
+	if (level + 1 == tree->header->levels) {
+		state_modify(tree->heap->state, tree->header, sizeof(*tree->header));
+		tree->header->root = to;
+		return;
+	}
+	node_modify(tree, path.steps[level + 1].node)->children[path.steps[level + 1].index] = to;
+	uint32_t before = level == 0 ? leaf_before(tree, &path) : 0;
+	if (before != 0)
+		node_modify(tree, before)->next = to;
+}
+
 struct kv_cursor
 kv_tree_seek(const struct kv_tree *tree, const struct kv_key *key)
 {

@@ -72,6 +72,12 @@ void kv_tree_replace(struct kv_tree *tree, const struct kv_key *key, uint32_t re
  */
 void kv_tree_swap(struct kv_tree *tree, const struct kv_key *a, const struct kv_key *b);
 
+/* Is this block a node of the tree? Read as one, its first record must have a readable key. */
+bool kv_tree_has_node(const struct kv_tree *tree, uint32_t ref);
+
+/* The node has been copied to `to`, which takes its place. */
+void kv_tree_node_replace(struct kv_tree *tree, uint32_t ref, uint32_t to);
+
 /* The first record whose key is not below `key`. */
 struct kv_cursor kv_tree_seek(const struct kv_tree *tree, const struct kv_key *key);
 

@@ -26,7 +26,9 @@ request_begin(struct oskr *o, const struct kv_op *op, oskr_done *done, void *con
 	if (r == NULL)
 		return error;
 	r->read_only = op->kind == KV_GET || op->kind == KV_SCAN;
-	(void)kv_op_encode(op, r->op, r->size);
+	struct kv_op sent = *op;
+	sent.compacts = kv_kind_has_value((uint8_t)op->kind);
+	(void)kv_op_encode(&sent, r->op, r->size);
 	return OSKR_OK;
 }
 

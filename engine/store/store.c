@@ -481,6 +481,36 @@ command_try(struct store_call *c, const struct decoded *command)
 	state_savepoint_end(state);
 }
 
+static bool
+compaction_is_due(const struct store_call *c)
+{
+	return c->version >= COMMANDS_V3 && kv_compact_is_due(c->store);
+}
+
+/*
+ * The command, begun with `work`, has found no space in a store without garbage. Compacts and runs
+ * it again. False: it has no space yet, but compaction goes on.
+ */
+static bool
+command_run_compacting(
+    struct store_call *c, const struct decoded *command, uint32_t begin, int64_t work)
+{
+	/* This is its own garbage, which takes about as long to remove as it took to make. */
+	while (kv_store_has_garbage(c->store))
+		store_reclaim(c);
+	if (!compaction_is_due(c))
+		return true;
+	int64_t spent = work - c->work + (int64_t)kv_compact_step(c->store) * STORE_WORK_WRITE;
+	answer_rewind(c, begin);
+	c->work = work;
+	command_try(c, command);
+	c->work -= spent;
+	if (c->limit != KV_NO_SPACE || !compaction_is_due(c))
+		return true;
+	answer_rewind(c, begin);
+	return false;
+}
+
 /*
  * Runs a command of a pipeline. False: it has no space yet, but more can be reclaimed. A failed
  * attempt leaves no garbage of its own, so that retries end.
@@ -498,12 +528,14 @@ command_run_reclaiming(struct store_call *c, const struct decoded *command)
 			return false;
 		store_reclaim(c);
 	}
+	int64_t work = c->work;
 	/* A refused one would put its key elsewhere in the index, perhaps behind a SCAN. */
 	if (command->id == COMMAND_RENAME || command->id == COMMAND_RENAMENX)
 		command_try(c, command);
 	else
 		command_run(c, command);
-	return true;
+	return c->limit != KV_NO_SPACE || c->version < COMMANDS_V3 ||
+	       command_run_compacting(c, command, begin, work);
 }
 
 /* Stops before a command that lacks room or work only because of its predecessors. */
@@ -626,6 +658,27 @@ transaction_run(struct store_call *c, const struct cursor *cursor, uint32_t coun
 	return transaction_try(c, *cursor, count, reads);
 }
 
+/* As transaction_run(), with a step of compaction and another try if it finds no space. */
+static struct outcome
+transaction_run_compacting(
+    struct store_call *c, const struct cursor *cursor, uint32_t count, bool reads)
+{
+	int64_t work = c->work;
+	struct outcome outcome = transaction_run(c, cursor, count, reads);
+	if (outcome.status != KV_NO_SPACE || outcome.count == 0 || reads || !compaction_is_due(c))
+		return outcome;
+	int64_t spent = work - c->work + (int64_t)kv_compact_step(c->store) * STORE_WORK_WRITE;
+	answer_rewind(c, 0);
+	c->work = work;
+	c->limit = KV_OK;
+	outcome = transaction_try(c, *cursor, count, reads);
+	c->work -= spent;
+	if (outcome.status != KV_NO_SPACE || !compaction_is_due(c))
+		return outcome;
+	answer_rewind(c, 0);
+	return send_again;
+}
+
 uint32_t
 store_execute(
     struct kv_store *store, const uint8_t *op, uint32_t op_size, uint8_t *reply, uint32_t capacity)
@@ -663,7 +716,7 @@ store_execute(
 	if (call.version == COMMANDS_V0)
 		outcome = (struct outcome){KV_OK, list_run_v0(&call, &cursor, count, whole)};
 	else if (whole)
-		outcome = transaction_run(&call, &cursor, count, reads);
+		outcome = transaction_run_compacting(&call, &cursor, count, reads);
 	else
 		outcome = pipeline_run(&call, &cursor, count, reads);
 	store->packs = false;

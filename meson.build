@@ -46,6 +46,9 @@ math_dep = cc.find_library('m')
 subdir('config')
 subdir('crypto')
 subdir('engine')
+if not meson.is_subproject()
+  subdir('engine/store/script')
+endif
 subdir('protocols')
 lib_config = static_library('config', config_sources, include_directories: root_inc,
   c_args: lto_args)

@@ -9,7 +9,7 @@ set -euo pipefail
 # What the build needs: compiler, tools, libraries; man pages and Debian packages.
 packages_build=(gcc libc6-dev meson ninja-build pkg-config libdpdk-dev libipsec-mb-dev
 	libsecp256k1-dev libjansson-dev libmicrohttpd-dev libssl-dev libnuma-dev openssl python3 git
-	libcurl4-openssl-dev help2man debhelper)
+	libcurl4-openssl-dev liblua5.1-0-dev lua-cjson-dev lua-bitop-dev help2man debhelper)
 # What tests, measures and shows: unit tests, the second compiler with its sanitizers,
 # device binding (dpdk), testpmd (dpdk-dev), plots, checks of style; rehearsals
 # (namespaces, ansible-core), ping, captures (tshark), traces (babeltrace2); counts

@@ -18,6 +18,20 @@
 #include "engine/kv/kv_side.h"
 #include "engine/state/app.h"
 
+/* In the region: loaded scripts and functions, on the heap `kept` (engine/store/script/catalog.h).
+ */
+struct kv_scripts {
+	struct kv_tree_header tree;
+	uint64_t size;	   /* the sum of its records' costs */
+	uint64_t arrivals; /* of scripts by EVAL */
+};
+
+static inline uint64_t
+kv_scripts_cost(uint32_t key_size, uint32_t value_size)
+{
+	return (uint64_t)KV_UNIT_SIZE + key_size + value_size;
+}
+
 /* In the region, a page of its own. New fields go at the end, where older states have zeroes. */
 struct kv_store_header {
 	struct kv_heap_header heap;
@@ -33,6 +47,7 @@ struct kv_store_header {
 	struct kv_heap_header kept;
 	struct kv_databases databases;
 	struct kv_compaction compaction;
+	struct kv_scripts scripts;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 

@@ -116,9 +116,26 @@ databases_check(const struct kv_store *store)
 	return totals;
 }
 
+/* Returns their units, which are in the heap `kept`. */
+static uint64_t
+scripts_check(const struct kv_store *store)
+{
+	struct kv_heap heap = store->kept;
+	struct kv_tree tree = {.heap = &heap, .header = &store->header->scripts.tree};
+	struct kv_key least = kv_key(NULL, 0);
+	struct kv_cursor cursor = kv_tree_seek(&tree, &least);
+	uint64_t size = 0;
+	for (uint32_t ref; (ref = kv_tree_next(&tree, &cursor)) != 0;)
+		size += kv_scripts_cost(
+		    kv_record_key(&heap, ref).size, kv_record_at(&heap, ref)->value_size);
+	check(size == store->header->scripts.size);
+	return elements_check(store, &tree);
+}
+
 void
 kv_store_check(const struct kv_store *store)
 {
+	check(scripts_check(store) <= store->header->kept.units_used);
 	struct totals totals = databases_check(store);
 	uint64_t units = totals.units + elements_check(store, &store->elements) +
 			 elements_check(store, &store->scores);

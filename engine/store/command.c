@@ -134,6 +134,15 @@ const struct command commands[COMMANDS_COUNT] = {
     [COMMAND_ZINTERSTORE] = {"ZINTERSTORE", -4, 0, 1, 1, 1},
     [COMMAND_ZDIFFSTORE] = {"ZDIFFSTORE", -4, 0, 1, 1, 1},
     [COMMAND_ZINTERCARD] = {"ZINTERCARD", -3, COMMAND_READS, 0, 0, 0},
+    [COMMAND_EVAL] = {"EVAL", -3, 0, 0, 0, 0},
+    [COMMAND_EVALSHA] = {"EVALSHA", -3, 0, 0, 0, 0},
+    [COMMAND_EVAL_RO] = {"EVAL_RO", -3, 0, 0, 0, 0},
+    [COMMAND_EVALSHA_RO] = {"EVALSHA_RO", -3, 0, 0, 0, 0},
+    [COMMAND_SCRIPT] = {"SCRIPT", -2, 0, 0, 0, 0},
+    [COMMAND_SCRIPT_NEXT] = {NULL, 2, COMMAND_READS, 0, 0, 0},
+    [COMMAND_FUNCTION] = {"FUNCTION", -2, 0, 0, 0, 0},
+    [COMMAND_FCALL] = {"FCALL", -3, 0, 0, 0, 0},
+    [COMMAND_FCALL_RO] = {"FCALL_RO", -3, 0, 0, 0, 0},
     [COMMAND_XADD] = {"XADD", -5, 0, 1, 1, 1},
     [COMMAND_XLEN] = {"XLEN", 2, COMMAND_READS, 1, 1, 1},
     [COMMAND_XRANGE] = {"XRANGE", -4, COMMAND_READS, 1, 1, 1},
@@ -176,6 +185,13 @@ command_shape(enum command_id id, uint32_t arguments_count)
 	case COMMAND_LMPOP:
 	case COMMAND_ZMPOP:
 		return SHAPE_NULL_ARRAY;
+	case COMMAND_EVAL:
+	case COMMAND_EVALSHA:
+	case COMMAND_EVAL_RO:
+	case COMMAND_EVALSHA_RO:
+	case COMMAND_FCALL:
+	case COMMAND_FCALL_RO:
+		return SHAPE_NESTED;
 	case COMMAND_XRANGE:
 	case COMMAND_XREVRANGE:
 	case COMMAND_XCLAIM:

@@ -262,6 +262,9 @@ enum command_id {
 	COMMAND_LCS,
 	COMMAND_OBJECT,
 	COMMAND_MEMORY,
+	/* Unnamed, for backups. SHA-1 or "": the next script of SCRIPT LOAD, as [SHA-1, source]; or
+	   null. */
+	COMMAND_SCRIPT_NEXT,
 	COMMANDS_COUNT,
 };
 

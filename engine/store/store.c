@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "engine/store/script/script_commands.h"
 #include "engine/store/store_ahead.h"
 #include "engine/store/store_call.h"
 #include "engine/store/store_commands.h"
@@ -142,6 +143,15 @@ static void (*const handlers[COMMANDS_COUNT])(struct store_call *) = {
     [COMMAND_ZINTERSTORE] = store_zalgebra,
     [COMMAND_ZDIFFSTORE] = store_zalgebra,
     [COMMAND_ZINTERCARD] = store_zintercard,
+    [COMMAND_EVAL] = store_eval,
+    [COMMAND_EVALSHA] = store_eval,
+    [COMMAND_EVAL_RO] = store_eval,
+    [COMMAND_EVALSHA_RO] = store_eval,
+    [COMMAND_SCRIPT] = store_script,
+    [COMMAND_SCRIPT_NEXT] = store_script_next,
+    [COMMAND_FUNCTION] = store_function,
+    [COMMAND_FCALL] = store_fcall,
+    [COMMAND_FCALL_RO] = store_fcall,
     [COMMAND_XADD] = store_xadd,
     [COMMAND_XLEN] = store_xlen,
     [COMMAND_XRANGE] = store_xrange,
@@ -407,6 +417,12 @@ command_run(struct store_call *c, const struct decoded *command)
 		store_arity_error(c);
 	else if (keys_fit(c))
 		handlers[c->id](c);
+}
+
+void
+store_command_run(struct store_call *c, enum command_id id, struct store_words arguments)
+{
+	command_run(c, &(struct decoded){.id = id, .db = c->db, .arguments = arguments});
 }
 
 /* Instead of an answer that has no room. */

@@ -28,9 +28,10 @@ struct store_call {
 	struct command_argument arguments[STORE_WORDS_AT_HAND]; /* the first ones */
 	struct store_words words;				/* all of them */
 	struct store_answer answer;
-	int64_t work; /* units left */
-	bool ends;    /* nothing after this command is executed */
-	bool capped;  /* by the list's `room`: an answer that does not fit is asked for again */
+	int64_t work;  /* units left */
+	bool ends;     /* nothing after this command is executed */
+	bool capped;   /* by the list's `room`: an answer that does not fit is asked for again */
+	bool scripted; /* a script has called this command, which must not block */
 	/* The limit that refused this command: KV_NO_SPACE, KV_TOO_LARGE, or KV_OK for none. */
 	enum kv_status limit;
 };
@@ -87,6 +88,9 @@ store_reclaim(struct store_call *c)
 {
 	c->work -= (int64_t)kv_store_reclaim(c->store) * STORE_WORK_WRITE;
 }
+
+/* Makes the call one of another command, in its present database, and runs that. */
+void store_command_run(struct store_call *c, enum command_id id, struct store_words arguments);
 
 /* Is the argument this word, in any case? `word` is in upper case. */
 bool store_is(const struct command_argument *argument, const char *word);

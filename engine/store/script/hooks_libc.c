@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What Lua and cjson get instead of the C library (see lua_link.sh): functions that are charged,
+ * allocate from the arena, and give the same result on every host.
+ */
+#include <math.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "engine/store/script/script.h"
+
+/* Only Lua's object files call these. */
+#define HOOK(type, name, ...)          \
+	type hook_##name(__VA_ARGS__); \
+	type hook_##name(__VA_ARGS__)
+
+/* ---- memory ------------------------------------------------------------ */
+
+enum { BLOCK_HEADER_SIZE = 16 /* holds the block's size */ };
+
+HOOK(void *, realloc, void *bytes, size_t size)
+{
+	uint8_t *block = bytes == NULL ? NULL : (uint8_t *)bytes - BLOCK_HEADER_SIZE;
+	size_t former = 0;
+	if (block != NULL)
+		memcpy(&former, block, sizeof(former));
+	if (size > SANDBOX_ARENA_SIZE)
+		sandbox_abort(SANDBOX_OUT_OF_MEMORY);
+	size += BLOCK_HEADER_SIZE;
+	block = sandbox_allocate(NULL, block, former, size);
+	memcpy(block, &size, sizeof(size));
+	return block + BLOCK_HEADER_SIZE;
+}
+
+/* cjson allocates a buffer of the size of what it decodes: this pays for the decoding. */
+HOOK(void *, malloc, size_t size)
+{
+	void *bytes = hook_realloc(NULL, size);
+	sandbox_charge(size / 4);
+	return bytes;
+}
+
+HOOK(void, free, void *bytes)
+{
+	size_t size;
+	if (bytes == NULL)
+		return;
+	uint8_t *block = (uint8_t *)bytes - BLOCK_HEADER_SIZE;
+	memcpy(&size, block, sizeof(size));
+	(void)sandbox_allocate(NULL, block, size, 0);
+}
+
+/* The collector looks for `k` and `v` in __mode. With no weak tables, its work stays invisible. */
+HOOK(char *, strchr, const char *mode, int letter)
+{
+	(void)mode;
+	(void)letter;
+	return NULL;
+}
+
+/* ---- text -------------------------------------------------------------- */
+
+/* Each format has one conversion, at its end. The sign of a NaN depends on compilers. */
+static int
+format_one(char *text, size_t capacity, const char *format, va_list arguments)
+{
+	char conversion = format[strlen(format) - 1];
+	int size;
+	if (conversion == 'p') {
+		const uint8_t *object = va_arg(arguments, const void *);
+		size = object == NULL
+			   ? snprintf(text, capacity, "(nil)")
+			   : snprintf(text, capacity, "0x%08x", (unsigned)(object - sandbox.arena));
+	} else if (strchr("eEfgG", conversion) != NULL) {
+		double number = va_arg(arguments, double);
+		size = snprintf(text, capacity, format, isnan(number) ? NAN : number);
+	} else {
+		size = vsnprintf(text, capacity, format, arguments);
+	}
+	sandbox_charge(30 + 2 * (uint64_t)size);
+	return size;
+}
+
+HOOK(int, sprintf_chk, char *text, int flag, size_t capacity, const char *format, ...)
+{
+	va_list arguments;
+	(void)flag;
+	va_start(arguments, format);
+	int size = format_one(text, capacity < BUFSIZ ? capacity : BUFSIZ, format, arguments);
+	va_end(arguments);
+	return size;
+}
+
+HOOK(int, snprintf_chk, char *text, size_t capacity, int flag, size_t room, const char *format, ...)
+{
+	va_list arguments;
+	(void)flag;
+	(void)room;
+	va_start(arguments, format);
+	int size = format_one(text, capacity, format, arguments);
+	va_end(arguments);
+	return size;
+}
+
+/* cjson passes a copy of the number alone. No NaN gets a payload. */
+HOOK(double, strtod, const char *text, char **end)
+{
+	sandbox_charge(12 + strlen(text) / 2);
+	double number = strtod(text, end);
+	return isnan(number) ? NAN : number;
+}
+
+HOOK(unsigned long, strtoul, const char *text, char **end, int base)
+{
+	sandbox_charge(4 + strlen(text) / 4);
+	return strtoul(text, end, base);
+}
+
+HOOK(int, strcoll, const char *left, const char *right)
+{
+	sandbox_charge(2 + strlen(left) / 64);
+	return strcmp(left, right);
+}
+
+/* ---- mathematics ------------------------------------------------------- */
+
+/*
+ * glibc picks its double functions by the CPU, and their last bit varies with that and with its
+ * version. Those of quadruple precision have 60 bits to spare, so they round to the same double.
+ * Its headers declare them only for gcc.
+ */
+enum { QUAD_STEPS = 200 };
+
+#define QUAD_OF_ONE(name)                                                       \
+	__extension__ __float128 quad_##name(__float128) __asm__(#name "f128"); \
+	HOOK(double, name, double x)                                            \
+	{                                                                       \
+		sandbox_charge(QUAD_STEPS);                                     \
+		return (double)quad_##name(x);                                  \
+	}
+QUAD_OF_ONE(acos)
+QUAD_OF_ONE(asin)
+QUAD_OF_ONE(atan)
+QUAD_OF_ONE(cos)
+QUAD_OF_ONE(cosh)
+QUAD_OF_ONE(exp)
+QUAD_OF_ONE(log)
+QUAD_OF_ONE(log10)
+QUAD_OF_ONE(sin)
+QUAD_OF_ONE(sinh)
+QUAD_OF_ONE(tan)
+QUAD_OF_ONE(tanh)
+__extension__ __float128 quad_atan2(__float128, __float128) __asm__("atan2f128");
+__extension__ __float128 quad_pow(__float128, __float128) __asm__("powf128");
+
+HOOK(double, atan2, double y, double x)
+{
+	sandbox_charge(QUAD_STEPS);
+	return (double)quad_atan2(y, x);
+}
+
+HOOK(double, pow, double base, double exponent)
+{
+	if (exponent == 2)
+		return base * base;
+	if (base == 2 && fabs(exponent) < 2000 && exponent == (int)exponent)
+		return ldexp(1, (int)exponent);
+	sandbox_charge(2ull * QUAD_STEPS);
+	return (double)quad_pow(base, exponent);
+}
+
+/* It is exact, and takes a round for each bit of the quotient. */
+HOOK(double, fmod, double x, double y)
+{
+	bool long_division = isfinite(x) && y != 0 && fabs(x) > fabs(y);
+	sandbox_charge(long_division ? (uint64_t)(ilogb(x) - ilogb(y)) / 2 : 0);
+	return fmod(x, y);
+}
+
+/* The 48-bit generator of POSIX's lrand48(), as in Redis. */
+HOOK(int, rand, void)
+{
+	uint64_t *state = script_random();
+	*state = (*state * 0x5deece66d + 11) & ((1ull << 48) - 1);
+	return (int)(*state >> 17);
+}
+
+HOOK(void, srand, unsigned seed)
+{
+	script_current->random = (uint64_t)seed << 16 | 0x330e;
+	script_current->seeded = true;
+}

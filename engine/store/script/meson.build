@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+# Scripts. Only replicas run them: liboskr links none of this, and builds without Lua.
+lua_dep = dependency('lua5.1', version: '==5.1.5')
+dependency('lua5.1-cjson')
+dependency('lua5.1-bitop')
+lua_libdir = lua_dep.get_variable('libdir')
+engine_sources += custom_target('lua.o', output: 'lua.o',
+  command: [find_program('lua_link.sh'), '@OUTPUT@', lua_libdir],
+  depend_files: [lua_libdir / 'liblua5.1.a', lua_libdir / 'liblua5.1-cjson.a',
+    lua_libdir / 'liblua5.1-bitop.a'])
+engine_sources += files(
+  'catalog.c',
+  'hooks_libc.c',
+  'hooks_vm.c',
+  'library_base.c',
+  'library_msgpack.c',
+  'library_pattern.c',
+  'library_redis.c',
+  'library_struct.c',
+  'sandbox.c',
+  'script.c',
+  'script_call.c',
+  'script_eval.c',
+  'script_function.c',
+  'script_reply.c',
+  'sha1.c',
+)

@@ -289,6 +289,15 @@ enrol_guest_due(struct enrol_guest *guest, uint64_t now_ns)
 	return due;
 }
 
+void
+enrol_guest_hurry(struct enrol_guest *guest)
+{
+	for (uint32_t i = 0; i < guest->desk.config.replicas_count; i++) {
+		if ((guest->answered >> i & 1) == 0)
+			guest->replicas[i].next_ns = 0;
+	}
+}
+
 static void
 hello_write(struct enrol_guest *guest, uint16_t replica, bool full, struct send *send)
 {

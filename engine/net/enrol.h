@@ -198,6 +198,9 @@ void enrol_guest_close(struct enrol_guest *guest);
 /* The replicas, as a mask, that are to be told now; they count as told from then on. */
 uint64_t enrol_guest_due(struct enrol_guest *guest, uint64_t now_ns);
 
+/* Makes a HELLO due for each replica that has not answered. */
+void enrol_guest_hurry(struct enrol_guest *guest);
+
 /* Writes and seals the HELLO to one of them. */
 void enrol_guest_write(struct enrol_guest *guest, uint16_t replica, struct send *send);
 

@@ -197,7 +197,8 @@ is_vouched(const struct roster *r, uint64_t heard)
 	 * meets every quorum that could have recorded us, or knows of no replica beyond itself.
 	 */
 	return quorum_count(vouch) + 1 >= c->quorum &&
-	       (quorum_count(vouch) + c->quorum > c->replicas_count || (ran & ~vouch) == 0);
+	       (c->witnessed || quorum_count(vouch) + c->quorum > c->replicas_count ||
+		   (ran & ~vouch) == 0);
 }
 
 static void
@@ -219,9 +220,10 @@ asking_step(struct roster *r, uint64_t now_ns)
 		r->enough_ns = now_ns;
 	uint64_t grace_ns =
 	    (creates ? ROSTER_FOUNDING_NS : ROSTER_GRACE_NS) + 2 * r->config.round_trip_ns;
-	if (heard != others(r) && now_ns - r->enough_ns < grace_ns)
+	bool doubts = heard != others(r) && !(creates && r->config.witnessed);
+	if (doubts && now_ns - r->enough_ns < grace_ns)
 		return;
-	r->presumed_new = creates && heard != others(r);
+	r->presumed_new = creates && doubts;
 	run_begin(r);
 }
 

@@ -12,6 +12,8 @@
  *
  * - An empty directory is new if every peer answers and none objects. After a long silence of the
  *   rest a quorum will do; that errs only if more than f replicas were wiped or never started.
+ *   A replica that has followed the former epoch to its end, in this process and with trusted data,
+ *   has witnessed that its new journal is the first one. It waits for a quorum and no longer.
  * - Any other directory is trusted if a quorum vouches for it and no correct peer objects. Waiting
  *   for more would cost availability, so only one that the file system shows to be a copy
  *   waits for a member of every quorum. A disk image passes if all who know better are down.
@@ -106,7 +108,8 @@ struct roster_config {
 	uint32_t quorum;
 	uint32_t liars;
 	bool durable;
-	bool merges; /* the protocol's view change can merge copies of different ages */
+	bool witnessed; /* the owner knows that it has not run before: see above */
+	bool merges;	/* the protocol's view change can merge copies of different ages */
 };
 
 struct roster {

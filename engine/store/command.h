@@ -349,6 +349,13 @@ commands_begin(uint8_t *op, uint8_t flags)
 	return COMMANDS_HEADER_SIZE;
 }
 
+/* For a cluster whose epoch has not enabled COMMANDS_VERSION yet. */
+static inline void
+commands_version_set(uint8_t *op, uint8_t version)
+{
+	op[2] = version;
+}
+
 /* Caps the answers at `size` bytes, rounded up; sizes of 1 MiB lift the cap. */
 static inline void
 commands_room_set(uint8_t *op, uint32_t size)

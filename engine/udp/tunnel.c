@@ -95,7 +95,7 @@ say(struct tunnel *t, const struct udp_route *from, const char *who, const char 
 		(void)inet_ntop(AF_INET6, &from->peer, address, sizeof(address));
 	(void)snprintf(t->mismatch, sizeof(t->mismatch), "encryption: %s at %s port %u %s", who,
 	    address, from->port, what);
-	if (t->logs)
+	if (__atomic_load_n(&t->logs, __ATOMIC_RELAXED))
 		(void)fprintf(stderr, "%s\n", t->mismatch);
 }
 

@@ -59,7 +59,9 @@ signals_hangup_open(void)
 void
 signals_prepare(void)
 {
-	(void)signal(SIGUSR1, SIG_IGN);
+	static atomic_bool prepared;
+	if (!atomic_exchange(&prepared, true))
+		(void)signal(SIGUSR1, SIG_IGN);
 }
 
 int

@@ -174,6 +174,7 @@ listen_open(struct listen *l, const struct options *options, uint32_t index, cha
 	    .peers_max = options->connections_max,
 	    .idle_timeout_ns = options->idle_timeout_ns,
 	    .next_id = (uint64_t)index << ID_BITS,
+	    .commands_version = COMMANDS_VERSION,
 	    .socket = -1,
 	    .epoll = epoll_create1(EPOLL_CLOEXEC),
 	    .spare_file = open("/dev/null", O_RDONLY | O_CLOEXEC),
@@ -222,6 +223,7 @@ listen_close(struct listen *l)
 		close(l->peers[i].socket);
 	}
 	listen_tls_close(l);
+	caller_close(&l->caller);
 	if (l->socket >= 0)
 		close(l->socket);
 	if (l->epoll >= 0)
@@ -241,20 +243,35 @@ listen_close(struct listen *l)
 	l->socket = l->epoll = l->spare_file = -1;
 }
 
+static void
+answered(void *owner, const struct caller_answer *answer)
+{
+	struct listen *l = owner;
+	if (answer->token != LISTEN_SYSTEM_TOKEN) {
+		listen_peer_answered(l, answer);
+	} else if (!answer->lost && answer->size == sizeof(l->epochs.reply)) {
+		memcpy(&l->epochs.reply, answer->data, answer->size);
+		l->epochs.answered = true;
+	}
+}
+
 int
 listen_begin(struct listen *l, const struct shard_config *shard, struct client *client)
 {
 	struct caller_config config = {
-	    .shard = *shard, .answered = listen_peer_answered, .owner = l};
+	    .shard = *shard, .answered = answered, .owner = l, .system = l->epochs.enabled};
 	/* The former shard is the former client's: others may be reading its counters. */
 	l->caller.shard = NULL;
-	caller_close(&l->caller);
-	if (caller_open(&l->caller, &config) != 0)
+	l->epochs.waits = l->epochs.carries;
+	if (!l->epochs.carries)
+		caller_close(&l->caller);
+	if ((l->epochs.carries ? caller_resume(&l->caller, shard)
+			       : caller_open(&l->caller, &config)) != 0)
 		return -ENOMEM;
 	histogram_init(&client->latency);
 	client->shard = l->caller.shard;
 	client->slot_first = l->caller.slot_first;
-	client->slots_count = client->idle_count = l->caller.slots_count;
+	client->slots_count = client->idle_count = l->caller.slots_count - l->caller.system;
 	l->client = client;
 	return 0;
 }
@@ -262,8 +279,21 @@ listen_begin(struct listen *l, const struct shard_config *shard, struct client *
 void
 listen_end(struct listen *l)
 {
-	caller_close(&l->caller);
+	if (l->epochs.carries)
+		caller_rest(&l->caller);
+	else
+		caller_close(&l->caller);
 	l->client->shard = NULL;
+	l->quorum.begun = false;
+}
+
+bool
+listen_ask_system(struct listen *l, const struct epoch_op *op)
+{
+	if (!l->quorum.begun || !caller_ask_system(&l->caller, LISTEN_SYSTEM_TOKEN, op))
+		return false;
+	caller_flush(&l->caller);
+	return true;
 }
 
 /* ---- Running ------------------------------------------------------------------------------------
@@ -371,7 +401,7 @@ waiting_ask(struct listen *l)
 		if (listen_quorum_refuse(l, p))
 			continue;
 		TAILQ_REMOVE(&l->waiting, p, turn_link);
-		if (!listen_peer_ask(l, p)) {
+		if (l->epochs.waits || !listen_peer_ask(l, p)) {
 			TAILQ_INSERT_HEAD(&l->waiting, p, turn_link);
 			break;
 		}
@@ -390,7 +420,9 @@ listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint3
 	l->now_ns = now_ns;
 	if (!l->files_counted)
 		files_count(l);
-	uint32_t steps = caller_run(&l->caller, now_ns, list, count);
+	l->epochs.carries |= l->epochs.enabled && l->quorum.begun;
+	l->epochs.waits &= !l->quorum.begun;
+	uint32_t steps = l->epochs.waits ? 0 : caller_run(&l->caller, now_ns, list, count);
 	listen_quorum_run(l);
 	steps += events_take(l);
 	if (!TAILQ_EMPTY(&l->tls.handshakes))
@@ -415,7 +447,7 @@ listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint3
 uint64_t
 listen_deadline(const struct listen *l)
 {
-	uint64_t first_ns = caller_deadline(&l->caller);
+	uint64_t first_ns = l->epochs.waits ? TIME_NEVER : caller_deadline(&l->caller);
 	uint64_t quorum_ns = listen_quorum_deadline(l);
 	uint64_t tls_ns = listen_tls_deadline(l);
 	first_ns = quorum_ns < first_ns ? quorum_ns : first_ns;

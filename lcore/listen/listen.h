@@ -125,6 +125,7 @@ struct listen_probe {
 
 /* Lower tokens are indexes of connections. */
 #define LISTEN_ABANDONED_TOKEN (1ull << 63)
+#define LISTEN_SYSTEM_TOKEN    (UINT64_MAX - 8)
 #define LISTEN_PROBE_TOKEN     UINT64_MAX
 
 struct listen_quorum {
@@ -135,6 +136,15 @@ struct listen_quorum {
 	bool refuses;		  /* false: commands wait through an outage */
 	bool begun;		  /* the replicas have admitted this client node */
 	bool down;		  /* in an outage */
+};
+
+/* Of a member's front end, which outlasts its client nodes (docs/epochs.md). */
+struct listen_epochs {
+	bool enabled;  /* set after listen_open() */
+	bool carries;  /* it has served, so its operations and timestamps go to the next node */
+	bool waits;    /* with them, until the replicas have admitted that node */
+	bool answered; /* `reply` has come; the owner clears this */
+	struct epoch_reply reply;
 };
 
 struct listen_tls {
@@ -173,6 +183,8 @@ struct listen {
 	struct listen_probe probe;
 	uint64_t progress_ns; /* when a reply last came, or none was awaited */
 	struct listen_quorum quorum;
+	struct listen_epochs epochs;
+	uint8_t commands_version; /* that it sends */
 	struct listen_tls tls;
 	struct blocks spools;
 	struct blocks blocks;
@@ -216,8 +228,11 @@ bool listen_wakes(struct listen *l, int file);
  */
 int listen_begin(struct listen *l, const struct shard_config *shard, struct client *client);
 
-/* Undoes that. No loop runs any more. */
+/* Undoes that; with epochs, its operations wait for the next node. No loop runs any more. */
 void listen_end(struct listen *l);
+
+/* Asks for a system operation, whose reply goes to l->epochs. False: not now. */
+bool listen_ask_system(struct listen *l, const struct epoch_op *op);
 
 /*
  * One burst of the node. Commands are taken while its client is in CLIENT_MEASURE; afterwards

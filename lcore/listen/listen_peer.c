@@ -162,6 +162,7 @@ listen_peer_ask(struct listen *l, struct listen_peer *p)
 	if (!p->op_reads && !throttle_admits(&l->throttle, l->now_ns, p->asked_ns))
 		return false;
 	commands_room_set(p->op, p->room_size);
+	commands_version_set(p->op, l->commands_version);
 	bool full = l->flight_size > 0 && l->flight_size + p->op_size > LISTEN_FLIGHT_SIZE;
 	if (full || l->rooms_size >= LISTEN_ROOMS_SIZE ||
 	    !caller_ask(&l->caller, (uint64_t)(p - l->peers), p->op, p->op_size, p->op_reads))
@@ -423,7 +424,7 @@ turn_make(struct listen *l, struct listen_peer *p)
 	struct view view = {0};
 	bool part = false;
 	l->served = p;
-	uint32_t busy_count = l->waiting_count + l->caller.slots_count - l->caller.idle_count;
+	uint32_t busy_count = l->waiting_count + l->caller.submitted_count;
 	l->turn.commands_max = turn_share(busy_count, l->throttle.level);
 	turn_begin(&l->turn);
 	if (p->input.at != NULL)

@@ -52,6 +52,7 @@ probe_ask(struct listen *l)
 	struct listen_probe *probe = &l->probe;
 	uint32_t size = commands_begin(probe->op, 0);
 	size = commands_append(probe->op, size, sizeof(probe->op), COMMAND_USAGE, NULL, 0);
+	commands_version_set(probe->op, l->commands_version);
 	if (!caller_ask(&l->caller, LISTEN_PROBE_TOKEN, probe->op, size, false))
 		return false;
 	probe->asked++;

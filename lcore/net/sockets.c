@@ -15,8 +15,7 @@
 #include "lcore/net/buffer.h"
 
 enum {
-	QUEUE_BUFFERS = 3072, /* in a burst, in rings to other lcores, and in lcores' caches */
-	PACKET_COST = 1024,   /* bytes that the kernel charges for a packet beyond its payload */
+	PACKET_COST = 1024, /* bytes that the kernel charges for a packet beyond its payload */
 	TEXT_SIZE = 256,
 };
 #define ROUTE_NETWORK RTE_IPV4(240u, 0, 0, 0) /* reserved, so no host's (RFC 1112, 4) */
@@ -37,6 +36,7 @@ struct sockets {
 	uint32_t queues_count;
 	uint32_t envelope_size;
 	uint8_t call_type; /* see is_call() */
+	bool stocked;	   /* `routes` and `pool` are borrowed */
 	struct routes *routes;
 	struct channel *channel; /* NULL: encryption is off */
 	struct rte_mempool *pool;
@@ -263,14 +263,16 @@ static bool
 parts_open(struct sockets *s, const struct sockets_config *config, char *error)
 {
 	char name[RTE_MEMPOOL_NAMESIZE];
-	s->routes = routes_open(config->file, true);
+	s->stocked = config->stock != NULL;
+	s->routes = s->stocked ? config->stock->routes : routes_open(config->file, true);
 	if (s->routes == NULL || !queues_open(s, config, error) || !tunnels_open(s, config, error))
 		return false;
 	const struct udp *first = s->queues[0].udp;
 	uint32_t ends_count = RTE_MAX(s->queues_count, config->pillars_count + 1u);
 	(void)snprintf(name, sizeof(name), "sockets_%d", udp_fd(first));
-	s->pool = buffer_pool_create(
-	    name, ends_count * QUEUE_BUFFERS, s->envelope_size + SOCKETS_SEAL_SIZE);
+	s->pool = s->stocked ? config->stock->received->buffers
+			     : buffer_pool_create(name, ends_count * SOCKETS_END_BUFFERS,
+				   s->envelope_size + SOCKETS_SEAL_SIZE);
 	(void)snprintf(s->text, sizeof(s->text),
 	    "UDP port %u, mtu %u, %u queue%s, receive buffer %u KiB, %s segmentation offload%s",
 	    udp_port(first), s->envelope_size + FRAME_IP_UDP_SIZE + SOCKETS_RESERVE_SIZE,
@@ -311,8 +313,10 @@ sockets_close(struct sockets *s)
 	for (uint32_t i = 0; i < s->queues_count; i++)
 		udp_close(s->queues[i].udp);
 	channel_close(s->channel);
-	routes_close(s->routes);
-	buffer_pool_free(s->pool);
+	if (!s->stocked) {
+		routes_close(s->routes);
+		buffer_pool_free(s->pool);
+	}
 	rte_free(s);
 }
 
@@ -335,6 +339,13 @@ struct routes *
 sockets_routes(const struct sockets *s)
 {
 	return s->routes;
+}
+
+void
+sockets_mismatches_expect(struct sockets *s)
+{
+	for (uint32_t i = 0; i < s->queues_count; i++)
+		__atomic_store_n(&s->queues[i].tunnel.logs, false, __ATOMIC_RELAXED);
 }
 
 uint32_t

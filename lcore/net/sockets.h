@@ -17,6 +17,7 @@
 #include "engine/udp/tunnel.h"
 #include "lcore/net/frame.h"
 #include "lcore/net/port.h"
+#include "lcore/net/stock.h"
 
 enum {
 	SOCKETS_ERROR_SIZE = 256,
@@ -25,6 +26,8 @@ enum {
 	/* What --mtu must hold beyond the headers of a frame: that, and IPv6's longer header. */
 	SOCKETS_RESERVE_SIZE = SOCKETS_SEAL_SIZE + 20,
 	SOCKETS_MTU = 1280, /* the default: every IPv6 path carries it (RFC 8200, 5) */
+	/* For each lcore that receives: in a burst, in rings to other lcores, and in caches. */
+	SOCKETS_END_BUFFERS = 3072,
 };
 
 struct sockets_config {
@@ -37,6 +40,7 @@ struct sockets_config {
 	uint32_t envelope_size; /* bytes of the largest message */
 	uint16_t pillars_count;
 	uint16_t instances_count;
+	const struct stock *stock; /* lends its routes and buffers; NULL: they are made here */
 };
 
 /* Sums over the queues. */
@@ -61,6 +65,12 @@ struct port_queue sockets_queue(struct sockets *s, uint32_t queue);
 const struct udp *sockets_udp(const struct sockets *s, uint32_t queue);
 
 struct routes *sockets_routes(const struct sockets *s);
+
+/*
+ * Stops logging nodes with other keys: around an epoch change they are expected. Before the queues
+ * run, or on the first one's lcore.
+ */
+void sockets_mismatches_expect(struct sockets *s);
 
 /* The address by which frames name a route. */
 struct frame_address sockets_address(uint32_t route);

@@ -213,6 +213,9 @@ datagram_take(struct enrolment *e, uint64_t now_ns, const struct datagram *d)
 static void
 hellos_send(struct enrolment *e, uint64_t now_ns)
 {
+	bool hurries = now_ns < e->hurries_until_ns;
+	if (hurries)
+		enrol_guest_hurry(e->guest);
 	uint64_t due = enrol_guest_due(e->guest, now_ns);
 	uint64_t full_due = enrol_guest_full_due(e->guest, now_ns);
 	for (uint16_t i = 0; i < e->replicas_count; i++) {
@@ -226,7 +229,7 @@ hellos_send(struct enrolment *e, uint64_t now_ns)
 		envelope_post(e, &send);
 	}
 	/* Whoever is due next is due no earlier than this; a little late does no harm. */
-	e->due_ns = now_ns + ENROL_AGAIN_NS;
+	e->due_ns = now_ns + (hurries ? ENROLMENT_HURRIED_AGAIN_NS : ENROL_AGAIN_NS);
 }
 
 /* The replicas whose refusal a client node takes as final. */
@@ -329,7 +332,9 @@ enrolment_state(struct enrolment *e, uint64_t now_ns)
 	if (e->quorum_ns == 0)
 		e->quorum_ns = now_ns;
 	bool all = serving == e->replicas_count && (answered & ~tried) == 0;
-	if (!all && now_ns - e->quorum_ns < ENROLMENT_GRACE_NS)
+	uint64_t grace_ns =
+	    e->hurries_until_ns != 0 ? ENROLMENT_HURRIED_GRACE_NS : ENROLMENT_GRACE_NS;
+	if (!all && now_ns - e->quorum_ns < grace_ns)
 		return ENROLMENT_WAITS;
 	if (!e->begun)
 		e->node->owner->enrolled(e->node->cluster);

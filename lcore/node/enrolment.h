@@ -19,6 +19,10 @@
 enum {
 	ENROLMENT_TEXT_SIZE = 256,
 	ENROLMENT_GRACE_NS = 1000000000, /* for the last f replicas, once n - f have answered */
+	/* At an epoch's opening commands are waiting, and replicas come at any moment. */
+	ENROLMENT_HURRY_NS = 1000000000,
+	ENROLMENT_HURRIED_AGAIN_NS = 4000000,
+	ENROLMENT_HURRIED_GRACE_NS = 20000000,
 };
 
 /* From a replica's enrolment to one of its pillars'. */
@@ -49,6 +53,7 @@ struct enrolment {
 	uint64_t served;		   /* a client node: by these replicas, at some time */
 	uint64_t heard_ns[LIMIT_REPLICAS]; /* when each replica last showed that it hears us */
 	uint64_t quorum_ns;		   /* the control's: when n - f had answered; 0: not yet */
+	uint64_t hurries_until_ns;	   /* a client node at an epoch's opening; else 0 */
 	bool begun;			   /* a client node: its operations have begun, or may */
 	bool outlasts_loss; /* it waits where too many replicas have lost their data */
 	bool given_up;	    /* it was refused after that, by more than f, and said so */

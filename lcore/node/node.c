@@ -42,6 +42,21 @@ damage_say(struct node *node, const struct archive *archive, uint32_t faults)
 	notes_say(&node->notes, text);
 }
 
+/* After a failure it is closed, and zero. */
+static struct replica *
+replica_resumed(struct node *node, struct replica *replica, const struct replica_config *config)
+{
+	if (replica_resume(replica, config) == 0) {
+		damage_say(node, &replica->archive, config->shard.protocol->faults);
+		return replica;
+	}
+	if (replica->shard != NULL)
+		endpoint_reclaim(node->endpoint, &replica->shard->outbox);
+	replica_close(replica);
+	memset(replica, 0, sizeof(*replica));
+	return NULL;
+}
+
 /* NULL: no memory. `lanes`: to its pillars, if it has any. `restarted`: without memory. */
 static struct replica *
 replica_make(struct node *node, const struct node_config *config, struct shard_config *shard,
@@ -66,6 +81,9 @@ replica_make(struct node *node, const struct node_config *config, struct shard_c
 		options.pillars_count = node->pillars_count;
 		options.links = lanes_links(lanes);
 	}
+	options.opening = config->opening;
+	if (config->resting != NULL)
+		return replica_resumed(node, config->resting, &options);
 	struct replica *replica = calloc(1, sizeof(*replica));
 	if (replica != NULL && replica_open(replica, &options) == 0) {
 		damage_say(node, &replica->archive, protocol.faults);
@@ -307,6 +325,20 @@ pillar_end(struct node *node, struct pillar *pillar)
 	endpoint_reclaim(node->endpoint, &pillar->shard->outbox);
 	pillar_close(pillar);
 	free(pillar);
+}
+
+void
+node_replica_rest(struct node *node, const struct digester *digester)
+{
+	for (uint32_t i = 0; i < node->pillars_count; i++) {
+		pillar_end(&node->pillars[i], node->pillars[i].pillar);
+		node->pillars[i].pillar = NULL;
+	}
+	if (node->replica == NULL)
+		return;
+	endpoint_reclaim(node->endpoint, &node->replica->shard->outbox);
+	replica_rest(node->replica, digester);
+	node->replica = NULL;
 }
 
 void

@@ -136,6 +136,8 @@ struct node_config {
 	struct listen *listen;	     /* a client node's whose operations come from there; or NULL */
 	const struct executor_observer *observer; /* of a replica; NULL: nobody watches */
 	const struct archive_config *archive;	  /* of a replica with a disk, or NULL */
+	struct replica *resting; /* a member's, which is resumed in place of a new one; or NULL */
+	struct epoch_opening opening;	 /* of the epoch in which it is */
 	struct node *pillars;		 /* of a replica of several lcores: zeroed; else NULL */
 	const struct node_place *places; /* theirs: plan->pillars_count */
 	uint64_t id_seed;
@@ -145,6 +147,9 @@ struct node_config {
 /* False with a line in `error` (256 bytes). node_close() undoes what was done. */
 bool node_open(struct node *node, const struct node_config *config, char *error);
 void node_close(struct node *node);
+
+/* Before node_close(): gives node_config.resting back, at rest again. No loop runs any more. */
+void node_replica_rest(struct node *node, const struct digester *digester);
 
 /*
  * The node's replica, which is over, makes place for one that is opened from config->archive.

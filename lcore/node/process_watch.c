@@ -2,6 +2,7 @@
 /* See process_watch.h. */
 #include "lcore/node/process_watch.h"
 
+#include <pthread.h>
 #include <rte_telemetry.h>
 #include <stdio.h>
 
@@ -335,6 +336,7 @@ process_watch_look(struct process_watch *w, uint64_t now_ns)
 
 /* ---- Telemetry ------------------------------------------------------------------- */
 
+static pthread_mutex_t watched_lock = PTHREAD_MUTEX_INITIALIZER;
 static const struct process_watch *watched;
 
 /* On DPDK's thread: reads single words. */
@@ -345,7 +347,8 @@ others_answer(const char *command, const char *parameters, struct rte_tel_data *
 	(void)command;
 	(void)parameters;
 	rte_tel_data_start_dict(answer);
-	for (uint32_t i = 0; i < watched->replicas_count; i++) {
+	pthread_mutex_lock(&watched_lock);
+	for (uint32_t i = 0; watched != NULL && i < watched->replicas_count; i++) {
 		char name[48];
 		uint64_t alive = __atomic_load_n(&watched->alive, __ATOMIC_RELAXED);
 		snprintf(name, sizeof(name), "replica_%u/heard", i);
@@ -364,13 +367,20 @@ others_answer(const char *command, const char *parameters, struct rte_tel_data *
 				rte_tel_data_add_dict_int(answer, name, 1);
 		}
 	}
+	pthread_mutex_unlock(&watched_lock);
 	return 0;
 }
 
 int
 process_watch_telemetry(const struct process_watch *w)
 {
+	static bool registered;
+	pthread_mutex_lock(&watched_lock);
 	watched = w;
+	pthread_mutex_unlock(&watched_lock);
+	if (registered || w == NULL)
+		return 0;
+	registered = true;
 	return rte_telemetry_register_cmd("/oskr/others", others_answer,
 	    "Of each replica: whether it is heard, and what is wrong with it.");
 }

@@ -67,7 +67,7 @@ struct process_watch {
 
 /*
  * Offers /oskr/others by telemetry: of each replica, whether it is heard, and what is wrong with
- * it. Once a process, after launch_eal(); *w is never freed, for answers may be late. Returns 0
+ * it. After launch_eal(); *w stays until another call replaces it, which may give NULL. Returns 0
  * or a negative errno.
  */
 int process_watch_telemetry(const struct process_watch *w);

@@ -65,9 +65,12 @@ answer(void *self, struct MHD_Connection *connection, const char *path, const ch
 	(void)upload_size;
 	(void)state;
 	bool reads = strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
+	struct status *s = self;
+	pthread_rwlock_rdlock(&s->lock);
 	struct reply reply =
-	    reads ? path_reply(self, path)
+	    reads ? path_reply(s, path)
 		  : line_reply(MHD_HTTP_METHOD_NOT_ALLOWED, "only GET and HEAD are served");
+	pthread_rwlock_unlock(&s->lock);
 	if (reply.body == NULL)
 		return MHD_NO;
 	struct MHD_Response *response =
@@ -108,6 +111,8 @@ http_open(struct http *h, const struct program_state *program)
 {
 	const char *text = program->options.http;
 	struct listen_address address;
+	/* Or readers that overlap could hold an epoch change up for ever. */
+	h->status.lock = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
 	if (text == NULL)
 		return true;
 	if (!listen_address_parse(&address, text)) {
@@ -146,4 +151,6 @@ http_close(struct http *h)
 	if (h->daemon != NULL)
 		MHD_stop_daemon(h->daemon);
 	h->daemon = NULL;
+	json_decref(h->status.epoch);
+	h->status.epoch = NULL;
 }

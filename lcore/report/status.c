@@ -45,8 +45,9 @@ state_note(struct status_node *n, enum health_state found, uint64_t now_ns)
 		n->troubled_ns = 0;
 	else if (n->troubled_ns == 0)
 		n->troubled_ns = now_ns;
-	if (get(n, STATUS_STATE) != HEALTH_UP || !health_is_passing(found) ||
-	    now_ns - n->troubled_ns >= LASTING_NS)
+	bool passing = health_is_passing(found) || (found == HEALTH_JOINING && n->reopened);
+	n->reopened &= found != HEALTH_UP;
+	if (get(n, STATUS_STATE) != HEALTH_UP || !passing || now_ns - n->troubled_ns >= LASTING_NS)
 		put(n, STATUS_STATE, found);
 }
 
@@ -170,14 +171,20 @@ status_poll(void *self, uint64_t now_ns)
 }
 
 static void
-node_add(struct status *s, const struct node *node, uint32_t lcore)
+node_add(struct status *s, const struct node *node, uint32_t lcore, uint32_t former_count)
 {
 	check(s->nodes_count < STATUS_NODES_MAX);
 	struct status_node *n = &s->nodes[s->nodes_count++];
+	n->reopened = s->nodes_count <= former_count && n->is_replica == node->is_replica;
+	n->troubled_ns = 0;
 	n->node = node;
 	n->lcore = lcore;
 	n->is_replica = node->is_replica;
 	n->number = node->index - (node->is_replica ? 0 : node->options->replicas);
+	if (n->reopened)
+		return;
+	for (uint32_t word = 0; word < STATUS_WORDS; word++)
+		put(n, (enum status_word)word, 0);
 	put(n, STATUS_STATE, HEALTH_STARTING);
 	put(n, STATUS_LEADER, LEADER_UNKNOWN);
 }
@@ -185,7 +192,10 @@ node_add(struct status *s, const struct node *node, uint32_t lcore)
 void
 status_attach(struct status *s, struct cluster *c)
 {
-	check(!atomic_load(&s->attached) && c->lcores_count <= LIMIT_LCORES);
+	check(s->stop == NULL && c->lcores_count <= LIMIT_LCORES);
+	pthread_rwlock_wrlock(&s->lock);
+	uint32_t former_count = s->nodes_count;
+	s->nodes_count = 0;
 	s->clock = c->control.config.clock;
 	s->stop = c->loops[0].stop;
 	s->whole = c->process == NULL;
@@ -195,12 +205,51 @@ status_attach(struct status *s, struct cluster *c)
 		for (uint32_t k = 0; k < loop->tasks_count; k++) {
 			const struct node *node = loop->tasks[k].self;
 			if (loop->tasks[k].poll == node_poll && node->of == NULL)
-				node_add(s, node, i);
+				node_add(s, node, i, former_count);
 		}
 		s->lcores[i].status = s;
+		s->lcores[i].sample_ns = 0;
+		atomic_store(&s->lcores[i].turned_ns, 0);
 		loop_add(loop, status_poll, &s->lcores[i]);
 	}
 	atomic_store(&s->attached, true);
+	pthread_rwlock_unlock(&s->lock);
+}
+
+void
+status_detach(struct status *s)
+{
+	pthread_rwlock_wrlock(&s->lock);
+	s->stop = NULL;
+	pthread_rwlock_unlock(&s->lock);
+}
+
+void
+status_forget(struct status *s)
+{
+	pthread_rwlock_wrlock(&s->lock);
+	s->nodes_count = 0;
+	atomic_store(&s->attached, false);
+	pthread_rwlock_unlock(&s->lock);
+}
+
+void
+status_member_set(struct status *s, const struct status_member *member)
+{
+	pthread_rwlock_wrlock(&s->lock);
+	s->member = member;
+	s->options = member->options;
+	pthread_rwlock_unlock(&s->lock);
+}
+
+void
+status_epoch_set(struct status *s, json_t *epoch, const char *obstacle)
+{
+	pthread_rwlock_wrlock(&s->lock);
+	json_decref(s->epoch);
+	s->epoch = epoch;
+	(void)snprintf(s->obstacle, sizeof(s->obstacle), "%s", obstacle);
+	pthread_rwlock_unlock(&s->lock);
 }
 
 /* ---- Verdicts: any thread ------------------------------------------------------------------- */
@@ -208,7 +257,7 @@ status_attach(struct status *s, struct cluster *c)
 bool
 status_is_live(const struct status *s, char reason[STATUS_REASON_SIZE])
 {
-	if (!atomic_load(&s->attached) || atomic_load(s->stop))
+	if (s->stop == NULL || atomic_load(s->stop))
 		return true;
 	uint64_t now_ns = clock_ns(s->clock, rte_rdtsc());
 	for (uint32_t i = 0; i < s->lcores_count; i++) {
@@ -245,7 +294,7 @@ data_is_gone(const struct status *s, const struct status_node *n)
 		return false;
 	(void)snprintf(
 	    path, sizeof(path), "%s/replica-%u/journal-0000", s->options->data, n->number);
-	return access(path, F_OK) != 0 && errno == ENOENT;
+	return access(s->member != NULL ? s->member->journal : path, F_OK) != 0 && errno == ENOENT;
 }
 
 bool
@@ -254,8 +303,14 @@ status_is_ready(const struct status *s, char reason[STATUS_REASON_SIZE])
 	bool attached = atomic_load(&s->attached);
 	if (!status_is_live(s, reason))
 		return false;
-	if (signals_received() != 0 || (attached && atomic_load(s->stop)))
+	/* A member's loops also stop for an epoch change. */
+	bool ends = s->member == NULL && s->stop != NULL && atomic_load(s->stop);
+	if (signals_received() != 0 || ends)
 		return refuse(reason, NULL, HEALTH_STOPPING);
+	if (s->obstacle[0] != '\0') {
+		memcpy(reason, s->obstacle, STATUS_REASON_SIZE);
+		return false;
+	}
 	if (!attached)
 		return refuse(reason, NULL, HEALTH_STARTING);
 	for (uint32_t i = 0; i < s->nodes_count; i++) {
@@ -282,24 +337,40 @@ number(uint64_t value)
 	return json_integer((json_int_t)RTE_MIN(value, (uint64_t)LLONG_MAX));
 }
 
+/* Bytes of its files, and of those in the folders of epochs. Closes `file`. */
+static uint64_t
+folder_size(int file, uint32_t depth) /* NOLINT(misc-no-recursion): bounded by `depth` */
+{
+	uint64_t used = 0;
+	DIR *folder = file >= 0 ? fdopendir(file) : NULL;
+	for (const struct dirent *entry; folder != NULL && (entry = readdir(folder)) != NULL;) {
+		struct stat about;
+		if (entry->d_name[0] == '.' || fstatat(file, entry->d_name, &about, 0) != 0)
+			continue;
+		if (S_ISREG(about.st_mode))
+			used += (uint64_t)about.st_blocks * STAT_BLOCK_SIZE;
+		else if (S_ISDIR(about.st_mode) && depth > 0)
+			used += folder_size(
+			    openat(file, entry->d_name, O_RDONLY | O_CLOEXEC), depth - 1);
+	}
+	if (folder != NULL)
+		closedir(folder);
+	else if (file >= 0)
+		close(file);
+	return used;
+}
+
 static json_t *
 disk_json(const struct status *s, const struct status_node *n)
 {
 	char path[PATH_MAX];
 	struct statvfs space;
-	uint64_t used = 0;
 	if (s->options->data == NULL)
 		return json_null();
 	(void)snprintf(path, sizeof(path), "%s/replica-%u", s->options->data, n->number);
-	DIR *folder = opendir(path);
-	bool known = folder != NULL && fstatvfs(dirfd(folder), &space) == 0;
-	for (const struct dirent *entry; known && (entry = readdir(folder)) != NULL;) {
-		struct stat file;
-		if (fstatat(dirfd(folder), entry->d_name, &file, 0) == 0 && S_ISREG(file.st_mode))
-			used += (uint64_t)file.st_blocks * STAT_BLOCK_SIZE;
-	}
-	if (folder != NULL)
-		closedir(folder);
+	int folder = open(s->member != NULL ? s->member->folder : path, O_RDONLY | O_CLOEXEC);
+	bool known = folder >= 0 && fstatvfs(folder, &space) == 0;
+	uint64_t used = folder_size(folder, 1);
 	uint64_t state = data_is_gone(s, n) ? HEALTH_DISK_FAILED : get(n, STATUS_DISK);
 	const char *trouble = state == HEALTH_DISK_FAILED ? "failed"
 			      : state == HEALTH_DISK_FULL ? "full"
@@ -342,8 +413,10 @@ status_json(const struct status *s)
 	json_t *all = json_pack("{ss ss si si sb sb ss s[] s[]}", "version", OSKR_VERSION, "mode",
 	    o->mode->name, "members", (int)o->replicas, "quorum", (int)health_quorum(o), "live",
 	    live, "ready", ready, "reason", reason, "replicas", "clients");
-	if (s->bundle != NULL)
-		json_object_set_new(all, "bundle", json_deep_copy(s->bundle));
+	if (s->member != NULL)
+		json_object_set_new(all, "bundle", json_deep_copy(s->member->bundle));
+	if (s->epoch != NULL)
+		json_object_set_new(all, "epoch", json_deep_copy(s->epoch));
 	uint32_t count = atomic_load(&s->attached) ? s->nodes_count : 0;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct status_node *n = &s->nodes[i];

@@ -8,6 +8,8 @@
 #define OSKR_LCORE_STATUS_H
 
 #include <jansson.h>
+#include <limits.h>
+#include <pthread.h>
 
 #include "lcore/run/cluster.h"
 
@@ -36,6 +38,7 @@ struct status_node {
 	uint32_t lcore;
 	uint32_t number; /* among the replicas, or among the client nodes */
 	bool is_replica;
+	bool reopened;	      /* for another epoch, and has not been found up since */
 	uint64_t troubled_ns; /* since when it has not been found up; 0: it is */
 	_Atomic uint64_t words[STATUS_WORDS];
 };
@@ -46,24 +49,50 @@ struct status_lcore {
 	_Atomic uint64_t turned_ns; /* its last sample; 0: it is starting */
 };
 
-/* Zero but for `options` and `bundle`, until status_attach(). */
-struct status {
+/* What `oskr start` says of its member. */
+struct status_member {
 	const struct options *options;
-	const json_t *bundle; /* what `oskr start` adds to /status, or NULL; constant */
-	atomic_bool attached; /* the fields below may be read */
+	const json_t *bundle;
+	char folder[PATH_MAX];	/* of its replica; empty: it has none */
+	char journal[PATH_MAX]; /* a file of the journal in use */
+};
+
+/* Zero but for `options` and `lock`, until status_attach(). */
+struct status {
+	pthread_rwlock_t lock; /* readers hold it, since a member's nodes change with its epoch */
+	const struct options *options;
+	const struct status_member *member; /* NULL in other programs */
+	json_t *epoch;			    /* a member's progress, for /status */
+	char obstacle[STATUS_REASON_SIZE];  /* why a member is not ready, whatever its nodes say */
+	atomic_bool attached;		    /* the fields below may be read */
 	const struct clock *clock;
-	const atomic_bool *stop;
-	bool whole; /* all replicas are in this process */
+	const atomic_bool *stop; /* NULL: the nodes are being replaced */
+	bool whole;		 /* all replicas are in this process */
 	uint32_t lcores_count;
 	uint32_t nodes_count;
 	struct status_lcore lcores[LIMIT_LCORES];
 	struct status_node nodes[STATUS_NODES_MAX];
 };
 
-/* Adds its task to the loops, for all nodes that these run. Once, before cluster_run(). */
+/* Adds its task to the loops, for all nodes that these run. Before cluster_run(). */
 void status_attach(struct status *s, struct cluster *c);
 
-/* False with one line in `reason`. Any thread but an lcore: readiness looks at --data. */
+/* After cluster_run(), if other nodes follow. The last samples are served until then. */
+void status_detach(struct status *s);
+
+/* After status_detach(), if the next nodes take long. */
+void status_forget(struct status *s);
+
+/* While no nodes are attached. *member stays until the next call. */
+void status_member_set(struct status *s, const struct status_member *member);
+
+/* Takes `epoch`. `obstacle` is a line for /readyz, or empty. Any thread but an lcore. */
+void status_epoch_set(struct status *s, json_t *epoch, const char *obstacle);
+
+/*
+ * The following need `lock` for reading.
+ * False with one line in `reason`. Any thread but an lcore: readiness looks at --data.
+ */
 bool status_is_live(const struct status *s, char reason[STATUS_REASON_SIZE]);
 bool status_is_ready(const struct status *s, char reason[STATUS_REASON_SIZE]);
 

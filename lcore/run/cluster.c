@@ -671,6 +671,12 @@ cluster_run(struct cluster *c)
 		pages_enlarge_advised();
 	else
 		pages_enlarge();
+	cluster_resume(c);
+}
+
+void
+cluster_resume(struct cluster *c)
+{
 	for (uint32_t i = 1; i < c->lcores_count; i++)
 		rte_eal_remote_launch(loop_run, &c->loops[i], c->lcores->list[i].lcore);
 	loop_run(&c->loops[0]);

@@ -103,6 +103,9 @@ const struct crypto_team *cluster_team(struct cluster *c, uint32_t lcore);
 /* Runs the loops on their lcores until the control ends them. */
 void cluster_run(struct cluster *c);
 
+/* The same without first moving the memory to large pages, which takes long. */
+void cluster_resume(struct cluster *c);
+
 /* Buffers that are neither free nor known to be somewhere, after cluster_run(): leaks. */
 uint32_t cluster_buffers_missing(struct cluster *c);
 

@@ -251,7 +251,8 @@ begin_load(struct control *c, uint64_t now_ns)
 static void
 begin_all(struct control *c, uint64_t now_ns)
 {
-	c->first_ns = c->last_line_ns = now_ns;
+	c->first_ns = c->first_ns != 0 ? c->first_ns : now_ns;
+	c->last_line_ns = now_ns;
 	c->next_line_ns = now_ns + LINE_NS;
 	if (c->config.serve) {
 		load_read(&c->load_first);

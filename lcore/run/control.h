@@ -91,7 +91,7 @@ struct control {
 	uint64_t next_line_ns;
 	uint64_t last_line_ns;
 	uint64_t last_completed;
-	uint64_t first_ns; /* when it all began */
+	uint64_t first_ns; /* when it all began; a member sets it for later epochs */
 	uint64_t load_begin_ns;
 	uint64_t load_ns; /* how long loading took */
 	uint64_t next_gauge_ns;

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "lcore/host/disk.h"
-#include "lcore/runtime/sleeper.h"
 
 enum {
 	LONGEST_NS = 1000000000,
@@ -52,6 +51,12 @@ static void
 write_completed(void *self)
 {
 	sleeper_ring(self, SLEEPER_DISK);
+}
+
+void
+idle_ring(struct idle_lcores *all, uint32_t lcore, enum sleeper_reason reason)
+{
+	sleeper_ring(&all->list[lcore].sleeper, reason);
 }
 
 static void

@@ -13,6 +13,7 @@
 
 #include "engine/udp/udp.h"
 #include "lcore/run/cluster.h"
+#include "lcore/runtime/sleeper.h"
 
 struct idle_lcores;
 
@@ -29,6 +30,9 @@ void idle_close(struct idle_lcores *all);
 
 /* The lcore polls this queue, and wakes for it. */
 void idle_watch(struct idle_lcores *all, uint32_t lcore, struct idle_queue queue);
+
+/* Ends the lcore's sleep. Any thread. */
+void idle_ring(struct idle_lcores *all, uint32_t lcore, enum sleeper_reason reason);
 
 /* When a sequencer has work, unless a datagram comes before. */
 uint64_t idle_sequencer_deadline(const struct sequencer_node *node, uint64_t now_ns);

@@ -115,6 +115,7 @@ sockets_start(struct process *p, const struct process_config *config, char *erro
 	    .envelope_size = plan->envelope_size,
 	    .pillars_count = plan->pillars_count,
 	    .instances_count = plan->protocol.instances_count,
+	    .stock = p->epoch != NULL ? p->epoch->stock : NULL,
 	};
 	p->sockets = sockets_open(&sockets, error);
 	if (p->sockets == NULL)
@@ -202,10 +203,30 @@ plan_start(struct process *p, const struct process_config *config, const struct 
 	    .slots_stride = p->options.slots,
 	    /* A lower bound only: process_client_begin() goes by what the replicas know. */
 	    .timestamp_first = timestamps_next(config->started_us << STARTED_SHIFT, nonce_draw()),
+	    .epochs = config->epoch != NULL,
 	};
+	if (input.epochs)
+		input.timestamp_first =
+		    RTE_MAX(input.timestamp_first, config->epoch->timestamp_first);
 	p->sizes = p->cluster.sizes = input;
 	plan_make(&c->plan, &input);
+	if (input.epochs)
+		c->plan.executor.verifier = config->epoch->verifier;
 	p->terms = plan_terms(&c->plan, &input);
+}
+
+bool
+process_plan(struct plan *plan, const struct process_config *config, char *error)
+{
+	struct process p = {.options = config->program->options};
+	struct workload *workload = workload_start(&p, config, error);
+	if (workload == NULL)
+		return false;
+	p.options.clients = p.options.slots * config->keys->clients_count;
+	plan_start(&p, config, workload);
+	workload_close(workload);
+	*plan = p.cluster.plan;
+	return true;
 }
 
 bool
@@ -214,14 +235,8 @@ process_journal_suffices(const struct program_state *replica, uint32_t client_no
 	const struct process_keys keys = {.replicas_count = (uint16_t)replica->options.replicas,
 	    .clients_count = (uint16_t)client_nodes};
 	const struct process_config config = {.program = replica, .keys = &keys};
-	struct process p = {.options = replica->options};
-	struct workload *workload = workload_start(&p, &config, error);
-	if (workload == NULL)
-		return false;
-	p.options.clients = p.options.slots * client_nodes;
-	plan_start(&p, &config, workload);
-	workload_close(workload);
-	return data_journal_suffices(&p.cluster.plan, error);
+	struct plan plan;
+	return process_plan(&plan, &config, error) && data_journal_suffices(&plan, error);
 }
 
 static uint32_t
@@ -230,8 +245,9 @@ pool_count(const struct process *p)
 	return cluster_buffers_count(&p->cluster, true) + p->ends_count * TX_BUFFERS;
 }
 
-uint32_t
-process_memory_mib(const struct options *options, uint32_t client_nodes)
+/* Before the node is opened. */
+static uint32_t
+pool_foreseen(const struct options *options, uint32_t client_nodes)
 {
 	uint32_t ends = steer_ends(options->queues, options->pillars);
 	struct process p = {
@@ -247,10 +263,32 @@ process_memory_mib(const struct options *options, uint32_t client_nodes)
 	};
 	/* A replica's slots are not known before its keys are: each may be in flight. */
 	p.options.clients = options->slots * client_nodes;
-	uint64_t size =
-	    buffer_pool_memory(pool_count(&p), plan_envelope_size(options) + options->mtu_reserve);
+	return pool_count(&p);
+}
+
+uint32_t
+process_memory_mib(const struct options *options, uint32_t client_nodes)
+{
+	uint32_t ends = steer_ends(options->queues, options->pillars);
+	uint64_t size = buffer_pool_memory(pool_foreseen(options, client_nodes),
+	    plan_envelope_size(options) + options->mtu_reserve);
 	return (uint32_t)(size >> 20) + device_memory_mib(options->queues, ends, options->mtu) +
 	       MEMORY_SPARE_MIB;
+}
+
+struct stock_config
+process_stock(const struct process_config *config)
+{
+	const struct options *o = &config->program->options;
+	uint32_t client_nodes = is_client(config) ? 1 : config->keys->clients_count;
+	uint32_t others_count = config->program->lcores.count - 1;
+	return (struct stock_config){
+	    .file = &config->program->file,
+	    .sent_count =
+		pool_foreseen(o, client_nodes) + others_count * BUFFER_CACHE_COUNT * 3 / 2,
+	    .ends_count = steer_ends(o->queues, o->pillars),
+	    .envelope_size = plan_envelope_size(o),
+	};
 }
 
 static void
@@ -304,9 +342,14 @@ static bool
 pool_start(struct process *p, const struct process_config *config, char *error)
 {
 	struct cluster *c = &p->cluster;
+	if (p->epoch != NULL) {
+		c->pool = p->epoch->stock->sent->buffers;
+		c->pool_count = c->pool->size;
+		return true;
+	}
 	c->pool_count = pool_count(p);
-	c->pool = buffer_pool_create(config->shared && is_client(config) ? "front" : "oskr",
-	    c->pool_count, c->plan.envelope_size + (p->sockets != NULL ? SOCKETS_SEAL_SIZE : 0));
+	c->pool = buffer_pool_create("oskr", c->pool_count,
+	    c->plan.envelope_size + (p->sockets != NULL ? SOCKETS_SEAL_SIZE : 0));
 	if (c->pool != NULL)
 		return true;
 	snprintf(error, PROGRAM_ERROR_SIZE,
@@ -416,6 +459,8 @@ enrolment_start(struct process *p, const struct process_config *config, char *er
 	e->terms = &p->terms;
 	e->roster = &p->roster.roster;
 	e->path_known = enrol.path_known;
+	if (p->epoch != NULL && p->epoch->hurries)
+		e->hurries_until_ns = clock_ns(config->clock, rte_rdtsc()) + ENROLMENT_HURRY_NS;
 	owner_attach(&p->cluster, e->node);
 	if (is_client(config))
 		e->guest = enrol_guest_open(&enrol);
@@ -458,7 +503,10 @@ disk_start(struct process *p, struct archive_config *archive, char *error)
 {
 	struct cluster *c = &p->cluster;
 	uint16_t self = (uint16_t)p->options.index;
-	if (p->options.data != NULL)
+	if (p->options.data != NULL && p->epoch != NULL) {
+		*archive = p->epoch->archive;
+		c->disks[self] = p->epoch->disk;
+	} else if (p->options.data != NULL)
 		c->disks[self] = data_disk(&c->data, &c->plan, self, archive, error);
 	return p->options.data == NULL || c->disks[self] != NULL;
 }
@@ -470,8 +518,8 @@ disk_ready(struct process *p, char *error)
 	struct archive *archive = &c->nodes[0].replica->archive;
 	/* Until the roster admits the replica. */
 	archive->discard_held = archive->forgets;
-	return data_ready(&c->data, &p->options, &c->plan, error) &&
-	       data_prepare(&c->data, c->data.member.replica, archive, error);
+	return (p->epoch != NULL || data_ready(&c->data, &p->options, &c->plan, error)) &&
+	       process_files_prepare(p, error);
 }
 
 /* The caller erases it. */
@@ -493,6 +541,23 @@ node_crypto(struct cluster *c, const struct process_keys *keys)
 	};
 	memcpy(crypto.secret, keys->own.secret, sizeof(crypto.secret));
 	return crypto;
+}
+
+/* Erases `crypto`, to which `node` points. */
+static bool
+node_make(struct process *p, struct node_config *node, struct crypto_config *crypto, char *error)
+{
+	if (p->epoch != NULL) {
+		node->resting = p->epoch->replica;
+		node->opening = p->epoch->opening;
+	}
+	/* Ids of large messages must not be a former life's. */
+	bool drawn = getrandom(&node->id_seed, sizeof(node->id_seed), 0) == sizeof(node->id_seed);
+	if (!drawn)
+		snprintf(error, PROGRAM_ERROR_SIZE, "the system gives no random bytes");
+	bool opened = node_open(&p->cluster.nodes[0], node, error) && drawn;
+	crypto_erase(crypto, sizeof(*crypto));
+	return opened;
 }
 
 static bool
@@ -554,13 +619,7 @@ node_start(
 	    .pillars = c->plan.pillars_count > 0 ? c->pillars : NULL,
 	    .places = places,
 	};
-	/* Ids of large messages must not be a former life's. */
-	bool drawn = getrandom(&node.id_seed, sizeof(node.id_seed), 0) == sizeof(node.id_seed);
-	if (!drawn)
-		snprintf(error, PROGRAM_ERROR_SIZE, "the system gives no random bytes");
-	bool opened = node_open(&c->nodes[0], &node, error) && drawn;
-	crypto_erase(&crypto, sizeof(crypto));
-	return opened && enrolment_start(p, config, error);
+	return node_make(p, &node, &crypto, error) && enrolment_start(p, config, error);
 }
 
 /* ---- All of it ------------------------------------------------------------------------ */
@@ -635,7 +694,7 @@ data_start(struct process *p, const struct process_config *config, char *error)
 {
 	struct cluster *c = &p->cluster;
 	const struct options *o = &p->options;
-	if (o->data == NULL)
+	if (o->data == NULL || p->epoch != NULL)
 		return true;
 	if (!data_open(&c->data, o->data, error))
 		return false;
@@ -741,6 +800,7 @@ process_open(struct process *p, const struct process_config *config, char *error
 	*p = (struct process){
 	    .options = config->program->options,
 	    .restarted = config->restarted,
+	    .epoch = config->epoch,
 	};
 	p->cluster.options = &p->options;
 	p->cluster.data.file = -1;
@@ -774,6 +834,10 @@ process_close(struct process *p)
 {
 	struct cluster *c = &p->cluster;
 	(void)roster_file_end(&p->roster.file, true);
+	if (p->epoch != NULL && p->epoch->replica != NULL && c->nodes != NULL) {
+		node_replica_rest(&c->nodes[0], &p->epoch->digester);
+		c->disks[p->options.index] = NULL;
+	}
 	cluster_close(c);
 	if (p->client_former != NULL)
 		client_close(p->client_former);

@@ -8,7 +8,7 @@
  *
  * It is a struct cluster of one node, so that the control, the counters, the
  * telemetry and the reports are those of the embedded cluster. Opened and
- * closed on the main lcore. member.h runs two of them in one process.
+ * closed on the main lcore. A member (lcore/member/) runs two of them in one process.
  */
 #ifndef OSKR_LCORE_PROCESS_H
 #define OSKR_LCORE_PROCESS_H
@@ -24,6 +24,22 @@
 #include "lcore/run/process_roster.h"
 #include "lcore/run/program.h"
 
+/* What a node of a member (lcore/member/) borrows for one epoch. */
+struct process_epoch {
+	const struct stock *stock;
+	struct epoch_verifier verifier;
+	bool hurries; /* it follows an epoch in the same process: commands are waiting */
+	uint64_t timestamp_first; /* client: of the node whose operations it carries on; or 0 */
+	/* Of a replica: */
+	struct replica *replica;  /* at rest */
+	struct digester digester; /* for when it rests again */
+	struct epoch_opening opening;
+	struct archive_config archive;
+	struct disk *disk;  /* the journal's */
+	const char *folder; /* likewise */
+	bool witnessed;	    /* see struct roster_config */
+};
+
 struct process_config {
 	const struct program_state *program; /* options resolved, DPDK started */
 	const struct process_keys *keys;
@@ -34,6 +50,7 @@ struct process_config {
 	    *listen;	      /* client: operations come from there, not from a workload; or NULL */
 	bool shared;	      /* others join its loops, or it theirs: see process_idle_open() */
 	uint32_t lcores_lent; /* to those others: behind its own, and before the helpers */
+	const struct process_epoch *epoch; /* of a member's node, and outlives it; else NULL */
 };
 
 struct process {
@@ -51,8 +68,10 @@ struct process {
 	struct enrol_terms terms;
 	struct process_watch watch;   /* of a replica among others */
 	struct process_roster roster; /* likewise */
-	bool failed;		      /* it has stopped itself, and logged why */
-	bool restarted;		      /* a replica that had lost its memory when it started */
+	const struct process_epoch *epoch;
+	bool reloads;	/* a member's replica has stopped to be opened from its disk again */
+	bool failed;	/* it has stopped itself, and logged why */
+	bool restarted; /* a replica that had lost its memory when it started */
 	struct plan_input sizes;      /* what cluster.plan was made from, ... */
 	struct plan plan_begun;	      /* ... and a client node's plan once replicas have answered */
 	struct client *client_former; /* the one that it had until then */
@@ -69,6 +88,12 @@ uint32_t process_memory_mib(const struct options *options, uint32_t client_nodes
 /* Could this replica start if its --data were empty? Needs no EAL. False: one line in `error`. */
 bool process_journal_suffices(
     const struct program_state *replica, uint32_t client_nodes, char *error);
+
+/* The plan that process_open() will make. Needs no EAL. False with one line in `error`. */
+bool process_plan(struct plan *plan, const struct process_config *config, char *error);
+
+/* What process_epoch.stock must hold for this node. */
+struct stock_config process_stock(const struct process_config *config);
 
 /* False with one line in `error` (PROGRAM_ERROR_SIZE); process_close() undoes what was done. */
 bool process_open(struct process *p, const struct process_config *config, char *error);

@@ -95,6 +95,11 @@ process_client_begin(struct process *p)
 	struct plan_input *sizes = &p->sizes;
 	bool later = timestamps_next(used, 0) > sizes->timestamp_first;
 	bool larger = reply_size > sizes->result_size_max && reply_size <= LIMIT_REPLY_SIZE;
+	/* Its operations go on under the timestamps that they have, and no time is to be lost. */
+	if (p->epoch != NULL && p->epoch->timestamp_first != 0) {
+		enrol_guest_begin(guest, sizes->timestamp_first | 1);
+		return;
+	}
 	if (enrol_guest_refused(guest) != 0 ||
 	    enrol_guest_answered(guest) != quorum_everybody(p->options.replicas)) {
 		char text[ENROLMENT_TEXT_SIZE];

@@ -36,13 +36,16 @@ config_of(const struct options *o)
 bool
 process_roster_open(struct process *p, char *error)
 {
-	const struct roster_config config = config_of(&p->options);
+	struct roster_config config = config_of(&p->options);
+	config.witnessed = p->epoch != NULL && p->epoch->witnessed;
 	struct roster_file *f = &p->roster.file;
 	uint64_t others = quorum_everybody(config.replicas_count) & ~(1ull << config.self);
 	f->record = (struct roster_record){.flags = ROSTER_EMPTY, .ran = p->restarted ? others : 0};
 	if (config.durable) {
 		(void)snprintf(
 		    f->folder, sizeof(f->folder), "%s/replica-%u", p->options.data, config.self);
+		if (p->epoch != NULL)
+			(void)snprintf(f->folder, sizeof(f->folder), "%s", p->epoch->folder);
 		int result = 0;
 		if (p->cluster.data.made)
 			roster_file_write(f);
@@ -106,10 +109,20 @@ memory_drop(struct process *p)
 	    .protocol = p->sizes.protocol,
 	    .id_seed = nonce_draw(),
 	};
-	notes_say(&node->notes, "its peers know a later run of it: it recovers its data from them");
 	if (p->options.data != NULL)
 		return power_reopen(node, &p->cluster, true) ? NODE_RUNS : NODE_HELD;
 	return node_spare_open(node, &config) ? NODE_RESTARTS : NODE_HELD;
+}
+
+bool
+process_files_prepare(struct process *p, char *error)
+{
+	char why[ARCHIVE_ERROR_SIZE];
+	struct node *node = &p->cluster.nodes[0];
+	if (p->epoch == NULL)
+		return data_prepare(&p->cluster.data, node->index, &node->replica->archive, error);
+	return archive_prepare(&node->replica->archive, why) ||
+	       data_fail(error, "--data %.120s/%.120s", p->epoch->folder, why);
 }
 
 /* A quorum of others has the data: from now on the files may be overwritten. */
@@ -120,7 +133,7 @@ files_release(struct process *p)
 	struct node *node = &p->cluster.nodes[0];
 	struct archive *archive = &node->replica->archive;
 	archive->discard_held = false;
-	if (!archive->forgets || data_prepare(&p->cluster.data, node->index, archive, error))
+	if (!archive->forgets || process_files_prepare(p, error))
 		return true;
 	notes_say(&node->notes, error);
 	return false;
@@ -149,6 +162,14 @@ admit(struct process *p, uint64_t now_ns)
 	struct node *node = &p->cluster.nodes[0];
 	bool empty = r->config.durable ? node->replica->archive.lost : p->restarted;
 	bool forgets = (r->record.flags & ROSTER_FORGETS) && !empty;
+	if (forgets)
+		notes_say(&node->notes,
+		    "its peers know a later run of it: it recovers its data from them");
+	/* Its record says so by now, and the next start heeds that. */
+	if (forgets && p->epoch != NULL) {
+		p->reloads = true;
+		return;
+	}
 	enum node_life life = forgets ? memory_drop(p) : NODE_RUNS;
 	if (life != NODE_HELD && files_release(p)) {
 		node_life_set(node, life);

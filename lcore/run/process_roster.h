@@ -27,6 +27,9 @@ struct process_roster {
  */
 bool process_roster_open(struct process *p, char *error);
 
+/* After data_ready(): archive_prepare() of the replica. False with one line in `error`. */
+bool process_files_prepare(struct process *p, char *error);
+
 /* Takes the next step, and sets the words for the peers. True: call it again soon. */
 bool process_roster_poll(struct process *p, uint64_t now_ns);
 

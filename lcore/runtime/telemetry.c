@@ -189,12 +189,18 @@ answer(const char *command, const char *parameters, struct rte_tel_data *data)
 	return 0;
 }
 
+void
+telemetry_replace(const struct telemetry_source *given)
+{
+	pthread_mutex_lock(&lock);
+	source = given != NULL ? *given : (struct telemetry_source){0};
+	pthread_mutex_unlock(&lock);
+}
+
 int
 telemetry_open(const struct telemetry_source *given)
 {
-	pthread_mutex_lock(&lock);
-	source = *given;
-	pthread_mutex_unlock(&lock);
+	telemetry_replace(given);
 	for (uint32_t i = 0; i < TELEMETRY_COMMANDS_COUNT; i++) {
 		if (given->fill[i] == NULL)
 			continue;
@@ -267,9 +273,7 @@ sockets_shut(void)
 void
 telemetry_close(void)
 {
-	pthread_mutex_lock(&lock);
-	memset(&source, 0, sizeof(source));
-	pthread_mutex_unlock(&lock);
+	telemetry_replace(NULL);
 	/* The first of them would call it an error. */
 	rte_log_set_level_pattern("lib.telemetry", RTE_LOG_EMERG);
 	for (uint32_t tries = 0; tries < END_TRIES && sockets_shut() > 0; tries++)

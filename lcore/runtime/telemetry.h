@@ -65,6 +65,12 @@ struct telemetry_source {
  */
 int telemetry_open(const struct telemetry_source *source);
 
+/*
+ * Waits for answers under way, and has `source` give the next ones. NULL: nobody does. It
+ * offers no command that telemetry_open() did not.
+ */
+void telemetry_replace(const struct telemetry_source *source);
+
 /* One row: `text` is NULL where the value is a number. */
 struct telemetry_row {
 	const char *command; /* as "/oskr/stats" */

@@ -162,6 +162,28 @@ hub_sequencers_load(struct hub_sequencers *q, const char *path, const char *mode
 	return 0;
 }
 
+void
+hub_sequencers_set(struct hub_sequencers *q, const char *mode)
+{
+	int protocol = protocol_find(q, mode);
+	check(protocol >= 0);
+	plan_fill(q, q->keys.cluster, protocol);
+	q->count = q->file.sequencers_count;
+}
+
+bool
+hub_sequencers_stock(struct hub_sequencers *q, const struct stock *former, uint32_t mtu)
+{
+	const struct stock_config stock = {
+	    .file = &q->file,
+	    .former = former,
+	    .sent_count = BUFFERS,
+	    .ends_count = 1,
+	    .envelope_size = mtu - SOCKETS_RESERVE_SIZE - FRAME_IP_UDP_SIZE,
+	};
+	return stock_open(&q->stock, &stock);
+}
+
 int
 hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
     struct net_names *names, struct config_error *error)
@@ -301,7 +323,10 @@ hub_sequencer_open_sockets(struct hub_sequencers *q, uint32_t index, uint32_t mt
 	    .self = ROUTES_SEQUENCER + index,
 	    .queues_count = 1,
 	    .envelope_size = mtu - SOCKETS_RESERVE_SIZE - FRAME_IP_UDP_SIZE,
+	    .stock = q->stock.sent != NULL ? &q->stock : NULL,
 	};
+	if (sockets.stock != NULL)
+		q->pool = q->stock.sent->buffers;
 	q->sockets = sockets_open(&sockets, error);
 	if (q->sockets == NULL)
 		return false;
@@ -314,7 +339,9 @@ hub_sequencers_close(struct hub_sequencers *q)
 {
 	for (uint32_t i = 0; i < q->count; i++)
 		sequencer_close(&q->seats[i].node);
-	rte_mempool_free(q->pool);
+	memset(q->seats, 0, sizeof(q->seats));
+	if (q->stock.sent == NULL)
+		rte_mempool_free(q->pool);
 	q->pool = NULL;
 	sockets_close(q->sockets);
 	q->sockets = NULL;

@@ -11,6 +11,7 @@
 #include "config/cluster_file.h"
 #include "config/net_scenario.h"
 #include "crypto/process_keys.h"
+#include "lcore/net/stock.h"
 #include "lcore/node/sequencer.h"
 #include "lcore/switch/hub_port.h"
 
@@ -39,6 +40,7 @@ struct hub_sequencers {
 	/* Of oskr-sequencer, which runs one of them without a switch; else zero: */
 	uint32_t only; /* its bit */
 	struct sockets *sockets;
+	struct stock stock; /* zero, unless hub_sequencers_stock() has filled it */
 	/* As the nodes have it, set by the caller: */
 	uint32_t slots; /* of a client node */
 	uint32_t stamp_batch;
@@ -56,6 +58,15 @@ int hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *
 /* The same without names. */
 int hub_sequencers_load(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
     struct config_error *error);
+
+/* The same from memory: `file`, `keys` and `own` are set. */
+void hub_sequencers_set(struct hub_sequencers *q, const char *mode);
+
+/*
+ * Prepares hub_sequencer_open_sockets(). Any thread. False: no memory. The caller closes q->stock
+ * after the sequencer.
+ */
+bool hub_sequencers_stock(struct hub_sequencers *q, const struct stock *former, uint32_t mtu);
 
 /* Bytes of DPDK's memory for them. */
 uint64_t hub_sequencers_memory(const struct hub_sequencers *q, uint32_t mtu);

@@ -130,12 +130,6 @@ class Cluster:
         until(f"a write at member {i}", lambda: self.redis(i, "set", "key", value) == "OK")
 
 
-def edit(path: str, old: str, new: str) -> None:
-    text = Path(path).read_text(encoding="utf-8")
-    assert old in text, text
-    Path(path).write_text(text.replace(old, new), encoding="utf-8")
-
-
 def serves(name: str) -> None:
     mode = modes.find(BUILD, name)
     with Cluster(name, mode.replicas) as c:
@@ -198,19 +192,18 @@ def refusals() -> None:
                              ("unknown option", whole.replace("slots", "slits")),
                              ("bad value", whole.replace("slots 16", "slots")),
                              ("a second line", whole.replace("end\n", "slots 8\nend\n")),
-                             ("no member 7", whole.replace("member 0", "member 7")),
+                             ("undo the edit", whole.replace("app-memory 16", "app-memory 17")),
                              ("incomplete", whole[:whole.index("mtu")]), ("incomplete", ""),
                              ("incomplete", whole + "\0"), ("incomplete", whole + "\n" * 9000)]:
             Path(own, "bundle").write_text(text, encoding="utf-8")
             refused(remedy, *start)
         Path(own, "bundle").write_text(whole, encoding="utf-8")
-        for name, remedy in [("cluster-0.pem", "cluster-0.pem"), ("cluster-1.pub", "again"),
-                             ("cluster-client-0.pem", "client-0.pem"),
-                             ("cluster-client-4.pub", "cluster-client-4.pub")]:
+        for name, remedy in [("cluster-0.pem", "private key"), ("chain", "again"),
+                             ("cluster-client-0.pem", "private key")]:
             Path(own, name).rename("aside")
             refused(remedy, *start)
             Path("aside").rename(Path(own, name))
-        for port in (c.ports[0], c.redis_ports[0]):
+        for port in (c.ports[0], c.ports[0] + SEQUENCER_OFFSET, c.redis_ports[0]):
             with socket.create_server(("127.0.0.1", port)):
                 refused("in use", *start)
         with socket.socket(type=socket.SOCK_DGRAM) as taken:
@@ -295,10 +288,8 @@ def mistakes() -> None:
 
 def mismatch() -> None:
     with Cluster("vr", 3, host="127.0.0.1") as c:
-        edit(f"{c.bundles[2]}/bundle", "app-memory 16", "app-memory 17")
         c.start(0, 1, 2)
-        until("the mismatch", lambda: c.reaches(DEGRADED)["mismatches"] ==
-              ["member 2 has app-memory 17, this bundle has 16"])
+        c.reaches(READY)
         assert run("oskr", "init", "-m", "vr", "-o", "other", *c.hosts).returncode == 0
         done = run("oskr", "status", "other")
         assert done.returncode == NO_QUORUM and "another cluster" in done.stdout, done

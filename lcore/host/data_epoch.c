@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See data_epoch.h. */
+#include "lcore/host/data_epoch.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "engine/api/quorum.h"
+#include "lcore/host/disk.h"
+#include "lcore/host/roster_file.h"
+
+enum { FILE_MODE = 0600, FOLDER_MODE = 0700 };
+
+ssize_t
+data_chain_read(const char *folder, uint8_t *bytes, size_t capacity)
+{
+	char path[DATA_PATH_SIZE];
+	if (snprintf(path, sizeof(path), "%s/chain", folder) >= (int)sizeof(path))
+		return -ENAMETOOLONG;
+	int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	if (file < 0)
+		return -errno;
+	size_t size = 0;
+	ssize_t got;
+	while ((got = read(file, bytes + size, capacity - size)) > 0)
+		size += (size_t)got;
+	ssize_t result = got < 0 ? -errno : (ssize_t)size;
+	close(file);
+	return result;
+}
+
+bool
+data_chain_write(const char *folder, const uint8_t *bytes, size_t size, char *error)
+{
+	int how = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW;
+	errno = ENOSPC; /* a short write sets none */
+	int at = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int file = at < 0 ? -1 : openat(at, "chain.new", how, FILE_MODE);
+	bool done = file >= 0 && write(file, bytes, size) == (ssize_t)size && fsync(file) == 0 &&
+		    renameat(at, "chain.new", at, "chain") == 0 && fsync(at) == 0;
+	int number = errno;
+	if (file >= 0)
+		close(file);
+	if (at >= 0)
+		close(at);
+	return done || data_fail(error, "cannot write %.160s/chain: %s", folder, strerror(number));
+}
+
+void
+data_epoch_path(
+    char path[DATA_PATH_SIZE], const char *replica, uint64_t epoch, const uint8_t *hash32)
+{
+	if (epoch == 0)
+		(void)snprintf(path, DATA_PATH_SIZE, "%s", replica);
+	else
+		(void)snprintf(path, DATA_PATH_SIZE, "%.4000s/epoch-%lu-%02x%02x%02x%02x", replica,
+		    epoch, hash32[0], hash32[1], hash32[2], hash32[3]);
+}
+
+bool
+data_epoch_fill(
+    const char *folder, const struct archive_config *archive, uint32_t replicas_count, char *error)
+{
+	char why[ARCHIVE_ERROR_SIZE];
+	struct archive_config config = *archive;
+	struct roster_file runs = {.record.flags = ROSTER_EMPTY};
+	config.error = why;
+	if (!archive_journal_create(&config))
+		return data_fail(error, "--data %.120s/%.120s", folder, why);
+	if (replicas_count == 1)
+		return true;
+	if (config.restarted)
+		runs.record.ran =
+		    quorum_everybody(replicas_count) & ~(UINT64_C(1) << config.owner.replica);
+	(void)snprintf(runs.folder, sizeof(runs.folder), "%s", folder);
+	roster_file_write(&runs);
+	return runs.error == 0 ||
+	       data_fail(error, "--data %.160s/runs: %s", folder, strerror(runs.error));
+}
+
+static void
+folder_remove(const char *path)
+{
+	DIR *folder = opendir(path);
+	if (folder == NULL)
+		return;
+	for (const struct dirent *entry; (entry = readdir(folder)) != NULL;)
+		(void)unlinkat(dirfd(folder), entry->d_name, 0);
+	closedir(folder);
+	(void)rmdir(path);
+}
+
+static bool
+parent_sync(const char *folder)
+{
+	char path[DATA_PATH_SIZE];
+	(void)snprintf(path, sizeof(path), "%.4000s/..", folder);
+	int parent = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	bool done = parent >= 0 && fsync(parent) == 0;
+	if (parent >= 0)
+		close(parent);
+	return done;
+}
+
+bool
+data_epoch_create(
+    const char *folder, const struct archive_config *archive, uint32_t replicas_count, char *error)
+{
+	char draft[DATA_PATH_SIZE];
+	struct archive_config config = *archive;
+	(void)snprintf(draft, sizeof(draft), "%.4000s.new", folder);
+	folder_remove(draft);
+	folder_remove(folder);
+	if (mkdir(draft, FOLDER_MODE) != 0)
+		return data_fail(error, "--data %.160s: %s", draft, strerror(errno));
+	struct disk *disk = disk_open(draft, error);
+	config.disk = disk;
+	bool done = disk != NULL && data_epoch_fill(draft, &config, replicas_count, error);
+	disk_close(disk);
+	if (done && (rename(draft, folder) != 0 || !parent_sync(folder)))
+		done = data_fail(error, "--data %.160s: %s", folder, strerror(errno));
+	if (!done)
+		folder_remove(draft);
+	return done;
+}
+
+static bool
+is_kept(const char *path, const char *const *kept, uint32_t kept_count)
+{
+	for (uint32_t i = 0; i < kept_count; i++) {
+		if (strcmp(path, kept[i]) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool
+begins(const char *name, const char *prefix)
+{
+	return strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+/* The snapshots' disk may still have it open, and then only truncation frees its blocks. */
+static void
+file_remove(const char *path)
+{
+	int file = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+	if (unlink(path) == 0 && file >= 0)
+		(void)!ftruncate(file, 0);
+	if (file >= 0)
+		close(file);
+}
+
+void
+data_epochs_prune(const char *replica, const char *const *kept, uint32_t kept_count)
+{
+	char path[DATA_PATH_SIZE];
+	bool first_kept = is_kept(replica, kept, kept_count);
+	DIR *folder = opendir(replica);
+	if (folder == NULL)
+		return;
+	for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
+		const char *name = entry->d_name;
+		if (snprintf(path, sizeof(path), "%s/%s", replica, name) >= (int)sizeof(path))
+			continue;
+		if (begins(name, "epoch-") && !is_kept(path, kept, kept_count))
+			folder_remove(path);
+		if (!first_kept && (begins(name, "journal-") || begins(name, "parity-journal") ||
+				       begins(name, "runs")))
+			file_remove(path);
+	}
+	closedir(folder);
+}

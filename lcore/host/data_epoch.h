@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What epochs add to a member's data directory (docs/data-directory.md):
+ *
+ *     DIR/chain                          the agent's file
+ *     DIR/replica-<i>/epoch-<e>-<hash>/  the journal and the runs of a later epoch than 0
+ *
+ * Any thread; no DPDK. Errors are one line of DATA_ERROR_SIZE bytes.
+ */
+#ifndef OSKR_LCORE_DATA_EPOCH_H
+#define OSKR_LCORE_DATA_EPOCH_H
+
+#include <sys/types.h>
+
+#include "engine/disk/archive.h"
+#include "lcore/host/data_manifest.h"
+
+/* Reads FOLDER/chain. Returns its size, or a negative errno. */
+ssize_t data_chain_read(const char *folder, uint8_t *bytes, size_t capacity);
+
+/* Replaces it atomically and durably. */
+bool data_chain_write(const char *folder, const uint8_t *bytes, size_t size, char *error);
+
+/* The folder of an epoch's journal. That of epoch 0 is the replica's own. */
+void data_epoch_path(
+    char path[DATA_PATH_SIZE], const char *replica, uint64_t epoch, const uint8_t *hash32);
+
+/*
+ * Makes an empty journal and roster record on archive->disk, which is `folder`. With
+ * archive->restarted they say that the replica may have voted among `replicas_count`.
+ */
+bool data_epoch_fill(
+    const char *folder, const struct archive_config *archive, uint32_t replicas_count, char *error);
+
+/* The same in a folder of its own, which appears whole or not at all, in place of a former one. */
+bool data_epoch_create(
+    const char *folder, const struct archive_config *archive, uint32_t replicas_count, char *error);
+
+/* Removes the journals of all epochs but those in the folders `kept`. Failures leave files behind.
+ */
+void data_epochs_prune(const char *replica, const char *const *kept, uint32_t kept_count);
+
+#endif

@@ -1,0 +1,439 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a process of `oskr start` reads from its bundle and its data directory. See member.h. */
+#include <dirent.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "crypto/process_lock.h"
+#include "crypto/sha_pages.h"
+#include "lcore/host/data_epoch.h"
+#include "lcore/host/disk.h"
+#include "lcore/host/nonce.h"
+#include "lcore/host/process_state.h"
+#include "lcore/member/member.h"
+
+static_assert((int)KEYS_ERROR_SIZE <= (int)PROGRAM_ERROR_SIZE, "one line fits");
+
+/* ---- Keys and chain --------------------------------------------------------------------- */
+
+/* The advice of these errors is for loose files, where one can make a key or choose another. */
+static bool
+advice_replace(char *error, const char *advice)
+{
+	size_t size = strcspn(error, ";");
+	if (strstr(error, "keygen") != NULL)
+		(void)snprintf(error + size, PROGRAM_ERROR_SIZE - size, "%s", advice);
+	return false;
+}
+
+/* The key is this process's for as long as it lives. */
+static bool
+key_read(struct member *m, const char *name, struct key_pair *pair, char *error)
+{
+	char path[DATA_PATH_SIZE];
+	(void)snprintf(path, sizeof(path), "%.3000s/%s", m->settings.bundle, name);
+	if (keys_load_secret(path, pair, error) != 0)
+		return advice_replace(error, "; copy the bundle again");
+	if (m->locks_count == MEMBER_LOCKS_MAX)
+		return member_fail(
+		    error, "%.200s has too many keys; copy the bundle again", m->settings.bundle);
+	int lock = process_lock(path, m->settings.data != NULL ? "this member" : "this client",
+	    PROCESS_LOCK_WAIT_MS, error);
+	char *other = lock < 0 ? strstr(error, ", or give another --index") : NULL;
+	if (other != NULL && m->settings.data != NULL)
+		*other = '\0';
+	if (lock >= 0)
+		m->locks[m->locks_count++] = lock;
+	return lock >= 0;
+}
+
+static bool
+keys_read(struct member *m, char *error)
+{
+	DIR *folder = opendir(m->settings.bundle);
+	bool good =
+	    folder != NULL || member_fail(error, "%.200s: %s", m->settings.bundle, strerror(errno));
+	for (const struct dirent *entry; good && (entry = readdir(folder)) != NULL;) {
+		struct key_pair pair;
+		const char *end = strrchr(entry->d_name, '.');
+		if (strncmp(entry->d_name, "cluster-", strlen("cluster-")) != 0 || end == NULL ||
+		    strcmp(end, ".pem") != 0)
+			continue;
+		good = key_read(m, entry->d_name, &pair, error);
+		if (good)
+			(void)agent_key_add(m->agent, &pair);
+		crypto_erase(&pair, sizeof(pair));
+	}
+	if (folder != NULL)
+		closedir(folder);
+	return good;
+}
+
+static bool
+agent_make(struct member *m, char *error)
+{
+	if (m->agent != NULL)
+		agent_close(m->agent);
+	free(m->agent);
+	m->agent = calloc(1, sizeof(*m->agent));
+	if (m->agent != NULL)
+		agent_open(m->agent, &m->notary, nonce_draw() | 1);
+	return m->agent != NULL || member_fail(error, "not enough memory");
+}
+
+/* The data directory's chain overrides the bundle's, whose later links are added to it. */
+static bool
+chain_resume(struct member *m, uint8_t *bytes, char *error)
+{
+	uint8_t cluster[CONFIGURATION_CLUSTER_SIZE];
+	const char *data = m->settings.data;
+	uint32_t id = m->agent->identity.id;
+	memcpy(cluster, m->agent->chain.head.configuration.cluster, sizeof(cluster));
+	ssize_t size = data_chain_read(data, bytes, AGENT_FILE_SIZE_MAX);
+	if (size == -ENOENT)
+		return true;
+	if (size >= 0 && !agent_make(m, error))
+		return false;
+	const char *fault =
+	    size < 0 ? strerror((int)-size) : agent_load(m->agent, bytes, (size_t)size);
+	if (fault != NULL)
+		return member_fail(error,
+		    "--data %.200s/chain: %s; restore it, or start on an empty directory", data,
+		    fault);
+	if (memcmp(cluster, m->agent->chain.head.configuration.cluster, sizeof(cluster)) != 0 ||
+	    id != m->agent->identity.id)
+		return member_fail(error,
+		    "--data %.200s belongs to another %s: give its bundle, or another folder", data,
+		    id != m->agent->identity.id ? "member" : "cluster");
+	crypto_erase(bytes, (uint32_t)size);
+	size = data_chain_read(m->settings.bundle, bytes, AGENT_FILE_SIZE_MAX);
+	agent_hear(m->agent, bytes, size > 0 ? (size_t)size : 0);
+	return true;
+}
+
+static bool
+agent_read(struct member *m, uint8_t *bytes, size_t size, char *error)
+{
+	if (!agent_make(m, error) || !keys_read(m, error))
+		return false;
+	const char *fault = agent_load(m->agent, bytes, size);
+	if (fault != NULL)
+		return member_fail(
+		    error, "%.200s/chain %s; copy the bundle again", m->settings.bundle, fault);
+	(void)snprintf(m->host.folder, sizeof(m->host.folder), "%.4000s/replica-%u",
+	    m->settings.data, m->agent->identity.id % LIMIT_REPLICAS);
+	if (!data_open(&m->data, m->settings.data, error) || !chain_resume(m, bytes, error))
+		return false;
+	return (!m->agent->identity.has_retired && agent_self(m->agent) != NULL) ||
+	       member_fail(error,
+		   "this member has been removed from the cluster; delete its bundle "
+		   "and its data");
+}
+
+static bool
+seat_is_members(const struct configuration *c, uint32_t seat)
+{
+	for (uint32_t i = 0; i < c->members_count; i++) {
+		if (c->members[i].seat == seat)
+			return true;
+	}
+	return false;
+}
+
+static bool
+seat_read(struct member *m, const uint8_t *bytes, size_t size, char *error)
+{
+	const struct configuration *c = &m->head.configuration;
+	char name[DATA_PATH_SIZE];
+	if (!chain_head_load(&m->head, &m->notary, bytes, size))
+		return member_fail(error,
+		    "%.200s/chain is damaged or from a later release; copy the "
+		    "bundle again",
+		    m->settings.bundle);
+	m->seat = m->settings.seat;
+	for (uint32_t i = 0; i < c->seats_count && m->seat == CONFIGURATION_NOBODY; i++) {
+		(void)snprintf(
+		    name, sizeof(name), "%.3000s/cluster-client-%u.pem", m->settings.bundle, i);
+		if (!seat_is_members(c, i) && access(name, F_OK) == 0)
+			m->seat = i;
+	}
+	if (m->seat == CONFIGURATION_NOBODY)
+		return member_fail(error,
+		    "%.200s has no private key of a client; copy the bundle again",
+		    m->settings.bundle);
+	(void)snprintf(name, sizeof(name), "cluster-client-%u.pem", m->seat);
+	return key_read(m, name, &m->key, error);
+}
+
+/* ---- Stages ----------------------------------------------------------------------------- */
+
+static struct stage *
+stage_of(struct member *m, const struct configuration *c, char *error)
+{
+	struct stage_role role = {.seat = m->seat, .front = &m->key};
+	if (m->agent == NULL) {
+		if (configuration_seat_of_key(c, m->key.public33) == m->seat)
+			return stage_open(&m->host, c, &role, error);
+		(void)member_fail(error,
+		    "the key of client %u is not valid in epoch %lu: it has been "
+		    "revoked or replaced",
+		    m->seat, c->epoch);
+		return NULL;
+	}
+	role.index = configuration_index(c, m->agent->identity.id);
+	check(role.index != CONFIGURATION_NOBODY);
+	role.seat = c->members[role.index].seat;
+	role.replica = agent_key(m->agent, c->members[role.index].key);
+	role.front = agent_key(m->agent, c->seats[role.seat]);
+	role.sequencer = agent_key(m->agent, c->members[role.index].sequencer_key);
+	if (role.replica != NULL && role.front != NULL && role.sequencer != NULL)
+		return stage_open(&m->host, c, &role, error);
+	(void)member_fail(error,
+	    "it lacks a private key that it has in epoch %lu: copy the bundle "
+	    "again, or if its keys were rotated, use `oskr member replace`",
+	    c->epoch);
+	return NULL;
+}
+
+struct stage *
+member_stage_make(struct member *m, const struct configuration *c, char *error)
+{
+	struct stage *s = stage_of(m, c, error);
+	if (s == NULL || !stage_stock(s, &m->host, m->stages, error)) {
+		stage_close(s);
+		return NULL;
+	}
+	s->older = m->stages;
+	m->stages = s;
+	return s;
+}
+
+/* The configuration in which agent_self() is. */
+static const struct configuration *
+own_configuration(const struct agent *a)
+{
+	const struct configuration *head = &a->chain.head.configuration;
+	if (configuration_index(head, a->identity.id) != CONFIGURATION_NOBODY)
+		return head;
+	return configuration_index(&a->before, a->identity.id) != CONFIGURATION_NOBODY
+		   ? &a->before
+		   : agent_pending(a);
+}
+
+/* Later epochs may change what a service file still says. */
+static bool
+options_agree(const struct member *m, char *error)
+{
+	const struct option_list *given = m->settings.shared;
+	for (uint32_t i = 0; i < given->count && m->launched->configuration.epoch == 0; i++) {
+		const struct option_word *word = &given->words[i];
+		if (!option_word_holds(word, &m->launched->replica.program.options))
+			return member_fail(error,
+			    "--%s%s%.64s contradicts %.200s/bundle, and all members must agree on "
+			    "it: "
+			    "leave it out, or give it to `oskr init` for a new cluster",
+			    option_word_name(word), word->text != NULL ? " " : "",
+			    word->text != NULL ? word->text : "", m->settings.bundle);
+	}
+	given = m->settings.bundled;
+	for (uint32_t i = 0; i < given->count && m->launched->configuration.epoch == 0; i++) {
+		const struct option_word *word = &given->words[i];
+		if (!option_word_holds(word, &m->launched->replica.program.options))
+			return member_fail(error,
+			    "%.200s/bundle: its %s is not that of the signed configuration; undo "
+			    "the "
+			    "edit, and change options with `oskr protocol`",
+			    m->settings.bundle, option_word_name(word));
+	}
+	return true;
+}
+
+bool
+member_load(struct member *m, char *error)
+{
+	uint8_t *bytes = malloc(AGENT_FILE_SIZE_MAX);
+	ssize_t size = bytes != NULL
+			   ? data_chain_read(m->settings.bundle, bytes, AGENT_FILE_SIZE_MAX)
+			   : -ENOMEM;
+	bool good = size >= 0 || member_fail(error, "%.200s/chain: %s; copy the bundle again",
+				     m->settings.bundle, strerror((int)-size));
+	m->host.own = m->settings.own;
+	m->host.data = m->settings.data;
+	good = good && (m->host.data != NULL ? agent_read(m, bytes, (size_t)size, error)
+					     : seat_read(m, bytes, (size_t)size, error));
+	free(bytes);
+	if (good)
+		m->launched = stage_of(m,
+		    m->agent != NULL ? own_configuration(m->agent) : &m->head.configuration, error);
+	return m->launched != NULL && options_agree(m, error);
+}
+
+/* ---- The state -------------------------------------------------------------------------- */
+
+static void
+digest(void *context, const struct digest_job *jobs, uint32_t count)
+{
+	const struct notary *notary = context;
+	for (uint32_t i = 0; i < count; i++)
+		notary->digest(notary->self, jobs[i].data, jobs[i].size, jobs[i].digest32);
+}
+
+struct digester
+member_digester(struct member *m)
+{
+	return (struct digester){digest, &m->launched->notary};
+}
+
+static bool
+replica_load(struct member *m, char *error)
+{
+	struct replica_config config = {
+	    .executor = m->launched->plan.executor, .archive = m->archive};
+	config.executor.digester = member_digester(m);
+	config.executor.hasher = sha_pages_find(SHA_PAGES_LANES_MAX);
+	config.archive.disk = m->disk;
+	config.archive.snapshots = (struct snapshot_place){m->disk, m->host.owner};
+	config.archive.peers = m->launched->plan.archive.peers;
+	m->data.why[0] = '\0';
+	disk_notify(m->disk, desk_disk_completed, &m->desk);
+	if (replica_open_resting(m->replica, &config) == 0)
+		return true;
+	memset(m->replica, 0, sizeof(*m->replica));
+	return member_fail(error, "--data %.200s/%s", m->host.folder,
+	    m->data.why[0] != '\0' ? m->data.why : "snapshot: not enough memory for the state");
+}
+
+bool
+member_reload(struct member *m, char *error)
+{
+	struct stage *s = m->stage;
+	replica_close(m->replica);
+	memset(m->replica, 0, sizeof(*m->replica));
+	disk_close(m->disk);
+	m->disk = disk_open(m->host.folder, error);
+	if (m->disk != NULL && s->disk != NULL) {
+		disk_close(s->disk);
+		s->disk = disk_open(s->folder, error);
+		if (s->disk == NULL)
+			return false;
+	}
+	return m->disk != NULL && replica_load(m, error);
+}
+
+/*
+ * The manifest and the snapshots are those of epoch 0's configuration, whatever has followed and
+ * whether or not the member was in it. So they bind the directory to the cluster and the member.
+ */
+static bool
+directory_open(struct member *m, const struct stage *first, bool restarted, char *error)
+{
+	const struct options *o = &first->replica.program.options;
+	uint32_t id = m->agent->identity.id;
+	m->data.member = (struct data_member){.cluster = first->plan.protocol.cluster,
+	    .life = o->life,
+	    .replica = id % LIMIT_REPLICAS};
+	if (!data_fits(&m->data, o, &first->plan, error))
+		return false;
+	bool founds = m->data.made && m->agent->chain.head.configuration.epoch == 0 &&
+		      configuration_index(&first->configuration, id) != CONFIGURATION_NOBODY;
+	if (founds && restarted && !first->plan.archive.peers)
+		return member_fail(error,
+		    "--data %.200s is empty, and this member has run before: "
+		    "restore the folder",
+		    m->settings.data);
+	m->disk = data_disk(&m->data, &first->plan, m->data.member.replica, &m->archive, error);
+	m->host.owner = m->archive.owner;
+	m->archive.restarted = restarted;
+	if (m->disk == NULL ||
+	    (founds && !data_epoch_fill(m->host.folder, &m->archive, o->replicas, error)) ||
+	    !replica_load(m, error))
+		return false;
+	m->archive.create = false;
+	return data_ready(&m->data, o, &first->plan, error);
+}
+
+static bool
+journal_find(struct member *m, struct stage *s, char *error)
+{
+	if (s->configuration.epoch == 0)
+		return true;
+	if (access(s->folder, F_OK) == 0) {
+		s->disk = disk_open(s->folder, error);
+		return s->disk != NULL;
+	}
+	if (!s->plan.archive.peers)
+		return member_fail(error, "--data %.300s is missing: restore it", s->folder);
+	return stage_journal_create(s, &m->host, true, error);
+}
+
+/* Finds the epoch of the state on disk, and the stage on which to go on with it, if any. */
+static bool
+epoch_find(struct member *m, bool made, struct chain_head *at, char *error)
+{
+	uint64_t last = m->agent->chain.head.configuration.epoch;
+	uint64_t epoch = replica_epoch(m->replica);
+	bool damaged = epoch == REPLICA_EPOCH_UNKNOWN;
+	epoch = damaged ? last : epoch;
+	if (!chain_recall(&m->agent->chain, &m->notary, epoch, at))
+		return member_fail(error,
+		    "--data %.200s has a state of epoch %lu, and its chain ends "
+		    "before that: restore the file `chain`, or start on an empty directory",
+		    m->settings.data, epoch);
+	const struct configuration *c = &at->configuration;
+	uint32_t index = configuration_index(c, m->agent->identity.id);
+	bool stored = !damaged && m->replica->executor.epoch->number == epoch;
+	if (index == CONFIGURATION_NOBODY ? epoch == 0 || !stored : made && last > 0)
+		return true;
+	m->opening.epoch = epoch;
+	memcpy(m->opening.root32, at->root, DIGEST_SIZE);
+	m->lends = index == CONFIGURATION_NOBODY;
+	member_facts_tell(m, (struct agent_facts){.epoch = epoch, .stored = stored});
+	/* Once a later epoch has ended, nobody needs this one. */
+	if (m->lends || epoch + 1 < last)
+		return true;
+	m->stage = stage_hold(member_stage_make(m, c, error));
+	return m->stage != NULL && journal_find(m, m->stage, error);
+}
+
+bool
+member_data_open(struct member *m, char *error)
+{
+	struct chain_head at;
+	const struct stage_host plain = {.data = m->host.data};
+	const struct stage_role role = {.replica = &m->key};
+	const char *state = m->settings.state;
+	bool restarted = false;
+	m->replica = calloc(1, sizeof(*m->replica));
+	if (m->replica == NULL)
+		return member_fail(error, "not enough memory");
+	check(chain_recall(&m->agent->chain, &m->notary, 0, &at));
+	struct stage *first = stage_open(&plain, &at.configuration, &role, error);
+	if (first == NULL)
+		return false;
+	const struct process_life life = {
+	    first->replica.program.options.life, first->plan.protocol.cluster};
+	bool made = m->data.file >= 0 && faccessat(m->data.file, "cluster", F_OK, 0) != 0;
+	bool opened = (state == NULL || process_state_look(state, &life, &restarted, error)) &&
+		      directory_open(m, first, restarted, error) &&
+		      (state == NULL || process_state_note(state, &life, error));
+	stage_close(first);
+	return opened && epoch_find(m, made, &at, error);
+}
+
+void
+member_data_close(struct member *m)
+{
+	if (m->replica != NULL)
+		replica_close(m->replica);
+	free(m->replica);
+	disk_close(m->disk);
+	data_close(&m->data);
+	if (m->agent != NULL)
+		agent_close(m->agent);
+	free(m->agent);
+	crypto_erase(&m->key, sizeof(m->key));
+	while (m->locks_count > 0)
+		close(m->locks[--m->locks_count]);
+}

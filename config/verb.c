@@ -12,6 +12,9 @@ enum {
 	INIT = 1 << VERB_INIT,
 	START = 1 << VERB_START,
 	STATUS = 1 << VERB_STATUS,
+	MEMBER = 1 << VERB_MEMBER,
+	PROTOCOL = 1 << VERB_PROTOCOL,
+	CHANGES = MEMBER | 1 << VERB_CLIENT | 1 << VERB_KEY | PROTOCOL | 1 << VERB_UPGRADE,
 	/* Rows are numbered by enum option_id, and then by enum verb_option. */
 	ROWS_COUNT = OPTION_COUNT + VERB_OPTIONS_COUNT,
 	LONG_VALUE = 256, /* getopt_long's value for row 0: above every letter */
@@ -29,33 +32,34 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
     [VERB_FAULTS] = {.name = "faults",
 	.letter = 'f',
 	.argument = "N",
-	.shown = "the most that the hosts allow",
+	.shown = "the most that the hosts allow, unless fewer were chosen before",
 	.help = "faulty members to tolerate",
 	.max = LIMIT_FAULTS,
-	.programs = INIT},
+	.programs = INIT | MEMBER | PROTOCOL},
     [VERB_INSTANCES] = {.name = "instances",
 	.argument = "S",
 	.initial = "1",
+	.shown = "1, or as before",
 	.help = "ordering instances; --pillars needs one for each",
 	.min = 1,
 	.max = LIMIT_INSTANCES,
-	.programs = INIT},
+	.programs = INIT | PROTOCOL},
     [VERB_SEQUENCERS] = {.name = "sequencers",
 	.argument = "N",
 	.shown = "one more than --faults",
 	.help = "in modes with sequencers, the first N hosts run one",
 	.min = 1,
 	.max = LIMIT_SEQUENCERS,
-	.programs = INIT},
+	.programs = INIT | MEMBER | PROTOCOL},
     [VERB_SPARE_CLIENTS] = {.name = "spare-clients",
 	.argument = "N",
 	.initial = "4",
-	.help = "keys for liboskr programs and further front ends; none can be added later",
+	.help = "keys for liboskr programs and further front ends; `oskr client add` makes more",
 	.max = LIMIT_CLIENT_NODES - 1,
 	.programs = INIT},
     [VERB_ORDERED_READS] = {.name = "ordered-reads",
 	.help = "order and journal reads even where --read-only is the default",
-	.programs = INIT},
+	.programs = INIT | PROTOCOL},
     [VERB_NO_ENCRYPTION] = {.name = "no-encryption",
 	.help = "send plain text between nodes, on a network that you trust",
 	.programs = INIT},
@@ -91,6 +95,12 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 		"a new cluster",
 	.valid = "a file on another disk",
 	.programs = START},
+    [VERB_ADMIN] = {.name = "admin",
+	.argument = "DIR",
+	.shown = "$OSKR_ADMIN, bundles/admin, admin or .",
+	.help = "the administrator's bundle; new bundles are written beside it",
+	.valid = "a directory",
+	.programs = CHANGES},
     [VERB_JSON] = {.name = "json", .help = "print one JSON object", .programs = STATUS},
     [VERB_TIMEOUT] = {.name = "timeout",
 	.argument = "S",
@@ -99,18 +109,20 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.min = 1,
 	.max = 3600000,
 	.scale = 1000,
-	.programs = STATUS},
+	.programs = STATUS | CHANGES},
     [VERB_WAIT] = {.name = "wait",
 	.argument = "S",
 	.initial = "0",
-	.help = "ask again until all members are ready, for at most so many seconds",
+	.help =
+	    "wait at most so many seconds for all members to be ready, or for the change; with 0, "
+	    "status asks once and a change has no limit",
 	.max = 86400000,
 	.scale = 1000,
-	.programs = STATUS},
+	.programs = STATUS | CHANGES},
     [VERB_HELP] = {.name = "help",
 	.letter = 'h',
 	.help = "print this and exit",
-	.programs = INIT | START | STATUS},
+	.programs = (1 << VERB_COUNT) - 1},
 };
 
 /* Common rows whose defaults differ in a bundle. */
@@ -121,6 +133,10 @@ static const char *const defaults[OPTION_COUNT] = {
     [OPTION_READ_ONLY] = "on in modes where that saves a disk write",
     [OPTION_HELPERS] = "the lcores that are left",
 };
+
+#define CHANGE_ENDING                                                                         \
+	"\nA change is safe to interrupt and to repeat. Exit status: 0 done; 1 unfinished;\n" \
+	"2 refused, or a bad command line; 3 no quorum.\n"
 
 static const struct {
 	const char *name;
@@ -137,6 +153,36 @@ static const struct {
 	"\nWithout BUNDLE, status tries $OSKR_BUNDLE, ., bundles and /etc/oskr/bundle.\n"
 	"Exit status of status: 0 all are ready; 1 degraded, but a quorum is ready;\n"
 	"2 a bad command line or bundle; 3 no quorum.\n"},
+    [VERB_MEMBER] = {"member", "list | add | remove | replace | move ...",
+	"change the members while the cluster serves",
+	"\nSubcommands of member; a MEMBER is an id or an address:\n"
+	"    list                      show the members\n"
+	"    add HOST[:PORT]...        write their bundles, wait for them, and admit them\n"
+	"    remove MEMBER...          remove them, up or down\n"
+	"    replace MEMBER [HOST]...  both at once; without HOST, at the same address\n"
+	"    move MEMBER HOST[:PORT]   change its address; it keeps its keys and "
+	"data\n" CHANGE_ENDING},
+    [VERB_CLIENT] = {"client", "list | add NAME | revoke CLIENT...",
+	"admit or revoke the key of a front end or a liboskr program",
+	"\nSubcommands of client; a CLIENT is a key's number or a bundle's name:\n"
+	"    list              show the client keys\n"
+	"    add NAME          admit a new key, and write the bundle NAME with it\n"
+	"    revoke CLIENT...  refuse these keys from now on\n" CHANGE_ENDING},
+    [VERB_KEY] = {"key", "rotate member MEMBER... | client CLIENT NAME | admin",
+	"replace private keys",
+	"\nSubcommands of key:\n"
+	"    rotate member MEMBER...    each makes new keys and erases its old ones\n"
+	"    rotate client CLIENT NAME  revoke that key, and write its successor to the bundle "
+	"NAME\n"
+	"    rotate admin               replace the key in the administrator's "
+	"bundle\n" CHANGE_ENDING},
+    [VERB_PROTOCOL] = {"protocol", "[MODE [HOST[:PORT]...]] [OPTION...]",
+	"change the protocol, its options or --faults, and the hosts with it",
+	"\nThe HOSTs are all members after the change. Naming a MODE resets that mode's own "
+	"options\n"
+	"to their defaults; without one, options that are not given stay.\n" CHANGE_ENDING},
+    [VERB_UPGRADE] = {"upgrade", "[OPTION...]",
+	"enable the newest feature version that all members can run", CHANGE_ENDING},
 };
 
 const char *
@@ -172,8 +218,10 @@ row_verbs(int index)
 {
 	if (index >= OPTION_COUNT)
 		return row_at(index)->programs;
-	if (bundle_holds((enum option_id)index))
+	if (index == OPTION_MODE || index == OPTION_SLOTS || index == OPTION_APP_MEMORY)
 		return INIT;
+	if (bundle_holds((enum option_id)index))
+		return INIT | PROTOCOL;
 	return is_per_host((enum option_id)index) ? START : 0;
 }
 
@@ -306,17 +354,21 @@ void
 verb_print_help(FILE *file, enum verb verb, const struct options_program *program)
 {
 	enum verb first = verb == VERB_COUNT ? VERB_INIT : verb;
-	enum verb last = verb == VERB_COUNT ? VERB_STATUS : verb;
+	enum verb last = verb == VERB_COUNT ? VERB_COUNT - 1 : verb;
 	for (enum verb v = first; v <= last; v++)
 		(void)fprintf(file, "%s oskr %s %s\n",
 		    v == first ? "Usage:" : "  or: ", verbs[v].name, verbs[v].usage);
 	(void)fputs("A durable, replicated store for Redis clients, on ordinary hosts.\n\n", file);
 	for (enum verb v = first; v <= last; v++)
 		(void)fprintf(file, "  %-8s %s\n", verbs[v].name, verbs[v].summary);
-	if (first == VERB_INIT) {
+	if (first == VERB_INIT || first == VERB_PROTOCOL) {
 		(void)fputc('\n', file);
 		option_modes_print(file, program);
 	}
-	for (enum verb v = first; v <= last; v++)
-		options_print(file, v);
+	for (enum verb v = first; v <= last; v++) {
+		if (v == verb || v <= VERB_STATUS)
+			options_print(file, v);
+	}
+	if (verb == VERB_COUNT)
+		(void)fputs("\nFor the other commands, try oskr COMMAND --help.\n", file);
 }

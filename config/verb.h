@@ -8,7 +8,17 @@
 
 #include "config/option_list.h"
 
-enum verb { VERB_INIT, VERB_START, VERB_STATUS, VERB_COUNT };
+enum verb {
+	VERB_INIT,
+	VERB_START,
+	VERB_STATUS,
+	VERB_MEMBER,
+	VERB_CLIENT,
+	VERB_KEY,
+	VERB_PROTOCOL,
+	VERB_UPGRADE,
+	VERB_COUNT
+};
 
 enum verb_option {
 	VERB_OUTPUT,
@@ -23,6 +33,7 @@ enum verb_option {
 	VERB_LCORES,
 	VERB_INDEX,
 	VERB_STATE,
+	VERB_ADMIN,
 	VERB_JSON,
 	VERB_TIMEOUT,
 	VERB_WAIT,

@@ -15,8 +15,16 @@ _oskr()
 	elif [[ $word == -* ]]; then
 		words=$("$program" "${verb[@]}" --help 2>/dev/null | grep -oE '^ +(-[[:alnum:]], )?--?[[:alnum:]][[:alnum:]-]*')
 		words=${words//,/}
+	elif [[ ${verb[0]:-} == protocol && $before == protocol ]]; then
+		words=$("$program" --help 2>/dev/null | sed -n '/^Modes: /,/^$/{s/^Modes: //;p}')
 	elif ((${#verb[@]} > 0)); then
-		words=
+		# Subcommands: the next word of those lines that begin with the words so far.
+		words=$("$program" "${verb[@]}" --help 2>/dev/null |
+			sed -n '/^Subcommands /,/^$/s/^    //p' |
+			awk -v n=$((COMP_CWORD - 1)) -v before="$before" -F '  ' '
+				{ split($1, w, " ") }
+				w[n] ~ /^[a-z]+$/ && (n == 1 || w[n - 1] == before) { print w[n] }' |
+			sort -u)
 	else
 		words=$("$program" --help 2>/dev/null | sed -n 's/^  \([a-z][a-z]*\) .*/\1/p')
 	fi

@@ -5,7 +5,8 @@ directory_sources = files('host/data_manifest.c', 'host/data_orphans.c', 'host/d
 # The fields of a result: jansson, but no DPDK.
 fields_sources = files('report/fields.c')
 subdir('testbed')
-command_sources = files('command/command.c', 'command/draft.c', 'command/folder.c',
+command_sources = files('command/command.c', 'command/clients.c', 'command/console.c',
+  'command/members.c', 'command/draft.c', 'command/folder.c',
   'command/init.c', 'command/start.c', 'command/status.c',
   'command/survey.c')
 lcore_sources = directory_sources + fields_sources + files(

@@ -87,6 +87,8 @@ print(next(o["value"] for o in json.load(sys.stdin) if o["name"] == "prefix"))')
 		_oskr oskr stat oskr; [[ ${COMPREPLY[*]} == status ]] || exit 1
 		COMP_WORDS=(oskr status --t) COMP_CWORD=2
 		_oskr oskr --t status; [[ ${COMPREPLY[*]} == --timeout ]] || exit 1
+		COMP_WORDS=(oskr key rotate a) COMP_CWORD=3
+		_oskr oskr a rotate; [[ ${COMPREPLY[*]} == admin ]] || exit 1
 		_oskr oskr-cluster pb -m; [[ ${COMPREPLY[*]} == pbft ]] || exit 1
 		_oskr oskr-cluster --kill-l ""; [[ ${COMPREPLY[*]} == --kill-leader-at ]] || exit 1
 		_oskr oskr-kv ge ""; [[ ${COMPREPLY[*]} == get ]]' bash "$file" || fail "completion"

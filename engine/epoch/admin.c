@@ -240,9 +240,8 @@ is_old_quorum_ready(const struct admin *a)
 	return count >= configuration_quorum(head_of(a));
 }
 
-/* A READY from a member that has fallen silent since would count a quorum that is gone. */
-static bool
-is_silent(const struct admin *a, uint32_t index)
+bool
+admin_is_silent(const struct admin *a, uint32_t index)
 {
 	uint32_t before = index_before(a, index);
 	uint32_t place = before != CONFIGURATION_NOBODY ? before : LIMIT_REPLICAS + index;
@@ -266,7 +265,8 @@ prepare_step(struct admin *a)
 			    a->next.members[i].host, r->text);
 			return;
 		}
-		ready_count += has_verdict(a, r, STATEMENT_READY) && !is_silent(a, i);
+		/* One that has fallen silent since would count towards a quorum that is gone. */
+		ready_count += has_verdict(a, r, STATEMENT_READY) && !admin_is_silent(a, i);
 		waits |= admin_awaits(a, i);
 	}
 	for (uint32_t i = 0; i < head_of(a)->members_count; i++) {

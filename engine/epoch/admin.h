@@ -82,6 +82,9 @@ const struct statement_report *admin_report(const struct admin *a, uint32_t inde
 /* Whether the change still waits for the member with this index in `next`. */
 bool admin_awaits(const struct admin *a, uint32_t index);
 
+/* Whether that member has not answered for the time of grace. */
+bool admin_is_silent(const struct admin *a, uint32_t index);
+
 /* The head's members that serve in its epoch, as a mask of indexes. */
 uint64_t admin_serving(const struct admin *a);
 

@@ -14,6 +14,11 @@ enum { COMMAND_NAME_SIZE = 32, COMMAND_ADDRESS_SIZE = CLUSTER_HOST_SIZE + 8 };
 int command_init(const struct verb_line *line);
 int command_start(const struct verb_line *line);
 int command_status(const struct verb_line *line);
+int command_member(const struct verb_line *line);
+int command_client(const struct verb_line *line);
+int command_key(const struct verb_line *line);
+int command_protocol(const struct verb_line *line);
+int command_upgrade(const struct verb_line *line);
 
 /* One printable line on stderr. Returns PROGRAM_BAD_START. */
 int command_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -9,28 +9,28 @@
 #include <string.h>
 #include <time.h>
 
-#include "crypto/process_keys.h"
-#include "lcore/command/command.h"
+#include "lcore/command/console.h"
 #include "lcore/command/survey.h"
 #include "lcore/node/health.h"
 
 enum finding { FINDING_READY = 0, FINDING_DEGRADED = 1, FINDING_NO_QUORUM = 3 };
 
-enum { AGAIN_NS = 200000000, CELL_SIZE = 64, MISMATCHES_MAX = 256 };
+enum { AGAIN_NS = 200000000, CELL_SIZE = 64, MISMATCHES_MAX = 256, FOLLOW_MS_MAX = 1000 };
 
 static const char *const findings[] = {
     [FINDING_READY] = "ready", [FINDING_DEGRADED] = "degraded", [FINDING_NO_QUORUM] = "no-quorum"};
 
 struct inquiry {
 	struct bundle bundle;
-	struct command_node node;
+	struct notary notary;
+	struct chain_head head; /* the last epoch that is known */
+	struct configuration_options options;
 	struct program_state program;
-	struct process_keys keys;
-	json_t *terms; /* of the bundle at hand */
+	json_t *terms; /* of that epoch */
 	/* Of one round: */
 	json_t *mismatches;
 	const json_t *reference; /* the first answer from this cluster */
-	uint32_t reference_index;
+	uint32_t reference_id;
 	uint32_t voters_count; /* replicas that are ready */
 	uint32_t ready_count;  /* members whose front ends are ready too */
 };
@@ -93,7 +93,7 @@ part_copy(const json_t *from, const char *const *keys)
 }
 
 static void
-options_compare(struct inquiry *q, uint32_t index, const json_t *theirs)
+options_compare(struct inquiry *q, uint32_t id, const json_t *theirs)
 {
 	const json_t *ours = json_object_get(q->terms, "options");
 	json_t *both = json_deep_copy(ours);
@@ -106,32 +106,38 @@ options_compare(struct inquiry *q, uint32_t index, const json_t *theirs)
 		const char *our = text_at(ours, name, "unset");
 		if (strcmp(their, our) != 0 && json_array_size(q->mismatches) < MISMATCHES_MAX)
 			json_array_append_new(q->mismatches,
-			    printable("member %u has %.32s %.32s, this bundle has %.32s", index,
-				name, their, our));
+			    printable("member %u has %.32s %.32s, this bundle has %.32s", id, name,
+				their, our));
 	}
 	json_decref(both);
 }
 
 static void
-answer_compare(struct inquiry *q, uint32_t index, const json_t *answer)
+answer_compare(struct inquiry *q, uint32_t id, const json_t *answer)
 {
 	const json_t *terms = json_object_get(answer, "bundle");
 	if (q->reference == NULL) {
 		q->reference = answer;
-		q->reference_index = index;
+		q->reference_id = id;
 	}
 	const char *version = text_at(answer, "version", "?");
 	const char *first_version = text_at(q->reference, "version", "?");
 	json_int_t first_life = number_at(json_object_get(q->reference, "bundle"), "life");
 	if (strcmp(version, first_version) != 0)
 		json_array_append_new(
-		    q->mismatches, printable("member %u has version %.32s, member %u has %.32s",
-				       index, version, q->reference_index, first_version));
+		    q->mismatches, printable("member %u has version %.32s, member %u has %.32s", id,
+				       version, q->reference_id, first_version));
 	if (number_at(terms, "life") != first_life)
 		json_array_append_new(
-		    q->mismatches, printable("member %u has --life %lld, member %u has %lld", index,
-				       number_at(terms, "life"), q->reference_index, first_life));
-	options_compare(q, index, json_object_get(terms, "options"));
+		    q->mismatches, printable("member %u has --life %lld, member %u has %lld", id,
+				       number_at(terms, "life"), q->reference_id, first_life));
+	options_compare(q, id, json_object_get(terms, "options"));
+}
+
+static uint64_t
+epoch_of(const json_t *answer)
+{
+	return (uint64_t)number_at(json_object_get(answer, "epoch"), "number");
 }
 
 /* Why the answer is not that member's; or NULL. */
@@ -142,6 +148,10 @@ answer_refusal(const struct inquiry *q, uint32_t index, const json_t *answer)
 	const json_t *replica = json_array_get(json_object_get(answer, "replicas"), 0);
 	if (terms == NULL)
 		return "another program has its TCP port";
+	if (epoch_of(answer) != q->head.configuration.epoch)
+		return epoch_of(answer) < q->head.configuration.epoch
+			   ? "it is still in an earlier epoch"
+			   : "it runs an epoch that no member proves: open port + 100 for TCP";
 	if (number_at(terms, "cluster") != number_at(q->terms, "cluster"))
 		return "it runs the bundle of another cluster";
 	return replica != NULL && number_at(replica, "index") != index
@@ -159,9 +169,13 @@ member_make(struct inquiry *q, uint32_t index, const struct survey_answer *answe
 	const json_t *replica = json_array_get(json_object_get(status, "replicas"), 0);
 	bool ready = replica != NULL && json_is_true(json_object_get(status, "ready"));
 	const char *state = answer->status != NULL ? "foreign" : "unreachable";
+	uint32_t id = q->head.configuration.members[index].id;
+	if (json_object_get(answer->status, "bundle") != NULL &&
+	    epoch_of(answer->status) < q->head.configuration.epoch)
+		state = "behind";
 	const char *reason = text_at(status, "reason", failure != NULL ? failure : "");
 	if (status != NULL) {
-		answer_compare(q, index, status);
+		answer_compare(q, id, status);
 		state = ready ? "ready" : reason;
 	}
 	q->ready_count += ready;
@@ -169,8 +183,8 @@ member_make(struct inquiry *q, uint32_t index, const struct survey_answer *answe
 			   json_is_true(json_object_get(status, "live"));
 	command_address(&q->program.file.replicas[index], address);
 	/* A reason begins with the state's name. */
-	json_t *member = json_pack("{si ss sb so so}", "index", (int)index, "address", address,
-	    "ready", ready, "state",
+	json_t *member = json_pack("{si sI ss sb so so}", "index", (int)index, "id", (json_int_t)id,
+	    "address", address, "ready", ready, "state",
 	    printable("%.*s", (int)RTE_MIN(strcspn(state, ":"), (size_t)COMMAND_NAME_SIZE), state),
 	    "reason", printable("%.320s", reason));
 	fields_copy(member, status, KEYS("version"));
@@ -199,9 +213,11 @@ report_make(struct inquiry *q, uint64_t timeout_ms, enum finding *finding)
 	*finding = q->voters_count >= health_quorum(o) ? FINDING_DEGRADED : FINDING_NO_QUORUM;
 	if (q->ready_count == o->replicas && json_array_size(q->mismatches) == 0)
 		*finding = FINDING_READY;
-	return json_pack("{ss ss si si si so so}", "state", findings[*finding], "mode",
-	    o->mode->name, "faults", (int)o->faults, "quorum", (int)health_quorum(o), "ready",
-	    (int)q->ready_count, "members", members, "mismatches", q->mismatches);
+	return json_pack("{ss sI sI ss si si si so so}", "state", findings[*finding], "epoch",
+	    (json_int_t)q->head.configuration.epoch, "features",
+	    (json_int_t)q->head.configuration.features, "mode", o->mode->name, "faults",
+	    (int)o->faults, "quorum", (int)health_quorum(o), "ready", (int)q->ready_count,
+	    "members", members, "mismatches", q->mismatches);
 }
 
 /* ---- The table -------------------------------------------------------------------------- */
@@ -234,10 +250,9 @@ row_print(const json_t *member, int width)
 	if (json_is_object(disk))
 		(void)snprintf(space, sizeof(space), "%s, %s free", text_at(disk, "state", "?"),
 		    size_text(number_at(disk, "free_bytes"), size));
-	(void)printf("%-2lld %-*s  %-11s  %-8s  %4s  %-15s  %-19s  %s\n",
-	    number_at(member, "index"), width, text_at(member, "address", ""),
-	    text_at(member, "state", ""), text_at(member, "role", "-"), lag, fill, space,
-	    text_at(member, "version", "-"));
+	(void)printf("%-2lld %-*s  %-11s  %-8s  %4s  %-15s  %-19s  %s\n", number_at(member, "id"),
+	    width, text_at(member, "address", ""), text_at(member, "state", ""),
+	    text_at(member, "role", "-"), lag, fill, space, text_at(member, "version", "-"));
 }
 
 static void
@@ -260,12 +275,15 @@ table_print(const json_t *report)
 	json_array_foreach(members, i, item)
 	{
 		if (!json_is_true(json_object_get(item, "ready")))
-			(void)printf("member %zu: %s\n", i, text_at(item, "reason", ""));
+			(void)printf("member %lld: %s\n", number_at(item, "id"),
+			    text_at(item, "reason", ""));
 	}
 	json_array_foreach(json_object_get(report, "mismatches"), i, item)
 	{
 		(void)printf("mismatch: %s\n", json_string_value(item));
 	}
+	(void)printf("epoch %lld, feature version %lld\n", number_at(report, "epoch"),
+	    number_at(report, "features"));
 	(void)printf("%s: %lld of %zu members are ready, and %s needs %lld\n",
 	    text_at(report, "state", ""), number_at(report, "ready"), json_array_size(members),
 	    text_at(report, "mode", ""), number_at(report, "quorum"));
@@ -316,35 +334,71 @@ now_ms(void)
 	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+static int
+terms_update(struct inquiry *q)
+{
+	const struct configuration *c = &q->head.configuration;
+	if (draft_resolve(&q->program, c) != 0)
+		return PROGRAM_BAD_START;
+	check(configuration_options_get(c, &q->options));
+	q->bundle.options = q->options.list;
+	json_decref(q->terms);
+	q->terms = command_terms(&q->bundle, &q->program, configuration_number(c));
+	return 0;
+}
+
+static int
+inquiry_open(struct inquiry *q, const struct verb_line *line)
+{
+	static struct chain chain;
+	char folder[BUNDLE_PATH_SIZE];
+	if (bundle_find(&q->bundle, line) != 0)
+		return PROGRAM_BAD_START;
+	if (notary_open(&q->notary) != 0)
+		return command_fail("the system gives no random bytes");
+	(void)snprintf(folder, sizeof(folder), "%.*s",
+	    (int)(strrchr(q->bundle.cluster, '/') - q->bundle.cluster), q->bundle.cluster);
+	if (folder_chain_read(&chain, &q->notary, folder) != 0)
+		return PROGRAM_BAD_START;
+	q->head = chain.head;
+	return terms_update(q);
+}
+
+/* Anything but a ready cluster may mean that its epoch has ended. NULL: it has said why not. */
+static json_t *
+report_take(struct inquiry *q, uint64_t timeout_ms, enum finding *finding)
+{
+	json_t *report = report_make(q, timeout_ms, finding);
+	if (*finding == FINDING_READY ||
+	    !console_follow(&q->head, &q->notary, RTE_MIN(timeout_ms, (uint64_t)FOLLOW_MS_MAX)))
+		return report;
+	json_decref(report);
+	return terms_update(q) == 0 ? report_make(q, timeout_ms, finding) : NULL;
+}
+
 int
 command_status(const struct verb_line *line)
 {
 	static struct inquiry inquiry;
 	struct inquiry *q = &inquiry;
-	const struct options *o = &q->program.options;
-	char error[KEYS_ERROR_SIZE];
-	q->node.program = PROGRAM_REPLICA;
-	if (bundle_find(&q->bundle, line) != 0 ||
-	    !command_resolve(&q->program, &q->node, &q->bundle))
+	if (inquiry_open(q, line) != 0)
 		return PROGRAM_BAD_START;
-	q->keys.replicas_count = (uint16_t)o->replicas;
-	if (!process_keys_replicas(&q->keys, o->cluster, error))
-		return command_fail("%.*s; copy the bundle again", (int)strcspn(error, ";"), error);
-	q->terms = command_terms(
-	    &q->bundle, &q->program, process_keys_cluster(&q->keys, &q->program.file, o->life));
 	uint64_t until_ms = now_ms() + line->numbers[VERB_WAIT];
 	enum finding finding;
-	json_t *report = report_make(q, line->numbers[VERB_TIMEOUT], &finding);
-	while (finding != FINDING_READY && now_ms() < until_ms) {
+	json_t *report = report_take(q, line->numbers[VERB_TIMEOUT], &finding);
+	while (report != NULL && finding != FINDING_READY && now_ms() < until_ms) {
 		json_decref(report);
 		nanosleep(&(struct timespec){.tv_nsec = AGAIN_NS}, NULL);
-		report = report_make(q, line->numbers[VERB_TIMEOUT], &finding);
+		report = report_take(q, line->numbers[VERB_TIMEOUT], &finding);
 	}
+	if (report == NULL)
+		return PROGRAM_BAD_START;
 	if (line->texts[VERB_JSON] == NULL)
 		table_print(report);
 	else if (json_dumpf(report, stdout, JSON_INDENT(1)) == 0)
 		(void)putchar('\n');
 	json_decref(report);
 	json_decref(q->terms);
+	notary_close(&q->notary);
 	return (int)finding;
 }

@@ -11,7 +11,12 @@ main(int argc, char **argv)
 	static int (*const runs[VERB_COUNT])(const struct verb_line *line) = {
 	    [VERB_INIT] = command_init,
 	    [VERB_START] = command_start,
-	    [VERB_STATUS] = command_status};
+	    [VERB_STATUS] = command_status,
+	    [VERB_MEMBER] = command_member,
+	    [VERB_CLIENT] = command_client,
+	    [VERB_KEY] = command_key,
+	    [VERB_PROTOCOL] = command_protocol,
+	    [VERB_UPGRADE] = command_upgrade};
 	static struct program_state program;
 	static struct verb_line line;
 	struct config_error error;
@@ -32,6 +37,7 @@ main(int argc, char **argv)
 		return EXIT_SUCCESS;
 	}
 	if (verb == VERB_COUNT)
-		return command_fail("give a command first: init, start or status; try oskr --help");
+		return command_fail(
+		    "give a command first, such as init, start or status; try oskr --help");
 	return runs[verb](&line);
 }

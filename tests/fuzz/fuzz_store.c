@@ -37,7 +37,10 @@ word_make(struct world *w, uint8_t *bytes)
 	    "WITHSCORES", "LIMIT", "REV", "BYSCORE", "BYLEX", "(1", "[b", "-", "+", "CH", "INCR",
 	    "LEFT", "RIGHT", "BEFORE", "AFTER", "WITHVALUES", "-inf", "100", "GROUP", "STREAMS",
 	    ">", "$", "1-1", "CREATE", "MKSTREAM", "DESTROY", "DELCONSUMER", "STREAM", "FULL",
-	    "MAXLEN", "FORCE", "DB"};
+	    "MAXLEN", "FORCE", "DB", "LOAD", "FLUSH", "LIST", "DELETE",
+	    "return redis.pcall(unpack(ARGV))", "redis.call('rpush', 'a', KEYS[1]) return KEYS",
+	    "#!lua name=a\nredis.register_function('b', function(k) redis.call('set', k[1], 1) "
+	    "end)"};
 	uint32_t which = (uint32_t)fuzz_take(&w->in, 1);
 	if (which < sizeof(words) / sizeof(words[0]))
 		return (struct command_argument){

@@ -23,6 +23,7 @@ fuzz_targets = [
   ['peer', [], [], crypto_deps],
   ['replica', [], [], crypto_deps],
   ['resp', [], [], crypto_deps],
+  ['script', [], [], []],
   ['segmenter', [], [], []],
   ['store', [], [], []],
   ['transfer', [], [], []],

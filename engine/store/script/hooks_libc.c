@@ -79,7 +79,7 @@ format_one(char *text, size_t capacity, const char *format, va_list arguments)
 	} else {
 		size = vsnprintf(text, capacity, format, arguments);
 	}
-	sandbox_charge(30 + 2 * (uint64_t)size);
+	sandbox_charge(30 + 4 * (uint64_t)size);
 	return size;
 }
 

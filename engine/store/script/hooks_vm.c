@@ -5,6 +5,8 @@
  * Lua's object files through these functions, which charge that work and keep the pristine image's
  * tables read-only. They only read Lua's objects, whose layout is that of 5.1.5, the last release.
  */
+#include <math.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "engine/store/script/sandbox.h"
@@ -75,6 +77,7 @@ HOOKED(void *, luaH_set, lua_State *, struct vm_table *, const struct vm_value *
 HOOKED(void *, luaH_setnum, lua_State *, struct vm_table *, int);
 HOOKED(void *, luaH_setstr, lua_State *, struct vm_table *, const struct vm_string *);
 HOOKED(int, luaH_next, lua_State *, struct vm_table *, struct vm_value *);
+HOOKED(void *, luaM_realloc_, lua_State *, void *, size_t, size_t);
 HOOKED(int, luaH_getn, struct vm_table *);
 HOOKED(const struct vm_string *, luaS_newlstr, struct vm_thread *, const char *, size_t);
 HOOKED(int, luaD_precall, struct vm_thread *, const struct vm_value *, int);
@@ -100,18 +103,18 @@ is_in_array(const struct vm_table *table, const struct vm_value *key)
 	       key->as.number <= table->array_count && key->as.number == (int)key->as.number;
 }
 
-static const struct vm_node *
-chain_of(const struct vm_table *table, const struct vm_value *key)
+/* The node at which the key's chain begins, among mask + 1 nodes. */
+static uint32_t
+chain_of(const struct vm_value *key, uint32_t mask)
 {
-	uint32_t mask = (1u << table->nodes_log) - 1;
 	uint32_t low = (uint32_t)key->as.bits;
 	if (key->type == LUA_TSTRING)
-		return &table->nodes[key->as.string->hash & mask];
+		return key->as.string->hash & mask;
 	if (key->type == LUA_TBOOLEAN)
-		return &table->nodes[low & mask];
+		return low & mask;
 	if (key->type == LUA_TNUMBER)
 		low = key->as.number == 0 ? 0 : low + (uint32_t)(key->as.bits >> 32);
-	return &table->nodes[low % (mask | 1)];
+	return low % (mask | 1);
 }
 
 static bool
@@ -138,7 +141,7 @@ position_of(const struct vm_table *table, const struct vm_value *key)
 	if (is_in_array(table, key))
 		return (int64_t)key->as.number;
 	uint32_t count = 0;
-	const struct vm_node *node = chain_of(table, key);
+	const struct vm_node *node = &table->nodes[chain_of(key, (1u << table->nodes_log) - 1)];
 	for (; node != NULL && !is_key_of(node, key); node = node->next)
 		count++;
 	sandbox.chain_max = count > sandbox.chain_max ? count : sandbox.chain_max;
@@ -181,15 +184,43 @@ hook_luaH_set(lua_State *lua, struct vm_table *table, const struct vm_value *key
 {
 	if (sandbox_is_read_only(table))
 		luaG_runerror(lua, "Attempt to modify a readonly table");
+	if (key->type == LUA_TNIL || (key->type == LUA_TNUMBER && isnan(key->as.number)))
+		return luaH_set(lua, table, key); /* It raises the error. */
 	const struct vm_node *nodes = table->nodes;
 	int array_count = table->array_count;
 	search_charge(table, key);
+	sandbox.growing = table;
 	void *slot = luaH_set(lua, table, key);
-	/* A rehash counts the array and inserts all nodes again. */
+	sandbox.growing = NULL;
+	/* A rehash has counted the array. */
 	if (nodes != table->nodes || array_count != table->array_count)
-		sandbox_charge((uint64_t)array_count / 4 +
-			       ((2ull + sandbox.chain_max / 4) << table->nodes_log));
+		sandbox_charge((uint64_t)array_count / 4 + (2ull << table->nodes_log));
 	return slot;
+}
+
+/*
+ * Keys may collide only at a table's new size, and moving them is then quadratic. So it is charged
+ * beforehand, when Lua allocates the new nodes, whose memory holds the chains' lengths meanwhile.
+ */
+void *
+hook_luaM_realloc_(lua_State *lua, void *block, size_t size, size_t size_new)
+{
+	const struct vm_table *table = sandbox.growing;
+	uint32_t *lengths = luaM_realloc_(lua, block, size, size_new);
+	size_t count = size_new / sizeof(struct vm_node);
+	/* The size of a new array part is a power of two, which that of nodes never is. */
+	if (table == NULL || count <= 1 << CHAINS_SHORT_LOG ||
+	    size_new % sizeof(struct vm_node) != 0 || block != NULL)
+		return lengths;
+	memset(lengths, 0, count * sizeof(*lengths));
+	for (size_t i = 0; i < 1ull << table->nodes_log; i++) {
+		if (table->nodes[i].value.type == LUA_TNIL)
+			continue;
+		uint32_t length = lengths[chain_of(&table->nodes[i].key, (uint32_t)count - 1)]++;
+		sandbox.chain_max = MAX(sandbox.chain_max, length);
+		sandbox_charge(length);
+	}
+	return lengths;
 }
 
 void *
@@ -335,13 +366,13 @@ hook_luaO_chunkid(char *name, const char *source, size_t capacity)
 void
 hook_luaK_concat(void *function, int *list, int jump)
 {
-	sandbox_charge(++sandbox.jumps / 8);
+	sandbox_charge(++sandbox.jumps / 4);
 	luaK_concat(function, list, jump);
 }
 
 void
 hook_luaK_infix(void *function, int kind, void *operand)
 {
-	sandbox_charge(kind >= OPERATOR_AND ? ++sandbox.jumps / 8 : 0);
+	sandbox_charge(kind >= OPERATOR_AND ? ++sandbox.jumps / 4 : 0);
 	luaK_infix(function, kind, operand);
 }

@@ -45,6 +45,7 @@ done <<-END
 	lobject.o __sprintf_chk luaS_newlstr strtod
 	lparser.o luaK_concat luaK_infix
 	lstrlib.o __sprintf_chk luaL_addlstring
+	ltable.o luaM_realloc_
 	ltablib.o luaL_addlstring
 	ltm.o luaH_getstr
 	lua_cjson.o lua_tolstring

@@ -44,6 +44,7 @@ struct sandbox {
 	uint32_t jumps;	      /* compiled so far from the current source */
 	uint32_t chain_max;   /* the longest chain seen in any table */
 	bool sealed;	      /* the pristine image's tables are read-only */
+	const void *growing;  /* the table into which a key is being inserted, or NULL */
 	uint8_t *arena;
 	uint32_t pristine_size;
 	uint32_t top;			/* bytes of the arena in use */

@@ -150,12 +150,12 @@ field_push(lua_State *lua, const char *name, int type)
 	return false;
 }
 
-/* The string on top of the stack, up to its first zero. */
+/* The string on top of the stack. A zero ends a status or an error. */
 static void
 line_answer(struct store_answer *a, lua_State *lua, const char *type)
 {
 	const char *text = lua_tostring(lua, -1);
-	size_t size = strlen(text);
+	size_t size = *type == '(' ? lua_objlen(lua, -1) : strlen(text);
 	sandbox_charge(size / 8);
 	while (*type == '-' && size > 0 && (text[size - 1] == '\r' || text[size - 1] == '\n'))
 		size--;

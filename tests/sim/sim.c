@@ -55,7 +55,7 @@ sim_fail(struct sim *sim, const char *format, ...)
 	vsnprintf(sim->report->violation, sizeof(sim->report->violation), format, arguments);
 	va_end(arguments);
 	sim->report->failed = true;
-	longjmp(sim->escape, 1);
+	longjmp(sim->root != NULL ? sim->root->escape : sim->escape, 1);
 }
 
 /* ---- Workloads -------------------------------------------------------------- */
@@ -330,18 +330,42 @@ run_node(struct sim *sim, struct sim_node *node)
 	}
 }
 
+static struct sim_node *
+node_next(const struct sim *sim)
+{
+	struct sim_node *next = &sim->nodes[0];
+	for (uint16_t i = 1; i < sim->nodes_count; i++)
+		next = sim->nodes[i].wake_ns < next->wake_ns ? &sim->nodes[i] : next;
+	return next;
+}
+
+static uint64_t
+arrival_next_ns(const struct sim *sim)
+{
+	return sim->network.count > 0 ? network_first(&sim->network)->at_ns : FAULT_NEVER;
+}
+
+static uint64_t
+event_ns(const struct sim *sim, const struct sim_node *next)
+{
+	uint64_t network_ns = arrival_next_ns(sim);
+	uint64_t at_ns = network_ns < next->wake_ns ? network_ns : next->wake_ns;
+	return sim->fault_edge_ns < at_ns ? sim->fault_edge_ns : at_ns;
+}
+
+uint64_t
+sim_next_ns(const struct sim *sim)
+{
+	return event_ns(sim, node_next(sim));
+}
+
 /* One event: the earliest of a fault's turn, an arrival, a node's own time. False: there is
    none before `until_ns`. */
 bool
 sim_event(struct sim *sim, uint64_t until_ns)
 {
-	uint64_t network_ns =
-	    sim->network.count > 0 ? network_first(&sim->network)->at_ns : FAULT_NEVER;
-	struct sim_node *next = &sim->nodes[0];
-	for (uint16_t i = 1; i < sim->nodes_count; i++)
-		next = sim->nodes[i].wake_ns < next->wake_ns ? &sim->nodes[i] : next;
-	uint64_t at_ns = network_ns < next->wake_ns ? network_ns : next->wake_ns;
-	at_ns = sim->fault_edge_ns < at_ns ? sim->fault_edge_ns : at_ns;
+	struct sim_node *next = node_next(sim);
+	uint64_t at_ns = event_ns(sim, next);
 	if (at_ns > until_ns || at_ns == FAULT_NEVER)
 		return false;
 	check(at_ns >= sim->now_ns);
@@ -356,7 +380,7 @@ sim_event(struct sim *sim, uint64_t until_ns)
 		sim_service_follow(sim);
 	if (sim->fault_edge_ns == at_ns)
 		faults_turn(sim);
-	else if (network_ns == at_ns)
+	else if (arrival_next_ns(sim) == at_ns)
 		arrive(sim);
 	else
 		run_node(sim, next);
@@ -636,7 +660,17 @@ sim_loop(struct sim *sim)
 		sim->config->script->end(sim->config->script->self, sim);
 }
 
+/* Of an epoch's nodes, only the sequencers begin with it. */
 static void
+node_begin(struct sim *sim, uint16_t index, uint16_t identity)
+{
+	if (sim->epoch != NULL && identity < sim->replicas_count + sim->clients_count)
+		node_place(sim, index, identity);
+	else
+		node_open(sim, index, identity, false);
+}
+
+void
 sim_open(struct sim *sim)
 {
 	sim_sizes_draw(sim);
@@ -646,7 +680,10 @@ sim_open(struct sim *sim)
 	sim_network_open(sim);
 	schedule_init(&sim->schedule);
 	schedule_make(sim);
-	workloads_open(sim);
+	if (sim->epoch != NULL)
+		epoch_plan(sim);
+	else
+		workloads_open(sim);
 	oracle_open(&sim->oracle, sim, sim->options.clients);
 	schedule_study(sim);
 	for (uint32_t i = 0; i < sim->options.clients; i++)
@@ -665,14 +702,14 @@ sim_open(struct sim *sim)
 		/* A replica's trusted counter outlives the replica, and its twin has the same. */
 		if (i < sim->replicas_count)
 			usig_open(crypto_usig(sim_crypto(sim, i)), 0);
-		node_open(sim, i, i, false);
+		node_begin(sim, i, i);
 		if (sim->twin_of[i] >= 0)
-			node_open(sim, (uint16_t)sim->twin_of[i], i, false);
+			node_begin(sim, (uint16_t)sim->twin_of[i], i);
 	}
 	faults_turn(sim);
 }
 
-static void
+void
 sim_close(struct sim *sim)
 {
 	for (uint16_t i = 0; sim->nodes != NULL && i < SIM_NODES_MAX; i++) {
@@ -700,6 +737,19 @@ sim_close(struct sim *sim)
 	app_watch_close();
 }
 
+static void
+sim_play(struct sim *sim)
+{
+	if (sim->config->epochs.changes > 0) {
+		epochs_run(sim);
+		return;
+	}
+	sim_open(sim);
+	if (sim->config->drive != NULL)
+		sim->config->drive(sim);
+	sim_loop(sim);
+}
+
 void
 sim_run(const struct sim_config *config, struct sim_report *report)
 {
@@ -713,12 +763,11 @@ sim_run(const struct sim_config *config, struct sim_report *report)
 	sim.hash = config->seed;
 	if (setjmp(sim.escape) == 0) {
 		sim_running = &sim;
-		sim_open(&sim);
-		if (sim.config->drive != NULL)
-			sim.config->drive(&sim);
-		sim_loop(&sim);
+		sim_play(&sim);
 	}
 	sim_running = NULL;
+	if (config->epochs.changes > 0)
+		epochs_close();
 	report->hash = sim.hash;
 	report->flight_peak = sim.network.count_peak;
 	report->virtual_ns = sim.now_ns;

@@ -25,6 +25,7 @@
 #include "engine/node/pillar.h"
 #include "engine/node/plan.h"
 #include "engine/node/replica.h"
+#include "epochs.h"
 #include "fault.h"
 #include "network.h"
 #include "oracle.h"
@@ -181,6 +182,7 @@ struct sim_config {
 	void (*drive)(struct sim *sim);
 	uint64_t grace; /* view timeouts added to the service bound, to tell slow from stuck */
 	enum sim_draws draws;
+	struct epochs_config epochs;
 	bool timed;	 /* clients ask for the time, and replicas differ about it */
 	bool drawn;	 /* sizes that the options leave open are drawn from the seed */
 	bool conditions; /* they are counted: conditions.h */
@@ -211,6 +213,7 @@ struct sim_report {
 	uint64_t settled_ns;		    /* from the horizon until everything was answered */
 	bool undecided;			    /* neither search nor witness could judge the history */
 	uint64_t faults[FAULT_KINDS_COUNT]; /* how often each struck */
+	uint64_t epochs[EPOCHS_COUNTS];
 };
 
 /* Pointers from one unit of a node to another: what is given takes a while to be seen. */
@@ -256,12 +259,14 @@ struct sim_node {
 	uint16_t identity; /* a twin has the index of its original */
 	bool up;
 	bool paused;
+	bool absent;  /* it is in another epoch: nothing is open, and no fault strikes it */
 	bool correct; /* neither lies nor has a twin */
 	uint16_t pillars_count;
 	struct sim_unit *units; /* 1 + pillars_count */
 	struct parcel_link links[SIM_PILLARS_MAX];
 	struct replica *replica;
 	struct client *client;
+	struct caller *caller; /* in its place, in an epoch */
 	struct shard *sequencer;
 	struct workload *workload;
 	struct crypto *crypto;
@@ -331,6 +336,8 @@ struct sim_reruns {
 };
 
 struct sim {
+	struct epoch *epoch; /* NULL: the run has no epochs; else this is one of them, ... */
+	struct sim *root;    /* ... and that is the run */
 	struct sim_reruns reruns;
 	struct schedule cued; /* a swarm's steps, which join `schedule` as they begin */
 	struct sim_service service;
@@ -394,6 +401,12 @@ void sim_run(const struct sim_config *config, struct sim_report *report);
 _Noreturn void sim_fail(struct sim *sim, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* Begins and ends one epoch of a run. */
+void sim_open(struct sim *sim);
+void sim_close(struct sim *sim);
+
+/* The time of the next event; FAULT_NEVER. */
+uint64_t sim_next_ns(const struct sim *sim);
 /* Runs the next event. False: there is none until `until_ns`. */
 bool sim_event(struct sim *sim, uint64_t until_ns);
 /* Judges the bound on the time without service; called before each event. */
@@ -465,6 +478,12 @@ void sim_sizes_draw(struct sim *sim);
 /* ---- sim_node.c: nodes --------------------------------------------------- */
 
 void node_open(struct sim *sim, uint16_t index, uint16_t identity, bool restarted);
+/* A node that is absent, until node_enter(); node_leave() makes it so again. */
+void node_place(struct sim *sim, uint16_t index, uint16_t identity);
+void node_enter(struct sim_node *node);
+void node_leave(struct sim_node *node);
+/* Makes its disk, if it has none. */
+struct archive_config node_archive_config(struct sim_node *node, char *error);
 /* The power is back: all it knows is what its disk has. */
 void node_resume(struct sim_node *node);
 void node_close(struct sim_node *node);
@@ -508,6 +527,9 @@ uint64_t sim_allowed_next_ns(const struct sim *sim);
 /* The crypto object of an identity; they live as long as the process. */
 struct crypto *sim_crypto(const struct sim *sim, uint16_t identity);
 const struct crypto_ops *sim_crypto_ops(const struct sim *sim);
+/* From now on, objects stay open while those of so many more shapes of a cluster are made. */
+void sim_crypto_room(uint32_t shapes_count);
+uint16_t sim_sequencers_keyed(const struct sim *sim);
 void node_wake(struct sim_node *node);
 
 static inline struct shard *
@@ -518,6 +540,8 @@ unit_shard(const struct sim_unit *unit)
 		return unit->pillar->shard;
 	if (node->sequencer != NULL)
 		return node->sequencer;
+	if (node->caller != NULL)
+		return node->caller->shard;
 	return node->replica != NULL ? node->replica->shard : node->client->shard;
 }
 

@@ -357,6 +357,8 @@ sim_sizes_draw(struct sim *sim)
 	sim->options = config->options;
 	sim->options.seed = config->seed;
 	surroundings_draw(sim, &r);
+	if (sim->epoch != NULL)
+		sim->around = *config->around;
 	if (sim->options.scenario != NULL) {
 		/* The scenario names the nodes. */
 		sim->options.given |= (option_mask)1 << OPTION_REPLICAS | (option_mask)1

@@ -12,7 +12,8 @@ enum { STREAM_RESET = 0xc10c, FAILING_PPM = 300000 };
 static bool
 amnesia_refused(const struct sim *sim, const struct fault *f)
 {
-	return fault_forgets(f->kind) && steps_exceed(sim, f);
+	return fault_forgets(f->kind) &&
+	       (steps_exceed(sim, f) || (sim->epoch != NULL && epoch_is_fragile(sim)));
 }
 
 void
@@ -158,7 +159,7 @@ fault_begin(struct sim *sim, uint32_t index)
 	if (f->kind == FAULT_CLOCK_JUMP) {
 		for (uint16_t i = 0; i < sim->nodes_count; i++) {
 			struct sim_node *node = &sim->nodes[i];
-			if (f->from >> i & 1)
+			if ((f->from >> i & 1) != 0 && !node->absent)
 				node_clock_set(node, node->clock_rate, f->amount);
 		}
 	}
@@ -213,8 +214,10 @@ faults_turn(struct sim *sim)
 		if (!fault_is_passed(f))
 			fault_begin(sim, sim->schedule_next);
 	}
-	for (uint16_t i = 0; i < sim->nodes_count; i++)
-		node_follow(&sim->nodes[i]);
+	for (uint16_t i = 0; i < sim->nodes_count; i++) {
+		if (!sim->nodes[i].absent)
+			node_follow(&sim->nodes[i]);
+	}
 	while (sim->schedule_next < sim->schedule.count &&
 	       fault_is_passed(&sim->schedule.list[sim->schedule_next]))
 		sim->schedule_next++;

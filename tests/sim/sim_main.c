@@ -66,6 +66,7 @@ struct campaign {
 	uint64_t views_max;  /* view changes after the horizon, in the worst run */
 	uint64_t settled_ns; /* time to answer everything after it, in the worst run */
 	uint64_t faults[FAULT_KINDS_COUNT];
+	uint64_t epochs[EPOCHS_COUNTS];
 	double seconds;
 	double cpu_seconds;
 };
@@ -115,6 +116,10 @@ static const char usage[] =
 
 /* A string of ISO C has 4095 characters at most. */
 static const char usage_runs[] =
+    "\n"
+    "Changes of epoch (docs/epochs.md):\n"
+    "      --epochs N       N times in a run, up to 8, members, size and settings change\n"
+    "      --any-mode       and so does the protocol\n"
     "\n"
     "Which runs:\n"
     "      --seed N         this seed (1)\n"
@@ -176,6 +181,8 @@ enum {
 	KEY_PRESETS,
 	KEY_GRACE,
 	KEY_CONDITIONS,
+	KEY_EPOCHS,
+	KEY_ANY_MODE,
 	KEY_VERSION,
 	KEY_ENGINE, /* and on: options that the engine's parser takes */
 };
@@ -210,6 +217,8 @@ static const struct option longs[] = {
     {"presets", no_argument, NULL, KEY_PRESETS},
     {"grace", required_argument, NULL, KEY_GRACE},
     {"conditions", no_argument, NULL, KEY_CONDITIONS},
+    {"epochs", required_argument, NULL, KEY_EPOCHS},
+    {"any-mode", no_argument, NULL, KEY_ANY_MODE},
     {"help", no_argument, NULL, 'h'},
     {"version", no_argument, NULL, KEY_VERSION},
     {"replicas", required_argument, NULL, 'n'},
@@ -382,6 +391,11 @@ option_of_run(struct command *c, int key)
 	case KEY_CONDITIONS:
 		c->config.conditions = true;
 		return true;
+	case KEY_EPOCHS:
+		return number_parse("epochs", optarg, &c->config.epochs.changes);
+	case KEY_ANY_MODE:
+		c->config.epochs.any_mode = true;
+		return true;
 	case KEY_GRACE:
 		return number_parse("grace", optarg, &c->config.grace);
 	case KEY_OPS:
@@ -523,6 +537,21 @@ command_parse(struct command *c, int argc, char **argv)
 	return -1;
 }
 
+/* Each epoch draws its own schedule, so there is none to shrink or record. */
+static bool
+epochs_resolve(struct command *c)
+{
+	if (c->config.epochs.changes == 0 && !c->config.epochs.any_mode)
+		return true;
+	const char *why = epochs_refusal(&c->config);
+	if (c->record != NULL || c->replay != NULL)
+		why = "give it without --record and --replay; the seed repeats the run";
+	c->shrink_runs = 0;
+	if (why != NULL)
+		fprintf(stderr, "oskr-sim: --epochs: %s\n", why);
+	return why == NULL;
+}
+
 /* The engine's own options, with what the simulator's workloads need. */
 static bool
 command_resolve(struct command *c)
@@ -547,7 +576,7 @@ command_resolve(struct command *c)
 	}
 	if (sim_options(&c->config, c->engine_count, c->engine, &error) &&
 	    sim_network_check(&c->config, &error))
-		return true;
+		return epochs_resolve(c);
 	fprintf(stderr, "%s\n", error.text);
 	return false;
 }
@@ -714,6 +743,8 @@ campaign_add(struct campaign *all, const struct sim_report *r)
 		all->settled_ns = r->settled_ns;
 	for (uint32_t i = 0; i < FAULT_KINDS_COUNT; i++)
 		all->faults[i] += r->faults[i];
+	for (uint32_t i = 0; i < EPOCHS_COUNTS; i++)
+		all->epochs[i] += r->epochs[i];
 }
 
 static void
@@ -732,6 +763,9 @@ campaign_print(const struct campaign *all)
 		if (all->faults[i] > 0)
 			printf(" %s %" PRIu64, fault_name((enum fault_kind)i), all->faults[i]);
 	}
+	for (enum epochs_count i = 0; all->epochs[EPOCHS_CHANGES] > 0 && i < EPOCHS_COUNTS; i++)
+		printf("%s %s %" PRIu64, i == 0 ? "\nepochs" : "", epochs_count_name(i),
+		    all->epochs[i]);
 	printf("\nafter the faults, at worst: %" PRIu64
 	       " view changes, %.3f s until all was answered\n",
 	    all->views_max, (double)all->settled_ns * 1e-9);

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "conditions.h"
-#include "crypto/keys.h"
 #include "engine/load/workload_own.h"
 #include "invariants.h"
 #include "sim.h"
@@ -23,8 +22,6 @@
 
 enum {
 	STREAM_NONCE = 0x40ce00, /* of sim_draw() */
-	KEY_SEED = 7,
-	CRYPTO_SETS_MAX = 64,
 	VIOLATIONS_EVERY = 64,	 /* bursts */
 	AUDITED_BURSTS = 100000, /* of a node, one by one; then one in AUDIT_EVERY */
 	AUDIT_EVERY = 8,
@@ -40,105 +37,7 @@ enum {
 
 /* ---- Crypto ---------------------------------------------------------------- */
 
-/* Provers for one shape of a cluster. They hold keys and working memory, no history. */
-struct crypto_set {
-	const struct crypto_ops *ops;
-	uint16_t replicas_count;
-	uint16_t clients_count;
-	uint16_t sequencers_count; /* that have keys */
-	uint32_t slots_count;
-	uint16_t slot_clients[SIM_SLOTS_MAX];
-	struct crypto *nodes[SIM_NODES_MAX];
-};
-
 static struct sim_node *running; /* the node whose burst it is */
-static struct crypto_set crypto_sets[CRYPTO_SETS_MAX];
-static uint32_t crypto_sets_count;
-static struct key_pair key_pairs[SIM_NODES_MAX];
-static uint8_t key_publics[SIM_NODES_MAX][CRYPTO_PUBLIC_SIZE];
-
-const struct crypto_ops *
-sim_crypto_ops(const struct sim *sim)
-{
-	return sim->config->real_crypto ? &crypto_real : &crypto_toy;
-}
-
-static void
-keys_make(void)
-{
-	for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
-		keys_generate_seeded(&key_pairs[i], KEY_SEED, i);
-		memcpy(key_publics[i], key_pairs[i].public33, CRYPTO_PUBLIC_SIZE);
-	}
-}
-
-static uint16_t
-sequencers_keyed(const struct sim *sim)
-{
-	uint32_t flags = sim->config->protocol.protocol->flags;
-	return (flags & PROTOCOL_SEQUENCER_KEYED) != 0 ? sim->sequencers_count : 0;
-}
-
-static struct crypto_set *
-crypto_set_find(const struct sim *sim)
-{
-	const struct crypto_ops *ops = sim_crypto_ops(sim);
-	for (uint32_t i = 0; i < crypto_sets_count; i++) {
-		struct crypto_set *set = &crypto_sets[i];
-		if (set->ops == ops && set->replicas_count == sim->replicas_count &&
-		    set->clients_count == sim->clients_count &&
-		    set->sequencers_count == sequencers_keyed(sim) &&
-		    set->slots_count == sim->options.clients)
-			return set;
-	}
-	if (crypto_sets_count == 0)
-		keys_make();
-	uint32_t at = crypto_sets_count % CRYPTO_SETS_MAX;
-	if (crypto_sets_count == CRYPTO_SETS_MAX) {
-		for (uint32_t i = 0; i < CRYPTO_SETS_MAX; i++) {
-			for (uint32_t j = 0; j < SIM_NODES_MAX; j++)
-				crypto_sets[i].ops->close(crypto_sets[i].nodes[j]);
-		}
-		crypto_sets_count = 0;
-		at = 0;
-	}
-	struct crypto_set *set = &crypto_sets[at];
-	crypto_sets_count++;
-	*set = (struct crypto_set){
-	    .ops = ops,
-	    .replicas_count = sim->replicas_count,
-	    .clients_count = sim->clients_count,
-	    .sequencers_count = sequencers_keyed(sim),
-	    .slots_count = sim->options.clients,
-	};
-	memcpy(set->slot_clients, sim->slot_clients, sizeof(set->slot_clients));
-	return set;
-}
-
-struct crypto *
-sim_crypto(const struct sim *sim, uint16_t identity)
-{
-	struct crypto_set *set = crypto_set_find(sim);
-	if (set->nodes[identity] != NULL)
-		return set->nodes[identity];
-	char error[256] = "";
-	struct crypto_config config = {
-	    .cluster = sim->plan.protocol.cluster,
-	    .replicas_count = sim->replicas_count,
-	    .clients_count = sim->clients_count,
-	    .sequencers_count = set->sequencers_count,
-	    .self = identity,
-	    .slots_count = sim->options.clients,
-	    .slot_clients = set->slot_clients,
-	    .public_keys = (const uint8_t(*)[CRYPTO_PUBLIC_SIZE])key_publics,
-	};
-	memcpy(config.secret, key_pairs[identity].secret, sizeof(config.secret));
-	set->nodes[identity] = set->ops->open(&config, error);
-	if (set->nodes[identity] == NULL)
-		fprintf(stderr, "oskr-sim: %s\n", error);
-	check(set->nodes[identity] != NULL);
-	return set->nodes[identity];
-}
 
 /*
  * A shard's prover: sim_crypto_ops(), with an ear for the oracle, and a word from liars. Messages
@@ -332,8 +231,8 @@ node_disk_ns(const struct sim *sim)
 }
 
 /* Its disk, which is made with it, and is as large as what the run may write needs. */
-static struct archive_config
-archive_config(struct sim_node *node, char *error)
+struct archive_config
+node_archive_config(struct sim_node *node, char *error)
 {
 	const struct sim *sim = node->sim;
 	const struct protocol_config *p = &sim->plan.protocol;
@@ -412,13 +311,14 @@ replica_make(struct sim_node *node, bool restarted)
 	char error[ARCHIVE_ERROR_SIZE] = "";
 	bool resumed = node->disk != NULL;
 	if (sim->options.data != NULL)
-		config.archive = archive_config(node, error);
+		config.archive = node_archive_config(node, error);
 	node->replica = calloc(1, sizeof(*node->replica));
 	check(node->replica != NULL);
 	/* What it remembers it executes at once. */
 	if (node->correct && resumed)
 		oracle_replica_resumed(&sim->oracle, node->index, &node->replica->executor);
-	int result = replica_open(node->replica, &config);
+	int result = sim->epoch != NULL ? epoch_replica_open(node, &config)
+					: replica_open(node->replica, &config);
 	if (result != 0 && error[0] != '\0') {
 		free(node->replica);
 		node->replica = NULL;
@@ -427,6 +327,8 @@ replica_make(struct sim_node *node, bool restarted)
 	check(result == 0);
 	units_open(node, &(struct pillar_config){.shard = config.shard, .replica = node->replica});
 	invariants_opened(node);
+	if (node->correct && sim->epoch != NULL)
+		oracle_replica_set(&sim->oracle, node->index, &node->replica->executor);
 	if (node->correct && resumed)
 		oracle_replica_remembers(&sim->oracle, node->index);
 	if (node->correct && (!resumed || node->replica->archive.lost))
@@ -447,6 +349,10 @@ client_make(struct sim_node *node)
 		protocol.result_size_max = sim->client_result_size_max;
 	struct client_config config = {.shard = shard_config(node), .workload = node->workload};
 	config.shard.protocol = &protocol;
+	if (sim->epoch != NULL) {
+		epoch_client_open(node, &config.shard);
+		return;
+	}
 	node->client = calloc(1, sizeof(*node->client));
 	check(node->client != NULL);
 	check(client_open(node->client, &config) == 0);
@@ -488,7 +394,7 @@ node_open(struct sim *sim, uint16_t index, uint16_t identity, bool restarted)
 	node->identity = identity;
 	bool sequences = identity >= sim->replicas_count + sim->clients_count;
 	/* One without a key proves nothing and asks for no proof. */
-	bool keyless = sequences && sequencers_keyed(sim) == 0;
+	bool keyless = sequences && sim_sequencers_keyed(sim) == 0;
 	node->crypto = sim_crypto(sim, keyless ? 0 : identity);
 	running = node;
 	node->correct = (sim->liars >> index & 1) == 0;
@@ -512,10 +418,40 @@ node_open(struct sim *sim, uint16_t index, uint16_t identity, bool restarted)
 	node->wake_ns = sim->now_ns;
 }
 
+void
+node_place(struct sim *sim, uint16_t index, uint16_t identity)
+{
+	struct sim_node *node = &sim->nodes[index];
+	*node = (struct sim_node){.sim = sim, .index = index, .identity = identity, .absent = true};
+	node_units_take(node);
+	node_wake(node);
+}
+
+void
+node_enter(struct sim_node *node)
+{
+	check(node->absent);
+	node->absent = false;
+	node_open(node->sim, node->index, node->identity, false);
+	faults_turn(node->sim);
+}
+
+void
+node_leave(struct sim_node *node)
+{
+	check(!node->absent);
+	node->absent = true;
+	node->up = false;
+	node_close(node);
+	node_wake(node);
+}
+
 /* Every envelope is in the outbox or was given back: else one has leaked. */
 static void
 envelopes_reclaim(struct sim_unit *unit)
 {
+	if (unit_shard(unit) == NULL) /* the run failed while the node was opened */
+		return;
 	struct outbox *out = &unit_shard(unit)->outbox;
 	for (uint32_t i = 0; i < out->sends_ready; i++) {
 		if (out->sends[i].owner != NULL) /* else the run failed as it was sent */
@@ -537,15 +473,20 @@ envelopes_forget(struct sim_unit *unit)
 void
 node_close(struct sim_node *node)
 {
-	if (node->replica == NULL && node->client == NULL && node->sequencer == NULL)
+	if (node->replica == NULL && node->client == NULL && node->sequencer == NULL &&
+	    node->caller == NULL)
 		return;
 	if (node->sim->config->conditions)
 		conditions_collect(node);
 	for (uint32_t i = 0; i <= node->pillars_count; i++)
 		envelopes_reclaim(&node->units[i]);
 	units_close(node);
-	if (node->replica != NULL)
+	if (node->replica != NULL && node->absent)
+		epoch_replica_rest(node);
+	else if (node->replica != NULL)
 		replica_close(node->replica);
+	else if (node->caller != NULL)
+		caller_rest(node->caller);
 	else if (node->client != NULL)
 		client_close(node->client);
 	else
@@ -554,6 +495,7 @@ node_close(struct sim_node *node)
 	free(node->client);
 	node->replica = NULL;
 	node->client = NULL;
+	node->caller = NULL;
 	node->sequencer = NULL;
 	/* Those that waited for the disk have come back, too. */
 	for (uint32_t i = 0; i <= node->pillars_count; i++)
@@ -716,6 +658,8 @@ unit_deadline(const struct sim_unit *unit)
 		return replica_wake_ns(node);
 	if (node->sequencer != NULL)
 		return node_clock_at(node, shard_deadline(node->sequencer));
+	if (node->caller != NULL)
+		return epoch_client_deadline(node);
 	at_ns = node_clock_at(node, client_deadline(node->client));
 	if (node->client->phase == CLIENT_IDLE && node->client->idle_count > 0) {
 		uint64_t next_ns = sim_allowed_next_ns(sim);
@@ -843,6 +787,8 @@ unit_burst(struct sim_unit *unit, const struct datagram *list, uint32_t count)
 		return replica_run(node->replica, node_clock(node), list, count);
 	if (node->sequencer != NULL)
 		return shard_run(node->sequencer, node_clock(node), list, count);
+	if (node->caller != NULL)
+		return epoch_client_run(node, list, count);
 	bool asks = sim->oracle.asked < sim_allowed(sim);
 	client_phase_set(node->client, asks ? CLIENT_MEASURE : CLIENT_IDLE, node_clock(node));
 	return client_run(node->client, node_clock(node), list, count);

@@ -21,8 +21,10 @@ static uint64_t
 transfers(const struct sim *sim)
 {
 	uint64_t sum = 0;
-	for (uint16_t i = 0; i < sim->replicas_count; i++)
-		sum += sim->nodes[i].replica->executor.state.statistics.transfers;
+	for (uint16_t i = 0; i < sim->replicas_count; i++) {
+		if (!sim->nodes[i].absent)
+			sum += sim->nodes[i].replica->executor.state.statistics.transfers;
+	}
 	return sum;
 }
 

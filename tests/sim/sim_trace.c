@@ -5,13 +5,15 @@
 #include <string.h>
 
 #include "engine/net/segment.h"
-#include "sim.h"
+#include "epochs_inner.h"
 
 static void
 time_print(const struct sim *sim, FILE *out)
 {
 	fprintf(
 	    out, "%7" PRIu64 ".%06" PRIu64 " ms  ", sim->now_ns / 1000000, sim->now_ns % 1000000);
+	if (sim->epoch != NULL)
+		fprintf(out, "e%" PRIu64 "  ", sim->epoch->opening.epoch);
 }
 
 static void

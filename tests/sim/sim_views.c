@@ -136,6 +136,9 @@ void
 sim_views_follow(struct sim *sim, uint64_t view)
 {
 	view_follow(sim, view);
+	/* Replicas that have moved on, or not arrived yet, cost any number of views. */
+	if (sim->epoch != NULL)
+		return;
 	growth_check(sim);
 	idle_check(sim);
 }

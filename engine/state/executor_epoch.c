@@ -182,12 +182,11 @@ executor_disown(struct executor *executor)
 int
 executor_renew(struct executor *executor, const struct executor_options *options)
 {
-	const struct executor_header *header = executor->header;
 	struct state_options state = executor_state_options(options);
 	check(!executor->running);
 	check(options->app == executor->app);
 	check(options->sessions.slots_count == executor->session.slots_count);
-	check(executor->state.transferring || options->result_size_max == header->result_size_max);
+	check(options->result_size_max == executor->result_size_max);
 	executor->observer = options->observer;
 	executor->scope = options->scope;
 	executor->verifier = options->verifier;

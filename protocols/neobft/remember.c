@@ -53,7 +53,8 @@ stand_keep(const struct neobft *r, bool lazily, struct outbox *out)
 	struct word word = {.type = NEOBFT_STATUS, .view = r->me.view, .seq = r->stable};
 	struct memory stand = {
 	    .active = r->active,
-	    .silent = r->silent,
+	    /* It may be restated before its first step, while replay still has it silent. */
+	    .silent = r->remembered && r->nonce == 0 ? r->lost : r->silent,
 	    .bound = r->bound,
 	    .voted = r->voted,
 	    .wish = self->wish,

@@ -41,6 +41,7 @@ unit_suites = [
   ['engine/net/enrol', [], crypto_deps],
   ['engine/net/enrol_terms', [], crypto_deps],
   ['engine/state/executor', [], []],
+  ['engine/state/executor_epoch', [], []],
   ['engine/base/histogram', [], []],
   ['engine/load/timeline', [], []],
   ['engine/load/history', linear_sources, []],

@@ -24,7 +24,6 @@ enum engine_mutant {
 	ENGINE_STOP_REPLACED,	 /* a later STOP replaces the first */
 	ENGINE_STOPPED_READS,	 /* a frozen state answers unordered reads */
 	ENGINE_TIME_UNFROZEN,	 /* batches behind STOP move the agreed time */
-	ENGINE_FINAL_UNCACHED,	 /* the reply to a system operation cannot be recalled */
 	ENGINE_SESSIONS_CLEARED, /* the opening state has no sessions */
 	ENGINE_CARRIED_RENAMED,	 /* an operation gets a new timestamp in the next epoch */
 	ENGINE_OPENING_UNSAVED,	 /* an epoch begins before its opening snapshot is whole */

@@ -154,7 +154,7 @@ caller_rest(struct caller *c)
 	c->submitted_count = 0;
 	c->carrying = TAILQ_FIRST(&c->outstanding);
 	for (slot = c->carrying; slot != NULL; slot = TAILQ_NEXT(slot, link)) {
-		slot->timestamp += slot->unordered + !RULE(ENGINE_CARRIED_RENAMED);
+		slot->timestamp += slot->unordered || !RULE(ENGINE_CARRIED_RENAMED);
 		slot->unordered = false;
 		slot->carried = true;
 	}

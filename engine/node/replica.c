@@ -582,6 +582,8 @@ enum progress { PROGRESS_MADE, PROGRESS_BLOCKED, PROGRESS_DONE };
 static enum progress
 opening_await(struct replica *r)
 {
+	if (r->opening_state == OPENING_MISSING)
+		replica_opening_doubt(r);
 	if (r->opening_state == OPENING_MISSING && r->moved == 0)
 		return PROGRESS_DONE;
 	if (r->opening_state == OPENING_MISSING)

@@ -107,6 +107,7 @@ struct replica {
 	struct answers answers;
 	struct epoch_opening opening;
 	enum replica_opening opening_state;
+	bool opening_doubted; /* the machines have been told that it may never come */
 	uint64_t
 	    opening_until; /* the stable position that ends the opening state's hold; 0: none */
 

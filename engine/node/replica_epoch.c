@@ -121,12 +121,32 @@ replica_opening_look(struct replica *r, const struct replica_config *config)
 			   protocol->instances_count;
 	if (executor->epoch->number == r->opening.epoch || !RULE(ENGINE_OPENING_ASSUMED)) {
 		state_hold(&executor->state, 0, true);
+		r->transfer.stable = executor_position(executor); /* only those get a snapshot */
 		return;
 	}
 	if (r->archive.state_lost)
 		snapshots_salvage(r->archive.snapshots);
 	executor_disown(executor);
 	r->opening_state = OPENING_MISSING;
+}
+
+/*
+ * A machine that speculates may wait for slot 1 to be executed before it looks at any checkpoint.
+ * So it hears what it would of a failed rollback, and then knows that it must fetch one. There is
+ * one to fetch: f + 1 peers say so.
+ */
+void
+replica_opening_doubt(struct replica *r)
+{
+	const struct transfer *t = &r->transfer;
+	uint32_t count = 0;
+	for (uint64_t gone = t->stay.gone; gone != 0; gone &= gone - 1)
+		count += t->asks[__builtin_ctzll(gone)].stable != 0;
+	if (r->opening_doubted || count <= t->faults)
+		return;
+	r->opening_doubted = true;
+	r->forgetting = r->all;
+	replica_state_moved(r, false);
 }
 
 /* The journal may soon be too long to be replayed without the state. */

@@ -16,6 +16,9 @@ void replica_state_moved(struct replica *r, bool done);
 /* Before the machines of an epoch above 0 step: holds the opening state, or notes its lack. */
 void replica_opening_look(struct replica *r, const struct replica_config *config);
 
+/* While the opening state is missing: tells the machines if peers have dropped it. */
+void replica_opening_doubt(struct replica *r);
+
 /* A transfer has brought the opening state. */
 void replica_opening_fetched(struct replica *r);
 

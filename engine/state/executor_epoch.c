@@ -126,8 +126,7 @@ executor_system_recall(struct executor *executor, struct result *result)
 {
 	uint32_t seat = seat_of(executor, result->client);
 	if (seat == EPOCH_SEATS_MAX || result->timestamp == 0 ||
-	    result->timestamp != executor->epoch->end.timestamps[seat] ||
-	    !RULE(ENGINE_FINAL_UNCACHED))
+	    result->timestamp != executor->epoch->end.timestamps[seat])
 		return false;
 	result->flags = RESULT_DUPLICATE;
 	reply_write(executor, seat, executor->results, result);

@@ -58,8 +58,8 @@ execute(void *self, const uint8_t *op, uint32_t size, uint8_t *reply, uint32_t c
 	/* Twins and liars may run anything: only their messages count. */
 	if (executor_stopped(e, &end) && node_running()->correct)
 		sim_fail(world.root,
-		    "frozen: replica %u executes a %s behind STOP of epoch %" PRIu64,
-		    node_running()->index, writes ? "write" : "read", end.epoch);
+		    "frozen: a %s is executed behind STOP of epoch %" PRIu64 ", at replica %u",
+		    writes ? "write" : "read", end.epoch, node_running()->index);
 	if (writes) {
 		struct tally *tally = &tallies_of(&e->state)[calling_slot / world.seat_slots];
 		state_modify(&e->state, tally, sizeof(*tally));

@@ -9,10 +9,12 @@
 enum {
 	STREAM_WORLD = 0xe90c,
 	OPERATIONS_PER_HORIZON = 30,
-	OPERATIONS_MAX = 1500,	   /* in a run; then only what a replica without a state needs */
-	PATIENCE_S = 900,	   /* of virtual time after the newest epoch's horizon */
-	LAST_ROUNDS_MAX = 64,	   /* of a checkpoint interval each: beyond the opening's hold */
-	LAST_ROUND_TIMEOUTS = 200, /* that replicas get to become equal before another round */
+	OPERATIONS_MAX = 1500, /* in a run; then only what a replica without a state needs */
+	LINGER_TIMEOUTS = 40,
+	PATIENCE_S = 900,	 /* of virtual time after the newest epoch's horizon */
+	LAST_ROUNDS_MAX = 64,	 /* of a checkpoint interval each: beyond the opening's hold */
+	STRANDED_TIMEOUTS = 300, /* without progress, until is_stranded() may end a run */
+	BUSY_FACTOR = 12, /* of the load of a run that gets beyond the opening state's hold */
 };
 
 struct world world;
@@ -34,7 +36,7 @@ epochs_count_name(enum epochs_count count)
 {
 	static const char *const names[EPOCHS_COUNTS] = {"changes", "of-mode", "stops-undone",
 	    "stops-fetched", "stops-outrun", "skipped", "carried", "mirrored", "stateless", "slept",
-	    "cuts", "returns"};
+	    "cuts", "returns", "stranded"};
 	return names[count];
 }
 
@@ -174,6 +176,10 @@ config_draw(struct epoch *e)
 	}
 	if (!options_given(o, OPTION_FAULTS) && !options_given(o, OPTION_REPLICAS))
 		o->faults = world_chance(8) ? 2 : 1;
+	if (config->protocol.instances && !options_given(o, OPTION_INSTANCES) && !o->tentative) {
+		o->instances = world_chance(2) ? 1 : 2 + world_chance(3);
+		o->given |= (option_mask)1 << OPTION_INSTANCES;
+	}
 	o->clients = world.seats_count * world.seat_slots;
 	o->given |= (option_mask)1 << OPTION_CLIENTS | (option_mask)1 << OPTION_FAULTS;
 	/* The history has no place for what a lying client asks. */
@@ -197,7 +203,7 @@ epoch_open(const uint8_t *root32)
 	config_draw(e);
 	bool last = e->opening.epoch == e->config.epochs.changes;
 	e->stop_ns = last ? FAULT_NEVER : world.now_ns + (world_chance(4) ? 0 : up_to(span_ns));
-	e->heal_ns = FAULT_NEVER;
+	e->heal_ns = e->next_ns = FAULT_NEVER;
 	e->sim.config = &e->config;
 	e->sim.report = world.root->report;
 	e->sim.root = world.root;
@@ -218,6 +224,11 @@ epoch_certify(struct epoch *e, const struct epoch_reply *reply)
 {
 	if (e->end.verdict != 0 && memcmp(&e->end, reply, sizeof(*reply)) != 0)
 		sim_fail(world.root, "certificates: epoch %" PRIu64 " has two ends", reply->epoch);
+	/* Sometimes the frozen epoch goes on for long enough to take checkpoints. */
+	if (e->end.verdict == 0)
+		e->next_ns =
+		    world.now_ns +
+		    (world_chance(4) ? up_to(LINGER_TIMEOUTS * e->sim.options.view_timeout_ns) : 0);
 	e->end = *reply;
 }
 
@@ -305,7 +316,7 @@ world_turn(void)
 	struct epoch *e = epoch_newest();
 	for (uint32_t i = 0; i < world.epochs_count; i++)
 		world.epochs[i]->sim.now_ns = world.now_ns;
-	if (e->end.verdict != 0) {
+	if (e->next_ns <= world.now_ns) {
 		world_count(EPOCHS_CHANGES, 1);
 		e->heal_ns = world.now_ns + up_to(world.root->around.horizon_ns);
 		epoch_open(e->end.root32);
@@ -315,7 +326,7 @@ world_turn(void)
 	hosts_run();
 	if (e->started && !e->stop_asked && e->stop_ns <= world.now_ns)
 		stop_ask(e);
-	uint64_t next_ns = earlier(clients_move(), world.hosts_due_ns);
+	uint64_t next_ns = earlier(earlier(clients_move(), world.hosts_due_ns), e->next_ns);
 	if (e->started && !e->stop_asked)
 		next_ns = earlier(next_ns, e->stop_ns);
 	for (uint32_t i = 0; i + 1 < world.epochs_count; i++) {
@@ -347,7 +358,7 @@ world_run(uint64_t end_ns, bool (*done)(void))
 		world.root->now_ns = world.now_ns = at_ns;
 		if (next != NULL)
 			check(sim_event(next, at_ns));
-		if (next == NULL || epoch_newest()->end.verdict != 0)
+		if (next == NULL || epoch_newest()->next_ns < turn_ns)
 			turn_ns = world_turn();
 		if (next == NULL && at_ns == end_ns)
 			return false;
@@ -428,23 +439,111 @@ is_all_in_last(void)
 	return e->stop_ns == FAULT_NEVER && world.now_ns >= e->sim.around.horizon_ns;
 }
 
-/* An idle cluster owes nothing to a replica without a state (docs/epochs.md): the load goes on. */
-static void
+/* Does a replica of the mask, in the newest epoch, hold its opening state? */
+static bool
+opening_is_held(uint64_t replicas)
+{
+	const struct sim *sim = &epoch_newest()->sim;
+	uint8_t root32[DIGEST_SIZE];
+	for (; replicas != 0; replicas &= replicas - 1) {
+		const struct replica *r = sim->nodes[__builtin_ctzll(replicas)].replica;
+		if (r != NULL && state_root(&r->executor.state, 0, root32))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * The limit of docs/epochs.md: early in an epoch, its live replicas have lost the opening state by
+ * restarts or transfers. One that still needs it is faulty then, and f others are too.
+ */
+static bool
+is_stranded(void)
+{
+	const struct epoch *e = epoch_newest();
+	const struct sim *sim = &e->sim;
+	uint32_t working = 0;
+	bool needed = false;
+	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
+		const struct replica *r = sim->nodes[__builtin_ctzll(left)].replica;
+		bool missing = r != NULL && r->opening_state == OPENING_MISSING;
+		needed |= missing && sim->oracle.head < r->opening_until;
+		working += !missing;
+	}
+	/* Speculative machines are told to fetch a checkpoint instead. */
+	bool told = (e->config.protocol.protocol->flags & PROTOCOL_SPECULATIVE) != 0 &&
+		    e->config.protocol.byzantine;
+	return needed && !told && working < sim->replicas_count - sim->options.faults &&
+	       !opening_is_held(sim->core);
+}
+
+/* Runs for a while, unless `done` says so. False: the run is stranded. */
+static bool
+world_await(bool (*done)(void), const char *what)
+{
+	uint64_t end_ns = world.now_ns + PATIENCE_S * 1000000000ull;
+	for (;;) {
+		const struct sim *sim = &epoch_newest()->sim;
+		bool stranded = is_stranded();
+		if (world_run(
+			world.now_ns + STRANDED_TIMEOUTS * sim->options.view_timeout_ns, done))
+			return true;
+		if (stranded && is_stranded())
+			return false;
+		if (world.now_ns > end_ns)
+			stuck_fail(what);
+	}
+}
+
+static bool
+is_past_horizon(void)
+{
+	return world.now_ns >= epoch_newest()->sim.around.horizon_ns;
+}
+
+static bool
+is_last_or_new(void)
+{
+	return is_all_in_last() || !is_past_horizon();
+}
+
+/* Each epoch has load until its horizon. False: the run is stranded. */
+static bool
+world_drive(void)
+{
+	uint64_t pace_ns = world.root->around.horizon_ns / OPERATIONS_PER_HORIZON;
+	pace_ns /= world_chance(4) ? BUSY_FACTOR : 1;
+	while (!is_all_in_last()) {
+		(void)world_run(world.now_ns + 1 + up_to(2 * pace_ns), NULL);
+		if (!is_past_horizon() && world.asked < OPERATIONS_MAX)
+			clients_allow(1, false);
+		else if (is_past_horizon() && !world_await(is_last_or_new, "no next epoch"))
+			return false;
+	}
+	return true;
+}
+
+static bool
+needs_load(void)
+{
+	return core_has_state() || !opening_is_held(epoch_newest()->sim.core);
+}
+
+/* A replica gets the opening state in an idle cluster; a later checkpoint may take load. */
+static bool
 world_settle(void)
 {
 	const struct options *o = &epoch_newest()->sim.options;
-	uint64_t patience_ns = PATIENCE_S * 1000000000ull;
-	uint32_t round = 0;
-	do {
+	if (!world_await(needs_load, "the opening state is not fetched"))
+		return false;
+	for (uint32_t round = 0; round < LAST_ROUNDS_MAX * world.seat_slots; round++) {
 		clients_allow(o->checkpoint_interval / world.seats_count + 1, true);
-		if (!world_run(world.now_ns + patience_ns, clients_are_quiet))
-			stuck_fail("clients wait");
-		if (world_run(
-			world.now_ns + LAST_ROUND_TIMEOUTS * o->view_timeout_ns, core_has_state))
+		if (!world_await(clients_are_quiet, "clients wait"))
+			return false;
+		if (core_has_state())
 			break;
-	} while (++round < LAST_ROUNDS_MAX * world.seat_slots);
-	if (!world_run(world.now_ns + patience_ns, core_is_equal))
-		stuck_fail("replicas differ");
+	}
+	return world_await(core_is_equal, "replicas differ");
 }
 
 void
@@ -459,16 +558,7 @@ epochs_run(struct sim *root)
 	world.seat_slots = 2 + (uint32_t)up_to(3);
 	clients_open();
 	epoch_open(NULL);
-	uint64_t pace_ns = root->around.horizon_ns / OPERATIONS_PER_HORIZON;
-	while (!world_run(world.now_ns + 1 + up_to(2 * pace_ns), is_all_in_last)) {
-		const struct sim *sim = &epoch_newest()->sim;
-		if (world.now_ns > sim->around.horizon_ns + PATIENCE_S * 1000000000ull)
-			stuck_fail(
-			    epoch_newest()->stop_asked ? "no certificate" : "members are missing");
-		if (world.now_ns < sim->around.horizon_ns && world.asked < OPERATIONS_MAX)
-			clients_allow(1, false);
-	}
-	world_settle();
+	world_count(EPOCHS_STRANDED, !world_drive() || !world_settle());
 	records_judge();
 }
 

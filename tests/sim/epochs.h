@@ -50,6 +50,7 @@ enum epochs_count {
 	EPOCHS_SLEPT,	  /* epochs that a replica left out */
 	EPOCHS_CUTS,	  /* of power, between two epochs */
 	EPOCHS_RETURNS,	  /* to the old epoch, after such a cut */
+	EPOCHS_STRANDED,  /* runs that ended at the limit that docs/epochs.md names */
 	EPOCHS_COUNTS,
 };
 

@@ -23,6 +23,7 @@ struct epoch {
 	bool stop_asked;   /* clients have been told to submit STOP */
 	bool stop_seen;	   /* a replica has executed one */
 	uint64_t stop_ns;  /* STOP is asked for from then on; FAULT_NEVER: in the last epoch */
+	uint64_t next_ns;  /* when the next epoch begins, once this one has its certificate */
 	uint64_t heal_ns;  /* when all its faults end, once it has a successor */
 	uint64_t isolated; /* a mask of nodes that are cut off from the others ... */
 	uint64_t isolated_until_ns;

@@ -91,6 +91,15 @@ foreach name : sim_suites
   test(name, unit, suite: ['unit', 'simulated'], timeout: 900, env: untouched)
 endforeach
 
+# The engine's files with rules replace those of its library.
+engine_mutants = files('../../engine/disk/retention.c', '../../engine/node/caller.c',
+  '../../engine/node/plan.c', '../../engine/node/replica.c', '../../engine/node/replica_epoch.c',
+  '../../engine/node/replica_open.c', '../../engine/state/executor.c',
+  '../../engine/state/executor_epoch.c', '../../engine/state/state.c')
+test('epochs', executable('unit_epochs', 'unit_epochs.c', engine_mutants, kwargs: sim_build,
+    c_args: '-DBFT_MUTANTS'),
+  suite: ['unit', 'simulated'], timeout: 900, env: untouched)
+
 # Protocols with a rule broken at a time, or with leaders that the suite scripts: they are built
 # anew, with the rules in question.
 if get_option('b_sanitize') == 'none'
@@ -98,11 +107,6 @@ if get_option('b_sanitize') == 'none'
   mutants_options = ['optimization=' + (cc.get_id() == 'gcc' ? '2' : '0')]
   lib_mutants = static_library('mutants', sim_library_sources, protocols_sources,
     include_directories: root_inc, c_args: '-DBFT_MUTANTS', override_options: mutants_options)
-  # The engine's files with rules replace those of its library.
-  engine_mutants = files('../../engine/disk/retention.c', '../../engine/node/caller.c',
-    '../../engine/node/plan.c', '../../engine/node/replica.c', '../../engine/node/replica_epoch.c',
-    '../../engine/node/replica_open.c', '../../engine/state/executor.c',
-    '../../engine/state/executor_epoch.c', '../../engine/state/state.c')
   sim_mutants = executable('sim-mutants', sim_main_source, engine_mutants,
     include_directories: root_inc,
     link_with: [lib_mutants, lib_engine, lib_crypto, lib_config],
@@ -156,6 +160,15 @@ test('sim_zyzzyva_commit_relayed', sim_here,
 test('sim_faultless_preset', sim_here,
   args: ['-m', 'unreplicated', '--faults', 'twins', '--seeds', '10', '--quiet'],
   should_fail: true, suite: ['sim', 'simulated'], env: untouched)
+
+# Changes of epoch: every mode follows every other, without disks and with damaged ones.
+epoch_seeds = get_option('b_sanitize') == 'none' ? '20' : '2'
+foreach preset : ['all', 'disk']
+  test('sim_epochs_' + preset, sim_here,
+    args: ['-m', 'raft', '--epochs', '3', '--any-mode', '--faults', preset, '--seeds', epoch_seeds,
+      '--quiet'],
+    suite: ['sim', 'simulated'], timeout: 900, env: untouched)
+endforeach
 
 # What pages show of a run.
 test('traces', find_program('..' / 'traces.py'), args: sim_here, suite: ['sim', 'simulated'],

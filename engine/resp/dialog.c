@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "engine/base/check.h"
+#include "engine/resp/dialog_about.h"
 
 enum { NAME_SHOWN = 128, ARGUMENTS_SHOWN = 128 /* bytes of what is unknown */ };
 
@@ -384,9 +385,11 @@ bool
 dialog_play(struct dialog *d, const struct dialog_server *server, struct turn_script *script,
     struct turn_answers *answers, struct resp_text *text)
 {
-	for (;;) {
+	for (uint32_t begin = text->size;;) {
 		struct turn_answers entry;
 		enum turn_played played = turn_play(script, answers, text, &entry);
+		if (d->reply != DIALOG_REPLIES)
+			text->size = begin;
 		if (played == TURN_MARKED)
 			marks_note(d, server, &entry, text);
 		else if (played == TURN_CALLS)
@@ -438,11 +441,14 @@ take_local(struct dialog *d, const struct dialog_server *server, struct turn *tu
 		return refuse(d, turn, "-NOAUTH Authentication required.");
 	if (local->answer == NULL)
 		return transact(d, server, turn, words);
-	if (d->multi && (local->flags & LOCAL_NEVER_QUEUED) != 0)
+	uint8_t flags = local->flags;
+	if (local->answer == about_client && local_is(&words->list[1], "reply"))
+		flags |= LOCAL_ALONE | LOCAL_NEVER_QUEUED;
+	if (d->multi && (flags & LOCAL_NEVER_QUEUED) != 0)
 		return refuse(d, turn, "-ERR Command not allowed inside a transaction");
 	if (d->multi && (local->flags & LOCAL_UNQUEUED) == 0)
 		return queue_local(d, server, turn, local, words);
-	bool alone = (local->flags & LOCAL_ALONE) != 0;
+	bool alone = (flags & LOCAL_ALONE) != 0;
 	if (alone && !turn_empty(turn))
 		return false;
 	struct resp_text text = turn_text(turn, d->version);
@@ -488,6 +494,10 @@ dialog_take(struct dialog *d, const struct dialog_server *server, struct turn *t
 	const char *name = (const char *)words[0].bytes;
 	enum command_id id = command_find(name, words[0].size);
 	command_note(d, &words[0]);
+	if (d->reply >= DIALOG_SKIPS_NEXT) {
+		d->reply = d->reply == DIALOG_SKIPS ? DIALOG_REPLIES : DIALOG_SKIPS;
+		turn->ended = d->reply == DIALOG_SKIPS;
+	}
 	if (id != COMMAND_NONE)
 		return take_store(d, server, turn, id, &all);
 	const struct local_command *local = local_find(name, words[0].size);

@@ -22,6 +22,7 @@ enum {
 };
 
 struct dialog;
+struct slowlog;
 
 /* One setting that CONFIG GET tells. */
 struct dialog_setting {
@@ -46,7 +47,9 @@ struct dialog_server {
 	uint32_t password_size;			    /* 0: none is asked for */
 	const struct dialog_setting *settings;
 	uint32_t settings_count;
-	bool fetches_usage; /* the owner serves DIALOG_USAGE_WANTED */
+	struct slowlog *slowlog; /* NULL: nothing is noted */
+	uint32_t copies_count;	 /* further replicas that have a write when it is answered */
+	bool fetches_usage;	 /* the owner serves DIALOG_USAGE_WANTED */
 	/* INFO's lines, of one section or ("default") of all. */
 	void (*info)(void *self, const char *section, struct resp_text *text);
 	/* CLIENT LIST's lines: of all, or the one. */
@@ -63,6 +66,9 @@ enum dialog_usage {
 	DIALOG_USAGE_READY,  /* set by the owner: the command may be offered again */
 };
 
+/* CLIENT REPLY. It changes only between turns; a command whose answer is skipped has its own. */
+enum dialog_reply { DIALOG_REPLIES, DIALOG_SILENT, DIALOG_SKIPS_NEXT, DIALOG_SKIPS };
+
 struct dialog {
 	struct resp_reader reader;
 	uint64_t id;
@@ -74,6 +80,7 @@ struct dialog {
 	bool spoilt;	   /* one of them was wrong: EXEC will refuse */
 	bool watch_failed; /* EXEC will refuse rather than run unguarded */
 	enum dialog_usage usage;
+	enum dialog_reply reply;
 	uint8_t queued_db;	  /* of the next queued command: SELECT itself waits for EXEC */
 	uint32_t queued_last;	  /* `last` of the queue as a turn */
 	uint32_t queued_deferred; /* local commands that run at EXEC */

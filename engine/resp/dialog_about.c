@@ -180,6 +180,21 @@ information_set(struct dialog *d, const struct local_words *words, struct resp_t
 		resp_line(text, "+OK");
 }
 
+static void
+reply_set(struct dialog *d, const struct command_argument *word, struct resp_text *text)
+{
+	if (local_is(word, "on")) {
+		d->reply = DIALOG_REPLIES;
+		resp_line(text, "+OK");
+	} else if (local_is(word, "off")) {
+		d->reply = DIALOG_SILENT;
+	} else if (!local_is(word, "skip")) {
+		resp_line(text, "-ERR syntax error");
+	} else if (d->reply != DIALOG_SILENT) {
+		d->reply = DIALOG_SKIPS_NEXT;
+	}
+}
+
 void
 about_client(struct dialog *d, const struct dialog_server *server, const struct local_words *words,
     struct resp_text *text)
@@ -195,6 +210,8 @@ about_client(struct dialog *d, const struct dialog_server *server, const struct 
 	} else if (local_is(what, "setname") && words->count == 3) {
 		if (about_name_set(d->name, &words->list[2], text))
 			resp_line(text, "+OK");
+	} else if (local_is(what, "reply") && words->count == 3) {
+		reply_set(d, &words->list[2], text);
 	} else if (local_is(what, "setinfo")) {
 		information_set(d, words, text);
 	} else if (local_is(what, "list")) {
@@ -207,7 +224,8 @@ about_client(struct dialog *d, const struct dialog_server *server, const struct 
 		kill_answer(d, server, words, text);
 	} else if (local_is(what, "help")) {
 		HELP(text, "CLIENT GETNAME | ID | INFO | LIST", "CLIENT SETNAME name",
-		    "CLIENT SETINFO LIB-NAME|LIB-VER value", "CLIENT NO-EVICT | NO-TOUCH ON|OFF",
+		    "CLIENT REPLY ON|OFF|SKIP", "CLIENT SETINFO LIB-NAME|LIB-VER value",
+		    "CLIENT NO-EVICT | NO-TOUCH ON|OFF",
 		    "CLIENT KILL address | [ID n] [ADDR address] [SKIPME yes|no]");
 	} else {
 		unknown_tell(text, "CLIENT", what);
@@ -347,6 +365,8 @@ about_command(struct dialog *d, const struct dialog_server *server, const struct
 		info_answer(words, text);
 	} else if (local_is(&words->list[1], "count")) {
 		resp_number(text, names_count());
+	} else if (local_is(&words->list[1], "getkeys") && words->count > 2) {
+		about_keys(&(struct local_words){words->list + 2, words->count - 2}, text);
 	} else if (local_is(&words->list[1], "docs")) {
 		docs_answer(words, text);
 	} else if (local_is(&words->list[1], "list")) {
@@ -357,7 +377,7 @@ about_command(struct dialog *d, const struct dialog_server *server, const struct
 		}
 	} else if (local_is(&words->list[1], "help")) {
 		HELP(text, "COMMAND [INFO [name ...]]", "COMMAND COUNT | LIST",
-		    "COMMAND DOCS [name ...]");
+		    "COMMAND DOCS [name ...]", "COMMAND GETKEYS command [argument ...]");
 	} else {
 		unknown_tell(text, "COMMAND", &words->list[1]);
 	}

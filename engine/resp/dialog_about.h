@@ -27,4 +27,7 @@ bool about_name_set(char *field, const struct command_argument *name, struct res
 /* What was written some bytes behind the text's end becomes a string of it. */
 void about_bulk(struct resp_text *text, const struct resp_text *body);
 
+/* COMMAND GETKEYS, of the words behind those two. */
+void about_keys(const struct local_words *words, struct resp_text *text);
+
 #endif

@@ -10,6 +10,7 @@
 #include "crypto/crypto.h"
 #include "engine/resp/dialog.h"
 #include "engine/resp/dialog_about.h"
+#include "engine/resp/slowlog.h"
 #include "engine/store/store_call.h"
 
 /* What each of them is called with. */
@@ -65,6 +66,7 @@ ANSWER(reset)
 	(void)words;
 	dialog_forget(d, server);
 	d->version = 2;
+	d->reply = DIALOG_REPLIES;
 	d->db = 0;
 	d->authentic = server->password_size == 0;
 	d->name[0] = '\0';
@@ -247,6 +249,21 @@ local_is_deferred(const struct local_words *words)
 	return local_is(&words->list[0], "auth") || local_is(&words->list[0], "select");
 }
 
+/* A write is replicated before it is answered, so there is nothing to wait for. */
+ANSWER(wait_)
+{
+	int64_t number;
+	(void)d;
+	if (!store_integer(words->list[1].bytes, words->list[1].size, &number))
+		resp_line(text, "-ERR value is not an integer or out of range");
+	else if (!store_integer(words->list[2].bytes, words->list[2].size, &number))
+		resp_line(text, "-ERR timeout is not an integer or out of range");
+	else if (number < 0)
+		resp_line(text, "-ERR timeout is negative");
+	else
+		resp_number(text, server->copies_count);
+}
+
 ANSWER(info)
 {
 	enum { SECTION_SIZE = 32, HEAD_SIZE = 16 };
@@ -291,6 +308,8 @@ const struct local_command local_commands[] = {
     {"COMMAND", -1, 0, about_command},
     {"CONFIG", -2, 0, about_config},
     {"INFO", -1, 0, info},
+    {"SLOWLOG", -2, 0, slowlog_answer},
+    {"WAIT", 3, 0, wait_},
     {NULL, 0, 0, NULL},
 };
 

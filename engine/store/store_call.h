@@ -229,6 +229,25 @@ store_is_type(struct store_call *c, const struct kv_place *place, enum kv_type t
 	return false;
 }
 
+/* ---- subcommands (store_verb.c) ----------------------------------------- */
+
+/* An error line in which the two arguments stand for each "%s". */
+void store_quoting_error(struct store_call *c, const char *format,
+    const struct command_argument *first, const struct command_argument *second);
+
+struct store_verb {
+	const char *name;
+	uint32_t count_min; /* arguments, with the name */
+	uint32_t count_max;
+	const char *usage;
+};
+
+/* The first argument's index in a list that ends with HELP; `count`: it has been answered. */
+uint32_t store_verb_of(struct store_call *c, const struct store_verb *list, uint32_t count);
+
+/* For options that a subcommand does not have. */
+void store_verb_error(struct store_call *c);
+
 /* ---- strings (store_string.c) ------------------------------------------ */
 
 /*

@@ -124,6 +124,25 @@ void store_zrank(struct store_call *c);	    /* and ZREVRANK */
 void store_zalgebra(struct store_call *c); /* ZINTER, ZUNION, ZDIFF, and those that store */
 void store_zintercard(struct store_call *c);
 
+/* store_bits.c, store_bitfield.c */
+void store_setbit(struct store_call *c);
+void store_getbit(struct store_call *c);
+void store_bitcount(struct store_call *c);
+void store_bitpos(struct store_call *c);
+void store_bitop(struct store_call *c);
+void store_bitfield(struct store_call *c);
+
+/* store_hyperloglog.c */
+void store_pfadd(struct store_call *c);
+void store_pfcount(struct store_call *c);
+void store_pfmerge(struct store_call *c);
+
+/* store_sort.c, store_lcs.c, store_object.c */
+void store_sort(struct store_call *c);
+void store_lcs(struct store_call *c);
+void store_object(struct store_call *c);
+void store_memory(struct store_call *c);
+
 /* store_mpop.c */
 void store_mpop(struct store_call *c); /* LMPOP, ZMPOP */
 

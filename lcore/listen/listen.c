@@ -268,6 +268,7 @@ listen_begin(struct listen *l, const struct shard_config *shard, struct client *
 	if ((l->epochs.carries ? caller_resume(&l->caller, shard)
 			       : caller_open(&l->caller, &config)) != 0)
 		return -ENOMEM;
+	l->server.copies_count = shard->protocol->replicas_count > 1 ? shard->protocol->faults : 0;
 	histogram_init(&client->latency);
 	client->shard = l->caller.shard;
 	client->slot_first = l->caller.slot_first;

@@ -27,6 +27,7 @@
 #include "engine/node/caller.h"
 #include "engine/node/client.h"
 #include "engine/resp/dialog.h"
+#include "engine/resp/slowlog.h"
 #include "engine/resp/spool.h"
 #include "lcore/listen/certificates.h"
 #include "lcore/listen/listen_address.h"
@@ -203,6 +204,7 @@ struct listen {
 	struct loop *loop;	 /* the node's */
 	struct notes *notes;	 /* the node's log */
 	struct throttle throttle;
+	struct slowlog slowlog;
 	bool (*outpaced)(const struct listen *l); /* does a replica ask for throttling? */
 	struct listen_counters counters;
 };

@@ -83,6 +83,7 @@ void
 listen_admin_open(struct listen *l, const struct options *options)
 {
 	l->server.self = l;
+	l->server.slowlog = &l->slowlog;
 	l->server.list = list;
 	l->server.kill = kill_;
 	l->server.settings = l->settings;

@@ -3,6 +3,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "engine/kv/kv_op.h"
@@ -252,6 +253,19 @@ answers_read(
 }
 
 static void
+slow_note(struct listen *l, const struct listen_peer *p)
+{
+	uint64_t now_ns = l->caller.shard->now_ns;
+	if (now_ns < p->asked_ns + SLOWLOG_SLOW_US * 1000ull)
+		return;
+	struct slowlog_entry *entry = slowlog_add(&l->slowlog, p->op);
+	entry->time_s = (uint64_t)time(NULL);
+	entry->duration_us = (now_ns - p->asked_ns) / 1000;
+	listen_address_text(&p->address, entry->address);
+	memcpy(entry->name, p->dialog.name, sizeof(entry->name));
+}
+
+static void
 answer_count(struct listen *l, const struct listen_peer *p, uint32_t count)
 {
 	struct client *c = l->client;
@@ -323,6 +337,7 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 	if (count > 0) {
 		l->client->counters.lost += answer->lost;
 		answer_count(l, p, count);
+		slow_note(l, p);
 		/* EXEC that found a watched key changed ends with its first answer. */
 		done = play(l, p, &p->script, &answers);
 		p->commands_left -= count;

@@ -37,7 +37,8 @@ word_make(struct world *w, uint8_t *bytes)
 	    "WITHSCORES", "LIMIT", "REV", "BYSCORE", "BYLEX", "(1", "[b", "-", "+", "CH", "INCR",
 	    "LEFT", "RIGHT", "BEFORE", "AFTER", "WITHVALUES", "-inf", "100", "GROUP", "STREAMS",
 	    ">", "$", "1-1", "CREATE", "MKSTREAM", "DESTROY", "DELCONSUMER", "STREAM", "FULL",
-	    "MAXLEN", "FORCE", "DB", "LOAD", "FLUSH", "LIST", "DELETE",
+	    "MAXLEN", "FORCE", "i5", "u63", "SET", "INCRBY", "BIT", "XOR", "BY", "STORE", "ALPHA",
+	    "IDX", "USAGE", "DB", "LOAD", "FLUSH", "LIST", "DELETE",
 	    "return redis.pcall(unpack(ARGV))", "redis.call('rpush', 'a', KEYS[1]) return KEYS",
 	    "#!lua name=a\nredis.register_function('b', function(k) redis.call('set', k[1], 1) "
 	    "end)"};

@@ -252,29 +252,3 @@ stream_range_answer(const struct stream *s, struct stream_range range, uint64_t 
 	}
 	answer_end(answer, begin, '*', found);
 }
-
-/* Users' text must not end the line. */
-static void
-text_answer(struct store_answer *answer, const struct command_argument *word)
-{
-	uint32_t size = word->size < STREAM_NAME_SIZE_MAX ? word->size : STREAM_NAME_SIZE_MAX;
-	uint8_t *at = answer_take(answer, size);
-	for (uint32_t i = 0; at != NULL && i < size; i++)
-		at[i] = word->bytes[i] < ' ' ? ' ' : word->bytes[i];
-}
-
-void
-stream_error(struct store_call *c, const char *format, const struct command_argument *first,
-    const struct command_argument *second)
-{
-	for (const char *at = format; *at != '\0'; at++) {
-		if (*at == '%') {
-			text_answer(&c->answer, first);
-			first = second;
-			at++;
-		} else {
-			text_answer(&c->answer, &(struct command_argument){(const uint8_t *)at, 1});
-		}
-	}
-	answer_text(&c->answer, "\r\n");
-}

@@ -205,10 +205,6 @@ void stream_entry_answer(const struct stream *s, uint32_t record);
 /* An array of at most `count` entries. */
 void stream_range_answer(const struct stream *s, struct stream_range range, uint64_t count);
 
-/* An error line in which the two arguments stand for each "%s". */
-void stream_error(struct store_call *c, const char *format, const struct command_argument *first,
-    const struct command_argument *second);
-
 /* ---- groups, consumers and pending entries (stream_group.c) ------------- */
 
 /* Make them s->group and s->consumer. False: there is none. */
@@ -252,18 +248,7 @@ void stream_group_advance(struct stream *s, struct stream_id id);
 /* Entries that the group has yet to be given. False: deletions make that unknown. */
 bool stream_group_lag(const struct stream *s, int64_t *lag);
 
-/* ---- subcommands of XGROUP and XINFO (stream_admin.c) ------------------- */
-
-struct stream_verb {
-	const char *name;
-	uint32_t count_min; /* arguments, with the name */
-	uint32_t count_max;
-	const char *usage;
-};
-
-/* The first argument's index in a list that ends with HELP; `count`: it has been answered. */
-uint32_t stream_verb_of(struct store_call *c, const struct stream_verb *list, uint32_t count);
-void stream_verb_error(struct store_call *c);
+/* Of XGROUP and XINFO, whose key and group follow the subcommand. */
 void stream_no_group_error(struct store_call *c);
 
 /* ---- commands ---------------------------------------------------------- */

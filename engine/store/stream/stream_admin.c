@@ -4,7 +4,7 @@
 
 enum verb { CREATE, SETID, DESTROY, CREATECONSUMER, DELCONSUMER, HELP, VERBS_COUNT };
 
-static const struct stream_verb verbs[VERBS_COUNT] = {
+static const struct store_verb verbs[VERBS_COUNT] = {
     [CREATE] = {"create", 4, UINT32_MAX, "CREATE key group id|$ [MKSTREAM] [ENTRIESREAD n]"},
     [SETID] = {"setid", 4, UINT32_MAX, "SETID key group id|$ [ENTRIESREAD n]"},
     [DESTROY] = {"destroy", 3, 3, "DESTROY key group"},
@@ -13,51 +13,11 @@ static const struct stream_verb verbs[VERBS_COUNT] = {
     [HELP] = {"help", 1, 1, "HELP"},
 };
 
-uint32_t
-stream_verb_of(struct store_call *c, const struct stream_verb *list, uint32_t count)
-{
-	bool info = c->id == COMMAND_XINFO;
-	uint32_t i = 0;
-	while (i < count && !store_is(&c->arguments[0], list[i].name))
-		i++;
-	if (i == count) {
-		stream_error(c,
-		    info ? "-ERR unknown subcommand '%s'. Try XINFO HELP."
-			 : "-ERR unknown subcommand '%s'. Try XGROUP HELP.",
-		    &c->arguments[0], NULL);
-	} else if (c->count < list[i].count_min || c->count > list[i].count_max) {
-		answer_text(&c->answer, "-ERR wrong number of arguments for '");
-		answer_text(&c->answer, info ? "xinfo|" : "xgroup|");
-		answer_text(&c->answer, list[i].name);
-		answer_text(&c->answer, "' command\r\n");
-	} else if (i == count - 1) {
-		answer_number(&c->answer, '*', count);
-		for (uint32_t k = 0; k < count; k++) {
-			answer_text(&c->answer, "+");
-			answer_text(&c->answer, list[k].usage);
-			answer_text(&c->answer, "\r\n");
-		}
-	} else {
-		return i;
-	}
-	return count;
-}
-
-void
-stream_verb_error(struct store_call *c)
-{
-	stream_error(c,
-	    c->id == COMMAND_XINFO
-		? "-ERR unknown subcommand or wrong number of arguments for '%s'. Try XINFO HELP."
-		: "-ERR unknown subcommand or wrong number of arguments for '%s'. Try XGROUP HELP.",
-	    &c->arguments[0], NULL);
-}
-
 void
 stream_no_group_error(struct store_call *c)
 {
-	stream_error(c, "-NOGROUP No such consumer group '%s' for key name '%s'", &c->arguments[2],
-	    &c->arguments[1]);
+	store_quoting_error(c, "-NOGROUP No such consumer group '%s' for key name '%s'",
+	    &c->arguments[2], &c->arguments[1]);
 }
 
 struct options_given {
@@ -78,7 +38,7 @@ options_of(struct store_call *c, enum verb verb, struct options_given *o)
 			continue;
 		}
 		if (!store_is(&word, "ENTRIESREAD") || words.left == 0) {
-			stream_verb_error(c);
+			store_verb_error(c);
 			return false;
 		}
 		word = store_word(&words);
@@ -202,7 +162,7 @@ xgroup(struct store_call *c)
 {
 	struct options_given o;
 	struct stream s;
-	enum verb verb = (enum verb)stream_verb_of(c, verbs, VERBS_COUNT);
+	enum verb verb = (enum verb)store_verb_of(c, verbs, VERBS_COUNT);
 	if (verb == VERBS_COUNT || !options_of(c, verb, &o) ||
 	    !stream_find(c, &c->arguments[1], &s))
 		return;

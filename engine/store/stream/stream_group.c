@@ -94,7 +94,7 @@ stream_group_of(struct store_call *c, struct stream *s)
 		return false;
 	if (stream_group_find(s, &c->arguments[1]))
 		return true;
-	stream_error(c, "-NOGROUP No such key '%s' or consumer group '%s'", &c->arguments[0],
+	store_quoting_error(c, "-NOGROUP No such key '%s' or consumer group '%s'", &c->arguments[0],
 	    &c->arguments[1]);
 	return false;
 }

@@ -6,7 +6,7 @@ enum verb { STREAM, GROUPS, CONSUMERS, HELP, VERBS_COUNT };
 
 enum { FULL_COUNT = 10 };
 
-static const struct stream_verb verbs[VERBS_COUNT] = {
+static const struct store_verb verbs[VERBS_COUNT] = {
     [STREAM] = {"stream", 2, UINT32_MAX, "STREAM key [FULL [COUNT n]]"},
     [GROUPS] = {"groups", 2, 2, "GROUPS key"},
     [CONSUMERS] = {"consumers", 3, 3, "CONSUMERS key group"},
@@ -146,7 +146,7 @@ full_of(struct store_call *c, uint64_t *full)
 		return true;
 	if (!store_is(&c->arguments[2], "FULL") ||
 	    (c->count != 3 && (c->count != 5 || !store_is(&c->arguments[3], "COUNT")))) {
-		stream_verb_error(c);
+		store_verb_error(c);
 		return false;
 	}
 	if (c->count == 5) {
@@ -191,7 +191,7 @@ void
 store_xinfo(struct store_call *c)
 {
 	struct stream s;
-	enum verb verb = (enum verb)stream_verb_of(c, verbs, VERBS_COUNT);
+	enum verb verb = (enum verb)store_verb_of(c, verbs, VERBS_COUNT);
 	if (verb == VERBS_COUNT || !stream_find(c, &c->arguments[1], &s))
 		return;
 	if (s.collection.side == 0)

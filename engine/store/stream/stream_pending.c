@@ -242,7 +242,7 @@ claim_option_of(struct store_call *c, struct store_words *words, struct claim *c
 		word = store_word(words);
 		return stream_id_of(c, &word, &claim->last);
 	} else {
-		stream_error(c, "-ERR Unrecognized XCLAIM option '%s'", &word, NULL);
+		store_quoting_error(c, "-ERR Unrecognized XCLAIM option '%s'", &word, NULL);
 		return false;
 	}
 	return true;

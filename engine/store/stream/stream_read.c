@@ -155,7 +155,7 @@ source_of(struct store_call *c, struct stream_reading *r, struct source *source)
 	if (!stream_find(c, &source->key, s))
 		return false;
 	if (r->grouped && !stream_group_find(s, &r->group)) {
-		stream_error(c,
+		store_quoting_error(c,
 		    "-NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP "
 		    "option",
 		    &source->key, &r->group);

@@ -6,6 +6,7 @@
 #include "engine/resp/dialog.h"
 
 #include "engine/base/check.h"
+#include "engine/resp/slowlog.h"
 #include "tests/support/unit.h"
 
 enum { SIZE = 1 << 16, OP_SIZE_MAX = 1 << 14, SCRIPT_SIZE_MAX = 1 << 17, BLOCKS_SIZE = 1 << 20 };
@@ -446,6 +447,54 @@ who_leaves_is_told_so(void)
 	rig_close();
 }
 
+static void
+replies_can_be_switched_off(void)
+{
+	rig_open("");
+	TELLS("get a\r\nclient reply skip\r\nget b\r\nget c\r\n", "+GET a|+GET c|");
+	TELLS("client reply off\r\nget a\r\nnonsense\r\nclient reply skip\r\nping\r\nping\r\n", "");
+	TELLS("client reply on\r\nget d\r\n", "+OK|+GET d|");
+	CU_ASSERT_EQUAL(rig.operations, 5);
+	rig_close();
+}
+
+static void
+keys_of_commands_are_named(void)
+{
+	rig_open("");
+	TELLS("command getkeys mset a 1 b 2\r\n", "*2|$1|a|$1|b|");
+	TELLS("command getkeys zunionstore d 2 a b weights 1 2\r\n", "*3|$1|d|$1|a|$1|b|");
+	TELLS("command getkeys sort a by store store d\r\n", "*2|$1|a|$1|d|");
+	TELLS("command getkeys xread count 1 streams a b 0 0\r\n", "*2|$1|a|$1|b|");
+	TELLS(
+	    "command getkeys lmpop 3 a left\r\n", "-ERR Invalid arguments specified for command|");
+	TELLS("command getkeys object help\r\n", "-ERR Invalid arguments specified for command|");
+	TELLS("command getkeys ping\r\n", "-ERR The command has no key arguments|");
+	TELLS("command getkeys get\r\n", "-ERR Invalid number of arguments specified for command|");
+	rig.server.copies_count = 2;
+	TELLS("wait 1 0\r\n", ":2|");
+	rig_close();
+}
+
+static void
+the_slow_log_keeps_the_latest(void)
+{
+	static struct slowlog log;
+	rig_open("");
+	rig.server.slowlog = &log;
+	const struct command_argument key = {(const uint8_t *)"a", 1};
+	uint32_t size = commands_begin(rig.op, 0);
+	for (uint32_t i = 0; i < 2; i++)
+		size = commands_append(rig.op, size, OP_SIZE_MAX, COMMAND_GET, &key, 1);
+	for (uint32_t i = 0; i < 200; i++)
+		slowlog_add(&log, rig.op)->duration_us = i + 1000;
+	TELLS("slowlog len\r\n", ":128|");
+	TELLS("slowlog get 1\r\n",
+	    "*1|*6|:199|:0|:1199|*3|$3|GET|$1|a|$21|... (1 more commands)|$0||$0||");
+	TELLS("slowlog reset\r\nslowlog get\r\n", "+OK|*0|");
+	rig_close();
+}
+
 static const struct unit_story stories[] = {
     {"a pipeline is one operation", a_pipeline_is_one_operation},
     {"commands carry their database", commands_carry_their_database},
@@ -458,6 +507,9 @@ static const struct unit_story stories[] = {
     {"limits are named", limits_are_named},
     {"a long pipeline is cut", a_long_pipeline_is_cut},
     {"connections are asked about", connections_are_asked_about},
+    {"replies can be switched off", replies_can_be_switched_off},
+    {"keys of commands are named", keys_of_commands_are_named},
+    {"the slow log keeps the latest", the_slow_log_keeps_the_latest},
     {"who leaves is told so", who_leaves_is_told_so},
 };
 

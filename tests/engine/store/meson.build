@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of the store and its Redis front end.
-foreach name : ['compact', 'databases', 'kept', 'limits', 'long_keys', 'scripts', 'streams', 'versions']
+foreach name : ['compact', 'databases', 'kept', 'limits', 'long_keys', 'misc', 'scripts',
+    'streams', 'versions']
   unit = executable('unit_' + name, 'unit_' + name + '.c', include_directories: root_inc,
     link_with: [lib_engine, lib_config], c_args: unit_args, override_options: suite_options,
     dependencies: [cunit_dep, math_dep])

@@ -65,9 +65,18 @@ kv_index_hash(const struct kv_index *index, const struct kv_key *key)
 		memcpy(words, key->bytes + at, sizeof(words));
 		hash = fold(words[0] ^ index->seed ^ salts[1], words[1] ^ hash);
 	}
-	memset(words, 0, sizeof(words));
-	if (key->size > at)
-		memcpy(words, key->bytes + at, key->size - at);
+	/* The rest, with zeroes behind it. A memcpy() of variable size would cost more than the hash. */
+	uint32_t rest = key->size - at;
+	words[0] = words[1] = 0;
+	if (rest >= 8)
+		memcpy(&words[0], key->bytes + at, 8);
+	if (key->size < 8) {
+		words[0] = __builtin_bswap64(key->head);
+	} else if (rest % 8 != 0) {
+		uint64_t last;
+		memcpy(&last, key->bytes + key->size - 8, 8);
+		words[rest / 8] = last >> (64 - 8 * (rest % 8));
+	}
 	hash = fold(words[0] ^ index->seed ^ salts[1], words[1] ^ hash);
 	return fold(hash ^ salts[0], index->seed ^ salts[1] ^ key->size);
 }

@@ -42,9 +42,13 @@ static inline struct kv_key
 kv_key(const uint8_t *bytes, uint32_t size)
 {
 	uint64_t head = 0;
-	if (size > 0)
-		memcpy(&head, bytes, size < 8 ? size : 8);
-	return (struct kv_key){.bytes = bytes, .size = size, .head = __builtin_bswap64(head)};
+	if (size >= sizeof(head)) {
+		memcpy(&head, bytes, sizeof(head));
+		head = __builtin_bswap64(head);
+	}
+	for (uint32_t i = 0; size < sizeof(head) && i < size; i++)
+		head |= (uint64_t)bytes[i] << (56 - 8 * i);
+	return (struct kv_key){.bytes = bytes, .size = size, .head = head};
 }
 
 enum { KV_CHUNKS_MAX = KV_VALUE_SIZE_MAX / KV_SPAN_SIZE };

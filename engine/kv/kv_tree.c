@@ -54,17 +54,27 @@ kv_key_compare(const struct kv_key *a, const struct kv_key *b)
 	return a->size == b->size ? 0 : a->size < b->size ? -1 : 1;
 }
 
+static __attribute__((noinline)) int
+long_compare(const struct kv_tree *tree, const struct kv_key *key, uint32_t record)
+{
+	struct kv_key other = kv_record_key(tree->heap, record);
+	return kv_key_compare_split(tree->heap, key, &other);
+}
+
 /* How the key compares to an entry's: the record is looked at when the heads are equal. */
-static int
+static inline int
 entry_compare(const struct kv_tree *tree, const struct kv_key *key, const struct kv_node *node,
     uint32_t index)
 {
 	if (key->head != node->heads[index])
 		return key->head < node->heads[index] ? -1 : 1;
-	struct kv_key other = kv_record_key(tree->heap, node->records[index]);
-	if ((key->tail | other.tail) != 0)
-		return kv_key_compare_split(tree->heap, key, &other);
-	return kv_key_compare(key, &other);
+	if (key->size > KV_KEY_FRONT)
+		return long_compare(tree, key, node->records[index]);
+	/* The front of a long key is all that a shorter one is compared with. */
+	const struct kv_record *record = kv_record_at(tree->heap, node->records[index]);
+	uint32_t size = key->size < record->key_size ? key->size : record->key_size;
+	int order = size > sizeof(key->head) ? memcmp(key->bytes, record->key, size) : 0;
+	return order != 0 ? order : (int)key->size - (int)record->key_size;
 }
 
 /* Fetches the records that the next three steps of a binary search may compare. */

@@ -190,12 +190,12 @@ flushes_may_outnumber_colours(void)
 {
 	rig_open(&rig, 1 << 20);
 	SAYS("+OK", 1, "SET kept 1");
-	for (uint8_t flags = 0; flags <= COMMANDS_WHOLE; flags++) {
+	for (uint32_t flags = 0; flags <= COMMANDS_WHOLE; flags++) {
 		for (uint32_t i = 0; i < 3 * KV_COLOURS; i++) {
 			add_in(0, "MSETNX a 1 b 2 c 3");
 			add_in(0, "FLUSHDB");
 		}
-		CU_ASSERT_EQUAL(rig_run(&rig, flags), KV_OK);
+		CU_ASSERT_EQUAL(rig_run(&rig, (uint8_t)flags), KV_OK);
 		CU_ASSERT_EQUAL(rig.answer.count, 6 * KV_COLOURS);
 		CU_ASSERT_PTR_NULL(strpbrk((const char *)rig.answer.data, "-0"));
 		kv_store_check(rig_store(&rig));

@@ -103,8 +103,8 @@ a_full_store_loses_nothing(void)
 	uint32_t refused = 0;
 	begin(1 << 18);
 	for (uint32_t i = 0; i < 3000; i++) {
-		uint32_t size = 1000 << toy_below(&seed, 6);
-		uint32_t other = 1000 << toy_below(&seed, 6);
+		uint32_t size = 1000u << toy_below(&seed, 6);
+		uint32_t other = 1000u << toy_below(&seed, 6);
 		uint32_t what = toy_below(&seed, 7);
 		if (what == 0)
 			add("APPEND %.*s %.*s", LONG(size), LONG(other));

@@ -119,6 +119,21 @@ versions_keep_every_byte(void)
 	CU_ASSERT_EQUAL(history_hash(1), 0x224b4d2e286a4c3e);
 }
 
+/* The history has only short keys. */
+static void
+keys_keep_their_hashes(void)
+{
+	const struct kv_index index = {.seed = 5};
+	uint8_t bytes[70];
+	uint64_t sum = 0;
+	for (uint32_t size = 0; size < sizeof(bytes); size++) {
+		bytes[size] = (uint8_t)(37 * size + 200);
+		struct kv_key key = kv_key(bytes, size);
+		sum = sum * 31 + kv_index_hash(&index, &key) + key.head;
+	}
+	CU_ASSERT_EQUAL(sum, 0xf94270ce74ae97d5);
+}
+
 /* Brings `copy` up to date from the bytes alone, as a replica that has fetched them would be. */
 static bool
 roots_agree(struct state *copy, uint64_t seq)
@@ -178,6 +193,7 @@ hashing_between_commands_keeps_the_root(void)
 
 static const struct unit_story stories[] = {
     {"versions keep every byte", versions_keep_every_byte},
+    {"keys keep their hashes", keys_keep_their_hashes},
     {"hashing between commands keeps the root", hashing_between_commands_keeps_the_root},
 };
 

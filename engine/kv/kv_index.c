@@ -65,7 +65,8 @@ kv_index_hash(const struct kv_index *index, const struct kv_key *key)
 		memcpy(words, key->bytes + at, sizeof(words));
 		hash = fold(words[0] ^ index->seed ^ salts[1], words[1] ^ hash);
 	}
-	/* The rest, with zeroes behind it. A memcpy() of variable size would cost more than the hash. */
+	/* The rest, with zeroes behind it. A memcpy() of variable size would cost more than the
+	 * hash. */
 	uint32_t rest = key->size - at;
 	words[0] = words[1] = 0;
 	if (rest >= 8)

@@ -67,6 +67,34 @@ command_add(struct world *w)
 	w->op_size = size != 0 ? size : w->op_size;
 }
 
+/* One well-formed command on many keys: it fills the store, or leaves it fragmented. */
+static void
+series_add(struct world *w)
+{
+	static const struct {
+		enum command_id id;
+		uint32_t count;
+		const char *second; /* NULL: a value */
+	} forms[] = {{COMMAND_APPEND, 2, NULL}, {COMMAND_RPUSH, 2, NULL}, {COMMAND_ZADD, 3, "1"},
+	    {COMMAND_SETEX, 3, "9"}, {COMMAND_DEL, 1, NULL}, {COMMAND_MOVE, 2, "1"},
+	    {COMMAND_SWAPDB, 2, "1"}, {COMMAND_FLUSHDB, 0, NULL}};
+	static const uint8_t zeroes[WORD_SIZE_MAX];
+	uint32_t which = fuzz_below(&w->in, sizeof(forms) / sizeof(forms[0]));
+	uint32_t db = fuzz_below(&w->in, 2);
+	uint32_t stride = 1 + fuzz_below(&w->in, 3);
+	struct command_argument value = {zeroes, WORD_SIZE_MAX >> fuzz_below(&w->in, 8)};
+	for (uint32_t i = 0; i < 64; i += stride) {
+		uint8_t key = (uint8_t)('0' + i);
+		struct command_argument words[] = {{&key, 1}, value, value};
+		if (forms[which].second != NULL)
+			words[1] =
+			    (struct command_argument){(const uint8_t *)forms[which].second, 1};
+		uint32_t size = commands_append(w->op, w->op_size, sizeof(w->op),
+		    command_in(forms[which].id, db), words, forms[which].count);
+		w->op_size = size != 0 ? size : w->op_size;
+	}
+}
+
 static void
 reply_check(const uint8_t *bytes, uint32_t size)
 {
@@ -139,6 +167,10 @@ run(struct world *w)
 		case 4:
 		case 5:
 		case 6:
+			list_run(w);
+			break;
+		case 15:
+			series_add(w);
 			list_run(w);
 			break;
 		default:

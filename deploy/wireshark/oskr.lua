@@ -61,6 +61,7 @@ local TYPES = {
 	[11] = "ORDERED",
 	[12] = "TICK",
 	[13] = "SESSION",
+	[15] = "NOTICE",
 }
 local PROTOCOLS = {
 	[255] = "enrolment",

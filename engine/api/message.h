@@ -49,6 +49,7 @@ enum message_type {
 				     the next two: protocols/cft/sequencer.h */
 	MESSAGE_TICK = 12,	  /* sequencer -> replicas: its last number */
 	MESSAGE_SESSION = 13,	  /* replica -> sequencer: number this view's requests */
+	MESSAGE_NOTICE = 15, /* replica -> client node: send a request (engine/node/notices.h) */
 	MESSAGE_PROTOCOL = 16,
 };
 
@@ -70,6 +71,7 @@ message_type_name(uint8_t type)
 	    [MESSAGE_ORDERED] = "ORDERED",
 	    [MESSAGE_TICK] = "TICK",
 	    [MESSAGE_SESSION] = "SESSION",
+	    [MESSAGE_NOTICE] = "NOTICE",
 	};
 	return type < MESSAGE_PROTOCOL ? names[type] : NULL;
 }

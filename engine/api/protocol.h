@@ -57,6 +57,7 @@ struct protocol_config {
 	uint64_t timestamp_first; /* client: its requests' timestamps are above this */
 	uint64_t nonce; /* replica, sequencer: random at each start, and no secret; 0 in tests */
 	uint64_t jitter_seed; /* replica: differs between replicas and starts, in simulations too */
+	bool byzantine;	      /* up to f replicas may lie */
 	bool timed;	      /* client: its operations need the time that all replicas agree on */
 	uint32_t held_max; /* requests, or a client's results, held at once; 0: as memory allows */
 };

@@ -95,6 +95,12 @@ kv_time_attach(void *self, struct agreed_time *time)
 	store->time = time;
 }
 
+static uint32_t
+kv_notices(const void *self, struct app_notice *notices)
+{
+	return kv_mail_notices(self, notices);
+}
+
 const struct app app_kv = {
     .name = "kv",
     .self_size = sizeof(struct kv_store),
@@ -106,6 +112,7 @@ const struct app app_kv = {
     .reuses_reply = store_reuses_reply,
     .time_set = kv_time_set,
     .time_attach = kv_time_attach,
+    .notices = kv_notices,
 };
 
 /* ---- operations -------------------------------------------------------- */

@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "engine/base/check.h"
+#include "engine/kv/kv_waits.h"
 
 enum {
 	COLLECTED = 16,	      /* records that an operation removes when their time has come */
@@ -64,6 +65,9 @@ kv_store_open(struct kv_store *store, const struct app_options *options, struct 
 	store->scores =
 	    (struct kv_tree){.heap = &store->heap, .header = &header->scores, .counts = true};
 	kv_database_select(store, 0);
+	store->waits =
+	    (struct kv_tree){.heap = &store->kept, .header = &header->mail.waits, .counts = true};
+	store->topics = (struct kv_tree){.heap = &store->kept, .header = &header->mail.topics};
 	store->index = (struct kv_index){
 	    .heap = &store->heap,
 	    .state = state,
@@ -236,6 +240,14 @@ kv_store_changed(struct kv_store *store, const struct kv_place *place)
 		return;
 	state_modify(store->state, store->header, sizeof(*store->header));
 	kv_side_modify(&store->deadlines, side)->version = ++store->header->versions;
+	kv_store_wake(store, place);
+}
+
+void
+kv_store_wake(struct kv_store *store, const struct kv_place *place)
+{
+	if (store->header->mail.waits.count != 0)
+		kv_waits_wake(store, place->hash, kv_record_at(&store->heap, place->record)->side);
 }
 
 void
@@ -252,12 +264,21 @@ kv_store_side_drop(struct kv_store *store, uint32_t side)
 	store->header->garbage = side;
 }
 
+/* The key is about to lose its value: those who wait in a consumer group must learn of that. */
+static void
+stream_leaves(struct kv_store *store, const struct kv_place *place)
+{
+	if (store->header->mail.grouped_count != 0 && kv_store_type(store, place) == KV_STREAM)
+		kv_store_wake(store, place);
+}
+
 void
 kv_store_side_set(struct kv_store *store, const struct kv_place *place, uint32_t side)
 {
 	uint32_t former = kv_record_at(&store->heap, place->record)->side;
 	if (former == side)
 		return;
+	stream_leaves(store, place);
 	if (former != 0)
 		kv_store_side_drop(store, former);
 	side_modify(store, place->record, side);
@@ -270,6 +291,7 @@ kv_store_side_set(struct kv_store *store, const struct kv_place *place, uint32_t
 void
 kv_store_hide(struct kv_store *store, const struct kv_place *place)
 {
+	stream_leaves(store, place);
 	kv_tree_remove(&store->keys, &place->key);
 	kv_index_remove(&store->index, place->hash, place->record);
 }

@@ -15,6 +15,7 @@
 #include "engine/kv/kv_compact.h"
 #include "engine/kv/kv_database.h"
 #include "engine/kv/kv_index.h"
+#include "engine/kv/kv_mail.h"
 #include "engine/kv/kv_side.h"
 #include "engine/state/app.h"
 
@@ -48,6 +49,7 @@ struct kv_store_header {
 	struct kv_databases databases;
 	struct kv_compaction compaction;
 	struct kv_scripts scripts;
+	struct kv_mail_header mail;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 
@@ -62,6 +64,8 @@ struct kv_store {
 	struct kv_tree deadlines; /* of sides */
 	struct kv_tree elements;  /* of collections: their keys begin with the side's number */
 	struct kv_tree scores;	  /* of sorted sets: elements once more, by score */
+	struct kv_tree waits;	  /* in `kept`, as is the next */
+	struct kv_tree topics;
 	struct kv_index index;
 	uint64_t now_us; /* as agreed; not in the region: the executor tells it */
 	uint64_t now_ms;
@@ -159,6 +163,9 @@ void kv_store_remove(struct kv_store *store, struct kv_place *place);
 
 /* Must follow each change of a record that goes on: who watches it learns of it. */
 void kv_store_changed(struct kv_store *store, const struct kv_place *place);
+
+/* Gives turns to those who wait for the record's key. kv_store_changed() does that, too. */
+void kv_store_wake(struct kv_store *store, const struct kv_place *place);
 
 /*
  * The record's side is `side` from here on, 0 for none; the former one goes, with what

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What always holds of the store's memory. See kv_store.h. For tests. */
 #include "engine/base/check.h"
-#include "engine/kv/kv_store.h"
+#include "engine/kv/kv_waits.h"
 
 static uint64_t
 record_units(const struct kv_heap *heap, uint32_t ref)
@@ -132,10 +132,19 @@ scripts_check(const struct kv_store *store)
 	return elements_check(store, &tree);
 }
 
+/* Likewise. */
+static uint64_t
+mail_check(const struct kv_store *store)
+{
+	kv_waits_check(store);
+	return kv_mail_check(store) + elements_check(store, &store->waits) +
+	       elements_check(store, &store->topics);
+}
+
 void
 kv_store_check(const struct kv_store *store)
 {
-	check(scripts_check(store) <= store->header->kept.units_used);
+	check(scripts_check(store) + mail_check(store) <= store->header->kept.units_used);
 	struct totals totals = databases_check(store);
 	uint64_t units = totals.units + elements_check(store, &store->elements) +
 			 elements_check(store, &store->scores);

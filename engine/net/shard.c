@@ -528,10 +528,10 @@ static inline uint32_t
 machine_of(const struct shard *s, const struct message *m)
 {
 	uint8_t type = m->header->type;
+	if (s->config.own_mask == 0)
+		return type == MESSAGE_NOTICE && s->config.screen != NULL ? 1 : 0;
 	if (s->config.screen != NULL && (type == MESSAGE_FETCH || type == MESSAGE_BLOCKS))
 		return s->config.machines_count;
-	if (s->config.own_mask == 0)
-		return 0;
 	uint32_t machine = m->header->instance;
 	if (__builtin_expect(s->config.instance_stride > 1, 0)) {
 		if (machine % s->config.instance_stride != s->config.instance_first)

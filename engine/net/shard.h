@@ -116,8 +116,9 @@ struct shard_config {
 	struct shard_io io;
 	void (*drain)(void *owner); /* takes deliveries and completions out of the outbox */
 	/*
-	 * Optional, both or none: the owner's own messages, MESSAGE_FETCH and MESSAGE_BLOCKS,
-	 * which no machine sees. As the machine's functions, but screen() adds no more than
+	 * Optional, both or none: the owner's own messages, which no machine sees: a replica's
+	 * MESSAGE_FETCH and MESSAGE_BLOCKS, a client's MESSAGE_NOTICE.
+	 * As the machine's functions, but screen() adds no more than
 	 * SHARD_OWNER_CLAIMS_MAX claims and step() neither sends nor delivers: drain() does.
 	 */
 	enum verdict (*screen)(const void *owner, const struct message *m, struct claims *claims);

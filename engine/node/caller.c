@@ -160,6 +160,20 @@ caller_rest(struct caller *c)
 	}
 }
 
+static enum verdict
+notice_screen(const void *owner, const struct message *m, struct claims *claims)
+{
+	const struct caller *c = owner;
+	return notices_screen(&c->notices, m, claims);
+}
+
+static void
+notice_step(void *owner, const struct event *event)
+{
+	struct caller *c = owner;
+	notices_take(&c->notices, event->message->header);
+}
+
 int
 caller_resume(struct caller *c, const struct shard_config *config)
 {
@@ -171,12 +185,15 @@ caller_resume(struct caller *c, const struct shard_config *config)
 	protocol.timed = true;
 	shard.protocol = &protocol;
 	shard.drain = drain;
+	shard.screen = notice_screen;
+	shard.step = notice_step;
 	shard.owner = c;
 	shard.machines_count = 1;
 	c->shard = shard_open(&shard);
 	if (c->shard == NULL)
 		return -ENOMEM;
 	c->outstanding_max = outstanding_max(config);
+	notices_listen(&c->notices, &protocol);
 	c->retry_ns = protocol.retry_ns;
 	c->reads = protocol.reads;
 	c->latency_ns = 0;

@@ -22,6 +22,7 @@
 #include <sys/queue.h>
 
 #include "engine/net/shard.h"
+#include "engine/node/notices.h"
 #include "engine/state/epoch_op.h"
 
 enum {
@@ -100,6 +101,7 @@ struct caller {
 	uint64_t progress_ns;	 /* when it became the oldest, or a segment last moved */
 	uint64_t segments;	 /* sent and received until then */
 	struct caller_counters counters;
+	struct notices_heard notices;
 };
 
 /* Bytes that caller_open() takes, for the memory plan. */

@@ -114,6 +114,7 @@ plan_protocol(struct plan *plan, const struct plan_input *input)
 	    .replicas_count = (uint16_t)o->replicas,
 	    .sequencers_count = (uint16_t)o->sequencers,
 	    .faults = (uint16_t)o->faults,
+	    .byzantine = input->protocol->fault_model == TOLERATES_BYZANTINE,
 	    .instances_count = (uint16_t)o->instances,
 	    .slots_count = plan->slots_total,
 	    .timestamp_first = input->timestamp_first,

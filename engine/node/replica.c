@@ -697,6 +697,10 @@ replica_drain(void *owner)
 	} while (__builtin_expect(transfer_busy(&r->transfer), 0) && transfer_pump(r));
 	if (__builtin_expect(r->transfer.active, 0))
 		lines_drop(r);
+	if (r->transfer.active || r->shard->remembering)
+		r->notices.due_ns = 0;
+	else if (r->executor.app->notices != NULL)
+		notices_send(&r->notices, r->executor.app, r->executor.app_self, r->shard);
 	if (r->answers.links_count > 0 && !answers_flush(&r->answers, &r->merge))
 		r->blocked = true;
 }
@@ -705,7 +709,7 @@ uint64_t
 replica_deadline(const struct replica *r)
 {
 	uint64_t now_ns = r->shard->now_ns;
-	uint64_t at_ns = shard_deadline(r->shard);
+	uint64_t at_ns = notices_deadline(&r->notices, shard_deadline(r->shard));
 	if (r->archive.journal != NULL) {
 		uint64_t disk_ns = archive_deadline(&r->archive, now_ns);
 		if ((!replica_takes_more(r) || replica_feeds_wait(r)) &&

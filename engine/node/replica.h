@@ -31,6 +31,7 @@
 
 #include "engine/disk/archive.h"
 #include "engine/node/answers.h"
+#include "engine/node/notices.h"
 #include "engine/state/executor.h"
 #include "engine/state/merge.h"
 #include "engine/state/transfer.h"
@@ -105,6 +106,7 @@ struct replica {
 	struct shard *shard;
 	struct merge merge;
 	struct answers answers;
+	struct notices notices;
 	struct epoch_opening opening;
 	enum replica_opening opening_state;
 	bool opening_doubted; /* the machines have been told that it may never come */

@@ -64,6 +64,7 @@ shard_make(struct replica *r, const struct replica_config *config)
 	}
 	transfer_init(&r->transfer, &transfer);
 	r->shard = shard_open(&shard);
+	r->notices = (struct notices){.proof = protocol.reply_proof};
 	r->answers.shard = r->shard;
 	r->answers.links = config->links;
 	r->answers.links_count = alone ? 0 : config->pillars_count;

@@ -8,6 +8,7 @@
 
 #include "engine/base/check.h"
 #include "engine/resp/dialog_about.h"
+#include "engine/resp/dialog_wait.h"
 
 enum { NAME_SHOWN = 128, ARGUMENTS_SHOWN = 128 /* bytes of what is unknown */ };
 
@@ -45,6 +46,7 @@ dialog_forget(struct dialog *d, const struct dialog_server *server)
 void
 dialog_close(struct dialog *d, const struct dialog_server *server)
 {
+	topics_leave(server->topics, &d->subscriber);
 	dialog_forget(d, server);
 }
 
@@ -104,6 +106,17 @@ refuse_size(
 	char line[128];
 	snprintf(
 	    line, sizeof(line), "-ERR %s exceeds the limit of %u bytes", what, server->op_size_max);
+	return refuse(d, turn, line);
+}
+
+static bool
+refuse_subscriber(struct dialog *d, struct turn *turn)
+{
+	char line[192];
+	(void)snprintf(line, sizeof(line),
+	    "-ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "
+	    "are allowed in this context",
+	    d->command);
 	return refuse(d, turn, line);
 }
 
@@ -439,6 +452,8 @@ take_local(struct dialog *d, const struct dialog_server *server, struct turn *tu
 		return refuse_arity(d, turn, local->name);
 	if (!d->authentic && (local->flags & LOCAL_STRANGERS) == 0)
 		return refuse(d, turn, "-NOAUTH Authentication required.");
+	if (subscribe_restricts(d) && (local->flags & LOCAL_SUBSCRIBERS) == 0)
+		return refuse_subscriber(d, turn);
 	if (local->answer == NULL)
 		return transact(d, server, turn, words);
 	uint8_t flags = local->flags;
@@ -451,6 +466,9 @@ take_local(struct dialog *d, const struct dialog_server *server, struct turn *tu
 	bool alone = (flags & LOCAL_ALONE) != 0;
 	if (alone && !turn_empty(turn))
 		return false;
+	if ((local->flags & LOCAL_SUBSCRIBES) != 0)
+		return subscribe_take(d, server, turn, words) ||
+		       refuse_size(d, server, turn, "a command");
 	struct resp_text text = turn_text(turn, d->version);
 	bool first = turn_empty(turn);
 	local->answer(d, server, words, &text);
@@ -468,8 +486,13 @@ take_store(struct dialog *d, const struct dialog_server *server, struct turn *tu
 		return refuse_arity(d, turn, commands[id].name);
 	if (!d->authentic)
 		return refuse(d, turn, "-NOAUTH Authentication required.");
+	if (subscribe_restricts(d))
+		return refuse_subscriber(d, turn);
 	if (d->multi)
 		return queue_store(d, server, turn, id, words);
+	if ((commands[id].flags & COMMAND_BLOCKS) != 0 && wait_is_wanted(id, words))
+		return turn_empty(turn) &&
+		       (wait_take(d, turn, id, words) || refuse_size(d, server, turn, "a command"));
 	if (turn_command(turn, command_in(id, d->db), words->list + 1, words->count - 1))
 		return true;
 	return turn_empty(turn) && refuse_size(d, server, turn, "a command");

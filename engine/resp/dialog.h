@@ -11,6 +11,7 @@
 #define OSKR_ENGINE_DIALOG_H
 
 #include "engine/resp/blocks.h"
+#include "engine/resp/topics.h"
 #include "engine/resp/turn.h"
 
 enum {
@@ -35,11 +36,14 @@ struct dialog_victims {
 	uint64_t id;	     /* 0: any */
 	const char *address; /* "127.0.0.1:50000"; NULL: any */
 	bool spare;	     /* not the one that asks */
+	bool spare_normal;   /* only subscribers */
+	bool spare_subscribers;
 };
 
 /* What all connections share. The texts that functions write are without their frame. */
 struct dialog_server {
 	struct blocks *blocks;
+	struct topics *topics;
 	uint32_t op_size_max;			    /* bytes of an operation */
 	struct command_argument *words;		    /* RESP_WORDS_MAX, of the command in hand */
 	uint64_t errors;			    /* what was not the protocol */
@@ -56,6 +60,8 @@ struct dialog_server {
 	void (*list)(void *self, const struct dialog *only, struct resp_text *text);
 	/* Ends connections, `asks` when all is said. Returns how many. */
 	uint32_t (*kill)(void *self, const struct dialog_victims *victims, struct dialog *asks);
+	/* Ends the connection's blocking command. False: it is not blocked. */
+	bool (*unblock)(void *self, uint64_t id, bool error);
 	void *self;
 };
 
@@ -93,6 +99,8 @@ struct dialog {
 	struct bytes queued_script; /* ... and the script */
 	struct bytes watched;	    /* key and mark of each, as arguments of UNLESS */
 	struct bytes asked;	    /* keys, as arguments */
+	struct subscriber subscriber;
+	const char *subscribe_error; /* why the pending SUBSCRIBE fails; NULL: it does not */
 	char name[DIALOG_NAME_SIZE];
 	char library[DIALOG_NAME_SIZE];
 	char library_version[DIALOG_NAME_SIZE];
@@ -134,6 +142,8 @@ enum local_flags {
 	LOCAL_UNQUEUED = 1 << 1,     /* is no part of a transaction, but works on it */
 	LOCAL_NEVER_QUEUED = 1 << 2, /* has no place in a transaction */
 	LOCAL_STRANGERS = 1 << 3,    /* needs no password */
+	LOCAL_SUBSCRIBES = 1 << 6,   /* changes subscriptions: dialog_wait.h */
+	LOCAL_SUBSCRIBERS = 1 << 7,  /* a subscriber may send it in RESP2 */
 };
 
 struct local_words {

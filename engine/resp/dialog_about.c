@@ -102,14 +102,22 @@ list_tell(const struct dialog_server *server, const struct dialog *only, struct 
 	about_bulk(text, &body);
 }
 
-/* CLIENT KILL addr, or pairs: ID n, ADDR a, SKIPME yes|no, TYPE normal, USER default. */
+static bool
+type_read(const struct command_argument *word, struct dialog_victims *victims)
+{
+	victims->spare_normal = !local_is(word, "normal");
+	victims->spare_subscribers = !local_is(word, "pubsub");
+	return !victims->spare_normal || !victims->spare_subscribers || local_is(word, "master") ||
+	       local_is(word, "replica") || local_is(word, "slave");
+}
+
+/* CLIENT KILL addr, or pairs: ID n, ADDR a, SKIPME yes|no, TYPE type, USER default. */
 static void
 kill_answer(struct dialog *d, const struct dialog_server *server, const struct local_words *words,
     struct resp_text *text)
 {
 	char address[WORD_SIZE];
 	struct dialog_victims victims = {.spare = true};
-	bool nobody = false; /* every connection is of type "normal" */
 	bool old = words->count == 3;
 	bool right = old || words->count % 2 == 0;
 	if (old) {
@@ -133,13 +141,10 @@ kill_answer(struct dialog *d, const struct dialog_server *server, const struct l
 			victims.spare = local_is(word, "yes");
 			right = victims.spare || local_is(word, "no");
 		} else if (local_is(kind, "type")) {
-			bool other = local_is(word, "pubsub") || local_is(word, "master") ||
-				     local_is(word, "replica") || local_is(word, "slave");
-			if (!other && !local_is(word, "normal")) {
+			if (!type_read(word, &victims)) {
 				resp_line(text, "-ERR Unknown client type '%s'", value);
 				return;
 			}
-			nobody |= other;
 		} else if (!local_is(kind, "user")) {
 			right = false;
 		} else if (strcmp(value, "default") != 0) {
@@ -151,11 +156,28 @@ kill_answer(struct dialog *d, const struct dialog_server *server, const struct l
 		resp_line(text, "-ERR syntax error");
 		return;
 	}
-	uint32_t killed = nobody ? 0 : server->kill(server->self, &victims, d);
+	uint32_t killed = server->kill(server->self, &victims, d);
 	if (!old)
 		resp_number(text, killed);
 	else
 		resp_line(text, "%s", killed > 0 ? "+OK" : "-ERR No such client");
+}
+
+/* CLIENT UNBLOCK id [TIMEOUT | ERROR] */
+static void
+unblock_answer(
+    const struct dialog_server *server, const struct local_words *words, struct resp_text *text)
+{
+	char number[WORD_SIZE];
+	char *end = NULL;
+	bool error = words->count == 4 && local_is(&words->list[3], "error");
+	long long id = word_copy(number, &words->list[2]) ? strtoll(number, &end, 10) : 0;
+	if (words->count == 4 && !error && !local_is(&words->list[3], "timeout"))
+		resp_line(text, "-ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+	else if (end == NULL || end == number || *end != '\0')
+		resp_line(text, "-ERR value is not an integer or out of range");
+	else
+		resp_number(text, server->unblock(server->self, (uint64_t)id, error));
 }
 
 static void
@@ -220,12 +242,14 @@ about_client(struct dialog *d, const struct dialog_server *server, const struct 
 		list_tell(server, d, text);
 	} else if (local_is(what, "no-evict") || local_is(what, "no-touch")) {
 		switch_answer(words, text);
+	} else if (local_is(what, "unblock") && (words->count == 3 || words->count == 4)) {
+		unblock_answer(server, words, text);
 	} else if (local_is(what, "kill") && words->count > 2) {
 		kill_answer(d, server, words, text);
 	} else if (local_is(what, "help")) {
 		HELP(text, "CLIENT GETNAME | ID | INFO | LIST", "CLIENT SETNAME name",
 		    "CLIENT REPLY ON|OFF|SKIP", "CLIENT SETINFO LIB-NAME|LIB-VER value",
-		    "CLIENT NO-EVICT | NO-TOUCH ON|OFF",
+		    "CLIENT NO-EVICT | NO-TOUCH ON|OFF", "CLIENT UNBLOCK id [TIMEOUT|ERROR]",
 		    "CLIENT KILL address | [ID n] [ADDR address] [SKIPME yes|no]");
 	} else {
 		unknown_tell(text, "CLIENT", what);

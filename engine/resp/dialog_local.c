@@ -10,6 +10,7 @@
 #include "crypto/crypto.h"
 #include "engine/resp/dialog.h"
 #include "engine/resp/dialog_about.h"
+#include "engine/resp/dialog_wait.h"
 #include "engine/resp/slowlog.h"
 #include "engine/store/store_call.h"
 
@@ -27,12 +28,19 @@ local_is(const struct command_argument *argument, const char *word)
 
 ANSWER(ping)
 {
-	(void)d;
 	(void)server;
-	if (words->count > 2)
+	if (words->count > 2) {
 		resp_line(text, "-ERR wrong number of arguments for 'ping' command");
-	else if (words->count == 2)
+		return;
+	}
+	if (subscribe_restricts(d)) {
+		resp_array(text, 2);
+		resp_string(text, "pong");
+	}
+	if (words->count == 2)
 		resp_bulk(text, words->list[1].bytes, words->list[1].size);
+	else if (subscribe_restricts(d))
+		resp_string(text, "");
 	else
 		resp_line(text, "+PONG");
 }
@@ -65,6 +73,7 @@ ANSWER(reset)
 {
 	(void)words;
 	dialog_forget(d, server);
+	topics_leave(server->topics, &d->subscriber);
 	d->version = 2;
 	d->reply = DIALOG_REPLIES;
 	d->db = 0;
@@ -290,9 +299,11 @@ ANSWER(info)
 
 /* ---- The table ------------------------------------------------------------------------------- */
 
+enum { SUBSCRIBING = LOCAL_ALONE | LOCAL_NEVER_QUEUED | LOCAL_SUBSCRIBES | LOCAL_SUBSCRIBERS };
+
 /* Without a function: dialog.c's, for they work on the transaction. */
 const struct local_command local_commands[] = {
-    {"PING", -1, 0, ping},
+    {"PING", -1, LOCAL_SUBSCRIBERS, ping},
     {"ECHO", 2, 0, echo},
     {"MULTI", 1, 0, NULL},
     {"EXEC", 1, 0, NULL},
@@ -302,8 +313,14 @@ const struct local_command local_commands[] = {
     {"SELECT", 2, 0, select_},
     {"AUTH", -2, LOCAL_STRANGERS, auth},
     {"HELLO", -1, LOCAL_ALONE | LOCAL_NEVER_QUEUED | LOCAL_STRANGERS, hello},
-    {"QUIT", -1, LOCAL_ALONE | LOCAL_UNQUEUED | LOCAL_STRANGERS, quit},
-    {"RESET", 1, LOCAL_ALONE | LOCAL_UNQUEUED | LOCAL_STRANGERS, reset},
+    {"QUIT", -1, LOCAL_ALONE | LOCAL_UNQUEUED | LOCAL_STRANGERS | LOCAL_SUBSCRIBERS, quit},
+    {"RESET", 1, LOCAL_ALONE | LOCAL_UNQUEUED | LOCAL_STRANGERS | LOCAL_SUBSCRIBERS, reset},
+    {"SUBSCRIBE", -2, SUBSCRIBING, subscribe_answer},
+    {"UNSUBSCRIBE", -1, SUBSCRIBING, subscribe_answer},
+    {"PSUBSCRIBE", -2, SUBSCRIBING, subscribe_answer},
+    {"PUNSUBSCRIBE", -1, SUBSCRIBING, subscribe_answer},
+    {"SSUBSCRIBE", -2, SUBSCRIBING, subscribe_answer},
+    {"SUNSUBSCRIBE", -1, SUBSCRIBING, subscribe_answer},
     {"CLIENT", -2, 0, about_client},
     {"COMMAND", -1, 0, about_command},
     {"CONFIG", -2, 0, about_config},

@@ -18,7 +18,8 @@ turn_begin(struct turn *t)
 	t->op_size = t->commands_count = t->script_size = 0;
 	t->last = UINT32_MAX;
 	t->reads = true;
-	t->ended = false;
+	t->ended = t->subscribes = false;
+	t->wait_size = 0;
 }
 
 static struct entry

@@ -45,8 +45,10 @@ struct turn {
 	uint32_t last; /* where the last entry begins; UINT32_MAX: there is none to add to */
 	uint32_t commands_max; /* the owner's: from turn_share(); 0: TURN_COMMANDS_MAX */
 	bool whole; /* the owner's: it is never cut in two, so only op_size_max is a limit */
-	bool reads; /* no command changes anything */
-	bool ended; /* what follows must wait for its answers */
+	uint32_t wait_size; /* of the last argument, if the operation is a COMMAND_WAIT; else 0 */
+	bool subscribes;    /* the script must wait until the store has the changed subscriptions */
+	bool reads;	    /* no command changes anything */
+	bool ended;	    /* what follows must wait for its answers */
 };
 
 /*

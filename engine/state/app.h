@@ -19,6 +19,7 @@
 
 enum {
 	APP_BURST_MAX = 32,		       /* operations prefetched at once */
+	APP_NOTICES_MAX = 64,		       /* client nodes that are notified */
 	APP_SELF_SIZE_MAX = 512,	       /* bytes of an application's own struct */
 	APP_REPLY_SIZE_MAX = (1 << 20) + 1024, /* bytes: a value of 1 MiB and its frame */
 };
@@ -35,6 +36,14 @@ struct app_options {
 struct app_op {
 	const uint8_t *bytes;
 	uint32_t size;
+};
+
+/* The application wants a request from a client node (engine/node/notices.h). */
+struct app_notice {
+	uint64_t id;
+	uint64_t number;   /* 0: it wants none now */
+	uint32_t delay_ms; /* for which it must stay the same before it is sent */
+	uint16_t slot;	   /* the client node's first */
 };
 
 struct app {
@@ -78,6 +87,8 @@ struct app {
 	 * ordered; else it is a read beside the order, which changes nothing.
 	 */
 	void (*caller_set)(void *self, uint16_t slot, bool ordered);
+	/* Optional: lists what the state calls for, APP_NOTICES_MAX at most. Changes nothing. */
+	uint32_t (*notices)(const void *self, struct app_notice *notices);
 };
 
 /* The registry: one line in app.c adds an application. */

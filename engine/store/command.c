@@ -75,6 +75,19 @@ const struct command commands[COMMANDS_COUNT] = {
     [COMMAND_LPOP] = {"LPOP", -2, 0, 1, 1, 1},
     [COMMAND_RPOP] = {"RPOP", -2, 0, 1, 1, 1},
     [COMMAND_LMPOP] = {"LMPOP", -4, 0, 0, 0, 0},
+    [COMMAND_BLPOP] = {"BLPOP", -3, COMMAND_BLOCKS, 1, -2, 1},
+    [COMMAND_BRPOP] = {"BRPOP", -3, COMMAND_BLOCKS, 1, -2, 1},
+    [COMMAND_BRPOPLPUSH] = {"BRPOPLPUSH", 4, COMMAND_BLOCKS, 1, 2, 1},
+    [COMMAND_BLMOVE] = {"BLMOVE", 6, COMMAND_BLOCKS, 1, 2, 1},
+    [COMMAND_BLMPOP] = {"BLMPOP", -5, COMMAND_BLOCKS, 0, 0, 0},
+    [COMMAND_BZPOPMIN] = {"BZPOPMIN", -3, COMMAND_BLOCKS, 1, -2, 1},
+    [COMMAND_BZPOPMAX] = {"BZPOPMAX", -3, COMMAND_BLOCKS, 1, -2, 1},
+    [COMMAND_BZMPOP] = {"BZMPOP", -5, COMMAND_BLOCKS, 0, 0, 0},
+    [COMMAND_PUBLISH] = {"PUBLISH", 3, 0, 0, 0, 0},
+    [COMMAND_SPUBLISH] = {"SPUBLISH", 3, 0, 0, 0, 0},
+    [COMMAND_PUBSUB] = {"PUBSUB", -2, COMMAND_READS, 0, 0, 0},
+    [COMMAND_WAIT] = {NULL, -2, 0, 0, 0, 0},
+    [COMMAND_COLLECT] = {NULL, -3, 0, 0, 0, 0},
     [COMMAND_LLEN] = {"LLEN", 2, COMMAND_READS, 1, 1, 1},
     [COMMAND_LINDEX] = {"LINDEX", 3, COMMAND_READS, 1, 1, 1},
     [COMMAND_LSET] = {"LSET", 4, 0, 1, 1, 1},
@@ -165,8 +178,8 @@ const struct command commands[COMMANDS_COUNT] = {
     [COMMAND_XDEL] = {"XDEL", -3, 0, 1, 1, 1},
     [COMMAND_XTRIM] = {"XTRIM", -4, 0, 1, 1, 1},
     [COMMAND_XSETID] = {"XSETID", -3, 0, 1, 1, 1},
-    [COMMAND_XREAD] = {"XREAD", -4, COMMAND_READS, 0, 0, 0},
-    [COMMAND_XREADGROUP] = {"XREADGROUP", -7, 0, 0, 0, 0},
+    [COMMAND_XREAD] = {"XREAD", -4, COMMAND_READS | COMMAND_BLOCKS, 0, 0, 0},
+    [COMMAND_XREADGROUP] = {"XREADGROUP", -7, COMMAND_BLOCKS, 0, 0, 0},
     [COMMAND_XGROUP] = {"XGROUP", -2, 0, 2, 2, 1},
     [COMMAND_XACK] = {"XACK", -4, 0, 1, 1, 1},
     [COMMAND_XPENDING] = {"XPENDING", -3, COMMAND_READS, 1, 1, 1},
@@ -199,6 +212,12 @@ command_shape(enum command_id id, uint32_t arguments_count)
 		return arguments_count == 2 ? SHAPE_NULL_ARRAY : SHAPE_PAIRS;
 	case COMMAND_LMPOP:
 	case COMMAND_ZMPOP:
+	case COMMAND_BLPOP:
+	case COMMAND_BRPOP:
+	case COMMAND_BLMPOP:
+	case COMMAND_BZPOPMIN:
+	case COMMAND_BZPOPMAX:
+	case COMMAND_BZMPOP:
 		return SHAPE_NULL_ARRAY;
 	case COMMAND_EVAL:
 	case COMMAND_EVALSHA:

@@ -265,6 +265,8 @@ enum command_id {
 	/* Unnamed, for backups. SHA-1 or "": the next script of SCRIPT LOAD, as [SHA-1, source]; or
 	   null. */
 	COMMAND_SCRIPT_NEXT,
+	COMMAND_WAIT, /* this and the next are unnamed: engine/store/mail/mail.h */
+	COMMAND_COLLECT,
 	COMMANDS_COUNT,
 };
 
@@ -301,7 +303,8 @@ struct command_usage {
 };
 
 enum command_flags {
-	COMMAND_READS = 1 << 0, /* changes nothing */
+	COMMAND_READS = 1 << 0,	 /* changes nothing */
+	COMMAND_BLOCKS = 1 << 7, /* may wait, inside COMMAND_WAIT */
 };
 
 struct command {

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "engine/store/mail/store_mail.h"
 #include "engine/store/script/script_commands.h"
 #include "engine/store/store_ahead.h"
 #include "engine/store/store_call.h"
@@ -84,6 +85,19 @@ static void (*const handlers[COMMANDS_COUNT])(struct store_call *) = {
     [COMMAND_LPOP] = store_pop,
     [COMMAND_RPOP] = store_pop,
     [COMMAND_LMPOP] = store_mpop,
+    [COMMAND_BLPOP] = store_bpop,
+    [COMMAND_BRPOP] = store_bpop,
+    [COMMAND_BRPOPLPUSH] = store_bpop,
+    [COMMAND_BLMOVE] = store_bpop,
+    [COMMAND_BLMPOP] = store_bpop,
+    [COMMAND_BZPOPMIN] = store_bpop,
+    [COMMAND_BZPOPMAX] = store_bpop,
+    [COMMAND_BZMPOP] = store_bpop,
+    [COMMAND_PUBLISH] = store_publish,
+    [COMMAND_SPUBLISH] = store_publish,
+    [COMMAND_PUBSUB] = store_pubsub,
+    [COMMAND_WAIT] = store_wait,
+    [COMMAND_COLLECT] = store_collect,
     [COMMAND_LLEN] = store_llen,
     [COMMAND_LINDEX] = store_lindex,
     [COMMAND_LSET] = store_lset,

@@ -27,6 +27,7 @@ struct store_call {
 	uint32_t count;						/* of arguments */
 	struct command_argument arguments[STORE_WORDS_AT_HAND]; /* the first ones */
 	struct store_words words;				/* all of them */
+	struct store_wait *wait; /* NULL: the command may not block */
 	struct store_answer answer;
 	int64_t work;  /* units left */
 	bool ends;     /* nothing after this command is executed */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commands on whole databases, and MOVE. The executor's core. */
+#include "engine/kv/kv_waits.h"
 #include "engine/store/store_call.h"
 #include "engine/store/store_commands.h"
 
@@ -68,10 +69,12 @@ store_swapdb(struct store_call *c)
 	if (!is_database(c, numbers[0]) || !is_database(c, numbers[1]))
 		return;
 	c->work -= STORE_WORK_WRITE;
-	if (kv_database_swap(c->store, (uint32_t)numbers[0], (uint32_t)numbers[1]))
-		answer_ok(&c->answer);
-	else
+	if (!kv_database_swap(c->store, (uint32_t)numbers[0], (uint32_t)numbers[1])) {
 		store_space_error(c);
+		return;
+	}
+	kv_waits_rouse(c->store);
+	answer_ok(&c->answer);
 }
 
 /* FLUSHDB and FLUSHALL. */
@@ -92,6 +95,8 @@ store_flush(struct store_call *c)
 		store_space_error(c);
 		return;
 	}
+	if (header->mail.grouped_count != 0)
+		kv_waits_rouse(c->store);
 	/* What a reset leaves is the table of watched keys, which was moved. */
 	if (header->index.epoch != epoch)
 		c->work -= (int64_t)(header->heap.units_used / 16);

@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* LMPOP and ZMPOP: from the first collection that is there. The executor's core. */
+#include "engine/store/store_mpop.h"
+
 #include "engine/store/store_commands.h"
 #include "engine/store/store_list.h"
 #include "engine/store/store_zset.h"
 
 struct kind {
-	enum kv_type type;
 	const char *ends[2];
 	void (*pop)(struct store_call *c, struct collection *l, uint32_t count, bool first);
 };
 
-static const struct kind lists = {KV_LIST, {"LEFT", "RIGHT"}, list_pop};
-static const struct kind zsets = {KV_ZSET, {"MIN", "MAX"}, zset_pop};
+static const struct kind lists = {{"LEFT", "RIGHT"}, list_pop};
+static const struct kind zsets = {{"MIN", "MAX"}, zset_pop};
 
 /* How many, if that is said. */
 static bool
@@ -44,37 +45,50 @@ end_read(struct store_call *c, const struct kind *kind, struct store_words *word
 	return false;
 }
 
+bool
+mpop_read(struct store_call *c, enum kv_type type, uint32_t index, struct mpop *pop)
+{
+	int64_t names_count;
+	*pop = (struct mpop){.type = type, .names = store_words_from(c, index + 1)};
+	if (!store_keys_of(c, index, &names_count))
+		return false;
+	if (names_count >= pop->names.left) {
+		store_syntax_error(c);
+		return false;
+	}
+	pop->names.left = (uint32_t)names_count;
+	struct store_words options = store_words_from(c, index + 1 + (uint32_t)names_count);
+	return end_read(c, type == KV_LIST ? &lists : &zsets, &options, &pop->first) &&
+	       count_read(c, options, &pop->count);
+}
+
+void
+mpop_answer(struct store_call *c, const struct mpop *pop, struct collection *l,
+    const struct command_argument *name)
+{
+	uint32_t there = collection_count(c, l);
+	uint32_t popped = pop->count < there ? (uint32_t)pop->count : there;
+	answer_number(&c->answer, '*', 2);
+	answer_bulk(&c->answer, name->bytes, name->size);
+	answer_number(&c->answer, '*', popped);
+	(pop->type == KV_LIST ? &lists : &zsets)->pop(c, l, popped, pop->first);
+}
+
 void
 store_mpop(struct store_call *c)
 {
-	const struct kind *kind = c->id == COMMAND_LMPOP ? &lists : &zsets;
-	struct store_words names = store_words_from(c, 1);
-	int64_t names_count;
-	int64_t count;
-	bool first;
-	if (!store_keys_of(c, 0, &names_count))
+	struct mpop pop;
+	if (!mpop_read(c, c->id == COMMAND_LMPOP ? KV_LIST : KV_ZSET, 0, &pop))
 		return;
-	if (names_count >= names.left) {
-		store_syntax_error(c);
-		return;
-	}
-	struct store_words options = store_words_from(c, 1 + (uint32_t)names_count);
-	if (!end_read(c, kind, &options, &first) || !count_read(c, options, &count))
-		return;
-	for (; names_count > 0; names_count--) {
-		struct command_argument name = store_word(&names);
+	while (pop.names.left > 0) {
+		struct command_argument name = store_word(&pop.names);
 		struct collection l;
-		if (!collection_claim(c, &name, kind->type, &l))
+		if (!collection_claim(c, &name, pop.type, &l))
 			return;
-		uint32_t there = collection_count(c, &l);
-		if (there == 0)
-			continue;
-		uint32_t popped = count < there ? (uint32_t)count : there;
-		answer_number(&c->answer, '*', 2);
-		answer_bulk(&c->answer, name.bytes, name.size);
-		answer_number(&c->answer, '*', popped);
-		kind->pop(c, &l, popped, first);
-		return;
+		if (l.side != 0) {
+			mpop_answer(c, &pop, &l, &name);
+			return;
+		}
 	}
 	answer_null(&c->answer);
 }

@@ -134,8 +134,9 @@ listen_memory_term(const struct options *options, const struct shard_config *sha
 {
 	struct caller_config caller = {.shard = *shard};
 	uint64_t size = caller_memory(&caller) + blocks_memory(LISTEN_BUFFERS_SIZE) +
-			blocks_memory(LISTEN_SPOOLS_SIZE) + LISTEN_READ_SIZE + text_capacity() +
-			2 * (uint64_t)LIMIT_OPERATION_SIZE + TEXT_SPARE +
+			blocks_memory(LISTEN_SPOOLS_SIZE) +
+			listen_mail_memory(options->connections_max) + LISTEN_READ_SIZE +
+			text_capacity() + 2 * (uint64_t)LIMIT_OPERATION_SIZE + TEXT_SPARE +
 			RESP_WORDS_MAX * sizeof(struct command_argument) +
 			(uint64_t)options->connections_max * sizeof(struct listen_peer);
 	if (options->tls_cert != NULL)
@@ -161,9 +162,9 @@ memory_open(struct listen *l)
 		l->peers[i].socket = -1;
 		TAILQ_INSERT_TAIL(&l->free, &l->peers[i], turn_link);
 	}
-	return l->peers != NULL && l->server.words != NULL && l->input != NULL &&
-	       l->turn.op != NULL && l->turn.script != NULL && l->text.bytes != NULL &&
-	       blocks_open(&l->blocks, LISTEN_BUFFERS_SIZE) &&
+	return listen_mail_open(l) && l->peers != NULL && l->server.words != NULL &&
+	       l->input != NULL && l->turn.op != NULL && l->turn.script != NULL &&
+	       l->text.bytes != NULL && blocks_open(&l->blocks, LISTEN_BUFFERS_SIZE) &&
 	       blocks_open(&l->spools, LISTEN_SPOOLS_SIZE);
 }
 
@@ -230,6 +231,7 @@ listen_close(struct listen *l)
 		close(l->epoll);
 	if (l->spare_file >= 0)
 		close(l->spare_file);
+	listen_mail_close(l);
 	blocks_close(&l->spools);
 	blocks_close(&l->blocks);
 	free(l->peers);
@@ -375,6 +377,10 @@ idle_close(struct listen *l)
 	struct listen_peer *p;
 	while ((p = TAILQ_FIRST(&l->active)) != NULL &&
 	       p->active_ns + l->idle_timeout_ns < l->now_ns) {
+		if (p->wait.id != 0 || subscriber_listens(&p->dialog.subscriber)) {
+			listen_flow_activity(l, p);
+			continue;
+		}
 		l->counters.timeouts++;
 		listen_peer_close(l, p);
 	}
@@ -434,6 +440,7 @@ listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint3
 	if (l->client->phase == CLIENT_MEASURE || (!l->quorum.begun && listen_quorum_refuses(l))) {
 		ready_serve(l);
 		listen_flow_run(l);
+		steps += listen_mail_run(l);
 		steps += listen_probe_run(l);
 		steps += waiting_ask(l);
 		steps += !TAILQ_EMPTY(&l->ready);
@@ -451,6 +458,8 @@ listen_deadline(const struct listen *l)
 	uint64_t first_ns = l->epochs.waits ? TIME_NEVER : caller_deadline(&l->caller);
 	uint64_t quorum_ns = listen_quorum_deadline(l);
 	uint64_t tls_ns = listen_tls_deadline(l);
+	uint64_t mail_ns = listen_mail_deadline(l);
+	first_ns = mail_ns < first_ns ? mail_ns : first_ns;
 	first_ns = quorum_ns < first_ns ? quorum_ns : first_ns;
 	return tls_ns < first_ns ? tls_ns : first_ns;
 }

@@ -31,6 +31,7 @@
 #include "engine/resp/spool.h"
 #include "lcore/listen/certificates.h"
 #include "lcore/listen/listen_address.h"
+#include "lcore/listen/listen_mail.h"
 #include "lcore/listen/throttle.h"
 #include "lcore/runtime/notes.h"
 
@@ -55,12 +56,14 @@ enum {
 enum listen_state {
 	LISTEN_FREE,
 	LISTEN_HANDSHAKES,
-	LISTEN_HEARS,  /* the next commands are read */
-	LISTEN_WAITS,  /* its operation waits for a slot */
-	LISTEN_ASKED,  /* its operation is outstanding */
-	LISTEN_PAUSED, /* the rest of its operation waits until the client reads answers */
-	LISTEN_PARKED, /* the rest of a large command waits for a grant */
-	LISTEN_PROBES, /* its INFO waits for the replicas' figures */
+	LISTEN_HEARS,	   /* the next commands are read */
+	LISTEN_WAITS,	   /* its operation waits for a slot */
+	LISTEN_ASKED,	   /* its operation is outstanding */
+	LISTEN_PAUSED,	   /* the rest of its operation waits until the client reads answers */
+	LISTEN_PARKED,	   /* the rest of a large command waits for a grant */
+	LISTEN_PROBES,	   /* its INFO waits for the replicas' figures */
+	LISTEN_BLOCKED,	   /* its operation waits for a turn */
+	LISTEN_SUBSCRIBES, /* its script waits until the store has its subscriptions */
 };
 
 /* A connection. */
@@ -92,6 +95,10 @@ struct listen_peer {
 	bool op_reads;		   /* it changes nothing */
 	struct turn_script script; /* the rest of it */
 	const uint8_t *undecided;  /* the block of its abandoned write; NULL: it has none */
+	struct listen_wait wait;
+	uint64_t round;	       /* of collecting, that LISTEN_SUBSCRIBES waits for */
+	struct bytes gathered; /* messages that are about to be sent */
+	bool gathers;	       /* it is in mail.gathered */
 	uint64_t opened_ns;
 	uint64_t active_ns; /* when bytes last came or went */
 	uint64_t asked_ns;
@@ -127,6 +134,7 @@ struct listen_probe {
 /* Lower tokens are indexes of connections. */
 #define LISTEN_ABANDONED_TOKEN (1ull << 63)
 #define LISTEN_SYSTEM_TOKEN    (UINT64_MAX - 8)
+#define LISTEN_MAIL_TOKEN      (UINT64_MAX - 1)
 #define LISTEN_PROBE_TOKEN     UINT64_MAX
 
 struct listen_quorum {
@@ -179,6 +187,10 @@ struct listen {
 	struct listen_peers active; /* all, the one first that was silent for longest */
 	struct listen_peers parked;
 	struct listen_peers probing;
+	struct listen_peers blocked;
+	struct listen_peers subscribing;
+	struct listen_peers closed;
+	struct listen_mail mail;
 	struct listen_peer *grants[LISTEN_GRANTS_MAX];
 	uint64_t starved_ns; /* when a connection found the spools full; 0: none has */
 	struct listen_probe probe;
@@ -273,6 +285,15 @@ bool listen_peer_ask(struct listen *l, struct listen_peer *p);
  */
 void listen_peer_fail(struct listen *l, struct listen_peer *p, const char *error);
 
+/* Likewise, with any answers that complete its script. */
+void listen_peer_finish(struct listen *l, struct listen_peer *p, struct turn_answers *answers);
+
+/* Ends LISTEN_BLOCKED: its operation is sent again. */
+void listen_peer_requeue(struct listen *l, struct listen_peer *p);
+
+/* Frees a closed connection that is in no list, and of which nothing is outstanding. */
+void listen_peer_forget(struct listen *l, struct listen_peer *p);
+
 /* Of the caller: `owner` is a struct listen. */
 void listen_peer_answered(void *owner, const struct caller_answer *answer);
 
@@ -282,6 +303,12 @@ void listen_peer_answered(void *owner, const struct caller_answer *answer);
 /* Sends the bytes or spools them; sends what is spooled. Both may close the connection. */
 void listen_flow_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint32_t size);
 void listen_flow_flush(struct listen *l, struct listen_peer *p);
+
+/* Restarts its idle time. */
+void listen_flow_activity(struct listen *l, struct listen_peer *p);
+
+/* Closes it, and logs why. */
+void listen_flow_disconnect(struct listen *l, struct listen_peer *p, const char *reason);
 
 /* Reads at most `size` bytes of commands; 0: there are none now. */
 uint32_t listen_flow_receive(

@@ -12,12 +12,18 @@ line_tell(const struct listen *l, const struct listen_peer *p, struct resp_text 
 	char line[LINE_SIZE];
 	char address[LISTEN_ADDRESS_TEXT_SIZE];
 	const struct dialog *d = &p->dialog;
+	const uint32_t *counts = d->subscriber.counts;
+	int flag = p->state == LISTEN_BLOCKED		? 'b'
+		   : subscriber_listens(&d->subscriber) ? 'P'
+							: 'N';
 	listen_address_text(&p->address, address);
 	int size = snprintf(line, sizeof(line),
-	    "id=%lu addr=%s fd=%d name=%s age=%lu idle=%lu flags=N db=%u sub=0 psub=0 multi=%d "
+	    "id=%lu addr=%s fd=%d name=%s age=%lu idle=%lu flags=%c db=%u sub=%u psub=%u ssub=%u "
+	    "multi=%d "
 	    "qbuf=%u omem=%u cmd=%s user=default resp=%u lib-name=%s lib-ver=%s\n",
 	    d->id, address, p->socket, d->name, (l->now_ns - p->opened_ns) / NS_PER_SECOND,
-	    (l->now_ns - p->active_ns) / NS_PER_SECOND, d->db, d->multi ? (int)d->queued_count : -1,
+	    (l->now_ns - p->active_ns) / NS_PER_SECOND, flag, d->db, counts[MAIL_CHANNEL],
+	    counts[MAIL_PATTERN], counts[MAIL_SHARD], d->multi ? (int)d->queued_count : -1,
 	    p->input.size + p->backlog.size, p->output.size, d->command, d->version, d->library,
 	    d->library_version);
 	if (size > 0 && (size_t)size < sizeof(line))
@@ -41,7 +47,9 @@ is_victim(const struct listen_peer *p, const struct dialog_victims *victims)
 {
 	char address[LISTEN_ADDRESS_TEXT_SIZE];
 	listen_address_text(&p->address, address);
-	return (victims->id == 0 || victims->id == p->dialog.id) &&
+	bool listens = subscriber_listens(&p->dialog.subscriber);
+	return !(listens ? victims->spare_subscribers : victims->spare_normal) &&
+	       (victims->id == 0 || victims->id == p->dialog.id) &&
 	       (victims->address == NULL || strcmp(victims->address, address) == 0);
 }
 

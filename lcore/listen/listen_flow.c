@@ -29,16 +29,16 @@ static const uint64_t UNREAD_TIMEOUT_NS = 5000000000;
 static const uint64_t GRANT_SILENCE_NS = 50000000;
 static const uint64_t GRANT_TIMEOUT_NS = 2000000000;
 
-static void
-activity_note(struct listen *l, struct listen_peer *p)
+void
+listen_flow_activity(struct listen *l, struct listen_peer *p)
 {
 	p->active_ns = l->now_ns;
 	TAILQ_REMOVE(&l->active, p, activity_link);
 	TAILQ_INSERT_TAIL(&l->active, p, activity_link);
 }
 
-static void
-disconnect(struct listen *l, struct listen_peer *p, const char *reason)
+void
+listen_flow_disconnect(struct listen *l, struct listen_peer *p, const char *reason)
 {
 	char address[LISTEN_ADDRESS_TEXT_SIZE];
 	char text[LISTEN_ERROR_SIZE];
@@ -67,7 +67,7 @@ spools_evict(struct listen *l, uint64_t unread_ns)
 	}
 	static_assert(SPOOLS_FULL_SIZE == 224 << 20, "the message names it");
 	if (largest != NULL)
-		disconnect(l, largest,
+		listen_flow_disconnect(l, largest,
 		    "unread pipelines exceed the limit of 224 MiB: send shorter ones, or read "
 		    "answers while sending");
 	return largest != NULL;
@@ -120,7 +120,7 @@ listen_flow_flush(struct listen *l, struct listen_peer *p)
 			return;
 		spool_drop(&p->output, &l->spools, sent);
 		p->sent_ns = l->now_ns;
-		activity_note(l, p);
+		listen_flow_activity(l, p);
 	}
 }
 
@@ -133,7 +133,7 @@ listen_flow_socket_receive(struct listen *l, struct listen_peer *p, uint8_t *byt
 	if (got > 0) {
 		/* Less than there is room for: the kernel has no more (epoll(7)). */
 		p->readable = p->hung_up || (uint32_t)got == size;
-		activity_note(l, p);
+		listen_flow_activity(l, p);
 		return (uint32_t)got;
 	}
 	p->readable = false;
@@ -163,7 +163,7 @@ listen_flow_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uin
 	size = size < most ? size : most;
 	memcpy(bytes, first, size);
 	spool_drop(&p->backlog, &l->spools, size);
-	activity_note(l, p);
+	listen_flow_activity(l, p);
 	return size;
 }
 
@@ -231,7 +231,7 @@ listen_flow_evict(struct listen *l, const struct listen_peer *but)
 	}
 	static_assert(LISTEN_BUFFERS_SIZE == 128 << 20, "the messages name it");
 	if (victim != NULL)
-		disconnect(
+		listen_flow_disconnect(
 		    l, victim, "unfinished commands and transactions exceed the limit of 128 MiB");
 	return victim != NULL;
 }

@@ -58,11 +58,16 @@ listen_peer_open(struct listen *l, int socket, const struct sockaddr_storage *ad
 		listen_peer_close(l, p);
 }
 
-/* When nothing of it is outstanding any more. */
-static void
-peer_free(struct listen *l, struct listen_peer *p)
+void
+listen_peer_forget(struct listen *l, struct listen_peer *p)
 {
 	check(p->socket < 0);
+	if (l->mail.delivering) {
+		TAILQ_INSERT_TAIL(&l->closed, p, turn_link);
+		return;
+	}
+	dialog_close(&p->dialog, &l->server);
+	listen_wait_end(l, p);
 	if (p->block != NULL)
 		blocks_give(&l->blocks, p->block);
 	p->block = NULL;
@@ -83,6 +88,10 @@ unlist(struct listen *l, struct listen_peer *p)
 		list = &l->parked;
 	else if (p->state == LISTEN_PROBES)
 		list = &l->probing;
+	else if (p->state == LISTEN_BLOCKED)
+		list = &l->blocked;
+	else if (p->state == LISTEN_SUBSCRIBES)
+		list = &l->subscribing;
 	if (list != NULL)
 		TAILQ_REMOVE(list, p, turn_link);
 	p->ready = false;
@@ -105,8 +114,7 @@ listen_peer_close(struct listen *l, struct listen_peer *p)
 	spool_drop(&p->backlog, &l->spools, p->backlog.size);
 	if (p->state == LISTEN_ASKED)
 		return;
-	dialog_close(&p->dialog, &l->server);
-	peer_free(l, p);
+	listen_peer_forget(l, p);
 }
 
 void
@@ -164,6 +172,8 @@ listen_peer_ask(struct listen *l, struct listen_peer *p)
 		return false;
 	commands_room_set(p->op, p->room_size);
 	commands_version_set(p->op, l->commands_version);
+	if (p->wait.id != 0)
+		listen_wait_stamp(l, p);
 	bool full = l->flight_size > 0 && l->flight_size + p->op_size > LISTEN_FLIGHT_SIZE;
 	if (full || l->rooms_size >= LISTEN_ROOMS_SIZE ||
 	    !caller_ask(&l->caller, (uint64_t)(p - l->peers), p->op, p->op_size, p->op_reads))
@@ -182,6 +192,15 @@ wait_begin(struct listen *l, struct listen_peer *p)
 	p->state = LISTEN_WAITS;
 	TAILQ_INSERT_TAIL(&l->waiting, p, turn_link);
 	l->waiting_count++;
+}
+
+void
+listen_peer_requeue(struct listen *l, struct listen_peer *p)
+{
+	check(p->state == LISTEN_BLOCKED);
+	unlist(l, p);
+	p->asked_ns = l->now_ns;
+	wait_begin(l, p);
 }
 
 /* The turn is complete: it gets memory of its own, and waits for a slot. */
@@ -205,7 +224,12 @@ turn_ask(struct listen *l, struct listen_peer *p)
 	p->commands_left = turn->commands_count;
 	p->script = (struct turn_script){p->block + turn->op_size, p->block + size};
 	p->asked_ns = l->now_ns;
-	wait_begin(l, p);
+	if (turn->wait_size != 0)
+		listen_wait_begin(l, p, turn->wait_size);
+	if (turn->subscribes)
+		listen_pubsub_await(l, p);
+	else
+		wait_begin(l, p);
 }
 
 /*
@@ -290,7 +314,13 @@ room_adapt(struct listen_peer *p, uint32_t wanted)
 void
 listen_peer_fail(struct listen *l, struct listen_peer *p, const char *error)
 {
-	struct turn_answers answers = {.error = error};
+	p->wait.queued = p->wait.id != 0;
+	listen_peer_finish(l, p, &(struct turn_answers){.error = error});
+}
+
+void
+listen_peer_finish(struct listen *l, struct listen_peer *p, struct turn_answers *answers)
+{
 	bool sent = p->state == LISTEN_ASKED;
 	if (sent) {
 		l->flight_size -= p->op_size;
@@ -299,8 +329,9 @@ listen_peer_fail(struct listen *l, struct listen_peer *p, const char *error)
 	unlist(l, p);
 	/* In this state, closing the connection leaves its script and its dialog in place. */
 	p->state = LISTEN_ASKED;
-	bool done = play(l, p, &p->script, &answers);
+	bool done = play(l, p, &p->script, answers);
 	check(done);
+	listen_wait_end(l, p);
 	listen_flow_send(l, p, l->text.bytes, l->text.size);
 	if (!sent)
 		blocks_give(&l->blocks, p->block);
@@ -308,8 +339,7 @@ listen_peer_fail(struct listen *l, struct listen_peer *p, const char *error)
 	p->state = LISTEN_HEARS;
 	listen_peer_ready(l, p);
 	if (p->socket < 0) {
-		dialog_close(&p->dialog, &l->server);
-		peer_free(l, p);
+		listen_peer_forget(l, p);
 	}
 }
 
@@ -323,6 +353,10 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 		listen_probe_answered(l, answer);
 		return;
 	}
+	if (answer->token == LISTEN_MAIL_TOKEN) {
+		listen_mail_answered(l, answer);
+		return;
+	}
 	if (answer->token >= LISTEN_ABANDONED_TOKEN) {
 		listen_quorum_answered(l, answer->token);
 		return;
@@ -332,6 +366,8 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 	l->flight_size -= p->op_size;
 	l->rooms_size -= p->room_size;
 	struct turn_answers answers = answers_read(p, answer, line);
+	if (p->wait.id != 0 && listen_wait_answered(l, p, &answers))
+		return;
 	uint32_t count = answers.error == NULL ? answers.count : p->commands_left;
 	bool done = false;
 	if (count > 0) {
@@ -345,8 +381,7 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 	}
 	room_adapt(p, done ? answer->size + answer->size / 2 : p->room_size * ROOM_GROWTH);
 	if (p->socket < 0) {
-		dialog_close(&p->dialog, &l->server);
-		peer_free(l, p);
+		listen_peer_forget(l, p);
 	} else if (count == 0) {
 		wait_begin(l, p);
 	} else if (!done && p->commands_left > 0) {
@@ -358,6 +393,7 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 			wait_begin(l, p);
 		listen_peer_ready(l, p);
 	} else {
+		listen_wait_end(l, p);
 		blocks_give(&l->blocks, p->block);
 		p->block = NULL;
 		p->state = LISTEN_HEARS;
@@ -486,7 +522,7 @@ serve_once(struct listen *l, struct listen_peer *p)
 		p->dialog.leaving = p->hung_up && !has_more(p);
 		return p->dialog.leaving || has_more(p);
 	}
-	if (l->turn.op_size > 0) {
+	if (l->turn.op_size > 0 || l->turn.subscribes) {
 		turn_ask(l, p);
 		return false;
 	}
@@ -516,7 +552,9 @@ listen_peer_event(struct listen *l, struct listen_peer *p, uint32_t events)
 		p->readable = true;
 	if ((events & EPOLLOUT) != 0)
 		listen_flow_flush(l, p);
-	if ((events & (EPOLLHUP | EPOLLERR)) != 0)
+	/* Nothing must be popped for a client that has stopped waiting. */
+	bool waits = p->wait.deadline_ns != 0 || (p->wait.id != 0 && p->state == LISTEN_WAITS);
+	if ((events & (EPOLLHUP | EPOLLERR)) != 0 || (p->hung_up && waits))
 		listen_peer_close(l, p);
 	listen_peer_ready(l, p);
 }

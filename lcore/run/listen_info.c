@@ -37,8 +37,14 @@ server_tell(const struct listen *l, struct resp_text *t)
 static void
 clients_tell(const struct listen *l, struct resp_text *t)
 {
-	resp_print(t, "connected_clients:%u\r\nmaxclients:%u\r\nblocked_clients:0\r\n",
-	    l->counters.open, l->peers_max);
+	const struct listen_peer *p;
+	uint32_t blocked = 0;
+	TAILQ_FOREACH(p, &l->blocked, turn_link)
+	blocked += p->wait.queued;
+	resp_print(t, "connected_clients:%u\r\nmaxclients:%u\r\nblocked_clients:%u\r\n",
+	    l->counters.open, l->peers_max, blocked);
+	resp_print(t, "subscriptions:%u\r\nmail_collections:%lu\r\n",
+	    l->mail.topics.subscriptions_count, l->mail.round);
 }
 
 /* Without the buffer in which this very INFO has waited for its figures. */

@@ -37,6 +37,13 @@ kill_(void *self, const struct dialog_victims *victims, struct dialog *asks)
 	return 1;
 }
 
+static bool
+unblock(void *self, uint64_t id, bool error)
+{
+	(void)self;
+	return error || id == 1;
+}
+
 /* Reads an operation as a replica does, from memory of just its size. Returns its commands. */
 static uint32_t
 op_check(const uint8_t *bytes, uint32_t size)
@@ -102,6 +109,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	uint32_t step = 1 + (uint32_t)fuzz_take(&in, 1);
 	uint32_t answer = (uint32_t)fuzz_take(&in, 1);
 	static const struct dialog_setting settings[] = {{"save", ""}, {"maxmemory", "1"}};
+	static struct topics topics;
 	struct blocks blocks;
 	struct dialog_server server = {
 	    .blocks = &blocks,
@@ -112,6 +120,8 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	    .info = info,
 	    .list = list,
 	    .kill = kill_,
+	    .unblock = unblock,
+	    .topics = &topics,
 	};
 	struct turn turn = {
 	    .op = op,
@@ -121,6 +131,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	};
 	struct dialog dialog;
 	check(blocks_open(&blocks, BLOCKS_SIZE));
+	check(topics.chains != NULL || topics_open(&topics));
 	dialog_open(&dialog, &server, 1);
 	uint32_t from = 0;
 	for (uint32_t to = 0; to < in.size && !dialog.leaving;) {
@@ -138,7 +149,10 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 		}
 	}
 	dialog_close(&dialog, &server);
-	check(blocks.used == 0);
+	for (uint32_t count = 0;
+	     topics_changes(&topics, text_bytes, sizeof(text_bytes), &count) > 0;)
+		continue;
+	check(blocks.used == 0 && topics.blocks.used == 0);
 	blocks_close(&blocks);
 	return 0;
 }

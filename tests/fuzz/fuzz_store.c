@@ -9,6 +9,7 @@
 #include "engine/kv/kv_op.h"
 #include "engine/resp/resp.h"
 #include "engine/store/command.h"
+#include "engine/store/mail/mail.h"
 #include "engine/store/store.h"
 #include "fuzz.h"
 #include "tests/support/toy_digest.h"
@@ -52,6 +53,50 @@ word_make(struct world *w, uint8_t *bytes)
 	return (struct command_argument){bytes, size};
 }
 
+/* One of the store's mailboxes, or none. */
+static struct kv_mailbox
+mailbox_draw(struct world *w)
+{
+	const struct kv_store *store = (const struct kv_store *)(const void *)w->self;
+	uint32_t box = store->header->mail.first;
+	for (uint32_t skip = fuzz_below(&w->in, 3); skip > 0 && box != 0; skip--)
+		box = kv_mail_at(store, box)->next;
+	return box != 0 ? *kv_mail_at(store, box) : (struct kv_mailbox){0};
+}
+
+/* Makes the last word, or the first three, what a front end sends. Returns the number of words. */
+static uint32_t
+mail_shape(struct world *w, enum command_id id, struct command_argument *words, uint32_t count)
+{
+	static uint8_t last[sizeof(struct mail_wait) + 3ul * MAIL_STREAM_ID_SIZE];
+	static struct mail_collect collect;
+	static uint64_t waiter;
+	static uint8_t topic[MAIL_TOPIC_HEAD_SIZE + 1];
+	struct kv_mailbox box = mailbox_draw(w);
+	waiter = fuzz_below(&w->in, 6);
+	if (id == COMMAND_WAIT) {
+		uint32_t which = fuzz_below(&w->in, 10);
+		struct mail_wait wait = {.mailbox = box.id,
+		    .waiter = waiter,
+		    .ticket = fuzz_below(&w->in, 6),
+		    .command = which < 8 ? COMMAND_BLPOP + which : COMMAND_XREAD + which - 8};
+		memcpy(last, &wait, sizeof(wait));
+		count -= count == WORDS_MAX;
+		words[count] = (struct command_argument){last, sizeof(last)};
+		return count + 1;
+	}
+	uint32_t how = (uint32_t)fuzz_take(&w->in, 1);
+	collect = (struct mail_collect){
+	    box.id, how & 1 ? box.written : box.dropped, how / 2 % 3, how > 240};
+	topic[0] = (uint8_t)fuzz_below(&w->in, 3);
+	topic[4] = (uint8_t)fuzz_below(&w->in, MAIL_TOPICS);
+	topic[5] = (uint8_t) "ab*"[fuzz_below(&w->in, 3)];
+	words[0] = (struct command_argument){(const uint8_t *)&collect, sizeof(collect)};
+	words[1] = (struct command_argument){(const uint8_t *)&waiter, sizeof(waiter)};
+	words[2] = (struct command_argument){topic, sizeof(topic)};
+	return count > 3 ? count : 3;
+}
+
 static void
 command_add(struct world *w)
 {
@@ -63,6 +108,8 @@ command_add(struct world *w)
 	id = command_in(id, shape < 192 ? 0 : shape < 240 ? 1 : 5);
 	for (uint32_t i = 0; i < count; i++)
 		words[i] = word_make(w, bytes[i]);
+	if ((id == COMMAND_WAIT || id == COMMAND_COLLECT) && fuzz_below(&w->in, 8) != 7)
+		count = mail_shape(w, id, words, count);
 	uint32_t size = commands_append(w->op, w->op_size, sizeof(w->op), id, words, count);
 	w->op_size = size != 0 ? size : w->op_size;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commands that read entries: XLEN, XRANGE, XREAD, XREADGROUP. The executor's core. */
+#include "engine/store/mail/store_mail.h"
 #include "engine/store/stream/stream.h"
 
 void
@@ -143,6 +144,46 @@ struct source {
 	bool history; /* the consumer's pending entries, instead of new ones */
 };
 
+static bool
+has_blocked(const struct store_call *c)
+{
+	return c->wait != NULL && c->wait->again;
+}
+
+/* To a reader that has blocked, a key of another type is an empty stream, and a group may be gone.
+ */
+static bool
+source_find(struct store_call *c, const struct stream_reading *r, struct source *source)
+{
+	struct stream *s = &source->stream;
+	uint32_t begin = c->answer.size;
+	if (!stream_find(c, &source->key, s)) {
+		if (!has_blocked(c))
+			return false;
+		c->answer.size = begin;
+		*s = (struct stream){.c = c};
+	}
+	if (!r->grouped || stream_group_find(s, &r->group))
+		return true;
+	if (has_blocked(c))
+		return stream_fail(c, s->collection.side == 0
+					  ? "-UNBLOCKED the stream key no longer exists\r\n"
+					  : "-NOGROUP the consumer group this client was blocked "
+					    "on no longer exists\r\n");
+	store_quoting_error(c,
+	    "-NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option",
+	    &source->key, &r->group);
+	return false;
+}
+
+/* Where a waiter's request has what `$` meant for the key that was last taken out of `r`. */
+static uint64_t
+noted_offset(const struct stream_reading *r)
+{
+	static_assert(sizeof(struct stream_id) == MAIL_STREAM_ID_SIZE, "the front end leaves room");
+	return (uint64_t)r->keys.left * MAIL_STREAM_ID_SIZE;
+}
+
 /* Takes the next key and id out of `r`. */
 static bool
 source_of(struct store_call *c, struct stream_reading *r, struct source *source)
@@ -152,17 +193,13 @@ source_of(struct store_call *c, struct stream_reading *r, struct source *source)
 	source->key = store_word(&r->keys);
 	source->history = false;
 	c->work--;
-	if (!stream_find(c, &source->key, s))
+	if (!source_find(c, r, source))
 		return false;
-	if (r->grouped && !stream_group_find(s, &r->group)) {
-		store_quoting_error(c,
-		    "-NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP "
-		    "option",
-		    &source->key, &r->group);
-		return false;
-	}
 	if (store_is(&id, "$")) {
 		source->after = s->header.last;
+		if (has_blocked(c))
+			memcpy(&source->after, c->wait->rest.bytes + noted_offset(r),
+			    sizeof(source->after));
 		return !r->grouped ||
 		       stream_fail(c,
 			   "-ERR The $ ID is meaningless in the context of XREADGROUP: you want "
@@ -286,12 +323,31 @@ source_answer(struct source *source, const struct stream_reading *r, struct prog
 }
 
 static void
+xread_block(struct store_call *c, struct stream_reading r)
+{
+	struct store_wanted wanted = {r.keys, KV_STREAM, 0, (uint64_t)r.timeout_ms};
+	struct source source;
+	if (r.grouped) {
+		struct kv_key name = kv_key(r.group.bytes, r.group.size);
+		wanted.group = kv_index_hash(&c->store->index, &name) | 1;
+	}
+	uint8_t *noted = wait_block(c, &wanted);
+	while (noted != NULL && r.keys.left > 0 && source_of(c, &r, &source))
+		memcpy(noted + noted_offset(&r), &source.after, sizeof(source.after));
+}
+
+static void
 xread(struct store_call *c)
 {
 	struct stream_reading r;
 	struct source source;
 	if (!stream_reading_of(c, &r))
 		return;
+	const struct stream_reading all = r;
+	if (c->wait != NULL && c->wait->rest.size < noted_offset(&r)) {
+		store_syntax_error(c);
+		return;
+	}
 	for (struct stream_reading each = r; each.keys.left > 0;) {
 		if (!source_of(c, &each, &source))
 			return;
@@ -307,7 +363,10 @@ xread(struct store_call *c)
 		return;
 	}
 	c->answer.size = p.begin;
-	answer_null(&c->answer);
+	if (r.blocks && c->limit == KV_OK)
+		xread_block(c, all);
+	else
+		answer_null(&c->answer);
 }
 
 void

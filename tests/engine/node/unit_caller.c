@@ -301,7 +301,64 @@ overtaken_operations_are_asked_again(void)
 	rig_close();
 }
 
+static void
+notice(uint16_t sender, uint64_t id, uint64_t number, uint8_t proof)
+{
+	uint64_t bytes[(sizeof(struct message_header) + MAC_SIZE) / 8] = {0};
+	struct message_header *h = (struct message_header *)(void *)bytes;
+	*h = (struct message_header){
+	    .size = (uint32_t)sizeof(*h) + proof_size(proof, 4),
+	    .cluster = CLUSTER,
+	    .instance = SLOT_FIRST,
+	    .sender = sender,
+	    .type = MESSAGE_NOTICE,
+	    .proof = proof,
+	    .version = MESSAGE_VERSION,
+	    .view = id,
+	    .seq = number,
+	};
+	caller_run(&rig.caller, 1, &(struct datagram){.data = (uint8_t *)h, .size = h->size}, 1);
+}
+
+static void
+a_lying_replica_calls_nobody(void)
+{
+	struct protocol_config terms = {
+	    .replicas_count = 4, .faults = 1, .byzantine = true, .slot_first = SLOT_FIRST};
+	struct notices_heard *heard = &rig.caller.notices;
+	rig_open();
+	heard->id = 7;
+	notices_listen(heard, &terms);
+	for (uint64_t number = 6; number < 100; number++)
+		notice(3, 7, number, PROOF_NONE);
+	notice(4, 7, 6, PROOF_NONE); /* no such replica */
+	notice(0, 8, 6, PROOF_NONE); /* another mailbox */
+	notice(1, 7, 6, PROOF_MAC);  /* not as replies are proven */
+	notice(2, 7, 5, PROOF_NONE); /* dealt with */
+	CU_ASSERT_FALSE(notices_call(heard, 5));
+	notice(2, 7, 6, PROOF_NONE);
+	CU_ASSERT_TRUE(notices_call(heard, 5));
+	CU_ASSERT_FALSE(notices_call(heard, 6));
+	notices_clear(heard);
+	notice(3, 7, UINT64_MAX, PROOF_NONE);
+	CU_ASSERT_FALSE(notices_call(heard, 5));
+
+	terms.reply_proof = PROOF_MAC;
+	notices_listen(heard, &terms);
+	notice(0, 7, 6, PROOF_NONE);
+	notice(1, 7, 6, PROOF_NONE);
+	CU_ASSERT_FALSE(notices_call(heard, 5));
+
+	terms =
+	    (struct protocol_config){.replicas_count = 3, .faults = 1, .slot_first = SLOT_FIRST};
+	notices_listen(heard, &terms);
+	notice(2, 7, 6, PROOF_NONE);
+	CU_ASSERT_TRUE(notices_call(heard, 5));
+	rig_close();
+}
+
 static const struct unit_story stories[] = {
+    {"a lying replica calls nobody", a_lying_replica_calls_nobody},
     {"answers find who asked", answers_find_who_asked},
     {"each slot has one operation", each_slot_has_one_operation},
     {"what stays unanswered is asked again", what_stays_unanswered_is_asked_again},

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of the store and its Redis front end.
-foreach name : ['compact', 'databases', 'kept', 'limits', 'long_keys', 'misc', 'scripts',
+foreach name : ['compact', 'databases', 'kept', 'limits', 'long_keys', 'mail', 'misc', 'scripts',
     'streams', 'versions']
   unit = executable('unit_' + name, 'unit_' + name + '.c', include_directories: root_inc,
     link_with: [lib_engine, lib_config], c_args: unit_args, override_options: suite_options,
@@ -8,7 +8,7 @@ foreach name : ['compact', 'databases', 'kept', 'limits', 'long_keys', 'misc', '
   test('store_' + name, unit, suite: 'unit', timeout: 300)
 endforeach
 if once
-  foreach script : ['e2e_front_end', 'e2e_scripts', 'e2e_quorum', 'e2e_tls']
+  foreach script : ['e2e_blocking', 'e2e_front_end', 'e2e_scripts', 'e2e_quorum', 'e2e_tls']
     test(script, find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
       env: untouched + ['PYTHONPATH=' + meson.project_source_root() / 'tests'],
       args: ['-B', files('../../e2e' / script + '.py'), meson.project_build_root()])

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The unnamed commands by which a front end lets connections wait and collects its mail
+ * (docs/blocking.md, docs/pubsub.md). Little-endian. Pure; any core.
+ *
+ * COMMAND_WAIT has the arguments of a blocking command and one more, a struct mail_wait. It answers
+ * as that command does. If the command would block, it queues the waiter and answers a verbatim
+ * string (`=`): the new content of the last argument, for when the front end asks again.
+ *
+ * COMMAND_COLLECT has a struct mail_collect, the ids of waiters that have gone (one argument), and
+ * an argument for each topic whose subscribers have changed: their number (4 bytes), the topic's
+ * enum mail_topic (1), its name. It answers a bulk string: a struct mail_collected, then mail
+ * (engine/kv/kv_mail.h) from the offset on. Repeating it does no harm.
+ */
+#ifndef OSKR_ENGINE_MAIL_H
+#define OSKR_ENGINE_MAIL_H
+
+#include <stdint.h>
+
+enum {
+	MAIL_NAME_SIZE_MAX = 1024, /* of a channel or a pattern */
+	MAIL_TOPIC_HEAD_SIZE = 5,
+	MAIL_STREAM_ID_SIZE = 16,
+};
+
+enum mail_topic { MAIL_CHANNEL, MAIL_SHARD, MAIL_PATTERN, MAIL_TOPICS };
+
+/* For XREAD it is followed by room for an entry id per stream, where the store notes what `$` is.
+ */
+struct mail_wait {
+	uint64_t mailbox;
+	uint64_t waiter;     /* an id that the front end never uses again */
+	uint64_t ticket;     /* its place in the queues; 0 in the first request */
+	uint64_t timeout_ms; /* in the answer; 0: none */
+	uint32_t command;    /* enum command_id */
+	uint32_t queued;     /* in the answer; 0: the store does not know the mailbox */
+};
+
+struct mail_collect {
+	uint64_t mailbox; /* an unknown one is replaced by a new one */
+	uint64_t offset;  /* the front end has all mail before it */
+	uint32_t slot;	  /* its first client slot, to which notices go */
+	uint32_t forget;  /* not 0: all its waiters are to be removed */
+};
+
+struct mail_collected {
+	uint64_t mailbox;
+	uint64_t collections; /* notices up to this number are dealt with */
+	uint64_t retries;     /* if it has changed, every waiter must ask again */
+	uint64_t written;     /* the offset of the mail's end */
+	uint64_t refused;     /* topics for which there was no space */
+};
+
+#endif

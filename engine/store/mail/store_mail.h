@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Blocking commands, publish/subscribe, and the mailboxes that both use. One executor. */
+#ifndef OSKR_ENGINE_STORE_MAIL_H
+#define OSKR_ENGINE_STORE_MAIL_H
+
+#include "engine/kv/kv_waits.h"
+#include "engine/store/mail/mail.h"
+#include "engine/store/store_call.h"
+
+/* ---- store_mailbox.c --------------------------------------------------- */
+
+void store_collect(struct store_call *c);
+
+/* Ends the turns and the leases of silent front ends. */
+void mailbox_expire(struct store_call *c);
+
+/* Has its lease run out, whether or not mailbox_expire() has seen that? */
+bool mailbox_is_expired(const struct kv_store *store, uint32_t box);
+
+/* Drops its waiters, subscriptions and mail. Its front end is notified, and opens another one. */
+void mailbox_close(struct store_call *c, uint32_t box);
+
+/* ---- store_wait.c ------------------------------------------------------ */
+
+/* What COMMAND_WAIT tells the command that it runs, as c->wait. */
+struct store_wait {
+	struct mail_wait head;
+	struct command_argument rest; /* what follows the head in its argument */
+	uint32_t box;		      /* 0: unknown */
+	uint32_t waiter;	      /* 0: it is not queued */
+	bool again;		      /* it has blocked before */
+	bool blocked;
+};
+
+/* What a command waits for. */
+struct store_wanted {
+	struct store_words keys;
+	enum kv_type type;
+	uint64_t group; /* as in struct kv_queue */
+	uint64_t timeout_ms;
+};
+
+void store_wait(struct store_call *c);
+
+/*
+ * Answers a command that has found nothing: null, or with c->wait that it waits. Then it returns
+ * the place in the answer that holds a copy of c->wait->rest; else NULL.
+ */
+uint8_t *wait_block(struct store_call *c, const struct store_wanted *wanted);
+
+/* ---- store_bpop.c ------------------------------------------------------ */
+
+/* All blocking commands on lists and sorted sets. */
+void store_bpop(struct store_call *c);
+
+/* ---- store_pubsub.c ---------------------------------------------------- */
+
+void store_publish(struct store_call *c);
+void store_pubsub(struct store_call *c);
+
+/* Applies a topic's argument of COMMAND_COLLECT. False: no space, or it is malformed. */
+bool pubsub_set(struct store_call *c, uint32_t box, const struct command_argument *change);
+
+/* Removes all of a mailbox's subscriptions. */
+void pubsub_forget(struct store_call *c, uint32_t box);
+
+#endif

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* COMMAND_COLLECT (mail.h), and the end of mailboxes. The executor's core. */
+#include "engine/store/mail/store_mail.h"
+
+enum { FRAME_SIZE = 16 }; /* of a bulk string, at most */
+
+bool
+mailbox_is_expired(const struct kv_store *store, uint32_t box)
+{
+	return store->now_ms > kv_mail_at(store, box)->heard_ms + KV_MAIL_LEASE_MS;
+}
+
+static void
+waiters_forget(struct store_call *c, uint32_t box)
+{
+	uint64_t before = c->store->header->mail.waits.count;
+	kv_waits_forget(c->store, box);
+	c->work -= (int64_t)(before - c->store->header->mail.waits.count) * STORE_WORK_WRITE;
+}
+
+void
+mailbox_close(struct store_call *c, uint32_t box)
+{
+	waiters_forget(c, box);
+	pubsub_forget(c, box);
+	kv_mail_drop(c->store, box, kv_mail_at(c->store, box)->written);
+	kv_mail_modify(c->store, box)->closed = true;
+}
+
+static void
+mailbox_remove(struct store_call *c, uint32_t box)
+{
+	mailbox_close(c, box);
+	kv_mail_free(c->store, box);
+}
+
+void
+mailbox_expire(struct store_call *c)
+{
+	struct kv_store *store = c->store;
+	for (uint32_t box = store->header->mail.first, next; box != 0; box = next) {
+		const struct kv_mailbox *m = kv_mail_at(store, box);
+		next = m->next;
+		if (m->heard_ms > store->now_ms || m->owed_ms > store->now_ms)
+			kv_mail_heard(store, box); /* the agreed time has been set back */
+		else if (mailbox_is_expired(store, box))
+			mailbox_remove(c, box);
+		else if (m->turns_count > 0 && store->now_ms > m->owed_ms + KV_MAIL_TURN_MS)
+			waiters_forget(c, box);
+	}
+}
+
+/* The mailbox that the request means, or a new one in place of the slot's last. 0: no space. */
+static uint32_t
+mailbox_for(struct store_call *c, struct mail_collect *request)
+{
+	struct kv_store *store = c->store;
+	uint32_t box = kv_mail_find(store, request->mailbox);
+	if (box != 0 && request->offset >= kv_mail_at(store, box)->dropped &&
+	    request->offset <= kv_mail_at(store, box)->written)
+		return box;
+	request->offset = 0;
+	box = store->header->mail.first;
+	while (box != 0 && kv_mail_at(store, box)->slot != (uint16_t)request->slot)
+		box = kv_mail_at(store, box)->next;
+	if (box != 0)
+		mailbox_remove(c, box);
+	mailbox_expire(c);
+	return kv_mail_open(store, (uint16_t)request->slot);
+}
+
+static void
+waiters_cancel(struct store_call *c, uint32_t box, const struct command_argument *ids)
+{
+	for (uint32_t at = 0; at + sizeof(uint64_t) <= ids->size; at += sizeof(uint64_t)) {
+		uint64_t id;
+		memcpy(&id, ids->bytes + at, sizeof(id));
+		uint32_t waiter = kv_waits_find(c->store, box, id);
+		if (waiter != 0)
+			kv_waits_remove(c->store, waiter, true);
+		c->work -= STORE_WORK_WRITE;
+	}
+}
+
+/* As much mail as the reply has room for. */
+static void
+mail_answer(struct store_call *c, uint32_t box, uint64_t offset, uint64_t refused)
+{
+	struct kv_mailbox *m = kv_mail_modify(c->store, box);
+	const struct mail_collected head = {
+	    m->id, ++m->collections, m->retries, m->written, refused};
+	uint32_t room = c->answer.capacity - c->answer.size - FRAME_SIZE - (uint32_t)sizeof(head);
+	uint32_t size = m->written - offset < room ? (uint32_t)(m->written - offset) : room;
+	m->news = offset + size < m->written;
+	answer_number(&c->answer, '$', (int64_t)sizeof(head) + size);
+	uint8_t *at = answer_take(&c->answer, (uint32_t)sizeof(head) + size);
+	check(at != NULL);
+	memcpy(at, &head, sizeof(head));
+	kv_mail_read(c->store, box, offset, at + sizeof(head), size);
+	answer_text(&c->answer, "\r\n");
+	c->work -= size / 1024;
+}
+
+void
+store_collect(struct store_call *c)
+{
+	struct mail_collect request;
+	uint64_t refused = 0;
+	if (c->arguments[0].size != sizeof(request)) {
+		store_syntax_error(c);
+		return;
+	}
+	if (c->answer.capacity - c->answer.size < FRAME_SIZE + sizeof(struct mail_collected)) {
+		c->answer.full = true;
+		return;
+	}
+	memcpy(&request, c->arguments[0].bytes, sizeof(request));
+	uint32_t box = mailbox_for(c, &request);
+	if (box == 0) {
+		store_space_error(c);
+		return;
+	}
+	kv_mail_heard(c->store, box);
+	kv_mail_drop(c->store, box, request.offset);
+	if (request.forget != 0)
+		waiters_forget(c, box);
+	waiters_cancel(c, box, &c->arguments[1]);
+	mailbox_expire(c);
+	for (struct store_words changes = store_words_from(c, 2); changes.left > 0;) {
+		struct command_argument change = store_word(&changes);
+		refused += !pubsub_set(c, box, &change);
+	}
+	mail_answer(c, box, request.offset, refused);
+}

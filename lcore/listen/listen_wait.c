@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Blocked connections. See listen_mail.h.
+ *
+ * A blocked connection keeps its operation but holds no slot. To claim a turn it sends the same
+ * operation again. Timeouts go by this host's clock: a waiter that is not being asked for takes
+ * nothing, so it can be answered at once and cancelled afterwards.
+ */
+#include "lcore/listen/listen.h"
+
+static const uint64_t MS_NS = 1000000;
+
+static uint32_t
+index_of(const struct listen *l, const struct listen_peer *p)
+{
+	return (uint32_t)(p - l->peers);
+}
+
+static uint8_t *
+argument_of(const struct listen_peer *p)
+{
+	return p->op + p->op_size - p->wait.size;
+}
+
+static void
+cancel(struct listen_mail *m, uint64_t id)
+{
+	if (m->cancels_count < LISTEN_CANCELS_MAX)
+		m->cancels[m->cancels_count++] = id;
+	else
+		m->forget = true;
+}
+
+void
+listen_wait_begin(struct listen *l, struct listen_peer *p, uint32_t size)
+{
+	check(p->wait.id == 0);
+	uint64_t serial = l->mail.waits_begun++ % UINT32_MAX + 1;
+	p->wait = (struct listen_wait){.id = serial << 32 | index_of(l, p), .size = size};
+	l->mail.waits_count++;
+}
+
+void
+listen_wait_stamp(const struct listen *l, struct listen_peer *p)
+{
+	struct mail_wait head;
+	memcpy(&head, argument_of(p), sizeof(head));
+	head.mailbox = p->wait.mailbox = l->mail.mailbox;
+	head.waiter = p->wait.id;
+	memcpy(argument_of(p), &head, sizeof(head));
+	p->wait.woken = false;
+}
+
+void
+listen_wait_end(struct listen *l, struct listen_peer *p)
+{
+	if (p->wait.id == 0)
+		return;
+	if (p->wait.queued)
+		cancel(&l->mail, p->wait.id);
+	if (p->socket >= 0)
+		listen_flow_activity(l, p);
+	wheel_disarm(&l->mail.timers, index_of(l, p));
+	l->mail.waits_count--;
+	p->wait = (struct listen_wait){0};
+}
+
+static void
+wake(struct listen *l, struct listen_peer *p)
+{
+	p->wait.woken = true;
+	if (p->state == LISTEN_BLOCKED && l->now_ns < p->wait.deadline_ns)
+		listen_peer_requeue(l, p);
+}
+
+bool
+listen_wait_answered(struct listen *l, struct listen_peer *p, const struct turn_answers *answers)
+{
+	struct listen_wait *w = &p->wait;
+	struct resp_item item;
+	struct mail_wait head;
+	if (answers->count == 0 || !resp_item_read(answers->at, answers->end, &item))
+		return false;
+	if (item.type != '=' || item.body_size != w->size) {
+		/* A command that fails at a limit leaves its waiter where it is. */
+		w->queued &= item.type == '-';
+		return false;
+	}
+	memcpy(argument_of(p), item.body, item.body_size);
+	memcpy(&head, item.body, sizeof(head));
+	w->queued = head.queued != 0;
+	if (w->deadline_ns == 0) {
+		bool endless = head.timeout_ms - 1 >= (UINT64_MAX - p->asked_ns) / MS_NS;
+		w->deadline_ns = endless ? UINT64_MAX : p->asked_ns + head.timeout_ms * MS_NS;
+	}
+	p->state = LISTEN_BLOCKED;
+	if (p->socket < 0) {
+		listen_peer_forget(l, p);
+		return true;
+	}
+	TAILQ_INSERT_TAIL(&l->blocked, p, turn_link);
+	if (w->deadline_ns != UINT64_MAX)
+		wheel_arm(&l->mail.timers, index_of(l, p), w->deadline_ns);
+	if (p->hung_up)
+		listen_peer_close(l, p);
+	else if (w->woken || w->mailbox != l->mail.mailbox)
+		wake(l, p);
+	else
+		l->mail.wanted |= !w->queued;
+	return true;
+}
+
+void
+listen_wait_wake(struct listen *l, uint64_t id)
+{
+	uint32_t index = (uint32_t)id;
+	if (id != 0 && index < l->peers_max && l->peers[index].wait.id == id)
+		wake(l, &l->peers[index]);
+	else
+		cancel(&l->mail, id);
+}
+
+void
+listen_wait_wake_all(struct listen *l)
+{
+	struct listen_peer *p;
+	for (struct listen_peer *next = TAILQ_FIRST(&l->blocked); (p = next) != NULL;) {
+		next = TAILQ_NEXT(p, turn_link);
+		wake(l, p);
+	}
+	TAILQ_FOREACH(p, &l->active, activity_link)
+	p->wait.woken = p->wait.id != 0;
+}
+
+/* It is answered in listen_wait_run(), since another connection's answer may be under way. */
+static void
+end_soon(struct listen *l, struct listen_peer *p, const char *error)
+{
+	p->wait.error = error;
+	p->wait.deadline_ns = l->now_ns;
+	wheel_arm(&l->mail.timers, index_of(l, p), l->now_ns);
+}
+
+void
+listen_wait_refuse_all(struct listen *l, const char *error)
+{
+	struct listen_peer *p;
+	TAILQ_FOREACH(p, &l->blocked, turn_link)
+	end_soon(l, p, error);
+}
+
+bool
+listen_wait_unblock(void *self, uint64_t id, bool error)
+{
+	struct listen *l = self;
+	struct listen_peer *p = TAILQ_FIRST(&l->blocked);
+	while (p != NULL && p->dialog.id != id)
+		p = TAILQ_NEXT(p, turn_link);
+	if (p == NULL || p->wait.deadline_ns <= l->now_ns)
+		return false;
+	end_soon(l, p, error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL);
+	return true;
+}
+
+uint32_t
+listen_wait_run(struct listen *l)
+{
+	static const uint8_t null[] = {'_', '\r', '\n'};
+	uint32_t count = 0;
+	for (uint32_t index; (index = wheel_expire(&l->mail.timers, l->now_ns)) != WHEEL_NONE;) {
+		struct listen_peer *p = &l->peers[index];
+		struct turn_answers answers = {.at = null, .end = null + sizeof(null), .count = 1};
+		/* One that is being asked for gets its timer back with the answer. */
+		if (p->state != LISTEN_BLOCKED)
+			continue;
+		if (p->wait.error != NULL)
+			answers = (struct turn_answers){.error = p->wait.error};
+		listen_peer_finish(l, p, &answers);
+		count++;
+	}
+	return count;
+}

@@ -1,0 +1,463 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Blocking commands and publish/subscribe, through front ends.
+
+    PYTHONPATH=tests e2e_blocking.py BUILD_FOLDER [STORY...]
+"""
+from __future__ import annotations
+
+import contextlib
+import os
+import random
+import resource
+import shutil
+import signal
+import socket
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+import e2e_listen
+import e2e_process_rig as rig
+from e2e_front_end import Client, command
+from e2e_listen import MIB, Service
+from e2e_process_rig import Process, Skipped, need
+from e2e_quorum import until
+import local_net  # the rig has put deploy/ on the path
+
+SMALL = ("-m", "unreplicated", "--app-memory", "16")
+SEEDS = int(os.environ.get("OSKR_SEEDS", "1"))
+
+
+def blocked(watcher: Client, count: int) -> None:
+    until(f"{count} blocked clients",
+          lambda: watcher.info("clients")["blocked_clients"] == str(count))
+
+
+def waiter(port: int, watcher: Client, request: str) -> Client:
+    """A connection that is blocked by the time this returns."""
+    count = int(watcher.info("clients")["blocked_clients"])
+    client = Client(port)
+    client.link.sendall(request.encode() + b"\r\n")
+    blocked(watcher, count + 1)
+    return client
+
+
+def close(client: Client) -> None:
+    client.file.close()
+    client.link.close()
+
+
+def popped(value: bytes) -> bytes:
+    return command(b"q", value)
+
+
+def subscriber(port: int) -> Client:
+    client = Client(port)
+    client.lines("subscribe c", "*3|$9|subscribe|$1|c|:1")
+    return client
+
+
+def message(payload: bytes) -> bytes:
+    return command(b"message", b"c", payload)
+
+
+# ---- Against redis-server -------------------------------------------------------------------
+
+LISTS = """
+    BLPOP K 0|BRPOP K K 0|BLPOP K K K 1000|BLMOVE K out END END 0|BRPOPLPUSH K out 0
+    BLMPOP 0 2 K K END|BLMPOP 0 1 K END COUNT 2|BZPOPMIN K K 0|BZPOPMAX K 0|BZMPOP 0 1 K MIN COUNT 2
+    RPUSH K V|LPUSH K V V V|ZADD K 1 V|ZADD K 2 V 3 V|SET K V|DEL K|DEL K|DEL K|LRANGE K 0 -1
+    RENAME K K|COPY K K REPLACE|ZUNIONSTORE K 1 K|RENAME out K|SET out V|DEL out|LRANGE out 0 -1
+    MULTI;RPUSH K V;DEL K;EXEC|MULTI;BLPOP K 0;BLMOVE K out END END 0;BZMPOP 0 1 K MAX;EXEC
+    MULTI;BZPOPMIN K 0;BRPOPLPUSH K out 0;BLMPOP 0 1 K END;EXEC|BLPOP K 0;PING;EXISTS none
+    SELECT DB|MOVE K DB|FLUSHALL|FLUSHDB|HELLO|UNBLOCK TIMEOUT|UNBLOCK ERROR|UNBLOCK WHY|CLOSE
+    BLPOP none BAD|BLMOVE none out UP LEFT BAD|BLMPOP BAD 1 none END|BZMPOP BAD 0 K MIN
+    BLMPOP 0 3 K END|BLMPOP x 1 K END COUNT 0|BLPOP K|BLMOVE none out END END 0.001;PING
+"""
+STREAMS = """
+    XREAD BLOCK 0 STREAMS K $|XREAD COUNT 1 BLOCK 0 STREAMS K other $ $|XREAD BLOCK 0 STREAMS K 0
+    XREADGROUP GROUP G V BLOCK 0 STREAMS K >|XREADGROUP GROUP G V COUNT 1 BLOCK 0 NOACK STREAMS K >
+    XREADGROUP GROUP G V BLOCK 0 STREAMS K 0|XREAD BLOCK 0 STREAMS K 99999999|XREAD STREAMS K 0
+    XADD K ID f V|XADD K ID f V|XADD K ID f V|XGROUP CREATE K G $ MKSTREAM|XGROUP DESTROY K G
+    XGROUP CREATE K G $ MKSTREAM|XGROUP CREATE K G 0 MKSTREAM|DEL K|SET K V|FLUSHALL|XLEN K|HELLO
+    MULTI;XREAD BLOCK 0 STREAMS K $;EXEC|XREAD BLOCK -1 STREAMS K $|UNBLOCK TIMEOUT|CLOSE
+"""
+CHANNELS = """
+    SUBSCRIBE K|SUBSCRIBE K K|PSUBSCRIBE P|SSUBSCRIBE K|UNSUBSCRIBE K|UNSUBSCRIBE|PUNSUBSCRIBE P P
+    PUNSUBSCRIBE|SUNSUBSCRIBE|SUNSUBSCRIBE K|PUBLISH K V|PUBLISH K V|PUBLISH K V|SPUBLISH K V
+    MULTI;PUBLISH none V;EXEC|PUBSUB CHANNELS|PUBSUB CHANNELS P|PUBSUB NUMSUB K K|PUBSUB NUMPAT
+    PUBSUB SHARDCHANNELS|PUBSUB SHARDNUMSUB K|PUBSUB NUMSUB|PUBSUB WHAT|PUBSUB NUMPAT K|SUBSCRIBE
+    PUBSUB CHANNELS K K|PING|PING V|GET K|ECHO V|RESET|HELLO|FLUSHALL|CLOSE|SUBSCRIBE K;PING
+"""
+
+
+class Pair:
+    """A connection to each server. Whatever redis-server has said, the store must say."""
+
+    def __init__(self, ports: tuple[int, int]) -> None:
+        self.theirs, self.ours = Client(ports[0]), Client(ports[1])
+        self.ids = []
+        for client in (self.theirs, self.ours):
+            client.link.sendall(b"client id\r\n")
+            self.ids.append(client.file.readline()[1:].strip())
+
+    def compare(self, history: list[str]) -> None:
+        try:
+            self.theirs.link.setblocking(False)
+            said = self.theirs.link.recv(MIB)
+        except BlockingIOError:
+            return
+        finally:
+            self.theirs.link.settimeout(e2e_listen.RUN_S)
+        got = b""
+        with contextlib.suppress(socket.timeout):
+            while len(got) < len(said) and (part := self.ours.link.recv(MIB)):
+                got += part
+        # Redis lists channels, and matches patterns, in the order of a hash table.
+        unordered = any(word in history[-1] for word in ("UNSUBSCRIBE", "CHANNELS", "PUBLISH"))
+        need(got == said or (unordered and sorted(got.split()) == sorted(said.split())),
+             f"{history[-25:]}: {got!r}, not {said!r}")
+
+
+def script_draw(draw: random.Random, table: str, step: int) -> str:
+    choices = {"K": ["a", "b", "c"], "END": ["LEFT", "RIGHT"], "DB": ["0", "0", "1"],
+               "G": ["g", "h"], "P": ["*", "[ab]", "c*"], "V": [f"v{step}", "w"],
+               "BAD": ["-1", "x", "nan", "-0.5"], "ID": [f"{step + 1}-1"]}
+    script = draw.choice(table.strip().replace("\n    ", "|").split("|"))
+    return ";".join(" ".join(draw.choice(choices.get(word, [word])) for word in part.split())
+                    for part in script.split(";"))
+
+
+def counts(client: Client) -> tuple[str, str]:
+    info = client.info("clients")
+    return info["blocked_clients"], info["connected_clients"]
+
+
+def step_play(pairs: list[Pair], control: Pair, draw: random.Random, script: str) -> None:
+    index = draw.randrange(len(pairs))
+    pair = pairs[index]
+    control.theirs.link.sendall(b"client list id " + pair.ids[0] + b"\r\n")
+    listed = control.theirs.file.read(int(control.theirs.file.readline()[1:]) + 2)
+    if script == "CLOSE":
+        ports = pair.theirs.link.getpeername()[1], pair.ours.link.getpeername()[1]
+        close(pair.theirs)
+        close(pair.ours)
+        pairs[index] = Pair(ports)
+    elif script.startswith("UNBLOCK"):
+        reason = script.split()[1].encode()
+        control.theirs.link.sendall(command(b"client", b"unblock", pair.ids[0], reason))
+        control.ours.expect(command(b"client", b"unblock", pair.ids[1], reason),
+                            control.theirs.file.readline())
+    elif b"flags=b" in listed or (b"flags=P" in listed and script.startswith(("MULTI", "PUBSUB"))):
+        return
+    elif script == "HELLO":
+        for client in (pair.theirs, pair.ours) * (b"flags=P" not in listed):
+            client.link.sendall(b"hello 3\r\n")
+            while client.file.readline() != b"*0\r\n":
+                continue
+    else:
+        request = b"".join(command(*part.encode().split()) for part in script.split(";"))
+        for client in (pair.theirs, pair.ours):
+            client.link.sendall(request)
+        if "0.001" in script:
+            until("the timeout", lambda: b"PONG" in pair.theirs.link.recv(999, socket.MSG_PEEK))
+
+
+def seed_play(ports: tuple[int, int], table: str, seed: int) -> None:
+    draw = random.Random(seed)
+    control, pairs = Pair(ports), [Pair(ports) for _ in range(7)]
+    history = [f"seed {seed}"]
+    for client in (control.theirs, control.ours):
+        client.lines("flushall", "+OK")
+    for step in range(250):
+        history.append(script_draw(draw, table, step))
+        step_play(pairs, control, draw, history[-1])
+        # By its second answer redis-server has served all connections.
+        wanted = [counts(control.theirs) for _ in range(2)][1]
+        for pair in pairs:
+            pair.compare(history)
+        # A request of the front end that was due has been answered when the second of these is.
+        control.ours.lines("exists none", ":0")
+        control.ours.lines("exists none", ":0")
+        until(f"{wanted} after {history[-25:]}", lambda: counts(control.ours) == wanted)
+    for pair in (control, *pairs):
+        close(pair.theirs)
+        close(pair.ours)
+
+
+def as_redis_does(folder: str) -> None:
+    if shutil.which("redis-server") is None:
+        raise Skipped("redis-server is not installed")
+    port = e2e_listen.port_free()
+    redis = Process(["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "",
+                     "--dir", folder], os.path.join(folder, "redis.log"))
+    try:
+        redis.wait_text("Ready to accept")
+        with Service(folder, *SMALL) as store:
+            for seed in range(SEEDS):
+                for table in (LISTS, STREAMS, CHANNELS):
+                    seed_play((port, store.port), table, seed)
+    finally:
+        redis.end()
+
+
+# ---- One process ----------------------------------------------------------------------------
+
+def served_in_order(ports: list[int]) -> None:
+    watchers = [Client(port) for port in ports]
+    listener = subscriber(ports[0])
+    waiters = [waiter(ports[i % len(ports)], watchers[i % len(ports)], "blpop q 0")
+               for i in range(4)]
+    watchers[-1].lines("rpush q 0 1 2 3 4|multi|publish c one|publish c two|exec",
+                       ":5|+OK|+Q|+Q|*2|:1|:1")
+    for i, client in enumerate(waiters):
+        client.expect(b"", popped(b"%d" % i))
+    listener.expect(b"", message(b"one") + message(b"two"))
+    watchers[0].lines("blpop q 0|blpop q 0.01|ping", "*2|$1|q|$1|4|*-1|+PONG")
+
+
+def every_mode_serves(folder: str) -> None:
+    for mode in rig.modes_with(e2e_listen.build):
+        with Service(folder, "-m", mode, "--app-memory", "8") as store:
+            served_in_order([store.port])
+
+
+def several_lcores_serve(folder: str) -> None:
+    lcores = ["--lcores", f"(0-12)@({','.join(map(str, rig.cpus()))})"]
+    with Service(folder, "-m", "vr", "--app-memory", "8", "--instances", "2", "--pillars", "2",
+                 "--front-ends", "2", "--idle", "sleep", eal=lcores) as store:
+        listeners = [subscriber(store.port) for _ in range(12)]
+        waiters = [Client(store.port) for _ in range(12)]
+        for client in waiters:
+            client.link.sendall(b"blpop q 0\r\n")
+        for _ in waiters:
+            Client(store.port).lines("rpush q x|publish c x", ":|:12")
+        for client, listener in zip(waiters, listeners):
+            client.expect(b"", popped(b"x"))
+            listener.expect(b"", message(b"x") * 12)
+
+
+def scripts_push_and_publish(folder: str) -> None:
+    """What an undone script has published or pushed reaches nobody."""
+    with Service(folder, *SMALL) as store:
+        client, listener = Client(store.port), subscriber(store.port)
+        worker = waiter(store.port, client, "blpop q 0")
+        script = b"redis.call('rpush', 'q', ARGV[1]) redis.call('publish', 'c', ARGV[1]) "
+        need(line_of(client, command(b"eval", script + b"while 1 do end", b"0", b"undone"))
+             .startswith(b"-"), "an endless script ends well")
+        client.expect(command(b"eval", script + b"return redis.call('blmpop', 0, 1, 'x', 'left')",
+                              b"0", b"done"), b"$-1\r\n")
+        worker.expect(b"", popped(b"done"))
+        listener.expect(b"", message(b"done"))
+
+
+def databases_wake(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        client = Client(store.port)
+        first, second = (waiter(store.port, client, "blpop q 0") for _ in range(2))
+        client.lines("select 1|rpush q a b|llen q|swapdb 0 1", "+OK|:2|:2|+OK")
+        first.expect(b"", popped(b"a"))
+        second.expect(b"", popped(b"b"))
+
+
+def thousands_wait_for_free(folder: str) -> None:
+    """They hold no slot and cause no requests; more leave at once than one request can cancel."""
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    count = 10000
+    if most < count + 200:
+        raise Skipped("ulimit -n is too low")
+    with Service(folder, *SMALL, "--max-connections", "10010") as store:
+        client = Client(store.port)
+        waiters = []
+        for i in range(count):
+            waiters.append(Client(store.port))
+            waiters[-1].link.sendall(b"blpop q 0\r\n")
+            if i % 500 == 499:
+                blocked(client, i + 1)
+        before = int(client.info("clients")["mail_collections"])
+        for _ in range(300):
+            client.lines("incr n", ":")
+        need(int(client.info("clients")["mail_collections"]) - before < 5, "it polls")
+        store.process.child.send_signal(signal.SIGSTOP)
+        for gone in waiters[:count // 2]:
+            close(gone)
+        store.process.child.send_signal(signal.SIGCONT)
+        blocked(client, count // 2)
+        client.expect(command(b"rpush", b"q", *[b"x"] * count), b":%d\r\n" % count)
+        for served in waiters[count // 2:]:
+            served.expect(b"", popped(b"x"))
+        client.lines("llen q", f":{count // 2}")
+
+
+def waiting_is_not_idleness(folder: str) -> None:
+    with Service(folder, *SMALL, "--idle-timeout", "1") as store:
+        listener = subscriber(store.port)
+        worker = Client(store.port)
+        worker.link.sendall(b"blpop q 0\r\n")
+        need(Client(store.port).file.read() == b"", "an idle connection stays")
+        client = Client(store.port)
+        client.lines("rpush q a|publish c b", ":1|:1")
+        worker.expect(b"", popped(b"a"))
+        listener.expect(b"", message(b"b"))
+        client.lines("client kill type pubsub", ":1")
+        need(listener.file.read() == b"", "the subscriber stays")
+
+
+def slow_subscribers_go(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        client, slow, fast = Client(store.port), subscriber(store.port), subscriber(store.port)
+        payloads = [bytes([i]) * MIB for i in range(48)]
+        for payload in payloads:
+            client.expect(command(b"publish", b"c", payload), b":")
+            client.file.readline()
+            fast.expect(b"", message(payload))
+        got = slow.file.read()
+        need(b"".join(map(message, payloads)).startswith(got), "a gap before the end")
+        store.process.wait_text("unread messages exceed the limit of 32 MiB")
+
+
+def subscriptions_are_bounded(folder: str) -> None:
+    with Service(folder, "-m", "unreplicated", "--app-memory", "64") as store:
+        client, other = Client(store.port), subscriber(store.port)
+        client.lines(f"subscribe a {'n' * 1025}|publish {'n' * 1025} x|pubsub numsub a",
+                     "-ERR channel or pattern exceeds|-ERR channel exceeds|*2|$1|a|:0")
+        client.expect(command(b"subscribe", *(b"%d" % i for i in range(70000))),
+                      b"-OOM the subscriptions of this front end exceed 32 MiB\r\n")
+        client.lines("multi|subscribe a|discard", "+OK|-ERR Command not allowed|+OK")
+        client.lines("publish c x", ":1")
+        other.expect(b"", message(b"x"))
+        until("room", lambda: line_of(client, b"subscribe a\r\n") == b"*3\r\n")
+    with Service(folder, "-m", "unreplicated", "--app-memory", "1") as store:
+        client, other = Client(store.port), subscriber(store.port)
+        client.expect(command(b"subscribe", *(b"%d" % i for i in range(20000))),
+                      b"-OOM the store is full, or has 131072 channels and patterns\r\n")
+        client.expect(command(b"publish", b"c", bytes(MIB // 2)), b":0\r\n")
+        need(other.file.read() == b"", "a subscriber stays after its mailbox overflowed")
+        served_in_order([store.port])
+
+
+def line_of(client: Client, request: bytes) -> bytes:
+    client.link.sendall(request)
+    return client.file.readline()
+
+
+# ---- Processes ------------------------------------------------------------------------------
+
+class Processes:
+    """Replicas r0, r1, ... and the front ends c0 and c1, on sockets."""
+
+    def __init__(self, folder: str, mode: str, count: int) -> None:
+        self.folder, self.mode = folder, mode
+        self.all: dict[str, Process] = {}
+        self.ports = [e2e_listen.port_free(), e2e_listen.port_free()]
+        self.file = os.path.join(folder, f"cluster-{mode}")
+        with open(self.file, "w", encoding="ascii") as file:
+            file.write(f"f {min(1, count - 1)}\n")
+            file.writelines(f"replica {line}\n" for line in local_net.Sockets.addresses(count))
+        rig.call(rig.KEYGEN, self.file, str(count), "2")
+
+    def start(self, name: str, *more: str) -> None:
+        program, role = "oskr-replica", ["-w", "store", "--app-memory", "8"]
+        if name[0] == "c":
+            program, role = "oskr-client", ["--listen", f"127.0.0.1:{self.ports[int(name[1])]}"]
+        self.all[name] = Process(
+            [os.path.join(e2e_listen.build, program), "--", "-m", self.mode, "-c", self.file,
+             "-i", name[1], "--slots", "64", *role, *more], os.path.join(self.folder, name))
+        if name[0] == "c":
+            self.all[name].wait_text("try:")
+
+    def kill(self, name: str) -> None:
+        self.all[name].child.kill()
+        self.all.pop(name).child.wait()
+
+
+@contextlib.contextmanager
+def processes(folder: str, mode: str, count: int, quorum_s: int = 0) -> Iterator[Processes]:
+    cluster = Processes(folder, mode, count)
+    try:
+        for index in range(count):
+            cluster.start(f"r{index}")
+        for name in ("c0", "c1"):
+            cluster.start(name, "--quorum-timeout", str(quorum_s))
+        yield cluster
+    finally:
+        for name in list(cluster.all):
+            cluster.kill(name)
+
+
+def work(port: int) -> list[int]:
+    client = Client(port)
+    jobs = []
+    while True:
+        client.expect(b"blpop q 0\r\n", b"*2\r\n$1\r\nq\r\n")
+        job = int(client.file.read(int(client.file.readline()[1:]) + 2))
+        if job < 0:
+            return jobs
+        jobs.append(job)
+
+
+def leader_changes(folder: str) -> None:
+    """Each element is popped once, and each message arrives once."""
+    for mode, count in (("vr", 3), ("pbft", 4)):
+        with processes(folder, mode, count) as cluster, ThreadPoolExecutor(6) as pool:
+            served_in_order(cluster.ports)
+            client = Client(cluster.ports[0])
+            listener = subscriber(cluster.ports[1])
+            workers = [pool.submit(work, cluster.ports[i % 2]) for i in range(6)]
+            for job in range(200):
+                client.link.sendall(b"rpush q %d\r\npublish c %d\r\n" % (job, job))
+                if job == 100:
+                    cluster.kill("r0")
+                client.lines("", ":|:")
+            client.lines("rpush q" + " -1" * 6, ":")
+            done = sorted(job for worker in workers for job in worker.result())
+            need(done == list(range(200)), f"{mode}: {done}")
+            listener.expect(b"", b"".join(message(b"%d" % job) for job in range(200)))
+
+
+def front_end_dies(folder: str) -> None:
+    """Its waiters take nothing with them, although nobody sends another command."""
+    with processes(folder, "pbft", 4) as cluster:
+        watchers = [Client(port) for port in cluster.ports]
+        stale = [waiter(cluster.ports[0], watchers[0], "blpop q 0") for _ in range(5)]
+        stale.append(subscriber(cluster.ports[0]))
+        alive = waiter(cluster.ports[1], watchers[1], "blpop q 0")
+        cluster.kill("c0")
+        watchers[1].lines("rpush q a", ":1")
+        alive.expect(b"", popped(b"a"))
+
+        cluster.start("c0")
+        first = waiter(cluster.ports[0], Client(cluster.ports[0]), "blpop q 0")
+        watchers[1].lines("publish c x", ":0")
+        second = waiter(cluster.ports[1], watchers[1], "blpop q 0")
+        cluster.all["c0"].child.send_signal(signal.SIGSTOP)
+        watchers[1].lines("rpush q b", ":1")
+        second.expect(b"", popped(b"b"))
+        watchers[1].lines("rpush q c", ":1")
+        cluster.all["c0"].child.send_signal(signal.SIGCONT)
+        first.expect(b"", popped(b"c"))
+
+
+def quorum_is_lost(folder: str) -> None:
+    with processes(folder, "unreplicated", 1, quorum_s=2 * rig.SLOW) as cluster:
+        port = cluster.ports[0]
+        client, listener, leaving = Client(port), subscriber(port), subscriber(port)
+        patient = waiter(port, client, "blpop q 0")
+        cluster.all["r0"].child.send_signal(signal.SIGSTOP)
+        client.lines("subscribe d|blpop q 0|ping", "-NOQUORUM|-NOQUORUM|+PONG")
+        leaving.lines("unsubscribe", "*3|$|unsubscribe|$1|c|:0")
+        cluster.all["r0"].child.send_signal(signal.SIGCONT)
+        until("an answer", lambda: line_of(client, b"rpush q a\r\n") == b":1\r\n")
+        patient.expect(b"", popped(b"a"))
+        until("one subscriber", lambda: line_of(client, b"publish c x\r\n") == b":1\r\n")
+        listener.expect(b"", message(b"x"))
+
+
+if __name__ == "__main__":
+    e2e_listen.STORIES[:] = [
+        as_redis_does, every_mode_serves, several_lcores_serve, scripts_push_and_publish,
+        databases_wake,
+        thousands_wait_for_free, waiting_is_not_idleness, slow_subscribers_go,
+        subscriptions_are_bounded, leader_changes, front_end_dies, quorum_is_lost]
+    sys.exit(e2e_listen.main())

@@ -1,0 +1,344 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Waiters, subscriptions and mailboxes in the store, asked as front ends ask. */
+#include "engine/base/random.h"
+#include "engine/kv/kv_waits.h"
+#include "engine/resp/resp.h"
+#include "engine/store/mail/mail.h"
+#include "tests/engine/store/store_rig.h"
+#include "tests/support/unit.h"
+
+enum { WAITERS = 8 };
+
+struct front {
+	struct mail_collect request;
+	struct mail_collected last;
+	struct mail_wait waits[WAITERS];
+	uint32_t turns;	   /* a bit for each waiter, from the last collection */
+	uint32_t messages; /* likewise, their number */
+};
+
+static struct store_rig rig;
+static struct front a, b;
+
+#define EXPECT(got, wanted) CU_ASSERT_NSTRING_EQUAL((got), (wanted), strlen(wanted))
+
+#define WORD(text) ((struct command_argument){(const uint8_t *)(text), (uint32_t)strlen(text)})
+
+/* `topic` is a change, or NULL. */
+static void
+collect_with(struct front *f, uint64_t cancelled, const struct command_argument *topic)
+{
+	struct resp_item item;
+	const struct command_argument words[] = {{(const uint8_t *)&f->request, sizeof(f->request)},
+	    {(const uint8_t *)&cancelled, sizeof(cancelled)}, topic != NULL ? *topic : WORD("")};
+	rig_add(&rig, COMMAND_COLLECT, words, topic != NULL ? 3 : 2);
+	check(rig_run(&rig, 0) == KV_OK);
+	check(resp_item_read(rig.answer.data, rig.answer.data + rig.answer.data_size, &item));
+	check(item.body_size >= sizeof(f->last));
+	memcpy(&f->last, item.body, sizeof(f->last));
+	f->turns = f->messages = 0;
+	for (uint32_t at = sizeof(f->last); at < item.body_size;) {
+		struct kv_mail_entry entry;
+		memcpy(&entry, item.body + at, sizeof(entry));
+		at += (uint32_t)sizeof(entry);
+		f->turns |= entry.kind == KV_MAIL_TURN ? 1u << item.body[at] : 0;
+		f->messages += entry.kind != KV_MAIL_TURN;
+		at += entry.size;
+	}
+	f->request.mailbox = f->last.mailbox;
+	f->request.offset = f->last.written;
+}
+
+static uint32_t
+collect(struct front *f)
+{
+	collect_with(f, UINT64_MAX, NULL);
+	return f->turns;
+}
+
+static void
+subscribe(struct front *f, enum mail_topic kind, const char *name)
+{
+	uint8_t bytes[MAIL_TOPIC_HEAD_SIZE + MAIL_NAME_SIZE_MAX + 1] = {1, 0, 0, 0, (uint8_t)kind};
+	uint32_t size = (uint32_t)strlen(name);
+	memcpy(bytes + MAIL_TOPIC_HEAD_SIZE, name, size + 1);
+	collect_with(f, UINT64_MAX, &(struct command_argument){bytes, MAIL_TOPIC_HEAD_SIZE + size});
+}
+
+/* BLPOP on these keys; `words` has room for two more. Returns the answer, "=" if it blocks. */
+static const char *
+wait_for(struct front *f, uint32_t waiter, struct command_argument *words, uint32_t count)
+{
+	struct mail_wait *w = &f->waits[waiter];
+	struct resp_item item;
+	*w = (struct mail_wait){f->request.mailbox, waiter, w->ticket, 0, COMMAND_BLPOP, 0};
+	words[count] = WORD("0");
+	words[count + 1] = (struct command_argument){(const uint8_t *)w, sizeof(*w)};
+	rig_add(&rig, COMMAND_WAIT, words, count + 2);
+	check(rig_run(&rig, 0) == KV_OK);
+	check(resp_item_read(rig.answer.data, rig.answer.data + rig.answer.data_size, &item));
+	w->ticket = 0;
+	if (item.type == '=')
+		memcpy(w, item.body, sizeof(*w));
+	return (const char *)rig.answer.data;
+}
+
+static const char *
+blpop(struct front *f, uint32_t waiter)
+{
+	struct command_argument words[3] = {WORD("q")};
+	return wait_for(f, waiter, words, 1);
+}
+
+static struct app_notice
+notice_of(const struct front *f)
+{
+	struct app_notice list[APP_NOTICES_MAX];
+	for (uint32_t i = app_kv.notices(rig.self, list); i-- > 0;) {
+		if (list[i].slot == f->request.slot)
+			return list[i];
+	}
+	return (struct app_notice){0};
+}
+
+static void
+begin(uint64_t memory_size)
+{
+	rig_open(&rig, memory_size);
+	rig_time(&rig, 1000);
+	a = (struct front){.request.slot = 0};
+	b = (struct front){.request.slot = 64};
+	(void)collect(&a);
+	(void)collect(&b);
+}
+
+static void
+end(void)
+{
+	kv_store_check(rig_store(&rig));
+	rig_close(&rig);
+}
+
+static void
+turns_go_in_order(void)
+{
+	begin(1 << 20);
+	EXPECT(blpop(&a, 0), "=");
+	EXPECT(blpop(&a, 1), "=");
+	EXPECT(blpop(&b, 0), "=");
+	CU_ASSERT(notice_of(&a).number == 0 && notice_of(&b).number == 0);
+	(void)rig_ask(&rig, "FLUSHALL");
+	(void)rig_ask(&rig, "RPUSH q x y z");
+	CU_ASSERT_EQUAL(notice_of(&a).number, a.last.collections + 1);
+	EXPECT(blpop(&b, 1), "="); /* every element is due to an earlier waiter */
+	CU_ASSERT_EQUAL(collect(&b), 0);
+	CU_ASSERT_EQUAL(collect(&a), 3);
+	CU_ASSERT_EQUAL(notice_of(&a).number, 0);
+	EXPECT(blpop(&a, 0), "*2\r\n$1\r\nq\r\n$1\r\nx");
+	collect_with(&a, 1, NULL);
+	CU_ASSERT_EQUAL(collect(&b), 1);
+	EXPECT(blpop(&b, 0), "*2\r\n$1\r\nq\r\n$1\r\ny");
+	CU_ASSERT_EQUAL(collect(&b), 2);
+	EXPECT(rig_ask(&rig, "LPOP q"), "$1\r\nz");
+	EXPECT(blpop(&b, 1), "=");
+	CU_ASSERT_EQUAL(collect(&b), 0);
+	end();
+}
+
+static void
+an_unclaimed_turn_passes_on(void)
+{
+	begin(1 << 20);
+	EXPECT(blpop(&a, 0), "=");
+	EXPECT(blpop(&a, 1), "=");
+	EXPECT(blpop(&b, 0), "=");
+	EXPECT(blpop(&b, 1), "=");
+	rig_time(&rig, 9000);
+	(void)rig_ask(&rig, "RPUSH q x");
+	CU_ASSERT(notice_of(&b).number != 0 && notice_of(&b).delay_ms > KV_MAIL_TURN_MS);
+	rig_time(&rig, 9000 + KV_MAIL_TURN_MS);
+	CU_ASSERT_EQUAL(collect(&b), 0);
+	rig_time(&rig, 9001 + KV_MAIL_TURN_MS);
+	CU_ASSERT_EQUAL(collect(&b), 1);
+	EXPECT(blpop(&b, 0), "*2");
+	/* It was only slow: its waiters get their old places back. */
+	(void)collect(&a);
+	CU_ASSERT_NOT_EQUAL(a.last.retries, 0);
+	EXPECT(blpop(&a, 1), "=");
+	(void)rig_ask(&rig, "RPUSH q y");
+	CU_ASSERT_EQUAL(collect(&b), 0);
+	CU_ASSERT_EQUAL(collect(&a), 2);
+	end();
+}
+
+static void
+leases_end(void)
+{
+	begin(1 << 20);
+	uint64_t first = a.last.mailbox;
+	subscribe(&a, MAIL_CHANNEL, "c");
+	subscribe(&b, MAIL_PATTERN, "*");
+	EXPECT(blpop(&a, 0), "=");
+	rig_time(&rig, 1000 + KV_MAIL_LEASE_MS);
+	EXPECT(rig_ask(&rig, "PUBLISH c x"), ":2");
+	(void)collect(&b);
+	CU_ASSERT_EQUAL(b.messages, 1);
+	rig_time(&rig, 1001 + KV_MAIL_LEASE_MS);
+	EXPECT(rig_ask(&rig, "PUBSUB CHANNELS"), "*0");
+	EXPECT(rig_ask(&rig, "PUBLISH c x"), ":1");
+	CU_ASSERT_EQUAL(rig_store(&rig)->header->mail.waits.count, 0);
+	CU_ASSERT_EQUAL(notice_of(&a).id, 0);
+	(void)collect(&a);
+	CU_ASSERT(a.last.mailbox != first && a.messages == 0);
+	end();
+}
+
+static void
+mail_is_kept_until_acknowledged(void)
+{
+	char text[3000];
+	begin(1 << 20);
+	uint64_t first = a.last.mailbox;
+	subscribe(&a, MAIL_CHANNEL, "c");
+	subscribe(&b, MAIL_CHANNEL, "c");
+	(void)snprintf(text, sizeof(text), "PUBLISH c %02900d", 0);
+	uint32_t published = 0;
+	for (; rig_ask(&rig, text)[1] == '2'; published++) {
+		struct front lost = b;
+		(void)collect(&lost);
+		(void)collect(&b);
+		CU_ASSERT(lost.messages == 1 && b.messages == 1);
+	}
+	CU_ASSERT_EQUAL(published, (1 << 18) / (sizeof(struct kv_mail_entry) + 2901));
+	CU_ASSERT_NOT_EQUAL(notice_of(&a).number, 0);
+	(void)collect(&a);
+	CU_ASSERT(a.last.mailbox != first && a.messages == 0);
+	end();
+}
+
+static void
+a_full_store_still_has_waiters(void)
+{
+	char text[40000];
+	begin(1 << 20);
+	subscribe(&a, MAIL_CHANNEL, "c");
+	subscribe(&b, MAIL_CHANNEL, "c");
+	(void)rig_ask(&rig, "RPUSH other x");
+	for (uint32_t i = 0; i == 0 || rig_ask(&rig, text)[0] != '-'; i++)
+		(void)snprintf(text, sizeof(text), "SET k%u %0400u", i, i);
+	EXPECT(blpop(&a, 0), "=");
+	(void)snprintf(text, sizeof(text), "PUBLISH c %05000d", 0);
+	EXPECT(rig_ask(&rig, text), "-OOM");
+	EXPECT(rig_ask(&rig, "PUBLISH c x"), ":2");
+	(void)collect(&b);
+	CU_ASSERT_EQUAL(b.messages, 1);
+	/* Even without space for the mail that says so, it learns of its turn. */
+	(void)collect(&a);
+	(void)collect(&a);
+	for (uint32_t i = 0; b.last.refused == 0; i++) {
+		(void)snprintf(text, sizeof(text), "%u", i);
+		subscribe(&b, MAIL_CHANNEL, text);
+	}
+	EXPECT(rig_ask(&rig, "RENAME other q"), "+OK");
+	CU_ASSERT(collect(&a) == 1 || a.last.retries == 1);
+	EXPECT(blpop(&a, 0), "*2");
+	end();
+}
+
+static void
+limits_have_errors(void)
+{
+	enum { KEYS = KV_WAITS_MAX / 4 - 1 };
+	static uint32_t names[KEYS];
+	static struct command_argument words[KEYS + 2];
+	char text[MAIL_NAME_SIZE_MAX + 32];
+	begin(64 << 20);
+	for (uint32_t i = 0; i < KEYS; i++) {
+		names[i] = i;
+		words[i] = (struct command_argument){(const uint8_t *)&names[i], sizeof(names[i])};
+	}
+	for (uint32_t i = 0; i < 4; i++)
+		EXPECT(wait_for(&a, i, words, KEYS), "=");
+	EXPECT(blpop(&b, 0), "-ERR blocked clients and their keys exceed 131072");
+	a.request.forget = 1;
+	(void)collect(&a);
+	EXPECT(blpop(&b, 0), "=");
+
+	for (uint32_t i = 0; i < 200; i++) {
+		(void)snprintf(text, sizeof(text), "*%0500ux", i);
+		subscribe(&b, MAIL_PATTERN, text);
+	}
+	(void)snprintf(text, sizeof(text), "PUBLISH %01024u x", 0);
+	EXPECT(rig_ask(&rig, text), "-ERR matching patterns exceeds");
+	for (uint32_t i = 0; b.last.refused == 0; i++) {
+		(void)snprintf(text, sizeof(text), "%u", i);
+		subscribe(&b, MAIL_CHANNEL, text);
+	}
+	CU_ASSERT_EQUAL(rig_store(&rig)->header->mail.topics.count, 131072);
+
+	struct mail_collect request = {.slot = 100};
+	do {
+		request.slot++;
+		words[0] = (struct command_argument){(const uint8_t *)&request, sizeof(request)};
+		rig_add(&rig, COMMAND_COLLECT, words, 2);
+	} while (rig_run(&rig, 0) == KV_OK && rig.answer.data[0] == '$');
+	CU_ASSERT_EQUAL(request.slot, 100 + KV_MAILBOXES_MAX - 1);
+	end();
+}
+
+/* Front ends that claim, cancel and fall silent at random leave no element while a waiter is left.
+ */
+static void
+no_waiter_is_left_behind(void)
+{
+	struct front *fronts[] = {&a, &b};
+	uint32_t due[2] = {0};
+	uint64_t now_ms = 1000;
+	begin(1 << 20);
+	for (uint32_t step = 0; step < 30000; step++) {
+		uint64_t draw = random_mix(step);
+		uint32_t side = draw & 1;
+		uint32_t waiter = (uint32_t)(draw >> 8) % WAITERS;
+		struct front *f = fronts[side];
+		struct mail_collected before = f->last;
+		uint32_t what = (uint32_t)(draw >> 16) % 16;
+		if (what < 3) {
+			(void)rig_ask(&rig, what == 0 ? "RPUSH q x y" : "RPUSH q x");
+		} else if (what == 3) {
+			rig_time(&rig, now_ms += (draw >> 32) % 900);
+		} else if (what < 7) {
+			bool cancels = what == 4;
+			collect_with(f, cancels ? waiter : UINT64_MAX, NULL);
+			f->waits[waiter].ticket *= !cancels;
+			bool all =
+			    before.retries != f->last.retries || before.mailbox != f->last.mailbox;
+			due[side] |= all ? UINT32_MAX : f->turns;
+		} else if (f->waits[waiter].ticket == 0 || (due[side] >> waiter & 1) != 0) {
+			due[side] &= ~(1u << waiter);
+			(void)blpop(f, waiter);
+		}
+		bool waits = false;
+		bool moves = notice_of(&a).number != 0 || notice_of(&b).number != 0;
+		for (uint32_t i = 0; i < 2 * WAITERS; i++) {
+			const struct mail_wait *w = &fronts[i & 1]->waits[i / 2];
+			waits |= w->ticket != 0;
+			moves |=
+			    w->ticket != 0 && ((due[i & 1] >> i / 2 & 1) != 0 || w->queued == 0);
+		}
+		CU_ASSERT_FATAL(!waits || moves || rig_ask(&rig, "LLEN q")[1] == '0');
+		kv_store_check(rig_store(&rig));
+	}
+	end();
+}
+
+static const struct unit_story stories[] = {
+    {"turns go in order", turns_go_in_order},
+    {"an unclaimed turn passes on", an_unclaimed_turn_passes_on},
+    {"leases end", leases_end},
+    {"mail is kept until acknowledged", mail_is_kept_until_acknowledged},
+    {"a full store still has waiters", a_full_store_still_has_waiters},
+    {"limits have errors", limits_have_errors},
+    {"no waiter is left behind", no_waiter_is_left_behind},
+};
+
+UNIT_MAIN("mail", stories)

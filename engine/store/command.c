@@ -192,15 +192,47 @@ const struct command commands[COMMANDS_COUNT] = {
     [COMMAND_SWAPDB] = {"SWAPDB", 3, 0, 0, 0, 0},
 };
 
+enum { NAMES_SLOTS = 1024, NAME_SIZE_MAX = 32 };
+static_assert(4 * COMMANDS_COUNT <= NAMES_SLOTS, "searches are short");
+
+/* Ids by the hash of their names, with linear probing. Constant once main() runs. */
+static uint16_t names[NAMES_SLOTS];
+
+static uint32_t
+name_slot(const char *name, uint32_t size)
+{
+	uint32_t hash = 0;
+	for (uint32_t i = 0; i < size; i++)
+		hash = hash * 31 + ((uint8_t)name[i] | 0x20u);
+	return hash % NAMES_SLOTS;
+}
+
+__attribute__((constructor)) static void
+names_fill(void)
+{
+	for (uint32_t id = 1; id < COMMANDS_COUNT; id++) {
+		const char *name = commands[id].name;
+		if (name == NULL)
+			continue;
+		uint32_t slot = name_slot(name, (uint32_t)strlen(name));
+		while (names[slot] != COMMAND_NONE)
+			slot = (slot + 1) % NAMES_SLOTS;
+		names[slot] = (uint16_t)id;
+	}
+}
+
 enum command_id
 command_find(const char *name, uint32_t size)
 {
-	for (uint32_t i = 1; i < COMMANDS_COUNT; i++) {
-		const char *known = commands[i].name;
-		if (known != NULL && strlen(known) == size && strncasecmp(known, name, size) == 0)
-			return (enum command_id)i;
+	if (size > NAME_SIZE_MAX)
+		return COMMAND_NONE;
+	uint32_t slot = name_slot(name, size);
+	for (; names[slot] != COMMAND_NONE; slot = (slot + 1) % NAMES_SLOTS) {
+		const char *known = commands[names[slot]].name;
+		if (strlen(known) == size && strncasecmp(known, name, size) == 0)
+			break;
 	}
-	return COMMAND_NONE;
+	return (enum command_id)names[slot];
 }
 
 enum command_shape

@@ -267,6 +267,9 @@ struct options {
 	enum app_kind app;
 	const char *app_file;	 /* of APP_FILE; else NULL */
 	uint32_t app_memory_mib; /* 0: as much as the file asks for */
+	/* Of a store that --data records with a smaller first size, which is then the above; or 0.
+	 */
+	uint32_t grown_memory_mib;
 	enum workload_kind workload;
 	uint32_t request_size; /* bytes; echo only */
 	uint32_t reply_size;   /* bytes; echo only; 0 only if request_size is */

@@ -15,6 +15,7 @@ enum {
 	MEMBER = 1 << VERB_MEMBER,
 	PROTOCOL = 1 << VERB_PROTOCOL,
 	CHANGES = MEMBER | 1 << VERB_CLIENT | 1 << VERB_KEY | PROTOCOL | 1 << VERB_UPGRADE,
+	GROW = 1 << VERB_GROW,
 	/* Rows are numbered by enum option_id, and then by enum verb_option. */
 	ROWS_COUNT = OPTION_COUNT + VERB_OPTIONS_COUNT,
 	LONG_VALUE = 256, /* getopt_long's value for row 0: above every letter */
@@ -109,7 +110,7 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.min = 1,
 	.max = 3600000,
 	.scale = 1000,
-	.programs = STATUS | CHANGES},
+	.programs = STATUS | CHANGES | GROW},
     [VERB_WAIT] = {.name = "wait",
 	.argument = "S",
 	.initial = "0",
@@ -119,6 +120,9 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.max = 86400000,
 	.scale = 1000,
 	.programs = STATUS | CHANGES},
+    [VERB_SKIP_ABSENT] = {.name = "skip-absent",
+	.help = "go on even if a member does not answer",
+	.programs = GROW},
     [VERB_HELP] = {.name = "help",
 	.letter = 'h',
 	.help = "print this and exit",
@@ -183,6 +187,10 @@ static const struct {
 	"to their defaults; without one, options that are not given stay.\n" CHANGE_ENDING},
     [VERB_UPGRADE] = {"upgrade", "[OPTION...]",
 	"enable the newest feature version that all members can run", CHANGE_ENDING},
+    [VERB_GROW] = {"grow", "MIB [BUNDLE] [OPTION...]", "raise the store's capacity while it serves",
+	"\nBUNDLE is found as by status, and needs a spare key, as the bundle `clients` has.\n"
+	"Exit status of grow: 0 done; 1 a member cannot hold it, or a failure; 2 a bad command "
+	"line.\n"},
 };
 
 const char *

@@ -7,7 +7,7 @@ fields_sources = files('report/fields.c')
 subdir('testbed')
 command_sources = files('command/command.c', 'command/clients.c', 'command/console.c',
   'command/members.c', 'command/draft.c', 'command/folder.c',
-  'command/init.c', 'command/start.c', 'command/status.c',
+  'command/grow.c', 'command/init.c', 'command/start.c', 'command/status.c',
   'command/survey.c')
 lcore_sources = directory_sources + fields_sources + files(
   'host/data.c',

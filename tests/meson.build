@@ -278,7 +278,7 @@ process_scripts = ['e2e_bad_process', 'e2e_data', 'e2e_device', 'e2e_exporter']
 # These wait for processes most of the time: in one build.
 if once
   process_scripts += ['e2e_durable', 'e2e_listen', 'e2e_power', 'e2e_reads', 'e2e_restart',
-    'e2e_command', 'e2e_space', 'e2e_encryption', 'e2e_sockets', 'e2e_terms']
+    'e2e_command', 'e2e_space', 'e2e_growth', 'e2e_encryption', 'e2e_sockets', 'e2e_terms']
 endif
 foreach script : process_scripts
   test(script, find_program('python3'), suite: 'e2e', timeout: 900, is_parallel: false,

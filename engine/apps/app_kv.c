@@ -26,13 +26,39 @@ kv_open(void *self, const struct app_options *options, struct state *state)
 	return kv_store_open(self, options, state);
 }
 
+static bool
+grow_decode(const uint8_t *op, uint32_t op_size, struct kv_grow *grow)
+{
+	if (op_size != sizeof(*grow))
+		return false;
+	memcpy(grow, op, sizeof(*grow));
+	return grow->magic == KV_GROW_MAGIC;
+}
+
+static uint32_t
+grow_run(struct kv_store *store, const struct kv_grow *grow, uint8_t *reply)
+{
+	enum { WORK = 8192 }; /* about a millisecond */
+	bool valid = kv_store_grow(store, grow->size);
+	if (valid && kv_index_unsplit(&store->index) > 0) {
+		kv_index_split(&store->index, WORK);
+		store->state->statistics.work += WORK;
+	}
+	kv_reply_encode(
+	    reply, valid ? KV_OK : KV_INVALID, valid ? kv_index_unsplit(&store->index) : 0);
+	return KV_REPLY_HEADER_SIZE;
+}
+
 static uint32_t
 kv_execute(void *self, const uint8_t *op, uint32_t op_size, uint8_t *reply, uint32_t capacity)
 {
 	struct kv_op decoded;
+	struct kv_grow grow;
 	check(capacity >= KV_REPLY_HEADER_SIZE);
 	if (kv_op_decode(op, op_size, &decoded))
 		return run(self, &decoded, reply, capacity);
+	if (grow_decode(op, op_size, &grow))
+		return grow_run(self, &grow, reply);
 	return store_execute(self, op, op_size, reply, capacity);
 }
 
@@ -75,8 +101,9 @@ static bool
 kv_is_read_only(const uint8_t *op, uint32_t op_size)
 {
 	struct kv_op decoded;
+	struct kv_grow grow;
 	if (!kv_op_decode(op, op_size, &decoded))
-		return store_is_read_only(op, op_size);
+		return !grow_decode(op, op_size, &grow) && store_is_read_only(op, op_size);
 	return decoded.kind == KV_GET || decoded.kind == KV_SCAN;
 }
 
@@ -84,6 +111,7 @@ static void
 kv_time_set(void *self, uint64_t time_us)
 {
 	struct kv_store *store = self;
+	check(kv_store_is_addressable(store)); /* also after a state transfer */
 	store->now_us = time_us;
 	store->now_ms = time_us / 1000;
 }

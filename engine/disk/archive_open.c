@@ -63,7 +63,7 @@ archive_journal_create(const struct archive_config *config)
 uint64_t
 archive_memory(const struct archive_config *config, uint64_t region_size)
 {
-	const struct state state = {.size = region_size};
+	const struct state state = {.size_first = region_size};
 	struct journal_options journal = journal_options(config);
 	return journal_memory(&journal) + snapshots_memory(&state) +
 	       durable_memory(config->waiting_max) * (1 + config->feeds_count) +

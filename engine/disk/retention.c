@@ -19,6 +19,8 @@ enum {
 	RESERVE_STEP = 256 << 10,
 };
 
+#define GROWN_SIZE_MAX (7ull << 30) /* of a journal; a start may have to add to it */
+
 static uint64_t
 smaller(uint64_t a, uint64_t b)
 {
@@ -42,6 +44,20 @@ static uint64_t
 execution_cost(const struct state *state)
 {
 	return state->statistics.pages_dirtied + state->statistics.work / WORK_PER_PAGE;
+}
+
+/* A state that has grown gets the journal that it would have had from the start. */
+static void
+journal_fit(struct retention *r)
+{
+	const struct state *state = r->config.state;
+	uint64_t size = smaller(state->size / 4, GROWN_SIZE_MAX);
+	if (state->size == state->size_first)
+		return;
+	if (size > journal_size(r->journal))
+		journal_extend(r->journal, smaller(size + size / 4, GROWN_SIZE_MAX));
+	r->config.snapshot_after =
+	    larger(r->config.snapshot_after, smaller(size, journal_size(r->journal)) / 4);
 }
 
 /* Bytes to journal between compactions: enough that snapshots add at most half to the writes. */
@@ -396,6 +412,7 @@ truncating_run(struct retention *r)
 		r->awaited = cut_record(r, JOURNAL_TRUNCATED);
 	if (r->awaited == 0 || journal_durable(r->journal) < r->awaited)
 		return;
+	journal_fit(r);
 	r->counters.compactions++;
 	r->phase = RETENTION_IDLE;
 	if (r->room < 2 * step_space(r))

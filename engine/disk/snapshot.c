@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include "engine/base/check.h"
 #include "engine/disk/archive_size.h"
@@ -38,10 +39,15 @@ struct copy {
 };
 static_assert(offsetof(struct copy, bytes) == sizeof(struct snapshot_page), "one piece");
 
+/* Bytes for each page: a copy, and its entries of `digests`, `numbers` and `lines`. */
+enum { PAGE_MEMORY = sizeof(struct copy) + DIGEST_SIZE + sizeof(uint64_t) + 1 };
+
 struct snapshots {
 	struct journal *journal;
 	struct state *state;
-	uint64_t pages;
+	uint64_t pages;			 /* of the region when it was last looked at */
+	uint64_t journal_size;		 /* that a snapshot of so many needs */
+	bool beyond;			 /* a stored page lies beyond size_max */
 	uint64_t pass;			 /* bytes of the journal that a snapshot may take */
 	uint8_t (*digests)[DIGEST_SIZE]; /* of each page as it was written last; zero: of none */
 	uint64_t *numbers;		 /* of these records; 0: a zero page needs none */
@@ -50,6 +56,7 @@ struct snapshots {
 	uint64_t touched;		 /* the state's blocks_touched at the last copy */
 	uint64_t unwritten;		 /* bytes of the copies that are left */
 	struct copy *copies;		 /* room for all pages; resident as far as it was used */
+	uint64_t memory_size;		 /* bytes of those four arrays */
 	uint64_t salvaged;		 /* copies that are of a damaged snapshot */
 	uint64_t copies_count;
 	uint64_t copies_written;
@@ -64,10 +71,17 @@ struct snapshots {
 	uint8_t root32[DIGEST_SIZE];
 };
 
+/* The first size, which gives the files their shape, and names the layout. */
 static uint64_t
 pages_of(const struct state *state)
 {
-	return state->size / STATE_PAGE_SIZE;
+	return state->size_first / STATE_PAGE_SIZE;
+}
+
+static uint64_t
+pages_max(const struct state *state)
+{
+	return state->size_max / STATE_PAGE_SIZE;
 }
 
 /* ---- Sizes -------------------------------------------------------------- */
@@ -90,15 +104,14 @@ block_size(const struct state *state)
 static uint32_t
 segments_count(const struct state *state)
 {
-	return SEGMENTS_MIN + (uint32_t)(PASSES * state->size / SEGMENT_SIZE_LARGE);
+	return SEGMENTS_MIN + (uint32_t)(PASSES * state->size_first / SEGMENT_SIZE_LARGE);
 }
 
 /* A pass over all pages; ends of segments may stay empty, and the last blocks be small. */
 static uint64_t
-pass_size(const struct state *state)
+pass_size(const struct state *state, uint64_t pages)
 {
-	return (pages_of(state) / block_pages(state) + segments_count(state) + 4) *
-	       block_size(state);
+	return (pages / block_pages(state) + segments_count(state) + 4) * block_size(state);
 }
 
 static struct journal_shape
@@ -106,7 +119,8 @@ shape(const struct state *state)
 {
 	uint64_t least = (2 * BUFFERS + 1) * block_size(state);
 	/* One segment is only partly free. */
-	uint64_t size = PASSES * pass_size(state) / (segments_count(state) - 1) + DISK_UNIT;
+	uint64_t size =
+	    PASSES * pass_size(state, pages_of(state)) / (segments_count(state) - 1) + DISK_UNIT;
 	size = journal_units(size > least ? size : least);
 	return (struct journal_shape){
 	    .segment_size = size,
@@ -137,8 +151,7 @@ snapshots_memory(const struct state *state)
 {
 	const struct snapshot_place nowhere = {0};
 	const struct journal_options journal = options(&nowhere, state);
-	uint64_t page = sizeof(struct copy) + DIGEST_SIZE + sizeof(uint64_t) + 1;
-	return sizeof(struct snapshots) + journal_memory(&journal) + pages_of(state) * page;
+	return sizeof(struct snapshots) + journal_memory(&journal) + pages_of(state) * PAGE_MEMORY;
 }
 
 /* ---- Disk space --------------------------------------------------------- */
@@ -166,6 +179,34 @@ kept_size(const struct snapshots *s)
 }
 
 /*
+ * A pass is always the same part of the journal, so the segments that are free still hold one
+ * after the files have grown with the region.
+ */
+static void
+pass_note(struct snapshots *s)
+{
+	uint64_t count = segments_count(s->state);
+	uint64_t size = journal_size(s->journal);
+	s->pass = pass_size(s->state, pages_of(s->state));
+	if (size > count * shape(s->state).segment_size)
+		s->pass = size / count * (count - 1) / PASSES;
+}
+
+static void
+files_fit(struct snapshots *s)
+{
+	uint64_t count = segments_count(s->state);
+	s->pages = s->state->size / STATE_PAGE_SIZE;
+	pass_note(s);
+	if (pass_size(s->state, s->pages) <= s->pass)
+		return;
+	s->journal_size =
+	    PASSES * pass_size(s->state, s->pages + s->pages / 4) / (count - 1) * count +
+	    count * DISK_UNIT;
+	journal_extend(s->journal, s->journal_size);
+}
+
+/*
  * Reserves space for the rest of this snapshot, or for a next one that writes every page. Segments
  * end between snapshots, at half the size of the data, so that they can be freed in such steps.
  */
@@ -174,7 +215,8 @@ space_run(struct snapshots *s)
 {
 	uint64_t fresh = s->state->statistics.blocks_touched - s->touched;
 	uint64_t size = s->size + fresh * record_space(LINES);
-	size = size < s->pass ? size : s->pass;
+	uint64_t most = pass_size(s->state, s->state->size / STATE_PAGE_SIZE);
+	size = size < most ? size : most;
 	if (s->seq != 0 && !s->copying)
 		size = s->unwritten;
 	journal_reserve(s->journal, ((size + size / 16) / RESERVE_STEP + 1) * RESERVE_STEP, 0);
@@ -234,6 +276,7 @@ snapshots_replace(struct snapshots *s, uint64_t seq)
 	s->salvaged = 0;
 	s->next = 0;
 	s->end = 0;
+	files_fit(s);
 	/* Room for this one, which is there, and then for the next one. */
 	s->old = journal_trim_for(s->journal, 2 * s->pass);
 	uint64_t obsolete = journal_trim_to(s->journal, kept_size(s) * 3 / 2);
@@ -369,7 +412,7 @@ end_write(struct snapshots *s)
 {
 	struct snapshot_end end = {.layout = SNAPSHOT_LAYOUT,
 	    .epoch = s->epoch,
-	    .pages = s->pages,
+	    .pages = pages_of(s->state),
 	    .seq = checkpoint_of(s->seq)};
 	memcpy(end.root32, s->root32, DIGEST_SIZE);
 	const struct journal_part part = {&end, sizeof(end)};
@@ -382,6 +425,8 @@ end_write(struct snapshots *s)
 static bool
 copies_write(struct snapshots *s)
 {
+	if (journal_size(s->journal) < s->journal_size)
+		return false;
 	for (uint32_t i = 0; i < WRITES_A_BURST && s->copies_written < s->copies_count; i++) {
 		if (!copy_write(s, &s->copies[s->copies_written]))
 			return false;
@@ -410,6 +455,7 @@ snapshots_run(struct snapshots *s)
 	/* The one before is not missed any more: so damage to this one must be noticed. */
 	if (s->seq == 0 || s->end == 0 || !journal_assure(s->journal, s->end))
 		return;
+	pass_note(s);
 	s->whole = checkpoint_of(s->seq);
 	if (s->whole == 0)
 		s->none = s->end;
@@ -456,7 +502,7 @@ snapshots_failed(const struct snapshots *s)
 struct journal_shape
 snapshots_shape(uint64_t region_size)
 {
-	return shape(&(struct state){.size = region_size});
+	return shape(&(struct state){.size_first = region_size});
 }
 
 struct journal *
@@ -472,27 +518,38 @@ snapshots_create(const struct snapshot_place *place, const struct state *state, 
 	return journal_create(&journal, &journal.fallback, error);
 }
 
+/* Address space for the largest region. */
+static bool
+memory_open(struct snapshots *s, struct state *state)
+{
+	uint64_t pages = pages_max(state);
+	void *memory = mmap(NULL, pages * PAGE_MEMORY, PROT_READ | PROT_WRITE,
+	    MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+	if (memory == MAP_FAILED)
+		return false;
+	s->state = state;
+	s->pages = pages_of(state);
+	s->memory_size = pages * PAGE_MEMORY;
+	s->copies = memory;
+	s->numbers = (uint64_t *)(void *)(s->copies + pages);
+	s->digests = (void *)(s->numbers + pages);
+	s->lines = (uint8_t *)(s->digests + pages);
+	return true;
+}
+
 struct snapshots *
 snapshots_open(const struct snapshot_place *place, struct state *state, char *error)
 {
 	const struct journal_options journal = options(place, state);
 	struct snapshots *s = calloc(1, sizeof(*s));
-	if (s != NULL) {
-		s->state = state;
-		s->pages = pages_of(state);
-		s->pass = pass_size(state);
-		s->digests = calloc(s->pages, sizeof(*s->digests));
-		s->numbers = calloc(s->pages, sizeof(*s->numbers));
-		s->lines = calloc(s->pages, sizeof(*s->lines));
-		s->copies = calloc(s->pages, sizeof(*s->copies));
-	}
-	if (s == NULL || s->digests == NULL || s->numbers == NULL || s->lines == NULL ||
-	    s->copies == NULL)
+	if (s == NULL || !memory_open(s, state))
 		snprintf(error, JOURNAL_ERROR_SIZE, "snapshot: %s", strerror(ENOMEM));
 	else
 		s->journal = journal_open(&journal, error);
-	if (s != NULL && s->journal != NULL)
+	if (s != NULL && s->journal != NULL) {
+		pass_note(s);
 		return s;
+	}
 	snapshots_close(s);
 	return NULL;
 }
@@ -503,10 +560,8 @@ snapshots_close(struct snapshots *s)
 	if (s == NULL)
 		return;
 	journal_close(s->journal);
-	free(s->digests);
-	free(s->numbers);
-	free(s->lines);
-	free(s->copies);
+	if (s->copies != NULL)
+		check(munmap(s->copies, s->memory_size) == 0);
 	free(s);
 }
 
@@ -515,8 +570,11 @@ page_read(void *context, const struct journal_record *record)
 {
 	struct snapshots *s = context;
 	uint64_t index;
-	if (!snapshot_page_of(record, s->pages, &index))
+	if (!snapshot_page_of(record, UINT64_MAX, &index))
 		return true;
+	s->beyond = index >= pages_max(s->state);
+	if (s->beyond)
+		return false;
 	record_note(s, index, record->number, (uint8_t)(record->size / SNAPSHOT_LINE_SIZE));
 	snapshot_page_apply(s->state, record);
 	return true;
@@ -541,6 +599,7 @@ static void
 state_clear(struct snapshots *s)
 {
 	uint8_t root32[DIGEST_SIZE];
+	s->pages = s->state->size / STATE_PAGE_SIZE;
 	state_checkpoint(s->state, 0, root32);
 	digests_note(s, 0);
 	state_release(s->state, 1);
@@ -581,7 +640,7 @@ bool
 snapshots_forget(struct snapshots *s)
 {
 	const struct snapshot_end end = {
-	    .layout = SNAPSHOT_LAYOUT, .epoch = s->epoch, .pages = s->pages};
+	    .layout = SNAPSHOT_LAYOUT, .epoch = s->epoch, .pages = pages_of(s->state)};
 	const struct journal_part part = {&end, sizeof(end)};
 	if (s->none == 0 && journal_durable(s->journal) == journal_last(s->journal)) {
 		journal_trim(s->journal, journal_last(s->journal) + 1);
@@ -609,7 +668,7 @@ snapshots_load(struct snapshots *s, struct snapshot_found *found, char *error)
 	if (!journal_replay_last(s->journal, JOURNAL_SNAPSHOT, snapshot_last_find, &last, error))
 		return false;
 	if (last.number != 0 &&
-	    (last.end.layout != SNAPSHOT_LAYOUT || last.end.pages != s->pages)) {
+	    (last.end.layout != SNAPSHOT_LAYOUT || last.end.pages != pages_of(s->state))) {
 		snprintf(error, JOURNAL_ERROR_SIZE,
 		    "snapshot: its state is laid out otherwise: open it with the release and the "
 		    "options that wrote it");
@@ -626,6 +685,13 @@ snapshots_load(struct snapshots *s, struct snapshot_found *found, char *error)
 	state_clear(s);
 	if (!journal_replay(s->journal, page_read, s, error))
 		return false;
+	if (s->beyond) {
+		snprintf(error, JOURNAL_ERROR_SIZE,
+		    "snapshot: the store has grown beyond this process's address space: lift "
+		    "ulimit -v");
+		return false;
+	}
+	s->pages = s->state->size / STATE_PAGE_SIZE;
 	found->seq = last.end.seq;
 	memcpy(found->root32, last.end.root32, DIGEST_SIZE);
 	state_transfer_begin(s->state, found->seq, found->root32);

@@ -57,7 +57,7 @@ struct snapshot_page {
 struct snapshot_end {
 	uint32_t layout;
 	uint32_t epoch; /* whose journal continues it */
-	uint64_t pages; /* of the region */
+	uint64_t pages; /* of the region's first size; records may name further ones */
 	uint64_t seq;
 	uint8_t root32[DIGEST_SIZE];
 };

@@ -22,7 +22,7 @@ enum {
 static uint32_t
 span_index(const struct kv_heap *heap, uint64_t hash)
 {
-	uint32_t count = (heap->spans_count + HEAP_SHARE - 1) / HEAP_SHARE;
+	uint32_t count = (heap->spans_first + HEAP_SHARE - 1) / HEAP_SHARE;
 	return (uint32_t)(hash >> 32) % (count < KV_ABSENT_SPANS_MAX ? count : KV_ABSENT_SPANS_MAX);
 }
 

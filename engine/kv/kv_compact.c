@@ -58,13 +58,14 @@ kv_compact_step(struct kv_store *store)
 	if (before >= (uint64_t)next.free_least + units_slack(store))
 		next = (struct kv_compaction){.free_least = before, .passes_left = PASSES};
 	while (next.passes_left > 0 && cost < KV_COMPACT_COST_MAX && freed < SPANS_WANTED) {
+		next.span = kv_heap_span_from(heap, next.span);
 		if (next.span >= heap->header->spans_touched) {
 			next.span = 0;
 			next.passes_left--;
 			continue;
 		}
 		uint32_t index = next.span++;
-		const struct kv_span *span = &heap->spans[index];
+		const struct kv_span *span = kv_span_at(heap, index);
 		cost += index % SPANS_PER_COST == 0;
 		if (span->used == 0 || span->kept ||
 		    __builtin_popcountll(span->used) > used_max[next.passes_left])
@@ -84,14 +85,14 @@ kv_compact_step(struct kv_store *store)
 static uint32_t
 units_free(const struct kv_store *store)
 {
-	return (uint32_t)((uint64_t)store->heap.spans_count * KV_SPAN_UNITS -
+	return (uint32_t)((uint64_t)kv_heap_spans(&store->heap) * KV_SPAN_UNITS -
 			  store->heap.header->units_used);
 }
 
 static uint32_t
 units_slack(const struct kv_store *store)
 {
-	return KV_SPAN_UNITS * (1 + store->heap.spans_count / KV_COMPACT_SHARE);
+	return KV_SPAN_UNITS * (1 + kv_heap_spans(&store->heap) / KV_COMPACT_SHARE);
 }
 
 /* ---- what a block is --------------------------------------------------- */
@@ -185,7 +186,7 @@ node_identify(const struct kv_store *store, uint32_t ref, struct block *block)
 static uint32_t
 span_identify(const struct kv_store *store, uint32_t index, struct block *blocks)
 {
-	uint64_t used = store->heap.spans[index].used;
+	uint64_t used = kv_span_at(&store->heap, index)->used;
 	uint64_t elements = 0;
 	uint32_t count = 0;
 	for (uint32_t unit = 0; unit < KV_SPAN_UNITS;) {
@@ -310,7 +311,7 @@ span_empty(struct kv_store *store, uint32_t index)
 	struct block blocks[KV_SPAN_UNITS];
 	uint32_t count = span_identify(store, index, blocks);
 	uint32_t cost =
-	    count > 0 ? 0 : (uint32_t)__builtin_popcountll(store->heap.spans[index].used);
+	    count > 0 ? 0 : (uint32_t)__builtin_popcountll(kv_span_at(&store->heap, index)->used);
 	/* Sides come last, because moving them may free nodes. */
 	for (uint32_t i = 0; i < 2 * count; i++) {
 		if ((blocks[i % count].kind == BLOCK_SIDE) == (i >= count))

@@ -56,13 +56,13 @@ units_mask(uint32_t order)
 static void
 list_insert(struct kv_heap *heap, uint32_t index, int list)
 {
-	struct kv_span *span = &heap->spans[index];
+	struct kv_span *span = kv_span_at(heap, index);
 	uint32_t first = heap->header->lists[list];
 	span->next = first;
 	span->previous = 0;
 	if (first != 0) {
-		state_modify(heap->state, &heap->spans[first - 1], sizeof(struct kv_span));
-		heap->spans[first - 1].previous = (index + 1) & SPAN_INDEX_MASK;
+		state_modify(heap->state, kv_span_at(heap, first - 1), sizeof(struct kv_span));
+		kv_span_at(heap, first - 1)->previous = (index + 1) & SPAN_INDEX_MASK;
 	}
 	heap->header->lists[list] = index + 1;
 }
@@ -70,14 +70,15 @@ list_insert(struct kv_heap *heap, uint32_t index, int list)
 static void
 list_remove(struct kv_heap *heap, uint32_t index, int list)
 {
-	struct kv_span *span = &heap->spans[index];
+	struct kv_span *span = kv_span_at(heap, index);
 	if (span->next != 0) {
-		state_modify(heap->state, &heap->spans[span->next - 1], sizeof(struct kv_span));
-		heap->spans[span->next - 1].previous = span->previous;
+		state_modify(heap->state, kv_span_at(heap, span->next - 1), sizeof(struct kv_span));
+		kv_span_at(heap, span->next - 1)->previous = span->previous;
 	}
 	if (span->previous != 0) {
-		state_modify(heap->state, &heap->spans[span->previous - 1], sizeof(struct kv_span));
-		heap->spans[span->previous - 1].next = span->next;
+		state_modify(
+		    heap->state, kv_span_at(heap, span->previous - 1), sizeof(struct kv_span));
+		kv_span_at(heap, span->previous - 1)->next = span->next;
 	} else {
 		check(heap->header->lists[list] == index + 1);
 		heap->header->lists[list] = span->next;
@@ -90,7 +91,7 @@ list_remove(struct kv_heap *heap, uint32_t index, int list)
 static void
 span_set(struct kv_heap *heap, uint32_t index, uint64_t used)
 {
-	struct kv_span *span = &heap->spans[index];
+	struct kv_span *span = kv_span_at(heap, index);
 	int list = largest_free(span->used);
 	int list_new = largest_free(used);
 	state_modify(heap->state, heap->header, sizeof(*heap->header));
@@ -115,9 +116,9 @@ span_borrow(struct kv_heap *heap)
 		return false;
 	uint32_t index = (ref - 1) / KV_SPAN_UNITS;
 	state_modify(heap->state, heap->header, sizeof(*heap->header));
-	state_modify(heap->state, &heap->spans[index], sizeof(struct kv_span));
+	state_modify(heap->state, kv_span_at(heap, index), sizeof(struct kv_span));
 	heap->header->spans_touched++;
-	heap->spans[index] = (struct kv_span){.kept = 1};
+	*kv_span_at(heap, index) = (struct kv_span){.kept = 1};
 	list_insert(heap, index, KV_ORDER_MAX);
 	return true;
 }
@@ -125,7 +126,7 @@ span_borrow(struct kv_heap *heap)
 static uint32_t
 spare_count(const struct kv_heap *heap)
 {
-	uint32_t count = heap->spans_count / SPARE_SHARE;
+	uint32_t count = kv_heap_spans(heap) / SPARE_SHARE;
 	return count < SPARE_SPANS_MAX ? count : SPARE_SPANS_MAX;
 }
 
@@ -136,7 +137,7 @@ span_return(struct kv_heap *heap, uint32_t index)
 	struct kv_heap *parent = heap->parent;
 	list_remove(heap, index, KV_ORDER_MAX);
 	heap->header->spans_touched--;
-	heap->spans[index].kept = 0;
+	kv_span_at(heap, index)->kept = 0;
 	state_modify(heap->state, parent->header, sizeof(*parent->header));
 	parent->header->units_used -= KV_SPAN_UNITS;
 	if (index < parent->header->spans_touched)
@@ -158,14 +159,15 @@ span_touch(struct kv_heap *heap)
 	uint32_t index = heap->header->spans_touched;
 	if (heap->parent != NULL)
 		return span_borrow(heap);
-	while (index < heap->spans_count && heap->spans[index].kept)
-		index++;
-	if (index == heap->spans_count)
+	index = kv_heap_span_from(heap, index);
+	while (index < kv_heap_spans_end(heap) && kv_span_at(heap, index)->kept)
+		index = kv_heap_span_from(heap, index + 1);
+	if (index >= kv_heap_spans_end(heap))
 		return false;
 	state_modify(heap->state, heap->header, sizeof(*heap->header));
-	state_modify(heap->state, &heap->spans[index], sizeof(struct kv_span));
+	state_modify(heap->state, kv_span_at(heap, index), sizeof(struct kv_span));
 	heap->header->spans_touched = index + 1;
-	heap->spans[index].used = 0; /* before kv_heap_reset() it may have been used */
+	kv_span_at(heap, index)->used = 0; /* before kv_heap_reset() it may have been used */
 	list_insert(heap, index, KV_ORDER_MAX);
 	return true;
 }
@@ -181,7 +183,7 @@ kv_heap_reset(struct kv_heap *heap, uint32_t kept_count)
 static inline uint32_t
 span_alloc(struct kv_heap *heap, uint32_t index, uint32_t order)
 {
-	uint64_t used = heap->spans[index].used;
+	uint64_t used = kv_span_at(heap, index)->used;
 	struct free_blocks blocks = free_blocks(used);
 	uint64_t candidates = blocks.at[order];
 	check(candidates != 0);
@@ -217,7 +219,7 @@ kv_heap_alloc_elsewhere(struct kv_heap *heap, uint32_t ref, uint32_t order)
 	uint32_t own = (ref - 1) / KV_SPAN_UNITS;
 	for (uint32_t list = order; list < KV_ORDER_MAX; list++) {
 		uint32_t first = heap->header->lists[list];
-		first = first == own + 1 ? heap->spans[own].next : first;
+		first = first == own + 1 ? kv_span_at(heap, own)->next : first;
 		if (first != 0)
 			return span_alloc(heap, first - 1, order);
 	}
@@ -230,9 +232,9 @@ kv_heap_free(struct kv_heap *heap, uint32_t ref, uint32_t order)
 	uint32_t index = (ref - 1) / KV_SPAN_UNITS;
 	uint64_t mask = units_mask(order) << ((ref - 1) % KV_SPAN_UNITS);
 	check(ref != 0 && (heap->parent != NULL || index < heap->header->spans_touched));
-	check((heap->spans[index].used & mask) == mask);
-	span_set(heap, index, heap->spans[index].used & ~mask);
-	if (heap->parent != NULL && heap->spans[index].used == 0 &&
+	check((kv_span_at(heap, index)->used & mask) == mask);
+	span_set(heap, index, kv_span_at(heap, index)->used & ~mask);
+	if (heap->parent != NULL && kv_span_at(heap, index)->used == 0 &&
 	    heap->header->spans_touched > spare_count(heap))
 		span_return(heap, index);
 }
@@ -243,6 +245,6 @@ kv_heap_shrink(struct kv_heap *heap, uint32_t ref, uint32_t order, uint32_t orde
 	check(order_new < order);
 	uint32_t index = (ref - 1) / KV_SPAN_UNITS;
 	uint64_t mask = (units_mask(order) & ~units_mask(order_new)) << ((ref - 1) % KV_SPAN_UNITS);
-	check((heap->spans[index].used & mask) == mask);
-	span_set(heap, index, heap->spans[index].used & ~mask);
+	check((kv_span_at(heap, index)->used & mask) == mask);
+	span_set(heap, index, kv_span_at(heap, index)->used & ~mask);
 }

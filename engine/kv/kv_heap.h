@@ -17,6 +17,7 @@
 #include <assert.h>
 #include <stdint.h>
 
+#include "engine/kv/kv_growth.h"
 #include "engine/state/state.h"
 
 enum {
@@ -46,9 +47,10 @@ struct kv_heap_header {
 struct kv_heap {
 	struct state *state;
 	struct kv_heap_header *header;
-	struct kv_span *spans;
+	struct kv_span *table; /* of the first layout; see kv_span_at() */
 	uint8_t *units;
-	uint32_t spans_count;
+	const struct kv_growth *growth;
+	uint32_t spans_first;	/* as in `growth` */
 	struct kv_heap *parent; /* NULL: none; else it has the same spans and units */
 };
 
@@ -65,6 +67,38 @@ static inline void *
 kv_heap_at(const struct kv_heap *heap, uint32_t ref)
 {
 	return heap->units + (uint64_t)(ref - 1) * KV_UNIT_SIZE;
+}
+
+/* Of a span that can hold blocks: kv_heap_span_from() skips the others. */
+static inline struct kv_span *
+kv_span_at(const struct kv_heap *heap, uint32_t index)
+{
+	if (index < heap->spans_first)
+		return &heap->table[index];
+	uint32_t place = (index - heap->spans_first) % KV_GROUP_SPANS;
+	return (struct kv_span *)(void *)(heap->units + (uint64_t)(index - place) * KV_SPAN_SIZE) +
+	       place;
+}
+
+/* To go through the spans in order: 0, or one more than the last, gives the next. */
+static inline uint32_t
+kv_heap_span_from(const struct kv_heap *heap, uint32_t index)
+{
+	return index < heap->spans_first ? index : kv_growth_span_from(heap->growth, index);
+}
+
+/* The spans that can hold blocks under the present limit: their number, and the index behind them.
+ */
+static inline uint32_t
+kv_heap_spans(const struct kv_heap *heap)
+{
+	return heap->spans_first + heap->growth->header->spans;
+}
+
+static inline uint32_t
+kv_heap_spans_end(const struct kv_heap *heap)
+{
+	return heap->spans_first + heap->growth->header->reach;
 }
 
 /* A block, of arbitrary content, or 0: no space. */

@@ -261,15 +261,103 @@ kv_index_reset(struct kv_index *index)
 	if (epoch != 0)
 		return;
 	/* Once in 2^32 times: what buckets say of epochs means nothing any more. */
-	size_t size = index->chains_count * sizeof(struct kv_bucket);
-	state_modify(index->state, index->buckets, size);
-	memset(index->buckets, 0, size);
+	for (uint64_t chain = 0; chain != KV_CHAIN_NONE;
+	     chain = kv_index_chain_next(index, chain)) {
+		state_modify(index->state, kv_index_first(index, chain), sizeof(struct kv_bucket));
+		*kv_index_first(index, chain) = (struct kv_bucket){0};
+	}
+}
+
+/* Counts upwards in the bits that splits have added, from the highest; then in the others. */
+uint64_t
+kv_index_chain_next(const struct kv_index *index, uint64_t chain)
+{
+	uint64_t count = index->chains_count + index->growth->header->chains;
+	uint64_t bit = (UINT64_MAX >> __builtin_clzll(count - 1)) / 2 + 1;
+	if ((chain | bit) >= count)
+		bit /= 2;
+	for (; bit >= index->chains_count; bit /= 2) {
+		chain ^= bit;
+		if ((chain & bit) != 0)
+			return chain;
+	}
+	return chain + 1 < index->chains_count ? chain + 1 : KV_CHAIN_NONE;
+}
+
+uint64_t
+kv_index_chain_rank(const struct kv_index *index, uint64_t chain)
+{
+	if (chain == KV_CHAIN_NONE)
+		return chain;
+	uint64_t rank = (chain & (index->chains_count - 1)) << 32;
+	uint64_t added = chain >> __builtin_ctzll(index->chains_count);
+	for (uint64_t bit = 1ull << 31; added != 0; added /= 2, bit /= 2)
+		rank |= (added & 1) * bit;
+	return rank;
+}
+
+/* Moves the records that have `bit` in their hash to the new chain. Returns the work. */
+static uint64_t
+chain_split(struct kv_index *index, uint64_t chain, uint64_t bit)
+{
+	uint32_t records[KV_CHAIN_MAX * KV_BUCKET_RECORDS];
+	uint64_t hashes[KV_CHAIN_MAX * KV_BUCKET_RECORDS];
+	struct kv_bucket *first = kv_index_first(index, chain);
+	uint32_t count = kv_index_chain(index, chain, records);
+	uint64_t work = 1 + count;
+	uint64_t moving = 0;
+	if (fresh(index, first) && (first->overflow | first->removals) != 0) {
+		/* Who watches an absent key compares removals, so both halves keep the count. */
+		struct kv_bucket *half = first_modify(index, chain | bit);
+		half->overflow = first->overflow;
+		half->removals = first->removals;
+	}
+	for (uint32_t i = 0; i < count; i++)
+		__builtin_prefetch(kv_heap_at(index->heap, records[i]));
+	for (uint32_t i = 0; i < count; i++) {
+		struct kv_key key = kv_record_key(index->heap, records[i]);
+		struct place place;
+		check(place_find(index, first, records[i], &place));
+		/* The tag has the database's colour, so it is not computed anew. */
+		hashes[i] = (uint32_t)kv_index_hash(index, &key) |
+			    (uint64_t)place.bucket->tags[place.at] << 48;
+		moving |= hashes[i] & bit;
+		work += key.size / 1024;
+	}
+	if (moving == 0)
+		return work;
+	/* Packed, the two halves need no more spares than the whole had. */
+	state_modify(index->state, first, sizeof(*first));
+	while (first->more != 0) {
+		struct kv_bucket *second = &index->buckets[first->more];
+		state_modify(index->state, second, sizeof(*second));
+		memset(second->records, 0, sizeof(second->records));
+		spare_give(index, first, second);
+	}
+	memset(first->records, 0, sizeof(first->records));
+	memset(first->tags, 0, sizeof(first->tags));
+	for (uint32_t i = 0; i < count; i++)
+		kv_index_insert(index, hashes[i], records[i]);
+	return work;
+}
+
+void
+kv_index_split(struct kv_index *index, uint64_t work)
+{
+	struct kv_growth_header *header = index->growth->header;
+	for (uint64_t done = 0; done < work && kv_index_unsplit(index) > 0;) {
+		uint64_t added = index->chains_count + header->chains;
+		uint64_t bit = 1ull << (63 - __builtin_clzll(added));
+		state_modify(index->state, header, sizeof(*header));
+		header->chains++;
+		done += chain_split(index, added - bit, bit);
+	}
 }
 
 uint32_t
 kv_index_chain(const struct kv_index *index, uint64_t chain, uint32_t *records)
 {
-	const struct kv_bucket *bucket = &index->buckets[chain];
+	const struct kv_bucket *bucket = kv_index_first(index, chain);
 	uint32_t count = 0;
 	if (!fresh(index, bucket))
 		return 0;
@@ -288,7 +376,7 @@ kv_index_chain(const struct kv_index *index, uint64_t chain, uint32_t *records)
 uint32_t
 kv_index_overflow(const struct kv_index *index, uint64_t chain)
 {
-	const struct kv_bucket *first = &index->buckets[chain];
+	const struct kv_bucket *first = kv_index_first(index, chain);
 	return fresh(index, first) ? first->overflow : 0;
 }
 
@@ -352,9 +440,12 @@ spare_take(struct kv_index *index, struct kv_bucket *first)
 {
 	struct kv_index_header *header = index->header;
 	uint64_t number = header->spares_free;
-	if (number == 0)
+	if (number == 0) {
 		number = index->chains_count + header->spares_touched;
-	if (number >= index->buckets_count)
+		if (number >= index->buckets_count)
+			number = kv_growth_spare(index->growth, number - index->buckets_count);
+	}
+	if (number == 0)
 		return NULL;
 	struct kv_bucket *bucket = &index->buckets[number];
 	state_modify(index->state, header, sizeof(*header));

@@ -6,6 +6,9 @@
  * are made up to meet in one bucket, no chain has more than KV_CHAIN_MAX buckets: the
  * records that would follow are in the tree alone. So are those that find no spare bucket, which
  * happens only where chains are not packed after removals. Owned by one executor.
+ *
+ * A store that has grown gets more chains by linear hashing (Litwin, VLDB'80): they are split in
+ * order, one at a time, by the next bit of the hash. kv_growth.h says where the new ones lie.
  */
 #ifndef OSKR_ENGINE_KV_INDEX_H
 #define OSKR_ENGINE_KV_INDEX_H
@@ -41,10 +44,11 @@ struct kv_index {
 	const struct kv_heap *heap;
 	struct state *state;
 	struct kv_index_header *header;
+	const struct kv_growth *growth;
 	struct kv_bucket *buckets; /* chains_count first ones; behind them the spares */
-	uint64_t chains_count;	   /* a power of two */
-	uint64_t buckets_count;
-	uint64_t seed; /* unknown to clients */
+	uint64_t chains_count;	   /* of the first layout: a power of two */
+	uint64_t buckets_count;	   /* likewise */
+	uint64_t seed;		   /* unknown to clients */
 };
 
 /* Buckets that an index of a heap of so many bytes has: first ones of chains, and all. */
@@ -57,11 +61,49 @@ uint64_t kv_index_buckets(uint64_t heap_size);
  */
 uint64_t kv_index_hash(const struct kv_index *index, const struct kv_key *key);
 
+/* The chain that a hash belongs to at present. A chain's own number gives that chain. */
+static inline uint64_t
+kv_index_chain_of(const struct kv_index *index, uint64_t hash)
+{
+	uint64_t count = index->chains_count + index->growth->header->chains;
+	uint64_t mask = UINT64_MAX >> __builtin_clzll(count - 1);
+	return hash & ((hash & mask) < count ? mask : mask >> 1);
+}
+
+static inline struct kv_bucket *
+kv_index_first(const struct kv_index *index, uint64_t chain)
+{
+	uint64_t first = index->chains_count - 1;
+	int tier = __builtin_clzll(first) - __builtin_clzll(chain | first);
+	return &index->buckets[index->growth->origins[tier] + chain];
+}
+
 static inline struct kv_bucket *
 kv_index_bucket(const struct kv_index *index, uint64_t hash)
 {
-	return &index->buckets[hash & (index->chains_count - 1)];
+	if (index->growth->header->chains == 0)
+		return &index->buckets[hash & (index->chains_count - 1)];
+	return kv_index_first(index, kv_index_chain_of(index, hash));
 }
+
+#define KV_CHAIN_NONE UINT64_MAX
+
+/*
+ * The order of SCAN, which begins with chain 0 and ends with KV_CHAIN_NONE. The halves of a split
+ * chain take its place, so no split moves a key past a cursor. Ranks ascend in that order.
+ */
+uint64_t kv_index_chain_next(const struct kv_index *index, uint64_t chain);
+uint64_t kv_index_chain_rank(const struct kv_index *index, uint64_t chain);
+
+/* The number of splits that the present limit still calls for. */
+static inline uint32_t
+kv_index_unsplit(const struct kv_index *index)
+{
+	return index->growth->header->chains_due - index->growth->header->chains;
+}
+
+/* Splits chains until so much work is done: a unit for each chain, record and KiB of a key. */
+void kv_index_split(struct kv_index *index, uint64_t work);
 
 /* The hash's top bits, which choose no bucket. */
 static inline uint16_t
@@ -92,7 +134,7 @@ void kv_index_reset(struct kv_index *index);
 /* Writes the records of a chain, at most KV_CHAIN_MAX * KV_BUCKET_RECORDS; returns their number. */
 uint32_t kv_index_chain(const struct kv_index *index, uint64_t chain, uint32_t *records);
 
-/* How many records of a chain are in the tree alone. */
+/* How many records of a chain are in the tree alone; after a split, at most. */
 uint32_t kv_index_overflow(const struct kv_index *index, uint64_t chain);
 
 /* Is this record of the tree one of those? */

@@ -45,6 +45,18 @@ enum kv_kind {
 	KV_WRITE = 7,  /* replaces a part of the present value, whose size stays */
 };
 
+/*
+ * Raises the store's limit, and moves a part of its index. The reply's count is the number of
+ * chains left: until that is 0, repeating it does what writes would do otherwise. No Redis command
+ * leads to it.
+ */
+struct kv_grow {
+	uint64_t magic; /* KV_GROW_MAGIC */
+	uint64_t size;	/* bytes */
+};
+
+#define KV_GROW_MAGIC 0x31776f7267766b09ull /* kind 9, "kvgrow1" */
+
 enum kv_status {
 	KV_OK = 0,
 	KV_NOT_FOUND = 1,

@@ -10,6 +10,7 @@
 enum {
 	COLLECTED = 16,	      /* records that an operation removes when their time has come */
 	COLLECTED_FULL = 512, /* where less than a sixteenth of the memory is free */
+	SPLIT_WORK = 8,	      /* for a growing index, per record that may be added */
 	RECLAIMED = 8192,     /* records, or spans of large values, per kv_store_reclaim() */
 };
 
@@ -48,16 +49,24 @@ kv_store_open(struct kv_store *store, const struct app_options *options, struct 
 	store->heap = (struct kv_heap){
 	    .state = state,
 	    .header = &header->heap,
-	    .spans = state_reserve(state, spans * sizeof(struct kv_span), STATE_PAGE_SIZE),
+	    .table = state_reserve(state, spans * sizeof(struct kv_span), STATE_PAGE_SIZE),
 	    .units = state_reserve(state, heap, KV_SPAN_SIZE),
-	    .spans_count = (uint32_t)spans,
+	    .growth = &store->growth,
+	    .spans_first = (uint32_t)spans,
 	};
-	if (header == NULL || table == NULL || store->heap.spans == NULL ||
+	if (header == NULL || table == NULL || store->heap.table == NULL ||
 	    store->heap.units == NULL)
 		return -ENOMEM;
 	state_populate(state, table, kv_index_chains(heap) * sizeof(struct kv_bucket));
 	store->state = state;
 	store->header = header;
+	store->growth = (struct kv_growth){
+	    .header = &header->growth,
+	    .spans_first = (uint32_t)spans,
+	    .chains_first = (uint32_t)kv_index_chains(heap),
+	    .units_bucket = (uint32_t)((struct kv_bucket *)(void *)store->heap.units - table),
+	};
+	kv_growth_lay_out(&store->growth);
 	store->kept = store->heap;
 	store->kept.header = &header->kept;
 	store->kept.parent = &store->heap;
@@ -72,6 +81,7 @@ kv_store_open(struct kv_store *store, const struct app_options *options, struct 
 	    .heap = &store->heap,
 	    .state = state,
 	    .header = &header->index,
+	    .growth = &store->growth,
 	    .buckets = table,
 	    .chains_count = kv_index_chains(heap),
 	    .buckets_count = buckets,
@@ -420,7 +430,9 @@ garbage_remove(struct kv_store *store)
 void
 kv_store_collect(struct kv_store *store, uint32_t add)
 {
-	uint64_t units = (uint64_t)store->heap.spans_count * KV_SPAN_UNITS;
+	uint64_t units = (uint64_t)kv_heap_spans(&store->heap) * KV_SPAN_UNITS;
+	if (__builtin_expect(kv_index_unsplit(&store->index) > 0, 0))
+		kv_index_split(&store->index, SPLIT_WORK * (1ull + add));
 	if (!kv_store_has_garbage(store)) {
 		if (store->header->compaction.free_least != 0)
 			kv_compact_observe(store);

@@ -50,6 +50,7 @@ struct kv_store_header {
 	struct kv_compaction compaction;
 	struct kv_scripts scripts;
 	struct kv_mail_header mail;
+	struct kv_growth_header growth;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 
@@ -67,6 +68,7 @@ struct kv_store {
 	struct kv_tree waits;	  /* in `kept`, as is the next */
 	struct kv_tree topics;
 	struct kv_index index;
+	struct kv_growth growth;
 	uint64_t now_us; /* as agreed; not in the region: the executor tells it */
 	uint64_t now_ms;
 	struct agreed_time *time; /* the executor's; NULL without one */
@@ -237,6 +239,31 @@ kv_store_has_garbage(const struct kv_store *store)
 
 /* Removes garbage for a few milliseconds at most. Returns its cost, in records removed. */
 uint32_t kv_store_reclaim(struct kv_store *store);
+
+/* The present limit: bytes of the heap. */
+static inline uint64_t
+kv_store_size(const struct kv_store *store)
+{
+	return (uint64_t)kv_heap_spans(&store->heap) * KV_SPAN_SIZE;
+}
+
+/*
+ * Raises the limit to `size`, unless it is higher. The index follows with later writes, or by
+ * kv_index_split(). False: no store can have this size, or this one was not opened to grow.
+ */
+bool kv_store_grow(struct kv_store *store, uint64_t size);
+
+/* The highest limit, in whole MiB, whose region fits in so many bytes here. Not replicated. */
+uint64_t kv_store_size_max(const struct kv_store *store, uint64_t memory_size);
+
+/* False only where the address space is limited. Such a replica must not go on. */
+static inline bool
+kv_store_is_addressable(const struct kv_store *store)
+{
+	uint64_t before = (uint64_t)(store->heap.units - store->state->base);
+	return before + (uint64_t)kv_heap_spans_end(&store->heap) * KV_SPAN_SIZE <=
+	       store->state->size_max;
+}
 
 /* Removes everything, in no time. */
 void kv_store_reset(struct kv_store *store);

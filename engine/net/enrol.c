@@ -235,6 +235,7 @@ enrol_host_write(struct enrol_host *host, const struct enrol_arrival *arrival, s
 	    .started = host->clients[arrival->client].started,
 	    .timestamp = arrival->timestamp,
 	};
+	memcpy(body.grown_mib, &arrival->grown_mib, sizeof(body.grown_mib));
 	if (arrival->asks && body.timestamp < host->clients[arrival->client].timestamp)
 		body.timestamp = host->clients[arrival->client].timestamp;
 	const struct content content = {&body, sizeof(body), arrival->full};
@@ -494,6 +495,19 @@ uint8_t
 enrol_guest_health(const struct enrol_guest *guest, uint16_t replica)
 {
 	return guest->replicas[replica].body.health;
+}
+
+uint32_t
+enrol_guest_grown_mib(const struct enrol_guest *guest)
+{
+	uint32_t least = LIMIT_APP_MEMORY_MIB;
+	for (uint16_t i = 0; least != 0 && i < guest->desk.config.replicas_count; i++) {
+		const struct enrol_body *body = &guest->replicas[i].body;
+		uint32_t mib = 0;
+		memcpy(&mib, body->grown_mib, sizeof(body->grown_mib));
+		least = mib < least ? mib : least;
+	}
+	return least;
 }
 
 const struct enrol_counters *

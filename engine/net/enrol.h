@@ -100,7 +100,7 @@ struct enrol_body {
 	struct enrol_address address; /* of the client node; zero in a WELCOME */
 	uint32_t status;	      /* enum enrol_status of a WELCOME; zero in a HELLO */
 	uint8_t health;		      /* of a WELCOME: lcore/node/health.h; zero in a HELLO */
-	uint8_t reserved[3];	      /* zero */
+	uint8_t grown_mib[3];	      /* of a WELCOME: as in struct enrol_arrival, little-endian */
 	uint64_t started;   /* of a WELCOME: the client node's latest life here; else zero */
 	uint64_t timestamp; /* of a WELCOME: the highest that its slots have used, or 0; of a
 			       HELLO: what they go on from, or 0: it asks for that */
@@ -164,8 +164,9 @@ struct enrol_arrival {
 	bool full;	 /* it came as a whole frame, and so goes the answer */
 	enum enrol_status status; /* the caller may refuse where this does not */
 	uint64_t started;
-	uint8_t health; /* for the answer; the caller sets it */
-	bool asks;	/* for the highest timestamp of its slots: `timestamp` is to be set */
+	uint8_t health;	    /* for the answer; the caller sets it */
+	uint32_t grown_mib; /* likewise: a limit that the store is to get, and has not; else 0 */
+	bool asks;	    /* for the highest timestamp of its slots: `timestamp` is to be set */
 	uint64_t timestamp;
 	struct enrol_address address;
 };
@@ -248,6 +249,9 @@ enum enrol_status enrol_guest_status(
 
 /* The health in its last WELCOME. */
 uint8_t enrol_guest_health(const struct enrol_guest *guest, uint16_t replica);
+
+/* The limit that all replicas ask for, at least, in their last WELCOMEs; 0: one asks for none. */
+uint32_t enrol_guest_grown_mib(const struct enrol_guest *guest);
 
 const struct enrol_counters *enrol_guest_counters(const struct enrol_guest *guest);
 

@@ -206,6 +206,7 @@ plan_executor(struct plan *plan, const struct plan_input *input)
 		    .protocol = input->protocol_index,
 		},
 	    .result_size_max = result_size_max,
+	    .size_max = app == &app_kv && o->workload == WORKLOAD_STORE ? STATE_SIZE_ANY : 0,
 	    .marks_max = 2,
 	    .queued_max = o->workload == WORKLOAD_STORE ? PLAN_QUEUED_MAX : 0,
 	    .huge_pages = true,

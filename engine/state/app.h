@@ -20,7 +20,7 @@
 enum {
 	APP_BURST_MAX = 32,		       /* operations prefetched at once */
 	APP_NOTICES_MAX = 64,		       /* client nodes that are notified */
-	APP_SELF_SIZE_MAX = 512,	       /* bytes of an application's own struct */
+	APP_SELF_SIZE_MAX = 1024,	       /* bytes of an application's own struct */
 	APP_REPLY_SIZE_MAX = (1 << 20) + 1024, /* bytes: a value of 1 MiB and its frame */
 };
 

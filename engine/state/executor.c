@@ -394,6 +394,7 @@ executor_state_options(const struct executor_options *options)
 			options->app->region_size(&options->app_options);
 	return (struct state_options){
 	    .size = size,
+	    .size_max = options->size_max,
 	    .undo_count = options->undo_count,
 	    .checkpoints_max = options->checkpoints_max,
 	    .marks_max = options->marks_max,

@@ -58,6 +58,7 @@ struct executor_options {
 	struct message_scope scope; /* of the requests in batches */
 	uint32_t result_size_max;   /* bytes of one reply; EXECUTOR_RESULT_SIZE_MIN ..
 				       APP_REPLY_SIZE_MAX */
+	uint64_t size_max;	    /* as in struct state_options; it may differ among replicas */
 	uint32_t undo_count;	    /* blocks of history (engine/state/state.h); 0: none */
 	uint32_t checkpoints_max;   /* checkpoints needed at once */
 	uint32_t marks_max;	    /* marks and checkpoints alive at once */

@@ -3,45 +3,25 @@
 #include "engine/state/state.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include "engine/base/check.h"
 #include "engine/base/mutant.h"
 
 enum {
-	HASH_STRIDE = 1088, /* bytes from one prefixed block to the next: cache lines */
 	HASH_INPUT_SIZE = STATE_HASH_PREFIX + STATE_PAGE_SIZE,
-	HUGE_PAGE_SIZE = 2 << 20,
 	CURSOR_LEVEL_SHIFT = 40,
 };
-static_assert(HASH_INPUT_SIZE <= HASH_STRIDE, "a block and its prefix fit");
+static_assert((int)HASH_INPUT_SIZE <= STATE_HASH_STRIDE, "a block and its prefix fit");
 static_assert((int)UNDO_BLOCK_SIZE == STATE_PAGE_SIZE, "a version is a block");
 static_assert((int)SHA_PAGES_HEAD_SIZE == STATE_HASH_PREFIX, "a head is a prefix");
 static_assert((int)SHA_PAGES_PAGE_SIZE == STATE_PAGE_SIZE, "blocks are hashed in place");
 static_assert(STATE_FANOUT == 32, "index / STATE_FANOUT is the parent's index");
 
-#define STATE_SIZE_MAX (1ull << 40) /* bytes: block indexes are 32 bits */
 static const uint32_t hash_tag = 0x53544b4f;
+static const uint8_t level_tag[] = {0x9d, 0x47, 0xe2, 0x6b, 0x15}; /* before a digest's level */
 static const uint8_t zero_block[STATE_PAGE_SIZE];
 
-/* Where the parts of the one mapping begin, in bytes. */
-struct layout {
-	uint64_t blocks;
-	uint64_t stale;
-	uint64_t queue;
-	uint64_t undo_blocks;
-	uint64_t versions;
-	uint64_t marks;
-	uint64_t hash_input;
-	uint64_t hash_output;
-	uint64_t size;
-};
-
-static bool options_valid(const struct state_options *options);
-static void shape(struct state *state, const struct state_options *options);
-static struct layout lay_out(const struct state *state);
 static void touch(struct state *state, uint64_t number);
 static void mark_push(struct state *state, uint64_t seq, bool checkpoint);
 static struct undo_mark *checkpoint_find(const struct state *state, uint64_t seq);
@@ -90,6 +70,31 @@ is_top(const struct state *state, uint32_t level)
 	return level + 1 == state->levels;
 }
 
+/* Is it a first block above the first size's root? */
+static inline bool
+is_spine(const struct state *state, const struct state_block *block)
+{
+	return block->level > state->root_level && block->index == 0;
+}
+
+/* Does such a block have only its first child, and so that child's digest? */
+static bool
+passes_up(const struct state *state, const struct state_block *block, const uint8_t *bytes)
+{
+	return is_spine(state, block) &&
+	       memcmp(bytes + DIGEST_SIZE, zero_block, STATE_PAGE_SIZE - DIGEST_SIZE) == 0;
+}
+
+/* The level of the block that was hashed to get a first block's digest. */
+static uint32_t
+digest_level(const struct state *state, const uint8_t *digest32)
+{
+	const uint8_t *tag = digest32 + DIGEST_SIZE - 1 - sizeof(level_tag);
+	uint32_t level = digest32[DIGEST_SIZE - 1];
+	bool tagged = memcmp(tag, level_tag, sizeof(level_tag)) == 0 && level < STATE_LEVELS_MAX;
+	return tagged ? level : state->root_level;
+}
+
 /* The digest that the block above (or the root) holds of this block. */
 static inline uint8_t *
 digest_above(struct state *state, uint32_t level, uint32_t index)
@@ -98,80 +103,6 @@ digest_above(struct state *state, uint32_t level, uint32_t index)
 		return state->target32;
 	uint64_t parent = block_number(state, level + 1, index / STATE_FANOUT);
 	return block_bytes(state, parent) + (size_t)(index % STATE_FANOUT) * DIGEST_SIZE;
-}
-
-uint64_t
-state_memory_size(const struct state_options *options)
-{
-	struct state state = {0};
-	if (!options_valid(options))
-		return 0;
-	shape(&state, options);
-	state.undo.capacity = state.undo_count;
-	return lay_out(&state).size;
-}
-
-int
-state_open(struct state *state, const struct state_options *options)
-{
-	memset(state, 0, sizeof(*state));
-	if (!options_valid(options) || options->digester.burst == NULL)
-		return -EINVAL;
-	shape(state, options);
-	struct layout layout = lay_out(state);
-	uint8_t *memory = mmap(NULL, layout.size, PROT_READ | PROT_WRITE,
-	    MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-	if (memory == MAP_FAILED)
-		return -ENOMEM;
-	/* Advice only: without huge pages everything works, with more TLB misses. */
-	if (options->huge_pages)
-		(void)madvise(memory, layout.size, MADV_HUGEPAGE);
-	state->populate = options->populate;
-	state->memory = memory;
-	state->memory_size = layout.size;
-	state->base = memory;
-	state->stale = (uint64_t *)(void *)(memory + layout.stale);
-	state->queue = (uint32_t *)(void *)(memory + layout.queue);
-	state->round = 1;
-	state->undo.blocks = (struct undo_block *)(void *)(memory + layout.blocks);
-	state->undo.bytes = memory + layout.undo_blocks;
-	state->undo.versions = (struct undo_version *)(void *)(memory + layout.versions);
-	state->undo.marks = (struct undo_mark *)(void *)(memory + layout.marks);
-	state->undo.epoch = 1;
-	state->hash_input = memory + layout.hash_input;
-	state->hash_output = memory + layout.hash_output;
-	/* The root of an untouched region is not known yet. */
-	stale_set(state, state->levels - 1, 0);
-	return 0;
-}
-
-void
-state_close(struct state *state)
-{
-	if (state->memory != NULL)
-		check(munmap(state->memory, state->memory_size) == 0);
-	if (state->history != NULL)
-		check(munmap(state->history, state->history_size) == 0);
-	memset(state, 0, sizeof(*state));
-}
-
-void *
-state_reserve(struct state *state, uint64_t size, uint64_t alignment)
-{
-	check(alignment != 0 && (alignment & (alignment - 1)) == 0 && alignment <= 4096);
-	uint64_t at = (state->reserved + alignment - 1) & ~(alignment - 1);
-	if (at > state->size || size > state->size - at)
-		return NULL;
-	state->reserved = at + size;
-	return state->base + at;
-}
-
-void
-state_populate(struct state *state, void *at, uint64_t size)
-{
-	volatile uint8_t *bytes = at;
-	for (uint64_t i = 0; state->populate && i < size; i += HUGE_PAGE_SIZE)
-		bytes[i] = bytes[i];
 }
 
 /* The page no longer has the digest that is kept above it. */
@@ -191,7 +122,8 @@ void
 state_modify_pages(struct state *state, uint64_t first, uint64_t last)
 {
 	check(first <= last);
-	check(last < state->blocks_count[0]);
+	if (__builtin_expect(last >= state->blocks_count[0], 0))
+		state_extend(state, last);
 	check(!state->transferring);
 	for (uint64_t page = first; page <= last; page++) {
 		if (state->undo.blocks[page].epoch == state->undo.epoch)
@@ -406,6 +338,21 @@ missing_level(const struct state *state)
 	return level;
 }
 
+/* Installs a block whose content follows from its digest. False: it must be fetched. */
+static bool
+block_infer(struct state *state, const struct state_block *block)
+{
+	const uint8_t *wanted = digest_above(state, block->level, block->index);
+	bool rooted = block->level >= state->root_level && block->index == 0;
+	if (rooted ? !is_spine(state, block) || digest_level(state, wanted) >= block->level
+		   : memcmp(wanted, zero_block, DIGEST_SIZE) != 0)
+		return false;
+	uint8_t bytes[STATE_PAGE_SIZE] = {0};
+	memcpy(bytes, wanted, DIGEST_SIZE);
+	check(state_transfer_install(state, block, bytes) == STATE_INSTALLED);
+	return true;
+}
+
 uint32_t
 state_transfer_next(
     struct state *state, uint64_t *cursor, struct state_block *blocks, uint32_t capacity)
@@ -422,23 +369,26 @@ state_transfer_next(
 		if (index == end)
 			break;
 		struct state_block block = {.level = level, .index = index};
-		const uint8_t *wanted = digest_above(state, level, index);
-		bool zero = !is_top(state, level) && memcmp(wanted, zero_block, DIGEST_SIZE) == 0;
-		if (!zero)
+		if (!block_infer(state, &block))
 			blocks[count++] = block;
-		else
-			check(state_transfer_install(state, &block, zero_block) == STATE_INSTALLED);
 	}
 	return count;
 }
 
-/* Children beyond the level's end have the zero digest, in every true block. */
+static uint64_t
+first_page(uint32_t level, uint64_t index)
+{
+	return index << 5 * level;
+}
+
+/* Children beyond size_max have the zero digest, in every block that this replica can hold. */
 static bool
 children_exist(const struct state *state, const struct state_block *block, const uint8_t *bytes)
 {
 	uint64_t first = (uint64_t)block->index * STATE_FANOUT;
 	for (uint32_t i = 0; i < STATE_FANOUT; i++) {
-		if (first + i >= state->blocks_count[block->level - 1] &&
+		if (first_page(block->level - 1, first + i) >= state->size_max >>
+			STATE_PAGE_SHIFT &&
 		    memcmp(bytes + i * DIGEST_SIZE, zero_block, DIGEST_SIZE) != 0)
 			return false;
 	}
@@ -454,6 +404,8 @@ want_children(struct state *state, const struct state_block *block, const uint8_
 		uint32_t child = block->index * STATE_FANOUT + i;
 		if (memcmp(old + i * DIGEST_SIZE, bytes + i * DIGEST_SIZE, DIGEST_SIZE) == 0)
 			continue;
+		if (child >= state->blocks_count[block->level - 1])
+			state_extend(state, first_page(block->level - 1, child));
 		check(!stale_test(state, block->level - 1, child));
 		stale_set(state, block->level - 1, child);
 		state->missing[block->level - 1]++;
@@ -471,6 +423,8 @@ state_transfer_install(struct state *state, const struct state_block *block, con
 	uint8_t digest32[DIGEST_SIZE];
 	digest_of(state, block, bytes, digest32);
 	bool right = memcmp(digest32, digest_above(state, level, index), DIGEST_SIZE) == 0;
+	/* A liar could pass any digest up, and nobody would have a child for it. */
+	right &= !passes_up(state, block, bytes) || digest_level(state, bytes) < level;
 	if (!right || (level > 0 && !children_exist(state, block, bytes))) {
 		state->statistics.blocks_wrong++;
 		return STATE_WRONG;
@@ -600,8 +554,9 @@ mark_push(struct state *state, uint64_t seq, bool checkpoint)
 static void
 prefix_write(const struct state *state, const struct state_block *block, uint8_t *prefix)
 {
-	/* The top block's digest is the root: it covers the region's size. */
-	uint64_t index = is_top(state, block->level) ? state->blocks_count[0] : block->index;
+	/* Every root covers the region's first size. */
+	bool root = block->level == state->root_level && block->index == 0;
+	uint64_t index = root ? state->size_first >> STATE_PAGE_SHIFT : block->index;
 	memcpy(prefix, &index, sizeof(index));
 	memcpy(prefix + 8, &block->level, sizeof(block->level));
 	memcpy(prefix + 12, &hash_tag, sizeof(hash_tag));
@@ -612,15 +567,16 @@ static void
 hash_input_write(
     struct state *state, uint32_t lane, const struct state_block *block, const uint8_t *bytes)
 {
-	uint8_t *input = state->hash_input + (size_t)lane * HASH_STRIDE;
+	uint8_t *input = state->hash_input + (size_t)lane * STATE_HASH_STRIDE;
 	prefix_write(state, block, input);
 	memcpy(input + STATE_HASH_PREFIX, bytes, STATE_PAGE_SIZE);
 }
 
 static bool
-digest_is_zero(const struct state *state, uint32_t level, const uint8_t *bytes)
+digest_is_zero(const struct state *state, const struct state_block *block, const uint8_t *bytes)
 {
-	return !is_top(state, level) && memcmp(bytes, zero_block, STATE_PAGE_SIZE) == 0;
+	return (block->level < state->root_level || block->index != 0) &&
+	       memcmp(bytes, zero_block, STATE_PAGE_SIZE) == 0;
 }
 
 static void
@@ -628,12 +584,19 @@ digest_of(
     struct state *state, const struct state_block *block, const uint8_t *bytes, uint8_t *digest32)
 {
 	memset(digest32, 0, DIGEST_SIZE);
-	if (digest_is_zero(state, block->level, bytes))
+	if (passes_up(state, block, bytes))
+		memcpy(digest32, bytes, DIGEST_SIZE);
+	if (passes_up(state, block, bytes) || digest_is_zero(state, block, bytes))
 		return;
 	hash_input_write(state, 0, block, bytes);
 	struct digest_job job = {
 	    .data = state->hash_input, .size = HASH_INPUT_SIZE, .digest32 = digest32};
 	digest_burst(&state->digester, &job, 1);
+	if (is_spine(state, block)) {
+		memcpy(
+		    digest32 + DIGEST_SIZE - 1 - sizeof(level_tag), level_tag, sizeof(level_tag));
+		digest32[DIGEST_SIZE - 1] = (uint8_t)block->level;
+	}
 }
 
 /* Puts a block's new digest where it belongs; what that changes is stale. */
@@ -663,9 +626,9 @@ hash_lanes(struct state *state, uint32_t level, const uint32_t *indexes, uint32_
 		__builtin_prefetch(above);
 		if (!is_top(state, level))
 			state_prefetch(state, above);
-		prefix_write(
-		    state, &(struct state_block){level, indexes[i]}, job->heads[job->count]);
-		if (digest_is_zero(state, level, bytes))
+		const struct state_block block = {level, indexes[i]};
+		prefix_write(state, &block, job->heads[job->count]);
+		if (digest_is_zero(state, &block, bytes))
 			zeros |= 1u << i;
 		else
 			job->pages[job->count++] = bytes;
@@ -706,13 +669,13 @@ hash_blocks(struct state *state, uint32_t level, const uint32_t *indexes, uint32
 		struct state_block block = {.level = level, .index = indexes[i]};
 		const uint8_t *bytes = block_bytes(state, block_number(state, level, indexes[i]));
 		uint8_t *digest32 = state->hash_output + (size_t)i * DIGEST_SIZE;
-		if (digest_is_zero(state, level, bytes)) {
+		if (digest_is_zero(state, &block, bytes)) {
 			memset(digest32, 0, DIGEST_SIZE);
 			continue;
 		}
 		hash_input_write(state, jobs_count, &block, bytes);
 		jobs[jobs_count] = (struct digest_job){
-		    .data = state->hash_input + (size_t)jobs_count * HASH_STRIDE,
+		    .data = state->hash_input + (size_t)jobs_count * STATE_HASH_STRIDE,
 		    .size = HASH_INPUT_SIZE,
 		    .digest32 = digest32,
 		};
@@ -733,6 +696,13 @@ rehash_level(struct state *state, uint32_t level)
 	uint32_t count = 0;
 	uint64_t *words = state->stale + state->stale_first[level];
 	uint32_t words_count = (state->blocks_count[level] + 63) / 64;
+	if (level > state->root_level && stale_test(state, level, 0)) {
+		uint8_t digest32[DIGEST_SIZE];
+		stale_clear(state, level, 0);
+		digest_of(state, &(struct state_block){level, 0},
+		    block_bytes(state, block_number(state, level, 0)), digest32);
+		digest_store(state, level, 0, digest32);
+	}
 	for (uint32_t word = 0; word < words_count; word++) {
 		uint64_t bits = words[word];
 		words[word] = 0;
@@ -814,73 +784,4 @@ state_rehash(struct state *state)
 	state->round++;
 	/* All pages are clean: the next write to each must set its stale bit. */
 	state->undo.epoch++;
-}
-
-/* ---- memory ------------------------------------------------------------ */
-
-static bool
-options_valid(const struct state_options *options)
-{
-	return options->size > 0 && options->size <= STATE_SIZE_MAX &&
-	       (options->undo_count == 0 || options->marks_max >= 2) &&
-	       options->hasher.lanes <= options->queued_max + 1;
-}
-
-static void
-shape(struct state *state, const struct state_options *options)
-{
-	uint64_t pages = (options->size + STATE_PAGE_SIZE - 1) >> STATE_PAGE_SHIFT;
-	uint64_t count = pages;
-	uint64_t number = 0;
-	uint64_t word = 0;
-	do {
-		check(state->levels < STATE_LEVELS_MAX);
-		state->blocks_count[state->levels] = (uint32_t)count;
-		state->blocks_first[state->levels] = number;
-		state->stale_first[state->levels] = word;
-		number += count;
-		word += (count + 63) / 64;
-		state->levels++;
-		if (count == 1 && state->levels > 1)
-			break;
-		count = (count + STATE_FANOUT - 1) / STATE_FANOUT;
-	} while (true);
-	state->size = pages << STATE_PAGE_SHIFT;
-	state->undo_count = options->undo_count;
-	state->queued_max = options->undo_count == 0 ? 0 : options->queued_max;
-	state->marks_max = options->undo_count == 0 ? 1 : options->marks_max;
-	state->undo.marks_max = state->marks_max + STATE_SAVEPOINTS_MAX;
-	state->undo.capacity = state_history_capacity(options, number);
-	state->digester = options->digester;
-	state->hasher = options->hasher;
-}
-
-/* The offset of a part of `size` bytes at the end of the layout, which grows. */
-static uint64_t
-lay_part(struct layout *layout, uint64_t size)
-{
-	uint64_t at = layout->size;
-	layout->size = (at + size + 4095) & ~4095ull;
-	return at;
-}
-
-static struct layout
-lay_out(const struct state *state)
-{
-	struct layout layout = {0};
-	uint32_t top = state->levels - 1;
-	uint64_t blocks = state->blocks_first[top] + state->blocks_count[top];
-	uint64_t words = state->stale_first[top] + (state->blocks_count[top] + 63) / 64;
-	(void)lay_part(&layout, blocks << STATE_PAGE_SHIFT);
-	layout.blocks = lay_part(&layout, blocks * sizeof(struct undo_block));
-	layout.stale = lay_part(&layout, words * sizeof(uint64_t));
-	uint64_t queued = state->queued_max == 0 ? 0 : state->blocks_count[0];
-	layout.queue = lay_part(&layout, queued * sizeof(uint32_t));
-	layout.marks = lay_part(&layout, state->undo.marks_max * sizeof(struct undo_mark));
-	layout.hash_input = lay_part(&layout, (uint64_t)STATE_HASH_BURST * HASH_STRIDE);
-	layout.hash_output = lay_part(&layout, (uint64_t)STATE_HASH_BURST * DIGEST_SIZE);
-	uint64_t versions = state->undo.capacity + 1ull;
-	layout.versions = lay_part(&layout, versions * sizeof(struct undo_version));
-	layout.undo_blocks = lay_part(&layout, versions << STATE_PAGE_SHIFT);
-	return layout;
 }

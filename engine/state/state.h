@@ -16,6 +16,12 @@
  * so memory that was never touched costs neither hashing nor residence. The
  * root is a function of the region's content alone.
  *
+ * The region grows when a page beyond it is written, within address space that was reserved at the
+ * start. How far it has grown or can grow is a replica's own affair, and no digest depends on it:
+ * the tree has the levels of the largest size, but a first block above the first size's root that
+ * has only its first child passes that child's digest up. Any other such block ends its digest with
+ * its level, so a root tells a transfer where to begin.
+ *
  * Time is cut into intervals, opened by marks (cheap: one for each batch, to
  * roll back to) and checkpoints (a mark, with digests, that can be read while
  * execution goes on). The first write to a block in an interval copies the old
@@ -44,17 +50,22 @@ enum {
 	STATE_PAGE_SIZE = 1024, /* bytes; of tree blocks too */
 	STATE_PAGE_SHIFT = 10,
 	STATE_FANOUT = STATE_PAGE_SIZE / DIGEST_SIZE,
-	STATE_LEVELS_MAX = 8,		 /* level 0 included: 32^7 pages */
-	STATE_HASH_BURST = 64,		 /* blocks hashed by one call */
-	STATE_HASH_PREFIX = 16,		 /* bytes before the block: index, level, tag */
-	STATE_CHECKPOINTS_MIN = 6,	 /* the least value of checkpoints_max */
-	STATE_SAVEPOINTS_MAX = 3,	 /* a transaction, a script in it, and a command of that */
-	STATE_LENT_MAX = 3,		 /* checkpoints held for mirrors (engine/peer/lender.h) */
+	STATE_LEVELS_MAX = 8,	   /* level 0 included: 32^7 pages */
+	STATE_HASH_BURST = 64,	   /* blocks hashed by one call */
+	STATE_HASH_PREFIX = 16,	   /* bytes before the block: index, level, tag */
+	STATE_HASH_STRIDE = 1088,  /* bytes from one prefixed block to the next: cache lines */
+	STATE_CHECKPOINTS_MIN = 6, /* the least value of checkpoints_max */
+	STATE_SAVEPOINTS_MAX = 3,  /* a transaction, a script in it, and a command of that */
+	STATE_LENT_MAX = 3,	   /* checkpoints held for mirrors (engine/peer/lender.h) */
 	STATE_UNHASHED_MAX = 128 * 1024, /* dirty pages that may wait for a checkpoint */
 };
 
+/* As size_max: enough for any store, unless the process's address space is limited. */
+#define STATE_SIZE_ANY UINT64_MAX
+
 struct state_options {
 	uint64_t size;		  /* bytes of the region, rounded up to pages */
+	uint64_t size_max;	  /* bytes that it can grow to; 0: it cannot */
 	uint32_t undo_count;	  /* the undo log's budget, in blocks; 0: no history at all */
 	uint32_t checkpoints_max; /* checkpoints that the caller needs at once */
 	uint32_t marks_max;	  /* marks and checkpoints alive at once, at least 2 */
@@ -111,16 +122,21 @@ struct state {
 	uint8_t savepoints; /* so many of the newest marks are savepoints */
 	bool transferring;
 	bool populate;
-	uint32_t levels; /* of blocks, level 0 included, at least 2 */
-	uint32_t blocks_count[STATE_LEVELS_MAX];
+	bool grows;				 /* it was opened with a size_max */
+	uint32_t levels;			 /* of blocks, level 0 included, at least 2 */
+	uint32_t root_level;			 /* the highest level of the first size */
+	uint32_t blocks_count[STATE_LEVELS_MAX]; /* of the present size */
 	uint64_t blocks_first[STATE_LEVELS_MAX]; /* number of a level's first block */
 	uint64_t stale_first[STATE_LEVELS_MAX];	 /* index of a level's first word in stale */
 	uint64_t missing[STATE_LEVELS_MAX];	 /* blocks known to be wanted by the transfer */
 	uint64_t transfer_seq;
 	uint8_t target32[DIGEST_SIZE]; /* the root: of the last checkpoint, or wanted */
-	uint64_t size;		       /* bytes of the region */
-	uint64_t reserved;	       /* bytes given out by state_reserve */
-	uint64_t memory_size;	       /* bytes of address space */
+	uint64_t size;		       /* bytes of the region; all beyond it is zero */
+	uint64_t size_first;	       /* as it was opened */
+	uint64_t size_max;
+	uint64_t blocks_saved; /* by one interval, at most */
+	uint64_t reserved;     /* bytes given out by state_reserve */
+	uint64_t memory_size;  /* bytes of address space */
 	void *memory;
 	void *history; /* the undo log, once it has outgrown its part of `memory`; else NULL */
 	uint64_t history_size;
@@ -131,6 +147,9 @@ struct state {
 
 /* Bytes in use with a full region and the undo log at its budget; for the sum of memory. */
 uint64_t state_memory_size(const struct state_options *options);
+
+/* Bytes of the host's memory. At a start. */
+uint64_t state_host_size(void);
 
 /* Takes and zeroes all memory. Returns 0, -EINVAL (sizes) or -ENOMEM. */
 int state_open(struct state *state, const struct state_options *options);
@@ -149,11 +168,14 @@ void *state_reserve(struct state *state, uint64_t size, uint64_t alignment);
  */
 void state_populate(struct state *state, void *at, uint64_t size);
 
+/* Grows the region so that it has this page, which lies beyond it and below size_max. */
+void state_extend(struct state *state, uint64_t page);
+
 /* The slow path of state_modify. */
 void state_modify_pages(struct state *state, uint64_t first, uint64_t last);
 
 /*
- * Must come before every write of `size` bytes at `at`, inside the region.
+ * Must come before every write of `size` bytes at `at`, below size_max.
  * Holds until the next mark, checkpoint, savepoint, rollback or hashing, or the batch's end.
  */
 static inline void

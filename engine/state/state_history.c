@@ -71,8 +71,7 @@ int
 state_history_resize(struct state *state, const struct state_options *options)
 {
 	const struct undo *undo = &state->undo;
-	uint32_t top = state->levels - 1;
-	uint32_t capacity = state_history_capacity(options, state->blocks_first[top] + 1);
+	uint32_t capacity = state_history_capacity(options, state->blocks_saved);
 	if (state->undo_count == 0 || options->undo_count == 0)
 		return state->undo_count == options->undo_count ? 0 : -EINVAL;
 	if (options->marks_max < 2 || options->marks_max < undo->marks_count)

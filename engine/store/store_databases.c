@@ -132,7 +132,7 @@ store_usage(struct store_call *c)
 	struct command_keys first = keys_count(c, 0);
 	struct command_usage usage = {
 	    .used_size = header->heap.units_used * KV_UNIT_SIZE,
-	    .memory_size = (uint64_t)c->store->heap.spans_count * KV_SPAN_SIZE,
+	    .memory_size = kv_store_size(c->store),
 	    .keys_count = first.count,
 	    .expiring_count = first.expiring_count,
 	    .reclaiming = kv_store_has_garbage(c->store),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Commands that look at all keys. SCAN goes through the index, chain by chain: a key stays
- * in its chain whatever happens to others, so a cursor is a chain's number, needs no
+ * in its place in their order whatever happens, so a cursor is a chain's number, needs no
  * memory, and whatever is there from the first call to the last is returned. KEYS goes
  * through the tree, and there only through what begins as the pattern does.
  */
@@ -117,7 +117,29 @@ all_add(struct store_call *c, struct store_scan *scan)
  * SCAN's cursor is a pass times the number of chains, plus a chain. The last pass is made only if
  * the first has met a chain with keys that are in the tree alone.
  */
-enum pass { PASS_CHAINS, PASS_CHAINS_OVERFLOWED, PASS_OVERFLOW };
+enum pass { PASS_CHAINS, PASS_CHAINS_OVERFLOWED, PASS_OVERFLOW, PASSES = 4 };
+
+/* The bits that growth has added to a chain's number lie above the pass, so cursors outlive it. */
+static uint64_t
+cursor_of(const struct kv_index *index, uint64_t pass, uint64_t chain)
+{
+	uint64_t count = index->chains_count;
+	return (chain / count * PASSES + pass) * count + chain % count;
+}
+
+static uint64_t
+cursor_pass(const struct kv_index *index, uint64_t cursor)
+{
+	uint64_t pass = cursor / index->chains_count;
+	return index->growth->header->spans != 0 ? pass % PASSES : pass;
+}
+
+static uint64_t
+cursor_chain(const struct kv_index *index, uint64_t cursor)
+{
+	uint64_t count = index->chains_count;
+	return kv_index_chain_of(index, cursor / count / PASSES * count + cursor % count);
+}
 
 /*
  * Chains from the cursor on until enough keys were seen. Returns the next cursor, 0 at the
@@ -129,16 +151,16 @@ chains_add(struct store_call *c, struct store_scan *scan)
 	const struct kv_index *index = &c->store->index;
 	uint32_t records[KV_CHAIN_MAX * KV_BUCKET_RECORDS];
 	int64_t seen = 0;
-	uint64_t pass = scan->cursor / index->chains_count;
-	uint64_t first = scan->cursor % index->chains_count;
-	for (uint64_t chain = first; chain < index->chains_count; chain++) {
+	uint64_t pass = cursor_pass(index, scan->cursor);
+	uint64_t chain = cursor_chain(index, scan->cursor);
+	for (uint64_t visited = 0; chain != KV_CHAIN_NONE;
+	     visited++, chain = kv_index_chain_next(index, chain)) {
 		struct store_answer before = c->answer;
 		uint32_t found_before = scan->found;
 		/* Without one chain, cursor 0 would say that the scan is complete. */
-		bool spent = c->work <= 0 && (chain > first || c->version == COMMANDS_V0);
-		if (seen >= scan->count * FOREIGN_PER_KEY || spent ||
-		    chain - first >= CHAINS_VISITED_MAX)
-			return pass * index->chains_count + chain;
+		bool spent = c->work <= 0 && (visited > 0 || c->version == COMMANDS_V0);
+		if (seen >= scan->count * FOREIGN_PER_KEY || spent || visited >= CHAINS_VISITED_MAX)
+			return cursor_of(index, pass, chain);
 		if (c->version != COMMANDS_V0 && kv_index_overflow(index, chain) > 0)
 			pass = PASS_CHAINS_OVERFLOWED;
 		uint32_t size = kv_index_chain(index, chain, records);
@@ -148,13 +170,13 @@ chains_add(struct store_call *c, struct store_scan *scan)
 		if (c->answer.full && found_before > 0 && !c->capped) {
 			c->answer = before;
 			scan->found = found_before;
-			return pass * index->chains_count + chain;
+			return cursor_of(index, pass, chain);
 		}
 	}
 	return pass == PASS_CHAINS ? 0 : PASS_OVERFLOW * index->chains_count;
 }
 
-/* Walks the whole tree for the keys that the chains from `first` to below `end` lack. */
+/* Walks the whole tree for the keys that the chains of ranks from `first` to below `end` lack. */
 static void
 overflow_walk(struct store_call *c, struct store_scan *scan, uint64_t first, uint64_t end)
 {
@@ -165,9 +187,10 @@ overflow_walk(struct store_call *c, struct store_scan *scan, uint64_t first, uin
 	while (!c->answer.full && (record = kv_tree_next(&store->keys, &cursor)) != 0) {
 		struct kv_key key = kv_record_key(&store->heap, record);
 		uint64_t hash = kv_index_hash(&store->index, &key);
-		uint64_t chain = hash & (store->index.chains_count - 1);
+		uint64_t rank =
+		    kv_index_chain_rank(&store->index, kv_index_chain_of(&store->index, hash));
 		c->work--;
-		if (chain >= first && chain < end && kv_index_lacks(&store->index, hash, record))
+		if (rank >= first && rank < end && kv_index_lacks(&store->index, hash, record))
 			key_add(c, scan, record);
 	}
 }
@@ -178,17 +201,20 @@ overflow_add(struct store_call *c, struct store_scan *scan)
 {
 	const struct kv_index *index = &c->store->index;
 	const struct store_answer before = c->answer;
-	uint64_t first = scan->cursor % index->chains_count;
+	uint64_t first = cursor_chain(index, scan->cursor);
 	for (uint64_t wanted = OVERFLOW_KEYS_MAX;; wanted /= 4) {
 		uint64_t end = first;
 		uint64_t count = 0;
-		for (; end < index->chains_count && count < wanted; end++)
+		int64_t visited = 0;
+		for (; end != KV_CHAIN_NONE && count < wanted;
+		     visited++, end = kv_index_chain_next(index, end))
 			count += kv_index_overflow(index, end);
-		c->work -= (int64_t)((end - first) / CHAINS_PER_UNIT);
+		c->work -= visited / CHAINS_PER_UNIT;
 		if (count > 0)
-			overflow_walk(c, scan, first, end);
+			overflow_walk(c, scan, kv_index_chain_rank(index, first),
+			    kv_index_chain_rank(index, end));
 		if (!c->answer.full || c->capped || wanted == 1)
-			return end < index->chains_count ? scan->cursor + (end - first) : 0;
+			return end != KV_CHAIN_NONE ? cursor_of(index, PASS_OVERFLOW, end) : 0;
 		c->answer = before;
 		scan->found = 0;
 	}
@@ -197,7 +223,7 @@ overflow_add(struct store_call *c, struct store_scan *scan)
 static uint64_t
 pass_add(struct store_call *c, struct store_scan *scan)
 {
-	uint64_t pass = scan->cursor / c->store->index.chains_count;
+	uint64_t pass = cursor_pass(&c->store->index, scan->cursor);
 	if (pass > (c->version == COMMANDS_V0 ? PASS_CHAINS : PASS_OVERFLOW))
 		return 0;
 	return pass == PASS_OVERFLOW ? overflow_add(c, scan) : chains_add(c, scan);

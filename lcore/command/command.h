@@ -19,6 +19,10 @@ int command_client(const struct verb_line *line);
 int command_key(const struct verb_line *line);
 int command_protocol(const struct verb_line *line);
 int command_upgrade(const struct verb_line *line);
+int command_grow(const struct verb_line *line);
+
+/* What `oskr status --json` prints, and the bundle that it used. NULL: it has printed why. */
+json_t *command_report(const struct verb_line *line, const struct bundle **bundle);
 
 /* One printable line on stderr. Returns PROGRAM_BAD_START. */
 int command_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));

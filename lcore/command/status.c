@@ -190,7 +190,8 @@ member_make(struct inquiry *q, uint32_t index, const struct survey_answer *answe
 	fields_copy(member, status, KEYS("version"));
 	fields_copy(member, replica, KEYS("role", "view", "position", "lag"));
 	json_object_set_new(member, "store",
-	    part_copy(json_object_get(replica, "store"), KEYS("used_bytes", "capacity_bytes")));
+	    part_copy(json_object_get(replica, "store"),
+		KEYS("used_bytes", "capacity_bytes", "capacity_max_bytes")));
 	json_object_set_new(member, "disk",
 	    part_copy(json_object_get(replica, "disk"), KEYS("state", "used_bytes", "free_bytes")));
 	return member;
@@ -374,6 +375,20 @@ report_take(struct inquiry *q, uint64_t timeout_ms, enum finding *finding)
 		return report;
 	json_decref(report);
 	return terms_update(q) == 0 ? report_make(q, timeout_ms, finding) : NULL;
+}
+
+json_t *
+command_report(const struct verb_line *line, const struct bundle **bundle)
+{
+	static struct inquiry inquiry;
+	enum finding finding;
+	if (inquiry_open(&inquiry, line) != 0)
+		return NULL;
+	json_t *report = report_take(&inquiry, line->numbers[VERB_TIMEOUT], &finding);
+	json_decref(inquiry.terms);
+	notary_close(&inquiry.notary);
+	*bundle = &inquiry.bundle;
+	return report;
 }
 
 int

@@ -37,6 +37,23 @@ default_take(struct options *options, enum option_id option, uint32_t *field, ui
 	options->given |= (option_mask)1 << option;
 }
 
+/* The recorded size is the store's first, which lays out its state. A larger one is a limit. */
+static void
+growth_take(struct options *options, const struct manifest *m, uint64_t first)
+{
+	const char *app = manifest_text(m, "app");
+	uint64_t wanted = options_given(options, OPTION_APP_MEMORY)
+			      ? options->app_memory_mib
+			      : manifest_number(m, "grown-memory");
+	bool store = options->listen != NULL || options->serve != NULL ||
+		     options->workload == WORKLOAD_STORE;
+	if (!store || app == NULL || strcmp(app, "kv") != 0 || first == 0 || wanted <= first ||
+	    wanted > LIMIT_APP_MEMORY_MIB)
+		return;
+	options->grown_memory_mib = (uint32_t)wanted;
+	options->app_memory_mib = (uint32_t)first;
+}
+
 /* What is wrong with the manifest is reported by data_fits(). */
 void
 data_defaults(struct options *options)
@@ -48,6 +65,7 @@ data_defaults(struct options *options)
 	options->data_old = m.format == 1;
 	uint64_t memory = manifest_number(&m, "app-memory");
 	uint64_t interval = manifest_number(&m, "checkpoint-interval");
+	growth_take(options, &m, memory);
 	if (memory <= LIMIT_APP_MEMORY_MIB)
 		default_take(options, OPTION_APP_MEMORY, &options->app_memory_mib, memory);
 	if (interval <= LIMIT_CHECKPOINT_INTERVAL)
@@ -156,7 +174,7 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 	const struct term batch_count = {"batch-count",
 	    options->mode->sequenced ? "--stamp-batch" : "--batch", NULL, p->batch_count_max};
 	enum { COMMON = sizeof(common) / sizeof(common[0]), OWN = sizeof(own) / sizeof(own[0]) };
-	static_assert(COMMON + OWN + 2 <= MANIFEST_TERMS_MAX, "all of them");
+	static_assert(COMMON + OWN + 3 <= MANIFEST_TERMS_MAX, "all of them");
 	memcpy(terms, common, sizeof(common));
 	memcpy(terms + COMMON, own, sizeof(own));
 	uint32_t count = apart ? COMMON + OWN : COMMON;
@@ -164,6 +182,9 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 		terms[count++] = sequencers;
 	if (batch_count_is_recorded(options))
 		terms[count++] = batch_count;
+	if (options->grown_memory_mib != 0)
+		terms[count++] =
+		    (struct term){"grown-memory", "--app-memory", NULL, options->grown_memory_mib};
 	return count;
 }
 
@@ -186,13 +207,36 @@ terms_compare(
 		manifest_add(&now, name, terms[i].text, terms[i].number);
 		if (strcmp(name, "batch-count") == 0 && batch_count_grows(d, options, plan))
 			continue;
-		if (was != NULL && strcmp(was, now.terms[i].value) != 0)
+		if (was != NULL && strcmp(name, "grown-memory") != 0 &&
+		    strcmp(was, now.terms[i].value) != 0)
 			return data_fail(error,
 			    "--data %.80s: it was written with \"%s %.24s\", not \"%s %.24s\": "
 			    "give the same %s, or another folder",
 			    d->folder, name, was, name, now.terms[i].value, terms[i].option);
 	}
 	return true;
+}
+
+static bool
+growth_fits(
+    const struct data *d, const struct options *options, const struct plan *plan, char *error)
+{
+	struct executor_options grown = plan->executor;
+	uint64_t before = manifest_number(&d->manifest, "grown-memory");
+	uint64_t now =
+	    options->grown_memory_mib != 0 ? options->grown_memory_mib : options->app_memory_mib;
+	uint64_t least = before != 0 ? before : manifest_number(&d->manifest, "app-memory");
+	if (grown.size_max != 0 && now < least)
+		return data_fail(error,
+		    "--data %.120s: its store has %lu MiB, and cannot shrink: give the same "
+		    "--app-memory or more, or leave it out",
+		    d->folder, least);
+	grown.app_options.memory_size = now << 20;
+	return options->grown_memory_mib <= before ||
+	       executor_region_size(&grown) <= state_host_size() ||
+	       data_fail(error,
+		   "--app-memory %lu: with its index that exceeds this host's %lu MiB: give less",
+		   now, state_host_size() >> 20);
 }
 
 static bool
@@ -227,10 +271,15 @@ data_journal_suffices(const struct plan *plan, char *error)
 				   need >> 20, size >> 20, size * p->checkpoint_interval / need);
 }
 
-/* Does any replica have the last snapshot file that a region of this size gets, and none beyond? */
+/*
+ * Does any replica have the last snapshot file that a region of this size gets, and none beyond?
+ * Files grow with the store, so a snapshot's `pages` count instead, unless they are 0.
+ */
 static bool
-snapshots_match(const struct data *d, const struct plan *plan, uint64_t region_size)
+snapshots_match(const struct data *d, const struct plan *plan, uint64_t region_size, uint64_t pages)
 {
+	if (pages != 0)
+		return pages == (region_size + STATE_PAGE_SIZE - 1) / STATE_PAGE_SIZE;
 	const struct journal_shape shape = snapshots_shape(region_size);
 	for (uint32_t i = 0; i < plan->protocol.replicas_count; i++) {
 		char name[2][2 * JOURNAL_NAME_SIZE];
@@ -255,12 +304,15 @@ memory_fits(const struct data *d, const struct plan *plan, char *error)
 {
 	uint64_t region_size = executor_region_size(&plan->executor);
 	if (manifest_text(&d->manifest, "app-memory") != NULL ||
-	    snapshots_match(d, plan, region_size))
+	    snapshots_match(d, plan, region_size, 0))
+		return true;
+	uint64_t pages = data_snapshot_pages(d, plan);
+	if (snapshots_match(d, plan, region_size, pages))
 		return true;
 	struct executor_options other = plan->executor;
 	for (uint64_t mib = 1; mib <= LIMIT_APP_MEMORY_MIB; mib++) {
 		other.app_options.memory_size = mib << 20;
-		if (snapshots_match(d, plan, executor_region_size(&other)))
+		if (snapshots_match(d, plan, executor_region_size(&other), pages))
 			return data_fail(error,
 			    "--data %.100s: its snapshot files were made for another size: give "
 			    "--app-memory %lu and the other former options",
@@ -283,7 +335,8 @@ data_fits(struct data *d, const struct options *options, const struct plan *plan
 		return false;
 	d->made = m->format == 0;
 	if (!d->made)
-		return terms_compare(d, options, plan, error) &&
+		return growth_fits(d, options, plan, error) &&
+		       terms_compare(d, options, plan, error) &&
 		       manifest_keys_exist(m, d->folder, error) && memory_fits(d, plan, error) &&
 		       (is_current(d) || data_interval_fits(d, options, plan, error)) &&
 		       orphans_of_upgrade_absent(m, d->folder, error);
@@ -299,7 +352,8 @@ data_ready(struct data *d, const struct options *options, const struct plan *pla
 	struct term terms[MANIFEST_TERMS_MAX];
 	if (!name_sync(d, ".", error))
 		return false;
-	if (is_current(d) && !batch_count_grows(d, options, plan))
+	if (is_current(d) && !batch_count_grows(d, options, plan) &&
+	    options->grown_memory_mib == manifest_number(&d->manifest, "grown-memory"))
 		return true;
 	uint32_t count = terms_fill(terms, d, options, plan);
 	manifest_init(&d->manifest, d->manifest.id);
@@ -307,6 +361,20 @@ data_ready(struct data *d, const struct options *options, const struct plan *pla
 		manifest_add(&d->manifest, terms[i].name, terms[i].text, terms[i].number);
 	d->made = false;
 	return name_sync(d, "..", error) && manifest_write(&d->manifest, d->folder, error);
+}
+
+bool
+data_adopt(struct data *d, const struct options *options, const struct plan *plan,
+    uint32_t first_mib, char *error)
+{
+	struct options adopted = *options;
+	struct plan laid = *plan;
+	adopted.app_memory_mib = first_mib;
+	if (adopted.grown_memory_mib == 0)
+		adopted.grown_memory_mib = options->app_memory_mib;
+	laid.executor.app_options.memory_size = (uint64_t)first_mib << 20;
+	manifest_init(&d->manifest, d->manifest.id);
+	return data_ready(d, &adopted, &laid, error);
 }
 
 bool

@@ -37,7 +37,10 @@ struct data {
 	char why[ARCHIVE_ERROR_SIZE]; /* archive_config.error of each replica */
 };
 
-/* Before options_resolve(): sizes that were not given are those that --data records, if any. */
+/*
+ * Before options_resolve(): sizes that were not given are those that --data records, if any. A
+ * store's larger --app-memory becomes grown_memory_mib.
+ */
 void data_defaults(struct options *options);
 
 /*
@@ -59,6 +62,13 @@ bool data_fits(struct data *d, const struct options *options, const struct plan 
  */
 bool data_ready(
     struct data *d, const struct options *options, const struct plan *plan, char *error);
+
+/*
+ * For a replica without a snapshot, whose peers' store began smaller: records their first size, and
+ * this start's as the limit. It takes effect at the next start.
+ */
+bool data_adopt(struct data *d, const struct options *options, const struct plan *plan,
+    uint32_t first_mib, char *error);
 
 /* After data_ready(), for each replica: archive_prepare(). */
 bool data_prepare(const struct data *d, uint16_t replica, struct archive *archive, char *error);

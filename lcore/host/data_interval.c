@@ -80,6 +80,18 @@ records_read(const char *path, const char *name, journal_reader *reader, void *c
 	return segment_size;
 }
 
+uint64_t
+data_snapshot_pages(const struct data *d, const struct plan *plan)
+{
+	struct snapshot_last last = {0};
+	for (uint32_t i = 0; last.end.pages == 0 && i < plan->protocol.replicas_count; i++) {
+		char path[DATA_PATH_SIZE];
+		(void)snprintf(path, sizeof(path), "%s/replica-%u", d->folder, i);
+		(void)records_read(path, "snapshot", snapshot_last_find, &last);
+	}
+	return last.end.pages;
+}
+
 /* The largest interval that these files were large enough for. */
 static uint64_t
 interval_max(uint64_t segment_size, const struct protocol_config *p)

@@ -14,4 +14,7 @@
 bool data_interval_fits(
     const struct data *d, const struct options *options, const struct plan *plan, char *error);
 
+/* The first size of the state, in pages, as any replica's last snapshot has it; 0: none has one. */
+uint64_t data_snapshot_pages(const struct data *d, const struct plan *plan);
+
 #endif

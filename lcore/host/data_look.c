@@ -224,6 +224,7 @@ start_try(struct look *look, char *error)
 		return DATA_UNREADABLE;
 	const struct state_options options = {
 	    .size = (look->last.number != 0 ? look->last.end.pages : 1) * STATE_PAGE_SIZE,
+	    .size_max = STATE_SIZE_ANY,
 	    .undo_count = 64,
 	    .marks_max = 2,
 	    .digester = {.burst = digest, .context = &m},

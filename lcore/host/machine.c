@@ -8,6 +8,7 @@
 #include <rte_version.h>
 #include <sched.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
 #include <time.h>
@@ -71,6 +72,20 @@ number_find(const char *path, const char *key)
 	if (!line_find(path, key, value, sizeof(value)) || sscanf(value, "%llu", &number) != 1)
 		return 0;
 	return number;
+}
+
+/* The limit of a container is that of the cgroup at the root of its view. */
+uint64_t
+machine_memory_limit(void)
+{
+	uint64_t size = number_find("/proc/meminfo", "MemTotal") * KIB;
+	char text[32] = "";
+	FILE *file = fopen("/sys/fs/cgroup/memory.max", "re");
+	if (file == NULL)
+		return size;
+	uint64_t limit = fgets(text, sizeof(text), file) != NULL ? strtoull(text, NULL, 10) : 0;
+	fclose(file);
+	return limit != 0 && limit < size ? limit : size;
 }
 
 static void

@@ -29,6 +29,9 @@ struct machine_facts {
 
 void machine_read(struct machine_facts *facts);
 
+/* Bytes of memory that this process may use: the machine's, or less in a container. */
+uint64_t machine_memory_limit(void);
+
 /* CPU time of all threads of the process, in ns. */
 uint64_t machine_cpu_ns(void);
 

@@ -12,9 +12,8 @@
 #define MADV_COLLAPSE 25
 #endif
 
-enum { LINE_SIZE = 512 };
+enum { LINE_SIZE = 512, SMALL = 4096, LARGE = 2 << 20, PART_SIZE = 256 << 20 };
 
-static const uint64_t LARGE = 2 << 20;
 /* A sanitizer's shadow is terabytes of address space, nearly all of it untouched. */
 static const uint64_t MAPPING_MAX = 1ull << 37;
 
@@ -23,21 +22,35 @@ struct mapping {
 	uint64_t to;
 };
 
+/* One by one: the kernel ends at the first that nobody has touched. */
+static uint64_t
+part_enlarge(uint64_t from, uint64_t size)
+{
+	static unsigned char resident[PART_SIZE / SMALL];
+	static const unsigned char none[LARGE / SMALL];
+	uint64_t moved = 0;
+	if (mincore((void *)(uintptr_t)from, size, resident) != 0)
+		return 0;
+	for (uint64_t at = 0; at < size; at += LARGE) {
+		if (memcmp(resident + at / SMALL, none, sizeof(none)) != 0 &&
+		    madvise((void *)(uintptr_t)(from + at), LARGE, MADV_COLLAPSE) == 0)
+			moved += LARGE;
+	}
+	return moved;
+}
+
 /* Of the mapping's whole large pages. */
 static uint64_t
 mapping_enlarge(uint64_t from, uint64_t to)
 {
 	uint64_t moved = 0;
-	from = (from + LARGE - 1) & ~(LARGE - 1);
-	to &= ~(LARGE - 1);
-	if (from >= to || to - from > MAPPING_MAX)
+	from = (from + LARGE - 1) / LARGE * LARGE;
+	to = to / LARGE * LARGE;
+	if (from >= to)
 		return 0;
 	madvise((void *)(uintptr_t)from, to - from, MADV_HUGEPAGE);
-	/* One by one: the kernel ends at the first that nobody has touched. */
-	for (; from < to; from += LARGE) {
-		if (madvise((void *)(uintptr_t)from, LARGE, MADV_COLLAPSE) == 0)
-			moved += LARGE;
-	}
+	for (; from < to; from += PART_SIZE)
+		moved += part_enlarge(from, to - from < PART_SIZE ? to - from : PART_SIZE);
 	return moved;
 }
 
@@ -69,7 +82,8 @@ pages_enlarge(void)
 	while (fgets(line, sizeof(line), maps) != NULL) {
 		struct mapping mapping = {0};
 		mapping_read(line, &mapping);
-		moved += mapping_enlarge(mapping.from, mapping.to);
+		if (mapping.to - mapping.from <= MAPPING_MAX)
+			moved += mapping_enlarge(mapping.from, mapping.to);
 	}
 	fclose(maps);
 	return moved;

@@ -123,8 +123,12 @@ struct listen_counters {
 
 /* The front end's own request, for how full the store is. One is outstanding at most. */
 struct listen_probe {
-	uint8_t op[COMMANDS_HEADER_SIZE + COMMAND_HEADER_SIZE];
-	uint64_t wanted; /* this and the next two count probes */
+	uint8_t op[16];	      /* a list of one COMMAND_USAGE, or a struct kv_grow */
+	bool grows;	      /* it is the latter, and under way */
+	bool raises;	      /* as the first step: writes wait, lest they find the store full */
+	uint32_t growing_mib; /* the limit that was last asked for */
+	uint32_t grown_mib;   /* the limit that the store and its index are known to have reached */
+	uint64_t wanted;      /* this and the next two count probes */
 	uint64_t asked;
 	uint64_t answered;
 	uint64_t usage_ns; /* when `usage` came; 0: it never has */
@@ -217,7 +221,8 @@ struct listen {
 	struct notes *notes;	 /* the node's log */
 	struct throttle throttle;
 	struct slowlog slowlog;
-	bool (*outpaced)(const struct listen *l); /* does a replica ask for throttling? */
+	bool (*outpaced)(const struct listen *l);      /* does a replica ask for throttling? */
+	uint32_t (*grown_mib)(const struct listen *l); /* a limit that all replicas ask for, or 0 */
 	struct listen_counters counters;
 };
 

@@ -168,7 +168,8 @@ play(struct listen *l, struct listen_peer *p, struct turn_script *script,
 bool
 listen_peer_ask(struct listen *l, struct listen_peer *p)
 {
-	if (!p->op_reads && !throttle_admits(&l->throttle, l->now_ns, p->asked_ns))
+	if (!p->op_reads &&
+	    (l->probe.raises || !throttle_admits(&l->throttle, l->now_ns, p->asked_ns)))
 		return false;
 	commands_room_set(p->op, p->room_size);
 	commands_version_set(p->op, l->commands_version);

@@ -16,7 +16,8 @@ main(int argc, char **argv)
 	    [VERB_CLIENT] = command_client,
 	    [VERB_KEY] = command_key,
 	    [VERB_PROTOCOL] = command_protocol,
-	    [VERB_UPGRADE] = command_upgrade};
+	    [VERB_UPGRADE] = command_upgrade,
+	    [VERB_GROW] = command_grow};
 	static struct program_state program;
 	static struct verb_line line;
 	struct config_error error;

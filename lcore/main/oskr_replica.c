@@ -4,8 +4,11 @@
  * cluster file and the keys beside it, notes that it has run, serves. Exit
  * status 0 after a clean end, 2 when it could not start. The main lcore.
  */
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "lcore/host/process_state.h"
 #include "lcore/report/http.h"
@@ -14,7 +17,7 @@
 
 static struct http http;
 
-enum { PATH_SIZE = 4096 };
+enum { PATH_SIZE = 4096, STARTS_AGAIN = -2 };
 
 /* What the replica notes of its life, and where. */
 struct life {
@@ -51,6 +54,30 @@ life_look(struct life *life, const struct program_state *p, const struct process
 	return true;
 }
 
+/* A store's state is laid out by its first size, which an empty directory does not know. */
+static bool
+can_adopt(const struct process *p)
+{
+	const struct replica *r = p->cluster.nodes[0].replica;
+	return p->options.data != NULL && r->executor.state.grows &&
+	       snapshots_whole(r->archive.snapshots) == 0;
+}
+
+static int
+adopt(const struct program_state *program, struct process *p)
+{
+	char error[PROGRAM_ERROR_SIZE];
+	uint32_t mib = p->watch.first_mib;
+	if (!can_adopt(p))
+		return program_fail(program,
+		    "the others' store began with %u MiB: start this replica with an empty --data",
+		    mib);
+	if (!data_adopt(&p->cluster.data, &p->options, &p->cluster.plan, mib, error))
+		return program_fail(program, "%s", error);
+	printf("the others' store began with %u MiB: starting again with their layout\n", mib);
+	return STARTS_AGAIN;
+}
+
 static int
 serve(const struct program_state *program, const struct process_config *config,
     const struct life *life)
@@ -74,12 +101,15 @@ serve(const struct program_state *program, const struct process_config *config,
 	    o->data != NULL ? ", its data on disk" : "");
 	fflush(stdout);
 	http_attach(&http, &process.cluster);
+	if (can_adopt(&process))
+		process.watch.stop = process.cluster.loops[0].stop;
 	cluster_run(&process.cluster);
+	int status = process.watch.first_mib != 0 ? adopt(program, &process) : EXIT_SUCCESS;
 	report_print_served(&process.cluster, stdout);
 	telemetry_close();
 	uint32_t missing = process_close(&process);
 	if (missing == 0)
-		return process.failed ? EXIT_FAILURE : EXIT_SUCCESS;
+		return process.failed ? EXIT_FAILURE : status;
 	program_fail(program, "%u packet buffers leaked", missing);
 	return EXIT_FAILURE;
 }
@@ -92,6 +122,13 @@ main(int argc, char **argv)
 	static struct life life;
 	static struct clock clock;
 	char error[KEYS_ERROR_SIZE];
+	/* Parsers reorder argv. */
+	static char **words;
+	words = calloc((size_t)argc + 1, sizeof(*words));
+	check(words != NULL);
+	memcpy(words, argv, (size_t)argc * sizeof(*words));
+	cpu_set_t cpus;
+	bool bound = sched_getaffinity(0, sizeof(cpus), &cpus) == 0;
 	program_describe(&program, PROGRAM_REPLICA, "oskr-replica",
 	    "Runs one replica of a cluster, on UDP sockets or a DPDK port, until it is\n"
 	    "interrupted.");
@@ -121,5 +158,13 @@ main(int argc, char **argv)
 	crypto_erase(&keys, sizeof(keys));
 	http_close(&http);
 	launch_end();
-	return status;
+	if (status != STARTS_AGAIN)
+		return status;
+	(void)fflush(NULL);
+	if (bound)
+		(void)sched_setaffinity(0, sizeof(cpus), &cpus);
+	(void)close_range(STDERR_FILENO + 1, UINT32_MAX, CLOSE_RANGE_CLOEXEC);
+	if (realpath("/proc/self/exe", life.path) != NULL)
+		execv(life.path, words);
+	return program_fail(&program, "it cannot start itself again: repeat the command");
 }

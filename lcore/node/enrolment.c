@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "engine/kv/kv_store.h"
 #include "lcore/net/neighbour.h"
 #include "lcore/net/sockets.h"
 #include "lcore/node/node.h"
@@ -143,6 +144,10 @@ client_arrived(struct enrolment *e, struct enrol_arrival *arrival, const uint8_t
 	if (early || !arrival->answer || !envelope_take(e, &send))
 		return;
 	arrival->health = (uint8_t)health_of(node);
+	uint32_t grown_mib = node->options->grown_memory_mib;
+	if (grown_mib != 0 &&
+	    kv_store_size((const void *)node->replica->executor.app_self) >> 20 < grown_mib)
+		arrival->grown_mib = grown_mib;
 	uint32_t slots = e->terms->slots;
 	if (arrival->asks)
 		arrival->timestamp = node_timestamp_highest(node, slots * arrival->client, slots);

@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 #include <rte_telemetry.h>
+#include <stdatomic.h>
 #include <stdio.h>
 
 #include "config/auth.h"
@@ -278,6 +279,25 @@ difference_write(struct process_watch *w, uint64_t set, uint64_t now_ns, char *l
 	return true;
 }
 
+/* More than f of them must agree, so that one is correct. */
+static void
+first_size_look(struct process_watch *w, uint64_t set)
+{
+	const uint64_t own = (uint64_t)(ENROL_VALUE_APP_MEMORY + 1) << 32 |
+			     enrol_peers_values(w->peers)[ENROL_VALUE_APP_MEMORY];
+	for (uint64_t left = set; left != 0; left &= left - 1) {
+		uint64_t key = difference_key(w, (uint16_t)__builtin_ctzll(left));
+		uint32_t alike = 0;
+		for (uint64_t rest = left; rest != 0; rest &= rest - 1)
+			alike += difference_key(w, (uint16_t)__builtin_ctzll(rest)) == key;
+		if (key >> 32 != own >> 32 || key >= own || (uint32_t)key == 0 ||
+		    alike <= w->faults)
+			continue;
+		w->first_mib = (uint32_t)key;
+		atomic_store(w->stop, true);
+	}
+}
+
 bool
 process_watch_line(struct process_watch *w, enum watch_kind kind, uint64_t now_ns, char *line)
 {
@@ -290,6 +310,8 @@ process_watch_line(struct process_watch *w, enum watch_kind kind, uint64_t now_n
 	bool lasts = set != 0 && now_ns - state->since_ns >= patience_ns(w, kind, set);
 	if (kind == WATCH_LOST)
 		w->forgotten = lasts;
+	if (kind == WATCH_DIFFER && w->stop != NULL)
+		first_size_look(w, set);
 	if (kind == WATCH_DIFFER)
 		return lasts && difference_write(w, set, now_ns, line);
 	if (!lasts || set == state->said ||

@@ -61,6 +61,8 @@ struct process_watch {
 	bool durable;
 	uint16_t health[LIMIT_REPLICAS]; /* what each of the others said last */
 	bool forgotten;			 /* too many have lost their memory: nobody can be served */
+	_Atomic bool *stop;		 /* if not NULL, it is set once there is a first_mib */
+	uint32_t first_mib; /* a smaller first size that the others' store has; 0: none */
 	struct watch_state states[WATCH_KINDS];
 	struct watch_difference differences[LIMIT_REPLICAS];
 };

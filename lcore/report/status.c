@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "engine/kv/kv_store.h"
+#include "lcore/host/machine.h"
 #include "lcore/host/signals.h"
 #include "lcore/run/process.h"
 #include "oskr_version.h"
@@ -101,7 +102,9 @@ store_sample(struct status_node *n)
 		return;
 	const struct kv_store *store = (const void *)r->executor.app_self;
 	put(n, STATUS_STORE_USED, store->header->heap.units_used * KV_UNIT_SIZE);
-	put(n, STATUS_STORE_SIZE, (uint64_t)store->heap.spans_count * KV_SPAN_SIZE);
+	put(n, STATUS_STORE_SIZE, kv_store_size(store));
+	if (get(n, STATUS_STORE_SIZE_MAX) == 0)
+		put(n, STATUS_STORE_SIZE_MAX, kv_store_size_max(store, n->memory_size));
 }
 
 static void
@@ -179,6 +182,7 @@ node_add(struct status *s, const struct node *node, uint32_t lcore, uint32_t for
 	n->troubled_ns = 0;
 	n->node = node;
 	n->lcore = lcore;
+	n->memory_size = machine_memory_limit();
 	n->is_replica = node->is_replica;
 	n->number = node->index - (node->is_replica ? 0 : node->options->replicas);
 	if (n->reopened)
@@ -398,8 +402,9 @@ replica_fill(const struct status *s, const struct status_node *n, json_t *object
 	json_object_set_new(object, "lag", number(highest - position));
 	json_object_set_new(object, "store",
 	    size == 0 ? json_null()
-		      : json_pack("{so so}", "used_bytes", number(get(n, STATUS_STORE_USED)),
-			    "capacity_bytes", number(size)));
+		      : json_pack("{so so so}", "used_bytes", number(get(n, STATUS_STORE_USED)),
+			    "capacity_bytes", number(size), "capacity_max_bytes",
+			    number(get(n, STATUS_STORE_SIZE_MAX))));
 	json_object_set_new(object, "disk", disk_json(s, n));
 }
 

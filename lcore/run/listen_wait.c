@@ -10,6 +10,7 @@
 #include "lcore/run/cluster.h"
 #include "lcore/run/listen_cluster.h"
 #include "lcore/run/owner.h"
+#include "lcore/run/process.h"
 
 enum {
 	LONGEST_US = 100000, /* signals end a sleep, so this is for what nobody thought of */
@@ -66,11 +67,20 @@ outpaced(const struct listen *l)
 	return false;
 }
 
+static uint32_t
+grown_mib(const struct listen *l)
+{
+	const struct cluster *c = l->cluster;
+	return c->process != NULL ? enrol_guest_grown_mib(c->process->enrolment.guest)
+				  : c->options->grown_memory_mib;
+}
+
 void
 listen_waits(struct listen *l, struct cluster *cluster, uint32_t lcore)
 {
 	l->cluster = cluster;
 	l->outpaced = outpaced;
+	l->grown_mib = grown_mib;
 	l->server.info = listen_info;
 	for (uint32_t i = 0; i < cluster->nodes_count; i++) {
 		if (cluster->nodes[i].listen == l)

@@ -2,8 +2,8 @@
 /*
  * Transactions of the Redis store as a workload. Each increments its client's counter and a shared
  * one, and then runs a command on strings or collections; some of these change many pages, expire,
- * or fill the store. The counters show lost, repeated and reordered transactions, and the
- * oracle's comparison of states covers the rest. See mix.h. One thread.
+ * or fill the store, which grows now and then. The counters show lost, repeated and reordered
+ * transactions, and the oracle's comparison of states covers the rest. See mix.h. One thread.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,10 +14,11 @@
 #include "engine/store/command.h"
 #include "mix.h"
 
-enum { WORDS_MAX = 6, LINE_SIZE = 64, KEYS_COUNT = 40, OP_HEAD_SIZE = 256 };
+enum { WORDS_MAX = 6, LINE_SIZE = 64, KEYS_COUNT = 40, GROW_PERIOD = 40, OP_HEAD_SIZE = 256 };
 
 struct store_slot {
 	struct random random;
+	bool grows;	     /* its request raises the limit instead */
 	uint64_t counter;    /* its last known value */
 	uint64_t open_count; /* transactions since then whose outcome is unknown */
 	uint64_t shared_min; /* the shared counter was seen so high before the last request */
@@ -60,8 +61,17 @@ store_next(struct workload *w, uint32_t slot, struct workload_op *op)
 	struct store_mix *m = (struct store_mix *)w;
 	struct store_slot *s = &m->slots[slot - w->slot_first];
 	char line[LINE_SIZE];
-	op->size = commands_begin(op->data, COMMANDS_WHOLE);
 	op->read_only = false;
+	s->grows = random_below(&s->random, GROW_PERIOD) == 0;
+	if (s->grows) {
+		/* Mostly in small steps, so that the store is full again and again. */
+		uint64_t spans = 1 + random_below(&s->random, 2ull << random_below(&s->random, 13));
+		const struct kv_grow grow = {KV_GROW_MAGIC, spans * 4096};
+		memcpy(op->data, &grow, sizeof(grow));
+		op->size = sizeof(grow);
+		return;
+	}
+	op->size = commands_begin(op->data, COMMANDS_WHOLE);
 	(void)snprintf(line, sizeof(line), "INCR client%u", slot);
 	command_add(m, op, line);
 	command_add(m, op, "INCR total");
@@ -85,6 +95,8 @@ store_judge(struct workload *w, uint32_t slot, const uint8_t *result, uint32_t s
 	char *end;
 	if (!kv_reply_decode(result, size, &reply))
 		return WORKLOAD_WRONG;
+	if (s->grows)
+		return reply.status == KV_OK ? WORKLOAD_RIGHT : WORKLOAD_WRONG;
 	if (reply.status == KV_OK && reply.data_size > 0)
 		memcpy(text, reply.data,
 		    reply.data_size < LINE_SIZE ? reply.data_size : LINE_SIZE - 1);

@@ -110,6 +110,8 @@ workloads_open(struct sim *sim)
 		input.result_size_max = workload_result_size_max(w);
 	}
 	plan_make(&sim->plan, &input);
+	if (sim->config->workload == SIM_STORE)
+		sim->plan.executor.size_max = 64 << 20;
 	sim->plan.protocol.held_max = sim->around.held_max;
 	if (preset_is_swarm(sim->config->preset))
 		swarm_capacities_draw(sim);

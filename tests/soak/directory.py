@@ -123,6 +123,18 @@ def alone(build: Path, top: Path, _: str) -> None:
         need((cluster.data(0) / "snapshot-0005").stat().st_size > 0, "a file stays truncated")
 
 
+def upgraded_and_grown(build: Path, top: Path, mode: str) -> None:
+    header = unpack(ROOT / f"tests/data/0.2.0/{mode}-embedded.xz", top / "disks")
+    with Cluster(build, top, mode, "embedded") as cluster:
+        cluster.options = [*header["options"], "--app-memory", "128"]
+        for _ in range(2):
+            cluster.start()
+            with Connection(cluster.port, 60) as link:
+                need(contents(link) in header["allowed"], "the data differ")
+                need(f"maxmemory:{128 << 20}" in str(link.call("INFO")), "it has not grown")
+            cluster.stop()
+
+
 def upgraded(build: Path, top: Path, _: str) -> None:
     header = unpack(ROOT / "tests/data/0.2.0/unreplicated-embedded.xz", top / "disks")
     with Cluster(build, top, "unreplicated", "embedded") as cluster:
@@ -280,7 +292,8 @@ def damaged_processes(build: Path, top: Path, mode: str) -> None:
 
 def main() -> int:
     stories = [alone, upgraded, all_truncated, default_intervals, app_version, damaged_everywhere,
-               damaged_processes, lost_writes, mixed_copies, journal_limit, restored_over_upgrade]
+               damaged_processes, lost_writes, mixed_copies, journal_limit, restored_over_upgrade,
+               upgraded_and_grown]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="build directory")
     parser.add_argument("--story", choices=[story.__name__ for story in stories])

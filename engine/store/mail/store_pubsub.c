@@ -213,7 +213,7 @@ static bool
 has_room(const struct kv_store *store, uint32_t box, uint32_t size)
 {
 	const struct kv_mailbox *m = kv_mail_at(store, box);
-	uint64_t most = (uint64_t)store->kept.spans_count * KV_SPAN_SIZE / MAILBOX_SHARE;
+	uint64_t most = kv_store_size(store) / MAILBOX_SHARE;
 	return m->written - m->dropped + size <=
 	       (most < MAILBOX_SIZE_MAX ? most : MAILBOX_SIZE_MAX);
 }

@@ -100,7 +100,7 @@ catalog_clear(struct store_call *c, enum catalog_kind kind)
 static uint64_t
 size_max(const struct store_call *c)
 {
-	uint64_t share = (uint64_t)c->store->heap.spans_count * KV_SPAN_SIZE / 8;
+	uint64_t share = kv_store_size(c->store) / 8;
 	return share < CATALOG_SIZE_MAX ? share : CATALOG_SIZE_MAX;
 }
 

@@ -456,8 +456,12 @@ grove_open(struct grove *g, uint32_t spans)
 	g->heap.header = state_reserve(&g->state, sizeof(struct kv_heap_header), 8);
 	g->tree.header = state_reserve(&g->state, sizeof(struct kv_tree_header), 8);
 	g->tree.heap = &g->heap;
-	g->heap.spans_count = spans;
-	g->heap.spans = state_reserve(&g->state, spans * sizeof(struct kv_span), 1024);
+	static struct kv_growth_header ungrown;
+	static struct kv_growth growth;
+	growth = (struct kv_growth){.header = &ungrown, .spans_first = spans};
+	g->heap.growth = &growth;
+	g->heap.spans_first = spans;
+	g->heap.table = state_reserve(&g->state, spans * sizeof(struct kv_span), 1024);
 	g->heap.units = state_reserve(&g->state, spans * KV_SPAN_SIZE, KV_SPAN_SIZE);
 	CU_ASSERT_PTR_NOT_NULL_FATAL(g->heap.units);
 }

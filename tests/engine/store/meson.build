@@ -7,6 +7,11 @@ foreach name : ['compact', 'databases', 'kept', 'limits', 'long_keys', 'mail', '
     dependencies: [cunit_dep, math_dep])
   test('store_' + name, unit, suite: 'unit', timeout: 300)
 endforeach
+test('store_growth',
+  executable('unit_growth', 'unit_growth.c', files('../../sim/disk_fake.c'),
+    include_directories: root_inc, link_with: [lib_engine, lib_config], c_args: unit_args,
+    override_options: suite_options, dependencies: [cunit_dep, math_dep]),
+  suite: 'unit', timeout: 300)
 if once
   foreach script : ['e2e_blocking', 'e2e_front_end', 'e2e_scripts', 'e2e_quorum', 'e2e_tls']
     test(script, find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,

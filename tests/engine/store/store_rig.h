@@ -19,6 +19,10 @@
 #include "engine/store/store.h"
 #include "tests/support/toy_digest.h"
 
+#ifndef RIG_SIZE_MAX
+#define RIG_SIZE_MAX 0
+#endif
+
 enum { RIG_OP_SIZE = 4 << 20, RIG_WORDS_MAX = 64 };
 
 struct store_rig {
@@ -45,6 +49,7 @@ rig_open_queued(struct store_rig *rig, uint64_t memory_size, uint32_t queued_max
 	memset(rig, 0, sizeof(*rig));
 	struct state_options s = {
 	    .size = app_kv.region_size(&o) + 1,
+	    .size_max = RIG_SIZE_MAX,
 	    .undo_count = 60000,
 	    .marks_max = 1000,
 	    .queued_max = queued_max,

@@ -89,7 +89,7 @@ static double
 used_share(void)
 {
 	const struct kv_heap *heap = &rig_store(&rig)->heap;
-	return (double)heap->header->units_used / heap->spans_count / KV_SPAN_UNITS;
+	return (double)heap->header->units_used / kv_heap_spans(heap) / KV_SPAN_UNITS;
 }
 
 static void

@@ -79,6 +79,7 @@ script_fail(struct script *s, const char *format, ...)
 	char text[1024];
 	va_list arguments;
 	va_start(arguments, format);
+	/* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): LLVM's issue 40656 */
 	(void)vsnprintf(text, sizeof(text), format, arguments);
 	va_end(arguments);
 	answer_text(&s->c->answer, "-ERR ");

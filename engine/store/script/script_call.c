@@ -111,8 +111,6 @@ is_write(enum command_id id)
 	case COMMAND_ZINTER:
 	case COMMAND_ZDIFF:
 	case COMMAND_XREAD:
-	case COMMAND_SORT_RO:
-	case COMMAND_LCS:
 	case COMMAND_PUBSUB:
 		return false;
 	case COMMAND_PFCOUNT:

@@ -200,7 +200,7 @@ static void
 load(struct script *s)
 {
 	struct store_words words = store_words_from(s->c, 1);
-	struct catalog_key library;
+	struct catalog_key library = {0};
 	bool replace = words.left > 1;
 	while (words.left > 1) {
 		struct command_argument option = store_word(&words);
@@ -451,7 +451,7 @@ restore(struct script *s)
 {
 	struct store_call *c = s->c;
 	struct store_words sources;
-	struct catalog_key library;
+	struct catalog_key library = {0};
 	bool flushes = c->count == 3 && store_is(&c->arguments[2], "FLUSH");
 	bool replace = c->count == 3 && store_is(&c->arguments[2], "REPLACE");
 	if (c->count > 3) {

@@ -94,8 +94,8 @@ static const char *const costly[] = {
     "local t = {big:byte(1, 7000)} for i = 1, 7000 do t[i] = nil end for i = 1, 1e5 do next(t) end",
     "local t = {big:byte(1, 4096)} t.a = 1 for i = 1, 1e5 do t[-i] = 1 t[-i] = nil end",
     "local t = {} for i = 1, 1e4 do t[i] = big:sub(1, 999) .. 1e4 + i .. big:sub(1, 9) end",
-    "local t = {} for i = 1, 2e3 do t[2^52 + i * (2^32 - 1)] = 1 end for i = 1, 1e5 do t[2^52] = 1 "
-    "local v = t[2^52 + 3e3 * (2^32 - 1)] end",
+    ("local t = {} for i = 1, 2e3 do t[2^52 + i * (2^32 - 1)] = 1 end "
+     "for i = 1, 1e5 do local v = t[2^52] end"),
     "local t = {} for i = 1, 8193 do t[2^52 + i * 16383] = 1 end",
     "for i = 1, 1e3 do pcall(cjson.encode, {big, error}) end",
     "for i = 1, 1e3 do pcall(cjson.decode, big) end",

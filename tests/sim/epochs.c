@@ -133,12 +133,17 @@ epoch_plan(struct sim *sim)
 	sim->plan.executor.app = tally_app();
 	sim->plan.executor.verifier = (struct epoch_verifier){stop_is_signed, NULL};
 	sim->around.horizon_ns += sim->now_ns;
-	for (struct fault *f = sim->schedule.list; f < sim->schedule.list + sim->schedule.count;
-	     f++) {
-		f->start_ns += sim->now_ns;
-		if (f->end_ns != FAULT_NEVER && f->step == 0)
-			f->end_ns += sim->now_ns;
+	/* Some plots have a lying client, whatever the protocol says. */
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < sim->schedule.count; i++) {
+		struct fault f = sim->schedule.list[i];
+		f.start_ns += sim->now_ns;
+		if (f.end_ns != FAULT_NEVER && f.step == 0)
+			f.end_ns += sim->now_ns;
+		if (!fault_is_client(f.kind))
+			sim->schedule.list[count++] = f;
 	}
+	sim->schedule.count = count;
 }
 
 static void

@@ -198,6 +198,21 @@ def dumps_are_restored(folder: str) -> None:
         expect(b"-ERR Function not found", "FCALL", "c", "0")
 
 
+def undone_scripts_tell_nobody(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        link, waiter, subscriber = (Link(store.connect()) for _ in range(3))
+        subscriber.ask("SUBSCRIBE", "news")
+        waiter.link.sendall(command(b"BRPOP", b"jobs", b"0"))
+        need(any(store.info("blocked_clients") == "1" for _ in range(1000)), "nobody waits")
+        source = ("redis.call('publish', 'news', ARGV[1]) redis.call('lpush', 'jobs', ARGV[1]) "
+                  "while ARGV[1] == 'undone' do end")
+        need(b"units of work" in link.ask("EVAL", source, "0", "undone"), "it was not undone")
+        link.ask("EVAL", source, "0", "kept")
+        for other in (waiter, subscriber):
+            got = other.reply()
+            need(got.endswith(b"kept\r\n"), repr(got))
+
+
 def replicas_agree_through_a_restart(folder: str) -> None:
     """The reply shows offsets, table order and a random number, on which PBFT must agree."""
     source = ("local t = {[{}] = 1, [{}] = 2} local seen = tostring(next(t)) .. math.random() "
@@ -215,5 +230,6 @@ def replicas_agree_through_a_restart(folder: str) -> None:
 
 if __name__ == "__main__":
     e2e_listen.STORIES[:] = [cases_match_redis, libraries_match_redis, calls_match_redis,
-                             dumps_are_restored, replicas_agree_through_a_restart]
+                             dumps_are_restored, undone_scripts_tell_nobody,
+                             replicas_agree_through_a_restart]
     sys.exit(e2e_listen.main())

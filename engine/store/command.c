@@ -2,6 +2,7 @@
 /* The table of commands. See command.h. */
 #include "engine/store/command.h"
 
+#include <assert.h>
 #include <strings.h>
 
 const struct command commands[COMMANDS_COUNT] = {

@@ -23,7 +23,8 @@
  *     KV_INVALID                            this is not a list
  *     KV_TOO_LARGE or KV_NO_SPACE, count 1  a transaction was undone; the answer is the error
  *     KV_TOO_LARGE, count 0                 the reply needs more `room`
- *     KV_NO_SPACE, count 0                  memory is being reclaimed: send the list again
+ *     KV_NO_SPACE, count 0                  memory is being reclaimed, or mail collected:
+ *                                           send the list again
  *
  * A `room` other than 0 caps the answers at so many COMMANDS_ROOM_UNIT. With it a client
  * bounds the bytes of all replies that are on their way to it.

@@ -724,6 +724,20 @@ transaction_run_compacting(
 	return send_again;
 }
 
+/* Publishers wait for a front end that is running but behind with its mail. */
+static bool
+list_is_held(const struct kv_store *store, struct cursor cursor, uint32_t count)
+{
+	struct decoded command;
+	if (store->header->mail.topics.count == 0 || !pubsub_is_congested(store))
+		return false;
+	while (count-- > 0 && list_next(&cursor, &command)) {
+		if (command.id == COMMAND_PUBLISH || command.id == COMMAND_SPUBLISH)
+			return true;
+	}
+	return false;
+}
+
 uint32_t
 store_execute(
     struct kv_store *store, const uint8_t *op, uint32_t op_size, uint8_t *reply, uint32_t capacity)
@@ -742,6 +756,10 @@ store_execute(
 	uint64_t least = (whole_v0 ? (uint64_t)count : count > 0) * STORE_ANSWER_SMALL;
 	if (least > room || (whole_v0 && words > COMMANDS_WORDS_MAX)) {
 		kv_reply_encode(reply, KV_TOO_LARGE, 0);
+		return KV_REPLY_HEADER_SIZE;
+	}
+	if (list_is_held(store, cursor, count)) {
+		kv_reply_encode(reply, send_again.status, send_again.count);
 		return KV_REPLY_HEADER_SIZE;
 	}
 	store->packs = cursor.version != COMMANDS_V0;

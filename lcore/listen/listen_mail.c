@@ -111,10 +111,10 @@ listen_mail_run(struct listen *l)
 		listen_pubsub_confirm(l, UINT64_MAX, NO_QUORUM);
 	if (m->asked || !l->quorum.begun || !is_due(l))
 		return steps;
-	/* After another request of its own, a command that needs the whole window goes first. */
+	/* A large command may need the whole window: one goes between two of these requests. */
 	const struct listen_peer *command = TAILQ_FIRST(&l->waiting);
-	if (command != NULL && command->asked_ns < m->asked_ns &&
-	    command->op_size > TURN_SIZE_WANTED)
+	if (command != NULL && command->op_size > TURN_SIZE_WANTED && l->throttle.level == 0 &&
+	    m->asked_count == l->caller.counters.asked)
 		return steps;
 	if (m->op_size == 0)
 		request_make(l);
@@ -125,7 +125,7 @@ listen_mail_run(struct listen *l)
 	caller_flush(&l->caller);
 	notices_clear(&l->caller.notices);
 	m->asked = true;
-	m->asked_ns = l->now_ns;
+	m->asked_count = l->caller.counters.asked;
 	return steps + 1;
 }
 
@@ -231,7 +231,8 @@ mail_take(struct listen *l, const struct resp_item *item)
 	listen_pubsub_flush(l);
 	if (!taken)
 		mailbox_change(l, 0);
-	m->wanted |= m->offset < head.written;
+	/* The next request also frees what has been collected. */
+	m->wanted |= m->offset < head.written || size > TURN_SIZE_WANTED;
 	uint64_t room = ROOM_MIN + 2 * (uint64_t)size + (head.written - m->offset);
 	m->room_size = room < LIMIT_REPLY_SIZE ? (uint32_t)room : LIMIT_REPLY_SIZE;
 }

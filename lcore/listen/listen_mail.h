@@ -40,7 +40,7 @@ struct listen_mail {
 	uint64_t offset;  /* of the mail that comes next */
 	uint64_t collections;
 	uint64_t retries;
-	uint64_t asked_ns;
+	uint64_t asked_count; /* the caller's, after the last request */
 	uint64_t renew_ns;
 	uint64_t round;		/* requests made so far */
 	uint64_t barrier_round; /* its changes hold from `barrier_offset` on; 0: none waits */

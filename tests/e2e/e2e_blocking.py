@@ -317,6 +317,20 @@ def slow_subscribers_go(folder: str) -> None:
         store.process.wait_text("unread messages exceed the limit of 32 MiB")
 
 
+def publishers_wait_for_the_front_end(folder: str) -> None:
+    """Many of them are faster than it can collect. A subscriber that reads must not suffer."""
+    with Service(folder, "-m", "unreplicated", "--app-memory", "32") as store:
+        listener, payload = subscriber(store.port), bytes(100000)
+
+        def publish(_: int) -> None:
+            Client(store.port).expect(command(b"publish", b"c", payload) * 10, b":1\r\n" * 10)
+
+        with ThreadPoolExecutor(30) as pool:
+            done = pool.map(publish, range(30))
+            listener.expect(b"", message(payload) * 300)
+            list(done)
+
+
 def subscriptions_are_bounded(folder: str) -> None:
     with Service(folder, "-m", "unreplicated", "--app-memory", "64") as store:
         client, other = Client(store.port), subscriber(store.port)
@@ -457,7 +471,7 @@ def quorum_is_lost(folder: str) -> None:
 if __name__ == "__main__":
     e2e_listen.STORIES[:] = [
         as_redis_does, every_mode_serves, several_lcores_serve, scripts_push_and_publish,
-        databases_wake,
-        thousands_wait_for_free, waiting_is_not_idleness, slow_subscribers_go,
-        subscriptions_are_bounded, leader_changes, front_end_dies, quorum_is_lost]
+        databases_wake, thousands_wait_for_free, waiting_is_not_idleness, slow_subscribers_go,
+        publishers_wait_for_the_front_end, subscriptions_are_bounded, leader_changes,
+        front_end_dies, quorum_is_lost]
     sys.exit(e2e_listen.main())

@@ -61,6 +61,9 @@ void store_pubsub(struct store_call *c);
 /* Applies a topic's argument of COMMAND_COLLECT. False: no space, or it is malformed. */
 bool pubsub_set(struct store_call *c, uint32_t box, const struct command_argument *change);
 
+/* Is a mailbox more than half full, and its front end at work on it? */
+bool pubsub_is_congested(const struct kv_store *store);
+
 /* Removes all of a mailbox's subscriptions. */
 void pubsub_forget(struct store_call *c, uint32_t box);
 

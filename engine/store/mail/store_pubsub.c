@@ -209,13 +209,31 @@ audience_find(struct store_call *c, struct audience *audience)
 	return true;
 }
 
+static uint64_t
+mail_size_max(const struct kv_store *store)
+{
+	uint64_t most = kv_store_size(store) / MAILBOX_SHARE;
+	return most < MAILBOX_SIZE_MAX ? most : MAILBOX_SIZE_MAX;
+}
+
 static bool
 has_room(const struct kv_store *store, uint32_t box, uint32_t size)
 {
 	const struct kv_mailbox *m = kv_mail_at(store, box);
-	uint64_t most = kv_store_size(store) / MAILBOX_SHARE;
-	return m->written - m->dropped + size <=
-	       (most < MAILBOX_SIZE_MAX ? most : MAILBOX_SIZE_MAX);
+	return m->written - m->dropped + size <= mail_size_max(store);
+}
+
+bool
+pubsub_is_congested(const struct kv_store *store)
+{
+	const struct kv_mailbox *m;
+	for (uint32_t box = store->header->mail.first; box != 0; box = m->next) {
+		m = kv_mail_at(store, box);
+		if (m->news && m->written - m->dropped > mail_size_max(store) / 2 &&
+		    store->now_ms <= m->heard_ms + KV_MAIL_TURN_MS)
+			return true;
+	}
+	return false;
 }
 
 void

@@ -203,12 +203,25 @@ mail_is_kept_until_acknowledged(void)
 	subscribe(&b, MAIL_CHANNEL, "c");
 	(void)snprintf(text, sizeof(text), "PUBLISH c %02900d", 0);
 	uint32_t published = 0;
-	for (; rig_ask(&rig, text)[1] == '2'; published++) {
+	uint64_t now_ms = 1000;
+	for (;; published++) {
+		rig_add_text(&rig, text);
+		/* Publishers wait for the one that does not collect, until it seems dead. */
+		if (rig_run(&rig, 0) == KV_NO_SPACE) {
+			CU_ASSERT_EQUAL(
+			    published, (1 << 17) / (sizeof(struct kv_mail_entry) + 2901) + 1);
+			EXPECT(rig_ask(&rig, "SET k v"), "+OK");
+			rig_time(&rig, now_ms += KV_MAIL_TURN_MS + 1);
+			(void)rig_ask(&rig, text);
+		}
+		if (rig.answer.data[1] != '2')
+			break;
 		struct front lost = b;
 		(void)collect(&lost);
 		(void)collect(&b);
 		CU_ASSERT(lost.messages == 1 && b.messages == 1);
 	}
+	CU_ASSERT_EQUAL(now_ms, 1001 + KV_MAIL_TURN_MS);
 	CU_ASSERT_EQUAL(published, (1 << 18) / (sizeof(struct kv_mail_entry) + 2901));
 	CU_ASSERT_NOT_EQUAL(notice_of(&a).number, 0);
 	(void)collect(&a);

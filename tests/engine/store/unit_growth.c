@@ -7,7 +7,9 @@
 #include "tests/sim/disk_fake.h"
 #include "tests/support/unit.h"
 
-enum { MIB = 1 << 20, KEYS_MAX = 1 << 18 };
+#define MIB (UINT64_C(1) << 20)
+
+enum { KEYS_MAX = 1 << 18 };
 
 static struct store_rig rig;
 static struct store_rig other;
@@ -269,7 +271,7 @@ static void
 a_power_cut_at_each_write_loses_nothing(void)
 {
 	static struct disk_fake disk;
-	struct snapshot_found found;
+	struct snapshot_found found = {0};
 	bool whole = false;
 	for (uint32_t writes = 1; !whole; writes += 1 + writes / 64) {
 		disk_fake_open(&disk,

@@ -214,6 +214,12 @@ struct machine {
 	bool (*restate)(const void *self, uint64_t part, struct outbox *out);
 	/* Optional, after replay: are executed batches missing between snapshot and journal? */
 	bool (*has_gap)(const void *self);
+	/*
+	 * Optional, after replay, for a backup of one replica: sets `batch` and `batch_size` to
+	 * what it has accepted for slot d->seq, committed or not. False: nothing. NULL: replay
+	 * executes all.
+	 */
+	bool (*accepted)(const void *self, struct delivery *d);
 	/* Optional: how many parts follow a stable checkpoint. UINT64_MAX: compact at the start. */
 	uint64_t (*restate_first)(const void *self);
 	/*

@@ -404,3 +404,26 @@ hotstuff_remember_resume(struct hotstuff *r, struct outbox *out)
 	if (!r->silent)
 		vote_resume(r, out);
 }
+
+bool
+hotstuff_remember_accepted(const void *self, struct delivery *d)
+{
+	const struct hotstuff *r = self;
+	const struct block *found = chain_at(r, d->seq);
+	if (d->seq > r->committed) {
+		/* The branch of its last vote, if that extends what is committed. */
+		const struct block *b = tree_find(&r->tree, r->voted32);
+		uint64_t lowest = 0;
+		for (; b != NULL && b->height > r->committed; b = tree_parent(&r->tree, b)) {
+			found = b->height == d->seq ? b : found;
+			lowest = b->height;
+		}
+		if (lowest != r->committed + 1 || (b != NULL && !b->committed))
+			return false;
+	}
+	if (found == NULL)
+		return false;
+	d->batch = found->batch_size > 0 ? tree_batch(&r->tree, found) : NULL;
+	d->batch_size = found->batch_size;
+	return true;
+}

@@ -299,6 +299,7 @@ DISPATCH_FIGURES(struct hotstuff, figures, GAUGE("view", view),
 	.deliveries_per_step = HOTSTUFF_DELIVERIES_PER_STEP, \
 	.keeps_per_step = HOTSTUFF_KEEPS_PER_STEP, \
 	.restate = hotstuff_remember_restate, \
+	.accepted = hotstuff_remember_accepted, \
 	.slots_spare = reserve_of, \
 	.claims_per_message = claims_per_message, \
 	.message_size_max = message_size_max, \

@@ -509,6 +509,7 @@ void hotstuff_remember_recovered(const struct hotstuff *r, struct outbox *out);
 void hotstuff_remember_step(struct hotstuff *r, struct outbox *out);
 /* For machine.restate. */
 bool hotstuff_remember_restate(const void *self, uint64_t part, struct outbox *out);
+bool hotstuff_remember_accepted(const void *self, struct delivery *d);
 void hotstuff_remember_on_block(struct hotstuff *r, const struct message *m, struct outbox *out);
 void hotstuff_remember_on_qc(struct hotstuff *r, const struct message *m, struct outbox *out);
 void hotstuff_remember_on_tc(struct hotstuff *r, const struct message *m, struct outbox *out);

@@ -281,3 +281,21 @@ minbft_remember_begin(struct minbft *r, struct outbox *out)
 	r->status = own->at.counter > 0;
 	stand_keep(r, out);
 }
+
+bool
+minbft_remember_accepted(const void *self, struct delivery *d)
+{
+	const struct minbft *r = self;
+	struct slot *s = minbft_log_find(r, d->seq);
+	if (s == NULL)
+		return false;
+	const uint8_t *digest32 =
+	    s->decided ? s->final32 : minbft_log_digest(r, r->said.view, d->seq);
+	const struct body *b = digest32 != NULL ? minbft_log_body(r, s, digest32) : NULL;
+	if (b == NULL || !(s->decided || b->authentic))
+		return false;
+	uint32_t head = minbft_log_head_size(r, d->seq);
+	d->batch = minbft_log_bytes(r, s, b) + head;
+	d->batch_size = b->size - head;
+	return true;
+}

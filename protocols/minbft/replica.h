@@ -512,6 +512,7 @@ void minbft_remember_advance(struct minbft *r, struct outbox *out);
 /* The first event of a life, and of the next one. */
 void minbft_remember_begin(struct minbft *r, struct outbox *out);
 bool minbft_remember_restate(const void *self, uint64_t part, struct outbox *out);
+bool minbft_remember_accepted(const void *self, struct delivery *d);
 uint64_t minbft_remember_restate_first(const void *self);
 
 #endif

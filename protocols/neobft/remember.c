@@ -388,3 +388,17 @@ neobft_remember_resume(struct neobft *r, struct outbox *out)
 	if (r->stranded)
 		neobft_sync_catch_up(r, out);
 }
+
+bool
+neobft_remember_accepted(const void *self, struct delivery *d)
+{
+	const struct neobft *r = self;
+	const struct message_header *h =
+	    d->seq <= r->top && !r->stranded ? neobft_log_read(r, d->seq) : NULL;
+	if (h == NULL)
+		return false;
+	d->batch = (const uint8_t *)(h + 1);
+	d->batch_size =
+	    h->size - (uint32_t)sizeof(*h) - proof_size(h->proof, r->me.config.replicas_count);
+	return true;
+}

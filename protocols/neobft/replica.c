@@ -327,4 +327,5 @@ const struct machine neobft_replica = {
     .lacks = lacks,
     .figures = figures,
     .restate = neobft_remember_restate,
+    .accepted = neobft_remember_accepted,
 };

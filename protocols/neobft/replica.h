@@ -398,6 +398,7 @@ void neobft_begin_take(struct neobft *r, struct outbox *out);
 void neobft_remember_entry(const struct neobft *r, uint64_t seq, struct outbox *out);
 void neobft_remember_news(struct neobft *r, struct outbox *out);
 bool neobft_remember_restate(const void *self, uint64_t part, struct outbox *out);
+bool neobft_remember_accepted(const void *self, struct delivery *d);
 /* The log has a slot without a request where its view begins. */
 void neobft_remember_start(struct neobft *r);
 /* This state is stable; or it was fetched: `ahead` of all that had been executed here. */

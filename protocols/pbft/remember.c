@@ -405,3 +405,19 @@ remember_resume(struct pbft *r, struct outbox *out)
 		r->accepted_max = r->highest;
 	}
 }
+
+bool
+remember_accepted(const void *self, struct delivery *d)
+{
+	const struct pbft *r = self;
+	const struct slot *s = &r->slots[d->seq % r->slots_count];
+	bool accepted = s->accepted && s->view == r->me.view;
+	if (s->seq != d->seq || !(s->committed || accepted || s->has_p))
+		return false;
+	const uint8_t *digest32 = accepted ? s->digest32 : s->p.digest32;
+	digest32 = s->committed ? s->final32 : digest32;
+	if (!log_has_body(s, digest32))
+		return false;
+	d->batch = log_body(r, s, digest32, &d->batch_size);
+	return true;
+}

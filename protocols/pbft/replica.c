@@ -462,6 +462,7 @@ const struct machine pbft_replica = {
     .deliveries_per_step = PBFT_DELIVERIES_PER_STEP,
     .keeps_per_step = PBFT_KEEPS_PER_STEP,
     .restate = remember_restate,
+    .accepted = remember_accepted,
     .restate_first = remember_restate_first,
     .has_gap = remember_has_gap,
     .claims_per_message = claims_per_message,

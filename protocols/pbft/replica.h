@@ -508,6 +508,7 @@ void remember_vote(struct pbft *r, struct slot *s, const struct word *vote, stru
 void remember_decided(struct pbft *r, struct slot *s, struct outbox *out);
 /* For machine.restate. */
 bool remember_restate(const void *self, uint64_t part, struct outbox *out);
+bool remember_accepted(const void *self, struct delivery *d);
 /* For machine.restate_first. */
 uint64_t remember_restate_first(const void *self);
 void remember_on_life(struct pbft *r, const struct message *m, struct outbox *out);

@@ -61,3 +61,11 @@ raft_replay(struct raft *r, const struct message *m, struct outbox *out)
 	}
 	apply_committed(&r->apply, &r->log, out);
 }
+
+bool
+raft_accepted(const void *self, struct delivery *d)
+{
+	const struct raft *r = self;
+	d->batch = log_read(&r->log, d->seq, &d->batch_size);
+	return d->batch != NULL;
+}

@@ -296,5 +296,6 @@ const struct machine raft_replica = {
     .recovering = recovering,
     .figures = figures,
     .restate = raft_restate,
+    .accepted = raft_accepted,
     .has_gap = has_gap,
 };

@@ -166,6 +166,7 @@ void raft_sync(const struct raft *r, struct outbox *out);
 void raft_replay(struct raft *r, const struct message *m, struct outbox *out);
 /* See machine.restate. */
 bool raft_restate(const void *self, uint64_t part, struct outbox *out);
+bool raft_accepted(const void *self, struct delivery *d);
 
 /* ---- recovery.c ---------------------------------------------------------------------------- */
 

@@ -237,6 +237,7 @@ zyzzyva_remember_room(const struct zyzzyva *r)
 /* All bodies of the pending history that differ from ours. False: the rest in the next step. */
 bool zyzzyva_remember_pending(struct zyzzyva *r, struct outbox *out);
 bool zyzzyva_remember_restate(const void *self, uint64_t part, struct outbox *out);
+bool zyzzyva_remember_accepted(const void *self, struct delivery *d);
 void zyzzyva_remember_begin(struct zyzzyva *r);
 void zyzzyva_remember_on_life(struct zyzzyva *r, const struct message *m);
 void zyzzyva_remember_on_stable(struct zyzzyva *r, const struct message *m, struct outbox *out);

@@ -376,3 +376,16 @@ zyzzyva_remember_resume(struct zyzzyva *r, struct outbox *out)
 		    "leaves view %lu for %lu, executed %lu: it led that when it ended", out);
 	r->change_due = !r->active;
 }
+
+bool
+zyzzyva_remember_accepted(const void *self, struct delivery *d)
+{
+	const struct zyzzyva *r = self;
+	const struct slot *s = d->seq <= r->top && !r->stranded ? ledger_find(r, d->seq) : NULL;
+	const struct bank *bank = s != NULL ? ledger_bank(s, s->history32) : NULL;
+	if (bank == NULL)
+		return false;
+	d->batch = ledger_bytes(r, s, bank) + 32;
+	d->batch_size = bank->size - 32;
+	return true;
+}

@@ -267,4 +267,5 @@ const struct machine zyzzyva_replica = {
     .lacks = lacks,
     .figures = figures,
     .restate = zyzzyva_remember_restate,
+    .accepted = zyzzyva_remember_accepted,
 };

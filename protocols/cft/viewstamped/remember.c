@@ -287,3 +287,11 @@ vr_remember_begin(struct vr *r, struct outbox *out)
 	if (vr_leads(r) && (r->me.quorum > 1 || r->hooks.sequenced) && RULE(VR_LEADS_AGAIN))
 		vr_view_give_up(r, out);
 }
+
+bool
+vr_accepted(const void *self, struct delivery *d)
+{
+	const struct vr *r = self;
+	d->batch = log_read(&r->log, d->seq, &d->batch_size);
+	return d->batch != NULL;
+}

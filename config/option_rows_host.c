@@ -211,6 +211,18 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    .programs = NODES,
 	    .group = GROUP_OUTPUT,
 	},
+    [OPTION_PEER_LISTEN] =
+	{
+	    .name = "peer-listen",
+	    .argument = "ADDR:PORT",
+	    .shown = "none",
+	    .help = "let `oskr backup` copy the state there; further replicas take the next ports",
+	    .parse = option_parse_text,
+	    .valid = "an address of this machine and a port, as 127.0.0.1:7100",
+	    FIELD(peer_listen),
+	    .programs = REPLICAS,
+	    .group = GROUP_OUTPUT,
+	},
     [OPTION_HGRM] =
 	{
 	    .name = "hgrm",

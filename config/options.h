@@ -104,6 +104,7 @@ enum option_id {
 	OPTION_POWER_CUT_AT,
 	OPTION_JSON,
 	OPTION_HTTP,
+	OPTION_PEER_LISTEN,
 	OPTION_HGRM,
 	OPTION_HISTORY,
 	OPTION_LOG_LEVEL,
@@ -251,6 +252,7 @@ struct options {
 	uint64_t wait_ns; /* for replicas, before the first operation */
 
 	const char *http;	      /* ADDR:PORT for health and metrics, or NULL */
+	const char *peer_listen;      /* ADDR:PORT of the peer service, or NULL */
 	const char *listen;	      /* ADDR:PORT for Redis clients; NULL: there are workloads */
 	const char *serve;	      /* folder for programs of this machine; NULL: none come */
 	const char *data;	      /* folder where all outlasts the process; NULL: in memory */

@@ -82,6 +82,7 @@ lcore_sources = directory_sources + fields_sources + files(
   'run/launch_eal.c',
   'run/launch_end.c',
   'run/layout.c',
+  'run/lending.c',
   'run/listen_info.c',
   'run/listen_wait.c',
   'run/meter.c',

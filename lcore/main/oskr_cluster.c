@@ -9,6 +9,7 @@
 #include "lcore/report/http.h"
 #include "lcore/report/report.h"
 #include "lcore/report/results.h"
+#include "lcore/run/lending.h"
 #include "lcore/run/program.h"
 
 static struct http http;
@@ -18,6 +19,7 @@ cluster_main(const struct program_state *p, struct listen *listen)
 {
 	static struct cluster cluster;
 	static struct clock clock;
+	static struct lending lending;
 	char error[PROGRAM_ERROR_SIZE];
 	clock_start(&clock);
 	struct cluster_config config = {
@@ -28,8 +30,11 @@ cluster_main(const struct program_state *p, struct listen *listen)
 	    .idle = program_idle(p),
 	    .clock = &clock,
 	    .listen = listen,
+	    .lending = &lending,
 	};
-	if (!cluster_open(&cluster, &config, error)) {
+	if (!lending_open(&lending, &p->options, p->options.replicas, error) ||
+	    !cluster_open(&cluster, &config, error) || !lending_start(&lending, &cluster, error)) {
+		lending_close(&lending);
 		cluster_close(&cluster);
 		return program_fail(p, "%s", error);
 	}
@@ -38,6 +43,7 @@ cluster_main(const struct program_state *p, struct listen *listen)
 	telemetry_open(&source);
 	http_attach(&http, &cluster);
 	cluster_run(&cluster);
+	lending_close(&lending);
 	int status = program_results(p, &cluster);
 	telemetry_close();
 	cluster_close(&cluster);

@@ -13,6 +13,7 @@
 #include "lcore/host/process_state.h"
 #include "lcore/report/http.h"
 #include "lcore/report/report.h"
+#include "lcore/run/lending.h"
 #include "lcore/run/process.h"
 
 static struct http http;
@@ -83,10 +84,18 @@ serve(const struct program_state *program, const struct process_config *config,
     const struct life *life)
 {
 	static struct process process;
+	static struct lending lending;
 	char error[PROGRAM_ERROR_SIZE];
 	const struct options *o = &program->options;
+	const struct process_keys *keys = config->keys;
+	if (!lending_open(&lending, o, 1, error))
+		return program_fail(program, "%s", error);
+	lending_admit(&lending, &keys->own, keys->public_keys,
+	    (uint32_t)keys->replicas_count + keys->clients_count);
 	if (!process_open(&process, config, error) ||
+	    !lending_start(&lending, &process.cluster, error) ||
 	    !process_state_note(life->path, &life->now, error)) {
+		lending_close(&lending);
 		process_close(&process);
 		return program_fail(program, "%s", error);
 	}
@@ -104,6 +113,7 @@ serve(const struct program_state *program, const struct process_config *config,
 	if (can_adopt(&process))
 		process.watch.stop = process.cluster.loops[0].stop;
 	cluster_run(&process.cluster);
+	lending_close(&lending);
 	int status = process.watch.first_mib != 0 ? adopt(program, &process) : EXIT_SUCCESS;
 	report_print_served(&process.cluster, stdout);
 	telemetry_close();

@@ -22,6 +22,7 @@
 #include "lcore/host/pages.h"
 #include "lcore/run/guests.h"
 #include "lcore/run/layout.h"
+#include "lcore/run/lending.h"
 #include "lcore/run/listen_cluster.h"
 #include "lcore/run/owner.h"
 #include "lcore/run/power.h"
@@ -201,6 +202,20 @@ guests_add(struct cluster *c, const struct cluster_config *config, const struct 
 	return listen_wakes(config->listen, gateway_fd(c->gateway));
 }
 
+/* Whatever needs keys beside replicas and client nodes. */
+static bool
+others_open(struct cluster *c, const struct cluster_config *config,
+    const struct frame_address *addresses, const struct key_pair *pairs,
+    const uint8_t (*public_keys)[CRYPTO_PUBLIC_SIZE], char *error)
+{
+	if (config->lending != NULL)
+		lending_admit(
+		    config->lending, pairs, public_keys, c->nodes_count + c->guests_count);
+	return sequencers_open(c, config, addresses, pairs, public_keys, error) &&
+	       (c->guests_count == 0 ||
+		   guests_add(c, config, pairs, public_keys, addresses, error));
+}
+
 /* Clients go on above what they asked in former runs, executed or not. */
 static void
 timestamps_resume(struct cluster *c)
@@ -292,9 +307,7 @@ nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
 		crypto_erase(&crypto, sizeof(crypto));
 		loops_fill(c, &c->nodes[i]);
 	}
-	opened = opened && sequencers_open(c, config, addresses, pairs, publics, error);
-	if (opened && c->guests_count > 0)
-		opened = guests_add(c, config, pairs, publics, addresses, error);
+	opened = opened && others_open(c, config, addresses, pairs, publics, error);
 	crypto_erase(pairs, sizeof(pairs));
 	return opened;
 }

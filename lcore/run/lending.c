@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See lending.h. */
+#include "lcore/run/lending.h"
+
+#include <netdb.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "lcore/listen/listen_address.h"
+#include "lcore/run/idle.h"
+#include "lcore/run/process.h"
+
+static_assert((int)PEER_ERROR_SIZE <= (int)PROGRAM_ERROR_SIZE, "one line fits");
+
+#define fail(error, ...) ((void)snprintf((error), PEER_ERROR_SIZE, __VA_ARGS__), false)
+
+static void
+lcore_wake(void *lending)
+{
+	struct lending *l = lending;
+	const struct cluster *c = l->cluster;
+	if (c->process != NULL && c->process->idle != NULL)
+		idle_ring(c->process->idle, c->nodes[0].lcore, SLEEPER_LCORE);
+	if (l->bell < 0)
+		return;
+	(void)eventfd_write(l->bell, 1);
+	atomic_store(&l->rung, true);
+}
+
+static uint32_t
+bell_poll(void *lending, uint64_t now_ns)
+{
+	struct lending *l = lending;
+	eventfd_t rings;
+	(void)now_ns;
+	if (!atomic_load(&l->rung))
+		return 0;
+	atomic_store(&l->rung, false);
+	(void)eventfd_read(l->bell, &rings);
+	return 1;
+}
+
+bool
+lending_open(struct lending *l, const struct options *options, uint32_t count, char *error)
+{
+	struct peer_service_config config = {.wake = lcore_wake, .context = l};
+	struct listen_address address;
+	*l = (struct lending){.bell = -1};
+	if (options->peer_listen == NULL)
+		return true;
+	if (options->checkpoint_interval == 0)
+		return fail(error,
+		    "--peer-listen: mode %s takes no checkpoints without --data: give that",
+		    options->mode->name);
+	if (!listen_address_parse(&address, options->peer_listen) || address.port == 0 ||
+	    address.port + count - 1 > UINT16_MAX ||
+	    getnameinfo((const struct sockaddr *)&address.bytes, address.size, config.listen.host,
+		sizeof(config.listen.host), NULL, 0, NI_NUMERICHOST) != 0)
+		return fail(error,
+		    "--peer-listen %.80s: give an address of this machine and a port, as "
+		    "127.0.0.1:7100",
+		    options->peer_listen);
+	for (; l->count < count; l->count++) {
+		config.listen.port = (uint16_t)(address.port + l->count);
+		l->services[l->count] = peer_service_open(&config, error);
+		if (l->services[l->count] == NULL)
+			return false;
+	}
+	return true;
+}
+
+void
+lending_admit(struct lending *l, const struct key_pair *replicas,
+    const uint8_t (*keys)[CRYPTO_PUBLIC_SIZE], uint32_t keys_count)
+{
+	for (uint32_t i = 0; i < l->count; i++)
+		peer_service_admit(l->services[i], replicas[i].secret, keys, keys_count);
+}
+
+bool
+lending_start(struct lending *l, struct cluster *c, char *error)
+{
+	const struct node *front = c->process == NULL ? &c->nodes[c->replicas_count] : NULL;
+	l->cluster = c;
+	if (l->count > 0 && front != NULL && front->listen != NULL) {
+		l->bell = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+		if (l->bell < 0 || !listen_wakes(front->listen, l->bell))
+			return fail(error, "--peer-listen: too many open files; raise ulimit -n");
+		loop_add(&c->loops[front->lcore], bell_poll, l);
+	}
+	for (uint32_t i = 0; i < l->count; i++) {
+		c->nodes[i].lender = peer_service_lender(l->services[i]);
+		if (!peer_service_start(l->services[i], error))
+			return false;
+	}
+	return true;
+}
+
+void
+lending_close(struct lending *l)
+{
+	while (l->count > 0)
+		peer_service_close(l->services[--l->count]);
+	if (l->bell >= 0)
+		close(l->bell);
+	l->bell = -1;
+}

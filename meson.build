@@ -88,7 +88,8 @@ foreach name : ['cluster', 'replica', 'client', 'sequencer', 'switch']
     dependencies: [dpdk_dep, jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep],
     c_args: march_args + lto_args, link_args: lto_link_args, install: true)}
 endforeach
-oskr_command = executable('oskr', 'lcore/main/oskr.c', command_sources, include_directories: root_inc,
+oskr_command = executable('oskr', 'lcore/main/oskr.c', command_sources, backup_sources,
+  include_directories: root_inc,
   link_with: [lib_lcore, lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: [dpdk_dep, jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep,
     dependency('libcurl', version: '>=7.87')],

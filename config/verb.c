@@ -16,6 +16,9 @@ enum {
 	PROTOCOL = 1 << VERB_PROTOCOL,
 	CHANGES = MEMBER | 1 << VERB_CLIENT | 1 << VERB_KEY | PROTOCOL | 1 << VERB_UPGRADE,
 	GROW = 1 << VERB_GROW,
+	COPIES = 1 << VERB_BACKUP | 1 << VERB_EXPORT, /* they read the replicas' state */
+	MIGRATES = 1 << VERB_IMPORT | 1 << VERB_EXPORT,
+	DUMPS = COPIES | MIGRATES | 1 << VERB_RESTORE,
 	/* Rows are numbered by enum option_id, and then by enum verb_option. */
 	ROWS_COUNT = OPTION_COUNT + VERB_OPTIONS_COUNT,
 	LONG_VALUE = 256, /* getopt_long's value for row 0: above every letter */
@@ -66,9 +69,9 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.programs = INIT},
     [VERB_DATA] = {.name = "data",
 	.argument = "DIR",
-	.help = "where this member keeps its data; a member needs it",
-	.valid = "a directory, made if its parent exists",
-	.programs = START},
+	.help = "where a member keeps its data; backup and export read a stopped member's",
+	.valid = "a directory; start makes it if its parent exists",
+	.programs = START | COPIES},
     [VERB_HTTP] = {.name = "http",
 	.argument = "ADDR:PORT",
 	.shown = "the member's own port, over TCP, where `oskr status` asks",
@@ -123,6 +126,64 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
     [VERB_SKIP_ABSENT] = {.name = "skip-absent",
 	.help = "go on even if a member does not answer",
 	.programs = GROW},
+    [VERB_CLUSTER] = {.name = "cluster",
+	.letter = 'c',
+	.argument = "PATH",
+	.shown = "$OSKR_CLUSTER, $OSKR_BUNDLE, . or bundles",
+	.help = "the cluster, with a client key that is not in use",
+	.valid = "a bundle or a cluster file; with --front-end also oskr-cluster's --data",
+	.programs = DUMPS},
+    [VERB_VERIFY] = {.name = "verify",
+	.help = "only check that FILE is whole, and describe it",
+	.programs = 1 << VERB_BACKUP},
+    [VERB_PARTIAL] = {.name = "partial",
+	.help = "import the rest if something cannot be moved",
+	.programs = 1 << VERB_IMPORT},
+    [VERB_PASSWORD] = {.name = "password-file",
+	.argument = "FILE",
+	.help = "the first line is the password of SERVER",
+	.valid = "a file",
+	.programs = MIGRATES},
+    [VERB_PEERS] = {.name = "peers",
+	.argument = "LIST",
+	.shown = "each member's port + 100",
+	.help = "the replicas' --peer-listen; one address stands for consecutive ports",
+	.valid = "HOST:PORT,...",
+	.programs = COPIES},
+    [VERB_FRONT_END] = {.name = "front-end",
+	.argument = "SERVER",
+	.help = "send commands through this Redis port, if no client key is free",
+	.valid = "HOST:PORT, or rediss://HOST:PORT for TLS",
+	.programs = DUMPS},
+    [VERB_FRONT_END_PASSWORD] = {.name = "front-end-password-file",
+	.argument = "FILE",
+	.help = "the first line is the password of --front-end",
+	.valid = "a file",
+	.programs = DUMPS},
+    [VERB_CACERT] = {.name = "cacert",
+	.argument = "FILE",
+	.shown = "the system's",
+	.help = "authorities that rediss:// trusts",
+	.valid = "a PEM file",
+	.programs = DUMPS},
+    [VERB_CERT] = {.name = "cert",
+	.argument = "FILE",
+	.help = "a client certificate for rediss://",
+	.valid = "a PEM file",
+	.programs = DUMPS},
+    [VERB_CERT_KEY] = {.name = "cert-key",
+	.argument = "FILE",
+	.help = "its private key",
+	.valid = "a PEM file",
+	.programs = DUMPS},
+    [VERB_PATIENCE] = {.name = "patience",
+	.argument = "S",
+	.initial = "30",
+	.help = "give up after so many seconds without progress",
+	.min = 1000,
+	.max = 86400000,
+	.scale = 1000,
+	.programs = DUMPS},
     [VERB_HELP] = {.name = "help",
 	.letter = 'h',
 	.help = "print this and exit",
@@ -141,6 +202,9 @@ static const char *const defaults[OPTION_COUNT] = {
 #define CHANGE_ENDING                                                                         \
 	"\nA change is safe to interrupt and to repeat. Exit status: 0 done; 1 unfinished;\n" \
 	"2 refused, or a bad command line; 3 no quorum.\n"
+#define SERVER_ENDING "\nSERVER is [USER@]HOST:PORT, after rediss:// for TLS."
+#define LOAD_ENDING \
+	"\nExit status: 0 done; 1 unfinished, so repeat it; 2 refused, and nothing has changed.\n"
 
 static const struct {
 	const char *name;
@@ -191,6 +255,15 @@ static const struct {
 	"\nBUNDLE is found as by status, and needs a spare key, as the bundle `clients` has.\n"
 	"Exit status of grow: 0 done; 1 a member cannot hold it, or a failure; 2 a bad command "
 	"line.\n"},
+    [VERB_BACKUP] = {"backup", "FILE [--data DIR | --verify] [OPTION...]",
+	"write all data to FILE while the cluster serves, or from one member's directory",
+	"\nExit status of backup: 0 FILE is whole; 2 it is not, or was not written.\n"},
+    [VERB_RESTORE] = {"restore", "FILE [OPTION...]", "load a backup into a new, empty cluster",
+	LOAD_ENDING},
+    [VERB_IMPORT] = {"import", "SERVER [OPTION...]",
+	"copy a redis-server's data into an empty cluster", SERVER_ENDING LOAD_ENDING},
+    [VERB_EXPORT] = {"export", "SERVER [OPTION...]",
+	"copy the cluster's data into an empty redis-server", SERVER_ENDING LOAD_ENDING},
 };
 
 const char *

@@ -278,7 +278,8 @@ process_scripts = ['e2e_bad_process', 'e2e_data', 'e2e_device', 'e2e_exporter']
 # These wait for processes most of the time: in one build.
 if once
   process_scripts += ['e2e_durable', 'e2e_listen', 'e2e_power', 'e2e_reads', 'e2e_restart',
-    'e2e_command', 'e2e_space', 'e2e_growth', 'e2e_encryption', 'e2e_sockets', 'e2e_terms']
+    'e2e_backup', 'e2e_command', 'e2e_space', 'e2e_growth', 'e2e_encryption',
+    'e2e_sockets', 'e2e_terms']
 endif
 foreach script : process_scripts
   test(script, find_program('python3'), suite: 'e2e', timeout: 900, is_parallel: false,
@@ -299,6 +300,9 @@ if once
     is_parallel: false, env: untouched,
     args: ['-B', files('e2e/e2e_process.py'), meson.project_build_root(), 'pillars_memif',
       'leader_memif', 'values_netns', 'helpers_memif'])
+  test('e2e_backup_all_modes', find_program('python3'), suite: 'long', timeout: 1800,
+    is_parallel: false, env: untouched,
+    args: ['-B', files('e2e/e2e_backup.py'), meson.project_build_root(), 'all-modes'])
   foreach script : ['e2e_ansible', 'e2e_hosts', 'e2e_local', 'e2e_process']
     test(script, find_program('python3'), suite: 'long', timeout: 1800, is_parallel: false,
       env: untouched, args: ['-B', files('e2e' / script + '.py'), meson.project_build_root()])

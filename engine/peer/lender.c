@@ -174,9 +174,11 @@ static bool
 checkpoint_includes(const struct executor *e, uint64_t position, const struct peer_barrier *barrier)
 {
 	uint64_t timestamp;
-	if (barrier->timestamp == 0 || barrier->slot >= e->session.slots_count)
-		return barrier->timestamp == 0;
-	const void *field = &e->session.entries[barrier->slot].timestamp;
+	const void *field = &e->header->time_us;
+	if (barrier->slot < e->session.slots_count)
+		field = &e->session.entries[barrier->slot].timestamp;
+	else if (barrier->slot != PEER_SLOT_TIME)
+		return false;
 	uint64_t offset = (uint64_t)((const uint8_t *)field - e->state.base);
 	const struct state_block page = {0, (uint32_t)(offset / STATE_PAGE_SIZE)};
 	const uint8_t *bytes = state_block_at(&e->state, position, &page);

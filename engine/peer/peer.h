@@ -47,6 +47,9 @@ struct peer_checkpoint {
 };
 static_assert(sizeof(struct peer_checkpoint) == 112, "no padding");
 
+/* In place of a slot: the timestamp is an agreed time that the checkpoint must have reached. */
+#define PEER_SLOT_TIME UINT64_MAX
+
 /* An ordered operation that a checkpoint must include. A timestamp of 0 asks for nothing. */
 struct peer_barrier {
 	uint64_t timestamp;

@@ -11,6 +11,10 @@
 
 enum { COMMAND_NAME_SIZE = 32, COMMAND_ADDRESS_SIZE = CLUSTER_HOST_SIZE + 8 };
 
+int command_backup(const struct verb_line *line);
+int command_restore(const struct verb_line *line);
+int command_import(const struct verb_line *line);
+int command_export(const struct verb_line *line);
 int command_init(const struct verb_line *line);
 int command_start(const struct verb_line *line);
 int command_status(const struct verb_line *line);

@@ -17,7 +17,11 @@ main(int argc, char **argv)
 	    [VERB_KEY] = command_key,
 	    [VERB_PROTOCOL] = command_protocol,
 	    [VERB_UPGRADE] = command_upgrade,
-	    [VERB_GROW] = command_grow};
+	    [VERB_GROW] = command_grow,
+	    [VERB_BACKUP] = command_backup,
+	    [VERB_RESTORE] = command_restore,
+	    [VERB_IMPORT] = command_import,
+	    [VERB_EXPORT] = command_export};
 	static struct program_state program;
 	static struct verb_line line;
 	struct config_error error;

@@ -6,6 +6,7 @@ fuzz_dpdk = dpdk_dep.partial_dependency(compile_args: true, includes: true)
 fuzz_targets = [
   ['answer', files('../../engine/liboskr/answer.c', '../../engine/liboskr/values.c'), [], []],
   ['assembler', [], [], []],
+  ['backup', dump_sources, [], crypto_deps],
   ['channel', [], [], crypto_deps],
   ['client', [], [], crypto_deps],
   ['cluster_file', [], [], []],

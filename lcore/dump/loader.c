@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See loader.h. */
+#include "lcore/dump/loader.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "lcore/dump/reply.h"
+
+enum { WINDOW_SIZE = 1 << 20, LABEL_WORDS = 3 };
+
+/* ---- The sink ---------------------------------------------------------------------- */
+
+static void
+label_add(struct loader *l, const struct dump_command *command)
+{
+	struct command_argument words[LABEL_WORDS];
+	/* A group's key is its command's third word. Any other third word is the user's data. */
+	uint32_t count = dump_equal(command->words[0], dump_word("XGROUP")) ? LABEL_WORDS : 2;
+	count = command->count < count ? command->count : count;
+	for (uint32_t i = 0; i < count; i++) {
+		words[i] = command->words[i];
+		words[i].size = words[i].size < DUMP_QUOTE_SIZE ? words[i].size : DUMP_QUOTE_SIZE;
+	}
+	dump_encode(&l->labels, &(struct dump_command){0, count, words});
+}
+
+static enum dump_outcome
+answers_take(struct loader *l)
+{
+	char text[DUMP_QUOTE_SIZE];
+	bool fine = l->to->receive(l->to, &l->answers);
+	struct reply labels = reply_of(&l->labels);
+	l->labels.size = l->size = l->count = 0;
+	for (struct reply r = reply_of(&l->answers); fine && reply_has_more(r);) {
+		struct reply label = reply_enter(&labels);
+		if (reply_is_fine(reply_take(&r)))
+			continue;
+		l->full = strncmp(dump_error(), "OOM", strlen("OOM")) == 0;
+		if (l->singly && !l->full)
+			return DUMP_REFUSED;
+		struct command_argument name = reply_text(&label);
+		struct command_argument key = name;
+		while (reply_has_more(label))
+			key = reply_text(&label);
+		fine = dump_fail("%s answers %.*s %s with: %s", l->to->name, (int)name.size,
+		    (const char *)name.bytes, dump_quote(text, key), dump_error());
+	}
+	return fine ? DUMP_TAKEN : DUMP_FAILED;
+}
+
+static enum dump_outcome
+loader_put(struct dump_sink *sink, const struct dump_command *command)
+{
+	struct loader *l = (struct loader *)sink;
+	l->to->send(l->to, command);
+	label_add(l, command);
+	for (uint32_t i = 0; i < command->count; i++)
+		l->size += command->words[i].size;
+	bool due = l->singly || ++l->count == LOADER_WINDOW || l->size >= WINDOW_SIZE;
+	return due ? answers_take(l) : DUMP_TAKEN;
+}
+
+void
+loader_init(struct loader *l, struct dump_store *to, bool singly)
+{
+	*l = (struct loader){.sink.put = loader_put, .to = to, .singly = singly};
+}
+
+void
+loader_free(struct loader *l)
+{
+	dump_free(&l->labels);
+	dump_free(&l->answers);
+}
+
+bool
+loader_flush(struct loader *l)
+{
+	return answers_take(l) == DUMP_TAKEN;
+}
+
+/* ---- The target -------------------------------------------------------------------- */
+
+/* The marker's value is the origin, a newline, and what tells this run from others. */
+static bool
+marker_read(struct dump_store *s, struct dump_buffer *answer, struct command_argument *value)
+{
+	bool fine = reply_ask(s, DUMP_COMMAND(0, dump_word("GET"), dump_word(DUMP_MARKER)), answer);
+	struct reply r = reply_of(answer);
+	*value = reply_text(&r);
+	return fine;
+}
+
+static struct command_argument
+origin_of(struct command_argument marker)
+{
+	const uint8_t *end = memchr(marker.bytes, '\n', marker.size);
+	marker.size = end != NULL ? (uint32_t)(end - marker.bytes) : marker.size;
+	return marker;
+}
+
+static bool
+has_libraries(struct dump_store *s, struct dump_buffer *answer)
+{
+	if (!reply_ask(s, DUMP_COMMAND(0, dump_word("FUNCTION"), dump_word("LIST")), answer))
+		return false;
+	struct reply r = reply_of(answer);
+	return reply_next(&r).count > 0;
+}
+
+bool
+loader_check(struct loader_target *t)
+{
+	struct dump_store *s = t->store;
+	struct dump_buffer answer = {0};
+	struct command_argument marker = {0};
+	char text[DUMP_QUOTE_SIZE];
+	uint64_t keys = 0;
+	bool fine = s->survey(s, &t->survey) && marker_read(s, &answer, &marker);
+	for (uint32_t db = 0; db < COMMAND_DATABASES; db++)
+		keys += t->survey.keys[db];
+	if (fine && marker.size > 0)
+		fine = dump_equal(origin_of(marker), dump_word(t->origin)) ||
+		       dump_fail("%s has an unfinished load of %s: repeat that, or run FLUSHALL",
+			   s->name, dump_quote(text, origin_of(marker)));
+	else if (fine && keys > 0)
+		fine = dump_fail(
+		    "%s is not empty (%lu keys): use a new one, or run FLUSHALL", s->name, keys);
+	else if (fine && has_libraries(s, &answer))
+		fine = dump_fail("%s has functions: use a new one, or run FUNCTION FLUSH", s->name);
+	dump_free(&answer);
+	return fine;
+}
+
+bool
+loader_is_finished(struct dump_store *s)
+{
+	struct dump_buffer answer = {0};
+	struct command_argument marker;
+	char text[DUMP_QUOTE_SIZE];
+	bool fine =
+	    marker_read(s, &answer, &marker) &&
+	    (marker.size == 0 ||
+		dump_fail("%s has an unfinished load of %s: repeat that, or accept it as it "
+			  "is with DEL " DUMP_MARKER,
+		    s->name, dump_quote(text, origin_of(marker))));
+	dump_free(&answer);
+	return fine;
+}
+
+bool
+loader_fits(const struct loader_target *t, struct dump_store *from)
+{
+	struct dump_buffer answer = {0};
+	struct dump_survey survey;
+	bool fine = from->survey(from, &survey);
+	for (uint32_t db = 0; fine && db < COMMAND_DATABASES; db++) {
+		if (survey.keys[db] > 0 &&
+		    !reply_ask(t->store, DUMP_COMMAND(db, dump_word("DBSIZE")), &answer))
+			fine = dump_fail("%s; database %u is needed", dump_error(), db);
+	}
+	dump_free(&answer);
+	return fine;
+}
+
+/* Removes what an earlier run has left. The store is never without a marker unless it is empty. */
+static bool
+target_clear(struct dump_store *s, struct dump_buffer *answer)
+{
+	dump_note("%s has an unfinished load of the same data: starting over", s->name);
+	return (!has_libraries(s, answer) ||
+		   reply_ask(
+		       s, DUMP_COMMAND(0, dump_word("FUNCTION"), dump_word("FLUSH")), answer)) &&
+	       reply_ask(s, DUMP_COMMAND(0, dump_word("FLUSHALL")), answer);
+}
+
+/* Checks again, since the rehearsal may have taken long. */
+static bool
+target_claim(struct loader_target *t, struct command_argument own, struct dump_buffer *answer)
+{
+	struct dump_store *s = t->store;
+	struct command_argument marker;
+	struct command_argument key = dump_word(DUMP_MARKER);
+	if (!loader_check(t) || !marker_read(s, answer, &marker) ||
+	    (marker.size > 0 && !target_clear(s, answer)) ||
+	    !reply_ask(s, DUMP_COMMAND(0, dump_word("SET"), key, own, dump_word("NX")), answer) ||
+	    (s->guard != NULL && !s->guard(s, key)) || !marker_read(s, answer, &marker))
+		return false;
+	return dump_equal(marker, own) || dump_fail("another load into %s has begun", s->name);
+}
+
+bool
+loader_load(struct loader_target *t, struct dump_store *from, struct copier_counts *counts)
+{
+	struct dump_store *s = t->store;
+	struct command_argument marker;
+	struct loader l;
+	char own[DUMP_ERROR_SIZE];
+	(void)snprintf(own, sizeof(own), "%.400s\n%lu %d", t->origin, dump_now_us(), getpid());
+	loader_init(&l, s, false);
+	bool fine =
+	    target_claim(t, dump_word(own), &l.answers) &&
+	    copier_run(from, &l.sink, "keys loaded", counts) && loader_flush(&l) &&
+	    (counts->refused == 0 || dump_fail("not everything could be loaded")) &&
+	    marker_read(s, &l.answers, &marker) &&
+	    (dump_equal(marker, dump_word(own)) ||
+		dump_fail("%s was flushed, or another load has begun", s->name)) &&
+	    reply_ask(s, DUMP_COMMAND(0, dump_word("DEL"), dump_word(DUMP_MARKER)), &l.answers);
+	loader_free(&l);
+	return fine;
+}

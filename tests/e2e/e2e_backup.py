@@ -1,0 +1,314 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""oskr backup, restore, import and export, with all servers on the loopback interface.
+
+Usage: e2e_backup.py BUILD [STORY, MODE or FIXTURE...]    `all-modes`: every mode and fixture
+"""
+import os
+import random
+import struct
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from pathlib import Path
+
+from backup_rig import (PATIENCE_S, ROOT, SCRIPT_DIGEST, Servers, ask, contents, oskr, same, sample,
+                        servers, until)
+import fixture
+import free_ports
+import modes
+from resp import Command, Connection
+
+BUILD = Path(sys.argv[1]).resolve()
+SAMPLE = ROOT / "tests/data/backup-1.oskr"
+FIXTURES = ROOT / "tests/data/0.2.0"
+MARKER = "oskr:unfinished-restore"
+UNFINISHED, REFUSED = 1, 2
+os.environ["PATH"] = f"{BUILD}:{os.environ['PATH']}"
+for variable in "OSKR_BUNDLE", "OSKR_CLUSTER", "OSKR_KEY":
+    os.environ.pop(variable, None)
+
+
+def at(port: int) -> str:
+    return f"127.0.0.1:{port}"
+
+
+def load(port: int, path: object) -> None:
+    """Replaces all that a server has."""
+    ask(port, ["FLUSHALL"], ["FUNCTION", "FLUSH"], ["SCRIPT", "FLUSH"])
+    oskr("restore", path, "--front-end", at(port))
+
+
+def stamps(folder: str) -> dict[Path, tuple[int, int]]:
+    return {path: (path.stat().st_size, path.stat().st_ctime_ns)
+            for path in Path(folder).rglob("*")}
+
+
+def round_trip(s: Servers) -> None:
+    """redis-server -> raft, grown -> a file -> pbft -> redis-server."""
+    source, target = s.redis("source"), s.redis("target")
+    ask(source, *sample(large=True))
+    expected = contents(source)
+    first = s.members("a", "raft", 3, memory=2)
+    oskr("import", at(source), "-c", "a", status=REFUSED, says="too small")
+    oskr("status", "a/clients", "--wait", PATIENCE_S)
+    oskr("grow", 16, "a/clients")
+    oskr("import", at(source), "-c", "a", says="cannot move 1 cached scripts")
+    same(contents(first), expected)
+    ask(first, ["SCRIPT", "LOAD", "return 'loaded'"])
+    said = oskr("backup", "file", "-c", "a", says=f"{len(expected) - 1} keys, 1 function")
+    assert oskr("backup", "--verify", "file").strip() in said
+    assert Path("file").stat().st_mode & 0o077 == 0
+    s.kill("a-")
+    oskr("backup", "offline", "--data", "a-1", says=f"{len(expected) - 1} keys, 1 function")
+    second = s.members("b", "pbft", 4, memory=24)
+    oskr("restore", "file", "-c", "b")
+    same(contents(second), expected)
+    oskr("restore", "file", "-c", "b", status=REFUSED, says="not empty")
+    oskr("export", at(target), "-c", "b")
+    same(contents(target), expected)
+    for port in second, target:
+        assert ask(port, ["EVALSHA", SCRIPT_DIGEST, 0]) == [b"loaded"]
+    oskr("export", at(target), "-c", "b", status=REFUSED, says="not empty")
+
+
+def released_format(s: Servers) -> None:
+    """The sample loads; and it is what docs/backup.md says, to a reader that knows only that."""
+    source, target = s.redis("source"), s.redis("target")
+    ask(source, *sample(large=False))
+    load(target, SAMPLE)
+    same(contents(target), contents(source))
+    data = SAMPLE.read_bytes()
+    assert data[:14] == b"oskr-backup 1\n"
+    table = list(range(256))
+    for _ in range(8):
+        table = [crc >> 1 ^ (0x82F63B78 if crc & 1 else 0) for crc in table]
+    crc, summed, offset, commands = 0xFFFFFFFF, 0, 14, b""
+    while offset < len(data):
+        kind, size = struct.unpack_from("<II", data, offset)
+        offset += 8 + size
+        for byte in data[summed:offset]:
+            crc = table[(crc ^ byte) & 0xFF] ^ crc >> 8
+        assert struct.unpack_from("<I", data, offset)[0] == crc ^ 0xFFFFFFFF
+        commands += data[offset - size:offset] * (kind == 2)
+        summed = offset = offset + 4
+    ask(target, ["FLUSHALL"], ["FUNCTION", "FLUSH"])
+    subprocess.run(["redis-cli", "-p", str(target), "--pipe"], input=commands, check=True,
+                   capture_output=True)
+    same(contents(target), contents(source))
+
+
+def refusals(s: Servers) -> None:
+    """Nothing changes."""
+    port = s.members("a", "unreplicated", 1, memory=2)
+    data = SAMPLE.read_bytes()
+    middle = len(data) // 2
+    for says, spoilt in [("cut off", data[:-1]), ("cut off", data[:middle]), ("cut off", b""),
+                         ("damaged", data + b"\0"), ("no backup", b"x" * 100),
+                         ("damaged", data[:middle] + b"\xff" + data[middle + 1:]),
+                         ("later format", data.replace(b"backup 1", b"backup 2", 1))]:
+        Path("bad").write_bytes(spoilt)
+        oskr("backup", "--verify", "bad", status=REFUSED, says=says)
+        oskr("restore", "bad", "-c", "a", status=REFUSED, says=says)
+    source = s.redis("source", "--databases", 20)
+    ask(source, *(["SET", i, "v" * 10000] for i in range(300)))
+    oskr("import", at(source), "-c", "a", status=REFUSED, says="too small")
+    ask(source, ["FLUSHALL"], ["SET", "fine", 1], ["SET", "huge", "v" * (2**20 + 1)],
+        ["SADD", "wide", "m", "m" * (2**16 + 1)], ["SELECT", 16], ["SET", "beyond", 1])
+    said = oskr("import", at(source), "-c", "a", status=REFUSED, says="--partial")
+    assert '"huge"' in said and '"wide"' in said and "1 keys of databases above 15" in said, said
+    assert contents(port) == {"libraries": []}
+    oskr("import", at(source), "-c", "a", "--partial", says="imported 1 keys")
+    assert ask(port, ["KEYS", "*"]) == [[b"fine"]]
+    few = s.redis("few", "--databases", 4)
+    oskr("restore", SAMPLE, "--front-end", at(few), status=REFUSED, says="database 7 is needed")
+    assert ask(few, ["DBSIZE"]) == [0]
+    Path("precious").write_text("notes", encoding="utf-8")
+    oskr("backup", "precious", "-c", "a", status=REFUSED, says="is no backup")
+    oskr("backup", "nowhere/file", "-c", "a", status=REFUSED, says="No such file")
+    oskr("backup", "file", status=REFUSED, says="found no bundle")
+    oskr("backup", "file", "--data", "a", status=REFUSED)
+    oskr("backup", "file", "--data", "a-0", status=REFUSED, says="another process uses it")
+    oskr("backup", "file", "-c", "a")
+    before = Path("file").read_bytes()
+    oskr("backup", "file", "-c", "a", "--peers", at(few), "--patience", 1, status=REFUSED)
+    assert Path("file").read_bytes() == before and not list(Path().glob("file.*"))
+
+
+def interruption(s: Servers) -> None:
+    """A restore is killed once it has begun, and one fails for want of memory."""
+    port = s.members("a", "unreplicated", 1, memory=64)
+    ask(port, *(["RPUSH", f"list:{i % 50}", *[f"{i:01000}"] * 100] for i in range(200)))
+    oskr("backup", "file", "-c", "a")
+    with Connection(port, PATIENCE_S) as link:
+        while not link.call("EXISTS", MARKER):
+            link.call("FLUSHALL")
+            with subprocess.Popen(["oskr", "restore", "file", "-c", "a"]) as child:
+                while child.poll() is None and link.call("DBSIZE") < 3:
+                    pass
+                child.kill()
+    oskr("backup", "other", "-c", "a", status=REFUSED, says="unfinished load")
+    oskr("restore", SAMPLE, "-c", "a", status=REFUSED, says="unfinished load")
+    oskr("restore", "file", "-c", "a", says="starting over")
+    assert ask(port, ["DBSIZE"], *(["LLEN", f"list:{i}"] for i in range(50))) == [50] + [400] * 50
+    target = s.redis("target", "--maxmemory", "4mb")
+    oskr("restore", "file", "--front-end", at(target), status=REFUSED, says="too small")
+    oskr("export", at(target), "-c", "a", status=UNFINISHED, says="OOM")
+    assert ask(target, ["EXISTS", MARKER], ["CONFIG", "SET", "maxmemory", 0])[0] == 1
+    oskr("export", at(target), "-c", "a", says="exported 50 keys")
+
+
+def secured(s: Servers) -> None:
+    """Passwords, a user and TLS."""
+    subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -out cert"
+                   " -keyout key -subj /CN=localhost".split(), check=True, capture_output=True)
+    Path("password").write_text("secret\n", encoding="utf-8")
+    tls = free_ports.take()
+    plain = s.redis("redis", "--tls-port", tls, "--tls-cert-file", "cert", "--tls-key-file", "key",
+                    "--tls-ca-cert-file", "cert", "--rename-command", "PEXPIRETIME", "")
+    ask(plain, ["SET", "key", "v" * 500000, "EX", 1000], ["CONFIG", "SET", "requirepass", "other"],
+        ["ACL", "SETUSER", "anna", "on", ">secret", "~*", "+@all"])
+    port = s.embedded("cluster", "-m", "vr", "--app-memory", 8, "--requirepass-file", "password")
+    url = f"rediss://anna@localhost:{tls}"
+    target = ["--front-end", at(port), "--front-end-password-file", "password"]
+    keys = ["--cacert", "cert", "--cert", "cert", "--cert-key", "key"]
+    oskr("import", url, *target, *keys[2:], status=REFUSED, says="certificate")
+    oskr("import", url, *target, *keys, status=REFUSED, says="needs a password")
+    oskr("import", at(plain), *target, "--password-file", "password", status=REFUSED,
+         says="WRONGPASS")
+    assert "hidden" not in oskr("import", f"anna:hidden@{at(plain)}", status=REFUSED)
+    oskr("import", url, *target, *keys, "--password-file", "password")
+    size, left = ask(port, ["STRLEN", "key"], ["TTL", "key"], password="secret")
+    assert size == 500000 and 1000 - 2 * PATIENCE_S < left <= 1000
+
+
+def transfers(port: int, acknowledged: list[int], stop: threading.Event) -> None:
+    """Keeps the sum of the accounts at 0, and counts the transactions."""
+    with Connection(port, PATIENCE_S) as link:
+        while not stop.is_set():
+            commands: list[Command] = []
+            for _ in range(4):
+                commands += [["MULTI"], ["INCR", f"account:{random.randrange(100)}"],
+                             ["SET", f"ballast:{random.randrange(500)}", random.randbytes(2000)],
+                             ["DECR", f"account:{random.randrange(100)}"], ["INCR", "count"],
+                             ["EXEC"]]
+            acknowledged.append(link.pipeline(commands)[-1][-1])
+
+
+def in_mode(s: Servers, name: str) -> None:
+    """Idle, under load, and offline after kill -9."""
+    count = modes.find(BUILD, name).replicas
+    port, checker = s.members("a", name, count), s.redis("checker")
+    ask(port, ["SET", "last", "idle"])
+    oskr("backup", "idle", "-c", "a", says=": 1 keys")
+    acknowledged: list[int] = []
+    stop = threading.Event()
+    writer = threading.Thread(target=transfers, args=(port, acknowledged, stop))
+    writer.start()
+    try:
+        until("some load", lambda: len(acknowledged) > 20)
+        before = acknowledged[-1]
+        oskr("backup", "busy", "-c", "a")
+    finally:
+        stop.set()
+        writer.join()
+    load(checker, "busy")
+    counted, accounts = ask(checker, ["GET", "count"],
+                            ["MGET", *map("account:{}".format, range(100))])
+    assert int(counted) >= before and sum(int(account or 0) for account in accounts) == 0
+    expected = contents(port) | {(0, b"last"): ("string", -1, b"write")}
+    ask(port, ["SET", "last", "write"])
+    s.kill("a-")
+    whole = 0
+    for i in range(count):
+        files = stamps(f"a-{i}")
+        oskr("backup", "offline", "--data", f"a-{i}", says="may be missing" * (count > 1))
+        assert stamps(f"a-{i}") == files
+        load(checker, "offline")
+        whole += contents(checker) == expected
+    assert whole > (count - 1) // 3, f"only {whole} directories have all acknowledged writes"
+
+
+def later_epoch(s: Servers) -> None:
+    """With the bundles of epoch 0."""
+    port, checker = s.members("a", "raft", 3), s.redis("checker")
+    ask(port, ["SET", "before", 1])
+    oskr("protocol", "vr", "--admin", "a/admin", "--wait", PATIENCE_S)
+    ask(port, ["SET", "after", 1])
+    oskr("backup", "file", "-c", "a/admin", "--front-end", at(port), says=": 2 keys")
+    ask(port, ["SET", "last", 1])
+    s.kill("a-")
+    said = [oskr("backup", f"file-{i}", "--data", f"a-{i}") for i in range(3)]
+    whole = [i for i in range(3) if "(vr, epoch 1)" in said[i] and ": 3 keys" in said[i]]
+    assert len(whole) >= 2, said
+    load(checker, f"file-{whole[0]}")
+    assert ask(checker, ["MGET", "before", "after", "last"]) == [[b"1"] * 3]
+
+
+def replica_processes(s: Servers) -> None:
+    """oskr-replica, whose only client key is in use, with one replica down."""
+    ports = [free_ports.take() for _ in range(4)]
+    Path("c").write_text("f 1\n" + "".join(f"replica {at(port)}\n" for port in ports), "utf-8")
+    subprocess.run([ROOT / "deploy/keygen.sh", "c", "4", "1"], check=True, capture_output=True)
+    common = ["-m", "pbft", "-c", "c", "--slots", 16]
+    for i, port in enumerate(ports):
+        s.spawn(f"r{i}", "oskr-replica", *common, "-i", i, "--workload", "store", "--app-memory", 8,
+                "--batch", 8, "--peer-listen", at(port + free_ports.MEMBER_OFFSET))
+    front = free_ports.take()
+    s.spawn("front", "oskr-client", *common, "--clients", 16, "--listen", at(front))
+    ask(s.await_port(front), ["SET", "key", 1])
+    s.kill("r3")
+    oskr("backup", "file", "-c", "c", "--front-end", at(front), says=": 1 keys")
+
+
+def released_data(s: Servers, name: str) -> None:
+    """Offline from what 0.2.0 left, and online from an oskr-cluster that serves it."""
+    header = fixture.unpack(FIXTURES / f"{name}.xz", Path("disks"))
+    checker = s.embedded("checker", "-m", "unreplicated")
+
+    def is_whole() -> bool:
+        load(checker, "file")
+        with Connection(checker, PATIENCE_S) as link:
+            return fixture.contents(link) in header["allowed"]
+
+    whole = []
+    for data in sorted(Path("disks").glob("**/data")):
+        oskr("backup", "file", "--data", data)
+        whole.append(is_whole())
+    assert any(whole), name
+    if name == "vr-embedded":
+        first = free_ports.take()
+        while not (free_ports.is_free(first + 1) and free_ports.is_free(first + 2)):
+            first = free_ports.take()
+        port = s.embedded("cluster", "-m", "vr", "--data", "disks/data", *header["options"],
+                          "--peer-listen", at(first))
+        oskr("backup", "file", "-c", "disks/data", "--front-end", at(port), "--peers", at(first))
+        assert is_whole()
+
+
+def main() -> None:
+    stories = {story.__name__: story for story in (
+        round_trip, released_format, refusals, interruption, secured, later_epoch,
+        replica_processes)}
+    names = sys.argv[2:] or [*stories, "hotstuff", "nopaxos", "vr-embedded"]
+    if names == ["all-modes"]:
+        names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]
+    for name in names:
+        began = time.monotonic()
+        with tempfile.TemporaryDirectory(prefix="oskr-backup-") as folder:
+            os.chdir(folder)
+            with servers() as group:
+                if name in stories:
+                    stories[name](group)
+                elif (FIXTURES / f"{name}.xz").exists():
+                    released_data(group, name)
+                else:
+                    in_mode(group, name)
+            os.chdir(ROOT)
+        print(f"{name}: {time.monotonic() - began:.1f} s", flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -402,7 +402,7 @@ def processes(folder: str, mode: str, count: int, quorum_s: int = 0) -> Iterator
 
 def work(port: int) -> list[int]:
     client = Client(port)
-    jobs = []
+    jobs: list[int] = []
     while True:
         client.expect(b"blpop q 0\r\n", b"*2\r\n$1\r\nq\r\n")
         job = int(client.file.read(int(client.file.readline()[1:]) + 2))

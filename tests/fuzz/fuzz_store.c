@@ -41,8 +41,8 @@ word_make(struct world *w, uint8_t *bytes)
 	    "MAXLEN", "FORCE", "i5", "u63", "SET", "INCRBY", "BIT", "XOR", "BY", "STORE", "ALPHA",
 	    "IDX", "USAGE", "DB", "LOAD", "FLUSH", "LIST", "DELETE",
 	    "return redis.pcall(unpack(ARGV))", "redis.call('rpush', 'a', KEYS[1]) return KEYS",
-	    "#!lua name=a\nredis.register_function('b', function(k) redis.call('set', k[1], 1) "
-	    "end)"};
+	    ("#!lua name=a\nredis.register_function('b', function(k) redis.call('set', k[1], 1) "
+	     "end)")};
 	uint32_t which = (uint32_t)fuzz_take(&w->in, 1);
 	if (which < sizeof(words) / sizeof(words[0]))
 		return (struct command_argument){

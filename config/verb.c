@@ -228,7 +228,7 @@ static const struct {
 	"    add HOST[:PORT]...        write their bundles, wait for them, and admit them\n"
 	"    remove MEMBER...          remove them, up or down\n"
 	"    replace MEMBER [HOST]...  both at once; without HOST, at the same address\n"
-	"    move MEMBER HOST[:PORT]   change its address; it keeps its keys and "
+	"    move MEMBER HOST[:PORT]   change its host; it keeps port, keys and "
 	"data\n" CHANGE_ENDING},
     [VERB_CLIENT] = {"client", "list | add NAME | revoke CLIENT...",
 	"admit or revoke the key of a front end or a liboskr program",

@@ -1,5 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-engine_sources = files(
+epoch_sources = files(
+  'epoch/admin.c',
+  'epoch/agent.c',
+  'epoch/agent_file.c',
+  'epoch/agent_hear.c',
+  'epoch/chain.c',
+  'epoch/configuration.c',
+  'epoch/configuration_rules.c',
+  'epoch/statement.c',
+)
+
+engine_sources = epoch_sources + files(
   'apps/app.c',
   'apps/app_echo.c',
   'apps/app_file.c',
@@ -25,14 +36,6 @@ engine_sources = files(
   'disk/retention.c',
   'disk/snapshot.c',
   'disk/snapshot_read.c',
-  'epoch/admin.c',
-  'epoch/agent.c',
-  'epoch/agent_file.c',
-  'epoch/agent_hear.c',
-  'epoch/chain.c',
-  'epoch/configuration.c',
-  'epoch/configuration_rules.c',
-  'epoch/statement.c',
   'kv/kv_absent.c',
   'kv/kv_compact.c',
   'kv/kv_growth.c',

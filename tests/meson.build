@@ -40,6 +40,7 @@ unit_suites = [
   ['crypto/ecdsa', [], crypto_deps],
   ['engine/net/enrol', [], crypto_deps],
   ['engine/net/enrol_terms', [], crypto_deps],
+  ['engine/epoch/epoch_chain', [], crypto_deps],
   ['engine/state/executor', [], []],
   ['engine/state/executor_epoch', [], []],
   ['engine/base/histogram', [], []],
@@ -116,6 +117,14 @@ foreach suite : unit_suites
     workdir: meson.project_source_root(),
     env: name == 'recorder' ? untouched : [])
 endforeach
+
+# The machines of reconfiguration, built with rules that can be broken.
+test('epoch_model', executable('unit_epoch_model', 'engine/epoch/unit_epoch_model.c',
+    'engine/epoch/model.c', epoch_sources, include_directories: root_inc,
+    link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
+    c_args: unit_args + '-DBFT_MUTANTS', override_options: suite_options,
+    dependencies: [cunit_dep, math_dep] + crypto_deps),
+  suite: 'unit', timeout: 300)
 
 # Writers of a disk: threads, but no DPDK.
 disk_test = executable('unit_disk', 'lcore/unit_disk.c', disk_sources, include_directories: root_inc,
@@ -278,7 +287,7 @@ process_scripts = ['e2e_bad_process', 'e2e_data', 'e2e_device', 'e2e_exporter']
 # These wait for processes most of the time: in one build.
 if once
   process_scripts += ['e2e_durable', 'e2e_listen', 'e2e_power', 'e2e_reads', 'e2e_restart',
-    'e2e_backup', 'e2e_command', 'e2e_space', 'e2e_growth', 'e2e_encryption',
+    'e2e_admin', 'e2e_backup', 'e2e_command', 'e2e_space', 'e2e_growth', 'e2e_encryption',
     'e2e_sockets', 'e2e_terms']
 endif
 foreach script : process_scripts

@@ -2,8 +2,6 @@
 /* See admin.h. */
 #include "engine/epoch/admin.h"
 
-#include <stdarg.h>
-
 #include "engine/epoch/rule.h"
 
 enum { SURVEY_GRACES = 3 }; /* that a survey waits for a quorum */
@@ -21,17 +19,8 @@ phase_enter(struct admin *a, enum admin_phase phase)
 	a->since_ns = 0;
 }
 
-static void refuse(struct admin *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
-
-static void
-refuse(struct admin *a, const char *format, ...)
-{
-	va_list arguments;
-	va_start(arguments, format);
-	(void)vsnprintf(a->text, sizeof(a->text), format, arguments);
-	va_end(arguments);
-	phase_enter(a, ADMIN_REFUSED);
-}
+#define REFUSE(a, ...) \
+	((void)snprintf((a)->text, sizeof((a)->text), __VA_ARGS__), phase_enter(a, ADMIN_REFUSED))
 
 static void
 reports_forget(struct admin *a)
@@ -113,7 +102,7 @@ change_begin(struct admin *a)
 	if (fault == NULL)
 		fault = configuration_step_fault(head_of(a), next);
 	if (fault != NULL) {
-		refuse(a, "%s", fault);
+		REFUSE(a, "%s", fault);
 		return;
 	}
 	memset(a->newcomers, 0, sizeof(a->newcomers));
@@ -124,7 +113,7 @@ change_begin(struct admin *a)
 	}
 	uint64_t missing = a->rekeyed & ~a->expected;
 	if (quorum_count(a->expected) < configuration_quorum(next) && RULE(EPOCH_NEEDS_NEW_QUORUM))
-		refuse(a,
+		REFUSE(a,
 		    "this would lose the quorum: %u of the %u members would be up, and %s needs "
 		    "%u; "
 		    "first start, replace or remove those that are down",
@@ -132,11 +121,11 @@ change_begin(struct admin *a)
 		    configuration_quorum(next));
 	else if (next->sequencers_count > 0 &&
 		 (a->expected & quorum_everybody(next->sequencers_count)) == 0)
-		refuse(a,
+		REFUSE(a,
 		    "no sequencer would be up: first start or replace one of the first %u members",
 		    next->sequencers_count);
 	else if (missing != 0)
-		refuse(a, "member %u is down, and a member makes its own keys: start or replace it",
+		REFUSE(a, "member %u is down, and a member makes its own keys: start or replace it",
 		    next->members[__builtin_ctzll(missing)].id);
 	else
 		phase_enter(a, ADMIN_GATHERING);
@@ -159,7 +148,7 @@ proposal_sign(struct admin *a)
 {
 	const char *fault = configuration_fault(&a->next, a->notary);
 	if (fault != NULL) {
-		refuse(a, "a member's new keys are unfit: %s; replace that member", fault);
+		REFUSE(a, "a member's new keys are unfit: %s; replace that member", fault);
 		return;
 	}
 	configuration_sign(&a->next, a->notary, &a->key);
@@ -202,7 +191,7 @@ survey_step(struct admin *a)
 	if (has_settled(a, quorum_everybody(head->members_count)))
 		phase_enter(a, ADMIN_SURVEYED);
 	else if (a->now_ns - a->since_ns >= SURVEY_GRACES * a->grace_ns)
-		refuse(a,
+		REFUSE(a,
 		    "no quorum: %u of %u members serve in epoch %lu, and %s needs %u; see `oskr "
 		    "status`, and that each member's port + 100 is open for TCP",
 		    quorum_count(admin_serving(a)), head->members_count, head->epoch, head->mode,
@@ -261,7 +250,7 @@ prepare_step(struct admin *a)
 	for (uint32_t i = 0; i < a->next.members_count; i++) {
 		const struct statement_report *r = admin_report(a, i);
 		if (has_verdict(a, r, STATEMENT_REFUSED)) {
-			refuse(a, "member %u (%s) refuses: %s", a->next.members[i].id,
+			REFUSE(a, "member %u (%s) refuses: %s", a->next.members[i].id,
 			    a->next.members[i].host, r->text);
 			return;
 		}

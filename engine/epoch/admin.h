@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The administrator's side of one change, as a pure state machine. It keeps nothing that a second
- * run needs, so it may die at any step. Its owner repeats: admin_step(); admin_request() to each
- * admin_peer(); admin_hear() for each reply. One thread.
+ * The administrator's side of one change, as a pure state machine. It may die at any step. Its
+ * owner repeats: admin_step(); admin_request() to each admin_peer(); admin_hear() for each reply.
+ * The owner also remembers what it has proposed, and has a survey ask those members too: they may
+ * be the only ones left. One thread.
  *
  * Answers in Byzantine modes may be lies. They can delay or refuse a change, but not alter it.
  */

@@ -9,6 +9,8 @@ enum {
 	ROUND_NS_MAX = 1000 * 1000 * 1000,
 };
 
+static const uint64_t LEAVERS_NS = UINT64_C(600) * 1000 * 1000 * 1000;
+
 void
 agent_open(struct agent *a, const struct notary *notary, uint64_t incarnation)
 {
@@ -166,10 +168,13 @@ is_needed_leaver(const struct agent *a)
 	       !has_quorum_started(a);
 }
 
+/* The id of a newcomer whose change was abandoned may have gone to another. */
 static bool
 is_listed(const struct agent *a)
 {
-	return configuration_index(agent_head(a), a->identity.id) != CONFIGURATION_NOBODY;
+	return configuration_index(agent_head(a), a->identity.id) != CONFIGURATION_NOBODY &&
+	       (a->has_joined || a->identity.has_served ||
+		   agent_index(a, agent_head(a)) != CONFIGURATION_NOBODY);
 }
 
 /* Draws the conclusions of the events since the last call. */
@@ -212,7 +217,8 @@ static const char *
 exit_reason(const struct agent *a)
 {
 	if (a->identity.has_retired)
-		return "this member is no longer in the cluster; delete its bundle and data";
+		return "this member is not in the cluster any more, or never joined it; delete its "
+		       "bundle and data";
 	if (!is_listed(a))
 		return NULL;
 	if (agent_index(a, agent_head(a)) == CONFIGURATION_NOBODY)
@@ -291,7 +297,8 @@ send_next(struct agent *a, uint64_t now_ns, struct agent_action *action)
 {
 	const struct configuration *other = a->has_pending ? &a->pending : &a->before;
 	bool calm = a->started.kind != 0 && !a->facts.stopped && !a->lags && !a->has_news;
-	bool alone = calm && !a->has_pending && has_quorum_started(a);
+	/* A leaver that was down during the change may know no member any more, so it is told. */
+	bool alone = calm && !a->has_pending && now_ns - a->news_ns >= LEAVERS_NS;
 	uint32_t count = agent_head(a)->members_count + (alone ? 0 : other->members_count);
 	uint64_t most_ns = a->lags ? ROUND_NS_MAX / 8 : ROUND_NS_MAX;
 	uint64_t pause_ns = (now_ns - a->news_ns) / 2;
@@ -302,6 +309,7 @@ send_next(struct agent *a, uint64_t now_ns, struct agent_action *action)
 		a->peers_due = calm ? 1 : count;
 		a->has_news = a->lags = false;
 	}
+	check(count > 0);
 	while (a->peers_due > 0) {
 		a->peers_due--;
 		a->peer_next = (a->peer_next + 1) % count;

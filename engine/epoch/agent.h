@@ -86,6 +86,7 @@ struct agent {
 	/* Changes of what its file holds: made, asked to be saved, written out, durable. */
 	uint64_t changes, changes_asked, changes_written, changes_saved;
 	struct configuration before; /* the head's predecessor, if there is one */
+	bool has_joined;	     /* some epoch has had one of its keys */
 	bool has_pending;
 	struct configuration pending;  /* the proposed one, or the draft in a newcomer's bundle */
 	struct statement_vote propose; /* kind 0: none; likewise the votes below */
@@ -112,7 +113,8 @@ void agent_close(struct agent *a);
 /* Before agent_load(). A saved file overrides these keys. False: there are too many. */
 bool agent_key_add(struct agent *a, const struct key_pair *pair);
 
-/* Returns NULL, or what is wrong with the file. Any bytes may come. */
+/* Without keys, identity.id must be set. Returns NULL, or what is wrong with the file. Any bytes
+ * may come. */
 const char *agent_load(struct agent *a, const uint8_t *bytes, size_t size);
 
 /* Writes at most AGENT_FILE_SIZE_MAX bytes, with private keys. agent_saved(): they are durable. */

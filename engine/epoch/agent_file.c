@@ -114,6 +114,8 @@ agent_load(struct agent *a, const uint8_t *bytes, size_t size)
 	if (!statement_greeting(&r, &greeting))
 		return DAMAGED;
 	while (statement_next(&r, &s)) {
+		if (a->chain.size > 0 && greeting.nonce != 0 && !RULE(EPOCH_FILE_OVERRIDES_BUNDLE))
+			return NULL;
 		if (!statement_load(a, &s))
 			return "is damaged, or from a later release";
 	}

@@ -23,6 +23,8 @@ agent_link_take(struct agent *a, const struct statement *link)
 		return false;
 	if (agent_head(a)->epoch > 0)
 		a->before = before;
+	for (uint32_t i = 0; i < agent_head(a)->members_count; i++)
+		a->has_joined |= agent_key(a, agent_head(a)->members[i].key) != NULL;
 	a->has_pending = a->has_pending && agent_is_newcomer(a);
 	a->identity.has_fresh = false;
 	a->propose = a->stop = a->started = (struct statement_vote){0};

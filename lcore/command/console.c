@@ -17,7 +17,10 @@ enum { MS_NS = 1000 * 1000, ROUND_MS = 50, PROGRESS_NS = 1000 * MS_NS };
 static_assert((int)STATEMENT_BULLETIN_SIZE_MAX <= (int)PEER_STATEMENT_SIZE_MAX, "a bulletin fits");
 static_assert((int)CONFIGURATION_PORT_OFFSET == (int)PEER_PORT_OFFSET, "one port");
 
+static const char NOTE[] = "unfinished-";
+
 static struct peer_statement received;
+static uint8_t record[CHAIN_LINK_SIZE_MAX]; /* of a note */
 
 static uint64_t
 now_ns(void)
@@ -246,20 +249,27 @@ note_name(struct console *c, const struct console_job *job)
 		word_absorb(c, digest32, c->line->shared.words[i].text);
 	}
 	memcpy(&number, digest32, sizeof(number));
-	(void)snprintf(c->note, sizeof(c->note), "%s/unfinished-%016lx", c->folder, number);
+	(void)snprintf(c->note, sizeof(c->note), "%s/%s%016lx", c->folder, NOTE, number);
 }
 
 /* Appends: the STOP of an earlier attempt may still take effect. */
 static int
 note_write(struct console *c)
 {
+	struct statement_writer w = {record, sizeof(record), 0};
 	char path[BUNDLE_PATH_SIZE];
 	char error[KEYS_ERROR_SIZE];
 	key_path(c, path);
 	if (c->has_key && keys_save_secret(path, &c->key, error) != 0)
 		return command_fail("%s", error);
-	int file = open(c->note, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
-	bool written = file >= 0 && write(file, c->admin.next.hash, DIGEST_SIZE) == DIGEST_SIZE &&
+	/* A record of fixed size, so that one that a crash has cut short harms no later one. */
+	memset(record, 0, sizeof(record));
+	check(statement_put_configuration(&w, STATEMENT_CONFIGURATION, &c->admin.next));
+	int file = open(c->note, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+	off_t end = file >= 0 ? lseek(file, 0, SEEK_END) : -1;
+	bool written = end >= 0 &&
+		       pwrite(file, record, sizeof(record), end - end % (off_t)sizeof(record)) ==
+			   (ssize_t)sizeof(record) &&
 		       fsync(file) == 0;
 	int status = written ? folder_sync(c->folder)
 			     : command_fail("%.300s: %s; a change needs to write to this bundle",
@@ -270,18 +280,54 @@ note_write(struct console *c)
 	return status;
 }
 
+/* The next configuration in a note, in static memory; or NULL. */
+static const struct configuration *
+note_read(const struct console *c, FILE *file)
+{
+	static struct configuration noted;
+	while (file != NULL && fread(record, sizeof(record), 1, file) == 1) {
+		struct statement s;
+		if (statement_next(&(struct statement_reader){record, sizeof(record)}, &s) &&
+		    configuration_decode(&noted, &c->notary, s.body, s.size))
+			return &noted;
+	}
+	return NULL;
+}
+
 static bool
 note_has_head(const struct console *c)
 {
-	uint8_t hash32[DIGEST_SIZE];
+	const struct configuration *noted;
 	bool found = false;
 	FILE *file = fopen(c->note, "re");
-	if (file == NULL)
-		return false;
-	while (!found && fread(hash32, sizeof(hash32), 1, file) == 1)
-		found = memcmp(hash32, console_head(c)->hash, DIGEST_SIZE) == 0;
-	(void)fclose(file);
+	while (!found && (noted = note_read(c, file)) != NULL)
+		found = memcmp(noted->hash, console_head(c)->hash, DIGEST_SIZE) == 0;
+	if (file != NULL)
+		(void)fclose(file);
 	return found;
+}
+
+/* An interrupted change may have replaced every member that the chain knows. */
+static void
+noted_send(const struct console *c, const uint8_t *request, size_t size)
+{
+	DIR *folder = opendir(c->folder);
+	for (struct dirent *e; folder != NULL && (e = readdir(folder)) != NULL;) {
+		const struct configuration *noted;
+		char path[BUNDLE_PATH_SIZE];
+		(void)snprintf(path, sizeof(path), "%s/%s", c->folder, e->d_name);
+		FILE *file = strncmp(e->d_name, NOTE, strlen(NOTE)) == 0 ? fopen(path, "re") : NULL;
+		while ((noted = note_read(c, file)) != NULL) {
+			for (uint32_t i = 0; i < noted->members_count; i++) {
+				if (noted->epoch > console_head(c)->epoch)
+					member_send(c->service, &noted->members[i], request, size);
+			}
+		}
+		if (file != NULL)
+			(void)fclose(file);
+	}
+	if (folder != NULL)
+		closedir(folder);
 }
 
 /* ---- Driving the change ----------------------------------------------------------------- */
@@ -361,6 +407,8 @@ drive(struct console *c)
 		const struct configuration_member *m;
 		for (uint32_t i = 0; (m = admin_peer(a, i)) != NULL; i++)
 			member_send(c->service, m, request, size);
+		if (a->phase == ADMIN_SURVEYING)
+			noted_send(c, request, size);
 		/* A long wait needs no haste. */
 		bool long_wait = a->since_ns != 0 && a->now_ns - a->since_ns > PROGRESS_NS;
 		uint64_t round_ns = RTE_MIN(

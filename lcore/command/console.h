@@ -2,7 +2,7 @@
 /*
  * Runs one of the administrator's commands: opens the bundle `admin`, drives engine/epoch/admin.h
  * over the peer service, and prints the progress. Before a change can take effect it notes the
- * configuration's hash and any new key in that bundle, so that the same command, repeated after an
+ * configuration and any new key in that bundle, so that the same command, repeated after an
  * interruption, finishes the change and does not make a second one. The main thread.
  */
 #ifndef OSKR_LCORE_CONSOLE_H

@@ -252,6 +252,10 @@ move_plan(struct console *c)
 	if (index == CONFIGURATION_NOBODY ||
 	    draft_address(&c->next.members[index], c->words[1]) != 0)
 		return PROGRAM_BAD_START;
+	if (c->next.members[index].port != head->members[index].port)
+		return command_fail(
+		    "a member keeps its port, %u: give that, or use `oskr member replace`",
+		    head->members[index].port);
 	if (draft_member_at(head, &c->next.members[index]) == index)
 		return nothing_to_do(c);
 	uint64_t others = admin_serving(&c->admin) & ~(UINT64_C(1) << index);

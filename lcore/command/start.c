@@ -79,6 +79,7 @@ command_start(const struct verb_line *line)
 	    .own = line->own,
 	    .shared = &line->shared,
 	    .bundled = &bundle.options,
+	    .id = bundle.member,
 	    .data = line->texts[VERB_DATA],
 	    .http = line->texts[VERB_HTTP],
 	    .lcores = line->texts[VERB_LCORES],

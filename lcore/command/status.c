@@ -299,12 +299,13 @@ bundle_try(struct bundle *b, const char *folder, struct config_error *error)
 	char inner[BUNDLE_PATH_SIZE];
 	struct config_error cause;
 	int result = bundle_load(b, folder, error);
-	if (result != -ENOENT)
-		return result;
-	(void)snprintf(inner, sizeof(inner), "%s/clients", folder);
-	result = bundle_load(b, inner, &cause);
-	if (result != -ENOENT)
-		*error = cause;
+	/* The administrator's has the longest chain. */
+	for (uint32_t i = 0; i < 2 && result == -ENOENT; i++) {
+		(void)snprintf(inner, sizeof(inner), "%s/%s", folder, i == 0 ? "admin" : "clients");
+		result = bundle_load(b, inner, &cause);
+		if (result != -ENOENT)
+			*error = cause;
+	}
 	return result;
 }
 

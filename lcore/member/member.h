@@ -34,6 +34,7 @@ struct member_settings {
 	const char *http;		   /* this and the next two may be NULL */
 	const char *lcores;
 	const char *state;
+	uint32_t id;   /* as the file `bundle` has it */
 	uint32_t seat; /* of a front end alone; CONFIGURATION_NOBODY: the first with a key */
 };
 

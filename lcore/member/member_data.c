@@ -118,6 +118,10 @@ agent_read(struct member *m, uint8_t *bytes, size_t size, char *error)
 {
 	if (!agent_make(m, error) || !keys_read(m, error))
 		return false;
+	/* After a rotation the bundle may have lost its keys: the data directory has newer ones. */
+	if (m->agent->identity.keys_count == 0 &&
+	    data_chain_read(m->settings.data, &(uint8_t){0}, 1) > 0)
+		m->agent->identity.id = m->settings.id;
 	const char *fault = agent_load(m->agent, bytes, size);
 	if (fault != NULL)
 		return member_fail(

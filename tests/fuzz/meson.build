@@ -11,6 +11,7 @@ fuzz_targets = [
   ['client', [], [], crypto_deps],
   ['cluster_file', [], [], []],
   ['enrol', [], [], crypto_deps],
+  ['epoch', [], [], crypto_deps],
   ['executor', [], [], []],
   ['frame', files('../../lcore/net/frame.c'), march_args, [fuzz_dpdk]],
   ['history', linear_sources, [], []],

@@ -331,11 +331,16 @@ begin(struct oskr *o, uint64_t now_ns)
 	bool signs = o->terms.request_proof == PROOF_SIGNATURE ||
 		     o->terms.reply_proof == PROOF_SIGNATURE ||
 		     o->terms.reply_proof == PROOF_MERKLE;
-	if (signs && crypto_start(o, CRYPTO_SIGNATURES_AUTO) != OSKR_OK)
+	/* The key of a MAC for a sequencer depends on that one's number. */
+	bool sequenced = o->protocol.sequencers_count > 0;
+	if (sequenced)
+		identity_clients_set(&o->identity, o->terms.client_nodes);
+	if ((signs || sequenced) &&
+	    crypto_start(o, signs ? CRYPTO_SIGNATURES_AUTO : CRYPTO_SIGNATURES_LIBRARY) != OSKR_OK)
 		return o->last;
 	identity_forget(&o->identity);
 	config.shard.crypto_ops = &crypto_real;
-	config.shard.crypto = signs ? o->crypto_quick : o->crypto;
+	config.shard.crypto = o->crypto_quick != NULL ? o->crypto_quick : o->crypto;
 	config.shard.paced = config.shard.message_size_max > 0;
 	config.shard.io = wire_io(o->wire);
 	if (getrandom(&config.shard.id_seed, sizeof(config.shard.id_seed), 0) !=

@@ -16,7 +16,7 @@ struct oskr {
 	struct identity identity;
 	struct wire *wire;
 	struct crypto *crypto;	     /* the same keys, ... */
-	struct crypto *crypto_quick; /* ... where answers are signed; else NULL */
+	struct crypto *crypto_quick; /* ... where answers are signed or there are sequencers */
 	struct join *join;
 	struct protocol_config protocol;
 	struct enrol_terms terms; /* once it has begun */

@@ -210,6 +210,17 @@ identity_open(struct identity *identity, const char *cluster, const char *key, c
 }
 
 void
+identity_clients_set(struct identity *identity, uint16_t count)
+{
+	struct process_keys *keys = &identity->keys;
+	uint8_t(*clients)[CRYPTO_PUBLIC_SIZE] = keys->public_keys + keys->replicas_count;
+	memmove(clients + count, clients + keys->clients_count,
+	    (size_t)keys->sequencers_count * CRYPTO_PUBLIC_SIZE);
+	for (; keys->clients_count < count; keys->clients_count++)
+		memcpy(clients[keys->clients_count], keys->own.public33, CRYPTO_PUBLIC_SIZE);
+}
+
+void
 identity_forget(struct identity *identity)
 {
 	crypto_erase(&identity->keys.own, sizeof(identity->keys.own));

@@ -26,6 +26,10 @@ struct identity {
  */
 bool identity_open(struct identity *identity, const char *cluster, const char *key, char *error);
 
+/* Sequencers are numbered behind all client nodes, of which there are at least as many as before.
+ */
+void identity_clients_set(struct identity *identity, uint16_t count);
+
 /* The secret is not needed any more. */
 void identity_forget(struct identity *identity);
 

@@ -90,7 +90,7 @@ foreach name : ['cluster', 'replica', 'client', 'sequencer', 'switch']
 endforeach
 oskr_command = executable('oskr', 'lcore/main/oskr.c', command_sources, backup_sources,
   include_directories: root_inc,
-  link_with: [lib_lcore, lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
+  link_with: [lib_lcore, lib_dump, lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: [dpdk_dep, jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep,
     dependency('libcurl', version: '>=7.87')],
   c_args: march_args + lto_args, link_args: lto_link_args, install: true)

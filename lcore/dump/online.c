@@ -284,7 +284,7 @@ static bool
 state_copy(struct online *o, struct executor *copy)
 {
 	enum { ATTEMPTS_MAX = 100 };
-	struct peer_checkpoint c;
+	struct peer_checkpoint c = {0};
 	for (uint32_t i = 0; i < ATTEMPTS_MAX; i++) {
 		if (!checkpoint_find(o, &c) ||
 		    (copy->app == NULL && !private_executor_open(copy, &c.layout)) ||

@@ -80,9 +80,9 @@ lending_admit(struct lending *l, const struct key_pair *replicas,
 bool
 lending_start(struct lending *l, struct cluster *c, char *error)
 {
-	const struct node *front = c->process == NULL ? &c->nodes[c->replicas_count] : NULL;
+	const struct node *front = &c->nodes[c->process == NULL ? c->replicas_count : 0];
 	l->cluster = c;
-	if (l->count > 0 && front != NULL && front->listen != NULL) {
+	if (l->count > 0 && front->listen != NULL) {
 		l->bell = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 		if (l->bell < 0 || !listen_wakes(front->listen, l->bell))
 			return fail(error, "--peer-listen: too many open files; raise ulimit -n");

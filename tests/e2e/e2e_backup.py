@@ -113,7 +113,7 @@ def refusals(s: Servers) -> None:
         oskr("backup", "--verify", "bad", status=REFUSED, says=says)
         oskr("restore", "bad", "-c", "a", status=REFUSED, says=says)
     source = s.redis("source", "--databases", 20)
-    ask(source, *(["SET", i, "v" * 10000] for i in range(300)))
+    ask(source, *(["SET", str(i), "v" * 10000] for i in range(300)))
     oskr("import", at(source), "-c", "a", status=REFUSED, says="too small")
     ask(source, ["FLUSHALL"], ["SET", "fine", 1], ["SET", "huge", "v" * (2**20 + 1)],
         ["SADD", "wide", "m", "m" * (2**16 + 1)], ["SELECT", 16], ["SET", "beyond", 1])
@@ -292,7 +292,7 @@ def main() -> None:
     stories = {story.__name__: story for story in (
         round_trip, released_format, refusals, interruption, secured, later_epoch,
         replica_processes)}
-    names = sys.argv[2:] or [*stories, "hotstuff", "nopaxos", "vr-embedded"]
+    names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
     if names == ["all-modes"]:
         names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]
     for name in names:

@@ -6,7 +6,7 @@ fuzz_dpdk = dpdk_dep.partial_dependency(compile_args: true, includes: true)
 fuzz_targets = [
   ['answer', files('../../engine/liboskr/answer.c', '../../engine/liboskr/values.c'), [], []],
   ['assembler', [], [], []],
-  ['backup', dump_sources, [], crypto_deps],
+  ['backup', [], [], crypto_deps + declare_dependency(link_with: lib_dump)],
   ['channel', [], [], crypto_deps],
   ['client', [], [], crypto_deps],
   ['cluster_file', [], [], []],

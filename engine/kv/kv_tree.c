@@ -446,28 +446,74 @@ root_shrink(struct kv_tree *tree)
 	}
 }
 
+/* The path's leaf has lost `count` records, at the path's place or behind it. */
+static inline void
+path_shrunk(struct kv_tree *tree, const struct path *path, uint32_t count)
+{
+	struct kv_tree_header *header = tree->header;
+	const struct kv_node *leaf = node_at(tree, path->steps[0].node);
+	state_modify(tree->heap->state, header, sizeof(*header));
+	header->count -= count;
+	path_count(tree, path, -(int32_t)count);
+	if (path->steps[0].index == 0 && leaf->count > 0)
+		path_set_least(tree, path, leaf->heads[0], leaf->records[0]);
+	for (uint32_t level = 0; level + 1 < header->levels; level++) {
+		if (node_at(tree, path->steps[level].node)->count >= KV_NODE_ENTRIES_MIN)
+			break;
+		const struct step *parent = &path->steps[level + 1];
+		siblings_level(
+		    tree, parent->node, parent->index > 0 ? parent->index - 1 : 0, level);
+	}
+	root_shrink(tree);
+}
+
 void
 kv_tree_remove(struct kv_tree *tree, const struct kv_key *key)
 {
 	struct path path;
 	descend(tree, key, &path);
 	check(path.found != 0);
-	struct kv_tree_header *header = tree->header;
-	state_modify(tree->heap->state, header, sizeof(*header));
-	header->count--;
-	path_count(tree, &path, -1);
-	struct kv_node *leaf = node_modify(tree, path.steps[0].node);
-	node_remove(leaf, path.steps[0].index);
-	if (path.steps[0].index == 0 && leaf->count > 0)
-		path_set_least(tree, &path, leaf->heads[0], leaf->records[0]);
-	for (uint32_t level = 0; level + 1 < header->levels; level++) {
-		if (node_at(tree, path.steps[level].node)->count >= KV_NODE_ENTRIES_MIN)
-			break;
-		const struct step *parent = &path.steps[level + 1];
-		siblings_level(
-		    tree, parent->node, parent->index > 0 ? parent->index - 1 : 0, level);
+	node_remove(node_modify(tree, path.steps[0].node), path.steps[0].index);
+	path_shrunk(tree, &path, 1);
+}
+
+/* Sweeps the leaf of the first record, and moves the sweep on. */
+static void
+leaf_sweep(struct kv_tree *tree, struct kv_sweep *sweep)
+{
+	struct kv_key key = kv_record_key(tree->heap, sweep->first);
+	struct path path;
+	descend(tree, &key, &path);
+	check(path.found != 0);
+	struct kv_node *leaf = node_at(tree, path.steps[0].node);
+	uint32_t from = path.steps[0].index;
+	uint32_t end = sweep->count < leaf->count - from ? from + sweep->count : leaf->count;
+	uint32_t to = from;
+	for (uint32_t i = from; i < end; i++)
+		__builtin_prefetch(kv_record_at(tree->heap, leaf->records[i]));
+	/* Only the root may become empty: another leaf's last record waits for the merge. */
+	for (; from < end && (to > 0 || from + 1 < leaf->count || from == 0); from++) {
+		sweep->count--;
+		if (sweep->goes == NULL || sweep->goes(sweep->context, leaf->records[from])) {
+			kv_record_free(tree->heap, leaf->records[from]);
+		} else if (to++ != from) {
+			node_modify(tree, path.steps[0].node)->heads[to - 1] = leaf->heads[from];
+			leaf->records[to - 1] = leaf->records[from];
+		}
 	}
-	root_shrink(tree);
+	sweep->first = kv_tree_next(tree, &(struct kv_cursor){path.steps[0].node, from});
+	if (to == from)
+		return;
+	entries_move(node_modify(tree, path.steps[0].node), to, leaf, from, leaf->count - from);
+	leaf->count -= from - to;
+	path_shrunk(tree, &path, from - to);
+}
+
+void
+kv_tree_sweep(struct kv_tree *tree, const struct kv_sweep *sweep)
+{
+	for (struct kv_sweep rest = *sweep; rest.count > 0;)
+		leaf_sweep(tree, &rest);
 }
 
 /* Another record for the place that the path leads to. */
@@ -491,14 +537,14 @@ kv_tree_replace(struct kv_tree *tree, const struct kv_key *key, uint32_t record)
 }
 
 void
-kv_tree_swap(struct kv_tree *tree, const struct kv_key *a, const struct kv_key *b)
+kv_tree_put(struct kv_tree *tree, struct kv_cursor cursor, uint32_t record)
 {
-	struct path path_a;
-	struct path path_b;
-	descend(tree, a, &path_a);
-	descend(tree, b, &path_b);
-	path_set_record(tree, &path_a, a, path_b.found);
-	path_set_record(tree, &path_b, b, path_a.found);
+	uint64_t head = __builtin_bswap64(node_at(tree, cursor.node)->heads[cursor.index]);
+	struct kv_key key = kv_key((const uint8_t *)&head, sizeof(head));
+	if (cursor.index == 0)
+		kv_tree_replace(tree, &key, record);
+	else
+		node_modify(tree, cursor.node)->records[cursor.index] = record;
 }
 
 /* The node's level on the way to its first record; the tree's `levels` if it is not on it. */

@@ -60,17 +60,26 @@ bool kv_tree_insert(struct kv_tree *tree, uint32_t record);
 /* Takes a record out; its key must be present. */
 void kv_tree_remove(struct kv_tree *tree, const struct kv_key *key);
 
+/* `count` records in a row, which must be there. */
+struct kv_sweep {
+	uint32_t first;
+	uint32_t count;
+	/* Whether a record goes; NULL: all do. It must not use the tree. */
+	bool (*goes)(const void *context, uint32_t record);
+	const void *context;
+};
+
+/* Takes records out and frees them, a leaf at a time: far faster than one by one. */
+void kv_tree_sweep(struct kv_tree *tree, const struct kv_sweep *sweep);
+
 /* Undoes the last kv_tree_remove(). Nothing may have been allocated and kept since. */
 void kv_tree_restore(struct kv_tree *tree, uint32_t record);
 
 /* The record with this key, which must be present, has moved. */
 void kv_tree_replace(struct kv_tree *tree, const struct kv_key *key, uint32_t record);
 
-/*
- * The records with these keys, which must be present, take each other's places: the caller
- * gives each the other's key, of the same size.
- */
-void kv_tree_swap(struct kv_tree *tree, const struct kv_key *a, const struct kv_key *b);
+/* As kv_tree_replace(), for the record at a cursor. Its key must be no longer than a head. */
+void kv_tree_put(struct kv_tree *tree, struct kv_cursor cursor, uint32_t record);
 
 /* Is this block a node of the tree? Read as one, its first record must have a readable key. */
 bool kv_tree_has_node(const struct kv_tree *tree, uint32_t ref);

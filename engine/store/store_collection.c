@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* See store_collection.h. The executor's core. */
+#include <stdio.h>
+
 #include "engine/store/store_zset.h"
 
 bool
@@ -327,6 +329,18 @@ element_remove(struct store_call *c, uint32_t record)
 	kv_tree_remove(&c->store->elements, &key);
 	kv_record_free(&c->store->heap, record);
 	c->work -= STORE_WORK_WRITE + store_name_work(key.size);
+}
+
+bool
+elements_fit(struct store_call *c, uint64_t count, const char *verb)
+{
+	char text[64];
+	uint32_t most = c->version < COMMANDS_V3 ? STORE_ELEMENTS_MAX : STORE_SWEPT_MAX;
+	if (count <= most)
+		return true;
+	(void)snprintf(text, sizeof(text), "-ERR more than %u elements to %s\r\n", most, verb);
+	store_limit_error(c, text);
+	return false;
 }
 
 void

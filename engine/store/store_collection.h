@@ -147,6 +147,19 @@ bool elements_add(struct store_call *c, const struct element_key *key,
 int64_t elements_put(
     struct store_call *c, const struct collection *l, struct store_chain *elements);
 
+/* Sweeps a tree of elements, and pays for it. The collection's count is the caller's. */
+static inline void
+elements_sweep(struct store_call *c, struct kv_tree *tree, const struct kv_sweep *sweep)
+{
+	uint64_t used = c->store->heap.header->units_used;
+	kv_tree_sweep(tree, sweep);
+	uint64_t spans = (used - c->store->heap.header->units_used) / KV_SPAN_UNITS;
+	c->work -= STORE_WORK_WRITE + (int64_t)(sweep->count + spans) / STORE_SWEPT_PER_UNIT;
+}
+
+/* False, with an error as the answer: one command may not remove or search so many elements. */
+bool elements_fit(struct store_call *c, uint64_t count, const char *verb);
+
 /* Adds to the number of elements. */
 void collection_count_add(struct store_call *c, const struct collection *l, int32_t count);
 

@@ -10,13 +10,36 @@
 static bool
 steps_fit(struct store_call *c, uint32_t steps)
 {
-	c->work--;
-	if (steps <= STORE_ELEMENTS_MAX)
-		return true;
-	store_limit_error(c, "-ERR more than 100000 elements to search\r\n");
-	return false;
+	c->work -= c->version < COMMANDS_V3 || steps % STORE_SWEPT_PER_UNIT == 1;
+	return steps <= STORE_ELEMENTS_MAX || elements_fit(c, steps, "search");
 }
-static_assert(STORE_ELEMENTS_MAX == 100000, "the error names it");
+
+/* Finds elements near the previous one without a search. Void once elements come or go. */
+struct finger {
+	const struct collection *list;
+	struct kv_cursor cursor;
+	uint32_t place;
+};
+
+/* Moves to this place, and returns the element there. */
+static uint32_t
+finger_at(const struct store_call *c, struct finger *f, uint32_t place)
+{
+	const struct kv_heap *heap = &c->store->heap;
+	uint32_t number = kv_side_at(heap, f->list->side)->first + place;
+	f->cursor.index += place - f->place;
+	f->place = place;
+	if (f->cursor.node != 0) {
+		const struct kv_node *leaf = kv_heap_at(heap, f->cursor.node);
+		if (f->cursor.index < leaf->count &&
+		    leaf->heads[f->cursor.index] == ((uint64_t)f->list->side << 32 | number))
+			return leaf->records[f->cursor.index];
+	}
+	struct element_key key;
+	list_key(c, f->list, place, &key);
+	f->cursor = kv_tree_seek(&c->store->elements, &key.key);
+	return ((const struct kv_node *)kv_heap_at(heap, f->cursor.node))->records[f->cursor.index];
+}
 
 /* Places counted from one end or the other. */
 struct direction {
@@ -31,30 +54,31 @@ place_of(const struct direction *d, uint32_t step)
 }
 
 static bool
-is_equal(const struct store_call *c, const struct collection *l, uint32_t place,
+is_equal(const struct store_call *c, struct finger *f, uint32_t place,
     const struct command_argument *value)
 {
-	return kv_record_equals(&c->store->heap, list_at(c, l, place), value->bytes, value->size);
+	return kv_record_equals(&c->store->heap, finger_at(c, f, place), value->bytes, value->size);
 }
 
 /* The elements at both places, maybe the same, change them. */
 static void
-swap(struct store_call *c, const struct collection *l, uint32_t a, uint32_t b)
+swap(struct store_call *c, struct finger fingers[2], uint32_t a, uint32_t b)
 {
 	struct kv_store *store = c->store;
-	struct element_key keys[2];
+	uint8_t keys[2][ELEMENT_NAME_OFFSET];
 	if (a == b)
 		return;
-	uint32_t records[2] = {list_at(c, l, a), list_at(c, l, b)};
-	list_key(c, l, a, &keys[0]);
-	list_key(c, l, b, &keys[1]);
-	kv_tree_swap(&store->elements, &keys[0].key, &keys[1].key);
+	uint32_t records[2] = {finger_at(c, &fingers[0], a), finger_at(c, &fingers[1], b)};
+	for (uint32_t i = 0; i < 2; i++) {
+		memcpy(keys[i], kv_record_at(&store->heap, records[i])->key, sizeof(keys[i]));
+		kv_tree_put(&store->elements, fingers[i].cursor, records[1 - i]);
+	}
 	for (uint32_t i = 0; i < 2; i++) {
 		struct kv_record *record = kv_record_at(&store->heap, records[i]);
-		state_modify(store->state, record, sizeof(*record) + keys[0].key.size);
-		memcpy(record->key, keys[1 - i].bytes, keys[0].key.size);
+		state_modify(store->state, record, sizeof(*record) + sizeof(keys[i]));
+		memcpy(record->key, keys[1 - i], sizeof(keys[i]));
 	}
-	c->work -= STORE_WORK_WRITE;
+	c->work -= c->version < COMMANDS_V3 ? STORE_WORK_WRITE : 1;
 }
 
 /* ---- LPOS -------------------------------------------------------------- */
@@ -124,16 +148,17 @@ search_run(struct store_call *c, const struct collection *l, const struct search
 	struct direction d = {collection_count(c, l), search->rank < 0};
 	int64_t rank = d.backwards ? -search->rank : search->rank;
 	int64_t wanted = search->many ? search->count : 1;
+	struct finger finger = {.list = l};
 	int64_t matches = 0;
 	int64_t found = 0;
 	for (uint32_t step = 0; step < d.count; step++) {
 		if (search->steps_max != 0 && step >= search->steps_max)
 			break;
-		if (step == STORE_ELEMENTS_MAX)
+		if (step == (c->version < COMMANDS_V3 ? STORE_ELEMENTS_MAX : STORE_SWEPT_MAX))
 			c->answer.size = begin;
 		if (!steps_fit(c, step + 1))
 			return -1;
-		if (!is_equal(c, l, place_of(&d, step), &c->arguments[1]) || ++matches < rank)
+		if (!is_equal(c, &finger, place_of(&d, step), &c->arguments[1]) || ++matches < rank)
 			continue;
 		answer_integer(&c->answer, place_of(&d, step));
 		if (++found == wanted)
@@ -168,11 +193,12 @@ insert(struct store_call *c, struct collection *l, uint32_t place,
     const struct command_argument *value)
 {
 	uint32_t count = collection_count(c, l);
+	struct finger fingers[2] = {{.list = l}, {.list = l}};
 	bool left = place < count / 2;
 	if (!list_push(c, l, value, left))
 		return false;
 	for (uint32_t at = left ? 0 : count; at != place; at += left ? 1 : UINT32_MAX)
-		swap(c, l, at, left ? at + 1 : at - 1);
+		swap(c, fingers, at, left ? at + 1 : at - 1);
 	return true;
 }
 
@@ -190,8 +216,9 @@ store_linsert(struct store_call *c)
 	if (!store_size_fits(c, value.size) || !collection_claim(c, &c->arguments[0], KV_LIST, &l))
 		return;
 	uint32_t count = collection_count(c, &l);
+	struct finger finger = {.list = &l};
 	uint32_t place = 0;
-	for (; place < count && !is_equal(c, &l, place, &c->arguments[2]); place++) {
+	for (; place < count && !is_equal(c, &finger, place, &c->arguments[2]); place++) {
 		if (!steps_fit(c, place + 1))
 			return;
 	}
@@ -213,12 +240,13 @@ static void
 matches_remove(
     struct store_call *c, struct collection *l, const struct direction *d, uint32_t steps)
 {
+	struct finger fingers[2] = {{.list = l}, {.list = l}};
 	uint32_t to = steps;
 	for (uint32_t step = steps; step-- > 0;) {
-		if (is_equal(c, l, place_of(d, step), &c->arguments[2]))
+		if (is_equal(c, &fingers[0], place_of(d, step), &c->arguments[2]))
 			continue;
 		to--;
-		swap(c, l, place_of(d, step), place_of(d, to));
+		swap(c, fingers, place_of(d, step), place_of(d, to));
 	}
 	list_trim(c, l, to, !d->backwards);
 	collection_end(c, l);
@@ -235,14 +263,21 @@ store_lrem(struct store_call *c)
 	struct direction d = {collection_count(c, &l), count < 0};
 	count = count == INT64_MIN ? INT64_MAX : count < 0 ? -count : count;
 	int64_t found = 0;
-	uint32_t steps = 0; /* to the last match, included */
+	struct finger finger = {.list = &l};
+	uint32_t before = 0; /* steps before the first match */
+	uint32_t steps = 0;  /* to the last match, included */
 	for (uint32_t step = 0; step < d.count && (count == 0 || found < count); step++) {
 		if (!steps_fit(c, step + 1))
 			return;
-		if (!is_equal(c, &l, place_of(&d, step), &c->arguments[2]))
+		if (!is_equal(c, &finger, place_of(&d, step), &c->arguments[2]))
 			continue;
-		found++;
+		before = found++ == 0 ? step : before;
 		steps = step + 1;
+	}
+	/* If all matches go, the elements of the nearer end move. */
+	if (c->version >= COMMANDS_V3 && found != count && d.count - before < steps) {
+		d.backwards = !d.backwards;
+		steps = d.count - before;
 	}
 	if (found > 0)
 		matches_remove(c, &l, &d, steps);

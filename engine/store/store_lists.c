@@ -40,9 +40,31 @@ push_all(struct store_call *c, struct collection *l, struct store_words values, 
 	return added >= 0;
 }
 
+/* As list_trim(), a leaf at a time. */
+static void
+list_sweep(struct store_call *c, const struct collection *l, uint32_t count, bool left)
+{
+	uint32_t place = left ? 0 : collection_count(c, l) - count;
+	for (uint32_t end = place + count; place < end;) {
+		/* Number 0 follows the largest, but not in the tree. */
+		uint32_t after = UINT32_MAX - (kv_side_at(&c->store->heap, l->side)->first + place);
+		struct kv_sweep sweep = {.first = list_at(c, l, place),
+		    .count = end - place <= after ? end - place : after + 1};
+		elements_sweep(c, &c->store->elements, &sweep);
+		place += sweep.count;
+	}
+	struct kv_side *side = kv_side_modify(&c->store->deadlines, l->side);
+	side->first += left ? count : 0;
+	side->count -= count;
+}
+
 void
 list_trim(struct store_call *c, const struct collection *l, uint32_t count, bool left)
 {
+	if (count > 1 && c->version >= COMMANDS_V3) {
+		list_sweep(c, l, count, left);
+		return;
+	}
 	for (uint32_t i = 0; i < count; i++) {
 		uint32_t last = collection_count(c, l) - 1;
 		element_remove(c, list_at(c, l, left ? 0 : last));
@@ -171,17 +193,14 @@ store_ltrim(struct store_call *c)
 	if (l.side != 0 && span.count == 0) {
 		kv_store_remove(c->store, &l.place);
 	} else if (l.side != 0) {
-		if (count - span.count > STORE_ELEMENTS_MAX) {
-			store_limit_error(c, "-ERR more than 100000 elements to remove\r\n");
+		if (!elements_fit(c, count - span.count, "remove"))
 			return;
-		}
 		list_trim(c, &l, span.first, true);
 		list_trim(c, &l, count - span.first - span.count, false);
 		collection_end(c, &l);
 	}
 	answer_ok(&c->answer);
 }
-static_assert(STORE_ELEMENTS_MAX == 100000, "the error names it");
 
 void
 store_llen(struct store_call *c)

@@ -75,11 +75,62 @@ zset_range_answer(struct store_call *c, const struct zset_range *range, bool sco
 	}
 }
 
+/* The first and the last of a range, by score. */
+struct range_ends {
+	const struct store_call *c;
+	uint32_t side;
+	uint32_t records[2];
+	uint64_t codes[2];
+};
+
+static bool
+is_between(const void *context, uint32_t member)
+{
+	const struct range_ends *ends = context;
+	const struct kv_store *store = ends->c->store;
+	uint64_t code = zset_code_of(store, member);
+	if (code != ends->codes[0] && code != ends->codes[1])
+		return code > ends->codes[0] && code < ends->codes[1];
+	struct element_key buffer;
+	struct element_key key;
+	struct command_argument name = element_name(ends->c, member, &buffer);
+	struct kv_key first = kv_record_key(&store->heap, ends->records[0]);
+	struct kv_key last = kv_record_key(&store->heap, ends->records[1]);
+	zset_key(ends->side, code, &name, &key);
+	return kv_key_compare_split(&store->heap, &key.key, &first) >= 0 &&
+	       kv_key_compare_split(&store->heap, &key.key, &last) <= 0;
+}
+
+/* Members lie by the hash of their names, so all of them are looked at. */
+static void
+range_sweep(struct store_call *c, const struct collection *l, uint64_t rank, uint32_t count)
+{
+	struct kv_store *store = c->store;
+	struct range_ends ends = {.c = c, .side = l->side};
+	for (uint32_t i = 0; i < 2; i++) {
+		struct kv_cursor cursor =
+		    kv_tree_at(&store->scores, i == 0 ? rank : rank + count - 1);
+		ends.records[i] = kv_tree_next(&store->scores, &cursor);
+		ends.codes[i] = zset_code_at(store, ends.records[i]);
+	}
+	elements_sweep(c, &store->elements,
+	    &(struct kv_sweep){kv_store_element(&store->elements, l->side), collection_count(c, l),
+		is_between, &ends});
+	elements_sweep(
+	    c, &store->scores, &(struct kv_sweep){.first = ends.records[0], .count = count});
+}
+
 void
 zset_range_remove(struct store_call *c, struct collection *l, const struct zset_range *range)
 {
 	uint64_t first = range->reverse ? range->rank + 1 - range->count : range->rank;
-	for (uint32_t i = 0; i < range->count; i++) {
+	uint32_t all = collection_count(c, l);
+	bool sweeps =
+	    c->version >= COMMANDS_V3 && range->count > 1 && all <= STORE_SWEPT_MAX &&
+	    (range->count > STORE_ELEMENTS_MAX || all / STORE_SWEPT_PER_UNIT < range->count);
+	if (sweeps)
+		range_sweep(c, l, first, range->count);
+	for (uint32_t i = 0; !sweeps && i < range->count; i++) {
 		struct kv_cursor cursor = kv_tree_at(&c->store->scores, first);
 		uint32_t record = kv_tree_next(&c->store->scores, &cursor);
 		struct element_key buffer;
@@ -277,8 +328,9 @@ store_zremrange(struct store_call *c)
 					: bounds_range(c, &l, kind, bounds);
 	if (range.count > 0 && range.count == collection_count(c, &l)) {
 		kv_store_remove(c->store, &l.place);
-	} else if (range.count > STORE_ELEMENTS_MAX) {
-		store_limit_error(c, "-ERR more than 100000 elements to remove\r\n");
+	} else if (!elements_fit(c, range.count, "remove") ||
+		   (range.count > STORE_ELEMENTS_MAX &&
+		       !elements_fit(c, collection_count(c, &l), "search"))) {
 		return;
 	} else if (range.count > 0) {
 		zset_range_remove(c, &l, &range);

@@ -193,6 +193,16 @@ stream_put(struct stream *s, const struct element_key *key, uint32_t size)
 }
 
 void
+stream_sweep(struct stream *s, uint32_t first, uint32_t count)
+{
+	if (count == 0)
+		return;
+	elements_sweep(
+	    s->c, &s->c->store->elements, &(struct kv_sweep){.first = first, .count = count});
+	collection_count_add(s->c, &s->collection, -(int32_t)count);
+}
+
+void
 stream_remove(struct stream *s, uint32_t record)
 {
 	element_remove(s->c, record);

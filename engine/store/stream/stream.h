@@ -162,6 +162,9 @@ uint32_t stream_at(const struct stream *s, enum stream_kind kind, struct stream_
 uint32_t stream_put(struct stream *s, const struct element_key *key, uint32_t size);
 void stream_remove(struct stream *s, uint32_t record);
 
+/* Removes `count` records in a row, which are there. */
+void stream_sweep(struct stream *s, uint32_t first, uint32_t count);
+
 static inline void
 stream_read(const struct stream *s, uint32_t record, void *value, uint32_t size)
 {

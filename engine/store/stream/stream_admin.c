@@ -91,7 +91,7 @@ removal_fits(struct store_call *c, uint64_t count)
 {
 	if (count <= STORE_ELEMENTS_MAX)
 		return true;
-	store_limit_error(c, "-ERR more than 100000 pending entries and consumers to remove\r\n");
+	store_limit_error(c, "-ERR more than 100000 pending entries to remove\r\n");
 	return false;
 }
 
@@ -118,14 +118,15 @@ pending_remove_all(struct stream *s)
 static void
 group_destroy(struct stream *s)
 {
-	uint32_t record;
-	if (!removal_fits(s->c, s->group.pending_count + s->group.consumers_count))
+	if (!elements_fit(s->c, s->group.pending_count + s->group.consumers_count, "remove"))
 		return;
-	while ((record = stream_ceiling(s, STREAM_CONSUMER, STREAM_ID_MIN)) != 0) {
-		stream_read(s, record, &s->consumer, sizeof(s->consumer));
-		stream_remove(s, record);
-		pending_remove_all(s);
-	}
+	s->consumer.number = 0;
+	struct kv_cursor owned = stream_walk(s, STREAM_OWNED, STREAM_ID_MIN).cursor;
+	uint32_t count = (uint32_t)s->group.pending_count;
+	stream_sweep(s, kv_tree_next(&s->c->store->elements, &owned), count);
+	stream_sweep(s, stream_ceiling(s, STREAM_PENDING, STREAM_ID_MIN), count);
+	stream_sweep(
+	    s, stream_ceiling(s, STREAM_CONSUMER, STREAM_ID_MIN), s->group.consumers_count);
 	named_remove(s, STREAM_GROUP, &s->group_name);
 	s->header.groups_count--;
 	stream_save(s);

@@ -83,24 +83,29 @@ options_agree(struct store_call *c, const struct trim *t)
 static int64_t
 trim(struct stream *s, const struct trim *t)
 {
-	int64_t limit = t->limited ? t->limit : TRIM_LIMIT_DEFAULT;
-	int64_t removed = 0;
-	if (!t->approximate || limit == 0 || limit > STORE_ELEMENTS_MAX)
-		limit = STORE_ELEMENTS_MAX;
-	for (; t->by != TRIM_NOT && s->header.length > (uint64_t)t->length; removed++) {
-		uint32_t record = stream_ceiling(s, STREAM_ENTRY, STREAM_ID_MIN);
-		if (t->by == TRIM_BY_ID && stream_id_compare(stream_id_at(s, record), t->id) >= 0)
-			break;
-		if (removed == limit && t->approximate)
-			break;
-		if (removed == limit) {
-			store_limit_error(s->c, "-ERR more than 100000 entries to remove\r\n");
-			return -1;
-		}
-		stream_remove(s, record);
-		s->header.length--;
+	uint64_t limit = t->limited ? (uint64_t)t->limit : TRIM_LIMIT_DEFAULT;
+	if (t->by == TRIM_NOT || s->header.length <= (uint64_t)t->length)
+		return 0;
+	if (!t->approximate)
+		limit = STORE_SWEPT_MAX + 1;
+	else if (limit == 0 || limit > STORE_SWEPT_MAX)
+		limit = STORE_SWEPT_MAX;
+	uint64_t count = s->header.length - (uint64_t)t->length;
+	count = count < limit ? count : limit;
+	struct stream_walk walk = stream_walk(s, STREAM_ENTRY, STREAM_ID_MIN);
+	struct kv_cursor cursor = walk.cursor;
+	uint32_t first = stream_next(s, &walk);
+	for (uint64_t i = 0; t->by == TRIM_BY_ID && i < count; i++) {
+		uint32_t record = kv_tree_next(&s->c->store->elements, &cursor);
+		s->c->work -= i % STORE_SWEPT_PER_UNIT == 0;
+		if (stream_id_compare(stream_id_at(s, record), t->id) >= 0)
+			count = i;
 	}
-	return removed;
+	if (!elements_fit(s->c, count, "remove"))
+		return -1;
+	stream_sweep(s, first, (uint32_t)count);
+	s->header.length -= count;
+	return (int64_t)count;
 }
 
 static void
@@ -222,7 +227,7 @@ entry_add(struct stream *s, struct stream_id id, struct store_words fields)
 	s->header.added += s->header.added < INT64_MAX ? 1 : 0;
 	return true;
 }
-static_assert(KV_VALUE_SIZE_MAX == 1048576 && STORE_ELEMENTS_MAX == 100000, "errors name them");
+static_assert(KV_VALUE_SIZE_MAX == 1048576, "an error names it");
 
 static void
 xadd(struct store_call *c)

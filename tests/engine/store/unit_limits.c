@@ -35,16 +35,23 @@ every_limit_undoes_a_transaction(void)
 		(void)rig_ask(&rig, "RPUSH l element");
 	}
 	expect_undone("LRANGE l 0 -1", "-ERR answer exceeds");
-	expect_undone("ZREMRANGEBYSCORE z 0 35000", "-ERR transaction exceeds 500000");
+	for (uint32_t i = 0; i < 3; i++)
+		rig_add_text(&rig, "ZREMRANGEBYRANK z 0 8000");
+	expect_undone("ZREMRANGEBYRANK z 0 8000", "-ERR transaction exceeds 500000");
 	expect_undone(TEXT("ZADD z 1 %065537d", 0), "-ERR name exceeds");
 	expect_undone(TEXT("SET %065537d 1", 0), "-ERR key exceeds");
 	expect_undone(TEXT("KEYS %065537d", 0), "-ERR pattern exceeds");
 	expect_undone("SETRANGE s 1048576 x", "-ERR value exceeds");
 	expect_undone("COPY l m", "-ERR more than 100000");
-	expect_undone("LTRIM l 0 0", "-ERR more than 100000");
-	expect_undone("LREM l 0 x", "-ERR more than 100000");
-	expect_undone("LPOS l x COUNT 0", "-ERR more than 100000");
-	expect_undone("ZREMRANGEBYRANK z 1 -1", "-ERR more than 100000");
+	rig_add_text(&rig, "LTRIM l 0 0");
+	rig_add_text(&rig, "ZREMRANGEBYRANK z 1 -1");
+	expect_undone("SETRANGE s 1048576 x", "-ERR value exceeds");
+	static const char *const older[] = {
+	    "LTRIM l 0 0", "LREM l 0 x", "LPOS l x COUNT 0", "ZREMRANGEBYRANK z 1 -1"};
+	for (uint32_t i = 0; i < 4; i++) {
+		commands_version_set(rig.op, COMMANDS_V2);
+		expect_undone(older[i], "-ERR more than 100000");
+	}
 	expect_undone("ZRANGESTORE y z 0 -1", "-ERR more than 100000");
 	expect_undone("ZINTERCARD 3 z z z", "-ERR more than 250000");
 	for (uint32_t i = 0; *rig_ask(&rig, TEXT("SETRANGE fill%u 500000 x", i)) == ':';)

@@ -238,8 +238,11 @@ a_backlog_is_read_in_parts(void)
 		read += strtol(strchr(a, '*') + 1, NULL, 10);
 	CU_ASSERT_EQUAL(read, ENTRIES);
 	CU_ASSERT_EQUAL(number_in("XPENDING s g"), ENTRIES);
-	CU_ASSERT_PTR_NOT_NULL(strstr(rig_ask(&store, "XGROUP DESTROY s g"), "more than 100000"));
+	CU_ASSERT_PTR_NOT_NULL(
+	    strstr(rig_ask(&store, "XGROUP DELCONSUMER s g c"), "more than 100000"));
+	CU_ASSERT_EQUAL(number_in("XGROUP DESTROY s g"), 1);
 	CU_ASSERT_PTR_NOT_NULL(strstr(rig_ask(&store, "XREVRANGE s + - COUNT 70"), "0-119931\r"));
+	CU_ASSERT_EQUAL(number_in("XTRIM s MINID 0-110001"), 110000);
 	kv_store_check(rig_store(&store));
 	rig_close(&store);
 }

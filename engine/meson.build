@@ -135,6 +135,7 @@ engine_sources = epoch_sources + files(
   'store/store_lists.c',
   'store/store_many.c',
   'store/store_match.c',
+  'store/store_parts.c',
   'store/store_mpop.c',
   'store/store_number.c',
   'store/store_object.c',

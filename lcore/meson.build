@@ -30,6 +30,7 @@ lcore_sources = directory_sources + fields_sources + files(
   'listen/listen_address.c',
   'listen/listen_admin.c',
   'listen/listen_flow.c',
+  'listen/listen_large.c',
   'listen/listen_mail.c',
   'listen/listen_peer.c',
   'listen/listen_pubsub.c',

@@ -33,6 +33,12 @@ kv_scripts_cost(uint32_t key_size, uint32_t value_size)
 	return (uint64_t)KV_UNIT_SIZE + key_size + value_size;
 }
 
+/* In the region: large answers, on the heap `kept` (engine/store/store_parts.h). */
+struct kv_parts {
+	struct kv_tree_header tree;
+	uint64_t tickets; /* given out so far */
+};
+
 /* In the region, a page of its own. New fields go at the end, where older states have zeroes. */
 struct kv_store_header {
 	struct kv_heap_header heap;
@@ -51,6 +57,7 @@ struct kv_store_header {
 	struct kv_scripts scripts;
 	struct kv_mail_header mail;
 	struct kv_growth_header growth;
+	struct kv_parts parts;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 

@@ -144,7 +144,10 @@ mail_check(const struct kv_store *store)
 void
 kv_store_check(const struct kv_store *store)
 {
-	check(scripts_check(store) + mail_check(store) <= store->header->kept.units_used);
+	struct kv_heap kept = store->kept;
+	struct kv_tree parts = {.heap = &kept, .header = &store->header->parts.tree};
+	check(scripts_check(store) + mail_check(store) + elements_check(store, &parts) <=
+	      store->header->kept.units_used);
 	struct totals totals = databases_check(store);
 	uint64_t units = totals.units + elements_check(store, &store->elements) +
 			 elements_check(store, &store->scores);

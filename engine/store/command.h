@@ -29,6 +29,12 @@
  * A `room` other than 0 caps the answers at so many COMMANDS_ROOM_UNIT. With it a client
  * bounds the bytes of all replies that are on their way to it.
  *
+ * With COMMANDS_FETCHES, KV_PARTIAL says that the answer of the transaction, or else of the first
+ * command, exceeds any reply. The client then sends the list with COMMANDS_PART, followed by a
+ * struct commands_part. Each reply with KV_OK has such a struct and one part of that answer; the
+ * client sends the struct back with the next offset. If a read's answer finds no space to be kept
+ * in, each request executes the read again. KV_NOT_FOUND: the answer has expired, or has changed.
+ *
  * WATCH: COMMAND_MARK answers a bulk string, which goes into COMMAND_UNLESS before the
  * commands of EXEC. That answers "+OK"; or null where a key has been changed since, and
  * then nothing after it is executed or answered.
@@ -48,7 +54,10 @@ enum {
 	COMMAND_HEADER_SIZE = 4,
 	COMMAND_ARGUMENT_HEADER_SIZE = 4,
 	COMMANDS_WHOLE = 1 << 0,   /* a flag */
-	COMMANDS_ROOM_UNIT = 4096, /* bytes */
+	COMMANDS_FETCHES = 1 << 1, /* this flag and the next: since COMMANDS_V3 */
+	COMMANDS_PART = 1 << 2,
+	COMMANDS_ANSWER_SIZE_MAX = (64 << 20) + 4096, /* 64 values of the largest size fit */
+	COMMANDS_ROOM_UNIT = 4096,		      /* bytes */
 	COMMAND_COUNT_WIDE = UINT16_MAX,
 	COMMAND_DATABASES = 16,
 	COMMAND_DB_SHIFT = 12, /* in an id */
@@ -57,6 +66,15 @@ enum {
 	/* Bytes of a user's key, of a field, of a member; values: KV_VALUE_SIZE_MAX. */
 	COMMAND_KEY_SIZE_MAX = 1 << 16,
 	COMMAND_KEY_SIZE_MAX_V2 = 1024, /* before COMMANDS_V3 */
+};
+
+/* At offset 0 the list is executed; a ticket then names an answer that the client has given up. */
+struct commands_part {
+	uint64_t kept_ms;
+	uint64_t ticket; /* 0: the answer is not kept */
+	uint64_t digest; /* of an answer that is not kept */
+	uint32_t size;	 /* of the whole answer */
+	uint32_t offset;
 };
 
 /*

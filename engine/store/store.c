@@ -10,6 +10,7 @@
 #include "engine/store/store_ahead.h"
 #include "engine/store/store_call.h"
 #include "engine/store/store_commands.h"
+#include "engine/store/store_parts.h"
 #include "engine/store/stream/stream.h"
 
 static void (*const handlers[COMMANDS_COUNT])(struct store_call *) = {
@@ -218,9 +219,14 @@ struct decoded {
 static bool
 list_begin(const uint8_t *op, uint32_t op_size, uint32_t *count, struct cursor *cursor)
 {
-	if (op_size < COMMANDS_HEADER_SIZE || op[0] != KV_COMMANDS || (op[1] & ~COMMANDS_WHOLE) ||
-	    op[2] > COMMANDS_VERSION || (op[2] == COMMANDS_V0 && op[3] != 0))
+	if (op_size < COMMANDS_HEADER_SIZE || op[0] != KV_COMMANDS || op[2] > COMMANDS_VERSION ||
+	    (op[2] == COMMANDS_V0 && op[3] != 0))
 		return false;
+	uint32_t flags = op[2] >= COMMANDS_V3 ? COMMANDS_FETCHES | COMMANDS_PART : 0;
+	uint32_t behind = (op[1] & COMMANDS_PART) != 0 ? sizeof(struct commands_part) : 0;
+	if ((op[1] & ~(flags | COMMANDS_WHOLE)) != 0 || op_size - COMMANDS_HEADER_SIZE < behind)
+		return false;
+	op_size -= behind;
 	memcpy(count, op + 4, 4);
 	*cursor = (struct cursor){op + COMMANDS_HEADER_SIZE, op_size - COMMANDS_HEADER_SIZE,
 	    (enum commands_version)op[2]};
@@ -292,7 +298,7 @@ store_is_read_only(const uint8_t *op, uint32_t op_size)
 {
 	bool reads;
 	uint64_t words;
-	return !list_check(op, op_size, &reads, &words) || reads;
+	return !list_check(op, op_size, &reads, &words) || (reads && (op[1] & COMMANDS_PART) == 0);
 }
 
 bool
@@ -506,6 +512,8 @@ struct outcome {
 
 static const struct outcome send_again = {KV_NO_SPACE, 0};
 static const struct outcome needs_room = {KV_TOO_LARGE, 0};
+static const struct outcome needs_parts = {KV_PARTIAL, 0};
+static const struct outcome part_is_gone = {KV_NOT_FOUND, 0};
 
 static void
 answer_rewind(struct store_call *c, uint32_t size)
@@ -611,12 +619,23 @@ pipeline_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool r
 		}
 		if (c->answer.full) {
 			answer_rewind(c, begin);
-			if (c->capped)
-				return needs_room;
+			if (c->capped || c->fetches)
+				return c->capped ? needs_room : needs_parts;
 			room_error(c);
 		}
 	}
 	return (struct outcome){KV_OK, i};
+}
+
+static void
+member_run(struct store_call *c, const struct decoded *command)
+{
+	if (c->parts == NULL) {
+		command_run(c, command);
+		return;
+	}
+	store_select(c, command->db);
+	parts_command_run(c, command->id, command->arguments);
 }
 
 /*
@@ -632,19 +651,19 @@ transaction_step(struct store_call *c, const struct decoded *command)
 	else if (command->id == COMMAND_RESETTIME)
 		store_limit_error(c, "-ERR Command not allowed inside a transaction\r\n");
 	else
-		command_run(c, command);
+		member_run(c, command);
 	bool short_of_space = c->limit == KV_NO_SPACE;
 	/* The transaction itself may have deleted the collection whose space it needs. */
 	if (short_of_space && kv_store_has_garbage(c->store)) {
 		answer_rewind(c, begin);
 		while (c->work > STORE_WORK_MAX / 2 && kv_store_has_garbage(c->store))
 			store_reclaim(c);
-		command_run(c, command);
+		member_run(c, command);
 	}
 	if (c->answer.full) {
 		answer_rewind(c, 0);
 		c->limit = KV_TOO_LARGE;
-		if (!c->capped)
+		if (!c->capped && !c->fetches)
 			room_error(c);
 	} else if (c->limit != KV_OK) {
 		c->answer.size -= begin;
@@ -663,11 +682,20 @@ transaction_try(struct store_call *c, struct cursor cursor, uint32_t count, bool
 	bool short_of_space = false;
 	if (!reads)
 		state_savepoint_begin(state);
+	if (c->parts != NULL)
+		c->parts->strings_count = 0;
 	for (; i < count && c->limit == KV_OK && !c->ends; i++) {
 		struct decoded command;
 		bool decoded = list_next(&cursor, &command);
 		check(decoded);
 		short_of_space |= transaction_step(c, &command);
+	}
+	/* A read can do without: it is executed again for each part. */
+	if (c->parts != NULL && c->limit == KV_OK && c->parts->part.offset == 0 && !parts_keep(c) &&
+	    !reads) {
+		answer_rewind(c, 0);
+		store_space_error(c);
+		short_of_space = true;
 	}
 	if (!reads) {
 		if (c->limit != KV_OK)
@@ -677,7 +705,7 @@ transaction_try(struct store_call *c, struct cursor cursor, uint32_t count, bool
 	if (c->limit == KV_OK)
 		return (struct outcome){KV_OK, i};
 	if (c->answer.size == 0)
-		return needs_room;
+		return c->capped ? needs_room : needs_parts;
 	if (!short_of_space || !kv_store_has_garbage(c->store))
 		return (struct outcome){c->limit, 1};
 	answer_rewind(c, 0);
@@ -724,6 +752,50 @@ transaction_run_compacting(
 	return send_again;
 }
 
+/* Runs a list with COMMANDS_PART, whose struct commands_part follows the cursor's bytes. */
+static struct outcome
+parts_run(struct store_call *c, const struct cursor *cursor, uint32_t count, bool whole, bool reads)
+{
+	struct store_answer reply = c->answer;
+	struct store_parts parts = {.work = STORE_PARTS_WORK_MAX};
+	if (count == 0 || reply.capacity < sizeof(parts.part) + 2 * (size_t)STORE_ANSWER_SMALL)
+		return needs_room;
+	memcpy(&parts.part, cursor->at + cursor->left, sizeof(parts.part));
+	parts.part_size = reply.capacity - (uint32_t)sizeof(parts.part);
+	parts.part_size = parts.part_size < KV_VALUE_SIZE_MAX ? parts.part_size : KV_VALUE_SIZE_MAX;
+	if (!whole) {
+		struct cursor first = *cursor;
+		struct decoded command;
+		bool decoded = list_next(&first, &command);
+		check(decoded);
+		count = 1;
+		reads = parts_command_reads(command.id);
+	}
+	if (parts.part.offset == 0) {
+		parts_drop(c->store, &parts.part);
+		parts.part = (struct commands_part){0};
+	} else if (parts.part.ticket != 0 || !reads) {
+		bool found = parts_fetch(c->store, &parts.part, &c->answer);
+		return found ? (struct outcome){KV_OK, count} : part_is_gone;
+	}
+	c->parts = &parts;
+	c->answer = parts_buffer();
+	struct outcome outcome = transaction_run_compacting(c, cursor, count, reads);
+	c->work -= STORE_PARTS_WORK_MAX - parts.work;
+	/* Outside a transaction, a limit's error is an answer like any other. */
+	if (!whole && outcome.count == 1)
+		outcome.status = KV_OK;
+	if (outcome.status == KV_OK ? !parts_cut(c, &reply) : parts.part.offset > 0) {
+		outcome = part_is_gone;
+	} else if (outcome.status != KV_OK) {
+		reply.size = c->answer.size < reply.capacity ? c->answer.size : reply.capacity;
+		memcpy(reply.bytes, c->answer.bytes, reply.size);
+	}
+	c->parts = NULL;
+	c->answer = reply;
+	return outcome;
+}
+
 /* Publishers wait for a front end that is running but behind with its mail. */
 static bool
 list_is_held(const struct kv_store *store, struct cursor cursor, uint32_t count)
@@ -763,6 +835,10 @@ store_execute(
 		return KV_REPLY_HEADER_SIZE;
 	}
 	store->packs = cursor.version != COMMANDS_V0;
+	bool part = (op[1] & COMMANDS_PART) != 0;
+	if (store->header->parts.tree.count != 0 && cursor.version >= COMMANDS_V3 &&
+	    (part || !reads))
+		parts_expire(store);
 	if (!reads)
 		kv_store_collect(store, (uint32_t)(words - count));
 	struct store_call call = {
@@ -770,14 +846,17 @@ store_execute(
 	    .version = cursor.version,
 	    .answer = {.bytes = reply + KV_REPLY_HEADER_SIZE, .capacity = (uint32_t)room},
 	    .work = STORE_WORK_MAX,
+	    .fetches = (op[1] & COMMANDS_FETCHES) != 0 && !part,
 	};
 	uint32_t cap = (uint32_t)op[3] * COMMANDS_ROOM_UNIT;
-	call.capped = cap != 0 && cap < room;
+	call.capped = cap != 0 && cap < room && !part;
 	if (call.capped)
 		call.answer.capacity = cap;
 	struct outcome outcome;
 	if (call.version == COMMANDS_V0)
 		outcome = (struct outcome){KV_OK, list_run_v0(&call, &cursor, count, whole)};
+	else if (part)
+		outcome = parts_run(&call, &cursor, count, whole, reads);
 	else if (whole)
 		outcome = transaction_run_compacting(&call, &cursor, count, reads);
 	else

@@ -46,10 +46,18 @@ answer_number(struct store_answer *a, char kind, int64_t number)
 		memcpy(at, line, size);
 }
 
+static void
+string_begin(struct store_answer *a, uint32_t size)
+{
+	if (a->strings_left != 0 && --a->strings_left == 0)
+		a->full = true;
+	answer_number(a, '$', size);
+}
+
 void
 answer_bulk(struct store_answer *a, const uint8_t *bytes, uint32_t size)
 {
-	answer_number(a, '$', size);
+	string_begin(a, size);
 	uint8_t *at = answer_take(a, size + 2);
 	if (at == NULL)
 		return;
@@ -62,7 +70,7 @@ void
 answer_value(struct store_answer *a, const struct kv_heap *heap, uint32_t record, uint32_t offset,
     uint32_t size)
 {
-	answer_number(a, '$', size);
+	string_begin(a, size);
 	uint8_t *at = answer_take(a, size + 2);
 	if (at == NULL)
 		return;

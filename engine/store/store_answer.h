@@ -19,6 +19,7 @@ struct store_answer {
 	uint8_t *bytes;
 	uint32_t size;
 	uint32_t capacity;
+	uint32_t strings_left; /* `full` is set when this comes down to 0; 0: there is no limit */
 	bool full;
 };
 

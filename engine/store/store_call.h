@@ -27,11 +27,13 @@ struct store_call {
 	uint32_t count;						/* of arguments */
 	struct command_argument arguments[STORE_WORDS_AT_HAND]; /* the first ones */
 	struct store_words words;				/* all of them */
-	struct store_wait *wait; /* NULL: the command may not block */
+	struct store_wait *wait;   /* NULL: the command may not block */
+	struct store_parts *parts; /* NULL: the answer must fit one reply */
 	struct store_answer answer;
 	int64_t work;  /* units left */
 	bool ends;     /* nothing after this command is executed */
 	bool capped;   /* by the list's `room`: an answer that does not fit is asked for again */
+	bool fetches;  /* COMMANDS_FETCHES */
 	bool scripted; /* a script has called this command, which must not block */
 	/* The limit that refused this command: KV_NO_SPACE, KV_TOO_LARGE, or KV_OK for none. */
 	enum kv_status limit;

@@ -9,6 +9,7 @@
 
 #include "engine/store/store_collection.h"
 #include "engine/store/store_commands.h"
+#include "engine/store/store_parts.h"
 
 enum {
 	SCAN_COUNT = 10,
@@ -301,6 +302,22 @@ has_prefix(const struct kv_store *store, uint32_t record, const struct kv_key *p
 	return kv_key_compare_split(&store->heap, &key, prefix) == 0;
 }
 
+static void
+keys_refuse(struct store_call *c, bool large)
+{
+	static_assert(STORE_PARTS_KEYS_MAX == 2000000, "the error names it");
+	if (c->fetches && !c->scripted && c->limit == KV_OK)
+		c->answer.full = true; /* it comes again, with the limits of a large answer */
+	else if (large)
+		store_limit_error(c, "-ERR too many keys for KEYS (2000000, or 5000000 units of "
+				     "work): use SCAN\r\n");
+	else if (c->version == COMMANDS_V0)
+		store_limit_error(c, "-ERR too many keys for KEYS: use SCAN\r\n");
+	else
+		store_limit_error(c,
+		    "-ERR too many keys for KEYS (250000, or 500000 units of work): use SCAN\r\n");
+}
+
 void
 store_keys(struct store_call *c)
 {
@@ -311,17 +328,15 @@ store_keys(struct store_call *c)
 	struct kv_key prefix = kv_key(scan.pattern.bytes, store_match_prefix(&scan.pattern));
 	struct kv_cursor cursor = kv_tree_seek(&store->keys, &prefix);
 	uint32_t begin = answer_begin(&c->answer, STORE_AGGREGATE_SIZE);
+	bool large = c->parts != NULL && !c->scripted;
 	uint32_t seen = 0;
 	uint32_t record;
 	while (!c->answer.full && (record = kv_tree_next(&store->keys, &cursor)) != 0) {
 		if (!has_prefix(store, record, &prefix))
 			break;
-		if (++seen > STORE_KEYS_MAX || c->work <= 0) {
+		if (++seen > (large ? STORE_PARTS_KEYS_MAX : STORE_KEYS_MAX) || c->work <= 0) {
 			c->answer.size = begin;
-			store_limit_error(c, c->version == COMMANDS_V0
-						 ? "-ERR too many keys for KEYS: use SCAN\r\n"
-						 : "-ERR too many keys for KEYS (250000, or 500000 "
-						   "units of work): use SCAN\r\n");
+			keys_refuse(c, large);
 			return;
 		}
 		key_add(c, &scan, record);

@@ -143,7 +143,13 @@ void
 zset_score_answer(struct store_call *c, uint64_t code)
 {
 	char text[SCORE_TEXT_SIZE];
-	(void)score_print(zset_score(code), text);
+	double score = zset_score(code);
+	/* Most scores are whole, and printing a double is slow. */
+	if (fabs(score) < 1e15 && score == rint(score)) {
+		answer_number(&c->answer, ',', (int64_t)score);
+		return;
+	}
+	(void)score_print(score, text);
 	answer_text(&c->answer, ",");
 	answer_text(&c->answer, text);
 	answer_text(&c->answer, "\r\n");

@@ -134,7 +134,7 @@ listen_memory_term(const struct options *options, const struct shard_config *sha
 {
 	struct caller_config caller = {.shard = *shard};
 	uint64_t size = caller_memory(&caller) + blocks_memory(LISTEN_BUFFERS_SIZE) +
-			blocks_memory(LISTEN_SPOOLS_SIZE) +
+			blocks_memory(LISTEN_SPOOLS_SIZE) + LISTEN_LARGE_SIZE +
 			listen_mail_memory(options->connections_max) + LISTEN_READ_SIZE +
 			text_capacity() + 2 * (uint64_t)LIMIT_OPERATION_SIZE + TEXT_SPARE +
 			RESP_WORDS_MAX * sizeof(struct command_argument) +
@@ -162,9 +162,10 @@ memory_open(struct listen *l)
 		l->peers[i].socket = -1;
 		TAILQ_INSERT_TAIL(&l->free, &l->peers[i], turn_link);
 	}
-	return listen_mail_open(l) && l->peers != NULL && l->server.words != NULL &&
-	       l->input != NULL && l->turn.op != NULL && l->turn.script != NULL &&
-	       l->text.bytes != NULL && blocks_open(&l->blocks, LISTEN_BUFFERS_SIZE) &&
+	return listen_mail_open(l) && listen_large_open(l) && l->peers != NULL &&
+	       l->server.words != NULL && l->input != NULL && l->turn.op != NULL &&
+	       l->turn.script != NULL && l->text.bytes != NULL &&
+	       blocks_open(&l->blocks, LISTEN_BUFFERS_SIZE) &&
 	       blocks_open(&l->spools, LISTEN_SPOOLS_SIZE);
 }
 
@@ -232,6 +233,7 @@ listen_close(struct listen *l)
 	if (l->spare_file >= 0)
 		close(l->spare_file);
 	listen_mail_close(l);
+	listen_large_close(l);
 	blocks_close(&l->spools);
 	blocks_close(&l->blocks);
 	free(l->peers);
@@ -442,6 +444,7 @@ listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint3
 		listen_flow_run(l);
 		steps += listen_mail_run(l);
 		steps += listen_probe_run(l);
+		steps += listen_large_run(l);
 		steps += waiting_ask(l);
 		steps += !TAILQ_EMPTY(&l->ready);
 	} else {
@@ -459,6 +462,8 @@ listen_deadline(const struct listen *l)
 	uint64_t quorum_ns = listen_quorum_deadline(l);
 	uint64_t tls_ns = listen_tls_deadline(l);
 	uint64_t mail_ns = listen_mail_deadline(l);
+	uint64_t large_ns = listen_large_deadline(l);
+	first_ns = large_ns < first_ns ? large_ns : first_ns;
 	first_ns = mail_ns < first_ns ? mail_ns : first_ns;
 	first_ns = quorum_ns < first_ns ? quorum_ns : first_ns;
 	return tls_ns < first_ns ? tls_ns : first_ns;

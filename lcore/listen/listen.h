@@ -48,6 +48,9 @@ enum {
 	LISTEN_FLIGHT_SIZE = 5 << 18,
 	/* Bytes of replies outstanding: far less than replicas cache for retransmission. */
 	LISTEN_ROOMS_SIZE = 4 << 20,
+	/* A large answer, and its text: that may be twice as long, and has a script's texts in it.
+	 */
+	LISTEN_LARGE_SIZE = 3 * COMMANDS_ANSWER_SIZE_MAX + (2 << 20),
 	LISTEN_SETTINGS_MAX = 16,
 	LISTEN_KEEPALIVE_S = 300,
 	LISTEN_HANDSHAKES_MAX = 512, /* begun and unfinished; one more ends the oldest */
@@ -99,6 +102,7 @@ struct listen_peer {
 	uint64_t round;	       /* of collecting, that LISTEN_SUBSCRIBES waits for */
 	struct bytes gathered; /* messages that are about to be sent */
 	bool gathers;	       /* it is in mail.gathered */
+	bool large_wanted;     /* it is in large.queue, and LISTEN_PAUSED */
 	uint64_t opened_ns;
 	uint64_t active_ns; /* when bytes last came or went */
 	uint64_t asked_ns;
@@ -106,6 +110,7 @@ struct listen_peer {
 	TAILQ_ENTRY(listen_peer) turn_link;	 /* in `free`, `ready` or its state's list */
 	TAILQ_ENTRY(listen_peer) activity_link;	 /* in `active` */
 	TAILQ_ENTRY(listen_peer) handshake_link; /* in `tls.handshakes` */
+	TAILQ_ENTRY(listen_peer) large_link;
 };
 TAILQ_HEAD(listen_peers, listen_peer);
 
@@ -171,6 +176,18 @@ struct listen_tls {
 	uint64_t logged_ns; /* when a failure was last logged */
 };
 
+/* The one answer that is being fetched in parts, and the connections that wait for their turn. */
+struct listen_large {
+	uint8_t *memory;	   /* LISTEN_LARGE_SIZE */
+	struct listen_peer *owner; /* NULL: none */
+	struct listen_peers queue;
+	struct commands_part part; /* to ask for next */
+	uint32_t count;		   /* of commands that it answers */
+	uint32_t tries;
+	uint64_t retry_ns; /* when to look again whether the spools have room */
+	bool used;	   /* the memory is resident */
+};
+
 struct cluster;
 
 struct listen {
@@ -195,6 +212,7 @@ struct listen {
 	struct listen_peers subscribing;
 	struct listen_peers closed;
 	struct listen_mail mail;
+	struct listen_large large;
 	struct listen_peer *grants[LISTEN_GRANTS_MAX];
 	uint64_t starved_ns; /* when a connection found the spools full; 0: none has */
 	struct listen_probe probe;
@@ -293,7 +311,7 @@ void listen_peer_fail(struct listen *l, struct listen_peer *p, const char *error
 /* Likewise, with any answers that complete its script. */
 void listen_peer_finish(struct listen *l, struct listen_peer *p, struct turn_answers *answers);
 
-/* Ends LISTEN_BLOCKED: its operation is sent again. */
+/* Ends LISTEN_BLOCKED or LISTEN_PAUSED: its operation is sent again. */
 void listen_peer_requeue(struct listen *l, struct listen_peer *p);
 
 /* Frees a closed connection that is in no list, and of which nothing is outstanding. */
@@ -346,6 +364,9 @@ void listen_flow_release(struct listen *l, struct listen_peer *p);
 /* Frees some of l->blocks by closing a connection other than `but`. False: none holds any. */
 bool listen_flow_evict(struct listen *l, const struct listen_peer *but);
 
+/* Whether the spools can take a large answer. If not, disconnects a client that does not read. */
+bool listen_flow_make_room(struct listen *l);
+
 /* Once a burst: wakes the connections that wait for memory. */
 void listen_flow_run(struct listen *l);
 
@@ -361,6 +382,36 @@ bool listen_probe_stalled(const struct listen *l);
 
 /* Once a burst. Returns the steps made. */
 uint32_t listen_probe_run(struct listen *l);
+
+/* ---- listen_large.c: answers that exceed a reply ---- */
+
+bool listen_large_open(struct listen *l);
+void listen_large_close(struct listen *l);
+
+/* Sets the flags of its operation. Returns how many bytes it has put behind that. */
+uint32_t listen_large_stamp(const struct listen *l, struct listen_peer *p);
+
+enum listen_large_step {
+	LISTEN_LARGE_NONE,     /* an ordinary reply */
+	LISTEN_LARGE_QUEUED,   /* the operation waits for its turn */
+	LISTEN_LARGE_AGAIN,    /* it must be sent again */
+	LISTEN_LARGE_ANSWERED, /* the answers are complete, or an error */
+};
+
+/* Takes a reply, which has been read into `answers` as an ordinary one. */
+enum listen_large_step listen_large_answered(struct listen *l, struct listen_peer *p,
+    const struct caller_answer *answer, struct turn_answers *answers);
+
+/* `error`, unless the operation is a write that is known to have been executed. */
+const char *listen_large_error(
+    const struct listen *l, const struct listen_peer *p, const char *error);
+
+/* Gives up its turn or its place in the queue, if it has either. */
+void listen_large_end(struct listen *l, struct listen_peer *p);
+
+/* Once a burst. Returns the steps made. */
+uint32_t listen_large_run(struct listen *l);
+uint64_t listen_large_deadline(const struct listen *l);
 
 /* ---- listen_quorum.c: errors while the replicas do not answer ---- */
 

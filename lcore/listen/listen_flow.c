@@ -73,6 +73,15 @@ spools_evict(struct listen *l, uint64_t unread_ns)
 	return largest != NULL;
 }
 
+bool
+listen_flow_make_room(struct listen *l)
+{
+	if (l->spools.used <= SPOOLS_FULL_SIZE - COMMANDS_ANSWER_SIZE_MAX)
+		return true;
+	(void)spools_evict(l, UNREAD_TIMEOUT_NS);
+	return false;
+}
+
 /* Returns how much the kernel took. Closes a broken connection. */
 static uint32_t
 socket_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint32_t size)

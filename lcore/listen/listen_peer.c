@@ -62,6 +62,7 @@ void
 listen_peer_forget(struct listen *l, struct listen_peer *p)
 {
 	check(p->socket < 0);
+	listen_large_end(l, p);
 	if (l->mail.delivering) {
 		TAILQ_INSERT_TAIL(&l->closed, p, turn_link);
 		return;
@@ -175,9 +176,11 @@ listen_peer_ask(struct listen *l, struct listen_peer *p)
 	commands_version_set(p->op, l->commands_version);
 	if (p->wait.id != 0)
 		listen_wait_stamp(l, p);
+	uint32_t behind = listen_large_stamp(l, p);
 	bool full = l->flight_size > 0 && l->flight_size + p->op_size > LISTEN_FLIGHT_SIZE;
 	if (full || l->rooms_size >= LISTEN_ROOMS_SIZE ||
-	    !caller_ask(&l->caller, (uint64_t)(p - l->peers), p->op, p->op_size, p->op_reads))
+	    !caller_ask(&l->caller, (uint64_t)(p - l->peers), p->op, p->op_size + behind,
+		p->op_reads && behind == 0))
 		return false;
 	if (!p->op_reads)
 		throttle_charge(&l->throttle, l->now_ns, p->commands_left + p->op_size / 1024);
@@ -198,9 +201,10 @@ wait_begin(struct listen *l, struct listen_peer *p)
 void
 listen_peer_requeue(struct listen *l, struct listen_peer *p)
 {
-	check(p->state == LISTEN_BLOCKED);
+	check(p->state == LISTEN_BLOCKED || p->state == LISTEN_PAUSED);
+	if (p->state == LISTEN_BLOCKED)
+		p->asked_ns = l->now_ns;
 	unlist(l, p);
-	p->asked_ns = l->now_ns;
 	wait_begin(l, p);
 }
 
@@ -209,8 +213,9 @@ static void
 turn_ask(struct listen *l, struct listen_peer *p)
 {
 	const struct turn *turn = &l->turn;
-	/* What the script says of text is behind the operation. */
-	uint64_t size = (uint64_t)turn->op_size + turn->script_size;
+	/* Between the operation and its script, listen_large_stamp() may write. */
+	uint64_t script_offset = turn->op_size + sizeof(struct commands_part);
+	uint64_t size = script_offset + turn->script_size;
 	while ((p->block = blocks_take(&l->blocks, size)) == NULL) {
 		if (!listen_flow_evict(l, p)) {
 			listen_peer_close(l, p);
@@ -218,12 +223,12 @@ turn_ask(struct listen *l, struct listen_peer *p)
 		}
 	}
 	memcpy(p->block, turn->op, turn->op_size);
-	memcpy(p->block + turn->op_size, turn->script, turn->script_size);
+	memcpy(p->block + script_offset, turn->script, turn->script_size);
 	p->op = p->block;
 	p->op_size = turn->op_size;
 	p->op_reads = turn->reads;
 	p->commands_left = turn->commands_count;
-	p->script = (struct turn_script){p->block + turn->op_size, p->block + size};
+	p->script = (struct turn_script){p->block + script_offset, p->block + size};
 	p->asked_ns = l->now_ns;
 	if (turn->wait_size != 0)
 		listen_wait_begin(l, p, turn->wait_size);
@@ -316,6 +321,7 @@ void
 listen_peer_fail(struct listen *l, struct listen_peer *p, const char *error)
 {
 	p->wait.queued = p->wait.id != 0;
+	error = listen_large_error(l, p, error);
 	listen_peer_finish(l, p, &(struct turn_answers){.error = error});
 }
 
@@ -328,6 +334,7 @@ listen_peer_finish(struct listen *l, struct listen_peer *p, struct turn_answers 
 		l->rooms_size -= p->room_size;
 	}
 	unlist(l, p);
+	listen_large_end(l, p);
 	/* In this state, closing the connection leaves its script and its dialog in place. */
 	p->state = LISTEN_ASKED;
 	bool done = play(l, p, &p->script, answers);
@@ -344,29 +351,40 @@ listen_peer_finish(struct listen *l, struct listen_peer *p, struct turn_answers 
 	}
 }
 
-void
-listen_peer_answered(void *owner, const struct caller_answer *answer)
+/* Tells the client what has been answered. False: more answers are needed. */
+static bool
+answers_tell(struct listen *l, struct listen_peer *p, struct turn_answers *answers, bool large)
 {
-	struct listen *l = owner;
+	struct resp_text usual = l->text;
+	if (large) {
+		l->text.bytes = l->large.memory + COMMANDS_ANSWER_SIZE_MAX;
+		l->text.capacity = LISTEN_LARGE_SIZE - COMMANDS_ANSWER_SIZE_MAX;
+	}
+	/* EXEC that found a watched key changed ends with its first answer. */
+	bool done = play(l, p, &p->script, answers);
+	listen_flow_send(l, p, l->text.bytes, l->text.size);
+	l->text = usual;
+	return done;
+}
+
+/* An outstanding operation has been answered: fully, in part, or not yet. */
+static void
+operation_answered(struct listen *l, struct listen_peer *p, const struct caller_answer *answer)
+{
 	char line[RESP_LINE_SIZE];
-	l->progress_ns = l->now_ns;
-	if (answer->token == LISTEN_PROBE_TOKEN) {
-		listen_probe_answered(l, answer);
-		return;
-	}
-	if (answer->token == LISTEN_MAIL_TOKEN) {
-		listen_mail_answered(l, answer);
-		return;
-	}
-	if (answer->token >= LISTEN_ABANDONED_TOKEN) {
-		listen_quorum_answered(l, answer->token);
-		return;
-	}
-	struct listen_peer *p = &l->peers[answer->token];
 	check(p->state == LISTEN_ASKED);
 	l->flight_size -= p->op_size;
 	l->rooms_size -= p->room_size;
 	struct turn_answers answers = answers_read(p, answer, line);
+	enum listen_large_step step = listen_large_answered(l, p, answer, &answers);
+	if (step == LISTEN_LARGE_QUEUED) {
+		p->state = LISTEN_PAUSED;
+		return;
+	}
+	if (step == LISTEN_LARGE_AGAIN)
+		answers = (struct turn_answers){0};
+	else if (step == LISTEN_LARGE_ANSWERED)
+		listen_large_end(l, p);
 	if (p->wait.id != 0 && listen_wait_answered(l, p, &answers))
 		return;
 	uint32_t count = answers.error == NULL ? answers.count : p->commands_left;
@@ -375,10 +393,8 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 		l->client->counters.lost += answer->lost;
 		answer_count(l, p, count);
 		slow_note(l, p);
-		/* EXEC that found a watched key changed ends with its first answer. */
-		done = play(l, p, &p->script, &answers);
 		p->commands_left -= count;
-		listen_flow_send(l, p, l->text.bytes, l->text.size);
+		done = answers_tell(l, p, &answers, step == LISTEN_LARGE_ANSWERED);
 	}
 	room_adapt(p, done ? answer->size + answer->size / 2 : p->room_size * ROOM_GROWTH);
 	if (p->socket < 0) {
@@ -401,6 +417,26 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 		if (has_more(p) || p->input.at != NULL || p->hung_up || p->dialog.leaving)
 			listen_peer_ready(l, p);
 	}
+}
+
+void
+listen_peer_answered(void *owner, const struct caller_answer *answer)
+{
+	struct listen *l = owner;
+	l->progress_ns = l->now_ns;
+	if (answer->token == LISTEN_PROBE_TOKEN) {
+		listen_probe_answered(l, answer);
+		return;
+	}
+	if (answer->token == LISTEN_MAIL_TOKEN) {
+		listen_mail_answered(l, answer);
+		return;
+	}
+	if (answer->token >= LISTEN_ABANDONED_TOKEN) {
+		listen_quorum_answered(l, answer->token);
+		return;
+	}
+	operation_answered(l, &l->peers[answer->token], answer);
 }
 
 /* ---- In
@@ -510,7 +546,8 @@ serve_once(struct listen *l, struct listen_peer *p)
 	if (leaves || !listen_flow_may_execute(l, p))
 		return listen_flow_read_ahead(l, p);
 	if (p->state == LISTEN_PAUSED) {
-		wait_begin(l, p);
+		if (!p->large_wanted)
+			wait_begin(l, p);
 		return false;
 	}
 	if (!turn_make(l, p)) {

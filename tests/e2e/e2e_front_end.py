@@ -56,7 +56,7 @@ class Client:
 def transactions_are_whole(folder: str) -> None:
     with Service(folder, *SMALL) as store:
         client = Client(store.port)
-        client.lines("setrange v 999999 x|multi|mget v v|del v|exec|exists v",
+        client.lines("setrange v 999999 x|multi|mget" + " v" * 68 + "|del v|exec|exists v",
                      ":|+OK|+Q|+Q|-EXECABORT Transaction discarded because of: ERR answer|:1")
         client.expect(b"multi\r\n" + command(b"set", b"w", b"x" * 2 * MIB), b"+OK\r\n")
         client.lines("del v|exec|exists v", "-ERR a command exceeds|+Q|-EXECABORT|:1")

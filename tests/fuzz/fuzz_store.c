@@ -17,6 +17,7 @@
 enum { OP_SIZE = 16 * 1024, REPLY_SIZE = 8 * 1024, WORDS_MAX = 8, WORD_SIZE_MAX = 7000 };
 
 struct world {
+	struct commands_part part; /* to ask for next */
 	struct fuzz_reader in;
 	struct state state;
 	uint64_t now_ms;
@@ -143,12 +144,19 @@ series_add(struct world *w)
 }
 
 static void
-reply_check(const uint8_t *bytes, uint32_t size)
+reply_check(struct world *w, const uint8_t *bytes, uint32_t size, bool part)
 {
 	struct kv_reply reply;
 	check(kv_reply_decode(bytes, size, &reply));
 	check(reply.status == KV_OK || size == KV_REPLY_HEADER_SIZE ||
 	      (reply.count == 1 && reply.data[0] == '-'));
+	if (part && reply.status == KV_OK) {
+		check(reply.data_size > sizeof(w->part));
+		memcpy(&w->part, reply.data, sizeof(w->part));
+		w->part.offset += reply.data_size - (uint32_t)sizeof(w->part);
+		w->part.offset = w->part.offset < w->part.size ? w->part.offset : 0;
+		return;
+	}
 	const uint8_t *at = reply.data;
 	for (uint32_t i = 0; i < reply.count; i++) {
 		at = resp_answer_end(at, reply.data + reply.data_size);
@@ -161,11 +169,16 @@ static void
 list_run(struct world *w)
 {
 	uint32_t how = (uint32_t)fuzz_take(&w->in, 1);
+	if ((how & 32) && w->op_size + sizeof(w->part) <= sizeof(w->op)) {
+		memcpy(w->op + w->op_size, &w->part, sizeof(w->part));
+		w->op_size += (uint32_t)sizeof(w->part);
+	}
 	uint32_t cut = how & 2 ? fuzz_below(&w->in, 9) : 0;
 	uint32_t size = w->op_size > cut ? w->op_size - cut : 0;
 	uint32_t capacity = how & 4 ? 8 + fuzz_below(&w->in, 300) : REPLY_SIZE;
 	uint8_t *reply = malloc(capacity);
-	w->op[1] = how & 1 ? COMMANDS_WHOLE : 0;
+	w->op[1] = (how & 1 ? COMMANDS_WHOLE : 0) | (how & 32 ? COMMANDS_PART : 0) |
+		   (how & 64 ? COMMANDS_FETCHES : 0);
 	w->op[2] = how & 16 ? COMMANDS_V0 : COMMANDS_VERSION;
 	if ((how & 8) && size > 0)
 		w->op[fuzz_below(&w->in, size)] = (uint8_t)fuzz_take(&w->in, 1);
@@ -175,7 +188,8 @@ list_run(struct world *w)
 	if (reads)
 		memcpy(w->before, w->state.base, w->state.size);
 	app_kv.prefetch(w->self, &(struct app_op){op, size}, 1);
-	reply_check(reply, app_kv.execute(w->self, op, size, reply, capacity));
+	reply_check(w, reply, app_kv.execute(w->self, op, size, reply, capacity),
+	    (w->op[1] & COMMANDS_PART) != 0);
 	check(!reads || memcmp(w->before, w->state.base, w->state.size) == 0);
 	free(op);
 	free(reply);
@@ -242,6 +256,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	};
 	w.in = (struct fuzz_reader){bytes, size};
 	w.marked = 0;
+	w.part = (struct commands_part){0};
 	w.now_ms = 1000;
 	check(state_open(&w.state, &region) == 0);
 	memset(w.self, 0, sizeof(w.self));

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Answers that exceed a reply. See listen.h, and COMMANDS_PART in engine/store/command.h.
+ *
+ * Connections take turns: one at a time has its operation executed and all parts fetched. That goes
+ * at the replicas' pace, whatever the client reads, so the store keeps an answer only briefly, and
+ * a client never gets half of one.
+ */
+#include <sys/mman.h>
+
+#include "engine/kv/kv_op.h"
+#include "lcore/listen/listen.h"
+
+enum { TRIES_MAX = 3 }; /* of a read whose answer changes or vanishes while it is fetched */
+
+static const uint64_t SPOOLS_RETRY_NS = 100000000;
+
+static const char LOST[] = "ERR the command was executed, but its answer is lost";
+
+bool
+listen_large_open(struct listen *l)
+{
+	void *memory = mmap(NULL, LISTEN_LARGE_SIZE, PROT_READ | PROT_WRITE,
+	    MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+	TAILQ_INIT(&l->large.queue);
+	l->large.memory = memory != MAP_FAILED ? memory : NULL;
+	return l->large.memory != NULL;
+}
+
+void
+listen_large_close(struct listen *l)
+{
+	if (l->large.memory != NULL)
+		munmap(l->large.memory, LISTEN_LARGE_SIZE);
+	l->large.memory = NULL;
+}
+
+uint32_t
+listen_large_stamp(const struct listen *l, struct listen_peer *p)
+{
+	const uint32_t size = sizeof(l->large.part);
+	p->op[1] &= COMMANDS_WHOLE;
+	if (l->commands_version < COMMANDS_V3 || p->op_size > LIMIT_OPERATION_SIZE - size)
+		return 0;
+	p->op[1] |= l->large.owner == p ? COMMANDS_PART : COMMANDS_FETCHES;
+	if (l->large.owner != p)
+		return 0;
+	memcpy(p->op + p->op_size, &l->large.part, size);
+	return size;
+}
+
+const char *
+listen_large_error(const struct listen *l, const struct listen_peer *p, const char *error)
+{
+	const struct listen_large *large = &l->large;
+	bool executed = large->owner == p && large->part.offset > 0 && large->part.ticket != 0;
+	return executed && !p->op_reads ? LOST : error;
+}
+
+void
+listen_large_end(struct listen *l, struct listen_peer *p)
+{
+	struct listen_large *large = &l->large;
+	if (p->large_wanted)
+		TAILQ_REMOVE(&large->queue, p, large_link);
+	p->large_wanted = false;
+	if (large->owner != p)
+		return;
+	large->owner = NULL;
+	/* The ticket stays: the next owner's first request frees what is left under it. */
+	large->part.offset = 0;
+	large->used = true;
+}
+
+static enum listen_large_step
+fail(struct turn_answers *answers, const char *error)
+{
+	*answers = (struct turn_answers){.error = error};
+	return LISTEN_LARGE_ANSWERED;
+}
+
+/* The store has not kept the answer, or not long enough. */
+static enum listen_large_step
+restart(struct listen *l, const struct listen_peer *p, struct turn_answers *answers)
+{
+	struct listen_large *large = &l->large;
+	if (large->part.ticket != 0 && !p->op_reads)
+		return fail(answers, LOST);
+	if (++large->tries == TRIES_MAX)
+		return fail(answers, "OOM an answer of over 1048576 bytes keeps changing, and the "
+				     "store has no memory to hold it");
+	large->part.offset = 0;
+	return LISTEN_LARGE_AGAIN;
+}
+
+static enum listen_large_step
+part_take(struct listen *l, const struct kv_reply *reply, struct turn_answers *answers)
+{
+	struct listen_large *large = &l->large;
+	struct commands_part part;
+	if (reply->data_size <= sizeof(part))
+		return fail(answers, "ERR the store's answer cannot be read");
+	uint32_t size = reply->data_size - (uint32_t)sizeof(part);
+	memcpy(&part, reply->data, sizeof(part));
+	if (part.offset != large->part.offset || part.size > COMMANDS_ANSWER_SIZE_MAX ||
+	    (uint64_t)part.offset + size > part.size)
+		return fail(answers, "ERR the store's answer cannot be read");
+	if (part.offset == 0)
+		large->count = answers->count;
+	memcpy(large->memory + part.offset, reply->data + sizeof(part), size);
+	part.offset += size;
+	large->part = part;
+	if (part.offset < part.size)
+		return LISTEN_LARGE_AGAIN;
+	*answers = (struct turn_answers){
+	    .at = large->memory, .end = large->memory + part.size, .count = large->count};
+	return LISTEN_LARGE_ANSWERED;
+}
+
+enum listen_large_step
+listen_large_answered(struct listen *l, struct listen_peer *p, const struct caller_answer *answer,
+    struct turn_answers *answers)
+{
+	struct kv_reply reply = {.status = KV_INVALID};
+	if (!answer->lost)
+		(void)kv_reply_decode(answer->data, answer->size, &reply);
+	if (l->large.owner != p) {
+		if (reply.status != KV_PARTIAL || p->socket < 0)
+			return LISTEN_LARGE_NONE;
+		p->large_wanted = true;
+		TAILQ_INSERT_TAIL(&l->large.queue, p, large_link);
+		return LISTEN_LARGE_QUEUED;
+	}
+	if (reply.status == KV_OK)
+		return part_take(l, &reply, answers);
+	if (reply.status == KV_NOT_FOUND)
+		return restart(l, p, answers);
+	bool again = answer->lost && l->large.part.offset > 0;
+	return again || answers->error == NULL ? LISTEN_LARGE_AGAIN : LISTEN_LARGE_ANSWERED;
+}
+
+uint32_t
+listen_large_run(struct listen *l)
+{
+	struct listen_large *large = &l->large;
+	if (large->owner != NULL)
+		return 0;
+	if (large->used)
+		(void)madvise(large->memory, LISTEN_LARGE_SIZE, MADV_DONTNEED);
+	large->used = false;
+	if (TAILQ_EMPTY(&large->queue) || l->now_ns < large->retry_ns)
+		return 0;
+	if (!listen_flow_make_room(l)) {
+		large->retry_ns = l->now_ns + SPOOLS_RETRY_NS;
+		return 0;
+	}
+	struct listen_peer *p = TAILQ_FIRST(&large->queue);
+	listen_large_end(l, p);
+	large->owner = p;
+	large->tries = 0;
+	p->room_size = LIMIT_REPLY_SIZE;
+	listen_peer_requeue(l, p);
+	return 1;
+}
+
+uint64_t
+listen_large_deadline(const struct listen *l)
+{
+	bool waits = l->large.owner == NULL && !TAILQ_EMPTY(&l->large.queue);
+	return waits && l->large.retry_ns > l->now_ns ? l->large.retry_ns : UINT64_MAX;
+}

@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Answers that exceed a reply, and removals of very many elements. */
+#include "engine/base/random.h"
+#include "engine/store/store_parts.h"
+#include "tests/engine/store/store_rig.h"
+#include "tests/support/unit.h"
+
+static struct store_rig rig;
+static struct commands_part part;
+static uint8_t gathered[COMMANDS_ANSWER_SIZE_MAX + 1];
+static char text[256];
+
+#define TEXT(...)	     ((void)snprintf(text, sizeof(text), __VA_ARGS__), text)
+#define ASK(command, answer) CU_ASSERT_STRING_EQUAL(rig_ask(&rig, command), answer)
+#define GOT(answer)	     CU_ASSERT_NSTRING_EQUAL((const char *)gathered, answer, strlen(answer))
+
+/* Asks for the next part of a command's answer, or with `then` of a transaction's. */
+static enum kv_status
+fetch(const char *command, const char *then)
+{
+	rig_add_text(&rig, command);
+	if (then != NULL)
+		rig_add_text(&rig, then);
+	memcpy(rig.op + rig.op_size, &part, sizeof(part));
+	rig.op_size += (uint32_t)sizeof(part);
+	if (rig_run(&rig, COMMANDS_PART | (then != NULL ? COMMANDS_WHOLE : 0)) != KV_OK)
+		return rig.answer.status;
+	uint32_t size = rig.answer.data_size - (uint32_t)sizeof(part);
+	memcpy(&part, rig.answer.data, sizeof(part));
+	memcpy(gathered + part.offset, rig.answer.data + sizeof(part), size);
+	part.offset += size;
+	return KV_OK;
+}
+
+static enum kv_status
+fetch_first(const char *command, const char *then)
+{
+	part = (struct commands_part){0};
+	return fetch(command, then);
+}
+
+static enum kv_status
+fetch_rest(const char *command, const char *then)
+{
+	while (part.offset < part.size && fetch(command, then) == KV_OK)
+		continue;
+	return rig.answer.status;
+}
+
+static uint64_t
+kept_count(void)
+{
+	kv_store_check(rig_store(&rig));
+	return rig_store(&rig)->header->parts.tree.count;
+}
+
+/* A list "l" of values of 1,000,000 bytes, each of which ends with its place. */
+static void
+values_push(uint32_t count)
+{
+	static uint8_t value[1000000];
+	for (uint32_t i = 0; i < count; i++) {
+		struct command_argument words[] = {
+		    {(const uint8_t *)"l", 1}, {value, sizeof(value)}};
+		value[sizeof(value) - 1] = (uint8_t)i;
+		rig_add(&rig, COMMAND_RPUSH, words, 2);
+		CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+	}
+}
+
+static void
+values_expect(uint32_t count)
+{
+	size_t head = strlen(TEXT("*%u\r\n", count));
+	GOT(text);
+	for (size_t i = 0; i < count; i++)
+		CU_ASSERT_EQUAL(gathered[head + (i + 1) * 1000012 - 3], i);
+}
+
+static void
+a_kept_answer_outlasts_its_keys(void)
+{
+	rig_open(&rig, 140 << 20);
+	values_push(68);
+	for (uint32_t whole = 0; whole <= COMMANDS_WHOLE; whole++) {
+		rig_add_text(&rig, "LPOP l 2");
+		CU_ASSERT_EQUAL(rig_run(&rig, (uint8_t)(COMMANDS_FETCHES | whole)), KV_PARTIAL);
+	}
+	CU_ASSERT_EQUAL(fetch_first("LPOP l 68", NULL), KV_OK);
+	GOT("-ERR answer exceeds 67112960 bytes\r\n");
+	CU_ASSERT_EQUAL(fetch_first("LRANGE l 0 -1", "DEL l"), KV_TOO_LARGE);
+	ASK("LLEN l", ":68\r\n");
+	CU_ASSERT_EQUAL(fetch_first("LRANGE l 0 66", "DEL l"), KV_OK);
+	ASK("FLUSHALL", "+OK\r\n");
+	ASK("RPUSH l x", ":1\r\n");
+	/* A part whose reply was lost can be fetched again. */
+	struct commands_part second = part;
+	CU_ASSERT_EQUAL(fetch("LRANGE l 0 66", "DEL l"), KV_OK);
+	part = second;
+	CU_ASSERT_EQUAL(fetch_rest("LRANGE l 0 66", "DEL l"), KV_OK);
+	values_expect(67);
+	CU_ASSERT_EQUAL(memcmp(gathered + part.size - 4, ":1\r\n", 4), 0);
+	ASK("LLEN l", ":1\r\n");
+	CU_ASSERT_EQUAL(kept_count(), 0);
+	rig_close(&rig);
+}
+
+static void
+an_abandoned_answer_is_freed(void)
+{
+	rig_open(&rig, 16 << 20);
+	rig_time(&rig, 1000);
+	values_push(3);
+	for (uint32_t i = 0; i < 2; i++)
+		CU_ASSERT_EQUAL(fetch_first("LRANGE l 0 -1", NULL), KV_OK);
+	CU_ASSERT_EQUAL(kept_count(), 4);
+	part.offset = 0;
+	CU_ASSERT_EQUAL(fetch("LRANGE l 0 -1", NULL), KV_OK);
+	rig_time(&rig, 1000 + STORE_PARTS_LEASE_MS);
+	ASK("SET a 1", "+OK\r\n");
+	CU_ASSERT_EQUAL(kept_count(), 4);
+	rig_time(&rig, 1001 + STORE_PARTS_LEASE_MS);
+	ASK("SET a 1", "+OK\r\n");
+	CU_ASSERT_EQUAL(kept_count(), 0);
+	CU_ASSERT_EQUAL(fetch("LRANGE l 0 -1", NULL), KV_NOT_FOUND);
+	rig_close(&rig);
+}
+
+static void
+a_full_store_repeats_reads_and_refuses_writes(void)
+{
+	rig_open(&rig, 8 << 20);
+	values_push(7);
+	CU_ASSERT_EQUAL(fetch_first("LRANGE l 0 -1", "DEL l"), KV_NO_SPACE);
+	CU_ASSERT_EQUAL(rig.answer.count, 1);
+	CU_ASSERT_EQUAL(fetch_first("LRANGE l 0 -1", NULL), KV_OK);
+	CU_ASSERT_EQUAL(kept_count(), 0);
+	ASK("SET other 1", "+OK\r\n");
+	CU_ASSERT_EQUAL(fetch_rest("LRANGE l 0 -1", NULL), KV_OK);
+	values_expect(7);
+	CU_ASSERT_EQUAL(fetch_first("LRANGE l 0 -1", NULL), KV_OK);
+	CU_ASSERT_EQUAL(*rig_ask(&rig, "LMOVE l l LEFT RIGHT"), '$');
+	CU_ASSERT_EQUAL(fetch_rest("LRANGE l 0 -1", NULL), KV_NOT_FOUND);
+	rig_close(&rig);
+}
+
+/* Appends `count` elements "x" to the list "l". */
+static void
+elements_push(uint32_t count, bool left)
+{
+	static struct command_argument words[10001];
+	for (uint32_t i = 0; i <= 10000; i++)
+		words[i] = (struct command_argument){(const uint8_t *)(i == 0 ? "l" : "x"), 1};
+	for (uint32_t now; count > 0; count -= now) {
+		now = count < 10000 ? count : 10000;
+		rig_add(&rig, left ? COMMAND_LPUSH : COMMAND_RPUSH, words, 1 + now);
+		CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+	}
+}
+
+static void
+a_long_list_meets_each_limit(void)
+{
+	rig_open(&rig, 256 << 20);
+	elements_push(1000, true);
+	elements_push(STORE_SWEPT_MAX - 998, false);
+	CU_ASSERT_EQUAL(fetch_first("LRANGE l 2 -1", "LRANGE l 2 -1"), KV_OK);
+	CU_ASSERT_EQUAL(fetch_first("LRANGE l 2 -1", "LRANGE l 1 -1"), KV_TOO_LARGE);
+	CU_ASSERT_STRING_EQUAL(
+	    (const char *)rig.answer.data, "-ERR answer exceeds 4000000 strings\r\n");
+	CU_ASSERT_EQUAL(fetch_first("LPOP l 250001", NULL), KV_OK);
+	GOT("-ERR answer exceeds 250000 strings\r\n");
+	ASK("LTRIM l 0 0", "-ERR more than 2000000 elements to remove\r\n");
+	ASK("LREM l 0 y", "-ERR more than 2000000 elements to search\r\n");
+	ASK("LPOS l y MAXLEN 2000000", "_\r\n");
+	ASK("LPOS l y COUNT 0", "-ERR more than 2000000 elements to search\r\n");
+	state_mark(&rig.state, 1);
+	ASK("LREM l 2000000 x", ":2000000\r\n");
+	CU_ASSERT(state_rollback(&rig.state, 1));
+	CU_ASSERT_EQUAL(fetch_first("LPOP l 250000", NULL), KV_OK);
+	GOT("*250000\r\n");
+	CU_ASSERT(state_rollback(&rig.state, 1));
+	rig_add_text(&rig, "LTRIM l 500 501");
+	rig_add_text(&rig, "LLEN l");
+	CU_ASSERT_EQUAL(rig_run(&rig, COMMANDS_WHOLE), KV_OK);
+	CU_ASSERT_STRING_EQUAL((const char *)rig.answer.data, "+OK\r\n:2\r\n");
+	kv_store_check(rig_store(&rig));
+	rig_close(&rig);
+}
+
+/* A random removal from "l" or "z", which have about `count` elements. */
+static const char *
+removal_draw(struct random *random, uint32_t count)
+{
+	int a = (int)random_below(random, count);
+	int b = a + (int)random_below(random, count);
+	switch (random_below(random, 7)) {
+	case 0:
+		return TEXT("LTRIM l %d %d", a / 2, b);
+	case 1:
+		return TEXT("LREM l %d v%d", a % 3 == 0 ? 0 : (a - b / 2) / 8, b % 5);
+	case 2:
+		return TEXT("%cPOP l %d", "LR"[b % 2], a);
+	case 3:
+		return TEXT("ZREMRANGEBYRANK z %d %d", a, b);
+	case 4:
+		return TEXT("ZREMRANGEBYSCORE z %d %d", a % 9, b % 9);
+	case 5:
+		return TEXT("ZPOP%s z %d", b % 2 == 0 ? "MIN" : "MAX", a);
+	default:
+		return TEXT("LINSERT l AFTER v%d w", a % 5);
+	}
+}
+
+static void
+both_ask(struct store_rig *other, const char *command)
+{
+	rig_add_text(other, command);
+	commands_version_set(other->op, COMMANDS_V2);
+	CU_ASSERT_EQUAL(rig_run(other, 0), KV_OK);
+	CU_ASSERT_EQUAL(strcmp(rig_ask(&rig, command), (const char *)other->answer.data), 0);
+}
+
+/* Lists of COMMANDS_V2 remove elements one by one. */
+static void
+sweeps_agree_with_single_removals(void)
+{
+	static struct store_rig other;
+	struct random random;
+	random_init(&random, 1, 0);
+	rig_open(&rig, 8 << 20);
+	rig_open(&other, 8 << 20);
+	for (uint32_t round = 0; round < 60; round++) {
+		uint32_t count = round % 6 == 0 ? 6000 : 300;
+		both_ask(&other, "DEL l z");
+		for (uint32_t i = 0; i < count; i++) {
+			uint32_t n = (uint32_t)random_below(&random, 90);
+			both_ask(&other, TEXT("%cPUSH l v%u", "LR"[n % 2], n % 5));
+			both_ask(&other, TEXT("ZADD z %u m%u", n % 9, i));
+		}
+		both_ask(&other, TEXT("ZADD neighbour%u 1 m", round));
+		for (uint32_t i = 0; i < 8; i++) {
+			both_ask(&other, removal_draw(&random, count));
+			both_ask(&other, "LRANGE l 0 -1");
+			both_ask(&other, "ZRANGE z 0 -1 WITHSCORES");
+			kv_store_check(rig_store(&rig));
+		}
+	}
+	rig_close(&other);
+	rig_close(&rig);
+}
+
+static const struct unit_story stories[] = {
+    {"a kept answer outlasts its keys", a_kept_answer_outlasts_its_keys},
+    {"an abandoned answer is freed", an_abandoned_answer_is_freed},
+    {"a full store repeats reads and refuses writes",
+	a_full_store_repeats_reads_and_refuses_writes},
+    {"a long list meets each limit", a_long_list_meets_each_limit},
+    {"sweeps agree with single removals", sweeps_agree_with_single_removals},
+};
+
+UNIT_MAIN("store_large", stories)

@@ -36,6 +36,7 @@ COMMANDS = {
         "durable": "the cost of --data, beside the raw disk, redis-server and etcd",
         "etcd": "three members of `oskr start` beside three of etcd; encryption; idle CPU",
         "lcores": "CPU time of each executor, pillar and front end",
+        "epochs": "the pause when members or the protocol change",
     },
     "The documentation": {
         "artifact": "whether its claims hold on this machine",

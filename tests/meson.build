@@ -287,7 +287,8 @@ process_scripts = ['e2e_bad_process', 'e2e_data', 'e2e_device', 'e2e_exporter']
 # These wait for processes most of the time: in one build.
 if once
   process_scripts += ['e2e_durable', 'e2e_listen', 'e2e_power', 'e2e_reads', 'e2e_restart',
-    'e2e_admin', 'e2e_backup', 'e2e_command', 'e2e_space', 'e2e_growth', 'e2e_encryption',
+    'e2e_admin', 'e2e_backup', 'e2e_command', 'e2e_epochs',
+    'e2e_space', 'e2e_growth', 'e2e_encryption',
     'e2e_sockets', 'e2e_terms']
 endif
 foreach script : process_scripts

@@ -27,8 +27,10 @@ struct archive_config {
 	/* The same in all epochs, while each has its own journal. Without a disk: as the journal.
 	 */
 	struct snapshot_place snapshots;
-	bool create;		     /* nothing is there yet */
-	bool restarted;		     /* the replica has run before: so if `create`, it is lost */
+	struct journal
+	    *ahead;	/* from archive_journal_ahead(), taken instead of opening one; or NULL */
+	bool create;	/* nothing is there yet */
+	bool restarted; /* the replica has run before: so if `create`, it is lost */
 	uint64_t journal_size;	     /* bytes */
 	uint64_t journal_size_min;   /* bytes that an existing journal must have */
 	uint32_t message_size_max;   /* bytes of a message to be kept */
@@ -87,6 +89,12 @@ void archive_close(struct archive *a);
 /* Makes an empty journal, as config->create does. Any thread. False with a line in config->error.
  */
 bool archive_journal_create(const struct archive_config *config);
+
+/*
+ * Opens a journal that was just created without `restarted`, so that journal_push() can get its
+ * first space ready before any replica has it. Any thread. NULL with a line in config->error.
+ */
+struct journal *archive_journal_ahead(const struct archive_config *config);
 
 /*
  * The two halves of archive_open(), for a replica that changes epochs: the snapshots, which it

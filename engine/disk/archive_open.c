@@ -60,6 +60,17 @@ archive_journal_create(const struct archive_config *config)
 	return journal_create(&journal, &shape, config->error);
 }
 
+struct journal *
+archive_journal_ahead(const struct archive_config *config)
+{
+	struct journal_options options = journal_options(config);
+	struct journal *journal = journal_open(&options, config->error);
+	if (journal == NULL || journal_prepare(journal, config->error))
+		return journal;
+	journal_close(journal);
+	return NULL;
+}
+
 uint64_t
 archive_memory(const struct archive_config *config, uint64_t region_size)
 {
@@ -125,7 +136,7 @@ journal_take(struct archive *a, const struct archive_config *config)
 	a->looks = config->disk->quiet + 1;
 	if (config->create && !archive_journal_create(config))
 		return false;
-	a->journal = journal_open(&journal, config->error);
+	a->journal = config->ahead != NULL ? config->ahead : journal_open(&journal, config->error);
 	return a->journal != NULL;
 }
 

@@ -449,6 +449,9 @@ journal_size(const struct journal *j)
 bool
 journal_replay(struct journal *j, journal_reader *reader, void *context, char *error)
 {
+	/* One that was opened ahead has nothing to tell. */
+	if (j->prepared && j->last == 0)
+		return true;
 	check(j->scan.bytes != NULL);
 	return journal_scan_read(&j->scan, reader, context, error);
 }

@@ -81,6 +81,7 @@ struct journal {
 	bool cutting;	       /* the block that is being filled ends its segment */
 	struct parity *parity; /* NULL: the disk has none */
 
+	uint8_t *memory;  /* in which `buffers` is aligned */
 	uint8_t *buffers; /* blocks_count, filled in turn; then the mark's */
 	uint64_t filling; /* number of the buffer that is filled; its index is mod blocks_count */
 	uint64_t emptied; /* number of the first buffer that the disk still reads */

@@ -26,6 +26,25 @@ buffers_size(const struct journal_options *options)
 	return block_size_of(options) * options->blocks_count + DISK_UNIT;
 }
 
+/*
+ * Ordinary blocks meet no page fault on the hot path. The room for the largest message is left
+ * untouched, since an epoch's journal is opened while clients wait.
+ */
+static void
+buffers_take(struct journal *j, const struct journal_options *options)
+{
+	enum { TOUCHED_SIZE = 64 << 10 };
+	j->memory = calloc(1, buffers_size(options) + DISK_UNIT);
+	if (j->memory == NULL)
+		return;
+	j->buffers = j->memory + (-(uintptr_t)j->memory & (DISK_UNIT - 1));
+	for (uint32_t i = 0; i < j->blocks_count; i++) {
+		volatile uint8_t *block = j->buffers + (uint64_t)i * j->block_size;
+		for (uint32_t at = 0; at < j->block_size && at < TOUCHED_SIZE; at += DISK_UNIT)
+			block[at] = 0;
+	}
+}
+
 uint64_t
 journal_memory(const struct journal_options *options)
 {
@@ -172,13 +191,11 @@ restore(struct journal *j, const struct journal_options *options, char *error)
 		return complain(error, options, "was made for smaller messages, or fewer at once");
 	j->ends = calloc(j->segments_count, sizeof(*j->ends));
 	j->files = calloc(j->segments_count, sizeof(*j->files));
-	j->buffers = aligned_alloc(DISK_UNIT, buffers_size(options));
+	buffers_take(j, options);
 	j->parity = j->disk->parity ? aligned_alloc(DISK_UNIT, sizeof(*j->parity)) : NULL;
 	if (j->ends == NULL || j->files == NULL || j->buffers == NULL ||
 	    (j->disk->parity && j->parity == NULL))
 		return complain(error, options, strerror(ENOMEM));
-	/* No page fault on the hot path. */
-	memset(j->buffers, 0, buffers_size(options));
 	if (j->parity != NULL)
 		memset(j->parity, 0, sizeof(*j->parity));
 	if (scan->last != NULL)
@@ -265,7 +282,7 @@ journal_close(struct journal *j)
 		end_record(j);
 	journal_scan_close(&j->scan);
 	free(j->parity);
-	free(j->buffers);
+	free(j->memory);
 	free(j->ends);
 	free(j->files);
 	free(j);

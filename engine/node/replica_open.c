@@ -92,7 +92,8 @@ archive_start(struct replica *r, const struct replica_config *config)
 	    .state = &r->executor.state,
 	    .durable = &r->archive.durable,
 	    .snapshots = r->archive.snapshots,
-	    .journal_size_min = archive.create ? 0 : archive.journal_size_min,
+	    .journal_size_min =
+		archive.create || archive.ahead != NULL ? 0 : archive.journal_size_min,
 	    .snapshot_after = archive.snapshot_after,
 	    .snapshot_after_min = archive.snapshot_after_min,
 	    .block_size = archive.block_size,

@@ -27,12 +27,21 @@ struct look {
 	const char *name;
 	struct journal_scan scan;
 	struct journal_header header; /* of any whole block; zero: there is none */
+	struct journal_header
+	    snapshots_header; /* in a later epoch, where `header` is the journal's */
 	struct snapshot_last last;
 	struct archive archive;
 	struct sums sums;
 	const struct protocol_survey *survey; /* NULL: the protocol has none */
 	void *surveyed;
 };
+
+static const struct disk *
+disk_of(const struct data_subject *subject, const char *name)
+{
+	bool apart = subject->journal_disk != NULL && strcmp(name, "journal") == 0;
+	return apart ? subject->journal_disk : subject->disk;
+}
 
 /* ---- Records ------------------------------------------------------------ */
 
@@ -81,7 +90,7 @@ static enum data_state
 journal_list(struct look *look, const char *name)
 {
 	char error[JOURNAL_ERROR_SIZE];
-	const struct journal_options options = {.disk = look->subject->disk, .name = name};
+	const struct journal_options options = {.disk = disk_of(look->subject, name), .name = name};
 	bool read = journal_scan_open(&look->scan, &options, error) &&
 		    journal_scan_read(&look->scan, record_print, look, error);
 	journal_scan_close(&look->scan);
@@ -100,7 +109,7 @@ journal_list(struct look *look, const char *name)
 static bool
 journal_peek(struct look *look, const char *name, char *error)
 {
-	const struct journal_options options = {.disk = look->subject->disk, .name = name};
+	const struct journal_options options = {.disk = disk_of(look->subject, name), .name = name};
 	bool read = journal_scan_open(&look->scan, &options, error) &&
 		    journal_scan_last(
 			&look->scan, JOURNAL_SNAPSHOT, snapshot_last_find, &look->last, error);
@@ -129,8 +138,10 @@ record_replay(void *context, const struct journal_record *record)
 	sums->messages++;
 	if (look->survey != NULL && record->size >= sizeof(struct message_header))
 		look->survey->add(look->surveyed, (const void *)record->bytes);
-	look->archive.unread |= manifest->format != 0 && message_parse(&scope, record->bytes,
-							     record->size, &message) != PARSE_OK;
+	/* The manifest has the number of replicas of epoch 0. */
+	bool known = manifest->format != 0 && look->subject->journal_disk == NULL;
+	look->archive.unread |=
+	    known && message_parse(&scope, record->bytes, record->size, &message) != PARSE_OK;
 	return true;
 }
 
@@ -185,13 +196,23 @@ archive_report(struct look *look, struct state *state, char *error)
 	    .peers = true,
 	    .error = error,
 	};
-	config.owner.replica = look->subject->replica;
+	if (look->subject->journal_disk != NULL) {
+		config.snapshots = (struct snapshot_place){config.disk,
+		    journal_block_owner(&look->snapshots_header, look->subject->manifest->id)};
+		config.snapshots.owner.replica = look->subject->replica;
+		config.disk = look->subject->journal_disk;
+	} else {
+		config.owner.replica = look->subject->replica;
+	}
 	error[0] = '\0';
 	if (!archive_open(&look->archive, &config, state, &nowhere))
 		return DATA_UNREADABLE;
 	enum data_state found = journal_report(look, state);
 	if (error[0] != '\0')
 		printf("%s/snapshot: DAMAGED: %s\n", look->name, error);
+	else if (look->last.end.seq == 0 && look->last.end.epoch > 0)
+		printf("%s/snapshot: whole: epoch %" PRIu64 " begins\n", look->name,
+		    (uint64_t)look->last.end.epoch);
 	else if (look->last.end.seq == 0)
 		printf("%s/snapshot: whole: no snapshot yet\n", look->name);
 	else
@@ -217,7 +238,8 @@ start_try(struct look *look, char *error)
 	struct state state;
 	const struct multibuffer_options hashing = {.fixed = true};
 	bool any = journal_peek(look, "snapshot", error);
-	if (look->header.magic == 0)
+	look->snapshots_header = look->header;
+	if (look->header.magic == 0 || look->subject->journal_disk != NULL)
 		any |= journal_peek(look, "journal", error);
 	if ((!any && look->subject->manifest->format == 0) ||
 	    multibuffer_open(&m, &hashing, error) != 0)
@@ -266,6 +288,15 @@ advice_print(const struct look *look, enum data_state state)
 		printf("%s: a start goes on without memory, and fetches from the other replicas "
 		       "what is not whole\n",
 		    look->name);
+}
+
+uint64_t
+data_look_epoch(const struct disk *disk)
+{
+	char error[JOURNAL_ERROR_SIZE];
+	const struct data_subject subject = {.disk = disk};
+	struct look look = {.subject = &subject};
+	return journal_peek(&look, "snapshot", error) ? look.last.end.epoch : 0;
 }
 
 enum data_state

@@ -25,10 +25,14 @@ enum data_state {
 
 struct data_subject {
 	const struct disk *disk;
+	const struct disk *journal_disk; /* of a later epoch than 0; else NULL */
 	const char *name;		 /* each line begins with it */
 	const struct manifest *manifest; /* format 0: unknown, so any owner is right */
 	uint16_t replica;		 /* whose data it must be */
 };
+
+/* The epoch of the last snapshot; 0 if there is none. */
+uint64_t data_look_epoch(const struct disk *disk);
 
 /* Prints to stdout. */
 enum data_state data_look(const struct data_subject *subject, enum data_act act);

@@ -3,6 +3,7 @@
  * oskr-data: looks at what replicas have on disk (docs/data-directory.md). Exit status 0: all is
  * whole; 1: something is damaged; 2: it could not look.
  */
+#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -43,6 +44,28 @@ static const int statuses[] = {
     [DATA_UNREADABLE] = STATUS_FAILED,
 };
 
+/* NULL: it is in epoch 0, or has no journal of its epoch. */
+static struct disk *
+journal_disk_open(const char *folder, const struct disk *snapshots)
+{
+	char path[DATA_PATH_SIZE];
+	char prefix[NAME_MAX];
+	char error[DISK_ERROR_SIZE];
+	struct disk *disk = NULL;
+	uint64_t epoch = data_look_epoch(snapshots);
+	DIR *files = epoch > 0 ? opendir(folder) : NULL;
+	if (files == NULL)
+		return NULL;
+	size_t size = (size_t)snprintf(prefix, sizeof(prefix), "epoch-%lu-", epoch);
+	for (const struct dirent *entry; disk == NULL && (entry = readdir(files)) != NULL;) {
+		(void)snprintf(path, sizeof(path), "%.3000s/%s", folder, entry->d_name);
+		if (strncmp(entry->d_name, prefix, size) == 0 && strchr(entry->d_name, '.') == NULL)
+			disk = disk_open_read(path, error);
+	}
+	closedir(files);
+	return disk;
+}
+
 static enum data_state
 folder_look(struct data_subject subject, enum data_act act)
 {
@@ -52,8 +75,11 @@ folder_look(struct data_subject subject, enum data_act act)
 		fprintf(stderr, "oskr-data: %s\n", error);
 		return DATA_UNREADABLE;
 	}
+	struct disk *journal_disk = journal_disk_open(subject.name, disk);
 	subject.disk = disk;
+	subject.journal_disk = journal_disk;
 	enum data_state state = data_look(&subject, act);
+	disk_close(journal_disk);
 	disk_close(disk);
 	return state;
 }

@@ -43,6 +43,7 @@ struct desk_news {
 	enum desk_phase phase;
 	uint64_t prepared;		/* the serial of the proposal that it is ready for */
 	char text[STATEMENT_TEXT_SIZE]; /* how far a mirror is */
+	bool refuses;			/* that proposal after all, and `text` says why */
 	bool answered;			/* `reply` has come; taking the news clears this */
 	struct epoch_reply reply;
 };

@@ -3,6 +3,7 @@
 #include "lcore/member/member.h"
 
 #include <arpa/inet.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -12,6 +13,8 @@
 #include "lcore/host/pages.h"
 #include "lcore/host/signals.h"
 #include "lcore/runtime/telemetry.h"
+
+enum { MAPPED_SIZE_MIN = 128 << 10 };
 
 /* A backup often hears of the certificate before it hears that STOP is committed. */
 static const uint64_t PATIENCE_NS = 10 * MEMBER_MS_NS;
@@ -79,9 +82,11 @@ member_phase_tell(struct member *m, enum desk_phase phase, const char *text)
 }
 
 void
-member_prepared_tell(struct member *m)
+member_prepared_tell(struct member *m, bool refuses)
 {
-	desk_news_begin(&m->desk)->prepared = m->prepared = m->orders[DESK_PROPOSAL].serial;
+	struct desk_news *news = desk_news_begin(&m->desk);
+	news->prepared = m->prepared = m->orders[DESK_PROPOSAL].serial;
+	news->refuses = refuses;
 	desk_news_end(&m->desk);
 }
 
@@ -124,7 +129,8 @@ static bool
 fall_back(struct member *m, char *error)
 {
 	const struct desk_order *order = &m->orders[DESK_OPENING];
-	if (m->stage == NULL || order->opening.epoch != m->opening.epoch + 1 || !member_attend(m))
+	bool interrupted = atomic_load(&m->desk.serial) != m->serial || !member_attend(m);
+	if (interrupted || m->stage == NULL || order->opening.epoch != m->opening.epoch + 1)
 		return true;
 	member_say("nobody has the opening state of epoch %lu yet: it goes on in epoch %lu",
 	    order->opening.epoch, m->opening.epoch);
@@ -293,6 +299,11 @@ steward_start(struct member *m, char *error)
 static bool
 start(struct member *m, char *error)
 {
+	/*
+	 * Logs are sparse, and count on fresh pages. By default glibc raises this threshold when it
+	 * frees one, and would then clear all of the next epoch's.
+	 */
+	(void)mallopt(M_MMAP_THRESHOLD, MAPPED_SIZE_MIN);
 	m->data.file = -1;
 	m->facts.epoch = m->opening.epoch = STATEMENT_NO_EPOCH;
 	if (!desk_open(&m->desk) || notary_open(&m->notary) != 0)

@@ -2,6 +2,8 @@
 /* What the main thread does while the replica is at rest. See member.h. */
 #include <errno.h>
 
+#include "engine/kv/kv_store.h"
+#include "lcore/host/machine.h"
 #include "lcore/host/signals.h"
 #include "lcore/member/member.h"
 
@@ -43,15 +45,12 @@ bool
 member_save(struct member *m)
 {
 	int result;
-	bool wrote = true;
+	uint32_t progress = 0;
 	while ((result = replica_save(m->replica)) == -EINPROGRESS && signals_received() == 0) {
+		uint32_t before = progress;
+		progress = snapshots_progress(m->replica->archive.snapshots);
 		/* While it copies pages, it has no write to wait for. */
-		uint32_t progress = snapshots_progress(m->replica->archive.snapshots);
-		member_rest(m, wrote ? 0 : SAVE_LOOK_NS);
-		result = replica_save(m->replica);
-		if (result != -EINPROGRESS)
-			break;
-		wrote = progress != snapshots_progress(m->replica->archive.snapshots);
+		member_rest(m, progress != before ? 0 : SAVE_LOOK_NS);
 	}
 	return result == 0;
 }
@@ -155,6 +154,24 @@ round_run(struct fetch *f, bool *close)
 	return true;
 }
 
+/* The store's limit is part of the state, and may have been raised beyond this host's memory. */
+static void
+verdict_tell(struct member *m)
+{
+	char text[STATEMENT_TEXT_SIZE] = "";
+	const struct executor *executor = &m->replica->executor;
+	const struct kv_store *store = (const void *)executor->app_self;
+	uint64_t size = executor->state.transferring ? 0 : kv_store_size(store);
+	uint64_t size_max = kv_store_size_max(store, machine_memory_limit());
+	if (size > size_max)
+		(void)snprintf(text, sizeof(text),
+		    "the store may take %lu MiB, and its host has memory for %lu MiB", size >> 20,
+		    size_max >> 20);
+	m->trusted = true;
+	member_phase_tell(m, DESK_WAITING, text);
+	member_prepared_tell(m, size > size_max);
+}
+
 void
 member_catch_up(struct member *m)
 {
@@ -170,9 +187,7 @@ member_catch_up(struct member *m)
 			while (is_wanted(&f) && member_now_ns(m) < until_ns)
 				member_rest(m, ROUND_PAUSE_NS);
 		} else if (close || rounds_count >= ROUNDS_MAX) {
-			m->trusted = true;
-			member_phase_tell(m, DESK_WAITING, "");
-			member_prepared_tell(m);
+			verdict_tell(m);
 		}
 	}
 	mirror_close(f.mirror);

@@ -56,7 +56,7 @@ proposal_follow(struct member *m, uint64_t now_ns)
 		m->stage->replica.process.cluster.nodes[0].wake_ns = 0;
 	} else if (!m->facts.serving || !replica_snapshot_pending(m->replica) ||
 		   now_ns - m->proposed_ns >= SNAPSHOT_NS_MAX) {
-		member_prepared_tell(m);
+		member_prepared_tell(m, false);
 	}
 }
 
@@ -167,8 +167,10 @@ replica_start(struct member *m, bool lends, char *error)
 	epoch->archive.disk = epoch->disk;
 	epoch->archive.snapshots = (struct snapshot_place){m->disk, m->host.owner};
 	epoch->archive.error = m->data.why;
+	epoch->archive.ahead = s->ahead;
 	m->witnessed = false;
 	disk_notify(epoch->disk, desk_disk_completed, &m->desk);
+	s->ahead = NULL;
 	return node_start(m, &s->replica, lends, error);
 }
 

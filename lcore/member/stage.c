@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "engine/epoch/statement.h"
 #include "lcore/host/data_epoch.h"
@@ -108,7 +109,7 @@ keys_take(struct stage *s, const struct stage_role *role)
 	s->front.keys.self = (uint16_t)(s->configuration.members_count + role->seat);
 	if (role->front != NULL)
 		s->front.keys.own = *role->front;
-	if (!s->replica.present)
+	if (role->replica == NULL)
 		return;
 	s->replica.keys.self = (uint16_t)role->index;
 	s->replica.keys.own = *role->replica;
@@ -195,13 +196,23 @@ stage_open(const struct stage_host *host, const struct configuration *configurat
 	return NULL;
 }
 
+static void
+journal_end(struct stage *s)
+{
+	if (s->ahead != NULL)
+		journal_close(s->ahead);
+	disk_close(s->disk);
+	s->ahead = NULL;
+	s->disk = NULL;
+}
+
 void
 stage_close(struct stage *s)
 {
 	if (s == NULL)
 		return;
 	check(!s->replica.opened && !s->front.opened);
-	disk_close(s->disk);
+	journal_end(s);
 	stock_close(&s->replica.stock);
 	stock_close(&s->front.stock);
 	stock_close(&s->sequencers.stock);
@@ -285,12 +296,33 @@ stage_journal_create(struct stage *s, const struct stage_host *host, bool lost, 
 	struct archive_config archive = stage_archive(s, host);
 	check(s->configuration.epoch > 0);
 	archive.restarted = lost;
-	disk_close(s->disk);
-	s->disk = NULL;
+	journal_end(s);
 	if (data_journal_suffices(&s->plan, error) &&
 	    data_epoch_create(s->folder, &archive, s->configuration.members_count, error))
 		s->disk = disk_open(s->folder, error);
 	return s->disk != NULL;
+}
+
+bool
+stage_journal_fill(struct stage *s, const struct stage_host *host, char *error)
+{
+	enum { LOOK_US = 200, LOOKS_MAX = 25000 }; /* on a slower disk the replica does the rest */
+	char why[ARCHIVE_ERROR_SIZE] =
+	    "journal: cannot write it: check the disk and its free space";
+	struct archive_config archive = stage_archive(s, host);
+	archive.disk = s->disk;
+	archive.error = why;
+	s->ahead = archive_journal_ahead(&archive);
+	bool good = s->ahead != NULL;
+	for (uint32_t i = 0; good && i < LOOKS_MAX && journal_busy(s->ahead); i++) {
+		journal_push(s->ahead);
+		s->disk->wake(s->disk->self);
+		(void)usleep(LOOK_US);
+		good = !journal_failed(s->ahead) && !journal_starved(s->ahead);
+	}
+	if (!good)
+		journal_end(s);
+	return good || fail(error, "--data %.200s/%s", s->folder, why);
 }
 
 static bool

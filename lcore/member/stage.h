@@ -60,6 +60,7 @@ struct stage {
 	bool stocked;
 	char folder[DATA_PATH_SIZE]; /* of the journal */
 	struct disk *disk;	     /* on that folder; in epoch 0, the snapshots' disk serves */
+	struct journal *ahead;	     /* open on `disk`, until the replica takes it; or NULL */
 	json_t *terms;
 	struct status_member status;
 };
@@ -82,6 +83,9 @@ struct archive_config stage_archive(const struct stage *s, const struct stage_ho
 /* For an epoch above 0: makes a new journal and opens `disk`. `lost`: the replica may have voted.
  */
 bool stage_journal_create(struct stage *s, const struct stage_host *host, bool lost, char *error);
+
+/* After that, unless `lost`: opens the journal, and waits until its first space is ready. */
+bool stage_journal_fill(struct stage *s, const struct stage_host *host, char *error);
 
 /* Whether the UDP ports that it needs beyond those of `running` (or NULL) are free. */
 bool stage_ports_are_free(const struct stage *s, const struct stage *running, char *error);

@@ -106,7 +106,8 @@ proposal_stage(struct steward *s, const struct agent_action *action, char *error
 		stage = member_stage_make(m, c, error);
 	bool ready = stage != NULL && has_room(m, error) &&
 		     stage_ports_are_free(stage, present, error) &&
-		     (stage->disk != NULL || stage_journal_create(stage, &m->host, false, error));
+		     (stage->disk != NULL || (stage_journal_create(stage, &m->host, false, error) &&
+						 stage_journal_fill(stage, &m->host, error)));
 	return ready ? stage : NULL;
 }
 
@@ -169,6 +170,8 @@ steward_proposal_follow(struct steward *s)
 	} else if (s->news.prepared != p->serial) {
 		bool runs = s->news.phase == DESK_RUNNING;
 		verdict_give(s, STATEMENT_PREPARING, runs ? "writes a snapshot" : s->news.text);
+	} else if (s->news.refuses) {
+		verdict_give(s, STATEMENT_REFUSED, s->news.text);
 	} else {
 		verdict_give(s, STATEMENT_READY, "");
 	}

@@ -8,10 +8,10 @@
 #include "lcore/net/buffer.h"
 #include "lcore/net/sockets.h"
 
-enum { COUNT_STEP = 1024 }; /* of buffers, so that a few more members need no new pool */
+enum { SPARE_COUNT = 4096 }; /* buffers, so that a few more members need no new pool */
 
 static struct stock_pool *
-pool_take(struct stock_pool *former, uint32_t count, uint32_t envelope_size)
+pool_take(struct stock_pool *former, uint32_t count, uint32_t spare_count, uint32_t envelope_size)
 {
 	char name[RTE_MEMPOOL_NAMESIZE];
 	if (former != NULL && former->envelope_size == envelope_size &&
@@ -24,8 +24,8 @@ pool_take(struct stock_pool *former, uint32_t count, uint32_t envelope_size)
 		return NULL;
 	(void)snprintf(name, sizeof(name), "stock_%p", (void *)pool);
 	*pool = (struct stock_pool){.envelope_size = envelope_size, .users_count = 1};
-	pool->buffers = buffer_pool_create(
-	    name, RTE_ALIGN_CEIL(count, COUNT_STEP), envelope_size + SOCKETS_SEAL_SIZE);
+	pool->buffers =
+	    buffer_pool_create(name, count + spare_count, envelope_size + SOCKETS_SEAL_SIZE);
 	if (pool->buffers != NULL)
 		return pool;
 	free(pool);
@@ -45,9 +45,9 @@ bool
 stock_open(struct stock *s, const struct stock_config *config)
 {
 	const struct stock former = config->former != NULL ? *config->former : (struct stock){0};
-	s->sent = pool_take(former.sent, config->sent_count, config->envelope_size);
+	s->sent = pool_take(former.sent, config->sent_count, SPARE_COUNT, config->envelope_size);
 	s->received = pool_take(
-	    former.received, config->ends_count * SOCKETS_END_BUFFERS, config->envelope_size);
+	    former.received, config->ends_count * SOCKETS_END_BUFFERS, 0, config->envelope_size);
 	s->routes = routes_open(config->file, true);
 	return s->sent != NULL && s->received != NULL && s->routes != NULL;
 }

@@ -337,8 +337,10 @@ enrolment_state(struct enrolment *e, uint64_t now_ns)
 	if (e->quorum_ns == 0)
 		e->quorum_ns = now_ns;
 	bool all = serving == e->replicas_count && (answered & ~tried) == 0;
-	uint64_t grace_ns =
-	    e->hurries_until_ns != 0 ? ENROLMENT_HURRIED_GRACE_NS : ENROLMENT_GRACE_NS;
+	uint64_t grace_ns = ENROLMENT_GRACE_NS;
+	/* Replica 0 leads first, and what it misses is only sent again after a timeout. */
+	if (e->hurries_until_ns != 0)
+		grace_ns = (answered & 1) ? ENROLMENT_HURRIED_GRACE_NS : ENROLMENT_LEADER_GRACE_NS;
 	if (!all && now_ns - e->quorum_ns < grace_ns)
 		return ENROLMENT_WAITS;
 	if (!e->begun)

@@ -22,7 +22,8 @@ enum {
 	/* At an epoch's opening commands are waiting, and replicas come at any moment. */
 	ENROLMENT_HURRY_NS = 1000000000,
 	ENROLMENT_HURRIED_AGAIN_NS = 4000000,
-	ENROLMENT_HURRIED_GRACE_NS = 20000000,
+	ENROLMENT_HURRIED_GRACE_NS = 30000000,
+	ENROLMENT_LEADER_GRACE_NS = 150000000,
 };
 
 /* From a replica's enrolment to one of its pillars'. */

@@ -4,6 +4,7 @@
     cli       options, error lines and exit statuses
     runs      one run of a program, and its JSON
     turns     repeated runs that take turns; medians; resuming
+    changes   a cluster of `oskr start` whose members change, and a load on it
     hosts     a run on several hosts
     machine   the description of the machine and the build
     output    numbers, tables, CSV and JSON files

@@ -297,6 +297,9 @@ EVENTS = {event.__name__: event for event in (
 
 
 def is_possible(event: str, cluster: Cluster) -> bool:
+    # A member takes its options from the signed chain.
+    if event == "options" and isinstance(cluster, Members):
+        return False
     if event == "partition":
         return isinstance(cluster, Members) and cluster.count > 1
     if event in ("replace", "outage"):

@@ -22,7 +22,6 @@ class Members(Cluster):
         super().__init__(build, top, mode, "hosts")
         self.nodes = [*self.hosts, self.front]
         self.network = subnets.Hosts(self.nodes)
-        self.recorded: dict[str, str] = {}  # each bundle's file, as `oskr init` wrote it
 
     def close(self) -> None:
         self.stop()
@@ -62,18 +61,8 @@ class Members(Cluster):
         self.oskr("init", "-m", self.mode, "-o", str(self.top / "bundles"), *self.options,
                   "--instances", str(self.pillars or 1),
                   *(f"{name}.example" for name in self.hosts))
-        self.recorded = {name: (self.bundle(name) / "bundle").read_text() for name in self.nodes}
-
-    def edit_bundle(self, name: str) -> None:
-        """Puts the present options in the place of the recorded ones."""
-        given = [line.strip() for line in " ".join(self.options).split("--")[1:]]
-        replaced = {"end", *(line.split()[0] for line in given)}
-        kept = [line for line in self.recorded[name].splitlines()
-                if line.partition(" ")[0] not in replaced]
-        (self.bundle(name) / "bundle").write_text("\n".join([*kept, *given, "end\n"]))
 
     def spawn(self, name: str, *more: str) -> Process:
-        self.edit_bundle(name)
         words = [*subnets.on(name), str(subnets.PROGRAMS / "oskr"), "start", str(self.bundle(name)),
                  "--listen", f"0.0.0.0:{REDIS_PORT}", "--requirepass-file", f"{self.top}/password"]
         if name != self.front:

@@ -92,6 +92,25 @@ first_start(void)
 	}
 }
 
+/* It does not wait for a member that is down, but still heeds an objection. */
+static void
+witnesses_found_at_once(void)
+{
+	begin(3, true);
+	config.witnessed = true;
+	start(0, empty);
+	start(1, empty);
+	up[2] = false;
+	EXPECT("VV-");
+	start(1, empty);
+	EXPECT("VO-");
+	config.witnessed = false;
+	up[0] = false;
+	start(1, empty);
+	start(2, empty);
+	EXPECT("-JJ");
+}
+
 static void
 first_start_cut(void)
 {
@@ -291,6 +310,7 @@ damaged_record(void)
 }
 
 static const struct unit_story stories[] = {
+    {"witnesses found an epoch at once", witnesses_found_at_once},
     {"a first start takes a quorum, with disks after a wait", first_start},
     {"a first start survives crashes at any moment", first_start_cut},
     {"an empty replica recovers, and empty ones make no new cluster", disk_replaced},

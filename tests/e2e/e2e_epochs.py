@@ -1,0 +1,215 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Members of `oskr start` go from epoch to epoch, under pipelined INCRs on open connections.
+
+Usage: e2e_epochs.py BUILD [STORY...]
+"""
+import os
+import random
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(ROOT / "deploy"), str(ROOT / "perf")]
+import free_ports  # noqa: E402
+import modes  # noqa: E402
+from harness import changes  # noqa: E402
+
+BUILD = Path(sys.argv[1]).resolve()
+SMALL = ["--app-memory", "16", "--slots", "16"]
+BAD_START = 2
+FILES_MAX = 100  # of a member, which opens over ten in each epoch
+
+
+def cluster(folder: Path, mode: str, count: int, *options: str) -> changes.Cluster:
+    return changes.Cluster(BUILD, folder, count, ["-m", mode, *SMALL, *options])
+
+
+def journals(c: changes.Cluster, port: int) -> list[Path]:
+    return sorted((c.folder / f"data-{port}").rglob("journal-0000"))
+
+
+def members(folder: Path) -> None:
+    """From three to five and back, then a dead one is replaced."""
+    with cluster(folder, "vr", 3) as c:
+        first, second, third = c.members
+        c.words[first] = ()
+        c.start(*c.members, c.FRONT)
+        c.settles(0)
+        counters = [c.counter(second), c.counter(c.FRONT)]
+        c.add(2)
+        c.settles(1)
+        counters.append(c.counter(c.members[4]))
+        leavers = first, c.members[3]
+        c.remove(*leavers)
+        c.settles(2)
+        c.kill(third)
+        c.replace(third)
+        c.settles(3)
+        for counter in counters:
+            counter.end()
+        c.have_left(*leavers)
+        done = c.run(*c.line(first))
+        assert done.returncode == BAD_START and "removed" in done.stderr, done
+        c.start(third)
+        c.have_left(third)
+        changes.until("old journals go", lambda: len(journals(c, second)) == 1)
+        assert "epoch-3-" in str(journals(c, second)[0])
+    done = subprocess.run([BUILD / "oskr-data", "verify", folder / f"data-{second}"], text=True,
+                          capture_output=True, check=False)
+    assert done.returncode == 0 and " messages, " in done.stdout, done
+
+
+def protocols(folder: Path) -> None:
+    """Three raft members become four others with pbft, and back."""
+    with cluster(folder, "raft", 3) as c:
+        c.start(*c.members, c.FRONT)
+        c.settles(0)
+        counter = c.counter(c.FRONT)
+        leavers = c.move("pbft", 4)
+        counter.moves()
+        leavers += c.move("raft", 3)
+        c.settles(2)
+        counter.end()
+        c.have_left(*leavers)
+
+
+def every_mode(folder: Path) -> None:
+    """Each mode begins an epoch and ends it; a member is added when a mode needs four."""
+    replicated = sorted((mode for mode in modes.read(BUILD).values() if mode.replicated),
+                        key=lambda mode: mode.replicas)
+    with cluster(folder, replicated[0].name, replicated[0].replicas) as c:
+        c.start(*c.members)
+        c.settles(0)
+        counters = [c.counter(c.members[0]), c.counter(c.members[2])]
+        for mode in [*replicated[1:], replicated[0]]:
+            new = [free_ports.take() for _ in range(mode.replicas - len(c.members))]
+            c.change("protocol", mode.name, *map(changes.host, c.members + new), joining=new)
+            for counter in counters:
+                counter.moves()
+        c.settles(len(replicated))
+        for counter in counters:
+            counter.end()
+        files = Path(f"/proc/{c.processes[c.members[2]].pid}/fd")
+        changes.until("old files are closed", lambda: len(os.listdir(files)) < FILES_MAX)
+
+
+def kills(folder: Path) -> None:
+    """All members are killed once the change has reached a phase, and the command is repeated."""
+    with cluster(folder, "vr", 3) as c:
+        c.start(*c.members, c.FRONT)
+        c.settles(0)
+        counter = c.counter(c.FRONT)
+        for epoch, mode in enumerate(("raft", "vr"), 1):
+            with subprocess.Popen([c.program, "protocol", mode], cwd=folder, text=True,
+                                  stdout=subprocess.PIPE) as tool:
+                assert tool.stdout is not None
+                next(line for line in tool.stdout if "ending epoch" in line)
+                time.sleep(random.uniform(0, 0.1))
+                c.kill(*c.members)
+                tool.kill()
+            c.start(*c.members)
+            changes.until("the change", lambda: c.run("protocol", mode).returncode == 0)
+            c.settles(epoch)
+        counter.end()
+
+
+def single(folder: Path) -> None:
+    """A server without replication gets peers, and loses them again."""
+    with cluster(folder, "unreplicated", 1) as c:
+        only = c.members[0]
+        c.start(only)
+        c.settles(0)
+        counter = c.counter(only)
+        others = [free_ports.take() for _ in range(2)]
+        c.change("protocol", "vr", *map(changes.host, [only, *others]), joining=others)
+        counter.moves()
+        c.change("protocol", "unreplicated-signed", changes.host(only), leaving=others)
+        c.change("key", "rotate", "member", "0")
+        counter.end()
+        c.have_left(*others)
+
+
+def absences(folder: Path) -> None:
+    """A sleeper, a laggard, an emptied member, rotated keys, and a stop of all."""
+    with cluster(folder, "raft", 3, "--checkpoint-interval", "8", "--window", "8") as c:
+        first, second, third = c.members
+        c.start(*c.members)
+        c.settles(0)
+        counter = c.counter(first)
+        c.kill(third)
+        c.change("key", "rotate", "member", "0")
+        c.change("protocol", "vr", "--checkpoint-interval", "8", "--window", "8")
+        # Far enough for the opening state to be released.
+        beyond = counter.count + 200 * changes.PIPELINE
+        changes.until("progress", lambda: counter.fault or counter.count > beyond)
+        c.start(third)
+        c.settles(2)
+        c.processes[second].send_signal(signal.SIGSTOP)
+        c.change("key", "rotate", "admin")
+        c.processes[second].send_signal(signal.SIGCONT)
+        c.settles(3)
+        counter.end()
+        c.kill(second)
+        shutil.rmtree(folder / f"data-{second}")
+        c.start(second)
+        c.settles(3)
+        c.kill(*c.members)
+        c.start(second, third, c.FRONT)
+        c.settles(3)
+        c.counter(c.FRONT).end()
+        assert value(c, second, counter.key) == counter.count
+
+
+def value(c: changes.Cluster, port: int, key: str) -> int:
+    with socket.create_connection(("127.0.0.1", c.redis[port])) as connection:
+        connection.sendall(f"INCRBY {key} 0\r\n".encode())
+        return int(connection.makefile("rb").readline()[1:])
+
+
+def revocation(folder: Path) -> None:
+    with cluster(folder, "vr", 3) as c:
+        c.start(*c.members, c.FRONT)
+        c.settles(0)
+        c.counter(c.FRONT).end()
+        c.change("client", "revoke", "3")
+        assert c.processes.pop(c.FRONT).wait(changes.PATIENCE_S) == 1
+        assert "revoked" in (folder / f"{c.FRONT}.log").read_text(encoding="utf-8")
+        c.counter(c.members[0]).end()
+
+
+def lcores(folder: Path) -> None:
+    """Pillars, a front end on an lcore of its own, and a helper."""
+    cpus = ",".join(map(str, os.sched_getaffinity(0)))
+    with cluster(folder, "pbft", 4, "--instances", "2") as c:
+        for port, words in zip(c.members, (["-l", f"(0-4)@({cpus})", "--pillars", "2"],
+                                           ["--pillars", "2"], ["-l", f"(0-1)@({cpus})"])):
+            c.words[port] = [*c.line(port)[-4:], *words]
+        c.start(*c.members)
+        c.settles(0)
+        counters = [c.counter(port) for port in c.members[:3]]
+        c.change("key", "rotate", "member", "1")
+        c.change("protocol", "vr")
+        c.settles(2)
+        for counter in counters:
+            counter.end()
+
+
+def main() -> None:
+    stories = {story.__name__: story for story in (
+        members, protocols, every_mode, kills, single, absences, revocation, lcores)}
+    for name in sys.argv[2:] or stories:
+        began = time.monotonic()
+        with tempfile.TemporaryDirectory(prefix="oskr-epochs-") as folder:
+            stories[name](Path(folder))
+        print(f"{name}: {time.monotonic() - began:.1f} s", flush=True)
+
+
+if __name__ == "__main__":
+    main()

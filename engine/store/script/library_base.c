@@ -163,6 +163,37 @@ base_pcall(lua_State *lua)
 	return lua_gettop(lua);
 }
 
+/*
+ * Lua's own runs the handler on top of the C frames that have failed, which may be those of a deep
+ * pattern or document; a handler that fails likewise piles them up until the thread's stack ends.
+ * This one unwinds first. As in Lua, the handler also gets its own errors.
+ */
+static int
+base_xpcall(lua_State *lua)
+{
+	enum { HANDLINGS_MAX = 8 };
+	luaL_checkany(lua, 2);
+	sandbox_charge(10);
+	lua_settop(lua, 2);
+	lua_insert(lua, 1);
+	bool failed = lua_pcall(lua, 0, LUA_MULTRET, 0) != 0;
+	bool handled = !failed;
+	for (int i = 0; !handled && i < HANDLINGS_MAX; i++) {
+		sandbox_charge(10);
+		lua_pushvalue(lua, 1);
+		lua_insert(lua, 2);
+		handled = lua_pcall(lua, 1, 1, 0) == 0;
+	}
+	if (!handled) {
+		lua_pop(lua, 1);
+		lua_pushliteral(lua, "error in error handling");
+	}
+	lua_remove(lua, 1);
+	lua_pushboolean(lua, !failed);
+	lua_insert(lua, 1);
+	return lua_gettop(lua);
+}
+
 /* Lua's own overflows on extreme bounds. */
 static int
 base_unpack(lua_State *lua)
@@ -284,7 +315,7 @@ base_open(lua_State *lua)
 	    "dofile", "getfenv", "loadfile", "newproxy", "print", "setfenv"};
 	static const luaL_Reg replaced[] = {{"collectgarbage", base_collectgarbage},
 	    {"gcinfo", base_collectgarbage}, {"load", base_load}, {"loadstring", base_loadstring},
-	    {"pcall", base_pcall}, {"unpack", base_unpack}, {NULL, NULL}};
+	    {"pcall", base_pcall}, {"unpack", base_unpack}, {"xpcall", base_xpcall}, {NULL, NULL}};
 	module_open(lua, "", luaopen_base);
 	luaL_register(lua, NULL, replaced);
 	for (size_t i = 0; i < sizeof(removed) / sizeof(removed[0]); i++) {

@@ -138,10 +138,11 @@ bool store_keys_of(struct store_call *c, uint32_t index, int64_t *count);
 enum { STORE_FLOAT_SIZE = 5120 }; /* the largest long double has 4933 digits */
 
 /* False: the argument is no number. */
-bool store_float(const struct command_argument *argument, long double *number);
+bool store_float(
+    struct store_call *c, const struct command_argument *argument, long double *number);
 
 /* As people write it: 17 digits behind the point at most, no zeroes at the end. */
-uint32_t store_float_print(long double number, char text[STORE_FLOAT_SIZE]);
+uint32_t store_float_print(struct store_call *c, long double number, char text[STORE_FLOAT_SIZE]);
 
 /* False, with an error as the answer: the sum is no number. */
 bool store_float_add(struct store_call *c, long double *number, long double step);

@@ -265,7 +265,7 @@ store_hincrbyfloat(struct store_call *c)
 	long double step;
 	long double number = 0;
 	char text[STORE_FLOAT_SIZE];
-	if (!store_float(&c->arguments[2], &step)) {
+	if (!store_float(c, &c->arguments[2], &step)) {
 		answer_text(&c->answer, "-ERR value is not a valid float\r\n");
 		return;
 	}
@@ -277,14 +277,14 @@ store_hincrbyfloat(struct store_call *c)
 		return;
 	if (record != 0) {
 		struct command_argument value = store_value_text(c, record, text, sizeof(text));
-		if (!store_float(&value, &number)) {
+		if (!store_float(c, &value, &number)) {
 			answer_text(&c->answer, "-ERR hash value is not a float\r\n");
 			return;
 		}
 	}
 	if (!store_float_add(c, &number, step))
 		return;
-	uint32_t size = store_float_print(number, text);
+	uint32_t size = store_float_print(c, number, text);
 	uint32_t begin = c->answer.size;
 	answer_bulk(&c->answer, (const uint8_t *)text, size);
 	number_set(c, &l, text, size, begin);

@@ -88,9 +88,9 @@ store_match(struct store_call *c, const struct command_argument *pattern, const 
 			break;
 		}
 	}
+	for (; done == size && at < pattern->size && p[at] == '*'; at++)
+		steps += c->version >= COMMANDS_V3;
 	c->work -= 1 + steps / STEPS_PER_UNIT;
-	while (done == size && at < pattern->size && p[at] == '*')
-		at++;
 	return done == size && at == pattern->size;
 }
 

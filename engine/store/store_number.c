@@ -146,9 +146,17 @@ store_incrby(struct store_call *c)
 	}
 }
 
+/* Converting between binary and decimal takes quadratic time: a millisecond for 4000 digits. */
+static void
+digits_charge(struct store_call *c, uint32_t count)
+{
+	if (c->version >= COMMANDS_V3)
+		c->work -= count * count / 4096;
+}
+
 /* What strtold() takes, but nothing around it. */
 bool
-store_float(const struct command_argument *argument, long double *number)
+store_float(struct store_call *c, const struct command_argument *argument, long double *number)
 {
 	char text[STORE_FLOAT_SIZE];
 	char *end;
@@ -156,6 +164,7 @@ store_float(const struct command_argument *argument, long double *number)
 		return false;
 	memcpy(text, argument->bytes, argument->size);
 	text[argument->size] = '\0';
+	digits_charge(c, argument->size);
 	errno = 0;
 	*number = strtold(text, &end);
 	if ((uint32_t)(end - text) != argument->size || isnan(*number))
@@ -164,10 +173,11 @@ store_float(const struct command_argument *argument, long double *number)
 }
 
 uint32_t
-store_float_print(long double number, char text[STORE_FLOAT_SIZE])
+store_float_print(struct store_call *c, long double number, char text[STORE_FLOAT_SIZE])
 {
 	int size = snprintf(text, STORE_FLOAT_SIZE, "%.17Lf", number);
 	check(size > 0 && size < STORE_FLOAT_SIZE);
+	digits_charge(c, (uint32_t)size);
 	while (text[size - 1] == '0')
 		size--;
 	size -= text[size - 1] == '.' ? 1 : 0;
@@ -200,13 +210,13 @@ store_incrbyfloat(struct store_call *c)
 		return;
 	if (place.record != 0)
 		value = store_value_text(c, place.record, text, sizeof(text));
-	if (!store_float(&value, &number) || !store_float(&c->arguments[1], &step)) {
+	if (!store_float(c, &value, &number) || !store_float(c, &c->arguments[1], &step)) {
 		answer_text(&c->answer, "-ERR value is not a valid float\r\n");
 		return;
 	}
 	if (!store_float_add(c, &number, step))
 		return;
-	uint32_t size = store_float_print(number, text);
+	uint32_t size = store_float_print(c, number, text);
 	uint32_t begin = c->answer.size;
 	answer_bulk(&c->answer, (const uint8_t *)text, size);
 	if (c->answer.full)

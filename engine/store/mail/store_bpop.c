@@ -13,7 +13,7 @@ static bool
 timeout_read(struct store_call *c, const struct command_argument *word, uint64_t *timeout_ms)
 {
 	long double seconds;
-	if (!store_float(word, &seconds)) {
+	if (!store_float(c, word, &seconds)) {
 		answer_text(&c->answer, "-ERR timeout is not a float or out of range\r\n");
 		return false;
 	}

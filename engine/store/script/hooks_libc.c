@@ -106,10 +106,10 @@ HOOK(int, snprintf_chk, char *text, size_t capacity, int flag, size_t room, cons
 	return size;
 }
 
-/* cjson passes a copy of the number alone. No NaN gets a payload. */
+/* cjson passes the whole rest of its document. No NaN gets a payload. */
 HOOK(double, strtod, const char *text, char **end)
 {
-	sandbox_charge(12 + strlen(text) / 2);
+	sandbox_charge(12 + strcspn(text, ",]}") / 2);
 	double number = strtod(text, end);
 	return isnan(number) ? NAN : number;
 }

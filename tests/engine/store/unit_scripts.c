@@ -108,6 +108,11 @@ static const char *const costly[] = {
     "for i = 1, 1e5 do math.sin(i) end",
     "for i = 1, 1e5 do string.format('%.99f', 1e300) end",
     "for i = 1, 3e5 do redis.call('get', 'k') end",
+    "for i = 1, 500 do redis.call('del', 'k') redis.call('incrbyfloat', 'k', '1e4000') end",
+    ("redis.call('hset', 'h', 'f', string.rep('9', 5000)) "
+     "for i = 1, 500 do redis.pcall('hincrbyfloat', 'h', 'f', 1) end"),
+    ("for i = 100, 199 do redis.call('set', i, 1) end "
+     "for i = 1, 9 do redis.call('keys', '1[0-9]?' .. string.rep('*', 6e4)) end"),
     "redis.call('set', 'k', big) for i = 1, 1e3 do redis.call('get', 'k') end",
 };
 
@@ -126,6 +131,8 @@ the_budget_counts_all_work(void)
 	}
 	expect(eval(&rig, "for i = 1, 4e4 do redis.call('incr', 'n') end"), "_");
 	expect(eval(&rig, "for i = 1, 8e4 do redis.call('get', 'n') end"), "_");
+	expect(
+	    eval(&rig, "return #cjson.decode('[' .. string.rep('12345,', 5e4) .. '1]')"), ":50001");
 	kv_store_check(rig_store(&rig));
 	rig_close(&rig);
 }
@@ -187,7 +194,20 @@ abuses_run(void *unused)
 	    {"local function f() table.sort({1, 2}, f) end f()", "C stack overflow"},
 	    {"local function f() coroutine.wrap(f)() end f()", "C stack overflow"},
 	    {"local function f() assert(load(f)) end f()", "C stack overflow"},
-	    {"local function f() f() end return {xpcall(f, f)}", "error"},
+	    {"local function f() f() end return {xpcall(f, f)}", "error in error handling"},
+	    {"local function f() string.format('%d', {}) end return {xpcall(f, f)}",
+		"error in error handling"},
+	    {"local function f() cjson.decode(string.rep('[', 2e3)) end return {xpcall(f, f)}",
+		"error in error handling"},
+	    {"local function f() ('a'):rep(2e3):find(('a?'):rep(2e3)) end return {xpcall(f, f)}",
+		"error in error handling"},
+	    {"return {xpcall(function() return 2, 3 end, error)}", "*3\r\n:1\r\n:2\r\n:3\r\n"},
+	    {"return {xpcall(error, function(e) return e or error('e', 0), 9 end)}",
+		"*2\r\n_\r\n$1\r\ne\r\n"},
+	    {"local n = 0 local function f() n = n + 1 if n < 195 then ('a'):gsub('.', f) else "
+	     "redis.call('sadd', 's', 1) redis.call('sort', 's', 'store', 'l') end end f() return "
+	     "n",
+		":195"},
 	    {"return {loadstring(string.rep('(', 999))}", "*0"},
 	    {"string.rep('a', 9999):find(string.rep('a?', 9999))", "pattern too complex"},
 	    {"cmsgpack.unpack(string.rep('\\145', 1e5))", "nested too deeply"},

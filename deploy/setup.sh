@@ -29,6 +29,11 @@ packages_use+=(clang-tidy flake8 mypy)
 # An emulator of AVX-512, for CPUs without it (tests/wide.sh).
 packages_use+=(bochs bochs-term vgabios)
 packages=("${packages_build[@]}" "${packages_use[@]}")
+# Software written for Redis (tests/programs/, whose package.json names more).
+packages_programs=(python3-rq python3-celery python3-django python3-django-redis ruby-sidekiq
+	php-cli php-redis prometheus-redis-exporter curl nodejs)
+# Some builds of nodejs include npm, and conflict with Debian's.
+command -v npm >/dev/null || packages_programs+=(npm)
 
 # 1 GiB in pages of 2 MiB: the memory pools of a cluster, with room to spare.
 hugepage_count_wanted=512
@@ -38,11 +43,12 @@ hugepage_file=/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 check_only=false
 take_hugepages=true
+with_programs=false
 
 usage()
 {
 	cat <<-END
-	Usage: deploy/setup.sh [--check] [--no-hugepages] [--packaging]
+	Usage: deploy/setup.sh [--check] [--no-hugepages] [--packaging] [--programs]
 
 	Installs what oskr needs on Debian 12 or 13 and, as root, takes $hugepage_count_wanted hugepages of
 	2 MiB (until the next boot; a larger number already there is left alone).
@@ -51,9 +57,11 @@ usage()
 	  --check          change nothing: say what is missing
 	  --no-hugepages   leave the kernel's hugepages alone
 	  --packaging      only what deploy/package.sh needs, and no hugepages
+	  --programs       also the job queues and libraries that tests/run.sh --long
+	                   tries, from apt and npm; none is started as a service
 	  -h, --help       this text
 
-	Exit status: 0 all packages are there; 1 apt failed; 2 packages are missing
+	Exit status: 0 all packages are there; 1 apt or npm failed; 2 packages are missing
 	and may not be installed (--check, or not root), or a bad option.
 	END
 }
@@ -83,6 +91,14 @@ packages_missing()
 	done
 }
 
+# The exporter is the one program with a service, which its package would start and enable.
+exporter_mask()
+{
+	if ! command -v prometheus-redis-exporter >/dev/null && command -v systemctl >/dev/null; then
+		systemctl mask prometheus-redis-exporter.service
+	fi
+}
+
 packages_install()
 {
 	say "installing: $*"
@@ -90,6 +106,7 @@ packages_install()
 	local apt=(apt-get -q -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300)
 	"${apt[@]}" update </dev/null ||
 		fail 1 "apt-get update failed: check the network and /etc/apt/sources.list"
+	! $with_programs || exporter_mask
 	"${apt[@]}" install -y --no-install-recommends "$@" </dev/null ||
 		fail 1 "apt-get install failed: its message is above"
 }
@@ -99,19 +116,31 @@ packages_provide()
 	if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
 		fail 2 "this machine has no apt: oskr is built and tested on Debian 12 and 13"
 	fi
-	local missing
+	local missing remedy=
+	! $with_programs || remedy=" --programs"
 	mapfile -t missing < <(packages_missing)
 	if ((${#missing[@]} == 0)); then
 		say "all ${#packages[@]} packages are there"
 		return
 	fi
 	if $check_only || ((EUID != 0)); then
-		fail 2 "packages are missing (${missing[*]}); run as root: $here/setup.sh"
+		fail 2 "packages are missing (${missing[*]}); run as root: $here/setup.sh$remedy"
 	fi
 	packages_install "${missing[@]}"
 	mapfile -t missing < <(packages_missing)
 	((${#missing[@]} == 0)) || fail 1 "still missing after apt-get: ${missing[*]}"
 	say "all ${#packages[@]} packages are there"
+}
+
+modules_provide()
+{
+	local npm=(npm --prefix "$here/../tests/programs" --omit=optional)
+	if ! "${npm[@]}" ls >/dev/null 2>&1; then
+		! $check_only || fail 2 "npm modules are missing; run: $here/setup.sh --programs"
+		"${npm[@]}" install --no-package-lock --ignore-scripts --no-audit --no-fund </dev/null ||
+			fail 1 "npm install failed: its message is above"
+	fi
+	say "all npm modules are there"
 }
 
 hugepages_describe()
@@ -167,6 +196,7 @@ while (($# > 0)); do
 		packages=("${packages_build[@]}")
 		take_hugepages=false
 		;;
+	--programs) with_programs=true ;;
 	-h | --help)
 		usage
 		exit 0
@@ -176,5 +206,7 @@ while (($# > 0)); do
 	shift
 done
 
+! $with_programs || packages+=("${packages_programs[@]}")
 packages_provide
+! $with_programs || modules_provide
 hugepages_provide

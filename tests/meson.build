@@ -322,6 +322,13 @@ if once
       is_parallel: false, env: untouched,
       args: ['-B', files('e2e/e2e_subnets.py'), meson.project_build_root(), mode])
   endforeach
+  foreach mode : ['raft', 'pbft']
+    foreach story : ['first_jobs', 'sidekiq', 'celery', 'bullmq', 'power_cut', 'locks']
+      test('programs_@0@_@1@'.format(story, mode), find_program('python3'), suite: 'long',
+        timeout: 1800, is_parallel: false, env: untouched,
+        args: ['-B', files('programs/programs.py'), meson.project_build_root(), mode, story])
+    endforeach
+  endforeach
   test('links', files('../perf/links.sh'), suite: 'long', timeout: 300, is_parallel: false,
     args: ['--build', meson.project_build_root(), '--repeats', '1', '--seconds', '1'])
 endif

@@ -25,7 +25,8 @@ usage()
 
 	  --quick      style, the gcc build and its suites only
 	  --long       also the rehearsals with many processes: every mode over memif,
-	               namespaces and TAP devices, Ansible, hosts (ten minutes more)
+	               namespaces and TAP devices, Ansible, hosts; and job queues and
+	               libraries written for Redis (a quarter of an hour more)
 	  -h, --help   this text
 
 	The last line is "N passed, N failed": meson's tests of all builds, and the
@@ -199,7 +200,9 @@ while (($# > 0)); do
 done
 
 say "set-up"
-deploy/setup.sh </dev/null
+setup_options=()
+! $long || setup_options=(--programs)
+deploy/setup.sh "${setup_options[@]}" </dev/null
 
 counts=$(mktemp)
 failures=$(mktemp)

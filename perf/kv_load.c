@@ -3,11 +3,15 @@
  * One client for etcd and for Redis servers on the loopback interface, so that both get the same
  * load: so many connections, each with one request outstanding, for random keys.
  *
- *     kv_load put|get|set SECONDS CONNECTIONS KEYS SIZE PORT...
+ *     kv_load put|get|set|lock|queue SECONDS CONNECTIONS KEYS SIZE PORT...
  *
  * `put` and `get` are etcd's, `set` is Redis's. Each write has a new value of SIZE bytes. It speaks
  * just enough gRPC, so that little of the machine's time is the client's: a request is two frames
  * of HTTP/2 (RFC 9113; headers as literals, RFC 7541), and an answer is what ends their stream.
+ *
+ * Two more are Redis's, and ignore KEYS and SIZE. With `lock`, each connection acquires and
+ * releases a lock of its own, each by a script. With `queue`, pairs of connections pass a job back
+ * and forth: a request is an LPUSH to the partner's list and a BRPOP of one's own.
  *
  * Prints requests a second, their median and 99th percentile latency in milliseconds, and their
  * number. Exit status 0; 1 when a request failed.
@@ -43,6 +47,7 @@ enum {
 	KEY_SIZE = 16,
 	VALUE_SIZE_MAX = 8000, /* a request fits one frame */
 	REQUEST_SIZE_MAX = VALUE_SIZE_MAX + 256,
+	SHA_SIZE = 40,
 	PORTS_FIRST = 6, /* of the arguments */
 };
 
@@ -52,12 +57,15 @@ struct link {
 	uint32_t stream; /* of the request outstanding */
 	uint32_t size;	 /* of what came and is no whole frame */
 	bool answered;	 /* it has a body */
+	bool holds;	 /* the request outstanding acquires its lock */
 	uint8_t bytes[BUFFER_SIZE];
 };
 
 static struct link links[CONNECTIONS_MAX];
 static struct histogram latency;
-static enum { ETCD_PUT, ETCD_GET, REDIS_SET, VERBS_COUNT } verb;
+static enum { ETCD_PUT, ETCD_GET, REDIS_SET, REDIS_LOCK, REDIS_QUEUE, VERBS_COUNT } verb;
+static char acquire_sha[SHA_SIZE + 1];
+static char release_sha[SHA_SIZE + 1];
 static uint32_t keys_count;
 static uint32_t value_size;
 
@@ -177,12 +185,54 @@ redis_request(const struct link *l, uint8_t *at)
 	return mempcpy(at, "\r\n", 2);
 }
 
+static uint8_t *
+lock_request(struct link *l, uint8_t *at)
+{
+	l->holds = !l->holds;
+	return at + snprintf((char *)at, REQUEST_SIZE_MAX,
+			"*5\r\n$7\r\nEVALSHA\r\n$40\r\n%s\r\n$1\r\n1\r\n$8\r\nlock:%03td\r\n$"
+			"16\r\n%016d\r\n",
+			l->holds ? acquire_sha : release_sha, l - links, l->socket);
+}
+
+/* The job starts at the first connection of a pair, so the second one's first request only pops. */
+static uint8_t *
+queue_request(struct link *l, uint8_t *at)
+{
+	uint32_t index = (uint32_t)(l - links);
+	if (l->answered || index % 2 == 0)
+		at += snprintf((char *)at, REQUEST_SIZE_MAX / 2,
+		    "*3\r\n$5\r\nLPUSH\r\n$8\r\nlist:%03u\r\n$3\r\njob\r\n", index ^ 1);
+	return at + snprintf((char *)at, REQUEST_SIZE_MAX / 2,
+			"*3\r\n$5\r\nBRPOP\r\n$8\r\nlist:%03u\r\n$1\r\n0\r\n", index);
+}
+
+static void
+script_load(const struct link *l, const char *source, char sha[SHA_SIZE + 1])
+{
+	char text[256];
+	const ssize_t reply_size = sizeof("$40\r\n\r\n") - 1 + SHA_SIZE;
+	int size = snprintf(text, sizeof(text), "SCRIPT LOAD \"%s\"\r\n", source);
+	link_send(l, (uint8_t *)text, (uint8_t *)text + size);
+	if (recv(l->socket, text, 1, MSG_PEEK) != 1 || text[0] != '$' ||
+	    recv(l->socket, text, (size_t)reply_size, MSG_WAITALL) != reply_size)
+		fail("a script was refused");
+	memcpy(sha, text + sizeof("$40\r\n") - 1, SHA_SIZE);
+}
+
 static void
 ask(struct link *l)
 {
 	uint8_t bytes[REQUEST_SIZE_MAX];
 	l->asked_ns = now_ns();
-	link_send(l, bytes, verb == REDIS_SET ? redis_request(l, bytes) : etcd_request(l, bytes));
+	if (verb == REDIS_LOCK)
+		link_send(l, bytes, lock_request(l, bytes));
+	else if (verb == REDIS_QUEUE)
+		link_send(l, bytes, queue_request(l, bytes));
+	else if (verb == REDIS_SET)
+		link_send(l, bytes, redis_request(l, bytes));
+	else
+		link_send(l, bytes, etcd_request(l, bytes));
 }
 
 static void
@@ -199,7 +249,15 @@ begin(struct link *l, uint16_t port)
 	if (connect(l->socket, (const struct sockaddr *)&address, sizeof(address)) != 0)
 		fail("no server there");
 	setsockopt(l->socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-	if (verb == REDIS_SET)
+	if (verb == REDIS_LOCK && l == links) {
+		script_load(l, "return redis.call('set', KEYS[1], ARGV[1], 'NX', 'PX', 60000)",
+		    acquire_sha);
+		script_load(l,
+		    "if redis.call('get', KEYS[1]) == ARGV[1] then "
+		    "return redis.call('del', KEYS[1]) end",
+		    release_sha);
+	}
+	if (verb >= REDIS_SET)
 		return;
 	memcpy(bytes, preface, sizeof(preface) - 1);
 	uint8_t *at = frame_begin(bytes + sizeof(preface) - 1, 0, SETTINGS, 0, 0);
@@ -257,9 +315,17 @@ redis_take(struct link *l)
 {
 	if (l->bytes[l->size - 1] != '\n')
 		return 0;
+	const char *reply = (const char *)l->bytes;
+	const char *wanted = verb == REDIS_LOCK && !l->holds ? ":1\r" : "+OK\r";
 	l->bytes[l->size - 1] = '\0';
-	if (strcmp((const char *)l->bytes, "+OK\r") != 0)
-		fail((const char *)l->bytes);
+	if (verb == REDIS_QUEUE && strchr(reply, '-') == NULL) {
+		l->bytes[l->size - 1] = '\n';
+		if (memmem(reply, l->size, "job", 3) == NULL)
+			return 0;
+	} else if (strcmp(reply, wanted) != 0) {
+		fail(reply);
+	}
+	l->answered = true;
 	l->size = 0;
 	return 1;
 }
@@ -272,7 +338,7 @@ link_take(struct link *l)
 	if (got <= 0)
 		fail("a server closed the connection");
 	l->size += (uint32_t)got;
-	uint32_t answers = verb == REDIS_SET ? redis_take(l) : etcd_take(l);
+	uint32_t answers = verb >= REDIS_SET ? redis_take(l) : etcd_take(l);
 	if (answers > 0) {
 		histogram_record(&latency, now_ns() - l->asked_ns);
 		ask(l);
@@ -284,7 +350,7 @@ link_take(struct link *l)
 static uint32_t
 arguments_take(int argc, char **argv)
 {
-	static const char *const verbs[VERBS_COUNT] = {"put", "get", "set"};
+	static const char *const verbs[VERBS_COUNT] = {"put", "get", "set", "lock", "queue"};
 	if (argc <= PORTS_FIRST)
 		return 0;
 	while (verb < VERBS_COUNT && strcmp(argv[1], verbs[verb]) != 0)
@@ -303,7 +369,7 @@ main(int argc, char **argv)
 	int epoll = epoll_create1(0);
 	if (count == 0) {
 		fprintf(stderr,
-		    "usage: kv_load put|get|set SECONDS CONNECTIONS KEYS SIZE PORT...; "
+		    "usage: kv_load put|get|set|lock|queue SECONDS CONNECTIONS KEYS SIZE PORT...; "
 		    "at most %d connections and %d bytes\n",
 		    CONNECTIONS_MAX, VALUE_SIZE_MAX);
 		return 2;

@@ -33,6 +33,7 @@ COMMANDS = {
     },
     "The store": {
         "service": "beside redis-server and etcd",
+        "queues": "a lock's scripts and a BRPOP hand-over, beside redis-server",
         "durable": "the cost of --data, beside the raw disk, redis-server and etcd",
         "etcd": "three members of `oskr start` beside three of etcd; encryption; idle CPU",
         "lcores": "CPU time of each executor, pillar and front end",

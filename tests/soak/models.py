@@ -19,6 +19,11 @@ from writes import parse
 ABSENT = 0  # the version of a key that does not exist
 TAG_SIZE = 10
 LEASE_S = 12 * 3600
+LONG_KEY = "@" + "k" * 3000
+LEDGER_WRITES = (f"INCR {LONG_KEY}; XADD @stream * n 1; BITFIELD @bits INCRBY u32 3 1;"
+                 "PFADD @distinct {}; SELECT 9; INCR @string; SELECT 0")
+LEDGER_READS = (f"GET {LONG_KEY}; GET @script; XLEN @stream; BITFIELD_RO @bits GET u32 3;"
+                "SELECT 9; GET @string; SELECT 0; PFCOUNT @distinct")
 OUTAGE = ("NOQUORUM ", "UNCERTAIN ")
 
 
@@ -80,6 +85,7 @@ class Ledger(Model):
         self.attempts = 0
         self.count = 0
         self.in_doubt = 0
+        self.all_types = False  # the release has scripts, streams, bits and databases
 
     def commands(self, script: str) -> list[Command]:
         return parse(script.replace("@", f"{self.name}:"))
@@ -90,11 +96,14 @@ class Ledger(Model):
         excessive = self.oversteps and self.attempts % 2 == 0
         if excessive:
             middle += self.commands([
-                f"SADD @room {'m' * 1025}",
+                f"SADD @room {'m' * 65537}",
                 "SETRANGE @room 600000 x; GET @room; GET @room",
                 f"SET @room {'x' * 2000000}",
                 f"SADD @room {' '.join(map(str, range(1000)))}" + ";SUNIONSTORE @room @room" * 400,
             ][self.attempts // 2 % 4] + "; DEL @room")
+        if self.all_types:
+            middle += [*self.commands(LEDGER_WRITES.format(self.attempts)),
+                       ["EVAL", "return redis.call('INCR', KEYS[1])", 1, f"{self.name}:script"]]
         self.in_doubt += 1
         results = transact(link, [
             *self.commands("INCR @string; INCR @lease; HINCRBY @hash n 1"), *middle,
@@ -114,9 +123,15 @@ class Ledger(Model):
 
     def verify(self, link: Connection) -> None:
         results = transact(link, self.commands(
-            "GET @string; GET @lease; HGET @hash n; SCARD @set; LLEN @list; ZSCORE @zset n"))
+            "GET @string; GET @lease; HGET @hash n; SCARD @set; LLEN @list; ZSCORE @zset n"
+            + f"; {LEDGER_READS}" * self.all_types))
         read_served(results)
         need(not isinstance(results, Error), f"{self.name}: unexpected error: {results}")
+        if self.all_types:
+            *results, bits, _, other, _, estimate = results
+            results += [other, *bits]
+            need(abs(estimate - int(results[0] or 0)) <= 1 + estimate // 20,
+                 f"torn transaction: {self.name} estimates {estimate} beside {results}")
         self.judge(results)
 
     def judge(self, results: list[Any]) -> None:
@@ -128,6 +143,65 @@ class Ledger(Model):
         need(lease == count, f"key expired early: {found}")
         self.in_doubt -= count - self.count
         self.count = count
+
+
+class Jobs(Model):
+    """A script numbers jobs and queues them in a list and a stream; a worker blocks for both."""
+
+    PUSH = ("local n = redis.call('INCR', KEYS[1]); redis.call('RPUSH', KEYS[2], n);"
+            "redis.call('XADD', KEYS[3], n, 'n', n); return n")
+    POPS = parse("BLMOVE jobs:queue jobs:done LEFT RIGHT 0.3;"
+                 "XREADGROUP GROUP all one COUNT 1 BLOCK 300 STREAMS jobs:stream >")
+
+    def __init__(self) -> None:
+        # Of the pushes and of both kinds of pops: the last job seen, and calls in doubt.
+        self.last = [0, 0, 0]
+        self.in_doubt = [0, 0, 0]
+
+    def start(self, link: Connection) -> None:
+        need(link.call("XGROUP", "CREATE", "jobs:stream", "all", 0, "MKSTREAM") == "OK", "no group")
+
+    def write(self, link: Connection) -> None:
+        if job := self.call(link, 0, ["EVAL", self.PUSH, 3, "jobs:n", "jobs:queue", "jobs:stream"]):
+            self.acknowledged += 1
+            self.judge(0, job, 1)
+
+    def work(self, link: Connection) -> None:
+        if job := self.call(link, 1, self.POPS[0]):
+            self.judge(1, int(job), 1)
+        if streams := self.call(link, 2, self.POPS[1]):
+            self.judge(2, int(streams[0][1][0][1][1]), 1)
+
+    def call(self, link: Connection, kind: int, command: Command) -> Any:
+        self.in_doubt[kind] += 1
+        link.send(encode(command))
+        reply = answer(link)
+        self.in_doubt[kind] -= not is_error(reply, "UNCERTAIN ")
+        if is_error(reply, OUTAGE):
+            raise Unserved(reply)
+        if isinstance(reply, Error):
+            need("OOM" in reply, f"jobs: unexpected error: {reply}")
+            self.refused += 1
+            return None
+        return reply
+
+    def verify(self, link: Connection) -> None:
+        results = read_served(transact(link, parse(
+            "GET jobs:n; LRANGE jobs:done 0 -1; LRANGE jobs:queue 0 -1; XLEN jobs:stream;"
+            "XPENDING jobs:stream all")))
+        need(not isinstance(results, Error), f"jobs: unexpected error: {results}")
+        count, done, queued, entries, pending = results
+        need(list(map(int, done + queued)) == list(range(1, entries + 1)) and
+             entries == int(count or 0), f"lost job: of {count}, {done[-5:]} and {queued[:5]}")
+        for kind, last in enumerate([entries, len(done), pending[0]]):
+            self.judge(kind, last, 0)
+
+    def judge(self, kind: int, job: int, step: int) -> None:
+        skipped = job - step - self.last[kind]
+        need(0 <= skipped <= self.in_doubt[kind],
+             f"lost job, or one taken twice: {job} after {self.last} in column {kind}")
+        self.in_doubt[kind] -= skipped
+        self.last[kind] = job
 
 
 @dataclass(frozen=True)

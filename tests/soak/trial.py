@@ -8,11 +8,11 @@ import random
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from cluster import Cluster, need
 from loads import Load
-from models import Ledger, Model, Shape, Strings
+from models import Jobs, Ledger, Model, Shape, Strings, is_error, read_served
 from resp import Connection
 from traffic import Traffic
 
@@ -33,6 +33,7 @@ class Trial:
         self.seen: Counter[str] = Counter()  # what really happened, for the summary
         self.ledger = Ledger("ledger")
         self.cold = Strings("cold", Shape(1000, 100, 1000), 0)  # written once, at the start
+        self.jobs: list[Jobs] = []  # none if the release lacks the commands
         self.models: list[Model] = [self.ledger, self.cold]
         self.loads: list[list[Strings]] = []  # those whose keys are in the store, oldest first
         self.quota = 1.0  # steps of the current load
@@ -40,7 +41,14 @@ class Trial:
 
     def start(self) -> None:
         self.cluster.start()
-        self.traffic.run([self.cold.write, self.ledger.write])
+        self.traffic.run([self.probe])
+        self.traffic.run([self.cold.write, self.ledger.write, *[jobs.start for jobs in self.jobs]])
+
+    def probe(self, link: Connection) -> None:
+        if not is_error(read_served(link.call("XLEN", "none")), "ERR unknown command"):
+            self.ledger.all_types = True
+            self.jobs = [Jobs()]
+            self.models += self.jobs
 
     def stored_size(self) -> int:
         return sum(model.stored_size() for load in self.loads for model in load)
@@ -60,13 +68,16 @@ class Trial:
     def writing(self, models: list[Strings]) -> Iterator[None]:
         done = threading.Event()
 
-        def write(model: Model, pause_s: float, link: Connection) -> bool:
-            model.write(link)
+        def repeat(step: Callable[[Connection], None], pause_s: float, link: Connection) -> bool:
+            step(link)
             return not done.wait(pause_s)
 
         refused = sum(model.refused for model in self.models)
-        threads = [self.traffic.spawn(functools.partial(write, model, 0)) for model in models]
-        threads.append(self.traffic.spawn(functools.partial(write, self.ledger, 0.2)))
+        steps: list[tuple[Callable[[Connection], None], float]] = [(self.ledger.write, 0.2)]
+        steps += [(model.write, 0) for model in models]
+        for jobs in self.jobs:
+            steps += [(jobs.write, 0.1), (jobs.work, 0)]
+        threads = [self.traffic.spawn(functools.partial(repeat, *step)) for step in steps]
         yield
         done.set()
         self.traffic.join(threads)
@@ -88,6 +99,7 @@ class Trial:
 
     def verify(self) -> None:
         self.traffic.run([self.ledger.verify, self.cold.verify,
+                          *[jobs.verify for jobs in self.jobs],
                           *[model.verify for load in self.loads for model in load]])
 
     def catch_up(self) -> None:

@@ -17,14 +17,49 @@ from typing import Any
 
 from cluster import Cluster, need
 from resp import Command, Connection, Error
+from writes import SCRIPT
 
 UNIT = 4096
 Contents = dict[str, str]
 READS: dict[str, Command] = {"string": ["GET"], "hash": ["HGETALL"], "set": ["SMEMBERS"],
-                             "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "list": ["LRANGE", 0, -1]}
+                             "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "list": ["LRANGE", 0, -1],
+                             "stream": ["XRANGE", "-", "+"]}
+DATABASES = 16
 
 
 def contents(link: Connection) -> Contents:
+    """The keys of all databases, the functions and the script, as far as the release has them."""
+    found = keys_read(link)
+    for number in range(1, DATABASES):
+        if link.call("SELECT", number) == "OK":
+            found |= {f"{key} in {number}": text for key, text in keys_read(link).items()}
+    link.call("SELECT", 0)
+    libraries = link.call("FUNCTION", "LIST", "WITHCODE")
+    for library in [] if isinstance(libraries, Error) else libraries:
+        name, code = fields(library, "library_name library_code")
+        found[f"library {name.decode()}"] = f"{code.decode()} {link.call('FCALL_RO', name, 0)!r}"
+    reply = link.call("EVALSHA", hashlib.sha1(SCRIPT.encode()).hexdigest(), 0)
+    if not isinstance(reply, Error):
+        found["loaded script"] = repr(reply)
+    return found
+
+
+def fields(reply: list[Any], names: str) -> list[Any]:
+    return [reply[reply.index(name.encode()) + 1] for name in names.split()]
+
+
+def stream_state(link: Connection, key: bytes) -> list[Any]:
+    """All but its entries and the idle times."""
+    state = fields(link.call("XINFO", "STREAM", key),
+                   "last-generated-id entries-added max-deleted-entry-id")
+    for group in link.call("XINFO", "GROUPS", key):
+        name, *rest = fields(group, "name consumers last-delivered-id entries-read")
+        pending = link.call("XPENDING", key, name, "-", "+", 1000)
+        state.append([name, rest, [entry[:2] + entry[3:] for entry in pending]])
+    return state
+
+
+def keys_read(link: Connection) -> Contents:
     """Type, expiry time and value of every key. Long values are given as digests."""
     keys = sorted(link.call("KEYS", "*"))
     types = link.pipeline([["TYPE", key] for key in keys])
@@ -37,6 +72,10 @@ def contents(link: Connection) -> Contents:
         need(not isinstance(value, Error), f"cannot read {key!r}")
         if kind in ("hash", "set"):
             value = sorted(zip(value[::2], value[1::2]) if kind == "hash" else value)
+        if kind == "stream":
+            value = [value, stream_state(link, key)]
+        if kind == "string" and value.startswith(b"HYLL"):  # counting rewrites its header
+            value = value[16:] + b"%d" % link.call("PFCOUNT", key)
         if kind != "string":
             value = repr(value).encode()
         text = value.decode("latin-1") if len(value) < 100 else hashlib.sha256(value).hexdigest()

@@ -28,6 +28,26 @@ def started(cluster: Cluster, options: str = "--app-memory 8") -> Connection:
     return Connection(cluster.port, ANSWER_S)
 
 
+def snapshot_force(cluster: Cluster, link: Connection) -> int:
+    """Returns the position at which the journal's tail begins."""
+    journal_size = sum(file.stat().st_size for file in cluster.data(0).glob("journal-*"))
+    for i in range(journal_size // 2000000 + 6):  # a quarter of the journal starts a snapshot
+        link.call("SET", "filler", writes.padded(i, 500000))
+    link.call("DEL", "filler")
+    # Enough checkpoints for the journal to be truncated.
+    for _ in range(520 if cluster.mode in ("minbft-simulated", "neobft", "zyzzyva") else 260):
+        link.call("INCR", "old:count")
+    time.sleep(1)
+    return max(cluster.positions().values())
+
+
+def snapshot_check(cluster: Cluster, tail: int) -> None:
+    for replica in range(cluster.count):
+        report = cluster.verify(replica)
+        match = re.search(r"checkpoint (\d+)", report)
+        need(match and 0 < int(match[1]) <= tail, f"no snapshot before {tail}: {report}")
+
+
 def snapshot_and_tail(cluster: Cluster) -> list[Contents]:
     options = "--app-memory 8"
     if "sequenced" in cluster.flags and not cluster.embedded:
@@ -39,15 +59,7 @@ def snapshot_and_tail(cluster: Cluster) -> list[Contents]:
     writes.every_write(link, "both:")
     link.call("HSET", "old:wide", *range(600))
     writes.expiry(link, "old:")
-    journal_size = sum(file.stat().st_size for file in cluster.data(0).glob("journal-*"))
-    for i in range(journal_size // 2000000 + 6):  # a quarter of the journal starts a snapshot
-        link.call("SET", "filler", writes.padded(i, 500000))
-    link.call("DEL", "filler")
-    # Enough checkpoints for the journal to be truncated.
-    for _ in range(520 if cluster.mode in ("minbft-simulated", "neobft", "zyzzyva") else 260):
-        link.call("INCR", "old:count")
-    time.sleep(1)
-    tail = max(cluster.positions().values())
+    tail = snapshot_force(cluster, link)
     writes.every_write(link, "both:")
     writes.every_write(link, "tail:")
     writes.limits(link)
@@ -57,11 +69,24 @@ def snapshot_and_tail(cluster: Cluster) -> list[Contents]:
     found = contents(link)
     link.call("SET", "last", "write")
     cluster.stop()
-    for replica in range(cluster.count):
-        report = cluster.verify(replica)
-        match = re.search(r"checkpoint (\d+)", report)
-        need(match and 0 < int(match[1]) <= tail, f"no snapshot before {tail}: {report}")
+    snapshot_check(cluster, tail)
     return [{**found, "last": "string -1 write"}]
+
+
+def newer_types(cluster: Cluster) -> list[Contents]:
+    """Both in the snapshot and in the tail. A waiter and a subscriber die with the store."""
+    link = started(cluster, "--app-memory 8 --view-timeout 2000")
+    waiter, subscriber = (Connection(cluster.port, ANSWER_S) for _ in range(2))
+    waiter.send(b"BLPOP new:l 0\r\n")  # upgrade.py pushes to it
+    waiter.flush()
+    subscriber.call("SUBSCRIBE", "tail:news")
+    writes.newer_writes(link, "old")
+    tail = snapshot_force(cluster, link)
+    writes.newer_writes(link, "tail")
+    found = contents(link)
+    cluster.stop()
+    snapshot_check(cluster, tail)
+    return [found]
 
 
 def flushed(cluster: Cluster, command: str) -> list[Contents]:
@@ -150,6 +175,7 @@ def five_sequencers(cluster: Cluster) -> list[Contents]:
 
 
 RECIPES: dict[str, tuple[str, str, Callable[[Cluster], list[Contents]]]] = {
+    "newer-types": ("raft", "embedded", newer_types),
     "flushall": ("unreplicated", "embedded", lambda cluster: flushed(cluster, "FLUSHALL")),
     "flushdb": ("unreplicated", "embedded", lambda cluster: flushed(cluster, "FLUSHDB")),
     "five-sequencers": ("neobft", "embedded", five_sequencers),

@@ -30,4 +30,7 @@ if once
           files('../data/0.2.0' / name + '.xz')])
     endforeach
   endforeach
+  test('upgrade_newer-types', find_program('python3'), suite: 'e2e', timeout: 600, env: untouched,
+    args: ['-B', files('upgrade.py'), meson.project_build_root(),
+      files('../data/0.3.0/newer-types.xz')])
 endif

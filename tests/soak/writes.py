@@ -39,6 +39,35 @@ ZDIFFSTORE @zd 2 @z @z2; ZADD @lex 3 a 1 b 4 c 2 d 0 e; ZRANGESTORE @lex2 @lex [
 ZREMRANGEBYLEX @lex [b [c
 MULTI; DECRBY @debit 10; INCRBY @credit 10; EXEC; MULTI; SET @discarded 1; DISCARD
 """
+# What 0.3.0 added. `%` stands for a long name.
+NEWER_WRITES = """
+XADD @x 1-1 a 1; XADD @x 1-* b 2; XADD @x 2-0 c 3; XADD @x * d 4; XADD @x * e 5; XADD @x * f 6
+XGROUP CREATE @x g 0; XGROUP CREATE @x late $; XGROUP CREATE @x gone 0; XGROUP DESTROY @x gone
+XREADGROUP GROUP g ann COUNT 4 STREAMS @x >; XREADGROUP GROUP g bob COUNT 1 BLOCK 1 STREAMS @x >
+XACK @x g 1-1; XCLAIM @x g bob 0 2-0; XAUTOCLAIM @x g cy 0 0 COUNT 1; XDEL @x 1-2
+XGROUP CREATECONSUMER @x late dee; XGROUP CREATECONSUMER @x late ed; XGROUP DELCONSUMER @x late ed
+XGROUP SETID @x late 2-0; XTRIM @x MINID 1-2; COPY @x @xcopy; XGROUP CREATE @xempty g $ MKSTREAM
+XSETID @xempty 77-7; XADD @xcap MAXLEN 1 1-1 a 1; XADD @xcap MAXLEN 1 2-1 a 2
+SETBIT @bits 100 1; BITFIELD @bits INCRBY u8 3 200 SET i5 20 -3; BITOP NOT @inverse @bits
+PFADD @hll a b c d e; PFADD @hll2 d e f; PFMERGE @hll3 @hll @hll2; PFCOUNT @hll3
+RPUSH @q 5 3 9 1 7 8 2; SORT @q DESC STORE @sorted; BLPOP @none @q 1; BRPOP @q 1
+BLMOVE @q @q2 LEFT RIGHT 1; BRPOPLPUSH @q @q2 1; BLMPOP 1 1 @q LEFT; BLPOP @none 0.01
+ZADD @bz 1 a 2 b 3 c 4 d; BZPOPMIN @bz 1; BZPOPMAX @bz 1; BZMPOP 1 1 @bz MIN; PUBLISH @news hello
+SET @% long; HSET @longh % v; SADD @longs %a %b; ZADD @longz 1 %a 1 %b
+SET @moved 1 EX 3000000000; MOVE @moved 15; COPY @x @x DB 1; SELECT 2; SET @swapped 1; SWAPDB 2 3
+SELECT 4; SADD @flushed a; FLUSHDB; SET @after 1; SELECT 0
+"""
+SCRIPT = "return cjson.encode({'loaded'})"
+SCRIPTS = [
+    "redis.call('SET', KEYS[1], cmsgpack.pack({math.random(1e6), redis.call('TIME')}))",
+    "for k in pairs({a = 1, b = 2, [{}] = 3}) do redis.call('APPEND', KEYS[1], tostring(k)) end",
+    "redis.call('INCR', KEYS[1]); error('the write stays')",
+    "while true do redis.call('INCR', KEYS[1]) end",
+]
+LIBRARY = """#!lua name=@
+redis.register_function{function_name = '@', callback = function() return 7 end,
+                        flags = {'no-writes'}}
+redis.register_function('@_add', function(keys) return redis.call('INCRBY', keys[1], 7) end)"""
 
 
 def parse(script: str) -> list[Command]:
@@ -64,6 +93,16 @@ def transaction(link: Connection, commands: list[Command]) -> Any:
 def every_write(link: Connection, prefix: str) -> None:
     run(link, EVERY_WRITE.replace("@", prefix))
     link.call("SET", prefix.encode() + b"\0\xff\r\n", bytes(range(256)))
+
+
+def newer_writes(link: Connection, name: str) -> None:
+    run(link, NEWER_WRITES.replace("@", f"{name}:").replace("%", "long" * 15000))
+    link.call("PFADD", f"{name}:dense", *range(5000))
+    link.pipeline([["XADD", f"{name}:many", "*", "n", i] for i in range(300)])
+    link.pipeline([["EVAL", script, 1, f"{name}:script{i}"] for i, script in enumerate(SCRIPTS)])
+    link.call("SCRIPT", "LOAD", SCRIPT)
+    link.call("FUNCTION", "LOAD", LIBRARY.replace("@", name))
+    run(link, f"FCALL {name}_add 1 {name}:function")
 
 
 def limits(link: Connection) -> None:

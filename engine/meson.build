@@ -7,6 +7,7 @@ epoch_sources = files(
   'epoch/chain.c',
   'epoch/configuration.c',
   'epoch/configuration_rules.c',
+  'epoch/features.c',
   'epoch/statement.c',
 )
 

@@ -17,7 +17,7 @@ agent_open(struct agent *a, const struct notary *notary, uint64_t incarnation)
 	check(incarnation != 0);
 	check(a->chain.size == 0);
 	a->notary = notary;
-	a->features = CONFIGURATION_FEATURES;
+	a->features = features_newest();
 	a->identity.incarnation = incarnation;
 	a->identity.id = CONFIGURATION_NOBODY;
 	a->facts.epoch = STATEMENT_NO_EPOCH;

@@ -10,6 +10,7 @@
 #include "config/option_list.h"
 #include "crypto/notary.h"
 #include "engine/api/protocol.h"
+#include "engine/epoch/features.h"
 
 enum {
 	CONFIGURATION_FORMAT = 1,
@@ -19,8 +20,6 @@ enum {
 	CONFIGURATION_SIZE_MAX = 26 * 1024, /* encoded */
 	/* A member's port + this: its sequencer on UDP, and its peer service on TCP. */
 	CONFIGURATION_PORT_OFFSET = 100,
-	/* The highest feature version that this build can run. */
-	CONFIGURATION_FEATURES = 1,
 };
 
 /* In place of an index. */

@@ -11,7 +11,10 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "engine/epoch/features.h"
 #include "engine/liboskr/answer.h"
+#include "engine/peer/peer.h"
+#include "engine/store/command.h"
 
 enum {
 	BURSTS_MAX = 16, /* of one oskr_process(): a flood does not keep it */
@@ -108,10 +111,60 @@ join_start(struct oskr *o)
 	return o->join != NULL ? OSKR_OK : handle_fail(o, OSKR_NO_MEMORY, "not enough memory");
 }
 
+/* Opens what belongs to one epoch. */
+static int
+node_open(struct oskr *o)
+{
+	char error[IDENTITY_ERROR_SIZE];
+	o->wire = wire_open(&o->identity, error);
+	if (o->wire == NULL)
+		return handle_fail(o, OSKR_SYSTEM, "%s", error);
+	if (o->follower != NULL && !follower_watch(o->follower, wire_fd(o->wire)))
+		return handle_fail(o, OSKR_SYSTEM, "cannot watch a socket: %s", strerror(errno));
+	for (uint32_t i = 0; i < LIMIT_CLIENTS; i++)
+		o->slot_clients[i] =
+		    (uint16_t)(o->identity.keys.self - o->identity.keys.replicas_count);
+	int result = crypto_start(o, CRYPTO_SIGNATURES_LIBRARY);
+	return result == OSKR_OK ? join_start(o) : result;
+}
+
+static void
+node_close(struct oskr *o)
+{
+	if (o->begun) {
+		wire_reclaim(o->wire, &o->caller.shard->outbox);
+		caller_rest(&o->caller);
+	}
+	join_close(o->join);
+	if (o->crypto != NULL)
+		crypto_real.close(o->crypto);
+	if (o->crypto_quick != NULL)
+		crypto_real.close(o->crypto_quick);
+	if (o->follower != NULL)
+		(void)follower_watch(o->follower, -1);
+	wire_close(o->wire);
+	o->begun = false;
+	o->join = NULL;
+	o->crypto = o->crypto_quick = NULL;
+	o->wire = NULL;
+}
+
+/* The head has moved. */
+static int
+epoch_enter(struct oskr *o)
+{
+	char error[IDENTITY_ERROR_SIZE];
+	node_close(o);
+	if (identity_follow(&o->identity, o->timestamp_first == 0, error))
+		return node_open(o);
+	return handle_fail(o, OSKR_REFUSED, "%s%s", error,
+	    o->requests.asked.first != NULL ? "; what was under way may have been executed" : "");
+}
+
 static int
 handle_open(struct oskr *o, const char *cluster, const char *key)
 {
-	char error[IDENTITY_ERROR_SIZE];
+	char error[IDENTITY_ERROR_SIZE + PEER_ERROR_SIZE];
 	o->identity.lock = -1;
 	if (cluster == NULL)
 		cluster = secure_getenv("OSKR_CLUSTER");
@@ -122,14 +175,10 @@ handle_open(struct oskr *o, const char *cluster, const char *key)
 		    "no cluster file is named: give one, or set OSKR_CLUSTER to its name");
 	if (!identity_open(&o->identity, cluster, key, error))
 		return handle_fail(o, OSKR_CONFIG, "%s", error);
-	o->wire = wire_open(&o->identity, error);
-	if (o->wire == NULL)
+	if (o->identity.head != NULL &&
+	    (o->follower = follower_open(o->identity.head, error)) == NULL)
 		return handle_fail(o, OSKR_SYSTEM, "%s", error);
-	for (uint32_t i = 0; i < LIMIT_CLIENTS; i++)
-		o->slot_clients[i] =
-		    (uint16_t)(o->identity.keys.self - o->identity.keys.replicas_count);
-	int result = crypto_start(o, CRYPTO_SIGNATURES_LIBRARY);
-	return result == OSKR_OK ? join_start(o) : result;
+	return node_open(o);
 }
 
 int
@@ -246,9 +295,13 @@ timeout_explain(struct oskr *o, bool uncertain)
 	const char *mismatch = wire_mismatch(o->wire);
 	join_explain(o->join, text);
 	o->uncertain = uncertain;
-	(void)handle_fail(o, OSKR_TIMEOUT, "%s: %.220s",
+	bool alone = o->follower != NULL && !follower_has_heard(o->follower);
+	(void)handle_fail(o, OSKR_TIMEOUT, "%s: %.220s%s",
 	    uncertain ? "may have been executed" : "not executed",
-	    mismatch[0] != '\0' ? mismatch : text);
+	    mismatch[0] != '\0' ? mismatch : text,
+	    alone ? " (No member answers at its TCP port + 100. If all have been replaced, copy "
+		    "admin/chain into this bundle.)"
+		  : "");
 }
 
 /* What waited is gone; what was asked for cannot be taken back, and keeps its slot. */
@@ -270,6 +323,16 @@ timeouts_tell(struct oskr *o, uint64_t now_ns)
 	}
 }
 
+/* Members that run an earlier release would refuse a list of a later version. */
+static void
+version_limit(const struct oskr *o, struct request *r)
+{
+	if (o->identity.head != NULL && r->size >= COMMANDS_HEADER_SIZE &&
+	    r->op[0] == KV_COMMANDS && r->op[2] == COMMANDS_VERSION)
+		commands_version_set(
+		    r->op, features_commands_version(o->identity.head->configuration.features));
+}
+
 static void
 waiting_ask(struct oskr *o)
 {
@@ -283,6 +346,7 @@ waiting_ask(struct oskr *o)
 			continue;
 		}
 		const union token token = {.request = r};
+		version_limit(o, r);
 		if (!caller_ask(&o->caller, token.number, r->op, r->size, r->read_only))
 			break;
 		requests_remove(&o->requests.waiting, r);
@@ -303,10 +367,9 @@ fail_all(struct oskr *o, int error)
 
 /* A large operation is on its way for longer than small ones: it is not asked twice for that. */
 static uint32_t
-waiting_largest(const struct oskr *o)
+largest_of(const struct requests_list *list, uint32_t largest)
 {
-	uint32_t largest = 0;
-	for (const struct request *r = o->requests.waiting.first; r != NULL; r = r->next)
+	for (const struct request *r = list->first; r != NULL; r = r->next)
 		largest = r->size > largest ? r->size : largest;
 	return largest;
 }
@@ -322,11 +385,17 @@ begin(struct oskr *o, uint64_t now_ns)
 	    .client = (uint16_t)(o->identity.keys.self - o->identity.keys.replicas_count),
 	    .envelope_size = wire_envelope_size(o->wire),
 	    .sequencers_count = (uint16_t)o->identity.file.sequencers_count,
-	    .op_size = waiting_largest(o),
+	    .op_size = largest_of(&o->requests.waiting, largest_of(&o->requests.asked, 0)),
 	};
 	struct caller_config config = {.answered = answered, .owner = o};
 	join_begin(o->join, &o->terms, &side.timestamp_first);
+	bool resumes = o->timestamp_first != 0;
+	if (resumes)
+		side.timestamp_first = o->timestamp_first;
 	terms_plan(&o->terms, &side, &o->protocol, &config.shard);
+	if (resumes && (o->protocol.slot_first != o->caller.slot_first ||
+			   o->protocol.slots_count != o->caller.slots_count))
+		return handle_fail(o, OSKR_REFUSED, "the new epoch gives this client other slots");
 	wire_envelope_size_set(o->wire, config.shard.envelope_size);
 	bool signs = o->terms.request_proof == PROOF_SIGNATURE ||
 		     o->terms.reply_proof == PROOF_SIGNATURE ||
@@ -346,8 +415,10 @@ begin(struct oskr *o, uint64_t now_ns)
 	if (getrandom(&config.shard.id_seed, sizeof(config.shard.id_seed), 0) !=
 	    (ssize_t)sizeof(config.shard.id_seed))
 		return handle_fail(o, OSKR_SYSTEM, "the system gives no random bytes");
-	if (caller_open(&o->caller, &config) != 0)
+	if ((resumes ? caller_resume(&o->caller, &config.shard)
+		     : caller_open(&o->caller, &config)) != 0)
 		return handle_fail(o, OSKR_NO_MEMORY, "not enough memory");
+	o->timestamp_first = side.timestamp_first;
 	o->begun = true;
 	join_tell(o->join, now_ns, &config.shard.io);
 	(void)caller_run(&o->caller, now_ns, NULL, 0);
@@ -379,6 +450,9 @@ oskr_process(struct oskr *o)
 		return o->failed;
 	if (o->calling)
 		return handle_fail(o, OSKR_BUSY, "a callback does not call oskr_process()");
+	if (o->follower != NULL && follower_take(o->follower, o->identity.head) &&
+	    epoch_enter(o) != OSKR_OK)
+		return fail_all(o, o->last);
 	uint64_t now_ns = clock_ns(CLOCK_MONOTONIC);
 	const struct shard_io io = wire_io(o->wire);
 	if (!o->begun || o->requests.count > 0)
@@ -397,12 +471,17 @@ oskr_process(struct oskr *o)
 	if (o->begun)
 		waiting_ask(o);
 	timeouts_tell(o, now_ns);
+	if (o->follower != NULL)
+		follower_pace(o->follower, now_ns, !o->begun || o->requests.count > 0,
+		    o->caller.counters.answered);
 	return OSKR_OK;
 }
 
 int
 oskr_fd(const struct oskr *o)
 {
+	if (o->follower != NULL)
+		return follower_fd(o->follower);
 	return o->wire != NULL ? wire_fd(o->wire) : -1;
 }
 
@@ -416,9 +495,12 @@ deadline(const struct oskr *o)
 		return 0;
 	if ((!o->begun || o->requests.count > 0) && tell_ns < at_ns)
 		at_ns = tell_ns;
+	if (o->follower != NULL && follower_deadline(o->follower) < at_ns)
+		at_ns = follower_deadline(o->follower);
 	if (!o->begun)
 		return at_ns;
-	if (o->requests.waiting.first != NULL && o->caller.idle_count > 0 && !o->caller.full)
+	if (o->requests.waiting.first != NULL && o->caller.idle_count > 0 && !o->caller.full &&
+	    o->caller.carrying == NULL)
 		return 0;
 	uint64_t caller_ns = caller_deadline(&o->caller);
 	return caller_ns < at_ns ? caller_ns : at_ns;
@@ -487,16 +569,9 @@ oskr_close(struct oskr *o)
 		return;
 	o->failed = OSKR_CLOSED;
 	end_all(o, OSKR_CLOSED);
-	if (o->begun) {
-		wire_reclaim(o->wire, &o->caller.shard->outbox);
-		caller_close(&o->caller);
-	}
-	join_close(o->join);
-	if (o->crypto != NULL)
-		crypto_real.close(o->crypto);
-	if (o->crypto_quick != NULL)
-		crypto_real.close(o->crypto_quick);
-	wire_close(o->wire);
+	node_close(o);
+	caller_close(&o->caller);
+	follower_close(o->follower);
 	identity_close(&o->identity);
 	free(o->answer);
 	free(o);

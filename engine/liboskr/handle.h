@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * What stands behind oskr.h's handle: one client node (engine/node/caller.h) on one socket, with
- * the operations that the program has begun. A program's thread at a time owns it.
+ * the operations that the program has begun. A program's thread at a time owns it. A new epoch
+ * replaces the wire, the crypto and the join; the caller and the operations stay.
  */
 #ifndef OSKR_CLIENT_HANDLE_H
 #define OSKR_CLIENT_HANDLE_H
 
+#include "engine/liboskr/follower.h"
 #include "engine/liboskr/identity.h"
 #include "engine/liboskr/join.h"
 #include "engine/liboskr/requests.h"
@@ -14,6 +16,7 @@
 
 struct oskr {
 	struct identity identity;
+	struct follower *follower; /* NULL: the cluster has no epochs */
 	struct wire *wire;
 	struct crypto *crypto;	     /* the same keys, ... */
 	struct crypto *crypto_quick; /* ... where answers are signed or there are sequencers */
@@ -22,10 +25,11 @@ struct oskr {
 	struct enrol_terms terms; /* once it has begun */
 	struct caller caller;
 	struct requests requests;
-	bool begun;   /* replicas serve it: the caller is open */
-	bool calling; /* a callback runs */
-	int last;     /* enum oskr_error of the last function or answer */
-	int failed;   /* enum oskr_error that lasts, or OSKR_OK */
+	uint64_t timestamp_first; /* of the caller; 0: that was never opened */
+	bool begun;		  /* the present epoch's replicas serve it: the caller runs */
+	bool calling;		  /* a callback runs */
+	int last;		  /* enum oskr_error of the last function or answer */
+	int failed;		  /* enum oskr_error that lasts, or OSKR_OK */
 	uint64_t timeout_ns;
 	bool uncertain;		 /* the operation that timed out last may take effect */
 	bool answered_uncertain; /* the same of the one that was waited for */

@@ -3,11 +3,16 @@
  * Who a program is in a cluster, from files: the cluster file, everybody's public keys beside
  * it, and the private key of one client node, which stays locked for as long as the identity
  * is open (crypto/process_lock.h), so that no two processes of a machine share it.
+ * In a bundle (docs/bundle.md), the chain of epochs takes the place of the cluster file's lines
+ * and of the public keys.
  */
 #ifndef OSKR_CLIENT_IDENTITY_H
 #define OSKR_CLIENT_IDENTITY_H
 
+#include <limits.h>
+
 #include "crypto/process_keys.h"
+#include "engine/epoch/chain.h"
 
 enum {
 	IDENTITY_ERROR_SIZE = KEYS_ERROR_SIZE,
@@ -18,6 +23,8 @@ struct identity {
 	struct cluster_file file;
 	struct process_keys keys; /* keys.self is the client node's */
 	int lock;		  /* -1: none */
+	struct chain_head *head;  /* NULL: the cluster has no epochs */
+	char searched[PATH_MAX];  /* the cluster file beside which the key was found; else empty */
 };
 
 /*
@@ -30,7 +37,13 @@ bool identity_open(struct identity *identity, const char *cluster, const char *k
  */
 void identity_clients_set(struct identity *identity, uint16_t count);
 
-/* The secret is not needed any more. */
+/*
+ * Takes the file and the keys from a head that has moved. `unused`: nothing was asked yet, so
+ * another key of the bundle will do. False with one line in `error`: it has no part in that epoch.
+ */
+bool identity_follow(struct identity *identity, bool unused, char *error);
+
+/* Erases the secret, unless a later epoch may need it. */
 void identity_forget(struct identity *identity);
 
 void identity_close(struct identity *identity);

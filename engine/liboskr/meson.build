@@ -3,6 +3,7 @@
 client_sources = files(
   'answer.c',
   'errors.c',
+  'follower.c',
   'handle.c',
   'identity.c',
   'join.c',

@@ -61,7 +61,7 @@ enum oskr_error {
 /* A line for people; never NULL. */
 OSKR_API const char *oskr_error_text(int error);
 
-/* One client of a cluster. */
+/* One client of a cluster. Opened from a bundle, it follows changes of members and protocol. */
 struct oskr;
 
 /*

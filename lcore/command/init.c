@@ -84,7 +84,7 @@ cluster_plan(struct init *n, const struct verb_line *line)
 	if (count + spare > LIMIT_CLIENT_NODES)
 		return command_fail("%u hosts leave room for fewer keys: give --spare-clients %u",
 		    count, LIMIT_CLIENT_NODES - count);
-	c->features = CONFIGURATION_FEATURES;
+	c->features = features_newest();
 	c->seats_count = count + spare;
 	c->encrypted = line->texts[VERB_NO_ENCRYPTION] == NULL;
 	int status = draft_mode(c, mode != NULL ? mode->text : NULL);

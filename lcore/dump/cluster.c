@@ -10,7 +10,7 @@
 struct cluster_store {
 	struct lists lists;
 	struct oskr *handle;
-	uint8_t secret[CRYPTO_SECRET_SIZE]; /* the handle erases its copy */
+	uint8_t secret[CRYPTO_SECRET_SIZE]; /* without epochs, the handle erases its copy */
 };
 
 static bool
@@ -65,7 +65,9 @@ dump_cluster_identity(const struct dump_store *s)
 const uint8_t *
 dump_cluster_secret(const struct dump_store *s)
 {
-	return ((const struct cluster_store *)s)->secret;
+	const struct identity *identity = dump_cluster_identity(s);
+	return identity->head != NULL ? identity->keys.own.secret
+				      : ((const struct cluster_store *)s)->secret;
 }
 
 struct peer_barrier

@@ -17,10 +17,6 @@
 /* A snapshot ahead of STOP only shortens the pause. */
 static const uint64_t SNAPSHOT_NS_MAX = 30000 * MEMBER_MS_NS;
 
-/* What front ends send, by the epoch's feature version. */
-static const uint8_t COMMANDS_VERSIONS[] = {[1] = COMMANDS_V3};
-static_assert(RTE_DIM(COMMANDS_VERSIONS) == CONFIGURATION_FEATURES + 1, "one for each");
-
 /* ---- Tasks ------------------------------------------------------------------------------ */
 
 static uint32_t
@@ -228,7 +224,7 @@ nodes_open(struct member *m, char *error)
 	uint32_t ends = steer_ends(p->options.queues, p->options.pillars);
 	bool lends = s->replica.present && p->lcores.count > ends + p->options.helpers;
 	uint32_t lcore = lends ? ends : 0;
-	m->listen.commands_version = COMMANDS_VERSIONS[s->configuration.features];
+	m->listen.commands_version = features_commands_version(s->configuration.features);
 	s->front.epoch.hurries = m->first_ns != 0 || m->witnessed;
 	s->front.epoch.timestamp_first = m->listen.epochs.carries ? m->timestamp_first : 0;
 	if (!s->replica.present) {

@@ -152,12 +152,12 @@ static bool
 resolve(struct stage *s, const struct stage_host *host, const struct stage_role *role, char *error)
 {
 	const struct configuration *c = &s->configuration;
-	if (c->features > CONFIGURATION_FEATURES || configuration_protocol(c) == NULL ||
+	if (c->features > features_newest() || configuration_protocol(c) == NULL ||
 	    !configuration_options_get(c, &s->shared))
 		return fail(error,
-		    "epoch %lu needs feature version %u, and this release has version %d: install "
+		    "epoch %lu needs feature version %u, and this release has version %u: install "
 		    "the release that the other members run",
-		    c->epoch, c->features, CONFIGURATION_FEATURES);
+		    c->epoch, c->features, features_newest());
 	s->replica.present = role->replica != NULL;
 	s->front.present = role->front != NULL;
 	(void)snprintf(s->index_text, sizeof(s->index_text), "%u", role->index);

@@ -203,7 +203,7 @@ older_release_refuses_and_exits(void)
 	propose();
 	CU_ASSERT_EQUAL(agent.verdict, STATEMENT_REFUSED);
 	configuration_succeed(&next, &genesis);
-	next.features = CONFIGURATION_FEATURES + 1;
+	next.features = features_newest() + 1;
 	propose();
 	CU_ASSERT_EQUAL(agent.verdict, STATEMENT_REFUSED);
 	struct statement_vote end = end_of(0);

@@ -99,6 +99,9 @@ cpu_source = files('lcore/run/launch_cpu.c')
 oskr_kv = executable('oskr-kv', kv_sources, cpu_source, include_directories: root_inc,
   link_with: [lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: client_deps, install: true)
+if tests_built and once
+  subdir('tests/next')
+endif
 oskr_data = executable('oskr-data', 'lcore/main/oskr_data.c', 'lcore/host/data_look.c', directory_sources,
   disk_sources, cpu_source,
   include_directories: root_inc, link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],

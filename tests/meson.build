@@ -289,7 +289,7 @@ if once
   process_scripts += ['e2e_durable', 'e2e_listen', 'e2e_power', 'e2e_reads', 'e2e_restart',
     'e2e_admin', 'e2e_backup', 'e2e_command', 'e2e_epochs',
     'e2e_space', 'e2e_growth', 'e2e_encryption',
-    'e2e_sockets', 'e2e_terms']
+    'e2e_follow', 'e2e_sockets', 'e2e_terms']
 endif
 foreach script : process_scripts
   test(script, find_program('python3'), suite: 'e2e', timeout: 900, is_parallel: false,

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes the place of engine/epoch/features.c. See next.h. */
+#include "engine/epoch/features.h"
+#include "tests/next/next.h"
+
+enum { FEATURES_PRESENT = 1 };
+
+uint32_t
+features_newest(void)
+{
+	return FEATURES_PRESENT + 1;
+}
+
+uint8_t
+features_commands_version(uint32_t features)
+{
+	return features > FEATURES_PRESENT ? COMMANDS_VERSION : NEXT_PRESENT;
+}

@@ -15,6 +15,9 @@ first=1
 chunk=200
 modes=
 presets="none loss crash byzantine twins plots power disk all swarm swarm-lies"
+# These faults, with three changes of epoch to any mode.
+epoch_presets="epochs-all epochs-disk epochs-plots"
+presets+=" $epoch_presets"
 presets_given=
 slice=false
 mutants=false
@@ -121,8 +124,9 @@ if $slice; then
 	folder=$(mktemp -d)
 	trap 'rm -rf "$folder"' EXIT
 	chunk=$slice_chunk
-	# Each mode has tests of its own for these two.
+	# These have tests of their own.
 	presets=${presets/ power disk/}
+	presets=${presets/ $epoch_presets/}
 fi
 mkdir -p "$folder"
 $resume || rm -f "$folder"/*.log
@@ -132,6 +136,14 @@ declare -A skipped
 for mode in $modes; do
 	skipped[$mode]=" $(comm -23 <("$program" -m pbft --presets | sort) \
 		<("$program" -m "$mode" --presets | sort) | tr '\n' ' ')"
+	for preset in $presets; do
+		[[ $preset == epochs-* ]] || continue
+		status=0
+		"$program" -m "$mode" --epochs 1 --seeds 1 --quiet >/dev/null 2>&1 || status=$?
+		if ((status == 2)) || [[ ${skipped[$mode]} == *" ${preset#epochs-} "* ]]; then
+			skipped[$mode]+="$preset "
+		fi
+	done
 done
 export DEADLINE=$((EPOCHSECONDS + minutes * 60)) CHUNK_SECONDS=1800
 # A third of HotStuff's time goes into the invariants within nodes, which mostly stay broken.
@@ -143,14 +155,15 @@ export AUDIT_EVERY
 run_chunk()
 {
 	local program=$1 folder=$2 mode=$3 preset=$4 from=$5 seeds=$6
-	local log=$folder/$mode.$preset.$from.log
+	local log=$folder/$mode.$preset.$from.log epochs=()
+	[[ $preset != epochs-* ]] || epochs=(--epochs 3 --any-mode)
 	((EPOCHSECONDS < DEADLINE)) || return 0
 	# A machine with other load is slow: CPU seconds say whether a run does not end.
 	ulimit -t "$CHUNK_SECONDS"
 	# Its last line says that it ended.
 	! grep -qs '^failures ' "$log" || return 0
-	"$program" -m "$mode" --faults "$preset" --first "$from" --seeds "$seeds" --quiet \
-		--audit-every "$AUDIT_EVERY" >"$log" 2>&1 || echo "failed: $log" >&2
+	"$program" -m "$mode" --faults "${preset#epochs-}" "${epochs[@]}" --first "$from" \
+		--seeds "$seeds" --quiet --audit-every "$AUDIT_EVERY" >"$log" 2>&1 || echo "failed: $log" >&2
 }
 export -f run_chunk
 
@@ -213,7 +226,7 @@ awk '
 function mode_of(path) {
 	sub(/.*\//, "", path)
 	split(path, part, ".")
-	return sprintf("%-22s %-10s", part[1], part[2])
+	return sprintf("%-22s %-12s", part[1], part[2])
 }
 FNR == 1 { key = mode_of(FILENAME); seen[key] = 1; logs++; ended_before = ended }
 /^seeds / {
@@ -223,7 +236,7 @@ FNR == 1 { key = mode_of(FILENAME); seen[key] = 1; logs++; ended_before = ended 
 /^faults / { for (i = 2; i < NF; i += 2) { struck[key] += $(i + 1); kinds[$i] += $(i + 1) } }
 /^failures / { failures[key] += $2; failed += $2 }
 END {
-	printf "%-22s %-10s %8s %12s %12s %10s %10s %10s %8s\n", "mode", "faults", "seeds",
+	printf "%-22s %-12s %8s %12s %12s %10s %10s %10s %8s\n", "mode", "faults", "seeds",
 		"events", "delivered", "operations", "struck", "virtual s", "failures"
 	for (key in seen) {
 		printf "%s %8d %12d %12d %10d %10d %10d %8d\n", key, seeds[key], events[key],

@@ -249,8 +249,11 @@ if ! $quick; then
 	grep -qw avx512_vbmi2 /proc/cpuinfo ||
 		step "signatures by an emulated AVX-512" tests/wide.sh --build build-gcc || true
 	# No timed test: a machine that is merely busy must pass, and a lasting stall must not.
-	step "soak" tests/soak.sh --build build-gcc --minutes 2 -m vr pbft --seed 6 --rounds 1 \
+	step "soak" tests/soak.sh --build build-gcc --minutes 1 -m vr pbft --seed 6 --rounds 1 \
 		--bound 20 || true
+	step "soak of operations" tests/soak.sh --build build-gcc --minutes 1 -m raft pbft --seed 6 \
+		--rounds 4 --layout bundles --app-memory 32 --bound 20 --event member_add \
+		member_remove member_replace rotate protocol grow backup || true
 	step "instructions per operation" job_end regress || true
 	step "quick start, smoke run" deploy/quickstart.sh --smoke --build build-gcc \
 		--report build-gcc/report || true

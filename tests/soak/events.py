@@ -13,6 +13,7 @@ import struct
 from collections.abc import Callable
 from pathlib import Path
 
+from bundles import Bundles
 from cluster import Cluster, Refused, need
 from members import Members
 from subnets import SUBNETS
@@ -201,7 +202,7 @@ class Event:
         """Goes on until no log reaches back to where the absent replica is."""
         def position() -> int:
             rows = self.cluster.running[self.others[0]].telemetry("/oskr/view")
-            return int(rows[f"replica_{self.others[0][1:]}/position"])
+            return int(rows[f"replica_{self.cluster.hosts.index(self.others[0])}/position"])
 
         goal = position() + OUTRUN_BATCHES
         self.trial.advance(0.8)
@@ -234,7 +235,7 @@ class Event:
     def damage_file(self) -> None:
         kind = self.dice.choice(["journal", "snapshot"])
         how = self.dice.choice(["removing", "truncating", "corrupting", "corrupting"])
-        files = sorted(self.cluster.data(self.victim).glob(f"{kind}-*"))
+        files = sorted(self.cluster.data(self.victim).rglob(f"{kind}-*"))
         path = self.dice.choice([file for file in files if is_written(file, 0)] or files)
         say(f"    {how} {path.name} of replica {self.victim}")
         size = path.stat().st_size
@@ -302,6 +303,9 @@ def is_possible(event: str, cluster: Cluster) -> bool:
         return False
     if event == "partition":
         return isinstance(cluster, Members) and cluster.count > 1
+    if isinstance(cluster, Bundles) and (
+            event == "options" or event in ("wipe", "replace") and cluster.rekeyed):
+        return False
     if event in ("replace", "outage"):
         return len(cluster.hosts) > 1
     return cluster.count > 1 or event not in ("away", "transfer", "wipe", "damage")

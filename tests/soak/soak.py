@@ -24,11 +24,13 @@ from pathlib import Path
 from typing import NoReturn
 
 import subnets
+from bundles import Bundles
 from cluster import LAYOUTS, Cluster, Failure, described, need
 from events import EVENTS, Event, clocks_install, is_possible
 from loads import LOADS, MIB, Load, draw_load
 from members import Members
 from models import ABSENT, Shape, Strings
+from operations import OPERATIONS, Operation, is_applicable
 from resp import Connection
 from trial import Trial, say
 
@@ -36,8 +38,9 @@ DEFAULT_MEMORY_MIB = 256
 
 
 def rounds(trial: Trial, seed: int, options: argparse.Namespace) -> None:
-    events = [name for name in options.event or EVENTS if is_possible(name, trial.cluster)]
     for number in range(options.rounds or random.Random(seed).choice([1, 2, 3, 8])):
+        events = [name for name in options.event or [*EVENTS, *OPERATIONS]
+                  if (is_possible if name in EVENTS else is_applicable)(name, trial.cluster)]
         dice = random.Random(f"{seed} {number}")
         load = draw_load(dice.choice(options.load or LOADS), dice, trial.memory)
         event = dice.choice(events or ["calm"])
@@ -48,7 +51,10 @@ def rounds(trial: Trial, seed: int, options: argparse.Namespace) -> None:
             f"event {event}")
         trial.ledger.oversteps = load.name == "limits"
         with trial.writing(trial.add(load, dice)):
-            EVENTS[event](Event(trial, dice))
+            if event in EVENTS:
+                EVENTS[event](Event(trial, dice))
+            else:
+                OPERATIONS[event](Operation(trial, dice))
             trial.advance(max(0.05, 1 - trial.progress()))
         if trial.ledger.oversteps:
             for _ in range(8):  # every limit at least once
@@ -118,10 +124,12 @@ def repeat_command(seed: int, mode: str, layout: str, options: argparse.Namespac
 
 def run_seed(seed: int, deadline: float, options: argparse.Namespace) -> Trial:
     mode = options.mode[seed % len(options.mode)]
-    layout = options.layout or random.Random(f"{seed} layout").choice(LAYOUTS)
+    layouts = [*LAYOUTS, *["bundles"] * (options.build / "oskr").exists()]
+    layout = options.layout or random.Random(f"{seed} layout").choice(layouts)
     say(f"seed {seed}: {mode}, {layout}")
     top = Path(tempfile.mkdtemp(prefix="oskr-soak-"))
     cluster = (Members(options.build, top, mode) if layout == "hosts"
+               else Bundles(options.build, top, mode) if layout == "bundles"
                else Cluster(options.build, top, mode, layout))
     cluster.options = ["--app-memory", str(options.app_memory)] * bool(options.app_memory)
     cluster.pillars = options.pillars or 0
@@ -162,14 +170,15 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("--build", type=Path, default=Path("build"), metavar="DIR", help="the programs (build)")
     add("-m", "--mode", nargs="+", metavar="MODE", help="modes that take turns (all)")
-    add("--layout", choices=(*LAYOUTS, "hosts"), help="oskr-cluster, or a process per node "
-        "(drawn); hosts: `oskr start` on three routed subnets, which needs root")
+    add("--layout", choices=(*LAYOUTS, "bundles", "hosts"), help="oskr-cluster, a process per "
+        "node, or `oskr start` (drawn); hosts: that on three routed subnets, which needs root")
     add("--minutes", type=float, help="end the load after this time (2, unless --seeds is given)")
     add("--seed", type=int, default=random.randrange(1000000), help="the first seed (random)")
     add("--seeds", type=int, metavar="N", help="run this many seeds, each on a new store")
     add("--rounds", type=int, metavar="N", help="rounds per seed (drawn, 1 to 8)")
     add("--load", nargs="+", choices=LOADS, metavar="NAME", help="some of: " + " ".join(LOADS))
-    add("--event", nargs="+", choices=EVENTS, metavar="NAME", help="some of: " + " ".join(EVENTS))
+    events = [*EVENTS, *OPERATIONS]
+    add("--event", nargs="+", choices=events, metavar="NAME", help="some of: " + " ".join(events))
     add("--bound", type=float, default=5, metavar="S", help="seconds a client may wait (5)")
     add("--app-memory", type=int, metavar="MIB", help="store size; loads scale with it (256)")
     add("--pillars", type=int, metavar="N", help="run N instances on N pillars per replica (none)")
@@ -182,7 +191,8 @@ def parse_options() -> argparse.Namespace:
         if getattr(options, name) is not None and not getattr(options, name) > 0:
             parser.error(f"--{name.replace('_', '-')} must be positive")
     hosts = options.layout == "hosts"
-    programs = ["oskr"] if hosts else ["oskr-cluster", "oskr-client", "oskr-switch"]
+    programs = (["oskr"] if hosts or options.layout == "bundles"
+                else ["oskr-cluster", "oskr-client", "oskr-switch"])
     for program in (*programs, "oskr-replica", "oskr-data"):
         if not (options.build / program).exists():
             parser.error(f"{options.build} has no {program}: build it, or give --build")

@@ -220,7 +220,7 @@ asking_step(struct roster *r, uint64_t now_ns)
 		r->enough_ns = now_ns;
 	uint64_t grace_ns =
 	    (creates ? ROSTER_FOUNDING_NS : ROSTER_GRACE_NS) + 2 * r->config.round_trip_ns;
-	bool doubts = heard != others(r) && !(creates && r->config.witnessed);
+	bool doubts = heard != others(r) && !r->config.witnessed;
 	if (doubts && now_ns - r->enough_ns < grace_ns)
 		return;
 	r->presumed_new = creates && doubts;

@@ -61,13 +61,29 @@ data_epoch_path(
 		    epoch, hash32[0], hash32[1], hash32[2], hash32[3]);
 }
 
+void
+data_original_mark(const char *data)
+{
+	struct roster_file mark = {0};
+	(void)snprintf(mark.folder, sizeof(mark.folder), "%s", data);
+	roster_file_write(&mark);
+}
+
 bool
-data_epoch_fill(
-    const char *folder, const struct archive_config *archive, uint32_t replicas_count, char *error)
+data_is_original(const char *data)
+{
+	struct roster_file mark = {0};
+	(void)snprintf(mark.folder, sizeof(mark.folder), "%s", data);
+	return roster_file_read(&mark) == 0 && (mark.record.flags & ROSTER_COPIED) == 0;
+}
+
+static bool
+folder_fill(const char *folder, const struct archive_config *archive, uint32_t replicas_count,
+    bool original, char *error)
 {
 	char why[ARCHIVE_ERROR_SIZE];
 	struct archive_config config = *archive;
-	struct roster_file runs = {.record.flags = ROSTER_EMPTY};
+	struct roster_file runs = {.record.flags = original ? 0 : ROSTER_EMPTY};
 	config.error = why;
 	if (!archive_journal_create(&config))
 		return data_fail(error, "--data %.120s/%.120s", folder, why);
@@ -80,6 +96,13 @@ data_epoch_fill(
 	roster_file_write(&runs);
 	return runs.error == 0 ||
 	       data_fail(error, "--data %.160s/runs: %s", folder, strerror(runs.error));
+}
+
+bool
+data_epoch_fill(
+    const char *folder, const struct archive_config *archive, uint32_t replicas_count, char *error)
+{
+	return folder_fill(folder, archive, replicas_count, false, error);
 }
 
 static void
@@ -107,8 +130,8 @@ parent_sync(const char *folder)
 }
 
 bool
-data_epoch_create(
-    const char *folder, const struct archive_config *archive, uint32_t replicas_count, char *error)
+data_epoch_create(const char *folder, const struct archive_config *archive, uint32_t replicas_count,
+    bool original, char *error)
 {
 	char draft[DATA_PATH_SIZE];
 	struct archive_config config = *archive;
@@ -119,7 +142,7 @@ data_epoch_create(
 		return data_fail(error, "--data %.160s: %s", draft, strerror(errno));
 	struct disk *disk = disk_open(draft, error);
 	config.disk = disk;
-	bool done = disk != NULL && data_epoch_fill(draft, &config, replicas_count, error);
+	bool done = disk != NULL && folder_fill(draft, &config, replicas_count, original, error);
 	disk_close(disk);
 	if (done && (rename(draft, folder) != 0 || !parent_sync(folder)))
 		done = data_fail(error, "--data %.160s: %s", folder, strerror(errno));

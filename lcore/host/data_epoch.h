@@ -3,6 +3,7 @@
  * What epochs add to a member's data directory (docs/data-directory.md):
  *
  *     DIR/chain                          the agent's file
+ *     DIR/runs                           an empty record of runs, which exposes a copy of DIR
  *     DIR/replica-<i>/epoch-<e>-<hash>/  the journal and the runs of a later epoch than 0
  *
  * Any thread; no DPDK. Errors are one line of DATA_ERROR_SIZE bytes.
@@ -25,6 +26,11 @@ bool data_chain_write(const char *folder, const uint8_t *bytes, size_t size, cha
 void data_epoch_path(
     char path[DATA_PATH_SIZE], const char *replica, uint64_t epoch, const uint8_t *hash32);
 
+/* Declares that the directory is no old copy. After a failure it may count as one. */
+void data_original_mark(const char *data);
+/* Whether it has that mark, and has not been copied since. */
+bool data_is_original(const char *data);
+
 /*
  * Makes an empty journal and roster record on archive->disk, which is `folder`. With
  * archive->restarted they say that the replica may have voted among `replicas_count`.
@@ -32,9 +38,12 @@ void data_epoch_path(
 bool data_epoch_fill(
     const char *folder, const struct archive_config *archive, uint32_t replicas_count, char *error);
 
-/* The same in a folder of its own, which appears whole or not at all, in place of a former one. */
-bool data_epoch_create(
-    const char *folder, const struct archive_config *archive, uint32_t replicas_count, char *error);
+/*
+ * The same in a folder of its own, which appears whole or not at all, in place of a former one.
+ * `original`: the record is that of a directory with its data, which any quorum can confirm.
+ */
+bool data_epoch_create(const char *folder, const struct archive_config *archive,
+    uint32_t replicas_count, bool original, char *error);
 
 /* Removes the journals of all epochs but those in the folders `kept`. Failures leave files behind.
  */

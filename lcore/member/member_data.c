@@ -423,6 +423,8 @@ member_data_open(struct member *m, char *error)
 		      directory_open(m, first, restarted, error) &&
 		      (state == NULL || process_state_note(state, &life, error));
 	stage_close(first);
+	if (opened && made)
+		data_original_mark(m->settings.data);
 	return opened && epoch_find(m, made, &at, error);
 }
 

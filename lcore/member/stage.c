@@ -296,9 +296,13 @@ stage_journal_create(struct stage *s, const struct stage_host *host, bool lost, 
 	struct archive_config archive = stage_archive(s, host);
 	check(s->configuration.epoch > 0);
 	archive.restarted = lost;
+	/* Marked anew, so that restoring an older backup over these files changes the mark too. */
+	bool original = !lost && data_is_original(host->data);
+	if (original)
+		data_original_mark(host->data);
 	journal_end(s);
 	if (data_journal_suffices(&s->plan, error) &&
-	    data_epoch_create(s->folder, &archive, s->configuration.members_count, error))
+	    data_epoch_create(s->folder, &archive, s->configuration.members_count, original, error))
 		s->disk = disk_open(s->folder, error);
 	return s->disk != NULL;
 }

@@ -28,6 +28,10 @@ news_take(struct steward *s)
 	/* Not at once: it would take time from the opening. */
 	if (news.facts.epoch != s->news.facts.epoch || news.phase != s->news.phase)
 		s->tidy_ns = s->now_ns + SECOND_NS;
+	/* Its peers have confirmed the directory, even if that was moved or copied. */
+	const char *data = s->member->settings.data;
+	if (news.facts.serving && !s->news.facts.serving && !data_is_original(data))
+		data_original_mark(data);
 	s->news = news;
 	agent_observe(s->agent, &news.facts);
 	if (news.answered && news.reply.verdict == EPOCH_STOPPED)

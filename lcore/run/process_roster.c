@@ -57,7 +57,8 @@ process_roster_open(struct process *p, char *error)
 			    .flags = result == -ENOENT ? 0 : ROSTER_UNKNOWN, .ran = others};
 	}
 	roster_init(&p->roster.roster, &config, &f->record);
-	p->roster.announces = !(f->record.flags & ROSTER_EMPTY);
+	bool opens = p->epoch != NULL && f->record.history.runs == 0 && f->record.ran == 0;
+	p->roster.announces = !(f->record.flags & ROSTER_EMPTY) && !opens;
 	node_life_set(&p->cluster.nodes[0], NODE_HELD);
 	if (f->error != 0)
 		(void)snprintf(error, PROGRAM_ERROR_SIZE, "--data %.160s/runs: %s", f->folder,

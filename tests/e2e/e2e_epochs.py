@@ -167,6 +167,32 @@ def absences(folder: Path) -> None:
         assert value(c, second, counter.key) == counter.count
 
 
+def returns(folder: Path) -> None:
+    """A member that slept through a change makes a quorum. An old copy of a voter does not."""
+    with cluster(folder, "raft", 3) as c:
+        first, second, third = c.members
+        c.start(*c.members)
+        c.settles(0)
+        c.kill(third)
+        shutil.copytree(folder / f"data-{third}", folder / "copy")
+        c.change("key", "rotate", "admin", "--timeout", "1")
+        c.kill(second)
+        c.start(third)
+        c.settles(1)
+        counter = c.counter(third)
+        counter.end()
+        c.kill(first, third)
+        shutil.rmtree(folder / f"data-{third}")
+        (folder / "copy").rename(folder / f"data-{third}")
+        log = folder / f"{third}.log"
+        begin = log.stat().st_size
+        c.start(second, third)
+        changes.until("its refusal", lambda: b"state joining" in log.read_bytes()[begin:])
+        c.start(first)
+        c.settles(1)
+        assert value(c, third, counter.key) == counter.count
+
+
 def value(c: changes.Cluster, port: int, key: str) -> int:
     with socket.create_connection(("127.0.0.1", c.redis[port])) as connection:
         connection.sendall(f"INCRBY {key} 0\r\n".encode())
@@ -203,7 +229,7 @@ def lcores(folder: Path) -> None:
 
 def main() -> None:
     stories = {story.__name__: story for story in (
-        members, protocols, every_mode, kills, single, absences, revocation, lcores)}
+        members, protocols, every_mode, kills, single, absences, returns, revocation, lcores)}
     for name in sys.argv[2:] or stories:
         began = time.monotonic()
         with tempfile.TemporaryDirectory(prefix="oskr-epochs-") as folder:

@@ -163,16 +163,6 @@ proposal_sign(struct admin *a)
 	phase_enter(a, ADMIN_PREPARING);
 }
 
-void
-admin_renew(struct admin *a, const struct key_pair *key)
-{
-	struct configuration next;
-	configuration_succeed(&next, head_of(a));
-	admin_change(a, &next, key, 0);
-	if (a->phase == ADMIN_GATHERING)
-		proposal_sign(a);
-}
-
 /* ---- Steps ------------------------------------------------------------------------------ */
 
 /* A quorum serves, and the others do too or have had their time. */
@@ -217,6 +207,16 @@ gather_step(struct admin *a)
 		memcpy(m->sequencer_key, r->fresh[2], CRYPTO_PUBLIC_SIZE);
 	}
 	proposal_sign(a);
+}
+
+void
+admin_renew(struct admin *a, const struct key_pair *key)
+{
+	struct configuration next;
+	configuration_succeed(&next, head_of(a));
+	admin_change(a, &next, key, 0);
+	if (a->phase == ADMIN_GATHERING)
+		gather_step(a);
 }
 
 /* The old quorum makes sure that a correct member keeps the configuration, and has a state. */

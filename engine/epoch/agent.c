@@ -100,9 +100,7 @@ agent_admits(const struct agent *a, const uint8_t *public33)
 	return memcmp(agent_head(a)->administrator, public33, CRYPTO_PUBLIC_SIZE) == 0 ||
 	       configuration_index_of_key(agent_head(a), public33) != CONFIGURATION_NOBODY ||
 	       (a->has_pending && a->propose.kind != 0 &&
-		   configuration_index_of_key(&a->pending, public33) != CONFIGURATION_NOBODY) ||
-	       (!has_quorum_started(a) &&
-		   configuration_index_of_key(&a->before, public33) != CONFIGURATION_NOBODY);
+		   configuration_index_of_key(&a->pending, public33) != CONFIGURATION_NOBODY);
 }
 
 /* ---- Events ----------------------------------------------------------------------------- */

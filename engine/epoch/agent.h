@@ -151,7 +151,7 @@ const struct configuration_member *agent_self(const struct agent *a);
 /* The proposed configuration, or NULL. Before any proposal, a newcomer has its bundle's draft. */
 const struct configuration *agent_pending(const struct agent *a);
 
-/* Whether the key may fetch state: the administrator's, or a present, next or leaving member's. */
+/* Whether the key may fetch state: the administrator's, or a present or next member's. */
 bool agent_admits(const struct agent *a, const uint8_t *public33);
 
 #endif

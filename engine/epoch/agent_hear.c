@@ -77,6 +77,7 @@ agent_proposal_find(const struct agent *a, const uint8_t *hash32, struct configu
 	return false;
 }
 
+/* It still names the data directories that the members have now. */
 static bool
 is_unchanged(const struct agent *a, const struct configuration *next)
 {
@@ -84,6 +85,8 @@ is_unchanged(const struct agent *a, const struct configuration *next)
 	uint8_t hash32[DIGEST_SIZE];
 	struct configuration same;
 	configuration_succeed(&same, agent_head(a));
+	for (uint32_t i = 0; i < same.members_count && i < next->members_count; i++)
+		same.members[i].incarnation = next->members[i].incarnation;
 	size_t size = configuration_encode(&same, bytes) - NOTARY_SIGNATURE_SIZE;
 	a->notary->digest(a->notary->self, bytes, size, hash32);
 	return memcmp(hash32, next->hash, DIGEST_SIZE) == 0;

@@ -128,7 +128,7 @@ keys_admit(struct steward *s)
 {
 	const struct agent *a = s->agent;
 	const struct configuration *head = &a->chain.head.configuration;
-	const struct configuration *all[] = {head, &a->before, agent_pending(a)};
+	const struct configuration *all[] = {head, agent_pending(a)};
 	const struct configuration_member *self = agent_self(a);
 	const struct key_pair *own = self != NULL ? agent_key(a, self->key) : NULL;
 	uint8_t keys[RTE_DIM(s->admitted)][CRYPTO_PUBLIC_SIZE] = {0};

@@ -31,7 +31,7 @@ struct steward {
 	uint64_t exit_ns;	 /* of a leaver; 0: it stays */
 	const char *exit_text;
 	char shown[2 * STATUS_REASON_SIZE]; /* what /status was last made from */
-	uint8_t admitted[2 + 3 * LIMIT_REPLICAS + LIMIT_CLIENT_NODES]
+	uint8_t admitted[2 + 2 * LIMIT_REPLICAS + LIMIT_CLIENT_NODES]
 			[CRYPTO_PUBLIC_SIZE]; /* its own key comes first */
 	struct peer_statement statement;
 	uint8_t bytes[AGENT_FILE_SIZE_MAX]; /* a bulletin, or the agent's file */

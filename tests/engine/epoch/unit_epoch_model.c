@@ -309,6 +309,14 @@ static const char *
 abandoned_proposals(uint64_t seed)
 {
 	struct model *m = surveyed(seed);
+	model_change(m, &next, 0);
+	/* The epoch without a change must name these new directories, or no quorum can vote. */
+	for (uint32_t node = 1; node <= 2; node++) {
+		model_crash(m, node);
+		model_wipe(m, node);
+		model_start(m, node);
+		model_settle(m);
+	}
 	for (uint32_t i = 0; i < 1000 && m->fault == NULL && m->admin->phase != ADMIN_CROWDED;
 	     i++) {
 		model_survey(m, &next);
@@ -328,6 +336,26 @@ abandoned_proposals(uint64_t seed)
 	model_survey(m, &next);
 	model_add(m, &next);
 	model_change(m, &next, 0);
+	return model_close(m);
+}
+
+/* A member that has restarted alone does not know who has started the epoch. */
+static const char *
+retired_keys(uint64_t seed)
+{
+	struct model *m = model_open("vr", 4, seed);
+	model_survey(m, &next);
+	const struct configuration before = next;
+	model_remove(&next, 3);
+	model_change(m, &next, 1 << 1);
+	model_settle(m);
+	for (uint32_t node = 0; node < 3; node++)
+		model_crash(m, node);
+	model_start(m, 0);
+	const struct agent *a = m->nodes[0].agent;
+	model_expect(m, agent_admits(a, before.members[2].key), "a member may not read the state");
+	model_expect(m, !agent_admits(a, before.members[3].key), "a leaver may read the state");
+	model_expect(m, !agent_admits(a, before.members[1].key), "an old key may read the state");
 	return model_close(m);
 }
 
@@ -438,6 +466,7 @@ static const struct scenario scenarios[] = {
     {"power cut", power_cut, 192,
 	{EPOCH_READY_ONCE_SAVED, EPOCH_OPENS_ONCE_SAVED, EPOCH_KEYS_ONCE_SAVED}},
     {"abandoned proposals", abandoned_proposals, 1, {0}},
+    {"retired keys", retired_keys, 1, {0}},
     {"random faults", random_faults, 100, {0}},
 };
 

@@ -219,9 +219,9 @@ mail_take(struct listen *l, const struct resp_item *item)
 		mailbox_change(l, head.mailbox);
 	m->retries = head.retries;
 	m->collections = head.collections;
-	if (head.refused != 0) {
-		listen_pubsub_confirm(l, UINT64_MAX, NO_TOPICS);
-	} else if (m->complete && m->barrier_round == 0) {
+	if (head.refused != 0)
+		listen_pubsub_refuse(l, NO_TOPICS);
+	if (m->complete && m->barrier_round == 0) {
 		m->barrier_round = m->round;
 		m->barrier_offset = head.written;
 	}

@@ -113,6 +113,9 @@ void listen_pubsub_await(struct listen *l, struct listen_peer *p);
 /* Plays the scripts of those that waited for rounds up to this one; with an error, if not NULL. */
 void listen_pubsub_confirm(struct listen *l, uint64_t round, const char *error);
 
+/* Has every pending SUBSCRIBE fail when it is confirmed. An UNSUBSCRIBE still gets its mail. */
+void listen_pubsub_refuse(struct listen *l, const char *error);
+
 /* Gathers a message for its subscribers; sends what is gathered. */
 void listen_pubsub_deliver(
     struct listen *l, const struct kv_mail_entry *entry, const uint8_t *bytes);

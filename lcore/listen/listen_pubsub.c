@@ -27,9 +27,18 @@ listen_pubsub_confirm(struct listen *l, uint64_t round, const char *error)
 {
 	struct listen_peer *p;
 	while ((p = TAILQ_FIRST(&l->subscribing)) != NULL && p->round <= round) {
-		p->dialog.subscribe_error = error;
+		if (error != NULL)
+			p->dialog.subscribe_error = error;
 		listen_peer_finish(l, p, &(struct turn_answers){0});
 	}
+}
+
+void
+listen_pubsub_refuse(struct listen *l, const char *error)
+{
+	struct listen_peer *p;
+	TAILQ_FOREACH(p, &l->subscribing, turn_link)
+	p->dialog.subscribe_error = error;
 }
 
 void

@@ -453,6 +453,24 @@ def front_end_dies(folder: str) -> None:
         first.expect(b"", popped(b"c"))
 
 
+def a_refusal_costs_others_no_message(folder: str) -> None:
+    """An UNSUBSCRIBE travels in one request with a SUBSCRIBE for which there is no space."""
+    with processes(folder, "unreplicated", 1) as cluster:
+        leaving, refused = subscriber(cluster.ports[0]), Client(cluster.ports[0])
+        refused.lines("ping", "+PONG")
+        client, key = Client(cluster.ports[1]), 0
+        while line_of(client, command(b"set", b"%d" % key, bytes(50000))) == b"+OK\r\n":
+            key += 1
+        cluster.all["c0"].child.send_signal(signal.SIGSTOP)
+        os.waitpid(cluster.all["c0"].child.pid, os.WUNTRACED)
+        client.lines("publish c x", ":1")
+        leaving.link.sendall(b"unsubscribe\r\n")
+        refused.link.sendall(command(b"subscribe", *(b"%d" % i for i in range(3000))))
+        cluster.all["c0"].child.send_signal(signal.SIGCONT)
+        leaving.lines("", "*3|$7|message|$1|c|$1|x|*3|$11|unsubscribe")
+        refused.expect(b"", b"-OOM the store is full")
+
+
 def quorum_is_lost(folder: str) -> None:
     with processes(folder, "unreplicated", 1, quorum_s=2 * rig.SLOW) as cluster:
         port = cluster.ports[0]
@@ -473,5 +491,5 @@ if __name__ == "__main__":
         as_redis_does, every_mode_serves, several_lcores_serve, scripts_push_and_publish,
         databases_wake, thousands_wait_for_free, waiting_is_not_idleness, slow_subscribers_go,
         publishers_wait_for_the_front_end, subscriptions_are_bounded, leader_changes,
-        front_end_dies, quorum_is_lost]
+        front_end_dies, a_refusal_costs_others_no_message, quorum_is_lost]
     sys.exit(e2e_listen.main())

@@ -542,7 +542,7 @@ compaction_is_due(const struct store_call *c)
 
 /*
  * The command, begun with `work`, has found no space in a store without garbage. Compacts and runs
- * it again. False: it has no space yet, but compaction goes on.
+ * it again. False: it has no space yet, but compaction goes on or a mailbox has been freed.
  */
 static bool
 command_run_compacting(
@@ -551,6 +551,10 @@ command_run_compacting(
 	/* This is its own garbage, which takes about as long to remove as it took to make. */
 	while (kv_store_has_garbage(c->store))
 		store_reclaim(c);
+	if (mailbox_expire(c)) {
+		answer_rewind(c, begin);
+		return false;
+	}
 	if (!compaction_is_due(c))
 		return true;
 	int64_t spent = work - c->work + (int64_t)kv_compact_step(c->store) * STORE_WORK_WRITE;
@@ -738,7 +742,13 @@ transaction_run_compacting(
 {
 	int64_t work = c->work;
 	struct outcome outcome = transaction_run(c, cursor, count, reads);
-	if (outcome.status != KV_NO_SPACE || outcome.count == 0 || reads || !compaction_is_due(c))
+	if (outcome.status != KV_NO_SPACE || outcome.count == 0 || reads)
+		return outcome;
+	if (c->version >= COMMANDS_V3 && mailbox_expire(c)) {
+		answer_rewind(c, 0);
+		return send_again;
+	}
+	if (!compaction_is_due(c))
 		return outcome;
 	int64_t spent = work - c->work + (int64_t)kv_compact_step(c->store) * STORE_WORK_WRITE;
 	answer_rewind(c, 0);

@@ -141,9 +141,10 @@ store_bpop(struct store_call *c)
 		return;
 	if (!keys_try(c, &pop))
 		(void)wait_block(c, &(struct store_wanted){pop.names, pop.type, 0, timeout_ms});
-	if (wait == NULL || wait->waiter == 0 || c->answer.full || c->limit != KV_OK)
+	if (wait == NULL || (wait->waiter == 0 && !wait->blocked) || c->answer.full ||
+	    c->limit != KV_OK)
 		return;
-	/* What it has left goes to the next ones. */
+	/* What it has left goes to the others: after SWAPDB, those before it may have no turn. */
 	if (!wait->blocked) {
 		kv_waits_remove(c->store, wait->waiter, false);
 		wait->waiter = 0;

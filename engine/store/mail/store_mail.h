@@ -11,8 +11,8 @@
 
 void store_collect(struct store_call *c);
 
-/* Ends the turns and the leases of silent front ends. */
-void mailbox_expire(struct store_call *c);
+/* Ends the turns and the leases of silent front ends. True: it has freed a mailbox. */
+bool mailbox_expire(struct store_call *c);
 
 /* Has its lease run out, whether or not mailbox_expire() has seen that? */
 bool mailbox_is_expired(const struct kv_store *store, uint32_t box);

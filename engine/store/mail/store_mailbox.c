@@ -34,20 +34,24 @@ mailbox_remove(struct store_call *c, uint32_t box)
 	kv_mail_free(c->store, box);
 }
 
-void
+bool
 mailbox_expire(struct store_call *c)
 {
 	struct kv_store *store = c->store;
+	bool removed = false;
 	for (uint32_t box = store->header->mail.first, next; box != 0; box = next) {
 		const struct kv_mailbox *m = kv_mail_at(store, box);
 		next = m->next;
-		if (m->heard_ms > store->now_ms || m->owed_ms > store->now_ms)
+		if (m->heard_ms > store->now_ms || m->owed_ms > store->now_ms) {
 			kv_mail_heard(store, box); /* the agreed time has been set back */
-		else if (mailbox_is_expired(store, box))
+		} else if (mailbox_is_expired(store, box)) {
 			mailbox_remove(c, box);
-		else if (m->turns_count > 0 && store->now_ms > m->owed_ms + KV_MAIL_TURN_MS)
+			removed = true;
+		} else if (m->turns_count > 0 && store->now_ms > m->owed_ms + KV_MAIL_TURN_MS) {
 			waiters_forget(c, box);
+		}
 	}
+	return removed;
 }
 
 /* The mailbox that the request means, or a new one in place of the slot's last. 0: no space. */

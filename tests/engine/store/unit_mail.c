@@ -171,6 +171,27 @@ an_unclaimed_turn_passes_on(void)
 	end();
 }
 
+/* SWAPDB gives no turns, and a dead front end's waiter does not ask again. */
+static void
+a_newcomer_gives_earlier_waiters_their_turns(void)
+{
+	begin(1 << 20);
+	EXPECT(blpop(&a, 0), "=");
+	(void)rig_ask(&rig, "RPUSH r x");
+	EXPECT(rig_ask(&rig, "SWAPDB 0 1"), "+OK");
+	rig_add(&rig, command_in(COMMAND_RENAME, 1),
+	    (const struct command_argument[]){WORD("r"), WORD("q")}, 2);
+	CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+	EXPECT(rig_ask(&rig, "SWAPDB 0 1"), "+OK");
+	(void)collect(&b);
+	EXPECT(blpop(&b, 0), "=");
+	CU_ASSERT_NOT_EQUAL(notice_of(&b).number, 0);
+	rig_time(&rig, 1001 + KV_MAIL_TURN_MS);
+	CU_ASSERT_EQUAL(collect(&b), 1);
+	EXPECT(blpop(&b, 0), "*2");
+	end();
+}
+
 static void
 leases_end(void)
 {
@@ -256,6 +277,27 @@ a_full_store_still_has_waiters(void)
 	CU_ASSERT(collect(&a) == 1 || a.last.retries == 1);
 	EXPECT(blpop(&a, 0), "*2");
 	end();
+}
+
+static void
+writes_get_the_memory_of_a_dead_front_end(void)
+{
+	char text[5000];
+	for (uint32_t whole = 0; whole < 2; whole++) {
+		begin(1 << 20);
+		subscribe(&a, MAIL_CHANNEL, "c");
+		(void)snprintf(text, sizeof(text), "PUBLISH c %04000d", 0);
+		for (uint32_t i = 0; i < 30; i++)
+			EXPECT(rig_ask(&rig, text), ":1");
+		for (uint32_t i = 0; i == 0 || rig_ask(&rig, text)[0] != '-'; i++)
+			(void)snprintf(text, sizeof(text), "SET k%u %04000u", i, i);
+		rig_time(&rig, 1001 + KV_MAIL_LEASE_MS);
+		do
+			rig_add_text(&rig, text);
+		while (rig_run(&rig, whole ? COMMANDS_WHOLE : 0) != KV_OK && rig.answer.count == 0);
+		EXPECT((const char *)rig.answer.data, "+OK");
+		end();
+	}
 }
 
 static void
@@ -347,9 +389,11 @@ no_waiter_is_left_behind(void)
 static const struct unit_story stories[] = {
     {"turns go in order", turns_go_in_order},
     {"an unclaimed turn passes on", an_unclaimed_turn_passes_on},
+    {"a newcomer gives earlier waiters their turns", a_newcomer_gives_earlier_waiters_their_turns},
     {"leases end", leases_end},
     {"mail is kept until acknowledged", mail_is_kept_until_acknowledged},
     {"a full store still has waiters", a_full_store_still_has_waiters},
+    {"writes get the memory of a dead front end", writes_get_the_memory_of_a_dead_front_end},
     {"limits have errors", limits_have_errors},
     {"no waiter is left behind", no_waiter_is_left_behind},
 };

@@ -103,11 +103,14 @@ key_try(struct store_call *c, const struct mpop *pop, const struct command_argum
 		return false;
 	}
 	struct kv_queue queue = {.hash = l.place.hash, .type = pop->type};
-	if (l.side == 0 ||
-	    (wait != NULL &&
-		collection_count(c, &l) <= kv_waits_ahead(c->store, &queue, wait->head.ticket)))
+	int64_t spare = l.side != 0 ? collection_count(c, &l) : 0;
+	if (spare > 0 && wait != NULL)
+		spare -= (int64_t)kv_waits_ahead(c->store, &queue, wait->head.ticket);
+	if (spare <= 0)
 		return false;
-	pop_answer(c, pop, &l, name);
+	struct mpop own = *pop;
+	own.count = own.count < spare ? own.count : spare;
+	pop_answer(c, &own, &l, name);
 	return true;
 }
 

@@ -146,6 +146,38 @@ turns_go_in_order(void)
 }
 
 static void
+a_count_spares_what_earlier_waiters_are_due(void)
+{
+	const struct mail_wait w = {.command = COMMAND_BLMPOP};
+	const struct command_argument words[] = {WORD("0"), WORD("1"), WORD("q"), WORD("LEFT"),
+	    WORD("COUNT"), WORD("9"), {(const uint8_t *)&w, sizeof(w)}};
+	begin(1 << 20);
+	EXPECT(blpop(&a, 0), "=");
+	(void)rig_ask(&rig, "RPUSH q x y z");
+	rig_add(&rig, COMMAND_WAIT, words, 7);
+	CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+	EXPECT((const char *)rig.answer.data, "*2\r\n$1\r\nq\r\n*2");
+	EXPECT(blpop(&a, 0), "*2");
+	end();
+}
+
+static void
+pushes_of_every_version_wake(void)
+{
+	begin(1 << 20);
+	for (uint32_t version = COMMANDS_V0; version <= COMMANDS_VERSION; version++) {
+		EXPECT(blpop(&a, 0), "=");
+		rig_add_text(&rig, "FLUSHALL");
+		rig_add_text(&rig, "RPUSH q x");
+		commands_version_set(rig.op, (uint8_t)version);
+		CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+		CU_ASSERT_EQUAL(collect(&a), 1);
+		EXPECT(blpop(&a, 0), "*2");
+	}
+	end();
+}
+
+static void
 an_unclaimed_turn_passes_on(void)
 {
 	begin(1 << 20);
@@ -388,6 +420,8 @@ no_waiter_is_left_behind(void)
 
 static const struct unit_story stories[] = {
     {"turns go in order", turns_go_in_order},
+    {"a count spares what earlier waiters are due", a_count_spares_what_earlier_waiters_are_due},
+    {"pushes of every version wake", pushes_of_every_version_wake},
     {"an unclaimed turn passes on", an_unclaimed_turn_passes_on},
     {"a newcomer gives earlier waiters their turns", a_newcomer_gives_earlier_waiters_their_turns},
     {"leases end", leases_end},

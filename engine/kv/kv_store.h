@@ -16,6 +16,7 @@
 #include "engine/kv/kv_database.h"
 #include "engine/kv/kv_index.h"
 #include "engine/kv/kv_mail.h"
+#include "engine/kv/kv_scrub.h"
 #include "engine/kv/kv_side.h"
 #include "engine/state/app.h"
 
@@ -58,6 +59,8 @@ struct kv_store_header {
 	struct kv_mail_header mail;
 	struct kv_growth_header growth;
 	struct kv_parts parts;
+	uint64_t loading; /* engine/store/store_loading.h */
+	struct kv_scrub scrub;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 

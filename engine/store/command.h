@@ -54,8 +54,9 @@ enum {
 	COMMAND_HEADER_SIZE = 4,
 	COMMAND_ARGUMENT_HEADER_SIZE = 4,
 	COMMANDS_WHOLE = 1 << 0,   /* a flag */
-	COMMANDS_FETCHES = 1 << 1, /* this flag and the next: since COMMANDS_V3 */
+	COMMANDS_FETCHES = 1 << 1, /* this flag and the next two: since COMMANDS_V3 */
 	COMMANDS_PART = 1 << 2,
+	COMMANDS_LOADS = 1 << 3,		      /* the list belongs to a restore or import */
 	COMMANDS_ANSWER_SIZE_MAX = (64 << 20) + 4096, /* 64 values of the largest size fit */
 	COMMANDS_ROOM_UNIT = 4096,		      /* bytes */
 	COMMAND_COUNT_WIDE = UINT16_MAX,
@@ -67,6 +68,12 @@ enum {
 	COMMAND_KEY_SIZE_MAX = 1 << 16,
 	COMMAND_KEY_SIZE_MAX_V2 = 1024, /* before COMMANDS_V3 */
 };
+
+/* A key of database 0 while a load is unfinished (engine/store/store_loading.h). */
+#define COMMANDS_LOAD_MARKER "oskr:unfinished-restore"
+
+/* A front end sets COMMANDS_LOADS for a connection of this name. */
+#define COMMANDS_LOADER_NAME "oskr-loader"
 
 /* At offset 0 the list is executed; a ticket then names an answer that the client has given up. */
 struct commands_part {

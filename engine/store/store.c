@@ -10,6 +10,7 @@
 #include "engine/store/store_ahead.h"
 #include "engine/store/store_call.h"
 #include "engine/store/store_commands.h"
+#include "engine/store/store_loading.h"
 #include "engine/store/store_parts.h"
 #include "engine/store/stream/stream.h"
 
@@ -222,7 +223,8 @@ list_begin(const uint8_t *op, uint32_t op_size, uint32_t *count, struct cursor *
 	if (op_size < COMMANDS_HEADER_SIZE || op[0] != KV_COMMANDS || op[2] > COMMANDS_VERSION ||
 	    (op[2] == COMMANDS_V0 && op[3] != 0))
 		return false;
-	uint32_t flags = op[2] >= COMMANDS_V3 ? COMMANDS_FETCHES | COMMANDS_PART : 0;
+	uint32_t flags =
+	    op[2] >= COMMANDS_V3 ? COMMANDS_FETCHES | COMMANDS_PART | COMMANDS_LOADS : 0;
 	uint32_t behind = (op[1] & COMMANDS_PART) != 0 ? sizeof(struct commands_part) : 0;
 	if ((op[1] & ~(flags | COMMANDS_WHOLE)) != 0 || op_size - COMMANDS_HEADER_SIZE < behind)
 		return false;
@@ -450,7 +452,7 @@ command_run(struct store_call *c, const struct decoded *command)
 		c->arguments[i] = store_word(&words);
 	if (!arity_fits(c))
 		store_arity_error(c);
-	else if (keys_fit(c))
+	else if (!(c->barred && store_loading_refuses(c)) && keys_fit(c))
 		handlers[c->id](c);
 }
 
@@ -851,12 +853,14 @@ store_execute(
 		parts_expire(store);
 	if (!reads)
 		kv_store_collect(store, (uint32_t)(words - count));
+	bool loads = (op[1] & COMMANDS_LOADS) != 0;
 	struct store_call call = {
 	    .store = store,
 	    .version = cursor.version,
 	    .answer = {.bytes = reply + KV_REPLY_HEADER_SIZE, .capacity = (uint32_t)room},
 	    .work = STORE_WORK_MAX,
 	    .fetches = (op[1] & COMMANDS_FETCHES) != 0 && !part,
+	    .barred = store->header->loading != 0 && !loads,
 	};
 	uint32_t cap = (uint32_t)op[3] * COMMANDS_ROOM_UNIT;
 	call.capped = cap != 0 && cap < room && !part;
@@ -873,6 +877,10 @@ store_execute(
 		outcome = pipeline_run(&call, &cursor, count, reads);
 	store->packs = false;
 	kv_store_select(store, 0);
+	if (!reads && (loads || call.barred))
+		store_loading_note(store);
+	if (!reads && outcome.status == KV_OK && call.version >= COMMANDS_V3)
+		kv_scrub_step(&store->header->scrub, &store->heap);
 	store->state->statistics.work += (uint64_t)(STORE_WORK_MAX - call.work);
 	kv_reply_encode(reply, outcome.status, outcome.count);
 	return KV_REPLY_HEADER_SIZE + call.answer.size;

@@ -34,6 +34,7 @@ struct store_call {
 	bool ends;     /* nothing after this command is executed */
 	bool capped;   /* by the list's `room`: an answer that does not fit is asked for again */
 	bool fetches;  /* COMMANDS_FETCHES */
+	bool barred;   /* a load of somebody else's was unfinished when the list began */
 	bool scripted; /* a script has called this command, which must not block */
 	/* The limit that refused this command: KV_NO_SPACE, KV_TOO_LARGE, or KV_OK for none. */
 	enum kv_status limit;

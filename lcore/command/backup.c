@@ -153,6 +153,12 @@ state_copy(struct job *j)
 	return j->copy != NULL && loader_is_finished(j->copy);
 }
 
+static uint64_t
+mib_rounded_up(uint64_t size)
+{
+	return (size + (1 << 20) - 1) >> 20;
+}
+
 /* ---- Loading ----------------------------------------------------------------------- */
 
 /* The marker takes its room here as it will in the target. `memory_size`: if that has no limit. */
@@ -178,7 +184,7 @@ rehearsal_end(struct job *j, struct loader *l, bool fine, uint64_t used_size)
 		    "%s is too small: it has %lu MiB, and the data took %lu MiB at its source; "
 		    "raise that with `oskr grow` or --app-memory",
 		    j->target.store->name, j->target.survey.memory_size >> 20,
-		    (used_size >> 20) + 1);
+		    mib_rounded_up(used_size));
 	fine = fine && reply_ask(j->copy, DUMP_COMMAND(0, dump_word("DEL"), dump_word(DUMP_MARKER)),
 			   &l->answers);
 	loader_free(l);
@@ -226,7 +232,7 @@ facts_print(const struct file *f)
 	(void)printf("%s", f->path);
 	counts_print(": ", &f->facts.counts);
 	(void)printf("; %lu bytes; uses %lu of %lu MiB; last batch at %s\n", f->offset,
-	    (f->facts.used_size >> 20) + 1, f->facts.memory_size >> 20, date);
+	    mib_rounded_up(f->facts.used_size), f->facts.memory_size >> 20, date);
 }
 
 static bool

@@ -270,11 +270,16 @@ counters_put(struct stream_copy *s)
 	struct reply fields = reply_enter(&answer);
 	struct command_argument last = reply_field(fields, "last-generated-id");
 	struct command_argument added = reply_field(fields, "entries-added");
+	struct command_argument deleted = reply_field(fields, "max-deleted-entry-id");
+	const struct stream_id ids[] = {id_parse(last), id_parse(deleted)};
+	/* XSETID can go back below a deleted id, but not while it sets that. */
+	bool rewound = id_compare(&ids[0], &ids[1]) < 0;
 	struct dump_command *set =
-	    DUMP_COMMAND(c->db, dump_word("XSETID"), c->name, last, dump_word("ENTRIESADDED"),
-		added, dump_word("MAXDELETEDID"), reply_field(fields, "max-deleted-entry-id"));
+	    DUMP_COMMAND(c->db, dump_word("XSETID"), c->name, rewound ? deleted : last,
+		dump_word("ENTRIESADDED"), added, dump_word("MAXDELETEDID"), deleted);
 	set->count -= added.size == 0 ? 4 : 0;
-	return copier_put(c, set);
+	return copier_put(c, set) &&
+	       (!rewound || copier_put(c, DUMP_COMMAND(c->db, dump_word("XSETID"), c->name, last)));
 }
 
 /* The counters are read last, so that they cover entries that a live source has added meanwhile. */

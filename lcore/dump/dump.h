@@ -18,7 +18,7 @@
 enum { DUMP_ERROR_SIZE = 512, DUMP_QUOTE_SIZE = 100, DUMP_NUMBER_SIZE = 24 };
 
 /* In database 0 while a restore, import or export is under way. */
-#define DUMP_MARKER "oskr:unfinished-restore"
+#define DUMP_MARKER COMMANDS_LOAD_MARKER
 
 /* The name under which a private store takes COMMAND_SCRIPT_NEXT. */
 #define DUMP_SCRIPT_NEXT "next script"

@@ -56,7 +56,7 @@ op_fill(struct lists *l, size_t at)
 {
 	uint32_t count = l->guard.size > 0;
 	l->op.size = 0;
-	l->op.size = commands_begin(dump_reserve(&l->op, COMMANDS_HEADER_SIZE), 0);
+	l->op.size = commands_begin(dump_reserve(&l->op, COMMANDS_HEADER_SIZE), COMMANDS_LOADS);
 	dump_append(&l->op, l->guard.bytes, l->guard.size);
 	size_t empty_size = l->op.size;
 	while (at < l->queue.size) {

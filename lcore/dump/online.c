@@ -23,6 +23,7 @@ struct online {
 	uint32_t faults;
 	struct key_pair own;
 	struct peer_barrier barrier;
+	uint64_t position_min; /* earlier checkpoints have proved too old */
 	struct mirror *mirror;
 	struct dump_buffer answer;
 };
@@ -202,18 +203,25 @@ operation_order(struct online *o)
 	       dump_fail("%s; without a quorum, use `oskr backup --data`", dump_error());
 }
 
-/* A front end does not tell its slots, but only a later batch can have a later time. */
+/* The agreed time of the last operation_order(). */
+static uint64_t
+time_seen_us(const struct online *o)
+{
+	struct reply answer = reply_of(&o->answer);
+	struct reply time = reply_enter(&answer);
+	uint64_t time_us = (uint64_t)reply_number(&time, 0) * 1000000;
+	return time_us + (uint64_t)reply_number(&time, 0);
+}
+
+/* A front end does not tell its slots, so its barrier is the agreed time: see state_copy(). */
 static bool
 barrier_set(struct online *o)
 {
 	if (!operation_order(o))
 		return false;
-	struct reply answer = reply_of(&o->answer);
-	struct reply time = reply_enter(&answer);
-	uint64_t time_us = (uint64_t)reply_number(&time, 0) * 1000000;
-	time_us += (uint64_t)reply_number(&time, 0);
-	o->barrier = o->config->front_end ? (struct peer_barrier){time_us + 1, PEER_SLOT_TIME}
-					  : dump_cluster_barrier(o->config->store);
+	o->barrier = o->config->front_end
+			 ? (struct peer_barrier){time_seen_us(o) + 1, PEER_SLOT_TIME}
+			 : dump_cluster_barrier(o->config->store);
 	return true;
 }
 
@@ -241,7 +249,10 @@ checkpoint_find(struct online *o, struct peer_checkpoint *checkpoint)
 	uint64_t end_ms = peer_now_ms() + o->config->patience_ms;
 	const struct mirror_status *status;
 	mirror_search(o->mirror, &o->barrier);
-	while ((status = mirror_step(o->mirror, 1))->phase != MIRROR_FOUND) {
+	while ((status = mirror_step(o->mirror, 1))->phase != MIRROR_FOUND ||
+	       status->checkpoint.position < o->position_min) {
+		if (status->phase == MIRROR_FOUND)
+			mirror_search(o->mirror, &o->barrier);
 		dump_progress("waiting for a checkpoint; replicas reached", status->connected,
 		    o->sources_count);
 		if (peer_now_ms() > end_ms)
@@ -280,18 +291,22 @@ checkpoint_fetch(struct online *o, const struct peer_checkpoint *c, struct execu
 	return true;
 }
 
+/* A checkpoint from before an OSKR.RESETTIME may pass the barrier, but is ahead of the present. */
 static bool
 state_copy(struct online *o, struct executor *copy)
 {
 	enum { ATTEMPTS_MAX = 100 };
 	struct peer_checkpoint c = {0};
 	for (uint32_t i = 0; i < ATTEMPTS_MAX; i++) {
-		if (!checkpoint_find(o, &c) ||
+		if (!checkpoint_find(o, &c) || (o->config->front_end && !operation_order(o)) ||
 		    (copy->app == NULL && !private_executor_open(copy, &c.layout)) ||
 		    !checkpoint_fetch(o, &c, copy))
 			return false;
-		if (!copy->state.transferring)
+		if (copy->state.transferring)
+			continue;
+		if (!o->config->front_end || copy->header->time_us <= time_seen_us(o))
 			return true;
+		o->position_min = c.position + 1;
 	}
 	return dump_fail(
 	    "no replica keeps a checkpoint for long enough: try again under less load");

@@ -289,6 +289,11 @@ authenticate(struct dump_store *s, const char *path, struct command_argument use
 	fine = fine && reply_ask(s, DUMP_COMMAND(0, dump_word("PING")), &answer);
 	if (!fine && strstr(dump_error(), "NOAUTH") != NULL)
 		dump_fail("%s needs a password: give it in a file, see --help", s->name);
+	/* Only a front end needs the name, so a server may refuse it. */
+	if (fine)
+		s->send(s, DUMP_COMMAND(0, dump_word("CLIENT"), dump_word("SETNAME"),
+			       dump_word(COMMANDS_LOADER_NAME)));
+	fine = fine && s->receive(s, &answer);
 	crypto_erase(password, sizeof(password));
 	dump_free(&answer);
 	return fine;

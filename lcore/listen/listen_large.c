@@ -40,6 +40,9 @@ listen_large_stamp(const struct listen *l, struct listen_peer *p)
 {
 	const uint32_t size = sizeof(l->large.part);
 	p->op[1] &= COMMANDS_WHOLE;
+	if (l->commands_version >= COMMANDS_V3 &&
+	    memcmp(p->dialog.name, COMMANDS_LOADER_NAME, sizeof(COMMANDS_LOADER_NAME)) == 0)
+		p->op[1] |= COMMANDS_LOADS;
 	if (l->commands_version < COMMANDS_V3 || p->op_size > LIMIT_OPERATION_SIZE - size)
 		return 0;
 	p->op[1] |= l->large.owner == p ? COMMANDS_PART : COMMANDS_FETCHES;

@@ -143,12 +143,21 @@ def interruption(s: Servers) -> None:
     ask(port, *(["RPUSH", f"list:{i % 50}", *[f"{i:01000}"] * 100] for i in range(200)))
     oskr("backup", "file", "-c", "a")
     with Connection(port, PATIENCE_S) as link:
+        link.call("CLIENT", "SETNAME", "oskr-loader")
         while not link.call("EXISTS", MARKER):
             link.call("FLUSHALL")
             with subprocess.Popen(["oskr", "restore", "file", "-c", "a"]) as child:
                 while child.poll() is None and link.call("DBSIZE") < 3:
                     pass
                 child.kill()
+    with Connection(port, PATIENCE_S) as link:
+        for answer in link.pipeline([["LLEN", "list:0"], ["SET", "key", 1], ["DBSIZE"],
+                                     ["BLPOP", "list:0", 0], ["EVAL", "return 1", 0],
+                                     ["WATCH", "key"]]):
+            assert str(answer).startswith("LOADING"), answer
+        answers = link.pipeline([["UNWATCH"], ["MULTI"], ["GET", "key"], ["EXEC"]])
+        assert str(answers[-1]).startswith("EXECABORT"), answers
+    assert ask(port, ["EXISTS", MARKER], ["INFO"], ["TIME"])[0] == 1
     oskr("backup", "other", "-c", "a", status=REFUSED, says="unfinished load")
     oskr("restore", SAMPLE, "-c", "a", status=REFUSED, says="unfinished load")
     oskr("restore", "file", "-c", "a", says="starting over")
@@ -158,6 +167,36 @@ def interruption(s: Servers) -> None:
     oskr("export", at(target), "-c", "a", status=UNFINISHED, says="OOM")
     assert ask(target, ["EXISTS", MARKER], ["CONFIG", "SET", "maxmemory", 0])[0] == 1
     oskr("export", at(target), "-c", "a", says="exported 50 keys")
+
+
+def rewound_stream(s: Servers) -> None:
+    """Its last id lies below a deleted one."""
+    port = s.members("a", "unreplicated", 1)
+    ask(port, ["XADD", "s", "5-1", "f", "v"], ["XDEL", "s", "5-1"], ["XSETID", "s", "1-0"])
+    expected = contents(port)
+    oskr("backup", "file", "-c", "a")
+    load(port, "file")
+    same(contents(port), expected)
+
+
+def time_set_back(s: Servers) -> None:
+    """The newest checkpoint is from a day ahead, and lacks the last write."""
+    subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", "clock.so",
+                    ROOT / "tests/soak/clock.c"], check=True)
+    clock = Path("clock")
+    clock.write_bytes(struct.pack("q", 86400))
+    port, peer = free_ports.take(), free_ports.take()
+    s.spawn("cluster", "env", "LD_PRELOAD=./clock.so", "SOAK_CLOCK=clock", "oskr-cluster", "-m",
+            "unreplicated", "--app-memory", 8, "--data", "data", "--listen", at(port),
+            "--peer-listen", at(peer), "--checkpoint-interval", 256)
+    ask(s.await_port(port), ["SET", "before", 1])
+    backup = ["backup", "file", "-c", "data", "--front-end", at(port), "--peers", at(peer)]
+    oskr(*backup, says=": 1 keys")
+    with clock.open("r+b") as file:
+        file.write(bytes(8))
+    until("the reset", lambda: ask(port, ["OSKR.RESETTIME"])[0] > 80000 * 1000)
+    ask(port, ["SET", "after", 1])
+    oskr(*backup, says=": 2 keys")
 
 
 def secured(s: Servers) -> None:
@@ -290,8 +329,8 @@ def released_data(s: Servers, name: str) -> None:
 
 def main() -> None:
     stories = {story.__name__: story for story in (
-        round_trip, released_format, refusals, interruption, secured, later_epoch,
-        replica_processes)}
+        round_trip, released_format, refusals, interruption, rewound_stream, time_set_back, secured,
+        later_epoch, replica_processes)}
     names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
     if names == ["all-modes"]:
         names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]

@@ -265,6 +265,41 @@ compaction_changes_no_content(void)
 	end();
 }
 
+static uint64_t
+nonzero_units(void)
+{
+	static const uint8_t zeroes[KV_UNIT_SIZE];
+	const struct kv_heap *heap = &rig_store(&rig)->heap;
+	uint64_t count = 0;
+	for (uint32_t ref = 1; ref <= kv_heap_spans(heap) * KV_SPAN_UNITS; ref++)
+		count += memcmp(kv_heap_at(heap, ref), zeroes, KV_UNIT_SIZE) != 0;
+	return count;
+}
+
+static void
+freed_memory_is_zeroed(void)
+{
+	for (uint32_t flushes = 0; flushes < 2; flushes++) {
+		fragment(8 * MIB, "SET # $", "DEL #", 0);
+		for (uint32_t i = 0; i < 70000; i++)
+			(void)ask(i % 50 == 0 ? "PERSIST #" : "DEL #", i, 0);
+		CU_ASSERT_EQUAL(ask("SCRIPT LOAD return(1)", 0, 0)[0], '$');
+		if (flushes) {
+			(void)fill("SET other# $", 5000);
+			(void)ask("FLUSHALL", 0, 0);
+		}
+		for (uint32_t i = 0; i < 3000; i++)
+			(void)ask("SET last #", i, 0);
+		/* A peak below 1 MiB starts no pass. */
+		CU_ASSERT(nonzero_units() <= MIB / KV_UNIT_SIZE);
+		CU_ASSERT_STRING_EQUAL(ask("GET last", 0, 0), "$8\r\n00002999\r\n");
+		CU_ASSERT(flushes || strspn(ask("GET #", 50, 0) + strlen("$100\r\n"), "x") == 100);
+		CU_ASSERT_STRING_EQUAL(
+		    ask("EVALSHA 930269f31393d0be681588b6ab08dccee7d6bb67 0", 0, 0), ":1\r\n");
+		end();
+	}
+}
+
 static const struct unit_story stories[] = {
     {"values fit as in Redis", values_fit_as_in_redis},
     {"every kind of block moves", every_kind_of_block_moves},
@@ -273,6 +308,7 @@ static const struct unit_story stories[] = {
     {"a hopeless write is refused at last", a_hopeless_write_is_refused_at_last},
     {"large commands get a verdict", large_commands_get_a_verdict},
     {"compaction changes no content", compaction_changes_no_content},
+    {"freed memory is zeroed", freed_memory_is_zeroed},
 };
 
 UNIT_MAIN("store_compact", stories)

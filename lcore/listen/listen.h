@@ -402,8 +402,8 @@ enum listen_large_step {
 enum listen_large_step listen_large_answered(struct listen *l, struct listen_peer *p,
     const struct caller_answer *answer, struct turn_answers *answers);
 
-/* `error`, unless the operation is a write that is known to have been executed. */
-const char *listen_large_error(
+/* `error` for all commands, except for a write that is known to have been executed. */
+struct turn_answers listen_large_failed(
     const struct listen *l, const struct listen_peer *p, const char *error);
 
 /* Gives up its turn or its place in the queue, if it has either. */

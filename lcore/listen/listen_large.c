@@ -15,7 +15,19 @@ enum { TRIES_MAX = 3 }; /* of a read whose answer changes or vanishes while it i
 
 static const uint64_t SPOOLS_RETRY_NS = 100000000;
 
-static const char LOST[] = "ERR the command was executed, but its answer is lost";
+/* An error as a transaction gets it, and as the answer to one command. */
+struct failure {
+	const char *error;
+	const char *answer;
+};
+#define FAILURE(text)                 \
+	{                             \
+		text, "-" text "\r\n" \
+	}
+
+static const struct failure LOST = FAILURE("ERR the command was executed, but its answer is lost");
+static const struct failure CHANGING = FAILURE(
+    "OOM an answer of over 1048576 bytes keeps changing, and the store has no memory to hold it");
 
 bool
 listen_large_open(struct listen *l)
@@ -52,12 +64,36 @@ listen_large_stamp(const struct listen *l, struct listen_peer *p)
 	return size;
 }
 
-const char *
-listen_large_error(const struct listen *l, const struct listen_peer *p, const char *error)
+/* Whether the answer that is being fetched is that of a write, which has been executed. */
+static bool
+has_written(const struct listen *l, const struct listen_peer *p)
 {
-	const struct listen_large *large = &l->large;
-	bool executed = large->owner == p && large->part.offset > 0 && large->part.ticket != 0;
-	return executed && !p->op_reads ? LOST : error;
+	uint16_t id;
+	if (l->large.owner != p || l->large.part.offset == 0 || p->op_reads)
+		return false;
+	memcpy(&id, p->op + COMMANDS_HEADER_SIZE, sizeof(id));
+	return (p->op[1] & COMMANDS_WHOLE) != 0 ||
+	       (commands[command_plain(id)].flags & COMMAND_READS) == 0;
+}
+
+/* Only a pipeline's first command fails: those behind it have not been executed. */
+static struct turn_answers
+answers_of(const struct listen_peer *p, const struct failure *failure)
+{
+	const uint8_t *at = (const uint8_t *)failure->answer;
+	if ((p->op[1] & COMMANDS_WHOLE) != 0)
+		return (struct turn_answers){.error = failure->error};
+	return (struct turn_answers){.at = at, .end = at + strlen(failure->answer), .count = 1};
+}
+
+struct turn_answers
+listen_large_failed(const struct listen *l, const struct listen_peer *p, const char *error)
+{
+	struct turn_answers answers = {0};
+	if (has_written(l, p))
+		answers = answers_of(p, &LOST);
+	answers.error = answers.error != NULL ? answers.error : error;
+	return answers;
 }
 
 void
@@ -87,11 +123,11 @@ static enum listen_large_step
 restart(struct listen *l, const struct listen_peer *p, struct turn_answers *answers)
 {
 	struct listen_large *large = &l->large;
-	if (large->part.ticket != 0 && !p->op_reads)
-		return fail(answers, LOST);
-	if (++large->tries == TRIES_MAX)
-		return fail(answers, "OOM an answer of over 1048576 bytes keeps changing, and the "
-				     "store has no memory to hold it");
+	bool written = has_written(l, p);
+	if (written || ++large->tries == TRIES_MAX) {
+		*answers = answers_of(p, written ? &LOST : &CHANGING);
+		return LISTEN_LARGE_ANSWERED;
+	}
 	large->part.offset = 0;
 	return LISTEN_LARGE_AGAIN;
 }

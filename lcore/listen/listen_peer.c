@@ -321,8 +321,8 @@ void
 listen_peer_fail(struct listen *l, struct listen_peer *p, const char *error)
 {
 	p->wait.queued = p->wait.id != 0;
-	error = listen_large_error(l, p, error);
-	listen_peer_finish(l, p, &(struct turn_answers){.error = error});
+	struct turn_answers answers = listen_large_failed(l, p, error);
+	listen_peer_finish(l, p, &answers);
 }
 
 void

@@ -5,14 +5,22 @@
 """
 from __future__ import annotations
 
+import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import e2e_listen
 import e2e_process_rig as rig
-from e2e_blocking import close, processes
+from e2e_blocking import Processes, close, processes
 from e2e_front_end import Client, command
 from e2e_listen import MIB, Service
+from e2e_process_rig import SLOW, need
+from e2e_quorum import line, until
+
+
+def batch(commands: str) -> bytes:
+    """Separated by '|'. Unlike inline commands, these are executed together."""
+    return b"".join(command(*each.encode().split()) for each in commands.split("|"))
 
 
 def pushed(client: Client, key: bytes, count: int) -> list[bytes]:
@@ -32,7 +40,7 @@ def every_mode_answers(folder: str) -> None:
         with Service(folder, "-m", mode, "--app-memory", "16") as store:
             client = Client(store.port)
             values = pushed(client, b"l", 8)
-            client.expect(b"incr n\r\nlrange l 0 -1\r\nping\r\nincr n\r\n",
+            client.expect(batch("incr n|lrange l 0 -1|ping|incr n"),
                           b":1\r\n" + command(*values) + b"+PONG\r\n:2\r\n")
             drain(client, b"l", values)
 
@@ -62,6 +70,8 @@ def clients_take_turns(folder: str) -> None:
             other.expect(b"", command(*values))
         client.expect(command(b"eval", b"return redis.call('lrange', 'l', 0, -1)", b"0"),
                       command(*values))
+        client.expect(batch("client reply skip|lrange l 0 -1|llen l|lrange l 0 -1|lrange l 1 -1"),
+                      b":8\r\n" + command(*values) + command(*values[1:]))
         client.expect(b"blmpop 0 1 l left count 8\r\n", b"*2\r\n$1\r\nl\r\n" + command(*values))
 
 
@@ -88,7 +98,42 @@ def leader_changes(folder: str) -> None:
                 each.result()
 
 
+def is_interrupted(cluster: Processes) -> bool:
+    """Stops the replica after a write with a large answer. False: that was not between parts."""
+    client, other = Client(cluster.ports[0]), Client(cluster.ports[0])
+    fill = b"for i = 1, 30 do redis.call('rpush', 'l', redis.call('get', 'v')) end return 1"
+    until("the replica", lambda: line(other, "del l behind").startswith(":"))
+    other.expect(command(b"eval", fill, b"0"), b":1\r\n")
+    client.link.sendall(batch("lpop l 30|incr behind"))
+    for _ in range(3):
+        until("the write", lambda: line(other, "exists l") == ":0")
+    cluster.all["r0"].child.send_signal(signal.SIGSTOP)
+    first = client.file.readline()
+    cluster.all["r0"].child.send_signal(signal.SIGCONT)
+    if not first.startswith(b"-ERR the command was executed, but its answer is lost"):
+        return False
+    second = client.file.readline()
+    until("the replica", lambda: line(other, "exists behind").startswith(":"))
+    other.lines("exists behind", ":0")
+    need(second.startswith((b"-NOQUORUM", b"-UNCERTAIN")), f"not executed, but told {second!r}")
+    return True
+
+
+def only_one_answer_is_lost(folder: str) -> None:
+    """The commands behind it in a pipeline have not been executed."""
+    cluster = Processes(folder, "unreplicated", 1)
+    try:
+        cluster.start("r0", "--app-memory", "128")
+        cluster.start("c0", "--quorum-timeout", str(2 * SLOW))
+        client = Client(cluster.ports[0])
+        until("the replica", lambda: line(client, "setrange v 999999 x").startswith(":"))
+        until("an outage between two parts", lambda: is_interrupted(cluster))
+    finally:
+        for name in list(cluster.all):
+            cluster.kill(name)
+
+
 if __name__ == "__main__":
     e2e_listen.STORIES[:] = [every_mode_answers, the_largest_answer, clients_take_turns,
-                             keys_visits_many, leader_changes]
+                             keys_visits_many, leader_changes, only_one_answer_is_lost]
     sys.exit(e2e_listen.main())

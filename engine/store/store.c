@@ -764,6 +764,20 @@ transaction_run_compacting(
 	return send_again;
 }
 
+/* Publishers wait for a front end that is running but behind with its mail. */
+static bool
+list_is_held(const struct kv_store *store, struct cursor cursor, uint32_t count)
+{
+	struct decoded command;
+	if (store->header->mail.topics.count == 0 || !pubsub_is_congested(store))
+		return false;
+	while (count-- > 0 && list_next(&cursor, &command)) {
+		if (command.id == COMMAND_PUBLISH || command.id == COMMAND_SPUBLISH)
+			return true;
+	}
+	return false;
+}
+
 /* Runs a list with COMMANDS_PART, whose struct commands_part follows the cursor's bytes. */
 static struct outcome
 parts_run(struct store_call *c, const struct cursor *cursor, uint32_t count, bool whole, bool reads)
@@ -784,6 +798,8 @@ parts_run(struct store_call *c, const struct cursor *cursor, uint32_t count, boo
 		reads = parts_command_reads(command.id);
 	}
 	if (parts.part.offset == 0) {
+		if (list_is_held(c->store, *cursor, count))
+			return send_again;
 		parts_drop(c->store, &parts.part);
 		parts.part = (struct commands_part){0};
 	} else if (parts.part.ticket != 0 || !reads) {
@@ -808,20 +824,6 @@ parts_run(struct store_call *c, const struct cursor *cursor, uint32_t count, boo
 	return outcome;
 }
 
-/* Publishers wait for a front end that is running but behind with its mail. */
-static bool
-list_is_held(const struct kv_store *store, struct cursor cursor, uint32_t count)
-{
-	struct decoded command;
-	if (store->header->mail.topics.count == 0 || !pubsub_is_congested(store))
-		return false;
-	while (count-- > 0 && list_next(&cursor, &command)) {
-		if (command.id == COMMAND_PUBLISH || command.id == COMMAND_SPUBLISH)
-			return true;
-	}
-	return false;
-}
-
 uint32_t
 store_execute(
     struct kv_store *store, const uint8_t *op, uint32_t op_size, uint8_t *reply, uint32_t capacity)
@@ -842,12 +844,12 @@ store_execute(
 		kv_reply_encode(reply, KV_TOO_LARGE, 0);
 		return KV_REPLY_HEADER_SIZE;
 	}
-	if (list_is_held(store, cursor, count)) {
+	bool part = (op[1] & COMMANDS_PART) != 0;
+	if (!part && list_is_held(store, cursor, count)) {
 		kv_reply_encode(reply, send_again.status, send_again.count);
 		return KV_REPLY_HEADER_SIZE;
 	}
 	store->packs = cursor.version != COMMANDS_V0;
-	bool part = (op[1] & COMMANDS_PART) != 0;
 	if (store->header->parts.tree.count != 0 && cursor.version >= COMMANDS_V3 &&
 	    (part || !reads))
 		parts_expire(store);

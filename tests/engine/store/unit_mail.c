@@ -418,6 +418,43 @@ no_waiter_is_left_behind(void)
 	end();
 }
 
+/* Asks for a part of a transaction that publishes. */
+static enum kv_status
+part_ask(struct commands_part *part)
+{
+	rig_add_text(&rig, "MGET v v");
+	rig_add_text(&rig, "PUBLISH c m");
+	memcpy(rig.op + rig.op_size, part, sizeof(*part));
+	rig.op_size += (uint32_t)sizeof(*part);
+	if (rig_run(&rig, COMMANDS_PART | COMMANDS_WHOLE) == KV_OK) {
+		memcpy(part, rig.answer.data, sizeof(*part));
+		part->offset += rig.answer.data_size - (uint32_t)sizeof(*part);
+	}
+	return rig.answer.status;
+}
+
+/* It has published already, and its answer's lease is running. */
+static void
+a_publisher_fetches_its_answer_while_others_wait(void)
+{
+	static char text[100000];
+	struct commands_part part = {0};
+	rig_open(&rig, 8 << 20);
+	a = (struct front){0};
+	subscribe(&a, MAIL_CHANNEL, "c");
+	EXPECT(rig_ask(&rig, "SETRANGE v 599999 x"), ":600000");
+	CU_ASSERT_EQUAL(part_ask(&part), KV_OK);
+	(void)snprintf(text, sizeof(text), "PUBLISH c %090000d", 0);
+	for (uint32_t i = 0; i < 20; i++) {
+		rig_add_text(&rig, text);
+		(void)rig_run(&rig, 0);
+	}
+	CU_ASSERT_EQUAL(part_ask(&(struct commands_part){0}), KV_NO_SPACE);
+	CU_ASSERT_EQUAL(part_ask(&part), KV_OK);
+	CU_ASSERT_EQUAL(part.offset, part.size);
+	rig_close(&rig);
+}
+
 static const struct unit_story stories[] = {
     {"turns go in order", turns_go_in_order},
     {"a count spares what earlier waiters are due", a_count_spares_what_earlier_waiters_are_due},
@@ -430,6 +467,8 @@ static const struct unit_story stories[] = {
     {"writes get the memory of a dead front end", writes_get_the_memory_of_a_dead_front_end},
     {"limits have errors", limits_have_errors},
     {"no waiter is left behind", no_waiter_is_left_behind},
+    {"a publisher fetches its answer while others wait",
+	a_publisher_fetches_its_answer_while_others_wait},
 };
 
 UNIT_MAIN("mail", stories)

@@ -188,6 +188,96 @@ a_long_list_meets_each_limit(void)
 	rig_close(&rig);
 }
 
+/* Runs a command with a first word, unless that is NULL, and then `count` times the same key. */
+static const char *
+keys_ask(enum command_id id, const char *first, const char *key, uint32_t count)
+{
+	static struct command_argument words[2050];
+	uint32_t from = first != NULL;
+	for (uint32_t i = 0; i < from + count; i++) {
+		const char *word = i < from ? first : key;
+		words[i] = (struct command_argument){(const uint8_t *)word, (uint32_t)strlen(word)};
+	}
+	rig_add(&rig, id, words, from + count);
+	CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+	return (const char *)rig.answer.data;
+}
+
+static void
+sources_meet_their_limits(void)
+{
+	rig_open(&rig, 8 << 20);
+	ASK("SADD s a", ":1\r\n");
+	CU_ASSERT_STRING_EQUAL(keys_ask(COMMAND_SUNIONSTORE, "t", "s", 1024), ":1\r\n");
+	CU_ASSERT_STRING_EQUAL(
+	    keys_ask(COMMAND_SUNIONSTORE, "t", "s", 1025), "-ERR more than 1024 sets\r\n");
+	ASK("PFADD h a", ":1\r\n");
+	CU_ASSERT_STRING_EQUAL(keys_ask(COMMAND_PFCOUNT, NULL, "h", 2048), ":1\r\n");
+	CU_ASSERT_STRING_EQUAL(keys_ask(COMMAND_PFCOUNT, NULL, "h", 2049),
+	    "-ERR more than 2048 HyperLogLogs to combine\r\n");
+	ASK("SETRANGE wa 65535 x", ":65536\r\n");
+	ASK("SORT s BY w* ALPHA", "*1\r\n$1\r\na\r\n");
+	ASK("SADD s b", ":1\r\n");
+	ASK("SET wb b", "+OK\r\n");
+	ASK("SORT s BY w* ALPHA STORE t", ":2\r\n");
+	ASK("APPEND wa x", ":65537\r\n");
+	ASK("SORT s BY w* ALPHA STORE t", "-ERR a value to sort by exceeds 65536 bytes\r\n");
+	rig_close(&rig);
+}
+
+/* Adds `count` numbers, from `first` on, as keys with MSET or as members of "z" with ZADD. */
+static void
+numbers_add(enum command_id id, uint32_t first, uint32_t count)
+{
+	enum { STEP = 1000 };
+	static struct command_argument words[1 + 2 * STEP] = {{(const uint8_t *)"z", 1}};
+	static char digits[STEP][12];
+	uint32_t skipped = id == COMMAND_MSET;
+	for (uint32_t now; count > 0; count -= now) {
+		now = count < STEP ? count : STEP;
+		for (size_t i = 0; i < now; i++) {
+			int size = snprintf(digits[i], sizeof(digits[i]), "%07u", first++);
+			words[1 + 2 * i] = words[2 + 2 * i] =
+			    (struct command_argument){(const uint8_t *)digits[i], (uint32_t)size};
+		}
+		rig_add(&rig, id, words + skipped, 1 + 2 * now - skipped);
+		CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+	}
+}
+
+static void
+keys_meets_its_limits(void)
+{
+	rig_open(&rig, 256 << 20);
+	numbers_add(COMMAND_MSET, 0, STORE_KEYS_MAX);
+	ASK("KEYS *x", "*0\r\n");
+	numbers_add(COMMAND_MSET, STORE_KEYS_MAX, 1);
+	ASK("KEYS *x",
+	    "-ERR too many keys for KEYS (250000, or 500000 units of work): use SCAN\r\n");
+	numbers_add(COMMAND_MSET, STORE_KEYS_MAX + 1, STORE_PARTS_KEYS_MAX - STORE_KEYS_MAX - 1);
+	CU_ASSERT_EQUAL(fetch_first("KEYS *", NULL), KV_OK);
+	GOT("*2000000\r\n$7\r\n0000000\r\n");
+	ASK("SET x 1", "+OK\r\n");
+	CU_ASSERT_EQUAL(fetch_first("KEYS *x", NULL), KV_OK);
+	GOT("-ERR too many keys for KEYS (2000000, or 5000000 units of work): use SCAN\r\n");
+	rig_close(&rig);
+}
+
+static void
+a_large_sorted_set_meets_its_limits(void)
+{
+	rig_open(&rig, 448 << 20);
+	numbers_add(COMMAND_ZADD, 0, STORE_SWEPT_MAX + 2);
+	ASK("ZREMRANGEBYRANK z 1 -1", "-ERR more than 2000000 elements to remove\r\n");
+	ASK("ZREM z 0000000", ":1\r\n");
+	ASK("ZREMRANGEBYRANK z 0 100000", "-ERR more than 2000000 elements to search\r\n");
+	ASK("ZREM z 0000001", ":1\r\n");
+	ASK("ZREMRANGEBYSCORE z 3 2000000", ":1999998\r\n");
+	ASK("ZRANGE z 0 -1", "*2\r\n$7\r\n0000002\r\n$7\r\n2000001\r\n");
+	kv_store_check(rig_store(&rig));
+	rig_close(&rig);
+}
+
 /* A random removal from "l" or "z", which have about `count` elements. */
 static const char *
 removal_draw(struct random *random, uint32_t count)
@@ -250,13 +340,53 @@ sweeps_agree_with_single_removals(void)
 	rig_close(&rig);
 }
 
+/* Of three groups, each with pending entries of several consumers, one is destroyed. */
+static void
+streams_lose_only_what_is_swept(void)
+{
+	struct random random;
+	random_init(&random, 2, 0);
+	rig_open(&rig, 16 << 20);
+	for (uint32_t round = 0; round < 30; round++) {
+		uint32_t count = 8 + (uint32_t)random_below(&random, round % 5 == 0 ? 6000 : 300);
+		uint32_t share = 1 + (uint32_t)random_below(&random, count / 4);
+		uint32_t first = 1 + (uint32_t)random_below(&random, count);
+		(void)rig_ask(&rig, "DEL s");
+		for (uint32_t i = 1; i <= count; i++)
+			(void)rig_ask(&rig, TEXT("XADD s %u-0 f v", i));
+		for (uint32_t i = 0; i < 12; i++) {
+			(void)rig_ask(&rig, TEXT("XGROUP CREATE s g%u 0", i % 3));
+			(void)rig_ask(&rig,
+			    TEXT("XREADGROUP GROUP g%u c%u COUNT %u STREAMS s >", i % 3, i, share));
+		}
+		ASK(TEXT("XGROUP DESTROY s g%u", round % 3), ":1\r\n");
+		const char *got =
+		    rig_ask(&rig, round % 2 == 0 ? TEXT("XTRIM s MINID %u", first)
+						 : TEXT("XTRIM s MAXLEN %u", count + 1 - first));
+		CU_ASSERT_EQUAL(strtoul(got + 1, NULL, 10), first - 1);
+		kv_store_check(rig_store(&rig));
+		got = rig_ask(&rig, "XRANGE s - +");
+		CU_ASSERT_EQUAL(strtoul(got + 1, NULL, 10), count + 1 - first);
+		CU_ASSERT_PTR_NOT_NULL(strstr(got, TEXT("\n%u-0\r", first)));
+		for (uint32_t i = 0; i < 12; i++) {
+			got = rig_ask(&rig, TEXT("XGROUP DELCONSUMER s g%u c%u", i % 3, i));
+			CU_ASSERT_EQUAL(strtoul(got + 1, NULL, 10), i % 3 == round % 3 ? 0 : share);
+		}
+	}
+	rig_close(&rig);
+}
+
 static const struct unit_story stories[] = {
     {"a kept answer outlasts its keys", a_kept_answer_outlasts_its_keys},
     {"an abandoned answer is freed", an_abandoned_answer_is_freed},
     {"a full store repeats reads and refuses writes",
 	a_full_store_repeats_reads_and_refuses_writes},
     {"a long list meets each limit", a_long_list_meets_each_limit},
+    {"sources meet their limits", sources_meet_their_limits},
+    {"KEYS meets its limits", keys_meets_its_limits},
+    {"a large sorted set meets its limits", a_large_sorted_set_meets_its_limits},
     {"sweeps agree with single removals", sweeps_agree_with_single_removals},
+    {"streams lose only what is swept", streams_lose_only_what_is_swept},
 };
 
 UNIT_MAIN("store_large", stories)

@@ -54,10 +54,14 @@ place_of(const struct direction *d, uint32_t step)
 }
 
 static bool
-is_equal(const struct store_call *c, struct finger *f, uint32_t place,
-    const struct command_argument *value)
+is_equal(
+    struct store_call *c, struct finger *f, uint32_t place, const struct command_argument *value)
 {
-	return kv_record_equals(&c->store->heap, finger_at(c, f, place), value->bytes, value->size);
+	uint32_t record = finger_at(c, f, place);
+	if (kv_record_at(&c->store->heap, record)->value_size != value->size)
+		return false;
+	c->work -= c->version >= COMMANDS_V3 ? value->size / 1024 : 0;
+	return kv_record_equals(&c->store->heap, record, value->bytes, value->size);
 }
 
 /* The elements at both places, maybe the same, change them. */

@@ -127,11 +127,14 @@ zset_score_of(struct store_call *c, const struct command_argument *argument, dou
 
 /* The shortest text that is read as this number. Returns its size. */
 static uint32_t
-score_print(double score, char text[SCORE_TEXT_SIZE])
+score_print(struct store_call *c, double score, char text[SCORE_TEXT_SIZE])
 {
 	int size = 0;
 	bool whole = score == rint(score) && fabs(score) < 1e17;
+	/* Each try takes half a microsecond, and more with a large exponent. */
+	int work = isfinite(score) && score != 0 ? 1 + abs(ilogb(score)) / 256 : 1;
 	for (int digits = whole ? 17 : 15; digits <= 17; digits++) {
+		c->work -= c->version >= COMMANDS_V3 ? work : 0;
 		size = snprintf(text, SCORE_TEXT_SIZE, "%.*g", digits, score);
 		if (strtod(text, NULL) == score)
 			break;
@@ -149,7 +152,7 @@ zset_score_answer(struct store_call *c, uint64_t code)
 		answer_number(&c->answer, ',', (int64_t)score);
 		return;
 	}
-	(void)score_print(score, text);
+	(void)score_print(c, score, text);
 	answer_text(&c->answer, ",");
 	answer_text(&c->answer, text);
 	answer_text(&c->answer, "\r\n");
@@ -202,7 +205,7 @@ static void
 scanned_answer(struct store_call *c, uint32_t member)
 {
 	char text[SCORE_TEXT_SIZE];
-	uint32_t size = score_print(zset_score(zset_code_of(c->store, member)), text);
+	uint32_t size = score_print(c, zset_score(zset_code_of(c->store, member)), text);
 	element_name_answer(c, member);
 	answer_bulk(&c->answer, (const uint8_t *)text, size);
 }

@@ -222,7 +222,7 @@ record_at(const struct store_call *c, uint64_t rank)
 /* A binary search by name alone, which is exact whenever names ascend with their scores. */
 static uint64_t
 name_search(
-    const struct store_call *c, const struct collection *l, const struct bound *bound, bool through)
+    struct store_call *c, const struct collection *l, const struct bound *bound, bool through)
 {
 	struct kv_key wanted = kv_key(bound->name.bytes, bound->name.size);
 	uint64_t low = rank_begin(c, l);
@@ -234,6 +234,7 @@ name_search(
 		    zset_name_at(c->store, record_at(c, middle), &buffer);
 		struct kv_key key = kv_key(name.bytes, name.size);
 		int order = kv_key_compare(&key, &wanted);
+		c->work -= store_name_work(name.size);
 		if (order < 0 || (order == 0 && through))
 			low = middle + 1;
 		else
@@ -244,8 +245,7 @@ name_search(
 
 /* As score_rank(), by name. One descent of the tree suffices where all scores are equal. */
 static uint64_t
-name_rank(
-    const struct store_call *c, const struct collection *l, const struct bound *bound, bool through)
+name_rank(struct store_call *c, const struct collection *l, const struct bound *bound, bool through)
 {
 	uint64_t begin = rank_begin(c, l);
 	if (bound->end != 0)
@@ -265,7 +265,7 @@ name_rank(
 
 /* The set is there. */
 static struct zset_range
-bounds_range(const struct store_call *c, const struct collection *l, enum range_kind kind,
+bounds_range(struct store_call *c, const struct collection *l, enum range_kind kind,
     const struct bound *bounds)
 {
 	uint64_t ranks[2];
@@ -442,7 +442,7 @@ query_read(struct store_call *c, struct store_words words, struct query *q)
 }
 
 static struct zset_range
-query_range(const struct store_call *c, const struct collection *l, const struct query *q)
+query_range(struct store_call *c, const struct collection *l, const struct query *q)
 {
 	if (l->side == 0)
 		return (struct zset_range){0};
@@ -487,6 +487,8 @@ range_copy(struct store_call *c, const struct zset_range *range, const struct co
 		    kv_record_at(&c->store->heap, record)->key + ZSET_CODE_OFFSET, 8};
 		struct element_key key;
 		element_named(c, to, &name, &key);
+		/* A long name is hashed, copied again, and compared with others for its rank. */
+		c->work -= 4 * (int64_t)store_name_work(name.size);
 		if (!elements_add(c, &key, &code, elements))
 			return false;
 	}

@@ -15,6 +15,7 @@ enum {
 	CHAINS_SHORT_LOG = 4, /* tables of up to so many nodes have a flat price */
 	TYPE_DEAD_KEY = 11,
 	OPERATOR_AND = 13, /* `or` is the only one above it */
+	TOKEN_NAME = 285,
 };
 
 struct vm_string {
@@ -66,6 +67,33 @@ struct vm_thread {
 	const struct vm_strings *strings;
 };
 
+struct vm_prototype {
+	const void *unread[14];
+	uint8_t upvalues_count;
+	uint8_t parameters[2];
+	uint8_t registers_count;
+};
+
+/* A function that is being compiled. */
+struct vm_scope {
+	const struct vm_prototype *prototype;
+	const void *constants;
+	const struct vm_scope *outer;
+	const void *unread[3];
+	int counts[6];
+	short declared_count;
+	uint8_t locals_count;
+};
+
+struct vm_lexer {
+	int position[3];
+	struct {
+		int kind;
+		union vm_content as;
+	} tokens[2]; /* the current one first */
+	const struct vm_scope *scope;
+};
+
 /* Lua's own, and what it calls instead. */
 #define HOOKED(type, name, ...) \
 	type name(__VA_ARGS__); \
@@ -86,6 +114,7 @@ HOOKED(void *, luaF_findupval, lua_State *, void *);
 HOOKED(void, luaO_chunkid, char *, const char *, size_t);
 HOOKED(void, luaK_concat, void *, int *, int);
 HOOKED(void, luaK_infix, void *, int, void *);
+HOOKED(void, luaX_next, struct vm_lexer *);
 void luaG_runerror(lua_State *lua, const char *format, ...);
 
 /* ---- tables ------------------------------------------------------------ */
@@ -179,6 +208,18 @@ hook_luaH_getstr(struct vm_table *table, const struct vm_string *name)
 	return luaH_getstr(table, name);
 }
 
+/* A new key evicts the one from the head of its chain, whose own chain is walked for that. */
+static void
+insertion_charge(const struct vm_table *table, const struct vm_value *key)
+{
+	sandbox_charge(1);
+	if (table->nodes_log <= CHAINS_SHORT_LOG || position_of(table, key) != 0)
+		return;
+	const struct vm_node *head = &table->nodes[chain_of(key, (1u << table->nodes_log) - 1)];
+	if (head->value.type != LUA_TNIL)
+		(void)position_of(table, &head->key);
+}
+
 void *
 hook_luaH_set(lua_State *lua, struct vm_table *table, const struct vm_value *key)
 {
@@ -188,7 +229,7 @@ hook_luaH_set(lua_State *lua, struct vm_table *table, const struct vm_value *key
 		return luaH_set(lua, table, key); /* It raises the error. */
 	const struct vm_node *nodes = table->nodes;
 	int array_count = table->array_count;
-	search_charge(table, key);
+	insertion_charge(table, key);
 	sandbox.growing = table;
 	void *slot = luaH_set(lua, table, key);
 	sandbox.growing = NULL;
@@ -301,6 +342,15 @@ hook_luaL_addlstring(luaL_Buffer *buffer, const char *bytes, size_t size)
 	luaL_addlstring(buffer, bytes, size);
 }
 
+/* string.format, upper and the like have made their result byte by byte. */
+void hook_luaL_pushresult(luaL_Buffer *buffer);
+void
+hook_luaL_pushresult(luaL_Buffer *buffer)
+{
+	luaL_pushresult(buffer);
+	sandbox_charge(lua_objlen(buffer->L, -1) / 16);
+}
+
 /* cjson reads each string that it encodes by this. */
 const char *hook_lua_tolstring(lua_State *lua, int index, size_t *size);
 const char *
@@ -360,9 +410,22 @@ hook_luaO_chunkid(char *name, const char *source, size_t capacity)
 	luaO_chunkid(name, source, capacity);
 }
 
-/* ---- the compiler walks a list of pending jumps for each `and`, `or`, `elseif` and `break` ----
- */
+/* ---- the compiler ------------------------------------------------------ */
 
+/* A name is looked up among the variables of all enclosing functions. */
+void
+hook_luaX_next(struct vm_lexer *lexer)
+{
+	const struct vm_scope *scope = lexer->scope;
+	uint64_t compared = 0;
+	sandbox.registers_max = MAX(sandbox.registers_max, scope->prototype->registers_count);
+	for (; lexer->tokens[0].kind == TOKEN_NAME && scope != NULL; scope = scope->outer)
+		compared += 8u + scope->locals_count + scope->prototype->upvalues_count;
+	sandbox_charge(compared / 8);
+	luaX_next(lexer);
+}
+
+/* A list of pending jumps is walked for each `and`, `or`, `elseif` and `break`. */
 void
 hook_luaK_concat(void *function, int *list, int jump)
 {

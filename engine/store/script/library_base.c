@@ -157,6 +157,7 @@ base_pcall(lua_State *lua)
 		lua_getfield(lua, -1, "err");
 		lua_remove(lua, lua_isstring(lua, -1) ? -2 : -1);
 	}
+	sandbox_charge((uint64_t)lua_gettop(lua) / 2);
 	luaL_checkstack(lua, 1, "too many results");
 	lua_pushboolean(lua, !failed);
 	lua_insert(lua, 1);

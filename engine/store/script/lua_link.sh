@@ -43,8 +43,8 @@ done <<-END
 	llex.o luaH_setstr luaS_newlstr
 	lmathlib.o acos asin atan atan2 cos cosh exp fmod log log10 pow rand sin sinh srand tan tanh
 	lobject.o __sprintf_chk luaS_newlstr strtod
-	lparser.o luaK_concat luaK_infix
-	lstrlib.o __sprintf_chk luaL_addlstring
+	lparser.o luaK_concat luaK_infix luaX_next
+	lstrlib.o __sprintf_chk luaL_addlstring luaL_pushresult
 	ltable.o luaM_realloc_
 	ltablib.o luaL_addlstring
 	ltm.o luaH_getstr

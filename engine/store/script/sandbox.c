@@ -6,6 +6,7 @@
 #include <setjmp.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 
 #include "engine/base/check.h"
 
@@ -13,6 +14,7 @@ enum {
 	GRAIN = 16,		 /* bytes: the size and alignment of blocks */
 	SMALL_SIZE_MAX = 256,	 /* up to here each multiple of GRAIN is a class */
 	HOOK_INSTRUCTIONS = 100, /* charged at once */
+	REGISTERS_PER_STEP = 64,
 	/* In percent of the pristine image: most scripts end before the collector begins. */
 	FIRST_COLLECTION = 4000,
 	PRISTINE_SIZE_MAX = 256 << 10,
@@ -97,7 +99,9 @@ instructions_charge(lua_State *lua, lua_Debug *where)
 {
 	(void)lua;
 	(void)where;
-	sandbox_charge(HOOK_INSTRUCTIONS);
+	/* One instruction can fill all registers of a function, as in `local a, b, c = ...`. */
+	uint64_t registers = MAX(sandbox.registers_max, REGISTERS_PER_STEP);
+	sandbox_charge(HOOK_INSTRUCTIONS * registers / REGISTERS_PER_STEP);
 }
 
 static int

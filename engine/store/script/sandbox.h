@@ -39,12 +39,13 @@ enum sandbox_end {
 
 /* The part of an image that is outside the arena. */
 struct sandbox {
-	int64_t steps;	      /* left */
-	uint64_t source_size; /* of all that has been compiled */
-	uint32_t jumps;	      /* compiled so far from the current source */
-	uint32_t chain_max;   /* the longest chain seen in any table */
-	bool sealed;	      /* the pristine image's tables are read-only */
-	const void *growing;  /* the table into which a key is being inserted, or NULL */
+	int64_t steps;	       /* left */
+	uint64_t source_size;  /* of all that has been compiled */
+	uint32_t jumps;	       /* compiled so far from the current source */
+	uint32_t chain_max;    /* the longest chain seen in any table */
+	uint8_t registers_max; /* of any function that has been compiled */
+	bool sealed;	       /* the pristine image's tables are read-only */
+	const void *growing;   /* the table into which a key is being inserted, or NULL */
 	uint8_t *arena;
 	uint32_t pristine_size;
 	uint32_t top;			/* bytes of the arena in use */

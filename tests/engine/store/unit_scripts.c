@@ -97,6 +97,9 @@ static const char *const costly[] = {
     ("local t = {} for i = 1, 2e3 do t[2^52 + i * (2^32 - 1)] = 1 end "
      "for i = 1, 1e5 do local v = t[2^52] end"),
     "local t = {} for i = 1, 8193 do t[2^52 + i * 16383] = 1 end",
+    ("local t, m = {}, 32767 local b = 2^52 + m - 0x43300000 % m "
+     "for i = 0, 16384 do t[b + i] = 1 end for i = 1, 999 do t[b + i * m] = 1 end "
+     "t[b + m - 1] = 1 for i = m - 999, 16400, -1 do t[b + i] = 1 end"),
     "for i = 1, 1e3 do pcall(cjson.encode, {big, error}) end",
     "for i = 1, 1e3 do pcall(cjson.decode, big) end",
     "for i = 1, 1e3 do cmsgpack.pack(big) end",
@@ -105,6 +108,12 @@ static const char *const costly[] = {
     "for i = 1, 1e2 do redis.sha1hex(big) end",
     "for i = 1, 1e2 do loadstring('--' .. big) end",
     "loadstring('return ' .. string.rep('x or ', 3e4) .. '1')",
+    ("assert(loadstring(('function f() local a' .. (',a'):rep(199) .. ' '):rep(190) .. "
+     "('x = x '):rep(3e3) .. ('end '):rep(190)))"),
+    "loadstring('for i = 1, 4e6 do local a' .. (',a'):rep(190) .. ' = ... end')()",
+    ("local t = {} for i = 1, 100 do t[i] = pcall end t[101], t[102], t[103] = unpack, {}, 1 "
+     "t[104] = 7000 for i = 1, 100 do pcall(unpack(t)) end"),
+    "local s = big:sub(1, 8000) for i = 1, 3e4 do s:lower() end",
     "for i = 1, 1e5 do math.sin(i) end",
     "for i = 1, 1e5 do string.format('%.99f', 1e300) end",
     "for i = 1, 3e5 do redis.call('get', 'k') end",
@@ -114,6 +123,14 @@ static const char *const costly[] = {
     ("for i = 100, 199 do redis.call('set', i, 1) end "
      "for i = 1, 9 do redis.call('keys', '1[0-9]?' .. string.rep('*', 6e4)) end"),
     "redis.call('set', 'k', big) for i = 1, 1e3 do redis.call('get', 'k') end",
+    ("for i = 1, 999 do redis.call('zadd', 'z', i / 7 * 1e-300, i) end "
+     "for i = 1, 150 do redis.call('zrange', 'z', 0, -1, 'withscores') end"),
+    ("for i = 1, 16 do redis.call('zadd', 'z', i, big:sub(1, 6e4) .. i) end "
+     "for i = 1, 1e4 do redis.call('zlexcount', 'z', '[a', '[b') end"),
+    ("for i = 1, 4 do redis.call('zadd', 'z', 0, big:sub(1, 6e4) .. i) end "
+     "for i = 1, 1500 do redis.call('zrangestore', 'y', 'z', 0, -1) end"),
+    ("local s = big:sub(1, 2e4) for i = 100, 199 do redis.call('rpush', 'l', s .. i) end "
+     "s = s .. 200 for i = 1, 1e3 do redis.call('lpos', 'l', s) end"),
 };
 
 static void
@@ -127,7 +144,8 @@ the_budget_counts_all_work(void)
 		    "redis.call('incr', 'n') local big = string.rep('a', 1e6) %s return %zu",
 		    costly[i], i);
 		expect(eval(&rig, source), TOO_MUCH_WORK);
-		expect(rig_ask(&rig, "del n"), ":0");
+		expect(rig_ask(&rig, "dbsize"), ":0");
+		expect(rig_ask(&rig, "flushall"), "+OK");
 	}
 	expect(eval(&rig, "for i = 1, 4e4 do redis.call('incr', 'n') end"), "_");
 	expect(eval(&rig, "for i = 1, 8e4 do redis.call('get', 'n') end"), "_");
@@ -420,7 +438,7 @@ results_do_not_depend_on_the_past(void)
 	uint32_t sum = crc32c(warm.bytes, warm.size);
 	uint32_t budget = budget_measure(&rig);
 	CU_ASSERT_EQUAL(sum, 1999720194);
-	CU_ASSERT_EQUAL(budget, 867215);
+	CU_ASSERT_EQUAL(budget, 860890);
 	rig_close(&rig);
 	rig_close(&copy);
 }

@@ -603,6 +603,10 @@ both_agree(struct store_rig *store, struct redis_rig *redis, const char *shape)
 			{(const uint8_t *)"XX", 2}, {(const uint8_t *)"1.5", 3},
 			{(const uint8_t *)"-", 1}},
 		    4);
+	/* Any key may hold a set, whose own order differs even between two runs of Redis. */
+	if (strstr(shape, "BY nosort") != NULL && strstr(shape, "STORE") == NULL &&
+	    strncmp((const char *)redis_ask(redis, "TYPE", a.words, 1), "+set", 4) == 0)
+		return true;
 	if (strcmp(a.name, "DBSIZE") == 0)
 		expired_forget(store, redis);
 	if (strcmp(a.name, "SELECT") == 0) {

@@ -79,11 +79,11 @@ data_is_original(const char *data)
 
 static bool
 folder_fill(const char *folder, const struct archive_config *archive, uint32_t replicas_count,
-    bool original, char *error)
+    uint64_t flags, char *error)
 {
 	char why[ARCHIVE_ERROR_SIZE];
 	struct archive_config config = *archive;
-	struct roster_file runs = {.record.flags = original ? 0 : ROSTER_EMPTY};
+	struct roster_file runs = {.record.flags = flags};
 	config.error = why;
 	if (!archive_journal_create(&config))
 		return data_fail(error, "--data %.120s/%.120s", folder, why);
@@ -102,7 +102,7 @@ bool
 data_epoch_fill(
     const char *folder, const struct archive_config *archive, uint32_t replicas_count, char *error)
 {
-	return folder_fill(folder, archive, replicas_count, false, error);
+	return folder_fill(folder, archive, replicas_count, ROSTER_EMPTY, error);
 }
 
 static void
@@ -135,6 +135,8 @@ data_epoch_create(const char *folder, const struct archive_config *archive, uint
 {
 	char draft[DATA_PATH_SIZE];
 	struct archive_config config = *archive;
+	/* A copy may have voted, so a quorum that remembers nobody must not take it for new. */
+	uint64_t flags = original ? 0 : ROSTER_EMPTY | (archive->restarted ? 0 : ROSTER_COPIED);
 	(void)snprintf(draft, sizeof(draft), "%.4000s.new", folder);
 	folder_remove(draft);
 	folder_remove(folder);
@@ -142,7 +144,7 @@ data_epoch_create(const char *folder, const struct archive_config *archive, uint
 		return data_fail(error, "--data %.160s: %s", draft, strerror(errno));
 	struct disk *disk = disk_open(draft, error);
 	config.disk = disk;
-	bool done = disk != NULL && folder_fill(draft, &config, replicas_count, original, error);
+	bool done = disk != NULL && folder_fill(draft, &config, replicas_count, flags, error);
 	disk_close(disk);
 	if (done && (rename(draft, folder) != 0 || !parent_sync(folder)))
 		done = data_fail(error, "--data %.160s: %s", folder, strerror(errno));

@@ -201,12 +201,14 @@ recovery_announce(struct process *p, uint64_t now_ns)
 	struct node *node = &p->cluster.nodes[0];
 	const struct protocol_config *config = &p->cluster.plan.protocol;
 	bool near = r->position + (uint64_t)config->window * config->instances_count >= own->target;
+	uint32_t voters_count = quorum_count(roster_voters(r, now_ns)) + 1;
+	/* The absent one may be the leader, which an idle cluster does not replace. */
+	bool untold = near || voters_count < r->config.replicas_count;
 	bool settled =
-	    r->position >= own->target || (near && now_ns - own->moved_ns >= CAUGHT_UP_NS);
+	    r->position >= own->target || (untold && now_ns - own->moved_ns >= CAUGHT_UP_NS);
 	own->announces &= !r->lost;
 	if (!own->announces || !settled || node->replica->transfer.active ||
-	    health_of(node) != HEALTH_UP ||
-	    quorum_count(roster_voters(r, now_ns)) + 1 < r->config.quorum)
+	    health_of(node) != HEALTH_UP || voters_count < r->config.quorum)
 		return;
 	own->announces = false;
 	notes_write(&node->notes,

@@ -193,6 +193,55 @@ def returns(folder: Path) -> None:
         assert value(c, third, counter.key) == counter.count
 
 
+def copies(folder: Path) -> None:
+    """An old copy of a voter makes no quorum with a sleeper that has met nobody in the epoch."""
+    with cluster(folder, "raft", 3) as c:
+        first, second, third = c.members
+        c.start(*c.members)
+        c.settles(0)
+        c.kill(second, third)
+        shutil.copytree(folder / f"data-{third}", folder / "copy")
+        c.start(third)
+        for epoch in range(2):
+            c.settles(epoch)
+            c.change("key", "rotate", "admin", "--timeout", "1")
+        counter = c.counter(first)
+        counter.end()
+        # Two epochs behind, it needs its UDP port only once it has stored the opening state.
+        shutil.copy(folder / "bundles/admin/chain", folder / f"bundles/127.0.0.1-{second}")
+        with socket.socket(type=socket.SOCK_DGRAM) as taken:
+            taken.bind(("127.0.0.1", second))
+            assert c.run(*c.line(second)).returncode == BAD_START
+        c.kill(first, third)
+        shutil.rmtree(folder / f"data-{third}")
+        (folder / "copy").rename(folder / f"data-{third}")
+        log = folder / f"{third}.log"
+        log.unlink()
+        c.start(second, third)
+        changes.until("a new replica would have begun", lambda: b"has heard nothing" in
+                      log.read_bytes().partition(b"epoch 2: ")[2])
+        assert not c.status(third)["ready"]
+        c.start(first)
+        c.settles(2)
+        assert value(c, third, counter.key) == counter.count
+
+
+def idle(folder: Path) -> None:
+    """A member that is far behind gets ready without a command, although the primary is dead."""
+    with cluster(folder, "vr", 3) as c:
+        first, _, third = c.members
+        c.start(*c.members)
+        c.settles(0)
+        value(c, first, "key")
+        c.kill(third)
+        for _ in range(200):
+            value(c, first, "key")
+        time.sleep(1)  # a backup that has not heard of the last commit would change the view
+        c.kill(first)
+        c.start(third)
+        c.settles(0)
+
+
 def value(c: changes.Cluster, port: int, key: str) -> int:
     with socket.create_connection(("127.0.0.1", c.redis[port])) as connection:
         connection.sendall(f"INCRBY {key} 0\r\n".encode())
@@ -229,7 +278,8 @@ def lcores(folder: Path) -> None:
 
 def main() -> None:
     stories = {story.__name__: story for story in (
-        members, protocols, every_mode, kills, single, absences, returns, revocation, lcores)}
+        members, protocols, every_mode, kills, single, absences, returns, copies, idle,
+        revocation, lcores)}
     for name in sys.argv[2:] or stories:
         began = time.monotonic()
         with tempfile.TemporaryDirectory(prefix="oskr-epochs-") as folder:

@@ -75,7 +75,7 @@ verdict_give(struct steward *s, enum statement_verdict verdict, const char *text
 {
 	struct steward_proposal *p = &s->proposal;
 	p->verdict = verdict;
-	(void)snprintf(p->text, sizeof(p->text), "%s", text);
+	(void)snprintf(p->text, sizeof(p->text), "%.*s", (int)sizeof(p->text) - 1, text);
 	agent_prepared(s->agent, p->configuration.hash, verdict, p->text);
 }
 

@@ -13,6 +13,7 @@
 enum {
 	KV_MAIL_TURN_MS = 1000,	  /* a front end that owes a claim may be silent for so long, */
 	KV_MAIL_LEASE_MS = 30000, /* and any other for so long */
+	KV_MAIL_GRACE_MS = 10000, /* from when a request finds that its lease has run out */
 	KV_MAILBOXES_MAX = APP_NOTICES_MAX,
 };
 
@@ -31,6 +32,7 @@ struct kv_mailbox {
 	uint64_t id;
 	uint64_t heard_ms;    /* when its front end last sent a request */
 	uint64_t owed_ms;     /* since when it has had turns and been silent */
+	uint64_t missed_ms;   /* when a request found that its lease had run out; 0: none has */
 	uint64_t collections; /* how often its mail has been asked for */
 	uint64_t retries;     /* grows when all its waiters must ask again */
 	uint64_t dropped;     /* the offset of its first block */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "engine/state/agreed_time.h"
+#include "engine/store/mail/store_mail.h"
 #include "engine/store/store_call.h"
 #include "engine/store/store_commands.h"
 
@@ -192,4 +193,5 @@ store_resettime(struct store_call *c)
 	answer_integer(&c->answer, (int64_t)(store->now_ms - time_us / 1000));
 	store->now_us = time_us;
 	store->now_ms = time_us / 1000;
+	(void)mailbox_expire(c); /* their leases begin anew */
 }

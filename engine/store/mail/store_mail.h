@@ -14,7 +14,7 @@ void store_collect(struct store_call *c);
 /* Ends the turns and the leases of silent front ends. True: it has freed a mailbox. */
 bool mailbox_expire(struct store_call *c);
 
-/* Has its lease run out, whether or not mailbox_expire() has seen that? */
+/* Has its lease run out? Then its subscribers are not counted, though it still gets their mail. */
 bool mailbox_is_expired(const struct kv_store *store, uint32_t box);
 
 /* Drops its waiters, subscriptions and mail. Its front end is notified, and opens another one. */

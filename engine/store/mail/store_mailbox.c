@@ -34,6 +34,10 @@ mailbox_remove(struct store_call *c, uint32_t box)
 	kv_mail_free(c->store, box);
 }
 
+/*
+ * The replicas may have been the silent ones, and the state does not tell an outage from idleness.
+ * So a mailbox outlasts its lease by a grace period that begins with an executed request.
+ */
 bool
 mailbox_expire(struct store_call *c)
 {
@@ -42,9 +46,12 @@ mailbox_expire(struct store_call *c)
 	for (uint32_t box = store->header->mail.first, next; box != 0; box = next) {
 		const struct kv_mailbox *m = kv_mail_at(store, box);
 		next = m->next;
-		if (m->heard_ms > store->now_ms || m->owed_ms > store->now_ms) {
+		if (m->missed_ms == 0 && mailbox_is_expired(store, box))
+			kv_mail_modify(store, box)->missed_ms = store->now_ms;
+		if (m->heard_ms > store->now_ms || m->owed_ms > store->now_ms ||
+		    m->missed_ms > store->now_ms) {
 			kv_mail_heard(store, box); /* the agreed time has been set back */
-		} else if (mailbox_is_expired(store, box)) {
+		} else if (m->missed_ms != 0 && store->now_ms > m->missed_ms + KV_MAIL_GRACE_MS) {
 			mailbox_remove(c, box);
 			removed = true;
 		} else if (m->turns_count > 0 && store->now_ms > m->owed_ms + KV_MAIL_TURN_MS) {

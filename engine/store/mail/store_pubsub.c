@@ -35,6 +35,7 @@ struct topic {
 struct walk {
 	struct kv_cursor cursor;
 	struct kv_key prefix;
+	bool expired_too;
 };
 
 static void
@@ -61,7 +62,7 @@ topic_read(const struct kv_store *store, uint32_t record)
 static struct walk
 walk_from(const struct kv_store *store, struct kv_key prefix)
 {
-	return (struct walk){kv_tree_seek(&store->topics, &prefix), prefix};
+	return (struct walk){kv_tree_seek(&store->topics, &prefix), prefix, false};
 }
 
 static struct walk
@@ -71,7 +72,7 @@ walk_kind(const struct kv_store *store, enum mail_topic kind)
 	return walk_from(store, kv_key(&kinds[kind], 1));
 }
 
-/* The next one of a front end that is alive. False: there is no other. */
+/* False: there is no other. */
 static bool
 walk_next(struct store_call *c, struct walk *walk, struct topic *topic)
 {
@@ -82,7 +83,7 @@ walk_next(struct store_call *c, struct walk *walk, struct topic *topic)
 			break;
 		c->work--;
 		*topic = topic_read(c->store, record);
-		if (!mailbox_is_expired(c->store, topic->box))
+		if (walk->expired_too || !mailbox_is_expired(c->store, topic->box))
 			return true;
 	}
 	return false;
@@ -196,11 +197,15 @@ audience_find(struct store_call *c, struct audience *audience)
 	struct topic topic;
 	audience->count = 0;
 	key_make(&key, shard ? MAIL_SHARD : MAIL_CHANNEL, channel);
-	for (struct walk walk = walk_from(c->store, key.key); walk_next(c, &walk, &topic);)
+	struct walk walk = walk_from(c->store, key.key);
+	walk.expired_too = true;
+	while (walk_next(c, &walk, &topic))
 		audience_add(audience, &topic);
 	if (shard)
 		return true;
-	for (struct walk walk = walk_kind(c->store, MAIL_PATTERN); walk_next(c, &walk, &topic);) {
+	walk = walk_kind(c->store, MAIL_PATTERN);
+	walk.expired_too = true;
+	while (walk_next(c, &walk, &topic)) {
 		if (store_match(c, &topic.name, channel->bytes, channel->size))
 			audience_add(audience, &topic);
 		if (!work_fits(c, work))
@@ -272,7 +277,7 @@ store_publish(struct store_call *c)
 		kv_mail_write(c->store, box, &entry, sizeof(entry), &spare);
 		kv_mail_write(c->store, box, channel->bytes, channel->size, &spare);
 		kv_mail_write(c->store, box, payload->bytes, payload->size, &spare);
-		receivers += audience.subscribers[i];
+		receivers += mailbox_is_expired(c->store, box) ? 0 : audience.subscribers[i];
 		c->work -= STORE_WORK_WRITE + size / 1024;
 	}
 	check(spare == 0);

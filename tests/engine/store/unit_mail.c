@@ -3,6 +3,7 @@
 #include "engine/base/random.h"
 #include "engine/kv/kv_waits.h"
 #include "engine/resp/resp.h"
+#include "engine/state/agreed_time.h"
 #include "engine/store/mail/mail.h"
 #include "tests/engine/store/store_rig.h"
 #include "tests/support/unit.h"
@@ -65,22 +66,33 @@ subscribe(struct front *f, enum mail_topic kind, const char *name)
 	collect_with(f, UINT64_MAX, &(struct command_argument){bytes, MAIL_TOPIC_HEAD_SIZE + size});
 }
 
-/* BLPOP on these keys; `words` has room for two more. Returns the answer, "=" if it blocks. */
+/* `words` has room for one more. Returns the answer, "=" if it blocks. */
 static const char *
-wait_for(struct front *f, uint32_t waiter, struct command_argument *words, uint32_t count)
+wait_with(struct front *f, uint32_t waiter, enum command_id id, struct command_argument *words,
+    uint32_t count)
 {
 	struct mail_wait *w = &f->waits[waiter];
 	struct resp_item item;
-	*w = (struct mail_wait){f->request.mailbox, waiter, w->ticket, 0, COMMAND_BLPOP, 0};
-	words[count] = WORD("0");
-	words[count + 1] = (struct command_argument){(const uint8_t *)w, sizeof(*w)};
-	rig_add(&rig, COMMAND_WAIT, words, count + 2);
+	uint8_t last[sizeof(*w) + MAIL_STREAM_ID_SIZE] = {0};
+	*w = (struct mail_wait){f->request.mailbox, waiter, w->ticket, 0, id, 0};
+	memcpy(last, w, sizeof(*w));
+	words[count] = (struct command_argument){last, sizeof(last)};
+	rig_add(&rig, COMMAND_WAIT, words, count + 1);
+	words[count] = WORD("");
 	check(rig_run(&rig, 0) == KV_OK);
 	check(resp_item_read(rig.answer.data, rig.answer.data + rig.answer.data_size, &item));
 	w->ticket = 0;
 	if (item.type == '=')
 		memcpy(w, item.body, sizeof(*w));
 	return (const char *)rig.answer.data;
+}
+
+/* BLPOP on these keys; `words` has room for two more. */
+static const char *
+wait_for(struct front *f, uint32_t waiter, struct command_argument *words, uint32_t count)
+{
+	words[count] = WORD("0");
+	return wait_with(f, waiter, COMMAND_BLPOP, words, count + 1);
 }
 
 static const char *
@@ -239,11 +251,122 @@ leases_end(void)
 	rig_time(&rig, 1001 + KV_MAIL_LEASE_MS);
 	EXPECT(rig_ask(&rig, "PUBSUB CHANNELS"), "*0");
 	EXPECT(rig_ask(&rig, "PUBLISH c x"), ":1");
+	rig_time(&rig, 1002 + KV_MAIL_LEASE_MS + KV_MAIL_GRACE_MS);
+	EXPECT(rig_ask(&rig, "PUBLISH c x"), ":1");
 	CU_ASSERT_EQUAL(rig_store(&rig)->header->mail.waits.count, 0);
 	CU_ASSERT_EQUAL(notice_of(&a).id, 0);
 	(void)collect(&a);
 	CU_ASSERT(a.last.mailbox != first && a.messages == 0);
 	end();
+}
+
+static void
+an_outage_ends_no_lease(void)
+{
+	begin(1 << 20);
+	uint64_t first = a.last.mailbox;
+	subscribe(&a, MAIL_CHANNEL, "c");
+	subscribe(&a, MAIL_PATTERN, "d*");
+	for (uint64_t outage = 1; outage <= 2; outage++) {
+		rig_time(&rig, outage * 10 * KV_MAIL_LEASE_MS);
+		(void)collect(&b);
+		(void)rig_ask(&rig, "PUBLISH c x");
+		rig_time(&rig, outage * 10 * KV_MAIL_LEASE_MS + KV_MAIL_GRACE_MS);
+		(void)rig_ask(&rig, "PUBLISH d y");
+		(void)collect(&a);
+		CU_ASSERT(a.last.mailbox == first && a.messages == 2);
+		EXPECT(rig_ask(&rig, "PUBSUB CHANNELS"), "*1");
+	}
+	end();
+}
+
+static void
+a_dead_front_end_holds_no_publisher_after_a_time_reset(void)
+{
+	char text[5000];
+	begin(1 << 20);
+	/* Any word of the state that is not in use can stand for the agreed time. */
+	struct agreed_time time = {
+	    .state = &rig.state, .us = &rig_store(&rig)->header->draws, .batch_us = 2000000};
+	app_kv.time_attach(rig.self, &time);
+	rig_time(&rig, 86400000);
+	subscribe(&a, MAIL_CHANNEL, "c");
+	(void)snprintf(text, sizeof(text), "PUBLISH c %04000d", 0);
+	do
+		rig_add_text(&rig, text);
+	while (rig_run(&rig, 0) == KV_OK);
+	EXPECT(rig_ask(&rig, "OSKR.RESETTIME"), ":86398000");
+	rig_time(&rig, 2001 + KV_MAIL_TURN_MS);
+	rig_add_text(&rig, text);
+	CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+	end();
+}
+
+static const char *
+xreadgroup(struct front *f)
+{
+	struct command_argument words[11] = {WORD("GROUP"), WORD("g"), WORD("me"), WORD("COUNT"),
+	    WORD("1"), WORD("BLOCK"), WORD("0"), WORD("STREAMS"), WORD("s"), WORD(">")};
+	return wait_with(f, 0, COMMAND_XREADGROUP, words, 10);
+}
+
+static void
+every_waiter_of_a_group_learns_of_its_end(void)
+{
+	static const char *const ends[][2] = {{"XGROUP DESTROY s g", "-NOGROUP"},
+	    {"DEL s", "-UNBLOCKED"}, {"SET s v EX 9", "-UNBLOCKED"},
+	    {"SET s v KEEPTTL", "-UNBLOCKED"}, {"RENAME s t", "-UNBLOCKED"},
+	    {"MOVE s 1", "-UNBLOCKED"}, {"COPY other s REPLACE", "-NOGROUP"},
+	    {"PEXPIRE s 5", "-UNBLOCKED"}};
+	for (uint32_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++) {
+		begin(1 << 20);
+		EXPECT(rig_ask(&rig, "XGROUP CREATE s g $ MKSTREAM"), "+OK");
+		(void)rig_ask(&rig, "XADD other 1 f v");
+		EXPECT(xreadgroup(&a), "=");
+		EXPECT(xreadgroup(&b), "=");
+		(void)rig_ask(&rig, "XADD s MAXLEN 0 1 f v");
+		CU_ASSERT_EQUAL(collect(&a), 1);
+		EXPECT(xreadgroup(&a), "=");
+		(void)rig_ask(&rig, ends[i][0]);
+		rig_time(&rig, 1010);
+		CU_ASSERT_EQUAL(collect(&a), 1);
+		EXPECT(xreadgroup(&a), ends[i][1]);
+		CU_ASSERT_EQUAL(collect(&b), 1);
+		EXPECT(xreadgroup(&b), ends[i][1]);
+		end();
+	}
+}
+
+static const char *
+brpoplpush(struct front *f, uint32_t waiter, const char *from, const char *to)
+{
+	struct command_argument words[4] = {WORD(from), WORD(to), WORD("0")};
+	return wait_with(f, waiter, COMMAND_BRPOPLPUSH, words, 3);
+}
+
+static void
+an_element_moves_along_a_chain(void)
+{
+	static const char *const fills[] = {"RENAME list p", "COPY list p", "SORT list STORE p"};
+	for (uint32_t i = 0; i < sizeof(fills) / sizeof(fills[0]); i++) {
+		begin(1 << 20);
+		(void)rig_ask(&rig, "RPUSH list 7");
+		(void)rig_ask(&rig, "SET string v");
+		EXPECT(brpoplpush(&a, 0, "p", "string"), "=");
+		EXPECT(brpoplpush(&b, 0, "p", "p"), "=");
+		EXPECT(brpoplpush(&a, 1, "p", "q"), "=");
+		EXPECT(blpop(&b, 1), "=");
+		(void)rig_ask(&rig, fills[i]);
+		CU_ASSERT_EQUAL(collect(&a), 1);
+		EXPECT(brpoplpush(&a, 0, "p", "string"), "-WRONGTYPE");
+		CU_ASSERT_EQUAL(collect(&b), 1);
+		EXPECT(brpoplpush(&b, 0, "p", "p"), "$1\r\n7");
+		CU_ASSERT_EQUAL(collect(&a), 2);
+		EXPECT(brpoplpush(&a, 1, "p", "q"), "$1\r\n7");
+		CU_ASSERT_EQUAL(collect(&b), 2);
+		EXPECT(blpop(&b, 1), "*2");
+		end();
+	}
 }
 
 static void
@@ -324,6 +447,10 @@ writes_get_the_memory_of_a_dead_front_end(void)
 		for (uint32_t i = 0; i == 0 || rig_ask(&rig, text)[0] != '-'; i++)
 			(void)snprintf(text, sizeof(text), "SET k%u %04000u", i, i);
 		rig_time(&rig, 1001 + KV_MAIL_LEASE_MS);
+		rig_add_text(&rig, text);
+		(void)rig_run(&rig, whole ? COMMANDS_WHOLE : 0);
+		EXPECT((const char *)rig.answer.data, "-OOM");
+		rig_time(&rig, 1002 + KV_MAIL_LEASE_MS + KV_MAIL_GRACE_MS);
 		do
 			rig_add_text(&rig, text);
 		while (rig_run(&rig, whole ? COMMANDS_WHOLE : 0) != KV_OK && rig.answer.count == 0);
@@ -462,6 +589,11 @@ static const struct unit_story stories[] = {
     {"an unclaimed turn passes on", an_unclaimed_turn_passes_on},
     {"a newcomer gives earlier waiters their turns", a_newcomer_gives_earlier_waiters_their_turns},
     {"leases end", leases_end},
+    {"an outage ends no lease", an_outage_ends_no_lease},
+    {"a dead front end holds no publisher after a time reset",
+	a_dead_front_end_holds_no_publisher_after_a_time_reset},
+    {"every waiter of a group learns of its end", every_waiter_of_a_group_learns_of_its_end},
+    {"an element moves along a chain", an_element_moves_along_a_chain},
     {"mail is kept until acknowledged", mail_is_kept_until_acknowledged},
     {"a full store still has waiters", a_full_store_still_has_waiters},
     {"writes get the memory of a dead front end", writes_get_the_memory_of_a_dead_front_end},

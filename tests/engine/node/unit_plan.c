@@ -376,14 +376,15 @@ bursts_are_short_where_signatures_come(void)
 static void
 pillars_keep_the_journal_within_its_format(void)
 {
+	const uint64_t segment_size_max = 1ull << 30; /* that a start enlarges a file to */
 	struct options o = usual;
 	o.data = "data";
 	o.pillars = 1;
 	o.checkpoint_interval = 1024;
 	struct plan plan = plan_of(&o, LIMIT_VALUE_SIZE, 8);
-	CU_ASSERT_EQUAL(plan.archive.journal_size, 8 * JOURNAL_SEGMENT_SIZE_MAX);
+	CU_ASSERT_EQUAL(plan.archive.journal_size, 8 * segment_size_max);
 	/* Else a start would try to enlarge the largest segments. */
-	CU_ASSERT(plan.archive.journal_size_min <= 8 * (JOURNAL_SEGMENT_SIZE_MAX - DISK_UNIT));
+	CU_ASSERT(plan.archive.journal_size_min <= 8 * (segment_size_max - DISK_UNIT));
 }
 
 static const struct unit_story stories[] = {

@@ -418,11 +418,11 @@ hook_luaX_next(struct vm_lexer *lexer)
 {
 	const struct vm_scope *scope = lexer->scope;
 	uint64_t compared = 0;
+	luaX_next(lexer); /* before the first call, the token is uninitialized */
 	sandbox.registers_max = MAX(sandbox.registers_max, scope->prototype->registers_count);
 	for (; lexer->tokens[0].kind == TOKEN_NAME && scope != NULL; scope = scope->outer)
 		compared += 8u + scope->locals_count + scope->prototype->upvalues_count;
 	sandbox_charge(compared / 8);
-	luaX_next(lexer);
 }
 
 /* A list of pending jumps is walked for each `and`, `or`, `elseif` and `break`. */

@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include "engine/base/crc32c.h"
+#include "engine/store/script/sandbox.h"
 #include "engine/store/script/sha1.h"
 #include "store_rig.h"
 #include "tests/support/unit.h"
@@ -443,6 +444,33 @@ results_do_not_depend_on_the_past(void)
 	rig_close(&copy);
 }
 
+static __attribute__((noinline)) void
+stack_fill(int value)
+{
+	volatile int words[1 << 16];
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+		words[i] = value;
+}
+
+/* Lua's lexer has no token before it has read one. 285 is its number for a name. */
+static void
+work_does_not_depend_on_the_stack(void)
+{
+	struct store_rig rig;
+	char source[64];
+	int64_t steps[2];
+	rig_open(&rig, 1 << 20);
+	expect(eval(&rig, "return 1"), ":1");
+	for (int i = 0; i < 2; i++) {
+		(void)snprintf(source, sizeof(source), "return 7 -- %d", i);
+		stack_fill(i * 285);
+		expect(eval(&rig, source), ":7");
+		steps[i] = sandbox.steps;
+	}
+	CU_ASSERT_EQUAL(steps[0], steps[1]);
+	rig_close(&rig);
+}
+
 static const struct unit_story stories[] = {
     {"the budget counts all work", the_budget_counts_all_work},
     {"limits undo the script", limits_undo_the_script},
@@ -450,6 +478,7 @@ static const struct unit_story stories[] = {
     {"a full catalog evicts only what EVAL loaded", a_full_catalog_evicts_only_what_eval_loaded},
     {"a full store still runs scripts", a_full_store_still_runs_scripts},
     {"results do not depend on the past", results_do_not_depend_on_the_past},
+    {"work does not depend on the stack", work_does_not_depend_on_the_stack},
 };
 
 UNIT_MAIN("scripts", stories)

@@ -20,9 +20,9 @@ enum {
 struct waiter {
 	uint64_t id;
 	uint32_t box;
-	uint32_t first; /* place */
-	uint32_t turn;	/* 1 + the number of the key that gave it one; 0: it has none */
-	uint32_t reserved;
+	uint32_t first;	 /* place */
+	uint32_t turn;	 /* 1 + the number of the key that gave it one; 0: it has none */
+	uint32_t untold; /* not 0: there was no space for the mail about that turn */
 };
 
 struct place {
@@ -203,7 +203,7 @@ kv_waits_sleep(struct kv_store *store, uint32_t waiter)
 	struct waiter w = waiter_read(store, waiter);
 	if (w.turn == 0)
 		return;
-	w.turn = 0;
+	w.turn = w.untold = 0;
 	waiter_write(store, waiter, &w);
 	kv_mail_modify(store, w.box)->turns_count--;
 	header_modify(store)->sleeps++;
@@ -217,27 +217,34 @@ retry_all(struct kv_store *store, uint32_t box)
 	m->news = true;
 }
 
-/* Gives the waiter of this place a turn, unless it has one. Leaves the tree as it is. */
+/*
+ * Gives the waiter of this place a turn, unless it has one. Leaves the tree as it is. Mail that
+ * found no space is tried again: only by its id does a front end cancel a waiter that has gone.
+ */
 static void
 turn_give(struct kv_store *store, uint32_t record)
 {
 	struct place place = place_read(store, record);
 	struct waiter w = waiter_read(store, place.waiter);
-	if (w.turn != 0)
+	bool fresh = w.turn == 0;
+	if (!fresh && w.untold == 0)
 		return;
-	w.turn = place.index + 1;
-	waiter_write(store, place.waiter, &w);
-	struct kv_mailbox *m = kv_mail_modify(store, w.box);
-	if (m->turns_count++ == 0)
-		m->owed_ms = store->now_ms;
+	if (fresh) {
+		struct kv_mailbox *m = kv_mail_modify(store, w.box);
+		w.turn = place.index + 1;
+		if (m->turns_count++ == 0)
+			m->owed_ms = store->now_ms;
+	}
 	const struct {
 		struct kv_mail_entry entry;
 		uint64_t id;
 	} mail = {{.size = sizeof(w.id), .kind = KV_MAIL_TURN}, w.id};
 	uint32_t spare = 0;
-	if (kv_mail_reserve(store, w.box, sizeof(mail), &spare))
+	w.untold = !kv_mail_reserve(store, w.box, sizeof(mail), &spare);
+	waiter_write(store, place.waiter, &w);
+	if (w.untold == 0)
 		kv_mail_write(store, w.box, &mail, sizeof(mail), &spare);
-	else
+	else if (fresh)
 		retry_all(store, w.box);
 }
 

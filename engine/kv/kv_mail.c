@@ -112,7 +112,7 @@ kv_mail_heard(struct kv_store *store, uint32_t box)
 {
 	struct kv_mailbox *m = kv_mail_modify(store, box);
 	m->heard_ms = m->owed_ms = store->now_ms;
-	m->missed_ms = 0;
+	m->missed_ms = m->misses = 0;
 }
 
 bool

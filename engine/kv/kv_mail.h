@@ -13,7 +13,8 @@
 enum {
 	KV_MAIL_TURN_MS = 1000,	  /* a front end that owes a claim may be silent for so long, */
 	KV_MAIL_LEASE_MS = 30000, /* and any other for so long */
-	KV_MAIL_GRACE_MS = 10000, /* from when a request finds that its lease has run out */
+	KV_MAIL_MISS_MS = 1000,	  /* after that, a request counts a miss at most so often */
+	KV_MAIL_MISSES_MAX = 10,  /* one more removes the mailbox */
 	KV_MAILBOXES_MAX = APP_NOTICES_MAX,
 };
 
@@ -32,7 +33,7 @@ struct kv_mailbox {
 	uint64_t id;
 	uint64_t heard_ms;    /* when its front end last sent a request */
 	uint64_t owed_ms;     /* since when it has had turns and been silent */
-	uint64_t missed_ms;   /* when a request found that its lease had run out; 0: none has */
+	uint64_t missed_ms;   /* when the last miss was counted */
 	uint64_t collections; /* how often its mail has been asked for */
 	uint64_t retries;     /* grows when all its waiters must ask again */
 	uint64_t dropped;     /* the offset of its first block */
@@ -42,9 +43,10 @@ struct kv_mailbox {
 	uint32_t last;
 	uint32_t turns_count; /* waiters that have a turn */
 	uint32_t topics_count;
-	uint16_t slot; /* the front end's first client slot */
-	bool news;     /* there is something that it has not collected */
-	bool closed;   /* it overflowed: only its front end has yet to learn that */
+	uint16_t slot;	/* the front end's first client slot */
+	bool news;	/* there is something that it has not collected */
+	bool closed;	/* it overflowed: only its front end has yet to learn that */
+	uint8_t misses; /* since its lease ran out */
 };
 
 /* What an entry of mail is about. */

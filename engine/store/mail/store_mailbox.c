@@ -36,8 +36,21 @@ mailbox_remove(struct store_call *c, uint32_t box)
 
 /*
  * The replicas may have been the silent ones, and the state does not tell an outage from idleness.
- * So a mailbox outlasts its lease by a grace period that begins with an executed request.
+ * So a mailbox outlasts its lease by a grace period, in which its front end is notified. Only
+ * seconds with a request count, since a leader may stamp a request long before it has a quorum.
  */
+static void
+miss_count(struct kv_store *store, uint32_t box)
+{
+	if (!mailbox_is_expired(store, box) ||
+	    store->now_ms < kv_mail_at(store, box)->missed_ms + KV_MAIL_MISS_MS)
+		return;
+	struct kv_mailbox *m = kv_mail_modify(store, box);
+	m->missed_ms = store->now_ms;
+	m->misses++;
+	m->news = true;
+}
+
 bool
 mailbox_expire(struct store_call *c)
 {
@@ -46,12 +59,11 @@ mailbox_expire(struct store_call *c)
 	for (uint32_t box = store->header->mail.first, next; box != 0; box = next) {
 		const struct kv_mailbox *m = kv_mail_at(store, box);
 		next = m->next;
-		if (m->missed_ms == 0 && mailbox_is_expired(store, box))
-			kv_mail_modify(store, box)->missed_ms = store->now_ms;
+		miss_count(store, box);
 		if (m->heard_ms > store->now_ms || m->owed_ms > store->now_ms ||
 		    m->missed_ms > store->now_ms) {
 			kv_mail_heard(store, box); /* the agreed time has been set back */
-		} else if (m->missed_ms != 0 && store->now_ms > m->missed_ms + KV_MAIL_GRACE_MS) {
+		} else if (m->misses > KV_MAIL_MISSES_MAX) {
 			mailbox_remove(c, box);
 			removed = true;
 		} else if (m->turns_count > 0 && store->now_ms > m->owed_ms + KV_MAIL_TURN_MS) {

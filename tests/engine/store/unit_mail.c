@@ -251,8 +251,11 @@ leases_end(void)
 	rig_time(&rig, 1001 + KV_MAIL_LEASE_MS);
 	EXPECT(rig_ask(&rig, "PUBSUB CHANNELS"), "*0");
 	EXPECT(rig_ask(&rig, "PUBLISH c x"), ":1");
-	rig_time(&rig, 1002 + KV_MAIL_LEASE_MS + KV_MAIL_GRACE_MS);
-	EXPECT(rig_ask(&rig, "PUBLISH c x"), ":1");
+	for (uint64_t i = 1; i <= KV_MAIL_MISSES_MAX; i++) {
+		CU_ASSERT_EQUAL(notice_of(&a).id, first);
+		rig_time(&rig, 1001 + KV_MAIL_LEASE_MS + i * KV_MAIL_MISS_MS);
+		EXPECT(rig_ask(&rig, "PUBLISH c x"), ":1");
+	}
 	CU_ASSERT_EQUAL(rig_store(&rig)->header->mail.waits.count, 0);
 	CU_ASSERT_EQUAL(notice_of(&a).id, 0);
 	(void)collect(&a);
@@ -271,12 +274,32 @@ an_outage_ends_no_lease(void)
 		rig_time(&rig, outage * 10 * KV_MAIL_LEASE_MS);
 		(void)collect(&b);
 		(void)rig_ask(&rig, "PUBLISH c x");
-		rig_time(&rig, outage * 10 * KV_MAIL_LEASE_MS + KV_MAIL_GRACE_MS);
+		rig_time(&rig, outage * 10 * KV_MAIL_LEASE_MS + 10000);
 		(void)rig_ask(&rig, "PUBLISH d y");
 		(void)collect(&a);
 		CU_ASSERT(a.last.mailbox == first && a.messages == 2);
 		EXPECT(rig_ask(&rig, "PUBSUB CHANNELS"), "*1");
 	}
+	end();
+}
+
+/* A leader without a quorum still stamps requests, which are executed when the outage ends. */
+static void
+requests_from_within_an_outage_end_no_lease(void)
+{
+	begin(1 << 20);
+	uint64_t first = a.last.mailbox;
+	subscribe(&a, MAIL_CHANNEL, "c");
+	for (uint64_t i = 2; i <= 4; i++) {
+		rig_time(&rig, i * KV_MAIL_LEASE_MS);
+		for (uint32_t burst = 0; burst < 20; burst++)
+			EXPECT(rig_ask(&rig, "PUBLISH other x"), ":0");
+	}
+	/* Its own last request may be as old, so it does not know that its lease has run out. */
+	CU_ASSERT(notice_of(&a).number > a.last.collections);
+	(void)collect(&a);
+	CU_ASSERT_EQUAL(a.last.mailbox, first);
+	EXPECT(rig_ask(&rig, "PUBLISH c x"), ":1");
 	end();
 }
 
@@ -434,6 +457,42 @@ a_full_store_still_has_waiters(void)
 	end();
 }
 
+/* A WAIT that was abandoned without a quorum may be ordered after its own cancellation. */
+static void
+a_stale_waiter_is_named_to_its_front_end(void)
+{
+	char text[500];
+	for (uint32_t full = 0; full < 2; full++) {
+		begin(1 << 20);
+		(void)rig_ask(&rig, "RPUSH other x");
+		collect_with(&a, 0, NULL);
+		EXPECT(blpop(&a, 0), "=");
+		EXPECT(blpop(&a, 1), "=");
+		for (uint32_t i = 0; full && (i == 0 || rig_ask(&rig, text)[0] != '-'); i++)
+			(void)snprintf(text, sizeof(text), "SET k%u %0400u", i, i);
+		for (uint32_t i = 0; full && b.last.refused == 0; i++) {
+			(void)snprintf(text, sizeof(text), "%u", i);
+			subscribe(&b, MAIL_CHANNEL, text);
+		}
+		EXPECT(rig_ask(&rig, "RENAME other q"), "+OK");
+		if (full) {
+			CU_ASSERT(collect(&a) == 0 && a.last.retries == 1);
+			EXPECT(blpop(&a, 1), "=");
+			CU_ASSERT(collect(&a) == 0 && a.last.retries == 1);
+			for (uint32_t i = 0; i < 100; i++) {
+				(void)snprintf(text, sizeof(text), "DEL k%u", i);
+				EXPECT(rig_ask(&rig, text), ":1");
+			}
+			EXPECT(blpop(&a, 1), "=");
+		}
+		CU_ASSERT_EQUAL(collect(&a), 1);
+		collect_with(&a, 0, NULL);
+		CU_ASSERT_EQUAL(a.turns, 2);
+		EXPECT(blpop(&a, 1), "*2");
+		end();
+	}
+}
+
 static void
 writes_get_the_memory_of_a_dead_front_end(void)
 {
@@ -447,10 +506,12 @@ writes_get_the_memory_of_a_dead_front_end(void)
 		for (uint32_t i = 0; i == 0 || rig_ask(&rig, text)[0] != '-'; i++)
 			(void)snprintf(text, sizeof(text), "SET k%u %04000u", i, i);
 		rig_time(&rig, 1001 + KV_MAIL_LEASE_MS);
-		rig_add_text(&rig, text);
-		(void)rig_run(&rig, whole ? COMMANDS_WHOLE : 0);
-		EXPECT((const char *)rig.answer.data, "-OOM");
-		rig_time(&rig, 1002 + KV_MAIL_LEASE_MS + KV_MAIL_GRACE_MS);
+		for (uint64_t i = 1; i <= KV_MAIL_MISSES_MAX; i++) {
+			rig_add_text(&rig, text);
+			(void)rig_run(&rig, whole ? COMMANDS_WHOLE : 0);
+			EXPECT((const char *)rig.answer.data, "-OOM");
+			rig_time(&rig, 1001 + KV_MAIL_LEASE_MS + i * KV_MAIL_MISS_MS);
+		}
 		do
 			rig_add_text(&rig, text);
 		while (rig_run(&rig, whole ? COMMANDS_WHOLE : 0) != KV_OK && rig.answer.count == 0);
@@ -597,6 +658,8 @@ static const struct unit_story stories[] = {
     {"mail is kept until acknowledged", mail_is_kept_until_acknowledged},
     {"a full store still has waiters", a_full_store_still_has_waiters},
     {"writes get the memory of a dead front end", writes_get_the_memory_of_a_dead_front_end},
+    {"requests from within an outage end no lease", requests_from_within_an_outage_end_no_lease},
+    {"a stale waiter is named to its front end", a_stale_waiter_is_named_to_its_front_end},
     {"limits have errors", limits_have_errors},
     {"no waiter is left behind", no_waiter_is_left_behind},
     {"a publisher fetches its answer while others wait",

@@ -69,6 +69,18 @@ data_original_mark(const char *data)
 	roster_file_write(&mark);
 }
 
+/* Without a write, so that it works on a full disk. */
+void
+data_original_unmark(const char *data)
+{
+	int folder = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (folder < 0)
+		return;
+	if (unlinkat(folder, "runs", 0) == 0)
+		(void)fsync(folder);
+	close(folder);
+}
+
 bool
 data_is_original(const char *data)
 {

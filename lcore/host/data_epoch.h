@@ -28,6 +28,7 @@ void data_epoch_path(
 
 /* Declares that the directory is no old copy. After a failure it may count as one. */
 void data_original_mark(const char *data);
+void data_original_unmark(const char *data);
 /* Whether it has that mark, and has not been copied since. */
 bool data_is_original(const char *data);
 

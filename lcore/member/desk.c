@@ -97,7 +97,7 @@ desk_news_take(struct desk *d)
 {
 	pthread_mutex_lock(&d->lock);
 	struct desk_news news = d->news;
-	d->news.answered = false;
+	d->news.answered = d->news.recovers = false;
 	pthread_mutex_unlock(&d->lock);
 	return news;
 }

@@ -86,6 +86,7 @@ struct member {
 	bool breaks;		  /* it has stopped their loops itself */
 	bool lends;		  /* at rest, it has a state that others may fetch */
 	bool trusted;		  /* it has followed its epoch, or mirrored it, with good data */
+	bool recovers;		  /* as last told */
 	bool witnessed;		  /* see struct roster_config */
 	uint32_t leaked_count;	  /* packet buffers */
 };

@@ -27,6 +27,23 @@ loops_break(struct member *m)
 	return 1;
 }
 
+static bool
+is_lost(const struct member *m)
+{
+	return m->replica->archive.forgets || m->stage->replica.process.roster.roster.lost;
+}
+
+static void
+recovery_tell(struct member *m)
+{
+	bool recovers = is_lost(m);
+	if (recovers && !m->recovers) {
+		desk_news_begin(&m->desk)->recovers = true;
+		desk_news_end(&m->desk);
+	}
+	m->recovers = recovers;
+}
+
 static struct agent_facts
 facts_of(const struct member *m, struct epoch_reply *end)
 {
@@ -34,7 +51,7 @@ facts_of(const struct member *m, struct epoch_reply *end)
 	const struct replica *r = m->replica;
 	bool present = r->executor.epoch->number == m->opening.epoch &&
 		       r->opening_state == OPENING_HERE && !r->transfer.active;
-	bool lost = r->archive.forgets || m->stage->replica.process.roster.roster.lost;
+	bool lost = is_lost(m);
 	return (struct agent_facts){
 	    .epoch = m->opening.epoch,
 	    .stored = m->facts.stored || (present && !lost && !r->archive.durable.held),
@@ -68,6 +85,7 @@ orders_poll(void *self, uint64_t now_ns)
 	bool opens = order->serial != 0 && order->opening.epoch != m->opening.epoch;
 	if (m->replica == NULL)
 		return opens ? loops_break(m) : 0;
+	recovery_tell(m);
 	member_facts_tell(m, facts_of(m, &end));
 	if (opens) {
 		bool there =

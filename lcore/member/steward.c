@@ -21,6 +21,29 @@ static const uint64_t LINGER_NS = 2000 * MEMBER_MS_NS;
 
 /* ---- Events ----------------------------------------------------------------------------- */
 
+/*
+ * A directory that was copied, or had to recover, may stand in for one that has voted in the next
+ * epoch. Serving does not refute that, since an epoch's protocol runs on after STOP. FINAL does.
+ */
+static void
+directory_follow(struct steward *s, const struct desk_news *news)
+{
+	const char *data = s->member->settings.data;
+	if (news->recovers) {
+		data_original_unmark(data);
+		s->original = false;
+	}
+	if (s->original)
+		return;
+	if (news->answered && news->reply.verdict == EPOCH_RUNNING) {
+		data_original_mark(data);
+		s->original = data_is_original(data);
+	} else if (news->facts.serving && !news->facts.stopped && s->now_ns >= s->final_ns) {
+		s->final_ns = s->now_ns + SECOND_NS;
+		desk_ask(&s->member->desk, &(struct epoch_op){.kind = EPOCH_OP_FINAL});
+	}
+}
+
 static void
 news_take(struct steward *s)
 {
@@ -28,10 +51,7 @@ news_take(struct steward *s)
 	/* Not at once: it would take time from the opening. */
 	if (news.facts.epoch != s->news.facts.epoch || news.phase != s->news.phase)
 		s->tidy_ns = s->now_ns + SECOND_NS;
-	/* Its peers have confirmed the directory, even if that was moved or copied. */
-	const char *data = s->member->settings.data;
-	if (news.facts.serving && !s->news.facts.serving && !data_is_original(data))
-		data_original_mark(data);
+	directory_follow(s, &news);
 	s->news = news;
 	agent_observe(s->agent, &news.facts);
 	if (news.answered && news.reply.verdict == EPOCH_STOPPED)
@@ -233,6 +253,7 @@ steward_run(void *member)
 	disk_thread_unbind();
 	s->member = m;
 	s->agent = m->agent;
+	s->original = data_is_original(m->settings.data);
 	while (!atomic_load(&m->steward_stops)) {
 		s->now_ns = member_now_ns(m);
 		news_take(s);

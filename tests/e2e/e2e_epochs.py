@@ -226,6 +226,88 @@ def copies(folder: Path) -> None:
         assert value(c, third, counter.key) == counter.count
 
 
+def freeze(c: changes.Cluster, laggards: list[int], *words: str) -> None:
+    """A change whose certificate the laggards pass on, but cannot store. Starts all members."""
+    chains = {port: c.folder / f"data-{port}/chain" for port in laggards}
+    sizes = {port: chain.stat().st_size for port, chain in chains.items()}
+    obstacles = [chain.with_suffix(".new") for chain in chains.values()]
+    changes.until("its file is idle", lambda: not obstacles[0].exists())
+    obstacles[0].mkdir()
+    with subprocess.Popen([c.program, *words], cwd=c.folder, stdout=subprocess.DEVNULL) as tool:
+        try:
+            bundle = c.folder / f"bundles/127.0.0.1-{c.members[-1]}/bundle"
+            changes.until("a bundle", bundle.exists)
+            c.start(c.members[-1])
+            changes.until("the proposal", lambda: all(
+                c.status(port)["epoch"]["verdict"] == "ready" for port in laggards))
+            tool.send_signal(signal.SIGSTOP)
+            obstacles[0].rmdir()
+            changes.until("it is stored", lambda: all(
+                chain.stat().st_size > sizes[port] for port, chain in chains.items()))
+            for obstacle in obstacles:
+                obstacle.mkdir()
+            tool.send_signal(signal.SIGCONT)
+            changes.until("the certificate", lambda: all(
+                c.status(port)["epoch"]["latest"] == 1 for port in laggards))
+            c.start(*(port for port in c.members if port not in c.processes))
+            assert tool.wait(changes.PATIENCE_S) == 0
+        finally:
+            tool.kill()
+
+
+def recovery_after_stop(folder: Path, copied: bool) -> None:
+    with cluster(folder, "raft", 3) as c:
+        first, second, third = c.members
+        new = free_ports.take()
+        data = folder / f"data-{third}"
+        c.start(*c.members)
+        c.settles(0)
+        c.kill(third)
+        if copied:
+            shutil.copytree(data, folder / "copy")
+            c.start(third)
+            c.settles(0)
+        chains = {port: (folder / f"data-{port}/chain").read_bytes() for port in (first, second)}
+        c.members = [first, third, new]
+        freeze(c, [first, second], "member", "replace", changes.host(second), changes.host(new),
+               "--timeout", "1")
+        counter = c.counter(new)
+        counter.end()
+        c.kill(first, second, third, new)
+        # Without the proposal they make no certificate, which stands in for a slow FINAL.
+        for port, chain in chains.items():
+            (folder / f"data-{port}/chain.new").rmdir()
+            (folder / f"data-{port}/chain").write_bytes(chain)
+        shutil.rmtree(data)
+        if copied:
+            (folder / "copy").rename(data)
+        log = folder / f"{third}.log"
+        log.unlink()
+        c.start(first, second, third)
+        changes.until("its recovery", lambda: b"has recovered" in log.read_bytes())
+        c.settles(0)
+        c.kill(second)
+        shutil.copy(folder / "bundles/admin/chain", folder / f"bundles/127.0.0.1-{second}")
+        c.start(second)
+        changes.until("its refusal", lambda: b"state joining" in
+                      log.read_bytes().partition(b"epoch 1: ")[2])
+        c.start(new)
+        c.settles(1)
+        assert value(c, third, counter.key) == counter.count
+        changes.until("FINAL has confirmed the directory", (data / "runs").exists)
+        c.kill(second)
+
+
+def frozen(folder: Path) -> None:
+    """An old copy that recovers in an epoch that has ended is not new in the next one."""
+    recovery_after_stop(folder, copied=True)
+
+
+def emptied(folder: Path) -> None:
+    """Nor is the empty directory of a founder that no administrator has seen."""
+    recovery_after_stop(folder, copied=False)
+
+
 def idle(folder: Path) -> None:
     """A member that is far behind gets ready without a command, although the primary is dead."""
     with cluster(folder, "vr", 3) as c:
@@ -278,8 +360,8 @@ def lcores(folder: Path) -> None:
 
 def main() -> None:
     stories = {story.__name__: story for story in (
-        members, protocols, every_mode, kills, single, absences, returns, copies, idle,
-        revocation, lcores)}
+        members, protocols, every_mode, kills, single, absences, returns, copies, frozen,
+        emptied, idle, revocation, lcores)}
     for name in sys.argv[2:] or stories:
         began = time.monotonic()
         with tempfile.TemporaryDirectory(prefix="oskr-epochs-") as folder:

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* oskr grow: asks the members whether they can hold a larger store, and orders it by liboskr. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -42,6 +43,20 @@ member_check(const json_t *member, size_t index, uint64_t mib, bool forced)
 	return EXIT_FAILURE;
 }
 
+/* The administrator's bundle has no client key, so the bundle `clients` beside it is used. */
+static int
+handle_open(const struct bundle *bundle, struct oskr **client)
+{
+	static const char tail[] = "admin/cluster";
+	char path[BUNDLE_PATH_SIZE + sizeof(tail)];
+	size_t size = strlen(bundle->cluster);
+	size_t front = size - (sizeof(tail) - 1);
+	if (size < sizeof(tail) - 1 || strcmp(bundle->cluster + front, tail) != 0)
+		return oskr_open(bundle->cluster, NULL, client);
+	(void)snprintf(path, sizeof(path), "%.*sclients/cluster", (int)front, bundle->cluster);
+	return oskr_open(path, NULL, client);
+}
+
 /* The operation is repeated until the index has grown too. */
 static int
 growth_order(const struct bundle *bundle, uint64_t mib)
@@ -50,7 +65,7 @@ growth_order(const struct bundle *bundle, uint64_t mib)
 	struct kv_reply reply = {.count = 1};
 	struct oskr_answer *answer;
 	struct oskr *client;
-	int error = oskr_open(bundle->cluster, NULL, &client);
+	int error = handle_open(bundle, &client);
 	while (error == OSKR_OK && reply.status == KV_OK && reply.count > 0) {
 		error = oskr_call(client, &op, sizeof(op), 0, &answer);
 		if (error == OSKR_OK &&

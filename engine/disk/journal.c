@@ -322,7 +322,7 @@ bool
 journal_cut(struct journal *j, uint64_t room)
 {
 	uint64_t free = j->segments_count - (j->next.segment - j->oldest + 1);
-	uint64_t size = journal_units(sizeof(struct journal_header) + j->used) + 2 * DISK_UNIT;
+	uint64_t size = journal_units(sizeof(struct journal_header) + j->used) + 2ull * DISK_UNIT;
 	if (j->next.offset == 0 || j->next.offset + size > j->segment_size - DISK_UNIT ||
 	    free < 2 || free * (j->segment_size - DISK_UNIT) < room ||
 	    j->space.segment_size_wanted > j->segment_size)

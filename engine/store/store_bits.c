@@ -141,6 +141,7 @@ piece_read(struct store_call *c, const struct kv_place *place, struct bit_range 
 {
 	uint32_t left = (uint32_t)(range.last / 8) + 1 - at;
 	uint32_t size = left < PIECE_SIZE ? left : PIECE_SIZE;
+	check(size > 0);
 	bits_read(c, place, at, piece, size);
 	for (uint32_t i = 0; i < size && inverted; i++)
 		piece[i] = (uint8_t)~piece[i];

@@ -48,7 +48,7 @@ store_object(struct store_call *c)
 static uint64_t
 record_size(const struct store_call *c, uint32_t record)
 {
-	uint64_t size = sizeof(struct kv_node) * 3 / (2 * KV_NODE_ENTRIES);
+	uint64_t size = sizeof(struct kv_node) * 3 / (2ull * KV_NODE_ENTRIES);
 	for (; record != 0; record = kv_record_tail(kv_record_at(&c->store->heap, record))) {
 		const struct kv_record *r = kv_record_at(&c->store->heap, record);
 		struct kv_shape shape = kv_shape(r->key_size, r->value_size);

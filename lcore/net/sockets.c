@@ -263,16 +263,17 @@ static bool
 parts_open(struct sockets *s, const struct sockets_config *config, char *error)
 {
 	char name[RTE_MEMPOOL_NAMESIZE];
-	s->stocked = config->stock != NULL;
-	s->routes = s->stocked ? config->stock->routes : routes_open(config->file, true);
+	const struct stock *stock = config->stock;
+	s->stocked = stock != NULL;
+	s->routes = stock != NULL ? stock->routes : routes_open(config->file, true);
 	if (s->routes == NULL || !queues_open(s, config, error) || !tunnels_open(s, config, error))
 		return false;
 	const struct udp *first = s->queues[0].udp;
 	uint32_t ends_count = RTE_MAX(s->queues_count, config->pillars_count + 1u);
 	(void)snprintf(name, sizeof(name), "sockets_%d", udp_fd(first));
-	s->pool = s->stocked ? config->stock->received->buffers
-			     : buffer_pool_create(name, ends_count * SOCKETS_END_BUFFERS,
-				   s->envelope_size + SOCKETS_SEAL_SIZE);
+	s->pool = stock != NULL ? stock->received->buffers
+				: buffer_pool_create(name, ends_count * SOCKETS_END_BUFFERS,
+				      s->envelope_size + SOCKETS_SEAL_SIZE);
 	(void)snprintf(s->text, sizeof(s->text),
 	    "UDP port %u, mtu %u, %u queue%s, receive buffer %u KiB, %s segmentation offload%s",
 	    udp_port(first), s->envelope_size + FRAME_IP_UDP_SIZE + SOCKETS_RESERVE_SIZE,

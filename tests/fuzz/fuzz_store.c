@@ -131,6 +131,7 @@ series_add(struct world *w)
 	uint32_t db = fuzz_below(&w->in, 2);
 	uint32_t stride = 1 + fuzz_below(&w->in, 3);
 	struct command_argument value = {zeroes, WORD_SIZE_MAX >> fuzz_below(&w->in, 8)};
+	check(forms[which].count <= 3);
 	for (uint32_t i = 0; i < 64; i += stride) {
 		uint8_t key = (uint8_t)('0' + i);
 		struct command_argument words[] = {{&key, 1}, value, value};

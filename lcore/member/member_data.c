@@ -423,8 +423,12 @@ member_data_open(struct member *m, char *error)
 		      directory_open(m, first, restarted, error) &&
 		      (state == NULL || process_state_note(state, &life, error));
 	stage_close(first);
-	if (opened && made)
+	/* A listed member's directory may have had a predecessor: see directory_follow(). */
+	if (opened && made &&
+	    configuration_index(&m->agent->chain.head.configuration, m->agent->identity.id) ==
+		CONFIGURATION_NOBODY)
 		data_original_mark(m->settings.data);
+	m->host.incarnation = made ? m->agent->identity.incarnation : 0;
 	return opened && epoch_find(m, made, &at, error);
 }
 

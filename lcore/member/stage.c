@@ -291,18 +291,26 @@ stage_archive(const struct stage *s, const struct stage_host *host)
 }
 
 bool
+stage_is_original(const struct stage *s, const struct stage_host *host)
+{
+	uint64_t named = s->configuration.members[s->replica.keys.self].incarnation;
+	return (named != 0 && named == host->incarnation) || data_is_original(host->data);
+}
+
+bool
 stage_journal_create(struct stage *s, const struct stage_host *host, bool lost, char *error)
 {
 	struct archive_config archive = stage_archive(s, host);
 	check(s->configuration.epoch > 0);
 	archive.restarted = lost;
+	s->original = !lost && stage_is_original(s, host);
 	/* Marked anew, so that restoring an older backup over these files changes the mark too. */
-	bool original = !lost && data_is_original(host->data);
-	if (original)
+	if (!lost && data_is_original(host->data))
 		data_original_mark(host->data);
 	journal_end(s);
 	if (data_journal_suffices(&s->plan, error) &&
-	    data_epoch_create(s->folder, &archive, s->configuration.members_count, original, error))
+	    data_epoch_create(
+		s->folder, &archive, s->configuration.members_count, s->original, error))
 		s->disk = disk_open(s->folder, error);
 	return s->disk != NULL;
 }

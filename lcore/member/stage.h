@@ -23,6 +23,7 @@ struct stage_host {
 	struct launch_lcores lcores;
 	char folder[DATA_PATH_SIZE]; /* of the replica */
 	struct journal_owner owner;  /* of its snapshots */
+	uint64_t incarnation;	     /* of `data` if this process has made it, or 0 */
 };
 
 /* Who the process is in a configuration. A front end alone has a seat and its key, and no more. */
@@ -61,6 +62,7 @@ struct stage {
 	char folder[DATA_PATH_SIZE]; /* of the journal */
 	struct disk *disk;	     /* on that folder; in epoch 0, the snapshots' disk serves */
 	struct journal *ahead;	     /* open on `disk`, until the replica takes it; or NULL */
+	bool original;		     /* stage_is_original() when the journal was created */
 	json_t *terms;
 	struct status_member status;
 };
@@ -79,6 +81,9 @@ bool stage_stock(
 
 /* The journal's options. The caller adds the disks. */
 struct archive_config stage_archive(const struct stage *s, const struct stage_host *host);
+
+/* No other directory of this member can have voted in the stage's epoch. */
+bool stage_is_original(const struct stage *s, const struct stage_host *host);
 
 /* For an epoch above 0: makes a new journal and opens `disk`. `lost`: the replica may have voted.
  */

@@ -22,8 +22,8 @@ static const uint64_t LINGER_NS = 2000 * MEMBER_MS_NS;
 /* ---- Events ----------------------------------------------------------------------------- */
 
 /*
- * A directory that was copied, or had to recover, may stand in for one that has voted in the next
- * epoch. Serving does not refute that, since an epoch's protocol runs on after STOP. FINAL does.
+ * A directory that is new, was copied or had to recover may stand in for one that has voted in the
+ * next epoch. Serving does not refute that, since a protocol runs on after STOP. FINAL does.
  */
 static void
 directory_follow(struct steward *s, const struct desk_news *news)

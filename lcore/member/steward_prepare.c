@@ -193,9 +193,11 @@ steward_open(struct steward *s, const struct agent_action *action)
 			steward_tidy(s);
 			stage = member_stage_make(m, c, error);
 		}
+		/* The directory may have lost or gained its mark since the proposal. */
+		bool prepared = stage != NULL && stage->disk != NULL && action->fresh &&
+				stage->original == stage_is_original(stage, &m->host);
 		if (stage == NULL ||
-		    ((stage->disk == NULL || !action->fresh) &&
-			!stage_journal_create(stage, &m->host, !action->fresh, error))) {
+		    (!prepared && !stage_journal_create(stage, &m->host, !action->fresh, error))) {
 			desk_end(&m->desk, PROGRAM_BAD_START, error);
 			return;
 		}

@@ -4,11 +4,13 @@
 
 Usage: e2e_epochs.py BUILD [STORY...]
 """
+import hashlib
 import os
 import random
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import tempfile
@@ -24,6 +26,7 @@ from harness import changes  # noqa: E402
 BUILD = Path(sys.argv[1]).resolve()
 SMALL = ["--app-memory", "16", "--slots", "16"]
 BAD_START = 2
+CONFIGURATION, PROPOSE, CHECKSUM = 3, 4, 12  # enum statement_kind
 FILES_MAX = 100  # of a member, which opens over ten in each epoch
 
 
@@ -33,6 +36,10 @@ def cluster(folder: Path, mode: str, count: int, *options: str) -> changes.Clust
 
 def journals(c: changes.Cluster, port: int) -> list[Path]:
     return sorted((c.folder / f"data-{port}").rglob("journal-0000"))
+
+
+def confirmed(c: changes.Cluster, port: int) -> None:
+    changes.until("FINAL has confirmed the directory", (c.folder / f"data-{port}/runs").exists)
 
 
 def members(folder: Path) -> None:
@@ -173,6 +180,7 @@ def returns(folder: Path) -> None:
         first, second, third = c.members
         c.start(*c.members)
         c.settles(0)
+        confirmed(c, third)
         c.kill(third)
         shutil.copytree(folder / f"data-{third}", folder / "copy")
         c.change("key", "rotate", "admin", "--timeout", "1")
@@ -226,8 +234,11 @@ def copies(folder: Path) -> None:
         assert value(c, third, counter.key) == counter.count
 
 
-def freeze(c: changes.Cluster, laggards: list[int], *words: str) -> None:
-    """A change whose certificate the laggards pass on, but cannot store. Starts all members."""
+def freeze(c: changes.Cluster, laggards: list[int], *words: str, opens: bool = True) -> None:
+    """A change whose certificate the laggards pass on, but cannot store.
+
+    If the next epoch opens, all members are started.
+    """
     chains = {port: c.folder / f"data-{port}/chain" for port in laggards}
     sizes = {port: chain.stat().st_size for port, chain in chains.items()}
     obstacles = [chain.with_suffix(".new") for chain in chains.values()]
@@ -249,8 +260,9 @@ def freeze(c: changes.Cluster, laggards: list[int], *words: str) -> None:
             tool.send_signal(signal.SIGCONT)
             changes.until("the certificate", lambda: all(
                 c.status(port)["epoch"]["latest"] == 1 for port in laggards))
-            c.start(*(port for port in c.members if port not in c.processes))
-            assert tool.wait(changes.PATIENCE_S) == 0
+            if opens:
+                c.start(*(port for port in c.members if port not in c.processes))
+                assert tool.wait(changes.PATIENCE_S) == 0
         finally:
             tool.kill()
 
@@ -262,6 +274,7 @@ def recovery_after_stop(folder: Path, copied: bool) -> None:
         data = folder / f"data-{third}"
         c.start(*c.members)
         c.settles(0)
+        confirmed(c, third)
         c.kill(third)
         if copied:
             shutil.copytree(data, folder / "copy")
@@ -294,7 +307,7 @@ def recovery_after_stop(folder: Path, copied: bool) -> None:
         c.start(new)
         c.settles(1)
         assert value(c, third, counter.key) == counter.count
-        changes.until("FINAL has confirmed the directory", (data / "runs").exists)
+        confirmed(c, third)
         c.kill(second)
 
 
@@ -306,6 +319,96 @@ def frozen(folder: Path) -> None:
 def emptied(folder: Path) -> None:
     """Nor is the empty directory of a founder that no administrator has seen."""
     recovery_after_stop(folder, copied=False)
+
+
+def statements(chain: Path, *kinds: int) -> bytes:
+    rest, found = chain.read_bytes(), b""
+    while rest:
+        kind, size = struct.unpack_from("<II", rest)
+        found += rest[:8 + size] if kind in kinds else b""
+        rest = rest[8 + size:]
+    return found
+
+
+def proposal_copy(source: Path, chain: Path) -> None:
+    """Stands in for a PROPOSE that arrives late."""
+    body = chain.read_bytes().removesuffix(statements(chain, CHECKSUM))
+    body += statements(source, CONFIGURATION, PROPOSE)
+    chain.write_bytes(body + struct.pack("<II", CHECKSUM, 32) + hashlib.sha256(body).digest())
+
+
+def waits_in_next_epoch(c: changes.Cluster, port: int) -> None:
+    log = c.folder / f"{port}.log"
+    changes.until("a new replica would have begun", lambda: b"has heard nothing" in
+                  log.read_bytes().partition(b"epoch 1: ")[2])
+    assert not c.status(port)["ready"]
+
+
+def prepared(folder: Path) -> None:
+    """An empty directory that prepares for the next epoch, and then recovers, is not new there."""
+    with cluster(folder, "raft", 3) as c:
+        first, second, third = c.members
+        new = free_ports.take()
+        data = folder / f"data-{third}"
+        c.start(*c.members)
+        c.settles(0)
+        confirmed(c, third)
+        c.kill(third)
+        c.members = [first, third, new]
+        freeze(c, [first, second], "member", "replace", changes.host(second), changes.host(new),
+               "--timeout", "1")
+        counter = c.counter(new)
+        counter.end()
+        c.kill(first, second, third, new)
+        shutil.rmtree(data)
+        log = folder / f"{third}.log"
+        log.unlink()
+        c.start(third)
+        changes.until("its file", (data / "chain").exists)
+        c.kill(third)
+        proposal_copy(folder / f"data-{first}/chain", data / "chain")
+        c.start(third)
+        changes.until("its journal", lambda: c.status(third).get("epoch", {}).get("pending"))
+        changes.until("its file is idle", lambda: not (data / "chain.new").exists())
+        (data / "chain.new").mkdir()
+        c.start(first, second)
+        changes.until("its recovery", lambda: b"has recovered" in log.read_bytes())
+        c.settles(0)
+        for port in (third, first):
+            (folder / f"data-{port}/chain.new").rmdir()
+        waits_in_next_epoch(c, third)
+        c.start(new)
+        c.settles(1)
+        assert value(c, third, counter.key) == counter.count
+        c.kill(second)
+
+
+def late(folder: Path) -> None:
+    """Nor is a founder that starts as a new replica in an epoch that has ended."""
+    with cluster(folder, "raft", 3) as c:
+        first, second, third = c.members
+        new = free_ports.take()
+        c.start(first, second)
+        c.settles(0)
+        chains = {port: (folder / f"data-{port}/chain").read_bytes() for port in (first, second)}
+        c.members = [first, third, new]
+        freeze(c, [first, second], "member", "replace", changes.host(second), changes.host(new),
+               "--timeout", "1", opens=False)
+        proposed = (folder / f"data-{second}/chain").read_bytes()
+        c.kill(first, second, new)
+        for port, chain in chains.items():
+            (folder / f"data-{port}/chain.new").rmdir()
+            (folder / f"data-{port}/chain").write_bytes(chain)
+        c.start(first, second, third)
+        c.settles(0)
+        c.kill(second)
+        (folder / f"data-{second}/chain").write_bytes(proposed)
+        c.start(second)
+        waits_in_next_epoch(c, third)
+        c.start(new)
+        c.settles(1)
+        confirmed(c, third)
+        c.kill(second)
 
 
 def idle(folder: Path) -> None:
@@ -362,10 +465,11 @@ def main() -> None:
     stories = {story.__name__: story for story in (
         members, protocols, every_mode, kills, single, absences, returns, copies, frozen,
         emptied, idle, revocation, lcores)}
+    slow = {story.__name__: story for story in (prepared, late)}
     for name in sys.argv[2:] or stories:
         began = time.monotonic()
         with tempfile.TemporaryDirectory(prefix="oskr-epochs-") as folder:
-            stories[name](Path(folder))
+            (stories | slow)[name](Path(folder))
         print(f"{name}: {time.monotonic() - began:.1f} s", flush=True)
 
 

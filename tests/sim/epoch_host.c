@@ -52,7 +52,8 @@ host_wait(struct host *h, uint64_t at_ns)
 static void
 journal_rename(struct disk_fake *d, const char *from, const char *to)
 {
-	for (struct disk_fake_file *f = d->files; d != NULL && f < d->files + d->files_count; f++) {
+	for (uint32_t i = 0; d != NULL && i < d->files_count; i++) {
+		struct disk_fake_file *f = &d->files[i];
 		if (f->bytes == NULL || strncmp(f->name, from, strlen(from)) != 0)
 			continue;
 		if (to != NULL)

@@ -29,7 +29,7 @@ tally_add(struct tally *tally, const uint8_t *op, uint32_t size)
 static uint64_t
 region_size(const struct app_options *options)
 {
-	return app_kv.region_size(options) + 2 * STATE_PAGE_SIZE;
+	return app_kv.region_size(options) + 2ull * STATE_PAGE_SIZE;
 }
 
 static int

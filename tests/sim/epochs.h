@@ -73,7 +73,7 @@ const char *epochs_count_name(enum epochs_count count);
 void epoch_plan(struct sim *sim);
 
 /* Sets node->replica, and opens or resumes it. Returns as replica_open(). */
-int epoch_replica_open(struct sim_node *node, struct replica_config *config);
+int epoch_replica_open(struct sim_node *node, struct replica_config *given);
 /* Takes the replica of a node that leaves, and closes its machines. */
 void epoch_replica_rest(struct sim_node *node);
 /* Is some replica absent or without a state? Then no other may lose its disk. */

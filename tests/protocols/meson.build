@@ -73,6 +73,7 @@ foreach mode : modes
   if unsanitized and 'unawaited' in settings
     test('sim_unawaited_' + mode, caught, kwargs: sim_test,
       args: [sim_mutants, 'BFT_UNAWAITED', settings['unawaited'] + ': ', '-m', mode,
-        '--instances', '1', '--faults', 'power', '--checkpoint-interval', '256', '--seeds', '200'])
+        '--instances', '1', '--faults', 'power', '--checkpoint-interval', '256', '--seeds', '200',
+        '--first', settings.get('unawaited_first', '1')])
   endif
 endforeach

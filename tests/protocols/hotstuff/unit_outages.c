@@ -590,6 +590,8 @@ static bool
 compaction_request(struct sim *sim)
 {
 	struct retention *retention = &sim->nodes[6].replica->archive.retention;
+	if (machine(sim, 6)->high.head.view != LOST_VIEW)
+		return false;
 	retention->requested = true;
 	retention->counters.compactions = 0;
 	return true;

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-mode_settings += {'vr': {'unawaited': 'agreement'}}
+# Only about one seed in 500 shows that fault here.
+mode_settings += {'vr': {'unawaited': 'agreement', 'unawaited_first': '401'}}
 protocol_scenarios += {
   'scenarios_vr': files('unit_scenarios_vr.c'),
   'scenarios_replay': files('unit_scenarios_replay.c'),

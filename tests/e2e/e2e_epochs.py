@@ -150,6 +150,7 @@ def absences(folder: Path) -> None:
         c.start(*c.members)
         c.settles(0)
         counter = c.counter(first)
+        confirmed(c, third)
         c.kill(third)
         c.change("key", "rotate", "member", "0")
         c.change("protocol", "vr", "--checkpoint-interval", "8", "--window", "8")
@@ -207,6 +208,8 @@ def copies(folder: Path) -> None:
         first, second, third = c.members
         c.start(*c.members)
         c.settles(0)
+        confirmed(c, second)
+        confirmed(c, third)
         c.kill(second, third)
         shutil.copytree(folder / f"data-{third}", folder / "copy")
         c.start(third)

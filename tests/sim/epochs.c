@@ -95,7 +95,7 @@ event_follow(void *self, struct sim *sim)
 	struct epoch *e = self;
 	const struct sim_node *node = node_running();
 	struct epoch_reply end;
-	if (node->sim != sim || node->replica == NULL || !node->correct ||
+	if (node == NULL || node->sim != sim || node->replica == NULL || !node->correct ||
 	    (e->frozen >> node->index & 1) != 0 ||
 	    !executor_stopped(&node->replica->executor, &end))
 		return;

@@ -718,6 +718,7 @@ sim_close(struct sim *sim)
 		struct sim_node *node = &sim->nodes[i];
 		node_close(node);
 		node_disk_lose(node);
+		node_forget(node);
 		free(node->units);
 		workload_close(node->workload);
 		for (uint32_t j = 0; j < node->old_count; j++)

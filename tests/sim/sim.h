@@ -494,6 +494,9 @@ void node_disk_lose(struct sim_node *node);
 /* The node's own time, and when in ours its clock shows local_ns (FAULT_NEVER: never). */
 /* The one whose burst it is, or that is being opened. */
 struct sim_node *node_running(void);
+
+/* Before a node is freed: node_running() returns NULL instead of it. */
+void node_forget(const struct sim_node *node);
 uint64_t node_clock(const struct sim_node *node);
 /* The time of day by its host, in microseconds since 1970. */
 uint64_t node_wall_us(const struct sim_node *node);

@@ -542,6 +542,12 @@ node_running(void)
 	return running;
 }
 
+void
+node_forget(const struct sim_node *node)
+{
+	running = running == node ? NULL : running;
+}
+
 uint64_t
 node_view(const struct sim_node *node)
 {

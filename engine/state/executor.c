@@ -323,7 +323,8 @@ static void
 skip(struct executor *executor, struct result *result)
 {
 	if (!RULE(ENGINE_SKIP_RECORDED))
-		session_record(&executor->session, result->client, result->timestamp, NULL, 0);
+		session_record(
+		    &executor->session, result->client, result->timestamp, (const uint8_t *)"", 0);
 	result->flags = RESULT_STALE;
 	executor->statistics.skipped++;
 }

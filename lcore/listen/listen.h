@@ -51,6 +51,8 @@ enum {
 	/* A large answer, and its text: that may be twice as long, and has a script's texts in it.
 	 */
 	LISTEN_LARGE_SIZE = 3 * COMMANDS_ANSWER_SIZE_MAX + (2 << 20),
+	/* Of an operation in its block. Before it, an abandoned one has its waiter's id, or 0. */
+	LISTEN_OP_OFFSET = sizeof(uint64_t),
 	LISTEN_SETTINGS_MAX = 16,
 	LISTEN_KEEPALIVE_S = 300,
 	LISTEN_HANDSHAKES_MAX = 512, /* begun and unfinished; one more ends the oldest */
@@ -92,7 +94,7 @@ struct listen_peer {
 	uint64_t probe;		   /* number of the probe that it waits for */
 	uint32_t room_size;	   /* bytes that its next reply may have; follows its recent ones */
 	uint8_t *block;		   /* the operation outstanding, and behind it its script */
-	uint8_t *op;		   /* in it */
+	uint8_t *op;		   /* in it, from LISTEN_OP_OFFSET on */
 	uint32_t op_size;	   /* bytes */
 	uint32_t commands_left;	   /* of it, without an answer */
 	bool op_reads;		   /* it changes nothing */

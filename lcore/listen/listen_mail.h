@@ -94,6 +94,9 @@ bool listen_wait_answered(
 /* The operation is over, however it ended. */
 void listen_wait_end(struct listen *l, struct listen_peer *p);
 
+/* Has the store remove this waiter, if it has it. One that is left would hold up its queues. */
+void listen_wait_cancel(struct listen *l, uint64_t id);
+
 /* A waiter has a turn; all must ask again; none can be queued, for this reason. */
 void listen_wait_wake(struct listen *l, uint64_t id);
 void listen_wait_wake_all(struct listen *l);

@@ -214,7 +214,7 @@ turn_ask(struct listen *l, struct listen_peer *p)
 {
 	const struct turn *turn = &l->turn;
 	/* Between the operation and its script, listen_large_stamp() may write. */
-	uint64_t script_offset = turn->op_size + sizeof(struct commands_part);
+	uint64_t script_offset = LISTEN_OP_OFFSET + turn->op_size + sizeof(struct commands_part);
 	uint64_t size = script_offset + turn->script_size;
 	while ((p->block = blocks_take(&l->blocks, size)) == NULL) {
 		if (!listen_flow_evict(l, p)) {
@@ -222,9 +222,9 @@ turn_ask(struct listen *l, struct listen_peer *p)
 			return;
 		}
 	}
-	memcpy(p->block, turn->op, turn->op_size);
+	p->op = p->block + LISTEN_OP_OFFSET;
+	memcpy(p->op, turn->op, turn->op_size);
 	memcpy(p->block + script_offset, turn->script, turn->script_size);
-	p->op = p->block;
 	p->op_size = turn->op_size;
 	p->op_reads = turn->reads;
 	p->commands_left = turn->commands_count;

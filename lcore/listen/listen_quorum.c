@@ -88,6 +88,7 @@ outstanding_abandon(struct listen *l)
 		check(p->state == LISTEN_ASKED);
 		slot->token = LISTEN_ABANDONED_TOKEN | slot->token << TOKEN_PEER_SHIFT |
 			      (uint64_t)(p->block - l->blocks.region);
+		memcpy(p->block, &p->wait.id, sizeof(p->wait.id));
 		l->quorum.abandoned_count++;
 		if (p->op_reads) {
 			l->counters.not_executed += p->commands_left;
@@ -104,8 +105,13 @@ listen_quorum_answered(struct listen *l, uint64_t token)
 {
 	uint8_t *block = l->blocks.region + (uint32_t)token;
 	struct listen_peer *p = &l->peers[(token - LISTEN_ABANDONED_TOKEN) >> TOKEN_PEER_SHIFT];
+	uint64_t wait_id;
 	check(l->quorum.abandoned_count > 0);
 	l->quorum.abandoned_count--;
+	/* A WAIT may have been executed after its first cancellation. */
+	memcpy(&wait_id, block, sizeof(wait_id));
+	if (wait_id != 0)
+		listen_wait_cancel(l, wait_id);
 	/* Another connection may have taken the place. */
 	if (p->undecided == block)
 		p->undecided = NULL;

@@ -22,9 +22,10 @@ argument_of(const struct listen_peer *p)
 	return p->op + p->op_size - p->wait.size;
 }
 
-static void
-cancel(struct listen_mail *m, uint64_t id)
+void
+listen_wait_cancel(struct listen *l, uint64_t id)
 {
+	struct listen_mail *m = &l->mail;
 	if (m->cancels_count < LISTEN_CANCELS_MAX)
 		m->cancels[m->cancels_count++] = id;
 	else
@@ -57,7 +58,7 @@ listen_wait_end(struct listen *l, struct listen_peer *p)
 	if (p->wait.id == 0)
 		return;
 	if (p->wait.queued)
-		cancel(&l->mail, p->wait.id);
+		listen_wait_cancel(l, p->wait.id);
 	if (p->socket >= 0)
 		listen_flow_activity(l, p);
 	wheel_disarm(&l->mail.timers, index_of(l, p));
@@ -79,8 +80,11 @@ listen_wait_answered(struct listen *l, struct listen_peer *p, const struct turn_
 	struct listen_wait *w = &p->wait;
 	struct resp_item item;
 	struct mail_wait head;
-	if (answers->count == 0 || !resp_item_read(answers->at, answers->end, &item))
+	if (answers->count == 0 || !resp_item_read(answers->at, answers->end, &item)) {
+		/* The answer may be lost, and have said that it is queued. */
+		w->queued |= answers->error != NULL;
 		return false;
+	}
 	if (item.type != '=' || item.body_size != w->size) {
 		/* A command that fails at a limit leaves its waiter where it is. */
 		w->queued &= item.type == '-';
@@ -117,7 +121,7 @@ listen_wait_wake(struct listen *l, uint64_t id)
 	if (id != 0 && index < l->peers_max && l->peers[index].wait.id == id)
 		wake(l, &l->peers[index]);
 	else
-		cancel(&l->mail, id);
+		listen_wait_cancel(l, id);
 }
 
 void

@@ -9,10 +9,12 @@ import contextlib
 import os
 import random
 import resource
+import select
 import shutil
 import signal
 import socket
 import sys
+import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
@@ -486,10 +488,106 @@ def quorum_is_lost(folder: str) -> None:
         listener.expect(b"", message(b"x"))
 
 
+# ---- Waiters whose connection has got an error ----------------------------------------------
+
+class Filter(threading.Thread):
+    """Relays a front end's datagrams to and from a replica, but none that contain `dropped`."""
+
+    def __init__(self, port: int) -> None:
+        super().__init__(daemon=True)
+        self.link = socket.socket(type=socket.SOCK_DGRAM)
+        self.link.bind(("127.0.0.1", 0))
+        self.replica = ("127.0.0.1", port)
+        self.dropped: bytes | None = None
+        self.drops = 0
+        self.stopped = False
+        self.start()
+
+    def run(self) -> None:
+        front = self.replica
+        with self.link:
+            while not self.stopped:
+                if not select.select([self.link], [], [], 0.1)[0]:
+                    continue
+                data, source = self.link.recvfrom(65536)
+                front = front if source == self.replica else source
+                dropped = self.dropped
+                if dropped is not None and dropped in data:
+                    self.drops += 1
+                else:
+                    self.link.sendto(data, front if source == self.replica else self.replica)
+
+
+@contextlib.contextmanager
+def filtered(folder: str, quorum_s: int) -> Iterator[tuple[list[int], Filter]]:
+    """One replica, which c0 reaches through a filter. Yields the front ends' ports."""
+    cluster = Processes(folder, "unreplicated", 1)
+    with open(cluster.file, encoding="ascii") as file:
+        relay = Filter(int(file.read().split(":")[1]))
+    try:
+        cluster.start("r0")
+        cluster.start("c1")
+        with open(cluster.file, "w", encoding="ascii") as file:
+            file.write(f"f 0\nreplica localhost:{relay.link.getsockname()[1]}\n")
+        cluster.start("c0", "--quorum-timeout", str(quorum_s))
+        yield cluster.ports, relay
+    finally:
+        relay.stopped = True
+        for name in list(cluster.all):
+            cluster.kill(name)
+
+
+def a_lost_answer_leaves_no_waiter(folder: str) -> None:
+    """The waiter gets its turn while the answer that says that it waits is still missing."""
+    with filtered(folder, 0) as (ports, relay):
+        watcher, unlucky, other = Client(ports[0]), Client(ports[0]), Client(ports[1])
+        listener = subscriber(ports[0])
+        other.lines("xgroup create s g $ mkstream", "+OK")
+        relay.dropped = b"=120\r\n"
+        unlucky.link.sendall(b"xreadgroup group g a count 1 noack block 0 streams s >\r\n")
+        until("a dropped answer", lambda: relay.drops > 0)
+        worker = waiter(ports[0], watcher, "xreadgroup group g b block 0 streams s >")
+        other.lines("xadd s 1 f v|publish c x", "$3|1-0|:1")
+        listener.expect(b"", message(b"x"))
+        # Replies that grow take new places in the replica's cache.
+        for size in range(MIB - 80, MIB):
+            other.expect(b"setrange v %d x\r\ngetex v persist\r\n" % size,
+                         b":%d\r\n$%d\r\n" % (size + 1, size + 1))
+            other.file.read(size + 3)
+        unlucky.lines("", "-ERR the command was executed, but its answer is lost")
+        worker.lines("", "*1|*2|$1|s|*1|*2|$3|1-0")
+
+
+def an_abandoned_wait_leaves_no_waiter(folder: str) -> None:
+    """It is executed after its cancellation, and the store has no space to mail its turn."""
+    with filtered(folder, 2 * rig.SLOW) as (ports, relay):
+        watcher, unlucky, filler = (Client(ports[0]) for _ in range(3))
+        other = Client(ports[1])
+        watcher.lines("blpop q 0.001|rpush other a", "*-1|:1")
+        relay.dropped = b""
+        unlucky.lines("blpop q 987654", "-UNCERTAIN")
+        relay.dropped = b"987654"
+        until("the cancellation", lambda: line_of(watcher, b"subscribe d\r\n") == b"*3\r\n")
+        relay.dropped = None
+        until("the execution", lambda: line_of(unlucky, b"exists q\r\n") == b":0\r\n")
+        worker = waiter(ports[0], unlucky, "blpop q 0")
+        count = 0
+        for size in (50000, 400):
+            while line_of(other, command(b"set", b"%d" % count, bytes(size))) == b"+OK\r\n":
+                count += 1
+        while line_of(filler, b"subscribe %0900d\r\n" % count) == b"*3\r\n":
+            for _ in range(5):
+                filler.file.readline()
+            count += 1
+        other.lines("rename other q", "+OK")
+        worker.expect(b"", popped(b"a"))
+
+
 if __name__ == "__main__":
     e2e_listen.STORIES[:] = [
         as_redis_does, every_mode_serves, several_lcores_serve, scripts_push_and_publish,
         databases_wake, thousands_wait_for_free, waiting_is_not_idleness, slow_subscribers_go,
         publishers_wait_for_the_front_end, subscriptions_are_bounded, leader_changes,
-        front_end_dies, a_refusal_costs_others_no_message, quorum_is_lost]
+        front_end_dies, a_refusal_costs_others_no_message, quorum_is_lost,
+        a_lost_answer_leaves_no_waiter, an_abandoned_wait_leaves_no_waiter]
     sys.exit(e2e_listen.main())

@@ -30,10 +30,11 @@ parts_command_run(struct store_call *c, uint32_t id, struct store_words argument
 	static_assert(STORE_PARTS_WORK_MAX == 5000000 && STORE_PARTS_STRINGS_MAX == 4000000 &&
 			  STORE_PARTS_STRINGS_COSTLY == 250000,
 	    "the errors name them");
+	static const char too_much_work[] = "-ERR reads exceed 5000000 units of work\r\n";
 	struct store_parts *parts = c->parts;
 	bool reads = parts_command_reads(id);
 	if (reads && parts->work <= 0) {
-		store_limit_error(c, "-ERR reads exceed 5000000 units of work\r\n");
+		store_limit_error(c, too_much_work);
 		return;
 	}
 	uint32_t strings = STORE_PARTS_STRINGS_MAX - parts->strings_count;
@@ -51,11 +52,14 @@ parts_command_run(struct store_call *c, uint32_t id, struct store_words argument
 		c->work = work;
 	}
 	parts->strings_count += strings - c->answer.strings_left;
-	if (c->answer.strings_left == 0) {
+	const char *error = reads && c->answer.full && parts->work <= 0 ? too_much_work : NULL;
+	if (c->answer.strings_left == 0)
+		error = costly ? "-ERR answer exceeds 250000 strings\r\n"
+			       : "-ERR answer exceeds 4000000 strings\r\n";
+	if (error != NULL) {
 		c->answer.size = begin;
 		c->answer.full = false;
-		store_limit_error(c, costly ? "-ERR answer exceeds 250000 strings\r\n"
-					    : "-ERR answer exceeds 4000000 strings\r\n");
+		store_limit_error(c, error);
 	}
 	c->answer.strings_left = 0;
 }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "engine/store/store_commands.h"
+#include "engine/store/store_parts.h"
 
 enum { SCORE_TEXT_SIZE = 32 };
 
@@ -142,6 +143,15 @@ score_print(struct store_call *c, double score, char text[SCORE_TEXT_SIZE])
 	return (uint32_t)size;
 }
 
+/* A script's budget, or that of a large answer's reads. Whoever keeps it names it in an error. */
+static bool
+budget_is_spent(const struct store_call *c)
+{
+	if (c->scripted)
+		return c->work < -STORE_WORK_MAX;
+	return c->parts != NULL && parts_command_reads(c->id) && c->work <= 0;
+}
+
 void
 zset_score_answer(struct store_call *c, uint64_t code)
 {
@@ -152,6 +162,10 @@ zset_score_answer(struct store_call *c, uint64_t code)
 		answer_number(&c->answer, ',', (int64_t)score);
 		return;
 	}
+	/* The size of an answer is no bound: 64 MiB of extreme scores take many seconds. */
+	c->answer.full |= budget_is_spent(c);
+	if (c->answer.full)
+		return;
 	(void)score_print(c, score, text);
 	answer_text(&c->answer, ",");
 	answer_text(&c->answer, text);

@@ -238,10 +238,12 @@ callee_run(struct script *s, const struct callee *callee)
 	c->answer = outer.answer;
 	c->work = outer.work;
 	c->scripted = false;
+	static_assert(2 * STORE_WORK_MAX * SANDBOX_STEPS_PER_UNIT >= SANDBOX_STEPS_MAX,
+	    "a command that gives up at twice its work ends the script here");
+	sandbox_charge(work * SANDBOX_STEPS_PER_UNIT + answer.size / 32);
 	static_assert(SCRIPT_ANSWER_SIZE_MAX == 16777216, "the error names it");
 	if (answer.full)
 		script_refuse(s, "-ERR answer to a script's command exceeds 16777216 bytes\r\n");
-	sandbox_charge(work * SANDBOX_STEPS_PER_UNIT + answer.size / 32);
 	if (c->limit != KV_OK) {
 		s->refusal = (struct command_argument){answer.bytes, answer.size};
 		sandbox_abort(SANDBOX_CANCELLED);

@@ -278,6 +278,88 @@ a_large_sorted_set_meets_its_limits(void)
 	rig_close(&rig);
 }
 
+static const char *
+script_ask(const char *source)
+{
+	struct command_argument words[] = {
+	    {(const uint8_t *)source, (uint32_t)strlen(source)}, {(const uint8_t *)"0", 1}};
+	rig_add(&rig, COMMAND_EVAL, words, 2);
+	CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+	return (const char *)rig.answer.data;
+}
+
+static void
+copies_and_comparisons_meet_their_limits(void)
+{
+	rig_open(&rig, 128 << 20);
+	numbers_add(COMMAND_ZADD, 0, 100000);
+	ASK("COPY z y", ":1\r\n");
+	ASK("ZADD y 1 more", ":1\r\n");
+	ASK("COPY y x", "-ERR more than 100000 elements to copy\r\n");
+	ASK("ZRANGESTORE x y 0 -1", "-ERR more than 100000 elements to copy\r\n");
+	ASK("ZRANGESTORE x y 1 -1", ":100000\r\n");
+	numbers_add(COMMAND_ZADD, 100000, 150000);
+	ASK("ZINTERCARD 1 z", ":250000\r\n");
+	ASK("ZADD z 1 more", ":1\r\n");
+	ASK("ZINTERCARD 1 z", "-ERR more than 250000 members to compare\r\n");
+	rig_close(&rig);
+}
+
+static void
+costly_answers_meet_their_limits(void)
+{
+	/* The rig splits a command at spaces, so this script has tabs. */
+	static const char script[] = "local\tt={}\tfor\ti=1,ARGV[1]\tdo\tt[i]=''\tend\treturn\tt";
+	rig_open(&rig, 8 << 20);
+	ASK("SADD s a", ":1\r\n");
+	for (uint32_t count = 250000; count <= 250001; count++) {
+		const char *answer =
+		    count == 250000 ? "*250000\r\n" : "-ERR answer exceeds 250000 strings\r\n";
+		CU_ASSERT_EQUAL(fetch_first(TEXT("SRANDMEMBER s -%u", count), NULL), KV_OK);
+		GOT(answer);
+		CU_ASSERT_EQUAL(fetch_first(TEXT("EVAL %s 0 %u", script, count), NULL), KV_OK);
+		GOT(answer);
+	}
+	rig_close(&rig);
+}
+
+/* Each BITPOS costs 8448 units, so the 592nd is the last that begins within the limit. */
+static void
+reads_of_a_transaction_meet_their_limit(void)
+{
+	rig_open(&rig, 4 << 20);
+	ASK("SETRANGE b 1048575 x", ":1048576\r\n");
+	for (uint32_t count = 592; count <= 593; count++) {
+		for (uint32_t i = 2; i < count; i++)
+			rig_add_text(&rig, "BITPOS b 1");
+		CU_ASSERT_EQUAL(
+		    fetch_first("BITPOS b 1", "BITPOS b 1"), count == 592 ? KV_OK : KV_TOO_LARGE);
+	}
+	CU_ASSERT_STRING_EQUAL(rig.answer.data, "-ERR reads exceed 5000000 units of work\r\n");
+	rig_close(&rig);
+}
+
+/* Each of these scores costs 15 units. Other reads take most of the work first, which is faster. */
+static void
+printing_scores_ends_with_the_work(void)
+{
+	rig_open(&rig, 32 << 20);
+	ASK("SETRANGE b 1048575 x", ":1048576\r\n");
+	for (uint32_t i = 0; i < 40000; i++)
+		ASK(TEXT("ZADD z 2.2250738585072014e-308 %u", i), ":1\r\n");
+	for (uint32_t i = 0; i < 590; i++)
+		rig_add_text(&rig, "BITPOS b 1");
+	uint64_t work = rig.state.statistics.work;
+	CU_ASSERT_EQUAL(fetch_first("BITPOS b 1", "ZRANGE z 0 -1 WITHSCORES"), KV_TOO_LARGE);
+	CU_ASSERT_STRING_EQUAL(rig.answer.data, "-ERR reads exceed 5000000 units of work\r\n");
+	CU_ASSERT(rig.state.statistics.work - work < STORE_PARTS_WORK_MAX + 100);
+
+	/* This one ends before its answer has 16 MiB. */
+	static const char script[] = "redis.call('zrandmember', 'z', -1e6, 'withscores')";
+	CU_ASSERT_STRING_EQUAL(script_ask(script), "-ERR script exceeds 1000000 units of work\r\n");
+	rig_close(&rig);
+}
+
 /* A random removal from "l" or "z", which have about `count` elements. */
 static const char *
 removal_draw(struct random *random, uint32_t count)
@@ -385,6 +467,10 @@ static const struct unit_story stories[] = {
     {"sources meet their limits", sources_meet_their_limits},
     {"KEYS meets its limits", keys_meets_its_limits},
     {"a large sorted set meets its limits", a_large_sorted_set_meets_its_limits},
+    {"copies and comparisons meet their limits", copies_and_comparisons_meet_their_limits},
+    {"costly answers meet their limits", costly_answers_meet_their_limits},
+    {"reads of a transaction meet their limit", reads_of_a_transaction_meet_their_limit},
+    {"printing scores ends with the work", printing_scores_ends_with_the_work},
     {"sweeps agree with single removals", sweeps_agree_with_single_removals},
     {"streams lose only what is swept", streams_lose_only_what_is_swept},
 };

@@ -83,6 +83,25 @@ def only_size_limits_counts(folder: str) -> None:
                       b"-ERR watched keys exceed the limit of 524288 bytes\r\n")
 
 
+def sizes_meet_their_limits(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        client = Client(store.port)
+        value = b"v" * MIB
+        client.expect(command(b"set", b"k" * 1004, value), b"+OK\r\n")
+        client.expect(command(b"set", b"k" * 1005, value),
+                      b"-ERR a command exceeds the limit of 1049600 bytes")
+        client.file.readline()
+        keys = [b"%d" % i * (65536 - 24) for i in range(8)]
+        client.expect(command(b"watch", *keys) + b"unwatch\r\n", b"+OK\r\n" * 2)
+        client.expect(command(b"watch", *keys[1:], keys[0] + b"k"),
+                      b"-ERR watched keys exceed the limit of 524288 bytes\r\n")
+        client.lines("client setname " + "n" * 63, "+OK")
+        client.expect(command(b"client", b"setname", b"n" * 64), b"-ERR")
+        need(b"63" in client.file.readline(), "the error does not name the limit")
+        client.lines("exists " + "k" * (65536 - len("exists \r\n")), ":0")
+        client.expect(b"k" * 65536, b"-ERR Protocol error: too big inline request\r\n")
+
+
 def small_answers(folder: str) -> None:
     with Service(folder, *SMALL) as store:
         client = Client(store.port)
@@ -156,6 +175,19 @@ def large_commands_wait_for_room(folder: str) -> None:
         request = command(b"set", b"k", value)
         clients = [Client(store.port) for _ in range(150)]
         list(pool.map(Client.expect, clients, [request] * 150, [b"+OK\r\n"] * 150))
+
+
+def open_transactions_fill_the_buffers(folder: str) -> None:
+    with Service(folder, *SMALL) as store:
+        clients = [Client(store.port) for _ in range(140)]
+        for count, client in enumerate(clients):
+            client.expect(b"multi\r\n" + command(b"set", b"k", b"v" * 10**6), b"+OK\r\n")
+            answer = client.file.readline()
+            need(answer == b"+QUEUED\r\n" or (count > 32 and answer.startswith(b"-OOM the 128")),
+                 f"{count}: {answer!r}")
+        store.process.wait_text("transactions exceed the limit of 128 MiB")
+        need(clients[0].file.read() == b"", "the longest-stalled client is still connected")
+        Client(store.port).lines("exists k", ":0")
 
 
 def large_answers_are_not_lost(folder: str) -> None:
@@ -239,5 +271,6 @@ if __name__ == "__main__":
         transactions_are_whole, only_size_limits_counts, small_answers, client_kill_spares_others,
         pipelines_are_answered, endless_pipeline_is_disconnected, large_commands_wait_for_room,
         large_answers_are_not_lost, info_does_not_starve_large_commands, files_run_out,
-        info_tells_fill_and_quorum, databases_are_apart]
+        info_tells_fill_and_quorum, databases_are_apart, sizes_meet_their_limits,
+        open_transactions_fill_the_buffers]
     sys.exit(e2e_listen.main())

@@ -72,15 +72,22 @@ bits_fill_the_largest_value(void)
 	struct command_argument words[2 + 65] = {word_of("OR")};
 	for (uint32_t i = 1; i < 2 + 65; i++)
 		words[i] = word_of("b");
+	rig_add(&store, COMMAND_BITOP, words, 2 + 64);
+	CU_ASSERT_EQUAL(rig_run(&store, 0), KV_OK);
+	CU_ASSERT_STRING_EQUAL(store.answer.data, ":1048576\r\n");
 	rig_add(&store, COMMAND_BITOP, words, 2 + 65);
 	CU_ASSERT_EQUAL(rig_run(&store, 0), KV_OK);
 	CU_ASSERT_STRING_EQUAL(
 	    store.answer.data, "-ERR sources of BITOP exceed 67108864 bytes\r\n");
-	ANSWERS("LCS b n", "exceeds 65535 bytes");
-	ANSWERS("SETRANGE x 2895 a", ":2896");
-	ANSWERS("LCS x x LEN", ":2896");
-	ANSWERS("APPEND x a", ":2897");
-	ANSWERS("LCS x x LEN", "8388608");
+	ANSWERS("SETRANGE v 65534 a", ":65535");
+	ANSWERS("LCS v none LEN", ":0");
+	ANSWERS("APPEND v a", ":65536");
+	ANSWERS("LCS v none LEN", "exceeds 65535 bytes");
+	ANSWERS("SETRANGE x 2047 a", ":2048");
+	ANSWERS("SETRANGE y 4095 a", ":4096");
+	ANSWERS("LCS x y LEN", ":2048");
+	ANSWERS("APPEND y a", ":4097");
+	ANSWERS("LCS x y LEN", "8388608");
 	rig_close(&store);
 }
 
@@ -97,7 +104,7 @@ the_longest_list_is_sorted(void)
 	ANSWERS("LINDEX m 5", "\n65530\r");
 	ANSWERS("SORT l ALPHA LIMIT 2 1", "\n10\r");
 	ANSWERS("SORT l BY nosort GET a GET a GET a GET a GET a GET a GET a GET a STORE n",
-	    "units of work");
+	    "SORT exceeds 3000000 units of work");
 	ANSWERS("EXISTS n", ":0");
 	ANSWERS("LPOP m", "65535");
 	ANSWERS("RPUSH l 1", ":65537");

@@ -204,6 +204,46 @@ limits_undo_the_script(void)
 	rig_close(&rig);
 }
 
+static void
+sizes_meet_their_limits(void)
+{
+	static const struct {
+		const char *script;
+		uint32_t size;
+		const char *error;
+	} cases[] = {
+	    {"redis.call('echo', ('a'):rep(n))", 1049600 - 12, "command exceeds 1049600 bytes"},
+	    /* With "*16\r\n", and 12 bytes around each value. */
+	    {"redis.call('setrange', 'k', 2^20 - 1, 'a') redis.call('setrange', 'l', n - 1, 'a') "
+	     "redis.call('mget', 'l', ('k'):rep(15):match(('(.)'):rep(15)))",
+		(1 << 20) - 5 - 16 * 12, "command exceeds 16777216 bytes"},
+	};
+	static char source[(1 << 20) + 2];
+	struct store_rig rig;
+	rig_open(&rig, 16 << 20);
+	for (uint32_t more = 0; more <= 1; more++) {
+		for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+			(void)snprintf(source, sizeof(source), "local n = %u %s return 1",
+			    cases[i].size + more, cases[i].script);
+			expect(eval(&rig, source), more == 0 ? ":1\r\n" : cases[i].error);
+		}
+		(void)snprintf(source, sizeof(source), "%*s", (1 << 20) + (int)more, "");
+		expect(ask(&rig, COMMAND_SCRIPT, "load", source),
+		    more == 0 ? "$40" : "exceeds 1048576 bytes");
+		(void)snprintf(source, sizeof(source),
+		    "#!lua name=%0*u\nredis.register_function('f', function() end)",
+		    255 + (int)more, 0);
+		expect(ask(&rig, COMMAND_FUNCTION, "load", source),
+		    more == 0 ? "$255" : "exceeds 255 bytes");
+		(void)snprintf(source, sizeof(source),
+		    "#!lua name=l%u\nredis.register_function(('f'):rep(%u), function() end)", more,
+		    255 + more);
+		expect(ask(&rig, COMMAND_FUNCTION, "load", source),
+		    more == 0 ? "$2\r" : "exceeds 255 bytes");
+	}
+	rig_close(&rig);
+}
+
 static void *
 abuses_run(void *unused)
 {
@@ -474,6 +514,7 @@ work_does_not_depend_on_the_stack(void)
 static const struct unit_story stories[] = {
     {"the budget counts all work", the_budget_counts_all_work},
     {"limits undo the script", limits_undo_the_script},
+    {"sizes meet their limits", sizes_meet_their_limits},
     {"abuses are errors", abuses_are_errors},
     {"a full catalog evicts only what EVAL loaded", a_full_catalog_evicts_only_what_eval_loaded},
     {"a full store still runs scripts", a_full_store_still_runs_scripts},

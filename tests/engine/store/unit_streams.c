@@ -238,8 +238,6 @@ a_backlog_is_read_in_parts(void)
 		read += strtol(strchr(a, '*') + 1, NULL, 10);
 	CU_ASSERT_EQUAL(read, ENTRIES);
 	CU_ASSERT_EQUAL(number_in("XPENDING s g"), ENTRIES);
-	CU_ASSERT_PTR_NOT_NULL(
-	    strstr(rig_ask(&store, "XGROUP DELCONSUMER s g c"), "more than 100000"));
 	CU_ASSERT_EQUAL(number_in("XGROUP DESTROY s g"), 1);
 	CU_ASSERT_PTR_NOT_NULL(strstr(rig_ask(&store, "XREVRANGE s + - COUNT 70"), "0-119931\r"));
 	CU_ASSERT_EQUAL(number_in("XTRIM s MINID 0-110001"), 110000);
@@ -248,11 +246,33 @@ a_backlog_is_read_in_parts(void)
 }
 
 static void
+pending_entries_meet_their_limits(void)
+{
+	rig_open(&store, 96 << 20);
+	(void)rig_ask(&store, "XGROUP CREATE s g $ MKSTREAM");
+	for (uint32_t i = 0; i < 250001; i++)
+		(void)rig_ask(&store, "XADD s * a b");
+	for (uint32_t i = 0; i < 25; i++) {
+		(void)rig_ask(&store, i < 10   ? "XREADGROUP GROUP g a COUNT 10000 STREAMS s >"
+				      : i < 20 ? "XREADGROUP GROUP g b COUNT 10000 STREAMS s >"
+					       : "XREADGROUP GROUP g c COUNT 10000 STREAMS s >");
+	}
+	CU_ASSERT_STRING_EQUAL(rig_ask(&store, "XPENDING s g IDLE 1 - + 1"), "*0\r\n");
+	(void)rig_ask(&store, "XREADGROUP GROUP g b STREAMS s >");
+	CU_ASSERT_STRING_EQUAL(rig_ask(&store, "XPENDING s g IDLE 1 - + 1"),
+	    "-ERR more than 250000 pending entries to visit\r\n");
+	CU_ASSERT_STRING_EQUAL(rig_ask(&store, "XGROUP DELCONSUMER s g b"),
+	    "-ERR more than 100000 pending entries to remove\r\n");
+	CU_ASSERT_EQUAL(number_in("XGROUP DELCONSUMER s g a"), 100000);
+	rig_close(&store);
+}
+
+static void
 limits_are_named(void)
 {
 	static const uint8_t bytes[KV_VALUE_SIZE_MAX];
 	struct command_argument words[] = {{(const uint8_t *)"s", 1}, {(const uint8_t *)"*", 1},
-	    {bytes, 1}, {bytes, sizeof(bytes)}};
+	    {bytes, 1}, {bytes, sizeof(bytes) + 1 - strlen("*2\r\n$1\r\nf\r\n$1048553\r\n\r\n")}};
 	char text[1024];
 	rig_open(&store, 4 << 20);
 	rig_add(&store, COMMAND_XADD, words, 4);
@@ -261,6 +281,12 @@ limits_are_named(void)
 	(void)snprintf(text, sizeof(text), "XGROUP CREATE s %0513d $ MKSTREAM", 0);
 	CU_ASSERT_PTR_NOT_NULL(strstr(rig_ask(&store, text), "exceeds 512 bytes"));
 	CU_ASSERT_EQUAL(number_in("EXISTS s"), 0);
+	words[3].size--;
+	rig_add(&store, COMMAND_XADD, words, 4);
+	CU_ASSERT_EQUAL(rig_run(&store, 0), KV_OK);
+	(void)snprintf(text, sizeof(text), "XGROUP CREATE s %0512d $", 0);
+	CU_ASSERT_STRING_EQUAL(rig_ask(&store, text), "+OK\r\n");
+	CU_ASSERT_EQUAL(number_in("XLEN s"), 1);
 	CU_ASSERT_STRING_EQUAL(rig_ask(&store, "XPENDING a\r\nb g"),
 	    "-NOGROUP No such key 'a  b' or consumer group 'g'\r\n");
 	rig_close(&store);
@@ -270,6 +296,7 @@ static const struct unit_story stories[] = {
     {"ids follow the agreed time, and never go back", ids_follow_the_agreed_time_and_never_go_back},
     {"a full store delivers all or nothing", a_full_store_delivers_all_or_nothing},
     {"a backlog is read in parts", a_backlog_is_read_in_parts},
+    {"pending entries meet their limits", pending_entries_meet_their_limits},
     {"limits are named", limits_are_named},
     {"streams answer as Redis does", streams_answer_as_redis_does},
 };

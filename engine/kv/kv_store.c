@@ -431,8 +431,10 @@ void
 kv_store_collect(struct kv_store *store, uint32_t add)
 {
 	uint64_t units = (uint64_t)kv_heap_spans(&store->heap) * KV_SPAN_UNITS;
-	if (__builtin_expect(kv_index_unsplit(&store->index) > 0, 0))
+	if (store->growth.header->spans != 0) {
+		kv_store_index_fit(store);
 		kv_index_split(&store->index, SPLIT_WORK * (1ull + add));
+	}
 	if (!kv_store_has_garbage(store)) {
 		if (store->header->compaction.free_least != 0)
 			kv_compact_observe(store);

@@ -263,6 +263,9 @@ kv_store_size(const struct kv_store *store)
  */
 bool kv_store_grow(struct kv_store *store, uint64_t size);
 
+/* Makes the chains due that a grown store needs for twice its data, or for its limit if less. */
+void kv_store_index_fit(struct kv_store *store);
+
 /* The highest limit, in whole MiB, whose region fits in so many bytes here. Not replicated. */
 uint64_t kv_store_size_max(const struct kv_store *store, uint64_t memory_size);
 

@@ -3,7 +3,29 @@
 #include "engine/base/check.h"
 #include "engine/kv/kv_store.h"
 
-enum { MIB_SPANS = (1 << 20) / KV_SPAN_SIZE };
+enum {
+	MIB_SPANS = (1 << 20) / KV_SPAN_SIZE,
+	INDEXED_SIZE_MIN = 256 << 20, /* up to this limit the index does not wait for the data */
+};
+
+/*
+ * Even a few keys make all of an index resident. If it followed the limit alone, one operation
+ * could exhaust the memory of all replicas, and again at each start.
+ */
+void
+kv_store_index_fit(struct kv_store *store)
+{
+	const struct kv_growth *growth = &store->growth;
+	struct kv_growth_header *header = growth->header;
+	uint64_t size = 2 * store->heap.header->units_used * KV_UNIT_SIZE;
+	uint64_t chains = (uint64_t)growth->chains_first + header->chains_due;
+	size = size > INDEXED_SIZE_MIN ? size : INDEXED_SIZE_MIN;
+	size = size < kv_store_size(store) ? size : kv_store_size(store);
+	if (size <= chains * KV_HEAP_SIZE_PER_BUCKET)
+		return;
+	state_modify(store->state, header, sizeof(*header));
+	header->chains_due = (uint32_t)kv_index_chains(size) - growth->chains_first;
+}
 
 bool
 kv_store_grow(struct kv_store *store, uint64_t size)
@@ -17,7 +39,7 @@ kv_store_grow(struct kv_store *store, uint64_t size)
 	state_modify(store->state, header, sizeof(*header));
 	header->spans = (uint32_t)(size / KV_SPAN_SIZE) - growth->spans_first;
 	header->reach = kv_growth_reach(growth, header->spans);
-	header->chains_due = (uint32_t)kv_index_chains(size) - growth->chains_first;
+	kv_store_index_fit(store);
 	check(kv_store_is_addressable(store));
 	return true;
 }

@@ -104,6 +104,25 @@ the_limit_never_falls_and_has_a_bound(void)
 	rig_close(&rig);
 }
 
+/* Any client may ask for a limit that no host can hold. */
+static void
+a_high_limit_costs_no_index_before_the_data_comes(void)
+{
+	rig_open(&rig, MIB);
+	const struct kv_growth *growth = &rig_store(&rig)->growth;
+	uint32_t count = fill(&rig, 0);
+	grow_fully(&rig, kv_store_size_max(rig_store(&rig), UINT64_MAX));
+	CU_ASSERT(kv_store_size(rig_store(&rig)) > 512ull * MIB);
+	CU_ASSERT_EQUAL(growth->chains_first + growth->header->chains, kv_index_chains(256 * MIB));
+	for (uint32_t i = 0; i < 140; i++)
+		CU_ASSERT_STRING_EQUAL(ask(&rig, "SETRANGE large%u 999999 x", i), ":1000000\r\n");
+	for (uint32_t i = 0; kv_index_unsplit(&rig_store(&rig)->index) > 0; i++)
+		CU_ASSERT_STRING_EQUAL_FATAL(ask(&rig, "SET k%u 1", count + i), "+OK\r\n");
+	CU_ASSERT_EQUAL(growth->chains_first + growth->header->chains, kv_index_chains(512 * MIB));
+	kv_store_check(rig_store(&rig));
+	rig_close(&rig);
+}
+
 static void
 freed_memory_of_the_grown_part_is_compacted(void)
 {
@@ -305,6 +324,8 @@ a_power_cut_at_each_write_loses_nothing(void)
 static const struct unit_story stories[] = {
     {"it holds as much as one created so", it_holds_as_much_as_one_created_so},
     {"the limit never falls, and has a bound", the_limit_never_falls_and_has_a_bound},
+    {"a high limit costs no index before the data comes",
+	a_high_limit_costs_no_index_before_the_data_comes},
     {"freed memory of the grown part is compacted", freed_memory_of_the_grown_part_is_compacted},
     {"SCAN returns each key once while chains split",
 	scan_returns_each_key_once_while_chains_split},

@@ -177,14 +177,21 @@ rehearsal_begin(struct job *j, struct loader *l, uint64_t memory_size)
 }
 
 static bool
-rehearsal_end(struct job *j, struct loader *l, bool fine, uint64_t used_size)
+rehearsal_end(struct job *j, struct loader *l, bool fine)
 {
+	enum { MARGIN_SHARE = 32 }; /* the target gets the keys in another order */
+	struct dump_survey needed;
 	if (l->full)
 		dump_fail(
-		    "%s is too small: it has %lu MiB, and the data took %lu MiB at its source; "
-		    "raise that with `oskr grow` or --app-memory",
-		    j->target.store->name, j->target.survey.memory_size >> 20,
-		    mib_rounded_up(used_size));
+		    "the data exceeds this host's memory, or the largest store: use a host with "
+		    "more memory, or move less data");
+	if (fine && l->enlarged && j->target.survey.memory_size != 0)
+		fine =
+		    j->copy->survey(j->copy, &needed) &&
+		    dump_fail("%s is too small: it has %lu MiB; raise that to %lu MiB with `oskr "
+			      "grow` or --app-memory",
+			j->target.store->name, j->target.survey.memory_size >> 20,
+			mib_rounded_up(needed.memory_size + needed.memory_size / MARGIN_SHARE));
 	fine = fine && reply_ask(j->copy, DUMP_COMMAND(0, dump_word("DEL"), dump_word(DUMP_MARKER)),
 			   &l->answers);
 	loader_free(l);
@@ -258,9 +265,9 @@ restore_run(struct job *j)
 	if (!cluster_reach(j) || !target_check(j, j->cluster))
 		return false;
 	bool fine = rehearsal_begin(j, &l, 2 * facts->memory_size);
-	l.singly = false;
+	l.lenient = false;
 	fine = fine && file_read(&j->file, &l.sink) && loader_flush(&l);
-	return rehearsal_end(j, &l, fine, facts->used_size) && target_load(j, "restored ");
+	return rehearsal_end(j, &l, fine) && target_load(j, "restored ");
 }
 
 /* Names what the copier cannot see. Returns how many things are lost for good. */
@@ -303,7 +310,7 @@ import_run(struct job *j)
 	bool fine =
 	    rehearsal_begin(j, &l, 4 * survey.used_size) && redis_look(j->server, &before) &&
 	    copier_run(j->server, &l.sink, "keys read", &counts) && redis_look(j->server, &after);
-	if (!rehearsal_end(j, &l, fine, survey.used_size))
+	if (!rehearsal_end(j, &l, fine))
 		return false;
 	if (counts.refused + unseen_tell(&before, &after) > 0 &&
 	    j->line->texts[VERB_PARTIAL] == NULL)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <sys/random.h>
 
+#include "config/limits.h"
 #include "lcore/dump/copier_inner.h"
 
 enum {
@@ -69,6 +70,18 @@ copier_time_ms(struct reply *time)
 
 /* ---- Collections ------------------------------------------------------------------- */
 
+/* A hash may have been renamed, so that its name no longer fits one command with an element. */
+static bool
+name_shorten(struct copier *c)
+{
+	const struct command_argument name = c->name;
+	if (name.size <= strlen(c->scratch))
+		return true;
+	c->name = dump_word(c->scratch);
+	return !c->written ||
+	       copier_put(c, DUMP_COMMAND(c->db, dump_word("RENAME"), name, c->name));
+}
+
 static bool
 elements_put(struct copier *c, const struct collection *k, struct reply elements, uint32_t *count)
 {
@@ -84,6 +97,8 @@ elements_put(struct copier *c, const struct collection *k, struct reply elements
 				return false;
 			size = 0;
 		}
+		if (more > LIMIT_VALUE_SIZE && !name_shorten(c))
+			return false;
 		if (size == 0)
 			copier_begin(c, k->write);
 		for (uint32_t i = 0; i < k->width; i++)
@@ -189,7 +204,7 @@ key_copy(struct copier *c, struct reply *answers, int64_t now_ms)
 	c->written = false;
 	fine = fine && value_copy(c, type, string);
 	bool exists = c->written;
-	if (fine && exists && c->key.size > NAME_SIZE_MAX)
+	if (fine && exists && c->name.size != c->key.size)
 		fine = copier_put(c, DUMP_COMMAND(c->db, dump_word("RENAME"), c->name, c->key));
 	if (fine && exists && expiry_ms >= 0)
 		fine = copier_put(c, DUMP_COMMAND(c->db, dump_word("PEXPIREAT"), c->key,

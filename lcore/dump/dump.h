@@ -65,6 +65,8 @@ struct dump_store {
 	bool (*survey)(struct dump_store *s, struct dump_survey *survey);
 	/* Optional: from now on nothing is executed if that key of database 0 has changed. */
 	bool (*guard)(struct dump_store *s, struct command_argument key);
+	/* Optional: raises its limit a little. False: it cannot. */
+	bool (*enlarge)(struct dump_store *s);
 	void (*close)(struct dump_store *s);
 	const char *name; /* for messages */
 	bool live;	  /* others may write to it while it is read */

@@ -50,14 +50,14 @@ queue_next(const struct lists *l, size_t *at)
 	return size;
 }
 
-/* Makes a list of the commands from `at` on. False: the first fits none. */
+/* Makes a list of the commands from `at` on. False: the first does not fit. */
 static bool
-op_fill(struct lists *l, size_t at)
+op_fill(struct lists *l, size_t at, bool guarded)
 {
-	uint32_t count = l->guard.size > 0;
+	uint32_t count = guarded;
 	l->op.size = 0;
 	l->op.size = commands_begin(dump_reserve(&l->op, COMMANDS_HEADER_SIZE), COMMANDS_LOADS);
-	dump_append(&l->op, l->guard.bytes, l->guard.size);
+	dump_append(&l->op, l->guard.bytes, guarded ? l->guard.size : 0);
 	size_t empty_size = l->op.size;
 	while (at < l->queue.size) {
 		uint64_t size = queue_next(l, &at);
@@ -78,7 +78,9 @@ list_run(struct lists *l, size_t *at, struct dump_buffer *answers)
 	static const char too_large[] = "-ERR a value exceeds 1 MiB\r\n";
 	struct command_argument bytes;
 	struct kv_reply reply;
-	if (!op_fill(l, *at)) {
+	/* The largest commands leave no room for the guard, which the next list has again. */
+	bool guarded = l->guard.size > 0 && op_fill(l, *at, true);
+	if (!guarded && !op_fill(l, *at, false)) {
 		(void)queue_next(l, at);
 		dump_append(answers, too_large, sizeof(too_large) - 1);
 		return true;
@@ -89,7 +91,7 @@ list_run(struct lists *l, size_t *at, struct dump_buffer *answers)
 	    (reply.status != KV_OK && reply.status != KV_NO_SPACE))
 		return dump_fail("%s is no store, or one of an earlier release", l->store.name);
 	struct reply values = {reply.data, reply.data + reply.data_size};
-	if (l->guard.size > 0 && reply.count > 0) {
+	if (guarded && reply.count > 0) {
 		if (reply_next(&values).kind != REPLY_TEXT)
 			return dump_fail(
 			    "%s was flushed, or another restore has begun", l->store.name);

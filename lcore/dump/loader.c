@@ -37,7 +37,7 @@ answers_take(struct loader *l)
 		if (reply_is_fine(reply_take(&r)))
 			continue;
 		l->full = strncmp(dump_error(), "OOM", strlen("OOM")) == 0;
-		if (l->singly && !l->full)
+		if (l->lenient && !l->full)
 			return DUMP_REFUSED;
 		struct command_argument name = reply_text(&label);
 		struct command_argument key = name;
@@ -50,21 +50,33 @@ answers_take(struct loader *l)
 }
 
 static enum dump_outcome
-loader_put(struct dump_sink *sink, const struct dump_command *command)
+command_put(struct loader *l, const struct dump_command *command)
 {
-	struct loader *l = (struct loader *)sink;
 	l->to->send(l->to, command);
 	label_add(l, command);
 	for (uint32_t i = 0; i < command->count; i++)
 		l->size += command->words[i].size;
-	bool due = l->singly || ++l->count == LOADER_WINDOW || l->size >= WINDOW_SIZE;
+	bool due = l->to->enlarge != NULL || ++l->count == LOADER_WINDOW || l->size >= WINDOW_SIZE;
 	return due ? answers_take(l) : DUMP_TAKEN;
 }
 
-void
-loader_init(struct loader *l, struct dump_store *to, bool singly)
+static enum dump_outcome
+loader_put(struct dump_sink *sink, const struct dump_command *command)
 {
-	*l = (struct loader){.sink.put = loader_put, .to = to, .singly = singly};
+	struct loader *l = (struct loader *)sink;
+	enum dump_outcome outcome = command_put(l, command);
+	while (l->full && l->to->enlarge != NULL && l->to->enlarge(l->to)) {
+		l->full = false;
+		l->enlarged = true;
+		outcome = command_put(l, command);
+	}
+	return outcome;
+}
+
+void
+loader_init(struct loader *l, struct dump_store *to, bool lenient)
+{
+	*l = (struct loader){.sink.put = loader_put, .to = to, .lenient = lenient};
 }
 
 void

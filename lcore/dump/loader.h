@@ -10,15 +10,17 @@ enum { LOADER_WINDOW = 1024 }; /* commands that await their answers */
 struct loader {
 	struct dump_sink sink;
 	struct dump_store *to;
-	bool singly; /* each command is answered at once, and an error refuses only that one */
-	bool full;   /* the store has run out of memory */
+	bool lenient;  /* an error refuses only that command; the store must have `enlarge` */
+	bool full;     /* the store has run out of memory, and was not enlarged */
+	bool enlarged; /* it was */
 	uint32_t count;
 	size_t size;		   /* of those commands */
 	struct dump_buffer labels; /* their first words, for an error */
 	struct dump_buffer answers;
 };
 
-void loader_init(struct loader *l, struct dump_store *to, bool singly);
+/* A store that can be enlarged answers each command at once, and is enlarged when it is full. */
+void loader_init(struct loader *l, struct dump_store *to, bool lenient);
 void loader_free(struct loader *l);
 
 /* Awaits the outstanding answers. */

@@ -51,9 +51,11 @@ options_resolve_recorded(struct offline_plan *p)
 	option_list_set(&words, OPTION_WORKLOAD, "store");
 	option_list_set(&words, OPTION_DATA, p->data.folder);
 	option_list_set(&words, OPTION_APP_MEMORY, manifest_text(m, "app-memory"));
-	option_list_set(&words, OPTION_SEED, manifest_text(m, "seed"));
-	return program_resolve(&p->program, &words, &file, &error) == 0 ||
-	       dump_fail("%.200s/cluster: %s", p->data.folder, error.text);
+	if (program_resolve(&p->program, &words, &file, &error) != 0)
+		return dump_fail("%.200s/cluster: %s", p->data.folder, error.text);
+	/* It keys the store's hashes, and only oskr-cluster takes it as an option. */
+	p->program.options.seed = manifest_number(m, "seed");
+	return true;
 }
 
 /* The options that are not recorded, such as proofs, change only sizes, and those are. */

@@ -7,6 +7,7 @@
 
 #include "crypto/keys.h"
 #include "crypto/multibuffer.h"
+#include "engine/kv/kv_store.h"
 #include "lcore/dump/lists.h"
 
 /* Address space, so that no answer is too large. */
@@ -32,6 +33,16 @@ private_execute(struct lists *l, struct command_argument op, struct command_argu
 	reply->size =
 	    app->execute(p->executor->app_self, op.bytes, op.size, p->reply, REPLY_CAPACITY);
 	return true;
+}
+
+static bool
+private_enlarge(struct dump_store *s)
+{
+	enum { STEP_SHARE = 64 };
+	struct kv_store *store = (void *)((struct private_store *)s)->executor->app_self;
+	uint64_t mib = kv_store_size(store) >> 20;
+	uint64_t size = (mib + mib / STEP_SHARE + 1) << 20;
+	return size <= kv_store_size_max(store, state_host_size()) && kv_store_grow(store, size);
 }
 
 static void
@@ -90,6 +101,7 @@ private_empty(uint64_t memory_size)
 		return NULL;
 	p->executor = &p->own;
 	p->time_us = dump_now_us();
+	p->lists.store.enlarge = private_enlarge;
 	if (private_executor_open(&p->own, &layout))
 		return &p->lists.store;
 	private_close(&p->lists.store);

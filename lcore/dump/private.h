@@ -13,7 +13,7 @@
 /* At the executor's agreed time. The executor outlives the store. */
 struct dump_store *private_of(struct executor *executor);
 
-/* At the present time. */
+/* At the present time. It can be enlarged, as far as this host has memory. */
 struct dump_store *private_empty(uint64_t memory_size);
 
 /* Opens an executor without history. False also if the layout is not a store's. */

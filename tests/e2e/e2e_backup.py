@@ -6,6 +6,7 @@ Usage: e2e_backup.py BUILD [STORY, MODE or FIXTURE...]    `all-modes`: every mod
 """
 import os
 import random
+import re
 import struct
 import subprocess
 import sys
@@ -179,6 +180,54 @@ def rewound_stream(s: Servers) -> None:
     same(contents(port), expected)
 
 
+def largest_field(s: Servers) -> None:
+    """Its HSET fills a command, so neither a longer name nor another command fits beside it."""
+    port = s.members("a", "unreplicated", 1)
+    name, field, value = "n" * 21, "f" * 979, b"v" * 2**20
+    with Connection(port, PATIENCE_S) as link:
+        assert "exceeds" in link.call("HSET", name, field + "f", value)
+    ask(port, ["HSET", name, field, value], ["HSET", name, "a", 1, "z", 2],
+        ["COPY", name, "n" * 200])
+    oskr("backup", "file", "-c", "a")
+    ask(port, ["FLUSHALL"])
+    oskr("restore", "file", "-c", "a", says="restored 2 keys")
+    for key in name, "n" * 200:
+        assert ask(port, ["HMGET", key, field, "a", "z"], ["DBSIZE"]) == [[value, b"1", b"2"], 2]
+
+
+def named_size(s: Servers) -> None:
+    """A sorted set takes more room when it is loaded in order."""
+    port = s.members("a", "unreplicated", 1, memory=4)
+    numbers = random.Random(1)
+    with Connection(port, PATIENCE_S) as link:
+        while link.call("ZADD", "z", *(numbers.getrandbits(48) for _ in range(200))) == 100:
+            pass
+        count = link.call("ZCARD", "z")
+    oskr("backup", "file", "-c", "a")
+    ask(port, ["FLUSHALL"])
+    named = re.search(r"to (\d+) MiB", oskr("restore", "file", "-c", "a", status=REFUSED))
+    assert named and int(named[1]) <= 6, named
+    oskr("status", "a/clients", "--wait", PATIENCE_S)
+    oskr("grow", named[1], "a/clients")
+    oskr("restore", "file", "-c", "a")
+    assert ask(port, ["ZCARD", "z"]) == [count]
+
+
+def other_seed(s: Servers) -> None:
+    """Offline, from a snapshot and a journal: the index and SPOP depend on --seed."""
+    port = s.embedded("cluster", "-m", "unreplicated", "--data", "data", "--app-memory", 8,
+                      "--seed", 2**63 + 5)
+    ask(port, ["SADD", "set", *range(100)])
+    for i in range(100):
+        ask(port, ["SET", "ballast", "v" * 300000], ["SET", i % 10, i], ["SPOP", "set", i % 2])
+    expected = contents(port)
+    s.kill()
+    oskr("backup", "file", "--data", "data")
+    checker = s.redis("checker")
+    load(checker, "file")
+    same(contents(checker), expected)
+
+
 def time_set_back(s: Servers) -> None:
     """The newest checkpoint is from a day ahead, and lacks the last write."""
     subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", "clock.so",
@@ -329,8 +378,8 @@ def released_data(s: Servers, name: str) -> None:
 
 def main() -> None:
     stories = {story.__name__: story for story in (
-        round_trip, released_format, refusals, interruption, rewound_stream, time_set_back, secured,
-        later_epoch, replica_processes)}
+        round_trip, released_format, refusals, interruption, rewound_stream, largest_field,
+        named_size, other_seed, time_set_back, secured, later_epoch, replica_processes)}
     names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
     if names == ["all-modes"]:
         names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]

@@ -45,9 +45,12 @@ data_starts_raise(const char *folder, uint32_t replicas_count, uint64_t lowest, 
 			(void)snprintf(
 			    file.folder, sizeof(file.folder), "%s/replica-%u", folder, i);
 			roster_file_write(&file);
+			int number = file.error;
+			if (number == ENOSPC || number == EDQUOT)
+				roster_file_overwrite(&file);
 			if (file.error != 0)
-				return data_fail(error, "--data %.160s/runs: %s", file.folder,
-				    strerror(file.error));
+				return data_fail(
+				    error, "--data %.160s/runs: %s", file.folder, strerror(number));
 		}
 	}
 	return true;

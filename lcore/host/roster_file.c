@@ -54,24 +54,40 @@ roster_file_read(struct roster_file *f)
 	return 0;
 }
 
+static bool
+image_write(const struct roster_file *f, int file)
+{
+	const struct image image = {
+	    VERSION, crc32c(&f->record, sizeof(f->record)), f->record, identity_of(file)};
+	return write(file, &image, sizeof(image)) == (ssize_t)sizeof(image) && fsync(file) == 0;
+}
+
 void
 roster_file_write(struct roster_file *f)
 {
-	struct image image = {VERSION, crc32c(&f->record, sizeof(f->record)), f->record, 0};
 	const int flags = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW;
 	errno = ENOSPC; /* for a short write */
 	int folder = open(f->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int file = folder >= 0 ? openat(folder, "runs.new", flags, FILE_MODE) : -1;
-	if (file >= 0)
-		image.identity = identity_of(file);
-	bool done = file >= 0 && write(file, &image, sizeof(image)) == (ssize_t)sizeof(image) &&
-		    fsync(file) == 0 && renameat(folder, "runs.new", folder, "runs") == 0 &&
-		    fsync(folder) == 0;
+	bool done = file >= 0 && image_write(f, file) &&
+		    renameat(folder, "runs.new", folder, "runs") == 0 && fsync(folder) == 0;
 	f->error = done ? 0 : errno;
 	if (file >= 0)
 		close(file);
 	if (folder >= 0)
 		close(folder);
+}
+
+void
+roster_file_overwrite(struct roster_file *f)
+{
+	char path[PATH_MAX + sizeof("/runs")];
+	(void)snprintf(path, sizeof(path), "%s/runs", f->folder);
+	errno = ENOSPC; /* for a short write */
+	int file = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+	f->error = file >= 0 && image_write(f, file) ? 0 : errno;
+	if (file >= 0)
+		close(file);
 }
 
 static void *

@@ -28,6 +28,9 @@ int roster_file_read(struct roster_file *f);
 /* Writes `record` and sets `error`. */
 void roster_file_write(struct roster_file *f);
 
+/* Likewise, in place: that needs no free space, but a power cut may leave the file damaged. */
+void roster_file_overwrite(struct roster_file *f);
+
 /* The same in the background; it must not be `busy`. False: there is no thread to be had now. */
 bool roster_file_begin(struct roster_file *f);
 

@@ -205,8 +205,9 @@ health_look(struct node *node, uint64_t now_ns)
 	lack_look(node);
 	if (node->of != NULL)
 		return;
-	enum health_state found = node_life(node) == NODE_HELD ? node->owner->held(node->cluster)
-							       : running_state(node, now_ns);
+	bool held = node_life(node) == NODE_HELD;
+	enum health_state found =
+	    held ? node->owner->held(node->cluster) : running_state(node, now_ns);
 	if (node->departure.until_ns != 0)
 		found = HEALTH_STOPPING;
 	h->looks = found == h->found ? h->looks + (h->looks < LASTING_LOOKS) : 0;
@@ -214,7 +215,7 @@ health_look(struct node *node, uint64_t now_ns)
 	bool lasts = h->looks == LASTING_LOOKS;
 	if (lasts || !states[found].passing)
 		__atomic_store_n(&h->state, found, __ATOMIC_RELAXED);
-	else if (!states[h->state].passing && !node_recovering(node))
+	else if (!states[h->state].passing && !held && !node_recovering(node))
 		__atomic_store_n(&h->state, HEALTH_UP, __ATOMIC_RELAXED);
 	if (lasts && found == HEALTH_NO_SEQUENCER)
 		sequencer_seek(node);

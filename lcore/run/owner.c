@@ -2,6 +2,8 @@
 /* See owner.h. */
 #include "lcore/run/owner.h"
 
+#include <errno.h>
+
 #include "lcore/run/power.h"
 #include "lcore/run/process.h"
 
@@ -24,7 +26,9 @@ static enum health_state
 held(const struct cluster *c)
 {
 	const struct process_roster *own = &c->process->roster;
-	if (own->store_fails)
+	if (own->store_error == ENOSPC || own->store_error == EDQUOT)
+		return HEALTH_DISK_FULL;
+	if (own->store_error != 0)
 		return HEALTH_DISK_FAILED;
 	if (own->roster.phase == ROSTER_CONFLICT)
 		return HEALTH_CONFLICT;

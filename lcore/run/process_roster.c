@@ -82,11 +82,11 @@ record_store(struct process *p, uint64_t now_ns)
 	struct process_roster *own = &p->roster;
 	struct roster *r = &own->roster;
 	if (roster_file_end(&own->file, false)) {
-		if (own->file.error != 0 && !own->store_fails)
+		if (own->file.error != 0 && own->store_error == 0)
 			store_failure_say(p);
-		own->store_fails = own->file.error != 0;
-		r->dirty |= own->store_fails;
-		if (own->store_fails)
+		own->store_error = own->file.error;
+		r->dirty |= own->store_error != 0;
+		if (own->store_error != 0)
 			own->store_ns = now_ns + STORE_AGAIN_NS;
 		else
 			r->stored = own->file.record;

@@ -15,7 +15,7 @@ struct process_roster {
 	struct roster roster;
 	struct roster_file file;
 	uint64_t store_ns; /* no write begins earlier */
-	bool store_fails;
+	int store_error;   /* the errno of the last write, or 0 */
 	bool announces;	   /* it started from its disk, and has yet to say "has recovered" */
 	uint64_t target;   /* the peers' position when it was admitted */
 	uint64_t moved_ns; /* when its own position last changed */

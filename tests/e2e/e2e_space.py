@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import backup_rig
 import e2e_listen as listen
 import e2e_process_rig as rig
 from e2e_durable import Doomed, Store
@@ -117,8 +118,43 @@ def full_disk(folder: str) -> None:
             holds_all(store, count + 1)
 
 
-STORIES = [empty_is_small, overwriting_takes_no_more, full_disk]
+def replicas_restart_on_a_full_disk(folder: str) -> None:
+    with small_disk(folder, 400) as disk:
+        ballast = Path(disk, "ballast")
+        options = ["-m", "vr", "--data", os.path.join(disk, "data")]
+        with Doomed(folder, *options) as store, store.connect() as link:
+            told(link, setting(0, 0), b"+OK\r\n")
+        fill_up(ballast)
+        with Store(folder, *options) as store, store.connect() as link:
+            ballast.unlink()
+            told(link, setting(1, 1), b"+OK\r\n")
+            holds_all(store, 2)
+
+
+def member_restarts_on_a_full_disk(folder: str) -> None:
+    """It names the right remedy, and holds up no other member's start."""
+    with contextlib.chdir(folder), small_disk(folder, 200) as disk, backup_rig.servers() as s:
+        ballast = Path(disk, "ballast")
+        Path("a-1").symlink_to(disk)
+        port = s.members("a", "raft", 3)
+        backup_rig.oskr("status", "a/clients", "--wait", RUN_S)
+        for name in "a-1", "a-2":
+            words = s.running[name].args
+            assert isinstance(words, list)
+            s.kill(name)
+            fill_up(ballast)
+            s.spawn(name, *words)
+            until("a diagnosis", lambda: "state disk_f" in Path("a-1.log").read_text("utf-8"))
+        backup_rig.ask(s.await_port(port), ["SET", "key", 1])
+        need("disk_failed" not in Path("a-1.log").read_text("utf-8"), "the disk is only full")
+        ballast.unlink()
+        backup_rig.oskr("status", "a/clients", "--wait", RUN_S)
+
+
+STORIES = [empty_is_small, overwriting_takes_no_more, full_disk, replicas_restart_on_a_full_disk,
+           member_restarts_on_a_full_disk]
 
 if __name__ == "__main__":
     listen.build = os.path.abspath(sys.argv[1])
+    os.environ["PATH"] = f"{listen.build}:{os.environ['PATH']}"
     sys.exit(rig.stories_run([s for s in STORIES if s.__name__ in sys.argv or len(sys.argv) == 2]))

@@ -11,8 +11,8 @@ class Note
 end
 
 if $PROGRAM_NAME == __FILE__
-  Redis.sadd_returns_boolean = false
-  Sidekiq.redis = {size: 16}
+  Redis.sadd_returns_boolean = false if defined?(Redis) # Sidekiq 7 has another client
+  Sidekiq.configure_client { |config| config.redis = {size: 16} }
   Thread.abort_on_exception = true
   lines = Queue.new
   16.times do

@@ -47,7 +47,8 @@ state_note(struct status_node *n, enum health_state found, uint64_t now_ns)
 	else if (n->troubled_ns == 0)
 		n->troubled_ns = now_ns;
 	bool passing = health_is_passing(found) || (found == HEALTH_JOINING && n->reopened);
-	n->reopened &= found != HEALTH_UP;
+	if (found == HEALTH_UP)
+		n->reopened = false;
 	if (get(n, STATUS_STATE) != HEALTH_UP || !passing || now_ns - n->troubled_ns >= LASTING_NS)
 		put(n, STATUS_STATE, found);
 }
@@ -125,6 +126,7 @@ replica_sample(struct status_node *n, uint64_t now_ns)
 	const struct process *process = node->cluster->process;
 	bool behind = process != NULL && process->roster.announces;
 	enum health_state found = node->health.found;
+	put(n, STATUS_BEHIND, behind);
 	state_note(n, found == HEALTH_UP && behind ? HEALTH_RECOVERING : found, now_ns);
 	role_sample(n);
 	store_sample(n);
@@ -280,12 +282,15 @@ static bool
 refuse(char reason[STATUS_REASON_SIZE], const struct status_node *n, enum health_state state)
 {
 	char who[32] = "";
-	bool enrols = n != NULL && !n->is_replica && state == HEALTH_JOINING;
+	const char *why = health_reason(state);
+	if (n != NULL && !n->is_replica && state == HEALTH_JOINING)
+		why = "it waits for the replicas to accept it";
+	if (n != NULL && state == HEALTH_RECOVERING && get(n, STATUS_BEHIND))
+		why = "it is back with its data, and catches up";
 	if (n != NULL)
 		(void)snprintf(
 		    who, sizeof(who), "%s %u: ", n->is_replica ? "replica" : "client", n->number);
-	(void)snprintf(reason, STATUS_REASON_SIZE, "%s: %s%s", health_name(state), who,
-	    enrols ? "it waits for the replicas to accept it" : health_reason(state));
+	(void)snprintf(reason, STATUS_REASON_SIZE, "%s: %s%s", health_name(state), who, why);
 	return false;
 }
 
@@ -408,6 +413,15 @@ replica_fill(const struct status *s, const struct status_node *n, json_t *object
 	json_object_set_new(object, "disk", disk_json(s, n));
 }
 
+/* The former epoch's sample bridges a change for load balancers, and says nothing of this epoch. */
+static enum health_state
+state_shown(const struct status *s, const struct status_node *n)
+{
+	bool former = s->member != NULL && (s->stop == NULL || n->reopened);
+	enum health_state state = (enum health_state)get(n, STATUS_STATE);
+	return former && state == HEALTH_UP ? HEALTH_JOINING : state;
+}
+
 json_t *
 status_json(const struct status *s)
 {
@@ -415,6 +429,11 @@ status_json(const struct status *s)
 	char reason[STATUS_REASON_SIZE] = "";
 	bool live = status_is_live(s, reason);
 	bool ready = status_is_ready(s, reason);
+	uint32_t count = atomic_load(&s->attached) ? s->nodes_count : 0;
+	for (uint32_t i = 0; ready && !s->whole && i < count; i++) {
+		enum health_state state = state_shown(s, &s->nodes[i]);
+		ready = state == HEALTH_UP || refuse(reason, &s->nodes[i], state);
+	}
 	json_t *all = json_pack("{ss ss si si sb sb ss s[] s[]}", "version", OSKR_VERSION, "mode",
 	    o->mode->name, "members", (int)o->replicas, "quorum", (int)health_quorum(o), "live",
 	    live, "ready", ready, "reason", reason, "replicas", "clients");
@@ -422,10 +441,9 @@ status_json(const struct status *s)
 		json_object_set_new(all, "bundle", json_deep_copy(s->member->bundle));
 	if (s->epoch != NULL)
 		json_object_set_new(all, "epoch", json_deep_copy(s->epoch));
-	uint32_t count = atomic_load(&s->attached) ? s->nodes_count : 0;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct status_node *n = &s->nodes[i];
-		uint32_t state = (uint32_t)get(n, STATUS_STATE);
+		enum health_state state = state_shown(s, n);
 		json_t *object = json_pack("{si ss sb so so}", "index", (int)n->number, "state",
 		    health_name(state), "ready", state == HEALTH_UP, "peers_heard",
 		    number(get(n, STATUS_HEARD)), "peers_voting", number(get(n, STATUS_VOTERS)));

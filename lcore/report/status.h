@@ -31,6 +31,7 @@ enum status_word {
 	STATUS_STORE_SIZE,     /* bytes; 0: the application is no store */
 	STATUS_STORE_SIZE_MAX, /* bytes that it can grow to on this host */
 	STATUS_DISK,	       /* HEALTH_UP, or what is wrong with it */
+	STATUS_BEHIND,	       /* it is back with its data, and catches up */
 	STATUS_WORDS,
 };
 
@@ -39,7 +40,7 @@ struct status_node {
 	uint32_t lcore;
 	uint32_t number; /* among the replicas, or among the client nodes */
 	bool is_replica;
-	bool reopened;	      /* for another epoch, and has not been found up since */
+	atomic_bool reopened; /* for another epoch, and has not been found up since */
 	uint64_t memory_size; /* bytes that the host has for it */
 	uint64_t troubled_ns; /* since when it has not been found up; 0: it is */
 	_Atomic uint64_t words[STATUS_WORDS];

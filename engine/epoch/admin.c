@@ -131,8 +131,27 @@ change_begin(struct admin *a)
 		phase_enter(a, ADMIN_GATHERING);
 }
 
-void
-admin_change(
+/* The first member leads the new epoch, so one that does not serve gives way. Sequencers stay. */
+static void
+leader_choose(struct admin *a)
+{
+	struct configuration_member *members = a->next.members;
+	uint32_t places = a->next.sequencers_count > 0 ? a->next.sequencers_count : LIMIT_REPLICAS;
+	for (uint32_t i = 0; i < a->next.members_count && i < places; i++) {
+		uint32_t before = index_before(a, i);
+		if (before != CONFIGURATION_NOBODY && (admin_serving(a) >> before & 1) == 0)
+			continue;
+		const struct configuration_member first = members[0];
+		members[0] = members[i];
+		members[i] = first;
+		if (((a->rekeyed ^ a->rekeyed >> i) & 1) != 0)
+			a->rekeyed ^= UINT64_C(1) << i | 1;
+		return;
+	}
+}
+
+static void
+change_take(
     struct admin *a, const struct configuration *next, const struct key_pair *key, uint64_t rekeyed)
 {
 	check(a->phase == ADMIN_SURVEYED);
@@ -140,6 +159,14 @@ admin_change(
 	a->key = *key;
 	a->next = *next;
 	a->rekeyed = rekeyed;
+}
+
+void
+admin_change(
+    struct admin *a, const struct configuration *next, const struct key_pair *key, uint64_t rekeyed)
+{
+	change_take(a, next, key, rekeyed);
+	leader_choose(a);
 	change_begin(a);
 }
 
@@ -214,7 +241,8 @@ admin_renew(struct admin *a, const struct key_pair *key)
 {
 	struct configuration next;
 	configuration_succeed(&next, head_of(a));
-	admin_change(a, &next, key, 0);
+	change_take(a, &next, key, 0);
+	change_begin(a);
 	if (a->phase == ADMIN_GATHERING)
 		gather_step(a);
 }
@@ -237,6 +265,39 @@ admin_is_silent(const struct admin *a, uint32_t index)
 	return a->now_ns - a->heard_ns[place] >= a->grace_ns;
 }
 
+/* The highest limit of the store that a correct member reports. A checkpoint may predate it. */
+static uint32_t
+store_mib(const struct admin *a)
+{
+	const struct configuration *head = head_of(a);
+	uint32_t highest = 0;
+	for (uint32_t i = 0; i < head->members_count; i++) {
+		uint32_t count = 0;
+		for (uint32_t k = 0; k < head->members_count; k++)
+			count += a->members[k].store_mib >= a->members[i].store_mib;
+		if (count >= configuration_witnesses(head) && a->members[i].store_mib > highest)
+			highest = a->members[i].store_mib;
+	}
+	return highest;
+}
+
+static bool
+newcomers_fit(struct admin *a)
+{
+	uint32_t mib = store_mib(a);
+	for (uint32_t i = 0; i < a->next.members_count; i++) {
+		const struct statement_report *r = &a->newcomers[i];
+		if (r->kind == 0 || r->store_mib_max >= mib)
+			continue;
+		REFUSE(a,
+		    "the store may take %u MiB, and member %u (%s) has memory for %u MiB: use a "
+		    "larger host",
+		    mib, a->next.members[i].id, a->next.members[i].host, r->store_mib_max);
+		return false;
+	}
+	return true;
+}
+
 static void
 prepare_step(struct admin *a)
 {
@@ -247,6 +308,8 @@ prepare_step(struct admin *a)
 		phase_enter(a, ADMIN_SUPERSEDED);
 		return;
 	}
+	if (!newcomers_fit(a))
+		return;
 	for (uint32_t i = 0; i < a->next.members_count; i++) {
 		const struct statement_report *r = admin_report(a, i);
 		if (has_verdict(a, r, STATEMENT_REFUSED)) {

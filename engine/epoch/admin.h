@@ -57,7 +57,7 @@ void admin_survey(struct admin *a);
 /*
  * In ADMIN_SURVEYED: begins the change to `next`, an unsigned successor of the head. `key` is the
  * head's administrator's, and is copied. It refuses a change that is invalid or would lose the
- * quorum.
+ * quorum. If the first member does not serve, it changes places with one that does.
  */
 void admin_change(struct admin *a, const struct configuration *next, const struct key_pair *key,
     uint64_t rekeyed);

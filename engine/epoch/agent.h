@@ -23,10 +23,11 @@ enum {
 
 /* The replica as it is now. */
 struct agent_facts {
-	uint64_t epoch; /* that it runs or, as a leaver, has stored; or STATEMENT_NO_EPOCH */
-	bool stored;	/* a state of that epoch is on its disk */
-	bool serving;	/* it takes part in that epoch: it is neither recovering nor fetching */
-	bool stopped;	/* it has executed that epoch's STOP, even speculatively */
+	uint64_t epoch;	    /* that it runs or, as a leaver, has stored; or STATEMENT_NO_EPOCH */
+	bool stored;	    /* a state of that epoch is on its disk */
+	bool serving;	    /* it takes part in that epoch: it is neither recovering nor fetching */
+	bool stopped;	    /* it has executed that epoch's STOP, even speculatively */
+	uint32_t store_mib; /* the store's present limit; 0: unknown */
 };
 
 enum agent_action_kind {
@@ -77,8 +78,9 @@ struct agent_identity {
 	struct key_pair keys[AGENT_KEYS_MAX];
 };
 
-/* 8 MiB, of which little is touched. All fields but `chain.head` and `identity.id` are private. */
+/* 8 MiB, of which little is touched. Public: `store_mib_max`, `chain.head`, `identity.id`. */
 struct agent {
+	uint32_t store_mib_max; /* that the host has memory for; set by the owner */
 	const struct notary *notary;
 	uint32_t features;
 	struct agent_identity identity;

@@ -302,6 +302,8 @@ report_put(const struct agent *a, struct statement_writer *w, uint64_t nonce)
 	    .nonce = nonce,
 	    .epoch = agent_head(a)->epoch,
 	    .incarnation = self->incarnation,
+	    .store_mib = a->facts.store_mib,
+	    .store_mib_max = a->store_mib_max,
 	    .verdict = (uint8_t)a->verdict,
 	    .started = agent_has_started(a),
 	    .serving = present && a->facts.serving,

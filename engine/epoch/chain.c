@@ -59,7 +59,7 @@ certificate_holds(const struct configuration *c, const struct notary *notary,
 	for (size_t i = 0; i < certificate.count; i++) {
 		struct signature s;
 		memcpy(&s, link->body + sizeof(certificate) + i * sizeof(s), sizeof(s));
-		if (i > 0 && s.member <= end.member)
+		if (i > 0 && configuration_index(c, s.member) <= configuration_index(c, end.member))
 			return false;
 		end.member = s.member;
 		memcpy(end.signature, s.bytes, sizeof(s.bytes));

@@ -67,7 +67,7 @@ bool chain_recall(
 /* Writes as many whole links after `epoch` as fit; STATEMENT_NO_EPOCH: from epoch 0 on. */
 void chain_put(const struct chain *c, struct statement_writer *w, uint64_t epoch);
 
-/* Writes the link of `next`. The `count` ENDs agree and ascend by member; none for epoch 0. */
+/* Writes the link of `next`. The `count` ENDs agree and ascend by index; none for epoch 0. */
 bool chain_link_put(struct statement_writer *w, const struct configuration *next,
     const struct statement_vote *ends, uint32_t count);
 

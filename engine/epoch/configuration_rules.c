@@ -47,8 +47,8 @@ static const char *
 member_fault(const struct configuration *c, uint32_t index)
 {
 	const struct configuration_member *m = &c->members[index];
-	if (m->id >= c->id_next || (index > 0 && m->id <= m[-1].id))
-		return "the members' ids do not ascend";
+	if (m->id >= c->id_next || configuration_index(c, m->id) != index)
+		return "a member's id is used twice, or has not been given out";
 	if (configuration_seat_vacant(c, m->seat))
 		return "a member has no client key";
 	if (!address_is_valid(m))

@@ -10,7 +10,7 @@ struct header {
 static_assert(sizeof(struct header) == STATEMENT_HEADER_SIZE, "no padding");
 static_assert(sizeof(struct statement_greeting) == 32, "no padding");
 static_assert(sizeof(struct statement_vote) == 168, "no padding");
-static_assert(sizeof(struct statement_report) == 536, "no padding");
+static_assert(sizeof(struct statement_report) == 544, "no padding");
 
 bool
 statement_next(struct statement_reader *r, struct statement *s)

@@ -86,6 +86,8 @@ struct statement_report {
 	uint64_t nonce;
 	uint64_t epoch; /* the last in its chain */
 	uint64_t incarnation;
+	uint32_t store_mib;	       /* the store's present limit; 0: unknown */
+	uint32_t store_mib_max;	       /* that its host has memory for */
 	uint8_t proposal[DIGEST_SIZE]; /* the hash that the verdict is about */
 	uint8_t verdict;
 	uint8_t started; /* it has a state of that epoch on disk */

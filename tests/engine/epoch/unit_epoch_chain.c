@@ -97,8 +97,8 @@ impossible_configurations_are_refused(void)
 	REFUSED((strcpy(next.mode, "neobft"), next.sequencers_count = 5), "sequencers");
 	REFUSED(next.sequencers_count = 1, "sequencers");
 	REFUSED((strcpy(next.mode, "raft"), next.instances = 2), "instances");
-	REFUSED(next.members[1].id = 0, "ascend");
-	REFUSED(next.members[3].id = 4, "ascend");
+	REFUSED(next.members[1].id = 0, "id is used twice");
+	REFUSED(next.members[3].id = 4, "given out");
 	REFUSED(next.members[1].seat = 0, "same client key");
 	REFUSED(next.members[1].seat = 4, "no client key");
 	REFUSED(next.members[1].port = 1, "another port");

@@ -249,6 +249,37 @@ forgery_write(const struct model *m)
 
 /* Meanwhile every other key changes. It is offered a gap and a forgery before it hears the truth.
  */
+/* The second change needs a certificate of members whose ids do not ascend. */
+static const char *
+first_is_down(uint64_t seed)
+{
+	struct model *m = surveyed(seed);
+	const struct configuration *head = &m->admin->chain.head.configuration;
+	model_crash(m, 0);
+	model_survey(m, &next);
+	model_change(m, &next, UINT64_C(1) << 1);
+	model_expect(m, head->members[0].id == 1, "a member that is down leads the next epoch");
+	model_start(m, 0);
+	model_crash(m, head->members_count - 1);
+	model_survey(m, &next);
+	model_change(m, &next, 0);
+	return model_close(m);
+}
+
+/* One member reports a store that the newcomer has no memory for, which may be a lie in pbft. */
+static const char *
+store_too_large(uint64_t seed)
+{
+	struct model *m = surveyed(seed);
+	enum admin_phase end = seed % 2 == 0 ? ADMIN_REFUSED : ADMIN_DONE;
+	m->nodes[0].facts.store_mib = 1;
+	agent_observe(m->nodes[0].agent, &m->nodes[0].facts);
+	model_add(m, &next);
+	model_propose(m, &next, 0);
+	model_expect(m, model_await(m, end, MODEL_PATIENCE) == end, "the limit is misjudged");
+	return model_close(m);
+}
+
 static const char *
 sleeper(uint64_t seed)
 {
@@ -462,6 +493,8 @@ static const struct scenario scenarios[] = {
     {"absent newcomer", absent_newcomer, 4, {EPOCH_WAITS_FOR_READY}},
     {"quorum at stake", quorum_at_stake, 4, {EPOCH_NEEDS_NEW_QUORUM}},
     {"all replaced", all_replaced, 8, {EPOCH_LEAVES_AFTER_QUORUM, EPOCH_STARTED_ONCE_STORED}},
+    {"first is down", first_is_down, 8, {0}},
+    {"store too large", store_too_large, 2, {0}},
     {"sleeper", sleeper, 8, {EPOCH_LINK_BY_OLD_KEYS}},
     {"power cut", power_cut, 192,
 	{EPOCH_READY_ONCE_SAVED, EPOCH_OPENS_ONCE_SAVED, EPOCH_KEYS_ONCE_SAVED}},

@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,6 +15,8 @@
 #include "lcore/host/roster_file.h"
 
 enum { FILE_MODE = 0600, FOLDER_MODE = 0700 };
+
+static pthread_mutex_t mark_lock = PTHREAD_MUTEX_INITIALIZER;
 
 ssize_t
 data_chain_read(const char *folder, uint8_t *bytes, size_t capacity)
@@ -61,17 +64,9 @@ data_epoch_path(
 		    epoch, hash32[0], hash32[1], hash32[2], hash32[3]);
 }
 
-void
-data_original_mark(const char *data)
-{
-	struct roster_file mark = {0};
-	(void)snprintf(mark.folder, sizeof(mark.folder), "%s", data);
-	roster_file_write(&mark);
-}
-
 /* Without a write, so that it works on a full disk. */
-void
-data_original_unmark(const char *data)
+static void
+mark_remove(const char *data)
 {
 	int folder = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (folder < 0)
@@ -81,12 +76,50 @@ data_original_unmark(const char *data)
 	close(folder);
 }
 
+static void
+mark_write(const char *data, uint64_t epoch)
+{
+	struct roster_file mark = {.record.history.runs = epoch};
+	(void)snprintf(mark.folder, sizeof(mark.folder), "%s", data);
+	roster_file_write(&mark);
+	if (mark.error != 0)
+		mark_remove(data);
+}
+
+void
+data_original_mark(const char *data, uint64_t epoch)
+{
+	pthread_mutex_lock(&mark_lock);
+	mark_write(data, epoch);
+	pthread_mutex_unlock(&mark_lock);
+}
+
+void
+data_original_unmark(const char *data)
+{
+	pthread_mutex_lock(&mark_lock);
+	mark_remove(data);
+	pthread_mutex_unlock(&mark_lock);
+}
+
+void
+data_original_advance(const char *data, uint64_t epoch)
+{
+	pthread_mutex_lock(&mark_lock);
+	if (data_is_original(data, epoch))
+		mark_write(data, epoch);
+	else if (!data_is_original(data, UINT64_MAX))
+		mark_remove(data); /* another backup could make a void one valid again */
+	pthread_mutex_unlock(&mark_lock);
+}
+
 bool
-data_is_original(const char *data)
+data_is_original(const char *data, uint64_t epoch)
 {
 	struct roster_file mark = {0};
 	(void)snprintf(mark.folder, sizeof(mark.folder), "%s", data);
-	return roster_file_read(&mark) == 0 && (mark.record.flags & ROSTER_COPIED) == 0;
+	return roster_file_read(&mark) == 0 && (mark.record.flags & ROSTER_COPIED) == 0 &&
+	       mark.record.history.runs < epoch;
 }
 
 static bool

@@ -3,7 +3,7 @@
  * What epochs add to a member's data directory (docs/data-directory.md):
  *
  *     DIR/chain                          the agent's file
- *     DIR/runs                           an empty record of runs, which exposes a copy of DIR
+ *     DIR/runs                           the mark: a record of runs that holds only an epoch
  *     DIR/replica-<i>/epoch-<e>-<hash>/  the journal and the runs of a later epoch than 0
  *
  * Any thread; no DPDK. Errors are one line of DATA_ERROR_SIZE bytes.
@@ -26,11 +26,16 @@ bool data_chain_write(const char *folder, const uint8_t *bytes, size_t size, cha
 void data_epoch_path(
     char path[DATA_PATH_SIZE], const char *replica, uint64_t epoch, const uint8_t *hash32);
 
-/* Declares that the directory is no old copy. After a failure it may count as one. */
-void data_original_mark(const char *data);
+/*
+ * The mark says that no directory of the member has voted after `epoch`. It is a new file each
+ * time, so one from a backup does not pass for it. After a failure there is none.
+ */
+void data_original_mark(const char *data, uint64_t epoch);
 void data_original_unmark(const char *data);
-/* Whether it has that mark, and has not been copied since. */
-bool data_is_original(const char *data);
+/* Before the first vote in `epoch`: moves the mark there, if the directory has one. */
+void data_original_advance(const char *data, uint64_t epoch);
+/* Whether it has a mark that is no copy and rules out a vote in `epoch`. */
+bool data_is_original(const char *data, uint64_t epoch);
 
 /*
  * Makes an empty journal and roster record on archive->disk, which is `folder`. With

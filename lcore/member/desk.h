@@ -43,7 +43,6 @@ struct desk_news {
 	enum desk_phase phase;
 	uint64_t prepared;		/* the serial of the proposal that it is ready for */
 	char text[STATEMENT_TEXT_SIZE]; /* how far a mirror is */
-	bool refuses;			/* that proposal after all, and `text` says why */
 	bool recovers;			/* the replica has begun to; taking the news clears this */
 	bool answered;			/* `reply` has come; likewise */
 	struct epoch_reply reply;

@@ -64,7 +64,8 @@ void
 member_facts_tell(struct member *m, struct agent_facts facts)
 {
 	if (facts.epoch == m->facts.epoch && facts.stored == m->facts.stored &&
-	    facts.serving == m->facts.serving && facts.stopped == m->facts.stopped)
+	    facts.serving == m->facts.serving && facts.stopped == m->facts.stopped &&
+	    facts.store_mib == m->facts.store_mib)
 		return;
 	desk_news_begin(&m->desk)->facts = m->facts = facts;
 	desk_news_end(&m->desk);
@@ -82,11 +83,10 @@ member_phase_tell(struct member *m, enum desk_phase phase, const char *text)
 }
 
 void
-member_prepared_tell(struct member *m, bool refuses)
+member_prepared_tell(struct member *m)
 {
 	struct desk_news *news = desk_news_begin(&m->desk);
 	news->prepared = m->prepared = m->orders[DESK_PROPOSAL].serial;
-	news->refuses = refuses;
 	desk_news_end(&m->desk);
 }
 

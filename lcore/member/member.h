@@ -114,7 +114,7 @@ bool member_attend(struct member *m);
 /* Tells the steward, if they have changed. */
 void member_facts_tell(struct member *m, struct agent_facts facts);
 void member_phase_tell(struct member *m, enum desk_phase phase, const char *text);
-void member_prepared_tell(struct member *m, bool refuses);
+void member_prepared_tell(struct member *m);
 
 /* member_data.c: reads keys and chain, and makes `launched`. Needs no EAL. */
 bool member_load(struct member *m, char *error);

@@ -8,8 +8,10 @@
 
 #include "crypto/process_lock.h"
 #include "crypto/sha_pages.h"
+#include "engine/kv/kv_store.h"
 #include "lcore/host/data_epoch.h"
 #include "lcore/host/disk.h"
+#include "lcore/host/machine.h"
 #include "lcore/host/nonce.h"
 #include "lcore/host/process_state.h"
 #include "lcore/member/member.h"
@@ -355,6 +357,9 @@ directory_open(struct member *m, const struct stage *first, bool restarted, char
 	    !replica_load(m, error))
 		return false;
 	m->archive.create = false;
+	const struct kv_store *store = (const void *)m->replica->executor.app_self;
+	m->agent->store_mib_max =
+	    (uint32_t)(kv_store_size_max(store, machine_memory_limit()) >> 20);
 	return data_ready(&m->data, o, &first->plan, error);
 }
 
@@ -423,12 +428,14 @@ member_data_open(struct member *m, char *error)
 		      directory_open(m, first, restarted, error) &&
 		      (state == NULL || process_state_note(state, &life, error));
 	stage_close(first);
+	/* A restored `chain` brings the incarnation of a directory that may have voted. */
+	bool is_new = made && data_chain_read(m->settings.data, &(uint8_t){0}, 1) == -ENOENT;
 	/* A listed member's directory may have had a predecessor: see directory_follow(). */
-	if (opened && made &&
+	if (opened && is_new &&
 	    configuration_index(&m->agent->chain.head.configuration, m->agent->identity.id) ==
 		CONFIGURATION_NOBODY)
-		data_original_mark(m->settings.data);
-	m->host.incarnation = made ? m->agent->identity.incarnation : 0;
+		data_original_mark(m->settings.data, 0);
+	m->host.incarnation = is_new ? m->agent->identity.incarnation : 0;
 	return opened && epoch_find(m, made, &at, error);
 }
 

@@ -2,8 +2,6 @@
 /* What the main thread does while the replica is at rest. See member.h. */
 #include <errno.h>
 
-#include "engine/kv/kv_store.h"
-#include "lcore/host/machine.h"
 #include "lcore/host/signals.h"
 #include "lcore/member/member.h"
 
@@ -154,24 +152,6 @@ round_run(struct fetch *f, bool *close)
 	return true;
 }
 
-/* The store's limit is part of the state, and may have been raised beyond this host's memory. */
-static void
-verdict_tell(struct member *m)
-{
-	char text[STATEMENT_TEXT_SIZE] = "";
-	const struct executor *executor = &m->replica->executor;
-	const struct kv_store *store = (const void *)executor->app_self;
-	uint64_t size = executor->state.transferring ? 0 : kv_store_size(store);
-	uint64_t size_max = kv_store_size_max(store, machine_memory_limit());
-	if (size > size_max)
-		(void)snprintf(text, sizeof(text),
-		    "the store may take %lu MiB, and its host has memory for %lu MiB", size >> 20,
-		    size_max >> 20);
-	m->trusted = true;
-	member_phase_tell(m, DESK_WAITING, text);
-	member_prepared_tell(m, size > size_max);
-}
-
 void
 member_catch_up(struct member *m)
 {
@@ -187,7 +167,9 @@ member_catch_up(struct member *m)
 			while (is_wanted(&f) && member_now_ns(m) < until_ns)
 				member_rest(m, ROUND_PAUSE_NS);
 		} else if (close || rounds_count >= ROUNDS_MAX) {
-			verdict_tell(m);
+			m->trusted = true;
+			member_phase_tell(m, DESK_WAITING, "");
+			member_prepared_tell(m);
 		}
 	}
 	mirror_close(f.mirror);

@@ -9,6 +9,8 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "engine/kv/kv_store.h"
+#include "lcore/host/data_epoch.h"
 #include "lcore/host/disk.h"
 #include "lcore/host/signals.h"
 #include "lcore/member/member.h"
@@ -52,11 +54,14 @@ facts_of(const struct member *m, struct epoch_reply *end)
 	bool present = r->executor.epoch->number == m->opening.epoch &&
 		       r->opening_state == OPENING_HERE && !r->transfer.active;
 	bool lost = is_lost(m);
+	const struct kv_store *store = (const void *)r->executor.app_self;
+	bool whole = present && !r->executor.state.transferring;
 	return (struct agent_facts){
 	    .epoch = m->opening.epoch,
 	    .stored = m->facts.stored || (present && !lost && !r->archive.durable.held),
 	    .serving = present && !lost && node_life(node) == NODE_RUNS,
 	    .stopped = executor_stopped(&r->executor, end),
+	    .store_mib = whole ? (uint32_t)(kv_store_size(store) >> 20) : 0,
 	};
 }
 
@@ -69,7 +74,7 @@ proposal_follow(struct member *m, uint64_t now_ns)
 		m->stage->replica.process.cluster.nodes[0].wake_ns = 0;
 	} else if (!m->facts.serving || !replica_snapshot_pending(m->replica) ||
 		   now_ns - m->proposed_ns >= SNAPSHOT_NS_MAX) {
-		member_prepared_tell(m, false);
+		member_prepared_tell(m);
 	}
 }
 
@@ -171,6 +176,7 @@ replica_start(struct member *m, bool lends, char *error)
 {
 	struct stage *s = m->stage;
 	struct process_epoch *epoch = &s->replica.epoch;
+	data_original_advance(m->settings.data, m->opening.epoch);
 	epoch->replica = m->replica;
 	epoch->digester = member_digester(m);
 	epoch->opening = m->opening;

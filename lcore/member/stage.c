@@ -294,7 +294,8 @@ bool
 stage_is_original(const struct stage *s, const struct stage_host *host)
 {
 	uint64_t named = s->configuration.members[s->replica.keys.self].incarnation;
-	return (named != 0 && named == host->incarnation) || data_is_original(host->data);
+	return (named != 0 && named == host->incarnation) ||
+	       data_is_original(host->data, s->configuration.epoch);
 }
 
 bool
@@ -304,9 +305,6 @@ stage_journal_create(struct stage *s, const struct stage_host *host, bool lost, 
 	check(s->configuration.epoch > 0);
 	archive.restarted = lost;
 	s->original = !lost && stage_is_original(s, host);
-	/* Marked anew, so that restoring an older backup over these files changes the mark too. */
-	if (!lost && data_is_original(host->data))
-		data_original_mark(host->data);
 	journal_end(s);
 	if (data_journal_suffices(&s->plan, error) &&
 	    data_epoch_create(

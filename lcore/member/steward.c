@@ -29,19 +29,18 @@ static void
 directory_follow(struct steward *s, const struct desk_news *news)
 {
 	const char *data = s->member->settings.data;
-	if (news->recovers) {
+	uint64_t epoch = s->agent->chain.head.configuration.epoch;
+	bool runs = news->answered && news->reply.verdict == EPOCH_RUNNING;
+	if (news->recovers)
 		data_original_unmark(data);
-		s->original = false;
-	}
-	if (s->original)
+	/* An answer from the epoch before is late: the replica may be voting in this one. */
+	if (runs && news->reply.epoch == epoch && !data_is_original(data, epoch + 1))
+		data_original_mark(data, epoch);
+	if (!news->facts.serving || news->facts.stopped || s->now_ns < s->final_ns)
 		return;
-	if (news->answered && news->reply.verdict == EPOCH_RUNNING) {
-		data_original_mark(data);
-		s->original = data_is_original(data);
-	} else if (news->facts.serving && !news->facts.stopped && s->now_ns >= s->final_ns) {
-		s->final_ns = s->now_ns + SECOND_NS;
+	s->final_ns = s->now_ns + SECOND_NS;
+	if (!data_is_original(data, epoch + 1))
 		desk_ask(&s->member->desk, &(struct epoch_op){.kind = EPOCH_OP_FINAL});
-	}
 }
 
 static void
@@ -253,7 +252,6 @@ steward_run(void *member)
 	disk_thread_unbind();
 	s->member = m;
 	s->agent = m->agent;
-	s->original = data_is_original(m->settings.data);
 	while (!atomic_load(&m->steward_stops)) {
 		s->now_ns = member_now_ns(m);
 		news_take(s);

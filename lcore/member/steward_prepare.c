@@ -147,6 +147,21 @@ steward_reached(struct steward *s, const struct peer_address *from)
 	}
 }
 
+/*
+ * Without the mark it needs a member of every quorum besides itself in the next epoch. So it waits
+ * for one that is about to come, or that the members it has reached cannot do without.
+ */
+static bool
+awaits_mark(const struct steward *s)
+{
+	const struct configuration *c = &s->proposal.configuration;
+	const struct stage *stage = stage_find(s->member, c->hash);
+	uint32_t absent = c->members_count - quorum_count(s->proposal.reached);
+	bool stalls = absent > 0 && absent + 1 >= configuration_quorum(c);
+	return stage != NULL && (s->news.facts.serving || stalls) && !s->news.facts.stopped &&
+	       !stage_is_original(stage, &s->member->host);
+}
+
 void
 steward_proposal_follow(struct steward *s)
 {
@@ -170,8 +185,8 @@ steward_proposal_follow(struct steward *s)
 	} else if (s->news.prepared != p->serial) {
 		bool runs = s->news.phase == DESK_RUNNING;
 		verdict_give(s, STATEMENT_PREPARING, runs ? "writes a snapshot" : s->news.text);
-	} else if (s->news.refuses) {
-		verdict_give(s, STATEMENT_REFUSED, s->news.text);
+	} else if (awaits_mark(s)) {
+		verdict_give(s, STATEMENT_PREPARING, "has its data directory confirmed");
 	} else {
 		verdict_give(s, STATEMENT_READY, "");
 	}

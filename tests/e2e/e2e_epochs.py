@@ -16,6 +16,7 @@ import sys
 import tempfile
 import time
 from pathlib import Path
+from typing import Callable
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "deploy"), str(ROOT / "perf")]
@@ -237,7 +238,8 @@ def copies(folder: Path) -> None:
         assert value(c, third, counter.key) == counter.count
 
 
-def freeze(c: changes.Cluster, laggards: list[int], *words: str, opens: bool = True) -> None:
+def freeze(c: changes.Cluster, laggards: list[int], *words: str, opens: bool = True,
+           proposed: Callable[[], object] = lambda: None) -> None:
     """A change whose certificate the laggards pass on, but cannot store.
 
     If the next epoch opens, all members are started.
@@ -251,10 +253,12 @@ def freeze(c: changes.Cluster, laggards: list[int], *words: str, opens: bool = T
         try:
             bundle = c.folder / f"bundles/127.0.0.1-{c.members[-1]}/bundle"
             changes.until("a bundle", bundle.exists)
-            c.start(c.members[-1])
+            if c.members[-1] not in c.processes:
+                c.start(c.members[-1])
             changes.until("the proposal", lambda: all(
                 c.status(port)["epoch"]["verdict"] == "ready" for port in laggards))
             tool.send_signal(signal.SIGSTOP)
+            proposed()
             obstacles[0].rmdir()
             changes.until("it is stored", lambda: all(
                 chain.stat().st_size > sizes[port] for port, chain in chains.items()))
@@ -414,6 +418,151 @@ def late(folder: Path) -> None:
         c.kill(second)
 
 
+def overwritten(folder: Path) -> None:
+    """Nor is a directory over which a backup from the time of the proposal is restored."""
+    with cluster(folder, "raft", 3) as c:
+        first, second, third = c.members
+        data, log = folder / f"data-{third}", folder / f"{third}.log"
+        c.start(*c.members)
+        c.settles(0)
+
+        def back_up() -> None:
+            changes.until("it is ready", lambda: c.status(third)["epoch"]["verdict"] == "ready")
+            c.processes[third].send_signal(signal.SIGSTOP)
+            subprocess.run(["cp", "-a", data, folder / "copy"], check=True)
+            c.processes[third].send_signal(signal.SIGCONT)
+
+        freeze(c, [second], "key", "rotate", "admin", proposed=back_up)
+        counter = c.counter(third)
+        counter.end()
+        c.kill(first, third)
+        (folder / f"data-{second}/chain.new").rmdir()
+        changes.until("it opens", lambda: c.status(second)["epoch"]["number"] == 1)
+        # A backup without the mark, a whole one, and nothing but the file with the keys.
+        for names in ("chain replica-2", ".", "chain"):
+            if names == "chain":
+                shutil.rmtree(data)
+                data.mkdir()
+            subprocess.run(["cp", "-a", *names.split(), data], cwd=folder / "copy", check=True)
+            log.unlink()
+            c.start(third)
+            changes.until("its refusal", lambda: c.is_current(third, 1) or b"state joining" in
+                          log.read_bytes().partition(b"epoch 1: ")[2])
+            assert not c.is_current(third, 1), (names, value(c, third, counter.key))
+            c.kill(third)
+        c.start(first, third)
+        c.settles(1)
+        assert value(c, third, counter.key) == counter.count
+
+
+def alone(folder: Path) -> None:
+    """The only member that has opened an epoch does not say that it is ready there."""
+    with cluster(folder, "raft", 3) as c:
+        first, *others = c.members
+        c.start(*c.members)
+        c.settles(0)
+        freeze(c, others, "key", "rotate", "admin", opens=False)
+        changes.until("it opens", lambda: c.status(first)["epoch"]["number"] == 1)
+        status = c.status(first)
+        assert not status["ready"] and not status["replicas"][0]["ready"], status
+
+
+def change_behind(c: changes.Cluster, obstacle: Path, *words: str) -> None:
+    """Removes the obstacle once the change waits for a mark, or has failed to."""
+    with subprocess.Popen([c.program, *words, "--timeout", "1"], cwd=c.folder,
+                          stdout=subprocess.PIPE, text=True) as tool:
+        try:
+            assert tool.stdout is not None
+            next(line for line in tool.stdout if "confirmed" in line or "ending" in line)
+            obstacle.rmdir()
+            assert tool.wait(changes.PATIENCE_S) == 0
+        finally:
+            tool.kill()
+
+
+def unconfirmed(folder: Path) -> None:
+    """A change waits for the mark of a member that it needs. A dead first member is moved back."""
+    with cluster(folder, "raft", 3) as c:
+        first, second, third = c.members
+        c.start(*c.members)
+        c.settles(0)
+        for port in c.members:
+            confirmed(c, port)
+        c.kill(first, third)
+        for port in (first, third):
+            (folder / f"data-{port}/runs").unlink()
+        obstacle = folder / f"data-{third}/runs.new"
+        obstacle.mkdir()
+        c.start(third)
+        c.settles(0)
+        change_behind(c, obstacle, "key", "rotate", "member", "1")
+        c.settles(1)
+        assert c.status(second)["replicas"][0]["index"] == 0
+        c.start(first)
+        c.settles(1)
+        c.change("protocol", "pbft", "--faults", "0")
+        c.counter(first).end()
+
+
+def needed(folder: Path) -> None:
+    """It also waits if that member does not serve yet, and the change leaves a bare quorum."""
+    with cluster(folder, "raft", 5) as c:
+        *leavers, _, joiner, dead = c.members
+        c.start(*c.members)
+        c.settles(0)
+        confirmed(c, joiner)
+        c.kill(joiner, dead)
+        (folder / f"data-{joiner}/runs").unlink()
+        obstacle = folder / f"data-{joiner}/replica-3/runs.new"
+        obstacle.mkdir()
+        c.start(joiner)
+        changes.until("it answers", lambda: c.status(joiner).get("replicas"))
+        change_behind(c, obstacle, "member", "remove", *map(changes.host, leavers))
+        c.have_left(*leavers)
+        c.settles(1)
+
+
+def newborn(folder: Path) -> None:
+    """A founder that has never served, and has slept through a change, recovers from the rest."""
+    with cluster(folder, "raft", 3) as c:
+        first, second, third = c.members
+        c.start(third)
+        changes.until("its file", (folder / f"data-{third}/chain").exists)
+        c.kill(third)
+        c.start(first, second)
+        c.settles(0)
+        c.change("key", "rotate", "admin", "--timeout", "1")
+        counter = c.counter(second)
+        c.start(third)
+        c.settles(1)
+        c.kill(first)
+        counter.moves()
+        counter.end()
+
+
+def small_host(folder: Path) -> None:
+    """A newcomer needs memory for a limit that was raised after the last checkpoint."""
+    unshare = ["unshare", "--map-root-user", "--mount"]
+    script = "mount -t tmpfs none /sys/fs/cgroup && echo 60000000 > /sys/fs/cgroup/memory.max"
+    if subprocess.run([*unshare, "sh", "-c", script], check=False).returncode != 0:
+        print("small_host: skipped without a mount namespace")
+        return
+    with cluster(folder, "raft", 3, "--checkpoint-interval", "256") as c:
+        new = free_ports.take()
+        c.start(*c.members)
+        c.settles(0)
+        c.run("grow", "64", "bundles/clients").check_returncode()
+        with subprocess.Popen([c.program, "member", "add", changes.host(new), "--wait", "90"],
+                              cwd=folder, text=True, stdout=subprocess.DEVNULL,
+                              stderr=subprocess.PIPE) as tool:
+            changes.until("a bundle", (folder / f"bundles/127.0.0.1-{new}/bundle").exists)
+            c.processes[new] = subprocess.Popen(
+                [*unshare, "sh", "-c", f'{script} && exec "$@"', "sh", c.program, *c.line(new)],
+                cwd=folder, stdout=subprocess.DEVNULL)
+            error = tool.communicate()[1]
+        assert tool.returncode == BAD_START and "may take 64 MiB" in error, error
+
+
 def idle(folder: Path) -> None:
     """A member that is far behind gets ready without a command, although the primary is dead."""
     with cluster(folder, "vr", 3) as c:
@@ -427,6 +576,10 @@ def idle(folder: Path) -> None:
         time.sleep(1)  # a backup that has not heard of the last commit would change the view
         c.kill(first)
         c.start(third)
+        end = time.monotonic() + changes.PATIENCE_S
+        while not (status := c.status(third)).get("ready") and time.monotonic() < end:
+            assert "lost its memory" not in status.get("reason", ""), status
+            time.sleep(0.02)
         c.settles(0)
 
 
@@ -467,8 +620,8 @@ def lcores(folder: Path) -> None:
 def main() -> None:
     stories = {story.__name__: story for story in (
         members, protocols, every_mode, kills, single, absences, returns, copies, frozen,
-        emptied, idle, revocation, lcores)}
-    slow = {story.__name__: story for story in (prepared, late)}
+        emptied, overwritten, alone, unconfirmed, small_host, idle, revocation, lcores)}
+    slow = {story.__name__: story for story in (prepared, late, needed, newborn)}
     for name in sys.argv[2:] or stories:
         began = time.monotonic()
         with tempfile.TemporaryDirectory(prefix="oskr-epochs-") as folder:

@@ -143,6 +143,8 @@ class Operation(Event):
         need(self.traffic.wait(lambda: self.has_settled(epoch), self.trial.recovery_s),
              f"no recovery: a member is not ready in epoch {epoch}, or a leaver stays")
         store.changed(mode or store.mode)
+        # A first member that was down has changed places with another.
+        store.hosts.sort(key=lambda name: int(store.status(name)["replicas"][0]["index"]))
         self.trial.seen["epoch changes"] += 1
 
     def has_settled(self, epoch: int) -> bool:

@@ -212,11 +212,26 @@ counts_print(const char *begin, const struct copier_counts *counts)
 	    counts->libraries, counts->scripts);
 }
 
+/* The private copy may have taken so long that a server has closed the idle connection. */
+static bool
+target_reconnect(struct job *j)
+{
+	bool exports = j->target.store == j->server;
+	struct dump_store **store = exports ? &j->server : &j->cluster;
+	const char *url = exports ? j->operand : j->line->texts[VERB_FRONT_END];
+	if (url == NULL)
+		return true;
+	(*store)->close(*store);
+	*store = server_open(j, url, exports ? VERB_PASSWORD : VERB_FRONT_END_PASSWORD);
+	j->target.store = *store;
+	return *store != NULL;
+}
+
 static bool
 target_load(struct job *j, const char *verb)
 {
 	struct copier_counts counts;
-	if (!loader_fits(&j->target, j->copy))
+	if (!target_reconnect(j) || !loader_fits(&j->target, j->copy))
 		return false;
 	j->loading = true;
 	if (!loader_load(&j->target, j->copy, &counts))
@@ -274,7 +289,10 @@ restore_run(struct job *j)
 static uint64_t
 unseen_tell(const struct redis_look *before, const struct redis_look *after)
 {
-	if (after->changes != before->changes)
+	if (after->saves != before->saves)
+		dump_note("WARNING: the server has saved meanwhile, which hides whether it was "
+			  "written to: the copy is consistent only if its writers were stopped");
+	else if (after->changes != before->changes)
 		dump_note(
 		    "WARNING: the server was written to meanwhile, so this is no consistent copy: "
 		    "stop its writers, run FLUSHALL on the cluster, and import again");

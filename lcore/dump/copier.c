@@ -70,14 +70,17 @@ copier_time_ms(struct reply *time)
 
 /* ---- Collections ------------------------------------------------------------------- */
 
-/* A hash may have been renamed, so that its name no longer fits one command with an element. */
+/*
+ * A hash may have been renamed, so that its name no longer fits one command with an element. The
+ * empty name always does, and is free: database_copy() takes that key last.
+ */
 static bool
 name_shorten(struct copier *c)
 {
 	const struct command_argument name = c->name;
-	if (name.size <= strlen(c->scratch))
+	if (name.size == 0)
 		return true;
-	c->name = dump_word(c->scratch);
+	c->name = dump_word("");
 	return !c->written ||
 	       copier_put(c, DUMP_COMMAND(c->db, dump_word("RENAME"), name, c->name));
 }
@@ -180,12 +183,37 @@ value_copy(struct copier *c, struct command_argument type, struct reply string)
 	return dump_fail("the store has no type %s", dump_quote(text, type));
 }
 
+/* The name in the copy. A load would take an application's key for its own marker. */
+static struct command_argument
+name_final(const struct copier *c, char name[DUMP_ERROR_SIZE])
+{
+	if (c->db != 0 || !dump_equal(c->key, dump_word(DUMP_MARKER)))
+		return c->key;
+	(void)snprintf(name, DUMP_ERROR_SIZE, "%s:%s", c->scratch, DUMP_MARKER);
+	dump_note(
+	    "WARNING: the name %s is reserved, so that key is copied as %s", DUMP_MARKER, name);
+	return dump_word(name);
+}
+
+/* After a failure. Some commands for streams fail if the key has expired meanwhile. */
+static bool
+key_is_gone(struct copier *c)
+{
+	if (!c->from->live || (strstr(dump_error(), "no such key") == NULL &&
+				  strstr(dump_error(), "NOGROUP") == NULL))
+		return false;
+	bool asked = reply_ask(c->from, DUMP_COMMAND(c->db, dump_word("EXISTS"), c->key), &c->page);
+	struct reply answer = reply_of(&c->page);
+	return asked && reply_number(&answer, 1) == 0;
+}
+
 /* `answers` goes on with those to TYPE, to the question for the expiry, and to GET. */
 static bool
 key_copy(struct copier *c, struct reply *answers, int64_t now_ms)
 {
 	char text[DUMP_QUOTE_SIZE];
 	char digits[DUMP_NUMBER_SIZE];
+	char name[DUMP_ERROR_SIZE];
 	struct reply first = reply_take(answers);
 	if (!reply_is_fine(first) || !reply_is_fine(*answers))
 		return dump_fail(
@@ -197,34 +225,47 @@ key_copy(struct copier *c, struct reply *answers, int64_t now_ms)
 		return true;
 	if (c->relative && expiry_ms >= 0 && __builtin_add_overflow(expiry_ms, now_ms, &expiry_ms))
 		expiry_ms = INT64_MAX;
-	c->name = c->key.size > NAME_SIZE_MAX ? dump_word(c->scratch) : c->key;
+	const struct command_argument final = name_final(c, name);
+	c->name = final.size > NAME_SIZE_MAX ? dump_word(c->scratch) : final;
 	c->refused = false;
 	/* SCAN may return a key twice while the source changes. */
 	bool fine = !c->from->live || copier_put(c, DUMP_COMMAND(c->db, dump_word("DEL"), c->name));
 	c->written = false;
 	fine = fine && value_copy(c, type, string);
 	bool exists = c->written;
-	if (fine && exists && c->name.size != c->key.size)
-		fine = copier_put(c, DUMP_COMMAND(c->db, dump_word("RENAME"), c->name, c->key));
+	if (fine && exists && c->name.size != final.size)
+		fine = copier_put(c, DUMP_COMMAND(c->db, dump_word("RENAME"), c->name, final));
 	if (fine && exists && expiry_ms >= 0)
-		fine = copier_put(c, DUMP_COMMAND(c->db, dump_word("PEXPIREAT"), c->key,
+		fine = copier_put(c, DUMP_COMMAND(c->db, dump_word("PEXPIREAT"), final,
 					 dump_number(digits, expiry_ms)));
 	c->counts.keys += fine && exists;
-	if (fine || !c->refused)
+	if (fine || (!c->refused && !key_is_gone(c)))
 		return fine;
-	dump_note(
-	    "cannot move key %s of database %u: %s", dump_quote(text, c->key), c->db, dump_error());
-	c->counts.refused++;
+	if (c->refused)
+		dump_note("cannot move key %s of database %u: %s", dump_quote(text, c->key), c->db,
+		    dump_error());
+	c->counts.refused += c->refused;
 	return copier_put(c, DUMP_COMMAND(c->db, dump_word("DEL"), c->name));
+}
+
+/* Sets c->key to the next key whose name is empty, or to the next other one. */
+static bool
+key_next(struct copier *c, struct reply *keys, bool empty)
+{
+	while (reply_leaf(keys, &c->key)) {
+		if ((c->key.size == 0) == empty)
+			return true;
+	}
+	return false;
 }
 
 /* Most keys are strings, so all are asked for as such, in one round trip. */
 static bool
-keys_copy(struct copier *c, struct reply keys, struct dump_buffer *answers)
+keys_copy(struct copier *c, struct reply keys, bool empty, struct dump_buffer *answers)
 {
 	struct dump_store *s = c->from;
 	s->send(s, DUMP_COMMAND(c->db, dump_word("TIME")));
-	for (struct reply rest = keys; reply_leaf(&rest, &c->key);) {
+	for (struct reply rest = keys; key_next(c, &rest, empty);) {
 		s->send(s, DUMP_COMMAND(c->db, dump_word("TYPE"), c->key));
 		s->send(s,
 		    DUMP_COMMAND(c->db, dump_word(c->relative ? "PTTL" : "PEXPIRETIME"), c->key));
@@ -236,7 +277,7 @@ keys_copy(struct copier *c, struct reply keys, struct dump_buffer *answers)
 	if (c->relative && !reply_is_fine(values))
 		return dump_fail("%s answers TIME with: %s", s->name, dump_error());
 	int64_t now_ms = copier_time_ms(&values);
-	while (reply_leaf(&keys, &c->key)) {
+	while (key_next(c, &keys, empty)) {
 		if (!key_copy(c, &values, now_ms))
 			return false;
 	}
@@ -246,6 +287,8 @@ keys_copy(struct copier *c, struct reply keys, struct dump_buffer *answers)
 static bool
 database_copy(struct copier *c)
 {
+	static const uint8_t empty_name[] = "$0\r\n\r\n";
+	const struct reply last = {empty_name, empty_name + sizeof(empty_name) - 1};
 	struct dump_buffer keys = {0};
 	struct dump_buffer answers = {0};
 	char cursor[DUMP_NUMBER_SIZE] = "0";
@@ -258,8 +301,9 @@ database_copy(struct copier *c)
 		    &keys);
 		struct reply answer = reply_of(&keys);
 		more = cursor_take(&answer, cursor);
-		fine = fine && keys_copy(c, answer, &answers);
+		fine = fine && keys_copy(c, answer, false, &answers);
 	}
+	fine = fine && keys_copy(c, last, true, &answers);
 	dump_free(&keys);
 	dump_free(&answers);
 	return fine;

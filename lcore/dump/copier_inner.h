@@ -20,7 +20,8 @@ struct copier {
 	/* The key that is being copied. */
 	uint32_t db;
 	struct command_argument key;
-	struct command_argument name; /* that it is built under: `key` or `scratch` */
+	struct command_argument
+	    name; /* that it is built under: `key`, `scratch` or the empty one */
 	bool written;
 	bool refused;
 	struct dump_buffer page;  /* the last answer about it */

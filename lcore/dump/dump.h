@@ -55,6 +55,7 @@ struct dump_survey {
 	uint64_t keys[COMMAND_DATABASES];
 	uint64_t memory_size; /* its limit; 0: it has none */
 	uint64_t used_size;
+	uint64_t evicted; /* keys that it has dropped to make room, since its start */
 };
 
 struct dump_store {

@@ -94,13 +94,20 @@ loader_flush(struct loader *l)
 
 /* ---- The target -------------------------------------------------------------------- */
 
-/* The marker's value is the origin, a newline, and what tells this run from others. */
+/*
+ * The marker's value is the origin, a newline, and what tells this run from others. Anything else
+ * under its name is an application's, and *value is empty then.
+ */
 static bool
 marker_read(struct dump_store *s, struct dump_buffer *answer, struct command_argument *value)
 {
-	bool fine = reply_ask(s, DUMP_COMMAND(0, dump_word("GET"), dump_word(DUMP_MARKER)), answer);
+	bool fine =
+	    reply_ask(s, DUMP_COMMAND(0, dump_word("GET"), dump_word(DUMP_MARKER)), answer) ||
+	    strstr(dump_error(), "WRONGTYPE") != NULL;
 	struct reply r = reply_of(answer);
 	*value = reply_text(&r);
+	if (memchr(value->bytes, '\n', value->size) == NULL)
+		value->size = 0;
 	return fine;
 }
 
@@ -202,6 +209,23 @@ target_claim(struct loader_target *t, struct command_argument own, struct dump_b
 	return dump_equal(marker, own) || dump_fail("another load into %s has begun", s->name);
 }
 
+/* A redis-server with an eviction policy takes every write, and may drop even the marker. */
+static bool
+target_kept_all(struct loader_target *t, struct command_argument own, struct dump_buffer *answer)
+{
+	struct dump_store *s = t->store;
+	struct dump_survey survey = {0};
+	if (!s->survey(s, &survey))
+		return false;
+	if (survey.evicted <= t->survey.evicted)
+		return true;
+	(void)reply_ask(s,
+	    DUMP_COMMAND(0, dump_word("SET"), dump_word(DUMP_MARKER), own, dump_word("NX")),
+	    answer);
+	return dump_fail("%s has evicted %lu keys meanwhile: raise its maxmemory", s->name,
+	    survey.evicted - t->survey.evicted);
+}
+
 bool
 loader_load(struct loader_target *t, struct dump_store *from, struct copier_counts *counts)
 {
@@ -215,7 +239,7 @@ loader_load(struct loader_target *t, struct dump_store *from, struct copier_coun
 	    target_claim(t, dump_word(own), &l.answers) &&
 	    copier_run(from, &l.sink, "keys loaded", counts) && loader_flush(&l) &&
 	    (counts->refused == 0 || dump_fail("not everything could be loaded")) &&
-	    marker_read(s, &l.answers, &marker) &&
+	    target_kept_all(t, dump_word(own), &l.answers) && marker_read(s, &l.answers, &marker) &&
 	    (dump_equal(marker, dump_word(own)) ||
 		dump_fail("%s was flushed, or another load has begun", s->name)) &&
 	    reply_ask(s, DUMP_COMMAND(0, dump_word("DEL"), dump_word(DUMP_MARKER)), &l.answers);

@@ -151,16 +151,32 @@ info_read(struct dump_store *s, struct dump_buffer *info)
 	return fine;
 }
 
-/* DBSIZE is exact, while a front end's INFO may be old. Not every server has all databases. */
+/* Takes the answer to SELECT. A server may lack the database, or hide it from this user. */
+static bool
+database_look(
+    const struct dump_store *s, const char *info, uint32_t db, struct reply answer, bool *exists)
+{
+	char name[DUMP_NUMBER_SIZE];
+	(void)snprintf(name, sizeof(name), "\ndb%u:keys=", db);
+	*exists = reply_is_fine(answer) || db == 0;
+	return *exists || info_number(info, name) == 0 ||
+	       dump_fail("%s has keys in database %u, but answers SELECT with: %s", s->name, db,
+		   dump_error());
+}
+
+/* DBSIZE is exact, while a front end's INFO may be old. */
 static bool
 redis_survey(struct dump_store *s, struct dump_survey *survey)
 {
 	struct redis *r = (struct redis *)s;
 	struct dump_buffer answers = {0};
+	struct dump_buffer text = {0};
 	char digits[DUMP_NUMBER_SIZE];
-	bool fine = info_read(s, &answers);
-	survey->memory_size = info_number((const char *)answers.bytes, "\nmaxmemory:");
-	survey->used_size = info_number((const char *)answers.bytes, "\nused_memory:");
+	bool fine = info_read(s, &text);
+	const char *info = (const char *)text.bytes;
+	survey->memory_size = info_number(info, "\nmaxmemory:");
+	survey->used_size = info_number(info, "\nused_memory:");
+	survey->evicted = info_number(info, "\nevicted_keys:");
 	for (uint32_t db = COMMAND_DATABASES; fine && db-- > 0;) {
 		queue_add(r, DUMP_COMMAND(0, dump_word("SELECT"), dump_number(digits, db)), 0);
 		queue_add(r, DUMP_COMMAND(0, dump_word("DBSIZE")), 0);
@@ -168,13 +184,15 @@ redis_survey(struct dump_store *s, struct dump_survey *survey)
 	fine = fine && redis_receive(s, &answers);
 	struct reply values = reply_of(&answers);
 	for (uint32_t db = COMMAND_DATABASES; fine && db-- > 0;) {
-		bool exists = reply_is_fine(reply_take(&values)) || db == 0;
-		fine = reply_is_fine(values) ||
-		       dump_fail("%s answers DBSIZE with: %s", s->name, dump_error());
+		bool exists;
+		fine = database_look(s, info, db, reply_take(&values), &exists) &&
+		       (reply_is_fine(values) ||
+			   dump_fail("%s answers DBSIZE with: %s", s->name, dump_error()));
 		uint64_t count = (uint64_t)reply_number(&values, 0);
 		survey->keys[db] = exists ? count : 0;
 	}
 	dump_free(&answers);
+	dump_free(&text);
 	return fine;
 }
 
@@ -186,6 +204,7 @@ redis_look(struct dump_store *s, struct redis_look *look)
 	const char *info = (const char *)answer.bytes;
 	*look = (struct redis_look){
 	    .changes = info_number(info, "\nrdb_changes_since_last_save:"),
+	    .saves = info_number(info, "\nrdb_saves:") + info_number(info, "\nrdb_last_save_time:"),
 	    .scripts = info_number(info, "\nnumber_of_cached_scripts:"),
 	    .sharded = info_number(info, "\ncluster_enabled:") != 0,
 	};

@@ -20,7 +20,8 @@ struct dump_store *redis_open(const struct redis_config *config);
 
 /* What the copier cannot read, and whether the server is written to. */
 struct redis_look {
-	uint64_t changes;	  /* differs after a write */
+	uint64_t changes;	  /* differs after a write, unless a save has reset it */
+	uint64_t saves;		  /* differs after a save */
 	uint64_t scripts;	  /* cached by EVAL or SCRIPT LOAD; no command lists them */
 	uint64_t beyond;	  /* keys in databases from COMMAND_DATABASES on */
 	uint64_t expiring_hashes; /* with expiry times of single fields */

@@ -15,8 +15,8 @@ import threading
 import time
 from pathlib import Path
 
-from backup_rig import (PATIENCE_S, ROOT, SCRIPT_DIGEST, Servers, ask, contents, oskr, same, sample,
-                        servers, until)
+from backup_rig import (LATER_MS, PATIENCE_S, ROOT, SCRIPT_DIGEST, Servers, ask, contents, oskr,
+                        same, sample, servers, until)
 import fixture
 import free_ports
 import modes
@@ -193,6 +193,94 @@ def largest_field(s: Servers) -> None:
     oskr("restore", "file", "-c", "a", says="restored 2 keys")
     for key in name, "n" * 200:
         assert ask(port, ["HMGET", key, field, "a", "z"], ["DBSIZE"]) == [[value, b"1", b"2"], 2]
+
+
+def shortest_name(s: Servers) -> None:
+    """The field came under the empty name, which another key has now."""
+    port = s.members("a", "unreplicated", 1)
+    field, value = "f" * 1000, b"v" * 2**20
+    for name in "a", "b" * 21, "c" * 300:
+        ask(port, ["HSET", "", field, value], ["HSET", "", "a", 1, "z", 2], ["RENAME", "", name])
+    ask(port, ["SET", "", "v", "PXAT", LATER_MS])
+    expected = contents(port)
+    oskr("backup", "file", "-c", "a", says="4 keys")
+    ask(port, ["FLUSHALL"])
+    oskr("restore", "file", "-c", "a")
+    same(contents(port), expected)
+
+
+def reserved_name(s: Servers) -> None:
+    """An application's key has the marker's name."""
+    port, source = s.members("a", "unreplicated", 1), s.redis("source")
+    writes: list[Command] = [["RPUSH", MARKER, "v"], ["SET", MARKER, ""], ["SET", MARKER, "v"]]
+    for write in writes:
+        for server in port, source:
+            ask(server, ["FLUSHALL"], write, ["PEXPIREAT", MARKER, LATER_MS])
+        expected = contents(port)[0, MARKER.encode()]
+        backup = oskr("backup", "file", "-c", "a")
+        oskr("restore", "file", "-c", "a", status=REFUSED, says="not empty")
+        for verb, operand in ("restore", "file"), ("import", at(source)):
+            ask(port, ["FLUSHALL"])
+            named = re.search(r"copied as (\S+)", oskr(verb, operand, "-c", "a") + backup)
+            assert named, backup
+            same(contents(port), {"libraries": [], (0, named[1].encode()): expected})
+
+
+def evicting_server(s: Servers) -> None:
+    """It answers every write with OK."""
+    source = s.members("a", "unreplicated", 1)
+    ask(source, *(["SET", i, "v" * 10000, "PXAT", LATER_MS] for i in range(800)))
+    for policy in "volatile-lru", "allkeys-lru":
+        target = s.redis(policy, "--maxmemory", "4mb", "--maxmemory-policy", policy)
+        oskr("export", at(target), "-c", "a", status=UNFINISHED, says="evicted")
+        ask(target, ["CONFIG", "SET", "maxmemory", 0])
+        oskr("export", at(target), "-c", "a", says="starting over")
+        assert ask(target, ["DBSIZE"]) == [800]
+
+
+def hidden_database(s: Servers) -> None:
+    """The user may not SELECT."""
+    source, target = s.redis("source"), s.redis("target")
+    ask(source, ["SET", "seen", 1], ["SELECT", 3], ["SET", "hidden", 1],
+        ["ACL", "SETUSER", "default", "-select"])
+    oskr("import", at(source), "--front-end", at(target), status=REFUSED, says="database 3")
+    ask(source, ["FLUSHALL"], ["SET", "seen", 1])
+    oskr("import", at(source), "--front-end", at(target), says="imported 1 keys")
+
+
+def expiring_streams(s: Servers) -> None:
+    """Nobody writes, but keys vanish between the commands that read them."""
+    source, target = s.redis("source"), s.redis("target")
+    ask(source, ["SET", "lasting", 1], ["EVAL", """for i = 1, 3000 do
+        redis.call('XADD', i, '*', 'f', 'v') redis.call('PEXPIRE', i, i) end""", 0])
+    assert "WARNING" not in oskr("import", at(source), "--front-end", at(target))
+    assert ask(target, ["EXISTS", "lasting"]) == [1]
+
+
+def saving_server(s: Servers) -> None:
+    """A save resets its count of changes. The import's messages fill a pipe, which holds it up."""
+    source, target = s.redis("source"), s.redis("target")
+    ask(source, *(["XGROUP", "CREATE", f"{i:080}", "g" * 600, 0, "MKSTREAM"] for i in range(1000)),
+        ["SAVE"])
+    with subprocess.Popen(["oskr", "import", at(source), "--front-end", at(target)],
+                          stderr=subprocess.PIPE, text=True) as child:
+        assert child.stderr and "cannot move" in child.stderr.readline()
+        ask(source, ["SET", "late", 1], ["SAVE"])
+        assert "WARNING" in child.stderr.read()
+
+
+def idle_target(s: Servers) -> None:
+    """The target drops the connection while the private copy is being made."""
+    target = s.redis("target")
+    os.mkfifo("pipe")
+    with subprocess.Popen(["oskr", "restore", "pipe", "--front-end", at(target)]) as child:
+        with open("pipe", "wb") as pipe:
+            pipe.write(SAMPLE.read_bytes())
+            pipe.flush()
+            until("the target was checked",
+                  lambda: b"cmd=function|list" in ask(target, ["CLIENT", "LIST"])[0])
+            ask(target, ["CLIENT", "KILL", "TYPE", "normal"])
+    assert child.returncode == 0 and ask(target, ["EXISTS", "stream"]) == [1]
 
 
 def named_size(s: Servers) -> None:
@@ -379,7 +467,9 @@ def released_data(s: Servers, name: str) -> None:
 def main() -> None:
     stories = {story.__name__: story for story in (
         round_trip, released_format, refusals, interruption, rewound_stream, largest_field,
-        named_size, other_seed, time_set_back, secured, later_epoch, replica_processes)}
+        shortest_name, reserved_name, evicting_server, hidden_database, expiring_streams,
+        saving_server, idle_target, named_size, other_seed, time_set_back, secured, later_epoch,
+        replica_processes)}
     names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
     if names == ["all-modes"]:
         names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]

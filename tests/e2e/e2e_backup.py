@@ -229,7 +229,7 @@ def reserved_name(s: Servers) -> None:
 def evicting_server(s: Servers) -> None:
     """It answers every write with OK."""
     source = s.members("a", "unreplicated", 1)
-    ask(source, *(["SET", i, "v" * 10000, "PXAT", LATER_MS] for i in range(800)))
+    ask(source, *(["SET", str(i), "v" * 10000, "PXAT", str(LATER_MS)] for i in range(800)))
     for policy in "volatile-lru", "allkeys-lru":
         target = s.redis(policy, "--maxmemory", "4mb", "--maxmemory-policy", policy)
         oskr("export", at(target), "-c", "a", status=UNFINISHED, says="evicted")
@@ -260,8 +260,8 @@ def expiring_streams(s: Servers) -> None:
 def saving_server(s: Servers) -> None:
     """A save resets its count of changes. The import's messages fill a pipe, which holds it up."""
     source, target = s.redis("source"), s.redis("target")
-    ask(source, *(["XGROUP", "CREATE", f"{i:080}", "g" * 600, 0, "MKSTREAM"] for i in range(1000)),
-        ["SAVE"])
+    ask(source, *(["XGROUP", "CREATE", f"{i:080}", "g" * 600, "0", "MKSTREAM"]
+                  for i in range(1000)), ["SAVE"])
     with subprocess.Popen(["oskr", "import", at(source), "--front-end", at(target)],
                           stderr=subprocess.PIPE, text=True) as child:
         assert child.stderr and "cannot move" in child.stderr.readline()

@@ -15,6 +15,7 @@ enum {
 	KV_MAIL_LEASE_MS = 30000, /* and any other for so long */
 	KV_MAIL_MISS_MS = 1000,	  /* after that, a request counts a miss at most so often */
 	KV_MAIL_MISSES_MAX = 10,  /* one more removes the mailbox */
+	KV_MAIL_CLAIM_MS = 10000, /* no turn lasts longer, whatever its front end sends */
 	KV_MAILBOXES_MAX = APP_NOTICES_MAX,
 };
 
@@ -43,10 +44,11 @@ struct kv_mailbox {
 	uint32_t last;
 	uint32_t turns_count; /* waiters that have a turn */
 	uint32_t topics_count;
-	uint16_t slot;	/* the front end's first client slot */
-	bool news;	/* there is something that it has not collected */
-	bool closed;	/* it overflowed: only its front end has yet to learn that */
-	uint8_t misses; /* since its lease ran out */
+	uint16_t slot;	  /* the front end's first client slot */
+	bool news;	  /* there is something that it has not collected */
+	bool closed;	  /* it overflowed: only its front end has yet to learn that */
+	uint8_t misses;	  /* since its lease ran out */
+	uint32_t turn_ms; /* none of those turns was given earlier; modulo 2^32 */
 };
 
 /* What an entry of mail is about. */

@@ -20,9 +20,9 @@ enum {
 struct waiter {
 	uint64_t id;
 	uint32_t box;
-	uint32_t first;	 /* place */
-	uint32_t turn;	 /* 1 + the number of the key that gave it one; 0: it has none */
-	uint32_t untold; /* not 0: there was no space for the mail about that turn */
+	uint32_t first;	  /* place */
+	uint32_t turn;	  /* 1 + the number of the key that gave it one; 0: it has none */
+	uint32_t turn_ms; /* when; modulo 2^32 */
 };
 
 struct place {
@@ -114,6 +114,12 @@ walk_queue(const struct kv_store *store, const struct kv_queue *queue)
 	return walk_from(store, place_name(queue, 0), GROUP_KEY_SIZE, GROUP_KEY_SIZE);
 }
 
+static struct walk
+walk_waiters(const struct kv_store *store, uint32_t box)
+{
+	return walk_from(store, name_of(0, box, 0, 0), TYPE_KEY_SIZE, TYPE_KEY_SIZE);
+}
+
 /* 0: there is no other. */
 static uint32_t
 walk_next(const struct kv_store *store, struct walk *walk)
@@ -203,7 +209,7 @@ kv_waits_sleep(struct kv_store *store, uint32_t waiter)
 	struct waiter w = waiter_read(store, waiter);
 	if (w.turn == 0)
 		return;
-	w.turn = w.untold = 0;
+	w.turn = 0;
 	waiter_write(store, waiter, &w);
 	kv_mail_modify(store, w.box)->turns_count--;
 	header_modify(store)->sleeps++;
@@ -217,34 +223,30 @@ retry_all(struct kv_store *store, uint32_t box)
 	m->news = true;
 }
 
-/*
- * Gives the waiter of this place a turn, unless it has one. Leaves the tree as it is. Mail that
- * found no space is tried again: only by its id does a front end cancel a waiter that has gone.
- */
+/* Gives the waiter of this place a turn, unless it has one. Leaves the tree as it is. */
 static void
 turn_give(struct kv_store *store, uint32_t record)
 {
 	struct place place = place_read(store, record);
 	struct waiter w = waiter_read(store, place.waiter);
-	bool fresh = w.turn == 0;
-	if (!fresh && w.untold == 0)
+	if (w.turn != 0)
 		return;
-	if (fresh) {
-		struct kv_mailbox *m = kv_mail_modify(store, w.box);
-		w.turn = place.index + 1;
-		if (m->turns_count++ == 0)
-			m->owed_ms = store->now_ms;
+	w.turn = place.index + 1;
+	w.turn_ms = (uint32_t)store->now_ms;
+	waiter_write(store, place.waiter, &w);
+	struct kv_mailbox *m = kv_mail_modify(store, w.box);
+	if (m->turns_count++ == 0) {
+		m->owed_ms = store->now_ms;
+		m->turn_ms = w.turn_ms;
 	}
 	const struct {
 		struct kv_mail_entry entry;
 		uint64_t id;
 	} mail = {{.size = sizeof(w.id), .kind = KV_MAIL_TURN}, w.id};
 	uint32_t spare = 0;
-	w.untold = !kv_mail_reserve(store, w.box, sizeof(mail), &spare);
-	waiter_write(store, place.waiter, &w);
-	if (w.untold == 0)
+	if (kv_mail_reserve(store, w.box, sizeof(mail), &spare))
 		kv_mail_write(store, w.box, &mail, sizeof(mail), &spare);
-	else if (fresh)
+	else
 		retry_all(store, w.box);
 }
 
@@ -333,12 +335,29 @@ kv_waits_wake(struct kv_store *store, uint64_t hash, uint32_t side)
 		readers_wake(store, queue);
 }
 
+/* The mailbox has a bound on the age of its turns. Only when that runs out are they looked at. */
+bool
+kv_waits_are_overdue(struct kv_store *store, uint32_t box)
+{
+	uint32_t now_ms = (uint32_t)store->now_ms;
+	uint32_t oldest_ms = 0;
+	if (now_ms - kv_mail_at(store, box)->turn_ms <= KV_MAIL_CLAIM_MS)
+		return false;
+	struct walk walk = walk_waiters(store, box);
+	for (uint32_t waiter; (waiter = walk_next(store, &walk)) != 0;) {
+		struct waiter w = waiter_read(store, waiter);
+		if (w.turn != 0 && now_ms - w.turn_ms > oldest_ms)
+			oldest_ms = now_ms - w.turn_ms;
+	}
+	kv_mail_modify(store, box)->turn_ms = now_ms - oldest_ms;
+	return oldest_ms > KV_MAIL_CLAIM_MS;
+}
+
 void
 kv_waits_forget(struct kv_store *store, uint32_t box)
 {
 	for (;;) {
-		struct walk walk =
-		    walk_from(store, name_of(0, box, 0, 0), TYPE_KEY_SIZE, TYPE_KEY_SIZE);
+		struct walk walk = walk_waiters(store, box);
 		uint32_t waiter = walk_next(store, &walk);
 		if (waiter == 0)
 			break;
@@ -363,8 +382,7 @@ kv_waits_check(const struct kv_store *store)
 	uint64_t grouped = 0;
 	const struct kv_mailbox *m;
 	for (uint32_t box = store->header->mail.first; box != 0; box = m->next) {
-		struct walk walk =
-		    walk_from(store, name_of(0, box, 0, 0), TYPE_KEY_SIZE, TYPE_KEY_SIZE);
+		struct walk walk = walk_waiters(store, box);
 		uint32_t turns = 0;
 		m = kv_mail_at(store, box);
 		for (uint32_t waiter; (waiter = walk_next(store, &walk)) != 0; count++) {

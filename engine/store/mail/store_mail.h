@@ -11,7 +11,7 @@
 
 void store_collect(struct store_call *c);
 
-/* Ends the turns and the leases of silent front ends. True: it has freed a mailbox. */
+/* Ends unclaimed turns, and the leases of silent front ends. True: it has freed a mailbox. */
 bool mailbox_expire(struct store_call *c);
 
 /* Has its lease run out? Then its subscribers are not counted, though it still gets their mail. */

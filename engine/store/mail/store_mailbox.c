@@ -66,7 +66,8 @@ mailbox_expire(struct store_call *c)
 		} else if (m->misses > KV_MAIL_MISSES_MAX) {
 			mailbox_remove(c, box);
 			removed = true;
-		} else if (m->turns_count > 0 && store->now_ms > m->owed_ms + KV_MAIL_TURN_MS) {
+		} else if (m->turns_count > 0 && (store->now_ms > m->owed_ms + KV_MAIL_TURN_MS ||
+						     kv_waits_are_overdue(store, box))) {
 			waiters_forget(c, box);
 		}
 	}

@@ -457,40 +457,60 @@ a_full_store_still_has_waiters(void)
 	end();
 }
 
-/* A WAIT that was abandoned without a quorum may be ordered after its own cancellation. */
+/* Its front end is busy with another list, and never cancels it. */
 static void
-a_stale_waiter_is_named_to_its_front_end(void)
+a_stale_waiter_holds_others_up_for_a_limited_time(void)
 {
 	char text[500];
-	for (uint32_t full = 0; full < 2; full++) {
+	struct command_argument other[3] = {WORD("p")};
+	for (uint32_t variant = 0; variant < 4; variant++) {
+		bool full = variant & 1;
+		struct front *f = variant & 2 ? &b : &a;
 		begin(1 << 20);
 		(void)rig_ask(&rig, "RPUSH other x");
-		collect_with(&a, 0, NULL);
 		EXPECT(blpop(&a, 0), "=");
-		EXPECT(blpop(&a, 1), "=");
+		EXPECT(blpop(f, 1), "=");
 		for (uint32_t i = 0; full && (i == 0 || rig_ask(&rig, text)[0] != '-'); i++)
 			(void)snprintf(text, sizeof(text), "SET k%u %0400u", i, i);
+		EXPECT(wait_for(&a, 2, other, 1), "=");
 		for (uint32_t i = 0; full && b.last.refused == 0; i++) {
 			(void)snprintf(text, sizeof(text), "%u", i);
 			subscribe(&b, MAIL_CHANNEL, text);
 		}
 		EXPECT(rig_ask(&rig, "RENAME other q"), "+OK");
-		if (full) {
-			CU_ASSERT(collect(&a) == 0 && a.last.retries == 1);
-			EXPECT(blpop(&a, 1), "=");
-			CU_ASSERT(collect(&a) == 0 && a.last.retries == 1);
-			for (uint32_t i = 0; i < 100; i++) {
-				(void)snprintf(text, sizeof(text), "DEL k%u", i);
-				EXPECT(rig_ask(&rig, text), ":1");
-			}
-			EXPECT(blpop(&a, 1), "=");
+		CU_ASSERT(full ? collect(&a) == 0 && a.last.retries == 1 : collect(&a) == 1);
+		for (uint64_t ms = 500; ms <= KV_MAIL_CLAIM_MS; ms += 500) {
+			rig_time(&rig, 1000 + ms);
+			(void)rig_ask(&rig, "RPUSH p y");
+			(void)wait_for(&a, 2, other, 1);
+			(void)wait_for(&a, 2, other, 1);
+			EXPECT(blpop(f, 1), "=");
 		}
-		CU_ASSERT_EQUAL(collect(&a), 1);
-		collect_with(&a, 0, NULL);
-		CU_ASSERT_EQUAL(a.turns, 2);
-		EXPECT(blpop(&a, 1), "*2");
+		(void)collect(&a);
+		(void)collect(f);
+		uint64_t retries = f->last.retries;
+		rig_time(&rig, 1001 + KV_MAIL_CLAIM_MS);
+		CU_ASSERT(collect(f) == 2 || f->last.retries > retries);
+		EXPECT(blpop(f, 1), "*2");
 		end();
 	}
+}
+
+static void
+turns_that_overlap_do_not_add_up(void)
+{
+	begin(1 << 20);
+	EXPECT(blpop(&a, 0), "=");
+	(void)rig_ask(&rig, "RPUSH q x");
+	for (uint32_t i = 1; i < 3 * KV_MAIL_CLAIM_MS / 500; i++) {
+		rig_time(&rig, 1000 + i * 500);
+		EXPECT(blpop(&a, i % 2), "=");
+		(void)rig_ask(&rig, "RPUSH q x");
+		EXPECT(blpop(&a, (i - 1) % 2), "*2");
+	}
+	(void)collect(&a);
+	CU_ASSERT_EQUAL(a.last.retries, 0);
+	end();
 }
 
 static void
@@ -659,7 +679,9 @@ static const struct unit_story stories[] = {
     {"a full store still has waiters", a_full_store_still_has_waiters},
     {"writes get the memory of a dead front end", writes_get_the_memory_of_a_dead_front_end},
     {"requests from within an outage end no lease", requests_from_within_an_outage_end_no_lease},
-    {"a stale waiter is named to its front end", a_stale_waiter_is_named_to_its_front_end},
+    {"a stale waiter holds others up for a limited time",
+	a_stale_waiter_holds_others_up_for_a_limited_time},
+    {"turns that overlap do not add up", turns_that_overlap_do_not_add_up},
     {"limits have errors", limits_have_errors},
     {"no waiter is left behind", no_waiter_is_left_behind},
     {"a publisher fetches its answer while others wait",

@@ -168,13 +168,18 @@ callee_error(const struct script *s, const struct callee *callee)
 
 /* ---- the call ----------------------------------------------------------- */
 
-/* Lays Lua's arguments out as a command's. False: one is neither a string nor a number. */
+/*
+ * Lays Lua's arguments out as a command's. False: one is neither a string nor a number. The command
+ * must fit a client's list too, or a restore could not write what a script has written.
+ */
 static bool
 words_write(struct script *s, lua_State *lua, struct store_words *words)
 {
 	static_assert(SCRIPT_COMMAND_SIZE_MAX == 1049600, "the error names it");
 	uint32_t at = 0;
 	*words = (struct store_words){s->scratch->words, (uint32_t)lua_gettop(lua)};
+	/* A list has these headers in place of the command's name. */
+	size_t list_size = COMMANDS_HEADER_SIZE + command_header_size(words->left - 1);
 	for (int i = 1; i <= (int)words->left; i++) {
 		char digits[32];
 		const char *bytes = digits;
@@ -188,7 +193,9 @@ words_write(struct script *s, lua_State *lua, struct store_words *words)
 			return false;
 		}
 		sandbox_charge(2 + size / 32);
-		if (COMMAND_ARGUMENT_HEADER_SIZE + size > SCRIPT_COMMAND_SIZE_MAX - at)
+		list_size += i > 1 ? COMMAND_ARGUMENT_HEADER_SIZE + size : 0;
+		if (list_size > SCRIPT_COMMAND_SIZE_MAX ||
+		    COMMAND_ARGUMENT_HEADER_SIZE + size > SCRIPT_COMMAND_SIZE_MAX - at)
 			script_refuse(s, "-ERR a script's command exceeds 1049600 bytes\r\n");
 		memcpy(s->scratch->words + at, &(uint32_t){(uint32_t)size}, 4);
 		memcpy(s->scratch->words + at + COMMAND_ARGUMENT_HEADER_SIZE, bytes, size);

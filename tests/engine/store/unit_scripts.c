@@ -212,7 +212,7 @@ sizes_meet_their_limits(void)
 		uint32_t size;
 		const char *error;
 	} cases[] = {
-	    {"redis.call('echo', ('a'):rep(n))", 1049600 - 12, "command exceeds 1049600 bytes"},
+	    {"redis.call('echo', ('a'):rep(n))", 1049600 - 16, "command exceeds 1049600 bytes"},
 	    /* With "*16\r\n", and 12 bytes around each value. */
 	    {"redis.call('setrange', 'k', 2^20 - 1, 'a') redis.call('setrange', 'l', n - 1, 'a') "
 	     "redis.call('mget', 'l', ('k'):rep(15):match(('(.)'):rep(15)))",

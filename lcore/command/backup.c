@@ -285,9 +285,34 @@ restore_run(struct job *j)
 	return rehearsal_end(j, &l, fine) && target_load(j, "restored ");
 }
 
-/* Names what the copier cannot see. Returns how many things are lost for good. */
-static uint64_t
-unseen_tell(const struct redis_look *before, const struct redis_look *after)
+/* The source of an import, at one time. */
+struct source {
+	struct dump_survey survey;
+	struct redis_look look;
+};
+
+static bool
+source_read(struct dump_store *server, struct source *source)
+{
+	return server->survey(server, &source->survey) && redis_look(server, &source->look);
+}
+
+/* A server's pending answers count against its limit, so reading it can make it evict keys. */
+static bool
+source_has_room(const struct job *j, const struct source *source)
+{
+	const uint64_t answers_size_max = (uint64_t)512 << 20;
+	uint64_t used = source->survey.used_size;
+	uint64_t needed = used + RTE_MIN(used, answers_size_max);
+	return !source->look.evicts || needed <= source->survey.memory_size ||
+	       j->line->texts[VERB_PARTIAL] != NULL ||
+	       dump_fail("%s may evict keys while it is read: set its maxmemory-policy to "
+			 "noeviction, raise its maxmemory to %lu MiB, or give --partial",
+		   j->server->name, mib_rounded_up(needed + needed / 16));
+}
+
+static void
+changes_tell(const struct redis_look *before, const struct redis_look *after)
 {
 	if (after->saves != before->saves)
 		dump_note("WARNING: the server has saved meanwhile, which hides whether it was "
@@ -296,41 +321,59 @@ unseen_tell(const struct redis_look *before, const struct redis_look *after)
 		dump_note(
 		    "WARNING: the server was written to meanwhile, so this is no consistent copy: "
 		    "stop its writers, run FLUSHALL on the cluster, and import again");
+}
+
+/* Names what the copier cannot see. Returns how many things are lost for good. */
+static uint64_t
+unseen_tell(const struct source *first, const struct source *last, uint64_t libraries_listed)
+{
+	const struct redis_look *after = &last->look;
+	uint64_t evicted =
+	    last->survey.evicted - RTE_MIN(first->survey.evicted, last->survey.evicted);
+	uint64_t libraries = after->libraries - RTE_MIN(libraries_listed, after->libraries);
+	bool detached = first->look.detached || after->detached;
+	changes_tell(&first->look, after);
 	if (after->scripts > 0)
 		dump_note(
 		    "cannot move %lu cached scripts, which Redis does not list: clients load them "
 		    "again after NOSCRIPT",
 		    after->scripts);
-	if (after->sharded)
-		dump_note("the server is one node of a Redis Cluster: only its own keys are moved");
-	if (after->beyond > 0)
-		dump_note("cannot move %lu keys of databases above %d", after->beyond,
+	if (detached)
+		dump_note("the server is a replica with no link to its master, so its data may be "
+			  "missing or old: await the link, or import from the master");
+	if (evicted > 0)
+		dump_note("the server has evicted %lu keys meanwhile", evicted);
+	if (libraries > 0)
+		dump_note("cannot move %lu function libraries, since the server has no command "
+			  "FUNCTION",
+		    libraries);
+	if (last->survey.beyond > 0)
+		dump_note("cannot move %lu keys of databases above %d", last->survey.beyond,
 		    COMMAND_DATABASES - 1);
 	if (after->expiring_hashes > 0)
 		dump_note("cannot move the expiry times of single fields, which %lu hashes have",
 		    after->expiring_hashes);
-	return after->beyond + after->expiring_hashes;
+	return detached + evicted + libraries + last->survey.beyond + after->expiring_hashes;
 }
 
 static bool
 import_run(struct job *j)
 {
 	struct copier_counts counts = {0};
-	struct dump_survey survey = {0};
-	struct redis_look before;
-	struct redis_look after;
+	struct source before = {0};
+	struct source after = {0};
 	struct loader l = {0};
 	(void)snprintf(j->origin, sizeof(j->origin), "import %s", j->operand);
 	j->server = server_open(j, j->operand, VERB_PASSWORD);
-	if (j->server == NULL || !loader_is_finished(j->server) || !cluster_reach(j) ||
-	    !target_check(j, j->cluster) || !j->server->survey(j->server, &survey))
+	if (j->server == NULL || !source_read(j->server, &before) || !source_has_room(j, &before) ||
+	    !loader_is_finished(j->server) || !cluster_reach(j) || !target_check(j, j->cluster))
 		return false;
-	bool fine =
-	    rehearsal_begin(j, &l, 4 * survey.used_size) && redis_look(j->server, &before) &&
-	    copier_run(j->server, &l.sink, "keys read", &counts) && redis_look(j->server, &after);
+	bool fine = rehearsal_begin(j, &l, 4 * before.survey.used_size) &&
+		    copier_run(j->server, &l.sink, "keys read", &counts) &&
+		    source_read(j->server, &after);
 	if (!rehearsal_end(j, &l, fine))
 		return false;
-	if (counts.refused + unseen_tell(&before, &after) > 0 &&
+	if (counts.refused + unseen_tell(&before, &after, counts.libraries_listed) > 0 &&
 	    j->line->texts[VERB_PARTIAL] == NULL)
 		return dump_fail(
 		    "nothing was imported: remove what is named above, or give --partial");

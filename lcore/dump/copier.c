@@ -294,6 +294,7 @@ database_copy(struct copier *c)
 	char cursor[DUMP_NUMBER_SIZE] = "0";
 	char digits[DUMP_NUMBER_SIZE];
 	bool fine = true;
+	bool has_empty = false;
 	for (bool more = true; fine && more;) {
 		fine = reply_ask(c->from,
 		    DUMP_COMMAND(c->db, dump_word("SCAN"), dump_word(cursor), dump_word("COUNT"),
@@ -302,8 +303,9 @@ database_copy(struct copier *c)
 		struct reply answer = reply_of(&keys);
 		more = cursor_take(&answer, cursor);
 		fine = fine && keys_copy(c, answer, false, &answers);
+		has_empty |= key_next(c, &answer, true);
 	}
-	fine = fine && keys_copy(c, last, true, &answers);
+	fine = fine && (!has_empty || keys_copy(c, last, true, &answers));
 	dump_free(&keys);
 	dump_free(&answers);
 	return fine;
@@ -342,6 +344,7 @@ libraries_copy(struct copier *c)
 	struct reply answer = reply_of(&c->page);
 	for (struct reply list = reply_enter(&answer); reply_has_more(list);) {
 		struct command_argument code = reply_field(reply_enter(&list), "library_code");
+		c->counts.libraries_listed++;
 		if (!code_put(c, "FUNCTION", code, &c->counts.libraries))
 			return false;
 	}

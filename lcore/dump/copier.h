@@ -10,7 +10,8 @@
 
 struct copier_counts {
 	uint64_t keys;
-	uint64_t libraries; /* of functions */
+	uint64_t libraries;	   /* of functions */
+	uint64_t libraries_listed; /* by the source, refused ones included */
 	uint64_t scripts;
 	uint64_t refused; /* keys, libraries and scripts that are not in the copy */
 };

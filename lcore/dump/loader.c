@@ -3,8 +3,10 @@
 #include "lcore/dump/loader.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
+#include "engine/store/script/catalog.h"
 #include "lcore/dump/reply.h"
 
 enum { WINDOW_SIZE = 1 << 20, LABEL_WORDS = 3 };
@@ -25,6 +27,16 @@ label_add(struct loader *l, const struct dump_command *command)
 	dump_encode(&l->labels, &(struct dump_command){0, count, words});
 }
 
+/* Would a larger store have taken the command? Lua code has a share of it, up to a fixed limit. */
+static bool
+error_wants_memory(void)
+{
+	static const char code[] = "ERR loaded scripts and functions exceed ";
+	if (strncmp(dump_error(), code, strlen(code)) == 0)
+		return strtoull(dump_error() + strlen(code), NULL, 10) < CATALOG_SIZE_MAX;
+	return strncmp(dump_error(), "OOM", strlen("OOM")) == 0;
+}
+
 static enum dump_outcome
 answers_take(struct loader *l)
 {
@@ -36,7 +48,7 @@ answers_take(struct loader *l)
 		struct reply label = reply_enter(&labels);
 		if (reply_is_fine(reply_take(&r)))
 			continue;
-		l->full = strncmp(dump_error(), "OOM", strlen("OOM")) == 0;
+		l->full = error_wants_memory();
 		if (l->lenient && !l->full)
 			return DUMP_REFUSED;
 		struct command_argument name = reply_text(&label);
@@ -139,7 +151,14 @@ loader_check(struct loader_target *t)
 	bool fine = s->survey(s, &t->survey) && marker_read(s, &answer, &marker);
 	for (uint32_t db = 0; db < COMMAND_DATABASES; db++)
 		keys += t->survey.keys[db];
-	if (fine && marker.size > 0)
+	if (fine && t->survey.replica)
+		fine = dump_fail(
+		    "%s is a replica, whose master would replace the data: name the master",
+		    s->name);
+	else if (fine && t->survey.beyond > 0) /* No load writes these, so none may flush them. */
+		fine = dump_fail("%s is not empty (%lu keys in databases above %d): use a new one",
+		    s->name, t->survey.beyond, COMMAND_DATABASES - 1);
+	else if (fine && marker.size > 0)
 		fine = dump_equal(origin_of(marker), dump_word(t->origin)) ||
 		       dump_fail("%s has an unfinished load of %s: repeat that, or run FLUSHALL",
 			   s->name, dump_quote(text, origin_of(marker)));

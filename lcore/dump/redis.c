@@ -177,6 +177,16 @@ redis_survey(struct dump_store *s, struct dump_survey *survey)
 	survey->memory_size = info_number(info, "\nmaxmemory:");
 	survey->used_size = info_number(info, "\nused_memory:");
 	survey->evicted = info_number(info, "\nevicted_keys:");
+	survey->replica = strstr(info, "\nrole:slave") != NULL;
+	survey->beyond = 0;
+	for (const char *at = info; (at = strstr(at, "\ndb")) != NULL; at++) {
+		if (info_number(at, "\ndb") >= COMMAND_DATABASES)
+			survey->beyond += info_number(at, ":keys=");
+	}
+	if (fine && info_number(info, "\ncluster_enabled:") != 0)
+		fine = dump_fail("%s is a node of a Redis Cluster, which shards its keys: use a "
+				 "standalone server",
+		    s->name);
 	for (uint32_t db = COMMAND_DATABASES; fine && db-- > 0;) {
 		queue_add(r, DUMP_COMMAND(0, dump_word("SELECT"), dump_number(digits, db)), 0);
 		queue_add(r, DUMP_COMMAND(0, dump_word("DBSIZE")), 0);
@@ -206,13 +216,13 @@ redis_look(struct dump_store *s, struct redis_look *look)
 	    .changes = info_number(info, "\nrdb_changes_since_last_save:"),
 	    .saves = info_number(info, "\nrdb_saves:") + info_number(info, "\nrdb_last_save_time:"),
 	    .scripts = info_number(info, "\nnumber_of_cached_scripts:"),
-	    .sharded = info_number(info, "\ncluster_enabled:") != 0,
+	    .libraries = info_number(info, "\nnumber_of_libraries:"),
+	    .evicts = info_number(info, "\nmaxmemory:") != 0 &&
+		      strstr(info, "\nmaxmemory_policy:noeviction") == NULL,
+	    .detached = strstr(info, "\nmaster_link_status:down") != NULL,
 	};
-	for (const char *at = info; (at = strstr(at, "\ndb")) != NULL; at++) {
-		if (info_number(at, "\ndb") >= COMMAND_DATABASES)
-			look->beyond += info_number(at, ":keys=");
+	for (const char *at = info; (at = strstr(at, "\ndb")) != NULL; at++)
 		look->expiring_hashes += info_number(at, ",subexpiry=");
-	}
 	dump_free(&answer);
 	return fine;
 }
@@ -306,8 +316,9 @@ authenticate(struct dump_store *s, const char *path, struct command_argument use
 				  : DUMP_COMMAND(0, dump_word("AUTH"), dump_word(password)),
 		    &answer);
 	fine = fine && reply_ask(s, DUMP_COMMAND(0, dump_word("PING")), &answer);
-	if (!fine && strstr(dump_error(), "NOAUTH") != NULL)
-		dump_fail("%s needs a password: give it in a file, see --help", s->name);
+	/* Without a password, the connection is the default user's. */
+	if (fine ? path == NULL && user.size > 0 : strstr(dump_error(), "NOAUTH") != NULL)
+		fine = dump_fail("%s needs a password: give it in a file, see --help", s->name);
 	/* Only a front end needs the name, so a server may refuse it. */
 	if (fine)
 		s->send(s, DUMP_COMMAND(0, dump_word("CLIENT"), dump_word("SETNAME"),

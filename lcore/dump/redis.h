@@ -23,9 +23,10 @@ struct redis_look {
 	uint64_t changes;	  /* differs after a write, unless a save has reset it */
 	uint64_t saves;		  /* differs after a save */
 	uint64_t scripts;	  /* cached by EVAL or SCRIPT LOAD; no command lists them */
-	uint64_t beyond;	  /* keys in databases from COMMAND_DATABASES on */
+	uint64_t libraries;	  /* of functions */
 	uint64_t expiring_hashes; /* with expiry times of single fields */
-	bool sharded;		  /* it is one node of a Redis Cluster */
+	bool evicts;		  /* it drops keys when it reaches its memory limit */
+	bool detached;		  /* it is a replica without a link to its master */
 };
 
 bool redis_look(struct dump_store *s, struct redis_look *look);

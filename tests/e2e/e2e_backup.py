@@ -15,8 +15,8 @@ import threading
 import time
 from pathlib import Path
 
-from backup_rig import (LATER_MS, PATIENCE_S, ROOT, SCRIPT_DIGEST, Servers, ask, contents, oskr,
-                        same, sample, servers, until)
+from backup_rig import (LATER_MS, LIBRARY, PATIENCE_S, ROOT, SCRIPT_DIGEST, Servers, ask, contents,
+                        oskr, same, sample, servers, until)
 import fixture
 import free_ports
 import modes
@@ -209,6 +209,19 @@ def shortest_name(s: Servers) -> None:
     same(contents(port), expected)
 
 
+def scripted_field(s: Servers) -> None:
+    """A script's largest command is a client's."""
+    port = s.members("a", "unreplicated", 1)
+    script = "return redis.call('hset', '', ('f'):rep(ARGV[1]), ('v'):rep(2^20))"
+    with Connection(port, PATIENCE_S) as link:
+        size = next(n for n in range(1010, 0, -1) if link.call("EVAL", script, 0, n) == 1)
+    expected = contents(port)
+    oskr("backup", "file", "-c", "a")
+    load(port, "file")
+    same(contents(port), expected)
+    assert size == 1000
+
+
 def reserved_name(s: Servers) -> None:
     """An application's key has the marker's name."""
     port, source = s.members("a", "unreplicated", 1), s.redis("source")
@@ -239,13 +252,65 @@ def evicting_server(s: Servers) -> None:
 
 
 def hidden_database(s: Servers) -> None:
-    """The user may not SELECT."""
+    """The user may not SELECT, and then reads only some names."""
     source, target = s.redis("source"), s.redis("target")
     ask(source, ["SET", "seen", 1], ["SELECT", 3], ["SET", "hidden", 1],
         ["ACL", "SETUSER", "default", "-select"])
     oskr("import", at(source), "--front-end", at(target), status=REFUSED, says="database 3")
-    ask(source, ["FLUSHALL"], ["SET", "seen", 1])
+    ask(source, ["FLUSHALL"], ["SET", "seen", 1],
+        ["ACL", "SETUSER", "default", "resetkeys", "~seen", "~oskr:*"])
     oskr("import", at(source), "--front-end", at(target), says="imported 1 keys")
+
+
+def evicting_source(s: Servers) -> None:
+    """The answers to the import count against its maxmemory."""
+    source, target = s.redis("source", "--maxmemory-policy", "allkeys-lru"), s.redis("target")
+    ask(source, *(["SET", str(i), "v" * 30000] for i in range(600)),
+        ["CONFIG", "SET", "maxmemory", "23mb"])
+    words = ["import", at(source), "--front-end", at(target)]
+    oskr(*words, status=REFUSED, says="noeviction")
+    assert ask(source, ["DBSIZE"], ["CONFIG", "SET", "maxmemory-policy", "noeviction"])[0] == 600
+    oskr(*words, says="imported 600 keys")
+    ask(target, ["FLUSHALL"])
+    ask(source, ["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"])
+    oskr(*words, "--partial", says="has evicted")
+
+
+def replica_server(s: Servers) -> None:
+    """It has no data until its master sends some, which then replaces all that it had."""
+    master, target = s.redis("master", "--repl-diskless-sync-delay", 0), s.redis("target")
+    ask(master, ["SET", "key", 1])
+    replica = s.redis("replica", "--replicaof", "127.0.0.1", master, "--masterauth", "wrong",
+                      "--replica-read-only", "no")
+    words = ["import", at(replica), "--front-end", at(target)]
+    oskr(*words, status=REFUSED, says="no link to its master")
+    oskr("restore", SAMPLE, "--front-end", at(replica), status=REFUSED, says="is a replica")
+    ask(replica, ["CONFIG", "SET", "masterauth", ""])
+    until("the link", lambda: b"master_link_status:up" in ask(replica, ["INFO"])[0])
+    oskr(*words, says="imported 1 keys")
+
+
+def hidden_libraries(s: Servers) -> None:
+    """FUNCTION has another name."""
+    source, target = s.redis("source", "--rename-command", "FUNCTION", "other"), s.redis("target")
+    ask(source, ["SET", "key", 1], ["other", "LOAD", LIBRARY])
+    words = ["import", at(source), "--front-end", at(target)]
+    oskr(*words, status=REFUSED, says="1 function libraries")
+    oskr(*words, "--partial", says="imported 1 keys")
+
+
+def unfit_servers(s: Servers) -> None:
+    """Nothing changes."""
+    empty, wide = s.redis("empty"), s.redis("wide", "--databases", 20)
+    # A repeated load would flush this key.
+    ask(wide, ["SELECT", 19], ["SET", "key", 1])
+    oskr("restore", SAMPLE, "--front-end", at(wide), status=REFUSED, says="not empty")
+    oskr("import", f"anna@{at(empty)}", "--front-end", at(empty), status=REFUSED,
+         says="needs a password")
+    node = s.redis("node", "--cluster-enabled", "yes", "--cluster-port", free_ports.take())
+    for verb in "import", "export":
+        said = oskr(verb, at(node), "--front-end", at(empty), status=REFUSED, says="Redis Cluster")
+        assert said.count("\n") == 1, said
 
 
 def expiring_streams(s: Servers) -> None:
@@ -299,6 +364,19 @@ def named_size(s: Servers) -> None:
     oskr("grow", named[1], "a/clients")
     oskr("restore", "file", "-c", "a")
     assert ask(port, ["ZCARD", "z"]) == [count]
+
+
+def size_for_scripts(s: Servers) -> None:
+    """They may take only a share of the store."""
+    ask(s.members("a", "unreplicated", 1),
+        *(["SCRIPT", "LOAD", f"return {i}" + " " * 200000] for i in range(3)))
+    oskr("backup", "file", "-c", "a")
+    s.members("b", "unreplicated", 1, memory=2)
+    named = re.search(r"to (\d+) MiB", oskr("restore", "file", "-c", "b", status=REFUSED))
+    assert named
+    oskr("status", "b/clients", "--wait", PATIENCE_S)
+    oskr("grow", named[1], "b/clients")
+    oskr("restore", "file", "-c", "b", says="3 scripts")
 
 
 def other_seed(s: Servers) -> None:
@@ -469,7 +547,8 @@ def main() -> None:
         round_trip, released_format, refusals, interruption, rewound_stream, largest_field,
         shortest_name, reserved_name, evicting_server, hidden_database, expiring_streams,
         saving_server, idle_target, named_size, other_seed, time_set_back, secured, later_epoch,
-        replica_processes)}
+        replica_processes, scripted_field, evicting_source, replica_server, hidden_libraries,
+        unfit_servers, size_for_scripts)}
     names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
     if names == ["all-modes"]:
         names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]

@@ -26,6 +26,8 @@ enum {
 	SORTED_MAX = 512,	/* jobs that are grouped by length together */
 	CALIBRATED_CLASSES = 5, /* up to 1 KiB; longer ones behave as the last of these */
 	CALIBRATED_COUNT_MAX = 64,
+	WARM_NS_MAX = 5000000,
+	WIDE_LANES = 16,
 	BLOCK_SIZE = 64,
 	/* Without SHA-NI, a pass over all lanes costs as much as 2.5 jobs hashed one by one. */
 	SERIAL_COUNT_MAX = 2,
@@ -475,19 +477,34 @@ trial_run_ns(struct IMB_MGR *manager, const struct trial *trial, uint32_t count)
 	return best_ns;
 }
 
-/* The smallest burst from which the wide manager wins by 5 % in every larger one too. */
+/* Is the wide manager 5 % faster? */
+static bool
+trial_wide_wins(const struct multibuffer *m, const struct trial *trial, uint32_t count)
+{
+	uint64_t narrow_ns = trial_run_ns(m->narrow, trial, count);
+	return trial_run_ns(m->wide, trial, count) * 100 < narrow_ns * 95;
+}
+
+/* The smallest burst from which the wide manager wins in every larger one too. */
 static uint16_t
 trial_threshold(const struct multibuffer *m, const struct trial *trial)
 {
 	uint16_t threshold = MULTIBUFFER_NEVER;
 	for (uint32_t count = CALIBRATED_COUNT_MAX; count >= 4; count /= 2) {
-		uint64_t narrow_ns = trial_run_ns(m->narrow, trial, count);
-		uint64_t wide_ns = trial_run_ns(m->wide, trial, count);
-		if (wide_ns * 100 >= narrow_ns * 95)
+		if (!trial_wide_wins(m, trial, count))
 			break;
 		threshold = (uint16_t)count;
 	}
 	return threshold;
+}
+
+/* A CPU may throttle AVX-512 for milliseconds after its first use, which a busy lcore never sees. */
+static void
+wide_warm(const struct multibuffer *m, const struct trial *trial)
+{
+	uint64_t end_ns = clock_ns() + WARM_NS_MAX;
+	while (!trial_wide_wins(m, trial, WIDE_LANES) && clock_ns() < end_ns)
+		continue;
 }
 
 static void
@@ -495,7 +512,8 @@ thresholds_measure(struct multibuffer *m)
 {
 	uint8_t data[BLOCK_SIZE << (CALIBRATED_CLASSES - 1)] = {0};
 	uint8_t output[CALIBRATED_COUNT_MAX][DIGEST_SIZE];
-	struct trial trial = {.data = data, .output = output};
+	struct trial trial = {.size = sizeof(data), .data = data, .output = output};
+	wide_warm(m, &trial);
 	for (uint32_t class = 0; class < MULTIBUFFER_CLASSES; class ++) {
 		/* The largest size whose padding still fits the class's blocks. */
 		trial.size = ((uint32_t)BLOCK_SIZE << class) - 9;

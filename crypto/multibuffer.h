@@ -6,7 +6,7 @@
  *     narrow: SSE or AVX2 with SHA-NI; 2 lanes of SHA, quick from the first job
  *     wide:   AVX512; 16 lanes of SHA, quicker from about 16 jobs of 256 bytes on
  *
- * A calibration at open (below 1 ms) finds from which burst size the wide one
+ * A calibration at open (about 2 ms) finds from which burst size the wide one
  * pays for each class of length; `fixed` takes set thresholds instead. SHA jobs
  * are grouped by length class, so that a long job does not hold the lanes of
  * short ones. Without SHA-NI, one or two long jobs would leave most lanes empty, and libcrypto

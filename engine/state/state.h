@@ -196,8 +196,9 @@ state_modify(struct state *state, const void *at, size_t size)
 static inline void
 state_prefetch(const struct state *state, const void *at)
 {
-	uint64_t offset = (uint64_t)((const uint8_t *)at - state->base);
-	__builtin_prefetch(&state->undo.blocks[offset >> STATE_PAGE_SHIFT]);
+	uint64_t page = (uint64_t)((const uint8_t *)at - state->base) >> STATE_PAGE_SHIFT;
+	__builtin_prefetch(&state->undo.blocks[page]);
+	__builtin_prefetch(&state->stale[page / 64]);
 }
 
 /* How many pages are hashed together: a power of two. */

@@ -435,31 +435,41 @@ arity_fits(const struct store_call *c)
 
 /* ---- execution --------------------------------------------------------- */
 
+/* Takes values: loading a struct whose fields were just stored one by one would stall the CPU. */
 static void
-command_run(struct store_call *c, const struct decoded *command)
+command_dispatch(struct store_call *c, uint32_t id, uint32_t db, struct store_words words)
 {
 	c->limit = KV_OK;
-	if (command->id >= COMMANDS_COUNT || handlers[command->id] == NULL) {
+	if (id >= COMMANDS_COUNT || handlers[id] == NULL) {
 		answer_text(&c->answer, "-ERR unknown command\r\n");
 		return;
 	}
-	c->id = (enum command_id)command->id;
-	store_select(c, command->db);
-	c->words = command->arguments;
-	c->count = command->arguments.left;
-	struct store_words words = c->words;
-	for (uint32_t i = 0; i < STORE_WORDS_AT_HAND && words.left > 0; i++)
+	c->id = (enum command_id)id;
+	store_select(c, db);
+	c->words = words;
+	c->count = words.left;
+	uint32_t longest = 0;
+	for (uint32_t i = 0; i < STORE_WORDS_AT_HAND && words.left > 0; i++) {
 		c->arguments[i] = store_word(&words);
+		longest = c->arguments[i].size > longest ? c->arguments[i].size : longest;
+	}
+	bool all_fit = words.left == 0 && longest <= store_name_size_max(c);
 	if (!arity_fits(c))
 		store_arity_error(c);
-	else if (!(c->barred && store_loading_refuses(c)) && keys_fit(c))
-		handlers[c->id](c);
+	else if (!(c->barred && store_loading_refuses(c)) && (all_fit || keys_fit(c)))
+		handlers[id](c);
+}
+
+static inline void
+command_run(struct store_call *c, const struct decoded *command)
+{
+	command_dispatch(c, command->id, command->db, command->arguments);
 }
 
 void
 store_command_run(struct store_call *c, enum command_id id, struct store_words arguments)
 {
-	command_run(c, &(struct decoded){.id = id, .db = c->db, .arguments = arguments});
+	command_dispatch(c, id, c->db, arguments);
 }
 
 /* Instead of an answer that has no room. */

@@ -319,7 +319,10 @@ command_key(struct decoded *command, struct kv_key *key, bool *writes)
 	    command->arguments.left == 0)
 		return false;
 	struct command_argument name = store_word(&command->arguments);
-	*key = kv_key(name.bytes, name.size);
+	key->bytes = name.bytes;
+	key->size = name.size;
+	key->tail = 0;
+	key->head = kv_key(name.bytes, name.size).head;
 	*writes = (commands[command->id].flags & COMMAND_READS) == 0;
 	return name.size <= COMMAND_KEY_SIZE_MAX;
 }
@@ -437,8 +440,9 @@ arity_fits(const struct store_call *c)
 
 /* Takes values: loading a struct whose fields were just stored one by one would stall the CPU. */
 static void
-command_dispatch(struct store_call *c, uint32_t id, uint32_t db, struct store_words words)
+command_dispatch(struct store_call *c, uint32_t id, uint32_t db, const uint8_t *at, uint32_t count)
 {
+	struct store_words words = {at, count};
 	c->limit = KV_OK;
 	if (id >= COMMANDS_COUNT || handlers[id] == NULL) {
 		answer_text(&c->answer, "-ERR unknown command\r\n");
@@ -446,8 +450,8 @@ command_dispatch(struct store_call *c, uint32_t id, uint32_t db, struct store_wo
 	}
 	c->id = (enum command_id)id;
 	store_select(c, db);
-	c->words = words;
-	c->count = words.left;
+	c->words.at = at;
+	c->words.left = c->count = count;
 	uint32_t longest = 0;
 	for (uint32_t i = 0; i < STORE_WORDS_AT_HAND && words.left > 0; i++) {
 		c->arguments[i] = store_word(&words);
@@ -463,13 +467,13 @@ command_dispatch(struct store_call *c, uint32_t id, uint32_t db, struct store_wo
 static inline void
 command_run(struct store_call *c, const struct decoded *command)
 {
-	command_dispatch(c, command->id, command->db, command->arguments);
+	command_dispatch(c, command->id, command->db, command->arguments.at, command->arguments.left);
 }
 
 void
 store_command_run(struct store_call *c, enum command_id id, struct store_words arguments)
 {
-	command_dispatch(c, id, c->db, arguments);
+	command_dispatch(c, id, c->db, arguments.at, arguments.left);
 }
 
 /* Instead of an answer that has no room. */
@@ -625,6 +629,7 @@ pipeline_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool r
 		check(decoded);
 		if (c->answer.capacity - begin < STORE_ANSWER_SMALL)
 			break;
+		store_ahead_answer(&c->answer);
 		if (reads)
 			command_run(c, &command);
 		else if (!command_run_reclaiming(c, &command))

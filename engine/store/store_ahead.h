@@ -9,7 +9,7 @@
 
 #include "engine/store/store_call.h"
 
-enum { STORE_AHEAD_COUNT = 16 };
+enum { STORE_AHEAD_COUNT = 16, STORE_AHEAD_ANSWER_SIZE = 512 };
 
 struct store_ahead {
 	enum command_id ids[STORE_AHEAD_COUNT];	     /* COMMAND_NONE: it has no key */
@@ -19,6 +19,15 @@ struct store_ahead {
 	/* Written by store_ahead(): what each command will probably write, or NULL. */
 	const uint8_t *targets[STORE_AHEAD_COUNT];
 };
+
+/* Fetches where the next answers go: writes that miss the cache would hold up those behind them. */
+static inline void
+store_ahead_answer(const struct store_answer *answer)
+{
+	uintptr_t at = (uintptr_t)answer->bytes + answer->size + STORE_AHEAD_ANSWER_SIZE;
+	__builtin_prefetch((const void *)at, 1);
+	__builtin_prefetch((const void *)(at + 64), 1);
+}
 
 /* The caller has described `count` commands. May hash pages, as state_hash_meanwhile() does. */
 void store_ahead(const struct store_call *c, struct store_ahead *ahead, uint32_t count);

@@ -498,7 +498,8 @@ trial_threshold(const struct multibuffer *m, const struct trial *trial)
 	return threshold;
 }
 
-/* A CPU may throttle AVX-512 for milliseconds after its first use, which a busy lcore never sees. */
+/* A CPU may throttle AVX-512 for milliseconds after its first use, which a busy lcore never sees.
+ */
 static void
 wide_warm(const struct multibuffer *m, const struct trial *trial)
 {

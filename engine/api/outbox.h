@@ -16,7 +16,7 @@
 
 enum {
 	OUTBOX_SENDS_MAX = 256,
-	OUTBOX_LARGE_MAX = 8,
+	OUTBOX_LARGE_MAX = 17, /* one reply for each lane of AVX-512's SHA-256, and a step's own */
 	OUTBOX_DELIVERIES_MAX = 64,
 	OUTBOX_COMPLETIONS_MAX = 128,
 	OUTBOX_NOTES_MAX = 16,

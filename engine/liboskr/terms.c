@@ -115,7 +115,7 @@ terms_plan(const struct enrol_terms *terms, const struct terms_side *side,
 	    .machines_count = 1,
 	    .envelope_size = envelope_size,
 	    .message_size_max = largest > envelope_size ? largest : 0,
-	    .large_count = OUTBOX_LARGE_MAX,
+	    .large_count = SEGMENTER_LENT_DEFAULT,
 	    .assemblies_count = n > 8 ? 2u * n : 16,
 	};
 }

@@ -156,6 +156,9 @@ segmenter_init(void *memory, const struct segmenter_config *config)
 	check((uintptr_t)memory % ALIGNMENT == 0);
 	memset(s, 0, sizeof(*s));
 	s->config = *config;
+	check(config->lent_max <= OUTBOX_LARGE_MAX);
+	if (s->config.lent_max == 0)
+		s->config.lent_max = SEGMENTER_LENT_DEFAULT;
 	if (s->config.interleave_max == 0)
 		s->config.interleave_max = INTERLEAVE_DEFAULT;
 	if (s->config.nacks_per_ms_max == 0)
@@ -195,7 +198,7 @@ segmenter_refill(struct segmenter *s, struct outbox *out)
 	uint32_t held_count = 0;
 	for (uint32_t i = 0; i < s->config.buffers_count; i++) {
 		struct buffer *b = &s->buffers[i];
-		if (b->state == BUFFER_FREE && s->lent_count < OUTBOX_LARGE_MAX)
+		if (b->state == BUFFER_FREE && s->lent_count < s->config.lent_max)
 			lend(s, out, i);
 		else if (b->state == BUFFER_FREE)
 			continue;
@@ -206,7 +209,7 @@ segmenter_refill(struct segmenter *s, struct outbox *out)
 	}
 	/* "Oldest fully-sent first": a selection sort of at most OUTBOX_LARGE_MAX. */
 	uint64_t after = 0;
-	while (s->lent_count < OUTBOX_LARGE_MAX) {
+	while (s->lent_count < s->config.lent_max) {
 		uint32_t oldest = UINT32_MAX;
 		for (uint32_t i = 0; i < s->config.buffers_count; i++) {
 			const struct buffer *b = &s->buffers[i];
@@ -220,7 +223,7 @@ segmenter_refill(struct segmenter *s, struct outbox *out)
 		after = s->buffers[oldest].order;
 		lend(s, out, oldest);
 	}
-	check(s->lent_count == OUTBOX_LARGE_MAX ||
+	check(s->lent_count == s->config.lent_max ||
 	      s->lent_count + s->sending_count + held_count == s->config.buffers_count);
 }
 
@@ -454,7 +457,7 @@ taken_forget(struct segmenter *s, const struct outbox *out)
 static void
 lend(struct segmenter *s, struct outbox *out, uint32_t index)
 {
-	check(s->lent_count < OUTBOX_LARGE_MAX);
+	check(s->lent_count < s->config.lent_max);
 	s->lent[s->lent_count++] = (uint8_t)index;
 	out->large[out->large_ready++] = (struct send){
 	    .large = (uint8_t)(index + 1),

@@ -21,14 +21,15 @@
 
 #include "engine/net/segment.h"
 
-/* Those beyond OUTBOX_LARGE_MAX keep messages for repair over a long round trip. */
-enum { SEGMENTER_BUFFERS_MAX = 64 };
+/* Buffers beyond the lent ones keep messages for repair over a long round trip. */
+enum { SEGMENTER_BUFFERS_MAX = 64, SEGMENTER_LENT_DEFAULT = 8 };
 
 /* Zero in an optional field takes the default. */
 struct segmenter_config {
 	uint32_t message_size_max; /* bytes of a whole message */
 	uint32_t envelope_size;	   /* bytes of a message in an envelope: MTU - 28 */
 	uint32_t buffers_count;	   /* 1 .. SEGMENTER_BUFFERS_MAX */
+	uint32_t lent_max;	   /* optional: buffers lent at once, up to OUTBOX_LARGE_MAX */
 	bool from_client;	   /* this node carries client slots */
 	/* Optional: messages under way at once, the oldest first; 2. More would overrun
 	   the share of assemblies that a receiver grants us. */

@@ -37,6 +37,7 @@ segmenter_config(const struct shard_config *config)
 	    .message_size_max = config->message_size_max,
 	    .envelope_size = config->envelope_size,
 	    .buffers_count = config->large_count,
+	    .lent_max = config->paced ? OUTBOX_LARGE_MAX : 0,
 	    .from_client = config->own_mask == 0,
 	    .round_trip_ns = config->protocol->round_trip_ns,
 	    .id_seed = config->id_seed,
@@ -400,7 +401,7 @@ paced_room(struct shard *s)
 	bool finished = out->large_count == 0 && out->deliveries_count == 0 &&
 			!segmenter_pending(s->segmenter) && shard_has_room(s, 1, 1);
 	return (finished || (owner_finish(s) && shard_room(s, 1))) &&
-	       s->loops_count + OUTBOX_LARGE_MAX <= SHARD_LOOPS_MAX;
+	       s->loops_count <= SHARD_LOOPS_MAX / 2;
 }
 
 static void

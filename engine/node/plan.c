@@ -400,9 +400,9 @@ plan_make(struct plan *plan, const struct plan_input *input)
 	plan->client_burst_max = p->reply_proof == PROOF_SIGNATURE ? burst_signed : plan->burst_max;
 	plan->paced = input->service && plan->message_size_max > 0;
 	/* A NACK comes a round trip after its message, which must still be there. */
+	uint32_t kept = SEGMENTER_LENT_DEFAULT + (uint32_t)(o->round_trip_ns / PLAN_LARGE_STEP_NS);
 	plan->large_count =
-	    smaller(OUTBOX_LARGE_MAX + (uint32_t)(o->round_trip_ns / PLAN_LARGE_STEP_NS),
-		SEGMENTER_BUFFERS_MAX);
+	    smaller(larger(kept, plan->paced ? OUTBOX_LARGE_MAX : 0), SEGMENTER_BUFFERS_MAX);
 	plan->pillars_count = (uint16_t)o->pillars;
 	plan->assemblies_count = assemblies_count(plan, o->replicas);
 	plan->ring_size = plan_ring_size(o);

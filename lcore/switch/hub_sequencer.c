@@ -70,7 +70,7 @@ plan_fill(struct hub_sequencers *q, uint32_t cluster, int protocol)
 	};
 	q->plan.message_size_max = LIMIT_MESSAGE_SIZE;
 	q->plan.paced = true;
-	q->plan.large_count = OUTBOX_LARGE_MAX;
+	q->plan.large_count = SEGMENTER_LENT_DEFAULT;
 	q->plan.assemblies_count = ASSEMBLIES;
 }
 

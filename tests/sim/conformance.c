@@ -27,7 +27,7 @@ enum {
 	STEPS_MAX = 6000000,
 	LARGE_SIZE = 96 * 1024, /* bytes: 200 segments, so 1 % loss hits most messages */
 	LARGE_OPERATIONS = 40,
-	LARGE_WINDOW = OUTBOX_LARGE_MAX + 4,
+	LARGE_WINDOW = SEGMENTER_LENT_DEFAULT + 4,
 	LARGE_COPIES_MAX = 12, /* exclusive; relays and retransmitted requests count too */
 	OUTPACED_ANSWERS = 5,
 	OUTAGE_TIMEOUTS = 16, /* to answer a crowd whose requests were lost */

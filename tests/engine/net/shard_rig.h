@@ -339,7 +339,7 @@ rig_open(uint32_t index, const struct rig_options *options)
 	    .own_mask = options->own_mask,
 	    .envelope_size = ENVELOPE_SIZE,
 	    .message_size_max = options->message_size_max,
-	    .large_count = OUTBOX_LARGE_MAX,
+	    .large_count = SEGMENTER_LENT_DEFAULT,
 	    .assemblies_count = 16,
 	    .crypto_ops = &fake_crypto,
 	    .io = {.self = &rig->io, .refill = fake_refill, .transmit = fake_transmit},

@@ -472,7 +472,7 @@ static void
 overrun(struct node *n, uint64_t now_ns, uint16_t peer, uint16_t nack_sender)
 {
 	struct datagram first = {0};
-	for (uint64_t seq = 0; seq <= OUTBOX_LARGE_MAX; seq++)
+	for (uint64_t seq = 0; seq <= SEGMENTER_LENT_DEFAULT; seq++)
 		CU_ASSERT_FATAL(long_send(n, 100 + seq, peer, seq == 0 ? &first : NULL));
 	CU_ASSERT_FALSE(long_nack(n, now_ns + 40 * MS, nack_sender, &first));
 	free(first.bytes);
@@ -503,7 +503,7 @@ a_congested_peer_gets_the_first_messages(void)
 	struct datagram first = {0};
 	struct segmenter_config out = segmenter_default();
 	struct assembler_config in = assembler_default();
-	out.buffers_count = OUTBOX_LARGE_MAX;
+	out.buffers_count = SEGMENTER_LENT_DEFAULT;
 	node_open(&a, 1, &out, &in);
 	overrun(&a, 0, 2, 3); /* not the receiver's NACK */
 	overrun(&a, 40 * MS, 2, 2);
@@ -552,7 +552,30 @@ early_copies_of_a_reply_are_dropped(void)
 	node_close(&a);
 }
 
+static void
+as_many_are_lent_as_configured(void)
+{
+	static const uint32_t cases[][3] = {/* buffers, lent_max, lent */
+	    {SEGMENTER_BUFFERS_MAX, 0, 8}, {SEGMENTER_BUFFERS_MAX, OUTBOX_LARGE_MAX, 17},
+	    {12, OUTBOX_LARGE_MAX, 12}};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct node a;
+		struct segmenter_config out = segmenter_default();
+		struct assembler_config in = assembler_default();
+		out.buffers_count = cases[i][0];
+		out.lent_max = cases[i][1];
+		node_open(&a, 1, &out, &in);
+		for (uint64_t seq = 0; seq < 100; seq++) {
+			segmenter_refill(a.segmenter, &a.out);
+			CU_ASSERT_EQUAL(a.out.large_ready, cases[i][2]);
+			CU_ASSERT_FATAL(long_send(&a, 100 + seq, 2, NULL));
+		}
+		node_close(&a);
+	}
+}
+
 static const struct unit_story stories[] = {
+    {"as many are lent as configured", as_many_are_lent_as_configured},
     {"more buffers keep more messages", more_buffers_keep_more_messages},
     {"one lost segment costs one", one_lost_segment_costs_one},
     {"hostile NACKs are dropped", hostile_nacks_are_dropped},

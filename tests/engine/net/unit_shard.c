@@ -550,7 +550,7 @@ no_large_buffer_no_step(void)
 		burst_add(&b, &(struct command){.to = 2, .large_size = MESSAGE_SIZE_MAX - 64}, i);
 	burst_run(rig, &b, 5);
 	uint32_t steps = rig->steps_count;
-	CU_ASSERT(steps > OUTBOX_LARGE_MAX && steps < SHARD_BURST_MAX);
+	CU_ASSERT(steps > SEGMENTER_LENT_DEFAULT && steps < SHARD_BURST_MAX);
 	CU_ASSERT_EQUAL(drops(rig, SHARD_DROP_ROOM), SHARD_BURST_MAX - steps);
 	CU_ASSERT_EQUAL(rig->io.frames_count, SHARD_SEGMENTS_EARLY_MAX + SHARD_SEGMENTS_MAX);
 	settle(rig, 5);

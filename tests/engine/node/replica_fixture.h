@@ -273,7 +273,7 @@ node_open(struct world *w, uint16_t index)
 		    .own_mask = 1ull << index,
 		    .envelope_size = w->envelope_size,
 		    .message_size_max = w->message_size_max,
-		    .large_count = OUTBOX_LARGE_MAX,
+		    .large_count = SEGMENTER_LENT_DEFAULT,
 		    .id_seed = 99,
 		    .assemblies_count = 16,
 		    .crypto_ops = &crypto_toy,

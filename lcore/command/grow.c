@@ -18,8 +18,9 @@ mib_at(const json_t *member, const char *part, const char *key)
 
 /* Returns an exit status, and has said why unless that is 0. */
 static int
-member_check(const json_t *member, size_t index, uint64_t mib, bool forced)
+member_check(const json_t *member, uint64_t mib, bool forced)
 {
+	json_int_t id = json_integer_value(json_object_get(member, "id"));
 	uint64_t present = mib_at(member, "store", "capacity_bytes");
 	uint64_t memory = mib_at(member, "store", "capacity_max_bytes");
 	uint64_t disk = mib_at(member, "disk", "used_bytes") + mib_at(member, "disk", "free_bytes");
@@ -28,16 +29,17 @@ member_check(const json_t *member, size_t index, uint64_t mib, bool forced)
 	if (mib == present || (present == 0 && forced))
 		return 0;
 	if (present == 0)
-		(void)command_fail("member %zu does not say whether it can hold that: start it, or "
-				   "give --skip-absent",
-		    index);
+		(void)command_fail(
+		    "member %lld does not say whether it can hold that: start it, or "
+		    "give --skip-absent",
+		    id);
 	else if (mib > memory)
-		(void)command_fail("member %zu has memory for a store of %lu MiB: give less, or "
+		(void)command_fail("member %lld has memory for a store of %lu MiB: give less, or "
 				   "move it to a larger host",
-		    index, memory);
+		    id, memory);
 	else if (mib > disk)
 		(void)command_fail(
-		    "member %zu has %lu MiB of disk space: give less, or free some", index, disk);
+		    "member %lld has %lu MiB of disk space: give less, or free some", id, disk);
 	else
 		return 0;
 	return EXIT_FAILURE;
@@ -104,7 +106,7 @@ command_grow(const struct verb_line *line)
 	int status = 0;
 	for (size_t i = 0; status == 0 && i < json_array_size(members); i++)
 		status = member_check(
-		    json_array_get(members, i), i, mib, line->texts[VERB_SKIP_ABSENT] != NULL);
+		    json_array_get(members, i), mib, line->texts[VERB_SKIP_ABSENT] != NULL);
 	json_decref(report);
 	return status != 0 ? status : growth_order(bundle, mib);
 }

@@ -205,9 +205,15 @@ static void
 survey_step(struct admin *a)
 {
 	const struct configuration *head = head_of(a);
+	bool overdue = a->now_ns - a->since_ns >= SURVEY_GRACES * a->grace_ns;
 	if (has_settled(a, quorum_everybody(head->members_count)))
 		phase_enter(a, ADMIN_SURVEYED);
-	else if (a->now_ns - a->since_ns >= SURVEY_GRACES * a->grace_ns)
+	else if (overdue && a->earlier_heard && !a->head_heard)
+		REFUSE(a,
+		    "no member that answers knows epoch %lu: start the others, or if all were "
+		    "restored from older copies, copy clients/chain into the bundle `admin`",
+		    head->epoch);
+	else if (overdue)
 		REFUSE(a,
 		    "no quorum: %u of %u members serve in epoch %lu, and %s needs %u; see `oskr "
 		    "status`, and that each member's port + 100 is open for TCP",
@@ -265,6 +271,13 @@ admin_is_silent(const struct admin *a, uint32_t index)
 	return a->now_ns - a->heard_ns[place] >= a->grace_ns;
 }
 
+/* A limit that the members have no memory for must not keep a dead one from being replaced. */
+static uint32_t
+store_mib_held(const struct statement_report *r)
+{
+	return r->store_mib <= r->store_mib_max ? r->store_mib : 0;
+}
+
 /* The highest limit of the store that a correct member reports. A checkpoint may predate it. */
 static uint32_t
 store_mib(const struct admin *a)
@@ -272,11 +285,12 @@ store_mib(const struct admin *a)
 	const struct configuration *head = head_of(a);
 	uint32_t highest = 0;
 	for (uint32_t i = 0; i < head->members_count; i++) {
+		uint32_t mib = store_mib_held(&a->members[i]);
 		uint32_t count = 0;
 		for (uint32_t k = 0; k < head->members_count; k++)
-			count += a->members[k].store_mib >= a->members[i].store_mib;
-		if (count >= configuration_witnesses(head) && a->members[i].store_mib > highest)
-			highest = a->members[i].store_mib;
+			count += store_mib_held(&a->members[k]) >= mib;
+		if (count >= configuration_witnesses(head) && mib > highest)
+			highest = mib;
 	}
 	return highest;
 }
@@ -399,7 +413,8 @@ admin_request(const struct admin *a, uint8_t *request)
 	uint64_t epoch = head_of(a)->epoch;
 	w.bytes = request;
 	check(statement_put_greeting(&w, head_of(a), a->nonce));
-	if (RULE(EPOCH_LINKS_PASSED_ON))
+	/* Members that were all restored from older copies could never open that link's epoch. */
+	if (a->head_heard && RULE(EPOCH_LINKS_PASSED_ON))
 		chain_put(&a->chain, &w, epoch > 0 ? epoch - 1 : 0);
 	if (a->phase == ADMIN_GATHERING)
 		rekeys_put(a, &w);
@@ -418,6 +433,7 @@ head_moved(struct admin *a)
 	bool own = (a->phase == ADMIN_PREPARING || a->phase == ADMIN_STOPPING) &&
 		   memcmp(head_of(a)->hash, a->next.hash, DIGEST_SIZE) == 0;
 	reports_forget(a);
+	a->head_heard = true;
 	a->latest = (struct statement_vote){0};
 	if (a->phase <= ADMIN_SURVEYED)
 		phase_enter(a, ADMIN_SURVEYING);
@@ -432,11 +448,13 @@ report_hear(struct admin *a, const struct statement_report *r)
 {
 	uint32_t before = configuration_index_of_key(head_of(a), r->key);
 	uint32_t index = configuration_index_of_key(&a->next, r->key);
+	a->earlier_heard |= r->nonce == a->nonce && r->epoch < head_of(a)->epoch;
 	if (r->nonce != a->nonce || r->epoch != head_of(a)->epoch ||
 	    memcmp(r->cluster, head_of(a)->cluster, sizeof(r->cluster)) != 0 ||
 	    (before == CONFIGURATION_NOBODY && index == CONFIGURATION_NOBODY) ||
 	    !statement_report_holds(r, a->notary))
 		return;
+	a->head_heard = true;
 	*(before != CONFIGURATION_NOBODY ? &a->members[before] : &a->newcomers[index]) = *r;
 	a->heard_ns[before != CONFIGURATION_NOBODY ? before : LIMIT_REPLICAS + index] = a->now_ns;
 }

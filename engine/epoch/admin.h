@@ -45,6 +45,8 @@ struct admin {
 	struct statement_report newcomers[LIMIT_REPLICAS];
 	uint64_t heard_ns[2 * LIMIT_REPLICAS]; /* when those came, in the same order */
 	uint64_t now_ns;
+	bool head_heard;    /* a member has shown that it knows the head */
+	bool earlier_heard; /* one has reported from an earlier epoch */
 	char text[2 * STATEMENT_TEXT_SIZE + CLUSTER_HOST_SIZE];
 	struct chain chain;
 };

@@ -247,8 +247,6 @@ forgery_write(const struct model *m)
 	return w.size;
 }
 
-/* Meanwhile every other key changes. It is offered a gap and a forgery before it hears the truth.
- */
 /* The second change needs a certificate of members whose ids do not ascend. */
 static const char *
 first_is_down(uint64_t seed)
@@ -272,7 +270,7 @@ store_too_large(uint64_t seed)
 {
 	struct model *m = surveyed(seed);
 	enum admin_phase end = seed % 2 == 0 ? ADMIN_REFUSED : ADMIN_DONE;
-	m->nodes[0].facts.store_mib = 1;
+	m->nodes[0].facts.store_mib = m->nodes[0].agent->store_mib_max = 1;
 	agent_observe(m->nodes[0].agent, &m->nodes[0].facts);
 	model_add(m, &next);
 	model_propose(m, &next, 0);
@@ -280,6 +278,8 @@ store_too_large(uint64_t seed)
 	return model_close(m);
 }
 
+/* Meanwhile every other key changes. It is offered a gap and a forgery before it hears the truth.
+ */
 static const char *
 sleeper(uint64_t seed)
 {

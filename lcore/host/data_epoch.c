@@ -77,9 +77,9 @@ mark_remove(const char *data)
 }
 
 static void
-mark_write(const char *data, uint64_t epoch)
+mark_write(const char *data, uint64_t incarnation, uint64_t epoch)
 {
-	struct roster_file mark = {.record.history.runs = epoch};
+	struct roster_file mark = {.record.history = {.runs = epoch, .nonces = {incarnation}}};
 	(void)snprintf(mark.folder, sizeof(mark.folder), "%s", data);
 	roster_file_write(&mark);
 	if (mark.error != 0)
@@ -87,10 +87,10 @@ mark_write(const char *data, uint64_t epoch)
 }
 
 void
-data_original_mark(const char *data, uint64_t epoch)
+data_original_mark(const char *data, uint64_t incarnation, uint64_t epoch)
 {
 	pthread_mutex_lock(&mark_lock);
-	mark_write(data, epoch);
+	mark_write(data, incarnation, epoch);
 	pthread_mutex_unlock(&mark_lock);
 }
 
@@ -103,23 +103,23 @@ data_original_unmark(const char *data)
 }
 
 void
-data_original_advance(const char *data, uint64_t epoch)
+data_original_advance(const char *data, uint64_t incarnation, uint64_t epoch)
 {
 	pthread_mutex_lock(&mark_lock);
-	if (data_is_original(data, epoch))
-		mark_write(data, epoch);
-	else if (!data_is_original(data, UINT64_MAX))
+	if (data_is_original(data, incarnation, epoch))
+		mark_write(data, incarnation, epoch);
+	else if (!data_is_original(data, incarnation, UINT64_MAX))
 		mark_remove(data); /* another backup could make a void one valid again */
 	pthread_mutex_unlock(&mark_lock);
 }
 
 bool
-data_is_original(const char *data, uint64_t epoch)
+data_is_original(const char *data, uint64_t incarnation, uint64_t epoch)
 {
 	struct roster_file mark = {0};
 	(void)snprintf(mark.folder, sizeof(mark.folder), "%s", data);
 	return roster_file_read(&mark) == 0 && (mark.record.flags & ROSTER_COPIED) == 0 &&
-	       mark.record.history.runs < epoch;
+	       mark.record.history.nonces[0] == incarnation && mark.record.history.runs < epoch;
 }
 
 static bool

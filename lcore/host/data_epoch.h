@@ -3,7 +3,7 @@
  * What epochs add to a member's data directory (docs/data-directory.md):
  *
  *     DIR/chain                          the agent's file
- *     DIR/runs                           the mark: a record of runs that holds only an epoch
+ *     DIR/runs                           the mark: an epoch and an incarnation, as a record of runs
  *     DIR/replica-<i>/epoch-<e>-<hash>/  the journal and the runs of a later epoch than 0
  *
  * Any thread; no DPDK. Errors are one line of DATA_ERROR_SIZE bytes.
@@ -28,14 +28,15 @@ void data_epoch_path(
 
 /*
  * The mark says that no directory of the member has voted after `epoch`. It is a new file each
- * time, so one from a backup does not pass for it. After a failure there is none.
+ * time, so one from a backup does not pass for it. It is void beside the `chain` of another
+ * incarnation. After a failure there is none.
  */
-void data_original_mark(const char *data, uint64_t epoch);
+void data_original_mark(const char *data, uint64_t incarnation, uint64_t epoch);
 void data_original_unmark(const char *data);
 /* Before the first vote in `epoch`: moves the mark there, if the directory has one. */
-void data_original_advance(const char *data, uint64_t epoch);
+void data_original_advance(const char *data, uint64_t incarnation, uint64_t epoch);
 /* Whether it has a mark that is no copy and rules out a vote in `epoch`. */
-bool data_is_original(const char *data, uint64_t epoch);
+bool data_is_original(const char *data, uint64_t incarnation, uint64_t epoch);
 
 /*
  * Makes an empty journal and roster record on archive->disk, which is `folder`. With

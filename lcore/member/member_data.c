@@ -358,8 +358,10 @@ directory_open(struct member *m, const struct stage *first, bool restarted, char
 		return false;
 	m->archive.create = false;
 	const struct kv_store *store = (const void *)m->replica->executor.app_self;
-	m->agent->store_mib_max =
-	    (uint32_t)(kv_store_size_max(store, machine_memory_limit()) >> 20);
+	uint64_t memory_size = machine_memory_limit();
+	/* kv_store_size_max() takes the first size for granted. */
+	uint64_t store_size = RTE_MIN(kv_store_size_max(store, memory_size), memory_size);
+	m->agent->store_mib_max = (uint32_t)(store_size >> 20);
 	return data_ready(&m->data, o, &first->plan, error);
 }
 
@@ -429,13 +431,13 @@ member_data_open(struct member *m, char *error)
 		      (state == NULL || process_state_note(state, &life, error));
 	stage_close(first);
 	/* A restored `chain` brings the incarnation of a directory that may have voted. */
-	bool is_new = made && data_chain_read(m->settings.data, &(uint8_t){0}, 1) == -ENOENT;
+	m->host.incarnation = m->agent->identity.incarnation;
+	m->host.is_new = data_chain_read(m->settings.data, &(uint8_t){0}, 1) == -ENOENT;
 	/* A listed member's directory may have had a predecessor: see directory_follow(). */
-	if (opened && is_new &&
+	if (opened && m->host.is_new &&
 	    configuration_index(&m->agent->chain.head.configuration, m->agent->identity.id) ==
 		CONFIGURATION_NOBODY)
-		data_original_mark(m->settings.data, 0);
-	m->host.incarnation = is_new ? m->agent->identity.incarnation : 0;
+		data_original_mark(m->host.data, m->host.incarnation, 0);
 	return opened && epoch_find(m, made, &at, error);
 }
 

@@ -176,7 +176,7 @@ replica_start(struct member *m, bool lends, char *error)
 {
 	struct stage *s = m->stage;
 	struct process_epoch *epoch = &s->replica.epoch;
-	data_original_advance(m->settings.data, m->opening.epoch);
+	data_original_advance(m->host.data, m->host.incarnation, m->opening.epoch);
 	epoch->replica = m->replica;
 	epoch->digester = member_digester(m);
 	epoch->opening = m->opening;
@@ -302,9 +302,9 @@ welcome_print(const struct member *m)
 	const struct options *o = s->status.options;
 	const struct options *front = &s->front.program.options;
 	if (s->replica.present)
-		(void)printf("member %u of %u (%s) starts, its data in %s\n  replica: %s\n",
-		    o->index, o->replicas, o->mode->name, o->data,
-		    process_port_text(&s->replica.process));
+		(void)printf("member %u (%s) starts, its data in %s\n  replica %u of %u: %s\n",
+		    s->configuration.members[o->index].id, o->mode->name, o->data, o->index,
+		    o->replicas, process_port_text(&s->replica.process));
 	else
 		(void)printf("front end %u (%s) starts\n", o->index, o->mode->name);
 	if (s->sequencers.sockets != NULL)

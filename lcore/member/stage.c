@@ -294,8 +294,8 @@ bool
 stage_is_original(const struct stage *s, const struct stage_host *host)
 {
 	uint64_t named = s->configuration.members[s->replica.keys.self].incarnation;
-	return (named != 0 && named == host->incarnation) ||
-	       data_is_original(host->data, s->configuration.epoch);
+	return (host->is_new && named == host->incarnation) ||
+	       data_is_original(host->data, host->incarnation, s->configuration.epoch);
 }
 
 bool

@@ -29,17 +29,18 @@ static void
 directory_follow(struct steward *s, const struct desk_news *news)
 {
 	const char *data = s->member->settings.data;
+	uint64_t incarnation = s->member->host.incarnation;
 	uint64_t epoch = s->agent->chain.head.configuration.epoch;
 	bool runs = news->answered && news->reply.verdict == EPOCH_RUNNING;
 	if (news->recovers)
 		data_original_unmark(data);
 	/* An answer from the epoch before is late: the replica may be voting in this one. */
-	if (runs && news->reply.epoch == epoch && !data_is_original(data, epoch + 1))
-		data_original_mark(data, epoch);
+	if (runs && news->reply.epoch == epoch && !data_is_original(data, incarnation, epoch + 1))
+		data_original_mark(data, incarnation, epoch);
 	if (!news->facts.serving || news->facts.stopped || s->now_ns < s->final_ns)
 		return;
 	s->final_ns = s->now_ns + SECOND_NS;
-	if (!data_is_original(data, epoch + 1))
+	if (!data_is_original(data, incarnation, epoch + 1))
 		desk_ask(&s->member->desk, &(struct epoch_op){.kind = EPOCH_OP_FINAL});
 }
 

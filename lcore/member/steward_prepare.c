@@ -186,7 +186,13 @@ steward_proposal_follow(struct steward *s)
 		bool runs = s->news.phase == DESK_RUNNING;
 		verdict_give(s, STATEMENT_PREPARING, runs ? "writes a snapshot" : s->news.text);
 	} else if (awaits_mark(s)) {
-		verdict_give(s, STATEMENT_PREPARING, "has its data directory confirmed");
+		/* A newcomer cannot ask FINAL. */
+		bool joins = configuration_index(&s->agent->chain.head.configuration,
+				 s->agent->identity.id) == CONFIGURATION_NOBODY;
+		verdict_give(s, STATEMENT_PREPARING,
+		    joins ? "its data may be a copy: start it on an empty directory, or start "
+			    "those that are down"
+			  : "its data directory is being confirmed");
 	} else {
 		verdict_give(s, STATEMENT_READY, "");
 	}

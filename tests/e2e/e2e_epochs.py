@@ -418,11 +418,21 @@ def late(folder: Path) -> None:
         c.kill(second)
 
 
+def refuses_to_vote(c: changes.Cluster, port: int, key: str) -> None:
+    """Starts a member, which is to stay out of epoch 1."""
+    log = c.folder / f"{port}.log"
+    log.unlink()
+    c.start(port)
+    changes.until("its refusal", lambda: c.is_current(port, 1) or b"state joining" in
+                  log.read_bytes().partition(b"epoch 1: ")[2])
+    assert not c.is_current(port, 1), value(c, port, key)
+
+
 def overwritten(folder: Path) -> None:
     """Nor is a directory over which a backup from the time of the proposal is restored."""
     with cluster(folder, "raft", 3) as c:
         first, second, third = c.members
-        data, log = folder / f"data-{third}", folder / f"{third}.log"
+        data = folder / f"data-{third}"
         c.start(*c.members)
         c.settles(0)
 
@@ -444,15 +454,98 @@ def overwritten(folder: Path) -> None:
                 shutil.rmtree(data)
                 data.mkdir()
             subprocess.run(["cp", "-a", *names.split(), data], cwd=folder / "copy", check=True)
-            log.unlink()
-            c.start(third)
-            changes.until("its refusal", lambda: c.is_current(third, 1) or b"state joining" in
-                          log.read_bytes().partition(b"epoch 1: ")[2])
-            assert not c.is_current(third, 1), (names, value(c, third, counter.key))
+            refuses_to_vote(c, third, counter.key)
             c.kill(third)
         c.start(first, third)
         c.settles(1)
         assert value(c, third, counter.key) == counter.count
+
+
+def rejoined(folder: Path) -> None:
+    """Nor is a newcomer's second directory, once the first one's `chain` is restored into it."""
+    with cluster(folder, "raft", 3) as c:
+        first, second, third = c.members
+        new = free_ports.take()
+        data = folder / f"data-{new}"
+        c.start(*c.members)
+        c.settles(0)
+        c.members = [first, second, new]
+        freeze(c, [second], "member", "replace", changes.host(third), changes.host(new),
+               proposed=lambda: shutil.copy(data / "chain", folder / "copy"))
+        counter = c.counter(new)
+        counter.end()
+        c.kill(first, third, new)
+        shutil.rmtree(data)
+        (folder / f"data-{second}/chain.new").rmdir()
+        changes.until("it opens", lambda: c.status(second)["epoch"]["number"] == 1)
+        c.processes[second].send_signal(signal.SIGSTOP)
+        c.start(new)
+        changes.until("its file", (data / "chain").exists)
+        c.kill(new)
+        c.processes[second].send_signal(signal.SIGCONT)
+        shutil.copy(folder / "copy", data / "chain")
+        refuses_to_vote(c, new, counter.key)
+        c.start(first)
+        c.settles(1)
+        assert value(c, new, counter.key) == counter.count
+
+
+def rewound(folder: Path) -> None:
+    """Copies of all directories from before a change serve, and can be changed again."""
+    with cluster(folder, "raft", 3) as c:
+        c.start(*c.members)
+        c.settles(0)
+        c.kill(*c.members)
+        for port in c.members:
+            subprocess.run(["cp", "-a", f"data-{port}", f"copy-{port}"], cwd=folder, check=True)
+        c.start(*c.members)
+        c.settles(0)
+        c.change("client", "add", "web")
+        c.kill(*c.members)
+        for port in c.members:
+            shutil.rmtree(folder / f"data-{port}")
+            (folder / f"copy-{port}").rename(folder / f"data-{port}")
+        c.start(*c.members)
+        c.settles(0)
+        error = c.run("member", "list", "--timeout", "1").stderr
+        assert [c.status(port)["epoch"]["latest"] for port in c.members] == [0, 0, 0]
+        assert "copy clients/chain" in error, error
+        shutil.copy(folder / "bundles/clients/chain", folder / "bundles/admin")
+        c.change("key", "rotate", "admin")
+        c.settles(1)
+
+
+def interrupted(folder: Path) -> None:
+    """A newcomer that a bare quorum needs is told to leave a copy, and survives an early kill."""
+    with cluster(folder, "raft", 3) as c:
+        _, second, third = c.members
+        new = free_ports.take()
+        data = folder / f"data-{new}"
+        c.start(*c.members)
+        c.settles(0)
+        c.kill(third)
+        with subprocess.Popen([c.program, "member", "replace", changes.host(second),
+                               changes.host(new), "--timeout", "1", "--wait", "90"],
+                              cwd=folder, stdout=subprocess.PIPE, text=True) as tool:
+            try:
+                assert tool.stdout is not None
+                changes.until("a bundle", (folder / f"bundles/127.0.0.1-{new}/bundle").exists)
+                tool.send_signal(signal.SIGSTOP)
+                c.start(new)
+                changes.until("its file", (data / "chain").exists)
+                c.kill(new)
+                (data / "runs").unlink()
+                c.start(new)
+                tool.send_signal(signal.SIGCONT)
+                next(line for line in tool.stdout if "empty directory" in line)
+            finally:
+                tool.kill()
+        c.kill(new)
+        (data / "chain").unlink()  # as after a kill between the manifest and the mark
+        c.change("member", "replace", changes.host(second), changes.host(new), "--timeout", "1",
+                 joining=[new], leaving=[second])
+        c.have_left(second)
+        c.settles(1)
 
 
 def alone(folder: Path) -> None:
@@ -498,6 +591,8 @@ def unconfirmed(folder: Path) -> None:
         change_behind(c, obstacle, "key", "rotate", "member", "1")
         c.settles(1)
         assert c.status(second)["replicas"][0]["index"] == 0
+        error = c.run("grow", "32", "bundles/clients").stderr
+        assert "member 0 does not say" in error, error
         c.start(first)
         c.settles(1)
         c.change("protocol", "pbft", "--faults", "0")
@@ -541,26 +636,43 @@ def newborn(folder: Path) -> None:
 
 
 def small_host(folder: Path) -> None:
-    """A newcomer needs memory for a limit that was raised after the last checkpoint."""
+    """A newcomer needs memory for the store's limit, unless the members lack that too."""
     unshare = ["unshare", "--map-root-user", "--mount"]
     script = "mount -t tmpfs none /sys/fs/cgroup && echo 60000000 > /sys/fs/cgroup/memory.max"
     if subprocess.run([*unshare, "sh", "-c", script], check=False).returncode != 0:
         print("small_host: skipped without a mount namespace")
         return
-    with cluster(folder, "raft", 3, "--checkpoint-interval", "256") as c:
-        new = free_ports.take()
-        c.start(*c.members)
-        c.settles(0)
-        c.run("grow", "64", "bundles/clients").check_returncode()
-        with subprocess.Popen([c.program, "member", "add", changes.host(new), "--wait", "90"],
-                              cwd=folder, text=True, stdout=subprocess.DEVNULL,
+
+    def start_small(c: changes.Cluster, port: int) -> None:
+        c.processes[port] = subprocess.Popen(
+            [*unshare, "sh", "-c", f'{script} && exec "$@"', "sh", c.program, *c.line(port)],
+            cwd=c.folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+    def add(c: changes.Cluster, port: int) -> tuple[int, str]:
+        with subprocess.Popen([c.program, "member", "add", changes.host(port), "--wait", "90"],
+                              cwd=c.folder, text=True, stdout=subprocess.DEVNULL,
                               stderr=subprocess.PIPE) as tool:
-            changes.until("a bundle", (folder / f"bundles/127.0.0.1-{new}/bundle").exists)
-            c.processes[new] = subprocess.Popen(
-                [*unshare, "sh", "-c", f'{script} && exec "$@"', "sh", c.program, *c.line(new)],
-                cwd=folder, stdout=subprocess.DEVNULL)
+            changes.until("a bundle", (c.folder / f"bundles/127.0.0.1-{port}/bundle").exists)
+            if port not in c.processes:
+                start_small(c, port)
             error = tool.communicate()[1]
-        assert tool.returncode == BAD_START and "may take 64 MiB" in error, error
+        return tool.returncode, error
+
+    # The limit is raised after the last checkpoint, or is the first one.
+    for first_mib in ("16", "64"):
+        (folder / first_mib).mkdir()
+        with cluster(folder / first_mib, "raft", 1, "--faults", "0", "--app-memory", first_mib,
+                     "--checkpoint-interval", "256") as c:
+            new = free_ports.take()
+            c.start(*c.members)
+            c.settles(0)
+            c.run("grow", "64", "bundles/clients").check_returncode()
+            status, error = add(c, new)
+            assert status == BAD_START and "may take 64 MiB" in error, error
+            c.kill(c.members[0])
+            start_small(c, c.members[0])
+            c.settles(0)
+            assert add(c, new) == (0, "")
 
 
 def idle(folder: Path) -> None:
@@ -620,8 +732,9 @@ def lcores(folder: Path) -> None:
 def main() -> None:
     stories = {story.__name__: story for story in (
         members, protocols, every_mode, kills, single, absences, returns, copies, frozen,
-        emptied, overwritten, alone, unconfirmed, small_host, idle, revocation, lcores)}
-    slow = {story.__name__: story for story in (prepared, late, needed, newborn)}
+        emptied, overwritten, rejoined, alone, unconfirmed, small_host, idle, revocation, lcores)}
+    slow = {story.__name__: story for story in (
+        prepared, late, needed, newborn, rewound, interrupted)}
     for name in sys.argv[2:] or stories:
         began = time.monotonic()
         with tempfile.TemporaryDirectory(prefix="oskr-epochs-") as folder:

@@ -15,7 +15,7 @@ enum {
 	KV_MAIL_LEASE_MS = 30000, /* and any other for so long */
 	KV_MAIL_MISS_MS = 1000,	  /* after that, a request counts a miss at most so often */
 	KV_MAIL_MISSES_MAX = 10,  /* one more removes the mailbox */
-	KV_MAIL_CLAIM_MS = 10000, /* no turn lasts longer, whatever its front end sends */
+	KV_MAIL_CLAIM_MS = 10000, /* a turn ends after that, whatever its front end sends */
 	KV_MAILBOXES_MAX = APP_NOTICES_MAX,
 };
 
@@ -48,7 +48,7 @@ struct kv_mailbox {
 	bool news;	  /* there is something that it has not collected */
 	bool closed;	  /* it overflowed: only its front end has yet to learn that */
 	uint8_t misses;	  /* since its lease ran out */
-	uint32_t turn_ms; /* none of those turns was given earlier; modulo 2^32 */
+	uint32_t turn_ms; /* for kv_waits_are_overdue(); modulo 2^32 */
 };
 
 /* What an entry of mail is about. */

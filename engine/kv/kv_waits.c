@@ -15,6 +15,7 @@ enum {
 	TYPE_KEY_SIZE = 16,
 	PLACE_KEY_SIZE = 32,
 	TURNS_MAX = 64, /* that one change of a key gives; each claim gives more */
+	OLD_MS = KV_MAIL_CLAIM_MS - KV_MAIL_TURN_MS,
 };
 
 struct waiter {
@@ -335,13 +336,19 @@ kv_waits_wake(struct kv_store *store, uint64_t hash, uint32_t side)
 		readers_wake(store, queue);
 }
 
-/* The mailbox has a bound on the age of its turns. Only when that runs out are they looked at. */
+/*
+ * The mailbox has a bound on the age of its turns. Only when that runs out are they looked at.
+ * An old turn may be due to an outage or a jump of the agreed time, so its last KV_MAIL_TURN_MS
+ * count from the request that finds it. The bound is set for that moment: a turn that is older than
+ * the bound has been found before.
+ */
 bool
 kv_waits_are_overdue(struct kv_store *store, uint32_t box)
 {
 	uint32_t now_ms = (uint32_t)store->now_ms;
+	uint32_t bound_ms = now_ms - kv_mail_at(store, box)->turn_ms;
 	uint32_t oldest_ms = 0;
-	if (now_ms - kv_mail_at(store, box)->turn_ms <= KV_MAIL_CLAIM_MS)
+	if (bound_ms < OLD_MS)
 		return false;
 	struct walk walk = walk_waiters(store, box);
 	for (uint32_t waiter; (waiter = walk_next(store, &walk)) != 0;) {
@@ -349,8 +356,11 @@ kv_waits_are_overdue(struct kv_store *store, uint32_t box)
 		if (w.turn != 0 && now_ms - w.turn_ms > oldest_ms)
 			oldest_ms = now_ms - w.turn_ms;
 	}
-	kv_mail_modify(store, box)->turn_ms = now_ms - oldest_ms;
-	return oldest_ms > KV_MAIL_CLAIM_MS;
+	if (oldest_ms > bound_ms && oldest_ms > KV_MAIL_CLAIM_MS)
+		return true;
+	bound_ms = oldest_ms < OLD_MS ? oldest_ms : OLD_MS - KV_MAIL_TURN_MS - 1;
+	kv_mail_modify(store, box)->turn_ms = now_ms - bound_ms;
+	return false;
 }
 
 void

@@ -45,7 +45,10 @@ uint64_t kv_waits_ahead(
 /* Gives turns to those that the value of this side, at the key of this hash, may serve. */
 void kv_waits_wake(struct kv_store *store, uint64_t hash, uint32_t side);
 
-/* Has one of a mailbox's waiters had its turn for more than KV_MAIL_CLAIM_MS? */
+/*
+ * Has one of a mailbox's waiters had its turn for more than KV_MAIL_CLAIM_MS, of which more than
+ * KV_MAIL_TURN_MS have passed since a call found it old?
+ */
 bool kv_waits_are_overdue(struct kv_store *store, uint32_t box);
 
 /* Removes a mailbox's waiters. Its front end queues them again, with their old tickets. */

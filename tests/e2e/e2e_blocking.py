@@ -17,6 +17,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import e2e_listen
 import e2e_process_rig as rig
@@ -25,6 +26,9 @@ from e2e_listen import MIB, Service
 from e2e_process_rig import Process, Skipped, need
 from e2e_quorum import until
 import local_net  # the rig has put deploy/ on the path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "perf"))
+from harness import changes  # noqa: E402
 
 SMALL = ("-m", "unreplicated", "--app-memory", "16")
 SEEDS = int(os.environ.get("OSKR_SEEDS", "1"))
@@ -432,6 +436,37 @@ def leader_changes(folder: str) -> None:
             listener.expect(b"", b"".join(message(b"%d" % job) for job in range(200)))
 
 
+def epoch_changes(folder: str) -> None:
+    """Waiters of a member and of a lone front end keep their order. Messages arrive once."""
+    options = ["-m", "vr", "--app-memory", "16", "--slots", "16"]
+    with changes.Cluster(Path(e2e_listen.build), Path(folder), 3, options) as cluster:
+        cluster.start(*cluster.members, cluster.FRONT)
+        cluster.settles(0)
+        ports = [cluster.redis[name] for name in (cluster.members[1], cluster.FRONT)]
+        until("the listeners", lambda: all(map(changes.accepts, ports)))
+        watchers = [Client(port) for port in ports]
+        listeners = [subscriber(port) for port in ports]
+        waiters = [waiter(ports[i % 2], watchers[i % 2], "blpop q 0") for i in range(5)]
+        watchers[0].lines("rpush q first", ":1")
+        waiters.pop(0).expect(b"", popped(b"first"))
+        count = 0
+        with ThreadPoolExecutor(1) as pool:
+            change = pool.submit(cluster.change, "protocol", "raft")
+            while count == 0 or not change.done():
+                watchers[count % 2].lines(f"publish c {count}", ":")
+                for listener in listeners:
+                    listener.expect(b"", message(b"%d" % count))
+                count += 1
+            change.result()
+        cluster.settles(1)
+        for i, client in enumerate(waiters):
+            watchers[i // 2].lines(f"rpush q {i}", ":1")
+            client.expect(b"", popped(b"%d" % i))
+        watchers[1].lines("llen q|publish c last", ":0|:2")
+        for listener in listeners:
+            listener.expect(b"", message(b"last"))
+
+
 def front_end_dies(folder: str) -> None:
     """Its waiters take nothing with them, although nobody sends another command."""
     with processes(folder, "pbft", 4) as cluster:
@@ -588,6 +623,6 @@ if __name__ == "__main__":
         as_redis_does, every_mode_serves, several_lcores_serve, scripts_push_and_publish,
         databases_wake, thousands_wait_for_free, waiting_is_not_idleness, slow_subscribers_go,
         publishers_wait_for_the_front_end, subscriptions_are_bounded, leader_changes,
-        front_end_dies, a_refusal_costs_others_no_message, quorum_is_lost,
+        epoch_changes, front_end_dies, a_refusal_costs_others_no_message, quorum_is_lost,
         a_lost_answer_leaves_no_waiter, an_abandoned_wait_leaves_no_waiter]
     sys.exit(e2e_listen.main())

@@ -497,6 +497,22 @@ a_stale_waiter_holds_others_up_for_a_limited_time(void)
 }
 
 static void
+lease_renewals_end_a_stale_turn(void)
+{
+	begin(1 << 20);
+	EXPECT(blpop(&a, 0), "=");
+	EXPECT(blpop(&a, 1), "=");
+	(void)rig_ask(&rig, "RPUSH q x");
+	for (uint64_t renewal = 1; renewal <= 2; renewal++) {
+		rig_time(&rig, 1000 + renewal * KV_MAIL_LEASE_MS / 3);
+		(void)collect(&a);
+	}
+	CU_ASSERT_EQUAL(a.last.retries, 1);
+	EXPECT(blpop(&a, 1), "*2");
+	end();
+}
+
+static void
 turns_that_overlap_do_not_add_up(void)
 {
 	begin(1 << 20);
@@ -510,6 +526,49 @@ turns_that_overlap_do_not_add_up(void)
 	}
 	(void)collect(&a);
 	CU_ASSERT_EQUAL(a.last.retries, 0);
+	end();
+}
+
+/* The push was stamped when the outage began. The front end asks as soon as it can. */
+static void
+an_outage_costs_no_waiter_its_place(void)
+{
+	for (uint32_t collects = 0; collects < 2; collects++) {
+		begin(1 << 20);
+		EXPECT(blpop(&a, 0), "=");
+		EXPECT(blpop(&b, 0), "=");
+		(void)rig_ask(&rig, "RPUSH q x");
+		rig_time(&rig, 1000 + 2 * KV_MAIL_CLAIM_MS);
+		if (collects)
+			CU_ASSERT(collect(&a) == 1 && a.last.retries == 0);
+		EXPECT(blpop(&a, 1), "=");
+		rig_time(&rig, 1000 + 2 * KV_MAIL_CLAIM_MS + KV_MAIL_TURN_MS);
+		CU_ASSERT_EQUAL(collect(&b), 0);
+		EXPECT(blpop(&b, 0), "=");
+		EXPECT(blpop(&a, 0), "*2");
+		end();
+	}
+}
+
+static void
+a_time_reset_costs_no_waiter_its_place(void)
+{
+	begin(1 << 20);
+	struct agreed_time time = {
+	    .state = &rig.state, .us = &rig_store(&rig)->header->draws, .batch_us = 1000000};
+	app_kv.time_attach(rig.self, &time);
+	rig_time(&rig, 21000);
+	EXPECT(blpop(&a, 0), "=");
+	EXPECT(blpop(&b, 0), "=");
+	(void)rig_ask(&rig, "RPUSH q x");
+	EXPECT(rig_ask(&rig, "OSKR.RESETTIME"), ":20000");
+	CU_ASSERT(collect(&a) == 1 && a.last.retries == 0);
+	CU_ASSERT_EQUAL(collect(&b), 0);
+	for (uint64_t ms = 500; ms <= KV_MAIL_CLAIM_MS; ms += 500) {
+		rig_time(&rig, 1000 + ms);
+		(void)collect(&a);
+	}
+	CU_ASSERT_EQUAL(collect(&b), 1); /* nor does it leave a turn for ever */
 	end();
 }
 
@@ -681,7 +740,10 @@ static const struct unit_story stories[] = {
     {"requests from within an outage end no lease", requests_from_within_an_outage_end_no_lease},
     {"a stale waiter holds others up for a limited time",
 	a_stale_waiter_holds_others_up_for_a_limited_time},
+    {"lease renewals end a stale turn", lease_renewals_end_a_stale_turn},
     {"turns that overlap do not add up", turns_that_overlap_do_not_add_up},
+    {"an outage costs no waiter its place", an_outage_costs_no_waiter_its_place},
+    {"a time reset costs no waiter its place", a_time_reset_costs_no_waiter_its_place},
     {"limits have errors", limits_have_errors},
     {"no waiter is left behind", no_waiter_is_left_behind},
     {"a publisher fetches its answer while others wait",

@@ -555,21 +555,45 @@ a_time_reset_costs_no_waiter_its_place(void)
 {
 	begin(1 << 20);
 	struct agreed_time time = {
-	    .state = &rig.state, .us = &rig_store(&rig)->header->draws, .batch_us = 1000000};
+	    .state = &rig.state, .us = &rig_store(&rig)->header->draws, .batch_us = 21000000};
 	app_kv.time_attach(rig.self, &time);
 	rig_time(&rig, 21000);
 	EXPECT(blpop(&a, 0), "=");
 	EXPECT(blpop(&b, 0), "=");
 	(void)rig_ask(&rig, "RPUSH q x");
+	time.batch_us = 1000000;
 	EXPECT(rig_ask(&rig, "OSKR.RESETTIME"), ":20000");
 	CU_ASSERT(collect(&a) == 1 && a.last.retries == 0);
 	CU_ASSERT_EQUAL(collect(&b), 0);
 	for (uint64_t ms = 500; ms <= KV_MAIL_CLAIM_MS; ms += 500) {
+		time.batch_us = (1000 + ms) * 1000;
 		rig_time(&rig, 1000 + ms);
 		(void)collect(&a);
 	}
 	CU_ASSERT_EQUAL(collect(&b), 1); /* nor does it leave a turn for ever */
 	end();
+}
+
+/* The clocks were a day ahead, and are corrected before or after the push. */
+static void
+a_turn_ends_while_the_agreed_time_stands_still(void)
+{
+	for (uint32_t before = 0; before < 2; before++) {
+		begin(1 << 20);
+		struct agreed_time time = {.batch_us = before ? 1000000 : 86400000000};
+		app_kv.time_attach(rig.self, &time);
+		rig_time(&rig, 86400000);
+		EXPECT(blpop(&a, 0), "=");
+		EXPECT(blpop(&b, 0), "=");
+		(void)rig_ask(&rig, "RPUSH q x");
+		time.batch_us = 1000000ull + KV_MAIL_CLAIM_MS * 1000ull;
+		CU_ASSERT_EQUAL(collect(&b), 0);
+		CU_ASSERT_NOT_EQUAL(notice_of(&b).number, 0);
+		time.batch_us += (KV_MAIL_TURN_MS + 1) * 1000ull;
+		CU_ASSERT_EQUAL(collect(&b), 1);
+		EXPECT(blpop(&b, 0), "*2");
+		end();
+	}
 }
 
 static void
@@ -744,6 +768,8 @@ static const struct unit_story stories[] = {
     {"turns that overlap do not add up", turns_that_overlap_do_not_add_up},
     {"an outage costs no waiter its place", an_outage_costs_no_waiter_its_place},
     {"a time reset costs no waiter its place", a_time_reset_costs_no_waiter_its_place},
+    {"a turn ends while the agreed time stands still",
+	a_turn_ends_while_the_agreed_time_stands_still},
     {"limits have errors", limits_have_errors},
     {"no waiter is left behind", no_waiter_is_left_behind},
     {"a publisher fetches its answer while others wait",

@@ -43,6 +43,7 @@ engine_sources = epoch_sources + files(
   'kv/kv_database.c',
   'kv/kv_heap.c',
   'kv/kv_index.c',
+  'kv/kv_lease.c',
   'kv/kv_mail.c',
   'kv/kv_record.c',
   'kv/kv_scrub.c',

@@ -88,7 +88,7 @@ kv_mail_open(struct kv_store *store, uint16_t slot)
 	kv_heap_reserve(&store->kept);
 	uint64_t id = kv_mail_serial(store);
 	*kv_mail_modify(store, box) = (struct kv_mailbox){
-	    .id = id, .heard_ms = store->now_ms, .next = h->first, .slot = slot};
+	    .id = id, .heard_ms = kv_lease_now_ms(store), .next = h->first, .slot = slot};
 	h->first = box;
 	return box;
 }
@@ -111,7 +111,7 @@ void
 kv_mail_heard(struct kv_store *store, uint32_t box)
 {
 	struct kv_mailbox *m = kv_mail_modify(store, box);
-	m->heard_ms = m->owed_ms = store->now_ms;
+	m->heard_ms = m->owed_ms = kv_lease_now_ms(store);
 	m->missed_ms = m->misses = 0;
 }
 

@@ -29,7 +29,7 @@ struct kv_mail_header {
 	uint32_t grouped_count;	      /* places in the queues of consumer groups */
 };
 
-/* In the region. */
+/* In the region. Its times are those of kv_lease_now_ms(). */
 struct kv_mailbox {
 	uint64_t id;
 	uint64_t heard_ms;    /* when its front end last sent a request */

@@ -15,6 +15,7 @@
 #include "engine/kv/kv_compact.h"
 #include "engine/kv/kv_database.h"
 #include "engine/kv/kv_index.h"
+#include "engine/kv/kv_lease.h"
 #include "engine/kv/kv_mail.h"
 #include "engine/kv/kv_scrub.h"
 #include "engine/kv/kv_side.h"
@@ -61,6 +62,7 @@ struct kv_store_header {
 	struct kv_parts parts;
 	uint64_t loading; /* engine/store/store_loading.h */
 	struct kv_scrub scrub;
+	struct kv_lease_clock lease_clock;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 

@@ -8,7 +8,6 @@
 #include "engine/kv/kv_waits.h"
 
 #include "engine/base/check.h"
-#include "engine/state/agreed_time.h"
 
 enum {
 	WAITER_KEY_SIZE = 24,
@@ -24,7 +23,7 @@ struct waiter {
 	uint32_t box;
 	uint32_t first;	  /* place */
 	uint32_t turn;	  /* 1 + the number of the key that gave it one; 0: it has none */
-	uint32_t turn_ms; /* when, by turn_now_ms() */
+	uint32_t turn_ms; /* when; modulo 2^32 */
 };
 
 struct place {
@@ -225,19 +224,6 @@ retry_all(struct kv_store *store, uint32_t box)
 	m->news = true;
 }
 
-/*
- * The time by which turns age, modulo 2^32. After the clocks were ahead the agreed time stands
- * still, and a dead front end would keep its turns. The batch's own time is replicated too.
- */
-static uint32_t
-turn_now_ms(const struct kv_store *store)
-{
-	uint64_t batch_us = store->time != NULL ? store->time->batch_us : 0;
-	bool stands = batch_us != 0 && batch_us < store->now_us &&
-		      store->now_us - batch_us > AGREED_TIME_AHEAD_US;
-	return (uint32_t)(stands ? batch_us / 1000 : store->now_ms);
-}
-
 /* Gives the waiter of this place a turn, unless it has one. Leaves the tree as it is. */
 static void
 turn_give(struct kv_store *store, uint32_t record)
@@ -247,11 +233,11 @@ turn_give(struct kv_store *store, uint32_t record)
 	if (w.turn != 0)
 		return;
 	w.turn = place.index + 1;
-	w.turn_ms = turn_now_ms(store);
+	w.turn_ms = (uint32_t)kv_lease_now_ms(store);
 	waiter_write(store, place.waiter, &w);
 	struct kv_mailbox *m = kv_mail_modify(store, w.box);
 	if (m->turns_count++ == 0) {
-		m->owed_ms = store->now_ms;
+		m->owed_ms = kv_lease_now_ms(store);
 		m->turn_ms = w.turn_ms;
 	}
 	const struct {
@@ -359,7 +345,7 @@ kv_waits_wake(struct kv_store *store, uint64_t hash, uint32_t side)
 bool
 kv_waits_are_overdue(struct kv_store *store, uint32_t box)
 {
-	uint32_t now_ms = turn_now_ms(store);
+	uint32_t now_ms = (uint32_t)kv_lease_now_ms(store);
 	uint32_t bound_ms = now_ms - kv_mail_at(store, box)->turn_ms;
 	uint32_t oldest_ms = 0;
 	if (bound_ms < OLD_MS)

@@ -793,6 +793,8 @@ store_execute(
 		return KV_REPLY_HEADER_SIZE;
 	}
 	bool part = (op[1] & COMMANDS_PART) != 0;
+	if (cursor.version >= COMMANDS_V3 && (part || !reads))
+		kv_lease_tick(store);
 	if (!part && list_is_held(store, cursor, count)) {
 		kv_reply_encode(reply, send_again.status, send_again.count);
 		return KV_REPLY_HEADER_SIZE;

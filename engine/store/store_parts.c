@@ -116,7 +116,7 @@ parts_expire(struct kv_store *store)
 	while (tree.header->count > 0) {
 		const struct kv_node *root = kv_heap_at(tree.heap, tree.header->root);
 		/* The agreed time may have been set back. */
-		if (store->now_ms - root->heads[0] <= STORE_PARTS_LEASE_MS)
+		if (kv_lease_now_ms(store) - root->heads[0] <= STORE_PARTS_LEASE_MS)
 			return;
 		record_remove(&tree, root->records[0]);
 	}
@@ -135,7 +135,8 @@ parts_keep(struct store_call *c)
 	struct kv_store *store = c->store;
 	struct kv_parts *header = &store->header->parts;
 	struct kv_tree tree = tree_of(store);
-	struct commands_part part = {.kept_ms = store->now_ms, .ticket = header->tickets + 1};
+	struct commands_part part = {
+	    .kept_ms = kv_lease_now_ms(store), .ticket = header->tickets + 1};
 	uint32_t step = c->parts->part_size;
 	if (c->answer.size <= step)
 		return true;

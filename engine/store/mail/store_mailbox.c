@@ -7,7 +7,7 @@ enum { FRAME_SIZE = 16 }; /* of a bulk string, at most */
 bool
 mailbox_is_expired(const struct kv_store *store, uint32_t box)
 {
-	return store->now_ms > kv_mail_at(store, box)->heard_ms + KV_MAIL_LEASE_MS;
+	return kv_lease_now_ms(store) > kv_mail_at(store, box)->heard_ms + KV_MAIL_LEASE_MS;
 }
 
 static void
@@ -43,10 +43,10 @@ static void
 miss_count(struct kv_store *store, uint32_t box)
 {
 	if (!mailbox_is_expired(store, box) ||
-	    store->now_ms < kv_mail_at(store, box)->missed_ms + KV_MAIL_MISS_MS)
+	    kv_lease_now_ms(store) < kv_mail_at(store, box)->missed_ms + KV_MAIL_MISS_MS)
 		return;
 	struct kv_mailbox *m = kv_mail_modify(store, box);
-	m->missed_ms = store->now_ms;
+	m->missed_ms = kv_lease_now_ms(store);
 	m->misses++;
 	m->news = true;
 }
@@ -55,18 +55,18 @@ bool
 mailbox_expire(struct store_call *c)
 {
 	struct kv_store *store = c->store;
+	uint64_t now_ms = kv_lease_now_ms(store);
 	bool removed = false;
 	for (uint32_t box = store->header->mail.first, next; box != 0; box = next) {
 		const struct kv_mailbox *m = kv_mail_at(store, box);
 		next = m->next;
 		miss_count(store, box);
-		if (m->heard_ms > store->now_ms || m->owed_ms > store->now_ms ||
-		    m->missed_ms > store->now_ms) {
+		if (m->heard_ms > now_ms || m->owed_ms > now_ms || m->missed_ms > now_ms) {
 			kv_mail_heard(store, box); /* the agreed time has been set back */
 		} else if (m->misses > KV_MAIL_MISSES_MAX) {
 			mailbox_remove(c, box);
 			removed = true;
-		} else if (m->turns_count > 0 && (store->now_ms > m->owed_ms + KV_MAIL_TURN_MS ||
+		} else if (m->turns_count > 0 && (now_ms > m->owed_ms + KV_MAIL_TURN_MS ||
 						     kv_waits_are_overdue(store, box))) {
 			waiters_forget(c, box);
 		}

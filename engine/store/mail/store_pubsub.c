@@ -235,7 +235,7 @@ pubsub_is_congested(const struct kv_store *store)
 	for (uint32_t box = store->header->mail.first; box != 0; box = m->next) {
 		m = kv_mail_at(store, box);
 		if (m->news && m->written - m->dropped > mail_size_max(store) / 2 &&
-		    store->now_ms <= m->heard_ms + KV_MAIL_TURN_MS)
+		    kv_lease_now_ms(store) <= m->heard_ms + KV_MAIL_TURN_MS)
 			return true;
 	}
 	return false;

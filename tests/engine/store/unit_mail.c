@@ -325,6 +325,71 @@ a_dead_front_end_holds_no_publisher_after_a_time_reset(void)
 	end();
 }
 
+/* The clocks were a day ahead, and have been corrected. */
+static void
+standstill_begin(struct agreed_time *time)
+{
+	begin(1 << 20);
+	*time = (struct agreed_time){.batch_us = 1000000};
+	app_kv.time_attach(rig.self, time);
+	rig_time(&rig, 86400000);
+}
+
+static void
+a_turn_ends_while_the_agreed_time_stands_still(void)
+{
+	struct agreed_time time;
+	standstill_begin(&time);
+	EXPECT(blpop(&a, 0), "=");
+	EXPECT(blpop(&b, 0), "=");
+	(void)rig_ask(&rig, "RPUSH q x");
+	time.batch_us += KV_MAIL_TURN_MS * 1000ull;
+	CU_ASSERT_EQUAL(collect(&b), 0);
+	CU_ASSERT_NOT_EQUAL(notice_of(&b).number, 0);
+	time.batch_us += 1000;
+	CU_ASSERT_EQUAL(collect(&b), 1);
+	EXPECT(blpop(&b, 0), "*2");
+	end();
+}
+
+static void
+a_dead_subscriber_goes_while_the_agreed_time_stands_still(void)
+{
+	char text[5000];
+	struct agreed_time time;
+	standstill_begin(&time);
+	subscribe(&a, MAIL_CHANNEL, "c");
+	(void)snprintf(text, sizeof(text), "PUBLISH c %04000d", 0);
+	do
+		rig_add_text(&rig, text);
+	while (rig_run(&rig, 0) == KV_OK);
+	time.batch_us += (KV_MAIL_TURN_MS + 1) * 1000ull;
+	EXPECT(rig_ask(&rig, "PUBLISH c x"), ":1");
+	for (uint32_t ms = 0; ms <= KV_MAIL_LEASE_MS + KV_MAIL_MISSES_MAX * KV_MAIL_MISS_MS;
+	     ms += KV_MAIL_MISS_MS) {
+		time.batch_us += KV_MAIL_MISS_MS * 1000ull;
+		(void)rig_ask(&rig, "PUBLISH c x");
+	}
+	CU_ASSERT_EQUAL(rig_store(&rig)->header->mail.first, 0);
+	end();
+}
+
+/* Neither late batches, nor batches without a time, nor those that go back and forth. */
+static void
+no_timestamps_hurry_the_leases(void)
+{
+	static const uint64_t batches_ms[] = {86390000, 86399000, 86400000, 0, 2000, 1000, 0, 2000};
+	const uint32_t count = sizeof(batches_ms) / sizeof(batches_ms[0]);
+	struct agreed_time time;
+	standstill_begin(&time);
+	for (uint32_t i = 0; i < 3 * count; i++) {
+		time.batch_us = batches_ms[i % count] * 1000;
+		(void)rig_ask(&rig, "SET k v");
+	}
+	CU_ASSERT_EQUAL(kv_lease_now_ms(rig_store(&rig)), 86400000);
+	end();
+}
+
 static const char *
 xreadgroup(struct front *f)
 {
@@ -555,45 +620,21 @@ a_time_reset_costs_no_waiter_its_place(void)
 {
 	begin(1 << 20);
 	struct agreed_time time = {
-	    .state = &rig.state, .us = &rig_store(&rig)->header->draws, .batch_us = 21000000};
+	    .state = &rig.state, .us = &rig_store(&rig)->header->draws, .batch_us = 1000000};
 	app_kv.time_attach(rig.self, &time);
 	rig_time(&rig, 21000);
 	EXPECT(blpop(&a, 0), "=");
 	EXPECT(blpop(&b, 0), "=");
 	(void)rig_ask(&rig, "RPUSH q x");
-	time.batch_us = 1000000;
 	EXPECT(rig_ask(&rig, "OSKR.RESETTIME"), ":20000");
 	CU_ASSERT(collect(&a) == 1 && a.last.retries == 0);
 	CU_ASSERT_EQUAL(collect(&b), 0);
 	for (uint64_t ms = 500; ms <= KV_MAIL_CLAIM_MS; ms += 500) {
-		time.batch_us = (1000 + ms) * 1000;
 		rig_time(&rig, 1000 + ms);
 		(void)collect(&a);
 	}
 	CU_ASSERT_EQUAL(collect(&b), 1); /* nor does it leave a turn for ever */
 	end();
-}
-
-/* The clocks were a day ahead, and are corrected before or after the push. */
-static void
-a_turn_ends_while_the_agreed_time_stands_still(void)
-{
-	for (uint32_t before = 0; before < 2; before++) {
-		begin(1 << 20);
-		struct agreed_time time = {.batch_us = before ? 1000000 : 86400000000};
-		app_kv.time_attach(rig.self, &time);
-		rig_time(&rig, 86400000);
-		EXPECT(blpop(&a, 0), "=");
-		EXPECT(blpop(&b, 0), "=");
-		(void)rig_ask(&rig, "RPUSH q x");
-		time.batch_us = 1000000ull + KV_MAIL_CLAIM_MS * 1000ull;
-		CU_ASSERT_EQUAL(collect(&b), 0);
-		CU_ASSERT_NOT_EQUAL(notice_of(&b).number, 0);
-		time.batch_us += (KV_MAIL_TURN_MS + 1) * 1000ull;
-		CU_ASSERT_EQUAL(collect(&b), 1);
-		EXPECT(blpop(&b, 0), "*2");
-		end();
-	}
 }
 
 static void
@@ -756,6 +797,11 @@ static const struct unit_story stories[] = {
     {"an outage ends no lease", an_outage_ends_no_lease},
     {"a dead front end holds no publisher after a time reset",
 	a_dead_front_end_holds_no_publisher_after_a_time_reset},
+    {"a turn ends while the agreed time stands still",
+	a_turn_ends_while_the_agreed_time_stands_still},
+    {"a dead subscriber goes while the agreed time stands still",
+	a_dead_subscriber_goes_while_the_agreed_time_stands_still},
+    {"no timestamps hurry the leases", no_timestamps_hurry_the_leases},
     {"every waiter of a group learns of its end", every_waiter_of_a_group_learns_of_its_end},
     {"an element moves along a chain", an_element_moves_along_a_chain},
     {"mail is kept until acknowledged", mail_is_kept_until_acknowledged},
@@ -768,8 +814,6 @@ static const struct unit_story stories[] = {
     {"turns that overlap do not add up", turns_that_overlap_do_not_add_up},
     {"an outage costs no waiter its place", an_outage_costs_no_waiter_its_place},
     {"a time reset costs no waiter its place", a_time_reset_costs_no_waiter_its_place},
-    {"a turn ends while the agreed time stands still",
-	a_turn_ends_while_the_agreed_time_stands_still},
     {"limits have errors", limits_have_errors},
     {"no waiter is left behind", no_waiter_is_left_behind},
     {"a publisher fetches its answer while others wait",

@@ -8,7 +8,7 @@ subdir('testbed')
 # Backup files and the copier need neither DPDK nor a network.
 lib_dump = static_library('dump', 'dump/copier.c', 'dump/copier_stream.c', 'dump/dump.c',
   'dump/file.c', 'dump/lists.c', 'dump/loader.c', 'dump/private.c', 'dump/reply.c',
-  include_directories: root_inc, link_with: [lib_engine, lib_crypto])
+  'dump/watch.c', include_directories: root_inc, link_with: [lib_engine, lib_crypto])
 backup_sources = files('command/backup.c', 'dump/cluster.c', 'dump/offline.c',
   'dump/offline_plan.c', 'dump/online.c', 'dump/redis.c')
 command_sources = files('command/command.c', 'command/clients.c', 'command/console.c',

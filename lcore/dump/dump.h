@@ -20,6 +20,9 @@ enum { DUMP_ERROR_SIZE = 512, DUMP_QUOTE_SIZE = 100, DUMP_NUMBER_SIZE = 24 };
 /* In database 0 while a restore, import or export is under way. */
 #define DUMP_MARKER COMMANDS_LOAD_MARKER
 
+/* The error of a load that has lost its marker, behind the store's name. */
+#define DUMP_OVERTAKEN "was flushed, or another load has begun"
+
 /* The name under which a private store takes COMMAND_SCRIPT_NEXT. */
 #define DUMP_SCRIPT_NEXT "next script"
 
@@ -66,7 +69,10 @@ struct dump_store {
 	/* Executes what is queued, and replaces *answers by a RESP2 or RESP3 value for each. */
 	bool (*receive)(struct dump_store *s, struct dump_buffer *answers);
 	bool (*survey)(struct dump_store *s, struct dump_survey *survey);
-	/* Optional: from now on nothing is executed if that key of database 0 has changed. */
+	/*
+	 * Optional: from now on nothing is executed if that key of database 0 has changed, and
+	 * receive() fails with DUMP_OVERTAKEN. The key outlives the guard; the empty one ends it.
+	 */
 	bool (*guard)(struct dump_store *s, struct command_argument key);
 	/* Optional: raises its limit a little. False: it cannot. */
 	bool (*enlarge)(struct dump_store *s);

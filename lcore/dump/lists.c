@@ -93,8 +93,7 @@ list_run(struct lists *l, size_t *at, struct dump_buffer *answers)
 	struct reply values = {reply.data, reply.data + reply.data_size};
 	if (guarded && reply.count > 0) {
 		if (reply_next(&values).kind != REPLY_TEXT)
-			return dump_fail(
-			    "%s was flushed, or another restore has begun", l->store.name);
+			return dump_fail("%s " DUMP_OVERTAKEN, l->store.name);
 		reply.count--;
 	}
 	dump_append(answers, values.at, (size_t)(values.end - values.at));
@@ -140,6 +139,9 @@ lists_guard(struct dump_store *s, struct command_argument key)
 {
 	struct lists *l = (struct lists *)s;
 	struct dump_buffer answer = {0};
+	l->guard.size = 0;
+	if (key.size == 0)
+		return true;
 	queue_add(l, COMMAND_MARK, DUMP_COMMAND(0, dump_word(""), key));
 	bool fine = lists_receive(s, &answer) && reply_is_fine(reply_of(&answer));
 	struct reply r = reply_of(&answer);

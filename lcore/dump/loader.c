@@ -202,15 +202,36 @@ loader_fits(const struct loader_target *t, struct dump_store *from)
 	return fine;
 }
 
-/* Removes what an earlier run has left. The store is never without a marker unless it is empty. */
+/* From now on the store executes nothing if the marker has lost this value. */
 static bool
-target_clear(struct dump_store *s, struct dump_buffer *answer)
+target_guard(struct dump_store *s, struct command_argument value)
 {
-	dump_note("%s has an unfinished load of the same data: starting over", s->name);
+	struct dump_buffer answer = {0};
+	struct command_argument marker;
+	bool fine = s->guard(s, dump_word(DUMP_MARKER)) && marker_read(s, &answer, &marker) &&
+		    (dump_equal(marker, value) || dump_fail("%s " DUMP_OVERTAKEN, s->name));
+	dump_free(&answer);
+	return fine;
+}
+
+static bool
+target_flush(struct dump_store *s, struct dump_buffer *answer)
+{
 	return (!has_libraries(s, answer) ||
 		   reply_ask(
 		       s, DUMP_COMMAND(0, dump_word("FUNCTION"), dump_word("FLUSH")), answer)) &&
 	       reply_ask(s, DUMP_COMMAND(0, dump_word("FLUSHALL")), answer);
+}
+
+/* Removes what an earlier run has left. The store is never without a marker unless it is empty. */
+static bool
+target_clear(struct dump_store *s, struct command_argument marker, struct dump_buffer *answer)
+{
+	dump_note("%s has an unfinished load of the same data: starting over", s->name);
+	bool flushed = target_guard(s, marker) && target_flush(s, answer);
+	(void)s->guard(s, dump_word(""));
+	/* A redis-server that is out of memory refuses any transaction, and so the guard. */
+	return flushed || (strstr(dump_error(), ": OOM ") != NULL && target_flush(s, answer));
 }
 
 /* Checks again, since the rehearsal may have taken long. */
@@ -220,12 +241,10 @@ target_claim(struct loader_target *t, struct command_argument own, struct dump_b
 	struct dump_store *s = t->store;
 	struct command_argument marker;
 	struct command_argument key = dump_word(DUMP_MARKER);
-	if (!loader_check(t) || !marker_read(s, answer, &marker) ||
-	    (marker.size > 0 && !target_clear(s, answer)) ||
-	    !reply_ask(s, DUMP_COMMAND(0, dump_word("SET"), key, own, dump_word("NX")), answer) ||
-	    (s->guard != NULL && !s->guard(s, key)) || !marker_read(s, answer, &marker))
-		return false;
-	return dump_equal(marker, own) || dump_fail("another load into %s has begun", s->name);
+	return loader_check(t) && marker_read(s, answer, &marker) &&
+	       (marker.size == 0 || target_clear(s, marker, answer)) &&
+	       reply_ask(s, DUMP_COMMAND(0, dump_word("SET"), key, own, dump_word("NX")), answer) &&
+	       target_guard(s, own);
 }
 
 /* A redis-server with an eviction policy takes every write, and may drop even the marker. */
@@ -238,6 +257,7 @@ target_kept_all(struct loader_target *t, struct command_argument own, struct dum
 		return false;
 	if (survey.evicted <= t->survey.evicted)
 		return true;
+	(void)s->guard(s, dump_word(""));
 	(void)reply_ask(s,
 	    DUMP_COMMAND(0, dump_word("SET"), dump_word(DUMP_MARKER), own, dump_word("NX")),
 	    answer);
@@ -249,19 +269,17 @@ bool
 loader_load(struct loader_target *t, struct dump_store *from, struct copier_counts *counts)
 {
 	struct dump_store *s = t->store;
-	struct command_argument marker;
 	struct loader l;
 	char own[DUMP_ERROR_SIZE];
 	(void)snprintf(own, sizeof(own), "%.400s\n%lu %d", t->origin, dump_now_us(), getpid());
 	loader_init(&l, s, false);
-	bool fine =
-	    target_claim(t, dump_word(own), &l.answers) &&
-	    copier_run(from, &l.sink, "keys loaded", counts) && loader_flush(&l) &&
-	    (counts->refused == 0 || dump_fail("not everything could be loaded")) &&
-	    target_kept_all(t, dump_word(own), &l.answers) && marker_read(s, &l.answers, &marker) &&
-	    (dump_equal(marker, dump_word(own)) ||
-		dump_fail("%s was flushed, or another load has begun", s->name)) &&
-	    reply_ask(s, DUMP_COMMAND(0, dump_word("DEL"), dump_word(DUMP_MARKER)), &l.answers);
+	bool fine = target_claim(t, dump_word(own), &l.answers) &&
+		    copier_run(from, &l.sink, "keys loaded", counts) && loader_flush(&l) &&
+		    (counts->refused == 0 || dump_fail("not everything could be loaded"));
+	bool overtaken = !fine && strstr(dump_error(), DUMP_OVERTAKEN) != NULL;
+	fine = (fine || overtaken) && target_kept_all(t, dump_word(own), &l.answers) &&
+	       (!overtaken || dump_fail("%s " DUMP_OVERTAKEN, s->name)) &&
+	       reply_ask(s, DUMP_COMMAND(0, dump_word("DEL"), dump_word(DUMP_MARKER)), &l.answers);
 	loader_free(&l);
 	return fine;
 }

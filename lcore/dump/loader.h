@@ -27,7 +27,7 @@ void loader_free(struct loader *l);
 bool loader_flush(struct loader *l);
 
 struct loader_target {
-	struct dump_store *store;
+	struct dump_store *store; /* has a guard */
 	const char *origin; /* names what is loaded: only the same may repeat an unfinished load */
 	struct dump_survey survey; /* set by loader_check() */
 };

@@ -9,6 +9,7 @@
 
 #include "crypto/crypto.h"
 #include "lcore/dump/reply.h"
+#include "lcore/dump/watch.h"
 
 enum { READ_SIZE = 256 << 10, URL_SIZE = 512, PASSWORD_SIZE = 1024 };
 
@@ -348,7 +349,7 @@ redis_open(const struct redis_config *config)
 	    .live = true};
 	if (url_translate(config->url, url, &user) && connection_open(r, config, url) &&
 	    authenticate(&r->store, config->password_file, user))
-		return &r->store;
+		return watch_open(&r->store);
 	redis_close(&r->store);
 	return NULL;
 }

@@ -139,6 +139,13 @@ reply_is_fine(struct reply r)
 }
 
 bool
+reply_is_withheld(void)
+{
+	return strstr(dump_error(), "unknown command") != NULL ||
+	       strstr(dump_error(), "NOPERM") != NULL;
+}
+
+bool
 reply_ask(struct dump_store *s, const struct dump_command *command, struct dump_buffer *answer)
 {
 	s->send(s, command);

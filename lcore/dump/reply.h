@@ -52,6 +52,9 @@ struct command_argument reply_field(struct reply pairs, const char *name);
 /* False: the next value is an error, which dump_error() then has. */
 bool reply_is_fine(struct reply r);
 
+/* Does dump_error() say that the server lacks a command, or denies it to this user? */
+bool reply_is_withheld(void);
+
 static inline bool
 reply_has_more(struct reply r)
 {

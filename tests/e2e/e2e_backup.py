@@ -7,6 +7,7 @@ Usage: e2e_backup.py BUILD [STORY, MODE or FIXTURE...]    `all-modes`: every mod
 import os
 import random
 import re
+import signal
 import struct
 import subprocess
 import sys
@@ -166,8 +167,48 @@ def interruption(s: Servers) -> None:
     target = s.redis("target", "--maxmemory", "4mb")
     oskr("restore", "file", "--front-end", at(target), status=REFUSED, says="too small")
     oskr("export", at(target), "-c", "a", status=UNFINISHED, says="OOM")
+    assert ask(target, ["EXISTS", MARKER], ["CONFIG", "SET", "maxmemory", "2mb"])[0] == 1
+    oskr("export", at(target), "-c", "a", status=UNFINISHED, says="RPUSH")
     assert ask(target, ["EXISTS", MARKER], ["CONFIG", "SET", "maxmemory", 0])[0] == 1
     oskr("export", at(target), "-c", "a", says="exported 50 keys")
+
+
+def overtaken_load(s: Servers) -> None:
+    """A load is suspended, and goes on after its repetition has ended."""
+    port, target = s.members("a", "unreplicated", 1), s.redis("target")
+    ask(port, *(["RPUSH", f"list:{i % 50}", *[f"{i:01000}"] * 20] for i in range(200)))
+    expected = contents(port)
+    oskr("backup", "file", "-c", "a")
+    for server, words in [(target, ["export", at(target), "-c", "a"]),
+                          (port, ["restore", "file", "--front-end", at(port)]),
+                          (port, ["restore", "file", "-c", "a"])]:
+        with Connection(server, PATIENCE_S) as link:
+            link.call("CLIENT", "SETNAME", "oskr-loader")
+            caught = False
+            while not caught:
+                link.call("FLUSHALL")
+                with subprocess.Popen(["oskr", *words]) as child:
+                    while child.poll() is None and link.call("DBSIZE") < 3:
+                        pass
+                    child.send_signal(signal.SIGSTOP)
+                    try:
+                        caught = link.call("DBSIZE") < 40
+                        if caught:
+                            oskr(*words, says="starting over")
+                    finally:
+                        child.send_signal(signal.SIGCONT)
+        assert child.returncode == UNFINISHED
+        same(contents(server), expected)
+
+
+def no_transactions(s: Servers) -> None:
+    """A load does without them."""
+    source, target = s.redis("source"), s.redis("target")
+    ask(source, *sample(large=False))
+    for rule in "-watch", "-multi", "-exec":
+        ask(target, ["ACL", "SETUSER", "default", "+@all", rule])
+        load(target, SAMPLE)
+        same(contents(target), contents(source))
 
 
 def rewound_stream(s: Servers) -> None:
@@ -204,9 +245,10 @@ def shortest_name(s: Servers) -> None:
     ask(port, ["SET", "", "v", "PXAT", LATER_MS])
     expected = contents(port)
     oskr("backup", "file", "-c", "a", says="4 keys")
-    ask(port, ["FLUSHALL"])
-    oskr("restore", "file", "-c", "a")
-    same(contents(port), expected)
+    for way in ["-c", "a"], ["--front-end", at(port)]:
+        ask(port, ["FLUSHALL"])
+        oskr("restore", "file", *way)
+        same(contents(port), expected)
 
 
 def scripted_field(s: Servers) -> None:
@@ -548,7 +590,7 @@ def main() -> None:
         shortest_name, reserved_name, evicting_server, hidden_database, expiring_streams,
         saving_server, idle_target, named_size, other_seed, time_set_back, secured, later_epoch,
         replica_processes, scripted_field, evicting_source, replica_server, hidden_libraries,
-        unfit_servers, size_for_scripts)}
+        unfit_servers, size_for_scripts, overtaken_load, no_transactions)}
     names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
     if names == ["all-modes"]:
         names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]

@@ -344,8 +344,8 @@ unseen_tell(const struct source *first, const struct source *last, uint64_t libr
 	if (evicted > 0)
 		dump_note("the server has evicted %lu keys meanwhile", evicted);
 	if (libraries > 0)
-		dump_note("cannot move %lu function libraries, since the server has no command "
-			  "FUNCTION",
+		dump_note("cannot move %lu function libraries, since the server lacks or denies "
+			  "FUNCTION LIST",
 		    libraries);
 	if (last->survey.beyond > 0)
 		dump_note("cannot move %lu keys of databases above %d", last->survey.beyond,

@@ -313,14 +313,14 @@ database_copy(struct copier *c)
 
 /* ---- Code -------------------------------------------------------------------------- */
 
-/* Asks for something that older servers do not have: c->page is empty then. */
+/* Asks for something that a server may lack or deny: c->page is empty then. */
 static bool
 optional_ask(struct copier *c, const struct dump_command *command)
 {
 	if (reply_ask(c->from, command, &c->page))
 		return true;
 	c->page.size = 0;
-	return strstr(dump_error(), "unknown command") != NULL;
+	return reply_is_withheld();
 }
 
 static bool

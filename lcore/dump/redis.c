@@ -194,9 +194,14 @@ redis_survey(struct dump_store *s, struct dump_survey *survey)
 	}
 	fine = fine && redis_receive(s, &answers);
 	struct reply values = reply_of(&answers);
+	bool moved = false; /* the connection has left database 0 */
 	for (uint32_t db = COMMAND_DATABASES; fine && db-- > 0;) {
-		bool exists;
-		fine = database_look(s, info, db, reply_take(&values), &exists) &&
+		bool exists = false;
+		const struct reply selected = reply_take(&values);
+		moved = reply_is_fine(selected) ? db != 0 : moved;
+		fine = (db != 0 || !moved ||
+			   dump_fail("%s answers SELECT 0 with: %s", s->name, dump_error())) &&
+		       database_look(s, info, db, selected, &exists) &&
 		       (reply_is_fine(values) ||
 			   dump_fail("%s answers DBSIZE with: %s", s->name, dump_error()));
 		uint64_t count = (uint64_t)reply_number(&values, 0);
@@ -205,6 +210,18 @@ redis_survey(struct dump_store *s, struct dump_survey *survey)
 	dump_free(&answers);
 	dump_free(&text);
 	return fine;
+}
+
+/* The volatile policies drop only keys with an expiry time. */
+static bool
+may_evict(const char *info)
+{
+	uint64_t expiring = 0;
+	for (const char *at = info; (at = strstr(at, "\ndb")) != NULL; at++)
+		expiring += info_number(at, ",expires=");
+	return info_number(info, "\nmaxmemory:") != 0 &&
+	       strstr(info, "\nmaxmemory_policy:noeviction") == NULL &&
+	       (expiring > 0 || strstr(info, "\nmaxmemory_policy:volatile-") == NULL);
 }
 
 bool
@@ -218,8 +235,7 @@ redis_look(struct dump_store *s, struct redis_look *look)
 	    .saves = info_number(info, "\nrdb_saves:") + info_number(info, "\nrdb_last_save_time:"),
 	    .scripts = info_number(info, "\nnumber_of_cached_scripts:"),
 	    .libraries = info_number(info, "\nnumber_of_libraries:"),
-	    .evicts = info_number(info, "\nmaxmemory:") != 0 &&
-		      strstr(info, "\nmaxmemory_policy:noeviction") == NULL,
+	    .evicts = may_evict(info),
 	    .detached = strstr(info, "\nmaster_link_status:down") != NULL,
 	};
 	for (const char *at = info; (at = strstr(at, "\ndb")) != NULL; at++)

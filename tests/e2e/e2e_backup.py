@@ -304,6 +304,30 @@ def hidden_database(s: Servers) -> None:
     oskr("import", at(source), "--front-end", at(target), says="imported 1 keys")
 
 
+def one_database(s: Servers) -> None:
+    """The user may SELECT database 3, but not return to database 0."""
+    source, target = s.redis("source"), s.redis("target")
+    ask(source, ["SET", "key", 1])
+    ask(target, ["ACL", "SETUSER", "default", "-select", "+select|3"])
+    oskr("import", at(source), "--front-end", at(target), status=REFUSED, says="SELECT 0")
+
+
+def reading_user(s: Servers) -> None:
+    """It has the rights that the manual names, and so cannot list libraries."""
+    source, target = s.redis("source"), s.redis("target")
+    ask(source, *sample(large=False), ["FUNCTION", "FLUSH"],
+        ["ACL", "SETUSER", "anna", "on", ">secret", "~*", "+@read", "+select", "+ping", "+info",
+         "+time"])
+    Path("password").write_text("secret\n", encoding="utf-8")
+    words = ["import", f"anna@{at(source)}", "--password-file", "password", "--front-end",
+             at(target)]
+    oskr(*words)
+    same(contents(target), contents(source))
+    ask(target, ["FLUSHALL"])
+    ask(source, ["FUNCTION", "LOAD", LIBRARY])
+    oskr(*words, status=REFUSED, says="1 function libraries")
+
+
 def evicting_source(s: Servers) -> None:
     """The answers to the import count against its maxmemory."""
     source, target = s.redis("source", "--maxmemory-policy", "allkeys-lru"), s.redis("target")
@@ -314,6 +338,11 @@ def evicting_source(s: Servers) -> None:
     assert ask(source, ["DBSIZE"], ["CONFIG", "SET", "maxmemory-policy", "noeviction"])[0] == 600
     oskr(*words, says="imported 600 keys")
     ask(target, ["FLUSHALL"])
+    ask(source, ["CONFIG", "SET", "maxmemory-policy", "volatile-lru"])
+    oskr(*words, says="imported 600 keys")
+    ask(target, ["FLUSHALL"])
+    ask(source, ["PEXPIREAT", 0, LATER_MS])
+    oskr(*words, status=REFUSED, says="noeviction")
     ask(source, ["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"])
     oskr(*words, "--partial", says="has evicted")
 
@@ -590,7 +619,8 @@ def main() -> None:
         shortest_name, reserved_name, evicting_server, hidden_database, expiring_streams,
         saving_server, idle_target, named_size, other_seed, time_set_back, secured, later_epoch,
         replica_processes, scripted_field, evicting_source, replica_server, hidden_libraries,
-        unfit_servers, size_for_scripts, overtaken_load, no_transactions)}
+        unfit_servers, size_for_scripts, overtaken_load, no_transactions, one_database,
+        reading_user)}
     names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
     if names == ["all-modes"]:
         names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]

@@ -140,6 +140,15 @@ has_libraries(struct dump_store *s, struct dump_buffer *answer)
 	return reply_next(&r).count > 0;
 }
 
+static uint64_t
+keys_count(const struct dump_survey *survey)
+{
+	uint64_t count = 0;
+	for (uint32_t db = 0; db < COMMAND_DATABASES; db++)
+		count += survey->keys[db];
+	return count;
+}
+
 bool
 loader_check(struct loader_target *t)
 {
@@ -147,10 +156,8 @@ loader_check(struct loader_target *t)
 	struct dump_buffer answer = {0};
 	struct command_argument marker = {0};
 	char text[DUMP_QUOTE_SIZE];
-	uint64_t keys = 0;
 	bool fine = s->survey(s, &t->survey) && marker_read(s, &answer, &marker);
-	for (uint32_t db = 0; db < COMMAND_DATABASES; db++)
-		keys += t->survey.keys[db];
+	uint64_t keys = keys_count(&t->survey);
 	if (fine && t->survey.replica)
 		fine = dump_fail(
 		    "%s is a replica, whose master would replace the data: name the master",
@@ -234,6 +241,18 @@ target_clear(struct dump_store *s, struct command_argument marker, struct dump_b
 	return flushed || (strstr(dump_error(), ": OOM ") != NULL && target_flush(s, answer));
 }
 
+/* No guard covers the marker's creation, so a whole other load may have come before it. */
+static bool
+marker_is_alone(struct dump_store *s, struct dump_buffer *answer)
+{
+	struct dump_survey survey = {0};
+	if (!s->survey(s, &survey))
+		return false;
+	return keys_count(&survey) <= 1 ||
+	       (reply_ask(s, DUMP_COMMAND(0, dump_word("DEL"), dump_word(DUMP_MARKER)), answer) &&
+		   dump_fail("%s is no longer empty", s->name));
+}
+
 /* Checks again, since the rehearsal may have taken long. */
 static bool
 target_claim(struct loader_target *t, struct command_argument own, struct dump_buffer *answer)
@@ -244,7 +263,7 @@ target_claim(struct loader_target *t, struct command_argument own, struct dump_b
 	return loader_check(t) && marker_read(s, answer, &marker) &&
 	       (marker.size == 0 || target_clear(s, marker, answer)) &&
 	       reply_ask(s, DUMP_COMMAND(0, dump_word("SET"), key, own, dump_word("NX")), answer) &&
-	       target_guard(s, own);
+	       target_guard(s, own) && marker_is_alone(s, answer);
 }
 
 /* A redis-server with an eviction policy takes every write, and may drop even the marker. */

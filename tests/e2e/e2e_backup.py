@@ -14,6 +14,7 @@ import sys
 import tempfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from backup_rig import (LATER_MS, LIBRARY, PATIENCE_S, ROOT, SCRIPT_DIGEST, Servers, ask, contents,
@@ -199,6 +200,21 @@ def overtaken_load(s: Servers) -> None:
                         child.send_signal(signal.SIGCONT)
         assert child.returncode == UNFINISHED
         same(contents(server), expected)
+
+
+def late_marker(s: Servers) -> None:
+    """The target gets a key after the last check, and before the marker."""
+    target = s.redis("target")
+    ask(target, ["CLIENT", "PAUSE", PATIENCE_S * 1000, "WRITE"])
+    with ThreadPoolExecutor() as pool:
+        pool.submit(ask, target, ["RPUSH", "key", 1])
+        until("the write", lambda: b"blocked_clients:1" in ask(target, ["INFO"])[0])
+        restore = pool.submit(oskr, "restore", SAMPLE, "--front-end", at(target),
+                              status=UNFINISHED, says="no longer empty")
+        until("the marker", lambda: b"blocked_clients:2" in ask(target, ["INFO"])[0])
+        ask(target, ["CLIENT", "UNPAUSE"])
+        restore.result()
+    assert ask(target, ["KEYS", "*"]) == [[b"key"]]
 
 
 def no_transactions(s: Servers) -> None:
@@ -620,7 +636,7 @@ def main() -> None:
         saving_server, idle_target, named_size, other_seed, time_set_back, secured, later_epoch,
         replica_processes, scripted_field, evicting_source, replica_server, hidden_libraries,
         unfit_servers, size_for_scripts, overtaken_load, no_transactions, one_database,
-        reading_user)}
+        reading_user, late_marker)}
     names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
     if names == ["all-modes"]:
         names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]

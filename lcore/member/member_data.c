@@ -430,11 +430,11 @@ member_data_open(struct member *m, char *error)
 		      directory_open(m, first, restarted, error) &&
 		      (state == NULL || process_state_note(state, &life, error));
 	stage_close(first);
-	/* A restored `chain` brings the incarnation of a directory that may have voted. */
 	m->host.incarnation = m->agent->identity.incarnation;
-	m->host.is_new = data_chain_read(m->settings.data, &(uint8_t){0}, 1) == -ENOENT;
+	/* A restored `chain` brings the incarnation of a directory that may have voted. */
+	bool is_new = data_chain_read(m->settings.data, &(uint8_t){0}, 1) == -ENOENT;
 	/* A listed member's directory may have had a predecessor: see directory_follow(). */
-	if (opened && m->host.is_new &&
+	if (opened && is_new &&
 	    configuration_index(&m->agent->chain.head.configuration, m->agent->identity.id) ==
 		CONFIGURATION_NOBODY)
 		data_original_mark(m->host.data, m->host.incarnation, 0);

@@ -293,9 +293,7 @@ stage_archive(const struct stage *s, const struct stage_host *host)
 bool
 stage_is_original(const struct stage *s, const struct stage_host *host)
 {
-	uint64_t named = s->configuration.members[s->replica.keys.self].incarnation;
-	return (host->is_new && named == host->incarnation) ||
-	       data_is_original(host->data, host->incarnation, s->configuration.epoch);
+	return data_is_original(host->data, host->incarnation, s->configuration.epoch);
 }
 
 bool

@@ -24,7 +24,6 @@ struct stage_host {
 	char folder[DATA_PATH_SIZE]; /* of the replica */
 	struct journal_owner owner;  /* of its snapshots */
 	uint64_t incarnation;	     /* of `data` */
-	bool is_new;		     /* this process has drawn that */
 };
 
 /* Who the process is in a configuration. A front end alone has a seat and its key, and no more. */

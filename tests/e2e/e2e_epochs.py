@@ -599,6 +599,26 @@ def unconfirmed(folder: Path) -> None:
         c.counter(first).end()
 
 
+def renewed(folder: Path) -> None:
+    """Also if its process has made the directory: a restart during the change would forget that."""
+    with cluster(folder, "raft", 3) as c:
+        first, second, third = c.members
+        obstacle = folder / f"data-{third}/runs.new"
+        c.start(first, second, third)
+        c.settles(0)
+        confirmed(c, second)
+        confirmed(c, third)
+        (folder / f"data-{third}/runs").unlink()
+        obstacle.mkdir()
+        c.kill(first)
+        with subprocess.Popen([c.program, "key", "rotate", "admin", "--timeout", "1"], cwd=folder,
+                              stdout=subprocess.PIPE, text=True) as tool:
+            assert tool.stdout is not None
+            line = next(line for line in tool.stdout if "confirmed" in line or "ending" in line)
+            tool.kill()
+        assert "confirmed" in line, line
+
+
 def needed(folder: Path) -> None:
     """It also waits if that member does not serve yet, and the change leaves a bare quorum."""
     with cluster(folder, "raft", 5) as c:
@@ -732,7 +752,8 @@ def lcores(folder: Path) -> None:
 def main() -> None:
     stories = {story.__name__: story for story in (
         members, protocols, every_mode, kills, single, absences, returns, copies, frozen,
-        emptied, overwritten, rejoined, alone, unconfirmed, small_host, idle, revocation, lcores)}
+        emptied, overwritten, rejoined, alone, unconfirmed, renewed, small_host, idle, revocation,
+        lcores)}
     slow = {story.__name__: story for story in (
         prepared, late, needed, newborn, rewound, interrupted)}
     for name in sys.argv[2:] or stories:

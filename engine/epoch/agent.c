@@ -19,7 +19,7 @@ agent_open(struct agent *a, const struct notary *notary, uint64_t incarnation)
 	a->notary = notary;
 	a->features = features_newest();
 	a->identity.incarnation = incarnation;
-	a->identity.id = CONFIGURATION_NOBODY;
+	a->identity.id = a->lone = CONFIGURATION_NOBODY;
 	a->facts.epoch = STATEMENT_NO_EPOCH;
 	a->has_news = true;
 }
@@ -79,6 +79,16 @@ agent_self(const struct agent *a)
 			return &places[i]->members[index];
 	}
 	return NULL;
+}
+
+const struct configuration_member *
+agent_lone(const struct agent *a)
+{
+	uint32_t index = configuration_index(agent_head(a), a->lone);
+	return index != CONFIGURATION_NOBODY && a->lone != a->identity.id &&
+		       agent_head(a)->members_count > 1
+		   ? &agent_head(a)->members[index]
+		   : NULL;
 }
 
 const struct configuration *

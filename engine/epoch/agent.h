@@ -78,7 +78,7 @@ struct agent_identity {
 	struct key_pair keys[AGENT_KEYS_MAX];
 };
 
-/* 8 MiB, of which little is touched. Public: `store_mib_max`, `chain.head`, `identity.id`. */
+/* 8 MiB, of which little is touched. Public: `store_mib_max`, `chain.head`, `identity`. */
 struct agent {
 	uint32_t store_mib_max; /* that the host has memory for; set by the owner */
 	const struct notary *notary;
@@ -89,6 +89,7 @@ struct agent {
 	uint64_t changes, changes_asked, changes_written, changes_saved;
 	struct configuration before; /* the head's predecessor, if there is one */
 	bool has_joined;	     /* some epoch has had one of its keys */
+	uint32_t lone;		     /* the id of the last one that was an epoch's only member */
 	bool has_pending;
 	struct configuration pending;  /* the proposed one, or the draft in a newcomer's bundle */
 	struct statement_vote propose; /* kind 0: none; likewise the votes below */
@@ -144,11 +145,24 @@ size_t agent_answer(struct agent *a, const uint8_t *request, size_t size, uint8_
 size_t agent_request(struct agent *a, uint8_t *request);
 void agent_hear(struct agent *a, const uint8_t *reply, size_t size);
 
+/*
+ * A request has only the last link, and its receiver may know nobody to ask for the others. If this
+ * reply shows such a gap, writes a request that fills it. Otherwise returns 0.
+ */
+size_t agent_fill_gap(const struct agent *a, const uint8_t *reply, size_t size, uint8_t *request);
+
 /* The private key of a public one in a configuration, or NULL. */
 const struct key_pair *agent_key(const struct agent *a, const uint8_t *public33);
 
 /* This member's entry in the head, or else as a leaver or newcomer: where to listen. Or NULL. */
 const struct configuration_member *agent_self(const struct agent *a);
+
+/*
+ * Another member of the head that was once the only one, or NULL. On an empty directory it would
+ * found the cluster anew unless it is told in time, so the owner sends to it several times a
+ * second.
+ */
+const struct configuration_member *agent_lone(const struct agent *a);
 
 /* The proposed configuration, or NULL. Before any proposal, a newcomer has its bundle's draft. */
 const struct configuration *agent_pending(const struct agent *a);

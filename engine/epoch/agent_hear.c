@@ -23,6 +23,8 @@ agent_link_take(struct agent *a, const struct statement *link)
 		return false;
 	if (agent_head(a)->epoch > 0)
 		a->before = before;
+	if (agent_head(a)->members_count == 1)
+		a->lone = agent_head(a)->members[0].id;
 	for (uint32_t i = 0; i < agent_head(a)->members_count; i++)
 		a->has_joined |= agent_key(a, agent_head(a)->members[i].key) != NULL;
 	a->has_pending = a->has_pending && agent_is_newcomer(a);
@@ -344,4 +346,16 @@ agent_request(struct agent *a, uint8_t *request)
 {
 	uint64_t epoch = agent_head(a)->epoch;
 	return bulletin_write(a, request, epoch > 0 ? epoch - 1 : 0).size;
+}
+
+size_t
+agent_fill_gap(const struct agent *a, const uint8_t *reply, size_t size, uint8_t *request)
+{
+	const struct configuration *head = agent_head(a);
+	struct statement_greeting greeting;
+	if (!statement_greeting(&(struct statement_reader){reply, size}, &greeting) ||
+	    memcmp(greeting.cluster, head->cluster, sizeof(greeting.cluster)) != 0 ||
+	    head->epoch == 0 || greeting.epoch >= head->epoch - 1)
+		return 0;
+	return bulletin_write(a, request, greeting.epoch).size;
 }

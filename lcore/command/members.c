@@ -154,6 +154,10 @@ bundles_write(struct console *c)
 			    "    after you have stopped member %u, which has that address\n",
 			    console_head(c)->members[holder].id);
 	}
+	if (plan.count > 0 && plan.leavers == 0 && console_head(c)->members_count == 1)
+		(void)printf("Afterwards copy %s/chain into the bundle on the host of member %u, "
+			     "so that it never starts alone again.\n",
+		    c->folder, console_head(c)->members[0].id);
 	return 0;
 }
 

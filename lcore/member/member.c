@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "lcore/host/data_epoch.h"
 #include "lcore/host/pages.h"
 #include "lcore/host/signals.h"
 #include "lcore/runtime/telemetry.h"
@@ -22,6 +23,8 @@ static const uint64_t PATIENCE_NS = 10 * MEMBER_MS_NS;
 static const uint64_t PATIENCE_AGAIN_NS = 1000 * MEMBER_MS_NS;
 static const uint64_t PATIENCE_NS_MAX = 30000 * MEMBER_MS_NS;
 static const uint64_t REST_NS = 100 * MEMBER_MS_NS;
+/* Time for several calls of each successor: see agent_lone(). */
+static const uint64_t SUCCESSORS_NS = 2000 * MEMBER_MS_NS;
 
 void
 member_say(const char *format, ...)
@@ -296,6 +299,31 @@ steward_start(struct member *m, char *error)
 	       member_fail(error, "cannot start a thread: raise the limit on them");
 }
 
+/*
+ * The only member of an epoch has no peer to check its directory. One without the mark may be of a
+ * cluster that has grown since, so it serves only once later members have had time to say so.
+ */
+static void
+successors_await(struct member *m, bool has_served)
+{
+	const struct desk_order *order = &m->orders[DESK_OPENING];
+	uint64_t until_ns = member_now_ns(m) + SUCCESSORS_NS;
+	if (m->stage->configuration.members_count > 1 ||
+	    data_is_original(m->host.data, m->host.incarnation, m->opening.epoch + 1))
+		return;
+	while (member_attend(m) && order->serial == 0 && member_now_ns(m) < until_ns)
+		member_rest(m, REST_NS);
+	if (order->serial == 0)
+		return;
+	/* It may have the only opening state. A leaver must replay it; others can fall back. */
+	m->runs = has_served && order->stage == NULL;
+	if (has_served)
+		return;
+	status_member_set(&m->http.status, &m->launched->status);
+	stage_release(m->stage);
+	m->stage = NULL;
+}
+
 static bool
 start(struct member *m, char *error)
 {
@@ -333,7 +361,12 @@ start(struct member *m, char *error)
 		    m->agent->identity.id, m->settings.data, m->launched->status.options->http);
 		(void)fflush(stdout);
 	}
-	return steward_start(m, error);
+	bool has_served = m->agent != NULL && m->agent->identity.has_served;
+	if (!steward_start(m, error))
+		return false;
+	if (m->agent != NULL && m->runs)
+		successors_await(m, has_served);
+	return true;
 }
 
 static void

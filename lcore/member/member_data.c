@@ -346,8 +346,8 @@ directory_open(struct member *m, const struct stage *first, bool restarted, char
 		      configuration_index(&first->configuration, id) != CONFIGURATION_NOBODY;
 	if (founds && restarted && !first->plan.archive.peers)
 		return member_fail(error,
-		    "--data %.200s is empty, and this member has run before: "
-		    "restore the folder",
+		    "--data %.200s is empty, and this member has run before: restore the folder, "
+		    "or if the cluster has more members by now, copy admin/chain into the bundle",
 		    m->settings.data);
 	m->disk = data_disk(&m->data, &first->plan, m->data.member.replica, &m->archive, error);
 	m->host.owner = m->archive.owner;
@@ -379,9 +379,18 @@ journal_find(struct member *m, struct stage *s, char *error)
 	return stage_journal_create(s, &m->host, true, error);
 }
 
+/* A directory that was made after epoch 0 had ended has nothing to add to that. */
+static bool
+has_part_in_first(const struct member *m)
+{
+	char path[DATA_PATH_SIZE];
+	(void)snprintf(path, sizeof(path), "%.4000s/journal-0000", m->host.folder);
+	return m->agent->identity.has_served && access(path, F_OK) == 0;
+}
+
 /* Finds the epoch of the state on disk, and the stage on which to go on with it, if any. */
 static bool
-epoch_find(struct member *m, bool made, struct chain_head *at, char *error)
+epoch_find(struct member *m, struct chain_head *at, char *error)
 {
 	uint64_t last = m->agent->chain.head.configuration.epoch;
 	uint64_t epoch = replica_epoch(m->replica);
@@ -395,7 +404,8 @@ epoch_find(struct member *m, bool made, struct chain_head *at, char *error)
 	const struct configuration *c = &at->configuration;
 	uint32_t index = configuration_index(c, m->agent->identity.id);
 	bool stored = !damaged && m->replica->executor.epoch->number == epoch;
-	if (index == CONFIGURATION_NOBODY ? epoch == 0 || !stored : made && last > 0)
+	bool missed = epoch == 0 && last > 0 && !has_part_in_first(m);
+	if (index == CONFIGURATION_NOBODY ? epoch == 0 || !stored : missed)
 		return true;
 	m->opening.epoch = epoch;
 	memcpy(m->opening.root32, at->root, DIGEST_SIZE);
@@ -425,7 +435,6 @@ member_data_open(struct member *m, char *error)
 		return false;
 	const struct process_life life = {
 	    first->replica.program.options.life, first->plan.protocol.cluster};
-	bool made = m->data.file >= 0 && faccessat(m->data.file, "cluster", F_OK, 0) != 0;
 	bool opened = (state == NULL || process_state_look(state, &life, &restarted, error)) &&
 		      directory_open(m, first, restarted, error) &&
 		      (state == NULL || process_state_note(state, &life, error));
@@ -438,7 +447,7 @@ member_data_open(struct member *m, char *error)
 	    configuration_index(&m->agent->chain.head.configuration, m->agent->identity.id) ==
 		CONFIGURATION_NOBODY)
 		data_original_mark(m->host.data, m->host.incarnation, 0);
-	return opened && epoch_find(m, made, &at, error);
+	return opened && epoch_find(m, &at, error);
 }
 
 void

@@ -58,6 +58,19 @@ news_take(struct steward *s)
 		agent_final(s->agent, news.reply.epoch, news.reply.next32, news.reply.root32);
 }
 
+/* Paced, since a peer that does not take the links answers with the same gap. */
+static void
+gap_fill(struct steward *s, const struct peer_statement *reply)
+{
+	size_t size = s->now_ns >= s->gap_ns
+			  ? agent_fill_gap(s->agent, reply->bytes, reply->size, s->bytes)
+			  : 0;
+	if (size == 0)
+		return;
+	s->gap_ns = s->now_ns + CALM_TICK_NS;
+	(void)peer_service_send(s->member->service, &reply->from, s->bytes, (uint32_t)size);
+}
+
 /* True: more may be waiting. */
 static bool
 statements_take(struct steward *s)
@@ -70,6 +83,7 @@ statements_take(struct steward *s)
 		if (in->from.port != 0) {
 			agent_hear(s->agent, in->bytes, in->size);
 			steward_reached(s, &in->from);
+			gap_fill(s, in);
 			continue;
 		}
 		size_t size = agent_answer(s->agent, in->bytes, in->size, s->bytes);
@@ -214,6 +228,10 @@ status_update(struct steward *s)
 static void
 timers_run(struct steward *s)
 {
+	if (s->now_ns >= s->lone_ns && agent_lone(s->agent) != NULL) {
+		s->lone_ns = s->now_ns + CALM_TICK_NS / 2;
+		steward_send(s, agent_lone(s->agent));
+	}
 	if (s->save_ns != 0 && s->now_ns >= s->save_ns)
 		save(s);
 	if (s->tidy_ns != 0 && s->now_ns >= s->tidy_ns) {

@@ -30,6 +30,8 @@ struct steward {
 	uint64_t tidy_ns;	 /* when old stages and journals go; 0: none is due */
 	uint64_t exit_ns;	 /* of a leaver; 0: it stays */
 	uint64_t final_ns;	 /* before which it does not look for the directory's mark again */
+	uint64_t lone_ns;	 /* when it next sends to agent_lone() */
+	uint64_t gap_ns;	 /* before which it fills no further gap in a peer's chain */
 	const char *exit_text;
 	char shown[2 * STATUS_REASON_SIZE]; /* what /status was last made from */
 	uint8_t admitted[2 + 2 * LIMIT_REPLICAS + LIMIT_CLIENT_NODES]

@@ -144,6 +144,54 @@ def single(folder: Path) -> None:
         c.have_left(*others)
 
 
+def outgrown(folder: Path) -> None:
+    """A founder that was alone does not serve its first epoch again, with no data or with old."""
+    with cluster(folder, "unreplicated", 1) as c:
+        only = c.members[0]
+        data = folder / f"data-{only}"
+        c.start(only)
+        c.settles(0)
+        confirmed(c, only)
+        c.kill(only)
+        shutil.copytree(data, folder / "copy")
+        c.start(only)
+        others = [free_ports.take() for _ in range(2)]
+        c.change("protocol", "raft", *map(changes.host, [only, *others]), joining=others)
+        c.change("key", "rotate", "admin")
+        counter = c.counter(only)
+        counter.end()
+        for kind in ("empty", "copy", "interrupted"):
+            c.kill(only)
+            shutil.rmtree(data)
+            if kind == "copy":
+                (folder / "copy").rename(data)
+            if kind == "interrupted":
+                shutil.copy(folder / "bundles/admin/chain", folder / f"bundles/127.0.0.1-{only}")
+                c.kill(*others)
+                c.start(only)
+                changes.until("its file", (data / "chain").exists)
+                c.kill(only)
+                c.start(*others)
+            c.start(only)
+            changes.until("it answers", lambda: c.status(only))
+            assert value(c, only, counter.key) == counter.count, kind
+            c.settles(2)
+
+
+def stranded(folder: Path) -> None:
+    """A member returns after several changes, and all members that it knew are gone."""
+    with cluster(folder, "vr", 3) as c:
+        *leavers, sleeper = c.members
+        c.start(*c.members)
+        c.settles(0)
+        c.kill(sleeper)
+        for port in leavers:
+            c.replace(port)
+        c.have_left(*leavers)
+        c.start(sleeper)
+        c.settles(2)
+
+
 def absences(folder: Path) -> None:
     """A sleeper, a laggard, an emptied member, rotated keys, and a stop of all."""
     with cluster(folder, "raft", 3, "--checkpoint-interval", "8", "--window", "8") as c:
@@ -751,11 +799,11 @@ def lcores(folder: Path) -> None:
 
 def main() -> None:
     stories = {story.__name__: story for story in (
-        members, protocols, every_mode, kills, single, absences, returns, copies, frozen,
+        members, protocols, every_mode, kills, single, outgrown, absences, returns, copies, frozen,
         emptied, overwritten, rejoined, alone, unconfirmed, renewed, small_host, idle, revocation,
         lcores)}
     slow = {story.__name__: story for story in (
-        prepared, late, needed, newborn, rewound, interrupted)}
+        prepared, late, needed, newborn, rewound, interrupted, stranded)}
     for name in sys.argv[2:] or stories:
         began = time.monotonic()
         with tempfile.TemporaryDirectory(prefix="oskr-epochs-") as folder:

@@ -10,7 +10,10 @@
 
 #include <stdint.h>
 
-/* A smaller lag may be that of a late batch, with which a leader could hurry the clock. */
+/*
+ * A smaller lag may be that of a late batch, with which a leader could hurry the clock. It still
+ * can if a long view timeout lets batches be later than this (docs/blocking.md).
+ */
 enum { KV_LEASE_STANDSTILL_MS = 10000 };
 
 /* In the store's header. */

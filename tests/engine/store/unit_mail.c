@@ -374,6 +374,20 @@ a_dead_subscriber_goes_while_the_agreed_time_stands_still(void)
 	end();
 }
 
+/* A read may be unordered, so only writes advance the leases. */
+static void
+a_dead_subscriber_counts_until_writes_end_its_lease(void)
+{
+	struct agreed_time time;
+	standstill_begin(&time);
+	subscribe(&a, MAIL_CHANNEL, "c");
+	time.batch_us += (KV_MAIL_LEASE_MS + 1) * 1000ull;
+	EXPECT(rig_ask(&rig, "PUBSUB CHANNELS"), "*1");
+	(void)rig_ask(&rig, "SET k v");
+	EXPECT(rig_ask(&rig, "PUBSUB CHANNELS"), "*0");
+	end();
+}
+
 /* Neither late batches, nor batches without a time, nor those that go back and forth. */
 static void
 no_timestamps_hurry_the_leases(void)
@@ -801,6 +815,8 @@ static const struct unit_story stories[] = {
 	a_turn_ends_while_the_agreed_time_stands_still},
     {"a dead subscriber goes while the agreed time stands still",
 	a_dead_subscriber_goes_while_the_agreed_time_stands_still},
+    {"a dead subscriber counts until writes end its lease",
+	a_dead_subscriber_counts_until_writes_end_its_lease},
     {"no timestamps hurry the leases", no_timestamps_hurry_the_leases},
     {"every waiter of a group learns of its end", every_waiter_of_a_group_learns_of_its_end},
     {"an element moves along a chain", an_element_moves_along_a_chain},

@@ -161,7 +161,7 @@ mib_rounded_up(uint64_t size)
 
 /* ---- Loading ----------------------------------------------------------------------- */
 
-/* The marker takes its room here as it will in the target. `memory_size`: if that has no limit. */
+/* The marker and its guard take room here as in the target. `memory_size`: if that has no limit. */
 static bool
 rehearsal_begin(struct job *j, struct loader *l, uint64_t memory_size)
 {
@@ -170,7 +170,8 @@ rehearsal_begin(struct job *j, struct loader *l, uint64_t memory_size)
 	limit = RTE_MIN(limit, (uint64_t)LIMIT_APP_MEMORY_MIB << 20);
 	j->copy = private_empty(RTE_MAX(limit, (uint64_t)1 << 20));
 	loader_init(l, j->copy, true);
-	return j->copy != NULL &&
+	return j->copy != NULL && j->copy->guard(j->copy, dump_word(DUMP_MARKER)) &&
+	       j->copy->guard(j->copy, dump_word("")) &&
 	       reply_ask(j->copy,
 		   DUMP_COMMAND(0, dump_word("SET"), dump_word(DUMP_MARKER), dump_word(j->origin)),
 		   &l->answers);

@@ -131,13 +131,16 @@ origin_of(struct command_argument marker)
 	return marker;
 }
 
+/* A server that lacks or denies the command counts as having none. */
 static bool
-has_libraries(struct dump_store *s, struct dump_buffer *answer)
+libraries_find(struct dump_store *s, struct dump_buffer *answer, bool *found)
 {
+	*found = false;
 	if (!reply_ask(s, DUMP_COMMAND(0, dump_word("FUNCTION"), dump_word("LIST")), answer))
-		return false;
+		return reply_is_withheld();
 	struct reply r = reply_of(answer);
-	return reply_next(&r).count > 0;
+	*found = reply_next(&r).count > 0;
+	return true;
 }
 
 static uint64_t
@@ -156,6 +159,7 @@ loader_check(struct loader_target *t)
 	struct dump_buffer answer = {0};
 	struct command_argument marker = {0};
 	char text[DUMP_QUOTE_SIZE];
+	bool libraries;
 	bool fine = s->survey(s, &t->survey) && marker_read(s, &answer, &marker);
 	uint64_t keys = keys_count(&t->survey);
 	if (fine && t->survey.replica)
@@ -172,8 +176,11 @@ loader_check(struct loader_target *t)
 	else if (fine && keys > 0)
 		fine = dump_fail(
 		    "%s is not empty (%lu keys): use a new one, or run FLUSHALL", s->name, keys);
-	else if (fine && has_libraries(s, &answer))
-		fine = dump_fail("%s has functions: use a new one, or run FUNCTION FLUSH", s->name);
+	else if (fine)
+		fine = libraries_find(s, &answer, &libraries) &&
+		       (!libraries ||
+			   dump_fail(
+			       "%s has functions: use a new one, or run FUNCTION FLUSH", s->name));
 	dump_free(&answer);
 	return fine;
 }
@@ -224,7 +231,9 @@ target_guard(struct dump_store *s, struct command_argument value)
 static bool
 target_flush(struct dump_store *s, struct dump_buffer *answer)
 {
-	return (!has_libraries(s, answer) ||
+	bool libraries;
+	return libraries_find(s, answer, &libraries) &&
+	       (!libraries ||
 		   reply_ask(
 		       s, DUMP_COMMAND(0, dump_word("FUNCTION"), dump_word("FLUSH")), answer)) &&
 	       reply_ask(s, DUMP_COMMAND(0, dump_word("FLUSHALL")), answer);
@@ -238,10 +247,30 @@ target_clear(struct dump_store *s, struct command_argument marker, struct dump_b
 	bool flushed = target_guard(s, marker) && target_flush(s, answer);
 	(void)s->guard(s, dump_word(""));
 	/* A redis-server that is out of memory refuses any transaction, and so the guard. */
-	return flushed || (strstr(dump_error(), ": OOM ") != NULL && target_flush(s, answer));
+	if (!flushed && strstr(dump_error(), ": OOM ") != NULL)
+		return dump_fail(
+		    "%s is out of memory: raise its maxmemory, or run FLUSHALL", s->name);
+	return flushed;
 }
 
-/* No guard covers the marker's creation, so a whole other load may have come before it. */
+/*
+ * Creates the marker under a guard of its absence, so that it cannot arrive after a whole other
+ * load. Any command may renew the guard, so the keys are counted last.
+ */
+static bool
+marker_create(struct loader_target *t, struct command_argument own, struct dump_buffer *answer)
+{
+	struct dump_store *s = t->store;
+	struct command_argument key = dump_word(DUMP_MARKER);
+	bool fine =
+	    target_guard(s, dump_word("")) && loader_check(t) && s->survey(s, &t->survey) &&
+	    (keys_count(&t->survey) == 0 || dump_fail("%s is no longer empty", s->name)) &&
+	    reply_ask(s, DUMP_COMMAND(0, dump_word("SET"), key, own, dump_word("NX")), answer);
+	(void)s->guard(s, dump_word(""));
+	return fine;
+}
+
+/* The guard does not see what other clients have written just before the marker. */
 static bool
 marker_is_alone(struct dump_store *s, struct dump_buffer *answer)
 {
@@ -259,11 +288,9 @@ target_claim(struct loader_target *t, struct command_argument own, struct dump_b
 {
 	struct dump_store *s = t->store;
 	struct command_argument marker;
-	struct command_argument key = dump_word(DUMP_MARKER);
 	return loader_check(t) && marker_read(s, answer, &marker) &&
 	       (marker.size == 0 || target_clear(s, marker, answer)) &&
-	       reply_ask(s, DUMP_COMMAND(0, dump_word("SET"), key, own, dump_word("NX")), answer) &&
-	       target_guard(s, own) && marker_is_alone(s, answer);
+	       marker_create(t, own, answer) && target_guard(s, own) && marker_is_alone(s, answer);
 }
 
 /* A redis-server with an eviction policy takes every write, and may drop even the marker. */
@@ -276,7 +303,11 @@ target_kept_all(struct loader_target *t, struct command_argument own, struct dum
 		return false;
 	if (survey.evicted <= t->survey.evicted)
 		return true;
-	(void)s->guard(s, dump_word(""));
+	/* After a flush, the data is no longer this load's, and must not get its marker. */
+	if (!s->guard(s, dump_word(DUMP_MARKER)) || !s->survey(s, &survey))
+		return false;
+	if (survey.flushes != t->survey.flushes)
+		return dump_fail("%s " DUMP_OVERTAKEN, s->name);
 	(void)reply_ask(s,
 	    DUMP_COMMAND(0, dump_word("SET"), dump_word(DUMP_MARKER), own, dump_word("NX")),
 	    answer);

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import select
+import socket
 import subprocess
 import sys
 import time
@@ -115,6 +117,37 @@ def servers() -> Iterator[Servers]:
         raise
     finally:
         group.kill()
+
+
+@contextlib.contextmanager
+def held_up(port: int, sign: bytes, *words: object, dies: bool) -> Iterator[None]:
+    """Runs a load through a relay to `port`, whose address is appended to the words. The request
+    with `sign` is delayed until the block ends. The load must not succeed."""
+    with contextlib.ExitStack() as stack:
+        relay = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        child = stack.enter_context(subprocess.Popen(
+            ["oskr", *map(str, words), f"127.0.0.1:{relay.getsockname()[1]}"]))
+        stack.callback(child.kill)
+        links: list[socket.socket] = []  # to the load, and to the server
+        held = False
+        while child.poll() is None:
+            for link in select.select([relay, *links], [], [], 0.05)[0][:1]:
+                if link is relay:
+                    links = [stack.enter_context(relay.accept()[0]),
+                             stack.enter_context(socket.create_connection(("127.0.0.1", port)))]
+                    continue
+                data = link.recv(1 << 20)
+                arrives = link is links[0] and sign in data and not held
+                if arrives:
+                    held = True
+                    if dies:
+                        child.kill()
+                        child.wait()
+                    yield
+                links[link is links[0]].sendall(data)
+                if arrives and dies:
+                    links[1].recv(1 << 20)
+        assert held and child.returncode != 0, (held, child.returncode)
 
 
 def streams() -> list[Command]:

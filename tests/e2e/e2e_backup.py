@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from backup_rig import (LATER_MS, LIBRARY, PATIENCE_S, ROOT, SCRIPT_DIGEST, Servers, ask, contents,
-                        oskr, same, sample, servers, until)
+                        held_up, oskr, same, sample, servers, until)
 import fixture
 import free_ports
 import modes
@@ -168,8 +168,6 @@ def interruption(s: Servers) -> None:
     target = s.redis("target", "--maxmemory", "4mb")
     oskr("restore", "file", "--front-end", at(target), status=REFUSED, says="too small")
     oskr("export", at(target), "-c", "a", status=UNFINISHED, says="OOM")
-    assert ask(target, ["EXISTS", MARKER], ["CONFIG", "SET", "maxmemory", "2mb"])[0] == 1
-    oskr("export", at(target), "-c", "a", status=UNFINISHED, says="RPUSH")
     assert ask(target, ["EXISTS", MARKER], ["CONFIG", "SET", "maxmemory", 0])[0] == 1
     oskr("export", at(target), "-c", "a", says="exported 50 keys")
 
@@ -215,6 +213,39 @@ def late_marker(s: Servers) -> None:
         ask(target, ["CLIENT", "UNPAUSE"])
         restore.result()
     assert ask(target, ["KEYS", "*"]) == [[b"key"]]
+
+
+def dead_marker(s: Servers) -> None:
+    """A killed load's marker arrives after its repetition has ended."""
+    for port in s.members("a", "unreplicated", 1), s.redis("target"):
+        with held_up(port, b"\r\nNX\r\n", "restore", SAMPLE, "--front-end", dies=True):
+            oskr("restore", SAMPLE, "--front-end", at(port))
+            expected = contents(port)
+        assert ask(port, ["EXISTS", MARKER]) == [0]
+        same(contents(port), expected)
+
+
+def full_server(s: Servers) -> None:
+    """It refuses transactions, so nothing could stop a delayed flush: none is sent."""
+    source, target = s.members("a", "unreplicated", 1), s.redis("target", "--maxmemory", "4mb")
+    ask(source, *(["SET", str(i), "v" * 10000] for i in range(800)))
+    words = ["export", at(target), "-c", "a"]
+    oskr(*words, status=UNFINISHED, says="OOM")
+    ask(target, ["CONFIG", "SET", "maxmemory", "2mb"])
+    oskr(*words, status=UNFINISHED, says="raise its maxmemory, or run FLUSHALL")
+    assert b"flushall" not in ask(target, ["INFO", "commandstats"])[0]
+
+
+def overtaken_eviction(s: Servers) -> None:
+    """The server has evicted keys of a load that goes on after its repetition has ended."""
+    source = s.members("a", "unreplicated", 1)
+    ask(source, *(["SET", str(i), "v" * 10000, "PXAT", str(LATER_MS)] for i in range(800)),
+        ["SELECT", 1], ["SET", "last", 1])
+    target = s.redis("target", "--maxmemory", "4mb", "--maxmemory-policy", "volatile-lru")
+    with held_up(target, b"\r\nlast\r\n", "export", "-c", "a", dies=False):
+        ask(target, ["CONFIG", "SET", "maxmemory", 0])
+        oskr("export", at(target), "-c", "a", says="starting over")
+    same(contents(target), contents(source))
 
 
 def no_transactions(s: Servers) -> None:
@@ -636,7 +667,7 @@ def main() -> None:
         saving_server, idle_target, named_size, other_seed, time_set_back, secured, later_epoch,
         replica_processes, scripted_field, evicting_source, replica_server, hidden_libraries,
         unfit_servers, size_for_scripts, overtaken_load, no_transactions, one_database,
-        reading_user, late_marker)}
+        reading_user, late_marker, dead_marker, full_server, overtaken_eviction)}
     names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
     if names == ["all-modes"]:
         names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]

@@ -374,16 +374,15 @@ a_dead_subscriber_goes_while_the_agreed_time_stands_still(void)
 	end();
 }
 
-/* A read may be unordered, so only writes advance the leases. */
 static void
-a_dead_subscriber_counts_until_writes_end_its_lease(void)
+a_lease_ends_in_a_standstill_without_writes(void)
 {
 	struct agreed_time time;
 	standstill_begin(&time);
 	subscribe(&a, MAIL_CHANNEL, "c");
-	time.batch_us += (KV_MAIL_LEASE_MS + 1) * 1000ull;
+	time.batch_us += KV_MAIL_LEASE_MS * 1000ull;
 	EXPECT(rig_ask(&rig, "PUBSUB CHANNELS"), "*1");
-	(void)rig_ask(&rig, "SET k v");
+	time.batch_us += 1000;
 	EXPECT(rig_ask(&rig, "PUBSUB CHANNELS"), "*0");
 	end();
 }
@@ -815,8 +814,7 @@ static const struct unit_story stories[] = {
 	a_turn_ends_while_the_agreed_time_stands_still},
     {"a dead subscriber goes while the agreed time stands still",
 	a_dead_subscriber_goes_while_the_agreed_time_stands_still},
-    {"a dead subscriber counts until writes end its lease",
-	a_dead_subscriber_counts_until_writes_end_its_lease},
+    {"a lease ends in a standstill without writes", a_lease_ends_in_a_standstill_without_writes},
     {"no timestamps hurry the leases", no_timestamps_hurry_the_leases},
     {"every waiter of a group learns of its end", every_waiter_of_a_group_learns_of_its_end},
     {"an element moves along a chain", an_element_moves_along_a_chain},

@@ -58,10 +58,10 @@ struct dump_survey {
 	uint64_t keys[COMMAND_DATABASES];
 	uint64_t memory_size; /* its limit; 0: it has none */
 	uint64_t used_size;
-	uint64_t evicted; /* keys that it has dropped to make room, since its start */
-	uint64_t flushes; /* how often a redis-server has executed FLUSHALL */
-	uint64_t beyond;  /* keys in databases from COMMAND_DATABASES on */
-	bool replica;	  /* it is a redis-server that follows another */
+	uint64_t evicted;  /* keys that it has dropped to make room, since its start */
+	uint64_t removals; /* how often a redis-server has executed FLUSHALL or DEL */
+	uint64_t beyond;   /* keys in databases from COMMAND_DATABASES on */
+	bool replica;	   /* it is a redis-server that follows another */
 };
 
 struct dump_store {

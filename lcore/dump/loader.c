@@ -303,10 +303,10 @@ target_kept_all(struct loader_target *t, struct command_argument own, struct dum
 		return false;
 	if (survey.evicted <= t->survey.evicted)
 		return true;
-	/* After a flush, the data is no longer this load's, and must not get its marker. */
+	/* Another load begins with FLUSHALL or ends with DEL. Its data must not get this marker. */
 	if (!s->guard(s, dump_word(DUMP_MARKER)) || !s->survey(s, &survey))
 		return false;
-	if (survey.flushes != t->survey.flushes)
+	if (survey.removals != t->survey.removals)
 		return dump_fail("%s " DUMP_OVERTAKEN, s->name);
 	(void)reply_ask(s,
 	    DUMP_COMMAND(0, dump_word("SET"), dump_word(DUMP_MARKER), own, dump_word("NX")),
@@ -323,10 +323,11 @@ loader_load(struct loader_target *t, struct dump_store *from, struct copier_coun
 	char own[DUMP_ERROR_SIZE];
 	(void)snprintf(own, sizeof(own), "%.400s\n%lu %d", t->origin, dump_now_us(), getpid());
 	loader_init(&l, s, false);
-	bool fine = target_claim(t, dump_word(own), &l.answers) &&
-		    copier_run(from, &l.sink, "keys loaded", counts) && loader_flush(&l) &&
+	bool claimed = target_claim(t, dump_word(own), &l.answers);
+	bool fine = claimed && copier_run(from, &l.sink, "keys loaded", counts) &&
+		    loader_flush(&l) &&
 		    (counts->refused == 0 || dump_fail("not everything could be loaded"));
-	bool overtaken = !fine && strstr(dump_error(), DUMP_OVERTAKEN) != NULL;
+	bool overtaken = claimed && !fine && strstr(dump_error(), DUMP_OVERTAKEN) != NULL;
 	fine = (fine || overtaken) && target_kept_all(t, dump_word(own), &l.answers) &&
 	       (!overtaken || dump_fail("%s " DUMP_OVERTAKEN, s->name)) &&
 	       reply_ask(s, DUMP_COMMAND(0, dump_word("DEL"), dump_word(DUMP_MARKER)), &l.answers);

@@ -165,15 +165,16 @@ database_look(
 		   dump_error());
 }
 
-/* A server that hides its statistics seems to have had no flush. */
+/* A server that hides its statistics seems to have had none. */
 static bool
-flushes_count(struct dump_store *s, uint64_t *count)
+removals_count(struct dump_store *s, uint64_t *count)
 {
 	struct dump_buffer info = {0};
 	s->send(s, DUMP_COMMAND(0, dump_word("INFO"), dump_word("commandstats")));
 	bool fine = s->receive(s, &info);
 	dump_append(&info, "", 1);
-	*count = info_number((const char *)info.bytes, "\ncmdstat_flushall:calls=");
+	*count = info_number((const char *)info.bytes, "\ncmdstat_flushall:calls=") +
+		 info_number((const char *)info.bytes, "\ncmdstat_del:calls=");
 	dump_free(&info);
 	return fine;
 }
@@ -186,7 +187,7 @@ redis_survey(struct dump_store *s, struct dump_survey *survey)
 	struct dump_buffer answers = {0};
 	struct dump_buffer text = {0};
 	char digits[DUMP_NUMBER_SIZE];
-	bool fine = info_read(s, &text) && flushes_count(s, &survey->flushes);
+	bool fine = info_read(s, &text) && removals_count(s, &survey->removals);
 	const char *info = (const char *)text.bytes;
 	survey->memory_size = info_number(info, "\nmaxmemory:");
 	survey->used_size = info_number(info, "\nused_memory:");

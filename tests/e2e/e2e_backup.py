@@ -248,6 +248,18 @@ def overtaken_eviction(s: Servers) -> None:
     same(contents(target), contents(source))
 
 
+def later_eviction(s: Servers) -> None:
+    """A load is delayed before or after its marker. Its repetition ends without FLUSHALL, and
+    then the application's writes make the server evict keys."""
+    for i, sign in enumerate([b"\r\nNX\r\n", b"\r\nLOAD\r\n"]):
+        port = s.redis(f"target-{i}", "--maxmemory", "8mb", "--maxmemory-policy", "volatile-lru")
+        with held_up(port, sign, "restore", SAMPLE, "--front-end", dies=False):
+            ask(port, *[["FLUSHDB"]] * i)
+            oskr("restore", SAMPLE, "--front-end", at(port))
+            ask(port, *(["SET", str(key), "v" * 10000, "EX", "1000"] for key in range(1000)))
+        assert ask(port, ["EXISTS", MARKER]) == [0], sign
+
+
 def no_transactions(s: Servers) -> None:
     """A load does without them."""
     source, target = s.redis("source"), s.redis("target")
@@ -667,7 +679,7 @@ def main() -> None:
         saving_server, idle_target, named_size, other_seed, time_set_back, secured, later_epoch,
         replica_processes, scripted_field, evicting_source, replica_server, hidden_libraries,
         unfit_servers, size_for_scripts, overtaken_load, no_transactions, one_database,
-        reading_user, late_marker, dead_marker, full_server, overtaken_eviction)}
+        reading_user, late_marker, dead_marker, full_server, overtaken_eviction, later_eviction)}
     names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
     if names == ["all-modes"]:
         names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]

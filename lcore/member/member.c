@@ -56,6 +56,7 @@ member_attend(struct member *m)
 		if (desk_order_take(&m->desk, DESK_PROPOSAL, &m->orders[DESK_PROPOSAL]))
 			m->proposed_ns = 0;
 		if (desk_order_take(&m->desk, DESK_OPENING, &m->orders[DESK_OPENING])) {
+			m->latest = m->orders[DESK_OPENING].opening.epoch;
 			m->ordered_ns = member_now_ns(m);
 			m->patience_ns = PATIENCE_NS;
 		}
@@ -362,6 +363,7 @@ start(struct member *m, char *error)
 		(void)fflush(stdout);
 	}
 	bool has_served = m->agent != NULL && m->agent->identity.has_served;
+	m->latest = m->agent != NULL ? m->agent->chain.head.configuration.epoch : 0;
 	if (!steward_start(m, error))
 		return false;
 	if (m->agent != NULL && m->runs)

@@ -178,6 +178,38 @@ def outgrown(folder: Path) -> None:
             c.settles(2)
 
 
+def bygone(folder: Path) -> None:
+    """Nor does its old copy, if it knows of the next epoch and cannot reach the other members."""
+    with cluster(folder, "unreplicated", 1) as c:
+        only = c.members[0]
+        data = folder / f"data-{only}"
+        c.start(only)
+        c.settles(0)
+        confirmed(c, only)
+        c.kill(only)
+        shutil.copytree(data, folder / "copy")
+        c.start(only)
+        c.settles(0)
+        others = [free_ports.take() for _ in range(2)]
+        c.change("protocol", "raft", *map(changes.host, [only, *others]), joining=others)
+        counter = c.counter(only)
+        counter.end()
+        c.kill(*c.members)
+        shutil.copy(folder / "bundles/admin/chain", folder / f"bundles/127.0.0.1-{only}")
+        shutil.rmtree(data)
+        (folder / "copy").rename(data)
+        c.start(only)
+        changes.until("the listener", lambda: changes.accepts(c.redis[only]))
+        with socket.create_connection(("127.0.0.1", c.redis[only]), changes.PATIENCE_S) as link:
+            link.sendall(f"INCR {counter.key}\r\n".encode())
+            # It resumes the old epoch between fetches, at first too briefly to answer.
+            for phase in ("running", "fetching") * 2:
+                changes.until(phase, lambda: c.status(only).get("epoch", {}).get("phase") == phase)
+            c.start(*others)
+            reply = link.makefile("rb").readline()
+        assert reply == b":%d\r\n" % (counter.count + 1), reply
+
+
 def stranded(folder: Path) -> None:
     """A member returns after several changes, and all members that it knew are gone."""
     with cluster(folder, "vr", 3) as c:
@@ -803,7 +835,7 @@ def main() -> None:
         emptied, overwritten, rejoined, alone, unconfirmed, renewed, small_host, idle, revocation,
         lcores)}
     slow = {story.__name__: story for story in (
-        prepared, late, needed, newborn, rewound, interrupted, stranded)}
+        prepared, late, needed, newborn, rewound, interrupted, stranded, bygone)}
     for name in sys.argv[2:] or stories:
         began = time.monotonic()
         with tempfile.TemporaryDirectory(prefix="oskr-epochs-") as folder:

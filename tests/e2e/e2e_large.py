@@ -56,6 +56,14 @@ def the_largest_answer(folder: str) -> None:
             client.lines("mget" + " v" * 65, "-ERR answer exceeds 67112960 bytes")
 
 
+def pubsub_needs_room_for_its_answer(folder: str) -> None:
+    with Service(folder, "-m", "unreplicated", "--app-memory", "4") as store:
+        client = Client(store.port)
+        client.lines("setrange v 999999 x", ":")
+        client.lines("multi|pubsub numpat|mget" + " v" * 8 + "|exec",
+                     "+OK|+Q|+Q|-EXECABORT Transaction discarded because of: OOM")
+
+
 def clients_take_turns(folder: str) -> None:
     """Also with those that leave, those that block, and scripts."""
     with Service(folder, "-m", "vr", "--app-memory", "16") as store:
@@ -135,5 +143,6 @@ def only_one_answer_is_lost(folder: str) -> None:
 
 if __name__ == "__main__":
     e2e_listen.STORIES[:] = [every_mode_answers, the_largest_answer, clients_take_turns,
-                             keys_visits_many, leader_changes, only_one_answer_is_lost]
+                             pubsub_needs_room_for_its_answer, keys_visits_many, leader_changes,
+                             only_one_answer_is_lost]
     sys.exit(e2e_listen.main())

@@ -535,6 +535,32 @@ a_full_store_still_has_waiters(void)
 	end();
 }
 
+static void
+a_dead_subscriber_gives_the_reserve_back(void)
+{
+	enum { KEYS = 40 };
+	struct command_argument words[KEYS + 2];
+	char text[500];
+	struct agreed_time time;
+	standstill_begin(&time);
+	subscribe(&a, MAIL_CHANNEL, "c");
+	(void)collect(&b);
+	for (uint32_t i = 0; i == 0 || rig_ask(&rig, text)[0] != '-'; i++)
+		(void)snprintf(text, sizeof(text), "SET k%u %0400u", i, i);
+	while (rig_ask(&rig, "PUBLISH c x")[0] == ':')
+		continue;
+	for (uint32_t i = 0; i < KEYS; i++)
+		words[i] = (struct command_argument){(const uint8_t *)text, i + 1};
+	EXPECT(wait_for(&b, 0, words, KEYS), "-OOM");
+	for (uint32_t ms = 0; ms <= KV_MAIL_LEASE_MS + KV_MAIL_MISSES_MAX * KV_MAIL_MISS_MS;
+	     ms += KV_MAIL_MISS_MS) {
+		time.batch_us += KV_MAIL_MISS_MS * 1000ull;
+		(void)collect(&b);
+	}
+	EXPECT(wait_for(&b, 0, words, KEYS), "=");
+	end();
+}
+
 /* Its front end is busy with another list, and never cancels it. */
 static void
 a_stale_waiter_holds_others_up_for_a_limited_time(void)
@@ -815,6 +841,7 @@ static const struct unit_story stories[] = {
     {"a dead subscriber goes while the agreed time stands still",
 	a_dead_subscriber_goes_while_the_agreed_time_stands_still},
     {"a lease ends in a standstill without writes", a_lease_ends_in_a_standstill_without_writes},
+    {"a dead subscriber gives the reserve back", a_dead_subscriber_gives_the_reserve_back},
     {"no timestamps hurry the leases", no_timestamps_hurry_the_leases},
     {"every waiter of a group learns of its end", every_waiter_of_a_group_learns_of_its_end},
     {"an element moves along a chain", an_element_moves_along_a_chain},

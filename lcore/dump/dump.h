@@ -61,6 +61,7 @@ struct dump_survey {
 	uint64_t evicted;  /* keys that it has dropped to make room, since its start */
 	uint64_t removals; /* how often a redis-server has executed FLUSHALL or DEL */
 	uint64_t beyond;   /* keys in databases from COMMAND_DATABASES on */
+	bool evicts;	   /* it has a policy that drops keys to make room */
 	bool replica;	   /* it is a redis-server that follows another */
 };
 

@@ -315,6 +315,23 @@ target_kept_all(struct loader_target *t, struct command_argument own, struct dum
 	    survey.evicted - t->survey.evicted);
 }
 
+/*
+ * Even the commands that remove the marker may make a redis-server evict keys. The marker is not
+ * put back then, since an application may have begun to write.
+ */
+static bool
+target_release(struct loader_target *t, struct dump_buffer *answer)
+{
+	struct dump_store *s = t->store;
+	struct dump_survey survey = {0};
+	return reply_ask(s, DUMP_COMMAND(0, dump_word("DEL"), dump_word(DUMP_MARKER)), answer) &&
+	       (!t->survey.evicts || s->survey(s, &survey)) &&
+	       (survey.evicted <= t->survey.evicted ||
+		   dump_fail("%s has evicted %lu keys at the end: raise its maxmemory, and run "
+			     "FLUSHALL",
+		       s->name, survey.evicted - t->survey.evicted));
+}
+
 bool
 loader_load(struct loader_target *t, struct dump_store *from, struct copier_counts *counts)
 {
@@ -330,7 +347,7 @@ loader_load(struct loader_target *t, struct dump_store *from, struct copier_coun
 	bool overtaken = claimed && !fine && strstr(dump_error(), DUMP_OVERTAKEN) != NULL;
 	fine = (fine || overtaken) && target_kept_all(t, dump_word(own), &l.answers) &&
 	       (!overtaken || dump_fail("%s " DUMP_OVERTAKEN, s->name)) &&
-	       reply_ask(s, DUMP_COMMAND(0, dump_word("DEL"), dump_word(DUMP_MARKER)), &l.answers);
+	       target_release(t, &l.answers);
 	loader_free(&l);
 	return fine;
 }

@@ -179,7 +179,10 @@ removals_count(struct dump_store *s, uint64_t *count)
 	return fine;
 }
 
-/* DBSIZE is exact, while a front end's INFO may be old. */
+/*
+ * DBSIZE is exact, while a front end's INFO may be old. INFO comes last, since any command may
+ * make a redis-server evict keys.
+ */
 static bool
 redis_survey(struct dump_store *s, struct dump_survey *survey)
 {
@@ -187,11 +190,18 @@ redis_survey(struct dump_store *s, struct dump_survey *survey)
 	struct dump_buffer answers = {0};
 	struct dump_buffer text = {0};
 	char digits[DUMP_NUMBER_SIZE];
-	bool fine = info_read(s, &text) && removals_count(s, &survey->removals);
-	const char *info = (const char *)text.bytes;
+	bool fine = removals_count(s, &survey->removals);
+	for (uint32_t db = COMMAND_DATABASES; fine && db-- > 0;) {
+		queue_add(r, DUMP_COMMAND(0, dump_word("SELECT"), dump_number(digits, db)), 0);
+		queue_add(r, DUMP_COMMAND(0, dump_word("DBSIZE")), 0);
+	}
+	fine = fine && redis_receive(s, &answers) && info_read(s, &text);
+	const char *info = fine ? (const char *)text.bytes : "";
 	survey->memory_size = info_number(info, "\nmaxmemory:");
 	survey->used_size = info_number(info, "\nused_memory:");
 	survey->evicted = info_number(info, "\nevicted_keys:");
+	survey->evicts = strstr(info, "\nmaxmemory_policy:allkeys-") != NULL ||
+			 strstr(info, "\nmaxmemory_policy:volatile-") != NULL;
 	survey->replica = strstr(info, "\nrole:slave") != NULL;
 	survey->beyond = 0;
 	for (const char *at = info; (at = strstr(at, "\ndb")) != NULL; at++) {
@@ -202,11 +212,6 @@ redis_survey(struct dump_store *s, struct dump_survey *survey)
 		fine = dump_fail("%s is a node of a Redis Cluster, which shards its keys: use a "
 				 "standalone server",
 		    s->name);
-	for (uint32_t db = COMMAND_DATABASES; fine && db-- > 0;) {
-		queue_add(r, DUMP_COMMAND(0, dump_word("SELECT"), dump_number(digits, db)), 0);
-		queue_add(r, DUMP_COMMAND(0, dump_word("DBSIZE")), 0);
-	}
-	fine = fine && redis_receive(s, &answers);
 	struct reply values = reply_of(&answers);
 	bool moved = false; /* the connection has left database 0 */
 	for (uint32_t db = COMMAND_DATABASES; fine && db-- > 0;) {

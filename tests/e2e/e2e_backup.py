@@ -8,6 +8,7 @@ import os
 import random
 import re
 import signal
+import socket
 import struct
 import subprocess
 import sys
@@ -352,6 +353,28 @@ def evicting_server(s: Servers) -> None:
         assert ask(target, ["DBSIZE"]) == [800]
 
 
+def last_eviction(s: Servers) -> None:
+    """The data fits, but the commands that end the load take memory too. The server is asked
+    nothing afterwards, since that could make it evict keys."""
+    ask(s.members("a", "unreplicated", 1),
+        *(["SET", str(i), "v" * 100, "PXAT", str(LATER_MS)] for i in range(30)))
+    s.kill()
+    short, ample = 1 << 20, 2 << 20
+    while ample - short > 4096:
+        size = (short + ample) // 2
+        port = s.redis("target", "--maxmemory", size, "--maxmemory-policy", "volatile-lru",
+                       "--notify-keyspace-events", "Ee")
+        with socket.create_connection(("127.0.0.1", port)) as link, link.makefile("rb") as events:
+            link.sendall(b"SUBSCRIBE __keyevent@0__:evicted\r\n")
+            events.readline()
+            done = subprocess.run(["oskr", "export", at(port), "--data", "a-0"], check=False,
+                                  capture_output=True)
+            s.kill()
+            assert done.returncode != 0 or b"message" not in events.read(), size
+        short, ample = (short, size) if done.returncode == 0 else (size, ample)
+    assert 1 << 20 < short < ample < 2 << 20
+
+
 def hidden_database(s: Servers) -> None:
     """The user may not SELECT, and then reads only some names."""
     source, target = s.redis("source"), s.redis("target")
@@ -679,7 +702,8 @@ def main() -> None:
         saving_server, idle_target, named_size, other_seed, time_set_back, secured, later_epoch,
         replica_processes, scripted_field, evicting_source, replica_server, hidden_libraries,
         unfit_servers, size_for_scripts, overtaken_load, no_transactions, one_database,
-        reading_user, late_marker, dead_marker, full_server, overtaken_eviction, later_eviction)}
+        reading_user, late_marker, dead_marker, full_server, overtaken_eviction, later_eviction,
+        last_eviction)}
     names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
     if names == ["all-modes"]:
         names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]

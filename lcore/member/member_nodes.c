@@ -214,11 +214,11 @@ front_join(struct member *m, uint32_t lcore, char *error)
 	/* Its end would stop the replica, which may have the last copy of the data. */
 	front->enrolment.outlasts_loss = true;
 	/*
-	 * An epoch that has ended only runs to replay STOP. An old copy of its only member has
-	 * none, and no peer to stop it, so the front end never asks to be admitted and its commands
+	 * An epoch that has ended only runs to replay STOP. Old copies of its members' directories
+	 * have none, and would serve. So the front end never asks to be admitted, and its commands
 	 * wait.
 	 */
-	if (s->configuration.members_count == 1 && s->configuration.epoch < m->latest)
+	if (s->configuration.epoch < m->latest)
 		front->enrolment.due_ns = TIME_NEVER;
 	return true;
 }

@@ -178,36 +178,46 @@ def outgrown(folder: Path) -> None:
             c.settles(2)
 
 
-def bygone(folder: Path) -> None:
-    """Nor does its old copy, if it knows of the next epoch and cannot reach the other members."""
-    with cluster(folder, "unreplicated", 1) as c:
-        only = c.members[0]
-        data = folder / f"data-{only}"
-        c.start(only)
+def ended_epoch_waits(folder: Path, mode: str, count: int, resumptions: int) -> None:
+    """All founders are put back to copies from before a change, of which their bundles know."""
+    folder.mkdir()
+    with cluster(folder, mode, count) as c:
+        founders = list(c.members)
+        first = founders[0]
+        c.start(*founders)
         c.settles(0)
-        confirmed(c, only)
-        c.kill(only)
-        shutil.copytree(data, folder / "copy")
-        c.start(only)
+        for port in founders:
+            confirmed(c, port)
+        c.kill(*founders)
+        for port in founders:
+            shutil.copytree(folder / f"data-{port}", folder / f"copy-{port}")
+        c.start(*founders)
         c.settles(0)
-        others = [free_ports.take() for _ in range(2)]
-        c.change("protocol", "raft", *map(changes.host, [only, *others]), joining=others)
-        counter = c.counter(only)
+        others = [free_ports.take() for _ in range(count + 1)]
+        c.change("protocol", "raft", *map(changes.host, founders + others), joining=others)
+        counter = c.counter(first)
         counter.end()
         c.kill(*c.members)
-        shutil.copy(folder / "bundles/admin/chain", folder / f"bundles/127.0.0.1-{only}")
-        shutil.rmtree(data)
-        (folder / "copy").rename(data)
-        c.start(only)
-        changes.until("the listener", lambda: changes.accepts(c.redis[only]))
-        with socket.create_connection(("127.0.0.1", c.redis[only]), changes.PATIENCE_S) as link:
+        for port in founders:
+            shutil.copy(folder / "bundles/admin/chain", folder / f"bundles/127.0.0.1-{port}")
+            shutil.rmtree(folder / f"data-{port}")
+            (folder / f"copy-{port}").rename(folder / f"data-{port}")
+        c.start(*founders)
+        changes.until("the listener", lambda: changes.accepts(c.redis[first]))
+        with socket.create_connection(("127.0.0.1", c.redis[first]), changes.PATIENCE_S) as link:
             link.sendall(f"INCR {counter.key}\r\n".encode())
-            # It resumes the old epoch between fetches, at first too briefly to answer.
-            for phase in ("running", "fetching") * 2:
-                changes.until(phase, lambda: c.status(only).get("epoch", {}).get("phase") == phase)
+            # They resume the old epoch between fetches, at first too briefly to answer.
+            for phase in ("running", "fetching") * resumptions:
+                changes.until(phase, lambda: c.status(first).get("epoch", {}).get("phase") == phase)
             c.start(*others)
             reply = link.makefile("rb").readline()
         assert reply == b":%d\r\n" % (counter.count + 1), reply
+
+
+def bygone(folder: Path) -> None:
+    """Old copies serve nobody if they know of the next epoch and cannot reach its other members."""
+    ended_epoch_waits(folder / "one", "unreplicated", 1, 2)
+    ended_epoch_waits(folder / "three", "raft", 3, 5)
 
 
 def stranded(folder: Path) -> None:

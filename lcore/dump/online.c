@@ -238,7 +238,8 @@ stall_fail(const struct online *o, const char *what)
 		troubled |= trouble != NULL;
 	}
 	return dump_fail("%s for %u s: %s", what, o->config->patience_ms / 1000,
-	    troubled ? "check the ports above; oskr-replica and oskr-cluster need --peer-listen"
+	    troubled ? "check the ports above (oskr-replica and oskr-cluster need --peer-listen), "
+		       "or repeat the command if members were replaced meanwhile"
 		     : "raise --patience, and check the cluster's log");
 }
 

@@ -137,7 +137,8 @@ def refusals(s: Servers) -> None:
     oskr("backup", "file", "--data", "a-0", status=REFUSED, says="another process uses it")
     oskr("backup", "file", "-c", "a")
     before = Path("file").read_bytes()
-    oskr("backup", "file", "-c", "a", "--peers", at(few), "--patience", 1, status=REFUSED)
+    oskr("backup", "file", "-c", "a", "--peers", at(few), "--patience", 1, status=REFUSED,
+         says="members were replaced")
     assert Path("file").read_bytes() == before and not list(Path().glob("file.*"))
 
 

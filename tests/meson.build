@@ -316,7 +316,7 @@ if once
   test('e2e_epochs_slow', find_program('python3'), suite: 'long', timeout: 900,
     is_parallel: false, env: untouched,
     args: ['-B', files('e2e/e2e_epochs.py'), meson.project_build_root(), 'prepared', 'late',
-      'needed', 'newborn', 'rewound', 'interrupted', 'stranded', 'bygone'])
+      'needed', 'newborn', 'rewound', 'interrupted', 'stranded', 'bygone', 'superseded'])
   foreach script : ['e2e_ansible', 'e2e_hosts', 'e2e_local', 'e2e_process']
     test(script, find_program('python3'), suite: 'long', timeout: 1800, is_parallel: false,
       env: untouched, args: ['-B', files('e2e' / script + '.py'), meson.project_build_root()])

@@ -56,7 +56,6 @@ member_attend(struct member *m)
 		if (desk_order_take(&m->desk, DESK_PROPOSAL, &m->orders[DESK_PROPOSAL]))
 			m->proposed_ns = 0;
 		if (desk_order_take(&m->desk, DESK_OPENING, &m->orders[DESK_OPENING])) {
-			m->latest = m->orders[DESK_OPENING].opening.epoch;
 			m->ordered_ns = member_now_ns(m);
 			m->patience_ns = PATIENCE_NS;
 		}
@@ -363,7 +362,8 @@ start(struct member *m, char *error)
 		(void)fflush(stdout);
 	}
 	bool has_served = m->agent != NULL && m->agent->identity.has_served;
-	m->latest = m->agent != NULL ? m->agent->chain.head.configuration.epoch : 0;
+	if (m->agent != NULL)
+		stages_end(m->stages, m->agent->chain.head.configuration.epoch);
 	if (!steward_start(m, error))
 		return false;
 	if (m->agent != NULL && m->runs)

@@ -74,7 +74,6 @@ struct member {
 	struct epoch_opening opening; /* of the epoch that its state is of; or STATEMENT_NO_EPOCH */
 	struct agent_facts facts;     /* as last told */
 	struct desk_order orders[DESK_KINDS];
-	uint64_t latest;	  /* the last epoch that a member knows to have begun */
 	uint64_t serial;	  /* of the desk, when they were copied */
 	uint64_t ordered_ns;	  /* when the opening was ordered, or the old epoch resumed */
 	uint64_t patience_ns;	  /* from then on, for its own replica to reach the opening state */

@@ -213,13 +213,6 @@ front_join(struct member *m, uint32_t lcore, char *error)
 	host->control.config.front_stop = &front->cluster.stop;
 	/* Its end would stop the replica, which may have the last copy of the data. */
 	front->enrolment.outlasts_loss = true;
-	/*
-	 * An epoch that has ended only runs to replay STOP. Old copies of its members' directories
-	 * have none, and would serve. So the front end never asks to be admitted, and its commands
-	 * wait.
-	 */
-	if (s->configuration.epoch < m->latest)
-		front->enrolment.due_ns = TIME_NEVER;
 	return true;
 }
 

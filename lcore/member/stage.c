@@ -225,6 +225,17 @@ stage_close(struct stage *s)
 }
 
 void
+stages_end(struct stage *list, uint64_t latest)
+{
+	for (struct stage *s = list; s != NULL; s = s->older) {
+		if (s->configuration.epoch >= latest)
+			continue;
+		atomic_store(&s->replica.epoch.ended, true);
+		atomic_store(&s->front.epoch.ended, true);
+	}
+}
+
+void
 stages_collect(struct stage **newest)
 {
 	for (struct stage *s; (s = *newest) != NULL;) {

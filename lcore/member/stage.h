@@ -121,4 +121,7 @@ stage_release(struct stage *s)
 /* Closes the stages of a list that nobody holds. */
 void stages_collect(struct stage **newest);
 
+/* Those of epochs before `latest` serve no client from now on. */
+void stages_end(struct stage *list, uint64_t latest);
+
 #endif

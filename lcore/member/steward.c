@@ -275,6 +275,7 @@ steward_run(void *member)
 		s->now_ns = member_now_ns(m);
 		news_take(s);
 		bool busy = statements_take(s);
+		stages_end(m->stages, s->agent->chain.head.configuration.epoch);
 		keys_admit(s);
 		while (agent_next(s->agent, s->now_ns, &action))
 			act(s, &action);

@@ -265,6 +265,12 @@ endpoint_client_set(struct endpoint *e, uint16_t client, const struct frame_addr
 }
 
 void
+endpoint_clients_forget(struct endpoint *e)
+{
+	e->clients_unknown = ~0ull;
+}
+
+void
 endpoint_astray(struct endpoint *e, const struct message_header *said, uint64_t now_ns)
 {
 	bool group = said->view == 1;

@@ -94,6 +94,9 @@ uint32_t endpoint_queued(const struct endpoint *e);
 /* Where a client node is from now on. */
 void endpoint_client_set(struct endpoint *e, uint16_t client, const struct frame_address *address);
 
+/* Nothing is sent to any client node until its address is set again. */
+void endpoint_clients_forget(struct endpoint *e);
+
 /*
  * How many queues and pillars a replica has: it said so itself, and may say anything. What
  * does not fit together is taken as one queue.

@@ -190,6 +190,12 @@ peer_heard(struct enrolment *e, uint16_t replica, uint64_t now_ns)
 	e->due_ns = RTE_MIN(e->due_ns, now_ns + ENROL_ANSWER_NS);
 }
 
+static bool
+has_ended(const struct enrolment *e)
+{
+	return e->ended != NULL && atomic_load_explicit(e->ended, memory_order_relaxed);
+}
+
 /* False: it is the engine's to drop. */
 static bool
 datagram_take(struct enrolment *e, uint64_t now_ns, const struct datagram *d)
@@ -209,7 +215,7 @@ datagram_take(struct enrolment *e, uint64_t now_ns, const struct datagram *d)
 			replica_answered(e, h->sender, now_ns);
 	} else if (e->host == NULL) {
 		return false;
-	} else if (enrol_host_take(e->host, d->data, d->size, now_ns, &arrival)) {
+	} else if (!has_ended(e) && enrol_host_take(e->host, d->data, d->size, now_ns, &arrival)) {
 		client_arrived(e, &arrival, d->data);
 	}
 	return true;
@@ -296,6 +302,8 @@ uint32_t
 enrolment_poll(struct enrolment *e, uint64_t now_ns, struct datagram *list, uint32_t count)
 {
 	uint32_t left = 0;
+	if (e->guest != NULL && has_ended(e))
+		count = 0;
 	if (e->neighbour != NULL)
 		neighbour_time(e->neighbour, now_ns);
 	for (uint32_t i = 0; i < count; i++) {
@@ -307,6 +315,8 @@ enrolment_poll(struct enrolment *e, uint64_t now_ns, struct datagram *list, uint
 		places_tell(e);
 	else if (e->lanes != NULL)
 		places_hear(e);
+	if (e->guest == NULL && has_ended(e))
+		endpoint_clients_forget(e->endpoint);
 	if (now_ns < e->due_ns)
 		return left;
 	if (e->routes != NULL && (e->watch != NULL || e->guest != NULL))

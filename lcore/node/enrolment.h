@@ -12,6 +12,8 @@
 #ifndef OSKR_LCORE_ENROLMENT_H
 #define OSKR_LCORE_ENROLMENT_H
 
+#include <stdatomic.h>
+
 #include "engine/net/enrol.h"
 #include "lcore/net/endpoint.h"
 #include "lcore/runtime/pipe.h"
@@ -48,6 +50,7 @@ struct enrolment {
 	struct frame_address places[LIMIT_CLIENT_NODES]; /* of a replica: those that it knows */
 	struct neighbour *neighbour; /* is told the time of each burst; NULL: there is none */
 	struct routes *routes;	     /* of a port on sockets; else NULL */
+	const atomic_bool *ended;    /* see struct process_epoch; NULL without epochs */
 	uint16_t replicas_count;
 	uint16_t faults;
 	uint64_t due_ns;		   /* a client node says HELLO again */

@@ -459,6 +459,7 @@ enrolment_start(struct process *p, const struct process_config *config, char *er
 	e->terms = &p->terms;
 	e->roster = &p->roster.roster;
 	e->path_known = enrol.path_known;
+	e->ended = p->epoch != NULL ? &p->epoch->ended : NULL;
 	if (p->epoch != NULL && p->epoch->hurries)
 		e->hurries_until_ns = clock_ns(config->clock, rte_rdtsc()) + ENROLMENT_HURRY_NS;
 	owner_attach(&p->cluster, e->node);
@@ -486,7 +487,8 @@ pillars_place(struct process *p, struct node_place *places, char *error)
 			    "EAL has too little memory: give it more with -m");
 			return false;
 		}
-		p->pillar_enrolments[k] = (struct enrolment){.lanes = &p->lanes[k]};
+		p->pillar_enrolments[k] = (struct enrolment){
+		    .lanes = &p->lanes[k], .ended = p->epoch != NULL ? &p->epoch->ended : NULL};
 		places[k] = (struct node_place){
 		    .queue = steer_queue(p->steer, 1u + k),
 		    .team = cluster_team(c, 1u + k),

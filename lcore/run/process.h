@@ -30,6 +30,12 @@ struct process_epoch {
 	struct epoch_verifier verifier;
 	bool hurries; /* it follows an epoch in the same process: commands are waiting */
 	uint64_t timestamp_first; /* client: of the node whose operations it carries on; or 0 */
+	/*
+	 * A later epoch has begun, and this one only runs to reach STOP. Old copies of directories
+	 * have none, and would serve. So a replica answers no client, and a client hears no
+	 * replica.
+	 */
+	atomic_bool ended;
 	/* Of a replica: */
 	struct replica *replica;  /* at rest */
 	struct digester digester; /* for when it rests again */

@@ -7,6 +7,7 @@ Usage: e2e_epochs.py BUILD [STORY...]
 import hashlib
 import os
 import random
+import select
 import shutil
 import signal
 import socket
@@ -218,6 +219,40 @@ def bygone(folder: Path) -> None:
     """Old copies serve nobody if they know of the next epoch and cannot reach its other members."""
     ended_epoch_waits(folder / "one", "unreplicated", 1, 2)
     ended_epoch_waits(folder / "three", "raft", 3, 5)
+
+
+def superseded(folder: Path) -> None:
+    """Nor do old copies of a leaver, which stays in its epoch, once it is told of the next one."""
+    with cluster(folder, "unreplicated", 1) as c:
+        only = c.members[0]
+        data = folder / f"data-{only}"
+        c.start(only)
+        c.settles(0)
+        c.kill(only)
+        shutil.copytree(data, folder / "copy")
+        c.start(only)
+        c.settles(0)
+        c.have_left(*c.move("raft", 3))
+        counter = c.counter(c.members[0])
+        counter.end()
+        c.kill(*c.members)
+        shutil.rmtree(data)
+        (folder / "copy").rename(data)
+        c.start(only)
+        changes.until("the copy serves", lambda: c.is_current(only, 0))
+        # Without the file `chain`, a program stands for one that has not heard the news yet.
+        (folder / "bundles/clients/chain").unlink()
+        put = [str(BUILD / "oskr-kv"), "--cluster", "bundles/clients/cluster", "put", "a", "b"]
+        subprocess.run(put, cwd=folder, capture_output=True, check=True)
+        c.start(c.members[0])
+        changes.until("it is told", lambda: c.status(only)["epoch"]["latest"] == 1)
+        assert subprocess.run(put, cwd=folder, capture_output=True, check=False).returncode != 0
+        with socket.create_connection(("127.0.0.1", c.redis[only]), changes.PATIENCE_S) as link:
+            link.sendall(f"INCR {counter.key}\r\n".encode())
+            assert not select.select([link], [], [], 2)[0], link.recv(100)
+        c.start(*c.members[1:])
+        c.have_left(only)
+        assert value(c, c.members[0], counter.key) == counter.count
 
 
 def stranded(folder: Path) -> None:
@@ -845,7 +880,7 @@ def main() -> None:
         emptied, overwritten, rejoined, alone, unconfirmed, renewed, small_host, idle, revocation,
         lcores)}
     slow = {story.__name__: story for story in (
-        prepared, late, needed, newborn, rewound, interrupted, stranded, bygone)}
+        prepared, late, needed, newborn, rewound, interrupted, stranded, bygone, superseded)}
     for name in sys.argv[2:] or stories:
         began = time.monotonic()
         with tempfile.TemporaryDirectory(prefix="oskr-epochs-") as folder:

@@ -109,6 +109,7 @@ engine_sources = epoch_sources + files(
   'state/session.c',
   'state/source.c',
   'state/state.c',
+  'state/state_hash.c',
   'state/state_history.c',
   'state/state_memory.c',
   'state/transfer.c',

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pages, their digest tree, their undo log. See state.h. The executor's core. */
+/* Pages, their undo log, and their transfer. See state.h. The executor's core. */
 #include "engine/state/state.h"
 
 #include <assert.h>
@@ -7,103 +7,16 @@
 
 #include "engine/base/check.h"
 #include "engine/base/mutant.h"
+#include "engine/state/state_inner.h"
 
-enum {
-	HASH_INPUT_SIZE = STATE_HASH_PREFIX + STATE_PAGE_SIZE,
-	CURSOR_LEVEL_SHIFT = 40,
-};
-static_assert((int)HASH_INPUT_SIZE <= STATE_HASH_STRIDE, "a block and its prefix fit");
+enum { CURSOR_LEVEL_SHIFT = 40 };
 static_assert((int)UNDO_BLOCK_SIZE == STATE_PAGE_SIZE, "a version is a block");
-static_assert((int)SHA_PAGES_HEAD_SIZE == STATE_HASH_PREFIX, "a head is a prefix");
-static_assert((int)SHA_PAGES_PAGE_SIZE == STATE_PAGE_SIZE, "blocks are hashed in place");
 static_assert(STATE_FANOUT == 32, "index / STATE_FANOUT is the parent's index");
 
-static const uint32_t hash_tag = 0x53544b4f;
-static const uint8_t level_tag[] = {0x9d, 0x47, 0xe2, 0x6b, 0x15}; /* before a digest's level */
 static const uint8_t zero_block[STATE_PAGE_SIZE];
 
-static void touch(struct state *state, uint64_t number);
 static void mark_push(struct state *state, uint64_t seq, bool checkpoint);
 static struct undo_mark *checkpoint_find(const struct state *state, uint64_t seq);
-static void digest_of(
-    struct state *state, const struct state_block *block, const uint8_t *bytes, uint8_t *digest32);
-
-static inline uint64_t
-block_number(const struct state *state, uint32_t level, uint32_t index)
-{
-	return state->blocks_first[level] + index;
-}
-
-static inline uint8_t *
-block_bytes(const struct state *state, uint64_t number)
-{
-	return state->base + (number << STATE_PAGE_SHIFT);
-}
-
-static inline uint64_t *
-stale_word(const struct state *state, uint32_t level, uint32_t index)
-{
-	return &state->stale[state->stale_first[level] + (index >> 6)];
-}
-
-static inline bool
-stale_test(const struct state *state, uint32_t level, uint32_t index)
-{
-	return (*stale_word(state, level, index) >> (index & 63) & 1) != 0;
-}
-
-static inline void
-stale_set(struct state *state, uint32_t level, uint32_t index)
-{
-	*stale_word(state, level, index) |= 1ull << (index & 63);
-}
-
-static inline void
-stale_clear(struct state *state, uint32_t level, uint32_t index)
-{
-	*stale_word(state, level, index) &= ~(1ull << (index & 63));
-}
-
-static inline bool
-is_top(const struct state *state, uint32_t level)
-{
-	return level + 1 == state->levels;
-}
-
-/* Is it a first block above the first size's root? */
-static inline bool
-is_spine(const struct state *state, const struct state_block *block)
-{
-	return block->level > state->root_level && block->index == 0;
-}
-
-/* Does such a block have only its first child, and so that child's digest? */
-static bool
-passes_up(const struct state *state, const struct state_block *block, const uint8_t *bytes)
-{
-	return is_spine(state, block) &&
-	       memcmp(bytes + DIGEST_SIZE, zero_block, STATE_PAGE_SIZE - DIGEST_SIZE) == 0;
-}
-
-/* The level of the block that was hashed to get a first block's digest. */
-static uint32_t
-digest_level(const struct state *state, const uint8_t *digest32)
-{
-	const uint8_t *tag = digest32 + DIGEST_SIZE - 1 - sizeof(level_tag);
-	uint32_t level = digest32[DIGEST_SIZE - 1];
-	bool tagged = memcmp(tag, level_tag, sizeof(level_tag)) == 0 && level < STATE_LEVELS_MAX;
-	return tagged ? level : state->root_level;
-}
-
-/* The digest that the block above (or the root) holds of this block. */
-static inline uint8_t *
-digest_above(struct state *state, uint32_t level, uint32_t index)
-{
-	if (is_top(state, level))
-		return state->target32;
-	uint64_t parent = block_number(state, level + 1, index / STATE_FANOUT);
-	return block_bytes(state, parent) + (size_t)(index % STATE_FANOUT) * DIGEST_SIZE;
-}
 
 /* The page no longer has the digest that is kept above it. */
 static void
@@ -128,7 +41,7 @@ state_modify_pages(struct state *state, uint64_t first, uint64_t last)
 	for (uint64_t page = first; page <= last; page++) {
 		if (state->undo.blocks[page].epoch == state->undo.epoch)
 			continue;
-		touch(state, page);
+		state_touch(state, page);
 		if (!stale_test(state, 0, (uint32_t)page))
 			page_outdate(state, (uint32_t)page);
 		state->statistics.pages_dirtied++;
@@ -344,7 +257,7 @@ block_infer(struct state *state, const struct state_block *block)
 {
 	const uint8_t *wanted = digest_above(state, block->level, block->index);
 	bool rooted = block->level >= state->root_level && block->index == 0;
-	if (rooted ? !is_spine(state, block) || digest_level(state, wanted) >= block->level
+	if (rooted ? !is_spine(state, block) || state_digest_level(state, wanted) >= block->level
 		   : memcmp(wanted, zero_block, DIGEST_SIZE) != 0)
 		return false;
 	uint8_t bytes[STATE_PAGE_SIZE] = {0};
@@ -421,17 +334,17 @@ state_transfer_install(struct state *state, const struct state_block *block, con
 	    !stale_test(state, level, index))
 		return STATE_UNWANTED;
 	uint8_t digest32[DIGEST_SIZE];
-	digest_of(state, block, bytes, digest32);
+	state_digest_of(state, block, bytes, digest32);
 	bool right = memcmp(digest32, digest_above(state, level, index), DIGEST_SIZE) == 0;
 	/* A liar could pass any digest up, and nobody would have a child for it. */
-	right &= !passes_up(state, block, bytes) || digest_level(state, bytes) < level;
+	right &= !state_passes_up(state, block, bytes) || state_digest_level(state, bytes) < level;
 	if (!right || (level > 0 && !children_exist(state, block, bytes))) {
 		state->statistics.blocks_wrong++;
 		return STATE_WRONG;
 	}
 	if (level > 0)
 		want_children(state, block, bytes);
-	touch(state, block_number(state, level, index));
+	state_touch(state, block_number(state, level, index));
 	memcpy(block_bytes(state, block_number(state, level, index)), bytes, STATE_PAGE_SIZE);
 	stale_clear(state, level, index);
 	check(state->missing[level] > 0);
@@ -509,9 +422,8 @@ undo_shrink(struct state *state)
 	}
 }
 
-/* Copies a block to the undo log, once an interval, and notes that it did. */
-static void
-touch(struct state *state, uint64_t number)
+void
+state_touch(struct state *state, uint64_t number)
 {
 	if (state->undo.blocks[number].epoch == state->undo.epoch)
 		return;
@@ -547,241 +459,4 @@ mark_push(struct state *state, uint64_t seq, bool checkpoint)
 	mark->checkpoint = checkpoint;
 	if (checkpoint)
 		memcpy(mark->root32, state->target32, DIGEST_SIZE);
-}
-
-/* ---- digests ----------------------------------------------------------- */
-
-static void
-prefix_write(const struct state *state, const struct state_block *block, uint8_t *prefix)
-{
-	/* Every root covers the region's first size. */
-	bool root = block->level == state->root_level && block->index == 0;
-	uint64_t index = root ? state->size_first >> STATE_PAGE_SHIFT : block->index;
-	memcpy(prefix, &index, sizeof(index));
-	memcpy(prefix + 8, &block->level, sizeof(block->level));
-	memcpy(prefix + 12, &hash_tag, sizeof(hash_tag));
-}
-
-/* Writes a block with its prefix as input `lane` of the next hash burst. */
-static void
-hash_input_write(
-    struct state *state, uint32_t lane, const struct state_block *block, const uint8_t *bytes)
-{
-	uint8_t *input = state->hash_input + (size_t)lane * STATE_HASH_STRIDE;
-	prefix_write(state, block, input);
-	memcpy(input + STATE_HASH_PREFIX, bytes, STATE_PAGE_SIZE);
-}
-
-static bool
-digest_is_zero(const struct state *state, const struct state_block *block, const uint8_t *bytes)
-{
-	return (block->level < state->root_level || block->index != 0) &&
-	       memcmp(bytes, zero_block, STATE_PAGE_SIZE) == 0;
-}
-
-static void
-digest_of(
-    struct state *state, const struct state_block *block, const uint8_t *bytes, uint8_t *digest32)
-{
-	memset(digest32, 0, DIGEST_SIZE);
-	if (passes_up(state, block, bytes))
-		memcpy(digest32, bytes, DIGEST_SIZE);
-	if (passes_up(state, block, bytes) || digest_is_zero(state, block, bytes))
-		return;
-	hash_input_write(state, 0, block, bytes);
-	struct digest_job job = {
-	    .data = state->hash_input, .size = HASH_INPUT_SIZE, .digest32 = digest32};
-	digest_burst(&state->digester, &job, 1);
-	if (is_spine(state, block)) {
-		memcpy(
-		    digest32 + DIGEST_SIZE - 1 - sizeof(level_tag), level_tag, sizeof(level_tag));
-		digest32[DIGEST_SIZE - 1] = (uint8_t)block->level;
-	}
-}
-
-/* Puts a block's new digest where it belongs; what that changes is stale. */
-static void
-digest_store(struct state *state, uint32_t level, uint32_t index, const uint8_t *digest32)
-{
-	uint8_t *above = digest_above(state, level, index);
-	if (memcmp(above, digest32, DIGEST_SIZE) == 0)
-		return;
-	if (!is_top(state, level)) {
-		touch(state, block_number(state, level + 1, index / STATE_FANOUT));
-		stale_set(state, level + 1, index / STATE_FANOUT);
-	}
-	memcpy(above, digest32, DIGEST_SIZE);
-}
-
-/* Hashes up to one block for each lane, in place. The caller has set the job's fetches. */
-static void
-hash_lanes(struct state *state, uint32_t level, const uint32_t *indexes, uint32_t count,
-    struct sha_pages *job)
-{
-	uint32_t zeros = 0; /* bit i: block i */
-	job->count = 0;
-	for (uint32_t i = 0; i < count; i++) {
-		const uint8_t *above = digest_above(state, level, indexes[i]);
-		const uint8_t *bytes = block_bytes(state, block_number(state, level, indexes[i]));
-		__builtin_prefetch(above);
-		if (!is_top(state, level))
-			state_prefetch(state, above);
-		const struct state_block block = {level, indexes[i]};
-		prefix_write(state, &block, job->heads[job->count]);
-		if (digest_is_zero(state, &block, bytes))
-			zeros |= 1u << i;
-		else
-			job->pages[job->count++] = bytes;
-	}
-	if (job->count > 0)
-		state->hasher.digest(job);
-	state->statistics.blocks_hashed += job->count;
-	for (uint32_t i = 0, lane = 0; i < count; i++)
-		digest_store(
-		    state, level, indexes[i], zeros >> i & 1 ? zero_block : job->digests[lane++]);
-}
-
-static void
-hash_in_place(struct state *state, uint32_t level, const uint32_t *indexes, uint32_t count)
-{
-	uint32_t lanes = state->hasher.lanes;
-	struct sha_pages job;
-	for (uint32_t i = 0; i < count; i += lanes) {
-		job.fetches_count = 0;
-		for (uint32_t next = i + lanes; next < count && next < i + 3 * lanes; next++)
-			job.fetches[job.fetches_count++] =
-			    block_bytes(state, block_number(state, level, indexes[next]));
-		hash_lanes(state, level, indexes + i, count - i < lanes ? count - i : lanes, &job);
-	}
-}
-
-static void
-hash_blocks(struct state *state, uint32_t level, const uint32_t *indexes, uint32_t count)
-{
-	if (state->hasher.digest != NULL) {
-		hash_in_place(state, level, indexes, count);
-		return;
-	}
-	struct digest_job jobs[STATE_HASH_BURST];
-	uint32_t jobs_count = 0;
-	check(count <= STATE_HASH_BURST);
-	for (uint32_t i = 0; i < count; i++) {
-		struct state_block block = {.level = level, .index = indexes[i]};
-		const uint8_t *bytes = block_bytes(state, block_number(state, level, indexes[i]));
-		uint8_t *digest32 = state->hash_output + (size_t)i * DIGEST_SIZE;
-		if (digest_is_zero(state, &block, bytes)) {
-			memset(digest32, 0, DIGEST_SIZE);
-			continue;
-		}
-		hash_input_write(state, jobs_count, &block, bytes);
-		jobs[jobs_count] = (struct digest_job){
-		    .data = state->hash_input + (size_t)jobs_count * STATE_HASH_STRIDE,
-		    .size = HASH_INPUT_SIZE,
-		    .digest32 = digest32,
-		};
-		jobs_count++;
-	}
-	if (jobs_count > 0)
-		digest_burst(&state->digester, jobs, jobs_count);
-	state->statistics.blocks_hashed += jobs_count;
-	for (uint32_t i = 0; i < count; i++)
-		digest_store(
-		    state, level, indexes[i], state->hash_output + (size_t)i * DIGEST_SIZE);
-}
-
-static void
-rehash_level(struct state *state, uint32_t level)
-{
-	uint32_t indexes[STATE_HASH_BURST];
-	uint32_t count = 0;
-	uint64_t *words = state->stale + state->stale_first[level];
-	uint32_t words_count = (state->blocks_count[level] + 63) / 64;
-	if (level > state->root_level && stale_test(state, level, 0)) {
-		uint8_t digest32[DIGEST_SIZE];
-		stale_clear(state, level, 0);
-		digest_of(state, &(struct state_block){level, 0},
-		    block_bytes(state, block_number(state, level, 0)), digest32);
-		digest_store(state, level, 0, digest32);
-	}
-	for (uint32_t word = 0; word < words_count; word++) {
-		uint64_t bits = words[word];
-		words[word] = 0;
-		for (; bits != 0; bits &= bits - 1) {
-			indexes[count++] = word * 64 + (uint32_t)__builtin_ctzll(bits);
-			if (count == STATE_HASH_BURST) {
-				hash_blocks(state, level, indexes, count);
-				count = 0;
-			}
-		}
-	}
-	hash_blocks(state, level, indexes, count);
-}
-
-/* The first `count` pages of the queue have been hashed. */
-static void
-queue_pop(struct state *state, uint32_t count)
-{
-	for (uint32_t i = 0; i < count; i++) {
-		uint32_t page = state->queue[state->queue_first++];
-		stale_clear(state, 0, page);
-		/* The next write must set its stale bit. */
-		undo_rearm(&state->undo, page);
-	}
-	state->unhashed -= count;
-}
-
-void
-state_hash_queued(struct state *state)
-{
-	check(!state->transferring && state->savepoints == 0);
-	uint32_t lanes = state_lanes(state);
-	while (state_queued(state) > state->queued_max) {
-		uint32_t due = (state_queued(state) - state->queued_max + lanes - 1) & -lanes;
-		uint32_t count = due < STATE_HASH_BURST ? due : STATE_HASH_BURST;
-		hash_blocks(state, 0, state->queue + state->queue_first, count);
-		queue_pop(state, count);
-	}
-}
-
-void
-state_hash_meanwhile(struct state *state, const uint8_t *const *at)
-{
-	uint32_t lanes = state_lanes(state);
-	uint32_t count = 0;
-	struct sha_pages job;
-	if (state->undo_count == 0)
-		return;
-	for (uint32_t i = 0; at != NULL && i < lanes; i++) {
-		if (at[i] == NULL)
-			continue;
-		uint64_t page = (uint64_t)(at[i] - state->base) >> STATE_PAGE_SHIFT;
-		if (state->undo.blocks[page].epoch != state->undo.epoch)
-			job.fetches[count++] = block_bytes(state, page);
-	}
-	/* A call without writes leaves a pass for the next, which has more to fetch. */
-	uint32_t spared = state->queued_max + (at == NULL ? lanes : 0);
-	if (state->hasher.digest == NULL || state_queued(state) <= spared) {
-		while (count > 0)
-			undo_prefetch(job.fetches[--count]);
-		return;
-	}
-	check(!state->transferring && state->savepoints == 0);
-	undo_next_bytes(&state->undo, job.fetches + count, lanes);
-	job.fetches_count = count + lanes;
-	hash_lanes(state, 0, state->queue + state->queue_first, lanes, &job);
-	queue_pop(state, lanes);
-}
-
-/* From the pages up: afterwards no block is stale and target32 is the root. */
-void
-state_rehash(struct state *state)
-{
-	for (uint32_t level = 0; level < state->levels; level++)
-		rehash_level(state, level);
-	state->unhashed = 0;
-	state->queue_first = 0;
-	state->queue_end = 0;
-	state->round++;
-	/* All pages are clean: the next write to each must set its stale bit. */
-	state->undo.epoch++;
 }

@@ -256,46 +256,73 @@ multibuffer_digest(struct multibuffer *m, const struct digest_job *jobs, uint32_
 	}
 }
 
-/* Groups at most SORTED_MAX jobs by class; the narrow manager takes the rest in one go. */
+/* The jobs of a burst by class, the longest first. */
+struct classes {
+	uint16_t order[SORTED_MAX];
+	uint16_t counts[MULTIBUFFER_CLASSES];
+	uint64_t sizes[MULTIBUFFER_CLASSES]; /* bytes */
+};
+
+/* Empty jobs, which the library refuses, are done here and left out. */
 static void
-digest_sorted(struct multibuffer *m, const struct digest_job *jobs, uint32_t count)
+classes_sort(struct classes *c, const struct digest_job *jobs, uint32_t count)
 {
 	/* FIPS 180-4: the digest of no bytes. */
 	static const uint8_t empty32[DIGEST_SIZE] = {0xe3, 0xb0, 0xc4, 0x42, 0x98, 0xfc, 0x1c, 0x14,
 	    0x9a, 0xfb, 0xf4, 0xc8, 0x99, 0x6f, 0xb9, 0x24, 0x27, 0xae, 0x41, 0xe4, 0x64, 0x9b,
 	    0x93, 0x4c, 0xa4, 0x95, 0x99, 0x1b, 0x78, 0x52, 0xb8, 0x55};
-	uint16_t ends[MULTIBUFFER_CLASSES + 1] = {0};
-	uint16_t order[SORTED_MAX];
+	uint16_t starts[MULTIBUFFER_CLASSES];
 	check(count <= SORTED_MAX);
+	memset(c->counts, 0, sizeof(c->counts));
+	memset(c->sizes, 0, sizeof(c->sizes));
 	for (uint32_t i = 0; i < count; i++) {
+		uint32_t class = digest_class(jobs[i].size);
 		if (jobs[i].size == 0)
 			memcpy(jobs[i].digest32, empty32, DIGEST_SIZE);
-		else
-			ends[digest_class(jobs[i].size) + 1]++;
+		c->counts[class] = (uint16_t)(c->counts[class] + (jobs[i].size > 0));
+		c->sizes[class] += jobs[i].size;
 	}
-	for (uint32_t class = 0; class < MULTIBUFFER_CLASSES; class ++)
-		ends[class + 1] = (uint16_t)(ends[class + 1] + ends[class]);
-	uint16_t starts[MULTIBUFFER_CLASSES];
-	memcpy(starts, ends, sizeof(starts));
+	for (uint32_t class = MULTIBUFFER_CLASSES, start = 0; class -- > 0;) {
+		starts[class] = (uint16_t)start;
+		start += c->counts[class];
+	}
 	for (uint32_t i = 0; i < count; i++) {
 		if (jobs[i].size > 0)
-			order[starts[digest_class(jobs[i].size)]++] = (uint16_t)i;
+			c->order[starts[digest_class(jobs[i].size)]++] = (uint16_t)i;
 	}
-	uint32_t narrow = 0; /* order[0..narrow): left for the narrow manager */
-	for (uint32_t class = 0; class < MULTIBUFFER_CLASSES; class ++) {
-		uint32_t start = ends[class];
-		uint32_t of_class = (uint32_t)ends[class + 1] - start;
+}
+
+/*
+ * The narrow manager takes its jobs in one go, the longest first. So a batch fills one of the two
+ * lanes while its requests pass through the other, where they cost next to nothing.
+ */
+static void
+digest_sorted(struct multibuffer *m, const struct digest_job *jobs, uint32_t count)
+{
+	struct classes c;
+	uint32_t narrow = 0;	/* order[0..narrow): left for the narrow manager */
+	uint64_t lane_room = 0; /* bytes that fit beside its first job */
+	classes_sort(&c, jobs, count);
+	const uint16_t *order = c.order;
+	for (uint32_t class = MULTIBUFFER_CLASSES; class -- > 0; order += c.counts[class]) {
+		uint32_t of_class = c.counts[class];
+		if (of_class == 0)
+			continue;
 		if (digest_is_serial(m, class, of_class)) {
 			for (uint32_t i = 0; i < of_class; i++)
-				digest_serial(&jobs[order[start + i]]);
-		} else if (of_class > 0 && digest_manager(m, class, of_class) == m->wide) {
-			digest_run(m, m->wide, jobs, order + start, of_class);
+				digest_serial(&jobs[order[i]]);
+		} else if (c.sizes[class] > lane_room &&
+			   digest_manager(m, class, of_class) == m->wide) {
+			digest_run(m, m->wide, jobs, order, of_class);
 		} else {
-			memmove(order + narrow, order + start, of_class * sizeof(order[0]));
+			if (narrow == 0 && m->has_sha)
+				lane_room = 2ull * jobs[order[0]].size;
+			lane_room -= c.sizes[class] < lane_room ? c.sizes[class] : lane_room;
+			memmove(c.order + narrow, order, of_class * sizeof(order[0]));
 			narrow += of_class;
 		}
 	}
-	digest_run(m, m->narrow, jobs, order, narrow);
+	digest_run(m, m->narrow, jobs, c.order, narrow);
 }
 
 /* Jobs order[0..count), or jobs[0..count) where order is NULL. */

@@ -234,10 +234,10 @@ wide_digest(struct sha_pages *job)
 	static const uint32_t initial[8] = {0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a,
 	    0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19};
 	const uint8_t *pages[WIDE_LANES];
-	const uint8_t *fetches[2 * WIDE_LANES];
+	const uint8_t *fetches[SHA_PAGES_FETCHES_MAX];
 	__m512i line[WIDE_LANES];
 	__m512i state[8];
-	for (uint32_t i = 0; i < 2 * WIDE_LANES; i++)
+	for (uint32_t i = 0; i < SHA_PAGES_FETCHES_MAX; i++)
 		fetches[i] = i < job->fetches_count ? job->fetches[i] : job->pages[0];
 	for (uint32_t i = 0; i < WIDE_LANES; i++) {
 		uint32_t lane = i < job->count ? i : 0;

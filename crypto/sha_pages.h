@@ -13,15 +13,16 @@ enum {
 	SHA_PAGES_HEAD_SIZE = 16,
 	SHA_PAGES_PAGE_SIZE = 1024,
 	SHA_PAGES_LANES_MAX = 16,
+	SHA_PAGES_FETCHES_MAX = 2 * SHA_PAGES_LANES_MAX,
 };
 
 /* Message i is heads[i] followed by pages[i]. */
 struct sha_pages {
-	uint32_t count;		/* from 1 to the hasher's lanes */
-	uint32_t fetches_count; /* at most twice its lanes */
+	uint32_t count; /* from 1 to the hasher's lanes */
+	uint32_t fetches_count;
 	uint8_t heads[SHA_PAGES_LANES_MAX][SHA_PAGES_HEAD_SIZE];
 	const uint8_t *pages[SHA_PAGES_LANES_MAX];
-	const uint8_t *fetches[2 * SHA_PAGES_LANES_MAX];
+	const uint8_t *fetches[SHA_PAGES_FETCHES_MAX];
 	uint8_t digests[SHA_PAGES_LANES_MAX][32]; /* written */
 };
 

@@ -37,6 +37,7 @@ executor_begin(struct executor *executor, const struct executor_batch *batch)
 	check(!executor->running);
 	check(batch->position == header->position + 1 + batch->before);
 	state_limit_unhashed(&executor->state);
+	state_sweep(&executor->state, batch->position);
 	executor->state.input_size += batch->size;
 	state_modify(&executor->state, header, sizeof(*header));
 	header->position = batch->position;

@@ -28,6 +28,8 @@ page_outdate(struct state *state, uint32_t page)
 		return;
 	check(state->queue_end < state->blocks_count[0]);
 	state->undo.blocks[page].round = state->round;
+	/* When the page is hashed, this tells whether to fetch its parent. */
+	__builtin_prefetch(&state->undo.blocks[block_number(state, 1, page / STATE_FANOUT)]);
 	state->queue[state->queue_end++] = page;
 }
 
@@ -61,6 +63,9 @@ state_checkpoint(struct state *state, uint64_t seq, uint8_t *root32)
 {
 	check(!state->transferring);
 	state_rehash(state);
+	if (seq > state->checkpoint_last)
+		state->checkpoint_distance = seq - state->checkpoint_last;
+	state->checkpoint_last = seq;
 	memcpy(root32, state->target32, DIGEST_SIZE);
 	if (state->undo_count != 0)
 		mark_push(state, seq, true);

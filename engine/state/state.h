@@ -58,6 +58,7 @@ enum {
 	STATE_SAVEPOINTS_MAX = 3,  /* a transaction, a script in it, and a command of that */
 	STATE_LENT_MAX = 3,	   /* checkpoints held for mirrors (engine/peer/lender.h) */
 	STATE_UNHASHED_MAX = 128 * 1024, /* dirty pages that may wait for a checkpoint */
+	STATE_CHECKPOINT_BLOCKS = 2048,	 /* that state_sweep() leaves to a checkpoint: about 1 ms */
 };
 
 /* As size_max: enough for any store, unless the process's address space is limited. */
@@ -118,8 +119,11 @@ struct state {
 	uint32_t queue_first; /* pages before this one have been hashed early */
 	uint32_t queue_end;
 	uint32_t queued_max;
-	uint32_t round;	    /* counts updates of the tree; a page that has this round was queued */
-	uint8_t savepoints; /* so many of the newest marks are savepoints */
+	uint32_t round; /* counts updates of the tree; a page that has this round was queued */
+	uint32_t swept; /* words of level 1's stale bits that state_sweep() has passed this round */
+	uint64_t checkpoint_last;     /* its seq */
+	uint64_t checkpoint_distance; /* from the one before; 0: unknown */
+	uint8_t savepoints;	      /* so many of the newest marks are savepoints */
 	bool transferring;
 	bool populate;
 	bool grows;				 /* it was opened with a size_max */
@@ -269,6 +273,13 @@ state_limit_unhashed(struct state *state)
 	else if (state_queued(state) > state->queued_max)
 		state_hash_queued(state);
 }
+
+/*
+ * Before batch `seq`, where pages are queued. In a large state, scattered writes leave thousands of
+ * blocks of level 1 stale, beside the pages that changed twice. The last batches before the next
+ * checkpoint share that work. The checkpoint is expected at the same distance as the last one.
+ */
+void state_sweep(struct state *state, uint64_t seq);
 
 /* How much input_size has grown since mark or checkpoint `seq`; 0 when that is not kept. */
 uint64_t state_input_since(const struct state *state, uint64_t seq);

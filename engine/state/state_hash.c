@@ -6,7 +6,11 @@
 #include "engine/base/check.h"
 #include "engine/state/state_inner.h"
 
-enum { HASH_INPUT_SIZE = STATE_HASH_PREFIX + STATE_PAGE_SIZE };
+enum {
+	HASH_INPUT_SIZE = STATE_HASH_PREFIX + STATE_PAGE_SIZE,
+	SWEEP_BLOCKS_MIN = 1024, /* of one step: half a millisecond */
+	SWEEP_SHARE = 4,	 /* of an interval: steps are taken only in its last part */
+};
 static_assert((int)HASH_INPUT_SIZE <= STATE_HASH_STRIDE, "a block and its prefix fit");
 static_assert((int)SHA_PAGES_HEAD_SIZE == STATE_HASH_PREFIX, "a head is a prefix");
 static_assert((int)SHA_PAGES_PAGE_SIZE == STATE_PAGE_SIZE, "blocks are hashed in place");
@@ -93,6 +97,19 @@ digest_store(struct state *state, uint32_t level, uint32_t index, const uint8_t 
 	memcpy(above, digest32, DIGEST_SIZE);
 }
 
+/* The first digest that goes into a block copies all of that block to the undo log. */
+static void
+parent_fetch(struct state *state, uint32_t level, uint32_t index, struct sha_pages *job)
+{
+	uint64_t parent = block_number(state, level + 1, index / STATE_FANOUT);
+	const uint8_t *bytes = block_bytes(state, parent);
+	bool listed = job->fetches_count > 0 && job->fetches[job->fetches_count - 1] == bytes;
+	__builtin_prefetch(digest_above(state, level, index));
+	if (state->undo.blocks[parent].epoch != state->undo.epoch && !listed &&
+	    job->fetches_count < SHA_PAGES_FETCHES_MAX)
+		job->fetches[job->fetches_count++] = bytes;
+}
+
 /* Hashes up to one block for each lane, in place. The caller has set the job's fetches. */
 static void
 hash_lanes(struct state *state, uint32_t level, const uint32_t *indexes, uint32_t count,
@@ -101,11 +118,9 @@ hash_lanes(struct state *state, uint32_t level, const uint32_t *indexes, uint32_
 	uint32_t zeros = 0; /* bit i: block i */
 	job->count = 0;
 	for (uint32_t i = 0; i < count; i++) {
-		const uint8_t *above = digest_above(state, level, indexes[i]);
 		const uint8_t *bytes = block_bytes(state, block_number(state, level, indexes[i]));
-		__builtin_prefetch(above);
 		if (!is_top(state, level))
-			state_prefetch(state, above);
+			parent_fetch(state, level, indexes[i], job);
 		const struct state_block block = {level, indexes[i]};
 		prefix_write(state, &block, job->heads[job->count]);
 		if (digest_is_zero(state, &block, bytes))
@@ -169,13 +184,36 @@ hash_blocks(struct state *state, uint32_t level, const uint32_t *indexes, uint32
 		    state, level, indexes[i], state->hash_output + (size_t)i * DIGEST_SIZE);
 }
 
-static void
-rehash_level(struct state *state, uint32_t level)
+static uint32_t
+stale_words_count(const struct state *state, uint32_t level)
+{
+	return (state->blocks_count[level] + 63) / 64;
+}
+
+/* Hashes the stale blocks in these words of the level's bitmap. Returns how many there were. */
+static uint32_t
+rehash_words(struct state *state, uint32_t level, uint32_t first, uint32_t end)
 {
 	uint32_t indexes[STATE_HASH_BURST];
 	uint32_t count = 0;
-	uint64_t *words = state->stale + state->stale_first[level];
-	uint32_t words_count = (state->blocks_count[level] + 63) / 64;
+	uint64_t *words = stale_word(state, level, 0);
+	for (uint32_t word = first; word < end; word++) {
+		uint64_t bits = words[word];
+		words[word] = 0;
+		for (; bits != 0; bits &= bits - 1) {
+			indexes[count++ % STATE_HASH_BURST] =
+			    word * 64 + (uint32_t)__builtin_ctzll(bits);
+			if (count % STATE_HASH_BURST == 0)
+				hash_blocks(state, level, indexes, STATE_HASH_BURST);
+		}
+	}
+	hash_blocks(state, level, indexes, count % STATE_HASH_BURST);
+	return count;
+}
+
+static void
+rehash_level(struct state *state, uint32_t level)
+{
 	if (level > state->root_level && stale_test(state, level, 0)) {
 		uint8_t digest32[DIGEST_SIZE];
 		stale_clear(state, level, 0);
@@ -183,18 +221,7 @@ rehash_level(struct state *state, uint32_t level)
 		    block_bytes(state, block_number(state, level, 0)), digest32);
 		digest_store(state, level, 0, digest32);
 	}
-	for (uint32_t word = 0; word < words_count; word++) {
-		uint64_t bits = words[word];
-		words[word] = 0;
-		for (; bits != 0; bits &= bits - 1) {
-			indexes[count++] = word * 64 + (uint32_t)__builtin_ctzll(bits);
-			if (count == STATE_HASH_BURST) {
-				hash_blocks(state, level, indexes, count);
-				count = 0;
-			}
-		}
-	}
-	hash_blocks(state, level, indexes, count);
+	(void)rehash_words(state, level, 0, stale_words_count(state, level));
 }
 
 /* The first `count` pages of the queue have been hashed. */
@@ -210,17 +237,25 @@ queue_pop(struct state *state, uint32_t count)
 	state->unhashed -= count;
 }
 
-void
-state_hash_queued(struct state *state)
+/* Hashes queued pages, in whole passes if there are enough, until at most `kept` are left. */
+static void
+queue_hash(struct state *state, uint32_t kept)
 {
 	check(!state->transferring && state->savepoints == 0);
 	uint32_t lanes = state_lanes(state);
-	while (state_queued(state) > state->queued_max) {
-		uint32_t due = (state_queued(state) - state->queued_max + lanes - 1) & -lanes;
-		uint32_t count = due < STATE_HASH_BURST ? due : STATE_HASH_BURST;
+	while (state_queued(state) > kept) {
+		uint32_t count = (state_queued(state) - kept + lanes - 1) & -lanes;
+		count = count < state_queued(state) ? count : state_queued(state);
+		count = count < STATE_HASH_BURST ? count : STATE_HASH_BURST;
 		hash_blocks(state, 0, state->queue + state->queue_first, count);
 		queue_pop(state, count);
 	}
+}
+
+void
+state_hash_queued(struct state *state)
+{
+	queue_hash(state, state->queued_max);
 }
 
 void
@@ -252,6 +287,45 @@ state_hash_meanwhile(struct state *state, const uint8_t *const *at)
 	queue_pop(state, lanes);
 }
 
+/* Hashes what is stale among the next 64 blocks of level 1 and their pages. Returns how many. */
+static uint32_t
+sweep_advance(struct state *state)
+{
+	uint32_t word = state->swept++;
+	uint32_t first = word * STATE_FANOUT;
+	uint32_t end = stale_words_count(state, 0);
+	end = first + STATE_FANOUT < end ? first + STATE_FANOUT : end;
+	for (uint32_t i = first; i < end; i++) {
+		/* The next write must set its stale bit. */
+		for (uint64_t bits = stale_word(state, 0, 0)[i]; bits != 0; bits &= bits - 1)
+			undo_rearm(&state->undo, i * 64 + (uint32_t)__builtin_ctzll(bits));
+	}
+	uint32_t pages = rehash_words(state, 0, first, end);
+	/* Pages that a rollback made stale were not counted. */
+	state->unhashed -= pages < state->unhashed ? pages : state->unhashed;
+	return pages + rehash_words(state, 1, word, word + 1);
+}
+
+void
+state_sweep(struct state *state, uint64_t seq)
+{
+	uint64_t left = state->checkpoint_last + state->checkpoint_distance + 1 - seq;
+	if (state->queued_max == 0 || state->root_level < 2 || left == 0 ||
+	    left > state->checkpoint_distance / SWEEP_SHARE)
+		return;
+	uint32_t words = stale_words_count(state, 1);
+	uint64_t stale = state->unhashed;
+	for (uint32_t i = 0; i < words; i++)
+		stale += (uint64_t)__builtin_popcountll(stale_word(state, 1, 0)[i]);
+	/* As late as possible: what changes afterwards is hashed again. */
+	if (stale < STATE_CHECKPOINT_BLOCKS + left * SWEEP_BLOCKS_MIN)
+		return;
+	uint64_t step = (stale - STATE_CHECKPOINT_BLOCKS) / left;
+	queue_hash(state, 0);
+	for (uint64_t hashed = 0; hashed < step && state->swept < words;)
+		hashed += sweep_advance(state);
+}
+
 /* From the pages up: afterwards no block is stale and target32 is the root. */
 void
 state_rehash(struct state *state)
@@ -262,6 +336,7 @@ state_rehash(struct state *state)
 	state->queue_first = 0;
 	state->queue_end = 0;
 	state->round++;
+	state->swept = 0;
 	/* All pages are clean: the next write to each must set its stale bit. */
 	state->undo.epoch++;
 }

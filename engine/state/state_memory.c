@@ -12,6 +12,7 @@ enum {
 	HUGE_PAGE_SIZE = 2 << 20,
 	EXTENSION_PAGES = 1024, /* the region grows in such steps */
 	SCARCE_SHARE = 16,	/* of size_max, where address space is limited */
+	QUEUED_PASSES = 4,	/* of the hasher: so long a changed page stays in the L1 cache */
 };
 
 #define STATE_SIZE_MAX (1ull << 40) /* bytes: block indexes are 32 bits */
@@ -93,6 +94,9 @@ shape(struct state *state, const struct state_options *options)
 		state->root_level++;
 	state->undo_count = options->undo_count;
 	state->queued_max = options->undo_count == 0 ? 0 : options->queued_max;
+	if (options->hasher.digest != NULL &&
+	    state->queued_max > QUEUED_PASSES * options->hasher.lanes)
+		state->queued_max = QUEUED_PASSES * options->hasher.lanes;
 	state->marks_max = options->undo_count == 0 ? 1 : options->marks_max;
 	state->undo.marks_max = state->marks_max + STATE_SAVEPOINTS_MAX;
 	/* Several versions each of a quarter of the host's memory are more than it can hold. */

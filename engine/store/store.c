@@ -780,6 +780,7 @@ store_execute(
 	bool reads;
 	uint64_t words;
 	uint32_t count;
+	store_ahead_list(op, op_size);
 	if (!list_check(op, op_size, &reads, &words) || !list_begin(op, op_size, &count, &cursor)) {
 		kv_reply_encode(reply, KV_INVALID, 0);
 		return KV_REPLY_HEADER_SIZE;

@@ -9,7 +9,7 @@
 
 #include "engine/store/store_call.h"
 
-enum { STORE_AHEAD_COUNT = 16, STORE_AHEAD_ANSWER_SIZE = 512 };
+enum { STORE_AHEAD_COUNT = 16, STORE_AHEAD_ANSWER_SIZE = 512, STORE_AHEAD_LIST_SIZE = 4096 };
 
 struct store_ahead {
 	enum command_id ids[STORE_AHEAD_COUNT];	     /* COMMAND_NONE: it has no key */
@@ -19,6 +19,14 @@ struct store_ahead {
 	/* Written by store_ahead(): what each command will probably write, or NULL. */
 	const uint8_t *targets[STORE_AHEAD_COUNT];
 };
+
+/* Each command of a list says where the next one is, so decoding would miss line after line. */
+static inline void
+store_ahead_list(const uint8_t *op, uint32_t op_size)
+{
+	for (uint32_t at = 64; at < op_size && at < STORE_AHEAD_LIST_SIZE; at += 64)
+		__builtin_prefetch(op + at);
+}
 
 /* Fetches where the next answers go: writes that miss the cache would hold up those behind them. */
 static inline void

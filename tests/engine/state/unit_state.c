@@ -203,6 +203,110 @@ scattered_writes_are_hashed_before_the_checkpoint(void)
 	}
 }
 
+enum { LARGE_PAGES = 200000, LARGE_INTERVAL = 32, LARGE_WRITES = 300 };
+
+/* Batch `seq` in a large state: scattered writes, and some to pages that all batches change. */
+static void
+large_batch(struct state *s, uint64_t seq, uint64_t seed)
+{
+	state_limit_unhashed(s);
+	state_sweep(s, seq);
+	for (uint32_t i = 0; i < LARGE_WRITES; i++) {
+		uint64_t page = i < 20 ? i * (LARGE_PAGES / 20) : toy_below(&seed, LARGE_PAGES);
+		set(s, page * STATE_PAGE_SIZE + seq, (uint8_t)(1 + toy_below(&seed, 255)));
+		state_hash_meanwhile(s, NULL);
+	}
+}
+
+/* The second state hashes only at checkpoints. */
+static void
+large_open(struct state states[2])
+{
+	struct state_options o = options;
+	o.size = (uint64_t)LARGE_PAGES * STATE_PAGE_SIZE;
+	o.undo_count = LARGE_PAGES;
+	open_state(&states[1], &o);
+	o.queued_max = 8;
+	o.hasher = (struct sha_pages_hasher){toy_pages, 2};
+	open_state(&states[0], &o);
+}
+
+/* `hashed` receives how many blocks each state hashed for it. */
+static void
+large_checkpoint(struct state states[2], uint64_t seq, uint64_t hashed[2])
+{
+	uint8_t roots[2][DIGEST_SIZE];
+	for (uint32_t i = 0; i < 2; i++) {
+		uint64_t before = states[i].statistics.blocks_hashed;
+		state_checkpoint(&states[i], seq, roots[i]);
+		hashed[i] = states[i].statistics.blocks_hashed - before;
+		state_release(&states[i], seq);
+	}
+	CU_ASSERT_EQUAL(memcmp(roots[0], roots[1], DIGEST_SIZE), 0);
+}
+
+static uint64_t
+stale_pages_count(const struct state *s)
+{
+	uint64_t count = 0;
+	for (uint32_t i = 0; i < (s->blocks_count[0] + 63) / 64; i++)
+		count += (uint64_t)__builtin_popcountll(s->stale[i]);
+	return count;
+}
+
+static void
+large_state_spreads_its_checkpoint(void)
+{
+	struct state states[2];
+	uint64_t hashed[2];
+	large_open(states);
+	for (uint64_t seq = 1; seq <= 3ull * LARGE_INTERVAL; seq++) {
+		uint64_t before = states[0].statistics.blocks_hashed;
+		large_batch(&states[0], seq, seq);
+		large_batch(&states[1], seq, seq);
+		CU_ASSERT(states[0].statistics.blocks_hashed - before < STATE_CHECKPOINT_BLOCKS);
+		CU_ASSERT_EQUAL(states[0].unhashed, stale_pages_count(&states[0]));
+		if (seq % LARGE_INTERVAL != 0)
+			continue;
+		large_checkpoint(states, seq, hashed);
+		/* Nothing announces the first one. The last batch's changes come on top. */
+		if (seq == LARGE_INTERVAL)
+			CU_ASSERT(hashed[0] > 2ull * STATE_CHECKPOINT_BLOCKS)
+		else
+			CU_ASSERT(hashed[0] < STATE_CHECKPOINT_BLOCKS + 2 * LARGE_WRITES)
+	}
+	/* Little is hashed in vain. */
+	CU_ASSERT(
+	    states[0].statistics.blocks_hashed < states[1].statistics.blocks_hashed * 11 / 10);
+	state_close(&states[0]);
+	state_close(&states[1]);
+}
+
+/* In each interval a rollback reaches further back into the sweep, and other batches follow. */
+static void
+sweep_survives_rollbacks(void)
+{
+	struct state states[2];
+	uint64_t hashed[2];
+	large_open(states);
+	for (uint64_t depth = 0; depth < 6; depth++) {
+		uint64_t end = (depth + 1) * LARGE_INTERVAL;
+		for (uint32_t i = 0; i < 2; i++) {
+			for (uint64_t seq = end - LARGE_INTERVAL + 1; seq <= end; seq++) {
+				large_batch(&states[i], seq, seq);
+				state_mark(&states[i], seq);
+			}
+			CU_ASSERT_EQUAL(states[i].swept > 0, i == 0 && depth > 0);
+			CU_ASSERT(state_rollback(&states[i], end - depth));
+			for (uint64_t seq = end - depth + 1; seq <= end; seq++)
+				large_batch(&states[i], seq, 1000 + seq);
+		}
+		large_checkpoint(states, end, hashed);
+	}
+	state_close(&states[0]);
+	state_close(&states[1]);
+}
+
 static void
 root_is_of_the_content_alone(void)
 {
@@ -678,6 +782,8 @@ static const struct unit_story stories[] = {
     {"the root covers the size", root_covers_the_size},
     {"one page dirties one path", one_path_is_hashed},
     {"scattered writes are hashed early", scattered_writes_are_hashed_before_the_checkpoint},
+    {"a large state spreads its checkpoint", large_state_spreads_its_checkpoint},
+    {"a sweep survives rollbacks", sweep_survives_rollbacks},
     {"the root is of the content alone", root_is_of_the_content_alone},
     {"regions of every shape have roots", small_regions_have_roots},
     {"marks and rollbacks at random", marks_and_rollbacks_at_random},

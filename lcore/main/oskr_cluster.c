@@ -82,7 +82,7 @@ main(int argc, char **argv)
 		if (!listen_open(&listens[i], o, i, error))
 			return program_fail(&program, "%s", error);
 	}
-	/* One lcore that sleeps serves all; see listen_wait.c. */
+	/* One lcore that sleeps serves all; see lcore/run/idle.h. */
 	uint32_t cores = o->cores == CORES_ONE || (service && o->front_ends == 1) ? 1 : 0;
 	uint32_t memory_mib = cluster_memory_mib(o, cores == 1 ? 1 : program.machine.cpus_count);
 	status = program_start(&program, memory_mib, cores);

@@ -21,6 +21,7 @@
 #include "lcore/host/nonce.h"
 #include "lcore/host/pages.h"
 #include "lcore/run/guests.h"
+#include "lcore/run/idle.h"
 #include "lcore/run/layout.h"
 #include "lcore/run/lending.h"
 #include "lcore/run/listen_cluster.h"
@@ -633,6 +634,13 @@ control_open(struct cluster *c, const struct cluster_config *config)
 	return events.model.scenario == NULL || events_open(&c->control.events, &events);
 }
 
+/* All work of a service on one lcore wakes it, except frames that a modelled network delays. */
+static bool
+wakes_for_all_work(const struct cluster *c)
+{
+	return c->lcores_count == 1 && c->loops[0].wait != NULL && c->options->network == NULL;
+}
+
 bool
 cluster_open(struct cluster *c, const struct cluster_config *config, char *error)
 {
@@ -674,6 +682,10 @@ cluster_open(struct cluster *c, const struct cluster_config *config, char *error
 	}
 	for (uint32_t i = 0; config->listen != NULL && i < c->clients_count; i++)
 		listen_waits(&config->listen[i], c, c->nodes[c->replicas_count + i].lcore);
+	if (wakes_for_all_work(c) && (c->idle = idle_open(c)) == NULL) {
+		snprintf(error, ERROR_SIZE, "not enough memory or file descriptors");
+		return false;
+	}
 	return true;
 }
 
@@ -724,6 +736,8 @@ cluster_close(struct cluster *c)
 	c->log = NULL;
 	for (uint32_t i = 0; i < c->replicas_count; i++)
 		disk_close(c->disks[i]);
+	idle_close(c->idle);
+	c->idle = NULL;
 	if (c->options->data != NULL)
 		data_close(&c->data);
 	free(c->slot_clients);

@@ -74,6 +74,7 @@ struct cluster {
 	struct control control;
 	struct data data; /* with --data */
 	struct disk *disks[LIMIT_REPLICAS];
+	struct idle_lcores *idle;	   /* of a service on one lcore; else NULL */
 	pthread_t loaders[LIMIT_REPLICAS]; /* each loads a restarted replica from its disk */
 	bool loading[LIMIT_REPLICAS];	   /* that thread has been started */
 };

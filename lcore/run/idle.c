@@ -121,6 +121,8 @@ others_wake(void *self, uint64_t now_ns)
 static uint64_t
 control_deadline(const struct control *c, uint64_t now_ns)
 {
+	if (c->config.crash.kill_ns > 0)
+		return now_ns + SOON_NS;
 	if (c->state == CONTROL_SERVING)
 		return now_ns + CONTROL_NS;
 	if (c->state == CONTROL_ENROLLING)

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * How the lcores of a process on sockets sleep. After a round without work an lcore sleeps until
- * one of its sockets or Redis connections is readable, a disk write completes, or a deadline of
- * one of its nodes comes. Lcores of one replica pass work through rings, so one that has left
- * anything there wakes the others; a helper is woken when it is invited.
+ * How the lcores of a process on sockets sleep, and the only lcore of a service. After a round
+ * without work an lcore sleeps until one of its sockets or Redis connections is readable, a disk
+ * write completes, or a deadline of one of its nodes comes. Lcores of one replica pass work through
+ * rings, so one that has left anything there wakes the others; a helper is woken when it is
+ * invited.
  *
  * It finds the nodes among the tasks of each loop, however many there are. Opened and closed on
  * the main lcore; then each lcore owns its part.

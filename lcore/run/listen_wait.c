@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * An idle service costs nothing: where all nodes share the lcore, nothing can happen before a
- * client sends something or a node's timer is due, and the lcore sleeps until then. Where
- * answers come from other lcores or hosts, which wake nobody, it looks for them often while it
- * waits for some. See listen.h.
+ * How a front end waits where answers come from other lcores or hosts, which wake nobody: it sleeps
+ * until a client sends something or a timer is due, but looks often while it expects answers. Where
+ * all that happens wakes the lcore, idle.h takes over.
  */
 #include <poll.h>
 
@@ -13,10 +12,8 @@
 #include "lcore/run/process.h"
 
 enum {
-	LONGEST_US = 100000, /* signals end a sleep, so this is for what nobody thought of */
-	CRASH_US = 1000,     /* --kill-leader-at acts on time */
-	NETWORK_US = 1000,   /* while nothing is asked, others' questions may wait so long */
-	ANSWERS_US = 20,     /* while something is */
+	NETWORK_US = 1000, /* while nothing is asked, others' questions may wait so long */
+	ANSWERS_US = 20,   /* while something is */
 };
 
 /* When the first of the lcore's nodes has something to do unasked. */
@@ -37,15 +34,8 @@ static void
 wait_idle(void *self, uint64_t now_ns)
 {
 	const struct listen *l = self;
-	const struct cluster *c = l->cluster;
-	/* Frames that a modelled network delays wake nobody either. */
-	bool alone = c->process == NULL && c->lcores_count == 1 && c->options->network == NULL;
 	uint64_t deadline_ns = nodes_deadline(l->loop);
-	uint64_t longest_us = c->control.config.crash.kill_ns > 0 ? CRASH_US : LONGEST_US;
-	if (!TAILQ_EMPTY(&l->parked) || l->starved_ns != 0 || l->throttle.level > 0)
-		longest_us = NETWORK_US;
-	if (!alone)
-		longest_us = client_quiet(l->client) ? NETWORK_US : ANSWERS_US;
+	uint64_t longest_us = client_quiet(l->client) ? NETWORK_US : ANSWERS_US;
 	uint64_t left_ns = deadline_ns > now_ns ? deadline_ns - now_ns : 0;
 	if (left_ns > longest_us * 1000)
 		left_ns = longest_us * 1000;

@@ -8,15 +8,17 @@
 /* Measured with pbft, batches of 100 (perf/ratio.sh tells what a machine's signatures cost). */
 enum {
 	REPLICA_NS = 500,
+	LEADER_NS = 300,    /* beyond that: it receives the requests, and sends the batches */
 	PILLARS_SHARE = 80, /* percent of it that is ordering, and replies */
 	CLIENT_NS = 300,    /* and for each reply, most of which are dropped unread */
 	CLIENT_REPLY_NS = 100,
 	SIGN_NS = 21000,
 	VERIFY_NS = 27500,
+	LIGHT_BATCH_MIN = 64, /* requests, which then share the cost of the votes */
 };
 
-/* Clients' bursts are smaller where they have several nodes: it must be worth that. */
-static const double MIXED_GAIN = 0.95;
+/* Costs are estimates, and several client nodes have smaller bursts: a change must be worth it. */
+static const double GAIN_MIN = 0.95;
 
 /* How many replies an answer takes: a speculative one those of all replicas. */
 static double
@@ -27,11 +29,31 @@ replies_needed(const struct options *options)
 	return options->replicas > 1 ? (double)options->faults + 1 : 1;
 }
 
+/* Otherwise work that all replicas have outweighs the leader's: votes, hashing or execution. */
+static bool
+operations_are_light(const struct options *options)
+{
+	return options->app == APP_NULL && options->request_size == 0 &&
+	       options->auth != AUTH_SIGN && options->batch >= LIGHT_BATCH_MIN &&
+	       options->clients >= 4 * LIGHT_BATCH_MIN;
+}
+
+/* With --data this is ignored, because an existing directory records its client nodes. */
+static bool
+leader_is_busier(const struct options *options)
+{
+	const struct options_mode *mode = options->mode;
+	return mode != NULL && options->replicas > 1 && options->instances == 1 &&
+	       options->pillars == 0 && !mode->sequenced && !mode->speculative &&
+	       !mode->votes_signed && options->data == NULL && operations_are_light(options);
+}
+
 struct placement_costs
 placement_costs(const struct options *options)
 {
 	struct placement_costs costs = {
 	    .replica = REPLICA_NS,
+	    .leader = leader_is_busier(options) ? LEADER_NS : 0,
 	    .clients = CLIENT_NS + CLIENT_REPLY_NS * (double)options->replicas,
 	};
 	if (options->reply_auth == AUTH_SIGN) {
@@ -82,10 +104,13 @@ parts_place(struct placement *placement, double *loads, const struct placement_c
 	}
 }
 
-/* The busiest lcore's share of an operation, where clients sit on the lcores from `own` on. */
+/*
+ * The busiest lcore's share of an operation, where clients sit on the lcores from `own` on, and
+ * replicas take the others in order. With `first` 1, the leader joins the first client node.
+ */
 static double
 place(struct placement *placement, const struct placement_costs *costs,
-    const struct placement_counts *counts, uint32_t own)
+    const struct placement_counts *counts, uint32_t own, uint32_t first)
 {
 	double loads[LIMIT_LCORES] = {0};
 	uint32_t lcores_count = counts->lcores;
@@ -107,11 +132,13 @@ place(struct placement *placement, const struct placement_costs *costs,
 	if (counts->pillars > 0)
 		parts_place(placement, loads, costs, counts);
 	for (uint32_t i = 0; i < counts->replicas && counts->pillars == 0; i++) {
-		/* Those that can be alone are. */
-		bool alone = i < own;
-		placement->replicas[i] =
-		    alone ? (uint16_t)i : part_place(loads, lcores_count, costs->replica);
-		loads[i] += alone ? costs->replica : 0;
+		double cost = costs->replica + (i == 0 ? costs->leader : 0);
+		if (i >= own + first) {
+			placement->replicas[i] = part_place(loads, lcores_count, cost);
+			continue;
+		}
+		placement->replicas[i] = (uint16_t)(i < first ? own : i - first);
+		loads[placement->replicas[i]] += cost;
 	}
 	double busiest = 0;
 	for (uint32_t i = 0; i < lcores_count; i++)
@@ -131,10 +158,15 @@ placement_make(struct placement *placement, const struct placement_costs *costs,
 	uint32_t own = smaller((lcores_count + 1) / 2, replicas_count * (1 + counts->pillars));
 	if (counts->client_nodes_min > 1)
 		own = smaller(own, lcores_count - smaller(counts->client_nodes_min, lcores_count));
-	double apart = place(placement, costs, counts, own);
-	struct placement mixed;
+	double best = place(placement, costs, counts, own, 0);
+	struct placement other;
 	if (lcores_count == 1 || counts->clients < lcores_count)
 		return;
-	if (place(&mixed, costs, counts, 0) < apart * MIXED_GAIN)
-		*placement = mixed;
+	double busiest = place(&other, costs, counts, 0, 0);
+	if (busiest < best * GAIN_MIN) {
+		*placement = other;
+		best = busiest;
+	}
+	if (costs->leader > 0 && place(&other, costs, counts, own, 1) < best * GAIN_MIN)
+		*placement = other;
 }

@@ -12,6 +12,7 @@
 /* What one operation costs each node, in nanoseconds of an lcore; only their ratios matter. */
 struct placement_costs {
 	double replica; /* on average */
+	double leader;	/* beyond that, for replica 0 */
 	double clients;
 };
 
@@ -40,7 +41,8 @@ struct placement_costs placement_costs(const struct options *options);
  * Half of the lcores, rounded up, are for replicas, the others for a client node
  * each. Where replicas must share lcores, each goes where there is least to do,
  * be it beside clients. Where that leaves an lcore with clearly more to do than
- * clients on all lcores would, there is a client node on each. The parts of a
+ * clients on all lcores would, there is a client node on each; likewise the leader
+ * joins the clients where that is clearly more even. The parts of a
  * replica of several lcores are placed one by one, as if each were a replica.
  * There are no more client nodes than CPUs: several that take turns on one have
  * smaller bursts, which cost as much as a tenth of all CPU time, and bring nothing.

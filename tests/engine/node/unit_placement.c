@@ -156,6 +156,28 @@ crowded_replicas_go_beside_clients(void)
 	CU_ASSERT_EQUAL(beside_clients(&p, 7), 2);
 }
 
+static void
+busy_leader_joins_the_clients(void)
+{
+	static const struct options_mode led = {.name = "led"};
+	struct options o = options_of(4, AUTH_MAC);
+	o.mode = &led;
+	o.instances = 1;
+	o.clients = 400;
+	o.batch = 1;
+	CU_ASSERT_EQUAL(placed(&o, 2, 400).client_nodes, 2);
+	o.batch = 100;
+	struct placement p = placed(&o, 2, 400);
+	CU_ASSERT_EQUAL(p.client_nodes, 1);
+	CU_ASSERT_EQUAL(p.replicas[0], p.replica_lcores);
+	CU_ASSERT_EQUAL(beside_clients(&p, 4), 1);
+	p = placed(&o, 8, 400);
+	CU_ASSERT_EQUAL(beside_clients(&p, 4), 0);
+	/* An existing directory has the keys and slots of two client nodes. */
+	o.data = "directory";
+	CU_ASSERT_EQUAL(placed(&o, 2, 400).client_nodes, 2);
+}
+
 /* Where votes are signed, replicas have more to do than their clients: two sit apart. */
 static void
 signed_votes_weigh(void)
@@ -242,6 +264,7 @@ static const struct unit_story stories[] = {
     {"crowded lcores have a share of all", crowded_lcores_have_a_share_of_all},
     {"crowded replicas go beside clients", crowded_replicas_go_beside_clients},
     {"signed votes weigh", signed_votes_weigh},
+    {"a busy leader joins the clients", busy_leader_joins_the_clients},
     {"pillars are spread", pillars_are_spread},
     {"shares are even", shares_are_even},
 };

@@ -3,9 +3,10 @@
 that writes each command to disk (appendfsync always), and an etcd of three nodes.
 
 All are on one disk, and take turns, --repeats times over; medians count. Clients overwrite random
-ones of --keys keys: so many connections, each with one SET outstanding, or a pipeline of 16.
-redis-benchmark takes most of a CPU for that, so where there are few it measures itself; the
-replicas' own clients show what these can do, with 10,000 keys. etcd gets only one key of 3 bytes.
+ones of --keys keys: so many connections, each with one SET outstanding, or a pipeline of 16. On
+disk these loads have at least twice as many SETs as there are keys, so each includes a compaction.
+redis-benchmark takes most of a CPU, so where there are few it measures itself; the replicas' own
+clients show what these can do, with 10,000 keys. etcd gets only one key of 3 bytes.
 Lone GETs come from one connection. A median latency of one sync is the least there can be: one of a
 disk that as many write to at once as there are replicas, for these share it here.
 """
@@ -26,12 +27,15 @@ OWN, SHARED = "own clients, --data", "bare disk, shared"
 REDIS, PIPELINED = "redis, fsync always", ", -P 16"
 READS = ", lone GETs"
 OWN_KEYS = 10000
+USUAL_RATE = 15000  # durable SETs a second, to estimate how long all will take
 
 
-def sets(words: list[str], folder: str, asked: cli.Options) -> Row:
+def sets(words: list[str], on_disk: bool, folder: str, asked: cli.Options) -> Row:
     """`words` start a server that speaks Redis's protocol on PORT. By the suffix of the name."""
     loads = servers.loads_all(asked)
-    chosen = {"": loads["SET"], PIPELINED: loads["SET -P 16"],
+    least = 2 * asked.keys if on_disk else 0
+    chosen = {"": loads["SET"]._replace(requests_min=least),
+              PIPELINED: loads["SET -P 16"]._replace(requests_min=least),
               READS: loads["GET"]._replace(connections=1)}
     return servers.measure_redis(words, chosen, folder, asked)
 
@@ -45,7 +49,7 @@ def cluster(asked: cli.Options) -> list[str]:
 
 
 def store(data: list[str], folder: str, asked: cli.Options) -> Row:
-    return sets([*cluster(asked), "--listen", "127.0.0.1:PORT", *data], folder, asked)
+    return sets([*cluster(asked), "--listen", "127.0.0.1:PORT", *data], bool(data), folder, asked)
 
 
 def own(data: list[str], asked: cli.Options) -> Row:
@@ -60,7 +64,7 @@ def own(data: list[str], asked: cli.Options) -> Row:
 
 def redis(folder: str, asked: cli.Options) -> Row:
     return sets(["redis-server", "--port", "PORT", "--bind", "127.0.0.1", "--save", "", "--dir",
-                 folder, "--appendonly", "yes", "--appendfsync", "always"], folder, asked)
+                 folder, "--appendonly", "yes", "--appendfsync", "always"], True, folder, asked)
 
 
 def etcd(folder: str, asked: cli.Options) -> Row:
@@ -94,8 +98,10 @@ def measure(asked: cli.Options) -> Row:
     }
     if shutil.which("etcd") is not None:
         acts["etcd x 3"] = lambda folder: etcd(folder, asked)
+    writes_s = 2 * asked.keys / USUAL_RATE
     measures = [turns.Measure(name, functools.partial(in_folder, name, act, asked),
-                              3 * asked.seconds) for name, act in acts.items()]
+                              3 * asked.seconds + (name in (WITH, REDIS)) * writes_s)
+                for name, act in acts.items()]
     turns.take(measures, asked.repeats)
     return {name: figure for measure in measures
             for name, figure in servers.median(measure.results).items()}

@@ -32,6 +32,7 @@ class Load(NamedTuple):
     depth: int  # commands at once
     keys: int
     connections: int = 0  # 0: as --connections says
+    requests_min: int = 0  # however long they take
 
 
 class Figure(NamedTuple):
@@ -130,9 +131,9 @@ def fill(server: Server, load: Load) -> None:
 
 
 def redis_figure(server: Server, load: Load, asked: cli.Options) -> Figure:
-    """Of as many requests as take about --seconds."""
+    """Of as many requests as take about --seconds, or as the load asks for."""
     connections = load.connections or asked.connections
-    count = 20 * connections * load.depth
+    count = max(20 * connections * load.depth, load.requests_min)
     while True:
         cpu_s = server.cpu_s()
         done = subprocess.run(
@@ -149,18 +150,28 @@ def redis_figure(server: Server, load: Load, asked: cli.Options) -> Figure:
         count = int(min(100.0 * count, rate * asked.seconds))
 
 
-def measure_redis(words: list[str], loads: dict[str, Load], folder: str,
-                  asked: cli.Options) -> Row:
-    """`words` start a server that speaks Redis's protocol on PORT."""
+@contextlib.contextmanager
+def filled(words: list[str], folder: str, asked: cli.Options) -> Iterator[Server]:
+    """A server with --keys strings. `words` start one that speaks Redis's protocol on PORT."""
     port = port_free()
-    row: Row = {}
     with Server([word.replace("PORT", str(port)) for word in words], port, folder) as server:
         time.sleep(SETTLE_S)
-        strings = loads_all(asked)["SET"]
-        fill(server, strings)
+        fill(server, loads_all(asked)["SET"])
+        yield server
+
+
+def prepare(server: Server, load: Load, asked: cli.Options) -> None:
+    """Adds the data of a load that does not use the strings."""
+    if load.command[0] != "GET" and load.command != loads_all(asked)["SET"].command:
+        fill(server, load)
+
+
+def measure_redis(words: list[str], loads: dict[str, Load], folder: str,
+                  asked: cli.Options) -> Row:
+    row: Row = {}
+    with filled(words, folder, asked) as server:
         for name, load in loads.items():
-            if load.command[0] != "GET" and load.command != strings.command:
-                fill(server, load)
+            prepare(server, load, asked)
             row[name] = redis_figure(server, load, asked)
     return row
 
@@ -230,7 +241,7 @@ def median(rows: list[Row]) -> Row:
 
 
 def parser_make(name: str, about: str | None, epilog: str = "", connections: int = 50,
-                repeats: int = 3) -> cli.Parser:
+                repeats: int = 3, seconds: float = 2) -> cli.Parser:
     """With the options of all measurements of a store."""
     parser = cli.Parser(name, about, epilog)
     parser.add_argument("--connections", type=cli.number, default=connections,
@@ -239,7 +250,7 @@ def parser_make(name: str, about: str | None, epilog: str = "", connections: int
     parser.add_argument("--size", type=cli.number, default=100, help="bytes of a value (100)")
     parser.add_argument("--disk", type=cli.path, default="/var/tmp", metavar="DIR",
                         help="a folder on the disk that is written to (/var/tmp)")
-    parser.shared(repeats=repeats, seconds=2)
+    parser.shared(repeats=repeats, seconds=seconds)
     return parser
 
 

@@ -27,7 +27,6 @@ struct buffer {
 	uint16_t instance; /* the whole message's, or the client's slot */
 	uint64_t to;
 	uint64_t id;
-	uint64_t order;		/* of posting; then of the end of sending */
 	uint64_t held_until_ns; /* for a congested peer: it is not lent before; or 0 */
 	uint64_t posted_ns;
 	uint64_t fresh_until_ns; /* once it is sent: copies are dropped before this */
@@ -52,7 +51,6 @@ struct segmenter {
 	struct segmenter_config config;
 	struct segmenter_counters counters;
 	uint64_t now_ns;
-	uint64_t order_next;
 	uint64_t ids_drawn;
 	size_t stride; /* bytes from one large buffer to the next */
 	uint32_t slice;
@@ -64,6 +62,8 @@ struct segmenter {
 	uint32_t repair_turn;
 	uint8_t lent[OUTBOX_LARGE_MAX];		/* buffer indexes, as in out->large[] */
 	uint8_t sending[SEGMENTER_BUFFERS_MAX]; /* buffer indexes, in the order of posting */
+	uint8_t by_age[SEGMENTER_BUFFERS_MAX]; /* all buffer indexes, by the end of their sending */
+	bool lending_current; /* no buffer has become available since the last lending */
 	struct buffer buffers[SEGMENTER_BUFFERS_MAX];
 	struct repair *rows; /* by buffer and peer */
 	uint64_t *bits;	     /* by buffer, peer, word: segments to send again */
@@ -165,6 +165,8 @@ segmenter_init(void *memory, const struct segmenter_config *config)
 		s->config.nacks_per_ms_max = NACKS_PER_MS_DEFAULT;
 	if (s->config.repair_factor == 0)
 		s->config.repair_factor = REPAIR_FACTOR_DEFAULT;
+	for (uint32_t i = 0; i < config->buffers_count; i++)
+		s->by_age[i] = (uint8_t)i;
 	s->resend.round_trip_ns = config->round_trip_ns;
 	s->slice = segment_slice(config->envelope_size);
 	s->words = l.words;
@@ -185,6 +187,8 @@ void
 segmenter_refill(struct segmenter *s, struct outbox *out)
 {
 	check(out->large_count <= out->large_ready);
+	if (s->lending_current && out->large_count == 0 && out->large_ready == s->lent_count)
+		return;
 	taken_forget(s, out);
 	for (uint32_t i = 0; i < s->lent_count; i++) {
 		struct buffer *b = &s->buffers[s->lent[i]];
@@ -195,34 +199,23 @@ segmenter_refill(struct segmenter *s, struct outbox *out)
 	s->lent_count = 0;
 	out->large_count = 0;
 	out->large_ready = 0;
+	uint8_t sent[SEGMENTER_BUFFERS_MAX];
+	uint32_t sent_count = 0;
 	uint32_t held_count = 0;
 	for (uint32_t i = 0; i < s->config.buffers_count; i++) {
-		struct buffer *b = &s->buffers[i];
-		if (b->state == BUFFER_FREE && s->lent_count < s->config.lent_max)
+		if (s->buffers[i].state == BUFFER_FREE && s->lent_count < s->config.lent_max)
 			lend(s, out, i);
-		else if (b->state == BUFFER_FREE)
-			continue;
-		else if (!is_held(s, b))
+		struct buffer *b = &s->buffers[s->by_age[i]];
+		if (b->state != BUFFER_FREE && !is_held(s, b))
 			b->held_until_ns = 0;
-		else
-			held_count += b->state == BUFFER_SENT;
+		if (b->state == BUFFER_SENT && is_held(s, b))
+			held_count++;
+		else if (b->state == BUFFER_SENT)
+			sent[sent_count++] = s->by_age[i];
 	}
-	/* "Oldest fully-sent first": a selection sort of at most OUTBOX_LARGE_MAX. */
-	uint64_t after = 0;
-	while (s->lent_count < s->config.lent_max) {
-		uint32_t oldest = UINT32_MAX;
-		for (uint32_t i = 0; i < s->config.buffers_count; i++) {
-			const struct buffer *b = &s->buffers[i];
-			if (b->state != BUFFER_SENT || b->order <= after || is_held(s, b))
-				continue;
-			if (oldest == UINT32_MAX || b->order < s->buffers[oldest].order)
-				oldest = i;
-		}
-		if (oldest == UINT32_MAX)
-			break;
-		after = s->buffers[oldest].order;
-		lend(s, out, oldest);
-	}
+	for (uint32_t i = 0; i < sent_count && s->lent_count < s->config.lent_max; i++)
+		lend(s, out, sent[i]);
+	s->lending_current = held_count == 0;
 	check(s->lent_count == s->config.lent_max ||
 	      s->lent_count + s->sending_count + held_count == s->config.buffers_count);
 }
@@ -246,7 +239,6 @@ segmenter_post(struct segmenter *s, const struct send *send)
 	b->sender = header->sender;
 	b->instance = send->to == 0 ? send->client : header->instance;
 	b->id = message_id(s, header);
-	b->order = ++s->order_next;
 	b->total = header->size;
 	b->segments = segment_count(header->size, s->slice);
 	b->next = 0;
@@ -540,7 +532,11 @@ fresh_pump(struct segmenter *s, struct outbox *out, const struct stamp *stamp)
 	b->state = BUFFER_SENT;
 	uint64_t took_ns = s->now_ns - b->posted_ns;
 	b->fresh_until_ns = s->now_ns + (took_ns < FRESH_NS_MAX ? took_ns : FRESH_NS_MAX);
-	b->order = ++s->order_next;
+	uint8_t *newest = &s->by_age[s->config.buffers_count - 1];
+	uint8_t *place = memchr(s->by_age, s->sending[at], s->config.buffers_count);
+	memmove(place, place + 1, (size_t)(newest - place));
+	*newest = s->sending[at];
+	s->lending_current = false;
 	if (is_resend(s, b))
 		resend_record(&s->resend,
 		    (struct resend_record){.id = b->id, .sent_ns = s->now_ns, .peer = peer_of(b)});

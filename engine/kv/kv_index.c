@@ -399,14 +399,21 @@ kv_index_prefetch_buckets(const struct kv_index *index, const uint64_t *hashes, 
 		__builtin_prefetch(kv_index_bucket(index, hashes[i]));
 }
 
+uint32_t
+kv_index_guess(const struct kv_index *index, uint64_t hash)
+{
+	const struct kv_bucket *bucket = kv_index_bucket(index, hash);
+	uint32_t places = fresh(index, bucket) ? tags_equal(bucket, hash) : 0;
+	return places != 0 ? bucket->records[__builtin_ctz(places)] : 0;
+}
+
 void
 kv_index_prefetch_records(
     const struct kv_index *index, const uint64_t *hashes, uint32_t count, const uint8_t **targets)
 {
 	for (uint32_t i = 0; i < count; i++) {
 		const struct kv_bucket *bucket = kv_index_bucket(index, hashes[i]);
-		uint32_t places = fresh(index, bucket) ? tags_equal(bucket, hashes[i]) : 0;
-		uint32_t record = places != 0 ? bucket->records[__builtin_ctz(places)] : 0;
+		uint32_t record = kv_index_guess(index, hashes[i]);
 		targets[i] = record != 0 ? kv_heap_at(index->heap, record) : (const void *)bucket;
 		if (record == 0 && bucket->more != 0)
 			__builtin_prefetch(&index->buckets[bucket->more]);

@@ -149,4 +149,7 @@ void kv_index_prefetch_buckets(
 void kv_index_prefetch_records(
     const struct kv_index *index, const uint64_t *hashes, uint32_t count, const uint8_t **targets);
 
+/* The record that probably has this hash, or 0. Reads one bucket and compares no key. */
+uint32_t kv_index_guess(const struct kv_index *index, uint64_t hash);
+
 #endif

@@ -299,6 +299,16 @@ kv_record_write(
 	}
 }
 
+uint32_t
+kv_record_pages(const struct kv_heap *heap, uint32_t ref, const uint8_t **pages, uint32_t count_max)
+{
+	uint32_t count = kv_record_at(heap, ref)->value_size / STATE_PAGE_SIZE;
+	count = count < count_max ? count : count_max;
+	for (uint32_t i = 0, size = 1; i < count; i++)
+		pages[i] = piece(heap, ref, i * STATE_PAGE_SIZE, &size);
+	return count;
+}
+
 void
 kv_record_read(const struct kv_heap *heap, uint32_t ref, uint8_t *bytes)
 {

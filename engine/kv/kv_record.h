@@ -136,6 +136,10 @@ uint32_t kv_record_rename(struct kv_heap *heap, uint32_t ref, const struct kv_ke
 void kv_record_write(
     struct kv_heap *heap, uint32_t ref, uint32_t offset, const uint8_t *bytes, uint32_t size);
 
+/* Writes the address of each whole KiB of the value, up to count_max, and returns their number. */
+uint32_t kv_record_pages(
+    const struct kv_heap *heap, uint32_t ref, const uint8_t **pages, uint32_t count_max);
+
 /* Copies the whole value. */
 void kv_record_read(const struct kv_heap *heap, uint32_t ref, uint8_t *bytes);
 

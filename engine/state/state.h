@@ -219,6 +219,9 @@ state_lanes(const struct state *state)
  */
 void state_hash_meanwhile(struct state *state, const uint8_t *const *at);
 
+/* The same before one large write, to `count` pages: at most STATE_HASH_BURST, and none NULL. */
+void state_hash_before_write(struct state *state, const uint8_t *const *pages, uint32_t count);
+
 /* ---- marks and checkpoints --------------------------------------------- */
 
 /*

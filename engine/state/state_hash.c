@@ -287,6 +287,26 @@ state_hash_meanwhile(struct state *state, const uint8_t *const *at)
 	queue_pop(state, lanes);
 }
 
+void
+state_hash_before_write(struct state *state, const uint8_t *const *pages, uint32_t count)
+{
+	const uint8_t *versions[STATE_HASH_BURST];
+	uint32_t lanes = state_lanes(state);
+	struct sha_pages job;
+	if (state->hasher.digest == NULL || state_queued(state) < lanes)
+		return;
+	check(count <= STATE_HASH_BURST && !state->transferring && state->savepoints == 0);
+	undo_next_bytes(&state->undo, versions, count);
+	for (uint32_t i = 0; state_queued(state) >= lanes; queue_pop(state, lanes)) {
+		for (job.fetches_count = 0; i < count && job.fetches_count < 2 * lanes; i++) {
+			state_prefetch(state, pages[i]);
+			job.fetches[job.fetches_count++] = pages[i];
+			job.fetches[job.fetches_count++] = versions[i];
+		}
+		hash_lanes(state, 0, state->queue + state->queue_first, lanes, &job);
+	}
+}
+
 /* Hashes what is stale among the next 64 blocks of level 1 and their pages. Returns how many. */
 static uint32_t
 sweep_advance(struct state *state)

@@ -297,6 +297,15 @@ list_prefetch(
 	store_ahead(c, ahead, count);
 }
 
+static void
+value_prefetch(const struct kv_store *store, struct decoded command)
+{
+	struct kv_key key;
+	bool writes;
+	if (command_key(&command, &key, &writes))
+		store_ahead_value(store, index_hash(store, command.db, &key));
+}
+
 /* ---- what is common to commands ---------------------------------------- */
 
 bool
@@ -563,6 +572,8 @@ pipeline_run(struct store_call *c, struct cursor *cursor, uint32_t count, bool r
 		if (c->answer.capacity - begin < STORE_ANSWER_SMALL)
 			break;
 		store_ahead_answer(&c->answer);
+		if (cursor->at - command.arguments.at > KV_SPAN_SIZE && command.id == COMMAND_SET)
+			value_prefetch(c->store, command);
 		if (reads)
 			command_run(c, &command);
 		else if (!command_run_reclaiming(c, &command))

@@ -57,6 +57,16 @@ store_ahead(const struct store_call *c, struct store_ahead *ahead, uint32_t coun
 	}
 }
 
+void
+store_ahead_value(const struct kv_store *store, uint64_t hash)
+{
+	const uint8_t *pages[STATE_HASH_BURST];
+	uint32_t record = kv_index_guess(&store->index, hash);
+	uint32_t count =
+	    record != 0 ? kv_record_pages(&store->heap, record, pages, STATE_HASH_BURST) : 0;
+	state_hash_before_write(store->state, pages, count);
+}
+
 /* The target of a command that names an element becomes that element. */
 static void
 elements_fetch(const struct store_call *c, struct store_ahead *ahead, uint32_t count)

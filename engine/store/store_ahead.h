@@ -40,4 +40,7 @@ store_ahead_answer(const struct store_answer *answer)
 /* The caller has described `count` commands. May hash pages, as state_hash_meanwhile() does. */
 void store_ahead(const struct store_call *c, struct store_ahead *ahead, uint32_t count);
 
+/* The same for a SET of a large value: fetches the value that it overwrites. */
+void store_ahead_value(const struct kv_store *store, uint64_t hash);
+
 #endif

@@ -38,6 +38,9 @@ scribble(struct state *s, uint64_t *seed, uint32_t count)
 	for (uint32_t i = 0; i < count; i++) {
 		uint32_t size = 1 + toy_below(seed, toy_below(seed, 8) == 0 ? 5000 : 64);
 		uint64_t at = toy_below(seed, (uint32_t)s->size - size);
+		if (size > STATE_PAGE_SIZE)
+			state_hash_before_write(s,
+			    (const uint8_t *[]){s->base + at, s->base + at + STATE_PAGE_SIZE}, 2);
 		state_modify(s, s->base + at, size);
 		memset(s->base + at, (int)toy_below(seed, 4), size);
 		state_hash_meanwhile(s, (const uint8_t *[SHA_PAGES_LANES_MAX]){s->base + at});

@@ -151,6 +151,17 @@ state_memory_size(const struct state_options *options)
 	return lay_out(&state).size;
 }
 
+/* Of these parts a few KiB are in use, far apart: each would take a huge page. */
+static void
+sparse_parts_advise(const struct state *state, uint8_t *memory, const struct layout *layout)
+{
+	uint64_t upper = state->blocks_first[2] << STATE_PAGE_SHIFT & ~4095ull;
+	uint64_t rest =
+	    (layout->blocks + state->blocks_first[2] * sizeof(struct undo_block)) & ~4095ull;
+	(void)madvise(memory + upper, layout->blocks - upper, MADV_NOHUGEPAGE);
+	(void)madvise(memory + rest, layout->versions - rest, MADV_NOHUGEPAGE);
+}
+
 static int
 mapping_open(struct state *state, const struct state_options *options)
 {
@@ -164,6 +175,8 @@ mapping_open(struct state *state, const struct state_options *options)
 	/* Advice only: without huge pages everything works, with more TLB misses. */
 	if (options->huge_pages)
 		(void)madvise(memory, layout.size, MADV_HUGEPAGE);
+	if (options->huge_pages && state->grows && state->levels > 2)
+		sparse_parts_advise(state, memory, &layout);
 	state->populate = options->populate;
 	state->memory = memory;
 	state->memory_size = layout.size;

@@ -128,6 +128,16 @@ equal16(const void *a, const void *b)
 	return ((x[0] ^ y[0]) | (x[1] ^ y[1])) == 0;
 }
 
+/* False: the batch has no outline. */
+static bool
+outline_digest(struct crypto *c, const void *batch, uint32_t size, uint8_t *digest32)
+{
+	uint32_t outline_size = outline_write(c->outline, batch, size, c->replicas_count);
+	c->backend.digest(
+	    c->backend.context, &(struct digest_job){c->outline, outline_size, digest32}, 1);
+	return outline_size != 0;
+}
+
 /* ---- Proving ------------------------------------------------------------ */
 
 static inline void
@@ -139,6 +149,14 @@ claim_digest(struct crypto *c, struct claims *claims, uint32_t index)
 	c->digest_claims[at] = (uint16_t)index;
 	if (c->digests_count == PROVER_BURST)
 		digests_flush(c, claims);
+}
+
+static bool
+outline_holds(struct crypto *c, const struct claim *claim)
+{
+	uint8_t digest32[DIGEST_SIZE];
+	return outline_digest(c, claim->data, claim->size, digest32) &&
+	       crypto_equal(claim->proof, digest32, DIGEST_SIZE);
 }
 
 static inline void
@@ -214,6 +232,9 @@ prover_prove(struct crypto *c, struct claims *claims)
 			break;
 		case CLAIM_COUNTER:
 			claim_counter(c, claims, i);
+			break;
+		case CLAIM_OUTLINE:
+			claims->holds[i] = outline_holds(c, &claims->list[i]);
 			break;
 		default:
 			break;
@@ -500,6 +521,11 @@ seal_digests(struct crypto *c, struct send *sends, uint32_t count)
 		kinds |= 1u << header->proof;
 		if (body_size == 0 || (proof == 0 && (flags & SEND_DIGESTS) == 0))
 			continue;
+		if ((flags & SEND_BATCH) &&
+		    outline_applies((const uint8_t *)(header + 1), body_size)) {
+			(void)outline_digest(c, header + 1, body_size, header->digest);
+			continue;
+		}
 		if (__builtin_expect((flags & SEND_CHAINED) != 0, 0)) {
 			check(body_size >= 32);
 			seal_chain(c, sends, i);

@@ -29,13 +29,14 @@ struct batch {
 
 /* Its first word tells it from a request, which is never so small. */
 struct batch_time {
-	uint32_t size; /* BATCH_TIME_SIZE */
-	uint32_t zero;
-	uint64_t us; /* microseconds since 1970 */
+	uint32_t size;	/* BATCH_TIME_SIZE */
+	uint32_t flags; /* 0 or BATCH_OUTLINED */
+	uint64_t us;	/* microseconds since 1970 */
 };
 static_assert(sizeof(struct batch_time) == 16, "no padding");
 enum {
 	BATCH_TIME_SIZE = sizeof(struct batch_time),
+	BATCH_OUTLINED = 1, /* its digest is that of its outline: engine/api/outline.h */
 	/*
 	 * So far may a proposed time be ahead of the clock of who judges it. Hosts that keep
 	 * their clocks by NTP differ by milliseconds, over bad links by tenths of a second; what
@@ -57,7 +58,7 @@ static inline const struct batch_time *
 batch_time(const uint8_t *data, uint32_t size)
 {
 	const struct batch_time *time = (const struct batch_time *)(const void *)data;
-	if (size < BATCH_TIME_SIZE || time->size != BATCH_TIME_SIZE || time->zero != 0)
+	if (size < BATCH_TIME_SIZE || time->size != BATCH_TIME_SIZE || time->flags > BATCH_OUTLINED)
 		return NULL;
 	return time;
 }

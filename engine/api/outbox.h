@@ -34,6 +34,7 @@ enum send_flags {
 	SEND_FREE = 1 << 4,	   /* a question: it binds nobody, and so waits for no disk */
 	SEND_SYNCED = 1 << 5,	   /* to oneself alone: it comes back when all that the journal has
 				      been given is on disk */
+	SEND_BATCH = 1 << 6,	   /* the body is a batch, perhaps with an outline (outline.h) */
 };
 
 /* Those that ask for the body's digest. */

@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "engine/api/outline.h"
 #include "tests/support/crypto_fixture.h"
 #include "tests/support/unit.h"
 
@@ -434,6 +435,70 @@ story_refusals(void)
 	fixture_close(f);
 }
 
+static bool
+outline_proven(struct fixture *f, const uint8_t *batch, uint32_t size, const uint8_t *digest32)
+{
+	f->claims.count = 0;
+	*claims_add(&f->claims) =
+	    (struct claim){.kind = CLAIM_OUTLINE, .size = size, .data = batch, .proof = digest32};
+	f->ops->prove(f->nodes[0], &f->claims);
+	return f->claims.holds[0];
+}
+
+/* An outline's digest covers all of a batch but its request's body. */
+static void
+story_outlines(void)
+{
+	enum { BODY_AT = BATCH_TIME_SIZE + sizeof(struct message_header), BODY_SIZE = 301 };
+	struct fixture *f = &fixture;
+	fixture_open(f, prover_ops());
+	const struct message_header *request = fixture_write(f, 1, PROOF_VECTOR, BODY_SIZE)->header;
+	uint32_t size = BATCH_TIME_SIZE + batch_padded(request->size);
+	struct send *send = fixture_write(f, 0, PROOF_MAC, size);
+	uint8_t *batch = (uint8_t *)(send->header + 1);
+	batch_time_write(batch, 1);
+	memcpy(batch + BATCH_TIME_SIZE, request, FIXTURE_MESSAGE_SIZE / 2);
+	outline_choose(batch, size, FIXTURE_REPLICAS);
+	send->flags = SEND_BATCH;
+	f->ops->seal(f->nodes[1], send, 1);
+	for (uint32_t i = 0; i < size; i++) {
+		CU_ASSERT_FALSE(outline_proven(f, batch, i, send->header->digest));
+		batch[i] ^= 1;
+		CU_ASSERT_EQUAL(outline_proven(f, batch, size, send->header->digest),
+		    i >= BODY_AT && i < BODY_AT + BODY_SIZE);
+		batch[i] ^= 1;
+	}
+	fixture_close(f);
+}
+
+static void
+story_outline_full(void)
+{
+	enum {
+		KEPT = sizeof(struct message_header) + MAC_SIZE,
+		EACH = 4 * KEPT,
+		FIT = (OUTLINE_SIZE_MAX - BATCH_TIME_SIZE) / KEPT
+	};
+	static _Alignas(MESSAGE_ALIGNMENT) uint8_t batch[BATCH_TIME_SIZE + (FIT + 1) * EACH];
+	const struct message_header request = {.size = EACH, .proof = PROOF_MAC};
+	batch_time_write(batch, 1);
+	for (uint32_t at = BATCH_TIME_SIZE; at < sizeof(batch); at += EACH)
+		memcpy(batch + at, &request, sizeof(request));
+	outline_choose(batch, sizeof(batch), FIXTURE_REPLICAS);
+	CU_ASSERT_FALSE(outline_applies(batch, sizeof(batch)));
+	outline_choose(batch, sizeof(batch) - EACH, FIXTURE_REPLICAS);
+	CU_ASSERT_TRUE(outline_applies(batch, sizeof(batch)));
+	/* It does not share a digest with another batch that has no outline. */
+	struct fixture *f = &fixture;
+	fixture_open(f, prover_ops());
+	struct send *send = fixture_write(f, 0, PROOF_MAC, BATCH_TIME_SIZE + 8);
+	memcpy(send->header + 1, batch, BATCH_TIME_SIZE);
+	send->flags = SEND_BATCH;
+	f->ops->seal(f->nodes[1], send, 1);
+	CU_ASSERT_FALSE(outline_proven(f, batch, sizeof(batch), send->header->digest));
+	fixture_close(f);
+}
+
 #define PROVER_STORIES                                                                      \
 	{"MACs to one receiver", story_macs}, {"trusted counters", story_counters},         \
 	    {"each flipped bit", story_bits}, {"vectors", story_vectors},                   \
@@ -442,6 +507,7 @@ story_refusals(void)
 	    {"public-key operations are counted", story_counted}, {"trees", story_trees},   \
 	    {"hostile claims", story_hostile}, {"as many claims as fit", story_full},       \
 	    {"same bytes again", story_repeats}, {"chained bodies", story_chains},          \
+	    {"outlines", story_outlines}, {"too long an outline", story_outline_full},      \
 	{                                                                                   \
 		"unfit configurations", story_refusals                                      \
 	}

@@ -5,7 +5,7 @@
  * then a batch, in memory of exactly its size. What is accepted lies inside, and
  * appended to a batch of our own it reads back the same.
  */
-#include "engine/api/batch.h"
+#include "engine/api/outline.h"
 #include "fuzz.h"
 
 static const uint16_t replicas_counts[4] = {1, 4, 7, 64};
@@ -88,6 +88,29 @@ parse_batch(const struct message_scope *scope, const uint8_t *bytes, uint32_t si
 	free(memory);
 }
 
+/* With a time in front, an outline lacks exactly the bodies that a cursor finds. */
+static void
+parse_outline(const struct message_scope *scope, const uint8_t *requests, uint32_t size)
+{
+	static uint8_t outline[OUTLINE_SIZE_MAX];
+	uint8_t *batch = malloc(BATCH_TIME_SIZE + size);
+	struct message m;
+	check(batch != NULL);
+	batch_time_write(batch, 1);
+	memcpy(batch + BATCH_TIME_SIZE, requests, size);
+	size += BATCH_TIME_SIZE;
+	uint32_t written = outline_write(outline, batch, size, scope->replicas_count);
+	struct batch_cursor cursor = batch_cursor(batch, size);
+	bool proven = true;
+	while (batch_next(&cursor, scope, &m)) {
+		size -= m.body_size;
+		proven &= m.header->proof != PROOF_NONE;
+	}
+	if (batch_cursor_done(&cursor))
+		check(written == (proven && size <= OUTLINE_SIZE_MAX ? size : 0));
+	free(batch);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
@@ -107,6 +130,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 		at += step < 8 ? 8 : batch_padded(step);
 	}
 	parse_batch(&scope, copy, (uint32_t)in.size);
+	parse_outline(&scope, copy, (uint32_t)in.size);
 	free(copy);
 	return 0;
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "crypto/usig.h"
+#include "engine/api/outline.h"
 #include "engine/kv/kv_op.h"
 #include "engine/net/segment.h"
 #include "sim.h"
@@ -31,7 +32,7 @@ lie_open(const struct sim *sim, struct lie_letter *copy, const void *data, uint3
 	uint8_t kind = copy->proof == PROOF_MERKLE ? PROOF_MERKLE + MERKLE_DEPTH_MAX : copy->proof;
 	uint32_t room =
 	    size > sim->plan.envelope_size ? sim->message_room : sim->plan.envelope_size;
-	copy->flags = 0;
+	copy->flags = outline_applies(copy->body, copy->body_size) ? SEND_BATCH : 0;
 	copy->body_room = room - (uint32_t)sizeof(*header) - proof_size(kind, sim->replicas_count);
 	if (copy->body_size > copy->body_room)
 		copy->body_size = copy->body_room;

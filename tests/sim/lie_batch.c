@@ -6,7 +6,7 @@
  */
 #include <stdlib.h>
 
-#include "engine/api/batch.h"
+#include "engine/api/outline.h"
 #include "sim.h"
 
 enum { REQUESTS_MAX = 256 };
@@ -124,7 +124,10 @@ lie_batch(const struct sim *sim, struct lie_body *body, const struct packet *oth
 		&old, scope, m.body + lie_batch_at(sim, &m), m.body_size - lie_batch_at(sim, &m)))
 		mixture_add(&made, old.list[(word >> 16) % old.count]);
 	uint64_t time_us = time_lie(batch_time(body->bytes, body->size), word >> 40);
+	bool outlined = outline_applies(body->bytes, body->size);
 	body->size = mixture_write(&made, time_us, body->bytes, body->room);
+	if (outlined)
+		outline_choose(body->bytes, body->size, scope->replicas_count);
 	if (body->size > 0 && (lie == BATCH_FORGED || lie == BATCH_LATER)) {
 		uint8_t *at = body->bytes + (time_us != 0 ? BATCH_TIME_SIZE : 0);
 		struct message_header *first = (struct message_header *)(void *)at;

@@ -8,6 +8,7 @@
 #define OSKR_TESTS_TOY_PROVER_H
 
 #include "engine/api/claims.h"
+#include "engine/api/outline.h"
 #include "tests/support/toy_digest.h"
 
 /* `size` bytes that only who has this key can make of a header. */
@@ -31,6 +32,16 @@ digest_of(const void *body, uint32_t size, uint8_t *digest32)
 	memset(digest32, 0, 32);
 	if (size > 0)
 		toy_digest(body, size, digest32);
+}
+
+/* False: the batch has no outline. */
+static inline bool
+toy_outline_digest(const uint8_t *batch, uint32_t size, uint16_t replicas_count, uint8_t *digest32)
+{
+	uint8_t outline[OUTLINE_SIZE_MAX];
+	uint32_t outline_size = outline_write(outline, batch, size, replicas_count);
+	digest_of(outline, outline_size, digest32);
+	return outline_size != 0;
 }
 
 static inline bool

@@ -66,6 +66,8 @@ packet_seal(struct message_header *h, uint32_t key, uint8_t flags)
 	uint8_t *body = (uint8_t *)(h + 1);
 	if (size > 0 && (h->proof != PROOF_NONE || (flags & SEND_DIGEST) != 0))
 		digest_of(body, size, h->digest);
+	if ((flags & SEND_BATCH) != 0 && outline_applies(body, size))
+		toy_outline_digest(body, size, rig.config.replicas_count, h->digest);
 	for (uint32_t at = 0; at < proof; at += each)
 		toy_proof(key, h, body + size + at, each);
 }
@@ -196,6 +198,16 @@ node_work(struct node *node)
 		node_step(node, (struct event){.type = EVENT_TIMEOUT});
 }
 
+static inline bool
+rig_claim_holds(const struct claim *c)
+{
+	uint8_t digest32[32];
+	if (c->kind != CLAIM_OUTLINE)
+		return toy_claim_holds(c);
+	return toy_outline_digest(c->data, c->size, rig.config.replicas_count, digest32) &&
+	       memcmp(digest32, c->proof, sizeof(digest32)) == 0;
+}
+
 static inline void
 node_hear(struct node *node, const struct packet *p, bool own)
 {
@@ -209,7 +221,7 @@ node_hear(struct node *node, const struct packet *p, bool own)
 		return;
 	check(claims.count <= sizeof(holds));
 	for (uint32_t i = 0; i < claims.count; i++) {
-		holds[i] = toy_claim_holds(&claims.list[i]);
+		holds[i] = rig_claim_holds(&claims.list[i]);
 		check(holds[i] || rig.tampering);
 		if (!holds[i] && !claims.list[i].optional)
 			return;

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A batch's outline is the batch without its requests' bodies. Each request's header has the digest
+ * of its body, so the outline's digest binds the whole batch, provided that the receiver checks
+ * those digests too. A body is then hashed once instead of twice, as in PBFT's separate request
+ * transmission (Castro & Liskov, TOCS'02, section 6.1).
+ *
+ * A flag in the batch says which digest it has, so a batch keeps its digest in every message and
+ * journal. The outline includes that flag, and so never equals a batch without it. Pure; any core.
+ */
+#ifndef OSKR_ENGINE_OUTLINE_H
+#define OSKR_ENGINE_OUTLINE_H
+
+#include "engine/api/batch.h"
+
+enum { OUTLINE_SIZE_MAX = 32 << 10 }; /* 250 requests to four replicas */
+
+static inline bool
+outline_applies(const uint8_t *batch, uint32_t size)
+{
+	const struct batch_time *time = batch_time(batch, size);
+	return time != NULL && time->flags == BATCH_OUTLINED;
+}
+
+/*
+ * Returns the outline's size, and writes it to `outline` unless that is NULL. Returns 0 if there is
+ * none: the batch has no time, is malformed, has a request without a proof (and so without a
+ * digest), or needs more than OUTLINE_SIZE_MAX.
+ */
+static inline uint32_t
+outline_write(uint8_t *outline, const uint8_t *batch, uint32_t size, uint16_t replicas_count)
+{
+	const uint32_t head = sizeof(struct message_header);
+	uint32_t written = BATCH_TIME_SIZE;
+	if (batch_time(batch, size) == NULL || size % MESSAGE_ALIGNMENT != 0)
+		return 0;
+	if (outline != NULL)
+		memcpy(outline, batch, BATCH_TIME_SIZE);
+	for (uint32_t at = BATCH_TIME_SIZE; at < size;) {
+		const struct message_header *h = (const void *)(batch + at);
+		if (size - at < head || h->size < head || h->size > size - at)
+			return 0;
+		uint32_t proof = proof_size(h->proof, replicas_count);
+		if (proof == 0 || proof > h->size - head)
+			return 0;
+		uint32_t tail = proof + batch_padded(h->size) - h->size;
+		if (written + head + tail > OUTLINE_SIZE_MAX)
+			return 0;
+		at += batch_padded(h->size);
+		if (outline != NULL) {
+			memcpy(outline + written, h, head);
+			memcpy(outline + written + head, batch + at - tail, tail);
+		}
+		written += head + tail;
+	}
+	return written;
+}
+
+/* Flags a new batch if its outline has at most half its size. */
+static inline void
+outline_choose(uint8_t *batch, uint32_t size, uint16_t replicas_count)
+{
+	uint32_t outline_size = outline_write(NULL, batch, size, replicas_count);
+	if (outline_size != 0 && outline_size <= size / 2)
+		((struct batch_time *)(void *)batch)->flags = BATCH_OUTLINED;
+}
+
+#endif

@@ -36,6 +36,7 @@ static const struct bit_name flags[] = {
     {PROTOCOL_VOTES_SIGNED, "votes_signed"},
     {PROTOCOL_REPLIES_SIGNED, "replies_signed"},
     {PROTOCOL_READS_DEFAULT, "reads_default"},
+    {PROTOCOL_BOUNDS_INTERVAL, "bounds_interval"},
     {0},
 };
 

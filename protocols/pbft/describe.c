@@ -33,7 +33,7 @@ const struct protocol pbft_protocol = {
     .replicas_base = 1,
     .quorum = QUORUM_OF_BYZANTINE,
     .reply_quorum = QUORUM_OF_WEAK,
-    .flags = PROTOCOL_DURABLE | PROTOCOL_READS_DEFAULT,
+    .flags = PROTOCOL_DURABLE | PROTOCOL_READS_DEFAULT | PROTOCOL_BOUNDS_INTERVAL,
     .accepts = ACCEPTS_INSTANCES | ACCEPTS_PILLARS | ACCEPTS_READ_ONLY | ACCEPTS_TENTATIVE |
 	       ACCEPTS_WATCH_PRIMARY,
     .message_delays = 5,

@@ -5,6 +5,7 @@
  */
 #include "protocols/pbft/replica.h"
 
+#include "engine/api/outline.h"
 #include "protocols/common/batcher.h"
 
 /*
@@ -45,11 +46,25 @@ next_slot_lacks_pin(struct pbft *r)
 	return s != NULL && s->q.pins_count == QSET_PINS_MAX;
 }
 
+/*
+ * Each slot has an equal share of config.interval_size_max. A larger batch takes the shares of the
+ * next slots too, which get empty batches.
+ */
+static void
+slot_charge(struct pbft *r, uint32_t size)
+{
+	uint32_t share = r->me.config.interval_size_max / r->me.config.checkpoint_interval;
+	if (r->padding_count > 0)
+		r->padding_count--;
+	else if (share != 0 && size > share)
+		r->padding_count = (size - 1) / share;
+}
+
 /* A slot that siblings, or a recovering replica, wait for is filled even without requests. */
 static bool
 null_wanted(const struct pbft *r)
 {
-	return r->frontier > r->proposed;
+	return r->frontier > r->proposed || r->padding_count > 0;
 }
 
 /* One that recovers needs a checkpoint there: the log goes as far beyond it as to the next. */
@@ -83,16 +98,20 @@ void
 order_propose(struct pbft *r, struct outbox *out)
 {
 	uint32_t size = 0;
-	uint32_t count = next_slot_lacks_pin(r) ? 0 : requests_measure(&r->requests, &size);
+	bool empty = next_slot_lacks_pin(r) || r->padding_count > 0;
+	uint32_t count = empty ? 0 : requests_measure(&r->requests, &size);
 	struct draft draft = {
 	    .type = PBFT_PRE_PREPARE,
+	    .flags = SEND_BATCH,
 	    .body_size = size,
 	    .view = r->me.view,
 	    .seq = r->proposed + 1,
 	};
 	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	r->proposed++;
+	slot_charge(r, size);
 	requests_write(&r->requests, body, count);
+	outline_choose(body, size, r->me.config.replicas_count);
 	if (count == 0)
 		r->null_ns = r->me.now_ns + r->tick_ns / 16;
 	if (!log_holds(r, r->proposed))
@@ -113,8 +132,10 @@ order_repeat(struct pbft *r, struct outbox *out)
 		const struct slot *s = log_find(r, seq);
 		if (s == NULL)
 			continue;
-		struct draft draft = {
-		    .type = PBFT_PRE_PREPARE, .view = s->pending_view, .seq = seq};
+		struct draft draft = {.type = PBFT_PRE_PREPARE,
+		    .flags = SEND_BATCH,
+		    .view = s->pending_view,
+		    .seq = seq};
 		bool late = s->pending_view < r->me.view;
 		draft.body = log_proposal(r, s, &draft.body_size);
 		if (draft.body == NULL ||
@@ -130,7 +151,8 @@ order_repeat(struct pbft *r, struct outbox *out)
 void
 order_send_pre_prepare(struct pbft *r, const struct slot *s, uint64_t to, struct outbox *out)
 {
-	struct draft draft = {.type = PBFT_PRE_PREPARE, .view = r->me.view, .seq = s->seq};
+	struct draft draft = {
+	    .type = PBFT_PRE_PREPARE, .flags = SEND_BATCH, .view = r->me.view, .seq = s->seq};
 	draft.body = log_body(r, s, s->digest32, &draft.body_size);
 	member_send(&r->me, to, &draft, out);
 }
@@ -169,9 +191,18 @@ order_screen_pre_prepare(const struct pbft *r, const struct message *m, struct c
 		return VERDICT_DROP;
 	if (!log_holds(r, h->seq) || (m->body_size == 0 && !digest_is_zero(h->digest)))
 		return VERDICT_DROP;
-	if (!m->own)
-		claims_add_message(claims, m, h->sender, r->me.config.self);
-	return requests_screen_batch(&r->requests, m->body, m->body_size, m->own ? NULL : claims);
+	if (m->own)
+		return requests_screen_batch(&r->requests, m->body, m->body_size, NULL);
+	uint32_t first = claims->count;
+	claims_add_message(claims, m, h->sender, r->me.config.self);
+	enum verdict verdict = requests_screen_batch(&r->requests, m->body, m->body_size, claims);
+	if (h->proof == PROOF_NONE || !outline_applies(m->body, m->body_size))
+		return verdict;
+	/* Others may vouch for a request's MAC, but only its own digest binds its body. */
+	claims->list[first].kind = CLAIM_OUTLINE;
+	for (uint32_t i = first; i < claims->count && RULE(PBFT_BODIES_UNBOUND); i++)
+		claims->list[i].optional &= claims->list[i].kind != CLAIM_DIGEST;
+	return verdict;
 }
 
 /*

@@ -8,6 +8,8 @@
 #include "protocols/bft/questions.h"
 #include "protocols/pbft/replica.h"
 
+#include "engine/api/outline.h"
+
 enum {
 	ANSWER_SLOTS_MAX = 32, /* in one answer */
 	ANSWER_SENDS = 6,      /* in one step */
@@ -27,6 +29,16 @@ status_screen_batch(const struct pbft *r, const struct message *m, struct claims
 	if (requests_screen_batch(&r->requests, m->body, m->body_size, NULL) == VERDICT_DROP)
 		return VERDICT_DROP;
 	claims_add_digest(claims, m->body, m->body_size, h->digest);
+	if (!outline_applies(m->body, m->body_size))
+		return VERDICT_STEP;
+	claims->list[claims->count - 1].kind = CLAIM_OUTLINE;
+	struct batch_cursor cursor = batch_cursor(m->body, m->body_size);
+	struct message request;
+	while (batch_next(&cursor, &r->me.scope, &request) && RULE(PBFT_FETCHED_UNBOUND)) {
+		if (request.body_size > 0)
+			claims_add_digest(
+			    claims, request.body, request.body_size, request.header->digest);
+	}
 	return VERDICT_STEP;
 }
 

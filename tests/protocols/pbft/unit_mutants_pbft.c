@@ -13,6 +13,7 @@
 #define LIVES_TYPE(name) PBFT_##name
 #include "tests/protocols/bft/lives_scripts.h"
 
+#include "engine/api/outline.h"
 #include "engine/state/session.h"
 #include "protocols/pbft/decide.h"
 #include "protocols/pbft/mutant.h"
@@ -189,6 +190,41 @@ first_is_past_checkpoint(struct sim *sim)
 }
 
 /* Three prepare one batch and two another, none of them enough; then the liars are gone. */
+/* Changes the values that a batch writes, but not its outline. */
+static void
+bodies_changed(struct scenario_letter *l)
+{
+	uint8_t *batch = l->letter->body;
+	struct batch_cursor cursor = batch_cursor(batch, l->letter->body_size);
+	struct message request;
+	while (outline_applies(batch, l->letter->body_size) &&
+	       batch_next(&cursor, &l->sim->oracle.scope, &request))
+		batch[request.body - batch + request.body_size - 1] ^= 1;
+}
+
+/* Most seeds give the liar a wrong clock, which ends its view at once. */
+static const struct scenario other_bodies = {
+    .id = "M other bodies",
+    .story = "the primary gives one backup other bodies, also when it fetches the batch",
+    .mode = "pbft",
+    .faulty = R(0),
+    .value_size = 3000,
+    .timed = true,
+    .rules =
+	{
+	    {.type = PBFT_PRE_PREPARE,
+		.from = R(0),
+		.to = R(3),
+		.act = SCENARIO_MUTATE,
+		.mutate = bodies_changed},
+	    {.type = PBFT_BATCH,
+		.from = R(0),
+		.act = SCENARIO_MUTATE,
+		.mutate = bodies_changed,
+		.optional = true},
+	},
+};
+
 static const struct scenario prepares_twice = {
     .id = "M prepares twice",
     .story = "prepares come four times each, of two batches that too few have",
@@ -533,6 +569,8 @@ static const struct mutant mutants[] = {
     {PBFT_QUORUM_SHORT, "a quorum one short", 20, PRESET_TWINS, NULL},
     {PBFT_PREPARES_TWICE, "prepares counted twice", 5, PRESET_NONE, &prepares_twice},
     {PBFT_PRIMARY_PREPARES, "the primary's own prepare counted", 5, PRESET_NONE, &primary_prepares},
+    {PBFT_BODIES_UNBOUND, "a proposal's bodies unchecked", 30, PRESET_NONE, &other_bodies},
+    {PBFT_FETCHED_UNBOUND, "a fetched batch's bodies unchecked", 30, PRESET_NONE, &other_bodies},
     {BFT_STABLE_WEAK, "a checkpoint stable at f + 1", 5, PRESET_NONE, &stable_weak},
     {PBFT_PREPARED_DROPPED, "a new view drops a prepared batch", 5, PRESET_NONE, &prepared_dropped},
     {PBFT_FIRST_SEEN, "the first batch seen, not the highest view's", 5, PRESET_NONE, &first_seen},

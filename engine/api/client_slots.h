@@ -95,6 +95,9 @@ client_slots_number(const struct client_slots *c, uint32_t index)
 static inline uint16_t
 client_slots_instance(const struct client_slots *c, uint32_t index)
 {
+	/* Each reply asks this twice, and a division takes long. */
+	if (c->config.instances_count <= 1)
+		return 0;
 	return (uint16_t)(client_slots_number(c, index) % c->config.instances_count);
 }
 

@@ -86,6 +86,7 @@ const struct option_choice option_choices_distribution[] = {
 const struct option_choice option_choices_cores[] = {
     {"all", CORES_ALL},
     {"one", CORES_ONE},
+    {"on-demand", CORES_ON_DEMAND},
     {NULL, 0},
 };
 

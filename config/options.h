@@ -141,7 +141,7 @@ enum distribution { DISTRIBUTION_UNIFORM, DISTRIBUTION_ZIPFIAN, DISTRIBUTION_LAT
 /* IDLE_AUTO: the caller takes poll if each lcore has a CPU of its own, else yield. */
 enum idle { IDLE_AUTO, IDLE_POLL, IDLE_PAUSE, IDLE_YIELD, IDLE_SLEEP };
 
-enum cores { CORES_ALL, CORES_ONE };
+enum cores { CORES_ALL, CORES_ONE, CORES_ON_DEMAND };
 
 struct net_scenario;
 struct protocol;
@@ -214,6 +214,7 @@ struct options {
 	uint32_t life;			 /* of the cluster: see option_rows_protocol.c */
 	const char *state;		 /* a replica's note that it runs; NULL: beside its key */
 	uint32_t faults;		 /* 0 in a mode without replication */
+	uint32_t interval_size_max;	 /* derived: see protocol_config */
 	uint32_t replicas;		 /* 0 until resolved: the mode's least for `faults` */
 	uint32_t instances;
 	uint32_t
@@ -371,5 +372,8 @@ const char *options_app_name(enum app_kind app);
 const char *options_workload_name(enum workload_kind workload);
 const char *options_distribution_name(enum distribution distribution);
 const char *options_idle_name(enum idle idle);
+
+/* Do the options allow --cores on-demand? All work must be able to wake its lcore. */
+bool options_fit_on_demand(const struct options *options);
 
 #endif

@@ -503,7 +503,30 @@ enum {
 	LISTEN_APP_MEMORY_MIB_CLUSTER = 300, /* two million small keys */
 	/* Large values fill the log's slots: fewer of them, and still far more than a window. */
 	LISTEN_CHECKPOINT_INTERVAL = 32,
+	LISTEN_CHECKPOINT_INTERVAL_MAX = 256,
 };
+
+/*
+ * A large store changes more of its Merkle tree for each write, unless its interval grows with it.
+ * The bytes of an interval stay those of a small store. Where batches wait for disks or a network,
+ * the empty ones that ensure this would cost more than the hashing.
+ */
+static void
+store_interval_choose(struct options *o, const struct options_program *program)
+{
+	const struct protocol *protocol = o->mode->protocol;
+	uint32_t scaled = o->app_memory_mib / LISTEN_APP_MEMORY_MIB * LISTEN_CHECKPOINT_INTERVAL;
+	bool local = program->program == PROGRAM_CLUSTER && o->data == NULL && o->network == NULL &&
+		     o->round_trip_ns == 0;
+	o->checkpoint_interval = LISTEN_CHECKPOINT_INTERVAL;
+	if (!local || o->workload != WORKLOAD_STORE || o->instances > 1 ||
+	    scaled <= LISTEN_CHECKPOINT_INTERVAL || protocol == NULL ||
+	    (protocol->flags & PROTOCOL_BOUNDS_INTERVAL) == 0)
+		return;
+	o->checkpoint_interval =
+	    scaled < LISTEN_CHECKPOINT_INTERVAL_MAX ? scaled : LISTEN_CHECKPOINT_INTERVAL_MAX;
+	o->interval_size_max = LISTEN_CHECKPOINT_INTERVAL * LIMIT_MESSAGE_SIZE;
+}
 
 static int
 resolve_front_end(
@@ -579,7 +602,7 @@ resolve_listen(
 					      ? LISTEN_APP_MEMORY_MIB_CLUSTER
 					      : LISTEN_APP_MEMORY_MIB;
 	if (!options_given(options, OPTION_CHECKPOINT_INTERVAL))
-		options->checkpoint_interval = LISTEN_CHECKPOINT_INTERVAL;
+		store_interval_choose(options, program);
 	options->warm_ns = 0;
 	options->seconds_ns = UINT64_MAX / 4;
 	return 0;
@@ -766,6 +789,14 @@ resolve_process(
 	return 0;
 }
 
+bool
+options_fit_on_demand(const struct options *options)
+{
+	return options_service(options) && options->front_ends == 1 && options->pillars == 0 &&
+	       options->helpers == 0 && options->network == NULL && !(options->drop > 0) &&
+	       !options_given(options, OPTION_IDLE);
+}
+
 int
 options_resolve(
     struct options *options, const struct options_program *program, struct config_error *error)
@@ -805,5 +836,9 @@ options_resolve(
 		round_trip_derive(options);
 	if (result == 0)
 		result = options_resolve_events(options, program, error);
+	if (result == 0 && options->cores == CORES_ON_DEMAND && !options_fit_on_demand(options))
+		return fail(program, error,
+		    "--cores on-demand needs --listen or --serve, without %s",
+		    "--front-ends, --pillars, --helpers, --network, --drop and --idle");
 	return result;
 }

@@ -107,6 +107,7 @@ lcore_sources = directory_sources + fields_sources + files(
   'runtime/notes.c',
   'runtime/outage.c',
   'runtime/sleeper.c',
+  'runtime/standby.c',
   'runtime/telemetry.c',
   'switch/hub.c',
   'switch/hub_port.c',

@@ -170,3 +170,14 @@ placement_make(struct placement *placement, const struct placement_costs *costs,
 	if (costs->leader > 0 && place(&other, costs, counts, own, 1) < best * GAIN_MIN)
 		*placement = other;
 }
+
+void
+placement_on_demand(struct placement *placement, const struct placement_counts *counts)
+{
+	/* In replicas. Under heavy load a front end has less to do than one of them. */
+	double loads[LIMIT_LCORES] = {0.5};
+	check(counts->lcores >= 1 && counts->lcores <= LIMIT_LCORES && counts->pillars == 0);
+	*placement = (struct placement){.client_nodes = 1};
+	for (uint32_t i = 0; i < counts->replicas; i++)
+		placement->replicas[i] = part_place(loads, counts->lcores, 1);
+}

@@ -50,4 +50,7 @@ struct placement_costs placement_costs(const struct options *options);
 void placement_make(struct placement *placement, const struct placement_costs *costs,
     const struct placement_counts *counts);
 
+/* For --cores on-demand: one front end on lcore 0, joined by backups if lcores are scarce. */
+void placement_on_demand(struct placement *placement, const struct placement_counts *counts);
+
 #endif

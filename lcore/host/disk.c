@@ -372,6 +372,7 @@ disk_open(const char *folder, char *error)
 			disk_close(disk);
 			return NULL;
 		}
+		(void)pthread_setname_np(thread->id, "oskr-disk");
 		d->threads_count++;
 	}
 	return disk;

@@ -12,6 +12,11 @@
 #include "lcore/run/lending.h"
 #include "lcore/run/program.h"
 
+/* Every node polls a ring from each lcore, also while that is parked. */
+enum { ON_DEMAND_LCORES_MAX = 8 };
+
+enum { JUMBO_MTU = 9000, JUMBO_REPLICAS_MAX = 7 };
+
 static struct http http;
 
 static int
@@ -55,6 +60,35 @@ cluster_main(const struct program_state *p, struct listen *listen)
 	return status;
 }
 
+/* Settles --cores. Returns the lcores to ask for, unless the user has; 0: one for each CPU. */
+static uint32_t
+cores_choose(struct program_state *p)
+{
+	struct options *o = &p->options;
+	/* The replicas of a user's application may share variables, and so stay on one thread. */
+	if (!options_given(o, OPTION_CORES) && !launch_lcores_given(&p->launch) &&
+	    o->workload == WORKLOAD_STORE && o->replicas > 1 && options_fit_on_demand(o))
+		o->cores = CORES_ON_DEMAND;
+	if (o->cores == CORES_ON_DEMAND) {
+		uint32_t useful = RTE_MIN(o->replicas + 1, (uint32_t)ON_DEMAND_LCORES_MAX);
+		return RTE_MIN(p->machine.cpus_count, useful);
+	}
+	return o->cores == CORES_ONE || (options_service(o) && o->front_ends == 1) ? 1 : 0;
+}
+
+/*
+ * Jumbo frames spare a service most segments, if its frames stay in the process. Their buffers
+ * might not fit the memory that the user gives EAL, and a large cluster has too many.
+ */
+static void
+mtu_choose(struct program_state *p)
+{
+	struct options *o = &p->options;
+	if (!options_given(o, OPTION_MTU) && p->launch.eal_argc <= 1 && o->serve == NULL &&
+	    o->replicas <= JUMBO_REPLICAS_MAX && options_fit_on_demand(o))
+		o->mtu = JUMBO_MTU;
+}
+
 int
 main(int argc, char **argv)
 {
@@ -82,9 +116,9 @@ main(int argc, char **argv)
 		if (!listen_open(&listens[i], o, i, error))
 			return program_fail(&program, "%s", error);
 	}
-	/* One lcore that sleeps serves all; see lcore/run/idle.h. */
-	uint32_t cores = o->cores == CORES_ONE || (service && o->front_ends == 1) ? 1 : 0;
-	uint32_t memory_mib = cluster_memory_mib(o, cores == 1 ? 1 : program.machine.cpus_count);
+	mtu_choose(&program);
+	uint32_t cores = cores_choose(&program);
+	uint32_t memory_mib = cluster_memory_mib(o, cores > 0 ? cores : program.machine.cpus_count);
 	status = program_start(&program, memory_mib, cores);
 	if (status != PROGRAM_GOES_ON)
 		return status;

@@ -71,12 +71,15 @@ struct fabric {
 	struct transit *transit; /* NULL: there is no link model */
 	uint64_t (*now_ns)(const void *clock);
 	const void *clock;
+	void (*arrived)(void *self, uint32_t lcore); /* NULL: all lcores poll */
+	void *arrived_self;
 	bool steered;
 	alignas(uint32_t) uint8_t rss_key_be[sizeof(rss_key)];
 	struct fabric_port *ports;
 	uint32_t *queues_first; /* of each port, in queues */
 	struct queue *queues;
 	uint8_t queue_ports[PORTS_MAX * FABRIC_QUEUES_MAX]; /* apart from what owners write */
+	uint8_t queue_lcores[PORTS_MAX * FABRIC_QUEUES_MAX];
 	struct mac_place macs[MACS_COUNT];
 };
 
@@ -241,10 +244,15 @@ static void
 tx_burst(void *self, struct rte_mbuf **frames, uint32_t count)
 {
 	struct queue *from = self;
+	const struct fabric *f = from->fabric;
 	for (uint32_t i = 0; i < count; i++)
 		forward(from, frames[i]);
 	for (uint32_t i = 0; i < from->touched_count; i++)
 		stage_flush(from, from->touched[i]);
+	for (uint32_t i = 0; f->arrived != NULL && i < from->touched_count; i++) {
+		if (f->queue_lcores[from->touched[i]] != from->lcore)
+			f->arrived(f->arrived_self, f->queue_lcores[from->touched[i]]);
+	}
 	from->touched_count = 0;
 }
 
@@ -426,6 +434,14 @@ fabric_queue(struct fabric *f, uint32_t port, uint32_t queue)
 	};
 }
 
+void
+fabric_notify(struct fabric *f, void (*arrived)(void *self, uint32_t lcore), void *self)
+{
+	check(f->transit == NULL);
+	f->arrived = arrived;
+	f->arrived_self = self;
+}
+
 const struct fabric_counters *
 fabric_queue_counters(const struct fabric *f, uint32_t port, uint32_t queue)
 {
@@ -506,6 +522,7 @@ ports_open(struct fabric *f, const struct fabric_config *config)
 			f->queues[index].fabric = f;
 			f->queues[index].port = port;
 			f->queue_ports[index] = (uint8_t)port;
+			f->queue_lcores[index] = (uint8_t)p->queue_lcores[i];
 			f->queues[index].lcore = p->queue_lcores[i];
 			if (!queue_open(f, config, index))
 				return false;

@@ -69,6 +69,9 @@ struct port_queue fabric_queue(struct fabric *f, uint32_t port, uint32_t queue);
 const struct fabric_counters *fabric_queue_counters(
     const struct fabric *f, uint32_t port, uint32_t queue);
 
+/* Has senders call `arrived` when they leave frames for another lcore. Not with a link model. */
+void fabric_notify(struct fabric *f, void (*arrived)(void *self, uint32_t lcore), void *self);
+
 /* What takes commands for the link model; NULL without one. */
 struct transit *fabric_transit(const struct fabric *f);
 

@@ -700,8 +700,10 @@ node_poll(void *self, uint64_t now_ns)
 		/*
 		 * What others wait for may wait for what this replica sent to itself, as its vote
 		 * does for its own proposal: before others of the lcore take their time.
+		 * In a service the same goes for a proposal that execution has made due.
 		 */
-		if (node_shard(node)->urgent)
+		if (node_shard(node)->urgent ||
+		    (node->paced && work > 0 && node->wake_ns <= now_ns))
 			work += burst_poll(node, now_ns);
 		return work;
 	}

@@ -125,6 +125,8 @@ node_crypto(struct cluster *c, uint32_t i, const struct key_pair *pair,
 static struct endpoint_config
 node_endpoint(const struct cluster *c, uint32_t i, const struct frame_address *addresses)
 {
+	/* A copy for each receiver is cheaper for the small messages of a benchmark. */
+	bool shares_frames = i < c->replicas_count && options_fit_on_demand(c->options);
 	return (struct endpoint_config){
 	    .pool = c->pool,
 	    .envelope_size = c->plan.envelope_size,
@@ -135,6 +137,7 @@ node_endpoint(const struct cluster *c, uint32_t i, const struct frame_address *a
 	    .slots_count = layout_slots_total(c),
 	    .slot_clients = c->slot_clients,
 	    .addresses = addresses,
+	    .group = shares_frames ? &layout_group_address : NULL,
 	    .paced = c->plan.paced,
 	    .queues_count = (uint16_t)(1 + c->plan.pillars_count),
 	    .pillars_count = c->plan.pillars_count,
@@ -554,7 +557,8 @@ cluster_helpers_open(struct cluster *c, bool yields)
 	    .gives_way = gives_way(c, yields ? LOOP_IDLE_YIELD : LOOP_IDLE_POLL),
 	};
 	if (c->helpers_count == 0) {
-		if (yields || c->lcores_count == 1 || options_given(c->options, OPTION_HELPERS))
+		if (yields || c->lcores_count == 1 || cluster_on_demand(c) ||
+		    options_given(c->options, OPTION_HELPERS))
 			return true;
 		config.mutual = true;
 		config.helpers_count = config.callers_count;
@@ -638,7 +642,8 @@ control_open(struct cluster *c, const struct cluster_config *config)
 static bool
 wakes_for_all_work(const struct cluster *c)
 {
-	return c->lcores_count == 1 && c->loops[0].wait != NULL && c->options->network == NULL;
+	return cluster_on_demand(c) ||
+	       (c->lcores_count == 1 && c->loops[0].wait != NULL && c->options->network == NULL);
 }
 
 bool
@@ -702,9 +707,11 @@ cluster_run(struct cluster *c)
 void
 cluster_resume(struct cluster *c)
 {
-	for (uint32_t i = 1; i < c->lcores_count; i++)
+	for (uint32_t i = 1; i < c->lcores_count && !cluster_on_demand(c); i++)
 		rte_eal_remote_launch(loop_run, &c->loops[i], c->lcores->list[i].lcore);
 	loop_run(&c->loops[0]);
+	if (cluster_on_demand(c))
+		standby_park(&c->standby);
 	rte_eal_mp_wait_lcore();
 	power_end(c);
 	crash_end(&c->control.crash, c->control.last.at_ns);

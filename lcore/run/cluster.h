@@ -22,6 +22,7 @@
 #include "lcore/run/control.h"
 #include "lcore/run/launch.h"
 #include "lcore/runtime/helpers.h"
+#include "lcore/runtime/standby.h"
 
 struct cluster_config {
 	const struct options *options; /* resolved */
@@ -74,10 +75,18 @@ struct cluster {
 	struct control control;
 	struct data data; /* with --data */
 	struct disk *disks[LIMIT_REPLICAS];
-	struct idle_lcores *idle;	   /* of a service on one lcore; else NULL */
+	struct idle_lcores *idle;	   /* of a service whose lcores sleep; else NULL */
+	struct standby standby;		   /* zero unless cluster_on_demand() */
 	pthread_t loaders[LIMIT_REPLICAS]; /* each loads a restarted replica from its disk */
 	bool loading[LIMIT_REPLICAS];	   /* that thread has been started */
 };
+
+/* Do the lcores beside the main one run only under heavy load? */
+static inline bool
+cluster_on_demand(const struct cluster *c)
+{
+	return c->options->cores == CORES_ON_DEMAND && c->lcores_count > 1;
+}
 
 /*
  * MiB that EAL's memory must have for this cluster's packets and rings, on so many

@@ -2,6 +2,7 @@
 /* See idle.h. */
 #include "lcore/run/idle.h"
 
+#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,8 +15,12 @@ enum {
 	ENROLLING_NS = 20000000,
 	SOON_NS = 1000000, /* for what has no deadline of its own, while it lasts */
 	SPIN_NS = 50000,   /* before a sleep, where other lcores may soon bring work */
+	YIELD_NS = 200000, /* the same under heavy load, on CPUs that clients may need */
 	QUEUES_MAX = 4,
 };
+
+/* Of one lcore's time, taken by all replicas. Below it, wake-ups cost more than lcores gain. */
+static const double HEAVY_SHARE = 0.58;
 
 struct idle_lcore {
 	struct sleeper sleeper;
@@ -50,20 +55,37 @@ life_of(const struct node *node)
 static void
 write_completed(void *self)
 {
-	sleeper_ring(self, SLEEPER_DISK);
+	const struct idle_lcore *l = self;
+	idle_ring(l->all, (uint32_t)(l - l->all->list), SLEEPER_DISK);
 }
 
 void
 idle_ring(struct idle_lcores *all, uint32_t lcore, enum sleeper_reason reason)
 {
-	sleeper_ring(&all->list[lcore].sleeper, reason);
+	bool parked = standby_is_parked(&all->cluster->standby);
+	sleeper_ring(&all->list[parked ? 0 : lcore].sleeper, reason);
+}
+
+static void
+lcore_wake(void *self, uint32_t lcore)
+{
+	struct idle_lcores *all = self;
+	sleeper_ring(&all->list[lcore].sleeper, SLEEPER_LCORE);
+}
+
+static void
+frames_arrived(void *self, uint32_t lcore)
+{
+	struct idle_lcores *all = self;
+	if (!standby_is_parked(&all->cluster->standby))
+		lcore_wake(all, lcore);
 }
 
 static void
 helper_invited(void *self, uint32_t helper)
 {
 	struct idle_lcores *all = self;
-	sleeper_ring(&all->list[all->workers_count + helper].sleeper, SLEEPER_LCORE);
+	lcore_wake(all, all->workers_count + helper);
 }
 
 /* A sum that changes whenever a replica's lcores leave something for each other. */
@@ -158,7 +180,7 @@ replica_wake_ns(struct idle_lcore *l, const struct node *node, uint64_t now_ns)
 	const struct replica *r = node->replica;
 	if (disk == NULL)
 		return node->wake_ns;
-	disk_notify(disk, write_completed, &l->sleeper);
+	disk_notify(disk, write_completed, l);
 	if (!disk_busy(disk) || retention_busy(&r->archive.retention))
 		return node->wake_ns;
 	uint64_t timers_ns = pause_real_ns(&node->pause, shard_deadline(r->shard));
@@ -213,15 +235,24 @@ lcore_wait(void *self, uint64_t now_ns)
 	struct idle_lcore *l = self;
 	const struct loop *loop = l->loop;
 	const struct cluster *c = l->all->cluster;
-	bool spins = c->lcores_count > 1 && !c->lcores->shared &&
+	bool spins = c->lcores_count > 1 && !c->lcores->shared && !cluster_on_demand(c) &&
 		     now_ns < clock_ns(loop->clock, loop->idle_from_tsc) + SPIN_NS;
+	if (cluster_on_demand(c) && !standby_is_parked(&c->standby) &&
+	    now_ns < clock_ns(loop->clock, loop->idle_from_tsc) + YIELD_NS) {
+		sched_yield();
+		return;
+	}
 	uint64_t at_ns = spins ? 0 : lcore_deadline(l, now_ns);
+	for (uint32_t i = 1; i <= loop->hosted_count; i++)
+		at_ns = RTE_MIN(at_ns, lcore_deadline(l + i, now_ns));
 	if (!(sleeper_sleep(&l->sleeper, at_ns > now_ns ? at_ns - now_ns : 0) & SLEEPER_DISK))
 		return;
-	for (uint32_t i = 0; i < loop->tasks_count; i++) {
-		struct node *node = task_node(loop, i);
-		if (node != NULL && node->is_replica)
-			node->wake_ns = 0;
+	for (const struct loop *of = loop; of <= loop + loop->hosted_count; of++) {
+		for (uint32_t i = 0; i < of->tasks_count; i++) {
+			struct node *node = task_node(of, i);
+			if (node != NULL && node->is_replica)
+				node->wake_ns = 0;
+		}
 	}
 }
 
@@ -241,12 +272,30 @@ lcore_open(struct idle_lcores *all, uint32_t index)
 		if (node != NULL && node->listen != NULL)
 			sleeper_watch(&l->sleeper, node->listen->epoll);
 	}
-	if (all->cluster->lcores_count > 1 && index < all->workers_count)
+	if (all->cluster->lcores_count > 1 && index < all->workers_count &&
+	    !cluster_on_demand(all->cluster))
 		loop_add(l->loop, others_wake, l);
 	l->loop->wait = lcore_wait;
 	l->loop->wait_self = l;
 	l->loop->gives_way = false;
 	return true;
+}
+
+static void
+standby_open(struct idle_lcores *all)
+{
+	struct cluster *c = all->cluster;
+	struct standby_config config = {.loops = c->loops,
+	    .loops_count = c->lcores_count,
+	    .wake = lcore_wake,
+	    .wake_self = all};
+	for (uint32_t i = 0; i < c->lcores_count; i++)
+		config.lcores[i] = c->lcores->list[i].lcore;
+	for (uint32_t i = 0; i < c->replicas_count; i++)
+		config.heavy_share += c->nodes[i].lcore != 0 ? HEAVY_SHARE / c->replicas_count : 0;
+	standby_init(&c->standby, &config);
+	loop_add(&c->loops[0], standby_poll, &c->standby);
+	fabric_notify(c->fabric, frames_arrived, all);
 }
 
 struct idle_lcores *
@@ -266,6 +315,8 @@ idle_open(struct cluster *c)
 	}
 	if (c->helpers_count > 0)
 		helpers_notify(c->helpers, helper_invited, all);
+	if (cluster_on_demand(c))
+		standby_open(all);
 	return all;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * How the lcores of a process on sockets sleep, and the only lcore of a service. After a round
+ * How the lcores of a process on sockets sleep, and those of a service. After a round
  * without work an lcore sleeps until one of its sockets or Redis connections is readable, a disk
  * write completes, or a deadline of one of its nodes comes. Lcores of one replica pass work through
  * rings, so one that has left anything there wakes the others; a helper is woken when it is
@@ -32,7 +32,7 @@ void idle_close(struct idle_lcores *all);
 /* The lcore polls this queue, and wakes for it. */
 void idle_watch(struct idle_lcores *all, uint32_t lcore, struct idle_queue queue);
 
-/* Ends the lcore's sleep. Any thread. */
+/* Ends the lcore's sleep, or the main lcore's if that runs its loop. Any thread. */
 void idle_ring(struct idle_lcores *all, uint32_t lcore, enum sleeper_reason reason);
 
 /* When a sequencer has work, unless a datagram comes before. */

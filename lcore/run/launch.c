@@ -274,7 +274,7 @@ missing_add(struct launch_plan *plan, const struct launch_machine *machine,
 	if (memory_add(plan, machine, request) != 0 ||
 	    cards_add(plan, machine, request->without_ports) != 0)
 		return -E2BIG;
-	if (GIVEN(plan, "-l", "-c", "--lcores", "-s", "-S", "--main-lcore"))
+	if (launch_lcores_given(plan))
 		return 0;
 	return lcores_add(plan, machine, request->cores_wanted, request->unbound);
 }
@@ -474,4 +474,10 @@ launch_look(struct launch_machine *machine)
 	machine->hugepages_usable = machine->hugepages_free_mib > 0 && hugepage_try();
 	machine->hugepages_mounted = hugepages_mounted();
 	machine->cards_given = cards_given();
+}
+
+bool
+launch_lcores_given(const struct launch_plan *plan)
+{
+	return GIVEN(plan, "-l", "-c", "--lcores", "-s", "-S", "--main-lcore");
 }

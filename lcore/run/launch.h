@@ -73,6 +73,9 @@ struct launch_plan {
 	char text[LAUNCH_TEXT_SIZE];
 };
 
+/* Do DPDK's arguments choose the lcores? */
+bool launch_lcores_given(const struct launch_plan *plan);
+
 /*
  * Ends the process with a line that names what its processor lacks of what the program was
  * compiled for. Runs by itself before main(); called by launch_split(), so that it is there.

@@ -27,7 +27,7 @@ static uint32_t
 lcores_for_nodes(const struct cluster *c)
 {
 	uint32_t count = c->lcores_count - c->helpers_count;
-	return c->options->sequencers > 0 && count > 2 ? count - 1 : count;
+	return c->options->sequencers > 0 && count > 2 && !cluster_on_demand(c) ? count - 1 : count;
 }
 
 /* Else they are where the fewest replicas are. */
@@ -75,7 +75,10 @@ layout_divide(struct cluster *c)
 	    .client_nodes_max = options_service(c->options) ? c->options->front_ends : 0,
 	    .client_nodes_min = c->options->front_ends,
 	};
-	placement_make(&c->placement, &costs, &counts);
+	if (cluster_on_demand(c))
+		placement_on_demand(&c->placement, &counts);
+	else
+		placement_make(&c->placement, &costs, &counts);
 	c->clients_count = (uint16_t)client_nodes_count(c);
 	c->nodes_count = (uint32_t)c->replicas_count + c->clients_count;
 	c->guests_count = c->options->serve != NULL ? GUESTS_COUNT : 0;
@@ -221,12 +224,17 @@ cluster_buffers_count(const struct cluster *c, bool segments)
 	uint32_t pillars = RTE_MIN(c->nodes_count, c->replicas_count) * c->options->pillars;
 	uint32_t gateways = c->guests_count > 0;
 	uint32_t sequencers = c->process == NULL ? c->options->sequencers : 0;
+	uint32_t queued = segments ? BUFFERS_FOR_SEGMENTS : 0;
+	if (options_service(c->options))
+		queued += (c->nodes_count + pillars) * FLOW_QUEUED_MAX / 2;
+	/* A front end bounds the bytes in flight, which take fewer frames if these are larger. */
+	if (c->options->cluster == NULL && options_fit_on_demand(c->options) &&
+	    c->options->serve == NULL)
+		queued = queued * RTE_ETHER_MTU / RTE_MAX(c->options->mtu, (uint32_t)RTE_ETHER_MTU);
 	return (c->nodes_count + gateways + pillars + sequencers) * BUFFERS_PER_NODE +
 	       (c->options->data != NULL ? (c->nodes_count + pillars) * waiting_max(c) : 0) +
 	       c->options->clients * per_client + c->lcores_count * BUFFER_CACHE_COUNT * 3 / 2 +
-	       (options_service(c->options) ? (c->nodes_count + pillars) * FLOW_QUEUED_MAX / 2
-					    : 0) +
-	       (segments ? BUFFERS_FOR_SEGMENTS : 0) + flight_count(c);
+	       queued + flight_count(c);
 }
 
 static uint64_t

@@ -21,6 +21,8 @@ lcore_wake(void *lending)
 	const struct cluster *c = l->cluster;
 	if (c->process != NULL && c->process->idle != NULL)
 		idle_ring(c->process->idle, c->nodes[0].lcore, SLEEPER_LCORE);
+	for (uint32_t i = 1; c->idle != NULL && i < c->lcores_count; i++)
+		idle_ring(c->idle, i, SLEEPER_LCORE);
 	if (l->bell < 0)
 		return;
 	(void)eventfd_write(l->bell, 1);

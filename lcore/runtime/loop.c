@@ -195,11 +195,13 @@ loop_run(void *loop)
 	phases_follow(&l->phases);
 	while (!atomic_load_explicit(l->stop, memory_order_relaxed)) {
 		uint32_t work = 0;
-		for (uint32_t i = 0; i < l->tasks_count; i++) {
-			struct loop_task *task = &l->tasks[i];
-			uint32_t done = task->poll(task->self, clock_ns(l->clock, tsc));
-			tsc = burst_end(l, task, done > 0, tsc);
-			work += done;
+		for (struct loop *of = l; of <= l + l->hosted_count; of++) {
+			for (uint32_t i = 0; i < of->tasks_count; i++) {
+				struct loop_task *task = &of->tasks[i];
+				uint32_t done = task->poll(task->self, clock_ns(l->clock, tsc));
+				tsc = burst_end(l, task, done > 0, tsc);
+				work += done;
+			}
 		}
 		l->rounds++;
 		if (work > 0)

@@ -51,6 +51,7 @@ struct loop {
 	void *wait_self;
 	bool gives_way; /* sleeps instead of `idle` while others want its CPU */
 	uint32_t tasks_count;
+	uint32_t hosted_count; /* the next loops of its array, whose tasks it runs too: standby.h */
 	uint64_t rounds;
 	uint64_t rounds_idle;	   /* in a row, up to now */
 	uint64_t idle_from_tsc;	   /* when the first of them began */

@@ -331,7 +331,7 @@ requests_measure(struct requests *q, uint32_t *size)
 		const struct pool_cell *c = &q->pool.cells[at - 1];
 		if (!pool_is_free(&q->pool, at - 1))
 			continue;
-		if (*size + c->size > room)
+		if (*size + c->size > room || requests_fill_half(q, count, *size))
 			break;
 		*size += c->size;
 		q->timed |= c->timed;

@@ -23,12 +23,14 @@
 #include "protocols/common/pool.h"
 
 enum {
-	REQUESTS_COMPLAINTS_MAX = 4,	/* sent in one step, of one batch */
-	REQUESTS_RECALLS_MAX = 4,	/* delivered in one step of requests_recheck() */
-	REQUESTS_LENIENT_TIMEOUTS = 10, /* from the first request after a restart */
-	REQUESTS_SIGNED_BATCHES = 512,	/* that a client has to sign for, the first time */
-	REQUESTS_CROWD_BATCHES = 16,	/* of ours, among which clients are counted */
-	REQUESTS_RELAPSES_MAX = 7,	/* relapses that are told apart: 4 to that power as many */
+	REQUESTS_COMPLAINTS_MAX = 4,	   /* sent in one step, of one batch */
+	REQUESTS_RECALLS_MAX = 4,	   /* delivered in one step of requests_recheck() */
+	REQUESTS_LENIENT_TIMEOUTS = 10,	   /* from the first request after a restart */
+	REQUESTS_SIGNED_BATCHES = 512,	   /* that a client has to sign for, the first time */
+	REQUESTS_HALF_COUNT_MIN = 16,	   /* a smaller half is not worth a write of its own */
+	REQUESTS_HALF_SIZE_MIN = 32 << 10, /* a smaller half is not worth its votes */
+	REQUESTS_CROWD_BATCHES = 16,	   /* of ours, among which clients are counted */
+	REQUESTS_RELAPSES_MAX = 7,  /* relapses that are told apart: 4 to that power as many */
 	REQUESTS_REMIND_PART = 4,   /* of the view's timeout: the oldest is relayed again then */
 	REQUESTS_RELAY_PART = 8,    /* of that timeout: the pause before a retry is relayed */
 	REQUESTS_LATE_TIMEOUTS = 4, /* of the view, that a batch may be on its way */
@@ -174,12 +176,27 @@ requests_room(const struct member *me)
 	return me->config.batch_size_max - BATCH_TIME_SIZE;
 }
 
-/* Are there enough requests for a batch that has no room for more? */
+/*
+ * With config.batches_alternate, a slow batch takes only half of the active clients. The others are
+ * answered and send again meanwhile. A batch is slow if it is large, or waits for the disk.
+ */
+static inline bool
+requests_fill_half(const struct requests *q, uint32_t count, uint64_t size)
+{
+	const struct protocol_config *config = &q->me->config;
+	return config->batches_alternate && 2 * count >= q->crowd &&
+	       (config->durable ? count >= REQUESTS_HALF_COUNT_MIN
+				: size >= REQUESTS_HALF_SIZE_MIN);
+}
+
+/* Are there enough requests for a full batch? With a disk, halves wait for each other. */
 static inline bool
 requests_are_plenty(const struct requests *q)
 {
 	return q->pool.unordered >= q->me->config.batch_count_max ||
-	       q->pool.unordered_size >= requests_room(q->me);
+	       q->pool.unordered_size >= requests_room(q->me) ||
+	       (!q->me->config.durable &&
+		   requests_fill_half(q, q->pool.unordered, q->pool.unordered_size));
 }
 
 /* When the oldest request that no batch holds came; TIME_NEVER: there is none. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The defaults that follow from --round-trip, with the registered modes. */
+/* The defaults that follow from --round-trip and a store's size, with the registered modes. */
 #include <string.h>
 
 #include "config/options.h"
@@ -58,8 +58,33 @@ defaults_follow_the_round_trip(void)
 	}
 }
 
+static void
+interval_follows_a_local_store(void)
+{
+	static const struct {
+		const char *text;
+		uint32_t interval;
+	} cases[] = {
+	    {"-m pbft --listen [::1]:1", 32},
+	    {"-m pbft --listen [::1]:1 --app-memory 1024", 128},
+	    {"-m pbft --listen [::1]:1 --app-memory 4096", 256},
+	    {"-m pbft --listen [::1]:1 --app-memory 1024 --checkpoint-interval 16", 16},
+	    {"-m pbft --listen [::1]:1 --app-memory 1024 --data d", 32},
+	    {"-m pbft --listen [::1]:1 --app-memory 1024 --round-trip 10", 32},
+	    {"-m vr --listen [::1]:1 --app-memory 1024", 32},
+	};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct options o;
+		resolve(&o, cases[i].text);
+		CU_ASSERT_EQUAL(o.checkpoint_interval, cases[i].interval);
+		CU_ASSERT_EQUAL(o.interval_size_max >> 20,
+		    cases[i].interval > 32 ? 32 * LIMIT_MESSAGE_SIZE >> 20 : 0);
+	}
+}
+
 static const struct unit_story stories[] = {
     {"defaults follow the round trip", defaults_follow_the_round_trip},
+    {"the interval follows the size of a local store", interval_follows_a_local_store},
 };
 
 UNIT_MAIN("round_trip", stories)

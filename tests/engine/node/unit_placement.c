@@ -256,6 +256,24 @@ pillars_are_spread(void)
 	}
 }
 
+static void
+lcores_on_demand_spare_the_front_end(void)
+{
+	const uint32_t beside_front_end[] = {4, 2, 1, 1, 0, 0};
+	for (uint32_t lcores = 1; lcores <= 6; lcores++) {
+		struct placement p;
+		uint32_t replicas[LIMIT_LCORES] = {0};
+		placement_on_demand(
+		    &p, &(struct placement_counts){.lcores = lcores, .replicas = 4});
+		for (uint32_t i = 0; i < 4; i++) {
+			CU_ASSERT_FATAL(p.replicas[i] < lcores);
+			CU_ASSERT(++replicas[p.replicas[i]] <= (4 + lcores - 1) / lcores);
+		}
+		CU_ASSERT_EQUAL(replicas[0], beside_front_end[lcores - 1]);
+		CU_ASSERT_EQUAL(p.replicas[0] == 0, lcores == 1);
+	}
+}
+
 static const struct unit_story stories[] = {
     {"every node has an lcore", every_node_has_an_lcore},
     {"replicas are alone where they can be", replicas_are_alone_where_they_can_be},
@@ -266,6 +284,7 @@ static const struct unit_story stories[] = {
     {"signed votes weigh", signed_votes_weigh},
     {"a busy leader joins the clients", busy_leader_joins_the_clients},
     {"pillars are spread", pillars_are_spread},
+    {"lcores on demand spare the front end", lcores_on_demand_spare_the_front_end},
     {"shares are even", shares_are_even},
 };
 

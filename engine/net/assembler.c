@@ -9,6 +9,7 @@ enum {
 	TRIES_SHIFT_MAX = 4, /* back-off doubles no further: 16 times nack_ns */
 	ROUND_NACKS_MAX = 4, /* one NACK names few of the gaps of a large message */
 	EXPIRY_TRIPS = 8,    /* round trips that are added to the expiry */
+	SPARED_SIZE_MIN = 32 << 10,
 	ENDED_REPLICA_IDS = 64,
 	ENDED_CLIENT_BUCKETS = 1024,
 	ENDED_CLIENT_IDS = 8,
@@ -202,7 +203,10 @@ assembler_init(void *memory, const struct assembler_config *config)
 static const uint8_t *
 assembly_finish(struct assembler *a, struct assembly *one)
 {
-	if (a->staged_size + one->total > a->config.staging_size) {
+	/* A peer with several buffers can spare one, which saves copying a large batch. */
+	bool spared = one->total >= SPARED_SIZE_MIN && !one->from_client && a->done_count == 0 &&
+		      a->config.per_replica_max > a->config.instances_count + 2u;
+	if (spared || a->staged_size + one->total > a->config.staging_size) {
 		one->state = ASSEMBLY_DONE;
 		a->done_count++;
 		return assembly_bytes(a, one);

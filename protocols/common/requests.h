@@ -23,13 +23,14 @@
 #include "protocols/common/pool.h"
 
 enum {
-	REQUESTS_COMPLAINTS_MAX = 4,	   /* sent in one step, of one batch */
-	REQUESTS_RECALLS_MAX = 4,	   /* delivered in one step of requests_recheck() */
-	REQUESTS_LENIENT_TIMEOUTS = 10,	   /* from the first request after a restart */
-	REQUESTS_SIGNED_BATCHES = 512,	   /* that a client has to sign for, the first time */
-	REQUESTS_HALF_COUNT_MIN = 16,	   /* a smaller half is not worth a write of its own */
-	REQUESTS_HALF_SIZE_MIN = 32 << 10, /* a smaller half is not worth its votes */
-	REQUESTS_CROWD_BATCHES = 16,	   /* of ours, among which clients are counted */
+	REQUESTS_COMPLAINTS_MAX = 4,	    /* sent in one step, of one batch */
+	REQUESTS_RECALLS_MAX = 4,	    /* delivered in one step of requests_recheck() */
+	REQUESTS_LENIENT_TIMEOUTS = 10,	    /* from the first request after a restart */
+	REQUESTS_SIGNED_BATCHES = 512,	    /* that a client has to sign for, the first time */
+	REQUESTS_HALF_COUNT_MIN = 16,	    /* a smaller half is not worth a write of its own */
+	REQUESTS_HALF_SIZE_MIN = 32 << 10,  /* a smaller half is not worth its votes */
+	REQUESTS_HALF_SIZE_MAX = 224 << 10, /* a larger one and its copy outgrow the L2 cache */
+	REQUESTS_CROWD_BATCHES = 16,	    /* of ours, among which clients are counted */
 	REQUESTS_RELAPSES_MAX = 7,  /* relapses that are told apart: 4 to that power as many */
 	REQUESTS_REMIND_PART = 4,   /* of the view's timeout: the oldest is relayed again then */
 	REQUESTS_RELAY_PART = 8,    /* of that timeout: the pause before a retry is relayed */
@@ -184,9 +185,11 @@ static inline bool
 requests_fill_half(const struct requests *q, uint32_t count, uint64_t size)
 {
 	const struct protocol_config *config = &q->me->config;
-	return config->batches_alternate && 2 * count >= q->crowd &&
-	       (config->durable ? count >= REQUESTS_HALF_COUNT_MIN
-				: size >= REQUESTS_HALF_SIZE_MIN);
+	if (!config->batches_alternate)
+		return false;
+	if (config->durable)
+		return 2 * count >= q->crowd && count >= REQUESTS_HALF_COUNT_MIN;
+	return size >= (2 * count >= q->crowd ? REQUESTS_HALF_SIZE_MIN : REQUESTS_HALF_SIZE_MAX);
 }
 
 /* Are there enough requests for a full batch? With a disk, halves wait for each other. */

@@ -368,6 +368,7 @@ slow_batches_take_half_of_the_crowd(void)
 	CU_ASSERT_EQUAL(requests_measure(q, &size), 25);
 	CU_ASSERT_TRUE(requests_fill_half(q, 20, REQUESTS_HALF_SIZE_MIN));
 	CU_ASSERT_FALSE(requests_fill_half(q, 19, REQUESTS_HALF_SIZE_MIN));
+	CU_ASSERT_TRUE(requests_fill_half(q, 1, REQUESTS_HALF_SIZE_MAX));
 	rig.me.config.durable = true;
 	CU_ASSERT_EQUAL(requests_measure(q, &size), 20);
 	CU_ASSERT_FALSE(requests_are_plenty(q));

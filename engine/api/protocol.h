@@ -60,7 +60,7 @@ struct protocol_config {
 	bool byzantine;	      /* up to f replicas may lie */
 	bool timed;	      /* client: its operations need the time that all replicas agree on */
 	uint32_t held_max; /* requests, or a client's results, held at once; 0: as memory allows */
-	bool batches_alternate; /* a slow batch takes half of the clients: requests_fill_half() */
+	bool batches_alternate;	    /* large ones take half of the clients: requests_fill_half() */
 	uint32_t interval_size_max; /* of the batches between two checkpoints; 0: no limit */
 };
 

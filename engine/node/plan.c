@@ -124,7 +124,8 @@ plan_protocol(struct plan *plan, const struct plan_input *input)
 	    .reply_proof = reply_proof(o),
 	    .sequencer_proof = o->sequencer_auth == AUTH_BATCH ? PROOF_MERKLE : PROOF_COVERED,
 	    .batch_count_max = batch_count_max(o),
-	    .batches_alternate = o->cores == CORES_ON_DEMAND && !o->mode->votes_signed,
+	    .batches_alternate =
+		o->cores == CORES_ON_DEMAND && !o->mode->votes_signed && o->data == NULL,
 	    .interval_size_max = o->interval_size_max,
 	    .window = o->window,
 	    .tentative = o->tentative,

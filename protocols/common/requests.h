@@ -27,7 +27,6 @@ enum {
 	REQUESTS_RECALLS_MAX = 4,	    /* delivered in one step of requests_recheck() */
 	REQUESTS_LENIENT_TIMEOUTS = 10,	    /* from the first request after a restart */
 	REQUESTS_SIGNED_BATCHES = 512,	    /* that a client has to sign for, the first time */
-	REQUESTS_HALF_COUNT_MIN = 16,	    /* a smaller half is not worth a write of its own */
 	REQUESTS_HALF_SIZE_MIN = 32 << 10,  /* a smaller half is not worth its votes */
 	REQUESTS_HALF_SIZE_MAX = 224 << 10, /* a larger one and its copy outgrow the L2 cache */
 	REQUESTS_CROWD_BATCHES = 16,	    /* of ours, among which clients are counted */
@@ -178,28 +177,23 @@ requests_room(const struct member *me)
 }
 
 /*
- * With config.batches_alternate, a slow batch takes only half of the active clients. The others are
- * answered and send again meanwhile. A batch is slow if it is large, or waits for the disk.
+ * With config.batches_alternate, a large batch takes at most half of the active clients. The others
+ * are answered and send again meanwhile.
  */
 static inline bool
 requests_fill_half(const struct requests *q, uint32_t count, uint64_t size)
 {
-	const struct protocol_config *config = &q->me->config;
-	if (!config->batches_alternate)
-		return false;
-	if (config->durable)
-		return 2 * count >= q->crowd && count >= REQUESTS_HALF_COUNT_MIN;
-	return size >= (2 * count >= q->crowd ? REQUESTS_HALF_SIZE_MIN : REQUESTS_HALF_SIZE_MAX);
+	return q->me->config.batches_alternate &&
+	       size >= (2 * count >= q->crowd ? REQUESTS_HALF_SIZE_MIN : REQUESTS_HALF_SIZE_MAX);
 }
 
-/* Are there enough requests for a full batch? With a disk, halves wait for each other. */
+/* Are there enough requests for a full batch? */
 static inline bool
 requests_are_plenty(const struct requests *q)
 {
 	return q->pool.unordered >= q->me->config.batch_count_max ||
 	       q->pool.unordered_size >= requests_room(q->me) ||
-	       (!q->me->config.durable &&
-		   requests_fill_half(q, q->pool.unordered, q->pool.unordered_size));
+	       requests_fill_half(q, q->pool.unordered, q->pool.unordered_size);
 }
 
 /* When the oldest request that no batch holds came; TIME_NEVER: there is none. */

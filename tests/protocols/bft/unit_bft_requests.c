@@ -354,28 +354,18 @@ crowd_is_counted(void)
 }
 
 static void
-slow_batches_take_half_of_the_crowd(void)
+large_batches_take_half_of_the_crowd(void)
 {
 	struct requests *q = &rig.requests;
-	uint32_t size;
 	open_replica(0);
-	rig.me.config.batch_count_max = SLOTS;
-	rig.me.config.batches_alternate = true;
 	for (uint16_t i = 0; i < 5; i++)
 		batch_of(8 * i, 8, 1);
-	for (uint16_t i = 0; i < 25; i++)
-		request_comes(i, 2, replica_bit(0));
-	CU_ASSERT_EQUAL(requests_measure(q, &size), 25);
+	CU_ASSERT_FALSE(requests_fill_half(q, 40, REQUESTS_HALF_SIZE_MAX));
+	rig.me.config.batches_alternate = true;
+	CU_ASSERT_FALSE(requests_fill_half(q, 40, REQUESTS_HALF_SIZE_MIN - 1));
 	CU_ASSERT_TRUE(requests_fill_half(q, 20, REQUESTS_HALF_SIZE_MIN));
-	CU_ASSERT_FALSE(requests_fill_half(q, 19, REQUESTS_HALF_SIZE_MIN));
+	CU_ASSERT_FALSE(requests_fill_half(q, 19, REQUESTS_HALF_SIZE_MAX - 1));
 	CU_ASSERT_TRUE(requests_fill_half(q, 1, REQUESTS_HALF_SIZE_MAX));
-	rig.me.config.durable = true;
-	CU_ASSERT_EQUAL(requests_measure(q, &size), 20);
-	CU_ASSERT_FALSE(requests_are_plenty(q));
-	q->crowd = 25;
-	CU_ASSERT_EQUAL(requests_measure(q, &size), REQUESTS_HALF_COUNT_MIN);
-	rig.me.config.batches_alternate = false;
-	CU_ASSERT_EQUAL(requests_measure(q, &size), 25);
 	close_replica();
 }
 
@@ -574,7 +564,7 @@ static const struct unit_story stories[] = {
     {"a newcomer waits for the cache", newcomer_waits_for_the_cache},
     {"what is ordered stays ordered", ordered_stays_ordered},
     {"the crowd is counted", crowd_is_counted},
-    {"slow batches take half of the crowd", slow_batches_take_half_of_the_crowd},
+    {"large batches take half of the crowd", large_batches_take_half_of_the_crowd},
     {"small requests all find room", small_requests_all_find_room},
 };
 

@@ -10,6 +10,8 @@
 #include "protocols/common/requests.h"
 
 enum {
+	BATCHER_GROUP_GAP_NS = 100000, /* less than a write to disk takes */
+	BATCHER_GROUP_WAIT_NS = 1000000,
 	BATCHER_LINGER_PART = 4, /* of the view timeout: the longest wait for more clients */
 	BATCHER_PER_TRIP = 8,	 /* partial batches in a round trip */
 	BATCHER_INTERVAL_TRIPS =
@@ -30,6 +32,22 @@ batcher_spaced_ns(const struct requests *q)
 }
 
 /*
+ * Group commit. After a write its clients return one by one, and the first would get a write to
+ * itself. So a batch waits for half of them while they keep arriving. Clients that come so seldom
+ * that each has its own batch do not wait.
+ */
+static inline uint64_t
+batcher_grouped_ns(const struct requests *q)
+{
+	if (!q->me->config.durable || q->crowd <= REQUESTS_CROWD_BATCHES ||
+	    2 * q->pool.unordered >= q->crowd)
+		return 0;
+	uint64_t oldest_ns = min_u64(requests_oldest_ns(q), requests_newest_ns(q));
+	return min_u64(
+	    requests_newest_ns(q) + BATCHER_GROUP_GAP_NS, oldest_ns + BATCHER_GROUP_WAIT_NS);
+}
+
+/*
  * A full batch closes at once, and without requests none does. A partial one closes after
  * --batch-timeout, or with --adaptive at `adaptive_ns`: usually 0 while no batch is in flight, and
  * TIME_NEVER while one is, because the next one fills meanwhile. On a long path that
@@ -45,7 +63,7 @@ batcher_deadline(const struct requests *q, uint64_t adaptive_ns)
 	const struct protocol_config *config = &q->me->config;
 	bool far = config->round_trip_ns > BATCHER_PER_TRIP * config->batch_timeout_ns;
 	if (config->batch_adaptive)
-		return far ? batcher_spaced_ns(q) : adaptive_ns;
+		return far ? batcher_spaced_ns(q) : max_u64(adaptive_ns, batcher_grouped_ns(q));
 	uint64_t oldest_ns = requests_oldest_ns(q);
 	if (oldest_ns == TIME_NEVER)
 		return TIME_NEVER;

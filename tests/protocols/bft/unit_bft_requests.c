@@ -4,7 +4,7 @@
  * asked for a request that waits, what is not ordered before it has answered, and how
  * many clients ask at present.
  */
-#include "protocols/common/requests.h"
+#include "protocols/common/batcher.h"
 #include "tests/support/unit.h"
 
 #include <stdlib.h>
@@ -369,6 +369,41 @@ large_batches_take_half_of_the_crowd(void)
 	close_replica();
 }
 
+static void
+group_commit_waits_for_half_of_a_crowd(void)
+{
+	struct requests *q = &rig.requests;
+	open_replica(0);
+	rig.me.config.batch_count_max = SLOTS;
+	rig.me.config.batch_adaptive = rig.me.config.durable = true;
+	for (uint16_t i = 0; i < 5; i++)
+		batch_of(8 * i, 8, 1);
+	for (uint16_t i = 0; i < 19; i++) {
+		rig.me.now_ns = i * 50000ull + i;
+		request_comes(i, 2, replica_bit(0));
+		CU_ASSERT_EQUAL(batcher_deadline(q, 0), i < 18 ? rig.me.now_ns + 100000 : 1000000);
+	}
+	rig.me.config.durable = false;
+	CU_ASSERT_EQUAL(batcher_deadline(q, 0), 0);
+	rig.me.config.durable = true;
+	request_comes(19, 2, replica_bit(0));
+	CU_ASSERT_EQUAL(batcher_deadline(q, 0), 0);
+	CU_ASSERT_EQUAL(batcher_deadline(q, TIME_NEVER), TIME_NEVER);
+	close_replica();
+}
+
+static void
+group_commit_spares_a_light_load(void)
+{
+	open_replica(0);
+	rig.me.config.batch_adaptive = rig.me.config.durable = true;
+	for (uint16_t i = 0; i < 40; i++)
+		batch_of(i, 1, 1);
+	request_comes(0, 2, replica_bit(0));
+	CU_ASSERT_EQUAL(batcher_deadline(&rig.requests, 0), 0);
+	close_replica();
+}
+
 /* ---- The time --------------------------------------------------------------------- */
 
 /* Is the batch in the rig well formed, and would another replica vote for it at `wall_us`? */
@@ -565,6 +600,8 @@ static const struct unit_story stories[] = {
     {"what is ordered stays ordered", ordered_stays_ordered},
     {"the crowd is counted", crowd_is_counted},
     {"large batches take half of the crowd", large_batches_take_half_of_the_crowd},
+    {"group commit waits for half of a crowd", group_commit_waits_for_half_of_a_crowd},
+    {"group commit spares a light load", group_commit_spares_a_light_load},
     {"small requests all find room", small_requests_all_find_room},
 };
 

@@ -214,7 +214,7 @@ struct options {
 	uint32_t life;			 /* of the cluster: see option_rows_protocol.c */
 	const char *state;		 /* a replica's note that it runs; NULL: beside its key */
 	uint32_t faults;		 /* 0 in a mode without replication */
-	uint32_t interval_size_max;	 /* derived: see protocol_config */
+	uint32_t large_batch_stride;	 /* derived: see protocol_config */
 	uint32_t replicas;		 /* 0 until resolved: the mode's least for `faults` */
 	uint32_t instances;
 	uint32_t

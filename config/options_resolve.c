@@ -508,8 +508,8 @@ enum {
 
 /*
  * A large store changes more of its Merkle tree for each write, unless its interval grows with it.
- * The bytes of an interval stay those of a small store. Where batches wait for disks or a network,
- * the empty ones that ensure this would cost more than the hashing.
+ * The added slots are small. Where batches wait for disks or a network, the empty batches that
+ * precede a large request would cost more than the hashing.
  */
 static void
 store_interval_choose(struct options *o, const struct options_program *program)
@@ -525,7 +525,7 @@ store_interval_choose(struct options *o, const struct options_program *program)
 		return;
 	o->checkpoint_interval =
 	    scaled < LISTEN_CHECKPOINT_INTERVAL_MAX ? scaled : LISTEN_CHECKPOINT_INTERVAL_MAX;
-	o->interval_size_max = LISTEN_CHECKPOINT_INTERVAL * LIMIT_MESSAGE_SIZE;
+	o->large_batch_stride = o->checkpoint_interval / LISTEN_CHECKPOINT_INTERVAL;
 }
 
 static int

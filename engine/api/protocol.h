@@ -60,8 +60,8 @@ struct protocol_config {
 	bool byzantine;	      /* up to f replicas may lie */
 	bool timed;	      /* client: its operations need the time that all replicas agree on */
 	uint32_t held_max; /* requests, or a client's results, held at once; 0: as memory allows */
-	bool batches_alternate;	    /* large ones take half of the clients: requests_fill_half() */
-	uint32_t interval_size_max; /* of the batches between two checkpoints; 0: no limit */
+	bool batches_alternate;	     /* large ones take half of the clients: requests_fill_half() */
+	uint32_t large_batch_stride; /* only one slot in so many has the full size; 0: all */
 };
 
 enum event_type {
@@ -260,7 +260,7 @@ enum protocol_flags {
 	PROTOCOL_REQUESTS_SIGNED = 1 << 9, /* requests are signed unless asked otherwise */
 	PROTOCOL_READS_DEFAULT = 1
 				 << 10, /* a durable store has --read-only unless asked otherwise */
-	PROTOCOL_BOUNDS_INTERVAL = 1 << 11, /* its leader heeds config.interval_size_max */
+	PROTOCOL_BOUNDS_INTERVAL = 1 << 11, /* its leader heeds config.large_batch_stride */
 };
 
 enum tolerance { TOLERATES_NOTHING, TOLERATES_CRASHES, TOLERATES_BYZANTINE };

@@ -126,7 +126,7 @@ plan_protocol(struct plan *plan, const struct plan_input *input)
 	    .batch_count_max = batch_count_max(o),
 	    .batches_alternate =
 		o->cores == CORES_ON_DEMAND && !o->mode->votes_signed && o->data == NULL,
-	    .interval_size_max = o->interval_size_max,
+	    .large_batch_stride = o->large_batch_stride,
 	    .window = o->window,
 	    .tentative = o->tentative,
 	    .reads = o->reads,

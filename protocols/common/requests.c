@@ -319,10 +319,9 @@ requests_oldest_ns(const struct requests *q)
 }
 
 uint32_t
-requests_measure(struct requests *q, uint32_t *size)
+requests_measure_within(struct requests *q, uint32_t room, uint32_t *size)
 {
 	const struct protocol_config *config = &q->me->config;
-	uint32_t room = requests_room(q->me);
 	uint32_t count = 0;
 	*size = 0;
 	q->timed = false;

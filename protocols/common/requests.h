@@ -208,9 +208,15 @@ requests_newest_ns(const struct requests *q)
 
 /*
  * How many of the oldest requests that no batch holds make a batch, and its bytes: with those of
- * the time, if one of them asks for it.
+ * the time, if one of them asks for it. The requests take at most `room`.
  */
-uint32_t requests_measure(struct requests *q, uint32_t *size);
+uint32_t requests_measure_within(struct requests *q, uint32_t room, uint32_t *size);
+
+static inline uint32_t
+requests_measure(struct requests *q, uint32_t *size)
+{
+	return requests_measure_within(q, requests_room(q->me), size);
+}
 
 /*
  * Writes those `count`, as measured, to `body`, and before them the time, by this replica's clock.

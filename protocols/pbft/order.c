@@ -47,24 +47,23 @@ next_slot_lacks_pin(struct pbft *r)
 }
 
 /*
- * Each slot has an equal share of config.interval_size_max. A larger batch takes the shares of the
- * next slots too, which get empty batches.
+ * The bytes of requests that the next slot may hold. Each slot has its own memory, so a long
+ * interval keeps large batches to a few of them. The slots before a large request get empty
+ * batches.
  */
-static void
-slot_charge(struct pbft *r, uint32_t size)
+static uint32_t
+next_slot_room(const struct pbft *r)
 {
-	uint32_t share = r->me.config.interval_size_max / r->me.config.checkpoint_interval;
-	if (r->padding_count > 0)
-		r->padding_count--;
-	else if (share != 0 && size > share)
-		r->padding_count = (size - 1) / share;
+	uint32_t stride = r->me.config.large_batch_stride;
+	uint32_t room = requests_room(&r->me);
+	return stride <= 1 || (r->proposed + 1) % stride == 0 ? room : room / stride;
 }
 
 /* A slot that siblings, or a recovering replica, wait for is filled even without requests. */
 static bool
 null_wanted(const struct pbft *r)
 {
-	return r->frontier > r->proposed || r->padding_count > 0;
+	return r->frontier > r->proposed;
 }
 
 /* One that recovers needs a checkpoint there: the log goes as far beyond it as to the next. */
@@ -98,8 +97,9 @@ void
 order_propose(struct pbft *r, struct outbox *out)
 {
 	uint32_t size = 0;
-	bool empty = next_slot_lacks_pin(r) || r->padding_count > 0;
-	uint32_t count = empty ? 0 : requests_measure(&r->requests, &size);
+	uint32_t count = next_slot_lacks_pin(r)
+			     ? 0
+			     : requests_measure_within(&r->requests, next_slot_room(r), &size);
 	struct draft draft = {
 	    .type = PBFT_PRE_PREPARE,
 	    .flags = SEND_BATCH,
@@ -109,7 +109,6 @@ order_propose(struct pbft *r, struct outbox *out)
 	};
 	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	r->proposed++;
-	slot_charge(r, size);
 	requests_write(&r->requests, body, count);
 	outline_choose(body, size, r->me.config.replicas_count);
 	if (count == 0)

@@ -181,14 +181,13 @@ struct pbft {
 	uint64_t highest; /* sequence number with a batch: it is waited for */
 	uint64_t heard;	  /* the same with a vote: perhaps a liar's */
 	uint64_t prepared_max;
-	uint64_t proposed;	/* by this replica as primary of this view */
-	uint64_t made;		/* the last view that it has sent a NEW-VIEW for */
-	uint64_t accepted_max;	/* of own proposals, come back */
-	uint64_t frontier;	/* up to here a sibling instance has delivered: so must we */
-	uint64_t awaited;	/* somebody recovers: this is to be committed, and become stable */
-	uint64_t padding_count; /* empty batches that it owes for a large one */
-	uint64_t null_ns;	/* when the next empty batch may be proposed */
-	uint64_t start;		/* the checkpoint that this view starts from: see slot_is_open() */
+	uint64_t proposed;     /* by this replica as primary of this view */
+	uint64_t made;	       /* the last view that it has sent a NEW-VIEW for */
+	uint64_t accepted_max; /* of own proposals, come back */
+	uint64_t frontier;     /* up to here a sibling instance has delivered: so must we */
+	uint64_t awaited;      /* somebody recovers: this is to be committed, and become stable */
+	uint64_t null_ns;      /* when the next empty batch may be proposed */
+	uint64_t start;	       /* the checkpoint that this view starts from: see slot_is_open() */
 
 	/* Timers. */
 	uint64_t progress_ns; /* when the lowest unexecuted slot became that */

@@ -77,8 +77,8 @@ interval_follows_a_local_store(void)
 		struct options o;
 		resolve(&o, cases[i].text);
 		CU_ASSERT_EQUAL(o.checkpoint_interval, cases[i].interval);
-		CU_ASSERT_EQUAL(o.interval_size_max >> 20,
-		    cases[i].interval > 32 ? 32 * LIMIT_MESSAGE_SIZE >> 20 : 0);
+		CU_ASSERT_EQUAL(
+		    o.large_batch_stride, cases[i].interval > 32 ? cases[i].interval / 32 : 0);
 	}
 }
 

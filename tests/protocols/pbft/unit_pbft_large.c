@@ -8,13 +8,12 @@
 
 enum { VICTIM = 3, LARGE = 253, HEAD = sizeof(struct message_header) };
 
-/* `share`: the bytes of an interval for each of its slots; 0: no limit. */
 static void
-cluster_open(bool durable, uint32_t share)
+cluster_open(bool durable, uint32_t stride)
 {
 	rig_open(1, durable);
 	rig.config.request_size_max = 512;
-	rig.config.interval_size_max = share * rig.config.checkpoint_interval;
+	rig.config.large_batch_stride = stride;
 	for (uint16_t i = 0; i < rig.config.replicas_count; i++) {
 		rig.nodes[i].journal_count = 0;
 		rig_start(i, false);
@@ -100,14 +99,16 @@ fetched_batch_is_bound(void)
 }
 
 static void
-empty_batches_follow_a_large_one(void)
+large_request_waits_for_a_large_slot(void)
 {
-	const uint32_t shares[] = {0, 400, 399, 200, 199};
-	const uint64_t slots[] = {1, 1, 2, 2, 3};
-	for (uint32_t i = 0; i < sizeof(shares) / sizeof(shares[0]); i++) {
-		cluster_open(false, shares[i]);
-		request_give(LARGE); /* a batch of 400 bytes */
-		CU_ASSERT_EQUAL(rig.nodes[VICTIM].last[PBFT_COMMIT].header.seq, slots[i]);
+	static const struct {
+		uint32_t stride, size, slot;
+	} cases[] = {{0, LARGE, 1}, {2, LARGE, 1}, {3, LARGE, 3}, {4, LARGE, 4}, {4, 8, 1}};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		cluster_open(false, cases[i].stride);
+		request_give(cases[i].size);
+		CU_ASSERT_EQUAL(rig.nodes[VICTIM].written, cases[i].slot);
+		CU_ASSERT_EQUAL(rig.nodes[VICTIM].last[PBFT_COMMIT].header.seq, cases[i].slot);
 	}
 }
 
@@ -115,7 +116,7 @@ static const struct unit_story stories[] = {
     {"only large requests are outlined, and survive a restart", only_large_requests_are_outlined},
     {"no byte of a proposal can be changed", proposal_is_bound},
     {"no byte of a fetched batch can be changed", fetched_batch_is_bound},
-    {"empty batches follow a large one", empty_batches_follow_a_large_one},
+    {"a large request waits for a large slot", large_request_waits_for_a_large_slot},
 };
 
 UNIT_MAIN("pbft_large", stories)

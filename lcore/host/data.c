@@ -352,7 +352,8 @@ data_ready(struct data *d, const struct options *options, const struct plan *pla
 	struct term terms[MANIFEST_TERMS_MAX];
 	if (!name_sync(d, ".", error))
 		return false;
-	if (is_current(d) && !batch_count_grows(d, options, plan) &&
+	if (is_current(d) && d->manifest.format == MANIFEST_FORMAT &&
+	    !batch_count_grows(d, options, plan) &&
 	    options->grown_memory_mib == manifest_number(&d->manifest, "grown-memory"))
 		return true;
 	uint32_t count = terms_fill(terms, d, options, plan);

@@ -13,7 +13,7 @@
 enum {
 	DATA_ERROR_SIZE = 256,
 	DATA_PATH_SIZE = 4096,
-	MANIFEST_FORMAT = 2,
+	MANIFEST_FORMAT = 3, /* as 2, but journals may hold batches with outlines */
 	MANIFEST_TERMS_MAX = 32,
 	MANIFEST_WORD_SIZE = 72,
 };

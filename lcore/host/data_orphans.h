@@ -18,7 +18,7 @@ bool orphans_remove(const char *folder, char *error);
 bool orphans_adopt(const char *folder, char *error);
 
 /*
- * Files of format 2 beside a manifest of format 1 were left when a backup was copied over an
+ * Newer files beside a manifest of format 1 were left when a backup was copied over an
  * upgraded directory. They describe other journals. False, with one line in `error`, if any exist.
  */
 bool orphans_of_upgrade_absent(const struct manifest *m, const char *folder, char *error);

@@ -89,6 +89,15 @@ def newer_types(cluster: Cluster) -> list[Contents]:
     return [found]
 
 
+def outlines(cluster: Cluster) -> list[Contents]:
+    """A journal whose larger batches have the digests of their outlines."""
+    link = started(cluster, "--app-memory 8 --view-timeout 2000")
+    writes.every_write(link, "tail:")
+    for size in (10, 300, 2001, 100000):
+        link.call("SET", f"outline:{size}", writes.padded(size, size))
+    return [contents(link)]
+
+
 def flushed(cluster: Cluster, command: str) -> list[Contents]:
     """A flush hides all that precedes it, so it needs a fixture of its own."""
     link = started(cluster)
@@ -176,6 +185,7 @@ def five_sequencers(cluster: Cluster) -> list[Contents]:
 
 RECIPES: dict[str, tuple[str, str, Callable[[Cluster], list[Contents]]]] = {
     "newer-types": ("raft", "embedded", newer_types),
+    "outlines": ("pbft", "embedded", outlines),
     "flushall": ("unreplicated", "embedded", lambda cluster: flushed(cluster, "FLUSHALL")),
     "flushdb": ("unreplicated", "embedded", lambda cluster: flushed(cluster, "FLUSHDB")),
     "five-sequencers": ("neobft", "embedded", five_sequencers),

@@ -30,7 +30,9 @@ if once
           files('../data/0.2.0' / name + '.xz')])
     endforeach
   endforeach
-  test('upgrade_newer-types', find_program('python3'), suite: 'e2e', timeout: 600, env: untouched,
-    args: ['-B', files('upgrade.py'), meson.project_build_root(),
-      files('../data/0.3.0/newer-types.xz')])
+  foreach name : ['newer-types', 'outlines']
+    test('upgrade_' + name, find_program('python3'), suite: 'e2e', timeout: 600, env: untouched,
+      args: ['-B', files('upgrade.py'), meson.project_build_root(),
+        files('../data/0.3.0' / name + '.xz')])
+  endforeach
 endif

@@ -315,6 +315,19 @@ an_upgrade_can_crash_anywhere(void)
 	CU_ASSERT_TRUE(at > 30);
 }
 
+static void
+format_2_is_raised(void)
+{
+	struct manifest m;
+	(void)live((struct life){.size = 1, .appends = RECORDS});
+	CU_ASSERT_EQUAL_FATAL(manifest_read(&m, folder, error), MANIFEST_READ);
+	m.format = 2;
+	CU_ASSERT_TRUE(manifest_write(&m, folder, error));
+	(void)live((struct life){.size = 1, .found = RECORDS});
+	CU_ASSERT_EQUAL(format_found(), MANIFEST_FORMAT);
+	tree_remove(folder);
+}
+
 /* A journal of 0.2.0 with room for an interval of 4, and the stable checkpoints in `mask`. */
 static bool
 interval_accepted(uint64_t mask, uint32_t interval)
@@ -537,6 +550,7 @@ protocols_keep_their_numbers(void)
 static const struct unit_story stories[] = {
     {"a first start can crash anywhere", a_first_start_can_crash_anywhere},
     {"an upgrade can crash anywhere", an_upgrade_can_crash_anywhere},
+    {"format 2 is raised", format_2_is_raised},
     {"skipped checkpoints do not hide the interval", skipped_checkpoints_do_not_hide_the_interval},
     {"NeoBFT opens with its interval alone", neobft_opens_with_its_interval_alone},
     {"NeoBFT refuses an interval that loses requests",

@@ -26,3 +26,5 @@ protocol_link_args += {'mutants_pbft': '-Wl,--wrap=session_open'}
 
 test('outages_pbft', executable('unit_outages_pbft', 'unit_outages.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)
+test('stride_pbft', executable('unit_stride_pbft', 'unit_stride.c', kwargs: sim_build),
+  suite: ['unit', 'simulated'], timeout: 300, env: untouched)

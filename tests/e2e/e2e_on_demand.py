@@ -10,6 +10,7 @@ import os
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from net_rig import WAIT_S, Store
@@ -43,9 +44,16 @@ def load(store: Store) -> None:
     assert int(store.ask("get", "n")) == before + COUNT
 
 
+def load_until(store: Store, what: str, holds: Callable[[], bool]) -> None:
+    def loaded() -> bool:
+        load(store)
+        return holds()
+    store.until(what, loaded)
+
+
 def workers_join(store: Store) -> None:
     ticks = workers_ticks(store)
-    store.until("the other lcores", lambda: load(store) or workers_ticks(store) > ticks + 20)
+    load_until(store, "the other lcores", lambda: workers_ticks(store) > ticks + 20)
 
 
 def workers_rest(store: Store) -> bool:
@@ -59,7 +67,7 @@ def run(build: str, case: str) -> None:
     mode, _, data = case.partition(",")
     with Store(build, mode, bool(data)) as store:
         start(store, "--kill-leader-at", "1", "--restart-at", "2")
-        store.until("the restart", lambda: load(store) or "replica 0 starts" in store.log("front"))
+        load_until(store, "the restart", lambda: "replica 0 starts" in store.log("front"))
         workers_join(store)
         store.until("parked lcores", lambda: workers_rest(store))
         workers_join(store)
@@ -76,7 +84,7 @@ def run(build: str, case: str) -> None:
 
 
 def refusals(build: str) -> None:
-    for words in ([], ["--listen", "127.0.0.1:1", "--idle", "poll"]):
+    for words in (["-d", "1"], ["--listen", "127.0.0.1:1", "--idle", "poll"]):
         done = subprocess.run([f"{build}/oskr-cluster", "-m", "vr", "--cores", "on-demand", *words],
                               capture_output=True, text=True, timeout=WAIT_S, check=False)
         assert done.returncode == 2 and "--cores on-demand needs" in done.stderr, done.stderr

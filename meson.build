@@ -110,7 +110,7 @@ oskr_sim = executable('oskr-sim', sim_main_source, cpu_source, include_directori
   link_with: [lib_sim, lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: [imb_dep, secp_dep, crypto_ssl_dep, math_dep], link_args: sim_link_args,
   install: true)
-oskr_testbed = executable('oskr-testbed', 'lcore/main/oskr_testbed.c', testbed_sources, cpu_source,
+oskr_testbed = executable('oskr-testbed', 'perf/testbed/oskr_testbed.c', testbed_sources, cpu_source,
   include_directories: root_inc, link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: [jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep], install: true)
 executable('oskr-linear', 'tests/sim/linear_main.c', linear_sources,

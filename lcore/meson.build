@@ -4,17 +4,16 @@ disk_sources = files('host/disk.c', 'host/disk_files.c', '../crypto/process_lock
 directory_sources = files('host/data_manifest.c', 'host/data_orphans.c', 'host/data_starts.c', 'host/roster_file.c')
 # The fields of a result: jansson, but no DPDK.
 fields_sources = files('report/fields.c')
-subdir('testbed')
 # Backup files and the copier need neither DPDK nor a network.
-lib_dump = static_library('dump', 'dump/copier.c', 'dump/copier_stream.c', 'dump/dump.c',
-  'dump/file.c', 'dump/lists.c', 'dump/loader.c', 'dump/private.c', 'dump/reply.c',
-  'dump/watch.c', include_directories: root_inc, link_with: [lib_engine, lib_crypto])
-backup_sources = files('command/backup.c', 'dump/cluster.c', 'dump/offline.c',
-  'dump/offline_plan.c', 'dump/online.c', 'dump/redis.c')
-command_sources = files('command/command.c', 'command/clients.c', 'command/console.c',
-  'command/members.c', 'command/draft.c', 'command/folder.c',
-  'command/grow.c', 'command/init.c', 'command/start.c', 'command/status.c',
-  'command/survey.c')
+lib_dump = static_library('dump', 'tools/dump/copier.c', 'tools/dump/copier_stream.c', 'tools/dump/dump.c',
+  'tools/dump/file.c', 'tools/dump/lists.c', 'tools/dump/loader.c', 'tools/dump/private.c', 'tools/dump/reply.c',
+  'tools/dump/watch.c', include_directories: root_inc, link_with: [lib_engine, lib_crypto])
+backup_sources = files('tools/command/backup.c', 'tools/dump/cluster.c', 'tools/dump/offline.c',
+  'tools/dump/offline_plan.c', 'tools/dump/online.c', 'tools/dump/redis.c')
+command_sources = files('tools/command/command.c', 'tools/command/clients.c', 'tools/command/console.c',
+  'tools/command/members.c', 'tools/command/draft.c', 'tools/command/folder.c',
+  'tools/command/grow.c', 'tools/command/init.c', 'tools/command/start.c', 'tools/command/status.c',
+  'tools/command/survey.c')
 lcore_sources = directory_sources + fields_sources + files(
   'host/data.c',
   'host/data_epoch.c',

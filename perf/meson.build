@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+subdir('testbed')
 executable('bench', 'bench.c', 'bench_crypto.c', 'bench_disk.c', 'bench_machine.c', 'bench_ring.c',
   'bench_signatures.c',
   include_directories: root_inc, c_args: march_args + ['-DNO_COMPAT_IMB_API_053'],

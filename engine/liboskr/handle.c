@@ -12,8 +12,8 @@
 #include <time.h>
 
 #include "engine/epoch/features.h"
+#include "engine/io/peer/peer.h"
 #include "engine/liboskr/answer.h"
-#include "engine/peer/peer.h"
 #include "engine/store/command.h"
 
 enum {

@@ -15,7 +15,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "engine/udp/tunnel.h"
+#include "engine/io/udp/tunnel.h"
 
 enum {
 	ERROR_SIZE = 256,

@@ -7,7 +7,7 @@
 #define OSKR_LCORE_DESK_H
 
 #include "engine/epoch/agent.h"
-#include "engine/peer/mirror.h"
+#include "engine/io/peer/mirror.h"
 #include "lcore/member/stage.h"
 #include "lcore/run/idle.h"
 

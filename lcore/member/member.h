@@ -12,8 +12,8 @@
 #ifndef OSKR_LCORE_MEMBER_H
 #define OSKR_LCORE_MEMBER_H
 
-#include "engine/peer/lender.h"
-#include "engine/peer/service.h"
+#include "engine/io/peer/lender.h"
+#include "engine/io/peer/service.h"
 #include "lcore/listen/listen.h"
 #include "lcore/member/desk.h"
 #include "lcore/report/http.h"

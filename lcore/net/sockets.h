@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Kernel UDP sockets as the queues of a node, one socket for each. The rest of the node still
- * deals in frames, but their addresses only name a route (engine/udp/routes.h): sending strips the
- * headers and looks the route up, and receiving puts headers in front of each datagram.
+ * deals in frames, but their addresses only name a route (engine/io/udp/routes.h): sending strips
+ * the headers and looks the route up, and receiving puts headers in front of each datagram.
  *
- * With encryption, each queue has a tunnel (engine/udp/tunnel.h) between frames and datagrams.
+ * With encryption, each queue has a tunnel (engine/io/udp/tunnel.h) between frames and datagrams.
  *
  * The sockets of a replica share its UDP port. With pillars, a filter in the kernel picks the
  * socket by the message's instance; steer.h hands over what lands elsewhere.
@@ -14,7 +14,7 @@
 #ifndef OSKR_LCORE_SOCKETS_H
 #define OSKR_LCORE_SOCKETS_H
 
-#include "engine/udp/tunnel.h"
+#include "engine/io/udp/tunnel.h"
 #include "lcore/net/frame.h"
 #include "lcore/net/port.h"
 #include "lcore/net/stock.h"

@@ -9,7 +9,7 @@
 
 #include <rte_mempool.h>
 
-#include "engine/udp/routes.h"
+#include "engine/io/udp/routes.h"
 
 struct stock_pool {
 	struct rte_mempool *buffers;

@@ -12,7 +12,7 @@
 #ifndef OSKR_LCORE_IDLE_H
 #define OSKR_LCORE_IDLE_H
 
-#include "engine/udp/udp.h"
+#include "engine/io/udp/udp.h"
 #include "lcore/run/cluster.h"
 #include "lcore/runtime/sleeper.h"
 

@@ -19,7 +19,7 @@ from harness import ROOT, cli, machine, output, runs, turns
 from harness.runs import Result
 
 Costs = dict[str, Any]  # a costs file: docs/testbed.md
-BUILT_IN = ROOT / "lcore/testbed/costs.json"
+BUILT_IN = ROOT / "perf/testbed/costs.json"
 # Costs change the sizes of bursts, and with them what is counted: the fit is repeated.
 FITS = 2
 SWEEPS = 2000

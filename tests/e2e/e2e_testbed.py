@@ -17,7 +17,7 @@ from typing import Any
 ROOT = Path(__file__).resolve().parents[2]
 TIMEOUT_S = 300
 BURSTS = (1, 2, 3, 4, 8, 12, 16, 32, 64)
-BUILT_IN = json.loads((ROOT / "lcore/testbed/costs.json").read_text(encoding="utf-8"))
+BUILT_IN = json.loads((ROOT / "perf/testbed/costs.json").read_text(encoding="utf-8"))
 # Every pair of nodes is 10 ms apart, one way.
 UNIFORM = "regions a\nrtt a a 20ms\n"
 UNSIGNED = "--request-auth none --reply-auth none"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lcore/net/sockets.c and engine/udp/, over the loopback interface; and the sleeper. */
+/* lcore/net/sockets.c and engine/io/udp/, over the loopback interface; and the sleeper. */
 #include <arpa/inet.h>
 #include <string.h>
 #include <unistd.h>

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Where the nodes of a cluster are at present. Replicas and sequencers are where the cluster file
+ * says. Each host name has a thread that looks it up again and again, so a slow or missing name
+ * delays nobody else; a failed lookup keeps the last address. Client nodes are where the owner has
+ * seen them.
+ *
+ * Any thread may read a route, without a lock or a system call. Each route has one writer.
+ */
+#ifndef OSKR_ENGINE_ROUTES_H
+#define OSKR_ENGINE_ROUTES_H
+
+#include "config/cluster_file.h"
+#include "engine/io/udp/udp.h"
+
+/* The index of a route is one of these plus the node's number. */
+enum {
+	ROUTES_REPLICA = 0,
+	ROUTES_SEQUENCER = ROUTES_REPLICA + LIMIT_REPLICAS,
+	ROUTES_CLIENT = ROUTES_SEQUENCER + LIMIT_SEQUENCERS,
+	ROUTES_REPLY =
+	    ROUTES_CLIENT + LIMIT_CLIENT_NODES, /* for one answer to a client's former process */
+	ROUTES_COUNT = ROUTES_REPLY + LIMIT_CLIENT_NODES,
+};
+
+struct routes;
+
+/*
+ * Waits for the first lookups, one second at most. With `logs`, a line on stderr tells when a name
+ * fails to resolve or its address changes. NULL: no memory or no thread.
+ */
+struct routes *routes_open(const struct cluster_file *file, bool logs);
+/* Does not wait for lookups in progress. NULL is allowed. */
+void routes_close(struct routes *r);
+
+/* False: it is not known, or is changing at this moment. */
+bool routes_get(const struct routes *r, uint32_t index, struct udp_route *route);
+
+/* From ROUTES_CLIENT on. */
+void routes_set(struct routes *r, uint32_t index, const struct udp_route *route);
+
+/* While a member does not answer, its name is looked up more often and its addresses take turns. */
+void routes_silent_set(struct routes *r, uint32_t index, bool silent);
+bool routes_silent(const struct routes *r, uint32_t index);
+
+/*
+ * The address that the node of this route binds. It is all zero, for every address of the host,
+ * unless the whole cluster is on the loopback network of one family.
+ */
+struct in6_addr routes_bound(const struct routes *r, uint32_t index);
+
+#endif

@@ -1,0 +1,403 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See offline.h. */
+#include "lcore/tools/dump/offline.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "engine/disk/journal_scan.h"
+#include "engine/disk/snapshot_read.h"
+#include "lcore/host/disk.h"
+#include "lcore/tools/dump/offline_plan.h"
+#include "lcore/tools/dump/private.h"
+
+enum { ENVELOPES = 4096, ENVELOPE_SIZE = 2048, FOLDER_SIZE = PATH_MAX + 32 };
+
+/* Of one replica's folder. */
+struct finding {
+	uint32_t index;
+	uint64_t snapshot; /* positions */
+	uint64_t replayed;
+	uint64_t accepted;
+	uint64_t operations; /* between the last two */
+	uint64_t view;
+	char damage[ARCHIVE_ERROR_SIZE]; /* why the journal was of no use, or ended early */
+};
+
+static struct {
+	char root[PATH_MAX];
+	char folder[FOLDER_SIZE];
+	char error[ARCHIVE_ERROR_SIZE];
+	struct offline_plan plan;
+	struct protocol_config protocol;
+	struct replica_config config;
+	struct replica replica;
+	bool opened;
+	struct disk *disk;
+	struct disk *epoch_disk; /* has the journal of an epoch after the first */
+	struct crypto *crypto;
+	uint16_t slot_clients[SESSION_SLOTS_MAX];
+	uint32_t envelopes_used; /* of those that have never been handed out */
+	uint32_t free_count;
+	void *free[ENVELOPES];
+	alignas(64) uint8_t envelopes[ENVELOPES][ENVELOPE_SIZE];
+} o;
+
+/* ---- A replica that nobody hears --------------------------------------------------- */
+
+static uint32_t
+refill(void *self, struct send *sends, uint32_t count)
+{
+	uint32_t i = 0;
+	(void)self;
+	for (; i < count && (o.free_count > 0 || o.envelopes_used < ENVELOPES); i++) {
+		sends[i].owner =
+		    o.free_count > 0 ? o.free[--o.free_count] : o.envelopes[o.envelopes_used++];
+		sends[i].header = sends[i].owner;
+		sends[i].capacity = o.plan.plan.envelope_size;
+	}
+	return i;
+}
+
+static void
+transmit(void *self, struct send *sends, uint32_t count)
+{
+	(void)self;
+	for (uint32_t i = 0; i < count; i++)
+		o.free[o.free_count++] = sends[i].owner;
+}
+
+static void
+batch_seen(void *context, const struct executor_batch *batch)
+{
+	(void)context;
+	dump_progress("replaying the journal, at position", batch->position, 0);
+}
+
+static void
+checkpoint_seen(void *context, uint64_t position, const uint8_t *digest32)
+{
+	(void)context;
+	(void)position;
+	(void)digest32;
+}
+
+/* Replay verifies nothing, so any keys will do. */
+static bool
+crypto_start(void)
+{
+	static uint8_t keys[LIMIT_NODES + LIMIT_SEQUENCERS][CRYPTO_PUBLIC_SIZE];
+	struct key_pair pair;
+	struct crypto_config config = {
+	    .cluster = o.protocol.cluster,
+	    .replicas_count = o.protocol.replicas_count,
+	    .clients_count = 1,
+	    .sequencers_count = o.protocol.sequencers_count,
+	    .self = o.protocol.self,
+	    .slots_count = o.protocol.slots_count,
+	    .slot_clients = o.slot_clients,
+	    .public_keys = (const uint8_t(*)[CRYPTO_PUBLIC_SIZE])keys,
+	    .signatures = CRYPTO_SIGNATURES_LIBRARY,
+	};
+	keys_generate_seeded(&pair, 1, 0);
+	for (size_t i = 0; i < RTE_DIM(keys); i++)
+		memcpy(keys[i], pair.public33, CRYPTO_PUBLIC_SIZE);
+	memcpy(config.secret, pair.secret, sizeof(config.secret));
+	o.crypto = crypto_real.open(&config, o.error);
+	return o.crypto != NULL || dump_fail("%s", o.error);
+}
+
+static void
+replica_end(void)
+{
+	if (o.opened)
+		replica_close(&o.replica);
+	if (o.crypto != NULL)
+		crypto_real.close(o.crypto);
+	disk_close(o.epoch_disk);
+	o.epoch_disk = NULL;
+	o.opened = false;
+	o.crypto = NULL;
+	o.envelopes_used = o.free_count = 0;
+}
+
+/* ---- One replica's folder ---------------------------------------------------------- */
+
+/* Any whole block names the owner. */
+static bool
+owner_find(struct journal_owner *owner)
+{
+	static const char *const names[] = {"journal", "snapshot"};
+	for (size_t i = 0; i < RTE_DIM(names); i++) {
+		struct journal_scan scan;
+		const struct journal_options options = {.disk = o.disk, .name = names[i]};
+		struct snapshot_last last = {0};
+		bool found = journal_scan_open(&scan, &options, o.error) &&
+			     journal_scan_last(
+				 &scan, JOURNAL_SNAPSHOT, snapshot_last_find, &last, o.error) &&
+			     scan.last != NULL;
+		if (found)
+			*owner = journal_block_owner(&scan.last->header, o.plan.data.manifest.id);
+		journal_scan_close(&scan);
+		if (found)
+			return true;
+	}
+	return dump_fail("%.300s has no readable journal or snapshot", o.folder);
+}
+
+static bool
+snapshot_load(const struct journal_owner *owner)
+{
+	o.config = (struct replica_config){.executor = o.plan.plan.executor};
+	o.config.executor.populate = o.config.executor.huge_pages = false;
+	o.config.archive = (struct archive_config){.snapshots = {o.disk, *owner}, .error = o.error};
+	(void)snprintf(o.error, sizeof(o.error), "not enough memory");
+	if (!private_digester(&o.config.executor.digester))
+		return false;
+	o.opened = replica_open_resting(&o.replica, &o.config) == 0;
+	return o.opened ||
+	       dump_fail("%.200s/%s; use another replica's directory", o.folder, o.error);
+}
+
+/* False: the state may have been dropped with the journal, and f->damage says why. */
+static bool
+journal_replay_all(const struct journal_owner *owner, struct finding *f)
+{
+	static const struct executor_observer observer = {
+	    .batch = batch_seen, .checkpoint = checkpoint_seen};
+	const struct plan *plan = &o.plan.plan;
+	const struct archive *a = &o.replica.archive;
+	struct replica_config *c = &o.config;
+	c->shard = plan_shard(plan, o.plan.program.protocol, 1ull << owner->replica);
+	c->shard.protocol = &o.protocol;
+	c->shard.crypto_ops = &crypto_real;
+	c->shard.crypto = o.crypto;
+	c->shard.io = (struct shard_io){.refill = refill, .transmit = transmit};
+	const struct digester digester = c->executor.digester;
+	c->executor = plan->executor;
+	c->executor.digester = digester;
+	c->executor.scope.cluster = owner->cluster;
+	c->opening = o.plan.opening;
+	c->executor.observer = &observer;
+	c->archive = plan->archive;
+	c->archive.disk = o.epoch_disk != NULL ? o.epoch_disk : o.disk;
+	c->archive.owner = *owner;
+	c->archive.journal_size_min = 0;
+	c->archive.error = o.error;
+	(void)snprintf(o.error, sizeof(o.error), "not enough memory");
+	bool resumed = replica_resume(&o.replica, c) == 0;
+	bool replayed = o.replica.shard != NULL && !o.replica.shard->remembering && !a->forgets;
+	/* A start would enlarge a full journal, and that changes nothing here. */
+	if (a->forgets || a->lost)
+		(void)snprintf(f->damage, sizeof(f->damage), "%s",
+		    a->damage[0] != '\0' ? a->damage : "it had lost its memory, and not recovered");
+	else if (!resumed && strstr(o.error, strerror(EROFS)) == NULL)
+		memcpy(f->damage, o.error, sizeof(f->damage));
+	else if (o.replica.transfer.active || shard_recovering(o.replica.shard))
+		(void)snprintf(f->damage, sizeof(f->damage), "it was catching up with the others");
+	return replayed;
+}
+
+static void
+tail_execute(struct finding *f)
+{
+	struct replica *r = &o.replica;
+	struct executor *e = &r->executor;
+	const struct machine *machine = r->shard->config.machine;
+	uint64_t executed = e->statistics.executed;
+	while (machine->accepted != NULL) {
+		uint64_t position = executor_position(e);
+		struct delivery d = {.seq = position / o.protocol.instances_count + 1};
+		if (!machine->accepted(
+			r->shard->machines[position % o.protocol.instances_count], &d))
+			break;
+		executor_begin(
+		    e, &(struct executor_batch){
+			   .position = position + 1, .data = d.batch, .size = d.batch_size});
+		while (executor_next(e, r->results, SLICE_RESULTS_MAX) > 0)
+			continue;
+	}
+	f->operations = e->statistics.executed - executed;
+}
+
+/* A member's journal is that of its snapshot's epoch. Sets f->damage if it has none. */
+static bool
+epoch_enter(struct journal_owner *owner, struct finding *f)
+{
+	uint64_t last = o.plan.agent->chain.head.configuration.epoch;
+	uint64_t epoch = replica_epoch(&o.replica);
+	if (o.replica.executor.epoch->number != epoch)
+		return dump_fail(
+		    "%.300s has not received the state yet: use another member's directory",
+		    o.folder);
+	if (!offline_plan_epoch(&o.plan, epoch, o.folder))
+		return false;
+	if (epoch < last)
+		dump_note(
+		    "WARNING: the cluster has reached epoch %lu, and this data is of epoch %lu",
+		    last, epoch);
+	if (o.plan.index == CONFIGURATION_NOBODY) {
+		(void)snprintf(f->damage, sizeof(f->damage), "it is no member in epoch %lu", epoch);
+		return true;
+	}
+	owner->cluster = o.plan.plan.protocol.cluster;
+	owner->protocol = o.plan.plan.protocol.protocol;
+	owner->replica = (uint16_t)o.plan.index;
+	o.epoch_disk = epoch > 0 ? disk_open_read(o.plan.stage->folder, f->damage) : NULL;
+	return true;
+}
+
+static bool
+machines_plan(const struct journal_owner *owner)
+{
+	o.protocol = o.plan.plan.protocol;
+	o.protocol.cluster = owner->cluster;
+	o.protocol.self = owner->replica;
+	if (owner->replica >= o.protocol.replicas_count || owner->protocol != o.protocol.protocol)
+		return dump_fail("%.300s does not belong to the manifest beside it", o.folder);
+	return crypto_start();
+}
+
+static bool
+state_rebuild(struct finding *f)
+{
+	struct journal_owner owner = {0};
+	struct executor *e = &o.replica.executor;
+	if (!owner_find(&owner) || !snapshot_load(&owner))
+		return false;
+	struct journal_owner journal = owner;
+	f->snapshot = executor_position(e);
+	if ((o.plan.agent != NULL && !epoch_enter(&journal, f)) ||
+	    (f->damage[0] == '\0' && !machines_plan(&journal)))
+		return false;
+	bool replayed = f->damage[0] == '\0' && journal_replay_all(&journal, f);
+	if (!replayed) {
+		replica_end();
+		if (!snapshot_load(&owner))
+			return false;
+	}
+	state_history_clear(&e->state);
+	f->replayed = executor_position(e);
+	if (replayed && f->damage[0] == '\0') {
+		f->view = o.replica.shard->config.machine->view(o.replica.shard->machines[0]);
+		tail_execute(f);
+	}
+	f->accepted = executor_position(e);
+	return f->accepted > 0 || e->epoch->number > 0 || f->damage[0] == '\0' ||
+	       dump_fail(
+		   "%.200s has no snapshot, and its journal is of no use: %s", o.folder, f->damage);
+}
+
+static bool
+folder_read(uint32_t index, struct finding *f)
+{
+	replica_end();
+	disk_close(o.disk);
+	*f = (struct finding){.index = index};
+	(void)snprintf(o.folder, sizeof(o.folder), "%s/replica-%u", o.root, index);
+	o.disk = disk_open_read(o.folder, o.error);
+	return o.disk != NULL ? state_rebuild(f) : dump_fail("%s", o.error);
+}
+
+/* ---- The directory ----------------------------------------------------------------- */
+
+/* A log that a later view has replaced may be longer, and yet lack acknowledged writes. */
+static bool
+is_better(const struct finding *a, const struct finding *b)
+{
+	if (a->replayed > b->accepted || b->replayed > a->accepted)
+		return a->replayed > b->replayed;
+	return a->view != b->view ? a->view > b->view : a->accepted > b->accepted;
+}
+
+static void
+finding_tell(const struct finding *f)
+{
+	const struct protocol *protocol = o.plan.program.protocol;
+	dump_note("%s (%s, epoch %lu): snapshot at position %lu, journal to position %lu", o.folder,
+	    protocol->name, o.plan.opening.epoch, f->snapshot, f->accepted);
+	if (f->damage[0] != '\0')
+		dump_note("WARNING: all writes after position %lu are missing: %s", f->accepted,
+		    f->damage);
+	if (o.plan.plan.protocol.replicas_count == 1)
+		return;
+	dump_note(
+	    "may be missing: acknowledged writes that had not reached this replica's disk; compare "
+	    "the positions of all surviving directories");
+	if (protocol->sequencer != NULL || (protocol->flags & PROTOCOL_SPECULATIVE) != 0)
+		dump_note(
+		    "may be unacknowledged, or in another order than clients saw: the last writes, "
+		    "which %s accepts speculatively",
+		    protocol->name);
+	else if (f->operations > 0)
+		dump_note(
+		    "may be unacknowledged: the last %lu operations, which it had accepted but not "
+		    "seen committed",
+		    f->operations);
+	if (protocol->fault_model == TOLERATES_BYZANTINE)
+		dump_note("no other replica vouches for this data");
+}
+
+/* Sets the root. Returns the mask of the replicas to read, or 0. */
+static uint64_t
+directory_open(const char *path)
+{
+	struct data *d = &o.plan.data;
+	uint64_t wanted = UINT64_MAX;
+	uint64_t present = 0;
+	if (realpath(path, o.root) == NULL)
+		return dump_fail("--data %.300s: %s", path, strerror(errno));
+	enum manifest_result result = manifest_read(&d->manifest, o.root, o.error);
+	char *name = strrchr(o.root, '/');
+	if (d->manifest.format == 0 && strncmp(name, "/replica-", strlen("/replica-")) == 0) {
+		wanted = 1ull << strtoul(name + strlen("/replica-"), NULL, 10) % LIMIT_REPLICAS;
+		*name = '\0';
+		result = manifest_read(&d->manifest, o.root, o.error);
+	}
+	if (result != MANIFEST_READ)
+		return dump_fail("%s", o.error);
+	d->folder = o.root;
+	for (uint32_t i = 0; i < LIMIT_REPLICAS; i++) {
+		(void)snprintf(o.folder, sizeof(o.folder), "%s/replica-%u", o.root, i);
+		present |= (uint64_t)(access(o.folder, F_OK) == 0) << i;
+	}
+	if (d->manifest.format == 0 || (present & wanted) == 0)
+		return dump_fail(
+		    "--data %.300s is no data directory: name what a replica's --data named", path);
+	return present & wanted;
+}
+
+struct executor *
+offline_open(const char *path)
+{
+	struct finding best = {0};
+	struct finding last = {0};
+	bool found = false;
+	uint64_t present = directory_open(path);
+	if (present == 0 || !offline_plan_make(&o.plan))
+		return NULL;
+	for (uint64_t left = present; left != 0; left &= left - 1) {
+		bool read = folder_read((uint32_t)__builtin_ctzll(left), &last);
+		if (!read && (present & (present - 1)) != 0)
+			dump_note("%s", dump_error());
+		if (read && (!found || !is_better(&best, &last)))
+			best = last;
+		found |= read;
+	}
+	if (!found && (present & (present - 1)) != 0)
+		dump_fail("--data %.300s: no replica's folder is of use", path);
+	if (!found || (best.index != last.index && !folder_read(best.index, &best)))
+		return NULL;
+	finding_tell(&best);
+	return &o.replica.executor;
+}
+
+void
+offline_close(void)
+{
+	replica_end();
+	disk_close(o.disk);
+	o.disk = NULL;
+	offline_plan_free(&o.plan);
+}

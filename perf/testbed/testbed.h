@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * oskr-cluster in virtual time (docs/testbed.md). The engine and the protocols are the real ones;
+ * cores, queues and the network are simulated.
+ *
+ *     node    a machine: a replica, a client node or a sequencer
+ *     task    what polls one queue: a node has one, and one more for each pillar
+ *     core    runs its tasks in turn, one burst at a time
+ *
+ * A burst runs to completion at its start time. Its work moves the task's clock (account.h), which
+ * gives each frame its departure time and tells when the core is free again. No real clock is read,
+ * so options, costs and seed determine the result. One thread; memory is taken as frames need it.
+ */
+#ifndef OSKR_LCORE_TESTBED_H
+#define OSKR_LCORE_TESTBED_H
+
+#include <stdio.h>
+
+#include "engine/load/timeline.h"
+#include "engine/net/link_queue.h"
+#include "engine/node/client.h"
+#include "engine/node/pillar.h"
+#include "engine/node/plan.h"
+#include "lcore/runtime/pause.h"
+#include "perf/testbed/account.h"
+
+enum { TESTBED_ERROR_SIZE = 256 };
+
+/* A datagram in flight or in a queue. All receivers of a multicast share one. */
+struct testbed_frame {
+	uint32_t holders;
+	uint32_t size;
+	const struct testbed_core *origin;
+	uint64_t touched_size; /* the origin's, when it was written */
+	bool own;	       /* as in struct datagram, if it comes back to its sender */
+	alignas(8) uint8_t data[];
+};
+
+/* A bounded FIFO. A frame that finds it full is dropped. */
+struct testbed_queue {
+	struct testbed_frame **frames;
+	uint32_t capacity; /* a power of two */
+	uint32_t first;
+	uint32_t count;
+};
+
+/* A struct lane whose parcels arrive one handoff after they were given. */
+struct testbed_lane {
+	struct testbed_task *from;
+	struct testbed_task *to;
+	bool wakes; /* its parcels are full, and so are work for the receiver */
+	uint32_t first;
+	uint32_t count;
+	void *parcels[PARCELS_MAX];
+	uint64_t due_ns[PARCELS_MAX];
+};
+
+/* The engine's counters, as far as they have been charged. */
+struct testbed_charged {
+	uint64_t steps;
+	uint64_t claims;
+	uint64_t batches;
+	uint64_t stamps;
+	uint64_t blocks_copied;
+	uint64_t executed;
+	uint64_t completed;
+};
+
+/* A lap is one operation of each client that a task serves. */
+struct testbed_lap {
+	uint64_t operations;   /* of this lap so far */
+	uint64_t touched_size; /* the core's, when it began */
+	double cold;	       /* the share of the clients' state that the last lap evicted */
+};
+
+struct testbed_task {
+	struct testbed *bed;
+	struct testbed_node *node;
+	struct testbed_core *core;
+	struct account account;
+	struct shard *shard;	 /* of whichever follows; a sequencer is a bare shard */
+	struct replica *replica; /* NULL where the task is something else, as are the next two */
+	struct pillar *pillar;
+	struct client *client;
+	struct testbed_charged charged;
+	uint64_t touched_size; /* its core's, when its last burst ended */
+	struct testbed_lap lap;
+	struct pause pause;
+	uint64_t wake_ns;	    /* of its next timer or parcel */
+	struct testbed_queue inbox; /* from other nodes */
+	struct testbed_queue loop;  /* from itself */
+};
+
+enum { TESTBED_LANES_PER_LINK = 4 };
+
+struct testbed_node {
+	enum usage_role role;
+	uint32_t index;	 /* among the nodes of its role */
+	uint32_t number; /* among all nodes: replicas, client nodes, sequencers */
+	uint32_t starts;
+	bool down;
+	struct testbed_task *tasks; /* the pillars follow the first */
+	uint32_t tasks_count;
+	struct workload *workload; /* of a client node */
+	struct account_helpers helpers;
+	struct parcel_link links[LIMIT_PILLARS];
+	struct testbed_lane (*lanes)[TESTBED_LANES_PER_LINK]; /* for each link */
+};
+
+struct testbed_core {
+	struct testbed_task *tasks;
+	uint32_t tasks_count;
+	uint32_t turn;	       /* the task that is polled next */
+	uint32_t bursts;       /* that it has had in this turn */
+	uint64_t free_ns;      /* when its last burst ends */
+	uint64_t wake_ns;      /* when its next one begins */
+	uint64_t touched_size; /* bytes of frames and logs that it has read or written */
+};
+
+/* What became of the first replica that crashed during the measurement. */
+struct testbed_crash {
+	uint32_t replica;
+	uint64_t at_ns; /* 0: none did */
+	uint64_t restarted_ns;
+	uint64_t answered_ns; /* the last answer to any client since then; at first at_ns */
+	uint64_t gap_ns;      /* the longest time without one */
+};
+
+struct testbed_config {
+	const struct options *options; /* resolved, with node_cores and client_nodes set */
+	const struct costs *costs;
+	uint8_t protocol_index;
+};
+
+struct testbed {
+	const struct options *options;
+	const struct costs *costs;
+	const struct protocol *protocol;
+	struct plan plan;
+	uint16_t *slot_clients;
+
+	struct testbed_node nodes[LINK_NODES_MAX];
+	uint32_t nodes_count;
+	struct testbed_task *tasks;
+	uint32_t tasks_count;
+	struct testbed_core *cores;
+	uint32_t leaves_count; /* cores, rounded up to a power of two; the spare ones never wake */
+	uint32_t *earliest;    /* a tournament tree of cores by wake_ns; its root is at 1 */
+
+	struct net_scenario scenario; /* the options', or a network without delay */
+	struct link_model model;
+	struct link_queue flight;
+	void *envelopes;  /* a list of free ones, each beginning with the next */
+	uint64_t dropped; /* by full queues of the testbed itself */
+
+	uint64_t now_ns;
+	uint32_t events_done;		 /* of the scenario */
+	uint8_t leaders[NET_EVENTS_MAX]; /* at the time of each of them */
+	uint64_t begin_ns;		 /* of the measurement; 0: it has not begun */
+	uint64_t end_ns;
+	struct account_totals measured[LINK_NODES_MAX]; /* each node's, between the two */
+	struct timeline timeline;
+	struct testbed_crash crash;
+};
+
+/*
+ * `bed` must be zeroed, and must not move. The config's pointers outlive it. False: one line in
+ * `error`. testbed_close() frees in both cases.
+ */
+bool testbed_open(struct testbed *bed, const struct testbed_config *config, char *error);
+void testbed_close(struct testbed *bed);
+
+/* Loads the records, warms up, measures, and waits for the last answers. */
+void testbed_run(struct testbed *bed);
+
+/* The result as docs/output.md describes it, and the latencies. The caller owns the object. */
+json_t *testbed_report(const struct testbed *bed, struct histogram *latency, FILE *summary);
+
+/* ---- Between the testbed's own files ------------------------------------------------------- */
+
+/* Gives a node fresh machines: its first, or after a crash. False: no memory. */
+bool testbed_node_start(struct testbed_node *node);
+
+/* Runs all bursts and deliveries before until_ns, which becomes the present. */
+void testbed_advance(struct testbed *bed, uint64_t until_ns);
+
+/* The task has work at at_ns at the latest. */
+void testbed_wake(struct testbed_task *task, uint64_t at_ns);
+
+/* Charges the work that the engine has counted since the last call. */
+void testbed_charge_counted(struct testbed_task *task);
+
+struct shard_io testbed_port_io(struct testbed_task *task);
+
+/* Queues a frame that has arrived. Returns the task that it is for, or NULL if it was dropped. */
+struct testbed_task *testbed_port_deliver(struct testbed *bed, const struct link_item *item);
+
+/* Takes and charges one burst; the caller releases `frames` after it. Returns how many. */
+uint32_t testbed_port_receive(struct testbed_task *task, struct datagram *list,
+    struct testbed_frame **frames, uint32_t count_max);
+void testbed_port_release(struct testbed_frame *frame);
+
+/* Drops the task's queued frames, and takes back the envelopes of its shard. */
+void testbed_port_clear(struct testbed_task *task);
+
+/* Joins a replica's first task and a pillar. False: no memory. */
+bool testbed_port_link(struct testbed_node *node, uint32_t pillar);
+
+/* When the next full parcel reaches the task. */
+uint64_t testbed_port_parcel_ns(const struct testbed_task *task);
+
+#endif

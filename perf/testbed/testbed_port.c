@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How frames and parcels travel between tasks: lcore/net/endpoint.c in virtual time. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "perf/testbed/testbed.h"
+
+enum {
+	LINE_SIZE = 64,
+	FRAME_OVERHEAD_SIZE = 2 * LINE_SIZE, /* the packet buffer's header, and the network's */
+};
+
+static struct testbed_frame *
+frame_make(const struct testbed_task *task, const void *data, uint32_t size)
+{
+	struct testbed_frame *frame = malloc(sizeof(*frame) + size);
+	check(frame != NULL);
+	*frame = (struct testbed_frame){
+	    .holders = 1,
+	    .size = size,
+	    .origin = task->core,
+	    .touched_size = task->core->touched_size,
+	};
+	memcpy(frame->data, data, size);
+	return frame;
+}
+
+void
+testbed_port_release(struct testbed_frame *frame)
+{
+	check(frame->holders > 0);
+	if (--frame->holders == 0)
+		free(frame);
+}
+
+/* Takes over one hold of the frame. */
+static bool
+queue_push(struct testbed *bed, struct testbed_queue *q, struct testbed_frame *frame)
+{
+	if (q->count == q->capacity) {
+		bed->dropped++;
+		testbed_port_release(frame);
+		return false;
+	}
+	q->frames[(q->first + q->count++) & (q->capacity - 1)] = frame;
+	return true;
+}
+
+/* An empty queue starts over, so that most of its memory is never touched. */
+static struct testbed_frame *
+queue_pop(struct testbed_queue *q)
+{
+	check(q->count > 0);
+	struct testbed_frame *frame = q->frames[q->first];
+	q->first = --q->count > 0 ? (q->first + 1) & (q->capacity - 1) : 0;
+	return frame;
+}
+
+/* ---- Sending ------------------------------------------------------------------------------- */
+
+static uint32_t
+refill(void *self, struct send *sends, uint32_t count)
+{
+	struct testbed *bed = ((struct testbed_task *)self)->bed;
+	uint32_t size = bed->plan.envelope_size;
+	for (uint32_t i = 0; i < count; i++) {
+		void *envelope = bed->envelopes;
+		if (envelope != NULL)
+			memcpy((void *)&bed->envelopes, envelope, sizeof(void *));
+		else
+			envelope =
+			    aligned_alloc(LINE_SIZE, (size + LINE_SIZE - 1) & -(size_t)LINE_SIZE);
+		check(envelope != NULL);
+		sends[i].owner = envelope;
+		sends[i].header = envelope;
+		sends[i].capacity = size;
+	}
+	return count;
+}
+
+static void
+envelope_free(struct testbed *bed, void *envelope)
+{
+	memcpy(envelope, (const void *)&bed->envelopes, sizeof(void *));
+	bed->envelopes = envelope;
+}
+
+/* A new hold of what the receiver gets. NULL: the network's headers were damaged. */
+static struct testbed_frame *
+frame_arriving(const struct testbed_task *task, struct testbed_frame *frame, uint32_t damaged_bit)
+{
+	if (damaged_bit == LINK_UNDAMAGED) {
+		frame->holders++;
+		return frame;
+	}
+	if (damaged_bit / 8 < USAGE_HEADERS_SIZE)
+		return NULL;
+	struct testbed_frame *copy = frame_make(task, frame->data, frame->size);
+	copy->data[damaged_bit / 8 - USAGE_HEADERS_SIZE] ^= (uint8_t)(1u << damaged_bit % 8);
+	return copy;
+}
+
+static void
+frame_send(struct testbed_task *task, struct testbed_frame *frame, uint32_t to)
+{
+	struct testbed *bed = task->bed;
+	struct account *a = &task->account;
+	uint32_t size = frame->size + USAGE_HEADERS_SIZE;
+	account_charge(a, COST_SEND, 1);
+	if (to == task->node->number) {
+		frame->holders++;
+		queue_push(bed, &task->loop, frame);
+		return;
+	}
+	a->totals.amounts[USAGE_MESSAGES]++;
+	a->totals.amounts[USAGE_BYTES] += size;
+	bool remote = bed->nodes[to].tasks->core != task->core;
+	uint64_t now_ns = account_now_ns(a) + (remote ? (uint64_t)a->costs->ns[COST_HANDOFF] : 0);
+	struct link_fate fate = link_model_send(&bed->model, task->node->number, to, size, now_ns);
+	for (uint32_t i = 0; i < fate.copies; i++) {
+		struct link_item item = {.due_ns = fate.due_ns[i], .port = to, .size = size};
+		item.frame = frame_arriving(task, frame, fate.damaged_bit[i]);
+		if (item.frame != NULL && !link_queue_push(&bed->flight, item)) {
+			bed->dropped++;
+			testbed_port_release(item.frame);
+		}
+	}
+}
+
+static void
+message_send(struct testbed_task *task, const struct send *send)
+{
+	const struct testbed *bed = task->bed;
+	uint32_t replicas = bed->options->replicas;
+	struct testbed_frame *frame = frame_make(task, send->header, send->header->size);
+	frame->own = (send->flags & SEND_SEALED) == 0;
+	/* A sequencer sends one frame to the replicas' group; all others copy for each receiver. */
+	bool copies = send->to != 0 && task->node->role != USAGE_SEQUENCER;
+	uint64_t written = copies ? (uint64_t)__builtin_popcountll(send->to) : 1;
+	account_charge(&task->account, COST_MESSAGE, 1);
+	account_charge(&task->account, COST_SEND_BYTE, written * frame->size);
+	task->core->touched_size += written * (FRAME_OVERHEAD_SIZE + frame->size);
+	if (send->to == 0 && send->client < bed->plan.slots_total)
+		frame_send(task, frame, replicas + bed->slot_clients[send->client]);
+	/* In a mask the sequencers follow the replicas; among the nodes they follow the clients. */
+	for (uint64_t left = send->to; left != 0; left &= left - 1) {
+		uint32_t bit = (uint32_t)__builtin_ctzll(left);
+		frame_send(task, frame, bit < replicas ? bit : bit + bed->options->client_nodes);
+	}
+	testbed_port_release(frame);
+}
+
+static void
+transmit(void *self, struct send *sends, uint32_t count)
+{
+	struct testbed_task *task = self;
+	testbed_charge_counted(task);
+	for (uint32_t i = 0; i < count; i++) {
+		if (sends[i].large == 0)
+			message_send(task, &sends[i]);
+		envelope_free(task->bed, sends[i].owner);
+	}
+}
+
+struct shard_io
+testbed_port_io(struct testbed_task *task)
+{
+	return (struct shard_io){.self = task, .refill = refill, .transmit = transmit};
+}
+
+/* ---- Receiving ----------------------------------------------------------------------------- */
+
+struct testbed_task *
+testbed_port_deliver(struct testbed *bed, const struct link_item *item)
+{
+	struct testbed_node *node = &bed->nodes[item->port];
+	struct testbed_frame *frame = item->frame;
+	if (item->due_ns == LINK_DROPPED || node->down) {
+		testbed_port_release(frame);
+		return NULL;
+	}
+	const struct message_header *header = (const void *)frame->data;
+	struct testbed_task *task = &node->tasks[pillar_part(header->instance,
+	    bed->plan.protocol.instances_count, (uint16_t)(node->tasks_count - 1))];
+	return queue_push(bed, &task->inbox, frame) ? task : NULL;
+}
+
+uint32_t
+testbed_port_receive(struct testbed_task *task, struct datagram *list,
+    struct testbed_frame **frames, uint32_t count_max)
+{
+	struct account *a = &task->account;
+	uint32_t count = 0;
+	/* As on a real port, at most half of a burst is the task's own. */
+	while (task->loop.count > 0 && count < (count_max + 1) / 2)
+		frames[count++] = queue_pop(&task->loop);
+	uint32_t looped = count;
+	while (task->inbox.count > 0 && count < count_max)
+		frames[count++] = queue_pop(&task->inbox);
+	bool remote = false;
+	for (uint32_t i = 0; i < count; i++) {
+		const struct testbed_frame *frame = frames[i];
+		list[i] = (struct datagram){frame->data, frame->size, i < looped && frame->own};
+		account_charge(a, COST_RECEIVE, 1);
+		account_charge(a, COST_RECEIVE_BYTE, frame->size);
+		if (frame->origin != task->core) {
+			account_charge(a, COST_REMOTE, 1);
+			account_charge(a, COST_REMOTE_BYTE, frame->size);
+			remote = true;
+		} else {
+			double cold =
+			    account_cold(a, task->core->touched_size - frame->touched_size);
+			account_charge_part(a, COST_COLD_RECEIVE, cold);
+			account_charge_part(a, COST_COLD_BYTE, cold * frame->size);
+		}
+		task->core->touched_size += FRAME_OVERHEAD_SIZE + frame->size;
+	}
+	account_charge(a, COST_REMOTE_BURST, remote);
+	return count;
+}
+
+void
+testbed_port_clear(struct testbed_task *task)
+{
+	while (task->inbox.count > 0)
+		testbed_port_release(queue_pop(&task->inbox));
+	while (task->loop.count > 0)
+		testbed_port_release(queue_pop(&task->loop));
+	if (task->shard == NULL)
+		return;
+	struct outbox *out = &task->shard->outbox;
+	for (uint32_t i = 0; i < out->sends_ready; i++)
+		envelope_free(task->bed, out->sends[i].owner);
+	out->sends_ready = 0;
+	out->sends_count = 0;
+}
+
+/* ---- Parcels between an executor and its pillars ------------------------------------------- */
+
+static void
+lane_give(void *self, void *parcel)
+{
+	struct testbed_lane *lane = self;
+	const struct account *a = &lane->from->account;
+	bool remote = lane->from->core != lane->to->core;
+	check(lane->count < PARCELS_MAX);
+	testbed_charge_counted(lane->from);
+	uint32_t at = (lane->first + lane->count++) % PARCELS_MAX;
+	lane->parcels[at] = parcel;
+	lane->due_ns[at] = account_now_ns(a) + (remote ? (uint64_t)a->costs->ns[COST_HANDOFF] : 0);
+	if (lane->wakes)
+		testbed_wake(lane->to, lane->due_ns[at]);
+}
+
+static void *
+lane_take(void *self)
+{
+	struct testbed_lane *lane = self;
+	if (lane->count == 0 || lane->due_ns[lane->first] > account_now_ns(&lane->to->account))
+		return NULL;
+	void *parcel = lane->parcels[lane->first];
+	lane->first = (lane->first + 1) % PARCELS_MAX;
+	lane->count--;
+	return parcel;
+}
+
+static struct lane
+lane_open(struct testbed_lane *lane, struct testbed_task *from, struct testbed_task *to, bool wakes)
+{
+	*lane = (struct testbed_lane){.from = from, .to = to, .wakes = wakes};
+	return (struct lane){lane, lane_give, lane_take};
+}
+
+bool
+testbed_port_link(struct testbed_node *node, uint32_t pillar)
+{
+	struct testbed_task *executor = &node->tasks[0];
+	struct testbed_task *orderer = &node->tasks[1 + pillar];
+	struct testbed_lane *lanes = node->lanes[pillar];
+	node->links[pillar] = (struct parcel_link){
+	    .deliveries = lane_open(&lanes[0], orderer, executor, true),
+	    .deliveries_empty = lane_open(&lanes[1], executor, orderer, false),
+	    .answers = lane_open(&lanes[2], executor, orderer, true),
+	    .answers_empty = lane_open(&lanes[3], orderer, executor, false),
+	};
+	return parcel_link_open(&node->links[pillar], plan_body_size_max(&executor->bed->plan));
+}
+
+uint64_t
+testbed_port_parcel_ns(const struct testbed_task *task)
+{
+	const struct testbed_node *node = task->node;
+	uint64_t at_ns = TIME_NEVER;
+	for (uint32_t i = 0; i + 1 < node->tasks_count; i++) {
+		for (uint32_t k = 0; k < TESTBED_LANES_PER_LINK; k++) {
+			const struct testbed_lane *lane = &node->lanes[i][k];
+			if (lane->wakes && lane->to == task && lane->count > 0 &&
+			    lane->due_ns[lane->first] < at_ns)
+				at_ns = lane->due_ns[lane->first];
+		}
+	}
+	return at_ns;
+}

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A client node's tunnel and a replica's, on the loopback interface. */
+#include <poll.h>
+
+#include "engine/io/udp/tunnel.h"
+#include "engine/net/enrol.h"
+#include "engine/net/segment.h"
+#include "protocols/common/wire.h"
+#include "tests/support/unit.h"
+
+enum { REPLICA, CLIENT, PATIENCE_MS = 60000 };
+
+struct sample {
+	struct message_header outer;
+	struct message_header inner;
+};
+
+static struct {
+	struct cluster_file file;
+	struct process_keys keys;
+	struct routes *routes;
+	struct channel *channels[2];
+	struct tunnel tunnels[2];
+} rig;
+
+static void
+rig_open(void)
+{
+	struct key_pair pairs[2];
+	rig.keys = (struct process_keys){.replicas_count = 1, .clients_count = 1};
+	for (uint32_t i = 0; i < 2; i++) {
+		keys_generate_seeded(&pairs[i], 1, i);
+		memcpy(rig.keys.public_keys[i], pairs[i].public33, CRYPTO_PUBLIC_SIZE);
+		rig.tunnels[i].udp =
+		    udp_open(&(struct udp_config){.address = udp_mapped(INADDR_LOOPBACK)});
+		CU_ASSERT_PTR_NOT_NULL_FATAL(rig.tunnels[i].udp);
+	}
+	rig.file.replicas_count = 1;
+	rig.file.replicas[0] = (struct cluster_address){
+	    .host = "localhost", .port = udp_port(rig.tunnels[REPLICA].udp)};
+	rig.routes = routes_open(&rig.file, false);
+	for (uint32_t i = 0; i < 2; i++) {
+		rig.channels[i] = tunnel_channel_open(&(struct tunnel_node){&rig.keys, &pairs[i],
+		    i == CLIENT ? ROUTES_CLIENT : ROUTES_REPLICA, 1, sizeof(struct sample)});
+		CU_ASSERT_FATAL(rig.routes != NULL && rig.channels[i] != NULL);
+		rig.tunnels[i].routes = rig.routes;
+		tunnel_start(&rig.tunnels[i], rig.channels[i], 0);
+	}
+}
+
+static uint32_t
+one_receive(struct tunnel *t)
+{
+	uint8_t message[sizeof(struct sample)];
+	struct udp_datagram d;
+	struct pollfd file = {.fd = udp_fd(t->udp), .events = POLLIN};
+	check(udp_pending(t->udp) || poll(&file, 1, PATIENCE_MS) == 1);
+	check(udp_fetch(t->udp) && udp_next(t->udp, &d));
+	return tunnel_receive(t, &d, message);
+}
+
+static bool
+passes(const struct sample *sample)
+{
+	uint8_t data[sizeof(*sample) + CHANNEL_OVERHEAD];
+	struct udp_route route;
+	struct udp_datagram d = {(const uint8_t *)sample, &route, .size = sizeof(*sample)};
+	check(routes_get(rig.routes, ROUTES_REPLICA, &route));
+	if (tunnel_seal(&rig.tunnels[CLIENT], ROUTES_REPLICA, &d, data)) {
+		udp_send(rig.tunnels[CLIENT].udp, &d, 1);
+	} else {
+		for (uint32_t step = 0; step < 5; step++)
+			CU_ASSERT_EQUAL(one_receive(&rig.tunnels[step % 2]), 0);
+	}
+	return one_receive(&rig.tunnels[REPLICA]) == sizeof(*sample);
+}
+
+static void
+a_client_cannot_pose_as_a_replica(void)
+{
+	static const struct {
+		struct segment_fields fields;
+		uint8_t protocol;
+		uint8_t type;
+		uint8_t inner;
+		bool allowed;
+	} rows[] = {
+	    {.type = MESSAGE_REQUEST, .allowed = true},
+	    {.type = MESSAGE_HELLO, .protocol = ENROL_PROTOCOL, .allowed = true},
+	    {{.from_client = 1}, .type = MESSAGE_SEGMENT, .inner = MESSAGE_REQUEST,
+		.allowed = true},
+	    {{.from_client = 1, .offset = 1024}, .type = MESSAGE_SEGMENT, .allowed = true},
+	    {{.from_client = 1}, .type = MESSAGE_SEGMENT_NACK, .allowed = true},
+	    {.type = BFT_READ, .allowed = true},
+	    {{.from_client = 1}, .type = MESSAGE_SEGMENT, .inner = BFT_READ, .allowed = true},
+	    {{.from_client = 1}, .type = BFT_TYPES_END},
+	    {.type = MESSAGE_BLOCKS},
+	    {.type = MESSAGE_ORDERED},
+	    {{.from_client = 1}, .type = MESSAGE_SEGMENT, .inner = BFT_READ + 1},
+	    {{.offset = 1024}, .type = MESSAGE_SEGMENT},
+	    {.type = MESSAGE_SEGMENT_NACK},
+	};
+	rig_open();
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct sample sample = {
+		    {.protocol = rows[i].protocol, .type = rows[i].type}, {.type = rows[i].inner}};
+		segment_fields_write(&sample.outer, &rows[i].fields);
+		rig.tunnels[REPLICA].requests_only = false;
+		CU_ASSERT(passes(&sample));
+		rig.tunnels[REPLICA].requests_only = true;
+		CU_ASSERT_EQUAL(passes(&sample), rows[i].allowed);
+	}
+	CU_ASSERT_EQUAL(rig.tunnels[REPLICA].posed, 6);
+	for (uint32_t i = 0; i < 2; i++) {
+		channel_close(rig.channels[i]);
+		udp_close(rig.tunnels[i].udp);
+	}
+	routes_close(rig.routes);
+}
+
+static const struct unit_story stories[] = {
+    {"a client cannot pose as a replica", a_client_cannot_pose_as_a_replica},
+};
+
+UNIT_MAIN("tunnel", stories)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The file `bundle` in a directory that `oskr init` wrote: whose directory it is, and the options
- * that all nodes must share. Beside it are `cluster` and the keys. docs/bundle.md has the format.
- * Start only, main thread.
+ * that all nodes must share. Beside it are `cluster` and the keys. docs/operating/deployment.md has
+ * the format. Start only, main thread.
  */
 #ifndef OSKR_CONFIG_BUNDLE_H
 #define OSKR_CONFIG_BUNDLE_H

@@ -9,7 +9,7 @@
 
 /*
  * Prints an array with an object for each protocol that `at` returns from 0 until NULL.
- * docs/output.md lists the fields, and deploy/modes.py reads them.
+ * docs/measuring/output.md lists the fields, and deploy/modes.py reads them.
  */
 void modes_json_print(FILE *file, const struct protocol *(*at)(uint32_t index));
 

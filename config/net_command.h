@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * One change to a modelled network, as a line of a scenario or a telemetry command states it:
- * "partition r0 r1 | r2 r3", "slow leader 50ms". docs/network-model.md has the language. Pure;
- * any bytes may come.
+ * "partition r0 r1 | r2 r3", "slow leader 50ms". docs/measuring/network-model.md has the language.
+ * Pure; any bytes may come.
  */
 #ifndef OSKR_CONFIG_NET_COMMAND_H
 #define OSKR_CONFIG_NET_COMMAND_H

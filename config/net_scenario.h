@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A network scenario: regions, the round trips between them, where the nodes are, and commands
- * with times. docs/network-model.md has the language; engine/net/link_model.h carries it out.
- * Filled at start by one thread at a time, and constant afterwards.
+ * with times. docs/measuring/network-model.md has the language; engine/net/link_model.h carries it
+ * out. Filled at start by one thread at a time, and constant afterwards.
  */
 #ifndef OSKR_CONFIG_NET_SCENARIO_H
 #define OSKR_CONFIG_NET_SCENARIO_H

@@ -472,7 +472,7 @@ resolve_auth(
 		    "--auth none does not fit mode %s, only those whose replicas do not lie: give "
 		    "mac or sign",
 		    options->mode->name);
-	/* A new primary must judge a request as the old one did: see docs/minbft.md. */
+	/* A new primary must judge a request as the old one did: see docs/protocols/minbft.md. */
 	if (!options_given(options, OPTION_REQUEST_AUTH))
 		options->request_auth =
 		    options->mode->trusted ? AUTH_SIGN : profiles[options->profile].request_auth;

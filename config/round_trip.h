@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The defaults that follow from the network's longest round trip: docs/wide-area.md. Pure; start
- * only; private to config/.
+ * The defaults that follow from the network's longest round trip: docs/measuring/wide-area.md.
+ * Pure; start only; private to config/.
  */
 #ifndef OSKR_CONFIG_ROUND_TRIP_H
 #define OSKR_CONFIG_ROUND_TRIP_H

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A node's encrypted and authenticated datagrams to and from its peers. docs/encryption.md has the
- * protocol: Noise KK after a challenge, then AES-GCM with counters and replay windows.
+ * A node's encrypted and authenticated datagrams to and from its peers.
+ * docs/internals/encryption.md has the protocol: Noise KK after a challenge, then AES-GCM with
+ * counters and replay windows.
  *
  * It does no I/O, and takes time and randomness from the caller. It has no timers either: a lost
  * handshake message is repeated when the caller next sends to that peer.

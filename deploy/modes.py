@@ -18,7 +18,7 @@ class Undescribed(Exception):
 
 
 class Mode(NamedTuple):
-    """The fields of docs/output.md that scripts use."""
+    """The fields of docs/measuring/output.md that scripts use."""
 
     number: int
     name: str

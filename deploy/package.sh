@@ -17,7 +17,7 @@ usage()
 
 	Makes Debian packages of this checkout: the programs (oskr), the library (liboskr1)
 	and what programs are built with (liboskr-dev). Install them with
-	apt install DIR/*.deb (docs/installing.md).
+	apt install DIR/*.deb (docs/operating/installing.md).
 
 	  --output DIR   where the packages go (build-package/packages)
 	  --build DIR    the build folder, which later runs use again (build-package)

@@ -212,7 +212,7 @@ serve_there()
 	END
 }
 
-# oskr.service as docs/deployment.md sets it up; it is killed between a write and a read.
+# oskr.service as docs/operating/deployment.md sets it up; it is killed between a write and a read.
 member_there()
 {
 	cat <<-'END'

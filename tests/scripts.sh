@@ -388,21 +388,21 @@ publish_rewrites_the_pages()
 {
 	local words=(perf/run.sh publish --build "$fake" --repeats 1 --pages "$place/pages"
 		--out "$place/published")
-	mkdir -p "$place/pages/docs" "$fake/meson-info"
+	mkdir -p "$place/pages/docs/measuring" "$fake/meson-info"
 	cp README.md "$place/pages"
-	cp docs/performance.md "$place/pages/docs"
+	cp docs/measuring/performance.md "$place/pages/docs/measuring"
 	export FAKE_MODES=raft
 	refuses "${words[@]}"
 	echo '[{"name": "buildtype", "value": "release"}]' >"$fake/meson-info/intro-buildoptions.json"
 	FAKE_DISTURBED=raft fails "${words[@]}"
 	cmp README.md "$place/pages/README.md"
 	"${words[@]}"
-	for page in README.md docs/performance.md; do
+	for page in README.md docs/measuring/performance.md; do
 		grep -q '^| .raft. .* 3 M | 171 us ' "$place/pages/$page"
 		diff <(sed '/<!-- measured/,/<!-- end/d' "$page") \
 			<(sed '/<!-- measured/,/<!-- end/d' "$place/pages/$page")
 	done
-	grep -q '<svg' "$place/pages/docs/failover-crash.svg"
+	grep -q '<svg' "$place/pages/docs/measuring/failover-crash.svg"
 }
 
 protocols_judges()

@@ -102,7 +102,7 @@ def main() -> int:
     arguments = parser.parse_args()
     docs = pathlib.Path(__file__).resolve().parent.parent / "docs"
     results = [page_check(page, arguments.program.resolve())
-               for page in arguments.pages or sorted(docs.glob("*.md"))]
+               for page in arguments.pages or sorted(docs.rglob("*.md"))]
     lines, wrong = (sum(column) for column in zip(*results))
     pages = sum(1 for result in results if result[0] > 0)
     print(f"traces: {lines - wrong} of {lines} lines on {pages} pages hold")

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A bank, replicated by oskr: accounts, and transfers between them. Money is neither made nor
- * lost, and no account is overdrawn, whatever fails. docs/applications.md explains it.
+ * lost, and no account is overdrawn, whatever fails. docs/operating/applications.md explains it.
  *
  *     cc -O2 -shared -fPIC $(pkg-config --cflags oskr-app) -o bank.so bank.c
  *     oskr-sim -m pbft --app ./bank.so --seeds 100

@@ -17,7 +17,8 @@
  * was appended. Each block has a checksum, names the one before it, and says up
  * to where all was on disk when it was written. So a write that the crash cut
  * short (cut off) is told from damage to what had been durable (an error).
- * Damage is repaired where possible (journal_repair.h). docs/data-directory.md has the format.
+ * Damage is repaired where possible (journal_repair.h). docs/internals/data-directory.md has the
+ *format.
  */
 #ifndef OSKR_ENGINE_JOURNAL_H
 #define OSKR_ENGINE_JOURNAL_H

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The configuration of one epoch: who the members and clients are, and what they run. The
- * administrator of the epoch before signs it. docs/epochs.md has the encoding. Pure; any thread.
+ * administrator of the epoch before signs it. docs/internals/epochs.md has the encoding. Pure; any
+ * thread.
  */
 #ifndef OSKR_ENGINE_CONFIGURATION_H
 #define OSKR_ENGINE_CONFIGURATION_H

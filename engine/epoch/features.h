@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * What each feature version enables. A node behaves as its epoch's version says, however new its
- * release is, so that releases can run side by side. docs/epochs.md says how to add one. Pure.
+ * release is, so that releases can run side by side. docs/internals/epochs.md says how to add one.
+ * Pure.
  */
 #ifndef OSKR_ENGINE_FEATURES_H
 #define OSKR_ENGINE_FEATURES_H

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The clock by which front ends' leases and turns run out. After the hosts' clocks were ahead the
- * agreed time stands still (docs/time.md), but a dead front end must still let go of what it holds.
- * So this clock is the agreed time plus the progress of the batches' timestamps in all standstills.
- * Owned by one executor.
+ * agreed time stands still (docs/operating/time.md), but a dead front end must still let go of what
+ * it holds. So this clock is the agreed time plus the progress of the batches' timestamps in all
+ * standstills. Owned by one executor.
  */
 #ifndef OSKR_ENGINE_KV_LEASE_H
 #define OSKR_ENGINE_KV_LEASE_H
@@ -12,7 +12,7 @@
 
 /*
  * A smaller lag may be that of a late batch, with which a leader could hurry the clock. It still
- * can if a long view timeout lets batches be later than this (docs/blocking.md).
+ * can if a long view timeout lets batches be later than this (docs/redis/blocking.md).
  */
 enum { KV_LEASE_STANDSTILL_MS = 10000 };
 

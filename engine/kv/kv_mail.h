@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Mailboxes: what the store has to tell a front end unasked (docs/blocking.md). Each is a queue of
- * bytes in blocks of the kept heap. Offsets count from the mailbox's opening. Owned by one
+ * Mailboxes: what the store has to tell a front end unasked (docs/redis/blocking.md). Each is a
+ * queue of bytes in blocks of the kept heap. Offsets count from the mailbox's opening. Owned by one
  * executor.
  */
 #ifndef OSKR_ENGINE_KV_MAIL_H

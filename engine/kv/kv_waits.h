@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Connections that wait for keys (docs/blocking.md). A waiter belongs to a mailbox and has a place
- * in one queue for each of its keys; queues are ordered by ticket. When a key can serve waiters,
- * the first ones get a turn: mail that tells their front end to ask again. A turn takes nothing
- * from the key, so a needless one is harmless, and a queue knows only its key's hash. Owned by one
- * executor.
+ * Connections that wait for keys (docs/redis/blocking.md). A waiter belongs to a mailbox and has a
+ * place in one queue for each of its keys; queues are ordered by ticket. When a key can serve
+ * waiters, the first ones get a turn: mail that tells their front end to ask again. A turn takes
+ * nothing from the key, so a needless one is harmless, and a queue knows only its key's hash. Owned
+ * by one executor.
  */
 #ifndef OSKR_ENGINE_KV_WAITS_H
 #define OSKR_ENGINE_KV_WAITS_H

@@ -196,7 +196,7 @@ keys_try(struct identity *identity, const char *cluster, bool *busy, char *error
 	return false;
 }
 
-/* Is the cluster file in a bundle (docs/bundle.md) with the line `member N`? */
+/* Is the cluster file in a bundle (docs/operating/deployment.md) with the line `member N`? */
 static bool
 is_member_bundle(const char *cluster)
 {

@@ -3,8 +3,8 @@
  * Who a program is in a cluster, from files: the cluster file, everybody's public keys beside
  * it, and the private key of one client node, which stays locked for as long as the identity
  * is open (crypto/process_lock.h), so that no two processes of a machine share it.
- * In a bundle (docs/bundle.md), the chain of epochs takes the place of the cluster file's lines
- * and of the public keys.
+ * In a bundle (docs/operating/deployment.md), the chain of epochs takes the place of the cluster
+ * file's lines and of the public keys.
  */
 #ifndef OSKR_CLIENT_IDENTITY_H
 #define OSKR_CLIENT_IDENTITY_H

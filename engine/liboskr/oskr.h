@@ -137,8 +137,8 @@ OSKR_API int oskr_next(struct oskr_answer *answer, struct oskr_record *record);
 /* ---- Commands, several at once ------------------------------------------------------ */
 
 /*
- * Redis's commands on strings and keys (docs/store.md), such as INCR, SET with EX, MGET: a list
- * is executed at once, with nothing between, and is answered as a whole. A command that fails
+ * Redis's commands on strings and keys (docs/redis/store.md), such as INCR, SET with EX, MGET: a
+ * list is executed at once, with nothing between, and is answered as a whole. A command that fails
  * says so in its place, and the others are executed all the same. At a limit of the store none
  * takes effect, and the result is OSKR_TOO_LARGE or OSKR_NO_SPACE.
  *

@@ -13,8 +13,8 @@
  * timers are postponed while the oldest operation is answered in time or segments move. Once one
  * of them has had to send, something is being lost, and they run unchanged for a while.
  *
- * A caller outlasts an epoch (docs/epochs.md). It gives out the timestamps, so it can hand what is
- * outstanding to the next epoch's machine under the same slot and timestamp.
+ * A caller outlasts an epoch (docs/internals/epochs.md). It gives out the timestamps, so it can
+ * hand what is outstanding to the next epoch's machine under the same slot and timestamp.
  */
 #ifndef OSKR_ENGINE_CALLER_H
 #define OSKR_ENGINE_CALLER_H

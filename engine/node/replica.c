@@ -482,7 +482,7 @@ time_warn(struct replica *r)
 		io->note(io->self,
 		    &(struct note){
 			.text = "the agreed time is %lu s ahead of the clocks and stands still: "
-				"check them, then run OSKR.RESETTIME (docs/time.md)",
+				"check them, then run OSKR.RESETTIME (docs/operating/time.md)",
 			.values = {ahead_s}});
 }
 

@@ -170,9 +170,9 @@ int replica_open(struct replica *r, const struct replica_config *config);
 void replica_close(struct replica *r);
 
 /*
- * Epochs (docs/epochs.md). A replica at rest has its executor and snapshots, but no machines, shard
- * or journal. Only the functions of this section and replica_close() may be called on it, by any
- * one thread. A mirror may fill its state, and a lender may read it.
+ * Epochs (docs/internals/epochs.md). A replica at rest has its executor and snapshots, but no
+ * machines, shard or journal. Only the functions of this section and replica_close() may be called
+ * on it, by any one thread. A mirror may fill its state, and a lender may read it.
  *
  *     start:  replica_open_resting(); replica_epoch() says which epoch to replica_resume()
  *     change: archive_journal_create() for the next epoch; replica_rest(); replica_turn(), after

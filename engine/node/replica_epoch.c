@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A replica between two epochs, and its opening state. See replica.h and docs/epochs.md. */
+/* A replica between two epochs, and its opening state. See replica.h and docs/internals/epochs.md.
+ */
 #include <errno.h>
 
 #include "engine/base/mutant.h"

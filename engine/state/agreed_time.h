@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The agreed time (docs/time.md): the latest time of all executed batches. Only an ordered
- * operation of the application can set it back. Owned by the executor, on its core.
+ * The agreed time (docs/operating/time.md): the latest time of all executed batches. Only an
+ * ordered operation of the application can set it back. Owned by the executor, on its core.
  */
 #ifndef OSKR_ENGINE_AGREED_TIME_H
 #define OSKR_ENGINE_AGREED_TIME_H

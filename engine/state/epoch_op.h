@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The system operations that end an epoch, and their reply (docs/epochs.md). They are ordered like
- * writes, but the executor runs them itself. A request is one if it has REQUEST_SYSTEM and the
- * cluster has an administrator; it must come from the first slot of a seat. Stored formats: they
- * lie in journals. Pure; any core.
+ * The system operations that end an epoch, and their reply (docs/internals/epochs.md). They are
+ * ordered like writes, but the executor runs them itself. A request is one if it has REQUEST_SYSTEM
+ * and the cluster has an administrator; it must come from the first slot of a seat. Stored formats:
+ * they lie in journals. Pure; any core.
  */
 #ifndef OSKR_ENGINE_EPOCH_OP_H
 #define OSKR_ENGINE_EPOCH_OP_H

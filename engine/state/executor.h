@@ -219,7 +219,7 @@ void executor_checkpoint(struct executor *executor, uint64_t position, uint8_t *
 bool executor_rollback(struct executor *executor, uint64_t position);
 void executor_release(struct executor *executor, uint64_t position);
 
-/* ---- Epochs (docs/epochs.md) --------------------------------------------- */
+/* ---- Epochs (docs/internals/epochs.md) --------------------------------------------- */
 
 /*
  * Has the state executed STOP? Then *reply is what FINAL would answer. Until a client has that

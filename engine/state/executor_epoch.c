@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The executor's system operations, and the opening state. See executor.h and docs/epochs.md. */
+/* The executor's system operations, and the opening state. See executor.h and
+ * docs/internals/epochs.md. */
 #include "engine/state/executor_epoch.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Lists of commands (engine/store/command.h) on the records of the key-value application:
- * what Redis does, as its documentation has it. docs/store.md says which commands there
+ * what Redis does, as its documentation has it. docs/redis/store.md says which commands there
  * are, their limits and where they differ. Owned by one executor.
  *
  * No operation may hold a replica up: its commands have STORE_WORK_MAX units of work

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * An unfinished restore or import (docs/backup.md). It lasts from the list with COMMANDS_LOADS that
- * creates COMMANDS_LOAD_MARKER until that key is gone. Other lists get no data meanwhile. One
- * executor.
+ * An unfinished restore or import (docs/operating/backup.md). It lasts from the list with
+ * COMMANDS_LOADS that creates COMMANDS_LOAD_MARKER until that key is gone. Other lists get no data
+ * meanwhile. One executor.
  */
 #ifndef OSKR_ENGINE_STORE_LOADING_H
 #define OSKR_ENGINE_STORE_LOADING_H

@@ -5,7 +5,7 @@
  *
  *     DIR/cluster          what all of it depends on, a line each: mode, sizes, ...
  *     DIR/node-<i>.pem     the key of each node; of a cluster in one process
- *     DIR/replica-<i>/     its journal and snapshots: docs/data-directory.md
+ *     DIR/replica-<i>/     its journal and snapshots: docs/internals/data-directory.md
  *
  * One process uses it: the folder is locked as long as that lives. What was written
  * with other options is refused, with a line that names the first that differs. Start only,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What epochs add to a member's data directory (docs/data-directory.md):
+ * What epochs add to a member's data directory (docs/internals/data-directory.md):
  *
  *     DIR/chain                          the agent's file
  *     DIR/runs                           the mark: an epoch and an incarnation, as a record of runs

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The manifest, DIR/cluster: the rules and sizes that a data directory was written under, one
- * "name value" per line. docs/data-directory.md lists them. Start only; no DPDK.
+ * "name value" per line. docs/internals/data-directory.md lists them. Start only; no DPDK.
  */
 #ifndef OSKR_LCORE_DATA_MANIFEST_H
 #define OSKR_LCORE_DATA_MANIFEST_H

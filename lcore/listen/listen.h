@@ -158,7 +158,7 @@ struct listen_quorum {
 	bool down;		  /* in an outage */
 };
 
-/* Of a member's front end, which outlasts its client nodes (docs/epochs.md). */
+/* Of a member's front end, which outlasts its client nodes (docs/internals/epochs.md). */
 struct listen_epochs {
 	bool enabled;  /* set after listen_open() */
 	bool carries;  /* it has served, so its operations and timestamps go to the next node */

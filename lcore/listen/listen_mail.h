@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The front end's half of blocking commands and publish/subscribe (docs/blocking.md,
- * docs/pubsub.md). A part of listen.h, on the same lcore.
+ * The front end's half of blocking commands and publish/subscribe (docs/redis/blocking.md,
+ * docs/redis/pubsub.md). A part of listen.h, on the same lcore.
  */
 #ifndef OSKR_LCORE_LISTEN_MAIL_H
 #define OSKR_LCORE_LISTEN_MAIL_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * oskr-data: looks at what replicas have on disk (docs/data-directory.md). Exit status 0: all is
- * whole; 1: something is damaged; 2: it could not look.
+ * oskr-data: looks at what replicas have on disk (docs/internals/data-directory.md). Exit status 0:
+ * all is whole; 1: something is damaged; 2: it could not look.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -194,7 +194,7 @@ recover(const char *folder)
 	    "%s/cluster is replaced. The next start records its options and cannot check them all: "
 	    "copy the folder, then start with exactly the former options. If 0.2.0 created it, "
 	    "also give that release's defaults: --app-memory 256 for a store, and its "
-	    "--checkpoint-interval (docs/data-directory.md)\n",
+	    "--checkpoint-interval (docs/internals/data-directory.md)\n",
 	    folder);
 	return EXIT_SUCCESS;
 }

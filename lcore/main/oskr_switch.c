@@ -69,7 +69,7 @@ static const char usage[] =
     "                   the ports are those that DPDK's arguments name (--vdev,\n"
     "                   -a), in their order\n"
     "  --network NAME|FILE  regions, round trips, bandwidth and timed faults: rack,\n"
-    "                   region, world or a scenario (docs/network-model.md)\n"
+    "                   region, world or a scenario (docs/measuring/network-model.md)\n"
     "  --script FILE    commands with times (below)\n"
     "  --sequencers CLUSTER  runs the sequencers of this cluster file as further\n"
     "                   ports s0, s1, ...\n"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The process of `oskr start`: a member, or a front end alone, from one epoch to the next
- * (docs/epochs.md). The state, the Redis connections, HTTP and the peer service last; the nodes are
- * closed and opened again with each epoch.
+ * (docs/internals/epochs.md). The state, the Redis connections, HTTP and the peer service last; the
+ * nodes are closed and opened again with each epoch.
  *
  *     main thread   runs the nodes' first loop; between epochs it turns, fetches or stores the
  * state steward       runs the agent, or follows the chain; prepares stages and frees them

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The fields of a result (docs/output.md) that real and simulated runs share, as JSON and as
- * lines of the summary. They are made of plain structs and need no DPDK. Any one thread.
+ * The fields of a result (docs/measuring/output.md) that real and simulated runs share, as JSON and
+ * as lines of the summary. They are made of plain structs and need no DPDK. Any one thread.
  */
 #ifndef OSKR_LCORE_FIELDS_H
 #define OSKR_LCORE_FIELDS_H

@@ -2,7 +2,7 @@
 """Measures what the documentation claims, and says which claims hold on this machine.
 
 perf/claims.json lists the claims, the runs that they compare, and the commands behind the figures
-of docs/performance.md. Claims are ratios of runs that took turns, for machines differ.
+of docs/measuring/performance.md. Claims are ratios of runs that took turns, for machines differ.
 """
 
 import json
@@ -17,7 +17,7 @@ WARM_S = 0.3
 
 EPILOG = """
 Without options: some minutes, a table of the claims, and OUT/results.json with every run and the
-machine. --figures adds the raw output of each command behind docs/performance.md.
+machine. --figures adds the raw output of each command behind docs/measuring/performance.md.
 Exit status: 0 all claims hold; 1 one does not, or a run failed; 2 a bad option or file.
 """
 
@@ -76,7 +76,7 @@ def book_print(book: dict[str, Any], options: cli.Options) -> None:
               f" {claim['value'][1]} of the first over the second; {2 * each_s:.0f} s")
         for name in names_of(claim):
             print(f"    build/oskr-cluster {book['runs'][name]}")
-    print("\nFigures and curves of docs/performance.md (--figures):")
+    print("\nFigures and curves of docs/measuring/performance.md (--figures):")
     for figure in book["figures"]:
         print(f"  {figure['name']}, {figure['minutes']} min\n    {figure['command']}")
 

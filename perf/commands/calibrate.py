@@ -5,7 +5,7 @@ from harness import cli, costs, turns
 
 EPILOG = """
 Times the cryptography for each burst size, and fits the engine's costs to short runs of
-oskr-cluster. docs/testbed.md describes the file; perf/run.sh validate checks it.
+oskr-cluster. docs/measuring/testbed.md describes the file; perf/run.sh validate checks it.
 """
 
 

@@ -31,7 +31,7 @@ MEMBERS = 3
 SPEEDUP_MIN, ENCRYPTION_COST_MAX, IDLE_MAX = 5, 0.15, 0.01
 OTHERS_MAX = 0.1  # of the CPUs; includes the kernel's threads that serve the disk
 IDLE_S = 5
-PAGE = ROOT / "docs" / "etcd.md"
+PAGE = ROOT / "docs/measuring/etcd.md"
 
 
 @contextlib.contextmanager
@@ -136,7 +136,8 @@ def conditions_text(asked: cli.Options) -> str:
 def main(arguments: list[str]) -> int:
     parser = servers.parser_make("etcd", __doc__, EPILOG, connections=400, repeats=7)
     parser.add_argument("-m", dest="mode", default="vr", help="of the store (vr)")
-    parser.add_argument("--write", action="store_true", help="write the tables into docs/etcd.md")
+    parser.add_argument("--write", action="store_true",
+                        help="write the tables into docs/measuring/etcd.md")
     parser.add_argument("--force", action="store_true",
                         help="write them even if other programs ran, and say so there")
     parser.shared("strict")

@@ -11,15 +11,16 @@ from harness import ROOT, cli, lineup, machine, output, papers, plot, runs, turn
 
 EPILOG = """
 Takes under five minutes on two quiet cores. Replaces what stands between <!-- measured: NAME -->
-and <!-- end --> in README.md and docs/performance.md, and writes docs/*.svg. Each plot's CSV file
-and every run go to OUT. Tables get --repeats runs, load curves two, the other plots one.
+and <!-- end --> in README.md and docs/measuring/performance.md, and writes the plots beside the
+latter. Each plot's CSV file and every run go to OUT.
+Tables get --repeats runs, load curves two, the other plots one.
 
 The pages stay as they are if a run fails twice, if the build is not a release build, or if other
 programs took 5 % of the CPUs in more than a tenth of the runs. --force writes them all the same.
 Exit status: 0 the pages were written; 1 they were not; 2 a bad option.
 """
 
-PAGES = ("README.md", "docs/performance.md")
+PAGES = ("README.md", "docs/measuring/performance.md")
 BLOCK = re.compile(r"(<!-- measured: ([\w-]+) -->\n).*?(<!-- end -->)", re.DOTALL)
 BLOCKS = {"headline", "machine", "tables", "plots", "disorder", "ratio"}
 EXTENT = papers.Extent(counts=(1, 8, 64, lineup.CLIENTS), sizes=(4, 7, 10, 16),
@@ -87,7 +88,7 @@ def headline(plan: lineup.Plan, groups: list[lineup.Group], rows: Rows) -> str:
         if group.key in HEADLINE_GROUPS:
             table = lineup.table([row._replace(alone=None) for row in rows[group.key]], plan.modes)
             parts += [f"**{group.title}**\n", table.without("n", "p99").markdown(),
-                      f"![Latency over load](docs/load-{group.key}.svg)\n"]
+                      f"![Latency over load](docs/measuring/load-{group.key}.svg)\n"]
     return "\n".join(parts)
 
 
@@ -127,7 +128,7 @@ def main(arguments: list[str]) -> int:
     }
     for chart in charts:
         chart.save(options.out)
-        plot.save(chart.figure(), options.pages / "docs" / f"{chart.name}.svg")
+        plot.save(chart.figure(), options.pages / "docs/measuring" / f"{chart.name}.svg")
     for path, text in pages.items():
         output.write(path, BLOCK.sub(lambda m: f"{m[1]}\n{blocks[m[2]]}\n{m[3]}", text))
     print(f"written in {time.monotonic() - begin:.0f} s: {', '.join(PAGES)} and {len(charts)} "

@@ -37,7 +37,7 @@ def options_parse(arguments: list[str]) -> cli.Options:
                   out="sweep")
     parser.add_argument("--hosts", type=cli.path, metavar="FILE",
                         help="run oskr-replica and oskr-client on the hosts of this file "
-                             "(docs/deployment.md) instead of oskr-cluster here")
+                             "(docs/operating/deployment.md) instead of oskr-cluster here")
     parser.add_argument("--transport", type=shlex.split, default=["ssh", "{host}"],
                         metavar="COMMAND",
                         help="with --hosts: what runs a line in a host's shell ('ssh {host}')")

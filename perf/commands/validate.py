@@ -21,9 +21,9 @@ parts:
   scale      throughput from 4 to 64 replicas, and the real time that it takes
 
 Without --costs the machine is calibrated first, in turns with the real runs. --publish writes the
-tables into docs/testbed.md, and makes the calibration the testbed's built-in costs.
+tables into docs/measuring/testbed.md, and makes the calibration the testbed's built-in costs.
 """
-PAGE = ROOT / "docs/testbed.md"
+PAGE = ROOT / "docs/measuring/testbed.md"
 REAL_LIMIT = 0.2
 LONG_REPEATS = 2  # of the runs with a long warm-up
 LONG_S = 2

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 from harness import ROOT, cli, machine, output, runs, turns
 from harness.runs import Result
 
-Costs = dict[str, Any]  # a costs file: docs/testbed.md
+Costs = dict[str, Any]  # a costs file: docs/measuring/testbed.md
 BUILT_IN = ROOT / "perf/testbed/costs.json"
 # Costs change the sizes of bursts, and with them what is counted: the fit is repeated.
 FITS = 2

@@ -30,7 +30,7 @@ EAL_NO_HUGEPAGES = ["--no-huge", "--no-shconf", "-m", "512", "--no-pci"]
 # From this share of the CPUs on, figures say more about the machine's other work.
 DISTURBED = 0.05
 
-Result = dict[str, Any]  # a program's JSON object: docs/output.md
+Result = dict[str, Any]  # a program's JSON object: docs/measuring/output.md
 
 
 class RunFailed(Exception):

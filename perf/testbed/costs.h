@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The CPU time that the testbed charges for each kind of work, and the JSON file that holds it
- * (docs/testbed.md). All times are nanoseconds. Constant once loaded.
+ * (docs/measuring/testbed.md). All times are nanoseconds. Constant once loaded.
  */
 #ifndef OSKR_LCORE_COSTS_H
 #define OSKR_LCORE_COSTS_H

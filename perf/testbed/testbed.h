@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * oskr-cluster in virtual time (docs/testbed.md). The engine and the protocols are the real ones;
- * cores, queues and the network are simulated.
+ * oskr-cluster in virtual time (docs/measuring/testbed.md). The engine and the protocols are the
+ * real ones; cores, queues and the network are simulated.
  *
  *     node    a machine: a replica, a client node or a sequencer
  *     task    what polls one queue: a node has one, and one more for each pillar
@@ -173,7 +173,8 @@ void testbed_close(struct testbed *bed);
 /* Loads the records, warms up, measures, and waits for the last answers. */
 void testbed_run(struct testbed *bed);
 
-/* The result as docs/output.md describes it, and the latencies. The caller owns the object. */
+/* The result as docs/measuring/output.md describes it, and the latencies. The caller owns the
+ * object. */
 json_t *testbed_report(const struct testbed *bed, struct histogram *latency, FILE *summary);
 
 /* ---- Between the testbed's own files ------------------------------------------------------- */

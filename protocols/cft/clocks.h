@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The time that a primary or sequencer writes into batches (docs/time.md). Nobody lies in these
- * modes, so the proposer checks its own wall clock: it probes those of the replicas, and uses the
- * median if its own is the outlier. Readings are extrapolated by the monotonic clock, so a step of
- * the local wall clock is noticed before any batch carries it. Pure; owned by one machine.
+ * The time that a primary or sequencer writes into batches (docs/operating/time.md). Nobody lies in
+ * these modes, so the proposer checks its own wall clock: it probes those of the replicas, and uses
+ * the median if its own is the outlier. Readings are extrapolated by the monotonic clock, so a step
+ * of the local wall clock is noticed before any batch carries it. Pure; owned by one machine.
  */
 #ifndef OSKR_PROTOCOLS_CFT_CLOCKS_H
 #define OSKR_PROTOCOLS_CFT_CLOCKS_H

@@ -18,8 +18,8 @@
  * Only the leader's entry for the same slot ever replaces a vote.
  *
  * vote.c has the fast round of an acceptor, settle.c the leader, accept.c the classic round of a
- * follower, elect.c phase 1 of a new leader, and remember.c the journal. docs/fastpaxos.md says why
- * it is safe. Owned by one machine.
+ * follower, elect.c phase 1 of a new leader, and remember.c the journal.
+ * docs/protocols/fastpaxos.md says why it is safe. Owned by one machine.
  */
 #ifndef OSKR_PROTOCOLS_FASTPAXOS_H
 #define OSKR_PROTOCOLS_FASTPAXOS_H

@@ -2,8 +2,8 @@
 /*
  * Every replica stores all messages that no stable checkpoint covers, so a replica can only use a
  * bounded number of counter values between checkpoints. One that ran out could not even change the
- * view. This file limits each way of spending them; docs/minbft.md has the table. The rules only
- * withhold messages, so safety does not depend on them. One core.
+ * view. This file limits each way of spending them; docs/protocols/minbft.md has the table. The
+ * rules only withhold messages, so safety does not depend on them. One core.
  */
 #include "protocols/minbft/replica.h"
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * NeoBFT (Sun et al., SIGCOMM'23): Byzantine replicas, and a sequencer that may stop but does not
- * lie. n > 3f replicas, q = floor((n + f) / 2) + 1. What differs from the paper: docs/neobft.md.
+ * lie. n > 3f replicas, q = floor((n + f) / 2) + 1. What differs from the paper:
+ * docs/protocols/neobft.md.
  *
  *     client    sequencer     replicas
  *        REQUEST ->

@@ -198,7 +198,7 @@ neobft_sync_taken(struct neobft *r, uint64_t seq, const uint8_t *state32, struct
 /*
  * What this replica said before it lost its memory it does not know. It was bound to no request
  * that got its number later than the own PROBE; and q replicas have voted since then, in this view,
- * so it cannot have confirmed a later one (docs/neobft.md).
+ * so it cannot have confirmed a later one (docs/protocols/neobft.md).
  */
 static void
 recover_look(struct neobft *r, struct outbox *out)

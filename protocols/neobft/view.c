@@ -4,7 +4,7 @@
  * Bravo, Chockler, Gotsman, "Making Byzantine consensus live", DISC'20). Its leader proposes where
  * the log stays; each replica judges that by the VIEW-CHANGEs that it has itself, so they need no
  * signatures; and what q confirm is one beginning, for each confirms one a view. The paper's own
- * view change is unsafe: see docs/neobft.md. One core.
+ * view change is unsafe: see docs/protocols/neobft.md. One core.
  */
 #include "protocols/neobft/replica.h"
 

@@ -129,7 +129,7 @@ def served() -> None:
 
 
 def asked() -> None:
-    """By a program, through liboskr: what docs/applications.md shows."""
+    """By a program, through liboskr: what docs/operating/applications.md shows."""
     shutil.copy(os.path.join(source, "docs", "examples", "teller.c"), folder)
     words = run(["pkg-config", "--cflags", "--libs", "oskr"]).stdout.split()
     done = run(["cc", "-Wall", "-Wextra", "-Wpedantic", "-Werror", "-o", "teller", "teller.c",

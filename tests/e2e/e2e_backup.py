@@ -79,7 +79,7 @@ def round_trip(s: Servers) -> None:
 
 
 def released_format(s: Servers) -> None:
-    """The sample loads; and it is what docs/backup.md says, to a reader that knows only that."""
+    """The sample loads, also by a reader that knows only docs/operating/backup.md."""
     source, target = s.redis("source"), s.redis("target")
     ask(source, *sample(large=False))
     load(target, SAMPLE)

@@ -346,13 +346,13 @@ def lcores() -> None:
 
 
 def manual() -> None:
-    """The commands of README.md and docs/deployment.md, with free ports in place of theirs."""
+    """The commands of README.md and docs/operating/deployment.md, on free ports."""
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
     init, start, status = map(str.split, re.findall(r"^    (oskr [^#\n]*)", readme, re.M))
     assert run(*init).returncode == 0 and Path(start[2], "bundle").exists()
     assert run(*start, "--help").returncode == run(*status, "--help").returncode == 0
     shutil.rmtree("bundles")
-    page = (ROOT / "docs/deployment.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/operating/deployment.md").read_text(encoding="utf-8")
     script = page.split("## On one machine")[1].split("\n\n")[2]
     for theirs, ours in zip(("7001", "7002", "7003", "6379", "6380", "6381"), free_ports(6)):
         script = re.sub(rf"\b{theirs}\b", str(ours), script)

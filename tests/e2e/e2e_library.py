@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """liboskr and oskr-kv as their users have them: installed, outside of the checkout, with the
-programs that docs/library.md shows.
+programs that docs/operating/library.md shows.
 
     e2e_library.py BUILD_FOLDER [STORY...]
 
@@ -127,9 +127,9 @@ def kv(cluster: str, *words: str, status: int = FOUND, value: bytes = b"",
 
 def programs() -> list[str]:
     """Those that the page shows."""
-    with open(os.path.join(ROOT, "docs", "library.md"), encoding="utf-8") as page:
+    with open(os.path.join(ROOT, "docs/operating/library.md"), encoding="utf-8") as page:
         found = re.findall(r"^```c\n(.*?)^```$", page.read(), re.DOTALL | re.MULTILINE)
-    need(len(found) == 2, f"docs/library.md shows {len(found)} programs, not 2")
+    need(len(found) == 2, f"docs/operating/library.md shows {len(found)} programs, not 2")
     return found
 
 

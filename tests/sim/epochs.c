@@ -459,8 +459,8 @@ opening_is_held(uint64_t replicas)
 }
 
 /*
- * The limit of docs/epochs.md: early in an epoch, its live replicas have lost the opening state by
- * restarts or transfers. One that still needs it is faulty then, and f others are too.
+ * The limit of docs/internals/epochs.md: early in an epoch, its live replicas have lost the opening
+ * state by restarts or transfers. One that still needs it is faulty then, and f others are too.
  */
 static bool
 is_stranded(void)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Runs with changes of epoch (docs/epochs.md). Each epoch is a struct sim of its own, with its own
- * protocol, size, faults and liars; all share one clock. Replicas and clients outlast them, and
- * move from one to the next, each in its own time:
+ * Runs with changes of epoch (docs/internals/epochs.md). Each epoch is a struct sim of its own,
+ * with its own protocol, size, faults and liars; all share one clock. Replicas and clients outlast
+ * them, and move from one to the next, each in its own time:
  *
  *     epoch e:      STOP -> FINAL answered ... laggards and late clients go on in e
  *                                |
@@ -50,7 +50,7 @@ enum epochs_count {
 	EPOCHS_SLEPT,	  /* epochs that a replica left out */
 	EPOCHS_CUTS,	  /* of power, between two epochs */
 	EPOCHS_RETURNS,	  /* to the old epoch, after such a cut */
-	EPOCHS_STRANDED,  /* runs that ended at the limit that docs/epochs.md names */
+	EPOCHS_STRANDED,  /* runs that ended at the limit that docs/internals/epochs.md names */
 	EPOCHS_COUNTS,
 };
 

@@ -249,7 +249,8 @@ time_fits(const struct oracle *o, const struct oracle_slot *s, uint64_t time_us)
 	uint64_t late_us = SIM_CLOCKS_APART_US;
 	if (!o->sim->config->timed || s->executed == 0 || !o->requests_bound || o->clock_behind)
 		return;
-	/* A view change cannot refuse what a liar has accepted by its counter: docs/minbft.md. */
+	/* A view change cannot refuse what a liar has accepted by its counter:
+	 * docs/protocols/minbft.md. */
 	if (o->sim->liars != 0 && o->sim->options.mode->trusted && sim_view_moved(o->sim))
 		return;
 	if (o->sim->liars != 0)

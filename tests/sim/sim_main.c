@@ -85,7 +85,7 @@ static const char usage[] =
     "What runs:\n"
     "  -m, --mode MODE      a protocol, or quorum, the simulator's own for crashes\n"
     "                       (with --app: pbft)\n"
-    "      --app FILE.so    your own application (docs/applications.md): where replicas\n"
+    "      --app FILE.so    your own application (docs/operating/applications.md): where replicas\n"
     "                       differ after the same operation, that one is named\n"
     "  -w, --workload NAME  mix (all key-value operations), store (transactions of the\n"
     "                       Redis store), null or echo (mix)\n"
@@ -94,7 +94,8 @@ static const char usage[] =
     "                       lives), power (of replicas with a disk), disk (that is\n"
     "                       damaged, too), all, swarm (any subset of faults, on cues, with\n"
     "                       small capacities), or swarm-lies (and liars) (all)\n"
-    "      --network NAME|FILE  rack, region, world or a scenario (docs/network-model.md)\n"
+    "      --network NAME|FILE  rack, region, world or a scenario "
+    "(docs/measuring/network-model.md)\n"
     "                       in place of the drawn delays; the number of replicas is not drawn\n"
     "      --plot NAME      of --faults plots, this one alone: turns, former-life, stages,\n"
     "                       stages-lies, aside, divided or silent\n"
@@ -117,7 +118,7 @@ static const char usage[] =
 /* A string of ISO C has 4095 characters at most. */
 static const char usage_runs[] =
     "\n"
-    "Changes of epoch (docs/epochs.md):\n"
+    "Changes of epoch (docs/internals/epochs.md):\n"
     "      --epochs N       N times in a run, up to 8, members, size and settings change\n"
     "      --any-mode       and so does the protocol\n"
     "\n"

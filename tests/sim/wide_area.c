@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Every registered mode over long, lossy paths, with the defaults that follow from the round trip:
- * the promises of docs/wide-area.md. The simulator's oracles judge each run as well.
+ * the promises of docs/measuring/wide-area.md. The simulator's oracles judge each run as well.
  *
  *     wide_area [MODE [CASE [NETWORK [SEED [trace]]]]]    "all" matches any
  */

@@ -136,6 +136,6 @@ class Bundles(Cluster):
         self.mode, self.flags = mode, described(self.build)[mode].flags
         self.joining, self.leaving = [], []
         self.rekeyed &= set(self.hosts)
-        if self.known.isdisjoint(self.hosts):  # as docs/bundle.md advises
+        if self.known.isdisjoint(self.hosts):  # as docs/operating/deployment.md advises
             shutil.copy(self.top / "bundles/admin/chain", self.bundle(self.front))
             self.known = set(self.hosts)

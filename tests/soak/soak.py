@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs durable stores under seeded loads and faults, and checks them against a model.
 
-Exit status: 0 all checks held; 1 one failed; 2 a bad option. See docs/soak.md.
+Exit status: 0 all checks held; 1 one failed; 2 a bad option. See docs/internals/testing.md.
 """
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * What the peer service (service.h), its source of blocks (lender.h) and the mirror (mirror.h)
- * have in common. docs/peer-service.md describes the protocol.
+ * have in common. docs/internals/peer-service.md describes the protocol.
  */
 #ifndef OSKR_ENGINE_PEER_H
 #define OSKR_ENGINE_PEER_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The unnamed commands by which a front end lets connections wait and collects its mail
- * (docs/blocking.md, docs/pubsub.md). Little-endian. Pure; any core.
+ * (docs/redis/blocking.md, docs/redis/pubsub.md). Little-endian. Pure; any core.
  *
  * COMMAND_WAIT has the arguments of a blocking command and one more, a struct mail_wait. It answers
  * as that command does. If the command would block, it queues the waiter and answers a verbatim

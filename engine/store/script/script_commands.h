@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands for scripts and functions (docs/scripts.md), for store.c. One executor. */
+/* The commands for scripts and functions (docs/redis/scripts.md), for store.c. One executor. */
 #ifndef OSKR_ENGINE_SCRIPT_COMMANDS_H
 #define OSKR_ENGINE_SCRIPT_COMMANDS_H
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Streams and their consumer groups (docs/streams.md). A stream is a collection
+ * Streams and their consumer groups (docs/redis/blocking.md). A stream is a collection
  * (store_collection.h), so it is copied, expired and collected like any other. Its records are:
  *
  *     key, behind the side (4)                 value

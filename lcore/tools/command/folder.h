@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The files of a bundle's directory (docs/bundle.md). Functions that return int return 0, or print
- * one line and return PROGRAM_BAD_START. The main thread.
+ * The files of a bundle's directory (docs/operating/deployment.md). Functions that return int
+ * return 0, or print one line and return PROGRAM_BAD_START. The main thread.
  */
 #ifndef OSKR_LCORE_FOLDER_H
 #define OSKR_LCORE_FOLDER_H

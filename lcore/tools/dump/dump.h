@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Backup, restore, import and export (docs/backup.md) all move data as Redis commands:
+ * Backup, restore, import and export (docs/operating/backup.md) all move data as Redis commands:
  *
  *     a store -> copier.h -> a sink: a backup file (file.h), or another store (loader.h)
  *

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The backup file. docs/backup.md has its format. */
+/* The backup file. docs/operating/backup.md has its format. */
 #ifndef OSKR_LCORE_DUMP_FILE_H
 #define OSKR_LCORE_DUMP_FILE_H
 

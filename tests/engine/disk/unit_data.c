@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The format of a data directory (docs/data-directory.md): tests/data/VERSION has what a
+ * The format of a data directory (docs/internals/data-directory.md): tests/data/VERSION has what a
  * release wrote, and every later one opens it. What this one writes is the same, byte for
  * byte; where the format changes, a new folder is made: unit_data --write FOLDER.
  */

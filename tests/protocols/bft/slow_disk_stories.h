@@ -14,7 +14,7 @@ enum {
 	PEER = 1,
 	SLOW = 3,
 	TIMEOUT_NS = 16 * TICK_NS,
-	WRITE_NS = 15 * TIMEOUT_NS, /* the limit in docs/durability.md */
+	WRITE_NS = 15 * TIMEOUT_NS, /* the limit in docs/operating/durability.md */
 	PATIENCE_TIMEOUTS = 3000,
 	HELD_MAX = 8192,
 	UNABLE = 1 << 1, /* a flag of heartbeats */

@@ -1,14 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ports for servers that a script is about to start on the loopback interface."""
+"""Ports for servers that a script is about to start on the loopback interface.
+
+A process reserves a block of ports until it exits, by binding an abstract Unix socket named after
+the block. So scripts that run side by side never get the same port, even while a server is down.
+"""
 import random
 import socket
 
 # Below the ephemeral ports, one of which any socket may take before the server has bound it.
 FIRST, END = 10000, 32000
-# A member also uses its port plus this.
+# A member also uses its port plus this, so only the lower half of a block is handed out.
 MEMBER_OFFSET = 100
 
-given: set[int] = set()
+reservations: list[socket.socket] = []
+unused: list[int] = []
 
 
 def is_free(port: int) -> bool:
@@ -18,13 +23,29 @@ def is_free(port: int) -> bool:
                 probe.bind(("127.0.0.1", port))
     except OSError:
         return False
-    return port not in given
+    return True
+
+
+def reserve_block() -> None:
+    draw = random.SystemRandom()
+    blocks = range(FIRST, END, 2 * MEMBER_OFFSET)
+    reservation = socket.socket(socket.AF_UNIX)
+    for first in draw.sample(blocks, len(blocks)):
+        try:
+            reservation.bind(f"\0oskr-ports-{first}")
+        except OSError:
+            continue
+        reservations.append(reservation)
+        unused.extend(draw.sample(range(first, first + MEMBER_OFFSET), MEMBER_OFFSET))
+        return
+    raise OSError(f"all ports from {FIRST} to {END} are reserved")
 
 
 def take() -> int:
-    """A port that is free for TCP and UDP, and that this process has not been given before."""
+    """A port that is free for TCP and UDP, and that no running script has been given."""
     while True:
-        port = random.SystemRandom().randrange(FIRST, END)
+        if not unused:
+            reserve_block()
+        port = unused.pop()
         if is_free(port) and is_free(port + MEMBER_OFFSET):
-            given.update((port, port + MEMBER_OFFSET))
             return port

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The main function of an end-to-end test: SCRIPT BUILD [--except] [STORY[,ARGUMENT...]...]
+
+A story is a function. It is called with an empty directory, which is also the current one, and
+with the arguments behind its name. Exit status: 1 if a story failed, else 77 if one was skipped.
+"""
+import contextlib
+import os
+import signal
+import sys
+import tempfile
+import time
+import traceback
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import NoReturn
+
+from . import processes, programs
+from .checks import Skipped
+
+Story = Callable[..., object]
+SKIPPED = 77  # meson's exit status for it
+
+
+def main(stories: Sequence[Story] = (), each_mode: Sequence[Story] = (),
+         cases: Sequence[str] = ()) -> NoReturn:
+    """Runs what the command line names. By default that is `cases`, if there are any; otherwise
+    each of `stories`, and each of `each_mode` with the name of every mode."""
+    known = {story.__name__: story for story in [*stories, *each_mode]}
+    named = [word for word in sys.argv[2:] if word != "--except"]
+    if len(sys.argv) < 2 or not os.path.isdir(sys.argv[1]) or any(
+            case.split(",")[0] not in known for case in named):
+        print(f"Usage: {Path(sys.argv[0]).name} BUILD [--except] [STORY[,ARGUMENT...]...]; "
+              f"the stories: {', '.join(known)}", file=sys.stderr)
+        sys.exit(programs.USAGE)
+    programs.use(sys.argv[1])
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    if not named or "--except" in sys.argv:
+        cases = cases or [story.__name__ for story in stories] + [
+            f"{story.__name__},{mode}" for story in each_mode for mode in programs.modes_with()]
+        named = [case for case in cases if case not in named]
+    verdicts = [play(case, known[case.split(",")[0]]) for case in named]
+    print(f"{len(verdicts)} stories, {verdicts.count('FAILED')} failed, "
+          f"{verdicts.count('SKIPPED')} skipped")
+    sys.exit(1 if "FAILED" in verdicts or not verdicts else SKIPPED * ("SKIPPED" in verdicts))
+
+
+def play(case: str, story: Story) -> str:
+    """Prints one line, which tests/results.py reads, and before it the logs of a failure."""
+    begin_s, begin_cpu_s = time.monotonic(), sum(os.times()[:4])
+    verdict, reason = "passed", ""
+    with tempfile.TemporaryDirectory(prefix="oskr-") as folder, contextlib.chdir(folder):
+        try:
+            story(Path(folder), *case.split(",")[1:])
+        except Skipped as skipped:
+            verdict, reason = "SKIPPED", f": {skipped}"
+        except Exception as fault:
+            verdict, reason = "FAILED", f": {fault!r:.300}"
+            for log in sorted(Path().rglob("*.log"), key=os.path.getmtime)[-8:]:
+                print(f"---- {log}\n{log.read_text(errors='replace')[-1200:]}")
+            traceback.print_exc(file=sys.stdout)
+        finally:
+            for process in filter(processes.Process.runs, processes.unreaped):
+                process.crash()
+    print(f"{case}: {verdict}{reason} ({time.monotonic() - begin_s:.1f} s, "
+          f"{sum(os.times()[:4]) - begin_cpu_s:.1f} s of CPU)", flush=True)
+    return verdict

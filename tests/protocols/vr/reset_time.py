@@ -2,16 +2,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """After a run with all clocks a day ahead the log says so, and OSKR.RESETTIME corrects the time."""
 import argparse
-import importlib
 import struct
 import sys
 import tempfile
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "soak"))
-rig = importlib.import_module("cluster")
-resp = importlib.import_module("resp")
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "support"))
+from clusters import programs, resp  # noqa: E402
+from clusters.checks import need  # noqa: E402
+from clusters.nodes import Switched  # noqa: E402
 
 DAY_S = 86400
 ANSWER_S = 60
@@ -20,28 +20,28 @@ ANSWER_S = 60
 def check(build: Path, library: Path, top: Path, mode: str) -> None:
     offset = top / "offset"
     offset.write_bytes(struct.pack("q", DAY_S))
-    with rig.Cluster(build, top, mode, "embedded") as cluster:
-        cluster.options = ["--app-memory", "8"]
-        cluster.env["cluster"] = {"LD_PRELOAD": str(library), "SOAK_CLOCK": str(offset)}
-        cluster.start()
+    programs.use(build)
+    with Switched(top, mode) as cluster:
+        cluster.environment = {"LD_PRELOAD": str(library), "SOAK_CLOCK": str(offset)}
+        cluster.embedded()
         with resp.Connection(cluster.port, ANSWER_S) as link:
             link.call("SET", "expired", 1, "PX", 1)
             time.sleep(0.01)
-            rig.need(link.call("EXISTS", "expired") == 0, "a key does not expire")
+            need(link.call("EXISTS", "expired") == 0, "a key does not expire")
             with offset.open("r+b") as file:
                 file.write(bytes(8))
             time.sleep(2)
             link.call("SET", "kept", 1)
-            cluster.running["cluster"].wait_for("OSKR.RESETTIME")
+            cluster.says("c0", "OSKR.RESETTIME")
             back_ms = link.call("OSKR.RESETTIME")
-            rig.need(abs(back_ms / 1000 - DAY_S) < 600, f"the time went back {back_ms} ms")
+            need(abs(back_ms / 1000 - DAY_S) < 600, f"the time went back {back_ms} ms")
             link.call("SET", "lock", 1, "PX", 1)
             link.call("SET", "session", 1, "EXAT", int(time.time()) + 3600)
-        cluster.stop()
-        cluster.start()
+        cluster.kill("c0")
+        cluster.embedded()
         with resp.Connection(cluster.port, ANSWER_S) as link:
             found = link.call("MGET", "expired", "lock", "kept", "session")
-            rig.need(found == [None, None, b"1", b"1"], f"after a restart: {found}")
+            need(found == [None, None, b"1", b"1"], f"after a restart: {found}")
 
 
 def main() -> None:

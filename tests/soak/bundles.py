@@ -5,16 +5,18 @@ A member is named by its id, and `hosts` is in the order of the replicas' indexe
 """
 from __future__ import annotations
 
-import json
 import shutil
 import signal
-import subprocess
-import urllib.request
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from cluster import START_S, Cluster, Door, Failure, Process, described, free_port, need
+from cluster import START_S, Cluster, Door, described
+from clusters.checks import Failed, need
+from clusters.processes import Process
+from clusters.bundles import bundle_of, host, status_of
+from clusters.programs import call
+import free_ports
 
 LISTENS = "Redis clients:"
 REFUSED = 2  # an exit status
@@ -24,8 +26,8 @@ class Bundles(Cluster):
     def __init__(self, build: Path, top: Path, mode: str) -> None:
         super().__init__(build.resolve(), top, mode, "bundles")
         self.nodes = [*self.hosts, self.front]
-        self.ports = {name: free_port() for name in self.hosts}  # also of former members
-        self.redis = {name: free_port() for name in self.nodes}
+        self.ports = {name: free_ports.take() for name in self.hosts}  # also of former members
+        self.redis = {name: free_ports.take() for name in self.nodes}
         self.known = set(self.hosts)  # to the bundle `clients`
         self.joining: list[str] = []
         self.leaving: list[str] = []
@@ -34,16 +36,15 @@ class Bundles(Cluster):
 
     def close(self) -> None:
         if self.tool is not None:
-            self.tool.child.kill()
-            self.tool.child.wait()
+            self.tool.crash()
         self.stop()
 
     def address(self, name: str) -> str:
-        return f"127.0.0.1:{self.ports[name]}"
+        return host(self.ports[name])
 
     def bundle(self, name: str) -> Path:
-        return self.top / "bundles" / (
-            "clients" if name == self.front else self.address(name).replace(":", "-"))
+        return self.folder / (
+            "bundles/clients" if name == self.front else bundle_of(self.address(name)))
 
     def disk(self, replica: int) -> Path:
         return self.disks / self.hosts[replica]
@@ -53,18 +54,11 @@ class Bundles(Cluster):
         return next(self.disk(replica).rglob("snapshot-*")).parent
 
     def oskr(self, *words: str) -> None:
-        done = subprocess.run([self.build / "oskr", *words], cwd=self.top, capture_output=True,
-                              text=True, check=False)
-        need(done.returncode == 0, f"oskr {words[0]}: {done.stdout}{done.stderr}")
+        call(self.build / "oskr", *words, cwd=self.folder, timeout=None)
 
     def status(self, name: str) -> Any:
         """Its /status; empty while it does not answer."""
-        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        try:
-            with direct.open(f"http://{self.address(name)}/status", timeout=START_S) as answer:
-                return json.load(answer)
-        except OSError:
-            return {}
+        return status_of(self.address(name))
 
     def capacity(self, name: str) -> int:
         """Of its store, in bytes; 0 while it does not say."""
@@ -82,14 +76,13 @@ class Bundles(Cluster):
         if name != self.front:
             words += ["--data", str(self.disks / name)]
             words += ["--pillars", str(self.pillars)] * bool(self.pillars)
-        self.running[name] = Process(self.top, name, [*words, *more], self.env[name])
-        return self.running[name]
+        return self.launch(name, *words, *more, env=self.env[name])
 
     def start(self, names: Sequence[str] | None = None) -> None:
         is_new = not self.disks.exists()
         if is_new:
             self.provision()
-        started = [self.spawn(name) for name in names or self.nodes if name not in self.running]
+        started = [self.spawn(name) for name in names or self.nodes if name not in self.processes]
         for process in started:
             if process.name not in self.joining + self.leaving:
                 self.open(process.name)
@@ -97,19 +90,19 @@ class Bundles(Cluster):
             self.oskr("status", str(self.bundle(self.front)), "--wait", str(START_S))
 
     def open(self, name: str) -> None:
-        self.running[name].wait_for(LISTENS)
+        self.processes[name].wait_text(LISTENS, START_S)
         self.doors[name] = Door("127.0.0.1", self.redis[name])
 
     def check_alive(self) -> None:
-        for name, process in self.running.items():
-            if name not in self.leaving and process.child.poll() is not None:
-                raise Failure(process.last_words())
+        for name, process in self.processes.items():
+            if name not in self.leaving and process.poll() is not None:
+                raise Failed(process.last_words())
 
     def invite(self) -> str:
         """Names a newcomer, which a change is to admit."""
         name = f"r{len(self.ports)}"
-        self.ports[name], self.redis[name] = free_port(), free_port()
-        self.env[name] = {**self.env[self.front], "SOAK_CLOCK": str(self.top / f"{name}.clock")}
+        self.ports[name], self.redis[name] = free_ports.take(), free_ports.take()
+        self.env[name] = {**self.env[self.front], "SOAK_CLOCK": str(self.folder / f"{name}.clock")}
         shutil.copy(self.env[self.front]["SOAK_CLOCK"], self.env[name]["SOAK_CLOCK"])
         self.joining.append(name)
         self.nodes.append(name)
@@ -122,9 +115,9 @@ class Bundles(Cluster):
     def changed(self, mode: str) -> None:
         """The change is in effect, and the leavers have exited."""
         for name in self.leaving:
-            if process := self.running.get(name):
-                status = process.child.poll()
-                need(status == 0 or status == REFUSED and "removed" in process.output(),
+            if process := self.processes.get(name):
+                status = process.poll()
+                need(status == 0 or status == REFUSED and "removed" in process.text(),
                      process.last_words())
                 self.stop([name], signal.SIGKILL)
             shutil.rmtree(self.disks / name)
@@ -137,5 +130,5 @@ class Bundles(Cluster):
         self.joining, self.leaving = [], []
         self.rekeyed &= set(self.hosts)
         if self.known.isdisjoint(self.hosts):  # as docs/operating/deployment.md advises
-            shutil.copy(self.top / "bundles/admin/chain", self.bundle(self.front))
+            shutil.copy(self.folder / "bundles/admin/chain", self.bundle(self.front))
             self.known = set(self.hosts)

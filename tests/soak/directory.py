@@ -16,9 +16,11 @@ import tempfile
 import time
 from pathlib import Path
 
-from cluster import ROOT, Cluster, Failure, Refused, need
+from cluster import Cluster
+from clusters import ROOT
+from clusters.checks import Failed, Refused, need
+from clusters.resp import Connection
 from fixture import contents, units, unpack
-from resp import Connection
 
 SMALL = ["--app-memory", "8", "--checkpoint-interval", "16"]
 VALUES = [random.Random(i).getrandbits(8 * 150000).to_bytes(150000, "little") for i in range(6)]
@@ -58,7 +60,7 @@ def refuses(cluster: Cluster, text: str, *options: str, names: list[str] | None 
     except Refused as refusal:
         need(text in str(refusal), f"expected '{text}': {refusal}")
     else:
-        raise Failure(f"it starts, instead of saying '{text}'")
+        raise Failed(f"it starts, instead of saying '{text}'")
     cluster.stop()
     cluster.options = usual
     need(stamps(cluster) == before, f"files changed before '{text}'")
@@ -308,7 +310,7 @@ def main() -> int:
             try:
                 story(options.build, Path(top), options.mode)
                 print(f"{story.__name__}: passed", flush=True)
-            except (Failure, OSError) as failure:
+            except (Failed, OSError) as failure:
                 failed = True
                 print(f"{story.__name__}: FAILED: {failure}", flush=True)
     return int(failed)

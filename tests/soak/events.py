@@ -14,7 +14,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 from bundles import Bundles
-from cluster import Cluster, Refused, need
+from cluster import Cluster
+from clusters.checks import Refused, need
 from members import Members
 from subnets import SUBNETS
 from trial import Trial, say
@@ -28,7 +29,7 @@ OPTIONS = [["--checkpoint-interval", "8"], ["--checkpoint-interval", "100"],
 
 def clocks_install(cluster: Cluster, library: Path) -> None:
     for name in cluster.nodes:
-        path = cluster.top / f"{name}.clock"
+        path = cluster.folder / f"{name}.clock"
         path.write_bytes(bytes(8))
         cluster.env[name] = {"LD_PRELOAD": str(library), "SOAK_CLOCK": str(path)}
 
@@ -80,9 +81,9 @@ class Event:
         elif self.dice.random() < 0.3:
             say(f"    SIGSTOP {self.host}")
             self.cluster.shun(self.host)
-            self.cluster.running[self.host].child.send_signal(signal.SIGSTOP)
+            self.cluster.processes[self.host].send_signal(signal.SIGSTOP)
             self.outrun()
-            self.cluster.running[self.host].child.send_signal(signal.SIGCONT)
+            self.cluster.processes[self.host].send_signal(signal.SIGCONT)
             self.cluster.open(self.host)
         else:
             self.stop([self.host])
@@ -117,7 +118,7 @@ class Event:
     def transfer(self) -> None:
         """Stops the receiver of a state transfer, a source, or all."""
         def is_fetching() -> bool:
-            rows = self.cluster.running[self.host].telemetry("/oskr/stats")
+            rows = self.cluster.processes[self.host].telemetry("/oskr/stats")
             fetches, done = (sum(count for name, count in rows.items() if name.endswith(suffix))
                              for suffix in ("transfer_fetches", "transfer_done"))
             return bool(fetches and not done)
@@ -184,7 +185,7 @@ class Event:
 
     def start(self, names: list[str] | None = None) -> None:
         self.cluster.start(names)
-        say(f"    running: {' '.join(sorted(self.cluster.running))}")
+        say(f"    running: {' '.join(sorted(self.cluster.processes))}")
 
     def bounce(self, names: list[str]) -> None:
         tolerated = bool(self.others) and len(names) == 1 and names[0] in self.cluster.hosts
@@ -201,7 +202,7 @@ class Event:
     def outrun(self) -> None:
         """Goes on until no log reaches back to where the absent replica is."""
         def position() -> int:
-            rows = self.cluster.running[self.others[0]].telemetry("/oskr/view")
+            rows = self.cluster.processes[self.others[0]].telemetry("/oskr/view")
             return int(rows[f"replica_{self.cluster.hosts.index(self.others[0])}/position"])
 
         goal = position() + OUTRUN_BATCHES
@@ -215,8 +216,8 @@ class Event:
         self.cluster.options = [*usual, "--kill-leader-at", "0.5", "--restart-at", str(seconds)]
         self.bounce(self.cluster.nodes)
         self.cluster.options = usual
-        process = self.cluster.running[self.host]
-        need(self.traffic.wait(lambda: "starts from its disk" in process.output(),
+        process = self.cluster.processes[self.host]
+        need(self.traffic.wait(lambda: "starts from its disk" in process.text(),
                                seconds + self.trial.recovery_s), "the leader was not restarted")
 
     def lose_data(self, harm: Callable[[], None]) -> None:
@@ -266,7 +267,7 @@ class Event:
         health = self.cluster.view("health")[self.victim]
         if health is not None:
             return bool(health == "up")
-        output = self.cluster.running[self.host].output()  # 0.2.0 tells it only in its log
+        output = self.cluster.processes[self.host].text()  # 0.2.0 tells it only in its log
         return "has recovered" in output or not ("without memory" in output or
                                                  "without its memory" in output)
 

@@ -15,8 +15,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from cluster import Cluster, need
-from resp import Command, Connection, Error
+from cluster import Cluster
+from clusters.checks import need
+from clusters.resp import Command, Connection, Error
 from writes import SCRIPT
 
 UNIT = 4096

@@ -13,9 +13,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 import writes
-from cluster import LAYOUTS, Cluster, Failure, described, need
+from cluster import LAYOUTS, Cluster, described
+from clusters.checks import Failed, need
+from clusters.resp import Command, Connection
 from fixture import Contents, contents, pack
-from resp import Command, Connection
 
 ANSWER_S = 60
 STUCK_S = 15
@@ -129,7 +130,7 @@ def until_stuck(link: Connection, commands: Callable[[int], list[Command]]) -> l
             writes.transaction(link, [*commands(count), ["INCR", "count"]])
         except TimeoutError:
             return [{**found, "count": f"string -1 {n}"} for n in (count, count + 1)]
-    raise Failure("the store did not get stuck")
+    raise Failed("the store did not get stuck")
 
 
 def larger_interval(cluster: Cluster) -> list[Contents]:

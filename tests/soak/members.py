@@ -6,12 +6,13 @@ Clients are on the router, and take the front ends in turn.
 """
 from __future__ import annotations
 
-import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
 import subnets
-from cluster import START_S, Cluster, Door, Process, need
+from cluster import START_S, Cluster, Door
+from clusters.processes import Process
+from clusters.programs import call
 
 REDIS_PORT = 6379
 PASSWORD = "soak"
@@ -31,9 +32,9 @@ class Members(Cluster):
         is_new = not self.disks.exists()
         if is_new:
             self.provision()
-        names = [name for name in names or self.nodes if name not in self.running]
+        names = [name for name in names or self.nodes if name not in self.processes]
         for process in [self.spawn(name) for name in names]:
-            process.wait_for("Redis clients:")
+            process.wait_text("Redis clients:", START_S)
         if is_new:
             self.oskr("status", str(self.bundle(self.front)), "--wait", str(START_S))
         for name in names:
@@ -43,30 +44,28 @@ class Members(Cluster):
         self.doors[name] = Door(self.network.addresses[name], REDIS_PORT, PASSWORD)
 
     def bundle(self, name: str) -> Path:
-        return self.top / "bundles" / ("clients" if name == self.front else f"{name}.example")
+        return self.folder / "bundles" / ("clients" if name == self.front else f"{name}.example")
 
     def oskr(self, *words: str) -> None:
-        done = subprocess.run([*subnets.on(self.front), subnets.PROGRAMS / "oskr", *words],
-                              capture_output=True, text=True, check=False)
-        need(done.returncode == 0, f"oskr {words[0]}: {done.stdout}{done.stderr}")
+        call(*subnets.on(self.front), subnets.PROGRAMS / "oskr", *words, timeout=None)
 
     def provision(self) -> None:
-        password = self.top / "password"
+        password = self.folder / "password"
         password.touch(0o600)
         password.write_text(PASSWORD)
-        runtimes = [self.top / "run" / name for name in self.nodes]
-        for folder in (self.disks, self.top / "run", *runtimes):
+        runtimes = [self.folder / "run" / name for name in self.nodes]
+        for folder in (self.disks, self.folder / "run", *runtimes):
             folder.mkdir()
-        subnets.give(self.top, self.disks, password, *runtimes)
-        self.oskr("init", "-m", self.mode, "-o", str(self.top / "bundles"), *self.options,
+        subnets.give(self.folder, self.disks, password, *runtimes)
+        self.oskr("init", "-m", self.mode, "-o", str(self.folder / "bundles"), *self.options,
                   "--instances", str(self.pillars or 1),
                   *(f"{name}.example" for name in self.hosts))
 
     def spawn(self, name: str, *more: str) -> Process:
         words = [*subnets.on(name), str(subnets.PROGRAMS / "oskr"), "start", str(self.bundle(name)),
-                 "--listen", f"0.0.0.0:{REDIS_PORT}", "--requirepass-file", f"{self.top}/password"]
+                 "--listen", f"0.0.0.0:{REDIS_PORT}",
+                 "--requirepass-file", f"{self.folder}/password"]
         if name != self.front:
             words += ["--data", str(self.disks / name)]
             words += ["--pillars", str(self.pillars)] * bool(self.pillars)
-        self.running[name] = Process(self.top, name, [*words, *more], self.env[name])
-        return self.running[name]
+        return self.launch(name, *words, *more, env=self.env[name])

@@ -12,8 +12,8 @@ from array import array
 from dataclasses import dataclass
 from typing import Any
 
-from cluster import Failure, need
-from resp import Command, Connection, Error, encode
+from clusters.checks import Failed, need
+from clusters.resp import Command, Connection, Error, encode
 from writes import parse
 
 ABSENT = 0  # the version of a key that does not exist
@@ -342,7 +342,7 @@ class Strings(Model):
         except (TypeError, ValueError):
             version = ABSENT
         if found is not None and found != self.value(key, version):
-            raise Failure(f"wrong value: {self.name % key!r} is {found!r:.100}")
+            raise Failed(f"wrong value: {self.name % key!r} is {found!r:.100}")
         if version != self.versions[key]:
             need((key, version) in self.in_doubt,
                  f"lost write: {self.name % key!r} has version {version}, but "

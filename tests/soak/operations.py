@@ -9,10 +9,12 @@ import shutil
 import signal
 
 from bundles import Bundles
-from cluster import START_S, Cluster, Process, described, need
+from cluster import START_S, Cluster, described
+from clusters.checks import need
+from clusters.processes import Process
+from clusters.resp import Connection
 from events import Event
 from loads import MIB
-from resp import Connection
 from trial import Trial, say
 
 UNFINISHED = (1, 3)  # exit statuses after which a command is to be repeated
@@ -76,10 +78,10 @@ class Operation(Event):
     def backup(self) -> None:
         """Restored elsewhere, it must have what was acknowledged before, and nothing torn."""
         self.trial.advance(self.dice.uniform(0.1, 0.5))
-        path, before = str(self.store.top / "backup"), copy.copy(self.trial.ledger)
+        path, before = str(self.store.folder / "backup"), copy.copy(self.trial.ledger)
         self.finish(self.tool("backup", path, "--cluster", self.clients))
         before.in_doubt = self.trial.ledger.attempts - before.count
-        top = self.store.top / "restored"
+        top = self.store.folder / "restored"
         top.mkdir()
         restored = Bundles(self.store.build, top, "unreplicated")
         with restored:
@@ -90,24 +92,25 @@ class Operation(Event):
                 before.verify(link)
                 self.trial.cold.verify(link)
         shutil.rmtree(top)
-        (self.store.top / "backup").unlink()
+        (self.store.folder / "backup").unlink()
         self.trial.seen["backups restored"] += 1
 
     def tool(self, *words: str) -> Process:
         say(f"    oskr {' '.join(words)}")
-        self.store.tool = Process(self.store.top, "tool", [str(self.store.build / "oskr"), *words],
-                                  {"OSKR_ADMIN": str(self.store.top / "bundles/admin")})
+        self.store.tool = Process([self.store.build / "oskr", *words],
+                                  self.store.folder / "tool.log",
+                                  {"OSKR_ADMIN": str(self.store.folder / "bundles/admin")})
         return self.store.tool
 
     def finish(self, tool: Process, allowed: tuple[int, ...] = ()) -> bool:
-        need(self.traffic.wait(lambda: tool.child.poll() is not None, START_S),
-             f"the command does not end: {tool.output()[-300:]}")
-        need(tool.child.returncode in (0, *allowed), tool.last_words())
-        return tool.child.returncode == 0
+        need(self.traffic.wait(lambda: tool.poll() is not None, START_S),
+             f"the command does not end: {tool.text()[-300:]}")
+        need(tool.returncode in (0, *allowed), tool.last_words())
+        return tool.returncode == 0
 
     def cut(self) -> None:
         """Kills one member or all, newcomers and leavers included."""
-        running = [name for name in self.store.running if name != self.store.front]
+        running = [name for name in self.store.processes if name != self.store.front]
         names = self.dice.choice([[self.dice.choice(sorted(running))], running])
         # A dead leaver may have used up what the mode tolerates.
         tolerated = len(names) == 1 and self.others and all(
@@ -125,21 +128,21 @@ class Operation(Event):
         tool = self.tool(*words)
 
         def has_ended() -> bool:
-            return tool.child.poll() is not None
+            return tool.poll() is not None
 
         self.traffic.wait(lambda: has_ended() or all(
             (store.bundle(name) / "bundle").exists() for name in store.joining))
         if store.joining and not has_ended():
             self.start(store.joining)
         if line := self.dice.choice(["", "proposed epoch", "ending epoch", "ending epoch"]):
-            self.traffic.wait(lambda: has_ended() or line in tool.output())
+            self.traffic.wait(lambda: has_ended() or line in tool.text())
             self.traffic.sleep(0.3 * self.dice.random() ** 3)
             self.cut()
         for attempt in range(1, ATTEMPTS_MAX + 1):
             if self.finish(tool, UNFINISHED * (attempt < ATTEMPTS_MAX and bool(line))):
                 break
             tool = self.tool(*words)
-        epoch = int(re.findall(r"^epoch (\d+):", tool.output(), re.MULTILINE)[-1])
+        epoch = int(re.findall(r"^epoch (\d+):", tool.text(), re.MULTILINE)[-1])
         need(self.traffic.wait(lambda: self.has_settled(epoch), self.trial.recovery_s),
              f"no recovery: a member is not ready in epoch {epoch}, or a leaver stays")
         store.changed(mode or store.mode)
@@ -148,9 +151,9 @@ class Operation(Event):
         self.trial.seen["epoch changes"] += 1
 
     def has_settled(self, epoch: int) -> bool:
-        for name, process in self.store.running.items():
+        for name, process in self.store.processes.items():
             if name in self.store.leaving:
-                if process.child.poll() is None:
+                if process.poll() is None:
                     return False
             elif name != self.store.front:
                 status = self.store.status(name)

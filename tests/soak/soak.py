@@ -25,13 +25,14 @@ from typing import NoReturn
 
 import subnets
 from bundles import Bundles
-from cluster import LAYOUTS, Cluster, Failure, described, need
+from cluster import LAYOUTS, Cluster, described
+from clusters.checks import Failed, need
+from clusters.resp import Connection
 from events import EVENTS, Event, clocks_install, is_possible
 from loads import LOADS, MIB, Load, draw_load
 from members import Members
 from models import ABSENT, Shape, Strings
 from operations import OPERATIONS, Operation, is_applicable
-from resp import Connection
 from trial import Trial, say
 
 DEFAULT_MEMORY_MIB = 256
@@ -106,11 +107,11 @@ def capacity(trial: Trial, seed: int, _: argparse.Namespace) -> None:
 
 
 def save_telemetry(cluster: Cluster) -> None:
-    for name, process in cluster.running.items():
-        process.child.send_signal(signal.SIGCONT)
+    for name, process in cluster.processes.items():
+        process.send_signal(signal.SIGCONT)
         with contextlib.suppress(OSError, ValueError):
             rows = {key: process.telemetry(f"/oskr/{key}") for key in ("view", "shards", "stats")}
-            (cluster.top / f"{name}.json").write_text(json.dumps(rows, indent=1))
+            (cluster.folder / f"{name}.json").write_text(json.dumps(rows, indent=1))
 
 
 def repeat_command(seed: int, mode: str, layout: str, options: argparse.Namespace) -> str:
@@ -144,7 +145,7 @@ def run_seed(seed: int, deadline: float, options: argparse.Namespace) -> Trial:
             cluster.verify(replica)
         say(f"  passed; longest wait {trial.traffic.longest_wait_s:.2f} s")
         trial.seen["passed"] += 1
-    except (Failure, OSError, ValueError) as failure:
+    except (Failed, OSError, ValueError) as failure:
         trial.seen["failed"] += 1
         say(f"  FAILED: {failure}\n  logs:   {top}\n"
             f"  repeat: {repeat_command(seed, mode, layout, options)}")
@@ -200,7 +201,7 @@ def parse_options() -> argparse.Namespace:
         parser.error("--layout hosts makes network namespaces: run it as root")
     try:
         offered = list(described(options.build))
-    except Failure as failure:
+    except Failed as failure:
         parser.error(str(failure))
     options.mode = options.mode or offered
     if unknown := set(options.mode) - set(offered):

@@ -9,9 +9,10 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from cluster import Cluster, Failure, need
+from cluster import Cluster
+from clusters.checks import Failed, need
+from clusters.resp import Connection
 from models import AnswerLost, Unserved
-from resp import Connection
 
 Task = Callable[[Connection], Any]  # called again while it returns something true
 QUORUM_TIMEOUT_S = 10  # the least that a front end has waited when it gives an error
@@ -125,6 +126,6 @@ class Traffic:
             wait_s = now - max(oldest, healthy_since)
             self.longest_wait_s = max(self.longest_wait_s, wait_s)
             if wait_s > self.bound_s:
-                self.errors.append(Failure(
+                self.errors.append(Failed(
                     f"stall: a healthy quorum left a client waiting for {self.bound_s:g} s"))
                 return

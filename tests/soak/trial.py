@@ -10,10 +10,11 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 
-from cluster import Cluster, need
+from cluster import Cluster
+from clusters.checks import need
+from clusters.resp import Connection
 from loads import Load
 from models import Jobs, Ledger, Model, Shape, Strings, is_error, read_served
-from resp import Connection
 from traffic import Traffic
 
 RECOVERY_BOUNDS = 12  # a replica may take this many answer bounds to catch up

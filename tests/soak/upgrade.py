@@ -12,16 +12,17 @@ import time
 from pathlib import Path
 
 import writes
-from cluster import Cluster, Failure
+from cluster import Cluster
+from clusters.checks import Failed
+from clusters.resp import Connection
 from fixture import Contents, contents, unpack
-from resp import Connection
 
 
 def compare(found: Contents, allowed: list[Contents], when: str) -> None:
     if found not in allowed:
         wrong = [f"{key!r} is {found.get(key)!r}, not {allowed[0].get(key)!r}"
                  for key in sorted(found | allowed[0]) if found.get(key) != allowed[0].get(key)]
-        raise Failure(f"{when}, {len(wrong)} keys differ: " + "; ".join(wrong[:8]))
+        raise Failed(f"{when}, {len(wrong)} keys differ: " + "; ".join(wrong[:8]))
 
 
 def check(path: Path, top: Path, options: argparse.Namespace) -> None:
@@ -73,7 +74,7 @@ def main() -> int:
             try:
                 check(path, Path(top), options)
                 print(f"{path.stem}: passed ({time.monotonic() - begin:.1f} s)", flush=True)
-            except (Failure, OSError, ValueError) as failure:
+            except (Failed, OSError, ValueError) as failure:
                 failed = True
                 for log in sorted(Path(top).glob("*.log")):
                     print(*log.read_text().splitlines()[-20:], sep="\n", file=sys.stderr)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from cluster import need
-from resp import Command, Connection, Error
+from clusters.checks import need
+from clusters.resp import Command, Connection, Error
 
 # Each command leaves a trace that no later one erases. `@` stands for a key prefix.
 # Expiry times are about a century away.

@@ -29,7 +29,7 @@ p { margin: 0; } .soft, .note { color: var(--soft); } .note { font-size: 14px; m
 section, details { background: var(--card); border: 1px solid var(--line); border-radius: 12px;
   padding: 22px 24px; margin-top: 18px; }
 .warn { background: var(--warn-page); border-color: var(--warn); }
-.warn b { color: var(--warn); }
+.warn b, .caveats a { color: var(--warn); } .warn p, .caveats { margin-top: 6px; }
 table { border-collapse: collapse; width: 100%; font-variant-numeric: tabular-nums; }
 th { text-align: right; font-weight: 600; font-size: 13px; color: var(--soft); padding: 8px 10px; }
 td { text-align: right; border-top: 1px solid var(--line); padding: 11px 10px;
@@ -40,7 +40,7 @@ td:last-child, th:last-child { padding-right: 0; }
 .speeds td:first-child small { display: block; color: var(--soft); font-size: 13px;
   white-space: normal; }
 .speeds .speed b { font-size: 20px; }
-.scale { width: 24%; } .scale div { position: relative; height: 14px; }
+.scale { width: 24%; min-width: 170px; } .scale div { position: relative; height: 14px; }
 .track { background: var(--line); border-radius: 4px; }
 .track i { position: absolute; inset: 0 auto 0 0; background: var(--bar); border-radius: 4px; }
 .track u { position: absolute; top: -4px; bottom: -4px; width: 3px; margin-left: -1px;
@@ -68,6 +68,9 @@ pre { margin: 0; overflow-x: auto; font: 13px/1.6 ui-monospace, "DejaVu Sans Mon
 @media (max-width: 760px) {
   main { padding: 22px 14px 40px; } section, details { padding: 16px; } h1 { font-size: 24px; }
   .wide { display: none; } .narrow { display: block; max-width: 440px; }
+  dl { grid-template-columns: 1fr; gap: 0; } dd { margin-bottom: 8px; }
+}
+@media (max-width: 900px) {
   .speeds thead { display: none; }
   .speeds tr { display: grid; grid-template-columns: 1fr auto; gap: 2px 12px; padding: 13px 0;
     border-top: 1px solid var(--line); }
@@ -77,7 +80,6 @@ pre { margin: 0; overflow-x: auto; font: 13px/1.6 ui-monospace, "DejaVu Sans Mon
   .speeds td[data-label] { font-size: 14px; text-align: left; }
   .speeds td[data-label]::before { content: attr(data-label) " "; color: var(--soft); }
   .speeds td.alone { grid-column: 1 / 3; }
-  dl { grid-template-columns: 1fr; gap: 0; } dd { margin-bottom: 8px; }
 }
 """
 
@@ -95,6 +97,7 @@ class Scale:
         highest = max(max(speed.throughput, speed.bound or 0) for speed in speeds)
         self.first = math.ceil(math.log10(lowest)) - 2
         self.last = max(math.ceil(math.log10(highest)), self.first + 1)
+        self.first -= (self.last - self.first) % 2  # puts a power of ten in the middle
 
     def at(self, value: float) -> float:
         """Percent of the bar's length."""
@@ -102,10 +105,10 @@ class Scale:
         return 100 * min(max(part, 0.0), 1.0)
 
     def head(self) -> str:
-        """The powers of ten above the bars."""
+        """Labels for both ends and the middle: the column has no room for more."""
         return "".join(f'<span style="left:{self.at(10.0 ** e):.1f}%">'
                        f"{rate(10.0 ** e)}</span>"
-                       for e in range(self.first, self.last + 1))
+                       for e in (self.first, (self.first + self.last) // 2, self.last))
 
 
 def speed_row(speed: Speed, scale: Scale) -> str:
@@ -115,8 +118,6 @@ def speed_row(speed: Speed, scale: Scale) -> str:
         about += f"; {speed.faults} of {speed.replicas} replicas may be faulty"
     mark = f'<u style="left:{scale.at(speed.bound):.1f}%"></u>' if speed.bound else ""
     notes = f"<small>{escape(about)}</small>"
-    if speed.departure:
-        notes += f"<small>Departure from the paper: {escape(speed.departure)}</small>"
     if speed.unequal:
         notes += f'<small class="mark">Unequal terms: {escape(speed.unequal)}</small>'
     return (f"<tr><td><b>{escape(speed.protocol)}</b>{notes}</td>"
@@ -138,15 +139,16 @@ def speeds_section(speeds: Sequence[Speed]) -> str:
         name = f"Tolerating {terms.FAULTS[family]}" if family in terms.FAULTS else "One server"
         rows += f'<tr class="family"><td colspan="6">{name}</td></tr>\n'
         rows += "".join(speed_row(speed, scale) for speed in speeds if speed.fault_model == family)
-    return ('<section><h2>Which protocol, and how fast</h2><p class="soft">Operations a second; '
-            "the upright mark is the most that this machine allows.</p>"
+    return ('<section><h2>Which protocol, and how fast</h2><p class="soft">Operations per second; '
+            "the vertical mark is the most that this machine allows.</p>"
             '<table class="speeds"><thead><tr><th>protocol</th><th>speed</th>'
             f'<th class="scale"><div>{scale.head()}</div></th><th>machine’s bound</th>'
             f"<th>reached</th><th>one client waits</th></tr></thead><tbody>\n{rows}</tbody></table>"
-            '<p class="note">Bars are logarithmic. The bound prices an operation’s messages by a '
-            "bare ring between two lcores, its MACs and digests by bare loops, and its signatures "
-            "by what they took in the run. Replicas and clients share the cores, so speed ranks "
-            "total CPU time; the tables below show the busiest node.</p></section>")
+            '<p class="note">Bars are logarithmic. The bound adds up an operation’s messages at '
+            "the speed of a bare ring between two lcores, its MACs and digests at that of bare "
+            "loops, and its signatures as timed in the run. Replicas and clients share the cores, "
+            "so speed ranks total CPU time. The tables below show the busiest node, and each "
+            "mode’s departures from its paper.</p></section>")
 
 
 def inline(figure: plot.Figure, width: int, name: str, prefix: str) -> str:
@@ -206,33 +208,38 @@ def machine_section(report: Mapping[str, Any]) -> str:
             f"<details><summary>Exact commands</summary><pre>{commands}</pre></details>")
 
 
-def warning(title: str, text: str) -> str:
-    """A box above all figures."""
-    return f'<section class="warn"><b>{title}</b> {text}</section>\n'
-
-
-def warnings(report: Mapping[str, Any]) -> str:
-    """Why these figures are not what this machine can do."""
+def caveats(report: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """Why these figures are not what this machine can do: titles and explanations, as HTML."""
     done = [record["result"] for record in report["rows"] if record["result"]]
     most = max(map(taken_of, done), default=0.0)
     build_type = report["machine"]["build_type"]
-    text = "".join(warning("A run failed.", escape(failure)) for failure in report["failures"])
+    found = [("A run failed.", escape(failure)) for failure in report["failures"]]
     if report["skipped"]:
-        text += warning(f"{report['skipped']} runs were left out to finish in time.",
-                        "<code>perf/run.sh plots</code> has no limit.")
+        found.append((f"{report['skipped']} runs were left out to finish in time.",
+                      "<code>perf/run.sh plots</code> has no limit."))
     if most >= DISTURBED:
         hit = sum(taken_of(result) >= DISTURBED for result in done)
-        text += warning("Other programs took the CPUs.",
-                        f"In {hit} of {len(done)} runs, up to {percent(most)} of the time: these "
-                        "figures are too low. Measure again while nothing else runs.")
+        found.append(("Other programs took the CPUs.",
+                      f"In {hit} of {len(done)} runs, up to {percent(most)} of the time: these "
+                      "figures are too low. Measure again while nothing else runs."))
     if not report["mode"]["hugepages"]:
-        text += warning("Measured without hugepages.", "Figures are several times higher with "
-                        "them: run <code>deploy/setup.sh</code> as root, then measure again.")
+        found.append(("Measured without hugepages.", "Figures are several times higher with "
+                      "them: run <code>deploy/setup.sh</code> as root, then measure again."))
     if build_type not in ("release", "unknown"):
-        text += warning(f"Measured a {escape(build_type)} build.", "A release build is faster.")
+        found.append((f"Measured a {escape(build_type)} build.", "A release build is faster."))
     if report["smoke"]:
-        text += warning("A smoke run.", "Its runs are the shortest: figures mean little.")
-    return text
+        found.append(("A smoke run.", "Its runs are too short for reliable figures."))
+    return found
+
+
+def with_caveats(section: str, found: Sequence[tuple[str, str]]) -> str:
+    """One line of titles above the section links to the explanations below it."""
+    if not found:
+        return section
+    titles = " ".join(dict.fromkeys(title for title, _ in found))
+    texts = "".join(f"<p><b>{title}</b> {text}</p>\n" for title, text in found)
+    return (f'<p class="caveats"><a href="#caveats">{titles}</a></p>\n{section}\n'
+            f'<section class="warn" id="caveats"><h2>Caveats</h2>{texts}</section>')
 
 
 def frame(report: Mapping[str, Any], title: str, body: str) -> str:
@@ -253,8 +260,8 @@ def page(report: Mapping[str, Any], speeds: Sequence[Speed], tables: Mapping[str
          figures: Sequence[plot.Figure]) -> str:
     """The quick start's report."""
     return frame(report, "oskr, measured on this machine", "\n".join([
-        warnings(report), speeds_section(speeds), tables_section(tables), plots_section(figures),
-        machine_section(report)]))
+        with_caveats(speeds_section(speeds), caveats(report)), tables_section(tables),
+        plots_section(figures), machine_section(report)]))
 
 
 def plots_page(record: Mapping[str, Any], figures: Sequence[plot.Figure]) -> str:

@@ -156,7 +156,9 @@ def main(arguments: list[str]) -> int:
     if others > OTHERS_MAX and asked.write and not asked.force:
         raise runs.RunFailed("the page stays as it is: measure on a quiet machine, or give --force")
     if asked.write:
-        block = "\n".join([text, *(table.markdown() for table in tables)])
+        # The page shows no targets, and its first table already has the idle share.
+        ratios = tables[1]._replace(rows=tables[1].rows[:-1]).without("<target", "<")
+        block = "\n".join([text, tables[0].markdown(), ratios.markdown()])
         output.write(PAGE, publish.BLOCK.sub(lambda found: f"{found[1]}\n{block}\n{found[3]}",
                                              PAGE.read_text(encoding="utf-8")))
     return int(asked.strict and any(row[-1] != output.verdict(True) for row in tables[1].rows))

@@ -25,7 +25,7 @@ BLOCK = re.compile(r"(<!-- measured: ([\w-]+) -->\n).*?(<!-- end -->)", re.DOTAL
 BLOCKS = {"headline", "machine", "tables", "plots", "disorder", "ratio"}
 EXTENT = papers.Extent(counts=(1, 8, 64, lineup.CLIENTS), sizes=(4, 7, 10, 16),
                        peak_counts=(64, lineup.CLIENTS))
-HEADLINE_GROUPS = ("crash", "byzantine")
+HEADLINE = {"crash": "raft", "byzantine": "pbft"}  # the row of each group that README shows
 Rows = dict[str, list[lineup.Row]]  # by the group's key
 
 
@@ -79,17 +79,20 @@ def machine_text(plan: lineup.Plan) -> str:
         + f" {failed} runs failed and are left out." * (failed > 0))
 
 
-def headline(plan: lineup.Plan, groups: list[lineup.Group], rows: Rows) -> str:
-    """The README has no room for the single client's and the tail's latency."""
+def headline(plan: lineup.Plan, rows: Rows) -> str:
     facts = machine.describe(plan.options.build)
-    parts = [paragraph(f"Measured by `perf/run.sh publish` on {facts['cores']} cores of "
-                       f"{facts['cpu']}, with {lineup.CLIENTS} clients.")]
-    for group in groups:
-        if group.key in HEADLINE_GROUPS:
-            table = lineup.table([row._replace(alone=None) for row in rows[group.key]], plan.modes)
-            parts += [f"**{group.title}**\n", table.without("n", "p99").markdown(),
-                      f"![Latency over load](docs/measuring/load-{group.key}.svg)\n"]
-    return "\n".join(parts)
+    table = lineup.table([row for key, title in HEADLINE.items() for row in rows.get(key, ())
+                          if row.title == title], plan.modes)
+    table = table.without("p99", "one client", *lineup.COST_HEAD, "<unequal terms")
+    return "\n".join([paragraph(f"Measured by `perf/run.sh publish` on {facts['cores']} cores of "
+                                f"{facts['cpu']}, with {lineup.CLIENTS} clients."),
+                      table._replace(notes=()).markdown()])
+
+
+def without_departures(table: output.Table) -> str:
+    """The manual lists the departures from the papers once, in its overview of the protocols."""
+    notes = [note for note in table.notes if not note.startswith("Departure of ")]
+    return table._replace(notes=notes).markdown()
 
 
 def main(arguments: list[str]) -> int:
@@ -118,13 +121,13 @@ def main(arguments: list[str]) -> int:
     output.write_json(options.out / "results.json", output.record(
         options, runs={command: one.results for command, one in plan.made.items()}))
     blocks = {
-        "headline": headline(plan, groups, rows), "machine": machine_text(plan),
+        "headline": headline(plan, rows), "machine": machine_text(plan),
         "tables": "\n".join(f"#### {group.title}\n\n"
-                            + lineup.table(rows[group.key], plan.modes).markdown()
+                            + without_departures(lineup.table(rows[group.key], plan.modes))
                             for group in groups),
         "plots": "\n".join(f"![{chart.title}]({chart.name}.svg)\n" for chart in charts),
-        "disorder": disorder.table(late, points).markdown(),
-        "ratio": ratio.table(ratios).markdown(),
+        "disorder": without_departures(disorder.table(late, points).without(*lineup.COST_HEAD)),
+        "ratio": ratio.table(ratios).without("real", "bound", "<target").markdown(),
     }
     for chart in charts:
         chart.save(options.out)

@@ -31,6 +31,7 @@ MATRIX_LIMIT = 0.01
 UPLINK_SHARE_MIN = 0.8
 # The window of a measurement cuts through batches that were sent before it began.
 UPLINK_SHARE_MAX = 1.01
+VERDICT_HEADS = ("<20 %", "<1 %", "<80 to 100 %")  # columns for the terminal, not for the manual
 
 # No cost is fitted to these, but their errors showed which kinds of work the model lacked.
 VALIDATION = (
@@ -255,7 +256,7 @@ def publish(options: cli.Options, parts: dict[str, Part]) -> None:
         _, end, after = rest.partition("<!-- end -->")
         if not end:
             raise runs.RunFailed(f"{PAGE} lacks the markers of the table '{name}'")
-        page = before + begin + table.markdown() + end + after
+        page = before + begin + table.without(*VERDICT_HEADS).markdown() + end + after
     output.write(PAGE, page)
     output.write(costs.BUILT_IN, options.costs.read_text(encoding="utf-8"))
     print(f"\nwrote {PAGE} and {costs.BUILT_IN}; build again to use the costs")

@@ -711,10 +711,13 @@ node_poll(void *self, uint64_t now_ns)
 	 * A client node gets an answer from every replica, most of which it only drops: where
 	 * it shares its lcore with replicas, one burst a round would let them pile up.
 	 */
-	uint32_t bursts = CLIENT_BURSTS;
-	do {
+	for (uint32_t bursts = 1;; bursts++) {
 		count = burst_poll(node, now_ns);
 		work += count;
-	} while (--bursts > 0 && count >= node->burst_max);
+		if (bursts == CLIENT_BURSTS || count < node->burst_max)
+			break;
+		/* The next burst may bring the answers to this one: their latency is not 0. */
+		now_ns = clock_ns(node->notes.config.clock, rte_rdtsc());
+	}
 	return work;
 }

@@ -272,7 +272,8 @@ views_go_well(const struct hotstuff *r)
 static uint64_t
 lead_deadline(const struct hotstuff *r)
 {
-	if (!propose_leads(r) || !views_go_well(r))
+	/* Siblings know nothing of empty blocks that are held back here (apply_due). */
+	if (!propose_leads(r) || r->executed >= apply_due(r) || !views_go_well(r))
 		return 0;
 	return r->timer_ns + r->tick_ns / HOTSTUFF_LEAD_PART;
 }

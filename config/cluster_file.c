@@ -34,6 +34,7 @@ struct parser {
 	int f_line;
 	int multicast_line;
 	int instances_line;
+	int lcores_line;
 	int life_line;
 	int encryption_line;
 	int gateway_line; /* the last one */
@@ -429,6 +430,24 @@ parse_encryption(struct parser *parser, const struct words *words)
 }
 
 static int
+parse_instances(struct parser *parser, const struct words *words)
+{
+	struct cluster_file *file = parser->file;
+	bool direct = text_equal(words->list[0], "instances");
+	if (claim_line(parser, direct ? &parser->instances_line : &parser->lcores_line,
+		direct ? "instances" : "lcores") != 0)
+		return -EINVAL;
+	if (parser->instances_line != 0 && parser->lcores_line != 0)
+		return fail(
+		    parser, "'lcores' chooses the instances; keep either it or 'instances'");
+	if (direct)
+		return parse_number(parser, words, 1, LIMIT_INSTANCES, &file->instances);
+	int result = parse_number(parser, words, 1, LIMIT_LCORES, &file->lcores);
+	file->instances = file->lcores > 1 ? file->lcores - 1 : 1;
+	return result;
+}
+
+static int
 parse_directive(struct parser *parser, const struct words *words)
 {
 	struct text directive = words->list[0];
@@ -448,12 +467,8 @@ parse_directive(struct parser *parser, const struct words *words)
 		return result != 0 ? result
 				   : parse_number(parser, words, 0, LIMIT_FAULTS, &file->f);
 	}
-	if (text_equal(directive, "instances")) {
-		int result = claim_line(parser, &parser->instances_line, "instances");
-		return result != 0
-			   ? result
-			   : parse_number(parser, words, 1, LIMIT_INSTANCES, &file->instances);
-	}
+	if (text_equal(directive, "instances") || text_equal(directive, "lcores"))
+		return parse_instances(parser, words);
 	if (text_equal(directive, "life")) {
 		int result = claim_line(parser, &parser->life_line, "life");
 		return result != 0 ? result
@@ -461,7 +476,7 @@ parse_directive(struct parser *parser, const struct words *words)
 	}
 	return fail(parser,
 	    "unknown word '%.*s'; a line starts with f, replica, multicast, "
-	    "sequencer, gateway, encryption, instances, life or #",
+	    "sequencer, gateway, encryption, lcores, instances, life or #",
 	    SHOW(directive));
 }
 

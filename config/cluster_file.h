@@ -15,7 +15,7 @@
  *	multicast 01:00:5e:00:00:01%255
  *	sequencer 12:34:56:bb:bb:00%0 [ip 192.0.2.20] [port 7000]
  *	gateway 192.0.2.1/24
- *	instances 1
+ *	lcores 15	(or: instances 1)
  *	life 1
  *
  * A line is a directive, a comment from '#' on, or blank; lines may end in
@@ -64,8 +64,9 @@ struct cluster_gateway {
 struct cluster_file {
 	uint32_t f;
 	uint32_t replicas_count; /* n */
-	uint32_t instances;
-	uint32_t life; /* of the cluster, where --life does not say; 0: not given */
+	uint32_t instances;	 /* with `lcores`: the most that any mode takes */
+	uint32_t lcores; /* of a replica, from which each mode's instances follow; 0: not given */
+	uint32_t life;	 /* of the cluster, where --life does not say; 0: not given */
 	bool has_multicast;
 	bool has_hosts; /* its members are hosts, so all nodes use kernel sockets */
 	bool encrypted; /* all datagrams go through the secure channel; only with hosts */

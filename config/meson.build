@@ -3,6 +3,7 @@ config_sources = files(
   'bundle.c',
   'cluster_file.c',
   'cluster_host.c',
+  'cores.c',
   'error.c',
   'memory.c',
   'modes_json.c',

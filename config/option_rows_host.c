@@ -97,7 +97,7 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    .name = "node-cores",
 	    .argument = "N",
 	    .shown = "1, and one for each pillar",
-	    .help = "simulated cores of each node; those without a pillar sign and verify",
+	    .help = "simulated cores of each node, divided as -l divides a replica's",
 	    NUMBER(node_cores, 1, LIMIT_LCORES),
 	    .programs = PROGRAM_TESTBED,
 	    .group = GROUP_MACHINE,

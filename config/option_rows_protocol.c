@@ -89,6 +89,7 @@ const struct option_row option_rows_protocol[OPTION_COUNT] = {
 	    .name = "instances",
 	    .argument = "S",
 	    .initial = "1",
+	    .shown = "1; more if -l or --node-cores give a replica three lcores",
 	    .help = "ordering instances, merged round robin; client c uses c mod S",
 	    NUMBER(instances, 1, LIMIT_INSTANCES),
 	    .programs = PROGRAM_CLUSTER,
@@ -110,6 +111,7 @@ const struct option_row option_rows_protocol[OPTION_COUNT] = {
 	    .name = "pillars",
 	    .argument = "L",
 	    .initial = "0",
+	    .shown = "0; with -l or --node-cores, what lcores and instances allow",
 	    .help = "lcores on which a replica orders, instance i on i mod L, beside the one "
 		    "on which it executes; 0: one does both",
 	    NUMBER(pillars, 0, LIMIT_PILLARS),

@@ -196,6 +196,8 @@ static const char *const defaults[OPTION_COUNT] = {
     [OPTION_MTU] = "1280",
     [OPTION_CHECKPOINT_INTERVAL] = "32; 64 with sequencers",
     [OPTION_READ_ONLY] = "on in modes where that saves a disk write",
+    [OPTION_INSTANCES] = "1",
+    [OPTION_PILLARS] = "0",
     [OPTION_HELPERS] = "the lcores that are left",
 };
 

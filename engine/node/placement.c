@@ -160,6 +160,13 @@ placement_make(struct placement *placement, const struct placement_costs *costs,
 		own = smaller(own, lcores_count - smaller(counts->client_nodes_min, lcores_count));
 	double best = place(placement, costs, counts, own, 0);
 	struct placement other;
+	/* A pillar that shares its lcore holds up the merge, and so all others. */
+	uint32_t parts = replicas_count * (1 + counts->pillars);
+	if (counts->pillars > 0 && counts->apart && parts < lcores_count &&
+	    counts->client_nodes_min <= lcores_count - parts) {
+		(void)place(placement, costs, counts, parts, 0);
+		return;
+	}
 	if (lcores_count == 1 || counts->clients < lcores_count)
 		return;
 	double busiest = place(&other, costs, counts, 0, 0);

@@ -32,6 +32,7 @@ struct placement_counts {
 	uint32_t clients;
 	uint32_t client_nodes_max; /* 0: as many as are good */
 	uint32_t client_nodes_min; /* as far as lcores and clients go */
+	bool apart; /* each executor and pillar gets its own lcore, if one is left for clients */
 };
 
 /* By the kinds of proof that `options` ask for. */

@@ -31,16 +31,19 @@ run(const struct program_state *program, struct process *process)
 	struct telemetry_source source = report_telemetry(&process->cluster);
 	telemetry_open(&source);
 	if (!program->options.quiet) {
+		process_layout_print(process, program);
 		printf("%s\n", process_port_text(process));
 		fflush(stdout);
 	}
 	http_attach(&http, &process->cluster);
 	cluster_run(&process->cluster);
+	const char *counters = process_reach_end(process);
 	int status = EXIT_FAILURE;
 	if (process->cluster.control.unserved) {
 		char text[ENROLMENT_TEXT_SIZE];
 		enrolment_explain(&process->enrolment, &process->terms, text);
-		program_fail(program, "%s", text);
+		program_fail(program, "%s%s", text, counters);
+		counters = "";
 	} else {
 		terms_take(process);
 		status = program_results(program, &process->cluster);
@@ -51,7 +54,9 @@ run(const struct program_state *program, struct process *process)
 		program_fail(program, "ended early: %s", text);
 		status = EXIT_FAILURE;
 	} else if (status != EXIT_SUCCESS && process->advice[0] != '\0') {
-		program_fail(program, "%s", process->advice);
+		program_fail(program, "%s%s", process->advice, counters);
+	} else if (status != EXIT_SUCCESS && counters[0] != '\0') {
+		program_fail(program, "replicas fell silent%s", counters);
 	}
 	telemetry_close();
 	return status;

@@ -9,6 +9,7 @@
 #include "lcore/report/http.h"
 #include "lcore/report/report.h"
 #include "lcore/report/results.h"
+#include "lcore/run/layout.h"
 #include "lcore/run/lending.h"
 #include "lcore/run/program.h"
 
@@ -44,6 +45,8 @@ cluster_main(const struct program_state *p, struct listen *listen)
 		return program_fail(p, "%s", error);
 	}
 	program_show_memory(&cluster.memory);
+	if (!p->options.quiet && p->lcores.count > 2 && !cluster_on_demand(&cluster))
+		layout_print(&cluster);
 	struct telemetry_source source = report_telemetry(&cluster);
 	telemetry_open(&source);
 	http_attach(&http, &cluster);
@@ -118,7 +121,10 @@ main(int argc, char **argv)
 	}
 	mtu_choose(&program);
 	uint32_t cores = cores_choose(&program);
-	uint32_t memory_mib = cluster_memory_mib(o, cores > 0 ? cores : program.machine.cpus_count);
+	uint32_t lcores = launch_lcores_count(&program.launch);
+	if (lcores == 0)
+		lcores = cores > 0 ? cores : program.machine.cpus_count;
+	uint32_t memory_mib = cluster_memory_mib(o, RTE_MIN(lcores, LIMIT_LCORES - o->helpers));
 	status = program_start(&program, memory_mib, cores);
 	if (status != PROGRAM_GOES_ON)
 		return status;

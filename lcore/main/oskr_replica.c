@@ -104,6 +104,7 @@ serve(const struct program_state *program, const struct process_config *config,
 	telemetry_open(&source);
 	if (process.watch.peers != NULL)
 		(void)process_watch_telemetry(&process.watch);
+	process_layout_print(&process, program);
 	/* With --quiet, too: a service's log says when it began, and how. */
 	printf("%s\nreplica %u of %u (%s) serves%s%s\n", process_port_text(&process), o->index,
 	    o->replicas, o->mode->name, process.restarted ? ", restarted without its memory" : "",
@@ -113,6 +114,7 @@ serve(const struct program_state *program, const struct process_config *config,
 	if (can_adopt(&process))
 		process.watch.stop = process.cluster.loops[0].stop;
 	cluster_run(&process.cluster);
+	(void)process_reach_end(&process);
 	lending_close(&lending);
 	int status = process.watch.first_mib != 0 ? adopt(program, &process) : EXIT_SUCCESS;
 	report_print_served(&process.cluster, stdout);

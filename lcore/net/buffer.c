@@ -2,15 +2,21 @@
 /* See buffer.h. */
 #include "lcore/net/buffer.h"
 
-#include <rte_bus.h>
-#include <rte_dev.h>
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 #include <rte_mbuf_pool_ops.h>
-#include <string.h>
 
+#include "lcore/net/driver.h"
 #include "lcore/net/frame.h"
 #include "lcore/runtime/lifo.h"
+
+static int home_socket = SOCKET_ID_ANY;
+
+void
+buffer_socket_prefer(int socket)
+{
+	home_socket = socket;
+}
 
 static uint16_t
 room(uint32_t message_size)
@@ -36,17 +42,12 @@ struct form {
 	bool dense;	 /* buffers may cross from page to page */
 };
 
-/* A card that goes by physical addresses finds the next page elsewhere. */
+/* The buffers of a dense pool have no DMA address, in either IOVA mode. */
 static bool
-by_physical_address(void)
+dma_is_needed(void)
 {
-	struct rte_eth_dev_info info;
-	for (uint16_t port = 0; port < RTE_MAX_ETHPORTS && rte_eal_iova_mode() != RTE_IOVA_VA;
-	     port++) {
-		if (!rte_eth_dev_is_valid_port(port))
-			continue;
-		if (rte_eth_dev_info_get(port, &info) != 0 || info.device == NULL ||
-		    strcmp(rte_bus_name(rte_dev_bus(info.device)), "vdev") != 0)
+	DRIVER_EACH_PORT (port) {
+		if (!driver_is_virtual(port))
 			return true;
 	}
 	return false;
@@ -58,7 +59,7 @@ by_physical_address(void)
  * twice of what it needs and more than anybody has reckoned with.
  */
 static struct rte_mempool *
-pool_create(const char *name, const struct form *form)
+pool_create_on(const char *name, const struct form *form, int socket)
 {
 	struct rte_pktmbuf_pool_private own = {
 	    .mbuf_data_room_size = (uint16_t)form->room,
@@ -67,7 +68,7 @@ pool_create(const char *name, const struct form *form)
 	uint32_t size = (uint32_t)sizeof(struct rte_mbuf) + form->private_size + form->room;
 	struct rte_mempool *pool =
 	    rte_mempool_create_empty(name, form->count, size, BUFFER_CACHE_COUNT, sizeof(own),
-		SOCKET_ID_ANY, form->dense ? RTE_MEMPOOL_F_NO_IOVA_CONTIG : 0);
+		socket, form->dense ? RTE_MEMPOOL_F_NO_IOVA_CONTIG : 0);
 	if (pool == NULL)
 		return NULL;
 	int result = rte_mempool_set_ops_byname(pool, form->ops, NULL);
@@ -84,13 +85,22 @@ pool_create(const char *name, const struct form *form)
 	return pool;
 }
 
+static struct rte_mempool *
+pool_create(const char *name, const struct form *form)
+{
+	struct rte_mempool *pool = pool_create_on(name, form, home_socket);
+	if (pool != NULL || home_socket == SOCKET_ID_ANY)
+		return pool;
+	return pool_create_on(name, form, SOCKET_ID_ANY);
+}
+
 struct rte_mempool *
 buffer_pool_create(const char *name, uint32_t count, uint32_t message_size)
 {
 	const struct form form = {.count = count,
 	    .room = room(message_size),
 	    .ops = LIFO_NAME,
-	    .dense = !by_physical_address()};
+	    .dense = !dma_is_needed()};
 	struct rte_mempool *pool = pool_create(name, &form);
 	if (pool != NULL)
 		rte_mempool_obj_iter(pool, poison_one, NULL);
@@ -110,7 +120,7 @@ struct rte_mempool *
 buffer_pool_create_device(const char *name, uint32_t count, uint32_t data_size)
 {
 	struct form form = device_form(count, data_size);
-	form.dense = !by_physical_address();
+	form.dense = !dma_is_needed();
 	return pool_create(name, &form);
 }
 

@@ -29,6 +29,9 @@ enum {
 	BUFFER_DEVICE_MARK = 64,  /* private bytes of a device's buffer: tells it from ours */
 };
 
+/* Later pools are made on this NUMA node, if it has the memory. At start, on the main lcore. */
+void buffer_socket_prefer(int socket);
+
 /* Messages of up to message_size bytes. NULL with rte_errno when memory is short. */
 struct rte_mempool *buffer_pool_create(const char *name, uint32_t count, uint32_t message_size);
 
@@ -40,8 +43,7 @@ struct rte_mempool *buffer_pool_create_device(const char *name, uint32_t count, 
 
 /*
  * The same, side by side from page to page: for net_af_xdp, which shares the pool with the
- * kernel as one area, of the size that it would have then. Not for what reads it by
- * physical addresses.
+ * kernel as one area, of the size that it would have then. Not for DMA.
  */
 struct rte_mempool *buffer_pool_create_dense(const char *name, uint32_t count, uint32_t data_size);
 

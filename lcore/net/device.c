@@ -7,10 +7,9 @@
 #include <rte_cycles.h>
 #include <rte_errno.h>
 #include <rte_ethdev.h>
-#include <rte_ip.h>
-#include <rte_log.h>
+#include <rte_flow.h>
 #include <rte_malloc.h>
-#include <rte_pause.h>
+#include <rte_pci.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +21,7 @@
 #include "lcore/net/buffer.h"
 #include "lcore/net/device_flow.h"
 #include "lcore/net/device_plug.h"
+#include "lcore/net/device_rss.h"
 #include "lcore/net/driver.h"
 #include "lcore/net/frame.h"
 #include "lcore/net/steer.h"
@@ -38,6 +38,8 @@ enum {
 	NOTES_SIZE = 320,
 	MEMIF_TRIES = 20, /* to find somebody at the socket, ... */
 	MEMIF_PAUSE_US = 25000,
+	LINK_TRIES = 1000, /* auto-negotiation takes up to 9 s (rte_ethdev.h, rte_eth_link_get) */
+	LINK_PAUSE_US = 10000,
 };
 
 /* What the driver can do, and what is left for us. */
@@ -45,36 +47,30 @@ struct abilities {
 	bool rss;
 	bool flow; /* a rule leads what is ours to the first queue */
 	bool checksum;
-	bool group;	  /* takes frames to groups when asked to */
-	bool promiscuous; /* takes all frames: we look at addresses */
-	bool mtu_known;	  /* can be told of a larger MTU */
+	bool group;   /* takes frames to groups when asked to */
+	bool isolate; /* leaves all frames but ours to the kernel */
 };
-
-struct device_queue_end {
-	struct device *device;
-	uint16_t queue;
-	struct device_counters counters;
-} __rte_cache_aligned;
 
 struct device {
 	uint16_t port;
 	uint16_t queues_count;
+	uint16_t rss_queues_count;
+	uint16_t tx_descriptors;
+	uint32_t mtu; /* the port's: at least the node's */
 	bool started;
 	bool configured;
-	bool groups; /* frames to group addresses are wanted, not only to all */
+	bool is_nic;
+	bool bifurcated; /* a NIC that the kernel uses, too */
+	int socket;
 	struct rte_ether_addr mac;
 	struct abilities can;
-	uint8_t
-	    rss_key[STEER_KEY_MAX]; /* of as many bytes as the driver wants; it keeps the place */
-	struct rte_mempool *pool;   /* what the driver receives into */
-	uint64_t down_ns;	    /* when the link was seen to be down, or tried again */
-	uint64_t next_look_ns;
-	int log_type;
-	struct device_status status;
+	struct rte_mempool *pool; /* what the driver receives into */
+	struct device_monitor monitor;
 	char driver[32];
 	char name[RTE_ETH_NAME_MAX_LEN];
 	char text[DEVICE_TEXT_SIZE];
-	struct device_queue_end ends[LIMIT_QUEUES];
+	struct device_queue queues[LIMIT_QUEUES];
+	struct rte_mbuf *backlogs[DEVICE_BACKLOG_MAX];
 };
 
 static bool refuse(char *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -89,103 +85,11 @@ refuse(char *error, const char *format, ...)
 	return false;
 }
 
-/* ---- Bursts ----------------------------------------------------------------- */
-
-static inline bool
-address_fits(const struct device *d, const struct rte_mbuf *m)
-{
-	const struct rte_ether_hdr *ether = rte_pktmbuf_mtod(m, const struct rte_ether_hdr *);
-	return rte_is_same_ether_addr(&ether->dst_addr, &d->mac) ||
-	       ((ether->dst_addr.addr_bytes[0] & 1) != 0 &&
-		   (d->groups || rte_is_broadcast_ether_addr(&ether->dst_addr)));
-}
-
-/* IPv4 headers without options are all that frame.h takes: others need no sum. */
-static inline bool
-checksum_fits(const struct device *d, const struct rte_mbuf *m)
-{
-	struct rte_ipv4_hdr ip;
-	const uint8_t *at = rte_pktmbuf_mtod(m, const uint8_t *);
-	uint16_t type;
-	memcpy(&type, at + offsetof(struct rte_ether_hdr, ether_type), sizeof(type));
-	if (type != rte_cpu_to_be_16(RTE_ETHER_TYPE_IPV4) || m->data_len < FRAME_HEADERS_SIZE)
-		return true;
-	if (d->can.checksum)
-		return (m->ol_flags & RTE_MBUF_F_RX_IP_CKSUM_MASK) != RTE_MBUF_F_RX_IP_CKSUM_BAD;
-	memcpy(&ip, at + ETHERNET_SIZE, sizeof(ip));
-	return ip.version_ihl != RTE_IPV4_VHL_DEF || rte_raw_cksum(&ip, sizeof(ip)) == 0xffff;
-}
-
-/* Whether the frame goes on; it is whole then. */
-static inline bool
-frame_admit(struct device_queue_end *end, struct rte_mbuf *m)
-{
-	const struct device *d = end->device;
-	struct device_counters *count = &end->counters;
-	if (__builtin_expect(m->nb_segs != 1, 0)) {
-		if (rte_pktmbuf_linearize(m) != 0) {
-			count->rx_pieces++;
-			return false;
-		}
-		count->rx_joined++;
-	}
-	if (m->data_len < ETHERNET_SIZE)
-		return true; /* the endpoint counts it as short */
-	if (!address_fits(d, m)) {
-		count->rx_other++;
-		return false;
-	}
-	if (!checksum_fits(d, m)) {
-		count->rx_checksum++;
-		return false;
-	}
-	return true;
-}
-
-static uint32_t
-device_rx(void *self, struct rte_mbuf **frames, uint32_t count)
-{
-	struct device_queue_end *end = self;
-	uint32_t got = driver_receive(end->device->port, end->queue, frames, (uint16_t)count);
-	uint32_t kept = 0;
-	for (uint32_t i = 0; i < got; i++) {
-		if (frame_admit(end, frames[i]))
-			frames[kept++] = frames[i];
-		else
-			rte_pktmbuf_free(frames[i]);
-	}
-	end->counters.rx_frames += got;
-	return kept;
-}
-
-static void
-device_tx(void *self, struct rte_mbuf **frames, uint32_t count)
-{
-	struct device_queue_end *end = self;
-	uint32_t sent = 0;
-	for (uint32_t tries = 0; tries < DEVICE_TX_TRIES && sent < count; tries++) {
-		uint16_t left = (uint16_t)(count - sent);
-		uint32_t took = driver_send(end->device->port, end->queue, frames + sent, left);
-		sent += took;
-		if (took == 0)
-			rte_pause();
-	}
-	end->counters.tx_frames += sent;
-	if (__builtin_expect(sent < count, 0)) {
-		end->counters.tx_full += count - sent;
-		rte_pktmbuf_free_bulk(frames + sent, count - sent);
-	}
-}
-
 struct port_queue
 device_queue(struct device *d, uint32_t queue)
 {
 	check(queue < d->queues_count);
-	return (struct port_queue){
-	    .self = &d->ends[queue],
-	    .rx_burst = device_rx,
-	    .tx_burst = device_tx,
-	};
+	return device_queue_port(&d->queues[queue]);
 }
 
 /* ---- Opening ------------------------------------------------------------------ */
@@ -196,17 +100,34 @@ ports_write(char *text, size_t size)
 {
 	size_t at = 0;
 	text[0] = '\0';
-	for (uint16_t port = 0; port < RTE_MAX_ETHPORTS; port++) {
+	DRIVER_EACH_PORT (port) {
 		char name[RTE_ETH_NAME_MAX_LEN];
-		if (rte_eth_dev_is_valid_port(port) &&
-		    rte_eth_dev_get_name_by_port(port, name) == 0 && at < size)
+		if (rte_eth_dev_get_name_by_port(port, name) == 0 && at < size)
 			at += (size_t)snprintf(
 			    text + at, size - at, "%s%s", at > 0 ? ", " : "", name);
 	}
 }
 
+/* By its number, its name, or a PCI address in any form that -a takes. */
 static bool
-port_find(struct device *d, const char *wanted, char *error)
+port_is_named(uint16_t port, const char *wanted)
+{
+	char name[RTE_ETH_NAME_MAX_LEN] = "";
+	struct rte_pci_addr own;
+	struct rte_pci_addr given;
+	char *end;
+	unsigned long number = strtoul(wanted, &end, 10);
+	if (wanted[0] != '\0' && *end == '\0')
+		return number == port;
+	rte_eth_dev_get_name_by_port(port, name);
+	return strcmp(name, wanted) == 0 ||
+	       (rte_pci_addr_parse(name, &own) == 0 && rte_pci_addr_parse(wanted, &given) == 0 &&
+		   rte_pci_addr_cmp(&own, &given) == 0);
+}
+
+/* Ports that another one owns, as netvsc does its virtual function, are left out. */
+static bool
+port_find(uint16_t *found, const char *wanted, char *error)
 {
 	char names[160];
 	uint32_t count = rte_eth_dev_count_avail();
@@ -216,21 +137,17 @@ port_find(struct device *d, const char *wanted, char *error)
 				     "--vdev=net_af_packet0,iface=eth1 or -a PCI-ADDRESS");
 	}
 	if (wanted == NULL) {
-		d->port = (uint16_t)rte_eth_find_next(0);
+		*found = driver_next_port(0);
 		if (count == 1)
 			return true;
 		return refuse(
 		    error, "there are %u DPDK ports: say which with --port: %s", count, names);
 	}
-	char *end;
-	unsigned long number = strtoul(wanted, &end, 10);
-	if (wanted[0] != '\0' && *end == '\0' && number < RTE_MAX_ETHPORTS &&
-	    rte_eth_dev_is_valid_port((uint16_t)number)) {
-		d->port = (uint16_t)number;
-		return true;
+	DRIVER_EACH_PORT (port) {
+		*found = port;
+		if (port_is_named(port, wanted))
+			return true;
 	}
-	if (rte_eth_dev_get_port_by_name(wanted, &d->port) == 0)
-		return true;
 	return refuse(error, "--port %.64s: no such DPDK port; there is %s", wanted, names);
 }
 
@@ -251,28 +168,6 @@ mac_check(struct device *d, const struct device_config *config, char *error)
 	    d->name, own, wanted);
 }
 
-/* RSS as senders reckon it (steer.h). */
-static bool
-rss_possible(const struct rte_eth_dev_info *info)
-{
-	return (info->flow_type_rss_offloads & RTE_ETH_RSS_NONFRAG_IPV4_UDP) != 0 &&
-	       info->reta_size >= STEER_TABLE_MIN && info->reta_size <= STEER_TABLE_MAX &&
-	       info->hash_key_size >= STEER_KEY_USED && info->hash_key_size <= STEER_KEY_MAX;
-}
-
-static void
-rss_table_set(struct device *d, uint16_t table_size)
-{
-	struct rte_eth_rss_reta_entry64 table[STEER_TABLE_MAX / RTE_ETH_RETA_GROUP_SIZE] = {0};
-	for (uint16_t i = 0; i < table_size; i++) {
-		struct rte_eth_rss_reta_entry64 *group = &table[i / RTE_ETH_RETA_GROUP_SIZE];
-		group->mask |= 1ull << (i % RTE_ETH_RETA_GROUP_SIZE);
-		group->reta[i % RTE_ETH_RETA_GROUP_SIZE] = steer_table_queue(i, d->queues_count);
-	}
-	/* What the device does otherwise is corrected by hand-over: only speed is lost. */
-	d->can.rss = rte_eth_dev_rss_reta_update(d->port, table, table_size) == 0;
-}
-
 /* Drivers of shared memory pass frames of any size, and say 1500 all the same. */
 static bool
 mtu_is_free(const char *driver)
@@ -281,62 +176,126 @@ mtu_is_free(const char *driver)
 	       strcmp(driver, "net_null") == 0;
 }
 
-/*
- * A memif port has any number, but what counts is how many its peer has, which nobody knows
- * before they are connected: more than one only where that was asked for.
- */
-static uint16_t
-queues_choose(
-    const struct device *d, const struct rte_eth_dev_info *info, const struct device_config *config)
+/* net_af_packet says that its frames have 1518 bytes, whatever it was given. */
+static bool
+mtu_is_told(const char *driver)
 {
-	bool enough = config->queues_count <= info->max_rx_queues &&
-		      config->queues_count <= info->max_tx_queues &&
-		      strcmp(d->driver, "net_memif") != 0;
-	return enough || !config->or_one ? (uint16_t)config->queues_count : 1;
+	return !mtu_is_free(driver) && strcmp(driver, "net_af_packet") != 0;
+}
+
+static uint16_t
+queues_max(const struct rte_eth_dev_info *info)
+{
+	return (uint16_t)RTE_MIN(info->max_rx_queues, info->max_tx_queues);
+}
+
+uint32_t
+device_queues_max(const char *port)
+{
+	char error[DEVICE_ERROR_SIZE];
+	struct rte_eth_dev_info info;
+	uint16_t id = 0;
+	if (!port_find(&id, port, error) || driver_is_virtual(id) ||
+	    rte_eth_dev_info_get(id, &info) != 0)
+		return 0;
+	return device_rss_offered(&info) ? queues_max(&info) : 1;
+}
+
+/* The MTU of the kernel's interface, raised to `least` if that is allowed; 0: there is none. */
+static uint32_t
+interface_mtu(uint32_t index, uint32_t least)
+{
+	struct ifreq request = {0};
+	uint32_t mtu = 0;
+	int fd = index != 0 ? socket(AF_INET, SOCK_DGRAM, 0) : -1;
+	if (fd < 0)
+		return 0;
+	if (if_indextoname(index, request.ifr_name) != NULL && ioctl(fd, SIOCGIFMTU, &request) == 0)
+		mtu = (uint32_t)request.ifr_mtu;
+	request.ifr_mtu = (int)least;
+	if (mtu < least && ioctl(fd, SIOCSIFMTU, &request) == 0)
+		mtu = least;
+	close(fd);
+	return mtu;
+}
+
+static bool
+mtu_refuse(char *error, const char *name, uint32_t most, uint32_t mtu)
+{
+	return refuse(error,
+	    "port %s carries an MTU of %u at most, --mtu is %u: give all nodes --mtu %u", name,
+	    most, mtu, most);
+}
+
+static int
+configure_with(struct device *d, const struct rte_eth_dev_info *info, uint16_t queues, bool rss)
+{
+	struct rte_eth_conf conf = {0};
+	if (queues > queues_max(info))
+		return -EINVAL;
+	if (d->can.checksum)
+		conf.rxmode.offloads |= RTE_ETH_RX_OFFLOAD_IPV4_CKSUM;
+	if (rss) {
+		conf.rxmode.mq_mode = RTE_ETH_MQ_RX_RSS;
+		conf.rx_adv_conf.rss_conf = device_rss_conf(info);
+	}
+	if (d->is_nic || (d->mtu > RTE_ETHER_MTU && mtu_is_told(d->driver)))
+		conf.rxmode.mtu = d->mtu;
+	d->can.rss = rss;
+	d->rss_queues_count = queues;
+	return rte_eth_dev_configure(d->port, queues, queues, &conf);
+}
+
+/*
+ * Some NICs take only a power of two of queues, and others spread as senders expect only then. No
+ * field tells of the former, so the driver is asked for one way after another.
+ */
+static int
+configure_queues(struct device *d, const struct rte_eth_dev_info *info, uint16_t count)
+{
+	uint16_t rounded = d->is_nic ? (uint16_t)rte_align32pow2(count) : count;
+	bool rounded_first = d->can.isolate || info->reta_size < STEER_TABLE_MIN;
+	int result = -EINVAL;
+	d->queues_count = count;
+	for (int rss = count > 1 && d->is_nic && device_rss_offered(info); rss >= 0 && result != 0;
+	     rss--) {
+		result = configure_with(d, info, rss && rounded_first ? rounded : count, rss);
+		if (result != 0 && rounded != count)
+			result =
+			    configure_with(d, info, rss && rounded_first ? count : rounded, rss);
+	}
+	return result;
 }
 
 static bool
 configure(struct device *d, const struct rte_eth_dev_info *info, const struct device_config *config,
     char *error)
 {
-	struct rte_eth_conf conf = {0};
-	uint16_t queues = queues_choose(d, info, config);
-	d->can.checksum = (info->rx_offload_capa & RTE_ETH_RX_OFFLOAD_IPV4_CKSUM) != 0;
-	if (d->can.checksum)
-		conf.rxmode.offloads |= RTE_ETH_RX_OFFLOAD_IPV4_CKSUM;
-	if (queues > 1 && rss_possible(info)) {
-		d->can.rss = true;
-		steer_key_write(d->rss_key, info->hash_key_size);
-		conf.rxmode.mq_mode = RTE_ETH_MQ_RX_RSS;
-		conf.rx_adv_conf.rss_conf = (struct rte_eth_rss_conf){
-		    .rss_key = d->rss_key,
-		    .rss_key_len = info->hash_key_size,
-		    .rss_hf = RTE_ETH_RSS_NONFRAG_IPV4_UDP,
-		};
-	}
-	/* net_af_packet says that its frames have 1518 bytes, whatever it was given. */
-	bool told = !mtu_is_free(d->driver) && strcmp(d->driver, "net_af_packet") != 0;
-	if (config->mtu > RTE_ETHER_MTU && told)
-		conf.rxmode.mtu = config->mtu;
-	if (queues > info->max_rx_queues || queues > info->max_tx_queues) {
+	uint16_t count = (uint16_t)config->queues_count;
+	/*
+	 * A memif port has any number, but what counts is how many its peer has, which nobody knows
+	 * before they are connected. A NIC without RSS would leave the others empty.
+	 */
+	if (config->or_one && (count > queues_max(info) || strcmp(d->driver, "net_memif") == 0 ||
+				  (d->is_nic && !device_rss_offered(info))))
+		count = 1;
+	if (count > queues_max(info))
 		return refuse(error, "port %s has %u queues: give --queues %u, or the device more",
-		    d->name, RTE_MIN(info->max_rx_queues, info->max_tx_queues),
-		    RTE_MIN(info->max_rx_queues, info->max_tx_queues));
-	}
-	if (conf.rxmode.mtu > info->max_mtu) {
-		return refuse(error, "port %s carries an MTU of %u at most, --mtu is %u", d->name,
-		    info->max_mtu, config->mtu);
-	}
-	int result = rte_eth_dev_configure(d->port, queues, queues, &conf);
-	if (result != 0) {
-		return refuse(error,
-		    "port %s (%s) cannot be set up with %u queues and an MTU of "
-		    "%u: %s",
-		    d->name, d->driver, queues, config->mtu, rte_strerror(-result));
-	}
-	d->configured = true;
-	d->queues_count = queues;
-	return true;
+		    d->name, queues_max(info), queues_max(info));
+	if (config->mtu > info->max_mtu && mtu_is_told(d->driver))
+		return mtu_refuse(error, d->name, info->max_mtu, config->mtu);
+	/* Configuring a bifurcated port sets the kernel's MTU too, which must not be lowered. */
+	uint32_t usual = d->bifurcated ? interface_mtu(info->if_index, 0) : RTE_ETHER_MTU;
+	usual = RTE_MIN(usual, (uint32_t)info->max_mtu);
+	d->mtu = RTE_MAX(config->mtu, usual);
+	d->can.checksum = (info->rx_offload_capa & RTE_ETH_RX_OFFLOAD_IPV4_CKSUM) != 0;
+	int result = configure_queues(d, info, count);
+	if (result != 0 && count > 1 && config->or_one)
+		result = configure_queues(d, info, 1);
+	d->configured = result == 0;
+	return result == 0 ||
+	       refuse(error, "port %s (%s) cannot be set up with %u queues and an MTU of %u: %s",
+		   d->name, d->driver, count, config->mtu, rte_strerror(-result));
 }
 
 uint32_t
@@ -352,17 +311,16 @@ device_data_size(uint32_t mtu)
 }
 
 static uint32_t
-buffers_count(uint32_t queues_count, uint32_t ends_count)
+buffers_count(uint32_t descriptors_count, uint32_t ends_count)
 {
-	uint32_t ends = RTE_MAX(queues_count, ends_count);
-	return queues_count * RX_DESCRIPTORS + ends * (BURST_BUFFERS + BUFFER_CACHE_COUNT * 3 / 2) -
-	       1;
+	return descriptors_count + ends_count * (BURST_BUFFERS + BUFFER_CACHE_COUNT * 3 / 2) - 1;
 }
 
 uint32_t
 device_memory_mib(uint32_t queues_count, uint32_t ends_count, uint32_t mtu)
 {
-	uint32_t count = buffers_count(queues_count, ends_count);
+	uint32_t count = buffers_count(
+	    rte_align32pow2(queues_count) * RX_DESCRIPTORS, RTE_MAX(queues_count, ends_count));
 	return (uint32_t)(buffer_pool_memory_device(count, device_data_size(mtu)) >> 20) + 1;
 }
 
@@ -372,52 +330,82 @@ device_queues_count(const struct device *d)
 	return d->queues_count;
 }
 
+uint32_t
+device_rss_queues_count(const struct device *d)
+{
+	return d->rss_queues_count;
+}
+
+uint32_t
+device_tx_capacity(const struct device *d)
+{
+	return d->tx_descriptors + d->queues[0].config.backlog_size;
+}
+
+static void
+queues_init(struct device *d, const struct device_config *config)
+{
+	uint32_t backlog_size = DEVICE_BACKLOG_MAX / rte_align32pow2(d->queues_count);
+	for (uint16_t i = 0; i < d->queues_count; i++) {
+		uint16_t spare = (uint16_t)(d->queues_count + i);
+		d->queues[i].config = (struct device_queue_config){
+		    .port = d->port,
+		    .index = i,
+		    .spare = spare < d->rss_queues_count ? spare : 0,
+		    .checksum = d->can.checksum,
+		    .mac = d->mac,
+		    .backlog = &d->backlogs[i * backlog_size],
+		    .backlog_size = backlog_size,
+		    .monitor = &d->monitor,
+		};
+		if (config->group != NULL)
+			d->queues[i].config.group = *config->group;
+	}
+}
+
 static bool
 queues_open(struct device *d, const struct device_config *config, char *error)
 {
 	char name[POOL_NAME_SIZE];
 	uint16_t rx_count = RX_DESCRIPTORS;
-	uint16_t tx_count = TX_DESCRIPTORS;
-	int socket = rte_eth_dev_socket_id(d->port);
+	d->tx_descriptors = TX_DESCRIPTORS;
+	int result = rte_eth_dev_adjust_nb_rx_tx_desc(d->port, &rx_count, &d->tx_descriptors);
 	snprintf(name, sizeof(name), "device_%u", d->port);
-	uint32_t ends = config->ends_count;
-	uint32_t count = buffers_count(d->queues_count, ends);
-	d->pool = buffer_pool_create_device(name, count, device_data_size(config->mtu));
+	uint32_t ends = RTE_MAX(config->ends_count, (uint32_t)d->queues_count);
+	uint32_t count = buffers_count((uint32_t)d->rss_queues_count * rx_count, ends);
+	d->pool = buffer_pool_create_device(name, count, device_data_size(d->mtu));
 	if (d->pool == NULL) {
-		uint32_t mib = device_memory_mib(d->queues_count, ends, config->mtu);
+		uint32_t mib = device_memory_mib(d->queues_count, ends, d->mtu);
 		return refuse(error,
 		    "EAL has too little memory: port %s needs %u MiB for buffers; "
-		    "give EAL more with -m",
+		    "give EAL more with -m, or reserve more hugepages",
 		    d->name, mib);
 	}
-	int result = rte_eth_dev_adjust_nb_rx_tx_desc(d->port, &rx_count, &tx_count);
-	for (uint16_t i = 0; i < d->queues_count && result == 0; i++) {
-		result = rte_eth_rx_queue_setup(
-		    d->port, i, rx_count, (unsigned int)socket, NULL, d->pool);
+	unsigned int socket = (unsigned int)d->pool->socket_id;
+	for (uint16_t i = 0; i < d->rss_queues_count && result == 0; i++) {
+		result = rte_eth_rx_queue_setup(d->port, i, rx_count, socket, NULL, d->pool);
 		if (result == 0)
-			result = rte_eth_tx_queue_setup(
-			    d->port, i, tx_count, (unsigned int)socket, NULL);
+			result =
+			    rte_eth_tx_queue_setup(d->port, i, d->tx_descriptors, socket, NULL);
 	}
+	queues_init(d, config);
 	if (result == 0)
 		return true;
 	return refuse(error, "port %s (%s) cannot open its queues: %s", d->name, d->driver,
 	    rte_strerror(-result));
 }
 
-/* Whether the kernel's interface behind a port carries as much, or can be told to. */
+/* DPDK lowers the MTU to a NIC's maximum without an error. */
 static bool
-interface_carries(uint32_t index, uint32_t mtu)
+nic_mtu_set(uint16_t port, const char *name, uint32_t mtu, char *error)
 {
-	struct ifreq request = {0};
-	int fd = index != 0 ? socket(AF_INET, SOCK_DGRAM, 0) : -1;
-	if (fd < 0)
-		return false;
-	bool carries = if_indextoname(index, request.ifr_name) != NULL &&
-		       ioctl(fd, SIOCGIFMTU, &request) == 0 && request.ifr_mtu >= (int)mtu;
-	request.ifr_mtu = (int)mtu;
-	carries = carries || ioctl(fd, SIOCSIFMTU, &request) == 0;
-	close(fd);
-	return carries;
+	uint16_t granted = 0;
+	/* Some drivers program the NIC only in this call, and others do not have it. */
+	int result = mtu > RTE_ETHER_MTU ? rte_eth_dev_set_mtu(port, (uint16_t)mtu) : 0;
+	(void)rte_eth_dev_get_mtu(port, &granted);
+	if (result != 0 && result != -ENOTSUP)
+		granted = (uint16_t)RTE_MIN(granted, (uint16_t)RTE_ETHER_MTU);
+	return granted >= mtu || mtu_refuse(error, name, granted, mtu);
 }
 
 bool
@@ -426,6 +414,8 @@ device_mtu_set(uint16_t port, uint32_t mtu, char *error)
 	struct rte_eth_dev_info info;
 	char name[RTE_ETH_NAME_MAX_LEN] = "?";
 	rte_eth_dev_get_name_by_port(port, name);
+	if (!driver_is_virtual(port))
+		return nic_mtu_set(port, name, mtu, error);
 	int result = rte_eth_dev_info_get(port, &info);
 	/* An interface that carries more keeps that. */
 	if (result != 0 || mtu == RTE_ETHER_MTU || mtu_is_free(info.driver_name))
@@ -435,7 +425,7 @@ device_mtu_set(uint16_t port, uint32_t mtu, char *error)
 	/* Who knows of none was told when it was configured, or has no bound. */
 	if (result == 0 || result == -ENOTSUP || mtu <= RTE_ETHER_MTU)
 		return true;
-	if (interface_carries(info.if_index, mtu))
+	if (interface_mtu(info.if_index, mtu) >= mtu)
 		return true;
 	return refuse(error,
 	    "port %s (%s) does not take --mtu %u: %s; raise the interface's as root (ip link set "
@@ -457,12 +447,13 @@ port_start(const struct device *d)
 }
 
 static bool
-start(struct device *d, const struct rte_eth_dev_info *info, const struct device_config *config,
-    char *error)
+start(struct device *d, char *error)
 {
-	/* Before the start: i40e, ice and iavf take none later. */
-	if (!device_mtu_set(d->port, config->mtu, error))
+	/* Before the start: i40e, ice and iavf take no MTU later, and mana no key. */
+	if (!device_mtu_set(d->port, d->mtu, error))
 		return false;
+	if (d->can.rss && !d->can.isolate)
+		(void)device_rss_key_set(d->port);
 	int result = port_start(d);
 	if (result != 0) {
 		/* A memif client's only cause, which it tells as EPERM: nobody is at the socket. */
@@ -475,11 +466,60 @@ start(struct device *d, const struct rte_eth_dev_info *info, const struct device
 		    rte_strerror(-result));
 	}
 	d->started = true;
-	d->can.group = !config->group || rte_eth_allmulticast_enable(d->port) == 0;
+	return true;
+}
+
+/* An isolated port receives only what a rule claims. False: the NIC takes no such rule. */
+static bool
+traffic_claim(struct device *d, const struct device_config *config)
+{
+	uint16_t count = d->can.rss ? d->rss_queues_count : 1;
+	const struct device_flow_claim own = {&d->mac, config->udp_port, count};
+	const struct device_flow_claim group = {config->group, config->group_udp_port, count};
+	if (!device_flow_claim(d->port, &own))
+		return false;
+	d->can.group = config->group == NULL || device_flow_claim(d->port, &group);
+	return true;
+}
+
+/* Directs the node's frames to its queues. */
+static bool
+filters_set(struct device *d, const struct device_config *config, char *error)
+{
+	if (d->can.isolate && traffic_claim(d, config))
+		return true;
+	if (d->can.isolate) {
+		struct rte_flow_error cause;
+		d->can.isolate = false;
+		if (rte_eth_dev_stop(d->port) != 0 || rte_flow_isolate(d->port, 0, &cause) != 0)
+			return refuse(error, "port %s (%s) takes no flow rule for UDP: run as root",
+			    d->name, d->driver);
+		if (!start(d, error))
+			return false;
+	}
+	d->can.group = config->group == NULL || rte_eth_allmulticast_enable(d->port) == 0;
+	/* An untrusted virtual function may grant that in silence and still filter. */
+	if (config->group != NULL && d->is_nic)
+		d->can.group |=
+		    rte_eth_dev_set_mc_addr_list(d->port, &d->queues[0].config.group, 1) == 0;
 	if (d->can.rss)
-		rss_table_set(d, info->reta_size);
-	else if (d->queues_count > 1 && config->first_queue_udp != 0)
-		d->can.flow = device_flow_set(d->port, config->first_queue_udp, 0);
+		d->can.rss = device_rss_key_set(d->port) && device_rss_table_set(d->port);
+	if (!d->can.rss && d->queues_count > 1 && config->first_queue_only)
+		d->can.flow = device_flow_set(d->port, config->udp_port, 0);
+	return true;
+}
+
+/* A replica that began without a link would take its peers for dead. A later link works, too. */
+static bool
+monitor_start(struct device *d, char *error)
+{
+	d->monitor.port = d->port;
+	if (strcmp(d->driver, "net_memif") == 0)
+		d->monitor.restart_queues_count = d->queues_count;
+	if (!device_monitor_start(&d->monitor))
+		return refuse(error, "port %s: no thread can be made: raise ulimit -u", d->name);
+	for (uint32_t i = 0; i < LINK_TRIES && d->is_nic && !d->monitor.status.link_up; i++)
+		rte_delay_us_sleep(LINK_PAUSE_US);
 	return true;
 }
 
@@ -489,10 +529,12 @@ text_write(struct device *d, const struct device_config *config)
 	char mac[RTE_ETHER_ADDR_FMT_SIZE];
 	char left[NOTES_SIZE];
 	rte_ether_format_addr(mac, sizeof(mac), &d->mac);
-	snprintf(left, sizeof(left), "%s%s%s%s", "addresses",
+	const char *kernel = d->can.isolate ? "; the kernel keeps all other traffic"
+					    : "; it takes the kernel's traffic, too";
+	snprintf(left, sizeof(left), "%s%s%s%s%s", "addresses",
 	    d->can.checksum ? "" : ", header checksums",
 	    d->queues_count == 1 || d->can.rss || d->can.flow ? "" : ", hand-over between queues",
-	    d->can.group ? "" : ", groups as the device likes");
+	    d->can.group ? "" : "; no multicast filter", d->bifurcated ? kernel : "");
 	snprintf(d->text, sizeof(d->text), "port %s: %s, %s, MTU %u, %u queue%s%s; in software: %s",
 	    d->name, d->driver, mac, config->mtu, d->queues_count, d->queues_count == 1 ? "" : "s",
 	    d->can.rss ? " by RSS" : (d->can.flow ? " by a flow rule" : ""), left);
@@ -503,7 +545,7 @@ open_port(struct device *d, const struct device_config *config, char *error)
 {
 	struct rte_eth_dev_info info;
 	char why[DEVICE_ERROR_SIZE / 2];
-	if (!port_find(d, config->port, error))
+	if (!port_find(&d->port, config->port, error))
 		return false;
 	rte_eth_dev_get_name_by_port(d->port, d->name);
 	if (!device_plug_fit(&d->port, device_frame_size(config->mtu), why, sizeof(why)))
@@ -513,8 +555,16 @@ open_port(struct device *d, const struct device_config *config, char *error)
 		return refuse(
 		    error, "port %s tells nothing of itself: %s", d->name, rte_strerror(-result));
 	snprintf(d->driver, sizeof(d->driver), "%s", info.driver_name);
+	struct rte_flow_error cause;
+	d->is_nic = !driver_is_virtual(d->port);
+	d->bifurcated = d->is_nic && info.if_index != 0;
+	d->can.isolate =
+	    d->bifurcated && !config->needs_arp && rte_flow_isolate(d->port, 1, &cause) == 0;
+	d->socket = d->is_nic ? rte_eth_dev_socket_id(d->port) : SOCKET_ID_ANY;
+	buffer_socket_prefer(d->socket);
 	if (!mac_check(d, config, error) || !configure(d, &info, config, error) ||
-	    !queues_open(d, config, error) || !start(d, &info, config, error))
+	    !queues_open(d, config, error) || !start(d, error) || !filters_set(d, config, error) ||
+	    !monitor_start(d, error))
 		return false;
 	text_write(d, config);
 	return true;
@@ -529,12 +579,6 @@ device_open(const struct device_config *config, char *error)
 		refuse(error, "EAL has too little memory: give it more with -m");
 		return NULL;
 	}
-	d->groups = config->group;
-	d->log_type = rte_log_register_type_and_pick_level("oskr.device", RTE_LOG_NOTICE);
-	for (uint16_t i = 0; i < LIMIT_QUEUES; i++) {
-		d->ends[i].device = d;
-		d->ends[i].queue = i;
-	}
 	if (open_port(d, config, error))
 		return d;
 	device_close(d);
@@ -546,6 +590,9 @@ device_close(struct device *d)
 {
 	if (d == NULL)
 		return;
+	device_settle(d);
+	for (uint32_t i = 0; i < d->queues_count; i++)
+		device_queue_close(&d->queues[i]);
 	if (d->started)
 		(void)rte_eth_dev_stop(d->port);
 	if (d->configured)
@@ -580,82 +627,33 @@ device_spreads(const struct device *d)
 	return d->can.rss;
 }
 
-static void
-word_set(uint64_t *at, uint64_t value)
+int
+device_socket(const struct device *d)
 {
-	__atomic_store_n(at, value, __ATOMIC_RELAXED);
+	return d->socket;
 }
 
-/*
- * net_memif tries to connect when it is started, and then no more: who came before the
- * switch, or outlived it, would wait for ever. With more queues other lcores poll the port,
- * and it cannot be stopped here.
- */
-static void
-connect_again(struct device *d, uint64_t now_ns)
+bool
+device_memory_is_local(const struct device *d)
 {
-	if (now_ns - d->down_ns < DEVICE_CONNECT_NS || d->queues_count > 1 ||
-	    strcmp(d->driver, "net_memif") != 0)
-		return;
-	d->down_ns = now_ns;
-	word_set(&d->status.connects, d->status.connects + 1);
-	if (rte_eth_dev_stop(d->port) == 0)
-		(void)rte_eth_dev_start(d->port);
+	return d->pool->socket_id == d->socket;
 }
 
-static void
-link_follow(struct device *d, uint64_t now_ns)
+void
+device_settle(struct device *d)
 {
-	struct rte_eth_link link;
-	if (rte_eth_link_get_nowait(d->port, &link) != 0)
-		return;
-	bool up = link.link_status == RTE_ETH_LINK_UP;
-	if (up || d->down_ns == 0)
-		d->down_ns = now_ns;
-	else
-		connect_again(d, now_ns);
-	if (up == d->status.link_up)
-		return;
-	d->status.link_up = up;
-	word_set(&d->status.link_changes, d->status.link_changes + 1);
-	if (d->log_type >= 0)
-		rte_log(RTE_LOG_NOTICE, (uint32_t)d->log_type, "oskr: port %s: link %s\n", d->name,
-		    up ? "up" : "down");
-}
-
-uint32_t
-device_look(void *self, uint64_t now_ns)
-{
-	struct device *d = self;
-	struct rte_eth_stats stats;
-	if (now_ns < d->next_look_ns)
-		return 0;
-	d->next_look_ns = now_ns + DEVICE_LOOK_NS;
-	link_follow(d, now_ns);
-	if (rte_eth_stats_get(d->port, &stats) != 0)
-		return 0;
-	word_set(&d->status.missed, stats.imissed);
-	word_set(&d->status.no_buffer, stats.rx_nombuf);
-	word_set(&d->status.rx_errors, stats.ierrors);
-	word_set(&d->status.tx_errors, stats.oerrors);
-	return 0;
+	device_monitor_stop(&d->monitor);
 }
 
 const struct device_counters *
 device_queue_counters(const struct device *d, uint32_t queue)
 {
 	check(queue < d->queues_count);
-	return &d->ends[queue].counters;
+	return &d->queues[queue].counters;
 }
 
 const struct device_status *
 device_status(const struct device *d)
 {
-	return &d->status;
-}
-
-uint32_t
-device_buffers_missing(const struct device *d)
-{
-	return d->pool->size - rte_mempool_avail_count(d->pool);
+	return &d->monitor.status;
 }

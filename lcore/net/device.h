@@ -13,7 +13,7 @@
  *                             device lets them through
  *
  * Opened and closed on the main lcore; a queue belongs to one lcore. The
- * device's own counters and the link are looked at by the main lcore.
+ * device's own counters and the link are read by a control thread (device_monitor.h).
  */
 #ifndef OSKR_LCORE_DEVICE_H
 #define OSKR_LCORE_DEVICE_H
@@ -23,14 +23,11 @@
 #include <stdint.h>
 
 #include "config/limits.h"
-#include "lcore/net/port.h"
+#include "lcore/net/device_queue.h"
 
 enum {
 	DEVICE_ERROR_SIZE = 256,
 	DEVICE_TEXT_SIZE = 512,
-	DEVICE_LOOK_NS = 100000000,	/* between two looks at counters and link */
-	DEVICE_CONNECT_NS = 2000000000, /* a connection that is down so long is made anew */
-	DEVICE_TX_TRIES = 16,		/* of what the device has no room for, before it is lost */
 };
 
 struct device_config {
@@ -41,31 +38,11 @@ struct device_config {
 	uint32_t mtu;
 	/* The address that the cluster file gives; NULL: the device's own is taken. */
 	const struct rte_ether_addr *mac;
-	bool group; /* frames to group addresses are wanted */
-	/* What comes to this UDP port is the first queue's; 0: each queue's lcore has its own. */
-	uint16_t first_queue_udp;
-};
-
-/* Of one queue; its lcore writes, others read single words. */
-struct device_counters {
-	uint64_t rx_frames;
-	uint64_t rx_other;    /* for somebody else */
-	uint64_t rx_checksum; /* of the IPv4 header: wrong */
-	uint64_t rx_joined;   /* came in several buffers */
-	uint64_t rx_pieces;   /* did, and were too large to join: dropped */
-	uint64_t tx_frames;
-	uint64_t tx_full; /* the device had no room */
-};
-
-/* The device's own, and the link: written by the main lcore. */
-struct device_status {
-	uint64_t missed;    /* no descriptor was free: rx_missed of the driver */
-	uint64_t no_buffer; /* no mbuf was */
-	uint64_t rx_errors;
-	uint64_t tx_errors;
-	uint64_t link_changes;
-	uint64_t connects; /* tries to connect again */
-	bool link_up;
+	const struct rte_ether_addr *group; /* the multicast address to receive; or NULL */
+	uint16_t udp_port;		    /* the node's */
+	uint16_t group_udp_port;
+	bool first_queue_only; /* all that comes to udp_port is the first queue's */
+	bool needs_arp;	       /* so a port that is shared with the kernel cannot be isolated */
 };
 
 struct device;
@@ -93,8 +70,22 @@ uint32_t device_data_size(uint32_t mtu);
  */
 bool device_mtu_set(uint16_t port, uint32_t mtu, char *error);
 
+/* The most queues that the NIC of this name (as device_config.port) has; 0: it is no NIC. */
+uint32_t device_queues_max(const char *port);
+
 /* As many as were asked for, or one (device_config.or_one). */
 uint32_t device_queues_count(const struct device *d);
+
+/* The receive queues that RSS chooses from: those, or the next power of two. */
+uint32_t device_rss_queues_count(const struct device *d);
+
+/* Frames that one queue may hold for sending: in its ring, which is freed lazily, and its backlog.
+ */
+uint32_t device_tx_capacity(const struct device *d);
+
+/* The port's NUMA node, or SOCKET_ID_ANY; and whether its receive buffers are there. */
+int device_socket(const struct device *d);
+bool device_memory_is_local(const struct device *d);
 
 struct port_queue device_queue(struct device *d, uint32_t queue);
 
@@ -106,13 +97,10 @@ const char *device_name(const struct device *d);
 /* Spreads by RSS as steer.h computes it? */
 bool device_spreads(const struct device *d);
 
-/* For the loop of the main lcore; `self` is a struct device. Returns 0: it is never busy. */
-uint32_t device_look(void *self, uint64_t now_ns);
+/* Once the lcores have stopped: makes device_status() final. */
+void device_settle(struct device *d);
 
 const struct device_counters *device_queue_counters(const struct device *d, uint32_t queue);
 const struct device_status *device_status(const struct device *d);
-
-/* Buffers that have not come back, after device_close() of all but the pool: leaks. */
-uint32_t device_buffers_missing(const struct device *d);
 
 #endif

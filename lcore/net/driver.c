@@ -4,6 +4,7 @@
 
 #include <linux/membarrier.h>
 #include <rte_interrupts.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -15,6 +16,21 @@ enum {
 };
 
 struct driver_lcore driver_lcores[RTE_MAX_LCORE];
+
+bool
+driver_is_virtual(uint16_t port)
+{
+	static const char *const names[] = {"net_af_packet", "net_af_xdp", "net_memif", "net_null",
+	    "net_pcap", "net_ring", "net_tap"};
+	struct rte_eth_dev_info info;
+	if (rte_eth_dev_info_get(port, &info) != 0)
+		return false;
+	for (size_t i = 0; i < RTE_DIM(names); i++) {
+		if (strcmp(info.driver_name, names[i]) == 0)
+			return true;
+	}
+	return false;
+}
 
 /* The link is marked as down: who begins a burst after the barrier sees that, and reads nothing. */
 static void

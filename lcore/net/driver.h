@@ -16,6 +16,23 @@ struct driver_lcore {
 
 extern struct driver_lcore driver_lcores[RTE_MAX_LCORE];
 
+/*
+ * Does the port's driver copy frames with the CPU, as those of memif, af_packet and tap do? Any
+ * other is taken for a NIC, which needs DMA addresses and may be slow to answer control calls.
+ */
+bool driver_is_virtual(uint16_t port);
+
+/* The first port from `from` on that no other port owns; RTE_MAX_ETHPORTS if there is none. */
+static inline uint16_t
+driver_next_port(uint32_t from)
+{
+	return (uint16_t)rte_eth_find_next_owned_by((uint16_t)from, RTE_ETH_DEV_NO_OWNER);
+}
+
+#define DRIVER_EACH_PORT(port)                                               \
+	for (uint16_t port = driver_next_port(0); (port) < RTE_MAX_ETHPORTS; \
+	     (port) = driver_next_port((port) + 1u))
+
 /* The barrier is the compiler's: the thread that waits makes the CPU's. */
 static inline atomic_bool *
 driver_enter(void)

@@ -11,83 +11,9 @@
 #include "engine/net/enrol.h"
 #include "engine/node/pillar.h"
 #include "lcore/net/buffer.h"
-#include "lcore/net/flow.h"
+#include "lcore/net/endpoint_inner.h"
 #include "lcore/net/sockets.h"
 #include "lcore/net/steer.h"
-
-enum {
-	LOOP_MAX = OUTBOX_SENDS_MAX, /* messages to oneself waiting for the next burst */
-	TX_MAX = 64,		     /* frames gathered for one tx_burst */
-	TX_AHEAD = 4,		     /* envelopes that are on their way to the cache */
-	/* All senders' windows share a ring: net_af_packet has 512 frames, the switch 1024. */
-	RING_FRAMES_DEVICE = 448,
-	RING_FRAMES_SWITCH = 896,
-	WINDOW_MIN = 16,
-	PATIENCE_NS = 125000000,
-	PACE_STEP_NS_MAX = 5000000, /* longer gaps between polls are our delay, not a receiver's */
-};
-static_assert((LOOP_MAX & (LOOP_MAX - 1)) == 0, "a ring");
-
-/* In the place of a PROBE's digest. Its `view` is the sender's link, its `seq` the count. */
-struct probe_origin {
-	uint16_t node; /* replica or sequencer, as in a mask of receivers; or client node */
-	uint8_t part;
-	uint8_t is_client;
-	struct frame_address address;
-};
-static_assert(sizeof(struct probe_origin) <= 32, "it replaces the digest");
-
-struct endpoint {
-	struct port_queue queue;
-	struct rte_mempool *pool;
-	uint32_t envelope_size;
-	uint32_t message_offset; /* of a buffer's message, from its mbuf on */
-	uint32_t slots_count;
-	uint64_t own_mask;	  /* bit of the own replica; 0 in a client */
-	uint64_t receivers;	  /* replicas and sequencers */
-	uint64_t others_mask;	  /* all other replicas; 0: they have no group address */
-	uint64_t clients_unknown; /* mask of client nodes */
-	uint16_t replicas_count;
-	uint16_t clients_count;
-	uint16_t udp_port;
-	uint32_t held_count;
-	uint32_t tx_count;
-	uint32_t loop_first;
-	uint32_t loop_count;
-	struct flow *flows; /* one for each template; NULL unless paced */
-	const uint16_t *slot_clients;
-	struct notes *notes;
-	struct neighbour *neighbour;
-	struct routes *routes;
-	struct frame_address self;
-	struct frame_template groups[1 + LIMIT_PILLARS]; /* of each part */
-	uint64_t steered_ns[LIMIT_REPLICAS + 1]; /* when ports were changed; the group's last */
-	struct endpoint_counters counters;
-	struct rte_mbuf *held[SHARD_BURST_MAX]; /* what the present burst's datagrams lie in */
-	struct rte_mbuf *tx[TX_MAX];
-	struct rte_mbuf *loop[LOOP_MAX];
-	bool loop_own[LOOP_MAX]; /* sealed here, not another's that was relayed */
-	uint16_t instances_count;
-	uint16_t parts_max;   /* templates of each replica */
-	uint16_t group_parts; /* of each replica, where the group can be used */
-	bool has_group;
-	struct frame_address group;
-	struct frame_address *addresses; /* of replicas; behind the templates */
-	uint16_t pillars[LIMIT_REPLICAS];
-	uint16_t queues[LIMIT_REPLICAS];
-	struct flow_rules rules; /* their clock advances only while the endpoint is polled */
-	struct probe_origin origin;
-	uint64_t paced_ns;
-	struct flow *timed; /* its timed PROBE was echoed in this burst; NULL: no link's was */
-	uint64_t timed_ns;  /* when that PROBE had left */
-	uint32_t templates_count;
-	uint32_t flows_count;
-	uint32_t queued;
-	uint32_t flow_work; /* since the last endpoint_pace() */
-	bool congested;
-	/* To each part of each replica, then to client nodes, and to sequencers. */
-	struct frame_template templates[];
-};
 
 /* To replicas of several queues by a source port that leads to the one of the part. */
 static void
@@ -127,8 +53,8 @@ replica_set(struct endpoint *e, uint16_t replica, uint16_t queues_count, uint16_
  * The group's frames are told from others' by the port alone: it must be everybody's. All
  * must have their parts alike, too, so that one source port is right for all.
  */
-static bool
-group_fits(const struct endpoint *e)
+bool
+endpoint_group_fits(const struct endpoint *e)
 {
 	for (uint32_t i = 0; i < e->replicas_count; i++) {
 		if (e->addresses[i].port != e->group.port || e->queues[i] != e->queues[0] ||
@@ -143,9 +69,10 @@ group_set(struct endpoint *e)
 {
 	uint64_t all = ~0ull >> (64 - e->replicas_count);
 	e->others_mask = 0;
-	if (!e->has_group || !group_fits(e))
+	if (!e->has_group || !endpoint_group_fits(e))
 		return;
-	e->others_mask = all & ~e->own_mask;
+	if (!e->discovery.on || e->discovery.multicast)
+		e->others_mask = all & ~e->own_mask;
 	e->group_parts = 1 + e->pillars[0];
 	for (uint32_t part = 0; part < e->group_parts; part++)
 		template_set(e, &e->groups[part], &e->group, part, e->queues[0]);
@@ -157,7 +84,8 @@ endpoint_parts_set(
 {
 	check(replica < e->replicas_count);
 	bool fits = pillars_count < e->parts_max && queues_count <= LIMIT_QUEUES &&
-		    (pillars_count == 0 || queues_count == 1 || queues_count == pillars_count + 1);
+		    (pillars_count == 0 || queues_count == 1 || queues_count == pillars_count + 1 ||
+			queues_count == rte_align32pow2(pillars_count + 1u));
 	if (!fits) {
 		queues_count = 1;
 		pillars_count = 0;
@@ -169,6 +97,19 @@ endpoint_parts_set(
 	group_set(e);
 }
 
+static void
+origin_set(struct endpoint *e, const struct endpoint_config *config)
+{
+	e->origin = (struct probe_origin){config->self, (uint8_t)config->part, false, e->self,
+	    {(uint8_t)config->queues_count, (uint8_t)config->pillars_count}};
+	if (config->self >= e->replicas_count + e->clients_count) {
+		e->origin.node -= e->clients_count;
+	} else if (config->self >= e->replicas_count) {
+		e->origin.node -= e->replicas_count;
+		e->origin.is_client = true;
+	}
+}
+
 static bool
 flows_open(struct endpoint *e, const struct endpoint_config *config, uint32_t count)
 {
@@ -178,13 +119,6 @@ flows_open(struct endpoint *e, const struct endpoint_config *config, uint32_t co
 	uint32_t senders = e->replicas_count * RTE_MAX(1u, (uint32_t)config->pillars_count) + 1;
 	e->rules.window = RTE_MAX(ring / senders, (uint32_t)WINDOW_MIN);
 	e->rules.patience_ns = config->patience_ns != 0 ? config->patience_ns : PATIENCE_NS;
-	e->origin = (struct probe_origin){config->self, (uint8_t)config->part, false, e->self};
-	if (config->self >= e->replicas_count + e->clients_count) {
-		e->origin.node -= e->clients_count;
-	} else if (config->self >= e->replicas_count) {
-		e->origin.node -= e->replicas_count;
-		e->origin.is_client = true;
-	}
 	e->flows = rte_calloc("flows", count, sizeof(*e->flows), 0);
 	e->flows_count = e->flows != NULL ? count : 0;
 	/* Other links see their first ECHO during enrolment, which sequencers take no part in. */
@@ -235,6 +169,10 @@ endpoint_open(const struct endpoint_config *config)
 	for (uint32_t i = config->replicas_count; i < nodes_count; i++)
 		template_set(e, template_of_client(e, i - config->replicas_count),
 		    &config->addresses[i], 0, config->queues_count);
+	origin_set(e, config);
+	e->discovery.on = config->discovers;
+	/* On sockets an unpaced replica echoes too, or a sequencer would take it as silent. */
+	e->controls = config->paced || config->routes != NULL || config->discovers;
 	e->has_group = config->group != NULL;
 	if (e->has_group)
 		e->group = *config->group;
@@ -282,10 +220,9 @@ endpoint_astray(struct endpoint *e, const struct message_header *said, uint64_t 
 	uint64_t *last_ns = &e->steered_ns[group ? LIMIT_REPLICAS : said->sender];
 	uint16_t port = (uint16_t)said->seq;
 	/* About a port that is no longer used, it is late news. */
-	uint32_t part = 0;
-	while (part < parts_count && frame_template_port(&list[part]) != port)
-		part++;
-	if (part == parts_count || now_ns - *last_ns < STEER_CHANGE_NS)
+	uint32_t part = part_of(e, said, said->sender);
+	if (part >= parts_count || frame_template_port(&list[part]) != port ||
+	    now_ns - *last_ns < STEER_CHANGE_NS)
 		return;
 	frame_template_port_set(&list[part], steer_port_next(port));
 	*last_ns = now_ns;
@@ -360,22 +297,38 @@ tx_put(struct endpoint *e, struct rte_mbuf *m)
 
 /* Sends a PROBE or an ECHO, outside of the window. Without a buffer it is lost. */
 static void
-control_send(struct endpoint *e, uint32_t link, struct message_header header)
+control_put(struct endpoint *e, const struct frame_template *to, uint32_t part,
+    struct message_header header)
 {
 	struct rte_mbuf *m;
 	if (buffer_alloc(e->pool, &m, 1) != 1)
 		return;
-	uint32_t part = link < (uint32_t)e->replicas_count * e->parts_max ? link % e->parts_max : 0;
 	header.size = sizeof(header);
 	header.instance = part > 0 ? (uint16_t)(part - 1) : MESSAGE_INSTANCE_NONE;
 	header.protocol = ENROL_PROTOCOL;
 	header.version = MESSAGE_VERSION;
 	memcpy(header.digest, &e->origin, sizeof(e->origin));
 	memcpy(frame_message(m), &header, sizeof(header));
-	frame_write(m, &e->templates[link], sizeof(header));
+	frame_write(m, to, sizeof(header));
 	e->counters.tx_bytes += sizeof(header);
 	tx_put(e, m);
 	e->flow_work++;
+}
+
+static void
+control_send(struct endpoint *e, uint32_t link, struct message_header header)
+{
+	uint32_t part = link < (uint32_t)e->replicas_count * e->parts_max ? link % e->parts_max : 0;
+	control_put(e, &e->templates[link], part, header);
+}
+
+void
+endpoint_probe_send(
+    struct endpoint *e, const struct frame_template *to, uint32_t part, uint32_t link)
+{
+	control_put(e, to, part,
+	    (struct message_header){.type = ENROL_PROBE, .view = link, .seq = e->discovery.round});
+	tx_flush(e);
 }
 
 static void
@@ -519,7 +472,7 @@ controls_take(struct endpoint *e, struct datagram *list, uint32_t count)
 			probe_answer(e, h);
 		else if (ours && h->type == ENROL_ECHO && h->view < e->flows_count)
 			echo_take(e, &e->flows[h->view], h->seq);
-		else
+		else if (!ours || h->type != ENROL_ECHO || !endpoint_discover_take(e, h))
 			list[left++] = list[i];
 	}
 	tx_flush(e);
@@ -792,8 +745,7 @@ endpoint_receive(struct endpoint *e, struct datagram *list, uint32_t count_max)
 		if (data != NULL)
 			list[count++] = (struct datagram){.data = data, .size = size};
 	}
-	/* On sockets an unpaced replica echoes too, or a sequencer would take it as silent. */
-	return e->flows != NULL || e->routes != NULL ? controls_take(e, list, count) : count;
+	return e->controls ? controls_take(e, list, count) : count;
 }
 
 void

@@ -39,8 +39,9 @@ struct endpoint_config {
 	uint16_t pillars_count;
 	uint16_t parts_max;
 	uint16_t instances_count;
-	uint16_t part; /* of the own replica */
-	bool paced;    /* with flow control (lcore/net/flow.h): the owner calls endpoint_pace() */
+	uint16_t part;	/* of the own replica */
+	bool paced;	/* with flow control (lcore/net/flow.h): the owner calls endpoint_pace() */
+	bool discovers; /* the owner calls endpoint_discover(), which decides on multicast */
 	uint64_t patience_ns;	     /* how long it waits for a receiver; 0: the default */
 	struct neighbour *neighbour; /* sees what is no message; NULL: nobody does */
 	struct routes *routes;	     /* of a port on sockets (sockets.h); else NULL */
@@ -87,6 +88,18 @@ void endpoint_release(struct endpoint *e);
  * control has done since the last call; 0 means idle.
  */
 uint32_t endpoint_pace(struct endpoint *e, uint64_t now_ns);
+
+/* A task of the owner's loop: probes multicast and the replicas' layouts. Returns 0. */
+uint32_t endpoint_discover(void *self, uint64_t now_ns);
+
+enum endpoint_multicast {
+	MULTICAST_NONE, /* there is no group address */
+	MULTICAST_USED,
+	MULTICAST_LOST,	 /* some replica does not echo the group's probes */
+	MULTICAST_UNFIT, /* the replicas differ in UDP port, queues or pillars */
+};
+
+enum endpoint_multicast endpoint_multicast(const struct endpoint *e);
 
 /* Frames that wait for a window. */
 uint32_t endpoint_queued(const struct endpoint *e);

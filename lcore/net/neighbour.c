@@ -22,7 +22,9 @@ enum {
 	/* RFC 792; DPDK has renamed its own. */
 	ICMP_ECHO_REPLY = 0,
 	ICMP_ECHO_REQUEST = 8,
-	FRAME_SIZE_MIN = 60, /* without the check sequence (IEEE 802.3) */
+	IGMP_REPORT = 0x16,
+	OPTION_ROUTER_ALERT = 0x94, /* RFC 2113 */
+	FRAME_SIZE_MIN = 60,	    /* without the check sequence (IEEE 802.3) */
 };
 
 /* A frame as it came: copied headers, since it may stand at any address. */
@@ -229,4 +231,40 @@ neighbour_see(struct neighbour *n, const struct rte_mbuf *m)
 		arp_see(n, &seen);
 	else if (seen.ether.ether_type == rte_cpu_to_be_16(RTE_ETHER_TYPE_IPV4))
 		ip_see(n, &seen);
+}
+
+void
+neighbour_join(struct neighbour *n, const struct frame_address *group)
+{
+	struct {
+		struct rte_ipv4_hdr ip;
+		uint8_t option[4];
+		uint8_t type;
+		uint8_t unused;
+		uint16_t checksum;
+		rte_be32_t group;
+	} report = {
+	    .ip = {.version_ihl = RTE_IPV4_VHL_DEF + 1,
+		.total_length = rte_cpu_to_be_16(sizeof(report)),
+		.time_to_live = 1,
+		.next_proto_id = IPPROTO_IGMP,
+		.src_addr = rte_cpu_to_be_32(n->config.self.ip),
+		.dst_addr = rte_cpu_to_be_32(group->ip)},
+	    .option = {OPTION_ROUTER_ALERT, sizeof(report.option)},
+	    .type = IGMP_REPORT,
+	    .group = rte_cpu_to_be_32(group->ip),
+	};
+	const size_t header_size = IP_SIZE + sizeof(report.option);
+	const struct seen to = {
+	    .ether = {.src_addr = group->mac, .ether_type = RTE_BE16(RTE_ETHER_TYPE_IPV4)}};
+	/* A flood of pings must not use up the report's credit. */
+	n->credit_ns += ANSWER_NS;
+	struct rte_mbuf *m = answer_begin(n, sizeof(report));
+	if (m == NULL)
+		return;
+	report.ip.hdr_checksum = (uint16_t)~rte_raw_cksum(&report, header_size);
+	report.checksum = (uint16_t)~rte_raw_cksum(
+	    (uint8_t *)&report + header_size, sizeof(report) - header_size);
+	memcpy(rte_pktmbuf_mtod(m, uint8_t *) + ETHERNET_SIZE, &report, sizeof(report));
+	answer_send(n, m, &to);
 }

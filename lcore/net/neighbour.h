@@ -58,4 +58,10 @@ void neighbour_time(struct neighbour *n, uint64_t now_ns);
  */
 void neighbour_see(struct neighbour *n, const struct rte_mbuf *m);
 
+/*
+ * Sends an IGMPv2 membership report (RFC 2236). Repeated every second, it keeps a snooping switch
+ * forwarding the group without our hearing its queries, which a NIC may filter.
+ */
+void neighbour_join(struct neighbour *n, const struct frame_address *group);
+
 #endif

@@ -250,7 +250,9 @@ astray_tell(struct steer_end_of *end, struct rte_mbuf *stray)
 	struct message_header said;
 	struct rte_mbuf *m;
 	bool group;
-	if (!origin(s, stray, &to, &said, &group) || buffer_alloc(s->config.pool, &m, 1) != 1)
+	/* Enrolment precedes steering: its sender does not know our queues yet. */
+	if (!origin(s, stray, &to, &said, &group) || said.protocol == ENROL_PROTOCOL ||
+	    buffer_alloc(s->config.pool, &m, 1) != 1)
 		return;
 	struct message_header header = {
 	    .size = sizeof(header),

@@ -38,7 +38,7 @@ enum {
 	STEER_KEY_MAX = 64,   /* of any NIC: i40e and ice want 52 */
 	STEER_KEY_USED = 16,  /* by IPv4 addresses and UDP ports: 12 bytes, and a word beyond */
 	STEER_TABLE_MIN = 64, /* entries of a device's redirection table */
-	STEER_TABLE_MAX = 512,
+	STEER_TABLE_MAX = 2048,
 	STEER_BURST = 32,	  /* frames handed over at once */
 	STEER_RING_SIZE = 1024,	  /* frames on their way between ends, at most, for each of them */
 	STEER_PORT_FIRST = 49152, /* dynamic ports, RFC 6335, 6 */

@@ -109,6 +109,7 @@ process_add(const struct process *p, struct count_rows *rows)
 	} else {
 		queues_row(p, rows, "port_other", offsetof(struct device_counters, rx_other));
 		queues_row(p, rows, "port_joined", offsetof(struct device_counters, rx_joined));
+		queues_row(p, rows, "port_waited", offsetof(struct device_counters, tx_waited));
 		row(rows, "link_changes", &device_status(p->device)->link_changes);
 		row(rows, "link_connects", &device_status(p->device)->connects);
 	}

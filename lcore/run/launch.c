@@ -15,12 +15,10 @@
 
 #include "engine/base/check.h"
 
-#define HUGEPAGES_DIR "/sys/kernel/mm/hugepages/hugepages-2048kB/"
-
 enum {
-	HUGEPAGE_SIZE = 2 * 1024 * 1024,
 	HUGEPAGE_MIB = 2,
 	HUGEPAGE_SIZE_LOG = 21,
+	GIGAPAGE_SIZE_LOG = 30,
 	/* DPDK's RTE_MAX_LCORE: an lcore's number is less. CPUs above it need a mapping. */
 	LCORES_MAX = 128,
 	CPU_LIST_SIZE = 1024,
@@ -77,35 +75,13 @@ argument_add(struct launch_plan *plan, const char *format, ...)
 	return 0;
 }
 
-/* Writes the CPUs as "0-3,8"; returns -E2BIG when they do not fit. */
-static int
-cpu_list_write(const uint16_t *cpus, uint32_t count, char *text, uint32_t text_size)
-{
-	uint32_t size = 0;
-	text[0] = '\0';
-	for (uint32_t first = 0, next; first < count; first = next) {
-		next = first + 1;
-		while (next < count && cpus[next] == cpus[next - 1] + 1)
-			next++;
-		const char *comma = first > 0 ? "," : "";
-		int wrote = next - first == 1 ? snprintf(text + size, text_size - size, "%s%u",
-						    comma, cpus[first])
-					      : snprintf(text + size, text_size - size, "%s%u-%u",
-						    comma, cpus[first], cpus[next - 1]);
-		if (wrote < 0 || (uint32_t)wrote >= text_size - size)
-			return -E2BIG;
-		size += (uint32_t)wrote;
-	}
-	return 0;
-}
-
 /* One lcore a CPU, numbered as the CPU, where DPDK's numbers reach. */
 static int
 lcores_add_own(struct launch_plan *plan, const struct launch_machine *machine, uint32_t count)
 {
 	char list[CPU_LIST_SIZE];
 	if (machine->cpus[count - 1] < LCORES_MAX) {
-		if (cpu_list_write(machine->cpus, count, list, sizeof(list)) != 0)
+		if (launch_list_write(machine->cpus, count, list, sizeof(list)) != 0)
 			return -E2BIG;
 		if (argument_add(plan, "-l") != 0)
 			return -E2BIG;
@@ -129,7 +105,7 @@ static int
 lcores_add_shared(struct launch_plan *plan, const struct launch_machine *machine, uint32_t count)
 {
 	char list[CPU_LIST_SIZE];
-	if (cpu_list_write(machine->cpus, machine->cpus_count, list, sizeof(list)) != 0)
+	if (launch_list_write(machine->cpus, machine->cpus_count, list, sizeof(list)) != 0)
 		return -E2BIG;
 	if (argument_add(plan, "--lcores") != 0)
 		return -E2BIG;
@@ -190,6 +166,9 @@ memory_given(const struct launch_plan *plan, uint32_t otherwise)
 static int
 small_pages_add(struct launch_plan *plan, const struct launch_machine *machine, uint32_t memory_mib)
 {
+	/* A buffer for DMA does not cross a page, which wastes up to half of a small one. */
+	if (GIVEN(plan, "-a", "--allow"))
+		memory_mib *= 2;
 	if ((!GIVEN(plan, "--no-huge") && argument_add(plan, "--no-huge") != 0) ||
 	    (!GIVEN(plan, "--no-shconf") && argument_add(plan, "--no-shconf") != 0))
 		return -E2BIG;
@@ -378,9 +357,12 @@ launch_choose(struct launch_plan *plan, const struct launch_machine *machine,
 }
 
 static uint64_t
-hugepages_read(const char *path)
+hugepages_read(int size_log, const char *name)
 {
+	char path[MOUNT_SIZE];
 	unsigned long long value = 0;
+	snprintf(path, sizeof(path), "/sys/kernel/mm/hugepages/hugepages-%ukB/%s",
+	    1u << (size_log - 10), name);
 	FILE *file = fopen(path, "re");
 	if (file == NULL)
 		return 0;
@@ -390,27 +372,37 @@ hugepages_read(const char *path)
 	return value;
 }
 
+static uint64_t
+hugepages_free_mib(int size_log)
+{
+	uint64_t free_pages = hugepages_read(size_log, "free_hugepages");
+	uint64_t promised = hugepages_read(size_log, "resv_hugepages");
+	return free_pages > promised ? (free_pages - promised) << (size_log - 20) : 0;
+}
+
 /* Maps one and fills it, without the SIGBUS that a cgroup's limit would cause. */
 static bool
-hugepage_try(void)
+hugepage_try(int size_log)
 {
-	int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_HUGETLB | HUGEPAGE_SIZE_LOG << MAP_HUGE_SHIFT;
-	void *page = mmap(NULL, HUGEPAGE_SIZE, PROT_READ | PROT_WRITE, flags, -1, 0);
+	size_t size = (size_t)1 << size_log;
+	int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_HUGETLB | size_log << MAP_HUGE_SHIFT;
+	void *page = mmap(NULL, size, PROT_READ | PROT_WRITE, flags, -1, 0);
 	if (page == MAP_FAILED)
 		return false;
 	bool usable = true;
 #ifdef MADV_POPULATE_WRITE
 	/* EINVAL: a kernel before 5.14, which cannot tell. */
-	usable = madvise(page, HUGEPAGE_SIZE, MADV_POPULATE_WRITE) == 0 || errno == EINVAL;
+	usable = madvise(page, size, MADV_POPULATE_WRITE) == 0 || errno == EINVAL;
 #endif
-	munmap(page, HUGEPAGE_SIZE);
+	munmap(page, size);
 	return usable;
 }
 
 /* Files in hugepages: as DPDK has them without --in-memory. */
 static bool
-hugepages_mounted(void)
+hugepages_mounted(int size_log)
 {
+	const char *size = size_log == GIGAPAGE_SIZE_LOG ? "pagesize=1024M" : "pagesize=2M";
 	char line[MOUNT_SIZE];
 	bool found = false;
 	FILE *mounts = fopen("/proc/mounts", "re");
@@ -419,7 +411,8 @@ hugepages_mounted(void)
 	while (!found && fgets(line, sizeof(line), mounts) != NULL) {
 		char folder[MOUNT_SIZE / 2];
 		found = sscanf(line, "%*s %511s hugetlbfs ", folder) == 1 &&
-			strstr(line, " hugetlbfs ") != NULL && access(folder, W_OK | X_OK) == 0;
+			strstr(line, " hugetlbfs ") != NULL && strstr(line, size) != NULL &&
+			access(folder, W_OK | X_OK) == 0;
 	}
 	fclose(mounts);
 	return found;
@@ -467,12 +460,12 @@ launch_look(struct launch_machine *machine)
 	memset(machine, 0, sizeof(*machine));
 	machine->pid = (uint32_t)getpid();
 	cpus_look(machine);
-	uint64_t free_pages = hugepages_read(HUGEPAGES_DIR "free_hugepages");
-	uint64_t promised = hugepages_read(HUGEPAGES_DIR "resv_hugepages");
-	if (free_pages > promised)
-		machine->hugepages_free_mib = (free_pages - promised) * HUGEPAGE_MIB;
-	machine->hugepages_usable = machine->hugepages_free_mib > 0 && hugepage_try();
-	machine->hugepages_mounted = hugepages_mounted();
+	uint64_t small_mib = hugepages_free_mib(HUGEPAGE_SIZE_LOG);
+	uint64_t large_mib = hugepages_free_mib(GIGAPAGE_SIZE_LOG);
+	int size_log = large_mib > small_mib ? GIGAPAGE_SIZE_LOG : HUGEPAGE_SIZE_LOG;
+	machine->hugepages_free_mib = small_mib + large_mib;
+	machine->hugepages_usable = machine->hugepages_free_mib > 0 && hugepage_try(size_log);
+	machine->hugepages_mounted = hugepages_mounted(size_log);
 	machine->cards_given = cards_given();
 }
 

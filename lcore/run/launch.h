@@ -28,6 +28,7 @@ enum {
 	LAUNCH_TEXT_SIZE = 8192,     /* bytes of the arguments that are made here */
 	LAUNCH_CPUS_MAX = 1024,	     /* as many as a cpu_set_t has */
 	LAUNCH_MEMORY_MIB = 512,     /* taken without hugepages unless asked otherwise */
+	LAUNCH_NAMES_SIZE = 320,     /* bytes of any list of lcores */
 	LAUNCH_EXIT_STATUS = 2,	     /* of a program whose start failed */
 	LAUNCH_CPU_ANY = UINT16_MAX, /* an lcore that is not bound to one CPU */
 };
@@ -36,7 +37,7 @@ enum {
 struct launch_machine {
 	uint32_t cpus_count;
 	uint16_t cpus[LAUNCH_CPUS_MAX]; /* that this process may use, ascending */
-	uint64_t hugepages_free_mib;	/* in 2 MiB pages */
+	uint64_t hugepages_free_mib;	/* in pages of 2 MiB and 1 GiB */
 	bool hugepages_usable;		/* this process could map one */
 	bool hugepages_mounted;		/* as a file system that it may write to */
 	bool cards_given;		/* a PCI card has a driver for DPDK */
@@ -76,6 +77,18 @@ struct launch_plan {
 /* Do DPDK's arguments choose the lcores? */
 bool launch_lcores_given(const struct launch_plan *plan);
 
+/* How many they name with -l, -c or --lcores, before DPDK has read them; 0: none, or unknown. */
+uint32_t launch_lcores_count(const struct launch_plan *plan);
+
+/* The value of one of DPDK's options, or NULL. */
+const char *launch_value(const struct launch_plan *plan, const char *option);
+
+/* The path of a file in a PCI device's sysfs folder. False: -a's `device` is no PCI address. */
+bool launch_pci_path(const char *device, const char *file, char path[LAUNCH_NAMES_SIZE]);
+
+/* Writes ascending numbers as "0-3,8". Returns 0, or -E2BIG if they do not fit. */
+int launch_list_write(const uint16_t *numbers, uint32_t count, char *text, uint32_t text_size);
+
 /*
  * Ends the process with a line that names what its processor lacks of what the program was
  * compiled for. Runs by itself before main(); called by launch_split(), so that it is there.
@@ -97,6 +110,9 @@ int launch_split(struct launch_plan *plan, int argc, char **argv);
 const char *launch_misplaced(int argc, char *const *argv);
 
 void launch_look(struct launch_machine *machine);
+
+/* Keeps only the CPUs on the NUMA node of the PCI device that -a names, if there are any. */
+void launch_look_near(struct launch_machine *machine, const struct launch_plan *plan);
 
 /*
  * Adds to the user's arguments for DPDK what they leave open: memory, cards, lcores; what is
@@ -129,6 +145,10 @@ struct launch_lcores {
 
 /* After launch_eal(). Returns 0, or -E2BIG when there are more than LIMIT_LCORES. */
 int launch_lcores(struct launch_lcores *lcores);
+
+/* Writes "lcore 3" or "lcores 1-4" for a mask of indexes into `lcores`. Returns `text`. */
+const char *launch_lcores_name(
+    const struct launch_lcores *lcores, uint64_t mask, char text[LAUNCH_NAMES_SIZE]);
 
 /* Gives DPDK's memory and files back. No lcore may be running. */
 void launch_end(void);

@@ -96,6 +96,8 @@ static const struct reason reasons[] = {
     {"failed to parse device", DETAIL_QUOTED, "no such device or driver: ",
 	" (-a or --vdev); devices: dpdk-devbind.py --status; virtual ones are named driver and "
 	"number, as net_tap0"},
+    {"Cannot use IOVA as 'PA'", DETAIL_NONE, "a NIC without an IOMMU needs root and hugepages: ",
+	"reserve some (echo 512 > /proc/sys/vm/nr_hugepages), and leave --no-huge out"},
     {"Cannot create lock on", DETAIL_LINE, "another process uses this --file-prefix (",
 	"): give another one, or --in-memory"},
     {"Is another primary process running", DETAIL_LINE, "another process uses this --file-prefix (",
@@ -134,25 +136,6 @@ quoted_keep(char *line)
 	memmove(line, first + 1, (size_t)(second - first));
 }
 
-/* The operator's value of an option in DPDK's arguments, or NULL. */
-static const char *
-argument_value(const struct launch_plan *plan, const char *option)
-{
-	size_t size = strlen(option);
-	for (int i = 1; i < plan->eal_argc; i++) {
-		const char *argument = plan->eal_argv[i];
-		if (strncmp(argument, option, size) != 0)
-			continue;
-		if (argument[size] == '\0')
-			return i + 1 < plan->eal_argc ? plan->eal_argv[i + 1] : NULL;
-		if (argument[size] == '=')
-			return argument + size + 1;
-		if (option[1] != '-')
-			return argument + size; /* -l0-1 */
-	}
-	return NULL;
-}
-
 /* "0-1", from "... please check specified cores are part of 0-1", or all that we may use. */
 static void
 cpus_describe(char *text, size_t text_size)
@@ -172,12 +155,12 @@ cpus_describe(char *text, size_t text_size)
 static bool
 explain_lcores(const struct launch_plan *plan, const char *name)
 {
-	const char *list = argument_value(plan, "-l");
-	const char *map = argument_value(plan, "--lcores");
+	const char *list = launch_value(plan, "-l");
+	const char *map = launch_value(plan, "--lcores");
 	char cpus[64];
 	cpus_describe(cpus, sizeof(cpus));
 	if (list == NULL && map == NULL)
-		list = argument_value(plan, "-c");
+		list = launch_value(plan, "-c");
 	if (list == NULL && map == NULL)
 		return false;
 	bool digits = list != NULL && strspn(list, "0123456789-,") == strlen(list);
@@ -431,6 +414,14 @@ device_argument(const struct launch_plan *plan, int i, bool *virtual)
 	return NULL;
 }
 
+static bool
+is_bound_without_iommu(const char *device)
+{
+	char path[LAUNCH_NAMES_SIZE];
+	return (launch_pci_path(device, "uio", path) && access(path, F_OK) == 0) ||
+	       (launch_pci_path(device, "iommu_group/name", path) && access(path, F_OK) == 0);
+}
+
 /* DPDK goes on without a device that it was told to use: we do not. */
 static int
 devices_check(const struct launch_plan *plan)
@@ -445,6 +436,10 @@ devices_check(const struct launch_plan *plan)
 			continue;
 		if (virtual)
 			device_plug_explain(device, why, sizeof(why));
+		else if (!rte_eal_has_hugepages() && is_bound_without_iommu(device))
+			snprintf(why, sizeof(why),
+			    "without an IOMMU it needs hugepages; as root: "
+			    "echo 512 > /proc/sys/vm/nr_hugepages, and leave --no-huge out");
 		fprintf(stderr, "%s: device '%s' is not there or did not start: %s\n",
 		    plan->eal_argv[0], device, why);
 		return -ENODEV;
@@ -469,7 +464,7 @@ memory_check(const struct launch_plan *plan)
 static bool
 secondary_wanted(const struct launch_plan *plan)
 {
-	const char *type = argument_value(plan, "--proc-type");
+	const char *type = launch_value(plan, "--proc-type");
 	return type != NULL && strcmp(type, "primary") != 0;
 }
 
@@ -501,7 +496,7 @@ launch_eal(struct launch_plan *plan)
 		return result;
 	}
 	prefix_own = plan->prefix_own;
-	prefix_named = argument_value(plan, "--file-prefix") != NULL;
+	prefix_named = launch_value(plan, "--file-prefix") != NULL;
 	if (!chatter_wanted(plan))
 		warnings_print();
 	result = memory_check(plan);

@@ -5,6 +5,7 @@
 #include <rte_cycles.h>
 #include <stdio.h>
 
+#include "config/cores.h"
 #include "lcore/net/buffer.h"
 #include "lcore/net/flow.h"
 #include "lcore/run/guests.h"
@@ -74,6 +75,8 @@ layout_divide(struct cluster *c)
 	    .clients = c->options->clients,
 	    .client_nodes_max = options_service(c->options) ? c->options->front_ends : 0,
 	    .client_nodes_min = c->options->front_ends,
+	    /* An old data directory records its client nodes, and has --pillars. */
+	    .apart = !options_given(c->options, OPTION_PILLARS),
 	};
 	if (cluster_on_demand(c))
 		placement_on_demand(&c->placement, &counts);
@@ -83,6 +86,32 @@ layout_divide(struct cluster *c)
 	c->nodes_count = (uint32_t)c->replicas_count + c->clients_count;
 	c->guests_count = c->options->serve != NULL ? GUESTS_COUNT : 0;
 	c->sequencers_lcore = sequencers_place(c);
+}
+
+void
+layout_print(const struct cluster *c)
+{
+	const struct options *o = c->options;
+	char names[LAUNCH_NAMES_SIZE];
+	uint64_t replicas = 0;
+	uint64_t clients = 0;
+	for (uint32_t i = 0; i < c->nodes_count; i++)
+		*(i < c->replicas_count ? &replicas : &clients) |= 1ull << layout_node_lcore(c, i);
+	for (uint32_t i = 0; i < c->replicas_count * o->pillars; i++)
+		replicas |= 1ull << c->placement.pillars[i / o->pillars][i % o->pillars];
+	printf("layout: replicas on %s, each with %u instance%s and %u pillar%s; ",
+	    launch_lcores_name(c->lcores, replicas, names), o->instances,
+	    o->instances == 1 ? "" : "s", o->pillars, o->pillars == 1 ? "" : "s");
+	printf("clients on %s\n", launch_lcores_name(c->lcores, clients, names));
+	uint64_t rest = (UINT64_MAX >> (64 - c->lcores_count)) & ~replicas & ~clients;
+	if (o->sequencers > 0)
+		rest &= ~(1ull << c->sequencers_lcore);
+	if (rest != 0 && !(cores_signs(o) && c->helpers != NULL))
+		printf("no work on %s: give %s, or fewer lcores\n",
+		    launch_lcores_name(c->lcores, rest, names),
+		    options_service(o)	? "--front-ends, or --instances and --pillars"
+		    : c->lcores->shared ? "each a CPU of its own"
+					: "more clients with -t");
 }
 
 uint32_t

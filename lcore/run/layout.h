@@ -14,6 +14,9 @@ extern const struct frame_address layout_group_address;
 /* Decides how many client nodes there are, and which loops serve whom. */
 void layout_divide(struct cluster *c);
 
+/* Prints that, and which lcores have no work. */
+void layout_print(const struct cluster *c);
+
 /* Client slots of all client nodes, programs included: each of these may use as many as the first.
  */
 uint32_t layout_slots_total(const struct cluster *c);

@@ -70,20 +70,24 @@ device_start(struct process *p, const struct process_config *config, char *error
 	const struct options *o = &p->options;
 	const struct program_state *program = config->program;
 	struct rte_ether_addr mac;
+	const struct frame_address group = process_group(&program->file);
 	struct device_config device = {
 	    .port = o->port,
 	    .queues_count = o->queues,
 	    .or_one = o->pillars > 0 && !options_given(o, OPTION_QUEUES),
 	    .ends_count = p->ends_count,
 	    .mtu = o->mtu,
-	    .group = program->file.has_multicast && !is_client(config),
+	    .group = program->file.has_multicast && !is_client(config) ? &group.mac : NULL,
+	    .udp_port = CLUSTER_PORT,
+	    .group_udp_port = group.port,
+	    .first_queue_only = o->pillars == 0,
+	    .needs_arp = program->file.gateways_count > 0,
 	};
-	if (!is_client(config) && o->pillars == 0)
-		device.first_queue_udp = program->file.replicas[config->keys->self].port;
 	if (!is_client(config)) {
 		const struct cluster_address *own = &program->file.replicas[config->keys->self];
 		memcpy(mac.addr_bytes, own->mac, sizeof(mac.addr_bytes));
 		device.mac = &mac;
+		device.udp_port = own->port;
 		p->self = (struct frame_address){mac, own->port, own->ip};
 	}
 	p->device = device_open(&device, error);
@@ -91,6 +95,7 @@ device_start(struct process *p, const struct process_config *config, char *error
 		return false;
 	p->path_mtu = process_path_port_mtu(device_name(p->device), o->mtu);
 	p->queues_count = device_queues_count(p->device);
+	p->rss_queues_count = device_rss_queues_count(p->device);
 	p->options.queues = p->queues_count;
 	if (is_client(config)) {
 		p->self.mac = device_mac(p->device);
@@ -120,7 +125,7 @@ sockets_start(struct process *p, const struct process_config *config, char *erro
 	p->sockets = sockets_open(&sockets, error);
 	if (p->sockets == NULL)
 		return false;
-	p->queues_count = sockets.queues_count;
+	p->queues_count = p->rss_queues_count = sockets.queues_count;
 	p->self = sockets_address(sockets.self);
 	p->enrolment.routes = sockets_routes(p->sockets);
 	return true;
@@ -242,7 +247,8 @@ process_journal_suffices(const struct program_state *replica, uint32_t client_no
 static uint32_t
 pool_count(const struct process *p)
 {
-	return cluster_buffers_count(&p->cluster, true) + p->ends_count * TX_BUFFERS;
+	uint32_t held = p->device != NULL ? p->queues_count * device_tx_capacity(p->device) : 0;
+	return cluster_buffers_count(&p->cluster, true) + RTE_MAX(p->ends_count * TX_BUFFERS, held);
 }
 
 /* Before the node is opened. */
@@ -436,7 +442,7 @@ enrolment_start(struct process *p, const struct process_config *config, char *er
 	const struct node *node = &p->cluster.nodes[0];
 	struct enrol_terms terms = p->terms;
 	if (!is_client(config)) {
-		terms.queues = (uint8_t)p->queues_count;
+		terms.queues = (uint8_t)p->rss_queues_count;
 		terms.pillars = (uint8_t)p->cluster.plan.pillars_count;
 	}
 	struct enrol_config enrol = {
@@ -570,12 +576,11 @@ node_start(
 	const struct process_keys *keys = config->keys;
 	const struct cluster_file *file = &config->program->file;
 	struct frame_address addresses[PROCESS_ADDRESSES];
-	struct frame_address group = {.port = CLUSTER_PORT, .ip = file->multicast.ip};
+	struct frame_address group = process_group(file);
 	struct node_place places[LIMIT_PILLARS];
 	if (!pillars_place(p, places, error))
 		return false;
 	addresses_make(config, &p->self, addresses);
-	memcpy(group.mac.addr_bytes, file->multicast.mac, sizeof(group.mac.addr_bytes));
 	struct crypto_config crypto = node_crypto(c, keys);
 	struct endpoint_config endpoint = {
 	    .queue = steer_queue(p->steer, 0),
@@ -591,9 +596,10 @@ node_start(
 	    .paced = c->plan.paced,
 	    .clients_unknown = ~0ull,
 	    .group = file->has_multicast && keys->replicas_count > 1 ? &group : NULL,
-	    .queues_count = (uint16_t)p->queues_count,
+	    .queues_count = (uint16_t)p->rss_queues_count,
 	    .pillars_count = c->plan.pillars_count,
-	    .parts_max = is_client(config) ? 1 + LIMIT_PILLARS : 0,
+	    .parts_max = is_client(config) || p->device != NULL ? 1 + LIMIT_PILLARS : 0,
+	    .discovers = p->device != NULL,
 	    .instances_count = c->plan.protocol.instances_count,
 	    .neighbour = &p->neighbour,
 	    .routes = p->enrolment.routes,
@@ -653,8 +659,10 @@ control_start(struct process *p, const struct process_config *config)
 	control_init(&c->control, &control);
 	loop_add(&c->loops[0], node_poll, &c->nodes[0]);
 	loop_add(&c->loops[0], control_poll, &c->control);
-	if (p->device != NULL)
-		loop_add(&c->loops[0], device_look, p->device);
+	if (p->epoch == NULL)
+		process_reach_start(p, &config->program->file);
+	for (uint32_t i = 0; p->device != NULL && i < p->queues_count; i++)
+		loop_add(&c->loops[i], device_queue_poll, device_queue(p->device, i).self);
 	if (p->router.gateway.ip != 0)
 		loop_add(&c->loops[0], router_poll, &p->router);
 	if (config->listen != NULL)
@@ -680,14 +688,6 @@ process_idle_open(struct process *p, char *error)
 		    (struct idle_queue){
 			sockets_udp(p->sockets, i), &steer_counters(p->steer, i)->handed});
 	return true;
-}
-
-/* Lcores that serve no queue and no part help, unless it is said how many shall. */
-static uint32_t
-helpers_wanted(const struct options *o, uint32_t ends_count, uint32_t lcores_count)
-{
-	uint32_t free_count = lcores_count > ends_count ? lcores_count - ends_count : 0;
-	return options_given(o, OPTION_HELPERS) ? o->helpers : free_count;
 }
 
 /* With its data it is the one that it was; without, one that may have lost its memory. */
@@ -723,12 +723,6 @@ parts_start(
 	    .clock = config->clock, .idle = program_idle(config->program)};
 	c->process = p;
 	c->lcores = &config->program->lcores;
-	p->ends_count = steer_ends(p->options.queues, p->options.pillars);
-	uint32_t workers_count = p->ends_count + config->lcores_lent;
-	p->options.helpers =
-	    helpers_wanted(&p->options, workers_count, config->program->lcores.count);
-	c->helpers_count = p->options.helpers;
-	c->lcores_count = workers_count + c->helpers_count;
 	c->nodes_count = 1;
 	c->replicas_count = config->keys->replicas_count;
 	c->clients_count = config->keys->clients_count;
@@ -747,27 +741,6 @@ parts_start(
 	for (uint32_t i = 0; i < c->plan.slots_total; i++)
 		c->slot_clients[i] = (uint16_t)(i / p->options.slots);
 	return true;
-}
-
-static bool
-lcores_fit(const struct process_config *config, char *error)
-{
-	const struct options *o = &config->program->options;
-	uint32_t count = config->program->lcores.count;
-	uint32_t ends = steer_ends(o->queues, o->pillars);
-	if (ends + o->helpers <= count)
-		return true;
-	if (o->pillars > 0)
-		snprintf(error, PROGRAM_ERROR_SIZE,
-		    "--pillars %u (with the executor %u) and --helpers %u need as many lcores, "
-		    "there are %u: give EAL more with -l",
-		    o->pillars, ends, o->helpers, count);
-	else
-		snprintf(error, PROGRAM_ERROR_SIZE,
-		    "--queues %u and --helpers %u need as many lcores, there are %u: give EAL more "
-		    "with -l",
-		    o->queues, o->helpers, count);
-	return false;
 }
 
 static bool
@@ -806,7 +779,7 @@ process_open(struct process *p, const struct process_config *config, char *error
 	};
 	p->cluster.options = &p->options;
 	p->cluster.data.file = -1;
-	if (!slots_fit(config, error) || !lcores_fit(config, error))
+	if (!slots_fit(config, error) || !process_layout_choose(p, config, error))
 		return false;
 	struct workload *workload = workload_start(p, config, error);
 	if (workload == NULL)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * One node of a cluster as a process of its own, on a DPDK port or on sockets: a replica
- * (oskr-replica) or a client node (oskr-client). The first lcore runs the node,
- * the control and the look at the device; a replica's pillars have an lcore each,
+ * (oskr-replica) or a client node (oskr-client). The first lcore runs the node
+ * and the control; a replica's pillars have an lcore each,
  * and a queue of the port where it has as many; where it has more queues than
  * that, an lcore each hands over what lands there (steer.h).
  *
@@ -21,6 +21,7 @@
 #include "lcore/node/enrolment.h"
 #include "lcore/node/process_watch.h"
 #include "lcore/run/cluster.h"
+#include "lcore/run/process_reach.h"
 #include "lcore/run/process_roster.h"
 #include "lcore/run/program.h"
 
@@ -72,6 +73,7 @@ struct process {
 	struct enrolment pillar_enrolments[LIMIT_PILLARS]; /* of a replica with pillars, ... */
 	struct enrolment_lane lanes[LIMIT_PILLARS];	   /* ... and how they hear of clients */
 	struct enrol_terms terms;
+	struct process_reach reach;
 	struct process_watch watch;   /* of a replica among others */
 	struct process_roster roster; /* likewise */
 	const struct process_epoch *epoch;
@@ -83,6 +85,7 @@ struct process {
 	struct client *client_former; /* the one that it had until then */
 	struct frame_address self;
 	uint32_t queues_count;		  /* of the port */
+	uint32_t rss_queues_count;	  /* by which senders steer: those, and spare ones */
 	uint32_t ends_count;		  /* lcores that serve it: steer.h */
 	char advice[ENROLMENT_TEXT_SIZE]; /* what it said last of all that may go wrong; or "" */
 	uint32_t path_mtu; /* what its network carries, where that is less than --mtu; or 0 */
@@ -112,6 +115,12 @@ bool process_idle_open(struct process *p, char *error);
 
 /* Returns the packet buffers that are nowhere: leaks. */
 uint32_t process_close(struct process *p);
+
+/* Part of process_open(): fits the pillars to the port, and lets the other lcores sign. */
+bool process_layout_choose(struct process *p, const struct process_config *config, char *error);
+
+/* Prints what each lcore does, and the remedy for those that are idle or far from the NIC. */
+void process_layout_print(const struct process *p, const struct program_state *program);
 
 /* Its port, in one line for people. */
 const char *process_port_text(const struct process *p);

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/cores.h"
 #include "config/modes_json.h"
 #include "engine/apps/app_file.h"
 #include "engine/load/workload_own.h"
@@ -82,7 +83,7 @@ file_apply(struct program_state *p, struct config_error *error)
 	/* A mode without replication has one replica: the file's first. */
 	o->replicas = options_mode_single(o->mode) ? 1 : p->file.replicas_count;
 	o->faults = p->file.f;
-	o->instances = p->file.instances;
+	o->instances = p->file.lcores != 0 ? cores_instances(o, p->file.lcores) : p->file.instances;
 	if (o->mode->sequenced && p->file.sequencers_count == 0) {
 		config_error_set(error, 0,
 		    "%s: has no 'sequencer' line, and mode %s needs one; add 'sequencer %s'",
@@ -143,6 +144,26 @@ program_resolve(struct program_state *p, const struct option_list *words,
 	return 0;
 }
 
+/*
+ * Spreads replicas over the lcores that DPDK's arguments name. A service of oskr-cluster, and its
+ * data directory, keep one layout whatever the lcores are.
+ */
+static int
+resolve_with_lcores(struct program_state *p, struct config_error *error)
+{
+	struct options *o = &p->options;
+	uint32_t count = launch_lcores_count(&p->launch);
+	count -= RTE_MIN(count, o->helpers);
+	if (p->description.program == PROGRAM_CLUSTER) {
+		count = o->data != NULL || options_service(o) ? 1 : cores_per_replica(o, count);
+		cores_instances_choose(o, count);
+	}
+	int result = options_resolve(o, &p->description, error);
+	if (result == 0 && p->description.program != PROGRAM_CLIENT)
+		cores_pillars_choose(o, count);
+	return result;
+}
+
 int
 program_options(struct program_state *p, int argc, char **argv)
 {
@@ -167,8 +188,7 @@ program_options(struct program_state *p, int argc, char **argv)
 		return EXIT_SUCCESS;
 	case OPTIONS_RUN:
 		data_defaults(&p->options);
-		if (file_read(p, &error) == 0 &&
-		    options_resolve(&p->options, &p->description, &error) == 0 &&
+		if (file_read(p, &error) == 0 && resolve_with_lcores(p, &error) == 0 &&
 		    ycsb_fit_check(&p->options, &p->description, &error) == 0)
 			break;
 		/* fall through */
@@ -224,6 +244,7 @@ program_start(struct program_state *p, uint32_t memory_mib, uint32_t cores)
 	    .log_levels = p->options.log_levels,
 	    .log_levels_count = p->options.log_levels_count,
 	};
+	launch_look_near(&p->machine, &p->launch);
 	if (launch_choose(&p->launch, &p->machine, &request) != 0)
 		return program_fail(p, "the arguments for EAL are too long; give fewer");
 	if (launch_eal(&p->launch) != 0)

@@ -38,6 +38,9 @@ device_start(struct hub_port *p, struct rte_mempool *pool, uint32_t mtu, struct 
 	int result = rte_eth_dev_info_get(p->id, &info);
 	if (result != 0)
 		return fail(error, p->id, "says nothing of itself", result);
+	bool is_nic = !driver_is_virtual(p->id);
+	if (is_nic && mtu > RTE_ETHER_MTU)
+		conf.rxmode.mtu = RTE_MIN(mtu, (uint32_t)info.max_mtu);
 	/* Frames that came in parts leave in parts. */
 	conf.txmode.offloads = info.tx_offload_capa & RTE_ETH_TX_OFFLOAD_MULTI_SEGS;
 	result = rte_eth_dev_configure(p->id, 1, 1, &conf);
@@ -46,14 +49,14 @@ device_start(struct hub_port *p, struct rte_mempool *pool, uint32_t mtu, struct 
 	result = rte_eth_dev_adjust_nb_rx_tx_desc(p->id, &rx_size, &tx_size);
 	if (result == 0)
 		result = rte_eth_rx_queue_setup(
-		    p->id, 0, rx_size, (unsigned int)SOCKET_ID_ANY, NULL, pool);
+		    p->id, 0, rx_size, (unsigned int)pool->socket_id, NULL, pool);
 	if (result == 0)
 		result =
-		    rte_eth_tx_queue_setup(p->id, 0, tx_size, (unsigned int)SOCKET_ID_ANY, NULL);
+		    rte_eth_tx_queue_setup(p->id, 0, tx_size, (unsigned int)pool->socket_id, NULL);
 	if (result != 0)
 		return fail(error, p->id, "gives no queue", result);
 	/* Before the start: i40e, ice and iavf take none later. */
-	if (mtu > RTE_ETHER_MTU && !device_mtu_set(p->id, mtu, why)) {
+	if ((mtu > RTE_ETHER_MTU || is_nic) && !device_mtu_set(p->id, mtu, why)) {
 		config_error_set(error, 0, "%s", why);
 		return -EINVAL;
 	}
@@ -82,6 +85,9 @@ hub_port_open(struct hub_port *p, uint16_t id, struct rte_mempool *pool, uint32_
 	result = rte_eth_promiscuous_enable(id);
 	if (result != 0 && result != -ENOTSUP)
 		return fail(error, id, "cannot hear all frames", result);
+	p->monitor.port = p->id;
+	if (!driver_is_virtual(p->id) && !device_monitor_start(&p->monitor))
+		return fail(error, id, "no thread for its link", -EAGAIN);
 	return 0;
 }
 
@@ -113,6 +119,7 @@ hub_port_close(struct hub_port *p)
 {
 	for (; p->waiting_count > 0; p->waiting_count--)
 		rte_pktmbuf_free(p->waiting[p->first++ & (p->waiting_max - 1)]);
+	device_monitor_stop(&p->monitor);
 	if (p->started) {
 		rte_eth_dev_stop(p->id);
 		rte_eth_dev_close(p->id);
@@ -136,7 +143,7 @@ hub_port_look(struct hub_port *p, uint64_t now_ns)
 	if (now_ns < p->next_look_ns || p->inner)
 		return;
 	p->next_look_ns = now_ns + HUB_LINK_LOOK_NS;
-	bool up = link_is_up(p->id);
+	bool up = p->monitor.running ? p->monitor.status.link_up : link_is_up(p->id);
 	p->stats.ups += up && !p->up;
 	p->up = up;
 	if (up)

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "config/error.h"
+#include "lcore/net/device_monitor.h"
 
 enum {
 	HUB_BURST = 64,
@@ -38,6 +39,7 @@ struct hub_port {
 	uint32_t first;
 	uint32_t waiting_count;
 	struct hub_port_stats stats;
+	struct device_monitor monitor; /* runs if the port is a NIC */
 };
 
 /*

@@ -287,6 +287,7 @@ hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu)
 	    .addresses = addresses,
 	    .paced = true,
 	    .group = q->file.has_multicast ? &group : NULL,
+	    .discovers = q->sockets == NULL,
 	    .instances_count = 1,
 	};
 	if (q->sockets != NULL) {
@@ -351,7 +352,9 @@ uint32_t
 hub_sequencers_poll(struct hub_sequencers *q, uint64_t now_ns)
 {
 	uint32_t work = 0;
-	for (uint32_t i = 0; i < q->count; i++)
+	for (uint32_t i = 0; i < q->count; i++) {
 		work += sequencer_poll(&q->seats[i].node, now_ns);
+		work += endpoint_discover(q->seats[i].node.endpoint, now_ns);
+	}
 	return work;
 }

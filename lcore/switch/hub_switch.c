@@ -11,6 +11,7 @@
 #include "engine/base/check.h"
 #include "lcore/net/buffer.h"
 #include "lcore/net/device.h"
+#include "lcore/net/driver.h"
 
 enum { MIB = 1024 * 1024 };
 
@@ -49,6 +50,10 @@ hub_switch_open(
 	const struct link_model_config model = {.scenario = &s->script, .seed = config->seed};
 	check(s->script.names.count == count);
 	hub_init(&s->hub, &hub);
+	DRIVER_EACH_PORT (id) {
+		if (!driver_is_virtual(id))
+			buffer_socket_prefer(rte_eth_dev_socket_id(id));
+	}
 	s->pool = buffer_pool_create_device(
 	    "switch", frames_max(count, config->queue_max), device_data_size(config->mtu));
 	if (s->pool == NULL || !link_model_open(&s->model, &model) ||
@@ -121,9 +126,7 @@ ports_open(struct hub_switch *s, struct config_error *error)
 		    there, s->config.names.count - inner);
 		return -ENODEV;
 	}
-	for (uint16_t id = 0; id < RTE_MAX_ETHPORTS; id++) {
-		if (!rte_eth_dev_is_valid_port(id))
-			continue;
+	DRIVER_EACH_PORT (id) {
 		/* Counted before it is open, so that it is closed either way. */
 		struct hub_port *port = &s->ports[s->ports_count++];
 		int result =

@@ -80,7 +80,7 @@ class Configuration:
         self.clients = options.clients or (CLIENTS_CHAIN if is_chain else CLIENTS)
         clients = self.clients * (instances if options.per_instance else 1)
         words = [*shlex.split(series), "-t", str(clients), "--instances", str(instances),
-                 *(["--pillars", str(self.pillars)] if self.pillars else [])]
+                 "--pillars", str(self.pillars)]
         self.measure = turns.cluster(options, words, ("cpu_us_per_op", "seconds", "operations"),
                                      eal=[*options.eal, *eal])
         self.measure.title = f"{series}: {lcores} lcores on {len(cpus)} CPUs, {instances} instances"

@@ -63,6 +63,8 @@ def terms_of(result: Result, mode: Mode | None) -> dict[str, str]:
         terms = {"faults": FAULTS.get(mode.fault_model) if mode else None,
                  "f": f"f = {result['f']}" if "f" in result else None,
                  **terms, "replicas": peers, "batching": batching(result)}
+    count = result.get("instances", 1)
+    terms["instances"] = f"{count} ordering instance" + "s" * (count > 1)
     terms["mtu"] = f"MTU {result['mtu']}" if "mtu" in result else None
     terms["payload"] = payload(result)
     if result.get("network"):
@@ -83,6 +85,9 @@ class Comparison:
                       for title, result in results.items()}
         self.terms = {title: terms_of(result, self.modes[title])
                       for title, result in results.items()}
+        if all(result.get("instances", 1) == 1 for result in results.values()):
+            for terms in self.terms.values():
+                del terms["instances"]
         self.common: dict[str, str] = {}
         for terms in sorted(self.terms.values(), key=len, reverse=True):
             terms.pop(varied, None)

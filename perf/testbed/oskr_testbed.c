@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/cores.h"
 #include "config/modes_json.h"
 #include "engine/load/ycsb_fit.h"
 #include "oskr_version.h"
@@ -157,6 +158,18 @@ simulate(struct options *o)
 	return written ? status : EXIT_FAILURE;
 }
 
+static bool
+resolve(struct options *o, struct config_error *error)
+{
+	if (options_resolve_mode(o, &program, error) != 0)
+		return false;
+	cores_instances_choose(o, o->node_cores);
+	if (options_resolve(o, &program, error) != 0)
+		return false;
+	cores_pillars_choose(o, o->node_cores);
+	return true;
+}
+
 int
 main(int argc, char **argv)
 {
@@ -174,7 +187,7 @@ main(int argc, char **argv)
 		options_print_modes(stdout, &program);
 	} else if (action == OPTIONS_RUN && options.crypto_costs) {
 		return crypto_costs_print();
-	} else if (action == OPTIONS_RUN && options_resolve(&options, &program, &error) == 0 &&
+	} else if (action == OPTIONS_RUN && resolve(&options, &error) &&
 		   ycsb_fit_check(&options, &program, &error) == 0) {
 		return simulate(&options);
 	} else {

@@ -44,7 +44,9 @@ round_trip(const struct cluster_file *file, struct cluster_need need)
 	struct cluster_file again;
 	struct config_error error;
 	const struct cluster_address *m = &file->multicast;
-	int size = sprintf(text, "f %u\ninstances %u\n", file->f, file->instances);
+	int size =
+	    sprintf(text, "f %u\n%s %u\n", file->f, file->lcores != 0 ? "lcores" : "instances",
+		file->lcores != 0 ? file->lcores : file->instances);
 	for (uint32_t i = 0; i < file->replicas_count; i++)
 		size += address_write(text + size, "replica", &file->replicas[i]);
 	for (uint32_t i = 0; i < file->sequencers_count; i++)

@@ -22,7 +22,7 @@
 #include "tests/lcore/lcore_eal.h"
 #include "tests/lcore/lcore_memif.h"
 
-enum { RING_SIZE = 64, POOL_COUNT = 2047, MESSAGE_SIZE = 1472, QUEUES = 2, CLUSTER = 9 };
+enum { RING_SIZE = 64, POOL_COUNT = 9215, MESSAGE_SIZE = 1472, QUEUES = 2, CLUSTER = 9 };
 enum { ICMP_ECHO_REPLY = 0, ICMP_ECHO_REQUEST = 8 }; /* RFC 792 */
 
 static const struct frame_address peer = {{{2, 1, 1, 1, 1, 1}}, 7000, RTE_IPV4(10, 1, 1, 1)};
@@ -81,7 +81,7 @@ device_new(const struct port *p, uint32_t queues, bool group)
 	    .queues_count = queues,
 	    .mtu = 1500,
 	    .mac = &p->self.mac,
-	    .group = group,
+	    .group = group ? &(struct rte_ether_addr){{1, 0, 0x5e, 0, 0, 1}} : NULL,
 	};
 	struct device *d = device_open(&config, error);
 	if (d == NULL)
@@ -144,16 +144,50 @@ frames_come_and_go(void)
 	struct rte_mbuf *m = frame_new(&p, 64);
 	queue.tx_burst(queue.self, &m, 1);
 	CU_ASSERT_EQUAL(rte_ring_count(p.out[0]), 1);
-	/* A ring that is full, as a device may be: what does not fit is counted and freed. */
-	for (int i = 0; i < RING_SIZE + 5; i++) {
-		m = frame_new(&p, 64);
-		queue.tx_burst(queue.self, &m, 1);
-	}
-	CU_ASSERT_EQUAL(rte_ring_count(p.out[0]), RING_SIZE - 1);
-	CU_ASSERT_EQUAL(device_queue_counters(d, 0)->tx_full, 7);
-	CU_ASSERT_EQUAL(device_queue_counters(d, 0)->tx_frames, RING_SIZE - 1);
 	CU_ASSERT_PTR_NOT_NULL(strstr(device_text(d), "net_ring"));
 	CU_ASSERT_FALSE(device_spreads(d));
+	device_close(d);
+	port_free(&p);
+}
+
+/* Sends frames that carry the numbers from `first` up to `end`. */
+static void
+numbered_send(const struct port *p, struct port_queue queue, uint32_t first, uint32_t end)
+{
+	for (uint32_t i = first; i < end; i++) {
+		struct rte_mbuf *m = frame_new(p, 64);
+		memcpy(frame_message(m), &i, sizeof(i));
+		queue.tx_burst(queue.self, &m, 1);
+	}
+}
+
+static void
+a_full_transmit_ring_has_a_bounded_backlog(void)
+{
+	enum { HELD = RING_SIZE - 1 + DEVICE_BACKLOG_MAX };
+	struct port p = port_new("backlog");
+	struct device *d = device_new(&p, 1, false);
+	struct port_queue queue = device_queue(d, 0);
+	const struct device_counters *count = device_queue_counters(d, 0);
+	uint32_t next = 0;
+	uint64_t now_ns = 1;
+	numbered_send(&p, queue, 0, HELD + 7);
+	CU_ASSERT_EQUAL(count->tx_full, 7);
+	/* A slow port loses nothing more, and keeps the order. */
+	for (void *m; rte_ring_dequeue(p.out[0], &m) == 0; next++) {
+		CU_ASSERT_EQUAL(memcmp(frame_message(m), &next, sizeof(next)), 0);
+		rte_pktmbuf_free(m);
+		device_queue_poll(queue.self, now_ns += DEVICE_STALL_NS);
+	}
+	CU_ASSERT_EQUAL(next, HELD);
+	/* A stalled one keeps no stale frames. */
+	numbered_send(&p, queue, 0, RING_SIZE + 4);
+	device_queue_poll(queue.self, now_ns);
+	device_queue_poll(queue.self, now_ns + DEVICE_STALL_NS - 1);
+	CU_ASSERT_EQUAL(count->tx_full, 7);
+	device_queue_poll(queue.self, now_ns + DEVICE_STALL_NS);
+	CU_ASSERT_EQUAL(count->tx_full, 12);
+	numbered_send(&p, queue, 0, 3);
 	device_close(d);
 	port_free(&p);
 }
@@ -789,6 +823,7 @@ answers_are_bounded(void)
 
 static const struct unit_story stories[] = {
     {"frames come and go", frames_come_and_go},
+    {"a full transmit ring has a bounded backlog", a_full_transmit_ring_has_a_bounded_backlog},
     {"others' frames are kept out", others_frames_are_kept_out},
     {"odd frames", odd_frames},
     {"shared buffers lie side by side", shared_buffers_lie_side_by_side},

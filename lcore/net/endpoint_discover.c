@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What an endpoint on a DPDK port finds out about the replicas, by the PROBE and ECHO of flow.h:
+ *
+ * - Whether multicast works. It probes the group in each round, and sends messages there only while
+ *   every other replica echoes. So a switch, cloud or NIC that drops multicast costs only copies.
+ * - Each replica's queues and pillars, which follow from its own lcores and NIC. Clients learn them
+ *   from WELCOME instead.
+ *
+ * ECHOs are not authenticated. A forged one can steer frames to a wrong queue for a second, or
+ * keep multicast in use where it is lost.
+ */
+#include <string.h>
+
+#include "engine/api/quorum.h"
+#include "lcore/net/endpoint_inner.h"
+
+enum {
+	ROUND_NS = 100000000,
+	ROUNDS_UNECHOED_MAX = 3,
+	LAYOUT_ROUNDS = 10, /* between two questions to a replica that has answered */
+};
+
+static void
+layouts_follow(struct endpoint *e, uint64_t others)
+{
+	for (; others != 0; others &= others - 1) {
+		uint16_t i = (uint16_t)__builtin_ctzll(others);
+		struct endpoint_layout layout = e->discovery.layouts[i];
+		if (layout.queues_count != 0)
+			endpoint_parts_set(e, i, layout.queues_count, layout.pillars_count);
+		if (layout.queues_count == 0 || e->discovery.round % LAYOUT_ROUNDS == 0)
+			endpoint_probe_send(
+			    e, &e->templates[(size_t)i * e->parts_max], 0, LINK_LAYOUT);
+	}
+}
+
+static void
+multicast_follow(struct endpoint *e, uint64_t others)
+{
+	struct discovery *d = &e->discovery;
+	bool fits = endpoint_group_fits(e);
+	d->multicast = fits;
+	for (uint64_t left = others; left != 0; left &= left - 1) {
+		uint64_t echoed = d->echoed[__builtin_ctzll(left)];
+		d->multicast &= echoed != 0 && d->round - echoed <= ROUNDS_UNECHOED_MAX;
+	}
+	e->others_mask = d->multicast ? others : 0;
+	if (fits)
+		endpoint_probe_send(e, &e->groups[e->origin.part], e->origin.part, LINK_MULTICAST);
+}
+
+uint32_t
+endpoint_discover(void *self, uint64_t now_ns)
+{
+	struct endpoint *e = self;
+	if (!e->discovery.on || now_ns < e->discovery.next_ns)
+		return 0;
+	uint64_t others = quorum_everybody(e->replicas_count) & ~e->own_mask;
+	e->discovery.next_ns = now_ns + ROUND_NS;
+	e->discovery.round++;
+	if (e->own_mask != 0)
+		layouts_follow(e, others);
+	if (e->has_group)
+		multicast_follow(e, others);
+	return 0;
+}
+
+bool
+endpoint_discover_take(struct endpoint *e, const struct message_header *h)
+{
+	struct discovery *d = &e->discovery;
+	struct probe_origin from;
+	if (h->view != LINK_MULTICAST && h->view != LINK_LAYOUT)
+		return false;
+	memcpy(&from, h->digest, sizeof(from));
+	if (from.is_client || from.node >= e->replicas_count || h->seq > d->round)
+		return true;
+	d->layouts[from.node] = from.layout;
+	/* On a long path every ECHO is late, so it counts for the round in which it arrives. */
+	if (h->view == LINK_MULTICAST)
+		d->echoed[from.node] = d->round;
+	return true;
+}
+
+enum endpoint_multicast
+endpoint_multicast(const struct endpoint *e)
+{
+	if (!e->has_group)
+		return MULTICAST_NONE;
+	if (!endpoint_group_fits(e))
+		return MULTICAST_UNFIT;
+	return e->others_mask != 0 ? MULTICAST_USED : MULTICAST_LOST;
+}

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What each lcore of a process does, and how that is told to the user. See process.h. */
+#include <stdio.h>
+
+#include "config/cores.h"
+#include "lcore/run/process.h"
+
+enum {
+	/* With fewer queues, one serves all pillars instead. */
+	QUEUES_MIN = 3,
+	REMEDY_SIZE = 160,
+};
+
+static bool
+lcores_fit(const struct process_config *config, char *error)
+{
+	const struct options *o = &config->program->options;
+	uint32_t count = config->program->lcores.count;
+	uint32_t ends = steer_ends(o->queues, o->pillars);
+	if (ends + o->helpers <= count)
+		return true;
+	if (o->pillars > 0)
+		snprintf(error, PROGRAM_ERROR_SIZE,
+		    "--pillars %u (with the executor %u) and --helpers %u need as many lcores, "
+		    "there are %u: give EAL more with -l",
+		    o->pillars, ends, o->helpers, count);
+	else
+		snprintf(error, PROGRAM_ERROR_SIZE,
+		    "--queues %u and --helpers %u need as many lcores, there are %u: give EAL more "
+		    "with -l",
+		    o->queues, o->helpers, count);
+	return false;
+}
+
+bool
+process_layout_choose(struct process *p, const struct process_config *config, char *error)
+{
+	struct options *o = &p->options;
+	struct cluster *c = &p->cluster;
+	uint32_t count = config->program->lcores.count;
+	if (!lcores_fit(config, error))
+		return false;
+	uint32_t queues_max = config->program->file.has_hosts ? 0 : device_queues_max(o->port);
+	if (queues_max >= QUEUES_MIN && queues_max < o->queues)
+		cores_pillars_choose(o, queues_max);
+	p->ends_count = steer_ends(o->queues, o->pillars);
+	uint32_t workers_count = p->ends_count + config->lcores_lent;
+	if (!options_given(o, OPTION_HELPERS))
+		o->helpers = count - RTE_MIN(count, workers_count);
+	c->helpers_count = o->helpers;
+	c->lcores_count = workers_count + c->helpers_count;
+	return true;
+}
+
+/* The lcores with the indexes from `first` up to, but not including, `end`. */
+static uint64_t
+span(uint32_t first, uint32_t end)
+{
+	return end > first ? UINT64_MAX >> (64 - (end - first)) << first : 0;
+}
+
+static void
+role_print(const struct process *p, const char *role, uint64_t mask)
+{
+	char names[LAUNCH_NAMES_SIZE];
+	if (mask != 0)
+		(void)printf("%s on %s", role, launch_lcores_name(p->cluster.lcores, mask, names));
+}
+
+static const char *
+idle_remedy(const struct process *p, const struct program_state *program, char *text)
+{
+	const struct options *o = &p->options;
+	uint32_t count = program->lcores.count;
+	if (!p->cluster.nodes[0].is_replica)
+		return "a client node uses one, unless it signs; run more nodes, each with its own "
+		       "--index";
+	if (options_given(o, OPTION_PILLARS) || options_given(o, OPTION_HELPERS) ||
+	    options_given(o, OPTION_QUEUES))
+		return "leave --pillars, --queues and --helpers out, or give fewer lcores";
+	if (o->pillars < program->options.pillars)
+		(void)snprintf(text, REMEDY_SIZE,
+		    "the port has only %u queues; give it more, or give fewer lcores",
+		    p->queues_count);
+	else if (!cores_mode_shards(o))
+		(void)snprintf(text, REMEDY_SIZE,
+		    "%s%s orders on one lcore; give fewer, or take a mode with instances (--modes)",
+		    o->mode->name, o->tentative ? " --tentative" : "");
+	else if (cores_instances(o, count) > o->instances)
+		(void)snprintf(text, REMEDY_SIZE,
+		    "write 'lcores %u' in all nodes' cluster file, in place of any 'instances'%s",
+		    count, o->data != NULL ? " (only for a new --data)" : "");
+	else
+		return "this replica can use no more; give fewer";
+	return text;
+}
+
+static void
+numa_print(const struct process *p)
+{
+	char names[LAUNCH_NAMES_SIZE];
+	const struct launch_lcores *lcores = p->cluster.lcores;
+	int socket = device_socket(p->device);
+	uint64_t remote = 0;
+	if (socket == SOCKET_ID_ANY || rte_socket_count() < 2)
+		return;
+	for (uint32_t i = 0; i < p->ends_count; i++)
+		remote |= (uint64_t)((int)rte_lcore_to_socket_id(lcores->list[i].lcore) != socket)
+			  << i;
+	if (remote != 0)
+		(void)printf(
+		    "the port is on NUMA node %d, but not %s, which is slower: take CPUs from "
+		    "/sys/devices/system/node/node%d/cpulist\n",
+		    socket, launch_lcores_name(lcores, remote, names), socket);
+	if (!device_memory_is_local(p->device) || p->cluster.pool->socket_id != socket)
+		(void)printf(
+		    "the port is on NUMA node %d, but not its buffers, which is slower: reserve "
+		    "hugepages in /sys/devices/system/node/node%d/hugepages\n",
+		    socket, socket);
+}
+
+void
+process_layout_print(const struct process *p, const struct program_state *program)
+{
+	char remedy[REMEDY_SIZE];
+	const struct options *o = &p->options;
+	bool is_replica = p->cluster.nodes[0].is_replica;
+	uint32_t used = p->ends_count + (cores_signs(o) ? o->helpers : 0);
+	(void)printf("layout: %u instance%s; ", o->instances, o->instances == 1 ? "" : "s");
+	role_print(p,
+	    !is_replica	     ? "clients"
+	    : o->pillars > 0 ? "execution"
+			     : "ordering and execution",
+	    1);
+	role_print(p, ", ordering", span(1, 1 + o->pillars));
+	role_print(p, ", further queues", span(1 + o->pillars, p->ends_count));
+	role_print(p, ", signatures", span(p->ends_count, used));
+	(void)putchar('\n');
+	role_print(p, "no work", span(used, program->lcores.count));
+	if (used < program->lcores.count)
+		(void)printf(": %s\n", idle_remedy(p, program, remedy));
+	if (is_replica && o->instances > 1 && program->file.lcores > 2 * program->lcores.count)
+		(void)printf("the cluster file plans for %u lcores, and on %u that costs speed: "
+			     "give more with -l, or lower its 'lcores'\n",
+		    program->file.lcores, program->lcores.count);
+	if (p->device != NULL)
+		numa_print(p);
+}

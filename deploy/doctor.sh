@@ -12,6 +12,11 @@ mtu=1500
 port=
 data=
 disk_mib=2048
+cluster=
+index=
+peer=
+wait_s=60
+lcores_only=false
 bad=0
 poor=0
 
@@ -19,7 +24,8 @@ usage()
 {
 	cat <<-END
 	Usage: deploy/doctor.sh [--port NAME] [--memory MIB] [--cores N] [--mtu BYTES]
-	                        [--data DIR] [--disk MIB]
+	                        [--data DIR] [--disk MIB] [--lcores]
+	                        [--cluster FILE --index I --peer J [--wait SECONDS]]
 
 	Checks this machine for running oskr and prints a line each: ok, poor (works, but
 	slower or less steady) or bad (does not work), with the remedy of each.
@@ -31,6 +37,13 @@ usage()
 	  --mtu BYTES    that the port shall carry (1500)
 	  --data DIR     a folder for --data of the programs, or where it is to be made
 	  --disk MIB     that shall be free there (2048: a store of the usual size)
+	  --lcores       print only the CPUs that suit a replica on that port, for its -l
+	  --cluster FILE test the path from replica I of this cluster file, which is this host,
+	                 to replica J. Run it there at the same time, with I and J exchanged.
+	                 Both replicas must be stopped. It needs no keys.
+	  --index I      this host's replica
+	  --peer J       the other host's
+	  --wait SECONDS for the other host (60)
 	  -h, --help     this text
 
 	Exit status: 0 nothing is bad; 1 something is; 2 a bad option.
@@ -135,11 +148,19 @@ check_clock()
 	esac
 }
 
+# Free MiB in pages of 2 MiB and 1 GiB, below a hugepages folder of /sys.
+hugepages_free()
+{
+	local small large
+	small=$(content "$1/hugepages-2048kB/free_hugepages")
+	large=$(content "$1/hugepages-1048576kB/free_hugepages")
+	echo $((${small:-0} * 2 + ${large:-0} * 1024))
+}
+
 check_hugepages()
 {
-	local folder=/sys/kernel/mm/hugepages/hugepages-2048kB free mib
-	free=$(content $folder/free_hugepages)
-	mib=$((${free:-0} * 2))
+	local folder=/sys/kernel/mm/hugepages/hugepages-2048kB mib
+	mib=$(hugepages_free /sys/kernel/mm/hugepages)
 	if ((mib >= memory_mib)); then
 		ok hugepages "$mib MiB are free"
 	else
@@ -159,12 +180,26 @@ is_bifurcated()
 	[[ $1 == mlx4_core || $1 == mlx5_core || $1 == mana ]]
 }
 
+iommu_groups()
+{
+	find "$root/sys/kernel/iommu_groups" -mindepth 1 -maxdepth 1 2>/dev/null | wc -l
+}
+
+# The commands that give a PCI device to DPDK. Debian 12's vfio does not work without an IOMMU.
+binding()
+{
+	local driver=vfio-pci
+	(($(iommu_groups) > 0)) || driver=uio_pci_generic
+	echo "modprobe $driver; dpdk-devbind.py -b $driver $1"
+}
+
 check_iommu()
 {
-	local groups
-	groups=$(find "$root/sys/kernel/iommu_groups" -mindepth 1 -maxdepth 1 2>/dev/null | wc -l)
-	if ((groups > 0)); then
-		ok iommu "$groups groups: vfio-pci isolates devices"
+	if (($(iommu_groups) > 0)); then
+		ok iommu "$(iommu_groups) groups: vfio-pci isolates devices"
+	elif has_flag hypervisor; then
+		poor iommu "none, as in most virtual machines: vfio-pci does not work" \
+			"bind the port to uio_pci_generic, reserve hugepages, and run as root"
 	else
 		poor iommu "none: vfio-pci would not isolate devices" \
 			"switch it on in the firmware and boot with intel_iommu=on or amd_iommu=on iommu=pt"
@@ -223,7 +258,7 @@ check_interface()
 	fi
 	if [[ -n $driver ]] && ! is_bifurcated "$driver"; then
 		poor driver "$driver is the kernel's alone: net_af_packet or net_af_xdp carry less" \
-			"dpdk-devbind.py -b vfio-pci $(pci_of "$folder/device")"
+			"ip link set $name down; $(binding "$(pci_of "$folder/device")")"
 	fi
 	[[ $(content "$folder/operstate") != down ]] ||
 		bad link "$name is down" "ip link set $name up, and look at the cable"
@@ -275,17 +310,147 @@ check_pci()
 	done
 	driver=$(driver_of "$folder")
 	case $driver in
-	vfio-pci | uio_pci_generic | igb_uio) ok port "$1 is bound to $driver" ;;
+	vfio-pci) ok port "$1 is bound to $driver" ;;
+	uio_pci_generic | igb_uio)
+		if [[ $(content "$folder/iommu_group/type") == DMA* ]]; then
+			bad port "$1 is bound to $driver, and the IOMMU blocks its DMA" "$(binding "$1")"
+		elif (($(hugepages_free /sys/kernel/mm/hugepages) == 0)); then
+			bad port "$1 is bound to $driver, which needs hugepages" "reserve them, as above"
+		else
+			ok port "$1 is bound to $driver, for root alone"
+		fi
+		;;
 	"")
-		bad port "$1 has no driver" "modprobe vfio-pci; dpdk-devbind.py -b vfio-pci $1"
+		bad port "$1 has no driver" "$(binding "$1")"
 		;;
 	*)
 		if is_bifurcated "$driver"; then
 			ok port "$1 has $driver, which DPDK shares with the kernel"
 		else
 			bad port "$1 is bound to $driver, the kernel's" \
-				"modprobe vfio-pci; dpdk-devbind.py -b vfio-pci $1"
+				"$(binding "$1")"
 		fi
+		;;
+	esac
+}
+
+port_is_pci()
+{
+	[[ $port =~ ^[0-9a-f]{4}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]$ ]]
+}
+
+# The port's folder in /sys; it does not exist unless the port is a PCI device.
+port_folder()
+{
+	local address=$port
+	port_is_pci || address=$(pci_of "/sys/class/net/$port/device")
+	echo "/sys/bus/pci/devices/$address"
+}
+
+# Up to 16 CPUs of the port's NUMA node, one per core. Of four or more, CPU 0 stays the kernel's.
+lcores_suited()
+{
+	local list range cpu siblings chosen=()
+	list=$(content "$(port_folder)/local_cpulist")
+	[[ -n $list ]] || list=$(content /sys/devices/system/cpu/online)
+	for range in ${list//,/ }; do
+		for ((cpu = ${range%-*}; cpu <= ${range#*-} && cpu < 128; cpu++)); do
+			siblings=$(content "/sys/devices/system/cpu/cpu$cpu/topology/thread_siblings_list")
+			[[ -n $siblings && ${siblings%%[,-]*} != "$cpu" ]] || chosen+=("$cpu")
+		done
+	done
+	((${#chosen[@]} < 4)) || ((chosen[0] != 0)) || chosen=("${chosen[@]:1}")
+	list=${chosen[*]:0:16}
+	list=${list:-0}
+	echo "${list// /,}"
+}
+
+check_numa()
+{
+	local node folder mib
+	node=$(content "$(port_folder)/numa_node")
+	((${node:--1} >= 0)) && [[ -d $root/sys/devices/system/node/node1 ]] || return 0
+	folder=/sys/devices/system/node/node$node/hugepages
+	mib=$(hugepages_free "$folder")
+	if ((mib >= memory_mib)); then
+		ok numa "$port is on node $node: run with -l $(lcores_suited)"
+	else
+		poor numa "$port is on node $node, which has $mib MiB of free hugepages" \
+			"echo $(((memory_mib + 1) / 2)) > $folder/hugepages-2048kB/nr_hugepages, and run with -l $(lcores_suited)"
+	fi
+}
+
+# A cluster of the two replicas alone, in $scratch. Both hosts derive the same public test keys.
+path_files_make()
+{
+	local i
+	awk -v a="$index" -v b="$peer" '
+		BEGIN { print "f 0"; n = 0 }
+		$1 == "replica" { if (n == a || n == b) print; n++ }
+		$1 == "multicast" || $1 == "gateway"' "$cluster" >"$scratch/cluster"
+	(($(grep -c '^[[:space:]]*replica' "$scratch/cluster") == 2)) ||
+		refuse "--index and --peer must be two replicas of $cluster, counted from 0"
+	for i in 0 1 client-0; do
+		# An ECPrivateKey on secp256k1 (RFC 5915), whose 32 bytes are the node's name.
+		printf '\x30\x2e\x02\x01\x01\x04\x20%32s\xa0\x07\x06\x05\x2b\x81\x04\x00\x0a' "$i" |
+			(umask 077 && openssl pkey -inform DER -out "$scratch/cluster-$i.pem")
+		openssl pkey -in "$scratch/cluster-$i.pem" -pubout -out "$scratch/cluster-$i.pub"
+	done
+}
+
+# Runs oskr-replica until its log has a verdict, and then until the peer's has one too.
+path_run()
+{
+	local here words=() options=() end=$((SECONDS + wait_s))
+	here=$(dirname "${BASH_SOURCE[0]}")
+	if port_is_pci; then
+		words=(-a "$port")
+	elif [[ -n $port ]] && grep -q '^[^#]*%' "$scratch/cluster"; then
+		words=(--no-pci "--vdev=net_af_packet0,iface=$port")
+	fi
+	[[ -z ${mtu_given:-} ]] || options=(--mtu "$mtu")
+	PATH=$here:$PATH:$here/../build oskr-replica "${words[@]}" -- -m vr -c "$scratch/cluster" \
+		-i $((index > peer)) --idle sleep --quiet "${options[@]}" >"$scratch/log" 2>&1 &
+	replica=$!
+	while ((SECONDS < end)) && kill -0 "$replica" 2>/dev/null; do
+		sleep 1
+		grep -qE 'full-sized frames pass|shorter ones do' "$scratch/log" || continue
+		sleep 5
+		cp "$scratch/log" "$scratch/verdict"
+		sleep 3
+		break
+	done
+	[[ -f $scratch/verdict ]] || cp "$scratch/log" "$scratch/verdict"
+	kill -INT "$replica" 2>/dev/null || true
+	wait "$replica" || true
+	replica=
+}
+
+check_path()
+{
+	[[ -n $cluster ]] || return 0
+	local log=$scratch/verdict cause
+	path_run
+	if ! grep -q ' serves' "$log"; then
+		bad path "oskr-replica does not start" "$(tail -n 1 "$log")"
+	elif grep -q 'has --mtu' "$log"; then
+		bad path "replica $peer tests another MTU" "give both hosts the same --mtu"
+	elif grep -q 'full-sized frames pass' "$log"; then
+		ok path "replica $peer answers, and full-sized frames pass both ways"
+	elif grep -q 'shorter ones do' "$log"; then
+		bad path "replica $peer answers, but full-sized frames are lost" \
+			"give a smaller --mtu, here and to all nodes, or raise the network's"
+	else
+		cause=$(sed -n 's/.*silence from [^(]*(\(.*\))$/\1/p' "$log" | tail -n 1)
+		bad path "replica $peer did not answer in $wait_s s${cause:+; $cause}" \
+			"run this test there at the same time, with --index $peer --peer $index; let UDP through"
+	fi
+	case $(grep -o 'multicast [rdn].*' "$log" | tail -n 1) in
+	"") ;;
+	*reaches*) ok multicast "reaches replica $peer" ;;
+	*)
+		poor multicast "does not reach replica $peer: each replica gets a copy instead" \
+			"none in a cloud; else check the switch's IGMP snooping, and use UDP port 7000"
 		;;
 	esac
 }
@@ -294,7 +459,7 @@ check_port()
 {
 	if [[ -z $port ]]; then
 		ok port "none named (--port): memif, af_packet and tap need none"
-	elif [[ $port =~ ^[0-9a-fA-F]{4}:[0-9a-fA-F]{2}:[0-9a-fA-F]{2}\.[0-7]$ ]]; then
+	elif port_is_pci; then
 		check_pci "$port"
 	elif [[ -d $root/sys/class/net/$port ]]; then
 		check_interface "$port"
@@ -356,6 +521,8 @@ while (($# > 0)); do
 	--port)
 		[[ ${2:-} =~ ^[0-9A-Za-z:._-]+$ ]] || refuse "--port takes an interface or a PCI address"
 		port=$2
+		[[ $port != ??:??.? ]] || port=0000:$port
+		[[ $port != ????:??:??.? ]] || port=${port,,}
 		shift
 		;;
 	--memory) number "$@" && memory_mib=$2 && shift ;;
@@ -366,7 +533,19 @@ while (($# > 0)); do
 		shift
 		;;
 	--disk) number "$@" && disk_mib=$2 && shift ;;
-	--mtu) number "$@" && mtu=$2 && shift ;;
+	--mtu) number "$@" && mtu=$2 mtu_given=true && shift ;;
+	--wait) number "$@" && wait_s=$2 && shift ;;
+	--lcores) lcores_only=true ;;
+	--cluster)
+		[[ -f ${2:-} && -r $2 ]] || refuse "--cluster takes a cluster file"
+		cluster=$2
+		shift
+		;;
+	--index | --peer)
+		[[ ${2:-} =~ ^[1-9]?[0-9]$ ]] || refuse "$1 takes a replica's number, from 0"
+		printf -v "${1#--}" %s "$2"
+		shift
+		;;
 	-h | --help)
 		usage
 		exit 0
@@ -376,12 +555,24 @@ while (($# > 0)); do
 	shift
 done
 
+if $lcores_only; then
+	lcores_suited
+	exit
+fi
+if [[ -n $cluster$index$peer ]]; then
+	[[ -n $cluster && -n $index && -n $peer ]] || refuse "give --cluster, --index and --peer together"
+	scratch=$(mktemp -d)
+	trap '[[ -z ${replica:-} ]] || kill "$replica"; rm -rf "$scratch"' EXIT
+	path_files_make
+fi
 check_cpu
 check_cores
 check_clock
 check_hugepages
 check_iommu
 check_port
+check_numa
+check_path
 check_data
 echo "doctor: $bad bad, $poor poor"
 ((bad == 0))

@@ -30,7 +30,7 @@ foreach name, tool : tools
   manuals += {name: [target, tool[2]]}
 endforeach
 # The exporter finds telemetry.py beside itself.
-install_data('telemetry.py', install_dir: datadir / 'oskr')
+install_data('telemetry.py', 'systemd/no-iommu.conf', install_dir: datadir / 'oskr')
 install_symlink('oskr-exporter', install_dir: bindir, pointing_to: '..' / datadir / 'oskr/oskr-exporter')
 
 foreach unit : ['oskr.service', 'oskr-replica@.service']

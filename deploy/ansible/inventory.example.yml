@@ -6,8 +6,9 @@
 #     ansible-playbook -i my-inventory.yml run.yml      start, wait, measure, fetch, stop
 #
 # Of each replica: its index, its port's MAC, and DPDK's arguments for the port. Replicas are
-# numbered from 0 without gaps. oskr_pci is for ports that have to be bound to vfio-pci; leave
+# numbered from 0 without gaps. oskr_pci is for ports that have to be given to DPDK; leave
 # it out where the driver is shared with the kernel (mlx5) or the port is no PCI device.
+# In a cloud, give every host its port's assigned address as oskr_ip.
 all:
   vars:
     oskr_mode: pbft

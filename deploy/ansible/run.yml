@@ -49,6 +49,7 @@
         cd {{ oskr_work | quote }} && {{ oskr_before }} {{ oskr_bin }}/oskr-client {{ oskr_eal }}
         {{ oskr_port }} -- -m {{ oskr_mode }} -c {{ oskr_etc }}/cluster -i {{ oskr_index }}
         --life {{ hostvars[groups['replicas'][0]].life }}
+        {{ ('--ip ' ~ oskr_ip) if oskr_ip is defined and '--ip' not in oskr_client_options else '' }}
         {{ oskr_all_options }} {{ oskr_client_options }}
         --json {{ oskr_name }}.json >{{ oskr_name }}.log 2>&1 </dev/null
       register: client

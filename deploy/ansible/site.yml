@@ -62,8 +62,12 @@
     - name: The port's driver
       when: oskr_system | bool and oskr_pci is defined
       block:
-        - name: Load vfio-pci
-          ansible.builtin.command: modprobe vfio-pci
+        - name: Whether it is behind an IOMMU
+          ansible.builtin.stat:
+            path: /sys/bus/pci/devices/{{ oskr_pci }}/iommu_group
+          register: port_group
+        - name: Load the driver
+          ansible.builtin.command: modprobe {{ oskr_driver }}
           changed_when: false
         - name: Which driver has the port
           ansible.builtin.command: readlink -f /sys/bus/pci/devices/{{ oskr_pci }}/driver
@@ -71,8 +75,8 @@
           changed_when: false
           failed_when: false
         - name: Bind it
-          ansible.builtin.command: dpdk-devbind.py -b vfio-pci {{ oskr_pci }}
-          when: "'vfio-pci' not in port_driver.stdout"
+          ansible.builtin.command: dpdk-devbind.py -b {{ oskr_driver }} {{ oskr_pci }}
+          when: oskr_driver not in port_driver.stdout
     - name: Folders
       ansible.builtin.file:
         path: "{{ item }}"
@@ -90,6 +94,19 @@
         src: "{{ playbook_dir }}/../telemetry.py"
         dest: "{{ oskr_bin }}/oskr-telemetry"
         mode: "0755"
+    - name: The cluster file that is installed
+      ansible.builtin.slurp:
+        src: "{{ oskr_etc }}/cluster"
+      register: installed
+      failed_when: false
+    - name: Its lcores, and this host's
+      ansible.builtin.set_fact:
+        oskr_lcores_kept: >-
+          {{ (installed.content | b64decode | regex_findall('(?m)^lcores (\d+)') + ['0'])[0]
+          if installed.content is defined else '' }}
+        oskr_lcores_count: >-
+          {% set all = namespace(count=0) %}{% for part in (oskr_eal | regex_findall('(?:^| )-l ?([\d,-]+)') + ['0'])[0].split(',')
+          %}{% set all.count = all.count + part.split('-')[-1] | int - part.split('-')[0] | int + 1 %}{% endfor %}{{ all.count }}
     - name: The cluster file
       ansible.builtin.template:
         src: cluster.j2

@@ -11,12 +11,23 @@ oskr_work: /var/tmp/oskr
 oskr_build: "{{ playbook_dir }}/../../build"
 oskr_keys: "{{ playbook_dir }}/keys"
 oskr_results: "{{ playbook_dir }}/results"
-# Hugepages of 2 MiB for each host; 0: none are taken, and DPDK gets --no-huge.
-oskr_hugepages: 512
+# Hugepages of 2 MiB for each host, shared among its NUMA nodes; 0: none, and DPDK gets --no-huge.
+oskr_hugepages: "{{ 1024 if oskr_cpus.stdout_lines[0].split(',') | length > 4 else 512 }}"
 # DPDK's arguments beside the port's.
 oskr_memory: >-
-  {{ '--in-memory' if oskr_hugepages | int > 0 else '--no-huge --no-shconf -m 512' }}
-oskr_lcores: "0"
+  {{ '--in-memory' if oskr_hugepages | int > 0 else '--no-huge --no-shconf' }}
+# A replica takes the CPUs that `doctor.sh --lcores` names for its port, and a client the first.
+oskr_lcores: >-
+  {{ oskr_cpus.stdout_lines[0] if 'replicas' in group_names else oskr_cpus.stdout_lines[0].split(',')[0] }}
+# The cluster file's `lcores`; 0 leaves it out. By default that of the replica with the fewest, but a
+# cluster file that is already installed keeps its own, since stored data depends on it.
+oskr_cluster_lcores: >-
+  {{ (groups['replicas'] | map('extract', hostvars, 'oskr_lcores_kept') | select | list
+  or groups['replicas'] | map('extract', hostvars, 'oskr_lcores_count') | list) | map('int') | min }}
+# The driver for oskr_pci.
+oskr_driver: "{{ 'vfio-pci' if port_group.stat.exists else 'uio_pci_generic' }}"
+# Routers, as 192.0.2.1/24, if nodes are in several subnets.
+oskr_gateways: []
 oskr_eal: "-l {{ oskr_lcores }} {{ oskr_memory }} --file-prefix {{ oskr_name }}"
 # Programs' own options.
 oskr_all_options: ""

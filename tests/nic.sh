@@ -1,0 +1,90 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# Runs the real programs on DPDK's PCI drivers, in QEMU guests without KVM: tests/nic/emulated.py.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+# shellcheck disable=SC1091
+release=$(. /etc/os-release && echo "$VERSION_CODENAME")
+kernel=${XDG_CACHE_HOME:-$HOME/.cache}/oskr/kernel-$release
+build="build-nic-$release"
+cases=()
+all=false
+
+usage()
+{
+	cat <<-END
+	Usage: tests/nic.sh [--short | --all-releases] [CASE...]
+
+	Boots guests with emulated NICs, prepares them as the manual says, and runs oskr there.
+	Builds in $build, for a CPU that QEMU can emulate. The first run downloads
+	Debian's kernel into $kernel.
+
+	  --short         one case: virtio with RSS, behind an IOMMU
+	  --all-releases  on Debian 12 and 13, so with DPDK 22.11 and 24.11; needs root
+	  CASE            of tests/nic/emulated.py, as driver,e1000e,uio,1G; by default all
+	  -h, --help      this text
+
+	Exit status: 0 all passed; 1 a case failed; 2 a bad option or a missing tool;
+	77 this machine allows no network namespace with TAP devices.
+	END
+}
+
+refuse()
+{
+	echo "nic: $*" >&2
+	exit 2
+}
+
+# Unpacks the kernel and a few of its modules. Installing it would change how this machine boots.
+kernel_fetch()
+(
+	rm -rf "$kernel.new"
+	mkdir -p "$kernel.new"
+	cd "$kernel.new"
+	((EUID != 0)) || apt-get -qq update
+	package=$(apt-cache depends linux-image-amd64 | awk '$1 == "Depends:" && /image/ { print $2 }')
+	apt-get -qq -o APT::Sandbox::User=root download "$package"
+	dpkg-deb --fsys-tarfile ./*.deb | tar -x --exclude=gpu --exclude=sound --exclude=media \
+		--exclude=wireless --exclude=ethernet --exclude=scsi
+	rm ./*.deb
+	[[ -d lib ]] || ln -s usr/lib lib
+	depmod -b . "$(ls lib/modules)"
+	mv "$kernel.new" "$kernel"
+)
+
+for word; do
+	case $word in
+	--short) cases+=(short) ;;
+	--all-releases) all=true ;;
+	-h | --help)
+		usage
+		exit 0
+		;;
+	-*) refuse "unknown option '$word' (-h lists the options)" ;;
+	*) cases+=("$word") ;;
+	esac
+done
+if $all; then
+	status=0
+	for other in bookworm trixie; do
+		there=(tests/debian.sh "$other")
+		[[ $other != "$release" ]] || there=()
+		"${there[@]}" tests/nic.sh "${cases[@]}" || status=$?
+	done
+	exit $status
+fi
+PATH=$PATH:/usr/sbin
+for tool in qemu-system-x86_64 busybox depmod; do
+	command -v $tool >/dev/null || refuse "$tool is missing; run as root: $PWD/deploy/setup.sh"
+done
+apart=(unshare --net)
+((EUID == 0)) || apart+=(--map-root-user)
+"${apart[@]}" ip tuntap add probe mode tap || exit 77
+[[ -d $kernel ]] || kernel_fetch
+[[ -f $build/build.ninja ]] || CC="ccache cc" meson setup "$build" --buildtype=plain \
+	-Doptimization=1 -Dmarch=x86-64-v2 -Dtests=disabled -Dman=disabled -Dwerror=false >/dev/null
+ninja --quiet -C "$build" oskr-replica oskr-client
+NIC_KERNEL=$kernel PYTHONPATH=$PWD/tests/support exec "${apart[@]}" \
+	python3 -uB tests/nic/emulated.py "$build" "${cases[@]}"

@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Replicas and a client on five NICs of one switch, and the checks that hold on every NIC."""
+import http.client
+import json
+import re
+
+from clusters import DEPLOY
+from clusters.checks import need
+from clusters.processes import Group
+from clusters.programs import KEYGEN, call, program
+
+CLIENT = 4
+# Neither emulation nor a busy machine may pass for a failed leader, or be starved by polling.
+PATIENT = ["--idle", "sleep", "--view-timeout", "2000"]
+
+
+def mac(node):
+    return f"52:54:00:00:00:1{node}"
+
+
+class Lab(Group):
+    """Subclasses say how a command runs beside a NIC: spawn(), eal() and http()."""
+
+    operations = 3000  # that show a cluster to work
+    patience_s = 120
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.file = self.folder / "quad"
+        self.life = 0
+        call(KEYGEN, self.file, 4, 1)
+
+    def describe(self, lcores):
+        """Writes the sample cluster file, with the NICs' addresses and these lcores."""
+        nodes = iter(range(CLIENT))
+        text = re.sub(r"(?m)^replica [^%]*", lambda _: f"replica {mac(next(nodes))}",
+                      (DEPLOY / "quad").read_text())
+        self.file.write_text(re.sub(r"(?m)^lcores.*", f"lcores {lcores}", text))
+        self.life += 1
+
+    def start(self, node, lcores, *options):
+        name, index = ("oskr-client", 0) if node == CLIENT else ("oskr-replica", node)
+        return self.spawn(node, program(name), *self.eal(node, lcores), "--", "-c", self.file,
+                          "-i", index, "--life", self.life, "--http", self.http(node), *options)
+
+    def count(self, node, pattern):
+        """The sum of the metrics whose names or labels match."""
+        link = http.client.HTTPConnection(self.http(node), timeout=self.patience_s)
+        link.request("GET", "/metrics")
+        text = link.getresponse().read().decode()
+        values = re.findall(rf"(?m)^(?=oskr_).*{pattern}.* (\S+)$", text)
+        return sum(map(float, values))
+
+    def serve(self, mode, lcores, *options, load=()):
+        """Starts all under load. `lcores` is a number, or one for each replica."""
+        each = lcores if isinstance(lcores, list) else [lcores] * CLIENT
+        each, patient = (each[:1], PATIENT[:2]) if "unreplicated" in mode else (each, PATIENT)
+        self.replicas = list(range(len(each)))
+        self.describe(max(each))
+        for node in self.replicas:
+            self.start(node, each[node], "-m", mode, *patient, *options)
+        for node in self.replicas:
+            self.processes[node].wait_text(" serves", self.patience_s)
+        self.start(CLIENT, 1, "-m", mode, *patient, *options, *(load or ["-t", 32]), "--warm", 0,
+                   "-d", 3000, "--wait", self.patience_s, "--retry", 500,
+                   "--json", self.folder / "result.json")
+        self.progress()
+
+    def progress(self, operations=None):
+        """Every running replica executes more operations than the client has in flight."""
+        goals = {node: self.count(node, "executed") + (operations or self.operations)
+                 for node in self.replicas}
+        for node, goal in goals.items():
+            self.until(f"operations at replica {node}",
+                       lambda: self.count(node, "executed") >= goal, self.patience_s)
+
+    def steered(self):
+        """The lowest share, among the replicas, of frames that land on the right lcore."""
+        def counts():
+            return [(self.count(node, "landed_right"), self.count(node, "handed_over"))
+                    for node in self.replicas]
+        before = counts()
+        self.progress()
+        return min((c - a) / (c - a + d - b) for (a, b), (c, d) in zip(before, counts()))
+
+    def need_steering(self):
+        share = self.steered()
+        print(f"{100 * share:.1f} % of the frames landed on the right lcore")
+        need(share >= 0.95, "frames were handed over")
+
+    def kill_leader(self):
+        self.crash(0)
+        self.replicas.remove(0)
+        self.progress(100)
+
+    def crash(self, node):
+        self.kill(node)
+
+    def finish(self):
+        """All answers were right, and no process leaked a buffer."""
+        for node in [CLIENT, *self.replicas]:
+            self.processes[node].ask_to_end()
+            self.have_left(node)
+        result = json.loads((self.folder / "result.json").read_text())
+        need(result["operations"] > 0 and result["errors"] == 0, f"the result: {result}")

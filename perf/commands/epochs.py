@@ -8,17 +8,17 @@ front end, and at a front end alone, which has to notice the change by itself.
 from __future__ import annotations
 
 import tempfile
-from pathlib import Path
 from typing import Callable
 
-from harness import changes, cli, machine, output, runs
+from harness import cli, machine, output, runs
 
 import modes
+from clusters.bundles import Bundles
 
 LIMIT_MS = 300
 
 
-def pauses(cluster: changes.Cluster, mode: modes.Mode) -> list[tuple[str, str, str]]:
+def pauses(cluster: Bundles, mode: modes.Mode) -> list[tuple[str, str, str]]:
     rows = []
     cluster.start(*cluster.members, cluster.FRONT)
     cluster.settles(0)
@@ -56,8 +56,9 @@ def main(arguments: list[str]) -> int:
         mode = modes.find(asked.build, asked.mode)
         if not mode.replicated:
             raise cli.BadUsage(f"--mode {mode.name} is not replicated")
-        with tempfile.TemporaryDirectory(dir=asked.disk) as folder, changes.Cluster(
-                asked.build.resolve(), Path(folder), mode.replicas, ("-m", mode.name)) as cluster:
+        with tempfile.TemporaryDirectory(dir=asked.disk) as folder, Bundles(
+                folder, mode.name, mode.replicas,
+                oskr=str(asked.build.resolve() / "oskr")) as cluster:
             rows = pauses(cluster, mode)
     except (AssertionError, modes.Undescribed) as error:
         raise runs.RunFailed(str(error)) from None

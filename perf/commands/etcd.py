@@ -20,6 +20,8 @@ from commands import publish
 from harness import ROOT, cli, machine, output, runs, servers, turns
 from harness.servers import Figure, Server
 
+from clusters.bundles import READY, Bundles
+
 EPILOG = """
 Takes a minute and a half, and 15 GB of disk space. Needs etcd on PATH.
 Exit status: 0 done; 1 a run failed, --strict and a target is missed, or --write and other programs
@@ -36,18 +38,12 @@ PAGE = ROOT / "docs/measuring/etcd.md"
 
 @contextlib.contextmanager
 def store_cluster(options: list[str], asked: cli.Options) -> Iterator[list[Server]]:
-    oskr = str(asked.build / "oskr")
-    ports: set[int] = set()
-    while len(ports) < 2 * MEMBERS:
-        ports.add(servers.port_free())
-    own, listening = sorted(ports)[:MEMBERS], sorted(ports)[MEMBERS:]
     with tempfile.TemporaryDirectory(prefix="oskr-members-", dir=asked.disk) as folder:
-        runs.run_program([oskr, "init", "-m", asked.mode, "-o", f"{folder}/bundles", *options,
-                          *(f"127.0.0.1:{port}" for port in own)], None)
-        commands = [[oskr, "start", f"bundles/127.0.0.1-{port}", "--data", f"data-{port}",
-                     "--listen", f"127.0.0.1:{redis}"] for port, redis in zip(own, listening)]
-        with servers.running(commands, listening, folder) as cluster:
-            runs.run_program([oskr, "status", f"{folder}/bundles", "--wait", "120"], None)
+        made = Bundles(folder, asked.mode, MEMBERS, *options, patient=False,
+                       oskr=str(asked.build / "oskr"))
+        commands = [[made.program, *made.line(member)] for member in made.members]
+        with servers.running(commands, list(made.redis.values()), folder) as cluster:
+            made.reaches(READY)
             servers.fill(cluster[0], servers.loads_all(asked)["SET"])
             yield cluster
 
@@ -55,7 +51,7 @@ def store_cluster(options: list[str], asked: cli.Options) -> Iterator[list[Serve
 def idle_shares(clusters: dict[str, list[Server]]) -> dict[str, float]:
     """The share of a core that each cluster's busiest member takes."""
     def used_ns(server: Server) -> int:
-        threads = Path(f"/proc/{server.child.pid}/task").glob("*/schedstat")
+        threads = Path(f"/proc/{server.pid}/task").glob("*/schedstat")
         return sum(int(path.read_text().split()[0]) for path in threads)
 
     time.sleep(1)

@@ -8,42 +8,34 @@ without the cache misses between cores. Disk threads are not included.
 """
 from __future__ import annotations
 
-import os
 import tempfile
-from typing import Any
 
 from harness import cli, machine, output, runs, servers
 
 import modes
-import telemetry
 
 
-def store_words(asked: cli.Options, prefix: str, folder: str, port: int) -> list[str]:
+def store_words(asked: cli.Options, folder: str, port: int) -> list[str]:
     replicas = modes.find(asked.build, asked.mode).replicas
     wanted = replicas * (1 + asked.pillars) + asked.front_ends
     cpus = machine.cpus()
     cpus = cpus[:max(1, min(wanted, len(cpus) - 1))]
     return [str(asked.build / "oskr-cluster"), "-l", ",".join(map(str, cpus)),
-            f"--file-prefix={prefix}", "--", "-m", asked.mode, "--instances", str(asked.pillars),
+            "--", "-m", asked.mode, "--instances", str(asked.pillars),
             "--pillars", str(asked.pillars), "--front-ends", str(min(asked.front_ends, len(cpus))),
             "--listen", f"127.0.0.1:{port}", "--data", f"{folder}/data"]
 
 
-def ask(prefix: str, command: str) -> dict[str, Any]:
-    with telemetry.Connection(next(iter(telemetry.socket_paths(prefix).values()))) as connection:
-        return dict(connection.ask(command))
-
-
 def measure(asked: cli.Options) -> None:
-    prefix, port = f"oskr-lcores-{os.getpid()}", servers.port_free()
+    port = servers.port_free()
     load = servers.loads_all(asked)["SET -P 16"]
     with tempfile.TemporaryDirectory(dir=asked.disk) as folder, \
-            servers.Server(store_words(asked, prefix, folder, port), port, folder) as server:
+            servers.Server(store_words(asked, folder, port), port, folder) as server:
         servers.fill(server, load)
-        before = {**ask(prefix, "/oskr/shards"), **ask(prefix, "/oskr/stats")}
+        before = {**server.telemetry("/oskr/shards"), **server.telemetry("/oskr/stats")}
         figure = servers.redis_figure(server, load, asked)
-        after = {**ask(prefix, "/oskr/shards"), **ask(prefix, "/oskr/stats")}
-        cycles_per_us = ask(prefix, "/oskr/info")["cycles_per_second"] / 1e6
+        after = {**server.telemetry("/oskr/shards"), **server.telemetry("/oskr/stats")}
+        cycles_per_us = server.telemetry("/oskr/info")["cycles_per_second"] / 1e6
     grown = {key: after[key] - before[key] for key in after if isinstance(after[key], int)}
     commands = sum(count for key, count in grown.items() if key.endswith("/completed"))
     parts = [key.removesuffix("/lcore") for key in after if key.endswith("/lcore")]
@@ -66,6 +58,6 @@ def main(arguments: list[str]) -> int:
     servers.require(asked, "oskr-cluster")
     try:
         measure(asked)
-    except (telemetry.Unreachable, modes.Undescribed) as error:
+    except (ConnectionError, modes.Undescribed) as error:
         raise runs.RunFailed(str(error)) from None
     return 0

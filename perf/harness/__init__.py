@@ -4,7 +4,6 @@
     cli       options, error lines and exit statuses
     runs      one run of a program, and its JSON
     turns     repeated runs that take turns; medians; resuming
-    changes   a cluster of `oskr start` whose members change, and a load on it
     hosts     a run on several hosts
     machine   the description of the machine and the build
     output    numbers, tables, CSV and JSON files
@@ -15,11 +14,12 @@
     costs     the testbed's costs: calibration runs and the fit
     seed, chain_model, scale_model, paths   published figures and bounds
 
-The modules of deploy/ (modes, local, telemetry) can be imported once this package has been.
+The modules of deploy/ (modes, local, telemetry) and the package tests/support/clusters, which
+starts servers, can be imported once this package has been.
 """
 
 import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "deploy"))
+sys.path += [str(ROOT / "deploy"), str(ROOT / "tests/support")]

@@ -11,7 +11,11 @@ from typing import Any, NoReturn
 
 from harness import ROOT
 from harness.runs import BadUsage as BadUsage
+
+from clusters.checks import Failed
 from harness.runs import RunFailed
+
+from clusters.checks import Failed
 
 Options = argparse.Namespace
 speaker = "perf"  # the name at the start of error lines
@@ -32,7 +36,7 @@ def guarded(name: str, main: Callable[[list[str]], int], arguments: list[str]) -
     except BadUsage as error:
         warn(error)
         return 2
-    except (OSError, RunFailed) as error:
+    except (OSError, RunFailed, Failed) as error:
         warn(error)
         return 1
     except KeyboardInterrupt as interrupt:

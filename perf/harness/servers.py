@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
-import signal
 import socket
 import subprocess
 import tempfile
@@ -16,6 +14,9 @@ from typing import NamedTuple
 from harness import cli, runs, turns
 from harness.runs import RunFailed
 import free_ports
+from clusters.checks import Failed, until
+from clusters.clients import accepts
+from clusters.processes import Process
 
 START_S = 30
 ELECTION_S = 60
@@ -52,47 +53,24 @@ def port_free() -> int:
     return free_ports.take()
 
 
-class Server:
+class Server(Process):
     """A program that listens, until the end of the `with`."""
 
     def __init__(self, words: list[str], port: int, folder: str) -> None:
+        super().__init__(words, Path(folder) / f"{port}.log", cwd=folder)
         self.port = port
-        self.words = words
-        self.log = Path(folder) / f"{port}.log"
-        with open(self.log, "wb") as log:
-            self.child = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log,
-                                          stderr=subprocess.STDOUT, cwd=folder)
 
     def __enter__(self) -> Server:
-        end = time.monotonic() + START_S
-        while True:
-            try:
-                socket.create_connection(("127.0.0.1", self.port), timeout=1).close()
-                return self
-            except OSError:
-                if self.child.poll() is not None or time.monotonic() > end:
-                    self.__exit__()
-                    text = self.log.read_text(errors="replace").splitlines()
-                    raise RunFailed(f"{' '.join(self.words)}: {' | '.join(text[-3:])}") from None
-                time.sleep(0.05)
-
-    def cpu_s(self) -> float:
-        """What it has used so far."""
-        words = Path(f"/proc/{self.child.pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(words[11]) + int(words[12])) / os.sysconf("SC_CLK_TCK")
-
-    def memory_mib(self) -> float:
-        pages = int(Path(f"/proc/{self.child.pid}/statm").read_text().split()[1])
-        return pages * os.sysconf("SC_PAGE_SIZE") / (1 << 20)
+        with contextlib.suppress(Failed):
+            until("its port", lambda: not self.runs() or accepts(self.port), START_S)
+        if not accepts(self.port):
+            self.crash()
+            raise RunFailed(f"{' '.join(self.words)}: {self.tail(3)}")
+        return self
 
     def __exit__(self, *_: object) -> None:
-        if self.child.poll() is None:
-            self.child.send_signal(signal.SIGINT)
-        try:
-            self.child.wait(START_S)
-        except subprocess.TimeoutExpired:
-            self.child.kill()
-            self.child.wait()
+        with contextlib.suppress(Failed):
+            self.end()
 
 
 def set_command(prefix: str, size: int) -> list[str]:

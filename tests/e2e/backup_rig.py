@@ -7,31 +7,21 @@ import hashlib
 import select
 import socket
 import subprocess
-import sys
-import time
-from collections.abc import Callable, Iterator
-from pathlib import Path
+from collections.abc import Iterator
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "deploy"), str(ROOT / "tests/soak")]
-import free_ports  # noqa: E402
-from resp import Command, Connection, Error  # noqa: E402
+from clusters.bundles import SMALL, Bundles, host
+from clusters.checks import PATIENCE_S
+from clusters.processes import Group
+from clusters.resp import Command, Connection, Error
+import free_ports
 
-PATIENCE_S = 120
 LATER_MS = 4102444800000  # 2100
 LIBRARY = "#!lua name=sample\nredis.register_function('one', function() return 1 end)"
 SCRIPT = "return 'loaded'"
 SCRIPT_DIGEST = hashlib.sha1(SCRIPT.encode()).hexdigest()
 READS: dict[str, Command] = {"string": ["GET"], "hash": ["HGETALL"], "set": ["SMEMBERS"],
                              "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "list": ["LRANGE", 0, -1]}
-
-
-def until(what: str, holds: Callable[[], object]) -> None:
-    end = time.monotonic() + PATIENCE_S
-    while not holds():
-        assert time.monotonic() < end, f"timed out: {what}"
-        time.sleep(0.02)
 
 
 def oskr(*words: object, status: int = 0, says: str = "") -> str:
@@ -58,65 +48,36 @@ def serves(port: int) -> bool:
     return False
 
 
-class Servers:
-    """Processes in the current directory, which end with the story."""
-
-    def __init__(self) -> None:
-        self.running: dict[str, subprocess.Popen[bytes]] = {}
-
-    def spawn(self, name: str, *words: object) -> None:
-        with open(f"{name}.log", "ab") as log:
-            self.running[name] = subprocess.Popen(list(map(str, words)), stdout=log, stderr=log)
+class Servers(Group[str]):
+    """The sources and targets of a story. A start returns a Redis port that serves."""
 
     def await_port(self, port: int) -> int:
-        def ready() -> bool:
-            assert all(child.poll() is None for child in self.running.values()), "one has exited"
-            return serves(port)
-        until(f"port {port}", ready)
+        self.until(f"port {port}", lambda: serves(port))
         return port
 
-    def kill(self, prefix: str = "") -> None:
-        children = [self.running.pop(name) for name in list(self.running)
-                    if name.startswith(prefix)]
-        for child in children:
-            child.kill()
-        for child in children:
-            child.wait()
-
     def members(self, name: str, mode: str, count: int, memory: int = 16) -> int:
-        """Bundles in `name`, data in `name-I`. Returns the first member's Redis port."""
-        ports = [free_ports.take() for _ in range(count)]
-        oskr("init", "-m", mode, "-o", name, "--app-memory", memory, "--slots", 16, "--batch", 8,
-             *(f"localhost:{port}" for port in ports))
+        """Bundles in `name`, data in `name-I`. Only the first member listens."""
+        made = Bundles(self.folder, mode, count, *SMALL, "-o", name, "--app-memory", memory,
+                       name="localhost")
         front = free_ports.take()
-        for i, port in enumerate(ports):
-            self.spawn(f"{name}-{i}", "oskr", "start", f"{name}/localhost-{port}", "--data",
-                       f"{name}-{i}", *["--listen", f"127.0.0.1:{front}"] * (i == 0))
+        for i, port in enumerate(made.members):
+            self.launch(f"{name}-{i}", "oskr", "start", f"{name}/localhost-{port}", "--data",
+                        f"{name}-{i}", *["--listen", host(front)] * (i == 0))
         return self.await_port(front)
+
+    def named(self, prefix: str) -> list[str]:
+        return [name for name in self.processes if name.startswith(prefix)]
 
     def embedded(self, name: str, *options: object) -> int:
         port = free_ports.take()
-        self.spawn(name, "oskr-cluster", "--listen", f"127.0.0.1:{port}", *options)
+        self.launch(name, "oskr-cluster", "--listen", f"127.0.0.1:{port}", *options)
         return self.await_port(port)
 
     def redis(self, name: str, *options: object) -> int:
         port = free_ports.take()
-        self.spawn(name, "redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "",
-                   *options)
+        self.launch(name, "redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "",
+                    *options)
         return self.await_port(port)
-
-
-@contextlib.contextmanager
-def servers() -> Iterator[Servers]:
-    group = Servers()
-    try:
-        yield group
-    except BaseException:
-        for log in sorted(Path().glob("*.log")):
-            print(f"---- {log}\n{log.read_text(errors='replace')[-800:]}")
-        raise
-    finally:
-        group.kill()
 
 
 @contextlib.contextmanager

@@ -5,21 +5,21 @@ what it refuses, and that it can be interrupted and repeated.
 
 Usage: e2e_admin.py BUILD [STORY...]
 """
+import contextlib
 import json
-import os
+import re
 import shutil
 import signal
 import subprocess
-import sys
-import tempfile
-import time
 from pathlib import Path
 from typing import Any
 
-from e2e_command import NO_QUORUM, PATIENCE_S, ROOT, SMALL, refused, run, until
-
-sys.path.insert(0, str(ROOT / "deploy"))
-import free_ports  # noqa: E402
+from clusters import stories
+from clusters.bundles import NO_QUORUM, SMALL, Bundles, bundle_of
+from clusters.checks import PATIENCE_S, until
+from clusters.processes import Process
+from clusters.programs import refused, run
+import free_ports
 
 UNFINISHED = 1
 # Members that are up must never be taken for down, however busy the machine is.
@@ -28,10 +28,6 @@ PATIENT = ("--timeout", "30")
 
 def host() -> str:
     return f"127.0.0.1:{free_ports.take()}"
-
-
-def bundle_of(address: str) -> str:
-    return "bundles/" + address.replace(":", "-")
 
 
 def succeeds(*words: str) -> str:
@@ -48,78 +44,59 @@ def addresses() -> list[str]:
     return [member["address"] for member in status()["members"]]
 
 
-class Cluster:
-    """In the current directory. Processes are known by their bundles."""
+def port_of(name: str) -> int:
+    """The port in an address, or in the name of a bundle."""
+    return int(re.split("[:-]", name)[-1].split(".")[0])
+
+
+class Operator:
+    """Runs a cluster by doing what the commands print."""
 
     def __init__(self, mode: str, count: int) -> None:
-        self.hosts = [host() for _ in range(count)]
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
-        self.redis_ports: dict[str, int] = {}
-        self.commands: list[subprocess.Popen[str]] = []
-        succeeds("init", "-m", mode, *SMALL, *self.hosts)
-
-    def __enter__(self) -> "Cluster":
-        for address in self.hosts:
-            self.start(bundle_of(address))
-        return self
-
-    def __exit__(self, failure: Any, *_: Any) -> None:
-        for command in self.commands:
-            command.kill()
-            command.wait()
-        for bundle in list(self.processes):
-            self.kill(bundle)
-        for log in sorted(Path().glob("*.log")) if failure else []:
-            print(f"---- {log}\n{log.read_text()[-1500:]}")
+        self.cluster = Bundles(".", mode, count, *SMALL, patient=False)
+        self.hosts = list(map(self.cluster.address, self.cluster.members))
+        self.cluster.start(*self.cluster.members)
 
     def start(self, bundle: str) -> None:
-        name = Path(bundle).name
-        self.redis_ports[bundle] = free_ports.take()
-        with open(f"{name}.log", "a", encoding="utf-8") as log:
-            self.processes[bundle] = subprocess.Popen(
-                ["oskr", "start", bundle, "--data", f"data-{name}", "--listen",
-                 f"127.0.0.1:{self.redis_ports[bundle]}"], stdout=log, stderr=log)
+        """A second bundle for an address begins with an empty directory."""
+        port = port_of(bundle)
+        if bundle != self.cluster.bundle(port):
+            shutil.rmtree(self.cluster.data(port))
+            self.cluster.bundles[port] = bundle
+        if port not in self.cluster.processes:
+            self.cluster.start(port)
 
-    def kill(self, bundle: str) -> None:
-        self.processes[bundle].kill()
-        self.processes.pop(bundle).wait()
-
-    def leaves(self, address: str) -> None:
-        assert self.processes[bundle_of(address)].wait(PATIENCE_S) == 0
-
-    def begin(self, *words: str, until_line: str) -> "subprocess.Popen[str]":
-        command = subprocess.Popen(["oskr", *words, "--wait", str(PATIENCE_S)], text=True,
-                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        self.commands.append(command)
+    def begin(self, *words: str, until_line: str) -> Process:
+        command = Process(["oskr", *words, "--wait", PATIENCE_S], "admin.log",
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.follow(command, until_line)
         return command
 
-    def follow(self, command: "subprocess.Popen[str]", until_line: str) -> None:
+    def follow(self, command: Process, until_line: str) -> None:
         """Reads up to that line, and starts the bundles that the command names meanwhile."""
         lines = []
-        for line in command.stdout or []:
+        for line in map(bytes.decode, command.stdout or []):
             lines.append(line)
             if line.startswith(until_line):
                 return
-            if line.startswith("  oskr start ") and line.split()[2] not in self.processes:
+            if line.startswith("  oskr start "):
                 self.start(line.split()[2])
         raise AssertionError((command.args, lines))
 
     def change(self, *words: str) -> None:
         assert self.begin(*words, until_line="epoch ").wait(PATIENCE_S) == 0
 
-    def redis(self, bundle: str, *words: str) -> str:
-        return run("redis-cli", "-p", str(self.redis_ports[bundle]), *words).stdout.strip()
-
     def put(self, address: str) -> None:
-        until("a write", lambda: self.redis(bundle_of(address), "set", "key", "kept") == "OK")
+        self.cluster.put(port_of(address), "kept")
 
     def holds(self, bundle: str) -> None:
-        until(f"the value at {bundle}", lambda: self.redis(bundle, "get", "key") == "kept")
+        assert self.cluster.bundle(port_of(bundle)) == bundle
+        self.cluster.holds(port_of(bundle), "kept")
 
 
-def members() -> None:
-    with Cluster("vr", 3) as c:
+def members(folder: Path) -> None:
+    c = Operator("vr", 3)
+    with contextlib.closing(c.cluster):
         first, second, third = c.hosts
         c.put(first)
         status()
@@ -151,8 +128,8 @@ def members() -> None:
         c.holds(bundle_of(fifth))
         c.change("protocol", "--faults", "1", *PATIENT)
         c.change("member", "remove", "0", fourth, *PATIENT)
-        c.leaves(first)
-        c.leaves(fourth)
+        c.cluster.have_left(port_of(first))
+        c.cluster.have_left(port_of(fourth))
         assert [member["id"] for member in status()["members"]] == [1, 2, 4]
         renamed = third.replace("127.0.0.1", "localhost")
         c.change("member", "move", third, renamed, *PATIENT)
@@ -160,11 +137,12 @@ def members() -> None:
         c.holds(bundle_of(third))
 
 
-def outage() -> None:
-    with Cluster("raft", 3) as c:
+def outage(folder: Path) -> None:
+    c = Operator("raft", 3)
+    with contextlib.closing(c.cluster):
         first, second, dead = c.hosts
         c.put(first)
-        c.kill(bundle_of(dead))
+        c.cluster.kill(port_of(dead))
         until("a leader", lambda: run("oskr", "member", "list").stdout.count("serving") == 2)
         refused("lose the quorum", "member", "remove", second, "--faults", "0")
         refused("lose the quorum", "member", "move", "1", second.replace("127.0.0.1", "localhost"))
@@ -173,19 +151,19 @@ def outage() -> None:
         c.change("member", "replace", dead)
         assert [member["id"] for member in status()["members"]] == [0, 1, 3]
         c.holds(bundle_of(dead) + ".2")
-        c.kill(bundle_of(first))
-        c.kill(bundle_of(second))
+        c.cluster.kill(port_of(first))
+        c.cluster.kill(port_of(second))
         done = run("oskr", "key", "rotate", "admin", "--timeout", "0.3")
         assert done.returncode == NO_QUORUM and "no quorum" in done.stderr, done
 
 
-def keys() -> None:
-    with Cluster("vr", 3) as c:
+def keys(folder: Path) -> None:
+    c = Operator("vr", 3)
+    with contextlib.closing(c.cluster):
         c.put(c.hosts[0])
         own = bundle_of(c.hosts[1])
         shutil.copytree("bundles/admin", "retired")
-        c.begin("key", "rotate", "admin", *PATIENT, until_line="proposed").kill()
-        c.commands[-1].wait()
+        c.begin("key", "rotate", "admin", *PATIENT, until_line="proposed").crash()
         c.change("key", "rotate", "admin", *PATIENT)
         refused("not the administrator's key", "client", "add", "web", "--admin", "retired")
         c.change("client", "add", "web", *PATIENT)
@@ -200,7 +178,7 @@ def keys() -> None:
         c.change("key", "rotate", "member", "1", *PATIENT)
         after = succeeds("client", "list").splitlines()
         assert [a == b for a, b in zip(before, after)] == [True, True, False, True], after
-        c.kill(own)
+        c.cluster.kill(port_of(own))
         for key in Path(own).glob("*.pem"):
             key.unlink()
         c.start(own)
@@ -208,39 +186,26 @@ def keys() -> None:
         assert [path.name for path in Path("bundles/admin").glob("*.pem")] == ["administrator.pem"]
 
 
-def protocol() -> None:
+def protocol(folder: Path) -> None:
     """The command is repeated from its state at STOP, when all the members it knew are gone."""
-    with Cluster("raft", 3) as c:
+    c = Operator("raft", 3)
+    with contextlib.closing(c.cluster):
         c.put(c.hosts[0])
         hosts = [host() for _ in range(4)]
         line = ("protocol", "pbft", *hosts, *PATIENT)
         command = c.begin(*line, until_line="Copy")
         # The command cannot finish while the old members are suspended.
-        for address in c.hosts:
-            c.processes[bundle_of(address)].send_signal(signal.SIGSTOP)
+        c.cluster.signal(signal.SIGSTOP, *c.cluster.members)
         c.follow(command, until_line="proposed")
         shutil.copytree("bundles/admin", "interrupted")
-        for address in c.hosts:
-            c.processes[bundle_of(address)].send_signal(signal.SIGCONT)
+        c.cluster.signal(signal.SIGCONT, *c.cluster.members)
         assert command.wait(PATIENCE_S) == 0
         for address in c.hosts:
-            c.leaves(address)
+            c.cluster.have_left(port_of(address))
         assert "epoch 1: pbft" in succeeds(*line, "--admin", "interrupted")
         assert (status()["mode"], addresses()) == ("pbft", hosts)
         c.holds(bundle_of(hosts[3]))
 
 
-def main() -> None:
-    stories = {story.__name__: story for story in (members, outage, keys, protocol)}
-    os.environ.pop("OSKR_ADMIN", None)
-    for name in sys.argv[2:] or stories:
-        began = time.monotonic()
-        with tempfile.TemporaryDirectory(prefix="oskr-admin-") as folder:
-            os.chdir(folder)
-            stories[name]()
-            os.chdir(ROOT)
-        print(f"{name}: {time.monotonic() - began:.1f} s", flush=True)
-
-
 if __name__ == "__main__":
-    main()
+    stories.main([members, outage, keys, protocol])

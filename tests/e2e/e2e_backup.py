@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """oskr backup, restore, import and export, with all servers on the loopback interface.
 
-Usage: e2e_backup.py BUILD [STORY, MODE or FIXTURE...]    `all-modes`: every mode and fixture
+Usage: e2e_backup.py BUILD [STORY...]    `all-modes`: every mode and fixture
 """
 import os
 import random
@@ -12,27 +12,26 @@ import socket
 import struct
 import subprocess
 import sys
-import tempfile
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from backup_rig import (LATER_MS, LIBRARY, PATIENCE_S, ROOT, SCRIPT_DIGEST, Servers, ask, contents,
-                        held_up, oskr, same, sample, servers, until)
-import fixture
+from backup_rig import (LATER_MS, LIBRARY, SCRIPT_DIGEST, Servers, ask, contents, held_up, oskr,
+                        same, sample)
+from clusters import ROOT, stories
+from clusters.checks import PATIENCE_S, until
+from clusters.programs import build
+from clusters.resp import Command, Connection
 import free_ports
 import modes
-from resp import Command, Connection
 
-BUILD = Path(sys.argv[1]).resolve()
+sys.path.append(str(ROOT / "tests/soak"))
+import fixture  # noqa: E402
+
 SAMPLE = ROOT / "tests/data/backup-1.oskr"
 FIXTURES = ROOT / "tests/data/0.2.0"
 MARKER = "oskr:unfinished-restore"
 UNFINISHED, REFUSED = 1, 2
-os.environ["PATH"] = f"{BUILD}:{os.environ['PATH']}"
-for variable in "OSKR_BUNDLE", "OSKR_CLUSTER", "OSKR_KEY":
-    os.environ.pop(variable, None)
 
 
 def at(port: int) -> str:
@@ -65,7 +64,7 @@ def round_trip(s: Servers) -> None:
     said = oskr("backup", "file", "-c", "a", says=f"{len(expected) - 1} keys, 1 function")
     assert oskr("backup", "--verify", "file").strip() in said
     assert Path("file").stat().st_mode & 0o077 == 0
-    s.kill("a-")
+    s.kill(*s.named("a-"))
     oskr("backup", "offline", "--data", "a-1", says=f"{len(expected) - 1} keys, 1 function")
     second = s.members("b", "pbft", 4, memory=24)
     oskr("restore", "file", "-c", "b")
@@ -359,7 +358,7 @@ def last_eviction(s: Servers) -> None:
     nothing afterwards, since that could make it evict keys."""
     ask(s.members("a", "unreplicated", 1),
         *(["SET", str(i), "v" * 100, "PXAT", str(LATER_MS)] for i in range(30)))
-    s.kill()
+    s.close()
     short, ample = 1 << 20, 2 << 20
     while ample - short > 4096:
         size = (short + ample) // 2
@@ -370,7 +369,7 @@ def last_eviction(s: Servers) -> None:
             events.readline()
             done = subprocess.run(["oskr", "export", at(port), "--data", "a-0"], check=False,
                                   capture_output=True)
-            s.kill()
+            s.close()
             assert done.returncode != 0 or b"message" not in events.read(), size
         short, ample = (short, size) if done.returncode == 0 else (size, ample)
     assert 1 << 20 < short < ample < 2 << 20
@@ -541,7 +540,7 @@ def other_seed(s: Servers) -> None:
     for i in range(100):
         ask(port, ["SET", "ballast", "v" * 300000], ["SET", i % 10, i], ["SPOP", "set", i % 2])
     expected = contents(port)
-    s.kill()
+    s.close()
     oskr("backup", "file", "--data", "data")
     checker = s.redis("checker")
     load(checker, "file")
@@ -555,9 +554,9 @@ def time_set_back(s: Servers) -> None:
     clock = Path("clock")
     clock.write_bytes(struct.pack("q", 86400))
     port, peer = free_ports.take(), free_ports.take()
-    s.spawn("cluster", "env", "LD_PRELOAD=./clock.so", "SOAK_CLOCK=clock", "oskr-cluster", "-m",
-            "unreplicated", "--app-memory", 8, "--data", "data", "--listen", at(port),
-            "--peer-listen", at(peer), "--checkpoint-interval", 256)
+    s.launch("cluster", "env", "LD_PRELOAD=./clock.so", "SOAK_CLOCK=clock", "oskr-cluster", "-m",
+             "unreplicated", "--app-memory", 8, "--data", "data", "--listen", at(port),
+             "--peer-listen", at(peer), "--checkpoint-interval", 256)
     ask(s.await_port(port), ["SET", "before", 1])
     backup = ["backup", "file", "-c", "data", "--front-end", at(port), "--peers", at(peer)]
     oskr(*backup, says=": 1 keys")
@@ -607,7 +606,7 @@ def transfers(port: int, acknowledged: list[int], stop: threading.Event) -> None
 
 def in_mode(s: Servers, name: str) -> None:
     """Idle, under load, and offline after kill -9."""
-    count = modes.find(BUILD, name).replicas
+    count = modes.find(build(), name).replicas
     port, checker = s.members("a", name, count), s.redis("checker")
     ask(port, ["SET", "last", "idle"])
     oskr("backup", "idle", "-c", "a", says=": 1 keys")
@@ -628,7 +627,7 @@ def in_mode(s: Servers, name: str) -> None:
     assert int(counted) >= before and sum(int(account or 0) for account in accounts) == 0
     expected = contents(port) | {(0, b"last"): ("string", -1, b"write")}
     ask(port, ["SET", "last", "write"])
-    s.kill("a-")
+    s.kill(*s.named("a-"))
     whole = 0
     for i in range(count):
         files = stamps(f"a-{i}")
@@ -647,7 +646,7 @@ def later_epoch(s: Servers) -> None:
     ask(port, ["SET", "after", 1])
     oskr("backup", "file", "-c", "a/admin", "--front-end", at(port), says=": 2 keys")
     ask(port, ["SET", "last", 1])
-    s.kill("a-")
+    s.kill(*s.named("a-"))
     said = [oskr("backup", f"file-{i}", "--data", f"a-{i}") for i in range(3)]
     whole = [i for i in range(3) if "(vr, epoch 1)" in said[i] and ": 3 keys" in said[i]]
     assert len(whole) >= 2, said
@@ -662,10 +661,10 @@ def replica_processes(s: Servers) -> None:
     subprocess.run([ROOT / "deploy/keygen.sh", "c", "4", "1"], check=True, capture_output=True)
     common = ["-m", "pbft", "-c", "c", "--slots", 16]
     for i, port in enumerate(ports):
-        s.spawn(f"r{i}", "oskr-replica", *common, "-i", i, "--workload", "store", "--app-memory", 8,
-                "--batch", 8, "--peer-listen", at(port + free_ports.MEMBER_OFFSET))
+        s.launch(f"r{i}", "oskr-replica", *common, "-i", i, "--workload", "store", "--app-memory",
+                 8, "--batch", 8, "--peer-listen", at(port + free_ports.MEMBER_OFFSET))
     front = free_ports.take()
-    s.spawn("front", "oskr-client", *common, "--clients", 16, "--listen", at(front))
+    s.launch("front", "oskr-client", *common, "--clients", 16, "--listen", at(front))
     ask(s.await_port(front), ["SET", "key", 1])
     s.kill("r3")
     oskr("backup", "file", "-c", "c", "--front-end", at(front), says=": 1 keys")
@@ -696,32 +695,19 @@ def released_data(s: Servers, name: str) -> None:
         assert is_whole()
 
 
-def main() -> None:
-    stories = {story.__name__: story for story in (
-        round_trip, released_format, refusals, interruption, rewound_stream, largest_field,
-        shortest_name, reserved_name, evicting_server, hidden_database, expiring_streams,
-        saving_server, idle_target, named_size, other_seed, time_set_back, secured, later_epoch,
-        replica_processes, scripted_field, evicting_source, replica_server, hidden_libraries,
-        unfit_servers, size_for_scripts, overtaken_load, no_transactions, one_database,
-        reading_user, late_marker, dead_marker, full_server, overtaken_eviction, later_eviction,
-        last_eviction)}
-    names = sys.argv[2:] or [*stories, "hotstuff", "neobft", "nopaxos", "vr-embedded"]
-    if names == ["all-modes"]:
-        names = [*modes.read(BUILD), *(path.stem for path in sorted(FIXTURES.glob("*-*e[ds].xz")))]
-    for name in names:
-        began = time.monotonic()
-        with tempfile.TemporaryDirectory(prefix="oskr-backup-") as folder:
-            os.chdir(folder)
-            with servers() as group:
-                if name in stories:
-                    stories[name](group)
-                elif (FIXTURES / f"{name}.xz").exists():
-                    released_data(group, name)
-                else:
-                    in_mode(group, name)
-            os.chdir(ROOT)
-        print(f"{name}: {time.monotonic() - began:.1f} s", flush=True)
+STORIES = [round_trip, released_format, refusals, interruption, rewound_stream, largest_field,
+           shortest_name, reserved_name, evicting_server, hidden_database, expiring_streams,
+           saving_server, idle_target, named_size, other_seed, time_set_back, secured, later_epoch,
+           replica_processes, scripted_field, evicting_source, replica_server, hidden_libraries,
+           unfit_servers, size_for_scripts, overtaken_load, no_transactions, one_database,
+           reading_user, late_marker, dead_marker, full_server, overtaken_eviction, later_eviction,
+           last_eviction]
 
 
 if __name__ == "__main__":
-    main()
+    cases = [story.__name__ for story in STORIES]
+    cases += ["in_mode,hotstuff", "in_mode,neobft", "in_mode,nopaxos", "released_data,vr-embedded"]
+    if sys.argv[2:] == ["all-modes"]:
+        sys.argv[2:] = [f"in_mode,{name}" for name in modes.read(sys.argv[1])] + [
+            f"released_data,{path.stem}" for path in sorted(FIXTURES.glob("*-*e[ds].xz"))]
+    stories.main([*STORIES, in_mode, released_data], cases=cases, setting=Servers)

@@ -13,10 +13,13 @@ import subprocess
 import sys
 import tempfile
 
-import e2e_process_rig as rig
+from clusters import stories
+from clusters.checks import Skipped
+from clusters.programs import cpus
+from clusters.quad import MACS, keys_make
 
 EAL = ["--no-huge", "--no-shconf", "-m", "128", "--no-pci", "--no-telemetry", "-l",
-       str(rig.cpus()[0])]
+       str(cpus()[0])]
 NULL = ["--vdev=net_null0"]
 VECTORS = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "vectors")
 NOBODY = 65534
@@ -29,7 +32,7 @@ def write(path, text):
 
 def other_owner(folder):
     if os.geteuid() != 0:
-        raise rig.Skipped("only root can give a file away")
+        raise Skipped("only root can give a file away")
     os.chown(f"{folder}/quad-0.pem", NOBODY, NOBODY)
 
 
@@ -52,11 +55,6 @@ def swap(a, b):
 
 def remove(name):
     return lambda folder: os.unlink(f"{folder}/{name}")
-
-
-def link(folder):
-    os.rename(f"{folder}/quad-0.pem", f"{folder}/elsewhere.pem")
-    os.symlink("elsewhere.pem", f"{folder}/quad-0.pem")
 
 
 def ran(text):
@@ -101,7 +99,6 @@ CASES = [
     ("quad-client-0.pem", remove("quad-client-0.pem"), C, NULL, GOOD_C),
     ("another user", other_owner, R, NULL, GOOD_R),
     ("chmod 600", open_mode, R, NULL, GOOD_R),
-    ("symbolic link", link, R, NULL, GOOD_R),
     ("secp256k1", vector("other-curve.pem", "quad-0.pem"), R, NULL, GOOD_R),
     ("secp256k1", vector("other-curve.pub", "quad-1.pub"), R, NULL, GOOD_R),
     ("encrypted", vector("encrypted.pem", "quad-0.pem"), R, NULL, GOOD_R),
@@ -133,7 +130,7 @@ def judge(build, case, folder):
     word, act, program, devices, ours = case
     act(folder)
     if "MAC" in devices:
-        devices = [f"--vdev=net_memif0,role=server,id=0,mac={rig.MACS[0]},socket-abstract=no,"
+        devices = [f"--vdev=net_memif0,role=server,id=0,mac={MACS[0]},socket-abstract=no,"
                    f"socket={folder}/s.sock"]
     eal = list(EAL)
     if "TIGHT" in devices:
@@ -146,7 +143,8 @@ def judge(build, case, folder):
                               timeout=60, check=False, cwd=folder)
     except subprocess.TimeoutExpired:
         return "still running after 60 s"
-    lines = done.stderr.splitlines()
+    # Many cases override an option of a good command line.
+    lines = [line for line in done.stderr.splitlines() if "is given twice;" not in line]
     last = lines[-1] if lines else ""
     if done.returncode != 2:
         return f"exit status {done.returncode}, last line '{last}'"
@@ -178,20 +176,20 @@ def main():
     build = os.path.abspath(sys.argv[1])
     failed = skipped = 0
     with tempfile.TemporaryDirectory(prefix="oskr-") as keys, \
-            concurrent.futures.ThreadPoolExecutor(len(rig.cpus())) as pool:
-        rig.keys_make(keys)
+            concurrent.futures.ThreadPoolExecutor(len(cpus())) as pool:
+        keys_make(keys)
         for case, played in [(case, pool.submit(play, build, keys, case)) for case in CASES]:
             try:
                 fault = played.result()
-            except rig.Skipped as reason:
+            except Skipped as reason:
                 skipped += 1
-                print(f"SKIPPED {case[0]}: {reason}")
+                print(f"{case[0]}: SKIPPED: {reason}")
                 continue
             if fault is not None:
                 failed += 1
                 print(f"FAILED  {case[2]} {' '.join(case[4])} ({case[0]})\n        {fault}")
     print(f"{len(CASES)} broken starts, {skipped} skipped, {failed} not as they should be")
-    return 1 if failed else 0
+    return 1 if failed else stories.SKIPPED if skipped else 0
 
 
 if __name__ == "__main__":

@@ -129,7 +129,8 @@ def judge(program, word, arguments, folder):
                               capture_output=True, text=True, timeout=60, check=False)
     except subprocess.TimeoutExpired:
         return "still running after 60 s"
-    lines = done.stderr.splitlines()
+    # Many cases override an option of a good command line.
+    lines = [line for line in done.stderr.splitlines() if "is given twice;" not in line]
     last = lines[-1] if lines else ""
     if done.returncode != 2:
         return f"exit status {done.returncode}, last line '{last}'"

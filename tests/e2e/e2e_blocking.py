@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Blocking commands and publish/subscribe, through front ends.
 
-    PYTHONPATH=tests e2e_blocking.py BUILD_FOLDER [STORY...]
+    e2e_blocking.py BUILD_FOLDER [STORY...]
 """
 from __future__ import annotations
 
@@ -13,22 +13,20 @@ import select
 import shutil
 import signal
 import socket
-import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import e2e_listen
-import e2e_process_rig as rig
-from e2e_front_end import Client, command
-from e2e_listen import MIB, Service
-from e2e_process_rig import Process, Skipped, need
-from e2e_quorum import until
-import local_net  # the rig has put deploy/ on the path
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "perf"))
-from harness import changes  # noqa: E402
+from clusters import stories
+from clusters.bundles import Bundles
+from clusters.checks import PATIENCE_S, SLOW, Skipped, need, until
+from clusters.clients import MIB, Client, accepts, command
+from clusters.nodes import Nodes, two_front_ends
+from clusters.processes import Process
+from clusters.programs import cpus, modes_with
+from clusters.store import Store
+import free_ports
 
 SMALL = ("-m", "unreplicated", "--app-memory", "16")
 SEEDS = int(os.environ.get("OSKR_SEEDS", "1"))
@@ -46,11 +44,6 @@ def waiter(port: int, watcher: Client, request: str) -> Client:
     client.link.sendall(request.encode() + b"\r\n")
     blocked(watcher, count + 1)
     return client
-
-
-def close(client: Client) -> None:
-    client.file.close()
-    client.link.close()
 
 
 def popped(value: bytes) -> bytes:
@@ -114,7 +107,7 @@ class Pair:
         except BlockingIOError:
             return
         finally:
-            self.theirs.link.settimeout(e2e_listen.RUN_S)
+            self.theirs.link.settimeout(PATIENCE_S)
         got = b""
         with contextlib.suppress(socket.timeout):
             while len(got) < len(said) and (part := self.ours.link.recv(MIB)):
@@ -146,8 +139,8 @@ def step_play(pairs: list[Pair], control: Pair, draw: random.Random, script: str
     listed = control.theirs.file.read(int(control.theirs.file.readline()[1:]) + 2)
     if script == "CLOSE":
         ports = pair.theirs.link.getpeername()[1], pair.ours.link.getpeername()[1]
-        close(pair.theirs)
-        close(pair.ours)
+        pair.theirs.close()
+        pair.ours.close()
         pairs[index] = Pair(ports)
     elif script.startswith("UNBLOCK"):
         reason = script.split()[1].encode()
@@ -187,19 +180,19 @@ def seed_play(ports: tuple[int, int], table: str, seed: int) -> None:
         control.ours.lines("exists none", ":0")
         until(f"{wanted} after {history[-25:]}", lambda: counts(control.ours) == wanted)
     for pair in (control, *pairs):
-        close(pair.theirs)
-        close(pair.ours)
+        pair.theirs.close()
+        pair.ours.close()
 
 
-def as_redis_does(folder: str) -> None:
+def as_redis_does(folder: Path) -> None:
     if shutil.which("redis-server") is None:
         raise Skipped("redis-server is not installed")
-    port = e2e_listen.port_free()
+    port = free_ports.take()
     redis = Process(["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "",
                      "--dir", folder], os.path.join(folder, "redis.log"))
     try:
         redis.wait_text("Ready to accept")
-        with Service(folder, *SMALL) as store:
+        with Store(folder, *SMALL) as store:
             for seed in range(SEEDS):
                 for table in (LISTS, STREAMS, CHANNELS):
                     seed_play((port, store.port), table, seed)
@@ -222,16 +215,16 @@ def served_in_order(ports: list[int]) -> None:
     watchers[0].lines("blpop q 0|blpop q 0.01|ping", "*2|$1|q|$1|4|*-1|+PONG")
 
 
-def every_mode_serves(folder: str) -> None:
-    for mode in rig.modes_with(e2e_listen.build):
-        with Service(folder, "-m", mode, "--app-memory", "8") as store:
+def every_mode_serves(folder: Path) -> None:
+    for mode in modes_with():
+        with Store(folder, "-m", mode, "--app-memory", "8") as store:
             served_in_order([store.port])
 
 
-def several_lcores_serve(folder: str) -> None:
-    lcores = ["--lcores", f"(0-12)@({','.join(map(str, rig.cpus()))})"]
-    with Service(folder, "-m", "vr", "--app-memory", "8", "--instances", "2", "--pillars", "2",
-                 "--front-ends", "2", "--idle", "sleep", eal=lcores) as store:
+def several_lcores_serve(folder: Path) -> None:
+    lcores = ["--lcores", f"(0-12)@({','.join(map(str, cpus()))})"]
+    with Store(folder, "-m", "vr", "--app-memory", "8", "--instances", "2", "--pillars", "2",
+               "--front-ends", "2", "--idle", "sleep", eal=lcores) as store:
         listeners = [subscriber(store.port) for _ in range(12)]
         waiters = [Client(store.port) for _ in range(12)]
         for client in waiters:
@@ -243,9 +236,9 @@ def several_lcores_serve(folder: str) -> None:
             listener.expect(b"", message(b"x") * 12)
 
 
-def scripts_push_and_publish(folder: str) -> None:
+def scripts_push_and_publish(folder: Path) -> None:
     """What an undone script has published or pushed reaches nobody."""
-    with Service(folder, *SMALL) as store:
+    with Store(folder, *SMALL) as store:
         client, listener = Client(store.port), subscriber(store.port)
         worker = waiter(store.port, client, "blpop q 0")
         script = b"redis.call('rpush', 'q', ARGV[1]) redis.call('publish', 'c', ARGV[1]) "
@@ -257,8 +250,8 @@ def scripts_push_and_publish(folder: str) -> None:
         listener.expect(b"", message(b"done"))
 
 
-def databases_wake(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def databases_wake(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         client = Client(store.port)
         first, second = (waiter(store.port, client, "blpop q 0") for _ in range(2))
         client.lines("select 1|rpush q a b|llen q|swapdb 0 1", "+OK|:2|:2|+OK")
@@ -266,14 +259,14 @@ def databases_wake(folder: str) -> None:
         second.expect(b"", popped(b"b"))
 
 
-def thousands_wait_for_free(folder: str) -> None:
+def thousands_wait_for_free(folder: Path) -> None:
     """They hold no slot and cause no requests; more leave at once than one request can cancel."""
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     count = 10000
     if most < count + 200:
         raise Skipped("ulimit -n is too low")
-    with Service(folder, *SMALL, "--max-connections", "10010") as store:
+    with Store(folder, *SMALL, "--max-connections", "10010") as store:
         client = Client(store.port)
         waiters = []
         for i in range(count):
@@ -285,10 +278,10 @@ def thousands_wait_for_free(folder: str) -> None:
         for _ in range(300):
             client.lines("incr n", ":")
         need(int(client.info("clients")["mail_collections"]) - before < 5, "it polls")
-        store.process.child.send_signal(signal.SIGSTOP)
+        store.process.send_signal(signal.SIGSTOP)
         for gone in waiters[:count // 2]:
-            close(gone)
-        store.process.child.send_signal(signal.SIGCONT)
+            gone.close()
+        store.process.send_signal(signal.SIGCONT)
         blocked(client, count // 2)
         client.expect(command(b"rpush", b"q", *[b"x"] * count), b":%d\r\n" % count)
         for served in waiters[count // 2:]:
@@ -296,8 +289,8 @@ def thousands_wait_for_free(folder: str) -> None:
         client.lines("llen q", f":{count // 2}")
 
 
-def waiting_is_not_idleness(folder: str) -> None:
-    with Service(folder, *SMALL, "--idle-timeout", "1") as store:
+def waiting_is_not_idleness(folder: Path) -> None:
+    with Store(folder, *SMALL, "--idle-timeout", "1") as store:
         listener = subscriber(store.port)
         worker = Client(store.port)
         worker.link.sendall(b"blpop q 0\r\n")
@@ -310,8 +303,8 @@ def waiting_is_not_idleness(folder: str) -> None:
         need(listener.file.read() == b"", "the subscriber stays")
 
 
-def slow_subscribers_go(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def slow_subscribers_go(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         client, slow, fast = Client(store.port), subscriber(store.port), subscriber(store.port)
         payloads = [bytes([i]) * MIB for i in range(48)]
         for payload in payloads:
@@ -323,9 +316,9 @@ def slow_subscribers_go(folder: str) -> None:
         store.process.wait_text("unread messages exceed the limit of 32 MiB")
 
 
-def publishers_wait_for_the_front_end(folder: str) -> None:
+def publishers_wait_for_the_front_end(folder: Path) -> None:
     """Many of them are faster than it can collect. A subscriber that reads must not suffer."""
-    with Service(folder, "-m", "unreplicated", "--app-memory", "32") as store:
+    with Store(folder, "-m", "unreplicated", "--app-memory", "32") as store:
         listener, payload = subscriber(store.port), bytes(100000)
 
         def publish(_: int) -> None:
@@ -337,8 +330,8 @@ def publishers_wait_for_the_front_end(folder: str) -> None:
             list(done)
 
 
-def subscriptions_are_bounded(folder: str) -> None:
-    with Service(folder, "-m", "unreplicated", "--app-memory", "64") as store:
+def subscriptions_are_bounded(folder: Path) -> None:
+    with Store(folder, "-m", "unreplicated", "--app-memory", "64") as store:
         client, other = Client(store.port), subscriber(store.port)
         client.lines(f"subscribe a {'n' * 1025}|publish {'n' * 1025} x|pubsub numsub a",
                      "-ERR channel or pattern exceeds|-ERR channel exceeds|*2|$1|a|:0")
@@ -348,7 +341,7 @@ def subscriptions_are_bounded(folder: str) -> None:
         client.lines("publish c x", ":1")
         other.expect(b"", message(b"x"))
         until("room", lambda: line_of(client, b"subscribe a\r\n") == b"*3\r\n")
-    with Service(folder, "-m", "unreplicated", "--app-memory", "1") as store:
+    with Store(folder, "-m", "unreplicated", "--app-memory", "1") as store:
         client, other = Client(store.port), subscriber(store.port)
         client.expect(command(b"subscribe", *(b"%d" % i for i in range(20000))),
                       b"-OOM the store is full, or has 131072 channels and patterns\r\n")
@@ -364,47 +357,6 @@ def line_of(client: Client, request: bytes) -> bytes:
 
 # ---- Processes ------------------------------------------------------------------------------
 
-class Processes:
-    """Replicas r0, r1, ... and the front ends c0 and c1, on sockets."""
-
-    def __init__(self, folder: str, mode: str, count: int) -> None:
-        self.folder, self.mode = folder, mode
-        self.all: dict[str, Process] = {}
-        self.ports = [e2e_listen.port_free(), e2e_listen.port_free()]
-        self.file = os.path.join(folder, f"cluster-{mode}")
-        with open(self.file, "w", encoding="ascii") as file:
-            file.write(f"f {min(1, count - 1)}\n")
-            file.writelines(f"replica {line}\n" for line in local_net.Sockets.addresses(count))
-        rig.call(rig.KEYGEN, self.file, str(count), "2")
-
-    def start(self, name: str, *more: str) -> None:
-        program, role = "oskr-replica", ["-w", "store", "--app-memory", "8"]
-        if name[0] == "c":
-            program, role = "oskr-client", ["--listen", f"127.0.0.1:{self.ports[int(name[1])]}"]
-        self.all[name] = Process(
-            [os.path.join(e2e_listen.build, program), "--", "-m", self.mode, "-c", self.file,
-             "-i", name[1], "--slots", "64", *role, *more], os.path.join(self.folder, name))
-        if name[0] == "c":
-            self.all[name].wait_text("try:")
-
-    def kill(self, name: str) -> None:
-        self.all[name].child.kill()
-        self.all.pop(name).child.wait()
-
-
-@contextlib.contextmanager
-def processes(folder: str, mode: str, count: int, quorum_s: int = 0) -> Iterator[Processes]:
-    cluster = Processes(folder, mode, count)
-    try:
-        for index in range(count):
-            cluster.start(f"r{index}")
-        for name in ("c0", "c1"):
-            cluster.start(name, "--quorum-timeout", str(quorum_s))
-        yield cluster
-    finally:
-        for name in list(cluster.all):
-            cluster.kill(name)
-
 
 def work(port: int) -> list[int]:
     client = Client(port)
@@ -417,10 +369,10 @@ def work(port: int) -> list[int]:
         jobs.append(job)
 
 
-def leader_changes(folder: str) -> None:
+def leader_changes(folder: Path) -> None:
     """Each element is popped once, and each message arrives once."""
-    for mode, count in (("vr", 3), ("pbft", 4)):
-        with processes(folder, mode, count) as cluster, ThreadPoolExecutor(6) as pool:
+    for mode in "vr", "pbft":
+        with two_front_ends(folder, mode) as cluster, ThreadPoolExecutor(6) as pool:
             served_in_order(cluster.ports)
             client = Client(cluster.ports[0])
             listener = subscriber(cluster.ports[1])
@@ -436,14 +388,14 @@ def leader_changes(folder: str) -> None:
             listener.expect(b"", b"".join(message(b"%d" % job) for job in range(200)))
 
 
-def epoch_changes(folder: str) -> None:
+def epoch_changes(folder: Path) -> None:
     """Waiters of a member and of a lone front end keep their order. Messages arrive once."""
-    options = ["-m", "vr", "--app-memory", "16", "--slots", "16"]
-    with changes.Cluster(Path(e2e_listen.build), Path(folder), 3, options) as cluster:
+    options = ["--app-memory", "16", "--slots", "16"]
+    with Bundles(folder, "vr", 3, *options) as cluster:
         cluster.start(*cluster.members, cluster.FRONT)
         cluster.settles(0)
         ports = [cluster.redis[name] for name in (cluster.members[1], cluster.FRONT)]
-        until("the listeners", lambda: all(map(changes.accepts, ports)))
+        until("the listeners", lambda: all(map(accepts, ports)))
         watchers = [Client(port) for port in ports]
         listeners = [subscriber(port) for port in ports]
         waiters = [waiter(ports[i % 2], watchers[i % 2], "blpop q 0") for i in range(5)]
@@ -467,9 +419,9 @@ def epoch_changes(folder: str) -> None:
             listener.expect(b"", message(b"last"))
 
 
-def front_end_dies(folder: str) -> None:
+def front_end_dies(folder: Path) -> None:
     """Its waiters take nothing with them, although nobody sends another command."""
-    with processes(folder, "pbft", 4) as cluster:
+    with two_front_ends(folder, "pbft") as cluster:
         watchers = [Client(port) for port in cluster.ports]
         stale = [waiter(cluster.ports[0], watchers[0], "blpop q 0") for _ in range(5)]
         stale.append(subscriber(cluster.ports[0]))
@@ -478,45 +430,45 @@ def front_end_dies(folder: str) -> None:
         watchers[1].lines("rpush q a", ":1")
         alive.expect(b"", popped(b"a"))
 
-        cluster.start("c0")
+        cluster.front()
         first = waiter(cluster.ports[0], Client(cluster.ports[0]), "blpop q 0")
         watchers[1].lines("publish c x", ":0")
         second = waiter(cluster.ports[1], watchers[1], "blpop q 0")
-        cluster.all["c0"].child.send_signal(signal.SIGSTOP)
+        cluster.signal(signal.SIGSTOP, "c0")
         watchers[1].lines("rpush q b", ":1")
         second.expect(b"", popped(b"b"))
         watchers[1].lines("rpush q c", ":1")
-        cluster.all["c0"].child.send_signal(signal.SIGCONT)
+        cluster.signal(signal.SIGCONT, "c0")
         first.expect(b"", popped(b"c"))
 
 
-def a_refusal_costs_others_no_message(folder: str) -> None:
+def a_refusal_costs_others_no_message(folder: Path) -> None:
     """An UNSUBSCRIBE travels in one request with a SUBSCRIBE for which there is no space."""
-    with processes(folder, "unreplicated", 1) as cluster:
+    with two_front_ends(folder, "unreplicated") as cluster:
         leaving, refused = subscriber(cluster.ports[0]), Client(cluster.ports[0])
         refused.lines("ping", "+PONG")
         client, key = Client(cluster.ports[1]), 0
         while line_of(client, command(b"set", b"%d" % key, bytes(50000))) == b"+OK\r\n":
             key += 1
-        cluster.all["c0"].child.send_signal(signal.SIGSTOP)
-        os.waitpid(cluster.all["c0"].child.pid, os.WUNTRACED)
+        cluster.signal(signal.SIGSTOP, "c0")
+        os.waitpid(cluster.processes["c0"].pid, os.WUNTRACED)
         client.lines("publish c x", ":1")
         leaving.link.sendall(b"unsubscribe\r\n")
         refused.link.sendall(command(b"subscribe", *(b"%d" % i for i in range(3000))))
-        cluster.all["c0"].child.send_signal(signal.SIGCONT)
+        cluster.signal(signal.SIGCONT, "c0")
         leaving.lines("", "*3|$7|message|$1|c|$1|x|*3|$11|unsubscribe")
         refused.expect(b"", b"-OOM the store is full")
 
 
-def quorum_is_lost(folder: str) -> None:
-    with processes(folder, "unreplicated", 1, quorum_s=2 * rig.SLOW) as cluster:
+def quorum_is_lost(folder: Path) -> None:
+    with two_front_ends(folder, "unreplicated", quorum_s=2 * SLOW) as cluster:
         port = cluster.ports[0]
         client, listener, leaving = Client(port), subscriber(port), subscriber(port)
         patient = waiter(port, client, "blpop q 0")
-        cluster.all["r0"].child.send_signal(signal.SIGSTOP)
+        cluster.signal(signal.SIGSTOP, "r0")
         client.lines("subscribe d|blpop q 0|ping", "-NOQUORUM|-NOQUORUM|+PONG")
         leaving.lines("unsubscribe", "*3|$|unsubscribe|$1|c|:0")
-        cluster.all["r0"].child.send_signal(signal.SIGCONT)
+        cluster.signal(signal.SIGCONT, "r0")
         until("an answer", lambda: line_of(client, b"rpush q a\r\n") == b":1\r\n")
         patient.expect(b"", popped(b"a"))
         until("one subscriber", lambda: line_of(client, b"publish c x\r\n") == b":1\r\n")
@@ -554,25 +506,24 @@ class Filter(threading.Thread):
 
 
 @contextlib.contextmanager
-def filtered(folder: str, quorum_s: int) -> Iterator[tuple[list[int], Filter]]:
+def filtered(folder: Path, quorum_s: int) -> Iterator[tuple[list[int], Filter]]:
     """One replica, which c0 reaches through a filter. Yields the front ends' ports."""
-    cluster = Processes(folder, "unreplicated", 1)
+    cluster = Nodes(folder, "unreplicated")
     with open(cluster.file, encoding="ascii") as file:
         relay = Filter(int(file.read().split(":")[1]))
     try:
-        cluster.start("r0")
-        cluster.start("c1")
+        cluster.replicas(0, words=["--app-memory", "8"])
+        cluster.front(name="c1")
         with open(cluster.file, "w", encoding="ascii") as file:
             file.write(f"f 0\nreplica localhost:{relay.link.getsockname()[1]}\n")
-        cluster.start("c0", "--quorum-timeout", str(quorum_s))
+        cluster.front("--quorum-timeout", str(quorum_s))
         yield cluster.ports, relay
     finally:
         relay.stopped = True
-        for name in list(cluster.all):
-            cluster.kill(name)
+        cluster.close()
 
 
-def a_lost_answer_leaves_no_waiter(folder: str) -> None:
+def a_lost_answer_leaves_no_waiter(folder: Path) -> None:
     """The waiter gets its turn while the answer that says that it waits is still missing."""
     with filtered(folder, 0) as (ports, relay):
         watcher, unlucky, other = Client(ports[0]), Client(ports[0]), Client(ports[1])
@@ -593,9 +544,9 @@ def a_lost_answer_leaves_no_waiter(folder: str) -> None:
         worker.lines("", "*1|*2|$1|s|*1|*2|$3|1-0")
 
 
-def an_abandoned_wait_leaves_no_waiter(folder: str) -> None:
+def an_abandoned_wait_leaves_no_waiter(folder: Path) -> None:
     """It is executed after its cancellation, and the store has no space to mail its turn."""
-    with filtered(folder, 2 * rig.SLOW) as (ports, relay):
+    with filtered(folder, 2 * SLOW) as (ports, relay):
         watcher, unlucky, filler = (Client(ports[0]) for _ in range(3))
         other = Client(ports[1])
         watcher.lines("blpop q 0.001|rpush other a", "*-1|:1")
@@ -619,10 +570,9 @@ def an_abandoned_wait_leaves_no_waiter(folder: str) -> None:
 
 
 if __name__ == "__main__":
-    e2e_listen.STORIES[:] = [
-        as_redis_does, every_mode_serves, several_lcores_serve, scripts_push_and_publish,
-        databases_wake, thousands_wait_for_free, waiting_is_not_idleness, slow_subscribers_go,
-        publishers_wait_for_the_front_end, subscriptions_are_bounded, leader_changes,
-        epoch_changes, front_end_dies, a_refusal_costs_others_no_message, quorum_is_lost,
-        a_lost_answer_leaves_no_waiter, an_abandoned_wait_leaves_no_waiter]
-    sys.exit(e2e_listen.main())
+    stories.main([as_redis_does, every_mode_serves, several_lcores_serve, scripts_push_and_publish,
+                  databases_wake, thousands_wait_for_free, waiting_is_not_idleness,
+                  slow_subscribers_go, publishers_wait_for_the_front_end, subscriptions_are_bounded,
+                  leader_changes, epoch_changes, front_end_dies, a_refusal_costs_others_no_message,
+                  quorum_is_lost, a_lost_answer_leaves_no_waiter,
+                  an_abandoned_wait_leaves_no_waiter])

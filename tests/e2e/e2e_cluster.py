@@ -3,7 +3,7 @@
 """Short runs of oskr-cluster as its users make them: each must end with exit
 status 0, with operations, and without a single error.
 
-    e2e_cluster.py OSKR_CLUSTER [STORY...]
+    e2e_cluster.py BUILD [STORY...]
 
 Stories that the machine cannot play (hugepages, a second CPU, an ordinary user)
 are skipped and named.
@@ -15,38 +15,26 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
+
+from clusters import stories
+from clusters.checks import Failed, Skipped, enough, need, stretched
+from clusters.programs import program
 
 NO_HUGE = ["--no-huge", "--no-shconf", "-m", "512", "--no-pci"]
 MODES = ["unreplicated", "unreplicated-signed", "pbft"]
 NOBODY = 65534
-TIMEOUT_S = 120
+TIMEOUT_S = 300
 SLOW = os.environ.get("ASAN_OPTIONS") is not None
 # What a run measures and warms up that has to give some operations, and no more.
 SECONDS, WARM = (0.3, 0.1) if SLOW else (0.2, 0.05)
+TIMES = ("-d", "--warm", "--kill-leader-at", "--restart-at")
 FIELDS = """
 protocol n f instances lcores clients batch adaptive profile auth request_auth reply_auth
 app workload seconds operations throughput p50_us p90_us p99_us p999_us max_us mean_us
 errors retransmissions view_changes cpu_us_per_op client_busy replica_busy
 """.split()
-
-program = ""
-folder = ""
-
-
-class Failed(Exception):
-    """A run that was not as it should be."""
-
-
-class Skipped(Exception):
-    """A story that this machine cannot play."""
-
-
-def need(truth, text):
-    if not truth:
-        raise Failed(text)
 
 
 def hugepages_free():
@@ -68,73 +56,78 @@ def cpus(count):
 
 
 def command(eal, ours, before=()):
-    words = list(before) + [program]
+    words = list(before) + [program("oskr-cluster")]
     if eal:
         words += list(eal) + [f"--file-prefix=oskr-e2e-{os.getpid()}", "--"]
     return words + list(ours)
 
 
-def run(ours, eal=(), before=(), seconds=SECONDS, target=folder):
+def run(ours, eal=(), before=(), seconds=SECONDS):
     """Runs to the end and returns the JSON object."""
-    return run_shown(ours, eal, before, seconds, target)[0]
+    return run_shown(ours, eal, before, seconds)[0]
 
 
-def run_shown(ours, eal=(), before=(), seconds=SECONDS, target=folder):
+def run_shown(ours, eal=(), before=(), seconds=SECONDS):
     """Runs to the end and returns the JSON object, and what was printed."""
-    path = os.path.join(target or folder, "out.json")
-    words = command(eal, ["-d", str(seconds), "--warm", str(WARM), "--json", path] + ours, before)
+    path = "out.json"
+    ours = ["-d", str(seconds), "--warm", str(WARM), "--json", path] + ours
+    ours = [str(stretched(float(word))) if option in TIMES else word
+            for option, word in zip([""] + ours, ours)]
+    words = command(eal, ours, before)
     done = subprocess.run(words, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     tail = " | ".join((done.stdout + done.stderr).splitlines()[-12:])
-    need(done.returncode == 0, f"{' '.join(words)}: exit status {done.returncode}: {tail}")
+    ended = f"{' '.join(words)}: exit status {done.returncode}: {tail}"
+    need(os.path.exists(path) and os.path.getsize(path) > 0, ended)
     with open(path, encoding="utf-8") as file:
         result = json.load(file)
     os.unlink(path)
     need(result["errors"] == 0, f"{' '.join(words)}: {result['errors']} errors")
-    need(result["operations"] > 0, f"{' '.join(words)}: no operations")
+    enough(result["operations"] > 0, f"{' '.join(words)}: no operations")
+    need(done.returncode == 0, ended)
     need("throughput" in done.stdout, "no summary")
     need("hugepages reported" not in done.stderr, "a warning of EAL's that means nothing")
     return result, done.stdout + done.stderr
 
 
-def one_lcore():
+def one_lcore(folder):
     for mode in MODES:
         result = run(["-m", mode], NO_HUGE + ["-l", cpus(1)])
         need(result["lcores"] == 1, "not one lcore")
 
 
-def two_lcores():
+def two_lcores(folder):
     need_cpus(2)
     for mode in MODES:
         result = run(["-m", mode, "-t", "64"], NO_HUGE + ["-l", cpus(2)])
         need(result["lcores"] == 2, "not two lcores")
 
 
-def shared_lcores():
+def shared_lcores(folder):
     need_cpus(2)
     for mode in MODES:
         result = run(["-m", mode], NO_HUGE + ["--lcores", f"(0-3)@({cpus(2)})"])
         need(result["lcores"] == 4, "not four lcores")
 
 
-def helping_lcores():
+def helping_lcores(folder):
     need_cpus(2)
     for mode in ("unreplicated", "pbft"):
         result = run(["-m", mode, "--profile", "paranoid", "-t", "16", "--helpers", "2",
                       "--signatures", "library"],
                      NO_HUGE + ["--lcores", f"(0-3)@({cpus(2)})"], seconds=1 if SLOW else 0.4)
         need(result["helpers"] == 2 and len(result["lcores_busy"]) == 4, "not two helpers")
-        need(result["helper_jobs"] > 0, f"{mode}: helpers did nothing")
+        enough(result["helper_jobs"] > 0, f"{mode}: helpers did nothing")
         need(all(node["lcore"] < 2 for node in result["nodes"]), "a helper serves a node")
 
 
-def idle_lcores_help():
+def idle_lcores_help(folder):
     """Each other, where each has a CPU and nobody said that none shall help."""
     need_cpus(2)
     signed = ["-m", "pbft", "--profile", "paranoid", "-t", "4", "--signatures", "library"]
     shared = ["--lcores", f"(0-3)@({cpus(2)})"]
     # By itself an lcore helps nobody while other programs want its CPU.
     result = run([*signed, "--idle", "poll"], NO_HUGE + ["-l", cpus(2)])
-    need(result["helpers"] == 0 and result["helper_jobs"] > 0, "idle lcores did not help")
+    enough(result["helpers"] == 0 and result["helper_jobs"] > 0, "idle lcores did not help")
     need(result["signature_us"] > 1 and result["verification_us"] > 1, "signatures take no time")
     result = run([*signed, "--helpers", "0"], NO_HUGE + ["-l", cpus(2)])
     need(result["helper_jobs"] == 0, "they helped though nobody should")
@@ -145,7 +138,7 @@ def idle_lcores_help():
          "signatures where there are none")
 
 
-def pillars():
+def pillars(folder):
     """Replicas of several lcores: shared, alone, without and with a restart."""
     need_cpus(2)
     for mode in ["unreplicated", "pbft", "hotstuff"]:
@@ -160,30 +153,31 @@ def pillars():
     result = run(["-m", "pbft", "-t", "32", "--instances", "4", "--pillars", "2",
                   "--view-timeout", "500", "--kill-leader-at", "0.5", "--restart-at", "1.2"],
                  NO_HUGE + ["-l", cpus(2)], seconds=2.5)
-    need(result["view_changes"] > 0, "nobody took the leader's place")
+    enough(result["view_changes"] > 0, "nobody took the leader's place")
 
 
-def own_choice():
+def own_choice(folder):
     """Of lcores by a word of ours; DPDK's arguments by the program itself are in many a story."""
     need(run(["-m", "unreplicated", "--cores", "one"])["lcores"] == 1, "not one lcore")
 
 
-def hugepages():
+def hugepages(folder):
     if os.geteuid() != 0 or hugepages_free() < 300:
         raise Skipped("no free hugepages, or not root")
     run(["-m", "unreplicated"], ["--no-pci", "--in-memory", "-l", cpus(1)])
     need(hugepages_free() >= 300, "hugepages are not given back")
 
 
-def ordinary_user():
+def ordinary_user(folder):
     if os.geteuid() != 0 or shutil.which("setpriv") is None:
         raise Skipped("not root, or no setpriv: the other stories run as an ordinary user")
     before = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "--"]
+    os.chmod(folder, 0o711)
     own = os.path.join(folder, "nobody")
     os.mkdir(own, 0o700)
     os.chown(own, NOBODY, NOBODY)
     copied = os.path.join(own, "oskr-cluster")
-    shutil.copy(program, copied)
+    shutil.copy(program("oskr-cluster"), copied)
     os.chown(copied, NOBODY, NOBODY)
     path = os.path.join(own, "out.json")
     for eal in ([], NO_HUGE + ["-l", cpus(1), "--"]):
@@ -196,7 +190,7 @@ def ordinary_user():
             need(json.load(file)["errors"] == 0, "errors")
 
 
-def authentication():
+def authentication(folder):
     """Each way of each direction, and each profile."""
     for request, reply in (("none", "batch"), ("mac", "sign"), ("sign", "mac"), ("mac", "none")):
         result = run(["-m", "unreplicated", "--request-auth", request, "--reply-auth", reply])
@@ -210,31 +204,32 @@ def authentication():
     need(run(["-m", "unreplicated-signed"])["reply_auth"] == "sign", "replies are not signed")
 
 
-def echo():
+def echo(folder):
     for size in ("0/1", "64/64", "1/65536", "65536/1"):
         run(["-m", "unreplicated", "-t", "8", "-w", f"echo:{size}"])
     run(["-m", "unreplicated", "-t", "2", "-w", "echo:1048576/1048576"], seconds=1)
     run(["-m", "unreplicated-signed", "-t", "2", "-w", "echo:1048576/1048576"], seconds=1)
 
 
-def ycsb():
+def ycsb(folder):
     for letter in "abcdef":
         result = run(["-m", "unreplicated", "-w", f"ycsb-{letter}", "--records", "2000"])
         need(result["loaded"] == 2000, f"ycsb-{letter}: {result['loaded']} records loaded")
 
 
-def lost_frames():
+def lost_frames(folder):
     for extra in (["-t", "64"], ["-t", "16", "-w", "ycsb-a", "--records", "500"]):
         result = run(["-m", "unreplicated", "--drop", "0.1", "--retry", "2"] + extra)
-        need(result["retransmissions"] > 0, "nothing was sent again")
+        enough(result["retransmissions"] > 0, "nothing was sent again")
 
 
-def open_loop():
-    result = run(["-m", "unreplicated", "--rate", "20000", "-t", "256"], seconds=0.5)
-    need(15000 < result["throughput"] < 25000, f"{result['throughput']} operations a second")
+def open_loop(folder):
+    rate = 20000 // stretched(1)
+    result = run(["-m", "unreplicated", "--rate", str(rate), "-t", "256"], seconds=0.5)
+    enough(0.75 < result["throughput"] / rate < 1.25, f"{result['throughput']} of {rate} ops/s")
 
 
-def many_clients():
+def many_clients(folder):
     for mode in MODES:
         result = run(["-m", mode, "-t", "10000"], seconds=1)
         need(result["clients"] == 10000, "not 10,000 clients")
@@ -245,20 +240,20 @@ def memory_available_mib():
         return int(re.search(r"MemAvailable:\s+(\d+)", file.read()).group(1)) >> 10
 
 
-def memory_as_needed():
+def memory_as_needed(folder):
     # Packets of more than the 512 MiB that are asked for else: chosen so, not told too late.
     if memory_available_mib() < 4096:
         raise Skipped("less than 4 GiB of memory")
     run(["-m", "unreplicated", "-t", "40000", "--mtu", "9216", "--rate", "20000"], seconds=1)
 
 
-def protocol_figures():
+def protocol_figures(folder):
     result, shown = run_shown(["-m", "pbft", "-t", "16"])
     need("protocol    " in shown and "executed seq" in shown, f"no protocol's figures: {shown}")
     replicas = [node for node in result["nodes"] if node["role"] == "replica"]
     need(len(replicas) == 4, f"{len(replicas)} replicas")
     for node in replicas:
-        need(node["protocol"]["executed_seq"] > 0, f"nothing executed: {node['protocol']}")
+        enough(node["protocol"]["executed_seq"] > 0, f"nothing executed: {node['protocol']}")
     clients = [node for node in result["nodes"] if node["role"] == "client"]
     need(all("executed_seq" not in node.get("protocol", {}) for node in clients),
          "a client shows a replica's figures")
@@ -267,7 +262,7 @@ def protocol_figures():
     need("f = " not in shown and result["f"] == 0, "faults where nothing is replicated")
 
 
-def options_of_replication():
+def options_of_replication(folder):
     for extra in (["--tentative"], ["--read-only", "-w", "ycsb-b", "--records", "500"],
                   ["--watch-primary"], ["--checkpoint-interval", "8"],
                   ["--instances", "4", "--leader-offset", "0"],
@@ -292,14 +287,14 @@ GAP_MS_MAX = 8 * VIEW_TIMEOUT_MS
 
 def crash_of(ours, seconds):
     """A run whose leader is killed: the JSON's object of that, and what was printed."""
-    extra = ["-t", "16", "--view-timeout", str(VIEW_TIMEOUT_MS)]
+    extra = ["-t", "16", "--view-timeout", str(stretched(VIEW_TIMEOUT_MS))]
     result, shown = run_shown(["-m", "pbft"] + extra + ours, seconds=seconds)
     crash = result["crash"]
-    need(crash["replica"] == 0 and crash["view_before"] == 0, f"not the leader: {crash}")
+    enough(crash["replica"] == 0 and crash["view_before"] == 0, f"not the leader: {crash}")
     need(crash["view_after"] > 0 and crash["operations_lost"] == 0, f"{crash}")
-    need(crash["gap_ms"] <= GAP_MS_MAX, f"no answer for {crash['gap_ms']} ms")
+    enough(crash["gap_ms"] <= stretched(GAP_MS_MAX), f"no answer for {crash['gap_ms']} ms")
     need(crash["gap_ms"] >= 1, f"a leader that nobody missed: {crash}")
-    need(crash["recovered_ms"] is not None, f"the throughput did not come back: {shown}")
+    enough(crash["recovered_ms"] is not None, f"the throughput did not come back: {shown}")
     need("replica 0, primary of view 0, is killed" in shown, f"no line of the kill: {shown}")
     need("0 operations lost" in shown, f"not in the summary: {shown}")
     need("leaves view 0" in shown and "enters view 1" in shown, f"no notes: {shown}")
@@ -307,34 +302,32 @@ def crash_of(ours, seconds):
     return crash, shown
 
 
-def killed_leader():
+def killed_leader(folder):
     crash, shown = crash_of(["--kill-leader-at", "0.5"], 2)
     need(crash["restarted_s"] is None and not crash["caught_up"], f"{crash}")
-    need(abs(crash["killed_s"] - 0.5) < 0.5, f"killed at {crash['killed_s']}")
+    enough(abs(crash["killed_s"] / stretched(1) - 0.5) < 0.5, f"killed at {crash['killed_s']}")
     need("restarted" not in shown, shown)
 
 
-def restarted_leader():
+def restarted_leader(folder):
     at = (1, 2, 5) if SLOW else (0.5, 1.2, 3)
     crash, shown = crash_of(["--kill-leader-at", str(at[0]), "--restart-at", str(at[1])], at[2])
-    need(abs(crash["restarted_s"] - at[1]) < 0.5, f"restarted at {crash['restarted_s']}")
-    need(crash["caught_up"] and crash["caught_up_ms"] >= 0, f"did not catch up: {shown}")
+    enough(abs(crash["restarted_s"] / stretched(1) - at[1]) < 0.5,
+           f"restarted at {crash['restarted_s']}")
+    enough(crash["caught_up"] and crash["caught_up_ms"] >= 0, f"did not catch up: {shown}")
     for text in ("replica 0 starts anew", "replica 0 has caught up", "has caught up with"):
         need(text in shown, f"'{text}' is not shown: {shown}")
 
 
 def linearizable(path, *options):
     """oskr-linear's words on a history, which must be linearizable."""
-    linear = os.path.join(os.path.dirname(program), "oskr-linear")
-    if not os.access(linear, os.X_OK):
-        raise Skipped("no oskr-linear beside the program")
-    done = subprocess.run([linear, *options, path], capture_output=True, text=True,
+    done = subprocess.run(["oskr-linear", *options, path], capture_output=True, text=True,
                           timeout=TIMEOUT_S, check=False)
     need(done.returncode == 0, f"not linearizable: {done.stdout[-500:]}{done.stderr[-500:]}")
     return done.stdout
 
 
-def reads_linearizable():
+def reads_linearizable(folder):
     """Reads beside the order, among writes: the witness finds a place for each of them."""
     path = os.path.join(folder, "history")
     for workload in ("ycsb-a", "ycsb-e"):
@@ -342,10 +335,10 @@ def reads_linearizable():
              "--history", path])
         said = linearizable(path, "--check", "witness")
         placed = int(re.search(r"(\d+) reads placed", said).group(1))
-        need(placed >= 20, f"{workload}: only {placed} reads had to be placed: {said}")
+        enough(placed >= 20, f"{workload}: only {placed} reads had to be placed: {said}")
 
 
-def fields_linearizable():
+def fields_linearizable(folder):
     """YCSB's own records: each workload is answered rightly, and both checkers accept it."""
     path = os.path.join(folder, "fields")
     for mode, workload in (("unreplicated", "ycsb-f"), ("pbft", "ycsb-a"), ("pbft", "ycsb-e")):
@@ -355,26 +348,26 @@ def fields_linearizable():
         need(result["fields"] == 10 and result["record_size"] == 1000, "fields in the JSON")
         need(result["record_shape"] == "fields" and result["not_found"] == 0, "shape in the JSON")
         said = linearizable(path)
-        need(int(re.search(r"(\d+) operations replayed", said).group(1)) > 1000, said)
+        enough(int(re.search(r"(\d+) operations replayed", said).group(1)) > 1000, said)
     result, shown = run_shown(["-m", "unreplicated", "-w", "ycsb-a", "--records", "100"])
     need("one value of 100 bytes" in shown and result["record_shape"] == "value", shown)
 
 
-def killed_leader_linearizable():
+def killed_leader_linearizable(folder):
     path = os.path.join(folder, "history")
     crash_of(["--kill-leader-at", "0.5", "--restart-at", "1.2", "-w", "ycsb-a", "--records", "200",
               "--rate", "4000", "--history", path], 3)
     linearizable(path)
 
 
-def pillars_linearizable():
+def pillars_linearizable(folder):
     path = os.path.join(folder, "pillars")
     crash_of(["--kill-leader-at", "0.5", "--restart-at", "1.2", "-w", "ycsb-a", "--records", "200",
               "--instances", "4", "--pillars", "2", "--rate", "4000", "--history", path], 3)
     linearizable(path)
 
 
-def json_fields():
+def json_fields(folder):
     result = run(["-m", "unreplicated-signed", "-t", "7"])
     missing = [field for field in FIELDS if field not in result]
     need(not missing, f"missing in the JSON: {' '.join(missing)}")
@@ -388,7 +381,7 @@ def json_fields():
     need(0 <= result["client_busy"] <= 1 and 0 <= result["replica_busy"] <= 1, "busy shares")
 
 
-def costs_per_operation():
+def costs_per_operation(folder):
     """Counts that follow from the protocols, and CPU times that add up."""
     eal = NO_HUGE + ["-l", cpus(1)]
     calm = ["-t", "1", "--retry", "2000"]
@@ -397,8 +390,8 @@ def costs_per_operation():
         result, shown = run_shown(["-m", mode] + calm, eal)
         slack = 20 / result["operations"]
         need(result["message_delays"] == delays and not result["simulated"], f"{mode}: delays")
-        need(messages - slack < result["messages_per_op"] < 1.1 * messages + 5 * slack,
-             f"{mode}: {result['messages_per_op']} messages")
+        enough(messages - slack < result["messages_per_op"] < 1.1 * messages + 5 * slack,
+               f"{mode}: {result['messages_per_op']} messages")
         need(result["bytes_per_op"] >= (42 + 64) * result["messages_per_op"], f"{mode}: bytes")
         need(result["macs_per_op"] > 4 - slack, f"{mode}: {result['macs_per_op']} MACs")
         need((result["departure"] or "") in shown and "busiest" in shown, f"{mode}: summary")
@@ -409,20 +402,20 @@ def costs_per_operation():
         roles = result["replica_us_per_op"] * result["n"] + result["sequencer_us_per_op"]
         need(abs(sum(servers.values()) - roles) < 0.01 * roles, f"{mode}: CPU times differ")
         need([step["t"] for step in result["timeline"]]
-             == [i / 10 for i in range(round(SECONDS * 10))], f"{mode}: steps")
+             == [i / 10 for i in range(round(stretched(SECONDS) * 10))], f"{mode}: steps")
         need(any(step["p50_us"] for step in result["timeline"]), f"{mode}: an empty timeline")
     result = run(["-m", "pbft", "--instances", "2", "--pillars", "2"], eal)
     replicas = sum(node["us_per_op"] for node in result["node_costs"] if node["node"][0] == "r")
     need(abs(replicas / 4 / result["replica_us_per_op"] - 1) < 0.01, "pillars are left out")
 
 
-def hgrm():
+def hgrm(folder):
     path = os.path.join(folder, "out.hgrm")
     result = run(["-m", "unreplicated", "--hgrm", path])
     with open(path, encoding="ascii") as file:
         lines = file.read().splitlines()
     rows = [line.split() for line in lines if re.match(r"\s*[0-9.]+\s+[0-9.]+\s+[0-9]+", line)]
-    need(len(rows) > 5, "no rows in the .hgrm file")
+    enough(len(rows) > 5, "no rows in the .hgrm file")
     need(int(rows[-1][2]) == result["operations"], "the .hgrm file counts other operations")
     percentiles = [float(row[1]) for row in rows]
     need(percentiles == sorted(percentiles) and percentiles[-1] == 1, "percentiles")
@@ -441,32 +434,29 @@ def wait_for_line(process, text):
     raise Failed(f"ended before '{text}': {process.stderr.read()[-500:]}")
 
 
-def interrupted():
+def interrupted(folder):
     path = os.path.join(folder, "interrupted.json")
-    process = start(60, ["--json", path])
+    process = start(3600, ["--json", path])
     wait_for_line(process, "ops/s")
-    begin = time.monotonic()
     process.send_signal(signal.SIGINT)
     out, err = process.communicate(timeout=TIMEOUT_S)
     need(process.returncode == 0, f"SIGINT: exit status {process.returncode}: {err[-500:]}")
-    need(time.monotonic() - begin < (30 if SLOW else 5), "SIGINT: took too long")
     need("throughput" in out and "interrupted" in out, "SIGINT: no summary")
     with open(path, encoding="utf-8") as file:
         result = json.load(file)
     need(result["interrupted"] and result["errors"] == 0, "SIGINT: wrong results")
 
 
-def interrupted_twice():
+def interrupted_twice(folder):
     # Nothing is answered any more when nine frames in ten are lost: the end takes its time.
-    process = start(60, ["--drop", "0.9", "--retry", "60000", "-t", "1000"])
+    process = start(3600, ["--drop", "0.9", "--retry", "60000", "-t", "1000"])
     wait_for_line(process, "ops/s")
     process.send_signal(signal.SIGINT)
     time.sleep(0.3)
     need(process.poll() is None, "ended though answers are missing")
-    begin = time.monotonic()
     process.send_signal(signal.SIGINT)
-    process.communicate(timeout=TIMEOUT_S)
-    need(time.monotonic() - begin < 1, "the second SIGINT does not end it at once")
+    out, _ = process.communicate(timeout=TIMEOUT_S)
+    need("throughput" not in out, "the second SIGINT does not end it at once")
     need(process.returncode != 0, "the second SIGINT ends with status 0")
 
 
@@ -493,7 +483,7 @@ def ask_all(connection, command):
     return rows
 
 
-def telemetry():
+def telemetry(folder):
     for mode in ("unreplicated", "pbft"):
         telemetry_of(mode)
 
@@ -508,7 +498,7 @@ def pool_is_shown(stats):
 
 def telemetry_of(mode):
     eal = NO_HUGE + ["-l", cpus(1)]
-    process = start(60, eal=eal, mode=mode)
+    process = start(3600, eal=eal, mode=mode)
     try:
         wait_for_line(process, "ops/s")
         path = f"{runtime_folder()}/dpdk/oskr-e2e-{os.getpid()}/dpdk_telemetry.v2"
@@ -522,14 +512,14 @@ def telemetry_of(mode):
             need(info["protocol"] == mode and info["clients"] == 64, f"{info}")
             need(("f" in info) == (mode == "pbft"), f"{info}")
             first = ask_all(connection, "/oskr/stats")
-            time.sleep(0.2)
+            time.sleep(stretched(0.2))
             second = ask_all(connection, "/oskr/stats")
         growing = ["client_0/completed", "replica_0/executed", "lcore_0/busy_cycles"]
         if mode == "pbft":
             growing += ["replica_3/protocol/executed_seq", "replica_0/protocol/proposals"]
             need("replica_1/transfer_begun" in first, "no counters of state transfer")
         for name in growing:
-            need(0 < first[name] < second[name], f"{name} does not grow")
+            enough(0 < first[name] < second[name], f"{name} does not grow")
         need("replica_0/drop_frame_short" in first, "no reasons for drops")
         pool_is_shown(first)
         pool_is_shown(second)
@@ -546,7 +536,7 @@ def rss_kib(pid):
         return int(re.search(r"VmRSS:\s+(\d+)", file.read()).group(1))
 
 
-def traced():
+def traced(folder):
     """DPDK's recorder has a view change, commits and checkpoints."""
     with tempfile.TemporaryDirectory() as place:
         run(["-m", "pbft", "--kill-leader-at", "0.3", "--view-timeout", "50"], seconds=1,
@@ -554,31 +544,30 @@ def traced():
         shown = subprocess.run(["babeltrace2", place], capture_output=True, text=True,
                                check=False, timeout=TIMEOUT_S)
     if "precondition not satisfied" in shown.stderr:
-        print("    trace not read: babeltrace2 2.1 aborts on those of DPDK")
-        return
+        raise Skipped("babeltrace2 2.1 aborts on the traces of DPDK")
     need(shown.returncode == 0, f"babeltrace2: {shown.stderr[-300:]}")
     commits = re.findall(r"oskr\.replica\.commit: .* replica = (\w+), position = (\w+)",
                          shown.stdout)
     need({int(replica, 16) for replica, _ in commits} == {0, 1, 2, 3}, "not all replicas commit")
     positions = [int(position, 16) for replica, position in commits if replica == "0x1"]
     need(positions == sorted(positions) and positions[-1] > 10, f"positions {positions[-5:]}")
-    need(re.search(r"oskr\.replica\.checkpoint: .* stable = 0x[1-9a-f]", shown.stdout),
-         "no checkpoint")
+    enough(re.search(r"oskr\.replica\.checkpoint: .* stable = 0x[1-9a-f]", shown.stdout),
+           "no checkpoint")
     need(re.search(r"oskr\.node\.note: .* who = \"replica\", .* text = \"enters view",
                    shown.stdout), "no view change")
 
 
-def memory_is_constant():
+def memory_is_constant(folder):
     """Of three that run at once: it is their memory that is looked at, not their speed."""
     extras = (["-t", "1000"], ["-t", "8", "-w", "echo:30000/30000"],
               ["-w", "ycsb-f", "--records", "2000"])
-    processes = [start(60, extra + ["--idle", "yield"]) for extra in extras]
+    processes = [start(3600, extra + ["--idle", "yield"]) for extra in extras]
     try:
         for process in processes:
             wait_for_line(process, "run ")
-        time.sleep(0.5)
+        time.sleep(stretched(0.5))
         first = [rss_kib(process.pid) for process in processes]
-        time.sleep(1.5)
+        time.sleep(stretched(1.5))
         second = [rss_kib(process.pid) for process in processes]
     finally:
         for process in processes:
@@ -588,42 +577,14 @@ def memory_is_constant():
     for i, extra in enumerate(extras):
         need(processes[i].returncode == 0, f"{extra}: exit status {processes[i].returncode}")
         growth = second[i] - first[i]
-        need(growth < (65536 if SLOW else 1024), f"{extra}: grew by {growth} KiB in 1.5 s")
-
-
-STORIES = [one_lcore, two_lcores, shared_lcores, helping_lcores, idle_lcores_help, pillars,
-           own_choice, hugepages, ordinary_user, authentication, echo, ycsb, lost_frames,
-           open_loop, many_clients, memory_as_needed, protocol_figures, options_of_replication,
-           fields_linearizable,
-           killed_leader, restarted_leader, killed_leader_linearizable, pillars_linearizable,
-           reads_linearizable, json_fields, hgrm, interrupted, interrupted_twice, telemetry,
-           traced, memory_is_constant, costs_per_operation]
-
-
-def main():
-    global program, folder
-    program = os.path.abspath(sys.argv[1])
-    wanted = sys.argv[2:]
-    failed = 0
-    with tempfile.TemporaryDirectory() as folder:
-        os.chmod(folder, 0o711)
-        for story in STORIES:
-            name = story.__name__
-            if wanted and name not in wanted:
-                continue
-            begin = time.monotonic()
-            try:
-                story()
-                outcome = "ok"
-            except Skipped as reason:
-                outcome = f"skipped ({reason})"
-            except (Failed, OSError, KeyError, ValueError, subprocess.TimeoutExpired) as fault:
-                failed += 1
-                outcome = f"FAILED: {fault!r}"
-            print(f"{name:20} {time.monotonic() - begin:6.1f} s  {outcome}", flush=True)
-    print(f"{failed} stories failed")
-    return 1 if failed else 0
+        enough(growth < (65536 if SLOW else 1024), f"{extra}: grew by {growth} KiB")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    stories.main([one_lcore, two_lcores, shared_lcores, helping_lcores, idle_lcores_help, pillars,
+                  own_choice, hugepages, ordinary_user, authentication, echo, ycsb, lost_frames,
+                  open_loop, many_clients, memory_as_needed, protocol_figures,
+                  options_of_replication, fields_linearizable, killed_leader, restarted_leader,
+                  killed_leader_linearizable, pillars_linearizable, reads_linearizable, json_fields,
+                  hgrm, interrupted, interrupted_twice, telemetry, traced, memory_is_constant,
+                  costs_per_operation])

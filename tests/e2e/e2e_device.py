@@ -8,7 +8,6 @@ telemetry that is asked until the end.
 """
 import contextlib
 import ctypes
-import importlib
 import os
 import pathlib
 import re
@@ -17,15 +16,18 @@ import shutil
 import signal
 import struct
 import subprocess
-import sys
-import tempfile
 import threading
 import time
-from typing import Any, Callable, Dict, Iterator, List, Set
+from pathlib import Path
+from typing import Any, Dict, Iterator, List, Set
 
-rig: Any = importlib.import_module("e2e_process_rig")
+from clusters import DEPLOY, stories
+from clusters.checks import PATIENCE_S, Skipped, need
+from clusters.processes import Process
+from clusters.programs import build, call, cpus, program
+from clusters.quad import MACS, Memif, Netns, Quad, keys_make
 
-UNIT = pathlib.Path(rig.DEPLOY) / "systemd" / "oskr-replica@.service"
+UNIT = pathlib.Path(DEPLOY) / "systemd" / "oskr-replica@.service"
 SYSCALLS = [pathlib.Path("/usr/include/x86_64-linux-gnu/asm/unistd_64.h"),
             pathlib.Path("/usr/include/asm/unistd_64.h")]
 NOBODY = 65534
@@ -34,19 +36,8 @@ XDP_MTU = 3000  # a buffer that is shared with the kernel ends with its page
 EAL = ["--no-huge", "--no-shconf", "-m", "64", "--no-pci"]
 
 
-class Place:
-    """Where a story plays."""
-
-    def __init__(self, programs: str, folder: str) -> None:
-        self.programs = programs
-        self.folder = folder
-
-    def program(self, name: str) -> str:
-        return os.path.join(self.programs, name)
-
-
 def lcore() -> List[str]:
-    return ["-l", str(rig.cpus()[0])]
+    return ["-l", str(cpus()[0])]
 
 
 @contextlib.contextmanager
@@ -104,7 +95,7 @@ def numbers() -> Dict[str, int]:
         if path.exists():
             found = re.findall(r"#define __NR_(\w+) (\d+)", path.read_text(encoding="ascii"))
             return {name: int(number) for name, number in found}
-    raise rig.Skipped("no unistd_64.h here (linux-libc-dev)")
+    raise Skipped("no unistd_64.h here (linux-libc-dev)")
 
 
 def filter_program(settings: Dict[str, List[str]]) -> bytes:
@@ -136,70 +127,67 @@ def filter_enter(program: bytes) -> None:
         raise OSError(ctypes.get_errno(), "no filter")
 
 
-def unit_command(place: Place, settings: Dict[str, List[str]], eal: str) -> List[str]:
+def unit_command(folder: Path, settings: Dict[str, List[str]], eal: str) -> List[str]:
     """ExecStart= as systemd makes it of replica.env."""
-    line = settings["ExecStart"][0].replace("/usr/local/bin", place.programs)
-    line = line.replace("/var/lib/oskr", place.folder).replace("%i", "0")
+    line = settings["ExecStart"][0].replace("/usr/local/bin", str(build()))
+    line = line.replace("/var/lib/oskr", str(folder)).replace("%i", "0")
     values = {"OSKR_EAL": eal, "OSKR_MODE": "unreplicated", "OSKR_OPTIONS": "--idle sleep",
-              "OSKR_CLUSTER": f"{place.folder}/quad"}
+              "OSKR_CLUSTER": f"{folder}/quad"}
     return shlex.split(re.sub(r"\$\{?(\w+)\}?", lambda match: values[match[1]], line))
 
 
-def unit_starts(place: Place) -> None:
+def unit_starts(folder: Path) -> None:
     if shutil.which("systemd-analyze") is None:
-        raise rig.Skipped("no systemd-analyze here")
+        raise Skipped("no systemd-analyze here")
     settings = unit_settings()
     program = filter_program(settings)
-    rig.keys_make(place.folder)
+    keys_make(folder)
     eal = " ".join(EAL[:3] + ["256", "--no-pci"] + lcore() + [
         f"--file-prefix=oskr-unit{os.getpid()}",
-        f"--vdev=net_memif0,role=server,mac={rig.MACS[0]},socket-abstract=no,"
-        f"socket={place.folder}/port"])
-    words = unit_command(place, settings, eal)
-    log = pathlib.Path(place.folder) / "unit.log"
+        f"--vdev=net_memif0,role=server,mac={MACS[0]},socket-abstract=no,"
+        f"socket={folder}/port"])
+    words = unit_command(folder, settings, eal)
+    log = pathlib.Path(folder) / "unit.log"
     # The search needs ptrace, which the unit's filter forbids.
     with leaks_unsought(), open(log, "wb") as out, subprocess.Popen(
             words, stdout=out, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL,
             preexec_fn=lambda: filter_enter(program)) as child:
-        end = time.monotonic() + rig.START_S
+        end = time.monotonic() + PATIENCE_S
         while child.poll() is None and time.monotonic() < end and "serves" not in log.read_text():
             time.sleep(0.05)
         served = "serves" in log.read_text()
         child.send_signal(signal.SIGINT)
-        status = child.wait(rig.END_S)
-    rig.need(served and status == 0, f"exit status {status}: {log.read_text()[-600:]}")
+        status = child.wait(PATIENCE_S)
+    need(served and status == 0, f"exit status {status}: {log.read_text()[-600:]}")
 
 
 # ---- Ports ---------------------------------------------------------------------------
 
-def large_frames(place: Place, net: Any, mtu: int = LARGE_MTU) -> None:
-    cluster = rig.Cluster(place.programs, place.folder, net, "unreplicated",
-                          ["--mtu", str(mtu), "-w", "echo:20000/20000"])
-    try:
+def large_frames(folder: Path, net: Any, mtu: int = LARGE_MTU) -> None:
+    cluster = Quad(folder, net, "unreplicated",
+                   ["--mtu", str(mtu), "-w", "echo:20000/20000"])
+    with cluster:
         cluster.start_all()
         # It fails where nothing is answered; lcore_device sees that frames come as they were.
         cluster.client(["-t", "16"])
         cluster.end_all()
-    finally:
-        cluster.close()
-        net.close()
 
 
-def memif_large_frames(place: Place) -> None:
-    large_frames(place, rig.Memif(place.folder, place.program("oskr-switch")))
+def memif_large_frames(folder: Path) -> None:
+    large_frames(folder, Memif(folder))
 
 
 def bridge_enlarge(net: Any, mtu: int) -> None:
     """The other ends carry what the nodes' own ports shall."""
     bridge = f"{net.name}-b"
-    for i in range(len(rig.MACS) + 1):
-        rig.call("ip", "-n", bridge, "link", "set", f"p{i}", "mtu", str(mtu))
+    for i in range(len(MACS) + 1):
+        call("ip", "-n", bridge, "link", "set", f"p{i}", "mtu", str(mtu))
 
 
-def packet_large_frames(place: Place) -> None:
-    net = rig.Netns(place.folder)
+def packet_large_frames(folder: Path) -> None:
+    net = Netns()
     bridge_enlarge(net, LARGE_MTU)
-    large_frames(place, net)
+    large_frames(folder, net)
 
 
 class Xdp:
@@ -215,95 +203,93 @@ class Xdp:
         return "--vdev=net_af_xdp0,iface=eth0"
 
 
-def xdp_large_frames(place: Place) -> None:
-    net = rig.Netns(place.folder)
+def xdp_large_frames(folder: Path) -> None:
+    net = Netns()
     bridge_enlarge(net, XDP_MTU)
     probe = subprocess.run(
-        net.before(0) + [place.program("oskr-switch")] + EAL + lcore() +
+        net.before(0) + [program("oskr-switch")] + EAL + lcore() +
         ["--vdev=net_af_xdp0,iface=eth0", "--", "--names", "a,b"],
         capture_output=True, text=True, timeout=60, check=False)
     if "DPDK has 1 ports" not in probe.stderr:
         net.close()
-        raise rig.Skipped(f"no AF_XDP here: {probe.stderr.strip()[-200:]}")
+        raise Skipped(f"no AF_XDP here: {probe.stderr.strip()[-200:]}")
     with leaks_unsought():  # libxdp itself leaks 80 bytes a socket
-        large_frames(place, Xdp(net), XDP_MTU)
+        large_frames(folder, Xdp(net), XDP_MTU)
 
 
-def late_interface(place: Place) -> None:
+def late_interface(folder: Path) -> None:
     """net_af_packet is refused while its interface is down: that is tried again."""
-    net = rig.Netns(place.folder)
+    net = Netns()
     space = f"{net.name}-0"
     try:
-        rig.call("ip", "-n", space, "link", "set", "eth0", "down")
-        switch = rig.Process(
-            net.before(0) + [place.program("oskr-switch")] + EAL + lcore() +
+        call("ip", "-n", space, "link", "set", "eth0", "down")
+        switch = Process(
+            net.before(0) + [program("oskr-switch")] + EAL + lcore() +
             [f"--file-prefix=oskr-late{os.getpid()}", "--vdev=net_af_packet0,iface=eth0",
              "--vdev=net_null0", "--", "--names", "a,b", "--idle", "sleep"],
-            os.path.join(place.folder, "late.log"))
+            os.path.join(folder, "late.log"))
         time.sleep(0.5)
-        rig.call("ip", "-n", space, "link", "set", "eth0", "up")
+        call("ip", "-n", space, "link", "set", "eth0", "up")
         switch.wait_text("ready")
-        rig.need(switch.end() == 0, switch.tail())
+        need(switch.end() == 0, switch.tail())
     finally:
         net.close()
 
 
-def rights_are_named(place: Place) -> None:
+def rights_are_named(folder: Path) -> None:
     """What an ordinary user is told of a port that only root may open."""
     if os.geteuid() != 0:
-        raise rig.Skipped("only root can become somebody else")
-    program = shutil.copy(place.program("oskr-switch"), place.folder)
-    os.chmod(place.folder, 0o755)
+        raise Skipped("only root can become somebody else")
+    copy = shutil.copy(program("oskr-switch"), folder)
+    os.chmod(folder, 0o755)
     for interface, word in (("lo", "root or CAP_NET_RAW"), ("nosuch0", "root or CAP_NET_RAW")):
         done = subprocess.run(
-            [program] + EAL + lcore() + [f"--vdev=net_af_packet0,iface={interface}", "--",
-                                         "--names", "a,b"],
+            [copy] + EAL + lcore() + [f"--vdev=net_af_packet0,iface={interface}", "--",
+                                      "--names", "a,b"],
             capture_output=True, text=True, timeout=60, check=False, user=NOBODY, group=NOBODY,
             env={"PATH": "/usr/bin"})
         last = done.stderr.splitlines()[-1:] or [""]
-        rig.need(done.returncode == 2 and word in last[0],
-                 f"{interface}: exit status {done.returncode}: {done.stderr[-400:]}")
+        need(done.returncode == 2 and word in last[0],
+             f"{interface}: exit status {done.returncode}: {done.stderr[-400:]}")
 
 
-def processor_is_named(place: Place) -> None:
+def processor_is_named(folder: Path) -> None:
     """valgrind plays a processor that has less than this one: a program says what it lacks."""
     if shutil.which("valgrind") is None or "ASAN_OPTIONS" in os.environ:
-        raise rig.Skipped("no valgrind here")
-    done = subprocess.run(["valgrind", "-q", "--tool=none", place.program("oskr-cluster"),
+        raise Skipped("no valgrind here")
+    done = subprocess.run(["valgrind", "-q", "--tool=none", program("oskr-cluster"),
                            "--version"], capture_output=True, text=True, timeout=120, check=False)
     lacks = re.search("processor that has ([a-z0-9_ ]+), which this one lacks", done.stderr)
     with open("/proc/cpuinfo", encoding="utf-8") as file:
         here = set(file.read().split())
     names = lacks.group(1).split() if done.returncode == 2 and lacks else []
-    rig.need(done.returncode == 0 or bool(names) and here.issuperset(names),
-             f"exit status {done.returncode}: {done.stderr[-400:]}")
+    need(done.returncode == 0 or bool(names) and here.issuperset(names),
+         f"exit status {done.returncode}: {done.stderr[-400:]}")
 
 
 # ---- Telemetry -----------------------------------------------------------------------
 
-def ask_all_the_time(prefix: str, command: str, ends: threading.Event) -> None:
+def ask_all_the_time(switch: Process, command: str, ends: threading.Event) -> None:
     while not ends.is_set():
         try:
-            rig.telemetry(prefix, command)
+            switch.telemetry(command)
         except (OSError, ValueError):
             time.sleep(0.001)
 
 
-def telemetry_until_the_end(place: Place) -> None:
+def telemetry_until_the_end(folder: Path) -> None:
     """A command under way when the switch ends must not find its ports and memory gone."""
-    if os.geteuid() != 0:
-        raise rig.Skipped("the socket's path is root's")
-    os.mkdir(f"{place.folder}/m")
+    os.mkdir(f"{folder}/m")
     commands = ["/oskr/stats", "/oskr/switch/do,loss 1%", "/ethdev/xstats,0", "/eal/heap_info,0"]
     for turn in range(3):
         prefix = f"oskr-asked{os.getpid()}-{turn}"
-        switch = rig.Process(
-            [place.program("oskr-switch")] + EAL[:3] + ["200", "--no-pci"] + lcore() +
+        switch = Process(
+            [program("oskr-switch")] + EAL[:3] + ["200", "--no-pci"] + lcore() +
             [f"--file-prefix={prefix}", "--", "--names", "r0,r1,r2,r3", "--folder",
-             f"{place.folder}/m", "--idle", "sleep"],
-            os.path.join(place.folder, f"asked{turn}.log"))
+             f"{folder}/m", "--idle", "sleep"],
+            os.path.join(folder, f"asked{turn}.log"))
         ends = threading.Event()
-        askers = [threading.Thread(target=ask_all_the_time, args=(prefix, command, ends))
+        askers = [threading.Thread(target=ask_all_the_time, args=(switch, command, ends))
                   for command in commands]
         try:
             switch.wait_text("ready")
@@ -315,34 +301,10 @@ def telemetry_until_the_end(place: Place) -> None:
             ends.set()
         for asker in askers:
             asker.join()
-        rig.need(status == 0, f"exit status {status}: {switch.tail()}")
-        rig.need(not os.path.exists(f"/var/run/dpdk/{prefix}"), "DPDK's folder is left behind")
-
-
-STORIES: List[Callable[[Place], None]] = [
-    unit_starts, memif_large_frames, packet_large_frames, xdp_large_frames, late_interface,
-    rights_are_named, processor_is_named, telemetry_until_the_end]
-
-
-def main() -> int:
-    chosen = sys.argv[2:]
-    failed = 0
-    for story in STORIES:
-        if chosen and story.__name__ not in chosen:
-            continue
-        with tempfile.TemporaryDirectory(prefix="oskr-") as folder:
-            try:
-                story(Place(os.path.abspath(sys.argv[1]), folder))
-                print(f"ok       {story.__name__}", flush=True)
-            except rig.Skipped as why:
-                print(f"skipped  {story.__name__}: {why}", flush=True)
-            except rig.Failed as why:
-                failed += 1
-                print(f"FAILED   {story.__name__}: {why}", flush=True)
-    return 1 if failed else 0
+        need(status == 0, f"exit status {status}: {switch.tail()}")
+        need(not os.path.exists(switch.runtime / "dpdk" / prefix), "DPDK's folder is left behind")
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 2:
-        sys.exit(f"Usage: {sys.argv[0]} BUILD [STORY...]")
-    sys.exit(main())
+    stories.main([unit_starts, memif_large_frames, packet_large_frames, xdp_large_frames,
+                  late_interface, rights_are_named, processor_is_named, telemetry_until_the_end])

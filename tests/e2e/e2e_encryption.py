@@ -2,18 +2,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """Encrypted clusters on the loopback interface, whose datagrams all pass a recording relay.
 
-Usage: e2e_encryption.py BUILD [STORY or MODE...]
+Usage: e2e_encryption.py BUILD [STORY or mode_hides,MODE...]
 """
 import re
 import select
 import shutil
 import socket
-import sys
 import threading
 import urllib.request
+from pathlib import Path
 from typing import Any
 
-from e2e_sockets import BUILD, DEPLOY, Cluster, Nat, addresses, sh, until
+from clusters import DEPLOY, stories
+from clusters.checks import until
+from clusters.nodes import addresses
+from clusters.programs import build
+from sockets_rig import Cluster, Nat, sh
 import free_ports
 import modes
 
@@ -56,15 +60,12 @@ class Tapped(Cluster):
     """Each member's cluster file has its own address, and the relay's for all others."""
 
     def __init__(self, name: str, *lines: str) -> None:
-        mode = modes.find(BUILD, name)
+        mode = modes.find(build(), name)
         self.names = ["s0"] * ("sequenced" in mode.flags) + [f"r{i}" for i in range(mode.replicas)]
         self.lines = [f"f {int(mode.replicated)}", *lines]
         self.relay = Relay(len(self.names))
         super().__init__(name, self.lines_of("c0"))
         sh(f"{DEPLOY}/keygen.sh --add --sequencers 1 {self.file} {mode.replicas}")
-
-    def __enter__(self) -> "Tapped":
-        return self
 
     def __exit__(self, failure: Any, *rest: Any) -> None:
         self.relay.stopped = True
@@ -76,16 +77,16 @@ class Tapped(Cluster):
         return self.lines + [f"{'replica' if name[0] == 'r' else 'sequencer'} 127.0.0.1:{port}"
                              for name, port in zip(self.names, ports)]
 
-    def launch(self, name: str, *more: str) -> None:
+    def join(self, name: str, *more: str) -> None:
         self.file.write_text("\n".join(self.lines_of(name)) + "\n")
         self.start(name, *more)
         if name != "c0":
             until(name, lambda: "UDP port" in self.log(name))
             self.file.write_text("\n".join(self.lines_of("c0")) + "\n")
 
-    def launch_all(self) -> None:
+    def join_all(self) -> None:
         for name in *self.names, "c0":
-            self.launch(name)
+            self.join(name)
 
     def exposed(self) -> list[bytes]:
         """Stores and reads secrets, by the front end and liboskr. Returns those on the wire."""
@@ -97,21 +98,21 @@ class Tapped(Cluster):
         return [secret for secret in SECRETS if secret in capture]
 
 
-def mode_hides(name: str) -> None:
+def mode_hides(folder: Path, name: str) -> None:
     with Tapped(name, "encryption on") as c:
-        c.launch_all()
+        c.join_all()
         assert not c.exposed()
         assert all(data.startswith(b"osk") for data, _ in c.relay.capture)
         assert not any("encryption:" in c.log(node) for node in c.processes)
 
 
-def off() -> None:
+def off(folder: Path) -> None:
     with Tapped("vr", "encryption off") as c:
-        c.launch_all()
+        c.join_all()
         assert c.exposed() == SECRETS
 
 
-def replay() -> None:
+def replay(folder: Path) -> None:
     """A replica with pillars and one with queues get their whole capture again, from elsewhere."""
     ports = [free_ports.take(), free_ports.take()]
 
@@ -122,10 +123,10 @@ def replay() -> None:
         return sum(map(int, found))
 
     with Tapped("pbft", "encryption on", "instances 2") as c, Nat.bound() as other:
-        c.launch("r0", "--pillars", "2", "--http", f"127.0.0.1:{ports[0]}")
-        c.launch("r1", "--queues", "3", "--http", f"127.0.0.1:{ports[1]}")
+        c.join("r0", "--pillars", "2", "--http", f"127.0.0.1:{ports[0]}")
+        c.join("r1", "--queues", "3", "--http", f"127.0.0.1:{ports[1]}")
         for name in "r2", "r3", "c0":
-            c.launch(name)
+            c.join(name)
         until("a write", lambda: c.redis("set", KEY, "0") == "OK")
         assert c.redis("-r", "10", "incr", KEY).split()[-1] == "10"
         for port, member in zip(ports, c.relay.members):
@@ -150,14 +151,14 @@ def replay() -> None:
             assert answer.startswith(CHALLENGE) or answer in responses, answer
 
 
-def restart() -> None:
+def restart(folder: Path) -> None:
     """Every process starts again in turn, and no datagram's header is ever seen twice."""
     with Tapped("vr", "encryption on") as c:
-        c.launch_all()
+        c.join_all()
         for turn, name in enumerate([*c.names, "c0"]):
             until("all replicas", lambda: c.redis("info", "replication").count("state=up") == 3)
             c.kill(name)
-            c.launch(name)
+            c.join(name)
             until("a write", lambda: c.redis("set", KEY, str(turn)) == "OK")
             until("the recovery", lambda: name == "c0" or "recovered" in c.log(name))
         c.sleeps()
@@ -165,17 +166,17 @@ def restart() -> None:
         assert len(set(nonces)) == len(nonces) > 0
 
 
-def mismatch() -> None:
+def mismatch(folder: Path) -> None:
     """Replica 1 does not encrypt, and replica 2 has a key that the others do not know."""
     with Tapped("vr", "encryption on") as c:
-        c.launch("r0")
+        c.join("r0")
         c.lines[1] = "encryption off"
-        c.launch("r1")
+        c.join("r1")
         c.lines[1] = "encryption on"
         sh(f"{DEPLOY}/keygen.sh {c.folder}/other 1")
         for end in "pem", "pub":
             shutil.move(f"{c.folder}/other-0.{end}", f"{c.file}-2.{end}")
-        c.launch("r2")
+        c.join("r2")
         lines = [("r0", "a node .* does not encrypt"), ("r1", "replica 0 .* this node does not"),
                  ("r0", "replica 2 .* has other keys"), ("r2", "replica 0 .* has other keys")]
         until("the log", lambda: all(re.search(line, c.log(name)) for name, line in lines))
@@ -184,15 +185,6 @@ def mismatch() -> None:
         assert all(len(re.findall(line, c.log(name))) == 1 for name, line in lines)
 
 
-def main() -> None:
-    stories = {story.__name__: story for story in [off, replay, restart, mismatch]}
-    for name in sys.argv[2:] or [*modes.read(BUILD), *stories]:
-        print(name, flush=True)
-        if name in stories:
-            stories[name]()
-        else:
-            mode_hides(name)
-
-
 if __name__ == "__main__":
-    main()
+    stories.main([off, replay, restart, mismatch],
+                 each_mode=[mode_hides])

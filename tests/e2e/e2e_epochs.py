@@ -13,35 +13,34 @@ import signal
 import socket
 import struct
 import subprocess
-import sys
-import tempfile
 import time
 from pathlib import Path
 from typing import Callable
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "deploy"), str(ROOT / "perf")]
-import free_ports  # noqa: E402
-import modes  # noqa: E402
-from harness import changes  # noqa: E402
+from clusters import stories
+from clusters.bundles import Bundles, host
+from clusters.checks import PATIENCE_S, Skipped, until
+from clusters.clients import PIPELINE, accepts
+from clusters.programs import build
+import free_ports
+import modes
 
-BUILD = Path(sys.argv[1]).resolve()
 SMALL = ["--app-memory", "16", "--slots", "16"]
 BAD_START = 2
 CONFIGURATION, PROPOSE, CHECKSUM = 3, 4, 12  # enum statement_kind
 FILES_MAX = 100  # of a member, which opens over ten in each epoch
 
 
-def cluster(folder: Path, mode: str, count: int, *options: str) -> changes.Cluster:
-    return changes.Cluster(BUILD, folder, count, ["-m", mode, *SMALL, *options])
+def cluster(folder: Path, mode: str, count: int, *options: str) -> Bundles:
+    return Bundles(folder, mode, count, *SMALL, *options)
 
 
-def journals(c: changes.Cluster, port: int) -> list[Path]:
+def journals(c: Bundles, port: int) -> list[Path]:
     return sorted((c.folder / f"data-{port}").rglob("journal-0000"))
 
 
-def confirmed(c: changes.Cluster, port: int) -> None:
-    changes.until("FINAL has confirmed the directory", (c.folder / f"data-{port}/runs").exists)
+def confirmed(c: Bundles, port: int) -> None:
+    until("FINAL has confirmed the directory", (c.folder / f"data-{port}/runs").exists)
 
 
 def members(folder: Path) -> None:
@@ -68,9 +67,9 @@ def members(folder: Path) -> None:
         assert done.returncode == BAD_START and "removed" in done.stderr, done
         c.start(third)
         c.have_left(third)
-        changes.until("old journals go", lambda: len(journals(c, second)) == 1)
+        until("old journals go", lambda: len(journals(c, second)) == 1)
         assert "epoch-3-" in str(journals(c, second)[0])
-    done = subprocess.run([BUILD / "oskr-data", "verify", folder / f"data-{second}"], text=True,
+    done = subprocess.run([build() / "oskr-data", "verify", folder / f"data-{second}"], text=True,
                           capture_output=True, check=False)
     assert done.returncode == 0 and " messages, " in done.stdout, done
 
@@ -91,7 +90,7 @@ def protocols(folder: Path) -> None:
 
 def every_mode(folder: Path) -> None:
     """Each mode begins an epoch and ends it; a member is added when a mode needs four."""
-    replicated = sorted((mode for mode in modes.read(BUILD).values() if mode.replicated),
+    replicated = sorted((mode for mode in modes.read(build()).values() if mode.replicated),
                         key=lambda mode: mode.replicas)
     with cluster(folder, replicated[0].name, replicated[0].replicas) as c:
         c.start(*c.members)
@@ -99,14 +98,14 @@ def every_mode(folder: Path) -> None:
         counters = [c.counter(c.members[0]), c.counter(c.members[2])]
         for mode in [*replicated[1:], replicated[0]]:
             new = [free_ports.take() for _ in range(mode.replicas - len(c.members))]
-            c.change("protocol", mode.name, *map(changes.host, c.members + new), joining=new)
+            c.change("protocol", mode.name, *map(host, c.members + new), joining=new)
             for counter in counters:
                 counter.moves()
         c.settles(len(replicated))
         for counter in counters:
             counter.end()
         files = Path(f"/proc/{c.processes[c.members[2]].pid}/fd")
-        changes.until("old files are closed", lambda: len(os.listdir(files)) < FILES_MAX)
+        until("old files are closed", lambda: len(os.listdir(files)) < FILES_MAX)
 
 
 def kills(folder: Path) -> None:
@@ -124,7 +123,7 @@ def kills(folder: Path) -> None:
                 c.kill(*c.members)
                 tool.kill()
             c.start(*c.members)
-            changes.until("the change", lambda: c.run("protocol", mode).returncode == 0)
+            until("the change", lambda: c.run("protocol", mode).returncode == 0)
             c.settles(epoch)
         counter.end()
 
@@ -137,9 +136,9 @@ def single(folder: Path) -> None:
         c.settles(0)
         counter = c.counter(only)
         others = [free_ports.take() for _ in range(2)]
-        c.change("protocol", "vr", *map(changes.host, [only, *others]), joining=others)
+        c.change("protocol", "vr", *map(host, [only, *others]), joining=others)
         counter.moves()
-        c.change("protocol", "unreplicated-signed", changes.host(only), leaving=others)
+        c.change("protocol", "unreplicated-signed", host(only), leaving=others)
         c.change("key", "rotate", "member", "0")
         counter.end()
         c.have_left(*others)
@@ -157,7 +156,7 @@ def outgrown(folder: Path) -> None:
         shutil.copytree(data, folder / "copy")
         c.start(only)
         others = [free_ports.take() for _ in range(2)]
-        c.change("protocol", "raft", *map(changes.host, [only, *others]), joining=others)
+        c.change("protocol", "raft", *map(host, [only, *others]), joining=others)
         c.change("key", "rotate", "admin")
         counter = c.counter(only)
         counter.end()
@@ -170,11 +169,11 @@ def outgrown(folder: Path) -> None:
                 shutil.copy(folder / "bundles/admin/chain", folder / f"bundles/127.0.0.1-{only}")
                 c.kill(*others)
                 c.start(only)
-                changes.until("its file", (data / "chain").exists)
+                until("its file", (data / "chain").exists)
                 c.kill(only)
                 c.start(*others)
             c.start(only)
-            changes.until("it answers", lambda: c.status(only))
+            until("it answers", lambda: c.status(only))
             assert value(c, only, counter.key) == counter.count, kind
             c.settles(2)
 
@@ -195,7 +194,7 @@ def ended_epoch_waits(folder: Path, mode: str, count: int, resumptions: int) -> 
         c.start(*founders)
         c.settles(0)
         others = [free_ports.take() for _ in range(count + 1)]
-        c.change("protocol", "raft", *map(changes.host, founders + others), joining=others)
+        c.change("protocol", "raft", *map(host, founders + others), joining=others)
         counter = c.counter(first)
         counter.end()
         c.kill(*c.members)
@@ -204,12 +203,12 @@ def ended_epoch_waits(folder: Path, mode: str, count: int, resumptions: int) -> 
             shutil.rmtree(folder / f"data-{port}")
             (folder / f"copy-{port}").rename(folder / f"data-{port}")
         c.start(*founders)
-        changes.until("the listener", lambda: changes.accepts(c.redis[first]))
-        with socket.create_connection(("127.0.0.1", c.redis[first]), changes.PATIENCE_S) as link:
+        until("the listener", lambda: accepts(c.redis[first]))
+        with socket.create_connection(("127.0.0.1", c.redis[first]), PATIENCE_S) as link:
             link.sendall(f"INCR {counter.key}\r\n".encode())
             # They resume the old epoch between fetches, at first too briefly to answer.
             for phase in ("running", "fetching") * resumptions:
-                changes.until(phase, lambda: c.status(first).get("epoch", {}).get("phase") == phase)
+                until(phase, lambda: c.status(first).get("epoch", {}).get("phase") == phase)
             c.start(*others)
             reply = link.makefile("rb").readline()
         assert reply == b":%d\r\n" % (counter.count + 1), reply
@@ -239,15 +238,15 @@ def superseded(folder: Path) -> None:
         shutil.rmtree(data)
         (folder / "copy").rename(data)
         c.start(only)
-        changes.until("the copy serves", lambda: c.is_current(only, 0))
+        until("the copy serves", lambda: c.is_current(only, 0))
         # Without the file `chain`, a program stands for one that has not heard the news yet.
         (folder / "bundles/clients/chain").unlink()
-        put = [str(BUILD / "oskr-kv"), "--cluster", "bundles/clients/cluster", "put", "a", "b"]
+        put = [str(build() / "oskr-kv"), "--cluster", "bundles/clients/cluster", "put", "a", "b"]
         subprocess.run(put, cwd=folder, capture_output=True, check=True)
         c.start(c.members[0])
-        changes.until("it is told", lambda: c.status(only)["epoch"]["latest"] == 1)
+        until("it is told", lambda: c.status(only)["epoch"]["latest"] == 1)
         assert subprocess.run(put, cwd=folder, capture_output=True, check=False).returncode != 0
-        with socket.create_connection(("127.0.0.1", c.redis[only]), changes.PATIENCE_S) as link:
+        with socket.create_connection(("127.0.0.1", c.redis[only]), PATIENCE_S) as link:
             link.sendall(f"INCR {counter.key}\r\n".encode())
             assert not select.select([link], [], [], 2)[0], link.recv(100)
         c.start(*c.members[1:])
@@ -281,8 +280,8 @@ def absences(folder: Path) -> None:
         c.change("key", "rotate", "member", "0")
         c.change("protocol", "vr", "--checkpoint-interval", "8", "--window", "8")
         # Far enough for the opening state to be released.
-        beyond = counter.count + 200 * changes.PIPELINE
-        changes.until("progress", lambda: counter.fault or counter.count > beyond)
+        beyond = counter.count + 200 * PIPELINE
+        until("progress", lambda: counter.fault or counter.count > beyond)
         c.start(third)
         c.settles(2)
         c.processes[second].send_signal(signal.SIGSTOP)
@@ -322,7 +321,7 @@ def returns(folder: Path) -> None:
         log = folder / f"{third}.log"
         begin = log.stat().st_size
         c.start(second, third)
-        changes.until("its refusal", lambda: b"state joining" in log.read_bytes()[begin:])
+        until("its refusal", lambda: b"state joining" in log.read_bytes()[begin:])
         c.start(first)
         c.settles(1)
         assert value(c, third, counter.key) == counter.count
@@ -355,15 +354,15 @@ def copies(folder: Path) -> None:
         log = folder / f"{third}.log"
         log.unlink()
         c.start(second, third)
-        changes.until("a new replica would have begun", lambda: b"has heard nothing" in
-                      log.read_bytes().partition(b"epoch 2: ")[2])
+        until("a new replica would have begun", lambda: b"has heard nothing" in
+              log.read_bytes().partition(b"epoch 2: ")[2])
         assert not c.status(third)["ready"]
         c.start(first)
         c.settles(2)
         assert value(c, third, counter.key) == counter.count
 
 
-def freeze(c: changes.Cluster, laggards: list[int], *words: str, opens: bool = True,
+def freeze(c: Bundles, laggards: list[int], *words: str, opens: bool = True,
            proposed: Callable[[], object] = lambda: None) -> None:
     """A change whose certificate the laggards pass on, but cannot store.
 
@@ -372,29 +371,29 @@ def freeze(c: changes.Cluster, laggards: list[int], *words: str, opens: bool = T
     chains = {port: c.folder / f"data-{port}/chain" for port in laggards}
     sizes = {port: chain.stat().st_size for port, chain in chains.items()}
     obstacles = [chain.with_suffix(".new") for chain in chains.values()]
-    changes.until("its file is idle", lambda: not obstacles[0].exists())
+    until("its file is idle", lambda: not obstacles[0].exists())
     obstacles[0].mkdir()
     with subprocess.Popen([c.program, *words], cwd=c.folder, stdout=subprocess.DEVNULL) as tool:
         try:
             bundle = c.folder / f"bundles/127.0.0.1-{c.members[-1]}/bundle"
-            changes.until("a bundle", bundle.exists)
+            until("a bundle", bundle.exists)
             if c.members[-1] not in c.processes:
                 c.start(c.members[-1])
-            changes.until("the proposal", lambda: all(
+            until("the proposal", lambda: all(
                 c.status(port)["epoch"]["verdict"] == "ready" for port in laggards))
             tool.send_signal(signal.SIGSTOP)
             proposed()
             obstacles[0].rmdir()
-            changes.until("it is stored", lambda: all(
+            until("it is stored", lambda: all(
                 chain.stat().st_size > sizes[port] for port, chain in chains.items()))
             for obstacle in obstacles:
                 obstacle.mkdir()
             tool.send_signal(signal.SIGCONT)
-            changes.until("the certificate", lambda: all(
+            until("the certificate", lambda: all(
                 c.status(port)["epoch"]["latest"] == 1 for port in laggards))
             if opens:
                 c.start(*(port for port in c.members if port not in c.processes))
-                assert tool.wait(changes.PATIENCE_S) == 0
+                assert tool.wait(PATIENCE_S) == 0
         finally:
             tool.kill()
 
@@ -414,7 +413,7 @@ def recovery_after_stop(folder: Path, copied: bool) -> None:
             c.settles(0)
         chains = {port: (folder / f"data-{port}/chain").read_bytes() for port in (first, second)}
         c.members = [first, third, new]
-        freeze(c, [first, second], "member", "replace", changes.host(second), changes.host(new),
+        freeze(c, [first, second], "member", "replace", host(second), host(new),
                "--timeout", "1")
         counter = c.counter(new)
         counter.end()
@@ -429,13 +428,13 @@ def recovery_after_stop(folder: Path, copied: bool) -> None:
         log = folder / f"{third}.log"
         log.unlink()
         c.start(first, second, third)
-        changes.until("its recovery", lambda: b"has recovered" in log.read_bytes())
+        until("its recovery", lambda: b"has recovered" in log.read_bytes())
         c.settles(0)
         c.kill(second)
         shutil.copy(folder / "bundles/admin/chain", folder / f"bundles/127.0.0.1-{second}")
         c.start(second)
-        changes.until("its refusal", lambda: b"state joining" in
-                      log.read_bytes().partition(b"epoch 1: ")[2])
+        until("its refusal", lambda: b"state joining" in
+              log.read_bytes().partition(b"epoch 1: ")[2])
         c.start(new)
         c.settles(1)
         assert value(c, third, counter.key) == counter.count
@@ -469,10 +468,10 @@ def proposal_copy(source: Path, chain: Path) -> None:
     chain.write_bytes(body + struct.pack("<II", CHECKSUM, 32) + hashlib.sha256(body).digest())
 
 
-def waits_in_next_epoch(c: changes.Cluster, port: int) -> None:
+def waits_in_next_epoch(c: Bundles, port: int) -> None:
     log = c.folder / f"{port}.log"
-    changes.until("a new replica would have begun", lambda: b"has heard nothing" in
-                  log.read_bytes().partition(b"epoch 1: ")[2])
+    until("a new replica would have begun", lambda: b"has heard nothing" in
+          log.read_bytes().partition(b"epoch 1: ")[2])
     assert not c.status(port)["ready"]
 
 
@@ -487,7 +486,7 @@ def prepared(folder: Path) -> None:
         confirmed(c, third)
         c.kill(third)
         c.members = [first, third, new]
-        freeze(c, [first, second], "member", "replace", changes.host(second), changes.host(new),
+        freeze(c, [first, second], "member", "replace", host(second), host(new),
                "--timeout", "1")
         counter = c.counter(new)
         counter.end()
@@ -496,15 +495,15 @@ def prepared(folder: Path) -> None:
         log = folder / f"{third}.log"
         log.unlink()
         c.start(third)
-        changes.until("its file", (data / "chain").exists)
+        until("its file", (data / "chain").exists)
         c.kill(third)
         proposal_copy(folder / f"data-{first}/chain", data / "chain")
         c.start(third)
-        changes.until("its journal", lambda: c.status(third).get("epoch", {}).get("pending"))
-        changes.until("its file is idle", lambda: not (data / "chain.new").exists())
+        until("its journal", lambda: c.status(third).get("epoch", {}).get("pending"))
+        until("its file is idle", lambda: not (data / "chain.new").exists())
         (data / "chain.new").mkdir()
         c.start(first, second)
-        changes.until("its recovery", lambda: b"has recovered" in log.read_bytes())
+        until("its recovery", lambda: b"has recovered" in log.read_bytes())
         c.settles(0)
         for port in (third, first):
             (folder / f"data-{port}/chain.new").rmdir()
@@ -524,7 +523,7 @@ def late(folder: Path) -> None:
         c.settles(0)
         chains = {port: (folder / f"data-{port}/chain").read_bytes() for port in (first, second)}
         c.members = [first, third, new]
-        freeze(c, [first, second], "member", "replace", changes.host(second), changes.host(new),
+        freeze(c, [first, second], "member", "replace", host(second), host(new),
                "--timeout", "1", opens=False)
         proposed = (folder / f"data-{second}/chain").read_bytes()
         c.kill(first, second, new)
@@ -543,13 +542,13 @@ def late(folder: Path) -> None:
         c.kill(second)
 
 
-def refuses_to_vote(c: changes.Cluster, port: int, key: str) -> None:
+def refuses_to_vote(c: Bundles, port: int, key: str) -> None:
     """Starts a member, which is to stay out of epoch 1."""
     log = c.folder / f"{port}.log"
     log.unlink()
     c.start(port)
-    changes.until("its refusal", lambda: c.is_current(port, 1) or b"state joining" in
-                  log.read_bytes().partition(b"epoch 1: ")[2])
+    until("its refusal", lambda: c.is_current(port, 1) or b"state joining" in
+          log.read_bytes().partition(b"epoch 1: ")[2])
     assert not c.is_current(port, 1), value(c, port, key)
 
 
@@ -562,7 +561,7 @@ def overwritten(folder: Path) -> None:
         c.settles(0)
 
         def back_up() -> None:
-            changes.until("it is ready", lambda: c.status(third)["epoch"]["verdict"] == "ready")
+            until("it is ready", lambda: c.status(third)["epoch"]["verdict"] == "ready")
             c.processes[third].send_signal(signal.SIGSTOP)
             subprocess.run(["cp", "-a", data, folder / "copy"], check=True)
             c.processes[third].send_signal(signal.SIGCONT)
@@ -572,7 +571,7 @@ def overwritten(folder: Path) -> None:
         counter.end()
         c.kill(first, third)
         (folder / f"data-{second}/chain.new").rmdir()
-        changes.until("it opens", lambda: c.status(second)["epoch"]["number"] == 1)
+        until("it opens", lambda: c.status(second)["epoch"]["number"] == 1)
         # A backup without the mark, a whole one, and nothing but the file with the keys.
         for names in ("chain replica-2", ".", "chain"):
             if names == "chain":
@@ -595,17 +594,17 @@ def rejoined(folder: Path) -> None:
         c.start(*c.members)
         c.settles(0)
         c.members = [first, second, new]
-        freeze(c, [second], "member", "replace", changes.host(third), changes.host(new),
+        freeze(c, [second], "member", "replace", host(third), host(new),
                proposed=lambda: shutil.copy(data / "chain", folder / "copy"))
         counter = c.counter(new)
         counter.end()
         c.kill(first, third, new)
         shutil.rmtree(data)
         (folder / f"data-{second}/chain.new").rmdir()
-        changes.until("it opens", lambda: c.status(second)["epoch"]["number"] == 1)
+        until("it opens", lambda: c.status(second)["epoch"]["number"] == 1)
         c.processes[second].send_signal(signal.SIGSTOP)
         c.start(new)
-        changes.until("its file", (data / "chain").exists)
+        until("its file", (data / "chain").exists)
         c.kill(new)
         c.processes[second].send_signal(signal.SIGCONT)
         shutil.copy(folder / "copy", data / "chain")
@@ -649,15 +648,15 @@ def interrupted(folder: Path) -> None:
         c.start(*c.members)
         c.settles(0)
         c.kill(third)
-        with subprocess.Popen([c.program, "member", "replace", changes.host(second),
-                               changes.host(new), "--timeout", "1", "--wait", "90"],
+        with subprocess.Popen([c.program, "member", "replace", host(second),
+                               host(new), "--timeout", "1", "--wait", "90"],
                               cwd=folder, stdout=subprocess.PIPE, text=True) as tool:
             try:
                 assert tool.stdout is not None
-                changes.until("a bundle", (folder / f"bundles/127.0.0.1-{new}/bundle").exists)
+                until("a bundle", (folder / f"bundles/127.0.0.1-{new}/bundle").exists)
                 tool.send_signal(signal.SIGSTOP)
                 c.start(new)
-                changes.until("its file", (data / "chain").exists)
+                until("its file", (data / "chain").exists)
                 c.kill(new)
                 (data / "runs").unlink()
                 c.start(new)
@@ -667,7 +666,7 @@ def interrupted(folder: Path) -> None:
                 tool.kill()
         c.kill(new)
         (data / "chain").unlink()  # as after a kill between the manifest and the mark
-        c.change("member", "replace", changes.host(second), changes.host(new), "--timeout", "1",
+        c.change("member", "replace", host(second), host(new), "--timeout", "1",
                  joining=[new], leaving=[second])
         c.have_left(second)
         c.settles(1)
@@ -680,12 +679,12 @@ def alone(folder: Path) -> None:
         c.start(*c.members)
         c.settles(0)
         freeze(c, others, "key", "rotate", "admin", opens=False)
-        changes.until("it opens", lambda: c.status(first)["epoch"]["number"] == 1)
+        until("it opens", lambda: c.status(first)["epoch"]["number"] == 1)
         status = c.status(first)
         assert not status["ready"] and not status["replicas"][0]["ready"], status
 
 
-def change_behind(c: changes.Cluster, obstacle: Path, *words: str) -> None:
+def change_behind(c: Bundles, obstacle: Path, *words: str) -> None:
     """Removes the obstacle once the change waits for a mark, or has failed to."""
     with subprocess.Popen([c.program, *words, "--timeout", "1"], cwd=c.folder,
                           stdout=subprocess.PIPE, text=True) as tool:
@@ -693,7 +692,7 @@ def change_behind(c: changes.Cluster, obstacle: Path, *words: str) -> None:
             assert tool.stdout is not None
             next(line for line in tool.stdout if "confirmed" in line or "ending" in line)
             obstacle.rmdir()
-            assert tool.wait(changes.PATIENCE_S) == 0
+            assert tool.wait(PATIENCE_S) == 0
         finally:
             tool.kill()
 
@@ -756,8 +755,8 @@ def needed(folder: Path) -> None:
         obstacle = folder / f"data-{joiner}/replica-3/runs.new"
         obstacle.mkdir()
         c.start(joiner)
-        changes.until("it answers", lambda: c.status(joiner).get("replicas"))
-        change_behind(c, obstacle, "member", "remove", *map(changes.host, leavers))
+        until("it answers", lambda: c.status(joiner).get("replicas"))
+        change_behind(c, obstacle, "member", "remove", *map(host, leavers))
         c.have_left(*leavers)
         c.settles(1)
 
@@ -767,7 +766,7 @@ def newborn(folder: Path) -> None:
     with cluster(folder, "raft", 3) as c:
         first, second, third = c.members
         c.start(third)
-        changes.until("its file", (folder / f"data-{third}/chain").exists)
+        until("its file", (folder / f"data-{third}/chain").exists)
         c.kill(third)
         c.start(first, second)
         c.settles(0)
@@ -785,19 +784,17 @@ def small_host(folder: Path) -> None:
     unshare = ["unshare", "--map-root-user", "--mount"]
     script = "mount -t tmpfs none /sys/fs/cgroup && echo 60000000 > /sys/fs/cgroup/memory.max"
     if subprocess.run([*unshare, "sh", "-c", script], check=False).returncode != 0:
-        print("small_host: skipped without a mount namespace")
-        return
+        raise Skipped("no mount namespace")
 
-    def start_small(c: changes.Cluster, port: int) -> None:
-        c.processes[port] = subprocess.Popen(
-            [*unshare, "sh", "-c", f'{script} && exec "$@"', "sh", c.program, *c.line(port)],
-            cwd=c.folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    def start_small(c: Bundles, port: int) -> None:
+        c.launch(port, *unshare, "sh", "-c", f'{script} && exec "$@"', "sh", c.program,
+                 *c.line(port), cwd=c.folder)
 
-    def add(c: changes.Cluster, port: int) -> tuple[int, str]:
-        with subprocess.Popen([c.program, "member", "add", changes.host(port), "--wait", "90"],
+    def add(c: Bundles, port: int) -> tuple[int, str]:
+        with subprocess.Popen([c.program, "member", "add", host(port), "--wait", "90"],
                               cwd=c.folder, text=True, stdout=subprocess.DEVNULL,
                               stderr=subprocess.PIPE) as tool:
-            changes.until("a bundle", (c.folder / f"bundles/127.0.0.1-{port}/bundle").exists)
+            until("a bundle", (c.folder / f"bundles/127.0.0.1-{port}/bundle").exists)
             if port not in c.processes:
                 start_small(c, port)
             error = tool.communicate()[1]
@@ -833,14 +830,14 @@ def idle(folder: Path) -> None:
         time.sleep(1)  # a backup that has not heard of the last commit would change the view
         c.kill(first)
         c.start(third)
-        end = time.monotonic() + changes.PATIENCE_S
+        end = time.monotonic() + PATIENCE_S
         while not (status := c.status(third)).get("ready") and time.monotonic() < end:
             assert "lost its memory" not in status.get("reason", ""), status
             time.sleep(0.02)
         c.settles(0)
 
 
-def value(c: changes.Cluster, port: int, key: str) -> int:
+def value(c: Bundles, port: int, key: str) -> int:
     with socket.create_connection(("127.0.0.1", c.redis[port])) as connection:
         connection.sendall(f"INCRBY {key} 0\r\n".encode())
         return int(connection.makefile("rb").readline()[1:])
@@ -852,7 +849,7 @@ def revocation(folder: Path) -> None:
         c.settles(0)
         c.counter(c.FRONT).end()
         c.change("client", "revoke", "3")
-        assert c.processes.pop(c.FRONT).wait(changes.PATIENCE_S) == 1
+        assert c.processes.pop(c.FRONT).wait(PATIENCE_S) == 1
         assert "revoked" in (folder / f"{c.FRONT}.log").read_text(encoding="utf-8")
         c.counter(c.members[0]).end()
 
@@ -874,19 +871,8 @@ def lcores(folder: Path) -> None:
             counter.end()
 
 
-def main() -> None:
-    stories = {story.__name__: story for story in (
-        members, protocols, every_mode, kills, single, outgrown, absences, returns, copies, frozen,
-        emptied, overwritten, rejoined, alone, unconfirmed, renewed, small_host, idle, revocation,
-        lcores)}
-    slow = {story.__name__: story for story in (
-        prepared, late, needed, newborn, rewound, interrupted, stranded, bygone, superseded)}
-    for name in sys.argv[2:] or stories:
-        began = time.monotonic()
-        with tempfile.TemporaryDirectory(prefix="oskr-epochs-") as folder:
-            (stories | slow)[name](Path(folder))
-        print(f"{name}: {time.monotonic() - began:.1f} s", flush=True)
-
-
 if __name__ == "__main__":
-    main()
+    stories.main([members, protocols, every_mode, kills, single, outgrown, absences, returns,
+                  copies, frozen, emptied, overwritten, rejoined, alone, unconfirmed, renewed,
+                  small_host, idle, revocation, lcores, prepared, late, needed, newborn, rewound,
+                  interrupted, stranded, bygone, superseded])

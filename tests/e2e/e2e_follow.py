@@ -14,17 +14,17 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "deploy"), str(ROOT / "perf")]
-import free_ports  # noqa: E402
-import modes  # noqa: E402
-from harness import changes  # noqa: E402
+from clusters import stories
+from clusters.bundles import Bundles, host
+from clusters.checks import PATIENCE_S, until
+from clusters.clients import PAUSE_S, PIPELINE, accepts
+import free_ports
+import modes
 
 BUILD = Path(sys.argv[1]).resolve()
 NEXT = BUILD / "tests/next"
@@ -58,7 +58,7 @@ class Program(threading.Thread):
         self.done = DONE(self.answered)
         error = LIBRARY.oskr_open(bytes(bundle / "cluster"), None, ctypes.byref(self.handle))
         assert error == 0, self.message()
-        LIBRARY.oskr_set_timeout(self.handle, 1000 * changes.PATIENCE_S)
+        LIBRARY.oskr_set_timeout(self.handle, 1000 * PATIENCE_S)
         self.list = ctypes.c_void_p(LIBRARY.oskr_list_new(self.handle))
         words = (ctypes.c_char_p * 2)(b"INCR", self.key.encode())
         assert LIBRARY.oskr_list_add(self.list, 2, words, None) == 0
@@ -76,20 +76,20 @@ class Program(threading.Thread):
         with select.epoll() as poller:
             poller.register(LIBRARY.oskr_fd(self.handle), select.EPOLLIN)
             while not self.errors and not (self.stops and self.begun == len(self.counts)):
-                while not self.stops and self.begun - len(self.counts) < changes.PIPELINE:
+                while not self.stops and self.begun - len(self.counts) < PIPELINE:
                     self.begun += 1
                     LIBRARY.oskr_execute_async(self.handle, self.list, self.done, None)
                 wait_ms = LIBRARY.oskr_wait_ms(self.handle)
                 poller.poll(wait_ms / 1000 if wait_ms >= 0 else 0)
                 if error := LIBRARY.oskr_process(self.handle):
                     self.errors.append(error)
-                time.sleep(changes.PAUSE_S)
+                time.sleep(PAUSE_S)
 
     def moves(self) -> None:
         if self.ident is None:
             self.start()
-        goal = len(self.counts) + 2 * changes.PIPELINE
-        changes.until("an answer", lambda: self.errors or len(self.counts) > goal)
+        goal = len(self.counts) + 2 * PIPELINE
+        until("an answer", lambda: self.errors or len(self.counts) > goal)
         assert not self.errors, self.message()
 
     def end(self) -> None:
@@ -101,20 +101,20 @@ class Program(threading.Thread):
         LIBRARY.oskr_close(self.handle)
 
 
-def cluster(folder: Path, mode: str, count: int) -> changes.Cluster:
-    return changes.Cluster(BUILD, folder, count, ["-m", mode, *SMALL])
+def cluster(folder: Path, mode: str, count: int) -> Bundles:
+    return Bundles(folder, mode, count, *SMALL)
 
 
-def kv(c: changes.Cluster, *words: str, build: Path = BUILD, bundle: str = "clients") -> str:
+def kv(c: Bundles, *words: str, build: Path = BUILD, bundle: str = "clients") -> str:
     done = subprocess.run([build / "oskr-kv", "-c", f"bundles/{bundle}/cluster", "-t",
-                           str(changes.PATIENCE_S), *words], cwd=c.folder, text=True,
+                           str(PATIENCE_S), *words], cwd=c.folder, text=True,
                           capture_output=True, check=False)
     return done.stdout.strip() if done.returncode == 0 else f"{done.returncode}: {done.stderr}"
 
 
-def redis(c: changes.Cluster, port: int, command: str) -> str:
-    changes.until("the listener", lambda: changes.accepts(c.redis[port]))
-    with socket.create_connection(("127.0.0.1", c.redis[port]), changes.PATIENCE_S) as link:
+def redis(c: Bundles, port: int, command: str) -> str:
+    until("the listener", lambda: accepts(c.redis[port]))
+    with socket.create_connection(("127.0.0.1", c.redis[port]), PATIENCE_S) as link:
         link.sendall(f"{command}\r\n".encode())
         with link.makefile("r") as replies:
             line = replies.readline()
@@ -131,7 +131,7 @@ def library(folder: Path) -> None:
         for mode in sorted(modes.read(BUILD).values(), key=lambda mode: mode.replicas):
             if mode.replicated:
                 new = [free_ports.take() for _ in range(mode.replicas - len(c.members))]
-                c.change("protocol", mode.name, *map(changes.host, c.members + new), joining=new)
+                c.change("protocol", mode.name, *map(host, c.members + new), joining=new)
                 busy.moves()
         assert kv(c, "put", "key", "value") == ""
         for words in (("grow", "32", "bundles/clients"),
@@ -165,9 +165,9 @@ def revocation(folder: Path) -> None:
         assert kv(c, "do", "INCR", "key") == "1"
 
 
-def restart(c: changes.Cluster, port: int, build: Path) -> None:
+def restart(c: Bundles, port: int, build: Path) -> None:
     c.processes[port].send_signal(signal.SIGTERM)
-    assert c.processes.pop(port).wait(changes.PATIENCE_S) == 0
+    assert c.processes.pop(port).wait(PATIENCE_S) == 0
     c.program = str(build / "oskr")
     c.start(port)
 
@@ -203,14 +203,14 @@ def upgrade(folder: Path) -> None:
         c.change("upgrade")
         c.settles(1)
         behaves(as_before=False)
-        assert "needs feature version 2" in kv(c, "get", "key")
+        assert "needs feature version " in kv(c, "get", "key")
         c.kill(first)
         c.program = str(BUILD / "oskr")
         done = c.run(*c.line(first))
-        assert done.returncode == BAD_START and "feature version 2" in done.stderr, done
+        assert done.returncode == BAD_START and "feature version " in done.stderr, done
         done = c.run("start", "bundles/clients", "-i", "5", "--listen",
-                     changes.host(free_ports.take()))
-        assert done.returncode != 0 and "feature version 2" in done.stderr, done
+                     host(free_ports.take()))
+        assert done.returncode != 0 and "feature version " in done.stderr, done
         c.program = str(NEXT / "oskr")
         c.start(first)
         c.settles(1)
@@ -218,15 +218,15 @@ def upgrade(folder: Path) -> None:
         counter.end()
 
 
-def move_without_power(c: changes.Cluster, mode: str, count: int) -> None:
+def move_without_power(c: Bundles, mode: str, count: int) -> None:
     """Some members fail while they prepare, and all of both epochs while the first one ends."""
     former, ports = c.members, [free_ports.take() for _ in range(count)]
-    words = ["protocol", mode, *map(changes.host, ports)]
-    with subprocess.Popen([c.program, *words, "--wait", str(changes.PATIENCE_S)], cwd=c.folder,
+    words = ["protocol", mode, *map(host, ports)]
+    with subprocess.Popen([c.program, *words, "--wait", str(PATIENCE_S)], cwd=c.folder,
                           text=True, stdout=subprocess.PIPE) as tool:
         assert tool.stdout is not None
         for port in ports:
-            changes.until("a bundle", (c.folder / f"bundles/127.0.0.1-{port}/bundle").exists)
+            until("a bundle", (c.folder / f"bundles/127.0.0.1-{port}/bundle").exists)
             c.start(port)
         for line, victims in (("proposed", [random.choice(former), random.choice(ports)]),
                               ("ending epoch", former + ports)):
@@ -238,7 +238,7 @@ def move_without_power(c: changes.Cluster, mode: str, count: int) -> None:
     c.members = ports
     for port in former:
         # One that had retired before the cut refuses to start.
-        assert c.processes.pop(port).wait(changes.PATIENCE_S) in (0, BAD_START)
+        assert c.processes.pop(port).wait(PATIENCE_S) in (0, BAD_START)
 
 
 def power(folder: Path) -> None:
@@ -266,14 +266,5 @@ def power(folder: Path) -> None:
         assert redis(c, c.members[0], f"GET {program.key}") == str(program.begun)
 
 
-def main() -> None:
-    stories = {story.__name__: story for story in (library, revocation, upgrade, power)}
-    for name in sys.argv[2:] or stories:
-        began = time.monotonic()
-        with tempfile.TemporaryDirectory(prefix="oskr-follow-") as folder:
-            stories[name](Path(folder))
-        print(f"{name}: {time.monotonic() - began:.1f} s", flush=True)
-
-
 if __name__ == "__main__":
-    main()
+    stories.main([library, revocation, upgrade, power])

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Redis front end at its limits, and when the replicas do not answer.
 
-    PYTHONPATH=tests e2e_front_end.py BUILD_FOLDER [STORY...]
+    e2e_front_end.py BUILD_FOLDER [STORY...]
 """
 from __future__ import annotations
 
@@ -9,52 +9,21 @@ import os
 import resource
 import signal
 import socket
-import sys
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
-import e2e_listen
-import e2e_process_rig as rig
-from e2e_listen import MIB, RUN_S, Service
-from e2e_process_rig import Failed, need
+from clusters import stories
+from clusters.checks import Failed, need
+from clusters.clients import MIB, Client, bulk, command
+from clusters.quad import Memif, Quad
+from clusters.store import Store
+import free_ports
 
 SMALL = ("-m", "unreplicated", "--app-memory", "16")
 
 
-def bulk(value: bytes) -> bytes:
-    return b"$%d\r\n%s\r\n" % (len(value), value)
-
-
-def command(*words: bytes) -> bytes:
-    return b"*%d\r\n" % len(words) + b"".join(map(bulk, words))
-
-
-class Client:
-    def __init__(self, port: int) -> None:
-        self.link = socket.create_connection(("127.0.0.1", port), timeout=RUN_S)
-        self.file = self.link.makefile("rb")
-
-    def expect(self, request: bytes, answer: bytes) -> None:
-        """Sends all of the request before it reads anything."""
-        if request:
-            self.link.sendall(request)
-        got = self.file.read(len(answer))
-        need(got == answer, f"{request[:60]!r}: {got[:100]!r} .. {got[-100:]!r}")
-
-    def lines(self, requests: str, answers: str) -> None:
-        """Lines are separated by '|'; each answer must begin as given."""
-        self.link.sendall(requests.replace("|", "\r\n").encode() + b"\r\n")
-        for answer in answers.split("|"):
-            got = self.file.readline().decode()
-            need(got.startswith(answer), f"{requests[:80]}: {got!r}, not {answer!r}")
-
-    def info(self, sections: str = "") -> dict[str, str]:
-        self.link.sendall(f"INFO {sections}\r\n".encode())
-        text = self.file.read(int(self.file.readline()[1:]) + 2).decode()
-        return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
-
-
-def transactions_are_whole(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def transactions_are_whole(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         client = Client(store.port)
         client.lines("setrange v 999999 x|multi|mget" + " v" * 68 + "|del v|exec|exists v",
                      ":|+OK|+Q|+Q|-EXECABORT Transaction discarded because of: ERR answer|:1")
@@ -69,8 +38,8 @@ def transactions_are_whole(folder: str) -> None:
         client.lines("multi|del v|exec", "+OK|+Q|*1|:1")
 
 
-def only_size_limits_counts(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def only_size_limits_counts(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         client = Client(store.port)
         names = [b"%d" % i for i in range(70000)]
         for count in (65533, 65534, 65535, 70000):
@@ -83,8 +52,8 @@ def only_size_limits_counts(folder: str) -> None:
                       b"-ERR watched keys exceed the limit of 524288 bytes\r\n")
 
 
-def sizes_meet_their_limits(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def sizes_meet_their_limits(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         client = Client(store.port)
         value = b"v" * MIB
         client.expect(command(b"set", b"k" * 1004, value), b"+OK\r\n")
@@ -102,8 +71,8 @@ def sizes_meet_their_limits(folder: str) -> None:
         client.expect(b"k" * 65536, b"-ERR Protocol error: too big inline request\r\n")
 
 
-def small_answers(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def small_answers(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         client = Client(store.port)
         client.lines("lpop l 1|lpop l|multi|rpop l 1|get l|lmpop 1 l left|zmpop 1 l min|exec",
                      "*-1|$-1|+OK|+Q|+Q|+Q|+Q|*4|*-1|$-1|*-1|*-1")
@@ -111,8 +80,8 @@ def small_answers(folder: str) -> None:
         client.lines("zadd z 1 a 2 b 3 c 4 d|zrangebylex z (a [c", ":4|*2|$1|b|$1|c")
 
 
-def databases_are_apart(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def databases_are_apart(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         client, other = Client(store.port), Client(store.port)
         client.lines("set k 0|select 3|setex k 99 3|watch k|select 4|flushdb|multi|select 3|incr k",
                      "+OK|+OK|+OK|+OK|+OK|+OK|+OK|+Q|+Q")
@@ -127,8 +96,8 @@ def databases_are_apart(folder: str) -> None:
         client.lines("multi|select 0|exec|incr k|reset|incr k", "+OK|+Q|*-1|:2|+RESET|:6")
 
 
-def client_kill_spares_others(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def client_kill_spares_others(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         client, other = Client(store.port), Client(store.port)
         other.lines("ping", "+PONG")
         client.lines("client kill type pubsub|client kill user other", ":0|-ERR No such user")
@@ -139,8 +108,8 @@ def client_kill_spares_others(folder: str) -> None:
         need(other.file.read() == b"", "the other connection is still open")
 
 
-def pipelines_are_answered(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def pipelines_are_answered(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         client = Client(store.port)
         key, value, large = b"k" * 40, b"v" * 100, os.urandom(MIB)
         client.expect(command(b"set", key, value), b"+OK\r\n")
@@ -155,8 +124,8 @@ def pipelines_are_answered(folder: str) -> None:
         need(client.file.read() == bulk(large) * 40, "answers are missing")
 
 
-def endless_pipeline_is_disconnected(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def endless_pipeline_is_disconnected(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         client, other = Client(store.port), Client(store.port)
         try:
             for _ in range(400):
@@ -168,17 +137,17 @@ def endless_pipeline_is_disconnected(folder: str) -> None:
         need(other.info()["clients_buffers"] == "0", "memory was not given back")
 
 
-def large_commands_wait_for_room(folder: str) -> None:
+def large_commands_wait_for_room(folder: Path) -> None:
     """More than the buffers hold arrives at once."""
-    with Service(folder, *SMALL) as store, ThreadPoolExecutor(150) as pool:
+    with Store(folder, *SMALL) as store, ThreadPoolExecutor(150) as pool:
         value = os.urandom(MIB)
         request = command(b"set", b"k", value)
         clients = [Client(store.port) for _ in range(150)]
         list(pool.map(Client.expect, clients, [request] * 150, [b"+OK\r\n"] * 150))
 
 
-def open_transactions_fill_the_buffers(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def open_transactions_fill_the_buffers(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         clients = [Client(store.port) for _ in range(140)]
         for count, client in enumerate(clients):
             client.expect(b"multi\r\n" + command(b"set", b"k", b"v" * 10**6), b"+OK\r\n")
@@ -190,9 +159,9 @@ def open_transactions_fill_the_buffers(folder: str) -> None:
         Client(store.port).lines("exists k", ":0")
 
 
-def large_answers_are_not_lost(folder: str) -> None:
+def large_answers_are_not_lost(folder: Path) -> None:
     """Short writes, all at once, whose answers together exceed the replicas' reply cache."""
-    with Service(folder, "-m", "vr", "--app-memory", "16") as store:
+    with Store(folder, "-m", "vr", "--app-memory", "16") as store:
         clients = [Client(store.port) for _ in range(120)]
         for client in clients:
             client.lines(f"setrange k {MIB - 1} x", ":")
@@ -202,9 +171,9 @@ def large_answers_are_not_lost(folder: str) -> None:
             client.expect(b"", bulk(bytes(MIB - 1) + b"x"))
 
 
-def info_does_not_starve_large_commands(folder: str) -> None:
+def info_does_not_starve_large_commands(folder: Path) -> None:
     """A large command needs the whole window, and each INFO takes a place in it."""
-    with Service(folder, "-m", "vr", "--app-memory", "16") as store, ThreadPoolExecutor(8) as pool:
+    with Store(folder, "-m", "vr", "--app-memory", "16") as store, ThreadPoolExecutor(8) as pool:
         writer, count = Client(store.port), 2000
         pollers = [Client(store.port) for _ in range(8)]
         writer.lines("set small 1", "+OK")
@@ -223,9 +192,9 @@ def keyspaces_read(client: Client, count: int) -> bytes:
     return b"".join(texts[:-100])
 
 
-def files_run_out(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
-        pid = store.process.child.pid
+def files_run_out(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
+        pid = store.process.pid
         Client(store.port).lines("ping", "+PONG")
         limit = len(os.listdir(f"/proc/{pid}/fd")) + 5
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (limit, limit))
@@ -234,12 +203,12 @@ def files_run_out(folder: str) -> None:
         clients[-1].expect(b"", b"-ERR max number of clients")
 
 
-def info_tells_fill_and_quorum(folder: str) -> None:
+def info_tells_fill_and_quorum(folder: Path) -> None:
     """Of replicas in other processes, whose --app-memory the front end is not told."""
-    net = rig.Memif(folder, os.path.join(e2e_listen.build, "oskr-switch"))
-    cluster = rig.Cluster(e2e_listen.build, folder, net, "pbft")
-    port = e2e_listen.port_free()
-    try:
+    net = Memif(folder)
+    cluster = Quad(folder, net, "pbft")
+    port = free_ports.take()
+    with cluster:
         cluster.options = ["--workload", "store", "--app-memory", "2"]
         cluster.start_all()
         cluster.options = []
@@ -260,17 +229,13 @@ def info_tells_fill_and_quorum(folder: str) -> None:
         need(client.info()["db0"] == info["db0"], "the last figures are forgotten")
         front.wait_text("no quorum has answered")
         need(client.info()["quorum_status"] == "down", "INFO hides the outage")
-        front.child.send_signal(signal.SIGKILL)
-    finally:
-        cluster.close()
-        net.close()
+        front.send_signal(signal.SIGKILL)
 
 
 if __name__ == "__main__":
-    e2e_listen.STORIES[:] = [
-        transactions_are_whole, only_size_limits_counts, small_answers, client_kill_spares_others,
-        pipelines_are_answered, endless_pipeline_is_disconnected, large_commands_wait_for_room,
-        large_answers_are_not_lost, info_does_not_starve_large_commands, files_run_out,
-        info_tells_fill_and_quorum, databases_are_apart, sizes_meet_their_limits,
-        open_transactions_fill_the_buffers]
-    sys.exit(e2e_listen.main())
+    stories.main([transactions_are_whole, only_size_limits_counts, small_answers,
+                  client_kill_spares_others, pipelines_are_answered,
+                  endless_pipeline_is_disconnected, large_commands_wait_for_room,
+                  large_answers_are_not_lost, info_does_not_starve_large_commands, files_run_out,
+                  info_tells_fill_and_quorum, databases_are_apart, sizes_meet_their_limits,
+                  open_transactions_fill_the_buffers])

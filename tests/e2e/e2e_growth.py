@@ -7,16 +7,16 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import shutil
-import sys
-import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
+from pathlib import Path
 
-import e2e_command as command
-from net_rig import Store
-
-MIB = 1 << 20
+from clusters import stories
+from clusters.bundles import READY, SMALL, Bundles
+from clusters.checks import Refused, until
+from clusters.clients import MIB
+from clusters.nodes import Switched
+from clusters.programs import USAGE, refused, run
 
 
 def fill(ask: Callable[..., str], count: int) -> int:
@@ -26,42 +26,42 @@ def fill(ask: Callable[..., str], count: int) -> int:
     return count
 
 
-def reaches(store: Store, mib: int) -> None:
-    store.until(f"{mib} MiB", lambda: f"maxmemory:{mib * MIB}" in store.ask("info", "memory"))
+def reaches(store: Switched, mib: int) -> None:
+    store.until(f"{mib} MiB", lambda: f"maxmemory:{mib * MIB}" in store.cli("info", "memory"))
 
 
-def one_process() -> None:
-    with Store(sys.argv[1], "vr", True) as store:
+def one_process(folder: Path) -> None:
+    with Switched(folder, "vr") as store:
         store.embedded()
-        count = fill(store.ask, 0)
-        store.kill("front")
+        count = fill(store.cli, 0)
+        store.kill("c0")
         store.embedded("--app-memory", "40")
-        assert fill(store.ask, count) >= 2.4 * count
-        store.kill("front")
+        assert fill(store.cli, count) >= 2.4 * count
+        store.kill("c0")
         for mib in "16", "39":
-            store.spawn("front", "oskr-cluster",
-                        [*store.storage(0), *store.listen(), "--app-memory", mib])
-            assert store.children.pop("front").wait(command.PATIENCE_S) == command.USAGE
-            assert "has 40 MiB, and cannot shrink" in store.log("front")
+            with contextlib.suppress(Refused):
+                store.embedded("--app-memory", mib)
+            assert store.processes.pop("c0").poll() == USAGE
+            assert "has 40 MiB, and cannot shrink" in store.log("c0")
         store.embedded("--app-memory", "40")
         reaches(store, 40)
-        assert int(store.ask("dbsize")) >= 2.4 * count
+        assert int(store.cli("dbsize")) >= 2.4 * count
 
 
-def processes() -> None:
+def processes(folder: Path) -> None:
     """One at a time; then one is replaced by an empty host with the new options."""
     larger = ["--app-memory", "40"]
-    with Store(sys.argv[1], "vr", True) as store:
+    with Switched(folder, "vr") as store:
         store.switch()
         store.replicas(0, 1, 2)
         store.front()
-        count = fill(store.ask, 0)
+        count = fill(store.cli, 0)
         for i in range(3):
-            assert fill(store.ask, count) == count
+            assert fill(store.cli, count) == count
             store.kill(f"r{i}")
             store.replicas(i, words=larger)
         reaches(store, 40)
-        count = fill(store.ask, count)
+        count = fill(store.cli, count)
         assert count >= 39
         store.kill("r2")
         shutil.rmtree(store.host(2))
@@ -69,48 +69,36 @@ def processes() -> None:
         store.says("r2", "began with 16 MiB")
         store.says("r2", "has recovered")
         store.kill("r0")
-        assert store.ask("del", "big0") == "1"
-        assert fill(store.ask, count) == count + 1
+        assert store.cli("del", "big0") == "1"
+        assert fill(store.cli, count) == count + 1
 
 
-@contextlib.contextmanager
-def empty_folder() -> Iterator[None]:
-    with tempfile.TemporaryDirectory(prefix="oskr-") as folder:
-        os.chdir(folder)
-        try:
-            yield
-        finally:
-            os.chdir("/")
-
-
-def online() -> None:
+def online(folder: Path) -> None:
     """A member sleeps through it, and catches up."""
-    with empty_folder(), command.Cluster("raft", 3) as c:
-        c.start(0, 1, 2)
-        report = c.reaches(command.READY)
-        count = fill(lambda *words: c.redis(0, *words), 0)
-        command.refused("give the new size", "grow")
-        command.refused("cannot shrink", "grow", "8")
+    with Bundles(folder, "raft", 3, *SMALL) as c:
+        first, second, third = c.members
+        c.start(first, second, third)
+        report = c.reaches(READY)
+        count = fill(lambda *words: c.cli(first, *words), 0)
+        refused("give the new size", "grow")
+        refused("cannot shrink", "grow", "8")
         most = report["members"][0]["store"]["capacity_max_bytes"] // MIB
         if most < 65536:
-            done = command.run("oskr", "grow", str(most + 1))
+            done = run("oskr", "grow", str(most + 1))
             assert done.returncode == 1 and "has memory for" in done.stderr, done
-        c.kill(2)
-        done = command.run("oskr", "grow", "256")
+        c.kill(third)
+        done = run("oskr", "grow", "256")
         assert done.returncode == 1 and "--skip-absent" in done.stderr, done
-        assert f"maxmemory:{16 * MIB}" in c.redis(0, "info", "memory")
-        done = command.run("oskr", "grow", "256", "--skip-absent")
+        assert f"maxmemory:{16 * MIB}" in c.cli(first, "info", "memory")
+        done = run("oskr", "grow", "256", "--skip-absent")
         assert done.returncode == 0, done
-        assert c.redis(0, "setrange", f"big{count}", "1000000", "x") == "1000001"
-        assert c.redis(0, "-r", "200", "incr", "n").endswith("200")
-        c.start(2)
-        command.until("all to have grown", lambda: all(
+        assert c.cli(first, "setrange", f"big{count}", "1000000", "x") == "1000001"
+        assert c.cli(first, "-r", "200", "incr", "n").endswith("200")
+        c.start(third)
+        until("all to have grown", lambda: all(
             member["store"]["capacity_bytes"] == 256 * MIB
-            for member in c.reaches(command.READY)["members"]))
+            for member in c.reaches(READY)["members"]))
 
 
 if __name__ == "__main__":
-    for story in one_process, processes, online:
-        if len(sys.argv) == 2 or story.__name__ in sys.argv:
-            story()
-            print(f"{story.__name__}: passed", flush=True)
+    stories.main([one_process, processes, online])

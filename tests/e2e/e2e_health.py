@@ -16,16 +16,16 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import time
 from pathlib import Path
 from typing import Any
 
-from e2e_rejoin import preload
-from net_rig import WAIT_S, Store
-import exporter  # net_rig has put deploy/ on the path
+from clusters import stories
+from clusters.checks import PATIENCE_S
+from clusters.nodes import Switched
+from clusters.programs import EAL, lcores, program
+import exporter
 import free_ports
-import telemetry
 
 CASES = ["endpoints,vr", "stuck,unreplicated", "quorum_and_disks,vr", "old_copy_is_live,vr",
          "sequencer_lost,nopaxos", "hands_over,vr", "hands_over,pbft", "stop_together,vr"]
@@ -39,7 +39,7 @@ def served(name: str) -> list[str]:
 
 def get(name: str, path: str, method: str = "GET") -> tuple[int, str]:
     """Status 0: no answer."""
-    link = http.client.HTTPConnection("127.0.0.1", ports[name], timeout=WAIT_S)
+    link = http.client.HTTPConnection("127.0.0.1", ports[name], timeout=PATIENCE_S)
     try:
         link.request(method, path)
         reply = link.getresponse()
@@ -58,27 +58,27 @@ def replica(name: str) -> Any:
     return status(name)["replicas"][0]
 
 
-def ready(store: Store, *names: str) -> None:
+def ready(store: Switched, *names: str) -> None:
     store.until(f"{names} to be ready", lambda: all(get(n, "/readyz")[0] == 200 for n in names))
 
 
-def unready(store: Store, name: str, state: str) -> None:
+def unready(store: Switched, name: str, state: str) -> None:
     def holds() -> bool:
         code, text = get(name, "/readyz")
         return code == 503 and text.startswith(f"{state}: ") and text.count("\n") == 1
     store.until(f"{state} of {name}", holds)
 
 
-def start(store: Store, *indexes: int, words: tuple[str, ...] = ()) -> None:
+def start(store: Switched, *indexes: int, words: tuple[str, ...] = ()) -> None:
     for i in indexes:
         store.replicas(i, words=[*served(f"r{i}"), *words])
 
 
-def start_all(store: Store, *words: str) -> list[str]:
-    names = [f"r{i}" for i in range(store.count)] + ["front"]
+def start_all(store: Switched, *words: str) -> list[str]:
+    names = [f"r{i}" for i in range(store.count)] + ["c0"]
     store.switch()
     start(store, *range(store.count), words=words)
-    store.front(*served("front"))
+    store.front(*served("c0"))
     ready(store, *names)
     return names
 
@@ -89,119 +89,118 @@ def series(text: str) -> set[str]:
     return {line if line.startswith("#") else line.rsplit(" ", 1)[0] for line in lines}
 
 
-def endpoints(store: Store) -> None:
-    store.embedded(*served("front"))
-    ready(store, "front")
-    empty = replica("front")["store"]["used_bytes"]
-    assert store.ask("set", "secret", "hidden" * 10000) == "OK"
-    store.until("the fill", lambda: replica("front")["store"]["used_bytes"] >= empty + 60000)
-    seen = status("front")
+def endpoints(folder: Path, mode: str) -> None:
+    store = Switched(folder, mode)
+    store.embedded(*served("c0"))
+    ready(store, "c0")
+    empty = replica("c0")["store"]["used_bytes"]
+    assert store.cli("set", "secret", "hidden" * 10000) == "OK"
+    store.until("the fill", lambda: replica("c0")["store"]["used_bytes"] >= empty + 60000)
+    seen = status("c0")
     assert [r["role"] for r in seen["replicas"]].count("leader") == 1, seen
     assert 0 < seen["replicas"][0]["store"]["capacity_bytes"] <= 16 << 20, seen
     assert seen["replicas"][0]["disk"]["used_bytes"] > 0 and seen["clients"][0]["ready"], seen
-    page = get("front", "/metrics")[1]
+    page = get("c0", "/metrics")[1]
     exported = exporter.Page()
-    exporter.process_add(exported, "front", str(store.folder / "dpdk/front/dpdk_telemetry.v2"))
+    exporter.process_add(exported, "c0", store.processes["c0"].telemetry_path())
     expected = series(exported.text())
     assert len(expected) > 100 and expected <= series(page), expected - series(page)
     assert "\noskr_ready 1\n" in page and 'oskr_role{node="replica_0",role="' in page
     assert not re.search("secret|hidden", page + json.dumps(seen))
-    assert [get("front", "/")[0], get("front", "/livez", "POST")[0],
-            get("front", "/" + "x" * 10000)[0] in (0, 414, 431)] == [404, 405, True]
+    assert [get("c0", "/")[0], get("c0", "/livez", "POST")[0],
+            get("c0", "/" + "x" * 10000)[0] in (0, 414, 431)] == [404, 405, True]
     connections_are_bounded(store)
-    for address in ("nowhere", f"127.0.0.1:{ports['front']}"):
-        done = subprocess.run([str(store.build / "oskr-cluster"), "-m", "vr", "--http", address],
+    for address in ("nowhere", f"127.0.0.1:{ports['c0']}"):
+        done = subprocess.run([program("oskr-cluster"), "-m", "vr", "--http", address],
                               text=True, capture_output=True, check=False)
         assert done.returncode == 2 and done.stderr.count("\n") == 1, done
 
 
-def connections_are_bounded(store: Store) -> None:
+def connections_are_bounded(store: Switched) -> None:
     """Silent connections from five addresses: the server closes the surplus, and then the rest."""
-    threads = Path(f"/proc/{store.children['front'].pid}/task")
+    threads = Path(f"/proc/{store.processes['c0'].pid}/task")
     before = len(os.listdir(threads))
     with contextlib.ExitStack() as stack:
         links = []
         for host in range(2, 7):
             links += [stack.enter_context(socket.create_connection(
-                ("127.0.0.1", ports["front"]), WAIT_S, (f"127.0.0.{host}", 0))) for _ in range(70)]
+                ("127.0.0.1", ports["c0"]), PATIENCE_S, (f"127.0.0.{host}", 0))) for _ in range(70)]
             if host == 2:
-                assert get("front", "/livez") == (200, "ok\n")
-        assert store.ask("ping") == "PONG"
+                assert get("c0", "/livez") == (200, "ok\n")
+        assert store.cli("ping") == "PONG"
         for link in reversed(links):
             assert len(os.listdir(threads)) <= before + 64
             with contextlib.suppress(ConnectionError):
                 assert link.recv(1) == b""
-    ready(store, "front")
+    ready(store, "c0")
 
 
-def stuck(store: Store) -> None:
+def stuck(folder: Path, mode: str) -> None:
     """The main lcore prints a line a second, and blocks when nobody reads them."""
+    store = Switched(folder, mode)
     reader, writer = os.pipe()
-    store.children["front"] = subprocess.Popen(
-        [str(store.build / "oskr-cluster"), "--no-huge", "--no-shconf", "--no-pci", "-m", "256",
-         "-l", str(min(os.sched_getaffinity(0))), "--", "-m", store.mode, "-d", "600", "--rate",
-         "10", "--idle", "sleep", *served("front")], stdout=writer, env=store.environment)
-    (store.folder / "front.log").touch()
-    ready(store, "front")
+    store.launch("c0", program("oskr-cluster"), *EAL, *lcores(), "--", "-m", mode, "-d", "600",
+                 "--rate", "10", "--idle", "sleep", *served("c0"), stdout=writer)
+    ready(store, "c0")
     filler = os.open(f"/proc/self/fd/{writer}", os.O_WRONLY | os.O_NONBLOCK)
     with contextlib.suppress(BlockingIOError):
         while True:
             os.write(filler, b"x")
-    unready(store, "front", "stuck")
-    assert get("front", "/livez")[0] == 503
+    unready(store, "c0", "stuck")
+    assert get("c0", "/livez")[0] == 503
     os.read(reader, 1 << 20)
-    ready(store, "front")
-    assert get("front", "/livez")[0] == 200
+    ready(store, "c0")
+    assert get("c0", "/livez")[0] == 200
 
 
-def quorum_and_disks(store: Store) -> None:
+def quorum_and_disks(folder: Path, mode: str) -> None:
     """Nobody asks while the quorum goes. Later all are heard, but their disks do not work."""
+    store = Switched(folder, mode)
     hang, slow = store.folder / "hang", store.folder / "slow"
     names = start_all(store)
     store.kill("r1", "r2")
-    for name in ("r0", "front"):
+    for name in ("r0", "c0"):
         unready(store, name, "no_quorum")
         assert get(name, "/livez")[0] == 200
     assert replica("r0")["peers_heard"] == 0
     start(store, 2)
-    ready(store, "r0", "r2", "front")
-    preload(store, OSKR_TEST_HANG=str(hang), OSKR_TEST_HANG_READS=str(slow))
+    ready(store, "r0", "r2", "c0")
+    store.preload(OSKR_TEST_HANG=str(hang), OSKR_TEST_HANG_READS=str(slow))
     slow.touch()
-    store.spawn("r1", "oskr-replica", [*store.storage(1), "-c", store.file, "-i", "1", "-w",
-                                       "store", "--state", str(store.host(1) / "ran"),
-                                       *served("r1")], "00:02")
+    store.start("r1", *served("r1"))
     unready(store, "r1", "starting")
     assert get("r1", "/livez")[0] == 200 and "\noskr_ready 0\n" in get("r1", "/metrics")[1]
     slow.unlink()
     ready(store, *names)
     hang.touch()
-    resource.prlimit(store.children["r2"].pid, resource.RLIMIT_FSIZE, (8192, 8192))
-    with subprocess.Popen(["timeout", str(WAIT_S), "redis-cli", "-p", store.port, "set", "key",
-                           "v" * 10000], stdout=subprocess.DEVNULL):
+    resource.prlimit(store.processes["r2"].pid, resource.RLIMIT_FSIZE, (8192, 8192))
+    with subprocess.Popen(["timeout", str(PATIENCE_S), "redis-cli", "-p", str(store.port), "set",
+                           "key", "v" * 10000], stdout=subprocess.DEVNULL):
         for name, state in zip(names, ["no_quorum", "disk_stalled", "disk_failed", "no_quorum"]):
             unready(store, name, state)
         assert [replica("r0")["peers_heard"], replica("r2")["disk"]["state"]] == [2, "failed"]
         hang.unlink()
-    ready(store, "r0", "r1", "front")
+    ready(store, "r0", "r1", "c0")
     assert get("r2", "/readyz")[0] == 503
 
 
-def old_copy_is_live(store: Store) -> None:
+def old_copy_is_live(folder: Path, mode: str) -> None:
     """Its peers refuse a restored directory, and opening that again takes longer than 5 s."""
+    store = Switched(folder, mode)
     slow, copy = store.folder / "slow", store.folder / "copy"
     names = start_all(store)
     store.kill("r2")
     shutil.copytree(store.host(2), copy)
     start(store, 2)
     ready(store, *names)
-    assert store.ask("incr", "n") == "1"
+    assert store.cli("incr", "n") == "1"
     store.kill("r2")
     shutil.rmtree(store.host(2))
     copy.rename(store.host(2))
-    peers = [store.children["r0"], store.children["r1"]]
+    peers = [store.processes["r0"], store.processes["r1"]]
     for peer in peers:
         peer.send_signal(signal.SIGSTOP)
-    preload(store, OSKR_TEST_HANG_READS=str(slow))
+    store.preload(OSKR_TEST_HANG_READS=str(slow))
     start(store, 2)
     unready(store, "r2", "joining")
     slow.touch()
@@ -215,13 +214,13 @@ def old_copy_is_live(store: Store) -> None:
     store.says("r2", "know a later run")
 
 
-def switch_do(store: Store, command: str) -> None:
-    with telemetry.Connection(str(store.folder / "dpdk/switch/dpdk_telemetry.v2")) as link:
-        link.ask(f"/oskr/switch/do,{command}")
+def switch_do(store: Switched, command: str) -> None:
+    store.telemetry("switch", f"/oskr/switch/do,{command}")
 
 
-def sequencer_lost(store: Store) -> None:
+def sequencer_lost(folder: Path, mode: str) -> None:
     """The sequencer returns without its session, and no request prompts a new one."""
+    store = Switched(folder, mode)
     names = start_all(store)
     switch_do(store, "cut s0 -> *")
     for name in names:
@@ -229,50 +228,34 @@ def sequencer_lost(store: Store) -> None:
     switch_do(store, "restart s0")
     switch_do(store, "heal")
     ready(store, *names)
-    assert store.ask("incr", "n") == "1"
+    assert store.cli("incr", "n") == "1"
 
 
-def stop(store: Store, *names: str) -> None:
-    for name in names:
-        store.children[name].send_signal(signal.SIGTERM)
-    for name in names:
-        assert store.children[name].wait(WAIT_S) == 0
-        del store.children[name]
-
-
-def hands_over(store: Store) -> None:
-    """The view timeout is as long as any wait here, so only a hand-over changes the leader."""
-    start_all(store, "--view-timeout", str(1000 * WAIT_S))
-    with subprocess.Popen(["redis-cli", "-p", store.port, "-r", "200", "incr", "n"],
+def hands_over(folder: Path, mode: str) -> None:
+    """The view timeout is longer than the waits here, so only a hand-over changes the leader."""
+    store = Switched(folder, mode)
+    start_all(store, "--view-timeout", str(60000))
+    with subprocess.Popen(["redis-cli", "-p", str(store.port), "-r", "200", "incr", "n"],
                           stdout=subprocess.PIPE) as load:
         store.until("load", lambda: replica("r0")["position"] > 0)
-        stop(store, "r0")
-        assert load.communicate(timeout=WAIT_S)[0].split() == [b"%d" % i for i in range(1, 201)]
-    store.until("the next leader", lambda: replica("r1")["role"] == "leader")
-    assert store.ask("incr", "n") == "201"
+        store.terminate("r0")
+        assert load.communicate(timeout=55)[0].split() == [b"%d" % i for i in range(1, 201)]
+    store.until("the next leader", lambda: replica("r1")["role"] == "leader", 55)
+    assert store.cli("incr", "n") == "201"
 
 
-def stop_together(store: Store) -> None:
+def stop_together(folder: Path, mode: str) -> None:
+    store = Switched(folder, mode)
     names = start_all(store)
-    assert store.ask("set", "n", "201") == "OK"
-    stop(store, *names)
+    assert store.cli("set", "n", "201") == "OK"
+    store.terminate(*names)
     assert not any("no successor" in store.log(name) for name in names)
     start(store, *range(store.count))
     store.front()
-    assert store.ask("get", "n") == "201"
-
-
-def main() -> None:
-    stories = {story.__name__: story for story in
-               (endpoints, stuck, quorum_and_disks, old_copy_is_live, sequencer_lost, hands_over,
-                stop_together)}
-    for case in sys.argv[2:] or CASES:
-        name, mode = case.split(",")
-        begin = time.monotonic()
-        with Store(sys.argv[1], mode, True) as store:
-            stories[name](store)
-        print(f"{case}: passed ({time.monotonic() - begin:.1f} s)", flush=True)
+    assert store.cli("get", "n") == "201"
 
 
 if __name__ == "__main__":
-    main()
+    stories.main([endpoints, stuck, quorum_and_disks, old_copy_is_live, sequencer_lost, hands_over,
+                  stop_together],
+                 cases=CASES)

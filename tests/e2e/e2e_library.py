@@ -10,22 +10,27 @@ They run against oskr-cluster, which any user can start, and where network names
 """
 from __future__ import annotations
 
+import contextlib
 import os
 import random
 import re
 import shutil
 import socket
 import subprocess
-import sys
 import tempfile
 import time
-from collections.abc import Sequence
+import types
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any
 
-import e2e_process_rig as rig
-from e2e_process_rig import SLOW, Failed, Process, need
+from clusters import ROOT, stories
+from clusters.checks import PATIENCE_S, enough, need, stretched
+from clusters.processes import Process
+from clusters.programs import KEYGEN, build, call, lcores, modes_with
+from clusters.quad import MACS, Netns, Quad
+from clusters.store import command_line
 
-ROOT = os.path.abspath(os.path.join(__file__, "../../.."))
-RUN_S = 60 * SLOW
 FOUND, NOT_FOUND, BAD_CALL, NO_ANSWER, NOT_TAKEN = range(5)
 CC = ["cc", "-std=c99", "-Wall", "-Wextra", "-Wpedantic", "-Werror"]
 # Names that the library uses inside: they are the program's own here.
@@ -43,8 +48,6 @@ int main()
 }
 """
 
-build = ""
-
 
 class Installed:
     """What `meson install` gives, in a folder of its own; pkg-config knows where."""
@@ -52,7 +55,8 @@ class Installed:
     def __init__(self) -> None:
         self.folder = tempfile.TemporaryDirectory(prefix="oskr-")
         root = self.folder.name
-        done = subprocess.run(["meson", "install", "-C", build, "--no-rebuild", "--destdir", root],
+        done = subprocess.run(["meson", "install", "-C", build(), "--no-rebuild", "--destdir",
+                               root],
                               capture_output=True, text=True, check=False)
         need(done.returncode == 0, f"meson install: {done.stdout[-500:]}{done.stderr[-500:]}")
         found = [folder for folder, _, files in os.walk(root) if "oskr.pc" in files]
@@ -81,29 +85,15 @@ def installed() -> Installed:
     return installed_once[0]
 
 
-class Service:
-    """oskr-cluster --serve, until it is ended."""
-
-    def __init__(self, folder: str, mode: str, options: Sequence[str] = ()) -> None:
-        self.folder = os.path.join(folder, f"{mode}-served")
-        self.cluster = os.path.join(self.folder, "cluster")
-        self.before: list[str] = []
-        eal = ["--no-huge", "--no-shconf", "-m", "512", "--no-pci", "--file-prefix",
-               f"oskr-{os.getpid()}-serve", "--lcores",
-               f"0@({','.join(map(str, rig.cpus()))})"]
-        self.process = Process([os.path.join(build, "oskr-cluster"), *eal, "--", "-m", mode,
-                                "--serve", self.folder, *options],
-                               os.path.join(folder, f"{mode}.log"))
-        self.process.wait_text("Ctrl-C ends it")
-
-    def __enter__(self) -> Service:
-        return self
-
-    def __exit__(self, kind: object, _value: object, _trace: object) -> None:
-        status = self.process.end()
-        if kind is None:
-            need(status == 0, f"oskr-cluster: exit status {status}: {self.process.tail()}")
-            need("leaked" not in self.process.text(), self.process.tail())
+@contextlib.contextmanager
+def serving(folder: str | Path, mode: str, options: Sequence[str] = ()) -> Iterator[Any]:
+    """oskr-cluster --serve: its process, the folder that it fills, and the cluster file there."""
+    files = os.path.join(folder, f"{mode}-served")
+    process = Process(command_line(["-m", mode, "--serve", files, *options], lcores()),
+                      Path(folder, f"{mode}.log"))
+    process.wait_text("Ctrl-C ends it")
+    yield types.SimpleNamespace(process=process, folder=files, cluster=f"{files}/cluster")
+    need(process.end() == 0 and "leaked" not in process.text(), process.last_words())
 
 
 def kv_begin(cluster: str, words: Sequence[str], before: Sequence[str] = ()
@@ -114,7 +104,7 @@ def kv_begin(cluster: str, words: Sequence[str], before: Sequence[str] = ()
 
 def kv_end(child: subprocess.Popen[bytes], status: int = FOUND, value: bytes = b"") -> bytes:
     """Its output; `value` is its input."""
-    out, errors = child.communicate(value, timeout=RUN_S)
+    out, errors = child.communicate(value, timeout=PATIENCE_S)
     need(child.returncode == status,
          f"{child.args!r}: exit status {child.returncode}, not {status}: {errors.decode()}")
     return out if status in (FOUND, NOT_FOUND) else errors
@@ -133,7 +123,7 @@ def programs() -> list[str]:
     return found
 
 
-def compiled(folder: str, name: str, text: str, flags: Sequence[str],
+def compiled(folder: Path, name: str, text: str, flags: Sequence[str],
              compiler: Sequence[str] = tuple(CC)) -> str:
     source = os.path.join(folder, f"{name}.{'cc' if 'c++' in compiler[0] else 'c'}")
     with open(source, "w", encoding="utf-8") as file:
@@ -148,7 +138,7 @@ def compiled(folder: str, name: str, text: str, flags: Sequence[str],
 def run(program: str, cluster: str, before: Sequence[str] = ()) -> str:
     done = subprocess.run([*before, program], env=dict(installed().environment,
                                                        OSKR_CLUSTER=cluster),
-                          capture_output=True, text=True, check=False, timeout=RUN_S)
+                          capture_output=True, text=True, check=False, timeout=PATIENCE_S)
     need(done.returncode == 0, f"{program}: exit status {done.returncode}: {done.stderr}")
     return done.stdout
 
@@ -156,7 +146,7 @@ def run(program: str, cluster: str, before: Sequence[str] = ()) -> str:
 # ---- stories ----------------------------------------------------------------------------
 
 
-def programs_of_the_page(folder: str) -> None:
+def programs_of_the_page(folder: Path) -> None:
     """Shared and static, C, and the header in C++."""
     first, loop = programs()
     flags = installed().flags()
@@ -166,7 +156,7 @@ def programs_of_the_page(folder: str) -> None:
     made = {"shared": compiled(folder, "shared", first, flags),
             "static": compiled(folder, "static", first, ["-static", *private]),
             "beside": compiled(folder, "beside", first + BESIDE, beside)}
-    with Service(folder, "pbft") as service:
+    with serving(folder, "pbft") as service:
         for name, program in made.items():
             need(run(program, service.cluster) == "hello\n", f"{name} says something else")
         said = run(compiled(folder, "loop", loop, flags), service.cluster)
@@ -176,7 +166,7 @@ def programs_of_the_page(folder: str) -> None:
     run(compiled(folder, "plus", CPLUSPLUS, flags, compiler), "/nowhere")
 
 
-def nothing_else_is_exported(_folder: str) -> None:
+def nothing_else_is_exported(_folder: Path) -> None:
     with open(os.path.join(ROOT, "engine", "liboskr", "oskr.h"), encoding="utf-8") as header:
         named = set(re.findall(r"OSKR_API[^;(]*?\b(oskr_\w+)\(", header.read()))
     for name, table in {"liboskr.so.1": "--dynamic", "liboskr.a": "--no-demangle"}.items():
@@ -188,12 +178,12 @@ def nothing_else_is_exported(_folder: str) -> None:
         need(found == named, f"{name}: not alike: {sorted(found ^ named)}")
 
 
-def every_mode(folder: str) -> None:
+def every_mode(folder: Path) -> None:
     large = random.Random(1).randbytes(1 << 20)
-    for mode in rig.modes_with(build):
-        if mode in rig.modes_with(build, "sequenced"):
+    for mode in modes_with():
+        if mode in modes_with("sequenced"):
             continue  # --serve refuses them
-        with Service(folder, mode) as service:
+        with serving(folder, mode) as service:
             cluster = service.cluster
             kv(cluster, "put", "greeting", "hello")
             need(kv(cluster, "get", "greeting") == b"hello", "another value")
@@ -215,40 +205,40 @@ def every_mode(folder: str) -> None:
             kv(cluster, "put", "large", value=large + b"x", status=NOT_TAKEN)
 
 
-def what_replicas_say_is_taken(folder: str) -> None:
+def what_replicas_say_is_taken(folder: Path) -> None:
     """Programs are told nothing of the replicas' options."""
     large = random.Random(4).randbytes(1 << 20)
     for number, options in enumerate([["--reply-auth", "batch"], ["--mtu", "576"], ["-f", "0"],
                                       ["--read-only", "--instances", "2"]]):
         here = os.path.join(folder, str(number))
         os.mkdir(here)
-        with Service(here, "pbft", options) as service:
+        with serving(here, "pbft", options) as service:
             kv(service.cluster, "put", "large", value=large)
             need(kv(service.cluster, "get", "large") == large, f"{options}: another value")
 
 
-def many_programs_at_once(folder: str) -> None:
+def many_programs_at_once(folder: Path) -> None:
     """More than there are keys: each waits for one, and each counts once."""
-    with Service(folder, "pbft") as service:
+    with serving(folder, "pbft") as service:
         children = [kv_begin(service.cluster, ["do", "incr", "visits"]) for _ in range(24)]
         numbers = sorted(int(kv_end(child)) for child in children)
         need(numbers == list(range(1, 25)), f"counted {numbers}")
 
 
-def threads_and_callbacks(folder: str) -> None:
+def threads_and_callbacks(folder: Path) -> None:
     """A handle each; exactly once, all of them."""
     with open(os.path.join(ROOT, "tests/e2e/e2e_library_threads.c"), encoding="utf-8") as file:
         program = compiled(folder, "threads", file.read(), ["-pthread", *installed().flags()])
-    with Service(folder, "pbft") as service:
+    with serving(folder, "pbft") as service:
         said = run(program, service.cluster)
         need(said == "200 counted, 0 wrong\n", f"it says {said}")
         need(kv(service.cluster, "get", "visits") == b"200", "another count in the store")
 
 
-def the_leader_is_killed(folder: str) -> None:
+def the_leader_is_killed(folder: Path) -> None:
     """And comes back, while the page's program and oskr-kv go on."""
     program = compiled(folder, "shared", programs()[0], installed().flags())
-    with Service(folder, "pbft", ["--kill-leader-at", "1", "--restart-at", "2.5"]) as service:
+    with serving(folder, "pbft", ["--kill-leader-at", "1", "--restart-at", "2.5"]) as service:
         count = 0
         end = time.monotonic() + 5
         while time.monotonic() < end:
@@ -258,24 +248,24 @@ def the_leader_is_killed(folder: str) -> None:
         service.process.wait_text("starts anew")
 
 
-def no_cluster_is_an_error_soon(folder: str) -> None:
-    with Service(folder, "pbft") as service:
+def no_cluster_is_an_error_soon(folder: Path) -> None:
+    with serving(folder, "pbft") as service:
         cluster = service.cluster
     begin = time.monotonic()
     said = kv(cluster, "-t", "0.3", "get", "a", status=NO_ANSWER)
-    need(time.monotonic() - begin < 5 * SLOW, "it took long")
+    enough(time.monotonic() - begin < stretched(5), "it took long")
     need(b"no answer from replica 0, 1, 2, 3" in said, f"it says {said!r}")
     said = kv(cluster, "-t", "0.3", "put", "a", "1", status=NO_ANSWER)
     need(b"not executed: " in said, f"it says {said!r}")
 
 
-def files_that_do_not_fit(folder: str) -> None:
-    with Service(folder, "pbft") as service:
+def files_that_do_not_fit(folder: Path) -> None:
+    with serving(folder, "pbft") as service:
         served = service.folder
         other = os.path.join(folder, "other")
         shutil.copytree(served, other)
         # Another cluster's keys, which nobody here knows.
-        rig.call(rig.KEYGEN, os.path.join(folder, "strange"), "4", "2")
+        call(KEYGEN, os.path.join(folder, "strange"), "4", "2")
         strange = os.path.join(folder, "strange-client-1.pem")
         said = kv(service.cluster, "-k", strange, "get", "a", status=BAD_CALL)
         need(b"is the key of no client of this cluster" in said, f"it says {said!r}")
@@ -298,9 +288,9 @@ def files_that_do_not_fit(folder: str) -> None:
         kv(service.cluster, "put", "a", "1")
 
 
-def one_key_for_two(folder: str) -> None:
+def one_key_for_two(folder: Path) -> None:
     """A copy of the key is locked apart: the later process is served, the other one is told."""
-    with Service(folder, "pbft") as service:
+    with serving(folder, "pbft") as service:
         key = os.path.join(service.folder, "cluster-client-1.pem")
         copy = os.path.join(folder, "copy.pem")
         shutil.copy(key, copy)
@@ -308,14 +298,14 @@ def one_key_for_two(folder: str) -> None:
         assert first.stdout is not None
         need(b"ms" in first.stdout.readline(), "no first answer")
         kv(service.cluster, "-k", copy, "put", "a", "1")
-        out, _ = first.communicate(timeout=RUN_S)
+        out, _ = first.communicate(timeout=PATIENCE_S)
         need(b"serves another process with this client's key" in out, f"it says {out!r}")
 
 
-def garbage_is_dropped(folder: str) -> None:
+def garbage_is_dropped(folder: Path) -> None:
     """To the ports that the cluster's own file names."""
     draw = random.Random(2)
-    with Service(folder, "pbft") as service:
+    with serving(folder, "pbft") as service:
         with open(service.cluster, encoding="utf-8") as file:
             ports = [int(port) for port in re.findall(r"local (\d+)", file.read())]
         need(len(ports) == 4, f"ports {ports}")
@@ -331,15 +321,15 @@ def garbage_is_dropped(folder: str) -> None:
         need(kv(service.cluster, "get", "a") == b"1", "another value")
 
 
-def replicas_in_processes(folder: str) -> None:
+def replicas_in_processes(folder: Path) -> None:
     """Over veth, from a namespace where the kernel has an address in the replicas' network."""
-    net = rig.Netns(folder)
-    before = net.before(len(rig.MACS))
-    cluster = rig.Cluster(build, folder, net, "pbft", ["--workload", "store"])
+    net = Netns()
+    before = net.before(len(MACS))
+    cluster = Quad(folder, net, "pbft", ["--workload", "store"])
     program = compiled(folder, "shared", programs()[0], installed().flags())
-    try:
-        rig.call("ip", "-n", f"{net.name}-{len(rig.MACS)}", "addr", "add", "10.238.238.238/8",
-                 "dev", "eth0")
+    with cluster:
+        call("ip", "-n", f"{net.name}-{len(MACS)}", "addr", "add", "10.238.238.238/8",
+             "dev", "eth0")
         cluster.start_all()
         need(run(program, cluster.file, before) == "hello\n", "it says something else")
         large = random.Random(3).randbytes(1 << 20)
@@ -347,34 +337,15 @@ def replicas_in_processes(folder: str) -> None:
         cluster.kill(0)
         need(run(program, cluster.file, before) == "hello\n", "not without the leader")
         cluster.start(0)
-        cluster.replicas[0].wait_text("has recovered", 30 * SLOW)
+        cluster.processes[0].wait_text("has recovered")
         cluster.kill(1)
         need(run(program, cluster.file, before) == "hello\n", "not with the one that came back")
         need(kv(cluster.file, "get", "large", before=before) == large, "another value")
         cluster.end_all()
-    finally:
-        cluster.close()
-        net.close()
-
-
-STORIES = [programs_of_the_page, nothing_else_is_exported, every_mode, what_replicas_say_is_taken,
-           many_programs_at_once, threads_and_callbacks, the_leader_is_killed,
-           no_cluster_is_an_error_soon, files_that_do_not_fit, one_key_for_two, garbage_is_dropped,
-           replicas_in_processes]
-
-
-def main() -> int:
-    global build
-    if len(sys.argv) < 2 or not os.path.isdir(sys.argv[1]):
-        print("Usage: e2e_library.py BUILD_FOLDER [STORY...]", file=sys.stderr)
-        return 2
-    build = os.path.abspath(sys.argv[1])
-    wanted = sys.argv[2:] or [story.__name__ for story in STORIES]
-    unknown = set(wanted) - {story.__name__ for story in STORIES}
-    if unknown:
-        raise Failed(f"no story {sorted(unknown)}")
-    return rig.stories_run([story for story in STORIES if story.__name__ in wanted])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    stories.main([programs_of_the_page, nothing_else_is_exported, every_mode,
+                  what_replicas_say_is_taken, many_programs_at_once, threads_and_callbacks,
+                  the_leader_is_killed, no_cluster_is_an_error_soon, files_that_do_not_fit,
+                  one_key_for_two, garbage_is_dropped, replicas_in_processes])

@@ -7,112 +7,31 @@ the leader dies; what they are refused; and clients that mean no good.
 """
 from __future__ import annotations
 
-import importlib.util
 import os
-import re
 import resource
 import socket
 import subprocess
-import sys
 import time
-from collections.abc import Sequence
-from typing import Any
+from pathlib import Path
 
-import e2e_process_rig as rig
-from e2e_process_rig import EAL, SLOW, Failed, Process, Skipped, need
-import free_ports  # the rig has put deploy/ on the path
+from clusters import stories
+from clusters.checks import PATIENCE_S, SLOW, Failed, enough, need, stretched, until
+from clusters.clients import MIB, python_redis, told
+from clusters.programs import modes_with, program
+from clusters.quad import Memif, Quad
+from clusters.store import Store, command_line, judged
+import free_ports
 
-RUN_S = 60 * SLOW
-MIB = 1 << 20
 # What all connections' buffers and the answers that replicas keep may take, and some more.
 MEMORY_GROWS_MIB = 128 + 64 + 64
 PING = b"*1\r\n$4\r\nPING\r\n"
 HALF = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n"
 
-build = ""
 
-
-def port_free() -> int:
-    return free_ports.take()
-
-
-def words(ours: Sequence[str], port: int, eal: Sequence[str] = ()) -> list[str]:
-    return ([os.path.join(build, "oskr-cluster")] + EAL + list(eal) +
-            ["-m", "512", f"--file-prefix=oskr-l{os.getpid()}-{port}", "--"] + list(ours))
-
-
-class Service:
-    """A cluster that listens, until the end of the `with`."""
-
-    def __init__(self, folder: str, *ours: str, patient: bool = True,
-                 eal: Sequence[str] = ()) -> None:
-        """`patient`: commands wait for the replicas, however slow the machine is."""
-        ours += ("--quorum-timeout", "0") * patient
-        self.port = port_free()
-        address = f"127.0.0.1:{self.port}"
-        self.process = Process(words(["--listen", address, *ours], self.port, eal),
-                               os.path.join(folder, f"{self.port}.log"))
-
-    def __enter__(self) -> Service:
-        self.process.wait_text("try: redis-cli")
-        return self
-
-    def __exit__(self, kind: object, *_: object) -> None:
-        status = self.process.end()
-        if kind is None:
-            need(status == 0, f"exit status {status}: {self.process.tail()}")
-            need(re.search("commands (in|of)", self.process.text()),
-                 f"no summary: {self.process.tail()}")
-
-    def connect(self) -> socket.socket:
-        link = socket.create_connection(("127.0.0.1", self.port), timeout=RUN_S)
-        link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        return link
-
-    def cli(self, *command: str) -> str:
-        done = subprocess.run(["redis-cli", "-p", str(self.port), *command], text=True,
-                              capture_output=True, timeout=RUN_S, check=False)
-        need(done.returncode == 0, f"redis-cli {command}: {done.stderr}")
-        return done.stdout.strip()
-
-    def info(self, name: str) -> str:
-        found = re.search(f"^{name}:(.*)$", self.cli("info"), re.MULTILINE)
-        need(found, f"INFO has no {name}")
-        assert found is not None
-        return found[1].strip()
-
-    def memory_mib(self) -> int:
-        with open(f"/proc/{self.process.child.pid}/status", encoding="ascii") as status:
-            found = re.search(r"VmRSS:\s*(\d+)", status.read())
-        assert found is not None
-        return int(found[1]) // 1024
-
-
-def told(link: socket.socket, said: bytes, answer: bytes) -> None:
-    """Sends it and wants exactly that answer."""
-    if said:
-        link.sendall(said)
-    got = b""
-    while len(got) < len(answer):
-        part = link.recv(MIB)
-        need(part, f"closed after {got[-80:]!r}")
-        got += part
-    need(got == answer, f"{said[:80]!r}: {got[:200]!r}, not {answer[:200]!r}")
-
-
-def python_redis() -> Any:
-    """The module of Debian's package, also where `python3` is another one."""
-    if importlib.util.find_spec("redis") is None:
-        sys.path.append("/usr/lib/python3/dist-packages")
-    if importlib.util.find_spec("redis") is None:
-        raise Skipped("python3-redis is not installed")
-    return importlib.import_module("redis")
-
-
-def commands_everywhere(folder: str) -> None:
+def commands_everywhere(folder: Path) -> None:
     """Each mode serves redis-cli, in both versions of the protocol."""
-    for mode in rig.modes_with(build):
-        with Service(folder, "-m", mode) as store:
+    for mode in modes_with():
+        with Store(folder, "-m", mode) as store:
             need(store.cli("set", "greeting", "hello") == "OK", f"{mode}: set")
             need(store.cli("get", "greeting") == "hello", f"{mode}: get")
             need(store.cli("-3", "mget", "greeting", "none") == "hello", f"{mode}: mget")
@@ -120,10 +39,10 @@ def commands_everywhere(folder: str) -> None:
             need(store.cli("incr", "n") == "1" and store.cli("incr", "n") == "2", f"{mode}: incr")
 
 
-def python_library(folder: str) -> None:
+def python_library(folder: Path) -> None:
     """Pipelines, transactions and large values as python3-redis sends them."""
     redis = python_redis()
-    with Service(folder, "-m", "pbft") as store:
+    with Store(folder, "-m", "pbft") as store:
         client = redis.Redis(port=store.port)
         large = os.urandom(MIB)
         need(client.set("large", large) and client.get("large") == large, "a MiB comes back")
@@ -156,9 +75,9 @@ def python_library(folder: str) -> None:
         need(client.ping(), "the connection is as before")
 
 
-def connection_order(folder: str) -> None:
+def connection_order(folder: Path) -> None:
     """All that a connection says takes effect in order, however it is cut."""
-    with Service(folder, "-m", "pbft") as store:
+    with Store(folder, "-m", "pbft") as store:
         commands = [b"APPEND a %03d\r\n" % i for i in range(600)]
         lengths = b"".join(b":%d\r\n" % (3 * i + 3) for i in range(600))
         whole = b"".join(b"*3\r\n$6\r\nAPPEND\r\n$1\r\na\r\n$3\r\n%03d\r\n" % i for i in range(600))
@@ -179,35 +98,33 @@ def connection_order(folder: str) -> None:
             need(link.recv(1) == b"", "the connection is not closed")
 
 
-def history_linearizable(folder: str) -> None:
+def history_linearizable(folder: Path) -> None:
     """Many connections at once, by hiredis, while the leader is killed and starts anew."""
     path = os.path.join(folder, "history")
     for mode in ("pbft", "hotstuff"):
-        with Service(folder, "-m", mode, "--kill-leader-at", "1", "--restart-at", "3") as store:
-            done = subprocess.run([os.path.join(build, "tests", "redis_history"), str(store.port),
-                                   "5", "16", path], capture_output=True, text=True,
-                                  timeout=RUN_S, check=False)
+        with Store(folder, "-m", mode, "--kill-leader-at", "1", "--restart-at", "3") as store:
+            done = subprocess.run([program("tests/redis_history"), str(store.port),
+                                   str(stretched(5)), "16", path], capture_output=True, text=True,
+                                  timeout=PATIENCE_S, check=False)
             need(done.returncode == 0, f"{mode}: {done.stdout}{done.stderr}")
             store.process.wait_text("starts anew")
-        need(int(done.stdout.split()[0]) > 500, f"{mode}: only {done.stdout}")
-        done = subprocess.run([os.path.join(build, "oskr-linear"), "--check", "search", path],
-                              capture_output=True, text=True, timeout=RUN_S, check=False)
-        need(done.returncode == 0, f"{mode}: {done.stdout}{done.stderr}")
+        enough(int(done.stdout.split()[0]) > 500, f"{mode}: only {done.stdout}")
+        judged(path)
 
 
-def benchmark_survives(folder: str) -> None:
+def benchmark_survives(folder: Path) -> None:
     """redis-benchmark goes on when the leader dies under it."""
-    with Service(folder, "-m", "pbft", "--kill-leader-at", "1") as store:
-        end = time.monotonic() + 3
-        while time.monotonic() < end:
+    with Store(folder, "-m", "pbft", "--kill-leader-at", "1") as store:
+        killed = False
+        while not killed:
+            killed = "is killed" in store.process.text()
             done = subprocess.run(["redis-benchmark", "-p", str(store.port), "-t", "set,get,incr",
                                    "-n", "5000", "-P", "4", "--csv"], capture_output=True,
-                                  text=True, timeout=RUN_S, check=False)
+                                  text=True, timeout=PATIENCE_S, check=False)
             output = done.stdout + done.stderr
             need(done.returncode == 0 and "Error" not in output, output)
             need(done.stdout.count("\n") == 4, output)
-        need("is killed" in store.process.text(), "the leader is still there")
-        need(int(store.info("view")) > 0, "the view is as before")
+        until("a new view", lambda: int(store.info("view")) > 0)
 
 
 def files_allowed(count: int) -> int:
@@ -220,13 +137,13 @@ def files_allowed(count: int) -> int:
     return wanted - 100
 
 
-def hostile_clients(folder: str) -> None:
+def hostile_clients(folder: Path) -> None:
     """Half commands, answers that nobody reads, thousands of connections: the others notice
     nothing, and memory has a bound."""
     count = files_allowed(2000)
-    with Service(folder, "-m", "unreplicated") as store, store.connect() as honest:
+    with Store(folder, "-m", "unreplicated") as store, store.connect() as honest:
         store.cli("set", "large", "x" * 100000)
-        before = store.memory_mib()
+        before = store.process.memory_mib()
         links = [store.connect() for _ in range(count)]
         for number, link in enumerate(links):
             link.setblocking(False)
@@ -245,37 +162,36 @@ def hostile_clients(folder: str) -> None:
             if number % 50 == 0:
                 told(honest, PING + b"*2\r\n$3\r\nGET\r\n$4\r\nnone\r\n", b"+PONG\r\n$-1\r\n")
         need(int(store.info("connected_clients")) > 100, "they have all gone")
-        grown = store.memory_mib() - before
+        grown = store.process.memory_mib() - before
         need(grown < MEMORY_GROWS_MIB, f"{grown} MiB for {count} connections")
         told(honest, b"set a " + b"y" * 60000 + b"\r\nstrlen a\r\n", b"+OK\r\n:60000\r\n")
         for link in links:
             link.close()
         # What had been asked for them is answered first.
-        end = time.monotonic() + RUN_S
-        while int(store.info("connected_clients")) > 2 or store.info("clients_buffers") != "0":
-            need(time.monotonic() < end, "something stays when the clients have gone")
-            time.sleep(0.05)
+        until("nothing stays when the clients have gone", lambda: int(
+            store.info("connected_clients")) <= 2 and store.info("clients_buffers") == "0")
 
 
-def limits_hold(folder: str) -> None:
-    with Service(folder, "-m", "unreplicated", "--max-connections", "2", "--idle-timeout",
-                 "1") as store:
+def limits_hold(folder: Path) -> None:
+    with Store(folder, "-m", "unreplicated", "--max-connections", "2") as store:
         with store.connect() as first, store.connect() as second:
             told(first, PING, b"+PONG\r\n")
             told(second, PING, b"+PONG\r\n")
             with store.connect() as third:
                 answer = third.recv(200)
                 need(b"--max-connections 2" in answer, f"one too many is told {answer!r}")
-            begin = time.monotonic()
-            need(first.recv(1) == b"", "an idle connection says something")
-            need(0.9 < time.monotonic() - begin < 5 * SLOW, "--idle-timeout 1 is not a second")
+    with Store(folder, "-m", "unreplicated", "--idle-timeout", stretched(1)) as store:
+        begin = time.monotonic()
+        need(store.connect().recv(1) == b"", "an idle connection says something")
+        need(time.monotonic() - begin > stretched(0.9), "it is closed before --idle-timeout")
+        enough(time.monotonic() - begin < stretched(5), "it is closed long after --idle-timeout")
 
 
-def password_needed(folder: str) -> None:
+def password_needed(folder: Path) -> None:
     path = os.path.join(folder, "password")
     with open(path, "w", encoding="ascii") as file:
         file.write("open sesame\n")
-    with Service(folder, "-m", "unreplicated", "--requirepass-file", path) as store:
+    with Store(folder, "-m", "unreplicated", "--requirepass-file", path) as store:
         need("NOAUTH" in store.cli("get", "a"), "strangers get answers")
         need("WRONGPASS" in store.cli("--user", "default", "-a", "open", "get", "a") or
              "NOAUTH" in store.cli("-a", "open", "get", "a"), "a wrong password will do")
@@ -283,7 +199,7 @@ def password_needed(folder: str) -> None:
              "the password is refused")
 
 
-def starts_refused(folder: str) -> None:
+def starts_refused(folder: Path) -> None:
     """One line that says what to do, and exit status 2."""
     empty = os.path.join(folder, "empty")
     with open(empty, "w", encoding="ascii"):
@@ -308,69 +224,45 @@ def starts_refused(folder: str) -> None:
             (["--workload", "store"], "--listen"),
         ]
         for ours, text in cases:
-            done = subprocess.run(words(["-m", "pbft", *ours], port), capture_output=True,
-                                  text=True, timeout=RUN_S, check=False)
+            done = subprocess.run(command_line(["-m", "pbft", *ours]), capture_output=True,
+                                  text=True, timeout=PATIENCE_S, check=False)
             need(done.returncode == 2, f"{ours}: exit status {done.returncode}")
             need(text in done.stderr and done.stderr.count("\n") == 1, f"{ours}: {done.stderr}")
 
 
-def idle_sleeps(folder: str) -> None:
+def idle_sleeps(folder: Path) -> None:
     """While nobody asks for anything, it takes next to no time of a CPU."""
-    with Service(folder, "-m", "pbft") as store:
+    with Store(folder, "-m", "pbft") as store:
         store.cli("set", "a", "1")
-        time.sleep(0.5)
-        path = f"/proc/{store.process.child.pid}/stat"
 
-        def ticks() -> int:
-            with open(path, encoding="ascii") as stat:
-                fields = stat.read().rsplit(")", 1)[1].split()
-            return int(fields[11]) + int(fields[12])
-        before = ticks()
-        time.sleep(2)
-        share = (ticks() - before) / os.sysconf("SC_CLK_TCK") / 2
-        need(share < 0.1 * SLOW, f"{100 * share:.0f} % of a CPU while idle")
+        def rests() -> bool:
+            before = store.process.cpu_s()
+            time.sleep(2)
+            return store.process.cpu_s() - before < 0.2 * SLOW
+        until("under a tenth of a CPU", rests)
 
 
-def front_ends_of_processes(folder: str) -> None:
+def front_ends_of_processes(folder: Path) -> None:
     """Replicas and a front end in processes of their own; a replica dies."""
-    net = rig.Memif(folder, os.path.join(build, "oskr-switch"))
-    cluster = rig.Cluster(build, folder, net, "pbft")
-    port = port_free()
-    try:
+    net = Memif(folder)
+    cluster = Quad(folder, net, "pbft")
+    port = free_ports.take()
+    with cluster:
         cluster.options = ["--workload", "store", "--app-memory", "16"]
         cluster.start_all()
         cluster.options = []
         front = cluster.client_begin(["--listen", f"127.0.0.1:{port}"])
         front.wait_text("try: redis-cli")
-        with socket.create_connection(("127.0.0.1", port), timeout=RUN_S) as link:
+        with socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S) as link:
             told(link, b"set a 1\r\nincr a\r\n", b"+OK\r\n:2\r\n")
             cluster.kill(0)
             told(link, b"incr a\r\nget a\r\n", b":3\r\n$1\r\n3\r\n")
         status = front.end()
         need(status == 0, f"exit status {status}: {front.tail()}")
         cluster.end_all()
-    finally:
-        cluster.close()
-        net.close()
-
-
-STORIES = [commands_everywhere, python_library, connection_order, history_linearizable,
-           benchmark_survives, hostile_clients, limits_hold, password_needed, starts_refused,
-           idle_sleeps, front_ends_of_processes]
-
-
-def main() -> int:
-    global build
-    if len(sys.argv) < 2 or not os.path.isdir(sys.argv[1]):
-        print("Usage: e2e_listen.py BUILD_FOLDER [STORY...]", file=sys.stderr)
-        return 2
-    build = os.path.abspath(sys.argv[1])
-    wanted = sys.argv[2:] or [story.__name__ for story in STORIES]
-    unknown = set(wanted) - {story.__name__ for story in STORIES}
-    if unknown:
-        raise Failed(f"no story {sorted(unknown)}")
-    return rig.stories_run([story for story in STORIES if story.__name__ in wanted])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    stories.main([commands_everywhere, python_library, connection_order, history_linearizable,
+                  benchmark_survives, hostile_clients, limits_hold, password_needed, starts_refused,
+                  idle_sleeps, front_ends_of_processes])

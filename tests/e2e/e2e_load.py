@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Without injected loss nothing is dropped or sent again, whatever the size of values.
 
-    e2e_load.py BUILD [MODE[,data][,processes][,default-timers]...]
+    e2e_load.py BUILD [lossless,MODE[,data][,processes][,default-timers]...]
 
 Timers are long, so that a busy machine fires none; a drop still shows in the counters.
 """
@@ -10,11 +10,12 @@ from __future__ import annotations
 
 import re
 import subprocess
-import sys
-import time
 from collections import Counter
+from pathlib import Path
 
-from net_rig import WAIT_S, Store
+from clusters import stories
+from clusters.checks import PATIENCE_S
+from clusters.nodes import Switched
 
 CASES = ["unreplicated,data", "pbft", "nopaxos", "vr,processes"]
 # Value size, connections, pipeline, commands of each kind.
@@ -24,49 +25,34 @@ LOSSES = re.compile(r"/(drop_(?!screened)\w+|retransmissions|segments_repaired|n
                     r"large_evicted|large_expired|pool_full|pool_empty|flow_expired)$")
 
 
-def losses(store: Store) -> Counter[str]:
-    return Counter({key: value for name in store.children
+def losses(store: Switched) -> Counter[str]:
+    return Counter({key: value for name in store.processes
                     for key, value in store.telemetry(name, "/oskr/stats").items()
                     if LOSSES.search(key)})
 
 
-def run(build: str, case: str) -> bool:
-    mode, *traits = case.split(",")
+def lossless(folder: Path, mode: str, *traits: str) -> None:
     retry = [] if "default-timers" in traits else ["--retry", "2000"]
     view = ["--view-timeout", "10000"] if retry and mode != "unreplicated" else []
-    clean = True
-    with Store(build, mode, "data" in traits) as store:
+    with Switched(folder, mode, "data" in traits) as store:
         if "processes" in traits:
             store.switch()
             store.replicas(*range(store.count), words=view)
             store.front(*retry)
         else:
             store.embedded(*retry, *view)
-        assert store.ask("set", "first", "1") == "OK"
+        assert store.cli("set", "first", "1") == "OK"
         for size, connections, pipeline, count in LOADS:
             before = losses(store)
             assert "client_0/protocol/retransmissions" in before
             words = f"-t set,get -d {size} -c {connections} -P {pipeline} -n {count}"
-            subprocess.run(["redis-benchmark", "-q", "-p", store.port, *words.split()], check=True,
-                           capture_output=True, timeout=WAIT_S)
-            assert store.ask("strlen", "key:__rand_int__") == str(size)
+            subprocess.run(["redis-benchmark", "-q", "-p", str(store.port), *words.split()],
+                           check=True, capture_output=True, timeout=PATIENCE_S)
+            assert store.cli("strlen", "key:__rand_int__") == str(size)
             lost = losses(store) - before
-            if lost:
-                print(f"{case}: {words}: {dict(lost)}")
-                clean = False
-    return clean
-
-
-def main() -> int:
-    failed = 0
-    for case in sys.argv[2:] or CASES:
-        begin = time.monotonic()
-        clean = run(sys.argv[1], case)
-        failed += not clean
-        print(f"{case}: {'passed' if clean else 'FAILED'} ({time.monotonic() - begin:.1f} s)",
-              flush=True)
-    return int(failed > 0)
+            assert not lost, f"{words}: {dict(lost)}"
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    stories.main([lossless],
+                 cases=[f"lossless,{case}" for case in CASES])

@@ -13,33 +13,20 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "deploy"))
-import free_ports  # noqa: E402
-import telemetry  # noqa: E402
+from clusters import stories
+from clusters.checks import Skipped, need
+from clusters.programs import build
+import free_ports
+import telemetry
 
 LOCAL = str(Path(__file__).resolve().parents[2] / "deploy" / "local.sh")
 LUA = Path(__file__).resolve().parents[2] / "deploy" / "wireshark" / "oskr.lua"
 TIMEOUT_S = 240
 NOBODY = "65534"
-build = folder = None
-
-
-class Failed(Exception):
-    pass
-
-
-class Skipped(Exception):
-    pass
-
-
-def need(holds, text):
-    if not holds:
-        raise Failed(text)
 
 
 def leftovers():
@@ -63,9 +50,9 @@ def namespaces_needed():
 
 def rehearse(network, mode, *words, options=("-t", "8", "-d", "2")):
     """A rehearsal that must go well: the client's result, and the folder of all results."""
-    out = tempfile.mkdtemp(dir=folder)
+    out = tempfile.mkdtemp(dir=os.getcwd())
     done = subprocess.run(
-        [LOCAL, network, "-m", mode, "--build", build, "--out", out, *words, "--", *options],
+        [LOCAL, network, "-m", mode, "--build", str(build()), "--out", out, *words, "--", *options],
         stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=TIMEOUT_S, check=False)
     need(done.returncode == 0, f"exit status {done.returncode}: {done.stdout} {done.stderr}")
     verdict = [line for line in done.stdout.splitlines() if f" over {network}, " in line]
@@ -76,30 +63,30 @@ def rehearse(network, mode, *words, options=("-t", "8", "-d", "2")):
 
 
 def modes():
-    done = subprocess.run([f"{build}/oskr-cluster", "--modes"], stdout=subprocess.PIPE, text=True,
+    done = subprocess.run([f"{build()}/oskr-cluster", "--modes"], stdout=subprocess.PIPE, text=True,
                           check=True)
     return [line.split()[0] for line in done.stdout.splitlines() if line.strip()]
 
 
-def every_mode_over_memif():
+def every_mode_over_memif(folder):
     for mode in modes():
         rehearse("memif", mode)
 
 
-def every_mode_over_namespaces():
+def every_mode_over_namespaces(folder):
     namespaces_needed()
     for mode in modes():
         rehearse("netns", mode)
 
 
-def over_tap():
+def over_tap(folder):
     namespaces_needed()
     if not os.path.exists("/dev/net/tun"):
         raise Skipped("no /dev/net/tun")
     rehearse("tap", "pbft")
 
 
-def over_xdp():
+def over_xdp(folder):
     namespaces_needed()
     try:
         socket.socket(44, socket.SOCK_RAW).close()  # AF_XDP
@@ -119,16 +106,17 @@ def leader_killed_and_restarted(network="memif"):
     need(len(views) == 3 and min(views) >= 1, f"the views without replica 0: {views}")
 
 
-def leader_killed_and_restarted_netns():
+def leader_killed_and_restarted_netns(folder):
     namespaces_needed()
     leader_killed_and_restarted("netns")
 
 
-def faults_are_told_with_their_times():
+def faults_are_told_with_their_times(folder):
     """They count from when measuring began; an outage has its length; no folder stays."""
     before = leftovers()
     done = subprocess.run(
-        [LOCAL, "memif", "-m", "pbft", "--build", build, "--out", tempfile.mkdtemp(dir=folder),
+        [LOCAL, "memif", "-m", "pbft", "--build", str(build()), "--out",
+         tempfile.mkdtemp(dir=os.getcwd()),
          "--kill", "0@2s", "--restart", "0@4s", "--fault", "at 1 delay 100us", "--", "-t", "8",
          "-d", "6", "--warm", "2"], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
         timeout=TIMEOUT_S, check=False)
@@ -144,15 +132,15 @@ def faults_are_told_with_their_times():
     need(leftovers() == before, f"left: {leftovers()}, before: {before}")
 
 
-def without_spare_replicas_f_is_shown():
+def without_spare_replicas_f_is_shown(folder):
     done = subprocess.run(
-        [LOCAL, "memif", "-m", "pbft", "-n", "3", "--build", build, "--out",
-         tempfile.mkdtemp(dir=folder), "--", "-d", "1"], stdout=subprocess.PIPE,
+        [LOCAL, "memif", "-m", "pbft", "-n", "3", "--build", str(build()), "--out",
+         tempfile.mkdtemp(dir=os.getcwd()), "--", "-d", "1"], stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT, text=True, timeout=TIMEOUT_S, check=False)
     need(done.returncode == 0 and "f = 0: none of them may fail" in done.stdout, done.stdout)
 
 
-def kv_survives_a_restart():
+def kv_survives_a_restart(folder):
     rehearse("memif", "pbft", "--all", "--app kv", "--kill", "0@2s", "--restart", "0@3s",
              options=("-t", "8", "-d", "5", "-w", "ycsb-a", "--records", "500"))
 
@@ -168,7 +156,7 @@ def links(out):
     return table
 
 
-def loss_partition_and_heal():
+def loss_partition_and_heal(folder):
     faults = ["loss 10%", "at 2 partition r0 | r1 r2 r3", "at 4 heal", "at 4 delay 200us 100us",
               "at 5 duplicate 5%", "at 5 corrupt 2%"]
     words = [word for line in faults for word in ("--fault", line)]
@@ -187,29 +175,31 @@ def loss_partition_and_heal():
         need(link["is_cut"] == 0, f"{pair} was not healed")
 
 
-def as_ordinary_user():
+def as_ordinary_user(folder):
+    os.chmod(folder, 0o711)
     if os.geteuid() != 0:
         raise Skipped("not root: the other stories are of an ordinary user")
-    out = tempfile.mkdtemp(dir=folder)
+    out = tempfile.mkdtemp(dir=os.getcwd())
     os.chown(out, int(NOBODY), int(NOBODY))
     done = subprocess.run(
         ["setpriv", "--reuid", NOBODY, "--regid", NOBODY, "--clear-groups", LOCAL, "memif", "-m",
-         "pbft", "--build", build, "--out", out, "--", "-t", "4", "-d", "2"],
+         "pbft", "--build", str(build()), "--out", out, "--", "-t", "4", "-d", "2"],
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=TIMEOUT_S,
         check=False, cwd="/", env={"PATH": os.environ["PATH"], "HOME": "/"})
     need(done.returncode == 0, done.stdout)
 
 
-def captured_frames_are_dissected():
+def captured_frames_are_dissected(folder):
+    os.chmod(folder, 0o711)
     namespaces_needed()
     if shutil.which("dumpcap") is None or shutil.which("tshark") is None:
         raise Skipped("no tshark")
-    out = tempfile.mkdtemp(dir=folder)
+    out = tempfile.mkdtemp(dir=os.getcwd())
     capture = f"{folder}/bridge.pcap"
     before = leftovers()[0]
     child = subprocess.Popen(
-        [LOCAL, "netns", "-m", "pbft", "--build", build, "--out", out, "-q", "--", "-t", "4", "-d",
-         "4"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        [LOCAL, "netns", "-m", "pbft", "--build", str(build()), "--out", out, "-q", "--", "-t", "4",
+         "-d", "4"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         spaces, end = set(), time.monotonic() + 60
         while not spaces and time.monotonic() < end:
@@ -234,13 +224,13 @@ def captured_frames_are_dissected():
         need(("pbft", kind) in seen, f"no {kind} among {sorted(seen)}")
 
 
-def interrupted_leaves_nothing():
+def interrupted_leaves_nothing(folder):
     before = leftovers()
     network = "netns" if os.geteuid() == 0 else "memif"
     for number, status in ((signal.SIGINT, 130), (signal.SIGTERM, 130)):
-        out = tempfile.mkdtemp(dir=folder)
+        out = tempfile.mkdtemp(dir=os.getcwd())
         child = subprocess.Popen(
-            [LOCAL, network, "-m", "pbft", "--build", build, "--out", out, "--", "-d", "60"],
+            [LOCAL, network, "-m", "pbft", "--build", str(build()), "--out", out, "--", "-d", "60"],
             stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
         end = time.monotonic() + 120
         while not os.path.exists(f"{out}/client.log") and time.monotonic() < end:
@@ -254,11 +244,11 @@ def interrupted_leaves_nothing():
     need(leftovers() == before, f"left: {leftovers()}, before: {before}")
 
 
-def redis_clients_are_served_until_interrupted():
+def redis_clients_are_served_until_interrupted(folder):
     port = free_ports.take()
     child = subprocess.Popen(
-        [LOCAL, "memif", "-m", "pbft", "--build", build, "--out", tempfile.mkdtemp(dir=folder),
-         "--", "--listen", f"127.0.0.1:{port}"],
+        [LOCAL, "memif", "-m", "pbft", "--build", str(build()), "--out",
+         tempfile.mkdtemp(dir=os.getcwd()), "--", "--listen", f"127.0.0.1:{port}"],
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     said = ""
     while "Ctrl-C ends it" not in said:
@@ -276,10 +266,10 @@ def redis_clients_are_served_until_interrupted():
     need(child.returncode == 0 and "0 errors" in said, f"exit status {child.returncode}: {said}")
 
 
-def a_dead_replica_is_told():
-    out = tempfile.mkdtemp(dir=folder)
+def a_dead_replica_is_told(folder):
+    out = tempfile.mkdtemp(dir=os.getcwd())
     done = subprocess.run(
-        [LOCAL, "memif", "-m", "pbft", "--build", build, "--out", out,
+        [LOCAL, "memif", "-m", "pbft", "--build", str(build()), "--out", out,
          "--replicas=--no-such-option", "--", "-d", "2"], stdout=subprocess.PIPE,
         stderr=subprocess.PIPE, text=True, timeout=TIMEOUT_S, check=False)
     need(done.returncode == 1, f"exit status {done.returncode}")
@@ -287,7 +277,7 @@ def a_dead_replica_is_told():
                    flags=re.MULTILINE) is not None, done.stderr)
 
 
-def bad_options_are_refused():
+def bad_options_are_refused(folder):
     cases = [
         ([], "the following arguments are required"),
         (["wire", "-m", "pbft"], "invalid choice: 'wire'"),
@@ -303,43 +293,17 @@ def bad_options_are_refused():
     else:
         cases.append((["netns", "-m", "pbft"], "netns needs root; memif does not"))
     for words, text in cases:
-        given = [] if "/none" in words or not words else ["--build", build]
+        given = [] if "/none" in words or not words else ["--build", str(build())]
         done = subprocess.run([LOCAL, *words, *given], stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, text=True, check=False)
         need(done.returncode == 2 and done.stdout == "", f"{words}: {done.returncode}")
         need(text in done.stderr and done.stderr.count("\n") == 1, f"{words}: {done.stderr}")
 
 
-STORIES = [bad_options_are_refused, a_dead_replica_is_told, every_mode_over_memif,
-           every_mode_over_namespaces, over_tap, over_xdp, leader_killed_and_restarted,
-           faults_are_told_with_their_times, without_spare_replicas_f_is_shown,
-           leader_killed_and_restarted_netns, kv_survives_a_restart, loss_partition_and_heal,
-           as_ordinary_user, captured_frames_are_dissected, interrupted_leaves_nothing,
-           redis_clients_are_served_until_interrupted]
-
-
-def main():
-    global build, folder
-    build, wanted = os.path.abspath(sys.argv[1]), sys.argv[2:]
-    failed = 0
-    with tempfile.TemporaryDirectory() as folder:
-        os.chmod(folder, 0o711)
-        for story in STORIES:
-            if wanted and story.__name__ not in wanted:
-                continue
-            begin = time.monotonic()
-            try:
-                story()
-                outcome = "ok"
-            except Skipped as reason:
-                outcome = f"skipped ({reason})"
-            except (Failed, OSError, KeyError, ValueError, subprocess.SubprocessError) as fault:
-                failed += 1
-                outcome = f"FAILED: {fault}"
-            print(f"{story.__name__:34} {time.monotonic() - begin:6.1f} s  {outcome}", flush=True)
-    print(f"{failed} stories failed")
-    return 1 if failed else 0
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    stories.main([bad_options_are_refused, a_dead_replica_is_told, every_mode_over_memif,
+                  every_mode_over_namespaces, over_tap, over_xdp, leader_killed_and_restarted,
+                  faults_are_told_with_their_times, without_spare_replicas_f_is_shown,
+                  leader_killed_and_restarted_netns, kv_survives_a_restart, loss_partition_and_heal,
+                  as_ordinary_user, captured_frames_are_dissected, interrupted_leaves_nothing,
+                  redis_clients_are_served_until_interrupted])

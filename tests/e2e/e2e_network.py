@@ -12,11 +12,12 @@ from __future__ import annotations
 import json
 import re
 import subprocess
-import sys
-import tempfile
-import time
 from pathlib import Path
 from typing import Any
+
+from clusters import stories
+from clusters.checks import enough, stretched
+from clusters.programs import build, run
 
 TIMEOUT_S = 120
 TRIANGLE = "regions a b c\nrtt a b 20ms\nrtt a c 60ms\nrtt b c 70ms\n"
@@ -38,8 +39,17 @@ class Rig:
 
     def cluster(self, scenario: str, words: str) -> Any:
         path = self.folder / "out.json"
-        self.run("oskr-cluster", scenario, f"--warm 0 --json {path} {words}")
-        return json.loads(path.read_text(encoding="utf-8"))
+        scenario, words = (re.sub(r"(?:(?<=\bat )|(?<=-d ))[\d.]+",
+                                  lambda found: str(stretched(float(found[0]))), text)
+                           for text in (scenario, words))
+        self.file.write_text(scenario, encoding="utf-8")
+        done = run("oskr-cluster", "--network", self.file, "--warm", 0, "--json", path,
+                   *words.split())
+        assert done.returncode in (0, 1), done
+        result = json.loads(path.read_text(encoding="utf-8"))
+        enough(result["operations"] > 0 or result["errors"] > 0, f"{words}: no operations")
+        assert done.returncode == 0, done
+        return result
 
     def sim(self, scenario: str, words: str) -> str:
         return self.run("oskr-sim", scenario, f"--plain --faults none --no-shrink {words}")
@@ -56,7 +66,7 @@ def latency(rig: Rig) -> None:
     assert result["network"] == str(rig.file) and result["events"] == []
     assert result["min_us"] >= 20000, result["min_us"]
     result = rig.cluster(TRIANGLE + "place clients a c", f"-m vr -t 2 -d 0.4 {PATIENT}")
-    assert result["max_us"] >= 80000, result["max_us"]
+    enough(result["max_us"] >= 80000, "the far client got no answer")
     assert sum(node["role"] == "client" for node in result["nodes"]) == 2
     for extra, each_s in (("", 0.02), ("place clients c", 0.08), ("slow leader 5ms", 0.03)):
         seconds = rig.sim_seconds(TRIANGLE + extra, "-m vr -t 1 --ops 50 -w null")
@@ -93,7 +103,7 @@ def crashes(rig: Rig) -> None:
     assert [event["what"].split()[0] for event in result["events"]] == ["crash", "crash", "restart"]
     assert result["events"][0]["what"] == f"crash leader (r{result['crash']['replica']})"
     assert result["events"][2]["t"] >= 0.8 and result["crash"]["restarted_s"] >= 0.8
-    assert result["view_changes"] >= 1
+    enough(result["view_changes"] >= 1, "no view change")
     trace = rig.sim(TRIANGLE + "at 1 crash leader\nat 4 restart crashed\nat 9 crash leader",
                     "-m vr --ops 100 -t 2 --trace")
     assert re.findall(r"node (\d) (goes down|is up, without memory)", trace) == [
@@ -105,7 +115,8 @@ def crashes(rig: Rig) -> None:
 def partitions(rig: Rig) -> None:
     scenario = "at 0.1 partition leader | *\nat 1.1 heal"
     result = rig.cluster(scenario, "-m pbft -t 8 -d 1.3 --view-timeout 100")
-    assert result["view_changes"] >= 1 and result["nodes"][0]["drop_on_purpose"] > 0
+    enough(result["view_changes"] >= 1, "no view change")
+    assert result["nodes"][0]["drop_on_purpose"] > 0
     assert " view 1 faults" in rig.sim(scenario, "-m pbft --ops 100 -t 2")
     assert " view 0 faults" in rig.sim("at 1.1 heal", "-m pbft --ops 100 -t 2")
 
@@ -132,18 +143,7 @@ def refusals(rig: Rig) -> None:
         assert text in rig.run(f"oskr-{program}", scenario, words, 2), text
 
 
-STORIES = [latency, bandwidth, queues, slowness, crashes, partitions, drawn_faults, refusals]
-
-
-def main() -> None:
-    with tempfile.TemporaryDirectory() as folder:
-        rig = Rig(Path(sys.argv[1]).resolve(), Path(folder))
-        for story in STORIES:
-            if story.__name__ in sys.argv[2:] or not sys.argv[2:]:
-                begin = time.monotonic()
-                story(rig)
-                print(f"{story.__name__}: passed ({time.monotonic() - begin:.1f} s)", flush=True)
-
-
 if __name__ == "__main__":
-    main()
+    stories.main([latency, bandwidth, queues, slowness, crashes, partitions, drawn_faults,
+                  refusals],
+                 setting=lambda folder: Rig(build(), folder))

@@ -2,18 +2,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """A store without EAL arguments takes more lcores under load, gives them back, and loses nothing.
 
-    e2e_on_demand.py BUILD [MODE[,data]...]
+    e2e_on_demand.py BUILD [adapts,MODE[,data]...]
 """
 from __future__ import annotations
 
-import os
 import subprocess
-import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 
-from net_rig import WAIT_S, Store
+from clusters import stories
+from clusters.checks import PATIENCE_S, Skipped
+from clusters.nodes import Switched
+from clusters.programs import cpus
 
 CASES = ["pbft", "pbft,data", "vr,data", "neobft"]
 COUNT = 200
@@ -22,85 +22,67 @@ SCRIPT = "for i = 1, 20000 do end return redis.call('incr', KEYS[1])"
 LARGE = "0123456789" * 5000
 
 
-def start(store: Store, *words: str) -> None:
-    with open(store.folder / "front.log", "wb") as log:
-        store.children["front"] = subprocess.Popen(
-            [str(store.build / "oskr-cluster"), *store.storage(0), *store.listen(), *words],
-            stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=store.environment)
-    store.says("front", "try:")
-
-
-def workers_ticks(store: Store) -> int:
+def workers_ticks(store: Switched) -> int:
     """The CPU time of the lcores beside the main one."""
-    tasks = Path(f"/proc/{store.children['front'].pid}/task")
+    tasks = Path(f"/proc/{store.processes['c0'].pid}/task")
     stats = [path.read_text().rpartition(")") for path in tasks.glob("*/stat")]
     return sum(sum(map(int, rest.split()[11:13])) for name, _, rest in stats if "-worker" in name)
 
 
-def load(store: Store) -> None:
-    before = int(store.ask("get", "n") or 0)
-    subprocess.run(["redis-benchmark", "-p", store.port, "-n", str(COUNT), "eval", SCRIPT, "1", "n",
-                    LARGE[:2000]], check=True, capture_output=True, timeout=WAIT_S)
-    assert int(store.ask("get", "n")) == before + COUNT
+def load(store: Switched) -> None:
+    before = int(store.cli("get", "n") or 0)
+    subprocess.run(["redis-benchmark", "-p", str(store.port), "-n", str(COUNT), "eval", SCRIPT, "1",
+                    "n", LARGE[:2000]], check=True, capture_output=True, timeout=PATIENCE_S)
+    assert int(store.cli("get", "n")) == before + COUNT
 
 
-def load_until(store: Store, what: str, holds: Callable[[], bool]) -> None:
+def load_until(store: Switched, what: str, holds: Callable[[], bool]) -> None:
     def loaded() -> bool:
         load(store)
         return holds()
     store.until(what, loaded)
 
 
-def workers_join(store: Store) -> None:
+def workers_join(store: Switched) -> None:
     ticks = workers_ticks(store)
     load_until(store, "the other lcores", lambda: workers_ticks(store) > ticks + 20)
 
 
-def workers_rest(store: Store) -> bool:
+def workers_rest(store: Switched) -> bool:
     ticks = workers_ticks(store)
     for _ in range(200):
-        assert store.ask("set", "light", "1") == "OK"
+        assert store.cli("set", "light", "1") == "OK"
     return workers_ticks(store) == ticks
 
 
-def run(build: str, case: str) -> None:
-    mode, _, data = case.partition(",")
-    with Store(build, mode, bool(data)) as store:
-        start(store, "--kill-leader-at", "1", "--restart-at", "2")
-        load_until(store, "the restart", lambda: "replica 0 starts" in store.log("front"))
+def adapts(folder: Path, mode: str, data: str = "") -> None:
+    if len(cpus()) < 2:
+        raise Skipped("this needs two CPUs")
+    with Switched(folder, mode, bool(data)) as store:
+        store.embedded("--kill-leader-at", "1", "--restart-at", "2", own_eal=True)
+        load_until(store, "the restart", lambda: "replica 0 starts" in store.log("c0"))
         workers_join(store)
         store.until("parked lcores", lambda: workers_rest(store))
         workers_join(store)
-        assert store.ask("set", "large", LARGE) == "OK"
-        count = store.ask("get", "n")
+        assert store.cli("set", "large", LARGE) == "OK"
+        count = store.cli("get", "n")
         if data:
-            store.kill("front")
-            start(store, "--cores", "one", "--mtu", "1500")
-        assert store.ask("mget", "n", "large").split() == [count, LARGE]
+            store.kill("c0")
+            store.embedded("--cores", "one", "--mtu", "1500", own_eal=True)
+        assert store.cli("mget", "n", "large").split() == [count, LARGE]
         load(store)
         assert (workers_ticks(store) == 0) == bool(data)
-        store.children["front"].terminate()
-        assert store.children["front"].wait(WAIT_S) == 0
+        store.processes["c0"].terminate()
+        assert store.processes["c0"].wait(PATIENCE_S) == 0
 
 
-def refusals(build: str) -> None:
+def refusals(folder: Path) -> None:
     for words in (["-d", "1"], ["--listen", "127.0.0.1:1", "--idle", "poll"]):
-        done = subprocess.run([f"{build}/oskr-cluster", "-m", "vr", "--cores", "on-demand", *words],
-                              capture_output=True, text=True, timeout=WAIT_S, check=False)
+        done = subprocess.run(["oskr-cluster", "-m", "vr", "--cores", "on-demand", *words],
+                              capture_output=True, text=True, timeout=PATIENCE_S, check=False)
         assert done.returncode == 2 and "--cores on-demand needs" in done.stderr, done.stderr
 
 
-def main() -> int:
-    refusals(sys.argv[1])
-    if len(os.sched_getaffinity(0)) < 2:
-        print("skipped: this needs two CPUs")
-        return 77
-    for case in sys.argv[2:] or CASES:
-        begin = time.monotonic()
-        run(sys.argv[1], case)
-        print(f"{case}: passed ({time.monotonic() - begin:.1f} s)", flush=True)
-    return 0
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    stories.main([adapts, refusals],
+                 cases=["refusals", *(f"adapts,{case}" for case in CASES)])

@@ -19,13 +19,16 @@ import sys
 import tempfile
 import time
 
-import e2e_listen as listen
-from e2e_durable import CONNECTIONS, SHARES, SMALL, Doomed, judged
-from e2e_process_rig import Failed, modes_with, need
+from clusters.checks import PATIENCE_S, Failed, need
+from clusters.programs import modes_with, program, use
+from clusters.store import Store, judged
 
 # A short run omits the modes that e2e_durable.py kills in one process, and those that differ from
 # another only in signatures or in how requests are ordered, which the simulator tries.
-OMITTED = [*SHARES["killed_under_load"], "unreplicated-signed", "specpaxos", "fastpaxos"]
+OMITTED = ["unreplicated-signed", "specpaxos", "fastpaxos"]
+OMITTED += ["unreplicated", "pbft", "hotstuff2"]
+SMALL = ["--app-memory", "16", "--checkpoint-interval", "16"]
+CONNECTIONS = 12
 CYCLES = 3  # where nobody says how many
 HISTORY_CYCLES = 8  # are judged together; then the store begins anew
 LOAD_S = 1.0  # of clients, beyond the cut
@@ -38,15 +41,15 @@ def cycle(mode: str, data: str, history: str, first: int, draw: random.Random) -
     """How many answers its clients got."""
     cut_s = draw.uniform(*CUT_S)
     connections = draw.randint(CONNECTIONS_MIN, CONNECTIONS)
-    with Doomed(os.path.dirname(data), "-m", mode, "--data", data, *SMALL, "--power-cut-at",
-                f"{cut_s:.3f}") as store:
-        command = [os.path.join(listen.build, "tests", "redis_history"), str(store.port), "60",
+    with Store(os.path.dirname(data), "-m", mode, "--data", data, *SMALL, "--power-cut-at",
+               f"{cut_s:.3f}", doomed=True) as store:
+        command = [program("tests/redis_history"), str(store.port), "60",
                    str(connections), history, str(first)]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as asking:
             store.process.wait_text(RETURNED)
             time.sleep(draw.uniform(0, LOAD_S))
-            store.process.child.kill()
-            output = asking.communicate(timeout=listen.RUN_S)[0]
+            store.process.kill()
+            output = asking.communicate(timeout=PATIENCE_S)[0]
         need(asking.returncode == 0, f"{mode}, cut after {cut_s:.3f} s: {output}")
     return int(output.split()[0])
 
@@ -62,7 +65,7 @@ def cycles_run(mode: str, count: int, seed: int) -> None:
         try:
             for i, file in enumerate(files):
                 answers += cycle(mode, os.path.join(folder, "data"), file, i * CONNECTIONS, draw)
-            judged(mode, *files)
+            judged(*files)
         except (Failed, subprocess.SubprocessError):
             print(f"{mode}: cycle {done + i + 1} of seed {seed}: see {folder}", flush=True)
             raise
@@ -78,8 +81,8 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1, help="of times and clients (1)")
     parser.add_argument("-m", dest="modes", action="append", help="a mode alone; may be repeated")
     options = parser.parse_args()
-    listen.build = os.path.abspath(options.build)
-    modes = modes_with(listen.build, "durable")
+    use(options.build)
+    modes = modes_with("durable")
     if unknown := set(options.modes or ()) - set(modes):
         parser.error(f"no durable mode is named {unknown.pop()}")
     if options.cycles <= CYCLES:

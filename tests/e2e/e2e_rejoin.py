@@ -10,42 +10,41 @@ import resource
 import shutil
 import signal
 import subprocess
-import sys
-import time
+from pathlib import Path
 
-from net_rig import WAIT_S, Store
+from clusters import stories
+from clusters.checks import PATIENCE_S
+from clusters.nodes import Switched
 
 CASES = ["host_replaced,vr", "memory_lost,vr", "clock_back,nopaxos", "disks_fail,vr",
          "copy_restored,vr", "leader_hands_over,raft", "leader_loads_slowly,vr"]
 
 
-def start(store: Store) -> None:
+def start(store: Switched) -> None:
     store.switch()
     store.replicas(*range(store.count))
     store.front()
 
 
-def state(store: Store, index: int, name: str) -> None:
+def state(store: Switched, index: int, name: str) -> None:
     line = f"replica{index}:state={name}"
-    store.until(line, lambda: line in store.ask("info", "replication"))
+    store.until(line, lambda: line in store.cli("info", "replication"))
 
 
-def preload(store: Store, **variables: str) -> None:
-    store.environment.update(LD_PRELOAD=str(store.build / "tests/engine/net/shim.so"), **variables)
-
-
-def host_replaced(store: Store) -> None:
+def host_replaced(folder: Path, mode: str) -> None:
     """The new host meets a peer at position 0, and crashes once while it waits."""
+    store = Switched(folder, mode)
     start(store)
     state(store, 2, "up")
     store.kill("r2")
-    assert store.ask("set", "key", "kept") == "OK"
+    assert store.cli("set", "key", "kept") == "OK"
     store.kill("r0", "r1")
     shutil.rmtree(store.host(1))
     store.replicas(1, 2)
     store.kill("r1")
     store.replicas(1)
-    with subprocess.Popen(["timeout", str(WAIT_S), "redis-cli", "-p", store.port, "get", "key"],
+    with subprocess.Popen(["timeout", str(PATIENCE_S), "redis-cli", "-p", str(store.port), "get",
+                           "key"],
                           stdout=subprocess.PIPE) as get:
         state(store, 1, "outdated")
         store.replicas(0)
@@ -55,11 +54,12 @@ def host_replaced(store: Store) -> None:
     if "trusted_counter" not in store.protocol.flags:  # its counter is gone for good
         store.says("r1", "has recovered")
         store.kill("r0")
-        assert store.ask("get", "key") == "kept"
+        assert store.cli("get", "key") == "kept"
 
 
-def copy_restored(store: Store) -> None:
+def copy_restored(folder: Path, mode: str) -> None:
     """The only replica that knows the copy to be old is the last to start."""
+    store = Switched(folder, mode)
     start(store)
     state(store, 1, "up")
     state(store, 2, "up")
@@ -67,22 +67,23 @@ def copy_restored(store: Store) -> None:
     subprocess.run(["cp", "-a", "--sparse=always", store.host(1), store.folder / "copy"],
                    check=True)
     store.replicas(1)
-    assert store.ask("set", "key", "kept") == "OK"
+    assert store.cli("set", "key", "kept") == "OK"
     store.kill("r0", "r1")
     shutil.rmtree(store.host(1))
     (store.folder / "copy").rename(store.host(1))
     store.replicas(1, 2)
     store.says("r1", "state joining")
     store.replicas(0)
-    assert store.ask("get", "key") == "kept"
+    assert store.cli("get", "key") == "kept"
     store.says("r1", "recovers its data")
 
 
-def rolling_backup(store: Store) -> None:
+def rolling_backup(folder: Path, mode: str) -> None:
     """vr and raft go on from the newest of copies that were taken one at a time."""
+    store = Switched(folder, mode)
     start(store)
     for i in range(store.count):
-        store.ask("-r", "5", "incr", "n")
+        store.cli("-r", "5", "incr", "n")
         store.kill(f"r{i}")
         subprocess.run(["cp", "-a", store.host(i), store.folder / f"copy{i}"], check=True)
         store.replicas(i)
@@ -92,62 +93,66 @@ def rolling_backup(store: Store) -> None:
         shutil.rmtree(store.host(i))
         (store.folder / f"copy{i}").rename(store.host(i))
         store.replicas(i)
-    count = store.ask("incr", "n")
+    count = store.cli("incr", "n")
     assert 10 < int(count) <= 16
     for i in range(store.count):
         for k in range(store.count):
             store.says(f"r{k}", "has recovered")
         store.kill(f"r{i}")
-        assert store.ask("get", "n") == count
+        assert store.cli("get", "n") == count
         store.replicas(i)
 
 
-def memory_lost(store: Store) -> None:
+def memory_lost(folder: Path, mode: str) -> None:
     """Without --data, the first leader returns without its .ran file."""
+    store = Switched(folder, mode)
     store.durable = False
     start(store)
-    assert store.ask("set", "key", "kept") == "OK"
+    assert store.cli("set", "key", "kept") == "OK"
     store.kill("r0")
     shutil.rmtree(store.host(0))
     store.replicas(0)
     store.says("r0", "has recovered")
-    assert store.ask("get", "key") == "kept"
+    assert store.cli("get", "key") == "kept"
 
 
-def clock_back(store: Store) -> None:
+def clock_back(folder: Path, mode: str) -> None:
     """Each run leaves its only request in the log's tail."""
+    store = Switched(folder, mode)
     for run in range(1, 4):
-        preload(store, OSKR_TEST_AHEAD=str(-120 * run))
+        store.preload(OSKR_TEST_AHEAD=str(-120 * run))
         store.embedded()
-        assert store.ask("incr", "runs") == str(run)
-        store.kill("front")
+        assert store.cli("incr", "runs") == str(run)
+        store.kill("c0")
 
 
-def clock_back_processes(store: Store) -> None:
+def clock_back_processes(folder: Path, mode: str) -> None:
+    store = Switched(folder, mode)
     store.switch()
     for run in range(1, 4):
-        preload(store, OSKR_TEST_AHEAD="0")
+        store.preload(OSKR_TEST_AHEAD="0")
         store.replicas(*range(store.count))
-        preload(store, OSKR_TEST_AHEAD=str(-120 * run))
+        store.preload(OSKR_TEST_AHEAD=str(-120 * run))
         store.front()
-        assert store.ask("incr", "runs") == str(run)
-        store.kill(*(name for name in store.children if name != "switch"))
+        assert store.cli("incr", "runs") == str(run)
+        store.kill(*(name for name in store.processes if name != "switch"))
 
 
-def disks_fail(store: Store) -> None:
+def disks_fail(folder: Path, mode: str) -> None:
     """One disk hangs and one fails: log, telemetry and INFO name each cause."""
+    store = Switched(folder, mode)
     hang = store.folder / "hang"
     store.switch()
     store.replicas(0, *range(2, store.count))
-    preload(store, OSKR_TEST_HANG=str(hang))
+    store.preload(OSKR_TEST_HANG=str(hang))
     store.replicas(1)
     store.front()
     state(store, 1, "up")
     state(store, 2, "up")
     hang.touch()
-    resource.prlimit(store.children["r2"].pid, resource.RLIMIT_FSIZE, (8192, 8192))
-    with subprocess.Popen(["timeout", str(WAIT_S), "redis-cli", "-p", store.port, "set", "key",
-                           "v" * 10000], stdout=subprocess.PIPE) as write:
+    resource.prlimit(store.processes["r2"].pid, resource.RLIMIT_FSIZE, (8192, 8192))
+    with subprocess.Popen(["timeout", str(PATIENCE_S), "redis-cli", "-p", str(store.port), "set",
+                           "key", "v" * 10000], stdout=subprocess.PIPE) as write:
         for i, name in enumerate(["no_quorum", "disk_stalled", "disk_failed"]):
             store.says(f"r{i}", f"state {name}")
             assert store.telemetry(f"r{i}", "/oskr/view")[f"replica_{i}/health"] == name
@@ -158,44 +163,36 @@ def disks_fail(store: Store) -> None:
     state(store, 0, "up")
 
 
-def leader_hands_over(store: Store) -> None:
-    """The election timeout is as long as any wait here, so only a transfer changes the leader."""
-    patient = ["--view-timeout", str(1000 * WAIT_S)]
+def leader_hands_over(folder: Path, mode: str) -> None:
+    """The election timeout is longer than the wait here, so only a transfer changes the leader."""
+    store = Switched(folder, mode)
+    patient = ["--view-timeout", str(60000)]
     store.switch()
     store.replicas(*range(store.count), words=patient)
     store.front()
-    assert store.ask("incr", "n") == "1"
-    store.children["r1"].send_signal(signal.SIGUSR1)
+    assert store.cli("incr", "n") == "1"
+    store.processes["r1"].send_signal(signal.SIGUSR1)
     store.says("r1", "it does not lead")
     store.kill("r1")
-    store.children["r0"].send_signal(signal.SIGUSR1)
-    store.says("r0", "enters term 1, led by replica 2")
-    assert store.ask("incr", "n") == "2"
+    store.processes["r0"].send_signal(signal.SIGUSR1)
+    store.processes["r0"].wait_text("enters term 1, led by replica 2", 55)
+    assert store.cli("incr", "n") == "2"
 
 
-def leader_loads_slowly(store: Store) -> None:
+def leader_loads_slowly(folder: Path, mode: str) -> None:
     """The other replicas share its lcore, and serve while it reads its disk."""
+    store = Switched(folder, mode)
     hang = store.folder / "hang"
-    preload(store, OSKR_TEST_HANG_READS=str(hang))
+    store.preload(OSKR_TEST_HANG_READS=str(hang))
     store.embedded("--kill-leader-at", "0.5", "--restart-at", "2")
     hang.touch()
-    store.says("front", "starts from its disk")
-    assert store.ask("-r", "3", "incr", "n").split() == ["1", "2", "3"]
+    store.says("c0", "starts from its disk")
+    assert store.cli("-r", "3", "incr", "n").split() == ["1", "2", "3"]
     hang.unlink()
-    store.says("front", "has caught up")
-
-
-def main() -> None:
-    stories = {story.__name__: story for story in
-               (host_replaced, rolling_backup, memory_lost, clock_back, clock_back_processes,
-                disks_fail, copy_restored, leader_hands_over, leader_loads_slowly)}
-    for case in sys.argv[2:] or CASES:
-        name, mode = case.split(",")
-        begin = time.monotonic()
-        with Store(sys.argv[1], mode, True) as store:
-            stories[name](store)
-        print(f"{case}: passed ({time.monotonic() - begin:.1f} s)", flush=True)
+    store.says("c0", "has caught up")
 
 
 if __name__ == "__main__":
-    main()
+    stories.main([host_replaced, rolling_backup, memory_lost, clock_back, clock_back_processes,
+                  disks_fail, copy_restored, leader_hands_over, leader_loads_slowly],
+                 cases=CASES)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Scripts and functions: compared with redis-server, and through the failure of a leader.
 
-    PYTHONPATH=tests [OSKR_SCRIPT_ROUNDS=N] e2e_scripts.py BUILD_FOLDER [STORY...]
+    [OSKR_SCRIPT_ROUNDS=N] e2e_scripts.py BUILD_FOLDER [STORY...]
 """
 from __future__ import annotations
 
@@ -10,16 +10,18 @@ import os
 import random
 import shutil
 import socket
-import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-import e2e_listen
-from e2e_front_end import SMALL, command
-from e2e_listen import RUN_S, Service
-from e2e_process_rig import Process, Skipped, need
+from clusters import stories
+from clusters.checks import PATIENCE_S, Skipped, need
+from clusters.clients import command
+from clusters.processes import Process
+from clusters.store import Store
+import free_ports
 
+SMALL = ("-m", "unreplicated", "--app-memory", "16")
 ROUNDS = int(os.environ.get("OSKR_SCRIPT_ROUNDS", "400"))
 CASES = Path(__file__).with_name("script_cases.txt")
 
@@ -56,18 +58,18 @@ class Link:
 
 
 @contextmanager
-def compared(folder: str) -> Iterator[Callable[..., None]]:
+def compared(folder: Path) -> Iterator[Callable[..., None]]:
     """Yields a function that sends a command to both servers, and wants the same bytes."""
     if shutil.which("redis-server") is None:
         raise Skipped("redis-server is not installed")
-    port = e2e_listen.port_free()
+    port = free_ports.take()
     redis = Process(["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", "",
                      "--dir", folder], os.path.join(folder, "redis.log"))
     try:
         redis.wait_text("Ready to accept connections")
-        with Service(folder, *SMALL) as store:
+        with Store(folder, *SMALL) as store:
             ours = Link(store.connect())
-            judge = Link(socket.create_connection(("127.0.0.1", port), timeout=RUN_S))
+            judge = Link(socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S))
 
             def same(*words: str) -> None:
                 got, wanted = ours.ask(*words), judge.ask(*words)
@@ -77,7 +79,7 @@ def compared(folder: str) -> Iterator[Callable[..., None]]:
         redis.end()
 
 
-def cases_match_redis(folder: str) -> None:
+def cases_match_redis(folder: Path) -> None:
     with compared(folder) as same:
         for version in "23":
             same("HELLO", version)
@@ -146,7 +148,7 @@ def packing_call(draw: random.Random) -> str:
         f"bit.tohex(bit.bxor({number(draw)}, 5), {draw.randint(-9, 9)})"])
 
 
-def libraries_match_redis(folder: str) -> None:
+def libraries_match_redis(folder: Path) -> None:
     draw = random.Random(1)
     with compared(folder) as same:
         for _ in range(ROUNDS):
@@ -154,7 +156,7 @@ def libraries_match_redis(folder: str) -> None:
                 same("EVAL", f"{SHOW}return show({{{call}}})", "0")
 
 
-def calls_match_redis(folder: str) -> None:
+def calls_match_redis(folder: Path) -> None:
     """Both directions of conversion, for each RESP version of the client and of the script."""
     draw = random.Random(2)
     calls = ["set K 1", "get K", "incr K", "del K", "mget K K", "hset K f 1", "hgetall K",
@@ -174,8 +176,8 @@ def calls_match_redis(folder: str) -> None:
                  f"{begin}return {{show({parts[0]}), {parts[1]}}}", "0")
 
 
-def dumps_are_restored(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def dumps_are_restored(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         link = Link(store.connect())
 
         def expect(answer: bytes, *words: str) -> None:
@@ -198,8 +200,8 @@ def dumps_are_restored(folder: str) -> None:
         expect(b"-ERR Function not found", "FCALL", "c", "0")
 
 
-def undone_scripts_tell_nobody(folder: str) -> None:
-    with Service(folder, *SMALL) as store:
+def undone_scripts_tell_nobody(folder: Path) -> None:
+    with Store(folder, *SMALL) as store:
         link, waiter, subscriber = (Link(store.connect()) for _ in range(3))
         subscriber.ask("SUBSCRIBE", "news")
         waiter.link.sendall(command(b"BRPOP", b"jobs", b"0"))
@@ -213,13 +215,13 @@ def undone_scripts_tell_nobody(folder: str) -> None:
             need(got.endswith(b"kept\r\n"), repr(got))
 
 
-def replicas_agree_through_a_restart(folder: str) -> None:
+def replicas_agree_through_a_restart(folder: Path) -> None:
     """The reply shows offsets, table order and a random number, on which PBFT must agree."""
     source = ("local t = {[{}] = 1, [{}] = 2} local seen = tostring(next(t)) .. math.random() "
               "redis.call('set', 'seen', seen) return {redis.call('incr', 'n'), seen}")
     sha = hashlib.sha1(source.encode()).hexdigest()
-    with Service(folder, "-m", "pbft", "--app-memory", "16", "--kill-leader-at", "1",
-                 "--restart-at", "2") as store:
+    with Store(folder, "-m", "pbft", "--app-memory", "16", "--kill-leader-at", "1",
+               "--restart-at", "2") as store:
         link = Link(store.connect())
         link.ask("SCRIPT", "LOAD", source)
         count = 0
@@ -229,7 +231,5 @@ def replicas_agree_through_a_restart(folder: str) -> None:
 
 
 if __name__ == "__main__":
-    e2e_listen.STORIES[:] = [cases_match_redis, libraries_match_redis, calls_match_redis,
-                             dumps_are_restored, undone_scripts_tell_nobody,
-                             replicas_agree_through_a_restart]
-    sys.exit(e2e_listen.main())
+    stories.main([cases_match_redis, libraries_match_redis, calls_match_redis, dumps_are_restored,
+                  undone_scripts_tell_nobody, replicas_agree_through_a_restart])

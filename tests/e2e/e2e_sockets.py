@@ -2,157 +2,38 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clusters on kernel sockets, and DPDK ports behind a router.
 
-Usage: e2e_sockets.py BUILD [STORY or MODE...]
+Usage: e2e_sockets.py BUILD [STORY or mode_serves,MODE...]
 As root it runs in namespaces of its own, with a read-only /run for the programs, which get no
 capability. Other users run the stories on the loopback interface alone.
 """
 import os
 import re
 import select
-import shutil
-import signal
 import socket
 import subprocess
 import sys
-import tempfile
-import threading
-import time
 from pathlib import Path
-from typing import Any, Callable, Sequence
+from typing import Sequence
 
-DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
-sys.path.insert(0, str(DEPLOY))
-import free_ports  # noqa: E402
-import local_net  # noqa: E402
-import modes  # noqa: E402
-
-BUILD = Path(sys.argv[1]).resolve()
-ISOLATED = "OSKR_TEST_ISOLATED" in os.environ
-POWERLESS = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if ISOLATED else []
-PATIENCE_S = 60
-STORE = ["-w", "store", "--app-memory", "16", "--slots", "64"]
-LARGE = "0123456789" * 10000
+from clusters import stories
+from clusters.checks import Skipped, until
+from clusters.nodes import addresses
+from clusters.programs import build
+from sockets_rig import ISOLATED, LARGE, Cluster, Nat, sh
+import modes
 
 
-def sh(script: str) -> str:
-    return subprocess.run(["sh", "-ec", script], check=True, text=True,
-                          stdout=subprocess.PIPE).stdout
-
-
-def until(what: str, holds: Callable[[], object]) -> None:
-    end = time.monotonic() + PATIENCE_S
-    while not holds():
-        assert time.monotonic() < end, f"timed out: {what}"
-        time.sleep(0.05)
-
-
-def addresses(count: int) -> list[str]:
-    return list(local_net.Sockets.addresses(count))
-
-
-class Cluster:
-    """Processes by name: r0 is a replica, s0 a sequencer and c0 a front end."""
-
-    def __init__(self, mode: str, lines: Sequence[str], hosts: bool = False) -> None:
-        self.mode, self.hosts = mode, hosts
-        self.folder = Path(tempfile.mkdtemp(prefix="oskr-sockets-"))
-        self.file = self.folder / "cluster"
-        self.file.write_text("\n".join(lines) + "\n")
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
-        count = sum(line.startswith("replica") for line in lines)
-        keyed = "sequencer_keyed" in modes.find(BUILD, mode).flags
-        sh(f"{DEPLOY}/keygen.sh {'--sequencers 1' * keyed} {self.file} {count} 2")
-        self.port = str(free_ports.take())
-
-    def __enter__(self) -> "Cluster":
-        return self
-
-    def __exit__(self, failure: Any, *_: Any) -> None:
-        for process in self.processes.values():
-            process.send_signal(signal.SIGKILL if failure else signal.SIGTERM)
-        statuses = {name: process.wait(PATIENCE_S) for name, process in self.processes.items()}
-        if failure or any(statuses.values()):
-            for name in statuses:
-                print(f"---- {name}\n{self.log(name)[-1500:]}")
-        shutil.rmtree(self.folder)
-        assert failure or not any(statuses.values()), statuses
-
-    def on(self, name: str) -> list[str]:
-        return ["ip", "netns", "exec", name] if self.hosts else []
-
-    def log(self, name: str) -> str:
-        return (self.folder / f"{name}.log").read_text()
-
-    def start(self, name: str, *more: str, eal: Sequence[str] = ()) -> None:
-        program, role = {
-            "r": ("replica", STORE),
-            "s": ("sequencer", ["--slots", "64"]),
-            "c": ("client", ["--slots", "64", "--listen", f"127.0.0.1:{self.port}"]),
-        }[name[0]]
-        raw = any("af_packet" in word for word in eal)
-        words = [*self.on(name), *([] if raw else POWERLESS), f"{BUILD}/oskr-{program}", *eal,
-                 "--", "-m", self.mode, "-c", str(self.file), "-i", name[1], *role, *more]
-        with open(self.folder / f"{name}.log", "w", encoding="utf-8") as log:
-            self.processes[name] = subprocess.Popen(words, stdout=log, stderr=log)
-
-    def kill(self, name: str) -> None:
-        self.processes[name].kill()
-        self.processes.pop(name).wait()
-
-    def run(self, *words: str) -> str:
-        for name, process in self.processes.items():
-            assert process.poll() is None, f"{name} has ended"
-        done = subprocess.run([*self.on("c0"), *words], text=True, check=False, timeout=PATIENCE_S,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        return done.stdout.strip()
-
-    def redis(self, *words: str) -> str:
-        return self.run("redis-cli", "-p", self.port, *words)
-
-    def kv(self, *words: str) -> str:
-        return self.run("env", f"OSKR_CLUSTER={self.file}", f"OSKR_KEY={self.file}-client-1.pem",
-                        f"{BUILD}/oskr-kv", *words)
-
-    def serves(self, library: bool = True) -> None:
-        """A large value goes in and comes out, through the front end and through liboskr."""
-        until("a write", lambda: self.redis("set", "large", LARGE) == "OK")
-        assert self.redis("get", "large") == LARGE
-        if library:
-            said = self.kv("put", "back", LARGE[1:])
-            assert self.redis("get", "back") == LARGE[1:], said
-            assert self.kv("get", "large") == LARGE
-
-    def sleeps(self) -> None:
-        """No process polls: it would run all the time, or wake thousands of times a second."""
-        def figures(pid: int) -> tuple[int, int]:
-            threads = Path(f"/proc/{pid}/task").glob("*/schedstat")
-            rows = [path.read_text().split() for path in threads]
-            return sum(int(row[0]) for row in rows), sum(int(row[2]) for row in rows)
-
-        def quiet() -> bool:
-            before = {name: figures(p.pid) for name, p in self.processes.items()}
-            time.sleep(0.5)
-            used = {name: [end - start for end, start in zip(figures(p.pid), before[name])]
-                    for name, p in self.processes.items()}
-            print(*(f"  {name}: {ns / 5e6:.2f} %" for name, (ns, _) in used.items()))
-            return all(ns < 50e6 and runs < 500 for ns, runs in used.values())
-
-        until("sleep", quiet)
-
-
-def mode_serves(name: str) -> None:
-    mode = modes.find(BUILD, name)
-    places = addresses(mode.replicas + 1)
-    lines = [f"f {int(mode.replicated)}"] + [f"replica {place}" for place in places[1:]]
+def mode_serves(folder: Path, name: str) -> None:
+    mode = modes.find(build(), name)
     sequenced = "sequenced" in mode.flags
-    with Cluster(name, lines + [f"sequencer {places[0]}"] * sequenced) as c:
+    with Cluster(name) as c:
         for node in ["s0"] * sequenced + [f"r{i}" for i in range(mode.replicas)] + ["c0"]:
             c.start(node)
         c.serves()
         c.sleeps()
 
 
-def lcores() -> None:
+def lcores(folder: Path) -> None:
     """Durable replicas with pillars, further queues and helpers."""
     lines = ["f 1", "instances 2"] + [f"replica {place}" for place in addresses(4)]
     with Cluster("pbft", lines) as c:
@@ -166,34 +47,7 @@ def lcores() -> None:
         c.sleeps()
 
 
-class Nat(threading.Thread):
-    """Relays one client's datagrams to a replica, from a port that may change."""
-
-    def __init__(self, port: int) -> None:
-        super().__init__(daemon=True)
-        self.replica = ("127.0.0.1", port)
-        self.inner, self.outer = self.bound(), self.bound()
-        self.hello = b""
-
-    @staticmethod
-    def bound() -> socket.socket:
-        made = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        made.bind(("127.0.0.1", 0))
-        return made
-
-    def run(self) -> None:
-        client = None
-        while True:
-            for ready in select.select([self.inner, self.outer], [], [], 0.1)[0]:
-                data, source = ready.recvfrom(65536)
-                if ready is self.inner:
-                    client, self.hello = source, self.hello or data
-                    self.outer.sendto(data, self.replica)
-                elif client is not None:
-                    self.inner.sendto(data, client)
-
-
-def nat() -> None:
+def nat(folder: Path) -> None:
     """Answers follow a client to its new mapping, and do not follow a copy of an old HELLO."""
     place = addresses(1)[0]
     relay = Nat(int(place.split(":")[1]))
@@ -213,8 +67,14 @@ def nat() -> None:
             assert not select.select([other], [], [], 0)[0]
 
 
+def need_isolation() -> None:
+    if not ISOLATED:
+        raise Skipped("namespaces need root")
+
+
 def subnets() -> None:
     """Hosts r0, r1, r2 and c0, each in a subnet of its own; the router's links have MTU 1400."""
+    need_isolation()
     sh("ip netns add gw; ip netns exec gw sysctl -qw net.ipv4.ip_forward=1 "
        "net.ipv6.conf.all.forwarding=1 net.ipv6.conf.default.accept_dad=0")
     for i, name in enumerate(["r0", "r1", "r2", "c0"]):
@@ -230,7 +90,7 @@ def subnets_remove() -> None:
     sh("for name in gw r0 r1 r2 c0; do ip netns del $name; done")
 
 
-def routed() -> None:
+def routed(folder: Path) -> None:
     """Names, both families, a name that comes late, a second address, and a replica that moves."""
     subnets()
     for i, name in enumerate(["r0", "r1", "r2", "c0"]):
@@ -273,7 +133,7 @@ def backlogged_front_end(lines: Sequence[str]) -> None:
                 c.start(name, "--data", f"{c.folder}/{name}")
 
         def backlogged() -> bool:
-            with socket.create_connection(("127.0.0.1", int(c.port))) as link:
+            with socket.create_connection(("127.0.0.1", c.port)) as link:
                 link.sendall(f"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n${len(LARGE)}\r\n{LARGE}\r\n".encode())
             buffers = re.findall(r",t(\d+),tb(\d+)", sh("ss -uamn"))
             return any(4 * int(used) > int(size) for used, size in buffers)
@@ -290,8 +150,9 @@ def backlogged_front_end(lines: Sequence[str]) -> None:
         c.kill("c0")
 
 
-def dead_host() -> None:
+def dead_host(folder: Path) -> None:
     """Packets that wait for a dead replica's ARP reply do not fill the others' send buffers."""
+    need_isolation()
     sh("""ip link add near type veth peer name far; ip link set near up; ip link set far up
         ip addr add 10.22.0.1/24 dev near
         ip ntable change name arp_cache dev near queue 100000 mcast_probes 1000""")
@@ -307,8 +168,9 @@ def dead_host() -> None:
     sh("ip link del near")
 
 
-def second_address() -> None:
+def second_address(folder: Path) -> None:
     """The first address of every replica's name is dead, and a sequencer has heard none of them."""
+    need_isolation()
     Path("/etc/hosts").write_text("127.0.0.2 a.test\n127.0.0.3 a.test\n")
     second = str(socket.getaddrinfo("a.test", None, type=socket.SOCK_DGRAM)[1][4][0])
     lines = ["f 1", "sequencer 127.0.0.1"] + [f"replica {second}:700{i}" for i in (1, 2, 3)]
@@ -323,12 +185,12 @@ def second_address() -> None:
                 c.start("c0")
                 c.serves(library=False)
             else:
-                words = [f"{BUILD}/oskr-client", "-m", "nopaxos", "-c", str(c.file), "--slots",
+                words = ["oskr-client", "-m", "nopaxos", "-c", str(c.file), "--slots",
                          "64", "-t", "1", "-d", "2"]
                 until("an answer", lambda: re.search(r"\([1-9]\d* operations", c.run(*words)))
 
 
-def gateway() -> None:
+def gateway(folder: Path) -> None:
     """DPDK ports in four subnets."""
     subnets()
     lines = ["f 1"] + [f"replica 02:00:00:00:00:1{i}%0 ip 10.21.{i}.2" for i in range(3)]
@@ -349,22 +211,12 @@ def isolate() -> None:
         mount --bind /run/netns/.hosts /etc/hosts; mount -o remount,ro /run""")
 
 
-def main() -> None:
+if __name__ == "__main__":
     unshare = ["unshare", "--mount", "--net"]
     if not ISOLATED and subprocess.run([*unshare, "true"], check=False).returncode == 0:
         os.environ["OSKR_TEST_ISOLATED"] = "1"
         os.execvp("unshare", [*unshare, sys.executable, "-B", *sys.argv])
-    isolated = [routed, dead_host, second_address, gateway] * ISOLATED
-    stories = {story.__name__: story for story in [lcores, nat] + isolated}
     if ISOLATED:
         isolate()
-    for name in sys.argv[2:] or [*modes.read(BUILD), *stories]:
-        print(name, flush=True)
-        if name in stories:
-            stories[name]()
-        else:
-            mode_serves(name)
-
-
-if __name__ == "__main__":
-    main()
+    stories.main([lcores, nat, routed, dead_host, second_address, gateway],
+                 each_mode=[mode_serves])

@@ -11,17 +11,15 @@ import os
 import select
 import shutil
 import subprocess
-import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
-import backup_rig
-import e2e_listen as listen
-import e2e_process_rig as rig
-from e2e_durable import Doomed, Store
-from e2e_listen import MIB, RUN_S, told
-from e2e_process_rig import Skipped, need
+from clusters import stories
+from clusters.bundles import READY, SMALL, Bundles
+from clusters.checks import Skipped, need, until
+from clusters.clients import MIB, told
+from clusters.programs import modes_with
+from clusters.store import Store
 
 EMPTY_MAX = 100 * 1000 * 1000
 VALUE_SIZE = 100000
@@ -29,13 +27,6 @@ VALUE_SIZE = 100000
 
 def used(folder: str) -> int:
     return sum(path.stat().st_blocks * 512 for path in Path(folder).rglob("*"))
-
-
-def until(what: str, holds: Callable[[], bool]) -> None:
-    end = time.monotonic() + RUN_S
-    while not holds():
-        need(time.monotonic() < end, f"waited in vain for {what}")
-        time.sleep(0.05)
 
 
 def value(number: int) -> bytes:
@@ -52,9 +43,9 @@ def holds_all(store: Store, count: int) -> None:
             told(link, b"GET %06d\r\n" % key, b"$%d\r\n%s\r\n" % (VALUE_SIZE, value(key)))
 
 
-def empty_is_small(folder: str) -> None:
+def empty_is_small(folder: Path) -> None:
     """With default options."""
-    for mode in rig.modes_with(listen.build, "durable"):
+    for mode in modes_with("durable"):
         data = os.path.join(folder, mode)
         with Store(folder, "-m", mode, "--data", data) as store:
             need(store.cli("set", "k", "v") == "OK", f"{mode}: set")
@@ -63,10 +54,10 @@ def empty_is_small(folder: str) -> None:
         need(size < EMPTY_MAX, f"{mode}: {size} bytes")
 
 
-def overwriting_takes_no_more(folder: str) -> None:
+def overwriting_takes_no_more(folder: Path) -> None:
     data = os.path.join(folder, "data")
     options = ["-m", "unreplicated", "--data", data]
-    with Doomed(folder, *options) as store, store.connect() as link:
+    with Store(folder, *options, doomed=True) as store, store.connect() as link:
         for number in range(2000, -1, -1):
             told(link, setting(number % 20, number), b"+OK\r\n")
         until("a small directory", lambda: used(data) < 3 * EMPTY_MAX // 2)
@@ -75,7 +66,7 @@ def overwriting_takes_no_more(folder: str) -> None:
 
 
 @contextlib.contextmanager
-def small_disk(folder: str, mib: int) -> Iterator[str]:
+def small_disk(folder: Path, mib: int) -> Iterator[str]:
     """A tmpfs in a mount namespace of its own, which is reached through its only process."""
     path = os.path.join(folder, "disk")
     os.mkdir(path)
@@ -94,13 +85,13 @@ def fill_up(path: Path) -> None:
             file.write(bytes(MIB))
 
 
-def full_disk(folder: str) -> None:
+def full_disk(folder: Path) -> None:
     with small_disk(folder, 200) as disk:
         ballast = Path(disk, "ballast")
         ballast.write_bytes(bytes(140 * MIB))
         options = ["-m", "unreplicated", "--data", os.path.join(disk, "data")]
         count = 0
-        with Doomed(folder, *options) as store, store.connect() as link:
+        with Store(folder, *options, doomed=True) as store, store.connect() as link:
             while "state disk_full" not in store.process.text():
                 link.sendall(setting(count, count))
                 until("an answer or a stall", lambda: "state disk_full" in store.process.text()
@@ -118,11 +109,11 @@ def full_disk(folder: str) -> None:
             holds_all(store, count + 1)
 
 
-def replicas_restart_on_a_full_disk(folder: str) -> None:
+def replicas_restart_on_a_full_disk(folder: Path) -> None:
     with small_disk(folder, 400) as disk:
         ballast = Path(disk, "ballast")
         options = ["-m", "vr", "--data", os.path.join(disk, "data")]
-        with Doomed(folder, *options) as store, store.connect() as link:
+        with Store(folder, *options, doomed=True) as store, store.connect() as link:
             told(link, setting(0, 0), b"+OK\r\n")
         fill_up(ballast)
         with Store(folder, *options) as store, store.connect() as link:
@@ -131,30 +122,25 @@ def replicas_restart_on_a_full_disk(folder: str) -> None:
             holds_all(store, 2)
 
 
-def member_restarts_on_a_full_disk(folder: str) -> None:
+def member_restarts_on_a_full_disk(folder: Path) -> None:
     """It names the right remedy, and holds up no other member's start."""
-    with contextlib.chdir(folder), small_disk(folder, 200) as disk, backup_rig.servers() as s:
+    with small_disk(folder, 200) as disk, Bundles(folder, "raft", 3, *SMALL) as c:
         ballast = Path(disk, "ballast")
-        Path("a-1").symlink_to(disk)
-        port = s.members("a", "raft", 3)
-        backup_rig.oskr("status", "a/clients", "--wait", RUN_S)
-        for name in "a-1", "a-2":
-            words = s.running[name].args
-            assert isinstance(words, list)
-            s.kill(name)
+        first, full, third = c.members
+        c.data(full).symlink_to(disk)
+        c.start(*c.members)
+        c.reaches(READY)
+        for member in full, third:
+            c.kill(member)
             fill_up(ballast)
-            s.spawn(name, *words)
-            until("a diagnosis", lambda: "state disk_f" in Path("a-1.log").read_text("utf-8"))
-        backup_rig.ask(s.await_port(port), ["SET", "key", 1])
-        need("disk_failed" not in Path("a-1.log").read_text("utf-8"), "the disk is only full")
+            c.start(member)
+            c.says(full, "state disk_f")
+        c.put(first, "1")
+        need("disk_failed" not in c.log(full), "the disk is only full")
         ballast.unlink()
-        backup_rig.oskr("status", "a/clients", "--wait", RUN_S)
+        c.reaches(READY)
 
-
-STORIES = [empty_is_small, overwriting_takes_no_more, full_disk, replicas_restart_on_a_full_disk,
-           member_restarts_on_a_full_disk]
 
 if __name__ == "__main__":
-    listen.build = os.path.abspath(sys.argv[1])
-    os.environ["PATH"] = f"{listen.build}:{os.environ['PATH']}"
-    sys.exit(rig.stories_run([s for s in STORIES if s.__name__ in sys.argv or len(sys.argv) == 2]))
+    stories.main([empty_is_small, overwriting_takes_no_more, full_disk,
+                  replicas_restart_on_a_full_disk, member_restarts_on_a_full_disk])

@@ -12,25 +12,24 @@ import json
 import os
 import re
 import shutil
-import signal
 import socket
 import subprocess
 import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path += [str(ROOT / "deploy"), str(ROOT / "tests/soak"), "/usr/lib/python3/dist-packages"]
-import modes  # noqa: E402
+from clusters import ROOT, stories
+from clusters.bundles import DEGRADED, NO_QUORUM, READY
+from clusters.checks import PATIENCE_S, Skipped
+from clusters.processes import Group
+import modes
+
+sys.path += [str(ROOT / "tests/soak"), "/usr/lib/python3/dist-packages"]
 import subnets  # noqa: E402
 
-PATIENCE_S = 120
-SKIPPED = 77
-READY, DEGRADED, _, NO_QUORUM = range(4)
 OPERATOR = "desk"  # a host without a member
 MARK = "confidential"  # is in every key and value
 LARGE = (MARK * 100000)[:1 << 20]
@@ -78,13 +77,13 @@ class Capture(threading.Thread):
                 self.link.settimeout(1e-6)
 
 
-class Store:
+class Store(Group[str]):
     """In the current directory, which has a directory for each host with that host's bundle."""
 
     def __init__(self, mode: modes.Mode, name: str, *options: str) -> None:
+        super().__init__(".")
         self.members = list("abcdefg"[:mode.replicas])
         self.hosts = subnets.Hosts([*self.members, OPERATOR])
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.written: dict[str, str] = {}
         readme = (ROOT / "README.md").read_text(encoding="utf-8")
         init, self.start_line, self.status_line = re.findall(r"^    (oskr [^#\n]*)", readme, re.M)
@@ -95,40 +94,15 @@ class Store:
             run(host, "sh", "-ec", f"mkdir -p {host}/bundles; "
                 f"cp -rp bundles/{host}.example {host}/bundles").check_returncode()
 
-    def __enter__(self) -> Store:
-        return self
-
-    def __exit__(self, failure: object, *_: object) -> None:
-        self.kill(*self.processes)
+    def close(self) -> None:
+        super().close()
         self.hosts.close()
-        for log in sorted(Path().glob("*.log")) if failure else []:
-            print(f"---- {log}\n{log.read_text()[-2500:]}")
 
     def start(self, *hosts: str, more: str = "") -> None:
         for host in hosts:
             words = f"{self.start_line.replace('a.example', f'{host}.example')} {more}".split()
-            with open(f"{host}.log", "a", encoding="utf-8") as log:
-                self.processes[host] = subprocess.Popen(
-                    [*subnets.on(host), *words], cwd=host, stdout=log, stderr=log,
-                    env={**os.environ, "XDG_RUNTIME_DIR": str(Path(host).resolve())})
-
-    def kill(self, *hosts: str) -> None:
-        for host in hosts:
-            self.processes[host].kill()
-        for host in hosts:
-            self.processes.pop(host).wait()
-
-    def terminate(self, host: str) -> None:
-        self.processes[host].send_signal(signal.SIGTERM)
-        assert self.processes[host].wait(PATIENCE_S) == 0
-        del self.processes[host]
-
-    def until(self, what: str, holds: Callable[[], object]) -> None:
-        end = time.monotonic() + PATIENCE_S
-        while not holds():
-            assert all(process.poll() is None for process in self.processes.values()), what
-            assert time.monotonic() < end, f"timed out: {what}\n{self.status().stdout}"
-            time.sleep(0.1)
+            self.launch(host, "env", "-u", "RUNTIME_DIRECTORY", *subnets.on(host), *words, cwd=host,
+                        env={"XDG_RUNTIME_DIR": str(Path(host).resolve())})
 
     def status(self, *more: str) -> subprocess.CompletedProcess[str]:
         return run(OPERATOR, *self.status_line.split(), *more)
@@ -257,8 +231,7 @@ def firewall(s: Store) -> None:
     """A host's own rule cuts its member off, while the operator still reaches it."""
     nft = ["ip", "netns", "exec", "c", "nft"]
     if not shutil.which("nft") or subprocess.call([*nft, "add table inet guard"]) != 0:
-        print("  skipped: nftables does not work here")
-        return
+        raise Skipped("nftables does not work here")
     subprocess.run([*nft, "add chain inet guard in { type filter hook input priority 0; }; "
                     "add rule inet guard in meta l4proto udp drop"], check=True)
     s.until("c hears nobody", lambda: s.report()["c"]["state"] == "no_quorum")
@@ -305,24 +278,27 @@ def main() -> int:
         return 2
     if not subnets.isolate(Path(sys.argv[1]).resolve()):
         print("skipped: making network namespaces needs root")
-        return SKIPPED
+        return stories.SKIPPED
     os.environ["PATH"] = f"{subnets.PROGRAMS}:{os.environ['PATH']}"
     os.environ.pop("OSKR_BUNDLE", None)
     clusters = {(): [first_start, leader_stops, member_moves, all_are_killed, members_rest,
                      quorum_is_lost, firewall, tls], ("--no-encryption",): [plain_text]}
+    status = 0
     for name in sys.argv[2:]:
-        for options, stories in clusters.items():
+        for options, steps in clusters.items():
             with tempfile.TemporaryDirectory(prefix="oskr-subnets-") as folder:
                 os.chdir(folder)
                 subnets.give(Path(folder))
                 with Store(modes.find(subnets.PROGRAMS, name), name, *options) as store:
-                    for story in stories:
-                        began = time.monotonic()
-                        story(store)
-                        print(f"{name}, {story.__name__}: {time.monotonic() - began:.1f} s",
-                              flush=True)
+                    for story in steps:
+                        outcome = stories.attempt(story, store)
+                        print(f"{story.__name__},{name}: {outcome}", flush=True)
+                        if outcome.startswith("SKIPPED"):
+                            status = stories.SKIPPED
+                        elif outcome != "passed":
+                            return 1
                 os.chdir(ROOT)
-    return 0
+    return status
 
 
 if __name__ == "__main__":

@@ -13,12 +13,15 @@ from __future__ import annotations
 import json
 import os
 import shutil
-import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
+from pathlib import Path
 
-import e2e_process_rig as rig
-from e2e_process_rig import Skipped, need
+from clusters import stories
+from clusters.checks import PATIENCE_S, SLOW, Skipped, need
+from clusters.processes import Process
+from clusters.programs import call
+from clusters.quad import MACS, Memif, Netns, Quad
 
 CLOCK = r"""
 #define _GNU_SOURCE
@@ -35,39 +38,26 @@ int clock_gettime(clockid_t id, struct timespec *t)
 }
 """
 
-programs = ""
+
+def cluster_of(folder: Path, net: Netns | Memif, options: Sequence[str] = ()) -> Quad:
+    return Quad(folder, net, "pbft", options)
 
 
-def memif(folder: str) -> rig.Memif:
-    return rig.Memif(folder, os.path.join(programs, "oskr-switch"))
-
-
-def cluster_of(folder: str, net: rig.Network, options: Sequence[str] = ()) -> rig.Cluster:
-    return rig.Cluster(programs, folder, net, "pbft", options)
-
-
-def line_of(process: rig.Process, words: str) -> str:
+def line_of(process: Process, words: str) -> str:
     """The one line that has them."""
     lines = [line for line in process.text().splitlines() if words in line]
     need(len(lines) == 1, f"{len(lines)} lines have '{words}': {process.tail()}")
     return lines[0]
 
 
-def others_of(replica: rig.Process) -> dict[str, int]:
-    prefix = next(w for w in replica.words if w.startswith("--file-prefix=")).split("=", 1)[1]
-    rows: dict[str, int] = rig.telemetry(prefix, "/oskr/others")["/oskr/others"]
-    return rows
-
-
-def odd_options(folder: str) -> None:
+def odd_options(folder: Path) -> None:
     """A replica with other options is named by the others and by itself; so is each option."""
-    cluster = cluster_of(folder, memif(folder))
+    cluster = cluster_of(folder, Memif(folder))
     cases = [(["--auth", "sign"], "--auth sign", "--auth mac"),
              (["--checkpoint-interval", "64"], "--checkpoint-interval 64",
               "--checkpoint-interval "),
              (["--mode", "zyzzyva"], "--mode zyzzyva", "--mode pbft")]
-    try:
-        cluster.net.wait()
+    with cluster:
         for index in range(3):
             cluster.start(index)
         for number, (words, odd, usual) in enumerate(cases):
@@ -75,13 +65,13 @@ def odd_options(folder: str) -> None:
             cluster.options = common + words + ["--state", f"{folder}/{number}.ran"]
             cluster.start(3)
             cluster.options = common
-            cluster.replicas[3].wait_text(f"replicas 0, 1, 2 have {usual}")
+            cluster.processes[3].wait_text(f"replicas 0, 1, 2 have {usual}")
             need(f"this one has {odd}: it takes no part until" in
-                 line_of(cluster.replicas[3], "this one has"), cluster.replicas[3].tail())
+                 line_of(cluster.processes[3], "this one has"), cluster.processes[3].tail())
             for index in range(3):
-                cluster.replicas[index].wait_text(f"replica 3 has {odd}, this one has {usual}")
-                line_of(cluster.replicas[index], f"replica 3 has {odd}")
-            rows = others_of(cluster.replicas[0])
+                cluster.processes[index].wait_text(f"replica 3 has {odd}, this one has {usual}")
+                line_of(cluster.processes[index], f"replica 3 has {odd}")
+            rows = cluster.telemetry(0, "/oskr/others")
             # From its second start on, its peers know that it has lost its memory.
             known = ("/heard", "3/lost", "3/recovering") if number > 0 else ("/heard",)
             # After a while it says that it has no quorum of replicas like itself.
@@ -93,101 +83,86 @@ def odd_options(folder: str) -> None:
             time.sleep(2.5)
         cluster.client(["-t", "4"])
         cluster.end_all()
-    finally:
-        cluster.close()
-        cluster.net.close()
 
 
-def own_application(folder: str) -> None:
+def own_application(folder: Path) -> None:
     """Replicas and clients run the bank of docs/examples; one that has another file says so."""
     source = os.path.abspath(os.path.join(__file__, "../../.."))
     files = {"bank": "docs/examples/bank.c", "other": "tests/e2e/app_faults.c"}
     for name, file in files.items():
-        rig.call("cc", "-shared", "-fPIC", "-I" + os.path.join(source, "engine"),
-                 "-o", f"{folder}/{name}.so", os.path.join(source, file))
-    cluster = cluster_of(folder, memif(folder), ["--app", f"{folder}/bank.so"])
-    try:
-        cluster.net.wait()
+        call("cc", "-shared", "-fPIC", "-I" + os.path.join(source, "engine"),
+             "-o", f"{folder}/{name}.so", os.path.join(source, file))
+    with cluster_of(folder, Memif(folder), ["--app", f"{folder}/bank.so"]) as cluster:
         for index in range(3):
             cluster.start(index)
         common = cluster.options
         cluster.options = ["--app", f"{folder}/other.so"]
         cluster.start(3)
         cluster.options = common
-        cluster.replicas[3].wait_text("have --app FILE.so of another name or version, this one has "
-                                      "--app faulty, version 0: it takes no part until")
-        cluster.replicas[0].wait_text("replica 3 has --app FILE.so of another name or version, "
-                                      "this one has --app bank, version 1")
+        cluster.processes[3].wait_text("have --app FILE.so of another name or version, this one "
+                                       "has --app faulty, version 0: it takes no part until")
+        cluster.processes[0].wait_text("replica 3 has --app FILE.so of another name or version, "
+                                       "this one has --app bank, version 1")
         cluster.client(["-t", "4"])
         cluster.end_all()
-    finally:
-        cluster.close()
-        cluster.net.close()
 
 
-def one_process_an_identity(folder: str) -> None:
+def one_process_an_identity(folder: Path) -> None:
     """A second replica, a second client with the same key: refused, and the first goes on."""
-    cluster = cluster_of(folder, memif(folder))
-    try:
+    with cluster_of(folder, Memif(folder)) as cluster:
         cluster.start_all()
-        first = cluster.replicas[0]
+        first = cluster.processes[0]
         cluster.start(0)
-        second, cluster.replicas[0] = cluster.replicas[0], first
-        need(second.child.wait(rig.START_S) == 2, f"the second replica: {second.tail()}")
+        second, cluster.processes[0] = cluster.processes[0], first
+        need(second.wait(PATIENCE_S) == 2, f"the second replica: {second.tail()}")
         need("quad-0.pem: another process runs as replica 0 with this key" in second.text(),
              second.tail())
         client = cluster.client_begin(["-d", "8", "--warm", "0.2", "-t", "4"])
         client.wait_text("run ")
-        other = rig.Process(cluster.words("oskr-client", len(rig.MACS), ["-d", "1"]),
-                            os.path.join(folder, "other.log"))
-        need(other.child.wait(rig.START_S) == 2, f"the second client: {other.tail()}")
+        other = Process(cluster.words("oskr-client", len(MACS), ["-d", "1"]),
+                        os.path.join(folder, "other.log"))
+        need(other.wait(PATIENCE_S) == 2, f"the second client: {other.tail()}")
         need("another process runs as client node 0" in other.text(), other.tail())
         cluster.client_result(client)
         cluster.end_all()
-    finally:
-        cluster.close()
-        cluster.net.close()
 
 
-def one_index_two_hosts(folder: str) -> None:
+def one_index_two_hosts(folder: Path) -> None:
     """The same key on two machines: who came first is told by the replicas, and ends."""
-    cluster = cluster_of(folder, rig.Netns(folder))
+    cluster = cluster_of(folder, Netns())
     elsewhere = os.path.join(folder, "elsewhere")
     os.mkdir(elsewhere)
     for name in os.listdir(folder):
         if name.startswith("quad"):
             shutil.copy(os.path.join(folder, name), elsewhere)
-    try:
+    with cluster:
         cluster.start_all()
         first = cluster.client_begin(["-d", "120", "--warm", "0.2", "-t", "4"])
         first.wait_text("run ")
         cluster.file, here = os.path.join(elsewhere, "quad"), cluster.file
-        second = rig.Process(cluster.words("oskr-client", 5, ["-d", "1", "-t", "4"]),
-                             os.path.join(folder, "second.log"))
+        second = Process(cluster.words("oskr-client", 5, ["-d", "1", "-t", "4"]),
+                         os.path.join(folder, "second.log"))
         cluster.file = here
-        need(second.child.wait(rig.START_S) == 0, f"the later client: {second.tail()}")
-        need(first.child.wait(rig.START_S) == 1, f"the earlier client: {first.tail()}")
+        need(second.wait(PATIENCE_S) == 0, f"the later client: {second.tail()}")
+        need(first.wait(PATIENCE_S) == 1, f"the earlier client: {first.tail()}")
         last = first.text().splitlines()[-1]
         need("another process with this --index and key" in last, f"its last line: {last}")
         cluster.end_all()
-    finally:
-        cluster.close()
-        cluster.net.close()
 
 
-def clock_ahead(folder: str) -> None:
+def clock_ahead(folder: Path) -> None:
     """A client that ran with its clock a day ahead comes back with the right time."""
     compiler = shutil.which("cc") or shutil.which("gcc") or shutil.which("clang")
-    if compiler is None or rig.SLOW > 1:
+    if compiler is None or SLOW > 1:
         raise Skipped("no compiler for another clock, or a sanitizer that must come first")
     library = os.path.join(folder, "clock.so")
     source = os.path.join(folder, "clock.c")
     with open(source, "w", encoding="ascii") as file:
         file.write(CLOCK)
-    rig.call(compiler, "-shared", "-fPIC", "-o", library, source, "-ldl")
-    cluster = cluster_of(folder, memif(folder), ["-w", "ycsb-a"])
+    call(compiler, "-shared", "-fPIC", "-o", library, source, "-ldl")
+    cluster = cluster_of(folder, Memif(folder), ["-w", "ycsb-a"])
     client = ["-t", "4", "--records", "100"]
-    try:
+    with cluster:
         cluster.start_all()
         os.environ["LD_PRELOAD"] = library
         try:
@@ -199,24 +174,20 @@ def clock_ahead(folder: str) -> None:
         for index in range(4):
             cluster.kill(index)
             cluster.start(index)
-            cluster.replicas[index].wait_text("restarted without its memory")
+            cluster.processes[index].wait_text("restarted without its memory")
             need(cluster.client(client)["wrong"] == 0, f"wrong answers without {index}")
-            cluster.replicas[index].wait_text("has recovered")
+            cluster.processes[index].wait_text("has recovered")
         cluster.end_all()
-    finally:
-        cluster.close()
-        cluster.net.close()
 
 
-def larger_values(folder: str) -> None:
+def larger_values(folder: Path) -> None:
     """Values lie there that are larger than the client's own: it gets its answers."""
-    cluster = cluster_of(folder, memif(folder), ["-w", "ycsb-e"])
-    try:
+    with cluster_of(folder, Memif(folder), ["-w", "ycsb-e"]) as cluster:
         cluster.start_all()
         cluster.client(["--records", "1000", "-t", "8"])
         client = cluster.client_begin(["--records", "100", "--record-size", "16", "-t", "8",
                                        "-d", "1", "--warm", "0.2"])
-        client.child.wait(120 * rig.SLOW)
+        client.wait(120 * SLOW)
         # It says so before it begins, and once more as the reason for its exit status.
         said = [i for i, line in enumerate(client.text().splitlines())
                 if "replicas may answer with up to" in line]
@@ -226,44 +197,41 @@ def larger_values(folder: str) -> None:
         # Others' values are no right answers to it, but answers.
         need(result["operations"] > 100 and result["errors"] == result["wrong"], client.tail())
         cluster.end_all()
-    finally:
-        cluster.close()
-        cluster.net.close()
 
 
-def path_of_less(folder: str) -> None:
+def path_of_less(folder: Path) -> None:
     """Interfaces of MTU 1500, and a network that carries 1400: right beside them, or between two
     switches, where nothing but a whole frame can tell."""
-    net = rig.Netns(folder)
+    net = Netns()
     cluster = cluster_of(folder, net)
     bridge = ["ip", "-n", f"{net.name}-b", "link"]
     # Where packet filters see bridged frames, the kernel cuts long ones and joins them again.
     filters = "/proc/sys/net/bridge/bridge-nf-call-iptables"
-    rig.call("ip", "netns", "exec", f"{net.name}-b", "sh", "-c",
-             f"test ! -e {filters} || echo 0 > {filters}")
-    ports = [f"p{i}" for i in range(len(rig.MACS) + 1)]
+    call("ip", "netns", "exec", f"{net.name}-b", "sh", "-c",
+         f"test ! -e {filters} || echo 0 > {filters}")
+    ports = [f"p{i}" for i in range(len(MACS) + 1)]
 
-    def client_run(*ours: str) -> list[rig.Process]:
+    def client_run(*ours: str) -> list[Process]:
         cluster.start_all()
         client = cluster.client_begin(["-d", "2", "--warm", "0.2", "-t", "1", *ours])
         cluster.client_result(client)
-        return [client, *cluster.replicas.values()]
+        return [client, *cluster.processes.values()]
 
-    try:
+    with cluster:
         for port in ports:
-            rig.call(*bridge, "set", port, "mtu", "1400")
+            call(*bridge, "set", port, "mtu", "1400")
         for process in client_run():
             line_of(process, "carries frames of --mtu 1400, not of 1500")
         cluster.end_all()
-        rig.call(*bridge, "add", "br1", "type", "bridge")
-        rig.call(*bridge, "add", "x0", "mtu", "1400", "type", "veth", "peer", "name", "x1", "mtu",
-                 "1400")
+        call(*bridge, "add", "br1", "type", "bridge")
+        call(*bridge, "add", "x0", "mtu", "1400", "type", "veth", "peer", "name", "x1", "mtu",
+             "1400")
         for port, master in [("x0", "br0"), ("x1", "br1"), ("br1", "")]:
-            rig.call(*bridge, "set", port, *(["master", master] if master else []), "up")
+            call(*bridge, "set", port, *(["master", master] if master else []), "up")
         for port in ports:
-            rig.call(*bridge, "set", port, "mtu", "1500")
+            call(*bridge, "set", port, "mtu", "1500")
         for port in ports[2:]:
-            rig.call(*bridge, "set", port, "master", "br1")
+            call(*bridge, "set", port, "master", "br1")
         cluster.options = ["--life", "2"]
         client, *replicas = client_run()
         line_of(client, "frames of --mtu 1500 do not pass between here and 2 of 4 replicas")
@@ -274,22 +242,8 @@ def path_of_less(folder: str) -> None:
         for process in client_run("-t", "4"):
             need("of --mtu" not in process.text(), process.tail())
         cluster.end_all()
-    finally:
-        cluster.close()
-        net.close()
-
-
-STORIES: list[Callable[[str], None]] = [
-    odd_options, own_application, one_process_an_identity, one_index_two_hosts, clock_ahead,
-    larger_values, path_of_less]
-
-
-def main() -> int:
-    global programs
-    programs = os.path.abspath(sys.argv[1])
-    chosen = [s for s in STORIES if len(sys.argv) < 3 or s.__name__ in sys.argv[2:]]
-    return rig.stories_run(chosen)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    stories.main([odd_options, own_application, one_process_an_identity, one_index_two_hosts,
+                  clock_ahead, larger_values, path_of_less])

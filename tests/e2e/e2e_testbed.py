@@ -9,10 +9,11 @@ from __future__ import annotations
 import copy
 import json
 import subprocess
-import sys
-import tempfile
 from pathlib import Path
 from typing import Any
+
+from clusters import stories
+from clusters.programs import build
 
 ROOT = Path(__file__).resolve().parents[2]
 TIMEOUT_S = 300
@@ -273,36 +274,16 @@ def measured_cryptography_makes_a_costs_file(rig: Rig) -> None:
     rig.run("-m unreplicated-signed -d 0.5 -t 1", {**costs(), **measured})
 
 
-STORIES = (
-    idle_latency_is_each_modes_message_delays,
-    the_matrix_and_the_leaders_uplink_hold,
-    each_cost_is_charged_as_often_as_its_work_is_done,
-    nodes_have_cores_of_their_own_unless_they_share_one,
-    a_log_is_charged_by_slot_and_by_byte,
-    nodes_on_one_core_evict_each_others_state,
-    helpers_share_signatures_and_pillars_share_ordering,
-    a_trusted_counter_takes_virtual_time,
-    an_open_loop_keeps_its_rate,
-    every_mode_runs_at_its_largest_size,
-    thousands_of_clients_get_checked_answers,
-    the_seed_determines_the_result,
-    a_crashed_leader_is_replaced_and_returns,
-    partitions_and_slow_leaders_take_effect,
-    a_full_queue_drops_and_clients_recover,
-    a_perfect_network_loses_nothing,
-    bad_costs_and_options_get_one_line,
-    measured_cryptography_makes_a_costs_file,
-)
-
-
-def main() -> None:
-    with tempfile.TemporaryDirectory(prefix="oskr-") as folder:
-        rig = Rig(Path(sys.argv[1]).resolve(), Path(folder))
-        for story in STORIES:
-            if len(sys.argv) == 2 or story.__name__ in sys.argv[2:]:
-                story(rig)
-                print(f"ok: {story.__name__.replace('_', ' ')}", flush=True)
-
-
 if __name__ == "__main__":
-    main()
+    stories.main([idle_latency_is_each_modes_message_delays, the_matrix_and_the_leaders_uplink_hold,
+                  each_cost_is_charged_as_often_as_its_work_is_done,
+                  nodes_have_cores_of_their_own_unless_they_share_one,
+                  a_log_is_charged_by_slot_and_by_byte, nodes_on_one_core_evict_each_others_state,
+                  helpers_share_signatures_and_pillars_share_ordering,
+                  a_trusted_counter_takes_virtual_time, an_open_loop_keeps_its_rate,
+                  every_mode_runs_at_its_largest_size, thousands_of_clients_get_checked_answers,
+                  the_seed_determines_the_result, a_crashed_leader_is_replaced_and_returns,
+                  partitions_and_slow_leaders_take_effect, a_full_queue_drops_and_clients_recover,
+                  a_perfect_network_loses_nothing, bad_costs_and_options_get_one_line,
+                  measured_cryptography_makes_a_costs_file],
+                 setting=lambda folder: Rig(build(), folder))

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """TLS for Redis clients, with redis-cli, redis-py and Python's ssl module.
 
-    PYTHONPATH=tests e2e_tls.py BUILD_FOLDER [STORY...]
+    e2e_tls.py BUILD_FOLDER [STORY...]
 """
 from __future__ import annotations
 
@@ -12,23 +12,26 @@ import signal
 import socket
 import ssl
 import subprocess
-import sys
 from pathlib import Path
 
-import e2e_listen
-from e2e_front_end import SMALL, Client, bulk, command
-from e2e_listen import MIB, RUN_S, Service
-from e2e_process_rig import Failed, cpus, need
-from e2e_quorum import front_end, until
+from clusters import stories
+from clusters.checks import PATIENCE_S, Failed, need, until
+from clusters.clients import MIB, Client, bulk, command, python_redis
+from clusters.programs import build, cpus
+from clusters.quad import Memif, Quad
+from clusters.store import Store, command_line
+import free_ports
+
+SMALL = ("-m", "unreplicated", "--app-memory", "16")
 
 P256 = "ec -pkeyopt ec_paramgen_curve:P-256"
 
 
-def openssl(folder: str, words: str) -> None:
+def openssl(folder: Path, words: str) -> None:
     subprocess.run(["openssl", *words.split()], cwd=folder, check=True, capture_output=True)
 
 
-def issue(folder: str, name: str, issuer: str = "", days: int = 2, kind: str = P256) -> None:
+def issue(folder: Path, name: str, issuer: str = "", days: int = 2, kind: str = P256) -> None:
     """Writes NAME.key and NAME.crt; the latter ends with the issuer, unless that is the root."""
     Path(folder, "extensions").write_text(
         "basicConstraints=critical,CA:TRUE\nkeyUsage=keyCertSign\n" if name.endswith("ca")
@@ -42,14 +45,14 @@ def issue(folder: str, name: str, issuer: str = "", days: int = 2, kind: str = P
             chain.write(Path(folder, f"{issuer}.crt").read_text())
 
 
-def server_options(folder: str) -> list[str]:
+def server_options(folder: Path) -> list[str]:
     issue(folder, "ca")
     issue(folder, "middle-ca", "ca")
     issue(folder, "server", "middle-ca")
     return ["--tls-cert", f"{folder}/server.crt", "--tls-key", f"{folder}/server.key"]
 
 
-def context_of(folder: str, own: str = "") -> ssl.SSLContext:
+def context_of(folder: Path, own: str = "") -> ssl.SSLContext:
     context = ssl.create_default_context(cafile=f"{folder}/ca.crt")
     if own:
         context.load_cert_chain(f"{folder}/{own}.crt", f"{folder}/{own}.key")
@@ -58,7 +61,7 @@ def context_of(folder: str, own: str = "") -> ssl.SSLContext:
 
 class Secure(Client):
     def __init__(self, port: int, context: ssl.SSLContext) -> None:
-        plain = socket.create_connection(("127.0.0.1", port), timeout=RUN_S)
+        plain = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S)
         self.link = self.tls = context.wrap_socket(
             plain, server_hostname="localhost", suppress_ragged_eofs=False)
         self.file = self.link.makefile("rb")
@@ -79,9 +82,9 @@ def closed(link: socket.socket) -> None:
             pass
 
 
-def real_clients(folder: str) -> None:
-    redis = e2e_listen.python_redis()
-    with Service(folder, *SMALL, *server_options(folder)) as store:
+def real_clients(folder: Path) -> None:
+    redis = python_redis()
+    with Store(folder, *SMALL, *server_options(folder)) as store:
         need(store.cli("--tls", "--cacert", f"{folder}/ca.crt", "set", "a", "1") == "OK", "set")
         need("requires TLS" in store.cli("ping"), "a plain-text client is not told")
         library = redis.Redis(port=store.port, ssl=True, ssl_ca_certs=f"{folder}/ca.crt")
@@ -109,66 +112,68 @@ def real_clients(folder: str) -> None:
         need(library.info()["tls_handshakes_failed"] == 1, "INFO does not count the refusal")
 
 
-def client_certificates(folder: str) -> None:
+def client_certificates(folder: Path) -> None:
     """Of oskr-client, whose replicas are other processes."""
     options = [*server_options(folder), "--tls-ca", f"{folder}/ca.crt"]
     issue(folder, "user", "middle-ca")
     issue(folder, "expired", "ca", days=-1)
     issue(folder, "stranger")
-    with front_end(folder, *options, "--quorum-timeout", "0") as store:
-        store.cluster.start_all()
-        store.front.wait_text("try: redis-cli --tls")
+    with Quad(folder, Memif(folder), "pbft") as cluster:
+        front, port = cluster.front_end(*options, "--quorum-timeout", "0")
+        cluster.start_all()
+        front.wait_text("try: redis-cli --tls")
         for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
             for own in ("expired", "", "stranger", "user"):
                 context = context_of(folder, own)
                 context.maximum_version = version
                 if own == "user":
-                    Secure(store.port, context).lines("incr n", ":")
+                    Secure(port, context).lines("incr n", ":")
                 else:
-                    refused(store.port, context)
-        store.front.wait_text("failed: certificate has expired")
+                    refused(port, context)
+        front.wait_text("failed: certificate has expired")
         shutil.copy(f"{folder}/stranger.crt", f"{folder}/ca.crt")
-        store.front.child.send_signal(signal.SIGHUP)
-        store.front.wait_text("has reloaded")
-        refused(store.port, context)
+        front.send_signal(signal.SIGHUP)
+        front.wait_text("has reloaded")
+        refused(port, context)
+        need(front.end() == 0, front.last_words())
 
 
-def reload_reaches_every_front_end(folder: str) -> None:
+def reload_reaches_every_front_end(folder: Path) -> None:
     lcores = ["--lcores", f"(0-2)@({','.join(map(str, cpus()))})"]
     options = ["--front-ends", "2", "--idle", "sleep", *server_options(folder)]
     issue(folder, "renewed", "ca", kind="rsa:2048")
     context = context_of(folder)
-    with Service(folder, *SMALL, *options, eal=lcores) as store:
+    with Store(folder, *SMALL, *options, eal=lcores) as store:
         old = Secure(store.port, context)
         for end, logged, name in (("crt", "does not match", "server"),
                                   ("key", "has reloaded", "renewed")):
             shutil.copy(f"{folder}/renewed.{end}", f"{folder}/server.{end}")
-            store.process.child.send_signal(signal.SIGHUP)
+            store.process.send_signal(signal.SIGHUP)
             until(logged, lambda: store.process.text().count(logged) == 2)
             names = {Secure(store.port, context).server_name() for _ in range(20)}
             need(names == {name}, f"after '{logged}': {names}")
             old.lines("incr n", ":")
 
 
-def hangup_ends_a_plain_server(folder: str) -> None:
-    process = Service(folder, *SMALL).process
+def hangup_ends_a_plain_server(folder: Path) -> None:
+    process = Store(folder, *SMALL).process
     try:
         process.wait_text("try:")
-        process.child.send_signal(signal.SIGHUP)
-        need(process.child.wait(RUN_S) == -signal.SIGHUP, "SIGHUP is caught without TLS")
+        process.send_signal(signal.SIGHUP)
+        need(process.wait(PATIENCE_S) == -signal.SIGHUP, "SIGHUP is caught without TLS")
     finally:
-        process.child.kill()
+        process.kill()
 
 
-def unfinished_handshakes_are_bounded(folder: str) -> None:
+def unfinished_handshakes_are_bounded(folder: Path) -> None:
     options, context = server_options(folder), context_of(folder)
-    with Service(folder, *SMALL, *options, "--idle-timeout", "0.5") as store:
+    with Store(folder, *SMALL, *options, "--idle-timeout", "0.5") as store:
         silent, slow = store.connect(), store.connect()
         with contextlib.suppress(ConnectionError):
             slow.sendall(b"\x16\x03\x01\x3f\x00")
             until("the timeout", lambda: slow.send(b"\0") != 1)
         closed(silent)
-    with Service(folder, *SMALL, *options, "--max-connections", "4") as store:
+    with Store(folder, *SMALL, *options, "--max-connections", "4") as store:
         client = Secure(store.port, context)
         client.lines("ping", "+PONG")
         idlers = [store.connect() for _ in range(3)]
@@ -182,7 +187,7 @@ def unfinished_handshakes_are_bounded(folder: str) -> None:
         closed(idlers[0])
         store.process.wait_text("--max-connections is reached")
         client.lines("ping", "+PONG")
-    with Service(folder, *SMALL, *options) as store:
+    with Store(folder, *SMALL, *options) as store:
         begun = [store.connect() for _ in range(513)]
         for link in begun:
             link.sendall(b"\x16")
@@ -190,21 +195,21 @@ def unfinished_handshakes_are_bounded(folder: str) -> None:
         Secure(store.port, context).lines("ping", "+PONG")
 
 
-def handshakes_do_not_starve_clients(folder: str) -> None:
+def handshakes_do_not_starve_clients(folder: Path) -> None:
     options, context = server_options(folder), context_of(folder)
     outgoing = ssl.MemoryBIO()
     with contextlib.suppress(ssl.SSLWantReadError):
         context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname="localhost").do_handshake()
     hello = outgoing.read()
-    with Service(folder, "-m", "vr", "--app-memory", "8", *options) as store:
+    with Store(folder, "-m", "vr", "--app-memory", "8", *options) as store:
         client, flood = Secure(store.port, context), [store.connect() for _ in range(100)]
         until("all", lambda: client.info("clients")["connected_clients"] == "101")
-        store.process.child.send_signal(signal.SIGSTOP)
+        store.process.send_signal(signal.SIGSTOP)
         for link in flood:
             link.sendall(hello)
             link.shutdown(socket.SHUT_WR)
         client.link.sendall(b"incr n\r\ninfo stats\r\n")
-        store.process.child.send_signal(signal.SIGCONT)
+        store.process.send_signal(signal.SIGCONT)
         client.expect(b"", b":1\r\n")
         stats = client.file.read(int(client.file.readline()[1:]) + 2)
         need(b"tls_handshakes_failed:100\r" not in stats, "a command waited for all handshakes")
@@ -212,7 +217,7 @@ def handshakes_do_not_starve_clients(folder: str) -> None:
         Secure(store.port, context).lines("incr n", ":2")
 
 
-def bad_files_are_refused(folder: str) -> None:
+def bad_files_are_refused(folder: Path) -> None:
     server_options(folder)
     issue(folder, "expired", "ca", days=-1)
     issue(folder, "weak", "ca", kind="rsa:1024")
@@ -226,25 +231,23 @@ def bad_files_are_refused(folder: str) -> None:
              "weak.crt weak.key": "too small", "cut.crt server.key": "damaged",
              "fifo server.key": "regular file", "server.crt server.key ca.key": "--tls-ca",
              "server.crt server.key expired.crt": "expired on 2"}
-    port = e2e_listen.port_free()
+    port = free_ports.take()
     for files, expected in cases.items():
         options = [word for pair in zip(("--tls-cert", "--tls-key", "--tls-ca"), files.split())
                    for word in pair]
-        words = e2e_listen.words([*SMALL, "--listen", f"127.0.0.1:{port}", *options], port)
-        done = subprocess.run(words, cwd=folder, capture_output=True, text=True, timeout=RUN_S,
+        words = command_line([*SMALL, "--listen", f"127.0.0.1:{port}", *options])
+        done = subprocess.run(words, cwd=folder, capture_output=True, text=True, timeout=PATIENCE_S,
                               check=False)
         need(done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1,
              f"{files}: status {done.returncode}: {done.stderr}")
 
 
-def library_needs_no_libssl(folder: str) -> None:
-    library = Path(e2e_listen.build, "engine/liboskr/liboskr.so").read_bytes()
+def library_needs_no_libssl(folder: Path) -> None:
+    library = Path(build(), "engine/liboskr/liboskr.so").read_bytes()
     need(b"libssl" not in library, "liboskr depends on libssl")
 
 
 if __name__ == "__main__":
-    e2e_listen.STORIES[:] = [
-        real_clients, client_certificates, reload_reaches_every_front_end,
-        hangup_ends_a_plain_server, unfinished_handshakes_are_bounded,
-        handshakes_do_not_starve_clients, bad_files_are_refused, library_needs_no_libssl]
-    sys.exit(e2e_listen.main())
+    stories.main([real_clients, client_certificates, reload_reaches_every_front_end,
+                  hangup_ends_a_plain_server, unfinished_handshakes_are_bounded,
+                  handshakes_do_not_starve_clients, bad_files_are_refused, library_needs_no_libssl])

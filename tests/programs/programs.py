@@ -1,16 +1,17 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs software that was written for Redis on the store. It needs deploy/setup.sh --programs."""
+"""Runs software that was written for Redis on the store. It needs deploy/setup.sh --programs.
+
+    programs.py BUILD [runs,STORY,MODE...]
+"""
 from __future__ import annotations
 
-import argparse
 import functools
-import signal
 import subprocess
-import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
+from clusters import stories
 from stage import HERE, Stage
 import free_ports
 import locks
@@ -32,23 +33,10 @@ STORIES: dict[str, Callable[[Stage], str]] = {
     **{name: functools.partial(queues.killed_leaders, name=name) for name in queues.PROGRAMS}}
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("build", type=Path, help="build directory")
-    parser.add_argument("mode")
-    parser.add_argument("stories", nargs="+", choices=STORIES)
-    options = parser.parse_args()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    for name in options.stories:
-        with tempfile.TemporaryDirectory(prefix="oskr-programs-") as folder, \
-                Stage(options.build.resolve(), Path(folder), options.mode) as stage:
-            try:
-                print(f"{name} on {options.mode}: {STORIES[name](stage)}", flush=True)
-            except AssertionError:
-                for log in sorted(stage.folder.glob("*.log")):
-                    print(f"---- {log.name}", *stage.lines(log.name)[-15:], sep="\n")
-                raise
+def runs(folder: Path, name: str, mode: str) -> None:
+    with Stage(folder, mode) as stage:
+        print(STORIES[name](stage))
 
 
 if __name__ == "__main__":
-    main()
+    stories.main([runs], cases=[f"runs,{name},raft" for name in STORIES])

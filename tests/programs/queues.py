@@ -40,7 +40,7 @@ class Queue:
     def give(self, end: int) -> None:
         """Has the producer enqueue all jobs below `end`."""
         print(*(f"{number}\n" for number in range(self.given, end)), sep="", end="", flush=True,
-              file=self.stage.running[self.name].stdin)
+              file=self.stage.processes[self.name].stdin)
         self.given = end
 
     def acknowledged(self) -> list[str]:

@@ -84,6 +84,15 @@ class Nodes(Group[str]):
         return call("redis-cli", "-p", self.port, *words).strip()
 
 
+def two_front_ends(folder: Path, mode: str, quorum_s: int = 0) -> Nodes:
+    """A running store of 8 MiB, in a subdirectory named after the mode."""
+    nodes = Nodes(folder / mode, mode)
+    nodes.replicas(*range(nodes.count), words=["--app-memory", "8"])
+    for name in "c0", "c1":
+        nodes.front("--quorum-timeout", quorum_s, name=name)
+    return nodes
+
+
 class Switched(Nodes):
     """On memif. The process `switch` joins the ports, and is the sequencer."""
 
@@ -116,6 +125,10 @@ class Switched(Nodes):
             index = int(name[1:])
             words += [*self.storage(index), "--state", str(self.host(index) / "ran")]
         return words
+
+    def preload(self, **variables: str) -> None:
+        """Later processes get the faults of tests/e2e/shim.c that these variables select."""
+        self.environment.update(LD_PRELOAD=program("tests/e2e/shim.so"), **variables)
 
     def switch(self) -> None:
         names = [f"r{i}" for i in range(self.count)] + ["c0"]

@@ -21,7 +21,7 @@ def use(folder: str | Path) -> None:
     global chosen
     chosen = Path(folder).resolve()
     os.environ["PATH"] = f"{chosen}:{os.environ['PATH']}"
-    for name in "OSKR_BUNDLE", "OSKR_ADMIN":
+    for name in "OSKR_BUNDLE", "OSKR_ADMIN", "OSKR_CLUSTER", "OSKR_KEY":
         os.environ.pop(name, None)
 
 

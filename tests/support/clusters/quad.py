@@ -12,9 +12,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+import free_ports
 import modes
 from . import DEPLOY
-from .checks import PATIENCE_S, Failed, Skipped, need
+from .checks import PATIENCE_S, Failed, Skipped, enough, need, stretched
 from .nodes import memif_port, switch_arguments
 from .processes import Group, Process
 from .programs import EAL, KEYGEN, build, call, cpus, program, run
@@ -159,14 +160,25 @@ class Quad(Group[int]):
         return Process(self.words("oskr-client", len(MACS), ["--json", str(out), *ours]),
                        self.folder / "client.log")
 
+    def front_end(self, *options: str) -> tuple[Process, int]:
+        """Makes later replicas a store. Returns its front end, and the port for Redis clients."""
+        port = free_ports.take()
+        front = self.client_begin(["--listen", f"127.0.0.1:{port}", *options])
+        self.options = ["--workload", "store", "--app-memory", "8"]
+        return front, port
+
     def client_result(self, client: Process) -> dict[str, Any]:
-        need(client.wait(PATIENCE_S) == 0, client.last_words())
-        result: dict[str, Any] = json.loads((self.folder / "out.json").read_text())
-        need(result["errors"] == 0 and result["operations"] > 0, f"no clean run: {client.tail()}")
+        status, out = client.wait(stretched(PATIENCE_S)), self.folder / "out.json"
+        need(out.exists() and out.stat().st_size > 0, client.last_words())
+        result: dict[str, Any] = json.loads(out.read_text())
+        need(result["errors"] == 0, f"no clean run: {client.tail()}")
+        enough(result["operations"] > 0, f"no operations: {client.tail()}")
+        need(status == 0, client.last_words())
         return result
 
     def client(self, ours: Sequence[str] = ()) -> dict[str, Any]:
-        return self.client_result(self.client_begin(["-d", "1", "--warm", "0.2", *ours]))
+        return self.client_result(
+            self.client_begin(["-d", str(stretched(1)), "--warm", "0.2", *ours]))
 
     def end_all(self) -> None:
         """Each replica must end cleanly."""

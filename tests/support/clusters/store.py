@@ -16,6 +16,11 @@ def command_line(options: Sequence[object], eal: Sequence[str] = ()) -> list[str
     return [program("oskr-cluster"), *EAL, *eal, "-m", "512", "--", *map(str, options)]
 
 
+def judged(*histories: object) -> None:
+    """What the clients of tests/redis_history were told must be one linearizable history."""
+    call(program("oskr-linear"), "--check", "search", *histories)
+
+
 class Store:
     """It listens within the `with` block, and must then end cleanly unless it is doomed."""
 

@@ -15,17 +15,20 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NoReturn
 
-from . import processes, programs
-from .checks import Skipped
+from . import checks, processes, programs
+from .checks import STRETCHES, Skipped, TooShort
 
 Story = Callable[..., object]
 SKIPPED = 77  # meson's exit status for it
 
 
 def main(stories: Sequence[Story] = (), each_mode: Sequence[Story] = (),
-         cases: Sequence[str] = ()) -> NoReturn:
+         cases: Sequence[str] = (), setting: Story | None = None) -> NoReturn:
     """Runs what the command line names. By default that is `cases`, if there are any; otherwise
-    each of `stories`, and each of `each_mode` with the name of every mode."""
+    each of `stories`, and each of `each_mode` with the name of every mode.
+
+    With `setting`, a story gets setting(directory) in place of the directory.
+    """
     known = {story.__name__: story for story in [*stories, *each_mode]}
     named = [word for word in sys.argv[2:] if word != "--except"]
     if len(sys.argv) < 2 or not os.path.isdir(sys.argv[1]) or any(
@@ -39,29 +42,39 @@ def main(stories: Sequence[Story] = (), each_mode: Sequence[Story] = (),
         cases = cases or [story.__name__ for story in stories] + [
             f"{story.__name__},{mode}" for story in each_mode for mode in programs.modes_with()]
         named = [case for case in cases if case not in named]
-    verdicts = [play(case, known[case.split(",")[0]]) for case in named]
+    verdicts = [play(case, known[case.split(",")[0]], setting or Path) for case in named]
     print(f"{len(verdicts)} stories, {verdicts.count('FAILED')} failed, "
           f"{verdicts.count('SKIPPED')} skipped")
     sys.exit(1 if "FAILED" in verdicts or not verdicts else SKIPPED * ("SKIPPED" in verdicts))
 
 
-def play(case: str, story: Story) -> str:
-    """Prints one line, which tests/results.py reads, and before it the logs of a failure."""
+def play(case: str, story: Story, setting: Story) -> str:
+    """Prints its verdict as one line, which tests/results.py reads."""
     begin_s, begin_cpu_s = time.monotonic(), sum(os.times()[:4])
-    verdict, reason = "passed", ""
-    with tempfile.TemporaryDirectory(prefix="oskr-") as folder, contextlib.chdir(folder):
-        try:
-            story(Path(folder), *case.split(",")[1:])
-        except Skipped as skipped:
-            verdict, reason = "SKIPPED", f": {skipped}"
-        except Exception as fault:
-            verdict, reason = "FAILED", f": {fault!r:.300}"
-            for log in sorted(Path().rglob("*.log"), key=os.path.getmtime)[-8:]:
-                print(f"---- {log}\n{log.read_text(errors='replace')[-1200:]}")
-            traceback.print_exc(file=sys.stdout)
-        finally:
-            for process in filter(processes.Process.runs, processes.unreaped):
-                process.crash()
-    print(f"{case}: {verdict}{reason} ({time.monotonic() - begin_s:.1f} s, "
-          f"{sum(os.times()[:4]) - begin_cpu_s:.1f} s of CPU)", flush=True)
-    return verdict
+    for checks.stretch in STRETCHES:
+        with tempfile.TemporaryDirectory(prefix="oskr-") as folder, contextlib.chdir(folder):
+            try:
+                outcome = attempt(story, setting(Path(folder)), *case.split(",")[1:])
+            finally:
+                for process in filter(processes.Process.runs, processes.unreaped):
+                    process.crash()
+        print(f"{case}: {outcome} ({time.monotonic() - begin_s:.1f} s, "
+              f"{sum(os.times()[:4]) - begin_cpu_s:.1f} s of CPU)", flush=True)
+        if not outcome.startswith("too short"):
+            break
+    return outcome.split(":")[0]
+
+
+def attempt(story: Story, *arguments: object) -> str:
+    try:
+        story(*arguments)
+        return "passed"
+    except Skipped as skipped:
+        return f"SKIPPED: {skipped}"
+    except Exception as fault:
+        if isinstance(fault, TooShort) and checks.stretch != STRETCHES[-1]:
+            return f"too short: {fault!r:.300}"
+        for log in sorted(Path().rglob("*.log"), key=os.path.getmtime)[-8:]:
+            print(f"---- {log}\n{log.read_text(errors='replace')[-1200:]}")
+        traceback.print_exc(file=sys.stdout)
+        return f"FAILED: {fault!r:.300}"

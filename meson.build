@@ -86,14 +86,16 @@ foreach name : ['cluster', 'replica', 'client', 'sequencer', 'switch']
     include_directories: root_inc,
     link_with: [lib_lcore, lib_protocols, lib_engine, lib_crypto, lib_config],
     dependencies: [dpdk_dep, jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep],
-    c_args: march_args + lto_args, link_args: lto_link_args, install: true)}
+    c_args: march_args + lto_args, install: true,
+    link_args: name in get_option('lto') ? lto_link_args : [])}
 endforeach
 oskr_command = executable('oskr', 'lcore/main/oskr.c', command_sources, backup_sources,
   include_directories: root_inc,
   link_with: [lib_lcore, lib_dump, lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: [dpdk_dep, jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep,
     dependency('libcurl', version: '>=7.87')],
-  c_args: march_args + lto_args, link_args: lto_link_args, install: true)
+  c_args: march_args + lto_args, install: true,
+  link_args: 'oskr' in get_option('lto') ? lto_link_args : [])
 # Programs without DPDK, too, say what the CPU lacks.
 cpu_source = files('lcore/run/launch_cpu.c')
 oskr_kv = executable('oskr-kv', kv_sources, cpu_source, include_directories: root_inc,

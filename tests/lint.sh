@@ -2,18 +2,19 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Linters over the C and Python files that are newer than these checks:
-# clang-tidy, flake8, and mypy with type annotations demanded.
+# clang-tidy, flake8, and for Python outside the tests mypy with type annotations demanded.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 build=build
+named=()
 
 usage()
 {
 	cat <<-END
-	Usage: tests/lint.sh [--build DIR]
+	Usage: tests/lint.sh [--build DIR] [FILE...]
 
-	Lints all C and Python files but those that tests/lint-older.txt names.
+	Lints the FILEs, or all C and Python files, but not those that tests/lint-older.txt names.
 
 	  --build DIR  a configured build folder, for the compiler's arguments ($build)
 	  -h, --help   this text
@@ -32,6 +33,7 @@ while (($# > 0)); do
 		usage
 		exit 0
 		;;
+	[!-]*) named+=("$1") ;;
 	*)
 		echo "lint: unknown option '$1' (-h lists the options)" >&2
 		exit 2
@@ -53,7 +55,8 @@ done
 # Newer files with this suffix; tests/subproject is a build of its own.
 newer()
 {
-	git ls-files -co --exclude-standard -- "*$1" | sort -u | grep -vE '^tests/(vectors|subproject)/' |
+	git ls-files -co --exclude-standard -- "${named[@]}" | grep "\\$1\$" | sort -u |
+		grep -vE '^tests/(vectors|subproject)/' |
 		grep -vxFf tests/lint-older.txt | while read -r file; do
 		[[ ! -f $file ]] || printf '%s\n' "$file"
 	done
@@ -69,18 +72,26 @@ failed=0
 # no finding more.
 deep=(-Xclang -analyzer-config -Xclang max-nodes=50000)
 if ((${#sources[@]} > 0)); then
-	printf '%s\0' "${sources[@]}" | xargs -0 -n 1 -P "$(nproc)" clang-tidy -p "$build" --quiet \
+	# clang-tidy analyses a file once per compile command. The first one is the product's.
+	mkdir -p "$build/lint"
+	python3 -c '
+import json, sys
+first = {command["file"]: command for command in reversed(json.load(sys.stdin))}
+json.dump(list(first.values()), sys.stdout)' <"$build/compile_commands.json" \
+		>"$build/lint/compile_commands.json"
+	printf '%s\0' "${sources[@]}" | xargs -0 -n 1 -P "$(nproc)" clang-tidy -p "$build/lint" --quiet \
 		--extra-arg=-Wno-ignored-optimization-argument \
 		--extra-arg=-Wno-unknown-warning-option "${deep[@]/#/--extra-arg=}" 2>/dev/null ||
 		failed=1
 fi
 if ((${#pythons[@]} > 0)); then
 	flake8 --max-line-length 100 --extend-ignore E203,W503 "${pythons[@]}" || failed=1
-	# One at a time: scripts of different folders may have one name.
-	for file in "${pythons[@]}"; do
-		MYPYPATH=$(dirname "$file"):tests/e2e:tests/soak:deploy:perf mypy --strict --allow-untyped-calls --follow-imports=silent \
-			--cache-dir="$build/mypy-cache" --no-error-summary "$file" || failed=1
-	done
+fi
+# The package that starts clusters is a source of perf/, too.
+mapfile -t typed < <(newer .py | grep -P '^(?!tests/)|^tests/support/clusters/')
+if ((${#typed[@]} > 0)); then
+	MYPYPATH=deploy:perf:tests/support mypy --strict --allow-untyped-calls --follow-imports=silent \
+		--cache-dir="$build/mypy-cache" --no-error-summary "${typed[@]}" || failed=1
 fi
 echo "lint: ${#sources[@]} C and ${#pythons[@]} Python files"
 exit "$failed"

@@ -238,120 +238,20 @@ test('lanes_tsan', lanes_test, suite: ['lcore', 'tsan'], timeout: 120)
 lifo_test = executable('lcore_lifo', 'lcore/lcore_lifo.c', kwargs: lcore_test, c_args: march_args)
 test('lifo_tsan', lifo_test, suite: ['lcore', 'tsan'], timeout: 120)
 
-hostile_test = executable('e2e_hostile', 'e2e/e2e_hostile.c', kwargs: lcore_test, c_args: march_args)
-foreach run : [
-  ['null', ['-m', 'unreplicated', '-t', '64']],
-  ['kv', ['-m', 'unreplicated', '-w', 'ycsb-a', '--records', '1000']],
-  ['large', ['-m', 'unreplicated', '-t', '8', '-w', 'echo:20000/20000']],
-  ['signed', ['-m', 'unreplicated-signed', '--profile', 'paranoid', '-t', '64']],
-  ['pbft_kv', ['-m', 'pbft', '-t', '16', '-w', 'ycsb-a', '--records', '1000', '--request-auth', 'sign']],
-  ['pbft_mac', ['-m', 'pbft', '-t', '16', '-w', 'ycsb-a', '--records', '1000', '--request-auth', 'mac']],
-  ['pbft_signed', ['-m', 'pbft', '-t', '16', '--profile', 'paranoid']],
-  ['vr', ['-m', 'vr', '-t', '16', '--auth', 'mac']],
-]
-  test('hostile_' + run[0], hostile_test, args: run[1], suite: 'e2e', timeout: 120,
-    is_parallel: false, env: untouched)
-endforeach
-
 # What is in deploy/ and needs no program: of one build.
 once = cc.get_id() == 'gcc' and get_option('b_sanitize') == 'none'
 if once
   test('deploy', files('deploy.sh'), suite: 'unit', timeout: 300)
 endif
 
-# The Wireshark dissector against the decoder's structures.
-frames_tool = executable('wireshark_frames', 'e2e/wireshark_frames.c', include_directories: root_inc,
-  link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
-  dependencies: [math_dep] + crypto_deps, c_args: '-DNO_COMPAT_IMB_API_053')
-if once
-  test('wireshark', find_program('python3'), suite: 'e2e', timeout: 120,
-    args: ['-B', files('e2e/e2e_wireshark.py'), frames_tool, meson.project_build_root()])
-endif
+# Clients that the end-to-end tests run.
+e2e_tools = [
+  executable('flood', 'e2e/flood.c', include_directories: root_inc),
+  executable('redis_history', 'e2e/redis_history.c', include_directories: root_inc,
+    link_with: lib_engine, dependencies: [hiredis_dep, dependency('threads'), math_dep]),
+]
 
-# An application of one's own, built and run outside of the checkout; and who asks it.
-executable('teller', '../docs/examples/teller.c', include_directories: '../engine/liboskr',
-  link_with: lib_oskr, build_by_default: false)
-if once
-  test('e2e_application', find_program('python3'), suite: 'e2e', timeout: 900,
-    is_parallel: false, env: untouched,
-    args: ['-B', files('e2e/e2e_application.py'), meson.project_source_root(),
-      meson.project_build_root()])
-endif
-
-executable('flood', 'e2e/flood.c', include_directories: root_inc)
-# Redis clients of the store.
-executable('redis_history', 'e2e/redis_history.c', include_directories: root_inc,
-  link_with: lib_engine, dependencies: [hiredis_dep, dependency('threads'), math_dep])
-# Programs are built later, in the build folder's root.
-process_scripts = ['e2e_bad_process', 'e2e_data', 'e2e_device', 'e2e_exporter']
-# These wait for processes most of the time: in one build.
-if once
-  process_scripts += ['e2e_durable', 'e2e_listen', 'e2e_power', 'e2e_reads', 'e2e_restart',
-    'e2e_admin', 'e2e_backup', 'e2e_command', 'e2e_epochs',
-    'e2e_space', 'e2e_growth', 'e2e_encryption',
-    'e2e_follow', 'e2e_sockets', 'e2e_terms']
-endif
-foreach script : process_scripts
-  test(script, find_program('python3'), suite: 'e2e', timeout: 900, is_parallel: false,
-    env: untouched, args: ['-B', files('e2e' / script + '.py'), meson.project_build_root()])
-endforeach
-# What is installed, used from outside: in one build, for it links as that was compiled. Its
-# program of threads is compiled again there.
-executable('library_threads', 'e2e/e2e_library_threads.c', link_with: lib_oskr,
-  include_directories: include_directories('../engine/liboskr'), dependencies: dependency('threads'))
-if once
-  test('e2e_library', find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
-    env: untouched, args: ['-B', files('e2e/e2e_library.py'), meson.project_build_root()])
-endif
-# Processes that wait for each other: a few stories in one build of the three, all of them, and
-# hosts, where tests/run.sh --long asks for them.
-if once
-  test('e2e_process_short', find_program('python3'), suite: 'e2e', timeout: 900,
-    is_parallel: false, env: untouched,
-    args: ['-B', files('e2e/e2e_process.py'), meson.project_build_root(), 'pillars_memif',
-      'leader_memif', 'values_netns', 'helpers_memif'])
-  test('e2e_backup_all_modes', find_program('python3'), suite: 'long', timeout: 1800,
-    is_parallel: false, env: untouched,
-    args: ['-B', files('e2e/e2e_backup.py'), meson.project_build_root(), 'all-modes'])
-  test('e2e_epochs_slow', find_program('python3'), suite: 'long', timeout: 900,
-    is_parallel: false, env: untouched,
-    args: ['-B', files('e2e/e2e_epochs.py'), meson.project_build_root(), 'prepared', 'late',
-      'needed', 'newborn', 'rewound', 'interrupted', 'stranded', 'bygone', 'superseded'])
-  foreach script : ['e2e_ansible', 'e2e_hosts', 'e2e_local', 'e2e_process']
-    test(script, find_program('python3'), suite: 'long', timeout: 1800, is_parallel: false,
-      env: untouched, args: ['-B', files('e2e' / script + '.py'), meson.project_build_root()])
-  endforeach
-  foreach mode : ['vr', 'raft', 'pbft']
-    test('e2e_subnets_' + mode, find_program('python3'), suite: 'long', timeout: 900,
-      is_parallel: false, env: untouched,
-      args: ['-B', files('e2e/e2e_subnets.py'), meson.project_build_root(), mode])
-  endforeach
-  foreach mode : ['raft', 'pbft']
-    foreach story : ['first_jobs', 'sidekiq', 'celery', 'bullmq', 'power_cut', 'locks']
-      test('programs_@0@_@1@'.format(story, mode), find_program('python3'), suite: 'long',
-        timeout: 1800, is_parallel: false, env: untouched,
-        args: ['-B', files('programs/programs.py'), meson.project_build_root(), mode, story])
-    endforeach
-  endforeach
-  test('links', files('../perf/links.sh'), suite: 'long', timeout: 300, is_parallel: false,
-    args: ['--build', meson.project_build_root(), '--repeats', '1', '--seconds', '1'])
-endif
-# Sanitizers see each path once; how often and on what machine is the release build's.
-stories = []
-if get_option('b_sanitize') != 'none'
-  stories = ['one_lcore', 'shared_lcores', 'helping_lcores', 'echo', 'ycsb', 'lost_frames',
-    'restarted_leader', 'reads_linearizable', 'json_fields', 'interrupted', 'telemetry']
-endif
-foreach script, chosen : {'e2e_bad_start': [], 'e2e_cluster': stories}
-  test(script, find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
-    env: untouched,
-    args: ['-B', files('e2e' / script + '.py'), meson.project_build_root() / 'oskr-cluster', chosen])
-endforeach
-test('e2e_network', find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
-  env: untouched, args: ['-B', files('e2e/e2e_network.py'), meson.project_build_root()])
-test('e2e_testbed', find_program('python3'), suite: 'e2e', timeout: 600,
-  env: untouched, args: ['-B', files('e2e/e2e_testbed.py'), meson.project_build_root()])
-
+subdir('e2e')
 subdir('fuzz')
 subdir('sim')
 subdir('engine/disk')

@@ -300,6 +300,10 @@ if cc.get_id() == 'gcc' or get_option('b_sanitize') != 'none'
   test('sim_slice', find_program('..' / 'campaign.sh'), args: [slice, '--program', sim_here],
     suite: 'sim', timeout: 0, env: untouched)
 endif
+if once
+  test('sim_every_preset', find_program('..' / 'campaign.sh'), suite: 'sim', timeout: 0,
+    env: untouched, args: ['--slice', '--seeds', '1', '--each', '1', '--program', sim_here])
+endif
 
 # A pillar's vote waits for the disk, and its later TIMEOUT must not overtake it.
 test('sim_pillar_sends_in_order', sim_here,

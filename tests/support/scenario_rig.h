@@ -2,7 +2,8 @@
 /*
  * How suites tell scenarios (sim/scenario.h): each is run with some seeds, and
  * a failure prints what was broken. OSKR_SCENARIO=ID traces that scenario's
- * first seed; OSKR_SCENARIO_MODE=NAME runs that mode alone.
+ * first seed; OSKR_SCENARIO_MODE=NAME runs that mode alone; OSKR_ONE_SEED
+ * leaves out the further seeds, as the first tier of tests/run.sh does.
  */
 #ifndef OSKR_TESTS_SCENARIO_RIG_H
 #define OSKR_TESTS_SCENARIO_RIG_H
@@ -42,7 +43,7 @@ scenario_tell_mode(const struct scenario *s)
 		if (report.failed)
 			printf("\n    %s (%s), %s, %u pillars, seed %lu: %s\n", s->id, s->story,
 			    s->mode, s->pillars, (unsigned long)seed, report.violation);
-		if (report.failed || trace != NULL)
+		if (report.failed || trace != NULL || getenv("OSKR_ONE_SEED") != NULL)
 			return;
 	}
 }

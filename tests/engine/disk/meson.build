@@ -19,6 +19,6 @@ if once
       c_args: unit_args, link_args: crash_points, override_options: suite_options,
       dependencies: [cunit_dep, math_dep, dependency('threads')] + crypto_deps),
     suite: 'unit', timeout: 300)
-  test('e2e_directory', find_program('python3'), suite: 'e2e', timeout: 900, is_parallel: false,
+  test('e2e_directory', find_program('python3'), suite: ['e2e', 'long'], timeout: 900,
     env: untouched, args: ['-B', files('../../soak/directory.py'), meson.project_build_root()])
 endif

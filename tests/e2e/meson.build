@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+# Runs of whole programs, which are built later, in the build folder's root.
+python = find_program('python3')
+build_root = meson.project_build_root()
+e2e_tools += shared_module('shim', 'shim.c', name_prefix: '')
+
+# script: [stories of the first tier, stories of the tier ci]; `rest` stands for all remaining
+# ones. Stories that are left over, new ones too, are in the tier long.
+rest = ['--except']
+scripts = {
+  'admin': [['outage'], ['keys', 'protocol']],
+  'ansible': [[], []],
+  'backup': [['round_trip', 'released_format'],
+    ['refusals', 'replica_processes', 'time_set_back', 'released_data,vr-embedded']],
+  'bad_process': [[], rest],
+  'blocking': [['as_redis_does', 'leader_changes'], ['epoch_changes', 'front_end_dies']],
+  'cluster': [['one_lcore', 'json_fields', 'restarted_leader', 'reads_linearizable'],
+    ['ordinary_user', 'open_loop', 'interrupted', 'interrupted_twice', 'telemetry']],
+  'command': [['bundles', 'refusals', 'outages', 'manual', 'serves,pbft'],
+    ['mistakes', 'mismatch', 'answers', 'lcores']],
+  'data': [rest, []],
+  'device': [[], ['unit_starts', 'memif_large_frames', 'packet_large_frames']],
+  'durable': [['killed_under_load,pbft', 'ended_and_started,pbft'],
+    ['starts_refused', 'processes_refused']],
+  'encryption': [['mode_hides,vr'], ['mismatch']],
+  'epochs': [['members'], ['protocols', 'kills']],
+  'exporter': [[], []],
+  'follow': [[], ['upgrade']],
+  'front_end': [['transactions_are_whole', 'databases_are_apart'], rest],
+  'growth': [[], ['one_process', 'online']],
+  'health': [[], ['endpoints,vr', 'stop_together,vr']],
+  'hosts': [[], []],
+  'large': [[], ['leader_changes']],
+  'library': [['programs_of_the_page'], ['files_that_do_not_fit']],
+  'listen': [['commands_everywhere', 'python_library', 'connection_order'], rest],
+  'load': [[], []],
+  'local': [[], []],
+  'network': [[], rest],
+  'on_demand': [[], []],
+  'power': [[], []],
+  'process': [[], ['leader_memif', 'values_netns']],
+  'quorum': [[], ['zero_waits_for_ever', 'uncertain_write_is_not_overtaken']],
+  'reads': [[], []],
+  'rejoin': [['host_replaced,vr'], ['memory_lost,vr', 'copy_restored,vr']],
+  'restart': [[], []],
+  'scripts': [['cases_match_redis'], rest],
+  'sockets': [['mode_serves,nopaxos'], ['nat', 'routed']],
+  'space': [[], ['full_disk']],
+  'terms': [[], []],
+  'testbed': [[], []],
+  'tls': [['real_clients'], ['client_certificates', 'bad_files_are_refused']],
+}
+if not once
+  # Sanitizers see each path once.
+  scripts = {
+    'cluster': [[], ['one_lcore', 'shared_lcores', 'helping_lcores', 'echo', 'ycsb', 'lost_frames',
+      'restarted_leader', 'reads_linearizable', 'json_fields', 'interrupted', 'telemetry']],
+    'bad_process': [[], []],
+    'data': [[], rest],
+    'device': [[], []],
+    'exporter': [[], []],
+    'network': [[], []],
+    'testbed': [[], []],
+  }
+endif
+# Their lcores poll, or take hugepages: tests/tiers.py runs one of them at a time.
+benchmarks = ['cluster', 'exporter', 'network']
+# In the tier long, these look at what the whole machine does, or has left over.
+alone = ['ansible', 'cluster', 'hosts', 'local', 'on_demand', 'process']
+
+foreach script, chosen : scripts
+  taken = []
+  left_over = rest not in chosen and (once or chosen == [[], []])
+  foreach tier, stories : {'first': chosen[0], 'ci': chosen[1], 'long': left_over ? rest : []}
+    if stories == []
+      continue
+    endif
+    words = stories != rest ? stories : rest + taken
+    test('e2e_' + script + (taken == [] ? '' : '_' + tier), python, timeout: 900, env: untouched,
+      suite: ['e2e', tier] + (script in benchmarks ? ['benchmark'] : []), depends: e2e_tools,
+      is_parallel: tier != 'long' or script not in alone,
+      args: ['-B', files(f'e2e_@script@.py'), build_root, words == rest ? [] : words])
+    taken += stories
+  endforeach
+endforeach
+
+hostile_test = executable('e2e_hostile', 'e2e_hostile.c', kwargs: lcore_test, c_args: march_args)
+foreach run : [
+  ['null', ['-m', 'unreplicated', '-t', '64']],
+  ['kv', ['-m', 'unreplicated', '-w', 'ycsb-a', '--records', '1000']],
+  ['large', ['-m', 'unreplicated', '-t', '8', '-w', 'echo:20000/20000']],
+  ['signed', ['-m', 'unreplicated-signed', '--profile', 'paranoid', '-t', '64']],
+  ['pbft_kv', ['-m', 'pbft', '-t', '16', '-w', 'ycsb-a', '--records', '1000', '--request-auth', 'sign']],
+  ['pbft_mac', ['-m', 'pbft', '-t', '16', '-w', 'ycsb-a', '--records', '1000', '--request-auth', 'mac']],
+  ['pbft_signed', ['-m', 'pbft', '-t', '16', '--profile', 'paranoid']],
+  ['vr', ['-m', 'vr', '-t', '16', '--auth', 'mac']],
+]
+  test('hostile_' + run[0], hostile_test, args: run[1], timeout: 120, env: untouched,
+    suite: ['e2e', 'benchmark', run[0] in ['kv', 'pbft_mac'] ? 'ci' : 'long'])
+endforeach
+
+test('e2e_bad_start', python, suite: ['e2e', 'benchmark', once ? 'ci' : 'long'], timeout: 600,
+  env: untouched, args: ['-B', files('e2e_bad_start.py'), build_root / 'oskr-cluster'])
+
+# The tests compile their own copies of these; here they meet the warnings and the linters.
+executable('teller', '../../docs/examples/teller.c', include_directories: '../../engine/liboskr',
+  link_with: lib_oskr, build_by_default: false)
+executable('library_threads', 'e2e_library_threads.c', link_with: lib_oskr,
+  include_directories: '../../engine/liboskr', dependencies: dependency('threads'))
+
+# The Wireshark dissector against the decoder's structures.
+frames_tool = executable('wireshark_frames', 'wireshark_frames.c', include_directories: root_inc,
+  link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
+  dependencies: [math_dep] + crypto_deps, c_args: '-DNO_COMPAT_IMB_API_053')
+if not once
+  subdir_done()
+endif
+test('wireshark', python, suite: ['e2e', 'ci'], timeout: 120,
+  args: ['-B', files('e2e_wireshark.py'), frames_tool, build_root])
+
+# An application of one's own, built and run outside of the checkout.
+test('e2e_application', python, suite: ['e2e', 'benchmark', 'long'], timeout: 900, env: untouched,
+  args: ['-B', files('e2e_application.py'), meson.project_source_root(), build_root])
+
+long_test = {'suite': ['e2e', 'long'], 'timeout': 1800, 'env': untouched}
+test('e2e_backup_all_modes', python, kwargs: long_test,
+  args: ['-B', files('e2e_backup.py'), build_root, 'all-modes'])
+foreach mode : ['vr', 'raft', 'pbft']
+  test('e2e_subnets_' + mode, python, kwargs: long_test, is_parallel: false,
+    args: ['-B', files('e2e_subnets.py'), build_root, mode])
+endforeach
+foreach mode : ['raft', 'pbft']
+  foreach story : ['first_jobs', 'sidekiq', 'celery', 'bullmq', 'power_cut', 'locks']
+    test(f'programs_@story@_@mode@', python, kwargs: long_test, is_parallel: false,
+      args: ['-B', files('../programs/programs.py'), build_root, f'runs,@story@,@mode@'])
+  endforeach
+endforeach
+test('links', files('../../perf/links.sh'), kwargs: long_test, is_parallel: false,
+  args: ['--build', build_root, '--repeats', '1', '--seconds', '1'])

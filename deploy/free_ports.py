@@ -27,25 +27,25 @@ def is_free(port: int) -> bool:
 
 
 def reserve_block() -> None:
-    draw = random.SystemRandom()
     blocks = range(FIRST, END, 2 * MEMBER_OFFSET)
     reservation = socket.socket(socket.AF_UNIX)
-    for first in draw.sample(blocks, len(blocks)):
+    for first in random.SystemRandom().sample(blocks, len(blocks)):
         try:
             reservation.bind(f"\0oskr-ports-{first}")
         except OSError:
             continue
         reservations.append(reservation)
-        unused.extend(draw.sample(range(first, first + MEMBER_OFFSET), MEMBER_OFFSET))
+        unused[:] = range(first, first + MEMBER_OFFSET)
         return
     raise OSError(f"all ports from {FIRST} to {END} are reserved")
 
 
-def take() -> int:
-    """A port that is free for TCP and UDP, and that no running script has been given."""
+def take(count: int = 1) -> int:
+    """The first of `count` consecutive ports that are free for TCP and UDP, and that no running
+    script has been given."""
     while True:
-        if not unused:
+        if len(unused) < count:
             reserve_block()
-        port = unused.pop()
-        if is_free(port) and is_free(port + MEMBER_OFFSET):
-            return port
+        ports = [unused.pop(0) for _ in range(count)]
+        if all(is_free(port) and is_free(port + MEMBER_OFFSET) for port in ports):
+            return ports[0]

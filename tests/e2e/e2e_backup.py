@@ -686,9 +686,7 @@ def released_data(s: Servers, name: str) -> None:
         whole.append(is_whole())
     assert any(whole), name
     if name == "vr-embedded":
-        first = free_ports.take()
-        while not (free_ports.is_free(first + 1) and free_ports.is_free(first + 2)):
-            first = free_ports.take()
+        first = free_ports.take(3)
         port = s.embedded("cluster", "-m", "vr", "--data", "disks/data", *header["options"],
                           "--peer-listen", at(first))
         oskr("backup", "file", "-c", "disks/data", "--front-end", at(port), "--peers", at(first))

@@ -114,7 +114,7 @@ def refusals(folder: Path) -> None:
 
 
 def outages(folder: Path) -> None:
-    """The bundles have CRLF line ends, and nothing is written to them."""
+    """The bundles have CRLF line ends, and get no file but `ran`."""
     with cluster("vr", 3) as c:
         first, second, third = c.members
         for path in [*Path().glob("bundles/*/bundle"), *Path().glob("bundles/*/cluster")]:
@@ -146,7 +146,7 @@ def outages(folder: Path) -> None:
         c.start(third)
         c.reaches(READY)
         c.holds(second, "second")
-        assert files == sorted(Path("bundles").rglob("*"))
+        assert files == sorted(path for path in Path("bundles").rglob("*") if path.name != "ran")
 
 
 def mistakes(folder: Path) -> None:

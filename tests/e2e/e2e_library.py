@@ -15,6 +15,7 @@ import os
 import random
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
@@ -297,7 +298,9 @@ def one_key_for_two(folder: Path) -> None:
         first = kv_begin(service.cluster, ["-k", key, "ping", "-i", "0.05"])
         assert first.stdout is not None
         need(b"ms" in first.stdout.readline(), "no first answer")
+        first.send_signal(signal.SIGSTOP)
         kv(service.cluster, "-k", copy, "put", "a", "1")
+        first.send_signal(signal.SIGCONT)
         out, _ = first.communicate(timeout=PATIENCE_S)
         need(b"serves another process with this client's key" in out, f"it says {out!r}")
 

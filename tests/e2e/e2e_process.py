@@ -48,6 +48,13 @@ def modes_memif(folder):
     modes(folder, Memif(folder))
 
 
+def latencies_netns(folder):
+    """Full bursts, whose answers come while the client still polls: none has a latency of 0."""
+    with Quad(folder, Netns(), "unreplicated") as cluster:
+        cluster.start_all()
+        need(cluster.client(["-t", "64"])["min_us"] > 0, "an operation took no time")
+
+
 def values(folder, net):
     """A key-value store, twice by the same client node: its second life goes on above."""
     with Quad(folder, net, "pbft", ["-w", "ycsb-a"]) as cluster:
@@ -378,4 +385,4 @@ def flood(folder):
 if __name__ == "__main__":
     stories.main([modes_netns, modes_memif, values_netns, values_memif, helpers_memif,
                   pillars_memif, pillars_netns, large_netns, leader_netns, leader_memif,
-                  restart_refused, refused, neighbours, steering, flood])
+                  restart_refused, refused, neighbours, steering, flood, latencies_netns])

@@ -8,7 +8,7 @@ e2e_tools += shared_module('shim', 'shim.c', name_prefix: '')
 # ones. Stories that are left over, new ones too, are in the tier long.
 rest = ['--except']
 scripts = {
-  'admin': [['outage'], ['keys', 'protocol']],
+  'admin': [['outage'], rest],
   'ansible': [[], []],
   'backup': [['round_trip', 'released_format'],
     ['refusals', 'replica_processes', 'time_set_back', 'released_data,vr-embedded']],
@@ -24,7 +24,7 @@ scripts = {
     ['starts_refused', 'processes_refused']],
   'encryption': [['mode_hides,vr'], ['mismatch']],
   'epochs': [['members'], ['protocols', 'kills']],
-  'exporter': [[], []],
+  'exporter': [[], rest],
   'follow': [[], ['upgrade']],
   'front_end': [['transactions_are_whole', 'databases_are_apart'], rest],
   'growth': [[], ['one_process', 'online']],
@@ -38,7 +38,7 @@ scripts = {
   'network': [[], rest],
   'on_demand': [[], []],
   'power': [[], []],
-  'process': [[], ['leader_memif', 'values_netns']],
+  'process': [[], ['leader_memif', 'values_netns', 'latencies_netns']],
   'quorum': [[], ['zero_waits_for_ever', 'uncertain_write_is_not_overtaken']],
   'reads': [[], []],
   'rejoin': [['host_replaced,vr'], ['memory_lost,vr', 'copy_restored,vr']],

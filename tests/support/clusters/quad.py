@@ -6,6 +6,7 @@ net_af_packet; needs root) and Memif (oskr-switch and net_memif; any user).
 """
 import json
 import os
+import re
 import shutil
 import tempfile
 from collections.abc import Sequence
@@ -27,8 +28,9 @@ keys_made: dict[int, tempfile.TemporaryDirectory[str]] = {}  # by the number of 
 
 
 def keys_make(folder: str | Path, clients: int = 1) -> None:
-    """The sample cluster file and keys for it: the same ones for every story of a run."""
-    shutil.copy(os.path.join(DEPLOY, "quad"), os.path.join(folder, "quad"))
+    """The sample cluster file with one instance, and keys: the same for all stories of a run."""
+    sample = (DEPLOY / "quad").read_text()
+    Path(folder, "quad").write_text(re.sub(r"(?m)^lcores .*", "instances 1", sample))
     if clients not in keys_made:
         made = keys_made[clients] = tempfile.TemporaryDirectory(prefix="oskr-")
         call(KEYGEN, os.path.join(made.name, "quad"), str(len(MACS)), str(clients))

@@ -422,6 +422,12 @@ journal_segment_used(const struct journal *j)
 	return j->next.offset;
 }
 
+enum journal_tail
+journal_tail(const struct journal *j)
+{
+	return j->scan.tail;
+}
+
 uint64_t
 journal_sound_from(const struct journal *j)
 {

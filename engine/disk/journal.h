@@ -128,6 +128,15 @@ bool journal_grow(struct journal *j, uint64_t extra, char *error);
 /* Waits for writes in flight and records where the journal ends. */
 void journal_close(struct journal *j);
 
+/* What lay behind the last whole block at journal_open(). Nothing says whether it was durable. */
+enum journal_tail {
+	JOURNAL_TAIL_CLEAN,   /* nothing, or a block of which a sector was never written */
+	JOURNAL_TAIL_TORN,    /* a broken block that a power cut can explain, as can damage */
+	JOURNAL_TAIL_DAMAGED, /* a block with one wrong bit, or broken within one unit */
+};
+
+enum journal_tail journal_tail(const struct journal *j);
+
 /* Blocks that were found damaged and have been rebuilt. */
 uint32_t journal_repaired(const struct journal *j);
 

@@ -134,7 +134,8 @@ chain_check(struct journal_scan *scan, uint32_t begin)
 /*
  * Could another block have followed in a part of a file that is gone? It counts as lost then. A
  * block takes a quarter of a segment at most, and begins the next one only if it does not fit, or
- * after a JOURNAL_CUT.
+ * after a JOURNAL_CUT. The files may have grown since, so it may have been full at their first
+ * size.
  */
 static void
 tail_check(struct journal_scan *scan)
@@ -146,8 +147,11 @@ tail_check(struct journal_scan *scan)
 	uint64_t end = journal_block_end(last) + block_size_max + DISK_UNIT;
 	uint64_t own = scan->segments[last->segment % scan->files_count].size;
 	uint64_t next = scan->segments[(last->segment + 1) % scan->files_count].size;
-	bool cut = (own < scan->segment_size && own < end) ||
-		   (end > scan->segment_size && next < block_size_max);
+	bool may_be_full =
+	    end > scan->segment_size ||
+	    journal_block_end(last) + scan->first_size / 4 + DISK_UNIT > scan->first_size;
+	bool cut =
+	    (own < scan->segment_size && own < end) || (may_be_full && next < block_size_max);
 	if (scan->last->kind == JOURNAL_CUT)
 		cut = next < block_size_max;
 	if (cut && scan->promised <= last->block)
@@ -216,6 +220,73 @@ chain_salvage(struct journal_scan *scan, char *error)
 	return true;
 }
 
+/* A CRC is linear: the difference that one wrong bit makes depends only on that bit's place. */
+static bool
+has_one_wrong_bit(const struct journal_header *header)
+{
+	const uint32_t polynomial = 0x82f63b78;
+	uint32_t difference = journal_checksum(header) ^ header->checksum;
+	uint32_t made = 1u << 31;
+	for (uint64_t i = 0; i < 8ull * header->size && made != difference; i++)
+		made = made >> 1 ^ (made & 1 ? polynomial : 0);
+	return difference == 0 || made == difference;
+}
+
+/* A wrong bit in the size changes what the checksum is taken over. */
+static bool
+has_wrong_size(struct journal_header *header, uint64_t available)
+{
+	bool whole = false;
+	for (uint32_t bit = 1; bit != 0 && !whole; bit <<= 1) {
+		header->size ^= bit;
+		whole = journal_block_parse((const uint8_t *)header, available) == JOURNAL_WHOLE;
+		header->size ^= bit;
+	}
+	return whole;
+}
+
+/* `header` is at the place of the next block, with `available` bytes from there on. */
+static enum journal_tail
+tail_judge(const struct journal_scan *scan, struct journal_header *header, uint64_t available)
+{
+	static const uint8_t sector[512];
+	const struct journal_header *last = &scan->last->header;
+	const uint8_t *bytes = (const uint8_t *)header;
+	int signs = (header->id == scan->id) + (header->block == last->block + 1) +
+		    (header->previous == last->checksum);
+	if (signs < 2 || (header->records == 0 && header->size == sizeof(*header)) ||
+	    journal_block_parse(bytes, available) != JOURNAL_NOTHING)
+		return JOURNAL_TAIL_CLEAN;
+	bool fits = header->size >= sizeof(*header) && header->size <= available;
+	if ((fits && has_one_wrong_bit(header)) || has_wrong_size(header, available))
+		return JOURNAL_TAIL_DAMAGED;
+	if (!fits)
+		return JOURNAL_TAIL_TORN;
+	for (uint32_t at = 0; at < header->size; at += sizeof(sector)) {
+		if (memcmp(bytes + at, sector, sizeof(sector)) == 0)
+			return JOURNAL_TAIL_CLEAN;
+	}
+	return header->size <= DISK_UNIT ? JOURNAL_TAIL_DAMAGED : JOURNAL_TAIL_TORN;
+}
+
+/* The next block follows the last one, or begins the next segment. */
+static bool
+tail_find(struct journal_scan *scan, char *error)
+{
+	for (uint32_t i = 2; scan->last != NULL && scan->tail == JOURNAL_TAIL_CLEAN && i-- > 0;) {
+		const struct journal_header *last = &scan->last->header;
+		uint32_t index = (uint32_t)((last->segment + i) % scan->files_count);
+		const struct journal_segment *segment = &scan->segments[index];
+		uint64_t at = i == 0 ? journal_block_end(last) : 0;
+		if (at >= segment->used || (at == 0 && segment->begins))
+			continue;
+		if (!journal_search_load(scan, index, error))
+			return false;
+		scan->tail = tail_judge(scan, (void *)(scan->bytes + at), segment->used - at);
+	}
+	return true;
+}
+
 bool
 journal_scan_open(struct journal_scan *scan, const struct journal_options *options, char *error)
 {
@@ -223,6 +294,8 @@ journal_scan_open(struct journal_scan *scan, const struct journal_options *optio
 	scan->disk = options->disk;
 	scan->name = options->name;
 	scan->id = options->owner.id != 0 ? journal_id(&options->owner, options->name) : 0;
+	scan->first_size = options->fallback.segment_size != 0 ? options->fallback.segment_size
+							       : JOURNAL_SEGMENT_SIZE_MAX;
 	scan->loaded = UINT32_MAX;
 	if (!journal_search_open(scan, &options->fallback, error) ||
 	    !journal_search_last(scan, error))
@@ -231,7 +304,7 @@ journal_scan_open(struct journal_scan *scan, const struct journal_options *optio
 	if (scan->gaps > 0 && !chain_salvage(scan, error))
 		return false;
 	repairs_count(scan);
-	return true;
+	return !options->fills || tail_find(scan, error);
 }
 
 void

@@ -43,8 +43,9 @@ struct journal_scan {
 	uint32_t files[JOURNAL_SEGMENTS_MAX]; /* numbers of the disk's, or JOURNAL_NO_FILE */
 	uint32_t files_count;
 	uint64_t segment_size;
-	uint8_t *bytes;	 /* a segment, as it was read last */
-	uint32_t loaded; /* index of its file; UINT32_MAX: none */
+	uint64_t first_size; /* of a segment when the journal was made, as far as that is known */
+	uint8_t *bytes;	     /* a segment, as it was read last */
+	uint32_t loaded;     /* index of its file; UINT32_MAX: none */
 	uint64_t id;
 	struct journal_segment *segments; /* of each file, the one that is there now */
 
@@ -64,7 +65,8 @@ struct journal_scan {
 	uint64_t trimmed;		  /* the greatest `trimmed` of the chain */
 	uint32_t gaps;			  /* places where blocks that were on disk are missing */
 	uint64_t sound;			  /* the first record behind the last of them; else 1 */
-	char damage[JOURNAL_ERROR_SIZE];  /* the first gap, in words */
+	enum journal_tail tail;
+	char damage[JOURNAL_ERROR_SIZE]; /* the first gap, in words */
 };
 
 /*

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "engine/base/check.h"
+#include "engine/base/crc32c.h"
 #include "engine/io/peer/lender_jobs.h"
 #include "engine/io/peer/link.h"
 
@@ -27,6 +28,10 @@ enum {
 	EVENT_BELL = 0,
 	EVENT_LISTENER = 1,
 	IDLE_MS = 30000,
+	/* A HELLO costs curve operations before it has proved anything. */
+	HOST_BUCKETS = 256,
+	HELLO_MS = 50,	       /* per HELLO of one host that leads to no session, ... */
+	HELLOS_BURST = 128,    /* ... beyond so many */
 	ACCEPT_PAUSE_MS = 100, /* when the process is out of descriptors */
 	/* An lcore cannot ring, so an answer that it owes is looked for at growing intervals. */
 	LOOK_US_MIN = 50,
@@ -61,7 +66,8 @@ struct peer_service {
 	uint32_t turn;	   /* of peer_service_receive() */
 	uint32_t sessions; /* the mask of those that connections have */
 	uint32_t look_us;
-	bool keyed; /* `gcm` and `own` are open */
+	uint64_t paid_ms[HOST_BUCKETS]; /* when the HELLOs of these hosts are within their rate */
+	bool keyed;			/* `gcm` and `own` are open */
 	struct gcm gcm;
 	struct ecdsa own;
 	uint32_t keys_count;
@@ -167,12 +173,32 @@ is_admitted(const struct peer_service *s, const uint8_t *key33)
 	return false;
 }
 
+static uint64_t *
+bucket_of(struct peer_service *s, const struct connection *c)
+{
+	return &s->paid_ms[crc32c(&c->host, sizeof(c->host)) % HOST_BUCKETS];
+}
+
+/* False: its host has sent too many. */
+static bool
+hello_charge(struct peer_service *s, const struct connection *c)
+{
+	uint64_t *paid_ms = bucket_of(s, c);
+	uint64_t now_ms = peer_now_ms();
+	if (*paid_ms > now_ms + (uint64_t)HELLOS_BURST * HELLO_MS)
+		return false;
+	*paid_ms = (*paid_ms > now_ms ? *paid_ms : now_ms) + HELLO_MS;
+	return true;
+}
+
 static bool
 hello_take(struct peer_service *s, struct connection *c, const struct peer_frame *frame)
 {
 	struct noise_parties parties;
 	struct noise noise;
 	memcpy(c->key33, frame->body, sizeof(c->key33));
+	if (is_admitted(s, c->key33) && !hello_charge(s, c))
+		return false;
 	bool valid = is_admitted(s, c->key33) && peer_noise_draw(&noise) &&
 		     noise_parties_init(&parties, &s->gcm, &s->own, c->key33) &&
 		     peer_frames_accept(&c->link->frames, &noise, &parties, frame);
@@ -204,6 +230,7 @@ session_begin(struct peer_service *s, struct connection *c)
 		return false;
 	c->session = (uint32_t)__builtin_ctz(unused);
 	s->sessions |= 1u << c->session;
+	*bucket_of(s, c) -= HELLO_MS;
 	return true;
 }
 

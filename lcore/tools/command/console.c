@@ -295,13 +295,13 @@ note_read(const struct console *c, FILE *file)
 }
 
 static bool
-note_has_head(const struct console *c)
+note_has(const struct console *c, const uint8_t *hash32)
 {
 	const struct configuration *noted;
 	bool found = false;
 	FILE *file = fopen(c->note, "re");
 	while (!found && (noted = note_read(c, file)) != NULL)
-		found = memcmp(noted->hash, console_head(c)->hash, DIGEST_SIZE) == 0;
+		found = memcmp(noted->hash, hash32, DIGEST_SIZE) == 0;
 	if (file != NULL)
 		(void)fclose(file);
 	return found;
@@ -443,6 +443,22 @@ survey(struct console *c)
 	return c->admin.phase == ADMIN_REFUSED ? refusal(c, CONSOLE_NO_QUORUM) : head_adopt(c);
 }
 
+/*
+ * A proposal may be that of a command which is running elsewhere. If each superseded the other at
+ * once, neither would finish. So it gets the time of one answer to end its epoch.
+ */
+static int
+rival_await(struct console *c)
+{
+	const struct admin *a = &c->admin;
+	int status = survey(c);
+	uint64_t until_ns = now_ns() + a->grace_ns;
+	while (status == 0 && a->latest.kind != 0 && !note_has(c, a->latest.hash) &&
+	       now_ns() < until_ns)
+		status = survey(c);
+	return status;
+}
+
 static int
 finish(struct console *c, const struct console_job *job)
 {
@@ -473,7 +489,7 @@ static int
 attempt(struct console *c, const struct console_job *job)
 {
 	struct admin *a = &c->admin;
-	if (note_has_head(c))
+	if (note_has(c, console_head(c)->hash))
 		return finish(c, job);
 	configuration_succeed(&c->next, console_head(c));
 	c->rekeyed = 0;
@@ -528,7 +544,7 @@ change(struct console *c, const struct console_job *job)
 			if ((status = renew(c)) != 0)
 				return status;
 		}
-		status = survey(c);
+		status = rival_await(c);
 		status = status == 0 ? attempt(c, job) : status;
 	}
 	return status;

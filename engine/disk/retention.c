@@ -17,6 +17,7 @@ enum {
 	ROUNDS_WAITING = 16,   /* rounds per burst while the replica waits for the snapshot */
 	ROUNDS_MAX = 256,
 	RESERVE_STEP = 256 << 10,
+	FRUGAL_CYCLE_SIZE = 4 << 20,
 };
 
 #define GROWN_SIZE_MAX (7ull << 30) /* of a journal; a start may have to add to it */
@@ -66,6 +67,8 @@ cycle_size(const struct retention *r)
 {
 	const struct retention_config *c = &r->config;
 	uint64_t size = larger(c->snapshot_after_min, 2 * snapshots_size(c->snapshots));
+	if (r->frugal)
+		size = larger(FRUGAL_CYCLE_SIZE, snapshots_size(c->snapshots) / 4);
 	return c->snapshot_after_min != 0 ? smaller(size, c->snapshot_after) : c->snapshot_after;
 }
 
@@ -76,8 +79,8 @@ space_reserve(struct retention *r)
 {
 	uint64_t batches = excess(r->config.state->input_size, r->input_stable);
 	uint64_t size = smaller(batches + batches / 2, journal_size(r->journal) / 2);
-	journal_reserve(
-	    r->journal, (size / RESERVE_STEP + 1) * RESERVE_STEP, larger(cycle_size(r), r->cycle));
+	journal_reserve(r->journal, (size / RESERVE_STEP + 1) * RESERVE_STEP,
+	    r->frugal ? 0 : larger(cycle_size(r), r->cycle));
 }
 
 bool
@@ -168,7 +171,8 @@ snapshot_begin(struct retention *r)
 	}
 	if (journal_durable(r->journal) < r->next_record)
 		return;
-	(void)snapshots_begin(r->config.snapshots, r->next);
+	if (snapshots_begin(r->config.snapshots, r->next) && r->frugal)
+		snapshots_rewrite(r->config.snapshots);
 	r->next = 0;
 }
 

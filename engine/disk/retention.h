@@ -82,6 +82,7 @@ struct retention {
 	bool awaits_pause; /* of the pillars, whose machines are to be restated */
 	bool starved;	   /* the disk refuses space */
 	bool relieved;	   /* a compaction has been tried since it did */
+	bool frugal;	   /* set by the owner: disk space is short, and worth more writes */
 	bool gap;	   /* replay found a truncation that the snapshot does not reach */
 
 	/* Positions of checkpoints; 0: none. */

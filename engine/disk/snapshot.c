@@ -254,6 +254,14 @@ snapshots_begin(struct snapshots *s, uint64_t seq)
 }
 
 void
+snapshots_rewrite(struct snapshots *s)
+{
+	check(s->copying && s->next == 0);
+	uint64_t all = journal_trim_to(s->journal, 0);
+	s->old = all > s->old ? all : s->old;
+}
+
+void
 snapshots_cancel(struct snapshots *s)
 {
 	if (s->copying)

@@ -101,7 +101,13 @@ bool snapshots_forget(struct snapshots *s);
 /* Starts to write checkpoint `seq`. False: one is being written, or there is no such checkpoint. */
 bool snapshots_begin(struct snapshots *s, uint64_t seq);
 
-/* The same, also where `seq` is not above the last snapshot. */
+/*
+ * Right after that: has it write every page, for which space is reserved. It then frees as much as
+ * it takes, so the files stay at twice the data.
+ */
+void snapshots_rewrite(struct snapshots *s);
+
+/* As snapshots_begin(), also where `seq` is not above the last snapshot. */
 bool snapshots_replace(struct snapshots *s, uint64_t seq);
 
 /*

@@ -94,10 +94,10 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.programs = START},
     [VERB_STATE] = {.name = "state",
 	.argument = "FILE",
-	.shown = "none",
-	.help = "note there that this member has run, so that it never takes an empty --data for "
-		"a new cluster",
-	.valid = "a file on another disk",
+	.shown = "in the bundle",
+	.help = "a member notes there that it has run, and then takes no empty --data for a new "
+		"cluster; a front end alone notes where the members are",
+	.valid = "a file outside the volume of --data",
 	.programs = START},
     [VERB_ADMIN] = {.name = "admin",
 	.argument = "DIR",
@@ -184,6 +184,11 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.max = 86400000,
 	.scale = 1000,
 	.programs = DUMPS},
+    [VERB_COMMANDS] = {.name = "commands",
+	.argument = "FILE",
+	.help = "write the commands that give the keys marked < or ! their values in FIRST",
+	.valid = "a new file, for redis-cli --pipe",
+	.programs = 1 << VERB_DIFF},
     [VERB_HELP] = {.name = "help",
 	.letter = 'h',
 	.help = "print this and exit",
@@ -266,6 +271,16 @@ static const struct {
 	"copy a redis-server's data into an empty cluster", SERVER_ENDING LOAD_ENDING},
     [VERB_EXPORT] = {"export", "SERVER [OPTION...]",
 	"copy the cluster's data into an empty redis-server", SERVER_ENDING LOAD_ENDING},
+    [VERB_DIFF] = {"diff", "FIRST SECOND [--commands FILE]",
+	"list the keys in which two backups, or stopped members' directories, differ",
+	"\nEach line has a sign, a database and a key: < only in FIRST; > only in SECOND; ! "
+	"differs.\n"
+	"To rescue the writes of a member in conflict, or one that has diverged, stop it and run:\n"
+	"    oskr backup now.oskr\n"
+	"    oskr diff DIR now.oskr --commands rescue.resp\n"
+	"    redis-cli --pipe < rescue.resp    # only if its values are to replace the cluster's\n"
+	"Then move DIR aside, and start the member on an empty directory.\n"
+	"Exit status of diff: 0 they are equal; 1 they differ; 2 a failure.\n"},
 };
 
 const char *

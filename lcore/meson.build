@@ -8,7 +8,7 @@ fields_sources = files('report/fields.c')
 lib_dump = static_library('dump', 'tools/dump/copier.c', 'tools/dump/copier_stream.c', 'tools/dump/dump.c',
   'tools/dump/file.c', 'tools/dump/lists.c', 'tools/dump/loader.c', 'tools/dump/private.c', 'tools/dump/reply.c',
   'tools/dump/watch.c', include_directories: root_inc, link_with: [lib_engine, lib_crypto])
-backup_sources = files('tools/command/backup.c', 'tools/dump/cluster.c', 'tools/dump/offline.c',
+backup_sources = files('tools/command/backup.c', 'tools/command/diff.c', 'tools/dump/cluster.c', 'tools/dump/offline.c',
   'tools/dump/offline_plan.c', 'tools/dump/online.c', 'tools/dump/redis.c')
 command_sources = files('tools/command/command.c', 'tools/command/clients.c', 'tools/command/console.c',
   'tools/command/members.c', 'tools/command/draft.c', 'tools/command/folder.c',
@@ -46,7 +46,10 @@ lcore_sources = directory_sources + fields_sources + files(
   'member/member_nodes.c',
   'member/stage.c',
   'member/steward.c',
+  'member/steward_identity.c',
   'member/steward_prepare.c',
+  'member/steward_probe.c',
+  'member/steward_space.c',
   'net/buffer.c',
   'net/device.c',
   'net/device_flow.c',
@@ -65,6 +68,7 @@ lcore_sources = directory_sources + fields_sources + files(
   'net/steer.c',
   'net/stock.c',
   'net/transit.c',
+  'node/auditor.c',
   'node/departure.c',
   'node/enrolment.c',
   'node/gateway.c',

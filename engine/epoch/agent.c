@@ -189,7 +189,9 @@ is_listed(const struct agent *a)
 static void
 settle(struct agent *a, uint32_t index)
 {
-	if (index != CONFIGURATION_NOBODY && agent_has_started(a) && a->started.kind == 0) {
+	bool serves = a->facts.serving || !RULE(EPOCH_STARTED_ONCE_STORED);
+	if (index != CONFIGURATION_NOBODY && agent_has_started(a) && serves &&
+	    a->started.kind == 0) {
 		a->started = statement_vote(STATEMENT_STARTED, agent_head(a));
 		memcpy(a->started.hash, agent_head(a)->hash, DIGEST_SIZE);
 		vote_cast(a, &a->started, index);

@@ -111,7 +111,8 @@ statement_vote_holds(
 	uint8_t digest32[DIGEST_SIZE];
 	if (v->epoch != c->epoch || memcmp(v->cluster, c->cluster, sizeof(v->cluster)) != 0)
 		return false;
-	if (v->kind == STATEMENT_END || v->kind == STATEMENT_STARTED) {
+	if (v->kind == STATEMENT_END || v->kind == STATEMENT_STARTED ||
+	    v->kind == STATEMENT_UNCHECKED) {
 		uint32_t index = configuration_index(c, v->member);
 		/* A certificate has no room for a serial, so such an END would spoil it. */
 		if (index == CONFIGURATION_NOBODY || v->serial != 0)

@@ -28,12 +28,15 @@ enum statement_kind {
 	STATEMENT_REKEY,	 /* the administrator's vote: this member is to make new keys */
 	STATEMENT_STOP,		 /* the administrator's vote: end the epoch */
 	STATEMENT_END,		 /* a member's vote: STOP is final, with this opening state */
-	STATEMENT_STARTED,	 /* a member's vote: it has a state of this epoch on disk */
+	STATEMENT_STARTED,	 /* a member's vote: it serves this epoch, with a state on disk */
 	STATEMENT_REPORT,
 	/* Only in files: */
 	STATEMENT_DRAFT, /* in a newcomer's bundle: a configuration that has it as a member */
 	STATEMENT_IDENTITY,
 	STATEMENT_CHECKSUM, /* the digest of all bytes before it */
+	/* Only in bulletins, from the agent's owner: */
+	STATEMENT_PROBES,    /* empty: the sender takes part in engine/io/udp/probe.h */
+	STATEMENT_UNCHECKED, /* a member's vote: `hash` is a start that not all have checked */
 };
 
 struct statement {

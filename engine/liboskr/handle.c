@@ -149,7 +149,7 @@ node_close(struct oskr *o)
 	o->wire = NULL;
 }
 
-/* The head has moved. */
+/* The head has moved, or it has another key. */
 static int
 epoch_enter(struct oskr *o)
 {
@@ -460,6 +460,9 @@ oskr_process(struct oskr *o)
 	for (uint32_t i = 0; i < BURSTS_MAX && burst_run(o, now_ns); i++)
 		;
 	enum join_state state = join_state(o->join);
+	if (state == JOIN_REFUSED && o->timestamp_first == 0 && join_is_taken(o->join) &&
+	    identity_yield(&o->identity))
+		return epoch_enter(o) == OSKR_OK ? OSKR_OK : fail_all(o, o->last);
 	if (state == JOIN_REFUSED) {
 		char text[JOIN_TEXT_SIZE];
 		join_explain(o->join, text);

@@ -189,7 +189,7 @@ static bool
 keys_try(struct identity *identity, const char *cluster, bool *busy, char *error)
 {
 	for (uint32_t k = 0; k < LIMIT_CLIENT_NODES; k++) {
-		if (key_try(identity, cluster, k, busy, error))
+		if (!(identity->taken >> k & 1) && key_try(identity, cluster, k, busy, error))
 			return true;
 		key_release(identity);
 	}
@@ -218,7 +218,7 @@ key_find(struct identity *identity, const char *cluster, char *error)
 {
 	const struct timespec step = {.tv_nsec = STEP_NS};
 	bool busy = false;
-	/* A lock does not protect a copy, and a member whose key is taken over exits. */
+	/* A lock does not protect a copy. */
 	if (is_member_bundle(cluster)) {
 		snprintf(error, IDENTITY_ERROR_SIZE,
 		    "%.300s: is in a member's bundle, whose client key belongs to that member's "
@@ -330,6 +330,18 @@ identity_follow(struct identity *identity, bool unused, char *error)
 		    seat, identity->head->configuration.epoch,
 		    busy ? ", and the bundle's other keys are in use" : "");
 	return found;
+}
+
+bool
+identity_yield(struct identity *identity)
+{
+	char error[IDENTITY_ERROR_SIZE];
+	bool busy = false;
+	if (identity->searched[0] == '\0')
+		return false;
+	identity->taken |= UINT64_C(1) << (identity->keys.self - identity->keys.replicas_count);
+	key_release(identity);
+	return keys_try(identity, identity->searched, &busy, error);
 }
 
 bool

@@ -24,6 +24,7 @@ struct identity {
 	struct process_keys keys; /* keys.self is the client node's */
 	int lock;		  /* -1: none */
 	struct chain_head *head;  /* NULL: the cluster has no epochs */
+	uint64_t taken;		  /* mask of the keys that other hosts were found to use */
 	char searched[PATH_MAX];  /* the cluster file beside which the key was found; else empty */
 };
 
@@ -42,6 +43,9 @@ void identity_clients_set(struct identity *identity, uint16_t count);
  * another key of the bundle will do. False with one line in `error`: it has no part in that epoch.
  */
 bool identity_follow(struct identity *identity, bool unused, char *error);
+
+/* Another host uses its key: takes a further one of the bundle. False: there is none. */
+bool identity_yield(struct identity *identity);
 
 /* Erases the secret, unless a later epoch may need it. */
 void identity_forget(struct identity *identity);

@@ -14,6 +14,7 @@ struct join {
 	enum join_state state;
 	uint64_t served; /* by these replicas, at some time */
 	uint64_t due_ns;
+	uint64_t first_ns; /* since when it has been served */
 };
 
 struct join *
@@ -49,6 +50,10 @@ join_tell(struct join *j, uint64_t now_ns, const struct shard_io *io)
 {
 	if (now_ns < j->due_ns)
 		return;
+	/* A short program keeps no key, since its successor would have to wait. */
+	j->first_ns = j->first_ns != 0 && j->state == JOIN_READY ? j->first_ns : now_ns;
+	if (now_ns - j->first_ns >= ENROL_KEPT_NS)
+		enrol_guest_claim(j->guest, ENROL_KEEPS);
 	for (uint64_t due = enrol_guest_due(j->guest, now_ns); due != 0; due &= due - 1) {
 		struct send send;
 		if (io->refill(io->self, &send, 1) != 1)
@@ -130,6 +135,18 @@ join_state(const struct join *j)
 	return j->state;
 }
 
+bool
+join_is_taken(const struct join *j)
+{
+	struct enrol_terms terms;
+	for (uint64_t left = enrol_guest_refused(j->guest); left != 0; left &= left - 1) {
+		if (enrol_guest_status(j->guest, (uint16_t)__builtin_ctzll(left), &terms) ==
+		    ENROL_TAKEN)
+			return true;
+	}
+	return false;
+}
+
 void
 join_begin(struct join *j, struct enrol_terms *terms, uint64_t *timestamp)
 {
@@ -151,6 +168,9 @@ refusal(enum enrol_status status)
 	case ENROL_STALE:
 		return "serves another process with this client's key, which came later: end one "
 		       "of the two, or give each a key of its own";
+	case ENROL_TAKEN:
+		return "serves another process with this client's key: end that one, or get "
+		       "another key with `oskr client add`";
 	case ENROL_FORGOTTEN:
 		return "says that too many replicas have lost their memory to go on: the cluster "
 		       "needs a new life";

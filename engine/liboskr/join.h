@@ -41,6 +41,9 @@ uint64_t join_deadline(const struct join *j);
 
 enum join_state join_state(const struct join *j);
 
+/* Does a replica say that another process is using the key? */
+bool join_is_taken(const struct join *j);
+
 /* What it is with JOIN_READY; the client's slots go on from `timestamp`. */
 void join_begin(struct join *j, struct enrol_terms *terms, uint64_t *timestamp);
 

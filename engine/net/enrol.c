@@ -34,6 +34,7 @@ struct enrol_guest {
 	uint64_t refused;
 	uint64_t full;
 	uint64_t cut;
+	uint32_t claim;
 	uint64_t timestamp; /* the slots go on from there; 0: it is not known yet */
 	struct guest_replica replicas[LIMIT_REPLICAS];
 };
@@ -180,6 +181,28 @@ arrive(struct enrol_host *host, struct enrol_arrival *arrival, uint64_t number, 
 		client->answered_ns = now_ns;
 }
 
+/* False: the key is free, or the sender's. */
+static bool
+rival_arrive(struct enrol_host_client *client, struct enrol_arrival *arrival, uint64_t now_ns)
+{
+	if (arrival->started <= client->started || now_ns >= client->kept_ns)
+		return false;
+	/* Of several rivals the first is answered first. */
+	bool lapsed = client->rival == 0 || now_ns - client->rival_ns > ENROL_KEPT_NS;
+	if (arrival->started != client->rival && lapsed) {
+		client->rival = arrival->started;
+		client->rival_ns = now_ns;
+	}
+	arrival->status = ENROL_TAKEN;
+	/* The last HELLO of a holder that has died may have been overtaken. */
+	arrival->answer = arrival->started == client->rival &&
+			  client->kept_ns - ENROL_KEPT_NS > client->rival_ns + ENROL_AGAIN_NS &&
+			  now_ns - client->answered_ns >= ENROL_ANSWER_NS;
+	if (arrival->answer)
+		client->answered_ns = now_ns;
+	return true;
+}
+
 bool
 enrol_host_take(struct enrol_host *host, const uint8_t *data, uint32_t size, uint64_t now_ns,
     struct enrol_arrival *arrival)
@@ -211,9 +234,14 @@ enrol_host_take(struct enrol_host *host, const uint8_t *data, uint32_t size, uin
 	    .asks = body.timestamp == 0,
 	    .address = body.address,
 	};
+	if (!(body.status & ENROL_OWNS) && rival_arrive(&host->clients[client], arrival, now_ns))
+		return true;
 	if (body.timestamp > host->clients[client].timestamp)
 		host->clients[client].timestamp = body.timestamp;
 	arrive(host, arrival, m.header->view, now_ns);
+	if (arrival->latest)
+		host->clients[client].kept_ns =
+		    body.status & ENROL_KEEPS ? now_ns + ENROL_KEPT_NS : 0;
 	return true;
 }
 
@@ -235,6 +263,7 @@ enrol_host_write(struct enrol_host *host, const struct enrol_arrival *arrival, s
 	    .started = host->clients[arrival->client].started,
 	    .timestamp = arrival->timestamp,
 	};
+	body.no_space = arrival->no_space;
 	memcpy(body.grown_mib, &arrival->grown_mib, sizeof(body.grown_mib));
 	if (arrival->asks && body.timestamp < host->clients[arrival->client].timestamp)
 		body.timestamp = host->clients[arrival->client].timestamp;
@@ -291,6 +320,12 @@ enrol_guest_due(struct enrol_guest *guest, uint64_t now_ns)
 }
 
 void
+enrol_guest_claim(struct enrol_guest *guest, uint32_t claim)
+{
+	guest->claim = claim;
+}
+
+void
 enrol_guest_hurry(struct enrol_guest *guest)
 {
 	for (uint32_t i = 0; i < guest->desk.config.replicas_count; i++) {
@@ -315,6 +350,7 @@ hello_write(struct enrol_guest *guest, uint16_t replica, bool full, struct send 
 	struct enrol_body body = {
 	    .terms = config->terms,
 	    .address = config->address,
+	    .status = guest->claim,
 	    .timestamp = guest->timestamp,
 	};
 	const struct content content = {&body, sizeof(body), full};
@@ -497,6 +533,15 @@ enrol_guest_health(const struct enrol_guest *guest, uint16_t replica)
 	return guest->replicas[replica].body.health;
 }
 
+uint64_t
+enrol_guest_no_space(const struct enrol_guest *guest)
+{
+	uint64_t set = 0;
+	for (uint16_t i = 0; i < guest->desk.config.replicas_count; i++)
+		set |= (uint64_t)(guest->replicas[i].body.no_space != 0) << i;
+	return set;
+}
+
 uint32_t
 enrol_guest_grown_mib(const struct enrol_guest *guest)
 {
@@ -531,6 +576,7 @@ struct enrol_peers {
 	uint64_t number; /* of the last message */
 	bool lost;
 	uint64_t next_ns[LIMIT_REPLICAS];
+	uint64_t soon_ns[LIMIT_REPLICAS]; /* when news that is not urgent may be told */
 	struct roster_word words[LIMIT_REPLICAS];
 	struct enrol_peer list[LIMIT_REPLICAS];
 };
@@ -568,6 +614,11 @@ enrol_peers_lost_set(struct enrol_peers *peers, bool lost)
 void
 enrol_peers_word_set(struct enrol_peers *peers, uint16_t replica, const struct roster_word *word)
 {
+	const struct roster_word *last = &peers->words[replica];
+	bool moved = last->written != word->written ||
+		     memcmp(&last->audit, &word->audit, sizeof(word->audit)) != 0;
+	if (moved && peers->soon_ns[replica] < peers->next_ns[replica])
+		peers->next_ns[replica] = peers->soon_ns[replica];
 	if (memcmp(&peers->words[replica], word, offsetof(struct roster_word, written)) != 0)
 		peers->next_ns[replica] = 0;
 	peers->words[replica] = *word;
@@ -592,6 +643,7 @@ enrol_peers_due(struct enrol_peers *peers, uint64_t now_ns)
 		if (i == peers->desk.config.self || now_ns < peers->next_ns[i])
 			continue;
 		due |= 1ull << i;
+		peers->soon_ns[i] = now_ns + ABOUT_SOON_NS;
 		peers->next_ns[i] = now_ns + (soon ? ABOUT_SOON_NS : ENROL_ABOUT_NS);
 	}
 	return due;
@@ -665,6 +717,14 @@ peer_order(struct enrol_peers *peers, struct enrol_peer *p, const struct message
 		}
 		return false;
 	}
+	/* A clone at another address never hears us, and must not displace the original. */
+	if (known && h->seq > p->started && !silent && about->heard == 0 &&
+	    about->word.nonce != 0 && p->about.heard != 0) {
+		peers->next_ns[h->sender] = 0;
+		p->voice_ns = now_ns;
+		p->voices += p->voices < VOICES_MAX;
+		return false;
+	}
 	if (!known || h->seq != p->started) {
 		p->former = p->started;
 		p->former_number = p->number;
@@ -681,9 +741,9 @@ enrol_peers_take(struct enrol_peers *peers, const uint8_t *data, uint32_t size, 
 {
 	struct desk *desk = &peers->desk;
 	struct message m;
-	struct enrol_about about;
-	if (!desk_parse(desk, data, size, sizeof(about), &m) || m.header->type != ENROL_ABOUT ||
-	    m.header->sender >= desk->config.replicas_count ||
+	struct enrol_about about = {0};
+	if (!desk_parse(desk, data, size, ENROL_ABOUT_SIZE_MIN, &m) ||
+	    m.header->type != ENROL_ABOUT || m.header->sender >= desk->config.replicas_count ||
 	    m.header->sender == desk->config.self) {
 		desk->counters.malformed++;
 		return false;
@@ -693,7 +753,7 @@ enrol_peers_take(struct enrol_peers *peers, const uint8_t *data, uint32_t size, 
 		return false;
 	}
 	struct enrol_peer *p = &peers->list[m.header->sender];
-	memcpy(&about, m.body, sizeof(about));
+	memcpy(&about, m.body, m.body_size < sizeof(about) ? ENROL_ABOUT_SIZE_MIN : sizeof(about));
 	uint64_t life = p->heard_ns != 0 ? p->started : 0;
 	if (!peer_order(peers, p, m.header, &about, now_ns)) {
 		desk->counters.stale++;

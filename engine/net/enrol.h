@@ -19,6 +19,9 @@
  * a former life, the replica says what it knows, and the client goes on above that
  * (enrol_guest_raise()): at that replica alone, so a liar moves no number but her own.
  *
+ * A client that says ENROL_KEEPS loses its key only by falling silent. A later start gets no answer
+ * until then, and ENROL_TAKEN as soon as the holder has spoken again.
+ *
  * A client node that takes whatever terms there are says ENROL_SLOTS_ANY; as it does not
  * know its slots, `header.sender` is its own number then.
  *
@@ -41,6 +44,7 @@ enum {
 	ENROL_AGAIN_NS = 50000000,  /* a replica that has not answered is asked again */
 	ENROL_ALIVE_NS = 500000000, /* one that has is told that we are still here */
 	ENROL_ANSWER_NS = 1000000,  /* a client node is answered no more often than this */
+	ENROL_KEPT_NS = 1500000000, /* of silence, after which a key is free again */
 	ENROL_FULL_TRIES = 8,	    /* whole frames in vain, before a path is said to carry less */
 	ENROL_SLOTS_ANY = 0,	    /* in a HELLO's terms: the replica's are taken, all of them */
 };
@@ -49,6 +53,12 @@ enum enrol_flags {
 	ENROL_TENTATIVE = 1 << 0,
 	ENROL_READS = 1 << 1,
 	ENROL_ADAPTIVE = 1 << 2, /* for reports: need not be the same */
+};
+
+/* How a client node holds its key. */
+enum enrol_claim {
+	ENROL_KEEPS = 1 << 0, /* against later starts, while it says HELLO */
+	ENROL_OWNS = 1 << 1,  /* it runs at the address of the key's member, and waits for nobody */
 };
 
 /* What both ends were started with; the sizes are maxima in bytes. */
@@ -92,18 +102,22 @@ enum enrol_status {
 	ENROL_REQUESTS_LARGER, /* the client's than the replica takes */
 	ENROL_REPLIES_LARGER,
 	ENROL_FORGOTTEN, /* too many replicas have lost their memory: nobody can serve */
+	ENROL_TAKEN,	 /* another process uses the key, and is alive */
 	ENROL_STATUSES_COUNT,
 };
 
 struct enrol_body {
-	struct enrol_terms terms;     /* of the sender */
-	struct enrol_address address; /* of the client node; zero in a WELCOME */
-	uint32_t status;	      /* enum enrol_status of a WELCOME; zero in a HELLO */
-	uint8_t health;		      /* of a WELCOME: lcore/node/health.h; zero in a HELLO */
-	uint8_t grown_mib[3];	      /* of a WELCOME: as in struct enrol_arrival, little-endian */
-	uint64_t started;   /* of a WELCOME: the client node's latest life here; else zero */
-	uint64_t timestamp; /* of a WELCOME: the highest that its slots have used, or 0; of a
-			       HELLO: what they go on from, or 0: it asks for that */
+	struct enrol_terms terms; /* of the sender */
+	union {
+		struct enrol_address address; /* of a HELLO: the client node's */
+		uint8_t no_space;	      /* of a WELCOME: as in struct enrol_arrival */
+	};
+	uint32_t status;      /* enum enrol_status of a WELCOME; enum enrol_claim of a HELLO */
+	uint8_t health;	      /* of a WELCOME: lcore/node/health.h; zero in a HELLO */
+	uint8_t grown_mib[3]; /* of a WELCOME: as in struct enrol_arrival, little-endian */
+	uint64_t started;     /* of a WELCOME: the client node's latest life here; else zero */
+	uint64_t timestamp;   /* of a WELCOME: the highest that its slots have used, or 0; of a
+				 HELLO: what they go on from, or 0: it asks for that */
 };
 static_assert(sizeof(struct enrol_body) == 64, "one cache line");
 
@@ -152,6 +166,9 @@ struct enrol_host_client {
 	uint64_t started; /* of its latest life */
 	uint64_t number;  /* of that life's latest HELLO */
 	uint64_t answered_ns;
+	uint64_t kept_ns;   /* until when its latest life keeps the key */
+	uint64_t rival;	    /* the start of a later life that waits for the key */
+	uint64_t rival_ns;  /* its first HELLO */
 	uint64_t timestamp; /* the highest that any of its lives said it goes on from */
 };
 
@@ -166,10 +183,18 @@ struct enrol_arrival {
 	uint64_t started;
 	uint8_t health;	    /* for the answer; the caller sets it */
 	uint32_t grown_mib; /* likewise: a limit that the store is to get, and has not; else 0 */
+	bool no_space;	    /* likewise: the replica's disk has no room for more data */
 	bool asks;	    /* for the highest timestamp of its slots: `timestamp` is to be set */
 	uint64_t timestamp;
 	struct enrol_address address;
 };
+
+/* Does another process hold the key, so that the sender's address is for this answer alone? */
+static inline bool
+enrol_is_rival(const struct enrol_arrival *arrival)
+{
+	return arrival->status == ENROL_STALE || arrival->status == ENROL_TAKEN;
+}
 
 /* NULL when memory is short. */
 struct enrol_host *enrol_host_open(const struct enrol_config *config);
@@ -198,6 +223,9 @@ void enrol_guest_close(struct enrol_guest *guest);
 
 /* The replicas, as a mask, that are to be told now; they count as told from then on. */
 uint64_t enrol_guest_due(struct enrol_guest *guest, uint64_t now_ns);
+
+/* Sets the flags of enum enrol_claim for its further HELLOs. */
+void enrol_guest_claim(struct enrol_guest *guest, uint32_t claim);
 
 /* Makes a HELLO due for each replica that has not answered. */
 void enrol_guest_hurry(struct enrol_guest *guest);
@@ -249,6 +277,9 @@ enum enrol_status enrol_guest_status(
 
 /* The health in its last WELCOME. */
 uint8_t enrol_guest_health(const struct enrol_guest *guest, uint16_t replica);
+
+/* The replicas whose last WELCOME said that their disks are full, as a mask. */
+uint64_t enrol_guest_no_space(const struct enrol_guest *guest);
 
 /* The limit that all replicas ask for, at least, in their last WELCOMEs; 0: one asks for none. */
 uint32_t enrol_guest_grown_mib(const struct enrol_guest *guest);
@@ -312,8 +343,11 @@ struct enrol_about {
 	uint32_t values[ENROL_VALUES_MAX];
 	struct roster_word word;
 };
-static_assert(sizeof(struct enrol_about) == 304, "no padding");
-static_assert(64 + sizeof(struct enrol_about) + MAC_SIZE <= ENVELOPE_SIZE_MIN, "fits any envelope");
+static_assert(sizeof(struct enrol_about) == 424, "no padding");
+static_assert(
+    64 + sizeof(struct enrol_about) + MAC_SIZE < ENVELOPE_SIZE_MIN, "a whole frame is longer");
+
+enum { ENROL_ABOUT_SIZE_MIN = 304 }; /* as release 0.3.0 sends it */
 
 /* What a replica knows of another one. */
 struct enrol_peer {

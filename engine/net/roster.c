@@ -57,10 +57,28 @@ roster_heard(const struct roster *r, uint64_t now_ns)
 }
 
 uint64_t
+roster_admitted(const struct roster *r, uint64_t now_ns)
+{
+	return roster_heard(r, now_ns) & in_phase(r, ROSTER_ADMITTED);
+}
+
+uint64_t
 roster_voters(const struct roster *r, uint64_t now_ns)
 {
-	return roster_heard(r, now_ns) & in_phase(r, ROSTER_ADMITTED) & ~flagged(r, ROSTER_LOST) &
-	       ~flagged(r, ROSTER_FORGETS);
+	return roster_admitted(r, now_ns) & ~flagged(r, ROSTER_LOST) & ~flagged(r, ROSTER_FORGETS);
+}
+
+bool
+roster_refutes(const struct roster_record *record, const struct roster_start *start)
+{
+	if (start->nonce == 0 || start->replica >= LIMIT_REPLICAS)
+		return false;
+	const struct roster_run *known = &record->peers[start->replica];
+	uint32_t nonce = record->histories[start->replica][start->run % ROSTER_HISTORY];
+	if (start->run == (uint32_t)known->number + 1)
+		return start->written < known->written;
+	return (uint32_t)known->number - start->run < ROSTER_HISTORY && nonce != 0 &&
+	       nonce != (uint32_t)start->nonce;
 }
 
 /* Has the peer had more than it shows now? */
@@ -74,7 +92,8 @@ objects(const struct roster *r, uint32_t peer)
 	if (!r->config.durable || known->number == 0 || (w->flags & ROSTER_UNKNOWN) ||
 	    r->phase == ROSTER_CONFLICT)
 		return false;
-	if (w->history.runs < known->number)
+	if (w->history.runs < known->number ||
+	    (w->start.replica == peer && roster_refutes(&r->record, &w->start)))
 		return true;
 	if (w->history.runs - known->number >= ROSTER_HISTORY)
 		return false;
@@ -93,6 +112,44 @@ is_replaced(const struct roster *r, uint32_t peer)
 	       objects(r, peer);
 }
 
+static void
+contradiction_note(struct roster *r, uint64_t flags)
+{
+	r->record.flags |= ROSTER_DIVERGED | flags;
+	r->dirty = true;
+}
+
+void
+roster_differs(struct roster *r)
+{
+	contradiction_note(r, ROSTER_DIFFERS);
+}
+
+/* A replica that is absent now may know better, and may come when this one has gone. */
+static void
+start_note(struct roster *r, const struct roster_start *start)
+{
+	struct roster_start *kept = &r->record.unchecked[start->replica];
+	if (kept->nonce != 0 || start->nonce == 0)
+		return;
+	*kept = *start;
+	r->dirty = true;
+}
+
+static void
+run_note(struct roster *r, uint32_t peer)
+{
+	const struct roster_word *word = &r->words[peer];
+	struct roster_run *known = &r->record.peers[peer];
+	if (word->history.runs >= known->number + RUNS_SKIPPED && known->nonce != word->nonce)
+		r->record.replaced[peer] = known->nonce;
+	r->dirty |= known->nonce != word->nonce || known->number != word->history.runs;
+	*known = (struct roster_run){word->history.runs, word->nonce, word->written};
+	for (uint32_t i = 0; i < ROSTER_HISTORY; i++)
+		r->record.histories[peer][i] = (uint32_t)word->history.nonces[i];
+	r->record.ran |= 1ull << peer;
+}
+
 void
 roster_take(struct roster *r, uint32_t peer, const struct roster_word *word, uint64_t now_ns)
 {
@@ -102,32 +159,56 @@ roster_take(struct roster *r, uint32_t peer, const struct roster_word *word, uin
 	if (word->echo == r->config.nonce && (word->flags & ROSTER_REPLACED) &&
 	    r->config.liars == 0)
 		r->phase = ROSTER_CONFLICT;
-	bool registers = word->history.nonces[word->history.runs % ROSTER_HISTORY] == word->nonce;
-	if (word->echo != r->config.nonce || !registers || r->phase == ROSTER_CONFLICT)
+	if (word->echo != r->config.nonce || r->phase == ROSTER_CONFLICT)
 		return;
-	if (objects(r, peer)) {
-		if (word->phase != ROSTER_ADMITTED || is_replaced(r, peer))
-			return;
-		/* Where replicas may lie, one that runs on an old copy is just one of the f. */
-		if (r->config.liars == 0) {
-			r->phase = ROSTER_CONFLICT;
-			r->record.flags |= ROSTER_DIVERGED;
-			r->dirty = true;
-			return;
+	for (uint32_t i = 0; i < ROSTER_RELAYED && r->config.liars == 0; i++) {
+		if (roster_refutes(&r->record, &word->relayed[i]))
+			contradiction_note(r, 0);
+	}
+	if (word->history.nonces[word->history.runs % ROSTER_HISTORY] != word->nonce)
+		return;
+	bool objected = objects(r, peer);
+	if (objected && (word->phase != ROSTER_ADMITTED || is_replaced(r, peer)))
+		return;
+	/* Where replicas may lie, one that runs on an old copy is just one of the f. */
+	if (objected && r->config.liars == 0)
+		contradiction_note(r, 0);
+	else
+		run_note(r, peer);
+}
+
+/* The start that follows the last run which the peer knows, or else that run's. */
+static struct roster_start
+start_for(const struct roster *r, uint32_t peer)
+{
+	uint64_t known = r->words[peer].your_runs;
+	uint64_t run = known < r->stored.history.runs ? known + 1 : known;
+	const struct roster_start *start = &r->stored.starts[run % ROSTER_HISTORY];
+	return start->run == (uint32_t)run ? *start : (struct roster_start){0};
+}
+
+/* Those of silent replicas come first, since the others can speak for themselves. */
+static void
+starts_relay(const struct roster *r, uint32_t peer, struct roster_word *word)
+{
+	uint64_t rest = quorum_everybody(r->config.replicas_count) & ~(1ull << peer);
+	uint64_t silent = others(r) & ~r->heard;
+	const uint64_t groups[] = {rest & silent, rest & ~silent};
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < 2; i++) {
+		for (uint64_t left = groups[i]; left != 0 && count < ROSTER_RELAYED;
+		     left &= left - 1) {
+			word->relayed[count] = r->record.unchecked[__builtin_ctzll(left)];
+			count += word->relayed[count].nonce != 0;
 		}
 	}
-	if (word->history.runs >= r->record.peers[peer].number + RUNS_SKIPPED)
-		r->record.replaced[peer] = r->record.peers[peer].nonce;
-	r->dirty |= r->record.peers[peer].nonce != word->nonce;
-	r->record.peers[peer] = (struct roster_run){word->history.runs, word->nonce, word->written};
-	r->record.ran |= 1ull << peer;
 }
 
 struct roster_word
 roster_word(const struct roster *r, uint32_t peer)
 {
 	uint64_t nonce = r->words[peer].nonce;
-	return (struct roster_word){
+	struct roster_word word = {
 	    .nonce = r->config.nonce,
 	    .echo = nonce,
 	    .flags = (uint32_t)r->stored.flags | (r->lost ? ROSTER_LOST : 0u) |
@@ -141,7 +222,10 @@ roster_word(const struct roster *r, uint32_t peer)
 	    .position = r->position,
 	    .ran = r->record.ran,
 	    .your_runs = r->record.peers[peer].number,
+	    .start = start_for(r, peer),
 	};
+	starts_relay(r, peer, &word);
+	return word;
 }
 
 /* The highest number of our runs that a correct replica knows of. */
@@ -168,63 +252,11 @@ run_begin(struct roster *r)
 		r->record.ran = others(r);
 	}
 	h->nonces[++h->runs % ROSTER_HISTORY] = r->config.nonce;
+	r->record.starts[h->runs % ROSTER_HISTORY] =
+	    (struct roster_start){r->config.self, (uint32_t)h->runs, r->config.nonce, r->written};
 	r->record.flags &= ROSTER_FORGETS;
 	r->dirty = true;
 	r->phase = ROSTER_REGISTERING;
-}
-
-/* Do the answers at hand allow it to go on with what it has? */
-static bool
-is_vouched(const struct roster *r, uint64_t heard)
-{
-	const struct roster_config *c = &r->config;
-	uint64_t vouch = heard & ~flagged(r, ROSTER_OBJECTS) & ~in_phase(r, ROSTER_OUTDATED) &
-			 ~in_phase(r, ROSTER_CONFLICT);
-	uint64_t ran = 0;
-	for (uint32_t i = 0; i < c->replicas_count; i++) {
-		if (objects(r, i))
-			vouch &= ~(1ull << i);
-		if (vouch >> i & 1)
-			ran |= r->words[i].ran;
-	}
-	if ((r->record.flags & ROSTER_COPIED) && heard != others(r) &&
-	    quorum_count(heard) + c->quorum <= c->replicas_count)
-		return false;
-	if (!(r->record.flags & ROSTER_EMPTY))
-		return quorum_count(vouch & ~flagged(r, ROSTER_EMPTY)) + 1 >= c->quorum;
-	/*
-	 * A replica that never started is one of the f, so a quorum may begin: if it
-	 * meets every quorum that could have recorded us, or knows of no replica beyond itself.
-	 */
-	return quorum_count(vouch) + 1 >= c->quorum &&
-	       (c->witnessed || quorum_count(vouch) + c->quorum > c->replicas_count ||
-		   (ran & ~vouch) == 0);
-}
-
-static void
-asking_step(struct roster *r, uint64_t now_ns)
-{
-	uint64_t heard = roster_heard(r, now_ns);
-	bool creates = r->config.durable && (r->record.flags & ROSTER_EMPTY);
-	uint32_t ignored = creates ? 0 : r->config.liars;
-	if (quorum_count(flagged(r, ROSTER_OBJECTS)) > ignored || r->damaged ||
-	    (r->lost && !r->config.durable)) {
-		r->phase = ROSTER_OUTDATED;
-		return;
-	}
-	if (!is_vouched(r, heard)) {
-		r->enough_ns = 0;
-		return;
-	}
-	if (r->enough_ns == 0)
-		r->enough_ns = now_ns;
-	uint64_t grace_ns =
-	    (creates ? ROSTER_FOUNDING_NS : ROSTER_GRACE_NS) + 2 * r->config.round_trip_ns;
-	bool doubts = heard != others(r) && !r->config.witnessed;
-	if (doubts && now_ns - r->enough_ns < grace_ns)
-		return;
-	r->presumed_new = creates && doubts;
-	run_begin(r);
 }
 
 /*
@@ -253,27 +285,123 @@ completes_quorum(const struct roster *r, uint64_t now_ns)
 	return true;
 }
 
-static void
-outdated_step(struct roster *r, uint64_t now_ns)
+static struct roster_evidence
+evidence_of(const struct roster *r, uint64_t now_ns)
 {
-	if (!r->config.durable || quorum_count(roster_voters(r, now_ns)) >= r->config.quorum) {
-		r->record.flags |= ROSTER_FORGETS;
+	const struct roster_config *c = &r->config;
+	uint64_t vouch = r->heard & ~flagged(r, ROSTER_OBJECTS) & ~in_phase(r, ROSTER_OUTDATED) &
+			 ~in_phase(r, ROSTER_CONFLICT);
+	uint64_t since_ns = r->enough_ns + 2 * c->round_trip_ns;
+	uint64_t ran = 0;
+	for (uint32_t i = 0; i < c->replicas_count; i++) {
+		if (objects(r, i))
+			vouch &= ~(1ull << i);
+		if (vouch >> i & 1)
+			ran |= r->words[i].ran;
+	}
+	return (struct roster_evidence){
+	    .replicas_count = c->replicas_count,
+	    .quorum = c->quorum,
+	    .liars = c->liars,
+	    .durable = c->durable,
+	    .empty = (r->record.flags & ROSTER_EMPTY) != 0,
+	    .copied = (r->record.flags & ROSTER_COPIED) != 0,
+	    .damaged = r->damaged || (r->lost && !c->durable),
+	    .torn = r->torn,
+	    .witnessed = c->witnessed,
+	    .unrecorded = c->unrecorded,
+	    /* An objector that finds the others to have gone on withdraws. */
+	    .outdated = r->phase == ROSTER_OUTDATED && in_phase(r, ROSTER_CONFLICT) == 0,
+	    .contradicted = r->phase == ROSTER_CONFLICT || (r->record.flags & ROSTER_DIVERGED),
+	    .heard = quorum_count(r->heard),
+	    .objectors = quorum_count(flagged(r, ROSTER_OBJECTS)),
+	    .vouchers = quorum_count(vouch),
+	    .holders = quorum_count(vouch & ~flagged(r, ROSTER_EMPTY)),
+	    .voters = quorum_count(roster_voters(r, now_ns)),
+	    .others_ran = (ran & ~vouch) != 0,
+	    .newest_copy = completes_quorum(r, now_ns),
+	    .waited_ns = r->enough_ns != 0 && now_ns > since_ns ? now_ns - since_ns : 0,
+	};
+}
+
+static void
+asking_step(struct roster *r, enum roster_verdict verdict, uint64_t now_ns)
+{
+	if (verdict == ROSTER_WAITS) {
+		r->enough_ns = 0;
+	} else if (verdict == ROSTER_LINGERS) {
+		r->enough_ns = r->enough_ns != 0 ? r->enough_ns : now_ns;
+	} else {
+		r->presumed_new = verdict == ROSTER_FOUNDS && r->config.durable &&
+				  r->heard != others(r) && !r->config.witnessed;
 		run_begin(r);
-	} else if (completes_quorum(r, now_ns)) {
-		r->restored = true;
-		run_begin(r);
+	}
+}
+
+static void
+outdated_step(struct roster *r, enum roster_verdict verdict)
+{
+	if (verdict == ROSTER_ABSTAINS)
+		return;
+	r->restored = verdict == ROSTER_RESTORES;
+	r->record.flags |= r->restored ? 0 : ROSTER_FORGETS;
+	run_begin(r);
+}
+
+static void
+admitted_step(struct roster *r, uint64_t now_ns)
+{
+	uint64_t admitted = roster_admitted(r, now_ns);
+	for (uint32_t i = 0; i < r->config.replicas_count; i++) {
+		const struct roster_start *start = &r->words[i].start;
+		if (now_ns >= r->note_ns &&
+		    r->record.peers[i].written != r->stored.peers[i].written) {
+			r->note_ns = now_ns + ROSTER_NOTE_NS;
+			r->dirty = true;
+		}
+		if (admitted == others(r) || r->config.liars > 0) {
+			r->dirty |= r->record.unchecked[i].nonce != 0;
+			r->record.unchecked[i] = (struct roster_start){0};
+			r->checked[i] = i == r->config.self ? r->config.nonce : r->words[i].nonce;
+			continue;
+		}
+		if (i == r->config.self)
+			start = &r->record.starts[r->record.history.runs % ROSTER_HISTORY];
+		else if (!(admitted >> i & 1) || start->nonce != r->record.peers[i].nonce)
+			continue;
+		if (start->replica == i && start->nonce != r->checked[i])
+			start_note(r, start);
 	}
 }
 
 void
 roster_step(struct roster *r, uint64_t now_ns)
 {
-	if (r->phase == ROSTER_ASKING)
-		asking_step(r, now_ns);
+	uint64_t heard = roster_heard(r, now_ns);
+	/* The others' time for an election begins when the last of them comes. */
+	if (r->torn && (heard & ~r->heard) != 0)
+		r->enough_ns = 0;
+	r->heard = heard;
+	const struct roster_evidence evidence = evidence_of(r, now_ns);
+	enum roster_verdict verdict = roster_rule(&evidence);
+	bool outdated =
+	    verdict == ROSTER_ABSTAINS || verdict == ROSTER_RECOVERS || verdict == ROSTER_RESTORES;
+	/* An objection counts until the first vote, unless this run is the answer to one. */
+	bool heeds =
+	    r->phase == ROSTER_ASKING || !(r->restored || (r->record.flags & ROSTER_FORGETS));
+	if (verdict == ROSTER_STOPS)
+		r->phase = ROSTER_CONFLICT;
+	else if (r->phase == ROSTER_OUTDATED && !outdated)
+		r->phase = ROSTER_ASKING;
 	else if (r->phase == ROSTER_OUTDATED)
-		outdated_step(r, now_ns);
-	else if (r->phase == ROSTER_REGISTERING &&
-		 r->stored.history.runs == r->record.history.runs &&
+		outdated_step(r, verdict);
+	else if (r->phase != ROSTER_ADMITTED && outdated && heeds)
+		r->phase = ROSTER_OUTDATED;
+	else if (r->phase == ROSTER_ASKING)
+		asking_step(r, verdict, now_ns);
+	else if (r->stored.history.runs == r->record.history.runs &&
 		 quorum_count(flagged(r, ROSTER_RECORDED)) + 1 >= r->config.quorum)
 		r->phase = ROSTER_ADMITTED;
+	if (r->phase == ROSTER_ADMITTED && r->config.durable)
+		admitted_step(r, now_ns);
 }

@@ -10,16 +10,9 @@
  * Each run has a number and a nonce, and a quorum has recorded it before the replica votes. A peer
  * objects to a replica whose history lacks the last run on record. Answers echo the asker's nonce.
  *
- * - An empty directory is new if every peer answers and none objects. After a long silence of the
- *   rest a quorum will do; that errs only if more than f replicas were wiped or never started.
- *   A replica that has followed the former epoch to its end, in this process and with trusted data,
- *   has witnessed that its new journal is the first one. It waits for a quorum and no longer.
- * - Any other directory is trusted if a quorum vouches for it and no correct peer objects. Waiting
- *   for more would cost availability, so only one that the file system shows to be a copy
- *   waits for a member of every quorum. A disk image passes if all who know better are down.
- * - An outdated replica waits, its files untouched, until a quorum of others runs with their data.
- *   Then it forgets what it has and recovers by its protocol's rules.
- * - A process that outlives its replacement is told so and stops; it is not taken for an old copy.
+ * Peers also record how long each other's journals are, and a replica records how long its own was
+ * at each start. That exposes a disk image, even if the peer that knows better comes last: it then
+ * stops, and keeps its files. roster_rule.h has the rule that turns all this into a verdict.
  *
  * Pure: the owner carries the words (engine/net/enrol.h) and stores the record. One core.
  */
@@ -29,16 +22,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "config/limits.h"
+#include "engine/net/audit.h"
+#include "engine/net/roster_rule.h"
 
 enum {
 	ROSTER_HISTORY = 16,	       /* runs whose nonces are kept; older ones are not compared */
-	ROSTER_GRACE_NS = 200000000,   /* for the remaining peers, once enough have answered */
+	ROSTER_RELAYED = 2,	       /* unchecked starts that a word has room for */
+	ROSTER_NOTE_NS = 300000000,    /* between two stores that only note longer journals */
 	ROSTER_SILENT_NS = 2000000000, /* after which a peer's answer no longer supports anything */
 };
-
-/* Replaces ROSTER_GRACE_NS for an empty directory. */
-#define ROSTER_FOUNDING_NS 8000000000ull
 
 enum roster_phase {
 	ROSTER_ASKING,
@@ -55,8 +47,10 @@ enum roster_flags {
 	ROSTER_FORGETS = 1 << 2,  /* its data are void, and its journal does not say so yet */
 	ROSTER_DIVERGED = 1 << 3, /* ROSTER_CONFLICT, for all later starts */
 	ROSTER_COPIED = 1 << 9,	  /* its files are copies, and it has not registered since */
+	ROSTER_DIFFERS = 1 << 10, /* with ROSTER_DIVERGED: the cause is its state's digest */
 	/* In words only. */
-	ROSTER_LOST = 1 << 4, /* its protocol is recovering */
+	ROSTER_NO_SPACE = 1 << 11, /* the owner's: its disk has no room for more data */
+	ROSTER_LOST = 1 << 4,	   /* its protocol is recovering */
 	ROSTER_HEARD_ALL = 1 << 5,
 	ROSTER_OBJECTS = 1 << 6,  /* to the receiver */
 	ROSTER_RECORDED = 1 << 7, /* the receiver's present run */
@@ -72,7 +66,15 @@ struct roster_history {
 struct roster_run {
 	uint64_t number;
 	uint64_t nonce;
-	uint64_t written; /* journal records that it had on disk; stored only with other changes */
+	uint64_t written; /* journal records that it had on disk */
+};
+
+/* How a run began. These are bytes of files and messages. */
+struct roster_start {
+	uint32_t replica;
+	uint32_t run;	  /* the low bits of its number */
+	uint64_t nonce;	  /* 0: there is no start here */
+	uint64_t written; /* journal records that it found on disk */
 };
 
 /* What outlasts the process, with --data. These are the file's bytes. */
@@ -82,6 +84,11 @@ struct roster_record {
 	uint64_t ran; /* mask of peers that may have voted */
 	struct roster_run peers[LIMIT_REPLICAS];
 	uint64_t replaced[LIMIT_REPLICAS]; /* nonce of the last run before a history started anew */
+	/* Release 0.3.0 neither reads nor writes the rest. */
+	struct roster_start starts[ROSTER_HISTORY]; /* its own, by run number, modulo */
+	/* Of each replica, the first start since all were last seen together. */
+	struct roster_start unchecked[LIMIT_REPLICAS];
+	uint32_t histories[LIMIT_REPLICAS][ROSTER_HISTORY]; /* low bits of each peer's nonces */
 };
 
 /* What one replica tells another. These are the message's bytes. */
@@ -97,8 +104,12 @@ struct roster_word {
 	uint64_t position;
 	uint64_t ran;
 	uint64_t your_runs;
+	/* The word of release 0.3.0 ends here. */
+	struct roster_start start; /* of the run after the last that the receiver knows, if any */
+	struct roster_start relayed[ROSTER_RELAYED]; /* unchecked starts */
+	struct audit_word audit;		     /* the owner's */
 };
-static_assert(sizeof(struct roster_word) == 192, "no padding");
+static_assert(sizeof(struct roster_word) == 312, "no padding");
 
 struct roster_config {
 	uint64_t nonce;		/* random, not 0 */
@@ -108,8 +119,9 @@ struct roster_config {
 	uint32_t quorum;
 	uint32_t liars;
 	bool durable;
-	bool witnessed; /* the owner knows that it has not run before: see above */
-	bool merges;	/* the protocol's view change can merge copies of different ages */
+	bool witnessed; /* this and the next: see struct roster_evidence */
+	bool unrecorded;
+	bool merges; /* the protocol's view change can merge copies of different ages */
 };
 
 struct roster {
@@ -120,12 +132,16 @@ struct roster {
 	bool dirty; /* `record` has changed: the owner clears this, stores it and sets `stored` */
 	struct roster_record record;
 	struct roster_record stored;
-	/* The owner keeps these four up to date. */
+	/* The owner keeps these five up to date. */
 	bool lost;
 	bool damaged; /* it cannot go on without discarding what it has */
+	bool torn;    /* see struct roster_evidence */
 	uint64_t written;
 	uint64_t position;
 	uint64_t enough_ns; /* when enough peers had answered; 0: not yet */
+	uint64_t note_ns;   /* before which a longer journal is no reason to store the record */
+	uint64_t heard;	    /* roster_heard() at the last step */
+	uint64_t checked[LIMIT_REPLICAS]; /* their nonces when all were last seen together */
 	uint64_t heard_ns[LIMIT_REPLICAS];
 	struct roster_word words[LIMIT_REPLICAS];
 };
@@ -140,6 +156,15 @@ struct roster_word roster_word(const struct roster *r, uint32_t peer);
 
 /* Moves on by at most one phase. */
 void roster_step(struct roster *r, uint64_t now_ns);
+
+/* Its state differs from that of a quorum: it takes no part from now on, in any later run. */
+void roster_differs(struct roster *r);
+
+/* Did that run begin without something that the record knows its replica to have had? */
+bool roster_refutes(const struct roster_record *record, const struct roster_start *start);
+
+/* The peers that have answered this process lately and are admitted, as a mask. */
+uint64_t roster_admitted(const struct roster *r, uint64_t now_ns);
 
 /* Masks: the peers that have answered this process lately, and those of them that vote. */
 uint64_t roster_heard(const struct roster *r, uint64_t now_ns);

@@ -21,15 +21,21 @@ static pthread_mutex_t mark_lock = PTHREAD_MUTEX_INITIALIZER;
 ssize_t
 data_chain_read(const char *folder, uint8_t *bytes, size_t capacity)
 {
+	return data_file_read(folder, "chain", bytes, capacity);
+}
+
+ssize_t
+data_file_read(const char *folder, const char *name, void *bytes, size_t capacity)
+{
 	char path[DATA_PATH_SIZE];
-	if (snprintf(path, sizeof(path), "%s/chain", folder) >= (int)sizeof(path))
+	if (snprintf(path, sizeof(path), "%s/%s", folder, name) >= (int)sizeof(path))
 		return -ENAMETOOLONG;
 	int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	if (file < 0)
 		return -errno;
 	size_t size = 0;
 	ssize_t got;
-	while ((got = read(file, bytes + size, capacity - size)) > 0)
+	while ((got = read(file, (uint8_t *)bytes + size, capacity - size)) > 0)
 		size += (size_t)got;
 	ssize_t result = got < 0 ? -errno : (ssize_t)size;
 	close(file);
@@ -39,18 +45,27 @@ data_chain_read(const char *folder, uint8_t *bytes, size_t capacity)
 bool
 data_chain_write(const char *folder, const uint8_t *bytes, size_t size, char *error)
 {
+	return data_file_write(folder, "chain", bytes, size, error);
+}
+
+bool
+data_file_write(const char *folder, const char *name, const void *bytes, size_t size, char *error)
+{
+	char draft[NAME_MAX + 1];
+	(void)snprintf(draft, sizeof(draft), "%.200s.new", name);
 	int how = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW;
 	errno = ENOSPC; /* a short write sets none */
 	int at = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int file = at < 0 ? -1 : openat(at, "chain.new", how, FILE_MODE);
+	int file = at < 0 ? -1 : openat(at, draft, how, FILE_MODE);
 	bool done = file >= 0 && write(file, bytes, size) == (ssize_t)size && fsync(file) == 0 &&
-		    renameat(at, "chain.new", at, "chain") == 0 && fsync(at) == 0;
+		    renameat(at, draft, at, name) == 0 && fsync(at) == 0;
 	int number = errno;
 	if (file >= 0)
 		close(file);
 	if (at >= 0)
 		close(at);
-	return done || data_fail(error, "cannot write %.160s/chain: %s", folder, strerror(number));
+	return done ||
+	       data_fail(error, "cannot write %.140s/%.40s: %s", folder, name, strerror(number));
 }
 
 void

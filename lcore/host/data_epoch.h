@@ -16,10 +16,15 @@
 #include "engine/disk/archive.h"
 #include "lcore/host/data_manifest.h"
 
-/* Reads FOLDER/chain. Returns its size, or a negative errno. */
-ssize_t data_chain_read(const char *folder, uint8_t *bytes, size_t capacity);
+/* Reads FOLDER/NAME. Returns its size, or a negative errno. */
+ssize_t data_file_read(const char *folder, const char *name, void *bytes, size_t capacity);
 
 /* Replaces it atomically and durably. */
+bool data_file_write(
+    const char *folder, const char *name, const void *bytes, size_t size, char *error);
+
+/* The same for FOLDER/chain. */
+ssize_t data_chain_read(const char *folder, uint8_t *bytes, size_t capacity);
 bool data_chain_write(const char *folder, const uint8_t *bytes, size_t size, char *error);
 
 /* The folder of an epoch's journal. That of epoch 0 is the replica's own. */

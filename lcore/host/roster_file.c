@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -13,13 +14,18 @@
 
 enum { VERSION = 1, FILE_MODE = 0600 };
 
+enum { FIRST_SIZE = offsetof(struct roster_record, starts) };
+
 struct image {
 	uint32_t version;
-	uint32_t checksum; /* CRC-32C of the record */
-	struct roster_record record;
+	uint32_t checksum; /* CRC-32C of `first` */
+	uint8_t first[FIRST_SIZE];
 	uint64_t identity; /* of the file that this was written to */
+	/* The file of release 0.3.0 ends here, and that release reads no further. */
+	uint8_t rest[sizeof(struct roster_record) - FIRST_SIZE];
+	uint64_t whole_checksum; /* CRC-32C of the record */
 };
-static_assert(sizeof(struct image) == 2216, "the file's format");
+static_assert(offsetof(struct image, rest) == 2216, "the file's format");
 
 /* Differs in a copy. The birth time is preferred, since inode numbers are reused. 0: unknown. */
 static uint64_t
@@ -37,18 +43,21 @@ int
 roster_file_read(struct roster_file *f)
 {
 	char path[PATH_MAX + sizeof("/runs")];
-	struct image image;
+	struct image image = {0};
 	(void)snprintf(path, sizeof(path), "%s/runs", f->folder);
 	int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	if (file < 0)
 		return errno == ENOENT ? -ENOENT : -EIO;
-	bool whole = read(file, &image, sizeof(image)) == (ssize_t)sizeof(image);
+	bool whole = read(file, &image, sizeof(image)) >= (ssize_t)offsetof(struct image, rest);
 	uint64_t identity = identity_of(file);
 	close(file);
-	if (!whole || image.version != VERSION ||
-	    image.checksum != crc32c(&image.record, sizeof(image.record)))
+	if (!whole || image.version != VERSION || image.checksum != crc32c(image.first, FIRST_SIZE))
 		return -EIO;
-	f->record = image.record;
+	uint8_t *record = (uint8_t *)&f->record;
+	memcpy(record, image.first, FIRST_SIZE);
+	memcpy(record + FIRST_SIZE, image.rest, sizeof(image.rest));
+	if (image.whole_checksum != crc32c(record, sizeof(f->record)))
+		memset(record + FIRST_SIZE, 0, sizeof(image.rest));
 	if (identity != image.identity)
 		f->record.flags |= ROSTER_COPIED;
 	return 0;
@@ -57,9 +66,17 @@ roster_file_read(struct roster_file *f)
 static bool
 image_write(const struct roster_file *f, int file)
 {
-	const struct image image = {
-	    VERSION, crc32c(&f->record, sizeof(f->record)), f->record, identity_of(file)};
-	return write(file, &image, sizeof(image)) == (ssize_t)sizeof(image) && fsync(file) == 0;
+	static const struct image blank;
+	struct image image = {.version = VERSION,
+	    .checksum = crc32c(&f->record, FIRST_SIZE),
+	    .identity = identity_of(file),
+	    .whole_checksum = crc32c(&f->record, sizeof(f->record))};
+	memcpy(image.first, &f->record, FIRST_SIZE);
+	memcpy(image.rest, (const uint8_t *)&f->record + FIRST_SIZE, sizeof(image.rest));
+	/* A short file can be overwritten on a full disk. */
+	bool brief = memcmp(image.rest, blank.rest, sizeof(image.rest)) == 0;
+	size_t size = brief ? offsetof(struct image, rest) : sizeof(image);
+	return write(file, &image, size) == (ssize_t)size && fsync(file) == 0;
 }
 
 void

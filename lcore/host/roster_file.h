@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The file DIR/replica-<i>/runs: a struct roster_record with a version and a checksum, replaced
- * whole or not at all. It changes when a replica starts. A short-lived thread writes it, so that
- * a peer's restart does not make this replica's lcore wait for the disk. Owned by that lcore.
+ * whole or not at all. It changes when a replica starts, and as the peers' journals grow. A
+ * short-lived thread writes it, so that the replica's lcore does not wait for the disk. Owned by
+ * that lcore.
  */
 #ifndef OSKR_LCORE_ROSTER_FILE_H
 #define OSKR_LCORE_ROSTER_FILE_H

@@ -35,6 +35,7 @@ enum desk_phase {
 	DESK_WAITING, /* a newcomer, for its epoch */
 	DESK_FETCHING,
 	DESK_LEAVING,
+	DESK_CONFLICT, /* it keeps the data of an epoch that has ended */
 };
 
 /* From the main thread and the lcores. */

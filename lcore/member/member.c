@@ -144,10 +144,26 @@ fall_back(struct member *m, char *error)
 	return reloaded;
 }
 
+/* Its disk stays as it is, until the process is stopped. */
+static bool
+conflict_stay(struct member *m)
+{
+	member_say("state conflict: %s", health_reason(HEALTH_CONFLICT));
+	if (m->listens)
+		listen_close(&m->listen);
+	m->listens = m->lends = false;
+	member_phase_tell(m, DESK_CONFLICT, "");
+	while (member_attend(m))
+		member_rest(m, REST_NS);
+	return true;
+}
+
 static bool
 advance(struct member *m, char *error)
 {
 	const struct desk_order *order = &m->orders[DESK_OPENING];
+	if (atomic_load(&m->contradicted))
+		return conflict_stay(m);
 	/* With a damaged snapshot it recovers inside the epoch, as after any loss of memory. */
 	if (m->replica == NULL || replica_epoch(m->replica) == REPLICA_EPOCH_UNKNOWN) {
 		arrive(m, false);
@@ -161,6 +177,9 @@ advance(struct member *m, char *error)
 		}
 		fetched = member_fetch(m);
 	}
+	/* The members that it has fetched from have told the steward of their starts by now. */
+	if (atomic_load(&m->contradicted))
+		return conflict_stay(m);
 	if (fetched == MEMBER_MISSED)
 		return fall_back(m, error);
 	if (fetched == MEMBER_PASSED)
@@ -168,7 +187,7 @@ advance(struct member *m, char *error)
 	m->lends = fetched == MEMBER_FETCHED;
 	if (member_save(m))
 		arrive(m, fetched == MEMBER_FETCHED);
-	else if (signals_received() == 0)
+	else if (member_attend(m))
 		return member_fail(error,
 		    "--data %.200s: cannot store the opening state of epoch %lu: "
 		    "check the disk and its free space, and start it again",
@@ -343,8 +362,8 @@ start(struct member *m, char *error)
 	if (m->agent != NULL && !member_data_open(m, error))
 		return false;
 	if (m->agent == NULL) {
-		m->opening.epoch = m->head.configuration.epoch;
-		m->stage = stage_hold(member_stage_make(m, &m->head.configuration, error));
+		m->opening.epoch = m->chain->head.configuration.epoch;
+		m->stage = stage_hold(member_stage_make(m, &m->chain->head.configuration, error));
 		if (m->stage == NULL)
 			return false;
 	}
@@ -368,7 +387,14 @@ start(struct member *m, char *error)
 		return false;
 	if (m->agent != NULL && m->runs)
 		successors_await(m, has_served);
-	return true;
+	return !m->vanished || !m->runs || !member_attend(m) ||
+	       member_fail(error,
+		   "--data %.120s is empty, and this member has run before: mount or restore the "
+		   "folder; "
+		   "if the cluster has more members by now, copy admin/chain into the bundle; to "
+		   "begin "
+		   "with an empty store, remove %.120s",
+		   m->settings.data, m->state);
 }
 
 static void
@@ -414,6 +440,12 @@ member_run(struct member *m, char *reason)
 		if (good && atomic_load(&m->desk.ends)) {
 			status = m->desk.status;
 			memcpy(reason, m->desk.reason, PROGRAM_ERROR_SIZE);
+			if (status == EXIT_SUCCESS && reason[0] != '\0' &&
+			    atomic_load(&m->contradicted))
+				(void)member_fail(reason, "this member is not in the cluster any "
+							  "more, but may hold the only "
+							  "copy of acknowledged writes: keep its "
+							  "directory, and see `oskr diff --help`");
 		}
 	}
 	stop(m);

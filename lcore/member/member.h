@@ -20,6 +20,9 @@
 
 #define member_fail(error, ...) ((void)snprintf((error), PROGRAM_ERROR_SIZE, __VA_ARGS__), false)
 
+/* In the bundle of a front end alone, unless --state names another file. */
+#define MEMBER_LATEST_CHAIN "chain-latest"
+
 #define MEMBER_MS_NS UINT64_C(1000000)
 
 enum { MEMBER_LOCKS_MAX = AGENT_KEYS_MAX, MEMBER_ADDRESS_SIZE = CLUSTER_HOST_SIZE + 8 };
@@ -38,6 +41,16 @@ struct member_settings {
 	uint32_t seat; /* of a front end alone; CONFIGURATION_NOBODY: the first with a key */
 };
 
+/* What the replica's lcore and steward_space.c tell each other. Sizes are bytes. */
+struct member_space {
+	_Atomic uint64_t snapshot_size;
+	_Atomic uint64_t store_size; /* in use */
+	atomic_bool starved;	     /* the disk refuses space */
+	atomic_bool needed;	     /* the other replicas that have room are no quorum */
+	atomic_bool low;	     /* the steward's verdicts */
+	atomic_bool full;
+};
+
 struct member {
 	struct member_settings settings;
 	struct stage_host host;
@@ -50,11 +63,21 @@ struct member {
 	struct desk desk;
 	int locks[MEMBER_LOCKS_MAX]; /* on the private keys */
 	uint32_t locks_count;
+	struct member_space space;
+	atomic_bool addressed;	    /* a peer's datagrams reach this process, so it is no clone */
+	atomic_bool contradicted;   /* see struct roster_evidence; no epoch may replace its data */
+	char state[DATA_PATH_SIZE]; /* --state, or its default */
+	atomic_bool suspects;	    /* AUDIT_SUSPECT */
+
+	/* Of the front end's lcore: */
+	uint64_t front_look_ns;
+	uint64_t seek_ns;    /* before which it does not seek a checkpoint again */
+	uint32_t finals_due; /* requests that it has yet to order for that */
 
 	/* The steward's, once it runs: */
 	struct notary notary;
-	struct agent *agent;	/* of a member, or ... */
-	struct chain_head head; /* ... of a front end alone, with its key and seat */
+	struct agent *agent; /* of a member, or ... */
+	struct chain *chain; /* ... of a front end alone, with its key and seat */
 	struct key_pair key;
 	uint32_t seat;
 	struct stage *stages; /* newest first */
@@ -88,7 +111,10 @@ struct member {
 	bool trusted;		  /* it has followed its epoch, or mirrored it, with good data */
 	bool recovers;		  /* as last told */
 	bool witnessed;		  /* see struct roster_config */
-	uint32_t leaked_count;	  /* packet buffers */
+	bool unrecorded;	  /* likewise */
+	bool vanished; /* it has run as the only founder, and its directory has nothing of that */
+	uint64_t look_ns;      /* when `space` is next brought up to date */
+	uint32_t leaked_count; /* packet buffers */
 };
 
 /*
@@ -155,6 +181,9 @@ void member_rest(struct member *m, uint64_t duration_ns);
 /* steward.c and follower.c: the steward's thread in a member, and in a front end alone. */
 void *steward_run(void *member);
 void *follower_run(void *member);
+
+/* follower.c: adds the links that an earlier run of a front end alone has stored. */
+void follower_recall(struct member *m, uint8_t *bytes);
 
 /* Where a member's peer service is. */
 struct peer_address member_address(const struct configuration_member *entry);

@@ -149,15 +149,19 @@ seat_is_members(const struct configuration *c, uint32_t seat)
 }
 
 static bool
-seat_read(struct member *m, const uint8_t *bytes, size_t size, char *error)
+seat_read(struct member *m, uint8_t *bytes, size_t size, char *error)
 {
-	const struct configuration *c = &m->head.configuration;
+	m->chain = calloc(1, sizeof(*m->chain));
+	if (m->chain == NULL)
+		return member_fail(error, "not enough memory");
+	const struct configuration *c = &m->chain->head.configuration;
 	char name[DATA_PATH_SIZE];
-	if (!chain_head_load(&m->head, &m->notary, bytes, size))
+	if (!chain_load(m->chain, &m->notary, bytes, size))
 		return member_fail(error,
 		    "%.200s/chain is damaged or from a later release; copy the "
 		    "bundle again",
 		    m->settings.bundle);
+	follower_recall(m, bytes);
 	m->seat = m->settings.seat;
 	for (uint32_t i = 0; i < c->seats_count && m->seat == CONFIGURATION_NOBODY; i++) {
 		(void)snprintf(
@@ -265,6 +269,11 @@ member_load(struct member *m, char *error)
 			   : -ENOMEM;
 	bool good = size >= 0 || member_fail(error, "%.200s/chain: %s; copy the bundle again",
 				     m->settings.bundle, strerror((int)-size));
+	if (m->settings.state != NULL)
+		(void)snprintf(m->state, sizeof(m->state), "%s", m->settings.state);
+	else
+		(void)snprintf(m->state, sizeof(m->state), "%.4000s/%s", m->settings.bundle,
+		    m->settings.data != NULL ? "ran" : MEMBER_LATEST_CHAIN);
 	m->host.own = m->settings.own;
 	m->host.data = m->settings.data;
 	good = good && (m->host.data != NULL ? agent_read(m, bytes, (size_t)size, error)
@@ -272,7 +281,8 @@ member_load(struct member *m, char *error)
 	free(bytes);
 	if (good)
 		m->launched = stage_of(m,
-		    m->agent != NULL ? own_configuration(m->agent) : &m->head.configuration, error);
+		    m->agent != NULL ? own_configuration(m->agent) : &m->chain->head.configuration,
+		    error);
 	return m->launched != NULL && options_agree(m, error);
 }
 
@@ -328,6 +338,14 @@ member_reload(struct member *m, char *error)
 	return m->disk != NULL && replica_load(m, error);
 }
 
+static bool
+has_first_journal(const struct member *m)
+{
+	char path[DATA_PATH_SIZE];
+	(void)snprintf(path, sizeof(path), "%.4000s/journal-0000", m->host.folder);
+	return access(path, F_OK) == 0;
+}
+
 /*
  * The manifest and the snapshots are those of epoch 0's configuration, whatever has followed and
  * whether or not the member was in it. So they bind the directory to the cluster and the member.
@@ -342,13 +360,13 @@ directory_open(struct member *m, const struct stage *first, bool restarted, char
 	    .replica = id % LIMIT_REPLICAS};
 	if (!data_fits(&m->data, o, &first->plan, error))
 		return false;
-	bool founds = m->data.made && m->agent->chain.head.configuration.epoch == 0 &&
+	bool alone = !first->plan.archive.peers;
+	bool unused =
+	    m->data.made || (alone && !m->agent->identity.has_served && !has_first_journal(m));
+	bool founds = unused && m->agent->chain.head.configuration.epoch == 0 &&
 		      configuration_index(&first->configuration, id) != CONFIGURATION_NOBODY;
-	if (founds && restarted && !first->plan.archive.peers)
-		return member_fail(error,
-		    "--data %.200s is empty, and this member has run before: restore the folder, "
-		    "or if the cluster has more members by now, copy admin/chain into the bundle",
-		    m->settings.data);
+	m->vanished = founds && restarted && alone;
+	founds &= !m->vanished;
 	m->disk = data_disk(&m->data, &first->plan, m->data.member.replica, &m->archive, error);
 	m->host.owner = m->archive.owner;
 	m->archive.restarted = restarted;
@@ -383,9 +401,7 @@ journal_find(struct member *m, struct stage *s, char *error)
 static bool
 has_part_in_first(const struct member *m)
 {
-	char path[DATA_PATH_SIZE];
-	(void)snprintf(path, sizeof(path), "%.4000s/journal-0000", m->host.folder);
-	return m->agent->identity.has_served && access(path, F_OK) == 0;
+	return m->agent->identity.has_served && has_first_journal(m);
 }
 
 /* Finds the epoch of the state on disk, and the stage on which to go on with it, if any. */
@@ -418,13 +434,28 @@ epoch_find(struct member *m, struct chain_head *at, char *error)
 	return m->stage != NULL && journal_find(m, m->stage, error);
 }
 
+/* A bundle may be read-only. The member then founds a cluster only if no peer is silent. */
+static bool
+run_note(struct member *m, const struct process_life *life, char *error)
+{
+	if (process_state_note(m->state, life, error))
+		return true;
+	if (m->settings.state != NULL)
+		return false;
+	member_say("%.300s; give --state FILE outside the volume of --data, or members that all "
+		   "lack their volumes will found a new cluster",
+	    error);
+	error[0] = '\0';
+	m->unrecorded = true;
+	return true;
+}
+
 bool
 member_data_open(struct member *m, char *error)
 {
 	struct chain_head at;
 	const struct stage_host plain = {.data = m->host.data};
 	const struct stage_role role = {.replica = &m->key};
-	const char *state = m->settings.state;
 	bool restarted = false;
 	m->replica = calloc(1, sizeof(*m->replica));
 	if (m->replica == NULL)
@@ -435,13 +466,17 @@ member_data_open(struct member *m, char *error)
 		return false;
 	const struct process_life life = {
 	    first->replica.program.options.life, first->plan.protocol.cluster};
-	bool opened = (state == NULL || process_state_look(state, &life, &restarted, error)) &&
+	bool opened = process_state_look(m->state, &life, &restarted, error) &&
 		      directory_open(m, first, restarted, error) &&
-		      (state == NULL || process_state_note(state, &life, error));
+		      (restarted || run_note(m, &life, error));
 	stage_close(first);
 	m->host.incarnation = m->agent->identity.incarnation;
 	/* A restored `chain` brings the incarnation of a directory that may have voted. */
 	bool is_new = data_chain_read(m->settings.data, &(uint8_t){0}, 1) == -ENOENT;
+	if (opened && is_new && restarted && !m->vanished)
+		member_say("--data %.150s is empty, but this member has run before: is its volume "
+			   "mounted? It founds no new cluster unless %.150s is removed",
+		    m->settings.data, m->state);
 	/* A listed member's directory may have had a predecessor: see directory_follow(). */
 	if (opened && is_new &&
 	    configuration_index(&m->agent->chain.head.configuration, m->agent->identity.id) ==
@@ -461,6 +496,7 @@ member_data_close(struct member *m)
 	if (m->agent != NULL)
 		agent_close(m->agent);
 	free(m->agent);
+	free(m->chain);
 	crypto_erase(&m->key, sizeof(m->key));
 	while (m->locks_count > 0)
 		close(m->locks[--m->locks_count]);

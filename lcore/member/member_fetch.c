@@ -44,7 +44,8 @@ member_save(struct member *m)
 {
 	int result;
 	uint32_t progress = 0;
-	while ((result = replica_save(m->replica)) == -EINPROGRESS && signals_received() == 0) {
+	while ((result = replica_save(m->replica)) == -EINPROGRESS && signals_received() == 0 &&
+	       !atomic_load(&m->desk.ends)) {
 		uint32_t before = progress;
 		progress = snapshots_progress(m->replica->archive.snapshots);
 		/* While it copies pages, it has no write to wait for. */

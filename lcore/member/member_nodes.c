@@ -5,10 +5,12 @@
  * sequencer run on the replica's first lcore, or on one of their own if there is one to spare.
  * See member.h.
  */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "engine/api/quorum.h"
 #include "engine/kv/kv_store.h"
 #include "lcore/host/data_epoch.h"
 #include "lcore/host/disk.h"
@@ -18,6 +20,7 @@
 
 /* A snapshot ahead of STOP only shortens the pause. */
 static const uint64_t SNAPSHOT_NS_MAX = 30000 * MEMBER_MS_NS;
+static const uint64_t LOOK_NS = 50 * MEMBER_MS_NS;
 
 /* ---- Tasks ------------------------------------------------------------------------------ */
 
@@ -78,6 +81,50 @@ proposal_follow(struct member *m, uint64_t now_ns)
 	}
 }
 
+static void
+space_look(struct member *m, uint64_t now_ns)
+{
+	struct process *p = &m->stage->replica.process;
+	struct node *node = &p->cluster.nodes[0];
+	struct archive *archive = &m->replica->archive;
+	const struct kv_store *store = (const void *)m->replica->executor.app_self;
+	uint32_t roomy = 0;
+	m->look_ns = now_ns + LOOK_NS;
+	for (uint64_t left = health_voters(node, now_ns); left != 0; left &= left - 1)
+		roomy += !(p->roster.roster.words[__builtin_ctzll(left)].flags & ROSTER_NO_SPACE);
+	atomic_store(&m->space.needed, roomy < health_quorum(&p->options));
+	atomic_store(&m->space.starved, archive_starved(archive) ||
+					    p->roster.store_error == ENOSPC ||
+					    p->roster.store_error == EDQUOT);
+	atomic_store(&m->space.snapshot_size, snapshots_size(archive->snapshots));
+	if (m->facts.store_mib != 0)
+		atomic_store(
+		    &m->space.store_size, (uint64_t)store->header->heap.units_used * KV_UNIT_SIZE);
+	node->health.no_space = atomic_load(&m->space.full);
+	archive->retention.frugal = atomic_load(&m->space.low);
+}
+
+/* True: the replica differs from the others, so it lends nothing and stays in its epoch. */
+static bool
+roster_look(struct member *m, const struct epoch_reply *end)
+{
+	struct process *p = &m->stage->replica.process;
+	struct auditor *a = &p->roster.auditor;
+	const struct desk_order *order = &m->orders[DESK_OPENING];
+	if (p->roster.roster.heard != 0 && !atomic_load(&m->addressed))
+		atomic_store(&m->addressed, true);
+	if (p->enrolment.auditor != NULL && !a->audit.speculative && m->facts.stopped &&
+	    m->facts.serving && order->serial != 0 &&
+	    order->opening.epoch == m->opening.epoch + 1 &&
+	    memcmp(end->root32, order->opening.root32, DIGEST_SIZE) != 0)
+		a->refuted = executor_position(&m->replica->executor);
+	atomic_store_explicit(&m->suspects, a->verdict == AUDIT_SUSPECT, memory_order_relaxed);
+	bool diverged = a->refuted != 0 || (p->roster.roster.record.flags & ROSTER_DIVERGED);
+	if (diverged)
+		atomic_store(&m->contradicted, true);
+	return diverged || a->verdict == AUDIT_DISPUTED;
+}
+
 /* On the first lcore. After a signal the control ends the loops, once a leader has handed over. */
 static uint32_t
 orders_poll(void *self, uint64_t now_ns)
@@ -92,10 +139,14 @@ orders_poll(void *self, uint64_t now_ns)
 		return opens ? loops_break(m) : 0;
 	recovery_tell(m);
 	member_facts_tell(m, facts_of(m, &end));
-	if (opens) {
+	if (now_ns >= m->look_ns)
+		space_look(m, now_ns);
+	bool differs = roster_look(m, &end);
+	if (opens && !differs) {
 		bool there =
 		    m->facts.stopped && memcmp(end.root32, order->opening.root32, DIGEST_SIZE) == 0;
-		if (there || (order->stage != NULL && now_ns >= m->ordered_ns + m->patience_ns))
+		if (there || atomic_load(&m->contradicted) ||
+		    (order->stage != NULL && now_ns >= m->ordered_ns + m->patience_ns))
 			return loops_break(m);
 	}
 	if (m->orders[DESK_PROPOSAL].serial > m->prepared)
@@ -103,9 +154,44 @@ orders_poll(void *self, uint64_t now_ns)
 	struct peer_lender *lender = peer_service_lender(m->service);
 	if (!peer_lender_due(lender))
 		return 0;
-	const struct peer_view view = {
-	    &m->replica->executor, &m->stage->plan.executor, replica_final(m->replica)};
+	const struct peer_view view = {differs ? NULL : &m->replica->executor,
+	    &m->stage->plan.executor, replica_final(m->replica)};
 	return peer_lender_poll(lender, &view);
+}
+
+/* On the front end's lcore. */
+static uint32_t
+front_poll(void *self, uint64_t now_ns)
+{
+	struct member *m = self;
+	struct process *p = &m->stage->front.process;
+	struct enrolment *e = &p->enrolment;
+	if (e->mute && atomic_load(&m->addressed)) {
+		e->mute = false;
+		return 1;
+	}
+	(void)now_ns;
+	return 0;
+}
+
+/*
+ * Speculative states may differ without fault, and an idle cluster takes no checkpoint that would
+ * tell. FINAL changes no data, so it is ordered until a later checkpoint must be stable.
+ */
+static uint32_t
+checkpoint_seek(struct member *m, uint64_t now_ns)
+{
+	enum { INTERVALS = 3, PAUSE_MS = 10000 };
+	bool suspects = atomic_load_explicit(&m->suspects, memory_order_relaxed);
+	if (suspects && now_ns >= m->seek_ns)
+		m->finals_due = INTERVALS * m->stage->plan.protocol.checkpoint_interval;
+	if (m->finals_due == 0 ||
+	    !listen_ask_system(&m->listen, &(struct epoch_op){.kind = EPOCH_OP_FINAL}))
+		return 0;
+	m->finals_due--;
+	m->seek_ns = now_ns + PAUSE_MS * MEMBER_MS_NS;
+	m->stage->front.process.cluster.nodes[0].wake_ns = 0;
+	return 1;
 }
 
 /* On the front end's lcore, in a member. */
@@ -114,7 +200,6 @@ requests_poll(void *self, uint64_t now_ns)
 {
 	struct member *m = self;
 	struct listen *l = &m->listen;
-	(void)now_ns;
 	if (l->epochs.answered) {
 		struct desk_news *news = desk_news_begin(&m->desk);
 		news->answered = true;
@@ -122,8 +207,10 @@ requests_poll(void *self, uint64_t now_ns)
 		desk_news_end(&m->desk);
 		l->epochs.answered = false;
 	}
-	if (!atomic_load(&m->desk.asks) || l->caller.system_asked || !l->quorum.begun)
+	if (l->caller.system_asked || !l->quorum.begun)
 		return 0;
+	if (!atomic_load(&m->desk.asks))
+		return checkpoint_seek(m, now_ns);
 	pthread_mutex_lock(&m->desk.lock);
 	const struct epoch_op op = m->desk.op;
 	atomic_store(&m->desk.asks, false);
@@ -168,6 +255,15 @@ node_start(struct member *m, struct stage_node *node, uint32_t lcores_lent, char
 	if (!process_open(&node->process, &config, error))
 		return false;
 	node->process.cluster.control.first_ns = m->first_ns;
+	node->process.roster.roster.config.unrecorded = m->unrecorded && m->opening.epoch == 0;
+	if (node != &m->stage->front)
+		return true;
+	/* A clone must not take the key, so a member first waits until a peer reaches it. */
+	struct enrolment *e = &node->process.enrolment;
+	bool owns = m->stage->replica.present && e->replicas_count > 1;
+	e->mute = owns && !atomic_load(&m->addressed);
+	enrol_guest_claim(e->guest, ENROL_KEEPS | (owns ? ENROL_OWNS : 0));
+	loop_add(&node->process.cluster.loops[0], front_poll, m);
 	return true;
 }
 
@@ -359,10 +455,11 @@ outcome_tell(struct member *m)
 	const struct process *front = &m->stage->front.process;
 	char text[ENROLMENT_TEXT_SIZE];
 	char reason[PROGRAM_ERROR_SIZE];
-	if (front->cluster.control.unserved || front->enrolment.given_up) {
+	if (front->cluster.control.unserved || (front->enrolment.given_up && m->replica == NULL)) {
 		enrolment_explain(&front->enrolment, &front->terms, text);
 		(void)member_fail(reason, "the front end is refused: %s", text);
-		desk_end(&m->desk, EXIT_FAILURE, reason);
+		desk_end(
+		    &m->desk, front->enrolment.begun ? EXIT_FAILURE : PROGRAM_BAD_START, reason);
 	} else if (!m->breaks) {
 		desk_end(
 		    &m->desk, m->stage->replica.process.failed ? EXIT_FAILURE : EXIT_SUCCESS, "");

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "lcore/host/data_epoch.h"
 #include "lcore/host/disk.h"
@@ -12,6 +13,7 @@
 static_assert((int)STATEMENT_BULLETIN_SIZE_MAX <= (int)PEER_STATEMENT_SIZE_MAX, "one fits");
 
 enum { STATEMENTS_MAX = 64 }; /* between two turns of the agent */
+enum { REQUESTS_SHARE = 10 };
 
 static const uint64_t CALM_TICK_NS = 250 * MEMBER_MS_NS;
 static const uint64_t OPENING_TICK_NS = 4 * MEMBER_MS_NS;
@@ -58,6 +60,20 @@ news_take(struct steward *s)
 		agent_final(s->agent, news.reply.epoch, news.reply.next32, news.reply.root32);
 }
 
+/* Adds the steward's statements to the agent's bulletin in s->bytes. Returns the new size. */
+static uint32_t
+bulletin_end(struct steward *s, size_t size)
+{
+	struct statement_writer w = {s->bytes, STATEMENT_BULLETIN_SIZE_MAX, size};
+	(void)statement_put(&w, STATEMENT_PROBES, "", 0);
+	for (uint32_t i = 0; i < STEWARD_UNCHECKED_MAX; i++) {
+		const struct statement_vote *v = &s->identity.votes[i];
+		if (v->kind != 0)
+			(void)statement_put(&w, STATEMENT_UNCHECKED, v, sizeof(*v));
+	}
+	return (uint32_t)w.size;
+}
+
 /* Paced, since a peer that does not take the links answers with the same gap. */
 static void
 gap_fill(struct steward *s, const struct peer_statement *reply)
@@ -68,7 +84,36 @@ gap_fill(struct steward *s, const struct peer_statement *reply)
 	if (size == 0)
 		return;
 	s->gap_ns = s->now_ns + CALM_TICK_NS;
-	(void)peer_service_send(s->member->service, &reply->from, s->bytes, (uint32_t)size);
+	(void)peer_service_send(s->member->service, &reply->from, s->bytes, bulletin_end(s, size));
+}
+
+static uint64_t
+thread_cpu_ns(void)
+{
+	struct timespec used = {0};
+	(void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+	return (uint64_t)used.tv_sec * SECOND_NS + (uint64_t)used.tv_nsec;
+}
+
+/* Anybody may ask for a signature or the chain, so requests get only a share of one CPU. */
+static void
+request_answer(struct steward *s, const struct peer_statement *in)
+{
+	uint64_t before_ns = thread_cpu_ns();
+	size_t size = agent_answer(s->agent, in->bytes, in->size, s->bytes);
+	/* A member that will enter no further epoch must count as down in a change. */
+	if (size > 0 && steward_identity_hear(s, in) && !atomic_load(&s->member->contradicted))
+		(void)peer_service_reply(
+		    s->member->service, in->link, s->bytes, bulletin_end(s, size));
+	s->paid_ns =
+	    RTE_MAX(s->paid_ns, s->now_ns) + REQUESTS_SHARE * (thread_cpu_ns() - before_ns);
+}
+
+/* Connections take turns, so a flood delays the others by one request per connection. */
+static bool
+is_overdrawn(const struct steward *s)
+{
+	return s->paid_ns > s->now_ns + 2 * SECOND_NS;
 }
 
 /* True: more may be waiting. */
@@ -78,17 +123,16 @@ statements_take(struct steward *s)
 	struct peer_service *service = s->member->service;
 	const struct peer_statement *in = &s->statement;
 	for (uint32_t i = 0; i < STATEMENTS_MAX; i++) {
-		if (!peer_service_receive(service, &s->statement))
+		if (is_overdrawn(s) || !peer_service_receive(service, &s->statement))
 			return false;
 		if (in->from.port != 0) {
 			agent_hear(s->agent, in->bytes, in->size);
-			steward_reached(s, &in->from);
+			(void)steward_identity_hear(s, in);
+			steward_reached(s, in);
 			gap_fill(s, in);
-			continue;
+		} else {
+			request_answer(s, in);
 		}
-		size_t size = agent_answer(s->agent, in->bytes, in->size, s->bytes);
-		if (size > 0)
-			(void)peer_service_reply(service, in->link, s->bytes, (uint32_t)size);
 	}
 	return true;
 }
@@ -100,7 +144,7 @@ steward_send(struct steward *s, const struct configuration_member *peer)
 {
 	const struct peer_address address = member_address(peer);
 	size_t size = agent_request(s->agent, s->bytes);
-	(void)peer_service_send(s->member->service, &address, s->bytes, (uint32_t)size);
+	(void)peer_service_send(s->member->service, &address, s->bytes, bulletin_end(s, size));
 }
 
 static void
@@ -135,7 +179,8 @@ act(struct steward *s, const struct agent_action *action)
 		steward_send(s, action->peer);
 		break;
 	case AGENT_PREPARE:
-		steward_prepare(s, action);
+		if (!atomic_load(&s->member->contradicted))
+			steward_prepare(s, action);
 		break;
 	case AGENT_SUBMIT:
 		stop_submit(s, action->stop);
@@ -200,6 +245,9 @@ status_update(struct steward *s)
 	    [DESK_WAITING] = {"waiting", "joining: it waits for an epoch that it is a member of"},
 	    [DESK_FETCHING] = {"fetching", "fetching_state: it fetches the state of a later epoch"},
 	    [DESK_LEAVING] = {"leaving", "stopping: it has been removed from the cluster"},
+	    [DESK_CONFLICT] = {"conflict",
+		"conflict: the others went on without writes that it may hold the only "
+		"copy of: keep its directory, and see `oskr diff --help`"},
 	};
 	static const char *const verdicts[] = {"idle", "preparing", "ready", "refused"};
 	char shown[sizeof(s->shown)];
@@ -234,6 +282,12 @@ timers_run(struct steward *s)
 	}
 	if (s->save_ns != 0 && s->now_ns >= s->save_ns)
 		save(s);
+	/* A leaver with a full disk cannot note that it has left; a later start learns it again. */
+	if (s->save_ns != 0 && s->agent->identity.has_retired && s->exit_ns == 0) {
+		s->exit_text =
+		    "this member is not in the cluster any more; delete its bundle and data";
+		s->exit_ns = s->now_ns + LINGER_NS;
+	}
 	if (s->tidy_ns != 0 && s->now_ns >= s->tidy_ns) {
 		s->tidy_ns = 0;
 		steward_tidy(s);
@@ -255,7 +309,7 @@ sleep_ns(struct steward *s)
 		return OPENING_TICK_NS;
 	}
 	bool calm = !behind && !facts->stopped && s->proposal.serial == 0 && s->tidy_ns == 0;
-	return calm ? CALM_TICK_NS : AGENT_TICK_NS;
+	return calm && !is_overdrawn(s) ? CALM_TICK_NS : AGENT_TICK_NS;
 }
 
 void *
@@ -271,19 +325,23 @@ steward_run(void *member)
 	disk_thread_unbind();
 	s->member = m;
 	s->agent = m->agent;
+	steward_identity_open(s);
 	while (!atomic_load(&m->steward_stops)) {
 		s->now_ns = member_now_ns(m);
 		news_take(s);
 		bool busy = statements_take(s);
 		stages_end(m->stages, s->agent->chain.head.configuration.epoch);
 		keys_admit(s);
+		steward_identity_run(s);
 		while (agent_next(s->agent, s->now_ns, &action))
 			act(s, &action);
 		steward_proposal_follow(s);
 		timers_run(s);
+		steward_space_run(s);
 		status_update(s);
 		(void)sleeper_sleep(&m->desk.steward, busy ? 0 : sleep_ns(s));
 	}
+	steward_probes_set(s, NULL);
 	free(s);
 	return NULL;
 }

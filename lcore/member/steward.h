@@ -8,6 +8,42 @@
 
 #include "lcore/member/member.h"
 
+enum { STEWARD_UNCHECKED_MAX = 8, STEWARD_PORTS = 2 /* a replica's and a sequencer's */ };
+
+/* The test of a proposal's UDP ports. Masks are of its members. */
+struct steward_probes {
+	const struct stage *stage; /* NULL: there is none */
+	struct udp *sender;
+	struct udp *ports[STEWARD_PORTS]; /* its own that no node uses yet; or NULL */
+	uint64_t callers[STEWARD_PORTS];  /* whose probes have arrived there */
+	uint64_t echoes[STEWARD_PORTS];	  /* whose ports have answered */
+	uint64_t able;			  /* whose release takes part */
+	uint64_t next_ns;
+	uint32_t rounds;
+};
+
+/* A start in an epoch that has ended, which a member that was absent has yet to check. */
+struct steward_unchecked {
+	uint64_t epoch;
+	struct roster_start start;
+};
+
+struct steward_identity {
+	uint64_t nonce;	  /* of its calls to its own address */
+	uint64_t call_ns; /* when the next one is due */
+	uint64_t head;	  /* the last epoch of the chain when the rest was brought up to date */
+	bool changed;	  /* `unchecked`, since then */
+	struct steward_unchecked unchecked[STEWARD_UNCHECKED_MAX]; /* the file `starts` */
+	struct statement_vote votes[STEWARD_UNCHECKED_MAX];	   /* of those; kind 0: none */
+};
+
+struct steward_space {
+	uint64_t look_ns;
+	uint64_t needed_ns; /* since when the cluster has been waiting for this disk; or 0 */
+	uint64_t quota;	    /* once the reserve is spent: the store's bytes from which it is full */
+	bool reserved;
+};
+
 /* The proposal that it prepares. */
 struct steward_proposal {
 	uint64_t serial; /* of its order; 0: there is none */
@@ -24,6 +60,10 @@ struct steward {
 	struct desk_news news;
 	uint64_t now_ns;
 	struct steward_proposal proposal;
+	struct steward_probes probes;
+	struct steward_identity identity;
+	struct steward_space space;
+	uint64_t paid_ns;	 /* when the time spent on requests is within their share again */
 	struct desk_order order; /* while it is being written */
 	uint64_t opened_ns;	 /* when it last ordered an opening */
 	uint64_t save_ns;	 /* when a failed save is repeated; 0: none is due */
@@ -47,13 +87,34 @@ void steward_send(struct steward *s, const struct configuration_member *peer);
 void steward_prepare(struct steward *s, const struct agent_action *action);
 void steward_open(struct steward *s, const struct agent_action *action);
 
-/* A reply has come from there. */
-void steward_reached(struct steward *s, const struct peer_address *from);
+/* A reply has come. */
+void steward_reached(struct steward *s, const struct peer_statement *reply);
 
 /* Tells the agent how far the proposal is. */
 void steward_proposal_follow(struct steward *s);
 
 /* Frees the stages that nobody holds, and removes their journals. */
 void steward_tidy(struct steward *s);
+
+/* steward_probe.c: begins to test the ports of a proposed stage; NULL ends that. */
+void steward_probes_set(struct steward *s, const struct stage *stage);
+
+/* Sends and receives. False, with STATEMENT_TEXT_SIZE bytes of `text`: too few have passed yet. */
+bool steward_probes_run(struct steward *s, char *text);
+
+/* steward_identity.c: reads the file `starts`. */
+void steward_identity_open(struct steward *s);
+
+/* After the agent has heard a bulletin. False: it is the steward's own call, and gets no reply. */
+bool steward_identity_hear(struct steward *s, const struct peer_statement *in);
+
+/* Before the agent's actions: sets member.contradicted, and looks for the original of a clone. */
+void steward_identity_run(struct steward *s);
+
+/* The folder of the journal that belongs to the state on disk. False: there is none. */
+bool steward_state_folder(const struct steward *s, char folder[DATA_PATH_SIZE]);
+
+/* steward_space.c: keeps a reserve of disk space, and spends it when the cluster needs it. */
+void steward_space_run(struct steward *s);
 
 #endif

@@ -17,13 +17,17 @@ void
 steward_tidy(struct steward *s)
 {
 	struct member *m = s->member;
-	const char *kept[STAGES_MAX];
+	const char *kept[STAGES_MAX + 1];
+	char folder[DATA_PATH_SIZE];
 	uint32_t count = 0;
 	stages_collect(&m->stages);
 	for (const struct stage *stage = m->stages; stage != NULL; stage = stage->older) {
 		check(count < STAGES_MAX);
 		kept[count++] = stage->folder;
 	}
+	/* Until the state is replaced, its journal may be the only copy of writes. */
+	if (steward_state_folder(s, folder))
+		kept[count++] = folder;
 	data_epochs_prune(m->host.folder, kept, count);
 }
 
@@ -117,6 +121,7 @@ steward_prepare(struct steward *s, const struct agent_action *action)
 	struct steward_proposal *p = &s->proposal;
 	char error[PROGRAM_ERROR_SIZE];
 	struct stage *stage = NULL;
+	steward_probes_set(s, NULL);
 	(void)desk_post(&s->member->desk, DESK_PROPOSAL, NULL);
 	steward_tidy(s);
 	*p = (struct steward_proposal){.configuration = *action->configuration};
@@ -134,16 +139,24 @@ steward_prepare(struct steward *s, const struct agent_action *action)
 	}
 	p->verdict = STATEMENT_PREPARING;
 	p->serial = order_post(s, DESK_PROPOSAL, stage);
+	steward_probes_set(s, stage);
 }
 
 void
-steward_reached(struct steward *s, const struct peer_address *from)
+steward_reached(struct steward *s, const struct peer_statement *reply)
 {
+	const struct peer_address *from = &reply->from;
+	struct statement_reader r = {reply->bytes, reply->size};
+	bool probes = false;
+	for (struct statement item; statement_next(&r, &item);)
+		probes |= item.kind == STATEMENT_PROBES;
 	struct steward_proposal *p = &s->proposal;
 	for (uint32_t i = 0; p->serial != 0 && i < p->configuration.members_count; i++) {
 		const struct peer_address address = member_address(&p->configuration.members[i]);
-		if (address.port == from->port && strcmp(address.host, from->host) == 0)
+		if (address.port == from->port && strcmp(address.host, from->host) == 0) {
 			p->reached |= UINT64_C(1) << i;
+			s->probes.able |= (uint64_t)probes << i;
+		}
 	}
 }
 
@@ -168,6 +181,7 @@ steward_proposal_follow(struct steward *s)
 	struct steward_proposal *p = &s->proposal;
 	const struct configuration *c = &p->configuration;
 	char text[STATEMENT_TEXT_SIZE];
+	bool replicates = steward_probes_run(s, text);
 	if (p->verdict != STATEMENT_PREPARING)
 		return;
 	uint64_t unreached = quorum_everybody(c->members_count) & ~p->reached;
@@ -181,6 +195,8 @@ steward_proposal_follow(struct steward *s)
 		    member_address(&c->members[__builtin_ctzll(unreached)]);
 		(void)snprintf(text, sizeof(text), "has no answer from %.200s, TCP port %u",
 		    address.host, address.port);
+		verdict_give(s, STATEMENT_PREPARING, text);
+	} else if (!replicates) {
 		verdict_give(s, STATEMENT_PREPARING, text);
 	} else if (s->news.prepared != p->serial) {
 		bool runs = s->news.phase == DESK_RUNNING;
@@ -208,7 +224,8 @@ steward_open(struct steward *s, const struct agent_action *action)
 	const struct configuration *c = action->configuration;
 	char error[PROGRAM_ERROR_SIZE];
 	struct stage *stage = NULL;
-	if (action->index != CONFIGURATION_NOBODY) {
+	steward_probes_set(s, NULL);
+	if (action->index != CONFIGURATION_NOBODY && !atomic_load(&m->contradicted)) {
 		stage = stage_find(m, c->hash);
 		if (stage == NULL) {
 			steward_tidy(s);

@@ -119,7 +119,7 @@ arrival_address(struct enrolment *e, const struct enrol_arrival *arrival, const 
 	uint32_t route = ROUTES_CLIENT + arrival->client;
 	if (e->routes == NULL)
 		return address_of(&arrival->address);
-	if (arrival->status == ENROL_STALE)
+	if (enrol_is_rival(arrival))
 		return sockets_learn(e->routes, ROUTES_REPLY + arrival->client, hello);
 	return arrival->latest ? sockets_learn(e->routes, route, hello) : sockets_address(route);
 }
@@ -144,6 +144,7 @@ client_arrived(struct enrolment *e, struct enrol_arrival *arrival, const uint8_t
 	if (early || !arrival->answer || !envelope_take(e, &send))
 		return;
 	arrival->health = (uint8_t)health_of(node);
+	arrival->no_space = node->health.no_space;
 	uint32_t grown_mib = node->options->grown_memory_mib;
 	if (grown_mib != 0 &&
 	    kv_store_size((const void *)node->replica->executor.app_self) >> 20 < grown_mib)
@@ -153,7 +154,7 @@ client_arrived(struct enrolment *e, struct enrol_arrival *arrival, const uint8_t
 		arrival->timestamp = node_timestamp_highest(node, slots * arrival->client, slots);
 	enrol_host_write(e->host, arrival, &send);
 	/* One whose place another process has taken is told where it is itself. */
-	bool elsewhere = arrival->status == ENROL_STALE;
+	bool elsewhere = enrol_is_rival(arrival);
 	if (elsewhere)
 		endpoint_client_set(e->endpoint, arrival->client, &address);
 	envelope_post(e, &send);
@@ -186,8 +187,9 @@ peer_heard(struct enrolment *e, uint16_t replica, uint64_t now_ns)
 	const struct enrol_peer *peer = enrol_peers_at(e->watch->peers, replica);
 	if ((peer->about.flags & ENROL_ABOUT_DEAF) == 0)
 		e->heard_ns[replica] = now_ns;
+	audit_take(&e->auditor->audit, replica, &peer->about.word.audit,
+	    peer->about.word.nonce != e->roster->words[replica].nonce);
 	roster_take(e->roster, replica, &peer->about.word, now_ns);
-	e->due_ns = RTE_MIN(e->due_ns, now_ns + ENROL_ANSWER_NS);
 }
 
 static bool
@@ -210,6 +212,7 @@ datagram_take(struct enrolment *e, uint64_t now_ns, const struct datagram *d)
 	} else if (h->type == ENROL_ABOUT && e->watch != NULL) {
 		if (enrol_peers_take(e->watch->peers, d->data, d->size, now_ns))
 			peer_heard(e, h->sender, now_ns);
+		e->due_ns = RTE_MIN(e->due_ns, now_ns + ENROL_ANSWER_NS);
 	} else if (e->guest != NULL) {
 		if (enrol_guest_take(e->guest, d->data, d->size))
 			replica_answered(e, h->sender, now_ns);
@@ -268,7 +271,8 @@ refusals_look(struct enrolment *e)
 	e->given_up = true;
 	enrolment_explain(e, e->terms, text);
 	notes_say(&e->node->notes, text);
-	raise(SIGINT);
+	if (!e->outlasts_loss)
+		raise(SIGINT);
 }
 
 /* What a replica tells the others, and what it makes of them. */
@@ -317,7 +321,12 @@ enrolment_poll(struct enrolment *e, uint64_t now_ns, struct datagram *list, uint
 		places_hear(e);
 	if (e->guest == NULL && has_ended(e))
 		endpoint_clients_forget(e->endpoint);
-	if (now_ns < e->due_ns)
+	/* The burst may bring the first pages of a transfer that would overwrite the evidence. */
+	if (e->auditor != NULL && !auditor_burst(e->auditor, e->node->replica)) {
+		left = 0;
+		e->due_ns = 0;
+	}
+	if (now_ns < e->due_ns || e->mute)
 		return left;
 	if (e->routes != NULL && (e->watch != NULL || e->guest != NULL))
 		silences_tell(e, now_ns);
@@ -325,7 +334,7 @@ enrolment_poll(struct enrolment *e, uint64_t now_ns, struct datagram *list, uint
 		abouts_send(e, now_ns);
 	if (e->guest != NULL) {
 		hellos_send(e, now_ns);
-		if (e->begun)
+		if (e->begun || e->outlasts_loss)
 			refusals_look(e);
 	}
 	return left;
@@ -340,7 +349,7 @@ enrolment_state(struct enrolment *e, uint64_t now_ns)
 	/* Whether whole frames pass is known soon after the first answer. */
 	uint64_t tried =
 	    e->path_known ? answered : enrol_guest_full(e->guest) | enrol_guest_cut(e->guest);
-	if (refusals_count(e) > e->faults)
+	if (refusals_count(e) > e->faults && !e->outlasts_loss)
 		return ENROLMENT_REFUSED;
 	if (serving + e->faults < e->replicas_count)
 		return ENROLMENT_WAITS;
@@ -413,6 +422,11 @@ difference_write(char *text, size_t size, enum enrol_status status, const struct
 		    "answers with %u bytes at most, this client's workload wants %u: give both "
 		    "the same --workload and sizes",
 		    theirs->reply_size_max, ours->reply_size_max);
+		break;
+	case ENROL_TAKEN:
+		snprintf(text, size,
+		    "serves another process with this key: end that one, or give "
+		    "this one another --index or a key from `oskr client add`");
 		break;
 	case ENROL_STALE:
 		snprintf(text, size,

@@ -16,6 +16,7 @@
 
 #include "engine/net/enrol.h"
 #include "lcore/net/endpoint.h"
+#include "lcore/node/auditor.h"
 #include "lcore/runtime/pipe.h"
 
 enum {
@@ -40,6 +41,7 @@ struct enrolment {
 	struct node *node; /* its owner; NULL in a pillar's */
 	const struct enrol_terms *terms;
 	struct roster *roster;	     /* of a replica with peers */
+	struct auditor *auditor;     /* likewise */
 	bool path_known;	     /* the network's MTU needs no probing */
 	struct process_watch *watch; /* of a replica among others: what it hears of them */
 	struct enrol_host *host;     /* of a replica, or */
@@ -59,8 +61,9 @@ struct enrolment {
 	uint64_t quorum_ns;		   /* the control's: when n - f had answered; 0: not yet */
 	uint64_t hurries_until_ns;	   /* a client node at an epoch's opening; else 0 */
 	bool begun;			   /* a client node: its operations have begun, or may */
-	bool outlasts_loss; /* it waits where too many replicas have lost their data */
-	bool given_up;	    /* it was refused after that, by more than f, and said so */
+	bool outlasts_loss;		   /* a member's front end: no refusal ends it */
+	bool mute;			   /* a client node says no HELLO yet */
+	bool given_up; /* it was refused after that, by more than f, and said so */
 };
 
 /* Two words for each client node, of which it may hear twice before it looks. False: no memory. */

@@ -203,7 +203,7 @@ hello_take(struct gateway *g, uint16_t replica, const struct datagram *d,
 		return;
 	}
 	/* Where it came from, whatever it says of itself: they are one machine. */
-	if (arrival.status != ENROL_STALE)
+	if (!enrol_is_rival(&arrival))
 		g->places[arrival.client] = *from;
 	if (!arrival.answer)
 		return;

@@ -29,11 +29,17 @@ static const struct {
 	"it waits for a quorum of current replicas to confirm its data: start the others"},
     [HEALTH_OUTDATED] = {"outdated", false,
 	"its directory is empty, damaged or an old copy, and it waits for a quorum with current "
-	"data: "
-	"start the others, or restore all directories from one stop of the whole cluster"},
+	"data: check that its volume is mounted and start the others, or restore all directories "
+	"from one stop of the whole cluster"},
     [HEALTH_CONFLICT] = {"conflict", false,
-	"the others replaced it, or went on with an old copy and may lack writes that this "
-	"one has: move its directory aside and start it again to follow them"},
+	"the others replaced it, or went on from an old or empty directory, so this one may hold "
+	"the only copy of acknowledged writes: keep its directory, and see `oskr diff --help`"},
+    [HEALTH_DIVERGED] = {"diverged", false,
+	"its state differs from that of a quorum, and may hold the only copy of acknowledged "
+	"writes: keep its directory, and see `oskr diff --help`"},
+    [HEALTH_DISPUTED] = {"disputed", false,
+	"its state differs from a peer's, and no quorum agrees on one: start the replicas that are "
+	"down, or keep all directories and see `oskr diff --help`"},
     [HEALTH_RECOVERING] = {"recovering", false, "it has lost its memory, and does not vote yet"},
     [HEALTH_FETCHING] = {"fetching_state", true, "it is behind, and fetches a checkpoint"},
     [HEALTH_SNAPSHOT] = {"writing_snapshot", true, "it waits for its disk to take a snapshot"},

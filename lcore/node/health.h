@@ -34,6 +34,8 @@ enum health_state {
 	HEALTH_STOPPING,
 	HEALTH_STARTING, /* of a process, until its nodes run */
 	HEALTH_DISK_FULL,
+	HEALTH_DIVERGED,
+	HEALTH_DISPUTED,
 	HEALTH_STATES_COUNT,
 };
 
@@ -49,6 +51,7 @@ struct health {
 	uint64_t lagged_ns;  /* when it was last seen fetching a state, or storing one */
 	uint64_t position;   /* executed at the last look */
 	uint32_t lack;	     /* enum machine_lack of this node's machines; published by pillars */
+	bool no_space;	     /* set by the owner: its disk has no room for more data */
 };
 
 /* Of a replica or a pillar, on its lcore. */

@@ -33,6 +33,11 @@ damage_say(struct node *node, const struct archive *archive, uint32_t faults)
 		    archive_repaired(archive));
 		notes_say(&node->notes, text);
 	}
+	if (archive->journal != NULL && !archive->lost &&
+	    journal_tail(archive->journal) == JOURNAL_TAIL_DAMAGED)
+		notes_say(&node->notes,
+		    "the last block of its journal is damaged, and may have been "
+		    "acknowledged: check its disk");
 	if (archive->damage[0] == '\0')
 		return;
 	snprintf(text, sizeof(text),

@@ -179,7 +179,7 @@ lost_write(const struct process_watch *w, uint64_t set, char *line)
 	if (w->durable) {
 		snprintf(line, WATCH_LINE_SIZE,
 		    "%s have lost their data, more than the %u that the others can help at a time: "
-		    "restore all "
+		    "mount their volumes, restore all "
 		    "directories from one stop of the whole cluster, or begin anew with empty ones "
 		    "and --life %u",
 		    names_write(set, names), w->faults, w->life + 1);

@@ -201,12 +201,16 @@ process_add(struct page *page, const json_t *status)
 	static const struct metric up = {"oskr_up", "gauge", "whether the process answers"};
 	static const struct metric live = {"oskr_live", "gauge", "whether /livez succeeds"};
 	static const struct metric ready = {"oskr_ready", "gauge", "whether /readyz succeeds"};
+	static const struct metric diverged = {
+	    "oskr_diverged", "gauge", "whether a replica has stopped because its data differs"};
 	static const struct metric build = {"oskr_build_info", "gauge", "1, with the version"};
 	static const struct metric info = {
 	    "oskr_info", "gauge", "what runs: 1, the rest are labels"};
 	sample_add(page, &up, "", json_object(), json_true());
 	sample_add(page, &live, "", json_object(), json_incref(json_object_get(status, "live")));
 	sample_add(page, &ready, "", json_object(), json_incref(json_object_get(status, "ready")));
+	sample_add(page, &diverged, "", json_object(),
+	    json_boolean(json_is_true(json_object_get(status, "diverged"))));
 	sample_add(page, &build, "",
 	    json_pack("{sO}", "version", json_object_get(status, "version")), json_true());
 	sample_add(page, &info, "", json_incref(page->info), json_true());

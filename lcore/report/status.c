@@ -82,7 +82,12 @@ role_sample(struct status_node *n)
 	const struct node *node = n->node;
 	const struct machine *machine = node_shard_of(node, 0)->config.machine;
 	const void *self = node_machine(node, 0);
-	bool led = !node->rotates && node->health.lack == LACKS_NOTHING && !node_recovering(node);
+	/* A machine that waits for its disk does not learn that it has been deposed. */
+	enum health_state found = health_of(node);
+	bool stalled = found == HEALTH_DISK_FULL || found == HEALTH_DISK_FAILED ||
+		       found == HEALTH_DISK_STALLED || found == HEALTH_JOURNAL_FULL;
+	bool led = !node->rotates && node->health.lack == LACKS_NOTHING && !node_recovering(node) &&
+		   !stalled;
 	uint16_t leader =
 	    led ? machine_leader(machine, self, node->options->replicas) : LEADER_UNKNOWN;
 	enum role role = leader == node->index ? ROLE_LEADER : ROLE_FOLLOWER;
@@ -115,7 +120,10 @@ replica_sample(struct status_node *n, uint64_t now_ns)
 	enum health_state published = health_of(node);
 	bool disk_bad = published == HEALTH_DISK_FAILED || published == HEALTH_DISK_STALLED ||
 			published == HEALTH_DISK_FULL;
-	put(n, STATUS_DISK, disk_bad ? published : HEALTH_UP);
+	put(n, STATUS_DISK,
+	    disk_bad		    ? published
+	    : node->health.no_space ? HEALTH_DISK_FULL
+				    : HEALTH_UP);
 	if (node_life(node) != NODE_RUNS) {
 		state_note(n, published, now_ns);
 		put(n, STATUS_ROLE, ROLE_NONE);
@@ -437,6 +445,13 @@ status_json(const struct status *s)
 	json_t *all = json_pack("{ss ss si si sb sb ss s[] s[]}", "version", OSKR_VERSION, "mode",
 	    o->mode->name, "members", (int)o->replicas, "quorum", (int)health_quorum(o), "live",
 	    live, "ready", ready, "reason", reason, "replicas", "clients");
+	bool diverged = strncmp(s->obstacle, "conflict:", strlen("conflict:")) == 0;
+	for (uint32_t i = 0; i < count; i++) {
+		uint64_t state = get(&s->nodes[i], STATUS_STATE);
+		diverged |= state == HEALTH_CONFLICT || state == HEALTH_DIVERGED ||
+			    state == HEALTH_DISPUTED;
+	}
+	json_object_set_new(all, "diverged", json_boolean(diverged));
 	if (s->member != NULL)
 		json_object_set_new(all, "bundle", json_deep_copy(s->member->bundle));
 	if (s->epoch != NULL)

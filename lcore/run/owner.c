@@ -26,12 +26,15 @@ static enum health_state
 held(const struct cluster *c)
 {
 	const struct process_roster *own = &c->process->roster;
+	if (own->roster.phase == ROSTER_CONFLICT)
+		return own->roster.record.flags & ROSTER_DIFFERS ? HEALTH_DIVERGED
+								 : HEALTH_CONFLICT;
+	if (own->auditor.verdict == AUDIT_DISPUTED)
+		return HEALTH_DISPUTED;
 	if (own->store_error == ENOSPC || own->store_error == EDQUOT)
 		return HEALTH_DISK_FULL;
 	if (own->store_error != 0)
 		return HEALTH_DISK_FAILED;
-	if (own->roster.phase == ROSTER_CONFLICT)
-		return HEALTH_CONFLICT;
 	return own->roster.phase == ROSTER_OUTDATED ? HEALTH_OUTDATED : HEALTH_JOINING;
 }
 

@@ -473,6 +473,8 @@ enrolment_start(struct process *p, const struct process_config *config, char *er
 		e->guest = enrol_guest_open(&enrol);
 	else
 		e->host = enrol_host_open(&enrol);
+	if (e->guest != NULL && config->listen != NULL)
+		enrol_guest_claim(e->guest, ENROL_KEEPS);
 	bool alone = is_client(config) || config->keys->replicas_count == 1;
 	if ((e->guest != NULL || e->host != NULL) && (alone || watch_start(p, &enrol)))
 		return true;

@@ -57,6 +57,14 @@ process_roster_open(struct process *p, char *error)
 			    .flags = result == -ENOENT ? 0 : ROSTER_UNKNOWN, .ran = others};
 	}
 	roster_init(&p->roster.roster, &config, &f->record);
+	p->roster.auditor.audit = (struct audit){
+	    .replicas_count = config.replicas_count,
+	    .quorum = config.quorum,
+	    .liars = config.liars,
+	    .speculative =
+		(p->sizes.protocol->flags & PROTOCOL_SPECULATIVE) || p->options.tentative,
+	};
+	p->enrolment.auditor = &p->roster.auditor;
 	bool opens = p->epoch != NULL && f->record.history.runs == 0 && f->record.ran == 0;
 	p->roster.announces = !(f->record.flags & ROSTER_EMPTY) && !opens;
 	node_life_set(&p->cluster.nodes[0], NODE_HELD);
@@ -163,7 +171,7 @@ admit(struct process *p, uint64_t now_ns)
 	struct node *node = &p->cluster.nodes[0];
 	bool empty = r->config.durable ? node->replica->archive.lost : p->restarted;
 	bool forgets = (r->record.flags & ROSTER_FORGETS) && !empty;
-	if (forgets)
+	if (forgets && !r->damaged)
 		notes_say(&node->notes,
 		    "its peers know a later run of it: it recovers its data from them");
 	/* Its record says so by now, and the next start heeds that. */
@@ -182,6 +190,10 @@ admit(struct process *p, uint64_t now_ns)
 	if (r->presumed_new)
 		notes_say(&node->notes, "starts as a new replica: a quorum knows no earlier run of "
 					"it, and the rest is silent");
+	if (r->torn && !forgets && quorum_count(r->heard) + 1 < r->config.replicas_count)
+		notes_say(&node->notes,
+		    "goes on without the broken block: if it had been acknowledged, "
+		    "a silent replica may have the only copy");
 	if (r->restored)
 		notes_say(&node->notes,
 		    "its directory is an old copy, and no quorum has current ones: the "
@@ -218,6 +230,47 @@ recovery_announce(struct process *p, uint64_t now_ns)
 }
 
 static void
+tail_observe(struct process *p)
+{
+	struct roster *r = &p->roster.roster;
+	struct node *node = &p->cluster.nodes[0];
+	const struct archive *archive = &node->replica->archive;
+	bool counts = archive->journal != NULL && !archive->lost;
+	enum journal_tail tail = counts ? journal_tail(archive->journal) : JOURNAL_TAIL_CLEAN;
+	if (tail == JOURNAL_TAIL_TORN && !r->torn)
+		notes_say(&node->notes,
+		    "the last block of its journal is torn or damaged: it lets the "
+		    "others go first, for 30 s at most");
+	r->damaged = archive->discard_held || tail == JOURNAL_TAIL_DAMAGED;
+	r->torn = tail == JOURNAL_TAIL_TORN;
+}
+
+/* A dispute ends when a further replica comes to settle it, or the other party goes. */
+static void
+state_audit(struct process *p, uint64_t now_ns)
+{
+	struct roster *r = &p->roster.roster;
+	struct auditor *a = &p->roster.auditor;
+	struct node *node = &p->cluster.nodes[0];
+	bool disputed = a->verdict == AUDIT_DISPUTED;
+	if (r->phase != ROSTER_ADMITTED || (node_life(node) != NODE_RUNS && !disputed))
+		return;
+	auditor_look(a, node->replica, roster_admitted(r, now_ns), now_ns);
+	bool stops = a->verdict == AUDIT_DISPUTED || a->verdict == AUDIT_OUTVOTED;
+	if (a->verdict == AUDIT_OUTVOTED)
+		roster_differs(r);
+	if (stops == disputed)
+		return;
+	node_life_set(node, stops ? NODE_HELD : NODE_RUNS);
+	node->health.look_ns = node->wake_ns = 0;
+	char text[ENROLMENT_TEXT_SIZE];
+	(void)snprintf(text, sizeof(text),
+	    "has diverged: its state differs from its peers' at position %lu", a->audit.differs);
+	if (stops)
+		notes_say(&node->notes, text);
+}
+
+static void
 replica_observe(struct process *p, uint64_t now_ns)
 {
 	struct roster *r = &p->roster.roster;
@@ -228,7 +281,8 @@ replica_observe(struct process *p, uint64_t now_ns)
 	if (position != r->position)
 		p->roster.moved_ns = now_ns;
 	r->position = position;
-	r->damaged = replica->archive.discard_held;
+	if (r->phase == ROSTER_ASKING)
+		tail_observe(p);
 	r->lost = node_recovering(node);
 	r->written =
 	    replica->archive.journal != NULL ? journal_durable(replica->archive.journal) : 0;
@@ -248,6 +302,7 @@ process_roster_poll(struct process *p, uint64_t now_ns)
 	struct node *node = &p->cluster.nodes[0];
 	enum roster_phase before = r->phase;
 	replica_observe(p, now_ns);
+	state_audit(p, now_ns);
 	roster_step(r, now_ns);
 	record_store(p, now_ns);
 	if (r->phase == ROSTER_ADMITTED && before != ROSTER_ADMITTED)
@@ -258,6 +313,8 @@ process_roster_poll(struct process *p, uint64_t now_ns)
 		node->health.look_ns = 0;
 	for (uint16_t i = 0; i < p->cluster.replicas_count; i++) {
 		struct roster_word word = roster_word(r, i);
+		word.audit = p->roster.auditor.audit.word;
+		word.flags |= node->health.no_space ? ROSTER_NO_SPACE : 0;
 		word.health = (uint16_t)health_of(node);
 		enrol_peers_word_set(p->watch.peers, i, &word);
 	}

@@ -8,12 +8,14 @@
 #define OSKR_LCORE_PROCESS_ROSTER_H
 
 #include "lcore/host/roster_file.h"
+#include "lcore/node/auditor.h"
 
 struct process;
 
 struct process_roster {
 	struct roster roster;
 	struct roster_file file;
+	struct auditor auditor;
 	uint64_t store_ns; /* no write begins earlier */
 	int store_error;   /* the errno of the last write, or 0 */
 	bool announces;	   /* it started from its disk, and has yet to say "has recovered" */

@@ -8,6 +8,7 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "engine/io/udp/probe.h"
 #include "engine/net/enrol.h"
 #include "engine/net/segment.h"
 
@@ -129,7 +130,8 @@ is_message(const struct udp_datagram *d)
 void
 tunnel_refuse(struct tunnel *t, const struct udp_datagram *d)
 {
-	if (channel_recognises(d->data, d->size))
+	struct probe probe;
+	if (!probe_take(t->udp, d, &probe) && channel_recognises(d->data, d->size))
 		node_say(t, d->route, d->data[offsetof(struct channel_header, sender)],
 		    "encrypts, and this node does not; give all cluster files 'encryption on'");
 }
@@ -169,6 +171,8 @@ tunnel_receive(struct tunnel *t, const struct udp_datagram *d, uint8_t *to)
 	struct channel_parcel parcel = {.from = d->data, .size = d->size};
 	parcel.to = to;
 	t->source = d->route;
+	if (d->size == sizeof(struct probe) && probe_take(t->udp, d, &(struct probe){0}))
+		return 0;
 	enum channel_verdict verdict = channel_receive(t->lane, &parcel, time_ns());
 	if (verdict == CHANNEL_MESSAGE) {
 		if (parcel.peer == t->mismatch_node)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* oskr start: runs the member of a bundle, or a further front end. Never writes to the bundle. */
+/* oskr start: runs the member of a bundle, or a further front end. */
 #include <string.h>
 #include <sys/stat.h>
 
@@ -40,8 +40,6 @@ static int
 front_check(const struct verb_line *line)
 {
 	const char *name = line->texts[VERB_DATA] != NULL ? "data" : NULL;
-	if (line->texts[VERB_STATE] != NULL)
-		name = "state";
 	for (uint32_t i = 0; i < line->own.count; i++) {
 		if (!option_word_is_for(&line->own.words[i], PROGRAM_CLIENT))
 			name = option_word_name(&line->own.words[i]);

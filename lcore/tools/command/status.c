@@ -9,6 +9,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "lcore/host/data_epoch.h"
+#include "lcore/member/member.h"
 #include "lcore/node/health.h"
 #include "lcore/tools/command/console.h"
 #include "lcore/tools/command/survey.h"
@@ -178,6 +180,15 @@ member_make(struct inquiry *q, uint32_t index, const struct survey_answer *answe
 		answer_compare(q, id, status);
 		state = ready ? "ready" : reason;
 	}
+	/* Such a member stays in its epoch. */
+	if (strcmp(state, "behind") == 0 &&
+	    json_is_true(json_object_get(answer->status, "diverged")))
+		state = reason = text_at(answer->status, "reason", reason);
+	if (ready && strcmp(text_at(json_object_get(replica, "disk"), "state", ""), "full") == 0) {
+		ready = false;
+		state = reason =
+		    "disk_full: it takes reads and deletes: delete keys or free disk space";
+	}
 	q->ready_count += ready;
 	q->voters_count += json_is_true(json_object_get(replica, "ready")) &&
 			   json_is_true(json_object_get(status, "live"));
@@ -262,6 +273,7 @@ table_print(const json_t *report)
 	const json_t *members = json_object_get(report, "members");
 	const json_t *item;
 	size_t i;
+	bool answered = false;
 	int width = (int)strlen("MEMBER");
 	json_array_foreach(members, i, item)
 	{
@@ -272,6 +284,7 @@ table_print(const json_t *report)
 	json_array_foreach(members, i, item)
 	{
 		row_print(item, width);
+		answered |= strcmp(text_at(item, "state", ""), "unreachable") != 0;
 	}
 	json_array_foreach(members, i, item)
 	{
@@ -283,6 +296,9 @@ table_print(const json_t *report)
 	{
 		(void)printf("mismatch: %s\n", json_string_value(item));
 	}
+	if (!answered)
+		(void)printf(
+		    "if all these members have been replaced, copy admin/chain into the bundle\n");
 	(void)printf("epoch %lld, feature version %lld\n", number_at(report, "epoch"),
 	    number_at(report, "features"));
 	(void)printf("%s: %lld of %zu members are ready, and %s needs %lld\n",
@@ -363,6 +379,9 @@ inquiry_open(struct inquiry *q, const struct verb_line *line)
 	if (folder_chain_read(&chain, &q->notary, folder) != 0)
 		return PROGRAM_BAD_START;
 	q->head = chain.head;
+	ssize_t size =
+	    data_file_read(folder, MEMBER_LATEST_CHAIN, chain.bytes, sizeof(chain.bytes));
+	(void)chain_head_follow(&q->head, &q->notary, chain.bytes, size > 0 ? (size_t)size : 0);
 	return terms_update(q);
 }
 

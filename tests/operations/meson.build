@@ -1,1 +1,32 @@
 # SPDX-License-Identifier: Apache-2.0
+# Disk images, clones, missing volumes, full disks: what an operator's day may bring.
+foreach name : ['audit'] + (once ? ['directories'] : [])
+  test(name, executable('unit_' + name, 'unit_' + name + '.c', kwargs: lcore_test,
+    c_args: march_args), timeout: 600)
+endforeach
+
+if once
+  elsewhere = shared_module('elsewhere', 'elsewhere.c', name_prefix: '')
+  test('journal_file_missing', sim_here,
+    args: ['--replay', files('pbft_journal_file_missing.schedule')])
+  diverging = []
+  foreach mode : modes
+    diverging += ['diverges,' + mode, 'diverges,' + mode + ',busy']
+  endforeach
+  foreach run : [
+    ['e2e_identity', '', 'e2e', []],
+    ['e2e_ways_out', '', 'e2e', []],
+    ['e2e_identity', '_more', ['e2e', 'ci'], ['diverges,raft,leader', 'diverges,pbft,busy',
+      'diverges,nopaxos', 'dispute', 'image_unnoticed,vr,gone', 'image_unnoticed,raft,epochs',
+      'image_under_load,raft', 'volumes_missing,pbft', 'volumes_missing,unreplicated',
+      'damaged_tail,vr,20000']],
+    ['e2e_ways_out', '_more', ['e2e', 'ci'], ['udp_closed,3', 'front_end_remembers',
+      'all_disks_full,raft', 'full_leaver', 'strangers']],
+    ['e2e_identity', '_modes', 'long', diverging],
+    ['e2e_ways_out', '_long', 'long', ['clones,pbft', 'clones,unreplicated',
+      'all_disks_full,vr,files', 'all_disks_full,pbft,data,250']],
+  ]
+    test(run[0] + run[1], find_program('python3'), suite: run[2], timeout: 900, env: untouched,
+      depends: elsewhere, args: ['-B', files(run[0] + '.py'), meson.project_build_root(), run[3]])
+  endforeach
+endif

@@ -56,6 +56,11 @@ class Bundles(Cluster):
     def oskr(self, *words: str) -> None:
         call(self.build / "oskr", *words, cwd=self.folder, timeout=None)
 
+    def compare_directories(self) -> None:
+        """The stopped members must hold the same keys and values."""
+        for name in self.hosts[1:]:
+            self.oskr("diff", str(self.disks / self.hosts[0]), str(self.disks / name))
+
     def status(self, name: str) -> Any:
         """Its /status; empty while it does not answer."""
         return status_of(self.address(name))

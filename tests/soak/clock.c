@@ -13,6 +13,9 @@
 #include <time.h>
 #include <unistd.h>
 
+/* The same library moves a clone to another address. */
+#include "../operations/elsewhere.c" /* NOLINT(bugprone-suspicious-include) */
+
 static int (*real_gettime)(clockid_t, struct timespec *);
 static const volatile int64_t *offset_s;
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An operator's commands as events of the layout `bundles`. Members may be killed during each."""
+"""Events of the layout `bundles`: an operator's mishaps, and commands that kills may interrupt."""
 from __future__ import annotations
 
 import copy
@@ -7,8 +7,10 @@ import random
 import re
 import shutil
 import signal
+from pathlib import Path
 
-from bundles import Bundles
+import mishaps
+from bundles import REFUSED, Bundles
 from cluster import START_S, Cluster, described
 from clusters.checks import need
 from clusters.processes import Process
@@ -20,6 +22,7 @@ from trial import Trial, say
 UNFINISHED = (1, 3)  # exit statuses after which a command is to be repeated
 ATTEMPTS_MAX = 3
 GROWTH_MIB = 8
+FOUNDING_S = 10  # a quorum of new members would serve by then
 
 
 class Operation(Event):
@@ -95,6 +98,69 @@ class Operation(Event):
         (self.store.folder / "backup").unlink()
         self.trial.seen["backups restored"] += 1
 
+    def image(self) -> None:
+        """A host returns from a disk image of its running member, alone or after a power cut."""
+        store, image = self.store, self.store.folder / "image"
+
+        def noted() -> list[int]:
+            return [mishaps.journal_noted(store.disks / name, self.victim) for name in self.others]
+
+        self.image_take(image)
+        # Twice, since the first note may be of the time before the image.
+        for _ in range(2):
+            before = noted()
+            self.trial.advance(0.2)
+            self.traffic.sleep(1)
+            need(self.traffic.wait(lambda: min(noted()) > max(before), self.trial.recovery_s),
+                 "the peers do not note how far the journal has grown")
+        names = self.dice.choice([[self.host], store.hosts])
+        with self.traffic.outage(len(names) > 1):
+            self.stop(names)
+            mishaps.image_restore(image, store.disks / self.host)
+            self.start_in_any_order(names)
+        store.processes[self.host].wait_text("recovers its data", self.trial.recovery_s)
+        self.await_recovery()
+
+    def clone(self) -> None:
+        """A copy of a host boots at another address. It must give up, and disturb nobody."""
+        top = self.store.folder / "clone"
+        shutil.copytree(self.store.bundle(self.host), top / "bundle")
+        self.image_take(top / "data")
+        self.store.tool = clone = Process(
+            [self.store.build / "oskr", "start", top / "bundle", "--data", top / "data"],
+            top.with_suffix(".log"), {**self.store.env[self.host], "OSKR_TEST_ELSEWHERE": "all"})
+        self.finish(clone, (REFUSED,))
+        need("a copy of member" in clone.text(), clone.last_words())
+        shutil.rmtree(top)
+
+    def unmounted(self) -> None:
+        """After a power cut, all hosts or all but one boot without their volumes for a while."""
+        store = self.store
+        names = self.dice.choice([self.others, store.hosts])
+        self.trial.advance(self.dice.uniform(0.1, 0.5))
+        with self.traffic.outage():
+            self.stop(store.hosts)
+            for name in names:
+                (store.disks / name).rename(store.folder / f"{name}.volume")
+                store.spawn(name)
+            self.traffic.sleep(FOUNDING_S)
+            need(not any(store.status(name).get("ready") for name in names), "a new cluster")
+            self.stop(names)
+            for name in names:
+                mishaps.image_restore(store.folder / f"{name}.volume", store.disks / name)
+            self.start_in_any_order(store.hosts)
+
+    def image_take(self, image: Path) -> None:
+        self.trial.advance(self.dice.uniform(0.1, 0.4))
+        say(f"    taking an image of {self.host}")
+        with self.traffic.outage():
+            mishaps.image_take(self.store.processes[self.host], self.store.disks / self.host, image)
+
+    def start_in_any_order(self, names: list[str]) -> None:
+        for name in self.dice.sample(names, len(names)):
+            self.start([name])
+            self.traffic.sleep(self.dice.choice([0, 1]))
+
     def tool(self, *words: str) -> Process:
         say(f"    oskr {' '.join(words)}")
         self.store.tool = Process([self.store.build / "oskr", *words],
@@ -164,12 +230,15 @@ class Operation(Event):
 
 OPERATIONS = {event.__name__: event for event in (
     Operation.member_add, Operation.member_remove, Operation.member_replace, Operation.rotate,
-    Operation.protocol, Operation.grow, Operation.backup)}
+    Operation.protocol, Operation.grow, Operation.backup, Operation.image, Operation.clone,
+    Operation.unmounted)}
 
 
 def is_applicable(event: str, cluster: Cluster) -> bool:
     if not isinstance(cluster, Bundles):
         return False
+    if event in ("image", "unmounted"):
+        return cluster.count > 1 and (event == "image" or not cluster.rekeyed)
     if event not in ("member_add", "member_remove"):
         return True
     # These modes take no member beyond their minimum.

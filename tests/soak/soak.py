@@ -140,7 +140,10 @@ def run_seed(seed: int, deadline: float, options: argparse.Namespace) -> Trial:
     try:
         trial.start()
         (capacity if options.capacity else rounds)(trial, seed, options)
+        trial.compare_replicas()
         cluster.stop(how=signal.SIGTERM)
+        if isinstance(cluster, Bundles):
+            cluster.compare_directories()
         for replica in range(cluster.count):
             cluster.verify(replica)
         say(f"  passed; longest wait {trial.traffic.longest_wait_s:.2f} s")

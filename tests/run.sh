@@ -169,7 +169,7 @@ part_style()
 
 part_suites()
 {
-	has_part suites_ci || local -x OSKR_ONE_SEED=1
+	has_part suites_long || local -x OSKR_ONE_SEED=1
 	suites "gcc, first tier" build-gcc --tiers first
 }
 

@@ -11,8 +11,6 @@ from typing import Any, NoReturn
 
 from harness import ROOT
 from harness.runs import BadUsage as BadUsage
-
-from clusters.checks import Failed
 from harness.runs import RunFailed
 
 from clusters.checks import Failed

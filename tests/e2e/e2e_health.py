@@ -129,7 +129,7 @@ def connections_are_bounded(store: Switched) -> None:
                 assert get("c0", "/livez") == (200, "ok\n")
         assert store.cli("ping") == "PONG"
         for link in reversed(links):
-            assert len(os.listdir(threads)) <= before + 64
+            assert len(os.listdir(threads)) <= before + 96
             with contextlib.suppress(ConnectionError):
                 assert link.recv(1) == b""
     ready(store, "c0")

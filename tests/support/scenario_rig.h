@@ -3,7 +3,7 @@
  * How suites tell scenarios (sim/scenario.h): each is run with some seeds, and
  * a failure prints what was broken. OSKR_SCENARIO=ID traces that scenario's
  * first seed; OSKR_SCENARIO_MODE=NAME runs that mode alone; OSKR_ONE_SEED
- * leaves out the further seeds, as the first tier of tests/run.sh does.
+ * leaves out the further seeds, as tests/run.sh does without --long.
  */
 #ifndef OSKR_TESTS_SCENARIO_RIG_H
 #define OSKR_TESTS_SCENARIO_RIG_H

@@ -11,36 +11,6 @@ struct key_places {
 	int64_t extra; /* one more key behind those; -1: word 1, before them; 0: none */
 };
 
-/* The word that says how many keys follow it, or 0. */
-static uint32_t
-count_place(enum command_id id)
-{
-	switch (id) {
-	case COMMAND_ZUNION:
-	case COMMAND_ZINTER:
-	case COMMAND_ZDIFF:
-	case COMMAND_ZINTERCARD:
-	case COMMAND_SINTERCARD:
-	case COMMAND_LMPOP:
-	case COMMAND_ZMPOP:
-		return 1;
-	case COMMAND_ZUNIONSTORE:
-	case COMMAND_ZINTERSTORE:
-	case COMMAND_ZDIFFSTORE:
-	case COMMAND_BLMPOP:
-	case COMMAND_BZMPOP:
-	case COMMAND_EVAL:
-	case COMMAND_EVALSHA:
-	case COMMAND_EVAL_RO:
-	case COMMAND_EVALSHA_RO:
-	case COMMAND_FCALL:
-	case COMMAND_FCALL_RO:
-		return 2;
-	default:
-		return 0;
-	}
-}
-
 /* The word after the last STORE of SORT, or after STREAMS; 0: there is none. */
 static uint32_t
 keyword_place(const struct local_words *words, bool sorts)
@@ -63,7 +33,7 @@ static bool
 places_find(enum command_id id, const struct local_words *words, struct key_places *p)
 {
 	const struct command *command = &commands[id];
-	uint32_t place = count_place(id);
+	uint32_t place = command->key_count;
 	int64_t count = words->count;
 	*p = (struct key_places){command->key_first,
 	    1 + (command->key_last < 0 ? count + command->key_last : command->key_last),
@@ -92,8 +62,8 @@ about_keys(const struct local_words *words, struct resp_text *text)
 	struct key_places p = {1, words->count, 1, 0}; /* of WATCH */
 	if (id == COMMAND_NONE && local == NULL) {
 		resp_line(text, "-ERR Invalid command specified");
-	} else if (commands[id].key_first == 0 && count_place(id) == 0 && id != COMMAND_XREAD &&
-		   id != COMMAND_XREADGROUP && !local_is(name, "watch")) {
+	} else if (commands[id].key_first == 0 && commands[id].key_count == 0 &&
+		   id != COMMAND_XREAD && id != COMMAND_XREADGROUP && !local_is(name, "watch")) {
 		resp_line(text, "-ERR The command has no key arguments");
 	} else if (arity >= 0 ? (int64_t)words->count != arity : (int64_t)words->count < -arity) {
 		resp_line(text, "-ERR Invalid number of arguments specified for command");

@@ -24,18 +24,8 @@ is_exempt(const struct store_call *c)
 	case COMMAND_DEL:
 		return c->db == 0 && c->count == 1 && c->arguments[0].size == sizeof(marker) - 1 &&
 		       memcmp(c->arguments[0].bytes, marker, sizeof(marker) - 1) == 0;
-	case COMMAND_FLUSHALL:
-	case COMMAND_TIME:
-	case COMMAND_RESETTIME:
-	case COMMAND_USAGE:
-	case COMMAND_PUBLISH:
-	case COMMAND_SPUBLISH:
-	case COMMAND_PUBSUB:
-	case COMMAND_COLLECT:
-	case COMMAND_WAIT: /* the command inside is judged by itself */
-		return true;
 	default:
-		return false;
+		return (commands[c->id].flags & COMMAND_WHILE_LOADING) != 0;
 	}
 }
 

@@ -6,10 +6,9 @@
 #include "engine/kv/kv_waits.h"
 #include "engine/store/mail/mail.h"
 #include "engine/store/store_call.h"
+#include "engine/store/store_commands.h"
 
 /* ---- store_mailbox.c --------------------------------------------------- */
-
-void store_collect(struct store_call *c);
 
 /* Ends unclaimed turns, and the leases of silent front ends. True: it has freed a mailbox. */
 bool mailbox_expire(struct store_call *c);
@@ -40,23 +39,13 @@ struct store_wanted {
 	uint64_t timeout_ms;
 };
 
-void store_wait(struct store_call *c);
-
 /*
  * Answers a command that has found nothing: null, or with c->wait that it waits. Then it returns
  * the place in the answer that holds a copy of c->wait->rest; else NULL.
  */
 uint8_t *wait_block(struct store_call *c, const struct store_wanted *wanted);
 
-/* ---- store_bpop.c ------------------------------------------------------ */
-
-/* All blocking commands on lists and sorted sets. */
-void store_bpop(struct store_call *c);
-
 /* ---- store_pubsub.c ---------------------------------------------------- */
-
-void store_publish(struct store_call *c);
-void store_pubsub(struct store_call *c);
 
 /* Applies a topic's argument of COMMAND_COLLECT. False: no space, or it is malformed. */
 bool pubsub_set(struct store_call *c, uint32_t box, const struct command_argument *change);

@@ -76,50 +76,16 @@ script_command_exists(const char *name, size_t size)
 static bool
 is_allowed(enum command_id id)
 {
-	switch (id) {
-	case COMMAND_EVAL:
-	case COMMAND_EVALSHA:
-	case COMMAND_EVAL_RO:
-	case COMMAND_EVALSHA_RO:
-	case COMMAND_SCRIPT:
-	case COMMAND_FUNCTION:
-	case COMMAND_FCALL:
-	case COMMAND_FCALL_RO:
-	case COMMAND_BLPOP:
-	case COMMAND_BRPOP:
-	case COMMAND_BRPOPLPUSH:
-	case COMMAND_BLMOVE:
-	case COMMAND_BZPOPMIN:
-	case COMMAND_BZPOPMAX:
-	case COMMAND_RESETTIME:
-		return false;
-	default:
-		return true;
-	}
+	return (commands[id].flags & COMMAND_NO_SCRIPT) == 0;
 }
 
 /* As users see it: some commands change no key, but draw numbers or need temporary space. */
 static bool
 is_write(enum command_id id)
 {
-	switch (id) {
-	case COMMAND_RANDOMKEY:
-	case COMMAND_HRANDFIELD:
-	case COMMAND_SRANDMEMBER:
-	case COMMAND_ZRANDMEMBER:
-	case COMMAND_ZUNION:
-	case COMMAND_ZINTER:
-	case COMMAND_ZDIFF:
-	case COMMAND_XREAD:
-	case COMMAND_PUBSUB:
-		return false;
-	case COMMAND_PFCOUNT:
-	case COMMAND_PUBLISH:
-	case COMMAND_SPUBLISH:
-		return true;
-	default:
-		return (commands[id].flags & COMMAND_READS) == 0;
-	}
+	/* Redis counts PFCOUNT as a write, since it updates a cache there. */
+	return id == COMMAND_PFCOUNT ||
+	       (commands[id].flags & (COMMAND_READS | COMMAND_KEEPS_KEYS)) == 0;
 }
 
 static bool

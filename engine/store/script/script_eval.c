@@ -4,8 +4,8 @@
 
 #include "engine/store/script/catalog.h"
 #include "engine/store/script/script.h"
-#include "engine/store/script/script_commands.h"
 #include "engine/store/script/sha1.h"
+#include "engine/store/store_commands.h"
 
 struct chunk {
 	struct catalog_key key;

@@ -6,7 +6,7 @@
 #include "engine/base/crc32c.h"
 #include "engine/store/script/catalog.h"
 #include "engine/store/script/script.h"
-#include "engine/store/script/script_commands.h"
+#include "engine/store/store_commands.h"
 
 /* FUNCTION DUMP: this, each library's size (4) and source, and the CRC-32C of all before it. */
 static const char dump_magic[8] = "oskr-fn1";

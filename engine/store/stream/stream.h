@@ -18,6 +18,7 @@
 #define OSKR_ENGINE_STREAM_H
 
 #include "engine/store/store_collection.h"
+#include "engine/store/store_commands.h"
 
 enum { STREAM_NAME_SIZE_MAX = 512 }; /* of a group or a consumer */
 
@@ -255,20 +256,6 @@ bool stream_group_lag(const struct stream *s, int64_t *lag);
 void stream_no_group_error(struct store_call *c);
 
 /* ---- commands ---------------------------------------------------------- */
-
-void store_xadd(struct store_call *c);
-void store_xtrim(struct store_call *c);
-void store_xdel(struct store_call *c);
-void store_xsetid(struct store_call *c);
-void store_xlen(struct store_call *c);
-void store_xrange(struct store_call *c);
-void store_xread(struct store_call *c);
-void store_xgroup(struct store_call *c);
-void store_xack(struct store_call *c);
-void store_xpending(struct store_call *c);
-void store_xclaim(struct store_call *c);
-void store_xautoclaim(struct store_call *c);
-void store_xinfo(struct store_call *c);
 
 /* What XREAD or XREADGROUP asks for. */
 struct stream_reading {

@@ -125,6 +125,8 @@ engine_sources = epoch_sources + files(
   'store/mail/store_mailbox.c',
   'store/mail/store_pubsub.c',
   'store/mail/store_wait.c',
+  'store/numeral.c',
+  'store/numeral_v3.c',
   'store/store.c',
   'store/store_ahead.c',
   'store/store_algebra.c',
@@ -165,4 +167,5 @@ engine_sources = epoch_sources + files(
   'store/stream/stream_info.c',
   'store/stream/stream_pending.c',
   'store/stream/stream_read.c',
+  'store/workspace.c',
 )

@@ -8,11 +8,14 @@
  * Cost at 1 M records of 100 bytes: a get or a put in place takes three cache
  * misses (bucket, record, its page's undo mark); an insertion the way down.
  */
+#include <errno.h>
+
 #include "engine/base/check.h"
 #include "engine/kv/kv_op.h"
 #include "engine/kv/kv_store.h"
 #include "engine/state/app.h"
 #include "engine/store/store.h"
+#include "engine/store/workspace.h"
 
 /* Of reclaiming or compaction in one operation, whose sender cannot be asked to repeat it. */
 enum { STEPS_MAX = 16 };
@@ -23,7 +26,15 @@ static uint32_t run(
 static int
 kv_open(void *self, const struct app_options *options, struct state *state)
 {
-	return kv_store_open(self, options, state);
+	int error = kv_store_open(self, options, state);
+	return error != 0 || workspace_reserve() ? error : -ENOMEM;
+}
+
+static void
+kv_close(void *self)
+{
+	(void)self;
+	workspace_release();
 }
 
 static bool
@@ -134,6 +145,7 @@ const struct app app_kv = {
     .self_size = sizeof(struct kv_store),
     .region_size = kv_store_region_size,
     .open = kv_open,
+    .close = kv_close,
     .execute = kv_execute,
     .prefetch = kv_prefetch,
     .is_read_only = kv_is_read_only,

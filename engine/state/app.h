@@ -57,6 +57,8 @@ struct app {
 	 * left there.
 	 */
 	int (*open)(void *self, const struct app_options *options, struct state *state);
+	/* Optional: undoes an open() that succeeded. */
+	void (*close)(void *self);
 	/*
 	 * Runs one operation, from anyone and of any bytes, and returns the size
 	 * of the reply written to `reply`. `capacity` is the same at every call

@@ -62,8 +62,10 @@ executor_next(struct executor *executor, struct result *results, uint32_t capaci
 {
 	uint32_t count = 0;
 	uint32_t used = 0;
+	uint64_t work_end = executor->state.statistics.work + EXECUTOR_WORK_MAX;
 	check(capacity > 0);
 	while (executor->running && count < capacity &&
+	       executor->state.statistics.work < work_end &&
 	       executor->results_size - used >= executor->result_size_max) {
 		struct result *result = &results[count++];
 		execute(executor, executor->burst_next, executor->results + used, result);
@@ -162,9 +164,9 @@ executor_checkpoint(struct executor *executor, uint64_t position, uint8_t *diges
 bool
 executor_rollback(struct executor *executor, uint64_t position)
 {
-	check(!executor->running);
 	if (!state_rollback(&executor->state, position))
 		return false;
+	executor->running = false;
 	check(executor->header->position == position);
 	if (executor->observer != NULL && executor->observer->undone != NULL)
 		executor->observer->undone(executor->observer->context, position);
@@ -213,6 +215,8 @@ executor_open(struct executor *executor, const struct executor_options *options)
 void
 executor_close(struct executor *executor)
 {
+	if (executor->app_opened && executor->app->close != NULL)
+		executor->app->close(executor->app_self);
 	state_close(&executor->state);
 	free(executor->results);
 	memset(executor, 0, sizeof(*executor));
@@ -444,6 +448,7 @@ lay_out(struct executor *executor, const struct executor_options *options)
 		return error;
 	executor->time = (struct agreed_time){.state = state, .us = &executor->header->time_us};
 	error = executor->app->open(executor->app_self, &options->app_options, state);
+	executor->app_opened = error == 0;
 	if (error == 0 && executor->app->time_attach != NULL)
 		executor->app->time_attach(executor->app_self, &executor->time);
 	return error;

@@ -26,6 +26,7 @@
 
 enum {
 	EXECUTOR_BURST = APP_BURST_MAX, /* requests decoded and prefetched ahead */
+	EXECUTOR_WORK_MAX = 500000,	/* units of about 100 ns that end a slice, and a burst */
 	EXECUTOR_RESULT_SIZE_MIN = 64,
 	EXECUTOR_EPOCH_OFFSET = 256, /* of struct executor_epoch in the header's page */
 };
@@ -141,6 +142,7 @@ struct executor {
 	uint32_t result_size_max;
 	uint64_t wall_us; /* the clock here, for reads out of order; its owner sets it; 0: none */
 	bool running;	  /* requests of the batch are left */
+	bool app_opened;
 	uint32_t burst_next;
 	uint32_t burst_count;
 	struct executor_request burst[EXECUTOR_BURST];
@@ -212,7 +214,7 @@ enum executor_read executor_execute_read_only(
  * Between batches: names the state after `position`, to roll back to; takes its
  * digest; goes back to a name (false: no longer possible); forgets older names.
  * As the functions of engine/state/state.h. After a rollback the next batch is that
- * position's successor.
+ * position's successor. A rollback may also interrupt a batch, whose rest it drops.
  */
 void executor_mark(struct executor *executor, uint64_t position);
 void executor_checkpoint(struct executor *executor, uint64_t position, uint8_t *digest32);

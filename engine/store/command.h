@@ -97,7 +97,9 @@ enum commands_version {
 	COMMANDS_V2,
 	/* Scripts, blocking commands, streams, databases; higher limits. */
 	COMMANDS_V3,
-	COMMANDS_VERSION = COMMANDS_V3, /* what clients send */
+	/* Numbers do not depend on the C library; lag after trimming; `server` in scripts. */
+	COMMANDS_V4,
+	COMMANDS_VERSION = COMMANDS_V4, /* what clients send */
 };
 
 enum command_id {
@@ -147,6 +149,7 @@ enum command_flags {
 	COMMAND_WHILE_LOADING = 1 << 3, /* allowed during a restore or import */
 	COMMAND_INTERNAL = 1 << 4,	/* has no name that a user could write */
 	COMMAND_PREFIXED = 1 << 5,	/* its name begins with "OSKR." */
+	COMMAND_GROWS = 1 << 6,		/* may add data */
 	COMMAND_BLOCKS = 1 << 7,	/* may wait, inside COMMAND_WAIT */
 };
 

@@ -12,6 +12,7 @@
 #include "engine/store/store_decode.h"
 #include "engine/store/store_loading.h"
 #include "engine/store/store_parts.h"
+#include "engine/store/workspace.h"
 
 static void (*const handlers[COMMANDS_COUNT])(struct store_call *) = {
 #define COMMAND(number, id, handler, ...) [number] = (handler),
@@ -581,7 +582,8 @@ parts_run(struct store_call *c, const struct cursor *cursor, uint32_t count, boo
 		return found ? (struct outcome){KV_OK, count} : part_is_gone;
 	}
 	c->parts = &parts;
-	c->answer = parts_buffer();
+	c->answer = (struct store_answer){
+	    .bytes = workspace_borrow()->answer, .capacity = COMMANDS_ANSWER_SIZE_MAX};
 	struct outcome outcome = transaction_run_compacting(c, cursor, count, reads);
 	c->work -= STORE_PARTS_WORK_MAX - parts.work;
 	/* Outside a transaction, a limit's error is an answer like any other. */
@@ -593,6 +595,7 @@ parts_run(struct store_call *c, const struct cursor *cursor, uint32_t count, boo
 		reply.size = c->answer.size < reply.capacity ? c->answer.size : reply.capacity;
 		memcpy(reply.bytes, c->answer.bytes, reply.size);
 	}
+	workspace_return();
 	c->parts = NULL;
 	c->answer = reply;
 	return outcome;

@@ -37,7 +37,7 @@ struct elements {
 
 static void elements_fetch(const struct store_call *c, struct store_ahead *ahead, uint32_t count);
 static void scores_fetch(
-    const struct kv_store *store, const struct store_ahead *ahead, const struct elements *elements);
+    const struct store_call *c, const struct store_ahead *ahead, const struct elements *elements);
 
 void
 store_ahead(const struct store_call *c, struct store_ahead *ahead, uint32_t count)
@@ -95,14 +95,15 @@ elements_fetch(const struct store_call *c, struct store_ahead *ahead, uint32_t c
 		ahead->targets[elements.commands[i]] =
 		    kv_heap_at(&store->heap, elements.records[i]);
 	if (store->scores.header->levels > LEVELS_CACHED)
-		scores_fetch(store, ahead, &elements);
+		scores_fetch(c, ahead, &elements);
 }
 
 /* A member's place by its present score, and for ZADD by its new one. */
 static void
 scores_fetch(
-    const struct kv_store *store, const struct store_ahead *ahead, const struct elements *elements)
+    const struct store_call *c, const struct store_ahead *ahead, const struct elements *elements)
 {
+	const struct kv_store *store = c->store;
 	uint64_t heads[KV_GUESSES_MAX];
 	uint32_t records[KV_GUESSES_MAX];
 	uint32_t count = 0;
@@ -118,7 +119,7 @@ scores_fetch(
 			heads[count++] = side | zset_code_of(store, member) >> 32;
 		struct command_argument word = store_word(&words);
 		double score;
-		if (id == COMMAND_ZADD && zset_score_read(&word, &score))
+		if (id == COMMAND_ZADD && zset_score_read(c, &word, &score))
 			heads[count++] = side | zset_code(score) >> 32;
 	}
 	if (count > 0)

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "engine/store/numeral.h"
 #include "engine/store/store_call.h"
 #include "engine/store/store_commands.h"
 
@@ -158,6 +159,7 @@ digits_charge(struct store_call *c, uint32_t count)
 bool
 store_float(struct store_call *c, const struct command_argument *argument, long double *number)
 {
+	static_assert((int)STORE_FLOAT_SIZE <= (int)NUMERAL_DIGITS_MAX, "every digit counts");
 	char text[STORE_FLOAT_SIZE];
 	char *end;
 	if (argument->size == 0 || argument->size >= sizeof(text) || isspace(argument->bytes[0]))
@@ -166,7 +168,7 @@ store_float(struct store_call *c, const struct command_argument *argument, long 
 	text[argument->size] = '\0';
 	digits_charge(c, argument->size);
 	errno = 0;
-	*number = strtold(text, &end);
+	*number = numeral_long_double(c->version, text, &end);
 	if ((uint32_t)(end - text) != argument->size || isnan(*number))
 		return false;
 	return errno != ERANGE || (!isinf(*number) && fpclassify(*number) != FP_ZERO);

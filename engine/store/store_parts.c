@@ -2,27 +2,12 @@
 /* See store_parts.h. The executor's core. */
 #include "engine/store/store_parts.h"
 
-#include <sys/mman.h>
-
 enum { TICKET_SIZE = 16, KEY_SIZE = TICKET_SIZE + 8 };
 
 /* Big-endian, so that the oldest answer comes first. */
 struct part_key {
 	uint64_t words[3];
 };
-
-static _Thread_local uint8_t *buffer; /* only what has been used is resident */
-
-struct store_answer
-parts_buffer(void)
-{
-	if (buffer == NULL) {
-		buffer = mmap(NULL, COMMANDS_ANSWER_SIZE_MAX, PROT_READ | PROT_WRITE,
-		    MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-		check(buffer != MAP_FAILED);
-	}
-	return (struct store_answer){.bytes = buffer, .capacity = COMMANDS_ANSWER_SIZE_MAX};
-}
 
 void
 parts_command_run(struct store_call *c, uint32_t id, struct store_words arguments)

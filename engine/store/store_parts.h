@@ -25,9 +25,6 @@ struct store_parts {
 	int64_t work;		/* units left for reading */
 };
 
-/* An empty answer in this thread's buffer of COMMANDS_ANSWER_SIZE_MAX bytes. */
-struct store_answer parts_buffer(void);
-
 /* An unknown command changes nothing either. */
 static inline bool
 parts_command_reads(uint32_t id)

@@ -204,7 +204,7 @@ item_weigh(struct sort *s, struct item *item)
 	text.size = (uint32_t)strnlen((const char *)text.bytes, text.size);
 	for (; text.size > 1 && text.bytes[0] == ' '; text.size--)
 		text.bytes++;
-	return text.size == 0 || zset_score_read(&text, &item->score);
+	return text.size == 0 || zset_score_read(s->c, &text, &item->score);
 }
 
 /* False: a weight is no number. */

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "engine/store/numeral.h"
 #include "engine/store/store_commands.h"
 #include "engine/store/store_parts.h"
 
@@ -84,7 +85,7 @@ zset_score_remove(struct store_call *c, uint32_t member)
 
 /* ---- numbers ----------------------------------------------------------- */
 
-/* Up to 15 digits, which a double holds exactly: most scores, and strtod() is slow. */
+/* Up to 15 digits, which a double holds exactly: most scores. */
 static bool
 digits_read(const struct command_argument *argument, double *score)
 {
@@ -101,7 +102,7 @@ digits_read(const struct command_argument *argument, double *score)
 }
 
 bool
-zset_score_read(const struct command_argument *argument, double *score)
+zset_score_read(const struct store_call *c, const struct command_argument *argument, double *score)
 {
 	char text[512];
 	char *end = text;
@@ -111,7 +112,7 @@ zset_score_read(const struct command_argument *argument, double *score)
 		memcpy(text, argument->bytes, argument->size);
 		text[argument->size] = '\0';
 		errno = 0;
-		*score = strtod(text, &end);
+		*score = numeral_double(c->version, text, &end);
 	}
 	return end != text && (uint32_t)(end - text) == argument->size && !isnan(*score) &&
 	       (errno != ERANGE || (!isinf(*score) && *score != 0));
@@ -120,7 +121,7 @@ zset_score_read(const struct command_argument *argument, double *score)
 bool
 zset_score_of(struct store_call *c, const struct command_argument *argument, double *score)
 {
-	if (zset_score_read(argument, score))
+	if (zset_score_read(c, argument, score))
 		return true;
 	answer_text(&c->answer, "-ERR value is not a valid float\r\n");
 	return false;
@@ -137,7 +138,7 @@ score_print(struct store_call *c, double score, char text[SCORE_TEXT_SIZE])
 	for (int digits = whole ? 17 : 15; digits <= 17; digits++) {
 		c->work -= c->version >= COMMANDS_V3 ? work : 0;
 		size = snprintf(text, SCORE_TEXT_SIZE, "%.*g", digits, score);
-		if (strtod(text, NULL) == score)
+		if (numeral_double(c->version, text, NULL) == score)
 			break;
 	}
 	return (uint32_t)size;

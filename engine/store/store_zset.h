@@ -99,7 +99,8 @@ void zset_pop(struct store_call *c, struct collection *l, uint32_t count, bool l
 /* ---- numbers ----------------------------------------------------------- */
 
 /* False, and with _of an error as the answer: it is no number. */
-bool zset_score_read(const struct command_argument *argument, double *score);
+bool zset_score_read(
+    const struct store_call *c, const struct command_argument *argument, double *score);
 bool zset_score_of(struct store_call *c, const struct command_argument *argument, double *score);
 
 void zset_score_answer(struct store_call *c, uint64_t code);

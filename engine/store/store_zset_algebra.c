@@ -71,7 +71,7 @@ weights_read(
 {
 	for (uint32_t i = 0; i < count; i++) {
 		struct command_argument word = store_word(words);
-		if (!zset_score_read(&word, &scoring->weights[i])) {
+		if (!zset_score_read(c, &word, &scoring->weights[i])) {
 			answer_text(&c->answer, "-ERR weight value is not a float\r\n");
 			return false;
 		}

@@ -6,6 +6,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "engine/store/numeral.h"
 #include "engine/store/store_commands.h"
 #include "engine/store/store_zset.h"
 
@@ -157,7 +158,7 @@ struct bound {
 };
 
 static bool
-score_bound(const struct command_argument *word, struct bound *bound)
+score_bound(const struct store_call *c, const struct command_argument *word, struct bound *bound)
 {
 	char text[512];
 	char *end;
@@ -167,7 +168,7 @@ score_bound(const struct command_argument *word, struct bound *bound)
 		return false;
 	memcpy(text, word->bytes + skipped, size);
 	text[size] = '\0';
-	double score = strtod(text, &end);
+	double score = numeral_double(c->version, text, &end);
 	*bound = (struct bound){.code = zset_code(score), .inclusive = skipped == 0};
 	return *end == '\0' && !isnan(score);
 }
@@ -191,7 +192,7 @@ bounds_read(struct store_call *c, enum range_kind kind, const struct command_arg
     struct bound *bounds)
 {
 	if (kind == BY_SCORE) {
-		if (score_bound(&words[0], &bounds[0]) && score_bound(&words[1], &bounds[1]))
+		if (score_bound(c, &words[0], &bounds[0]) && score_bound(c, &words[1], &bounds[1]))
 			return true;
 		answer_text(&c->answer, "-ERR min or max is not a float\r\n");
 		return false;

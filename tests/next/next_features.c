@@ -3,7 +3,7 @@
 #include "engine/epoch/features.h"
 #include "tests/next/next.h"
 
-enum { FEATURES_PRESENT = 1 };
+enum { FEATURES_PRESENT = 2 };
 
 uint32_t
 features_newest(void)
@@ -14,5 +14,5 @@ features_newest(void)
 uint8_t
 features_commands_version(uint32_t features)
 {
-	return features > FEATURES_PRESENT ? COMMANDS_VERSION : NEXT_PRESENT;
+	return (uint8_t)(NEXT_PRESENT + features - FEATURES_PRESENT);
 }

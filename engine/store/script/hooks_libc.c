@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "engine/store/numeral.h"
+#include "engine/store/script/elementary.h"
 #include "engine/store/script/script.h"
 
 /* Only Lua's object files call these. */
@@ -110,14 +112,14 @@ HOOK(int, snprintf_chk, char *text, size_t capacity, int flag, size_t room, cons
 HOOK(double, strtod, const char *text, char **end)
 {
 	sandbox_charge(12 + strcspn(text, ",]}") / 2);
-	double number = strtod(text, end);
+	double number = numeral_double(script_current->c->version, text, end);
 	return isnan(number) ? NAN : number;
 }
 
 HOOK(unsigned long, strtoul, const char *text, char **end, int base)
 {
 	sandbox_charge(4 + strlen(text) / 4);
-	return strtoul(text, end, base);
+	return numeral_unsigned(script_current->c->version, text, end, base);
 }
 
 HOOK(int, strcoll, const char *left, const char *right)
@@ -128,39 +130,24 @@ HOOK(int, strcoll, const char *left, const char *right)
 
 /* ---- mathematics ------------------------------------------------------- */
 
-/*
- * glibc picks its double functions by the CPU, and their last bit varies with that and with its
- * version. Those of quadruple precision have 60 bits to spare, so they round to the same double.
- * Its headers declare them only for gcc.
- */
 enum { QUAD_STEPS = 200 };
 
-#define QUAD_OF_ONE(name)                                                       \
-	__extension__ __float128 quad_##name(__float128) __asm__(#name "f128"); \
-	HOOK(double, name, double x)                                            \
-	{                                                                       \
-		sandbox_charge(QUAD_STEPS);                                     \
-		return (double)quad_##name(x);                                  \
+#define ELEMENTARY(name, ...)                                                         \
+	(script_current->c->version < COMMANDS_V4 ? elementary_v3_##name(__VA_ARGS__) \
+						  : elementary_##name(__VA_ARGS__))
+
+#define UNARY_HOOK(name)                    \
+	HOOK(double, name, double x)        \
+	{                                   \
+		sandbox_charge(QUAD_STEPS); \
+		return ELEMENTARY(name, x); \
 	}
-QUAD_OF_ONE(acos)
-QUAD_OF_ONE(asin)
-QUAD_OF_ONE(atan)
-QUAD_OF_ONE(cos)
-QUAD_OF_ONE(cosh)
-QUAD_OF_ONE(exp)
-QUAD_OF_ONE(log)
-QUAD_OF_ONE(log10)
-QUAD_OF_ONE(sin)
-QUAD_OF_ONE(sinh)
-QUAD_OF_ONE(tan)
-QUAD_OF_ONE(tanh)
-__extension__ __float128 quad_atan2(__float128, __float128) __asm__("atan2f128");
-__extension__ __float128 quad_pow(__float128, __float128) __asm__("powf128");
+ELEMENTARY_UNARY(UNARY_HOOK)
 
 HOOK(double, atan2, double y, double x)
 {
 	sandbox_charge(QUAD_STEPS);
-	return (double)quad_atan2(y, x);
+	return ELEMENTARY(atan2, y, x);
 }
 
 HOOK(double, pow, double base, double exponent)
@@ -170,7 +157,7 @@ HOOK(double, pow, double base, double exponent)
 	if (base == 2 && fabs(exponent) < 2000 && exponent == (int)exponent)
 		return ldexp(1, (int)exponent);
 	sandbox_charge(2ull * QUAD_STEPS);
-	return (double)quad_pow(base, exponent);
+	return ELEMENTARY(pow, base, exponent);
 }
 
 /* It is exact, and takes a round for each bit of the quotient. */

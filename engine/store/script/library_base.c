@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "engine/store/script/library.h"
+#include "engine/store/script/script.h"
 
 bool
 library_compile(lua_State *lua, const char *source, size_t size, const char *name)
@@ -242,6 +243,14 @@ global_missing(lua_State *lua)
 {
 	if (!lua_isstring(lua, 2))
 		return luaL_error(lua, "a global variable's name must be a string or a number");
+	/* Valkey's name for `redis`. A real global would change the image of earlier versions. */
+	if (script_current->c->version >= COMMANDS_V4 &&
+	    strcmp(lua_tostring(lua, 2), "server") == 0 && lua_istable(lua, 1)) {
+		lua_pushliteral(lua, "redis");
+		lua_rawget(lua, 1);
+		if (!lua_isnil(lua, -1))
+			return 1;
+	}
 	return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'",
 	    lua_tostring(lua, 2));
 }

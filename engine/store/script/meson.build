@@ -10,6 +10,8 @@ engine_sources += custom_target('lua.o', output: 'lua.o',
     lua_libdir / 'liblua5.1-bitop.a'])
 engine_sources += files(
   'catalog.c',
+  'elementary.c',
+  'elementary_v3.c',
   'hooks_libc.c',
   'hooks_vm.c',
   'library_base.c',

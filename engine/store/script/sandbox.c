@@ -2,13 +2,14 @@
 /* The arena, its images and their cache. See sandbox.h. */
 #include "engine/store/script/sandbox.h"
 
+#include <assert.h>
 #include <locale.h>
 #include <setjmp.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/param.h>
 
 #include "engine/base/check.h"
+#include "engine/store/workspace.h"
 
 enum {
 	GRAIN = 16,		 /* bytes: the size and alignment of blocks */
@@ -22,15 +23,13 @@ enum {
 	CACHE_SLOTS = 2048, /* at most half are used; a full cache is emptied */
 };
 
-#define ARENA_ALIGNMENT (1ull << 32)
-
 /* In the cache; the source and the arena's bytes follow. */
 struct image {
 	struct sandbox sandbox;
 	struct sandbox_source source;
 };
 
-/* One mapping, of which only what has been used is resident. */
+/* The sandbox's part of a workspace. */
 struct memory {
 	uint8_t arena[SANDBOX_ARENA_SIZE];
 	uint8_t scratch[SANDBOX_SCRATCH_SIZE];
@@ -44,39 +43,28 @@ struct memory {
 	enum sandbox_end end;
 	jmp_buf escape;
 };
+static_assert(sizeof(struct memory) <= WORKSPACE_SANDBOX_SIZE, "it fits");
 
 _Thread_local struct sandbox sandbox;
 static _Thread_local struct memory *memory;
 
-static void
-memory_map(void)
-{
-	size_t size = (sizeof(*memory) + 4095) & ~(size_t)4095;
-	int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
-	uint8_t *wide = mmap(NULL, ARENA_ALIGNMENT + size, PROT_NONE, flags, -1, 0);
-	check(wide != MAP_FAILED);
-	size_t before = (0 - (uintptr_t)wide) % ARENA_ALIGNMENT;
-	int failed = mprotect(wide + before, size, PROT_READ | PROT_WRITE);
-	failed |= before > 0 ? munmap(wide, before) : 0;
-	failed |= munmap(wide + before + size, ARENA_ALIGNMENT - before);
-	check(failed == 0);
-	memory = (struct memory *)(void *)(wide + before);
-	memory->locale = newlocale(LC_ALL_MASK, "C", NULL);
-	check(memory->locale != NULL);
-}
-
 enum sandbox_end
 sandbox_run(void (*body)(void *), void *context)
 {
-	if (memory == NULL)
-		memory_map();
+	memory = (void *)workspace_borrow()->sandbox;
+	if (memory->locale == NULL)
+		memory->locale =
+		    newlocale(LC_ALL_MASK, "C", NULL); /* built in: it allocates nothing */
+	check(memory->locale != NULL);
 	locale_t former = uselocale(memory->locale);
 	memory->end = SANDBOX_DONE;
 	sandbox.steps = SANDBOX_STEPS_MAX;
 	if (setjmp(memory->escape) == 0)
 		body(context);
 	uselocale(former);
-	return memory->end;
+	enum sandbox_end end = memory->end;
+	workspace_return();
+	return end;
 }
 
 void

@@ -12,7 +12,7 @@
  * Nothing needs cleaning up, because the next run overwrites the arena.
  *
  * The images' layout and the prices in steps decide results: they are rules of the command
- * version (engine/store/command.h). One sandbox per thread, shared by the thread's executors.
+ * version (engine/store/command.h). Its memory is a workspace (engine/store/workspace.h).
  */
 #ifndef OSKR_ENGINE_SANDBOX_H
 #define OSKR_ENGINE_SANDBOX_H
@@ -77,7 +77,7 @@ sandbox_charge(uint64_t steps)
 		sandbox_abort(SANDBOX_OUT_OF_WORK);
 }
 
-/* Restores the pristine image, which `build` makes at a thread's first call. Renews the budget. */
+/* Restores the pristine image, which `build` makes once for a workspace. Renews the budget. */
 void sandbox_reset(void (*build)(lua_State *));
 
 /* Caches the present image, which must follow from the pristine one and the source alone. */

@@ -8,6 +8,7 @@
 
 #include "engine/base/crc32c.h"
 #include "engine/base/random.h"
+#include "engine/store/workspace.h"
 
 const char *const script_flag_names[SCRIPT_FLAGS_COUNT] = {
     "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"};
@@ -47,6 +48,7 @@ script_execute(struct store_call *c, void (*body)(struct script *))
 	struct state *state = c->store->state;
 	uint32_t db = c->db;
 	state_savepoint_begin(state);
+	(void)workspace_borrow(); /* A refusal may point into it, and outlives the run. */
 	script_current = &s;
 	enum sandbox_end end = sandbox_run(body_run, &s);
 	script_current = NULL;
@@ -57,6 +59,7 @@ script_execute(struct store_call *c, void (*body)(struct script *))
 		end_answer(&s, end);
 		check(c->limit != KV_OK);
 	}
+	workspace_return();
 	if (s.failed || c->limit != KV_OK || c->answer.full)
 		state_savepoint_undo(state);
 	else if (s.words_written > 0)
@@ -200,8 +203,9 @@ bool
 script_prepare(struct script *s, enum script_kind kind, struct command_argument source,
     struct command_argument name)
 {
-	struct sandbox_source key = {
-	    source.bytes, source.size, kind, crc32c(name.bytes, name.size)};
+	/* Compiling reads numbers and runs a library's code, so an image belongs to one version. */
+	struct sandbox_source key = {source.bytes, source.size, (uint32_t)s->c->version << 8 | kind,
+	    crc32c(name.bytes, name.size)};
 	uint64_t spent = (uint64_t)(SANDBOX_STEPS_MAX - sandbox.steps);
 	if (!sandbox_recall(&key)) {
 		if (!compile(s, kind, source))

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "engine/store/numeral.h"
 #include "engine/store/script/script.h"
 
 enum { DEPTH_MAX = 1000 /* of tables in a script's result */ };
@@ -27,10 +28,17 @@ line_take(struct reader *r)
 	return line;
 }
 
+/* The store wrote it, so every version reads it alike. */
+static int64_t
+integer_of(const char *line)
+{
+	return (int64_t)numeral_unsigned(COMMANDS_V4, line, NULL, 10);
+}
+
 static int
 count_take(struct reader *r)
 {
-	return (int)strtol(line_take(r), NULL, 10);
+	return (int)integer_of(line_take(r));
 }
 
 static void
@@ -76,20 +84,20 @@ value_push(struct reader *r)
 	}
 	const char *line = line_take(r);
 	if (type == '$') {
-		size_t size = strtoul(line, NULL, 10);
+		size_t size = (size_t)integer_of(line);
 		lua_pushlstring(lua, r->at, size);
 		r->at += size + 2;
 	} else if (type == ':') {
-		lua_pushnumber(lua, (double)strtoll(line, NULL, 10));
+		lua_pushnumber(lua, (double)integer_of(line));
 	} else if (type == '_' && r->resp3) {
 		lua_pushnil(lua);
 	} else if (type == '_') {
 		lua_pushboolean(lua, false);
 	} else if (type == ',' && r->resp3) {
-		lua_pushnumber(lua, strtod(line, NULL));
+		lua_pushnumber(lua, numeral_double(script_current->c->version, line, NULL));
 		library_wrap(lua, "double");
 	} else if (type == '=') {
-		size_t size = strtoul(line, NULL, 10);
+		size_t size = (size_t)integer_of(line);
 		lua_pushlstring(lua, r->at + 4, size - 4); /* Behind "txt:". */
 		r->at += size + 2;
 	} else {

@@ -178,10 +178,24 @@ added_until(const struct stream *s, struct stream_id id)
 	return (int64_t)(h->added - h->length) + (to_first == 0 ? 1 : 0);
 }
 
+/* Is the group's count of read entries still the number of those added up to its position? */
+static bool
+count_is_valid(const struct stream *s)
+{
+	struct stream_id at = s->group.delivered;
+	/* Trimming that has passed the group has removed more entries than the group has read. */
+	return s->group.read >= (int64_t)(s->header.added - s->header.length) &&
+	       stream_id_compare(s->header.deleted_max, at) <= 0;
+}
+
 void
 stream_group_advance(struct stream *s, struct stream_id id)
 {
-	if (s->group.read >= 0 && !has_gaps_from(s, id))
+	/* Earlier versions overlook entries that were removed unread. The last entry mends that. */
+	bool counts = s->c->version < COMMANDS_V4
+			  ? s->group.read >= 0 && !has_gaps_from(s, id)
+			  : count_is_valid(s) && stream_id_compare(id, s->header.last) != 0;
+	if (counts)
 		s->group.read += s->group.read < INT64_MAX ? 1 : 0;
 	else if (s->header.added > 0)
 		s->group.read = added_until(s, id);
@@ -192,6 +206,14 @@ bool
 stream_group_lag(const struct stream *s, int64_t *lag)
 {
 	int64_t read = s->group.read;
+	if (s->c->version >= COMMANDS_V4) {
+		struct stream_id next = s->group.delivered;
+		uint32_t unread =
+		    stream_id_increment(&next) ? stream_ceiling(s, STREAM_ENTRY, next) : 0;
+		*lag = unread == 0 ? 0 : (int64_t)s->header.length;
+		if (unread == 0 || unread == stream_ceiling(s, STREAM_ENTRY, STREAM_ID_MIN))
+			return true;
+	}
 	if (s->header.added == 0 || read < 0 || has_gaps_from(s, s->group.delivered))
 		read = added_until(s, s->group.delivered);
 	*lag = read < 0 ? 0 : (int64_t)s->header.added - read;

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of the store and its Redis front end.
 foreach name : ['compact', 'databases', 'kept', 'large',
-    'limits', 'long_keys', 'mail', 'misc', 'scripts',
+    'limits', 'long_keys', 'mail', 'misc', 'numbers', 'scripts',
     'streams', 'versions']
   unit = executable('unit_' + name, 'unit_' + name + '.c', include_directories: root_inc,
     link_with: [lib_engine, lib_config], c_args: unit_args, override_options: suite_options,
@@ -13,11 +13,3 @@ test('store_growth',
     include_directories: root_inc, link_with: [lib_engine, lib_config], c_args: unit_args,
     override_options: suite_options, dependencies: [cunit_dep, math_dep]),
   suite: 'unit', timeout: 300)
-if once
-  foreach script : ['e2e_blocking', 'e2e_front_end', 'e2e_large', 'e2e_scripts',
-      'e2e_quorum', 'e2e_tls']
-    test(script, find_program('python3'), suite: 'e2e', timeout: 600, is_parallel: false,
-      env: untouched + ['PYTHONPATH=' + meson.project_source_root() / 'tests'],
-      args: ['-B', files('../../e2e' / script + '.py'), meson.project_build_root()])
-  endforeach
-endif

@@ -74,6 +74,7 @@ rig_open(struct store_rig *rig, uint64_t memory_size)
 static inline void
 rig_close(struct store_rig *rig)
 {
+	app_kv.close(rig->self);
 	free(rig->op);
 	free(rig->reply);
 	state_close(&rig->state);

@@ -8,6 +8,7 @@
 #include "engine/base/crc32c.h"
 #include "engine/store/script/sandbox.h"
 #include "engine/store/script/sha1.h"
+#include "engine/store/workspace.h"
 #include "store_rig.h"
 #include "tests/support/unit.h"
 
@@ -53,7 +54,7 @@ expect(const char *answer, const char *part)
 	CU_ASSERT_PTR_NOT_NULL(strstr(answer, part));
 }
 
-/* A new thread has a new sandbox, at another address. */
+/* The least stack that an executor may have. */
 static void
 on_new_thread(void *(*run)(void *), void *context)
 {
@@ -460,7 +461,9 @@ results_do_not_depend_on_the_past(void)
 	struct transcript fresh = {.rig = &copy};
 	state_mark(&rig.state, 1);
 	transcribe(&warm);
+	(void)workspace_borrow(); /* The other thread gets an unused one, at another address. */
 	on_new_thread(transcribe, &fresh);
+	workspace_return();
 	expect_same(&warm, &fresh);
 	CU_ASSERT_EQUAL(memcmp(rig.state.base, copy.state.base, rig.state.size), 0);
 

@@ -41,6 +41,7 @@ static const char *const rare_shapes[] = {
 static uint64_t seed;
 static uint32_t clock_ms; /* of ids */
 static struct store_rig store;
+static uint8_t rules; /* enum commands_version */
 
 #define PICK(list) (list)[toy_below(&seed, sizeof(list) / sizeof((list)[0]))]
 
@@ -110,7 +111,11 @@ answers_agree(const char *command, const struct resp_text *ours, const struct re
 				item[i] = (struct resp_item){.end = at[i] + strlen("$-1\r\n")};
 		}
 		size_t size = (size_t)(item[0].end - at[0]);
-		if (size != (size_t)(item[1].end - at[1]) || memcmp(at[0], at[1], size) != 0) {
+		/* Redis 7.0 miscounts these after a removal; lag_is_what_is_left() judges them. */
+		bool mended = rules >= COMMANDS_V4 &&
+			      (is_field(&before, "lag") || is_field(&before, "entries-read"));
+		if (!mended &&
+		    (size != (size_t)(item[1].end - at[1]) || memcmp(at[0], at[1], size) != 0)) {
 			if (item[0].type != ':' || item[1].type != ':')
 				return false;
 			long long value = strtoll((const char *)item[0].line, NULL, 10);
@@ -143,6 +148,7 @@ both_agree(struct redis_rig *redis, const char *command, uint8_t version)
 		words[count] = (struct command_argument){(uint8_t *)word, (uint32_t)strlen(word)};
 	check(gettimeofday(&now, NULL) == 0);
 	rig_time(&store, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_usec / 1000);
+	commands_version_set(store.op, rules);
 	const uint8_t *answer = (const uint8_t *)rig_ask(&store, command);
 	struct resp_text ours = {.bytes = bytes, .capacity = sizeof(bytes) - 1, .version = version};
 	resp_answer_shaped(&ours, answer, answer + store.answer.data_size,
@@ -156,7 +162,7 @@ both_agree(struct redis_rig *redis, const char *command, uint8_t version)
 }
 
 static void
-streams_answer_as_redis_does(void)
+redis_compare(void)
 {
 	static struct redis_rig redis;
 	const char *chosen = getenv("OSKR_SEED");
@@ -177,6 +183,40 @@ streams_answer_as_redis_does(void)
 	CU_ASSERT(agree);
 	kv_store_check(rig_store(&store));
 	redis_close(&redis);
+	rig_close(&store);
+}
+
+static void
+streams_answer_as_redis_does(void)
+{
+	for (rules = COMMANDS_V3; rules <= COMMANDS_VERSION; rules++)
+		redis_compare();
+}
+
+/* It may be unknown only where XDEL is used, and the group is in the middle of the stream. */
+static void
+lag_is_what_is_left(void)
+{
+	static const char *const steps[] = {"XADD s * f v", "XADD s * f v", "XADD s * f v",
+	    "XTRIM s MAXLEN n", "XREADGROUP GROUP all me COUNT 1 NOACK STREAMS s >",
+	    "XREADGROUP GROUP all me COUNT 2 NOACK STREAMS s >", "XDEL s i"};
+	char text[TEXT_SIZE];
+	rig_open(&store, 1 << 20);
+	(void)rig_ask(&store, "XGROUP CREATE s all 0 MKSTREAM");
+	for (clock_ms = 100; clock_ms < COMMANDS; clock_ms++) {
+		bool deletes = clock_ms > COMMANDS / 2;
+		rig_time(&store, clock_ms);
+		command_make(steps[toy_below(&seed, 6u + deletes)], text);
+		(void)rig_ask(&store, text);
+		const char *info = rig_ask(&store, "XINFO GROUPS s");
+		const char *id = strchr(strchr(strstr(info, "delivered-id"), '$'), '\n') + 1;
+		const char *said = strstr(info, "lag\r\n") + 5;
+		bool known = said[0] == ':';
+		long lag = strtol(said + 1, NULL, 10);
+		(void)snprintf(text, sizeof(text), "XRANGE s (%.*s +", (int)strcspn(id, "\r"), id);
+		long left = strtol(rig_ask(&store, text) + 1, NULL, 10);
+		CU_ASSERT_FATAL(known ? lag == left : deletes && left > 0);
+	}
 	rig_close(&store);
 }
 
@@ -297,6 +337,7 @@ static const struct unit_story stories[] = {
     {"a full store delivers all or nothing", a_full_store_delivers_all_or_nothing},
     {"a backlog is read in parts", a_backlog_is_read_in_parts},
     {"pending entries meet their limits", pending_entries_meet_their_limits},
+    {"lag is what is left", lag_is_what_is_left},
     {"limits are named", limits_are_named},
     {"streams answer as Redis does", streams_answer_as_redis_does},
 };

@@ -74,8 +74,8 @@ rollback(struct replica *r, const struct delivery *d)
 		r->forgetting = r->all;
 		return;
 	}
-	batches_forget(r);
 	bool done = missing ? d->seq == 0 : step_back(r, slot_position(r, d->seq));
+	batches_forget(r);
 	if (done)
 		r->counters.rollbacks++;
 	else
@@ -462,6 +462,8 @@ static bool
 batch_run(struct replica *r)
 {
 	while (!r->finishing) {
+		if (replica_yields(r) && !executor_done(&r->executor))
+			return false;
 		enum phase before = phase_enter(PHASE_EXECUTE);
 		uint32_t count = executor_next(&r->executor, r->results, SLICE_RESULTS_MAX);
 		phase_enter(before);
@@ -527,7 +529,7 @@ recall_begin(struct replica *r)
 	return false;
 }
 
-/* A read that this state or the agreed time cannot answer is refused: its client orders it. */
+/* A read that this state, time or burst cannot answer is refused: its client orders it. */
 static bool
 read_begin(struct replica *r)
 {
@@ -541,7 +543,7 @@ read_begin(struct replica *r)
 	r->reads_count--;
 	*result = empty;
 	r->executor.wall_us = read->wall_us;
-	if (executor_position(&r->executor) < r->reads_from ||
+	if (executor_position(&r->executor) < r->reads_from || replica_yields(r) ||
 	    executor_execute_read_only(&r->executor, read->op, read->op_size, result) !=
 		EXECUTOR_READ_DONE) {
 		r->counters.reads_dropped++;

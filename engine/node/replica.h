@@ -121,6 +121,7 @@ struct replica {
 	uint32_t instance;
 	struct delivery batch;
 	uint64_t position;
+	uint64_t work_end; /* of the state's count of work: execution yields there; 0: never */
 	uint64_t deferred; /* bit i: instance i's batch of this slot is done save the checkpoint */
 	uint8_t digest32[DIGEST_SIZE]; /* of the last checkpoint */
 
@@ -131,7 +132,7 @@ struct replica {
 	bool supersedes;     /* as the last TRANSFER said */
 	bool moved_done;     /* what the EVENT_STATE says */
 	bool history;	     /* marks and checkpoints can be kept */
-	bool blocked;	     /* the last burst lacked envelopes */
+	bool blocked;	     /* the last burst lacked envelopes, or yielded */
 	uint64_t stable;     /* position of the newest stable checkpoint, executed or not */
 	uint64_t revocable;  /* of the last fetched state that a later TRANSFER may supersede */
 	struct transfer transfer;
@@ -285,11 +286,20 @@ replica_takes_more(const struct replica *r)
  */
 uint32_t replica_archive(struct replica *r, bool idle);
 
+/* Has this burst executed its share? The rest waits, so that the loop serves its other tasks. */
+static inline bool
+replica_yields(const struct replica *r)
+{
+	return r->work_end != 0 && r->executor.state.statistics.work >= r->work_end;
+}
+
 /* One burst; returns the steps made, 0 when idle. */
 static inline uint32_t
 replica_run(struct replica *r, uint64_t now_ns, const struct datagram *list, uint32_t count)
 {
+	r->work_end = r->executor.state.statistics.work + EXECUTOR_WORK_MAX;
 	uint32_t steps = shard_run(r->shard, now_ns, list, count);
+	steps += replica_yields(r);
 	if (r->reads_count > 0)
 		replica_reads_drop(r);
 	if (r->taken_count > 0)

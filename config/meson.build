@@ -21,6 +21,8 @@ config_sources = files(
   'options_modes.c',
   'options_network.c',
   'options_resolve.c',
+  'password.c',
+  'repeats.c',
   'round_trip.c',
   'text.c',
   'verb.c',

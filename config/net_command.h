@@ -13,6 +13,7 @@
 
 enum {
 	NET_REGIONS_MAX = 32,
+	NET_REGION_NAME_SIZE = 32,
 	NET_PPM = 1000 * 1000,	  /* probabilities are in millionths */
 	NET_LINE_SIZE_MAX = 4096, /* a partition that names all nodes */
 	NET_DELAY_S_MAX = 60,
@@ -64,7 +65,7 @@ struct net_command {
 
 struct net_regions {
 	uint32_t count;
-	char list[NET_REGIONS_MAX][NET_NAME_SIZE];
+	char list[NET_REGIONS_MAX][NET_REGION_NAME_SIZE];
 };
 
 struct net_scenario;

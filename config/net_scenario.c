@@ -25,7 +25,11 @@ struct reader {
 	struct net_parser parser;
 	struct net_scenario *scenario;
 	int region_lines[NET_REGIONS_MAX]; /* where each was declared */
-	const char *preset;		   /* a text to be read before the next line */
+	/* Where this text has set each; 0: it has not, though a preset may have. */
+	int round_trip_lines[NET_REGIONS_MAX][NET_REGIONS_MAX];
+	int place_lines[NET_TARGETS_COUNT];
+	bool in_preset;
+	const char *preset; /* a text to be read before the next line */
 };
 
 void
@@ -63,6 +67,29 @@ preset_read(struct reader *r)
 	return net_parser_end(p, "preset world");
 }
 
+/* As the clouds name theirs: us-east-1, northamerica-northeast1. */
+static bool
+region_is_valid(struct text name)
+{
+	for (size_t i = 0; i < name.size; i++) {
+		if (!net_name_is_valid((struct text){name.data + i, 1}) &&
+		    (i == 0 || strchr("-_.", name.data[i]) == NULL))
+			return false;
+	}
+	return name.size > 0 && name.size < NET_REGION_NAME_SIZE;
+}
+
+/* A line may override a preset, but not another line. */
+static int
+line_claim(struct reader *r, int *line, const char *what)
+{
+	if (*line != 0)
+		return net_parser_fail(
+		    &r->parser, "line %d has given this %s already; remove one", *line, what);
+	*line = r->in_preset ? 0 : r->parser.line;
+	return 0;
+}
+
 static int
 regions_read(struct reader *r)
 {
@@ -71,10 +98,10 @@ regions_read(struct reader *r)
 	do {
 		struct text word = net_parser_take(p);
 		uint32_t region = s->regions.count;
-		if (!net_name_is_valid(word))
+		if (!region_is_valid(word))
 			return net_parser_fail(p,
-			    "bad region '%.*s'; give 1 to %d letters and digits", NET_SHOW(word),
-			    NET_NAME_SIZE - 1);
+			    "bad region '%.*s'; give 1 to %d letters, digits and hyphens",
+			    NET_SHOW(word), NET_REGION_NAME_SIZE - 1);
 		if (net_parser_find(p, word) >= 0)
 			return net_parser_fail(
 			    p, "the name '%.*s' is taken; choose another", NET_SHOW(word));
@@ -114,6 +141,11 @@ round_trip_read(struct reader *r)
 	uint64_t ns = 0;
 	if (region_read(p, &a) != 0 || region_read(p, &b) != 0 || net_parser_duration(p, &ns) != 0)
 		return -EINVAL;
+	if (line_claim(r, &r->round_trip_lines[a][b], "round trip") != 0)
+		return -EINVAL;
+	/* Published tables measure each pair from both ends. */
+	if (a != b && r->round_trip_lines[b][a] != 0)
+		ns = (ns + r->scenario->round_trip_ns[a][b]) / 2;
 	r->scenario->round_trip_ns[a][b] = r->scenario->round_trip_ns[b][a] = ns;
 	return net_parser_end(p, "rtt REGION REGION 93ms");
 }
@@ -149,7 +181,8 @@ place_read(struct reader *r)
 		return net_parser_fail(p,
 		    "'%.*s' cannot be placed; name a node, replicas or clients",
 		    NET_SHOW(p->words[p->at - 1]));
-	if (region_read(p, &region) != 0)
+	if (region_read(p, &region) != 0 ||
+	    line_claim(r, &r->place_lines[target], "node's place") != 0)
 		return -EINVAL;
 	s->placed[target] = (uint8_t)(1 + region);
 	return net_parser_end(p, "place NODE REGION");
@@ -233,8 +266,10 @@ lines_read(struct reader *r, struct text rest)
 		r->preset = NULL;
 		result = line_read(r, &rest);
 		struct text preset = text_of(r->preset != NULL ? r->preset : "");
+		r->in_preset = true;
 		while (result == 0 && preset.size > 0)
 			result = line_read(r, &preset);
+		r->in_preset = false;
 	}
 	return result;
 }
@@ -329,7 +364,14 @@ net_scenario_load(struct net_scenario *s, const char *source, struct config_erro
 	const char *preset = preset_find(text_of(source));
 	if (preset != NULL)
 		return net_scenario_parse(s, source, text_of(preset), error);
-	return file_load(s, source, "rack, region, world or the path of a scenario", error);
+	int result = file_load(s, source, "rack, region, world or the path of a scenario", error);
+	if (result != 0 || s->regions.count + s->count > 0)
+		return result;
+	config_error_set(error, 0,
+	    "%.300s: the scenario is empty; add a line such as 'preset rack', or leave --network "
+	    "out",
+	    source);
+	return -EINVAL;
 }
 
 int

@@ -100,7 +100,7 @@ const struct option_row option_rows_load[OPTION_COUNT] = {
 	    .argument = "ADDR:PORT",
 	    .shown = "none",
 	    .help = "serve Redis clients there until Ctrl-C, as 127.0.0.1:6379, instead of running "
-		    "a workload",
+		    "a workload; commas separate several addresses",
 	    .parse = option_parse_text,
 	    .valid = "an address of this machine and a port, as 127.0.0.1:6379",
 	    FIELD(listen),

@@ -7,6 +7,7 @@
 #include "config/options.h"
 
 #include "config/option_table.h"
+#include "config/repeats.h"
 #include "engine/base/check.h"
 
 #include <errno.h>
@@ -197,6 +198,8 @@ options_parse(struct options *options, const struct options_program *program, in
 	check(program->modes_count > 0);
 	check(argc >= 1);
 	struct getopt_table table;
+	struct repeats repeats = {0};
+	struct config_error cause;
 	build_getopt_table(&table, program);
 	set_defaults(options);
 	config_error_clear(error);
@@ -213,6 +216,11 @@ options_parse(struct options *options, const struct options_program *program, in
 		int result = take(options, program, row, error);
 		if (result != OPTIONS_RUN)
 			return result;
+		if (repeats_note(
+			&repeats, table.longs, LONG_VALUE + (int)option_row_id(row), &cause) != 0) {
+			config_error_set(error, 0, "%s: %s; try --help", program->name, cause.text);
+			return -EINVAL;
+		}
 	}
 	if (optind < argc) {
 		config_error_set(error, 0,

@@ -7,6 +7,7 @@
 
 #include "config/bundle.h"
 #include "config/option_table.h"
+#include "config/repeats.h"
 
 enum {
 	INIT = 1 << VERB_INIT,
@@ -136,6 +137,12 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
     [VERB_VERIFY] = {.name = "verify",
 	.help = "only check that FILE is whole, and describe it",
 	.programs = 1 << VERB_BACKUP},
+    [VERB_UNTIL] = {.name = "until",
+	.argument = "N",
+	.shown = "the journal's end",
+	.help = "with --data: leave out the operations after this position",
+	.max = INT64_MAX,
+	.programs = COPIES},
     [VERB_PARTIAL] = {.name = "partial",
 	.help = "import the rest if something cannot be moved",
 	.programs = 1 << VERB_IMPORT},
@@ -262,7 +269,7 @@ static const struct {
 	"\nBUNDLE is found as by status, and needs a spare key, as the bundle `clients` has.\n"
 	"Exit status of grow: 0 done; 1 a member cannot hold it, or a failure; 2 a bad command "
 	"line.\n"},
-    [VERB_BACKUP] = {"backup", "FILE [--data DIR | --verify] [OPTION...]",
+    [VERB_BACKUP] = {"backup", "FILE [--data DIR [--until N] | --verify] [OPTION...]",
 	"write all data to FILE while the cluster serves, or from one member's directory",
 	"\nExit status of backup: 0 FILE is whole; 2 it is not, or was not written.\n"},
     [VERB_RESTORE] = {"restore", "FILE [OPTION...]", "load a backup into a new, empty cluster",
@@ -405,6 +412,7 @@ verb_parse(
     struct verb_line *line, enum verb verb, int argc, char **argv, struct config_error *error)
 {
 	struct getopt_table table = {0};
+	struct repeats repeats = {0};
 	struct options scratch = {0};
 	*line = (struct verb_line){0};
 	table_fill(&table);
@@ -424,7 +432,8 @@ verb_parse(
 		    (enum option_id)index, row_at(index)->argument != NULL ? optarg : NULL};
 		/* This also bounds the number of --log-level. */
 		if ((index < OPTION_COUNT && option_word_apply(&word, &scratch, error) != 0) ||
-		    row_take(line, verb, index, error) != 0)
+		    row_take(line, verb, index, error) != 0 ||
+		    repeats_note(&repeats, table.longs, LONG_VALUE + index, error) != 0)
 			return -EINVAL;
 	}
 	line->operands = argv + optind;

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/repeats.h"
 #include "engine/liboskr/kv_tool.h"
 #include "oskr_version.h"
 
@@ -154,6 +155,8 @@ option_take(struct tool *t, int letter, const char *word)
 static int
 options_take(struct tool *t, int *argc, char ***argv)
 {
+	static struct repeats repeats; /* Options stand before and after the command. */
+	struct config_error error;
 	int letter;
 	optind = 0; /* anew */
 	opterr = 0;
@@ -161,6 +164,8 @@ options_take(struct tool *t, int *argc, char ***argv)
 		int status = option_take(t, letter, (*argv)[optind - 1]);
 		if (status != TOOL_GOES_ON)
 			return status;
+		if (repeats_note(&repeats, options, letter, &error) != 0)
+			return tool_fail(TOOL_BAD_CALL, "%s", error.text);
 		if (strchr(t->given, letter) == NULL)
 			t->given[strlen(t->given)] = (char)letter;
 	}

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "config/limits.h"
+#include "config/repeats.h"
 #include "config/text.h"
 #include "engine/base/check.h"
 #include "lcore/host/signals.h"
@@ -250,6 +251,7 @@ settings_read(struct settings *s, int argc, char **argv)
 		.age_ns = (uint64_t)DEFAULT_AGE_S * NS_PER_S,
 		.queue_max = DEFAULT_QUEUE,
 		.mtu = DEFAULT_MTU}};
+	struct repeats repeats = {0};
 	opterr = 0;
 	for (int option; (option = getopt_long(argc, argv, "+:qh", options, NULL)) != -1;) {
 		if (option == 'h' || option == 'v') {
@@ -265,6 +267,8 @@ settings_read(struct settings *s, int argc, char **argv)
 			return refuse(
 			    option == ':' ? "a value is missing behind" : "unknown option",
 			    argv[optind - 1], "--help lists the options");
+		if (repeats_note(&repeats, options, option, NULL) != 0)
+			return refuse("a second scenario:", optarg, "join the two in one file");
 		s->quiet |= option == 'q';
 		s->queue_given |= option == 'u';
 		s->config.script_waits |= option == 'w';

@@ -379,7 +379,40 @@ lines_are_ordered_by_time(void)
 	CU_ASSERT_EQUAL(script.events[3].line, 3);
 }
 
+static int
+fresh_parse(const char *text, struct config_error *why)
+{
+	struct net_names nodes;
+	net_names_cluster(&nodes, 3, 0);
+	net_scenario_init(&script, &nodes);
+	return net_scenario_parse(&script, "s", text_of(text), why);
+}
+
+static void
+no_line_is_dropped(void)
+{
+	struct config_error why;
+	char path[] = "/tmp/oskr-scenario-XXXXXX";
+	CU_ASSERT_EQUAL(fresh_parse("regions us-east-1 northamerica-northeast1\n"
+				    "rtt us-east-1 northamerica-northeast1 10ms\n"
+				    "rtt northamerica-northeast1 us-east-1 20ms\n"
+				    "cut us-east-1->northamerica-northeast1\n",
+			    &why),
+	    0);
+	CU_ASSERT_EQUAL(script.round_trip_ns[0][1], 15000000);
+	CU_ASSERT_EQUAL(fresh_parse("preset region\nrtt b a 9ms\n", &why), 0);
+	CU_ASSERT_EQUAL(script.round_trip_ns[0][1], 9000000);
+	CU_ASSERT_EQUAL(fresh_parse("regions a b\nrtt a b 1ms\nrtt a b 2ms\n", &why), -EINVAL);
+	CU_ASSERT_PTR_NOT_NULL(strstr(why.text, "s:3: line 2 has given"));
+	CU_ASSERT_EQUAL(fresh_parse("preset region\nplace r0 a\nplace r0 b\n", &why), -EINVAL);
+	close(mkstemp(path));
+	CU_ASSERT_EQUAL(net_scenario_load(&script, path, &why), -EINVAL);
+	CU_ASSERT_PTR_NOT_NULL(strstr(why.text, "is empty"));
+	unlink(path);
+}
+
 static const struct unit_story stories[] = {
+    {"no line is dropped", no_line_is_dropped},
     {"bad declarations name the line", bad_declarations_name_the_line},
     {"presets have round trips", presets_have_round_trips},
     {"lines are ordered by time", lines_are_ordered_by_time},

@@ -171,12 +171,10 @@ keys_generate_seeded(struct key_pair *pair, uint64_t seed, uint32_t index)
 static int
 file_read(const struct source *source, uint8_t *bytes, uint32_t *size)
 {
-	int file = open(source->path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+	int file = open(source->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
 	if (file < 0) {
 		int status = -errno;
 		char what[128];
-		if (status == -ELOOP)
-			return refuse(source, status, "is a symbolic link; name the file itself");
 		snprintf(what, sizeof(what), "%s; give the path of a readable PEM file",
 		    strerror(-status));
 		return refuse(source, status, what);
@@ -210,11 +208,15 @@ file_refuse(const struct source *source, int file)
 		return refuse(source, -EFBIG, "is too large for a key; name a PEM file");
 	if (!source->secret)
 		return 0;
-	if (about.st_uid != geteuid())
+	/* Kubernetes and systemd hand a secret over as root's file, which a group may read. */
+	bool own = about.st_uid == geteuid();
+	bool handed_over = !own || (about.st_mode & S_IWUSR) == 0;
+	if (!own && about.st_uid != 0)
 		return refuse(
 		    source, -EPERM, "belongs to another user; chown it to the user that runs this");
-	if (about.st_mode & 077)
-		return refuse(source, -EPERM, "is open to group or others; chmod 600 it");
+	if (about.st_mode & (handed_over ? 037 : 077))
+		return refuse(source, -EPERM,
+		    "is open to group or others; chmod 600 it, or mount it with mode 0440");
 	return 0;
 }
 

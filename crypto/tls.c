@@ -145,6 +145,11 @@ tls_read(struct tls *t, struct tls_io *io, uint8_t *bytes, uint32_t *size)
 	call_begin(t, io);
 	for (uint32_t i = 0; i < RECORDS_MAX && *size < capacity; i++) {
 		int got = SSL_read(t->ssl, bytes + *size, (int)(capacity - *size));
+		/* In TLS 1.2, reading writes only alerts, such as a refusal to renegotiate. */
+		if (got <= 0 && io->output_size > 0 && SSL_version(t->ssl) < TLS1_3_VERSION) {
+			(void)status_of(t, got);
+			return TLS_ENDED;
+		}
 		if (got <= 0)
 			return status_of(t, got);
 		*size += (uint32_t)got;

@@ -112,6 +112,7 @@ dates_check(const struct source *s, const X509 *certificate)
 	return fail(s, fault, "replace it, or correct the clock");
 }
 
+/* Only the first must be current: a client may not need an expired cross-certificate. */
 static bool
 chain_load(SSL_CTX *context, const struct source *s)
 {
@@ -121,7 +122,7 @@ chain_load(SSL_CTX *context, const struct source *s)
 		X509 *one = sk_X509_value(all, i);
 		long used = i == 0 ? SSL_CTX_use_certificate(context, one)
 				   : SSL_CTX_add1_chain_cert(context, one);
-		good = used == 1 ? dates_check(s, one)
+		good = used == 1 ? i > 0 || dates_check(s, one)
 				 : fail(s, library_reason(),
 				       "use ECDSA P-256, or RSA with 2048 bits, and SHA-256");
 	}

@@ -196,16 +196,15 @@ static void
 broken_files(void)
 {
 	char path[PATH_SIZE], link[PATH_SIZE];
-	static const mode_t modes[] = {0640, 0604, 0660, 0644, 0610, 0601, 0777};
+	static const mode_t modes[] = {0640, 0604, 0660, 0644, 0610, 0601, 0777, 0444, 0460};
 	folder_make();
 	copy_key("test-0.pem", SIZE_MAX, 0600, path);
 	snprintf(link, sizeof(link), "%s/link.pem", folder);
 	CU_ASSERT_EQUAL(symlink(path, link), 0);
-	secret_refused(link, "symbolic link");
-	public_refused(link, "symbolic link");
 	for (uint32_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {
 		CU_ASSERT_EQUAL(chmod(path, modes[i]), 0);
 		secret_refused(path, "chmod 600");
+		secret_refused(link, "chmod 600");
 	}
 	if (geteuid() == 0) {
 		CU_ASSERT_EQUAL(chmod(path, 0600), 0);

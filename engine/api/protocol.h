@@ -222,6 +222,8 @@ struct machine {
 	 * executes all.
 	 */
 	bool (*accepted)(const void *self, struct delivery *d);
+	/* Optional, likewise: the view by which an election would rank its log. NULL: view(). */
+	uint64_t (*log_view)(const void *self);
 	/* Optional: how many parts follow a stable checkpoint. UINT64_MAX: compact at the start. */
 	uint64_t (*restate_first)(const void *self);
 	/*

@@ -275,6 +275,13 @@ DISPATCH_FIGURES(struct raft, figures, GAUGE("view", me.view), GAUGE("committed"
     COUNTER("resent", counts.resent), COUNTER("transfers", counts.snapshots),
     COUNTER("leadership_transfers", counts.handovers));
 
+static uint64_t
+log_view(const void *self)
+{
+	const struct raft *r = self;
+	return r->log.last_term;
+}
+
 const struct machine raft_replica = {
     .sends_per_step = 8, /* a tick */
     .large_per_step = 2,
@@ -296,6 +303,7 @@ const struct machine raft_replica = {
     .recovering = recovering,
     .figures = figures,
     .restate = raft_restate,
+    .log_view = log_view,
     .accepted = raft_accepted,
     .has_gap = has_gap,
 };

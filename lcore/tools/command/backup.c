@@ -413,6 +413,11 @@ job_run(const struct verb_line *line, bool (*run)(struct job *j), const char *ex
 		return command_fail("give one operand, as in: oskr %s", example);
 	if (online + (texts[VERB_DATA] != NULL) + (texts[VERB_VERIFY] != NULL) > 1)
 		return command_fail("--data and --verify ask no cluster: give either one alone");
+	if (texts[VERB_UNTIL] != NULL && texts[VERB_DATA] == NULL)
+		return command_fail(
+		    "--until replays a stopped member's journal: give --data DIR too");
+	if (texts[VERB_UNTIL] != NULL)
+		offline_limit(line->numbers[VERB_UNTIL]);
 	(void)signal(SIGPIPE, SIG_IGN);
 	job = (struct job){.line = line, .operand = line->operands[0]};
 	bool fine = run(&job);

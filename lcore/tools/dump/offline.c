@@ -3,6 +3,8 @@
 #include "lcore/tools/dump/offline.h"
 
 #include <errno.h>
+#include <setjmp.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -20,8 +22,9 @@ struct finding {
 	uint64_t snapshot; /* positions */
 	uint64_t replayed;
 	uint64_t accepted;
-	uint64_t operations; /* between the last two */
-	uint64_t view;
+	uint64_t operations;		 /* between the last two */
+	uint64_t view;			 /* by which its log ranks */
+	bool cut;			 /* the journal goes on after the limit */
 	char damage[ARCHIVE_ERROR_SIZE]; /* why the journal was of no use, or ended early */
 };
 
@@ -34,6 +37,10 @@ static struct {
 	struct replica_config config;
 	struct replica replica;
 	bool opened;
+	uint64_t excluded;	    /* the first position that is not executed; 0: none */
+	jmp_buf reached;	    /* leaves the replay there */
+	uint64_t batch_first;	    /* the first position of the batch in execution */
+	struct executor_batch part; /* what that batch has before the excluded position */
 	struct disk *disk;
 	struct disk *epoch_disk; /* has the journal of an epoch after the first */
 	struct crypto *crypto;
@@ -71,8 +78,51 @@ transmit(void *self, struct send *sends, uint32_t count)
 static void
 batch_seen(void *context, const struct executor_batch *batch)
 {
+	const struct executor *e = &o.replica.executor;
 	(void)context;
 	dump_progress("replaying the journal, at position", batch->position, 0);
+	bool first = batch->data <= e->cursor.at; /* The cursor begins behind the batch's time. */
+	if (first)
+		o.batch_first = batch->position;
+	if (batch->position != o.excluded)
+		return;
+	o.part = (struct executor_batch){.position = batch->position - 1,
+	    .data = e->cursor.at,
+	    .valid = e->valid,
+	    .size = first ? 0 : (uint32_t)(batch->data - e->cursor.at)};
+	/* A protocol cannot be told to stop delivering, and nothing more is needed of it. */
+	longjmp(o.reached, 1);
+}
+
+/* The fault is this thread's own, in the store, so formatting a line is safe enough. */
+static void
+crash_explain(int number)
+{
+	const struct executor *e = &o.replica.executor;
+	char line[160];
+	if (!o.opened || !e->running) {
+		(void)raise(number);
+		return;
+	}
+	uint64_t request = e->request_index - e->burst_count + e->burst_next;
+	uint64_t position = RTE_MIN(o.batch_first + request, executor_position(e));
+	int size = snprintf(line, sizeof(line),
+	    "oskr: an operation at position %lu crashes the store: repeat this with --until %lu\n",
+	    position, position - 1);
+	(void)!write(STDERR_FILENO, line, (size_t)size);
+	_exit(PROGRAM_BAD_START);
+}
+
+static void
+crashes_catch(void)
+{
+	static const int numbers[] = {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL};
+	static uint8_t stack[64 << 10]; /* The crash may be a stack overflow. */
+	const struct sigaction action = {
+	    .sa_handler = crash_explain, .sa_flags = (int)(SA_RESETHAND | SA_ONSTACK)};
+	(void)sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof(stack)}, NULL);
+	for (size_t i = 0; i < RTE_DIM(numbers); i++)
+		(void)sigaction(numbers[i], &action, NULL);
 }
 
 static void
@@ -259,6 +309,31 @@ machines_plan(const struct journal_owner *owner)
 	return crypto_start();
 }
 
+static uint64_t
+log_view(void)
+{
+	const struct machine *m = o.replica.shard->config.machine;
+	return (m->log_view != NULL ? m->log_view : m->view)(o.replica.shard->machines[0]);
+}
+
+/* The executor has begun the batch with the excluded position: it gets the earlier part instead. */
+static void
+part_execute(struct finding *f)
+{
+	struct executor *e = &o.replica.executor;
+	state_history_clear(&e->state);
+	state_modify(&e->state, e->header, sizeof(*e->header));
+	e->header->position = o.part.position - 1;
+	e->observer = NULL;
+	executor_begin(e, &o.part);
+	while (executor_next(e, o.replica.results, SLICE_RESULTS_MAX) > 0)
+		continue;
+	f->replayed = f->replayed != 0 ? f->replayed : o.part.position;
+	f->accepted = o.part.position;
+	f->view = log_view();
+	f->cut = true;
+}
+
 static bool
 state_rebuild(struct finding *f)
 {
@@ -268,6 +343,10 @@ state_rebuild(struct finding *f)
 		return false;
 	struct journal_owner journal = owner;
 	f->snapshot = executor_position(e);
+	if (o.excluded != 0 && f->snapshot >= o.excluded)
+		return dump_fail("%.200s has a snapshot at position %lu, and nothing earlier: give "
+				 "--until at least that, or use an older backup",
+		    o.folder, f->snapshot);
 	if ((o.plan.agent != NULL && !epoch_enter(&journal, f)) ||
 	    (f->damage[0] == '\0' && !machines_plan(&journal)))
 		return false;
@@ -280,7 +359,7 @@ state_rebuild(struct finding *f)
 	state_history_clear(&e->state);
 	f->replayed = executor_position(e);
 	if (replayed && f->damage[0] == '\0') {
-		f->view = o.replica.shard->config.machine->view(o.replica.shard->machines[0]);
+		f->view = log_view();
 		tail_execute(f);
 	}
 	f->accepted = executor_position(e);
@@ -297,7 +376,12 @@ folder_read(uint32_t index, struct finding *f)
 	*f = (struct finding){.index = index};
 	(void)snprintf(o.folder, sizeof(o.folder), "%s/replica-%u", o.root, index);
 	o.disk = disk_open_read(o.folder, o.error);
-	return o.disk != NULL ? state_rebuild(f) : dump_fail("%s", o.error);
+	if (o.disk == NULL)
+		return dump_fail("%s", o.error);
+	if (setjmp(o.reached) == 0)
+		return state_rebuild(f);
+	part_execute(f);
+	return true;
 }
 
 /* ---- The directory ----------------------------------------------------------------- */
@@ -320,11 +404,20 @@ finding_tell(const struct finding *f)
 	if (f->damage[0] != '\0')
 		dump_note("WARNING: all writes after position %lu are missing: %s", f->accepted,
 		    f->damage);
+	if (f->cut)
+		dump_note("WARNING: all writes after position %lu are left out, as --until asks",
+		    f->accepted);
+	else if (o.excluded != 0)
+		dump_note("--until leaves nothing out: the journal ends by then");
 	if (o.plan.plan.protocol.replicas_count == 1)
 		return;
 	dump_note(
 	    "may be missing: acknowledged writes that had not reached this replica's disk; compare "
-	    "the positions of all surviving directories");
+	    "the ranks of all surviving directories");
+	dump_note("rank: epoch %lu, view %lu, position %lu (executed to %lu); restore the highest "
+		  "epoch, then view, then position, unless another of that epoch has executed "
+		  "beyond its position",
+	    o.plan.opening.epoch, f->view, f->accepted, f->replayed);
 	if (protocol->sequencer != NULL || (protocol->flags & PROTOCOL_SPECULATIVE) != 0)
 		dump_note(
 		    "may be unacknowledged, or in another order than clients saw: the last writes, "
@@ -368,6 +461,12 @@ directory_open(const char *path)
 	return present & wanted;
 }
 
+void
+offline_limit(uint64_t position)
+{
+	o.excluded = position + 1;
+}
+
 struct executor *
 offline_open(const char *path)
 {
@@ -377,6 +476,7 @@ offline_open(const char *path)
 	uint64_t present = directory_open(path);
 	if (present == 0 || !offline_plan_make(&o.plan))
 		return NULL;
+	crashes_catch();
 	for (uint64_t left = present; left != 0; left &= left - 1) {
 		bool read = folder_read((uint32_t)__builtin_ctzll(left), &last);
 		if (!read && (present & (present - 1)) != 0)

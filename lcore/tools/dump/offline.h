@@ -15,6 +15,10 @@
  * The result lasts until offline_close(), which is due in any case.
  */
 struct executor *offline_open(const char *path);
+
+/* Before offline_open(): leaves out the operations after this position. */
+void offline_limit(uint64_t position);
+
 void offline_close(void);
 
 #endif

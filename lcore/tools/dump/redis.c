@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <stdlib.h>
 
+#include "config/password.h"
 #include "crypto/crypto.h"
 #include "lcore/tools/dump/reply.h"
 #include "lcore/tools/dump/watch.h"
@@ -257,8 +258,10 @@ redis_look(struct dump_store *s, struct redis_look *look)
 	    .evicts = may_evict(info),
 	    .detached = strstr(info, "\nmaster_link_status:down") != NULL,
 	};
+	/* Redis and Valkey have different names for this count. */
 	for (const char *at = info; (at = strstr(at, "\ndb")) != NULL; at++)
-		look->expiring_hashes += info_number(at, ",subexpiry=");
+		look->expiring_hashes +=
+		    info_number(at, ",subexpiry=") + info_number(at, ",keys_with_volatile_items=");
 	dump_free(&answer);
 	return fine;
 }
@@ -327,29 +330,18 @@ connection_open(struct redis *r, const struct redis_config *config, const char *
 }
 
 static bool
-password_read(const char *path, char password[PASSWORD_SIZE])
-{
-	FILE *file = fopen(path, "re");
-	if (file == NULL)
-		return dump_fail("%.200s: %s", path, strerror(errno));
-	if (fgets(password, PASSWORD_SIZE, file) == NULL)
-		password[0] = '\0';
-	(void)fclose(file);
-	password[strcspn(password, "\r\n")] = '\0';
-	return password[0] != '\0' ||
-	       dump_fail("%.200s: its first line must be the password", path);
-}
-
-static bool
 authenticate(struct dump_store *s, const char *path, struct command_argument user)
 {
 	struct dump_buffer answer = {0};
-	char password[PASSWORD_SIZE];
-	bool fine = path == NULL || password_read(path, password);
+	uint8_t password[PASSWORD_SIZE];
+	struct command_argument secret = {password, 0};
+	const char *fault =
+	    path != NULL ? password_read(path, password, sizeof(password), &secret.size) : NULL;
+	bool fine = fault == NULL || dump_fail("%.200s: %s", path, fault);
 	if (fine && path != NULL)
 		fine = reply_ask(s,
-		    user.size > 0 ? DUMP_COMMAND(0, dump_word("AUTH"), user, dump_word(password))
-				  : DUMP_COMMAND(0, dump_word("AUTH"), dump_word(password)),
+		    user.size > 0 ? DUMP_COMMAND(0, dump_word("AUTH"), user, secret)
+				  : DUMP_COMMAND(0, dump_word("AUTH"), secret),
 		    &answer);
 	fine = fine && reply_ask(s, DUMP_COMMAND(0, dump_word("PING")), &answer);
 	/* Without a password, the connection is the default user's. */

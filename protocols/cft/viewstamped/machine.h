@@ -141,6 +141,7 @@ void vr_audit(const void *self);
 	.lacks = vr_lacks, \
 	.has_gap = vr_has_gap, \
 	.restate = vr_restate, \
+	.log_view = vr_accepted_view, \
 	.accepted = vr_accepted, \
 	.restate_first = vr_restate_first, \
 	.retransmissions = vr_retransmissions

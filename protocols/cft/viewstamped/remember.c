@@ -288,6 +288,12 @@ vr_remember_begin(struct vr *r, struct outbox *out)
 		vr_view_give_up(r, out);
 }
 
+uint64_t
+vr_accepted_view(const void *self)
+{
+	return vr_log_view(self);
+}
+
 bool
 vr_accepted(const void *self, struct delivery *d)
 {

@@ -449,6 +449,7 @@ void vr_remember_stand(const struct vr *r, uint64_t view, struct outbox *out);
 void vr_remember_start(const struct vr *r, struct outbox *out);
 /* See machine.restate. */
 bool vr_restate(const void *self, uint64_t part, struct outbox *out);
+uint64_t vr_accepted_view(const void *self);
 bool vr_accepted(const void *self, struct delivery *d);
 /* See machine.restate_first. */
 uint64_t vr_restate_first(const void *self);

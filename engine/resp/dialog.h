@@ -17,6 +17,7 @@
 enum {
 	DIALOG_NAME_SIZE = 64,
 	DIALOG_PASSWORD_SIZE_MAX = 512,
+	DIALOG_STRANGER_SIZE_MAX = 2048,      /* bytes of a command before authentication */
 	DIALOG_WATCHED_SIZE_MAX = 512 * 1024, /* bytes of keys, each with its overhead */
 	DIALOG_WATCHED_OVERHEAD = 24, /* two argument headers and a mark, without its database */
 	DIALOG_MARK_DATABASE_SIZE = 4,
@@ -54,6 +55,7 @@ struct dialog_server {
 	struct slowlog *slowlog; /* NULL: nothing is noted */
 	uint32_t copies_count;	 /* further replicas that have a write when it is answered */
 	bool fetches_usage;	 /* the owner serves DIALOG_USAGE_WANTED */
+	bool disks_full;	 /* commands that may add data are refused */
 	/* INFO's lines, of one section or ("default") of all. */
 	void (*info)(void *self, const char *section, struct resp_text *text);
 	/* CLIENT LIST's lines: of all, or the one. */

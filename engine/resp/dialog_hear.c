@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* From what a client sends to commands. See dialog.h. */
+#include <strings.h>
+
 #include "config/limits.h"
 #include "engine/resp/dialog.h"
 
@@ -15,8 +17,12 @@ static void
 large_refuse(struct dialog *d, const struct dialog_server *server, struct turn *turn)
 {
 	struct resp_text text = turn_text(turn, d->version);
-	resp_line(&text, "-ERR a command exceeds the limit of %u bytes; values have %d at most",
-	    server->op_size_max, LIMIT_VALUE_SIZE);
+	if (!d->authentic)
+		resp_line(&text, "-NOAUTH Authentication required.");
+	else
+		resp_line(&text,
+		    "-ERR a command exceeds the limit of %u bytes; values have %d at most",
+		    server->op_size_max, LIMIT_VALUE_SIZE);
 	turn_text_end(turn, &text);
 	d->spoilt |= d->multi;
 }
@@ -50,18 +56,44 @@ is_open(const struct dialog *d, const struct turn *turn, uint8_t next)
 	return next == '*' || !begins || turn_empty(turn);
 }
 
+/* A web page can make a browser send HTTP to this port, with commands as the body. */
+static bool
+is_http(const struct command_argument *name)
+{
+	return (name->size == 4 && (name->bytes[0] | 0x20) == 'p' && local_is(name, "post")) ||
+	       (name->size >= 5 && name->bytes[4] == ':' &&
+		   strncasecmp((const char *)name->bytes, "host", 4) == 0);
+}
+
+static enum resp_status
+command_read(struct dialog *d, const struct dialog_server *server, uint8_t *bytes, uint32_t size,
+    struct resp_command *command)
+{
+	/* Words have heads, which may be longer than those of an operation's arguments. */
+	uint32_t size_max =
+	    d->authentic ? server->op_size_max + server->op_size_max / 2 : DIALOG_STRANGER_SIZE_MAX;
+	enum resp_status status =
+	    resp_read(&d->reader, bytes, size, size_max, server->words, command);
+	const char *fault = NULL;
+	if (status == RESP_WHOLE && command->count > 0 && is_http(&server->words[0]))
+		fault = "this port serves Redis clients, not HTTP";
+	else if (status == RESP_PART && !d->authentic && d->reader.at > size_max)
+		fault = "too big inline request before AUTH";
+	if (fault == NULL)
+		return status;
+	snprintf(command->error, sizeof(command->error), "Protocol error: %s", fault);
+	return RESP_WRONG;
+}
+
 uint32_t
 dialog_hear(struct dialog *d, struct dialog_server *server, struct turn *turn, uint8_t *bytes,
     uint32_t size, bool *part)
 {
-	/* Words have heads, which may be longer than those of an operation's arguments. */
-	const uint32_t size_max = server->op_size_max + server->op_size_max / 2;
 	uint32_t at = 0;
 	*part = false;
 	while (at < size && is_open(d, turn, bytes[at])) {
 		struct resp_command command;
-		enum resp_status status =
-		    resp_read(&d->reader, bytes + at, size - at, size_max, server->words, &command);
+		enum resp_status status = command_read(d, server, bytes + at, size - at, &command);
 		if (command.skipped.size > 0 && !d->multi)
 			d->watch_failed |= local_is(&command.skipped, "watch");
 		switch (status) {

@@ -74,18 +74,49 @@ number_find(const char *path, const char *key)
 	return number;
 }
 
-/* The limit of a container is that of the cgroup at the root of its view. */
+/*
+ * Lowers *size to the limits of a cgroup and its ancestors, and empties `group`. A container may
+ * see its own cgroup at the root, whatever its path says.
+ */
+static void
+cgroup_limit(const char *mount, char *group, const char *name, uint64_t *size)
+{
+	for (char *end = group + strlen(group); end != NULL; end = strrchr(group, '/')) {
+		char path[2 * LINE_SIZE];
+		unsigned long long limit;
+		*end = '\0';
+		snprintf(path, sizeof(path), "%s%s/%s", mount, group, name);
+		FILE *file = fopen(path, "re");
+		if (file == NULL)
+			continue;
+		if (fscanf(file, "%llu", &limit) == 1 && limit != 0 && limit < *size)
+			*size = limit;
+		fclose(file);
+	}
+}
+
+/* Lines are "NUMBER:CONTROLLERS:PATH", without controllers for version 2: cgroups(7). */
 uint64_t
 machine_memory_limit(void)
 {
 	uint64_t size = number_find("/proc/meminfo", "MemTotal") * KIB;
-	char text[32] = "";
-	FILE *file = fopen("/sys/fs/cgroup/memory.max", "re");
-	if (file == NULL)
-		return size;
-	uint64_t limit = fgets(text, sizeof(text), file) != NULL ? strtoull(text, NULL, 10) : 0;
-	fclose(file);
-	return limit != 0 && limit < size ? limit : size;
+	char line[LINE_SIZE] = "";
+	cgroup_limit("/sys/fs/cgroup", line, "memory.max", &size);
+	FILE *file = fopen("/proc/self/cgroup", "re");
+	while (file != NULL && fgets(line, sizeof(line), file) != NULL) {
+		char *rest = line;
+		(void)strsep(&rest, ":");
+		const char *controllers = strsep(&rest, ":");
+		char *group = strsep(&rest, "\n");
+		if (group != NULL && controllers[0] == '\0')
+			cgroup_limit("/sys/fs/cgroup", group, "memory.max", &size);
+		else if (group != NULL && strstr(controllers, "memory") != NULL)
+			cgroup_limit(
+			    "/sys/fs/cgroup/memory", group, "memory.limit_in_bytes", &size);
+	}
+	if (file != NULL)
+		fclose(file);
+	return size;
 }
 
 static void

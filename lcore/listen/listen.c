@@ -13,6 +13,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "config/password.h"
+
 enum {
 	EVENTS_MAX = 256,
 	ACCEPTS_MAX = 64,     /* in a burst */
@@ -23,64 +25,75 @@ enum {
 	ID_BITS = 40, /* of a connection's id; those above tell the front end */
 };
 
-static const uint64_t SOCKET_MARK = UINT64_MAX;
-static const uint64_t OTHERS_MARK = UINT64_MAX - 1;
+static const uint64_t SOCKET_MARK = UINT64_MAX - LISTEN_ADDRESSES_MAX; /* plus an index */
+static const uint64_t OTHERS_MARK = UINT64_MAX;
 
 #define fail(error, ...) (snprintf((error), LISTEN_ERROR_SIZE, __VA_ARGS__), false)
 
 /* ---- Opening ------------------------------------------------------------------------------- */
 
-/* The file's first line. */
 static bool
-password_read(struct listen *l, const char *path, char *error)
+password_load(struct listen *l, const char *path, char *error)
 {
 	struct dialog_server *s = &l->server;
-	if (path == NULL)
-		return true;
-	int file = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t size = file >= 0 ? read(file, s->password, sizeof(s->password)) : -1;
-	int reason = errno;
-	if (file >= 0)
-		close(file);
-	if (size < 0)
-		return fail(error, "--requirepass-file %s: %s", path, strerror(reason));
-	while (s->password_size < (uint32_t)size && s->password[s->password_size] != '\n' &&
-	       s->password[s->password_size] != '\r')
-		s->password_size++;
-	memset(s->password + s->password_size, 0, sizeof(s->password) - s->password_size);
-	if (s->password_size > 0 && s->password_size < sizeof(s->password))
-		return true;
-	return fail(error,
-	    "--requirepass-file %s: its first line must be a password of 1..%u bytes", path,
-	    DIALOG_PASSWORD_SIZE_MAX - 1);
+	const char *fault =
+	    path != NULL ? password_read(path, s->password, sizeof(s->password), &s->password_size)
+			 : NULL;
+	return fault == NULL || fail(error, "--requirepass-file %.120s: %s", path, fault);
 }
 
 static bool
-address_open(struct listen *l, const struct options *o, uint32_t index, char *error)
+address_open(
+    struct listen *l, const struct options *o, const char *text, uint32_t index, char *error)
 {
-	if (!listen_address_parse(&l->address, o->listen))
+	struct listen_address address;
+	if (!listen_address_parse(&address, text))
 		return fail(error,
 		    "bad value '%.64s' for --listen: give ADDR:PORT, as 127.0.0.1:6379 or "
 		    "[::1]:6379",
-		    o->listen);
-	if (l->server.password_size == 0 && o->tls_ca == NULL &&
-	    !listen_address_loopback(&l->address))
+		    text);
+	if (l->server.password_size == 0 && o->tls_ca == NULL && !listen_address_loopback(&address))
 		return fail(error,
 		    "--listen %s lets anybody in who reaches it: give --requirepass-file FILE, "
 		    "--tls-ca FILE, or an address of this machine alone, as 127.0.0.1:%u",
-		    o->listen, l->address.port);
+		    text, address.port);
 	enum listen_sharing first = o->front_ends > 1 ? LISTEN_FIRST : LISTEN_ALONE;
-	l->socket = listen_address_open(&l->address, index == 0 ? first : LISTEN_JOINS);
-	if (l->socket >= 0)
-		return true;
-	int reason = -l->socket;
+	int socket = listen_address_open(&address, index == 0 ? first : LISTEN_JOINS);
+	if (socket >= 0) {
+		struct epoll_event event = {
+		    .events = EPOLLIN, .data.u64 = SOCKET_MARK + l->sockets_count};
+		if (l->sockets_count == 0) {
+			l->address = address;
+			l->socket = socket;
+		}
+		l->sockets[l->sockets_count++] = socket;
+		if (epoll_ctl(l->epoll, EPOLL_CTL_ADD, socket, &event) == 0)
+			return true;
+	}
+	int reason = socket < 0 ? -socket : errno;
 	if (reason == EADDRINUSE)
 		return fail(error,
 		    "--listen %s: the port is in use, perhaps by a redis-server: stop that, or "
 		    "give "
 		    "another port",
-		    o->listen);
-	return fail(error, "--listen %s: %s", o->listen, strerror(reason));
+		    text);
+	return fail(error, "--listen %s: %s", text, strerror(reason));
+}
+
+static bool
+addresses_open(struct listen *l, const struct options *o, uint32_t index, char *error)
+{
+	for (const char *at = o->listen; l->sockets_count < LISTEN_ADDRESSES_MAX; at++) {
+		char text[LISTEN_ADDRESS_TEXT_SIZE];
+		int size = (int)strcspn(at, ",");
+		(void)snprintf(text, sizeof(text), "%.*s", size, at);
+		if (!address_open(l, o, text, index, error))
+			return false;
+		at += size;
+		if (*at == '\0')
+			return true;
+	}
+	return fail(error, "--listen has more than %d addresses: give fewer", LISTEN_ADDRESSES_MAX);
 }
 
 /* Each connection is a file: as many as the system lets this process have. */
@@ -185,6 +198,7 @@ listen_open(struct listen *l, const struct options *options, uint32_t index, cha
 	TAILQ_INIT(&l->ready);
 	TAILQ_INIT(&l->waiting);
 	TAILQ_INIT(&l->active);
+	TAILQ_INIT(&l->strangers);
 	TAILQ_INIT(&l->parked);
 	TAILQ_INIT(&l->probing);
 	files_raise(l, index + 1);
@@ -195,17 +209,16 @@ listen_open(struct listen *l, const struct options *options, uint32_t index, cha
 		    "not enough memory for %u connections: give --max-connections fewer",
 		    l->peers_max);
 	bool socket = options->listen != NULL;
-	if (!password_read(l, options->requirepass_file, error) ||
+	if (!password_load(l, options->requirepass_file, error) ||
 	    !listen_tls_open(l, options, error) ||
-	    (socket && !address_open(l, options, index, error)))
+	    (socket && !addresses_open(l, options, index, error)))
 		return false;
 	l->server.blocks = &l->blocks;
 	l->server.op_size_max = l->turn.op_size_max;
 	l->server.fetches_usage = true;
 	listen_quorum_open(l, options);
 	listen_admin_open(l, options);
-	struct epoll_event event = {.events = EPOLLIN, .data.u64 = SOCKET_MARK};
-	return !socket || epoll_ctl(l->epoll, EPOLL_CTL_ADD, l->socket, &event) == 0;
+	return true;
 }
 
 bool
@@ -226,8 +239,8 @@ listen_close(struct listen *l)
 	}
 	listen_tls_close(l);
 	caller_close(&l->caller);
-	if (l->socket >= 0)
-		close(l->socket);
+	while (l->sockets_count > 0)
+		close(l->sockets[--l->sockets_count]);
 	if (l->epoll >= 0)
 		close(l->epoll);
 	if (l->spare_file >= 0)
@@ -320,29 +333,30 @@ refuse(struct listen *l, int socket)
 
 /* Without a file to accept it with, a connection would wait for ever and keep the loop awake. */
 static void
-refuse_without_file(struct listen *l)
+refuse_without_file(struct listen *l, int listener)
 {
 	if (l->spare_file >= 0)
 		close(l->spare_file);
-	int socket = accept4(l->socket, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	int socket = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 	if (socket >= 0)
 		refuse(l, socket);
 	l->spare_file = open("/dev/null", O_RDONLY | O_CLOEXEC);
 }
 
 static void
-accept_all(struct listen *l)
+accept_all(struct listen *l, int listener)
 {
 	for (uint32_t i = 0; i < ACCEPTS_MAX; i++) {
 		struct sockaddr_storage address;
 		socklen_t size = sizeof(address);
 		int socket = accept4(
-		    l->socket, (struct sockaddr *)&address, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+		    listener, (struct sockaddr *)&address, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (socket < 0 && (errno == EMFILE || errno == ENFILE))
-			refuse_without_file(l);
+			refuse_without_file(l, listener);
 		if (socket < 0)
 			return;
-		if (TAILQ_EMPTY(&l->free) && !listen_tls_evict(l))
+		if (TAILQ_EMPTY(&l->free) && !listen_tls_evict(l) &&
+		    !listen_stranger_evict(l, NULL))
 			refuse(l, socket);
 		else
 			listen_peer_open(l, socket, &address);
@@ -356,12 +370,12 @@ events_take(struct listen *l)
 	int count = epoll_wait(l->epoll, events, EVENTS_MAX, 0);
 	for (int i = 0; i < count; i++) {
 		uint64_t mark = events[i].data.u64;
-		if (mark == SOCKET_MARK) {
-			accept_all(l);
-			continue;
-		}
 		if (mark == OTHERS_MARK)
 			continue;
+		if (mark >= SOCKET_MARK) {
+			accept_all(l, l->sockets[mark - SOCKET_MARK]);
+			continue;
+		}
 		struct listen_peer *p = &l->peers[(uint32_t)mark];
 		/* It may have been closed by what another one wanted, a moment ago. */
 		if (p->generation == (uint32_t)(mark >> 32) && p->socket >= 0)
@@ -394,7 +408,7 @@ ready_serve(struct listen *l)
 {
 	struct listen_peer *last = TAILQ_LAST(&l->ready, listen_peers);
 	struct listen_peer *p = NULL;
-	while (p != last && (p = TAILQ_FIRST(&l->ready)) != NULL) {
+	while (p != last && last->ready && (p = TAILQ_FIRST(&l->ready)) != NULL) {
 		TAILQ_REMOVE(&l->ready, p, turn_link);
 		p->ready = false;
 		listen_peer_serve(l, p);
@@ -441,6 +455,7 @@ listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint3
 		    &l->throttle, now_ns, l->outpaced(l), l->probe.usage.memory_size >> 20);
 	if (l->client->phase == CLIENT_MEASURE || (!l->quorum.begun && listen_quorum_refuses(l))) {
 		ready_serve(l);
+		listen_stranger_run(l);
 		listen_flow_run(l);
 		steps += listen_mail_run(l);
 		steps += listen_probe_run(l);
@@ -463,6 +478,8 @@ listen_deadline(const struct listen *l)
 	uint64_t tls_ns = listen_tls_deadline(l);
 	uint64_t mail_ns = listen_mail_deadline(l);
 	uint64_t large_ns = listen_large_deadline(l);
+	uint64_t stranger_ns = listen_stranger_deadline(l);
+	first_ns = stranger_ns < first_ns ? stranger_ns : first_ns;
 	first_ns = large_ns < first_ns ? large_ns : first_ns;
 	first_ns = mail_ns < first_ns ? mail_ns : first_ns;
 	first_ns = quorum_ns < first_ns ? quorum_ns : first_ns;

@@ -53,6 +53,7 @@ enum {
 	LISTEN_LARGE_SIZE = 3 * COMMANDS_ANSWER_SIZE_MAX + (2 << 20),
 	/* Of an operation in its block. Before it, an abandoned one has its waiter's id, or 0. */
 	LISTEN_OP_OFFSET = sizeof(uint64_t),
+	LISTEN_ADDRESSES_MAX = 8,
 	LISTEN_SETTINGS_MAX = 16,
 	LISTEN_KEEPALIVE_S = 300,
 	LISTEN_HANDSHAKES_MAX = 512, /* begun and unfinished; one more ends the oldest */
@@ -76,11 +77,13 @@ struct listen_peer {
 	int socket; /* -1: it has gone, and its operation is still outstanding */
 	uint32_t generation;
 	enum listen_state state;
-	bool readable;	/* the kernel may have bytes for us */
-	bool hung_up;	/* it sends no more: what the kernel has is the last of it */
-	bool ready;	/* it is in the list of those who may go on */
-	bool buffered;	/* OpenSSL may have bytes for us */
-	bool tls_ended; /* nothing more is decrypted */
+	bool readable;	      /* the kernel may have bytes for us */
+	bool hung_up;	      /* it sends no more: what the kernel has is the last of it */
+	bool ready;	      /* it is in the list of those who may go on */
+	bool buffered;	      /* OpenSSL may have bytes for us */
+	bool tls_ended;	      /* nothing more is decrypted */
+	bool stranger;	      /* it has never given the password, and is in `strangers` */
+	uint64_t stranger_ns; /* since when it could have */
 	uint32_t handshake_steps;
 	struct tls *tls; /* NULL: plain text, or the client has sent nothing yet */
 	struct dialog dialog;
@@ -113,6 +116,7 @@ struct listen_peer {
 	TAILQ_ENTRY(listen_peer) activity_link;	 /* in `active` */
 	TAILQ_ENTRY(listen_peer) handshake_link; /* in `tls.handshakes` */
 	TAILQ_ENTRY(listen_peer) large_link;
+	TAILQ_ENTRY(listen_peer) stranger_link;
 };
 TAILQ_HEAD(listen_peers, listen_peer);
 
@@ -193,10 +197,12 @@ struct listen_large {
 struct cluster;
 
 struct listen {
-	struct listen_address address;
+	struct listen_address address; /* the first one */
 	uint32_t peers_max;
-	uint64_t idle_timeout_ns; /* 0: never */
-	int socket;
+	uint64_t idle_timeout_ns;	   /* 0: never */
+	int socket;			   /* of that address; -1: there is none */
+	int sockets[LISTEN_ADDRESSES_MAX]; /* of all addresses */
+	uint32_t sockets_count;
 	int epoll;
 	int spare_file; /* given up to refuse a connection when files run out */
 	bool files_counted;
@@ -207,7 +213,8 @@ struct listen {
 	struct listen_peers ready;   /* may go on: they have commands, or may have */
 	struct listen_peers waiting; /* for a slot */
 	uint32_t waiting_count;
-	struct listen_peers active; /* all, the one first that was silent for longest */
+	struct listen_peers active;    /* all, the one first that was silent for longest */
+	struct listen_peers strangers; /* oldest first */
 	struct listen_peers parked;
 	struct listen_peers probing;
 	struct listen_peers blocked;
@@ -222,6 +229,7 @@ struct listen {
 	struct listen_quorum quorum;
 	struct listen_epochs epochs;
 	uint8_t commands_version; /* that it sends */
+	bool disks_full;	  /* set by the owner while too few replicas have disk space */
 	struct listen_tls tls;
 	struct blocks spools;
 	struct blocks blocks;
@@ -435,6 +443,19 @@ bool listen_quorum_refuse(struct listen *l, struct listen_peer *p);
 
 /* An abandoned operation has been answered. */
 void listen_quorum_answered(struct listen *l, uint64_t token);
+
+/* ---- listen_stranger.c: connections that have not given the password ---- */
+
+/* For a connection that can send commands from now on, and one that authenticates or is closed. */
+void listen_stranger_begin(struct listen *l, struct listen_peer *p);
+void listen_stranger_end(struct listen *l, struct listen_peer *p);
+
+/* Closes the oldest one other than `but`, which may be NULL. False: there is none. */
+bool listen_stranger_evict(struct listen *l, const struct listen_peer *but);
+
+/* Once a burst in which commands are served: closes those whose time is up. */
+void listen_stranger_run(struct listen *l);
+uint64_t listen_stranger_deadline(const struct listen *l);
 
 /* ---- listen_tls.c: handshakes and records ---- */
 

@@ -102,6 +102,9 @@ listen_flow_socket_send(
 		p->consumed_size = 0;
 		done = socket_send(l, p, bytes, size);
 	}
+	/* A stranger that does not read its errors gets no spool. */
+	if (p->stranger && done < size)
+		listen_peer_close(l, p);
 	while (p->socket >= 0 && done < size) {
 		done += spool_append(&p->output, &l->spools, bytes + done, size - done);
 		if (done < size && !spools_evict(l, 0))
@@ -163,7 +166,9 @@ listen_flow_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uin
 {
 	/* What is read beyond the end of a command stays in the connection's buffer. */
 	uint32_t most = LISTEN_READ_SIZE;
-	if (l->blocks.used > BUFFERS_SCARCE_SIZE)
+	if (p->stranger)
+		most = DIALOG_STRANGER_SIZE_MAX;
+	else if (l->blocks.used > BUFFERS_SCARCE_SIZE)
 		most = p->granted_ns != 0 ? GRANTED_READ_SIZE : SMALL_SIZE;
 	size = size < most ? size : most;
 	if (p->backlog.size == 0)
@@ -224,6 +229,10 @@ listen_flow_evict(struct listen *l, const struct listen_peer *but)
 {
 	struct listen_peer *victim = NULL;
 	struct listen_peer *p;
+	if (listen_stranger_evict(l, but))
+		return true;
+	if (but != NULL && but->stranger)
+		return false;
 	TAILQ_FOREACH(p, &l->active, activity_link)
 	{
 		bool holds = p->input.at != NULL || p->block != NULL ||

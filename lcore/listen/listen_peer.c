@@ -47,6 +47,8 @@ listen_peer_open(struct listen *l, int socket, const struct sockaddr_storage *ad
 	l->counters.open++;
 	if (l->tls.certificates != NULL)
 		listen_tls_begin(l, p);
+	else
+		listen_stranger_begin(l, p);
 	setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 	setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
 	setsockopt(socket, IPPROTO_TCP, TCP_KEEPIDLE, &after_s, sizeof(after_s));
@@ -104,6 +106,7 @@ listen_peer_close(struct listen *l, struct listen_peer *p)
 	if (p->socket < 0)
 		return;
 	listen_tls_end(l, p);
+	listen_stranger_end(l, p);
 	close(p->socket);
 	p->socket = -1;
 	l->counters.open--;
@@ -512,6 +515,7 @@ turn_make(struct listen *l, struct listen_peer *p)
 	struct view view = {0};
 	bool part = false;
 	l->served = p;
+	l->server.disks_full = l->disks_full;
 	uint32_t busy_count = l->waiting_count + l->caller.submitted_count;
 	l->turn.commands_max = turn_share(busy_count, l->throttle.level);
 	turn_begin(&l->turn);
@@ -524,6 +528,8 @@ turn_make(struct listen *l, struct listen_peer *p)
 		uint32_t done =
 		    dialog_hear(&p->dialog, &l->server, &l->turn, view.bytes, view.size, &part);
 		p->consumed_size += done;
+		if (p->stranger && p->dialog.authentic)
+			listen_stranger_end(l, p);
 		if (!view_keep(l, p, &view, done)) {
 			listen_peer_close(l, p);
 			return false;

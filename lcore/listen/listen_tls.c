@@ -72,6 +72,23 @@ io_of(struct wire *wire)
 	};
 }
 
+/* Reading may write an alert, or a KeyUpdate that is owed. False: there is no room for it. */
+static bool
+records_send(struct listen *l, struct listen_peer *p, const struct tls_io *io)
+{
+	uint32_t done = 0;
+	if (io->output_size > 0 && p->output.size == 0) {
+		ssize_t sent =
+		    send(p->socket, io->output, io->output_size, MSG_NOSIGNAL | MSG_DONTWAIT);
+		done = sent > 0 ? (uint32_t)sent : 0;
+		p->sent_ns = l->now_ns;
+	}
+	if (done < io->output_size && !p->stranger)
+		done +=
+		    spool_append(&p->output, &l->spools, io->output + done, io->output_size - done);
+	return done == io->output_size;
+}
+
 uint32_t
 listen_tls_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uint32_t size)
 {
@@ -82,10 +99,7 @@ listen_tls_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uint
 	struct tls_io io = io_of(&wire);
 	enum tls_status status = tls_read(p->tls, &io, bytes, &size);
 	p->buffered = status == TLS_MORE;
-	/* Reading writes only alerts: about a broken record, or a refused renegotiation. */
-	if (io.output_size > 0 && p->output.size == 0)
-		(void)!send(p->socket, io.output, io.output_size, MSG_NOSIGNAL | MSG_DONTWAIT);
-	if (status == TLS_ENDED || io.output_size > 0) {
+	if (!records_send(l, p, &io) || status == TLS_ENDED) {
 		p->hung_up = p->tls_ended = true;
 		p->readable = p->buffered = false;
 	}
@@ -238,6 +252,7 @@ handshake_step(struct listen *l, struct listen_peer *p)
 	if (status == TLS_ESTABLISHED) {
 		handshake_leave(l, p);
 		p->state = LISTEN_HEARS;
+		listen_stranger_begin(l, p);
 	}
 	listen_peer_ready(l, p);
 }

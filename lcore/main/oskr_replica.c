@@ -15,6 +15,7 @@
 #include "lcore/report/report.h"
 #include "lcore/run/lending.h"
 #include "lcore/run/process.h"
+#include "lcore/runtime/log.h"
 
 static struct http http;
 
@@ -173,6 +174,7 @@ main(int argc, char **argv)
 	if (status != STARTS_AGAIN)
 		return status;
 	(void)fflush(NULL);
+	log_flush();
 	if (bound)
 		(void)sched_setaffinity(0, sizeof(cpus), &cpus);
 	(void)close_range(STDERR_FILENO + 1, UINT32_MAX, CLOSE_RANGE_CLOEXEC);

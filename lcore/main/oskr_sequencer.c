@@ -8,11 +8,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/repeats.h"
 #include "config/text.h"
 #include "lcore/host/signals.h"
 #include "lcore/net/sockets.h"
 #include "lcore/run/idle.h"
 #include "lcore/run/launch.h"
+#include "lcore/runtime/log.h"
 #include "lcore/runtime/loop.h"
 #include "lcore/runtime/sleeper.h"
 #include "lcore/switch/hub_sequencer.h"
@@ -116,6 +118,7 @@ settings_read(struct service *s, int argc, char **argv)
 	    {"life", 1, NULL, 'l'}, {"mtu", 1, NULL, 'u'}, {"sequencer-auth", 1, NULL, 'a'},
 	    {"help", 0, NULL, 'h'}, {"version", 0, NULL, 'v'}, {NULL, 0, NULL, 0}};
 	struct config_error error;
+	struct repeats repeats = {0};
 	s->settings.mtu = SOCKETS_MTU;
 	s->all.slots = 256;
 	s->all.stamp_batch = 1;
@@ -124,6 +127,8 @@ settings_read(struct service *s, int argc, char **argv)
 		int status = option_take(s, option, argv[optind - 1]);
 		if (status != GOES_ON)
 			return status;
+		if (repeats_note(&repeats, options, option, &error) != 0)
+			return refuse(error.text, "");
 	}
 	if (optind < argc)
 		return refuse(argv[optind], ": an unknown word; try --help");
@@ -155,6 +160,9 @@ serve(struct service *s)
 	char error[SOCKETS_ERROR_SIZE];
 	uint32_t index = s->settings.index;
 	clock_start_real(&clock); /* a sequencer's lives begin at different times of day */
+	if (!log_open())
+		return refuse(
+		    "cannot start a thread", "; raise the limits on threads and open files");
 	signals_open(&stop);
 	s->all.clock = &clock;
 	if (!hub_sequencer_open_sockets(&s->all, index, s->settings.mtu, error))

@@ -7,11 +7,11 @@
 #include <string.h>
 
 #include "lcore/listen/listen_address.h"
+#include "lcore/report/http_guard.h"
 #include "lcore/report/metrics.h"
 
 enum {
-	CONNECTIONS_MAX = 64,
-	CONNECTIONS_PER_ADDRESS = 16, /* so that one host cannot lock out the others' probes */
+	CONNECTIONS_MAX = 2 * HTTP_GUARD_WAITING_MAX, /* with those being answered or closed */
 	IDLE_SECONDS = 5,
 	REQUEST_SIZE_MAX = 8192,
 };
@@ -54,6 +54,24 @@ path_reply(const struct status *s, const char *path)
 	return reply;
 }
 
+static int
+socket_of(struct MHD_Connection *connection)
+{
+	return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
+static void
+connection_note(void *self, struct MHD_Connection *connection, void **state,
+    enum MHD_ConnectionNotificationCode code)
+{
+	(void)self;
+	(void)state;
+	if (code == MHD_CONNECTION_NOTIFY_STARTED)
+		http_guard_add(socket_of(connection));
+	else
+		http_guard_remove(socket_of(connection));
+}
+
 /* NOLINTBEGIN(readability-non-const-parameter, readability-function-size): the library's type. */
 static enum MHD_Result
 answer(void *self, struct MHD_Connection *connection, const char *path, const char *method,
@@ -64,6 +82,7 @@ answer(void *self, struct MHD_Connection *connection, const char *path, const ch
 	(void)upload;
 	(void)upload_size;
 	(void)state;
+	http_guard_remove(socket_of(connection));
 	bool reads = strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
 	struct status *s = self;
 	pthread_rwlock_rdlock(&s->lock);
@@ -97,11 +116,13 @@ daemon_start(struct status *s, int socket, bool ipv6)
 			     MHD_USE_ITC | (ipv6 ? MHD_USE_IPv6 : 0);
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	struct MHD_Daemon *daemon =
-	    MHD_start_daemon(flags, 0, NULL, NULL, answer, s, MHD_OPTION_LISTEN_SOCKET, socket,
-		MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
-		CONNECTIONS_PER_ADDRESS, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_SECONDS,
-		MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)REQUEST_SIZE_MAX, MHD_OPTION_END);
+	struct MHD_Daemon *daemon = NULL;
+	if (http_guard_open())
+		daemon = MHD_start_daemon(flags, 0, NULL, NULL, answer, s, MHD_OPTION_LISTEN_SOCKET,
+		    socket, MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX,
+		    MHD_OPTION_NOTIFY_CONNECTION, connection_note, NULL,
+		    MHD_OPTION_CONNECTION_TIMEOUT, IDLE_SECONDS, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+		    (size_t)REQUEST_SIZE_MAX, MHD_OPTION_END);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	return daemon;
 }

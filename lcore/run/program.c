@@ -16,8 +16,10 @@
 #include "engine/load/workload_own.h"
 #include "engine/load/ycsb_fit.h"
 #include "lcore/host/data.h"
+#include "lcore/host/machine.h"
 #include "lcore/host/signals.h"
 #include "lcore/net/sockets.h"
+#include "lcore/runtime/log.h"
 #include "oskr_version.h"
 #include "protocols/registry.h"
 
@@ -231,9 +233,28 @@ program_outputs(const struct program_state *p)
 	return true;
 }
 
+/* Only a warning: the data may be far smaller, and a member must be able to restart. */
+static void
+capacity_warn(const struct program_state *p)
+{
+	const struct options *o = &p->options;
+	uint64_t limit_mib = machine_memory_limit() >> 20;
+	uint64_t full_mib = RTE_MAX(o->app_memory_mib, o->grown_memory_mib);
+	full_mib *= p->description.program == PROGRAM_CLUSTER ? o->replicas : 1;
+	if (p->description.program != PROGRAM_CLIENT && limit_mib != 0 && full_mib > limit_mib)
+		fprintf(stderr,
+		    "oskr: warning: a full store takes over %lu MiB, and this host or cgroup "
+		    "allows %lu MiB: add memory before it fills\n",
+		    full_mib, limit_mib);
+}
+
 int
 program_start(struct program_state *p, uint32_t memory_mib, uint32_t cores)
 {
+	bool serves = p->description.program == PROGRAM_REPLICA || options_service(&p->options);
+	if (serves && !log_open())
+		return program_fail(
+		    p, "cannot start a thread; raise the limits on threads and open files");
 	struct launch_request request = {
 	    .memory_mib = memory_mib > LAUNCH_MEMORY_MIB ? memory_mib : LAUNCH_MEMORY_MIB,
 	    .cores_wanted = cores + (p->file.has_hosts ? p->options.helpers : 0),
@@ -249,6 +270,10 @@ program_start(struct program_state *p, uint32_t memory_mib, uint32_t cores)
 		return program_fail(p, "the arguments for EAL are too long; give fewer");
 	if (launch_eal(&p->launch) != 0)
 		return LAUNCH_EXIT_STATUS;
+	if (serves) {
+		(void)rte_openlog_stream(stderr); /* DPDK's own stream also waits for syslog. */
+		capacity_warn(p);
+	}
 	/* Not before: a start that hangs must end at the first signal. */
 	signals_open(NULL);
 	if (launch_lcores(&p->lcores) != 0)

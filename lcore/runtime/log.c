@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See log.h. The queue is a pipe, which takes a write of up to PIPE_BUF bytes whole or not at all.
+ */
+#include "lcore/runtime/log.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { QUEUE_SIZE = 256 << 10, STUCK_MS = 2000 };
+
+struct header {
+	int file;
+	uint32_t size;
+};
+
+struct record {
+	struct header header;
+	char text[PIPE_BUF - sizeof(struct header)];
+};
+
+static int queue[2];
+static atomic_uint queued_count; /* records that are not written yet */
+static atomic_ulong dropped_size;
+
+static ssize_t
+stream_write(void *file, const char *text, size_t size)
+{
+	int saved = errno;
+	struct record record;
+	for (size_t done = 0, part; done < size; done += part) {
+		part = size - done < sizeof(record.text) ? size - done : sizeof(record.text);
+		record.header = (struct header){*(const int *)file, (uint32_t)part};
+		memcpy(record.text, text + done, part);
+		queued_count++;
+		if (write(queue[1], &record, sizeof(record.header) + part) < 0) {
+			dropped_size += part;
+			queued_count--;
+		}
+	}
+	errno = saved;
+	return (ssize_t)size;
+}
+
+/* Another process may have made the file non-blocking. */
+static void
+file_write(int file, const char *text, size_t size)
+{
+	for (size_t done = 0; done < size;) {
+		ssize_t written = write(file, text + done, size - done);
+		if (written > 0)
+			done += (size_t)written;
+		else if (written < 0 && errno == EAGAIN)
+			(void)poll(&(struct pollfd){.fd = file, .events = POLLOUT}, 1, -1);
+		else
+			return;
+	}
+}
+
+static void *
+queue_drain(void *unused)
+{
+	struct record r;
+	while (read(queue[0], &r.header, sizeof(r.header)) == sizeof(r.header) &&
+	       read(queue[0], r.text, r.header.size) == r.header.size) {
+		file_write(r.header.file, r.text, r.header.size);
+		if (queued_count == 1 && dropped_size != 0) {
+			int size = snprintf(r.text, sizeof(r.text),
+			    "oskr: %lu bytes of this log were dropped, since nobody read it\n",
+			    atomic_exchange(&dropped_size, 0));
+			file_write(STDERR_FILENO, r.text, (size_t)size);
+		}
+		queued_count--;
+	}
+	return unused;
+}
+
+/* Also the handler of SIGABRT, so that the reason gets out. Other threads may go on printing. */
+static void
+queue_await(int signal_number)
+{
+	unsigned least = queued_count;
+	for (int waited_ms = 0; least > 0 && waited_ms < STUCK_MS; waited_ms++) {
+		(void)poll(NULL, 0, 1);
+		if (queued_count < least) {
+			least = queued_count;
+			waited_ms = 0;
+		}
+	}
+	if (signal_number != 0)
+		(void)raise(signal_number);
+}
+
+void
+log_flush(void)
+{
+	(void)fflush(stdout);
+	(void)fflush(stderr);
+	queue_await(0);
+}
+
+/* It blocks all signals: those are to end an lcore's sleep. */
+static bool
+thread_start(void)
+{
+	pthread_t thread;
+	sigset_t all;
+	sigset_t before;
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &before);
+	bool started = pthread_create(&thread, NULL, queue_drain, NULL) == 0;
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return started && pthread_detach(thread) == 0;
+}
+
+bool
+log_open(void)
+{
+	static int files[] = {STDOUT_FILENO, STDERR_FILENO};
+	static bool opened;
+	FILE **streams[] = {&stdout, &stderr};
+	const struct sigaction action = {.sa_handler = queue_await, .sa_flags = (int)SA_RESETHAND};
+	if (opened)
+		return true;
+	/* A closed standard file must not become an end of the queue. */
+	for (int file = STDIN_FILENO; file <= STDERR_FILENO; file++) {
+		if (fcntl(file, F_GETFD) < 0 && open("/dev/null", O_RDWR) != file)
+			return false;
+	}
+	if (pipe2(queue, O_CLOEXEC) != 0 || fcntl(queue[1], F_SETFL, O_NONBLOCK) != 0 ||
+	    !thread_start() || atexit(log_flush) != 0 || sigaction(SIGABRT, &action, NULL) != 0)
+		return false;
+	(void)fcntl(queue[1], F_SETPIPE_SZ, QUEUE_SIZE);
+	for (int i = 0; i < 2; i++) {
+		FILE *stream =
+		    fopencookie(&files[i], "w", (cookie_io_functions_t){.write = stream_write});
+		if (stream == NULL)
+			return false;
+		(void)setvbuf(stream, NULL, _IOLBF, 0);
+		(void)fflush(*streams[i]);
+		*streams[i] = stream;
+	}
+	opened = true;
+	return true;
+}

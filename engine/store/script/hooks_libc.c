@@ -168,6 +168,35 @@ HOOK(double, fmod, double x, double y)
 	return fmod(x, y);
 }
 
+/* Debian 13's build of Lua computes fmod() inline, and so would not pay for it. */
+static _Atomic lua_CFunction built_in_fmod;
+
+static int
+math_fmod(lua_State *lua)
+{
+	if (script_current->c->version < COMMANDS_V4)
+		return ((lua_CFunction)built_in_fmod)(lua);
+	double y = luaL_checknumber(lua, 2);
+	lua_pushnumber(lua, hook_fmod(luaL_checknumber(lua, 1), y));
+	return 1;
+}
+
+/* Replacing the function after it is registered would change the pristine image. */
+HOOK(void, luaL_register, lua_State *lua, const char *name, const luaL_Reg *functions)
+{
+	enum { FUNCTIONS_MAX = 32 };
+	luaL_Reg own[FUNCTIONS_MAX + 1] = {0};
+	for (uint32_t i = 0; functions[i].name != NULL; i++) {
+		check(i < FUNCTIONS_MAX);
+		own[i] = functions[i];
+		if (strcmp(own[i].name, "fmod") == 0) {
+			built_in_fmod = own[i].func;
+			own[i].func = math_fmod;
+		}
+	}
+	luaL_register(lua, name, own);
+}
+
 /* The 48-bit generator of POSIX's lrand48(), as in Redis. */
 HOOK(int, rand, void)
 {

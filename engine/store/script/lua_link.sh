@@ -42,6 +42,7 @@ done <<-END
 	lgc.o strchr
 	llex.o luaH_setstr luaS_newlstr
 	lmathlib.o acos asin atan atan2 cos cosh exp fmod log log10 pow rand sin sinh srand tan tanh
+	lmathlib.o luaL_register
 	lobject.o __sprintf_chk luaS_newlstr strtod
 	lparser.o luaK_concat luaK_infix luaX_next
 	lstrlib.o __sprintf_chk luaL_addlstring luaL_pushresult

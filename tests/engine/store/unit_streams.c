@@ -189,7 +189,7 @@ redis_compare(void)
 static void
 streams_answer_as_redis_does(void)
 {
-	for (rules = COMMANDS_V3; rules <= COMMANDS_VERSION; rules++)
+	for (rules = COMMANDS_V3; rules <= (uint8_t)COMMANDS_VERSION; rules++)
 		redis_compare();
 }
 

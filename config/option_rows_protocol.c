@@ -243,7 +243,7 @@ const struct option_row option_rows_protocol[OPTION_COUNT] = {
 	{
 	    .name = "watch-primary",
 	    .shown = "off",
-	    .help = "replace a primary that is much slower than others were, too",
+	    .help = "replace a slow primary with no allowance for a busy host",
 	    FLAG(watch_primary),
 	    .programs = REPLICAS,
 	    .group = GROUP_PROTOCOL,

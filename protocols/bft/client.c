@@ -11,6 +11,8 @@
  */
 #include "protocols/bft/client_path.h"
 
+#include "protocols/bft/client_routes.h"
+#include "protocols/bft/read_queue.h"
 #include "protocols/common/numbers.h"
 
 /* Bytes of all cells together; the replicas keep as much for replies. */
@@ -21,8 +23,6 @@ enum {
 	PATIENCE_PART = 4,
 	VECTOR_RETRIES = 4,	  /* one in so many retries of what is signed has a vector */
 	SIGNED_LEAST = 64,	  /* REQUESTs that are signed before a vector is tried again */
-	DETOUR_SHIFT = 4,	  /* each missed probe makes a detour 16 times as long */
-	DETOUR_MISSES_MAX = 4,	  /* the longest detour has 65,536 requests */
 	SIGNED_DOUBLINGS_MAX = 9, /* of that number */
 };
 
@@ -104,6 +104,7 @@ bft_client_init(void *self, const struct protocol_config *config, const struct b
 	check(config->replicas_count > 2 * config->faults);
 	check(config->replicas_count <= 64);
 	c->asking = *asking;
+	c->reads = config->byzantine ? read_queue_applies(config) : config->reads;
 	client_slots_init(&c->ops, config, memory + l.operations);
 	c->slots = (struct slot *)(void *)(memory + l.slots);
 	c->views = (uint64_t *)(void *)(memory + l.views);
@@ -181,11 +182,10 @@ slot_clear(struct client *c, uint32_t index, uint64_t now_ns)
 	slot->votes.count = 0;
 	slot->objectors = 0;
 	slot->reading = false;
+	/* A wait for the whole result says nothing of the leader. */
+	if (c->probe == index + 1)
+		route_answered(c, slot->hurried ? 0 : now_ns - c->probe_ns);
 	slot->hurried = false;
-	if (c->probe == index + 1) {
-		c->probe = 0;
-		c->routes[c->probed].misses = 0;
-	}
 	if (c->asking.path != NULL)
 		c->asking.path->on_clear(c, index);
 }
@@ -320,35 +320,6 @@ sequencer_address(
 	ask->flags |= (c->ops.retransmissions + 1) << BFT_ATTEMPT_SHIFT;
 }
 
-/*
- * Backups relay requests, so a leader that this client cannot reach stays in office. One direct
- * request at a time serves as a probe. After two misses in a row, requests go to all replicas for a
- * while instead of each waiting for its retry.
- */
-static uint64_t
-route_choose(struct client *c, uint32_t index, uint16_t leader)
-{
-	if (__builtin_expect(c->routes[leader].detours > 0, 0)) {
-		c->routes[leader].detours--;
-		return c->everybody;
-	}
-	if (c->probe == 0) {
-		c->probe = index + 1;
-		c->probed = leader;
-	}
-	return 1ull << leader;
-}
-
-static void
-route_missed(struct client *c)
-{
-	struct route *route = &c->routes[c->probed];
-	c->probe = 0;
-	route->misses += route->misses < DETOUR_MISSES_MAX;
-	if (route->misses > 1)
-		route->detours = 1u << DETOUR_SHIFT * route->misses;
-}
-
 static void
 ask(struct client *c, uint32_t index, bool all, struct outbox *out)
 {
@@ -425,6 +396,7 @@ read_fall_back(struct client *c, uint32_t index, uint64_t now_ns, struct outbox 
 	slot_clear(c, index, now_ns);
 	client_slots_restart(&c->ops, index, now_ns);
 	c->reads_fallen_back++;
+	c->asked_ns = now_ns;
 	ask_first(c, index, out);
 }
 
@@ -473,9 +445,10 @@ on_submit(struct client *c, const struct event *event, struct outbox *out)
 	uint32_t index = client_slots_submit(&c->ops, &event->submit, event->now_ns);
 	check(c->slots[index].votes.voted == 0);
 	client_slots_share(&c->ops, index, event->now_ns);
-	c->slots[index].reading = c->ops.config.reads && event->submit.read_only;
+	c->slots[index].reading = c->reads && event->submit.read_only;
 	proof_choose(c, &c->slots[index]);
 	c->slots[index].retries = 0;
+	c->asked_ns = event->now_ns;
 	if (c->wary_left > 0 || c->slots[index].on_trial) {
 		ask(c, index, true, out);
 		c->wary_left -= c->wary_left > 0;
@@ -688,6 +661,18 @@ bft_client_complete(struct client *c, uint32_t index, const struct event *event,
 		complete_with(c, index, event, m->body, m->body_size, out);
 }
 
+/* q replies to a READ differ. The missing ones may be faulty, so they get little more time. */
+static void
+read_hurry(struct client *c, uint32_t index, uint64_t now_ns)
+{
+	const struct protocol_config *config = &c->ops.config;
+	uint64_t due_ns =
+	    now_ns + config->retry_ns / CLIENT_TICKS_PER_RETRY + config->round_trip_ns;
+	if (quorum_count(c->slots[index].votes.voted) >= c->needed.quorum &&
+	    due_ns < c->ops.wheel.entries[index].due_ns)
+		wheel_arm(&c->ops.wheel, index, due_ns);
+}
+
 static void
 on_reply(struct client *c, uint32_t index, const struct event *event, struct outbox *out)
 {
@@ -710,6 +695,8 @@ on_reply(struct client *c, uint32_t index, const struct event *event, struct out
 		read_fall_back(c, index, event->now_ns, out);
 		return;
 	}
+	if (slot->reading)
+		read_hurry(c, index, event->now_ns);
 	if (m->body_size > 0)
 		body_keep(c, index, m, event->now_ns);
 	if (c->asking.path != NULL)

@@ -30,6 +30,7 @@
 struct bft_asking {
 	uint64_t ahead; /* views between a reply's and that whose leader takes new requests */
 	bool everybody; /* all are asked from the first */
+	bool samples;	/* backups judge the speed of the leader: see client_routes.h */
 	uint32_t wary;	/* so many operations are, after one that had to be asked for again, ... */
 	uint32_t wary_doublings;   /* ... once that has doubled the interval so often in a row */
 	uint32_t tentative_needed; /* tentative replies that count as an answer; 0: q */

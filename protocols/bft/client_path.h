@@ -39,8 +39,9 @@ struct cell {
 
 /* What a client knows of its way to one replica as leader. */
 struct route {
-	uint32_t misses;  /* probes in a row that nobody answered in time */
-	uint32_t detours; /* further requests for this leader that go to all replicas */
+	uint32_t misses;   /* probes in a row that nobody answered in time */
+	uint32_t favoured; /* samples in a row that were much quicker than direct requests */
+	uint32_t detours;  /* further requests for this leader that go to all replicas */
 };
 
 struct client {
@@ -48,6 +49,7 @@ struct client {
 	struct threshold needed;
 	struct bft_asking asking;
 	uint32_t wary_left; /* operations that are asked of all from the first */
+	bool reads;	    /* read-only operations are first tried without ordering */
 	uint64_t everybody;
 	uint64_t tardy; /* replicas that owed a whole result and did not send it */
 	struct slot *slots;
@@ -64,8 +66,11 @@ struct client {
 	uint64_t slots_signed;
 	uint64_t results_unkept;
 	uint64_t results_too_large;
-	uint32_t probe;	 /* 1 + a slot whose request went to the leader alone; 0: none */
-	uint16_t probed; /* that leader */
+	uint32_t probe;	   /* 1 + a slot whose request tests the way to a leader; 0: none */
+	uint16_t probed;   /* that leader */
+	uint64_t asked_ns; /* when the newest request was first sent */
+	uint64_t probe_ns; /* the same of the probe */
+	uint64_t slow_ns;  /* what the last probe took, if a sample follows it; else 0 */
 	struct route routes[64];
 	uint64_t now_ns; /* for the path: of the event that is being stepped */
 	void *path;	 /* of struct client_path: its own memory, zeroed, aligned to 64 */

@@ -6,5 +6,7 @@ protocols_sources += files(
   'endorsements.c',
   'heartbeat.c',
   'lives.c',
+  'read_queue.c',
   'resignation.c',
+  'signing.c',
 )

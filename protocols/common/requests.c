@@ -187,6 +187,21 @@ signing_settle(struct requests *q, const struct message *m, struct outbox *out)
 	return true;
 }
 
+/* While anybody may sign. False: the request is dropped, because it is not signed. */
+static bool
+signature_judge(struct requests *q, const struct message_header *h, struct outbox *out)
+{
+	struct client_state *c = requests_client(q, h->sender);
+	c->may_sign |= h->proof == PROOF_SIGNATURE || q->signatures >= SIGNING_DEMANDED;
+	q->lenient_until_ns = min_u64(q->lenient_until_ns,
+	    q->me->now_ns + REQUESTS_LENIENT_TIMEOUTS * q->me->config.view_timeout_ns);
+	if (q->signatures < SIGNING_DEMANDED || h->proof == PROOF_SIGNATURE || c->must_sign ||
+	    h->seq <= c->executed)
+		return true;
+	replies_must_sign(q, h->sender, h->seq, out);
+	return q->signatures != SIGNING_REQUIRED;
+}
+
 void
 requests_take(struct requests *q, const struct message *m, uint64_t orderer, struct outbox *out)
 {
@@ -194,12 +209,9 @@ requests_take(struct requests *q, const struct message *m, uint64_t orderer, str
 	struct client_state *c = requests_client(q, h->sender);
 	check((orderer & (orderer - 1)) == 0);
 	requests_ease(q, c);
-	if (__builtin_expect(q->me->now_ns < q->lenient_until_ns, 0)) {
-		c->may_sign |= h->proof == PROOF_SIGNATURE;
-		q->lenient_until_ns = min_u64(q->lenient_until_ns,
-		    q->me->now_ns + REQUESTS_LENIENT_TIMEOUTS * q->me->config.view_timeout_ns);
-	}
-	if (c->must_sign && h->seq > c->executed && !signing_settle(q, m, out)) {
+	if ((__builtin_expect(q->me->now_ns < q->lenient_until_ns, 0) &&
+		!signature_judge(q, h, out)) ||
+	    (c->must_sign && h->seq > c->executed && !signing_settle(q, m, out))) {
 		/* One that was executed while the state was fetched is answered all the same. */
 		if (!requests_is_settled(q, c))
 			replies_recall(h->sender, h->seq, out);
@@ -278,6 +290,22 @@ requests_demand_signature(struct requests *q, uint16_t client, struct outbox *ou
 	replies_must_sign(q, client, pending != NULL ? pending->seq : c->executed + 1, out);
 	if (pending != NULL && pending->proof != PROOF_SIGNATURE)
 		pending_drop(q, c);
+}
+
+void
+requests_set_signatures(struct requests *q, enum signing_policy policy)
+{
+	bool purges = policy == SIGNING_REQUIRED && q->signatures != policy;
+	q->signatures = policy;
+	if (policy != SIGNING_BY_CLIENT)
+		q->lenient_until_ns = max_u64(q->lenient_until_ns,
+		    q->me->now_ns + REQUESTS_LENIENT_TIMEOUTS * q->me->config.view_timeout_ns);
+	for (uint32_t at = purges ? q->pool.first : 0; at != 0;) {
+		const struct message_header *h = pool_request(&q->pool, at - 1);
+		at = q->pool.cells[at - 1].next;
+		if (h->proof != PROOF_SIGNATURE)
+			pending_drop(q, requests_client(q, h->sender));
+	}
 }
 
 /* Tells everybody, as often as it matters. False: it is known that the client has to sign. */
@@ -508,8 +536,7 @@ bool
 requests_hold(struct requests *q, const struct request_batch *batch, struct outbox *out)
 {
 	bool has_time = batch_time(batch->data, batch->size) != NULL;
-	q->untimely = __builtin_expect(has_time, 0) && !time_holds(q, batch, out);
-	if (q->untimely)
+	if (__builtin_expect(has_time, 0) && !time_holds(q, batch, out))
 		return false;
 	if (q->me->config.request_proof == PROOF_NONE)
 		return true;

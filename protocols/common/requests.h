@@ -54,6 +54,14 @@ struct client_state {
 };
 static_assert(sizeof(struct client_state) == 64, "one cache line");
 
+/* What holds for all clients at once: see bft/signing.h. */
+enum signing_policy {
+	SIGNING_BY_CLIENT, /* only the complaints of each client count */
+	SIGNING_ACCEPTED,
+	SIGNING_DEMANDED, /* a client that does not sign is told to */
+	SIGNING_REQUIRED, /* and its request is dropped */
+};
+
 struct requests {
 	const struct member *me;
 	struct pool pool;
@@ -66,6 +74,7 @@ struct requests {
 	uint64_t batch_mark;
 	/* A restart forgets who has to sign. Until this time, any client may. */
 	uint64_t lenient_until_ns;
+	enum signing_policy signatures;
 	/*
 	 * Requests in a batch that is screened without claims. The owner may raise it: a journal
 	 * can hold batches from before a restart with a lower limit, which other replicas have to
@@ -80,7 +89,6 @@ struct requests {
 	uint8_t crowd_round;	/* its number */
 	uint32_t moves;		/* of the state: requests may have been executed unseen */
 	bool timed;		/* the batch that was measured begins with the time */
-	bool untimely;		/* the last requests_hold() refused a batch for its time */
 	bool repeated; /* a pending request has come again since the last requests_spread() */
 	bool reminds;  /* the protocol repeats its relays by requests_remind(), not by itself */
 	/* Figures. */
@@ -106,7 +114,7 @@ enum verdict requests_screen(
  * An authentic REQUEST: kept, recalled or dropped. `orderer` is who proposes it
  * now, as a mask of one: others relay it there; one that is the orderer itself
  * keeps it; 0: nobody is. "If the replica is not the primary, it relays the
- * request to the primary" (OSDI'99, 4.1). At most one send and one recall.
+ * request to the primary" (OSDI'99, 4.1). At most two sends and one recall.
  */
 void requests_take(
     struct requests *q, const struct message *m, uint64_t orderer, struct outbox *out);
@@ -166,6 +174,9 @@ void requests_on_complaint(struct requests *q, const struct message *m, struct o
  * signature waits no longer. At most one send.
  */
 void requests_demand_signature(struct requests *q, uint16_t client, struct outbox *out);
+
+/* Holds until the next call, or for REQUESTS_LENIENT_TIMEOUTS. Applies to waiting requests, too. */
+void requests_set_signatures(struct requests *q, enum signing_policy policy);
 
 /* ---- the own batches ------------------------------------------------------------ */
 

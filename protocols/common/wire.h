@@ -21,6 +21,15 @@ enum bft_type {
 	BFT_TYPES_END,
 };
 
+/* header.seq of a BFT_COMPLAINT that names no client. Releases up to 0.3.0 drop these. */
+enum bft_complaint {
+	BFT_COMPLAINT_PASSED_OVER = 1
+				    << 16, /* leaders leave out a request that is authentic here */
+	BFT_COMPLAINT_ALL_SIGN,		   /* bft/signing.h */
+	BFT_COMPLAINT_SLOW,		   /* the primary of header.view: pbft/watch.c */
+	BFT_COMPLAINTS_END,
+};
+
 /* The name of a type above, for traces; NULL for any other. */
 const char *bft_type_name(uint8_t type);
 

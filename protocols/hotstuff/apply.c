@@ -140,11 +140,23 @@ has_former_writes(const struct hotstuff *r)
 }
 
 /* What is executed is always committed. */
+bool
+apply_may_read(const struct hotstuff *r)
+{
+	return !r->checkpoints.moving && !r->broken && has_former_writes(r);
+}
+
+/* A committed block has been in the trees of the q replicas that voted for it. */
 void
 apply_on_read(struct hotstuff *r, const struct message *m, struct outbox *out)
 {
-	if (!r->checkpoints.moving && !r->broken && has_former_writes(r))
+	bool applies = read_queue_applies(&r->me.config);
+	if (applies && !apply_may_read(r))
+		return;
+	if (applies && r->executed >= r->read_barrier)
 		replies_read(m, out);
+	else
+		read_queue_add(&r->reads, m, r->read_barrier, out);
 }
 
 void

@@ -281,8 +281,8 @@ chain_on_qc(struct hotstuff *r, const struct qc *qc, struct outbox *out)
 		/* Nothing more may follow that would tell it. */
 		if (awaited && !is_awaited(r))
 			r->untold = qc_equal(head, &r->made.head);
-		uint64_t kept =
-		    r->heartbeat.slow | (head->view <= r->resigned_view ? r->resigned : 0);
+		uint64_t kept = r->heartbeat.slow | r->laggards.mask |
+				(head->view <= r->resigned_view ? r->resigned : 0);
 		r->suspects &= ~replica_bit(leader_of(r, head->view)) | kept;
 	} else if (head->view == r->high.head.view && !qc_equal(head, &r->high.head)) {
 		safety_fault(r, "SAFETY: two QCs of view %lu, height %lu, committed %lu",
@@ -543,6 +543,8 @@ chain_add(struct hotstuff *r, const struct message *m, const struct proposal *p,
 	struct block *b = tree_add(&r->tree, m, p);
 	if (b != NULL)
 		b->needed = r->view;
+	if (b != NULL && batch)
+		r->read_barrier = max_u64(r->read_barrier, b->height);
 	hotstuff_remember_displaced(r, out);
 	return b;
 }

@@ -7,6 +7,7 @@ protocols_sources += files(
   'client.c',
   'complain.c',
   'describe.c',
+  'laggards.c',
   'pacemaker.c',
   'propose.c',
   'recover.c',

@@ -110,7 +110,7 @@ pace_note(struct hotstuff *r)
 {
 	if (!r->working || r->high.head.view != r->view || r->given_up >= r->view)
 		return;
-	if (r->heartbeat.slow != 0 && hangs_on_suspect(r, r->view))
+	if ((r->heartbeat.slow | r->laggards.mask) != 0 && hangs_on_suspect(r, r->view))
 		return;
 	uint64_t taken_ns = r->me.now_ns - r->timer_ns;
 	if (r->pace_ns == 0)
@@ -145,7 +145,6 @@ pacemaker_enter(struct hotstuff *r, bool failed, struct outbox *out)
 	const struct protocol_config *config = &r->me.config;
 	uint64_t tenure = hotstuff_tenure(config);
 	uint64_t view = r->high.head.view + 1;
-	(void)out;
 	if (r->tc.head.view != 0 && hotstuff_view_after(config, r->tc.head.view) > view)
 		view = hotstuff_view_after(config, r->tc.head.view);
 	if (view <= r->view)
@@ -156,6 +155,7 @@ pacemaker_enter(struct hotstuff *r, bool failed, struct outbox *out)
 	if (view / tenure != r->view / tenure)
 		r->tenure_ns = r->me.now_ns;
 	pace_note(r);
+	laggards_on_view(r, out);
 	r->timer_ns = r->me.now_ns - time_had(r, view);
 	r->view = view;
 	r->stuck_ticks = 0;
@@ -204,6 +204,8 @@ pacemaker_on_tc(struct hotstuff *r, const struct tc *tc, struct outbox *out)
 		return;
 	tc_keep(&r->tc, tc);
 	suspect(r, tc->head.view);
+	if (r->candidate == tc->head.view && r->high.head.view < tc->head.view)
+		signing_on_failure(&r->signing, &r->requests, r->backoff.doublings, out);
 	/* A client's fault says nothing of the network. But liars complain, too. */
 	bool explained = complain_on_failure(r) && r->explained < HOTSTUFF_EXPLAINED_MAX;
 	r->explained += explained;

@@ -64,6 +64,7 @@ layout(struct hotstuff *r, const struct protocol_config *config)
 	struct tree_places places = places_of(config);
 	struct arena a = arena_begin(r, sizeof(*r));
 	ARENA_PART(&a, requests_size(config), requests_init, &r->requests, &r->me);
+	ARENA_PART(&a, read_queue_size(config), read_queue_init, &r->reads, &r->me);
 	ARENA_ARRAY(&a, r->heights, places.full + places.light);
 	ARENA_PART(&a, tree_size(config, &places), tree_init, &r->tree, config, &places);
 	return a.size;
@@ -127,7 +128,7 @@ init_two_phase(void *self, const struct protocol_config *config)
 	ROW(BFT_READ, NULL, FROM_ANYONE, BODY_ANY, requests_screen(&r->requests, m, claims), \
 	    apply_on_read(r, m, out), IGNORED) \
 	ROW(BFT_COMPLAINT, NULL, FROM_ANYONE, BODY_ANY, \
-	    requests_screen_complaint(&r->requests, m, claims), complain_on_message(r, m, out), \
+	    signing_screen(&r->requests, m, claims), complain_on_message(r, m, out), \
 	    IGNORED) \
 	ROW(BFT_CHECKPOINT, NULL, FROM_ANYONE, BODY_ANY, \
 	    checkpoints_screen(&r->checkpoints, m, claims), \
@@ -161,6 +162,8 @@ init_two_phase(void *self, const struct protocol_config *config)
 	ROW(WHEN(r->untold), sync_tell(r, out)) \
 	/* Every step delivers. */ \
 	ROW(WHEN(apply_ready(r)), IGNORED) \
+	ROW(WHEN(read_queue_is_due(&r->reads, r->executed) && apply_may_read(r)), \
+	    read_queue_deliver(&r->reads, r->executed, out)) \
 	ROW(spare_deadline(r), spare_prove(r, out)) \
 	ROW(sync_tell_deadline(r), sync_tell_spare(r, out)) \
 	ROW(WHEN(sync_owes(r)), sync_answer(r, out)) \

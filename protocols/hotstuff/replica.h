@@ -21,6 +21,8 @@
 #include "protocols/bft/checkpoints.h"
 #include "protocols/bft/heartbeat.h"
 #include "protocols/bft/questions.h"
+#include "protocols/bft/read_queue.h"
+#include "protocols/bft/signing.h"
 #include "protocols/common/replies.h"
 #include "protocols/common/requests.h"
 #include "protocols/hotstuff/block.h"
@@ -117,6 +119,16 @@ struct hotstuff_figures {
 	uint64_t propose_to_commit_ns; /* a running mean */
 };
 
+/* How long each leader has kept the others waiting: see laggards.c. */
+struct laggards {
+	uint64_t mask;			      /* those that stay suspect despite good views */
+	uint64_t period_ns;		      /* when the period began */
+	uint64_t waited_ns[BFT_REPLICAS_MAX]; /* in this period */
+	uint64_t period_view;		      /* in which the period began */
+	uint32_t scores[BFT_REPLICAS_MAX];    /* grow with slow periods, and shrink with others */
+	uint64_t until_ns[BFT_REPLICAS_MAX];  /* when each leaves the mask */
+};
+
 struct hotstuff {
 	struct member me;
 	struct requests requests;
@@ -166,13 +178,14 @@ struct hotstuff {
 	/* The chain. */
 	uint64_t committed;
 	uint64_t delivered;
-	uint64_t executed;  /* reported by the executor */
-	uint64_t followed;  /* the highest committed height that a peer says it has delivered */
-	uint64_t asked;	    /* the highest committed block with requests: its height */
-	bool root_known;    /* false: `committed` came with a state, without its block */
-	uint8_t root32[32]; /* the block at `committed` */
-	uint32_t *heights;  /* at height mod places_count: 1 + the place of the committed block */
-	uint8_t tip32[32];  /* the end of the branch whose requests count as ordered */
+	uint64_t executed;     /* reported by the executor */
+	uint64_t followed;     /* the highest committed height that a peer says it has delivered */
+	uint64_t asked;	       /* the highest committed block with requests: its height */
+	uint64_t read_barrier; /* the highest block with requests that was ever in the tree */
+	bool root_known;       /* false: `committed` came with a state, without its block */
+	uint8_t root32[32];    /* the block at `committed` */
+	uint32_t *heights; /* at height mod places_count: 1 + the place of the committed block */
+	uint8_t tip32[32]; /* the end of the branch whose requests count as ordered */
 	uint64_t tip_view;
 	uint64_t tip_height;
 	bool whole;	 /* all of it is here, down to what is committed */
@@ -225,6 +238,9 @@ struct hotstuff {
 	struct want wants[HOTSTUFF_WANTS_MAX + BFT_REPLICAS_MAX]; /* shared, then one per peer */
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct heartbeat heartbeat;
+	struct read_queue reads;
+	struct signing signing;
+	struct laggards laggards;
 	struct on_disk on_disk;
 	struct hotstuff_figures figures;
 	struct qc_kept replayed;  /* the journal's last record of the highest QC */
@@ -457,6 +473,11 @@ void pacemaker_on_timer(struct hotstuff *r, struct outbox *out);
 /* After each step: the timer begins to run when there is something to wait for. */
 void pacemaker_watch(struct hotstuff *r);
 
+/* ---- laggards.c ------------------------------------------------------------ */
+
+/* The present view is about to end, by a QC or by a TC. */
+void laggards_on_view(struct hotstuff *r, struct outbox *out);
+
 /* ---- apply.c --------------------------------------------------------------- */
 
 void apply_deliver(struct hotstuff *r, struct outbox *out);
@@ -465,6 +486,7 @@ uint64_t apply_due(const struct hotstuff *r);
 bool apply_ready(const struct hotstuff *r);
 void apply_on_executed(struct hotstuff *r, const struct executed *e, struct outbox *out);
 void apply_on_state(struct hotstuff *r, const struct moved *moved, struct outbox *out);
+bool apply_may_read(const struct hotstuff *r);
 void apply_on_read(struct hotstuff *r, const struct message *m, struct outbox *out);
 /* `stable` has advanced: what lies below goes. */
 void apply_prune(struct hotstuff *r);

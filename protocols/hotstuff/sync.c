@@ -580,6 +580,7 @@ sync_tick(struct hotstuff *r, struct outbox *out)
 	requests_look_again(&r->requests);
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++)
 		r->peers[i].served = 0;
+	signing_tick(&r->signing, &r->requests, moved, out);
 	heartbeat_tick(
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	r->suspects |= r->heartbeat.slow;

@@ -17,7 +17,8 @@ static void
 init(void *self, const struct protocol_config *config)
 {
 	bft_client_init(self, config,
-	    &(struct bft_asking){.wary = WARY_OPERATIONS, .wary_doublings = WARY_DOUBLINGS});
+	    &(struct bft_asking){
+		.samples = true, .wary = WARY_OPERATIONS, .wary_doublings = WARY_DOUBLINGS});
 }
 
 const struct machine pbft_client = {BFT_CLIENT_MACHINE, .init = init};

@@ -174,7 +174,8 @@ execute_on_executed(struct pbft *r, const struct executed *e, struct outbox *out
 	replies_send(&r->requests, e, tentative, out);
 	if (e->seq == 0)
 		return;
-	r->operations += e->results_count;
+	if (__builtin_expect(r->watch.armed, 0))
+		watch_on_executed(r, e);
 	if (e->last) {
 		batch_done(r, e, out);
 		execute_deliver(r, out);
@@ -187,8 +188,8 @@ execute_on_executed(struct pbft *r, const struct executed *e, struct outbox *out
  * that answer is correct and told it. So who has undone what it told answers no
  * reads until it is there again, nor does who lost its memory of it.
  */
-static bool
-reads_allowed(const struct pbft *r)
+bool
+execute_may_read(const struct pbft *r)
 {
 	return !r->checkpoints.moving && !r->diverged && !r->silent &&
 	       r->delivered <= r->committed && r->executed >= r->reached;
@@ -197,8 +198,13 @@ reads_allowed(const struct pbft *r)
 void
 execute_on_read(struct pbft *r, const struct message *m, struct outbox *out)
 {
-	if (reads_allowed(r))
+	bool applies = read_queue_applies(&r->me.config);
+	if (applies && !execute_may_read(r))
+		return;
+	if (applies && r->executed >= r->prepared_max)
 		replies_read(m, out);
+	else
+		read_queue_add(&r->reads, m, r->prepared_max, out);
 }
 
 /*

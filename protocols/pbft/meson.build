@@ -12,4 +12,5 @@ protocols_sources += files(
   'replica.c',
   'status.c',
   'view_change.c',
+  'watch.c',
 )

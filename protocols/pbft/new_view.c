@@ -259,7 +259,7 @@ view_enter(struct pbft *r, const struct decision *d, struct outbox *out)
 	r->new_view_late = false;
 	r->change_due = false;
 	r->full_ns = 0;
-	r->untimely = 0;
+	r->refused = 0;
 	r->figures.new_views++;
 	r->backoff.progress = 0;
 	log_forget_view(r);
@@ -270,8 +270,7 @@ view_enter(struct pbft *r, const struct decision *d, struct outbox *out)
 	r->highest = highest_known(r);
 	r->progress_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
-	r->watch_ns = r->me.now_ns;
-	r->watch_executed = r->operations;
+	watch_begin(r);
 	order_requeue(r);
 	outbox_note(out, "enters view %lu from checkpoint %lu with %lu batches", r->me.view,
 	    d->start, d->chosen_count);

@@ -8,6 +8,8 @@
 #include "engine/api/outline.h"
 #include "protocols/common/batcher.h"
 
+enum { DARK_MISSES = 3, DARK_TIMEOUTS = 4 }; /* see miss_is_recent() */
+
 /*
  * Does the proposal count as its primary's PREPARE? Only where it is sure of a pin in that
  * replica's Q. Not with a journal (remember.c). Not if a NEW-VIEW chose it: the primary may never
@@ -47,16 +49,16 @@ next_slot_lacks_pin(struct pbft *r)
 }
 
 /*
- * The bytes of requests that the next slot may hold. Each slot has its own memory, so a long
+ * The bytes of requests that a slot may hold. Each slot has its own memory, so a long
  * interval keeps large batches to a few of them. The slots before a large request get empty
  * batches.
  */
 static uint32_t
-next_slot_room(const struct pbft *r)
+slot_room(const struct pbft *r, uint64_t seq)
 {
 	uint32_t stride = r->me.config.large_batch_stride;
 	uint32_t room = requests_room(&r->me);
-	return stride <= 1 || (r->proposed + 1) % stride == 0 ? room : room / stride;
+	return stride <= 1 || seq % stride == 0 ? room : room / stride;
 }
 
 /* A slot that siblings, or a recovering replica, wait for is filled even without requests. */
@@ -97,9 +99,9 @@ void
 order_propose(struct pbft *r, struct outbox *out)
 {
 	uint32_t size = 0;
-	uint32_t count = next_slot_lacks_pin(r)
-			     ? 0
-			     : requests_measure_within(&r->requests, next_slot_room(r), &size);
+	uint32_t count = next_slot_lacks_pin(r) ? 0
+						: requests_measure_within(&r->requests,
+						      slot_room(r, r->proposed + 1), &size);
 	struct draft draft = {
 	    .type = PBFT_PRE_PREPARE,
 	    .flags = SEND_BATCH,
@@ -192,6 +194,8 @@ order_screen_pre_prepare(const struct pbft *r, const struct message *m, struct c
 		return VERDICT_DROP;
 	if (m->own)
 		return requests_screen_batch(&r->requests, m->body, m->body_size, NULL);
+	if (m->body_size > slot_room(r, h->seq) + BATCH_TIME_SIZE)
+		return VERDICT_DROP;
 	uint32_t first = claims->count;
 	claims_add_message(claims, m, h->sender, r->me.config.self);
 	enum verdict verdict = requests_screen_batch(&r->requests, m->body, m->body_size, claims);
@@ -269,8 +273,8 @@ batch_holds(struct pbft *r, const struct event *event, struct outbox *out)
 	};
 	if (m->own || requests_hold(&r->requests, &batch, out))
 		return true;
-	if (r->requests.untimely)
-		r->untimely = max_u64(r->untimely, m->header->seq);
+
+	r->refused = max_u64(r->refused, m->header->seq);
 	return false;
 }
 
@@ -373,6 +377,37 @@ slot_adopt(struct pbft *r, struct slot *s)
 	return false;
 }
 
+/*
+ * A primary can keep f replicas in the dark, whose replies clients need if its own are withheld.
+ * At one repair per tick they would set the pace. So a replica that keeps missing proposals adopts
+ * them at once for a while. Otherwise it waits, for votes often overtake a large proposal.
+ */
+static bool
+miss_is_recent(const struct pbft *r)
+{
+	return r->me.now_ns - r->missed_ns < DARK_TIMEOUTS * r->me.config.view_timeout_ns;
+}
+
+static void
+miss_note(struct pbft *r)
+{
+	if (r->me.now_ns != r->missed_ns)
+		r->missed_count = miss_is_recent(r) ? r->missed_count + 1 : 1;
+	r->missed_ns = r->me.now_ns;
+}
+
+static void
+slot_adopt_early(struct pbft *r, struct slot *s, struct outbox *out)
+{
+	if (!miss_is_recent(r) || !r->active || replica_leads(r) || !slot_is_open(r, s->seq) ||
+	    new_view_choice(r, s->seq) != NULL || !slot_adopt(r, s))
+		return;
+	r->figures.adopted++;
+	/* f - 1 of the voters may side with the primary. */
+	for (uint32_t i = 0; i < min_u32(r->me.config.faults, PBFT_FETCH_LIKELY); i++)
+		status_fetch(r, s, out);
+}
+
 void
 order_adopt(struct pbft *r)
 {
@@ -392,7 +427,9 @@ order_adopt(struct pbft *r)
 			continue;
 		if (chosen32 != NULL)
 			order_accept(r, s, chosen32);
-		else if (!slot_adopt(r, s))
+		else if (slot_adopt(r, s))
+			miss_note(r);
+		else
 			continue;
 		r->figures.adopted++;
 		if (r->held_next == 0 || seq < r->held_next)
@@ -515,6 +552,8 @@ order_on_vote(struct pbft *r, const struct message *m, struct outbox *out)
 		mute &= ~replica_bit(replica_primary(r, h->view));
 		bit = mute & (~mute + 1);
 	}
+	if (__builtin_expect(!s->accepted && r->missed_count >= DARK_MISSES, 0))
+		slot_adopt_early(r, s, out);
 	bool ours = s->accepted && s->view == h->view && digest_equal(s->digest32, h->digest);
 	if (ours) {
 		if (phase == PHASE_PREPARE)

@@ -7,7 +7,7 @@
  *     VIEW-CHANGE  it has asked for `view`
  *     NEW-VIEW     whole: it has entered `view`, with what that chose
  *     ENDORSE      as it is sent: the NEW-VIEW that it has endorsed last
- *     BATCH        the batch of `digest`, once for each slot; view: 1 + the bank that holds it
+ *     BATCH        the batch of `digest`, before a vote for it; view: 1 + the bank that holds it
  *     PREPARE      (view, seq, digest) is pre-prepared here: a pinned entry of Q
  *     ACCEPTED     an entry of Q without a pin: see qset.h
  *     COMMIT       it is prepared here: an entry of P; body: the view that P tells
@@ -104,6 +104,41 @@ bank_keep(const struct pbft *r, const struct slot *s, const struct bank *b, stru
 	member_keep(&r->me, &word, &kept, out);
 }
 
+static uint32_t
+bank_rank(const struct slot *s, const struct bank *b)
+{
+	if (s->committed && digest_equal(b->digest32, s->final32))
+		return 3;
+	if (s->has_p && digest_equal(b->digest32, s->p.digest32))
+		return 2;
+	return s->accepted && digest_equal(b->digest32, s->digest32);
+}
+
+/*
+ * The one batch of a slot that outlasts a compaction, or NULL: two would outgrow the journal's
+ * reserve. A new view needs a batch only from those that have prepared it (new_view.c).
+ */
+static const struct bank *
+bank_restated(const struct slot *s)
+{
+	const struct bank *best = NULL;
+	for (uint32_t i = 0; i < PBFT_BANKS; i++) {
+		const struct bank *b = &s->banks[i];
+		if (b->kept && (best == NULL || bank_rank(s, b) > bank_rank(s, best)))
+			best = b;
+	}
+	return best;
+}
+
+/* The other batch may leave the journal at any time, so the next vote for it writes it again. */
+static void
+banks_settle(struct slot *s)
+{
+	const struct bank *restated = bank_restated(s);
+	for (uint32_t i = 0; i < PBFT_BANKS; i++)
+		s->banks[i].kept = &s->banks[i] == restated;
+}
+
 static void
 body_keep(struct pbft *r, struct slot *s, const uint8_t *digest32, struct outbox *out)
 {
@@ -113,6 +148,7 @@ body_keep(struct pbft *r, struct slot *s, const uint8_t *digest32, struct outbox
 			continue;
 		bank_keep(r, s, b, out);
 		b->kept = true;
+		banks_settle(s);
 		r->kept++;
 	}
 }
@@ -133,7 +169,7 @@ remember_vote(struct pbft *r, struct slot *s, const struct word *vote, struct ou
 
 /*
  * q replicas have it on disk, so it will be decided again: to know of it saves work. But who had no
- * part in that may have told clients of it, and must know then what they know (reads_allowed()).
+ * part in that may have told clients of it, and must know then what they know (execute_may_read()).
  */
 void
 remember_decided(struct pbft *r, struct slot *s, struct outbox *out)
@@ -158,10 +194,9 @@ static void
 slot_restate(const struct pbft *r, const struct slot *s, struct outbox *out)
 {
 	const struct vote *own = log_vote(r, s, PHASE_COMMIT, r->me.config.self);
-	for (uint32_t i = 0; i < PBFT_BANKS; i++) {
-		if (s->banks[i].kept)
-			bank_keep(r, s, &s->banks[i], out);
-	}
+	const struct bank *restated = bank_restated(s);
+	if (restated != NULL)
+		bank_keep(r, s, restated, out);
 	for (uint32_t i = 0; i < s->q.count; i++) {
 		const struct seen *q = &s->q.entries[i];
 		uint8_t type = s->q.pinned[i] ? PBFT_PREPARE : PBFT_ACCEPTED;
@@ -387,12 +422,12 @@ remember_resume(struct pbft *r, struct outbox *out)
 	r->progress_ns = r->me.now_ns;
 	r->executed_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;
-	r->watch_ns = r->me.now_ns;
-	r->watch_executed = r->operations;
 	r->tick_at_ns = r->me.now_ns;
 	r->reached = max_u64(r->reached, answered_at_most(r));
-	for (uint64_t i = 0; i < r->slots_count; i++)
+	for (uint64_t i = 0; i < r->slots_count; i++) {
 		r->slots[i].accepted_ns = r->me.now_ns;
+		banks_settle(&r->slots[i]);
+	}
 	order_requeue(r);
 	if (r->silent)
 		return;

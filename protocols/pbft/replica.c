@@ -216,6 +216,7 @@ layout(struct pbft *r, const struct protocol_config *c)
 	    sizeof(struct new_view_head)};
 	struct arena a = arena_begin(r, sizeof(*r));
 	ARENA_PART(&a, requests_size(c), requests_init, &r->requests, &r->me);
+	ARENA_PART(&a, read_queue_size(c), read_queue_init, &r->reads, &r->me);
 	ARENA_ARRAY(&a, r->slots, slots);
 	ARENA_ARRAY(&a, r->votes, slots * PHASES_COUNT * c->replicas_count);
 	ARENA_PART(&a, changes_size(c, sizes), changes_init, &r->changes, &r->me, sizes);
@@ -286,7 +287,9 @@ on_request(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	if (__builtin_expect((m->header->view & BFT_WHOLE) != 0, 0))
 		execute_on_retry(r, m->header, out);
-	requests_take(&r->requests, m, replica_orderer(r), out);
+	uint64_t orderer = replica_orderer(r);
+	r->watch.armed = orderer != replica_bit(r->me.config.self);
+	requests_take(&r->requests, m, orderer, out);
 }
 
 static void
@@ -298,6 +301,15 @@ on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 		execute_on_state(r, moved, out);
 }
 
+static void
+on_complaint(struct pbft *r, const struct message *m, struct outbox *out)
+{
+	if (signing_on_complaint(&r->signing, &r->requests, m->header))
+		requests_on_complaint(&r->requests, m, out);
+	else if (m->header->seq == BFT_COMPLAINT_SLOW)
+		watch_on_complaint(r, m->header, out);
+}
+
 /* clang-format off */
 #define MESSAGES(ROW) \
 	ROW(MESSAGE_REQUEST, NULL, FROM_ANYONE, BODY_ANY, \
@@ -305,8 +317,8 @@ on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 	ROW(BFT_READ, NULL, FROM_ANYONE, BODY_ANY, requests_screen(&r->requests, m, claims), \
 	    execute_on_read(r, m, out), IGNORED) \
 	ROW(BFT_COMPLAINT, NULL, FROM_ANYONE, BODY_ANY, \
-	    requests_screen_complaint(&r->requests, m, claims), \
-	    requests_on_complaint(&r->requests, m, out), IGNORED) \
+	    signing_screen(&r->requests, m, claims), \
+	    on_complaint(r, m, out), IGNORED) \
 	ROW(BFT_CHECKPOINT, NULL, FROM_ANYONE, BODY_ANY, \
 	    checkpoints_screen(&r->checkpoints, m, claims), \
 	    checkpoints_on_message(&r->checkpoints, m, out), IGNORED) \
@@ -354,6 +366,8 @@ on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 	ROW(WHEN(r->reprepare_next != 0), \
 	    slots_resume(r, &r->reprepare_next, r->reprepare_end, out)) \
 	ROW(WHEN(r->held_next != 0), slots_resume(r, &r->held_next, held_end(r), out)) \
+	ROW(WHEN(read_queue_is_due(&r->reads, r->executed) && execute_may_read(r)), \
+	    read_queue_deliver(&r->reads, r->executed, out)) \
 	ROW(WHEN(execute_ready(r)), execute_deliver(r, out)) \
 	ROW(WHEN(r->requests.recheck != 0), requests_recheck(&r->requests, out)) \
 	ROW(WHEN(r->status_due), status_ask(r, out)) \
@@ -361,6 +375,7 @@ on_state(struct pbft *r, const struct moved *moved, struct outbox *out)
 	ROW(WHEN(r->answers != 0), status_answer(r, out)) \
 	ROW(order_deadline(r), order_propose(r, out)) \
 	ROW(view_change_deadline(r), view_change_on_timer(r, out)) \
+	ROW(r->watch.resume_ns != 0 ? r->watch.resume_ns : TIME_NEVER, watch_on_resume(r)) \
 	ROW(r->tick_at_ns, status_tick(r, out))
 /* clang-format on */
 
@@ -377,7 +392,6 @@ step(void *self, const struct event *event, struct outbox *out)
 		lives_begin(&r->lives);
 		r->progress_ns = event->now_ns;
 		r->tick_at_ns = event->now_ns + r->tick_ns;
-		r->watch_ns = event->now_ns;
 		remember_life(r, out);
 	}
 	if (__builtin_expect(r->resumed, 0) && event->now_ns != 0)
@@ -386,6 +400,8 @@ step(void *self, const struct event *event, struct outbox *out)
 	if (event->type == EVENT_REMEMBERED)
 		r->resumed = true;
 	DISPATCH_EVENT(r, event, out, execute_on_executed, on_state);
+	if (__builtin_expect(r->watch.armed, 0))
+		watch_on_step(r);
 	/* What it answers relies on which former lives it has done with. */
 	if (__builtin_expect(r->lives.changes != r->lives_kept, 0)) {
 		r->lives_kept = r->lives.changes;

@@ -17,6 +17,8 @@
 #include "protocols/bft/checkpoints.h"
 #include "protocols/bft/endorsements.h"
 #include "protocols/bft/heartbeat.h"
+#include "protocols/bft/read_queue.h"
+#include "protocols/bft/signing.h"
 #include "protocols/common/replies.h"
 #include "protocols/common/timers.h"
 #include "protocols/pbft/decide.h"
@@ -157,6 +159,24 @@ struct replica_figures {
 	uint64_t execute_ns;
 };
 
+/* How long requests wait for the primary: see watch.c. */
+struct watch {
+	bool armed;	   /* this backup may hold requests, so its steps are timed */
+	bool waiting;	   /* since `stepped_ns` it is the primary's turn */
+	bool executing;	   /* more slices of a batch are to come */
+	uint32_t score;	   /* grows with slow periods, and shrinks with others */
+	uint32_t replaced; /* primaries that were recently replaced as slow */
+	uint64_t replaced_ns;
+	uint64_t stepped_ns;
+	uint64_t resume_ns; /* a timer just after an execution, which tells its duration; 0: none */
+	uint64_t period_ns; /* when the period began */
+	uint64_t waited_ns; /* in this period */
+	uint64_t allowed_ns;  /* in this period */
+	uint64_t round_ns;    /* the round ends when no request from before this time waits */
+	uint64_t round_count; /* requests executed in the round */
+	uint64_t complaints_ns[BFT_REPLICAS_MAX]; /* until when each replica's complaint counts */
+};
+
 struct pbft {
 	struct member me;
 	uint64_t interval;   /* K */
@@ -190,10 +210,12 @@ struct pbft {
 	uint64_t start;	       /* the checkpoint that this view starts from: see slot_is_open() */
 
 	/* Timers. */
-	uint64_t progress_ns; /* when the lowest unexecuted slot became that */
-	uint64_t executed_ns; /* when a batch was executed last */
-	uint64_t full_ns;     /* when q VIEW-CHANGEs for `view` were in; 0: not yet */
-	uint64_t untimely;    /* the last batch of this view that was refused for its time */
+	uint64_t progress_ns;  /* when the lowest unexecuted slot became that */
+	uint64_t executed_ns;  /* when a batch was executed last */
+	uint64_t full_ns;      /* when q VIEW-CHANGEs for `view` were in; 0: not yet */
+	uint64_t refused;      /* the last batch of this view that was refused: time or MACs */
+	uint64_t missed_ns;    /* when a tick last found a proposal that only others have */
+	uint32_t missed_count; /* such ticks without a long gap between them */
 	uint64_t tick_at_ns;
 	uint64_t tick;
 	uint64_t status_number; /* of the last own STATUS */
@@ -226,13 +248,7 @@ struct pbft {
 	struct decision decision;	  /* scratch */
 	struct decision check_decision;
 
-	/* A primary much slower than its predecessors. */
-	uint64_t watch_ns;
-	uint64_t watch_executed;
-	uint64_t watch_rate;	 /* operations a second of this view, best so far */
-	uint64_t watch_rates[4]; /* of the views before */
-	uint64_t operations;
-
+	struct watch watch;
 	uint64_t culprits; /* who has contradicted itself, mask */
 	struct {
 		struct checkpoint snapshot; /* the loaded state, until the first record is read */
@@ -248,6 +264,8 @@ struct pbft {
 	struct endorsements endorsements;
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct heartbeat heartbeat;
+	struct read_queue reads;
+	struct signing signing;
 	struct slot *slots;
 	struct vote *votes; /* (slot * PHASES_COUNT + phase) * n + replica */
 	uint8_t *bodies;    /* slots_count * PBFT_BANKS * batch_size_max */
@@ -401,6 +419,7 @@ void execute_deliver(struct pbft *r, struct outbox *out);
 bool execute_ready(const struct pbft *r);
 void execute_on_executed(struct pbft *r, const struct executed *e, struct outbox *out);
 void execute_on_state(struct pbft *r, const struct moved *moved, struct outbox *out);
+bool execute_may_read(const struct pbft *r);
 void execute_on_read(struct pbft *r, const struct message *m, struct outbox *out);
 /* A REQUEST, before requests_take(). At most one send. */
 void execute_on_retry(struct pbft *r, const struct message_header *h, struct outbox *out);
@@ -444,6 +463,19 @@ struct decide_config view_change_config(const struct pbft *r);
 uint64_t view_change_sound(const struct pbft *r);
 /* Follows those whose VIEW-CHANGEs show that this view is over. */
 void view_change_join(struct pbft *r, struct outbox *out);
+
+/* ---- watch.c -------------------------------------------------------------- */
+
+/* A view is entered. */
+void watch_begin(struct pbft *r);
+/* These two are called while watch.armed: after each step, and for each slice of a batch. */
+void watch_on_step(struct pbft *r);
+void watch_on_executed(struct pbft *r, const struct executed *e);
+/* At watch.resume_ns. */
+void watch_on_resume(struct pbft *r);
+/* These two may leave the view. watch_tick() runs before the next tick is planned. */
+void watch_tick(struct pbft *r, struct outbox *out);
+void watch_on_complaint(struct pbft *r, const struct message_header *h, struct outbox *out);
 
 /* ---- new_view.c ----------------------------------------------------------- */
 

@@ -200,6 +200,7 @@ batches_fetch(struct pbft *r, uint64_t from, uint64_t to, uint32_t count, struct
 void
 status_tick(struct pbft *r, struct outbox *out)
 {
+	watch_tick(r, out);
 	r->tick_at_ns = tick_next_ns(r);
 	r->tick++;
 	requests_look_again(&r->requests);
@@ -213,6 +214,7 @@ status_tick(struct pbft *r, struct outbox *out)
 		      (!moved && (view_change_waits(r) || r->heard > r->executed));
 	r->tick_executed = r->executed;
 	r->tick_committed = r->committed;
+	signing_tick(&r->signing, &r->requests, moved, out);
 	heartbeat_tick(
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	if (r->active && replica_leads(r) && !r->silent && heartbeat_disk_is_slow(&r->heartbeat))

@@ -42,12 +42,12 @@ view_change_askers(const struct pbft *r, uint64_t view)
 	return column_at_least(COLUMN(r->asked, r->me.config.replicas_count), view);
 }
 
-/* More time does not cure a wrong clock, though its primary sends heartbeats. */
+/* More time cures neither a wrong clock nor a bad MAC, though the primary sends heartbeats. */
 static uint64_t
 timeout_ns(const struct pbft *r)
 {
 	uint32_t doublings = r->backoff.doublings;
-	if (doublings > HEARTBEAT_BACKOFF_FREE && r->active && r->untimely > r->committed)
+	if (doublings > HEARTBEAT_BACKOFF_FREE && r->active && r->refused > r->committed)
 		doublings = HEARTBEAT_BACKOFF_FREE;
 	return heartbeat_timeout_ns(
 	    &r->heartbeat, doublings, COLUMN(r->asked, r->me.config.replicas_count));
@@ -121,18 +121,10 @@ patience_ends(const struct pbft *r)
 	return at_ns;
 }
 
-static uint64_t
-watch_ends(const struct pbft *r)
-{
-	return r->me.config.watch_primary && r->active && !replica_leads(r) && !r->silent
-		   ? r->watch_ns + r->me.config.view_timeout_ns
-		   : TIME_NEVER;
-}
-
 uint64_t
 view_change_deadline(const struct pbft *r)
 {
-	return min_u64(patience_ends(r), watch_ends(r));
+	return patience_ends(r);
 }
 
 /* What this instance has decided is not executed, for a sibling's slots are missing. */
@@ -148,32 +140,6 @@ siblings_are_late(const struct pbft *r)
 {
 	return siblings_are_waited_for(r) &&
 	       r->me.now_ns - r->executed_ns >= r->me.config.view_timeout_ns / 4;
-}
-
-/*
- * A primary that stays just inside the timeout (Aardvark, NSDI'09, section 4.2):
- * with work waiting all the time, a view must do at least half of what the best
- * of the last views did.
- */
-static void
-watch_judge(struct pbft *r, struct outbox *out)
-{
-	uint64_t span = r->me.now_ns - r->watch_ns;
-	uint64_t done = r->operations - r->watch_executed;
-	uint64_t rate = span > 0 ? done * 1000000000ull / span : 0;
-	uint64_t best = 0;
-	for (uint32_t i = 0; i < 4; i++)
-		best = r->watch_rates[i] > best ? r->watch_rates[i] : best;
-	/* One that keeps up leaves nobody waiting for so long, but for its siblings' fault. */
-	bool busy = r->requests.pool.count > 0 && !siblings_are_waited_for(r) &&
-		    r->me.now_ns - r->requests.head_ns >= r->me.config.view_timeout_ns / 8;
-	r->watch_ns = r->me.now_ns;
-	r->watch_executed = r->operations;
-	if (rate > r->watch_rate)
-		r->watch_rate = rate;
-	if (busy && best > 0 && rate < best / 2)
-		view_change_begin(r, r->me.view + 1,
-		    "leaves view %lu for %lu, executed %lu: its primary is slow", out);
 }
 
 void
@@ -194,10 +160,7 @@ view_change_on_timer(struct pbft *r, struct outbox *out)
 		    r->active ? "leaves view %lu for %lu, executed %lu: a request waits too long"
 			      : "leaves view %lu for %lu, executed %lu: its primary made none",
 		    out);
-		return;
 	}
-	if (watch_ends(r) <= r->me.now_ns)
-		watch_judge(r, out);
 }
 
 /* ---- leaving a view --------------------------------------------------------- */
@@ -207,8 +170,8 @@ view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbo
 {
 	check(view > r->me.view);
 	outbox_note(out, cause, r->me.view, view, r->executed);
-	r->watch_rates[r->me.view % 4] = r->watch_rate;
-	r->watch_rate = 0;
+	if (r->active && !resignation_ends(&r->heartbeat.resignation, &r->me, r->me.view))
+		signing_on_failure(&r->signing, &r->requests, r->backoff.doublings, out);
 	r->me.view = view;
 	r->active = false;
 	r->full_ns = 0;

@@ -23,8 +23,9 @@ patience_ends(const struct zyzzyva *r)
 {
 	uint64_t at_ns = TIME_NEVER;
 	uint32_t doublings = r->backoff.doublings;
-	/* More time does not cure a wrong clock, though its primary sends heartbeats. */
-	if (doublings > HEARTBEAT_BACKOFF_FREE && r->active && r->untimely > r->top)
+	/* More time cures neither a wrong clock nor a bad MAC, though the primary sends heartbeats.
+	 */
+	if (doublings > HEARTBEAT_BACKOFF_FREE && r->active && r->refused > r->top)
 		doublings = HEARTBEAT_BACKOFF_FREE;
 	uint64_t wait_ns = heartbeat_timeout_ns(&r->heartbeat, doublings, replica_asked(r));
 	if (r->silent || r->moving || r->stranded)

@@ -37,6 +37,8 @@ leave_begin(struct zyzzyva *r, uint64_t view, const char *cause, struct outbox *
 {
 	check(view > r->me.view);
 	outbox_note(out, cause, r->me.view, view, r->executed);
+	if (r->active && !resignation_ends(&r->heartbeat.resignation, &r->me, r->me.view))
+		signing_on_failure(&r->signing, &r->requests, r->backoff.doublings, out);
 	r->me.view = view;
 	r->unkept |= NEWS_STAND;
 	/* "stops accepting any messages other than [...] view changes": nothing is stated of

@@ -163,8 +163,8 @@ order_keep(struct zyzzyva *r, struct slot *s, const struct event *event, struct 
 	s->order = *m->header;
 	memcpy(ledger_proof(r, s), m->proof, r->proof_size);
 	s->vouched = m->own || requests_hold(&r->requests, &batch, out);
-	if (!s->vouched && r->requests.untimely)
-		r->untimely = max_u64(r->untimely, s->seq);
+	if (!s->vouched)
+		r->refused = max_u64(r->refused, s->seq);
 	return true;
 }
 

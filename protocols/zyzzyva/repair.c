@@ -106,6 +106,7 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	r->tick_at_ns = r->quiet > ZYZZYVA_TICKS_QUIET ? TIME_NEVER : r->me.now_ns + r->tick_ns;
 	if (needed || r->tick % ZYZZYVA_TICKS_IDLE == 0)
 		r->status_due = true;
+	signing_tick(&r->signing, &r->requests, moved, out);
 	heartbeat_tick(
 	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	if (replica_speaks(r) && replica_leads(r) && heartbeat_disk_is_slow(&r->heartbeat))

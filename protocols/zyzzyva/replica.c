@@ -47,13 +47,20 @@ init(void *self, const struct protocol_config *config)
 
 /* ---- events -------------------------------------------------------------------- */
 
+static void
+on_complaint(struct zyzzyva *r, const struct message *m, struct outbox *out)
+{
+	if (signing_on_complaint(&r->signing, &r->requests, m->header))
+		requests_on_complaint(&r->requests, m, out);
+}
+
 /* clang-format off */
 #define MESSAGES(ROW) \
 	ROW(MESSAGE_REQUEST, NULL, FROM_ANYONE, BODY_ANY, \
 	    requests_screen(&r->requests, m, claims), relay_on_client(r, m, out), IGNORED) \
 	ROW(BFT_COMPLAINT, NULL, FROM_ANYONE, BODY_ANY, \
-	    requests_screen_complaint(&r->requests, m, claims), \
-	    requests_on_complaint(&r->requests, m, out), IGNORED) \
+	    signing_screen(&r->requests, m, claims), \
+	    on_complaint(r, m, out), IGNORED) \
 	ROW(BFT_CHECKPOINT, NULL, FROM_SIGNER, sizeof(struct checkpoint_pair), \
 	    stability_screen(r, m), stability_on_message(r, m, out), IGNORED) \
 	ROW(ZYZZYVA_ORDER_REQ, "ORDER-REQ", FROM_ANYONE, BODY_ANY, orders_screen(r, m, claims), \

@@ -21,6 +21,7 @@
 #include "protocols/bft/endorsements.h"
 #include "protocols/bft/heartbeat.h"
 #include "protocols/bft/questions.h"
+#include "protocols/bft/signing.h"
 #include "protocols/common/replies.h"
 #include "protocols/zyzzyva/decide.h"
 #include "protocols/zyzzyva/mutant.h"
@@ -228,7 +229,7 @@ struct zyzzyva {
 	/* Timers. */
 	uint64_t progress_ns;  /* when the lowest unaccepted seq became that */
 	uint64_t lost_ticks;   /* ticks for which the primary's own ORDER-REQ has not come back */
-	uint64_t untimely;     /* the last batch of this view that was refused for its time */
+	uint64_t refused;      /* the last batch of this view that was refused: time or MACs */
 	uint64_t full_ns;      /* when q VIEW-CHANGEs for the view were in; 0: not yet */
 	uint64_t uncovered_ns; /* since when there has been more */
 	uint64_t doubt;	       /* a client does not believe in this seq; settled: <= certified */
@@ -309,6 +310,7 @@ struct zyzzyva {
 	struct endorsements endorsements;
 	struct peer peers[BFT_REPLICAS_MAX];
 	struct heartbeat heartbeat;
+	struct signing signing;
 	struct slot *slots;
 	struct statement *statements; /* slot * n + replica */
 	uint8_t *proofs;	      /* of `order`: slots_count * proof_size */

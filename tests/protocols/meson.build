@@ -11,6 +11,7 @@ protocol_link_args = {}
 #   judges_time true if backups check the leader's clock: the mutants of that rule must be caught
 #   unawaited   the oracle that must notice messages that do not wait for the disk
 mode_settings = {}
+attacked_modes = []  # the Byzantine ones
 
 foreach folder : protocol_folders
   if fs.exists(folder / 'meson.build')
@@ -55,6 +56,13 @@ foreach mode : modes
     # Journals fill up. Sanitizers see the same code in the other runs.
     runs += {'full': runs['power'] + ['--checkpoint-interval', '8', '--batch', '1',
       '--ops', settings.get('full_ops', 2000).to_string()]}
+  endif
+  if mode in attacked_modes
+    # One seed for each strategy.
+    runs += {'attacks': ['--faults', 'attacks', '--first', '14', '--seeds', '7']}
+  endif
+  if mode in attacked_modes and unsanitized
+    runs += {'attacked_reads': ['--attack', 'reads', '--seeds', '4']}
   endif
   foreach kind, arguments : runs
     if kind not in settings.get('omit', [])

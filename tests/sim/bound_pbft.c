@@ -42,16 +42,18 @@ prepared_note(struct oracle *o, uint16_t node, const struct message_header *h)
 	*votes_word(&o->votes, with_seq(whose, 0)) = packet_hash(h->digest, DIGEST_SIZE);
 }
 
+/* A batch of a later view than `view` takes its place, even if that COMMIT never left. */
 static bool
-prepared_told(
-    const struct message *m, const struct view_change_head *head, uint64_t seq, uint64_t digest)
+prepared_told(const struct message *m, const struct view_change_head *head, uint64_t seq,
+    uint64_t view, uint64_t digest)
 {
 	const uint8_t *at =
 	    m->body + sizeof(*head) + head->checkpoints_count * sizeof(struct view_change_entry);
 	for (uint32_t i = 0; i < head->prepared_count; i++) {
 		struct view_change_entry e;
 		memcpy(&e, at + i * sizeof(e), sizeof(e));
-		if (e.seq == seq && packet_hash(e.digest32, DIGEST_SIZE) == digest)
+		if (e.seq == seq &&
+		    (e.view > view || packet_hash(e.digest32, DIGEST_SIZE) == digest))
 			return true;
 	}
 	return false;
@@ -71,7 +73,8 @@ change_judge(struct oracle *o, uint16_t node, const struct message *m)
 		uint64_t view = *votes_word(&o->votes, whose);
 		uint64_t digest = *votes_word(&o->votes, with_seq(whose, 0));
 		/* It may be said again when the view has come, and more was prepared there. */
-		if (view != 0 && view <= m->header->view && !prepared_told(m, &head, seq, digest))
+		if (view != 0 && view <= m->header->view &&
+		    !prepared_told(m, &head, seq, view - 1, digest))
 			sim_fail(o->sim,
 			    "view change: replica %u prepared %" PRIu64 " in view %" PRIu64
 			    " of instance %u, and does not tell of it",

@@ -53,6 +53,8 @@ epochs_refusal(const struct sim_config *config)
 		return "give a number of changes from 1 to 8";
 	if (!is_replicated(&config->protocol))
 		return "this mode has no members to change; give a replicated one";
+	if (config->preset == PRESET_ATTACKS)
+		return "an attack plays one epoch; give other --faults";
 	if (preset_is_swarm(config->preset))
 		return "a swarm plays one epoch; give other --faults";
 	if (config->workload != SIM_MIX || config->options.scenario != NULL || !config->drawn)

@@ -83,6 +83,7 @@ static const char *const preset_names[PRESETS_COUNT] = {
     [PRESET_ALL] = "all",
     [PRESET_SWARM] = "swarm",
     [PRESET_SWARM_LIES] = "swarm-lies",
+    [PRESET_ATTACKS] = "attacks",
 };
 
 static const char *const cue_names[CUES_COUNT] = {

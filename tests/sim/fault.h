@@ -145,6 +145,7 @@ enum preset {
 	PRESET_ALL,
 	PRESET_SWARM,	   /* any subset of all faults but lies, on cues (swarm.h) */
 	PRESET_SWARM_LIES, /* the same, with liars that cooperate */
+	PRESET_ATTACKS,	   /* faulty nodes with a goal, at full load (attack.h) */
 	PRESETS_COUNT,
 };
 

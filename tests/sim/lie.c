@@ -344,7 +344,7 @@ lie_make(struct sim_node *node, const struct send *send, uint16_t to, const stru
 	    (f->kind == FAULT_HIDE && !hide_shows(f, to, word)) ||
 	    !lie_open(node->sim, &copy, send->header, send->header->size))
 		return NULL;
-	copy.flags = send->flags & SEND_DIGEST;
+	copy.flags = send->flags & (SEND_DIGEST | SEND_BATCH);
 	/* One that was changed before for all, or else hidden from some. */
 	if (send->header->proof == PROOF_COUNTER && word >> 40 & 1)
 		return packet_make(send->header, send->header->size);
@@ -355,9 +355,8 @@ lie_make(struct sim_node *node, const struct send *send, uint16_t to, const stru
 	return p;
 }
 
-/* A whole message, in one piece or in segments of an id of their own. */
-static void
-whole_send(struct sim_node *node, uint16_t to, struct packet *p)
+void
+lie_send_whole(struct sim_node *node, uint16_t to, struct packet *p)
 {
 	struct sim *sim = node->sim;
 	uint32_t slice = segment_slice(sim->plan.envelope_size);
@@ -401,11 +400,11 @@ lie_deliver(
 	}
 	for (uint32_t i = 0; p != NULL && f->kind == FAULT_FLOOD && i < FLOOD_COUNT; i++) {
 		p->references++;
-		whole_send(node, to, p);
+		lie_send_whole(node, to, p);
 	}
 	node->sim->late_ns = f->kind == FAULT_LATE ? f->amount : 0;
 	if (p != NULL)
-		whole_send(node, to, p);
+		lie_send_whole(node, to, p);
 	node->sim->late_ns = 0;
 }
 
@@ -642,6 +641,6 @@ lie_invent(struct sim_node *node, const struct fault *fault, uint64_t number)
 	to = word & 1 ? to : to & random_mix(word);
 	for (; to != 0; to &= to - 1) {
 		uint16_t one = (uint16_t)__builtin_ctzll(to);
-		whole_send(node, one, lie_seal(node, &letter, one, 0));
+		lie_send_whole(node, one, lie_seal(node, &letter, one, 0));
 	}
 }

@@ -4,6 +4,8 @@ sim_library_sources = files(
   'app_clock.c',
   'app_image.c',
   'app_watch.c',
+  'attack.c',
+  '../../protocols/attack/strategy.c',
   'bound_hotstuff.c',
   'bound_minbft.c',
   'bound_neobft.c',

@@ -59,6 +59,11 @@ mix_next(struct workload *w, uint32_t slot, struct workload_op *out)
 	struct kv_op op = {.key = key, .key_size = KEY_SIZE, .value = m->value};
 	op.kind = (enum kv_kind)kinds[random_below(&s->random, sizeof(kinds))];
 	s->key = (uint32_t)random_below(&s->random, m->config.keys_count);
+	if (m->config.toggles) {
+		s->key = 0;
+		op.kind = s->kind == KV_PUT ? KV_DELETE : KV_PUT;
+		op.kind = slot == 0 ? op.kind : KV_GET;
+	}
 	if (op.kind == KV_CAS && s->seen_size == 0)
 		op.kind = KV_GET;
 	if (op.kind == KV_CAS) {

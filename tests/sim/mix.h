@@ -14,6 +14,7 @@ struct mix_config {
 	uint16_t slot_first;
 	uint32_t slots_count;
 	uint32_t keys_count;
+	bool toggles;		 /* one key is put, deleted and often read, so that results recur */
 	uint32_t value_size_max; /* bytes */
 	uint32_t result_size_max;
 };

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "app_watch.h"
+#include "attack.h"
 #include "invariants.h"
 #include "mix.h"
 #include "sim_network.h"
@@ -86,6 +87,7 @@ workload_make(struct sim *sim, uint16_t index)
 	    .slots_count = plain.slots_count,
 	    .keys_count = 1 + (uint32_t)random_below(&r, 12),
 	    .value_size_max = value_size_max,
+	    .toggles = (config->attacks >> STRATEGY_READS & 1) != 0,
 	    .result_size_max = value_size_max > VALUE_SIZE ? MIX_LARGE_SIZE : MIX_RESULT_SIZE,
 	};
 	if (config->workload == SIM_STORE)
@@ -159,7 +161,9 @@ schedule_make(struct sim *sim)
 	    .durable = sim->options.data != NULL,
 	};
 	model.quorum = (uint16_t)(model.replicas_count - model.faults);
-	if (config->schedule != NULL)
+	if (config->preset == PRESET_ATTACKS)
+		attack_schedule_draw(sim);
+	else if (config->schedule != NULL)
 		schedule_copy(&sim->schedule, config->schedule);
 	else if (preset_is_swarm(config->preset))
 		swarm_schedule_draw(sim, &model);
@@ -762,6 +766,8 @@ sim_run(const struct sim_config *config, struct sim_report *report)
 	memset(&sim, 0, sizeof(sim));
 	memset(report, 0, sizeof(*report));
 	sim.config = preset_is_swarm(config->preset) ? swarm_configure(config) : config;
+	if (config->preset == PRESET_ATTACKS)
+		sim.config = attack_configure(config);
 	sim.report = report;
 	sim.hash = config->seed;
 	if (setjmp(sim.escape) == 0) {

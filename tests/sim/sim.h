@@ -168,7 +168,8 @@ struct sim_config {
 	struct options options; /* the engine's, resolved */
 	uint64_t seed;
 	enum preset preset;
-	uint32_t plot; /* see struct fault_model */
+	uint32_t plot;	  /* see struct fault_model */
+	uint32_t attacks; /* of PRESET_ATTACKS: mask of enum strategy_kind; 0: drawn */
 	enum sim_workload workload;
 	uint32_t value_size_max;	       /* bytes, of the mix; 0: drawn */
 	uint64_t operations;		       /* asked for in all, by all clients; 0: drawn */
@@ -214,6 +215,10 @@ struct sim_report {
 	bool undecided;			    /* neither search nor witness could judge the history */
 	uint64_t faults[FAULT_KINDS_COUNT]; /* how often each struck */
 	uint64_t epochs[EPOCHS_COUNTS];
+	/* Of PRESET_ATTACKS. */
+	uint32_t attacks;	     /* mask of enum strategy_kind */
+	uint64_t throughput_percent; /* of that before the attack */
+	uint64_t wait_ns_max;	     /* of any correct client */
 };
 
 /* Pointers from one unit of a node to another: what is given takes a while to be seen. */
@@ -323,6 +328,7 @@ struct sim_service {
 	uint64_t answered;    /* operations so far */
 	uint64_t answered_ns; /* the last answer, or the last moment without an open request */
 	uint64_t ready_ns;    /* the same, or the last moment at which a replica was catching up */
+	uint32_t doublings;   /* of the view timeout, where a mode has no limit to them */
 	uint64_t impaired;    /* nodes that are up but may be unable to lead, mask */
 };
 
@@ -411,6 +417,8 @@ uint64_t sim_next_ns(const struct sim *sim);
 bool sim_event(struct sim *sim, uint64_t until_ns);
 /* Judges the bound on the time without service; called before each event. */
 void sim_service_follow(struct sim *sim);
+/* That bound in view timeouts, with so many faulty nodes and timeouts that have not grown. */
+uint64_t sim_service_timeouts(uint32_t faulty);
 /* The leader of the first instance, in the highest view that f + 1 correct replicas reached. */
 uint16_t sim_leader(const struct sim *sim);
 /* The leader of that view; where leaders are elected, the latest one that a replica knows. */
@@ -611,6 +619,8 @@ bool lie_open(const struct sim *sim, struct lie_letter *letter, const void *data
 struct packet *lie_seal(
     struct sim_node *node, struct lie_letter *letter, uint16_t to, uint16_t client);
 
+/* Sends a message in one piece, or in segments of an id of their own. Takes over one reference. */
+void lie_send_whole(struct sim_node *node, uint16_t to, struct packet *p);
 /* Changes a message that will have its sender's trusted counter, before it is sealed. */
 void lie_counted(struct sim_node *node, struct send *send);
 /* True: the send was replaced; nothing more is to be done with it. */

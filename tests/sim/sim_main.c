@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "app_watch.h"
+#include "attack.h"
 #include "conditions.h"
 #include "config/modes_json.h"
 #include "engine/apps/app_file.h"
@@ -93,7 +94,9 @@ static const char usage[] =
     "                       (network, liars), twins, plots (restarts in turn, former\n"
     "                       lives), power (of replicas with a disk), disk (that is\n"
     "                       damaged, too), all, swarm (any subset of faults, on cues, with\n"
-    "                       small capacities), or swarm-lies (and liars) (all)\n"
+    "                       small capacities), swarm-lies (and liars), or attacks (all)\n"
+    "      --attack NAME    of --faults attacks, and repeatable: slow, censor, dark,\n"
+    "                       equivocate, reads, macs or macs-backups\n"
     "      --network NAME|FILE  rack, region, world or a scenario "
     "(docs/measuring/network-model.md)\n"
     "                       in place of the drawn delays; the number of replicas is not drawn\n"
@@ -180,6 +183,7 @@ enum {
 	KEY_UNTIL_FAILURE,
 	KEY_MODES,
 	KEY_PRESETS,
+	KEY_ATTACK,
 	KEY_GRACE,
 	KEY_CONDITIONS,
 	KEY_EPOCHS,
@@ -216,6 +220,7 @@ static const struct option longs[] = {
     {"until-failure", no_argument, NULL, KEY_UNTIL_FAILURE},
     {"modes", optional_argument, NULL, KEY_MODES},
     {"presets", no_argument, NULL, KEY_PRESETS},
+    {"attack", required_argument, NULL, KEY_ATTACK},
     {"grace", required_argument, NULL, KEY_GRACE},
     {"conditions", no_argument, NULL, KEY_CONDITIONS},
     {"epochs", required_argument, NULL, KEY_EPOCHS},
@@ -380,12 +385,14 @@ option_of_run(struct command *c, int key)
 			return true;
 		fprintf(stderr,
 		    "oskr-sim: bad value '%s' for --faults: give none, loss, crash, byzantine, "
-		    "twins, plots, power, disk, all, swarm or swarm-lies\n",
+		    "twins, plots, power, disk, all, swarm, swarm-lies or attacks\n",
 		    optarg);
 		return false;
 	case KEY_DISK:
 		c->disk = true;
 		return true;
+	case KEY_ATTACK:
+		return attack_parse(&c->config, optarg);
 	case KEY_PRESETS:
 		c->lists_presets = true;
 		return true;
@@ -577,7 +584,7 @@ command_resolve(struct command *c)
 	}
 	if (sim_options(&c->config, c->engine_count, c->engine, &error) &&
 	    sim_network_check(&c->config, &error))
-		return epochs_resolve(c);
+		return attack_check(&c->config) && epochs_resolve(c);
 	fprintf(stderr, "%s\n", error.text);
 	return false;
 }
@@ -706,7 +713,7 @@ failure_explain(const struct command *c, uint64_t seed, const struct sim_report 
 	printf("  %s\n", report->violation);
 	/* An application that is wrong is so whatever the faults; perhaps not twice alike. */
 	bool own = strncmp(report->violation, "application: ", 13) == 0;
-	if (c->shrink_runs > 0 && (!own || c->record != NULL)) {
+	if (c->shrink_runs > 0 && report->attacks == 0 && (!own || c->record != NULL)) {
 		struct sim_config config = c->config;
 		config.seed = seed;
 		uint32_t runs = shrink(&config, &shortest, c->shrink_runs);
@@ -795,6 +802,8 @@ presets_print(const struct sim_protocol *p)
 	for (enum preset i = PRESET_NONE; i < PRESETS_COUNT; i++) {
 		if ((i == PRESET_TWINS || i == PRESET_PLOTS) && !p->byzantine)
 			continue;
+		if (i == PRESET_ATTACKS && !attack_applies(p))
+			continue;
 		if ((i == PRESET_POWER || i == PRESET_DISK) &&
 		    (p->protocol->flags & PROTOCOL_DURABLE) == 0)
 			continue;
@@ -823,6 +832,8 @@ runs_make(struct command *c)
 		sim_run(&config, &report);
 		campaign_add(&all, &report);
 		run_print(c, config.seed, &report);
+		if (!c->quiet || report.failed)
+			attack_print(&report);
 		if (report.failed && c->replay != NULL)
 			printf("  %s\n", report.violation);
 		else if (report.failed)

@@ -36,13 +36,21 @@ core_catches_up(const struct sim *sim)
 	return sim_recovers(sim);
 }
 
+uint64_t
+sim_service_timeouts(uint32_t faulty)
+{
+	return SERVICE_TIMEOUTS + LEADER_TIMEOUTS * ((1ull << faulty) - 1);
+}
+
 static uint64_t
 timeouts_max(const struct sim *sim)
 {
 	uint64_t replicas = (1ull << sim->replicas_count) - 1;
 	int faulty = __builtin_popcountll((replicas & ~sim->core) | sim->service.impaired);
 	uint64_t liars = (uint64_t)__builtin_popcountll(replicas & sim->liars);
-	return SERVICE_TIMEOUTS + LIAR_TIMEOUTS * liars + LEADER_TIMEOUTS * ((1ull << faulty) - 1);
+	uint64_t longest = 1ull << sim->service.doublings;
+	return sim_service_timeouts((uint32_t)faulty) +
+	       (longest > LIAR_TIMEOUTS ? longest : LIAR_TIMEOUTS) * liars;
 }
 
 void

@@ -57,3 +57,4 @@ foreach name : ['slow_disks', 'slow_voter']
   test('hotstuff_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
     suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 endforeach
+attacked_modes += ['hotstuff', 'hotstuff2']

@@ -12,3 +12,10 @@ test('minbft_faults',
   executable('minbft_faults', 'scenarios.c', kwargs: sim_build,
     link_args: '-Wl,--wrap=lie_counted'),
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)
+
+# A compaction directly after a restart, twice; a lying primary with the timeout of a long outage.
+foreach name : ['batch_forgotten', 'view_forgotten', 'liar_after_outage']
+  test('minbft_' + name, sim_here, args: ['--replay', files(name + '.schedule')],
+    suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+endforeach
+attacked_modes += 'minbft-simulated'

@@ -11,3 +11,4 @@ protocol_mutants += {
 
 test('neobft_faults', executable('neobft_faults', 'scenarios.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 900, env: untouched)
+attacked_modes += 'neobft'

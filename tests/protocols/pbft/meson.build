@@ -28,3 +28,7 @@ test('outages_pbft', executable('unit_outages_pbft', 'unit_outages.c', kwargs: s
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)
 test('stride_pbft', executable('unit_stride_pbft', 'unit_stride.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)
+# A VIEW-CHANGE reports a batch whose COMMIT never left.
+test('pbft_commit_unsent', sim_here, args: ['--replay', files('commit_unsent.schedule')],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
+attacked_modes += 'pbft'

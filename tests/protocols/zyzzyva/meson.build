@@ -25,3 +25,4 @@ protocol_link_args += {'mutants_zyzzyva': '-Wl,--wrap=session_open'}
 
 test('outages_zyzzyva', executable('unit_outages_zyzzyva', 'unit_outages.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)
+attacked_modes += 'zyzzyva'

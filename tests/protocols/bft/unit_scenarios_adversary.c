@@ -1,0 +1,393 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Faulty nodes with a goal, driven by hand: f = 1, default timeouts, a quick network. */
+#include "tests/support/scenario_rig.h"
+
+#include "engine/api/outline.h"
+#include "engine/kv/kv_op.h"
+#include "protocols/pbft/replica.h"
+#include "tests/sim/sim_modes.h"
+
+enum { WRITER = 4, READER = 5, TWIN = 6, HELD_MAX = 4096, LARGE_SIZE = 200000 };
+
+static struct {
+	struct sim_config config;
+	struct sim_settings settings;
+	struct sim_surroundings around;
+	struct sim_script script;
+	struct schedule schedule;
+	struct sim *sim;
+	bool forging;
+	enum kv_kind next_kind;
+	uint64_t late_all;     /* replicas whose messages from other replicas are held */
+	uint64_t late_commits; /* replicas whose COMMITs from others are held */
+	uint64_t late_replies; /* replicas whose replies to the reader are held */
+	uint32_t held_count;
+	struct sim_passage held[HELD_MAX];
+	uint8_t truth32[32];
+	uint32_t altered;
+} rig;
+
+static void
+ignore(void *self, struct sim *sim)
+{
+	(void)self;
+	(void)sim;
+}
+
+static void
+rig_open(const char *mode, uint32_t clients, struct fault lie)
+{
+	struct sim_config *c = &rig.config;
+	memset(&rig, 0, sizeof(rig));
+	CU_ASSERT_FATAL(sim_config_make(c, mode, 1));
+	rig.settings = (struct sim_settings){.checkpoint_interval = 8, .view_timeout_ns = 250 * MS};
+	rig.around = (struct sim_surroundings){.delay_min_ns = 20000,
+	    .delay_spread_ns = 20000,
+	    .service_ns = 2000,
+	    .horizon_ns = FAULT_NEVER / 2,
+	    .client_nodes = 2,
+	    .fifo = true,
+	    .disk_ns = 50000,
+	    .polls_back_off = true};
+	c->options.clients = clients;
+	c->options.window = 4;
+	c->options.adaptive = true;
+	c->options.mtu = 9000;
+	c->preset = PRESET_NONE;
+	c->value_size_max = 64;
+	c->drawn = false;
+	c->operations = 1;
+	c->audit_every = 64;
+	c->settings = &rig.settings;
+	c->around = &rig.around;
+	c->schedule = &rig.schedule;
+	schedule_init(&rig.schedule);
+	lie.end_ns = FAULT_NEVER;
+	if (lie.from != 0)
+		schedule_add(&rig.schedule, &lie);
+}
+
+static void
+rig_run(void (*drive)(struct sim *), bool (*message)(void *, struct sim *, struct sim_passage *))
+{
+	struct sim_report report;
+	rig.script = (struct sim_script){NULL, message, ignore, ignore};
+	rig.config.script = message != NULL ? &rig.script : NULL;
+	rig.config.drive = drive;
+	sim_run(&rig.config, &report);
+	schedule_free(&rig.schedule);
+	CU_ASSERT_FALSE(report.failed);
+	if (report.failed)
+		printf("\n    %s\n", report.violation);
+}
+
+static void
+pass(struct sim *sim, uint64_t span_ns)
+{
+	uint64_t end_ns = sim->now_ns + span_ns;
+	while (sim_event(sim, end_ns))
+		;
+	sim->now_ns = end_ns;
+}
+
+static void
+allow(struct sim *sim, uint16_t node, uint64_t count)
+{
+	sim->operations = sim->oracle.asked + count;
+	node_wake(&sim->nodes[node]);
+}
+
+static const struct message_header *
+header_of(const struct sim_passage *p)
+{
+	return (const void *)p->packet->data;
+}
+
+/* ---- Equal values from different moments -------------------------------------------------- */
+
+static bool
+is_late(const struct sim_passage *p)
+{
+	if (p->from == WRITER || p->from == READER)
+		return false;
+	bool commit = header_of(p)->type == PBFT_COMMIT && header_of(p)->seq > 1;
+	return (rig.late_all & R(p->to)) != 0 || (commit && (rig.late_commits & R(p->to)) != 0) ||
+	       (p->to == READER && (rig.late_replies & R(p->from)) != 0);
+}
+
+static bool
+late_hold(void *self, struct sim *sim, struct sim_passage *p)
+{
+	ignore(self, sim);
+	if (!is_late(p))
+		return true;
+	check(rig.held_count < HELD_MAX);
+	p->packet->references++;
+	rig.held[rig.held_count++] = *p;
+	return false;
+}
+
+static void
+late_release(struct sim *sim)
+{
+	uint32_t kept = 0;
+	for (uint32_t i = 0; i < rig.held_count; i++) {
+		if (is_late(&rig.held[i]))
+			rig.held[kept++] = rig.held[i];
+		else
+			link_pass(sim, rig.held[i].from, rig.held[i].to, rig.held[i].packet);
+	}
+	rig.held_count = kept;
+	pass(sim, 2 * MS);
+}
+
+static void
+lock_next(struct workload *w, uint32_t slot, struct workload_op *out)
+{
+	struct kv_op op = {.kind = rig.next_kind,
+	    .key = (const uint8_t *)"lock",
+	    .key_size = 4,
+	    .value = (const uint8_t *)"heldheld",
+	    .value_size = rig.next_kind == KV_PUT ? 8 : 0};
+	(void)w;
+	out->size = kv_op_encode(&op, out->data, out->capacity);
+	out->read_only = op.kind == KV_GET;
+	oracle_asked(&rig.sim->oracle, slot, out);
+}
+
+static void
+lock_ask(struct sim *sim, uint16_t node, enum kv_kind kind)
+{
+	CU_ASSERT(client_quiet(sim->nodes[node].client));
+	rig.sim = sim;
+	rig.next_kind = kind;
+	sim->nodes[node].workload->next = lock_next;
+	allow(sim, node, 1);
+	pass(sim, 2 * MS);
+}
+
+/* The first GET hears replica 1 before the PUT, and two after the DELETE. The second hears others.
+ */
+static void
+inversion_drive(struct sim *sim)
+{
+	sim->operations = 0;
+	pass(sim, 200 * MS);
+	rig.late_all = R(1);
+	lock_ask(sim, WRITER, KV_PUT);
+	rig.late_all = R(1) | R(TWIN);
+	rig.late_commits = R(1) | R(2);
+	lock_ask(sim, WRITER, KV_DELETE);
+	rig.late_replies = R(2) | R(TWIN);
+	lock_ask(sim, READER, KV_GET);
+	rig.late_all = R(TWIN);
+	late_release(sim);
+	rig.late_replies = R(0) | R(3);
+	lock_ask(sim, READER, KV_GET);
+	rig.late_all = rig.late_commits = rig.late_replies = 0;
+	late_release(sim);
+	sim->around.horizon_ns = sim->now_ns;
+}
+
+static void
+a_deleted_value_does_not_return(void)
+{
+	for (uint32_t disk = 0; disk <= 1; disk++) {
+		rig_open(
+		    "pbft", 2, (struct fault){.kind = FAULT_TWIN, .from = R(3), .to = R(TWIN)});
+		rig.settings.reads = true;
+		rig.config.options.data = disk ? "disk" : NULL;
+		rig_run(inversion_drive, late_hold);
+	}
+}
+
+/* ---- Two batches in every slot ------------------------------------------------------------ */
+
+/* Only replica 3 prepares anything, and no new view hears of it. */
+static bool
+votes_lose(void *self, struct sim *sim, struct sim_passage *p)
+{
+	uint8_t type = header_of(p)->type;
+	(void)self;
+	if (rig.forging || sim->now_ns >= sim->around.horizon_ns)
+		return rig.forging || p->from != 0;
+	if (type == PBFT_PREPARE || type == PBFT_COMMIT || type == PBFT_ACCEPTED)
+		return p->to == 3;
+	return type != PBFT_PRE_PREPARE && !(type == PBFT_VIEW_CHANGE && p->from == 3);
+}
+
+static struct lie_letter
+letter_open(struct sim *sim, struct message_header h)
+{
+	struct lie_letter letter;
+	h.size = sizeof(h);
+	h.cluster = sim->plan.protocol.cluster;
+	h.protocol = sim->plan.protocol.protocol;
+	h.version = MESSAGE_VERSION;
+	check(lie_open(sim, &letter, &h, sizeof(h)));
+	letter.proof = PROOF_VECTOR;
+	return letter;
+}
+
+static void
+window_fill(struct sim *sim, uint64_t view)
+{
+	static uint8_t value[LARGE_SIZE];
+	struct sim_node *liar = &sim->nodes[0];
+	struct kv_op op = {.kind = KV_PUT,
+	    .key = (const uint8_t *)"huge",
+	    .key_size = 4,
+	    .value = value,
+	    .value_size = sizeof(value)};
+	struct lie_letter l =
+	    letter_open(sim, (struct message_header){.type = MESSAGE_REQUEST, .seq = 1});
+	l.body_size = kv_op_encode(&op, l.body, sim->message_room);
+	struct packet *request = lie_seal(&sim->nodes[WRITER], &l, 0, 0);
+	for (uint64_t seq = 1; seq <= 2ULL * rig.settings.checkpoint_interval; seq++) {
+		l = letter_open(sim,
+		    (struct message_header){.type = PBFT_PRE_PREPARE, .view = view, .seq = seq});
+		l.body_size = BATCH_TIME_SIZE + batch_padded(request->size);
+		memset(l.body, 0, l.body_size);
+		batch_time_write(l.body, node_wall_us(&sim->nodes[3]));
+		memcpy(l.body + BATCH_TIME_SIZE, request->data, request->size);
+		rig.forging = true;
+		for (uint16_t to = view == 0 ? 2 : 3; to < 4; to++)
+			lie_send_whole(liar, to, lie_seal(liar, &l, to, 0));
+		l.header->type = PBFT_PREPARE;
+		l.body_size = 0;
+		lie_send_whole(liar, 3, lie_seal(liar, &l, 3, 0));
+		rig.forging = false;
+		pass(sim, 2 * MS);
+	}
+	packet_release(request);
+}
+
+static void
+journal_drive(struct sim *sim)
+{
+	const struct pbft *victim = node_machine(&sim->nodes[3], 0);
+	struct replica *r = sim->nodes[3].replica;
+	sim->operations = 0;
+	pass(sim, 100 * MS);
+	window_fill(sim, 0);
+	allow(sim, READER, 1);
+	while ((victim->me.view < 4 || !victim->active) && sim->now_ns < 20000 * MS)
+		pass(sim, 10 * MS);
+	window_fill(sim, 4);
+	CU_ASSERT(victim->slots[2].banks[0].size > LARGE_SIZE &&
+		  victim->slots[2].banks[1].size > LARGE_SIZE);
+	CU_ASSERT(restating_measure(r->shard).bytes <= journal_size(r->archive.journal) / 8 * 3);
+	sim_fault_add(
+	    sim, &(struct fault){.kind = FAULT_POWER, .from = R(3), .end_ns = sim->now_ns + MS});
+	sim->around.horizon_ns = sim->now_ns + MS;
+}
+
+static void
+a_primary_cannot_fill_a_journal(void)
+{
+	rig_open("pbft", 2, (struct fault){.kind = FAULT_SILENT, .from = R(0) | R(WRITER)});
+	rig.config.options.data = "disk";
+	rig.config.options.batch = 1;
+	rig.config.value_size_max = LARGE_SIZE;
+	rig_run(journal_drive, votes_lose);
+}
+
+static void
+stride_drive(struct sim *sim)
+{
+	const struct pbft *victim = node_machine(&sim->nodes[3], 0);
+	sim->operations = 0;
+	window_fill(sim, 0);
+	for (uint64_t seq = 1; seq <= 8; seq++)
+		CU_ASSERT_EQUAL(victim->slots[seq].banks[0].full, seq % 4 == 0);
+	sim->around.horizon_ns = sim->now_ns;
+}
+
+static void
+a_primary_is_held_to_the_stride(void)
+{
+	rig_open("pbft", 2, (struct fault){.kind = FAULT_SILENT, .from = R(0) | R(WRITER)});
+	rig.config.options.large_batch_stride = 4;
+	rig.config.options.batch = 1;
+	rig.config.value_size_max = LARGE_SIZE;
+	rig_run(stride_drive, votes_lose);
+}
+
+/* ---- Busy hosts --------------------------------------------------------------------------- */
+
+/* The primary shares its core with three others, in slices of 3 ms. */
+static void
+busy_drive(struct sim *sim)
+{
+	for (uint32_t i = 0; i < 400; i++) {
+		sim_fault_add(
+		    sim, &(struct fault){
+			     .kind = FAULT_PAUSE, .from = R(0), .end_ns = sim->now_ns + 9 * MS});
+		allow(sim, WRITER, 100);
+		node_wake(&sim->nodes[READER]);
+		pass(sim, 12 * MS);
+	}
+	CU_ASSERT_EQUAL(sim->report->view_max, 0);
+	sim->around.horizon_ns = sim->now_ns;
+}
+
+static void
+a_primary_on_a_busy_host_stays(void)
+{
+	rig_open("pbft", 4, (struct fault){0});
+	rig.around.delay_min_ns = 200000;
+	rig_run(busy_drive, NULL);
+}
+
+/* ---- The liars themselves ----------------------------------------------------------------- */
+
+static bool
+outline_inspect(void *self, struct sim *sim, struct sim_passage *p)
+{
+	const struct message_header *h = header_of(p);
+	struct lie_letter letter;
+	(void)self;
+	if (p->from != 0 || h->type != PBFT_PRE_PREPARE)
+		return true;
+	if (p->to == 1)
+		memcpy(rig.truth32, h->digest, 32);
+	if (p->to != 3 || digest_equal(rig.truth32, h->digest) ||
+	    !lie_open(sim, &letter, h, h->size) || letter.flags != SEND_BATCH)
+		return true;
+	packet_release(lie_seal(&sim->nodes[0], &letter, 3, 0));
+	CU_ASSERT(digest_equal(letter.header->digest, h->digest));
+	rig.altered++;
+	return true;
+}
+
+static void
+an_altered_outline_has_a_valid_digest(void)
+{
+	uint32_t altered = 0;
+	for (uint64_t seed = 1; seed <= 20 && altered == 0; seed++) {
+		rig_open("pbft", 4,
+		    (struct fault){.kind = FAULT_BATCH,
+			.from = R(0),
+			.to = R(3),
+			.amount = 1000,
+			.type = PBFT_PRE_PREPARE});
+		rig.around.horizon_ns = 100 * MS;
+		rig.config.seed = seed;
+		rig.config.timed = true;
+		rig.config.operations = 300;
+		rig.config.value_size_max = 2000;
+		rig_run(NULL, outline_inspect);
+		altered += rig.altered;
+	}
+	CU_ASSERT(altered > 0);
+}
+
+static const struct unit_story stories[] = {
+    {"a deleted value does not return", a_deleted_value_does_not_return},
+    {"a primary cannot fill a journal", a_primary_cannot_fill_a_journal},
+    {"a primary is held to the stride", a_primary_is_held_to_the_stride},
+    {"a primary on a busy host stays", a_primary_on_a_busy_host_stays},
+    {"an altered outline has a valid digest", an_altered_outline_has_a_valid_digest},
+};
+
+UNIT_MAIN("scenarios_adversary", stories)

@@ -28,6 +28,8 @@ packages_use+=(ccache)
 packages_use+=(clang-tidy flake8 mypy)
 # An emulator of AVX-512, for CPUs without it (tests/wide.sh).
 packages_use+=(bochs bochs-term vgabios)
+# Guests with emulated NICs (tests/nic.sh), and other Debian releases (tests/debian.sh).
+packages_use+=(qemu-system-x86 kmod mmdebstrap)
 packages=("${packages_build[@]}" "${packages_use[@]}")
 # Software written for Redis (tests/programs/, whose package.json names more).
 packages_programs=(python3-rq python3-celery python3-django python3-django-redis ruby-sidekiq

@@ -46,10 +46,10 @@ inside()
 root_make()
 {
 	command -v mmdebstrap >/dev/null ||
-		refuse "mmdebstrap is missing; run: $checkout/deploy/setup.sh --programs"
+		refuse "mmdebstrap is missing; run: $checkout/deploy/setup.sh"
 	rm -rf "$root.new"
 	mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io \
-		--include=ca-certificates,qemu-system-x86,busybox-static,iproute2,kmod,dpdk,ccache \
+		--include=ca-certificates,qemu-system-x86,iproute2,kmod,dpdk,ccache,gnuplot-nox,systemd \
 		"$release" "$root.new"
 	cp /etc/hosts /etc/resolv.conf "$root.new/etc"
 	mv "$root.new" "$root"

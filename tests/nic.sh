@@ -37,7 +37,7 @@ refuse()
 	exit 2
 }
 
-# Unpacks the kernel and a few of its modules. Installing it would change how this machine boots.
+# Unpacks the kernel and a static busybox. Installing them would change how this machine boots.
 kernel_fetch()
 (
 	rm -rf "$kernel.new"
@@ -45,8 +45,10 @@ kernel_fetch()
 	cd "$kernel.new"
 	((EUID != 0)) || apt-get -qq update
 	package=$(apt-cache depends linux-image-amd64 | awk '$1 == "Depends:" && /image/ { print $2 }')
-	apt-get -qq -o APT::Sandbox::User=root download "$package"
-	dpkg-deb --fsys-tarfile ./*.deb | tar -x --exclude=gpu --exclude=sound --exclude=media \
+	apt-get -qq -o APT::Sandbox::User=root download "$package" busybox-static
+	dpkg-deb --fsys-tarfile busybox*.deb | tar -xO --wildcards '*/bin/busybox' >busybox
+	chmod +x busybox
+	dpkg-deb --fsys-tarfile linux*.deb | tar -x --exclude=gpu --exclude=sound --exclude=media \
 		--exclude=wireless --exclude=ethernet --exclude=scsi
 	rm ./*.deb
 	[[ -d lib ]] || ln -s usr/lib lib
@@ -76,7 +78,7 @@ if $all; then
 	exit $status
 fi
 PATH=$PATH:/usr/sbin
-for tool in qemu-system-x86_64 busybox depmod; do
+for tool in qemu-system-x86_64 depmod; do
 	command -v $tool >/dev/null || refuse "$tool is missing; run as root: $PWD/deploy/setup.sh"
 done
 apart=(unshare --net)

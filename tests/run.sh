@@ -8,8 +8,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Each part is a function part_NAME. They run in this order.
 parts_first=(style suites)
-parts_ci=(suites_ci installed asan soak scripts lint)
-parts_long=(suites_long asan_long tsan clang avx512 instructions quickstart)
+parts_ci=(suites_ci installed asan soak nic scripts lint)
+parts_long=(suites_long nic_long asan_long tsan clang avx512 instructions quickstart)
 
 parts=("${parts_first[@]}")
 only=()
@@ -195,6 +195,18 @@ part_soak()
 	step "soak" "${soak[@]}" -m vr pbft --rounds 1
 	step "soak of operations" "${soak[@]}" -m raft pbft --rounds 4 --layout bundles \
 		--app-memory 32 --event member_add member_remove member_replace rotate protocol grow backup
+}
+
+part_nic()
+{
+	step "a PCI NIC behind an IOMMU" tests/nic.sh --short
+}
+
+part_nic_long()
+{
+	local releases=()
+	((EUID != 0)) || releases=(--all-releases)
+	step "PCI NICs${releases:+, on both Debian releases}" tests/nic.sh "${releases[@]}"
 }
 
 part_scripts()

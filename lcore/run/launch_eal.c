@@ -34,6 +34,8 @@
 	"reserve some as root (echo 512 > /proc/sys/vm/nr_hugepages), or do without: " \
 	"--no-huge --no-shconf -m 512"
 
+#define NODE_REMEDY "reserve some on every node, as root: echo 1024 > /proc/sys/vm/nr_hugepages"
+
 enum {
 	TRANSCRIPT_SIZE = 16384,
 	DETAIL_SIZE = 512,
@@ -231,6 +233,12 @@ transcript_write(void *self, const char *text, size_t size)
 	t->text[t->size] = '\0';
 	/* A panic ends the process before anybody could look into the transcript. */
 	bool panic = memmem(text, size, "PANIC", 5) != NULL;
+	if (strstr(t->text, "Cannot allocate ethdev shared data") != NULL) {
+		dprintf(STDERR_FILENO,
+		    "%s: the first lcore's NUMA node has no free hugepages: %s\n",
+		    program_invocation_short_name, NODE_REMEDY);
+		_exit(LAUNCH_EXIT_STATUS);
+	}
 	if ((t->shown || panic) && write(STDERR_FILENO, text, size) < 0)
 		return 0;
 	return (ssize_t)size;
@@ -422,6 +430,23 @@ is_bound_without_iommu(const char *device)
 	       (launch_pci_path(device, "iommu_group/name", path) && access(path, F_OK) == 0);
 }
 
+/* Drivers allocate on their device's NUMA node, and on no other. */
+static bool
+node_has_memory(const char *device)
+{
+	char path[LAUNCH_NAMES_SIZE];
+	int node = SOCKET_ID_ANY;
+	FILE *file = launch_pci_path(device, "numa_node", path) ? fopen(path, "re") : NULL;
+	if (file == NULL)
+		return true;
+	void *probe = rte_malloc_socket(
+	    NULL, MEMORY_PROBE_SIZE, 0, fscanf(file, "%d", &node) == 1 ? node : SOCKET_ID_ANY);
+	bool has = probe != NULL;
+	fclose(file);
+	rte_free(probe);
+	return has;
+}
+
 /* DPDK goes on without a device that it was told to use: we do not. */
 static int
 devices_check(const struct launch_plan *plan)
@@ -440,6 +465,9 @@ devices_check(const struct launch_plan *plan)
 			snprintf(why, sizeof(why),
 			    "without an IOMMU it needs hugepages; as root: "
 			    "echo 512 > /proc/sys/vm/nr_hugepages, and leave --no-huge out");
+		else if (!node_has_memory(device))
+			snprintf(
+			    why, sizeof(why), "its NUMA node has no free hugepages: " NODE_REMEDY);
 		fprintf(stderr, "%s: device '%s' is not there or did not start: %s\n",
 		    plan->eal_argv[0], device, why);
 		return -ENODEV;

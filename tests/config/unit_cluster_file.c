@@ -282,6 +282,8 @@ static const struct broken_file broken_files[] = {
     {QUAD "multicast 01:00:5e:00:00:01%65535\n", 6, "bad device id", "0..65534"},
     {QUAD "multicast 01:00:5e:00:00:01%255\nmulticast 01:00:5e:00:00:01%255\n", 7,
 	"'multicast' was already given in line 6", "remove one"},
+    {QUAD "lcores 0\n", 6, "bad lcores '0'", "1..64"},
+    {QUAD "lcores 4\ninstances 2\n", 7, "'lcores' chooses the instances", "keep either"},
     {QUAD "instances 0\n", 6, "bad instances '0'", "1..64"},
     {QUAD "instances 65\n", 6, "bad instances '65'", "1..64"},
     {QUAD "instances\n", 6, "'instances' takes one number", "write 'instances N'"},

@@ -141,6 +141,18 @@ def helpers_share_signatures_and_pillars_share_ordering(rig: Rig) -> None:
     near(rig.result(f"{words} --pillars 2", costs(step=10000))["throughput"], 2 * alone, 0.1)
 
 
+def cores_alone_scale_a_replica(rig: Rig) -> None:
+    words = "-m pbft --adaptive -t 800 --client-nodes 16 --warm 0.002 -d 0.004 --node-cores"
+    one, many = (rig.result(f"{words} {cores}", BUILT_IN) for cores in (1, 15))
+    assert many["instances"] == 14 and many["throughput"] > 2 * one["throughput"]
+    assert rig.result(f"{words} 15 --pillars 0", BUILT_IN)["instances"] == 1
+    # Idle instances cost a lone client some rounds, but no timer.
+    for mode in "hotstuff", "hotstuff2":
+        words = f"-m {mode} --adaptive -t 1 --warm 0.02 -d 0.02 --node-cores"
+        one, many = (rig.result(f"{words} {cores}", BUILT_IN) for cores in (1, 5))
+        assert many["p50_us"] < 4 * one["p50_us"]
+
+
 def a_trusted_counter_takes_virtual_time(rig: Rig) -> None:
     words = "-m minbft-simulated -t 1 --adaptive -d 0.1 --counter-cost"
     times = [rig.result(f"{words} {us}", costs(burst=1000))["p50_us"] for us in (0, 500)]
@@ -279,7 +291,7 @@ if __name__ == "__main__":
                   each_cost_is_charged_as_often_as_its_work_is_done,
                   nodes_have_cores_of_their_own_unless_they_share_one,
                   a_log_is_charged_by_slot_and_by_byte, nodes_on_one_core_evict_each_others_state,
-                  helpers_share_signatures_and_pillars_share_ordering,
+                  helpers_share_signatures_and_pillars_share_ordering, cores_alone_scale_a_replica,
                   a_trusted_counter_takes_virtual_time, an_open_loop_keeps_its_rate,
                   every_mode_runs_at_its_largest_size, thousands_of_clients_get_checked_answers,
                   the_seed_determines_the_result, a_crashed_leader_is_replaced_and_returns,

@@ -47,7 +47,7 @@ scripts = {
   'sockets': [['mode_serves,nopaxos'], ['nat', 'routed']],
   'space': [[], ['full_disk']],
   'terms': [[], []],
-  'testbed': [[], []],
+  'testbed': [[], ['cores_alone_scale_a_replica']],
   'tls': [['real_clients'], ['client_certificates', 'bad_files_are_refused']],
 }
 if not once

@@ -60,6 +60,29 @@ without_dashes_all_is_ours(void)
 }
 
 static void
+lcores_are_counted(void)
+{
+	static const struct {
+		char *words[2];
+		uint32_t count;
+	} cases[] = {
+	    {{"-l", "0-14"}, 15},
+	    {{"-l1,3,8-9", "--no-pci"}, 4},
+	    {{"-c", "0xf1"}, 5},
+	    {{"--lcores", "(0-3)@(0,1),7@2-5,9"}, 6},
+	    {{"--lcores=0@(4,5),1@6", "--no-pci"}, 2},
+	    {{"-l0-3", "-s0x8"}, 3},
+	    {{"--lcores", "@("}, 0},
+	    {{"--log-level", "8"}, 0},
+	};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		char *argv[] = {"oskr", cases[i].words[0], cases[i].words[1], "--", NULL};
+		CU_ASSERT_EQUAL(launch_split(&plan, 4, argv), 0);
+		CU_ASSERT_EQUAL(launch_lcores_count(&plan), cases[i].count);
+	}
+}
+
+static void
 dashes_split(void)
 {
 	char *argv[] = {"oskr", "-l", "0-1", "--", "-m", "pbft", "--", "x", NULL};
@@ -467,6 +490,7 @@ static const struct unit_story stories[] = {
     {"only what is missing is added", only_what_is_missing_is_added},
     {"what is there for DPDK stays", what_is_there_for_dpdk_stays},
     {"DPDK's options are known among ours", dpdks_options_are_known_among_ours},
+    {"lcores are counted", lcores_are_counted},
     {"with hugepages", with_hugepages},
     {"without hugepages", without_hugepages},
     {"hugepages that do not do", hugepages_that_do_not_do},

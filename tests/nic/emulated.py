@@ -2,10 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The real programs on DPDK's PCI drivers, in QEMU guests. tests/nic.sh runs it."""
 import json
+import os
 import shlex
 
 from clusters import DEPLOY, ROOT, stories
-from clusters.checks import need
+from clusters.checks import Skipped, need
 from clusters.programs import USAGE, build, call, program
 from guests import QEMU, REMOTE, Guests, ip
 from lab import CLIENT, PATIENT
@@ -76,7 +77,8 @@ def options(folder):
     with Guests(folder, nodes=PAIR, properties=",mrg_rxbuf=off") as lab:
         lab.serve("unreplicated", 1, "--mtu", 9000, "-w", "echo:20000/8", load=["-t", 4])
         lab.finish()
-        lab.devargs, lab.more_eal = ",vectorized=1", ["--no-huge"]
+        lab.shell(0, "echo 0 >/proc/sys/vm/nr_hugepages")
+        lab.devargs = ",vectorized=1"
         lab.serve("unreplicated-signed", 1, "--signatures", "library")
         lab.finish()
 
@@ -104,13 +106,19 @@ def numa(folder):
         need("on node 1: run with -l 1" in lab.report, lab.report)
         need("NUMA" not in log_of(0) and "on lcore 1" in lab.log(0), "the default lcore")
         need("node 1, but not lcore 0" in log_of(1) and "buffers" not in lab.log(0), "no warning")
-        lab.shell(0, f"echo 0 >{pages}/nr_hugepages")
+        lab.shell(0, f"echo 8 >{pages}/nr_hugepages")
         need("node 1, but not its buffers" in log_of(0), "no warning")
+        lab.shell(0, f"echo 0 >{pages}/nr_hugepages")
+        for lcores in 0, 1:
+            status = lab.start(0, lcores, "-m", "pbft").wait()
+            need(status == USAGE and "node has no free hugepages" in lab.log(0), "no refusal")
 
 
 def service(folder, binding):
     """oskr-replica@.service, run by systemd with all of its restrictions."""
     units = "/etc/systemd/system"
+    if not os.path.exists("/lib/systemd/systemd"):
+        raise Skipped("systemd is not installed")
     with Guests(folder, binding=binding, nodes=PAIR) as lab:
         lab.describe(1)
         (folder / "replica.env").write_text(

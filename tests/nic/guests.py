@@ -36,14 +36,14 @@ def initrd_make(folder):
     root = folder / "initrd.d"
     for name in "bin", "modules":
         (root / name).mkdir(parents=True)
-    shutil.copy(shutil.which("busybox"), root / "bin")
+    shutil.copy(KERNEL / "busybox", root / "bin")
     shutil.copy(HERE / "init.sh", root / "init")
     plan = call("modprobe", "-d", KERNEL, "-S", *os.listdir(KERNEL / "lib/modules"), "-a",
                 "--show-depends", "virtio_pci", "virtio_net", "9pnet_virtio", "9p", "overlay")
     for index, path in enumerate(dict.fromkeys(re.findall(r"insmod (\S+)", plan))):
         with (lzma.open if path.endswith(".xz") else open)(path, "rb") as module:
             (root / f"modules/{index:02}.ko").write_bytes(module.read())
-    call("sh", "-c", "find . | busybox cpio -o -H newc >../initrd", cwd=root)
+    call("sh", "-c", "find . | bin/busybox cpio -o -H newc >../initrd", cwd=root)
 
 
 class Guests(Lab):
@@ -61,7 +61,7 @@ class Guests(Lab):
         self.kinds, self.binding, self.pages, self.numa = nic.split("+"), binding, pages, numa
         self.kind = self.kinds[0]
         self.nodes, self.apart, self.properties = list(nodes), apart, properties
-        self.devargs, self.more_eal = "", []
+        self.devargs = ""
 
     def __enter__(self):
         for name in re.findall(r"(?m)^\d+: (\w+):", call("ip", "link"))[1:]:
@@ -161,7 +161,7 @@ class Guests(Lab):
     def eal(self, node, lcores):
         own = self.apart or self.numa
         cpus = ["-l", f"0-{lcores - 1}"] if own else ["--lcores", f"(0-{lcores - 1})@0"]
-        return [*(cpus if lcores else []), "-a", self.pci(node) + self.devargs, *self.more_eal]
+        return [*(cpus if lcores else []), "-a", self.pci(node) + self.devargs]
 
     def http(self, node):
         return f"{self.address(node)}:{9000 + node}"

@@ -40,5 +40,6 @@ read -r line
 { { sh -c "printf '\001%s\n' \$\$; $line" 2>&1 >&3; printf '\003%s\n' $?; } | sed -u 's/^/\x02/'; } 3>&1
 END
 chmod +x /new/run/serve
+cp /bin/busybox /new/run
 export PATH=/usr/sbin:/usr/bin
-exec /bin/switch_root /new /bin/sh -c 'echo guest is up; busybox nc -ll -p 23 -e /run/serve'
+exec /bin/switch_root /new /bin/sh -c 'echo guest is up; /run/busybox nc -ll -p 23 -e /run/serve'

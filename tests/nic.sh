@@ -88,5 +88,5 @@ apart=(unshare --net)
 [[ -f $build/build.ninja ]] || CC="ccache cc" meson setup "$build" --buildtype=plain \
 	-Doptimization=1 -Dmarch=x86-64-v2 -Dtests=disabled -Dman=disabled -Dwerror=false >/dev/null
 ninja --quiet -C "$build" oskr-replica oskr-client
-NIC_KERNEL=$kernel PYTHONPATH=$PWD/tests/support exec "${apart[@]}" \
+NIC_KERNEL=$kernel exec "${apart[@]}" \
 	python3 -uB tests/nic/emulated.py "$build" "${cases[@]}"

@@ -48,6 +48,11 @@ def inventory_make(folder, build, network, nodes):
                # Lcores are not bound to CPUs: all hosts are this machine.
                "oskr_eal": "--lcores '0@(" + ",".join(map(str, sorted(os.sched_getaffinity(0)))) +
                            ")' --no-huge --no-shconf -m 512 --no-pci --file-prefix {{ oskr_name }}"}
+        if index == 1:  # the defaults
+            del own["oskr_eal"]
+            own.update(oskr_hugepages=0, oskr_replica_options="--idle sleep", oskr_all_options="")
+        if node is nodes[-1]:
+            own["oskr_ip"] = "192.0.2.99"
         for name in ("etc", "work", "bin"):
             own[f"oskr_{name}"] = f"{folder}/{node.name}/{name}"
             os.makedirs(own[f"oskr_{name}"], exist_ok=True)
@@ -74,8 +79,11 @@ def rehearse(folder, build):
     try:
         network.open(nodes)
         inventory = inventory_make(folder, build, network, nodes)
-        done = playbook(folder, inventory, str(ANSIBLE / "site.yml"))
+        # The lcores of the first installation stay in the cluster file.
+        done = playbook(folder, inventory, str(ANSIBLE / "site.yml"), "-e",
+                        json.dumps({"oskr_eal": "-l 0-1,4"}))
         need(done.returncode == 0, f"site.yml: {done.stdout}")
+        need("\nlcores 3\n" in (folder / "client/etc/cluster").read_text(), "no lcores line")
         for i in range(REPLICAS):
             private = sorted(path.name for path in (folder / f"r{i}" / "etc").glob("*.pem"))
             need(private == [f"cluster-{i}.pem"], f"replica {i} has the keys {private}")

@@ -107,6 +107,8 @@ def shared_lcores(folder):
     for mode in MODES:
         result = run(["-m", mode], NO_HUGE + ["--lcores", f"(0-3)@({cpus(2)})"])
         need(result["lcores"] == 4, "not four lcores")
+    result = run(["-m", "unreplicated", "-t", "16"], NO_HUGE + ["--lcores", f"(0-5)@({cpus(2)})"])
+    need(result["instances"] == 2, "six lcores did not scale the replica")
 
 
 def helping_lcores(folder):

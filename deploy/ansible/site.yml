@@ -66,14 +66,14 @@
           ansible.builtin.stat:
             path: /sys/bus/pci/devices/{{ oskr_pci }}/iommu_group
           register: port_group
-        - name: Load the driver
-          ansible.builtin.command: modprobe {{ oskr_driver }}
-          changed_when: false
         - name: Which driver has the port
           ansible.builtin.command: readlink -f /sys/bus/pci/devices/{{ oskr_pci }}/driver
           register: port_driver
           changed_when: false
           failed_when: false
+        - name: Load the driver
+          ansible.builtin.command: modprobe {{ oskr_driver }}
+          when: oskr_driver not in port_driver.stdout
         - name: Bind it
           ansible.builtin.command: dpdk-devbind.py -b {{ oskr_driver }} {{ oskr_pci }}
           when: oskr_driver not in port_driver.stdout

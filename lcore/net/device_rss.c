@@ -27,7 +27,9 @@ device_rss_conf(const struct rte_eth_dev_info *info)
 	return (struct rte_eth_rss_conf){
 	    .rss_key = key,
 	    .rss_key_len = info->hash_key_size,
-	    .rss_hf = RTE_ETH_RSS_NONFRAG_IPV4_UDP,
+	    /* netvsc and vmxnet3 would be left without a hash type by UDP alone. */
+	    .rss_hf =
+		RTE_ETH_RSS_NONFRAG_IPV4_UDP | (info->flow_type_rss_offloads & RTE_ETH_RSS_IPV4),
 	};
 }
 

@@ -424,6 +424,7 @@ probe_answer(struct endpoint *e, const struct message_header *probe)
 	struct probe_origin from;
 	memcpy(&from, probe->digest, sizeof(from));
 	uint32_t link = (uint32_t)e->replicas_count * e->parts_max;
+	uint32_t part = 0;
 	if (from.is_client && is_lone_sequencer(e)) {
 		/* A sequencer outside a cluster knows no clients; its link to itself is unused. */
 		link += (uint32_t)e->origin.node - e->replicas_count;
@@ -436,14 +437,15 @@ probe_answer(struct endpoint *e, const struct message_header *probe)
 			return;
 		link += from.node;
 	} else if (from.node < e->replicas_count) {
-		if (from.part > e->pillars[from.node])
-			return;
-		link = (uint32_t)from.node * e->parts_max + from.part;
+		/* It may have more pillars than we know of: the header leads to the right one. */
+		part = from.part;
+		link =
+		    (uint32_t)from.node * e->parts_max + (part <= e->pillars[from.node] ? part : 0);
 	} else {
 		link += (uint32_t)e->clients_count + from.node - e->replicas_count;
 	}
 	if (link < e->templates_count)
-		control_send(e, link,
+		control_put(e, &e->templates[link], part,
 		    (struct message_header){
 			.type = ENROL_ECHO, .view = probe->view, .seq = probe->seq});
 }

@@ -642,16 +642,17 @@ burst_poll(struct node *node, uint64_t now_ns)
 static void
 step_down_poll(struct node *node)
 {
-	const struct machine *machine = node_shard_of(node, 0)->config.machine;
-	void *self = node_machine(node, 0);
-	bool able = machine->step_down != NULL && node->pillars_count == 0;
-	bool leads = able && machine_leader(machine, self, node->options->replicas) == node->index;
+	struct node *replica = node->of != NULL ? node->of : node;
+	const struct machine *machine = node_shard_of(replica, 0)->config.machine;
+	void *self = node_machine(replica, 0);
+	bool able = machine->step_down != NULL;
+	bool leads =
+	    able && machine_leader(machine, self, replica->options->replicas) == node->index;
 	if ((able && !leads && node->enrolment == NULL) || !signals_step_down_take())
 		return;
 	if (!leads) {
-		notes_say(&node->notes,
-		    able ? "ignores SIGUSR1: it does not lead"
-			 : "ignores SIGUSR1: this mode, or --pillars, rules out a transfer");
+		notes_say(&node->notes, able ? "ignores SIGUSR1: it does not lead"
+					     : "ignores SIGUSR1: this mode rules out a transfer");
 		return;
 	}
 	notes_say(&node->notes, "transfers leadership, as SIGUSR1 asked");
@@ -695,7 +696,8 @@ node_poll(void *self, uint64_t now_ns)
 		work = burst_poll(node, now_ns);
 		if (__builtin_expect(now_ns >= node->health.look_ns, 0)) {
 			health_look(node, now_ns);
-			if (node == replica)
+			/* On the lcore that runs instance 0. */
+			if (node == (replica->pillars_count > 0 ? replica->pillars : replica))
 				step_down_poll(node);
 		}
 		if (__builtin_expect(atomic_load(&replica->departure.successors) != 0, 0))

@@ -355,8 +355,10 @@ interrupt(struct control *c, uint64_t now_ns)
 	}
 	sample(c, &c->last, now_ns);
 	load_read(&c->load_last);
-	c->first = c->last;
-	c->load_first = c->load_last;
+	if (c->state != CONTROL_SERVING) {
+		c->first = c->last;
+		c->load_first = c->load_last;
+	}
 	finish(c);
 }
 

@@ -139,7 +139,8 @@ process_layout_print(const struct process *p, const struct program_state *progra
 	role_print(p, "no work", span(used, program->lcores.count));
 	if (used < program->lcores.count)
 		(void)printf(": %s\n", idle_remedy(p, program, remedy));
-	if (is_replica && o->instances > 1 && program->file.lcores > 2 * program->lcores.count)
+	if (is_replica && o->data == NULL && o->instances > 1 &&
+	    program->file.lcores > 2 * program->lcores.count)
 		(void)printf("the cluster file plans for %u lcores, and on %u that costs speed: "
 			     "give more with -l, or lower its 'lcores'\n",
 		    program->file.lcores, program->lcores.count);

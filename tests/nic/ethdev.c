@@ -202,7 +202,7 @@ rte_eth_dev_info_get(uint16_t port_id, struct rte_eth_dev_info *dev_info)
 	    .nb_tx_queues = nic.queues_count,
 	    .reta_size = p->table_size,
 	    .hash_key_size = p->key_size,
-	    .flow_type_rss_offloads = p->key_size != 0 ? RTE_ETH_RSS_UDP : 0,
+	    .flow_type_rss_offloads = p->key_size != 0 ? RTE_ETH_RSS_UDP | RTE_ETH_RSS_IPV4 : 0,
 	};
 	return 0;
 }
@@ -247,6 +247,8 @@ rte_eth_dev_configure(uint16_t port_id, uint16_t nb_rx_queue, uint16_t nb_tx_que
 	    eth_conf->rxmode.offloads != 0 ||
 	    (spreads && (p->key_size == 0 || rss->rss_key_len != p->key_size)))
 		return -EINVAL;
+	demand(!spreads || !p->owns_vf || (rss->rss_hf & RTE_ETH_RSS_IPV4) != 0,
+	    "the synthetic path has no hash type");
 	nic.queues_count = nb_rx_queue;
 	nic.wire->table_size = spreads ? p->table_size : 0;
 	if (spreads && p->key == KEY_CONFIGURED && !nic.isolated)

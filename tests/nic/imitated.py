@@ -6,6 +6,7 @@
 """
 import os
 import re
+import signal
 from pathlib import Path
 
 from clusters import DEPLOY, programs, stories
@@ -93,6 +94,8 @@ def one_instance(folder):
         lab.serve("raft", 4)
         need("no work on lcores 2-3: raft orders on one lcore" in lab.log(0), "the layout")
         need("kernel keeps" in lab.log(0) and "kernel's traffic" in lab.log(1), "isolation")
+        lab.signal(signal.SIGUSR1, *lab.replicas)
+        lab.until("a transfer", lambda: any("transfers leader" in lab.log(i) for i in lab.replicas))
         lab.need_steering()
         lab.kill_leader()
         lab.finish()

@@ -101,5 +101,6 @@ class Lab(Group):
         for node in [CLIENT, *self.replicas]:
             self.processes[node].ask_to_end()
             self.have_left(node)
+        need(" in 0.00 s" not in self.log(self.replicas[0]), "the time that the replica served")
         result = json.loads((self.folder / "result.json").read_text())
         need(result["operations"] > 0 and result["errors"] == 0, f"the result: {result}")

@@ -24,8 +24,10 @@ oskr_lcores: >-
 oskr_cluster_lcores: >-
   {{ (groups['replicas'] | map('extract', hostvars, 'oskr_lcores_kept') | select | list
   or groups['replicas'] | map('extract', hostvars, 'oskr_lcores_count') | list) | map('int') | min }}
-# The driver for oskr_pci.
-oskr_driver: "{{ 'vfio-pci' if port_group.stat.exists else 'uio_pci_generic' }}"
+# The driver for oskr_pci. One for DPDK that it already has is kept.
+oskr_driver: >-
+  {{ port_driver.stdout | regex_search('(vfio-pci|igb_uio|uio_pci_generic)$')
+  or ('vfio-pci' if port_group.stat.exists else 'uio_pci_generic') }}
 # Routers, as 192.0.2.1/24, if nodes are in several subnets.
 oskr_gateways: []
 oskr_eal: "-l {{ oskr_lcores }} {{ oskr_memory }} --file-prefix {{ oskr_name }}"

@@ -407,9 +407,9 @@ parse_multicast(struct parser *parser, const struct words *words)
 	if (parser->file->has_hosts ||
 	    (words->count == 2 && parser->file->replicas_count == 0 &&
 		memchr(words->list[1].data, '.', words->list[1].size) != NULL))
-		return fail(
-		    parser, "this line is for DPDK ports, and hosts need no multicast; remove it, "
-			    "and in a mode with a sequencer add 'sequencer HOST:PORT'");
+		return fail(parser,
+		    "this line is for DPDK ports, and hosts need no multicast; remove it, "
+		    "and in a mode with a sequencer add 'sequencer HOST:PORT'");
 	if (words->count != 2)
 		return fail(parser, "'multicast' takes one address; write 'multicast MAC%%ID'");
 	if (parse_address(parser, words->list[1], address) != 0)

@@ -170,7 +170,14 @@ front_poll(void *self, uint64_t now_ns)
 		e->mute = false;
 		return 1;
 	}
-	(void)now_ns;
+	if (now_ns < m->front_look_ns)
+		return 0;
+	m->front_look_ns = now_ns + LOOK_NS;
+	uint64_t full = enrol_guest_no_space(e->guest);
+	for (uint16_t i = 0; i < e->replicas_count; i++)
+		full &= ~((uint64_t)(now_ns >= e->heard_ns[i] + ENROL_SILENT_NS) << i);
+	m->listen.disks_full = full != 0 && quorum_count(health_voters(e->node, now_ns) & ~full) <
+						health_quorum(&p->options);
 	return 0;
 }
 

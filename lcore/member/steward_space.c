@@ -100,7 +100,9 @@ steward_space_run(struct steward *s)
 		 free_size >= 2 * RESERVE_SIZE + (own->quota != 0 ? data_size / 4 : 0))
 		reserve_take(s);
 	uint64_t low_size = (data_size + LOW_SIZE) * (atomic_load(&shared->low) ? 3 : 1);
-	atomic_store(&shared->low, free_size < low_size);
+	if (!atomic_exchange(&shared->low, free_size < low_size) && free_size < low_size)
+		member_say(
+		    "its disk has only %lu MiB free: it compacts more often", free_size >> 20);
 	atomic_store(&shared->full,
 	    starved || (own->quota != 0 && atomic_load(&shared->store_size) >= own->quota));
 }

@@ -51,7 +51,9 @@ auditor_burst(struct auditor *a, const struct replica *r)
 		a->audit.word.fetched = state->transfer_seq;
 	}
 	uint64_t position = a->audit.speculative ? replica_final(r) : state->checkpoint_last;
-	if (position != a->checkpoint && position != 0 && state_root(state, position, root32))
+	/* A fetched state may yet be superseded, which a restart from its snapshot forgets. */
+	bool sure = position != 0 && !(a->audit.speculative && position == state->transfer_seq);
+	if (position != a->checkpoint && sure && state_root(state, position, root32))
 		audit_checkpoint(&a->audit, sample_of(position, root32));
 	a->checkpoint = position;
 	return true;

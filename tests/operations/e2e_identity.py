@@ -52,13 +52,13 @@ def journals(c, member):
             for path in c.data(member).rglob(f"{kind}-*")}
 
 
-def state_alter(c, member):
+def state_alter(c, member, later=3):
     """The value is computed, so that no log has it."""
     door = c.members[0]
     c.cli(door, "eval", "redis.call('set', 'odd', string.rep('ab', 4) .. 'right')", 0)
-    c.cli(door, "-r", 3, "incr", "n")
+    c.cli(door, "-r", later, "incr", "n")
     c.until("equal positions", lambda: len(found := {
-        c.status(m)["replicas"][0]["position"] for m in c.processes}) == 1 and max(found) > 3)
+        c.status(m)["replicas"][0]["position"] for m in c.processes}) == 1 and max(found) > later)
     mishaps.memory_alter(c.processes[member], b"ababababright", b"ababababwrong")
     # Only pages that are written are hashed again. If it shows sooner, there may be no answer.
     with Connection(c.redis[door], 3) as link, contextlib.suppress(TimeoutError):
@@ -70,7 +70,8 @@ def diverges(folder, mode, load="idle"):
         return
     with started(folder, mode) as c:
         odd = c.members[0 if load == "leader" else -1]
-        state_alter(c, odd)
+        # A rollback to a checkpoint before the value would compute it anew.
+        state_alter(c, odd, 140 if mode in programs.modes_with("speculative") else 3)
         if load == "busy":
             c.cli(c.members[0], "-r", 300, "incr", "n")
         # There no answer rests on one replica, and the protocol replaces what it has speculated.

@@ -258,6 +258,9 @@ subdir('engine/disk')
 subdir('engine/net')
 subdir('engine/store')
 subdir('protocols')
+if once
+  subdir('regressions')
+endif
 subdir('soak')
 subdir('operations')
 subdir('guards')

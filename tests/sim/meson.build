@@ -155,10 +155,6 @@ if get_option('b_sanitize') == 'none'
     args: ['-m', 'nopaxos', '-c', 'disks-slow', '-v', '0', '-p', '2'],
     suite: ['sim', 'simulated'], env: untouched)
 endif
-# The primary dies after a certificate, and the client does not reach a replica that it needs.
-test('sim_zyzzyva_commit_relayed', sim_here,
-  args: ['-m', 'zyzzyva', '--faults', 'swarm', '--seed', '1000451', '--quiet'],
-  suite: ['sim', 'simulated'], env: untouched)
 test('sim_faultless_preset', sim_here,
   args: ['-m', 'unreplicated', '--faults', 'twins', '--seeds', '10', '--quiet'],
   should_fail: true, suite: ['sim', 'simulated'], env: untouched)
@@ -267,11 +263,6 @@ if get_option('b_sanitize') == 'none'
   endforeach
 endif
 
-# Relayed requests reach the primary while its journal has no free buffer.
-test('sim_inbox_waits_for_disk', sim_here,
-  args: ['-m', 'pbft', '-f', '1', '--disk', '--faults', 'swarm', '--seed', '50051', '--quiet'],
-  suite: ['sim', 'simulated'], env: untouched)
-
 # HotStuff's votes that do not wait, and a leader that forgets what it proposed. remember_hotstuff
 # breaks its other rules.
 if get_option('b_sanitize') == 'none'
@@ -307,39 +298,6 @@ if once
   test('sim_every_preset', find_program('..' / 'campaign.sh'), suite: 'sim', timeout: 0,
     env: untouched, args: ['--slice', '--seeds', '1', '--each', '1', '--program', sim_here])
 endif
-
-# A pillar's vote waits for the disk, and its later TIMEOUT must not overtake it.
-test('sim_pillar_sends_in_order', sim_here,
-  args: ['-m', 'hotstuff', '--faults', 'swarm', '--seed', '3000047', '--quiet'],
-  suite: ['sim', 'simulated'], env: untouched)
-# A replica 30 views behind asks for a view, and the only other one follows a dead primary.
-test('sim_vr_stale_complaint', sim_here,
-  args: ['-m', 'vr', '--faults', 'swarm', '--seed', '8000179', '--quiet'],
-  suite: ['sim', 'simulated'], env: untouched)
-# After 56 failed views, an empty batch follows those of a primary whose clock is wrong.
-test('sim_minbft_wrong_clock_after_outage', sim_here,
-  args: ['-m', 'minbft-simulated', '--faults', 'swarm-lies', '--seed', '8000155', '--quiet'],
-  suite: ['sim', 'simulated'], env: untouched)
-# Usual views take half a timeout: without longer timeouts, over 200 of them fail.
-test('sim_hotstuff_tight_timeout', sim_here,
-  args: ['-m', 'hotstuff', '--faults', 'plots', '--seed', '11000116', '--quiet'],
-  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
-# A replica misses a view, and its old log leads to the state with which the next one begins.
-test('sim_neobft_view_missed', sim_here,
-  args: ['-m', 'neobft', '--faults', 'all', '--seed', '11000154', '--quiet'],
-  suite: ['sim', 'simulated'], env: untouched)
-# The cluster is idle for a while before the leader has taken enough samples of its slow disk.
-test('sim_slow_disk_across_idle_time', sim_here,
-  args: ['-m', 'pbft', '--faults', 'swarm', '--seed', '4000071', '--quiet'],
-  suite: ['sim', 'simulated'], env: untouched)
-# The client has backed off in full, and its first retry after the outage goes to the idle sequencer.
-test('sim_neobft_retries_reach_each_sequencer', sim_here,
-  args: ['-m', 'neobft', '--faults', 'swarm', '--seed', '23000092', '--quiet'],
-  suite: ['sim', 'simulated'], env: untouched)
-# After 56 failed views, the next primary is a replica that has stayed in view 3.
-test('sim_minbft_primary_far_behind', sim_here,
-  args: ['-m', 'minbft-simulated', '--faults', 'swarm-lies', '--seed', '23000154', '--quiet'],
-  suite: ['sim', 'simulated'], env: untouched)
 
 # Every registered mode at 100 ms and on five continents.
 wide_area = executable('wide_area', 'wide_area.c', kwargs: sim_build)

@@ -14,7 +14,7 @@ folder=campaign
 first=1
 chunk=200
 modes=
-presets="none loss crash byzantine twins plots power disk all swarm swarm-lies"
+presets="none loss crash byzantine twins plots power disk all swarm swarm-lies attacks"
 # These faults, with three changes of epoch to any mode.
 epoch_presets="epochs-all epochs-disk epochs-plots"
 presets+=" $epoch_presets"

@@ -53,11 +53,11 @@ def main(folder, counts, failures=None):
             print(f"{test['result']:8} {test['name']}  ({test['duration']:.2f} s)")
             for summary_line in cunit_summary(test.get("stdout") or ""):
                 print(f"         {summary_line}")
-            if test["result"] in PASSED:
+            stories = re.findall(r"^(.*): SKIPPED(: .*)", test.get("stdout") or "", re.M)
+            if test["result"] in PASSED and not stories:
                 passed += 1
-            elif test["result"] in SKIPPED:
+            elif test["result"] in PASSED + SKIPPED:
                 skipped += 1
-                stories = re.findall(r"^(.*): SKIPPED(: .*)", test.get("stdout") or "", re.M)
                 failure_lines += [f"SKIPPED: {test['name']} {story}{why}\n"
                                   for story, why in stories or [("", "")]]
             else:

@@ -124,10 +124,13 @@ def main():
     parser.add_argument("--match", default="", metavar="REGEX", help="only tests with such names")
     options = parser.parse_args()
     build = Build(options.build)
-    return getattr(build, options.action)([
+    tests = [
         test for test in build.tests if build.tier(test) in options.tiers and
         options.suite in {None, *test["suite"]} and test["suite"].isdisjoint(options.no_suites) and
-        re.search(options.match, test["name"])])
+        re.search(options.match, test["name"])]
+    if not tests and not options.match:
+        sys.exit(f"tiers: {options.build} has no such test")
+    return getattr(build, options.action)(tests)
 
 
 if __name__ == "__main__":

@@ -159,8 +159,10 @@ a_loop_counts_its_own_time_as_busy(void)
 	uint64_t taken_ns = clock_span_ns(&clock_here, l.taken_cycles);
 	CU_ASSERT(near(busy_ns + idle_ns, wall_ns));
 	CU_ASSERT(busy_ns + taken_ns >= (uint64_t)(BURSTS / 2 * BURST_MS - 2) * NS_PER_MS);
-	if (__rseq_size == 0)
+	if (__rseq_size == 0) {
+		printf("\n%s: SKIPPED: no restartable sequences\n", __func__);
 		return;
+	}
 	/* Half of the bursts have work, and last as long as the others. */
 	CU_ASSERT(taken_ns > wall_ns / 20);
 	CU_ASSERT(busy_ns < cpu_ns / 4 * 3);

@@ -103,8 +103,10 @@ who_gives_way_leaves_it_to_the_rival(void)
 {
 	uint32_t asked = 0;
 	uint32_t helped = 0;
-	if (__rseq_size == 0)
+	if (__rseq_size == 0) {
+		printf("\n%s: SKIPPED: no restartable sequences\n", __func__);
 		return;
+	}
 	l = (struct loop){.idle = LOOP_IDLE_POLL};
 	loop_set_aside(&l, nothing, &helped);
 	run_beside_rival(true, nothing, &asked);

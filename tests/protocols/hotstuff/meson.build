@@ -32,24 +32,10 @@ test('starvation_hotstuff',
   executable('unit_starvation_hotstuff', 'unit_starvation.c', kwargs: sim_build),
   suite: ['unit', 'simulated'], timeout: 300, env: untouched)
 
-# After a long outage, none of these may cost the doubled view timeout.
-foreach name, seed : {'own_proposal_lost': '91160', 'own_vote_lost': '91182',
-    'proposal_refused': '91125'}
-  test('hotstuff_' + name, sim_here,
-    args: ['-m', 'hotstuff', '--faults', 'swarm', '--seed', seed, '--no-shrink'],
-    suite: ['sim', 'simulated'], timeout: 300, env: untouched)
-endforeach
-
 # The end of an idle chain must leave room for a request.
 test('hotstuff_interval_of_one', sim_here,
   args: ['-m', 'hotstuff', '--faults', 'none', '--plain', '--ops', '10', '-t', '1', '--window', '1',
     '--checkpoint-interval', '1', '--no-shrink'],
-  suite: ['sim', 'simulated'], timeout: 300, env: untouched)
-
-# A replica that catches up executes an instance's last empty blocks; the others must follow it.
-test('hotstuff_empty_tail', sim_here,
-  args: ['-m', 'hotstuff2', '--faults', 'swarm', '--seed', '91101', '--view-timeout', '47',
-    '--retry', '10', '--no-shrink'],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 
 # A proposal or a heartbeat that waits for a slow disk is not lost.

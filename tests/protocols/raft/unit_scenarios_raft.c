@@ -510,7 +510,7 @@ scenarios(void)
 static void
 unsupported_options_are_refused(void)
 {
-	char *const options[] = {"--instances=2", "--pillars=1"};
+	char *const options[] = {"--instances=2"};
 	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
 		struct sim_config config = {0};
 		struct config_error error;

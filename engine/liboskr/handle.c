@@ -327,10 +327,10 @@ timeouts_tell(struct oskr *o, uint64_t now_ns)
 static void
 version_limit(const struct oskr *o, struct request *r)
 {
-	if (o->identity.head != NULL && r->size >= COMMANDS_HEADER_SIZE &&
-	    r->op[0] == KV_COMMANDS && r->op[2] == COMMANDS_VERSION)
-		commands_version_set(
-		    r->op, features_commands_version(o->identity.head->configuration.features));
+	uint32_t features = o->identity.head != NULL ? o->identity.head->configuration.features : 1;
+	if (r->size >= COMMANDS_HEADER_SIZE && r->op[0] == KV_COMMANDS &&
+	    r->op[2] == COMMANDS_VERSION)
+		commands_version_set(r->op, features_commands_version(features));
 }
 
 static void

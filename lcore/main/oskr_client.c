@@ -101,6 +101,8 @@ main(int argc, char **argv)
 	bool listens = program.options.listen != NULL;
 	if (listens && !listen_open(&listen, &program.options, 0, error))
 		return program_fail(&program, "%s", error);
+	/* Without epochs, nothing says whether a replica still runs 0.3.0. */
+	listen.commands_version = COMMANDS_V3;
 	if (!http_open(&http, &program))
 		return PROGRAM_BAD_START;
 	launch_look(&program.machine);

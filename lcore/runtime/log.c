@@ -96,8 +96,11 @@ queue_await(int signal_number)
 			waited_ms = 0;
 		}
 	}
-	if (signal_number != 0)
-		(void)raise(signal_number);
+	if (signal_number == 0)
+		return;
+	/* Not earlier: a second thread that aborts must wait too. */
+	(void)signal(signal_number, SIG_DFL);
+	(void)raise(signal_number);
 }
 
 void
@@ -128,7 +131,7 @@ log_open(void)
 	static int files[] = {STDOUT_FILENO, STDERR_FILENO};
 	static bool opened;
 	FILE **streams[] = {&stdout, &stderr};
-	const struct sigaction action = {.sa_handler = queue_await, .sa_flags = (int)SA_RESETHAND};
+	const struct sigaction action = {.sa_handler = queue_await};
 	if (opened)
 		return true;
 	/* A closed standard file must not become an end of the queue. */

@@ -40,6 +40,7 @@ static struct {
 	uint64_t excluded;	    /* the first position that is not executed; 0: none */
 	jmp_buf reached;	    /* leaves the replay there */
 	uint64_t batch_first;	    /* the first position of the batch in execution */
+	uint64_t time_us;	    /* the agreed time before the excluded position */
 	struct executor_batch part; /* what that batch has before the excluded position */
 	struct disk *disk;
 	struct disk *epoch_disk; /* has the journal of an epoch after the first */
@@ -84,8 +85,10 @@ batch_seen(void *context, const struct executor_batch *batch)
 	bool first = batch->data <= e->cursor.at; /* The cursor begins behind the batch's time. */
 	if (first)
 		o.batch_first = batch->position;
-	if (batch->position != o.excluded)
+	if (batch->position != o.excluded) {
+		o.time_us = e->header->time_us;
 		return;
+	}
 	o.part = (struct executor_batch){.position = batch->position - 1,
 	    .data = e->cursor.at,
 	    .valid = e->valid,
@@ -324,6 +327,7 @@ part_execute(struct finding *f)
 	state_history_clear(&e->state);
 	state_modify(&e->state, e->header, sizeof(*e->header));
 	e->header->position = o.part.position - 1;
+	e->header->time_us = o.time_us;
 	e->observer = NULL;
 	executor_begin(e, &o.part);
 	while (executor_next(e, o.replica.results, SLICE_RESULTS_MAX) > 0)
@@ -343,6 +347,7 @@ state_rebuild(struct finding *f)
 		return false;
 	struct journal_owner journal = owner;
 	f->snapshot = executor_position(e);
+	o.time_us = e->header->time_us;
 	if (o.excluded != 0 && f->snapshot >= o.excluded)
 		return dump_fail("%.200s has a snapshot at position %lu, and nothing earlier: give "
 				 "--until at least that, or use an older backup",

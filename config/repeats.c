@@ -12,9 +12,8 @@
 static bool
 could_mean_both(const char *name)
 {
-	static const char *const names[] = {"cacert", "data", "front-end", "http", "listen",
-	    "network", "peer-listen", "peers", "requirepass-file", "script", "tls-ca", "tls-cert",
-	    "tls-key"};
+	static const char *const names[] = {"cacert", "front-end", "http", "listen", "network",
+	    "peer-listen", "peers", "requirepass-file", "script", "tls-ca", "tls-cert", "tls-key"};
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
 		if (strcmp(name, names[i]) == 0)
 			return true;

@@ -91,8 +91,8 @@ def password_files(folder):
 def repeated_options(folder):
     done = run("oskr", "init", "-m", "vr", *ONE, "-o", "other", host(free_ports.take()))
     assert done.returncode == 0 and "'unreplicated' replaces 'vr'" in done.stderr, done
-    done = run("oskr-cluster", *ONE, "--data", "a", "--data", "b")
-    assert done.returncode == USAGE and "--data is given twice" in done.stderr, done
+    done = run("oskr-cluster", *ONE, "--tls-ca", "a", "--tls-ca", "b")
+    assert done.returncode == USAGE and "--tls-ca is given twice" in done.stderr, done
     with Bundles(folder, "unreplicated", 1, *SMALL) as c:
         member = c.members[0]
         second = "::1" if "::1/" in call("ip", "address", "show", "lo") else "127.0.0.2"

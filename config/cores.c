@@ -66,8 +66,8 @@ cores_pillars_choose(struct options *o, uint32_t lcores_count)
 	    !cores_mode_has_pillars(o) || lcores_count == 0)
 		return;
 	uint32_t count = lcores_count - 1 < o->instances ? lcores_count - 1 : o->instances;
-	/* A lone pillar only sheds the execution; its lcore gains more by signing. */
-	if (count == 1 && cores_signs(o))
+	/* A lone pillar only sheds the execution; signing gains more, and a journal would grow. */
+	if (count == 1 && (cores_signs(o) || o->data != NULL))
 		count = 0;
 	o->pillars = count < LIMIT_PILLARS ? count : LIMIT_PILLARS;
 	if (!queues_given)

@@ -8,7 +8,9 @@
 #include <rte_thread.h>
 #include <rte_version.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "lcore/net/driver.h"
 
@@ -104,6 +106,18 @@ monitor_run(struct device_monitor *m)
 	} while (sleep_for(m, up && !m->is_virtual ? PERIOD_NIC_MS : PERIOD_MS));
 }
 
+/* No frame passes until the port is opened anew. To the other nodes this is a crash. */
+static int
+port_lost(uint16_t port, enum rte_eth_event_type event __rte_unused, void *context __rte_unused,
+    void *detail __rte_unused)
+{
+	char name[RTE_ETH_NAME_MAX_LEN] = "?";
+	(void)rte_eth_dev_get_name_by_port(port, name);
+	(void)dprintf(
+	    STDERR_FILENO, "oskr: port %s was reset by its host: start this program again\n", name);
+	_exit(EXIT_FAILURE);
+}
+
 /* DPDK puts control threads on the CPUs that have no lcore. */
 #if RTE_VERSION >= RTE_VERSION_NUM(23, 11, 0, 0)
 static uint32_t
@@ -143,6 +157,7 @@ device_monitor_start(struct device_monitor *m)
 	sigset_t before;
 	m->is_virtual = driver_is_virtual(m->port);
 	m->log_type = rte_log_register_type_and_pick_level("oskr.device", RTE_LOG_NOTICE);
+	(void)rte_eth_dev_callback_register(m->port, RTE_ETH_EVENT_INTR_RESET, port_lost, m);
 	(void)sem_init(&m->stop, 0, 0);
 	/* Signals are to end the main lcore's sleep. */
 	(void)sigfillset(&all);
@@ -157,6 +172,8 @@ device_monitor_stop(struct device_monitor *m)
 {
 	if (!m->running)
 		return;
+	/* Closing a virtual function resets it, too. */
+	(void)rte_eth_dev_callback_unregister(m->port, RTE_ETH_EVENT_INTR_RESET, port_lost, m);
 	(void)sem_post(&m->stop);
 	(void)pthread_join(m->thread, NULL);
 	(void)sem_destroy(&m->stop);

@@ -15,6 +15,9 @@ device_rss_offered(const struct rte_eth_dev_info *info)
 	/* vmxnet3 reports no size, and reads 40 bytes. */
 	bool key_fits = info->hash_key_size == 0 || (info->hash_key_size >= STEER_KEY_USED &&
 							info->hash_key_size <= STEER_KEY_MAX);
+	/* Virtual functions of the 82599 and X540 advertise RSS, but lack its registers. */
+	if (info->reta_size == 0 && strcmp(info->driver_name, "net_ixgbe_vf") == 0)
+		return false;
 	return (info->flow_type_rss_offloads & RTE_ETH_RSS_NONFRAG_IPV4_UDP) != 0 && key_fits;
 }
 

@@ -374,6 +374,14 @@ sending_flush(struct steer *s)
 	}
 }
 
+uint32_t
+steer_flush(void *self, uint64_t now_ns)
+{
+	(void)now_ns;
+	sending_flush(self);
+	return 0;
+}
+
 static uint32_t
 part_rx(void *self, struct rte_mbuf **frames, uint32_t count)
 {

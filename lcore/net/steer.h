@@ -128,6 +128,9 @@ void steer_close(struct steer *s);
 /* A part's queue: what landed right, and what other ends hand over. For its lcore alone. */
 struct port_queue steer_queue(struct steer *s, uint32_t part);
 
+/* For the first end's loop: sends for parts without a queue, also while it does not receive. */
+uint32_t steer_flush(void *self, uint64_t now_ns);
+
 /* An end without a part, for a loop on its lcore: `self` of steer_task(). */
 void *steer_end(struct steer *s, uint32_t queue);
 uint32_t steer_task(void *self, uint64_t now_ns);

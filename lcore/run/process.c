@@ -665,6 +665,8 @@ control_start(struct process *p, const struct process_config *config)
 		process_reach_start(p, &config->program->file);
 	for (uint32_t i = 0; p->device != NULL && i < p->queues_count; i++)
 		loop_add(&c->loops[i], device_queue_poll, device_queue(p->device, i).self);
+	if (p->queues_count < p->ends_count)
+		loop_add(&c->loops[0], steer_flush, p->steer);
 	if (p->router.gateway.ip != 0)
 		loop_add(&c->loops[0], router_poll, &p->router);
 	if (config->listen != NULL)

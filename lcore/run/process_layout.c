@@ -43,6 +43,8 @@ process_layout_choose(struct process *p, const struct process_config *config, ch
 	uint32_t queues_max = config->program->file.has_hosts ? 0 : device_queues_max(o->port);
 	if (queues_max >= QUEUES_MIN && queues_max < o->queues)
 		cores_pillars_choose(o, queues_max);
+	else if (o->pillars == 1 && queues_max < 2 && !config->program->file.has_hosts)
+		cores_pillars_choose(o, 1);
 	p->ends_count = steer_ends(o->queues, o->pillars);
 	uint32_t workers_count = p->ends_count + config->lcores_lent;
 	if (!options_given(o, OPTION_HELPERS))
@@ -78,7 +80,7 @@ idle_remedy(const struct process *p, const struct program_state *program, char *
 	if (options_given(o, OPTION_PILLARS) || options_given(o, OPTION_HELPERS) ||
 	    options_given(o, OPTION_QUEUES))
 		return "leave --pillars, --queues and --helpers out, or give fewer lcores";
-	if (o->pillars < program->options.pillars)
+	if (o->pillars > 0 && o->pillars < program->options.pillars)
 		(void)snprintf(text, REMEDY_SIZE,
 		    "the port has only %u queues; give it more, or give fewer lcores",
 		    p->queues_count);

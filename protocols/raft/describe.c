@@ -21,7 +21,8 @@ const struct protocol raft_protocol = {
     .quorum = QUORUM_OF_MAJORITY,
     .reply_quorum = QUORUM_OF_ONE,
     .flags = PROTOCOL_DURABLE | PROTOCOL_READS_DEFAULT,
-    .accepts = ACCEPTS_PILLARS | ACCEPTS_READ_ONLY,
+    /* No pillars: a transfer that snapshot.c has cancelled must not be reported as done. */
+    .accepts = ACCEPTS_READ_ONLY,
     .message_delays = 4,
     .message_delays_paper = 4,
     .replica = &raft_replica,

@@ -55,7 +55,8 @@ def hosts(folder, nic):
         lab.have_left(0, 1)
         need("ok    path" in lab.log(0), "the path test")
         for mode in "pbft", "hotstuff", "raft":
-            lab.serve(mode, 3)
+            # Raft orders on one lcore, and by itself takes one queue.
+            lab.serve(mode, 3, own=["--queues", 3] * (mode == "raft"))
             need("queues by RSS" in lab.log(1), "no RSS")
             lab.need_steering()
             lab.kill_leader()

@@ -7,7 +7,7 @@
  *   NIC_PROFILE  the name in profiles.h
  *   NIC_WIRE     the file of wire.h
  *   NIC_INDEX    the port on that switch
- *   NIC_FAULT    optional: no-link, mute, deaf, no-unicast, narrow or no-rules
+ *   NIC_FAULT    optional: no-link, mute, deaf, no-unicast, narrow, no-rules or reset
  */
 #include <net/if.h>
 #include <rte_cycles.h>
@@ -53,6 +53,7 @@ static struct {
 	uint64_t started_ms; /* 0: it is stopped */
 	bool isolated;
 	bool mute;
+	rte_eth_dev_cb_fn on_reset;
 	atomic_ulong sent;
 	atomic_ulong lcore_calls; /* control calls that lcores have made */
 } nic;
@@ -325,10 +326,21 @@ rte_eth_dev_stop(uint16_t port_id __rte_unused)
 }
 
 int
+rte_eth_dev_callback_register(uint16_t port_id __rte_unused, enum rte_eth_event_type event,
+    rte_eth_dev_cb_fn cb_fn, void *cb_arg __rte_unused)
+{
+	if (event == RTE_ETH_EVENT_INTR_RESET)
+		nic.on_reset = cb_fn;
+	return 0;
+}
+
+int
 rte_eth_link_get_nowait(uint16_t port_id, struct rte_eth_link *link)
 {
 	rte_delay_us_sleep(control(port_id)->control_ms * (unsigned int)MS_PER_S);
 	nic.wire->up = now_ms() >= nic.started_ms + nic.profile->link_ms && !has_fault("no-link");
+	if (nic.sent > 0 && has_fault("reset"))
+		nic.on_reset(port_id, RTE_ETH_EVENT_INTR_RESET, NULL, NULL);
 	*link = (struct rte_eth_link){.link_status = nic.wire->up};
 	return 0;
 }

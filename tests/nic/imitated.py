@@ -92,13 +92,25 @@ def one_instance(folder):
     """The sample cluster file also suits a mode without instances."""
     with Imitation(folder, "mlx5", {1: "no-rules"}) as lab:
         lab.serve("raft", 4)
-        need("no work on lcores 2-3: raft orders on one lcore" in lab.log(0), "the layout")
+        need("no work on lcores 1-3: raft orders on one lcore" in lab.log(0), "the layout")
         need("kernel keeps" in lab.log(0) and "kernel's traffic" in lab.log(1), "isolation")
+        lab.kill_leader()
+        lab.finish()
+
+
+def transfer_with_pillars(folder):
+    with Imitation(folder, "iavf") as lab:
+        lab.serve("vr", 2)
         lab.signal(signal.SIGUSR1, *lab.replicas)
         lab.until("a transfer", lambda: any("transfers leader" in lab.log(i) for i in lab.replicas))
         lab.need_steering()
-        lab.kill_leader()
         lab.finish()
+
+
+def reset(folder):
+    with Imitation(folder, "iavf", {0: "reset"}) as lab:
+        lab.describe(1)
+        need(lab.start(0, 1, "-m", "pbft").wait() == 1 and "was reset" in lab.log(0), "no exit")
 
 
 def layouts(folder):
@@ -163,9 +175,9 @@ def doctor(folder, profile, fault, said):
 if __name__ == "__main__":
     stories.main(
         [driver, small_bursts, fifteen_lcores, unequal_replicas, one_instance, layouts, refusals,
-         silence, doctor],
+         silence, doctor, transfer_with_pillars, reset],
         cases=[*(f"driver,{name}" for name in PROFILES), "small_bursts",
                "fifteen_lcores,unreplicated", "fifteen_lcores,pbft", "unequal_replicas",
                "one_instance", "layouts", "refusals", "silence", "doctor,iavf,,reaches replica",
                "doctor,ena,,does not reach replica", "doctor,ena,narrow,frames are lost",
-               "doctor,ena,deaf,nothing was received"])
+               "doctor,ena,deaf,nothing was received", "transfer_with_pillars", "reset"])

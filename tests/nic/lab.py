@@ -51,14 +51,17 @@ class Lab(Group):
         values = re.findall(rf"(?m)^(?=oskr_).*{pattern}.* (\S+)$", text)
         return sum(map(float, values))
 
-    def serve(self, mode, lcores, *options, load=()):
-        """Starts all under load. `lcores` is a number, or one for each replica."""
+    def serve(self, mode, lcores, *options, load=(), own=()):
+        """Starts all under load. `lcores` is a number, or one for each replica.
+
+        `options` are for all, `load` for the client, and `own` for the replicas.
+        """
         each = lcores if isinstance(lcores, list) else [lcores] * CLIENT
         each, patient = (each[:1], PATIENT[:2]) if "unreplicated" in mode else (each, PATIENT)
         self.replicas = list(range(len(each)))
         self.describe(max(each))
         for node in self.replicas:
-            self.start(node, each[node], "-m", mode, *patient, *options)
+            self.start(node, each[node], "-m", mode, *patient, *options, *own)
         for node in self.replicas:
             self.processes[node].wait_text(" serves", self.patience_s)
         self.start(CLIENT, 1, "-m", mode, *patient, *options, *(load or ["-t", 32]), "--warm", 0,

@@ -182,7 +182,6 @@ foreach run : [
   ['pbft', '4', []],
   ['pbft', '7', []],
   ['vr', '1', ['--pillars', '1']],
-  ['raft', '1', ['--pillars', '1', '--disk']],
   ['vr', '3', []],
   ['hotstuff', '1', ['--pillars', '1']],
   ['hotstuff2', '1', ['--pillars', '1']],

@@ -45,6 +45,21 @@ def multicast(folder, nic):
         lab.finish()
 
 
+def outlive_leader(lab, mode):
+    # Raft orders on one lcore, and by itself takes one queue.
+    lab.serve(mode, 3, own=["--queues", 3] * (mode == "raft"))
+    need("queues by RSS" in lab.log(1), "no RSS")
+    lab.need_steering()
+    lab.kill_leader()
+    lab.finish()
+
+
+def failover(folder, nic, mode):
+    """One mode of hosts(), in a single guest."""
+    with Guests(folder, nic) as lab:
+        outlive_leader(lab, mode)
+
+
 def hosts(folder, nic):
     """Five guests: the path test, three modes through a killed leader, and a sweep."""
     with Guests(folder, nic, apart=True) as lab:
@@ -55,12 +70,7 @@ def hosts(folder, nic):
         lab.have_left(0, 1)
         need("ok    path" in lab.log(0), "the path test")
         for mode in "pbft", "hotstuff", "raft":
-            # Raft orders on one lcore, and by itself takes one queue.
-            lab.serve(mode, 3, own=["--queues", 3] * (mode == "raft"))
-            need("queues by RSS" in lab.log(1), "no RSS")
-            lab.need_steering()
-            lab.kill_leader()
-            lab.finish()
+            outlive_leader(lab, mode)
         lines = [f"bin {build()}", f"cluster {lab.file}",
                  *(f"replica {lab.address(i)} -l 0-2 -a {lab.pci(i)}" for i in range(CLIENT)),
                  f"client {lab.address(CLIENT)} -a {lab.pci(CLIENT)}"]
@@ -148,7 +158,7 @@ if __name__ == "__main__":
     BEST = "igb" if "igb" in NICS else "virtio"
     print("NICs of this QEMU:", *NICS, "with DPDK", call("pkg-config", "--modversion", "libdpdk"))
     stories.main(
-        [short, driver, multicast, hosts, options, refusals, numa, service],
+        [short, driver, multicast, failover, hosts, options, refusals, numa, service],
         cases=[*(f"driver,{'+'.join(NICS)},{binding},{pages}" for binding in ("vfio", "uio")
                  for pages in ("2M", "1G")), f"multicast,{BEST}", f"hosts,{BEST}", "options",
-               "refusals", "numa", "service,vfio", "service,uio"])
+               "refusals", "numa", "service,vfio", "service,uio", "failover,virtio,raft"])

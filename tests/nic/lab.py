@@ -3,6 +3,7 @@
 import http.client
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 from clusters import DEPLOY
 from clusters.checks import need
@@ -43,13 +44,20 @@ class Lab(Group):
         return self.spawn(node, program(name), *self.eal(node, lcores), "--", "-c", self.file,
                           "-i", index, "--life", self.life, "--http", self.http(node), *options)
 
-    def count(self, node, pattern):
-        """The sum of the metrics whose names or labels match."""
+    def counts(self, node, *patterns):
+        """For each pattern, the sum of the metrics whose names or labels match."""
         link = http.client.HTTPConnection(self.http(node), timeout=self.patience_s)
         link.request("GET", "/metrics")
         text = link.getresponse().read().decode()
-        values = re.findall(rf"(?m)^(?=oskr_).*{pattern}.* (\S+)$", text)
-        return sum(map(float, values))
+        return [sum(map(float, re.findall(rf"(?m)^(?=oskr_).*{pattern}.* (\S+)$", text)))
+                for pattern in patterns]
+
+    def count(self, node, pattern):
+        return self.counts(node, pattern)[0]
+
+    def all_counts(self, *patterns):
+        with ThreadPoolExecutor() as pool:
+            return list(pool.map(lambda node: self.counts(node, *patterns), self.replicas))
 
     def serve(self, mode, lcores, *options, load=(), own=()):
         """Starts all under load. `lcores` is a number, or one for each replica.
@@ -70,21 +78,21 @@ class Lab(Group):
         self.progress()
 
     def progress(self, operations=None):
-        """Every running replica executes more operations than the client has in flight."""
-        goals = {node: self.count(node, "executed") + (operations or self.operations)
-                 for node in self.replicas}
-        for node, goal in goals.items():
-            self.until(f"operations at replica {node}",
-                       lambda: self.count(node, "executed") >= goal, self.patience_s)
+        """Waits until each running replica has executed more than the client has in flight.
+
+        Returns how many frames landed right at each meanwhile, and how many were handed over.
+        """
+        names = "executed", "landed_right", "handed_over"
+        before = self.all_counts(*names)
+
+        def gains():
+            rows = [[b - a for a, b in zip(*pair)] for pair in zip(before, self.all_counts(*names))]
+            return min(rows)[0] >= (operations or self.operations) and [row[1:] for row in rows]
+        return self.until("operations at every replica", gains, self.patience_s)
 
     def steered(self):
         """The lowest share, among the replicas, of frames that land on the right lcore."""
-        def counts():
-            return [(self.count(node, "landed_right"), self.count(node, "handed_over"))
-                    for node in self.replicas]
-        before = counts()
-        self.progress()
-        return min((c - a) / (c - a + d - b) for (a, b), (c, d) in zip(before, counts()))
+        return min(right / (right + handed) for right, handed in self.progress())
 
     def need_steering(self):
         share = self.steered()

@@ -132,7 +132,7 @@ void journal_close(struct journal *j);
 enum journal_tail {
 	JOURNAL_TAIL_CLEAN,   /* nothing, or a block of which a sector was never written */
 	JOURNAL_TAIL_TORN,    /* a broken block that a power cut can explain, as can damage */
-	JOURNAL_TAIL_DAMAGED, /* a block with one wrong bit, or broken within one unit */
+	JOURNAL_TAIL_DAMAGED, /* a block with one wrong bit, or broken within a sector */
 };
 
 enum journal_tail journal_tail(const struct journal *j);

@@ -266,7 +266,7 @@ tail_judge(const struct journal_scan *scan, struct journal_header *header, uint6
 		if (memcmp(bytes + at, sector, sizeof(sector)) == 0)
 			return JOURNAL_TAIL_CLEAN;
 	}
-	return header->size <= DISK_UNIT ? JOURNAL_TAIL_DAMAGED : JOURNAL_TAIL_TORN;
+	return header->size <= sizeof(sector) ? JOURNAL_TAIL_DAMAGED : JOURNAL_TAIL_TORN;
 }
 
 /* The next block follows the last one, or begins the next segment. */

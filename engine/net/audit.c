@@ -77,13 +77,28 @@ audit_take(struct audit *a, uint32_t peer, const struct audit_word *word, bool r
 	a->peers[peer].word = *word;
 }
 
+/* The peers that have fetched a state since an open dispute began: they only repeat one side. */
+static uint64_t
+copies_of(const struct audit *a, uint64_t present)
+{
+	uint64_t first = UINT64_MAX;
+	uint64_t copies = 0;
+	for (uint64_t left = present; left != 0 && a->liars == 0; left &= left - 1) {
+		uint64_t differs = a->peers[__builtin_ctzll(left)].differs;
+		first = differs > a->word.confirmed && differs < first ? differs : first;
+	}
+	for (uint32_t i = 0; first != UINT64_MAX && i < a->replicas_count; i++)
+		copies |= (uint64_t)(a->peers[i].word.fetched >= first) << i;
+	return copies;
+}
+
 static void
-confirmation_advance(struct audit *a)
+confirmation_advance(struct audit *a, uint64_t copies)
 {
 	for (uint32_t i = 0; i < a->replicas_count; i++) {
 		uint32_t count = 1;
 		for (uint32_t k = 0; k < a->replicas_count; k++)
-			count += a->peers[k].agreed >= a->peers[i].agreed;
+			count += a->peers[k].agreed >= a->peers[i].agreed && !(copies >> k & 1);
 		if (count >= a->quorum && a->peers[i].agreed > a->word.confirmed)
 			a->word.confirmed = a->peers[i].agreed;
 	}
@@ -98,19 +113,24 @@ audit_judge(struct audit *a, uint64_t present)
 	check((present & ~quorum_everybody(a->replicas_count)) == 0);
 	for (uint64_t left = present; left != 0; left &= left - 1)
 		peer_compare(a, &a->peers[__builtin_ctzll(left)]);
-	confirmation_advance(a);
+	uint64_t copies = copies_of(a, present);
+	uint32_t backing = 1;
+	confirmation_advance(a, copies);
 	a->differs = 0;
 	for (uint64_t left = present; left != 0; left &= left - 1) {
 		const struct audit_peer *p = &a->peers[__builtin_ctzll(left)];
+		bool witnesses = !(copies >> __builtin_ctzll(left) & 1);
+		backing += witnesses && p->differs == 0;
 		differing += p->differs != 0;
-		outvoting += p->differs > a->word.confirmed && p->word.confirmed >= p->differs;
+		outvoting +=
+		    witnesses && p->differs > a->word.confirmed && p->word.confirmed >= p->differs;
 		suspecting += p->word.idle.position == a->word.idle.position &&
 			      p->word.idle.digest != a->word.idle.digest;
 		a->differs = p->differs != 0 ? p->differs : a->differs;
 	}
 	if (outvoting > a->liars)
 		return AUDIT_OUTVOTED;
-	if (differing > a->liars && quorum_count(present) - differing + 1 < a->quorum)
+	if (differing > a->liars && backing < a->quorum)
 		return AUDIT_DISPUTED;
 	return a->speculative && suspecting > a->liars ? AUDIT_SUSPECT : AUDIT_AGREES;
 }

@@ -95,8 +95,19 @@ replaced_state_outvotes_nobody(void)
 	CU_ASSERT_STRING_EQUAL(reach(audit_checkpoint, 16, ".aa"), "AAA");
 }
 
+static void
+copy_settles_nothing(void)
+{
+	begin(3, false);
+	reach(audit_checkpoint, 8, "ab-");
+	audits[2].word.fetched = 8;
+	CU_ASSERT_EQUAL(strncmp(reach(audit_checkpoint, 16, "abb"), "DD", 2), 0);
+	CU_ASSERT_STRING_EQUAL(reach(audit_checkpoint, 24, "-bb"), "-AA");
+}
+
 static const struct unit_story stories[] = {
     {"the minority stops, or all sides if there is no majority", minority_stops},
+    {"a state that was fetched from one side settles no dispute", copy_settles_nothing},
     {"one liar stops nobody", liar_stops_nobody},
     {"a replica that lags beyond the samples is compared", laggard_is_compared},
     {"speculative states only raise a suspicion", speculation_proves_nothing},

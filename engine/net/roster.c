@@ -311,7 +311,8 @@ evidence_of(const struct roster *r, uint64_t now_ns)
 	    .witnessed = c->witnessed,
 	    .unrecorded = c->unrecorded,
 	    /* An objector that finds the others to have gone on withdraws. */
-	    .outdated = r->phase == ROSTER_OUTDATED && in_phase(r, ROSTER_CONFLICT) == 0,
+	    .outdated = (r->phase == ROSTER_OUTDATED || (r->record.flags & ROSTER_REFUTED)) &&
+			in_phase(r, ROSTER_CONFLICT) == 0,
 	    .contradicted = r->phase == ROSTER_CONFLICT || (r->record.flags & ROSTER_DIVERGED),
 	    .heard = quorum_count(r->heard),
 	    .objectors = quorum_count(flagged(r, ROSTER_OBJECTS)),
@@ -402,6 +403,12 @@ roster_step(struct roster *r, uint64_t now_ns)
 	else if (r->stored.history.runs == r->record.history.runs &&
 		 quorum_count(flagged(r, ROSTER_RECORDED)) + 1 >= r->config.quorum)
 		r->phase = ROSTER_ADMITTED;
+	/* The objector may be down at the next start. */
+	if (r->phase == ROSTER_OUTDATED && evidence.objectors > r->config.liars && !r->damaged &&
+	    !(r->record.flags & (ROSTER_REFUTED | ROSTER_EMPTY))) {
+		r->record.flags |= ROSTER_REFUTED;
+		r->dirty = true;
+	}
 	if (r->phase == ROSTER_ADMITTED && r->config.durable)
 		admitted_step(r, now_ns);
 }

@@ -48,6 +48,7 @@ enum roster_flags {
 	ROSTER_DIVERGED = 1 << 3, /* ROSTER_CONFLICT, for all later starts */
 	ROSTER_COPIED = 1 << 9,	  /* its files are copies, and it has not registered since */
 	ROSTER_DIFFERS = 1 << 10, /* with ROSTER_DIVERGED: the cause is its state's digest */
+	ROSTER_REFUTED = 1 << 12, /* peers have objected, and it has not registered since */
 	/* In words only. */
 	ROSTER_NO_SPACE = 1 << 11, /* the owner's: its disk has no room for more data */
 	ROSTER_LOST = 1 << 4,	   /* its protocol is recovering */

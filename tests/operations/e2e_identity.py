@@ -155,13 +155,16 @@ def pipe(c, member, name):
 
 
 def image_noticed(folder, mode):
-    """A is there when the image boots, though it has restarted too."""
+    """A is there when the image boots, though it has restarted too. Its objection lasts."""
     with started(folder, mode) as c:
         a, b, last = c.members
         rollback(c)
         c.start(a, last)
+        c.says(last, "state outdated")
+        c.terminate(a, last)
+        c.start(b, last)
         enters(c, last, "outdated")
-        c.start(b)
+        c.start(a)
         c.reaches(READY)
         need(c.cli(b, "llen", "list") == "31", "writes are lost")
 
@@ -230,6 +233,9 @@ def damaged_tail(folder, mode, size="10"):
                 file.seek(following)
                 file.write(bytes(len(content) - following))
         c.start(b, last)
+        enters(c, last, "outdated")
+        c.terminate(last)
+        c.start(last)
         c.says(last, "last block of its journal is damaged")
         enters(c, last, "outdated")
         c.start(a)

@@ -68,7 +68,7 @@ cycle_size(const struct retention *r)
 	const struct retention_config *c = &r->config;
 	uint64_t size = larger(c->snapshot_after_min, 2 * snapshots_size(c->snapshots));
 	if (r->frugal)
-		size = larger(FRUGAL_CYCLE_SIZE, snapshots_size(c->snapshots) / 4);
+		size = larger(FRUGAL_CYCLE_SIZE, r->full ? 0 : snapshots_size(c->snapshots) / 4);
 	return c->snapshot_after_min != 0 ? smaller(size, c->snapshot_after) : c->snapshot_after;
 }
 
@@ -249,11 +249,12 @@ must_wait(const struct retention *r)
 {
 	if (r->phase == RETENTION_IDLE)
 		return r->fetched != 0 && r->room < reserve(r);
+	uint64_t budget = r->full ? smaller(r->budget, FRUGAL_CYCLE_SIZE) : r->budget;
 	if (snapshots_whole(r->config.snapshots) >= r->cut.position)
-		return r->written >= r->budget;
-	uint64_t advance = r->budget / 4;
+		return r->written >= budget;
+	uint64_t advance = budget / 4;
 	uint64_t progress = snapshots_progress(r->config.snapshots);
-	return r->written >= advance + (r->budget - advance) * progress / SNAPSHOT_PROGRESS_MAX;
+	return r->written >= advance + (budget - advance) * progress / SNAPSHOT_PROGRESS_MAX;
 }
 
 /* ---- Compaction --------------------------------------------------------- */

@@ -83,6 +83,7 @@ struct retention {
 	bool starved;	   /* the disk refuses space */
 	bool relieved;	   /* a compaction has been tried since it did */
 	bool frugal;	   /* set by the owner: disk space is short, and worth more writes */
+	bool full;	   /* likewise: only a fixed reserve is left, which the journal must fit */
 	bool gap;	   /* replay found a truncation that the snapshot does not reach */
 
 	/* Positions of checkpoints; 0: none. */

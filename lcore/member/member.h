@@ -49,6 +49,7 @@ struct member_space {
 	atomic_bool needed;	     /* the other replicas that have room are no quorum */
 	atomic_bool low;	     /* the steward's verdicts */
 	atomic_bool full;
+	atomic_bool spent; /* the reserve is, or is about to be */
 };
 
 struct member {

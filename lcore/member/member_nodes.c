@@ -100,6 +100,7 @@ space_look(struct member *m, uint64_t now_ns)
 	if (m->facts.store_mib != 0)
 		atomic_store(
 		    &m->space.store_size, (uint64_t)store->header->heap.units_used * KV_UNIT_SIZE);
+	archive->retention.full = atomic_load(&m->space.spent);
 	node->health.no_space = atomic_load(&m->space.full);
 	archive->retention.frugal = atomic_load(&m->space.low);
 }

@@ -41,7 +41,9 @@ struct steward_space {
 	uint64_t look_ns;
 	uint64_t needed_ns; /* since when the cluster has been waiting for this disk; or 0 */
 	uint64_t quota;	    /* once the reserve is spent: the store's bytes from which it is full */
-	bool reserved;
+	uint64_t held;	    /* bytes of the reserve */
+	uint64_t roomy_ns;  /* since when there has been room for all of it; or 0 */
+	uint64_t spared_ns; /* since when it has been full while a quorum has room; or 0 */
 };
 
 /* The proposal that it prepares. */

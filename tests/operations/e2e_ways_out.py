@@ -162,12 +162,18 @@ def full_leaver(folder):
         disk = start_on_small_disk(c, full, 150)
         c.start(*others)
         c.reaches(READY)
+        until("the reserve", lambda: (disk / "reserve").stat().st_size > 0)
         fill(disk)
         with Connection(c.redis[others[0]], PATIENCE_S) as link:
             c.until("a full disk", lambda: link.pipeline([["SET", "key", VALUE]] * 10) and
                     c.status(full)["reason"].startswith("disk_full"))
         c.reaches(DEGRADED, "disk_full")
         c.until("one leader", lambda: full not in c.leaders())
+        # It stands in for a peer on its reserve, and then puts the rest back.
+        c.kill(others[1])
+        c.says(full, "spends its reserve")
+        c.start(others[1])
+        c.until("a reserve", lambda: (disk / "reserve").stat().st_size >= 1 << 20)
         fill(disk)
         c.replace(full)
         c.have_left(full)

@@ -250,6 +250,9 @@ astray_tell(struct steer_end_of *end, struct rte_mbuf *stray)
 	struct message_header said;
 	struct rte_mbuf *m;
 	bool group;
+	/* A ringful may have come before the table was set, from source ports that are right. */
+	if (s->config.computed && end->counters.handed < STEER_RING_SIZE)
+		return;
 	/* Enrolment precedes steering: its sender does not know our queues yet. */
 	if (!origin(s, stray, &to, &said, &group) || said.protocol == ENROL_PROTOCOL ||
 	    buffer_alloc(s->config.pool, &m, 1) != 1)

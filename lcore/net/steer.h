@@ -111,6 +111,7 @@ struct steer_config {
 	struct frame_address self;
 	uint32_t cluster;
 	uint16_t replica;
+	bool computed; /* the port has taken our key and table */
 };
 
 /* How many lcores work at it. */

@@ -162,6 +162,7 @@ steer_start(struct process *p, const struct process_config *config, char *error)
 	    .self = p->self,
 	    .cluster = config->keys->cluster,
 	    .replica = config->keys->self,
+	    .computed = p->device != NULL && device_spreads(p->device),
 	};
 	p->steer = steer_open(&steer);
 	if (p->steer != NULL)

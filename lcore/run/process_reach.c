@@ -97,6 +97,7 @@ static uint64_t
 others_of(const struct process *p)
 {
 	uint64_t own = p->cluster.nodes[0].is_replica ? 1ull << p->options.index : 0;
+	check(p->options.replicas > 0);
 	return quorum_everybody(p->options.replicas) & ~own;
 }
 

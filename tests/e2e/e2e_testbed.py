@@ -132,7 +132,7 @@ def nodes_on_one_core_evict_each_others_state(rig: Rig) -> None:
 
 def helpers_share_signatures_and_pillars_share_ordering(rig: Rig) -> None:
     for cores in (1, 4):
-        result = rig.result(f"-m unreplicated-signed -t 256 -d 0.5 --pillars 0 --node-cores {cores}",
+        result = rig.result(f"-m unreplicated-signed -t256 -d 0.5 --pillars 0 --node-cores {cores}",
                             costs(sign=100000))
         near(result["throughput"], cores * 10000)
         near(result["busiest_us_per_op"], 100)

@@ -56,7 +56,8 @@ def driver(folder, profile):
             lab.until("source ports found by trial", lambda: lab.steered() >= 0.95)
         elif profile != "gve":
             lab.need_steering()
-            need(lab.count(CLIENT, "ports_changed") == 0, "the client had to search for ports")
+            need(not any(lab.count(node, "ports_changed") for node in range(CLIENT + 1)),
+                 "a node searched for source ports")
         need(lab.count(1, "port_waited") > 0 == lab.count(1, "port_full"), "the backlog")
         lab.kill_leader()
         lab.finish()

@@ -12,6 +12,9 @@
 
 enum { PROTOCOL_AT = 23, ADDRESSES_AT = 26, TUPLE_WORDS = 3 };
 
+/* These stand for frames that reach a NIC between its start and the update of its table. */
+enum { EARLY_FRAMES = 900 };
+
 static struct wire_port *ports;
 
 struct wire_port *
@@ -33,7 +36,7 @@ wire_open(const char *path, uint32_t index)
 }
 
 static uint16_t
-queue_of(const struct wire_port *to, const uint8_t *frame)
+queue_of(struct wire_port *to, const uint8_t *frame)
 {
 	uint32_t tuple[TUPLE_WORDS];
 	if (to->table_size == 0 || frame[PROTOCOL_AT] != IPPROTO_UDP)
@@ -41,6 +44,8 @@ queue_of(const struct wire_port *to, const uint8_t *frame)
 	memcpy(tuple, frame + ADDRESSES_AT, sizeof(tuple));
 	for (uint32_t i = 0; i < TUPLE_WORDS; i++)
 		tuple[i] = rte_be_to_cpu_32(tuple[i]);
+	if (to->hashed++ < EARLY_FRAMES)
+		return 0;
 	return to
 	    ->table[rte_softrss(tuple, TUPLE_WORDS, (const uint8_t *)to->key) % to->table_size];
 }

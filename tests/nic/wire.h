@@ -43,6 +43,7 @@ struct wire_port {
 	uint16_t table[WIRE_TABLE_MAX];
 	uint32_t key[WIRE_KEY_MAX / sizeof(uint32_t)];
 	struct rte_ether_addr mac;
+	atomic_ulong hashed;
 	atomic_ulong missed;
 	atomic_ulong too_long;
 	struct wire_ring rings[WIRE_QUEUES];

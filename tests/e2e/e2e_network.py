@@ -139,7 +139,7 @@ def refusals(rig: Rig) -> None:
             ("switch", "at 1 crash leader", "--names r0,r1", "net.txt:1: a switch cannot tell"),
             ("sim", "at 1 cut r0 -> r1", "-m vr", "end the scenario with 'heal'"),
             ("sim", "at 1 crash r0", "-m vr", "give --faults none"),
-            ("sim", "", "-m vr --faults swarm", "give other --faults")):
+            ("sim", TRIANGLE, "-m vr --faults swarm", "give other --faults")):
         assert text in rig.run(f"oskr-{program}", scenario, words, 2), text
 
 

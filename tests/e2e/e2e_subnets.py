@@ -101,6 +101,8 @@ class Store(Group[str]):
     def start(self, *hosts: str, more: str = "") -> None:
         for host in hosts:
             words = f"{self.start_line.replace('a.example', f'{host}.example')} {more}".split()
+            if "--listen" in more:  # it replaces README's
+                del words[words.index("--listen"):words.index("--listen") + 2]
             self.launch(host, "env", "-u", "RUNTIME_DIRECTORY", *subnets.on(host), *words, cwd=host,
                         env={"XDG_RUNTIME_DIR": str(Path(host).resolve())})
 

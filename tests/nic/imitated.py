@@ -38,6 +38,11 @@ class Imitation(Lab):
         return [*programs.lcores(lcores), "--no-huge", "-m", 1500, "--no-pci",
                 *(f"--vdev=net_null{i}" for i in ports)]
 
+    def steered(self):
+        self.until("the end of the early frames of wire.c",
+                   lambda: min(map(sum, self.all_counts("landed_right", "handed_over"))) > 1000)
+        return super().steered()
+
     def http(self, node):
         return f"127.0.0.1:{self.ports[node]}"
 

@@ -174,8 +174,8 @@ class Cluster(Group[str]):
         pillars = ["--pillars", str(count)] * bool(count)
         if self.embedded:
             spread = [*lcores(1 + count), "--", "--instances", str(count), *pillars] * bool(count)
-            return ["oskr-cluster", *spread, "-m", self.mode, "--data", f"{self.disks}/data",
-                    *self.options]
+            data = ["--data", f"{self.disks}/data"] * ("--data" not in self.options)
+            return ["oskr-cluster", *spread, "-m", self.mode, *data, *self.options]
         file, sockets = str(self.disks / "c"), self.folder / "run"
         if name == "switch":
             for stale in sockets.glob("*.sock"):

@@ -31,6 +31,8 @@ strategy_delay_ns(
 	if ((strategy_has(s, STRATEGY_DARK) && (link.to & ~s->victims) == 0) ||
 	    (strategy_has(s, STRATEGY_READS) && answers_read(h)))
 		return STRATEGY_DROPPED;
+	if (s->alternates && h->seq % 2 == 0)
+		return 0;
 	return strategy_has(s, STRATEGY_SLOW) && h->type == s->traits->leader_type ? s->delay_ns
 										   : 0;
 }

@@ -29,6 +29,7 @@ struct strategy {
 	uint64_t faulty;   /* mask of replicas */
 	uint64_t victims;  /* mask of at most f correct replicas */
 	uint64_t delay_ns; /* of a slow proposal */
+	bool alternates;   /* only odd slots are late, and the even ones wait behind them */
 	uint16_t censored; /* a client slot */
 };
 

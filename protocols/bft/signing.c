@@ -115,7 +115,7 @@ signing_tick(struct signing *s, struct requests *q, bool progressed, struct outb
 		return;
 	if (me->now_ns < s->term_end_ns) {
 		complaint_send(s, me, BFT_COMPLAINT_ALL_SIGN, out);
-	} else if (progressed && q->pool.count > 0 &&
+	} else if (progressed && q->pool.count > 0 && pool_is_free(&q->pool, q->pool.first - 1) &&
 		   me->now_ns - q->head_ns >= me->config.view_timeout_ns / 2) {
 		/* A leader drops a request with a bad MAC in silence, since anybody can forge one.
 		 */

@@ -512,9 +512,10 @@ order_commit(struct pbft *r, struct slot *s, uint64_t view, const uint8_t *diges
 	s->final_view = view;
 	memcpy(s->final32, digest32, 32);
 	order_await(r, s->seq);
-	if (s->prepared_ns != 0)
-		r->figures.commit_ns +=
-		    (r->me.now_ns - s->prepared_ns) / 16 - r->figures.commit_ns / 16;
+	if (s->prepared_ns != 0) {
+		r->watch.phase_ns = r->me.now_ns - s->prepared_ns;
+		r->figures.commit_ns += r->watch.phase_ns / 16 - r->figures.commit_ns / 16;
+	}
 	order_count_committed(r);
 }
 

@@ -167,6 +167,7 @@ struct watch {
 	uint32_t score;	   /* grows with slow periods, and shrinks with others */
 	uint32_t replaced; /* primaries that were recently replaced as slow */
 	uint64_t replaced_ns;
+	uint64_t phase_ns; /* the last commit phase, which includes no wait for lower slots */
 	uint64_t stepped_ns;
 	uint64_t resume_ns; /* a timer just after an execution, which tells its duration; 0: none */
 	uint64_t period_ns; /* when the period began */

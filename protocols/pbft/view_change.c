@@ -170,7 +170,9 @@ view_change_begin(struct pbft *r, uint64_t view, const char *cause, struct outbo
 {
 	check(view > r->me.view);
 	outbox_note(out, cause, r->me.view, view, r->executed);
-	if (r->active && !resignation_ends(&r->heartbeat.resignation, &r->me, r->me.view))
+	bool slow = r->watch.complaints_ns[r->me.config.self] > r->me.now_ns ||
+		    (r->heartbeat.slow & replica_orderer(r)) != 0;
+	if (r->active && !slow && !resignation_ends(&r->heartbeat.resignation, &r->me, r->me.view))
 		signing_on_failure(&r->signing, &r->requests, r->backoff.doublings, out);
 	r->me.view = view;
 	r->active = false;

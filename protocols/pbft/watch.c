@@ -21,7 +21,7 @@ enum {
 	ROUND_TURNS = 4, /* requests per client in a round, beyond which the primary is unfair */
 	SCORE_SLOW = 2,	 /* for a slow period; any other takes 1 off */
 	SCORE_LIMIT = 8,
-	REPLACED_DOUBLINGS_MAX = 3, /* of that limit, where new primaries are no better */
+	REPLACED_DOUBLINGS_MAX = 3, /* of that limit, and of the allowance */
 	REPLACED_TIMEOUTS = 256,    /* after which a replacement is forgotten */
 };
 
@@ -30,6 +30,25 @@ slack_ns(const struct pbft *r)
 {
 	const struct protocol_config *config = &r->me.config;
 	return config->view_timeout_ns / (config->watch_primary ? SLACK_PART_STRICT : SLACK_PART);
+}
+
+/* A large batch crosses the primary's link once for each backup, on dedicated cores too. */
+static uint64_t
+size_allowance_ns(const struct pbft *r, uint32_t size)
+{
+	const struct protocol_config *config = &r->me.config;
+	uint64_t each_ns = size < SLACK_SIZE ? slack_ns(r)
+					     : config->view_timeout_ns / SLACK_PART *
+						   (config->replicas_count - 1U);
+	return each_ns / 256 * size / (SLACK_SIZE / 256);
+}
+
+/* Only f primaries in a row can be faulty. If more seem slow, the cause lies elsewhere. */
+static uint32_t
+doublings(const struct pbft *r)
+{
+	uint32_t excess = r->watch.replaced - min_u32(r->watch.replaced, r->me.config.faults);
+	return min_u32(excess, REPLACED_DOUBLINGS_MAX);
 }
 
 void
@@ -80,12 +99,10 @@ watch_on_executed(struct pbft *r, const struct executed *e)
 		w->resume_ns = r->me.now_ns + 1;
 	(void)log_body(r, s, s->committed ? s->final32 : s->digest32, &size);
 	/* The mean lags behind a network that has just become slow. */
-	uint64_t phase_ns =
-	    max_u64(r->figures.commit_ns, s->prepared_ns != 0 ? r->me.now_ns - s->prepared_ns : 0);
+	uint64_t phase_ns = max_u64(r->figures.commit_ns, w->phase_ns);
 	/* Empty batches are no service, unless they lead to the slot of a large one. */
 	if (size > 0 || r->me.config.large_batch_stride > 1)
-		w->allowed_ns +=
-		    BATCH_PHASES * phase_ns + slack_ns(r) / 256 * size / (SLACK_SIZE / 256);
+		w->allowed_ns += BATCH_PHASES * phase_ns + size_allowance_ns(r, size);
 }
 
 void
@@ -100,6 +117,7 @@ static void
 period_judge(struct pbft *r)
 {
 	struct watch *w = &r->watch;
+	w->allowed_ns <<= doublings(r);
 	if (w->waited_ns > w->allowed_ns && r->executed_ns > w->period_ns)
 		w->score += SCORE_SLOW;
 	else if (w->waited_ns <= w->allowed_ns)
@@ -111,12 +129,10 @@ period_judge(struct pbft *r)
 		w->replaced = 0;
 }
 
-/* Only f primaries in a row can be faulty. If more seem slow, the cause lies elsewhere. */
 static bool
 primary_is_slow(const struct pbft *r)
 {
-	uint32_t excess = r->watch.replaced - min_u32(r->watch.replaced, r->me.config.faults);
-	return r->watch.score >= (uint32_t)SCORE_LIMIT << min_u32(excess, REPLACED_DOUBLINGS_MAX);
+	return r->watch.score >= (uint32_t)SCORE_LIMIT << doublings(r);
 }
 
 static void

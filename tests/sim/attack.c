@@ -18,6 +18,7 @@ enum {
 	CALM_TIMEOUTS = 2,	 /* before the attack */
 	ATTACK_TIMEOUTS = 24,	 /* for each tolerated fault */
 	LOOKS_PER_TIMEOUT = 16,
+	ALTERNATING_SEEDS = 32, /* so many in a row delay all slots, then as many every other one */
 	LAG_DELAYS = 24, /* the most by which the network delays a message under STRATEGY_READS */
 	CLIENT_KINDS = 1 << STRATEGY_MACS | 1 << STRATEGY_MACS_BACKUPS,
 };
@@ -263,6 +264,7 @@ attack_schedule_draw(struct sim *sim)
 	uint32_t f = sim->options.faults;
 	uint64_t word = sim_draw(sim, STREAM_ATTACK, 0);
 	s->config = &sim->plan.protocol;
+	s->alternates = sim->config->seed / ALTERNATING_SEEDS % 2 != 0;
 	s->delay_ns = sim->options.view_timeout_ns / 100 * delays_percent[word % 6];
 	/* The first f leaders are faulty. */
 	for (uint32_t i = 0; i < f && (s->kinds & ~(uint32_t)CLIENT_KINDS) != 0; i++) {

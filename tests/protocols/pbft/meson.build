@@ -32,3 +32,7 @@ test('stride_pbft', executable('unit_stride_pbft', 'unit_stride.c', kwargs: sim_
 test('pbft_commit_unsent', sim_here, args: ['--replay', files('commit_unsent.schedule')],
   suite: ['sim', 'simulated'], timeout: 300, env: untouched)
 attacked_modes += 'pbft'
+# A batch that waits behind a late one earns the primary no allowance for that.
+test('pbft_odd_slots_late', sim_here,
+  args: ['-m', 'pbft', '--attack', 'slow', '--batch', '2', '--first', '34', '--seeds', '4'],
+  suite: ['sim', 'simulated'], timeout: 300, env: untouched)

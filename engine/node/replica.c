@@ -210,11 +210,12 @@ moved_step(struct replica *r)
 	if (!answers_room(&r->answers, instance))
 		return false;
 	uint8_t root32[DIGEST_SIZE];
-	bool whole = position % r->merge.instances_count == 0;
-	bool named = whole && position != 0 && r->moved_done &&
-		     state_root(&r->executor.state, position, root32);
+	/* A pillar may be told after its siblings have executed beyond the checkpoint. */
+	uint64_t seq = slots_executed(r, instance, position);
+	bool named = seq != 0 && slot_position(r, seq) <= position && r->moved_done &&
+		     state_root(&r->executor.state, slot_position(r, seq), root32);
 	struct moved moved = {
-	    .seq = slots_executed(r, instance, position),
+	    .seq = seq,
 	    .done = r->moved_done,
 	    .state_digest32 = named ? root32 : NULL,
 	};

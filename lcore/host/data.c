@@ -267,8 +267,9 @@ data_journal_suffices(const struct plan *plan, char *error)
 	return need <= size || data_fail(error,
 				   "these options need a journal of %lu MiB, and the limit "
 				   "is %lu MiB: give "
-				   "a --checkpoint-interval of at most %lu, or use fewer instances",
-				   need >> 20, size >> 20, size * p->checkpoint_interval / need);
+				   "a --checkpoint-interval of at most %lu, or use %s",
+				   need >> 20, size >> 20, size * p->checkpoint_interval / need,
+				   plan->pillars_count > 0 ? "--pillars 0" : "fewer instances");
 }
 
 /*

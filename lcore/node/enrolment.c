@@ -391,7 +391,9 @@ difference_write(char *text, size_t size, enum enrol_status status, const struct
 		    theirs->client_nodes, ours->client_nodes);
 		break;
 	case ENROL_OTHER_INSTANCES:
-		snprintf(text, size, "has %u instances in its cluster file, this client %u",
+		snprintf(text, size,
+		    "has %u instances, this client %u: give both the same cluster file, --workload "
+		    "and --tentative",
 		    theirs->instances, ours->instances);
 		break;
 	case ENROL_OTHER_REQUEST_PROOF:

@@ -277,8 +277,9 @@ uint32_t
 process_memory_mib(const struct options *options, uint32_t client_nodes)
 {
 	uint32_t ends = steer_ends(options->queues, options->pillars);
-	uint64_t size = buffer_pool_memory(pool_foreseen(options, client_nodes),
-	    plan_envelope_size(options) + options->mtu_reserve);
+	uint64_t size =
+	    buffer_pool_memory(pool_foreseen(options, client_nodes) + DEVICE_BACKLOG_MAX,
+		plan_envelope_size(options) + options->mtu_reserve);
 	return (uint32_t)(size >> 20) + device_memory_mib(options->queues, ends, options->mtu) +
 	       MEMORY_SPARE_MIB;
 }

@@ -414,6 +414,29 @@ move_is_told_after_a_reply_that_waited(void)
 	close_rig();
 }
 
+/* An instance that hears of a move late needs its digest, although a sibling has gone on. */
+static void
+late_move_has_its_digest(void)
+{
+	open_rig(2, 2, 0);
+	goals_set(2, RIG_INTERVAL);
+	run_all(40);
+	rig_scribe(&rig, 0)->goal++;
+	pillar_run(&rig.pillars[0], ++rig.now_ns, NULL, 0);
+	executor_run();
+	CU_ASSERT_EQUAL(executor_position(&rig.replica.executor), 2 * RIG_INTERVAL + 1);
+	rig.replica.moved = 1 << 1;
+	rig.replica.moved_done = true;
+	executor_run();
+	const struct queue *q = &queues[1][2];
+	const struct parcel *last = q->objects[(q->first + q->count - 1) % QUEUE];
+	const struct parcel_answer *answer = (const void *)last->bytes;
+	CU_ASSERT(answer->kind == PARCEL_STATE && answer->seq == RIG_INTERVAL);
+	CU_ASSERT(answer->checkpoint);
+	run_all(4);
+	close_rig();
+}
+
 /* Parts of a replica: for any instance that a header may name. */
 static void
 every_message_has_a_part(void)
@@ -451,6 +474,7 @@ static const struct unit_story stories[] = {
     {"a read travels with its time", read_travels_with_its_time},
     {"a read that has to wait is dropped", read_that_has_to_wait_is_dropped},
     {"a read that fits no parcel is dropped", read_that_fits_no_parcel_is_dropped},
+    {"a late move has its digest", late_move_has_its_digest},
     {"answers from before a transfer are dropped", answers_from_before_a_transfer_are_dropped},
     {"a move is told after a reply that waited", move_is_told_after_a_reply_that_waited},
     {"every message has a part", every_message_has_a_part},

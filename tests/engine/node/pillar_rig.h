@@ -283,6 +283,7 @@ rig_open(struct rig *rig, struct parcel_link *links, uint16_t instances, uint16_
 		    .sessions = {.slots_count = RIG_INSTANCES_MAX * RIG_BATCH},
 		    .scope = {.cluster = RIG_CLUSTER, .replicas_count = 1},
 		    .result_size_max = RIG_BODY_SIZE_MAX,
+		    .undo_count = 4096,
 		    .marks_max = 4,
 		    .digester = {rig_digest, NULL},
 		},

@@ -163,6 +163,7 @@ executor_turn(struct executor *executor, const struct epoch_opening *opening)
 		return false;
 	uint8_t root32[DIGEST_SIZE];
 	state_history_clear(state);
+	state->transfer_seq = 0; /* positions begin anew */
 	state_checkpoint(state, 0, root32);
 	executor->stop_executed = false;
 	return true;
@@ -173,6 +174,7 @@ executor_disown(struct executor *executor)
 {
 	check(!executor->running);
 	state_history_clear(&executor->state);
+	executor->state.transfer_seq = 0;
 	state_modify(&executor->state, executor->header, STATE_PAGE_SIZE);
 	executor->header->position = 0;
 	memset(executor->epoch, 0, sizeof(*executor->epoch));

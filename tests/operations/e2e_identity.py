@@ -70,6 +70,13 @@ def diverges(folder, mode, load="idle"):
         return
     with started(folder, mode) as c:
         odd = c.members[0 if load == "leader" else -1]
+        if load == "restarted":  # from snapshots, whose positions the next epoch does not reach
+            c.cli(odd, "-r", 3000, "set", "filler", "x" * 20000)
+            c.terminate(*c.members)
+            c.start(*c.members)
+            c.reaches(READY)
+            c.change("key", "rotate", "admin")
+            c.settles(1)
         # A rollback to a checkpoint before the value would compute it anew.
         state_alter(c, odd, 140 if mode in programs.modes_with("speculative") else 3)
         if load == "busy":

@@ -22,7 +22,7 @@ if once
       'damaged_tail,vr,20000']],
     ['e2e_ways_out', '_more', ['e2e', 'ci'], ['udp_closed,3', 'front_end_remembers',
       'all_disks_full,raft', 'full_leaver', 'strangers']],
-    ['e2e_identity', '_modes', 'long', diverging],
+    ['e2e_identity', '_modes', 'long', diverging + 'diverges,raft,restarted'],
     ['e2e_ways_out', '_long', 'long', ['clones,pbft', 'clones,unreplicated',
       'all_disks_full,vr,files', 'all_disks_full,pbft,data,250']],
   ]

@@ -380,8 +380,9 @@ roster_step(struct roster *r, uint64_t now_ns)
 {
 	uint64_t heard = roster_heard(r, now_ns);
 	/* The others' time for an election begins when the last of them comes. */
-	if (r->torn && (heard & ~r->heard) != 0)
+	if (r->torn && (heard & ~r->met) != 0)
 		r->enough_ns = 0;
+	r->met |= heard;
 	r->heard = heard;
 	const struct roster_evidence evidence = evidence_of(r, now_ns);
 	enum roster_verdict verdict = roster_rule(&evidence);

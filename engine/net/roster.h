@@ -142,6 +142,7 @@ struct roster {
 	uint64_t enough_ns; /* when enough peers had answered; 0: not yet */
 	uint64_t note_ns;   /* before which a longer journal is no reason to store the record */
 	uint64_t heard;	    /* roster_heard() at the last step */
+	uint64_t met;	    /* the same at any step */
 	uint64_t checked[LIMIT_REPLICAS]; /* their nonces when all were last seen together */
 	uint64_t heard_ns[LIMIT_REPLICAS];
 	struct roster_word words[LIMIT_REPLICAS];

@@ -247,6 +247,9 @@ static void
 run_begin(struct roster *r)
 {
 	struct roster_history *h = &r->record.history;
+	/* A run that this process gave up has never voted, so its start proves no loss. */
+	if (h->nonces[h->runs % ROSTER_HISTORY] == r->config.nonce && r->phase == ROSTER_OUTDATED)
+		r->record.starts[h->runs % ROSTER_HISTORY] = (struct roster_start){0};
 	if (r->phase == ROSTER_OUTDATED || (r->record.flags & ROSTER_UNKNOWN)) {
 		h->runs = runs_known(r) + RUNS_SKIPPED;
 		r->record.ran = others(r);

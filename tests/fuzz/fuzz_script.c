@@ -7,6 +7,7 @@
 #include "engine/kv/kv_op.h"
 #include "engine/resp/resp.h"
 #include "engine/store/store.h"
+#include "engine/store/workspace.h"
 #include "fuzz.h"
 #include "tests/support/toy_digest.h"
 
@@ -86,6 +87,8 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	};
 	struct state state;
 	struct kv_store store = {0};
+	static bool reserved;
+	reserved = reserved || workspace_reserve();
 	if (size == 0 || size > INPUT_SIZE_MAX)
 		return 0;
 	uint32_t op_size = op_make(bytes, size, op);

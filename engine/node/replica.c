@@ -148,6 +148,15 @@ static void
 transfer_start(struct replica *r, const struct delivery *d)
 {
 	uint64_t position = slot_position(r, d->seq);
+	uint8_t root32[DIGEST_SIZE];
+	memcpy(root32, d->digest, sizeof(root32));
+	/*
+	 * A pillar may not have heard of the stable checkpoint, below which its siblings have no
+	 * log left. So whatever it asks for, the state never moves below that.
+	 */
+	if (r->answers.links_count > 0 && position < r->transfer.stable &&
+	    state_root(&r->executor.state, r->transfer.stable, root32))
+		position = r->transfer.stable;
 	batches_forget(r);
 	/* Nothing is queued and nothing of what comes is executed: see `forgetting`. */
 	r->forgetting = r->all;
@@ -156,7 +165,7 @@ transfer_start(struct replica *r, const struct delivery *d)
 		transfer_cancel(&r->transfer);
 		r->opening_state = OPENING_HERE;
 	}
-	if (state_is_here(r, position, d->digest)) {
+	if (state_is_here(r, position, root32)) {
 		transfer_cancel(&r->transfer);
 		state_adopted(r, position, true);
 		replica_state_moved(r, true);
@@ -170,7 +179,7 @@ transfer_start(struct replica *r, const struct delivery *d)
 		snapshots_salvage(r->archive.snapshots);
 	bool opening = position == 0 && r->opening.epoch > 0;
 	transfer_begin(
-	    &r->transfer, r->shard->now_ns, position, opening ? r->opening.root32 : d->digest);
+	    &r->transfer, r->shard->now_ns, position, opening ? r->opening.root32 : root32);
 }
 
 /*

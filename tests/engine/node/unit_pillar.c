@@ -437,6 +437,42 @@ late_move_has_its_digest(void)
 	close_rig();
 }
 
+static void
+deliver_from(uint32_t instance, struct delivery d)
+{
+	rig_scribe(&rig, instance)->also = d;
+	pillar_run(&rig.pillars[instance], ++rig.now_ns, NULL, 0);
+	executor_run();
+}
+
+/* Whoever asks, whether or not it has heard of the last move, and whoever is fetching meanwhile. */
+static void
+state_never_moves_below_the_stable_checkpoint(void)
+{
+	enum { STABLE = 2 * RIG_INTERVAL, POSITION = 2 * STABLE, NOBODY = 2 };
+	for (uint32_t i = 0; i < 2 * 2 * 3 * 3; i++) {
+		uint32_t asker = i % 2, unheard = i / 2 % 2, fetcher = i / 4 % 3;
+		struct delivery ask = {.kind = DELIVERY_TRANSFER, .seq = i / 12 * RIG_INTERVAL};
+		open_rig(2, 2, 0);
+		goals_set(2, STABLE);
+		run_all(40);
+		(void)state_root(&rig.replica.executor.state, 2 * ask.seq, ask.digest);
+		deliver_from(0, (struct delivery){.kind = DELIVERY_STABLE, .seq = STABLE});
+		rig.replica.answers.moves[asker] += unheard;
+		if (fetcher != NOBODY)
+			deliver_from(fetcher, (struct delivery){.kind = DELIVERY_TRANSFER,
+						  .seq = STABLE + RIG_INTERVAL});
+		CU_ASSERT_EQUAL(rig.replica.transfer.active, fetcher != NOBODY);
+		deliver_from(asker, ask);
+		run_all(4);
+		CU_ASSERT_FALSE(rig.replica.transfer.active);
+		CU_ASSERT_EQUAL(executor_position(&rig.replica.executor), POSITION);
+		CU_ASSERT_EQUAL(rig.pillars[asker].machines[0].moves, unheard + 1);
+		CU_ASSERT_EQUAL(rig.pillars[asker].machines[0].slot_next, STABLE + 1);
+		close_rig();
+	}
+}
+
 /* Parts of a replica: for any instance that a header may name. */
 static void
 every_message_has_a_part(void)
@@ -475,6 +511,8 @@ static const struct unit_story stories[] = {
     {"a read that has to wait is dropped", read_that_has_to_wait_is_dropped},
     {"a read that fits no parcel is dropped", read_that_fits_no_parcel_is_dropped},
     {"a late move has its digest", late_move_has_its_digest},
+    {"the state never moves below the stable checkpoint",
+	state_never_moves_below_the_stable_checkpoint},
     {"answers from before a transfer are dropped", answers_from_before_a_transfer_are_dropped},
     {"a move is told after a reply that waited", move_is_told_after_a_reply_that_waited},
     {"every message has a part", every_message_has_a_part},

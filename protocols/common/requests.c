@@ -192,7 +192,7 @@ static bool
 signature_judge(struct requests *q, const struct message_header *h, struct outbox *out)
 {
 	struct client_state *c = requests_client(q, h->sender);
-	c->may_sign |= h->proof == PROOF_SIGNATURE || q->signatures >= SIGNING_DEMANDED;
+	c->may_sign |= h->proof == PROOF_SIGNATURE;
 	q->lenient_until_ns = min_u64(q->lenient_until_ns,
 	    q->me->now_ns + REQUESTS_LENIENT_TIMEOUTS * q->me->config.view_timeout_ns);
 	if (q->signatures < SIGNING_DEMANDED || h->proof == PROOF_SIGNATURE || c->must_sign ||
@@ -296,6 +296,13 @@ void
 requests_set_signatures(struct requests *q, enum signing_policy policy)
 {
 	bool purges = policy == SIGNING_REQUIRED && q->signatures != policy;
+	const struct protocol_config *config = &q->me->config;
+	/* A peer may tell any client to sign, which then does so beyond the end of the term. */
+	if (policy != SIGNING_BY_CLIENT && q->signatures == SIGNING_BY_CLIENT) {
+		for (uint32_t i = config->instance; i < config->slots_count;
+		     i += config->instances_count)
+			requests_client(q, (uint16_t)i)->may_sign = true;
+	}
 	q->signatures = policy;
 	if (policy != SIGNING_BY_CLIENT)
 		q->lenient_until_ns = max_u64(q->lenient_until_ns,

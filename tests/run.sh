@@ -8,8 +8,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Each part is a function part_NAME. They run in this order.
 parts_first=(style suites)
-parts_ci=(suites_ci installed asan soak nic scripts lint)
-parts_long=(suites_long nic_long asan_long tsan clang avx512 instructions quickstart)
+parts_ci=(suites_ci installed asan soak nic lint)
+parts_long=(suites_long scripts nic_long asan_long tsan clang avx512 instructions quickstart)
 
 parts=("${parts_first[@]}")
 only=()

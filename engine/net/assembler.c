@@ -541,7 +541,8 @@ assembly_choose(
 			continue;
 		}
 		bool own = one->sender == newcomer->sender;
-		own_count += own;
+		/* A message may end and the next one begin in one burst, whatever the share. */
+		own_count += own && (one->state == ASSEMBLY_OPEN || a->config.staging_size == 0);
 		if (one->state == ASSEMBLY_DONE || now_ns - one->progress_ns < a->config.stale_ns)
 			continue;
 		if (stalest == NULL || one->progress_ns < stalest->progress_ns)

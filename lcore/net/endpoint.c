@@ -124,7 +124,6 @@ flows_open(struct endpoint *e, const struct endpoint_config *config, uint32_t co
 	e->flows_count = e->flows != NULL ? count : 0;
 	e->near = config->near;
 	e->faults = config->faults;
-	e->patient = config->patient;
 	e->holdup = (struct holdup){
 	    .flows = e->flows,
 	    .flows_count = e->flows_count,
@@ -383,8 +382,25 @@ link_send(struct endpoint *e, const struct frame_template *template, struct rte_
 	holdup_push(&e->holdup, &e->flows[link], &e->rules, m);
 	e->queued++;
 	link_run(e, link);
-	e->counters.flow_waited += e->flows[link].first != NULL;
+	if (e->flows[link].first != NULL) {
+		e->counters.flow_waited++;
+		flow_backlog_extend(&e->flows[link], &e->rules);
+	}
 	flow_look_ahead(&e->flows[link], &e->rules);
+}
+
+/* Applies shedding.h to a frame for a replica. True: it has been dropped. */
+static bool
+link_shed(struct endpoint *e, uint32_t link, struct rte_mbuf *m)
+{
+	const struct message_header *h = (const void *)frame_message(m);
+	if (e->flows == NULL || h->protocol == ENROL_PROTOCOL ||
+	    shedding_admit(&e->shedding, &e->flows[link], h, e->queued - e->holdup.awaited))
+		return false;
+	e->counters.flow_shed++;
+	buffer_free(&m, 1);
+	link_probe(e, link); /* The ECHO that ends the backlog may have been lost. */
+	return true;
 }
 
 static bool
@@ -402,8 +418,20 @@ silences_tell(struct endpoint *e)
 		/* Its ticks would take minutes to fill the window of a long path. */
 		bool overdue = f->timed > f->echoed && e->paced_ns - f->timed_ns >= ENROL_SILENT_NS;
 		f->echoes &= !overdue;
-		routes_silent_set(e->routes, ROUTES_REPLICA + i,
-		    f->released ? overdue : f->probed > 0 && !f->echoes);
+		routes_silent_set(e->routes, ROUTES_REPLICA + i, f->probed > 0 && !f->echoes);
+	}
+}
+
+/* A path that is first timed under load looks long. Between processes, enrolment prevents that. */
+static void
+paths_time(struct endpoint *e)
+{
+	for (uint32_t link = 0; link < e->holdup.clients_first; link++) {
+		uint32_t replica = link / e->parts_max;
+		if ((e->own_mask >> replica & 1) || link % e->parts_max > e->pillars[replica])
+			continue;
+		flow_send(&e->flows[link], &e->rules);
+		link_probe(e, link);
 	}
 }
 
@@ -414,21 +442,22 @@ endpoint_pace(struct endpoint *e, uint64_t now_ns)
 	uint32_t queued = e->queued;
 	e->rules.now_ns += queued > 0 && step_ns > PACE_STEP_NS_MAX ? PACE_STEP_NS_MAX : step_ns;
 	e->paced_ns = now_ns;
+	if (step_ns == now_ns && e->queue.in_process && !e->near)
+		paths_time(e);
 	for (uint32_t i = 0; i < e->timed_count && !e->near; i++)
-		flow_time_end(e->timed[i].flow, now_ns - e->timed[i].left_ns);
+		flow_time_end(e->timed[i].flow, now_ns - e->timed[i].left_ns, e->timed[i].flight);
 	e->timed_count = 0;
-	bool spares = !e->patient;
 	for (uint32_t link = 0; link < e->flows_count && e->queued > 0; link++) {
 		if (e->flows[link].first == NULL)
 			continue;
-		spares |= flow_is_halting(&e->flows[link], &e->rules);
-		e->counters.flow_expired += flow_expire(&e->flows[link], &e->rules);
+		e->counters.flow_expired += holdup_expire(&e->holdup, &e->flows[link], &e->rules);
 		link_run(e, link);
 		link_probe(e, link);
 	}
 	/* A client node that sends to the leader alone cannot do without it. */
 	bool to_all = !e->origin.is_client || e->counters.tx_frames < e->broadcast_end;
-	e->holdup.spare_count = to_all && spares ? e->faults : 0;
+	/* Nodes that only share this process's cores neither lie nor have narrow links. */
+	e->holdup.spare_count = to_all && !e->near ? e->faults : 0;
 	e->counters.flow_expired += holdup_judge(&e->holdup, &e->rules);
 	e->congested = holdup_is_congested(&e->holdup);
 	if (e->routes != NULL && is_lone_sequencer(e))
@@ -483,9 +512,10 @@ static void
 echo_take(struct endpoint *e, struct flow *f, uint64_t count)
 {
 	bool awaited = f->timed > f->echoed;
-	flow_echo(f, &e->rules, count);
+	holdup_echo(&e->holdup, f, &e->rules, count);
 	if (awaited && f->timed <= f->echoed && e->timed_count < RTE_DIM(e->timed)) {
 		e->timed[e->timed_count].flow = f;
+		e->timed[e->timed_count].flight = f->timed_flight;
 		e->timed[e->timed_count++].left_ns = f->timed_ns;
 	}
 }
@@ -580,8 +610,9 @@ send_one(struct endpoint *e, const struct send *s, struct rte_mbuf *m, uint32_t 
 		uint32_t sequencer = replica - e->replicas_count;
 		tx_add(e, m, template_of_client(e, e->clients_count + sequencer), size);
 	} else {
-		uint32_t part = part_of(e, header, replica);
-		tx_add(e, m, &e->templates[replica * e->parts_max + part], size);
+		uint32_t link = replica * e->parts_max + part_of(e, header, replica);
+		if ((header->type != MESSAGE_SEGMENT && e->queued == 0) || !link_shed(e, link, m))
+			tx_add(e, m, &e->templates[link], size);
 	}
 }
 

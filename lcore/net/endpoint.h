@@ -40,7 +40,6 @@ struct endpoint_config {
 	uint16_t parts_max;
 	uint16_t instances_count;
 	uint16_t faults; /* f: replicas that a quorum can do without */
-	bool patient;	 /* a slow replica sets the pace, as long as it echoes often */
 	uint16_t part;	 /* of the own replica */
 	bool paced;	 /* with flow control (lcore/net/flow.h): the owner calls endpoint_pace() */
 	bool near;	 /* no link has a delay, so a late ECHO never widens a window */
@@ -69,6 +68,7 @@ struct endpoint_counters {
 	uint64_t loop_full;	/* messages to oneself beyond what fits */
 	uint64_t pool_empty;	/* bursts of envelopes that came short */
 	uint64_t flow_waited;	/* frames that waited for a window */
+	uint64_t flow_shed;	/* frames that were dropped to spare a slow link */
 	uint64_t flow_expired;	/* times that a receiver was no longer waited for */
 	uint64_t shaper_lost;	/* on purpose: endpoint_shaper.h */
 	uint64_t shaper_uplink; /* the modelled queue was full */

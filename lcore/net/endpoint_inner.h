@@ -5,6 +5,7 @@
 
 #include "lcore/net/endpoint.h"
 #include "lcore/net/holdup.h"
+#include "lcore/net/shedding.h"
 
 enum {
 	LOOP_MAX = OUTBOX_SENDS_MAX, /* messages to oneself waiting for the next burst */
@@ -92,11 +93,11 @@ struct endpoint {
 	struct holdup holdup;
 	uint64_t broadcast_end; /* up to this `tx_frames`, it counts as sending to all replicas */
 	uint32_t faults;
-	bool patient;
 	uint32_t timed_count;
 	struct {
 		struct flow *flow;
 		uint64_t left_ns;
+		uint64_t flight;
 	} timed[SHARD_BURST_MAX]; /* the timed PROBEs that were echoed in this burst */
 	uint32_t templates_count;
 	uint32_t flows_count;
@@ -106,6 +107,7 @@ struct endpoint {
 	bool congested;
 	bool controls; /* it takes PROBEs and ECHOs out of each burst */
 	struct discovery discovery;
+	struct shedding shedding;
 	struct shaper *shaper; /* endpoint_shaper.h; NULL: there is none */
 	/* To each part of each replica, then to client nodes, and to sequencers. */
 	struct frame_template templates[];

@@ -6,7 +6,8 @@
  * in order. So the receiver's ring does not overflow, whenever its core gets to run.
  *
  * On a long path most unechoed frames are on the wire, not in the ring. So the window grows with
- * the shortest time that an ECHO has taken, and frames beyond the ring's share are paced.
+ * the shortest time that an ECHO has taken, and frames beyond the ring's share are paced. If
+ * ECHOs take much longer, the path is narrow, and that growth is limited to what it delivers.
  *
  * Nothing is retransmitted here: a later ECHO covers lost frames and probes. A receiver that does
  * not echo (dead, or liboskr) is sent to without a window; holdup.h deals with one that echoes
@@ -28,7 +29,8 @@ enum {
 	FLOW_PROBE_SILENT_NS = 50000000, /* between probes to a receiver that does not echo */
 	FLOW_STEP_NS = 1000000, /* so much of the round trip adds FLOW_STEP_FRAMES to the window */
 	FLOW_STEP_FRAMES = 64,	/* 750 Mbit/s in frames of 1,500 bytes */
-	FLOW_HALT_NS = 10000000,
+	FLOW_SILENT_NS = 2000000000, /* without an ECHO, until a released link has no window */
+	FLOW_QUEUEING_NS = 50000000, /* a delay beyond two round trips that shows a narrow path */
 	FLOW_TRIP_NS_MAX = 1000000000,
 };
 
@@ -50,8 +52,15 @@ struct flow {
 	uint64_t trip_ns;	/* the shortest from a PROBE to its ECHO; 0: unknown */
 	uint64_t timed;		/* the count of the PROBE that is being timed; 0: none is */
 	uint64_t timed_ns;	/* when it left, by the endpoint's real clock */
+	uint64_t timed_flight;	/* frames that were unechoed then */
+	uint64_t growth_max;	/* of the window, in frames; 0: no limit */
 	uint64_t paced_ns;	/* when all that was sent has left at the paced rate */
+	uint64_t backlog_first; /* `echoed` when the present backlog began */
+	uint64_t backlog_end;	/* it is over when `echoed` gets here */
+	uint64_t segments_end;	/* the count of frames up to the last segment: shedding.h */
+	uint64_t shed_id;	/* of the large message that was dropped last */
 	uint32_t queued;	/* frames */
+	bool stalled;		/* it is released only until the next ECHO */
 	bool released;		/* the sender does not wait for this queue: holdup.h */
 	bool echoes;		/* the window applies */
 	struct rte_mbuf *first; /* the queue, chained by `next` */
@@ -61,7 +70,8 @@ struct flow {
 static inline uint64_t
 flow_window(const struct flow *f, const struct flow_rules *rules)
 {
-	return rules->window + f->trip_ns / FLOW_STEP_NS * FLOW_STEP_FRAMES;
+	uint64_t growth = f->trip_ns / FLOW_STEP_NS * FLOW_STEP_FRAMES;
+	return rules->window + (f->growth_max != 0 ? RTE_MIN(growth, f->growth_max) : growth);
 }
 
 /* Could the link take much more than it is given? */
@@ -119,14 +129,19 @@ flow_time_begin(struct flow *f, uint64_t clock_ns)
 		return;
 	f->timed = f->probed;
 	f->timed_ns = clock_ns;
+	f->timed_flight = f->probed - f->echoed;
 }
 
-/* The ECHO of the timed PROBE, or of a later one, has come. */
+/* The ECHO of the timed PROBE, or of a later one, has come; `flight` was its timed_flight. */
 static inline void
-flow_time_end(struct flow *f, uint64_t took_ns)
+flow_time_end(struct flow *f, uint64_t took_ns, uint64_t flight)
 {
 	took_ns = RTE_MIN(took_ns, (uint64_t)FLOW_TRIP_NS_MAX) | 1;
 	f->trip_ns = f->trip_ns == 0 ? took_ns : RTE_MIN(f->trip_ns, took_ns);
+	if (took_ns > 2 * f->trip_ns + FLOW_QUEUEING_NS && flight >= FLOW_STEP_FRAMES)
+		f->growth_max = flight * 2 * f->trip_ns / took_ns + 1;
+	else if (f->growth_max != 0)
+		f->growth_max = RTE_MAX(f->growth_max, flight * 3 / 2);
 }
 
 /* Takes ownership of a frame of one segment. */
@@ -155,14 +170,31 @@ flow_pop(struct flow *f)
 	return m;
 }
 
+/* Are frames that had to wait still queued, or on their way? */
+static inline bool
+flow_is_backlogged(const struct flow *f)
+{
+	return f->echoes && f->echoed < f->backlog_end;
+}
+
+/* The newest frame has to wait. No PROBE need follow the last quarter of a window. */
+static inline void
+flow_backlog_extend(struct flow *f, const struct flow_rules *rules)
+{
+	if (!flow_is_backlogged(f))
+		f->backlog_first = f->echoed;
+	f->backlog_end = f->sent + f->queued - rules->window / 4;
+}
+
 /* Is a PROBE due? It then counts as sent. */
 static inline bool
 flow_probe(struct flow *f, const struct flow_rules *rules)
 {
 	uint64_t age_ns = rules->now_ns - f->probed_ns;
 	/* Probes take room in the ring too, so they get rarer as the wait goes on. */
-	bool waits =
-	    f->first != NULL && age_ns >= FLOW_PROBE_NS + (rules->now_ns - f->waits_ns) / 2;
+	uint64_t pause_ns = FLOW_PROBE_NS + (rules->now_ns - f->waits_ns) / 2;
+	bool waits = (f->first != NULL || flow_is_backlogged(f)) &&
+		     age_ns >= RTE_MIN(pause_ns, (uint64_t)FLOW_PROBE_SILENT_NS);
 	bool due = f->echoes ? f->sent - f->probed >= rules->window / 4 || waits
 			     : age_ns >= FLOW_PROBE_SILENT_NS;
 	/* The first one follows the first frame, to time the path before queues build up. */
@@ -174,21 +206,11 @@ flow_probe(struct flow *f, const struct flow_rules *rules)
 	return due;
 }
 
-/* Has its queue stood still for longer than a busy host explains? */
+/* Has its queue stood still for so long, beyond the round trip? */
 static inline bool
-flow_is_halting(const struct flow *f, const struct flow_rules *rules)
+flow_is_overdue(const struct flow *f, const struct flow_rules *rules, uint64_t wait_ns)
 {
-	return rules->now_ns - f->waits_ns >= FLOW_HALT_NS + f->trip_ns;
-}
-
-/* Stops waiting for a receiver that has fallen silent. True if it did so now. */
-static inline bool
-flow_expire(struct flow *f, const struct flow_rules *rules)
-{
-	if (flow_open(f, rules) || rules->now_ns - f->waits_ns < rules->patience_ns + f->trip_ns)
-		return false;
-	f->echoes = false;
-	return true;
+	return !flow_open(f, rules) && rules->now_ns - f->waits_ns >= wait_ns + f->trip_ns;
 }
 
 /* Takes an ECHO; `count` is input. */
@@ -199,7 +221,7 @@ flow_echo(struct flow *f, const struct flow_rules *rules, uint64_t count)
 		return;
 	f->echoed = count;
 	f->waits_ns = rules->now_ns;
-	f->echoes |= !f->released;
+	f->echoes = true;
 }
 
 #endif

@@ -9,8 +9,11 @@
  * without f replicas while the other replicas' links are clear, and without any client nodes
  * while one client node's link is clear.
  *
+ * A released link keeps its window, and shedding.h bounds a replica's queue. A client node bounds
+ * the replies that it asks for.
+ *
  * Only the sender's own waiting is measured, so no ECHO buys time. A receiver of half the sender's
- * speed holds it up for half of the time, and keeps its window. Behind a slow uplink no busy link
+ * speed holds it up for half of the time, and loses nothing. Behind a slow uplink no busy link
  * is clear, so none is released.
  *
  * Owned by the endpoint's lcore.
@@ -64,7 +67,8 @@ holdup_is_needless(const struct holdup *h, const struct flow_rules *rules)
 		bool clear = flow_is_clear(f, rules);
 		if (link < h->clients_first) {
 			/* A silent or released replica is one of the f. */
-			replicas |= (uint64_t)(!clear || !f->echoes) << (link / h->parts_count);
+			replicas |= (uint64_t)(!clear || !f->echoes || f->released)
+				    << (link / h->parts_count);
 			replica_waits |= waits;
 		} else if (link < h->clients_first + h->clients_count) {
 			client_waits |= waits;
@@ -77,10 +81,15 @@ holdup_is_needless(const struct holdup *h, const struct flow_rules *rules)
 	       (client_clear || !client_waits);
 }
 
-/*
- * Releases the awaited links whose queues are over half the longest; returns their number. A client
- * node bounds the replies that it asks for, so these can stay queued. A replica's would only grow.
- */
+static inline void
+holdup_released_set(struct holdup *h, struct flow *f, bool released)
+{
+	h->awaited += f->released ? f->queued : 0;
+	h->awaited -= released ? f->queued : 0;
+	f->released = released;
+}
+
+/* Releases the awaited links whose queues are over half the longest; returns their number. */
 static inline uint32_t
 holdup_release(struct holdup *h)
 {
@@ -94,9 +103,7 @@ holdup_release(struct holdup *h)
 		struct flow *f = &h->flows[link];
 		if (f->released || f->queued <= longest / 2)
 			continue;
-		f->released = true;
-		f->echoes &= link >= h->clients_first;
-		h->awaited -= f->queued;
+		holdup_released_set(h, f, true);
 		count++;
 	}
 	return count;
@@ -105,11 +112,39 @@ holdup_release(struct holdup *h)
 static inline void
 holdup_period_end(struct holdup *h)
 {
-	for (uint32_t link = 0; link < h->flows_count; link++) {
-		h->awaited += h->flows[link].released ? h->flows[link].queued : 0;
-		h->flows[link].released = false;
-	}
+	for (uint32_t link = 0; link < h->flows_count; link++)
+		holdup_released_set(h, &h->flows[link], h->flows[link].stalled);
 	h->period_end_ns = 0;
+}
+
+/*
+ * Stops waiting for a receiver that has fallen silent; true if it did so now. A replica's link
+ * keeps its window for a while, since a very narrow one would never recover from a flood.
+ */
+static inline bool
+holdup_expire(struct holdup *h, struct flow *f, const struct flow_rules *rules)
+{
+	if (!flow_is_overdue(f, rules, rules->patience_ns))
+		return false;
+	if (f >= h->flows + h->clients_first || flow_is_overdue(f, rules, FLOW_SILENT_NS))
+		f->echoes = false;
+	if (f->released)
+		return false;
+	f->stalled = true;
+	holdup_released_set(h, f, true);
+	return true;
+}
+
+/* flow_echo() on one of its links. */
+static inline void
+holdup_echo(struct holdup *h, struct flow *f, const struct flow_rules *rules, uint64_t count)
+{
+	uint64_t before = f->echoed;
+	flow_echo(f, rules, count);
+	if (!f->stalled || f->echoed == before)
+		return;
+	f->stalled = false;
+	holdup_released_set(h, f, false);
 }
 
 /* Applies the rule in each poll, once the links have sent what they may. Returns links released. */

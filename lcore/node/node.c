@@ -310,7 +310,6 @@ node_open(struct node *node, const struct node_config *config, char *error)
 	endpoint.part = (uint16_t)node_part(node);
 	endpoint.patience_ns = shard_patience_ns(&config->plan->protocol, !node->is_replica);
 	endpoint.faults = config->plan->protocol.faults;
-	endpoint.patient = !config->plan->protocol.byzantine && !config->plan->protocol.benchmark;
 	node->paced = endpoint.paced;
 	node->endpoint = endpoint_open(&endpoint);
 	if (node->endpoint == NULL) {

@@ -43,7 +43,6 @@ sequencer_open(struct sequencer_node *s, const struct sequencer_config *config, 
 	endpoint.notes = &s->notes;
 	endpoint.patience_ns = config->plan->protocol.view_timeout_ns / 2;
 	endpoint.faults = config->plan->protocol.faults;
-	endpoint.patient = !config->plan->protocol.byzantine && !config->plan->protocol.benchmark;
 	s->endpoint = endpoint_open(&endpoint);
 	if (s->endpoint == NULL)
 		return false;

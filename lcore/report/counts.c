@@ -298,6 +298,7 @@ counts_here(const struct cluster *c, const struct node *node, struct count_rows 
 		row(rows, "deferred", &s->counters.deferred);
 		row(rows, "flow_waited", &e->flow_waited);
 		row(rows, "flow_expired", &e->flow_expired);
+		row(rows, "drop_slow_link", &e->flow_shed);
 	}
 	struct crypto_counters proofs;
 	crypto_count(node->crypto, &proofs);

@@ -12,12 +12,14 @@ from __future__ import annotations
 import json
 import re
 import subprocess
+import time
 from pathlib import Path
 from typing import Any
 
 from clusters import stories
 from clusters.checks import enough, stretched
-from clusters.programs import build, run
+from clusters.programs import build, call, run
+from clusters.store import Store
 
 TIMEOUT_S = 120
 TRIANGLE = "regions a b c\nrtt a b 20ms\nrtt a c 60ms\nrtt b c 70ms\n"
@@ -88,9 +90,29 @@ def slow_receiver(rig: Rig) -> None:
     for mode in ("raft", "pbft"):
         nodes = rig.cluster("bandwidth 10Mbit r2", f"-m {mode} {words}")["nodes"]
         enough(nodes[0].get("flow_expired", 0) > 0, f"{mode}: the leader still waits")
-        enough(nodes[2].get("drop_downlink", 0) > 0, f"{mode}: the backup sets the pace")
+        enough(nodes[0].get("drop_slow_link", 0) > 0, f"{mode}: the backup sets the pace")
+        assert nodes[2].get("drop_downlink", 0) == 0, f"{mode}: the narrow link is flooded"
     result = rig.cluster("bandwidth 100Mbit r0", f"-m raft {words}")
     assert result["dropped"] == result["nodes"][0].get("flow_expired", 0) == 0, result["nodes"]
+
+
+def narrow_repair(rig: Rig, mode: str) -> None:
+    """A store leaves a narrow link behind, and serves through it once another replica is gone."""
+    rig.file.write_text("bandwidth 100Mbit r2\nat 2 crash r1", encoding="utf-8")
+    path = rig.folder / "out.json"
+    with Store(rig.folder, "-m", mode, "--network", rig.file, "--json", path) as store:
+        crash = time.monotonic() + 2
+        crashed = False
+        while not crashed:
+            crashed = time.monotonic() > crash
+            call("redis-benchmark", "-p", store.port, *"-t set -d 16384 -c 200 -n 800".split())
+    nodes = json.loads(path.read_text(encoding="utf-8"))["nodes"]
+    assert nodes[2].get("drop_downlink", 0) == 0, "the narrow link is flooded"
+
+
+def narrow_repairs(rig: Rig) -> None:
+    for mode in ("raft", "pbft"):
+        narrow_repair(rig, mode)
 
 
 def queues(rig: Rig) -> None:
@@ -156,5 +178,5 @@ def refusals(rig: Rig) -> None:
 
 if __name__ == "__main__":
     stories.main([latency, bandwidth, slow_receiver, queues, slowness, crashes, partitions,
-                  drawn_faults, refusals],
+                  narrow_repairs, drawn_faults, refusals],
                  setting=lambda folder: Rig(build(), folder))

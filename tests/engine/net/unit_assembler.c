@@ -200,6 +200,27 @@ only_the_stale_give_way(void)
 	node_close(&b);
 }
 
+/* The first message is too large to be staged, so it keeps its buffer until the burst ends. */
+static void
+a_share_of_one_takes_messages_back_to_back(void)
+{
+	struct node b;
+	struct segmenter_config out = segmenter_default();
+	struct assembler_config in = assembler_default();
+	in.per_replica_max = 1;
+	in.staging_size = 64;
+	node_open(&b, 0, &out, &in);
+	struct datagram d = segment_make(1, false, 1, 0, 64 + 8);
+	struct message m = parsed(&d);
+	const uint8_t *whole;
+	uint32_t size;
+	CU_ASSERT_EQUAL(assembler_add(b.assembler, 0, &m, &whole, &size), ASSEMBLER_COMPLETE);
+	CU_ASSERT_EQUAL(add_segment(&b, 0, 1, 2, 0), ASSEMBLER_INCOMPLETE);
+	CU_ASSERT_EQUAL(add_segment(&b, 0, 1, 3, 0), ASSEMBLER_SHARE_FULL);
+	list_free(&d, 1);
+	node_close(&b);
+}
+
 static void
 a_full_share_evicts_its_own(void)
 {
@@ -492,6 +513,7 @@ static const struct unit_story stories[] = {
     {"a client node takes replicas only", a_client_node_takes_replicas_only},
     {"a flood fills its own share only", a_flood_fills_its_own_share_only},
     {"only the stale give way", only_the_stale_give_way},
+    {"a share of one takes messages back to back", a_share_of_one_takes_messages_back_to_back},
     {"a full share evicts its own", a_full_share_evicts_its_own},
     {"progress begins the rounds anew", progress_begins_the_rounds_anew},
     {"completed buffers stay until release", completed_buffers_stay_until_release},

@@ -2,7 +2,7 @@
 /* The limits of flow control: a full backlog, and receivers that are dead or far. */
 #include "engine/api/timestamps.h"
 #include "engine/net/backlog.h"
-#include "lcore/net/flow.h"
+#include "lcore/net/holdup.h"
 #include "tests/support/unit.h"
 
 #define MS 1000000ull
@@ -40,16 +40,17 @@ waited_ms(uint32_t interval_ms)
 	struct rte_mbuf frame;
 	struct flow f = {.echoes = true};
 	struct flow_rules rules = {.patience_ns = 125 * MS, .window = 16};
+	struct holdup h = {.flows = &f, .flows_count = 1};
 	uint32_t waited = 0;
 	for (uint32_t ms = 1; ms <= 10000; ms++) {
 		rules.now_ns = ms * MS;
-		flow_echo(&f, &rules, ms % interval_ms == 0 ? f.probed : UINT64_MAX);
-		flow_expire(&f, &rules);
+		holdup_echo(&h, &f, &rules, ms % interval_ms == 0 ? f.probed : UINT64_MAX);
+		holdup_expire(&h, &f, &rules);
 		for (uint32_t i = 0; i < 2 * rules.window; i++) {
 			if (f.first == NULL)
-				flow_push(&f, &rules, &frame);
+				holdup_push(&h, &f, &rules, &frame);
 			if (flow_open(&f, &rules))
-				f.sent += flow_pop(&f) == &frame;
+				f.sent += holdup_pop(&h, &f) == &frame;
 			flow_probe(&f, &rules);
 		}
 		waited += f.first != NULL;
@@ -80,7 +81,7 @@ sent_over(uint32_t trip_ms, uint32_t *burst)
 		rules.now_ns = ms * MS;
 		flow_echo(&f, &rules, ms > trip_ms ? probes[ms - trip_ms] : 0);
 		if (awaited && f.timed <= f.echoed)
-			flow_time_end(&f, rules.now_ns - f.timed_ns);
+			flow_time_end(&f, rules.now_ns - f.timed_ns, f.timed_flight);
 		for (; flow_open(&f, &rules); count++) {
 			flow_send(&f, &rules);
 			if (flow_probe(&f, &rules))
@@ -102,9 +103,24 @@ window_follows_the_round_trip(void)
 	/* A late ECHO of a near receiver does not make it look far. */
 	struct flow f = {.echoes = true, .sent = 100};
 	const struct flow_rules rules = {.now_ns = 1000 * MS, .window = 100};
-	flow_time_end(&f, MS / 10);
-	flow_time_end(&f, 100 * MS);
+	flow_time_end(&f, MS / 10, 1);
+	flow_time_end(&f, 100 * MS, 1);
 	CU_ASSERT_FALSE(flow_open(&f, &rules));
+}
+
+static void
+window_follows_the_delivery_rate(void)
+{
+	struct flow f = {.echoes = true};
+	const struct flow_rules rules = {.window = 100};
+	flow_time_end(&f, 100 * MS, 1);
+	uint64_t widest = flow_window(&f, &rules);
+	/* The path delivers 400 frames per round trip. */
+	flow_time_end(&f, 500 * MS, 2000);
+	CU_ASSERT_EQUAL(flow_window(&f, &rules), 100 + 2 * 400 + 1);
+	for (uint32_t i = 0; i < 6; i++)
+		flow_time_end(&f, 100 * MS, flow_window(&f, &rules));
+	CU_ASSERT_EQUAL(flow_window(&f, &rules), widest);
 }
 
 static void
@@ -127,6 +143,7 @@ static const struct unit_story stories[] = {
     {"a full backlog refuses, and keeps order and bytes", backlog_fills_and_wraps},
     {"a silent receiver is not waited for", receivers_delay_boundedly},
     {"the window follows the round trip", window_follows_the_round_trip},
+    {"the window follows the delivery rate", window_follows_the_delivery_rate},
     {"timestamps come from a record's requests, not their values", values_are_no_requests},
 };
 

@@ -4,6 +4,7 @@
 
 #include "engine/base/random.h"
 #include "lcore/net/holdup.h"
+#include "lcore/net/shedding.h"
 #include "tests/support/unit.h"
 
 enum {
@@ -31,12 +32,14 @@ static struct world {
 	struct random random;
 	struct flow_rules rules;
 	struct holdup holdup;
+	struct shedding shedding;
 	struct flow flows[LINKS_MAX];
 	struct receiver receivers[LINKS_MAX];
 	uint32_t queued;
 	uint32_t held;	      /* ticks */
 	uint32_t stretch_max; /* ticks held in a row */
 	uint32_t overrun;     /* mask of links that exceeded their windows */
+	uint32_t shed;	      /* mask of links that lost frames at the sender */
 	uint64_t wary_ns;     /* the debt at which liars behave for a moment */
 } w;
 
@@ -84,9 +87,9 @@ receiver_run(uint32_t link, uint32_t tick)
 	else if (tick % r->interval == 0)
 		r->taken =
 		    RTE_MIN(r->taken + r->speed, f->sent - RTE_MIN(f->sent, (uint64_t)r->behind));
-	flow_echo(f, &w.rules, RTE_MIN(r->taken, f->probed));
+	holdup_echo(&w.holdup, f, &w.rules, RTE_MIN(r->taken, f->probed));
 	if (r->lies)
-		flow_echo(f, &w.rules, random_next(&w.random));
+		holdup_echo(&w.holdup, f, &w.rules, random_next(&w.random));
 }
 
 /* Queues so many frames and sends those that are due, as the endpoint does. */
@@ -94,8 +97,16 @@ static void
 link_run(uint32_t link, uint32_t count)
 {
 	struct flow *f = &w.flows[link];
-	for (uint32_t i = 0; i < count; i++, w.queued++)
+	for (uint32_t i = 0; i < count; i++) {
+		static const struct message_header vote = {.type = MESSAGE_REQUEST};
+		if (link < w.holdup.clients_first &&
+		    !shedding_admit(&w.shedding, f, &vote, w.queued - w.holdup.awaited)) {
+			w.shed |= 1u << link;
+			continue;
+		}
 		holdup_push(&w.holdup, f, &w.rules, &w.receivers[link].frame);
+		w.queued++;
+	}
 	for (; holdup_is_due(&w.holdup, f, &w.rules, w.queued); w.queued--) {
 		f->first->next = f->queued > 1 ? f->first : NULL;
 		holdup_pop(&w.holdup, f);
@@ -115,7 +126,7 @@ world_run(void)
 		for (uint32_t link = 0; link < w.holdup.flows_count; link++) {
 			receiver_run(link, tick);
 			if (w.flows[link].first != NULL)
-				flow_expire(&w.flows[link], &w.rules);
+				holdup_expire(&w.holdup, &w.flows[link], &w.rules);
 			link_run(link, 0);
 		}
 		holdup_judge(&w.holdup, &w.rules);
@@ -140,12 +151,12 @@ liars_hold_up_boundedly(void)
 		for (uint32_t link = 0; link < LINKS_MAX; link++) {
 			w.receivers[link].lies = liars >> link & 1;
 			if (w.receivers[link].lies)
-				flow_time_end(&w.flows[link], 1ull << draw(32));
+				flow_time_end(&w.flows[link], 1ull << draw(32), 1);
 		}
 		world_run();
 		CU_ASSERT(w.held <= TICKS * 2 / 3 + PERIODS * PATIENCE / 2);
 		CU_ASSERT(w.stretch_max <= PATIENCE);
-		CU_ASSERT_EQUAL(w.overrun & ~liars, 0);
+		CU_ASSERT_EQUAL((w.overrun | w.shed) & ~liars, 0);
 		held_max = RTE_MAX(held_max, w.held);
 	}
 	CU_ASSERT(held_max > TICKS / 2);
@@ -159,6 +170,7 @@ trickles_cost_little(void)
 		for (uint32_t link = 0; link < f; link++)
 			w.receivers[link] = (struct receiver){.speed = 1, .interval = 1 + draw(40)};
 		world_run();
+		CU_ASSERT_EQUAL(w.overrun, 0);
 		CU_ASSERT(w.held <= TICKS / 10);
 	}
 }
@@ -174,7 +186,8 @@ half_speed_loses_nothing(void)
 		if (f > 1)
 			w.receivers[1].interval = 100;
 		world_run();
-		CU_ASSERT_EQUAL(w.overrun, f > 1 ? 2 : 0);
+		CU_ASSERT_EQUAL(w.overrun, 0);
+		CU_ASSERT_EQUAL(w.shed, f > 1 ? 2 : 0);
 	}
 }
 
@@ -188,7 +201,7 @@ needed_receivers_set_the_pace(void)
 		for (uint32_t i = seed % 3 == 2 ? w.holdup.clients_first : 0; i < end; i++)
 			w.receivers[i].speed = 1;
 		world_run();
-		CU_ASSERT_EQUAL(w.overrun, 0);
+		CU_ASSERT_EQUAL(w.overrun | w.shed, 0);
 	}
 }
 

@@ -139,6 +139,7 @@ counts_sequencer(const struct sequencer_node *s, struct count_rows *rows)
 	row(rows, "rx_frames", &e->rx_frames);
 	row(rows, "tx_frames", &e->tx_frames);
 	row(rows, "drop_no_copy", &e->tx_no_copy);
+	row(rows, "drop_slow_link", &e->flow_shed);
 	row(rows, shard_drop_name(SHARD_DROP_ROOM), &s->shard->counters.drops[SHARD_DROP_ROOM]);
 	shaper_drops_add(e, rows);
 }
@@ -178,6 +179,7 @@ drops_add(const struct cluster *c, const struct node *node, struct count_rows *r
 	row(rows, "drop_no_buffer", &e->rx_no_copy);
 	row(rows, "drop_no_slot", &e->tx_no_slot);
 	row(rows, "drop_no_copy", &e->tx_no_copy);
+	row(rows, "drop_slow_link", &e->flow_shed);
 	row(rows, "drop_loop_small", &e->loop_full);
 	for (uint32_t i = FRAME_OK + 1; i < FRAME_ERRORS_COUNT; i++)
 		row(rows, frame_names[i], &e->drops[i]);
@@ -298,7 +300,6 @@ counts_here(const struct cluster *c, const struct node *node, struct count_rows 
 		row(rows, "deferred", &s->counters.deferred);
 		row(rows, "flow_waited", &e->flow_waited);
 		row(rows, "flow_expired", &e->flow_expired);
-		row(rows, "drop_slow_link", &e->flow_shed);
 	}
 	struct crypto_counters proofs;
 	crypto_count(node->crypto, &proofs);

@@ -21,19 +21,10 @@ if get_option('phases')
   add_project_arguments('-DOSKR_PHASES', language: 'c')
 endif
 add_project_link_arguments(cc.get_supported_link_arguments('-Wl,--as-needed'), language: 'c')
-# Programs are optimised over all files (6 % more of a bare echo's rate, measured); tests, a
-# hundred of them, link the same objects as they are. Only gcc makes objects that hold both.
-# gold links them in half of the time; the programs get what is measured everywhere.
+# gold links the tests in half of the time; the programs get the usual linker.
 gold_args = cc.get_supported_link_arguments('-fuse-ld=gold')
 add_project_link_arguments(gold_args, language: 'c')
-lto_args = []
-lto_link_args = gold_args == [] ? [] : ['-fuse-ld=bfd']
-if cc.get_id() == 'gcc' and get_option('buildtype') == 'release' and \
-    get_option('b_sanitize') == 'none'
-  lto_args = ['-flto=auto', '-ffat-lto-objects']
-  lto_link_args += ['-flto=auto', '-O3']
-  add_project_link_arguments('-fno-lto', language: 'c')
-endif
+program_link_args = gold_args == [] ? [] : ['-fuse-ld=bfd']
 
 root_inc = include_directories('.')
 configure_file(output: 'oskr_version.h',
@@ -50,15 +41,13 @@ if not meson.is_subproject()
   subdir('engine/store/script')
 endif
 subdir('protocols')
-lib_config = static_library('config', config_sources, include_directories: root_inc,
-  c_args: lto_args)
+lib_config = static_library('config', config_sources, include_directories: root_inc)
 lib_crypto = static_library('crypto', crypto_sources, include_directories: root_inc,
-  c_args: ['-DNO_COMPAT_IMB_API_053', lto_args],
+  c_args: '-DNO_COMPAT_IMB_API_053',
   dependencies: [imb_dep, secp_dep, crypto_ssl_dep], link_with: lib_curve)
 lib_engine = static_library('engine', engine_sources, include_directories: root_inc,
-  c_args: lto_args, dependencies: math_dep)
-lib_protocols = static_library('protocols', protocols_sources, include_directories: root_inc,
-  c_args: lto_args)
+  dependencies: math_dep)
+lib_protocols = static_library('protocols', protocols_sources, include_directories: root_inc)
 subdir('engine/liboskr')
 subdir('engine/oskr')
 # Another project's build takes the library alone, which needs no DPDK.
@@ -98,16 +87,16 @@ foreach name : ['cluster', 'replica', 'client', 'sequencer', 'switch']
     include_directories: root_inc,
     link_with: [lib_lcore, lib_protocols, lib_engine, lib_crypto, lib_config],
     dependencies: [dpdk_dep, jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep],
-    c_args: march_args + lto_args, install: true, link_depends: symbols_unique,
-    link_args: name in get_option('lto') ? lto_link_args : [])}
+    c_args: march_args, install: true, link_depends: symbols_unique,
+    link_args: program_link_args)}
 endforeach
 oskr_command = executable('oskr', 'lcore/main/oskr.c', command_sources, backup_sources,
   include_directories: root_inc,
   link_with: [lib_lcore, lib_dump, lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: [dpdk_dep, jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep,
     dependency('libcurl', version: '>=7.87')],
-  c_args: march_args + lto_args, install: true, link_depends: symbols_unique,
-  link_args: 'oskr' in get_option('lto') ? lto_link_args : [])
+  c_args: march_args, install: true, link_depends: symbols_unique,
+  link_args: program_link_args)
 # Programs without DPDK, too, say what the CPU lacks.
 cpu_source = files('lcore/run/launch_cpu.c')
 oskr_kv = executable('oskr-kv', kv_sources, cpu_source, include_directories: root_inc,

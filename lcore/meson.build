@@ -134,7 +134,7 @@ lcore_sources = directory_sources + fields_sources + files(
 )
 # rte_trace is experimental in DPDK 22.11.
 lib_trace = static_library('trace', 'runtime/trace.c', 'runtime/trace_points.c', include_directories: root_inc,
-  c_args: march_args + lto_args + '-DALLOW_EXPERIMENTAL_API', dependencies: dpdk_dep)
+  c_args: march_args + '-DALLOW_EXPERIMENTAL_API', dependencies: dpdk_dep)
 # Apart from lib_crypto, which is part of liboskr.
 lib_tls = static_library('tls', '../crypto/tls.c', '../crypto/tls_server.c',
   include_directories: root_inc, dependencies: [dependency('libssl'), crypto_ssl_dep])
@@ -142,5 +142,5 @@ metric_rules = custom_target('metric_rules', output: 'metric_rules.h', capture: 
   input: ['../deploy/metric_rules.py', '../deploy/exporter.py'],
   command: [find_program('python3'), '-B', '@INPUT0@'])
 lib_lcore = static_library('lcore', lcore_sources, disk_sources, metric_rules, include_directories: root_inc,
-  c_args: march_args + lto_args, dependencies: [dpdk_dep, jansson_dep, dependency('libmicrohttpd')],
+  c_args: march_args, dependencies: [dpdk_dep, jansson_dep, dependency('libmicrohttpd')],
   link_with: lib_tls, link_whole: lib_trace)

@@ -122,15 +122,12 @@ configure()
 	[[ -f $folder/build.ninja ]] || CC="ccache $compiler" meson setup "$folder" "$@"
 }
 
-# Each link with LTO compiles the whole program again, so only --long does that for all six.
 configure_gcc()
 {
-	local gcc=gcc lto=oskr,cluster
-	! has_part suites_long || lto+=,replica,client,sequencer,switch
+	local gcc=gcc
 	# Under the name that the quick start uses, its objects are found in the cache.
 	[[ ! $(command -v cc) -ef $(command -v gcc) ]] || gcc=cc
-	configure build-gcc $gcc --buildtype=release -Dlto=$lto &&
-		meson configure build-gcc -Dlto=$lto && ninja -C build-gcc build.ninja
+	configure build-gcc $gcc --buildtype=release && ninja -C build-gcc build.ninja
 }
 
 # Builds and runs the tests that the options of tests/tiers.py select, and adds their counts.

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The programs for experiments, whose nodes can be faulty. They are never installed. LTO would
-# undo the linker's wrapping.
+# The programs for experiments, whose nodes can be faulty. They are never installed.
 lib_adversary = static_library('adversary', 'coalition.c', 'faulty_shard.c',
   '../../protocols/attack/strategy.c', include_directories: root_inc)
 foreach name : ['cluster', 'replica', 'client', 'sequencer', 'switch', 'testbed']

@@ -9,6 +9,7 @@ enum {
 	TRIES_SHIFT_MAX = 4, /* back-off doubles no further: 16 times nack_ns */
 	ROUND_NACKS_MAX = 4, /* one NACK names few of the gaps of a large message */
 	EXPIRY_TRIPS = 8,    /* round trips that are added to the expiry */
+	TAIL_SEGMENTS = 16,  /* beyond the last that came, which a paced sender may still hold */
 	SPARED_SIZE_MIN = 32 << 10,
 	ENDED_REPLICA_IDS = 64,
 	ENDED_CLIENT_BUCKETS = 1024,
@@ -18,6 +19,7 @@ enum {
 #define NACK_NS_DEFAULT	  1000000ull
 #define STALE_NS_DEFAULT  4000000ull
 #define EXPIRY_NS_DEFAULT 1000000000ull
+#define EXPIRY_BYTE_NS	  8000ull	/* a paced message that comes at 1 Mbit/s does not expire */
 #define LOSSY_NS	  5000000000ull /* how long a gap counts as a sign of loss */
 #define TRIP_NS_MIN	  16000000ull	/* the back-off covers a shorter measured round trip */
 #define TRIP_NS_MAX	  1000000000ull
@@ -232,6 +234,8 @@ assembler_add(struct assembler *a, uint64_t now_ns, const struct message *segmen
 	a->counters.verdicts[verdict]++;
 	if (verdict >= ASSEMBLER_DROPS)
 		return verdict;
+	if (a->config.patience_ns > 0 && one->expiry_ns < now_ns + a->config.expiry_ns)
+		one->expiry_ns += segment->body_size * EXPIRY_BYTE_NS;
 	one->progress_ns = now_ns;
 	if (fields.offset != (one->segments - one->missing - 1) * one->slice)
 		a->lossy_until_ns = now_ns + LOSSY_NS;
@@ -293,6 +297,8 @@ assembler_timeout(
 			assembly_give_up(a, one);
 			continue;
 		}
+		if (now_ns >= one->nack_at_ns && one->tries >= a->config.tries_max)
+			one->nack_at_ns = one->expiry_ns;
 		if (now_ns >= one->nack_at_ns && out_has_room(out)) {
 			nacks += nack_round(a, one, out, stamp);
 			if (one->tries++ == 0)
@@ -346,7 +352,8 @@ assembly_expired(const struct assembler *a, const struct assembly *one, uint64_t
 	/* A forged sender can be ourselves: who would answer? */
 	if (!a->config.from_client && !one->from_client && one->sender == stamp->sender)
 		return true;
-	return one->tries >= a->config.tries_max;
+	/* On a narrow link, another sender's window can outlast all tries. */
+	return one->tries >= a->config.tries_max && a->config.patience_ns == 0;
 }
 
 /*
@@ -667,6 +674,10 @@ gaps_list(const struct assembler *a, const struct assembly *one, struct gaps *ga
 		}
 		gaps->at = segment_next(bits, first, one->segments, true);
 		gaps->ranges[gaps->count++] = (struct segment_range){first, gaps->at - first};
+		uint32_t tail_max = (uint32_t)TAIL_SEGMENTS << (one->tries / 4);
+		if (a->config.patience_ns > 0 && a->config.round_trip_ns == 0 &&
+		    first >= one->reach && gaps->at - first > tail_max)
+			gaps->ranges[gaps->count - 1].count = tail_max;
 	}
 }
 

@@ -389,16 +389,32 @@ link_send(struct endpoint *e, const struct frame_template *template, struct rte_
 	flow_look_ahead(&e->flows[link], &e->rules);
 }
 
-/* Applies shedding.h to a frame for a replica. True: it has been dropped. */
+/*
+ * Applies shedding.h to a frame for a replica. True: it has been dropped or sent. Enrolment
+ * overtakes too, since a restarted replica echoes only to client nodes that it knows.
+ */
 static bool
 link_shed(struct endpoint *e, uint32_t link, struct rte_mbuf *m)
 {
 	const struct message_header *h = (const void *)frame_message(m);
-	if (e->flows == NULL || h->protocol == ENROL_PROTOCOL ||
-	    shedding_admit(&e->shedding, &e->flows[link], h, e->queued - e->holdup.awaited))
+	if (e->flows == NULL)
 		return false;
-	e->counters.flow_shed++;
-	buffer_free(&m, 1);
+	struct flow *f = &e->flows[link];
+	enum shedding_verdict verdict =
+	    h->protocol == ENROL_PROTOCOL
+		? SHEDDING_OVERTAKE
+		: shedding_judge(&e->shedding, f, h, e->queued - e->holdup.awaited);
+	if (verdict == SHEDDING_QUEUE)
+		return false;
+	if (verdict == SHEDDING_OVERTAKE) {
+		e->counters.tx_bytes += h->size;
+		frame_write(m, &e->templates[link], h->size);
+		tx_put(e, m);
+		flow_send(f, &e->rules);
+	} else {
+		e->counters.flow_shed++;
+		buffer_free(&m, 1);
+	}
 	link_probe(e, link); /* The ECHO that ends the backlog may have been lost. */
 	return true;
 }

@@ -59,6 +59,8 @@ struct flow {
 	uint64_t backlog_end;	/* it is over when `echoed` gets here */
 	uint64_t segments_end;	/* the count of frames up to the last segment: shedding.h */
 	uint64_t shed_id;	/* of the large message that was dropped last */
+	uint64_t taken_id;	/* of the one that was taken last */
+	uint32_t taken_offset;	/* of its latest segment */
 	uint32_t queued;	/* frames */
 	bool stalled;		/* it is released only until the next ECHO */
 	bool released;		/* the sender does not wait for this queue: holdup.h */

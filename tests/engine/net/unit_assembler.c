@@ -200,6 +200,24 @@ only_the_stale_give_way(void)
 	node_close(&b);
 }
 
+static void
+a_slow_message_does_not_expire(void)
+{
+	enum { SEGMENTS = 6 };
+	struct node b;
+	struct segmenter_config out = segmenter_default();
+	struct assembler_config in = assembler_default();
+	in.patience_ns = in.expiry_ns = 20 * MS;
+	node_open(&b, 0, &out, &in);
+	for (uint32_t i = 0; i < SEGMENTS; i++) {
+		uint64_t now_ns = 10ull * i * MS;
+		assembler_timeout(b.assembler, now_ns, &b.out, &b.stamp);
+		CU_ASSERT_EQUAL(add_segment(&b, now_ns, 1, 1, i), ASSEMBLER_INCOMPLETE);
+	}
+	CU_ASSERT_EQUAL(assembler_counters(b.assembler)->expired, 0);
+	node_close(&b);
+}
+
 /* The first message is too large to be staged, so it keeps its buffer until the burst ends. */
 static void
 a_share_of_one_takes_messages_back_to_back(void)
@@ -514,6 +532,7 @@ static const struct unit_story stories[] = {
     {"a flood fills its own share only", a_flood_fills_its_own_share_only},
     {"only the stale give way", only_the_stale_give_way},
     {"a share of one takes messages back to back", a_share_of_one_takes_messages_back_to_back},
+    {"a slow message does not expire", a_slow_message_does_not_expire},
     {"a full share evicts its own", a_full_share_evicts_its_own},
     {"progress begins the rounds anew", progress_begins_the_rounds_anew},
     {"completed buffers stay until release", completed_buffers_stay_until_release},

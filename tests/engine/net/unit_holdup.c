@@ -100,7 +100,8 @@ link_run(uint32_t link, uint32_t count)
 	for (uint32_t i = 0; i < count; i++) {
 		static const struct message_header vote = {.type = MESSAGE_REQUEST};
 		if (link < w.holdup.clients_first &&
-		    !shedding_admit(&w.shedding, f, &vote, w.queued - w.holdup.awaited)) {
+		    shedding_judge(&w.shedding, f, &vote, w.queued - w.holdup.awaited) ==
+			SHEDDING_DROP) {
 			w.shed |= 1u << link;
 			continue;
 		}

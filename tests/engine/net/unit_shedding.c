@@ -13,9 +13,11 @@ static uint64_t last_id;
 static bool
 frame_offer(struct flow *f, const struct message_header *h)
 {
-	if (!shedding_admit(&shedding, f, h, f->released ? f->queued : 0))
+	enum shedding_verdict verdict =
+	    shedding_judge(&shedding, f, h, f->released ? f->queued : 0);
+	if (verdict == SHEDDING_DROP)
 		return false;
-	if (f->first == NULL && flow_open(f, &rules)) {
+	if (verdict == SHEDDING_OVERTAKE || (f->first == NULL && flow_open(f, &rules))) {
 		flow_send(f, &rules);
 		return true;
 	}
@@ -63,7 +65,6 @@ copies_wait_for_the_backlog(void)
 	static struct flow links[2] = {{.echoes = true}, {.echoes = true}};
 	struct flow *f = links;
 	CU_ASSERT(batch_offer(f, 1));
-	CU_ASSERT(segment_offer(f, 1, 0));
 	deliver(f, SEGMENTS - WINDOW / 2);
 	CU_ASSERT(f->queued == 0 && !batch_offer(f, 1));
 	CU_ASSERT(batch_offer(f + 1, 2) && batch_offer(f + 1, 1));
@@ -97,8 +98,22 @@ a_released_queue_is_bounded(void)
 	CU_ASSERT(batch_offer(&f, 3) && frame_offer(&f, vote));
 }
 
+static void
+only_lost_segments_are_repaired(void)
+{
+	static struct flow f = {.echoes = true};
+	CU_ASSERT(batch_offer(&f, 1) && !segment_offer(&f, 1, 0));
+	deliver(&f, 10);
+	uint32_t queued = f.queued;
+	CU_ASSERT(segment_offer(&f, 1, 9) && f.queued == queued);
+	CU_ASSERT(!segment_offer(&f, 1, 9) && !segment_offer(&f, 1, 10));
+	deliver(&f, WINDOW + 1);
+	CU_ASSERT(segment_offer(&f, 1, 9));
+}
+
 static const struct unit_story stories[] = {
     {"a copy passes only after the backlog", copies_wait_for_the_backlog},
+    {"only lost segments are repaired, ahead of the queue", only_lost_segments_are_repaired},
     {"a link that is always busy still repairs", a_busy_link_still_repairs},
     {"a released link's queue is bounded, in whole messages", a_released_queue_is_bounded},
 };

@@ -182,6 +182,30 @@ const struct option_row option_rows_load[OPTION_COUNT] = {
 	    .programs = CLIENTS,
 	    .group = GROUP_SERVICE,
 	},
+    [OPTION_ADVERTISE] =
+	{
+	    .name = "advertise",
+	    .argument = "HOST[:PORT]",
+	    .shown = "from --listen",
+	    .help = "where Sentinel clients are told to find this front end",
+	    .parse = option_parse_text,
+	    .valid = "a host, and optionally a port",
+	    FIELD(advertise),
+	    .programs = CLIENTS,
+	    .group = GROUP_SERVICE,
+	},
+    [OPTION_SENTINEL_NAME] =
+	{
+	    .name = "sentinel-name",
+	    .argument = "NAME",
+	    .shown = "mymaster",
+	    .help = "the master's name that Sentinel clients ask for",
+	    .parse = option_parse_text,
+	    .valid = "a name that does not begin with -",
+	    FIELD(sentinel_name),
+	    .programs = CLIENTS,
+	    .group = GROUP_SERVICE,
+	},
     [OPTION_REQUIREPASS_FILE] =
 	{
 	    .name = "requirepass-file",

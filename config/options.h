@@ -74,6 +74,8 @@ enum option_id {
 	OPTION_MAX_CONNECTIONS,
 	OPTION_IDLE_TIMEOUT,
 	OPTION_QUORUM_TIMEOUT,
+	OPTION_ADVERTISE,
+	OPTION_SENTINEL_NAME,
 	OPTION_REQUIREPASS_FILE,
 	OPTION_TLS_CERT,
 	OPTION_TLS_KEY,
@@ -269,7 +271,9 @@ struct options {
 	uint64_t idle_timeout_ns;     /* 0: they may be silent for ever */
 	const char *requirepass_file; /* NULL: no password */
 	uint64_t quorum_timeout_ns;   /* if it is given; 0: commands wait for ever */
-	const char *tls_cert;	      /* NULL: plain text */
+	const char *advertise;
+	const char *sentinel_name;
+	const char *tls_cert; /* NULL: plain text */
 	const char *tls_key;
 	const char *tls_ca; /* NULL: clients need no certificate */
 

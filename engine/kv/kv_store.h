@@ -35,6 +35,12 @@ kv_scripts_cost(uint32_t key_size, uint32_t value_size)
 	return (uint64_t)KV_UNIT_SIZE + key_size + value_size;
 }
 
+/* In the region (engine/store/acl/store_acl.h). */
+struct kv_users {
+	uint32_t generation;
+	uint32_t size; /* of all, as COMMAND_USERS answers them */
+};
+
 /* In the region: large answers, on the heap `kept` (engine/store/store_parts.h). */
 struct kv_parts {
 	struct kv_tree_header tree;
@@ -64,6 +70,7 @@ struct kv_store_header {
 	struct kv_scrub scrub;
 	struct kv_lease_clock lease_clock;
 	uint8_t commands_version; /* the highest that has written, from COMMANDS_V4 on; else 0 */
+	struct kv_users users;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 

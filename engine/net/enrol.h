@@ -108,10 +108,11 @@ enum enrol_status {
 
 /* What a replica tells clients about its store (engine/node/welcomes.h). Zero up to 0.3.0. */
 struct enrol_store {
-	uint8_t no_space;	/* its disk has no room for more data */
-	uint8_t abstains;	/* it does not vote at present */
-	uint8_t version_newest; /* the highest enum commands_version that it can execute */
-	uint8_t version_used;	/* the highest one that has written to it */
+	uint8_t no_space;	   /* its disk has no room for more data */
+	uint8_t abstains;	   /* it does not vote at present */
+	uint8_t version_newest;	   /* the highest enum commands_version that it can execute */
+	unsigned version_used : 7; /* the highest one that has written to it */
+	unsigned durable : 1;	   /* it has --data */
 };
 
 struct enrol_body {

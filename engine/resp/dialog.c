@@ -15,7 +15,8 @@ enum { NAME_SHOWN = 128, ARGUMENTS_SHOWN = 128 /* bytes of what is unknown */ };
 void
 dialog_open(struct dialog *d, const struct dialog_server *server, uint64_t id)
 {
-	*d = (struct dialog){.id = id, .version = 2, .authentic = server->password_size == 0};
+	*d = (struct dialog){.id = id, .version = 2};
+	login_reset(d, server);
 }
 
 static void
@@ -121,6 +122,24 @@ refuse_subscriber(struct dialog *d, struct turn *turn)
 }
 
 static bool
+refuse_denied(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    const struct local_words *words)
+{
+	struct acl_verdict verdict = login_check(d, words);
+	uint8_t line[RESP_LINE_SIZE];
+	struct store_call call = {.answer = {.bytes = line, .capacity = sizeof(line)}};
+	store_quoting_error(&call, acl_error(verdict.denial), &verdict.object, NULL);
+	line[call.answer.size - 2] = '\0';
+	if (!refuse(d, turn, (const char *)line))
+		return false;
+	login_log(d, server, &verdict, login_name(d, server));
+	if (local_is(&words->list[0], "exec"))
+		dialog_forget(d, server);
+	d->watch_failed |= !d->multi && local_is(&words->list[0], "watch");
+	return true;
+}
+
+static bool
 arity_fits(int16_t arity, uint32_t count)
 {
 	return arity >= 0 ? count == (uint32_t)arity : count >= (uint32_t)-arity;
@@ -135,7 +154,7 @@ static bool
 queue_fits(const struct dialog *d, const struct dialog_server *server, uint64_t op_more,
     uint64_t script_more)
 {
-	uint64_t reserved = (uint64_t)d->queued_deferred * RESP_LINE_SIZE;
+	uint64_t reserved = (uint64_t)d->queued_deferred * (RESP_LINE_SIZE + strlen(d->name));
 	return d->queued.size + op_more <= server->op_size_max &&
 	       d->queued_script.size + reserved + script_more <= server->op_size_max;
 }
@@ -233,7 +252,8 @@ queue_local(struct dialog *d, const struct dialog_server *server, struct turn *t
 	return true;
 }
 
-static void
+/* True: its answers are pushes, which CLIENT REPLY does not silence. */
+static bool
 deferred_run(struct dialog *d, const struct dialog_server *server, const struct turn_answers *entry,
     struct resp_text *text)
 {
@@ -248,6 +268,7 @@ deferred_run(struct dialog *d, const struct dialog_server *server, const struct 
 	    local_find((const char *)words.list[0].bytes, words.list[0].size);
 	check(local != NULL);
 	local->answer(d, server, &words, text);
+	return (local->flags & LOCAL_SUBSCRIBES) != 0 && d->subscribe_error == NULL;
 }
 
 /* UNLESS, its arguments being what was noted of the watched keys. */
@@ -406,7 +427,7 @@ dialog_play(struct dialog *d, const struct dialog_server *server, struct turn_sc
 		if (played == TURN_MARKED)
 			marks_note(d, server, &entry, text);
 		else if (played == TURN_CALLS)
-			deferred_run(d, server, &entry, text);
+			begin = deferred_run(d, server, &entry, text) ? text->size : begin;
 		else
 			return played == TURN_DONE;
 	}
@@ -444,18 +465,46 @@ transact(struct dialog *d, const struct dialog_server *server, struct turn *turn
 	return true;
 }
 
+/* ACL SETUSER and DELUSER. What follows them must wait for the new rules. */
+__attribute__((noinline)) static bool
+take_change(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    const struct local_words *words)
+{
+	struct users_change change;
+	const char *error = users_change_make(&server->users, words, &change);
+	if (error != NULL)
+		return refuse(d, turn, error);
+	if (!turn_empty(turn))
+		return false;
+	d->login.changes = true;
+	if (d->multi)
+		return queue_store(d, server, turn, COMMAND_ACL,
+		    &(struct local_words){change.words, words->count});
+	turn->ended = true;
+	return turn_command(turn, COMMAND_ACL, change.words + 1, words->count - 1) ||
+	       refuse_size(d, server, turn, "a command");
+}
+
 static bool
 take_local(struct dialog *d, const struct dialog_server *server, struct turn *turn,
     const struct local_command *local, const struct local_words *words)
 {
 	if (!arity_fits(local->arity, words->count))
 		return refuse_arity(d, turn, local->name);
+	if ((local->flags & LOCAL_SUBCOMMANDS) != 0 &&
+	    !facts_arity_fits(about_facts(words), words->count))
+		return refuse_arity(d, turn, about_facts(words)->name);
 	if (!d->authentic && (local->flags & LOCAL_STRANGERS) == 0)
 		return refuse(d, turn, "-NOAUTH Authentication required.");
+	if (d->denied)
+		return refuse_denied(d, server, turn, words);
 	if (subscribe_restricts(d) && (local->flags & LOCAL_SUBSCRIBERS) == 0)
 		return refuse_subscriber(d, turn);
 	if (local->answer == NULL)
 		return transact(d, server, turn, words);
+	if (local->answer == users_answer &&
+	    (local_is(&words->list[1], "setuser") || local_is(&words->list[1], "deluser")))
+		return take_change(d, server, turn, words);
 	uint8_t flags = local->flags;
 	if (local->answer == about_client && local_is(&words->list[1], "reply"))
 		flags |= LOCAL_ALONE | LOCAL_NEVER_QUEUED;
@@ -486,6 +535,8 @@ take_store(struct dialog *d, const struct dialog_server *server, struct turn *tu
 		return refuse_arity(d, turn, commands[id].name);
 	if (!d->authentic)
 		return refuse(d, turn, "-NOAUTH Authentication required.");
+	if (d->denied)
+		return refuse_denied(d, server, turn, words);
 	if (subscribe_restricts(d))
 		return refuse_subscriber(d, turn);
 	if (server->disks_full && command_adds_data(id, &words->list[1]))
@@ -524,10 +575,14 @@ dialog_take(struct dialog *d, const struct dialog_server *server, struct turn *t
 		d->reply = d->reply == DIALOG_SKIPS ? DIALOG_REPLIES : DIALOG_SKIPS;
 		turn->ended = d->reply == DIALOG_SKIPS;
 	}
-	if (id != COMMAND_NONE)
-		return take_store(d, server, turn, id, &all);
-	const struct local_command *local = local_find(name, words[0].size);
-	if (local != NULL)
-		return take_local(d, server, turn, local, &all);
-	return refuse_unknown(d, turn, &all);
+	const struct local_command *local =
+	    id == COMMAND_NONE ? local_find(name, words[0].size) : NULL;
+	if (id == COMMAND_NONE && local == NULL)
+		return refuse_unknown(d, turn, &all);
+	bool taken = local != NULL ? take_local(d, server, turn, local, &all)
+				   : take_store(d, server, turn, id, &all);
+	if (taken && server->calls != NULL && d->authentic && !d->denied)
+		server->calls
+		    ->counts[local != NULL ? COMMANDS_COUNT + (local - local_commands) : id]++;
+	return taken;
 }

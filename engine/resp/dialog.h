@@ -10,12 +10,17 @@
 #ifndef OSKR_ENGINE_DIALOG_H
 #define OSKR_ENGINE_DIALOG_H
 
+#include <strings.h>
+
 #include "engine/resp/blocks.h"
 #include "engine/resp/topics.h"
 #include "engine/resp/turn.h"
+#include "engine/resp/users.h"
 
 enum {
-	DIALOG_NAME_SIZE = 64,
+	DIALOG_NAME_SIZE = 1025,
+	DIALOG_LIBRARY_SIZE = 129,
+	DIALOG_LOCALS_MAX = 32,
 	DIALOG_PASSWORD_SIZE_MAX = 512,
 	DIALOG_STRANGER_SIZE_MAX = 2048,      /* bytes of a command before authentication */
 	DIALOG_WATCHED_SIZE_MAX = 512 * 1024, /* bytes of keys, each with its overhead */
@@ -32,10 +37,17 @@ struct dialog_setting {
 	char value[64];
 };
 
-/* Whom CLIENT KILL means: all that is said must fit. */
+/* For INFO commandstats: by enum command_id, then by the index in local_commands[]. */
+struct dialog_calls {
+	uint64_t counts[COMMANDS_COUNT + DIALOG_LOCALS_MAX];
+};
+
+/* Whom CLIENT KILL or CLIENT LIST means: all that is said must fit. */
 struct dialog_victims {
 	uint64_t id;	     /* 0: any */
 	const char *address; /* "127.0.0.1:50000"; NULL: any */
+	const char *local;   /* likewise, the address that it has connected to */
+	uint32_t user;	     /* a serial number; 0: any */
 	bool spare;	     /* not the one that asks */
 	bool spare_normal;   /* only subscribers */
 	bool spare_subscribers;
@@ -50,6 +62,9 @@ struct dialog_server {
 	uint64_t errors;			    /* what was not the protocol */
 	uint8_t password[DIALOG_PASSWORD_SIZE_MAX]; /* zeroes behind it */
 	uint32_t password_size;			    /* 0: none is asked for */
+	struct users users;
+	struct dialog_calls *calls; /* NULL: they are not counted */
+	uint64_t now_ms;
 	const struct dialog_setting *settings;
 	uint32_t settings_count;
 	struct slowlog *slowlog; /* NULL: nothing is noted */
@@ -58,20 +73,25 @@ struct dialog_server {
 	bool disks_full;	 /* commands that may add data are refused */
 	/* INFO's lines, of one section or ("default") of all. */
 	void (*info)(void *self, const char *section, struct resp_text *text);
-	/* CLIENT LIST's lines: of all, or the one. */
-	void (*list)(void *self, const struct dialog *only, struct resp_text *text);
+	/* CLIENT LIST's lines. */
+	void (*list)(void *self, const struct dialog_victims *whom, struct resp_text *text);
 	/* Ends connections, `asks` when all is said. Returns how many. */
 	uint32_t (*kill)(void *self, const struct dialog_victims *victims, struct dialog *asks);
 	/* Ends the connection's blocking command. False: it is not blocked. */
 	bool (*unblock)(void *self, uint64_t id, bool error);
+	/* Both optional: answers SENTINEL; does CONFIG RESETSTAT. */
+	void (*sentinel)(void *self, const struct local_words *words, struct resp_text *text);
+	void (*reset_stats)(void *self);
 	void *self;
 };
 
-/* INFO and CONFIG GET wait while the owner asks the replicas how full the store is. */
+/* Some commands wait while the owner asks the replicas for the store's fill, users and directory.
+ */
 enum dialog_usage {
 	DIALOG_USAGE_STALE,
-	DIALOG_USAGE_WANTED, /* dialog_hear() has stopped before such a command */
-	DIALOG_USAGE_READY,  /* set by the owner: the command may be offered again */
+	DIALOG_USAGE_WANTED,  /* dialog_hear() has stopped before such a command */
+	DIALOG_USAGE_READY,   /* set by the owner: the command may be offered again */
+	DIALOG_USAGE_CURRENT, /* likewise, and the replicas have answered */
 };
 
 /* CLIENT REPLY. It changes only between turns; a command whose answer is skipped has its own. */
@@ -80,13 +100,17 @@ enum dialog_reply { DIALOG_REPLIES, DIALOG_SILENT, DIALOG_SKIPS_NEXT, DIALOG_SKI
 struct dialog {
 	struct resp_reader reader;
 	uint64_t id;
-	uint8_t version;   /* of the protocol: 2 or 3 */
-	uint8_t db;	   /* the selected database */
-	bool authentic;	   /* has said the password, or there is none */
-	bool leaving;	   /* closes when all is said */
-	bool multi;	   /* commands are queued */
-	bool spoilt;	   /* one of them was wrong: EXEC will refuse */
-	bool watch_failed; /* EXEC will refuse rather than run unguarded */
+	uint8_t version;    /* of the protocol: 2 or 3 */
+	uint8_t db;	    /* the selected database */
+	bool authentic;	    /* has said the password, or there is none */
+	bool leaving;	    /* closes when all is said */
+	bool multi;	    /* commands are queued */
+	bool spoilt;	    /* one of them was wrong: EXEC will refuse */
+	bool watch_failed;  /* EXEC will refuse rather than run unguarded */
+	bool denied;	    /* its user may not run the command in hand */
+	bool renamed;	    /* the owner clears this */
+	bool no_evict;	    /* it is closed last when buffers run out */
+	bool lists_clients; /* the command that waits is CLIENT LIST */
 	enum dialog_usage usage;
 	enum dialog_reply reply;
 	uint8_t queued_db;	  /* of the next queued command: SELECT itself waits for EXEC */
@@ -103,10 +127,11 @@ struct dialog {
 	struct bytes asked;	    /* keys, as arguments */
 	struct subscriber subscriber;
 	const char *subscribe_error; /* why the pending SUBSCRIBE fails; NULL: it does not */
+	char command[16];	     /* the last one, in lower case */
+	struct login login;
 	char name[DIALOG_NAME_SIZE];
-	char library[DIALOG_NAME_SIZE];
-	char library_version[DIALOG_NAME_SIZE];
-	char command[16]; /* the last one, in lower case */
+	char library[DIALOG_LIBRARY_SIZE];
+	char library_version[DIALOG_LIBRARY_SIZE];
 };
 
 void dialog_open(struct dialog *d, const struct dialog_server *server, uint64_t id);
@@ -144,6 +169,7 @@ enum local_flags {
 	LOCAL_UNQUEUED = 1 << 1,     /* is no part of a transaction, but works on it */
 	LOCAL_NEVER_QUEUED = 1 << 2, /* has no place in a transaction */
 	LOCAL_STRANGERS = 1 << 3,    /* needs no password */
+	LOCAL_SUBCOMMANDS = 1 << 4,  /* whose arity is checked too */
 	LOCAL_SUBSCRIBES = 1 << 6,   /* changes subscriptions: dialog_wait.h */
 	LOCAL_SUBSCRIBERS = 1 << 7,  /* a subscriber may send it in RESP2 */
 };
@@ -177,7 +203,12 @@ void local_select(const struct local_words *words, uint8_t *db);
 /* Whether the answer to this command, local or not, tells the store's fill or health. */
 bool local_needs_usage(const struct local_words *words);
 
-/* An argument is this word, in any case. */
-bool local_is(const struct command_argument *argument, const char *word);
+/* An argument is this word, which is not empty, in any case. */
+static inline bool
+local_is(const struct command_argument *argument, const char *word)
+{
+	return argument->size == strlen(word) && (argument->bytes[0] | 0x20) == (word[0] | 0x20) &&
+	       strncasecmp((const char *)argument->bytes, word, argument->size) == 0;
+}
 
 #endif

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { WORD_SIZE = 128, BODY_OFFSET = 16 /* a string's size stands before it */ };
+enum { WORD_SIZE = 256, BODY_OFFSET = 16 /* a string's size stands before it */ };
 
 /* As text that ends; false: it is too long to be anything that is known. */
 static bool
@@ -19,36 +19,6 @@ word_copy(char *to, const struct command_argument *word)
 	to[word->size] = '\0';
 	return true;
 }
-
-static void
-lower_write(struct resp_text *text, const char *name)
-{
-	char lower[WORD_SIZE];
-	uint32_t size = 0;
-	for (; name[size] != '\0' && size < sizeof(lower) - 1; size++)
-		lower[size] = (char)tolower(name[size]);
-	resp_bulk(text, lower, size);
-}
-
-static void
-unknown_tell(struct resp_text *text, const char *command, const struct command_argument *word)
-{
-	resp_line(text, "-ERR unknown subcommand '%.*s'. Try %s HELP.",
-	    (int)(word->size < WORD_SIZE ? word->size : WORD_SIZE), (const char *)word->bytes,
-	    command);
-}
-
-static void
-help_tell(struct resp_text *text, const char *const *lines, uint32_t count)
-{
-	resp_array(text, count);
-	for (uint32_t i = 0; i < count; i++)
-		resp_line(text, "+%s", lines[i]);
-}
-
-#define HELP(text, ...)                                     \
-	help_tell(text, (const char *const[]){__VA_ARGS__}, \
-	    sizeof((const char *const[]){__VA_ARGS__}) / sizeof(const char *))
 
 void
 about_bulk(struct resp_text *text, const struct resp_text *body)
@@ -68,26 +38,37 @@ about_bulk(struct resp_text *text, const struct resp_text *body)
 
 /* ---- CLIENT ---------------------------------------------------------------------------------- */
 
-bool
-about_name_set(char *field, const struct command_argument *name, struct resp_text *text)
+static bool
+field_set(
+    char *field, uint32_t capacity, const struct command_argument *name, struct resp_text *text)
 {
-	bool fits = name->size < DIALOG_NAME_SIZE;
-	for (uint32_t i = 0; i < name->size && fits; i++)
-		fits = name->bytes[i] > ' ' && name->bytes[i] <= '~';
-	if (!fits) {
-		resp_line(text,
-		    "-ERR Client names cannot contain spaces, newlines or special characters, "
-		    "nor have more than %d.",
-		    DIALOG_NAME_SIZE - 1);
+	if (name->size >= capacity) {
+		resp_line(text, "-ERR a name exceeds %u bytes", capacity - 1);
 		return false;
+	}
+	for (uint32_t i = 0; i < name->size; i++) {
+		if (name->bytes[i] <= ' ' || name->bytes[i] > '~') {
+			resp_line(text, "-ERR Client names cannot contain spaces, newlines or "
+					"special characters.");
+			return false;
+		}
 	}
 	memcpy(field, name->bytes, name->size);
 	field[name->size] = '\0';
 	return true;
 }
 
+bool
+about_name_set(struct dialog *d, const struct command_argument *name, struct resp_text *text)
+{
+	d->renamed = true;
+	return field_set(d->name, sizeof(d->name), name, text);
+}
+
+/* Of those who fit `whom`, or of each of `ids`. */
 static void
-list_tell(const struct dialog_server *server, const struct dialog *only, struct resp_text *text)
+list_tell(const struct dialog_server *server, const struct dialog_victims *whom,
+    struct local_words ids, struct resp_text *text)
 {
 	uint32_t room = text->capacity - text->size;
 	struct resp_text body = {
@@ -96,7 +77,18 @@ list_tell(const struct dialog_server *server, const struct dialog *only, struct 
 	    .capacity = room > 2 * BODY_OFFSET ? room - 2 * BODY_OFFSET : 0,
 	    .version = text->version,
 	};
-	server->list(server->self, only, &body);
+	if (ids.count == 0)
+		server->list(server->self, whom, &body);
+	for (uint32_t i = 0; i < ids.count; i++) {
+		int64_t id;
+		if (!store_integer(ids.list[i].bytes, ids.list[i].size, &id)) {
+			resp_line(text, "-ERR Invalid client ID");
+			return;
+		}
+		if (id > 0)
+			server->list(
+			    server->self, &(struct dialog_victims){.id = (uint64_t)id}, &body);
+	}
 	/* Of very many connections, those that fit are told. */
 	body.cut = room <= 2 * BODY_OFFSET;
 	about_bulk(text, &body);
@@ -111,12 +103,34 @@ type_read(const struct command_argument *word, struct dialog_victims *victims)
 	       local_is(word, "replica") || local_is(word, "slave");
 }
 
-/* CLIENT KILL addr, or pairs: ID n, ADDR a, SKIPME yes|no, TYPE type, USER default. */
+static void
+list_answer(
+    const struct dialog_server *server, const struct local_words *words, struct resp_text *text)
+{
+	enum { IDS_MAX = 1024 };
+	struct dialog_victims whom = {0};
+	bool typed = words->count == 4 && local_is(&words->list[2], "type");
+	if (typed && !type_read(&words->list[3], &whom))
+		resp_line(text, "-ERR Unknown client type '%.*s'", ABOUT_QUOTED(&words->list[3]));
+	else if (typed || words->count == 2)
+		list_tell(server, &whom, (struct local_words){0}, text);
+	else if (words->count == 3 || !local_is(&words->list[2], "id"))
+		resp_line(text, "-ERR syntax error");
+	else if (words->count - 3 > IDS_MAX)
+		resp_line(text, "-ERR CLIENT LIST exceeds %d ids", IDS_MAX);
+	else
+		list_tell(
+		    server, &whom, (struct local_words){words->list + 3, words->count - 3}, text);
+}
+
+/* CLIENT KILL addr, or pairs: ID n, ADDR a, LADDR a, SKIPME yes|no, TYPE type, USER name. */
 static void
 kill_answer(struct dialog *d, const struct dialog_server *server, const struct local_words *words,
     struct resp_text *text)
 {
 	char address[WORD_SIZE];
+	char local[WORD_SIZE];
+	struct users_walk walk;
 	struct dialog_victims victims = {.spare = true};
 	bool old = words->count == 3;
 	bool right = old || words->count % 2 == 0;
@@ -137,6 +151,8 @@ kill_answer(struct dialog *d, const struct dialog_server *server, const struct l
 		} else if (local_is(kind, "addr")) {
 			memcpy(address, value, sizeof(address));
 			victims.address = address;
+		} else if (local_is(kind, "laddr")) {
+			victims.local = memcpy(local, value, sizeof(local));
 		} else if (local_is(kind, "skipme")) {
 			victims.spare = local_is(word, "yes");
 			right = victims.spare || local_is(word, "no");
@@ -147,7 +163,9 @@ kill_answer(struct dialog *d, const struct dialog_server *server, const struct l
 			}
 		} else if (!local_is(kind, "user")) {
 			right = false;
-		} else if (strcmp(value, "default") != 0) {
+		} else if (users_find(&server->users, *word, &walk)) {
+			victims.user = walk.serial;
+		} else {
 			resp_line(text, "-ERR No such user '%s'", value);
 			return;
 		}
@@ -180,11 +198,14 @@ unblock_answer(
 		resp_number(text, server->unblock(server->self, (uint64_t)id, error));
 }
 
+/* Keys have no access time, so NO-TOUCH always holds. */
 static void
-switch_answer(const struct local_words *words, struct resp_text *text)
+switch_answer(struct dialog *d, const struct local_words *words, struct resp_text *text)
 {
 	bool right = words->count == 3 &&
 		     (local_is(&words->list[2], "on") || local_is(&words->list[2], "off"));
+	if (right && local_is(&words->list[1], "no-evict"))
+		d->no_evict = local_is(&words->list[2], "on");
 	resp_line(text, "%s", right ? "+OK" : "-ERR syntax error");
 }
 
@@ -198,7 +219,7 @@ information_set(struct dialog *d, const struct local_words *words, struct resp_t
 		field = d->library_version;
 	if (field == NULL)
 		resp_line(text, "-ERR syntax error");
-	else if (about_name_set(field, &words->list[3], text))
+	else if (field_set(field, DIALOG_LIBRARY_SIZE, &words->list[3], text))
 		resp_line(text, "+OK");
 }
 
@@ -230,180 +251,25 @@ about_client(struct dialog *d, const struct dialog_server *server, const struct 
 		else
 			resp_null(text);
 	} else if (local_is(what, "setname") && words->count == 3) {
-		if (about_name_set(d->name, &words->list[2], text))
+		if (about_name_set(d, &words->list[2], text))
 			resp_line(text, "+OK");
 	} else if (local_is(what, "reply") && words->count == 3) {
 		reply_set(d, &words->list[2], text);
 	} else if (local_is(what, "setinfo")) {
 		information_set(d, words, text);
 	} else if (local_is(what, "list")) {
-		list_tell(server, NULL, text);
+		list_answer(server, words, text);
 	} else if (local_is(what, "info")) {
-		list_tell(server, d, text);
+		list_tell(
+		    server, &(struct dialog_victims){.id = d->id}, (struct local_words){0}, text);
 	} else if (local_is(what, "no-evict") || local_is(what, "no-touch")) {
-		switch_answer(words, text);
+		switch_answer(d, words, text);
 	} else if (local_is(what, "unblock") && (words->count == 3 || words->count == 4)) {
 		unblock_answer(server, words, text);
 	} else if (local_is(what, "kill") && words->count > 2) {
 		kill_answer(d, server, words, text);
-	} else if (local_is(what, "help")) {
-		HELP(text, "CLIENT GETNAME | ID | INFO | LIST", "CLIENT SETNAME name",
-		    "CLIENT REPLY ON|OFF|SKIP", "CLIENT SETINFO LIB-NAME|LIB-VER value",
-		    "CLIENT NO-EVICT | NO-TOUCH ON|OFF", "CLIENT UNBLOCK id [TIMEOUT|ERROR]",
-		    "CLIENT KILL address | [ID n] [ADDR address] [SKIPME yes|no]");
 	} else {
-		unknown_tell(text, "CLIENT", what);
-	}
-}
-
-/* ---- COMMAND ----------------------------------------------------------------------------------
- */
-
-/* The store's, and those about the connection, as one list. */
-struct about_row {
-	const char *name;	     /* NULL: there is no such row */
-	const struct command *store; /* or NULL */
-	int16_t arity;
-};
-
-static struct about_row
-row_at(uint32_t index)
-{
-	if (index < COMMANDS_COUNT)
-		return (struct about_row){
-		    commands[index].name, &commands[index], commands[index].arity};
-	const struct local_command *local = &local_commands[index - COMMANDS_COUNT];
-	return (struct about_row){local->name, NULL, local->arity};
-}
-
-static uint32_t
-rows_count(void)
-{
-	uint32_t count = COMMANDS_COUNT;
-	while (row_at(count).name != NULL)
-		count++;
-	return count;
-}
-
-static uint32_t
-names_count(void)
-{
-	uint32_t names = 0;
-	for (uint32_t i = 0; i < rows_count(); i++)
-		names += row_at(i).name != NULL;
-	return names;
-}
-
-static void
-row_tell(const struct about_row *row, struct resp_text *text)
-{
-	const struct command *store = row->store;
-	lower_write(text, row->name);
-	resp_number(text, row->arity);
-	resp_array(text, 1);
-	if (store == NULL)
-		resp_line(text, "+fast");
-	else
-		resp_line(text, "%s", (store->flags & COMMAND_READS) != 0 ? "+readonly" : "+write");
-	resp_number(text, store != NULL ? store->key_first : 0);
-	resp_number(text, store != NULL ? store->key_last : 0);
-	resp_number(text, store != NULL ? store->key_step : 0);
-}
-
-/* What a row is told as, by COMMAND INFO and COMMAND DOCS. */
-static void
-info_tell(const struct about_row *row, struct resp_text *text)
-{
-	resp_array(text, 10);
-	row_tell(row, text);
-	/* Categories of access, hints, key specifications, subcommands: there are none. */
-	for (uint32_t i = 0; i < 4; i++)
-		resp_array(text, 0);
-}
-
-static void
-docs_tell(const struct about_row *row, struct resp_text *text)
-{
-	lower_write(text, row->name);
-	resp_map(text, 1);
-	resp_string(text, "group");
-	resp_string(text, row->store != NULL ? "generic" : "connection");
-}
-
-static bool
-row_find(const struct command_argument *name, struct about_row *row)
-{
-	for (uint32_t i = 0; i < rows_count(); i++) {
-		*row = row_at(i);
-		if (row->name != NULL && local_is(name, row->name))
-			return true;
-	}
-	return false;
-}
-
-static void
-info_answer(const struct local_words *words, struct resp_text *text)
-{
-	struct about_row row;
-	bool all = words->count <= 2;
-	resp_array(text, all ? names_count() : words->count - 2);
-	for (uint32_t i = 0; i < rows_count() && all; i++) {
-		row = row_at(i);
-		if (row.name != NULL)
-			info_tell(&row, text);
-	}
-	for (uint32_t i = 2; i < words->count; i++) {
-		if (row_find(&words->list[i], &row))
-			info_tell(&row, text);
-		else
-			resp_null_array(text);
-	}
-}
-
-static void
-docs_answer(const struct local_words *words, struct resp_text *text)
-{
-	struct about_row row;
-	uint32_t found = 0;
-	for (uint32_t i = 2; i < words->count; i++)
-		found += row_find(&words->list[i], &row);
-	resp_map(text, words->count <= 2 ? names_count() : found);
-	for (uint32_t i = 0; i < rows_count() && words->count <= 2; i++) {
-		row = row_at(i);
-		if (row.name != NULL)
-			docs_tell(&row, text);
-	}
-	for (uint32_t i = 2; i < words->count; i++) {
-		if (row_find(&words->list[i], &row))
-			docs_tell(&row, text);
-	}
-}
-
-void
-about_command(struct dialog *d, const struct dialog_server *server, const struct local_words *words,
-    struct resp_text *text)
-{
-	(void)d;
-	(void)server;
-	if (words->count == 1 || local_is(&words->list[1], "info")) {
-		info_answer(words, text);
-	} else if (local_is(&words->list[1], "count")) {
-		resp_number(text, names_count());
-	} else if (local_is(&words->list[1], "getkeys") && words->count > 2) {
-		about_keys(&(struct local_words){words->list + 2, words->count - 2}, text);
-	} else if (local_is(&words->list[1], "docs")) {
-		docs_answer(words, text);
-	} else if (local_is(&words->list[1], "list")) {
-		resp_array(text, names_count());
-		for (uint32_t i = 0; i < rows_count(); i++) {
-			if (row_at(i).name != NULL)
-				lower_write(text, row_at(i).name);
-		}
-	} else if (local_is(&words->list[1], "help")) {
-		HELP(text, "COMMAND [INFO [name ...]]", "COMMAND COUNT | LIST",
-		    "COMMAND DOCS [name ...]", "COMMAND GETKEYS command [argument ...]");
-	} else {
-		unknown_tell(text, "COMMAND", &words->list[1]);
+		about_other(words, text);
 	}
 }
 
@@ -440,9 +306,11 @@ about_config(struct dialog *d, const struct dialog_server *server, const struct 
 		}
 	} else if (local_is(&words->list[1], "set")) {
 		resp_line(text, "-ERR settings are options of the command line: see --help");
-	} else if (local_is(&words->list[1], "help")) {
-		HELP(text, "CONFIG GET pattern [pattern ...]");
+	} else if (local_is(&words->list[1], "resetstat") && words->count == 2) {
+		if (server->reset_stats != NULL)
+			server->reset_stats(server->self);
+		resp_line(text, "+OK");
 	} else {
-		unknown_tell(text, "CONFIG", &words->list[1]);
+		about_other(words, text);
 	}
 }

@@ -27,21 +27,43 @@ large_refuse(struct dialog *d, const struct dialog_server *server, struct turn *
 	d->spoilt |= d->multi;
 }
 
+/* Does the answer depend on the present users or directory, or show other users' connections? */
+static bool
+needs_users(struct dialog *d, const struct dialog_server *server, const struct local_words *words)
+{
+	const struct command_argument *name = &words->list[0];
+	if (server->users.stale || d->denied)
+		return true;
+	if ((local_is(name, "auth") || local_is(name, "hello")) && login_is_doubtful(server, words))
+		return true;
+	if (!d->authentic)
+		return server->password_size == 0;
+	if (!local_is(name, "client") || words->count == 1)
+		return local_is(name, "acl") || local_is(name, "slowlog");
+	d->lists_clients = local_is(name + 1, "list");
+	return d->lists_clients || local_is(name + 1, "kill") || local_is(name + 1, "unblock");
+}
+
 /* False: it must be offered again. */
 static bool
 command_offer(struct dialog *d, const struct dialog_server *server, struct turn *turn,
     const struct resp_command *command)
 {
 	const struct local_words words = {server->words, command->count};
-	if (server->fetches_usage && d->usage != DIALOG_USAGE_READY && d->authentic &&
-	    !command->rewritten && local_needs_usage(&words)) {
+	d->denied = d->login.rules.size > 0 && login_check(d, &words).denial != ACL_GRANTED;
+	if (server->fetches_usage && d->usage < DIALOG_USAGE_READY && !command->rewritten &&
+	    ((server->users.enabled && needs_users(d, server, &words)) ||
+		(d->authentic && local_needs_usage(&words)))) {
 		/* The figures must include what the connection's earlier commands did. */
 		if (turn_empty(turn))
 			d->usage = DIALOG_USAGE_WANTED;
 		return false;
 	}
+	bool current = d->usage == DIALOG_USAGE_CURRENT;
 	d->usage = DIALOG_USAGE_STALE;
-	return dialog_take(d, server, turn, words.list, words.count);
+	bool taken = dialog_take(d, server, turn, words.list, words.count);
+	d->login.confirmed |= current && d->authentic;
+	return taken;
 }
 
 /* May the turn take whatever comes next? */

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "crypto/crypto.h"
 #include "engine/resp/dialog.h"
 #include "engine/resp/dialog_about.h"
 #include "engine/resp/dialog_wait.h"
@@ -18,13 +17,6 @@
 #define ANSWER(name)                                                           \
 	static void name(struct dialog *d, const struct dialog_server *server, \
 	    const struct local_words *words, struct resp_text *text)
-
-bool
-local_is(const struct command_argument *argument, const char *word)
-{
-	return argument->size == strlen(word) &&
-	       strncasecmp((const char *)argument->bytes, word, argument->size) == 0;
-}
 
 ANSWER(ping)
 {
@@ -77,7 +69,9 @@ ANSWER(reset)
 	d->version = 2;
 	d->reply = DIALOG_REPLIES;
 	d->db = 0;
-	d->authentic = server->password_size == 0;
+	login_reset(d, server);
+	d->no_evict = false;
+	d->renamed |= d->name[0] != '\0';
 	d->name[0] = '\0';
 	resp_line(text, "+RESET");
 }
@@ -113,42 +107,6 @@ ANSWER(select_)
 
 /* ---- Who one is -------------------------------------------------------------------------- */
 
-/* Takes as long whatever is wrong with it. */
-static bool
-password_right(const struct dialog_server *server, const struct command_argument *user,
-    const struct command_argument *password)
-{
-	uint8_t said[DIALOG_PASSWORD_SIZE_MAX] = {0};
-	uint32_t size = password->size < sizeof(said) ? password->size : (uint32_t)sizeof(said);
-	memcpy(said, password->bytes, size);
-	bool same = crypto_equal(said, server->password, sizeof(said));
-	crypto_erase(said, sizeof(said));
-	same &= password->size == server->password_size;
-	return same && (user == NULL || local_is(user, "default"));
-}
-
-/* False with the error told. */
-static bool
-authenticate(struct dialog *d, const struct dialog_server *server,
-    const struct command_argument *user, const struct command_argument *password,
-    struct resp_text *text)
-{
-	if (server->password_size == 0 && user == NULL) {
-		resp_line(text, "-ERR AUTH <password> called without any password configured: %s",
-		    "give --requirepass-file, or send no AUTH");
-		return false;
-	}
-	/* Without a password the default user is whoever says so. */
-	bool right = server->password_size == 0 ? local_is(user, "default")
-						: password_right(server, user, password);
-	if (!right) {
-		resp_line(text, "-WRONGPASS invalid username-password pair or user is disabled.");
-		return false;
-	}
-	d->authentic = true;
-	return true;
-}
-
 ANSWER(auth)
 {
 	if (words->count > 3) {
@@ -156,7 +114,7 @@ ANSWER(auth)
 		return;
 	}
 	const struct command_argument *user = words->count == 3 ? &words->list[1] : NULL;
-	if (authenticate(d, server, user, &words->list[words->count - 1], text))
+	if (login_try(d, server, user, &words->list[words->count - 1], text))
 		resp_line(text, "+OK");
 }
 
@@ -197,8 +155,7 @@ ANSWER(hello)
 	while (at < words->count) {
 		uint32_t left = words->count - at - 1;
 		if (left >= 2 && local_is(&words->list[at], "auth")) {
-			if (!authenticate(
-				d, server, &words->list[at + 1], &words->list[at + 2], text))
+			if (!login_try(d, server, &words->list[at + 1], &words->list[at + 2], text))
 				return;
 			at += 3;
 		} else if (left >= 1 && local_is(&words->list[at], "setname")) {
@@ -215,7 +172,7 @@ ANSWER(hello)
 		    "otherwise the HELLO <proto> AUTH <user> <pass> option can be used");
 		return;
 	}
-	if (name != NULL && !about_name_set(d->name, name, text))
+	if (name != NULL && !about_name_set(d, name, text))
 		return;
 	d->version = text->version = version;
 	hello_tell(d, text);
@@ -244,7 +201,11 @@ bool
 local_needs_usage(const struct local_words *words)
 {
 	if (local_is(&words->list[0], "config"))
-		return about_setting_wanted("maxmemory", words);
+		return about_setting_wanted("maxmemory", words) ||
+		       about_setting_wanted("appendonly", words) ||
+		       about_setting_wanted("appendfsync", words);
+	if (local_is(&words->list[0], "sentinel"))
+		return true;
 	return local_is(&words->list[0], "info") &&
 	       (wants_all_sections(words) || has_argument(words, "memory") ||
 		   has_argument(words, "keyspace") || has_argument(words, "replication"));
@@ -255,6 +216,11 @@ local_is_deferred(const struct local_words *words)
 {
 	if (local_is(&words->list[0], "client"))
 		return !local_is(&words->list[1], "list") && !local_is(&words->list[1], "info");
+	if (local_is(&words->list[0], "config") || local_is(&words->list[0], "slowlog"))
+		return local_is(&words->list[1], "resetstat") || local_is(&words->list[1], "reset");
+	if (local_is(&words->list[0], "acl"))
+		return local_is(&words->list[1], "log") &&
+		       local_is(&words->list[words->count - 1], "reset");
 	return local_is(&words->list[0], "auth") || local_is(&words->list[0], "select");
 }
 
@@ -288,6 +254,9 @@ ANSWER(info)
 	};
 	if (all)
 		server->info(server->self, "default", &body);
+	if (all && (has_argument(words, "all") || has_argument(words, "everything") ||
+		       has_argument(words, "commandstats")))
+		server->info(server->self, "commandstats", &body);
 	for (uint32_t i = 1; !all && i < words->count && !body.cut; i++) {
 		char section[SECTION_SIZE] = "";
 		if (words->list[i].size < sizeof(section))
@@ -295,6 +264,27 @@ ANSWER(info)
 		server->info(server->self, section, &body);
 	}
 	about_bulk(text, &body);
+}
+
+/* Every front end takes writes. */
+ANSWER(role)
+{
+	(void)d;
+	(void)server;
+	(void)words;
+	resp_array(text, 3);
+	resp_string(text, "master");
+	resp_number(text, 0);
+	resp_array(text, 0);
+}
+
+ANSWER(sentinel)
+{
+	(void)d;
+	if (server->sentinel != NULL)
+		server->sentinel(server->self, words, text);
+	else
+		about_other(words, text);
 }
 
 /* ---- The table ------------------------------------------------------------------------------- */
@@ -311,7 +301,7 @@ const struct local_command local_commands[] = {
     {"WATCH", -2, 0, NULL},
     {"UNWATCH", 1, 0, unwatch},
     {"SELECT", 2, 0, select_},
-    {"AUTH", -2, LOCAL_STRANGERS, auth},
+    {"AUTH", -2, LOCAL_ALONE | LOCAL_STRANGERS, auth},
     {"HELLO", -1, LOCAL_ALONE | LOCAL_NEVER_QUEUED | LOCAL_STRANGERS, hello},
     {"QUIT", -1, LOCAL_ALONE | LOCAL_UNQUEUED | LOCAL_STRANGERS | LOCAL_SUBSCRIBERS, quit},
     {"RESET", 1, LOCAL_ALONE | LOCAL_UNQUEUED | LOCAL_STRANGERS | LOCAL_SUBSCRIBERS, reset},
@@ -321,14 +311,18 @@ const struct local_command local_commands[] = {
     {"PUNSUBSCRIBE", -1, SUBSCRIBING, subscribe_answer},
     {"SSUBSCRIBE", -2, SUBSCRIBING, subscribe_answer},
     {"SUNSUBSCRIBE", -1, SUBSCRIBING, subscribe_answer},
-    {"CLIENT", -2, 0, about_client},
-    {"COMMAND", -1, 0, about_command},
+    {"CLIENT", -2, LOCAL_SUBCOMMANDS, about_client},
+    {"COMMAND", -1, LOCAL_SUBCOMMANDS, about_command},
     {"CONFIG", -2, 0, about_config},
     {"INFO", -1, 0, info},
     {"SLOWLOG", -2, 0, slowlog_answer},
     {"WAIT", 3, 0, wait_},
+    {"ACL", -2, LOCAL_SUBCOMMANDS, users_answer},
+    {"ROLE", 1, 0, role},
+    {"SENTINEL", -2, LOCAL_SUBCOMMANDS, sentinel},
     {NULL, 0, 0, NULL},
 };
+static_assert(sizeof(local_commands) / sizeof(local_commands[0]) <= DIALOG_LOCALS_MAX, "counted");
 
 const struct local_command *
 local_find(const char *name, uint32_t size)

@@ -10,13 +10,14 @@ enum {
 	SLOWLOG_SLOW_US = 10000,
 	SLOWLOG_WORDS_SIZE = 1024,
 	SLOWLOG_ADDRESS_SIZE = 64,
+	SLOWLOG_NAME_SIZE = 128,
 };
 
 struct slowlog_entry {
 	uint64_t time_s; /* since 1970 */
 	uint64_t duration_us;
 	char address[SLOWLOG_ADDRESS_SIZE];
-	char name[DIALOG_NAME_SIZE];
+	char name[SLOWLOG_NAME_SIZE];
 	uint32_t words_size;
 	uint8_t words[SLOWLOG_WORDS_SIZE]; /* a RESP array */
 };

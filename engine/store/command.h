@@ -35,6 +35,9 @@
  * client sends the struct back with the next offset. If a read's answer finds no space to be kept
  * in, each request executes the read again. KV_NOT_FOUND: the answer has expired, or has changed.
  *
+ * With COMMANDS_GUARDED, the operation ends with a struct commands_guard, and its reply with a
+ * struct commands_lookups. KV_INVALID with count 1 then says that the users have changed.
+ *
  * WATCH: COMMAND_MARK answers a bulk string, which goes into COMMAND_UNLESS before the
  * commands of EXEC. That answers "+OK"; or null where a key has been changed since, and
  * then nothing after it is executed or answered.
@@ -59,6 +62,7 @@ enum {
 	COMMANDS_LOADS = 1 << 3,		      /* the list belongs to a restore or import */
 	COMMANDS_ANSWER_SIZE_MAX = (64 << 20) + 4096, /* 64 values of the largest size fit */
 	COMMANDS_ROOM_UNIT = 4096,		      /* bytes */
+	COMMANDS_GUARDED = 1 << 7,		      /* a flag since COMMANDS_V4 */
 	COMMAND_COUNT_WIDE = UINT16_MAX,
 	COMMAND_DATABASES = 16,
 	COMMAND_DB_SHIFT = 12, /* in an id */
@@ -74,6 +78,18 @@ enum {
 
 /* A front end sets COMMANDS_LOADS for a connection of this name. */
 #define COMMANDS_LOADER_NAME "oskr-loader"
+
+/* For whom a front end sends the list (engine/store/acl/store_acl.h). */
+struct commands_guard {
+	uint32_t generation;
+	uint32_t user; /* a serial number; 0: one who may do everything */
+};
+
+/* Keys that reading commands have found and not found. */
+struct commands_lookups {
+	uint32_t hits;
+	uint32_t misses;
+};
 
 /* At offset 0 the list is executed; a ticket then names an answer that the client has given up. */
 struct commands_part {

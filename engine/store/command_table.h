@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Every command of the store. A file defines COMMAND() and includes this table to make an
- * enumeration, an array or prototypes of it. To add a command, append a row and write its handler.
+ * enumeration, an array or prototypes of it. To add a command, append a row, write its handler,
+ * and describe it in command_facts.c.
  *
  *     COMMAND(number, name, handler, arity, keys, shape, flags)
  *
@@ -208,4 +209,10 @@ COMMAND(183, SCRIPT_NEXT, store_script_next, 2, NO_KEYS, PAIRS, COMMAND_READS | 
 /* See engine/store/mail/mail.h. During a load, the command inside WAIT is judged by itself. */
 COMMAND(184, WAIT, store_wait, -2, NO_KEYS, PAIRS, COMMAND_INTERNAL | COMMAND_WHILE_LOADING)
 COMMAND(185, COLLECT, store_collect, -3, NO_KEYS, PAIRS, COMMAND_INTERNAL | COMMAND_WHILE_LOADING)
+/* Since COMMANDS_V4. See acl/store_acl.h and directory.h. */
+COMMAND(190, ACL, store_acl, -3, NO_KEYS, PAIRS, COMMAND_INTERNAL | COMMAND_WHILE_LOADING)
+COMMAND(191, USERS, store_users, 2, NO_KEYS, PAIRS,
+    COMMAND_READS | COMMAND_INTERNAL | COMMAND_WHILE_LOADING)
+COMMAND(
+    192, DIRECTORY, store_directory, 3, NO_KEYS, PAIRS, COMMAND_INTERNAL | COMMAND_WHILE_LOADING)
 #undef COMMAND

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "engine/store/acl/store_acl.h"
 #include "engine/store/mail/store_mail.h"
 #include "engine/store/store_ahead.h"
 #include "engine/store/store_call.h"
@@ -217,6 +218,8 @@ command_dispatch(struct store_call *c, uint32_t id, uint32_t db, const uint8_t *
 	bool all_fit = words.left == 0 && longest <= store_name_size_max(c);
 	if (!arity_fits(c))
 		store_arity_error(c);
+	else if (c->user != NULL && !c->scripted && store_acl_refuses(c))
+		return;
 	else if (!(c->barred && store_loading_refuses(c)) && (all_fit || keys_fit(c)))
 		handlers[id](c);
 }
@@ -613,10 +616,18 @@ write_begin(struct kv_store *store, enum commands_version version, uint32_t argu
 	kv_store_collect(store, arguments_count);
 }
 
-uint32_t
-store_execute(
-    struct kv_store *store, const uint8_t *op, uint32_t op_size, uint8_t *reply, uint32_t capacity)
+/* Who asks. */
+struct caller {
+	struct kv_store *store;
+	struct store_user *user;
+	struct commands_lookups lookups;
+};
+
+static uint32_t
+list_execute(
+    struct caller *caller, const uint8_t *op, uint32_t op_size, uint8_t *reply, uint32_t capacity)
 {
+	struct kv_store *store = caller->store;
 	struct cursor cursor;
 	bool reads;
 	uint64_t words;
@@ -650,6 +661,8 @@ store_execute(
 	bool loads = (op[1] & COMMANDS_LOADS) != 0;
 	struct store_call call = {
 	    .store = store,
+	    .user = caller->user,
+	    .lookups = &caller->lookups,
 	    .version = cursor.version,
 	    .answer = {.bytes = reply + KV_REPLY_HEADER_SIZE, .capacity = (uint32_t)room},
 	    .work = STORE_WORK_MAX,
@@ -678,4 +691,37 @@ store_execute(
 	store->state->statistics.work += (uint64_t)(STORE_WORK_MAX - call.work);
 	kv_reply_encode(reply, outcome.status, outcome.count);
 	return KV_REPLY_HEADER_SIZE + call.answer.size;
+}
+
+uint32_t
+store_execute(
+    struct kv_store *store, const uint8_t *op, uint32_t op_size, uint8_t *reply, uint32_t capacity)
+{
+	struct caller caller = {.store = store};
+	struct commands_guard guard;
+	struct store_user user;
+	uint32_t generation = store->header->users.generation;
+	uint32_t size = KV_REPLY_HEADER_SIZE;
+	uint32_t behind = (uint32_t)sizeof(caller.lookups);
+	if (op_size < COMMANDS_HEADER_SIZE)
+		return list_execute(&caller, op, op_size, reply, capacity);
+	/* A front end of 0.3.0 would let its clients bypass the users. */
+	if (generation != 0 && op[2] < COMMANDS_V4 && (op[1] & COMMANDS_FETCHES) != 0) {
+		kv_reply_encode(reply, KV_INVALID, 0);
+		return size;
+	}
+	if (op[2] < COMMANDS_V4 || (op[1] & COMMANDS_GUARDED) == 0 || capacity < size + behind)
+		return list_execute(&caller, op, op_size, reply, capacity);
+	memcpy(&guard, op + op_size - sizeof(guard), sizeof(guard));
+	if (guard.user != 0) {
+		user.serial = guard.user;
+		user.generation = user.rules.size = 0;
+		caller.user = &user;
+	}
+	if (guard.generation == generation)
+		size = list_execute(&caller, op, op_size, reply, capacity - behind);
+	else
+		kv_reply_encode(reply, KV_INVALID, 1);
+	memcpy(reply + size, &caller.lookups, behind);
+	return size + behind;
 }

@@ -27,8 +27,10 @@ struct store_call {
 	uint32_t count;						/* of arguments */
 	struct command_argument arguments[STORE_WORDS_AT_HAND]; /* the first ones */
 	struct store_words words;				/* all of them */
-	struct store_wait *wait;   /* NULL: the command may not block */
-	struct store_parts *parts; /* NULL: the answer must fit one reply */
+	struct store_wait *wait;	  /* NULL: the command may not block */
+	struct store_parts *parts;	  /* NULL: the answer must fit one reply */
+	struct store_user *user;	  /* NULL: everything is allowed */
+	struct commands_lookups *lookups; /* NULL: they are not counted */
 	struct store_answer answer;
 	int64_t work;  /* units left */
 	bool ends;     /* nothing after this command is executed */
@@ -77,7 +79,11 @@ store_select(struct store_call *c, uint32_t db)
 static inline struct kv_place
 store_find(const struct store_call *c, const struct command_argument *key)
 {
-	return kv_store_find(c->store, key->bytes, key->size);
+	struct kv_place place = kv_store_find(c->store, key->bytes, key->size);
+	if (c->lookups != NULL &&
+	    (commands[c->id].flags & (COMMAND_READS | COMMAND_INTERNAL)) == COMMAND_READS)
+		++*(place.record != 0 ? &c->lookups->hits : &c->lookups->misses);
+	return place;
 }
 
 static inline struct kv_place

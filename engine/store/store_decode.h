@@ -29,6 +29,10 @@ list_begin(const uint8_t *op, uint32_t op_size, uint32_t *count, struct cursor *
 	uint32_t flags =
 	    op[2] >= COMMANDS_V3 ? COMMANDS_FETCHES | COMMANDS_PART | COMMANDS_LOADS : 0;
 	uint32_t behind = (op[1] & COMMANDS_PART) != 0 ? sizeof(struct commands_part) : 0;
+	if (op[2] >= COMMANDS_V4 && (op[1] & COMMANDS_GUARDED) != 0) {
+		flags |= COMMANDS_GUARDED;
+		behind += (uint32_t)sizeof(struct commands_guard);
+	}
 	if ((op[1] & ~(flags | COMMANDS_WHOLE)) != 0 || op_size - COMMANDS_HEADER_SIZE < behind)
 		return false;
 	op_size -= behind;
@@ -60,6 +64,8 @@ list_next(struct cursor *cursor, struct decoded *command)
 		cursor->left -= 4;
 	}
 	if (cursor->version < COMMANDS_V3 && head[0] > COMMAND_RESETTIME)
+		head[0] = COMMANDS_COUNT;
+	if (cursor->version < COMMANDS_V4 && command_plain(head[0]) > COMMAND_COLLECT)
 		head[0] = COMMANDS_COUNT;
 	*command = (struct decoded){
 	    command_plain(head[0]), head[0] >> COMMAND_DB_SHIFT, {cursor->at, count}};

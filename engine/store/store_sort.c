@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* SORT and SORT_RO. The executor's core. */
+#include "engine/store/acl/store_acl.h"
 #include "engine/store/store_commands.h"
 #include "engine/store/store_list.h"
 #include "engine/store/store_zset.h"
@@ -18,6 +19,7 @@ struct sort {
 	bool descends;
 	bool alphabetic;
 	bool unsorted;
+	bool reads_all; /* the user is known to have access to all keys */
 	bool has_by;
 	bool stores;
 	struct command_argument by;
@@ -30,6 +32,18 @@ struct sort {
 	struct element_key buffers[3];
 	struct item items[ITEMS_MAX];
 };
+
+static bool
+pattern_is_allowed(struct sort *s, const char *option)
+{
+	s->reads_all = s->reads_all || store_acl_reads_all(s->c);
+	if (!s->reads_all)
+		store_quoting_error(s->c,
+		    "-ERR %s option of SORT denied due to insufficient ACL permissions.",
+		    &(struct command_argument){(const uint8_t *)option, (uint32_t)strlen(option)},
+		    NULL);
+	return s->reads_all;
+}
 
 /* Takes an option out of the words. Sets *pattern for GET, else clears it. */
 static bool
@@ -53,8 +67,10 @@ option_of(struct sort *s, struct store_words *words, struct command_argument *pa
 		s->has_by = true;
 		s->by = store_word(words);
 		s->unsorted |= memchr(s->by.bytes, '*', s->by.size) == NULL;
+		return memchr(s->by.bytes, '*', s->by.size) == NULL || pattern_is_allowed(s, "BY");
 	} else if (store_is(&word, "GET") && words->left >= 1) {
 		*pattern = store_word(words);
+		return pattern_is_allowed(s, "GET");
 	} else {
 		store_syntax_error(s->c);
 		return false;
@@ -357,7 +373,8 @@ store_sort(struct store_call *c)
 		return;
 	}
 	/* What is stored must not depend on the order of a set's hashes. */
-	if (s.unsorted && s.stores && type == KV_SET) {
+	if (s.unsorted && (s.stores || (c->scripted && c->version >= COMMANDS_V4)) &&
+	    type == KV_SET) {
 		s.unsorted = s.has_by = false;
 		s.alphabetic = true;
 	}

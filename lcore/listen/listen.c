@@ -23,7 +23,7 @@ enum {
 	FILES_SPARE = 32,     /* of these, the ones that it may open while it serves */
 	LOOK_MS = 1000,	      /* between two looks for idle connections */
 	TEXT_SPARE = 64 << 10,
-	ID_BITS = 40, /* of a connection's id; those above tell the front end */
+	ID_BITS = 36, /* of a connection's id; those above tell the front end */
 };
 
 static const uint64_t SOCKET_MARK = UINT64_MAX - LISTEN_ADDRESSES_MAX; /* plus an index */
@@ -172,6 +172,7 @@ listen_memory_term(const struct options *options, const struct shard_config *sha
 			text_capacity() + 2 * (uint64_t)LIMIT_OPERATION_SIZE + TEXT_SPARE +
 			RESP_WORDS_MAX * sizeof(struct command_argument) +
 			(uint64_t)options->connections_max * sizeof(struct listen_peer);
+	size += sizeof(struct listen_shared_memory);
 	if (options->tls_cert != NULL)
 		size += TLS_OUTPUT_SIZE + (uint64_t)LISTEN_HANDSHAKES_MAX * TLS_HANDSHAKE_SIZE +
 			(uint64_t)options->connections_max * TLS_CONNECTION_SIZE;
@@ -204,7 +205,6 @@ listen_open(struct listen *l, const struct options *options, uint32_t index, cha
 	*l = (struct listen){
 	    .peers_max = options->connections_max,
 	    .idle_timeout_ns = options->idle_timeout_ns,
-	    .next_id = (uint64_t)index << ID_BITS,
 	    .commands_version = COMMANDS_VERSION,
 	    .socket = -1,
 	    .epoll = epoll_create1(EPOLL_CLOEXEC),
@@ -220,7 +220,8 @@ listen_open(struct listen *l, const struct options *options, uint32_t index, cha
 	files_raise(l, index + 1);
 	/* Buffers and logs are sparse; pages_enlarge_advised() exempts the replicated state. */
 	prctl(PR_SET_THP_DISABLE, 1ul, 0ul, 0ul, 0ul);
-	if (l->epoll < 0 || !memory_open(l))
+	l->shared = calloc(1, sizeof(*l->shared));
+	if (l->epoll < 0 || l->shared == NULL || !memory_open(l))
 		return fail(error,
 		    "not enough memory for %u connections: give --max-connections fewer",
 		    l->peers_max);
@@ -234,7 +235,8 @@ listen_open(struct listen *l, const struct options *options, uint32_t index, cha
 	l->server.fetches_usage = true;
 	listen_quorum_open(l, options);
 	listen_admin_open(l, options);
-	return true;
+	listen_users_open(l);
+	return listen_directory_open(l, options, error);
 }
 
 bool
@@ -265,6 +267,7 @@ listen_close(struct listen *l)
 	listen_large_close(l);
 	blocks_close(&l->spools);
 	blocks_close(&l->blocks);
+	free(l->shared);
 	free(l->peers);
 	free(l->server.words);
 	free(l->input);
@@ -302,6 +305,8 @@ listen_begin(struct listen *l, const struct shard_config *shard, struct client *
 			       : caller_open(&l->caller, &config)) != 0)
 		return -ENOMEM;
 	l->server.copies_count = shard->protocol->replicas_count > 1 ? shard->protocol->faults : 0;
+	if (l->counters.opened == 0)
+		l->next_id = (uint64_t)l->caller.slot_first << ID_BITS;
 	histogram_init(&client->latency);
 	client->shard = l->caller.shard;
 	client->slot_first = l->caller.slot_first;
@@ -448,8 +453,12 @@ waiting_ask(struct listen *l)
 	while ((p = TAILQ_FIRST(&l->waiting)) != NULL) {
 		if (listen_quorum_refuse(l, p))
 			continue;
+		if (!p->dialog.authentic) {
+			listen_peer_fail(l, p, "NOAUTH Authentication required.");
+			continue;
+		}
 		TAILQ_REMOVE(&l->waiting, p, turn_link);
-		if (l->epochs.waits || !listen_peer_ask(l, p)) {
+		if (l->epochs.waits || l->server.users.stale || !listen_peer_ask(l, p)) {
 			TAILQ_INSERT_HEAD(&l->waiting, p, turn_link);
 			break;
 		}
@@ -459,6 +468,18 @@ waiting_ask(struct listen *l)
 	if (asked > 0)
 		caller_flush(&l->caller);
 	return asked;
+}
+
+static void
+rate_sample(struct listen *l)
+{
+	struct listen_stats *s = &l->stats;
+	if (l->now_ns - s->rate_ns < LOOK_MS * 1000000ull)
+		return;
+	s->rate =
+	    (l->counters.commands - s->rate_commands) * 1000 / ((l->now_ns - s->rate_ns) / 1000000);
+	s->rate_commands = l->counters.commands;
+	s->rate_ns = l->now_ns;
 }
 
 uint32_t
@@ -474,6 +495,8 @@ listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint3
 	l->epochs.waits &= !l->quorum.begun;
 	uint32_t steps = l->epochs.waits ? 0 : caller_run(&l->caller, now_ns, list, count);
 	listen_quorum_run(l);
+	listen_sentinel_run(l);
+	rate_sample(l);
 	steps += events_take(l);
 	if (!TAILQ_EMPTY(&l->tls.handshakes))
 		steps += listen_tls_run(l);
@@ -506,6 +529,8 @@ listen_deadline(const struct listen *l)
 	uint64_t mail_ns = listen_mail_deadline(l);
 	uint64_t large_ns = listen_large_deadline(l);
 	uint64_t stranger_ns = listen_stranger_deadline(l);
+	uint64_t probe_ns = listen_probe_deadline(l);
+	first_ns = probe_ns < first_ns ? probe_ns : first_ns;
 	first_ns = stranger_ns < first_ns ? stranger_ns : first_ns;
 	first_ns = large_ns < first_ns ? large_ns : first_ns;
 	first_ns = mail_ns < first_ns ? mail_ns : first_ns;

@@ -32,6 +32,7 @@
 #include "lcore/listen/certificates.h"
 #include "lcore/listen/listen_address.h"
 #include "lcore/listen/listen_mail.h"
+#include "lcore/listen/listen_shared.h"
 #include "lcore/listen/throttle.h"
 #include "lcore/runtime/notes.h"
 #include "lcore/runtime/readiness.h"
@@ -133,16 +134,34 @@ struct listen_counters {
 	uint32_t open;
 };
 
+/* For INFO. CONFIG RESETSTAT zeroes them, and leaves the counters to monitoring. */
+struct listen_stats {
+	struct listen_counters base; /* the counters at that time */
+	uint64_t expired_base;
+	uint64_t hits;
+	uint64_t misses;
+	uint64_t input_size;
+	uint64_t output_size;
+	uint64_t used_size_max; /* of the store, in any probe */
+	uint64_t rate;		/* commands per second before `rate_ns` */
+	uint64_t rate_ns;
+	uint64_t rate_commands;
+	struct dialog_calls calls;
+	uint64_t times_ns[COMMANDS_COUNT]; /* the commands of an operation share its latency */
+};
+
 /* The front end's own request, for how full the store is. One is outstanding at most. */
 struct listen_probe {
-	uint8_t op[16];	      /* a list of one COMMAND_USAGE, or a struct kv_grow */
-	bool grows;	      /* it is the latter, and under way */
+	uint32_t size;	      /* of the list that waits for a slot; 0: none is made */
+	bool grows;	      /* a struct kv_grow is under way instead */
 	bool raises;	      /* as the first step: writes wait, lest they find the store full */
 	uint32_t growing_mib; /* the limit that was last asked for */
 	uint32_t grown_mib;   /* the limit that the store and its index are known to have reached */
 	uint64_t wanted;      /* this and the next two count probes */
 	uint64_t asked;
 	uint64_t answered;
+	uint64_t renewing; /* the probe that makes stale users current */
+	uint64_t current;  /* the last one whose answer was not lost */
 	uint64_t usage_ns; /* when `usage` came; 0: it never has */
 	struct command_usage usage;
 };
@@ -158,6 +177,7 @@ struct listen_quorum {
 	uint64_t grace_ns;	  /* no outage begins before this time */
 	uint64_t warned_ns;	  /* when the log last said that no reply comes; 0: they do come */
 	uint32_t abandoned_count; /* operations outstanding whose commands got an error */
+	uint32_t size;		  /* replicas that must vote */
 	bool refuses;		  /* false: commands wait through an outage */
 	bool begun;		  /* the replicas have admitted this client node */
 	bool down;		  /* in an outage */
@@ -257,7 +277,13 @@ struct listen {
 	bool (*outpaced)(const struct listen *l); /* does a replica ask for throttling? */
 	void (*negotiate)(struct listen *l);	  /* sets commands_version; NULL: the owner does */
 	uint32_t (*grown_mib)(const struct listen *l); /* a limit that all replicas ask for, or 0 */
+	uint64_t (*voters)(const struct listen *l);    /* replicas that are heard and would vote */
+	bool (*durable)(const struct listen *l);       /* do they answer from their disks? */
 	struct listen_counters counters;
+	struct listen_shared_memory *shared;
+	struct listen_directory directory;
+	struct listen_sentinel sentinel;
+	struct listen_stats stats;
 };
 
 /*
@@ -393,6 +419,8 @@ void listen_flow_run(struct listen *l);
 void listen_probe_await(struct listen *l, struct listen_peer *p);
 void listen_probe_answered(struct listen *l, const struct caller_answer *answer);
 
+uint64_t listen_probe_deadline(const struct listen *l);
+
 /* Whether requests have been waiting for a second without any reply. */
 bool listen_probe_stalled(const struct listen *l);
 
@@ -490,6 +518,10 @@ uint64_t listen_tls_deadline(const struct listen *l);
 /* ---- listen_admin.c: CLIENT LIST, CLIENT KILL and CONFIG GET ---- */
 
 void listen_admin_open(struct listen *l, const struct options *options);
+
+/* Its line in CLIENT LIST. */
+void listen_admin_describe(
+    const struct listen *l, const struct listen_peer *p, struct resp_text *t);
 
 /* Makes CONFIG GET tell the present l->peers_max and l->probe.usage. */
 void listen_admin_update(struct listen *l);

@@ -54,19 +54,26 @@ listen_address_loopback(const struct listen_address *address)
 	return ip >> 24 == IN_LOOPBACKNET;
 }
 
+uint16_t
+listen_address_host(const struct sockaddr_storage *bytes, char *text)
+{
+	const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)bytes;
+	const struct sockaddr_in *in = (const struct sockaddr_in *)bytes;
+	if (bytes->ss_family == AF_INET6) {
+		inet_ntop(AF_INET6, &in6->sin6_addr, text, INET6_ADDRSTRLEN);
+		return ntohs(in6->sin6_port);
+	}
+	inet_ntop(AF_INET, &in->sin_addr, text, INET6_ADDRSTRLEN);
+	return ntohs(in->sin_port);
+}
+
 void
 listen_address_text(const struct sockaddr_storage *bytes, char *text)
 {
-	char host[INET6_ADDRSTRLEN] = "?";
-	if (bytes->ss_family == AF_INET6) {
-		const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)bytes;
-		inet_ntop(AF_INET6, &in6->sin6_addr, host, sizeof(host));
-		snprintf(text, LISTEN_ADDRESS_TEXT_SIZE, "[%s]:%u", host, ntohs(in6->sin6_port));
-		return;
-	}
-	const struct sockaddr_in *in = (const struct sockaddr_in *)bytes;
-	inet_ntop(AF_INET, &in->sin_addr, host, sizeof(host));
-	snprintf(text, LISTEN_ADDRESS_TEXT_SIZE, "%s:%u", host, ntohs(in->sin_port));
+	char host[INET6_ADDRSTRLEN];
+	uint16_t port = listen_address_host(bytes, host);
+	snprintf(text, LISTEN_ADDRESS_TEXT_SIZE, bytes->ss_family == AF_INET6 ? "[%s]:%u" : "%s:%u",
+	    host, port);
 }
 
 int

@@ -27,6 +27,9 @@ bool listen_address_loopback(const struct listen_address *address);
 /* "127.0.0.1:6379", "[::1]:6379"; `text` has LISTEN_ADDRESS_TEXT_SIZE. */
 void listen_address_text(const struct sockaddr_storage *bytes, char *text);
 
+/* Likewise, the host alone and without brackets. Returns the port. */
+uint16_t listen_address_host(const struct sockaddr_storage *bytes, char *text);
+
 /* The kernel spreads connections over the sockets that share an address. LISTEN_DUAL is
  * alone, and takes IPv4 connections at [::] too. */
 enum listen_sharing { LISTEN_ALONE, LISTEN_FIRST, LISTEN_JOINS, LISTEN_DUAL };

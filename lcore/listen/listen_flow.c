@@ -58,7 +58,7 @@ spools_evict(struct listen *l, uint64_t unread_ns)
 	uint32_t largest_size = 0;
 	TAILQ_FOREACH(p, &l->active, activity_link)
 	{
-		uint32_t size = p->output.size + p->backlog.size;
+		uint32_t size = p->dialog.no_evict ? 1 : p->output.size + p->backlog.size;
 		if (p->output.size > 0 && l->now_ns - p->sent_ns >= unread_ns &&
 		    size > largest_size) {
 			largest = p;
@@ -89,6 +89,7 @@ socket_send(struct listen *l, struct listen_peer *p, const uint8_t *bytes, uint3
 	ssize_t sent = send(p->socket, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT);
 	if (sent < 0 && errno != EAGAIN && errno != EINTR)
 		listen_peer_close(l, p);
+	l->stats.output_size += sent < 0 ? 0 : (uint64_t)sent;
 	return sent < 0 ? 0 : (uint32_t)sent;
 }
 
@@ -143,6 +144,7 @@ listen_flow_socket_receive(struct listen *l, struct listen_peer *p, uint8_t *byt
 		return 0;
 	ssize_t got = recv(p->socket, bytes, size, MSG_DONTWAIT);
 	if (got > 0) {
+		l->stats.input_size += (uint64_t)got;
 		/* Less than there is room for: the kernel has no more (epoll(7)). */
 		p->readable = p->hung_up || (uint32_t)got == size;
 		listen_flow_activity(l, p);
@@ -242,7 +244,8 @@ listen_flow_evict(struct listen *l, const struct listen_peer *but)
 			continue;
 		/* A connection that waits for its client goes before any that waits for us. */
 		bool stuck = !p->ready && (p->state == LISTEN_HEARS || p->state == LISTEN_PAUSED);
-		if (stuck || victim == NULL)
+		stuck &= !p->dialog.no_evict;
+		if (stuck || victim == NULL || victim->dialog.no_evict)
 			victim = p;
 		if (stuck)
 			break;

@@ -37,7 +37,7 @@ listen_mail_open(struct listen *l)
 	TAILQ_INIT(&l->closed);
 	TAILQ_INIT(&l->subscribing);
 	m->room_size = ROOM_MIN;
-	m->op = malloc(LISTEN_MAIL_OP_SIZE);
+	m->op = malloc(LISTEN_MAIL_OP_SIZE + sizeof(struct commands_guard));
 	m->entry = malloc(LISTEN_MAIL_ENTRY_SIZE);
 	m->cancels = malloc(LISTEN_CANCELS_MAX * sizeof(*m->cancels));
 	m->gathered = calloc(l->peers_max, sizeof(*m->gathered));
@@ -109,7 +109,7 @@ listen_mail_run(struct listen *l)
 	uint32_t steps = m->waits_count > 0 ? listen_wait_run(l) : 0;
 	if (listen_quorum_refuses(l))
 		listen_pubsub_confirm(l, UINT64_MAX, NO_QUORUM);
-	if (m->asked || !l->quorum.begun || !is_due(l))
+	if (m->asked || !l->quorum.begun || l->server.users.stale || !is_due(l))
 		return steps;
 	/* A large command may need the whole window: one goes between two of these requests. */
 	const struct listen_peer *command = TAILQ_FIRST(&l->waiting);
@@ -120,7 +120,8 @@ listen_mail_run(struct listen *l)
 		request_make(l);
 	commands_room_set(m->op, m->room_size);
 	commands_version_set(m->op, l->commands_version);
-	if (!caller_ask(&l->caller, LISTEN_MAIL_TOKEN, m->op, m->op_size, false))
+	uint32_t guard = listen_users_guard(l, NULL, m->op, m->op_size);
+	if (!caller_ask(&l->caller, LISTEN_MAIL_TOKEN, m->op, m->op_size + guard, false))
 		return steps;
 	caller_flush(&l->caller);
 	notices_clear(&l->caller.notices);
@@ -243,8 +244,11 @@ listen_mail_answered(struct listen *l, const struct caller_answer *answer)
 	struct listen_mail *m = &l->mail;
 	struct kv_reply reply;
 	struct resp_item item;
+	struct caller_answer plain = *answer;
 	m->asked = false;
-	bool decoded = !answer->lost && kv_reply_decode(answer->data, answer->size, &reply);
+	if (!listen_users_answered(l, m->op, &plain))
+		return;
+	bool decoded = !answer->lost && kv_reply_decode(plain.data, plain.size, &reply);
 	if (answer->lost || (decoded && reply.status == KV_NO_SPACE && reply.count == 0))
 		return; /* it is sent again */
 	m->op_size = 0;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "engine/kv/kv_op.h"
+#include "engine/store/store_decode.h"
 #include "lcore/listen/listen.h"
 
 enum {
@@ -110,6 +111,7 @@ listen_peer_close(struct listen *l, struct listen_peer *p)
 	close(p->socket);
 	p->socket = -1;
 	l->counters.open--;
+	l->directory.changed |= p->dialog.name[0] != '\0';
 	TAILQ_REMOVE(&l->active, p, activity_link);
 	unlist(l, p);
 	listen_flow_release(l, p);
@@ -156,6 +158,8 @@ play(struct listen *l, struct listen_peer *p, struct turn_script *script,
 	l->text.cut = false;
 	l->text.version = p->dialog.version;
 	bool done = dialog_play(&p->dialog, &l->server, script, answers, &l->text);
+	l->directory.changed |= p->dialog.renamed;
+	p->dialog.renamed = false;
 	listen_flow_release(l, p);
 	if (!l->text.cut)
 		return done;
@@ -180,9 +184,10 @@ listen_peer_ask(struct listen *l, struct listen_peer *p)
 	if (p->wait.id != 0)
 		listen_wait_stamp(l, p);
 	uint32_t behind = listen_large_stamp(l, p);
+	uint32_t guard = listen_users_guard(l, p, p->op, p->op_size + behind);
 	bool full = l->flight_size > 0 && l->flight_size + p->op_size > LISTEN_FLIGHT_SIZE;
 	if (full || l->rooms_size >= LISTEN_ROOMS_SIZE ||
-	    !caller_ask(&l->caller, (uint64_t)(p - l->peers), p->op, p->op_size + behind,
+	    !caller_ask(&l->caller, (uint64_t)(p - l->peers), p->op, p->op_size + behind + guard,
 		p->op_reads && behind == 0))
 		return false;
 	if (!p->op_reads)
@@ -216,8 +221,9 @@ static void
 turn_ask(struct listen *l, struct listen_peer *p)
 {
 	const struct turn *turn = &l->turn;
-	/* Between the operation and its script, listen_large_stamp() may write. */
-	uint64_t script_offset = LISTEN_OP_OFFSET + turn->op_size + sizeof(struct commands_part);
+	/* Between the operation and its script, listen_peer_ask() may write. */
+	uint64_t script_offset = LISTEN_OP_OFFSET + turn->op_size + sizeof(struct commands_part) +
+				 sizeof(struct commands_guard);
 	uint64_t size = script_offset + turn->script_size;
 	while ((p->block = blocks_take(&l->blocks, size)) == NULL) {
 		if (!listen_flow_evict(l, p)) {
@@ -295,13 +301,25 @@ slow_note(struct listen *l, const struct listen_peer *p)
 	entry->time_s = (uint64_t)time(NULL);
 	entry->duration_us = (now_ns - p->asked_ns) / 1000;
 	listen_address_text(&p->address, entry->address);
-	memcpy(entry->name, p->dialog.name, sizeof(entry->name));
+	memcpy(entry->name, p->dialog.name, sizeof(entry->name) - 1);
+}
+
+static void
+times_count(struct listen *l, const struct listen_peer *p, uint32_t count)
+{
+	struct cursor cursor = {
+	    p->op + COMMANDS_HEADER_SIZE, p->op_size - COMMANDS_HEADER_SIZE, COMMANDS_V4};
+	uint64_t now_ns = l->caller.shard->now_ns;
+	uint64_t share_ns = now_ns > p->asked_ns ? (now_ns - p->asked_ns) / p->commands_left : 0;
+	for (struct decoded command; count > 0 && list_next(&cursor, &command); count--)
+		l->stats.times_ns[command.id % COMMANDS_COUNT] += share_ns;
 }
 
 static void
 answer_count(struct listen *l, const struct listen_peer *p, uint32_t count)
 {
 	struct client *c = l->client;
+	times_count(l, p, count);
 	l->counters.commands += count;
 	c->counters.completed += count;
 	if (c->phase != CLIENT_MEASURE)
@@ -439,7 +457,20 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 		listen_quorum_answered(l, answer->token);
 		return;
 	}
-	operation_answered(l, &l->peers[answer->token], answer);
+	struct listen_peer *p = &l->peers[answer->token];
+	struct caller_answer plain = *answer;
+	struct login *login = &p->dialog.login;
+	uint8_t again[KV_REPLY_HEADER_SIZE];
+	if (listen_users_answered(l, p->op, &plain)) {
+		login->confirmed |= p->dialog.authentic;
+		if (login->changes)
+			listen_users_renew(l);
+		login->changes = false;
+	} else {
+		kv_reply_encode(again, KV_NO_SPACE, 0);
+		plain.data = again;
+	}
+	operation_answered(l, p, &plain);
 }
 
 /* ---- In
@@ -515,6 +546,8 @@ turn_make(struct listen *l, struct listen_peer *p)
 	struct view view = {0};
 	bool part = false;
 	l->served = p;
+	l->server.now_ms = l->now_ns / 1000000;
+	l->server.users.enabled = l->commands_version >= COMMANDS_V4;
 	l->server.disks_full = l->disks_full;
 	uint32_t busy_count = l->waiting_count + l->caller.submitted_count;
 	l->turn.commands_max = turn_share(busy_count, l->throttle.level);

@@ -29,6 +29,7 @@ listen_pubsub_confirm(struct listen *l, uint64_t round, const char *error)
 	while ((p = TAILQ_FIRST(&l->subscribing)) != NULL && p->round <= round) {
 		if (error != NULL)
 			p->dialog.subscribe_error = error;
+		p->dialog.login.confirmed |= error == NULL;
 		listen_peer_finish(l, p, &(struct turn_answers){0});
 	}
 }

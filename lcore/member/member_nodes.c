@@ -53,7 +53,7 @@ recovery_tell(struct member *m)
 }
 
 static struct agent_facts
-facts_of(const struct member *m, struct epoch_reply *end)
+member_facts(const struct member *m, struct epoch_reply *end)
 {
 	const struct node *node = &m->stage->replica.process.cluster.nodes[0];
 	const struct replica *r = m->replica;
@@ -161,7 +161,7 @@ orders_poll(void *self, uint64_t now_ns)
 	if (m->replica == NULL)
 		return opens ? loops_break(m) : 0;
 	recovery_tell(m);
-	member_facts_tell(m, facts_of(m, &end));
+	member_facts_tell(m, member_facts(m, &end));
 	if (now_ns >= m->look_ns) {
 		space_look(m, now_ns);
 		memory_trim(m, now_ns);
@@ -379,6 +379,9 @@ nodes_open(struct member *m, char *error)
 	bool lends = s->replica.present && p->lcores.count > ends + p->options.helpers;
 	uint32_t lcore = lends ? ends : 0;
 	m->listen.commands_version = features_commands_version(s->configuration.features);
+	listen_directory_join(&m->listen, s->configuration.epoch,
+	    s->replica.present ? (uint16_t)p->options.index : DIRECTORY_NO_REPLICA,
+	    s->replica.present ? s->configuration.members[p->options.index].host : NULL);
 	s->front.epoch.hurries = m->first_ns != 0 || m->witnessed;
 	s->front.epoch.timestamp_first = m->listen.epochs.carries ? m->timestamp_first : 0;
 	if (!s->replica.present) {

@@ -134,7 +134,9 @@ store_describe(const struct node *node)
 	    .no_space = node->health.no_space,
 	    .abstains = !health_votes(health_of(node)),
 	    .version_newest = COMMANDS_VERSION,
-	    .version_used = executor->app == &app_kv ? store->header->commands_version : 0,
+	    .version_used =
+		(executor->app == &app_kv ? store->header->commands_version : 0u) & 127u,
+	    .durable = node->departure.config.durable,
 	};
 }
 

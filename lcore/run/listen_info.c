@@ -2,6 +2,9 @@
 /* What clients are told of who serves them. See listen_cluster.h. */
 #include <stdio.h>
 #include <strings.h>
+#include <sys/resource.h>
+#include <sys/utsname.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "engine/resp/dialog_about.h"
@@ -32,6 +35,12 @@ server_tell(const struct listen *l, struct resp_text *t)
 	resp_print(t, "process_id:%d\r\ntcp_port:%u\r\nuptime_in_seconds:%lu\r\n", getpid(),
 	    l->address.port, up_seconds(l));
 	resp_print(t, "protocol:%s\r\n", o->mode->name);
+	struct utsname system = {0};
+	(void)uname(&system);
+	resp_print(t, "os:%s %s %s\r\narch_bits:%zu\r\nmultiplexing_api:epoll\r\n", system.sysname,
+	    system.release, system.machine, 8 * sizeof(void *));
+	resp_print(t, "run_id:%040lx\r\nuptime_in_days:%lu\r\n", l->directory.own.run_id,
+	    up_seconds(l) / 86400);
 }
 
 static void
@@ -62,6 +71,9 @@ memory_tell(const struct listen *l, struct resp_text *t)
 	    l->probe.usage_ns == 0 ? -1 : (int64_t)(l->now_ns - l->probe.usage_ns) / 1000000;
 	resp_print(t, "used_memory:%lu\r\nused_memory_human:%.2fM\r\n", usage->used_size,
 	    (double)usage->used_size / (1 << 20));
+	resp_print(t, "used_memory_peak:%lu\r\nused_memory_peak_human:%.2fM\r\n",
+	    l->stats.used_size_max, (double)l->stats.used_size_max / (1 << 20));
+	resp_print(t, "maxmemory_human:%.2fM\r\n", (double)usage->memory_size / (1 << 20));
 	resp_print(t, "used_memory_rss:%lu\r\nclients_buffers:%lu\r\n",
 	    machine_rss_size() + machine_hugetlb_size(), buffers_size(l));
 	resp_print(t, "maxmemory:%lu\r\nmaxmemory_policy:noeviction\r\n", usage->memory_size);
@@ -84,20 +96,66 @@ keyspace_tell(const struct listen *l, struct resp_text *t)
 static void
 persistence_tell(const struct listen *l, struct resp_text *t)
 {
+	/* Whatever has been acknowledged is on disk, so the last save is always now. */
+	bool durable = l->durable(l);
+	resp_print(t, "loading:0\r\naof_enabled:%d\r\nrdb_bgsave_in_progress:0\r\n", durable);
+	resp_print(t, "rdb_last_save_time:%lu\r\naof_rewrite_in_progress:0\r\n",
+	    (uint64_t)time(NULL) - (durable ? 0 : up_seconds(l)));
+	if (durable)
+		resp_print(t, "rdb_changes_since_last_save:0\r\naof_last_write_status:%s\r\n",
+		    l->disks_full ? "err" : "ok");
+}
+
+static void
+cpu_tell(const struct listen *l, struct resp_text *t)
+{
+	struct rusage used = {0};
 	(void)l;
-	resp_print(t, "loading:0\r\naof_enabled:0\r\nrdb_bgsave_in_progress:0\r\n");
+	(void)getrusage(RUSAGE_SELF, &used);
+	resp_print(t, "used_cpu_sys:%ld.%06ld\r\nused_cpu_user:%ld.%06ld\r\n", used.ru_stime.tv_sec,
+	    used.ru_stime.tv_usec, used.ru_utime.tv_sec, used.ru_utime.tv_usec);
+}
+
+static void
+cluster_tell(const struct listen *l, struct resp_text *t)
+{
+	(void)l;
+	resp_print(t, "cluster_enabled:0\r\n");
+}
+
+static void
+commands_tell(const struct listen *l, struct resp_text *t)
+{
+	for (uint32_t i = 0; i < RTE_DIM(l->stats.calls.counts); i++) {
+		uint64_t count = l->stats.calls.counts[i];
+		if (count == 0)
+			continue;
+		const char *name =
+		    i < COMMANDS_COUNT ? commands[i].name : local_commands[i - COMMANDS_COUNT].name;
+		const struct command_argument word = {
+		    (const uint8_t *)name, (uint32_t)strlen(name)};
+		uint64_t time_us = i < COMMANDS_COUNT ? l->stats.times_ns[i] / 1000 : 0;
+		resp_print(t, "cmdstat_%s:calls=%lu,usec=%lu,usec_per_call=%.2f\r\n",
+		    facts_find(&word)->name, count, time_us, (double)time_us / (double)count);
+	}
 }
 
 static void
 stats_tell(const struct listen *l, struct resp_text *t)
 {
 	const struct histogram *h = &l->client->latency;
+	const struct listen_stats *s = &l->stats;
 	resp_print(t, "total_connections_received:%lu\r\ntotal_commands_processed:%lu\r\n",
-	    l->counters.opened, l->counters.commands);
+	    l->counters.opened - s->base.opened, l->counters.commands - s->base.commands);
+	resp_print(t, "instantaneous_ops_per_sec:%lu\r\n", s->rate);
+	resp_print(t, "total_net_input_bytes:%lu\r\ntotal_net_output_bytes:%lu\r\n", s->input_size,
+	    s->output_size);
+	resp_print(t, "keyspace_hits:%lu\r\nkeyspace_misses:%lu\r\nevicted_keys:0\r\n", s->hits,
+	    s->misses);
 	resp_print(t,
 	    "rejected_connections:%lu\r\nevicted_connections:%lu\r\nidle_connections_closed:%"
 	    "lu\r\n",
-	    l->counters.refused, l->counters.evicted, l->counters.timeouts);
+	    l->counters.refused - s->base.refused, l->counters.evicted, l->counters.timeouts);
 	resp_print(t, "noquorum_commands:%lu\r\nuncertain_commands:%lu\r\n",
 	    l->counters.not_executed, l->counters.uncertain);
 	resp_print(t, "tls_handshakes_failed:%lu\r\n", l->counters.handshakes_failed);
@@ -148,6 +206,9 @@ static const struct {
     {"Persistence", persistence_tell},
     {"Stats", stats_tell},
     {"Replication", replication_tell},
+    {"CPU", cpu_tell},
+    {"Commandstats", commands_tell},
+    {"Cluster", cluster_tell},
     {"Keyspace", keyspace_tell},
 };
 
@@ -157,7 +218,8 @@ listen_info(void *self, const char *section, struct resp_text *text)
 	const struct listen *l = self;
 	bool all = strcasecmp(section, "default") == 0;
 	for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
-		if (!all && strcasecmp(section, sections[i].name) != 0)
+		if (all ? sections[i].tell == commands_tell
+			: strcasecmp(section, sections[i].name) != 0)
 			continue;
 		resp_print(text, "%s# %s\r\n", text->size > 0 ? "\r\n" : "", sections[i].name);
 		sections[i].tell(l, text);

@@ -65,12 +65,36 @@ grown_mib(const struct listen *l)
 				  : c->options->grown_memory_mib;
 }
 
+static uint64_t
+voters(const struct listen *l)
+{
+	uint64_t mask = 0;
+	for (uint16_t i = 0; i < l->cluster->replicas_count; i++)
+		mask |= (uint64_t)health_votes(owner_health(l->cluster, i, l->now_ns)) << i;
+	return mask;
+}
+
+/* Members always have disks. Other replicas say so, unless they run 0.3.0. */
+static bool
+durable(const struct listen *l)
+{
+	const struct cluster *c = l->cluster;
+	uint32_t count = 0;
+	for (uint16_t i = 0; c->process != NULL && i < c->replicas_count; i++)
+		count += enrol_guest_store(c->process->enrolment.guest, i).durable;
+	return l->epochs.enabled || c->options->data != NULL || count >= l->quorum.size;
+}
+
 void
 listen_waits(struct listen *l, struct cluster *cluster, uint32_t lcore)
 {
 	l->cluster = cluster;
 	l->outpaced = outpaced;
 	l->grown_mib = grown_mib;
+	l->voters = voters;
+	l->durable = durable;
+	l->quorum.size = health_quorum(cluster->options);
+	l->directory.alone = cluster->process == NULL && cluster->options->front_ends <= 1;
 	l->server.info = listen_info;
 	for (uint32_t i = 0; i < cluster->nodes_count; i++) {
 		if (cluster->nodes[i].listen == l)

@@ -165,6 +165,12 @@ catalog_add(struct store_call *c, const struct catalog_key *key, struct command_
 	return false;
 }
 
+bool
+catalog_try(struct store_call *c, const struct catalog_key *key, struct command_argument value)
+{
+	return room_make(c, kv_scripts_cost(key->size, value.size)) && insert(c, key, value);
+}
+
 void
 catalog_offer(struct store_call *c, const struct catalog_key *key, struct command_argument source)
 {

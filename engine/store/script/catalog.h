@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Loaded scripts and function libraries: an ordered map in the replicated state, on the heap that
- * outlasts FLUSHALL. It may take an eighth of the store's memory, and CATALOG_SIZE_MAX at most.
- * Scripts that only EVAL has loaded make room, the oldest first. One executor.
+ * Scripts, function libraries, users and front ends: an ordered map in the replicated state, on the
+ * heap that outlasts FLUSHALL. It may take an eighth of the store's memory, and CATALOG_SIZE_MAX at
+ * most. Scripts that only EVAL has loaded make room, the oldest first. One executor.
  */
 #ifndef OSKR_ENGINE_CATALOG_H
 #define OSKR_ENGINE_CATALOG_H
@@ -16,12 +16,14 @@ enum {
 
 /* The first byte of a key; what follows it, and the value. */
 enum catalog_kind {
-	CATALOG_SCRIPT = 's',	/* SHA-1: source */
-	CATALOG_PINNED = 'p',	/* SHA-1 of a script that SCRIPT LOAD has loaded: nothing */
-	CATALOG_QUEUED = 'q',	/* number of its arrival, big-endian: SHA-1 */
-	CATALOG_LIBRARY = 'l',	/* name: source */
-	CATALOG_FUNCTION = 'f', /* name in lower case: its library's name */
-	CATALOG_MEMBER = 'm',	/* library, a zero, function: flags, 1 if described, description */
+	CATALOG_SCRIPT = 's',	 /* SHA-1: source */
+	CATALOG_PINNED = 'p',	 /* SHA-1 of a script that SCRIPT LOAD has loaded: nothing */
+	CATALOG_QUEUED = 'q',	 /* number of its arrival, big-endian: SHA-1 */
+	CATALOG_LIBRARY = 'l',	 /* name: source */
+	CATALOG_FUNCTION = 'f',	 /* name in lower case: its library's name */
+	CATALOG_MEMBER = 'm',	 /* library, a zero, function: flags, 1 if described, description */
+	CATALOG_USER = 'u',	 /* serial number and generation, big-endian: its rules */
+	CATALOG_FRONT_END = 'e', /* struct directory_entry, host: its lines */
 };
 
 struct catalog_key {
@@ -47,6 +49,10 @@ struct command_argument catalog_read(struct store_call *c, uint32_t record, uint
 
 /* Adds an entry that is not there. False, with an error as the answer: no room. */
 bool catalog_add(
+    struct store_call *c, const struct catalog_key *key, struct command_argument value);
+
+/* Likewise, without an error. */
+bool catalog_try(
     struct store_call *c, const struct catalog_key *key, struct command_argument value);
 
 /* Adds a script that is not there, as one that may be evicted, if there is room. */

@@ -120,7 +120,6 @@ redis_replicate_commands(lua_State *lua)
 	return 1;
 }
 
-/* The one user may run every command. */
 static int
 redis_acl_check_cmd(lua_State *lua)
 {
@@ -132,7 +131,7 @@ redis_acl_check_cmd(lua_State *lua)
 	sandbox_charge(100);
 	if (name == NULL || !script_command_exists(name, size))
 		return error_raise(lua, "Invalid command passed to redis.acl_check_cmd()");
-	lua_pushboolean(lua, true);
+	lua_pushboolean(lua, script_may_call(script_current, lua));
 	return 1;
 }
 

@@ -131,6 +131,9 @@ bool script_call(struct script *s, lua_State *lua);
 /* Is this a command that the store or a front end knows? */
 bool script_command_exists(const char *name, size_t size);
 
+/* Has the user permission for the command on the stack? */
+bool script_may_call(struct script *s, lua_State *lua);
+
 /* ---- conversions (script_reply.c) -------------------------------------- */
 
 /* Pushes an answer of the store as a Lua value. */

@@ -3,6 +3,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "engine/store/acl/store_acl.h"
 #include "engine/store/script/script.h"
 
 enum { CALL_STEPS = 60 /* beside the command's own work */ };
@@ -132,6 +133,24 @@ callee_error(const struct script *s, const struct callee *callee)
 	return NULL;
 }
 
+/* NULL: the user may run it. */
+static const char *
+permission_error(const struct script *s, struct command_argument name, struct store_words words)
+{
+	static const char *const errors[ACL_NO_LOGIN + 1] = {
+	    [ACL_NO_COMMAND] =
+		"ERR The user executing the script can't run this command or subcommand",
+	    [ACL_NO_KEY] = "ERR The user executing the script can't access at least one of the "
+			   "keys mentioned in the command arguments",
+	    [ACL_NO_CHANNEL] = "ERR The user executing the script can't publish to the channel "
+			       "mentioned in the command",
+	};
+	struct invocation call = invocation_of(&name, 1);
+	call.list = NULL;
+	call.words = words;
+	return errors[store_acl_check(s->c, &call).denial];
+}
+
 /* ---- the call ----------------------------------------------------------- */
 
 /*
@@ -225,6 +244,18 @@ callee_run(struct script *s, const struct callee *callee)
 }
 
 bool
+script_may_call(struct script *s, lua_State *lua)
+{
+	struct store_words words;
+	if (s->c->user == NULL)
+		return true;
+	if (!words_write(s, lua, &words))
+		return false;
+	struct command_argument name = store_word(&words);
+	return permission_error(s, name, words) == NULL;
+}
+
+bool
 script_call(struct script *s, lua_State *lua)
 {
 	struct callee callee = {0};
@@ -239,6 +270,8 @@ script_call(struct script *s, lua_State *lua)
 		callee.id = command_find((const char *)name.bytes, name.size);
 		callee.local = callee.id == COMMAND_NONE ? local_of(&name) : NULL;
 		error = callee_error(s, &callee);
+		if (error == NULL && s->c->user != NULL)
+			error = permission_error(s, name, callee.words);
 	}
 	lua_settop(lua, 0);
 	if (error != NULL) {

@@ -235,6 +235,7 @@ target_load(struct job *j, const char *verb)
 	if (!target_reconnect(j) || !loader_fits(&j->target, j->copy))
 		return false;
 	j->loading = true;
+	j->target.omits_users = j->target.store == j->server;
 	if (!loader_load(&j->target, j->copy, &counts))
 		return false;
 	counts_print(verb, &counts);

@@ -373,6 +373,47 @@ scripts_copy(struct copier *c)
 	return true;
 }
 
+/* `line` is as in ACL LIST: "user", the name, and rules that have no blanks. */
+static bool
+user_put(struct copier *c, struct command_argument line)
+{
+	c->words.size = 0;
+	copier_add(c, dump_word("ACL"));
+	for (uint32_t i = 0, first = 0, end = 0; end <= line.size; end++) {
+		if (end < line.size && line.bytes[end] != ' ')
+			continue;
+		copier_add(c, i == 0 ? dump_word("SETUSER")
+				     : (struct command_argument){line.bytes + first, end - first});
+		if (i++ == 1)
+			copier_add(c, dump_word("reset"));
+		first = end + 1;
+	}
+	return copier_put(c, &(struct dump_command){0, (uint32_t)(c->words.size / sizeof(line)),
+				 (const void *)c->words.bytes});
+}
+
+/* Only those of a private store. They come last, since they may restrict whoever loads them. */
+static bool
+users_copy(struct copier *c)
+{
+	char digits[DUMP_NUMBER_SIZE];
+	for (int64_t serial = 0; !c->from->live;) {
+		if (!reply_ask(c->from,
+			DUMP_COMMAND(
+			    0, dump_word("ACL"), dump_word("NEXT"), dump_number(digits, serial)),
+			&c->page))
+			return false;
+		struct reply answer = reply_of(&c->page);
+		struct reply parts = reply_enter(&answer);
+		serial = reply_number(&parts, 0);
+		if (serial == 0)
+			break;
+		if (!user_put(c, reply_text(&parts)))
+			return false;
+	}
+	return true;
+}
+
 bool
 copier_run(
     struct dump_store *from, struct dump_sink *to, const char *what, struct copier_counts *counts)
@@ -391,6 +432,7 @@ copier_run(
 	fine = fine && libraries_copy(&c) && scripts_copy(&c);
 	for (; fine && c.db < COMMAND_DATABASES; c.db++)
 		fine = survey.keys[c.db] == 0 || database_copy(&c);
+	fine = fine && users_copy(&c);
 	*counts = c.counts;
 	dump_free(&c.page);
 	dump_free(&c.words);

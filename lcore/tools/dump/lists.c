@@ -37,6 +37,8 @@ lists_send(struct dump_store *s, const struct dump_command *command)
 	enum command_id id = dump_equal(*name, dump_word(DUMP_SCRIPT_NEXT))
 				 ? COMMAND_SCRIPT_NEXT
 				 : command_find((const char *)name->bytes, name->size);
+	if (dump_equal(*name, dump_word("ACL")))
+		id = COMMAND_ACL;
 	queue_add((struct lists *)s, id, command);
 }
 

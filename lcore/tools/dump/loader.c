@@ -76,6 +76,8 @@ static enum dump_outcome
 loader_put(struct dump_sink *sink, const struct dump_command *command)
 {
 	struct loader *l = (struct loader *)sink;
+	if (l->omits_users && dump_equal(command->words[0], dump_word("ACL")))
+		return DUMP_TAKEN;
 	enum dump_outcome outcome = command_put(l, command);
 	while (l->full && l->to->enlarge != NULL && l->to->enlarge(l->to)) {
 		l->full = false;
@@ -340,6 +342,7 @@ loader_load(struct loader_target *t, struct dump_store *from, struct copier_coun
 	char own[DUMP_ERROR_SIZE];
 	(void)snprintf(own, sizeof(own), "%.400s\n%lu %d", t->origin, dump_now_us(), getpid());
 	loader_init(&l, s, false);
+	l.omits_users = t->omits_users;
 	bool claimed = target_claim(t, dump_word(own), &l.answers);
 	bool fine = claimed && copier_run(from, &l.sink, "keys loaded", counts) &&
 		    loader_flush(&l) &&

@@ -17,6 +17,7 @@ struct loader {
 	size_t size;		   /* of those commands */
 	struct dump_buffer labels; /* their first words, for an error */
 	struct dump_buffer answers;
+	bool omits_users;
 };
 
 /* A store that can be enlarged answers each command at once, and is enlarged when it is full. */
@@ -30,6 +31,7 @@ struct loader_target {
 	struct dump_store *store; /* has a guard */
 	const char *origin; /* names what is loaded: only the same may repeat an unfinished load */
 	struct dump_survey survey; /* set by loader_check() */
+	bool omits_users;	   /* another server keeps its own */
 };
 
 /* Is the target empty, or does it hold an unfinished load of the same origin? Changes nothing. */

@@ -9,11 +9,17 @@
 
 #include "crypto/ecdsa.h"
 
+void
+notary_sha256(const void *data, size_t size, uint8_t *digest32)
+{
+	(void)SHA256(data, size, digest32);
+}
+
 static void
 digest(void *self, const void *data, size_t size, uint8_t *digest32)
 {
 	(void)self;
-	(void)SHA256(data, size, digest32);
+	notary_sha256(data, size, digest32);
 }
 
 static void

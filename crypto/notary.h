@@ -27,4 +27,7 @@ struct notary {
 int notary_open(struct notary *n);
 void notary_close(struct notary *n);
 
+/* Needs no notary; any thread. */
+void notary_sha256(const void *data, size_t size, uint8_t *digest32);
+
 #endif

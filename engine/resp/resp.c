@@ -14,6 +14,15 @@ wrong(struct resp_command *command, const char *what)
 	return RESP_WRONG;
 }
 
+static enum resp_status
+no_bulk(struct resp_command *command, uint8_t found)
+{
+	char what[] = "expected '$', got ' '";
+	if (found > ' ' && found <= '~')
+		what[sizeof(what) - 3] = (char)found;
+	return wrong(command, what);
+}
+
 /*
  * Reads "X123\r\n" behind its first character. Returns its size, 0 when more must come, -1 when
  * it is none.
@@ -150,7 +159,7 @@ large_read(struct resp_reader *r, const uint8_t *bytes, uint32_t size, struct re
 		if (command->size == size)
 			break;
 		if (bytes[command->size] != '$')
-			return wrong(command, "expected '$'");
+			return no_bulk(command, bytes[command->size]);
 		int head = head_read(bytes + command->size, size - command->size, &word_size);
 		if (head < 0 || (head > 0 && (word_size < 0 || word_size > RESP_BULK_SIZE_MAX)))
 			return wrong(command, "invalid bulk length");
@@ -192,7 +201,7 @@ words_read(struct resp_reader *r, uint8_t *bytes, uint32_t size, uint32_t size_m
 		if (r->at == size)
 			return RESP_PART;
 		if (bytes[r->at] != '$')
-			return wrong(command, "expected '$'");
+			return no_bulk(command, bytes[r->at]);
 		int head = head_read(bytes + r->at, size - r->at, &word_size);
 		if (head < 0 || (head > 0 && (word_size < 0 || word_size > RESP_BULK_SIZE_MAX)))
 			return wrong(command, "invalid bulk length");

@@ -215,26 +215,23 @@ login_log(const struct dialog *d, const struct dialog_server *server,
     const struct acl_verdict *verdict, struct command_argument user)
 {
 	struct users_log *log = server->users.log;
-	struct users_denial new = {
+	struct users_denial entry = {
 	    .count = 1, .time_ms = server->now_ms, .reason = verdict->denial, .multi = d->multi};
 	struct resp_text client = {
-	    .bytes = (uint8_t *)new.client, .capacity = sizeof(new.client) - 1};
+	    .bytes = (uint8_t *)entry.client, .capacity = sizeof(entry.client) - 1};
 	uint32_t at = 0;
 	if (log == NULL)
 		return;
-	text_copy(new.object, verdict->object);
-	text_copy(new.user, user);
+	text_copy(entry.object, verdict->object);
+	text_copy(entry.user, user);
 	server->list(server->self, &(struct dialog_victims){.id = d->id}, &client);
-	new.client[strcspn(new.client, "\n")] = '\0';
+	entry.client[strcspn(entry.client, "\n")] = '\0';
 	for (; at < log->count; at++) {
 		const struct users_denial *old = &log->entries[log->order[at]];
-		if (old->reason == new.reason &&
-		    old->multi ==
-			new.multi &&new.time_ms - old->time_ms <
-			    LOG_GROUP_MS &&strcmp(old->object, new.object) ==
-			0 &&
-		    strcmp(old->user, new.user) == 0) {
-			new.count += old->count;
+		if (old->reason == entry.reason && old->multi == entry.multi &&
+		    entry.time_ms - old->time_ms < LOG_GROUP_MS &&
+		    strcmp(old->object, entry.object) == 0 && strcmp(old->user, entry.user) == 0) {
+			entry.count += old->count;
 			break;
 		}
 	}
@@ -245,5 +242,5 @@ login_log(const struct dialog *d, const struct dialog_server *server,
 	uint8_t index = log->order[at];
 	memmove(log->order + 1, log->order, at);
 	log->order[0] = index;
-	log->entries[index] = new;
+	log->entries[index] = entry;
 }

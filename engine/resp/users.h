@@ -38,7 +38,7 @@ struct users {
 	bool known;		       /* the store has sent the table */
 	bool stale;		       /* it is known to be outdated */
 	struct users_log *log;	       /* NULL: nothing is noted */
-	void (*sha256)(const void *data, uint32_t size, uint8_t *digest32);
+	void (*sha256)(const void *data, size_t size, uint8_t *digest32);
 	bool (*random)(uint8_t *bytes, uint32_t size);
 };
 

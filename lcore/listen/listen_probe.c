@@ -21,7 +21,8 @@ listen_probe_await(struct listen *l, struct listen_peer *p)
 	p->asked_ns = l->now_ns;
 	if (p->dialog.lists_clients) {
 		l->directory.lines_until_ns = l->now_ns + 2 * SECOND_NS;
-		p->probe += l->probe.size != 0;
+		/* The next probe may be built already, or overtake a name that was just set. */
+		p->probe += !l->directory.alone;
 	}
 	l->probe.wanted = p->probe > l->probe.wanted ? p->probe : l->probe.wanted;
 	p->dialog.lists_clients = false;

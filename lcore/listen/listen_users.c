@@ -2,7 +2,7 @@
 /* Keeps the copy of the users current. See listen_shared.h, and engine/resp/users.h. */
 #include <sys/random.h>
 
-#include "crypto/reference.h"
+#include "crypto/notary.h"
 #include "engine/kv/kv_op.h"
 #include "lcore/listen/listen.h"
 
@@ -17,7 +17,7 @@ listen_users_open(struct listen *l)
 {
 	l->server.users = (struct users){.table = {l->shared->users, 0},
 	    .log = &l->shared->log,
-	    .sha256 = reference_digest,
+	    .sha256 = notary_sha256,
 	    .random = random_draw};
 }
 

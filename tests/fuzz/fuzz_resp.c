@@ -5,6 +5,7 @@
  * operation to what it is told. An operation is as engine/store/command.h has it, texts are
  * bounded, and nothing is left behind.
  */
+#include "crypto/notary.h"
 #include "engine/resp/dialog.h"
 #include "fuzz.h"
 
@@ -23,10 +24,10 @@ info(void *self, const char *section, struct resp_text *text)
 }
 
 static void
-list(void *self, const struct dialog *only, struct resp_text *text)
+list(void *self, const struct dialog_victims *whom, struct resp_text *text)
 {
 	(void)self;
-	resp_print(text, "%s\n", only != NULL ? only->command : "");
+	resp_print(text, "%lu\n", whom->id);
 }
 
 static uint32_t
@@ -119,6 +120,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	    .settings_count = 2,
 	    .info = info,
 	    .list = list,
+	    .users.sha256 = notary_sha256,
 	    .kill = kill_,
 	    .unblock = unblock,
 	    .topics = &topics,

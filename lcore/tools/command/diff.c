@@ -16,7 +16,8 @@
 #include "lcore/tools/dump/offline.h"
 #include "lcore/tools/dump/private.h"
 
-enum { CODE_DB = COMMAND_DATABASES }; /* stands for functions and scripts, named by their text */
+/* These stand for functions and scripts, which are named by their text, and for users. */
+enum { CODE_DB = COMMAND_DATABASES, USERS_DB };
 
 enum { TRANSACTION_SIZE_MAX = 128 << 10 }; /* well within the limits of size and of work */
 
@@ -65,8 +66,8 @@ static void
 difference_print(char sign, const struct entry *e)
 {
 	const struct command_argument name = name_of(e);
-	if (e->db == CODE_DB)
-		(void)printf("%c lua \"", sign);
+	if (e->db >= CODE_DB)
+		(void)printf("%c %s \"", sign, e->db == CODE_DB ? "lua" : "user");
 	else
 		(void)printf("%c %u \"", sign, e->db);
 	for (uint32_t i = 0; i < name.size; i++) {
@@ -83,7 +84,7 @@ commands_write(void)
 {
 	char digits[DUMP_NUMBER_SIZE];
 	struct dump_buffer head = {0};
-	if (diff.key.db != CODE_DB) {
+	if (diff.key.db < CODE_DB) {
 		dump_encode(
 		    &head, DUMP_COMMAND(0, dump_word("SELECT"), dump_number(digits, diff.key.db)));
 		if (diff.commands.size <= TRANSACTION_SIZE_MAX) {
@@ -175,7 +176,7 @@ command_put(struct dump_sink *sink, const struct dump_command *c)
 		return DUMP_TAKEN;
 	bool code = is_named(c, "FUNCTION") || is_named(c, "SCRIPT") || is_named(c, "ACL");
 	uint32_t place = code || is_named(c, "XGROUP") ? 2 : 1;
-	uint32_t db = code ? CODE_DB : c->db;
+	uint32_t db = is_named(c, "ACL") ? USERS_DB : code ? CODE_DB : c->db;
 	if (!diff.has_key || diff.key.db != db ||
 	    !dump_equal(name_of(&diff.key), c->words[place])) {
 		key_end();

@@ -5,6 +5,7 @@
  */
 #include "engine/resp/dialog.h"
 
+#include "crypto/notary.h"
 #include "engine/base/check.h"
 #include "engine/resp/slowlog.h"
 #include "tests/support/unit.h"
@@ -39,10 +40,10 @@ info(void *self, const char *section, struct resp_text *text)
 }
 
 static void
-list(void *self, const struct dialog *only, struct resp_text *text)
+list(void *self, const struct dialog_victims *whom, struct resp_text *text)
 {
 	(void)self;
-	resp_print(text, "%s\n", only != NULL ? "one" : "all");
+	resp_print(text, "%s\n", whom->id != 0 ? "one" : "all");
 }
 
 static uint32_t
@@ -68,6 +69,7 @@ rig_open(const char *password)
 	    .settings_count = sizeof(settings) / sizeof(settings[0]),
 	    .info = info,
 	    .list = list,
+	    .users.sha256 = notary_sha256,
 	    .kill = kill_,
 	};
 	for (uint32_t i = 0; i < rig.server.password_size; i++)
@@ -124,7 +126,7 @@ command_execute(const uint8_t **at, struct resp_text *answers)
 
 /* Executes as many commands as it will, and says how many. */
 static struct turn_answers
-store_execute(const uint8_t *op, uint32_t size)
+list_execute(const uint8_t *op, uint32_t size)
 {
 	static uint8_t bytes[SIZE];
 	struct resp_text text = {bytes, 0, sizeof(bytes), 3, false};
@@ -161,7 +163,7 @@ turn_finish(void)
 	rig.operations_read += size > 0 && t->reads;
 	for (;;) {
 		if (size > 0)
-			answers = store_execute(op, size);
+			answers = list_execute(op, size);
 		uint32_t count = answers.count;
 		bool played = dialog_play(&rig.dialog, &rig.server, &script, &answers, &text);
 		left -= count;
@@ -441,7 +443,7 @@ who_leaves_is_told_so(void)
 	CU_ASSERT_TRUE(rig.dialog.leaving);
 	rig_close();
 	rig_open("");
-	TELLS(GET_A "*1\r\n:5\r\n" GET_A, "+GET a|-ERR Protocol error: expected '$'|");
+	TELLS(GET_A "*1\r\n:5\r\n" GET_A, "+GET a|-ERR Protocol error: expected '$', got ':'|");
 	CU_ASSERT_TRUE(rig.dialog.leaving);
 	CU_ASSERT_EQUAL(rig.server.errors, 1);
 	rig_close();

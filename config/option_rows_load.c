@@ -2,6 +2,13 @@
 /* The options of the load, the service and the workload. */
 #include "config/option_rows.h"
 
+static const struct option_choice option_choices_redeliver[] = {
+    {"auto", REDELIVER_AUTO},
+    {"on", REDELIVER_ON},
+    {"off", REDELIVER_OFF},
+    {NULL, 0},
+};
+
 const struct option_row option_rows_load[OPTION_COUNT] = {
     [OPTION_CLIENTS] =
 	{
@@ -203,6 +210,17 @@ const struct option_row option_rows_load[OPTION_COUNT] = {
 	    .parse = option_parse_text,
 	    .valid = "a name that does not begin with -",
 	    FIELD(sentinel_name),
+	    .programs = CLIENTS,
+	    .group = GROUP_SERVICE,
+	},
+    [OPTION_REDELIVER] =
+	{
+	    .name = "redeliver",
+	    .argument = "WHEN",
+	    .initial = "auto",
+	    .help = "push back what a blocking pop may not have delivered; auto: once a Sentinel "
+		    "client has come",
+	    CHOICE(redeliver),
 	    .programs = CLIENTS,
 	    .group = GROUP_SERVICE,
 	},

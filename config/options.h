@@ -76,6 +76,7 @@ enum option_id {
 	OPTION_QUORUM_TIMEOUT,
 	OPTION_ADVERTISE,
 	OPTION_SENTINEL_NAME,
+	OPTION_REDELIVER,
 	OPTION_REQUIREPASS_FILE,
 	OPTION_TLS_CERT,
 	OPTION_TLS_KEY,
@@ -146,6 +147,8 @@ enum distribution { DISTRIBUTION_UNIFORM, DISTRIBUTION_ZIPFIAN, DISTRIBUTION_LAT
 
 /* IDLE_AUTO: the caller takes poll if each lcore has a CPU of its own, else yield. */
 enum idle { IDLE_AUTO, IDLE_POLL, IDLE_PAUSE, IDLE_YIELD, IDLE_SLEEP };
+
+enum redeliver { REDELIVER_AUTO, REDELIVER_ON, REDELIVER_OFF };
 
 enum cores { CORES_ALL, CORES_ONE, CORES_ON_DEMAND };
 
@@ -273,6 +276,7 @@ struct options {
 	uint64_t quorum_timeout_ns;   /* if it is given; 0: commands wait for ever */
 	const char *advertise;
 	const char *sentinel_name;
+	enum redeliver redeliver;
 	const char *tls_cert; /* NULL: plain text */
 	const char *tls_key;
 	const char *tls_ca; /* NULL: clients need no certificate */

@@ -512,7 +512,8 @@ resolve_front_end(
 {
 	static const enum option_id services[] = {OPTION_FRONT_ENDS, OPTION_MAX_CONNECTIONS,
 	    OPTION_IDLE_TIMEOUT, OPTION_QUORUM_TIMEOUT, OPTION_ADVERTISE, OPTION_SENTINEL_NAME,
-	    OPTION_REQUIREPASS_FILE, OPTION_TLS_CERT, OPTION_TLS_KEY, OPTION_TLS_CA};
+	    OPTION_REDELIVER, OPTION_REQUIREPASS_FILE, OPTION_TLS_CERT, OPTION_TLS_KEY,
+	    OPTION_TLS_CA};
 	for (size_t i = 0; options->listen == NULL && i < sizeof(services) / sizeof(services[0]);
 	     i++) {
 		if (options_given(options, services[i]))

@@ -134,6 +134,7 @@ engine_sources = epoch_sources + files(
   'store/mail/store_bpop.c',
   'store/mail/store_mailbox.c',
   'store/mail/store_pubsub.c',
+  'store/mail/store_redeliver.c',
   'store/mail/store_wait.c',
   'store/numeral.c',
   'store/numeral_v3.c',

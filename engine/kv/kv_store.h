@@ -69,7 +69,8 @@ struct kv_store_header {
 	uint64_t loading; /* engine/store/store_loading.h */
 	struct kv_scrub scrub;
 	struct kv_lease_clock lease_clock;
-	uint8_t commands_version; /* the highest that has written, from COMMANDS_V4 on; else 0 */
+	uint8_t commands_version;   /* the highest that has written, from COMMANDS_V4 on; else 0 */
+	uint64_t popped_scanned_ms; /* engine/store/mail/store_redeliver.c */
 	struct kv_users users;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");

@@ -513,6 +513,7 @@ listen_run(struct listen *l, uint64_t now_ns, const struct datagram *list, uint3
 		steps += waiting_ask(l);
 		steps += !TAILQ_EMPTY(&l->ready);
 	} else {
+		steps += listen_mail_drain(l);
 		steps += waiting_ask(l);
 	}
 	idle_close(l);

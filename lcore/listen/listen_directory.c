@@ -19,6 +19,8 @@ listen_directory_open(struct listen *l, const struct options *options, char *err
 	(void)!getrandom(&d->own.run_id, sizeof(d->own.run_id), 0);
 	d->advertised = options->advertise != NULL;
 	l->sentinel.name = options->sentinel_name != NULL ? options->sentinel_name : "mymaster";
+	l->sentinel.redelivers = options->redeliver == REDELIVER_AUTO;
+	l->mail.redelivers = options->redeliver == REDELIVER_ON;
 	if (!d->advertised) {
 		if (l->socket >= 0)
 			(void)listen_address_host(&l->address.bytes, d->host);

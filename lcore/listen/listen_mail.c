@@ -7,6 +7,7 @@
  * the mail in its reply is final, and was vouched for by as many replicas as any answer.
  */
 #include <stdlib.h>
+#include <sys/random.h>
 
 #include "engine/kv/kv_op.h"
 #include "lcore/listen/listen.h"
@@ -37,6 +38,8 @@ listen_mail_open(struct listen *l)
 	TAILQ_INIT(&l->closed);
 	TAILQ_INIT(&l->subscribing);
 	m->room_size = ROOM_MIN;
+	/* The store may still keep answers under the ids of the previous run. */
+	(void)!getrandom(&m->waits_begun, sizeof(uint32_t), 0);
 	m->op = malloc(LISTEN_MAIL_OP_SIZE + sizeof(struct commands_guard));
 	m->entry = malloc(LISTEN_MAIL_ENTRY_SIZE);
 	m->cancels = malloc(LISTEN_CANCELS_MAX * sizeof(*m->cancels));
@@ -107,6 +110,8 @@ listen_mail_run(struct listen *l)
 {
 	struct listen_mail *m = &l->mail;
 	uint32_t steps = m->waits_count > 0 ? listen_wait_run(l) : 0;
+	if (m->receipts_count > 0 && l->now_ns >= m->receipts_ns)
+		listen_wait_acknowledge(l, m->receipts_ripe_count);
 	if (listen_quorum_refuses(l))
 		listen_pubsub_confirm(l, UINT64_MAX, NO_QUORUM);
 	if (m->asked || !l->quorum.begun || l->server.users.stale || !is_due(l))
@@ -130,13 +135,24 @@ listen_mail_run(struct listen *l)
 	return steps + 1;
 }
 
+uint32_t
+listen_mail_drain(struct listen *l)
+{
+	if (!l->mail.redelivers || l->epochs.waits)
+		return 0;
+	listen_wait_acknowledge(l, l->mail.receipts_count);
+	return l->mail.cancels_count > 0 || l->mail.op_size != 0 ? listen_mail_run(l) : 0;
+}
+
 uint64_t
 listen_mail_deadline(const struct listen *l)
 {
 	const struct listen_mail *m = &l->mail;
+	bool ripens = m->receipts_count > 0 && m->receipts_ns > l->now_ns;
 	if (!is_in_use(m))
-		return UINT64_MAX;
+		return ripens ? m->receipts_ns : UINT64_MAX;
 	uint64_t timer_ns = m->waits_count > 0 ? wheel_deadline(&m->timers) : UINT64_MAX;
+	timer_ns = ripens && m->receipts_ns < timer_ns ? m->receipts_ns : timer_ns;
 	return m->renew_ns > l->now_ns && m->renew_ns < timer_ns ? m->renew_ns : timer_ns;
 }
 

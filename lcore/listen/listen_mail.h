@@ -13,7 +13,8 @@
 #include "engine/resp/turn.h"
 
 enum {
-	LISTEN_CANCELS_MAX = 4096, /* in one request; with more, all waiters queue again */
+	LISTEN_CANCELS_MAX = 4096,  /* in one request; with more, all waiters queue again */
+	LISTEN_RECEIPTS_MAX = 1024, /* with more, they are sent early */
 	LISTEN_MAIL_OP_SIZE = 128 << 10,
 	LISTEN_MAIL_ENTRY_SIZE =
 	    sizeof(struct kv_mail_entry) + MAIL_NAME_SIZE_MAX + LIMIT_VALUE_SIZE,
@@ -32,6 +33,8 @@ struct listen_wait {
 	uint32_t size;	      /* of the last argument */
 	bool queued;	      /* the store may have it */
 	bool woken;	      /* since its operation was last sent */
+	bool redelivers;      /* it was sent with MAIL_REDELIVERS */
+	bool popped;	      /* the store keeps its answer */
 };
 
 /* The front end's mailbox. One COMMAND_COLLECT is outstanding at most. */
@@ -63,6 +66,11 @@ struct listen_mail {
 	uint32_t *gathered;	 /* their indexes */
 	struct wheel timers;	 /* by index of connection */
 	struct topics topics;
+	bool redelivers;
+	uint64_t receipts_ns; /* when the ripe ones are sent */
+	uint32_t receipts_ripe_count;
+	uint32_t receipts_count;
+	uint64_t receipts[LISTEN_RECEIPTS_MAX]; /* ids of waiters whose pops have been delivered */
 };
 
 /* ---- listen_mail.c: collecting ---- */
@@ -78,6 +86,9 @@ void listen_mail_answered(struct listen *l, const struct caller_answer *answer);
 /* Once a burst, before connections get slots. Returns the steps made. */
 uint32_t listen_mail_run(struct listen *l);
 uint64_t listen_mail_deadline(const struct listen *l);
+
+/* In its place while the front end stops: sends the last receipts. */
+uint32_t listen_mail_drain(struct listen *l);
 
 /* ---- listen_wait.c: blocked connections ---- */
 
@@ -96,6 +107,9 @@ void listen_wait_end(struct listen *l, struct listen_peer *p);
 
 /* Has the store remove this waiter, if it has it. One that is left would hold up its queues. */
 void listen_wait_cancel(struct listen *l, uint64_t id);
+
+/* Has the store forget the answers of the first `count` receipts. */
+void listen_wait_acknowledge(struct listen *l, uint32_t count);
 
 /* A waiter has a turn; all must ask again; none can be queued, for this reason. */
 void listen_wait_wake(struct listen *l, uint64_t id);

@@ -125,6 +125,7 @@ listen_sentinel_answer(void *self, const struct local_words *words, struct resp_
 	bool named = words->count == 3 && acl_equal(words->list[2], name);
 	bool locates = local_is(what, "get-master-addr-by-name");
 	l->sentinel.used = true;
+	l->mail.redelivers |= l->sentinel.redelivers;
 	if (local_is(what, "masters")) {
 		resp_array(text, 1);
 		master_tell(l, &own, text);

@@ -45,6 +45,7 @@ struct listen_directory {
 struct listen_sentinel {
 	const char *name; /* of the master */
 	bool used;	  /* a client has asked for it */
+	bool redelivers;  /* that switches redelivery on */
 	bool cut_off;	  /* connections have been closed for this outage */
 	uint64_t epoch;	  /* this and the next: at the last look */
 	uint64_t voters;

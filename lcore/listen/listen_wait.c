@@ -6,9 +6,13 @@
  * operation again. Timeouts go by this host's clock: a waiter that is not being asked for takes
  * nothing, so it can be answered at once and cancelled afterwards.
  */
+#include <poll.h>
+
 #include "lcore/listen/listen.h"
 
 static const uint64_t MS_NS = 1000000;
+/* Some clients drop a job if their next command fails, so a receipt waits at least this long. */
+static const uint64_t RECEIPT_NS = 100000000;
 
 static uint32_t
 index_of(const struct listen *l, const struct listen_peer *p)
@@ -48,8 +52,22 @@ listen_wait_stamp(const struct listen *l, struct listen_peer *p)
 	memcpy(&head, argument_of(p), sizeof(head));
 	head.mailbox = p->wait.mailbox = l->mail.mailbox;
 	head.waiter = p->wait.id;
+	p->wait.redelivers = l->mail.redelivers && l->commands_version >= COMMANDS_V4 &&
+			     head.command != COMMAND_XREAD && head.command != COMMAND_XREADGROUP;
+	head.queued = p->wait.redelivers ? MAIL_REDELIVERS | l->caller.slot_first : 0;
 	memcpy(argument_of(p), &head, sizeof(head));
 	p->wait.woken = false;
+}
+
+void
+listen_wait_acknowledge(struct listen *l, uint32_t count)
+{
+	struct listen_mail *m = &l->mail;
+	for (uint32_t i = 0; i < count; i++)
+		listen_wait_cancel(l, m->receipts[i] | MAIL_DELIVERED);
+	m->receipts_ripe_count = m->receipts_count -= count;
+	memmove(m->receipts, m->receipts + count, m->receipts_count * sizeof(*m->receipts));
+	m->receipts_ns = l->now_ns + RECEIPT_NS;
 }
 
 void
@@ -57,8 +75,12 @@ listen_wait_end(struct listen *l, struct listen_peer *p)
 {
 	if (p->wait.id == 0)
 		return;
-	if (p->wait.queued)
+	if (p->wait.popped && p->socket >= 0)
+		l->mail.receipts[l->mail.receipts_count++] = p->wait.id;
+	else if (p->wait.queued || p->wait.popped)
 		listen_wait_cancel(l, p->wait.id);
+	if (l->mail.receipts_count == LISTEN_RECEIPTS_MAX)
+		listen_wait_acknowledge(l, LISTEN_RECEIPTS_MAX / 2);
 	if (p->socket >= 0)
 		listen_flow_activity(l, p);
 	wheel_disarm(&l->mail.timers, index_of(l, p));
@@ -88,6 +110,10 @@ listen_wait_answered(struct listen *l, struct listen_peer *p, const struct turn_
 	if (item.type != '=' || item.body_size != w->size) {
 		/* A command that fails at a limit leaves its waiter where it is. */
 		w->queued &= item.type == '-';
+		w->popped = w->redelivers && item.type == '*';
+		/* After a pause, epoll has yet to report that the client has given up. */
+		if (w->popped && poll(&(struct pollfd){p->socket, POLLRDHUP, 0}, 1, 0) > 0)
+			listen_peer_close(l, p);
 		return false;
 	}
 	memcpy(argument_of(p), item.body, item.body_size);
@@ -114,13 +140,23 @@ listen_wait_answered(struct listen *l, struct listen_peer *p, const struct turn_
 	return true;
 }
 
+static bool
+has_receipt(const struct listen_mail *m, uint64_t id)
+{
+	for (uint32_t i = 0; i < m->receipts_count; i++) {
+		if (m->receipts[i] == id)
+			return true;
+	}
+	return false;
+}
+
 void
 listen_wait_wake(struct listen *l, uint64_t id)
 {
 	uint32_t index = (uint32_t)id;
 	if (id != 0 && index < l->peers_max && l->peers[index].wait.id == id)
 		wake(l, &l->peers[index]);
-	else
+	else if (!has_receipt(&l->mail, id))
 		listen_wait_cancel(l, id);
 }
 

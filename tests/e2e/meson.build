@@ -10,6 +10,7 @@ rest = ['--except']
 scripts = {
   'admin': [['outage'], []],
   'ansible': [[], []],
+  'answers': [rest, []],
   'attacks': [['each_strategy_acts', 'refusals', 'installed_programs_have_no_strategy'],
     ['slow_leader_stays_until_healed', 'separate_processes']],
   'backup': [['round_trip', 'released_format'], []],
@@ -44,11 +45,13 @@ scripts = {
   'rejoin': [['host_replaced,vr'], []],
   'restart': [[], []],
   'scripts': [['cases_match_redis'], []],
+  'sentinel': [['discovery'], ['outage', 'redelivery']],
   'sockets': [['mode_serves,nopaxos'], []],
   'space': [[], ['full_disk']],
   'terms': [[], []],
   'testbed': [[], ['cores_alone_scale_a_replica']],
   'tls': [['real_clients'], []],
+  'users': [['rules_match_redis', 'sessions_match_redis'], ['replicated', 'limits']],
 }
 if not once
   # Sanitizers see each path once.
@@ -136,6 +139,9 @@ foreach mode : ['raft', 'pbft']
     test(f'programs_@story@_@mode@', python, kwargs: long_test, is_parallel: false,
       args: ['-B', files('../programs/programs.py'), build_root, f'runs,@story@,@mode@'])
   endforeach
+  test('programs_failover_' + mode, python, kwargs: long_test, is_parallel: false,
+    args: ['-B', files('../programs/sentinel_clients.py'), build_root, f'fails_over,@mode@,kill',
+      f'fails_over,@mode@,freeze', f'fails_over,@mode@,cut', f'haproxy,@mode@'])
 endforeach
 test('links', files('../../perf/links.sh'), kwargs: long_test, is_parallel: false,
   args: ['--build', build_root, '--repeats', '1', '--seconds', '1'])

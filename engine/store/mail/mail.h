@@ -11,6 +11,9 @@
  * an argument for each topic whose subscribers have changed: their number (4 bytes), the topic's
  * enum mail_topic (1), its name. It answers a bulk string: a struct mail_collected, then mail
  * (engine/kv/kv_mail.h) from the offset on. Repeating it does no harm.
+ *
+ * From COMMANDS_V4 on, a waiter may put MAIL_REDELIVERS and its front end's first slot in `queued`.
+ * What it pops is then pushed back, unless a COMMAND_COLLECT soon has its id with MAIL_DELIVERED.
  */
 #ifndef OSKR_ENGINE_MAIL_H
 #define OSKR_ENGINE_MAIL_H
@@ -21,7 +24,10 @@ enum {
 	MAIL_NAME_SIZE_MAX = 1024, /* of a channel or a pattern */
 	MAIL_TOPIC_HEAD_SIZE = 5,
 	MAIL_STREAM_ID_SIZE = 16,
+	MAIL_REDELIVERS = 1 << 16,
 };
+
+#define MAIL_DELIVERED (UINT64_C(1) << 31)
 
 enum mail_topic { MAIL_CHANNEL, MAIL_SHARD, MAIL_PATTERN, MAIL_TOPICS };
 

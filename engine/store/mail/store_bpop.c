@@ -111,6 +111,8 @@ key_try(struct store_call *c, const struct mpop *pop, const struct command_argum
 	struct mpop own = *pop;
 	own.count = own.count < spare ? own.count : spare;
 	pop_answer(c, &own, &l, name);
+	enum command_id push = pop->first ? COMMAND_LPUSH : COMMAND_RPUSH;
+	redeliver_keep(c, pop->type == KV_ZSET ? COMMAND_ZADD : push, begin);
 	return true;
 }
 

@@ -45,6 +45,17 @@ struct store_wanted {
  */
 uint8_t *wait_block(struct store_call *c, const struct store_wanted *wanted);
 
+/* ---- store_redeliver.c ------------------------------------------------- */
+
+/* If c->wait asks for it, keeps the pop's answer, which starts at `begin`. `push` would undo it. */
+void redeliver_keep(struct store_call *c, enum command_id push, uint32_t begin);
+
+/* A waiter has gone: forgets what it has popped, or without MAIL_DELIVERED pushes that back. */
+void redeliver_settle(struct store_call *c, uint16_t slot, uint64_t id);
+
+/* Pushes back what has not been acknowledged in time. */
+void redeliver_expire(struct store_call *c);
+
 /* ---- store_pubsub.c ---------------------------------------------------- */
 
 /* Applies a topic's argument of COMMAND_COLLECT. False: no space, or it is malformed. */

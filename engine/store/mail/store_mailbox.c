@@ -102,6 +102,7 @@ waiters_cancel(struct store_call *c, uint32_t box, const struct command_argument
 		uint32_t waiter = kv_waits_find(c->store, box, id);
 		if (waiter != 0)
 			kv_waits_remove(c->store, waiter, true);
+		redeliver_settle(c, kv_mail_at(c->store, box)->slot, id);
 		c->work -= STORE_WORK_WRITE;
 	}
 }
@@ -150,6 +151,7 @@ store_collect(struct store_call *c)
 		waiters_forget(c, box);
 	waiters_cancel(c, box, &c->arguments[1]);
 	mailbox_expire(c);
+	redeliver_expire(c);
 	for (struct store_words changes = store_words_from(c, 2); changes.left > 0;) {
 		struct command_argument change = store_word(&changes);
 		refused += !pubsub_set(c, box, &change);

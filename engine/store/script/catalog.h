@@ -22,6 +22,7 @@ enum catalog_kind {
 	CATALOG_LIBRARY = 'l',	 /* name: source */
 	CATALOG_FUNCTION = 'f',	 /* name in lower case: its library's name */
 	CATALOG_MEMBER = 'm',	 /* library, a zero, function: flags, 1 if described, description */
+	CATALOG_POPPED = 'd',	 /* see mail/store_redeliver.c: the answer to a blocking pop */
 	CATALOG_USER = 'u',	 /* serial number and generation, big-endian: its rules */
 	CATALOG_FRONT_END = 'e', /* struct directory_entry, host: its lines */
 };

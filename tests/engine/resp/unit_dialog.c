@@ -428,8 +428,8 @@ connections_are_asked_about(void)
 	    "+OK|-ERR DB index is out of range|-ERR value is not an integer or out of range|");
 	TELLS("echo hi\r\nping hi\r\nping a b\r\n",
 	    "$2|hi|$2|hi|-ERR wrong number of arguments for 'ping' command|");
-	TELLS(
-	    "command info get nope\r\n", "*2|*10|$3|get|:2|*1|+readonly|:1|:1|:1|*0|*0|*0|*0|*-1|");
+	TELLS("command info get nope\r\n",
+	    "*2|*10|$3|get|:2|*2|+readonly|+fast|:1|:1|:1|*3|+@read|+@string|+@fast|*0|*0|*0|$-1|");
 	TELLS("client kill 1.2.3.4:5\r\nping\r\n", "+OK|");
 	CU_ASSERT_TRUE(rig.dialog.leaving);
 	rig_close();
@@ -471,8 +471,9 @@ keys_of_commands_are_named(void)
 	TELLS(
 	    "command getkeys lmpop 3 a left\r\n", "-ERR Invalid arguments specified for command|");
 	TELLS("command getkeys object help\r\n", "-ERR Invalid arguments specified for command|");
-	TELLS("command getkeys ping\r\n", "-ERR The command has no key arguments|");
-	TELLS("command getkeys get\r\n", "-ERR Invalid number of arguments specified for command|");
+	TELLS("command getkeys ping a\r\n", "-ERR The command has no key arguments|");
+	TELLS("command getkeys get a b\r\n",
+	    "-ERR Invalid number of arguments specified for command|");
 	rig.server.copies_count = 2;
 	TELLS("wait 1 0\r\n", ":2|");
 	rig_close();

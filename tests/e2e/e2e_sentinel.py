@@ -1,0 +1,156 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Sentinel protocol and redelivery. tests/programs/sentinel_clients.py has the job queues.
+
+    e2e_sentinel.py BUILD_FOLDER [STORY...]
+"""
+import concurrent.futures
+import contextlib
+import signal
+import time
+from pathlib import Path
+
+from clusters import stories
+from clusters.bundles import SMALL, Bundles
+from clusters.checks import PATIENCE_S, enough, need
+from clusters.clients import python_redis
+from clusters.programs import refused
+from clusters.resp import Connection
+from e2e_tls import server_options
+from e2e_users import is_closed, says
+
+LOCATE = ("sentinel", "get-master-addr-by-name", "mymaster")
+REDELIVERY_S = 7  # the store's timeout and the period of its scan, and a little
+
+
+def connect(c, member):
+    link = Connection(c.redis[member], PATIENCE_S)
+    c.until("a master", lambda: link.call(*LOCATE))
+    return link
+
+
+def discovery(folder):
+    """redis-py, with TLS, a password and a name of our own, through a kill."""
+    redis = python_redis()
+    Path("password").write_text("secret\n")
+    with Bundles(folder, "raft", 3, *SMALL) as c:
+        refused("--advertise", *c.line(c.members[0]), "--advertise", "a b:c")
+        c.start(*c.members, more=[*server_options(folder), "--requirepass-file", "password",
+                                  "--advertise", "localhost", "--sentinel-name", "jobs"])
+        c.settles(0)
+        access = {"password": "secret", "ssl": True, "ssl_ca_certs": "ca.crt",
+                  "ssl_check_hostname": True}
+        sentinel = redis.Sentinel([("127.0.0.1", c.redis[member]) for member in c.members],
+                                  sentinel_kwargs=access, **access)
+        master = sentinel.master_for("jobs")
+
+        def attempt(call, *arguments):
+            with contextlib.suppress(redis.ConnectionError):
+                return call(*arguments)
+
+        c.until("a write", lambda: attempt(master.set, "a", "1"))
+        name, port = sentinel.discover_master("jobs")
+        need(name == "localhost" and not attempt(sentinel.discover_master, "other"), name)
+        c.kill(*(member for member in c.members if c.redis[member] == port))
+        need(c.until("a read", lambda: attempt(master.get, "a")) == b"1", "the value")
+        need(sentinel.slave_for("jobs").get("a") == b"1", "readers have no server")
+
+
+def follows_members(folder):
+    with Bundles(folder, "raft", 3, *SMALL) as c:
+        c.start(*c.members)
+        c.settles(0)
+        link = connect(c, c.members[0])
+
+        def lists_others():
+            others = link.call("sentinel", "sentinels", "mymaster")
+            ports = [int(fields[fields.index(b"port") + 1]) for fields in others]
+            return sorted(ports) == sorted(c.redis[member] for member in c.members[1:])
+
+        c.until("the first members", lists_others)
+        former = c.members[2]
+        c.replace(former)
+        c.have_left(former)
+        c.until("the new members", lists_others)
+        says(link, "subscribe +switch-master", [b"subscribe", b"+switch-master", 1])
+        c.settles(1)
+        time.sleep(1)
+        c.kill(c.members[1])
+        wanted = b"mymaster 127.0.0.1 %d 127.0.0.1 %d" % tuple(c.redis[m] for m in c.members[1::-1])
+        c.until("the announcement", lambda: link.reply()[2] == wanted)
+
+
+def outage(folder):
+    """A member without a quorum dismisses its clients, and loses no pop that it had sent."""
+    with Bundles(folder, "raft", 3, *SMALL) as c:
+        c.start(*c.members)
+        c.settles(0)
+        own, *others = c.members
+        link, subscriber = connect(c, own), connect(c, own)
+        says(subscriber, "subscribe news", [b"subscribe", b"news", 1])
+        says(link, "rpush jobs a b", 2)
+        c.signal(signal.SIGSTOP, *others)
+        link.send(b"blpop jobs 0\r\n")
+        is_closed(link)
+        is_closed(subscriber)
+        link = Connection(c.redis[own], PATIENCE_S)
+        need(link.call(*LOCATE) is None, "it still names itself")
+        says(link, "sentinel ckquorum mymaster", "NOQUORUM")
+        c.signal(signal.SIGCONT, *others)
+        c.until("its return", lambda: link.call(*LOCATE))
+        time.sleep(1)  # for the pop to be executed
+        c.until("the job", lambda: link.call("lrange", "jobs", 0, -1) == [b"a", b"b"])
+
+
+def redelivery(folder):
+    """Every kind of pop is undone if its front end dies before its receipt."""
+    pops = ["blpop 0 0", "brpop 1 0", "blmpop 0 1 2 left count 2", "blmpop 0 1 3 right count 9",
+            "bzpopmin 4 0", "bzpopmax 5 0", "bzmpop 0 1 6 max count 3"]
+    fills = [["rpush", i, "a\r\n", "", "c"] if i < 4 else
+             ["zadd", i, "-inf", "a", "0.1", "b", "1e300", ""] for i in range(len(pops))]
+    reads = [["lrange", i, 0, -1] if i < 4 else ["zrange", i, 0, -1, "withscores"]
+             for i in range(len(pops))]
+    with Bundles(folder, "raft", 3, *SMALL) as c:
+        c.start(*c.members)
+        c.settles(0)
+        link, *workers = (connect(c, c.members[i > 0]) for i in range(1 + len(pops)))
+        for each in link, *workers:
+            says(each, "select 3", "OK")
+        before = link.pipeline(fills + reads)[len(fills):]
+        began = time.monotonic()
+        for worker, pop in zip(workers, pops):
+            worker.send(pop.encode() + b"\r\n")
+            worker.flush()
+        need(all(isinstance(worker.reply(), list) for worker in workers), "a pop has failed")
+        c.signal(signal.SIGKILL, c.members[1])
+        enough(time.monotonic() - began < 0.1, "the receipts may have been sent")
+        c.kill(c.members[1])
+        c.until("the elements", lambda: not link.call("blpop", "none", "0.2") and
+                link.pipeline(reads) == before)
+
+
+def once_without_faults(folder):
+    """Neither load, nor an orderly stop, nor a kill with --redeliver off repeats a job."""
+    count = 20000
+
+    def work(link):
+        return [int(job[1]) for job in iter(lambda: link.call("brpop", "jobs", 2), None)]
+
+    with Bundles(folder, "raft", 5, *SMALL) as c, concurrent.futures.ThreadPoolExecutor(40) as pool:
+        c.start(*c.members[:-1])
+        c.start(c.members[-1], more=["--redeliver", "off"])
+        c.settles(0)
+        link = connect(c, c.members[0])
+        done = pool.map(work, [connect(c, c.members[i % 2]) for i in range(40)])
+        for first in range(0, count, 20):
+            link.call("lpush", "jobs", *range(first, first + 20))
+        need(sorted(sum(done, [])) == list(range(count)), "jobs are lost or repeated")
+        for member, end in (c.members[1], c.terminate), (c.members[-1], c.kill):
+            says(link, "lpush jobs last", 1)
+            says(connect(c, member), "brpop jobs 0", [b"jobs", b"last"])
+            end(member)
+        for _ in range(REDELIVERY_S + 1):
+            says(link, "brpop jobs 1", None)
+
+
+if __name__ == "__main__":
+    stories.main([discovery, follows_members, outage, redelivery, once_without_faults])

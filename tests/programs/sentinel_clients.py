@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Libraries and job queues fail over by themselves. It needs deploy/setup.sh --programs.
+
+    sentinel_clients.py BUILD [fails_over,MODE,kill|freeze|cut[,PROGRAM...] | haproxy,MODE]...
+
+A job is the time of its creation, which its worker appends to a local file. The pauses are printed
+and not judged, since they depend on the machine's load.
+"""
+import contextlib
+import os
+import re
+import signal
+import sys
+import textwrap
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+from clusters import ROOT, stories
+from clusters.bundles import Bundles, host
+from clusters.checks import Skipped, need
+from clusters.programs import build, call, run
+from clusters.resp import Connection
+from stage import HERE, MEMORY, PYTHON, Stage
+import free_ports
+import modes
+
+UNSHARE = ["unshare", "--map-root-user", "--net"]
+ISOLATED = os.environ.get("OSKR_ISOLATED") == str(os.getpid())
+RUBY = str(HERE / "sentinel/jobs.rb")
+PROGRAMS = {"sidekiq": (["ruby", RUBY], ["sidekiq", "-r", RUBY]), **{
+    name: tuple([runner, str(HERE / "sentinel" / file), name, role] for role in ("produce", "work"))
+    for runner, file, names in [(PYTHON, "jobs_python.py", ["redis-py", "celery"]),
+                                ("node", "jobs.js", ["ioredis", "bullmq"])] for name in names}}
+
+
+@contextlib.contextmanager
+def cluster(folder: Path, mode: str, *options: str) -> Iterator[Bundles]:
+    """The leader is its first member."""
+    with Bundles(folder, mode, modes.find(build(), mode).replicas, *MEMORY, patient=False) as c:
+        c.start(*c.members, more=options)
+        c.settles(0)
+        leaders = c.until("a leader", c.leaders)
+        c.members.sort(key=lambda member: member not in leaders)
+        yield c
+
+
+@contextlib.contextmanager
+def failure(c: Bundles, fault: str) -> Iterator[None]:
+    """Of the first member. `cut` separates it from the others, but not from its clients."""
+    victim = c.members[0]
+    if fault == "kill":
+        c.kill(victim)
+        yield
+        c.start(victim)
+    elif fault == "freeze":
+        c.signal(signal.SIGSTOP, victim)
+        yield
+        c.signal(signal.SIGCONT, victim)
+    else:
+        if not ISOLATED:
+            raise Skipped("network namespaces are not permitted")
+        ports = ",".join(re.findall(rf":(\d+) .*pid={c.processes[victim].pid},", call("ss", "-uanp")))
+        call("nft", "add table inet cut; add chain inet cut in { type filter hook input priority 0; };"
+             f"add rule inet cut in udp sport {{ {ports} }} drop;"
+             f"add rule inet cut in udp dport {{ {ports} }} drop")
+        yield
+        call("nft", "delete table inet cut")
+    c.settles(0)
+
+
+def fails_over(folder: Path, mode: str, fault: str, *names: str) -> None:
+    """All clients use the leader's front end when it fails."""
+    names = names or tuple(PROGRAMS)
+    with cluster(folder, mode) as c, Stage(folder, mode) as stage:
+        def pauses(since: float) -> dict[str, float]:
+            """Until each program has finished a job that was created after that time."""
+            found: dict[str, float] = {}
+
+            def all_work() -> bool:
+                for name in names:
+                    if any(int(job) > since * 1e6 for job in stage.lines(f"{name}.finished")[-20:]):
+                        found.setdefault(name, round(time.time() - since, 1))
+                return len(found) == len(names)
+
+            try:
+                stage.until("new jobs", all_work, 40)
+            finally:
+                print(">>", found)
+            return found
+
+        for name in names:
+            for role, words in zip(("producer", "worker"), PROGRAMS[name]):
+                stage.run(f"{name}-{role}", words, ACKNOWLEDGED=f"{name}.acknowledged",
+                          SENTINELS=" ".join(str(c.redis[member]) for member in c.members),
+                          FINISHED=f"{name}.finished")
+        pauses(time.time())
+        pauses(time.time() + 1)
+        with failure(c, fault):
+            print(f"{mode}, {fault}: seconds until work resumes: {pauses(time.time())}")
+        pauses(time.time())
+        stage.kill(*(f"{name}-producer" for name in names))
+        for name in names:
+            jobs = set(stage.lines(f"{name}.acknowledged"))
+            stage.until(f"all jobs of {name}",
+                        lambda: jobs.issubset(stage.lines(f"{name}.finished")), 90)
+
+
+def haproxy(folder: Path, mode: str) -> None:
+    """The manual's configuration, with this cluster's addresses."""
+    page = (ROOT / "docs/redis/failover.md").read_text()
+    recipe = textwrap.dedent(re.findall(r"^    listen oskr\n(?:    .*\n)+", page, re.MULTILINE)[0])
+    port = free_ports.take()
+    with cluster(folder, mode, "--redeliver", "on") as c, Stage(folder, mode) as stage:
+        for name, member in zip("abc", c.members):
+            recipe = recipe.replace(f"{name}.example:6379", f"{host(c.redis[member])} port {member}")
+        Path("haproxy.cfg").write_text(recipe.replace("127.0.0.1:6379", host(port)))
+        stage.run("haproxy", ["haproxy", "-db", "-f", "haproxy.cfg"])
+
+        def connect(to_victim: bool) -> Connection | None:
+            with contextlib.suppress(ConnectionError):
+                link = Connection(port, 60)
+                if (int(link.call("config", "get", "port")[1]) == c.redis[c.members[0]]) == to_victim:
+                    return link
+            return None
+
+        for count, fault in enumerate(("kill", "freeze", "cut"), 1):
+            blocked = stage.until("the first member", lambda: connect(True))
+            with failure(c, fault):
+                began = time.monotonic()
+                with contextlib.suppress(ConnectionError):
+                    need(False, f"it is not closed: {blocked.call('brpop', 'jobs', 0)}")
+                link = stage.until("another member", lambda: connect(False))
+                need(link.call("incr", "faults") == count, "the count")
+                print(f">> {mode}, {fault}: {time.monotonic() - began:.1f} s")
+
+
+if __name__ == "__main__":
+    if ISOLATED:
+        call("ip", "link", "set", "lo", "up")
+    elif run(*UNSHARE, "true").returncode == 0:
+        os.environ["OSKR_ISOLATED"] = str(os.getpid())
+        os.execvp(UNSHARE[0], [*UNSHARE, sys.executable, "-B", *sys.argv])
+    stories.main([fails_over, haproxy], cases=[
+        *(f"fails_over,raft,{fault}" for fault in ("kill", "freeze", "cut")), "haproxy,raft"])

@@ -140,7 +140,7 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.shown = "$OSKR_CLUSTER, $OSKR_BUNDLE, . or bundles",
 	.help = "the cluster, with a client key that is not in use",
 	.valid = "a bundle or a cluster file; with --front-end also oskr-cluster's --data",
-	.programs = DUMPS},
+	.programs = DUMPS | 1 << VERB_UNLOCK},
     [VERB_VERIFY] = {.name = "verify",
 	.help = "only check that FILE is whole, and describe it",
 	.programs = 1 << VERB_BACKUP},
@@ -197,7 +197,7 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.min = 1000,
 	.max = 86400000,
 	.scale = 1000,
-	.programs = DUMPS},
+	.programs = DUMPS | 1 << VERB_UNLOCK},
     [VERB_COMMANDS] = {.name = "commands",
 	.argument = "FILE",
 	.help = "write the commands that give the keys marked < or ! their values in FIRST",
@@ -295,6 +295,9 @@ static const struct {
 	"    redis-cli --pipe < rescue.resp    # only if its values are to replace the cluster's\n"
 	"Then move DIR aside, and start the member on an empty directory.\n"
 	"Exit status of diff: 0 they are equal; 1 they differ; 2 a failure.\n"},
+    [VERB_UNLOCK] = {"unlock", "USER [OPTION...]",
+	"give a Redis user all permissions and a new password, and print that",
+	"\nFor an administrator who is locked out. The user is created if there is none.\n"},
 };
 
 const char *

@@ -23,6 +23,7 @@ enum verb {
 	VERB_IMPORT,
 	VERB_EXPORT,
 	VERB_DIFF,
+	VERB_UNLOCK,
 	VERB_COUNT
 };
 

@@ -39,7 +39,7 @@ struct assembler_config {
 	uint64_t nack_ns;	  /* optional: without progress until the first NACK, and the
 				     unit of the back-off, 1 to 16 times; 1 ms */
 	uint64_t stale_ns;	  /* optional: without progress until it may be evicted; 4 ms */
-	uint64_t expiry_ns;	  /* optional: from a message's first segment to its end; 1 s */
+	uint64_t expiry_ns;	  /* optional: for a whole message, extended by progress; 1 s */
 	/* Optional: bytes to which a burst's complete messages move, so that short ones do not
 	   each hold a buffer until the burst ends. */
 	uint32_t staging_size;

@@ -245,7 +245,7 @@ descriptions_tell(const struct local_words *words, bool docs, struct resp_text *
 		for (uint32_t k = 0; f != NULL && k <= subcommands_count(f); k++)
 			tell(f + k, text);
 		if (f == NULL && !docs)
-			resp_null_array(text);
+			resp_null(text);
 	}
 }
 

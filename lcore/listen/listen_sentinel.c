@@ -10,6 +10,7 @@
 enum { NUMBER_SIZE = 24, RUN_ID_SIZE = 41, ADDRESS_SIZE = DIRECTORY_HOST_SIZE_MAX + 8 };
 
 static const uint64_t LOOK_NS = 100000000;
+static const char channel[] = "+switch-master";
 
 /* A front end as clients are told of it. */
 struct instance {
@@ -158,7 +159,6 @@ listen_sentinel_answer(void *self, const struct local_words *words, struct resp_
 static void
 switch_announce(struct listen *l, uint64_t lost)
 {
-	static const char channel[] = "+switch-master";
 	const struct listen_directory *d = &l->directory;
 	struct command_argument rest = d->entries;
 	struct instance old = instance_of(&d->own, d->host, strlen(d->host));
@@ -189,9 +189,14 @@ void
 listen_sentinel_run(struct listen *l)
 {
 	struct listen_sentinel *s = &l->sentinel;
-	if (!s->used || l->now_ns < s->look_ns || l->now_ns < l->quorum.grace_ns)
+	if (l->now_ns < s->look_ns || l->now_ns < l->quorum.grace_ns)
 		return;
 	s->look_ns = l->now_ns + LOOK_NS;
+	/* Clients subscribe at all Sentinels, but ask only one. */
+	const struct command_argument name = {(const uint8_t *)channel, sizeof(channel) - 1};
+	s->used |= topics_find(&l->mail.topics, MAIL_CHANNEL, &name) != NULL;
+	if (!s->used)
+		return;
 	uint64_t voters = l->voters(l);
 	bool few = l->quorum.begun && (uint32_t)__builtin_popcountll(voters) < l->quorum.size;
 	if (listen_probe_stalled(l)) {

@@ -22,7 +22,8 @@ main(int argc, char **argv)
 	    [VERB_RESTORE] = command_restore,
 	    [VERB_IMPORT] = command_import,
 	    [VERB_EXPORT] = command_export,
-	    [VERB_DIFF] = command_diff};
+	    [VERB_DIFF] = command_diff,
+	    [VERB_UNLOCK] = command_unlock};
 	static struct program_state program;
 	static struct verb_line line;
 	struct config_error error;

@@ -19,7 +19,7 @@ RULES = """~a* ~b %R~* %W~* %R~a* %W~b* %RW~c allkeys resetkeys &a* &b allchanne
     +@all +@all -@all +@read +@write -@write -@dangerous +@keyspace -@slow +@fast -@blocking
     +@pubsub +@scripting +@connection -@admin +@stream -@sortedset +get -set +select|1 +client|id
     -client +config|get -xgroup|create '(+@all ~c &c)' '(+@read %R~b*)' clearselectors reset on off
-    >one <one nopass resetpass +nonsense +@nonsense %X~a #00 (+get"""
+    >one <one nopass resetpass +nonsense +@nonsense nonsense #00 (+get"""
 # K is a key or a channel.
 SHAPES = """set K v|set K v get|mset K v K v|mget K K|rename K K|copy K K|lmove K K left left
     |blpop K K 1|lmpop 2 K K left|blmpop 1 2 K K left|zunionstore K 2 K K|zinter 2 K K|select 1
@@ -102,8 +102,15 @@ def rules_match_redis(folder):
             info[0].decode() + " K" * (abs(info[1]) - 1) for info in redis.call("command")
             if info[0].decode() in own and not info[9] and "movablekeys" not in info[2]]
         shapes.sort()
+        for rules in "%R~* ~b", "%W~* ~b":
+            for link in store, redis:
+                says(link, f"acl setuser u reset +@all {rules}", "OK")
+            for shape in shapes + [shape.replace("K", "b", 1) for shape in shapes]:
+                mine, right = (link.call("acl", "dryrun", "u", *shape.split())
+                               for link in (store, redis))
+                need(mine == right, f"{shape}: {mine}, not {right}, for {rules}")
         granted = 0
-        for _ in range(150):
+        for _ in range(100):
             rules = ["acl", "setuser", "u", *draw.sample(shlex.split(RULES), 3)]
             mine, right = store.call(*rules), redis.call(*rules)
             # An error shows the hash of a password.
@@ -112,14 +119,14 @@ def rules_match_redis(folder):
                 continue
             listed = store.call("acl", "list")[1].split()
             need(redis.call("acl", "setuser", "copy", "reset", *listed[2:]) == "OK", str(listed))
-            for shape in draw.sample(shapes, 100):
+            for shape in draw.sample(shapes, 50):
                 words = [draw.choice(["a1", "b", "c"]) if w == "K" else w for w in shape.split()]
                 mine, right, copied = (link.call("acl", "dryrun", user, *words) for link, user in
                                        ((store, "u"), (redis, "u"), (redis, "copy")))
                 need((mine == "OK") == (right == "OK") == (copied == "OK"),
                      f"{words}: {mine}, not {right}, for {listed}")
                 granted += mine == "OK"
-        need(granted > 1000, f"only {granted} were granted")
+        need(granted > 500, f"only {granted} were granted")
 
 
 def sessions_match_redis(folder):
@@ -179,6 +186,9 @@ def replicated(folder):
         for port in restored, c.redis[c.members[1]]:
             got = ask(port, ["acl", "list"], ["get", "app:n"], password="root")
             need(got == [users, b"20"], got)
+        ask(restored, ["acl", "setuser", "default", "off", "-@all"], password="root")
+        password = oskr("unlock", "default", "--cluster", "new/clients").strip()
+        ask(restored, ["acl", "list"], password=password)
 
 
 def limits(folder):

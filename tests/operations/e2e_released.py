@@ -3,14 +3,17 @@
 """The bundles and directories that a release's members left at kill -9 open, and can be upgraded.
 
     e2e_released.py BUILD_OF_THE_RELEASE make,RELEASE,MODE       writes the fixture
+    e2e_released.py BUILD rolling,MODE[,OSKR]     upgrades from that program, or from 0.3.0 in git
 """
 from clusters import ROOT, stories
-from clusters.checks import PATIENCE_S, need
+from clusters.bundles import SMALL, Bundles
+from clusters.checks import PATIENCE_S, Skipped, need
 from clusters.processes import Group
-from clusters.programs import build, call
+from clusters.programs import build, call, program, run
 import free_ports
 import modes
 
+RELEASE = "b3e317d2"
 WRITES = 400  # of 20 kB: a snapshot, and a journal behind it
 
 
@@ -56,5 +59,53 @@ def opens(folder, release, mode):
         need(c.cli("llen", "list") == str(WRITES + 1) and c.cli("get", "first") == "epoch", "data")
 
 
+def release_build():
+    source = build() / RELEASE
+    if not (source / "build/build.ninja").exists():
+        source.mkdir(exist_ok=True)
+        if run("git", "-C", ROOT, "archive", "-o", source / "tar", RELEASE).returncode:
+            raise Skipped("this tree has no history")
+        call("tar", "-xf", "tar", cwd=source)
+        call("meson", "setup", "build", "--buildtype=release", cwd=source)
+    call("ninja", "-C", source / "build", "oskr", timeout=None)
+    return str(source / "build/oskr")
+
+
+def rolling(folder, mode, old=""):
+    """Each member has a client that counts. New commands work only after `oskr upgrade`."""
+    news = [("acl", "setuser", "app", "on", ">secret", "~*", "+get"),
+            ("config", "set", "notify-keyspace-events", "KEA"), ("setrange", "big", 2 << 20, "x")]
+    count = modes.find(build(), mode).replicas
+    with Bundles(folder, mode, count, *SMALL, oskr=old or release_build()) as c:
+        c.start(*c.members)
+        c.settles(0)
+        counters = {member: c.counter(member) for member in c.members}
+        everyone = list(counters.values())
+        c.program = program("oskr")
+        for member in c.members:
+            counters[member].end()
+            c.terminate(member)
+            c.start(member)
+            c.settles(0)
+            counters[member] = c.counter(member)
+            everyone.append(counters[member])
+            c.until("Sentinel", lambda: c.cli(member, "sentinel", "get-master-addr-by-name",
+                                              "mymaster").endswith(str(c.redis[member])))
+            for words in news:
+                need(c.cli(member, *words).startswith("ERR"), f"{words} works too early")
+            need(c.run("unlock", "app").returncode == 2, "oskr unlock works too early")
+        c.change("upgrade")
+        c.settles(1)
+        need([c.cli(c.members[0], *words) for words in news] == ["OK", "OK", "2097153"], "upgrade")
+        for counter in counters.values():
+            counter.end()
+        c.close()
+        c.start(*c.members)
+        c.settles(1)
+        for counter in everyone:
+            found = c.cli(c.members[-1], "--user", "app", "--pass", "secret", "get", counter.key)
+            need(found == str(counter.count), f"{found}, not {counter.count}")
+
+
 if __name__ == "__main__":
-    stories.main([make, opens], cases=["opens,0.3.0,raft", "opens,0.3.0,pbft"])
+    stories.main([make, opens, rolling], cases=["opens,0.3.0,raft", "opens,0.3.0,pbft"])

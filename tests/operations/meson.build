@@ -18,6 +18,7 @@ if once
     ['e2e_identity', '', 'e2e', []],
     ['e2e_ways_out', '', 'e2e', []],
     ['e2e_released', '', 'e2e', []],
+    ['e2e_released', '_rolling', 'long', ['rolling,raft', 'rolling,pbft']],
     ['e2e_identity', '_more', 'long', ['diverges,raft,leader', 'diverges,pbft,busy',
       'diverges,nopaxos', 'dispute', 'image_unnoticed,vr,gone', 'image_unnoticed,raft,epochs',
       'image_under_load,raft', 'volumes_missing,pbft', 'volumes_missing,unreplicated',

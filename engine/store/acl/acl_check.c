@@ -73,8 +73,10 @@ static uint8_t
 first_key_access(struct invocation call)
 {
 	bool sets = call.id == COMMAND_SET;
-	if (!sets && call.id != COMMAND_BITFIELD)
-		return call.facts->access[0];
+	if (!sets && call.id != COMMAND_BITFIELD) {
+		struct command_argument first = invocation_next(&call);
+		return facts_subcommand(call.facts, &first)->access[0];
+	}
 	for (uint32_t i = 1; call.words.left > 0; i++) {
 		struct command_argument word = invocation_next(&call);
 		if (sets ? i > 2 && store_is(&word, "GET")

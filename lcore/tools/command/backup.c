@@ -7,10 +7,12 @@
 #include <libgen.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "engine/resp/users.h"
 #include "lcore/host/data_epoch.h"
 #include "lcore/tools/command/command.h"
 #include "lcore/tools/command/console.h"
@@ -390,6 +392,28 @@ export_run(struct job *j)
 	return target_check(j, j->server) && state_copy(j) && target_load(j, "exported ");
 }
 
+static bool
+unlock_run(struct job *j)
+{
+	const struct users users = {.sha256 = notary_sha256};
+	struct dump_buffer answer = {0};
+	uint8_t seed[ACL_HASH_SIZE];
+	char password[ACL_HASH_SIZE + 1] = "";
+	char rule[1 + ACL_HASH_SIZE + 1] = "#";
+	if (getrandom(seed, sizeof(seed), 0) != sizeof(seed))
+		return dump_fail("the system has no randomness: try again");
+	users_hash(&users, (struct command_argument){seed, sizeof(seed)}, (uint8_t *)password);
+	users_hash(&users, dump_word(password), (uint8_t *)rule + 1);
+	bool fine = cluster_reach(j) &&
+		    reply_ask(j->cluster,
+			DUMP_COMMAND(0, dump_word("ACL"), dump_word("SETUSER"),
+			    dump_word(j->operand), dump_word("reset"), dump_word("on"),
+			    dump_word(rule), dump_word("~*"), dump_word("&*"), dump_word("+@all")),
+			&answer);
+	dump_free(&answer);
+	return fine && puts(password) >= 0;
+}
+
 static void
 job_close(struct job *j)
 {
@@ -453,4 +477,10 @@ int
 command_export(const struct verb_line *line)
 {
 	return job_run(line, export_run, "export 127.0.0.1:6379");
+}
+
+int
+command_unlock(const struct verb_line *line)
+{
+	return job_run(line, unlock_run, "unlock admin");
 }

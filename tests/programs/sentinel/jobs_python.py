@@ -5,6 +5,7 @@ import importlib
 import os
 import sys
 import time
+from typing import Any
 
 redis, celery = map(importlib.import_module, ("redis", "celery"))  # they have no type hints
 PORTS = list(map(int, os.environ["SENTINELS"].split()))
@@ -13,7 +14,7 @@ SENTINEL = {"socket_timeout": 0.5}
 
 app = celery.Celery(broker=";".join(f"sentinel://127.0.0.1:{port}" for port in PORTS))
 app.conf.broker_transport_options = {"master_name": "mymaster", "sentinel_kwargs": SENTINEL,
-                                     **TIMEOUTS}
+                                     "socket_timeout": 1}
 
 
 def append(variable: str, number: int) -> None:
@@ -21,7 +22,16 @@ def append(variable: str, number: int) -> None:
         file.write(f"{number}\n")
 
 
-note = app.task(name="note", lazy=False)(lambda number: append("FINISHED", number))
+def finish(number: int) -> None:
+    append("FINISHED", number)
+
+
+def watch(sender: Any, **_: object) -> None:
+    sender.timer.call_repeatedly(1, lambda: sender.connection.default_channel.queue_declare("celery"))
+
+
+importlib.import_module("celery.signals").worker_ready.connect(watch)
+note = app.task(name="note", lazy=False)(finish)
 
 
 def main(library: str, role: str) -> None:
@@ -34,7 +44,7 @@ def main(library: str, role: str) -> None:
         with contextlib.suppress(redis.RedisError, celery.exceptions.OperationalError):
             if role == "work":
                 while job := master.brpop("redis-py", 1):
-                    append("FINISHED", int(job[1]))
+                    finish(int(job[1]))
             elif note.delay(number) if library == "celery" else master.lpush("redis-py", number):
                 append("ACKNOWLEDGED", number)
         time.sleep(0.03)

@@ -9,15 +9,26 @@
 #include "engine/store/store_call.h"
 
 /* Stored rules refer to categories by their position. */
-#define FACTS_CATEGORIES(X)                                                                       \
-	X(KEYSPACE, "keyspace")                                                                   \
-	X(READ, "read")                                                                           \
-	X(WRITE, "write") X(SET, "set") X(SORTEDSET, "sortedset") X(LIST, "list") X(HASH, "hash") \
-	    X(STRING, "string") X(BITMAP, "bitmap") X(HYPERLOGLOG, "hyperloglog") X(GEO, "geo")   \
-		X(STREAM, "stream") X(PUBSUB, "pubsub") X(ADMIN, "admin") X(FAST, "fast")         \
-		    X(SLOW, "slow") X(BLOCKING, "blocking") X(DANGEROUS, "dangerous")             \
-			X(CONNECTION, "connection") X(TRANSACTION, "transaction")                 \
-			    X(SCRIPTING, "scripting")
+#define FACTS_CATEGORIES(X)           \
+	X(KEYSPACE, "keyspace")       \
+	X(READ, "read")               \
+	X(WRITE, "write")             \
+	X(SET, "set")                 \
+	X(SORTEDSET, "sortedset")     \
+	X(LIST, "list")               \
+	X(HASH, "hash")               \
+	X(STRING, "string")           \
+	X(BITMAP, "bitmap")           \
+	X(HYPERLOGLOG, "hyperloglog") \
+	X(GEO, "geo")                 \
+	X(STREAM, "stream")           \
+	X(PUBSUB, "pubsub")           \
+	X(ADMIN, "admin")             \
+	X(FAST, "fast")               \
+	X(SLOW, "slow")               \
+	X(BLOCKING, "blocking")       \
+	X(DANGEROUS, "dangerous")     \
+	X(CONNECTION, "connection") X(TRANSACTION, "transaction") X(SCRIPTING, "scripting")
 
 #define FACTS_ENUMERATOR(id, name) CATEGORY_##id,
 enum category { FACTS_CATEGORIES(FACTS_ENUMERATOR) CATEGORIES_COUNT };

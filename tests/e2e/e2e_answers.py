@@ -31,7 +31,7 @@ def match_redis(folder):
         for mine in store.call("command"):
             right = redis.call("command", "info", mine[0])[0]
             if right and not right[9]:
-                facts = [(info[1], "movablekeys" in info[2], set(info[6])) for info in (mine, right)]
+                facts = [(row[1], "movablekeys" in row[2], set(row[6])) for row in (mine, right)]
                 need(facts[0] == facts[1], f"{mine[0]}: {facts}")
         need("SET key value" in call("redis-cli", "-p", ports[0], "help", "set").replace(
             "\x1b[0m", "").replace("\x1b[90m", ""), "redis-cli shows no syntax")

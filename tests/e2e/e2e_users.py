@@ -114,7 +114,7 @@ def rules_match_redis(folder):
             rules = ["acl", "setuser", "u", *draw.sample(shlex.split(RULES), 3)]
             mine, right = store.call(*rules), redis.call(*rules)
             # An error shows the hash of a password.
-            need(mine == right or "'<one'" in right and "does not exist" in mine, f"{mine}: {right}")
+            need(mine == right or "'<one'" in right and "does not exist" in mine, (mine, right))
             if right != "OK":
                 continue
             listed = store.call("acl", "list")[1].split()

@@ -43,7 +43,8 @@ word_make(struct world *w, uint8_t *bytes)
 	    "IDX", "USAGE", "DB", "LOAD", "FLUSH", "LIST", "DELETE",
 	    "return redis.pcall(unpack(ARGV))", "redis.call('rpush', 'a', KEYS[1]) return KEYS",
 	    ("#!lua name=a\nredis.register_function('b', function(k) redis.call('set', k[1], 1) "
-	     "end)")};
+	     "end)"),
+	    "SETUSER", "DELUSER", "NEXT", "(~a", "+get)"};
 	uint32_t which = (uint32_t)fuzz_take(&w->in, 1);
 	if (which < sizeof(words) / sizeof(words[0]))
 		return (struct command_argument){
@@ -79,6 +80,7 @@ mail_shape(struct world *w, enum command_id id, struct command_argument *words, 
 		uint32_t which = fuzz_below(&w->in, 10);
 		struct mail_wait wait = {.mailbox = box.id,
 		    .waiter = waiter,
+		    .queued = waiter % 2 == 0 ? 0u : MAIL_REDELIVERS | box.slot,
 		    .ticket = fuzz_below(&w->in, 6),
 		    .command = which < 8 ? COMMAND_BLPOP + which : COMMAND_XREAD + which - 8};
 		memcpy(last, &wait, sizeof(wait));
@@ -89,6 +91,7 @@ mail_shape(struct world *w, enum command_id id, struct command_argument *words, 
 	uint32_t how = (uint32_t)fuzz_take(&w->in, 1);
 	collect = (struct mail_collect){
 	    box.id, how & 1 ? box.written : box.dropped, how / 2 % 3, how > 240};
+	waiter |= how / 8 % 2 * MAIL_DELIVERED;
 	topic[0] = (uint8_t)fuzz_below(&w->in, 3);
 	topic[4] = (uint8_t)fuzz_below(&w->in, MAIL_TOPICS);
 	topic[5] = (uint8_t) "ab*"[fuzz_below(&w->in, 3)];

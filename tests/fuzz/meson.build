@@ -25,6 +25,7 @@ fuzz_targets = [
   ['peer', [], [], crypto_deps],
   ['replica', [], [], crypto_deps],
   ['resp', [], [], crypto_deps],
+  ['acl', [], [], crypto_deps],
   ['script', [], [], []],
   ['segmenter', [], [], []],
   ['store', [], [], []],

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from clusters import ROOT, stories
 from clusters.bundles import Bundles, host
-from clusters.checks import Skipped, need
+from clusters.checks import PATIENCE_S, Skipped, need
 from clusters.programs import build, call, run
 from clusters.resp import Connection
 from stage import HERE, MEMORY, PYTHON, Stage
@@ -61,8 +61,10 @@ def failure(c: Bundles, fault: str) -> Iterator[None]:
     else:
         if not ISOLATED:
             raise Skipped("network namespaces are not permitted")
-        ports = ",".join(re.findall(rf":(\d+) .*pid={c.processes[victim].pid},", call("ss", "-uanp")))
-        call("nft", "add table inet cut; add chain inet cut in { type filter hook input priority 0; };"
+        sockets = call("ss", "-uanp")
+        ports = ",".join(re.findall(rf":(\d+) .*pid={c.processes[victim].pid},", sockets))
+        call("nft", "add table inet cut;"
+             "add chain inet cut in { type filter hook input priority 0; };"
              f"add rule inet cut in udp sport {{ {ports} }} drop;"
              f"add rule inet cut in udp dport {{ {ports} }} drop")
         yield
@@ -84,10 +86,7 @@ def fails_over(folder: Path, mode: str, fault: str, *names: str) -> None:
                         found.setdefault(name, round(time.time() - since, 1))
                 return len(found) == len(names)
 
-            try:
-                stage.until("new jobs", all_work, 40)
-            finally:
-                print(">>", found)
+            stage.until("new jobs", all_work, PATIENCE_S)
             return found
 
         for name in names:
@@ -104,7 +103,7 @@ def fails_over(folder: Path, mode: str, fault: str, *names: str) -> None:
         for name in names:
             jobs = set(stage.lines(f"{name}.acknowledged"))
             stage.until(f"all jobs of {name}",
-                        lambda: jobs.issubset(stage.lines(f"{name}.finished")), 90)
+                        lambda: jobs.issubset(stage.lines(f"{name}.finished")))
 
 
 def haproxy(folder: Path, mode: str) -> None:
@@ -114,14 +113,16 @@ def haproxy(folder: Path, mode: str) -> None:
     port = free_ports.take()
     with cluster(folder, mode, "--redeliver", "on") as c, Stage(folder, mode) as stage:
         for name, member in zip("abc", c.members):
-            recipe = recipe.replace(f"{name}.example:6379", f"{host(c.redis[member])} port {member}")
+            recipe = recipe.replace(f"{name}.example:6379",
+                                    f"{host(c.redis[member])} port {member}")
         Path("haproxy.cfg").write_text(recipe.replace("127.0.0.1:6379", host(port)))
         stage.run("haproxy", ["haproxy", "-db", "-f", "haproxy.cfg"])
 
         def connect(to_victim: bool) -> Connection | None:
             with contextlib.suppress(ConnectionError):
                 link = Connection(port, 60)
-                if (int(link.call("config", "get", "port")[1]) == c.redis[c.members[0]]) == to_victim:
+                reached = int(link.call("config", "get", "port")[1])
+                if (reached == c.redis[c.members[0]]) == to_victim:
                     return link
             return None
 
@@ -133,7 +134,7 @@ def haproxy(folder: Path, mode: str) -> None:
                     need(False, f"it is not closed: {blocked.call('brpop', 'jobs', 0)}")
                 link = stage.until("another member", lambda: connect(False))
                 need(link.call("incr", "faults") == count, "the count")
-                print(f">> {mode}, {fault}: {time.monotonic() - began:.1f} s")
+                print(f"{mode}, {fault}: {time.monotonic() - began:.1f} s")
 
 
 if __name__ == "__main__":

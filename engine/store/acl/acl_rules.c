@@ -232,6 +232,10 @@ selector_add(struct acl_draft *d, struct command_argument text)
 		if (end < text.size && text.bytes[end] != ' ')
 			continue;
 		struct command_argument word = {text.bytes + first, end - first};
+		/* In ACL LIST, and so in a backup, it would seem to end the selector. */
+		if (word.size > 0 && word.bytes[word.size - 1] == ')')
+			return "A rule inside a selector cannot end in ')': in a pattern, write "
+			       "'[)]'";
 		const char *error = word.size > 0 ? permission_apply(&selector, word) : NULL;
 		if (error != NULL)
 			return error;

@@ -34,10 +34,12 @@ packages_use+=(clang-tidy flake8 mypy)
 packages_use+=(bochs bochs-term vgabios)
 # Guests with emulated NICs (tests/nic.sh), and other Debian releases (tests/debian.sh).
 packages_use+=(qemu-system-x86 kmod mmdebstrap)
+# Emulated CPUs that lack instruction sets (tests/package.sh).
+packages_use+=(qemu-user)
 packages=("${packages_build[@]}" "${packages_packaging[@]}" "${packages_use[@]}")
 # Software written for Redis (tests/programs/, whose package.json names more).
 packages_programs=(python3-rq python3-celery python3-django python3-django-redis ruby-sidekiq
-	php-cli php-redis prometheus-redis-exporter curl nodejs)
+	php-cli php-redis prometheus-redis-exporter curl nodejs haproxy)
 # Some builds of nodejs include npm, and conflict with Debian's.
 command -v npm >/dev/null || packages_programs+=(npm)
 
@@ -98,12 +100,16 @@ packages_missing()
 	done
 }
 
-# The exporter is the one program with a service, which its package would start and enable.
-exporter_mask()
+# Masks the services that installing these packages would start and enable.
+services_mask()
 {
-	if ! command -v prometheus-redis-exporter >/dev/null && command -v systemctl >/dev/null; then
-		systemctl mask prometheus-redis-exporter.service
-	fi
+	command -v systemctl >/dev/null || return 0
+	local package
+	for package; do
+		case $package in
+		prometheus-redis-exporter | haproxy) systemctl mask "$package.service" ;;
+		esac
+	done
 }
 
 packages_install()
@@ -113,7 +119,7 @@ packages_install()
 	local apt=(apt-get -q -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300)
 	"${apt[@]}" update </dev/null ||
 		fail 1 "apt-get update failed: check the network and /etc/apt/sources.list"
-	! $with_programs || exporter_mask
+	services_mask "$@"
 	"${apt[@]}" install -y --no-install-recommends "$@" </dev/null ||
 		fail 1 "apt-get install failed: its message is above"
 }

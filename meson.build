@@ -31,7 +31,8 @@ configure_file(output: 'oskr_version.h',
   configuration: {'OSKR_VERSION': '"' + meson.project_version() + '"'})
 secp_dep = dependency('libsecp256k1')
 crypto_ssl_dep = dependency('libcrypto')
-imb_dep = cc.find_library('IPSec_MB', has_headers: 'intel-ipsec-mb.h', static: true)
+# Shared, because a static copy adds 12 MB to each program.
+imb_dep = cc.find_library('IPSec_MB', has_headers: 'intel-ipsec-mb.h')
 math_dep = cc.find_library('m')
 
 subdir('config')

@@ -42,7 +42,7 @@
       ansible.builtin.apt:
         # None has the version of its library in its name: Debian 12 and 13 have other ones.
         name: [dpdk, libdpdk-dev, libsecp256k1-dev, libjansson4, libmicrohttpd12, openssl,
-               libnuma1, python3]
+               libipsec-mb-dev, libnuma1, python3]
         install_recommends: false
         update_cache: true
         cache_valid_time: 86400

@@ -56,8 +56,7 @@ ROWS = (
 PLACES = (
     ("signatures",
      re.compile(r"libsecp256k1|avx2?intrin|(^|/)crypto/(curve/|ecdsa|signer|key_tables)")),
-    # IPsec-MB has no lines.
-    ("digests, MACs", re.compile(r"^[?]+$|libcrypto|[ew]mmintrin|(^|/)crypto/")),
+    ("digests, MACs", re.compile(r"^[?]+$|libIPSec_MB|libcrypto|[ew]mmintrin|(^|/)crypto/")),
     ("simulator", re.compile(r"(^|/)tests/")),
     ("protocol", re.compile(r"(^|/)protocols/")),
     ("parse, screen", re.compile(r"(^|/)engine/\w+/(message|claims)")),

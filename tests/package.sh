@@ -63,6 +63,29 @@ options_known()
 	done < <(sed -nE 's/^ +(-[[:alnum:]], )?(--[a-z][a-z0-9-]*).*/\2/p' "$place/help")
 }
 
+# On an emulated CPU, a program says in one line what is missing, and exits with status 2.
+cpu_refused()
+{
+	local program=$1 cpu=$2 missing=$3 said status=0
+	said=$(qemu-x86_64 -cpu "$cpu" "$program" --version 2>&1) || status=$?
+	[[ $status == 2 && $said == "oskr: this processor lacks $missing, "* && $said != *$'\n'* ]] ||
+		fail "$program on $cpu: exit status $status: $said"
+}
+
+# The compiled programs name what a CPU lacks. Stripped, and with their data files, they are what
+# the package installs.
+programs_check()
+{
+	local prefix=$1 program size_mib
+	for program in "$prefix"/bin/oskr{,-{client,cluster,data,kv,replica,sequencer,sim,switch,testbed}}; do
+		strip "$program"
+		cpu_refused "$program" qemu64 "ssse3 sse4_1 sse4_2 popcnt aes pclmulqdq"
+		cpu_refused "$program" Nehalem "aes pclmulqdq"
+	done
+	size_mib=$(du -cm --apparent-size "$prefix"/{bin,share} | awk 'END { print $1 }')
+	((size_mib < 40)) || fail "the package would install $size_mib MiB"
+}
+
 test_installed()
 {
 	local prefix file name unit
@@ -79,6 +102,7 @@ print(next(o["value"] for o in json.load(sys.stdin) if o["name"] == "prefix"))')
 		[[ -f $file ]] || fail "$name has no completion"
 		options_known "$prefix/bin/$name" "$prefix/share/man/man1/$name.1"
 	done
+	programs_check "$prefix"
 	"$prefix/bin/oskr-keygen" "$place/keys" 1 >/dev/null
 	unit=$prefix/lib/systemd/system/oskr-replica@.service
 	grep -q "^ExecStart=${prefix#"$place"}/bin/oskr-replica " "$unit" || fail "the unit's ExecStart"

@@ -16,7 +16,7 @@
 
 enum { REGISTER_B, REGISTER_C, REGISTER_D, REGISTERS_COUNT };
 
-/* One that the compiler was allowed to use, and the bit by which a processor says it has it. */
+/* An instruction set, and the bit by which a processor says it has it. */
 struct feature {
 	const char *name; /* as in /proc/cpuinfo */
 	uint32_t leaf;
@@ -25,19 +25,20 @@ struct feature {
 };
 
 /* Intel, "Software Developer's Manual", volume 2A, CPUID; AMD, volume 3, appendix E. */
-static const struct feature features[] = {
-#ifdef __SSE4_2__
+static const struct feature required[] = {
+    /* DPDK's libraries use these, whatever the build's -march. */
+    {"ssse3", 1, REGISTER_C, 9},
+    {"sse4_1", 1, REGISTER_C, 19},
     {"sse4_2", 1, REGISTER_C, 20},
-#endif
-#ifdef __POPCNT__
     {"popcnt", 1, REGISTER_C, 23},
-#endif
-#ifdef __AES__
+    /* MACs and encryption use these. */
     {"aes", 1, REGISTER_C, 25},
-#endif
-#ifdef __PCLMUL__
     {"pclmulqdq", 1, REGISTER_C, 1},
-#endif
+    {NULL, 0, 0, 0},
+};
+
+/* What the compiler was allowed to use besides. */
+static const struct feature compiled[] = {
 #ifdef __MOVBE__
     {"movbe", 1, REGISTER_C, 22},
 #endif
@@ -95,10 +96,14 @@ PLAIN static bool
 has(const struct feature *f)
 {
 	uint32_t unused;
+	uint32_t leaf_max;
 	uint32_t registers[REGISTERS_COUNT] = {0, 0, 0};
-	return __get_cpuid_count(f->leaf, 0, &unused, &registers[REGISTER_B],
-		   &registers[REGISTER_C], &registers[REGISTER_D]) != 0 &&
-	       (registers[f->where] & 1u << f->bit) != 0;
+	/* Macros only: the functions of cpuid.h are compiled with the build's -march. */
+	__cpuid(f->leaf & 0x80000000u, leaf_max, registers[REGISTER_B], registers[REGISTER_C],
+	    registers[REGISTER_D]);
+	__cpuid_count(f->leaf, 0, unused, registers[REGISTER_B], registers[REGISTER_C],
+	    registers[REGISTER_D]);
+	return f->leaf <= leaf_max && (registers[f->where] & 1u << f->bit) != 0;
 }
 
 PLAIN static void
@@ -111,20 +116,31 @@ say(const char *text)
 		return;
 }
 
-PLAIN __attribute__((constructor(101))) void
-launch_cpu_check(void)
+/* Exits, after one line that ends in `remedy`, if the processor lacks any of `features`. */
+PLAIN static void
+demand(const struct feature *features, const char *remedy)
 {
 	bool lacks = false;
 	for (const struct feature *f = features; f->name != NULL; f++) {
 		if (has(f))
 			continue;
-		say(lacks ? " " : "oskr: this program was built for a processor that has ");
+		say(lacks ? " " : "oskr: this processor lacks ");
 		say(f->name);
 		lacks = true;
 	}
 	if (!lacks)
 		return;
-	say(", which this one lacks: build it here, or for many with "
-	    "meson setup -Dmarch=x86-64-v2\n");
+	say(remedy);
 	_exit(LAUNCH_EXIT_STATUS);
 }
+
+PLAIN void
+launch_cpu_check(void)
+{
+	demand(required, ", which oskr needs; in a virtual machine, choose a newer CPU model\n");
+	demand(compiled, ", which this build uses; build it here, or with -Dmarch=corei7\n");
+}
+
+/* A constructor would be too late: those of DPDK's shared libraries run first, and use SSE4. */
+static void (*const check_first)(void)
+    __attribute__((section(".preinit_array"), used)) = launch_cpu_check;

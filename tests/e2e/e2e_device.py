@@ -259,7 +259,7 @@ def processor_is_named(folder: Path) -> None:
         raise Skipped("no valgrind here")
     done = subprocess.run(["valgrind", "-q", "--tool=none", program("oskr-cluster"),
                            "--version"], capture_output=True, text=True, timeout=120, check=False)
-    lacks = re.search("processor that has ([a-z0-9_ ]+), which this one lacks", done.stderr)
+    lacks = re.search("processor lacks ([a-z0-9_ ]+), which this build uses", done.stderr)
     with open("/proc/cpuinfo", encoding="utf-8") as file:
         here = set(file.read().split())
     names = lacks.group(1).split() if done.returncode == 2 and lacks else []

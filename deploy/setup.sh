@@ -42,6 +42,8 @@ packages_programs=(python3-rq python3-celery python3-django python3-django-redis
 	php-cli php-redis prometheus-redis-exporter curl nodejs haproxy)
 # Some builds of nodejs include npm, and conflict with Debian's.
 command -v npm >/dev/null || packages_programs+=(npm)
+# For the Helm chart's test (tests/helm/), from conda-forge: Debian has no helm or kube-apiserver.
+packages_conda=(kubernetes-helm kubernetes-server kubernetes-client etcd)
 
 # 1 GiB in pages of 2 MiB: the memory pools of a cluster, with room to spare.
 hugepage_count_wanted=512
@@ -52,11 +54,12 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]:-.}")" && pwd)
 check_only=false
 take_hugepages=true
 with_programs=false
+with_helm=false
 
 usage()
 {
 	cat <<-END
-	Usage: deploy/setup.sh [--check] [--no-hugepages] [--packaging | --host] [--programs]
+	Usage: deploy/setup.sh [--check] [--no-hugepages] [--packaging | --host] [--programs] [--helm]
 
 	Installs what oskr needs on Debian 12 or 13 and, as root, takes $hugepage_count_wanted hugepages of
 	2 MiB (until the next boot; a larger number already there is left alone).
@@ -68,9 +71,11 @@ usage()
 	  --host           only what a host of an experiment needs, and no hugepages
 	  --programs       also the job queues and libraries that tests/run.sh --long
 	                   tries, from apt and npm; none is started as a service
+	  --helm           also bubblewrap and, if micromamba is installed, helm and
+	                   Kubernetes from conda-forge, in build-kubernetes/
 	  -h, --help       this text
 
-	Exit status: 0 all packages are there; 1 apt or npm failed; 2 packages are missing
+	Exit status: 0 all packages are there; 1 an installer failed; 2 packages are missing
 	and may not be installed (--check, or not root), or a bad option.
 	END
 }
@@ -131,6 +136,7 @@ packages_provide()
 	fi
 	local missing remedy=
 	! $with_programs || remedy=" --programs"
+	! $with_helm || remedy+=" --helm"
 	mapfile -t missing < <(packages_missing)
 	if ((${#missing[@]} == 0)); then
 		say "all ${#packages[@]} packages are there"
@@ -154,6 +160,22 @@ modules_provide()
 			fail 1 "npm install failed: its message is above"
 	fi
 	say "all npm modules are there"
+}
+
+kubernetes_provide()
+{
+	local prefix=${here%/*}/build-kubernetes
+	local tools=(helm kubectl etcd kube-apiserver kube-controller-manager)
+	if (PATH=$prefix/bin:$PATH && hash "${tools[@]}" 2>/dev/null); then
+		say "helm and Kubernetes are there"
+	elif $check_only; then
+		fail 2 "helm or Kubernetes is missing; run: $here/setup.sh --helm"
+	elif command -v micromamba >/dev/null; then
+		micromamba create -qy -p "$prefix" --override-channels -c conda-forge \
+			"${packages_conda[@]}" </dev/null || fail 1 "micromamba failed: its message is above"
+	else
+		say "the chart's test will be skipped: install micromamba, or ${tools[*]}"
+	fi
 }
 
 hugepages_describe()
@@ -214,6 +236,7 @@ while (($# > 0)); do
 		take_hugepages=false
 		;;
 	--programs) with_programs=true ;;
+	--helm) with_helm=true ;;
 	-h | --help)
 		usage
 		exit 0
@@ -224,6 +247,8 @@ while (($# > 0)); do
 done
 
 ! $with_programs || packages+=("${packages_programs[@]}")
+! $with_helm || packages+=(bubblewrap)
 packages_provide
+! $with_helm || kubernetes_provide
 ! $with_programs || modules_provide
 hugepages_provide

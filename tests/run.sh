@@ -9,7 +9,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # Each part is a function part_NAME. They run in this order.
 parts_first=(style suites)
 parts_ci=(suites_ci installed asan soak nic lint)
-parts_long=(suites_long scripts nic_long asan_long tsan clang avx512 instructions quickstart)
+parts_long=(suites_long scripts helm nic_long asan_long tsan clang avx512 instructions quickstart)
 
 parts=("${parts_first[@]}")
 only=()
@@ -211,6 +211,12 @@ part_scripts()
 	step scripts tests/scripts.sh
 }
 
+part_helm()
+{
+	step "Helm chart: build" ninja -C build-gcc oskr &&
+		step "Helm chart" tests/helm/helm_stories.py build-gcc
+}
+
 part_lint()
 {
 	step "lint of newer files" job_end lint
@@ -306,6 +312,7 @@ done
 say "set-up"
 setup_options=()
 ! has_part suites_long || setup_options=(--programs)
+! has_part helm || setup_options+=(--helm)
 deploy/setup.sh "${setup_options[@]}" </dev/null
 
 counts=$(mktemp)

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+{{- if not (or .Values.passwordSecret .Values.tls.clientCertificates) }}
+{{- fail "set passwordSecret or tls.clientCertificates" }}
+{{- end }}
+{{- if and .Values.tls.clientCertificates (not .Values.tls.secret) }}
+{{- fail "tls.clientCertificates needs tls.secret" }}
+{{- end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{ include "oskr.labels" . }}
+spec:
+  replicas: {{ .Values.members }}
+  serviceName: {{ .Release.Name }}-members
+  # No member is ready without a quorum, so none may wait for another to be ready.
+  podManagementPolicy: Parallel
+  updateStrategy: {type: RollingUpdate}
+  selector:
+    matchLabels: {{ include "oskr.labels" . }}
+  template:
+    metadata:
+      labels: {{ include "oskr.labels" . }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      {{- include "oskr.pod" . | nindent 6 }}
+      automountServiceAccountToken: false
+      {{- with .Values.topologyKey }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: {{ quote . }}
+              labelSelector:
+                matchLabels: {{ include "oskr.labels" $ }}
+      {{- end }}
+      initContainers:
+        - name: prepare
+          {{- include "oskr.container" . | nindent 10 }}
+          resources: {{ toJson .Values.resources }}
+          command:
+            - sh
+            - -c
+            - |
+              {{- .Files.Get "files/prepare.sh" | trim | nindent 14 }}
+          env:
+            {{- include "oskr.identity" . | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/oskr}
+            - {name: bundle, mountPath: /etc/oskr/bundle}
+            {{- range until (int .Values.members) }}
+            - {name: member-{{ . }}, mountPath: /secrets/{{ . }}, readOnly: true}
+            {{- end }}
+      containers:
+        - name: oskr
+          {{- include "oskr.container" . | nindent 10 }}
+          resources: {{ toJson .Values.resources }}
+          command: [sh, -c, 'exec oskr start "$@" --bootstrap "${BOOTSTRAP:-never}"', sh]
+          args:
+            - /etc/oskr/bundle
+            - --data=/var/lib/oskr/data
+            - --state=/tmp/ran
+            - --listen=0.0.0.0:6379
+            - --advertise=$(MEMBER_HOST):6379
+            - {{ print "--sentinel-name=" .Values.sentinelName | quote }}
+            {{- if .Values.passwordSecret }}
+            - --requirepass-file=/etc/oskr/password/password
+            {{- end }}
+            {{- if .Values.tls.secret }}
+            - --tls-cert=/etc/oskr/tls/tls.crt
+            - --tls-key=/etc/oskr/tls/tls.key
+            {{- end }}
+            {{- if .Values.tls.clientCertificates }}
+            - --tls-ca=/etc/oskr/tls/ca.crt
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            {{- include "oskr.identity" . | nindent 12 }}
+            - name: BOOTSTRAP
+              valueFrom:
+                configMapKeyRef: {name: {{ .Release.Name }}-bootstrap, key: when, optional: true}
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: http, containerPort: 7000}
+            - {name: peer, containerPort: 7100}
+          # Opening the data does not fail /livez, however long it takes.
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 6
+          readinessProbe:
+            exec:
+              command:
+                - python3
+                - -ISc
+                - |
+                  {{- .Files.Get "files/pod_ready.py" | trim | nindent 18 }}
+            periodSeconds: 2
+            timeoutSeconds: 3
+            failureThreshold: 2
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/oskr}
+            - {name: bundle, mountPath: /etc/oskr/bundle, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+            {{- if .Values.passwordSecret }}
+            - {name: password, mountPath: /etc/oskr/password, readOnly: true}
+            {{- end }}
+            {{- if .Values.tls.secret }}
+            - {name: tls, mountPath: /etc/oskr/tls, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: bundle, emptyDir: {medium: Memory}}
+        - {name: tmp, emptyDir: {}}
+        {{- range until (int .Values.members) }}
+        - name: member-{{ . }}
+          secret: {secretName: {{ $.Release.Name }}-member-{{ . }}, defaultMode: 0440}
+        {{- end }}
+        {{- with .Values.passwordSecret }}
+        - name: password
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
+        {{- with .Values.tls.secret }}
+        - name: tls
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ quote .Values.storage.size }}}}
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}

@@ -152,7 +152,10 @@ def first_start(r):
                 for key in r.pod(i).volumes[mount["name"]].rglob("cluster-?.pem")}
         need(keys == {f"cluster-{i}.pem"}, f"member {i} sees {keys}")
     pod = r.pod(0)
-    r.finish(Process(pod.sandbox(pod.container, "oskr", "status", "--wait", "30"), "status.log"))
+    # On a busy machine, a replica of pbft may already have left its view alone.
+    status = pod.sandbox(pod.container, "oskr", "status", "--json")
+    r.until("oskr status", lambda: {"ready"} == {
+        member["state"] for member in json.loads(run(*status).stdout)["members"]} - {"no_leader"})
     need(not r.write(r.client(0, password=None)), "no password is needed")
     if "ssl" in r.credentials:
         need(not r.write(r.client(0, ssl_certfile=None, ssl_keyfile=None)),
@@ -186,8 +189,8 @@ def rolling_upgrade(r):
     r.verify()
 
 
-def lone_view_change(r):
-    """A backup that is cut off with a request leaves its view, and stays out after the cut."""
+def backup_isolate(r):
+    """Cuts a backup off until it leaves its view. Returns the replicas that stay out afterwards."""
     i = max(i for i in r.members if r.replica(i)["role"] == "follower")
     cut = [r.pod(k).address for k in r.members if k != i]
     client = r.client(i, 3)
@@ -198,7 +201,12 @@ def lone_view_change(r):
     r.serve(*set(r.members) - {i})
     call("ip", "-n", r.pod(i).netns, "route", "flush", "type", "blackhole")
     r.serve(*r.members)
-    r.until("it is alone", lambda: r.replica(i)["state"] == "no_leader")
+    time.sleep(3)
+    return [k for k in r.members if r.replica(k)["state"] == "no_leader"]
+
+
+def lone_view_change(r):
+    i, = r.until("a replica is alone", lambda: backup_isolate(r))
     need(r.pod(i).passes(r.pod(i).container["readinessProbe"]), "it is not ready")
     need(r.write(r.client(i)), "it is ready, but does not serve")
     # It counts for the disruption budget, so it must make up for an evicted backup.

@@ -477,6 +477,7 @@ take_change(struct dialog *d, const struct dialog_server *server, struct turn *t
 	if (!turn_empty(turn))
 		return false;
 	d->login.changes = true;
+	d->login.restores = d->login.rules.size == 0 && strcmp(d->name, COMMANDS_LOADER_NAME) == 0;
 	if (d->multi)
 		return queue_store(d, server, turn, COMMAND_ACL,
 		    &(struct local_words){change.words, words->count});

@@ -64,7 +64,7 @@ struct dialog_server {
 	uint32_t password_size;			    /* 0: none is asked for */
 	struct users users;
 	struct dialog_calls *calls; /* NULL: they are not counted */
-	uint64_t now_ms;
+	uint64_t now_ns;
 	const struct dialog_setting *settings;
 	uint32_t settings_count;
 	struct slowlog *slowlog; /* NULL: nothing is noted */
@@ -170,6 +170,7 @@ enum local_flags {
 	LOCAL_NEVER_QUEUED = 1 << 2, /* has no place in a transaction */
 	LOCAL_STRANGERS = 1 << 3,    /* needs no password */
 	LOCAL_SUBCOMMANDS = 1 << 4,  /* whose arity is checked too */
+	LOCAL_HARMLESS = 1 << 5,     /* an outdated copy of the users may allow it */
 	LOCAL_SUBSCRIBES = 1 << 6,   /* changes subscriptions: dialog_wait.h */
 	LOCAL_SUBSCRIBERS = 1 << 7,  /* a subscriber may send it in RESP2 */
 };

@@ -146,8 +146,9 @@ kill_answer(struct dialog *d, const struct dialog_server *server, const struct l
 		if (!right)
 			break;
 		if (local_is(kind, "id")) {
-			victims.id = strtoull(value, NULL, 10);
-			right &= victims.id > 0;
+			int64_t id = 0;
+			right = store_integer(word->bytes, word->size, &id) && id > 0;
+			victims.id = (uint64_t)id;
 		} else if (local_is(kind, "addr")) {
 			memcpy(address, value, sizeof(address));
 			victims.address = address;

@@ -221,7 +221,7 @@ log_tell(
 		count = count < 0 ? 0 : count > log->count ? log->count : count;
 		resp_array(text, (uint32_t)count);
 		for (uint32_t i = 0; i < count; i++)
-			denial_tell(&log->entries[log->order[i]], server->now_ms, text);
+			denial_tell(&log->entries[log->order[i]], server->now_ns / 1000000, text);
 	}
 }
 

@@ -27,21 +27,31 @@ large_refuse(struct dialog *d, const struct dialog_server *server, struct turn *
 	d->spoilt |= d->multi;
 }
 
-/* Does the answer depend on the present users or directory, or show other users' connections? */
+/*
+ * Must the copy of the users be renewed first? The store guards its own commands. Local ones wait,
+ * unless they are LOCAL_HARMLESS. Where no user has ever been set, only administrative ones do.
+ */
 static bool
 needs_users(struct dialog *d, const struct dialog_server *server, const struct local_words *words)
 {
 	const struct command_argument *name = &words->list[0];
+	bool client = local_is(name, "client") && words->count > 1;
+	d->lists_clients = client && local_is(name + 1, "list");
 	if (server->users.stale || d->denied)
 		return true;
-	if ((local_is(name, "auth") || local_is(name, "hello")) && login_is_doubtful(server, words))
-		return true;
+	if (local_is(name, "auth") || local_is(name, "hello"))
+		return login_is_doubtful(server, words);
 	if (!d->authentic)
 		return server->password_size == 0;
-	if (!local_is(name, "client") || words->count == 1)
-		return local_is(name, "acl") || local_is(name, "slowlog");
-	d->lists_clients = local_is(name + 1, "list");
-	return d->lists_clients || local_is(name + 1, "kill") || local_is(name + 1, "unblock");
+	const char *text = (const char *)name->bytes;
+	if (server->users.generation != 0 && command_find(text, name->size) == COMMAND_NONE) {
+		const struct local_command *local = local_find(text, name->size);
+		return local != NULL && (local->flags & (LOCAL_HARMLESS | LOCAL_STRANGERS)) == 0;
+	}
+	if (client)
+		return d->lists_clients || local_is(name + 1, "kill") ||
+		       local_is(name + 1, "unblock");
+	return local_is(name, "acl") || local_is(name, "slowlog") || local_is(name, "config");
 }
 
 /* False: it must be offered again. */
@@ -51,7 +61,7 @@ command_offer(struct dialog *d, const struct dialog_server *server, struct turn 
 {
 	const struct local_words words = {server->words, command->count};
 	d->denied = d->login.rules.size > 0 && login_check(d, &words).denial != ACL_GRANTED;
-	if (server->fetches_usage && d->usage < DIALOG_USAGE_READY && !command->rewritten &&
+	if (server->fetches_usage && d->usage < DIALOG_USAGE_READY &&
 	    ((server->users.enabled && needs_users(d, server, &words)) ||
 		(d->authentic && local_needs_usage(&words)))) {
 		/* The figures must include what the connection's earlier commands did. */
@@ -60,8 +70,8 @@ command_offer(struct dialog *d, const struct dialog_server *server, struct turn 
 		return false;
 	}
 	bool current = d->usage == DIALOG_USAGE_CURRENT;
-	d->usage = DIALOG_USAGE_STALE;
 	bool taken = dialog_take(d, server, turn, words.list, words.count);
+	d->usage = DIALOG_USAGE_STALE;
 	d->login.confirmed |= current && d->authentic;
 	return taken;
 }
@@ -74,7 +84,7 @@ is_open(const struct dialog *d, const struct turn *turn, uint8_t next)
 	/* The rest of a script's room is for one more answer, or error, of any size. */
 	if (turn->ended || turn->script_size > TURN_SIZE_WANTED)
 		return false;
-	/* What a person types is changed when it is read, and cannot come again. */
+	/* What a person types begins a turn. */
 	return next == '*' || !begins || turn_empty(turn);
 }
 

@@ -293,13 +293,13 @@ enum { SUBSCRIBING = LOCAL_ALONE | LOCAL_NEVER_QUEUED | LOCAL_SUBSCRIBES | LOCAL
 
 /* Without a function: dialog.c's, for they work on the transaction. */
 const struct local_command local_commands[] = {
-    {"PING", -1, LOCAL_SUBSCRIBERS, ping},
-    {"ECHO", 2, 0, echo},
-    {"MULTI", 1, 0, NULL},
-    {"EXEC", 1, 0, NULL},
-    {"DISCARD", 1, 0, NULL},
-    {"WATCH", -2, 0, NULL},
-    {"UNWATCH", 1, 0, unwatch},
+    {"PING", -1, LOCAL_SUBSCRIBERS | LOCAL_HARMLESS, ping},
+    {"ECHO", 2, LOCAL_HARMLESS, echo},
+    {"MULTI", 1, LOCAL_HARMLESS, NULL},
+    {"EXEC", 1, LOCAL_HARMLESS, NULL},
+    {"DISCARD", 1, LOCAL_HARMLESS, NULL},
+    {"WATCH", -2, LOCAL_HARMLESS, NULL},
+    {"UNWATCH", 1, LOCAL_HARMLESS, unwatch},
     {"SELECT", 2, 0, select_},
     {"AUTH", -2, LOCAL_ALONE | LOCAL_STRANGERS, auth},
     {"HELLO", -1, LOCAL_ALONE | LOCAL_NEVER_QUEUED | LOCAL_STRANGERS, hello},
@@ -316,9 +316,9 @@ const struct local_command local_commands[] = {
     {"CONFIG", -2, 0, about_config},
     {"INFO", -1, 0, info},
     {"SLOWLOG", -2, 0, slowlog_answer},
-    {"WAIT", 3, 0, wait_},
+    {"WAIT", 3, LOCAL_HARMLESS, wait_},
     {"ACL", -2, LOCAL_SUBCOMMANDS, users_answer},
-    {"ROLE", 1, 0, role},
+    {"ROLE", 1, LOCAL_HARMLESS, role},
     {"SENTINEL", -2, LOCAL_SUBCOMMANDS, sentinel},
     {NULL, 0, 0, NULL},
 };

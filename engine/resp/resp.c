@@ -116,15 +116,22 @@ inline_read(struct resp_reader *r, uint8_t *bytes, uint32_t size, struct command
 		return RESP_PART;
 	}
 	command->size = (uint32_t)(end - bytes) + 1;
-	command->rewritten =
-	    memchr(bytes, '"', command->size) != NULL || memchr(bytes, '\'', command->size) != NULL;
+	/* A command may be read again, so quotes are undone in a copy, behind the line's words. */
+	if (memchr(bytes, '"', command->size) != NULL ||
+	    memchr(bytes, '\'', command->size) != NULL) {
+		static_assert(RESP_WORDS_MAX >= 2 * RESP_INLINE_SIZE_MAX, "both fit");
+		if (command->size > RESP_INLINE_SIZE_MAX * sizeof(*words))
+			return wrong(command, "too big inline request");
+		bytes = memcpy(words + RESP_INLINE_SIZE_MAX, bytes, command->size);
+		end = bytes + command->size - 1;
+	}
 	*r = (struct resp_reader){0};
 	for (uint8_t *at = bytes; at < end;) {
 		if (isspace(*at)) {
 			at++;
 			continue;
 		}
-		if (command->count == RESP_WORDS_MAX)
+		if (command->count == RESP_INLINE_SIZE_MAX)
 			return wrong(command, "too many words");
 		at = word_read(at, end, &words[command->count++]);
 		if (at == NULL)

@@ -49,7 +49,6 @@ struct resp_reader {
 struct resp_command {
 	uint32_t size;		     /* bytes that are done with, whatever the status */
 	uint32_t count;		     /* words */
-	bool rewritten;		     /* quotes were undone in place: it cannot be read again */
 	char error[RESP_ERROR_SIZE]; /* of RESP_WRONG */
 	/* The first word, in the one call that finds a command too large; else empty. */
 	struct command_argument skipped;
@@ -57,7 +56,7 @@ struct resp_command {
 
 /*
  * Reads the next command of at most `size_max` bytes. `words` has room for RESP_WORDS_MAX and
- * then points into `bytes`, where quotes that a person typed are undone in place. After
+ * then points into `bytes`, or into its own unused part if a person has typed quotes. After
  * RESP_PART the same bytes must come again, without those that are done with, and more.
  */
 enum resp_status resp_read(struct resp_reader *r, uint8_t *bytes, uint32_t size, uint32_t size_max,

@@ -113,7 +113,9 @@ login_review(struct dialog *d, const struct dialog_server *server)
 	const struct subscription *s;
 	if (!serial_find(&server->users, d->login.serial, &walk))
 		return false;
-	d->login.rules = acl_is_unrestricted(walk.user) ? (struct command_argument){0} : walk.user;
+	d->login.rules = d->login.restores || acl_is_unrestricted(walk.user)
+			     ? (struct command_argument){0}
+			     : walk.user;
 	d->authentic = d->login.confirmed || admits(server, &walk, &d->login);
 	LIST_FOREACH(s, &d->subscriber.all, subscriber_link)
 	{
@@ -128,7 +130,7 @@ login_review(struct dialog *d, const struct dialog_server *server)
 void
 login_reset(struct dialog *d, const struct dialog_server *server)
 {
-	d->login = (struct login){.serial = ACL_DEFAULT};
+	d->login = (struct login){.serial = ACL_DEFAULT, .since_ns = server->now_ns};
 	(void)login_review(d, server);
 }
 
@@ -136,7 +138,7 @@ static bool
 login_make(const struct dialog_server *server, const struct command_argument *name,
     const struct command_argument *password, struct users_walk *walk, struct login *login)
 {
-	*login = (struct login){.has_password = true};
+	*login = (struct login){.has_password = true, .since_ns = server->now_ns};
 	users_hash(&server->users, *password, login->hash);
 	bool found = name != NULL ? users_find(&server->users, *name, walk)
 				  : serial_find(&server->users, ACL_DEFAULT, walk);
@@ -151,7 +153,12 @@ login_try(struct dialog *d, const struct dialog_server *server, const struct com
 	struct users_walk walk;
 	struct login login;
 	bool right = login_make(server, name, password, &walk, &login);
-	if (name == NULL && is_open(server, &walk)) {
+	bool needless = name == NULL && is_open(server, &walk);
+	if ((needless || !right) && server->users.enabled && d->usage == DIALOG_USAGE_READY) {
+		resp_line(text, "-NOQUORUM not executed: the replicas have not sent the users");
+		return false;
+	}
+	if (needless) {
 		resp_line(text, "-ERR AUTH <password> called without any password configured for "
 				"the default user. Are you sure your configuration is correct?");
 		return false;
@@ -160,8 +167,6 @@ login_try(struct dialog *d, const struct dialog_server *server, const struct com
 		login.changes = d->login.changes;
 		d->login = login;
 		d->leaving |= !login_review(d, server);
-	} else if (server->users.enabled && !server->users.known) {
-		resp_line(text, "-NOQUORUM not executed: the replicas have not sent the users yet");
 	} else {
 		login_log(d, server,
 		    &(struct acl_verdict){ACL_NO_LOGIN, {(const uint8_t *)"AUTH", 4}},
@@ -215,8 +220,10 @@ login_log(const struct dialog *d, const struct dialog_server *server,
     const struct acl_verdict *verdict, struct command_argument user)
 {
 	struct users_log *log = server->users.log;
-	struct users_denial entry = {
-	    .count = 1, .time_ms = server->now_ms, .reason = verdict->denial, .multi = d->multi};
+	struct users_denial entry = {.count = 1,
+	    .time_ms = server->now_ns / 1000000,
+	    .reason = verdict->denial,
+	    .multi = d->multi};
 	struct resp_text client = {
 	    .bytes = (uint8_t *)entry.client, .capacity = sizeof(entry.client) - 1};
 	uint32_t at = 0;

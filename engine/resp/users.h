@@ -37,6 +37,7 @@ struct users {
 	bool enabled;		       /* the store's version has users */
 	bool known;		       /* the store has sent the table */
 	bool stale;		       /* it is known to be outdated */
+	uint64_t confirmed_ns;	       /* it was current at this time */
 	struct users_log *log;	       /* NULL: nothing is noted */
 	void (*sha256)(const void *data, size_t size, uint8_t *digest32);
 	bool (*random)(uint8_t *bytes, uint32_t size);
@@ -44,7 +45,9 @@ struct users {
 
 struct login {
 	struct command_argument rules; /* in the table; empty if the user may do everything */
+	uint64_t since_ns;
 	uint32_t serial;
+	bool restores;	   /* a backup, whose users must not lock it out */
 	bool confirmed;	   /* later changes of passwords do not end it */
 	bool has_password; /* else it is the default user's implicit login */
 	bool changes;	   /* its next operation may change users */

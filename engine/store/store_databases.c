@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commands on whole databases, and MOVE. The executor's core. */
-#include "engine/kv/kv_waits.h"
+#include "engine/store/mail/store_mail.h"
 #include "engine/store/store_call.h"
 #include "engine/store/store_commands.h"
 
@@ -73,6 +73,7 @@ store_swapdb(struct store_call *c)
 		store_space_error(c);
 		return;
 	}
+	redeliver_follow(c, (uint32_t)numbers[0], (uint32_t)numbers[1]);
 	kv_waits_rouse(c->store);
 	answer_ok(&c->answer);
 }
@@ -95,6 +96,7 @@ store_flush(struct store_call *c)
 		store_space_error(c);
 		return;
 	}
+	redeliver_follow(c, c->db, c->db);
 	if (header->mail.grouped_count != 0)
 		kv_waits_rouse(c->store);
 	/* What a reset leaves is the table of watched keys, which was moved. */

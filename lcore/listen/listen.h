@@ -106,6 +106,7 @@ struct listen_peer {
 	struct turn_script script; /* the rest of it */
 	const uint8_t *undecided;  /* the block of its abandoned write; NULL: it has none */
 	struct listen_wait wait;
+	uint64_t receipt;      /* the id of a wait whose popped element is still in `output` */
 	uint64_t round;	       /* of collecting, that LISTEN_SUBSCRIBES waits for */
 	struct bytes gathered; /* messages that are about to be sent */
 	bool gathers;	       /* it is in mail.gathered */

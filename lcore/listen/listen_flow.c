@@ -135,6 +135,7 @@ listen_flow_flush(struct listen *l, struct listen_peer *p)
 		p->sent_ns = l->now_ns;
 		listen_flow_activity(l, p);
 	}
+	listen_wait_settle(l, p);
 }
 
 uint32_t
@@ -187,7 +188,7 @@ bool
 listen_flow_may_execute(const struct listen *l, const struct listen_peer *p)
 {
 	return p->output.size == 0 ||
-	       (l->spools.used < SPOOLS_FULL_SIZE &&
+	       (p->receipt == 0 && l->spools.used < SPOOLS_FULL_SIZE &&
 		   p->output.size <= p->consumed_size + p->backlog.size / BACKLOG_SHARE);
 }
 

@@ -108,6 +108,9 @@ void listen_wait_end(struct listen *l, struct listen_peer *p);
 /* Has the store remove this waiter, if it has it. One that is left would hold up its queues. */
 void listen_wait_cancel(struct listen *l, uint64_t id);
 
+/* When its output has been sent or dropped: decides the fate of its last pop. */
+void listen_wait_settle(struct listen *l, struct listen_peer *p);
+
 /* Has the store forget the answers of the first `count` receipts. */
 void listen_wait_acknowledge(struct listen *l, uint32_t count);
 

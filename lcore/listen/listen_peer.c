@@ -42,6 +42,7 @@ listen_peer_open(struct listen *l, int socket, const struct sockaddr_storage *ad
 	    .active_ns = l->now_ns,
 	    .address = *address,
 	};
+	l->server.now_ns = l->now_ns;
 	dialog_open(&p->dialog, &l->server, ++l->next_id);
 	TAILQ_INSERT_TAIL(&l->active, p, activity_link);
 	l->counters.opened++;
@@ -118,6 +119,7 @@ listen_peer_close(struct listen *l, struct listen_peer *p)
 	bytes_free(&l->blocks, &p->input);
 	spool_drop(&p->output, &l->spools, p->output.size);
 	spool_drop(&p->backlog, &l->spools, p->backlog.size);
+	listen_wait_settle(l, p);
 	if (p->state == LISTEN_ASKED)
 		return;
 	listen_peer_forget(l, p);
@@ -463,6 +465,8 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 	uint8_t again[KV_REPLY_HEADER_SIZE];
 	if (listen_users_answered(l, p->op, &plain)) {
 		login->confirmed |= p->dialog.authentic;
+		if (!answer->lost && p->asked_ns > l->server.users.confirmed_ns)
+			l->server.users.confirmed_ns = p->asked_ns;
 		if (login->changes)
 			listen_users_renew(l);
 		login->changes = false;
@@ -546,7 +550,7 @@ turn_make(struct listen *l, struct listen_peer *p)
 	struct view view = {0};
 	bool part = false;
 	l->served = p;
-	l->server.now_ms = l->now_ns / 1000000;
+	l->server.now_ns = l->now_ns;
 	l->server.users.enabled = l->commands_version >= COMMANDS_V4;
 	l->server.disks_full = l->disks_full;
 	uint32_t busy_count = l->waiting_count + l->caller.submitted_count;

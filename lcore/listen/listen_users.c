@@ -81,6 +81,8 @@ listen_users_take(struct listen *l, struct command_argument answer)
 	memcpy(l->shared->users, answer.bytes + sizeof(generation), users->table.size);
 	for (struct listen_peer *p = TAILQ_FIRST(&l->active), *next; p != NULL; p = next) {
 		next = TAILQ_NEXT(p, activity_link);
+		struct login *login = &p->dialog.login;
+		login->confirmed |= p->dialog.authentic && login->since_ns <= users->confirmed_ns;
 		if (!login_review(&p->dialog, &l->server))
 			listen_peer_close(l, p);
 	}

@@ -71,16 +71,29 @@ listen_wait_acknowledge(struct listen *l, uint32_t count)
 }
 
 void
+listen_wait_settle(struct listen *l, struct listen_peer *p)
+{
+	if (p->receipt == 0 || p->output.size > 0)
+		return;
+	if (p->socket >= 0)
+		l->mail.receipts[l->mail.receipts_count++] = p->receipt;
+	else
+		listen_wait_cancel(l, p->receipt);
+	p->receipt = 0;
+	if (l->mail.receipts_count == LISTEN_RECEIPTS_MAX)
+		listen_wait_acknowledge(l, LISTEN_RECEIPTS_MAX / 2);
+}
+
+void
 listen_wait_end(struct listen *l, struct listen_peer *p)
 {
 	if (p->wait.id == 0)
 		return;
-	if (p->wait.popped && p->socket >= 0)
-		l->mail.receipts[l->mail.receipts_count++] = p->wait.id;
-	else if (p->wait.queued || p->wait.popped)
+	if (p->wait.popped)
+		p->receipt = p->wait.id;
+	else if (p->wait.queued)
 		listen_wait_cancel(l, p->wait.id);
-	if (l->mail.receipts_count == LISTEN_RECEIPTS_MAX)
-		listen_wait_acknowledge(l, LISTEN_RECEIPTS_MAX / 2);
+	listen_wait_settle(l, p);
 	if (p->socket >= 0)
 		listen_flow_activity(l, p);
 	wheel_disarm(&l->mail.timers, index_of(l, p));
@@ -141,13 +154,14 @@ listen_wait_answered(struct listen *l, struct listen_peer *p, const struct turn_
 }
 
 static bool
-has_receipt(const struct listen_mail *m, uint64_t id)
+has_receipt(const struct listen *l, uint64_t id)
 {
+	const struct listen_mail *m = &l->mail;
 	for (uint32_t i = 0; i < m->receipts_count; i++) {
 		if (m->receipts[i] == id)
 			return true;
 	}
-	return false;
+	return (uint32_t)id < l->peers_max && l->peers[(uint32_t)id].receipt == id;
 }
 
 void
@@ -156,7 +170,7 @@ listen_wait_wake(struct listen *l, uint64_t id)
 	uint32_t index = (uint32_t)id;
 	if (id != 0 && index < l->peers_max && l->peers[index].wait.id == id)
 		wake(l, &l->peers[index]);
-	else if (!has_receipt(&l->mail, id))
+	else if (!has_receipt(l, id))
 		listen_wait_cancel(l, id);
 }
 

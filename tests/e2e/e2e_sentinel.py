@@ -124,8 +124,33 @@ def redelivery(folder):
         c.signal(signal.SIGKILL, c.members[1])
         enough(time.monotonic() - began < 0.1, "the receipts may have been sent")
         c.kill(c.members[1])
+        link.pipeline([["swapdb", 3, 4], ["flushdb"], ["select", 4]])
         c.until("the elements", lambda: not link.call("blpop", "none", "0.2") and
                 link.pipeline(reads) == before)
+
+
+def unsent_reply(folder):
+    """A job that is still in the front end's buffer comes back, unless its database is flushed."""
+    with Bundles(folder, "raft", 3, *SMALL, "--app-memory", 64) as c:
+        c.start(*c.members)
+        c.settles(0)
+        link, *workers = (connect(c, c.members[i > 0]) for i in range(3))
+        for db, worker in enumerate(workers):
+            link.pipeline([["select", db], *[["rpush", "jobs", "x" * 900000]] * 20])
+            says(worker, f"select {db}", "OK")
+            worker.send(b"blpop jobs 0\r\n" * 20)
+            worker.flush()
+        time.sleep(2)
+        c.kill(c.members[1])
+        says(link, "flushdb", "OK")
+        received = 0
+        with contextlib.suppress(ConnectionError):
+            while workers[0].reply():
+                received += 1
+        for _ in range(REDELIVERY_S + 1):
+            says(link, "blpop jobs 1", None)
+        says(link, "select 0", "OK")
+        need(received < 20 <= received + link.call("llen", "jobs"), "a job is lost")
 
 
 def once_without_faults(folder):
@@ -153,4 +178,5 @@ def once_without_faults(folder):
 
 
 if __name__ == "__main__":
-    stories.main([discovery, follows_members, outage, redelivery, once_without_faults])
+    stories.main([discovery, follows_members, outage, redelivery, unsent_reply,
+                  once_without_faults])

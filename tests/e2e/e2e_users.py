@@ -158,6 +158,15 @@ def replicated(folder):
             says(user, "incr app:n", "NOPERM")
             says(admin, "acl setuser app +incr", "OK")
             says(user, "incr app:n", i + 1)
+        for rule, line in ("-select", "select 1"), ("-watch", "watch app:n"), ("-info", "info cpu"):
+            says(admin, f"acl setuser app {rule}", "OK")
+            says(user, line, "NOPERM")
+        says(admin, "acl setuser app -set", "OK")
+        user.pipeline([["multi"], ["incr", "app:n"], ["set", "app:x", 1]])
+        says(user, "exec", "EXECABORT")
+        says(admin, "acl setuser app '>with blank'", "OK")
+        user.send(b'auth app "with blank"\r\n')
+        need(user.reply() == "OK", "a typed password")
         says(subscriber, "subscribe news", [b"subscribe", b"news", 1])
         says(admin, "acl setuser app resetchannels", "OK")
         admin.call("publish", "news", "private")
@@ -187,6 +196,10 @@ def replicated(folder):
             got = ask(port, ["acl", "list"], ["get", "app:n"], password="root")
             need(got == [users, b"20"], got)
         ask(restored, ["acl", "setuser", "default", "off", "-@all"], password="root")
+        oskr("backup", "locked.oskr", "--cluster", "new/clients")
+        port = servers.embedded("embedded", *STORE)
+        oskr("restore", "locked.oskr", "--front-end", f"127.0.0.1:{port}")
+        need(ask(port, ["auth", "app", "with blank"], ["get", "app:n"])[1] == b"20", "restored")
         password = oskr("unlock", "default", "--cluster", "new/clients").strip()
         ask(restored, ["acl", "list"], password=password)
 
@@ -198,6 +211,8 @@ def limits(folder):
         link = Connection(port, PATIENCE_S)
         says(link, "acl list", "NOAUTH")
         says(link, "auth from-file", "OK")
+        pooled = Connection(port, PATIENCE_S)
+        says(pooled, "auth from-file", "OK")
         says(link, f"acl setuser {'n' * 256}", "ERR a user's name exceeds 255")
         says(link, "acl setuser u" + " on" * 4096, "ERR an ACL command exceeds 4096")
         says(link, "acl setuser u" + " >p" * 65, "ERR an ACL command exceeds 64")
@@ -213,6 +228,7 @@ def limits(folder):
         says(link, "acl setuser default >stored", "OK")
         says(link, "auth from-file", "WRONGPASS")
         says(link, "auth stored", "OK")
+        says(pooled, "get a", None)
 
 
 if __name__ == "__main__":

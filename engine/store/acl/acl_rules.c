@@ -271,8 +271,8 @@ acl_apply(struct acl_draft *draft, struct command_argument modifier)
 {
 	const struct command_argument *m = &modifier;
 	uint8_t *flags = &draft->bytes[1];
-	/* Redis lists this flag for most users. It holds, since no payload is taken unchecked. */
-	if (m->size == 0 || store_is(m, "sanitize-payload"))
+	/* Redis lists these flags. They concern only RESTORE, which the store lacks. */
+	if (m->size == 0 || store_is(m, "sanitize-payload") || store_is(m, "skip-sanitize-payload"))
 		return NULL;
 	if (store_is(m, "on") || store_is(m, "off")) {
 		*flags = (uint8_t)((*flags & ~ACL_ON) | (store_is(m, "on") ? ACL_ON : 0));

@@ -83,9 +83,13 @@ store_acl_refuses(struct store_call *c)
 {
 	struct acl_verdict verdict =
 	    store_acl_check(c, &(struct invocation){c->id, facts_of(c->id), NULL, c->words});
-	if (verdict.denial != ACL_GRANTED)
-		store_quoting_error(c, acl_error(verdict.denial), &verdict.object, NULL);
-	return verdict.denial != ACL_GRANTED;
+	if (verdict.denial == ACL_GRANTED)
+		return false;
+	store_quoting_error(c, acl_error(verdict.denial), &verdict.object, NULL);
+	/* A limit undoes a transaction, but would leave a waiter in its queue. */
+	if (c->wait == NULL)
+		c->limit = KV_TOO_LARGE;
+	return true;
 }
 
 bool

@@ -53,6 +53,9 @@ void redeliver_keep(struct store_call *c, enum command_id push, uint32_t begin);
 /* A waiter has gone: forgets what it has popped, or without MAIL_DELIVERED pushes that back. */
 void redeliver_settle(struct store_call *c, uint16_t slot, uint64_t id);
 
+/* After SWAPDB of these databases, FLUSHDB of this one, or FLUSHALL. */
+void redeliver_follow(struct store_call *c, uint32_t db, uint32_t other);
+
 /* Pushes back what has not been acknowledged in time. */
 void redeliver_expire(struct store_call *c);
 

@@ -15,7 +15,7 @@ enum {
 
 /* What follows CATALOG_POPPED in a key. The first two fields identify the pop. */
 struct popped {
-	uint64_t waiter;
+	uint64_t waiter; /* inverted and big-endian, so that the last pop is undone first */
 	uint32_t slot;
 	uint16_t push; /* the command that undoes it */
 	uint16_t db;
@@ -30,12 +30,15 @@ redeliver_keep(struct store_call *c, enum command_id push, uint32_t begin)
 	    (c->wait->head.queued & MAIL_REDELIVERS) == 0 || c->answer.full || c->limit != KV_OK ||
 	    answer.size > ANSWER_SIZE_MAX || answer.bytes[0] != '*')
 		return;
-	const struct popped popped = {c->wait->head.waiter, (uint16_t)c->wait->head.queued,
-	    (uint16_t)push, (uint16_t)c->db, kv_lease_now_ms(c->store)};
+	const struct popped popped = {__builtin_bswap64(~c->wait->head.waiter),
+	    (uint16_t)c->wait->head.queued, (uint16_t)push, (uint16_t)c->db,
+	    kv_lease_now_ms(c->store)};
 	struct catalog_key key = {1, {CATALOG_POPPED}};
 	catalog_key_append(&key, &popped, sizeof(popped));
+	struct catalog_key same = key;
+	same.size = 1 + offsetof(struct popped, push);
 	/* A full store must still let its queues drain. */
-	if (catalog_find(c, &key) == 0)
+	if (catalog_next(c, &same, same.size) == 0)
 		(void)catalog_try(c, &key, answer);
 }
 
@@ -107,7 +110,8 @@ push_back(struct store_call *c, const struct catalog_key *key, uint32_t record)
 void
 redeliver_settle(struct store_call *c, uint16_t slot, uint64_t id)
 {
-	const struct popped popped = {.waiter = id & ~MAIL_DELIVERED, .slot = slot};
+	const struct popped popped = {
+	    .waiter = __builtin_bswap64(~id | MAIL_DELIVERED), .slot = slot};
 	struct catalog_key key = {1, {CATALOG_POPPED}};
 	catalog_key_append(&key, &popped, offsetof(struct popped, push));
 	uint32_t record = c->version >= COMMANDS_V4 ? catalog_next(c, &key, key.size) : 0;
@@ -132,5 +136,27 @@ redeliver_expire(struct store_call *c)
 			push_back(c, &key, record);
 		state_modify(c->store->state, scanned_ms, sizeof(*scanned_ms));
 		*scanned_ms = now_ms;
+	}
+}
+
+void
+redeliver_follow(struct store_call *c, uint32_t db, uint32_t other)
+{
+	struct catalog_key key = {1, {CATALOG_POPPED}};
+	for (uint32_t record;
+	     c->version >= COMMANDS_V4 && (record = catalog_next(c, &key, 1)) != 0;) {
+		uint8_t *own = &key.bytes[1 + offsetof(struct popped, db)];
+		if (c->id != COMMAND_FLUSHALL && *own != db && *own != other)
+			continue;
+		if (c->id != COMMAND_SWAPDB) {
+			catalog_remove(c, &key);
+			continue;
+		}
+		/* The fields before it are unique, so the key keeps its place in the tree. */
+		struct state *state = c->store->state;
+		const uint8_t *stored = kv_record_key(&c->store->kept, record).bytes;
+		uint8_t *at = state->base + (stored - state->base) + (own - key.bytes);
+		state_modify(state, at, 1);
+		*at = *own ^= (uint8_t)(db ^ other);
 	}
 }

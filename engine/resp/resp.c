@@ -254,7 +254,6 @@ resp_read(struct resp_reader *r, uint8_t *bytes, uint32_t size, uint32_t size_ma
     struct command_argument *words, struct resp_command *command)
 {
 	command->size = command->count = command->skipped.size = 0;
-	command->rewritten = false;
 	if (r->large)
 		return large_read(r, bytes, size, command);
 	if (size == 0)

@@ -75,6 +75,7 @@ lcore_sources = directory_sources + fields_sources + files(
   'net/stock.c',
   'net/transit.c',
   'node/auditor.c',
+  'node/busy.c',
   'node/departure.c',
   'node/enrolment.c',
   'node/gateway.c',

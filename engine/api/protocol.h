@@ -120,6 +120,7 @@ struct event {
 	uint64_t frontier;     /* highest seq delivered by any sibling instance */
 	const bool *holds;     /* MESSAGE: the result of each claim that screen() added, in order */
 	uint32_t claims_count; /* MESSAGE: how many those are */
+	uint32_t held_ms;      /* MESSAGE: how long a long execution may have held it up */
 	union {
 		const struct message *message; /* MESSAGE, REMEMBERED */
 		struct executed executed;

@@ -14,6 +14,7 @@
 #include "engine/kv/kv_op.h"
 #include "engine/kv/kv_store.h"
 #include "engine/state/app.h"
+#include "engine/store/mail/store_events.h"
 #include "engine/store/store.h"
 #include "engine/store/workspace.h"
 
@@ -27,6 +28,7 @@ static int
 kv_open(void *self, const struct app_options *options, struct state *state)
 {
 	int error = kv_store_open(self, options, state);
+	((struct kv_store *)self)->tell = events_tell;
 	return error != 0 || workspace_reserve() ? error : -ENOMEM;
 }
 
@@ -161,7 +163,7 @@ const struct app app_kv = {
 static enum kv_status
 put_at(struct kv_store *store, struct kv_place *place, uint32_t offset, const struct kv_op *op)
 {
-	if (op->value_size > KV_VALUE_SIZE_MAX - offset)
+	if ((uint64_t)offset + op->value_size > KV_VALUE_SIZE_MAX)
 		return KV_TOO_LARGE;
 	if (!kv_store_resize(store, place, offset + op->value_size))
 		return KV_NO_SPACE;
@@ -277,7 +279,7 @@ scan(const struct kv_store *store, const struct kv_op *op, uint8_t *reply, uint3
 		if (is_hidden(store, ref))
 			continue;
 		const struct kv_record *record = kv_record_at(&store->heap, ref);
-		uint32_t value_size = record->value_size;
+		uint32_t value_size = kv_record_size(&store->heap, ref);
 		uint32_t head = KV_SCAN_RECORD_HEADER_SIZE + record->key_size;
 		if (head + value_size > capacity - size) {
 			/* Not even one fits: asking for the rest would not help. */

@@ -84,7 +84,7 @@ kv_database_collect(struct kv_store *store)
 		kv_store_select(store, db);
 		uint32_t side =
 		    kv_side_expired(&store->heap, store->deadlines.header, store->now_ms);
-		kv_store_take(store, kv_side_at(&store->heap, side)->owner);
+		kv_store_take_expired(store, kv_side_at(&store->heap, side)->owner);
 	} else if (databases->flushed != 0) {
 		uint32_t ref = databases->flushed;
 		const struct kv_database *flushed = kv_heap_at(&store->heap, ref);

@@ -48,6 +48,7 @@ struct kv_mailbox {
 	bool news;	  /* there is something that it has not collected */
 	bool closed;	  /* it overflowed: only its front end has yet to learn that */
 	uint8_t misses;	  /* since its lease ran out */
+	bool lossy;	  /* it has missed a notification, and is closed before its next use */
 	uint32_t turn_ms; /* for kv_waits_are_overdue(); modulo 2^32 */
 };
 

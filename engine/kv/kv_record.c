@@ -3,9 +3,10 @@
 #include "engine/kv/kv_record.h"
 
 #include "engine/base/check.h"
+#include "engine/base/pulse.h"
 
 static_assert(
-    sizeof(struct kv_record) + KV_KEY_LONG + KV_CHUNKS_MAX * sizeof(uint32_t) <= KV_SPAN_SIZE,
+    sizeof(struct kv_record) + KV_KEY_LONG + (KV_CHUNKS_MAX + 1) * sizeof(uint32_t) <= KV_SPAN_SIZE,
     "the largest value's references fit a block");
 
 enum { KEY_SIZE_MASK = (1 << 11) - 1 };
@@ -13,7 +14,7 @@ enum { KEY_SIZE_MASK = (1 << 11) - 1 };
 static struct kv_shape
 shape_of(uint32_t key_size, uint32_t value_size)
 {
-	check(value_size <= KV_VALUE_SIZE_MAX);
+	check(value_size <= KV_VALUE_EXTENDED);
 	return kv_shape(key_size, value_size);
 }
 
@@ -32,7 +33,7 @@ modify_block(struct kv_heap *heap, uint32_t ref, uint32_t order)
 static void
 size_set(struct kv_heap *heap, uint32_t ref, uint32_t value_size)
 {
-	check(value_size <= KV_VALUE_SIZE_MAX);
+	check(value_size <= KV_VALUE_EXTENDED);
 	kv_record_at(heap, ref)->value_size = value_size & (2 * KV_VALUE_SIZE_MAX - 1);
 }
 
@@ -56,6 +57,59 @@ chunks_free(struct kv_heap *heap, const uint32_t *chunks, uint32_t first, uint32
 {
 	for (uint32_t i = first; i < last; i++)
 		kv_heap_free(heap, chunks[i], KV_ORDER_MAX);
+}
+
+static uint32_t *
+table_entry(const struct kv_heap *heap, const struct kv_extension *e, uint32_t index)
+{
+	return (uint32_t *)kv_heap_at(heap, e->tables[index / KV_TABLE_CHUNKS]) +
+	       index % KV_TABLE_CHUNKS;
+}
+
+/* `e` is a copy outside the heap, here and below. */
+static void
+extension_shrink(struct kv_heap *heap, struct kv_extension *e, uint32_t count)
+{
+	while (e->chunks_count > count) {
+		uint32_t last = --e->chunks_count;
+		kv_heap_free(heap, *table_entry(heap, e, last), KV_ORDER_MAX);
+		if (last % KV_TABLE_CHUNKS == 0)
+			kv_heap_free(heap, e->tables[last / KV_TABLE_CHUNKS], KV_ORDER_MAX);
+	}
+}
+
+/* False: no space; it keeps the chunks that it has got so far. */
+static bool
+extension_grow(struct kv_heap *heap, struct kv_extension *e, uint32_t count)
+{
+	for (; e->chunks_count < count; e->chunks_count++) {
+		uint32_t spans[2];
+		bool begins = e->chunks_count % KV_TABLE_CHUNKS == 0;
+		if (!chunks_alloc(heap, spans, 0, begins ? 2 : 1))
+			return false;
+		if (begins)
+			e->tables[e->chunks_count / KV_TABLE_CHUNKS] = spans[1];
+		uint32_t *entry = table_entry(heap, e, e->chunks_count);
+		state_modify(heap->state, entry, sizeof(*entry));
+		*entry = spans[0];
+	}
+	return true;
+}
+
+static bool
+is_extended(const struct kv_heap *heap, uint32_t ref)
+{
+	return kv_record_at(heap, ref)->value_size == KV_VALUE_EXTENDED;
+}
+
+uint64_t
+kv_record_units(const struct kv_heap *heap, uint32_t ref)
+{
+	const struct kv_record *record = kv_record_at(heap, ref);
+	struct kv_shape shape = shape_of(record->key_size, record->value_size);
+	uint64_t more = is_extended(heap, ref) ? kv_record_extension(heap, ref)->chunks_count : 0;
+	more += (more + KV_TABLE_CHUNKS - 1) / KV_TABLE_CHUNKS;
+	return (1ull << shape.order) + (shape.chunks + more) * KV_SPAN_UNITS;
 }
 
 /* A head block with `key`, marked for writing, without value; 0: no space. */
@@ -95,6 +149,10 @@ record_free(struct kv_heap *heap, uint32_t ref)
 {
 	const struct kv_record *record = kv_record_at(heap, ref);
 	struct kv_shape shape = shape_of(record->key_size, record->value_size);
+	if (shape.chunks > KV_CHUNKS_MAX) {
+		struct kv_extension e = *kv_record_extension(heap, ref);
+		extension_shrink(heap, &e, 0);
+	}
 	chunks_free(heap, chunks_at(heap, ref, record->key_size), 0, shape.chunks);
 	kv_heap_free(heap, ref, shape.order);
 }
@@ -114,7 +172,7 @@ kv_record_is_plausible(const struct kv_heap *heap, uint32_t ref)
 	if (!kv_heap_may_have(heap, ref, 0))
 		return false;
 	const struct kv_record *record = kv_record_at(heap, ref);
-	if (record->key_size > KV_KEY_LONG || record->value_size > KV_VALUE_SIZE_MAX)
+	if (record->key_size > KV_KEY_LONG || record->value_size > KV_VALUE_EXTENDED)
 		return false;
 	struct kv_shape shape = shape_of(record->key_size, record->value_size);
 	bool plausible = kv_heap_may_have(heap, ref, shape.order);
@@ -176,6 +234,13 @@ uint32_t
 kv_record_create(struct kv_heap *heap, const struct kv_key *key, uint32_t value_size)
 {
 	struct front front;
+	if (value_size > KV_VALUE_SIZE_MAX) {
+		uint32_t empty = kv_record_create(heap, key, 0);
+		uint32_t ref = empty != 0 ? kv_record_resize(heap, empty, value_size) : 0;
+		if (empty != 0 && ref == 0)
+			kv_record_free(heap, empty);
+		return ref;
+	}
 	if (key->size < KV_KEY_LONG)
 		return record_create(heap, key, value_size);
 	if (!front_create(heap, key, &front))
@@ -234,8 +299,9 @@ head_replace(struct kv_heap *heap, uint32_t ref, const struct kv_key *key, uint3
 	return head;
 }
 
-uint32_t
-kv_record_resize(struct kv_heap *heap, uint32_t ref, uint32_t value_size)
+/* As kv_record_resize(), without regard to an extension. */
+static uint32_t
+head_resize(struct kv_heap *heap, uint32_t ref, uint32_t value_size)
 {
 	const struct kv_record *record = kv_record_at(heap, ref);
 	struct kv_key key = kv_key(record->key, record->key_size); /* a long one keeps its tail */
@@ -255,6 +321,36 @@ kv_record_resize(struct kv_heap *heap, uint32_t ref, uint32_t value_size)
 }
 
 uint32_t
+kv_record_resize(struct kv_heap *heap, uint32_t ref, uint32_t value_size)
+{
+	bool extends = value_size > KV_VALUE_SIZE_MAX;
+	if (!extends && !is_extended(heap, ref))
+		return head_resize(heap, ref, value_size);
+	check(value_size <= KV_RECORD_VALUE_SIZE_MAX);
+	struct kv_extension e =
+	    is_extended(heap, ref) ? *kv_record_extension(heap, ref) : (struct kv_extension){0};
+	uint32_t before = e.chunks_count;
+	uint32_t count = extends ? (value_size - KV_VALUE_EXTENDED) / KV_SPAN_SIZE + 1 : 0;
+	ref = extension_grow(heap, &e, count)
+		  ? head_resize(heap, ref, extends ? KV_VALUE_EXTENDED : value_size)
+		  : 0;
+	extension_shrink(heap, &e, ref != 0 ? count : before);
+	if (ref != 0 && extends) {
+		e.value_size = value_size;
+		state_modify(heap->state, kv_record_extension(heap, ref), sizeof(e));
+		*kv_record_extension(heap, ref) = e;
+	}
+	return ref;
+}
+
+__attribute__((noinline)) static uint32_t
+extension_chunk(const struct kv_heap *heap, uint32_t ref, uint32_t index)
+{
+	pulse_add(KV_SPAN_SIZE / STATE_PAGE_SIZE);
+	return *table_entry(heap, kv_record_extension(heap, ref), index - KV_CHUNKS_MAX);
+}
+
+uint32_t
 kv_record_rename(struct kv_heap *heap, uint32_t ref, const struct kv_key *key)
 {
 	uint32_t value_size = kv_record_at(heap, ref)->value_size;
@@ -270,19 +366,18 @@ kv_record_rename(struct kv_heap *heap, uint32_t ref, const struct kv_key *key)
 	return head;
 }
 
-/* The contiguous bytes of the value at `offset`, below its size, up to *size of them. */
+/* The contiguous bytes of the value at `offset`, up to *size of them, which it must have. */
 static uint8_t *
 piece(const struct kv_heap *heap, uint32_t ref, uint32_t offset, uint32_t *size)
 {
 	struct kv_record *record = kv_record_at(heap, ref);
-	struct kv_shape shape = shape_of(record->key_size, record->value_size);
-	uint32_t left = record->value_size - offset;
-	*size = *size < left ? *size : left;
-	if (shape.chunks == 0)
+	if (kv_shape(record->key_size, record->value_size).chunks == 0)
 		return record->key + record->key_size + offset;
 	uint32_t room = KV_SPAN_SIZE - offset % KV_SPAN_SIZE;
 	*size = *size < room ? *size : room;
-	uint32_t chunk = chunks_at(heap, ref, record->key_size)[offset / KV_SPAN_SIZE];
+	uint32_t index = offset / KV_SPAN_SIZE;
+	uint32_t chunk = index < KV_CHUNKS_MAX ? chunks_at(heap, ref, record->key_size)[index]
+					       : extension_chunk(heap, ref, index);
 	return (uint8_t *)kv_heap_at(heap, chunk) + offset % KV_SPAN_SIZE;
 }
 
@@ -290,7 +385,7 @@ void
 kv_record_write(
     struct kv_heap *heap, uint32_t ref, uint32_t offset, const uint8_t *bytes, uint32_t size)
 {
-	check((uint64_t)offset + size <= kv_record_at(heap, ref)->value_size);
+	check((uint64_t)offset + size <= kv_record_size(heap, ref));
 	for (uint32_t done = 0, part; done < size; done += part) {
 		part = size - done;
 		uint8_t *at = piece(heap, ref, offset + done, &part);
@@ -312,14 +407,14 @@ kv_record_pages(const struct kv_heap *heap, uint32_t ref, const uint8_t **pages,
 void
 kv_record_read(const struct kv_heap *heap, uint32_t ref, uint8_t *bytes)
 {
-	kv_record_read_part(heap, ref, 0, bytes, kv_record_at(heap, ref)->value_size);
+	kv_record_read_part(heap, ref, 0, bytes, kv_record_size(heap, ref));
 }
 
 void
 kv_record_read_part(
     const struct kv_heap *heap, uint32_t ref, uint32_t offset, uint8_t *bytes, uint32_t size)
 {
-	check((uint64_t)offset + size <= kv_record_at(heap, ref)->value_size);
+	check((uint64_t)offset + size <= kv_record_size(heap, ref));
 	for (uint32_t done = 0, part; done < size; done += part) {
 		part = size - done;
 		const uint8_t *at = piece(heap, ref, offset + done, &part);
@@ -330,8 +425,8 @@ kv_record_read_part(
 void
 kv_record_copy(struct kv_heap *heap, uint32_t from, uint32_t to)
 {
-	uint32_t size = kv_record_at(heap, from)->value_size;
-	check(size == kv_record_at(heap, to)->value_size);
+	uint32_t size = kv_record_size(heap, from);
+	check(size == kv_record_size(heap, to));
 	for (uint32_t done = 0, part; done < size; done += part) {
 		part = size - done;
 		const uint8_t *at = piece(heap, from, done, &part);
@@ -342,7 +437,7 @@ kv_record_copy(struct kv_heap *heap, uint32_t from, uint32_t to)
 bool
 kv_record_equals(const struct kv_heap *heap, uint32_t ref, const uint8_t *bytes, uint32_t size)
 {
-	if (kv_record_at(heap, ref)->value_size != size)
+	if (kv_record_size(heap, ref) != size)
 		return false;
 	for (uint32_t done = 0, part; done < size; done += part) {
 		part = size - done;

@@ -7,6 +7,9 @@
  * A key of KV_KEY_LONG bytes or more is split. The head block has its first KV_KEY_FRONT bytes and
  * the reference of its tail: a record with an empty key, the rest as its value, and the head as its
  * side. `key_size` is then KV_KEY_LONG.
+ *
+ * Of a value above KV_VALUE_SIZE_MAX, `value_size` is KV_VALUE_EXTENDED. That gives it one more
+ * chunk, which is a struct kv_extension and leads to the rest, like a file's indirect blocks.
  */
 #ifndef OSKR_ENGINE_KV_RECORD_H
 #define OSKR_ENGINE_KV_RECORD_H
@@ -20,10 +23,15 @@ enum {
 	KV_KEY_FRONT = 2016, /* with a score as the value, the head block has 2 KiB */
 	KV_KEY_LONG = KV_KEY_FRONT + 4,
 	KV_RECORD_KEY_SIZE_MAX = (1 << 16) + 16, /* a name, and what a collection puts before it */
+	KV_VALUE_EXTENDED = KV_VALUE_SIZE_MAX + 1,
+	KV_TABLE_CHUNKS = KV_SPAN_SIZE / sizeof(uint32_t),
+	KV_TABLES_MAX = 16,
+	KV_RECORD_VALUE_SIZE_MAX =
+	    KV_VALUE_SIZE_MAX + KV_TABLES_MAX * KV_TABLE_CHUNKS * KV_SPAN_SIZE,
 };
 
 struct kv_record {
-	uint32_t value_size : 21; /* at most KV_VALUE_SIZE_MAX */
+	uint32_t value_size : 21; /* see kv_record_size() */
 	uint32_t key_size : 11;
 	uint32_t side; /* what else is known of it (engine/kv/kv_side.h), or 0 */
 	uint8_t key[]; /* key_size bytes; then the value, or its chunks' references */
@@ -82,6 +90,34 @@ kv_record_at(const struct kv_heap *heap, uint32_t ref)
 {
 	return kv_heap_at(heap, ref);
 }
+
+struct kv_extension {
+	uint32_t value_size;
+	uint32_t chunks_count;		/* in its tables */
+	uint32_t tables[KV_TABLES_MAX]; /* spans of chunks' references */
+};
+
+/* Of a record that has one. */
+static inline struct kv_extension *
+kv_record_extension(const struct kv_heap *heap, uint32_t ref)
+{
+	const uint32_t *words = kv_heap_at(heap, ref);
+	uint32_t offset = kv_chunks_offset(kv_record_at(heap, ref)->key_size);
+	return kv_heap_at(heap, words[offset / sizeof(*words) + KV_CHUNKS_MAX]);
+}
+
+/* The size of its value. */
+static inline uint32_t
+kv_record_size(const struct kv_heap *heap, uint32_t ref)
+{
+	uint32_t size = kv_record_at(heap, ref)->value_size;
+	return __builtin_expect(size <= KV_VALUE_SIZE_MAX, 1)
+		   ? size
+		   : kv_record_extension(heap, ref)->value_size;
+}
+
+/* What it takes of the heap, without its key's tail. */
+uint64_t kv_record_units(const struct kv_heap *heap, uint32_t ref);
 
 /* The tail of the record's key; 0: it has none. */
 static inline uint32_t

@@ -108,6 +108,32 @@ kv_store_find(const struct kv_store *store, const uint8_t *key, uint32_t size)
 	return place;
 }
 
+__attribute__((noinline)) static void
+record_tell(struct kv_store *store, const char *event, uint32_t record)
+{
+	struct kv_key key = kv_record_key(&store->heap, record);
+	store->state->statistics.work += (uint64_t)store->tell(store, event, &key);
+}
+
+static void
+expiry_note(struct kv_store *store, uint32_t record)
+{
+	struct kv_events *events = &store->header->events;
+	if (store->header->commands_version == 0)
+		return;
+	state_modify(store->state, events, sizeof(*events));
+	events->expired_count++;
+	if (events->flags != 0)
+		record_tell(store, "x expired", record);
+}
+
+void
+kv_store_take_expired(struct kv_store *store, uint32_t record)
+{
+	expiry_note(store, record);
+	kv_store_take(store, record);
+}
+
 struct kv_place
 kv_store_claim(struct kv_store *store, const uint8_t *key, uint32_t size)
 {
@@ -115,8 +141,10 @@ kv_store_claim(struct kv_store *store, const uint8_t *key, uint32_t size)
 	if (store->db != 0)
 		(void)kv_database_table_create(store); /* without it, an insertion fails */
 	struct kv_place place = place_of(store, &k);
-	if (place.record != 0 && kv_store_is_expired(store, place.record))
+	if (place.record != 0 && kv_store_is_expired(store, place.record)) {
+		expiry_note(store, place.record);
 		kv_store_remove(store, &place);
+	}
 	return place;
 }
 
@@ -163,6 +191,8 @@ insert(struct kv_store *store, uint64_t hash, uint32_t record)
 	if (!kv_tree_insert(&store->keys, record))
 		return false;
 	kv_store_index(store, hash, record);
+	if (store->header->events.flags != 0)
+		record_tell(store, "n new", record);
 	return true;
 }
 
@@ -458,7 +488,9 @@ kv_store_reclaim(struct kv_store *store)
 		uint64_t used = store->heap.header->units_used;
 		if (!kv_database_collect(store))
 			garbage_remove(store);
-		cost += 1 + (uint32_t)((used - store->heap.header->units_used) / KV_SPAN_UNITS);
+		/* A notification may take more than its key has freed. */
+		uint64_t left = store->heap.header->units_used;
+		cost += 1 + (uint32_t)(used > left ? (used - left) / KV_SPAN_UNITS : 0);
 	}
 	return cost;
 }

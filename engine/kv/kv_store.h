@@ -41,6 +41,13 @@ struct kv_users {
 	uint32_t size; /* of all, as COMMAND_USERS answers them */
 };
 
+/* In the region (engine/store/mail/store_events.h). */
+struct kv_events {
+	uint64_t flags;
+	uint64_t expired_count; /* keys, since COMMANDS_V4 */
+	uint64_t due_ms;	/* front ends collect their mail when this deadline has passed */
+};
+
 /* In the region: large answers, on the heap `kept` (engine/store/store_parts.h). */
 struct kv_parts {
 	struct kv_tree_header tree;
@@ -72,6 +79,7 @@ struct kv_store_header {
 	uint8_t commands_version;   /* the highest that has written, from COMMANDS_V4 on; else 0 */
 	uint64_t popped_scanned_ms; /* engine/store/mail/store_redeliver.c */
 	struct kv_users users;
+	struct kv_events events;
 };
 static_assert(sizeof(struct kv_store_header) <= STATE_PAGE_SIZE, "nothing behind it moves");
 
@@ -93,6 +101,8 @@ struct kv_store {
 	uint64_t now_us; /* as agreed; not in the region: the executor tells it */
 	uint64_t now_ms;
 	struct agreed_time *time; /* the executor's; NULL without one */
+	/* Sends a keyspace notification. Called only while events.flags is set. */
+	int64_t (*tell)(struct kv_store *store, const char *event, const struct kv_key *key);
 	bool packs; /* the operation in execution packs the index; those of 0.2.0 must not */
 };
 static_assert(sizeof(struct kv_store) <= APP_SELF_SIZE_MAX, "fits the executor's place for it");
@@ -165,7 +175,7 @@ struct kv_place kv_store_claim(struct kv_store *store, const uint8_t *key, uint3
 static inline uint32_t
 kv_store_value_size(const struct kv_store *store, const struct kv_place *place)
 {
-	return kv_record_at(&store->heap, place->record)->value_size;
+	return kv_record_size(&store->heap, place->record);
 }
 
 static inline enum kv_type
@@ -183,6 +193,9 @@ bool kv_store_resize(struct kv_store *store, struct kv_place *place, uint32_t va
 
 /* The record goes, with all that belongs to it; the place's key may be the record's own. */
 void kv_store_remove(struct kv_store *store, struct kv_place *place);
+
+/* Likewise for a record that has expired, which is counted and announced. */
+void kv_store_take_expired(struct kv_store *store, uint32_t record);
 
 /* Must follow each change of a record that goes on: who watches it learns of it. */
 void kv_store_changed(struct kv_store *store, const struct kv_place *place);

@@ -10,9 +10,7 @@ record_units(const struct kv_heap *heap, uint32_t ref)
 	uint32_t tail = kv_record_tail(record);
 	if (tail != 0)
 		check(kv_record_at(heap, tail)->side == ref);
-	struct kv_shape shape = kv_shape(record->key_size, record->value_size);
-	return (1ull << shape.order) + (uint64_t)shape.chunks * KV_SPAN_UNITS +
-	       (tail != 0 ? record_units(heap, tail) : 0);
+	return kv_record_units(heap, ref) + (tail != 0 ? record_units(heap, tail) : 0);
 }
 
 /* Units of a tree of elements; those of collections that are there count for them. */

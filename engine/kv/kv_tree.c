@@ -3,6 +3,7 @@
 #include "engine/kv/kv_tree.h"
 
 #include "engine/base/check.h"
+#include "engine/base/pulse.h"
 
 static_assert(KV_NODE_ENTRIES_MIN >= 2, "no node but the root can become empty");
 
@@ -639,14 +640,23 @@ kv_tree_draw(const struct kv_tree *tree, uint64_t number)
 	return (struct kv_cursor){0};
 }
 
+__attribute__((noinline)) static uint32_t
+leaf_enter(const struct kv_tree *tree, struct kv_cursor *cursor)
+{
+	pulse_add(4);
+	return kv_tree_next(tree, cursor);
+}
+
 uint32_t
 kv_tree_next(const struct kv_tree *tree, struct kv_cursor *cursor)
 {
-	while (cursor->node != 0) {
+	if (cursor->node != 0) {
 		const struct kv_node *node = node_at(tree, cursor->node);
 		if (cursor->index < node->count)
 			return node->records[cursor->index++];
 		*cursor = (struct kv_cursor){.node = node->next};
+		if (cursor->node != 0)
+			return leaf_enter(tree, cursor);
 	}
 	return 0;
 }

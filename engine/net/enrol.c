@@ -660,8 +660,9 @@ peer_silent(const struct enrol_peer *p, uint64_t now_ns)
 	return p->heard_ns == 0 || now_ns - p->heard_ns >= ENROL_SILENT_NS;
 }
 
-void
-enrol_peers_write(struct enrol_peers *peers, uint16_t replica, uint64_t now_ns, struct send *send)
+static void
+about_write(
+    struct enrol_peers *peers, uint16_t replica, uint32_t flags, uint64_t now_ns, struct send *send)
 {
 	const struct enrol_config *config = &peers->desk.config;
 	struct enrol_peer *p = &peers->list[replica];
@@ -678,8 +679,7 @@ enrol_peers_write(struct enrol_peers *peers, uint16_t replica, uint64_t now_ns, 
 	    .heard = p->started,
 	    .word = peers->words[replica],
 	    .flags = (peers->lost ? ENROL_ABOUT_LOST : 0u) | (full_came ? ENROL_ABOUT_FULL : 0u) |
-		     (voices_many(p, now_ns) ? ENROL_ABOUT_TWICE : 0u) |
-		     (peer_silent(p, now_ns) ? ENROL_ABOUT_DEAF : 0u),
+		     (voices_many(p, now_ns) ? ENROL_ABOUT_TWICE : 0u) | flags,
 	};
 	memcpy(about.values, peers->values, sizeof(about.values));
 	/* Short ones go on, for they are to arrive whatever the path carries. */
@@ -691,6 +691,20 @@ enrol_peers_write(struct enrol_peers *peers, uint16_t replica, uint64_t now_ns, 
 	send->to = 1ull << replica;
 	send->client = 0;
 	desk_write(&peers->desk, send, &form, &content);
+}
+
+void
+enrol_peers_write(struct enrol_peers *peers, uint16_t replica, uint64_t now_ns, struct send *send)
+{
+	bool deaf = peer_silent(&peers->list[replica], now_ns);
+	about_write(peers, replica, deaf ? ENROL_ABOUT_DEAF : 0, now_ns, send);
+}
+
+void
+enrol_peers_write_busy(
+    struct enrol_peers *peers, uint16_t replica, bool busy, uint64_t now_ns, struct send *send)
+{
+	about_write(peers, replica, busy ? ENROL_ABOUT_BUSY : 0, now_ns, send);
 }
 
 /*

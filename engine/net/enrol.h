@@ -345,6 +345,7 @@ enum enrol_about_flags {
 	ENROL_ABOUT_FULL = 1 << 1,  /* the receiver's whole frames reach it */
 	ENROL_ABOUT_TWICE = 1 << 2, /* it hears two processes that say they are the receiver */
 	ENROL_ABOUT_DEAF = 1 << 3,  /* it has not heard the receiver for ENROL_SILENT_NS */
+	ENROL_ABOUT_BUSY = 1 << 4,  /* it is in a long execution (lcore/node/busy.h) */
 };
 
 struct enrol_about {
@@ -395,6 +396,10 @@ uint64_t enrol_peers_due(struct enrol_peers *peers, uint64_t now_ns);
 /* Writes and seals the message to one of them: a whole frame now and then. */
 void enrol_peers_write(
     struct enrol_peers *peers, uint16_t replica, uint64_t now_ns, struct send *send);
+
+/* Likewise, during a long execution or at its end, when this replica has not been listening. */
+void enrol_peers_write_busy(
+    struct enrol_peers *peers, uint16_t replica, bool busy, uint64_t now_ns, struct send *send);
 
 /* Takes what came in; false: dropped and counted. */
 bool enrol_peers_take(

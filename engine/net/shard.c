@@ -425,6 +425,7 @@ messages_step(struct shard *s, const struct screened *list, uint32_t count, cons
 {
 	struct event event = {
 	    .type = EVENT_MESSAGE,
+	    .held_ms = s->held_ms,
 	    .now_ns = s->now_ns,
 	    .wall_us = s->wall_us,
 	    .frontier = s->frontier,

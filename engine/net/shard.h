@@ -129,6 +129,7 @@ struct shard_config {
 struct shard {
 	uint64_t now_ns;
 	uint64_t wall_us; /* a replica's owner sets it before shard_run(): see struct event */
+	uint32_t held_ms; /* likewise */
 	uint64_t frontier;
 	struct shard_config config;
 	struct message_scope scope;

@@ -123,13 +123,36 @@ blocks_size(const struct blocks *b, const void *block)
 	return (uint64_t)BLOCKS_UNIT << b->orders[unit_of(b, block)];
 }
 
+static bool
+bytes_map(struct blocks *b, struct bytes *bytes, uint64_t need)
+{
+	uint64_t size = (need / BYTES_BLOCK_SIZE_MAX + 1) * BYTES_BLOCK_SIZE_MAX;
+	uint32_t before = bytes_are_mapped(bytes) ? bytes->capacity : 0;
+	if (b->mapped + size - before > b->mapped_max)
+		return false;
+	void *at = before > 0 ? mremap(bytes->at, before, size, MREMAP_MAYMOVE)
+			      : mmap(NULL, size, PROT_READ | PROT_WRITE,
+				    MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	if (at == MAP_FAILED)
+		return false;
+	if (before == 0 && bytes->at != NULL) {
+		memcpy(at, bytes->at, bytes->size);
+		blocks_give(b, bytes->at);
+	}
+	b->mapped += size - before;
+	*bytes = (struct bytes){at, bytes->size, (uint32_t)size};
+	return true;
+}
+
 bool
 bytes_grow(struct blocks *b, struct bytes *bytes, uint32_t more)
 {
 	uint64_t need = (uint64_t)bytes->size + more;
 	if (need <= bytes->capacity)
 		return true;
-	uint8_t *block = need <= UINT32_MAX / 2 ? blocks_take(b, need) : NULL;
+	if (need > BYTES_BLOCK_SIZE_MAX)
+		return bytes_map(b, bytes, need);
+	uint8_t *block = blocks_take(b, need);
 	if (block == NULL)
 		return false;
 	if (bytes->at != NULL) {
@@ -155,7 +178,13 @@ bytes_append(struct blocks *b, struct bytes *bytes, const void *from, uint32_t s
 void
 bytes_free(struct blocks *b, struct bytes *bytes)
 {
-	if (bytes->at != NULL)
+	if (bytes->at == NULL)
+		return;
+	if (bytes_are_mapped(bytes)) {
+		munmap(bytes->at, bytes->capacity);
+		b->mapped -= bytes->capacity;
+	} else {
 		blocks_give(b, bytes->at);
+	}
 	*bytes = (struct bytes){0};
 }

@@ -14,6 +14,8 @@
 enum {
 	BLOCKS_UNIT = 256, /* bytes of the smallest block */
 	BLOCKS_ORDERS = 24,
+	BYTES_BLOCK_SIZE_MAX =
+	    2 << 20, /* larger bytes have a mapping, which grows without a copy */
 };
 
 struct blocks_free;
@@ -22,8 +24,10 @@ struct blocks {
 	uint8_t *region;
 	uint8_t *orders; /* of the block that begins at each unit, and whether it is free */
 	struct blocks_free *free[BLOCKS_ORDERS];
-	uint32_t order_max; /* the whole region's */
-	uint64_t used;	    /* bytes of blocks that are taken */
+	uint32_t order_max;  /* the whole region's */
+	uint64_t used;	     /* bytes of blocks that are taken */
+	uint64_t mapped;     /* bytes of such mappings */
+	uint64_t mapped_max; /* set by the owner */
 };
 
 /* `size` is a power of two, BLOCKS_UNIT at least. False: no memory. blocks_close() frees it. */
@@ -50,6 +54,12 @@ struct bytes {
 	uint32_t size;
 	uint32_t capacity;
 };
+
+static inline bool
+bytes_are_mapped(const struct bytes *bytes)
+{
+	return bytes->capacity > BYTES_BLOCK_SIZE_MAX;
+}
 
 /* Makes room for `more` bytes behind those that are there. False: there is no such block. */
 bool bytes_grow(struct blocks *b, struct bytes *bytes, uint32_t more);

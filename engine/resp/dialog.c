@@ -9,6 +9,7 @@
 #include "engine/base/check.h"
 #include "engine/resp/dialog_about.h"
 #include "engine/resp/dialog_wait.h"
+#include "engine/store/mail/store_events.h"
 
 enum { NAME_SHOWN = 128, ARGUMENTS_SHOWN = 128 /* bytes of what is unknown */ };
 
@@ -48,6 +49,7 @@ void
 dialog_close(struct dialog *d, const struct dialog_server *server)
 {
 	topics_leave(server->topics, &d->subscriber);
+	bytes_free(server->blocks, &d->upload);
 	dialog_forget(d, server);
 }
 
@@ -101,13 +103,18 @@ refuse_arity(struct dialog *d, struct turn *turn, const char *name)
 }
 
 static bool
+refuse_limit(struct dialog *d, struct turn *turn, const char *what, uint32_t size_max)
+{
+	char line[128];
+	snprintf(line, sizeof(line), "-ERR %s exceeds the limit of %u bytes", what, size_max);
+	return refuse(d, turn, line);
+}
+
+static bool
 refuse_size(
     struct dialog *d, const struct dialog_server *server, struct turn *turn, const char *what)
 {
-	char line[128];
-	snprintf(
-	    line, sizeof(line), "-ERR %s exceeds the limit of %u bytes", what, server->op_size_max);
-	return refuse(d, turn, line);
+	return refuse_limit(d, turn, what, server->op_size_max);
 }
 
 static bool
@@ -148,15 +155,20 @@ arity_fits(int16_t arity, uint32_t count)
 /* ---- Transactions ---------------------------------------------------------------------- */
 
 static const char buffers_error[] = "-OOM the 128 MiB of connection buffers are in use: try again";
+static const char mappings_error[] = "-OOM the 512 MiB for large requests are in use: try again";
 
-/* The commands for the store, and the answers given here, may each fill an operation's size. */
 static bool
-queue_fits(const struct dialog *d, const struct dialog_server *server, uint64_t op_more,
-    uint64_t script_more)
+refuse_memory(struct dialog *d, struct turn *turn, uint64_t size)
+{
+	return refuse(d, turn, size > BYTES_BLOCK_SIZE_MAX ? mappings_error : buffers_error);
+}
+
+/* The answers that are given here may fill an operation's size. */
+static bool
+queue_fits(const struct dialog *d, const struct dialog_server *server, uint64_t script_more)
 {
 	uint64_t reserved = (uint64_t)d->queued_deferred * (RESP_LINE_SIZE + strlen(d->name));
-	return d->queued.size + op_more <= server->op_size_max &&
-	       d->queued_script.size + reserved + script_more <= server->op_size_max;
+	return d->queued_script.size + reserved + script_more <= server->op_size_max;
 }
 
 /* The queue as a turn whose memory is the connection's, with room for one more command. */
@@ -208,10 +220,12 @@ queue_store(struct dialog *d, const struct dialog_server *server, struct turn *t
 {
 	struct turn queue;
 	uint64_t size = arguments_size(words);
-	if (!queue_fits(d, server, size, TURN_ENTRY_SIZE))
-		return refuse_size(d, server, turn, "a transaction");
+	if (d->queued.size + size > dialog_size_max(server))
+		return refuse_limit(d, turn, "a transaction", dialog_size_max(server));
+	if (!queue_fits(d, server, TURN_ENTRY_SIZE))
+		return refuse_size(d, server, turn, "the layout of a transaction's answer");
 	if (!queue_open(d, server, &queue, (uint32_t)size, TURN_ENTRY_SIZE))
-		return refuse(d, turn, buffers_error);
+		return refuse_memory(d, turn, d->queued.size + size);
 	/* First the word for it: if that has no room here, all is done again. */
 	if (!say(d, turn, "+QUEUED"))
 		return false;
@@ -237,7 +251,7 @@ queue_local(struct dialog *d, const struct dialog_server *server, struct turn *t
 		resp_write(&text, &words->list[i].size, 4);
 		resp_write(&text, words->list[i].bytes, words->list[i].size);
 	}
-	if (text.cut || !queue_fits(d, server, 0, TURN_ENTRY_SIZE + text.size))
+	if (text.cut || !queue_fits(d, server, TURN_ENTRY_SIZE + text.size))
 		return refuse_size(d, server, turn, "a transaction");
 	if (!queue_open(d, server, &queue, 0, TURN_ENTRY_SIZE + text.size))
 		return refuse(d, turn, buffers_error);
@@ -282,23 +296,38 @@ unless_add(const struct dialog *d, struct turn *turn)
 	turn->commands_count++;
 }
 
-/* All that was queued becomes the turn: one operation, executed at once. */
-static bool
+/* The turn's operation has been made in d->upload. COMMAND_UPLOADED takes its place, at `op`. */
+static void
+upload_refer(struct dialog *d, struct turn *turn, uint8_t *op)
+{
+	d->upload.size = turn->op_size;
+	turn->op = op;
+	turn->op_size = commands_append(
+	    op, commands_begin(op, d->upload.at[1]), turn->op_size_max, COMMAND_UPLOADED, NULL, 0);
+	turn->reads = false;
+	turn->ended = true;
+}
+
+static uint32_t
+unless_size(const struct dialog *d)
+{
+	return d->watched_count > 0 ? command_header_size(2 * d->watched_count) + d->watched.size
+				    : 0;
+}
+
+/* All that was queued becomes the turn, whose operation may be in the queue's own memory. */
+static void
 exec_fill(const struct dialog *d, struct turn *turn)
 {
 	bool unless = d->watched_count > 0;
 	uint32_t queued_size = d->queued.size > 0 ? d->queued.size - COMMANDS_HEADER_SIZE : 0;
-	uint64_t size = (uint64_t)COMMANDS_HEADER_SIZE + queued_size +
-			(unless ? command_header_size(2 * d->watched_count) + d->watched.size : 0);
-	if (size > turn->op_size_max ||
-	    TURN_ENTRY_SIZE + d->queued_script.size > turn->script_size_max)
-		return false;
 	if (unless || queued_size > 0)
 		turn->op_size = commands_begin(turn->op, COMMANDS_WHOLE);
+	if (queued_size > 0)
+		memmove(turn->op + turn->op_size + unless_size(d),
+		    d->queued.at + COMMANDS_HEADER_SIZE, queued_size);
 	if (unless)
 		unless_add(d, turn);
-	if (queued_size > 0)
-		memcpy(turn->op + turn->op_size, d->queued.at + COMMANDS_HEADER_SIZE, queued_size);
 	turn->op_size += queued_size;
 	turn->commands_count += d->queued_store;
 	if (turn->op_size > 0)
@@ -310,7 +339,29 @@ exec_fill(const struct dialog *d, struct turn *turn)
 		    turn->script + turn->script_size, d->queued_script.at, d->queued_script.size);
 	turn->script_size += d->queued_script.size;
 	turn->ended = true;
-	return true;
+}
+
+static void
+exec_take(struct dialog *d, const struct dialog_server *server, struct turn *turn)
+{
+	uint32_t size =
+	    unless_size(d) + (d->queued.size > 0 ? d->queued.size : COMMANDS_HEADER_SIZE);
+	uint8_t *op = turn->op;
+	if (size > dialog_size_max(server) ||
+	    TURN_ENTRY_SIZE + d->queued_script.size > turn->script_size_max) {
+		refuse_limit(
+		    d, turn, "a transaction with its watched keys", dialog_size_max(server));
+	} else if (size <= turn->op_size_max) {
+		exec_fill(d, turn);
+	} else if (!bytes_grow(server->blocks, &d->queued, size - d->queued.size)) {
+		refuse_memory(d, turn, size);
+	} else {
+		turn->op = d->queued.at;
+		exec_fill(d, turn);
+		d->upload = d->queued;
+		d->queued = (struct bytes){0};
+		upload_refer(d, turn, op);
+	}
 }
 
 static bool
@@ -318,7 +369,6 @@ exec(struct dialog *d, const struct dialog_server *server, struct turn *turn)
 {
 	if (!turn_empty(turn))
 		return false;
-	bool done = true;
 	if (!d->multi)
 		return say(d, turn, "-ERR EXEC without MULTI");
 	if (d->spoilt)
@@ -326,9 +376,9 @@ exec(struct dialog *d, const struct dialog_server *server, struct turn *turn)
 	else if (d->watch_failed)
 		say(d, turn, "-EXECABORT Transaction discarded because WATCH failed.");
 	else
-		done = exec_fill(d, turn);
+		exec_take(d, server, turn);
 	dialog_forget(d, server);
-	return done || refuse_size(d, server, turn, "a transaction with its watched keys");
+	return true;
 }
 
 /* Keys as arguments, until their marks come. */
@@ -486,6 +536,39 @@ take_change(struct dialog *d, const struct dialog_server *server, struct turn *t
 	       refuse_size(d, server, turn, "a command");
 }
 
+/* A command that exceeds an operation, for an empty turn. */
+__attribute__((noinline)) static bool
+take_large(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    enum command_id id, const struct local_words *words)
+{
+	uint64_t size = arguments_size(words);
+	const struct turn usual = *turn;
+	if (size > server->upload_size_max)
+		return refuse_limit(d, turn, "a command", dialog_size_max(server));
+	if (!bytes_grow(server->blocks, &d->upload, (uint32_t)size))
+		return refuse_memory(d, turn, size);
+	turn->op = d->upload.at;
+	turn->op_size_max = d->upload.capacity;
+	bool added = turn_command(turn, command_in(id, d->db), words->list + 1, words->count - 1);
+	check(added);
+	turn->op_size_max = usual.op_size_max;
+	upload_refer(d, turn, usual.op);
+	return true;
+}
+
+/* CONFIG SET of the one setting that the store keeps. */
+static bool
+take_setting(struct dialog *d, const struct dialog_server *server, struct turn *turn,
+    const struct local_words *words)
+{
+	if (!server->users.enabled)
+		return refuse(d, turn, "-ERR keyspace notifications need `oskr upgrade`");
+	if (d->multi)
+		return queue_store(d, server, turn, COMMAND_CONFIG, words);
+	return turn_command(turn, COMMAND_CONFIG, words->list + 1, words->count - 1) ||
+	       (turn_empty(turn) && refuse_size(d, server, turn, "a command"));
+}
+
 static bool
 take_local(struct dialog *d, const struct dialog_server *server, struct turn *turn,
     const struct local_command *local, const struct local_words *words)
@@ -506,6 +589,9 @@ take_local(struct dialog *d, const struct dialog_server *server, struct turn *tu
 	if (local->answer == users_answer &&
 	    (local_is(&words->list[1], "setuser") || local_is(&words->list[1], "deluser")))
 		return take_change(d, server, turn, words);
+	if (local->answer == about_config && words->count == 4 &&
+	    local_is(&words->list[1], "set") && local_is(&words->list[2], EVENTS_SETTING))
+		return take_setting(d, server, turn, words);
 	uint8_t flags = local->flags;
 	if (local->answer == about_client && local_is(&words->list[1], "reply"))
 		flags |= LOCAL_ALONE | LOCAL_NEVER_QUEUED;
@@ -550,7 +636,7 @@ take_store(struct dialog *d, const struct dialog_server *server, struct turn *tu
 		       (wait_take(d, turn, id, words) || refuse_size(d, server, turn, "a command"));
 	if (turn_command(turn, command_in(id, d->db), words->list + 1, words->count - 1))
 		return true;
-	return turn_empty(turn) && refuse_size(d, server, turn, "a command");
+	return turn_empty(turn) && take_large(d, server, turn, id, words);
 }
 
 static void

@@ -57,9 +57,10 @@ struct dialog_victims {
 struct dialog_server {
 	struct blocks *blocks;
 	struct topics *topics;
-	uint32_t op_size_max;			    /* bytes of an operation */
-	struct command_argument *words;		    /* RESP_WORDS_MAX, of the command in hand */
-	uint64_t errors;			    /* what was not the protocol */
+	uint32_t op_size_max;		/* bytes of an operation */
+	uint32_t upload_size_max;	/* bytes of a larger list; 0: the store takes none */
+	struct command_argument *words; /* RESP_WORDS_MAX, of the command in hand */
+	uint64_t errors;		/* what was not the protocol */
 	uint8_t password[DIALOG_PASSWORD_SIZE_MAX]; /* zeroes behind it */
 	uint32_t password_size;			    /* 0: none is asked for */
 	struct users users;
@@ -125,6 +126,7 @@ struct dialog {
 	struct bytes queued_script; /* ... and the script */
 	struct bytes watched;	    /* key and mark of each, as arguments of UNLESS */
 	struct bytes asked;	    /* keys, as arguments */
+	struct bytes upload;	    /* the list that the turn's COMMAND_UPLOADED stands for */
 	struct subscriber subscriber;
 	const char *subscribe_error; /* why the pending SUBSCRIBE fails; NULL: it does not */
 	char command[16];	     /* the last one, in lower case */
@@ -133,6 +135,13 @@ struct dialog {
 	char library[DIALOG_LIBRARY_SIZE];
 	char library_version[DIALOG_LIBRARY_SIZE];
 };
+
+/* Bytes of a command or a transaction. */
+static inline uint32_t
+dialog_size_max(const struct dialog_server *server)
+{
+	return server->upload_size_max != 0 ? server->upload_size_max : server->op_size_max;
+}
 
 void dialog_open(struct dialog *d, const struct dialog_server *server, uint64_t id);
 void dialog_close(struct dialog *d, const struct dialog_server *server);

@@ -19,6 +19,11 @@ large_refuse(struct dialog *d, const struct dialog_server *server, struct turn *
 	struct resp_text text = turn_text(turn, d->version);
 	if (!d->authentic)
 		resp_line(&text, "-NOAUTH Authentication required.");
+	else if (server->upload_size_max != 0)
+		resp_line(&text,
+		    "-ERR a command exceeds the limit of %u bytes or %d words; values have %d "
+		    "bytes at most",
+		    server->upload_size_max, RESP_WORDS_MAX, COMMAND_VALUE_SIZE_MAX);
 	else
 		resp_line(&text,
 		    "-ERR a command exceeds the limit of %u bytes; values have %d at most",
@@ -102,8 +107,8 @@ command_read(struct dialog *d, const struct dialog_server *server, uint8_t *byte
     struct resp_command *command)
 {
 	/* Words have heads, which may be longer than those of an operation's arguments. */
-	uint32_t size_max =
-	    d->authentic ? server->op_size_max + server->op_size_max / 2 : DIALOG_STRANGER_SIZE_MAX;
+	uint32_t size_max = d->authentic ? dialog_size_max(server) + dialog_size_max(server) / 2
+					 : DIALOG_STRANGER_SIZE_MAX;
 	enum resp_status status =
 	    resp_read(&d->reader, bytes, size, size_max, server->words, command);
 	const char *fault = NULL;

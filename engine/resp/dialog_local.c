@@ -11,6 +11,7 @@
 #include "engine/resp/dialog_about.h"
 #include "engine/resp/dialog_wait.h"
 #include "engine/resp/slowlog.h"
+#include "engine/store/mail/store_events.h"
 #include "engine/store/store_call.h"
 
 /* What each of them is called with. */
@@ -201,14 +202,17 @@ bool
 local_needs_usage(const struct local_words *words)
 {
 	if (local_is(&words->list[0], "config"))
-		return about_setting_wanted("maxmemory", words) ||
+		return (words->count == 2 && local_is(&words->list[1], "resetstat")) ||
+		       about_setting_wanted(EVENTS_SETTING, words) ||
+		       about_setting_wanted("maxmemory", words) ||
 		       about_setting_wanted("appendonly", words) ||
 		       about_setting_wanted("appendfsync", words);
 	if (local_is(&words->list[0], "sentinel"))
 		return true;
 	return local_is(&words->list[0], "info") &&
 	       (wants_all_sections(words) || has_argument(words, "memory") ||
-		   has_argument(words, "keyspace") || has_argument(words, "replication"));
+		   has_argument(words, "stats") || has_argument(words, "keyspace") ||
+		   has_argument(words, "replication"));
 }
 
 bool

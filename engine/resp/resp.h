@@ -18,8 +18,7 @@
 #include "engine/store/command.h"
 
 enum {
-	/* A command of more words would not fit an operation even if all were empty. */
-	RESP_WORDS_MAX = LIMIT_OPERATION_SIZE / COMMAND_ARGUMENT_HEADER_SIZE,
+	RESP_WORDS_MAX = 1 << 20,
 	RESP_INLINE_SIZE_MAX = 64 * 1024,	/* bytes of a command that a person types */
 	RESP_BULK_SIZE_MAX = 512 * 1024 * 1024, /* beyond that it is no word but nonsense */
 	RESP_ERROR_SIZE = 96,

@@ -7,6 +7,7 @@
 
 #include "engine/base/check.h"
 #include "engine/base/mutant.h"
+#include "engine/base/pulse.h"
 #include "engine/state/state_inner.h"
 
 enum { CURSOR_LEVEL_SHIFT = 40 };
@@ -47,6 +48,7 @@ state_modify_pages(struct state *state, uint64_t first, uint64_t last)
 		if (!stale_test(state, 0, (uint32_t)page))
 			page_outdate(state, (uint32_t)page);
 		state->statistics.pages_dirtied++;
+		pulse_add(1);
 	}
 }
 

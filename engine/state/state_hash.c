@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "engine/base/check.h"
+#include "engine/base/pulse.h"
 #include "engine/state/state_inner.h"
 
 enum {
@@ -131,6 +132,7 @@ hash_lanes(struct state *state, uint32_t level, const uint32_t *indexes, uint32_
 	if (job->count > 0)
 		state->hasher.digest(job);
 	state->statistics.blocks_hashed += job->count;
+	pulse_add(count);
 	for (uint32_t i = 0, lane = 0; i < count; i++)
 		digest_store(
 		    state, level, indexes[i], zeros >> i & 1 ? zero_block : job->digests[lane++]);
@@ -179,6 +181,7 @@ hash_blocks(struct state *state, uint32_t level, const uint32_t *indexes, uint32
 	if (jobs_count > 0)
 		digest_burst(&state->digester, jobs, jobs_count);
 	state->statistics.blocks_hashed += jobs_count;
+	pulse_add(count);
 	for (uint32_t i = 0; i < count; i++)
 		digest_store(
 		    state, level, indexes[i], state->hash_output + (size_t)i * DIGEST_SIZE);

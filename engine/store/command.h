@@ -35,6 +35,11 @@
  * client sends the struct back with the next offset. If a read's answer finds no space to be kept
  * in, each request executes the read again. KV_NOT_FOUND: the answer has expired, or has changed.
  *
+ * A list that exceeds an operation is uploaded, since COMMANDS_V4. COMMAND_UPLOAD takes a struct
+ * commands_part with the list's size, and the bytes at its offset. It answers the struct for the
+ * next piece, as a bulk string. Then COMMAND_UPLOADED, alone in a list with COMMANDS_PART and that
+ * struct at offset 0, stands for the uploaded commands. They are executed at most once.
+ *
  * With COMMANDS_GUARDED, the operation ends with a struct commands_guard, and its reply with a
  * struct commands_lookups. KV_INVALID with count 1 then says that the users have changed.
  *
@@ -60,15 +65,18 @@ enum {
 	COMMANDS_FETCHES = 1 << 1, /* this flag and the next two: since COMMANDS_V3 */
 	COMMANDS_PART = 1 << 2,
 	COMMANDS_LOADS = 1 << 3,		      /* the list belongs to a restore or import */
-	COMMANDS_ANSWER_SIZE_MAX = (64 << 20) + 4096, /* 64 values of the largest size fit */
-	COMMANDS_ROOM_UNIT = 4096,		      /* bytes */
-	COMMANDS_GUARDED = 1 << 7,		      /* a flag since COMMANDS_V4 */
+	COMMANDS_ANSWER_SIZE_MAX = (64 << 20) + 4096, /* the largest value fits */
+	COMMANDS_UPLOAD_SIZE_MAX = 65 << 20,
+	COMMANDS_PIECE_SIZE = 496 << 10,   /* what clients upload at a time */
+	COMMAND_VALUE_SIZE_MAX = 64 << 20, /* before COMMANDS_V4: KV_VALUE_SIZE_MAX */
+	COMMANDS_ROOM_UNIT = 4096,	   /* bytes */
+	COMMANDS_GUARDED = 1 << 7,	   /* a flag since COMMANDS_V4 */
 	COMMAND_COUNT_WIDE = UINT16_MAX,
 	COMMAND_DATABASES = 16,
 	COMMAND_DB_SHIFT = 12, /* in an id */
 	/* In a transaction of COMMANDS_V0: commands and their arguments, together. */
 	COMMANDS_WORDS_MAX = 1 << 17,
-	/* Bytes of a user's key, of a field, of a member; values: KV_VALUE_SIZE_MAX. */
+	/* Bytes of a user's key, of a field, of a member. */
 	COMMAND_KEY_SIZE_MAX = 1 << 16,
 	COMMAND_KEY_SIZE_MAX_V2 = 1024, /* before COMMANDS_V3 */
 };
@@ -147,7 +155,7 @@ struct command_keys {
 	uint64_t expiring_count;
 };
 
-/* How full the store is; sent as a bulk string, which ends before `others` if they are unused. */
+/* How full the store is; a bulk string. Before COMMANDS_V4 it ends after or before `others`. */
 struct command_usage {
 	uint64_t used_size;
 	uint64_t memory_size;
@@ -155,6 +163,8 @@ struct command_usage {
 	uint64_t expiring_count; /* keys that have a time to live */
 	uint64_t reclaiming;	 /* 1: used_size still includes deleted or expired data */
 	struct command_keys others[COMMAND_DATABASES - 1]; /* databases 1 to 15 */
+	uint64_t expired_count;
+	uint64_t event_flags; /* engine/store/mail/store_events.h */
 };
 
 enum command_flags {

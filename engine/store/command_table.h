@@ -209,7 +209,11 @@ COMMAND(183, SCRIPT_NEXT, store_script_next, 2, NO_KEYS, PAIRS, COMMAND_READS | 
 /* See engine/store/mail/mail.h. During a load, the command inside WAIT is judged by itself. */
 COMMAND(184, WAIT, store_wait, -2, NO_KEYS, PAIRS, COMMAND_INTERNAL | COMMAND_WHILE_LOADING)
 COMMAND(185, COLLECT, store_collect, -3, NO_KEYS, PAIRS, COMMAND_INTERNAL | COMMAND_WHILE_LOADING)
-/* Since COMMANDS_V4. See acl/store_acl.h and directory.h. */
+/* Since COMMANDS_V4. See command.h and mail/store_events.h. */
+COMMAND(186, UPLOAD, store_upload, 3, NO_KEYS, PAIRS, COMMAND_INTERNAL | COMMAND_GROWS)
+COMMAND(187, UPLOADED, store_uploaded, 1, NO_KEYS, PAIRS, COMMAND_INTERNAL)
+COMMAND(188, CONFIG, store_config, -3, NO_KEYS, PAIRS, COMMAND_INTERNAL | COMMAND_WHILE_LOADING)
+/* See acl/store_acl.h and directory.h. */
 COMMAND(190, ACL, store_acl, -3, NO_KEYS, PAIRS, COMMAND_INTERNAL | COMMAND_WHILE_LOADING)
 COMMAND(191, USERS, store_users, 2, NO_KEYS, PAIRS,
     COMMAND_READS | COMMAND_INTERNAL | COMMAND_WHILE_LOADING)

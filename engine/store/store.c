@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "engine/base/pulse.h"
 #include "engine/store/acl/store_acl.h"
 #include "engine/store/mail/store_mail.h"
 #include "engine/store/store_ahead.h"
@@ -155,13 +156,19 @@ store_arity_error(struct store_call *c)
 	answer_text(&c->answer, text);
 }
 
+bool
+store_size_error(struct store_call *c, const char *what, uint32_t size_max)
+{
+	char text[STORE_ANSWER_SMALL];
+	(void)snprintf(text, sizeof(text), "-ERR %s exceeds %u bytes\r\n", what, size_max);
+	store_limit_error(c, text);
+	return false;
+}
+
 void
 store_name_error(struct store_call *c, const char *what)
 {
-	char text[STORE_ANSWER_SMALL];
-	(void)snprintf(
-	    text, sizeof(text), "-ERR %s exceeds %u bytes\r\n", what, store_name_size_max(c));
-	store_limit_error(c, text);
+	(void)store_size_error(c, what, store_name_size_max(c));
 }
 
 bool
@@ -363,8 +370,9 @@ command_run_reclaiming(struct store_call *c, const struct decoded *command)
 		store_reclaim(c);
 	}
 	int64_t work = c->work;
-	/* A refused one would put its key elsewhere in the index, perhaps behind a SCAN. */
-	if (command->id == COMMAND_RENAME || command->id == COMMAND_RENAMENX)
+	/* A refused one would put its key elsewhere in the index, perhaps behind a SCAN.
+	 * Any refused command may have sent notifications. */
+	if (command->id == COMMAND_RENAME || command->id == COMMAND_RENAMENX || store_notifies(c))
 		command_try(c, command);
 	else
 		command_run(c, command);
@@ -431,7 +439,9 @@ transaction_step(struct store_call *c, const struct decoded *command)
 {
 	uint32_t begin = c->answer.size;
 	if (c->work <= 0)
-		store_limit_error(c, "-ERR transaction exceeds 500000 units of work\r\n");
+		store_limit_error(c, c->version >= COMMANDS_V4
+					 ? "-ERR transaction exceeds 20000000 units of work\r\n"
+					 : "-ERR transaction exceeds 500000 units of work\r\n");
 	else if (command->id == COMMAND_RESETTIME)
 		store_limit_error(c, "-ERR Command not allowed inside a transaction\r\n");
 	else
@@ -455,7 +465,7 @@ transaction_step(struct store_call *c, const struct decoded *command)
 	}
 	return short_of_space;
 }
-static_assert(STORE_WORK_MAX == 500000, "the errors name it");
+static_assert(STORE_WORK_MAX == 500000 && STORE_WHOLE_WORK_MAX == 20000000, "the errors name it");
 
 /* Returns send_again if it lacked space, and there is garbage. */
 static struct outcome
@@ -464,6 +474,7 @@ transaction_try(struct store_call *c, struct cursor cursor, uint32_t count, bool
 	struct state *state = c->store->state;
 	uint32_t i = 0;
 	bool short_of_space = false;
+	int64_t spent = 0;
 	if (!reads)
 		state_savepoint_begin(state);
 	if (c->parts != NULL)
@@ -473,7 +484,15 @@ transaction_try(struct store_call *c, struct cursor cursor, uint32_t count, bool
 		bool decoded = list_next(&cursor, &command);
 		check(decoded);
 		short_of_space |= transaction_step(c, &command);
+		pulse_add(1);
+		if (c->version < COMMANDS_V4)
+			continue;
+		/* Each command has the work of a whole list, until the transaction's is spent. */
+		spent += STORE_WORK_MAX - c->work;
+		c->work = spent < STORE_WHOLE_WORK_MAX ? STORE_WORK_MAX : 0;
 	}
+	if (spent > 0)
+		c->work = STORE_WORK_MAX - spent;
 	/* A read can do without: it is executed again for each part. */
 	if (c->parts != NULL && c->limit == KV_OK && c->parts->part.offset == 0 && !parts_keep(c) &&
 	    !reads) {
@@ -550,10 +569,40 @@ list_is_held(const struct kv_store *store, struct cursor cursor, uint32_t count)
 	if (store->header->mail.topics.count == 0 || !pubsub_is_congested(store))
 		return false;
 	while (count-- > 0 && list_next(&cursor, &command)) {
-		if (command.id == COMMAND_PUBLISH || command.id == COMMAND_SPUBLISH)
+		if (command.id == COMMAND_PUBLISH || command.id == COMMAND_SPUBLISH ||
+		    command.id == COMMAND_UPLOADED)
+			return true;
+		if (store->header->events.flags != 0 && command.id < COMMANDS_COUNT &&
+		    (commands[command.id].flags & (COMMAND_READS | COMMAND_INTERNAL)) == 0)
 			return true;
 	}
 	return false;
+}
+
+/* The upload has made room for what it writes, and is gone. So it cannot be sent again. */
+static struct outcome
+uploaded_run(struct store_call *c, struct command_argument list, bool whole)
+{
+	struct cursor cursor;
+	uint64_t words;
+	uint32_t count;
+	bool reads;
+	if (!list_check(list.bytes, list.size, &reads, &words) ||
+	    !list_begin(list.bytes, list.size, &count, &cursor) || count == 0 ||
+	    (count > 1 && !whole))
+		return (struct outcome){KV_INVALID, 0};
+	for (;;) {
+		struct outcome outcome = transaction_run_compacting(c, &cursor, count, false);
+		if (outcome.status != send_again.status || outcome.count != send_again.count)
+			return outcome;
+		while (kv_store_has_garbage(c->store))
+			store_reclaim(c);
+		while (compaction_is_due(c))
+			(void)kv_compact_step(c->store);
+		c->work = STORE_WORK_MAX;
+		c->parts->work = STORE_PARTS_WORK_MAX;
+		c->limit = KV_OK;
+	}
 }
 
 /* Runs a list with COMMANDS_PART, whose struct commands_part follows the cursor's bytes. */
@@ -567,27 +616,36 @@ parts_run(struct store_call *c, const struct cursor *cursor, uint32_t count, boo
 	memcpy(&parts.part, cursor->at + cursor->left, sizeof(parts.part));
 	parts.part_size = reply.capacity - (uint32_t)sizeof(parts.part);
 	parts.part_size = parts.part_size < KV_VALUE_SIZE_MAX ? parts.part_size : KV_VALUE_SIZE_MAX;
+	struct cursor first = *cursor;
+	struct decoded command;
+	bool decoded = list_next(&first, &command);
+	check(decoded);
 	if (!whole) {
-		struct cursor first = *cursor;
-		struct decoded command;
-		bool decoded = list_next(&first, &command);
-		check(decoded);
 		count = 1;
 		reads = parts_command_reads(command.id);
 	}
 	if (parts.part.offset == 0) {
 		if (list_is_held(c->store, *cursor, count))
 			return send_again;
-		parts_drop(c->store, &parts.part);
-		parts.part = (struct commands_part){0};
 	} else if (parts.part.ticket != 0 || !reads) {
 		bool found = parts_fetch(c->store, &parts.part, &c->answer);
 		return found ? (struct outcome){KV_OK, count} : part_is_gone;
 	}
+	struct workspace *memory = workspace_borrow();
+	struct command_argument upload = {memory->upload, 0};
+	if (parts.part.offset == 0) {
+		if (command.id == COMMAND_UPLOADED)
+			upload.size = parts_upload_read(c->store, &parts.part, memory->upload);
+		parts_drop(c->store, &parts.part);
+		parts.part = (struct commands_part){0};
+	}
 	c->parts = &parts;
-	c->answer = (struct store_answer){
-	    .bytes = workspace_borrow()->answer, .capacity = COMMANDS_ANSWER_SIZE_MAX};
-	struct outcome outcome = transaction_run_compacting(c, cursor, count, reads);
+	c->answer =
+	    (struct store_answer){.bytes = memory->answer, .capacity = COMMANDS_ANSWER_SIZE_MAX};
+	struct outcome outcome = upload.size > 0
+				     ? uploaded_run(c, upload, whole)
+				     : transaction_run_compacting(c, cursor, count, reads);
+	workspace_trim(memory->upload, upload.size);
 	c->work -= STORE_PARTS_WORK_MAX - parts.work;
 	/* Outside a transaction, a limit's error is an answer like any other. */
 	if (!whole && outcome.count == 1)
@@ -684,6 +742,8 @@ list_execute(
 		outcome = pipeline_run(&call, &cursor, count, reads);
 	store->packs = false;
 	kv_store_select(store, 0);
+	if (!reads && store_notifies(&call))
+		events_schedule(store);
 	if (!reads && (loads || call.barred))
 		store_loading_note(store);
 	if (!reads && outcome.status == KV_OK && call.version >= COMMANDS_V3)

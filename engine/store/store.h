@@ -16,12 +16,13 @@
 
 enum {
 	STORE_WORK_MAX = 500000,
-	STORE_WORK_WRITE = 8,	     /* a record written */
-	STORE_KEYS_MAX = 250000,     /* keys that one command looks at */
-	STORE_ELEMENTS_MAX = 100000, /* elements that are copied or removed one by one */
-	STORE_SWEPT_MAX = 2000000,   /* elements that are removed or searched leaf by leaf */
-	STORE_SWEPT_PER_UNIT = 8,    /* of work */
-	STORE_SCAN_COUNT_MAX = 4096, /* keys that one SCAN returns, and a few */
+	STORE_WHOLE_WORK_MAX = 20000000, /* of a transaction, since COMMANDS_V4 */
+	STORE_WORK_WRITE = 8,		 /* a record written */
+	STORE_KEYS_MAX = 250000,	 /* keys that one command looks at */
+	STORE_ELEMENTS_MAX = 100000,	 /* elements that are copied or removed one by one */
+	STORE_SWEPT_MAX = 2000000,	 /* elements that are removed or searched leaf by leaf */
+	STORE_SWEPT_PER_UNIT = 8,	 /* of work */
+	STORE_SCAN_COUNT_MAX = 4096,	 /* keys that one SCAN returns, and a few */
 };
 
 /* Executes a list of commands, from anyone and of any bytes. Returns the reply's size. */

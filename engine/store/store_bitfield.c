@@ -140,7 +140,7 @@ fields_run(struct store_call *c, uint32_t count, uint64_t size)
 			changed |= field_run(c, &place, &f);
 	}
 	if (changed)
-		kv_store_changed(c->store, &place);
+		store_changed(c, &place);
 }
 
 void

@@ -3,6 +3,7 @@
 #include "engine/store/store_bits.h"
 
 #include "engine/store/store_commands.h"
+#include "engine/store/workspace.h"
 
 enum {
 	PIECE_SIZE = 4096,
@@ -93,7 +94,7 @@ store_setbit(struct store_call *c)
 	if (was != on)
 		kv_record_write(&c->store->heap, place.record, (uint32_t)(offset / 8), &byte, 1);
 	if (was != on || offset / 8 >= size)
-		kv_store_changed(c->store, &place);
+		store_changed(c, &place);
 	answer_integer(&c->answer, was);
 }
 
@@ -285,7 +286,6 @@ void
 store_bitop(struct store_call *c)
 {
 	static const char *const names[OPERATORS_COUNT] = {"AND", "OR", "XOR", "NOT"};
-	uint8_t result[KV_VALUE_SIZE_MAX];
 	enum bit_operator op = AND;
 	while (op < OPERATORS_COUNT && !store_is(&c->arguments[0], names[op]))
 		op++;
@@ -301,11 +301,14 @@ store_bitop(struct store_call *c)
 	int64_t size = sources_size(c);
 	if (size < 0)
 		return;
+	uint8_t *result = workspace_borrow()->value;
 	sources_combine(c, op, result, (uint32_t)size);
 	struct kv_place place = store_claim(c, &c->arguments[1]);
 	if (size == 0 && place.record != 0)
-		kv_store_remove(c->store, &place);
+		store_delete(c, &place);
 	if (size == 0 ||
 	    store_set(c, &place, &(struct command_argument){result, (uint32_t)size}, 0))
 		answer_integer(&c->answer, size);
+	workspace_trim(result, (uint32_t)size);
+	workspace_return();
 }

@@ -8,6 +8,7 @@
 #define OSKR_ENGINE_STORE_CALL_H
 
 #include "engine/base/check.h"
+#include "engine/store/mail/store_events.h"
 #include "engine/store/store.h"
 #include "engine/store/store_answer.h"
 
@@ -40,6 +41,7 @@ struct store_call {
 	bool scripted; /* a script has called this command, which must not block */
 	/* The limit that refused this command: KV_NO_SPACE, KV_TOO_LARGE, or KV_OK for none. */
 	enum kv_status limit;
+	uint32_t scripts[3]; /* hashes of the last ones that the list has paid to compile */
 };
 
 /* The next argument; there must be one. */
@@ -97,6 +99,44 @@ static inline void
 store_reclaim(struct store_call *c)
 {
 	c->work -= (int64_t)kv_store_reclaim(c->store) * STORE_WORK_WRITE;
+}
+
+static inline bool
+store_notifies(const struct store_call *c)
+{
+	return __builtin_expect(c->store->header->events.flags != 0, 0);
+}
+
+/* A keyspace notification. `event` is the letter of its class and its name, as "g del". */
+static inline void
+store_notify(struct store_call *c, const char *event, const struct kv_place *place)
+{
+	if (store_notifies(c))
+		c->work -= events_tell(c->store, event, &place->key);
+}
+
+/* Likewise, with the usual event of the call's command, if it has one. */
+static inline void
+store_notify_usual(struct store_call *c, const struct kv_place *place)
+{
+	if (store_notifies(c))
+		store_notify(c, events_usual[c->id], place);
+}
+
+/* Must follow a change of a value in place. */
+static inline void
+store_changed(struct store_call *c, const struct kv_place *place)
+{
+	store_notify_usual(c, place);
+	kv_store_changed(c->store, place);
+}
+
+/* Removes a key, and notifies of that. */
+static inline void
+store_delete(struct store_call *c, struct kv_place *place)
+{
+	store_notify(c, "g del", place);
+	kv_store_remove(c->store, place);
 }
 
 /* Makes the call one of another command, in its present database, and runs that. */
@@ -268,8 +308,22 @@ void store_verb_error(struct store_call *c);
 bool store_set(struct store_call *c, struct kv_place *place, const struct command_argument *value,
     uint64_t deadline_ms);
 
+static inline uint32_t
+store_value_size_max(const struct store_call *c)
+{
+	return c->version < COMMANDS_V4 ? KV_VALUE_SIZE_MAX : COMMAND_VALUE_SIZE_MAX;
+}
+
+/* "`what` exceeds ..." Returns false. */
+bool store_size_error(struct store_call *c, const char *what, uint32_t size_max);
+
 /* False, with an error as the answer: no value may have this size. */
-bool store_size_fits(struct store_call *c, uint64_t size);
+static inline bool
+store_size_fits(struct store_call *c, uint64_t size)
+{
+	return size <= KV_VALUE_SIZE_MAX || size <= store_value_size_max(c) ||
+	       store_size_error(c, "value", store_value_size_max(c));
+}
 
 /* As TYPE says it. */
 const char *store_type_name(enum kv_type type);

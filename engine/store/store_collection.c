@@ -58,11 +58,17 @@ collection_end(struct store_call *c, struct collection *l)
 {
 	if (l->side == 0)
 		return;
-	if (collection_count(c, l) > 0) {
-		kv_store_changed(c->store, &l->place);
-		return;
-	}
-	kv_store_remove(c->store, &l->place);
+	if (collection_count(c, l) > 0)
+		store_changed(c, &l->place);
+	else
+		collection_clear(c, l);
+}
+
+void
+collection_clear(struct store_call *c, struct collection *l)
+{
+	store_notify_usual(c, &l->place);
+	store_delete(c, &l->place);
 	l->side = 0;
 }
 
@@ -96,8 +102,7 @@ element_copy(struct kv_store *store, uint32_t record, uint32_t side)
 	struct kv_heap *heap = &store->heap;
 	struct element_key copy;
 	element_key_in(store, record, side, &copy);
-	uint32_t created =
-	    kv_record_create(heap, &copy.key, kv_record_at(heap, record)->value_size);
+	uint32_t created = kv_record_create(heap, &copy.key, kv_record_size(heap, record));
 	if (created == 0)
 		return false;
 	kv_record_copy(heap, record, created);
@@ -167,11 +172,13 @@ collection_store(struct store_call *c, struct collection *l, struct store_chain 
 	if (count == 0) {
 		kv_store_side_drop(c->store, l->side);
 		if (place.record != 0)
-			kv_store_remove(c->store, &place);
+			store_delete(c, &place);
 	} else if (!collection_attach(c, l, &place)) {
 		store_space_error(c);
 		return;
 	}
+	if (count > 0)
+		store_notify_usual(c, &place);
 	kv_store_collect(c->store, (uint32_t)count);
 	answer_integer(&c->answer, count);
 }
@@ -247,7 +254,7 @@ element_put(struct store_call *c, const struct element_key *key, uint32_t record
 			kv_record_free(heap, record);
 			record = 0;
 		}
-	} else if (kv_record_at(heap, record)->value_size != value->size) {
+	} else if (kv_record_size(heap, record) != value->size) {
 		record = kv_record_resize(heap, record, value->size);
 		if (record != 0 && record != before)
 			kv_tree_replace(&c->store->elements, &key->key, record);
@@ -359,7 +366,7 @@ element_answer(struct store_call *c, uint32_t record)
 		answer_null(&c->answer);
 		return;
 	}
-	uint32_t size = kv_record_at(&c->store->heap, record)->value_size;
+	uint32_t size = kv_record_size(&c->store->heap, record);
 	answer_value(&c->answer, &c->store->heap, record, 0, size);
 	c->work -= 1 + size / STATE_PAGE_SIZE;
 }

@@ -76,6 +76,9 @@ void collection_store(struct store_call *c, struct collection *l, struct store_c
 /* Must follow all changes: an empty one goes, and who watches the key learns of them. */
 void collection_end(struct store_call *c, struct collection *l);
 
+/* The command removes all of its elements. */
+void collection_clear(struct store_call *c, struct collection *l);
+
 static inline uint32_t
 collection_count(const struct store_call *c, const struct collection *l)
 {

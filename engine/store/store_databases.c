@@ -47,10 +47,18 @@ store_move(struct store_call *c)
 	store_select(c, db);
 	bool moves = from.record != 0 && store_claim(c, &c->arguments[0]).record == 0;
 	store_select(c, own);
-	if (moves && !kv_database_move(c->store, &from, db))
+	if (moves && !kv_database_move(c->store, &from, db)) {
 		store_space_error(c);
-	else
-		answer_integer(&c->answer, moves ? 1 : 0);
+		return;
+	}
+	if (moves && store_notifies(c)) {
+		store_notify(c, "g move_from", &from);
+		store_select(c, db);
+		store_notify(c, "n new", &from);
+		store_notify(c, "g move_to", &from);
+		store_select(c, own);
+	}
+	answer_integer(&c->answer, moves ? 1 : 0);
 }
 
 void
@@ -138,10 +146,14 @@ store_usage(struct store_call *c)
 	    .keys_count = first.count,
 	    .expiring_count = first.expiring_count,
 	    .reclaiming = kv_store_has_garbage(c->store),
+	    .expired_count = header->events.expired_count,
+	    .event_flags = header->events.flags,
 	};
 	bool others = c->version >= COMMANDS_V3 && header->databases.table != 0;
 	for (uint32_t db = 1; others && db < KV_DATABASES; db++)
 		usage.others[db - 1] = keys_count(c, db);
 	answer_bulk(&c->answer, (const uint8_t *)&usage,
-	    others ? sizeof(usage) : offsetof(struct command_usage, others));
+	    c->version >= COMMANDS_V4 ? sizeof(usage)
+	    : others		      ? offsetof(struct command_usage, expired_count)
+				      : offsetof(struct command_usage, others));
 }

@@ -122,11 +122,13 @@ store_expire(struct store_call *c)
 		return;
 	}
 	if (then <= (int64_t)c->store->now_ms) {
-		kv_store_remove(c->store, &place);
+		store_delete(c, &place);
 	} else if (!kv_store_expire(c->store, &place, (uint64_t)then)) {
 		store_space_error(c);
 		return;
 	}
+	if (place.record != 0)
+		store_notify(c, "g expire", &place);
 	answer_integer(&c->answer, 1);
 }
 
@@ -154,8 +156,10 @@ store_persist(struct store_call *c)
 {
 	struct kv_place place = store_claim(c, &c->arguments[0]);
 	bool expires = place.record != 0 && kv_store_deadline(c->store, &place) != 0;
-	if (expires)
+	if (expires) {
 		(void)kv_store_expire(c->store, &place, 0); /* takes no space */
+		store_notify(c, "g persist", &place);
+	}
 	answer_integer(&c->answer, expires ? 1 : 0);
 }
 

@@ -142,8 +142,8 @@ store_hstrlen(struct store_call *c)
 {
 	uint32_t record;
 	if (field_find(c, &record))
-		answer_integer(&c->answer,
-		    record == 0 ? 0 : kv_record_at(&c->store->heap, record)->value_size);
+		answer_integer(
+		    &c->answer, record == 0 ? 0 : kv_record_size(&c->store->heap, record));
 }
 
 void

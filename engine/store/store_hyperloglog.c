@@ -200,7 +200,7 @@ sketch_save(struct store_call *c, const struct sketch *s)
 		return false;
 	}
 	kv_record_write(&c->store->heap, place.record, 0, bytes, size);
-	kv_store_changed(c->store, &place);
+	store_changed(c, &place);
 	return true;
 }
 
@@ -238,7 +238,7 @@ store_pfadd(struct store_call *c)
 	}
 	if (changed && encoding == DENSE) {
 		kv_record_write(&c->store->heap, place.record, HEADER_SIZE - 1, &void_count, 1);
-		kv_store_changed(c->store, &place);
+		store_changed(c, &place);
 	}
 	if (!changed || encoding == DENSE || sketch_save(c, &s))
 		answer_integer(&c->answer, changed);

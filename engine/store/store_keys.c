@@ -16,7 +16,7 @@ store_del(struct store_call *c)
 		struct kv_place place = store_claim(c, &key);
 		if (place.record == 0)
 			continue;
-		kv_store_remove(c->store, &place);
+		store_delete(c, &place);
 		count++;
 	}
 	answer_integer(&c->answer, count);
@@ -65,9 +65,15 @@ store_rename(struct store_call *c)
 	struct kv_place to = store_claim(c, &c->arguments[1]);
 	bool renamed = from.record != to.record && (!gently || to.record == 0);
 	c->work -= kv_store_value_size(c->store, &from) / STATE_PAGE_SIZE;
+	if (renamed && to.record != 0)
+		store_notify(c, "n new", &to);
 	if (renamed && !kv_store_rename(c->store, &from, &to)) {
 		store_space_error(c);
 		return;
+	}
+	if (renamed) {
+		store_notify(c, "g rename_from", &from);
+		store_notify(c, "g rename_to", &to);
 	}
 	if (gently)
 		answer_integer(&c->answer, renamed ? 1 : 0);
@@ -143,6 +149,8 @@ copy_to(struct store_call *c, uint32_t db, bool replaces)
 	kv_store_collect(c->store, count);
 	c->work -= (int64_t)count * STORE_WORK_WRITE;
 	c->work -= 2 * kv_store_value_size(c->store, &from) / STATE_PAGE_SIZE;
+	if (to.record != 0)
+		store_notify(c, "n new", &to);
 	uint64_t used = c->store->heap.header->units_used;
 	if (!copy(c->store, &from, &to)) {
 		store_space_error(c);
@@ -152,6 +160,7 @@ copy_to(struct store_call *c, uint32_t db, bool replaces)
 	uint64_t used_after = c->store->heap.header->units_used;
 	if (count > 0 && used_after > used && c->version != COMMANDS_V0)
 		c->work -= (int64_t)((used_after - used) * KV_UNIT_SIZE / STATE_PAGE_SIZE);
+	store_notify(c, "g copy_to", &to);
 	answer_integer(&c->answer, 1);
 }
 

@@ -58,7 +58,7 @@ is_equal(
     struct store_call *c, struct finger *f, uint32_t place, const struct command_argument *value)
 {
 	uint32_t record = finger_at(c, f, place);
-	if (kv_record_at(&c->store->heap, record)->value_size != value->size)
+	if (kv_record_size(&c->store->heap, record) != value->size)
 		return false;
 	c->work -= c->version >= COMMANDS_V3 ? value->size / 1024 : 0;
 	return kv_record_equals(&c->store->heap, record, value->bytes, value->size);

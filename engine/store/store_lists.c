@@ -135,6 +135,7 @@ list_pop(struct store_call *c, struct collection *l, uint32_t count, bool left)
 	if (c->answer.full || count == 0)
 		return;
 	list_trim(c, l, count, left);
+	store_notify(c, left ? "l lpop" : "l rpop", &l->place);
 	collection_end(c, l);
 }
 
@@ -191,7 +192,7 @@ store_ltrim(struct store_call *c)
 	uint32_t count = collection_count(c, &l);
 	struct store_span span = store_span_of(first, last, count);
 	if (l.side != 0 && span.count == 0) {
-		kv_store_remove(c->store, &l.place);
+		collection_clear(c, &l);
 	} else if (l.side != 0) {
 		if (!elements_fit(c, count - span.count, "remove"))
 			return;
@@ -271,7 +272,7 @@ move(struct store_call *c, bool from_left, bool to_left)
 	if (!collection_claim(c, &c->arguments[1], KV_LIST, &to))
 		return;
 	uint32_t record = list_at(c, &from, from_left ? 0 : collection_count(c, &from) - 1);
-	uint32_t size = kv_record_at(&c->store->heap, record)->value_size;
+	uint32_t size = kv_record_size(&c->store->heap, record);
 	uint32_t begin = c->answer.size;
 	element_answer(c, record);
 	if (c->answer.full)
@@ -287,6 +288,8 @@ move(struct store_call *c, bool from_left, bool to_left)
 	/* Pushed at the end from which it came, it is its own successor there. */
 	bool same = from.side == to.side;
 	list_trim(c, &from, 1, from_left);
+	store_notify(c, to_left ? "l lpush" : "l rpush", &to.place);
+	store_notify(c, from_left ? "l lpop" : "l rpop", &from.place);
 	collection_end(c, &to);
 	if (!same)
 		collection_end(c, &from);

@@ -82,6 +82,11 @@ put_all(struct store_call *c)
 		chain_free(store, &records);
 	while ((record = chain_take(store, &records)) != 0)
 		kv_store_replace(store, record);
+	for (struct store_words words = c->words; space && store_notifies(c) && words.left > 0;
+	     (void)store_word(&words)) {
+		struct command_argument name = store_word(&words);
+		store_notify(c, "$ set", &(struct kv_place){.key = kv_key(name.bytes, name.size)});
+	}
 	return space;
 }
 

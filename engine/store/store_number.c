@@ -83,7 +83,7 @@ struct command_argument
 store_value_text(const struct store_call *c, uint32_t record, char *text, uint32_t capacity)
 {
 	struct command_argument value = {(const uint8_t *)text, capacity};
-	uint32_t size = kv_record_at(&c->store->heap, record)->value_size;
+	uint32_t size = kv_record_size(&c->store->heap, record);
 	if (size >= capacity)
 		return value; /* longer than any number */
 	kv_record_read(&c->store->heap, record, (uint8_t *)text);
@@ -100,7 +100,7 @@ value_replace(struct store_call *c, struct kv_place *place, const char *bytes, u
 		return false;
 	}
 	kv_record_write(&c->store->heap, place->record, 0, (const uint8_t *)bytes, size);
-	kv_store_changed(c->store, place);
+	store_changed(c, place);
 	return true;
 }
 
@@ -121,8 +121,11 @@ add(struct store_call *c, int64_t step)
 		answer_text(&c->answer, "-ERR increment or decrement would overflow\r\n");
 		return;
 	}
-	int size = snprintf(text, sizeof(text), "%lld", (long long)number);
-	if (value_replace(c, &place, text, (uint32_t)size))
+	uint8_t bytes[STORE_ANSWER_SMALL];
+	struct store_answer line = {.bytes = bytes, .capacity = sizeof(bytes)};
+	answer_integer(&line, number); /* much faster than snprintf() */
+	if (value_replace(
+		c, &place, (const char *)bytes + 1, line.size - (uint32_t)strlen(":\r\n")))
 		answer_integer(&c->answer, number);
 }
 

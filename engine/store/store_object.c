@@ -49,12 +49,8 @@ static uint64_t
 record_size(const struct store_call *c, uint32_t record)
 {
 	uint64_t size = sizeof(struct kv_node) * 3 / (2ull * KV_NODE_ENTRIES);
-	for (; record != 0; record = kv_record_tail(kv_record_at(&c->store->heap, record))) {
-		const struct kv_record *r = kv_record_at(&c->store->heap, record);
-		struct kv_shape shape = kv_shape(r->key_size, r->value_size);
-		size +=
-		    ((uint64_t)KV_UNIT_SIZE << shape.order) + (uint64_t)shape.chunks * KV_SPAN_SIZE;
-	}
+	for (; record != 0; record = kv_record_tail(kv_record_at(&c->store->heap, record)))
+		size += kv_record_units(&c->store->heap, record) * KV_UNIT_SIZE;
 	return size;
 }
 

@@ -2,6 +2,8 @@
 /* See store_parts.h. The executor's core. */
 #include "engine/store/store_parts.h"
 
+#include "engine/store/store_commands.h"
+
 enum { TICKET_SIZE = 16, KEY_SIZE = TICKET_SIZE + 8 };
 
 /* Big-endian, so that the oldest answer comes first. */
@@ -188,7 +190,7 @@ parts_fetch(struct kv_store *store, const struct commands_part *part, struct sto
 	uint32_t record = kv_tree_find(&tree, &key);
 	if (record == 0)
 		return false;
-	uint32_t size = kv_record_at(tree.heap, record)->value_size;
+	uint32_t size = kv_record_size(tree.heap, record);
 	if (sizeof(*part) + size > reply->capacity)
 		return false;
 	kv_record_read(tree.heap, record, header_write(reply, part, size));
@@ -196,4 +198,104 @@ parts_fetch(struct kv_store *store, const struct commands_part *part, struct sto
 	drop_until(&tree, part, part->offset + size < part->size ? record : 0);
 	store->state->statistics.work += size / STATE_PAGE_SIZE;
 	return true;
+}
+
+/* ---- uploads: at offset 0, which no kept part has ---- */
+
+static uint32_t
+upload_find(struct kv_store *store, const struct commands_part *part)
+{
+	struct kv_tree tree = tree_of(store);
+	struct part_key bytes;
+	struct kv_key key = key_of(part, 0, &bytes);
+	return kv_tree_find(&tree, &key);
+}
+
+/* Takes all of its space at once, in place of what the ticket had. False: there is none. */
+static bool
+upload_begin(struct kv_store *store, struct commands_part *part)
+{
+	static_assert((int)COMMANDS_UPLOAD_SIZE_MAX <= (int)KV_RECORD_VALUE_SIZE_MAX, "it fits");
+	struct kv_parts *header = &store->header->parts;
+	struct kv_tree tree = tree_of(store);
+	struct part_key bytes;
+	parts_drop(store, part);
+	state_modify(store->state, header, sizeof(*header));
+	part->kept_ms = kv_lease_now_ms(store);
+	part->ticket = ++header->tickets;
+	struct kv_key key = key_of(part, 0, &bytes);
+	uint32_t record = kv_record_create(tree.heap, &key, part->size);
+	if (record == 0 || kv_tree_insert(&tree, record))
+		return record != 0;
+	kv_record_free(tree.heap, record);
+	return false;
+}
+
+/* The start of its lease is in its key. Returns the record; 0: no space, and it is freed. */
+static uint32_t
+upload_renew(struct kv_store *store, struct commands_part *part, uint32_t record)
+{
+	struct kv_tree tree = tree_of(store);
+	struct part_key bytes;
+	struct kv_key key = key_of(part, 0, &bytes);
+	uint8_t *stored = kv_record_at(tree.heap, record)->key;
+	kv_tree_remove(&tree, &key);
+	part->kept_ms = kv_lease_now_ms(store);
+	(void)key_of(part, 0, &bytes);
+	state_modify(store->state, stored, KEY_SIZE);
+	memcpy(stored, &bytes, KEY_SIZE);
+	if (kv_tree_insert(&tree, record))
+		return record;
+	kv_record_free(tree.heap, record);
+	return 0;
+}
+
+void
+store_upload(struct store_call *c)
+{
+	const struct command_argument *piece = &c->arguments[1];
+	struct commands_part part = {0};
+	static_assert(sizeof(part) + sizeof("$32\r\n\r\n") <= STORE_ANSWER_SMALL, "it has room");
+	if (c->arguments[0].size == sizeof(part))
+		memcpy(&part, c->arguments[0].bytes, sizeof(part));
+	if (part.size == 0 || part.size > COMMANDS_UPLOAD_SIZE_MAX ||
+	    (uint64_t)part.offset + piece->size > part.size) {
+		store_syntax_error(c);
+		return;
+	}
+	if (part.offset == 0 && !upload_begin(c->store, &part)) {
+		store_space_error(c);
+		return;
+	}
+	uint32_t record = upload_find(c->store, &part);
+	if (record != 0 && kv_lease_now_ms(c->store) - part.kept_ms > STORE_PARTS_LEASE_MS / 2)
+		record = upload_renew(c->store, &part, record);
+	if (record == 0 || kv_record_size(&c->store->kept, record) != part.size) {
+		store_uploaded(c);
+		return;
+	}
+	kv_record_write(&c->store->kept, record, part.offset, piece->bytes, piece->size);
+	c->work -=
+	    STORE_WORK_WRITE + (part.offset == 0 ? part.size : piece->size) / STATE_PAGE_SIZE;
+	part.offset += piece->size;
+	answer_bulk(&c->answer, (const uint8_t *)&part, sizeof(part));
+}
+
+/* It runs only if there is no upload to take its place. */
+void
+store_uploaded(struct store_call *c)
+{
+	static_assert(STORE_PARTS_LEASE_MS / 2 == 30000, "the error names it");
+	store_limit_error(
+	    c, "-ERR not executed: replicating the request stalled for over 30 s\r\n");
+}
+
+uint32_t
+parts_upload_read(struct kv_store *store, const struct commands_part *part, uint8_t *bytes)
+{
+	uint32_t record = upload_find(store, part);
+	if (record == 0)
+		return 0;
+	kv_record_read(&store->kept, record, bytes);
+	return kv_record_size(&store->kept, record);
 }

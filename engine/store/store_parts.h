@@ -2,7 +2,8 @@
 /*
  * Answers that exceed a reply (COMMANDS_PART in command.h). A list is executed into a buffer
  * outside the region. What does not fit its reply is kept in the heap `kept`, one record a part,
- * until it is fetched or its lease ends. One executor.
+ * until it is fetched or its lease ends. An uploaded list is kept likewise, in one record. One
+ * executor.
  */
 #ifndef OSKR_ENGINE_STORE_PARTS_H
 #define OSKR_ENGINE_STORE_PARTS_H
@@ -44,6 +45,10 @@ bool parts_cut(const struct store_call *c, struct store_answer *reply);
 /* Writes a kept part, and frees those that are not needed any more. False: it is gone. */
 bool parts_fetch(
     struct kv_store *store, const struct commands_part *part, struct store_answer *reply);
+
+/* Copies the upload with this ticket. Returns its size; 0: it is gone. */
+uint32_t parts_upload_read(
+    struct kv_store *store, const struct commands_part *part, uint8_t *bytes);
 
 /* Frees what is left of the answer with this ticket. */
 void parts_drop(struct kv_store *store, const struct commands_part *part);

@@ -168,7 +168,7 @@ store_spop(struct store_call *c)
 	if (count >= there) {
 		members_answer(c, &l);
 		if (there > 0 && !c->answer.full)
-			kv_store_remove(c->store, &l.place);
+			collection_clear(c, &l);
 		return;
 	}
 	if (count >= 0)
@@ -211,7 +211,10 @@ store_smove(struct store_call *c)
 		collection_count_add(c, &from, -1);
 		if (added > 0 || c->version == COMMANDS_V0)
 			collection_end(c, &to);
+		store_notify(c, "s srem", &from.place);
 		collection_end(c, &from);
+		if (added > 0)
+			store_notify(c, "s sadd", &to.place);
 	}
 	answer_integer(&c->answer, record != 0 ? 1 : 0);
 }

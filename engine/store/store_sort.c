@@ -91,7 +91,7 @@ goes_on(struct sort *s)
 static struct command_argument
 value_text(struct sort *s, uint32_t record, struct element_key *buffer)
 {
-	uint32_t size = kv_record_at(&s->c->store->heap, record)->value_size;
+	uint32_t size = kv_record_size(&s->c->store->heap, record);
 	if (size > TEXT_SIZE_MAX) {
 		s->error = "-ERR a value to sort by exceeds 65536 bytes\r\n";
 		size = 0;
@@ -274,8 +274,7 @@ output_add(struct sort *s, struct output o, struct outputs *all)
 	} else if (!s->stores) {
 		element_answer(c, o.record);
 	} else {
-		uint32_t size =
-		    o.record != 0 ? kv_record_at(heap, o.record)->value_size : o.text.size;
+		uint32_t size = o.record != 0 ? kv_record_size(heap, o.record) : o.text.size;
 		element_numbered(&all->list, all->count, &s->buffers[2]);
 		uint32_t record = kv_record_create(heap, &s->buffers[2].key, size);
 		all->no_space |= record == 0;

@@ -4,16 +4,6 @@
 #include "engine/store/store_commands.h"
 
 bool
-store_size_fits(struct store_call *c, uint64_t size)
-{
-	if (size <= KV_VALUE_SIZE_MAX)
-		return true;
-	store_limit_error(c, "-ERR value exceeds 1048576 bytes\r\n");
-	return false;
-}
-static_assert(KV_VALUE_SIZE_MAX == 1048576, "the error names it");
-
-bool
 store_set(struct store_call *c, struct kv_place *place, const struct command_argument *value,
     uint64_t deadline_ms)
 {
@@ -34,6 +24,7 @@ store_set(struct store_call *c, struct kv_place *place, const struct command_arg
 	}
 	kv_record_write(&store->heap, place->record, 0, value->bytes, value->size);
 	kv_store_side_set(store, place, side);
+	store_notify(c, "$ set", place);
 	return true;
 }
 
@@ -137,9 +128,9 @@ options_read(struct store_call *c, uint32_t first, uint32_t allowed, struct chos
 void
 store_set_command(struct store_call *c)
 {
-	struct chosen chosen;
+	struct chosen chosen = {0};
 	uint64_t deadline = 0;
-	if (!options_read(c, 2, ~(uint32_t)OPTION_PERSIST, &chosen))
+	if (c->count > 2 && !options_read(c, 2, ~(uint32_t)OPTION_PERSIST, &chosen))
 		return;
 	if ((chosen.options & OPTIONS_TIME) &&
 	    !store_deadline(c, &chosen.moment, &chosen.time, &deadline))
@@ -160,6 +151,8 @@ store_set_command(struct store_call *c)
 	if (!store_set(c, &place, &c->arguments[1], deadline))
 		return;
 	c->answer.size = end;
+	if (chosen.options & OPTIONS_TIME)
+		store_notify(c, "g expire", &place);
 	if (!(chosen.options & OPTION_GET))
 		answer_ok(&c->answer);
 }
@@ -182,8 +175,10 @@ store_setex(struct store_call *c)
 	if (!store_deadline(c, &c->arguments[1], &time, &deadline))
 		return;
 	struct kv_place place = store_claim(c, &c->arguments[0]);
-	if (store_set(c, &place, &c->arguments[2], deadline))
-		answer_ok(&c->answer);
+	if (!store_set(c, &place, &c->arguments[2], deadline))
+		return;
+	store_notify(c, "g expire", &place);
+	answer_ok(&c->answer);
 }
 
 void
@@ -204,7 +199,7 @@ store_getdel(struct store_call *c)
 {
 	struct kv_place place = store_claim(c, &c->arguments[0]);
 	if (answer_whole(c, &place) && place.record != 0)
-		kv_store_remove(c->store, &place);
+		store_delete(c, &place);
 }
 
 void
@@ -223,11 +218,14 @@ store_getex(struct store_call *c)
 	uint32_t begin = c->answer.size;
 	if (!answer_whole(c, &place) || place.record == 0 || chosen.options == 0)
 		return;
+	bool volatile_before = kv_store_deadline(c->store, &place) != 0;
 	if (deadline != 0 && deadline <= c->store->now_ms) {
-		kv_store_remove(c->store, &place);
+		store_delete(c, &place);
 	} else if (!kv_store_expire(c->store, &place, deadline)) {
 		c->answer.size = begin;
 		store_space_error(c);
+	} else if (deadline != 0 || volatile_before) {
+		store_notify(c, deadline != 0 ? "g expire" : "g persist", &place);
 	}
 }
 
@@ -255,7 +253,7 @@ write_at(struct store_call *c, struct kv_place *place, uint64_t offset,
 		kv_record_write(&store->heap, place->record, before, zeroes, part);
 	}
 	kv_record_write(&store->heap, place->record, (uint32_t)offset, bytes->bytes, bytes->size);
-	kv_store_changed(store, place);
+	store_changed(c, place);
 	return true;
 }
 

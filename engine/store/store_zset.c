@@ -249,8 +249,11 @@ zset_pop(struct store_call *c, struct collection *l, uint32_t count, bool least)
 {
 	struct zset_range range = zset_ends(c, l, count, !least);
 	zset_range_answer(c, &range, true);
-	if (!c->answer.full)
-		zset_range_remove(c, l, &range);
+	if (c->answer.full)
+		return;
+	if (count > 0)
+		store_notify(c, least ? "z zpopmin" : "z zpopmax", &l->place);
+	zset_range_remove(c, l, &range);
 }
 
 /* ZPOPMIN and ZPOPMAX. */

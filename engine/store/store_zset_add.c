@@ -200,6 +200,8 @@ addition_run(struct store_call *c, struct addition *a)
 		settle(c, a, true);
 	if (space)
 		pairs_apply(c, a, &p);
+	if (store_notifies(c) && a->added + a->updated > 0)
+		store_notify(c, a->options & OPTION_INCR ? "z zincr" : "z zadd", &a->l.place);
 	if (!space || a->added + a->updated > 0)
 		collection_end(c, &a->l);
 	if (!space)

@@ -328,7 +328,7 @@ store_zremrange(struct store_call *c)
 		range = kind == BY_RANK ? places_range(c, &l, places, false)
 					: bounds_range(c, &l, kind, bounds);
 	if (range.count > 0 && range.count == collection_count(c, &l)) {
-		kv_store_remove(c->store, &l.place);
+		collection_clear(c, &l);
 	} else if (!elements_fit(c, range.count, "remove") ||
 		   (range.count > STORE_ELEMENTS_MAX &&
 		       !elements_fit(c, collection_count(c, &l), "search"))) {

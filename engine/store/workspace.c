@@ -97,3 +97,10 @@ workspace_return(void)
 	if (--own_depth == 0)
 		slots[own_index].free = true;
 }
+
+void
+workspace_trim(uint8_t *buffer, uint32_t size)
+{
+	if (size > 2 * LIMIT_VALUE_SIZE)
+		(void)madvise(buffer, size, MADV_DONTNEED);
+}

@@ -159,7 +159,9 @@ static uint32_t
 text_capacity(void)
 {
 	/* The script's texts, and answers that may be twice as long in the old protocol. */
-	return LIMIT_OPERATION_SIZE + 2 * LIMIT_REPLY_SIZE + 2 * TEXT_SPARE;
+	static_assert(
+	    LIMIT_OPERATION_SIZE + 2 * LIMIT_REPLY_SIZE <= MAIL_MESSAGE_SIZE_MAX, "they fit");
+	return MAIL_MESSAGE_SIZE_MAX + 2 * TEXT_SPARE;
 }
 
 struct memory_term
@@ -230,6 +232,7 @@ listen_open(struct listen *l, const struct options *options, uint32_t index, cha
 	    !listen_tls_open(l, options, error) ||
 	    (socket && !addresses_open(l, options, index, error)))
 		return false;
+	l->blocks.mapped_max = LISTEN_MAPPINGS_SIZE;
 	l->server.blocks = &l->blocks;
 	l->server.op_size_max = l->turn.op_size_max;
 	l->server.fetches_usage = true;
@@ -455,6 +458,11 @@ waiting_ask(struct listen *l)
 			continue;
 		if (!p->dialog.authentic) {
 			listen_peer_fail(l, p, "NOAUTH Authentication required.");
+			continue;
+		}
+		if (p->op_size > listen_op_size_max(l)) {
+			listen_peer_fail(
+			    l, p, "TRYAGAIN not executed: the store was upgraded meanwhile");
 			continue;
 		}
 		TAILQ_REMOVE(&l->waiting, p, turn_link);

@@ -39,10 +39,11 @@
 
 enum {
 	LISTEN_ERROR_SIZE = 256,
-	LISTEN_BUFFERS_SIZE = 128 << 20, /* bytes of all connections' buffers together */
-	LISTEN_SPOOLS_SIZE = 256 << 20,	 /* bytes of unread answers and of commands behind them */
-	LISTEN_GRANTS_MAX = 12,		 /* large commands in progress while buffers are scarce */
-	LISTEN_READ_SIZE = 64 << 10,	 /* bytes that are read at once */
+	LISTEN_BUFFERS_SIZE = 128 << 20,  /* bytes of all connections' buffers together */
+	LISTEN_MAPPINGS_SIZE = 512 << 20, /* of those above BYTES_BLOCK_SIZE_MAX, besides */
+	LISTEN_SPOOLS_SIZE = 256 << 20,	  /* bytes of unread answers and of commands behind them */
+	LISTEN_GRANTS_MAX = 12,		  /* large commands in progress while buffers are scarce */
+	LISTEN_READ_SIZE = 64 << 10,	  /* bytes that are read at once */
 	/*
 	 * Bytes of operations outstanding: the largest one, and small ones beside it. Several of
 	 * that size would take longer on a busy machine than a view waits for progress.
@@ -55,6 +56,8 @@ enum {
 	LISTEN_LARGE_SIZE = 3 * COMMANDS_ANSWER_SIZE_MAX + (2 << 20),
 	/* Of an operation in its block. Before it, an abandoned one has its waiter's id, or 0. */
 	LISTEN_OP_OFFSET = sizeof(uint64_t),
+	LISTEN_TRAILERS_SIZE = sizeof(struct commands_part) + sizeof(struct commands_guard),
+	LISTEN_PIECE_OP_SIZE = COMMANDS_PIECE_SIZE + 64, /* a list of one COMMAND_UPLOAD */
 	LISTEN_ADDRESSES_MAX = 8,
 	LISTEN_SETTINGS_MAX = 16,
 	LISTEN_KEEPALIVE_S = 300,
@@ -175,8 +178,9 @@ struct listen_probe {
 
 struct listen_quorum {
 	uint64_t timeout_ns;
-	uint64_t grace_ns;	  /* no outage begins before this time */
-	uint64_t warned_ns;	  /* when the log last said that no reply comes; 0: they do come */
+	uint64_t grace_ns;  /* no outage begins before this time */
+	uint64_t busy_ns;   /* set by the owner: when a replica was last in a long execution */
+	uint64_t warned_ns; /* when the log last said that no reply comes; 0: they do come */
 	uint32_t abandoned_count; /* operations outstanding whose commands got an error */
 	uint32_t size;		  /* replicas that must vote */
 	bool refuses;		  /* false: commands wait through an outage */
@@ -204,7 +208,7 @@ struct listen_tls {
 	uint64_t logged_ns; /* when a failure was last logged */
 };
 
-/* The one answer that is being fetched in parts, and the connections that wait for their turn. */
+/* The one list or answer that is moving in parts, and the connections that wait for their turn. */
 struct listen_large {
 	uint8_t *memory;	   /* LISTEN_LARGE_SIZE */
 	struct listen_peer *owner; /* NULL: none */
@@ -301,6 +305,14 @@ struct memory_term listen_memory_term(
 
 /* What this descriptor brings is another task's of the lcore, which it wakes. */
 bool listen_wakes(struct listen *l, int file);
+
+/* Bytes of a connection's operation. Since COMMANDS_V4 its trailers always have room. */
+static inline uint32_t
+listen_op_size_max(const struct listen *l)
+{
+	return LIMIT_OPERATION_SIZE -
+	       (l->commands_version >= COMMANDS_V4 ? LISTEN_TRAILERS_SIZE : 0);
+}
 
 /*
  * Gives it a client node, whose `client` is zeroed and is kept up to date from here on; instead of
@@ -407,6 +419,9 @@ void listen_flow_release(struct listen *l, struct listen_peer *p);
 /* Frees some of l->blocks by closing a connection other than `but`. False: none holds any. */
 bool listen_flow_evict(struct listen *l, const struct listen_peer *but);
 
+/* Likewise for a mapping. */
+bool listen_flow_evict_large(struct listen *l, const struct listen_peer *but);
+
 /* Whether the spools can take a large answer. If not, disconnects a client that does not read. */
 bool listen_flow_make_room(struct listen *l);
 
@@ -432,6 +447,9 @@ uint32_t listen_probe_run(struct listen *l);
 
 bool listen_large_open(struct listen *l);
 void listen_large_close(struct listen *l);
+
+/* Has the connection wait for its turn. */
+void listen_large_await(struct listen *l, struct listen_peer *p);
 
 /* Sets the flags of its operation. Returns how many bytes it has put behind that. */
 uint32_t listen_large_stamp(const struct listen *l, struct listen_peer *p);

@@ -2,6 +2,7 @@
 /* CLIENT LIST, CLIENT KILL and CONFIG GET. See listen.h. */
 #include <stdio.h>
 
+#include "engine/store/mail/store_events.h"
 #include "lcore/listen/listen.h"
 
 enum { LINE_SIZE = 2048, NS_PER_SECOND = 1000000000 };
@@ -105,6 +106,7 @@ stats_reset(void *self)
 {
 	struct listen *l = self;
 	l->stats = (struct listen_stats){.base = l->counters,
+	    .expired_base = l->probe.usage.expired_count,
 	    .used_size_max = l->probe.usage.used_size,
 	    .rate_ns = l->now_ns,
 	    .rate_commands = l->counters.commands};
@@ -173,6 +175,8 @@ listen_admin_update(struct listen *l)
 	SETTING(l, "maxclients", "%u", l->peers_max);
 	SETTING(l, "timeout", "%lu", l->idle_timeout_ns / NS_PER_SECOND);
 	SETTING(l, "tcp-keepalive", "%d", LISTEN_KEEPALIVE_S);
-	SETTING(l, "proto-max-bulk-len", "%d", LIMIT_VALUE_SIZE);
+	SETTING(l, "proto-max-bulk-len", "%d",
+	    l->commands_version >= COMMANDS_V4 ? COMMAND_VALUE_SIZE_MAX : LIMIT_VALUE_SIZE);
+	events_print(l->probe.usage.event_flags, setting_add(l, EVENTS_SETTING));
 	SETTING(l, "port", "%u", l->address.port);
 }

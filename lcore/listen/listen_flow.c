@@ -18,6 +18,8 @@ enum {
 	/* The rest is for the answers to operations that are outstanding. */
 	SPOOLS_FULL_SIZE = LISTEN_SPOOLS_SIZE / 8 * 7,
 	BUFFERS_SCARCE_SIZE = LISTEN_BUFFERS_SIZE / 4,
+	/* From here on one connection reads, which may need three times the largest list. */
+	MAPPINGS_SCARCE_SIZE = LISTEN_MAPPINGS_SIZE / 8 * 3,
 	SMALL_SIZE = 4096, /* bytes of a command that need no grant */
 	GRANTED_READ_SIZE = 16 << 10,
 	/* Answers may take this part of the backlog's size: later ones may be small. */
@@ -209,8 +211,11 @@ listen_flow_read_ahead(struct listen *l, struct listen_peer *p)
 bool
 listen_flow_admit(struct listen *l, struct listen_peer *p)
 {
-	if (l->blocks.used <= BUFFERS_SCARCE_SIZE || p->granted_ns != 0 ||
-	    p->input.size - p->input_from < SMALL_SIZE)
+	if (bytes_are_mapped(&p->input) && l->blocks.mapped > MAPPINGS_SCARCE_SIZE &&
+	    l->grants[0] != p)
+		listen_flow_release(l, p);
+	else if (l->blocks.used <= BUFFERS_SCARCE_SIZE || p->granted_ns != 0 ||
+		 p->input.size - p->input_from < SMALL_SIZE)
 		return true;
 	p->state = LISTEN_PARKED;
 	TAILQ_INSERT_TAIL(&l->parked, p, turn_link);
@@ -245,7 +250,7 @@ listen_flow_evict(struct listen *l, const struct listen_peer *but)
 			continue;
 		/* A connection that waits for its client goes before any that waits for us. */
 		bool stuck = !p->ready && (p->state == LISTEN_HEARS || p->state == LISTEN_PAUSED);
-		stuck &= !p->dialog.no_evict;
+		stuck &= !p->dialog.no_evict && !p->large_wanted;
 		if (stuck || victim == NULL || victim->dialog.no_evict)
 			victim = p;
 		if (stuck)
@@ -258,11 +263,26 @@ listen_flow_evict(struct listen *l, const struct listen_peer *but)
 	return victim != NULL;
 }
 
+bool
+listen_flow_evict_large(struct listen *l, const struct listen_peer *but)
+{
+	struct listen_peer *p = TAILQ_FIRST(&l->active);
+	while (p != NULL &&
+	       (p == but || !(bytes_are_mapped(&p->input) || bytes_are_mapped(&p->dialog.queued))))
+		p = TAILQ_NEXT(p, activity_link);
+	static_assert(LISTEN_MAPPINGS_SIZE == 512 << 20, "the messages name it");
+	if (p != NULL)
+		listen_flow_disconnect(
+		    l, p, "unfinished large requests exceed the limit of 512 MiB");
+	return p != NULL;
+}
+
 /* Hands grants to parked connections in turn, and takes them from clients that are too slow. */
 static void
 grants_rotate(struct listen *l)
 {
-	for (uint32_t i = 0; i < LISTEN_GRANTS_MAX && !TAILQ_EMPTY(&l->parked); i++) {
+	uint32_t count = l->blocks.mapped > MAPPINGS_SCARCE_SIZE ? 1 : LISTEN_GRANTS_MAX;
+	for (uint32_t i = 0; i < count && !TAILQ_EMPTY(&l->parked); i++) {
 		struct listen_peer *p = l->grants[i];
 		if (p != NULL && p->state == LISTEN_HEARS && !p->ready &&
 		    (l->now_ns - p->active_ns > GRANT_SILENCE_NS ||

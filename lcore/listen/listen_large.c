@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Answers that exceed a reply. See listen.h, and COMMANDS_PART in engine/store/command.h.
+ * Lists that exceed an operation, and answers that exceed a reply. See listen.h, and COMMAND_UPLOAD
+ * and COMMANDS_PART in engine/store/command.h.
  *
- * Connections take turns: one at a time has its operation executed and all parts fetched. That goes
- * at the replicas' pace, whatever the client reads, so the store keeps an answer only briefly, and
- * a client never gets half of one.
+ * Connections take turns: one at a time has its list uploaded and executed and all parts fetched.
+ * That goes at the replicas' pace, whatever the client reads, so the store keeps an answer only
+ * briefly, and a client never gets half of one.
  */
 #include <sys/mman.h>
 
@@ -55,7 +56,8 @@ listen_large_stamp(const struct listen *l, struct listen_peer *p)
 	if (l->commands_version >= COMMANDS_V3 &&
 	    memcmp(p->dialog.name, COMMANDS_LOADER_NAME, sizeof(COMMANDS_LOADER_NAME)) == 0)
 		p->op[1] |= COMMANDS_LOADS;
-	if (l->commands_version < COMMANDS_V3 || p->op_size > LIMIT_OPERATION_SIZE - size)
+	if (l->commands_version < COMMANDS_V3 || p->dialog.upload.at != NULL ||
+	    p->op_size > LIMIT_OPERATION_SIZE - size)
 		return 0;
 	p->op[1] |= l->large.owner == p ? COMMANDS_PART : COMMANDS_FETCHES;
 	if (l->large.owner != p)
@@ -69,7 +71,8 @@ static bool
 has_written(const struct listen *l, const struct listen_peer *p)
 {
 	uint16_t id;
-	if (l->large.owner != p || l->large.part.offset == 0 || p->op_reads)
+	if (l->large.owner != p || l->large.part.offset == 0 || p->op_reads ||
+	    p->dialog.upload.at != NULL)
 		return false;
 	memcpy(&id, p->op + COMMANDS_HEADER_SIZE, sizeof(id));
 	return (p->op[1] & COMMANDS_WHOLE) != 0 ||
@@ -103,6 +106,7 @@ listen_large_end(struct listen *l, struct listen_peer *p)
 	if (p->large_wanted)
 		TAILQ_REMOVE(&large->queue, p, large_link);
 	p->large_wanted = false;
+	bytes_free(&l->blocks, &p->dialog.upload);
 	if (large->owner != p)
 		return;
 	large->owner = NULL;
@@ -156,6 +160,58 @@ part_take(struct listen *l, const struct kv_reply *reply, struct turn_answers *a
 	return LISTEN_LARGE_ANSWERED;
 }
 
+void
+listen_large_await(struct listen *l, struct listen_peer *p)
+{
+	p->state = LISTEN_PAUSED;
+	p->large_wanted = true;
+	TAILQ_INSERT_TAIL(&l->large.queue, p, large_link);
+}
+
+/* Makes its operation the next piece of its list, or else the command that executes that. */
+static void
+piece_next(struct listen *l, struct listen_peer *p)
+{
+	struct commands_part *part = &l->large.part;
+	struct bytes *list = &p->dialog.upload;
+	uint32_t left = list->size - part->offset;
+	const struct command_argument words[] = {{(const uint8_t *)part, sizeof(*part)},
+	    {list->at + part->offset, left < COMMANDS_PIECE_SIZE ? left : COMMANDS_PIECE_SIZE}};
+	part->size = list->size;
+	p->op_size = commands_append(p->op, commands_begin(p->op, left > 0 ? 0 : list->at[1]),
+	    LISTEN_PIECE_OP_SIZE, left > 0 ? COMMAND_UPLOAD : COMMAND_UPLOADED, words,
+	    left > 0 ? 2 : 0);
+	check(p->op_size > 0);
+	if (left > 0)
+		return;
+	part->offset = 0;
+	bytes_free(&l->blocks, list);
+}
+
+/* Repeating a piece does no harm. */
+static enum listen_large_step
+piece_answered(struct listen *l, struct listen_peer *p, bool lost, struct turn_answers *answers)
+{
+	struct listen_large *large = &l->large;
+	struct resp_item item;
+	if (answers->count == 0)
+		return lost || answers->error == NULL ? LISTEN_LARGE_AGAIN : LISTEN_LARGE_ANSWERED;
+	if (!resp_item_read(answers->at, answers->end, &item))
+		return fail(answers, "ERR the store's answer cannot be read");
+	if (item.type != '$' || item.body_size != sizeof(large->part)) {
+		char *line = (char *)large->memory;
+		(void)snprintf(
+		    line, RESP_LINE_SIZE, "%.*s", (int)item.line_size, (const char *)item.line);
+		*answers = (struct turn_answers){.error = line, .undone = true};
+		return LISTEN_LARGE_ANSWERED;
+	}
+	memcpy(&large->part, item.body, sizeof(large->part));
+	if (large->part.offset > p->dialog.upload.size)
+		return fail(answers, "ERR the store's answer cannot be read");
+	piece_next(l, p);
+	return LISTEN_LARGE_AGAIN;
+}
+
 enum listen_large_step
 listen_large_answered(struct listen *l, struct listen_peer *p, const struct caller_answer *answer,
     struct turn_answers *answers)
@@ -166,10 +222,11 @@ listen_large_answered(struct listen *l, struct listen_peer *p, const struct call
 	if (l->large.owner != p) {
 		if (reply.status != KV_PARTIAL || p->socket < 0)
 			return LISTEN_LARGE_NONE;
-		p->large_wanted = true;
-		TAILQ_INSERT_TAIL(&l->large.queue, p, large_link);
+		listen_large_await(l, p);
 		return LISTEN_LARGE_QUEUED;
 	}
+	if (p->dialog.upload.at != NULL)
+		return piece_answered(l, p, answer->lost, answers);
 	if (reply.status == KV_OK)
 		return part_take(l, &reply, answers);
 	if (reply.status == KV_NOT_FOUND)
@@ -194,7 +251,10 @@ listen_large_run(struct listen *l)
 		return 0;
 	}
 	struct listen_peer *p = TAILQ_FIRST(&large->queue);
-	listen_large_end(l, p);
+	TAILQ_REMOVE(&large->queue, p, large_link);
+	p->large_wanted = false;
+	if (p->dialog.upload.at != NULL)
+		piece_next(l, p);
 	large->owner = p;
 	large->tries = 0;
 	p->room_size = LIMIT_REPLY_SIZE;

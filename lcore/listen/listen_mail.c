@@ -236,6 +236,8 @@ mail_take(struct listen *l, const struct resp_item *item)
 		mailbox_change(l, head.mailbox);
 	m->retries = head.retries;
 	m->collections = head.collections;
+	if (head.expiry_ms != 0 && head.expiry_ms * 1000000ull < RENEW_NS)
+		m->renew_ns = l->now_ns + head.expiry_ms * 1000000ull;
 	if (head.refused != 0)
 		listen_pubsub_refuse(l, NO_TOPICS);
 	if (m->complete && m->barrier_round == 0) {

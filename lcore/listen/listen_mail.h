@@ -17,7 +17,7 @@ enum {
 	LISTEN_RECEIPTS_MAX = 1024, /* with more, they are sent early */
 	LISTEN_MAIL_OP_SIZE = 128 << 10,
 	LISTEN_MAIL_ENTRY_SIZE =
-	    sizeof(struct kv_mail_entry) + MAIL_NAME_SIZE_MAX + LIMIT_VALUE_SIZE,
+	    sizeof(struct kv_mail_entry) + MAIL_NAME_SIZE_MAX + MAIL_MESSAGE_SIZE_MAX,
 	LISTEN_UNREAD_SIZE_MAX = 32 << 20, /* bytes that a subscriber may be behind */
 };
 

@@ -193,7 +193,8 @@ listen_peer_ask(struct listen *l, struct listen_peer *p)
 		p->op_reads && behind == 0))
 		return false;
 	if (!p->op_reads)
-		throttle_charge(&l->throttle, l->now_ns, p->commands_left + p->op_size / 1024);
+		throttle_charge(&l->throttle, l->now_ns,
+		    (p->dialog.upload.at != NULL ? 1 : p->commands_left) + p->op_size / 1024);
 	l->flight_size += p->op_size;
 	l->rooms_size += p->room_size;
 	p->state = LISTEN_ASKED;
@@ -223,9 +224,10 @@ static void
 turn_ask(struct listen *l, struct listen_peer *p)
 {
 	const struct turn *turn = &l->turn;
+	bool uploads = p->dialog.upload.at != NULL;
 	/* Between the operation and its script, listen_peer_ask() may write. */
-	uint64_t script_offset = LISTEN_OP_OFFSET + turn->op_size + sizeof(struct commands_part) +
-				 sizeof(struct commands_guard);
+	uint64_t script_offset = LISTEN_OP_OFFSET + LISTEN_TRAILERS_SIZE +
+				 (uploads ? LISTEN_PIECE_OP_SIZE : turn->op_size);
 	uint64_t size = script_offset + turn->script_size;
 	while ((p->block = blocks_take(&l->blocks, size)) == NULL) {
 		if (!listen_flow_evict(l, p)) {
@@ -245,6 +247,8 @@ turn_ask(struct listen *l, struct listen_peer *p)
 		listen_wait_begin(l, p, turn->wait_size);
 	if (turn->subscribes)
 		listen_pubsub_await(l, p);
+	else if (uploads)
+		listen_large_await(l, p);
 	else
 		wait_begin(l, p);
 }
@@ -400,10 +404,8 @@ operation_answered(struct listen *l, struct listen_peer *p, const struct caller_
 	l->rooms_size -= p->room_size;
 	struct turn_answers answers = answers_read(p, answer, line);
 	enum listen_large_step step = listen_large_answered(l, p, answer, &answers);
-	if (step == LISTEN_LARGE_QUEUED) {
-		p->state = LISTEN_PAUSED;
+	if (step == LISTEN_LARGE_QUEUED)
 		return;
-	}
 	if (step == LISTEN_LARGE_AGAIN)
 		answers = (struct turn_answers){0};
 	else if (step == LISTEN_LARGE_ANSWERED)
@@ -469,7 +471,7 @@ listen_peer_answered(void *owner, const struct caller_answer *answer)
 			l->server.users.confirmed_ns = p->asked_ns;
 		if (login->changes)
 			listen_users_renew(l);
-		login->changes = false;
+		login->changes &= p->dialog.upload.at != NULL;
 	} else {
 		kv_reply_encode(again, KV_NO_SPACE, 0);
 		plain.data = again;
@@ -531,7 +533,8 @@ view_grow(struct listen *l, struct listen_peer *p, struct view *view)
 	}
 	while (p->input.capacity - p->input.size < GROWTH_SIZE &&
 	       !bytes_grow(&l->blocks, &p->input, GROWTH_SIZE)) {
-		if (!listen_flow_evict(l, p)) {
+		bool maps = p->input.size + GROWTH_SIZE > BYTES_BLOCK_SIZE_MAX;
+		if (!(maps ? listen_flow_evict_large(l, p) : listen_flow_evict(l, p))) {
 			listen_peer_close(l, p);
 			return false;
 		}
@@ -552,6 +555,9 @@ turn_make(struct listen *l, struct listen_peer *p)
 	l->served = p;
 	l->server.now_ns = l->now_ns;
 	l->server.users.enabled = l->commands_version >= COMMANDS_V4;
+	l->server.upload_size_max =
+	    l->commands_version >= COMMANDS_V4 ? COMMANDS_UPLOAD_SIZE_MAX : 0;
+	l->turn.op_size_max = l->server.op_size_max = listen_op_size_max(l);
 	l->server.disks_full = l->disks_full;
 	uint32_t busy_count = l->waiting_count + l->caller.submitted_count;
 	l->turn.commands_max = turn_share(busy_count, l->throttle.level);
@@ -561,7 +567,7 @@ turn_make(struct listen *l, struct listen_peer *p)
 		    p->input.at + p->input_from, p->input.size - p->input_from, false};
 	else if (!view_grow(l, p, &view))
 		return false;
-	for (;;) {
+	for (bool again = false;; again = true) {
 		uint32_t done =
 		    dialog_hear(&p->dialog, &l->server, &l->turn, view.bytes, view.size, &part);
 		p->consumed_size += done;
@@ -571,8 +577,9 @@ turn_make(struct listen *l, struct listen_peer *p)
 			listen_peer_close(l, p);
 			return false;
 		}
-		/* Half a command alone: the other half may be there. */
-		if (!part || !turn_empty(&l->turn) || !view_grow(l, p, &view))
+		/* Half a command alone: the other half may be there. A large one takes turns. */
+		if (!part || !turn_empty(&l->turn) || (again && bytes_are_mapped(&p->input)) ||
+		    !view_grow(l, p, &view))
 			return !turn_empty(&l->turn);
 	}
 }

@@ -58,6 +58,9 @@ listen_quorum_clock(struct listen *l, uint64_t now_ns)
 	/* If this process was stopped, the replies may be in its queue. */
 	if (now_ns - l->now_ns > HELD_UP_NS)
 		q->grace_ns = l->now_ns == 0 ? 0 : now_ns + SECOND_NS;
+	/* Replicas that are executing do not answer either. */
+	if (q->busy_ns != 0)
+		q->grace_ns = later(q->grace_ns, q->busy_ns + SECOND_NS);
 }
 
 static uint64_t
@@ -90,13 +93,14 @@ outstanding_abandon(struct listen *l)
 			      (uint64_t)(p->block - l->blocks.region);
 		memcpy(p->block, &p->wait.id, sizeof(p->wait.id));
 		l->quorum.abandoned_count++;
-		if (p->op_reads) {
+		bool harmless = p->op_reads || p->dialog.upload.at != NULL;
+		if (harmless) {
 			l->counters.not_executed += p->commands_left;
 		} else {
 			l->counters.uncertain += p->commands_left;
 			p->undecided = p->block;
 		}
-		listen_peer_fail(l, p, p->op_reads ? NOT_EXECUTED : UNCERTAIN);
+		listen_peer_fail(l, p, harmless ? NOT_EXECUTED : UNCERTAIN);
 	}
 }
 

@@ -25,8 +25,9 @@ uint32_t
 listen_users_guard(const struct listen *l, const struct listen_peer *p, uint8_t *op, uint32_t size)
 {
 	struct commands_guard guard = {.generation = l->server.users.generation};
-	if (l->commands_version < COMMANDS_V4 || size + sizeof(guard) > LIMIT_OPERATION_SIZE)
+	if (l->commands_version < COMMANDS_V4)
 		return 0;
+	check(size + sizeof(guard) <= LIMIT_OPERATION_SIZE);
 	if (p != NULL && p->dialog.login.rules.size > 0)
 		guard.user = p->dialog.login.serial;
 	op[1] |= COMMANDS_GUARDED;

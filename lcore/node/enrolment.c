@@ -220,6 +220,7 @@ peer_heard(struct enrolment *e, uint16_t replica, uint64_t now_ns)
 		return;
 	if ((peer->about.flags & ENROL_ABOUT_DEAF) == 0)
 		e->heard_ns[replica] = now_ns;
+	busy_hear(e->node, replica, (peer->about.flags & ENROL_ABOUT_BUSY) != 0, now_ns);
 	struct audit *audit = &e->node->auditor->audit;
 	/* Other options may mean another layout, which an empty replica adopts before it runs. */
 	bool alike = enrol_peers_differ(e->watch->peers, replica) == ENROL_VALUES_COUNT;
@@ -331,6 +332,20 @@ abouts_send(struct enrolment *e, uint64_t now_ns)
 	}
 	process_watch_look(watch, now_ns);
 	e->due_ns = now_ns + (soon ? ENROL_ANSWER_NS : ENROL_AGAIN_NS);
+}
+
+void
+enrolment_busy_tell(struct enrolment *e, bool busy, uint64_t now_ns)
+{
+	if (e->watch == NULL || e->mute)
+		return;
+	for (uint16_t i = 0; i < e->replicas_count; i++) {
+		struct send send;
+		if (i == e->node->index || !envelope_take(e, &send))
+			continue;
+		enrol_peers_write_busy(e->watch->peers, i, busy, now_ns, &send);
+		envelope_post(e, &send);
+	}
 }
 
 static void

@@ -70,6 +70,9 @@ struct enrolment {
 bool enrolment_lane_open(struct enrolment_lane *lane, uint32_t pillar);
 void enrolment_lane_close(struct enrolment_lane *lane);
 
+/* Tells all peers at once. May be called in the middle of the replica's burst. */
+void enrolment_busy_tell(struct enrolment *e, bool busy, uint64_t now_ns);
+
 /*
  * One burst's datagrams: takes out those that are its own and closes the gaps. Returns how
  * many are left.

@@ -463,6 +463,8 @@ client_poll(struct node *node, uint64_t now_ns, uint32_t count)
 	/* While nobody asks, no answer is missed. */
 	if (node->listen != NULL && client_quiet(node->client))
 		node->answered_ns = now_ns;
+	if (node->listen != NULL)
+		node->listen->quorum.busy_ns = busy_last_ns();
 	uint64_t completed = node->client->counters.completed;
 	uint32_t steps = node->listen != NULL
 			     ? listen_run(node->listen, now_ns, node->datagrams, count)
@@ -482,8 +484,10 @@ replica_poll(struct node *node, uint64_t now_ns, uint32_t count)
 	if (!delivered && asleep(node, count, now_ns))
 		return 0;
 	r->shard->wall_us = wall_now_us(&node->wall, now_ns);
+	r->shard->held_ms = busy_begin(node, now_ns);
 	uint64_t timers_ns = pause_clock_ns(&node->pause, now_ns, node->wake_ns);
 	uint32_t steps = replica_run(r, timers_ns, node->datagrams, count);
+	busy_end(node);
 	trace_burst(&node->trace, r);
 	node->wake_ns = pause_real_ns(&node->pause, replica_deadline(r));
 	if (r->blocked && node->pillars_count > 0 && node->wake_ns > now_ns + PARCEL_RETRY_NS)
@@ -499,6 +503,7 @@ pillar_poll(struct node *node, uint64_t now_ns, uint32_t count)
 	if (!answered && asleep(node, count, now_ns))
 		return 0;
 	p->shard->wall_us = wall_now_us(&node->wall, now_ns);
+	p->shard->held_ms = busy_begin(node, now_ns);
 	uint64_t timers_ns = pause_clock_ns(&node->pause, now_ns, node->wake_ns);
 	uint32_t steps = pillar_run(p, timers_ns, node->datagrams, count);
 	if (__builtin_expect(node->pillar_lost, 0) && !pillar_recovering(p))

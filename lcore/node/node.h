@@ -29,6 +29,7 @@
 #include "engine/node/replica.h"
 #include "lcore/listen/listen.h"
 #include "lcore/net/endpoint.h"
+#include "lcore/node/busy.h"
 #include "lcore/node/departure.h"
 #include "lcore/node/enrolment.h"
 #include "lcore/node/health.h"
@@ -91,9 +92,10 @@ struct node {
 	struct client *client;	     /* of a client node */
 	struct listen *listen;	     /* of one whose operations come from outside; the caller's */
 	struct workload *workload;
-	uint32_t burst_max;		  /* datagrams taken at once */
-	uint64_t wake_ns;		  /* until then only a datagram gives it something to do */
-	struct pause pause;		  /* a replica's: its shard runs on this clock */
+	uint32_t burst_max; /* datagrams taken at once */
+	uint64_t wake_ns;   /* until then only a datagram gives it something to do */
+	struct pause pause; /* a replica's: its shard runs on this clock */
+	struct busy busy;
 	_Atomic uint32_t phase;		  /* enum client_phase that the control wants */
 	_Atomic uint32_t life;		  /* enum node_life */
 	_Atomic uint64_t watched_from_ns; /* client: silences are kept from then on; 0: none */

@@ -150,6 +150,7 @@ stats_tell(const struct listen *l, struct resp_text *t)
 	resp_print(t, "instantaneous_ops_per_sec:%lu\r\n", s->rate);
 	resp_print(t, "total_net_input_bytes:%lu\r\ntotal_net_output_bytes:%lu\r\n", s->input_size,
 	    s->output_size);
+	resp_print(t, "expired_keys:%lu\r\n", l->probe.usage.expired_count - s->expired_base);
 	resp_print(t, "keyspace_hits:%lu\r\nkeyspace_misses:%lu\r\nevicted_keys:0\r\n", s->hits,
 	    s->misses);
 	resp_print(t,

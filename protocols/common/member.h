@@ -25,6 +25,7 @@ struct member {
 	uint64_t everybody;
 	uint64_t now_ns;  /* of the event that is being stepped, ... */
 	uint64_t wall_us; /* ... as is this */
+	uint32_t held_ms; /* see struct event */
 	/*
 	 * In header.view of checkpoint votes and complaints, and in replies: clients ask
 	 * whom the highest number that f + 1 replicas tell names (client.h). So it only grows.
@@ -62,6 +63,7 @@ member_on_event(struct member *me, const struct event *event)
 {
 	me->now_ns = event->now_ns;
 	me->wall_us = event->wall_us;
+	me->held_ms = event->held_ms;
 }
 
 static inline uint64_t

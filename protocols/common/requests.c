@@ -599,7 +599,8 @@ static bool
 time_holds(const struct requests *q, const struct request_batch *batch, struct outbox *out)
 {
 	uint64_t view_us = (q->me->config.view_timeout_ns << batch->backoff) / 1000;
-	uint64_t late_us = BATCH_TIME_AHEAD_US + REQUESTS_LATE_TIMEOUTS * view_us;
+	uint64_t late_us =
+	    BATCH_TIME_AHEAD_US + REQUESTS_LATE_TIMEOUTS * view_us + q->me->held_ms * 1000ull;
 	uint64_t time_us = batch_time(batch->data, batch->size)->us;
 	uint64_t wall_us = q->me->wall_us;
 	if (time_us > wall_us + BATCH_TIME_AHEAD_US && RULE(BFT_TIME_AHEAD)) {

@@ -118,7 +118,7 @@ def refusals(s: Servers) -> None:
     source = s.redis("source", "--databases", 20)
     ask(source, *(["SET", str(i), "v" * 10000] for i in range(300)))
     oskr("import", at(source), "-c", "a", status=REFUSED, says="too small")
-    ask(source, ["FLUSHALL"], ["SET", "fine", 1], ["SET", "huge", "v" * (2**20 + 1)],
+    ask(source, ["FLUSHALL"], ["SET", "fine", 1], ["SET", "huge", "v" * (2**26 + 1)],
         ["SADD", "wide", "m", "m" * (2**16 + 1)], ["SELECT", 16], ["SET", "beyond", 1])
     said = oskr("import", at(source), "-c", "a", status=REFUSED, says="--partial")
     assert '"huge"' in said and '"wide"' in said and "1 keys of databases above 15" in said, said
@@ -312,16 +312,14 @@ def shortest_name(s: Servers) -> None:
 
 
 def scripted_field(s: Servers) -> None:
-    """A script's largest command is a client's."""
+    """A script writes a field whose command just fits an operation, and one that exceeds it."""
     port = s.members("a", "unreplicated", 1)
     script = "return redis.call('hset', '', ('f'):rep(ARGV[1]), ('v'):rep(2^20))"
-    with Connection(port, PATIENCE_S) as link:
-        size = next(n for n in range(1010, 0, -1) if link.call("EVAL", script, 0, n) == 1)
+    ask(port, ["EVAL", script, 0, 1000], ["EVAL", script, 0, 1001])
     expected = contents(port)
     oskr("backup", "file", "-c", "a")
     load(port, "file")
     same(contents(port), expected)
-    assert size == 1000
 
 
 def reserved_name(s: Servers) -> None:

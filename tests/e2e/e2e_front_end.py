@@ -27,7 +27,7 @@ def transactions_are_whole(folder: Path) -> None:
         client = Client(store.port)
         client.lines("setrange v 999999 x|multi|mget" + " v" * 68 + "|del v|exec|exists v",
                      ":|+OK|+Q|+Q|-EXECABORT Transaction discarded because of: ERR answer|:1")
-        client.expect(b"multi\r\n" + command(b"set", b"w", b"x" * 2 * MIB), b"+OK\r\n")
+        client.expect(b"multi\r\n" + command(b"set", b"w", b"x" * 98 * MIB), b"+OK\r\n")
         client.lines("del v|exec|exists v", "-ERR a command exceeds|+Q|-EXECABORT|:1")
         key = b"k" * 65536
         client.expect(command(b"watch", key + b"k"), b"-ERR key exceeds 65536 bytes\r\n")
@@ -57,9 +57,7 @@ def sizes_meet_their_limits(folder: Path) -> None:
         client = Client(store.port)
         value = b"v" * MIB
         client.expect(command(b"set", b"k" * 1004, value), b"+OK\r\n")
-        client.expect(command(b"set", b"k" * 1005, value),
-                      b"-ERR a command exceeds the limit of 1049600 bytes")
-        client.file.readline()
+        client.expect(command(b"set", b"k" * 1005, value), b"+OK\r\n")
         keys = [b"%d" % i * (65536 - 24) for i in range(8)]
         client.expect(command(b"watch", *keys) + b"unwatch\r\n", b"+OK\r\n" * 2)
         client.expect(command(b"watch", *keys[1:], keys[0] + b"k"),

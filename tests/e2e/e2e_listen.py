@@ -68,10 +68,10 @@ def python_library(folder: Path) -> None:
                 pass
         need(client.get("a") == b"5", "a transaction that was refused did something")
         try:
-            client.set("large", b"x" * (MIB + 1))
+            client.set("large", b"x" * (64 * MIB + 1))
             raise Failed("a value beyond the limit was taken")
         except redis.ResponseError as error:
-            need("1048576" in str(error), f"the limit is not named: {error}")
+            need("67108864" in str(error), f"the limit is not named: {error}")
         need(client.ping(), "the connection is as before")
 
 

@@ -31,6 +31,7 @@ scripts = {
   'growth': [[], []],
   'health': [[], []],
   'hosts': [[], []],
+  'keyspace': [[], ['events_match_redis', 'refusals']],
   'large': [[], []],
   'library': [['programs_of_the_page'], ['files_that_do_not_fit']],
   'listen': [['commands_everywhere', 'python_library', 'connection_order'], []],
@@ -51,6 +52,7 @@ scripts = {
   'terms': [[], []],
   'testbed': [[], ['cores_alone_scale_a_replica']],
   'tls': [['real_clients'], []],
+  'uploads': [[], ['values_match_redis', 'users_are_checked']],
   'users': [['rules_match_redis', 'sessions_match_redis'], ['replicated', 'limits']],
 }
 if not once
@@ -135,7 +137,7 @@ foreach mode : ['vr', 'raft', 'pbft']
     args: ['-B', files('e2e_subnets.py'), build_root, mode])
 endforeach
 foreach mode : ['raft', 'pbft']
-  foreach story : ['first_jobs', 'sidekiq', 'celery', 'bullmq', 'power_cut', 'locks']
+  foreach story : ['first_jobs', 'sidekiq', 'celery', 'bullmq', 'power_cut', 'locks', 'bulk']
     test(f'programs_@story@_@mode@', python, kwargs: long_test, is_parallel: false,
       args: ['-B', files('../programs/programs.py'), build_root, f'runs,@story@,@mode@'])
   endforeach

@@ -6,7 +6,7 @@ command_stream = executable('command_stream', 'command_stream.c', include_direct
 test('store_symbols', guards_python, suite: 'unit', timeout: 300,
   args: ['-B', symbols_check, lib_engine, lib_lcore, lib_config])
 test('store_command_stream', command_stream, suite: 'unit', timeout: 300,
-  args: ['4', '20000', 'b9149caed641cae3'])
+  args: ['4', '20000', '77b6a153349e9271'])
 if once
   crash_shim = shared_module('crash', 'crash.c', name_prefix: '')
   log_flood = executable('log_flood', 'log_flood.c', '../../lcore/runtime/log.c',

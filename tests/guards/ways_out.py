@@ -19,7 +19,9 @@ from clusters.resp import Connection
 from clusters.store import Store
 import modes
 
-RUNAWAY = command(b"EVAL", b"while true do end", b"0")
+# RENAME is charged for the value's size, so it spends most of the budget in little time.
+RUNAWAY = command(b"EVAL", b"redis.call('setrange', 'v', 1e6, 'v') for i = 1, 9030 do "
+                  b"redis.call('rename', 'v', 'v') end while true do end", b"0")
 
 
 def memory_is_mapped_at_startup(folder):

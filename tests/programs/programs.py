@@ -30,6 +30,7 @@ def first_jobs(stage: Stage) -> str:
 
 STORIES: dict[str, Callable[[Stage], str]] = {
     "first_jobs": first_jobs, "locks": locks.exclusion, "power_cut": queues.power_cut,
+    "bulk": queues.bulk,
     **{name: functools.partial(queues.killed_leaders, name=name) for name in queues.PROGRAMS}}
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable
 
+from clusters.programs import call
 from stage import HERE, PYTHON, Members, Stage
 import free_ports
 
@@ -68,6 +69,25 @@ def killed_leaders(stage: Stage, name: str) -> str:
             queue.give(first + share)
             queue.drain(range(first + share))
     return f"{JOBS} jobs in {len(queue.finished())} runs, through {KILLS} killed leaders"
+
+
+def bulk(stage: Stage) -> str:
+    """Calls that make one large request or one long script cause no view change."""
+    members = Members(stage, ("--app-memory", "256"))
+    front = members.members[-1]
+
+    def views() -> list[int]:
+        return [members.status(member)["replicas"][0]["view"] for member in members.members]
+
+    members.put(front, "warm")
+    before = views()
+    env = stage.environment | {"REDIS_URL": f"redis://127.0.0.1:{members.redis[front]}"}
+    times = call("node", HERE / "bullmq_bulk.js", env=env, timeout=600)
+    call("ruby", "-r", HERE / "sidekiq_job.rb", "-e", "Sidekiq::Client.push_bulk("
+         "'class' => Note, 'args' => (1..10000).map { [_1] }, batch_size: 10000)", env=env)
+    assert members.cli(front, "llen", "queue:default") == "10000"
+    assert views() == before, (before, views())
+    return times
 
 
 def power_cut(stage: Stage) -> str:

@@ -58,9 +58,9 @@ class Members(Bundles):
 
     FRONTS = (0, 1)
 
-    def __init__(self, stage: Stage) -> None:
+    def __init__(self, stage: Stage, memory: tuple[str, str] = MEMORY) -> None:
         count = modes.find(build(), stage.mode).replicas
-        super().__init__(stage.folder, stage.mode, count, *MEMORY)
+        super().__init__(stage.folder, stage.mode, count, *memory)
         for front in self.FRONTS:
             self.bundles[front] = self.bundle(self.FRONT)
             self.words[front] = ["--index", str(count + front), "--listen", host(self.redis[front])]

@@ -21,7 +21,8 @@
 #include <stdint.h>
 
 enum {
-	MAIL_NAME_SIZE_MAX = 1024, /* of a channel or a pattern */
+	MAIL_NAME_SIZE_MAX = 1024,	  /* of a channel or a pattern */
+	MAIL_MESSAGE_SIZE_MAX = 16 << 20, /* before COMMANDS_V4: 1 MiB */
 	MAIL_TOPIC_HEAD_SIZE = 5,
 	MAIL_STREAM_ID_SIZE = 16,
 	MAIL_REDELIVERS = 1 << 16,
@@ -54,7 +55,8 @@ struct mail_collected {
 	uint64_t collections; /* notices up to this number are dealt with */
 	uint64_t retries;     /* if it has changed, every waiter must ask again */
 	uint64_t written;     /* the offset of the mail's end */
-	uint64_t refused;     /* topics for which there was no space */
+	uint32_t refused;     /* topics for which there was no space */
+	uint32_t expiry_ms;   /* not 0: ask again after so long, for notifications of expiry */
 };
 
 #endif

@@ -64,6 +64,10 @@ void redeliver_expire(struct store_call *c);
 /* Applies a topic's argument of COMMAND_COLLECT. False: no space, or it is malformed. */
 bool pubsub_set(struct store_call *c, uint32_t box, const struct command_argument *change);
 
+/* Publishes in the middle of any command, and cannot fail: mailboxes become `lossy` instead. */
+void pubsub_notify(
+    struct store_call *c, struct command_argument channel, struct command_argument payload);
+
 /* Is a mailbox more than half full, and its front end at work on it? */
 bool pubsub_is_congested(const struct kv_store *store);
 

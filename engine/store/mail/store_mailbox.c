@@ -80,7 +80,8 @@ mailbox_for(struct store_call *c, struct mail_collect *request)
 {
 	struct kv_store *store = c->store;
 	uint32_t box = kv_mail_find(store, request->mailbox);
-	if (box != 0 && request->offset >= kv_mail_at(store, box)->dropped &&
+	if (box != 0 && !kv_mail_at(store, box)->lossy &&
+	    request->offset >= kv_mail_at(store, box)->dropped &&
 	    request->offset <= kv_mail_at(store, box)->written)
 		return box;
 	request->offset = 0;
@@ -109,14 +110,15 @@ waiters_cancel(struct store_call *c, uint32_t box, const struct command_argument
 
 /* As much mail as the reply has room for. */
 static void
-mail_answer(struct store_call *c, uint32_t box, uint64_t offset, uint64_t refused)
+mail_answer(struct store_call *c, uint32_t box, uint64_t offset, uint32_t refused)
 {
 	struct kv_mailbox *m = kv_mail_modify(c->store, box);
-	const struct mail_collected head = {
-	    m->id, ++m->collections, m->retries, m->written, refused};
+	const struct mail_collected head = {m->id, ++m->collections, m->retries, m->written,
+	    refused,
+	    m->topics_count > 0 && c->version >= COMMANDS_V4 ? events_delay_ms(c->store) : 0};
 	uint32_t room = c->answer.capacity - c->answer.size - FRAME_SIZE - (uint32_t)sizeof(head);
 	uint32_t size = m->written - offset < room ? (uint32_t)(m->written - offset) : room;
-	m->news = offset + size < m->written;
+	m->news = offset + size < m->written || m->lossy;
 	answer_number(&c->answer, '$', (int64_t)sizeof(head) + size);
 	uint8_t *at = answer_take(&c->answer, (uint32_t)sizeof(head) + size);
 	check(at != NULL);
@@ -130,7 +132,7 @@ void
 store_collect(struct store_call *c)
 {
 	struct mail_collect request;
-	uint64_t refused = 0;
+	uint32_t refused = 0;
 	if (c->arguments[0].size != sizeof(request)) {
 		store_syntax_error(c);
 		return;
@@ -156,5 +158,7 @@ store_collect(struct store_call *c)
 		struct command_argument change = store_word(&changes);
 		refused += !pubsub_set(c, box, &change);
 	}
+	if (events_include_expiry(c->store) && !pubsub_is_congested(c->store))
+		store_reclaim(c);
 	mail_answer(c, box, request.offset, refused);
 }

@@ -196,11 +196,14 @@ audience_find(struct store_call *c, struct audience *audience)
 	struct topic_key key;
 	struct topic topic;
 	audience->count = 0;
-	key_make(&key, shard ? MAIL_SHARD : MAIL_CHANNEL, channel);
-	struct walk walk = walk_from(c->store, key.key);
-	walk.expired_too = true;
-	while (walk_next(c, &walk, &topic))
-		audience_add(audience, &topic);
+	struct walk walk;
+	if (channel->size <= MAIL_NAME_SIZE_MAX) {
+		key_make(&key, shard ? MAIL_SHARD : MAIL_CHANNEL, channel);
+		walk = walk_from(c->store, key.key);
+		walk.expired_too = true;
+		while (walk_next(c, &walk, &topic))
+			audience_add(audience, &topic);
+	}
 	if (shard)
 		return true;
 	walk = walk_kind(c->store, MAIL_PATTERN);
@@ -241,6 +244,63 @@ pubsub_is_congested(const struct kv_store *store)
 	return false;
 }
 
+/* The call's arguments are the channel and the payload. */
+static void
+message_write(
+    struct store_call *c, uint32_t box, const struct kv_mail_entry *entry, uint32_t *spare)
+{
+	kv_mail_write(c->store, box, entry, sizeof(*entry), spare);
+	for (uint32_t i = 0; i < 2; i++)
+		kv_mail_write(c->store, box, c->arguments[i].bytes, c->arguments[i].size, spare);
+	c->work -= STORE_WORK_WRITE + ((uint32_t)sizeof(*entry) + entry->size) / 1024;
+}
+
+static void
+message_lose(struct kv_store *store, uint32_t box)
+{
+	struct kv_mailbox *m = kv_mail_modify(store, box);
+	m->lossy = m->news = true;
+}
+
+void
+pubsub_notify(
+    struct store_call *c, struct command_argument channel, struct command_argument payload)
+{
+	struct kv_store *store = c->store;
+	const struct kv_mail_entry entry = {
+	    channel.size + payload.size, KV_MAIL_CHANNEL, (uint16_t)channel.size};
+	uint32_t size = (uint32_t)sizeof(entry) + entry.size;
+	struct audience audience;
+	c->arguments[0] = channel;
+	c->arguments[1] = payload;
+	if (!audience_find(c, &audience) || c->limit != KV_OK) {
+		for (uint32_t box = store->header->mail.first; box != 0;
+		     box = kv_mail_at(store, box)->next)
+			message_lose(store, box);
+		return;
+	}
+	for (uint32_t i = 0, spare = 0; i < audience.count; i++) {
+		uint32_t box = audience.boxes[i];
+		if (channel.size <= UINT16_MAX && !kv_mail_at(store, box)->lossy &&
+		    has_room(store, box, size) && kv_mail_reserve(store, box, size, &spare))
+			message_write(c, box, &entry, &spare);
+		else
+			message_lose(store, box);
+	}
+}
+
+/* A large message may take half of a mailbox. */
+static bool
+payload_fits(struct store_call *c, uint32_t size)
+{
+	static_assert(MAILBOX_SIZE_MAX / 2 == MAIL_MESSAGE_SIZE_MAX, "front ends have room");
+	uint32_t most = (uint32_t)mail_size_max(c->store) / 2;
+	if (size <= KV_VALUE_SIZE_MAX || c->version < COMMANDS_V4)
+		return store_size_fits(c, size);
+	return size <= most ||
+	       store_size_error(c, "message", most > KV_VALUE_SIZE_MAX ? most : KV_VALUE_SIZE_MAX);
+}
+
 void
 store_publish(struct store_call *c)
 {
@@ -255,7 +315,7 @@ store_publish(struct store_call *c)
 		return;
 	}
 	mailbox_expire(c);
-	if (!store_size_fits(c, payload->size) || !audience_find(c, &audience))
+	if (!payload_fits(c, payload->size) || !audience_find(c, &audience))
 		return;
 	const struct kv_mail_entry entry = {channel->size + payload->size,
 	    c->id == COMMAND_SPUBLISH ? KV_MAIL_SHARD : KV_MAIL_CHANNEL, (uint16_t)channel->size};
@@ -274,11 +334,8 @@ store_publish(struct store_call *c)
 			audience.boxes[overflowed++] = box;
 			continue;
 		}
-		kv_mail_write(c->store, box, &entry, sizeof(entry), &spare);
-		kv_mail_write(c->store, box, channel->bytes, channel->size, &spare);
-		kv_mail_write(c->store, box, payload->bytes, payload->size, &spare);
+		message_write(c, box, &entry, &spare);
 		receivers += mailbox_is_expired(c->store, box) ? 0 : audience.subscribers[i];
-		c->work -= STORE_WORK_WRITE + size / 1024;
 	}
 	check(spare == 0);
 	/* Last, since closing one may write turns to the others. */

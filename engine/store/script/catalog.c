@@ -148,8 +148,8 @@ insert(struct store_call *c, const struct catalog_key *key, struct command_argum
 bool
 catalog_add(struct store_call *c, const struct catalog_key *key, struct command_argument value)
 {
-	if (!store_size_fits(c, value.size))
-		return false;
+	if (value.size > KV_VALUE_SIZE_MAX)
+		return store_size_error(c, "value", KV_VALUE_SIZE_MAX);
 	if (!room_make(c, kv_scripts_cost(key->size, value.size))) {
 		char text[128];
 		(void)snprintf(text, sizeof(text),

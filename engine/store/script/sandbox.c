@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "engine/base/check.h"
+#include "engine/base/pulse.h"
 #include "engine/store/workspace.h"
 
 enum {
@@ -87,6 +88,7 @@ instructions_charge(lua_State *lua, lua_Debug *where)
 {
 	(void)lua;
 	(void)where;
+	pulse_add(1);
 	/* One instruction can fill all registers of a function, as in `local a, b, c = ...`. */
 	uint64_t registers = MAX(sandbox.registers_max, REGISTERS_PER_STEP);
 	sandbox_charge(HOOK_INSTRUCTIONS * registers / REGISTERS_PER_STEP);
@@ -207,6 +209,7 @@ block_take(struct size_class sized)
 	}
 	if (sized.size > SANDBOX_ARENA_SIZE - sandbox.top)
 		sandbox_abort(SANDBOX_OUT_OF_MEMORY);
+	pulse_add(1 + sized.size / 1024);
 	sandbox.top += sized.size;
 	return sandbox.arena + sandbox.top - sized.size;
 }

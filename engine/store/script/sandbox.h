@@ -24,7 +24,7 @@
 
 enum {
 	SANDBOX_ARENA_SIZE = 64 << 20,
-	SANDBOX_SCRATCH_SIZE = 20 << 20, /* beside the arena, for the caller */
+	SANDBOX_SCRATCH_SIZE = 36 << 20, /* beside the arena, for the caller */
 	SANDBOX_STEPS_MAX = 16000000,	 /* a step is about one instruction of Lua */
 	SANDBOX_STEPS_PER_UNIT = 16,	 /* of the store's work */
 	SANDBOX_CLASSES = 96,		 /* of block sizes */

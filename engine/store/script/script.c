@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "engine/base/crc32c.h"
+#include "engine/base/pulse.h"
 #include "engine/base/random.h"
 #include "engine/store/workspace.h"
 
@@ -29,7 +30,10 @@ end_answer(struct script *s, enum sandbox_end end)
 	struct store_call *c = s->c;
 	static_assert(SANDBOX_STEPS_MAX / SANDBOX_STEPS_PER_UNIT == 1000000, "the error names it");
 	static_assert(SANDBOX_ARENA_SIZE == 67108864, "the error names it");
-	if (end == SANDBOX_OUT_OF_WORK) {
+	static_assert(SCRIPT_WORK_MAX == 10000000, "the error names it");
+	if (end == SANDBOX_OUT_OF_WORK && s->steps_max > SANDBOX_STEPS_MAX) {
+		store_limit_error(c, "-ERR script exceeds 10000000 units of work\r\n");
+	} else if (end == SANDBOX_OUT_OF_WORK) {
 		store_limit_error(c, "-ERR script exceeds 1000000 units of work\r\n");
 	} else if (end == SANDBOX_OUT_OF_MEMORY) {
 		store_limit_error(c, "-ERR script exceeds 67108864 bytes of memory\r\n");
@@ -43,7 +47,7 @@ end_answer(struct script *s, enum sandbox_end end)
 void
 script_execute(struct store_call *c, void (*body)(struct script *))
 {
-	struct script s = {.c = c, .body = body, .resp = 2};
+	struct script s = {.c = c, .body = body, .resp = 2, .steps_max = SANDBOX_STEPS_MAX};
 	struct store_answer before = c->answer;
 	struct state *state = c->store->state;
 	uint32_t db = c->db;
@@ -51,9 +55,9 @@ script_execute(struct store_call *c, void (*body)(struct script *))
 	(void)workspace_borrow(); /* A refusal may point into it, and outlives the run. */
 	script_current = &s;
 	enum sandbox_end end = sandbox_run(body_run, &s);
+	pulse_add(10 + sandbox.top / 8192);
 	script_current = NULL;
-	c->work -=
-	    (SANDBOX_STEPS_MAX - (sandbox.steps > 0 ? sandbox.steps : 0)) / SANDBOX_STEPS_PER_UNIT;
+	c->work -= (s.steps_max - (sandbox.steps > 0 ? sandbox.steps : 0)) / SANDBOX_STEPS_PER_UNIT;
 	if (end != SANDBOX_DONE) {
 		c->answer = before;
 		end_answer(&s, end);
@@ -212,6 +216,8 @@ script_prepare(struct script *s, enum script_kind kind, struct command_argument 
 			return false;
 		sandbox_remember(&key);
 	}
+	s->hash = key.hash ^ source.size;
+	s->compile_steps = SANDBOX_STEPS_MAX - sandbox.steps;
 	/* An image has a budget of its own, less what compiling cost. */
 	sandbox_charge(spent + sandbox.top / 256);
 	check(lua_gettop(sandbox.lua) == SLOT_COMPILED);
@@ -255,10 +261,30 @@ words_push(lua_State *lua, struct store_words *words, uint32_t count)
 	}
 }
 
+/* A list that repeats a few scripts finds their images cached, so it pays for compiling once. */
+static void
+budget_raise(struct script *s)
+{
+	enum { CACHED_SIZE_MAX = 4 << 20 };
+	uint32_t *paid = s->c->scripts;
+	s->steps_max = (int64_t)SCRIPT_WORK_MAX * SANDBOX_STEPS_PER_UNIT;
+	sandbox.steps += s->steps_max - SANDBOX_STEPS_MAX;
+	for (size_t i = 0; i < sizeof(s->c->scripts) / sizeof(*paid); i++) {
+		if (paid[i] == s->hash && sandbox.top <= CACHED_SIZE_MAX) {
+			s->steps_max -= s->compile_steps;
+			return;
+		}
+	}
+	memmove(paid + 1, paid, sizeof(s->c->scripts) - sizeof(*paid));
+	paid[0] = s->hash;
+}
+
 void
 script_arguments_push(struct script *s, uint32_t keys_count)
 {
 	struct store_words words = store_words_from(s->c, 2);
+	if (s->c->version >= COMMANDS_V4)
+		budget_raise(s);
 	words_push(sandbox.lua, &words, keys_count);
 	words_push(sandbox.lua, &words, words.left);
 }

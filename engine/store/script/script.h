@@ -14,9 +14,11 @@ enum { SCRIPT_NO_WRITES = 1 << 0, SCRIPT_FLAGS_COUNT = 5 };
 extern const char *const script_flag_names[SCRIPT_FLAGS_COUNT];
 
 enum {
-	SCRIPT_COMMAND_SIZE_MAX = KV_VALUE_SIZE_MAX + 1024, /* of one that a script calls */
-	SCRIPT_ANSWER_SIZE_MAX = 16 << 20,		    /* to such a command */
-	SCRIPT_WORD_SIZE = 320,				    /* of a shebang line */
+	SCRIPT_WORK_MAX = 10000000, /* since COMMANDS_V4; compiling has SANDBOX_STEPS_MAX */
+	SCRIPT_COMMAND_SIZE_MAX_V3 = KV_VALUE_SIZE_MAX + 1024,
+	SCRIPT_COMMAND_SIZE_MAX = 16 << 20, /* of one that a script calls */
+	SCRIPT_ANSWER_SIZE_MAX = 16 << 20,  /* to such a command */
+	SCRIPT_WORD_SIZE = 320,		    /* of a shebang line */
 };
 
 /* The sandbox's scratch memory. */
@@ -33,6 +35,9 @@ struct script {
 	void (*body)(struct script *);
 	struct command_argument refusal; /* with SANDBOX_CANCELLED: the error */
 	uint64_t random;		 /* the state of math.random, once seeded */
+	int64_t steps_max;		 /* the list pays for what is missing of these at the end */
+	int64_t compile_steps;		 /* what the cached image has cost */
+	uint32_t hash;			 /* of that image's name */
 	uint32_t words_written;		 /* by its commands */
 	uint8_t resp;			 /* the version of RESP that the script sees */
 	bool seeded;
@@ -101,7 +106,7 @@ bool script_keys_count(struct script *s, uint32_t *count);
 /* Applies declared flags. False, with an error as the answer: they do not suit the command. */
 bool script_flags_apply(struct script *s, uint8_t flags);
 
-/* Pushes the tables of keys and of other arguments. */
+/* Begins the run with its budget. Pushes the tables of keys and of other arguments. */
 void script_arguments_push(struct script *s, uint32_t keys_count);
 
 /* Calls the function on the stack, and answers its result or its error, which names it. */

@@ -3,6 +3,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "engine/base/pulse.h"
 #include "engine/store/acl/store_acl.h"
 #include "engine/store/script/script.h"
 
@@ -160,7 +161,10 @@ permission_error(const struct script *s, struct command_argument name, struct st
 static bool
 words_write(struct script *s, lua_State *lua, struct store_words *words)
 {
-	static_assert(SCRIPT_COMMAND_SIZE_MAX == 1049600, "the error names it");
+	static_assert(SCRIPT_COMMAND_SIZE_MAX_V3 == 1049600 && SCRIPT_COMMAND_SIZE_MAX == 16777216,
+	    "the errors name them");
+	bool old = s->c->version < COMMANDS_V4;
+	uint32_t size_max = old ? SCRIPT_COMMAND_SIZE_MAX_V3 : SCRIPT_COMMAND_SIZE_MAX;
 	uint32_t at = 0;
 	*words = (struct store_words){s->scratch->words, (uint32_t)lua_gettop(lua)};
 	/* A list has these headers in place of the command's name. */
@@ -179,9 +183,10 @@ words_write(struct script *s, lua_State *lua, struct store_words *words)
 		}
 		sandbox_charge(2 + size / 32);
 		list_size += i > 1 ? COMMAND_ARGUMENT_HEADER_SIZE + size : 0;
-		if (list_size > SCRIPT_COMMAND_SIZE_MAX ||
-		    COMMAND_ARGUMENT_HEADER_SIZE + size > SCRIPT_COMMAND_SIZE_MAX - at)
-			script_refuse(s, "-ERR a script's command exceeds 1049600 bytes\r\n");
+		if (list_size > size_max || COMMAND_ARGUMENT_HEADER_SIZE + size > size_max - at)
+			script_refuse(
+			    s, old ? "-ERR a script's command exceeds 1049600 bytes\r\n"
+				   : "-ERR a script's command exceeds 16777216 bytes\r\n");
 		memcpy(s->scratch->words + at, &(uint32_t){(uint32_t)size}, 4);
 		memcpy(s->scratch->words + at + COMMAND_ARGUMENT_HEADER_SIZE, bytes, size);
 		at += COMMAND_ARGUMENT_HEADER_SIZE + (uint32_t)size;
@@ -231,8 +236,11 @@ callee_run(struct script *s, const struct callee *callee)
 	c->work = outer.work;
 	c->scripted = false;
 	static_assert(2 * STORE_WORK_MAX * SANDBOX_STEPS_PER_UNIT >= SANDBOX_STEPS_MAX,
-	    "a command that gives up at twice its work ends the script here");
+	    "before COMMANDS_V4, a command that gives up at twice its work ends the script here");
 	sandbox_charge(work * SANDBOX_STEPS_PER_UNIT + answer.size / 32);
+	pulse_add(1 + (uint32_t)work / 8);
+	if (answer.full && work > 2ull * STORE_WORK_MAX)
+		script_refuse(s, "-ERR a script's command exceeds 1000000 units of work\r\n");
 	static_assert(SCRIPT_ANSWER_SIZE_MAX == 16777216, "the error names it");
 	if (answer.full)
 		script_refuse(s, "-ERR answer to a script's command exceeds 16777216 bytes\r\n");

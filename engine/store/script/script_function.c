@@ -159,7 +159,9 @@ function_add(struct script *s, const struct catalog_key *library)
 	function_key_set(&key, name);
 	if (catalog_find(s->c, &key) != 0)
 		return script_fail(s, "Function %s already exists", name.bytes);
-	if (!store_size_fits(s->c, description.size) || !catalog_add(s->c, &key, name_of(library)))
+	if (description.size > KV_VALUE_SIZE_MAX)
+		return store_size_error(s->c, "value", KV_VALUE_SIZE_MAX);
+	if (!catalog_add(s->c, &key, name_of(library)))
 		return false;
 	(void)members_begin(&key, library);
 	catalog_key_append(&key, name.bytes, name.size);

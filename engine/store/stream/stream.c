@@ -179,7 +179,7 @@ stream_put(struct stream *s, const struct element_key *key, uint32_t size)
 	struct kv_store *store = s->c->store;
 	uint32_t record = element_find(s->c, key);
 	s->c->work -= STORE_WORK_WRITE + size / STATE_PAGE_SIZE;
-	if (record != 0 && kv_record_at(&store->heap, record)->value_size == size)
+	if (record != 0 && kv_record_size(&store->heap, record) == size)
 		return record;
 	if (record != 0)
 		stream_remove(s, record);
@@ -238,7 +238,7 @@ void
 stream_entry_answer(const struct stream *s, uint32_t record)
 {
 	struct store_call *c = s->c;
-	uint32_t size = kv_record_at(&c->store->heap, record)->value_size;
+	uint32_t size = kv_record_size(&c->store->heap, record);
 	answer_number(&c->answer, '*', 2);
 	stream_id_answer(c, stream_id_at(s, record));
 	uint8_t *at = answer_take(&c->answer, size);

@@ -68,6 +68,7 @@ group_create(struct stream *s, bool exists, const struct options_given *o)
 	    (s->collection.side == 0 && !stream_create(s, &c->arguments[1])))
 		return;
 	s->header.groups_count++;
+	store_notify(s->c, "t xgroup-create", &s->collection.place);
 	s->group = (struct stream_group){
 	    .delivered = id, .read = o->read, .number = stream_number_take(s)};
 	if (stream_group_save(s))
@@ -82,8 +83,10 @@ group_move(struct stream *s, const struct options_given *o)
 	s->group.read = o->read;
 	if ((store_is(&c->arguments[3], "$") ||
 		stream_bound_of(c, &c->arguments[3], 0, &s->group.delivered)) &&
-	    stream_group_save(s))
+	    stream_group_save(s)) {
+		store_notify(s->c, "t xgroup-setid", &s->collection.place);
 		answer_ok(&c->answer);
+	}
 }
 
 static bool
@@ -129,6 +132,7 @@ group_destroy(struct stream *s)
 	    s, stream_ceiling(s, STREAM_CONSUMER, STREAM_ID_MIN), s->group.consumers_count);
 	named_remove(s, STREAM_GROUP, &s->group_name);
 	s->header.groups_count--;
+	store_notify(s->c, "t xgroup-destroy", &s->collection.place);
 	stream_save(s);
 	answer_integer(&s->c->answer, 1);
 }
@@ -153,6 +157,7 @@ consumer_destroy(struct stream *s)
 		pending_remove_all(s);
 		named_remove(s, STREAM_CONSUMER, &s->consumer_name);
 		s->group.consumers_count--;
+		store_notify(s->c, "t xgroup-delconsumer", &s->collection.place);
 		(void)stream_group_save(s); /* in place */
 	}
 	answer_integer(&s->c->answer, s->consumer.pending_count);

@@ -211,10 +211,8 @@ entry_add(struct stream *s, struct stream_id id, struct store_words fields)
 {
 	struct element_key key;
 	uint32_t size = fields_write(s, 0, fields);
-	if (size > KV_VALUE_SIZE_MAX) {
-		store_limit_error(s->c, "-ERR entry exceeds 1048576 bytes\r\n");
-		return false;
-	}
+	if (size > store_value_size_max(s->c))
+		return store_size_error(s->c, "entry", store_value_size_max(s->c));
 	if (s->collection.side == 0 && !stream_create(s, &s->c->arguments[0]))
 		return false;
 	stream_key(s, STREAM_ENTRY, id, &key);
@@ -227,7 +225,6 @@ entry_add(struct stream *s, struct stream_id id, struct store_words fields)
 	s->header.added += s->header.added < INT64_MAX ? 1 : 0;
 	return true;
 }
-static_assert(KV_VALUE_SIZE_MAX == 1048576, "an error names it");
 
 static void
 xadd(struct store_call *c)
@@ -254,8 +251,14 @@ xadd(struct store_call *c)
 		answer_null(&c->answer);
 		return;
 	}
-	if (!new_id_choose(&s, &n) || !entry_add(&s, n.id, words) || trim(&s, &t) < 0)
+	if (!new_id_choose(&s, &n) || !entry_add(&s, n.id, words))
 		return;
+	int64_t removed = trim(&s, &t);
+	if (removed < 0)
+		return;
+	store_notify(c, "t xadd", &s.collection.place);
+	if (removed > 0)
+		store_notify(c, "t xtrim", &s.collection.place);
 	stream_save(&s);
 	stream_id_answer(c, n.id);
 }

@@ -72,6 +72,7 @@ stream_consumer_see(struct stream *s, const struct command_argument *name)
 	if (!stream_consumer_find(s, name)) {
 		s->consumer = (struct stream_consumer){.number = stream_number_take(s)};
 		s->group.consumers_count++;
+		store_notify(s->c, "t xgroup-createconsumer", &s->collection.place);
 	}
 	s->consumer.seen_ms = s->c->store->now_ms;
 	return stream_consumer_save(s);
@@ -106,7 +107,7 @@ stream_owner(const struct stream *s, uint32_t record, uint8_t bytes[STREAM_NAME_
 {
 	const struct kv_heap *heap = &s->c->store->heap;
 	uint32_t offset = sizeof(struct stream_pending);
-	uint32_t size = kv_record_at(heap, record)->value_size - offset;
+	uint32_t size = kv_record_size(heap, record) - offset;
 	kv_record_read_part(heap, record, offset, bytes, size);
 	return (struct command_argument){bytes, size};
 }

@@ -351,7 +351,7 @@ sweep_plan(struct stream *s, const struct claim *claim, struct stream_id first, 
 		uint64_t before = size;
 		size += due ? STREAM_ID_TEXT_SIZE : 0;
 		if (due && entry != 0 && !claim->just_id)
-			size += kv_record_at(&s->c->store->heap, entry)->value_size;
+			size += kv_record_size(&s->c->store->heap, entry);
 		if (looks == 0 || count == 0 || (before > 0 && size > AUTOCLAIM_SIZE_MAX)) {
 			sweep.range.last = id;
 			sweep.more = true;

@@ -257,7 +257,7 @@ struct progress {
 static bool
 has_room(const struct stream *s, uint32_t entry, struct progress *p)
 {
-	uint32_t size = entry == 0 ? 0 : kv_record_at(&s->c->store->heap, entry)->value_size;
+	uint32_t size = entry == 0 ? 0 : kv_record_size(&s->c->store->heap, entry);
 	p->ended |= p->entries == READ_ENTRIES_MAX || s->c->answer.full ||
 		    (p->entries > 0 && s->c->answer.size - p->begin + size > READ_SIZE_MAX);
 	return !p->ended;

@@ -197,6 +197,7 @@ rehearsal_end(struct job *j, struct loader *l, bool fine)
 			mib_rounded_up(needed.memory_size + needed.memory_size / MARGIN_SHARE));
 	fine = fine && reply_ask(j->copy, DUMP_COMMAND(0, dump_word("DEL"), dump_word(DUMP_MARKER)),
 			   &l->answers);
+	j->target.needs_upgrade = l->needs_upgrade;
 	loader_free(l);
 	return fine;
 }

@@ -174,7 +174,8 @@ command_put(struct dump_sink *sink, const struct dump_command *c)
 	(void)sink;
 	if (c->count < 3)
 		return DUMP_TAKEN;
-	bool code = is_named(c, "FUNCTION") || is_named(c, "SCRIPT") || is_named(c, "ACL");
+	bool code = is_named(c, "FUNCTION") || is_named(c, "SCRIPT") || is_named(c, "ACL") ||
+		    is_named(c, "CONFIG");
 	uint32_t place = code || is_named(c, "XGROUP") ? 2 : 1;
 	uint32_t db = is_named(c, "ACL") ? USERS_DB : code ? CODE_DB : c->db;
 	if (!diff.has_key || diff.key.db != db ||

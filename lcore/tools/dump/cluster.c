@@ -44,6 +44,7 @@ dump_cluster_open(const char *path, uint32_t patience_ms)
 	}
 	lists_init(&c->lists);
 	c->lists.execute = cluster_execute;
+	c->lists.uploads = true;
 	c->lists.store.close = cluster_store_close;
 	c->lists.store.name = "the cluster";
 	if (oskr_open(path, NULL, &c->handle) != OSKR_OK) {

@@ -4,6 +4,7 @@
 #include <sys/random.h>
 
 #include "config/limits.h"
+#include "engine/store/mail/store_events.h"
 #include "lcore/tools/dump/copier_inner.h"
 
 enum {
@@ -111,19 +112,32 @@ elements_put(struct copier *c, const struct collection *k, struct reply elements
 	return size == 0 || copier_end(c);
 }
 
+bool
+copier_page_shrink(uint32_t *count)
+{
+	bool several = *count > 1;
+	*count = (*count + 7) / 8;
+	return several && strstr(dump_error(), "answer exceeds") != NULL;
+}
+
 static bool
 ranks_copy(struct copier *c, const struct collection *k)
 {
 	char digits[2][DUMP_NUMBER_SIZE];
-	uint32_t count = COPIER_PAGE;
-	for (int64_t first = 0; count == COPIER_PAGE; first += COPIER_PAGE) {
+	int64_t first = 0;
+	for (uint32_t page = COPIER_PAGE, count = page; count >= page;) {
 		struct dump_command *read =
 		    DUMP_COMMAND(c->db, dump_word(k->read), c->key, dump_number(digits[0], first),
-			dump_number(digits[1], first + COPIER_PAGE - 1), dump_word("WITHSCORES"));
+			dump_number(digits[1], first + page - 1), dump_word("WITHSCORES"));
 		read->count -= k->width == 1;
-		if (!reply_ask(c->from, read, &c->page) ||
-		    !elements_put(c, k, reply_of(&c->page), &count))
+		if (!reply_ask(c->from, read, &c->page)) {
+			if (copier_page_shrink(&page))
+				continue;
 			return false;
+		}
+		if (!elements_put(c, k, reply_of(&c->page), &count))
+			return false;
+		first += count;
 	}
 	return true;
 }
@@ -373,6 +387,22 @@ scripts_copy(struct copier *c)
 	return true;
 }
 
+/* Only that of a private store. It follows the keys, so that loading them announces nothing. */
+static bool
+setting_copy(struct copier *c)
+{
+	const struct command_argument name = dump_word(EVENTS_SETTING);
+	if (c->from->live)
+		return true;
+	if (!reply_ask(
+		c->from, DUMP_COMMAND(0, dump_word("CONFIG"), dump_word("GET"), name), &c->page))
+		return false;
+	struct reply answer = reply_of(&c->page);
+	struct command_argument flags = reply_text(&answer);
+	return flags.size == 0 ||
+	       copier_put(c, DUMP_COMMAND(0, dump_word("CONFIG"), dump_word("SET"), name, flags));
+}
+
 /* `line` is as in ACL LIST: "user", the name, and rules that have no blanks. */
 static bool
 user_put(struct copier *c, struct command_argument line)
@@ -432,7 +462,7 @@ copier_run(
 	fine = fine && libraries_copy(&c) && scripts_copy(&c);
 	for (; fine && c.db < COMMAND_DATABASES; c.db++)
 		fine = survey.keys[c.db] == 0 || database_copy(&c);
-	fine = fine && users_copy(&c);
+	fine = fine && setting_copy(&c) && users_copy(&c);
 	*counts = c.counts;
 	dump_free(&c.page);
 	dump_free(&c.words);

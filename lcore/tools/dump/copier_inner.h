@@ -40,4 +40,7 @@ int64_t copier_time_ms(struct reply *time);
 
 bool copier_stream(struct copier *c);
 
+/* After a failed read of *count elements. True: they were too large, and *count is now less. */
+bool copier_page_shrink(uint32_t *count);
+
 #endif

@@ -176,12 +176,15 @@ entries_copy(struct stream_copy *s)
 	struct command_argument word;
 	char from[ID_SIZE];
 	char digits[DUMP_NUMBER_SIZE];
-	for (uint32_t count = COPIER_PAGE; count == COPIER_PAGE;) {
+	for (uint32_t page = COPIER_PAGE, count = page; count >= page;) {
 		if (!reply_ask(c->from,
 			DUMP_COMMAND(c->db, dump_word("XRANGE"), c->key, id_word(from, next),
-			    dump_word("+"), dump_word("COUNT"), dump_number(digits, COPIER_PAGE)),
-			&c->page))
+			    dump_word("+"), dump_word("COUNT"), dump_number(digits, page)),
+			&c->page)) {
+			if (copier_page_shrink(&page))
+				continue;
 			return false;
+		}
 		struct reply answer = reply_of(&c->page);
 		struct reply list = reply_enter(&answer);
 		for (count = 0; reply_has_more(list); count++) {

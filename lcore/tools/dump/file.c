@@ -15,7 +15,7 @@
 
 enum {
 	CHUNK_SIZE = 256 << 10, /* a chunk ends with the command that reaches this */
-	CHUNK_SIZE_MAX = 4 << 20,
+	CHUNK_SIZE_MAX = 2 * COMMANDS_UPLOAD_SIZE_MAX,
 	FACTS_SIZE = 256,
 	FILE_MODE = 0600,
 };

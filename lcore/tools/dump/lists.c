@@ -39,6 +39,8 @@ lists_send(struct dump_store *s, const struct dump_command *command)
 				 : command_find((const char *)name->bytes, name->size);
 	if (dump_equal(*name, dump_word("ACL")))
 		id = COMMAND_ACL;
+	if (dump_equal(*name, dump_word("CONFIG")))
+		id = COMMAND_CONFIG;
 	queue_add((struct lists *)s, id, command);
 }
 
@@ -54,7 +56,7 @@ queue_next(const struct lists *l, size_t *at)
 
 /* Makes a list of the commands from `at` on. False: the first does not fit. */
 static bool
-op_fill(struct lists *l, size_t at, bool guarded)
+op_fill(struct lists *l, size_t at, bool guarded, uint32_t size_max)
 {
 	uint32_t count = guarded;
 	l->op.size = 0;
@@ -63,8 +65,7 @@ op_fill(struct lists *l, size_t at, bool guarded)
 	size_t empty_size = l->op.size;
 	while (at < l->queue.size) {
 		uint64_t size = queue_next(l, &at);
-		if (l->op.size + size >
-		    (l->op.size == empty_size ? LIMIT_OPERATION_SIZE : LIST_SIZE))
+		if (l->op.size + size > (l->op.size == empty_size ? size_max : LIST_SIZE))
 			break;
 		dump_append(&l->op, l->queue.bytes + at - size, size);
 		count++;
@@ -73,25 +74,77 @@ op_fill(struct lists *l, size_t at, bool guarded)
 	return l->op.size > empty_size;
 }
 
+static bool
+op_execute(struct lists *l, const uint8_t *op, size_t size, struct kv_reply *reply)
+{
+	struct command_argument bytes;
+	do {
+		if (!l->execute(l, (struct command_argument){op, (uint32_t)size}, &bytes))
+			return false;
+		if (!kv_reply_decode(bytes.bytes, bytes.size, reply) || reply->status == KV_INVALID)
+			return dump_fail(
+			    "%s is no store, or one of an earlier release", l->store.name);
+	} while (reply->status == KV_NO_SPACE && reply->count == 0);
+	if (reply->status == KV_OK)
+		return true;
+	return dump_fail("%s refuses a command: %.*s", l->store.name, (int)reply->data_size,
+	    (const char *)reply->data);
+}
+
+/* Executes l->op, which exceeds an operation and has a short answer. */
+static bool
+op_upload(struct lists *l, struct kv_reply *reply)
+{
+	static uint8_t op[LIMIT_OPERATION_SIZE];
+	struct commands_part part = {.size = (uint32_t)l->op.size};
+	while (part.offset < l->op.size) {
+		uint32_t left = (uint32_t)l->op.size - part.offset;
+		const struct command_argument words[] = {{(const uint8_t *)&part, sizeof(part)},
+		    {l->op.bytes + part.offset,
+			left < COMMANDS_PIECE_SIZE ? left : COMMANDS_PIECE_SIZE}};
+		uint32_t size = commands_append(
+		    op, commands_begin(op, COMMANDS_LOADS), sizeof(op), COMMAND_UPLOAD, words, 2);
+		if (!op_execute(l, op, size, reply))
+			return false;
+		struct reply answer = {reply->data, reply->data + reply->data_size};
+		bool fine = reply_is_fine(answer);
+		struct command_argument next = reply_text(&answer);
+		if (!fine || next.size != sizeof(part))
+			return dump_fail(
+			    "%s refuses a large value: %s", l->store.name, dump_error());
+		memcpy(&part, next.bytes, sizeof(part));
+	}
+	uint32_t size = commands_begin(op, COMMANDS_LOADS | COMMANDS_WHOLE | COMMANDS_PART);
+	size = commands_append(op, size, sizeof(op), COMMAND_UPLOADED, NULL, 0);
+	part.offset = 0;
+	memcpy(op + size, &part, sizeof(part));
+	if (!op_execute(l, op, size + sizeof(part), reply))
+		return false;
+	if (reply->data_size < sizeof(part))
+		return dump_fail("the answer of %s cannot be read", l->store.name);
+	reply->data += sizeof(part);
+	reply->data_size -= (uint32_t)sizeof(part);
+	return true;
+}
+
 /* Executes some of the commands from *at on, and moves behind them. */
 static bool
 list_run(struct lists *l, size_t *at, struct dump_buffer *answers)
 {
-	static const char too_large[] = "-ERR a value exceeds 1 MiB\r\n";
-	struct command_argument bytes;
+	static const char too_large[] = "-ERR a value exceeds 64 MiB\r\n";
 	struct kv_reply reply;
-	/* The largest commands leave no room for the guard, which the next list has again. */
-	bool guarded = l->guard.size > 0 && op_fill(l, *at, true);
-	if (!guarded && !op_fill(l, *at, false)) {
+	/* A command that fills an operation leaves out the guard, which the next list has again. */
+	bool guarded = l->guard.size > 0 && op_fill(l, *at, true, LIMIT_OPERATION_SIZE);
+	bool large = !guarded && !op_fill(l, *at, false, LIMIT_OPERATION_SIZE);
+	guarded |= large && l->guard.size > 0;
+	if (large && !op_fill(l, *at, guarded, COMMANDS_UPLOAD_SIZE_MAX)) {
 		(void)queue_next(l, at);
 		dump_append(answers, too_large, sizeof(too_large) - 1);
 		return true;
 	}
-	if (!l->execute(l, (struct command_argument){l->op.bytes, (uint32_t)l->op.size}, &bytes))
+	if (!(large && l->uploads ? op_upload(l, &reply)
+				  : op_execute(l, l->op.bytes, l->op.size, &reply)))
 		return false;
-	if (!kv_reply_decode(bytes.bytes, bytes.size, &reply) ||
-	    (reply.status != KV_OK && reply.status != KV_NO_SPACE))
-		return dump_fail("%s is no store, or one of an earlier release", l->store.name);
 	struct reply values = {reply.data, reply.data + reply.data_size};
 	if (guarded && reply.count > 0) {
 		if (reply_next(&values).kind != REPLY_TEXT)

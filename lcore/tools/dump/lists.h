@@ -17,6 +17,7 @@ struct lists {
 	struct dump_buffer queue; /* encoded commands, each behind its size */
 	struct dump_buffer guard; /* an encoded COMMAND_UNLESS that begins each list; or empty */
 	struct dump_buffer op;
+	bool uploads; /* execute() takes no more than an operation */
 };
 
 /* Sets all but store.close, store.name and execute. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "config/limits.h"
 #include "engine/store/script/catalog.h"
 #include "lcore/tools/dump/reply.h"
 
@@ -72,11 +73,33 @@ command_put(struct loader *l, const struct dump_command *command)
 	return due ? answers_take(l) : DUMP_TAKEN;
 }
 
+/* Would release 0.3.0 refuse it? A stream keeps an entry's fields as one RESP array. */
+static bool
+is_large(const struct dump_command *command)
+{
+	enum { FIELDS_FIRST = 3 };
+	bool adds =
+	    command->count > FIELDS_FIRST && dump_equal(command->words[0], dump_word("XADD"));
+	int64_t entry_size = adds ? snprintf(NULL, 0, "*%u\r\n", command->count - FIELDS_FIRST) : 0;
+	uint64_t list_size = COMMANDS_HEADER_SIZE + command_header_size(command->count - 1);
+	for (uint32_t i = 1; i < command->count; i++) {
+		uint32_t size = command->words[i].size;
+		if (size > LIMIT_VALUE_SIZE)
+			return true;
+		list_size += COMMAND_ARGUMENT_HEADER_SIZE + size;
+		if (adds && i >= FIELDS_FIRST)
+			entry_size += (int64_t)size + snprintf(NULL, 0, "$%u\r\n\r\n", size);
+	}
+	return list_size > LIMIT_OPERATION_SIZE || entry_size > LIMIT_VALUE_SIZE;
+}
+
 static enum dump_outcome
 loader_put(struct dump_sink *sink, const struct dump_command *command)
 {
 	struct loader *l = (struct loader *)sink;
-	if (l->omits_users && dump_equal(command->words[0], dump_word("ACL")))
+	bool sets = dump_equal(command->words[0], dump_word("CONFIG")) ||
+		    dump_equal(command->words[0], dump_word("ACL"));
+	if (l->omits_users && sets)
 		return DUMP_TAKEN;
 	enum dump_outcome outcome = command_put(l, command);
 	while (l->full && l->to->enlarge != NULL && l->to->enlarge(l->to)) {
@@ -84,6 +107,7 @@ loader_put(struct dump_sink *sink, const struct dump_command *command)
 		l->enlarged = true;
 		outcome = command_put(l, command);
 	}
+	l->needs_upgrade |= outcome == DUMP_TAKEN && (sets || is_large(command));
 	return outcome;
 }
 
@@ -203,12 +227,27 @@ loader_is_finished(struct dump_store *s)
 	return fine;
 }
 
+/* LPUSHX checks the size first, and pushes nothing since the marker is no list. */
+static bool
+target_is_upgraded(struct dump_store *s, struct dump_buffer *answer)
+{
+	static uint8_t zeroes[LIMIT_VALUE_SIZE + 1];
+	const struct command_argument value = {zeroes, sizeof(zeroes)};
+	return reply_ask(s, DUMP_COMMAND(0, dump_word("LPUSHX"), dump_word(DUMP_MARKER), value),
+		   answer) ||
+	       strstr(dump_error(), "value exceeds") == NULL ||
+	       dump_fail(
+		   "%s takes no values above 1 MiB, users or settings yet: run `oskr upgrade`",
+		   s->name);
+}
+
 bool
 loader_fits(const struct loader_target *t, struct dump_store *from)
 {
 	struct dump_buffer answer = {0};
 	struct dump_survey survey;
-	bool fine = from->survey(from, &survey);
+	bool fine = from->survey(from, &survey) &&
+		    (!t->needs_upgrade || target_is_upgraded(t->store, &answer));
 	for (uint32_t db = 0; fine && db < COMMAND_DATABASES; db++) {
 		if (survey.keys[db] > 0 &&
 		    !reply_ask(t->store, DUMP_COMMAND(db, dump_word("DBSIZE")), &answer))

@@ -18,6 +18,7 @@ struct loader {
 	struct dump_buffer labels; /* their first words, for an error */
 	struct dump_buffer answers;
 	bool omits_users;
+	bool needs_upgrade; /* it has passed on a large value or a setting */
 };
 
 /* A store that can be enlarged answers each command at once, and is enlarged when it is full. */
@@ -31,7 +32,8 @@ struct loader_target {
 	struct dump_store *store; /* has a guard */
 	const char *origin; /* names what is loaded: only the same may repeat an unfinished load */
 	struct dump_survey survey; /* set by loader_check() */
-	bool omits_users;	   /* another server keeps its own */
+	bool omits_users;	   /* another server keeps its own, and its settings */
+	bool needs_upgrade;	   /* as the rehearsal has found */
 };
 
 /* Is the target empty, or does it hold an unfinished load of the same origin? Changes nothing. */
@@ -40,7 +42,7 @@ bool loader_check(struct loader_target *t);
 /* False also if the store has DUMP_MARKER. */
 bool loader_is_finished(struct dump_store *s);
 
-/* Can the target take each database that `from` uses? Changes nothing. */
+/* Can the target take the databases and the sizes that `from` uses? Changes nothing. */
 bool loader_fits(const struct loader_target *t, struct dump_store *from);
 
 /* Copies `from` to the target, which has DUMP_MARKER until all is there. */

@@ -141,9 +141,10 @@ watch_send(struct dump_store *s, const struct dump_command *command)
 	uint64_t size = 0;
 	for (uint32_t i = 0; i < command->count; i++)
 		size += command->words[i].size;
-	/* The largest commands leave no room for the key. */
+	/* Commands that just fit an operation leave an older store no room for the key. */
 	bool fits = size + (uint64_t)command->count * COMMAND_ARGUMENT_HEADER_SIZE + WATCHED_SIZE <=
-		    LIMIT_OPERATION_SIZE;
+			LIMIT_OPERATION_SIZE ||
+		    size > LIMIT_OPERATION_SIZE;
 	size += (uint64_t)command->count * WORD_SIZE;
 	if (command->db != w->db || w->size + size > TRANSACTION_SIZE)
 		trip_end(w);

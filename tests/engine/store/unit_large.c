@@ -356,7 +356,8 @@ printing_scores_ends_with_the_work(void)
 
 	/* This one ends before its answer has 16 MiB. */
 	static const char script[] = "redis.call('zrandmember', 'z', -1e6, 'withscores')";
-	CU_ASSERT_STRING_EQUAL(script_ask(script), "-ERR script exceeds 1000000 units of work\r\n");
+	CU_ASSERT_STRING_EQUAL(
+	    script_ask(script), "-ERR a script's command exceeds 1000000 units of work\r\n");
 	rig_close(&rig);
 }
 
@@ -458,7 +459,78 @@ streams_lose_only_what_is_swept(void)
 	rig_close(&rig);
 }
 
+static const char *
+upload(const uint8_t *list, uint32_t size)
+{
+	const struct command_argument words[] = {
+	    {(const uint8_t *)&part, sizeof(part)}, {list, size}};
+	rig_add(&rig, COMMAND_UPLOAD, words, 2);
+	CU_ASSERT_EQUAL(rig_run(&rig, 0), KV_OK);
+	if (rig.answer.data[0] == '$')
+		memcpy(&part, rig.answer.data + strlen("$32\r\n"), sizeof(part));
+	return (const char *)rig.answer.data;
+}
+
+static enum kv_status
+uploaded(void)
+{
+	part.offset = 0;
+	rig_add(&rig, COMMAND_UPLOADED, NULL, 0);
+	memcpy(rig.op + rig.op_size, &part, sizeof(part));
+	rig.op_size += (uint32_t)sizeof(part);
+	return rig_run(&rig, COMMANDS_PART | COMMANDS_WHOLE);
+}
+
+static void
+an_upload_is_executed_at_most_once(void)
+{
+	uint8_t list[32];
+	const struct command_argument key = {(const uint8_t *)"n", 1};
+	uint32_t size = commands_append(list, commands_begin(list, 0), 32, COMMAND_INCR, &key, 1);
+	rig_open(&rig, 8 << 20);
+	part = (struct commands_part){.size = size};
+	CU_ASSERT_EQUAL(*upload(list, 5), '$');
+	CU_ASSERT_STRING_EQUAL(upload(list, size), "-ERR syntax error\r\n");
+	rig_time(&rig, STORE_PARTS_LEASE_MS);
+	CU_ASSERT_EQUAL(*upload(list + 5, size - 5), '$');
+	rig_time(&rig, 2ull * STORE_PARTS_LEASE_MS);
+	CU_ASSERT_EQUAL(uploaded(), KV_OK);
+	CU_ASSERT_EQUAL(uploaded(), KV_TOO_LARGE);
+	CU_ASSERT_EQUAL(*upload(list, size), '$');
+	rig_time(&rig, 3ull * STORE_PARTS_LEASE_MS + 1);
+	CU_ASSERT_EQUAL(uploaded(), KV_TOO_LARGE);
+	part.size = 6 << 20;
+	CU_ASSERT_EQUAL(*upload(list, size), '$');
+	CU_ASSERT_EQUAL(kept_count(), 1);
+	CU_ASSERT_EQUAL(uploaded(), KV_INVALID);
+	part.size = 8 << 20;
+	CU_ASSERT_STRING_EQUAL(upload(list, size), STORE_SPACE_ERROR);
+	ASK("GET n", "$1\r\n1\r\n");
+	CU_ASSERT_EQUAL(kept_count(), 0);
+	rig_close(&rig);
+}
+
+static void
+large_values_account_for_all_their_memory(void)
+{
+	static const char *const steps[] = {"SETRANGE a 1048576 x", "SETRANGE a 5242880 y",
+	    "RENAME a b", "COPY b c", "SETRANGE b 9999999 z", "SETRANGE d 9999999 z", "SET b small",
+	    "SETRANGE b 7000000 z", "DEL b"};
+	static const char answers[] = "::+---+::";
+	rig_open(&rig, 8 << 20);
+	for (size_t i = 0; i < strlen(answers); i++) {
+		rig_add_text(&rig, steps[i]);
+		while (rig_run(&rig, 0) == KV_NO_SPACE)
+			rig_add_text(&rig, steps[i]);
+		CU_ASSERT_EQUAL(rig.answer.data[0], answers[i]);
+		kv_store_check(rig_store(&rig));
+	}
+	rig_close(&rig);
+}
+
 static const struct unit_story stories[] = {
+    {"an upload is executed at most once", an_upload_is_executed_at_most_once},
+    {"large values account for all their memory", large_values_account_for_all_their_memory},
     {"a kept answer outlasts its keys", a_kept_answer_outlasts_its_keys},
     {"an abandoned answer is freed", an_abandoned_answer_is_freed},
     {"a full store repeats reads and refuses writes",

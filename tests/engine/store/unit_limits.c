@@ -37,15 +37,16 @@ every_limit_undoes_a_transaction(void)
 	expect_undone("LRANGE l 0 -1", "-ERR answer exceeds");
 	for (uint32_t i = 0; i < 3; i++)
 		rig_add_text(&rig, "ZREMRANGEBYRANK z 0 8000");
+	commands_version_set(rig.op, COMMANDS_V3);
 	expect_undone("ZREMRANGEBYRANK z 0 8000", "-ERR transaction exceeds 500000");
 	expect_undone(TEXT("ZADD z 1 %065537d", 0), "-ERR name exceeds");
 	expect_undone(TEXT("SET %065537d 1", 0), "-ERR key exceeds");
 	expect_undone(TEXT("KEYS %065537d", 0), "-ERR pattern exceeds");
-	expect_undone("SETRANGE s 1048576 x", "-ERR value exceeds");
+	expect_undone("SETRANGE s 67108864 x", "-ERR value exceeds");
 	expect_undone("COPY l m", "-ERR more than 100000");
 	rig_add_text(&rig, "LTRIM l 0 0");
 	rig_add_text(&rig, "ZREMRANGEBYRANK z 1 -1");
-	expect_undone("SETRANGE s 1048576 x", "-ERR value exceeds");
+	expect_undone("SETRANGE s 67108864 x", "-ERR value exceeds");
 	static const char *const older[] = {
 	    "LTRIM l 0 0", "LREM l 0 x", "LPOS l x COUNT 0", "ZREMRANGEBYRANK z 1 -1"};
 	for (uint32_t i = 0; i < 4; i++) {
@@ -243,6 +244,7 @@ work_counts_copied_bytes_and_long_classes(void)
 	/* The elements alone would be 400,000 units. */
 	for (uint32_t i = 0; i < 500; i++)
 		rig_add_text(&rig, "COPY h g REPLACE");
+	commands_version_set(rig.op, COMMANDS_V3); /* for its smaller budget */
 	expect_undone("GET a", "-ERR transaction exceeds 500000");
 	CU_ASSERT_EQUAL(strncmp(rig_ask(&rig, TEXT("KEYS *[%01000d]x", 0)), "-ERR", 4), 0);
 	uint64_t work = rig.state.statistics.work;
@@ -338,6 +340,7 @@ randomkey_pays_for_expired_keys(void)
 	rig_time(&rig, 2000);
 	for (uint32_t i = 0; i < 400; i++)
 		rig_add_text(&rig, "RANDOMKEY");
+	commands_version_set(rig.op, COMMANDS_V3); /* for its smaller budget */
 	CU_ASSERT_EQUAL(rig_run(&rig, COMMANDS_WHOLE), KV_TOO_LARGE);
 	rig_close(&rig);
 }

@@ -64,7 +64,7 @@ bits_fill_the_largest_value(void)
 {
 	rig_open(&store, 8 << 20);
 	ANSWERS("SETBIT b 8388607 1", ":0");
-	ANSWERS("SETBIT b 8388608 1", "exceeds");
+	ANSWERS("SETBIT b 536870912 1", "exceeds");
 	ANSWERS("BITPOS b 1", ":8388607\r");
 	ANSWERS("BITOP NOT n b", ":1048576\r");
 	ANSWERS("BITCOUNT n", ":8388607\r");

@@ -12,8 +12,12 @@
 #include "store_rig.h"
 #include "tests/support/unit.h"
 
-#define TOO_MUCH_WORK	"-ERR script exceeds 1000000 units of work\r\n"
+#define TOO_MUCH_WORK	"-ERR script exceeds 10000000 units of work\r\n"
 #define TOO_MUCH_MEMORY "-ERR script exceeds 67108864 bytes of memory\r\n"
+/* Spends nine tenths of the budget in no time: RENAME is charged for the value's size. */
+#define SPEND                                                                                      \
+	"redis.call('setrange', 'v', 1e6, 'v') for i = 1, 9030 do redis.call('rename', 'v', 'v') " \
+	"end redis.call('del', 'v') "
 
 enum { SOURCE_SIZE = 4096, STACK_SIZE = 2 << 20 /* the least that a thread gets by default */ };
 
@@ -143,7 +147,7 @@ the_budget_counts_all_work(void)
 	rig_open(&rig, 4 << 20);
 	for (size_t i = 0; i < sizeof(costly) / sizeof(costly[0]); i++) {
 		(void)snprintf(source, sizeof(source),
-		    "redis.call('incr', 'n') local big = string.rep('a', 1e6) %s return %zu",
+		    SPEND "redis.call('incr', 'n') local big = string.rep('a', 1e6) %s return %zu",
 		    costly[i], i);
 		expect(eval(&rig, source), TOO_MUCH_WORK);
 		expect(rig_ask(&rig, "dbsize"), ":0");
@@ -163,14 +167,16 @@ limits_undo_the_script(void)
 	static const char *const cases[][2] = {
 	    {"pcall(function() local s = 'a' while true do s = s .. s end end)", TOO_MUCH_MEMORY},
 	    {"for i = 1, 9 do redis.pcall('set', i, string.rep('a', 1e6)) end", "-OOM"},
-	    {"redis.pcall('setrange', 'k', 2^20, 'a')", "exceeds"},
-	    {"redis.pcall('set', 'k', string.rep('a', 2^21))", "command exceeds 1049600 bytes"},
+	    {"redis.pcall('setrange', 'k', 2^26, 'a')", "exceeds"},
+	    {"local t = {('a'):rep(2^20)} for i = 2, 16 do t[i] = t[1] end "
+	     "redis.pcall('mset', unpack(t))",
+		"command exceeds 16777216 bytes"},
 	    {"redis.call('setrange', 'k', 1e6, 'a') local t = {} for i = 1, 17 do t[i] = 'k' end "
 	     "redis.pcall('mget', unpack(t))",
 		"command exceeds 16777216 bytes"},
 	    {"local t = {string.rep('a', 1e6)} for i = 2, 99 do t[i] = t[1] end return t",
 		"exceeds"},
-	    {"redis.call('flushall') redis.call('select', 3) redis.call('set', 'n', 1) "
+	    {"redis.call('flushall') redis.call('select', 3) redis.call('set', 'n', 1) " SPEND
 	     "while true do end",
 		TOO_MUCH_WORK},
 	};
@@ -213,7 +219,9 @@ sizes_meet_their_limits(void)
 		uint32_t size;
 		const char *error;
 	} cases[] = {
-	    {"redis.call('echo', ('a'):rep(n))", 1049600 - 16, "command exceeds 1049600 bytes"},
+	    {"local s = ('a'):rep(2^20) local t = {s:sub(1, n)} for i = 2, 16 do t[i] = s end "
+	     "redis.call('lpushx', 'none', unpack(t))",
+		(1 << 20) - 20 - 16 * 4, "command exceeds 16777216 bytes"},
 	    /* With "*16\r\n", and 12 bytes around each value. */
 	    {"redis.call('setrange', 'k', 2^20 - 1, 'a') redis.call('setrange', 'l', n - 1, 'a') "
 	     "redis.call('mget', 'l', ('k'):rep(15):match(('(.)'):rep(15)))",
@@ -395,6 +403,7 @@ budget_measure(struct store_rig *rig)
 		char count[16];
 		(void)snprintf(count, sizeof(count), "%u", fits + bit);
 		struct command_argument words[] = {word(source), word("0"), word(count)};
+		commands_version_set(rig->op, COMMANDS_V3);
 		rig_add(rig, COMMAND_EVAL, words, 3);
 		check(rig_run(rig, 0) == KV_OK);
 		fits += rig->answer.data[0] == ':' ? bit : 0;

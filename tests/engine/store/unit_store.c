@@ -159,10 +159,14 @@ limits_are_named(void)
 	CU_ASSERT_EQUAL(strncmp(ask_sized(COMMAND_GET, 65536, 0), "$1048576\r\nxxx", 13), 0);
 	CU_ASSERT_STRING_EQUAL(
 	    ask_sized(COMMAND_SET, 65537, 1), "-ERR key exceeds 65536 bytes\r\n");
+	commands_version_set(rig.op, COMMANDS_V3);
 	CU_ASSERT_STRING_EQUAL(
 	    ask_sized(COMMAND_SET, 1, (1 << 20) + 1), "-ERR value exceeds 1048576 bytes\r\n");
+	commands_version_set(rig.op, COMMANDS_V3);
 	CU_ASSERT_STRING_EQUAL(
 	    ask_sized(COMMAND_APPEND, 65536, 1), "-ERR value exceeds 1048576 bytes\r\n");
+	ASK("SETRANGE a 67108864 x", "-ERR value exceeds 67108864 bytes\r\n");
+	commands_version_set(rig.op, COMMANDS_V3);
 	ASK("SETRANGE a 1048576 x", "-ERR value exceeds 1048576 bytes\r\n");
 	ASK("SETRANGE a 1048575 x", ":1048576\r\n");
 	CU_ASSERT_STRING_EQUAL(ask_sized(COMMAND_SET, 0, 3), "+OK\r\n");

@@ -315,6 +315,7 @@ limits_are_named(void)
 	    {bytes, 1}, {bytes, sizeof(bytes) + 1 - strlen("*2\r\n$1\r\nf\r\n$1048553\r\n\r\n")}};
 	char text[1024];
 	rig_open(&store, 4 << 20);
+	commands_version_set(store.op, COMMANDS_V3);
 	rig_add(&store, COMMAND_XADD, words, 4);
 	CU_ASSERT_EQUAL(rig_run(&store, 0), KV_OK);
 	CU_ASSERT_STRING_EQUAL(store.answer.data, "-ERR entry exceeds 1048576 bytes\r\n");

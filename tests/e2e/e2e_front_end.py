@@ -62,9 +62,9 @@ def sizes_meet_their_limits(folder: Path) -> None:
         client.expect(command(b"watch", *keys) + b"unwatch\r\n", b"+OK\r\n" * 2)
         client.expect(command(b"watch", *keys[1:], keys[0] + b"k"),
                       b"-ERR watched keys exceed the limit of 524288 bytes\r\n")
-        client.lines("client setname " + "n" * 63, "+OK")
-        client.expect(command(b"client", b"setname", b"n" * 64), b"-ERR")
-        need(b"63" in client.file.readline(), "the error does not name the limit")
+        client.lines("client setname " + "n" * 1024, "+OK")
+        client.expect(command(b"client", b"setname", b"n" * 1025), b"-ERR")
+        need(b"1024" in client.file.readline(), "the error does not name the limit")
         client.lines("exists " + "k" * (65536 - len("exists \r\n")), ":0")
         client.expect(b"k" * 65536, b"-ERR Protocol error: too big inline request\r\n")
 

@@ -47,7 +47,7 @@ struct login {
 	struct command_argument rules; /* in the table; empty if the user may do everything */
 	uint64_t since_ns;
 	uint32_t serial;
-	bool restores;	   /* a backup, whose users must not lock it out */
+	bool restores;	   /* a backup: its own change does not restrict it */
 	bool confirmed;	   /* later changes of passwords do not end it */
 	bool has_password; /* else it is the default user's implicit login */
 	bool changes;	   /* its next operation may change users */

@@ -203,6 +203,27 @@ arity_fits(const struct store_call *c)
 
 /* ---- execution --------------------------------------------------------- */
 
+/*
+ * A transaction or a script repeats a command that has found no space, so the events of the first
+ * attempt must go. Scripts, streams and BITFIELD have savepoints of their own.
+ */
+__attribute__((noinline)) static void
+handler_run_notifying(struct store_call *c)
+{
+	const struct command_facts *f = facts_of(c->id);
+	struct state *state = c->store->state;
+	bool undoes = kv_store_has_garbage(c->store) && f != NULL && facts_in(f, CATEGORY_WRITE) &&
+		      !facts_in(f, CATEGORY_STREAM) && !facts_in(f, CATEGORY_SCRIPTING) &&
+		      c->id != COMMAND_BITFIELD;
+	if (undoes)
+		state_savepoint_begin(state);
+	handlers[c->id](c);
+	if (undoes && c->limit == KV_NO_SPACE)
+		state_savepoint_undo(state);
+	if (undoes)
+		state_savepoint_end(state);
+}
+
 /* Takes values: loading a struct whose fields were just stored one by one would stall the CPU. */
 static void
 command_dispatch(struct store_call *c, uint32_t id, uint32_t db, const uint8_t *at, uint32_t count)
@@ -228,7 +249,7 @@ command_dispatch(struct store_call *c, uint32_t id, uint32_t db, const uint8_t *
 	else if (c->user != NULL && !c->scripted && store_acl_refuses(c))
 		return;
 	else if (!(c->barred && store_loading_refuses(c)) && (all_fit || keys_fit(c)))
-		handlers[id](c);
+		(store_notifies(c) ? handler_run_notifying : handlers[id])(c);
 }
 
 static inline void

@@ -86,5 +86,6 @@ listen_users_take(struct listen *l, struct command_argument answer)
 		login->confirmed |= p->dialog.authentic && login->since_ns <= users->confirmed_ns;
 		if (!login_review(&p->dialog, &l->server))
 			listen_peer_close(l, p);
+		login->restores &= login->changes;
 	}
 }

@@ -137,5 +137,20 @@ def refusals(folder: Path) -> None:
             need(link.call("GET", "k" * 1000) == b"20000", "the writes hold")
 
 
+def repeated_for_space(folder: Path) -> None:
+    """A write that needs the space of a key that was just deleted announces itself once."""
+    script = "redis.call('del', 'list') return redis.call('hset', 'job', 'f', ARGV[1])"
+    value = "x" * 300000
+    for commands in ([["MULTI"], ["DEL", "list"], ["HSET", "job", "f", value], ["EXEC"]],
+                     [["EVAL", script, 0, value]]):
+        with Servers(folder) as servers:
+            port = servers.embedded("store", *STORE)
+            link, listener = Connection(port, PATIENCE_S), subscriber(port, "*[:m][ja][or][bk]")
+            ask(port, ["CONFIG", "SET", SETTING, "KAn"], ["RPUSH", "list", *["x" * 3000] * 300])
+            link.pipeline([["SET", i, "x" * 50000] for i in range(400)] + [["DEL", 0]])
+            ask(port, *commands, ["PUBLISH", "mark", ""])
+            need([event for _, event in heard(listener)] == [b"new", b"hset"], "the events")
+
+
 if __name__ == "__main__":
-    stories.main([events_match_redis, replicated, refusals])
+    stories.main([events_match_redis, replicated, refusals, repeated_for_space])

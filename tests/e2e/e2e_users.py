@@ -229,6 +229,9 @@ def limits(folder):
         says(link, "auth from-file", "WRONGPASS")
         says(link, "auth stored", "OK")
         says(pooled, "get a", None)
+        pooled.pipeline([["client", "setname", "oskr-loader"], ["acl", "deluser", "u0"], ["ping"]])
+        says(link, "acl setuser default -get", "OK")
+        says(pooled, "get a", "NOPERM")
 
 
 if __name__ == "__main__":

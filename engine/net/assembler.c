@@ -14,6 +14,7 @@ enum {
 	ENDED_REPLICA_IDS = 64,
 	ENDED_CLIENT_BUCKETS = 1024,
 	ENDED_CLIENT_IDS = 8,
+	GAP_REPLICAS = 16, /* so many add an eighth of a round trip to the wait for a segment */
 };
 
 #define NACK_NS_DEFAULT	  1000000ull
@@ -245,8 +246,13 @@ assembler_add(struct assembler *a, uint64_t now_ns, const struct message *segmen
 		one->reach = reach;
 	else if (one->tries > 0)
 		trip_sample(&a->trips[trip_index(one)], now_ns - one->nacked_ns);
-	/* A long path has more jitter, and a needless NACK brings the whole rest twice. */
-	uint64_t gap_ns = a->config.nack_ns + trip_ns(a, one) / 8;
+	/* A long path has more jitter, and a needless NACK brings the whole rest twice. Between
+	   two segments of a multicast, the uplink carries a copy for each other replica. */
+	uint64_t eighths = 1 + (a->config.replicas_count - 1U) / GAP_REPLICAS;
+	uint64_t gap_ns = a->config.nack_ns + eighths * trip_ns(a, one) / 8;
+	/* Without recent loss, a pause more likely comes from other traffic in a queue. */
+	if (now_ns >= a->lossy_until_ns)
+		gap_ns += a->config.round_trip_ns;
 	one->nack_at_ns = now_ns + (patient ? a->config.patience_ns : gap_ns);
 	one->tries = 0;
 	/* After a long back-off this is earlier than what was due. */

@@ -524,7 +524,24 @@ repair_follows_the_round_trip(void)
 	node_close(&b);
 }
 
+static void
+on_a_long_path_a_pause_is_no_loss(void)
+{
+	struct node b;
+	struct segmenter_config out = segmenter_default();
+	struct assembler_config in = assembler_default();
+	in.round_trip_ns = 80 * MS;
+	in.replicas_count = 50;
+	node_open(&b, 0, &out, &in);
+	CU_ASSERT_EQUAL(add_segment(&b, 0, 1, 1, 0), ASSEMBLER_INCOMPLETE);
+	CU_ASSERT_EQUAL(assembler_deadline(b.assembler), 121 * MS);
+	CU_ASSERT_EQUAL(add_segment(&b, 0, 1, 1, 2), ASSEMBLER_INCOMPLETE);
+	CU_ASSERT_EQUAL(assembler_deadline(b.assembler), 41 * MS);
+	node_close(&b);
+}
+
 static const struct unit_story stories[] = {
+    {"on a long path a pause is no loss", on_a_long_path_a_pause_is_no_loss},
     {"hostile fields are dropped", hostile_fields_are_dropped},
     {"id zero and other types are malformed", id_zero_and_other_types_are_malformed},
     {"contradictions do not spoil a message", contradictions_do_not_spoil_a_message},

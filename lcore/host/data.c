@@ -174,7 +174,8 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 	const struct term batch_count = {"batch-count",
 	    options->mode->sequenced ? "--stamp-batch" : "--batch", NULL, p->batch_count_max};
 	enum { COMMON = sizeof(common) / sizeof(common[0]), OWN = sizeof(own) / sizeof(own[0]) };
-	static_assert(COMMON + OWN + 3 <= MANIFEST_TERMS_MAX, "all of them");
+	static_assert(
+	    COMMON + OWN + 3 + PROTOCOL_SETTINGS_MAX <= MANIFEST_TERMS_MAX, "all of them");
 	memcpy(terms, common, sizeof(common));
 	memcpy(terms + COMMON, own, sizeof(own));
 	uint32_t count = apart ? COMMON + OWN : COMMON;
@@ -185,6 +186,12 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 	if (options->grown_memory_mib != 0)
 		terms[count++] =
 		    (struct term){"grown-memory", "--app-memory", NULL, options->grown_memory_mib};
+	/* Replay under other settings could decide another order. */
+	for (uint32_t i = 0; options->mode->protocol != NULL && i < PROTOCOL_SETTINGS_MAX; i++) {
+		const char *name = options->mode->protocol->settings[i].name;
+		if (name != NULL)
+			terms[count++] = (struct term){name, "--set", NULL, p->settings[i]};
+	}
 	return count;
 }
 

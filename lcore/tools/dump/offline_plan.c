@@ -81,6 +81,11 @@ plan_fill(struct offline_plan *p, uint32_t interval)
 	if (input.result_size_max < LIMIT_VALUE_SIZE)
 		o->workload = WORKLOAD_YCSB_A;
 	plan_make(&p->plan, &input);
+	for (uint32_t i = 0; i < PROTOCOL_SETTINGS_MAX; i++) {
+		const char *name = p->program.protocol->settings[i].name;
+		if (name != NULL && manifest_text(&p->data.manifest, name) != NULL)
+			p->plan.protocol.settings[i] = term(p, name);
+	}
 	p->plan.protocol.batch_size_max = term(p, "batch-size");
 }
 

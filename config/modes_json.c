@@ -39,6 +39,7 @@ static const struct bit_name flags[] = {
     {PROTOCOL_REPLIES_SIGNED, "replies_signed"},
     {PROTOCOL_READS_DEFAULT, "reads_default"},
     {PROTOCOL_BOUNDS_INTERVAL, "bounds_interval"},
+    {PROTOCOL_DAG, "dag"},
     {0},
 };
 

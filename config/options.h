@@ -169,6 +169,7 @@ struct options_mode {
 	bool sequenced;		     /* a sequencer numbers its requests, ... */
 	bool sequencer_keyed;	     /* ... and has keys: only it checks what clients ask */
 	bool trusted;		     /* replicas may lie, but each has a trusted counter */
+	bool dag;		     /* all replicas propose in every round */
 	bool stamps_batches;	     /* its sequencer can give several requests one number */
 	bool honest;		     /* it tolerates crashes only */
 };

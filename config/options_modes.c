@@ -32,6 +32,7 @@ options_offer_modes(struct options_program *program, const struct protocol *(*at
 		    .sequencer_keyed = (protocol->flags & PROTOCOL_SEQUENCER_KEYED) != 0,
 		    .stamps_batches = (protocol->flags & PROTOCOL_STAMPS_BATCHES) != 0,
 		    .trusted = (protocol->flags & PROTOCOL_TRUSTED) != 0,
+		    .dag = (protocol->flags & PROTOCOL_DAG) != 0,
 		    .honest = protocol->fault_model == TOLERATES_CRASHES,
 		};
 	}

@@ -198,6 +198,9 @@ interval_shared(const struct options *options)
 	bool stores = options->data != NULL || options->app_file != NULL ||
 		      options_service(options) || options->workload == WORKLOAD_STORE;
 	uint32_t least = (spread && !stores ? 8 : 2) * options->window;
+	/* A round has a batch of each replica, and a checkpoint takes rounds to become stable. */
+	if (options->mode->dag && share < 4 * options->replicas)
+		return 4 * options->replicas;
 	if (share >= least || options->instances == 1)
 		return share;
 	return least < options->checkpoint_interval ? least : options->checkpoint_interval;
@@ -452,8 +455,14 @@ resolve_auth(
 		    options->mode->name);
 	/* A new primary must judge a request as the old one did: see docs/protocols/minbft.md. */
 	if (!options_given(options, OPTION_REQUEST_AUTH))
-		options->request_auth =
-		    options->mode->trusted ? AUTH_SIGN : profiles[options->profile].request_auth;
+		options->request_auth = options->mode->trusted || options->mode->dag
+					    ? AUTH_SIGN
+					    : profiles[options->profile].request_auth;
+	if (options->request_auth == AUTH_MAC && options->mode->dag)
+		return fail(program, error,
+		    "--request-auth mac does not fit mode %s, whose replicas must judge a block "
+		    "alike: give sign",
+		    options->mode->name);
 	if (options->request_auth == AUTH_NONE && options->mode->trusted)
 		return fail(program, error,
 		    "--request-auth none does not fit mode %s, whose replicas may lie: give sign "

@@ -10,6 +10,7 @@
 enum {
 	/* Round trips that are added to each time. */
 	RETRY_TRIPS = 4,	/* an answer takes up to 2.5 under a stable leader */
+	RETRY_TRIPS_DAG = 6,	/* up to 5 if a leader is decided indirectly */
 	VIEW_TIMEOUT_TRIPS = 8, /* a commit, and the repair of two losses on its way */
 	WARM_TRIPS = 20,	/* a first election, and some answers to measure */
 	SECONDS_TRIPS = 50,	/* not added: the shortest measurement */
@@ -74,7 +75,7 @@ round_trip_derive(struct options *o)
 {
 	uint64_t trip_ns = o->round_trip_ns;
 	if (!options_given(o, OPTION_RETRY))
-		o->retry_ns += RETRY_TRIPS * trip_ns;
+		o->retry_ns += (o->mode->dag ? RETRY_TRIPS_DAG : RETRY_TRIPS) * trip_ns;
 	if (!options_given(o, OPTION_VIEW_TIMEOUT))
 		o->view_timeout_ns += VIEW_TIMEOUT_TRIPS * trip_ns;
 	if (!options_given(o, OPTION_WARM) && !options_service(o))

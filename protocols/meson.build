@@ -7,6 +7,7 @@ protocol_folders = [
   'hotstuff',
   'minbft',
   'minimmit',
+  'mysticeti',
   'neobft',
   'nopaxos',
   'pbft',

@@ -23,6 +23,7 @@
 	MODE(raft) \
 	MODE(simplex) \
 	MODE(minimmit) \
+	MODE(mysticeti) \
 	/* The position is the number on the wire and on disk: add new modes above this line. */
 /* clang-format on */
 

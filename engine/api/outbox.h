@@ -86,7 +86,11 @@ struct delivery {
 	uint32_t batch_size;   /* bytes; 0 is the empty batch */
 	uint32_t before; /* BATCH: it has a request for each of so many slots before seq, too, and
 			    one for seq. Only where there is one instance */
-	uint8_t digest[32]; /* TRANSFER: what the checkpoint's state must have */
+	union {
+		uint8_t digest[32]; /* TRANSFER: what the checkpoint's state must have */
+		/* BATCH with `checkpoint`: NULL, or BOOKMARK_SIZE bytes, kept like `batch`. */
+		const void *bookmark;
+	};
 };
 
 /* A client's operation has its answer. */

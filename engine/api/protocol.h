@@ -98,6 +98,7 @@ struct executed {
 struct moved {
 	uint64_t seq;
 	const uint8_t *state_digest32; /* of a checkpoint there; NULL: none is kept there */
+	const void *bookmark;	       /* the last one delivered up to there; NULL on a pillar */
 	bool done; /* false: it could not be done (history gone, transfer given up), seq is
 		      where the state stands all the same */
 };
@@ -172,6 +173,9 @@ struct machine {
 	/* Optional, with a journal: slots above the last ones that its log has room for, which
 	   hold no requests. */
 	uint32_t (*slots_spare)(const struct protocol_config *config);
+	/* Optional: journal bytes of the largest restatement, if the log's slots do not bound it.
+	 */
+	uint64_t (*restated_size)(const struct protocol_config *config);
 
 	/* Upper bound of the claims that screen() adds for one message. */
 	uint32_t (*claims_per_message)(const struct protocol_config *config);
@@ -270,6 +274,9 @@ enum protocol_flags {
 	PROTOCOL_READS_DEFAULT = 1
 				 << 10, /* a durable store has --read-only unless asked otherwise */
 	PROTOCOL_BOUNDS_INTERVAL = 1 << 11, /* its leader heeds config.large_batch_stride */
+	/* All replicas propose in every round. A round needs a quorum's proposals, and a request
+	   may be in several. Requests cannot have MACs. */
+	PROTOCOL_DAG = 1 << 12,
 };
 
 enum tolerance { TOLERATES_NOTHING, TOLERATES_CRASHES, TOLERATES_BYZANTINE };

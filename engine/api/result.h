@@ -24,4 +24,10 @@ struct result {
 	const uint8_t *data;
 };
 
+/*
+ * Bytes that a protocol may leave in a checkpoint, if a position alone does not say where its order
+ * resumes. They are hashed, stored and transferred with the state, and zero when an epoch begins.
+ */
+enum { BOOKMARK_SIZE = 160 };
+
 #endif

@@ -315,6 +315,9 @@ plan_journal_size(const struct protocol_config *p, const struct protocol *protoc
 	uint64_t votes = batches * PLAN_WRITES_PER_BATCH * DISK_UNIT;
 	uint64_t restated = 4 * slots * (proposal_head_size(p, protocol) + DISK_UNIT);
 	uint64_t overhead = votes > restated ? votes : restated;
+	if (machine->restated_size != NULL)
+		return machine->restated_size(p) / PLAN_LOG_INTERVALS * PLAN_JOURNAL_INTERVALS +
+		       votes;
 	if (machine->restates_rivals)
 		batches *= 2;
 	if (!RULE(ENGINE_ABANDONED_KEPT))

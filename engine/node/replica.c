@@ -233,6 +233,7 @@ moved_step(struct replica *r)
 	    .seq = seq,
 	    .done = r->moved_done,
 	    .state_digest32 = named ? root32 : NULL,
+	    .bookmark = r->executor.header->bookmark,
 	};
 	/* What the machine delivers in this step comes after the move. */
 	r->moved &= r->moved - 1;
@@ -417,6 +418,10 @@ static void
 state_name(struct replica *r, bool checkpoint)
 {
 	enum phase before = phase_enter(PHASE_EXECUTE);
+	if (checkpoint && r->batch.bookmark != NULL) {
+		state_modify(&r->executor.state, r->executor.header->bookmark, BOOKMARK_SIZE);
+		memcpy(r->executor.header->bookmark, r->batch.bookmark, BOOKMARK_SIZE);
+	}
 	if (checkpoint)
 		executor_checkpoint(&r->executor, r->position, r->digest32);
 	else if (r->slot_mark)

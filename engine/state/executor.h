@@ -96,6 +96,7 @@ struct executor_header {
 	uint64_t batches;  /* ordered so far */
 	uint64_t position; /* of the last batch */
 	uint64_t time_us;  /* latest of all batches' (engine/api/batch.h); 0: none has had one */
+	uint8_t bookmark[BOOKMARK_SIZE];
 };
 
 /* How the present epoch ends. Zero in an opening state. */

@@ -25,6 +25,7 @@ header_turn(struct executor *executor)
 	state_modify(&executor->state, executor->header, STATE_PAGE_SIZE);
 	executor->header->position = 0;
 	executor->header->batches = 0;
+	memset(executor->header->bookmark, 0, BOOKMARK_SIZE);
 	epoch->number++;
 	memcpy(epoch->configuration32, epoch->end.next32, DIGEST_SIZE);
 	memset(&epoch->end, 0, sizeof(epoch->end));

@@ -187,7 +187,7 @@ slot_clear(struct client *c, uint32_t index, uint64_t now_ns)
 	if (c->probe == index + 1)
 		route_answered(c, slot->hurried ? c->probe_ns : now_ns);
 	slot->hurried = false;
-	if (c->asking.path != NULL)
+	if (c->asking.path != NULL && c->asking.path->on_clear != NULL)
 		c->asking.path->on_clear(c, index);
 }
 
@@ -342,6 +342,8 @@ ask(struct client *c, uint32_t index, bool all, struct outbox *out)
 		ask.proof = PROOF_SIGNATURE;
 	if (c->asking.sequencer_of != NULL)
 		sequencer_address(c, slot, view, &ask);
+	if (c->asking.path != NULL && c->asking.path->address != NULL)
+		c->asking.path->address(c, index, &ask);
 	client_slots_send(&c->ops, index, &ask, out);
 }
 
@@ -634,7 +636,7 @@ complete_with(struct client *c, uint32_t index, const struct event *event, const
 	done->lost = m->header->type == MESSAGE_REPLY_LOST || !fits;
 	done->size = fits ? size - head : 0;
 	done->data = body + head;
-	if (c->asking.path != NULL)
+	if (c->asking.path != NULL && c->asking.path->on_done != NULL)
 		c->asking.path->on_done(c, index, m);
 	slot_clear(c, index, event->now_ns);
 }
@@ -705,7 +707,7 @@ on_reply(struct client *c, uint32_t index, const struct event *event, struct out
 		read_hurry(c, index, event->now_ns);
 	if (m->body_size > 0)
 		body_keep(c, index, m, event->now_ns);
-	if (c->asking.path != NULL)
+	if (c->asking.path != NULL && c->asking.path->on_vote != NULL)
 		c->asking.path->on_vote(c, index, event, out);
 }
 

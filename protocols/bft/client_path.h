@@ -88,15 +88,17 @@ struct client_path {
 	    const struct client *c, const struct message *m, struct claims *claims);
 	void (*on_message)(
 	    struct client *c, uint32_t index, const struct event *event, struct outbox *out);
-	/* A reply was counted, and was not enough. */
+	/* Optional: a reply was counted, and was not enough. */
 	void (*on_vote)(
 	    struct client *c, uint32_t index, const struct event *event, struct outbox *out);
 	/* The slot's timer is off. True: it has been armed again; false: all are asked again. */
 	bool (*on_timer)(struct client *c, uint32_t index, uint64_t now_ns, struct outbox *out);
-	/* The slot's operation is complete, by this message. */
+	/* Optional: the slot's operation is complete, by this message. */
 	void (*on_done)(struct client *c, uint32_t index, const struct message *m);
-	/* The slot forgets what it was told. */
+	/* Optional: the slot forgets what it was told. */
 	void (*on_clear)(struct client *c, uint32_t index);
+	/* Optional: changes the receivers and flags of a request that is about to be sent. */
+	void (*address)(struct client *c, uint32_t index, struct client_ask *ask);
 	void (*figures)(const struct client *c, struct figures *figures);
 };
 

@@ -212,6 +212,17 @@ pool_settle(struct pool *p, uint32_t cell)
 	p->unordered_first = p->first;
 }
 
+/* No batch under way holds it after all. */
+static inline void
+pool_unorder(struct pool *p, uint32_t cell)
+{
+	bool doubtful = p->cells[cell].doubtful;
+	pool_doubt(p, cell);
+	p->cells[cell].ordered = false;
+	if (!doubtful)
+		pool_settle(p, cell);
+}
+
 static inline void
 pool_unlink(struct pool *p, uint32_t cell)
 {

@@ -738,8 +738,8 @@ plan_open(const struct protocol *protocol, uint8_t index)
 	    .stable_leader = (protocol->accepts & ACCEPTS_STABLE_LEADER) && (how >> 4 & 1),
 	    .reads = how >> 5 & 1,
 	    .auth = how & 64 ? AUTH_SIGN : AUTH_MAC,
-	    /* Where f + 1 are a quorum, all must judge a request alike. */
-	    .request_auth = how & 128 || REPLICAS == 3 ? AUTH_SIGN : AUTH_MAC,
+	    .request_auth =
+		how & 128 || (protocol->flags & PROTOCOL_REQUESTS_SIGNED) ? AUTH_SIGN : AUTH_MAC,
 	    .reply_auth = AUTH_MAC,
 	    .clients = SLOTS,
 	    .retry_ns = RESEND_NS,

@@ -94,7 +94,8 @@ state_arrives(uint64_t seq)
 {
 	model.moving = false;
 	model.snapshot = model.delivered = model.executed = seq;
-	step((struct event){.type = EVENT_STATE, .moved = {seq, state32, true}});
+	step((struct event){
+	    .type = EVENT_STATE, .moved = {.seq = seq, .state_digest32 = state32, .done = true}});
 }
 
 static void

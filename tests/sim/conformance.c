@@ -180,7 +180,9 @@ views_pass(struct sim *sim, uint64_t count)
 	uint64_t passed = views_fail(sim, replicas(sim), sim_normal_case(sim), count);
 	/* View changes use up a trusted counter's values, so they may slow down. The outage has
 	   then lasted far longer than `count` views at the longest timeout. */
-	if (passed < (sim->options.mode->trusted ? TRUSTED_VIEWS_MIN : count))
+	uint64_t least = sim->options.mode->trusted ? TRUSTED_VIEWS_MIN : count;
+	/* A DAG has the same outage, but no round of it ends without blocks. */
+	if (passed < least && !sim->options.mode->dag)
 		sim_fail(
 		    sim, "views: they stop changing after %" PRIu64 " of %" PRIu64, passed, count);
 }

@@ -27,6 +27,7 @@ sim_library_sources = files(
   'lie_batch.c',
   'lie_hotstuff.c',
   'lie_minbft.c',
+  'lie_mysticeti.c',
   'lie_neobft.c',
   'lie_pbft.c',
   'lie_rerun.c',

@@ -135,7 +135,7 @@ proofs_draw(struct sim *sim, struct random *r)
 	if (options_given(o, OPTION_PROFILE))
 		return;
 	/* Where replicas must judge requests alike, nobody promises anything without. */
-	if (o->mode->trusted)
+	if (o->mode->trusted || (o->mode->dag && request == AUTH_MAC))
 		request = AUTH_SIGN;
 	/* Replicas that do not lie prove each other nothing, unless they are told to. */
 	if (options_mode_honest(o->mode))

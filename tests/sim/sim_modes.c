@@ -7,6 +7,7 @@
 
 #include "lie_hotstuff.h"
 #include "lie_minbft.h"
+#include "lie_mysticeti.h"
 #include "lie_neobft.h"
 #include "lie_pbft.h"
 #include "lie_zyzzyva.h"
@@ -26,6 +27,7 @@ static const struct sim_hooks hooks[] = {
     {"hotstuff2", hotstuff_certificates, bound_hotstuff2, &hotstuff_lies, state_hotstuff, NULL},
     {"simplex", hotstuff_certificates, NULL, &hotstuff_lies, state_hotstuff, NULL},
     {"minimmit", hotstuff_certificates, NULL, &hotstuff_lies, state_hotstuff, NULL},
+    {"mysticeti", NULL, NULL, &mysticeti_lies, NULL, NULL},
     {"zyzzyva", NULL, bound_zyzzyva, &zyzzyva_lies, NULL, NULL},
     {"vr", NULL, bound_vr, NULL, NULL, NULL},
     {"nopaxos", NULL, bound_sequenced, NULL, NULL, NULL},

@@ -36,6 +36,7 @@ struct count {
 	uint64_t started_ns; /* of the operation that is outstanding */
 	uint32_t least;
 	uint32_t most;
+	bool dag;
 };
 
 static bool
@@ -106,18 +107,20 @@ delays_count(struct run run)
 		printf("\n  %s: %s\n", run.mode, report.violation);
 	CU_ASSERT_FALSE(report.failed);
 	count.run = NULL;
+	count.dag = config.options.mode->dag;
 	return count;
 }
 
-/* Every operation of the run takes `wanted` delays. */
+/* Every operation of the run takes `wanted` delays; in a DAG, one less if its proposer leads. */
 static void
 delays_expect(struct run run, uint32_t wanted)
 {
 	struct count count = delays_count(run);
-	if (count.least != wanted || count.most != wanted)
+	bool holds = count.least + count.dag >= wanted && count.most == wanted;
+	if (!holds)
 		printf("\n  %s, f = %u%s: %u to %u message delays, not %u\n", run.mode, run.faults,
 		    run.switched ? ", with a switch" : "", count.least, count.most, wanted);
-	CU_ASSERT(count.least == wanted && count.most == wanted);
+	CU_ASSERT(holds);
 }
 
 /* What a result of this run would say. */
@@ -154,7 +157,9 @@ with_a_switch_they_take_those_of_their_papers(void)
 	for (uint32_t i = 0; registry_at(i) != NULL; i++) {
 		struct run run = general_run(registry_at(i));
 		run.switched = true;
-		delays_expect(run, registry_at(i)->message_delays_paper);
+		/* A lone client has to wake a DAG, whose paper never lets it rest. */
+		uint32_t waking = (registry_at(i)->flags & PROTOCOL_DAG) != 0;
+		delays_expect(run, registry_at(i)->message_delays_paper + waking);
 	}
 }
 

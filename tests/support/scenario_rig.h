@@ -106,11 +106,16 @@ scenario_tell(const struct scenario *s)
 
 /* ---- What runs come to in the end ------------------------------------------------ */
 
-/* View changes; where views rotate, those that were given up. */
+/* View changes; where views rotate, those that were given up; in a DAG, skipped leaders. */
 static inline uint64_t
 views_max(const struct sim *sim)
 {
-	return sim->report->views_failed;
+	uint64_t most = sim->report->views_failed;
+	for (uint16_t i = 0; sim->options.mode->dag && i < sim->replicas_count; i++) {
+		uint64_t skipped = scenario_figure(sim, i, "leaders_skipped");
+		most = skipped > most ? skipped : most;
+	}
+	return most;
 }
 
 static inline bool

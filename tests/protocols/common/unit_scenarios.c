@@ -144,6 +144,13 @@ head_stands(struct sim *sim)
 	return committed_head(sim) == noted_head;
 }
 
+/* A DAG's round just waits for its quorum. */
+static const char *
+view_moved_unless_dag(struct sim *sim)
+{
+	return sim->options.mode->dag ? NULL : view_moved(sim);
+}
+
 static const struct scenario halves_scenario = {
     .id = "G05",
     .story = "f + 1 and 2f replicas apart: neither side commits",
@@ -158,7 +165,7 @@ static const struct scenario halves_scenario = {
 	    {.at_ns = 220 * MS, .when = head_note},
 	    {.at_ns = 699 * MS, .when = head_stands},
 	},
-    .expect = view_moved,
+    .expect = view_moved_unless_dag,
 };
 
 static const struct scenario bridge_scenario = {

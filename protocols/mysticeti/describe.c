@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What programs, scripts and the simulator know of Mysticeti. Constant. */
+#include "protocols/mysticeti/mysticeti.h"
+
+static const struct protocol_rule rules[] = {
+    MUTANT(MYSTICETI_ORPHAN_ACCEPTED, ""),
+    MUTANT(MYSTICETI_SIGNS_AGAIN, ""),
+    MUTANT(MYSTICETI_CURSOR_LOST, ""),
+    {0},
+};
+
+static uint16_t
+first_leader(const struct protocol_config *config, uint16_t instance, uint64_t round)
+{
+	(void)instance;
+	return mysticeti_leader(config, round * mysticeti_leaders(config));
+}
+
+const struct protocol mysticeti_protocol = {
+    .name = "mysticeti",
+    .title = "Mysticeti-C",
+    .description = "a DAG: all replicas propose, and their blocks are the votes",
+    .page = "docs/protocols/mysticeti.md",
+    .fault_model = TOLERATES_BYZANTINE,
+    .replicas_per_fault = 3,
+    .replicas_base = 1,
+    .quorum = QUORUM_OF_BYZANTINE,
+    .reply_quorum = QUORUM_OF_WEAK,
+    .flags = PROTOCOL_DURABLE | PROTOCOL_VOTES_SIGNED | PROTOCOL_REQUESTS_SIGNED | PROTOCOL_DAG,
+    .message_delays = 7,
+    .message_delays_paper = 6,
+    .departure = "rounds stop while idle, and waking the others takes a message delay",
+    .replica = &mysticeti_replica,
+    .client = &mysticeti_client,
+    .traits =
+	{
+	    .type_name = mysticeti_type_name,
+	    .types_end = MYSTICETI_TYPES_END,
+	    .leader_type = MYSTICETI_BLOCK,
+	    .vote_type = MYSTICETI_BLOCK,
+	    .checkpoint_type = BFT_CHECKPOINT,
+	    .rotates = true,
+	    .view_votes = TYPE_BIT(MYSTICETI_BLOCK),
+	    .stages = {TYPE_BIT(MYSTICETI_BLOCK), TYPE_BIT(MYSTICETI_BLOCK)},
+	    .leader = first_leader,
+	},
+    .rules = rules,
+    .settings =
+	{
+	    [MYSTICETI_SET_LEADERS] = {"leaders", "leader slots per round", 1,
+		MYSTICETI_LEADERS_MAX, 2},
+	    [MYSTICETI_SET_NEARBY] = {"nearby", "1: clients use the nearest replicas; 0: all", 0, 1,
+		1},
+	},
+};

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Mysticeti-C (Babel et al., NDSS 2025), for n > 3f: its messages. Each replica signs one block per
+ * round, which cites a quorum's blocks of the round before. There are no other votes. Constant.
+ *
+ *     round r        r + 1                     r + 2
+ *     a leader  <-   blocks that cite it  <-   blocks that cite q of those: q commit the leader
+ */
+#ifndef OSKR_PROTOCOLS_MYSTICETI_H
+#define OSKR_PROTOCOLS_MYSTICETI_H
+
+#include "protocols/common/mutant.h"
+#include "protocols/common/numbers.h"
+#include "protocols/common/wire.h"
+
+enum mysticeti_type {
+	/*
+	 * Signed; view and seq are its round. The body has the author's time (8 bytes), a digest
+	 * for each replica, a distance for each (1 byte, padded to 8 in all), and a batch. The
+	 * distance says how many rounds back that replica's cited block lies; 0: none is cited.
+	 */
+	MYSTICETI_BLOCK = BFT_TYPES_END,
+	MYSTICETI_FETCH,   /* struct mysticeti_fetch; view: the round */
+	MYSTICETI_STATUS,  /* struct mysticeti_status; view: the sender's last round; seq: its time
+			    */
+	MYSTICETI_FLOOR,   /* seq: a nonce; view: the sender has signed no later round */
+	MYSTICETI_SYNCED,  /* to oneself: the own block of round `view` is on disk */
+	MYSTICETI_RECEIPT, /* to a client, for MYSTICETI_PROBE; seq: the request's timestamp */
+	MYSTICETI_TYPES_END,
+};
+
+/* In header.view of a request. */
+enum { MYSTICETI_PROBE = 1 << 3, MYSTICETI_PROPOSER_SHIFT = 8 };
+
+enum mysticeti_setting { MYSTICETI_SET_LEADERS, MYSTICETI_SET_NEARBY };
+enum { MYSTICETI_LEADERS_MAX = 16 };
+
+struct mysticeti_fetch {
+	uint32_t author;
+	uint32_t receiver;    /* a liar cannot replay it to others */
+	uint8_t digest32[32]; /* zero: any block of that author and round */
+};
+static_assert(sizeof(struct mysticeti_fetch) == 40, "no padding");
+
+struct mysticeti_status {
+	uint64_t slot; /* the last committed leader slot */
+	uint64_t stable;
+	uint64_t nonce; /* not 0: the sender has lost its memory, and asks for a FLOOR */
+	uint64_t floor; /* not 0: it recovers once a leader above this round commits */
+};
+static_assert(sizeof(struct mysticeti_status) == 32, "no padding");
+
+/* Rules that tests break: see common/mutant.h. */
+enum mysticeti_mutant {
+	MYSTICETI_JUMPS_FREELY = BFT_MUTANTS_COUNT, /* a laggard omits undecided rounds */
+	MYSTICETI_COUNTS_BLOCKS,		    /* an author's twins count separately */
+	MYSTICETI_VOTES_BOTH,	   /* citing a leader is a vote for its twin, too */
+	MYSTICETI_ANCHOR_EARLY,	   /* an anchor may be two rounds later */
+	MYSTICETI_ANCHOR_PASSED,   /* an undecided anchor is passed over */
+	MYSTICETI_ONE_CERTIFICATE, /* one certificate commits directly */
+	MYSTICETI_ORPHAN_ACCEPTED, /* a block is accepted without its ancestors */
+	MYSTICETI_ARRIVAL_ORDER,   /* of twins in a history, the first to arrive is delivered */
+	MYSTICETI_SIGNS_AGAIN,	   /* a replica without memory proposes at once */
+	MYSTICETI_LOCAL_HORIZON,   /* the horizon follows the highest round seen */
+	MYSTICETI_CURSOR_LOST,	   /* a checkpoint does not say which blocks were delivered */
+	MYSTICETI_TWINS_FREE,	   /* twins are kept although nobody cites them */
+};
+
+extern const struct machine mysticeti_replica;
+extern const struct machine mysticeti_client;
+
+const char *mysticeti_type_name(uint8_t type);
+
+/* Offsets in a block's body. */
+static inline uint32_t
+mysticeti_digest_at(uint32_t author)
+{
+	return (uint32_t)sizeof(uint64_t) + 32 * author;
+}
+
+static inline uint32_t
+mysticeti_distance_at(uint32_t n, uint32_t author)
+{
+	return mysticeti_digest_at(n) + author;
+}
+
+static inline uint32_t
+mysticeti_batch_at(uint32_t n)
+{
+	return (mysticeti_distance_at(n, n) + 7) & ~7U;
+}
+
+/* Leader slots per round. Slot s is in round s / leaders, and round 0 has no blocks. */
+static inline uint32_t
+mysticeti_leaders(const struct protocol_config *config)
+{
+	return max_u32(1, min_u32(config->settings[MYSTICETI_SET_LEADERS], config->replicas_count));
+}
+
+/* A round's leaders are far apart, so that a run of crashed neighbours leaves one of them. */
+static inline uint16_t
+mysticeti_leader(const struct protocol_config *config, uint64_t slot)
+{
+	uint32_t leaders = mysticeti_leaders(config);
+	uint32_t n = config->replicas_count;
+	return (uint16_t)((slot / leaders + slot % leaders * (n / leaders)) % n);
+}
+
+#endif

@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The own blocks. A draft goes to this replica alone, and comes back signed. It is then journaled
+ * and broadcast, and counts here once it is on disk. See replica.h. One core.
+ */
+#include "protocols/common/batcher.h"
+#include "protocols/mysticeti/replica.h"
+
+enum {
+	WAIT_PART = 64,	   /* of the view timeout: the wait for leaders, beside a round trip */
+	LIVELY_ROUNDS = 3, /* an author whose last block is older is not waited for */
+	USUAL_ROUNDS = 8,  /* beyond the last commit; an indirect decision fits in them */
+	WAIT_DOUBLINGS = 6,
+	HEAD_START_PART = 64, /* of a round trip: for a block's segments, before deferred replies */
+};
+
+/* Rounds go on while a batch is unsettled, and for a peer that asks. */
+static bool
+has_work(const struct mysticeti *r)
+{
+	for (uint16_t author = 0; author < r->dag.n; author++) {
+		if (r->dag.authors[author].latest_batch > settled_round(r, author))
+			return true;
+	}
+	return r->order.cursor.slot < r->own.goal;
+}
+
+/*
+ * The wait doubles up to a view timeout while nothing commits. Faulty leaders explain at most n
+ * such rounds. Beyond those the network is to blame: silent authors are waited for too, and longer.
+ */
+static uint64_t
+wait_ns(const struct mysticeti *r, uint64_t round)
+{
+	const struct protocol_config *config = &r->me.config;
+	const struct dag *d = &r->dag;
+	bool expected[BFT_REPLICAS_MAX];
+	uint64_t late = round - min_u64(round, committed_round(r) + USUAL_ROUNDS);
+	uint64_t doublings = min_u64(late, WAIT_DOUBLINGS);
+	if (d->top > round)
+		return 0;
+	if (late > d->n)
+		doublings += min_u64((late - d->n) / 4, WAIT_DOUBLINGS);
+	for (uint16_t i = 0; i < d->n; i++) {
+		bool lively = d->authors[i].latest + LIVELY_ROUNDS >= round;
+		expected[i] = i != config->self && !dag_is_banned(d, i) && (lively || late > d->n);
+	}
+	if (!rule_awaits(d, round, expected))
+		return 0;
+	return config->round_trip_ns + (config->view_timeout_ns / WAIT_PART << doublings);
+}
+
+static struct dag_block *
+unsynced_block(const struct mysticeti *r)
+{
+	struct dag_block *b =
+	    dag_find(&r->dag, (struct dag_ref){r->own.round, r->me.config.self, NULL});
+	while (b != NULL && !b->unsynced)
+		b = b->next;
+	return b;
+}
+
+static uint64_t
+next_round(const struct mysticeti *r)
+{
+	uint64_t committed = committed_round(r);
+	uint64_t needed =
+	    RULE(MYSTICETI_JUMPS_FREELY) ? rule_first_needed(committed) : r->dag.top + 1;
+	uint64_t next = max_u64(r->own.round + 1, needed);
+	if (r->restart.recovering || r->own.draft_size != 0 || next > r->dag.top + 1 ||
+	    next > committed + dag_rounds_max(&r->me.config) || unsynced_block(r) != NULL)
+		return 0;
+	return next == 1 || dag_authors(&r->dag, next - 1) >= r->me.quorum ? next : 0;
+}
+
+void
+mysticeti_plan(struct mysticeti *r)
+{
+	if (r->own.outdated) {
+		uint64_t next = next_round(r);
+		if (next != r->own.next)
+			r->own.since_ns = 0;
+		r->own.next = next;
+		r->own.urged = next != 0 && (r->dag.high >= next || has_work(r));
+		r->own.wait_ns = next != 0 ? wait_ns(r, next - 1) : 0;
+		r->own.outdated = false;
+	}
+	if (!r->own.urged && r->requests.pool.unordered == 0)
+		r->own.since_ns = 0;
+	else if (r->own.since_ns == 0)
+		r->own.since_ns = r->me.now_ns;
+}
+
+/* A replica that cannot deliver begins no round. It still joins one, which others may need. */
+uint64_t
+mysticeti_propose_deadline(const struct mysticeti *r)
+{
+	if (r->own.next == 0 || (order_is_blocked(r) && r->dag.high < r->own.next))
+		return TIME_NEVER;
+	return max_u64(
+	    r->own.urged ? 0 : batcher_deadline(&r->requests, 0), r->own.since_ns + r->own.wait_ns);
+}
+
+/* Each author's latest block is cited, so that one that came late is delivered, too. */
+static void
+head_write(const struct mysticeti *r, uint8_t *body, uint64_t round)
+{
+	const struct dag *d = &r->dag;
+	memset(body, 0, mysticeti_batch_at(d->n));
+	memcpy(body, &r->me.wall_us, sizeof(r->me.wall_us));
+	for (uint16_t author = 0; author < d->n; author++) {
+		uint64_t at = min_u64(round - 1, d->authors[author].latest);
+		for (; at > settled_round(r, author) && round - at <= UINT8_MAX; at--) {
+			const struct dag_block *b = dag_first(d, at, author);
+			if (b == NULL)
+				continue;
+			memcpy(body + mysticeti_digest_at(author), b->message->digest, 32);
+			body[mysticeti_distance_at(d->n, author)] = (uint8_t)(round - at);
+			break;
+		}
+	}
+}
+
+/* After a pause a leader's parents are old, and its own commit would void a batch with the time. */
+static bool
+would_be_void(const struct mysticeti *r)
+{
+	uint32_t leaders = mysticeti_leaders(&r->me.config);
+	bool leads = false;
+	for (uint32_t i = 0; i < leaders; i++)
+		leads |= mysticeti_leader(&r->me.config, r->own.round * leaders + i) ==
+			 r->me.config.self;
+	return leads &&
+	       r->me.wall_us > mysticeti_parents_time(&r->dag, r->own.draft, r->own.round) +
+				   BATCH_TIME_AHEAD_US;
+}
+
+static void
+draft_send(const struct mysticeti *r, struct outbox *out)
+{
+	const struct draft draft = {.type = MYSTICETI_BLOCK,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
+	    .body_size = r->own.draft_size,
+	    .view = r->own.round,
+	    .seq = r->own.round,
+	    .body = r->own.draft};
+	member_send(&r->me, replica_bit(r->me.config.self), &draft, out);
+}
+
+void
+mysticeti_propose(struct mysticeti *r, struct outbox *out)
+{
+	uint16_t self = r->me.config.self;
+	uint32_t size;
+	uint32_t count = requests_measure(&r->requests, &size);
+	check(r->own.next > r->own.round);
+	r->own.round = r->own.next;
+	r->own.draft_size = mysticeti_batch_at(r->dag.n);
+	r->own.outdated = true;
+	head_write(r, r->own.draft, r->own.round);
+	if (count > 0 && r->dag.authors[self].batches < DAG_OWN_BATCHES &&
+	    !(r->requests.timed && would_be_void(r))) {
+		uint8_t *batch = r->own.draft + r->own.draft_size;
+		requests_write(&r->requests, batch, count);
+		mysticeti_carry(r, (struct dag_ref){r->own.round, self, NULL}, batch, size);
+		r->own.draft_size += size;
+	}
+	r->figures.proposals++;
+	r->figures.timeouts += r->own.wait_ns != 0;
+	draft_send(r, out);
+}
+
+static void
+synced_ask(const struct mysticeti *r, struct outbox *out)
+{
+	const struct draft draft = {.type = MYSTICETI_SYNCED,
+	    .flags = SEND_SYNCED,
+	    .proof = PROVEN_BY(PROOF_NONE),
+	    .view = r->own.round};
+	member_send(&r->me, replica_bit(r->me.config.self), &draft, out);
+}
+
+void
+mysticeti_on_signed(struct mysticeti *r, const struct message *m, struct outbox *out)
+{
+	struct dag_ref ref = dag_ref_of(m->header);
+	if (r->own.draft_size == 0 || ref.round != r->own.round)
+		return;
+	struct dag_block *b = dag_add(&r->dag, m, true);
+	/* Without a free cell, the next tick tries again. */
+	if (b == NULL && !dag_is_obsolete(&r->dag, ref) && dag_find(&r->dag, ref) == NULL)
+		return;
+	r->own.draft_size = 0;
+	r->own.outdated = true;
+	r->may_accept = true;
+	if (b == NULL)
+		return;
+	outbox_keep(out, b->message, dag_body(b));
+	if (r->dag.n > 1)
+		outbox_relay(out, outbox_send(out, member_others(&r->me)), b->message);
+	out->urgent = true;
+	r->order.deferred_ns = min_u64(
+	    r->order.deferred_ns, r->me.now_ns + r->me.config.round_trip_ns / HEAD_START_PART);
+	b->unsynced = r->me.config.durable;
+	if (b->unsynced)
+		synced_ask(r, out);
+}
+
+void
+mysticeti_on_synced(struct mysticeti *r, uint64_t round)
+{
+	struct dag_block *b = unsynced_block(r);
+	if (b == NULL || b->round != round)
+		return;
+	b->unsynced = false;
+	r->may_accept = true;
+	r->own.outdated = true;
+}
+
+/* Even a message to oneself can find its queue full. */
+void
+mysticeti_propose_tick(struct mysticeti *r, struct outbox *out)
+{
+	if (r->own.draft_size != 0)
+		draft_send(r, out);
+	else if (unsynced_block(r) != NULL)
+		synced_ask(r, out);
+}

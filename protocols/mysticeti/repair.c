@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Repair is pulled. A replica fetches what its pending blocks cite, the last block that a STATUS
+ * names, whole rounds if it is far behind, and a state if those are gone. See replica.h. One core.
+ */
+#include "engine/base/random.h"
+#include "protocols/mysticeti/replica.h"
+
+enum {
+	GRACE_PART = 512,      /* of the view timeout: an ancestor may be just behind its child */
+	ASK_DOUBLINGS = 2,     /* of the pause between a block's FETCHes */
+	IDLE_TICKS = 4,	       /* between STATUSes while nothing is amiss */
+	PATIENCE_REPLICAS = 8, /* so many delay the STATUS of a stuck replica by a tick */
+	STATUS_ANSWERS = 4,    /* per peer and tick */
+	CREDIT_MIN = 4,	       /* outstanding FETCHes, beside one for each replica */
+	SERVED_SIZE_MAX = 16 << 20, /* bytes per peer and tick */
+	SERVED_SIZE_MIN = 4096,	    /* what a small block counts as */
+};
+
+static uint64_t
+retry_ns(const struct mysticeti *r)
+{
+	return r->me.config.round_trip_ns + r->me.config.view_timeout_ns / MYSTICETI_TICKS;
+}
+
+static uint64_t
+key_of(struct dag_ref ref)
+{
+	uint64_t word = 0;
+	if (ref.digest32 != NULL)
+		memcpy(&word, ref.digest32, sizeof(word));
+	return random_mix(word ^ (ref.round << 16 | ref.author));
+}
+
+static struct ask *
+ask_of(const struct mysticeti *r, struct dag_ref ref)
+{
+	uint64_t row = ref.round % (MYSTICETI_ASKS_PER_REPLICA / 2) * 2 + (ref.digest32 != NULL);
+	return &r->repair.asks[row * r->dag.n + ref.author];
+}
+
+static bool
+is_asked(const struct mysticeti *r, struct dag_ref ref)
+{
+	return ask_of(r, ref)->key == key_of(ref) && r->me.now_ns < ask_of(r, ref)->again_ns;
+}
+
+/* False: this peer was asked a moment ago. */
+static bool
+fetch_send(struct mysticeti *r, struct dag_ref ref, uint16_t peer, struct outbox *out)
+{
+	struct ask *ask = ask_of(r, ref);
+	struct mysticeti_fetch fetch = {.author = ref.author, .receiver = peer};
+	if (peer == r->me.config.self || (is_asked(r, ref) && ask->peer == peer))
+		return false;
+	*ask = (struct ask){key_of(ref), r->me.now_ns + retry_ns(r), peer};
+	if (ref.digest32 != NULL)
+		memcpy(fetch.digest32, ref.digest32, sizeof(fetch.digest32));
+	const struct draft draft = {.type = MYSTICETI_FETCH,
+	    .flags = SEND_FREE,
+	    .body_size = sizeof(fetch),
+	    .view = ref.round,
+	    .body = &fetch};
+	member_send(&r->me, replica_bit(peer), &draft, out);
+	r->figures.fetches++;
+	return true;
+}
+
+void
+mysticeti_on_fetch(struct mysticeti *r, const struct message *m, struct outbox *out)
+{
+	const struct message_header *h = m->header;
+	struct peer *peer = &r->peers[h->sender];
+	struct mysticeti_fetch fetch;
+	memcpy(&fetch, m->body, sizeof(fetch));
+	if (fetch.receiver != r->me.config.self || fetch.author >= r->dag.n ||
+	    peer->served >= SERVED_SIZE_MAX)
+		return;
+	struct dag_ref ref = {h->view, (uint16_t)fetch.author, fetch.digest32};
+	const struct dag_block *b = digest_is_zero(fetch.digest32)
+					? dag_first(&r->dag, ref.round, ref.author)
+					: dag_find(&r->dag, ref);
+	if (b == NULL || b->unsynced)
+		return;
+	struct send *s = outbox_send(out, replica_bit(h->sender));
+	outbox_relay(out, s, b->message);
+	s->flags |= SEND_FREE;
+	peer->served += max_u32(b->message->size, SERVED_SIZE_MIN);
+	r->figures.served++;
+}
+
+void
+mysticeti_on_block(struct mysticeti *r, const struct message *m)
+{
+	const struct protocol_config *config = &r->me.config;
+	struct dag_ref ref = dag_ref_of(m->header);
+	struct dag_block *b = dag_add(&r->dag, m, false);
+	r->peers[ref.author].round = max_u64(r->peers[ref.author].round, ref.round);
+	r->may_accept = true;
+	if (b == NULL)
+		return;
+	b->ask_ns = r->me.now_ns + config->round_trip_ns + config->view_timeout_ns / GRACE_PART;
+	if (ask_of(r, ref)->key == key_of(ref)) {
+		b->source = ask_of(r, ref)->peer;
+		b->ask_ns = r->me.now_ns;
+	}
+	r->repair.sweep_ns = min_u64(r->repair.sweep_ns, b->ask_ns);
+	ref.digest32 = NULL;
+	if (ask_of(r, ref)->key == key_of(ref)) {
+		r->repair.credit++;
+		r->repair.sweep_ns = 0;
+	}
+}
+
+/* Retries go to a backer at random, so no liar can draw them all. Some go to anybody. */
+static uint16_t
+holder_choose(const struct mysticeti *r, const struct dag_block *child, struct dag_ref ref)
+{
+	uint32_t n = r->dag.n;
+	uint64_t word = random_mix(r->me.now_ns ^ key_of(ref));
+	if (child->asks == 0 && ask_of(r, ref)->key != key_of(ref))
+		return child->source;
+	struct dag_backers backers = dag_backers_of(&r->dag, ref);
+	uint16_t peer = (uint16_t)((word >> 8) % n);
+	for (uint32_t i = 0; i < n && word % 4 != 0 && !dag_is_backer(&backers, peer); i++)
+		peer = (uint16_t)((peer + 1U) % n);
+	return peer;
+}
+
+/* True: a FETCH was sent. */
+static bool
+ancestors_fetch(struct mysticeti *r, struct dag_block *b, struct outbox *out)
+{
+	const struct dag *d = &r->dag;
+	for (uint16_t author = b->resolved; author < d->n; author++) {
+		struct dag_ref ref = dag_cited(d, b, author);
+		if (!dag_is_obsolete(d, ref) && dag_find(d, ref) == NULL && !is_asked(r, ref) &&
+		    fetch_send(r, ref, holder_choose(r, b, ref), out))
+			return true;
+	}
+	b->ask_ns = r->me.now_ns + (retry_ns(r) << b->asks / 2);
+	b->asks = (uint16_t)min_u32(b->asks + 1U, 2 * ASK_DOUBLINGS);
+	return false;
+}
+
+/* Far behind, nothing that is pending leads down to the next rounds. True: a FETCH was sent. */
+static bool
+rounds_fetch(struct mysticeti *r, struct outbox *out)
+{
+	const struct dag *d = &r->dag;
+	uint64_t last = d->top + DAG_NEAR;
+	for (uint32_t i = 0; i < d->n && r->peers[r->repair.helper].round <= last; i++)
+		r->repair.helper = (uint16_t)((r->repair.helper + 1) % d->n);
+	if (r->peers[r->repair.helper].round <= last || r->repair.credit == 0 ||
+	    r->checkpoints.moving)
+		return false;
+	for (uint64_t round = d->top + 1; round <= last; round++) {
+		for (uint16_t author = 0; author < d->n; author++) {
+			struct dag_ref ref = {round, author, NULL};
+			/* Later blocks cite what is needed of authors who have fallen silent. */
+			if (r->peers[author].round < round || dag_find(d, ref) != NULL ||
+			    !fetch_send(r, ref, r->repair.helper, out))
+				continue;
+			r->repair.credit--;
+			return true;
+		}
+	}
+	return false;
+}
+
+/* One FETCH per step: the timer stays due until none is left. */
+void
+mysticeti_sweep(struct mysticeti *r, struct outbox *out)
+{
+	const struct dag *d = &r->dag;
+	uint64_t next_ns = TIME_NEVER;
+	for (uint32_t i = 0; i < d->pending_count && d->pending[i]->round <= d->top + DAG_NEAR;
+	     i++) {
+		struct dag_block *b = d->pending[i];
+		if (b->ask_ns <= r->me.now_ns && ancestors_fetch(r, b, out))
+			return;
+		next_ns = min_u64(next_ns, b->ask_ns);
+	}
+	if (!rounds_fetch(r, out))
+		r->repair.sweep_ns = next_ns;
+}
+
+/*
+ * A peer may have committed by a liar's block that nobody has cited yet. Another round spreads it.
+ * A liar can ask for rounds too, but so it can by proposing.
+ */
+static void
+goal_raise(
+    struct mysticeti *r, const struct message_header *h, const struct mysticeti_status *status)
+{
+	uint64_t slot = r->order.cursor.slot;
+	uint64_t round = min_u64(status->floor, r->dag.top + DAG_NEAR) + 1;
+	if (status->floor != 0)
+		r->own.goal = max_u64(r->own.goal, round * mysticeti_leaders(&r->me.config));
+	bool differs = status->slot > slot || h->view > r->dag.high ||
+		       (status->floor != 0 && status->slot < slot);
+	if (differs && r->repair.quiet >= IDLE_TICKS)
+		r->own.goal = max_u64(r->own.goal, slot + 1);
+	r->own.outdated = true;
+}
+
+void
+mysticeti_on_status(struct mysticeti *r, const struct message *m, struct outbox *out)
+{
+	const struct message_header *h = m->header;
+	struct peer *peer = &r->peers[h->sender];
+	struct dag_ref last = {h->view, h->sender, NULL};
+	struct mysticeti_status status;
+	memcpy(&status, m->body, sizeof(status));
+	/* Replays of an older one must not use up the answers. */
+	if (h->seq > peer->number)
+		peer->answered = min_u32(peer->answered, STATUS_ANSWERS - 1);
+	peer->number = max_u64(peer->number, h->seq);
+	if (peer->answered++ >= STATUS_ANSWERS)
+		return;
+	peer->round = max_u64(peer->round, h->view);
+	goal_raise(r, h, &status);
+	if (status.stable < checkpoints_voted(&r->checkpoints))
+		checkpoints_answer(&r->checkpoints, replica_bit(h->sender), out);
+	if (status.nonce != 0 && !r->restart.recovering)
+		member_say(&r->me, replica_bit(h->sender),
+		    &(struct word){MYSTICETI_FLOOR, r->own.round, status.nonce, NULL}, out);
+	/* A large block may be slower than the STATUS behind it, so the second one counts. */
+	if (peer->announced >= h->view && !dag_is_obsolete(&r->dag, last) &&
+	    dag_find(&r->dag, last) == NULL)
+		(void)fetch_send(r, last, h->sender, out);
+	peer->announced = max_u64(peer->announced, h->view);
+}
+
+static void
+status_send(const struct mysticeti *r, struct outbox *out)
+{
+	const struct mysticeti_status status = {
+	    .slot = r->order.cursor.slot,
+	    .stable = r->checkpoints.stable,
+	    .nonce = r->restart.recovering && r->restart.floor == 0 ? r->restart.nonce : 0,
+	    .floor = r->restart.recovering ? r->restart.floor : 0,
+	};
+	const struct draft draft = {.type = MYSTICETI_STATUS,
+	    .flags = SEND_FREE,
+	    .body_size = sizeof(status),
+	    .view = r->dag.authors[r->me.config.self].latest,
+	    .seq = r->me.wall_us,
+	    .body = &status};
+	if (r->dag.n > 1)
+		member_send(&r->me, member_others(&r->me), &draft, out);
+}
+
+/* Peers keep an interval below their stable checkpoint. Within that, blocks get more time. */
+static void
+state_consider(struct mysticeti *r, struct outbox *out)
+{
+	struct checkpoints *c = &r->checkpoints;
+	bool stuck = checkpoints_behind(c) && r->order.executed == r->repair.executed;
+	bool gone =
+	    c->vouched_seen.seq > r->order.executed + 2ULL * r->me.config.checkpoint_interval;
+	r->repair.behind = stuck ? r->repair.behind + 1 : 0;
+	r->repair.executed = r->order.executed;
+	if (r->repair.behind >= (gone ? 1 : MYSTICETI_TICKS))
+		checkpoints_catch_up(c, out);
+}
+
+void
+mysticeti_tick(struct mysticeti *r, struct outbox *out)
+{
+	struct dag *d = &r->dag;
+	bool waits = r->own.round > d->top || r->own.goal > r->order.cursor.slot ||
+		     order_is_blocked(r) || r->restart.recovering;
+	r->repair.tick_ns = r->me.now_ns + r->me.config.view_timeout_ns / MYSTICETI_TICKS;
+	r->repair.quiet = d->top == r->repair.top ? r->repair.quiet + 1 : 0;
+	r->repair.top = d->top;
+	d->lenience = waits && r->repair.quiet > 0 ? min_u32(d->lenience + 1, d->shape.light) : 0;
+	if (r->repair.quiet > 0)
+		r->repair.helper = (uint16_t)((r->repair.helper + 1) % d->n);
+	r->repair.credit = CREDIT_MIN + d->n;
+	r->repair.sweep_ns = 0;
+	r->may_accept = true;
+	for (uint32_t i = 0; i < d->n; i++)
+		r->peers[i].served = r->peers[i].answered = 0;
+	/* STATUSes take n squared bytes of an uplink, and a round on full uplinks takes ticks. */
+	uint32_t patience = d->n / PATIENCE_REPLICAS;
+	bool amiss = d->lenience > patience || r->restart.recovering;
+	if (r->repair.ticks++ % (IDLE_TICKS + 2 * patience) == 0 || amiss)
+		status_send(r, out);
+	state_consider(r, out);
+}

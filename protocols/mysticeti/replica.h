@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A Mysticeti replica. One core.
+ *
+ *     intake.c -> propose.c -> dag.c -> rule.c -> order.c -> the executor
+ *     requests    own blocks     ^      leaders   batches, checkpoints
+ *                             repair.c, restart.c
+ */
+#ifndef OSKR_PROTOCOLS_MYSTICETI_REPLICA_H
+#define OSKR_PROTOCOLS_MYSTICETI_REPLICA_H
+
+#include "protocols/bft/checkpoints.h"
+#include "protocols/common/replies.h"
+#include "protocols/mysticeti/rule.h"
+
+enum {
+	MYSTICETI_TICKS = 8,			   /* per view timeout */
+	MYSTICETI_DELIVERIES = 4,		   /* batches per step */
+	MYSTICETI_ASKS_PER_REPLICA = 4 * DAG_NEAR, /* remembered FETCHes */
+};
+
+/* How far the order has come. A block is settled if no later commit delivers it. */
+struct cursor {
+	uint64_t slot; /* of the last committed leader */
+	/* Each author is settled up to so many rounds below that leader, DAG_DEPTH at most. */
+	uint8_t depths[BFT_REPLICAS_MAX];
+};
+
+/* What a checkpoint certifies beside the state. It may lie inside a commit. */
+union bookmark {
+	struct {
+		uint64_t seq;	      /* the checkpoint's position */
+		uint64_t start;	      /* the position before that commit */
+		struct cursor cursor; /* before that commit */
+	};
+	uint8_t bytes[BOOKMARK_SIZE];
+};
+static_assert(sizeof(union bookmark) == BOOKMARK_SIZE, "the cursor fits");
+
+/* The block on which a client's request is known to be under way. */
+struct carrier {
+	uint64_t timestamp;
+	uint64_t round;
+	uint16_t author;
+};
+
+struct ask {
+	uint64_t key;	   /* a hash of the reference */
+	uint64_t again_ns; /* nobody is asked for it before */
+	uint16_t peer;
+};
+
+struct peer {
+	uint64_t round;	    /* its last one, as it has said */
+	uint64_t floor;	    /* 1 + its answer to this replica's recovery; 0: none */
+	uint32_t served;    /* bytes sent to it in this tick */
+	uint32_t answered;  /* STATUSes in this tick */
+	uint64_t announced; /* the highest round in a STATUS */
+	uint64_t number;    /* of its newest STATUS */
+};
+
+struct mysticeti {
+	struct member me;
+	struct requests requests;
+	struct checkpoints checkpoints;
+	struct dag dag;
+	struct carrier *carriers; /* by client */
+	struct peer *peers;
+	bool begun;	 /* replay is over */
+	bool may_accept; /* a pending block may have become acceptable */
+	bool may_commit; /* the rule has not seen the present DAG and cursor */
+
+	struct {
+		struct cursor cursor;
+		struct cursor before;	   /* the cursor before the last commit */
+		struct dag_block **blocks; /* of that commit: positions start + 1 to end */
+		uint64_t start;
+		uint64_t end;
+		uint64_t time_us; /* of that commit */
+		uint64_t delivered;
+		uint64_t executed;
+		uint64_t base;	     /* the checkpoint that says which blocks are obsolete */
+		uint64_t base_round; /* of its cursor */
+		uint8_t *retimed;    /* a copy of a batch with a later time */
+		uint64_t retimed_seq;
+		uint64_t deferred_ns; /* no commit until then; 0: they are not deferred */
+		union bookmark bookmarks[CHECKPOINTS_KEPT];
+	} order;
+
+	struct {
+		uint64_t round; /* no block up to this round is signed any more */
+		uint64_t goal;	/* a slot to commit for the sake of peers, even without requests */
+		uint8_t *draft; /* the body of the block of `round`, until the DAG has that */
+		uint32_t draft_size; /* 0: none */
+		uint64_t next;	     /* the round to propose in; 0: its parents are missing */
+		uint64_t since_ns; /* when there first was a reason for `next`; 0: there is none */
+		uint64_t wait_ns;  /* for leaders and votes, from then on */
+		bool urged;	   /* the DAG needs a block, with or without requests */
+		bool outdated;	   /* `next`, `wait_ns` and `urged` must be computed again */
+	} own;
+
+	struct {
+		struct ask *asks;
+		uint64_t sweep_ns; /* when missing blocks are looked for next */
+		uint32_t credit;   /* FETCHes for whole rounds that may go out before an answer or a
+				      tick */
+		uint16_t helper;   /* the peer that is asked for whole rounds */
+		uint64_t tick_ns;
+		uint32_t part; /* of the tick that is due */
+		uint64_t ticks;
+		uint64_t top;	   /* at the last tick */
+		uint64_t executed; /* at the last tick */
+		uint32_t quiet;	   /* ticks since the last new round */
+		uint32_t behind;   /* ticks without execution below a known checkpoint */
+	} repair;
+
+	struct {
+		bool recovering;
+		uint64_t nonce;
+		uint64_t floor;	 /* no former life has signed a later round; 0: not known yet */
+		uint64_t stable; /* as the journal has it */
+		bool due;	 /* what is sent next must wait for the journal */
+	} restart;
+
+	struct {
+		uint64_t proposals;
+		uint64_t direct;
+		uint64_t indirect;
+		uint64_t skipped;
+		uint64_t timeouts;
+		uint64_t fetches;
+		uint64_t served;
+		uint64_t voided;
+	} figures;
+};
+
+static inline uint64_t
+cursor_round(const struct mysticeti *r, const struct cursor *c)
+{
+	return c->slot / mysticeti_leaders(&r->me.config);
+}
+
+static inline uint64_t
+committed_round(const struct mysticeti *r)
+{
+	return cursor_round(r, &r->order.cursor);
+}
+
+static inline uint64_t
+settled_round(const struct mysticeti *r, uint16_t author)
+{
+	return committed_round(r) - r->order.cursor.depths[author];
+}
+
+/* Does the order wait for the executor, a checkpoint or a state, and not for blocks? */
+static inline bool
+order_is_blocked(const struct mysticeti *r)
+{
+	return r->checkpoints.moving || r->order.delivered < r->order.end;
+}
+
+/* intake.c */
+bool mysticeti_batch_screen(
+    const struct mysticeti *r, const struct message *m, struct claims *claims);
+void mysticeti_on_request(struct mysticeti *r, const struct message *m, struct outbox *out);
+/* The requests of this batch are under way in the block `ref`. */
+void mysticeti_carry(struct mysticeti *r, struct dag_ref ref, const uint8_t *batch, uint32_t size);
+/* Once a tick: frees the requests whose block was lost, or whose proposer has had its time. */
+void mysticeti_intake_tick(struct mysticeti *r, struct outbox *out);
+
+/* propose.c. Each step ends with mysticeti_plan(), which the deadline relies on. */
+void mysticeti_plan(struct mysticeti *r);
+uint64_t mysticeti_propose_deadline(const struct mysticeti *r);
+void mysticeti_propose(struct mysticeti *r, struct outbox *out);
+void mysticeti_on_signed(struct mysticeti *r, const struct message *m, struct outbox *out);
+void mysticeti_on_synced(struct mysticeti *r, uint64_t round);
+void mysticeti_propose_tick(struct mysticeti *r, struct outbox *out);
+
+/* order.c. Each step calls mysticeti_advance(), which accepts, commits and delivers. */
+bool mysticeti_can_advance(const struct mysticeti *r);
+void mysticeti_advance(struct mysticeti *r, struct outbox *out);
+/* The time that the parents of a block agree on; 0 in the first round. */
+uint64_t mysticeti_parents_time(const struct dag *d, const uint8_t *body, uint64_t round);
+void mysticeti_on_executed(struct mysticeti *r, const struct executed *e, struct outbox *out);
+void mysticeti_on_stable(void *self, uint64_t before, struct outbox *out);
+void mysticeti_on_state(struct mysticeti *r, const struct moved *moved, struct outbox *out);
+
+/* repair.c */
+void mysticeti_on_block(struct mysticeti *r, const struct message *m);
+void mysticeti_on_fetch(struct mysticeti *r, const struct message *m, struct outbox *out);
+void mysticeti_on_status(struct mysticeti *r, const struct message *m, struct outbox *out);
+void mysticeti_sweep(struct mysticeti *r, struct outbox *out);
+void mysticeti_tick(struct mysticeti *r, struct outbox *out);
+
+/* restart.c */
+void mysticeti_on_floor(struct mysticeti *r, const struct message_header *h);
+void mysticeti_recover(struct mysticeti *r, struct outbox *out);
+/* Journals the stable checkpoint if it is new, and whatever restart.due asks for. */
+void mysticeti_keep(struct mysticeti *r, struct outbox *out);
+bool mysticeti_restate(const void *self, uint64_t part, struct outbox *out);
+void mysticeti_replay_block(struct mysticeti *r, const struct message *m);
+void mysticeti_replay_status(struct mysticeti *r, const struct message *m, struct outbox *out);
+
+#endif

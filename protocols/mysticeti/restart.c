@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Restarts. A replica promises only one thing: to sign no second block for a round. See replica.h.
+ * One core.
+ *
+ * The journal has each accepted BLOCK, and STATUS records. An own block leaves when it is on disk,
+ * and with it all its history. Replay decides the commits again.
+ */
+#include "protocols/mysticeti/replica.h"
+
+/* The body of STATUS in the journal. Its seq and digest are those of the stable checkpoint. */
+struct stand {
+	uint64_t round; /* of the last own block that may have left */
+	uint64_t recovering;
+};
+
+/* ---- Without memory ------------------------------------------------------------------------ */
+
+void
+mysticeti_on_floor(struct mysticeti *r, const struct message_header *h)
+{
+	struct peer *peer = &r->peers[h->sender];
+	if (h->seq == r->restart.nonce && peer->floor == 0)
+		peer->floor = h->view + 1;
+}
+
+/*
+ * A former block of round x cited q authors of x - 1. A correct one of them is among any q others
+ * that answer, so x is at most one above the highest answer. An answer counts only once the DAG
+ * shows that its round is possible: a liar cannot silence this replica for ever.
+ */
+static uint64_t
+floor_of(const struct mysticeti *r)
+{
+	uint64_t floor = 0;
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < r->dag.n; i++) {
+		if (r->peers[i].floor == 0 || r->peers[i].floor > r->dag.top + 2)
+			continue;
+		floor = max_u64(floor, r->peers[i].floor);
+		count++;
+	}
+	return count >= r->me.quorum ? floor : 0;
+}
+
+/* After a commit above the floor, nobody needs what the former life has signed or stored. */
+void
+mysticeti_recover(struct mysticeti *r, struct outbox *out)
+{
+	if (r->restart.floor == 0)
+		r->restart.floor = floor_of(r);
+	if (r->restart.floor == 0 || committed_round(r) <= r->restart.floor ||
+	    r->checkpoints.moving)
+		return;
+	r->restart.recovering = false;
+	r->restart.due = true;
+	r->own.round = max_u64(r->own.round, r->restart.floor);
+	r->own.outdated = true;
+	outbox_recovered(out, r->me.config.instance,
+	    "has recovered: proposes again beyond round %lu", r->own.round, 0, 0);
+}
+
+/* ---- With a journal ------------------------------------------------------------------------ */
+
+/* A draft is lost in a crash, and a quorum may need a block in its round. So it does not count. */
+static void
+stand_keep(const struct mysticeti *r, bool awaited, struct outbox *out)
+{
+	const struct stand stand = {r->own.round - (r->own.draft_size != 0), r->restart.recovering};
+	const struct word word = {
+	    MYSTICETI_STATUS, 0, r->checkpoints.stable, r->checkpoints.stable32};
+	member_keep(
+	    &r->me, &word, &(struct kept){(const uint8_t *)&stand, sizeof(stand), !awaited}, out);
+}
+
+void
+mysticeti_keep(struct mysticeti *r, struct outbox *out)
+{
+	if (r->restart.due || r->restart.stable != r->checkpoints.stable)
+		stand_keep(r, r->restart.due, out);
+	r->restart.due = false;
+	r->restart.stable = r->checkpoints.stable;
+}
+
+bool
+mysticeti_restate(const void *self, uint64_t part, struct outbox *out)
+{
+	const struct mysticeti *r = self;
+	const struct dag *d = &r->dag;
+	if (part == 0) {
+		stand_keep(r, true, out);
+		return true;
+	}
+	const struct dag_block *b = &d->blocks[part - 1];
+	if (b->journaled && !dag_is_obsolete(d, dag_ref_of(b->message)))
+		outbox_keep_lazily(out, b->message, dag_body(b));
+	return part < d->shape.full + d->shape.light;
+}
+
+void
+mysticeti_replay_block(struct mysticeti *r, const struct message *m)
+{
+	uint32_t at = mysticeti_batch_at(r->dag.n);
+	if (m->header->sender == r->me.config.self)
+		r->own.round = max_u64(r->own.round, m->header->view);
+	if (dag_is_well_formed(&r->dag, m) && requests_screen_batch(&r->requests, m->body + at,
+						  m->body_size - at, NULL) == VERDICT_STEP)
+		r->may_accept |= dag_add(&r->dag, m, true) != NULL;
+}
+
+void
+mysticeti_replay_status(struct mysticeti *r, const struct message *m, struct outbox *out)
+{
+	struct stand stand;
+	if (m->body_size != sizeof(stand))
+		return;
+	memcpy(&stand, m->body, sizeof(stand));
+	r->own.round = max_u64(r->own.round, stand.round);
+	r->restart.recovering = stand.recovering != 0;
+	checkpoints_prove(&r->checkpoints, m->header->seq, m->header->digest, out);
+}

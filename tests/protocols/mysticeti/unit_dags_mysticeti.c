@@ -1,0 +1,455 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * DAGs drawn by hand, given to one replica block by block. The authors are a to d, and b, c, d, a
+ * lead rounds 1, 2, 3, 4. "c:abD" is a block of c that cites those of a and b in the round before,
+ * and a twin of d's. The letters e to h are further twins. Each block has one request, its name.
+ */
+#include "tests/support/unit.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "protocols/mysticeti/replica.h"
+
+enum { N = 4, SENDS_MAX = 16, ROUNDS_MAX = 12, LOG_SIZE = 4096, TIMEOUT_NS = 1000000 };
+
+#define ABC "a:abc b:abc c:abc"
+#define ABD "a:abd b:abd d:abd"
+#define BCD "b:bcd c:bcd d:bcd"
+#define ALL "a:abcd b:abcd c:abcd d:abcd"
+
+struct datum {
+	struct message_header header;
+	uint8_t body[ENVELOPE_SIZE_MIN];
+};
+
+static struct mysticeti *r;
+static struct outbox out;
+static struct datum envelopes[SENDS_MAX];
+
+static struct rig {
+	enum event_type way; /* of blocks; those of the journal need no sponsor */
+	bool second;	     /* it gets each round backwards, and no block with a "!" */
+	bool executor_stalls;
+	uint64_t now_ns;
+	uint64_t time_us;   /* of the last batch that had one */
+	char log[LOG_SIZE]; /* the names of the delivered blocks */
+} rig;
+
+static void
+start(struct rig how)
+{
+	const struct protocol_config config = {.replicas_count = N,
+	    .faults = 1,
+	    .instances_count = 1,
+	    .slots_count = 1,
+	    .batch_count_max = 1,
+	    .batch_size_max = 256,
+	    .request_size_max = 128,
+	    .window = 4,
+	    .checkpoint_interval = 128,
+	    .view_timeout_ns = TIMEOUT_NS,
+	    .settings = {1}};
+	free(r);
+	r = aligned_alloc(64, mysticeti_replica.size(&config));
+	check(r != NULL);
+	memset(r, 0, mysticeti_replica.size(&config));
+	mysticeti_replica.init(r, &config);
+	rig = how;
+	rig.now_ns = 1;
+	for (uint32_t i = 0; i < SENDS_MAX; i++)
+		out.sends[i] =
+		    (struct send){.header = &envelopes[i].header, .capacity = sizeof(envelopes[i])};
+}
+
+static void
+step(struct event event)
+{
+	event.now_ns = rig.now_ns;
+	out.sends_count = out.deliveries_count = out.notes_count = 0;
+	out.sends_ready = mysticeti_replica.sends_per_step;
+	mysticeti_replica.step(r, &event, &out);
+	for (uint32_t i = 0; i < out.deliveries_count; i++) {
+		const struct delivery *d = &out.deliveries[i];
+		const struct batch_time *time = batch_time(d->batch, d->batch_size);
+		struct batch_cursor cursor = batch_cursor(d->batch, d->batch_size);
+		struct message m;
+		size_t size = strlen(rig.log);
+		rig.time_us = time != NULL ? time->us : rig.time_us;
+		if (batch_next(&cursor, &r->me.scope, &m))
+			(void)snprintf(rig.log + size, LOG_SIZE - size, "%c%lu ",
+			    (char)m.header->seq, m.header->seq >> 8);
+	}
+}
+
+static void
+execute(void)
+{
+	while (!rig.executor_stalls && r->order.executed < r->order.delivered)
+		step((struct event){.type = EVENT_EXECUTED,
+		    .executed = {.seq = r->order.executed + 1, .last = true}});
+}
+
+static uint16_t
+author_of(char name)
+{
+	return (uint16_t)((name - 1) % N);
+}
+
+static void
+cite(struct datum *block, char name, uint8_t distance)
+{
+	block->body[mysticeti_digest_at(author_of(name))] = (uint8_t)name;
+	block->body[mysticeti_distance_at(N, author_of(name))] = distance;
+}
+
+/* With a time, both the block and its batch have it. */
+static struct datum
+block_at(uint64_t round, const char *text, uint64_t time_us)
+{
+	uint32_t at = mysticeti_batch_at(N) + (time_us != 0 ? BATCH_TIME_SIZE : 0);
+	const struct message_header request = member_header(&r->me, 0,
+	    &(struct draft){.type = MESSAGE_REQUEST, .seq = round << 8 | (uint8_t)text[0]});
+	const struct draft draft = {.type = MYSTICETI_BLOCK,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
+	    .body_size = at + request.size,
+	    .view = round,
+	    .seq = round};
+	struct datum block = {.header = member_header(&r->me, author_of(text[0]), &draft)};
+	block.header.digest[0] = (uint8_t)text[0];
+	for (size_t i = 2; round > 1 && i < strcspn(text, " !"); i++)
+		cite(&block, text[i], 1);
+	memcpy(block.body, &time_us, sizeof(time_us));
+	batch_time_write(block.body + mysticeti_batch_at(N), time_us);
+	memcpy(block.body + at, &request, sizeof(request));
+	return block;
+}
+
+/* False: screening has dropped it. */
+static bool
+give(struct datum block, bool own)
+{
+	static struct claims claims;
+	struct message m;
+	check(message_parse(&r->me.scope, (void *)&block, block.header.size, &m) == PARSE_OK);
+	m.own = own;
+	claims.count = 0;
+	if (mysticeti_replica.screen(r, &m, &claims) == VERDICT_DROP)
+		return false;
+	step((struct event){.type = rig.way, .message = &m});
+	execute();
+	mysticeti_replica.audit(r);
+	return true;
+}
+
+static void
+round_give(uint64_t round, const char *text)
+{
+	size_t size = strlen(text);
+	for (size_t i = 0; i < size; i++) {
+		size_t at = rig.second ? size - 1 - i : i;
+		bool hidden = rig.second && text[at + strcspn(text + at, " !")] == '!';
+		if ((at == 0 || text[at - 1] == ' ') && !hidden)
+			CU_ASSERT(give(block_at(round, text + at, 0), false));
+	}
+}
+
+/* The replica, which is a, runs its timers and gets its drafts back. */
+static void
+timers_run(void)
+{
+	while (mysticeti_replica.deadline(r) <= rig.now_ns) {
+		step((struct event){.type = EVENT_TIMEOUT});
+		envelopes[0].header.digest[0] = 'a';
+		if (out.sends_count > 0 && envelopes[0].header.type == MYSTICETI_BLOCK)
+			CU_ASSERT(give(envelopes[0], true));
+	}
+}
+
+static bool
+begins_with(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* ---- Two replicas, one DAG ----------------------------------------------------------------- */
+
+static const struct drawing {
+	const char *story;
+	unsigned mutant;
+	const char *log; /* how both begin */
+	const char *rounds[ROUNDS_MAX];
+} drawings[] = {
+    {"one certificate only", MYSTICETI_ONE_CERTIFICATE, "a1 b1 c1 c2 ",
+	{ALL, "a:abc b:abc c:abc d:acd", "a:abc! b:bcd c:bcd d:bcd", BCD, BCD, BCD, BCD}},
+    {"twins certify", MYSTICETI_COUNTS_BLOCKS, "a1 b1 c1 c2 ",
+	{ALL, "a:abc b:abc c:abc d:acd", "a:abc! C:abc! g:abc! b:bcd c:bcd d:bcd", BCD, BCD, BCD,
+	    BCD}},
+    {"a twin leader", MYSTICETI_VOTES_BOTH, "a1 B1 c1 c2 ",
+	{"a b B c d", "a:abc b:abc c:aBc d:aBd", ALL, ALL, ALL, ALL}},
+    {"one replica alone sees the direct commit", MYSTICETI_ANCHOR_EARLY, "b1 a1 c1 c2 ",
+	{ALL, "a:abc b:abc c:abc d:acd", "a:abc b:abc c:abc! d:bcd", ABD, ABD, ABD}},
+    {"one replica alone sees the anchor commit", MYSTICETI_ANCHOR_PASSED, "a1 b1 c1 d1 ",
+	{ALL, "a:abc b:abc c:abc d:acd", "a:abd b:abd c:abc d:abd", "a:abd b:abcd c:abcd d:abd",
+	    "a:abc b:abc c:abc d:bcd", "a:abc b:abc c:abc! d:abd", ABD, ABD, ABD}},
+    {"both twins reach a history", MYSTICETI_ARRIVAL_ORDER, "b1 a1 c1 c2 D1 a2 b2 d3 ",
+	{"a b c d D", "a:abd b:abD c:abc", "a:abc b:abc c:abc d:abc", ALL, ALL}},
+    {"an ancestor is withheld", MYSTICETI_ORPHAN_ACCEPTED, "b1 ",
+	{"a b c d!", "a:abc b:abc c:bcd d:abc", "a:abd b:abd c:abd d:abd",
+	    "a:abcd b:abcd c:abcd d:abcd!", "a:abc b:abcd c:abc", ABC, ABC}},
+};
+
+static bool
+replicas_agree(const struct drawing *d)
+{
+	static struct rig ends[2];
+	for (uint32_t i = 0; i < 2; i++) {
+		start((struct rig){.way = EVENT_REMEMBERED, .second = i == 1});
+		for (uint32_t round = 1; d->rounds[round - 1] != NULL; round++)
+			round_give(round, d->rounds[round - 1]);
+		ends[i] = rig;
+		if (bft_mutant == BFT_RIGHT)
+			CU_ASSERT(begins_with(rig.log, d->log));
+	}
+	return begins_with(ends[0].log, ends[1].log) || begins_with(ends[1].log, ends[0].log);
+}
+
+static void
+each_rule_keeps_replicas_from_disagreeing(void)
+{
+	for (size_t i = 0; i < sizeof(drawings) / sizeof(drawings[0]); i++) {
+		bft_mutant = drawings[i].mutant;
+		bool caught = !replicas_agree(&drawings[i]);
+		bft_mutant = BFT_RIGHT;
+		CU_ASSERT(caught);
+		CU_ASSERT(replicas_agree(&drawings[i]));
+		printf("\n    %-42s %s: %.32s", drawings[i].story, caught ? "caught" : "NOT CAUGHT",
+		    rig.log);
+	}
+}
+
+/* ---- One replica --------------------------------------------------------------------------- */
+
+static void
+mutant_fails(bool (*holds)(void), unsigned mutant)
+{
+	bft_mutant = mutant;
+	CU_ASSERT_FALSE(holds());
+	bft_mutant = BFT_RIGHT;
+	CU_ASSERT(holds());
+}
+
+/* The only block of d is first cited in round `cited`. */
+static bool
+slow_block_is_delivered(uint8_t cited, bool executor_stalls)
+{
+	start((struct rig){.way = EVENT_REMEMBERED, .executor_stalls = executor_stalls});
+	round_give(1, ALL);
+	for (uint64_t round = 2; round < 2ULL * DAG_DEPTH; round++) {
+		struct datum block = block_at(round, "a:abc", 0);
+		if (round == cited)
+			cite(&block, 'd', cited - 1);
+		CU_ASSERT(give(block, false));
+		round_give(round, "b:abc c:abc");
+	}
+	rig.executor_stalls = false;
+	execute();
+	return strstr(rig.log, "d1 ") != NULL;
+}
+
+static bool
+horizon_is_the_same_at_any_speed(void)
+{
+	return slow_block_is_delivered(DAG_DEPTH - 4, false) ==
+	       slow_block_is_delivered(DAG_DEPTH - 4, true);
+}
+
+static void
+the_horizon_follows_the_last_commit(void)
+{
+	mutant_fails(horizon_is_the_same_at_any_speed, MYSTICETI_LOCAL_HORIZON);
+	CU_ASSERT(slow_block_is_delivered(DAG_DEPTH, true));
+	CU_ASSERT_FALSE(slow_block_is_delivered(DAG_DEPTH + 4, true));
+}
+
+/* The liar d gives no certificate, and a hears of round 3 when that has a quorum without it. */
+static bool
+leader_commits_with_a_laggard(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	round_give(1, "b c");
+	timers_run();
+	round_give(1, "d");
+	round_give(2, "b:abc c:abc d:acd");
+	round_give(3, "b:abc c:abc d:bcd");
+	timers_run();
+	return begins_with(rig.log, "b1 ");
+}
+
+static void
+a_laggard_omits_no_undecided_round(void)
+{
+	mutant_fails(leader_commits_with_a_laggard, MYSTICETI_JUMPS_FREELY);
+}
+
+static bool
+flood_of_twins_takes_one_cell(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	for (uint32_t i = 0; i < r->dag.shape.full; i++) {
+		struct datum twin = block_at(1, "d", 0);
+		memcpy(twin.header.digest + 1, &i, sizeof(i));
+		CU_ASSERT(give(twin, false));
+	}
+	for (uint64_t round = 1; round <= 3; round++)
+		round_give(round, ABC);
+	return begins_with(rig.log, "b1 ") && r->dag.held == 10;
+}
+
+static void
+twins_are_kept_only_when_cited(void)
+{
+	mutant_fails(flood_of_twins_takes_one_cell, MYSTICETI_TWINS_FREE);
+	start((struct rig){.way = EVENT_MESSAGE});
+	round_give(1, "a b c d D");
+	round_give(2, "b:abD d:abh");
+	CU_ASSERT_PTR_NULL(dag_first(&r->dag, 2, 1));
+	round_give(1, "D h");
+	CU_ASSERT_PTR_NOT_NULL(dag_first(&r->dag, 2, 1));
+	CU_ASSERT_EQUAL(r->dag.refused, 2); /* a liar cannot sponsor its own twin */
+}
+
+/* The twin D2 is first cited by c, which is then caught lying. So b has to pay for D1. */
+static void
+any_backer_can_sponsor(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	round_give(1, ALL);
+	round_give(2, "a:abc b:abc d:abc");
+	round_give(3, "c:abD");
+	round_give(2, "D:abD");
+	round_give(3, "b:abD");
+	round_give(1, "C D");
+	CU_ASSERT_PTR_NOT_NULL(dag_first(&r->dag, 3, 1));
+}
+
+/* The liar d claims to be far ahead, and is asked for whole rounds in vain. */
+static void
+a_silent_helper_does_not_block_repair(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	const struct draft draft = {
+	    .type = MYSTICETI_STATUS, .body_size = sizeof(struct mysticeti_status), .view = 1};
+	const struct datum status = {.header = member_header(&r->me, 1, &draft)};
+	round_give(100, "d:abc");
+	CU_ASSERT(give(status, false));
+	timers_run();
+	CU_ASSERT(r->figures.fetches > 0);
+	CU_ASSERT(give(status, false));
+	CU_ASSERT(out.sends_count == 1 && out.sends[0].to == replica_bit(1));
+}
+
+/* Nobody cites d, until b brings in its whole chain. */
+static void
+undelivered_batches_have_quotas(void)
+{
+	const uint64_t last = 2 * DAG_QUOTA + 1;
+	start((struct rig){.way = EVENT_MESSAGE});
+	for (uint64_t round = 1; round <= last; round++)
+		round_give(round, "a:abc b:abc c:abc d:abd");
+	CU_ASSERT_EQUAL(r->dag.authors[3].latest, DAG_QUOTA);
+	round_give(last + 1, "b:abd");
+	CU_ASSERT_EQUAL(r->dag.authors[1].sponsored, DAG_QUOTA * DAG_BATCH_COST);
+	CU_ASSERT_EQUAL(r->dag.authors[1].latest, last);
+	/* The budget grows while the replica is stuck. */
+	r->own.goal = UINT64_MAX;
+	for (uint32_t i = 0; i < 2; i++, rig.now_ns += TIMEOUT_NS)
+		timers_run();
+	CU_ASSERT_EQUAL(r->dag.authors[1].latest, last + 1);
+}
+
+static void
+blocks_far_ahead_give_way(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	for (uint64_t i = 0; i < 2ULL * r->dag.shape.full; i++)
+		round_give(100 + i, "d:abc");
+	CU_ASSERT_PTR_NULL(r->dag.free[true]);
+	for (uint64_t round = 1; round <= 3; round++)
+		round_give(round, ABC);
+	CU_ASSERT_STRING_EQUAL(rig.log, "b1 ");
+}
+
+/* No leader gets a vote of b, c or d. */
+static void
+rounds_without_a_commit_are_bounded(void)
+{
+	static const char *const rounds[N] = {
+	    "b:abc c:abc d:abc", BCD, "b:acd c:acd d:acd", "b:abd c:abd d:abd"};
+	start((struct rig){.way = EVENT_MESSAGE});
+	for (uint64_t round = 1; round <= dag_rounds_max(&r->me.config) + 1; round++) {
+		rig.way = EVENT_REMEMBERED;
+		round_give(round, rounds[round % N]);
+		rig.way = EVENT_MESSAGE;
+		timers_run();
+	}
+	CU_ASSERT_STRING_EQUAL(rig.log, "");
+	CU_ASSERT_EQUAL(r->own.round, dag_rounds_max(&r->me.config));
+}
+
+/* The leader of round 2 has its own idea of the time. */
+static void
+time_commit(uint64_t true_us, uint64_t leader_us)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	CU_ASSERT(give(block_at(1, "a", true_us), false));
+	CU_ASSERT(give(block_at(1, "b", true_us), false));
+	CU_ASSERT(give(block_at(1, "c", leader_us), false));
+	CU_ASSERT(give(block_at(2, "c:abc", leader_us), false));
+	round_give(2, "a:abc b:abc");
+	round_give(3, ABC);
+	round_give(4, ABC);
+}
+
+static void
+one_clock_does_not_move_the_time(void)
+{
+	const uint64_t true_us = 100ULL * BATCH_TIME_AHEAD_US;
+	time_commit(true_us, 2 * true_us);
+	CU_ASSERT(rig.time_us == true_us && strstr(rig.log, "c2") == NULL);
+	time_commit(true_us, 1);
+	CU_ASSERT(rig.time_us == true_us && strstr(rig.log, "c2") != NULL);
+}
+
+static void
+malformed_blocks_are_dropped(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	CU_ASSERT_FALSE(give(block_at(0, "b", 0), false));
+	CU_ASSERT_FALSE(give(block_at(2, "b:ab", 0), false));
+	CU_ASSERT_FALSE(give(block_at(UINT64_MAX, "b:abc", 0), false));
+	struct datum block = block_at(2, "b:abc", 0);
+	cite(&block, 'd', 2);
+	CU_ASSERT_FALSE(give(block, false));
+	block = block_at(2, "b:abc", 0);
+	const uint32_t least = sizeof(block.header) + SIGNATURE_SIZE;
+	while (--block.header.size >= least)
+		CU_ASSERT_EQUAL(
+		    give(block, false), block.header.size == least + mysticeti_batch_at(N));
+}
+
+static const struct unit_story stories[] = {
+    {"each rule keeps replicas from disagreeing", each_rule_keeps_replicas_from_disagreeing},
+    {"the horizon follows the last commit", the_horizon_follows_the_last_commit},
+    {"a laggard omits no undecided round", a_laggard_omits_no_undecided_round},
+    {"twins are kept only when cited", twins_are_kept_only_when_cited},
+    {"any backer can sponsor", any_backer_can_sponsor},
+    {"a silent helper does not block repair", a_silent_helper_does_not_block_repair},
+    {"undelivered batches have quotas", undelivered_batches_have_quotas},
+    {"blocks far ahead give way", blocks_far_ahead_give_way},
+    {"rounds without a commit are bounded", rounds_without_a_commit_are_bounded},
+    {"one clock does not move the time", one_clock_does_not_move_the_time},
+    {"malformed blocks are dropped", malformed_blocks_are_dropped},
+};
+
+UNIT_MAIN("dags_mysticeti", stories)

@@ -165,6 +165,10 @@ sparse_parts_advise(const struct state *state, uint8_t *memory, const struct lay
 	(void)madvise(memory + layout->versions, HUGE_PAGE_SIZE, MADV_NOHUGEPAGE);
 	(void)madvise(memory + layout->undo_blocks, HUGE_PAGE_SIZE, MADV_NOHUGEPAGE);
 	(void)madvise(memory + layout->blocks, HUGE_PAGE_SIZE, MADV_NOHUGEPAGE);
+	/* And the sessions, with the digests of these and of an empty store's few pages. */
+	uint64_t digests = state->blocks_first[1] << STATE_PAGE_SHIFT & ~4095ull;
+	(void)madvise(memory, 2 * (size_t)HUGE_PAGE_SIZE, MADV_NOHUGEPAGE);
+	(void)madvise(memory + digests, 2 * (size_t)HUGE_PAGE_SIZE, MADV_NOHUGEPAGE);
 }
 
 static int

@@ -27,8 +27,8 @@ def finish(number: int) -> None:
 
 
 def watch(sender: Any, **_: object) -> None:
-    sender.timer.call_repeatedly(
-        1, lambda: sender.connection.default_channel.queue_declare("celery"))
+    channel = app.connection().channel()
+    sender.timer.call_repeatedly(1, lambda: channel.queue_declare("celery"))
 
 
 importlib.import_module("celery.signals").worker_ready.connect(watch)

@@ -8,20 +8,25 @@
 
 #include <assert.h>
 
+#include "engine/base/replica_set.h"
+
 enum {
-	/* A set of replicas is a 64-bit mask, wherever one is kept or sent to. */
-	LIMIT_REPLICAS = 64,
+	/* As many as a replica_set holds (engine/base/replica_set.h). */
+	LIMIT_REPLICAS = 128,
 	/* The largest f that any protocol here can use: 2f + 1 <= LIMIT_REPLICAS. */
-	LIMIT_FAULTS = 31,
+	LIMIT_FAULTS = 63,
 	/* A sender travels as 16 bits; 65535 itself means "nobody". Slots are 0..65534. */
 	LIMIT_CLIENTS = 65535,
-	/* Processes or lcores that carry client slots; as many as there may be replicas. */
+	/* Processes or lcores that carry client slots. A set of them is a 64-bit mask. */
 	LIMIT_CLIENT_NODES = 64,
+	/* Of `oskr start`: each is also a client node, and the stored state has slots for so many.
+	 */
+	LIMIT_MEMBERS = LIMIT_CLIENT_NODES,
 	/* Of Redis clients to one front end: as many ports as a client's address has. */
 	LIMIT_CONNECTIONS = 65000,
 	/* Every node has an entry in the switch and in each peer table. */
 	LIMIT_NODES = LIMIT_REPLICAS + LIMIT_CLIENT_NODES,
-	/* Nodes that number requests: behind the replicas in masks of 64 receivers. */
+	/* Nodes that number requests: behind the replicas in a set of receivers. */
 	LIMIT_SEQUENCERS = 8,
 	/* One instance for each lcore is all that sharding can use. */
 	LIMIT_INSTANCES = 64,
@@ -45,6 +50,8 @@ enum {
 	/* One largest operation inside a request inside a proposal, each with its proof, and
 	   what the proposal says beside: certificates of up to 43 of 64 replicas. */
 	LIMIT_MESSAGE_SIZE = LIMIT_VALUE_SIZE + 16 * 1024,
+	/* The same with up to 86 of 128. Batches are sized by the former, as journals have them. */
+	LIMIT_WIDE_MESSAGE_SIZE = LIMIT_MESSAGE_SIZE + 16 * 1024,
 	/* The header that every message starts with: one cache line. */
 	LIMIT_HEADER_SIZE = 64,
 	/* The largest proof: one 16-byte MAC for each replica. */
@@ -74,7 +81,7 @@ enum {
 };
 
 enum {
-	/* 64 replicas at the longest line need 16 KiB; the rest is room for comments. */
+	/* 128 replicas at the longest line need 32 KiB; the rest is room for comments. */
 	LIMIT_CLUSTER_FILE_SIZE = 64 * 1024,
 	/* Bytes of a line without its end: the longest directive takes under 80. */
 	LIMIT_CLUSTER_LINE_SIZE = 256,

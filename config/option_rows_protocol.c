@@ -321,7 +321,7 @@ const struct option_row option_rows_protocol[OPTION_COUNT] = {
 	{
 	    .name = "auth",
 	    .argument = "HOW",
-	    .shown = "by --profile",
+	    .shown = "by --profile; sign for mac above 64 replicas",
 	    .help = "how replicas authenticate to each other; none is for modes without liars, "
 		    "and usual there",
 	    CHOICE(auth),
@@ -332,7 +332,7 @@ const struct option_row option_rows_protocol[OPTION_COUNT] = {
 	{
 	    .name = "request-auth",
 	    .argument = "HOW",
-	    .shown = "by --profile",
+	    .shown = "by --profile; sign for mac above 64 replicas",
 	    .help = "how clients' requests are authenticated",
 	    CHOICE(request_auth),
 	    .programs = NODES,

@@ -267,7 +267,7 @@ enum {
 	SEQUENCED_INTERVAL_MIN = 256,	      /* slots, where each can have several */
 	SEQUENCED_SERVICE_INTERVAL = 64,      /* whose values may be large */
 	SEQUENCED_WINDOW = 64,
-	RECEIVERS_MAX = 64, /* replicas and sequencers, in a mask */
+	RECEIVERS_MAX = SET_BITS, /* replicas and sequencers, in a set */
 };
 
 /* Where a slot is one request, whatever its sequencer could do. */
@@ -428,6 +428,47 @@ resolve_replication(
 	return 0;
 }
 
+/*
+ * A MAC vector must leave room in its frame for a protocol's small messages, as that of 64 replicas
+ * does at the usual MTU. Larger clusters sign by default whatever the MTU is, because all nodes
+ * must come to the same choice.
+ */
+static int
+resolve_vectors(
+    struct options *options, const struct options_program *program, struct config_error *error)
+{
+	enum { USUAL_MTU = 1500 };
+	if (!cluster_is_wide(options->replicas))
+		return 0;
+	bool keyed = options->mode->sequencer_keyed; /* then a request has one MAC */
+	uint32_t mtu = USUAL_MTU + MAC_SIZE * (options->replicas - SET_HALF_BITS);
+	const struct {
+		enum auth *auth;
+		enum option_id option;
+		enum auth instead;
+		bool used;
+		uint32_t mtu;
+	} vectors[] = {
+	    {&options->auth, OPTION_AUTH, AUTH_SIGN, true, mtu},
+	    {&options->request_auth, OPTION_REQUEST_AUTH, AUTH_SIGN, !keyed, mtu},
+	    {&options->sequencer_auth, OPTION_SEQUENCER_AUTH, AUTH_BATCH, keyed,
+		mtu + MAC_SIZE * options->replicas},
+	};
+	for (size_t i = 0; i < sizeof(vectors) / sizeof(vectors[0]); i++) {
+		const char *name = option_row_at(vectors[i].option)->name;
+		if (!vectors[i].used || *vectors[i].auth != AUTH_MAC)
+			continue;
+		if (!options_given(options, vectors[i].option))
+			*vectors[i].auth = vectors[i].instead;
+		else if (options->mtu < vectors[i].mtu)
+			return fail(program, error,
+			    "--%s mac: a message with MACs for %u replicas does not fit a frame: "
+			    "leave it out to sign, or give --mtu %u or more",
+			    name, options->replicas, vectors[i].mtu);
+	}
+	return 0;
+}
+
 static int
 resolve_auth(
     struct options *options, const struct options_program *program, struct config_error *error)
@@ -481,7 +522,7 @@ resolve_auth(
 		    "--sequencer-auth does nothing in mode %s, which has no sequencer with a key: "
 		    "leave it out",
 		    options->mode->name);
-	return 0;
+	return resolve_vectors(options, program, error);
 }
 
 enum {

@@ -39,7 +39,7 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.argument = "N",
 	.shown = "the most that the hosts allow, unless fewer were chosen before",
 	.help = "faulty members to tolerate",
-	.max = LIMIT_FAULTS,
+	.max = (LIMIT_MEMBERS - 1) / 2,
 	.programs = INIT | MEMBER | PROTOCOL},
     [VERB_INSTANCES] = {.name = "instances",
 	.argument = "S",

@@ -207,7 +207,8 @@ process_keys_cluster(
     const struct process_keys *keys, const struct cluster_file *file, uint32_t life)
 {
 	uint32_t numbers[3] = {keys->replicas_count, file->f, file->instances};
-	uint64_t sum = mixed(LIMIT_NODES, numbers, sizeof(numbers));
+	enum { SALT = 128 }; /* messages and journals depend on it */
+	uint64_t sum = mixed(SALT, numbers, sizeof(numbers));
 	for (uint32_t i = 0; i < keys->replicas_count; i++)
 		sum = mixed(sum, keys->public_keys[i], CRYPTO_PUBLIC_SIZE);
 	/*

@@ -54,8 +54,9 @@ config_refuse(const struct crypto_config *config, char *error)
 {
 	uint32_t nodes =
 	    (uint32_t)config->replicas_count + config->clients_count + config->sequencers_count;
-	if (config->replicas_count == 0 || config->replicas_count > 64) {
-		snprintf(error, 256, "%u replicas: there must be 1 to 64", config->replicas_count);
+	if (config->replicas_count == 0 || config->replicas_count > SET_BITS) {
+		snprintf(error, 256, "%u replicas: there must be 1 to %d", config->replicas_count,
+		    SET_BITS);
 		return -EINVAL;
 	}
 	if (config->self >= nodes) {
@@ -569,8 +570,8 @@ send_node(const struct crypto *c, const struct send *send)
 		check(send->client < c->slots_count);
 		return (uint32_t)c->replicas_count + c->slot_clients[send->client];
 	}
-	uint32_t node = 63 - (uint32_t)__builtin_clzll(send->to);
-	check(node >= c->replicas_count || send->to == 1ull << node);
+	uint32_t node = set_last(send->to);
+	check(node >= c->replicas_count || send->to == replica_bit(node));
 	if (node >= c->replicas_count)
 		node += c->sequencers_first - c->replicas_count;
 	check(node < c->nodes_count);
@@ -696,7 +697,7 @@ seal_own_keep(struct crypto *c, const struct send *sends, uint32_t count)
 			continue;
 		const uint8_t *digest32 = c->digests[signed_count++];
 		const uint8_t *sig64 = send_proof(c, sends[i].header);
-		if (c->self < c->replicas_count && (sends[i].to >> c->self & 1))
+		if (c->self < c->replicas_count && set_has(sends[i].to, c->self))
 			kept_set(
 			    kept_at(c, digest32, sig64), PROVER_HOLDS, c->self, digest32, sig64);
 	}

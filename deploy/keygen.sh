@@ -11,7 +11,7 @@ Usage: deploy/keygen.sh [--add] [--sequencers S] PREFIX N [CLIENTS]
 Makes PREFIX-0.pem and PREFIX-0.pub to PREFIX-(N-1).pem and .pub, and with CLIENTS
 PREFIX-client-0.pem and .pub to PREFIX-client-(CLIENTS-1).pem and .pub.
   PREFIX   path and start of the file names, as deploy/quad; the folder must exist
-  N        how many, 1..64: one for each replica of the cluster file
+  N        how many, 1..128: one for each replica of the cluster file
   CLIENTS  one for each client node (oskr-client -i), 1..64; none when left out
 The .pem files are private (mode 0600): give each node its own alone, and all
 nodes every .pub. Nothing is overwritten: if one of the files exists, none is made.
@@ -58,8 +58,8 @@ fi
 prefix=$1
 count=$2
 clients=${3-0}
-if ! [[ $count =~ ^[1-9][0-9]?$ ]] || [ "$count" -gt 64 ]; then
-	fail "bad N '$count': give 1..64"
+if ! [[ $count =~ ^[1-9][0-9]{0,2}$ ]] || [ "$count" -gt 128 ]; then
+	fail "bad N '$count': give 1..128"
 fi
 if [ $# -eq 3 ] && { ! [[ $clients =~ ^[1-9][0-9]?$ ]] || [ "$clients" -gt 64 ]; }; then
 	fail "bad CLIENTS '$clients': give 1..64"

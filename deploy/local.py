@@ -466,9 +466,9 @@ def options_parser():
     add = parser.add_argument
     add("network", choices=sorted(local_net.NETWORKS))
     add("-m", dest="mode", required=True, help="the protocol, as pbft")
-    add("-n", type=number_of(1, 64),
+    add("-n", type=number_of(1, 128),
         help="replicas (4; unreplicated: 1; with trusted counters: 2f + 1)")
-    add("-f", type=number_of(0, 31),
+    add("-f", type=number_of(0, 63),
         help="faults to tolerate ((n - 1) / 3; with trusted counters: (n - 1) / 2)")
     add("--kill", type=event_of("kill"), action="append", default=[], metavar="R@T",
         help="kill replica R, T seconds after measuring began: 0@3s; all@3s: all at once")

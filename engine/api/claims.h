@@ -13,12 +13,12 @@
 enum {
 	/*
 	 * One proposal of 4096 requests, a digest and a proof for each, its own two, and
-	 * certificates: signatures of up to 64 replicas, three times.
+	 * certificates: signatures of all replicas, three times.
 	 */
-	CLAIMS_MAX = 2 * 4096 + 2 + 3 * 64,
+	CLAIMS_MAX = 2 * 4096 + 2 + 3 * SET_BITS,
 	/* Headers that signatures in a message's body are about, of a burst and of one message. */
-	CLAIMS_SCRATCH_MAX = 1024,
-	CLAIMS_SCRATCH_PER_MESSAGE = 2 * 64,
+	CLAIMS_SCRATCH_MAX = 896 + 2 * SET_BITS,
+	CLAIMS_SCRATCH_PER_MESSAGE = 2 * SET_BITS,
 };
 
 enum claim_kind {

@@ -45,7 +45,7 @@ struct client_slots {
 
 /* How an operation is asked for. */
 struct client_ask {
-	uint64_t to;	/* the replicas, as a mask */
+	replica_set to; /* the replicas, as a mask */
 	uint64_t flags; /* header.view, which means something to the protocol alone */
 	uint8_t type;	/* MESSAGE_REQUEST, or the protocol's own */
 	uint8_t proof;	/* enum proof_kind */

@@ -42,7 +42,7 @@ enum send_flags {
 
 /* One message on its way out. */
 struct send {
-	uint64_t to; /* bit i: replica i; the own bit loops back; 0: to `client` */
+	replica_set to; /* bit i: replica i; the own bit loops back; 0: to `client` */
 	union {
 		uint16_t client;   /* slot, when to == 0 */
 		uint16_t batch_at; /* with SEND_BATCH: the offset in the body */
@@ -142,7 +142,7 @@ struct outbox {
 
 /* The next envelope, to the replicas in mask `to` (not 0). */
 static inline struct send *
-outbox_send(struct outbox *out, uint64_t to)
+outbox_send(struct outbox *out, replica_set to)
 {
 	check(out->sends_count < out->sends_ready);
 	struct send *s = &out->sends[out->sends_count++];

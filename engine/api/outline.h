@@ -18,7 +18,7 @@
 #include "engine/api/batch.h"
 
 enum { OUTLINE_SIZE_MAX = 32 << 10 };	/* 250 requests to four replicas */
-enum { OUTLINE_PREFIX_MAX = 16 << 10 }; /* the certificates of a block, with 64 replicas */
+enum { OUTLINE_PREFIX_MAX = 20 << 10 }; /* the certificates of a block, with 128 replicas */
 enum {
 	OUTLINE_STRIPES = 16,
 	OUTLINE_STRIPED_SIZE_MIN = 4 << 10,   /* less is not worth the second level */

@@ -9,6 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "engine/base/replica_set.h"
+
 /* So many that two such sets share a correct replica: 2f + 1 when n = 3f + 1. */
 static inline uint32_t
 quorum_size(uint32_t replicas_count, uint32_t faults)
@@ -39,15 +41,15 @@ quorum_weak(uint32_t faults)
 
 /* Votes are sets of replicas, never a counter: the same one twice is one. */
 static inline uint32_t
-quorum_count(uint64_t set)
+quorum_count(replica_set set)
 {
-	return (uint32_t)__builtin_popcountll(set);
+	return set_count(set);
 }
 
-static inline uint64_t
+static inline replica_set
 quorum_everybody(uint32_t replicas_count)
 {
-	return UINT64_MAX >> (64 - replicas_count);
+	return set_below(replicas_count);
 }
 
 /* The sizes above by name, for a protocol's description. */

@@ -161,7 +161,7 @@ durable_take(struct archive *a, const struct archive_config *config, const struc
 	    .io = *io,
 	    .waiting_max = config->waiting_max,
 	    .message_size_max = config->message_size_max,
-	    .own_mask = 1ull << config->owner.replica,
+	    .own_mask = replica_bit(config->owner.replica),
 	};
 	if (durable_open(&a->durable, &durable) == 0)
 		return true;

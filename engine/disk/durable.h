@@ -29,7 +29,7 @@ struct durable_config {
 	struct shard_io io;	   /* where messages go */
 	uint32_t waiting_max;	   /* envelopes that may wait */
 	uint32_t message_size_max; /* bytes of a message to be kept */
-	uint64_t own_mask; /* as in struct shard_config: what goes nowhere else does not wait */
+	replica_set own_mask; /* as in struct shard_config: what goes nowhere else does not wait */
 };
 
 /* Written by the owner's core alone. */
@@ -46,7 +46,7 @@ struct durable {
 	struct shard_io io;
 	struct durable_counters counters;
 	uint32_t message_size_max;
-	uint64_t own_mask;
+	replica_set own_mask;
 	uint32_t capacity; /* envelopes that the shard has, and that wait, together */
 	uint32_t lent;	   /* the shard has them */
 	uint32_t first;	   /* of the ring */

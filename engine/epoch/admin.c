@@ -120,7 +120,7 @@ change_begin(struct admin *a)
 		    quorum_count(a->expected), next->members_count, next->mode,
 		    configuration_quorum(next));
 	else if (next->sequencers_count > 0 &&
-		 (a->expected & quorum_everybody(next->sequencers_count)) == 0)
+		 (a->expected & set_lower(quorum_everybody(next->sequencers_count))) == 0)
 		REFUSE(a,
 		    "no sequencer would be up: first start or replace one of the first %u members",
 		    next->sequencers_count);
@@ -136,7 +136,7 @@ static void
 leader_choose(struct admin *a)
 {
 	struct configuration_member *members = a->next.members;
-	uint32_t places = a->next.sequencers_count > 0 ? a->next.sequencers_count : LIMIT_REPLICAS;
+	uint32_t places = a->next.sequencers_count > 0 ? a->next.sequencers_count : LIMIT_MEMBERS;
 	for (uint32_t i = 0; i < a->next.members_count && i < places; i++) {
 		uint32_t before = index_before(a, i);
 		if (before != CONFIGURATION_NOBODY && (admin_serving(a) >> before & 1) == 0)
@@ -185,7 +185,7 @@ proposal_sign(struct admin *a)
 	statement_vote_sign(&a->propose, a->notary, &a->key);
 	/* Verdicts on an earlier proposal of the same configuration are out of date. */
 	a->nonce = a->nonce + 1 != 0 ? a->nonce + 1 : 1;
-	for (uint32_t i = 0; i < LIMIT_REPLICAS; i++)
+	for (uint32_t i = 0; i < LIMIT_MEMBERS; i++)
 		a->members[i].verdict = a->newcomers[i].verdict = STATEMENT_IDLE;
 	phase_enter(a, ADMIN_PREPARING);
 }
@@ -206,7 +206,7 @@ survey_step(struct admin *a)
 {
 	const struct configuration *head = head_of(a);
 	bool overdue = a->now_ns - a->since_ns >= SURVEY_GRACES * a->grace_ns;
-	if (has_settled(a, quorum_everybody(head->members_count)))
+	if (has_settled(a, set_lower(quorum_everybody(head->members_count))))
 		phase_enter(a, ADMIN_SURVEYED);
 	else if (overdue && a->earlier_heard && !a->head_heard)
 		REFUSE(a,
@@ -267,7 +267,7 @@ bool
 admin_is_silent(const struct admin *a, uint32_t index)
 {
 	uint32_t before = index_before(a, index);
-	uint32_t place = before != CONFIGURATION_NOBODY ? before : LIMIT_REPLICAS + index;
+	uint32_t place = before != CONFIGURATION_NOBODY ? before : LIMIT_MEMBERS + index;
 	return a->now_ns - a->heard_ns[place] >= a->grace_ns;
 }
 
@@ -456,7 +456,7 @@ report_hear(struct admin *a, const struct statement_report *r)
 		return;
 	a->head_heard = true;
 	*(before != CONFIGURATION_NOBODY ? &a->members[before] : &a->newcomers[index]) = *r;
-	a->heard_ns[before != CONFIGURATION_NOBODY ? before : LIMIT_REPLICAS + index] = a->now_ns;
+	a->heard_ns[before != CONFIGURATION_NOBODY ? before : LIMIT_MEMBERS + index] = a->now_ns;
 }
 
 void

@@ -41,9 +41,9 @@ struct admin {
 	struct statement_vote propose, stop;
 	/* The last reports in the head's epoch, by index in the head and in `next`. Kind 0: none.
 	 */
-	struct statement_report members[LIMIT_REPLICAS];
-	struct statement_report newcomers[LIMIT_REPLICAS];
-	uint64_t heard_ns[2 * LIMIT_REPLICAS]; /* when those came, in the same order */
+	struct statement_report members[LIMIT_MEMBERS];
+	struct statement_report newcomers[LIMIT_MEMBERS];
+	uint64_t heard_ns[2 * LIMIT_MEMBERS]; /* when those came, in the same order */
 	uint64_t now_ns;
 	bool head_heard;    /* a member has shown that it knows the head */
 	bool earlier_heard; /* one has reported from an earlier epoch */

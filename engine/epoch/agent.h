@@ -18,7 +18,7 @@ enum {
 	AGENT_KEYS_MAX = 16,
 	AGENT_PROPOSALS_SIZE = 256 * 1024, /* for all configurations proposed in one epoch */
 	AGENT_FILE_SIZE_MAX = CHAIN_SIZE_MAX + AGENT_PROPOSALS_SIZE + 64 * 1024,
-	AGENT_PEERS_MAX = 2 * LIMIT_REPLICAS,
+	AGENT_PEERS_MAX = 2 * LIMIT_MEMBERS,
 };
 
 /* The replica as it is now. */
@@ -96,8 +96,8 @@ struct agent {
 	enum statement_verdict verdict;
 	char text[STATEMENT_TEXT_SIZE];
 	struct statement_vote stop, started;
-	struct statement_vote ends[LIMIT_REPLICAS]; /* by index in the head */
-	uint64_t starters;			    /* a mask of such indexes */
+	struct statement_vote ends[LIMIT_MEMBERS]; /* by index in the head */
+	uint64_t starters;			   /* a mask of such indexes */
 	bool prepare_due, submit_due, open_told, exit_told;
 	uint64_t submit_ns, final_ns; /* not again before then */
 	uint64_t round_ns, news_ns;   /* the last round of requests, and the last news */

@@ -45,7 +45,7 @@ agent_end_take(struct agent *a, const struct statement_vote *end)
 {
 	const struct configuration *head = agent_head(a);
 	uint32_t needed = RULE(EPOCH_NEEDS_WITNESSES) ? configuration_witnesses(head) : 1;
-	struct statement_vote agreeing[LIMIT_REPLICAS];
+	struct statement_vote agreeing[LIMIT_MEMBERS];
 	struct configuration next;
 	uint32_t count = 0;
 	a->ends[configuration_index(head, end->member)] = *end;

@@ -16,7 +16,7 @@ struct signature {
 };
 
 static_assert(STATEMENT_HEADER_SIZE + sizeof(struct certificate) +
-		      LIMIT_REPLICAS * sizeof(struct signature) + CONFIGURATION_SIZE_MAX <=
+		      LIMIT_MEMBERS * sizeof(struct signature) + CONFIGURATION_SIZE_MAX <=
 		  CHAIN_LINK_SIZE_MAX,
     "the largest link fits");
 
@@ -26,7 +26,7 @@ certificate_read(const struct statement *link, struct certificate *certificate)
 	if (link->kind != STATEMENT_LINK || link->size < sizeof(*certificate))
 		return false;
 	memcpy(certificate, link->body, sizeof(*certificate));
-	return certificate->count <= LIMIT_REPLICAS &&
+	return certificate->count <= LIMIT_MEMBERS &&
 	       certificate->count * sizeof(struct signature) <= link->size - sizeof(*certificate);
 }
 
@@ -225,7 +225,7 @@ chain_link_put(struct statement_writer *w, const struct configuration *next,
 	struct certificate certificate = {.epoch = next->epoch, .count = count};
 	uint8_t body[CHAIN_LINK_SIZE_MAX];
 	size_t size = sizeof(certificate);
-	check(count <= LIMIT_REPLICAS);
+	check(count <= LIMIT_MEMBERS);
 	for (uint32_t i = 0; i < count; i++) {
 		struct signature s = {.member = ends[i].member};
 		memcpy(s.bytes, ends[i].signature, sizeof(s.bytes));

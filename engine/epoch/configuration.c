@@ -10,7 +10,7 @@ static const uint8_t MAGIC[8] = {'o', 's', 'k', 'r', 'c', 'o', 'n', 'f'};
 static const uint8_t VACANT[CRYPTO_PUBLIC_SIZE];
 
 static_assert(256 + CONFIGURATION_OPTIONS_SIZE + LIMIT_CLIENT_NODES * CRYPTO_PUBLIC_SIZE +
-		      LIMIT_REPLICAS * (sizeof(struct configuration_member) + 2) <=
+		      LIMIT_MEMBERS * (sizeof(struct configuration_member) + 2) <=
 		  CONFIGURATION_SIZE_MAX,
     "the largest configuration fits");
 
@@ -86,7 +86,7 @@ configuration_code(struct codec *k, struct configuration *c)
 	FIELD_CODE(k, c->id_next);
 	FIELD_CODE(k, c->members_count);
 	FIELD_CODE(k, c->seats_count);
-	k->failed |= c->members_count > LIMIT_REPLICAS || c->seats_count > LIMIT_CLIENT_NODES;
+	k->failed |= c->members_count > LIMIT_MEMBERS || c->seats_count > LIMIT_CLIENT_NODES;
 	text_code(k, c->mode, sizeof(c->mode));
 	text_code(k, c->options, sizeof(c->options));
 	for (uint32_t i = 0; !k->failed && i < c->members_count; i++)

@@ -51,7 +51,7 @@ struct configuration {
 	uint32_t id_next; /* above every id that a member ever had */
 	uint32_t members_count;
 	uint32_t seats_count;				       /* never shrinks */
-	struct configuration_member members[LIMIT_REPLICAS];   /* by replica index */
+	struct configuration_member members[LIMIT_MEMBERS];    /* by replica index */
 	uint8_t seats[LIMIT_CLIENT_NODES][CRYPTO_PUBLIC_SIZE]; /* all zero: vacant */
 	char options[CONFIGURATION_OPTIONS_SIZE]; /* shared ones but the mode: "NAME[ VALUE]\n" */
 	uint8_t hash[DIGEST_SIZE];		  /* of the encoding without the signature */

@@ -7,7 +7,7 @@
 #include "engine/epoch/configuration.h"
 #include "engine/epoch/rule.h"
 
-enum { KEYS_MAX = 1 + 2 * LIMIT_REPLICAS + LIMIT_CLIENT_NODES };
+enum { KEYS_MAX = 1 + 2 * LIMIT_MEMBERS + LIMIT_CLIENT_NODES };
 
 static const char *
 mode_fault(const struct configuration *c)
@@ -17,7 +17,7 @@ mode_fault(const struct configuration *c)
 		return "this build does not have the mode";
 	if ((p->flags & PROTOCOL_DURABLE) == 0)
 		return "the mode keeps no data on disk";
-	if (c->f > LIMIT_FAULTS || c->members_count > LIMIT_REPLICAS ||
+	if (c->f > LIMIT_FAULTS || c->members_count > LIMIT_MEMBERS ||
 	    c->members_count < p->replicas_per_fault * c->f + p->replicas_base)
 		return "the mode needs more members for so many faults";
 	if ((p->flags & PROTOCOL_SINGLE) != 0 && (c->members_count != 1 || c->f != 0))

@@ -70,7 +70,7 @@ replies_take(struct follower *f)
 	struct peer_statement *s = &f->statement;
 	bool moved = false;
 	peer_service_step(f->service, 0);
-	for (uint32_t i = 0; i < LIMIT_REPLICAS && peer_service_receive(f->service, s); i++) {
+	for (uint32_t i = 0; i < LIMIT_MEMBERS && peer_service_receive(f->service, s); i++) {
 		atomic_store(&f->heard, true);
 		moved |= chain_head_follow(&f->head, &f->notary, s->bytes, s->size);
 	}

@@ -19,12 +19,12 @@ struct join {
 	struct join_config config;
 	struct enrol_guest *guest;
 	enum join_state state;
-	uint64_t served; /* by these replicas, at some time */
+	replica_set served; /* by these replicas, at some time */
 	uint64_t due_ns;
 	uint64_t first_ns; /* since when it has been served */
 	uint64_t told_ns;  /* of the last join_tell() that was due */
 	uint64_t awake_ns; /* of the first one after an idle time */
-	uint64_t heard;	   /* replicas that are not silent */
+	replica_set heard; /* replicas that are not silent */
 	uint32_t unanswered[LIMIT_REPLICAS];
 	uint32_t liars; /* replicas that may lie; this and the quorum are known once it has begun */
 	uint32_t quorum;
@@ -70,13 +70,13 @@ join_tell(struct join *j, uint64_t now_ns, const struct shard_io *io)
 	j->first_ns = j->first_ns != 0 && j->state == JOIN_READY ? j->first_ns : now_ns;
 	if (now_ns - j->first_ns >= ENROL_KEPT_NS)
 		enrol_guest_claim(j->guest, ENROL_KEEPS);
-	for (uint64_t due = enrol_guest_due(j->guest, now_ns); due != 0; due &= due - 1) {
+	for (replica_set due = enrol_guest_due(j->guest, now_ns); due != 0; due &= due - 1) {
 		struct send send;
 		if (io->refill(io->self, &send, 1) != 1)
 			break;
-		enrol_guest_write(j->guest, (uint16_t)__builtin_ctzll(due), &send);
+		enrol_guest_write(j->guest, set_first(due), &send);
 		io->transmit(io->self, &send, 1);
-		if (++j->unanswered[__builtin_ctzll(due)] > UNANSWERED_MAX)
+		if (++j->unanswered[set_first(due)] > UNANSWERED_MAX)
 			j->heard &= ~(due & -due);
 	}
 	/* Whoever is due next is due no earlier than this. */
@@ -89,7 +89,7 @@ join_deadline(const struct join *j)
 	return j->due_ns;
 }
 
-static uint64_t
+static replica_set
 serving(const struct join *j)
 {
 	return enrol_guest_answered(j->guest) & ~enrol_guest_refused(j->guest);
@@ -99,12 +99,12 @@ serving(const struct join *j)
 static bool
 terms_find(const struct join *j, struct enrol_terms *terms)
 {
-	for (uint64_t left = serving(j); left != 0; left &= left - 1) {
+	for (replica_set left = serving(j); left != 0; left &= left - 1) {
 		uint32_t alike = 0;
-		(void)enrol_guest_status(j->guest, (uint16_t)__builtin_ctzll(left), terms);
-		for (uint64_t others = serving(j); others != 0; others &= others - 1) {
+		(void)enrol_guest_status(j->guest, set_first(left), terms);
+		for (replica_set others = serving(j); others != 0; others &= others - 1) {
 			struct enrol_terms theirs;
-			uint16_t other = (uint16_t)__builtin_ctzll(others);
+			uint16_t other = set_first(others);
 			(void)enrol_guest_status(j->guest, other, &theirs);
 			alike += terms_alike(terms, &theirs);
 		}
@@ -119,10 +119,10 @@ state_now(const struct join *j)
 {
 	struct enrol_terms terms;
 	uint32_t faults = j->config.side.faults;
-	uint64_t refused = enrol_guest_refused(j->guest) & enrol_guest_answered(j->guest);
-	if ((uint32_t)__builtin_popcountll(refused) > faults)
+	replica_set refused = enrol_guest_refused(j->guest) & enrol_guest_answered(j->guest);
+	if (set_count(refused) > faults)
 		return JOIN_REFUSED;
-	if ((uint32_t)__builtin_popcountll(serving(j)) + faults < j->config.side.replicas_count ||
+	if (set_count(serving(j)) + faults < j->config.side.replicas_count ||
 	    !terms_find(j, &terms))
 		return JOIN_WAITS;
 	return terms_fit(&terms, &j->config.side) ? JOIN_READY : JOIN_REFUSED;
@@ -135,7 +135,7 @@ join_take(struct join *j, const uint8_t *data, uint32_t size)
 	struct enrol_terms terms;
 	if (!enrol_guest_take(j->guest, data, size))
 		return;
-	uint64_t bit = 1ull << h->sender;
+	replica_set bit = replica_bit(h->sender);
 	enum enrol_status status = enrol_guest_status(j->guest, h->sender, &terms);
 	j->heard |= bit;
 	j->unanswered[h->sender] = 0;
@@ -159,9 +159,8 @@ bool
 join_is_taken(const struct join *j)
 {
 	struct enrol_terms terms;
-	for (uint64_t left = enrol_guest_refused(j->guest); left != 0; left &= left - 1) {
-		if (enrol_guest_status(j->guest, (uint16_t)__builtin_ctzll(left), &terms) ==
-		    ENROL_TAKEN)
+	for (replica_set left = enrol_guest_refused(j->guest); left != 0; left &= left - 1) {
+		if (enrol_guest_status(j->guest, set_first(left), &terms) == ENROL_TAKEN)
 			return true;
 	}
 	return false;
@@ -216,12 +215,12 @@ refusal(enum enrol_status status)
 }
 
 static void
-missing_write(const struct join *j, uint64_t answered, char text[JOIN_TEXT_SIZE])
+missing_write(const struct join *j, replica_set answered, char text[JOIN_TEXT_SIZE])
 {
 	char missing[96] = "";
 	size_t size = 0;
 	for (uint32_t i = 0; i < j->config.side.replicas_count && size < sizeof(missing); i++) {
-		if ((answered >> i & 1) == 0)
+		if (!set_has(answered, i))
 			size += (size_t)snprintf(missing + size, sizeof(missing) - size, "%s%u",
 			    size > 0 ? ", " : "", i);
 	}
@@ -235,18 +234,17 @@ void
 join_explain(const struct join *j, char text[JOIN_TEXT_SIZE])
 {
 	struct enrol_terms terms;
-	uint64_t answered = enrol_guest_answered(j->guest);
-	uint64_t refused = enrol_guest_refused(j->guest) & answered;
+	replica_set answered = enrol_guest_answered(j->guest);
+	replica_set refused = enrol_guest_refused(j->guest) & answered;
 	if (refused != 0) {
-		uint16_t replica = (uint16_t)__builtin_ctzll(refused);
+		uint16_t replica = set_first(refused);
 		enum enrol_status status = enrol_guest_status(j->guest, replica, &terms);
 		snprintf(text, JOIN_TEXT_SIZE, "replica %u %s", replica, refusal(status));
 	} else if (terms_find(j, &terms) && !terms_fit(&terms, &j->config.side)) {
 		snprintf(text, JOIN_TEXT_SIZE,
 		    "the replicas run a protocol that this cluster file does not fit: a mode "
 		    "without replication has one replica and 'f 0'");
-	} else if ((uint32_t)__builtin_popcountll(answered) + j->config.side.faults <
-		   j->config.side.replicas_count) {
+	} else if (set_count(answered) + j->config.side.faults < j->config.side.replicas_count) {
 		missing_write(j, answered, text);
 	} else {
 		snprintf(text, JOIN_TEXT_SIZE,

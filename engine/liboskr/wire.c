@@ -322,9 +322,9 @@ transmit(void *self, struct send *sends, uint32_t count)
 	struct wire *w = self;
 	for (uint32_t i = 0; i < count; i++) {
 		/* A large message went to the segmenter; its envelope is empty. */
-		uint64_t to = sends[i].large == 0 ? sends[i].to : 0;
+		replica_set to = sends[i].large == 0 ? sends[i].to : 0;
 		for (; to != 0; to &= to - 1)
-			send_add(w, &sends[i], (uint32_t)__builtin_ctzll(to));
+			send_add(w, &sends[i], set_first(to));
 	}
 	sends_flush(w);
 	for (uint32_t i = 0; i < count; i++)

@@ -722,7 +722,7 @@ nack_write(const struct assembler *a, const struct assembly *one, struct outbox 
 		letter.instance = (uint16_t)(one->instance % a->config.instances_count);
 	}
 	struct send *envelope = one->from_client ? outbox_send_client(out, one->sender)
-						 : outbox_send(out, 1ull << one->sender);
+						 : outbox_send(out, replica_bit(one->sender));
 	uint8_t *body = outbox_write(out, envelope, &own, &letter);
 	segment_fields_write(envelope->header, &fields);
 	memcpy(body, gaps->ranges, letter.body_size);

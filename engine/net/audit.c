@@ -98,12 +98,12 @@ unsettled(const struct audit *a, uint64_t position)
 
 /* Rule 3: the first unsettled position that is disputed by a peer on another side; or 0. */
 static uint64_t
-contested_since(const struct audit *a, uint64_t present)
+contested_since(const struct audit *a, replica_set present)
 {
 	uint64_t since = unsettled(a, a->record.disputed);
 	bool contested = false;
-	for (uint64_t left = present; left != 0 && a->liars == 0; left &= left - 1) {
-		const struct audit_peer *p = &a->peers[__builtin_ctzll(left)];
+	for (replica_set left = present; left != 0 && a->liars == 0; left &= left - 1) {
+		const struct audit_peer *p = &a->peers[set_first(left)];
 		uint64_t first = earlier(unsettled(a, p->differs), unsettled(a, p->word.disputed));
 		contested |= first != 0 && (p->differs != 0 || p->agreed < first);
 		since = earlier(since, first);
@@ -145,11 +145,11 @@ struct tally {
 };
 
 static struct tally
-tally_of(const struct audit *a, uint64_t present, uint64_t since)
+tally_of(const struct audit *a, replica_set present, uint64_t since)
 {
 	struct tally t = {0};
-	for (uint64_t left = present; left != 0; left &= left - 1) {
-		const struct audit_peer *p = &a->peers[__builtin_ctzll(left)];
+	for (replica_set left = present; left != 0; left &= left - 1) {
+		const struct audit_peer *p = &a->peers[set_first(left)];
 		bool agrees = p->differs == 0 && p->agreed >= a->record.disputed;
 		t.backing += p->abstains || agrees;
 		t.opposing += p->word.disputed != 0 && !agrees;
@@ -165,12 +165,12 @@ tally_of(const struct audit *a, uint64_t present, uint64_t since)
 }
 
 enum audit_verdict
-audit_judge(struct audit *a, uint64_t present)
+audit_judge(struct audit *a, replica_set present)
 {
 	struct audit_record *record = &a->record;
 	check((present & ~quorum_everybody(a->replicas_count)) == 0);
-	for (uint64_t left = present; left != 0; left &= left - 1)
-		peer_compare(a, &a->peers[__builtin_ctzll(left)]);
+	for (replica_set left = present; left != 0; left &= left - 1)
+		peer_compare(a, &a->peers[set_first(left)]);
 	uint64_t since = contested_since(a, present);
 	a->word.fetched = record->fetched;
 	a->word.confirmed = confirmed_of(a, since);

@@ -23,6 +23,7 @@
 #include <stdint.h>
 
 #include "config/limits.h"
+#include "engine/base/replica_set.h"
 
 enum { AUDIT_SAMPLES = 1024 }; /* a peer that lags by more checkpoints compares by itself */
 
@@ -86,7 +87,7 @@ void audit_idle(struct audit *a, struct audit_sample sample);
 void audit_take(struct audit *a, uint32_t peer, const struct audit_word *word, bool restarted);
 
 /* Compares with the mask of peers that take part now, and brings a->word up to date. */
-enum audit_verdict audit_judge(struct audit *a, uint64_t present);
+enum audit_verdict audit_judge(struct audit *a, replica_set present);
 
 /* False: a transfer would overwrite one side of a dispute. */
 static inline bool

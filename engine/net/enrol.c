@@ -30,10 +30,10 @@ struct guest_replica {
 
 struct enrol_guest {
 	struct desk desk;
-	uint64_t answered; /* masks */
-	uint64_t refused;
-	uint64_t full;
-	uint64_t cut;
+	replica_set answered; /* masks */
+	replica_set refused;
+	replica_set full;
+	replica_set cut;
 	uint32_t claim;
 	uint64_t timestamp; /* the slots go on from there; 0: it is not known yet */
 	struct guest_replica replicas[LIMIT_REPLICAS];
@@ -304,16 +304,16 @@ enrol_guest_close(struct enrol_guest *guest)
 	free(guest);
 }
 
-uint64_t
+replica_set
 enrol_guest_due(struct enrol_guest *guest, uint64_t now_ns)
 {
-	uint64_t due = 0;
+	replica_set due = 0;
 	for (uint32_t i = 0; i < guest->desk.config.replicas_count; i++) {
 		struct guest_replica *replica = &guest->replicas[i];
 		if (now_ns < replica->next_ns)
 			continue;
-		bool answered = (guest->answered >> i & 1) != 0;
-		due |= 1ull << i;
+		bool answered = set_has(guest->answered, i);
+		due |= replica_bit(i);
 		replica->next_ns = now_ns + (answered ? ENROL_ALIVE_NS : ENROL_AGAIN_NS);
 	}
 	return due;
@@ -329,7 +329,7 @@ void
 enrol_guest_hurry(struct enrol_guest *guest)
 {
 	for (uint32_t i = 0; i < guest->desk.config.replicas_count; i++) {
-		if ((guest->answered >> i & 1) == 0)
+		if (!set_has(guest->answered, i))
 			guest->replicas[i].next_ns = 0;
 	}
 }
@@ -354,7 +354,7 @@ hello_write(struct enrol_guest *guest, uint16_t replica, bool full, struct send 
 	    .timestamp = guest->timestamp,
 	};
 	const struct content content = {&body, sizeof(body), full};
-	send->to = 1ull << replica;
+	send->to = replica_bit(replica);
 	send->client = 0;
 	desk_write(&guest->desk, send, &form, &content);
 }
@@ -371,13 +371,13 @@ enrol_guest_write_full(struct enrol_guest *guest, uint16_t replica, struct send 
 	hello_write(guest, replica, true, send);
 }
 
-uint64_t
+replica_set
 enrol_guest_full_due(struct enrol_guest *guest, uint64_t now_ns)
 {
-	uint64_t due = 0;
-	uint64_t open = guest->desk.config.path_known ? 0 : guest->answered & ~guest->full;
+	replica_set due = 0;
+	replica_set open = guest->desk.config.path_known ? 0 : guest->answered & ~guest->full;
 	for (; open != 0; open &= open - 1) {
-		uint32_t i = (uint32_t)__builtin_ctzll(open);
+		uint32_t i = set_first(open);
 		struct guest_replica *replica = &guest->replicas[i];
 		/* Who has just answered does not answer again at once. */
 		if (replica->full_ns == 0)
@@ -386,11 +386,11 @@ enrol_guest_full_due(struct enrol_guest *guest, uint64_t now_ns)
 			continue;
 		bool given_up = replica->fulls == ENROL_FULL_TRIES;
 		if (given_up)
-			__atomic_store_n(&guest->cut, guest->cut | 1ull << i, __ATOMIC_RELEASE);
+			set_store(&guest->cut, guest->cut | replica_bit(i));
 		replica->fulls += !given_up;
 		uint64_t again_ns = ENROL_AGAIN_NS + guest->desk.config.round_trip_ns / 2;
 		replica->full_ns = now_ns + (given_up ? 4 * ENROL_ALIVE_NS : again_ns);
-		due |= 1ull << i;
+		due |= replica_bit(i);
 	}
 	return due;
 }
@@ -399,15 +399,15 @@ void
 enrol_guest_raise(struct enrol_guest *guest, uint16_t replica)
 {
 	struct guest_replica *r = &guest->replicas[replica];
-	check(guest->answered >> replica & 1);
+	check(set_has(guest->answered, replica));
 	if (r->body.status == ENROL_STALE && r->body.started >= r->started &&
 	    r->body.started < UINT64_MAX) {
 		r->started = r->body.started + 1;
 		r->next_ns = 0;
 		/* What it said was to the life before. */
-		uint64_t others = ~(1ull << replica);
-		__atomic_store_n(&guest->answered, guest->answered & others, __ATOMIC_RELEASE);
-		__atomic_store_n(&guest->refused, guest->refused & others, __ATOMIC_RELEASE);
+		replica_set others = ~replica_bit(replica);
+		set_store(&guest->answered, guest->answered & others);
+		set_store(&guest->refused, guest->refused & others);
 	}
 }
 
@@ -435,8 +435,8 @@ enrol_guest_timestamp(const struct enrol_guest *guest, uint32_t faults)
 {
 	uint64_t said[LIMIT_REPLICAS];
 	uint32_t count = 0;
-	for (uint64_t left = guest->answered; left != 0; left &= left - 1)
-		said[count++] = guest->replicas[__builtin_ctzll(left)].body.timestamp;
+	for (replica_set left = guest->answered; left != 0; left &= left - 1)
+		said[count++] = guest->replicas[set_first(left)].body.timestamp;
 	return vouched(said, count, faults);
 }
 
@@ -445,8 +445,8 @@ enrol_guest_reply_size(const struct enrol_guest *guest, uint32_t faults)
 {
 	uint64_t said[LIMIT_REPLICAS];
 	uint32_t count = 0;
-	for (uint64_t left = guest->answered; left != 0; left &= left - 1)
-		said[count++] = guest->replicas[__builtin_ctzll(left)].body.terms.reply_size_max;
+	for (replica_set left = guest->answered; left != 0; left &= left - 1)
+		said[count++] = guest->replicas[set_first(left)].body.terms.reply_size_max;
 	return (uint32_t)vouched(said, count, faults);
 }
 
@@ -476,50 +476,50 @@ enrol_guest_take(struct enrol_guest *guest, const uint8_t *data, uint32_t size)
 		return false;
 	}
 	struct guest_replica *replica = &guest->replicas[m.header->sender];
-	uint64_t bit = 1ull << m.header->sender;
+	replica_set bit = replica_bit(m.header->sender);
 	desk->counters.taken++;
 	memcpy(&replica->body, m.body, sizeof(replica->body));
 	bool refused = replica->body.status != ENROL_WELCOME;
-	uint64_t refusing = refused ? guest->refused | bit : guest->refused & ~bit;
+	replica_set refusing = refused ? guest->refused | bit : guest->refused & ~bit;
 	/* Who reads that it has answered reads what it said, too. */
-	__atomic_store_n(&guest->refused, refusing, __ATOMIC_RELEASE);
+	set_store(&guest->refused, refusing);
 	if (m.body_size > sizeof(replica->body)) {
-		__atomic_store_n(&guest->full, guest->full | bit, __ATOMIC_RELEASE);
-		__atomic_store_n(&guest->cut, guest->cut & ~bit, __ATOMIC_RELEASE);
+		set_store(&guest->full, guest->full | bit);
+		set_store(&guest->cut, guest->cut & ~bit);
 	}
-	__atomic_store_n(&guest->answered, guest->answered | bit, __ATOMIC_RELEASE);
+	set_store(&guest->answered, guest->answered | bit);
 	return true;
 }
 
-uint64_t
+replica_set
 enrol_guest_answered(const struct enrol_guest *guest)
 {
-	return __atomic_load_n(&guest->answered, __ATOMIC_ACQUIRE);
+	return set_load(&guest->answered);
 }
 
-uint64_t
+replica_set
 enrol_guest_refused(const struct enrol_guest *guest)
 {
-	return __atomic_load_n(&guest->refused, __ATOMIC_ACQUIRE);
+	return set_load(&guest->refused);
 }
 
-uint64_t
+replica_set
 enrol_guest_full(const struct enrol_guest *guest)
 {
-	return __atomic_load_n(&guest->full, __ATOMIC_ACQUIRE);
+	return set_load(&guest->full);
 }
 
-uint64_t
+replica_set
 enrol_guest_cut(const struct enrol_guest *guest)
 {
-	return __atomic_load_n(&guest->cut, __ATOMIC_ACQUIRE);
+	return set_load(&guest->cut);
 }
 
 enum enrol_status
 enrol_guest_status(const struct enrol_guest *guest, uint16_t replica, struct enrol_terms *terms)
 {
 	check(replica < guest->desk.config.replicas_count);
-	check(enrol_guest_answered(guest) >> replica & 1);
+	check(set_has(enrol_guest_answered(guest), replica));
 	const struct enrol_body *body = &guest->replicas[replica].body;
 	*terms = body->terms;
 	/* A replica may say anything. */
@@ -616,7 +616,9 @@ enrol_peers_word_set(struct enrol_peers *peers, uint16_t replica, const struct r
 		     memcmp(&last->audit, &word->audit, sizeof(word->audit)) != 0;
 	if (moved && peers->soon_ns[replica] < peers->next_ns[replica])
 		peers->next_ns[replica] = peers->soon_ns[replica];
-	if (memcmp(&peers->words[replica], word, offsetof(struct roster_word, written)) != 0 ||
+	size_t first = offsetof(struct roster_word, nonce);
+	if (memcmp((const uint8_t *)last + first, (const uint8_t *)word + first,
+		offsetof(struct roster_word, written) - first) != 0 ||
 	    last->resumed.position != word->resumed.position ||
 	    last->audit.disputed != word->audit.disputed)
 		peers->next_ns[replica] = 0;
@@ -630,10 +632,10 @@ full_open(const struct enrol_peer *p)
 	return p->heard_ns != 0 && (p->about.flags & ENROL_ABOUT_FULL) == 0;
 }
 
-uint64_t
+replica_set
 enrol_peers_due(struct enrol_peers *peers, uint64_t now_ns)
 {
-	uint64_t due = 0;
+	replica_set due = 0;
 	for (uint32_t i = 0; i < peers->desk.config.replicas_count; i++) {
 		const struct enrol_peer *p = &peers->list[i];
 		const struct roster_word *word = &peers->words[i];
@@ -641,7 +643,7 @@ enrol_peers_due(struct enrol_peers *peers, uint64_t now_ns)
 		bool soon = asks || (full_open(p) && p->fulls < ENROL_FULL_TRIES);
 		if (i == peers->desk.config.self || now_ns < peers->next_ns[i])
 			continue;
-		due |= 1ull << i;
+		due |= replica_bit(i);
 		peers->soon_ns[i] = now_ns + ABOUT_SOON_NS;
 		peers->next_ns[i] = now_ns + (soon ? ABOUT_SOON_NS : ENROL_ABOUT_NS);
 	}
@@ -688,7 +690,7 @@ about_write(
 	if (full && full_open(p) && p->fulls < ENROL_FULL_TRIES)
 		p->fulls++;
 	const struct content content = {&about, sizeof(about), full};
-	send->to = 1ull << replica;
+	send->to = replica_bit(replica);
 	send->client = 0;
 	desk_write(&peers->desk, send, &form, &content);
 }
@@ -788,65 +790,66 @@ enrol_peers_take(struct enrol_peers *peers, const uint8_t *data, uint32_t size, 
 }
 
 /* The others that were heard lately. */
-static uint64_t
+static replica_set
 others_alive(const struct enrol_peers *peers, uint64_t now_ns)
 {
-	uint64_t alive = 0;
+	replica_set alive = 0;
 	for (uint32_t i = 0; i < peers->desk.config.replicas_count; i++) {
 		if (!peer_silent(&peers->list[i], now_ns))
-			alive |= 1ull << i;
+			alive |= replica_bit(i);
 	}
 	return alive;
 }
 
-uint64_t
+replica_set
 enrol_peers_alive(const struct enrol_peers *peers, uint64_t now_ns)
 {
-	return others_alive(peers, now_ns) | 1ull << peers->desk.config.self;
+	return others_alive(peers, now_ns) | replica_bit(peers->desk.config.self);
 }
 
 /* Those of `from` whose last message has the flag. */
-static uint64_t
-flagged(const struct enrol_peers *peers, uint64_t from, uint32_t flag)
+static replica_set
+flagged(const struct enrol_peers *peers, replica_set from, uint32_t flag)
 {
-	uint64_t set = 0;
-	for (uint64_t left = from; left != 0; left &= left - 1) {
-		uint32_t i = (uint32_t)__builtin_ctzll(left);
+	replica_set set = 0;
+	for (replica_set left = from; left != 0; left &= left - 1) {
+		uint32_t i = set_first(left);
 		if (peers->list[i].about.flags & flag)
-			set |= 1ull << i;
+			set |= replica_bit(i);
 	}
 	return set;
 }
 
-uint64_t
+replica_set
 enrol_peers_lost(const struct enrol_peers *peers, uint64_t now_ns)
 {
-	uint64_t own = peers->lost ? 1ull << peers->desk.config.self : 0;
+	replica_set own = peers->lost ? replica_bit(peers->desk.config.self) : 0;
 	return own | flagged(peers, others_alive(peers, now_ns), ENROL_ABOUT_LOST);
 }
 
-uint64_t
+replica_set
 enrol_peers_cut(const struct enrol_peers *peers, uint64_t now_ns)
 {
-	uint64_t cut = 0;
-	for (uint64_t left = others_alive(peers, now_ns); left != 0; left &= left - 1) {
-		uint32_t i = (uint32_t)__builtin_ctzll(left);
+	replica_set cut = 0;
+	for (replica_set left = others_alive(peers, now_ns); left != 0; left &= left - 1) {
+		uint32_t i = set_first(left);
 		if (peers->list[i].fulls == ENROL_FULL_TRIES)
-			cut |= 1ull << i;
+			cut |= replica_bit(i);
 	}
 	return cut;
 }
 
-uint64_t
+replica_set
 enrol_peers_twice(const struct enrol_peers *peers, uint64_t now_ns)
 {
-	uint64_t alive = others_alive(peers, now_ns);
-	uint64_t twice =
-	    flagged(peers, alive, ENROL_ABOUT_TWICE) != 0 ? 1ull << peers->desk.config.self : 0;
-	for (uint64_t left = alive; left != 0; left &= left - 1) {
-		uint32_t i = (uint32_t)__builtin_ctzll(left);
+	replica_set alive = others_alive(peers, now_ns);
+	replica_set twice = flagged(peers, alive, ENROL_ABOUT_TWICE) != 0
+				? replica_bit(peers->desk.config.self)
+				: 0;
+	for (replica_set left = alive; left != 0; left &= left - 1) {
+		uint32_t i = set_first(left);
 		if (voices_many(&peers->list[i], now_ns))
-			twice |= 1ull << i;
+			twice |= replica_bit(i);
 	}
 	return twice;
 }

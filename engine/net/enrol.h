@@ -231,7 +231,7 @@ struct enrol_guest *enrol_guest_open(const struct enrol_config *config);
 void enrol_guest_close(struct enrol_guest *guest);
 
 /* The replicas, as a mask, that are to be told now; they count as told from then on. */
-uint64_t enrol_guest_due(struct enrol_guest *guest, uint64_t now_ns);
+replica_set enrol_guest_due(struct enrol_guest *guest, uint64_t now_ns);
 
 /* Sets the flags of enum enrol_claim for its further HELLOs. */
 void enrol_guest_claim(struct enrol_guest *guest, uint32_t claim);
@@ -249,7 +249,7 @@ void enrol_guest_write_full(struct enrol_guest *guest, uint16_t replica, struct 
  * The replicas that have answered and are to be tried with a whole frame now; they count
  * as tried from then on.
  */
-uint64_t enrol_guest_full_due(struct enrol_guest *guest, uint64_t now_ns);
+replica_set enrol_guest_full_due(struct enrol_guest *guest, uint64_t now_ns);
 
 /*
  * The replica has said ENROL_STALE: its next HELLO is of a life above the one that it knows.
@@ -273,12 +273,12 @@ void enrol_guest_begin(struct enrol_guest *guest, uint64_t timestamp);
 bool enrol_guest_take(struct enrol_guest *guest, const uint8_t *data, uint32_t size);
 
 /* Masks of replicas, which other cores may read: who has answered, and of those who refused. */
-uint64_t enrol_guest_answered(const struct enrol_guest *guest);
-uint64_t enrol_guest_refused(const struct enrol_guest *guest);
+replica_set enrol_guest_answered(const struct enrol_guest *guest);
+replica_set enrol_guest_refused(const struct enrol_guest *guest);
 
 /* Of those who have answered: between whom and us whole frames pass, and do not. */
-uint64_t enrol_guest_full(const struct enrol_guest *guest);
-uint64_t enrol_guest_cut(const struct enrol_guest *guest);
+replica_set enrol_guest_full(const struct enrol_guest *guest);
+replica_set enrol_guest_cut(const struct enrol_guest *guest);
 
 /* What a replica that has answered said; its terms. */
 enum enrol_status enrol_guest_status(
@@ -337,7 +337,7 @@ enum enrol_value {
 	ENROL_VALUE_SETTINGS,	 /* settings_hash() */
 	ENROL_VALUE_STRIPES,	 /* 1: batches have the digests of a benchmark without --data */
 	ENROL_VALUES_COUNT,
-	ENROL_VALUES_MAX = 24, /* on the wire; those to come are zero */
+	ENROL_VALUES_MAX = 22, /* on the wire; those to come are zero */
 };
 
 enum enrol_about_flags {
@@ -356,6 +356,7 @@ struct enrol_about {
 	struct roster_word word;
 };
 static_assert(sizeof(struct enrol_about) == 424, "no padding");
+static_assert(ENROL_VALUES_COUNT <= ENROL_VALUES_MAX, "all values travel");
 static_assert(
     64 + sizeof(struct enrol_about) + MAC_SIZE < ENVELOPE_SIZE_MIN, "a whole frame is longer");
 
@@ -391,7 +392,7 @@ void enrol_peers_word_set(
     struct enrol_peers *peers, uint16_t replica, const struct roster_word *word);
 
 /* The others, as a mask, that are to be told now; they count as told from then on. */
-uint64_t enrol_peers_due(struct enrol_peers *peers, uint64_t now_ns);
+replica_set enrol_peers_due(struct enrol_peers *peers, uint64_t now_ns);
 
 /* Writes and seals the message to one of them: a whole frame now and then. */
 void enrol_peers_write(
@@ -406,16 +407,16 @@ bool enrol_peers_take(
     struct enrol_peers *peers, const uint8_t *data, uint32_t size, uint64_t now_ns);
 
 /* Those heard within ENROL_SILENT_NS, as a mask; this one is in it. */
-uint64_t enrol_peers_alive(const struct enrol_peers *peers, uint64_t now_ns);
+replica_set enrol_peers_alive(const struct enrol_peers *peers, uint64_t now_ns);
 
 /* Those of them that say they have lost their memory; this one, too, where it has. */
-uint64_t enrol_peers_lost(const struct enrol_peers *peers, uint64_t now_ns);
+replica_set enrol_peers_lost(const struct enrol_peers *peers, uint64_t now_ns);
 
 /* Those of them that do not get whole frames of ours. */
-uint64_t enrol_peers_cut(const struct enrol_peers *peers, uint64_t now_ns);
+replica_set enrol_peers_cut(const struct enrol_peers *peers, uint64_t now_ns);
 
 /* Those that two processes say they are; this one, too, where others say so of it. */
-uint64_t enrol_peers_twice(const struct enrol_peers *peers, uint64_t now_ns);
+replica_set enrol_peers_twice(const struct enrol_peers *peers, uint64_t now_ns);
 
 /* The first value in which a replica that was heard differs; ENROL_VALUES_COUNT: in none. */
 enum enrol_value enrol_peers_differ(const struct enrol_peers *peers, uint16_t replica);

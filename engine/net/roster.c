@@ -20,50 +20,50 @@ roster_init(
 		r->phase = ROSTER_CONFLICT;
 }
 
-static uint64_t
+static replica_set
 others(const struct roster *r)
 {
 	check(r->config.replicas_count > 0);
-	return quorum_everybody(r->config.replicas_count) & ~(1ull << r->config.self);
+	return quorum_everybody(r->config.replicas_count) & ~replica_bit(r->config.self);
 }
 
 /* The peers whose answer to this process has all of these flags. */
-static uint64_t
+static replica_set
 flagged(const struct roster *r, uint32_t flags)
 {
-	uint64_t set = 0;
+	replica_set set = 0;
 	for (uint32_t i = 0; i < r->config.replicas_count; i++) {
 		if (r->words[i].echo == r->config.nonce && (r->words[i].flags & flags) == flags)
-			set |= 1ull << i;
+			set |= replica_bit(i);
 	}
 	return set;
 }
 
-static uint64_t
+static replica_set
 in_phase(const struct roster *r, enum roster_phase phase)
 {
-	uint64_t set = 0;
+	replica_set set = 0;
 	for (uint32_t i = 0; i < r->config.replicas_count; i++)
-		set |= (uint64_t)(r->words[i].phase == phase) << i;
+		set |= (replica_set)(r->words[i].phase == phase) << i;
 	return set & flagged(r, 0);
 }
 
-uint64_t
+replica_set
 roster_heard(const struct roster *r, uint64_t now_ns)
 {
-	uint64_t set = 0;
+	replica_set set = 0;
 	for (uint32_t i = 0; i < r->config.replicas_count; i++)
-		set |= (uint64_t)(now_ns - r->heard_ns[i] < ROSTER_SILENT_NS) << i;
+		set |= (replica_set)(now_ns - r->heard_ns[i] < ROSTER_SILENT_NS) << i;
 	return set & flagged(r, 0);
 }
 
-uint64_t
+replica_set
 roster_admitted(const struct roster *r, uint64_t now_ns)
 {
 	return roster_heard(r, now_ns) & in_phase(r, ROSTER_ADMITTED);
 }
 
-uint64_t
+replica_set
 roster_voters(const struct roster *r, uint64_t now_ns)
 {
 	return roster_admitted(r, now_ns) & ~flagged(r, ROSTER_LOST) & ~flagged(r, ROSTER_FORGETS);
@@ -124,7 +124,7 @@ objects(const struct roster *r, uint32_t peer)
 	const struct roster_word *w = &r->words[peer];
 	const struct roster_run *known = &r->record.peers[peer];
 	if (w->flags & ROSTER_EMPTY)
-		return (r->record.ran >> peer & 1) != 0;
+		return set_has(r->record.ran, peer);
 	if (!r->config.durable || known->number == 0 || (w->flags & ROSTER_UNKNOWN) ||
 	    r->phase == ROSTER_CONFLICT)
 		return false;
@@ -183,7 +183,7 @@ run_note(struct roster *r, uint32_t peer)
 	*known = (struct roster_run){word->history.runs, word->nonce, word->written};
 	for (uint32_t i = 0; i < ROSTER_HISTORY; i++)
 		r->record.histories[peer][i] = (uint32_t)word->history.nonces[i];
-	r->record.ran |= 1ull << peer;
+	r->record.ran |= replica_bit(peer);
 }
 
 /* Has the sender's history gone on without us? One that has stopped speaks of a dead branch. */
@@ -203,7 +203,7 @@ word_refutes(const struct roster *r, const struct roster_word *word)
 void
 roster_take(struct roster *r, uint32_t peer, const struct roster_word *word, uint64_t now_ns)
 {
-	check(others(r) >> peer & 1);
+	check(set_has(others(r), peer));
 	r->words[peer] = *word;
 	if (roster_is_void(&r->record, word->resumed))
 		r->words[peer].resumed.time_us = 0;
@@ -221,7 +221,7 @@ roster_take(struct roster *r, uint32_t peer, const struct roster_word *word, uin
 	if (objected && (word->phase != ROSTER_ADMITTED || is_replaced(r, peer)))
 		return;
 	/* Where replicas may lie, one that runs on an old copy is just one of the f. */
-	r->record.regressed |= (uint64_t)objected << peer;
+	r->record.regressed |= (replica_set)objected << peer;
 	if (objected && quorum_count(r->record.regressed) > r->config.liars)
 		contradiction_note(r, 0);
 	else
@@ -264,14 +264,14 @@ resumption_for(const struct roster *r, uint32_t peer)
 static void
 starts_relay(const struct roster *r, uint32_t peer, struct roster_word *word)
 {
-	uint64_t rest = quorum_everybody(r->config.replicas_count) & ~(1ull << peer);
-	uint64_t silent = others(r) & ~r->heard;
-	const uint64_t groups[] = {rest & silent, rest & ~silent};
+	replica_set rest = quorum_everybody(r->config.replicas_count) & ~replica_bit(peer);
+	replica_set silent = others(r) & ~r->heard;
+	const replica_set groups[] = {rest & silent, rest & ~silent};
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < 2; i++) {
-		for (uint64_t left = groups[i]; left != 0 && count < ROSTER_RELAYED;
+		for (replica_set left = groups[i]; left != 0 && count < ROSTER_RELAYED;
 		     left &= left - 1) {
-			word->relayed[count] = r->record.unchecked[__builtin_ctzll(left)];
+			word->relayed[count] = r->record.unchecked[set_first(left)];
 			count += word->relayed[count].nonce != 0;
 		}
 	}
@@ -294,7 +294,8 @@ roster_word(const struct roster *r, uint32_t peer)
 	    .written = r->written,
 	    /* Nobody is to catch up with a dead branch. */
 	    .position = r->phase == ROSTER_CONFLICT ? 0 : r->position,
-	    .ran = r->record.ran,
+	    .ran = set_lower(r->record.ran),
+	    .ran_upper = set_upper(r->record.ran),
 	    .your_runs = r->record.peers[peer].number,
 	    .start = start_for(r, peer),
 	    .resumed = resumption_for(r, peer),
@@ -355,16 +356,16 @@ static bool
 completes_quorum(const struct roster *r, uint64_t now_ns)
 {
 	const struct roster_config *c = &r->config;
-	uint64_t outdated = in_phase(r, ROSTER_OUTDATED);
-	uint64_t copies = roster_heard(r, now_ns) & flagged(r, ROSTER_HEARD_ALL) &
-			  ~flagged(r, ROSTER_EMPTY) & ~flagged(r, ROSTER_LOST) &
-			  ~in_phase(r, ROSTER_CONFLICT);
+	replica_set outdated = in_phase(r, ROSTER_OUTDATED);
+	replica_set copies = roster_heard(r, now_ns) & flagged(r, ROSTER_HEARD_ALL) &
+			     ~flagged(r, ROSTER_EMPTY) & ~flagged(r, ROSTER_LOST) &
+			     ~in_phase(r, ROSTER_CONFLICT);
 	if (!c->merges || r->lost || (r->record.flags & ROSTER_EMPTY) || copies != others(r) ||
 	    quorum_count(copies & ~outdated) >= c->quorum)
 		return false;
 	for (uint32_t i = 0; i < c->replicas_count; i++) {
 		uint64_t position = r->words[i].position;
-		if ((outdated >> i & 1) &&
+		if (set_has(outdated, i) &&
 		    (position > r->position || (position == r->position && i < c->self)))
 			return false;
 	}
@@ -375,16 +376,16 @@ static struct roster_evidence
 evidence_of(const struct roster *r, uint64_t now_ns)
 {
 	const struct roster_config *c = &r->config;
-	uint64_t vouch = r->heard & ~flagged(r, ROSTER_OBJECTS) & ~in_phase(r, ROSTER_OUTDATED) &
-			 ~in_phase(r, ROSTER_CONFLICT);
+	replica_set vouch = r->heard & ~flagged(r, ROSTER_OBJECTS) & ~in_phase(r, ROSTER_OUTDATED) &
+			    ~in_phase(r, ROSTER_CONFLICT);
 	uint64_t since_ns = r->enough_ns + 2 * c->round_trip_ns;
-	uint64_t withdrawn = in_phase(r, ROSTER_CONFLICT) & ~flagged(r, ROSTER_DIFFERS);
-	uint64_t ran = 0;
+	replica_set withdrawn = in_phase(r, ROSTER_CONFLICT) & ~flagged(r, ROSTER_DIFFERS);
+	replica_set ran = 0;
 	for (uint32_t i = 0; i < c->replicas_count; i++) {
 		if (objects(r, i))
-			vouch &= ~(1ull << i);
-		if (vouch >> i & 1)
-			ran |= r->words[i].ran;
+			vouch &= ~replica_bit(i);
+		if (set_has(vouch, i))
+			ran |= set_join(r->words[i].ran, r->words[i].ran_upper);
 	}
 	return (struct roster_evidence){
 	    .replicas_count = c->replicas_count,
@@ -444,10 +445,10 @@ resumption_note(struct roster *r, uint32_t peer, bool admitted)
 {
 	struct roster_point *kept = &r->record.resumed[peer];
 	uint64_t before = kept->position;
-	if (kept->position == 0 && !(r->passed >> peer & 1))
+	if (kept->position == 0 && !set_has(r->passed, peer))
 		*kept = r->resumed;
 	if (admitted && kept->position != 0 && r->words[peer].position >= kept->position) {
-		r->passed |= (uint64_t)(kept->position == r->resumed.position) << peer;
+		r->passed |= (replica_set)(kept->position == r->resumed.position) << peer;
 		*kept = (struct roster_point){0};
 	}
 	r->dirty |= kept->position != before;
@@ -456,7 +457,7 @@ resumption_note(struct roster *r, uint32_t peer, bool admitted)
 static void
 admitted_step(struct roster *r, uint64_t now_ns)
 {
-	uint64_t admitted = roster_admitted(r, now_ns);
+	replica_set admitted = roster_admitted(r, now_ns);
 	struct roster_point *own = &r->record.resumptions[r->record.history.runs % ROSTER_HISTORY];
 	r->dirty |=
 	    r->record.admitted != r->record.history.runs || own->position != r->resumed.position;
@@ -465,7 +466,7 @@ admitted_step(struct roster *r, uint64_t now_ns)
 	for (uint32_t i = 0; i < r->config.replicas_count; i++) {
 		const struct roster_start *start = &r->words[i].start;
 		if (i != r->config.self)
-			resumption_note(r, i, admitted >> i & 1);
+			resumption_note(r, i, set_has(admitted, i));
 		if (now_ns >= r->note_ns &&
 		    r->record.peers[i].written != r->stored.peers[i].written) {
 			r->note_ns = now_ns + ROSTER_NOTE_NS;
@@ -479,7 +480,8 @@ admitted_step(struct roster *r, uint64_t now_ns)
 		}
 		if (i == r->config.self)
 			start = &r->record.starts[r->record.history.runs % ROSTER_HISTORY];
-		else if (!(admitted >> i & 1) || start->nonce != (uint32_t)r->record.peers[i].nonce)
+		else if (!set_has(admitted, i) ||
+			 start->nonce != (uint32_t)r->record.peers[i].nonce)
 			continue;
 		if (start->replica == i && start->nonce != (uint32_t)r->checked[i])
 			start_note(r, start);
@@ -489,7 +491,7 @@ admitted_step(struct roster *r, uint64_t now_ns)
 void
 roster_step(struct roster *r, uint64_t now_ns)
 {
-	uint64_t heard = roster_heard(r, now_ns);
+	replica_set heard = roster_heard(r, now_ns);
 	/* The others' time for an election begins when the last of them comes. */
 	if (r->torn && (heard & ~r->met) != 0)
 		r->enough_ns = 0;

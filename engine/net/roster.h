@@ -90,11 +90,11 @@ struct roster_point {
 	uint64_t time_us;  /* the agreed time after it */
 };
 
-/* What outlasts the process, with --data. These are the file's bytes. */
+/* What outlasts the process, with --data. lcore/host/roster_file.c stores these bytes. */
 struct roster_record {
 	struct roster_history history;
 	uint64_t flags;
-	uint64_t ran; /* mask of peers that may have voted */
+	replica_set ran; /* mask of peers that may have voted */
 	struct roster_run peers[LIMIT_REPLICAS];
 	uint64_t replaced[LIMIT_REPLICAS]; /* nonce of the last run before a history started anew */
 	/* Release 0.3.0 neither reads nor writes the rest. */
@@ -105,9 +105,9 @@ struct roster_record {
 	struct roster_point resumed[LIMIT_REPLICAS]; /* the first that each peer has yet to pass */
 	struct roster_point resumptions[ROSTER_HISTORY]; /* of its own runs, by number, modulo */
 	struct roster_point committed; /* the owner's: its last batch when it last heard no peer */
-	uint64_t objectors;	       /* mask of the peers that have made it outdated */
+	replica_set objectors;	       /* mask of the peers that have made it outdated */
 	uint64_t admitted;	       /* the number of its last run that has voted */
-	uint64_t
+	replica_set
 	    regressed; /* mask of peers that voted despite its objection; the owner clears it */
 	struct audit_record audit; /* the owner's */
 	struct roster_point
@@ -116,6 +116,7 @@ struct roster_record {
 
 /* What one replica tells another. These are the message's bytes. */
 struct roster_word {
+	uint64_t ran_upper; /* the upper half of `ran` */
 	uint64_t nonce;
 	uint64_t echo; /* the receiver's nonce, to which the flags refer */
 	uint32_t flags;
@@ -133,7 +134,7 @@ struct roster_word {
 	struct roster_point resumed; /* the first batch after a start of the sender */
 	struct audit_word audit;     /* the owner's */
 };
-static_assert(sizeof(struct roster_word) == 312, "no padding");
+static_assert(sizeof(struct roster_word) == 320, "no padding");
 
 struct roster_config {
 	uint64_t nonce;		/* random; its low half is not 0 */
@@ -166,10 +167,10 @@ struct roster {
 	struct roster_point resumed; /* the first batch that was proposed after its start */
 	struct roster_point noted;   /* by roster_time_note() */
 	uint64_t enough_ns;	     /* when enough peers had answered; 0: not yet */
-	uint64_t note_ns; /* before which a longer journal is no reason to store the record */
-	uint64_t heard;	  /* roster_heard() at the last step */
-	uint64_t met;	  /* the same at any step */
-	uint64_t passed;  /* mask of peers that have voted at or after `resumed` */
+	uint64_t note_ns;   /* before which a longer journal is no reason to store the record */
+	replica_set heard;  /* roster_heard() at the last step */
+	replica_set met;    /* the same at any step */
+	replica_set passed; /* mask of peers that have voted at or after `resumed` */
 	uint64_t checked[LIMIT_REPLICAS]; /* their nonces when all were last seen together */
 	uint64_t heard_ns[LIMIT_REPLICAS];
 	struct roster_word words[LIMIT_REPLICAS];
@@ -213,10 +214,10 @@ roster_is_isolated(const struct roster *r)
 }
 
 /* The peers that have answered this process lately and are admitted, as a mask. */
-uint64_t roster_admitted(const struct roster *r, uint64_t now_ns);
+replica_set roster_admitted(const struct roster *r, uint64_t now_ns);
 
 /* Masks: the peers that have answered this process lately, and those of them that vote. */
-uint64_t roster_heard(const struct roster *r, uint64_t now_ns);
-uint64_t roster_voters(const struct roster *r, uint64_t now_ns);
+replica_set roster_heard(const struct roster *r, uint64_t now_ns);
+replica_set roster_voters(const struct roster *r, uint64_t now_ns);
 
 #endif

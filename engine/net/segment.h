@@ -32,7 +32,7 @@ enum {
 	SEGMENT_SLICE_MIN = ENVELOPE_SIZE_MIN - (int)sizeof(struct message_header),
 	/* A NACK fits the smallest envelope. */
 	SEGMENT_RANGES_MAX = SEGMENT_SLICE_MIN / 8,
-	SEGMENT_REPLICAS_MAX = 64, /* a set of replicas is a 64-bit mask */
+	SEGMENT_REPLICAS_MAX = SET_BITS,
 };
 
 /* In the place of the header's digest; bytes on the wire. */

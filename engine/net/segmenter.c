@@ -25,14 +25,14 @@ struct buffer {
 	uint16_t client;   /* slot, when to == 0 */
 	uint16_t sender;   /* the whole message's */
 	uint16_t instance; /* the whole message's, or the client's slot */
-	uint64_t to;
+	replica_set to;
 	uint64_t id;
 	uint64_t held_until_ns; /* for a congested peer: it is not lent before; or 0 */
 	uint64_t posted_ns;
-	uint64_t fresh_until_ns; /* once it is sent: copies are dropped before this */
-	uint64_t repair_mask;	 /* peers with repairs pending */
-	uint64_t repair_known;	 /* peers whose struct repair is in use */
-	uint32_t total;		 /* bytes */
+	uint64_t fresh_until_ns;  /* once it is sent: copies are dropped before this */
+	replica_set repair_mask;  /* peers with repairs pending */
+	replica_set repair_known; /* peers whose struct repair is in use */
+	uint32_t total;		  /* bytes */
 	uint32_t segments;
 	uint32_t next;	    /* the first segment never sent */
 	uint32_t repairs;   /* segments pending for all peers */
@@ -74,7 +74,7 @@ struct segmenter {
 /* One segment to one envelope. */
 struct parcel {
 	const struct buffer *buffer;
-	uint64_t to; /* replicas; 0: the buffer's client */
+	replica_set to; /* replicas; 0: the buffer's client */
 	uint32_t index;
 };
 
@@ -114,7 +114,7 @@ index_of(const struct segmenter *s, const struct buffer *b)
 static inline uint32_t
 peer_of(const struct buffer *b)
 {
-	return (uint32_t)__builtin_ctzll(b->to);
+	return set_first(b->to);
 }
 
 static inline bool
@@ -368,7 +368,7 @@ buffer_forget(struct segmenter *s, struct buffer *b)
 static bool
 is_resend(const struct segmenter *s, const struct buffer *b)
 {
-	return b->segments >= RESEND_SEGMENTS_MIN && __builtin_popcountll(b->to) == 1 &&
+	return b->segments >= RESEND_SEGMENTS_MIN && set_count(b->to) == 1 &&
 	       !s->config.from_client && s->config.buffers_count >= 2 * RESEND_PLACES;
 }
 
@@ -566,17 +566,17 @@ repair_pump(struct segmenter *s, struct outbox *out, const struct stamp *stamp)
 	while (s->buffers[s->repair_turn].repairs == 0)
 		s->repair_turn = (s->repair_turn + 1) % s->config.buffers_count;
 	struct buffer *b = &s->buffers[s->repair_turn];
-	uint64_t behind = b->repair_mask & (~0ull << b->peer_turn);
-	uint32_t peer = (uint32_t)__builtin_ctzll(behind != 0 ? behind : b->repair_mask);
+	replica_set behind = b->repair_mask & ~set_below(b->peer_turn);
+	uint32_t peer = set_first(behind != 0 ? behind : b->repair_mask);
 	struct repair *row = repair_row(s, b, peer);
 	uint64_t *bits = repair_bits(s, b, peer);
 	uint32_t index = first_set(bits, s->words);
-	struct parcel parcel = {b, b->to != 0 ? 1ull << peer : 0, index};
+	struct parcel parcel = {b, b->to != 0 ? replica_bit(peer) : 0, index};
 	segment_write(s, out, stamp, &parcel);
 	s->counters.repairs++;
 	bits[index / 64] &= ~(1ull << (index % 64));
 	if (--row->pending == 0)
-		b->repair_mask &= ~(1ull << peer);
+		b->repair_mask &= ~replica_bit(peer);
 	b->repairs--;
 	s->repairs--;
 	b->peer_turn = (peer + 1) % SEGMENT_REPLICAS_MAX;
@@ -609,7 +609,7 @@ nack_buffer(struct segmenter *s, const struct message *m, uint32_t *peer, enum s
 		return NULL;
 	if (to_client && sender != b->client)
 		return NULL;
-	if (!to_client && (sender >= SEGMENT_REPLICAS_MAX || (b->to >> sender & 1) == 0))
+	if (!to_client && (sender >= SEGMENT_REPLICAS_MAX || !set_has(b->to, sender)))
 		return NULL;
 	*drop = SEGMENTER_DROP_INCONSISTENT;
 	if (fields.total != b->total || fields.slice != s->slice)
@@ -648,14 +648,14 @@ static struct repair *
 repair_admit(struct segmenter *s, struct buffer *b, uint32_t peer, uint64_t now_ns)
 {
 	struct repair *row = repair_row(s, b, peer);
-	if ((b->repair_known >> peer & 1) == 0) {
+	if (!set_has(b->repair_known, peer)) {
 		uint64_t budget = (uint64_t)b->segments * s->config.repair_factor;
 		*row = (struct repair){
 		    .window_ns = now_ns,
 		    .budget = budget < UINT32_MAX ? (uint32_t)budget : UINT32_MAX,
 		};
 		memset(repair_bits(s, b, peer), 0, s->words * sizeof(uint64_t));
-		b->repair_known |= 1ull << peer;
+		b->repair_known |= replica_bit(peer);
 	}
 	if (now_ns - row->window_ns >= NACK_WINDOW_NS) {
 		row->window_ns = now_ns;
@@ -684,7 +684,7 @@ repair_mark(struct segmenter *s, struct buffer *b, uint32_t peer, uint32_t segme
 	*word |= bit;
 	row->budget--;
 	row->pending++;
-	b->repair_mask |= 1ull << peer;
+	b->repair_mask |= replica_bit(peer);
 	b->repairs++;
 	s->repairs++;
 }

@@ -103,7 +103,7 @@ struct shard_config {
 	uint16_t instance_first;		/* the first machine's, ... */
 	uint16_t instance_stride;		/* ... and from one to the next; 0: 1 */
 	const struct shard *lender; /* optional: has these instances' machines; outlives this */
-	uint64_t own_mask;	    /* the own replica's bit; 0: a client node */
+	replica_set own_mask;	    /* the own replica's bit; 0: a client node */
 	uint32_t envelope_size;	    /* bytes of a message in an envelope */
 	uint32_t message_size_max;  /* bytes; 0: no segmentation */
 	uint32_t large_count;	    /* outgoing large buffers */

@@ -20,11 +20,11 @@ leads(const struct shard *s, uint32_t index, const struct handover_input *input)
 static uint16_t
 successor_of(const struct shard *s, const struct handover_input *input)
 {
-	uint64_t later = input->successors >> input->self << input->self;
+	replica_set later = input->successors >> input->self << input->self;
 	check(input->successors != 0);
 	if (s->config.machine->leader != NULL)
 		return LEADER_UNKNOWN;
-	return (uint16_t)__builtin_ctzll(later != 0 ? later : input->successors);
+	return set_first(later != 0 ? later : input->successors);
 }
 
 /* True: it still leads, or the leadership that it gave up has not been taken yet. */

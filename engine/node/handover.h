@@ -22,8 +22,8 @@ struct handover {
 struct handover_input {
 	const struct protocol_config *config; /* of any replica */
 	uint16_t self;
-	uint64_t successors; /* mask of the other replicas that could lead; not 0 */
-	bool rotates;	     /* every replica leads in turn */
+	replica_set successors; /* mask of the other replicas that could lead; not 0 */
+	bool rotates;		/* every replica leads in turn */
 };
 
 /*

@@ -273,7 +273,8 @@ message_size_max(const struct plan *plan, const struct plan_input *input)
 	largest = larger(largest, transfer_message_size(p));
 	if (machine->message_size_max != NULL)
 		largest = larger(largest, machine->message_size_max(p));
-	check(largest <= LIMIT_MESSAGE_SIZE);
+	check(
+	    largest <= (cluster_is_wide(replicas) ? LIMIT_WIDE_MESSAGE_SIZE : LIMIT_MESSAGE_SIZE));
 	return largest;
 }
 
@@ -545,14 +546,14 @@ struct shard_config
 plan_sequencer(const struct plan *plan, const struct protocol *protocol, uint32_t index)
 {
 	struct shard_config shard =
-	    plan_shard(plan, protocol, 1ull << (plan->protocol.replicas_count + index));
+	    plan_shard(plan, protocol, replica_bit(plan->protocol.replicas_count + index));
 	shard.machine = protocol->sequencer;
 	shard.drain = nothing_drained;
 	return shard;
 }
 
 struct shard_config
-plan_shard(const struct plan *plan, const struct protocol *protocol, uint64_t own_mask)
+plan_shard(const struct plan *plan, const struct protocol *protocol, replica_set own_mask)
 {
 	return (struct shard_config){
 	    .machine = own_mask != 0 ? protocol->replica : protocol->client,

@@ -148,7 +148,7 @@ struct workload_config plan_workload(
 
 /* The shard's configuration for a replica or (own_mask 0) a client; io and crypto are not set. */
 struct shard_config plan_shard(
-    const struct plan *plan, const struct protocol *protocol, uint64_t own_mask);
+    const struct plan *plan, const struct protocol *protocol, replica_set own_mask);
 
 /* The same for sequencer `index`, whose `self` is behind those of the replicas. */
 struct shard_config plan_sequencer(

@@ -141,8 +141,8 @@ replica_opening_doubt(struct replica *r)
 {
 	const struct transfer *t = &r->transfer;
 	uint32_t count = 0;
-	for (uint64_t gone = t->stay.gone; gone != 0; gone &= gone - 1)
-		count += t->asks[__builtin_ctzll(gone)].stable != 0;
+	for (replica_set gone = t->stay.gone; gone != 0; gone &= gone - 1)
+		count += t->asks[set_first(gone)].stable != 0;
 	if (r->opening_doubted || count <= t->faults)
 		return;
 	r->opening_doubted = true;

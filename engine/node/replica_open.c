@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "engine/base/mutant.h"
+#include "engine/base/zero.h"
 #include "engine/node/replica_inner.h"
 
 static bool remember(struct replica *r, char *error);
@@ -165,13 +166,13 @@ machines_close(struct replica *r)
 	free(r->feeds);
 	shard_close(r->shard);
 	merge_close(&r->merge);
-	memset(&r->shard, 0, sizeof(*r) - offsetof(struct replica, shard));
+	zero_sparsely(&r->shard, sizeof(*r) - offsetof(struct replica, shard));
 }
 
 int
 replica_open(struct replica *r, const struct replica_config *config)
 {
-	*r = (struct replica){0};
+	zero_sparsely(r, sizeof(*r));
 	int error = executor_open(&r->executor, &config->executor);
 	if (error == 0)
 		error = machines_open(r, config);
@@ -192,7 +193,7 @@ int
 replica_open_resting(struct replica *r, const struct replica_config *config)
 {
 	const struct archive_config *archive = &config->archive;
-	*r = (struct replica){0};
+	zero_sparsely(r, sizeof(*r));
 	int error = executor_open(&r->executor, &config->executor);
 	if (error == 0 && (archive->disk != NULL || archive->snapshots.disk != NULL) &&
 	    !archive_snapshots_open(&r->archive, archive, &r->executor.state))

@@ -28,12 +28,12 @@ welcomes_version(const struct enrol_guest *guest, uint16_t replicas_count, uint3
 
 /* Do full disks leave the replicas in the mask `heard` without a quorum that can take more data? */
 static inline bool
-welcomes_disks_full(const struct enrol_guest *guest, uint64_t heard, uint32_t quorum)
+welcomes_disks_full(const struct enrol_guest *guest, replica_set heard, uint32_t quorum)
 {
 	uint32_t roomy = 0;
 	bool full = false;
 	for (heard &= enrol_guest_answered(guest); heard != 0; heard &= heard - 1) {
-		uint16_t replica = (uint16_t)__builtin_ctzll(heard);
+		uint16_t replica = set_first(heard);
 		struct enrol_store store = enrol_guest_store(guest, replica);
 		full |= store.no_space != 0;
 		roomy += store.no_space == 0 && store.abstains == 0;

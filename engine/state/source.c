@@ -27,7 +27,7 @@ hold_end(struct transfer *t, uint32_t peer)
 {
 	uint64_t position = t->serves[peer].held;
 	t->serves[peer].held = 0;
-	t->holders &= ~(1ull << peer);
+	t->holders &= ~replica_bit(peer);
 	hold_update(t, position);
 }
 
@@ -53,15 +53,15 @@ hold_renew(struct transfer *t, uint64_t now_ns, uint32_t peer)
 		hold_end(t, peer);
 	serve->held = serve->position;
 	serve->held_ns = now_ns;
-	t->holders |= 1ull << peer;
+	t->holders |= replica_bit(peer);
 	state_hold(t->state, serve->held, true);
 }
 
 void
 transfer_holds_expire(struct transfer *t, uint64_t now_ns)
 {
-	for (uint64_t left = t->holders; left != 0; left &= left - 1) {
-		uint32_t peer = (uint32_t)__builtin_ctzll(left);
+	for (replica_set left = t->holders; left != 0; left &= left - 1) {
+		uint32_t peer = set_first(left);
 		if (now_ns - t->serves[peer].held_ns > HOLD_NS)
 			hold_end(t, peer);
 	}
@@ -73,8 +73,8 @@ transfer_holds_expire(struct transfer *t, uint64_t now_ns)
 static bool
 hold_is_free(const struct transfer *t, uint32_t peer)
 {
-	for (uint64_t left = t->holders & ~(1ull << peer); left != 0; left &= left - 1) {
-		if (t->serves[__builtin_ctzll(left)].held != t->serves[peer].position)
+	for (replica_set left = t->holders & ~replica_bit(peer); left != 0; left &= left - 1) {
+		if (t->serves[set_first(left)].held != t->serves[peer].position)
 			return false;
 	}
 	return true;
@@ -225,7 +225,7 @@ blocks_write(struct transfer *t, uint32_t peer, uint32_t flags, const struct col
 	    .view = t->serves[peer].number,
 	    .seq = t->serves[peer].position,
 	};
-	uint8_t *body = outbox_write(out, outbox_send(out, 1ull << peer), &t->stamp, &letter);
+	uint8_t *body = outbox_write(out, outbox_send(out, replica_bit(peer)), &t->stamp, &letter);
 	memcpy(body, &head, sizeof(head));
 	body += sizeof(head);
 	for (uint32_t i = 0; i < c->count; i++, body += sizeof(struct blocks_entry)) {

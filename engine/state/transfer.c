@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "engine/base/zero.h"
 #include "engine/state/source.h"
 
 #define MILLISECOND_NS 1000000ull
@@ -98,7 +99,7 @@ transfer_init(struct transfer *t, const struct transfer_config *config)
 {
 	const struct protocol_config *protocol = config->protocol;
 	check(protocol->replicas_count <= TRANSFER_PEERS_MAX);
-	memset(t, 0, sizeof(*t));
+	zero_sparsely(t, sizeof(*t));
 	t->state = config->state;
 	t->stamp = (struct stamp){
 	    .cluster = protocol->cluster,
@@ -111,7 +112,7 @@ transfer_init(struct transfer *t, const struct transfer_config *config)
 	t->faults = protocol->faults;
 	shape(t, config);
 	check(protocol->replicas_count == 1 || t->blocks_per_message >= 1);
-	for (uint32_t i = 0; i < TRANSFER_PEERS_MAX; i++)
+	for (uint32_t i = 0; i < protocol->replicas_count; i++)
 		t->asks[i].timeout_ns =
 		    earlier(t->timeout_ns_min + 2 * protocol->round_trip_ns, TIMEOUT_NS_MAX);
 }
@@ -262,7 +263,7 @@ static void
 ask_refused(struct transfer *t, uint64_t now_ns, uint32_t peer, const struct blocks_head *head)
 {
 	t->counters.gone++;
-	t->stay.gone |= 1ull << peer;
+	t->stay.gone |= replica_bit(peer);
 	t->asks[peer].stable = head->stable;
 	t->asks[peer].rest_ns = now_ns + GONE_REST_NS;
 }
@@ -432,7 +433,7 @@ stay_end_ns(const struct transfer *t)
 static uint64_t
 pipelines_end_ns(const struct transfer *t)
 {
-	uint32_t gone = (uint32_t)__builtin_popcountll(t->stay.gone);
+	uint32_t gone = set_count(t->stay.gone);
 	bool open = false;
 	for (uint32_t i = 0; i < TRANSFER_PIPELINES; i++)
 		open |= t->pipelines[i].open;
@@ -486,7 +487,7 @@ transfer_offer(struct transfer *t, uint32_t peer, uint64_t position, const uint8
 static bool
 gone_everywhere(const struct transfer *t)
 {
-	return (uint32_t)__builtin_popcountll(t->stay.gone) + 1 == t->stamp.replicas_count;
+	return set_count(t->stay.gone) + 1 == t->stamp.replicas_count;
 }
 
 void
@@ -694,7 +695,7 @@ ask_send(struct transfer *t, uint64_t now_ns, const struct transfer_fetch *fetch
 static void
 fetch_write(struct transfer *t, const struct transfer_fetch *fetch, struct outbox *out)
 {
-	struct send *send = outbox_send(out, 1ull << fetch->peer);
+	struct send *send = outbox_send(out, replica_bit(fetch->peer));
 	struct letter letter = {
 	    .type = MESSAGE_FETCH,
 	    .proof = t->proof,

@@ -46,13 +46,13 @@
 #include "engine/state/state.h"
 
 enum {
-	TRANSFER_PEERS_MAX = 64,
+	TRANSFER_PEERS_MAX = SET_BITS,
 	TRANSFER_FETCH_MAX = 32,	   /* blocks in one fetch */
 	TRANSFER_ASKED_MAX = 8,		   /* peers with a single fetch: 256 KiB under way */
 	TRANSFER_PIPELINES = 4,		   /* peers with pipelined fetches */
 	TRANSFER_QUEUED_MAX = 128,	   /* such fetches that wait at a source */
 	TRANSFER_PEER_QUEUED_MAX = 32,	   /* of one peer: 16 ms of answers */
-	TRANSFER_RETRIES_MAX = 2048,	   /* blocks asked for in vain: one fetch of every peer */
+	TRANSFER_RETRIES_MAX = 4096,	   /* blocks asked for in vain: one fetch of every peer */
 	TRANSFER_BLOCKS_LARGE = 16,	   /* blocks in one message that travels in segments */
 	TRANSFER_PEER_BLOCKS_PER_MS = 64,  /* served to one peer: 64 MiB a second */
 	TRANSFER_TOTAL_BLOCKS_PER_MS = 96, /* served to all: some tenth of a core */
@@ -166,7 +166,7 @@ struct transfer_stay {
 	uint64_t patience_ns; /* how long it waits for a block; 0: transfers are not persistent */
 	uint64_t begun_ns;
 	uint64_t progress_ns; /* when the last block was installed, or else begun_ns */
-	uint64_t gone;	      /* mask of the peers that no longer have the target */
+	replica_set gone;     /* mask of the peers that no longer have the target */
 	uint32_t doublings;   /* of the time that a target is given */
 	uint64_t next;	      /* position of the latest target that was deferred; 0: none */
 	uint8_t next32[DIGEST_SIZE];
@@ -194,8 +194,8 @@ struct transfer {
 	uint32_t window_blocks;
 	uint32_t retries_count;
 	uint32_t queued_count;
-	uint32_t faults;  /* f */
-	uint64_t holders; /* mask of the peers for which a checkpoint is held */
+	uint32_t faults;     /* f */
+	replica_set holders; /* mask of the peers for which a checkpoint is held */
 	struct transfer_stay stay;
 	struct transfer_counters counters;
 	struct transfer_ask asks[TRANSFER_PEERS_MAX];

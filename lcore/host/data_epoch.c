@@ -151,7 +151,7 @@ folder_fill(const char *folder, const struct archive_config *archive, uint32_t r
 		return true;
 	if (config.restarted)
 		runs.record.ran =
-		    quorum_everybody(replicas_count) & ~(UINT64_C(1) << config.owner.replica);
+		    quorum_everybody(replicas_count) & ~replica_bit(config.owner.replica);
 	(void)snprintf(runs.folder, sizeof(runs.folder), "%s", folder);
 	roster_file_write(&runs);
 	return runs.error == 0 ||

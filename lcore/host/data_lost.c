@@ -8,21 +8,21 @@ enum { NAMES_SIZE = 64 };
 
 /* "0, 2, 3"; the last ones may be left out. */
 static void
-names_write(uint64_t replicas, char names[NAMES_SIZE])
+names_write(replica_set replicas, char names[NAMES_SIZE])
 {
 	size_t size = 0;
-	for (uint32_t i = 0; replicas >> i != 0 && size < NAMES_SIZE; i++) {
-		if (replicas >> i & 1)
+	for (uint32_t i = 0; i < SET_BITS && size < NAMES_SIZE; i++) {
+		if (set_has(replicas, i))
 			size += (size_t)snprintf(
 			    names + size, NAMES_SIZE - size, "%s%u", size > 0 ? ", " : "", i);
 	}
 }
 
 bool
-data_suffices(const struct data *d, const struct plan *plan, uint64_t lost, char *error)
+data_suffices(const struct data *d, const struct plan *plan, replica_set lost, char *error)
 {
 	char names[NAMES_SIZE] = "";
-	if ((uint32_t)__builtin_popcountll(lost) <= plan->protocol.faults)
+	if (set_count(lost) <= plan->protocol.faults)
 		return true;
 	names_write(lost, names);
 	snprintf(error, DATA_ERROR_SIZE,

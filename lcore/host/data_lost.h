@@ -7,9 +7,10 @@
 #ifndef OSKR_LCORE_DATA_LOST_H
 #define OSKR_LCORE_DATA_LOST_H
 
+#include "engine/base/replica_set.h"
 #include "lcore/host/data.h"
 
 /* Are so few lost that the others know all? Else one line in `error` (DATA_ERROR_SIZE). */
-bool data_suffices(const struct data *d, const struct plan *plan, uint64_t lost, char *error);
+bool data_suffices(const struct data *d, const struct plan *plan, replica_set lost, char *error);
 
 #endif

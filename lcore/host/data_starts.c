@@ -13,7 +13,7 @@ enum { ROUNDS = 2 };
 /* A missing file counts as 0, as in a directory of 0.2.0. A damaged one is no evidence. */
 bool
 data_starts_agree(
-    const char *folder, uint32_t replicas_count, uint64_t lost, uint64_t *lowest, char *error)
+    const char *folder, uint32_t replicas_count, replica_set lost, uint64_t *lowest, char *error)
 {
 	uint64_t low = UINT64_MAX;
 	uint64_t high = 0;
@@ -21,7 +21,7 @@ data_starts_agree(
 	for (uint32_t i = 0; i < replicas_count; i++) {
 		struct roster_file file = {0};
 		(void)snprintf(file.folder, sizeof(file.folder), "%s/replica-%u", folder, i);
-		if ((lost >> i & 1) || roster_file_read(&file) == -EIO)
+		if (set_has(lost, i) || roster_file_read(&file) == -EIO)
 			continue;
 		uint64_t count = file.record.history.runs;
 		oldest = count < low ? i : oldest;

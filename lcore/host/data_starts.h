@@ -9,6 +9,7 @@
 #ifndef OSKR_LCORE_DATA_STARTS_H
 #define OSKR_LCORE_DATA_STARTS_H
 
+#include "engine/base/replica_set.h"
 #include "lcore/host/data.h"
 
 /*
@@ -16,7 +17,7 @@
  * Changes nothing. False with one line in `error` (DATA_ERROR_SIZE).
  */
 bool data_starts_agree(
-    const char *folder, uint32_t replicas_count, uint64_t lost, uint64_t *lowest, char *error);
+    const char *folder, uint32_t replicas_count, replica_set lost, uint64_t *lowest, char *error);
 
 /* Records this start, before any replica runs. False with one line in `error`. */
 bool data_starts_raise(const char *folder, uint32_t replicas_count, uint64_t lowest, char *error);

@@ -282,7 +282,7 @@ struct listen {
 	bool (*outpaced)(const struct listen *l); /* does a replica ask for throttling? */
 	void (*negotiate)(struct listen *l);	  /* sets commands_version; NULL: the owner does */
 	uint32_t (*grown_mib)(const struct listen *l); /* a limit that all replicas ask for, or 0 */
-	uint64_t (*voters)(const struct listen *l);    /* replicas that are heard and would vote */
+	replica_set (*voters)(const struct listen *l); /* replicas that are heard and would vote */
 	bool (*durable)(const struct listen *l);       /* do they answer from their disks? */
 	struct listen_counters counters;
 	struct listen_shared_memory *shared;

@@ -95,16 +95,16 @@ master_tell(const struct listen *l, const struct instance *self, struct resp_tex
 }
 
 static bool
-is_among(const struct directory_entry *e, uint64_t replicas)
+is_among(const struct directory_entry *e, replica_set replicas)
 {
-	return e->replica < LIMIT_REPLICAS && (replicas >> e->replica & 1) != 0;
+	return e->replica < LIMIT_REPLICAS && set_has(replicas, e->replica);
 }
 
 static void
 others_tell(const struct listen *l, struct resp_text *text)
 {
 	struct command_argument rest = l->directory.entries;
-	uint64_t absent = ~l->voters(l);
+	replica_set absent = ~l->voters(l);
 	resp_array(text, others_count(l));
 	for (struct directory_item item; other_next(l, &rest, &item);) {
 		struct instance other = instance_of(&item.entry, item.host, item.entry.host_size);
@@ -157,7 +157,7 @@ listen_sentinel_answer(void *self, const struct local_words *words, struct resp_
 
 /* Some libraries move only when told to. The message goes to this front end's subscribers alone. */
 static void
-switch_announce(struct listen *l, uint64_t lost)
+switch_announce(struct listen *l, replica_set lost)
 {
 	const struct listen_directory *d = &l->directory;
 	struct command_argument rest = d->entries;
@@ -197,8 +197,8 @@ listen_sentinel_run(struct listen *l)
 	s->used |= topics_find(&l->mail.topics, MAIL_CHANNEL, &name) != NULL;
 	if (!s->used)
 		return;
-	uint64_t voters = l->voters(l);
-	bool few = l->quorum.begun && (uint32_t)__builtin_popcountll(voters) < l->quorum.size;
+	replica_set voters = l->voters(l);
+	bool few = l->quorum.begun && set_count(voters) < l->quorum.size;
 	if (listen_probe_stalled(l)) {
 		if (!s->cut_off && (few || l->quorum.down)) {
 			s->cut_off = true;

@@ -48,7 +48,7 @@ struct listen_sentinel {
 	bool redelivers;  /* that switches redelivery on */
 	bool cut_off;	  /* connections have been closed for this outage */
 	uint64_t epoch;	  /* this and the next: at the last look */
-	uint64_t voters;
+	replica_set voters;
 	uint64_t look_ns;
 };
 

@@ -85,15 +85,15 @@ folder_look(struct data_subject subject, enum data_act act)
 }
 
 /* Bit i: the folder of replica i is there. */
-static uint64_t
+static replica_set
 replicas_present(const char *folder)
 {
 	struct stat status;
 	char path[DATA_PATH_SIZE];
-	uint64_t present = 0;
+	replica_set present = 0;
 	for (uint32_t i = 0; i < LIMIT_REPLICAS; i++) {
 		(void)snprintf(path, sizeof(path), "%s/replica-%u", folder, i);
-		present |= (uint64_t)(stat(path, &status) == 0) << i;
+		present |= (replica_set)(stat(path, &status) == 0) << i;
 	}
 	return present;
 }
@@ -102,14 +102,14 @@ static enum data_state
 replicas_look(const char *folder, const struct manifest *m, enum data_act act)
 {
 	char path[DATA_PATH_SIZE];
-	uint64_t present = replicas_present(folder);
+	replica_set present = replicas_present(folder);
 	uint64_t count = manifest_number(m, "replicas");
 	bool apart = manifest_text(m, "replica") != NULL;
 	enum data_state worst = DATA_WHOLE;
 	uint32_t lost = 0;
-	uint64_t whole = 0;
+	replica_set whole = 0;
 	for (uint32_t i = 0; i < LIMIT_REPLICAS; i++) {
-		bool there = (present >> i & 1) != 0;
+		bool there = set_has(present, i);
 		bool own = apart ? i == manifest_number(m, "replica") : i < count;
 		if (count > 0 ? !own : !there)
 			continue;
@@ -121,7 +121,7 @@ replicas_look(const char *folder, const struct manifest *m, enum data_act act)
 			printf("%s: DAMAGED: it is missing\n", path);
 		worst = state > worst ? state : worst;
 		lost += state == DATA_DAMAGED;
-		whole |= (uint64_t)(state == DATA_WHOLE) << i;
+		whole |= (replica_set)(state == DATA_WHOLE) << i;
 	}
 	if (count > 1 && lost > manifest_number(m, "faults"))
 		printf("%s: too many replicas are damaged for a start: restore a backup\n", folder);

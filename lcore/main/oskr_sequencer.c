@@ -120,7 +120,8 @@ option_take(struct service *s, int option, const char *word)
 		    "--mtu", LIMIT_MTU_MIN + SOCKETS_RESERVE_SIZE, LIMIT_MTU, &s->settings.mtu);
 	case 'a':
 		s->all.signs = strcmp(optarg, "batch") == 0;
-		return s->all.signs || strcmp(optarg, "mac") == 0
+		s->all.macs = strcmp(optarg, "mac") == 0;
+		return s->all.signs || s->all.macs
 			   ? GOES_ON
 			   : refuse("--sequencer-auth is mac or batch, not ", optarg);
 	case 'h':

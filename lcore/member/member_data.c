@@ -131,7 +131,7 @@ agent_read(struct member *m, uint8_t *bytes, size_t size, char *error)
 		return member_fail(
 		    error, "%.200s/chain %s; copy the bundle again", m->settings.bundle, fault);
 	(void)snprintf(m->host.folder, sizeof(m->host.folder), "%.4000s/replica-%u",
-	    m->settings.data, m->agent->identity.id % LIMIT_REPLICAS);
+	    m->settings.data, m->agent->identity.id % LIMIT_MEMBERS);
 	if (!data_open(&m->data, m->settings.data, error) || !chain_resume(m, bytes, error))
 		return false;
 	m->data.has_epochs = true;
@@ -383,7 +383,7 @@ directory_open(struct member *m, const struct stage *first, bool restarted, char
 	uint32_t id = m->agent->identity.id;
 	m->data.member = (struct data_member){.cluster = first->plan.protocol.cluster,
 	    .life = o->life,
-	    .replica = id % LIMIT_REPLICAS};
+	    .replica = id % LIMIT_MEMBERS};
 	if (!data_fits(&m->data, o, &first->plan, error))
 		return false;
 	bool alone = !first->plan.archive.peers;

@@ -94,8 +94,8 @@ space_look(struct member *m, uint64_t now_ns)
 	const struct kv_store *store = (const void *)m->replica->executor.app_self;
 	uint32_t roomy = 0;
 	m->look_ns = now_ns + LOOK_NS;
-	for (uint64_t left = health_voters(node, now_ns); left != 0; left &= left - 1)
-		roomy += !(p->roster.roster.words[__builtin_ctzll(left)].flags & ROSTER_NO_SPACE);
+	for (replica_set left = health_voters(node, now_ns); left != 0; left &= left - 1)
+		roomy += !(p->roster.roster.words[set_first(left)].flags & ROSTER_NO_SPACE);
 	atomic_store(&m->space.needed, roomy < health_quorum(&p->options));
 	atomic_store(&m->space.starved, archive_starved(archive) ||
 					    p->roster.store_error == ENOSPC ||

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "engine/base/zero.h"
 #include "engine/epoch/statement.h"
 #include "lcore/host/data_epoch.h"
 #include "lcore/host/disk.h"
@@ -200,7 +201,7 @@ stage_open(const struct stage_host *host, const struct configuration *configurat
 		(void)fail(error, "not enough memory");
 		return NULL;
 	}
-	memset(s, 0, sizeof(*s));
+	zero_sparsely(s, sizeof(*s));
 	s->configuration = *configuration;
 	if (resolve(s, host, role, error))
 		return s;

@@ -35,7 +35,7 @@ struct steward_identity {
 	/* Of the members of `claims_epoch`, by index: */
 	uint64_t claims_epoch;
 	uint64_t answered; /* mask of those whose bulletin has come */
-	struct evidence claims[LIMIT_REPLICAS][EVIDENCE_MAX]; /* what each signs */
+	struct evidence claims[LIMIT_MEMBERS][EVIDENCE_MAX]; /* what each signs */
 };
 
 struct steward_space {
@@ -79,7 +79,7 @@ struct steward {
 	bool resumed;		 /* a request of this process has been ordered */
 	const char *exit_text;
 	char shown[2 * STATUS_REASON_SIZE]; /* what /status was last made from */
-	uint8_t admitted[2 + 2 * LIMIT_REPLICAS + LIMIT_CLIENT_NODES]
+	uint8_t admitted[2 + 2 * LIMIT_MEMBERS + LIMIT_CLIENT_NODES]
 			[CRYPTO_PUBLIC_SIZE]; /* its own key comes first */
 	struct peer_statement statement;
 	uint8_t bytes[AGENT_FILE_SIZE_MAX]; /* a bulletin, or the agent's file */

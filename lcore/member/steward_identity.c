@@ -210,13 +210,13 @@ record_collect(struct steward *s, bool ended)
 		atomic_store(&s->member->contradicted, true);
 		return;
 	}
-	for (uint32_t i = 0; i < LIMIT_REPLICAS; i++)
+	for (uint32_t i = 0; i < LIMIT_MEMBERS; i++)
 		evidence_keep(s, &record->unchecked[i], &record->resumed[i]);
 	/* An absent member may have seen the first of its starts, and not the later ones. */
 	for (uint32_t i = 0; i < ROSTER_HISTORY; i++) {
 		const struct roster_start *start = &record->starts[i];
 		const struct roster_start *first =
-		    &record->unchecked[start->replica % LIMIT_REPLICAS];
+		    &record->unchecked[start->replica % LIMIT_MEMBERS];
 		if (first->nonce != 0 && start->run >= first->run &&
 		    start->run <= (uint32_t)record->admitted)
 			evidence_keep(s, start, &record->resumptions[i]);

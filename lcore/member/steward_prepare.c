@@ -135,7 +135,7 @@ steward_prepare(struct steward *s, const struct agent_action *action)
 			return;
 		}
 	} else {
-		p->reached = quorum_everybody(p->configuration.members_count);
+		p->reached = set_lower(quorum_everybody(p->configuration.members_count));
 	}
 	p->verdict = STATEMENT_PREPARING;
 	p->serial = order_post(s, DESK_PROPOSAL, stage);
@@ -184,7 +184,7 @@ steward_proposal_follow(struct steward *s)
 	bool replicates = steward_probes_run(s, text);
 	if (p->verdict != STATEMENT_PREPARING)
 		return;
-	uint64_t unreached = quorum_everybody(c->members_count) & ~p->reached;
+	uint64_t unreached = set_lower(quorum_everybody(c->members_count)) & ~p->reached;
 	if (s->now_ns >= p->probe_ns) {
 		p->probe_ns = s->now_ns + PROBE_NS;
 		for (uint64_t left = unreached; left != 0; left &= left - 1)

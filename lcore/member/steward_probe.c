@@ -70,7 +70,9 @@ round_send(struct steward *s, uint32_t port)
 		routes_silent_set(routes, route, !answered && p->rounds >= ROUNDS_PER_REPEAT);
 		if ((!answered || p->rounds % ROUNDS_PER_REPEAT == 0) &&
 		    routes_get(routes, route, &to))
-			probe_send(p->sender, &to, (struct probe){.sender = self, .route = route});
+			probe_send(p->sender, &to,
+			    (struct probe){
+				.sender = self, .route = (uint16_t)routes_to_wire(route)});
 	}
 }
 
@@ -84,12 +86,13 @@ socket_read(struct steward_probes *p, struct udp *udp)
 	if (udp == NULL || !udp_fetch(udp))
 		return 0;
 	while (udp_next(udp, &d)) {
-		if (!probe_take(udp, &d, &probe) || probe.sender >= LIMIT_REPLICAS ||
-		    probe.route >= ROUTES_CLIENT)
+		if (!probe_take(udp, &d, &probe) || probe.sender >= LIMIT_MEMBERS ||
+		    probe.route >= routes_to_wire(ROUTES_CLIENT))
 			continue;
-		uint32_t port = probe.route >= ROUTES_SEQUENCER ? SEQUENCER : REPLICA;
+		uint32_t route = routes_from_wire(probe.route);
+		uint32_t port = route >= ROUTES_SEQUENCER ? SEQUENCER : REPLICA;
 		if (probe.echoed)
-			p->echoes[port] |= UINT64_C(1) << (probe.route - FIRST_ROUTES[port]);
+			p->echoes[port] |= UINT64_C(1) << (route - FIRST_ROUTES[port]);
 		else
 			callers |= UINT64_C(1) << probe.sender;
 	}

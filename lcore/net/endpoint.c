@@ -41,7 +41,8 @@ part_of(const struct endpoint *e, const struct message_header *header, uint32_t 
 }
 
 static void
-replica_set(struct endpoint *e, uint16_t replica, uint16_t queues_count, uint16_t pillars_count)
+replica_address_set(
+    struct endpoint *e, uint16_t replica, uint16_t queues_count, uint16_t pillars_count)
 {
 	e->queues[replica] = queues_count;
 	e->pillars[replica] = pillars_count;
@@ -68,7 +69,7 @@ endpoint_group_fits(const struct endpoint *e)
 static void
 group_set(struct endpoint *e)
 {
-	uint64_t all = ~0ull >> (64 - e->replicas_count);
+	replica_set all = set_below(e->replicas_count);
 	e->others_mask = 0;
 	if (!e->has_group || !endpoint_group_fits(e))
 		return;
@@ -94,7 +95,7 @@ endpoint_parts_set(
 	/* Ports that were changed since then stay as they are. */
 	if (e->queues[replica] == queues_count && e->pillars[replica] == pillars_count)
 		return;
-	replica_set(e, replica, queues_count, pillars_count);
+	replica_address_set(e, replica, queues_count, pillars_count);
 	group_set(e);
 }
 
@@ -163,7 +164,7 @@ endpoint_open(const struct endpoint_config *config)
 	e->replicas_count = config->replicas_count;
 	e->clients_count = config->clients_count;
 	e->receivers = quorum_everybody(config->replicas_count + config->sequencers_count);
-	e->own_mask = config->self < config->replicas_count ? 1ull << config->self : 0;
+	e->own_mask = config->self < config->replicas_count ? replica_bit(config->self) : 0;
 	e->self = config->addresses[config->self];
 	e->udp_port = e->self.port;
 	e->neighbour = config->neighbour;
@@ -175,7 +176,7 @@ endpoint_open(const struct endpoint_config *config)
 	e->addresses = (struct frame_address *)(void *)&e->templates[templates_count];
 	memcpy(e->addresses, config->addresses, config->replicas_count * sizeof(*e->addresses));
 	for (uint16_t i = 0; i < config->replicas_count; i++)
-		replica_set(e, i, config->queues_count, config->pillars_count);
+		replica_address_set(e, i, config->queues_count, config->pillars_count);
 	for (uint32_t i = config->replicas_count; i < nodes_count; i++)
 		template_set(e, template_of_client(e, i - config->replicas_count),
 		    &config->addresses[i], 0, config->queues_count);
@@ -444,7 +445,7 @@ paths_time(struct endpoint *e)
 {
 	for (uint32_t link = 0; link < e->holdup.clients_first; link++) {
 		uint32_t replica = link / e->parts_max;
-		if ((e->own_mask >> replica & 1) || link % e->parts_max > e->pillars[replica])
+		if (set_has(e->own_mask, replica) || link % e->parts_max > e->pillars[replica])
 			continue;
 		flow_send(&e->flows[link], &e->rules);
 		link_probe(e, link);
@@ -561,8 +562,8 @@ group_charge(struct endpoint *e, const struct message_header *header)
 {
 	uint32_t links[LIMIT_REPLICAS];
 	uint32_t count = 0;
-	for (uint64_t left = e->others_mask; left != 0; left &= left - 1) {
-		uint32_t replica = (uint32_t)__builtin_ctzll(left);
+	for (replica_set left = e->others_mask; left != 0; left &= left - 1) {
+		uint32_t replica = set_first(left);
 		links[count] = replica * e->parts_max + part_of(e, header, replica);
 		const struct flow *f = &e->flows[links[count++]];
 		if (f->first != NULL || !flow_open(f, &e->rules))
@@ -618,7 +619,7 @@ send_one(struct endpoint *e, const struct send *s, struct rte_mbuf *m, uint32_t 
 {
 	const struct message_header *header = (const void *)frame_message(m);
 	uint32_t size = header->size;
-	if (e->own_mask >> replica & 1) {
+	if (set_has(e->own_mask, replica)) {
 		m->data_off = FRAME_MESSAGE_OFFSET;
 		m->data_len = (uint16_t)size;
 		loop_add(e, m, (s->flags & SEND_SEALED) == 0);
@@ -633,21 +634,21 @@ send_one(struct endpoint *e, const struct send *s, struct rte_mbuf *m, uint32_t 
 }
 
 /* One frame for all others, where it is known how; returns who is left. */
-static uint64_t
+static replica_set
 send_group(struct endpoint *e, const struct send *s)
 {
 	struct rte_mbuf *m = s->owner;
-	uint64_t own = s->to & e->own_mask;
+	replica_set own = s->to & e->own_mask;
 	if (e->flows != NULL && !group_charge(e, s->header))
 		return s->to;
 	if (own != 0 && (m = copied(e, s->header)) == NULL)
 		return own;
-	uint64_t receivers = (uint64_t)__builtin_popcountll(e->others_mask);
+	uint64_t receivers = set_count(e->others_mask);
 	e->counters.tx_group++;
 	e->counters.tx_copies += receivers - 1;
 	e->counters.tx_bytes += receivers * s->header->size;
 	/* All have as many pillars as the others. */
-	uint32_t replica = (uint32_t)__builtin_ctzll(e->others_mask);
+	uint32_t replica = set_first(e->others_mask);
 	frame_write(m, &e->groups[part_of(e, s->header, replica)], s->header->size);
 	tx_put(e, m);
 	return own;
@@ -656,19 +657,19 @@ send_group(struct endpoint *e, const struct send *s)
 static void
 send_replicas(struct endpoint *e, const struct send *s)
 {
-	uint64_t to = s->to;
+	replica_set to = s->to;
 	if (e->others_mask != 0 && (to & ~e->own_mask) == e->others_mask &&
 	    (to = send_group(e, s)) == 0)
 		return;
 	while ((to & (to - 1)) != 0) {
-		uint32_t replica = (uint32_t)__builtin_ctzll(to);
+		uint32_t replica = set_first(to);
 		to &= to - 1;
 		e->broadcast_end = e->counters.tx_frames + FLOW_QUEUED_MAX;
 		struct rte_mbuf *copy = copied(e, s->header);
 		if (copy != NULL)
 			send_one(e, s, copy, replica);
 	}
-	send_one(e, s, s->owner, (uint32_t)__builtin_ctzll(to));
+	send_one(e, s, s->owner, set_first(to));
 }
 
 static inline void

@@ -22,10 +22,10 @@ enum {
 };
 
 static void
-layouts_follow(struct endpoint *e, uint64_t others)
+layouts_follow(struct endpoint *e, replica_set others)
 {
 	for (; others != 0; others &= others - 1) {
-		uint16_t i = (uint16_t)__builtin_ctzll(others);
+		uint16_t i = set_first(others);
 		struct endpoint_layout layout = e->discovery.layouts[i];
 		if (layout.queues_count != 0)
 			endpoint_parts_set(e, i, layout.queues_count, layout.pillars_count);
@@ -36,13 +36,13 @@ layouts_follow(struct endpoint *e, uint64_t others)
 }
 
 static void
-multicast_follow(struct endpoint *e, uint64_t others)
+multicast_follow(struct endpoint *e, replica_set others)
 {
 	struct discovery *d = &e->discovery;
 	bool fits = endpoint_group_fits(e);
 	d->multicast = fits;
-	for (uint64_t left = others; left != 0; left &= left - 1) {
-		uint64_t echoed = d->echoed[__builtin_ctzll(left)];
+	for (replica_set left = others; left != 0; left &= left - 1) {
+		uint64_t echoed = d->echoed[set_first(left)];
 		d->multicast &= echoed != 0 && d->round - echoed <= ROUNDS_UNECHOED_MAX;
 	}
 	e->others_mask = d->multicast ? others : 0;
@@ -56,7 +56,7 @@ endpoint_discover(void *self, uint64_t now_ns)
 	struct endpoint *e = self;
 	if (!e->discovery.on || now_ns < e->discovery.next_ns)
 		return 0;
-	uint64_t others = quorum_everybody(e->replicas_count) & ~e->own_mask;
+	replica_set others = quorum_everybody(e->replicas_count) & ~e->own_mask;
 	e->discovery.next_ns = now_ns + ROUND_NS;
 	e->discovery.round++;
 	if (e->own_mask != 0)

@@ -3,6 +3,7 @@
 #ifndef OSKR_LCORE_ENDPOINT_INNER_H
 #define OSKR_LCORE_ENDPOINT_INNER_H
 
+#include "engine/base/replica_set.h"
 #include "lcore/net/endpoint.h"
 #include "lcore/net/holdup.h"
 #include "lcore/net/shedding.h"
@@ -54,9 +55,9 @@ struct endpoint {
 	uint32_t envelope_size;
 	uint32_t message_offset; /* of a buffer's message, from its mbuf on */
 	uint32_t slots_count;
-	uint64_t own_mask;	  /* bit of the own replica; 0 in a client */
-	uint64_t receivers;	  /* replicas and sequencers */
-	uint64_t others_mask;	  /* all other replicas; 0: they have no group address */
+	replica_set own_mask;	  /* bit of the own replica; 0 in a client */
+	replica_set receivers;	  /* replicas and sequencers */
+	replica_set others_mask;  /* all other replicas; 0: they have no group address */
 	uint64_t clients_unknown; /* mask of client nodes */
 	uint64_t clients_muted;	  /* likewise */
 	uint16_t replicas_count;

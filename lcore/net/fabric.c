@@ -16,8 +16,8 @@
 #include "lcore/runtime/pipe.h"
 
 enum {
-	STAGE_COUNT = 32, /* frames for one queue gathered before they are enqueued */
-	MACS_COUNT = 512, /* places of the MAC table: a power of two, four times the nodes */
+	STAGE_COUNT = 32,  /* frames for one queue gathered before they are enqueued */
+	MACS_COUNT = 1024, /* places of the MAC table: a power of two, four times the nodes */
 	PORTS_MAX = MACS_COUNT / 4,
 	FLOWS_COUNT = 256, /* that a queue remembers the way of; a power of two */
 };
@@ -96,7 +96,7 @@ mac_number(const uint8_t *mac)
 static uint32_t
 mac_hash(uint64_t mac)
 {
-	return (uint32_t)((mac * 0x9e3779b97f4a7c15ull) >> 55) & (MACS_COUNT - 1);
+	return (uint32_t)((mac * 0x9e3779b97f4a7c15ull) >> 54) & (MACS_COUNT - 1);
 }
 
 static void

@@ -55,7 +55,7 @@ holdup_is_congested(const struct holdup *h)
 static inline bool
 holdup_is_needless(const struct holdup *h, const struct flow_rules *rules)
 {
-	uint64_t replicas = 0;
+	replica_set replicas = 0;
 	bool replica_waits = false;
 	bool client_waits = false;
 	bool client_clear = false;
@@ -67,7 +67,7 @@ holdup_is_needless(const struct holdup *h, const struct flow_rules *rules)
 		bool clear = flow_is_clear(f, rules);
 		if (link < h->clients_first) {
 			/* A silent or released replica is one of the f. */
-			replicas |= (uint64_t)(!clear || !f->echoes || f->released)
+			replicas |= (replica_set)(!clear || !f->echoes || f->released)
 				    << (link / h->parts_count);
 			replica_waits |= waits;
 		} else if (link < h->clients_first + h->clients_count) {

@@ -169,9 +169,9 @@ sides_say(struct node *node)
 		return;
 	}
 	for (uint32_t i = 0; i < a->audit.replicas_count; i++) {
-		if (a->audit.peers[i].differs == 0 || (a->named >> i & 1))
+		if (a->audit.peers[i].differs == 0 || set_has(a->named, i))
 			continue;
-		a->named |= UINT64_C(1) << i;
+		a->named |= replica_bit(i);
 		notes_write(
 		    &node->notes, &(struct note){.text = "differs from replica %lu at position %lu",
 				      .values = {i, a->audit.peers[i].differs}});
@@ -179,7 +179,7 @@ sides_say(struct node *node)
 }
 
 bool
-auditor_look(struct node *node, uint64_t present, struct audit_record *record, uint64_t now_ns)
+auditor_look(struct node *node, replica_set present, struct audit_record *record, uint64_t now_ns)
 {
 	struct auditor *a = node->auditor;
 	if (a->replica != node->replica || a->verdict == AUDIT_OUTVOTED)

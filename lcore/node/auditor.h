@@ -21,8 +21,8 @@ struct auditor {
 	atomic_bool mutes;	       /* clients get no answers; pillars read it */
 	bool holds;		       /* it has set NODE_HELD */
 	const struct replica *replica; /* that the digests are of; NULL: it has not run yet */
-	uint64_t refuted; /* a checkpoint that the protocol certifies with another digest; or 0 */
-	uint64_t named;	  /* mask of the peers that the log has named in this dispute */
+	uint64_t refuted;  /* a checkpoint that the protocol certifies with another digest; or 0 */
+	replica_set named; /* mask of the peers that the log has named in this dispute */
 	uint64_t checkpoint; /* the last one that was looked at */
 	uint64_t transfers;  /* the replica's count of them at that time */
 	uint64_t activity;   /* a number that changes with the state */
@@ -41,6 +41,6 @@ bool auditor_burst(struct node *node);
  * `record` up to date; true: that must be stored.
  */
 bool auditor_look(
-    struct node *node, uint64_t present, struct audit_record *record, uint64_t now_ns);
+    struct node *node, replica_set present, struct audit_record *record, uint64_t now_ns);
 
 #endif

@@ -33,10 +33,10 @@ departure_is_over(struct node *replica, uint64_t now_ns)
 	replica->wake_ns = RTE_MIN(replica->wake_ns, now_ns + POLL_NS);
 	if (now_ns < d->until_ns - DEPARTURE_NS + ANNOUNCE_NS)
 		return false;
-	uint64_t successors = health_voters(replica, now_ns);
+	replica_set successors = health_voters(replica, now_ns);
 	if (quorum_count(successors) < health_quorum(replica->options))
 		return true;
-	atomic_store(&d->successors, successors);
+	set_store(&d->successors, successors);
 	if (now_ns < d->until_ns)
 		return handed_over(replica);
 	notes_say(&replica->notes, "stops although no successor has taken over");
@@ -50,9 +50,11 @@ departure_poll(struct node *node, uint64_t now_ns)
 	const struct handover_input input = {
 	    .config = &node->departure.config,
 	    .self = replica->index,
-	    .successors = atomic_load(&replica->departure.successors),
+	    .successors = set_load(&replica->departure.successors),
 	    .rotates = node->rotates,
 	};
+	if (input.successors == 0) /* read between the stores of its halves */
+		return;
 	struct handover *h = &node->departure.handover;
 	uint64_t asked = h->asked;
 	bool led = h->led != 0;

@@ -16,10 +16,9 @@ enum { DEPARTURE_NS = 1000000000 }; /* the longest wait for a successor */
 struct node;
 
 struct departure {
-	uint64_t until_ns; /* of a replica; 0: it stays */
-	_Atomic uint64_t
-	    successors;	  /* of a replica: mask of peers that could lead; 0: no hand-over */
-	atomic_bool done; /* this node's machines have handed over */
+	uint64_t until_ns;	/* of a replica; 0: it stays */
+	replica_set successors; /* of a replica, shared: peers that could lead; 0: no hand-over */
+	atomic_bool done;	/* this node's machines have handed over */
 	struct handover handover;
 	struct protocol_config config; /* as planned */
 };

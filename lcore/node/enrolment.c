@@ -183,7 +183,7 @@ static void
 replica_answered(struct enrolment *e, uint16_t replica, uint64_t now_ns)
 {
 	struct enrol_terms terms;
-	uint64_t bit = 1ull << replica;
+	replica_set bit = replica_bit(replica);
 	enum enrol_status status = enrol_guest_status(e->guest, replica, &terms);
 	e->heard_ns[replica] = now_ns;
 	if (status == ENROL_WELCOME) {
@@ -270,13 +270,13 @@ hellos_send(struct enrolment *e, uint64_t now_ns)
 	bool hurries = now_ns < e->hurries_until_ns;
 	if (hurries)
 		enrol_guest_hurry(e->guest);
-	uint64_t due = enrol_guest_due(e->guest, now_ns);
-	uint64_t full_due = enrol_guest_full_due(e->guest, now_ns);
+	replica_set due = enrol_guest_due(e->guest, now_ns);
+	replica_set full_due = enrol_guest_full_due(e->guest, now_ns);
 	for (uint16_t i = 0; i < e->replicas_count; i++) {
 		struct send send;
-		if (((due | full_due) >> i & 1) == 0 || !envelope_take(e, &send))
+		if (!set_has(due | full_due, i) || !envelope_take(e, &send))
 			continue;
-		if (full_due >> i & 1)
+		if (set_has(full_due, i))
 			enrol_guest_write_full(e->guest, i, &send);
 		else
 			enrol_guest_write(e->guest, i, &send);
@@ -290,11 +290,11 @@ hellos_send(struct enrolment *e, uint64_t now_ns)
 static uint32_t
 refusals_count(const struct enrolment *e)
 {
-	uint64_t refused = enrol_guest_refused(e->guest) & enrol_guest_answered(e->guest);
+	replica_set refused = enrol_guest_refused(e->guest) & enrol_guest_answered(e->guest);
 	uint32_t count = 0;
 	for (; refused != 0; refused &= refused - 1) {
 		struct enrol_terms theirs;
-		uint16_t replica = (uint16_t)__builtin_ctzll(refused);
+		uint16_t replica = set_first(refused);
 		/* Members that have lost their data may only lack their volumes. */
 		count += e->ended == NULL ||
 			 enrol_guest_status(e->guest, replica, &theirs) != ENROL_FORGOTTEN;
@@ -322,12 +322,12 @@ abouts_send(struct enrolment *e, uint64_t now_ns)
 {
 	struct process_watch *watch = e->watch;
 	bool soon = e->node->owner->announce(e->node->cluster, now_ns);
-	uint64_t due = enrol_peers_due(watch->peers, now_ns);
+	replica_set due = enrol_peers_due(watch->peers, now_ns);
 	for (; due != 0; due &= due - 1) {
 		struct send send;
 		if (!envelope_take(e, &send))
 			break;
-		enrol_peers_write(watch->peers, (uint16_t)__builtin_ctzll(due), now_ns, &send);
+		enrol_peers_write(watch->peers, set_first(due), now_ns, &send);
 		envelope_post(e, &send);
 	}
 	process_watch_look(watch, now_ns);
@@ -407,11 +407,11 @@ enrolment_poll(struct enrolment *e, uint64_t now_ns, struct datagram *list, uint
 enum enrolment_state
 enrolment_state(struct enrolment *e, uint64_t now_ns)
 {
-	uint64_t answered = enrol_guest_answered(e->guest);
-	uint64_t refused = enrol_guest_refused(e->guest) & answered;
-	uint32_t serving = (uint32_t)__builtin_popcountll(answered & ~refused);
+	replica_set answered = enrol_guest_answered(e->guest);
+	replica_set refused = enrol_guest_refused(e->guest) & answered;
+	uint32_t serving = set_count(answered & ~refused);
 	/* Whether whole frames pass is known soon after the first answer. */
-	uint64_t tried =
+	replica_set tried =
 	    e->path_known ? answered : enrol_guest_full(e->guest) | enrol_guest_cut(e->guest);
 	if (refusals_count(e) > e->faults && !e->outlasts_loss)
 		return ENROLMENT_REFUSED;
@@ -509,12 +509,12 @@ void
 enrolment_explain(
     const struct enrolment *e, const struct enrol_terms *ours, char text[ENROLMENT_TEXT_SIZE])
 {
-	uint64_t answered = enrol_guest_answered(e->guest);
-	uint64_t refused = enrol_guest_refused(e->guest) & answered;
+	replica_set answered = enrol_guest_answered(e->guest);
+	replica_set refused = enrol_guest_refused(e->guest) & answered;
 	if (refused != 0) {
 		struct enrol_terms theirs;
 		char difference[ENROLMENT_TEXT_SIZE - 32];
-		uint16_t replica = (uint16_t)__builtin_ctzll(refused);
+		uint16_t replica = set_first(refused);
 		enum enrol_status status = enrol_guest_status(e->guest, replica, &theirs);
 		if (status == ENROL_FORGOTTEN)
 			snprintf(difference, sizeof(difference),
@@ -530,7 +530,7 @@ enrolment_explain(
 	char missing[64] = "";
 	size_t size = 0;
 	for (uint32_t i = 0; i < e->replicas_count && size < sizeof(missing); i++) {
-		if ((answered >> i & 1) != 0)
+		if (set_has(answered, i))
 			continue;
 		size += (size_t)snprintf(
 		    missing + size, sizeof(missing) - size, "%s%u", size > 0 ? ", " : "", i);
@@ -544,9 +544,9 @@ enrolment_explain(
 bool
 enrolment_terms(const struct enrolment *e, struct enrol_terms *terms)
 {
-	uint64_t serving = enrol_guest_answered(e->guest) & ~enrol_guest_refused(e->guest);
+	replica_set serving = enrol_guest_answered(e->guest) & ~enrol_guest_refused(e->guest);
 	if (serving == 0)
 		return false;
-	(void)enrol_guest_status(e->guest, (uint16_t)__builtin_ctzll(serving), terms);
+	(void)enrol_guest_status(e->guest, set_first(serving), terms);
 	return true;
 }

@@ -55,7 +55,7 @@ struct enrolment {
 	uint16_t replicas_count;
 	uint16_t faults;
 	uint64_t due_ns;		   /* a client node says HELLO again */
-	uint64_t served;		   /* a client node: by these replicas, at some time */
+	replica_set served;		   /* a client node: by these replicas, at some time */
 	uint64_t heard_ns[LIMIT_REPLICAS]; /* when each replica last showed that it hears us */
 	uint64_t quorum_ns;		   /* the control's: when n - f had answered; 0: not yet */
 	uint64_t hurries_until_ns;	   /* a client node at an epoch's opening; else 0 */

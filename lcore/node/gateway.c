@@ -246,7 +246,7 @@ datagram_take(
 		g->counters.lost++;
 		return;
 	}
-	send.to = 1ull << replica;
+	send.to = replica_bit(replica);
 	send.client = 0;
 	send.large = 0;
 	send.flags = SEND_SEALED;

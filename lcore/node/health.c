@@ -103,14 +103,14 @@ health_quorum(const struct options *options)
 		   : quorum_size(options->replicas, majority ? 0 : options->faults);
 }
 
-uint64_t
+replica_set
 health_voters(const struct node *node, uint64_t now_ns)
 {
 	const struct enrolment *e = node->enrolment;
-	uint64_t voters = 0;
+	replica_set voters = 0;
 	for (uint16_t i = 0; i < node->options->replicas; i++) {
 		if (i != node->index && health_votes(node->owner->health(node->cluster, i, now_ns)))
-			voters |= 1ull << i;
+			voters |= replica_bit(i);
 	}
 	/* Replicas that were started with other options are heard, but are of no use. */
 	if (e != NULL && e->watch != NULL)

@@ -10,6 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "engine/base/replica_set.h"
+
 struct node;
 struct options;
 
@@ -71,7 +73,7 @@ bool health_is_passing(enum health_state state);
 bool health_votes(uint32_t state);
 
 /* The replicas other than `node` that are heard and would vote, as a mask. On its lcore. */
-uint64_t health_voters(const struct node *node, uint64_t now_ns);
+replica_set health_voters(const struct node *node, uint64_t now_ns);
 
 /* How many replicas must vote for the cluster to make progress. */
 uint32_t health_quorum(const struct options *options);

@@ -274,8 +274,8 @@ engine_make(struct node *node, const struct node_config *config, struct shard_co
 static struct shard_config
 shard_plan(const struct node *node, const struct node_config *config)
 {
-	struct shard_config shard =
-	    plan_shard(config->plan, config->protocol, node->is_replica ? 1ull << node->index : 0);
+	struct shard_config shard = plan_shard(
+	    config->plan, config->protocol, node->is_replica ? replica_bit(node->index) : 0);
 	shard.crypto_ops = &crypto_real;
 	shard.crypto = node->crypto;
 	shard.io = endpoint_io(node->endpoint);
@@ -729,7 +729,7 @@ node_poll(void *self, uint64_t now_ns)
 			if (node == (replica->pillars_count > 0 ? replica->pillars : replica))
 				step_down_poll(node);
 		}
-		if (__builtin_expect(atomic_load(&replica->departure.successors) != 0, 0))
+		if (__builtin_expect(set_load(&replica->departure.successors) != 0, 0))
 			departure_poll(node, now_ns);
 		if (node->lender != NULL && (node->auditor == NULL || !node->auditor->mutes))
 			work += lender_poll(node);

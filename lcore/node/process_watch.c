@@ -20,13 +20,13 @@ enum { VALUE_SIZE = 80, NAMES_SIZE = 300 };
 
 /* "replica 3", "replicas 0, 1, 2". */
 static const char *
-names_write(uint64_t set, char text[NAMES_SIZE])
+names_write(replica_set set, char text[NAMES_SIZE])
 {
 	int size = snprintf(text, NAMES_SIZE, "replica%s", quorum_count(set) > 1 ? "s" : "");
 	const char *between = " ";
 	for (; set != 0 && size < NAMES_SIZE; set &= set - 1) {
-		size += snprintf(text + size, (size_t)(NAMES_SIZE - size), "%s%d", between,
-		    __builtin_ctzll(set));
+		size += snprintf(
+		    text + size, (size_t)(NAMES_SIZE - size), "%s%d", between, set_first(set));
 		between = ", ";
 	}
 	return text;
@@ -113,39 +113,39 @@ value_write(enum enrol_value which, uint32_t value, char text[VALUE_SIZE])
  * Those that have lost their memory, where the rest is no quorum: nothing can be decided
  * any more, so nobody recovers either.
  */
-static uint64_t
+static replica_set
 lost_for_good(const struct process_watch *w, uint64_t now_ns)
 {
-	uint64_t lost = enrol_peers_lost(w->peers, now_ns);
+	replica_set lost = enrol_peers_lost(w->peers, now_ns);
 	uint32_t left = w->replicas_count - quorum_count(lost);
 	return left < w->quorum ? lost : 0;
 }
 
-static uint64_t
+static replica_set
 differing(const struct process_watch *w, uint64_t now_ns)
 {
-	uint64_t set = 0;
-	uint64_t others = enrol_peers_alive(w->peers, now_ns) & ~(1ull << w->self);
+	replica_set set = 0;
+	replica_set others = enrol_peers_alive(w->peers, now_ns) & ~replica_bit(w->self);
 	for (; others != 0; others &= others - 1) {
-		uint16_t i = (uint16_t)__builtin_ctzll(others);
+		uint16_t i = set_first(others);
 		if (enrol_peers_differ(w->peers, i) != ENROL_VALUES_COUNT)
-			set |= 1ull << i;
+			set |= replica_bit(i);
 	}
 	return set;
 }
 
-static uint64_t
+static replica_set
 never_heard(const struct process_watch *w)
 {
-	uint64_t set = 0;
+	replica_set set = 0;
 	for (uint16_t i = 0; i < w->replicas_count; i++) {
 		if (i != w->self && enrol_peers_at(w->peers, i)->heard_ns == 0)
-			set |= 1ull << i;
+			set |= replica_bit(i);
 	}
 	return set;
 }
 
-static uint64_t
+static replica_set
 set_now(const struct process_watch *w, enum watch_kind kind, uint64_t now_ns)
 {
 	switch (kind) {
@@ -164,7 +164,7 @@ set_now(const struct process_watch *w, enum watch_kind kind, uint64_t now_ns)
 
 /* How long it has to last, before it is said. */
 static uint64_t
-patience_ns(const struct process_watch *w, enum watch_kind kind, uint64_t set)
+patience_ns(const struct process_watch *w, enum watch_kind kind, replica_set set)
 {
 	check(w->replicas_count > 0);
 	bool all = set == quorum_everybody(w->replicas_count);
@@ -176,7 +176,7 @@ patience_ns(const struct process_watch *w, enum watch_kind kind, uint64_t set)
 /* ---- Lines ----------------------------------------------------------------------- */
 
 static void
-lost_write(const struct process_watch *w, uint64_t set, char *line)
+lost_write(const struct process_watch *w, replica_set set, char *line)
 {
 	char names[NAMES_SIZE];
 	if (w->durable) {
@@ -203,10 +203,10 @@ lost_write(const struct process_watch *w, uint64_t set, char *line)
 }
 
 static void
-twice_write(const struct process_watch *w, uint64_t set, char *line)
+twice_write(const struct process_watch *w, replica_set set, char *line)
 {
 	char names[NAMES_SIZE];
-	if (set >> w->self & 1)
+	if (set_has(set, w->self))
 		snprintf(line, WATCH_LINE_SIZE,
 		    "another process runs as this replica, with its key: end one of the two");
 	else
@@ -216,7 +216,7 @@ twice_write(const struct process_watch *w, uint64_t set, char *line)
 }
 
 static void
-cut_write(const struct process_watch *w, uint64_t set, char *line)
+cut_write(const struct process_watch *w, replica_set set, char *line)
 {
 	char names[NAMES_SIZE];
 	snprintf(line, WATCH_LINE_SIZE,
@@ -227,7 +227,7 @@ cut_write(const struct process_watch *w, uint64_t set, char *line)
 }
 
 static void
-silent_write(uint64_t set, char *line)
+silent_write(replica_set set, char *line)
 {
 	char names[NAMES_SIZE];
 	snprintf(line, WATCH_LINE_SIZE,
@@ -246,13 +246,13 @@ difference_key(const struct process_watch *w, uint16_t replica)
 
 /* One that has not been told: with it all that differ in the same way. */
 static bool
-difference_write(struct process_watch *w, uint64_t set, uint64_t now_ns, char *line)
+difference_write(struct process_watch *w, replica_set set, uint64_t now_ns, char *line)
 {
 	char names[NAMES_SIZE], theirs[VALUE_SIZE], ours[VALUE_SIZE];
-	uint64_t alike = 0;
+	replica_set alike = 0;
 	uint64_t key = 0;
-	for (uint64_t left = set; left != 0; left &= left - 1) {
-		uint16_t i = (uint16_t)__builtin_ctzll(left);
+	for (replica_set left = set; left != 0; left &= left - 1) {
+		uint16_t i = set_first(left);
 		struct watch_difference *d = &w->differences[i];
 		uint64_t its = difference_key(w, i);
 		bool due = d->key != its && (d->key == 0 || now_ns - d->said_ns >= WATCH_AGAIN_NS);
@@ -261,16 +261,16 @@ difference_write(struct process_watch *w, uint64_t set, uint64_t now_ns, char *l
 		if (its != key || !due)
 			continue;
 		*d = (struct watch_difference){its, now_ns};
-		alike |= 1ull << i;
+		alike |= replica_bit(i);
 	}
 	if (alike == 0)
 		return false;
 	enum enrol_value which = (enum enrol_value)((key >> 32) - 1);
 	uint32_t own = enrol_peers_values(w->peers)[which];
 	uint32_t with_us = 1;
-	uint64_t others = enrol_peers_alive(w->peers, now_ns) & ~(1ull << w->self);
+	replica_set others = enrol_peers_alive(w->peers, now_ns) & ~replica_bit(w->self);
 	for (; others != 0; others &= others - 1) {
-		uint16_t i = (uint16_t)__builtin_ctzll(others);
+		uint16_t i = set_first(others);
 		with_us += enrol_peers_at(w->peers, i)->about.values[which] == own;
 	}
 	bool odd = quorum_count(alike) > with_us;
@@ -284,15 +284,15 @@ difference_write(struct process_watch *w, uint64_t set, uint64_t now_ns, char *l
 
 /* More than f of them must agree, so that one is correct. */
 static void
-first_size_look(struct process_watch *w, uint64_t set)
+first_size_look(struct process_watch *w, replica_set set)
 {
 	const uint64_t own = (uint64_t)(ENROL_VALUE_APP_MEMORY + 1) << 32 |
 			     enrol_peers_values(w->peers)[ENROL_VALUE_APP_MEMORY];
-	for (uint64_t left = set; left != 0; left &= left - 1) {
-		uint64_t key = difference_key(w, (uint16_t)__builtin_ctzll(left));
+	for (replica_set left = set; left != 0; left &= left - 1) {
+		uint64_t key = difference_key(w, set_first(left));
 		uint32_t alike = 0;
-		for (uint64_t rest = left; rest != 0; rest &= rest - 1)
-			alike += difference_key(w, (uint16_t)__builtin_ctzll(rest)) == key;
+		for (replica_set rest = left; rest != 0; rest &= rest - 1)
+			alike += difference_key(w, set_first(rest)) == key;
 		if (key >> 32 != own >> 32 || key >= own || (uint32_t)key == 0 ||
 		    alike <= w->faults)
 			continue;
@@ -305,9 +305,9 @@ bool
 process_watch_line(struct process_watch *w, enum watch_kind kind, uint64_t now_ns, char *line)
 {
 	struct watch_state *state = &w->states[kind];
-	uint64_t set = set_now(w, kind, now_ns);
+	replica_set set = set_now(w, kind, now_ns);
 	if (set != state->set) {
-		__atomic_store_n(&state->set, set, __ATOMIC_RELAXED);
+		set_store(&state->set, set);
 		state->since_ns = now_ns;
 	}
 	bool lasts = set != 0 && now_ns - state->since_ns >= patience_ns(w, kind, set);
@@ -348,8 +348,8 @@ process_watch_look(struct process_watch *w, uint64_t now_ns)
 	if (now_ns < w->look_ns)
 		return;
 	w->look_ns = now_ns + WATCH_LOOK_NS;
-	__atomic_store_n(&w->alive, enrol_peers_alive(w->peers, now_ns), __ATOMIC_RELAXED);
-	__atomic_store_n(&w->lost, enrol_peers_lost(w->peers, now_ns), __ATOMIC_RELAXED);
+	set_store(&w->alive, enrol_peers_alive(w->peers, now_ns));
+	set_store(&w->lost, enrol_peers_lost(w->peers, now_ns));
 	for (uint16_t i = 0; i < w->replicas_count; i++)
 		__atomic_store_n(&w->health[i], enrol_peers_at(w->peers, i)->about.word.health,
 		    __ATOMIC_RELAXED);
@@ -375,20 +375,20 @@ others_answer(const char *command, const char *parameters, struct rte_tel_data *
 	pthread_mutex_lock(&watched_lock);
 	for (uint32_t i = 0; watched != NULL && i < watched->replicas_count; i++) {
 		char name[48];
-		uint64_t alive = __atomic_load_n(&watched->alive, __ATOMIC_RELAXED);
+		replica_set alive = set_load(&watched->alive);
 		snprintf(name, sizeof(name), "replica_%u/heard", i);
-		rte_tel_data_add_dict_int(answer, name, alive >> i & 1);
+		rte_tel_data_add_dict_int(answer, name, set_has(alive, i));
 		/* Only what is wrong: an answer has no more than 256 entries. */
 		uint16_t health = __atomic_load_n(&watched->health[i], __ATOMIC_RELAXED);
 		snprintf(name, sizeof(name), "replica_%u/%s", i, health_name(health));
-		if ((alive >> i & 1) && health != HEALTH_UP)
+		if (set_has(alive, i) && health != HEALTH_UP)
 			rte_tel_data_add_dict_int(answer, name, 1);
 		for (uint32_t kind = 0; kind < WATCH_KINDS; kind++) {
-			const uint64_t *from =
+			const replica_set *from =
 			    kind == WATCH_LOST ? &watched->lost : &watched->states[kind].set;
-			uint64_t set = __atomic_load_n(from, __ATOMIC_RELAXED);
+			replica_set set = set_load(from);
 			snprintf(name, sizeof(name), "replica_%u/%s", i, names[kind]);
-			if (set >> i & 1)
+			if (set_has(set, i))
 				rte_tel_data_add_dict_int(answer, name, 1);
 		}
 	}

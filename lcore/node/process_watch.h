@@ -35,9 +35,9 @@ enum watch_kind {
 };
 
 struct watch_state {
-	uint64_t set;	   /* the replicas that it is about, as the last look saw them */
+	replica_set set;   /* the replicas that it is about, as the last look saw them */
 	uint64_t since_ns; /* they have been these for so long */
-	uint64_t said;	   /* those of the last line */
+	replica_set said;  /* those of the last line */
 	uint64_t said_ns;
 };
 
@@ -54,10 +54,10 @@ struct process_watch {
 	uint16_t faults;
 	uint16_t quorum; /* so many with their memory help the others */
 	uint16_t self;
-	uint32_t life;	  /* of the cluster */
-	uint64_t look_ns; /* the next one */
-	uint64_t alive;	  /* the replicas heard lately, as the last look saw them, ... */
-	uint64_t lost;	  /* ... and those without their memory, few or many */
+	uint32_t life;	   /* of the cluster */
+	uint64_t look_ns;  /* the next one */
+	replica_set alive; /* the replicas heard lately, as the last look saw them, ... */
+	replica_set lost;  /* ... and those without their memory, few or many */
 	bool durable;
 	uint16_t health[LIMIT_REPLICAS]; /* what each of the others said last */
 	bool forgotten;			 /* too many have lost their memory: nobody can be served */

@@ -144,7 +144,7 @@ replica_sample(struct status_node *n, uint64_t now_ns)
 static enum health_state
 client_state(const struct node *node, uint64_t now_ns)
 {
-	uint64_t voters = health_voters(node, now_ns);
+	replica_set voters = health_voters(node, now_ns);
 	enum health_state state = HEALTH_NO_QUORUM;
 	if (quorum_count(voters) < health_quorum(node->options) ||
 	    (node->listen != NULL && listen_probe_stalled(node->listen)))
@@ -152,8 +152,7 @@ client_state(const struct node *node, uint64_t now_ns)
 	if (node->enrolment != NULL && !node->enrolment->begun)
 		return HEALTH_JOINING;
 	for (; voters != 0 && state != HEALTH_UP; voters &= voters - 1)
-		state =
-		    node->owner->health(node->cluster, (uint16_t)__builtin_ctzll(voters), now_ns);
+		state = node->owner->health(node->cluster, set_first(voters), now_ns);
 	return state;
 }
 

@@ -319,12 +319,12 @@ nodes_open(struct cluster *c, const struct cluster_config *config, char *error)
 	return opened;
 }
 
-static uint64_t
+static replica_set
 replicas_lost(const struct cluster *c)
 {
-	uint64_t lost = 0;
+	replica_set lost = 0;
 	for (uint32_t i = 0; i < c->replicas_count; i++)
-		lost |= (uint64_t)replica_is_lost(c->nodes[i].replica) << i;
+		lost |= (replica_set)replica_is_lost(c->nodes[i].replica) << i;
 	return lost;
 }
 
@@ -332,7 +332,7 @@ static bool
 disks_ready(struct cluster *c, char *error)
 {
 	struct data *d = &c->data;
-	uint64_t lost = replicas_lost(c);
+	replica_set lost = replicas_lost(c);
 	uint64_t starts = 0;
 	bool ready = data_suffices(d, &c->plan, lost, error) &&
 		     data_starts_agree(d->folder, c->replicas_count, lost, &starts, error) &&

@@ -75,13 +75,13 @@ cluster_audit_look(struct node *node, uint64_t now_ns)
 {
 	const struct cluster *c = node->cluster;
 	struct cluster_audit *own = &c->audits[node->index];
-	uint64_t present = 0;
+	replica_set present = 0;
 	for (uint32_t i = 0; i < c->replicas_count; i++) {
 		struct cluster_audit *peer = &c->audits[i];
 		if (peer == own || atomic_load(&peer->stopped) ||
 		    health_of(&c->nodes[i]) == HEALTH_DOWN)
 			continue;
-		present |= UINT64_C(1) << i;
+		present |= replica_bit(i);
 		if (atomic_exchange(&peer->busy, true))
 			continue;
 		audit_take(&own->auditor.audit, i, &peer->word, peer->sender != own->heard[i]);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "config/net_adversary.h"
+#include "engine/base/zero.h"
 #include "lcore/host/machine.h"
 #include "lcore/host/signals.h"
 #include "lcore/node/sequencer.h"
@@ -19,7 +20,9 @@ enum { LINE_NS = 1000000000 };
 void
 control_init(struct control *c, const struct control_config *config)
 {
-	*c = (struct control){.config = *config, .available_min = UINT32_MAX};
+	zero_sparsely(c, sizeof(*c));
+	c->config = *config;
+	c->available_min = UINT32_MAX;
 	crash_init(&c->crash, &config->crash);
 }
 

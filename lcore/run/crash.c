@@ -153,12 +153,12 @@ crash_restart(
 	bool kept = c->config.disks != NULL;
 	if (node_life(&c->config.nodes[replica]) != NODE_KILLED)
 		return true;
-	if ((c->restarted >> replica & 1) != 0) {
+	if (set_has(c->restarted, replica)) {
 		snprintf(line, CRASH_LINE_SIZE, "replica %u stays down: it restarts once in a run",
 		    replica);
 		return false;
 	}
-	c->restarted |= 1ull << replica;
+	c->restarted |= replica_bit(replica);
 	node_life_set(&c->config.nodes[replica], kept ? NODE_RETURNS : NODE_RESTARTS);
 	if (c->state == CRASH_KILLED && replica == c->victim) {
 		c->restarted_ns = moment.now_ns;

@@ -10,6 +10,7 @@
 #ifndef OSKR_LCORE_CRASH_H
 #define OSKR_LCORE_CRASH_H
 
+#include "engine/base/replica_set.h"
 #include "lcore/node/node.h"
 #include "lcore/node/sequencer.h"
 #include "lcore/runtime/outage.h"
@@ -36,14 +37,14 @@ enum crash_state {
 struct crash {
 	struct crash_config config;
 	enum crash_state state;
-	uint64_t next_ns;     /* acts no earlier */
-	uint64_t begin_ns;    /* of the measured phase */
-	uint16_t victim;      /* unless it is all */
-	bool led;	      /* the victim was the leader */
-	uint64_t restarted;   /* mask of the replicas that have been restarted */
-	uint64_t view_before; /* of most replicas when it was killed */
-	uint64_t view_after;  /* at the end */
-	uint64_t killed_ns;   /* times of the clock; 0: it has not happened */
+	uint64_t next_ns;      /* acts no earlier */
+	uint64_t begin_ns;     /* of the measured phase */
+	uint16_t victim;       /* unless it is all */
+	bool led;	       /* the victim was the leader */
+	replica_set restarted; /* mask of the replicas that have been restarted */
+	uint64_t view_before;  /* of most replicas when it was killed */
+	uint64_t view_after;   /* at the end */
+	uint64_t killed_ns;    /* times of the clock; 0: it has not happened */
 	uint64_t restarted_ns;
 	uint64_t caught_up_ns;
 	uint64_t caught_up_at; /* position; of several, the lowest */

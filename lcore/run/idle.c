@@ -96,7 +96,8 @@ exchanges_of(const struct node *node)
 	const struct replica *r = node_replica(node);
 	uint64_t sum = lanes_given(node->lanes) + node_life(node) +
 		       lanes_given(__atomic_load_n(&node->lanes_spare, __ATOMIC_ACQUIRE));
-	sum += atomic_load(&node->departure.successors);
+	replica_set successors = set_load(&node->departure.successors);
+	sum += set_lower(successors) + set_upper(successors);
 	for (uint32_t i = 0; i < r->feeds_count; i++)
 		sum += r->feeds[i].from_writer.version + r->feeds[i].from_reader.version;
 	return sum;

@@ -65,12 +65,12 @@ grown_mib(const struct listen *l)
 				  : c->options->grown_memory_mib;
 }
 
-static uint64_t
+static replica_set
 voters(const struct listen *l)
 {
-	uint64_t mask = 0;
+	replica_set mask = 0;
 	for (uint16_t i = 0; i < l->cluster->replicas_count; i++)
-		mask |= (uint64_t)health_votes(owner_health(l->cluster, i, l->now_ns)) << i;
+		mask |= (replica_set)health_votes(owner_health(l->cluster, i, l->now_ns)) << i;
 	return mask;
 }
 

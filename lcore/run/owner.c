@@ -15,7 +15,7 @@ owner_health(const struct cluster *c, uint16_t replica, uint64_t now_ns)
 		return health_of(&c->nodes[replica]);
 	if (c->nodes[0].is_replica) {
 		const struct roster *roster = &c->process->roster.roster;
-		bool heard = (roster_heard(roster, now_ns) >> replica & 1) != 0;
+		bool heard = set_has(roster_heard(roster, now_ns), replica);
 		return heard ? roster->words[replica].health : HEALTH_UNREACHABLE;
 	}
 	const struct enrolment *e = &c->process->enrolment;

@@ -15,6 +15,7 @@
 #include "engine/api/quorum.h"
 #include "engine/api/timestamps.h"
 #include "engine/apps/app_file.h"
+#include "engine/base/zero.h"
 #include "lcore/host/nonce.h"
 #include "lcore/host/process_path.h"
 #include "lcore/net/buffer.h"
@@ -789,11 +790,10 @@ path_say(struct process *p)
 bool
 process_open(struct process *p, const struct process_config *config, char *error)
 {
-	*p = (struct process){
-	    .options = config->program->options,
-	    .restarted = config->restarted,
-	    .epoch = config->epoch,
-	};
+	zero_sparsely(p, sizeof(*p));
+	p->options = config->program->options;
+	p->restarted = config->restarted;
+	p->epoch = config->epoch;
 	p->cluster.options = &p->options;
 	p->cluster.data.file = -1;
 	if (!slots_fit(config, error) || !process_layout_choose(p, config, error))

@@ -14,6 +14,7 @@
 #define OSKR_LCORE_PROCESS_H
 
 #include "crypto/process_keys.h"
+#include "engine/base/replica_set.h"
 #include "lcore/net/device.h"
 #include "lcore/net/router.h"
 #include "lcore/net/sockets.h"
@@ -42,11 +43,12 @@ struct process_epoch {
 	struct digester digester; /* for when it rests again */
 	struct epoch_opening opening;
 	struct archive_config archive;
-	struct disk *disk;   /* the journal's */
-	const char *folder;  /* likewise */
-	bool copied;	     /* the owner has had its turn to keep a copy of the directory */
-	uint64_t copied_for; /* mask of the peers on old directories that it has had a turn for */
-	bool witnessed;	     /* see struct roster_config */
+	struct disk *disk;  /* the journal's */
+	const char *folder; /* likewise */
+	bool copied;	    /* the owner has had its turn to keep a copy of the directory */
+	replica_set
+	    copied_for; /* mask of the peers on old directories that it has had a turn for */
+	bool witnessed; /* see struct roster_config */
 };
 
 struct process_config {

@@ -77,13 +77,13 @@ client_renew(struct process *p)
 }
 
 static void
-frames_say(struct process *p, uint64_t cut)
+frames_say(struct process *p, replica_set cut)
 {
 	char text[ENROLMENT_TEXT_SIZE];
 	snprintf(text, sizeof(text),
 	    "frames of --mtu %u do not pass between here and %u of %u replicas, shorter ones do: "
 	    "give all nodes an --mtu that the network carries, as 1400, or have it carry more",
-	    p->options.mtu, (uint32_t)__builtin_popcountll(cut), p->options.replicas);
+	    p->options.mtu, set_count(cut), p->options.replicas);
 	process_advise(p, text);
 }
 
@@ -91,7 +91,7 @@ void
 process_client_begin(struct process *p)
 {
 	struct enrol_guest *guest = p->enrolment.guest;
-	uint64_t cut = enrol_guest_cut(guest);
+	replica_set cut = enrol_guest_cut(guest);
 	uint32_t liars = options_mode_honest(p->options.mode) ? 0 : p->options.faults;
 	uint64_t used = enrol_guest_timestamp(guest, liars);
 	uint32_t reply_size = enrol_guest_reply_size(guest, p->options.faults);

@@ -93,20 +93,20 @@ diagnose(struct process *p)
 	return cause;
 }
 
-static uint64_t
+static replica_set
 others_of(const struct process *p)
 {
-	uint64_t own = p->cluster.nodes[0].is_replica ? 1ull << p->options.index : 0;
+	replica_set own = p->cluster.nodes[0].is_replica ? replica_bit(p->options.index) : 0;
 	check(p->options.replicas > 0);
 	return quorum_everybody(p->options.replicas) & ~own;
 }
 
-static uint64_t
+static replica_set
 silent_since(const struct process *p, uint64_t since_ns)
 {
-	uint64_t silent = 0;
+	replica_set silent = 0;
 	for (uint32_t i = 0; i < p->options.replicas; i++)
-		silent |= (uint64_t)(p->enrolment.heard_ns[i] <= since_ns) << i;
+		silent |= (replica_set)(p->enrolment.heard_ns[i] <= since_ns) << i;
 	return silent & others_of(p);
 }
 
@@ -118,7 +118,7 @@ silence_follow(struct process *p, uint64_t now_ns)
 	char names[LAUNCH_NAMES_SIZE];
 	uint16_t numbers[LIMIT_REPLICAS];
 	uint32_t count = 0;
-	uint64_t silent = silent_since(p, r->window_ns);
+	replica_set silent = silent_since(p, r->window_ns);
 	const char *cause = diagnose(p);
 	bool news = (silent & ~r->silent) != 0 || cause != r->cause;
 	r->window_ns = now_ns;
@@ -127,7 +127,7 @@ silence_follow(struct process *p, uint64_t now_ns)
 	if (silent == 0 || !news)
 		return;
 	for (; silent != 0; silent &= silent - 1)
-		numbers[count++] = (uint16_t)__builtin_ctzll(silent);
+		numbers[count++] = set_first(silent);
 	(void)launch_list_write(numbers, count, names, sizeof(names));
 	(void)snprintf(
 	    line, sizeof(line), "silence from replica %s for %d s%s", names, WINDOW_S, r->text);
@@ -155,9 +155,8 @@ multicast_follow(struct process *p)
 static void
 completion_follow(struct process *p)
 {
-	for (uint64_t left = others_of(p); left != 0; left &= left - 1) {
-		const struct enrol_peer *peer =
-		    enrol_peers_at(p->watch.peers, (uint16_t)__builtin_ctzll(left));
+	for (replica_set left = others_of(p); left != 0; left &= left - 1) {
+		const struct enrol_peer *peer = enrol_peers_at(p->watch.peers, set_first(left));
 		if (peer->full_ns == 0 || (peer->about.flags & ENROL_ABOUT_FULL) == 0)
 			return;
 	}

@@ -8,6 +8,7 @@
 #define OSKR_LCORE_PROCESS_REACH_H
 
 #include "config/cluster_file.h"
+#include "engine/base/replica_set.h"
 #include "lcore/net/endpoint.h"
 
 enum { REACH_TEXT_SIZE = 240 };
@@ -30,7 +31,7 @@ struct process_reach {
 	uint64_t next_ns;
 	uint64_t window_ns;		   /* when the present window of observation began */
 	uint64_t counts[REACH_COUNTS];	   /* at that time */
-	uint64_t silent;		   /* the replicas that did not answer in the last window */
+	replica_set silent;		   /* the replicas that did not answer in the last window */
 	const char *cause;		   /* of that, as last logged; static */
 	bool complete;			   /* it has logged that all replicas answer */
 	enum endpoint_multicast multicast; /* as last logged */

@@ -39,7 +39,7 @@ process_roster_open(struct process *p, char *error)
 	struct roster_config config = config_of(&p->options);
 	config.witnessed = p->epoch != NULL && p->epoch->witnessed;
 	struct roster_file *f = &p->roster.file;
-	uint64_t others = quorum_everybody(config.replicas_count) & ~(1ull << config.self);
+	replica_set others = quorum_everybody(config.replicas_count) & ~replica_bit(config.self);
 	f->record = (struct roster_record){.flags = ROSTER_EMPTY, .ran = p->restarted ? others : 0};
 	if (config.durable) {
 		(void)snprintf(

@@ -54,6 +54,7 @@ is_keyed(const struct hub_sequencers *q)
 static void
 plan_fill(struct hub_sequencers *q, uint32_t cluster, int protocol)
 {
+	bool signs = q->signs || (cluster_is_wide(q->file.replicas_count) && !q->macs);
 	q->plan.protocol = (struct protocol_config){
 	    .cluster = cluster,
 	    .protocol = (uint8_t)protocol,
@@ -65,7 +66,7 @@ plan_fill(struct hub_sequencers *q, uint32_t cluster, int protocol)
 	    .batch_count_max = q->stamp_batch,
 	    .request_size_max = LIMIT_HEADER_SIZE + LIMIT_OPERATION_SIZE + LIMIT_PROOF_SIZE,
 	    .request_proof = PROOF_MAC,
-	    .sequencer_proof = q->signs ? PROOF_MERKLE : PROOF_COVERED,
+	    .sequencer_proof = signs ? PROOF_MERKLE : PROOF_COVERED,
 	    .view_timeout_ns = TICK_TIMEOUT_MS * 1000000ull,
 	};
 	q->plan.message_size_max = LIMIT_MESSAGE_SIZE;

@@ -51,6 +51,7 @@ struct hub_sequencers {
 	uint32_t slots; /* of a client node */
 	uint32_t stamp_batch;
 	bool signs; /* for a burst, in place of MACs */
+	bool macs;  /* they were asked for, so even a wide cluster gets them */
 };
 
 /*

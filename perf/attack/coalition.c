@@ -50,7 +50,7 @@ ends_attacks(const struct net_command *c)
 }
 
 /* A replica's bit, or 0 for any other target. */
-static uint64_t
+static replica_set
 bit_of(uint32_t target)
 {
 	return target < LIMIT_REPLICAS && target < options.replicas ? replica_bit(target) : 0;
@@ -60,7 +60,7 @@ bit_of(uint32_t target)
 static uint32_t
 faulty_count(uint32_t event)
 {
-	uint64_t named = 0;
+	replica_set named = 0;
 	uint64_t leader_ns = TIME_NEVER;
 	uint32_t leaders = 0;
 	for (uint32_t i = event + 1; i-- > 0 && !ends_attacks(&scenario->events[i].command);) {

@@ -18,7 +18,7 @@ enum {
 
 struct departure {
 	uint64_t due_ns;
-	uint64_t to; /* as in struct send */
+	replica_set to; /* as in struct send */
 	uint16_t client;
 };
 
@@ -67,7 +67,7 @@ faulty_of(const struct shard *s)
 /* ---- Queues -------------------------------------------------------------------------------- */
 
 static void
-queue_add(struct faulty *f, const struct send *send, uint64_t to, uint64_t delay_ns)
+queue_add(struct faulty *f, const struct send *send, replica_set to, uint64_t delay_ns)
 {
 	struct queue *q = delay_ns > 0 ? &f->late : &f->prompt;
 	if (q->written - q->read == QUEUE_COUNT ||
@@ -111,7 +111,7 @@ queue_release(struct faulty *f, struct queue *q)
 
 /* Seals a copy of `m` in f->draft, with another body size and kind of proof. */
 static void
-draft_seal(struct faulty *f, const struct message *m, uint8_t proof, uint64_t to)
+draft_seal(struct faulty *f, const struct message *m, uint8_t proof, replica_set to)
 {
 	struct message_header *h = f->draft.header;
 	bool merkle = proof >= PROOF_MERKLE;
@@ -151,17 +151,17 @@ request_forge(struct faulty *f, const struct message *m)
 	uint64_t view = f->machine.view(f->shard->machines[0]);
 	if (strategy_has(&f->strategy, STRATEGY_MACS))
 		view += (m->header->sender - 1U) % 2;
-	uint64_t valid = strategy_valid_macs(&f->strategy, m->header->instance, view);
+	replica_set valid = strategy_valid_macs(&f->strategy, m->header->instance, view);
 	draft_seal(f, m, PROOF_VECTOR, valid);
 	uint8_t *vector = (uint8_t *)(f->draft.header + 1) + m->body_size;
 	for (size_t i = 0; i < n; i++)
-		vector[i * MAC_SIZE] ^= (valid >> i & 1) == 0;
+		vector[i * MAC_SIZE] ^= !set_has(valid, i);
 	queue_add(f, &f->draft, valid, 0);
 }
 
 /* A proposal's batch again for each of the following slots, in this view and in a later one. */
 static void
-log_fill(struct faulty *f, struct message m, uint64_t to)
+log_fill(struct faulty *f, struct message m, replica_set to)
 {
 	const struct message_header *first = m.header;
 	struct message_header header = *first;
@@ -181,7 +181,7 @@ log_fill(struct faulty *f, struct message m, uint64_t to)
 
 /* Whether one receiver, a replica's bit or 0 for a client, gets the message now and unchanged. */
 static bool
-receiver_gets(struct faulty *f, const struct send *send, struct message m, uint64_t to)
+receiver_gets(struct faulty *f, const struct send *send, struct message m, replica_set to)
 {
 	const struct strategy *s = &f->strategy;
 	uint64_t delay_ns =
@@ -225,8 +225,8 @@ send_filter(struct faulty *f, struct send *send)
 	}
 	if (send->to == 0)
 		return receiver_gets(f, send, m, 0);
-	for (uint64_t left = send->to & ~f->honest.own_mask; left != 0; left &= left - 1) {
-		uint64_t to = left & -left;
+	for (replica_set left = send->to & ~f->honest.own_mask; left != 0; left &= left - 1) {
+		replica_set to = left & -left;
 		if (!receiver_gets(f, send, m, to))
 			send->to &= ~to;
 	}

@@ -40,7 +40,7 @@ MODE = Kind('a mode with its options, as "pbft --adaptive"',
 KEYS = {
     "title": TEXT, "modes": MODE._replace(many=True),
     "options": Kind('options, as "--mtu 9000"', is_words),
-    "replicas": number(1, 64, True), "faults": number(1, 31, True), "cores": number(1, 64),
+    "replicas": number(1, 128, True), "faults": number(1, 63, True), "cores": number(1, 64),
     "clients": number(1, 65535, True), "rates": number(1, 1e9, True),
     "payloads": Kind('a request\'s bytes, or "REQUEST/REPLY"',
                      lambda value: re.fullmatch(r"[0-9]+(/[0-9]+)?", str(value)), True),

@@ -52,7 +52,7 @@ client_nodes_choose(const struct options *o)
 	uint32_t sites = net_scenario_client_sites(o->scenario);
 	uint32_t count = o->replicas > CLIENT_NODES_MIN ? o->replicas : CLIENT_NODES_MIN;
 	count = o->cores == CORES_ONE ? sites : (count + sites - 1) / sites * sites;
-	count = count > LIMIT_CLIENT_NODES ? count - sites : count;
+	count = count > LIMIT_CLIENT_NODES ? LIMIT_CLIENT_NODES / sites * sites : count;
 	count = o->client_nodes > 0 ? o->client_nodes : count;
 	check(count > 0 && o->clients > 0);
 	uint32_t each = (o->clients + count - 1) / count;

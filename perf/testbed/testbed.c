@@ -37,7 +37,7 @@ task_shard(struct testbed_task *task, struct protocol_config *protocol)
 {
 	const struct testbed *bed = task->bed;
 	const struct testbed_node *node = task->node;
-	uint64_t own_mask = node->role == USAGE_REPLICA ? 1ull << node->index : 0;
+	replica_set own_mask = node->role == USAGE_REPLICA ? replica_bit(node->index) : 0;
 	struct shard_config shard = plan_shard(&bed->plan, bed->protocol, own_mask);
 	*protocol = bed->plan.protocol;
 	protocol->self = (uint16_t)node->index;

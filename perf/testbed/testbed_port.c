@@ -136,15 +136,15 @@ message_send(struct testbed_task *task, const struct send *send)
 	frame->own = (send->flags & SEND_SEALED) == 0;
 	/* A sequencer sends one frame to the replicas' group; all others copy for each receiver. */
 	bool copies = send->to != 0 && task->node->role != USAGE_SEQUENCER;
-	uint64_t written = copies ? (uint64_t)__builtin_popcountll(send->to) : 1;
+	uint64_t written = copies ? set_count(send->to) : 1;
 	account_charge(&task->account, COST_MESSAGE, 1);
 	account_charge(&task->account, COST_SEND_BYTE, written * frame->size);
 	task->core->touched_size += written * (FRAME_OVERHEAD_SIZE + frame->size);
 	if (send->to == 0 && send->client < bed->plan.slots_total)
 		frame_send(task, frame, replicas + bed->slot_clients[send->client]);
 	/* In a mask the sequencers follow the replicas; among the nodes they follow the clients. */
-	for (uint64_t left = send->to; left != 0; left &= left - 1) {
-		uint32_t bit = (uint32_t)__builtin_ctzll(left);
+	for (replica_set left = send->to; left != 0; left &= left - 1) {
+		uint32_t bit = set_first(left);
 		frame_send(task, frame, bit < replicas ? bit : bit + bed->options->client_nodes);
 	}
 	testbed_port_release(frame);

@@ -22,7 +22,7 @@ answers_read(const struct message_header *h)
 }
 
 static uint64_t
-slowness_ns(const struct strategy *s, uint64_t to, const struct message_header *h)
+slowness_ns(const struct strategy *s, replica_set to, const struct message_header *h)
 {
 	bool proposes = h->type == s->traits->leader_type;
 	bool votes =
@@ -75,17 +75,17 @@ strategy_seconds(
 	read->voters = (h->seq == read->timestamp ? read->voters : 0) | replica_bit(h->sender);
 	read->timestamp = h->seq;
 	memcpy(read->digests32[h->sender], h->digest, sizeof(h->digest));
-	for (uint64_t left = read->voters; left != 0; left &= left - 1)
-		count += digest_equal(read->digests32[__builtin_ctzll(left)], h->digest);
+	for (replica_set left = read->voters; left != 0; left &= left - 1)
+		count += digest_equal(read->digests32[set_first(left)], h->digest);
 	return count == quorum_size(s->config->replicas_count, s->config->faults);
 }
 
-uint64_t
+replica_set
 strategy_valid_macs(const struct strategy *s, uint16_t instance, uint64_t view)
 {
 	uint32_t n = s->config->replicas_count;
 	uint32_t leader = s->traits->leader(s->config, instance, view);
-	uint64_t backups = 0;
+	replica_set backups = 0;
 	if (strategy_has(s, STRATEGY_MACS))
 		return replica_bit(leader);
 	for (uint32_t i = 1; i <= quorum_weak(s->config->faults); i++)

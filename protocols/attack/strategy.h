@@ -26,27 +26,27 @@ enum strategy_kind {
 struct strategy {
 	const struct protocol_traits *traits;
 	const struct protocol_config *config;
-	uint32_t kinds;	   /* mask of enum strategy_kind */
-	uint64_t faulty;   /* mask of replicas */
-	uint64_t victims;  /* mask of at most f correct replicas */
-	uint64_t delay_ns; /* of a slow proposal */
-	bool alternates;   /* only odd slots are late, and the even ones wait behind them */
-	bool staggers;	   /* the victims get the whole delay, the others half; no votes */
-	bool votes_late;   /* the delay is that of votes, and proposals are on time */
-	uint16_t censored; /* a client slot */
+	uint32_t kinds;	     /* mask of enum strategy_kind */
+	replica_set faulty;  /* mask of replicas */
+	replica_set victims; /* mask of at most f correct replicas */
+	uint64_t delay_ns;   /* of a slow proposal */
+	bool alternates;     /* only odd slots are late, and the even ones wait behind them */
+	bool staggers;	     /* the victims get the whole delay, the others half; no votes */
+	bool votes_late;     /* the delay is that of votes, and proposals are on time */
+	uint16_t censored;   /* a client slot */
 };
 
 /* A message's sender and receiver: a replica's bit, or 0 for any other node. */
 struct strategy_link {
-	uint64_t from;
-	uint64_t to;
+	replica_set from;
+	replica_set to;
 };
 
 /* The correct replicas' replies to one client's latest read. Zero at first. */
 struct strategy_read {
 	uint64_t timestamp;
-	uint64_t voters;
-	uint8_t digests32[64][32];
+	replica_set voters;
+	uint8_t digests32[SET_BITS][32];
 };
 
 const char *strategy_name(enum strategy_kind kind);
@@ -75,6 +75,6 @@ uint64_t strategy_fill_view(
     const struct strategy *s, const struct message_header *h, uint32_t distance);
 
 /* The replicas at which a faulty client's MACs hold, to make `view` fail. */
-uint64_t strategy_valid_macs(const struct strategy *s, uint16_t instance, uint64_t view);
+replica_set strategy_valid_macs(const struct strategy *s, uint16_t instance, uint64_t view);
 
 #endif

@@ -84,21 +84,21 @@ changes_find(const struct changes *c, uint32_t replica, uint64_t view)
 	return c->next[replica].view == view ? &c->next[replica] : NULL;
 }
 
-uint64_t
+replica_set
 changes_held(const struct changes *c)
 {
-	uint64_t mask = 0;
+	replica_set mask = 0;
 	for (uint32_t i = 0; i < c->me->config.replicas_count && c->me->view != 0; i++)
 		mask |= c->now[i].view == c->me->view ? replica_bit(i) : 0;
 	return mask;
 }
 
-uint64_t
+replica_set
 changes_sound(const struct changes *c, const struct lives *lives)
 {
-	uint64_t mask = changes_held(c);
+	replica_set mask = changes_held(c);
 	for (uint32_t i = 0; i < c->me->config.replicas_count; i++)
-		mask &= c->now[i].life < lives->of[i].told ? ~replica_bit(i) : UINT64_MAX;
+		mask &= c->now[i].life < lives->of[i].told ? ~replica_bit(i) : SET_FULL;
 	return mask;
 }
 
@@ -106,7 +106,7 @@ changes_sound(const struct changes *c, const struct lives *lives)
 static const uint8_t *
 digest_named(const struct changes *c, uint32_t member)
 {
-	uint64_t before = change_members(&c->offered) & (replica_bit(member) - 1);
+	replica_set before = change_members(c, &c->offered) & (replica_bit(member) - 1);
 	const uint8_t *body = (const uint8_t *)(c->offered.message + 1);
 	return body + c->sizes.new_view_head + (size_t)quorum_count(before) * 32;
 }
@@ -115,8 +115,8 @@ bool
 changes_complete(struct changes *c)
 {
 	c->wanted = 0;
-	for (uint64_t left = change_members(&c->offered); left != 0; left &= left - 1) {
-		uint32_t i = (uint32_t)__builtin_ctzll(left);
+	for (replica_set left = change_members(c, &c->offered); left != 0; left &= left - 1) {
+		uint32_t i = set_first(left);
 		const struct change *found = changes_find(c, i, c->offered.view);
 		if (found == NULL || !digest_equal(found->message->digest, digest_named(c, i)))
 			c->wanted |= replica_bit(i);
@@ -129,8 +129,8 @@ changes_endorsable(struct changes *c, const struct lives *lives)
 {
 	if (!changes_complete(c))
 		return false;
-	for (uint64_t left = change_members(&c->offered); left != 0; left &= left - 1) {
-		uint32_t i = (uint32_t)__builtin_ctzll(left);
+	for (replica_set left = change_members(c, &c->offered); left != 0; left &= left - 1) {
+		uint32_t i = set_first(left);
 		uint64_t life = i == c->me->config.self ? lives->own : lives->of[i].met;
 		if (changes_find(c, i, c->offered.view)->life < life)
 			return false;
@@ -146,17 +146,18 @@ changes_wants(const struct changes *c, const struct message_header *h)
 }
 
 uint8_t *
-changes_write(const struct changes *c, uint64_t members, uint8_t *digests)
+changes_write(const struct changes *c, replica_set members, uint8_t *digests)
 {
-	for (; members != 0; members &= members - 1, digests += 32)
-		memcpy(digests, c->now[__builtin_ctzll(members)].message->digest, 32);
-	return digests;
+	uint8_t *at = digests;
+	for (replica_set left = members; left != 0; left &= left - 1, at += 32)
+		memcpy(at, c->now[set_first(left)].message->digest, 32);
+	return digests + signers_size(signers_write(members, at), 32);
 }
 
 void
-changes_relay(const struct changes *c, uint64_t *owed, uint64_t to, struct outbox *out)
+changes_relay(const struct changes *c, replica_set *owed, replica_set to, struct outbox *out)
 {
-	const struct change *change = &c->now[__builtin_ctzll(*owed)];
+	const struct change *change = &c->now[set_first(*owed)];
 	*owed &= *owed - 1;
 	if (change->view == c->me->view && change->view != 0)
 		outbox_relay(out, outbox_send(out, to), change->message);

@@ -9,6 +9,7 @@
 #define OSKR_PROTOCOLS_BFT_CHANGES_H
 
 #include "protocols/bft/lives.h"
+#include "protocols/bft/signers.h"
 
 /* A VIEW-CHANGE or a NEW-VIEW in memory of its own. */
 struct change {
@@ -29,7 +30,7 @@ struct changes {
 	struct change now[BFT_REPLICAS_MAX];  /* for me->view */
 	struct change next[BFT_REPLICAS_MAX]; /* for a higher view */
 	struct change offered;		      /* the NEW-VIEW of a view that has not begun here */
-	uint64_t wanted;		      /* whose VIEW-CHANGEs `offered` lacks, mask */
+	replica_set wanted;		      /* whose VIEW-CHANGEs `offered` lacks, mask */
 };
 
 size_t changes_size(const struct protocol_config *config, struct changes_sizes sizes);
@@ -47,15 +48,17 @@ void changes_advance(struct changes *c);
 /* The replica's VIEW-CHANGE for this view, or NULL. */
 const struct change *changes_find(const struct changes *c, uint32_t replica, uint64_t view);
 /* Whose VIEW-CHANGEs for me->view are here, mask. */
-uint64_t changes_held(const struct changes *c);
+replica_set changes_held(const struct changes *c);
 /* The same without those of former lives, which somebody may refuse: see lives.h. */
-uint64_t changes_sound(const struct changes *c, const struct lives *lives);
+replica_set changes_sound(const struct changes *c, const struct lives *lives);
 
-/* Whose VIEW-CHANGEs a NEW-VIEW names, mask. */
-static inline uint64_t
-change_members(const struct change *new_view)
+/* Whose VIEW-CHANGEs a NEW-VIEW names: its first word and its digests are as in signers.h. */
+static inline replica_set
+change_members(const struct changes *c, const struct change *new_view)
 {
-	return *(const uint64_t *)(const void *)(new_view->message + 1);
+	const uint8_t *body = (const uint8_t *)(new_view->message + 1);
+	uint64_t word = *(const uint64_t *)(const void *)body;
+	return signers_read(word, body + c->sizes.new_view_head, 32, c->me->everybody);
 }
 
 /* Sets `wanted`. True: all that `offered` names is here. */
@@ -65,8 +68,8 @@ bool changes_endorsable(struct changes *c, const struct lives *lives);
 /* Does `offered` lack this very VIEW-CHANGE? A liar may sign several for one view. */
 bool changes_wants(const struct changes *c, const struct message_header *h);
 /* Writes the digests of these members' VIEW-CHANGEs, for a NEW-VIEW. Returns their end. */
-uint8_t *changes_write(const struct changes *c, uint64_t members, uint8_t *digests);
+uint8_t *changes_write(const struct changes *c, replica_set members, uint8_t *digests);
 /* Sends the VIEW-CHANGE of the first replica in *owed, if it is here, and clears that bit. */
-void changes_relay(const struct changes *c, uint64_t *owed, uint64_t to, struct outbox *out);
+void changes_relay(const struct changes *c, replica_set *owed, replica_set to, struct outbox *out);
 
 #endif

@@ -113,7 +113,7 @@ vote_keep(struct checkpoints *c, uint16_t replica, uint64_t seq, const uint8_t *
 static uint32_t
 votes_count(struct checkpoints *c, const struct checkpoint *voted)
 {
-	uint64_t mask = 0;
+	replica_set mask = 0;
 	for (uint32_t i = 0; i < c->me->config.replicas_count; i++) {
 		const struct checkpoint *vote = place_of(c, c->votes[i], voted->seq);
 		if (vote->seq == voted->seq && digest_equal(vote->digest32, voted->digest32))
@@ -196,7 +196,7 @@ checkpoints_noted(struct checkpoints *c, uint64_t seq, const uint8_t *digest32, 
 }
 
 void
-checkpoints_answer(const struct checkpoints *c, uint64_t to, struct outbox *out)
+checkpoints_answer(const struct checkpoints *c, replica_set to, struct outbox *out)
 {
 	for (uint32_t i = 0; i < CHECKPOINTS_KEPT; i++) {
 		const struct checkpoint *vote = &c->votes[c->me->config.self][i];

@@ -157,7 +157,7 @@ checkpoints_voted(const struct checkpoints *c)
 }
 
 /* To a replica that is behind: the own votes again, from the stable checkpoint on. */
-void checkpoints_answer(const struct checkpoints *c, uint64_t to, struct outbox *out);
+void checkpoints_answer(const struct checkpoints *c, replica_set to, struct outbox *out);
 
 /* Every invariant, for machine.audit. */
 void checkpoints_audit(const struct checkpoints *c);

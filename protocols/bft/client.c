@@ -55,7 +55,7 @@ layout_of(const struct protocol_config *config, const struct bft_asking *asking)
 	l.cells_count = shared ? (uint32_t)fit : config->slots_count;
 	l.operations = bft_rounded(sizeof(struct client));
 	l.slots = l.operations + bft_rounded(client_slots_size(config));
-	l.spare = l.slots + slots * sizeof(struct slot);
+	l.spare = l.slots + bft_rounded(slots * sizeof(struct slot));
 	l.views = l.spare + bft_rounded(slots * (n - 1) * sizeof(struct tally));
 	l.believed = l.views + bft_rounded(config->instances_count * n * sizeof(uint64_t));
 	l.cells = l.believed + bft_rounded(config->instances_count * sizeof(uint64_t));
@@ -102,7 +102,7 @@ bft_client_init(void *self, const struct protocol_config *config, const struct b
 	struct layout l = layout_of(config, asking);
 	uint8_t *memory = self;
 	check(config->replicas_count > 2 * config->faults);
-	check(config->replicas_count <= 64);
+	check(config->replicas_count <= SET_BITS);
 	c->asking = *asking;
 	routes_init(c, config);
 	c->reads = config->byzantine ? read_queue_applies(config) : config->reads;
@@ -292,11 +292,11 @@ bft_client_screen(const void *self, const struct message *m, struct claims *clai
 
 /* ---- asking --------------------------------------------------------------------- */
 
-static uint64_t
+static replica_set
 replier_bit(const struct client *c, uint32_t index)
 {
-	return 1ull << bft_replier(client_slots_number(&c->ops, index),
-		   c->ops.list[index].timestamp, c->ops.config.replicas_count);
+	return replica_bit(bft_replier(client_slots_number(&c->ops, index),
+	    c->ops.list[index].timestamp, c->ops.config.replicas_count));
 }
 
 static bool
@@ -313,7 +313,7 @@ sequencer_address(
 	const struct protocol_config *config = &c->ops.config;
 	uint64_t sequencer =
 	    (c->asking.sequencer_of(config, view) + slot->retries) % config->sequencers_count;
-	ask->to = 1ull << (config->replicas_count + sequencer);
+	ask->to = replica_bit(config->replicas_count + sequencer);
 	if (slot->retries < 2 && c->wary_left == 0)
 		return;
 	ask->to |= quorum_everybody(quorum_weak(config->faults));
@@ -329,7 +329,7 @@ ask(struct client *c, uint32_t index, bool all, struct outbox *out)
 	uint64_t view = c->believed[instance] + c->asking.ahead;
 	uint16_t leader = bft_primary(&c->ops.config, instance, view);
 	bool widely = all || slot->reading || c->asking.everybody;
-	uint64_t to = widely ? c->everybody : route_choose(c, index, leader);
+	replica_set to = widely ? c->everybody : route_choose(c, index, leader);
 	struct client_ask ask = {
 	    .to = to,
 	    .flags = all ? BFT_WHOLE : 0,
@@ -542,7 +542,7 @@ ballot_of(const struct message *m)
 	return (struct ballot){
 	    .digest32 = lost || empty ? empty32 : h->digest,
 	    .rank = rank | lost,
-	    .bit = 1ull << h->sender,
+	    .bit = replica_bit(h->sender),
 	};
 }
 
@@ -597,7 +597,7 @@ static void
 body_want(struct client *c, uint32_t index, uint64_t now_ns, struct outbox *out)
 {
 	struct slot *slot = &c->slots[index];
-	uint64_t replier = replier_bit(c, index);
+	replica_set replier = replier_bit(c, index);
 	if (c->ops.list[index].tries > 0)
 		return;
 	if ((slot->votes.voted & replier) == 0) {
@@ -690,7 +690,7 @@ on_reply(struct client *c, uint32_t index, const struct event *event, struct out
 	/* Two answers to a READ that came twice may differ without fault. */
 	if (votes_cast(&slot->votes, &b) == VOTES_CONFLICTING && !slot->reading)
 		c->conflicts++;
-	if (m->body_size > 0 && replier_bit(c, index) == b.bit)
+	if (m->body_size > 0 && c->tardy != 0 && replier_bit(c, index) == b.bit)
 		c->tardy &= ~b.bit;
 	if (votes_suffice(&slot->votes, &b, &c->needed)) {
 		if (body_at_hand(slot, m, &b))
@@ -720,7 +720,7 @@ static void
 on_must_sign(struct client *c, uint32_t index, const struct event *event, struct outbox *out)
 {
 	struct slot *slot = &c->slots[index];
-	slot->objectors |= 1ull << event->message->header->sender;
+	slot->objectors |= replica_bit(event->message->header->sender);
 	if (quorum_count(slot->objectors) < quorum_weak(c->ops.config.faults))
 		return;
 	sign_from_now(c, slot);
@@ -732,7 +732,7 @@ static void
 on_read_refused(struct client *c, uint32_t index, const struct event *event, struct outbox *out)
 {
 	struct slot *slot = &c->slots[index];
-	slot->objectors |= 1ull << event->message->header->sender;
+	slot->objectors |= replica_bit(event->message->header->sender);
 	if (quorum_count(slot->objectors) >= quorum_weak(c->ops.config.faults) ||
 	    is_hopeless(c, slot))
 		read_fall_back(c, index, event->now_ns, out);
@@ -795,7 +795,7 @@ static void
 audit_votes(const struct client *c, uint32_t index)
 {
 	const struct slot *slot = &c->slots[index];
-	uint64_t voted = 0;
+	replica_set voted = 0;
 	for (uint32_t i = 0; i < slot->votes.count; i++) {
 		const struct tally *tally = votes_at(&slot->votes, i);
 		struct ballot b = {.digest32 = tally->digest32, .rank = tally->rank};

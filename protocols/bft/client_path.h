@@ -15,8 +15,8 @@
 #include "protocols/bft/client_votes.h"
 
 struct slot {
-	alignas(64) struct votes votes;
-	uint64_t objectors;	  /* who wants this operation signed or, if it is a READ, ordered */
+	struct votes votes;
+	replica_set objectors;	  /* who wants this operation signed or, if it is a READ, ordered */
 	uint32_t cell;		  /* 1 + the one that holds a result; 0: none */
 	uint32_t body_size;	  /* of the result; in the cell, unless it is too large for that */
 	bool reading;		  /* the operation went out as a READ */
@@ -28,7 +28,7 @@ struct slot {
 	uint16_t signed_left;
 	uint8_t body_digest32[32];
 };
-static_assert(sizeof(struct slot) == 128, "two cache lines");
+static_assert(sizeof(struct slot) == 152, "it is read for each reply");
 
 /* Of the pool. */
 struct cell {
@@ -50,8 +50,8 @@ struct client {
 	struct bft_asking asking;
 	uint32_t wary_left; /* operations that are asked of all from the first */
 	bool reads;	    /* read-only operations are first tried without ordering */
-	uint64_t everybody;
-	uint64_t tardy; /* replicas that owed a whole result and did not send it */
+	replica_set everybody;
+	replica_set tardy; /* replicas that owed a whole result and did not send it */
 	struct slot *slots;
 	uint64_t *views;    /* of each instance, each replica's highest */
 	uint64_t *believed; /* of each instance */
@@ -75,7 +75,7 @@ struct client {
 	uint64_t draw_ns;     /* when the next probe is drawn from the outstanding requests */
 	uint64_t compared_ns; /* since when samples are compared with the probes before them */
 	int64_t saved_ns;     /* how much quicker they were in all */
-	struct route routes[64];
+	struct route routes[SET_BITS];
 	uint64_t now_ns; /* for the path: of the event that is being stepped */
 	void *path;	 /* of struct client_path: its own memory, zeroed, aligned to 64 */
 };

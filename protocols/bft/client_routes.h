@@ -38,7 +38,7 @@ routes_init(struct client *c, const struct protocol_config *config)
 		c->usual_ns = c->draw_ns = TIME_NEVER;
 }
 
-static inline uint64_t
+static inline replica_set
 route_choose(struct client *c, uint32_t index, uint16_t leader)
 {
 	if (__builtin_expect(c->routes[leader].detours > 0, 0)) {
@@ -47,11 +47,11 @@ route_choose(struct client *c, uint32_t index, uint16_t leader)
 		return c->everybody;
 	}
 	if (c->probe != 0)
-		return 1ull << leader;
+		return replica_bit(leader);
 	c->probe = index + 1;
 	c->probed = leader;
 	c->probe_ns = c->asked_ns;
-	return c->slow_ns != 0 ? c->everybody : 1ull << leader;
+	return c->slow_ns != 0 ? c->everybody : replica_bit(leader);
 }
 
 static inline void

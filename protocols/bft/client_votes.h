@@ -21,12 +21,12 @@
 /* Those who say the same. */
 struct tally {
 	uint8_t digest32[32]; /* the result's; zero: it is empty, or lost */
-	uint64_t voters;      /* 0: the record is free */
+	replica_set voters;   /* 0: the record is free */
 	uint64_t rank;
 };
 
 struct votes {
-	uint64_t voted;	     /* who has a vote */
+	replica_set voted;   /* who has a vote */
 	struct tally *spare; /* records 1 .. n - 1 */
 	uint32_t count;	     /* records in use, or free among those */
 	uint16_t room;	     /* n */
@@ -38,7 +38,7 @@ struct votes {
 struct ballot {
 	const uint8_t *digest32;
 	uint64_t rank;
-	uint64_t bit; /* of the voter */
+	replica_set bit; /* of the voter */
 };
 
 /* How many votes make a result. */
@@ -89,7 +89,7 @@ votes_add(struct votes *v, const struct ballot *b)
 }
 
 static inline struct tally *
-votes_of(const struct votes *v, uint64_t bit)
+votes_of(const struct votes *v, replica_set bit)
 {
 	for (uint32_t i = 0; i < v->count; i++) {
 		struct tally *tally = votes_at(v, i);
@@ -135,7 +135,7 @@ votes_cast(struct votes *v, const struct ballot *b)
 static inline bool
 votes_suffice(const struct votes *v, const struct ballot *b, const struct threshold *needed)
 {
-	uint64_t finals = 0;
+	replica_set finals = 0;
 	for (uint32_t i = 0; i < v->count; i++) {
 		const struct tally *tally = votes_at(v, i);
 		if (tally->rank >= RANK_FINAL && tally->voters != 0 && tally_agrees(tally, b))
@@ -157,7 +157,7 @@ static inline uint32_t
 votes_support(const struct votes *v, const uint8_t *digest32)
 {
 	struct ballot b = {.digest32 = digest32};
-	uint64_t voters = 0;
+	replica_set voters = 0;
 	for (uint32_t i = 0; i < v->count; i++) {
 		const struct tally *tally = votes_at(v, i);
 		if (tally_agrees(tally, &b))

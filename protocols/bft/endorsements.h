@@ -43,9 +43,9 @@ struct endorsement {
 
 struct endorsements {
 	const struct member *me;
-	uint8_t type; /* of ENDORSE in this protocol, as a message and in the journal */
-	bool unkept;  /* the journal lacks the own one */
-	uint64_t due; /* who is to be sent the own one, mask */
+	uint8_t type;	 /* of ENDORSE in this protocol, as a message and in the journal */
+	bool unkept;	 /* the journal lacks the own one */
+	replica_set due; /* who is to be sent the own one, mask */
 	struct endorsement of[BFT_REPLICAS_MAX]; /* the latest of each replica */
 };
 

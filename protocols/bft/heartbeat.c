@@ -73,8 +73,8 @@ disk_sample(struct heartbeat *h, uint64_t latency_ns)
 	h->writing_ns = 0;
 	h->sampled_ns = h->me->now_ns;
 	h->disk_ns[self] = latency_ns;
-	for (uint64_t left = h->alive; left != 0; left &= left - 1)
-		faster += h->disk_ns[__builtin_ctzll(left)] < latency_ns / SLOW_FACTOR;
+	for (replica_set left = h->alive; left != 0; left &= left - 1)
+		faster += h->disk_ns[set_first(left)] < latency_ns / SLOW_FACTOR;
 	h->slow &= ~replica_bit(self);
 	/* After an idle time the others have not answered yet: that does not clear the disk. */
 	if (disk_is_doubtful(h) && quorum_count(h->alive) <= h->me->quorum)
@@ -135,7 +135,7 @@ heartbeat_on_message(
     struct heartbeat *h, const struct message *m, bool recovering, struct outbox *out)
 {
 	const struct message_header *header = m->header;
-	uint64_t bit = replica_bit(header->sender);
+	replica_set bit = replica_bit(header->sender);
 	if (m->own) {
 		if (h->writing_ns != 0 && header->seq >= h->writing_ns)
 			disk_sample(h, h->me->now_ns - header->seq);
@@ -222,8 +222,8 @@ silence_judge(struct heartbeat *h)
 	uint64_t timeout_ns = me->config.view_timeout_ns;
 	uint64_t limit_ns = SILENCE_TIMEOUTS * timeout_ns + heartbeat_disk_wait_ns(h);
 	bool overdue = false;
-	for (uint64_t left = h->heard; left != 0; left &= left - 1) {
-		uint32_t i = (uint32_t)__builtin_ctzll(left);
+	for (replica_set left = h->heard; left != 0; left &= left - 1) {
+		uint32_t i = set_first(left);
 		uint64_t heard_ns = h->heard_ns[i];
 		uint64_t silence_ns = me->now_ns - heard_ns;
 		if (silence_ns >= limit_ns && !is_worth_waiting_for(h, i))
@@ -233,8 +233,8 @@ silence_judge(struct heartbeat *h)
 			    silence_ns >= timeout_ns && h->sampled_ns < heard_ns + timeout_ns;
 	}
 	h->late |= h->alive & ~h->heard & member_others(me);
-	for (uint64_t left = h->late; left != 0; left &= left - 1) {
-		if (!disk_explains_silence(h, (uint32_t)__builtin_ctzll(left)))
+	for (replica_set left = h->late; left != 0; left &= left - 1) {
+		if (!disk_explains_silence(h, set_first(left)))
 			h->late &= ~(left & -left);
 	}
 	return overdue;
@@ -259,7 +259,7 @@ heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struc
 {
 	const struct member *me = h->me;
 	bool overdue = silence_judge(h) && me->config.durable;
-	uint64_t heard = h->heard | replica_bit(me->config.self);
+	replica_set heard = h->heard | replica_bit(me->config.self);
 	h->alive &= heard;
 	h->slow &= heard;
 	bool writes = me->config.durable && status->progressed;

@@ -24,10 +24,10 @@ struct heartbeat {
 	const struct member *me;
 	uint8_t type;	     /* of the message in this protocol */
 	uint32_t slow_count; /* consecutive samples in which the own disk was the slow one */
-	uint64_t heard;	     /* mask: other replicas that were recently heard */
-	uint64_t alive;	     /* mask: replicas that were recently heard, and can take part */
-	uint64_t late;	     /* mask: no longer alive, but their own disks may explain that */
-	uint64_t slow;	     /* mask: replicas that call their disk slow, this one included */
+	replica_set heard;   /* mask: other replicas that were recently heard */
+	replica_set alive;   /* mask: replicas that were recently heard, and can take part */
+	replica_set late;    /* mask: no longer alive, but their own disks may explain that */
+	replica_set slow;    /* mask: replicas that call their disk slow, this one included */
 	uint64_t sent_ns;
 	uint64_t asked_ns;   /* the last tick at which this replica wanted heartbeats */
 	uint64_t beating_ns; /* since when some other replica has been heard all the time */
@@ -79,7 +79,7 @@ uint64_t heartbeat_disk_wait_ns(const struct heartbeat *h);
  * ones count for the quorum: a liar that seems to stand in for them need not take part.
  */
 static inline bool
-heartbeat_view_is_viable(const struct heartbeat *h, uint64_t leaders, uint64_t left)
+heartbeat_view_is_viable(const struct heartbeat *h, replica_set leaders, replica_set left)
 {
 	return (leaders & ~(h->alive & ~left)) == 0 &&
 	       quorum_count((h->alive | h->late) & ~left) >= h->me->quorum;

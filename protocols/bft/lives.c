@@ -151,8 +151,8 @@ uint32_t
 lives_answers_in(const struct lives *l, uint64_t lowest, uint64_t highest)
 {
 	uint32_t count = 0;
-	for (uint64_t left = l->answered; left != 0; left &= left - 1) {
-		uint64_t view = l->of[__builtin_ctzll(left)].answer.view;
+	for (replica_set left = l->answered; left != 0; left &= left - 1) {
+		uint64_t view = l->of[set_first(left)].answer.view;
 		count += view >= lowest && view <= highest;
 	}
 	return count;
@@ -168,8 +168,8 @@ estimate_fits(const struct lives *l, const struct life_answer *candidate)
 {
 	uint32_t below = 0;
 	uint32_t plausible = 0;
-	for (uint64_t left = l->answered; left != 0; left &= left - 1) {
-		const struct life_answer *a = &l->of[__builtin_ctzll(left)].answer;
+	for (replica_set left = l->answered; left != 0; left &= left - 1) {
+		const struct life_answer *a = &l->of[set_first(left)].answer;
 		below += a->executed <= candidate->executed;
 		plausible += a != candidate && a->highest >= candidate->executed;
 	}
@@ -180,8 +180,8 @@ bool
 lives_estimate(const struct lives *l, uint64_t *executed)
 {
 	*executed = UINT64_MAX;
-	for (uint64_t left = l->answered; left != 0; left &= left - 1) {
-		const struct life_answer *a = &l->of[__builtin_ctzll(left)].answer;
+	for (replica_set left = l->answered; left != 0; left &= left - 1) {
+		const struct life_answer *a = &l->of[set_first(left)].answer;
 		if (a->executed < *executed && estimate_fits(l, a))
 			*executed = a->executed;
 	}
@@ -266,7 +266,7 @@ lives_share(struct lives *l)
 void
 lives_relay(struct lives *l, struct outbox *out)
 {
-	uint16_t replica = (uint16_t)__builtin_ctzll(l->due);
+	uint16_t replica = set_first(l->due);
 	l->due &= l->due - 1;
 	life_relay(l, replica, out);
 }
@@ -323,7 +323,7 @@ lives_screen_status(
 
 void
 lives_send_status(
-    const struct lives *l, uint64_t to, struct draft status, bool answers, struct outbox *out)
+    const struct lives *l, replica_set to, struct draft status, bool answers, struct outbox *out)
 {
 	const void *head = status.body;
 	uint32_t head_size = status.body_size;

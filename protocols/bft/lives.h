@@ -76,12 +76,12 @@ struct life {
 
 struct lives {
 	const struct member *me;
-	uint8_t type;	   /* of LIFE, in this protocol: no body; header.seq is the life */
-	uint64_t own;	   /* this replica's life, in its VIEW-CHANGEs; 0 before the first step */
-	uint64_t answered; /* who has acknowledged `own` in a recovery, mask */
-	uint64_t question; /* the number of the last one in an adoption */
+	uint8_t type; /* of LIFE, in this protocol: no body; header.seq is the life */
+	uint64_t own; /* this replica's life, in its VIEW-CHANGEs; 0 before the first step */
+	replica_set answered;	 /* who has acknowledged `own` in a recovery, mask */
+	uint64_t question;	 /* the number of the last one in an adoption */
 	uint64_t question_first; /* of those about lives_announced() */
-	uint64_t due;		 /* whose LIFEs are to be shown to all others, mask */
+	replica_set due;	 /* whose LIFEs are to be shown to all others, mask */
 	uint64_t changes;	 /* grows with whatever the journal has to keep */
 	struct life of[BFT_REPLICAS_MAX];
 };
@@ -171,7 +171,7 @@ bool lives_screen_status(
     const struct lives *l, const struct message *m, uint32_t head_size, struct claims *claims);
 /* Sends a STATUS. An answer has the list appended, since its receiver may have forgotten all. */
 void lives_send_status(
-    const struct lives *l, uint64_t to, struct draft status, bool answers, struct outbox *out);
+    const struct lives *l, replica_set to, struct draft status, bool answers, struct outbox *out);
 /* Takes in a list that was proven. */
 void lives_learn(struct lives *l, const uint8_t *list, uint32_t size, uint64_t patience_ns);
 

@@ -16,9 +16,9 @@ enum { QUESTION_ADDRESS_SHIFT = 56 };
 
 /* The bits that name the lowest replica of `to`, a mask that is not 0. */
 static inline uint64_t
-question_address(uint64_t to)
+question_address(replica_set to)
 {
-	return ((uint64_t)__builtin_ctzll(to) + 1) << QUESTION_ADDRESS_SHIFT;
+	return ((uint64_t)set_first(to) + 1) << QUESTION_ADDRESS_SHIFT;
 }
 
 static inline bool

@@ -30,7 +30,8 @@ struct resignation {
 	uint64_t target;    /* views below this one are given up, ... */
 	uint64_t until_ns;  /* ... for one view timeout */
 	uint64_t skip_from; /* the first view whose leader may skip replicas */
-	uint64_t senders; /* mask: replicas that resigned, this one included; the owner clears it */
+	replica_set
+	    senders; /* mask: replicas that resigned, this one included; the owner clears it */
 };
 
 enum { RESIGNATION_SENDS = 4 };

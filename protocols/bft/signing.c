@@ -32,7 +32,7 @@ static void
 policy_update(const struct signing *s, struct requests *q)
 {
 	const struct member *me = q->me;
-	uint64_t peers =
+	replica_set peers =
 	    column_at_least(COLUMN(s->demands_ns, me->config.replicas_count), me->now_ns + 1);
 	enum signing_policy policy = peers != 0 ? SIGNING_ACCEPTED : SIGNING_BY_CLIENT;
 	if (me->now_ns < s->term_end_ns)

@@ -46,12 +46,12 @@ signature_claim(
 }
 
 void
-qc_claim_signatures(const struct member *me, uint8_t type, const struct qc *qc, uint64_t proven,
+qc_claim_signatures(const struct member *me, uint8_t type, const struct qc *qc, replica_set proven,
     struct claims *claims)
 {
 	const uint8_t *signature = qc->signatures;
-	for (uint64_t rest = qc->head.signers; rest != 0; rest &= rest - 1) {
-		uint16_t signer = (uint16_t)__builtin_ctzll(rest);
+	for (replica_set rest = qc_signers(me, qc); rest != 0; rest &= rest - 1) {
+		uint16_t signer = set_first(rest);
 		if ((proven & replica_bit(signer)) == 0) {
 			struct message_header *header = claims_scratch(claims);
 			*header = vote_signed_header(me, type, &qc->head, signer);
@@ -62,19 +62,22 @@ qc_claim_signatures(const struct member *me, uint8_t type, const struct qc *qc, 
 }
 
 bool
-qc_holds(const struct qc *qc, const struct signed_vote *vote)
+qc_holds(const struct member *me, const struct qc *qc, const struct signed_vote *vote)
 {
-	size_t before = quorum_count(qc->head.signers & (vote->head.signers - 1));
-	return (qc->head.signers & vote->head.signers) != 0 && qc_equal(&qc->head, &vote->head) &&
-	       memcmp(qc->signatures + before * SIGNATURE_SIZE, vote->signature64,
-		   SIGNATURE_SIZE) == 0;
+	if (vote->head.signers == 0 || !qc_equal(&qc->head, &vote->head))
+		return false;
+	replica_set set = qc_signers(me, qc);
+	uint16_t voter = replica_of_mark(vote->head.signers);
+	size_t before = quorum_count(set & set_below(voter));
+	return set_has(set, voter) && memcmp(qc->signatures + before * SIGNATURE_SIZE,
+					  vote->signature64, SIGNATURE_SIZE) == 0;
 }
 
 static struct qc_head
 head_of(const struct message_header *h)
 {
 	struct qc_head head = {
-	    .view = h->view, .height = h->seq, .signers = replica_bit(h->sender)};
+	    .view = h->view, .height = h->seq, .signers = replica_mark(h->sender)};
 	memcpy(head.digest32, h->digest, sizeof(head.digest32));
 	return head;
 }
@@ -90,7 +93,7 @@ vote_of(const struct message_header *h, const uint8_t *signature64)
 enum tally_result
 tally_add(struct signed_vote *tally, const struct signed_vote *vote)
 {
-	struct signed_vote *known = &tally[__builtin_ctzll(vote->head.signers)];
+	struct signed_vote *known = &tally[replica_of_mark(vote->head.signers)];
 	if (known->head.signers == 0 || known->head.view < vote->head.view) {
 		*known = *vote;
 		known->times = 1;
@@ -113,10 +116,10 @@ tally_knows(const struct signed_vote *tally, const struct message_header *h)
 		   (known->view == h->view && digest_equal(known->digest32, h->digest)));
 }
 
-uint64_t
+replica_set
 tally_voters(const struct member *me, const struct signed_vote *tally, const struct qc_head *head)
 {
-	uint64_t voters = 0;
+	replica_set voters = 0;
 	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
 		if (tally[i].head.signers != 0 && qc_equal(&tally[i].head, head))
 			voters |= replica_bit(i);
@@ -124,12 +127,12 @@ tally_voters(const struct member *me, const struct signed_vote *tally, const str
 	return voters;
 }
 
-uint64_t
+replica_set
 tally_expected(const struct member *me, const struct signed_vote *tally,
     const struct message_header *h, const struct claims *claims)
 {
 	const struct qc_head head = head_of(h);
-	uint64_t voters = tally_voters(me, tally, &head);
+	replica_set voters = tally_voters(me, tally, &head);
 	uint32_t first = claims->count > CLAIMS_LOOKED_AT ? claims->count - CLAIMS_LOOKED_AT : 0;
 	for (uint32_t i = first; i < claims->count; i++) {
 		const struct claim *c = &claims->list[i];
@@ -140,22 +143,23 @@ tally_expected(const struct member *me, const struct signed_vote *tally,
 		    digest_equal(other->digest, h->digest))
 			voters |= replica_bit(c->key);
 	}
-	return voters & ~head.signers;
+	return voters & ~replica_bit(h->sender);
 }
 
 bool
 tally_certify(const struct member *me, const struct signed_vote *tally, const struct qc_head *head,
     uint32_t threshold, struct qc_kept *qc)
 {
-	uint64_t voters = tally_voters(me, tally, head);
+	replica_set voters = tally_voters(me, tally, head);
 	if (quorum_count(voters) < threshold)
 		return false;
 	qc->head = *head;
-	qc->head.signers = 0;
+	replica_set chosen = 0;
 	for (uint32_t i = 0; i < threshold; i++, voters &= voters - 1) {
-		uint32_t signer = (uint32_t)__builtin_ctzll(voters);
-		qc->head.signers |= replica_bit(signer);
+		uint32_t signer = set_first(voters);
+		chosen |= replica_bit(signer);
 		memcpy(qc->signatures64[i], tally[signer].signature64, SIGNATURE_SIZE);
 	}
+	qc->head.signers = signers_write(chosen, qc->signatures64[threshold]);
 	return true;
 }

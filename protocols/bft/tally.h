@@ -9,6 +9,7 @@
 #ifndef OSKR_PROTOCOLS_BFT_TALLY_H
 #define OSKR_PROTOCOLS_BFT_TALLY_H
 
+#include "protocols/bft/signers.h"
 #include "protocols/common/member.h"
 
 /* On the wire, 64 bytes of signature follow for each signer, in order. */
@@ -16,7 +17,7 @@ struct qc_head {
 	uint64_t view;
 	uint64_t height; /* header.seq of the votes */
 	uint8_t digest32[32];
-	uint64_t signers; /* a mask */
+	uint64_t signers; /* see signers.h */
 };
 static_assert(sizeof(struct qc_head) == 56, "no padding");
 
@@ -29,12 +30,12 @@ struct qc {
 /* A copy of a valid QC, as on the wire. */
 struct qc_kept {
 	struct qc_head head;
-	uint8_t signatures64[BFT_REPLICAS_MAX][SIGNATURE_SIZE];
+	uint8_t signatures64[SIGNERS_PLACES][SIGNATURE_SIZE];
 };
 static_assert(offsetof(struct qc_kept, signatures64) == sizeof(struct qc_head), "one piece");
 
 struct signed_vote {
-	struct qc_head head; /* `signers` is the voter's bit; 0: there is no vote */
+	struct qc_head head; /* `signers` is the voter's replica_mark(); 0: there is no vote */
 	uint8_t signature64[SIGNATURE_SIZE];
 	uint32_t times; /* how often it came */
 };
@@ -58,14 +59,20 @@ qc_equal(const struct qc_head *a, const struct qc_head *b)
 static inline uint32_t
 qc_size(const struct qc_head *head)
 {
-	return (uint32_t)sizeof(*head) + quorum_count(head->signers) * SIGNATURE_SIZE;
+	return (uint32_t)sizeof(*head) + signers_size(head->signers, SIGNATURE_SIZE);
 }
 
 /* A QC has exactly `threshold` signers, which bounds its size and its cost. */
 static inline bool
 qc_signers_fit(const struct member *me, uint64_t signers, uint32_t threshold)
 {
-	return (signers & ~me->everybody) == 0 && quorum_count(signers) == threshold;
+	return signers_exist(signers, me->everybody) && signers_count(signers) == threshold;
+}
+
+static inline replica_set
+qc_signers(const struct member *me, const struct qc *qc)
+{
+	return signers_read(qc->head.signers, qc->signatures, SIGNATURE_SIZE, me->everybody);
 }
 
 static inline struct qc
@@ -86,9 +93,9 @@ void signature_claim(
     struct claims *claims, uint32_t signer, const void *header, const uint8_t *signature64);
 /* Claims the signatures of a QC of `type` votes, except those of the replicas in `proven`. */
 void qc_claim_signatures(const struct member *me, uint8_t type, const struct qc *qc,
-    uint64_t proven, struct claims *claims);
+    replica_set proven, struct claims *claims);
 /* Does the QC hold this vote, with the very same signature? */
-bool qc_holds(const struct qc *qc, const struct signed_vote *vote);
+bool qc_holds(const struct member *me, const struct qc *qc, const struct signed_vote *vote);
 
 /* The vote in this header, whose sender is a replica. */
 struct signed_vote vote_of(const struct message_header *h, const uint8_t *signature64);
@@ -98,13 +105,13 @@ enum tally_result tally_add(struct signed_vote *tally, const struct signed_vote 
 /* For screening: would this vote be repeated or outdated? */
 bool tally_knows(const struct signed_vote *tally, const struct message_header *h);
 /* The mask of those who have voted for `head`. */
-uint64_t tally_voters(
+replica_set tally_voters(
     const struct member *me, const struct signed_vote *tally, const struct qc_head *head);
 /*
  * For screening: the other replicas whose votes match this one, in the tally or among the claims of
  * this burst. If they are enough, the vote need not be verified, unless one of those is forged.
  */
-uint64_t tally_expected(const struct member *me, const struct signed_vote *tally,
+replica_set tally_expected(const struct member *me, const struct signed_vote *tally,
     const struct message_header *h, const struct claims *claims);
 /* Makes the QC for `head`. False: it has fewer than `threshold` votes, and *qc is unchanged. */
 bool tally_certify(const struct member *me, const struct signed_vote *tally,

@@ -270,7 +270,7 @@ watch_deposes(struct watch *w, struct watch_view view, struct outbox *out)
 {
 	const struct member *me = w->requests->me;
 	const struct protocol_config *config = &me->config;
-	uint64_t complaining =
+	replica_set complaining =
 	    column_at_least(COLUMN(w->complaints_ns, config->replicas_count), me->now_ns + 1) &
 	    member_others(me);
 	uint32_t others = quorum_count((complaining | view.left) & member_others(me));

@@ -46,8 +46,8 @@ struct watch {
 	struct watch_pipeline pipeline;
 	uint32_t score;	     /* grows with slow periods, and shrinks with others */
 	uint32_t proven;     /* slow periods since the last doubtful one */
-	uint64_t slow;	     /* mask of the leaders that it has found slow since `factor` changed */
-	uint64_t doubted;    /* the same, where a client may have been the cause */
+	replica_set slow;    /* mask of the leaders that it has found slow since `factor` changed */
+	replica_set doubted; /* the same, where a client may have been the cause */
 	uint64_t slow_ns;    /* when it last complained */
 	uint64_t factor;     /* of all allowances */
 	uint64_t excess;     /* wait by allowance, the least of the `proven` periods */
@@ -71,7 +71,8 @@ struct watch {
 struct watch_view {
 	uint64_t number;
 	uint32_t leader;
-	uint64_t left; /* mask of the replicas that have given it up, which counts as a complaint */
+	replica_set
+	    left; /* mask of the replicas that have given it up, which counts as a complaint */
 };
 
 /* `requests`, `signing` and `heartbeat` stay with *w. */

@@ -29,15 +29,15 @@ enum sent_flags {
 
 /* The path to one instance. */
 struct route {
-	uint64_t view;	   /* the highest that a reply told of */
-	uint64_t primary;  /* of that view, as a mask */
-	uint64_t trial_ns; /* when the next trial is due; TIME_NEVER: one is under way */
-	uint32_t misses;   /* answers in a row that the usual path did not bring */
+	uint64_t view;	     /* the highest that a reply told of */
+	replica_set primary; /* of that view, as a mask */
+	uint64_t trial_ns;   /* when the next trial is due; TIME_NEVER: one is under way */
+	uint32_t misses;     /* answers in a row that the usual path did not bring */
 };
 
 struct client {
 	struct client_slots ops; /* what is outstanding */
-	uint64_t everybody;
+	replica_set everybody;
 	struct route *routes;	/* by instance */
 	uint8_t *sent;		/* by slot: enum sent_flags */
 	uint64_t reads_ordered; /* after all */
@@ -67,7 +67,7 @@ static void
 route_reset(struct client *c, uint16_t instance, uint64_t view)
 {
 	uint16_t primary = bft_primary(&c->ops.config, instance, view);
-	c->routes[instance] = (struct route){.view = view, .primary = 1ull << primary};
+	c->routes[instance] = (struct route){.view = view, .primary = replica_bit(primary)};
 }
 
 static void
@@ -146,7 +146,7 @@ screen(const void *self, const struct message *m, struct claims *claims)
 }
 
 static inline __attribute__((always_inline)) void
-ask(const struct client *c, uint32_t index, uint8_t sent, uint64_t to, struct outbox *out)
+ask(const struct client *c, uint32_t index, uint8_t sent, replica_set to, struct outbox *out)
 {
 	struct client_ask ask = {
 	    .to = to,
@@ -176,7 +176,7 @@ on_submit(struct client *c, const struct event *event, struct outbox *out)
 	uint32_t index = client_slots_submit(&c->ops, &event->submit, event->now_ns);
 	struct route *route = &c->routes[client_slots_instance(&c->ops, index)];
 	uint8_t sent = config->reads && event->submit.read_only ? SENT_READ : 0;
-	uint64_t to = route->primary;
+	replica_set to = route->primary;
 	if (c->sequenced && c->speculative) {
 		alike_begin(&c->alike, index);
 		to = sequencer_bit(config, c->alike.sequencer);
@@ -239,8 +239,8 @@ is_answered(struct client *c, uint32_t index, const struct message *m, struct ma
 static void
 dispute(struct client *c, uint32_t index, uint16_t replica, struct outbox *out)
 {
-	uint64_t leader = c->routes[0].primary;
-	bool asked = (c->sent[index] & SENT_DISPUTE) != 0 && leader != 1ull << replica;
+	replica_set leader = c->routes[0].primary;
+	bool asked = (c->sent[index] & SENT_DISPUTE) != 0 && leader != replica_bit(replica);
 	if (asked || !alike_differs(&c->alike, index, replica))
 		return;
 	c->sent[index] |= SENT_DISPUTE;
@@ -310,7 +310,7 @@ on_read_refused(struct client *c, const struct event *event, struct outbox *out)
  * retries are limited in rate, and repeated ones cost more. The others go to the replicas alone,
  * whose leader passes each request on once; after that, replicas repeat only their oldest.
  */
-static uint64_t
+static replica_set
 retry_receivers(struct client *c, uint32_t index, uint64_t now_ns)
 {
 	const struct protocol_config *config = &c->ops.config;

@@ -25,7 +25,7 @@ distance(uint64_t a, uint64_t b)
 static bool
 is_fresh(const struct clocks *c, uint32_t replica)
 {
-	return (c->known >> replica & 1) != 0 &&
+	return set_has(c->known, replica) &&
 	       distance(c->readings[replica].own_offset_us, c->offset_us) <= STALE_US;
 }
 
@@ -38,13 +38,12 @@ confirms(const struct clocks *c, const struct clocks_reading *r)
 
 /* Relative to the local clock, which takes part. The lower median: expiry cannot be undone. */
 static uint64_t
-median_us(const struct clocks *c, uint64_t replicas)
+median_us(const struct clocks *c, replica_set replicas)
 {
 	int64_t sorted[BFT_REPLICAS_MAX + 1] = {0};
 	uint32_t count = 1;
 	for (; replicas != 0; replicas &= replicas - 1) {
-		int64_t us =
-		    (int64_t)(c->readings[__builtin_ctzll(replicas)].offset_us - c->offset_us);
+		int64_t us = (int64_t)(c->readings[set_first(replicas)].offset_us - c->offset_us);
 		uint32_t at = count++;
 		for (; at > 0 && sorted[at - 1] > us; at--)
 			sorted[at] = sorted[at - 1];
@@ -58,11 +57,11 @@ median_us(const struct clocks *c, uint64_t replicas)
  * only choose among these: they are too far ahead themselves if the monotonic clock has jumped.
  */
 static uint64_t
-nearest_us(const struct clocks *c, uint64_t fresh, uint64_t near_us)
+nearest_us(const struct clocks *c, replica_set fresh, uint64_t near_us)
 {
 	uint64_t best_us = 0;
 	for (; fresh != 0; fresh &= fresh - 1) {
-		uint64_t us = c->readings[__builtin_ctzll(fresh)].offset_us - c->offset_us;
+		uint64_t us = c->readings[set_first(fresh)].offset_us - c->offset_us;
 		if (distance(us, near_us) < distance(best_us, near_us))
 			best_us = us;
 	}
@@ -91,12 +90,12 @@ evaluate(struct clocks *c, struct outbox *out)
 {
 	uint32_t minority = c->config->replicas_count / 2u;
 	uint32_t confirmed = 0;
-	uint64_t fresh = 0;
+	replica_set fresh = 0;
 	bool was_right = clocks_own_is_right(c);
 	for (uint32_t i = 0; i < c->config->replicas_count; i++) {
 		if (!is_fresh(c, i))
 			continue;
-		fresh |= 1ull << i;
+		fresh |= replica_bit(i);
 		confirmed += confirms(c, &c->readings[i]);
 	}
 	bool disagrees = confirmed < minority && RULE(CFT_CLOCK_TRUSTED);
@@ -167,6 +166,6 @@ clocks_take(struct clocks *c, const struct event *event, const struct clocks_ans
 	    .round_trip_us = round_trip_us,
 	    .sent_ns = answer->sent_ns,
 	};
-	c->known |= 1ull << replica;
+	c->known |= replica_bit(replica);
 	evaluate(c, out);
 }

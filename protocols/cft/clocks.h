@@ -34,7 +34,7 @@ struct clocks {
 	uint64_t probe_offset_us; /* the local offset at the last probe */
 	uint64_t stepped_ns; /* the last local step: round trips across it cannot be measured */
 	uint64_t tie_ns;     /* since when too few clocks are known to find the wrong one */
-	uint64_t known;	     /* mask of replicas with a reading */
+	replica_set known;   /* mask of replicas with a reading */
 	bool settled;	     /* the corrected clock may be used */
 	bool disagrees;	     /* no majority confirms the local clock, and the log says so */
 	bool lapsed;	     /* clocks_own_is_right() has turned false; the owner clears it */

@@ -16,9 +16,9 @@
 struct match {
 	uint64_t view;
 	struct cft_mark mark;
-	uint64_t voters; /* who named that place, mask */
-	uint32_t size;	 /* bytes of the result, ... */
-	bool whole;	 /* ... if it is here */
+	replica_set voters; /* who named that place, mask */
+	uint32_t size;	    /* bytes of the result, ... */
+	bool whole;	    /* ... if it is here */
 };
 
 struct matches {
@@ -90,7 +90,7 @@ matches_take(struct matches *all, uint32_t index, const struct message *m, struc
 		*known = (struct match){.view = h->view, .mark = mark};
 	else if (h->view != known->view || (mark.slot != known->mark.slot && RULE(CFT_SLOTS_MIXED)))
 		return false;
-	known->voters |= 1ull << h->sender;
+	known->voters |= replica_bit(h->sender);
 	bool enough = quorum_count(known->voters) >= all->quorum;
 	if (enough)
 		all->sequencer = mark.sequencer;

@@ -26,7 +26,7 @@ struct waiting {
 struct sequencer {
 	struct protocol_config config;
 	struct stamp stamp;
-	uint64_t everybody;
+	replica_set everybody;
 	uint64_t life;	  /* 0: nothing has happened yet */
 	uint64_t wall_us; /* corrected, as of the last timed request */
 	bool open;	  /* it has a session */

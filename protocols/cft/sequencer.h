@@ -49,16 +49,16 @@ static_assert(sizeof(struct sequencer_order) == 32, "takes the digest's place");
 extern const struct machine sequencer_machine;
 
 /* Sequencer `index` as a receiver. */
-static inline uint64_t
+static inline replica_set
 sequencer_bit(const struct protocol_config *config, uint64_t index)
 {
-	return 1ull << (config->replicas_count + index % config->sequencers_count);
+	return replica_bit(config->replicas_count + index % config->sequencers_count);
 }
 
-static inline uint64_t
+static inline replica_set
 sequencers_all(const struct protocol_config *config)
 {
-	return ((1ull << config->sequencers_count) - 1) << config->replicas_count;
+	return set_range(config->replicas_count, config->sequencers_count);
 }
 
 #endif

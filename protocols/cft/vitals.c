@@ -24,7 +24,7 @@ vitals_init(struct vitals *v, const struct member *me, uint8_t type)
 }
 
 void
-vitals_send(const struct vitals *v, uint64_t to, struct vitals_probe probe, struct outbox *out)
+vitals_send(const struct vitals *v, replica_set to, struct vitals_probe probe, struct outbox *out)
 {
 	const struct letter letter = {
 	    .type = v->type,
@@ -126,11 +126,11 @@ vitals_latency_ns(const struct vitals *v)
 }
 
 /* The leader's journal limits the whole service, so it resigns if a majority would do better. */
-static uint64_t
+static replica_set
 disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)
 {
 	const struct member *me = v->me;
-	uint64_t faster = 0;
+	replica_set faster = 0;
 	v->disk_due_ns = 0;
 	v->disk_pending = 0;
 	v->disk_ns = v->disk_replaced ? latency_ns : v->disk_ns + latency_ns / 4 - v->disk_ns / 4;
@@ -156,7 +156,7 @@ disk_judge(struct vitals *v, uint64_t latency_ns, bool leads)
 	return faster;
 }
 
-uint64_t
+replica_set
 vitals_take(
     struct vitals *v, const struct event *event, struct vitals_role role, struct outbox *out)
 {

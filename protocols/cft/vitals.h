@@ -63,7 +63,7 @@ struct vitals_role {
 
 void vitals_init(struct vitals *v, const struct member *me, uint8_t type);
 void vitals_send(
-    const struct vitals *v, uint64_t to, struct vitals_probe probe, struct outbox *out);
+    const struct vitals *v, replica_set to, struct vitals_probe probe, struct outbox *out);
 /* Probes all other replicas. */
 void vitals_ask(struct vitals *v, struct outbox *out);
 /* Times the journal's pending writes, if `written` has changed. Call it once a tick. */
@@ -79,7 +79,7 @@ void vitals_disk_watch(struct vitals *v, struct outbox *out);
  * Takes a probe of the right size. Returns 0, or, if this leader should resign because of its disk,
  * the mask of a majority whose disks are far faster.
  */
-uint64_t vitals_take(
+replica_set vitals_take(
     struct vitals *v, const struct event *event, struct vitals_role role, struct outbox *out);
 
 /* Until when something that was heard at `heard_ns` (0: never) counts. */

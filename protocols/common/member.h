@@ -14,7 +14,7 @@
 #include "engine/api/quorum.h"
 #include "protocols/common/wire.h"
 
-enum { BFT_REPLICAS_MAX = 64 };
+enum { BFT_REPLICAS_MAX = SET_BITS };
 
 struct member {
 	struct protocol_config config;
@@ -22,7 +22,7 @@ struct member {
 	struct message_scope scope;
 	uint32_t quorum;  /* quorum_size(), unless the protocol needs more for progress */
 	uint32_t signers; /* of a certificate: `quorum`, unless the protocol sets fewer */
-	uint64_t everybody;
+	replica_set everybody;
 	uint64_t now_ns;  /* of the event that is being stepped, ... */
 	uint64_t wall_us; /* ... as is this */
 	uint32_t held_ms; /* see struct event */
@@ -66,13 +66,7 @@ member_on_event(struct member *me, const struct event *event)
 	me->held_ms = event->held_ms;
 }
 
-static inline uint64_t
-replica_bit(uint32_t replica)
-{
-	return 1ull << replica;
-}
-
-static inline uint64_t
+static inline replica_set
 member_others(const struct member *me)
 {
 	return me->everybody & ~replica_bit(me->config.self);
@@ -114,7 +108,7 @@ struct word {
 
 /* Says it to the replicas of the mask `to` (not 0), with the proof of replicas' messages. */
 static inline void
-member_say(const struct member *me, uint64_t to, const struct word *word, struct outbox *out)
+member_say(const struct member *me, replica_set to, const struct word *word, struct outbox *out)
 {
 	struct send *s = outbox_send(out, to);
 	struct letter letter = {
@@ -146,7 +140,7 @@ struct draft {
 
 /* Sends it to the replicas of the mask `to` (not 0). Returns the body in the envelope. */
 __attribute__((always_inline)) static inline uint8_t *
-member_send(const struct member *me, uint64_t to, const struct draft *draft, struct outbox *out)
+member_send(const struct member *me, replica_set to, const struct draft *draft, struct outbox *out)
 {
 	struct send *s = outbox_send(out, to);
 	struct letter letter = {

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "engine/base/replica_set.h"
+
 static inline uint64_t
 min_u64(uint64_t a, uint64_t b)
 {
@@ -48,12 +50,12 @@ column_at(struct column c, uint32_t index)
 }
 
 /* The mask of the replicas whose number is at least `least`. */
-static inline uint64_t
+static inline replica_set
 column_at_least(struct column c, uint64_t least)
 {
-	uint64_t mask = 0;
-	for (uint32_t i = 0; i < c.count; i++)
-		mask |= (uint64_t)(column_at(c, i) >= least) << i;
+	replica_set mask = 0;
+	for (uint32_t i = c.count; i > 0; i--)
+		mask = mask << 1 | (column_at(c, i - 1) >= least);
 	return mask;
 }
 
@@ -64,8 +66,12 @@ column_reached_by(struct column c, uint32_t quorum)
 	uint64_t highest = 0;
 	for (uint32_t i = 0; i < c.count; i++) {
 		uint64_t value = column_at(c, i);
-		if (value > highest &&
-		    (uint32_t)__builtin_popcountll(column_at_least(c, value)) >= quorum)
+		uint32_t reached = 0;
+		if (value <= highest)
+			continue;
+		for (uint32_t k = 0; k < c.count; k++)
+			reached += column_at(c, k) >= value;
+		if (reached >= quorum)
 			highest = value;
 	}
 	return highest;

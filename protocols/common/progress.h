@@ -21,7 +21,7 @@ struct progress_range {
 };
 
 struct progress {
-	uint64_t owed; /* mask of the replicas whose range is being sent */
+	replica_set owed; /* mask of the replicas whose range is being sent */
 	uint64_t match[BFT_REPLICAS_MAX];
 	struct progress_range ranges[BFT_REPLICAS_MAX];
 };
@@ -44,10 +44,10 @@ progress_reached(const struct member *me, const uint64_t *values, uint32_t neede
 }
 
 /* The mask of other replicas that have not acknowledged the whole log. */
-static inline uint64_t
+static inline replica_set
 progress_behind(const struct progress *p, const struct log *log)
 {
-	uint64_t behind = 0;
+	replica_set behind = 0;
 	for (uint32_t i = 0; i < log->me->config.replicas_count; i++)
 		behind |= p->match[i] < log->last ? replica_bit(i) : 0;
 	return behind & member_others(log->me);
@@ -72,7 +72,7 @@ static inline uint64_t
 progress_next(struct progress *p, const struct log *log, uint32_t *replica)
 {
 	check(p->owed != 0);
-	*replica = (uint32_t)__builtin_ctzll(p->owed);
+	*replica = set_first(p->owed);
 	struct progress_range *range = &p->ranges[*replica];
 	if (range->next != 0 && range->next <= range->end && range->next <= log->last)
 		return range->next++;

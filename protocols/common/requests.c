@@ -26,7 +26,7 @@ layout_of(const struct protocol_config *config)
 	l.shape = pool_shape(config, clients_count);
 	l.clients = 0;
 	l.refused = l.clients + clients_count * sizeof(struct client_state);
-	l.cells = l.refused + bft_rounded(clients_count * sizeof(uint64_t));
+	l.cells = bft_rounded(l.refused + clients_count * sizeof(uint64_t));
 	l.bytes = l.cells + bft_rounded(l.shape.cells_count * sizeof(struct pool_cell));
 	l.end = l.bytes + bft_rounded(pool_bytes_size(l.shape));
 	return l;
@@ -124,10 +124,11 @@ requests_place_yield(struct requests *q, uint32_t cell)
 
 /* "If the replica is not the primary, it relays the request to the primary." (4.1) */
 static void
-request_relay(struct requests *q, uint32_t cell, uint64_t orderer, struct outbox *out)
+request_relay(struct requests *q, uint32_t cell, replica_set orderer, struct outbox *out)
 {
-	if (orderer == 0 || orderer == replica_bit(q->me->config.self))
+	if (set_has(orderer, q->me->config.self) || orderer == 0)
 		return;
+	check((orderer & (orderer - 1)) == 0);
 	q->pool.cells[cell].relayed_ns = q->me->now_ns;
 	outbox_relay(out, outbox_send(out, orderer), pool_request(&q->pool, cell));
 }
@@ -137,7 +138,7 @@ request_relay(struct requests *q, uint32_t cell, uint64_t orderer, struct outbox
  * bouncing between two replicas that take each other for the leader.
  */
 static void
-request_repeated(struct requests *q, uint32_t cell, uint64_t orderer, struct outbox *out)
+request_repeated(struct requests *q, uint32_t cell, replica_set orderer, struct outbox *out)
 {
 	const struct pool_cell *c = &q->pool.cells[cell];
 	uint64_t pause_ns = q->me->config.view_timeout_ns / REQUESTS_RELAY_PART;
@@ -194,7 +195,7 @@ cell_take(struct requests *q, const struct client_state *c, const struct message
 }
 
 static void
-request_keep(struct requests *q, const struct message *m, uint64_t orderer, struct outbox *out)
+request_keep(struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
 {
 	struct client_state *c = requests_client(q, m->header->sender);
 	if (c->cell != 0 && q->pool.cells[c->cell - 1].ordered)
@@ -247,7 +248,7 @@ signing_settle(struct requests *q, const struct message *m, struct outbox *out)
 		replies_must_sign(q, h->sender, h->seq, out);
 		return false;
 	}
-	if ((requests_client(q, h->sender)->complaints >> config->self & 1) != 0)
+	if (set_has(requests_client(q, h->sender)->complaints, config->self))
 		complaint_send(q, h->sender, true, out);
 	return true;
 }
@@ -277,11 +278,10 @@ supersedes(const struct message_header *h, const struct message_header *pending)
 }
 
 void
-requests_take(struct requests *q, const struct message *m, uint64_t orderer, struct outbox *out)
+requests_take(struct requests *q, const struct message *m, replica_set orderer, struct outbox *out)
 {
 	const struct message_header *h = m->header;
 	struct client_state *c = requests_client(q, h->sender);
-	check((orderer & (orderer - 1)) == 0);
 	requests_ease(q, c);
 	if ((__builtin_expect(q->me->now_ns < q->lenient_until_ns, 0) &&
 		!signature_judge(q, h, out)) ||
@@ -394,7 +394,7 @@ static bool
 complain(struct requests *q, const struct message_header *request, struct outbox *out)
 {
 	struct client_state *c = requests_client(q, request->sender);
-	uint64_t own = replica_bit(q->me->config.self);
+	replica_set own = replica_bit(q->me->config.self);
 	q->macs_failed++;
 	if (request->proof == PROOF_SIGNATURE)
 		return false;
@@ -672,7 +672,7 @@ requests_look_again(struct requests *q)
 }
 
 void
-requests_remind(struct requests *q, uint64_t orderer, struct outbox *out)
+requests_remind(struct requests *q, replica_set orderer, struct outbox *out)
 {
 	uint64_t wait_ns = q->me->config.view_timeout_ns / REQUESTS_REMIND_PART;
 	check((orderer & (orderer - 1)) == 0);
@@ -687,7 +687,7 @@ bool
 requests_spread(struct requests *q, struct outbox *out)
 {
 	uint64_t timeout_ns = q->me->config.view_timeout_ns;
-	uint64_t others = member_others(q->me);
+	replica_set others = member_others(q->me);
 	if (!q->repeated || q->pool.first == 0 || others == 0 ||
 	    q->me->now_ns - q->head_ns <= timeout_ns ||
 	    q->me->now_ns - q->spread_ns < timeout_ns / 2 || !RULE(BFT_UNREMINDED))

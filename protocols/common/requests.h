@@ -36,15 +36,15 @@ enum {
 	REQUESTS_LATE_TIMEOUTS = 4, /* of the view, that a batch may be on its way */
 };
 
-/* A client slot. One cache line. */
+/* A client slot. */
 struct client_state {
-	uint64_t executed;   /* highest timestamp known to be executed */
-	uint64_t whole;	     /* timestamp of which the whole result was asked for */
-	uint64_t complaints; /* replicas to whom its MACs are bad, mask */
-	uint64_t batch_mark; /* the batch in which it was last met */
-	uint64_t marked;     /* highest timestamp in a batch of requests_mark(), ... */
-	uint32_t marked_in;  /* ... if that was since the last requests_requeue(): `round` */
-	uint32_t cell;	     /* 1 + its pending request's; 0: none */
+	uint64_t executed;	/* highest timestamp known to be executed */
+	uint64_t whole;		/* timestamp of which the whole result was asked for */
+	replica_set complaints; /* replicas to whom its MACs are bad, mask */
+	uint64_t batch_mark;	/* the batch in which it was last met */
+	uint64_t marked;	/* highest timestamp in a batch of requests_mark(), ... */
+	uint32_t marked_in;	/* ... if that was since the last requests_requeue(): `round` */
+	uint32_t cell;		/* 1 + its pending request's; 0: none */
 	bool must_sign;
 	bool may_sign;	    /* it had to once, or did in a batch: accepted for good */
 	uint8_t relapses;   /* times that it had to, less those forgiven */
@@ -52,7 +52,7 @@ struct client_state {
 	uint32_t settled;   /* the `moves` of the state since which c->executed is the truth */
 	uint64_t term_end;  /* the batch with which that ends, or a relapse is forgiven; 0: none */
 };
-static_assert(sizeof(struct client_state) == 64, "one cache line");
+static_assert(sizeof(struct client_state) == 72, "it is read for each request");
 
 /* What holds for all clients at once: see bft/signing.h. */
 enum signing_policy {
@@ -118,7 +118,7 @@ enum verdict requests_screen(
  * request to the primary" (OSDI'99, 4.1). At most two sends and one recall.
  */
 void requests_take(
-    struct requests *q, const struct message *m, uint64_t orderer, struct outbox *out);
+    struct requests *q, const struct message *m, replica_set orderer, struct outbox *out);
 
 /* Which of this instance's slots it is, if it is one: every S-th is. A division, exact. */
 static inline uint32_t
@@ -406,7 +406,7 @@ void requests_look_again(struct requests *q);
  * wait for what the leader has never heard of would leave each view. At most one send.
  * From the first call on, requests_take() also relays the retries of any request that waits.
  */
-void requests_remind(struct requests *q, uint64_t orderer, struct outbox *out);
+void requests_remind(struct requests *q, replica_set orderer, struct outbox *out);
 
 /*
  * Once a tick, before requests_remind(): relays a request that has waited for a view timeout to all

@@ -45,7 +45,7 @@ fastpaxos_votes_write(const struct vr *r, uint8_t *words)
 static uint64_t
 vote_of(const struct vr *r, const struct arrival_logs *logs, uint32_t i, uint64_t seq)
 {
-	if ((logs->members >> i & 1) == 0 || seq > logs->last[i])
+	if (!set_has(logs->members, i) || seq > logs->last[i])
 		return FASTPAXOS_NONE;
 	return specpaxos_words(r, i)[seq - specpaxos_of(r)->exact_of[i]];
 }
@@ -70,7 +70,7 @@ fastpaxos_choose(struct vr *r, struct log_source *source)
 {
 	const struct arrival_logs logs = specpaxos_choose_exact(r, source);
 	uint64_t end = min_u64(logs.longest, source->start + specpaxos_of(r)->tentative_max);
-	if ((logs.members >> r->me.config.self & 1) != 0)
+	if (set_has(logs.members, r->me.config.self))
 		fastpaxos_votes_write(r, (uint8_t *)specpaxos_words(r, r->me.config.self));
 	for (uint64_t seq = source->start + 1; seq <= end && RULE(VR_SHARED_LOST); seq++) {
 		uint64_t value = value_elect(r, &logs, seq);
@@ -99,7 +99,7 @@ fastpaxos_keep(struct vr *r, const struct log_source *source, uint64_t same, str
 	return kept;
 }
 
-uint64_t
+replica_set
 fastpaxos_holders(const struct vr *r, uint64_t end)
 {
 	return vr_leads(r) && end > r->take.start ? r->me.everybody : replica_bit(r->take.from);

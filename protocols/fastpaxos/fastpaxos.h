@@ -36,8 +36,8 @@ enum {
 struct ballot {
 	uint64_t seq;
 	uint64_t view;
-	uint64_t voters; /* mask, with those that abstained */
-	uint64_t pick;	 /* the value that the slot gets, if `picked` */
+	replica_set voters; /* mask, with those that abstained */
+	uint64_t pick;	    /* the value that the slot gets, if `picked` */
 	bool picked;
 	bool chosen;	   /* by a fast quorum */
 	uint64_t values[]; /* by replica */
@@ -196,7 +196,7 @@ void fastpaxos_before_leave(struct vr *r);
 void fastpaxos_choose(struct vr *r, struct log_source *source);
 uint64_t fastpaxos_keep(
     struct vr *r, const struct log_source *source, uint64_t same, struct outbox *out);
-uint64_t fastpaxos_holders(const struct vr *r, uint64_t end);
+replica_set fastpaxos_holders(const struct vr *r, uint64_t end);
 
 /* ---- remember.c -------------------------------------------------------------------- */
 

@@ -32,7 +32,7 @@ resume(struct vr *r)
 }
 
 static void
-sync_send(struct vr *r, uint64_t to, struct outbox *out)
+sync_send(struct vr *r, replica_set to, struct outbox *out)
 {
 	if (to == member_others(&r->me))
 		fastpaxos_of(r)->hurries = false;

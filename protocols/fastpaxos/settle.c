@@ -30,12 +30,12 @@ ballot_of(const struct vr *r, uint64_t seq)
 }
 
 /* The mask of those that have voted for a value. */
-static uint64_t
+static replica_set
 backers(const struct ballot *b, uint64_t value)
 {
-	uint64_t mask = 0;
-	for (uint64_t left = b->voters; left != 0; left &= left - 1) {
-		uint32_t i = (uint32_t)__builtin_ctzll(left);
+	replica_set mask = 0;
+	for (replica_set left = b->voters; left != 0; left &= left - 1) {
+		uint32_t i = set_first(left);
 		if (b->values[i] == value ||
 		    (b->values[i] != FASTPAXOS_NONE && !RULE(VR_VOTES_BLIND)))
 			mask |= replica_bit(i);
@@ -127,8 +127,9 @@ pick(const struct vr *r, struct ballot *b)
 	uint64_t possible = FASTPAXOS_NONE;
 	if (quorum_count(b->voters) < r->me.quorum)
 		return false;
-	for (uint64_t left = b->voters; left != 0 && possible == FASTPAXOS_NONE; left &= left - 1) {
-		uint64_t value = b->values[__builtin_ctzll(left)];
+	for (replica_set left = b->voters; left != 0 && possible == FASTPAXOS_NONE;
+	     left &= left - 1) {
+		uint64_t value = b->values[set_first(left)];
 		if (quorum_count(backers(b, value)) + missing >= fast_quorum(r))
 			possible = value;
 	}
@@ -245,7 +246,7 @@ static void
 propose(struct vr *r, const struct ballot *b, struct outbox *out)
 {
 	struct fastpaxos *f = fastpaxos_of(r);
-	uint64_t agreeing = backers(b, b->pick);
+	replica_set agreeing = backers(b, b->pick);
 	f->hurries = f->realigns = true;
 	sequenced_of(r)->detour_ns = r->me.now_ns + r->tick_ns + r->me.config.round_trip_ns;
 	vr_order_send(r, b->seq, member_others(&r->me) & ~agreeing, out);

@@ -15,17 +15,24 @@ covered_size(const struct protocol_config *config)
 	return (uint32_t)(sizeof(struct covered) + config->replicas_count * sizeof(struct track));
 }
 
+/* Bytes of the set of signers in a message. */
+static uint32_t
+set_size(const struct protocol_config *config)
+{
+	return (uint32_t)sizeof(uint64_t) + set_upper_size(config->replicas_count);
+}
+
 static uint32_t
 stable_size(const struct minbft *r)
 {
-	return covered_size(&r->me.config) + (uint32_t)sizeof(uint64_t) +
+	return covered_size(&r->me.config) + set_size(&r->me.config) +
 	       r->me.quorum * SIGNATURE_SIZE;
 }
 
 uint32_t
 minbft_checkpoint_size_max(const struct protocol_config *config)
 {
-	return (uint32_t)(sizeof(struct message_header) + sizeof(uint64_t)) + covered_size(config) +
+	return (uint32_t)sizeof(struct message_header) + set_size(config) + covered_size(config) +
 	       32 + (config->faults + 1u) * SIGNATURE_SIZE +
 	       proof_size(config->protocol_proof, config->replicas_count);
 }
@@ -74,7 +81,7 @@ own_place(struct minbft *r, uint64_t seq)
 }
 
 static void
-own_send(struct minbft *r, const struct proven *own, uint64_t to, struct outbox *out)
+own_send(struct minbft *r, const struct proven *own, replica_set to, struct outbox *out)
 {
 	struct draft draft = {
 	    .type = MINBFT_CHECKPOINT,
@@ -161,7 +168,7 @@ static void
 votes_judge(struct minbft *r, const struct proven *own, struct outbox *out)
 {
 	struct proven *p = &r->stable;
-	uint64_t signers = 0;
+	replica_set signers = 0;
 	if (!own->sealed || own->seq <= p->seq)
 		return;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
@@ -221,20 +228,20 @@ uint32_t
 minbft_checkpoint_write(const struct minbft *r, const struct proven *p, uint8_t *body)
 {
 	uint32_t covered = covered_size(&r->me.config);
-	uint64_t signers = 0;
-	uint64_t left = p->signers;
+	replica_set signers = 0;
+	replica_set left = p->signers;
 	for (; left != 0 && quorum_count(signers) < r->me.quorum; left &= left - 1)
 		signers |= left & -left;
 	memcpy(body, p->covered, covered);
-	memcpy(body + covered, &signers, sizeof(signers));
-	uint8_t *at = body + covered + sizeof(signers);
+	memcpy(body + covered, &signers, set_size(&r->me.config));
+	uint8_t *at = body + covered + set_size(&r->me.config);
 	for (; signers != 0; signers &= signers - 1, at += SIGNATURE_SIZE)
-		memcpy(at, p->signatures[__builtin_ctzll(signers)], SIGNATURE_SIZE);
+		memcpy(at, p->signatures[set_first(signers)], SIGNATURE_SIZE);
 	return (uint32_t)(at - body);
 }
 
 void
-minbft_checkpoint_send_stable(struct minbft *r, uint64_t to, struct outbox *out)
+minbft_checkpoint_send_stable(struct minbft *r, replica_set to, struct outbox *out)
 {
 	const struct proven *p = &r->stable;
 	struct draft draft = {
@@ -255,15 +262,15 @@ proof_screen(const struct minbft *r, uint64_t seq, const uint8_t *digest32, cons
     struct claims *claims)
 {
 	uint32_t covered = covered_size(&r->me.config);
-	uint64_t signers;
-	memcpy(&signers, body + covered, sizeof(signers));
+	replica_set signers = 0;
+	memcpy(&signers, body + covered, set_size(&r->me.config));
 	if (seq % r->interval != 0 || (signers & ~r->me.everybody) != 0 ||
 	    quorum_count(signers) != r->me.quorum)
 		return VERDICT_DROP;
 	claims_add_digest(claims, body, covered, digest32);
-	const uint8_t *signature = body + covered + sizeof(signers);
+	const uint8_t *signature = body + covered + set_size(&r->me.config);
 	for (; signers != 0; signers &= signers - 1, signature += SIGNATURE_SIZE) {
-		uint16_t replica = (uint16_t)__builtin_ctzll(signers);
+		uint16_t replica = set_first(signers);
 		struct message_header *header = claims_scratch(claims);
 		*header = signed_header(r, replica, seq, digest32);
 		claims_add_signature(claims, replica, header, signature);
@@ -291,10 +298,12 @@ minbft_checkpoint_on_stable(struct minbft *r, const struct message *m, struct ou
 	p->seq = m->header->seq;
 	memcpy(p->digest32, m->header->digest, 32);
 	memcpy(p->covered, m->body, covered);
-	memcpy(&p->signers, m->body + covered, sizeof(p->signers));
-	const uint8_t *signature = m->body + covered + sizeof(p->signers);
-	for (uint64_t left = p->signers; left != 0; left &= left - 1, signature += SIGNATURE_SIZE)
-		memcpy(p->signatures[__builtin_ctzll(left)], signature, SIGNATURE_SIZE);
+	p->signers = 0;
+	memcpy(&p->signers, m->body + covered, set_size(&r->me.config));
+	const uint8_t *signature = m->body + covered + set_size(&r->me.config);
+	for (replica_set left = p->signers; left != 0;
+	     left &= left - 1, signature += SIGNATURE_SIZE)
+		memcpy(p->signatures[set_first(left)], signature, SIGNATURE_SIZE);
 	stable_reached(r, out);
 	/* By the next tick its sender may have dropped this checkpoint for a later one. */
 	if (!r->remembering && (r->checkpoints.moving || minbft_is_outrun(r)))

@@ -21,7 +21,7 @@ enum {
 uint32_t
 minbft_repair_size_max(const struct protocol_config *config)
 {
-	uint32_t status = (uint32_t)sizeof(struct status_body) + config->replicas_count * 8u;
+	uint32_t status = minbft_status_size(config->replicas_count);
 	uint32_t log = MINBFT_LOG_MAX * (uint32_t)sizeof(struct said);
 	return (uint32_t)sizeof(struct message_header) + (status > log ? status : log) +
 	       proof_size(config->protocol_proof, config->replicas_count);
@@ -40,21 +40,25 @@ minbft_repair_status(struct minbft *r, struct outbox *out)
 	uint32_t n = r->me.config.replicas_count;
 	struct status_body b = {
 	    .stable = r->stable.seq, .executed = r->executed, .wall_us = r->me.wall_us};
+	replica_set hears = 0;
 	for (uint32_t i = 0; i < n && !r->silent; i++) {
 		if (minbft_is_recent(r, r->peers[i].heard_ns))
-			b.hears |= replica_bit(i);
+			hears |= replica_bit(i);
 	}
+	b.hears = set_lower(hears);
+	uint64_t upper = set_upper(hears);
 	r->status = false;
 	r->status_ns = r->me.now_ns;
 	struct draft draft = {
 	    .type = MINBFT_STATUS,
-	    .body_size = (uint32_t)(sizeof(b) + n * sizeof(uint64_t)),
+	    .body_size = minbft_status_size(n),
 	    .view = r->said.change,
 	    .seq = r->advancing ? QUESTION_ADVANCING : 0,
 	};
 	r->advancing = false;
 	uint8_t *body = member_send(&r->me, member_others(&r->me), &draft, out);
 	memcpy(body, &b, sizeof(b));
+	memcpy(body + draft.body_size - set_upper_size(n), &upper, set_upper_size(n));
 	for (uint32_t i = 0; i < n; i++) {
 		const struct stream *stream = &r->streams[i];
 		/* Nothing more is asked of what no correct replica says. */
@@ -231,7 +235,10 @@ peer_observe(struct minbft *r, const struct message *m, const struct status_body
 	r->news |= agrees != p->clock_agrees;
 	p->clock_agrees = agrees;
 	p->heard_ns = r->awake_ns;
-	if ((b->hears & replica_bit(self)) != 0 && m->header->view <= r->said.change &&
+	uint64_t upper = 0;
+	uint32_t upper_size = set_upper_size(r->me.config.replicas_count);
+	memcpy(&upper, m->body + m->body_size - upper_size, upper_size);
+	if (set_has(set_join(b->hears, upper), self) && m->header->view <= r->said.change &&
 	    r->said.change - m->header->view <= VIEWS_LAG_MAX)
 		p->linked_ns = r->awake_ns;
 	uint64_t read;
@@ -322,7 +329,7 @@ log_send(struct minbft *r, struct peer *p, uint32_t whose, struct outbox *out)
 void
 minbft_repair_answer(struct minbft *r, struct outbox *out)
 {
-	uint32_t peer = (uint32_t)__builtin_ctzll(r->answers);
+	uint32_t peer = set_first(r->answers);
 	struct peer *p = &r->peers[peer];
 	if (p->stable < r->stable.seq) {
 		p->stable = r->stable.seq;
@@ -338,7 +345,7 @@ minbft_repair_answer(struct minbft *r, struct outbox *out)
 		r->answers &= ~replica_bit(peer);
 		return;
 	}
-	uint32_t whose = (uint32_t)__builtin_ctzll(p->owed);
+	uint32_t whose = set_first(p->owed);
 	if (p->logs[whose] == 0 || !log_send(r, p, whose, out))
 		p->owed &= ~replica_bit(whose);
 	else

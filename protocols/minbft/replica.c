@@ -140,7 +140,7 @@ advance(struct minbft *r, struct outbox *out)
 	    minbft_checkpoint_screen_offer(r, m, claims), minbft_checkpoint_on_offer(r, m, out), \
 	    IGNORED) \
 	ROW(MINBFT_STATUS, "STATUS", FROM_PEER, \
-	    sizeof(struct status_body) + r->me.config.replicas_count * sizeof(uint64_t), true, \
+	    minbft_status_size(r->me.config.replicas_count), true, \
 	    minbft_repair_on_status(r, m), minbft_remember_on_stand(r, m)) \
 	ROW(MINBFT_LOG, "LOG", FROM_ANYONE, BODY_ANY, minbft_stream_screen_log(r, m, claims), \
 	    minbft_stream_on_log(r, m), minbft_stream_on_log(r, m)) \

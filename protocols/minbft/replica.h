@@ -99,7 +99,7 @@ struct new_view {
 	uint64_t members; /* whose VIEW-CHANGEs, mask */
 	uint64_t from;	  /* the view that it goes on from, ... */
 	uint64_t slot;	  /* ... up to here */
-	uint64_t zero;
+	uint64_t members_upper;
 };
 struct resume {
 	uint64_t slot; /* the stable checkpoint that its sender has the state of */
@@ -148,20 +148,30 @@ struct vote {
 /* A checkpoint that this replica has reached, or one that is proven. */
 struct proven {
 	uint64_t seq;
-	uint64_t signers; /* mask; 0: not proven yet */
+	replica_set signers; /* mask; 0: not proven yet */
 	uint8_t digest32[32];
 	bool sealed;			       /* the digest is known */
 	uint8_t (*signatures)[SIGNATURE_SIZE]; /* n places; only of the proven one */
 	struct covered *covered;
 };
 
-/* Body of STATUS; then the number up to which the sender has read each replica. */
+/*
+ * Body of STATUS; then the number up to which the sender has read each replica, and in a wide
+ * cluster the upper half of `hears`.
+ */
 struct status_body {
 	uint64_t stable;
 	uint64_t executed;
 	uint64_t wall_us;
 	uint64_t hears; /* mask of the replicas heard lately; 0 if the sender does not vote */
 };
+
+static inline uint32_t
+minbft_status_size(uint32_t replicas_count)
+{
+	return (uint32_t)(sizeof(struct status_body) + replicas_count * sizeof(uint64_t)) +
+	       set_upper_size(replicas_count);
+}
 
 /* From this bit on, a FETCH's view is 1 + the replica that is asked; 0: any. */
 enum { MINBFT_ASKED_SHIFT = 56 };
@@ -189,7 +199,7 @@ struct peer {
 	uint8_t *offer;		 /* the body of that OFFER */
 	bool offer_due;		 /* its last STATUS may need an OFFER */
 	bool offer_lost;	 /* the state has moved since `offered` was chosen */
-	uint64_t owed;		 /* whose messages it is to be sent, mask */
+	replica_set owed;	 /* whose messages it is to be sent, mask */
 	uint32_t bodies;	 /* sent in this tick */
 	uint64_t read[BFT_REPLICAS_MAX];
 	uint8_t logs[BFT_REPLICAS_MAX]; /* LOGs that it may be sent still */
@@ -265,7 +275,7 @@ struct minbft {
 	bool status;	/* is due */
 	bool advancing; /* it is only the periodic one */
 	bool stuck;	/* a body or a message is missing, and was looked for already */
-	uint64_t answers;
+	replica_set answers;
 
 	struct proven own[MINBFT_VOTES_KEPT];
 	struct proven stable; /* or ahead of this replica */
@@ -316,7 +326,7 @@ minbft_leads(const struct minbft *r)
 }
 
 /* Who proposes what clients ask for: 0 while the view is changing. */
-static inline uint64_t
+static inline replica_set
 minbft_orderer(const struct minbft *r)
 {
 	return minbft_active(r) ? replica_bit(minbft_primary(r, r->said.view)) : 0;
@@ -334,7 +344,7 @@ minbft_is_recent(const struct minbft *r, uint64_t status_ns)
 }
 
 /* To whom it says something by its counter first: see remember.c. */
-static inline uint64_t
+static inline replica_set
 minbft_hearers(const struct minbft *r)
 {
 	return r->me.config.durable && RULE(MINBFT_SAID_EARLY) ? replica_bit(r->me.config.self)
@@ -475,7 +485,7 @@ void minbft_checkpoint_taken(
     struct minbft *r, uint64_t seq, const uint8_t *state32, struct outbox *out);
 /* The state has moved, or more is executed. */
 void minbft_checkpoint_settle(struct minbft *r, struct outbox *out);
-void minbft_checkpoint_send_stable(struct minbft *r, uint64_t to, struct outbox *out);
+void minbft_checkpoint_send_stable(struct minbft *r, replica_set to, struct outbox *out);
 /* Answers a STATUS: offers a checkpoint to a peer that is outrun, or ends the offer. */
 void minbft_checkpoint_offer(struct minbft *r, uint32_t peer, struct outbox *out);
 /* Ends one offer whose peer is silent, if there is any. */
@@ -500,7 +510,7 @@ void minbft_view_tick(struct minbft *r, struct outbox *out);
 bool minbft_view_follow(struct minbft *r, struct outbox *out);
 /* What NEW-VIEW must say of these members; FOUND_LATER: not all is read yet. */
 enum found minbft_view_decide(
-    const struct minbft *r, uint64_t view, uint64_t members, struct new_view *decision);
+    const struct minbft *r, uint64_t view, replica_set members, struct new_view *decision);
 
 /* ---- repair.c ------------------------------------------------------------------- */
 

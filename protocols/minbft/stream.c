@@ -156,7 +156,8 @@ judge(const struct minbft *r, const struct message_header *h, struct track *t)
 	case MINBFT_NEW_VIEW:
 		/* "one a view": its number follows that of its sender's VIEW-CHANGE. */
 		t->slot = begins.slot;
-		return leads && enters && (begins.members >> h->sender & 1) != 0;
+		return leads && enters &&
+		       set_has(set_join(begins.members, begins.members_upper), h->sender);
 	default:
 		/* It goes on from a stable checkpoint. */
 		enters |= resumes.slot > t->slot;
@@ -173,7 +174,8 @@ start_judge(struct minbft *r, struct entry *e)
 	memcpy(&said, e->start.digest32, sizeof(said));
 	if (minbft_log_start(r, said.from) == NULL)
 		return false;
-	enum found found = minbft_view_decide(r, e->start.view, said.members, &right);
+	enum found found = minbft_view_decide(
+	    r, e->start.view, set_join(said.members, said.members_upper), &right);
 	if (found == FOUND_LATER)
 		return false;
 	bool holds = found == FOUND && memcmp(&said, &right, sizeof(said)) == 0;

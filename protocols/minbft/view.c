@@ -35,9 +35,9 @@ next_is_untimely(const struct minbft *r)
 static void
 view_judge(struct minbft *r)
 {
-	uint64_t primary = replica_bit(minbft_primary(r, r->said.change));
-	uint64_t heard = replica_bit(r->me.config.self);
-	uint64_t linked = heard;
+	replica_set primary = replica_bit(minbft_primary(r, r->said.change));
+	replica_set heard = replica_bit(r->me.config.self);
+	replica_set linked = heard;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
 		bool usable = p->clock_agrees || !r->untimely;
@@ -209,14 +209,14 @@ track_is_later(const struct track *a, const struct track *b)
 
 enum found
 minbft_view_decide(
-    const struct minbft *r, uint64_t view, uint64_t members, struct new_view *decision)
+    const struct minbft *r, uint64_t view, replica_set members, struct new_view *decision)
 {
 	struct track best = {0};
 	if ((members & ~r->me.everybody) != 0 || quorum_count(members) < r->me.quorum)
 		return FOUND_NEVER;
-	for (uint64_t left = members; left != 0; left &= left - 1) {
+	for (replica_set left = members; left != 0; left &= left - 1) {
 		struct track track;
-		uint32_t member = (uint32_t)__builtin_ctzll(left);
+		uint32_t member = set_first(left);
 		enum found found = minbft_stream_change(r, member, view, &track);
 		if (found != FOUND)
 			return found;
@@ -231,7 +231,7 @@ minbft_view_decide(
 		return FOUND_LATER;
 	if (best.slot < start->slot)
 		best.slot = start->slot;
-	*decision = (struct new_view){.members = members, .from = best.view, .slot = best.slot};
+	*decision = (struct new_view){set_lower(members), best.view, best.slot, set_upper(members)};
 	return FOUND;
 }
 
@@ -242,8 +242,8 @@ has_left(const struct minbft *r, const struct track *t)
 }
 
 /* Adds replicas whose logs are no later than `latest`, until there are f + 1. */
-static uint64_t
-members_up_to(const struct minbft *r, const struct track *latest, uint64_t members)
+static replica_set
+members_up_to(const struct minbft *r, const struct track *latest, replica_set members)
 {
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct track *t = &r->streams[i].at;
@@ -271,17 +271,18 @@ turn_of_candidates(const struct minbft *r)
  *
  * A slot has room for one batch beside the own, so only one log is fetched at a time.
  */
-static uint64_t
+static replica_set
 members_choose(struct minbft *r)
 {
 	uint32_t n = r->me.config.replicas_count;
-	uint64_t self = replica_bit(r->me.config.self);
-	uint64_t members = members_up_to(r, &r->streams[r->me.config.self].at, self);
+	replica_set self = replica_bit(r->me.config.self);
+	replica_set members = members_up_to(r, &r->streams[r->me.config.self].at, self);
 	uint32_t turn = turn_of_candidates(r);
 	for (uint32_t i = 0; i < n && quorum_count(members) < r->me.quorum; i++) {
 		uint32_t who = (turn + i) % n;
 		const struct track *t = &r->streams[who].at;
-		uint64_t chosen = has_left(r, t) ? members_up_to(r, t, self | replica_bit(who)) : 0;
+		replica_set chosen =
+		    has_left(r, t) ? members_up_to(r, t, self | replica_bit(who)) : 0;
 		if (quorum_count(chosen) < r->me.quorum || (members & replica_bit(who)) != 0)
 			continue;
 		return minbft_log_is_here(r, t->view, t->slot, r->peers[who].clock_agrees) ? chosen
@@ -299,7 +300,7 @@ view_make(struct minbft *r, struct outbox *out)
 	    !minbft_stream_is_open(r) || r->streams[self].at.counter != r->said.counter ||
 	    r->checkpoints.moving)
 		return false;
-	uint64_t members = members_choose(r);
+	replica_set members = members_choose(r);
 	if (quorum_count(members) < r->me.quorum ||
 	    minbft_view_decide(r, r->said.change, members, &decision) != FOUND)
 		return false;

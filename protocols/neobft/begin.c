@@ -13,7 +13,7 @@
 static uint32_t
 signatures_size(uint64_t signers)
 {
-	return quorum_count(signers) * SIGNATURE_SIZE;
+	return signers_size(signers, SIGNATURE_SIZE);
 }
 
 /* ---- entering ------------------------------------------------------------------------------ */
@@ -226,12 +226,14 @@ neobft_begin_on_confirm(struct neobft *r, const struct message *m, struct outbox
 	memcpy(begun.head.digest32, p->digest32, 32);
 	uint32_t needed = RULE(NEOBFT_BEGINS_ALONE) ? r->me.quorum : 1;
 	uint32_t count = 0;
+	replica_set signers = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count && count < needed; i++) {
 		if (memcmp(&r->peers[i].confirmed, &start, sizeof(start)) != 0)
 			continue;
-		begun.head.signers |= replica_bit(i);
+		signers |= replica_bit(i);
 		memcpy(begun.signatures64[count++], r->peers[i].signature64, SIGNATURE_SIZE);
 	}
+	begun.head.signers = signers_write(signers, begun.signatures64[count]);
 	if (count == needed)
 		proof_take(r, &begun, out);
 }
@@ -239,7 +241,7 @@ neobft_begin_on_confirm(struct neobft *r, const struct message *m, struct outbox
 /* ---- VIEW-BEGUN ---------------------------------------------------------- */
 
 void
-neobft_begin_show(const struct neobft *r, uint64_t to, struct outbox *out)
+neobft_begin_show(const struct neobft *r, replica_set to, struct outbox *out)
 {
 	const struct begun_head *head = &r->begun.head;
 	uint32_t size = signatures_size(head->signers);
@@ -263,8 +265,8 @@ neobft_begin_screen_begun(const struct neobft *r, const struct message *m, struc
 	const struct begun_head *head = (const void *)m->body;
 	const uint8_t *signature64 = m->body + sizeof(*head);
 	if (m->header->proof != PROOF_NONE || m->body_size < sizeof(*head) ||
-	    (head->signers & ~r->me.everybody) != 0 ||
-	    quorum_count(head->signers) != r->me.quorum ||
+	    !signers_exist(head->signers, r->me.everybody) ||
+	    signers_count(head->signers) != r->me.quorum ||
 	    m->body_size != sizeof(*head) + signatures_size(head->signers) ||
 	    head->start.rank <= r->start.rank || head->start.rank > UINT64_MAX / 2)
 		return VERDICT_DROP;
@@ -277,9 +279,11 @@ neobft_begin_screen_begun(const struct neobft *r, const struct message *m, struc
 	    .seq = head->start.seq,
 	    .digest32 = head->digest32,
 	};
-	for (uint64_t rest = head->signers; rest != 0; rest &= rest - 1) {
+	replica_set rest =
+	    signers_read(head->signers, signature64, SIGNATURE_SIZE, r->me.everybody);
+	for (; rest != 0; rest &= rest - 1) {
 		struct message_header *header = claims_scratch(claims);
-		*header = member_header(&r->me, (uint16_t)__builtin_ctzll(rest), &confirm);
+		*header = member_header(&r->me, set_first(rest), &confirm);
 		claims_add_signature(claims, header->sender, header, signature64);
 		signature64 += SIGNATURE_SIZE;
 	}

@@ -105,7 +105,8 @@ neobft_log_screen(const struct neobft *r, const struct message *m, struct claims
 	uint32_t index = (uint32_t)h->sender - r->me.config.replicas_count;
 	bool ticks = h->type == MESSAGE_TICK;
 	bool covered = h->proof == PROOF_COVERED;
-	bool proven = ticks ? h->proof == PROOF_VECTOR : covered || h->proof >= PROOF_MERKLE;
+	bool proven = ticks ? h->proof == neobft_tick_proof(&r->me.config)
+			    : covered || h->proof >= PROOF_MERKLE;
 	if (h->sender < r->me.config.replicas_count || index >= r->me.config.sequencers_count ||
 	    !proven || h->seq > UINT64_MAX / 2)
 		return VERDICT_DROP;
@@ -252,7 +253,7 @@ neobft_log_advance(struct neobft *r)
 }
 
 /* Who has it: the sequencer first, then replicas in turn. */
-static uint64_t
+static replica_set
 fetch_from(const struct neobft *r)
 {
 	const struct protocol_config *config = &r->me.config;
@@ -272,7 +273,7 @@ fetch_from(const struct neobft *r)
 }
 
 static void
-fetch_say(struct neobft *r, uint64_t to, uint64_t seq, struct outbox *out)
+fetch_say(struct neobft *r, replica_set to, uint64_t seq, struct outbox *out)
 {
 	struct draft draft = {
 	    .type = NEOBFT_FETCH,
@@ -295,7 +296,7 @@ fetch_ahead(struct neobft *r, struct outbox *out)
 {
 	if (!r->active || !neobft_log_is_fed(r))
 		return;
-	uint64_t sequencer = replica_bit(r->me.config.replicas_count + neobft_source(r));
+	replica_set sequencer = replica_bit(r->me.config.replicas_count + neobft_source(r));
 	uint64_t end = log_end(r);
 	r->asked = max_u64(r->asked, r->top);
 	for (uint32_t sent = 0; r->asked < end && sent < NEOBFT_FETCHES_AHEAD;) {

@@ -53,6 +53,12 @@ struct standing {
 	uint64_t early; /* 1: it overtakes the sender's lagging disk, so only `hears` counts */
 };
 
+/* The body of a STATUS in a wide cluster, where the digest has no room for it. */
+struct wide_standing {
+	struct standing standing;
+	uint64_t hears_upper;
+};
+
 struct leaving {
 	uint64_t rank; /* of the last view whose log it has */
 	uint64_t seen; /* that log is whole up to here; at least `seq` */
@@ -70,7 +76,7 @@ struct offer {
 struct tick {
 	uint64_t first;	    /* from this number on it can send requests again */
 	uint64_t pulses;    /* the sequencer's monotonic clock, ns; grows with each TICK */
-	uint64_t asker;	    /* the bit of the replica whose PING this answers, or 0 */
+	uint64_t asker;	    /* replica_mark() of the one whose PING this answers, or 0 */
 	uint64_t challenge; /* of that PING */
 };
 
@@ -108,9 +114,16 @@ static_assert(sizeof(struct start) == 64, "no padding");
 struct begun_head {
 	struct start start;
 	uint8_t digest32[32]; /* of `start`, as the signed headers have it */
-	uint64_t signers;     /* mask of exactly q */
+	uint64_t signers;     /* exactly q: bft/signers.h */
 };
 static_assert(sizeof(struct begun_head) == 104, "no padding");
+
+/* The MACs for a wide cluster may not fit a frame. */
+static inline uint8_t
+neobft_tick_proof(const struct protocol_config *config)
+{
+	return cluster_is_wide(config->replicas_count) ? PROOF_SIGNATURE : PROOF_VECTOR;
+}
 
 static inline uint64_t
 neobft_gcd(uint64_t a, uint64_t b)

@@ -40,7 +40,7 @@ static void
 begun_keep(const struct neobft *r, struct outbox *out)
 {
 	const struct begun_head *head = &r->begun.head;
-	uint32_t size = (uint32_t)sizeof(*head) + quorum_count(head->signers) * SIGNATURE_SIZE;
+	uint32_t size = (uint32_t)sizeof(*head) + signers_size(head->signers, SIGNATURE_SIZE);
 	struct word word = {
 	    .type = NEOBFT_VIEW_BEGUN, .view = head->start.rank - 1, .seq = head->start.seq};
 	member_keep(&r->me, &word, &(struct kept){(const uint8_t *)head, size, false}, out);

@@ -74,40 +74,55 @@ static uint32_t
 message_size_max(const struct protocol_config *config)
 {
 	uint32_t ordered = (uint32_t)neobft_log_message_size(config);
-	uint32_t begun = (uint32_t)(sizeof(struct message_header) + sizeof(struct begun)) + 64;
+	uint32_t places = max_u32(config->replicas_count, SET_HALF_BITS) + 1;
+	uint32_t begun = (uint32_t)(sizeof(struct message_header) + sizeof(struct begun_head)) +
+			 places * SIGNATURE_SIZE;
 	return ordered > begun ? ordered : begun;
 }
 
 /* ---- those who are behind ---------------------------------------------------------------------
  */
 
-static void
-status_say(const struct neobft *r, bool early, struct outbox *out)
+static uint32_t
+status_size(const struct neobft *r)
 {
-	struct standing standing = {.rank = r->start.rank, .stable = r->stable, .early = early};
-	for (uint32_t i = 0; i < r->me.config.replicas_count && !r->silent; i++) {
-		if (r->me.now_ns - r->peers[i].heard_ns <= 2 * r->me.config.view_timeout_ns)
-			standing.hears |= replica_bit(i);
-	}
-	struct word word = {
-	    .type = NEOBFT_STATUS,
-	    .view = r->me.view,
-	    .seq = r->executed,
-	    .digest32 = (const uint8_t *)&standing,
-	};
-	neobft_tell(r, &word, out);
-	if (early && member_others(&r->me) != 0)
-		out->sends[out->sends_count - 1].flags |= SEND_FREE;
+	return cluster_is_wide(r->me.config.replicas_count) ? sizeof(struct wide_standing) : 0;
 }
 
 static void
-on_status(struct neobft *r, const struct message_header *h, struct outbox *out)
+status_say(const struct neobft *r, bool early, struct outbox *out)
 {
-	struct standing standing;
-	memcpy(&standing, h->digest, sizeof(standing));
+	replica_set hears = 0;
+	for (uint32_t i = 0; i < r->me.config.replicas_count && !r->silent; i++) {
+		if (r->me.now_ns - r->peers[i].heard_ns <= 2 * r->me.config.view_timeout_ns)
+			hears |= replica_bit(i);
+	}
+	struct wide_standing said = {
+	    {r->start.rank, r->stable, set_lower(hears), early}, set_upper(hears)};
+	struct draft draft = {
+	    .type = NEOBFT_STATUS,
+	    .flags = early ? SEND_FREE : 0,
+	    .body_size = status_size(r),
+	    .view = r->me.view,
+	    .seq = r->executed,
+	    .digest32 = &said.standing,
+	    .body = &said,
+	};
+	if (member_others(&r->me) != 0)
+		member_send(&r->me, member_others(&r->me), &draft, out);
+}
+
+static void
+on_status(struct neobft *r, const struct message *m, struct outbox *out)
+{
+	const struct message_header *h = m->header;
+	struct wide_standing said = {0};
+	memcpy(&said.standing, h->digest, sizeof(said.standing));
+	memcpy(&said, m->body, status_size(r));
+	const struct standing standing = said.standing;
 	struct peer *p = &r->peers[h->sender];
 	p->heard_ns = r->me.now_ns;
-	if ((standing.hears & replica_bit(r->me.config.self)) != 0)
+	if (set_has(set_join(standing.hears, said.hears_upper), r->me.config.self))
 		p->linked_ns = r->me.now_ns;
 	if (standing.early != 0) {
 		p->lagged_ns = r->me.now_ns;
@@ -202,7 +217,8 @@ fetch_fits(const struct neobft *r, const struct message_header *h)
 	    neobft_log_on_stamp(r, event, out), IGNORED) \
 	ROW(MESSAGE_REQUEST, NULL, FROM_ANYONE, BODY_ANY, \
 	    h->size <= r->me.config.request_size_max, neobft_source_relay(r, h, out), IGNORED) \
-	ROW(NEOBFT_STATUS, "STATUS", FROM_PEER, 0, is_bounded(h), on_status(r, h, out), IGNORED) \
+	ROW(NEOBFT_STATUS, "STATUS", FROM_PEER, status_size(r), is_bounded(h), \
+	    on_status(r, m, out), IGNORED) \
 	ROW(NEOBFT_WISH, "WISH", FROM_PEER, 0, is_bounded(h), neobft_view_on_wish(r, h, out), \
 	    IGNORED) \
 	ROW(NEOBFT_VIEW_CHANGE, "VIEW-CHANGE", FROM_PEER, 0, is_bounded(h), \

@@ -13,6 +13,7 @@
 #ifndef OSKR_PROTOCOLS_NEOBFT_REPLICA_H
 #define OSKR_PROTOCOLS_NEOBFT_REPLICA_H
 
+#include "protocols/bft/signers.h"
 #include "protocols/common/timers.h"
 #include "protocols/neobft/mutant.h"
 #include "protocols/neobft/neobft.h"
@@ -95,7 +96,7 @@ struct peer {
 /* Why a view has begun. */
 struct begun {
 	struct begun_head head;
-	uint8_t signatures64[BFT_REPLICAS_MAX][SIGNATURE_SIZE];
+	uint8_t signatures64[SIGNERS_PLACES][SIGNATURE_SIZE];
 };
 
 /* What we know of a sequencer. */
@@ -354,7 +355,7 @@ void neobft_sync_on_message(struct neobft *r, const struct message_header *h, st
 void neobft_sync_on_stable(struct neobft *r, const struct message_header *h, struct outbox *out);
 void neobft_sync_settle(struct neobft *r, struct outbox *out);
 /* The own votes above `seq` in this log, and what is known to be stable there. */
-void neobft_sync_say(const struct neobft *r, uint64_t to, uint64_t seq, struct outbox *out);
+void neobft_sync_say(const struct neobft *r, replica_set to, uint64_t seq, struct outbox *out);
 /* Fetches a state where the log does not lead on. */
 void neobft_sync_catch_up(struct neobft *r, struct outbox *out);
 
@@ -385,7 +386,7 @@ void neobft_begin_adopt(struct neobft *r, struct outbox *out);
 void neobft_begin_confirm(const struct neobft *r, struct outbox *out);
 void neobft_begin_on_confirm(struct neobft *r, const struct message *m, struct outbox *out);
 /* The proof of the own view, to who is in an earlier one. */
-void neobft_begin_show(const struct neobft *r, uint64_t to, struct outbox *out);
+void neobft_begin_show(const struct neobft *r, replica_set to, struct outbox *out);
 enum verdict neobft_begin_screen_begun(
     const struct neobft *r, const struct message *m, struct claims *claims);
 void neobft_begin_on_begun(struct neobft *r, const struct message *m, struct outbox *out);

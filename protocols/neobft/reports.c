@@ -15,14 +15,14 @@ own_offset_us(const struct event *event)
 
 /* The highest value that `count` of the mask's replicas reach. */
 static int64_t
-highest(uint64_t replicas, const int64_t *values, uint32_t count)
+highest(replica_set replicas, const int64_t *values, uint32_t count)
 {
 	int64_t best = INT64_MIN;
-	for (uint64_t each = replicas; each != 0; each &= each - 1) {
-		int64_t value = values[__builtin_ctzll(each)];
+	for (replica_set each = replicas; each != 0; each &= each - 1) {
+		int64_t value = values[set_first(each)];
 		uint32_t reach = 0;
-		for (uint64_t rest = replicas; rest != 0 && value > best; rest &= rest - 1)
-			reach += values[__builtin_ctzll(rest)] >= value;
+		for (replica_set rest = replicas; rest != 0 && value > best; rest &= rest - 1)
+			reach += values[set_first(rest)] >= value;
 		if (reach >= count)
 			best = value;
 	}
@@ -30,13 +30,13 @@ highest(uint64_t replicas, const int64_t *values, uint32_t count)
 }
 
 /* A clock reading is extrapolated by the monotonic clock, which may be the one that has jumped. */
-static uint64_t
+static replica_set
 fresh(const struct neobft_reports *reports, const struct event *event)
 {
-	uint64_t replicas = 0;
-	for (uint64_t each = reports->reporters; each != 0; each &= each - 1) {
+	replica_set replicas = 0;
+	for (replica_set each = reports->reporters; each != 0; each &= each - 1) {
 		uint64_t moved_us = (uint64_t)own_offset_us(event) -
-				    (uint64_t)reports->own_offsets_us[__builtin_ctzll(each)];
+				    (uint64_t)reports->own_offsets_us[set_first(each)];
 		if (moved_us + STEP_US <= 2ull * STEP_US)
 			replicas |= each & -each;
 	}
@@ -48,7 +48,7 @@ agree(struct neobft_reports *reports, uint32_t faults, const struct event *event
 {
 	reports->fresh = fresh(reports, event);
 	for (uint32_t i = 0; i < NEOBFT_REPORTED_COUNT; i++) {
-		uint64_t replicas = i <= NEOBFT_OFFSET_MAX ? reports->fresh : reports->reporters;
+		replica_set replicas = i <= NEOBFT_OFFSET_MAX ? reports->fresh : reports->reporters;
 		reports->agreed[i] = highest(replicas, reports->values[i], quorum_weak(faults));
 	}
 }
@@ -72,7 +72,7 @@ neobft_reports_add(struct neobft_reports *reports, uint32_t faults, const struct
 	    [NEOBFT_CLIENT_SLOTS] = ping.slots_count,
 	};
 	reports->pulses[h->sender] = ping.pulses;
-	reports->reporters |= 1ull << h->sender;
+	reports->reporters |= replica_bit(h->sender);
 	reports->known = quorum_count(reports->reporters) > 2 * faults;
 	reports->own_offsets_us[h->sender] = own_offset_us(event);
 	for (uint32_t i = 0; i < NEOBFT_REPORTED_COUNT; i++)

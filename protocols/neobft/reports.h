@@ -9,7 +9,7 @@
 
 #include "protocols/neobft/neobft.h"
 
-enum { NEOBFT_REPORTS_MAX = 64 };
+enum { NEOBFT_REPORTS_MAX = SET_BITS };
 
 /* Offsets are a time of day minus the sequencer's monotonic clock, in microseconds. */
 enum neobft_reported {
@@ -26,8 +26,8 @@ enum neobft_reported {
 /* All zero: no report yet. */
 struct neobft_reports {
 	bool known; /* 2f + 1 replicas have reported, so `agreed` is valid */
-	uint64_t reporters;
-	uint64_t fresh; /* those that have reported since the last step of a local clock */
+	replica_set reporters;
+	replica_set fresh; /* those that have reported since the last step of a local clock */
 	int64_t own_offsets_us[NEOBFT_REPORTS_MAX]; /* the sequencer's offset at each report */
 	uint64_t pulses[NEOBFT_REPORTS_MAX];	    /* echoed by each replica's latest report */
 	int64_t values[NEOBFT_REPORTED_COUNT][NEOBFT_REPORTS_MAX];

@@ -20,7 +20,7 @@ enum {
 	PROBES_PER_TIMEOUT = 4,	 /* at most */
 	REPEATS_PER_TIMEOUT = 2, /* checkpoint intervals of requests that are not new, at most */
 	INTERVAL_ASSUMED = 256,	 /* oskr-switch is not told the checkpoint interval */
-	REPLICAS_MAX = 64,
+	REPLICAS_MAX = SET_BITS,
 };
 
 /* Bytes [at, at + size) of all that was ever kept; the ring has the last of them. */
@@ -45,7 +45,7 @@ struct slot {
 struct sequencer {
 	struct protocol_config config;
 	struct stamp stamp;
-	uint64_t everybody;
+	replica_set everybody;
 	uint64_t life;	  /* 0: nothing has happened yet */
 	uint64_t wall_us; /* for the batch that is opened */
 	bool overruled;	  /* the replicas' clocks are used instead of this host's */
@@ -55,13 +55,13 @@ struct sequencer {
 	uint64_t ring_size;
 	uint64_t pulses;
 	uint64_t tick_ns;
-	uint32_t ticks;	       /* since the last request */
-	uint64_t probing;      /* who wants a number for nothing, mask */
-	uint64_t probe_turns;  /* the replicas after the one that got the last, mask */
-	uint64_t probe_ns;     /* when the next of them gets one */
-	uint64_t repeats_ns;   /* when repeats_left is renewed */
-	uint32_t repeats_left; /* numbers for requests that are not new */
-	uint64_t probes_given; /* figures */
+	uint32_t ticks;		 /* since the last request */
+	replica_set probing;	 /* who wants a number for nothing, mask */
+	replica_set probe_turns; /* the replicas after the one that got the last, mask */
+	uint64_t probe_ns;	 /* when the next of them gets one */
+	uint64_t repeats_ns;	 /* when repeats_left is renewed */
+	uint32_t repeats_left;	 /* numbers for requests that are not new */
+	uint64_t probes_given;	 /* figures */
 	uint64_t sent_again;
 	uint64_t nonces[REPLICAS_MAX];
 	struct kept list[KEPT_MAX];
@@ -187,7 +187,7 @@ beside_requests(const struct sequencer *s)
 }
 
 static void
-send_kept(const struct sequencer *s, uint64_t number, uint64_t to, struct outbox *out)
+send_kept(const struct sequencer *s, uint64_t number, replica_set to, struct outbox *out)
 {
 	const struct kept *k = &s->list[number % KEPT_MAX];
 	struct letter letter = {
@@ -259,10 +259,10 @@ order(struct sequencer *s, const struct message *m, struct outbox *out)
 static void
 probe_order(struct sequencer *s, uint64_t now_ns, struct outbox *out)
 {
-	uint64_t waiting = s->probing & s->probe_turns;
-	uint32_t replica = (uint32_t)__builtin_ctzll(waiting != 0 ? waiting : s->probing);
-	s->probing &= ~(1ull << replica);
-	s->probe_turns = ~1ull << replica;
+	replica_set waiting = s->probing & s->probe_turns;
+	uint32_t replica = set_first(waiting != 0 ? waiting : s->probing);
+	s->probing &= ~replica_bit(replica);
+	s->probe_turns = ~set_below(replica + 1);
 	s->probe_ns = now_ns + s->config.view_timeout_ns / PROBES_PER_TIMEOUT;
 	s->probes_given++;
 	ring_reserve(s, 0);
@@ -278,13 +278,17 @@ tick(struct sequencer *s, const struct event *event, struct outbox *out)
 {
 	s->pulses = event->now_ns > s->pulses ? event->now_ns : s->pulses + 1;
 	struct tick word = {.first = s->first, .pulses = s->pulses};
+	replica_set to = s->everybody;
 	if (event->type == EVENT_MESSAGE) {
-		word.asker = 1ull << event->message->header->sender;
+		to = replica_bit(event->message->header->sender);
+		word.asker = replica_mark(event->message->header->sender);
 		word.challenge = event->message->header->seq;
 	}
-	struct letter letter = {
-	    .type = MESSAGE_TICK, .proof = PROOF_VECTOR, .view = s->life, .seq = s->number};
-	struct send *send = outbox_send(out, word.asker != 0 ? word.asker : s->everybody);
+	struct letter letter = {.type = MESSAGE_TICK,
+	    .proof = neobft_tick_proof(&s->config),
+	    .view = s->life,
+	    .seq = s->number};
+	struct send *send = outbox_send(out, to);
 	outbox_write(out, send, &s->stamp, &letter);
 	memcpy(send->header->digest, &word, sizeof(word));
 }
@@ -302,7 +306,7 @@ on_fetch(struct sequencer *s, const struct message_header *h, struct outbox *out
 		bool large = bytes > out->sends[out->sends_count].capacity;
 		if (large && number > h->seq)
 			return;
-		send_kept(s, number, 1ull << h->sender, out);
+		send_kept(s, number, replica_bit(h->sender), out);
 		s->sent_again++;
 		if (large)
 			return;
@@ -402,7 +406,7 @@ on_message(struct sequencer *s, const struct event *event, struct outbox *out)
 	if (h->type == NEOBFT_FETCH) {
 		on_fetch(s, h, out);
 	} else if (h->type == NEOBFT_PROBE) {
-		s->probing |= 1ull << h->sender;
+		s->probing |= replica_bit(h->sender);
 		s->nonces[h->sender] = h->seq;
 	} else if (h->type == NEOBFT_PING) {
 		on_ping(s, event, out);

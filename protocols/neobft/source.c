@@ -41,7 +41,7 @@ static void
 echo_take(struct neobft *r, struct source *s, uint64_t life, const struct tick *tick)
 {
 	uint64_t challenge = tick->challenge - r->nonce;
-	bool fresh = tick->asker == replica_bit(r->me.config.self) && challenge > s->answered &&
+	bool fresh = tick->asker == replica_mark(r->me.config.self) && challenge > s->answered &&
 		     challenge <= r->challenges;
 	bool gone = r->me.now_ns - s->heard_ns > r->me.config.view_timeout_ns;
 	if (!fresh && (RULE(NEOBFT_TICKS_BELIEVED) || life == s->life || (life < s->life && !gone)))

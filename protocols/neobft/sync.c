@@ -145,7 +145,7 @@ neobft_sync_on_message(struct neobft *r, const struct message_header *h, struct 
 }
 
 static void
-vote_say(const struct neobft *r, uint64_t to, const struct vote *vote, struct outbox *out)
+vote_say(const struct neobft *r, replica_set to, const struct vote *vote, struct outbox *out)
 {
 	struct word word = {.type = NEOBFT_SYNC,
 	    .view = vote->rank - 1,
@@ -167,7 +167,7 @@ neobft_sync_vote(struct neobft *r, const struct vote *vote, struct outbox *out)
 }
 
 void
-neobft_sync_say(const struct neobft *r, uint64_t to, uint64_t seq, struct outbox *out)
+neobft_sync_say(const struct neobft *r, replica_set to, uint64_t seq, struct outbox *out)
 {
 	for (uint32_t i = 0; i < NEOBFT_VOTES_KEPT; i++) {
 		const struct vote *vote = &r->peers[r->me.config.self].votes[i];

@@ -194,8 +194,8 @@ static bool
 is_unlinked(const struct neobft *r, uint64_t replica)
 {
 	uint64_t timeout_ns = r->me.config.view_timeout_ns;
-	uint64_t linked = replica_bit(r->me.config.self);
-	uint64_t prompt = linked;
+	replica_set linked = replica_bit(r->me.config.self);
+	replica_set prompt = linked;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
 		if (r->me.now_ns - p->linked_ns > 2 * timeout_ns)
@@ -205,7 +205,7 @@ is_unlinked(const struct neobft *r, uint64_t replica)
 									   << BACKOFF_DOUBLINGS_MAX)
 			prompt |= replica_bit(i);
 	}
-	uint64_t counted = quorum_count(prompt) >= r->me.quorum ? prompt : linked;
+	replica_set counted = quorum_count(prompt) >= r->me.quorum ? prompt : linked;
 	return (counted & replica_bit((uint32_t)replica)) == 0;
 }
 
@@ -376,7 +376,7 @@ cannot_begin(const struct neobft *r)
 static uint64_t
 patience_ns(const struct neobft *r)
 {
-	uint64_t staying = 0;
+	replica_set staying = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		if (!is_unlinked(r, i) && r->peers[i].wish <= r->me.view)
 			staying |= replica_bit(i);

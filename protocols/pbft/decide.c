@@ -138,7 +138,7 @@ start_choose(const struct decide_config *config, const struct view_change *set, 
  */
 static bool
 nothing_newer(const struct decide_config *config, const struct view_change *set, uint32_t count,
-    uint64_t given_up, const struct view_change_entry *e)
+    replica_set given_up, const struct view_change_entry *e)
 {
 	uint32_t agreeing = 0;
 	for (uint32_t i = 0; i < count; i++) {
@@ -148,7 +148,7 @@ nothing_newer(const struct decide_config *config, const struct view_change *set,
 		uint32_t at = entries_at(c->prepared, c->prepared_count, e->seq);
 		const struct view_change_entry *other = &c->prepared[at];
 		agreeing +=
-		    at == c->prepared_count || (given_up >> i & 1) != 0 || other->view < e->view ||
+		    at == c->prepared_count || set_has(given_up, i) || other->view < e->view ||
 		    (other->view == e->view && memcmp(other->digest32, e->digest32, 32) == 0);
 	}
 	return agreeing >= config->quorum;
@@ -177,14 +177,14 @@ vouched_for(const struct decide_config *config, const struct view_change *set, u
 /* B: "2f+1 messages m in S such that m.h < n and m.P has no entry for n". */
 static bool
 nothing_there(const struct decide_config *config, const struct view_change *set, uint32_t count,
-    uint64_t given_up, uint64_t seq)
+    replica_set given_up, uint64_t seq)
 {
 	uint32_t empty = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct view_change *c = &set[i];
 		empty += c->stable < seq &&
 			 (entries_at(c->prepared, c->prepared_count, seq) == c->prepared_count ||
-			     (given_up >> i & 1) != 0);
+			     set_has(given_up, i));
 	}
 	return empty >= config->quorum;
 }
@@ -207,11 +207,11 @@ has_gone_on(const struct view_change *c, const struct view_change_entry *e)
  * f + 1 have pre-prepared another one there since, so a correct one has, in a view that had not to
  * keep this one. A voter drops a batch from Q only when correct replicas can show that (qset.h).
  */
-static uint64_t
+static replica_set
 prepared_in_vain(
     const struct decide_config *config, const struct view_change *set, uint32_t count, uint64_t seq)
 {
-	uint64_t mask = 0;
+	replica_set mask = 0;
 	uint32_t needed = RULE(PBFT_VAIN_ALONE) ? config->weak : 1;
 	for (uint32_t i = 0; i < count; i++) {
 		uint32_t at = entries_at(set[i].prepared, set[i].prepared_count, seq);
@@ -219,14 +219,14 @@ prepared_in_vain(
 		for (uint32_t j = 0; j < count && at < set[i].prepared_count; j++)
 			gone_on += has_gone_on(&set[j], &set[i].prepared[at]);
 		if (gone_on >= needed)
-			mask |= 1ull << i;
+			mask |= replica_bit(i);
 	}
 	return mask;
 }
 
 static bool
 slot_choose(const struct decide_config *config, const struct view_change *set, uint32_t count,
-    uint64_t given_up, uint64_t seq, uint8_t *chosen32)
+    replica_set given_up, uint64_t seq, uint8_t *chosen32)
 {
 	for (uint32_t i = 0; i < count; i++) {
 		uint32_t at = entries_at(set[i].prepared, set[i].prepared_count, seq);
@@ -279,7 +279,7 @@ decide(const struct decide_config *config, const struct view_change *set, uint32
 		uint64_t seq = d->start + 1 + i;
 		if (slot_choose(config, set, count, 0, seq, d->chosen32[i]))
 			continue;
-		uint64_t given_up = prepared_in_vain(config, set, count, seq);
+		replica_set given_up = prepared_in_vain(config, set, count, seq);
 		if (given_up == 0 ||
 		    !slot_choose(config, set, count, given_up, seq, d->chosen32[i]))
 			return false;

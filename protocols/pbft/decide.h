@@ -47,7 +47,7 @@ struct view_change {
 };
 
 struct new_view_head {
-	uint64_t members; /* whose VIEW-CHANGEs it stands on, mask */
+	uint64_t members; /* whose VIEW-CHANGEs it stands on, as in bft/signers.h */
 	uint64_t start;	  /* checkpoint to start from */
 	uint64_t chosen_count;
 	uint8_t start32[32]; /* its digest */

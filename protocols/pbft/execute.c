@@ -149,7 +149,7 @@ execute_confirm(struct pbft *r, const struct slot *s, struct outbox *out)
 static void
 decision_tell(const struct pbft *r, const struct slot *s, struct outbox *out)
 {
-	uint64_t left = view_change_askers(r, r->me.view + 1) & member_others(&r->me);
+	replica_set left = view_change_askers(r, r->me.view + 1) & member_others(&r->me);
 	if (left != 0 && s != NULL && s->committed)
 		member_say(&r->me, member_others(&r->me),
 		    &(struct word){PBFT_DECIDED, r->me.view, s->seq, s->final32}, out);

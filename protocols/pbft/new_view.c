@@ -50,19 +50,19 @@ batches_here(struct pbft *r, const struct decision *d, struct outbox *out)
  * it has prepared: so where all were asked in vain, those whose P tells of that batch are left out.
  * Any q VIEW-CHANGEs decide rightly.
  */
-static uint64_t
-withheld_by(
-    const struct pbft *r, const struct decision *d, const struct view_change *set, uint64_t members)
+static replica_set
+withheld_by(const struct pbft *r, const struct decision *d, const struct view_change *set,
+    replica_set members)
 {
 	uint32_t asked = PBFT_FETCH_LIKELY + r->me.config.replicas_count;
-	uint64_t mask = 0;
+	replica_set mask = 0;
 	for (uint64_t i = 0; i < d->chosen_count; i++) {
 		uint64_t seq = d->start + 1 + i;
 		const struct slot *s = &r->slots[seq % r->slots_count];
 		if (s->seq != seq || s->wanted_fetches < asked || log_has_body(s, d->chosen32[i]))
 			continue;
 		uint32_t at = 0;
-		for (uint64_t left = members; left != 0; left &= left - 1, at++) {
+		for (replica_set left = members; left != 0; left &= left - 1, at++) {
 			if (view_change_tells(&set[at], seq, d->chosen32[i]))
 				mask |= left & -left;
 		}
@@ -71,11 +71,11 @@ withheld_by(
 }
 
 /* Whose VIEW-CHANGEs make the view. */
-static uint64_t
+static replica_set
 members_choose(const struct pbft *r)
 {
-	uint64_t sound = view_change_sound(r);
-	uint64_t rest = sound & ~r->withheld;
+	replica_set sound = view_change_sound(r);
+	replica_set rest = sound & ~r->withheld;
 	return quorum_count(rest) >= r->me.quorum ? rest : sound;
 }
 
@@ -85,14 +85,14 @@ new_view_make(struct pbft *r, struct outbox *out)
 	struct view_change set[BFT_REPLICAS_MAX];
 	struct decide_config config = view_change_config(r);
 	struct decision *d = &r->decision;
-	uint64_t members = members_choose(r);
+	replica_set members = members_choose(r);
 	uint32_t count = 0;
 	r->new_view_due = false;
 	/* The own copy may be late or lost. A second NEW-VIEW could contradict the first. */
 	if (r->made == r->me.view)
 		return;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if (members >> i & 1)
+		if (set_has(members, i))
 			change_parse(r, &r->changes.now[i], &set[count++]);
 	}
 	if (!decide(&config, set, count, d)) {
@@ -100,7 +100,7 @@ new_view_make(struct pbft *r, struct outbox *out)
 		return;
 	}
 	if (!batches_here(r, d, out)) {
-		uint64_t withheld = r->withheld | withheld_by(r, d, set, members);
+		replica_set withheld = r->withheld | withheld_by(r, d, set, members);
 		r->new_view_late = true;
 		r->new_view_due = withheld != r->withheld;
 		r->withheld = withheld;
@@ -108,12 +108,13 @@ new_view_make(struct pbft *r, struct outbox *out)
 	}
 	r->made = r->me.view;
 	struct new_view_head head = {
-	    .members = members, .start = d->start, .chosen_count = d->chosen_count};
+	    .members = signers_word(members), .start = d->start, .chosen_count = d->chosen_count};
 	memcpy(head.start32, d->start32, 32);
 	struct draft draft = {
 	    .type = PBFT_NEW_VIEW,
 	    .proof = PROVEN_BY(PROOF_SIGNATURE),
-	    .body_size = (uint32_t)(sizeof(head) + (count + d->chosen_count) * 32),
+	    .body_size =
+		(uint32_t)(sizeof(head) + signers_size(head.members, 32) + d->chosen_count * 32),
 	    .view = r->me.view,
 	};
 	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
@@ -136,10 +137,11 @@ new_view_screen(const struct pbft *r, const struct message *m)
 	if (h->view == r->changes.offered.view &&
 	    digest_equal(h->digest, r->changes.offered.message->digest))
 		return false;
-	uint64_t digests = quorum_count(head->members) + head->chosen_count;
-	return (head->members & ~r->me.everybody) == 0 && head->chosen_count <= r->window_log &&
-	       quorum_count(head->members) >= r->me.quorum &&
-	       m->body_size == sizeof(*head) + digests * 32;
+	uint64_t digests_size = signers_size(head->members, 32) + head->chosen_count * 32;
+	return signers_exist(head->members, r->me.everybody) &&
+	       head->chosen_count <= r->window_log &&
+	       signers_count(head->members) >= r->me.quorum &&
+	       m->body_size == sizeof(*head) + digests_size;
 }
 
 /*
@@ -180,12 +182,12 @@ new_view_on_message(struct pbft *r, const struct message *m, struct outbox *out)
 static uint32_t
 offered_set(const struct pbft *r, struct view_change *set)
 {
-	uint64_t members =
-	    RULE(PBFT_SUPERSET) ? change_members(&r->changes.offered) : r->me.everybody;
+	replica_set members = RULE(PBFT_SUPERSET) ? change_members(&r->changes, &r->changes.offered)
+						  : r->me.everybody;
 	uint32_t count = 0;
 	for (; members != 0; members &= members - 1) {
-		const struct change *c = changes_find(
-		    &r->changes, (uint32_t)__builtin_ctzll(members), r->changes.offered.view);
+		const struct change *c =
+		    changes_find(&r->changes, set_first(members), r->changes.offered.view);
 		if (c != NULL)
 			change_parse(r, c, &set[count++]);
 	}
@@ -196,7 +198,7 @@ offered_set(const struct pbft *r, struct view_change *set)
 static const uint8_t *
 head_choices(const struct new_view_head *head)
 {
-	return (const uint8_t *)(head + 1) + quorum_count(head->members) * 32ull;
+	return (const uint8_t *)(head + 1) + signers_size(head->members, 32);
 }
 
 static bool
@@ -361,7 +363,7 @@ new_view_present(const struct pbft *r)
 {
 	const struct change *c = r->active ? &r->entered : &r->changes.offered;
 	/* Nobody makes view 0: all begin in it. Nor can new_view_follow()'s stand-in be shown. */
-	bool here = c->view == r->me.view && c->view != 0 && change_members(c) != 0;
+	bool here = c->view == r->me.view && c->view != 0 && change_members(&r->changes, c) != 0;
 	return here && (r->active || r->changes.wanted == 0) ? c : NULL;
 }
 
@@ -396,7 +398,7 @@ new_view_try(struct pbft *r, struct outbox *out)
 /* ---- entering without it --------------------------------------------------------- */
 
 void
-new_view_tell(const struct pbft *r, uint64_t to, struct outbox *out)
+new_view_tell(const struct pbft *r, replica_set to, struct outbox *out)
 {
 	const struct new_view_head *head = (const void *)(r->entered.message + 1);
 	if (!r->active || r->entered.view == 0 || r->silent)

@@ -155,7 +155,7 @@ order_repeat(struct pbft *r, struct outbox *out)
 }
 
 void
-order_send_pre_prepare(struct pbft *r, const struct slot *s, uint64_t to, struct outbox *out)
+order_send_pre_prepare(struct pbft *r, const struct slot *s, replica_set to, struct outbox *out)
 {
 	struct draft draft = {
 	    .type = PBFT_PRE_PREPARE, .flags = SEND_BATCH, .view = r->me.view, .seq = s->seq};
@@ -220,7 +220,7 @@ static void
 blame(struct pbft *r, uint32_t who, uint64_t seq, struct outbox *out)
 {
 	r->figures.conflicts++;
-	if ((r->culprits >> who & 1) != 0)
+	if (set_has(r->culprits, who))
 		return;
 	r->culprits |= replica_bit(who);
 	outbox_note(
@@ -369,7 +369,7 @@ order_on_pre_prepare(struct pbft *r, const struct event *event, struct outbox *o
 	order_advance(r, s, out);
 }
 
-static uint64_t votes_like(
+static replica_set votes_like(
     struct pbft *r, const struct slot *s, enum phase phase, const struct vote *like);
 
 /*
@@ -515,10 +515,10 @@ vote_record(struct pbft *r, struct vote *v, const struct message_header *h, stru
 }
 
 /* The same (view, digest) from so many. */
-static uint64_t
+static replica_set
 votes_like(struct pbft *r, const struct slot *s, enum phase phase, const struct vote *like)
 {
-	uint64_t mask = 0;
+	replica_set mask = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct vote *v = log_vote(r, s, phase, i);
 		if (v->present && v->view == like->view &&
@@ -584,10 +584,10 @@ order_on_vote(struct pbft *r, const struct message *m, struct outbox *out)
 	bool first = vote_record(r, v, h, out);
 	if (!first && (RULE(PBFT_PREPARES_TWICE) || phase != PHASE_PREPARE))
 		return;
-	uint64_t bit = replica_bit(h->sender);
+	replica_set bit = replica_bit(h->sender);
 	if (!first) {
 		/* Counted again: as if it were from a backup that has said nothing yet. */
-		uint64_t mute = r->me.everybody & ~s->prepares;
+		replica_set mute = r->me.everybody & ~s->prepares;
 		mute &= ~replica_bit(replica_primary(r, h->view));
 		bit = mute & (~mute + 1);
 	}
@@ -683,10 +683,10 @@ order_own_vote(struct pbft *r, struct slot *s, const struct word *word)
 }
 
 /* Backups that have prepared what was pre-prepared; the primary's pre-prepare is none of them. */
-static uint64_t
+static replica_set
 slot_backups(const struct pbft *r, const struct slot *s)
 {
-	uint64_t primary = replica_bit(replica_primary(r, s->view));
+	replica_set primary = replica_bit(replica_primary(r, s->view));
 	return RULE(PBFT_PRIMARY_PREPARES) ? s->prepares & ~primary : s->prepares | primary;
 }
 
@@ -737,12 +737,12 @@ slot_remember_prepared(struct pbft *r, struct slot *s)
 static bool
 slot_make_room(struct pbft *r, struct slot *s, struct outbox *out)
 {
-	uint64_t self = replica_bit(r->me.config.self);
+	replica_set self = replica_bit(r->me.config.self);
 	/* An own proposal that has not come back has a claim to a pin. */
 	if (s->q.count == 0 || s->committed ||
 	    qset_has_room(&s->q, s->digest32, log_proposal_is_owed(r, s)))
 		return true;
-	uint64_t primary = proposal_is_vote(r, s) ? replica_bit(replica_primary(r, s->view)) : 0;
+	replica_set primary = proposal_is_vote(r, s) ? replica_bit(replica_primary(r, s->view)) : 0;
 	if (quorum_count(s->prepares | s->accepts | primary | self) >= r->me.quorum)
 		return true;
 	if ((s->accepts & self) == 0) {
@@ -760,7 +760,7 @@ slot_prepare(struct pbft *r, struct slot *s, struct outbox *out)
 {
 	if (!s->vouched) {
 		/* f prepares and the primary: one of f + 1 is correct and vouches for it. */
-		uint64_t backups =
+		replica_set backups =
 		    (s->prepares | s->accepts) & ~replica_bit(replica_primary(r, s->view));
 		s->vouched =
 		    quorum_count(backups) >= r->me.config.faults && r->me.config.faults > 0;
@@ -785,8 +785,8 @@ order_advance(struct pbft *r, struct slot *s, struct outbox *out)
 		return;
 	slot_prepare(r, s, out);
 	/* q others have it prepared: that is proof, and what is left is to say so, too. */
-	if (!s->committed &&
-	    quorum_count(s->commits & ~replica_bit(r->me.config.self)) >= r->me.quorum)
+	if (!s->committed && s->commits != 0 &&
+	    quorum_count(s->commits) - set_has(s->commits, r->me.config.self) >= r->me.quorum)
 		order_commit(r, s, s->view, s->digest32);
 	if (!s->prepared && slot_is_prepared(r, s)) {
 		s->prepared = true;

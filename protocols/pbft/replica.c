@@ -290,7 +290,7 @@ on_request(struct pbft *r, const struct message *m, struct outbox *out)
 {
 	if (__builtin_expect((m->header->view & BFT_WHOLE) != 0, 0))
 		execute_on_retry(r, m->header, out);
-	uint64_t orderer = replica_orderer(r);
+	replica_set orderer = replica_orderer(r);
 	r->watch.armed = orderer != replica_bit(r->me.config.self);
 	requests_take(&r->requests, m, orderer, out);
 }
@@ -341,7 +341,7 @@ on_complaint(struct pbft *r, const struct message *m, struct outbox *out)
 	ROW(PBFT_NEW_VIEW, "NEW-VIEW", FROM_SIGNER, BODY_ANY, new_view_screen(r, m), \
 	    new_view_on_message(r, m, out), new_view_resume(r, m)) \
 	ROW(PBFT_STATUS, "STATUS", FROM_PEER, BODY_ANY, \
-	    lives_screen_status(&r->lives, m, sizeof(struct status_body), claims), \
+	    lives_screen_status(&r->lives, m, status_head_size(&r->me.config), claims), \
 	    status_on_message(r, m), remember_on_life(r, m, out)) \
 	ROW(PBFT_FETCH, "FETCH", FROM_PEER, 0, log_holds(r, h->seq), status_on_fetch(r, m, out), \
 	    IGNORED) \
@@ -476,7 +476,7 @@ DISPATCH_FIGURES(struct pbft, figures, GAUGE("view", me.view), GAUGE("stable", c
     COUNTER("new_views", figures.new_views),
     COUNTER("new_views_refused", figures.new_views_refused),
     {"violations", PEEK(figures.conflicts) + PEEK(checkpoints.conflicts), true},
-    {"culprits", quorum_count(PEEK(culprits)), false}, COUNTER("refused", figures.refused),
+    {"culprits", quorum_count(set_load(&r->culprits)), false}, COUNTER("refused", figures.refused),
     COUNTER("adopted", figures.adopted), COUNTER("macs_failed", requests.macs_failed),
     COUNTER("pool_full", requests.pool_full), COUNTER("statuses", figures.statuses),
     COUNTER("resent", figures.resent), COUNTER("fetches", figures.fetches),

@@ -82,9 +82,9 @@ struct slot {
 	bool wanted;	       /* a new view that is being made needs the batch of wanted32 */
 	uint64_t view;	       /* of the acceptance */
 	uint64_t pending_view; /* of the own proposal in a pending bank */
-	uint64_t prepares;     /* who has voted for (view, digest), masks */
-	uint64_t commits;
-	uint64_t accepts;     /* who has said ACCEPTED of it, mask */
+	replica_set prepares;  /* who has voted for (view, digest), masks */
+	replica_set commits;
+	replica_set accepts;  /* who has said ACCEPTED of it, mask */
 	uint64_t accepted_ns; /* until then, at the primary: when it was proposed */
 	uint64_t prepared_ns;
 	uint64_t fetched_ns; /* when its batch was asked for last */
@@ -121,6 +121,19 @@ struct status_body {
 };
 static_assert(sizeof(struct status_body) == 112, "no padding");
 
+/* In a wide cluster, the upper halves of its sets come before the lives. */
+struct wide_status {
+	struct status_body body;
+	uint64_t changes_upper;
+	uint64_t wanted_upper;
+};
+
+static inline uint32_t
+status_head_size(const struct protocol_config *config)
+{
+	return (uint32_t)sizeof(struct status_body) + 2 * set_upper_size(config->replicas_count);
+}
+
 /* What we know and owe of another replica. */
 struct peer {
 	struct status_body status; /* the last, of `status_view` */
@@ -136,9 +149,9 @@ struct peer {
 	uint64_t former_ns;	/* when a STATUS of a former life was last refused with a LIFE */
 	uint64_t answer_seq;	/* next slot of the answer under way; 0: none */
 	uint64_t answer_end;
-	uint64_t answer_changes; /* VIEW-CHANGEs still to be relayed, mask */
-	bool answer_view;	 /* the NEW-VIEW, too */
-	bool answer_status;	 /* a STATUS back: it is recovering */
+	replica_set answer_changes; /* VIEW-CHANGEs still to be relayed, mask */
+	bool answer_view;	    /* the NEW-VIEW, too */
+	bool answer_status;	    /* a STATUS back: it is recovering */
 	bool answer_stable;
 	bool answer_entered;
 	uint32_t batches; /* sent to it in this tick */
@@ -212,13 +225,13 @@ struct pbft {
 	/* Work left over for the next step. */
 	uint64_t reprepare_next; /* slots of the new view yet to be prepared; 0: none */
 	uint64_t reprepare_end;
-	uint64_t held_next; /* slots that a moved window lets in; 0: none */
-	uint64_t answers;   /* peers that are owed something, mask */
+	uint64_t held_next;  /* slots that a moved window lets in; 0: none */
+	replica_set answers; /* peers that are owed something, mask */
 	bool change_due;
 	bool new_view_due;
-	bool new_view_late; /* cannot be decided or made yet */
-	uint64_t withheld;  /* who tells of prepared batches that nobody gives, mask */
-	bool offered_due;   /* the offered NEW-VIEW is to be judged again */
+	bool new_view_late;   /* cannot be decided or made yet */
+	replica_set withheld; /* who tells of prepared batches that nobody gives, mask */
+	bool offered_due;     /* the offered NEW-VIEW is to be judged again */
 	bool status_due;
 	bool advancing; /* that STATUS is only the periodic one */
 
@@ -234,7 +247,7 @@ struct pbft {
 	struct decision check_decision;
 
 	struct watch watch;
-	uint64_t culprits; /* who has contradicted itself, mask */
+	replica_set culprits; /* who has contradicted itself, mask */
 	struct {
 		struct checkpoint snapshot; /* the loaded state, until the first record is read */
 		bool begun;		    /* a STATUS record has been read */
@@ -271,7 +284,7 @@ replica_leads(const struct pbft *r)
 }
 
 /* Who proposes what clients ask for: 0 while the view is changing. */
-static inline uint64_t
+static inline replica_set
 replica_orderer(const struct pbft *r)
 {
 	return r->active ? replica_bit(replica_primary(r, r->me.view)) : 0;
@@ -392,7 +405,8 @@ void order_commit(struct pbft *r, struct slot *s, uint64_t view, const uint8_t *
 void order_await(struct pbft *r, uint64_t seq);
 /* Goes as far with the slot as votes and window allow. */
 void order_advance(struct pbft *r, struct slot *s, struct outbox *out);
-void order_send_pre_prepare(struct pbft *r, const struct slot *s, uint64_t to, struct outbox *out);
+void order_send_pre_prepare(
+    struct pbft *r, const struct slot *s, replica_set to, struct outbox *out);
 /* After a view change: requests that no batch of the new view holds are proposed again. */
 void order_requeue(struct pbft *r);
 /* Keeps the requests of batches that are still to be executed out of new proposals. */
@@ -432,7 +446,7 @@ void view_change_on_timer(struct pbft *r, struct outbox *out);
 /* Complains of a slow primary, and leaves its view once q do. */
 void view_change_if_slow(struct pbft *r, struct outbox *out);
 /* Who has asked for this view or a higher one, mask. */
-uint64_t view_change_askers(const struct pbft *r, uint64_t view);
+replica_set view_change_askers(const struct pbft *r, uint64_t view);
 /* Something is unexecuted and somebody should do something about it. */
 bool view_change_waits(const struct pbft *r);
 /* Sibling instances have delivered up to there. */
@@ -447,7 +461,7 @@ void view_change_learn(struct pbft *r, const uint8_t *list, uint32_t size);
 
 struct decide_config view_change_config(const struct pbft *r);
 /* Those that nobody may refuse, for all that we know, mask: see lives.h. */
-uint64_t view_change_sound(const struct pbft *r);
+replica_set view_change_sound(const struct pbft *r);
 /* Follows those whose VIEW-CHANGEs show that this view is over. */
 void view_change_join(struct pbft *r, struct outbox *out);
 
@@ -467,7 +481,7 @@ void new_view_refuse(struct pbft *r, const char *cause, struct outbox *out);
 /* The digest that the view entered last chose for seq, or NULL: it left that open. */
 const uint8_t *new_view_choice(const struct pbft *r, uint64_t seq);
 /* Sends ENTERED, if this replica votes in a view that a NEW-VIEW has made. */
-void new_view_tell(const struct pbft *r, uint64_t to, struct outbox *out);
+void new_view_tell(const struct pbft *r, replica_set to, struct outbox *out);
 void new_view_on_entered(struct pbft *r, const struct message_header *h);
 /* A view ahead that f + 1 have entered by NEW-VIEWs that decide nothing above `end`; 0: none. */
 uint64_t new_view_begun(const struct pbft *r, uint64_t end);

@@ -52,10 +52,10 @@ status_missing(const struct slot *s)
 	return NULL;
 }
 
-static uint64_t
+static replica_set
 holders_of(struct pbft *r, const struct slot *s, const uint8_t *digest32)
 {
-	uint64_t mask = 0;
+	replica_set mask = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		if (digest_equal(log_vote(r, s, PHASE_PREPARE, i)->digest32, digest32))
 			mask |= replica_bit(i);
@@ -70,7 +70,7 @@ status_fetch(struct pbft *r, struct slot *s, struct outbox *out)
 	const uint8_t *digest32 = status_missing(s);
 	if (digest32 == NULL)
 		return;
-	uint64_t likely = s->prepares | s->commits;
+	replica_set likely = s->prepares | s->commits;
 	bool split = !r->active || r->asked_max > r->me.view; /* see decision_tell() */
 	if (split && !s->accepted)
 		likely |= holders_of(r, s, digest32);
@@ -79,7 +79,7 @@ status_fetch(struct pbft *r, struct slot *s, struct outbox *out)
 	if (s->accepted && !digest_equal(s->digest32, digest32))
 		likely = holders_of(r, s, digest32) & ~replica_bit(replica_primary(r, s->view));
 	likely &= member_others(&r->me);
-	uint64_t ask =
+	replica_set ask =
 	    likely != 0 && s->fetches < PBFT_FETCH_LIKELY ? likely : member_others(&r->me);
 	for (uint32_t skip = s->fetches % quorum_count(ask); skip > 0; skip--)
 		ask &= ask - 1;
@@ -116,21 +116,23 @@ uint32_t
 status_size_max(const struct protocol_config *config)
 {
 	uint64_t n = config->replicas_count;
-	return (uint32_t)(sizeof(struct message_header) + sizeof(struct status_body) +
+	return (uint32_t)(sizeof(struct message_header) + status_head_size(config) +
 			  n * sizeof(struct life_entry)) +
 	       proof_size(config->protocol_proof, config->replicas_count);
 }
 
 static void
-status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
+status_send(struct pbft *r, replica_set to, uint64_t echo, struct outbox *out)
 {
+	replica_set held = changes_held(&r->changes);
+	replica_set wanted = r->changes.offered.view != 0 ? r->changes.wanted : 0;
 	struct status_body b = {
 	    .stable = r->checkpoints.stable,
 	    .executed = replica_done(r),
 	    .prepared = r->prepared_max,
 	    .active = r->active && r->changes.offered.view <= r->me.view,
-	    .changes = changes_held(&r->changes),
-	    .wanted = r->changes.offered.view != 0 ? r->changes.wanted : 0,
+	    .changes = set_lower(held),
+	    .wanted = set_lower(wanted),
 	    .nonce = lives_question(&r->lives, r->silent),
 	    .echo = echo,
 	    .recovery = r->silent ? r->recovery : 0,
@@ -144,10 +146,10 @@ status_send(struct pbft *r, uint64_t to, uint64_t echo, struct outbox *out)
 	uint64_t address = echo != 0 ? question_address(to) : 0;
 	struct draft draft = {
 	    .type = PBFT_STATUS,
-	    .body_size = sizeof(b),
+	    .body_size = status_head_size(&r->me.config),
 	    .view = max_u64(r->changes.offered.view, r->me.view),
 	    .seq = address | question_number(&r->me, &r->status_number),
-	    .body = &b,
+	    .body = &(struct wide_status){b, set_upper(held), set_upper(wanted)},
 	};
 	lives_send_status(&r->lives, to, draft, echo != 0, out);
 	r->figures.statuses++;
@@ -293,11 +295,11 @@ status_tick(struct pbft *r, struct outbox *out)
  * others' those of f + 1 replicas. So f + 1 pass on each, in turn, where all would send n times
  * what is wanted: with n that ask, n^3 messages a tick.
  */
-static uint64_t
+static replica_set
 changes_in_turn(const struct pbft *r, uint16_t asking)
 {
 	uint32_t n = r->me.config.replicas_count;
-	uint64_t mask = replica_bit(r->me.config.self);
+	replica_set mask = replica_bit(r->me.config.self);
 	for (uint32_t i = 0; i < n; i++) {
 		if ((r->me.config.self + i + asking + r->tick) % n <= r->me.config.faults)
 			mask |= replica_bit(i);
@@ -341,11 +343,13 @@ former_refuse(struct pbft *r, uint16_t from)
 void
 status_on_message(struct pbft *r, const struct message *m)
 {
-	struct status_body b;
+	struct wide_status said = {0};
+	uint32_t head_size = status_head_size(&r->me.config);
 	uint16_t from = m->header->sender;
 	struct peer *p = &r->peers[from];
-	memcpy(&b, m->body, sizeof(b));
-	view_change_learn(r, m->body + sizeof(b), m->body_size - (uint32_t)sizeof(b));
+	memcpy(&said, m->body, head_size);
+	struct status_body b = said.body;
+	view_change_learn(r, m->body + head_size, m->body_size - head_size);
 	/* A liar can ask with another's nonce, and pass the answer on as an acknowledgement. */
 	if (question_is_for(&r->me, m->header->seq))
 		recover_on_status(r, from, &b);
@@ -370,15 +374,17 @@ status_on_message(struct pbft *r, const struct message *m)
 	p->answer_view = behind && present != NULL;
 	if (behind && (endorsements_are_needed(&r->endorsements) || b.nonce != 0))
 		endorsements_repeat(&r->endorsements, from);
+	replica_set held = set_join(b.changes, said.changes_upper);
+	replica_set wanted = set_join(b.wanted, said.wanted_upper);
 	p->answer_changes = 0;
 	if (behind && present != NULL) {
-		p->answer_changes = change_members(present);
+		p->answer_changes = change_members(&r->changes, present);
 		if (m->header->view == r->me.view)
-			p->answer_changes &= b.wanted != 0 ? b.wanted : ~b.changes;
+			p->answer_changes &= wanted != 0 ? wanted : ~held;
 	} else if (behind && !r->active) {
 		p->answer_changes = changes_held(&r->changes) & changes_in_turn(r, from);
 		if (m->header->view == r->me.view)
-			p->answer_changes &= ~b.changes;
+			p->answer_changes &= ~held;
 	}
 	p->answer_status = b.nonce != 0;
 	p->answer_stable = b.stable < checkpoints_voted(&r->checkpoints);
@@ -396,7 +402,7 @@ status_on_message(struct pbft *r, const struct message *m)
 }
 
 static void
-vote_resend(struct pbft *r, struct slot *s, enum phase phase, uint64_t to, struct outbox *out)
+vote_resend(struct pbft *r, struct slot *s, enum phase phase, replica_set to, struct outbox *out)
 {
 	const struct vote *v = log_vote(r, s, phase, r->me.config.self);
 	if (!v->present)
@@ -415,7 +421,7 @@ vote_resend(struct pbft *r, struct slot *s, enum phase phase, uint64_t to, struc
 static bool
 slot_answer(struct pbft *r, struct slot *s, const struct peer *p, struct outbox *out)
 {
-	uint64_t to = replica_bit((uint32_t)(p - r->peers));
+	replica_set to = replica_bit((uint32_t)(p - r->peers));
 	uint64_t place = s->seq - 1 - p->status.executed;
 	bool has_body = place < 64 && (p->status.bodies >> place & 1) != 0;
 	bool ready = place < 64 && (p->status.ready >> place & 1) != 0;
@@ -448,7 +454,7 @@ slot_answer(struct pbft *r, struct slot *s, const struct peer *p, struct outbox 
 
 /* What concerns views. True: something was sent. */
 static bool
-views_answer(struct pbft *r, struct peer *p, uint64_t to, struct outbox *out)
+views_answer(struct pbft *r, struct peer *p, replica_set to, struct outbox *out)
 {
 	if (p->answer_entered) {
 		p->answer_entered = false;
@@ -484,9 +490,9 @@ position_is_telling(const struct pbft *r)
 void
 status_answer(struct pbft *r, struct outbox *out)
 {
-	uint32_t peer = (uint32_t)__builtin_ctzll(r->answers);
+	uint32_t peer = set_first(r->answers);
 	struct peer *p = &r->peers[peer];
-	uint64_t to = replica_bit(peer);
+	replica_set to = replica_bit(peer);
 	uint32_t sent = 0;
 	if (views_answer(r, p, to, out))
 		return;

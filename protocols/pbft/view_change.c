@@ -31,12 +31,12 @@ view_change_new_view_size_max(const struct protocol_config *config)
 {
 	uint64_t digests = config->replicas_count + 2ull * config->checkpoint_interval;
 	return (uint32_t)(sizeof(struct message_header) + sizeof(struct new_view_head) +
-			  digests * 32 + SIGNATURE_SIZE);
+			  digests * 32 + signers_tail_max(config->replicas_count) + SIGNATURE_SIZE);
 }
 
 /* ---- timers ---------------------------------------------------------------- */
 
-uint64_t
+replica_set
 view_change_askers(const struct pbft *r, uint64_t view)
 {
 	return column_at_least(COLUMN(r->asked, r->me.config.replicas_count), view);
@@ -395,7 +395,7 @@ view_change_screen(const struct pbft *r, const struct message *m, struct claims 
 	return VERDICT_STEP;
 }
 
-uint64_t
+replica_set
 view_change_sound(const struct pbft *r)
 {
 	return RULE(PBFT_FORMER_CHANGES) ? changes_sound(&r->changes, &r->lives)
@@ -434,7 +434,7 @@ view_change_start_timer(struct pbft *r)
 	if (r->active || r->full_ns != 0)
 		return;
 	/* Who has gone on to a higher view will not send one for this any more, but it left. */
-	uint64_t left = changes_held(&r->changes) | view_change_askers(r, r->me.view + 1);
+	replica_set left = changes_held(&r->changes) | view_change_askers(r, r->me.view + 1);
 	/* Nor will one that has entered and then restarted: the journal has no VIEW-CHANGEs. */
 	for (uint32_t i = 0; i < r->me.config.replicas_count && r->me.config.durable; i++)
 		left |= r->peers[i].entered >= r->me.view ? replica_bit(i) : 0;

@@ -22,7 +22,7 @@ heartbeat_after(const struct raft *r, uint64_t prev_index)
 
 /* False: the log no longer has the entry, or the one before it. */
 static bool
-entry_send(const struct raft *r, uint64_t index, uint64_t to, struct outbox *out)
+entry_send(const struct raft *r, uint64_t index, replica_set to, struct outbox *out)
 {
 	const struct raft_append head = {heartbeat_after(r, index - 1), log_term(&r->log, index)};
 	uint32_t size;
@@ -185,7 +185,7 @@ raft_heartbeat_is_urgent(const struct raft *r)
 }
 
 void
-raft_heartbeat(struct raft *r, uint64_t to, struct outbox *out)
+raft_heartbeat(struct raft *r, replica_set to, struct outbox *out)
 {
 	if (to == member_others(&r->me)) {
 		r->leading.commit_sent = r->log.committed;
@@ -202,7 +202,7 @@ raft_heartbeat(struct raft *r, uint64_t to, struct outbox *out)
 
 /* The leader stops appending. The first candidate to confirm the whole log gets TIMEOUT-NOW. */
 void
-raft_transfer_leadership(struct raft *r, uint64_t candidates)
+raft_transfer_leadership(struct raft *r, replica_set candidates)
 {
 	candidates &= member_others(&r->me);
 	if (r->role != RAFT_LEADER || r->leading.successor != 0 || candidates == 0)
@@ -246,7 +246,7 @@ raft_leader_tick(struct raft *r, struct outbox *out)
 	}
 	bool all = r->tick % RAFT_RESEND_TICKS == 0 || l->commit_sent < r->log.committed ||
 		   r->reads.confirmed < l->round;
-	uint64_t behind = progress_behind(&l->progress, &r->log) | l->successor;
+	replica_set behind = progress_behind(&l->progress, &r->log) | l->successor;
 	raft_heartbeat(r, all ? member_others(&r->me) : behind, out);
 	if (l->progress.match[r->me.config.self] < r->log.last)
 		own_log_count(r, out);

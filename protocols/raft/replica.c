@@ -100,7 +100,7 @@ on_probe(struct raft *r, const struct event *event, struct outbox *out)
 	    .fit = !r->recovering && !r->apply.moving,
 	    .abstains = r->recovering,
 	};
-	uint64_t faster = vitals_take(&r->vitals, event, role, out);
+	replica_set faster = vitals_take(&r->vitals, event, role, out);
 	if (faster == 0)
 		return;
 	outbox_note(out, "hands over term %lu: its disk takes %lu us, far longer than the others'",

@@ -39,7 +39,8 @@ struct raft_leading {
 	uint64_t commit_sent;	/* the commit index that was last sent to all */
 	uint64_t commit_urgent; /* up to here a follower needs the commit index at once */
 	uint64_t round;		/* see struct raft_heartbeat */
-	uint64_t successor; /* during a transfer: mask of the candidates, then of the chosen one */
+	replica_set
+	    successor; /* during a transfer: mask of the candidates, then of the chosen one */
 	uint64_t transfer_ns; /* when that transfer began */
 	struct progress progress;
 	uint64_t rounds[BFT_REPLICAS_MAX]; /* the highest that each replica has answered */
@@ -63,7 +64,7 @@ struct raft {
 	uint64_t heard_ns;
 	uint64_t timeout_ns;
 	uint64_t jitter_ns;
-	uint64_t supporters; /* mask of voters; at a leader, of those heard since `heard_ns` */
+	replica_set supporters; /* mask of voters; at a leader, of those heard since `heard_ns` */
 	struct backoff backoff;
 	uint64_t tick;
 	uint64_t tick_ns; /* when the next one is due; 0: the journal is being replayed */
@@ -84,14 +85,14 @@ struct raft {
 	struct vitals vitals;
 };
 
-static inline uint64_t
+static inline replica_set
 raft_self(const struct raft *r)
 {
 	return replica_bit(r->me.config.self);
 }
 
 /* The mask of the leader; 0 if none is known. */
-static inline uint64_t
+static inline replica_set
 raft_leader_bit(const struct raft *r)
 {
 	return r->leader == RAFT_NOBODY ? 0 : replica_bit(r->leader);
@@ -99,7 +100,7 @@ raft_leader_bit(const struct raft *r)
 
 /* Sends a message in the current term to the mask `to`, which may be empty. */
 static inline void
-raft_send(const struct raft *r, uint64_t to, struct draft draft, struct outbox *out)
+raft_send(const struct raft *r, replica_set to, struct draft draft, struct outbox *out)
 {
 	draft.view = r->me.view;
 	if (to != 0)
@@ -128,14 +129,14 @@ void raft_become_leader(struct raft *r, struct outbox *out);
 uint64_t raft_propose_deadline(const struct raft *r);
 void raft_propose(struct raft *r, struct outbox *out);
 bool raft_heartbeat_is_urgent(const struct raft *r);
-void raft_heartbeat(struct raft *r, uint64_t to, struct outbox *out);
+void raft_heartbeat(struct raft *r, replica_set to, struct outbox *out);
 void raft_on_append_reply(struct raft *r, const struct message_header *h, struct outbox *out);
 void raft_on_append_reject(struct raft *r, const struct message_header *h, struct outbox *out);
 /* Sends one of the entries that followers have asked for. */
 void raft_resend(struct raft *r, struct outbox *out);
 void raft_on_read(struct raft *r, const struct message *m);
 /* Begins to transfer leadership to the most up-to-date replica in the mask. */
-void raft_transfer_leadership(struct raft *r, uint64_t candidates);
+void raft_transfer_leadership(struct raft *r, replica_set candidates);
 void raft_leader_tick(struct raft *r, struct outbox *out);
 
 /* ---- follower.c ---------------------------------------------------------------------------- */
@@ -151,7 +152,7 @@ void raft_follow(struct raft *r, struct outbox *out);
 
 /* ---- snapshot.c ---------------------------------------------------------------------------- */
 
-void raft_snapshot_offer(const struct raft *r, uint64_t to, struct outbox *out);
+void raft_snapshot_offer(const struct raft *r, replica_set to, struct outbox *out);
 void raft_on_install_snapshot(struct raft *r, const struct message *m, struct outbox *out);
 /* Abandons the transfer in progress, and returns to the own last checkpoint. */
 void raft_snapshot_cancel(struct raft *r, struct outbox *out);

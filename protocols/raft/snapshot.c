@@ -7,7 +7,7 @@
 #include "protocols/raft/replica.h"
 
 void
-raft_snapshot_offer(const struct raft *r, uint64_t to, struct outbox *out)
+raft_snapshot_offer(const struct raft *r, replica_set to, struct outbox *out)
 {
 	struct raft_snapshot snapshot = {
 	    .last_term = log_term(&r->log, r->apply.checkpoint), .oldest = r->apply.stable};

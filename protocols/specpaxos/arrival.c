@@ -101,7 +101,7 @@ specpaxos_rehash(struct vr *r, uint64_t first)
 }
 
 void
-specpaxos_offer(const struct vr *r, uint64_t to, struct outbox *out)
+specpaxos_offer(const struct vr *r, replica_set to, struct outbox *out)
 {
 	struct arrival_checkpoint checkpoint = {.hash = specpaxos_hash(r, r->apply.checkpoint)};
 	struct letter letter = {
@@ -292,7 +292,7 @@ specpaxos_sync_ns(const struct vr *r)
 }
 
 void
-specpaxos_sync_send(struct vr *r, uint64_t to, struct outbox *out)
+specpaxos_sync_send(struct vr *r, replica_set to, struct outbox *out)
 {
 	if (to == member_others(&r->me))
 		specpaxos_of(r)->announced = specpaxos_of(r)->disputed;

@@ -104,7 +104,7 @@ void specpaxos_vote(struct vr *r, struct outbox *out);
 /* The leader, once a tick: how many agree with it, and does one of them wait for what it lacks? */
 void specpaxos_tick(struct vr *r, struct outbox *out);
 uint64_t specpaxos_sync_ns(const struct vr *r);
-void specpaxos_sync_send(struct vr *r, uint64_t to, struct outbox *out);
+void specpaxos_sync_send(struct vr *r, replica_set to, struct outbox *out);
 /* Is anything executed before it is committed, and then this slot? */
 bool specpaxos_speculates(const struct vr *r);
 bool specpaxos_may_execute(const struct vr *r, const struct delivery *d);
@@ -112,7 +112,7 @@ void specpaxos_on_executed(struct vr *r, const struct executed *e, struct outbox
 /* For the hooks of these names. */
 void specpaxos_on_enter(struct vr *r);
 void specpaxos_resume(struct vr *r);
-void specpaxos_offer(const struct vr *r, uint64_t to, struct outbox *out);
+void specpaxos_offer(const struct vr *r, replica_set to, struct outbox *out);
 
 /* ---- arrange.c: another order than the leader's -------------------------------------- */
 
@@ -128,7 +128,7 @@ void specpaxos_arrange_tick(struct vr *r, struct outbox *out);
 
 /* The logs of one view. */
 struct arrival_logs {
-	uint64_t members;		 /* mask */
+	replica_set members;		 /* mask */
 	uint64_t last[BFT_REPLICAS_MAX]; /* of each */
 	uint64_t longest;
 	uint32_t answered; /* how many have answered, of older views, too */

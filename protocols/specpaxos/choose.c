@@ -104,7 +104,7 @@ log_has(
     const struct vr *r, const struct arrival_logs *logs, uint32_t i, uint64_t seq, uint64_t hash)
 {
 	uint64_t exact = specpaxos_of(r)->exact_of[i];
-	return (logs->members >> i & 1) != 0 && seq >= exact && seq <= logs->last[i] &&
+	return set_has(logs->members, i) && seq >= exact && seq <= logs->last[i] &&
 	       specpaxos_words(r, i)[seq - exact] == hash;
 }
 
@@ -123,8 +123,8 @@ static uint64_t
 longest(const struct arrival_logs *logs)
 {
 	uint64_t last = 0;
-	for (uint64_t left = logs->members; left != 0; left &= left - 1) {
-		uint32_t i = (uint32_t)__builtin_ctzll(left);
+	for (replica_set left = logs->members; left != 0; left &= left - 1) {
+		uint32_t i = set_first(left);
 		last = logs->last[i] > last ? logs->last[i] : last;
 	}
 	return last;
@@ -136,9 +136,9 @@ specpaxos_choose_exact(struct vr *r, struct log_source *source)
 	struct arrival_logs logs = logs_of(r, source->log_view);
 	const uint64_t *exact = specpaxos_of(r)->exact_of;
 	check(logs.members != 0);
-	uint32_t best = (uint32_t)__builtin_ctzll(logs.members);
+	uint32_t best = set_first(logs.members);
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-		if ((logs.members >> i & 1) != 0 && exact[i] > exact[best] && RULE(VR_ORDER_LOST))
+		if (set_has(logs.members, i) && exact[i] > exact[best] && RULE(VR_ORDER_LOST))
 			best = i;
 	}
 	uint64_t start = exact[best];
@@ -157,7 +157,7 @@ specpaxos_choose(struct vr *r, struct log_source *source)
 	uint64_t start_hash = source->hash;
 	for (uint64_t seq = logs.longest; seq > start && RULE(VR_SHARED_LOST); seq--) {
 		for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
-			if ((logs.members >> i & 1) == 0 || logs.last[i] < seq || exact[i] > seq ||
+			if (!set_has(logs.members, i) || logs.last[i] < seq || exact[i] > seq ||
 			    !log_has(r, &logs, i, start, start_hash) ||
 			    !is_shared(r, &logs, i, seq))
 				continue;

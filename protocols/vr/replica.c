@@ -78,7 +78,7 @@ commit_deadline(const struct vr *r)
 /* "If the primary does not receive a new client request in a timely way, it instead
    informs the backups of the latest commit by sending them a commit message" (4.1, 6). */
 static void
-commit_send(struct vr *r, uint64_t to, bool ask, struct outbox *out)
+commit_send(struct vr *r, replica_set to, bool ask, struct outbox *out)
 {
 	struct word_note note = {.life = r->lives[r->me.config.self],
 	    .last = r->log.last,
@@ -96,7 +96,7 @@ commit_send(struct vr *r, uint64_t to, bool ask, struct outbox *out)
 }
 
 static void
-heartbeat(struct vr *r, uint64_t to, struct outbox *out)
+heartbeat(struct vr *r, replica_set to, struct outbox *out)
 {
 	commit_send(r, to, true, out);
 }

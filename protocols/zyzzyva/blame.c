@@ -31,8 +31,8 @@ hole_ask(struct zyzzyva *r, struct outbox *out)
 	const struct slot *s = ledger_find(r, r->top + 1);
 	bool differs = slot_is_ordered(r, s) && s->refused && r->top > r->stable;
 	bool lost = r->hole_tries < ZYZZYVA_HOLE_TRIES;
-	uint64_t primary = replica_bit(replica_primary(r, r->me.view));
-	uint64_t to = r->hole_tries == 0 && !differs ? primary : r->me.everybody;
+	replica_set primary = replica_bit(replica_primary(r, r->me.view));
+	replica_set to = r->hole_tries == 0 && !differs ? primary : r->me.everybody;
 	to &= member_others(&r->me);
 	r->hole_ns = r->me.now_ns + patience_ns(r->tick_ns, r->hole_tries);
 	r->hole_tries++;

@@ -46,8 +46,10 @@ stable_claim(const struct member *me, const struct stable_head *head,
 	digest->size = sizeof(head->pair);
 	digest->data = &head->pair;
 	digest->proof = head->digest32;
-	for (uint64_t rest = head->signers; rest != 0; rest &= rest - 1) {
-		uint16_t signer = (uint16_t)__builtin_ctzll(rest);
+	replica_set rest =
+	    signers_read(head->signers, signatures, sizeof(*signatures), me->everybody);
+	for (; rest != 0; rest &= rest - 1) {
+		uint16_t signer = set_first(rest);
 		struct message_header *header = claims_scratch(claims);
 		*header = signed_header(&me->config, BFT_CHECKPOINT, signer, sizeof(head->pair));
 		header->view = signatures->view;

@@ -18,7 +18,7 @@ struct commit_head {
 	uint64_t view;
 	uint64_t seq;
 	uint8_t history32[32];
-	uint64_t signers; /* mask of exactly q replicas; 64 bytes each follow, in order */
+	uint64_t signers; /* exactly q (bft/signers.h); 64 bytes each follow */
 };
 static_assert(sizeof(struct commit_head) == 56, "no padding");
 
@@ -41,7 +41,7 @@ struct stable_head {
 	uint64_t seq;
 	uint8_t digest32[32]; /* of the pair: what the signed headers have */
 	struct checkpoint_pair pair;
-	uint64_t signers; /* mask of exactly q; a stable_signature each follows, in order */
+	uint64_t signers; /* exactly q (bft/signers.h); a stable_signature each follows */
 };
 static_assert(sizeof(struct stable_head) == 112, "no padding");
 
@@ -55,24 +55,24 @@ static_assert(sizeof(struct stable_signature) == 72, "no padding");
 /* With their signatures, as they are kept. */
 struct commit_certificate {
 	struct commit_head head;
-	uint8_t signatures64[BFT_REPLICAS_MAX][SIGNATURE_SIZE];
+	uint8_t signatures64[SIGNERS_PLACES][SIGNATURE_SIZE];
 };
 
 struct stable_certificate {
 	struct stable_head head;
-	struct stable_signature signatures[BFT_REPLICAS_MAX];
+	struct stable_signature signatures[SIGNERS_PLACES];
 };
 
 static inline uint32_t
 certificate_signatures_size(uint64_t signers)
 {
-	return quorum_count(signers) * SIGNATURE_SIZE;
+	return signers_size(signers, SIGNATURE_SIZE);
 }
 
 static inline uint32_t
 certificate_stable_size(uint64_t signers)
 {
-	return quorum_count(signers) * (uint32_t)sizeof(struct stable_signature);
+	return signers_size(signers, sizeof(struct stable_signature));
 }
 
 /*
@@ -82,7 +82,7 @@ certificate_stable_size(uint64_t signers)
 static inline bool
 certificate_of_one_view(uint64_t signers, const struct stable_signature *signatures)
 {
-	for (uint32_t i = 1; i < quorum_count(signers); i++) {
+	for (uint32_t i = 1; i < signers_count(signers); i++) {
 		if (signatures[i].view != signatures[0].view && RULE(ZYZZYVA_VOTES_MIXED))
 			return false;
 	}

@@ -35,7 +35,7 @@ enum slow_state {
 struct slow {
 	struct commit_head head; /* what its q replies say; signers 0 */
 	uint8_t result32[32];	 /* digest of the reply */
-	uint64_t local;		 /* whose LOCAL-COMMITs are here, mask */
+	replica_set local;	 /* whose LOCAL-COMMITs are here, mask */
 	enum slow_state state;
 	bool again;	   /* it has asked before */
 	uint8_t repeated;  /* how often, since all were asked for the result */
@@ -50,7 +50,8 @@ struct local {
 
 /* STATEMENTs for one (view, seq, h), all proven. */
 struct gathered {
-	struct commit_head head; /* signers: whose are here */
+	struct commit_head head; /* signers 0 */
+	replica_set senders;
 	uint8_t signatures64[BFT_REPLICAS_MAX][SIGNATURE_SIZE];
 };
 
@@ -133,9 +134,10 @@ commit(struct client *c, uint32_t index, const struct gathered *g, struct outbox
 {
 	struct path *p = path_of(c);
 	struct commit_head head = g->head;
-	uint64_t spare = quorum_count(head.signers) - p->quorum;
-	for (; spare > 0; spare--)
-		head.signers &= head.signers - 1;
+	replica_set chosen = g->senders;
+	while (quorum_count(chosen) > p->quorum)
+		chosen &= chosen - 1;
+	head.signers = signers_word(chosen);
 	struct letter letter = {
 	    .type = ZYZZYVA_COMMIT,
 	    .body_size = (uint32_t)sizeof(head) + certificate_signatures_size(head.signers),
@@ -144,8 +146,9 @@ commit(struct client *c, uint32_t index, const struct gathered *g, struct outbox
 	uint8_t *body = tell_all(c, index, &letter, out);
 	memcpy(body, &head, sizeof(head));
 	body += sizeof(head);
-	for (uint64_t left = head.signers; left != 0; left &= left - 1, body += SIGNATURE_SIZE)
-		memcpy(body, g->signatures64[__builtin_ctzll(left)], SIGNATURE_SIZE);
+	for (replica_set left = chosen; left != 0; left &= left - 1, body += SIGNATURE_SIZE)
+		memcpy(body, g->signatures64[set_first(left)], SIGNATURE_SIZE);
+	(void)signers_write(chosen, body);
 	p->slots[index].state = SLOW_COMMITTING;
 	p->commits++;
 }
@@ -160,7 +163,7 @@ static bool
 gathered_enough(const struct client *c, const struct commit_head *head)
 {
 	const struct gathered *g = gathered_of(c, head);
-	return heads_equal(&g->head, head) && quorum_count(g->head.signers) >= path_of(c)->quorum;
+	return heads_equal(&g->head, head) && quorum_count(g->senders) >= path_of(c)->quorum;
 }
 
 static void
@@ -254,8 +257,8 @@ locals_suffice(const struct client *c, uint32_t index)
 	uint32_t count = 0;
 	if (quorum_count(s->local) < needed)
 		return false;
-	for (uint64_t left = s->local; left != 0; left &= left - 1) {
-		const struct local *l = local_of(c, index, (uint32_t)__builtin_ctzll(left));
+	for (replica_set left = s->local; left != 0; left &= left - 1) {
+		const struct local *l = local_of(c, index, set_first(left));
 		count +=
 		    l->view == s->head.view && memcmp(l->history32, s->head.history32, 32) == 0;
 	}
@@ -395,7 +398,7 @@ statement_known(const struct client *c, const struct message *m, const struct st
 	struct commit_head head = {.view = m->header->view >> BFT_REPLY_SHIFT, .seq = b->seq};
 	memcpy(head.history32, b->history32, 32);
 	const struct gathered *g = gathered_of(c, &head);
-	return heads_equal(&g->head, &head) && (g->head.signers >> m->header->sender & 1) != 0;
+	return heads_equal(&g->head, &head) && set_has(g->senders, m->header->sender);
 }
 
 static bool
@@ -411,7 +414,7 @@ local_is_news(const struct client *c, uint32_t index, const struct message_heade
 {
 	const struct local *l = local_of(c, index, h->sender);
 	uint64_t view = h->view >> BFT_REPLY_SHIFT;
-	if ((path_of(c)->slots[index].local >> h->sender & 1) == 0)
+	if (!set_has(path_of(c)->slots[index].local, h->sender))
 		return true;
 	return view > l->view || (view == l->view && memcmp(l->history32, h->digest, 32) != 0);
 }
@@ -456,10 +459,10 @@ on_stated(struct client *c, uint32_t index, const struct message *m, struct outb
 	struct gathered *g = gathered_of(c, &s->head);
 	if (!heads_equal(&g->head, &s->head)) {
 		g->head = s->head;
-		g->head.signers = 0;
+		g->senders = 0;
 	}
-	if ((g->head.signers >> m->header->sender & 1) == 0) {
-		g->head.signers |= 1ull << m->header->sender;
+	if (!set_has(g->senders, m->header->sender)) {
+		g->senders |= replica_bit(m->header->sender);
 		memcpy(g->signatures64[m->header->sender], b->signature64, SIGNATURE_SIZE);
 	}
 	if (gathered_enough(c, &s->head))
@@ -474,7 +477,7 @@ on_local_commit(struct client *c, uint32_t index, const struct event *event, str
 	if (!local_is_news(c, index, h))
 		return;
 	struct local *l = local_of(c, index, h->sender);
-	s->local |= 1ull << h->sender;
+	s->local |= replica_bit(h->sender);
 	l->view = h->view >> BFT_REPLY_SHIFT;
 	memcpy(l->history32, h->digest, 32);
 	if (s->state != SLOW_COMMITTED)

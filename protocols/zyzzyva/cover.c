@@ -123,10 +123,10 @@ cover_seen(struct zyzzyva *r, const struct signed_copy *copy, struct outbox *out
 
 /* ---- doubts ------------------------------------------------------------------------- */
 
-static uint64_t
+static replica_set
 silent_about(const struct zyzzyva *r, const struct slot *s)
 {
-	uint64_t mask = member_others(&r->me);
+	replica_set mask = member_others(&r->me);
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct signed_vote *t = ledger_statement(r, s, i);
 		if (t->head.signers != 0 && t->head.view == r->me.view)
@@ -144,7 +144,7 @@ doubt_ask(struct zyzzyva *r, struct outbox *out)
 		return;
 	struct slot *s = ledger_slot(r, r->doubt);
 	statement_say(r, s, s->history32, r->me.everybody, out);
-	uint64_t to = silent_about(r, s);
+	replica_set to = silent_about(r, s);
 	if (to != 0)
 		statement_request(r, s->seq, to, out);
 	if (cover_find(r, s->seq, &copy))

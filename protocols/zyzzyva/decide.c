@@ -70,31 +70,31 @@ held_beats(const struct commit_head *a, const struct commit_head *b)
 	return a->seq > b->seq;
 }
 
-static uint64_t
-supporters(const struct view_change *set, uint32_t count, uint64_t group, const struct decision *at)
+static replica_set
+supporters(
+    const struct view_change *set, uint32_t count, replica_set group, const struct decision *at)
 {
-	uint64_t mask = 0;
+	replica_set mask = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		const uint8_t *history32 = history_of(&set[i], at->top);
-		if ((group >> i & 1) != 0 && history32 != NULL &&
-		    digest_equal(history32, at->top32))
-			mask |= 1ull << i;
+		if (set_has(group, i) && history32 != NULL && digest_equal(history32, at->top32))
+			mask |= replica_bit(i);
 	}
 	return mask;
 }
 
 /* The next seq as most of the group have it (among equals the lowest h): who has it so. */
-static uint64_t
-extension(const struct view_change *set, uint32_t count, uint64_t group, struct decision *next)
+static replica_set
+extension(const struct view_change *set, uint32_t count, replica_set group, struct decision *next)
 {
-	uint64_t best = 0;
+	replica_set best = 0;
 	struct decision candidate = *next;
 	for (uint32_t i = 0; i < count; i++) {
 		const uint8_t *history32 = history_of(&set[i], next->top);
-		if ((group >> i & 1) == 0 || history32 == NULL)
+		if (!set_has(group, i) || history32 == NULL)
 			continue;
 		memcpy(candidate.top32, history32, 32);
-		uint64_t mask = supporters(set, count, group, &candidate);
+		replica_set mask = supporters(set, count, group, &candidate);
 		bool more = quorum_count(mask) > quorum_count(best);
 		bool equal = quorum_count(mask) == quorum_count(best);
 		if (more || (equal && memcmp(history32, next->top32, 32) < 0)) {
@@ -110,7 +110,7 @@ decide_history(const struct decide_config *config, const struct view_change *set
     struct decision *d)
 {
 	uint32_t holder = 0;
-	uint64_t group = 0;
+	replica_set group = 0;
 	check(count >= config->me->quorum && count <= BFT_REPLICAS_MAX);
 	d->start = 0;
 	for (uint32_t i = 1; i < count; i++) {
@@ -127,7 +127,7 @@ decide_history(const struct decide_config *config, const struct view_change *set
 	memcpy(d->top32, beyond ? held->history32 : stable->pair.history32, 32);
 	for (uint32_t i = 0; i < count; i++) {
 		if (set[i].head->active >= held->view)
-			group |= 1ull << i;
+			group |= replica_bit(i);
 	}
 	for (group = supporters(set, count, group, d);;) {
 		struct decision next = *d;

@@ -51,9 +51,10 @@ enter_fetch(struct zyzzyva *r, struct outbox *out)
 	struct slot *s = ledger_slot(r, p->at);
 	if (s->fetched_ns != 0 && r->me.now_ns - s->fetched_ns < r->tick_ns)
 		return;
-	uint64_t ask = member_others(&r->me);
-	if (p->certified && s->fetches < FETCH_LIKELY && (p->proof.head.signers & ask) != 0)
-		ask &= p->proof.head.signers;
+	replica_set ask = member_others(&r->me);
+	replica_set likely = signers_possible(p->proof.head.signers);
+	if (p->certified && s->fetches < FETCH_LIKELY && (likely & ask) != 0)
+		ask &= likely;
 	for (uint32_t skip = s->fetches % quorum_count(ask); skip > 0; skip--)
 		ask &= ask - 1;
 	struct word word = {

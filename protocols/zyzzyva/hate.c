@@ -98,7 +98,7 @@ void
 certificate_ask(struct zyzzyva *r, struct outbox *out)
 {
 	uint32_t n = r->me.config.replicas_count;
-	uint64_t asked = 0;
+	replica_set asked = 0;
 	if (n == 1)
 		return;
 	for (uint32_t i = 0; i <= r->me.config.faults; i++)
@@ -108,10 +108,10 @@ certificate_ask(struct zyzzyva *r, struct outbox *out)
 }
 
 /* Those that are not known to have left the view, too. */
-static uint64_t
+static replica_set
 unconvinced(const struct zyzzyva *r)
 {
-	uint64_t mask = member_others(&r->me);
+	replica_set mask = member_others(&r->me);
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		if (r->peers[i].status_view >= r->me.view)
 			mask &= ~replica_bit(i);
@@ -122,12 +122,12 @@ unconvinced(const struct zyzzyva *r)
 void
 leave_explain(struct zyzzyva *r, struct outbox *out)
 {
-	uint64_t behind = unconvinced(r);
+	replica_set behind = unconvinced(r);
 	for (uint32_t i = 0; i < HATES_PER_STEP && r->hates_due != 0; i++) {
-		const struct peer *p = &r->peers[__builtin_ctzll(r->hates_due)];
+		const struct peer *p = &r->peers[set_first(r->hates_due)];
 		r->hates_due &= r->hates_due - 1;
 		/* Of the present view's primary all may hear. */
-		uint64_t to = p->hated > r->me.view ? member_others(&r->me) : behind;
+		replica_set to = p->hated > r->me.view ? member_others(&r->me) : behind;
 		if (p->hated == 0 || to == 0)
 			continue;
 		struct send *s = outbox_send(out, to);
@@ -138,10 +138,10 @@ leave_explain(struct zyzzyva *r, struct outbox *out)
 }
 
 /* Those who hate the primary of a view: lately, where it is the present one. */
-static uint64_t
+static replica_set
 haters(const struct zyzzyva *r, uint64_t view)
 {
-	uint64_t mask = 0;
+	replica_set mask = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct peer *p = &r->peers[i];
 		bool lately = r->me.now_ns - p->hated_ns <= r->me.config.view_timeout_ns;
@@ -153,8 +153,8 @@ haters(const struct zyzzyva *r, uint64_t view)
 }
 
 /* As many of them as convince anybody. */
-static uint64_t
-enough_haters(const struct zyzzyva *r, uint64_t mask)
+static replica_set
+enough_haters(const struct zyzzyva *r, replica_set mask)
 {
 	while (quorum_count(mask) > quorum_weak(r->me.config.faults))
 		mask &= mask - 1;
@@ -165,7 +165,7 @@ enough_haters(const struct zyzzyva *r, uint64_t mask)
 static void
 hates_judge(struct zyzzyva *r, struct outbox *out)
 {
-	uint64_t mask = haters(r, r->me.view);
+	replica_set mask = haters(r, r->me.view);
 	if (quorum_count(mask) < quorum_weak(r->me.config.faults) || r->silent)
 		return;
 	/* Also if what it waited for came while its HATE was under way: the timeout was too short.

@@ -27,7 +27,8 @@ uint32_t
 leave_new_view_size_max(const struct protocol_config *config)
 {
 	return (uint32_t)(sizeof(struct message_header) + sizeof(struct new_view_head) +
-			  config->replicas_count * 32ull + SIGNATURE_SIZE);
+			  config->replicas_count * 32ull +
+			  signers_tail_max(config->replicas_count) + SIGNATURE_SIZE);
 }
 
 /* ---- leaving a view --------------------------------------------------------- */
@@ -183,7 +184,7 @@ leave_screen(const struct zyzzyva *r, const struct message *m, struct claims *cl
 }
 
 /* Those that nobody may refuse, for all that we know: see bft/lives.h. */
-static uint64_t
+static replica_set
 leave_sound(const struct zyzzyva *r)
 {
 	return RULE(ZYZZYVA_FORMER_CHANGES) ? changes_sound(&r->changes, &r->lives)
@@ -211,7 +212,7 @@ changes_gathered(struct zyzzyva *r)
 	if (r->active)
 		return;
 	/* Who has gone on to a higher view will not send one for this any more, but it left. */
-	uint64_t left =
+	replica_set left =
 	    changes_held(&r->changes) | column_at_least(replica_asked(r), r->me.view + 1);
 	if (r->full_ns == 0 && quorum_count(left) >= r->me.quorum)
 		r->full_ns = r->me.now_ns;
@@ -256,10 +257,10 @@ change_parse(const struct zyzzyva *r, const struct change *c, struct view_change
 }
 
 /* The member whose certificate held up the latest view, mask; 0: none has held one up. */
-static uint64_t
-member_suspected(const struct zyzzyva *r, uint64_t members)
+static replica_set
+member_suspected(const struct zyzzyva *r, replica_set members)
 {
-	uint64_t suspect = 0;
+	replica_set suspect = 0;
 	uint64_t view = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		if ((members & replica_bit(i)) != 0 && r->peers[i].unserved > view) {
@@ -277,11 +278,11 @@ member_suspected(const struct zyzzyva *r, uint64_t members)
  * others. A correct replica serves the bodies of its certificate. So once the network is timely,
  * the latest suspects are liars, and each of them holds up one view. 0: wait.
  */
-static uint64_t
+static replica_set
 members_choose(const struct zyzzyva *r)
 {
-	uint64_t members = leave_sound(r);
-	uint64_t suspect = member_suspected(r, members);
+	replica_set members = leave_sound(r);
+	replica_set suspect = member_suspected(r, members);
 	while (suspect != 0 && quorum_count(members) > r->me.quorum) {
 		members &= ~suspect;
 		suspect = member_suspected(r, members);
@@ -294,21 +295,22 @@ members_choose(const struct zyzzyva *r)
 void
 leave_new_view(struct zyzzyva *r, struct outbox *out)
 {
-	struct new_view_head head = {.members = members_choose(r)};
+	replica_set members = members_choose(r);
+	struct new_view_head head = {.members = signers_word(members)};
 	struct draft draft = {
 	    .type = ZYZZYVA_NEW_VIEW,
 	    .proof = PROVEN_BY(PROOF_SIGNATURE),
-	    .body_size = (uint32_t)sizeof(head) + quorum_count(head.members) * 32,
+	    .body_size = (uint32_t)sizeof(head) + signers_size(head.members, 32),
 	    .view = r->me.view,
 	};
 	r->new_view_due = false;
 	/* The own copy may be late or lost. A second NEW-VIEW could contradict the first. */
-	if (quorum_count(head.members) < r->me.quorum || r->made == r->me.view)
+	if (quorum_count(members) < r->me.quorum || r->made == r->me.view)
 		return;
 	r->made = r->me.view;
 	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	memcpy(body, &head, sizeof(head));
-	changes_write(&r->changes, head.members, body + sizeof(head));
+	changes_write(&r->changes, members, body + sizeof(head));
 }
 
 /* Has it neither begun here nor been offered? */
@@ -327,9 +329,9 @@ leave_screen_new_view(const struct zyzzyva *r, const struct message *m)
 	if (h->sender != replica_primary(r, h->view) || !view_is_new(r, h->view) ||
 	    m->body_size < sizeof(*head))
 		return false;
-	return (head->members & ~r->me.everybody) == 0 &&
-	       quorum_count(head->members) >= r->me.quorum &&
-	       m->body_size == sizeof(*head) + quorum_count(head->members) * 32;
+	return signers_exist(head->members, r->me.everybody) &&
+	       signers_count(head->members) >= r->me.quorum &&
+	       m->body_size == sizeof(*head) + signers_size(head->members, 32);
 }
 
 /*
@@ -370,8 +372,9 @@ offered_try(struct zyzzyva *r, struct outbox *out)
 		r->status_due = true;
 		return;
 	}
-	for (uint64_t left = change_members(&r->changes.offered); left != 0; left &= left - 1) {
-		uint32_t member = (uint32_t)__builtin_ctzll(left);
+	for (replica_set left = change_members(&r->changes, &r->changes.offered); left != 0;
+	     left &= left - 1) {
+		uint32_t member = set_first(left);
 		members[count] = member;
 		change_parse(
 		    r, changes_find(&r->changes, member, r->changes.offered.view), &set[count++]);

@@ -91,7 +91,7 @@ orders_propose(struct zyzzyva *r, struct outbox *out)
 }
 
 void
-orders_relay(const struct zyzzyva *r, const struct slot *s, uint64_t to, struct outbox *out)
+orders_relay(const struct zyzzyva *r, const struct slot *s, replica_set to, struct outbox *out)
 {
 	const struct message_header *h = &s->order;
 	const struct bank *bank = ledger_bank(s, h->digest);
@@ -209,7 +209,7 @@ orders_on_message(struct zyzzyva *r, const struct event *event, struct outbox *o
 static bool
 slot_vouched(struct zyzzyva *r, struct slot *s, struct outbox *out)
 {
-	uint64_t others = 0;
+	replica_set others = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count; i++) {
 		const struct signed_vote *t = ledger_statement(r, s, i);
 		if (t->head.signers != 0 && digest_equal(t->head.digest32, s->order.digest))

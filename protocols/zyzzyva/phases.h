@@ -21,7 +21,8 @@ void orders_propose(struct zyzzyva *r, struct outbox *out);
 /* After a view change: requests that no batch of the new view holds are proposed again. */
 void orders_requeue(struct zyzzyva *r);
 /* The slot's ORDER-REQ, passed on. */
-void orders_relay(const struct zyzzyva *r, const struct slot *s, uint64_t to, struct outbox *out);
+void orders_relay(
+    const struct zyzzyva *r, const struct slot *s, replica_set to, struct outbox *out);
 
 /* ---- cover.c -------------------------------------------------------------- */
 
@@ -101,11 +102,11 @@ void statement_on_message(struct zyzzyva *r, const struct message *m, struct out
 void statement_take(struct zyzzyva *r, const struct message_header *h, const uint8_t *signature64,
     struct outbox *out);
 /* Sends a VOUCH to the replicas of the mask `to` (not 0). */
-void statement_request(struct zyzzyva *r, uint64_t seq, uint64_t to, struct outbox *out);
+void statement_request(struct zyzzyva *r, uint64_t seq, replica_set to, struct outbox *out);
 void statement_on_vouch(struct zyzzyva *r, const struct message *m, struct outbox *out);
 /* States that history32 is h of seq in me.view, to those in `to`: once signed, then repeated. */
-void statement_say(
-    struct zyzzyva *r, struct slot *s, const uint8_t *history32, uint64_t to, struct outbox *out);
+void statement_say(struct zyzzyva *r, struct slot *s, const uint8_t *history32, replica_set to,
+    struct outbox *out);
 /* q STATEMENTs like this at the slot? Makes a certificate of them. */
 bool statement_gather(const struct zyzzyva *r, const struct slot *s, uint64_t view,
     const uint8_t *history32, struct commit_certificate *c);
@@ -172,7 +173,7 @@ void stability_catch_up(struct zyzzyva *r, struct outbox *out);
 /* The state that was asked for is here. */
 void stability_fetched(struct zyzzyva *r, struct outbox *out);
 /* The own votes that a replica with this stable checkpoint lacks, and its STATEMENTs. */
-void stability_answer(struct zyzzyva *r, uint64_t stable, uint64_t to, struct outbox *out);
+void stability_answer(struct zyzzyva *r, uint64_t stable, replica_set to, struct outbox *out);
 
 /* ---- hate.c, leave.c, enter.c ----------------------------------------------- */
 
@@ -258,7 +259,7 @@ void repair_ask(struct zyzzyva *r, struct outbox *out);
 void repair_tick(struct zyzzyva *r, struct outbox *out);
 void repair_answer(struct zyzzyva *r, struct outbox *out);
 /* The highest certificate of this view. */
-void repair_send_certificate(const struct zyzzyva *r, uint64_t to, struct outbox *out);
+void repair_send_certificate(const struct zyzzyva *r, replica_set to, struct outbox *out);
 
 /* A replica of this view says where it stands: it may answer what we ask. */
 void rejoin_on_status(struct zyzzyva *r, uint16_t peer, uint64_t view, const struct status_body *b);

@@ -115,7 +115,7 @@ rejoin_goal(const struct zyzzyva *r)
 static bool
 leaver_is_unexplained(const struct zyzzyva *r)
 {
-	uint64_t left = column_at_least(replica_asked(r), r->me.view + 1);
+	replica_set left = column_at_least(replica_asked(r), r->me.view + 1);
 	if (!r->me.config.durable)
 		left &= replica_bit(replica_primary(r, r->me.view));
 	return left != 0;

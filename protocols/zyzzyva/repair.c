@@ -33,17 +33,19 @@ repair_screen_body(const struct zyzzyva *r, const struct message *m, struct clai
 /* ---- saying where we stand -------------------------------------------------------- */
 
 static void
-repair_send(struct zyzzyva *r, uint64_t to, const struct status_body *question, struct outbox *out)
+repair_send(
+    struct zyzzyva *r, replica_set to, const struct status_body *question, struct outbox *out)
 {
 	bool recovers = question != NULL && question->asks == ASKS_RECOVERING;
 	uint64_t echo = question == NULL ? 0 : recovers ? question->life : question->asks;
+	replica_set held = changes_held(&r->changes) &
+			   ~(r->changes.offered.view == r->me.view ? r->changes.wanted : 0);
 	struct status_body b = {
 	    .stable = r->stable,
 	    .top = r->top,
 	    .executed = r->executed,
 	    .active = r->active,
-	    .changes = changes_held(&r->changes) &
-		       ~(r->changes.offered.view == r->me.view ? r->changes.wanted : 0),
+	    .changes = set_lower(held),
 	    .life = lives_announced(&r->lives),
 	    .asks = r->silent ? ASKS_RECOVERING : lives_question(&r->lives, false),
 	    .echo = echo,
@@ -54,10 +56,10 @@ repair_send(struct zyzzyva *r, uint64_t to, const struct status_body *question, 
 	r->advancing = false;
 	struct draft draft = {
 	    .type = ZYZZYVA_STATUS,
-	    .body_size = sizeof(b),
+	    .body_size = status_head_size(&r->me.config),
 	    .view = recovers ? rejoin_view_answered(r) : r->me.view,
 	    .seq = question != NULL ? question_address(to) : question_number(&r->me, &r->question),
-	    .body = &b,
+	    .body = &(struct wide_status){b, set_upper(held)},
 	};
 	lives_send_status(&r->lives, to, draft, echo != 0, out);
 	r->figures.statuses++;
@@ -163,13 +165,13 @@ news(struct zyzzyva *r, const struct status_body *b, uint64_t view)
  * Whose VIEW-CHANGEs to relay to `asking` now. A backup sends its own and f + 1 others in turn:
  * if all sent all, each would arrive n times. The primary must supply whatever its NEW-VIEW names.
  */
-static uint64_t
+static replica_set
 changes_in_turn(const struct zyzzyva *r, uint16_t asking)
 {
 	const struct protocol_config *config = &r->me.config;
 	if (replica_primary(r, r->me.view) == config->self)
 		return r->me.everybody;
-	uint64_t mask = replica_bit(config->self);
+	replica_set mask = replica_bit(config->self);
 	for (uint32_t i = 0; i <= config->faults; i++)
 		mask |= replica_bit(
 		    (uint32_t)((config->self + asking + r->tick + i) % config->replicas_count));
@@ -177,8 +179,9 @@ changes_in_turn(const struct zyzzyva *r, uint16_t asking)
 }
 
 static void
-answer_views(struct zyzzyva *r, uint16_t from, const struct status_body *b, uint64_t view)
+answer_views(struct zyzzyva *r, uint16_t from, const struct wide_status *said, uint64_t view)
 {
+	const struct status_body *b = &said->body;
 	struct peer *p = &r->peers[from];
 	bool behind = view < r->me.view || (view == r->me.view && b->active == 0);
 	/* Nobody makes view 0: all begin in it. */
@@ -189,7 +192,7 @@ answer_views(struct zyzzyva *r, uint16_t from, const struct status_body *b, uint
 		return;
 	p->answer_changes = changes_held(&r->changes) & changes_in_turn(r, from);
 	if (view == r->me.view)
-		p->answer_changes &= ~b->changes;
+		p->answer_changes &= ~set_join(b->changes, said->changes_upper);
 	p->answer_view = r->changes.offered.view == r->me.view;
 	if (endorsements_are_needed(&r->endorsements))
 		endorsements_repeat(&r->endorsements, from);
@@ -216,7 +219,8 @@ relays_in_turn(const struct zyzzyva *r, uint64_t question)
 void
 repair_on_message(struct zyzzyva *r, const struct message *m)
 {
-	struct status_body b;
+	struct wide_status said = {0};
+	uint32_t head_size = status_head_size(&r->me.config);
 	uint16_t from = m->header->sender;
 	struct peer *p = &r->peers[from];
 	uint64_t seq = m->header->seq;
@@ -226,8 +230,9 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 		return;
 	bool newest =
 	    seq >> QUESTION_ADDRESS_SHIFT == 0 && question_is_newest(&p->newest_status, seq);
-	memcpy(&b, m->body, sizeof(b));
-	leave_learn(r, m->body + sizeof(b), m->body_size - (uint32_t)sizeof(b));
+	memcpy(&said, m->body, head_size);
+	struct status_body b = said.body;
+	leave_learn(r, m->body + head_size, m->body_size - head_size);
 	rejoin_on_status(r, from, m->header->view, &b);
 	/* Before it is answered: see decide.h. */
 	leave_meet(r, from, b.life);
@@ -242,7 +247,7 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 	p->answered_ns = r->me.now_ns;
 	p->status = b;
 	p->status_view = m->header->view;
-	answer_views(r, from, &b, m->header->view);
+	answer_views(r, from, &said, m->header->view);
 	/* One that recovers, too, knows too little: see bft/lives.h. */
 	p->answer_status = b.asks != ASKS_NOTHING && !r->silent && has_executed(r) &&
 			   lives_may_answer(&r->lives, from, b.life, b.asks > ASKS_RECOVERING);
@@ -260,8 +265,8 @@ repair_on_message(struct zyzzyva *r, const struct message *m)
 
 /* A certificate, which proves itself. */
 static void
-proof_send(const struct zyzzyva *r, uint8_t type, uint64_t to, const void *head, uint32_t head_size,
-    const void *signatures, uint32_t size, struct outbox *out)
+proof_send(const struct zyzzyva *r, uint8_t type, replica_set to, const void *head,
+    uint32_t head_size, const void *signatures, uint32_t size, struct outbox *out)
 {
 	struct draft draft = {.type = type,
 	    .proof = PROVEN_BY(PROOF_NONE),
@@ -273,7 +278,7 @@ proof_send(const struct zyzzyva *r, uint8_t type, uint64_t to, const void *head,
 }
 
 void
-repair_send_certificate(const struct zyzzyva *r, uint64_t to, struct outbox *out)
+repair_send_certificate(const struct zyzzyva *r, replica_set to, struct outbox *out)
 {
 	const struct commit_head *head = &r->held.head;
 	check(head->signers != 0);
@@ -283,7 +288,7 @@ repair_send_certificate(const struct zyzzyva *r, uint64_t to, struct outbox *out
 
 /* What concerns views. True: something that may be large was sent. */
 static bool
-views_answer(struct zyzzyva *r, struct peer *p, uint64_t to, struct outbox *out)
+views_answer(struct zyzzyva *r, struct peer *p, replica_set to, struct outbox *out)
 {
 	if (p->answer_certificate) {
 		p->answer_certificate = false;
@@ -306,7 +311,7 @@ views_answer(struct zyzzyva *r, struct peer *p, uint64_t to, struct outbox *out)
 }
 
 static bool
-stable_answer(struct zyzzyva *r, struct peer *p, uint64_t to, struct outbox *out)
+stable_answer(struct zyzzyva *r, struct peer *p, replica_set to, struct outbox *out)
 {
 	const struct stable_head *head = &r->stable_proof.head;
 	if (!p->answer_stable)
@@ -325,7 +330,7 @@ stable_answer(struct zyzzyva *r, struct peer *p, uint64_t to, struct outbox *out
 
 /* What an inactive peer of the same view lacks to begin it: our word. */
 static void
-confirm_answer(struct zyzzyva *r, const struct peer *p, uint64_t to, struct outbox *out)
+confirm_answer(struct zyzzyva *r, const struct peer *p, replica_set to, struct outbox *out)
 {
 	const struct confirm *c = &r->confirm;
 	if (p->status_view != r->me.view || p->status.active != 0 || r->active || r->silent ||
@@ -338,9 +343,9 @@ confirm_answer(struct zyzzyva *r, const struct peer *p, uint64_t to, struct outb
 void
 repair_answer(struct zyzzyva *r, struct outbox *out)
 {
-	uint32_t peer = (uint32_t)__builtin_ctzll(r->answers);
+	uint32_t peer = set_first(r->answers);
 	struct peer *p = &r->peers[peer];
-	uint64_t to = replica_bit(peer);
+	replica_set to = replica_bit(peer);
 	if (views_answer(r, p, to, out) || stable_answer(r, p, to, out))
 		return;
 	if (p->answer_status) {

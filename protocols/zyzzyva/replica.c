@@ -97,7 +97,7 @@ on_complaint(struct zyzzyva *r, const struct message *m, struct outbox *out)
 		m->body + sizeof(struct commit_head), out), \
 	    IGNORED) \
 	ROW(ZYZZYVA_STATUS, "STATUS", FROM_PEER, BODY_ANY, \
-	    lives_screen_status(&r->lives, m, sizeof(struct status_body), claims), \
+	    lives_screen_status(&r->lives, m, status_head_size(&r->me.config), claims), \
 	    repair_on_message(r, m), zyzzyva_remember_on_stand(r, m)) \
 	ROW(ZYZZYVA_FETCH, "FETCH", FROM_PEER, 0, ledger_find(r, h->seq) != NULL, \
 	    repair_on_fetch(r, m, out), IGNORED) \

@@ -72,7 +72,7 @@ struct slot {
 	struct bank banks[ZYZZYVA_BANKS];
 };
 
-/* A replica's vote for a checkpoint, with its signature; `head.signers`: its bit, 0: none. */
+/* A replica's vote for a checkpoint, with its signature; `head.signers`: its mark, 0: none. */
 struct checkpoint_vote {
 	struct stable_head head;
 	uint64_t view; /* in which it was sent */
@@ -97,8 +97,8 @@ struct peer {
 	uint64_t answer_end;
 	uint64_t hole_end; /* what FILL-HOLEs have brought it since hole_ns lies below */
 	uint64_t hole_ns;
-	uint64_t answer_changes; /* VIEW-CHANGEs still to be relayed, mask */
-	bool answer_view;	 /* the NEW-VIEW, too */
+	replica_set answer_changes; /* VIEW-CHANGEs still to be relayed, mask */
+	bool answer_view;	    /* the NEW-VIEW, too */
 	bool answer_certificate;
 	bool answer_status; /* a STATUS back: it is recovering */
 	bool answer_stable;
@@ -241,13 +241,13 @@ struct zyzzyva {
 	bool hating;
 	bool betrayed; /* the primary of this view has told others something else than us */
 	struct signed_copy pom[2]; /* why we left the view of their headers, if we did */
-	uint64_t hates_due;	   /* whose HATEs have to be passed on, mask */
+	replica_set hates_due;	   /* whose HATEs have to be passed on, mask */
 	uint64_t tick_executed;
 	uint64_t question; /* the number of the last own STATUS or VOUCH */
 	struct backoff backoff;
 
 	/* Work left over for the next step. */
-	uint64_t answers; /* peers that are owed something, mask */
+	replica_set answers; /* peers that are owed something, mask */
 	bool change_due;
 	bool new_view_due;
 	bool status_due;
@@ -327,7 +327,7 @@ replica_leads(const struct zyzzyva *r)
 }
 
 /* Who proposes what clients ask for: 0 while the view is changing. */
-static inline uint64_t
+static inline replica_set
 replica_orderer(const struct zyzzyva *r)
 {
 	return r->active ? replica_bit(replica_primary(r, r->me.view)) : 0;

@@ -54,7 +54,7 @@ vote_record(struct zyzzyva *r, const struct message *m)
 		return false;
 	}
 	vote->view = h->view;
-	vote->head = (struct stable_head){.seq = h->seq, .signers = replica_bit(h->sender)};
+	vote->head = (struct stable_head){.seq = h->seq, .signers = replica_mark(h->sender)};
 	memcpy(vote->head.digest32, h->digest, 32);
 	memcpy(&vote->head.pair, m->body, sizeof(vote->head.pair));
 	memcpy(vote->signature64, m->proof, SIGNATURE_SIZE);
@@ -77,17 +77,18 @@ votes_judge(struct zyzzyva *r, const struct checkpoint_vote *like, struct outbox
 	uint32_t weak = quorum_weak(r->me.config.faults);
 	uint32_t needed = RULE(ZYZZYVA_STABLE_WEAK) ? r->me.quorum : weak;
 	uint32_t count = 0;
-	c.head.signers = 0;
+	replica_set chosen = 0;
 	for (uint32_t i = 0; i < r->me.config.replicas_count && count < needed; i++) {
 		const struct checkpoint_vote *vote = place_of(r, r->votes[i], like->head.seq);
 		if (vote->head.signers == 0 || vote->head.seq != like->head.seq ||
 		    (vote->view != like->view && RULE(ZYZZYVA_VOTES_MIXED)) ||
 		    !votes_agree(&vote->head, &like->head))
 			continue;
-		c.head.signers |= replica_bit(i);
+		chosen |= replica_bit(i);
 		c.signatures[count].view = vote->view;
 		memcpy(c.signatures[count++].signature64, vote->signature64, SIGNATURE_SIZE);
 	}
+	c.head.signers = signers_write(chosen, &c.signatures[count]);
 	if (count == needed)
 		stability_prove(r, &c.head, c.signatures, out);
 }
@@ -104,7 +105,7 @@ stability_on_message(struct zyzzyva *r, const struct message *m, struct outbox *
 }
 
 static struct send *
-vote_write(struct zyzzyva *r, const struct stable_head *head, uint64_t view, uint64_t to,
+vote_write(struct zyzzyva *r, const struct stable_head *head, uint64_t view, replica_set to,
     struct outbox *out)
 {
 	struct letter letter = {
@@ -141,7 +142,7 @@ stability_vote(struct zyzzyva *r, struct outbox *out)
 		    own->head.seq > r->certified || !replica_speaks(r) || has_voted(r, own) ||
 		    !history_is(r, own->head.seq, own->head.pair.history32))
 			continue;
-		own->head.signers = replica_bit(r->me.config.self);
+		own->head.signers = replica_mark(r->me.config.self);
 		own->view = r->me.view;
 		vote_write(r, &own->head, r->me.view, r->me.everybody, out);
 		r->figures.votes++;
@@ -172,7 +173,7 @@ stability_state(struct zyzzyva *r, struct outbox *out)
 }
 
 void
-stability_answer(struct zyzzyva *r, uint64_t stable, uint64_t to, struct outbox *out)
+stability_answer(struct zyzzyva *r, uint64_t stable, replica_set to, struct outbox *out)
 {
 	for (uint32_t i = 0; i < ZYZZYVA_CHECKPOINTS_KEPT; i++) {
 		const struct checkpoint_vote *vote = &r->votes[r->me.config.self][i];
@@ -322,7 +323,7 @@ stability_fetched(struct zyzzyva *r, struct outbox *out)
 	r->delivered = seq;
 	r->stranded = false;
 	*place_of(r, r->own, seq) = (struct checkpoint_vote){
-	    .head = {.seq = seq, .pair = c->head.pair, .signers = replica_bit(r->me.config.self)}};
+	    .head = {.seq = seq, .pair = c->head.pair, .signers = replica_mark(r->me.config.self)}};
 	if (seq > r->stable)
 		stable_advance(r, c, out);
 }

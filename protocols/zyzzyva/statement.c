@@ -21,9 +21,9 @@ own_is_there(const struct zyzzyva *r, const struct slot *s, const uint8_t *histo
 
 void
 statement_say(
-    struct zyzzyva *r, struct slot *s, const uint8_t *history32, uint64_t to, struct outbox *out)
+    struct zyzzyva *r, struct slot *s, const uint8_t *history32, replica_set to, struct outbox *out)
 {
-	uint64_t self = replica_bit(r->me.config.self);
+	replica_set self = replica_bit(r->me.config.self);
 	const struct signed_vote *own = ledger_statement(r, s, r->me.config.self);
 	check(!r->silent);
 	/*
@@ -54,7 +54,7 @@ statement_say(
 }
 
 void
-statement_request(struct zyzzyva *r, uint64_t seq, uint64_t to, struct outbox *out)
+statement_request(struct zyzzyva *r, uint64_t seq, replica_set to, struct outbox *out)
 {
 	uint64_t number[4] = {question_number(&r->me, &r->question)};
 	struct word word = {ZYZZYVA_VOUCH, r->me.view, seq, (const uint8_t *)number};

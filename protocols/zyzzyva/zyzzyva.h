@@ -115,7 +115,7 @@ struct signed_copy {
 static_assert(sizeof(struct signed_copy) == 128, "no padding");
 
 struct new_view_head {
-	uint64_t members; /* whose VIEW-CHANGEs it stands on, mask */
+	uint64_t members; /* whose VIEW-CHANGEs it stands on, as in bft/signers.h */
 };
 
 /* Any higher value is the lives_question() of a replica that is adopting a life. */
@@ -138,6 +138,18 @@ struct status_body {
 	uint64_t wish;	   /* so far the log has to get for those who recover, as it was told */
 };
 static_assert(sizeof(struct status_body) == 80, "no padding");
+
+/* In a wide cluster, the upper half of its set comes before the lives. */
+struct wide_status {
+	struct status_body body;
+	uint64_t changes_upper;
+};
+
+static inline uint32_t
+status_head_size(const struct protocol_config *config)
+{
+	return (uint32_t)sizeof(struct status_body) + set_upper_size(config->replicas_count);
+}
 
 extern const struct machine zyzzyva_replica;
 extern const struct machine zyzzyva_client;

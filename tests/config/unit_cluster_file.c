@@ -164,7 +164,7 @@ static const struct broken_file broken_files[] = {
     {R0 "f 1\n" R1 R2, 2, "3 replicas are too few", "add 1 'replica' lines or lower f"},
     {"f 0\n", 1, "too few", "add 1 'replica' lines"},
     {"# a\nf 2\n" R0 R1 R2 R3, 2, "f 2 needs 7", "lower f"},
-    {"f 22\n" R0, 1, "needs 67 replicas", "lower f"},
+    {"f 43\n" R0, 1, "needs 130 replicas", "lower f"},
     /* words */
     {"g 1\n", 1, "unknown word 'g'", "starts with f, replica"},
     {"F 1\n", 1, "unknown word 'F'", "starts with f"},
@@ -172,20 +172,20 @@ static const struct broken_file broken_files[] = {
     {"\xc3\xa4"
      "f 1\n",
 	1, "unknown word '??f'", "starts with f"},
-    {"f 1\rreplica\n", 1, "bad f '1?replica'", "whole number 0..31"},
+    {"f 1\rreplica\n", 1, "bad f '1?replica'", "whole number 0..63"},
     {"f\v1\n", 1, "unknown word 'f?1'", "starts with f"},
     {"\x1b[31mf 1\n", 1, "unknown word '?[31mf'", "starts with f"},
     {"{\"f\": 1}\n", 1, "unknown word '{\"f\":'", "starts with f"},
     /* f */
     {"f\n", 1, "'f' takes one number", "write 'f N'"},
     {"f 1 1\n", 1, "'f' takes one number", "write 'f N'"},
-    {"\nf x\n", 2, "bad f 'x'", "0..31"},
-    {"f -1\n", 1, "bad f '-1'", "0..31"},
-    {"f +1\n", 1, "bad f '+1'", "0..31"},
-    {"f 1.0\n", 1, "bad f '1.0'", "0..31"},
-    {"f 0x1\n", 1, "bad f '0x1'", "0..31"},
-    {"f 32\n", 1, "bad f '32'", "0..31"},
-    {"f 18446744073709551617\n", 1, "bad f '18446744073709551617'", "0..31"},
+    {"\nf x\n", 2, "bad f 'x'", "0..63"},
+    {"f -1\n", 1, "bad f '-1'", "0..63"},
+    {"f +1\n", 1, "bad f '+1'", "0..63"},
+    {"f 1.0\n", 1, "bad f '1.0'", "0..63"},
+    {"f 0x1\n", 1, "bad f '0x1'", "0..63"},
+    {"f 64\n", 1, "bad f '64'", "0..63"},
+    {"f 18446744073709551617\n", 1, "bad f '18446744073709551617'", "0..63"},
     {"f 1\n\nf 1\n", 3, "'f' was already given in line 1", "remove one"},
     /* replica */
     {"f 1\nreplica\n", 2, "incomplete", "write 'replica MAC%ID"},
@@ -324,21 +324,21 @@ limits_themselves_are_accepted(void)
 	struct config_error error;
 	CU_ASSERT_EQUAL(strlen(LINE_256), LIMIT_CLUSTER_LINE_SIZE);
 	CU_ASSERT_EQUAL(parse(&file, longest, strlen(longest), need_3f1, &error), 0);
-	char text[65 * 40];
-	size_t size = (size_t)snprintf(text, sizeof(text), "f 21\n");
-	for (unsigned int i = 0; i < 64; i++) {
+	char text[129 * 40];
+	size_t size = (size_t)snprintf(text, sizeof(text), "f 42\n");
+	for (unsigned int i = 0; i < 128; i++) {
 		size += (size_t)snprintf(
 		    text + size, sizeof(text) - size, "replica 02:00:00:00:01:%02x%%0\n", i);
 	}
 	CU_ASSERT_EQUAL(parse(&file, text, size, need_3f1, &error), 0);
-	CU_ASSERT_EQUAL(file.replicas_count, 64);
-	CU_ASSERT_EQUAL(file.replicas[63].ip, 0x0a00013f);
+	CU_ASSERT_EQUAL(file.replicas_count, 128);
+	CU_ASSERT_EQUAL(file.replicas[127].ip, 0x0a00017f);
 	size +=
 	    (size_t)snprintf(text + size, sizeof(text) - size, "replica 02:00:00:00:02:00%%0\n");
 	CU_ASSERT_EQUAL(parse(&file, text, size, need_3f1, &error), -EINVAL);
 	assert_refusal(&file, &error);
-	CU_ASSERT_EQUAL(error.line, 66);
-	CU_ASSERT_PTR_NOT_NULL(strstr(error.text, "more than 64 replicas"));
+	CU_ASSERT_EQUAL(error.line, 130);
+	CU_ASSERT_PTR_NOT_NULL(strstr(error.text, "more than 128 replicas"));
 }
 
 static void

@@ -421,9 +421,9 @@ story_refusals(void)
 	open_refused(&config, "not below 6");
 	config = fixture_config(f, 2);
 	config.replicas_count = 0;
-	open_refused(&config, "1 to 64");
-	config.replicas_count = 65;
-	open_refused(&config, "1 to 64");
+	open_refused(&config, "1 to 128");
+	config.replicas_count = SET_BITS + 1;
+	open_refused(&config, "1 to 128");
 	config = fixture_config(f, 2);
 	config.slots_count = 1;
 	config.slot_clients = strangers;

@@ -282,7 +282,7 @@ def bad_options_are_refused(folder):
         ([], "the following arguments are required"),
         (["wire", "-m", "pbft"], "invalid choice: 'wire'"),
         (["memif"], "the following arguments are required: -m"),
-        (["memif", "-m", "pbft", "-n", "65"], "'65' is no number 1..64"),
+        (["memif", "-m", "pbft", "-n", "129"], "'129' is no number 1..128"),
         (["memif", "-m", "pbft", "--kill", "0"], "'0' is not REPLICA@SECONDS, as 0@3s"),
         (["memif", "-m", "pbft", "--kill", "4@1s"], "--kill 4: there are replicas 0..3"),
         (["memif", "-m", "pbft", "--script", "/none"], "--script /none: no such file"),

@@ -248,7 +248,7 @@ transmit(void *self, struct send *sends, uint32_t count)
 				answer_seen(n->index, s->client, &m);
 			for (uint16_t to = 0; to < CORRECT; to++) {
 				bool own = to == n->index && (s->flags & SEND_SEALED) == 0;
-				if (s->to >> to & 1)
+				if (set_has(s->to, to))
 					deliver(to, h, h->size, own);
 			}
 			if (s->to != 0)

@@ -138,7 +138,7 @@ guest_takes(const uint8_t *data, uint32_t size)
 	if (!enrol_is_ours(data, size))
 		return;
 	bool taken = enrol_guest_take(guest, data, size);
-	uint64_t answered = enrol_guest_answered(guest);
+	replica_set answered = enrol_guest_answered(guest);
 	check((answered & ~1ull) == 0 && (enrol_guest_refused(guest) & ~answered) == 0);
 	check(!taken || answered == 1);
 	if (answered != 0)

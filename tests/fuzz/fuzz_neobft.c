@@ -46,7 +46,7 @@ sequencer_step(const struct event *event)
 	for (uint32_t i = 0; i < out.sends_count; i++) {
 		const struct send *s = &out.sends[i];
 		for (uint32_t to = 0; to < CORRECT; to++) {
-			if (s->to >> to & 1)
+			if (set_has(s->to, to))
 				deliver((uint16_t)to, s->header, s->header->size, false);
 		}
 		remember(s->header);

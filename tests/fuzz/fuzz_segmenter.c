@@ -24,7 +24,7 @@ enum {
 struct post {
 	uint64_t id;
 	uint32_t size;
-	uint64_t to;
+	replica_set to;
 	uint16_t client;
 };
 
@@ -87,8 +87,7 @@ post(struct world *w)
 	w->posts[w->posts_count++] =
 	    (struct post){.size = size, .to = send.to, .client = send.client};
 	uint32_t count = segment_count(size, segment_slice(ENVELOPE_SIZE));
-	w->segments +=
-	    (uint64_t)count * (send.to == 0 ? 1 : (uint32_t)__builtin_popcountll(send.to));
+	w->segments += (uint64_t)count * (send.to == 0 ? 1 : set_count(send.to));
 	segmenter_post(w->segmenter, &send);
 	if (how & 1)
 		segmenter_refill(w->segmenter, &w->out);
@@ -146,7 +145,7 @@ segment_deliver(struct world *w, const struct message *segment)
 		const struct message_header *h = (const void *)whole;
 		check(h->size == size && h->view < w->posts_count);
 		check(w->posts[h->view].size == size);
-		check(w->posts[h->view].to >> PEER & 1);
+		check(set_has(w->posts[h->view].to, PEER));
 		bytes_check(whole, 0, size, h->view);
 	}
 	free(copy);
@@ -179,7 +178,7 @@ pump(struct world *w)
 		check(send->header->size <= ENVELOPE_SIZE);
 		check(message_parse(&scope, bytes, send->header->size, &m) == PARSE_OK);
 		segment_check(w, send, &m);
-		if ((send->to >> PEER & 1) != 0 && (lost >> i & 1) == 0)
+		if (set_has(send->to, PEER) && (lost >> i & 1) == 0)
 			segment_deliver(w, &m);
 	}
 	assembler_release(w->assembler);

@@ -148,7 +148,7 @@ sent(const struct side *side, const struct send *send)
 	      PARSE_OK);
 	check(m.header->sender == side->self);
 	check(send->to != 0 && (send->to & (send->to - 1)) == 0);
-	uint16_t to = (uint16_t)__builtin_ctzll(send->to);
+	uint16_t to = set_first(send->to);
 	check(to < REPLICAS && to != side->self);
 	if (m.header->type == MESSAGE_BLOCKS && side == &w.server)
 		served_check(&m);

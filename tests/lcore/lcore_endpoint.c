@@ -116,7 +116,7 @@ close_endpoint(void)
 
 /* An envelope with a message whose bytes tell it from others. */
 static struct send
-envelope(uint64_t to, uint16_t client, uint8_t mark)
+envelope(replica_set to, uint16_t client, uint8_t mark)
 {
 	struct send s;
 	CU_ASSERT_EQUAL_FATAL(io.refill(io.self, &s, 1), 1);
@@ -379,7 +379,7 @@ clients_are_found_by_slot(void)
 	close_endpoint();
 }
 
-/* A set of 64 replicas is a whole word: no bit of it lies beyond them. */
+/* The replicas fill a whole set: no bit of it lies beyond them. */
 static void
 as_many_replicas_as_there_may_be(void)
 {
@@ -403,7 +403,7 @@ as_many_replicas_as_there_may_be(void)
 	endpoint = endpoint_open(&config);
 	CU_ASSERT_PTR_NOT_NULL_FATAL(endpoint);
 	io = endpoint_io(endpoint);
-	struct send s = envelope(UINT64_MAX & ~(1ull << SELF), 0, 0x41);
+	struct send s = envelope(~replica_bit(SELF), 0, 0x41);
 	s.header->instance = 0;
 	io.transmit(io.self, &s, 1);
 	CU_ASSERT_EQUAL(wire.sent_count, LIMIT_REPLICAS - 1);

@@ -6,9 +6,12 @@
 #include "lcore/host/process_state.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "lcore/host/roster_file.h"
 #include "lcore/node/process_watch.h"
 #include "tests/support/crypto_fixture.h"
 #include "tests/support/unit.h"
@@ -134,10 +137,10 @@ talk(uint64_t who, uint64_t duration_ns, uint16_t listener, enum watch_kind kind
 	for (uint64_t end_ns = now_ns + duration_ns; now_ns < end_ns; now_ns += 50 * MS) {
 		for (uint64_t left = who; left != 0; left &= left - 1) {
 			struct enrol_peers *from = watches[__builtin_ctzll(left)].peers;
-			uint64_t due = enrol_peers_due(from, now_ns) & who;
+			replica_set due = enrol_peers_due(from, now_ns) & who;
 			for (; due != 0; due &= due - 1) {
 				struct send send = {.capacity = FRAME, .header = (void *)bytes};
-				uint16_t to = (uint16_t)__builtin_ctzll(due);
+				uint16_t to = set_first(due);
 				enrol_peers_write(from, to, now_ns, &send);
 				(void)enrol_peers_take(watches[to].peers, (const uint8_t *)bytes,
 				    send.header->size, now_ns);
@@ -247,7 +250,42 @@ who_was_never_heard_is_asked_for_once(void)
 	replicas_end();
 }
 
+/* Writes the record and reads it back. Returns the file's size. */
+static off_t
+record_survives(struct roster_file *f)
+{
+	struct roster_record written = f->record;
+	struct stat status = {0};
+	roster_file_write(f);
+	memset(&f->record, 0xff, sizeof(f->record));
+	CU_ASSERT_EQUAL(roster_file_read(f), 0);
+	CU_ASSERT_EQUAL(memcmp(&f->record, &written, sizeof(written)), 0);
+	CU_ASSERT_EQUAL(stat(path, &status), 0);
+	return status.st_size;
+}
+
+static void
+only_upper_replicas_lengthen_the_record(void)
+{
+	static struct roster_file f = {.folder = "/tmp/oskr-runs-XXXXXX"};
+	CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(f.folder));
+	snprintf(path, sizeof(path), "%.40s/runs", f.folder);
+	f.record.ran = set_below(64);
+	f.record.replaced[63] = 1;
+	CU_ASSERT_EQUAL(record_survives(&f), 2216);
+	f.record.resumed[63].position = 1;
+	CU_ASSERT_EQUAL(record_survives(&f), 8960);
+	for (size_t i = 0; i < sizeof(f.record); i++)
+		((uint8_t *)&f.record)[i] = (uint8_t)(i % 251);
+	CU_ASSERT(record_survives(&f) > 8960);
+	CU_ASSERT_EQUAL(truncate(path, 8960), 0);
+	CU_ASSERT_NOT_EQUAL(roster_file_read(&f), 0);
+	unlink(path);
+	rmdir(f.folder);
+}
+
 static const struct unit_story stories[] = {
+    {"only upper replicas lengthen the record", only_upper_replicas_lengthen_the_record},
     {"every start after the first is a restart", every_start_after_the_first_is_a_restart},
     {"notes of version 1 are read", notes_of_version_1_are_read},
     {"where all is well nothing is said", where_all_is_well_nothing_is_said},

@@ -113,8 +113,8 @@ forged_send(struct sim *sim, uint16_t from, uint16_t to, struct packet *packet)
 static void
 reply_second(struct sim *sim, const struct sim_passage *p)
 {
-	for (uint64_t left = attack.strategy.faulty; left != 0; left &= left - 1) {
-		uint16_t liar = (uint16_t)__builtin_ctzll(left);
+	for (replica_set left = attack.strategy.faulty; left != 0; left &= left - 1) {
+		uint16_t liar = set_first(left);
 		struct lie_letter letter;
 		check(lie_open(sim, &letter, p->packet->data, p->packet->size));
 		letter.header->sender = liar;
@@ -174,7 +174,7 @@ on_message(void *self, struct sim *sim, struct sim_passage *p)
 {
 	const struct strategy *s = self;
 	const struct message_header *h = (const void *)p->packet->data;
-	uint64_t replicas = quorum_everybody(sim->replicas_count);
+	replica_set replicas = quorum_everybody(sim->replicas_count);
 	struct strategy_link link = {
 	    replica_bit(p->from) & replicas, replica_bit(p->to) & replicas};
 	if (attack.forging) {
@@ -220,9 +220,9 @@ request_forge(struct sim *sim, uint64_t view)
 	    .type = MESSAGE_REQUEST,
 	    .version = MESSAGE_VERSION,
 	    .seq = ++attack.forged};
-	uint64_t valid = strategy_valid_macs(&attack.strategy, blank.instance, view);
-	for (uint64_t left = valid; left != 0; left &= left - 1) {
-		uint16_t to = (uint16_t)__builtin_ctzll(left);
+	replica_set valid = strategy_valid_macs(&attack.strategy, blank.instance, view);
+	for (replica_set left = valid; left != 0; left &= left - 1) {
+		uint16_t to = set_first(left);
 		struct lie_letter letter;
 		check(lie_open(sim, &letter, &blank, sizeof(blank)));
 		letter.proof = PROOF_VECTOR;
@@ -230,7 +230,7 @@ request_forge(struct sim *sim, uint64_t view)
 		struct packet *p = lie_seal(&sim->nodes[last_client(sim)], &letter, to, slot);
 		uint8_t *vector = p->data + p->size - proof_size(PROOF_VECTOR, sim->replicas_count);
 		for (size_t i = 0; i < sim->replicas_count; i++)
-			vector[i * MAC_SIZE] ^= (valid >> i & 1) == 0;
+			vector[i * MAC_SIZE] ^= !set_has(valid, i);
 		forged_send(sim, last_client(sim), to, p);
 	}
 }
@@ -306,7 +306,7 @@ is_robust(const struct sim *sim)
 
 /* Meanwhile more than f replicas fail, so throughput does not count. Waits do. */
 static void
-outage_pass(struct sim *sim, uint64_t victim)
+outage_pass(struct sim *sim, replica_set victim)
 {
 	sim_fault_add(
 	    sim, &(struct fault){.kind = FAULT_PARTITION,
@@ -368,7 +368,7 @@ attack_schedule_draw(struct sim *sim)
 		s->victims |= replica_bit(f + (uint32_t)(((word >> 8) + i) % (n - f)));
 	}
 	/* Where leaders rotate, liars do other harm if correct ones come between them. */
-	uint64_t swapped = replica_bit(1) | replica_bit(f + 1);
+	replica_set swapped = replica_bit(1) | replica_bit(f + 1);
 	if (s->faulty > 1 && s->traits->rotates && !sim->options.stable_leader &&
 	    (word >> 40 & 1)) {
 		s->faulty ^= swapped;

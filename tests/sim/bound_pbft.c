@@ -13,16 +13,29 @@
 #include "protocols/pbft/pbft.h"
 #include "protocols/pbft/replica.h"
 
+/* Where one half of the set of a checkpoint's voters is kept. */
+static uint64_t *
+voters_half(struct oracle *o, uint16_t instance, uint64_t seq, uint32_t half)
+{
+	return votes_word(&o->votes, with_seq(about(instance, ABOUT_CHECKPOINT, 0, half), seq));
+}
+
+static replica_set
+voters_of(struct oracle *o, uint16_t instance, uint64_t seq)
+{
+	uint64_t lower = *voters_half(o, instance, seq, 0);
+	return set_join(lower, *voters_half(o, instance, seq, 1));
+}
+
 /* A checkpoint may be stable where q voted for it: the correct ones of them are seen here. */
 static void
 checkpoint_note(struct oracle *o, uint16_t node, const struct message_header *h)
 {
 	const struct sim *sim = o->sim;
 	uint32_t faults = sim->options.faults;
-	uint64_t *voters =
-	    votes_word(&o->votes, with_seq(about(h->instance, ABOUT_CHECKPOINT, 0, 0), h->seq));
-	*voters |= 1ull << node;
-	if (quorum_count(*voters) < quorum_size(sim->replicas_count, faults) - faults)
+	*voters_half(o, h->instance, h->seq, node / SET_HALF_BITS) |= 1ull << node % SET_HALF_BITS;
+	if (quorum_count(voters_of(o, h->instance, h->seq)) <
+	    quorum_size(sim->replicas_count, faults) - faults)
 		return;
 	uint64_t *stable = votes_word(&o->votes, about(h->instance, ABOUT_CHECKPOINT, 1, 0));
 	*stable = h->seq > *stable ? h->seq : *stable;
@@ -100,9 +113,8 @@ state_pbft(struct sim_node *node, uint16_t instance, bool opened)
 	struct sim *sim = node->sim;
 	const struct pbft *r = node_machine(node, instance);
 	uint64_t stable = r->checkpoints.stable;
-	uint64_t voters = *votes_word(
-	    &sim->oracle.votes, with_seq(about(instance, ABOUT_CHECKPOINT, 0, 0), stable));
-	voters |= 1ull << node->index | (sim->liars & quorum_everybody(sim->replicas_count));
+	replica_set voters = voters_of(&sim->oracle, instance, stable);
+	voters |= replica_bit(node->index) | (sim->liars & quorum_everybody(sim->replicas_count));
 	if (node->damaged_ever)
 		return;
 	if (stable != 0 && quorum_count(voters) < r->me.quorum)

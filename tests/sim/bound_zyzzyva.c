@@ -12,7 +12,7 @@ static void
 stable_judge(struct oracle *o, uint16_t node, const struct stable_head *head, const uint8_t *at)
 {
 	struct stable_signature first, other;
-	for (uint32_t i = 0; i < quorum_count(head->signers); i++, at += sizeof(other)) {
+	for (uint32_t i = 0; i < signers_count(head->signers); i++, at += sizeof(other)) {
 		memcpy(&other, at, sizeof(other));
 		first = i == 0 ? other : first;
 		if (other.view != first.view)

@@ -43,12 +43,12 @@ static struct play {
 	const struct conformance_run *run;
 	enum point_kind counted;
 	uint64_t points_count;
-	uint16_t actor;	       /* the replica that sent or wrote at the point */
-	uint16_t peer;	       /* the receiver of that message */
-	uint64_t watched;      /* mask of nodes */
-	uint64_t watched_size; /* bytes that replicas have sent to them */
-	uint64_t withholding;  /* mask of replicas that serve no state */
-	uint64_t blocks_ns;    /* added to the delay of each BLOCKS */
+	uint16_t actor;		 /* the replica that sent or wrote at the point */
+	uint16_t peer;		 /* the receiver of that message */
+	replica_set watched;	 /* mask of nodes */
+	uint64_t watched_size;	 /* bytes that replicas have sent to them */
+	replica_set withholding; /* mask of replicas that serve no state */
+	uint64_t blocks_ns;	 /* added to the delay of each BLOCKS */
 	bool reached;
 	bool cut_in_burst; /* the sender's power goes at the point: the rest of its burst is lost */
 } play;
@@ -89,14 +89,14 @@ elapse(struct sim *sim, uint64_t span_ns)
 }
 
 static uint32_t
-switch_off(struct sim *sim, uint64_t nodes)
+switch_off(struct sim *sim, replica_set nodes)
 {
 	enum fault_kind kind = sim->options.data != NULL ? FAULT_POWER : FAULT_CRASH;
 	return start(sim, (struct fault){.kind = kind, .from = nodes});
 }
 
 static void
-restart(struct sim *sim, uint64_t nodes)
+restart(struct sim *sim, replica_set nodes)
 {
 	uint32_t off = switch_off(sim, nodes);
 	elapse(sim, MS);
@@ -104,7 +104,7 @@ restart(struct sim *sim, uint64_t nodes)
 }
 
 static void
-lose(struct sim *sim, uint64_t nodes)
+lose(struct sim *sim, replica_set nodes)
 {
 	sim->core &= ~nodes;
 	switch_off(sim, nodes);
@@ -112,9 +112,9 @@ lose(struct sim *sim, uint64_t nodes)
 
 /* The leader dies for good; if that is `spared`, a backup does. */
 static void
-leader_lose(struct sim *sim, uint64_t spared)
+leader_lose(struct sim *sim, replica_set spared)
 {
-	uint64_t leader = bit(sim_leader(sim));
+	replica_set leader = bit(sim_leader(sim));
 	lose(sim, leader != spared ? leader : backup(sim));
 }
 
@@ -154,7 +154,7 @@ connected(struct sim *sim)
  * forward meanwhile, which spares the retransmissions within long timeouts. Returns the views.
  */
 static uint64_t
-views_fail(struct sim *sim, uint64_t senders, uint32_t types, uint64_t count)
+views_fail(struct sim *sim, replica_set senders, uint32_t types, uint64_t count)
 {
 	uint64_t first = sim->view_common;
 	uint32_t loss = start(
@@ -211,14 +211,14 @@ speed_expect(struct sim *sim, uint16_t leader)
 static void
 power_cut(struct sim *sim, enum point_kind counted)
 {
-	uint64_t leader = bit(sim_leader(sim));
+	replica_set leader = bit(sim_leader(sim));
 	if (variant() == 2)
 		start(sim, (struct fault){.kind = FAULT_SLOW_DISK, .from = leader, .amount = MS});
 	play.counted = counted;
 	play.cut_in_burst = variant() != 2;
 	serve(sim, SHORT_OPERATIONS);
 	play.counted = POINT_NONE;
-	const uint64_t victims[] = {replicas(sim) | sequencers(sim), bit(play.actor), leader};
+	const replica_set victims[] = {replicas(sim) | sequencers(sim), bit(play.actor), leader};
 	restart(sim, victims[variant()]);
 	connected(sim);
 }
@@ -240,7 +240,7 @@ static void
 transfer_crash(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
-	uint64_t late = backup(sim);
+	replica_set late = backup(sim);
 	uint32_t off = switch_off(sim, late);
 	serve(sim, LONG_OPERATIONS / 3);
 	stop(sim, off);
@@ -287,7 +287,7 @@ static void
 views_behind(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
-	uint64_t late = backup(sim);
+	replica_set late = backup(sim);
 	uint32_t off = switch_off(sim, late);
 	views_pass(sim, 50);
 	if (variant() != 1)
@@ -306,7 +306,7 @@ static void
 views_ahead(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
-	uint64_t alone = backup(sim);
+	replica_set alone = backup(sim);
 	uint32_t cut = start(
 	    sim, (struct fault){
 		     .kind = FAULT_PARTITION, .from = alone, .to = everybody(sim) & ~clients(sim)});
@@ -342,7 +342,7 @@ backup_unreachable(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
 	elapse(sim, TIMEOUT_NS);
-	uint64_t deaf = variant() == 0 ? backup(sim) : replicas(sim) & ~backup(sim);
+	replica_set deaf = variant() == 0 ? backup(sim) : replicas(sim) & ~backup(sim);
 	start(sim, (struct fault){.kind = FAULT_ONE_WAY, .from = clients(sim), .to = deaf});
 	leader_lose(sim, 0);
 	connected(sim);
@@ -362,7 +362,7 @@ static void
 leader_disk_hangs(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
-	uint64_t leader = bit(sim_leader(sim));
+	replica_set leader = bit(sim_leader(sim));
 	start(sim,
 	    (struct fault){.kind = FAULT_SLOW_DISK, .from = leader, .amount = 100 * TIMEOUT_NS});
 	sim->core &= ~leader;
@@ -379,7 +379,7 @@ disks_healed(struct sim *sim)
 	serve(sim, SHORT_OPERATIONS);
 	views_pass(sim, TRUSTED_VIEWS_MIN);
 	serve(sim, CLIENTS);
-	uint64_t slow = variant() == 0 ? replicas(sim) : backup(sim);
+	replica_set slow = variant() == 0 ? replicas(sim) : backup(sim);
 	uint64_t write_ns = (variant() == 0 ? 3 : 20) * TIMEOUT_NS;
 	uint32_t fault =
 	    start(sim, (struct fault){.kind = FAULT_SLOW_DISK, .from = slow, .amount = write_ns});
@@ -407,11 +407,11 @@ disks_slow(struct sim *sim)
 		views_pass(sim, TRUSTED_VIEWS_MIN);
 		serve(sim, CLIENTS);
 	}
-	uint64_t all = replicas(sim);
-	uint64_t leader = bit(sim_leader(sim));
-	uint64_t next = bit((sim_leader(sim) + 1u) % sim->replicas_count);
-	const uint64_t down[] = {0, leader, backup(sim), backup(sim), backup(sim), leader};
-	const uint64_t slow[] = {all, all, all, leader, next, next};
+	replica_set all = replicas(sim);
+	replica_set leader = bit(sim_leader(sim));
+	replica_set next = bit((sim_leader(sim) + 1u) % sim->replicas_count);
+	const replica_set down[] = {0, leader, backup(sim), backup(sim), backup(sim), leader};
+	const replica_set slow[] = {all, all, all, leader, next, next};
 	struct fault fault = {.kind = FAULT_SLOW_DISK, .from = slow[variant() / 2]};
 	fault.amount = (fault.from == all ? all_timeouts : one_timeouts)[speed] * TIMEOUT_NS;
 	lose(sim, down[variant() / 2]);
@@ -431,8 +431,8 @@ disks_slow(struct sim *sim)
 static void
 sequencer_deaf(struct sim *sim)
 {
-	uint64_t first = bit(sim->replicas_count + sim->clients_count);
-	uint64_t unheard = variant() == 0 ? clients(sim) : everybody(sim);
+	replica_set first = bit(sim->replicas_count + sim->clients_count);
+	replica_set unheard = variant() == 0 ? clients(sim) : everybody(sim);
 	serve(sim, SHORT_OPERATIONS);
 	start(sim, (struct fault){.kind = FAULT_ONE_WAY, .from = unheard, .to = first});
 	sim->service.impaired = first;
@@ -447,8 +447,8 @@ static void
 clock_ahead(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
-	uint64_t other = sequencers(sim) != 0 ? sequencers(sim) & -sequencers(sim) : backup(sim);
-	uint64_t wrong = variant() % 2 == 0 ? bit(sim_leader(sim)) : other;
+	replica_set other = sequencers(sim) != 0 ? sequencers(sim) & -sequencers(sim) : backup(sim);
+	replica_set wrong = variant() % 2 == 0 ? bit(sim_leader(sim)) : other;
 	start(sim, (struct fault){.kind = FAULT_WALL_CLOCK, .from = wrong, .amount = DAY_US});
 	sim->core &= ~wrong;
 	sim->service.impaired = wrong;
@@ -469,7 +469,7 @@ clock_wrong_after_outage(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
 	views_pass(sim, TRUSTED_VIEWS_MIN);
-	uint64_t wrong = bit(sim_leader(sim));
+	replica_set wrong = bit(sim_leader(sim));
 	uint64_t amount = variant() == 0 ? DAY_US : -DAY_US;
 	start(sim, (struct fault){.kind = FAULT_WALL_CLOCK, .from = wrong, .amount = amount});
 	sim->core &= ~wrong;
@@ -482,7 +482,7 @@ clock_wrong_after_outage(struct sim *sim)
 static void
 network_slow(struct sim *sim)
 {
-	uint64_t all = replicas(sim);
+	replica_set all = replicas(sim);
 	uint64_t delay_ns = (variant() == 0 ? 16 : variant() == 1 ? 5 : 1) * TIMEOUT_NS;
 	serve(sim, SHORT_OPERATIONS);
 	uint32_t slow = start(
@@ -498,7 +498,7 @@ static void
 slow_behind(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
-	uint64_t all = replicas(sim);
+	replica_set all = replicas(sim);
 	uint32_t off = switch_off(sim, backup(sim));
 	serve(sim, 2ull * LONG_OPERATIONS);
 	uint32_t slow = start(sim,
@@ -565,7 +565,7 @@ static void
 clock_back(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
-	uint64_t victim = backup(sim);
+	replica_set victim = backup(sim);
 	for (uint32_t life = 0; life < 2; life++) {
 		uint64_t step_ns = life == 0 ? DAY_US * US : -(DAY_US * US);
 		uint32_t off = start(sim, (struct fault){.kind = FAULT_AMNESIA, .from = victim});
@@ -592,7 +592,7 @@ amnesia_after_outage(struct sim *sim)
 	serve(sim, SHORT_OPERATIONS);
 	views_pass(sim, TRUSTED_VIEWS_MIN);
 	serve(sim, CLIENTS);
-	uint64_t victim = backup(sim);
+	replica_set victim = backup(sim);
 	for (uint32_t life = 0; life < 2; life++) {
 		uint32_t off = start(sim, (struct fault){.kind = FAULT_AMNESIA, .from = victim});
 		elapse(sim, MS);
@@ -613,13 +613,13 @@ static void
 large_behind(struct sim *sim)
 {
 	serve(sim, CLIENTS);
-	uint64_t late = backup(sim);
-	uint64_t other = bit((sim_leader(sim) + 1u) % sim->replicas_count);
+	replica_set late = backup(sim);
+	replica_set other = bit((sim_leader(sim) + 1u) % sim->replicas_count);
 	uint32_t off = switch_off(sim, late);
 	if (play.run->variant != 2)
 		serve(sim, LARGE_OPERATIONS);
 	lose(sim, play.run->variant == 1 ? bit(sim_leader(sim)) : other);
-	uint64_t all = replicas(sim);
+	replica_set all = replicas(sim);
 	start(sim,
 	    (struct fault){.kind = FAULT_SLOW, .from = all, .to = all, .amount = LARGE_DELAY_NS});
 	start(sim, (struct fault){.kind = FAULT_LOSS, .from = all, .to = all, .amount = 10});
@@ -655,8 +655,8 @@ static void
 transfer_outpaced(struct sim *sim)
 {
 	serve(sim, SHORT_OPERATIONS);
-	uint64_t late = backup(sim);
-	uint64_t last = bit(sim->replicas_count + CLIENTS - 1);
+	replica_set late = backup(sim);
+	replica_set last = bit(sim->replicas_count + CLIENTS - 1);
 	uint32_t off = switch_off(sim, late);
 	serve(sim, LONG_OPERATIONS / 3);
 	play.withholding = bit((sim_leader(sim) + 1u) % sim->replicas_count);

@@ -5,38 +5,38 @@
 
 #include "sim.h"
 
-static inline uint64_t
+static inline replica_set
 bit(uint32_t node)
 {
-	return 1ull << node;
+	return replica_bit(node);
 }
 
-static inline uint64_t
+static inline replica_set
 replicas(const struct sim *sim)
 {
 	return bit(sim->replicas_count) - 1;
 }
 
-static inline uint64_t
+static inline replica_set
 clients(const struct sim *sim)
 {
 	return (bit(sim->clients_count) - 1) << sim->replicas_count;
 }
 
-static inline uint64_t
+static inline replica_set
 everybody(const struct sim *sim)
 {
 	return bit(sim->nodes_count) - 1;
 }
 
-static inline uint64_t
+static inline replica_set
 sequencers(const struct sim *sim)
 {
 	return everybody(sim) & ~replicas(sim) & ~clients(sim);
 }
 
 /* The replica that leads last. */
-static inline uint64_t
+static inline replica_set
 backup(const struct sim *sim)
 {
 	return bit((sim_leader(sim) + sim->replicas_count - 1u) % sim->replicas_count);

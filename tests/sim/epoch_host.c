@@ -21,7 +21,7 @@ uint16_t
 host_index(const struct host *h, const struct epoch *e)
 {
 	uint16_t index = 0;
-	while (index < SIM_REPLICAS_MAX && e->members[index] != h)
+	while (index < SIM_DRAWN_REPLICAS_MAX && e->members[index] != h)
 		index++;
 	return index;
 }
@@ -30,7 +30,7 @@ static struct sim_node *
 node_of(const struct host *h, const struct epoch *e)
 {
 	uint16_t index = host_index(h, e);
-	return index < SIM_REPLICAS_MAX ? &e->sim.nodes[index] : NULL;
+	return index < SIM_DRAWN_REPLICAS_MAX ? &e->sim.nodes[index] : NULL;
 }
 
 static unsigned
@@ -444,10 +444,10 @@ save(struct host *h)
 static bool
 is_dismissed(const struct host *h)
 {
-	if (host_index(h, epoch_newest()) < SIM_REPLICAS_MAX)
+	if (host_index(h, epoch_newest()) < SIM_DRAWN_REPLICAS_MAX)
 		return false;
 	const struct epoch *before = world.epochs[world.epochs_count - 2];
-	return epoch_newest()->started || host_index(h, before) == SIM_REPLICAS_MAX;
+	return epoch_newest()->started || host_index(h, before) == SIM_DRAWN_REPLICAS_MAX;
 }
 
 static void

@@ -53,6 +53,8 @@ epochs_refusal(const struct sim_config *config)
 		return "give a number of changes from 1 to 8";
 	if (!is_replicated(&config->protocol))
 		return "this mode has no members to change; give a replicated one";
+	if (config->options.replicas > SIM_DRAWN_REPLICAS_MAX)
+		return "an epoch has at most 32 members here; lower -n or -f";
 	if (config->preset == PRESET_ATTACKS)
 		return "an attack plays one epoch; give other --faults";
 	if (preset_is_swarm(config->preset))
@@ -403,8 +405,8 @@ core_is_equal(void)
 {
 	const struct sim *sim = &epoch_newest()->sim;
 	struct state *first = NULL;
-	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
-		const struct sim_node *node = &sim->nodes[__builtin_ctzll(left)];
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct sim_node *node = &sim->nodes[set_first(left)];
 		struct replica *r = node->replica;
 		if (r == NULL || r->running || r->executor.state.transferring ||
 		    r->opening_state != OPENING_HERE || !tally_is_complete(node))
@@ -413,8 +415,8 @@ core_is_equal(void)
 			return false;
 		first = &r->executor.state;
 	}
-	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
-		struct state *state = &sim->nodes[__builtin_ctzll(left)].replica->executor.state;
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		struct state *state = &sim->nodes[set_first(left)].replica->executor.state;
 		state_rehash(first);
 		state_rehash(state);
 		if (memcmp(first->target32, state->target32, DIGEST_SIZE) != 0)
@@ -427,8 +429,8 @@ static bool
 core_has_state(void)
 {
 	const struct sim *sim = &epoch_newest()->sim;
-	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
-		const struct replica *r = sim->nodes[__builtin_ctzll(left)].replica;
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct replica *r = sim->nodes[set_first(left)].replica;
 		if (r == NULL || r->opening_state == OPENING_MISSING)
 			return false;
 	}
@@ -448,12 +450,12 @@ is_all_in_last(void)
 
 /* Does a replica of the mask, in the newest epoch, hold its opening state? */
 static bool
-opening_is_held(uint64_t replicas)
+opening_is_held(replica_set replicas)
 {
 	const struct sim *sim = &epoch_newest()->sim;
 	uint8_t root32[DIGEST_SIZE];
 	for (; replicas != 0; replicas &= replicas - 1) {
-		const struct replica *r = sim->nodes[__builtin_ctzll(replicas)].replica;
+		const struct replica *r = sim->nodes[set_first(replicas)].replica;
 		if (r != NULL && state_root(&r->executor.state, 0, root32))
 			return true;
 	}
@@ -471,8 +473,8 @@ is_stranded(void)
 	const struct sim *sim = &e->sim;
 	uint32_t working = 0;
 	bool needed = false;
-	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
-		const struct replica *r = sim->nodes[__builtin_ctzll(left)].replica;
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct replica *r = sim->nodes[set_first(left)].replica;
 		bool missing = r != NULL && r->opening_state == OPENING_MISSING;
 		needed |= missing && sim->oracle.head < r->opening_until;
 		working += !missing;

@@ -8,7 +8,7 @@
 
 enum {
 	EPOCHS_MAX = EPOCHS_CHANGES_MAX + 1,
-	HOSTS_MAX = EPOCHS_MAX * SIM_REPLICAS_MAX,
+	HOSTS_MAX = EPOCHS_MAX * SIM_DRAWN_REPLICAS_MAX,
 	SEAT_SLOTS_MAX = 8,
 	STOPS_VALID = 2, /* proposals that the administrator signs in an epoch; others are bad */
 };
@@ -17,7 +17,7 @@ struct epoch {
 	struct sim_config config;
 	struct sim_script script;
 	struct epoch_opening opening;
-	struct host *members[SIM_REPLICAS_MAX];
+	struct host *members[SIM_DRAWN_REPLICAS_MAX];
 	bool open;	   /* `sim` is; it closes when nobody can come back to it */
 	bool started;	   /* a quorum has stored the opening state */
 	bool stop_asked;   /* clients have been told to submit STOP */
@@ -137,7 +137,7 @@ uint64_t epoch_news_ns(const struct epoch *e);
 /* The members of the first epoch start; those of a later one are chosen, and will hear of it. */
 void hosts_choose(struct epoch *e);
 void hosts_run(void);
-/* The host's index in the epoch, or SIM_REPLICAS_MAX. */
+/* The host's index in the epoch, or SIM_DRAWN_REPLICAS_MAX. */
 uint16_t host_index(const struct host *h, const struct epoch *e);
 void hosts_close(void);
 

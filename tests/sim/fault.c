@@ -178,8 +178,8 @@ schedule_write(const struct schedule *s, FILE *out)
 			fprintf(out, "never");
 		else
 			fprintf(out, "%" PRIu64, f->end_ns);
-		fprintf(out, " from %" PRIx64 " to %" PRIx64 " amount %" PRIu64, f->from, f->to,
-		    f->amount);
+		fprintf(out, " from %s to %s amount %" PRIu64, nodes_text(f->from).digits,
+		    nodes_text(f->to).digits, f->amount);
 		if (f->type != 0)
 			fprintf(out, " type %u", f->type);
 		if (f->step != 0)
@@ -212,18 +212,31 @@ step_read(struct fault *f, const char *line)
 	return false;
 }
 
+static replica_set
+nodes_parse(const struct nodes_text *text)
+{
+	replica_set nodes = 0;
+	for (const char *at = text->digits; *at != 0; at++)
+		nodes = nodes << 4 | (replica_set)strtoul((char[]){*at, 0}, NULL, 16);
+	return nodes;
+}
+
 int
 schedule_read_line(struct schedule *s, const char *line)
 {
 	char name[32];
 	char end[32];
+	struct nodes_text from;
+	struct nodes_text to;
 	struct fault f = {0};
 	if (sscanf(line,
-		"fault %31s start %" SCNu64 " end %31s from %" SCNx64 " to %" SCNx64
+		"fault %31s start %" SCNu64 " end %31s from %32[0-9a-fA-F] to %32[0-9a-fA-F]"
 		" amount %" SCNu64 " type %" SCNu8,
-		name, &f.start_ns, end, &f.from, &f.to, &f.amount, &f.type) < 6 ||
+		name, &f.start_ns, end, from.digits, to.digits, &f.amount, &f.type) < 6 ||
 	    !step_read(&f, line))
 		return 0;
+	f.from = nodes_parse(&from);
+	f.to = nodes_parse(&to);
 	f.end_ns = strcmp(end, "never") == 0 ? FAULT_NEVER : strtoull(end, NULL, 10);
 	for (uint32_t i = 0; i < FAULT_KINDS_COUNT; i++) {
 		if (strcmp(name, names[i]) != 0)
@@ -241,10 +254,10 @@ struct drawer {
 	struct random random;
 	const struct fault_model *model;
 	struct schedule *schedule;
-	uint64_t replicas; /* masks of nodes */
-	uint64_t clients;
-	uint64_t sequencers;
-	uint64_t faulty; /* replicas that lie or are lost for ever */
+	replica_set replicas; /* masks of nodes */
+	replica_set clients;
+	replica_set sequencers;
+	replica_set faulty; /* replicas that lie or are lost for ever */
 };
 
 static uint64_t
@@ -260,20 +273,20 @@ chance(struct drawer *d, uint32_t percent)
 }
 
 /* One of the nodes of a mask that is not empty. */
-static uint64_t
-one_of(struct drawer *d, uint64_t mask)
+static replica_set
+one_of(struct drawer *d, replica_set mask)
 {
-	uint64_t left = random_below(&d->random, (uint64_t)__builtin_popcountll(mask));
+	uint64_t left = random_below(&d->random, set_count(mask));
 	for (; left > 0; left--)
 		mask &= mask - 1;
 	return mask & -mask;
 }
 
 /* Some of the nodes of a mask, perhaps none. */
-static uint64_t
-some_of(struct drawer *d, uint64_t mask)
+static replica_set
+some_of(struct drawer *d, replica_set mask)
 {
-	return random_next(&d->random) & mask;
+	return nodes_some(&d->random, mask);
 }
 
 /* A span within the horizon; short ones are more frequent. */
@@ -290,7 +303,7 @@ span(struct drawer *d, struct fault *f)
 static void
 network_links(struct drawer *d, struct fault *f)
 {
-	uint64_t all = d->replicas | d->clients | d->sequencers;
+	replica_set all = d->replicas | d->clients | d->sequencers;
 	f->from = all;
 	f->to = all;
 	if (chance(d, 50))
@@ -302,8 +315,8 @@ network_links(struct drawer *d, struct fault *f)
 static void
 network_cut(struct drawer *d, struct fault *f)
 {
-	uint64_t all = d->replicas | d->clients | d->sequencers;
-	uint64_t part = chance(d, 50) ? one_of(d, all) : some_of(d, all);
+	replica_set all = d->replicas | d->clients | d->sequencers;
+	replica_set part = chance(d, 50) ? one_of(d, all) : some_of(d, all);
 	f->from = part;
 	f->to = all & ~part;
 	if (chance(d, 30)) /* the clients see both sides */
@@ -337,9 +350,9 @@ network_draw(struct drawer *d, enum fault_kind kind)
 static void
 swizzle_draw(struct drawer *d)
 {
-	uint64_t all = d->replicas | d->clients | d->sequencers;
+	replica_set all = d->replicas | d->clients | d->sequencers;
 	uint64_t half = d->model->horizon_ns / 2;
-	for (uint64_t left = some_of(d, all); left != 0; left &= left - 1) {
+	for (replica_set left = some_of(d, all); left != 0; left &= left - 1) {
 		struct fault f = {.kind = FAULT_CLOG, .from = left & -left, .to = all};
 		f.start_ns = random_below(&d->random, half);
 		f.end_ns = half + random_below(&d->random, half);
@@ -350,8 +363,8 @@ swizzle_draw(struct drawer *d)
 static void
 clocks_draw(struct drawer *d)
 {
-	uint64_t all = d->replicas | d->clients | d->sequencers;
-	for (uint64_t left = some_of(d, all); left != 0; left &= left - 1) {
+	replica_set all = d->replicas | d->clients | d->sequencers;
+	for (replica_set left = some_of(d, all); left != 0; left &= left - 1) {
 		struct fault f = {.from = left & -left};
 		f.kind = chance(d, 50) ? FAULT_CLOCK_RATE : FAULT_CLOCK_JUMP;
 		span(d, &f);
@@ -368,12 +381,12 @@ nodes_draw(struct drawer *d, enum fault_kind kind)
 {
 	const struct fault_model *m = d->model;
 	uint64_t count = between(d, 1, 4);
-	uint64_t whom = d->replicas | d->sequencers;
+	replica_set whom = d->replicas | d->sequencers;
 	if (kind == FAULT_PAUSE)
 		whom |= d->clients;
 	if (fault_forgets(kind) && m->byzantine) {
 		/* It counts among the f that may do anything, for good. */
-		uint32_t room = m->faults - (uint32_t)__builtin_popcountll(d->faulty);
+		uint32_t room = m->faults - set_count(d->faulty);
 		if (room == 0)
 			return;
 		whom = one_of(d, d->replicas & ~d->faulty);
@@ -400,7 +413,7 @@ lie_type(struct drawer *d)
 
 /* A lie's receivers and chance, or what else its kind wants. */
 static void
-lie_measure(struct drawer *d, struct fault *f, uint64_t others)
+lie_measure(struct drawer *d, struct fault *f, replica_set others)
 {
 	const struct fault_model *m = d->model;
 	uint64_t patience_ns = m->timeout_ns > 0 ? m->timeout_ns : m->horizon_ns / 20;
@@ -421,11 +434,12 @@ lie_measure(struct drawer *d, struct fault *f, uint64_t others)
 
 /* Lies that only some protocols know; from numbers of their own, so that others' stay. */
 static void
-own_lies_draw(struct drawer *d, uint64_t liar)
+own_lies_draw(struct drawer *d, replica_set liar)
 {
 	struct random others = d->random;
-	uint64_t rest = (d->replicas | d->clients) & ~liar;
-	random_init(&d->random, d->model->seed ^ liar << 32, STREAM_OWN_LIES);
+	replica_set rest = (d->replicas | d->clients) & ~liar;
+	random_init(&d->random, d->model->seed ^ (uint64_t)(liar << 32 | liar >> 32 | liar >> 96),
+	    STREAM_OWN_LIES);
 	for (uint32_t kind = FAULT_CERTIFICATE; kind <= FAULT_INVENT; kind++) {
 		if (!chance(d, 40))
 			continue;
@@ -445,9 +459,9 @@ own_lies_draw(struct drawer *d, uint64_t liar)
 static void
 liar_draw(struct drawer *d)
 {
-	uint64_t liar = one_of(d, d->replicas & ~d->faulty);
+	replica_set liar = one_of(d, d->replicas & ~d->faulty);
 	d->faulty |= liar;
-	uint64_t others = (d->replicas | d->clients) & ~liar;
+	replica_set others = (d->replicas | d->clients) & ~liar;
 	for (uint32_t kind = FAULT_SILENT; kind <= FAULT_GENERATE; kind++) {
 		if (!chance(d, 35))
 			continue;
@@ -466,7 +480,7 @@ static void
 client_draw(struct drawer *d)
 {
 	/* The last client node is the one that misbehaves: the others are to be served. */
-	uint64_t liar = 1ull << (d->model->replicas_count + d->model->clients_count - 1);
+	replica_set liar = replica_bit(d->model->replicas_count - 1u + d->model->clients_count);
 	for (uint32_t kind = FAULT_TWO_OPERATIONS; kind <= FAULT_FLOOD; kind++) {
 		if (!chance(d, 50))
 			continue;
@@ -485,14 +499,14 @@ static void
 lasting_draw(struct drawer *d)
 {
 	/* Of several sequencers one is gone for good. */
-	if (d->model->sequencers_count > 1 && chance(d, 40)) {
+	if (set_count(d->sequencers) > 1 && chance(d, 40)) {
 		struct fault f = {.kind = FAULT_CRASH, .end_ns = FAULT_NEVER};
 		f.start_ns = d->model->horizon_ns;
 		f.from = one_of(d, d->sequencers);
 		schedule_add(d->schedule, &f);
 	}
-	uint64_t all = d->replicas | d->clients | d->sequencers;
-	uint32_t room = d->model->faults - (uint32_t)__builtin_popcountll(d->faulty);
+	replica_set all = d->replicas | d->clients | d->sequencers;
+	uint32_t room = d->model->faults - set_count(d->faulty);
 	/* Whoever is still recovering then counts among the f, too. */
 	for (uint32_t i = 0; i < d->schedule->count && !d->model->byzantine; i++) {
 		if (d->schedule->list[i].kind == FAULT_AMNESIA)
@@ -500,7 +514,7 @@ lasting_draw(struct drawer *d)
 	}
 	for (; room > 0 && chance(d, 40); room--) {
 		struct fault f = {.start_ns = d->model->horizon_ns, .end_ns = FAULT_NEVER};
-		uint64_t whom = one_of(d, d->replicas & ~d->faulty & ~d->model->needed);
+		replica_set whom = one_of(d, d->replicas & ~d->faulty & ~d->model->needed);
 		d->faulty |= whom;
 		f.kind = chance(d, 34) ? FAULT_CRASH : FAULT_ONE_WAY;
 		f.from = whom;
@@ -518,7 +532,7 @@ lasting_draw(struct drawer *d)
 /* Digits in base 3: the part of each node. Node 0 is in part 0, and parts are numbered in
    the order of their first node, so each way occurs once. */
 static bool
-partition_valid(uint32_t nodes_count, uint32_t quorum, uint32_t code, uint64_t parts[3])
+partition_valid(uint32_t nodes_count, uint32_t quorum, uint32_t code, replica_set parts[3])
 {
 	uint32_t used = 0;
 	memset(parts, 0, 3 * sizeof(*parts));
@@ -527,10 +541,10 @@ partition_valid(uint32_t nodes_count, uint32_t quorum, uint32_t code, uint64_t p
 		if (part > used)
 			return false;
 		used += part == used;
-		parts[part] |= 1ull << i;
+		parts[part] |= replica_bit(i);
 	}
 	for (uint32_t i = 0; used > 1 && i < 3; i++) {
-		if ((uint32_t)__builtin_popcountll(parts[i]) >= quorum)
+		if (set_count(parts[i]) >= quorum)
 			return true;
 	}
 	return false;
@@ -548,7 +562,7 @@ codes_count(uint32_t nodes_count)
 uint32_t
 partition_count(uint32_t nodes_count, uint32_t quorum)
 {
-	uint64_t parts[3];
+	replica_set parts[3];
 	uint32_t count = 0;
 	check(nodes_count <= 12);
 	for (uint32_t code = 0; code < codes_count(nodes_count); code++)
@@ -557,7 +571,7 @@ partition_count(uint32_t nodes_count, uint32_t quorum)
 }
 
 void
-partition_at(uint32_t nodes_count, uint32_t quorum, uint32_t index, uint64_t parts[3])
+partition_at(uint32_t nodes_count, uint32_t quorum, uint32_t index, replica_set parts[3])
 {
 	for (uint32_t code = 0; code < codes_count(nodes_count); code++) {
 		if (partition_valid(nodes_count, quorum, code, parts) && index-- == 0)
@@ -581,10 +595,10 @@ static void
 twin_round_add(struct drawer *d, const struct twin_round *r, uint32_t twin_node, uint32_t twins)
 {
 	const struct fault_model *m = d->model;
-	uint64_t parts[3];
+	replica_set parts[3];
 	partition_at(m->replicas_count + twins, m->quorum, (uint32_t)r->way, parts);
 	for (uint32_t i = 0; i < 3; i++) { /* twins are nodes `replicas_count` and on there */
-		uint64_t bits = parts[i] >> m->replicas_count;
+		replica_set bits = parts[i] >> m->replicas_count;
 		parts[i] = (parts[i] & d->replicas) | bits << twin_node;
 	}
 	for (uint32_t i = 0; i < 3; i++) {
@@ -605,12 +619,12 @@ twin_round_add(struct drawer *d, const struct twin_round *r, uint32_t twin_node,
 
 /* One of them lives twice. */
 static void
-twin_add(struct drawer *d, uint64_t twin, uint32_t node)
+twin_add(struct drawer *d, replica_set twin, uint32_t node)
 {
 	d->faulty |= twin;
 	schedule_add(d->schedule,
 	    &(struct fault){
-		.kind = FAULT_TWIN, .end_ns = FAULT_NEVER, .from = twin, .to = 1ull << node});
+		.kind = FAULT_TWIN, .end_ns = FAULT_NEVER, .from = twin, .to = replica_bit(node)});
 }
 
 /* Where two may be faulty, two live twice in half of the seeds; returns how many there are. */
@@ -687,10 +701,9 @@ schedule_draw(struct schedule *s, const struct fault_model *m)
 	bool lies = m->preset == PRESET_BYZANTINE || m->preset == PRESET_ALL;
 	s->count = 0;
 	random_init(&d.random, m->seed, 1);
-	d.replicas = (1ull << m->replicas_count) - 1;
-	d.clients = ((1ull << m->clients_count) - 1) << m->replicas_count;
-	d.sequencers = ((1ull << m->sequencers_count) - 1)
-		       << (m->replicas_count + m->clients_count);
+	d.replicas = set_below(m->replicas_count);
+	d.clients = set_range(m->replicas_count, m->clients_count);
+	d.sequencers = set_range(m->replicas_count + m->clients_count, m->sequencers_count);
 	if (m->byzantine && m->faults > 0 &&
 	    (m->preset == PRESET_TWINS || (m->preset == PRESET_ALL && chance(&d, 25))))
 		twins_draw(&d);
@@ -706,7 +719,7 @@ schedule_draw(struct schedule *s, const struct fault_model *m)
 		swizzle_draw(&d);
 	if (network && chance(&d, 30))
 		clocks_draw(&d);
-	uint32_t liars = (uint32_t)__builtin_popcountll(d.faulty);
+	uint32_t liars = set_count(d.faulty);
 	for (; lies && m->byzantine && liars < m->faults && chance(&d, 80); liars++)
 		liar_draw(&d);
 	if (lies && m->client_lies && m->clients_count > 1 && chance(&d, 50))

@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "engine/base/random.h"
+#include "node_set.h"
 
 #define FAULT_NEVER UINT64_MAX
 
@@ -115,9 +116,9 @@ enum fault_cue {
 struct fault {
 	enum fault_kind kind;
 	uint64_t start_ns;
-	uint64_t end_ns; /* exclusive; FAULT_NEVER: it stays */
-	uint64_t from;	 /* masks of nodes */
-	uint64_t to;
+	uint64_t end_ns;  /* exclusive; FAULT_NEVER: it stays */
+	replica_set from; /* masks of nodes */
+	replica_set to;
 	uint64_t amount;
 	uint8_t type;  /* a lie about messages of this type only; 0: of all */
 	uint8_t step;  /* 0: it begins at its time */
@@ -165,7 +166,7 @@ struct fault_model {
 	uint16_t sequencers_count; /* behind them */
 	uint16_t faults;	   /* f: replicas that may be lost at the same time */
 	uint16_t quorum;     /* the largest part of a partition in twins' rounds has as many */
-	uint64_t needed;     /* replicas that the protocol cannot do without for ever, mask */
+	replica_set needed;  /* replicas that the protocol cannot do without for ever, mask */
 	uint8_t leader_type; /* of a leader's messages; 0: not known */
 	uint8_t type_last;   /* of the protocol's own; 0: not known */
 	uint32_t stages[2];  /* see struct protocol_traits */
@@ -201,7 +202,7 @@ int schedule_read_line(struct schedule *s, const char *line);
 /* Number of the ways to part `nodes_count` nodes into two or three, one part of them at least
    `quorum`; and way `index`, as the parts' masks. */
 uint32_t partition_count(uint32_t nodes_count, uint32_t quorum);
-void partition_at(uint32_t nodes_count, uint32_t quorum, uint32_t index, uint64_t parts[3]);
+void partition_at(uint32_t nodes_count, uint32_t quorum, uint32_t index, replica_set parts[3]);
 
 static inline bool
 preset_is_swarm(enum preset preset)

@@ -105,7 +105,7 @@ stop(struct sim *sim, uint16_t replica)
 static void
 backup_steps_down(struct sim *sim)
 {
-	struct sim_node *node = &sim->nodes[__builtin_ctzll(backup(sim))];
+	struct sim_node *node = &sim->nodes[set_first(backup(sim))];
 	uint16_t leader = sim_leader(sim);
 	if (node->machine->step_down == NULL || rotates(sim))
 		return;

@@ -87,7 +87,7 @@ tc_named(const struct message *m, uint32_t tc_at, uint64_t signers)
 {
 	uint64_t highest = 0;
 	const uint8_t *at = m->body + tc_at + sizeof(struct tc_head);
-	for (; signers != 0; signers &= signers - 1, at += sizeof(struct tc_entry)) {
+	for (uint32_t i = 0; i < signers_count(signers); i++, at += sizeof(struct tc_entry)) {
 		struct tc_entry entry;
 		memcpy(&entry, at, sizeof(entry));
 		highest = entry.header.seq > highest ? entry.header.seq : highest;
@@ -107,7 +107,8 @@ hotstuff_certificates(const struct message *m,
 	    .view = head.view,
 	    .seq = head.height,
 	    .digest32 = head.digest32,
-	    .signers = head.signers};
+	    .signers = signers_read(
+		head.signers, m->body + parts.qc.signatures_at, SIGNATURE_SIZE, SET_FULL)};
 	if (head.view > 0) /* the genesis certificate has no signers */
 		take(context, &c);
 	if (parts.tc_at == 0)
@@ -117,7 +118,8 @@ hotstuff_certificates(const struct message *m,
 	take(context, &(struct sim_certificate){.timeout = true,
 			  .instance = m->header->instance,
 			  .view = tc.view,
-			  .signers = tc.signers,
+			  .signers = signers_read(tc.signers, m->body + parts.tc_at + sizeof(tc),
+			      sizeof(struct tc_entry), SET_FULL),
 			  .named = tc_named(m, parts.tc_at, tc.signers),
 			  .shown = head.view});
 }

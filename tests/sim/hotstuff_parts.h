@@ -28,13 +28,13 @@ bool hotstuff_parts(const struct message *m, struct hotstuff_parts *parts);
 static inline uint32_t
 signatures_size(uint64_t signers)
 {
-	return (uint32_t)__builtin_popcountll(signers) * SIGNATURE_SIZE;
+	return signers_size(signers, SIGNATURE_SIZE);
 }
 
 static inline uint32_t
 entries_size(uint64_t signers)
 {
-	return (uint32_t)__builtin_popcountll(signers) * (uint32_t)sizeof(struct tc_entry);
+	return signers_size(signers, sizeof(struct tc_entry));
 }
 
 static inline struct qc_head

@@ -56,7 +56,7 @@ void
 invariants_sent(struct sim_node *node, const struct send *send)
 {
 	if (node->disk == NULL || !is_judged(node) || (send->flags & SEND_FREE) != 0 ||
-	    send->to == 1ull << node->identity)
+	    send->to == replica_bit(node->identity))
 		return;
 	adoption_follow(node, position_of(node->replica));
 	uint64_t whole = snapshots_whole(node->replica->archive.snapshots);

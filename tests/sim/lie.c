@@ -48,9 +48,9 @@ lie_seal(struct sim_node *node, struct lie_letter *copy, uint16_t to, uint16_t c
 	copy->header->size = (uint32_t)sizeof(*copy->header) + copy->body_size +
 			     proof_size(kind, sim->replicas_count);
 	bool sequences = to >= sim->replicas_count + sim->clients_count;
-	uint64_t numbers = sequences ? 1ull << (to - sim->clients_count) : 0;
+	replica_set numbers = sequences ? replica_bit(to - sim->clients_count) : 0;
 	struct send send = {
-	    .to = to < sim->replicas_count ? 1ull << to : numbers,
+	    .to = to < sim->replicas_count ? replica_bit(to) : numbers,
 	    .client = client,
 	    .flags = copy->flags,
 	    .capacity = sim->message_room,
@@ -184,7 +184,7 @@ vector_break(struct sim *sim, struct packet *p, const struct fault *f, uint64_t 
 		proof[word % (uint64_t)(p->data + p->size - proof)] ^= 1;
 	} else {
 		for (uint16_t i = 0; i < sim->replicas_count; i++)
-			proof[(size_t)i * MAC_SIZE] ^= (uint8_t)(f->to >> i & 1);
+			proof[(size_t)i * MAC_SIZE] ^= (uint8_t)(set_has(f->to, i));
 	}
 	p->hash = packet_hash(p->data, p->size);
 }
@@ -209,23 +209,23 @@ lie_letter_batch(
 static bool
 hide_shows(const struct fault *f, uint16_t to, uint64_t word)
 {
-	uint64_t left = word % (uint64_t)__builtin_popcountll(f->to);
-	uint64_t mask = f->to;
+	uint64_t left = word % set_count(f->to);
+	replica_set mask = f->to;
 	for (; left > 0; left--)
 		mask &= mask - 1;
-	return (mask >> to & 1) != 0 && (mask & ((1ull << to) - 1)) == 0;
+	return set_has(mask, to) && (mask & (replica_bit(to) - 1)) == 0;
 }
 
 /* The receivers of a lie. Roles are those of the message's own view. */
-static uint64_t
+static replica_set
 deceived(const struct sim *sim, const struct fault *f, const struct message_header *h)
 {
 	const struct protocol_traits *known = sim->config->protocol.known;
 	if ((f->to != ROLE_LEADER && f->to != ROLE_BACKUPS) || known->leader == NULL)
 		return f->to;
 	uint16_t instance = (uint16_t)(h->instance % sim->options.instances);
-	uint64_t leader = 1ull << known->leader(&sim->plan.protocol, instance, h->view);
-	uint64_t correct = ((1ull << sim->replicas_count) - 1) & ~sim->liars;
+	replica_set leader = replica_bit(known->leader(&sim->plan.protocol, instance, h->view));
+	replica_set correct = set_below(sim->replicas_count) & ~sim->liars;
 	return correct & (f->to == ROLE_LEADER ? leader : ~leader);
 }
 
@@ -233,7 +233,7 @@ deceived(const struct sim *sim, const struct fault *f, const struct message_head
 static uint64_t
 occasion(const struct sim_node *node, const struct fault *f, const struct message_header *h)
 {
-	if (!preset_is_swarm(node->sim->config->preset) || __builtin_popcountll(f->from) == 1)
+	if (!preset_is_swarm(node->sim->config->preset) || set_count(f->from) == 1)
 		return node->sends << 8 | node->index;
 	return random_mix(h->view) ^ (h->proof == PROOF_COUNTER ? 0 : h->seq);
 }
@@ -249,9 +249,9 @@ lie_choose(struct sim_node *node, uint16_t to, const struct message_header *h, u
 		    fault_is_client(f->kind) ||
 		    (fault_is_lie(f->kind) && f->kind != FAULT_TWIN && f->kind != FAULT_GENERATE &&
 			f->kind != FAULT_INVENT && f->kind != FAULT_RERUN);
-		if (!lie || (f->from >> node->index & 1) == 0)
+		if (!lie || !set_has(f->from, node->index))
 			continue;
-		if ((deceived(sim, f, h) >> to & 1) == 0 && f->kind != FAULT_PARTIAL_VECTOR)
+		if (!set_has(deceived(sim, f, h), to) && f->kind != FAULT_PARTIAL_VECTOR)
 			continue;
 		if (f->kind == FAULT_CENSOR || (f->type != 0 && f->type != h->type))
 			continue;
@@ -325,13 +325,14 @@ lie_counted(struct sim_node *node, struct send *send)
 {
 	struct sim *sim = node->sim;
 	struct message_header *header = send->header;
-	uint64_t all = (1ull << sim->replicas_count) - 1;
-	uint64_t others = (sim->options.data != NULL ? all : send->to) & ~(1ull << node->identity);
+	replica_set all = set_below(sim->replicas_count);
+	replica_set others =
+	    (sim->options.data != NULL ? all : send->to) & ~replica_bit(node->identity);
 	uint64_t word = 0;
 	struct lie_letter copy;
 	if (header->proof != PROOF_COUNTER || (send->flags & SEND_SEALED) != 0 || others == 0)
 		return;
-	const struct fault *f = lie_choose(node, (uint16_t)__builtin_ctzll(others), header, &word);
+	const struct fault *f = lie_choose(node, set_first(others), header, &word);
 	if (f == NULL || f->kind == FAULT_SEQ || f->kind == FAULT_FORGE ||
 	    !lie_open(sim, &copy, header, header->size))
 		return;
@@ -450,25 +451,25 @@ void
 lie_send_large(struct sim_node *node, struct send *send)
 {
 	struct sim *sim = node->sim;
-	uint64_t own = node->replica != NULL ? 1ull << node->identity : 0;
-	uint64_t receivers = send->to & ~own;
+	replica_set own = node->replica != NULL ? replica_bit(node->identity) : 0;
+	replica_set receivers = send->to & ~own;
 	uint16_t client = (uint16_t)(sim->replicas_count + sim->slot_clients[send->client]);
 	uint64_t word = 0;
 	node->sends++;
 	if (send->to == 0)
-		receivers = 1ull << client;
-	for (uint64_t left = receivers; left != 0; left &= left - 1) {
-		uint16_t bit = (uint16_t)__builtin_ctzll(left);
+		receivers = replica_bit(client);
+	for (replica_set left = receivers; left != 0; left &= left - 1) {
+		uint16_t bit = set_first(left);
 		uint16_t to = send->to == 0 ? client : sim_receiver(sim, bit);
 		const struct fault *f = lie_choose(node, to, send->header, &word);
 		if (f == NULL)
 			continue;
 		struct packet *p = lie_make(node, send, to, f, word);
-		if ((send->to & ~(1ull << bit)) == 0) {
+		if ((send->to & ~replica_bit(bit)) == 0) {
 			lie_in_place(send, p);
 			return;
 		}
-		send->to &= ~(1ull << bit);
+		send->to &= ~replica_bit(bit);
 		lie_deliver(node, to, f, p, word);
 	}
 }
@@ -479,8 +480,8 @@ lie_send(struct sim_node *node, const struct send *send)
 	struct sim *sim = node->sim;
 	struct packet *truth = packet_make(send->header, send->header->size);
 	lie_remember(node, truth);
-	for (uint64_t left = send->to; left != 0; left &= left - 1) {
-		uint16_t to = sim_receiver(sim, (uint32_t)__builtin_ctzll(left));
+	for (replica_set left = send->to; left != 0; left &= left - 1) {
+		uint16_t to = sim_receiver(sim, set_first(left));
 		if (to == node->identity) { /* nobody fools himself */
 			truth->references++;
 			node_loop(node, send, truth);
@@ -582,13 +583,13 @@ lie_aside(struct sim_node *node, uint64_t view)
 	letter.header->instance = (uint16_t)(slot % sim->options.instances);
 	letter.proof = protocol->request_proof;
 	operation_lie(&letter, sim_draw(sim, 0xa51deull, view));
-	uint64_t to = 0;
+	replica_set to = 0;
 	for (uint32_t i = 1; i <= sim->options.faults + 1; i++)
-		to |= 1ull << known->leader(
-			  protocol, letter.header->instance, view + sim->replicas_count - i);
+		to |= replica_bit(known->leader(
+		    protocol, letter.header->instance, view + sim->replicas_count - i));
 	sim->report->faults[FAULT_ASIDE]++;
 	for (; to != 0; to &= to - 1) {
-		uint16_t one = (uint16_t)__builtin_ctzll(to);
+		uint16_t one = set_first(to);
 		link_send(node, one, lie_seal(node, &letter, one, slot));
 	}
 }
@@ -604,7 +605,7 @@ lie_aside(struct sim_node *node, uint64_t view)
 bool
 lie_is_roused(const struct sim_node *node, const struct datagram *list, uint32_t count)
 {
-	uint64_t liars = node->sim->liars & ((1ull << node->sim->replicas_count) - 1);
+	replica_set liars = node->sim->liars & set_below(node->sim->replicas_count);
 	bool roused = count == 0;
 	for (uint32_t i = 0; i < count && !roused; i++) {
 		struct message_header h;
@@ -612,7 +613,7 @@ lie_is_roused(const struct sim_node *node, const struct datagram *list, uint32_t
 			continue;
 		memcpy(&h, list[i].data, sizeof(h));
 		roused = h.sender == node->identity || h.sender >= node->sim->replicas_count ||
-			 (liars >> h.sender & 1) == 0;
+			 !set_has(liars, h.sender);
 	}
 	return roused;
 }
@@ -649,10 +650,10 @@ lie_invent(struct sim_node *node, const struct fault *fault, uint64_t number)
 		return;
 	sim->report->faults[FAULT_INVENT]++;
 	/* The same to all of them: each is sealed for its receiver. */
-	uint64_t to = fault->to & ((1ull << sim->replicas_count) - 1) & ~(1ull << node->identity);
-	to = word & 1 ? to : to & random_mix(word);
+	replica_set to = fault->to & set_below(sim->replicas_count) & ~replica_bit(node->identity);
+	to = word & 1 ? to : to & set_join(random_mix(word), random_mix(~word));
 	for (; to != 0; to &= to - 1) {
-		uint16_t one = (uint16_t)__builtin_ctzll(to);
+		uint16_t one = set_first(to);
 		lie_send_whole(node, one, lie_seal(node, &letter, one, 0));
 	}
 }

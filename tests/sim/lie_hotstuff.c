@@ -132,23 +132,26 @@ signers_lie(struct sim_node *node, struct lie_letter *letter, const struct hotst
     enum qc_lie lie, uint64_t word)
 {
 	struct qc_head head = qc_head_read(letter->body, qc);
-	uint32_t count = (uint32_t)__builtin_popcountll(head.signers);
+	uint32_t count = signers_count(head.signers);
 	uint8_t *signatures = letter->body + qc->signatures_at;
-	uint64_t strangers = ~((1ull << node->sim->replicas_count) - 1);
-	uint64_t others = ((1ull << node->sim->replicas_count) - 1) & ~head.signers;
-	uint64_t last = 1ull << (63 - __builtin_clzll(head.signers));
+	uint32_t n = node->sim->replicas_count;
+	replica_set set = signers_read(head.signers, signatures, SIGNATURE_SIZE, SET_FULL);
+	uint32_t tail_size = signers_size(head.signers, 0);
+	replica_set others = set_below(n) & ~set;
+	replica_set last = replica_bit(set_last(set));
 	if (lie == QC_SHORT) {
 		body_resize(
 		    letter, qc->signatures_at + (count - 1) * SIGNATURE_SIZE, SIGNATURE_SIZE, 0);
-		head.signers &= ~last;
+		set &= ~last;
 	} else if (lie == QC_STRANGER) {
 		if (!body_resize(
 			letter, qc->signatures_at + count * SIGNATURE_SIZE, 0, SIGNATURE_SIZE))
 			return;
 		memcpy(signatures + count * SIGNATURE_SIZE, signatures, SIGNATURE_SIZE);
-		head.signers |= word & 1 ? 1ull << 63 : strangers & -strangers;
+		uint32_t farthest = n < SET_HALF_BITS ? SET_HALF_BITS - 1 : SET_BITS - 1;
+		set |= replica_bit(word & 1 ? farthest : n);
 	} else if (lie == QC_WRONG_NAME && others != 0) {
-		head.signers = (head.signers & ~last) | (others & -others);
+		set = (set & ~last) | (others & -others);
 	} else if (lie == QC_TWICE) {
 		memcpy(signatures + (count - 1) * SIGNATURE_SIZE, signatures, SIGNATURE_SIZE);
 	} else {
@@ -156,6 +159,9 @@ signers_lie(struct sim_node *node, struct lie_letter *letter, const struct hotst
 			vote_sign(
 			    node, letter->header->instance, &head, signatures + i * SIGNATURE_SIZE);
 	}
+	uint32_t end = qc->signatures_at + set_count(set) * SIGNATURE_SIZE;
+	if (body_resize(letter, end, tail_size, signers_size(signers_word(set), 0)))
+		head.signers = signers_write(set, letter->body + end);
 	memcpy(letter->body + qc->head_at, &head, sizeof(head));
 }
 
@@ -213,7 +219,7 @@ tc_lie(struct lie_letter *letter, uint32_t tc_at, uint64_t word)
 	struct tc_head tc;
 	struct tc_entry *entries = (void *)(letter->body + tc_at + sizeof(tc));
 	memcpy(&tc, letter->body + tc_at, sizeof(tc));
-	uint32_t count = (uint32_t)__builtin_popcountll(tc.signers);
+	uint32_t count = signers_count(tc.signers);
 	if (count == 0)
 		return;
 	uint32_t last_at = tc_at + (uint32_t)(sizeof(tc) + (count - 1) * sizeof(*entries));
@@ -279,7 +285,7 @@ told_vote_lie(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 	case 2:
 		if (qc_old(node, word >> 8, &old, &signatures))
 			head.vote = old;
-		head.vote.signers = 1ull << node->identity;
+		head.vote.signers = replica_mark(node->identity);
 		vote_sign(node, letter->header->instance, &head.vote, head.vote_signature64);
 		break;
 	default:
@@ -355,7 +361,7 @@ timeout_invent(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 		letter->header->view += (word >> 44) % (word >> 60 & 1 ? VIEWS_FAR : VIEWS_NEAR);
 	letter->header->seq = head.high.view;
 	if ((word >> 32 & 7) != 0 && qc_old(node, word >> 33, &head.vote, &signatures)) {
-		head.vote.signers = 1ull << node->identity;
+		head.vote.signers = replica_mark(node->identity);
 		vote_sign(node, letter->header->instance, &head.vote, head.vote_signature64);
 		check(qc_old(node, word, &head.high, &signatures));
 	}
@@ -458,7 +464,7 @@ certificate_invent(struct sim_node *node, struct lie_letter *letter, uint64_t wo
 /* TIMEOUTs of one view, from distinct replicas, that it heard: entries of a TC. */
 static uint32_t
 entries_take(
-    const struct sim_node *node, uint64_t view, struct tc_entry *entries, uint64_t *signers)
+    const struct sim_node *node, uint64_t view, struct tc_entry *entries, replica_set *signers)
 {
 	uint32_t count = 0;
 	*signers = 0;
@@ -467,9 +473,9 @@ entries_take(
 		const struct message_header *h = (const void *)p->data;
 		if (h->type != HOTSTUFF_TIMEOUT || h->view != view ||
 		    h->sender >= SIM_REPLICAS_MAX || h->sender == node->identity ||
-		    h->proof != PROOF_SIGNATURE || (*signers >> h->sender & 1) != 0)
+		    h->proof != PROOF_SIGNATURE || set_has(*signers, h->sender))
 			continue;
-		*signers |= 1ull << h->sender;
+		*signers |= replica_bit(h->sender);
 		entries[h->sender].header = *h;
 		memcpy(entries[h->sender].signature64, p->data + p->size - SIGNATURE_SIZE,
 		    SIGNATURE_SIZE);
@@ -494,19 +500,21 @@ tc_invent(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 	if (old == NULL || !qc_old(node, word >> 8, &head.high, &signatures))
 		return false;
 	tc.view = ((const struct message_header *)(const void *)old->data)->view;
-	uint32_t count = entries_take(node, tc.view, entries, &tc.signers);
+	replica_set set;
+	uint32_t count = entries_take(node, tc.view, entries, &set);
 	if (count + 1 < needed)
 		return false;
 	for (; count + 1 > needed; count--)
-		tc.signers &= tc.signers - 1;
+		set &= set - 1;
 	struct tc_entry *own = &entries[node->identity];
-	*own = entries[__builtin_ctzll(tc.signers)];
+	*own = entries[set_first(set)];
 	own->header.sender = node->identity;
 	own->header.size = sizeof(*own);
 	own->header.seq = word >> 20 & 1 ? tc.view - 1 : tc.view + (word >> 21) % VIEWS_NEAR;
 	struct send send = {.to = 1, .capacity = sizeof(*own), .header = &own->header};
 	sim_crypto_ops(node->sim)->seal(node->crypto, &send, 1);
-	tc.signers |= 1ull << node->identity;
+	set |= replica_bit(node->identity);
+	tc.signers = signers_word(set);
 	uint8_t *at = letter->body;
 	letter->header->type = HOTSTUFF_CERTIFICATE;
 	letter->header->view = tc.view;
@@ -515,8 +523,9 @@ tc_invent(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 	at += sizeof(head) + signatures_size(head.high.signers);
 	memcpy(at, &tc, sizeof(tc));
 	at += sizeof(tc);
-	for (uint64_t left = tc.signers; left != 0; left &= left - 1, at += sizeof(*own))
-		memcpy(at, &entries[__builtin_ctzll(left)], sizeof(*own));
+	for (replica_set left = set; left != 0; left &= left - 1, at += sizeof(*own))
+		memcpy(at, &entries[set_first(left)], sizeof(*own));
+	at += signers_size(signers_write(set, at), 0);
 	letter->body_size = (uint32_t)(at - letter->body);
 	return true;
 }

@@ -27,7 +27,8 @@ void
 lie_rerun(struct sim_node *node, const struct fault *fault)
 {
 	struct sim *sim = node->sim;
-	uint64_t receivers = fault->to & ((1ull << (sim->replicas_count + sim->clients_count)) - 1);
+	replica_set receivers =
+	    fault->to & (replica_bit(sim->replicas_count + sim->clients_count) - 1);
 	if (sim->now_ns < sim->reruns.next_ns)
 		return;
 	sim->reruns.next_ns = sim->now_ns + sim->options.view_timeout_ns / 3;
@@ -38,11 +39,11 @@ lie_rerun(struct sim_node *node, const struct fault *fault)
 			continue;
 		for (uint32_t age = 0; age < SIM_RERUN_AGES; age++) {
 			struct packet *packet = sim->reruns.packets[type][age];
-			for (uint64_t left = receivers; packet != NULL && left != 0;
+			for (replica_set left = receivers; packet != NULL && left != 0;
 			     left &= left - 1) {
 				packet->references++;
 				sim->report->faults[FAULT_RERUN]++;
-				link_send(node, (uint16_t)__builtin_ctzll(left), packet);
+				link_send(node, set_first(left), packet);
 			}
 		}
 	}

@@ -144,6 +144,21 @@ endif
 test('handover', executable('handover', 'handover.c', kwargs: sim_build),
   suite: ['sim', 'simulated'], env: untouched, timeout: 300)
 
+many_replicas = executable('many_replicas', 'many_replicas.c', kwargs: sim_build)
+if get_option('b_sanitize') == 'none'
+  foreach mode : modes
+    # These would take minutes with 128.
+    size = {'zyzzyva': '70', 'neobft': '70', 'mysticeti': '66'}.get(mode, '128')
+    test('many_replicas_' + mode, many_replicas,
+      args: [mode, size, 'disk'],
+      suite: ['sim', 'simulated', 'long'], env: untouched, timeout: 900)
+  endforeach
+  foreach mode : ['pbft', 'hotstuff2', 'raft']
+    test('upper_replicas_' + mode, many_replicas, args: [mode, '70'],
+      suite: ['sim', 'simulated', 'ci'], env: untouched, timeout: 300)
+  endforeach
+endif
+
 # What every registered protocol must survive.
 conformance = executable('conformance', 'conformance.c', 'conformance_main.c', kwargs: sim_build)
 if get_option('b_sanitize') == 'none'

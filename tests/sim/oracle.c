@@ -523,8 +523,8 @@ position_agreed(struct oracle *o, uint64_t position)
 {
 	const struct oracle_replica *first = NULL;
 	uint64_t agreed = 0;
-	for (uint64_t left = o->sim->core; left != 0; left &= left - 1) {
-		struct oracle_replica *r = &o->replicas[__builtin_ctzll(left)];
+	for (replica_set left = o->sim->core; left != 0; left &= left - 1) {
+		struct oracle_replica *r = &o->replicas[set_first(left)];
 		uint64_t hash = own_final(r, position);
 		if (hash == 0)
 			continue;
@@ -546,8 +546,8 @@ static void
 tentative_settle(struct oracle *o)
 {
 	uint64_t end = 0;
-	for (uint64_t left = o->sim->core; left != 0; left &= left - 1) {
-		uint64_t position = executor_position(o->replicas[__builtin_ctzll(left)].executor);
+	for (replica_set left = o->sim->core; left != 0; left &= left - 1) {
+		uint64_t position = executor_position(o->replicas[set_first(left)].executor);
 		end = position > end ? position : end;
 	}
 	for (uint64_t p = 1; p <= end && p < o->contents_capacity; p++) {

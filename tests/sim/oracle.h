@@ -18,7 +18,7 @@
 #include "linear.h"
 #include "votes.h"
 
-enum { ORACLE_REPLICAS_MAX = 48 };
+enum { ORACLE_REPLICAS_MAX = 146 }; /* by node, since twins come last */
 
 /* An operation that a client asked for. */
 struct asked {

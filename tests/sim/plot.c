@@ -8,7 +8,7 @@
 
 enum {
 	STREAM_PLOTS = 8, /* of the seed's random numbers */
-	REPLICAS_MAX = 32,
+	REPLICAS_MAX = SET_BITS,
 	ALWAYS = 1000,	 /* in a thousand */
 	TYPE_FIRST = 16, /* of a protocol's own messages */
 };
@@ -18,11 +18,11 @@ struct plotter {
 	struct random random;
 	const struct fault_model *model;
 	struct schedule *schedule;
-	uint64_t replicas; /* masks of nodes */
-	uint64_t clients;
-	uint64_t sequencers;
-	uint64_t faulty;
-	uint64_t parts[REPLICAS_MAX];
+	replica_set replicas; /* masks of nodes */
+	replica_set clients;
+	replica_set sequencers;
+	replica_set faulty;
+	replica_set parts[REPLICAS_MAX];
 	uint64_t start_ns;
 	uint64_t patience_ns; /* how long replicas wait for a leader */
 	uint8_t step;	      /* the last one */
@@ -72,18 +72,18 @@ parts_draw(struct plotter *p)
 	uint32_t count = 0;
 	check(n <= REPLICAS_MAX);
 	for (uint32_t i = 0; i < n; i++) {
-		if ((p->faulty >> i & 1) == 0)
-			p->parts[count++] = 1ull << i;
+		if (!set_has(p->faulty, i))
+			p->parts[count++] = replica_bit(i);
 	}
 	for (uint32_t i = count; i > 1; i--) {
 		uint32_t other = (uint32_t)random_below(&p->random, i);
-		uint64_t part = p->parts[other];
+		replica_set part = p->parts[other];
 		p->parts[other] = p->parts[i - 1];
 		p->parts[i - 1] = part;
 	}
 	for (uint32_t i = 0; i < n; i++) {
-		if ((p->faulty >> i & 1) != 0)
-			p->parts[count++] = 1ull << i;
+		if (set_has(p->faulty, i))
+			p->parts[count++] = replica_bit(i);
 	}
 }
 
@@ -94,7 +94,7 @@ quiet(struct plotter *p, uint64_t lasts_ns)
 }
 
 static void
-unheard(struct plotter *p, uint64_t by, uint32_t types, uint8_t until)
+unheard(struct plotter *p, replica_set by, uint32_t types, uint8_t until)
 {
 	if (types != 0 && by != 0)
 		add(p, &(struct fault){.kind = FAULT_UNHEARD,
@@ -105,7 +105,7 @@ unheard(struct plotter *p, uint64_t by, uint32_t types, uint8_t until)
 }
 
 static void
-forgets(struct plotter *p, uint64_t whom)
+forgets(struct plotter *p, replica_set whom)
 {
 	add(p, &(struct fault){
 		   .kind = FAULT_AMNESIA, .from = whom, .end_ns = between(p, 1, p->patience_ns)});
@@ -113,7 +113,7 @@ forgets(struct plotter *p, uint64_t whom)
 
 /* From now on it lies, in what its protocol's liars know best. */
 static void
-turns_liar(struct plotter *p, uint64_t whom)
+turns_liar(struct plotter *p, replica_set whom)
 {
 	struct fault f = {.from = whom, .to = (p->replicas | p->clients) & ~whom};
 	f.end_ns = FAULT_NEVER;
@@ -133,10 +133,10 @@ turns_liar(struct plotter *p, uint64_t whom)
  * stands; and whether others have a checkpoint.
  */
 static void
-stages_draw(struct plotter *p, uint64_t knows_all, uint8_t until)
+stages_draw(struct plotter *p, replica_set knows_all, uint8_t until)
 {
 	for (uint32_t i = 0; i < p->model->replicas_count; i++) {
-		uint64_t one = 1ull << i;
+		replica_set one = replica_bit(i);
 		uint64_t stage = random_below(&p->random, 5);
 		uint32_t types = stage < 4 ? p->model->stages[stage / 2] : 0;
 		if ((knows_all & one) != 0)
@@ -164,7 +164,8 @@ turns_draw(struct plotter *p)
 	if (chance(p, 70))
 		quiet(p, chance(p, 70) ? 0 : between(p, 1, p->model->horizon_ns / 2));
 	for (uint64_t i = 0; i < count; i++) {
-		uint64_t whom = 1ull << (in_order ? first + i : random_below(&p->random, n)) % n;
+		replica_set whom =
+		    replica_bit((in_order ? first + i : random_below(&p->random, n)) % n);
 		step(p, CUE_RECOVERED, chance(p, 50) ? 0 : 4 * p->patience_ns);
 		if ((whom & p->faulty) == 0)
 			forgets(p, whom);
@@ -178,7 +179,7 @@ turns_draw(struct plotter *p)
 
 /* One replica alone comes to leave a view that the others are in, until step 2. */
 static void
-leaves_alone(struct plotter *p, uint64_t whom)
+leaves_alone(struct plotter *p, replica_set whom)
 {
 	const struct fault_model *m = p->model;
 	if (m->alarm != 0) {
@@ -209,10 +210,10 @@ parts_follow_leaders(struct plotter *p)
 {
 	for (uint32_t i = 0; i < 2; i++) {
 		uint32_t at = 0;
-		while (p->parts[at] != 1ull << i)
+		while (p->parts[at] != replica_bit(i))
 			at++;
 		p->parts[at] = p->parts[i + 1];
-		p->parts[i + 1] = 1ull << i;
+		p->parts[i + 1] = replica_bit(i);
 	}
 }
 
@@ -226,9 +227,9 @@ former_life_draw(struct plotter *p)
 	const struct fault_model *m = p->model;
 	if (chance(p, 80))
 		parts_follow_leaders(p);
-	uint64_t whom = p->parts[0];
-	uint64_t cut = p->parts[1];
-	uint64_t deaf = p->parts[2];
+	replica_set whom = p->parts[0];
+	replica_set cut = p->parts[1];
+	replica_set deaf = p->parts[2];
 	uint32_t unknown = m->stages[0];
 	step(p, CUE_TIME, 0);
 	leaves_alone(p, whom);
@@ -265,7 +266,7 @@ former_life_draw(struct plotter *p)
 
 /* So many replicas as are needed know what is proposed next; of the others, nobody. */
 static void
-just_enough_draw(struct plotter *p, uint32_t full, uint32_t liars, uint64_t fetches)
+just_enough_draw(struct plotter *p, uint32_t full, uint32_t liars, replica_set fetches)
 {
 	uint32_t n = p->model->replicas_count;
 	/* With trusted counters, f + 1 of 2f + 1. */
@@ -289,7 +290,7 @@ stages_crash_draw(struct plotter *p)
 {
 	uint32_t f = p->model->faults;
 	uint32_t n = p->model->replicas_count;
-	uint64_t gone = 0;
+	replica_set gone = 0;
 	for (uint32_t i = 0; i < f; i++)
 		gone |= p->parts[i];
 	step(p, CUE_TIME, 0);
@@ -335,7 +336,7 @@ stages_lies_draw(struct plotter *p)
 static void
 aside_draw(struct plotter *p)
 {
-	uint64_t whom = 1ull << (p->model->replicas_count + p->model->clients_count - 1);
+	replica_set whom = replica_bit(p->model->replicas_count - 1u + p->model->clients_count);
 	uint64_t lasts_ns = between(p, 2, 8) * p->patience_ns;
 	step(p, CUE_TIME, 0);
 	/* Where each batch begins a view, it would only ask without end. */
@@ -361,9 +362,9 @@ divided_draw(struct plotter *p)
 {
 	if (chance(p, 70))
 		parts_follow_leaders(p);
-	uint64_t liar = p->parts[chance(p, 70) ? 1 : 0];
-	uint64_t others = p->replicas & ~liar;
-	uint64_t deceived = chance(p, 70) ? p->parts[2] : random_next(&p->random) & others;
+	replica_set liar = p->parts[chance(p, 70) ? 1 : 0];
+	replica_set others = p->replicas & ~liar;
+	replica_set deceived = chance(p, 70) ? p->parts[2] : nodes_some(&p->random, others);
 	/* Once; or now and then for ever, so that the last of all slots may be one of those. */
 	bool once = chance(p, 40);
 	step(p, CUE_TIME, 0);
@@ -392,7 +393,7 @@ silent_draw(struct plotter *p)
 {
 	step(p, CUE_TIME, 0);
 	for (uint32_t i = 0; i < p->model->faults; i++) {
-		uint64_t liar = p->parts[i];
+		replica_set liar = p->parts[i];
 		add(p, &(struct fault){.kind = FAULT_SILENT,
 			   .from = liar,
 			   .to = (p->replicas | p->clients) & ~liar,
@@ -460,14 +461,14 @@ plot_choose(struct plotter *p)
 }
 
 void
-plot_draw(struct schedule *s, const struct fault_model *model, uint64_t faulty)
+plot_draw(struct schedule *s, const struct fault_model *model, replica_set faulty)
 {
 	struct plotter p = {.model = model, .schedule = s, .faulty = faulty};
 	random_init(&p.random, model->seed, STREAM_PLOTS);
-	p.replicas = (1ull << model->replicas_count) - 1;
-	p.clients = ((1ull << model->clients_count) - 1) << model->replicas_count;
-	p.sequencers = ((1ull << model->sequencers_count) - 1)
-		       << (model->replicas_count + model->clients_count);
+	p.replicas = set_below(model->replicas_count);
+	p.clients = set_range(model->replicas_count, model->clients_count);
+	p.sequencers =
+	    set_range(model->replicas_count + model->clients_count, model->sequencers_count);
 	p.patience_ns = model->timeout_ns;
 	p.start_ns = model->horizon_ns / 100 * between(&p, 1, 40);
 	parts_draw(&p);

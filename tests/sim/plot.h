@@ -13,6 +13,6 @@
 uint32_t plot_find(const char *name);
 
 /* Adds a plot to the schedule. `faulty`: replicas that lie, or are lost for ever, beside it. */
-void plot_draw(struct schedule *s, const struct fault_model *model, uint64_t faulty);
+void plot_draw(struct schedule *s, const struct fault_model *model, replica_set faulty);
 
 #endif

@@ -59,11 +59,12 @@ timeout_judge(struct oracle *o, uint16_t node, const struct message_header *h)
 	if (h->view >= *given_up)
 		*given_up = h->view + 1; /* 0: none yet */
 	const struct protocol_traits *known = sim->config->protocol.known;
-	if (!known->rotates || (sim->core >> node & 1) == 0)
+	if (!known->rotates || !set_has(sim->core, node))
 		return;
 	/* The next leader could have kept to himself that it was a success. */
-	uint64_t leaders = 1ull << known->leader(&sim->plan.protocol, h->instance, h->view) |
-			   1ull << known->leader(&sim->plan.protocol, h->instance, h->view + 1);
+	replica_set leaders =
+	    replica_bit(known->leader(&sim->plan.protocol, h->instance, h->view)) |
+	    replica_bit(known->leader(&sim->plan.protocol, h->instance, h->view + 1));
 	if (h->view < o->failed_next[h->instance])
 		return;
 	o->failed_next[h->instance] = h->view + 1;
@@ -81,7 +82,7 @@ static bool
 signer_judge(struct oracle *o, uint16_t signer, const struct sim_certificate *c)
 {
 	uint8_t vote_type = o->sim->config->protocol.known->vote_type;
-	if ((o->sim->liars >> signer & 1) != 0)
+	if (set_has(o->sim->liars, signer))
 		return true;
 	if (c->timeout)
 		return *votes_word(&o->votes, about(c->instance, ABOUT_GIVEN_UP, signer, 0)) >
@@ -105,11 +106,10 @@ certificate_judge(void *context, const struct sim_certificate *c)
 	    kind != 0 ? quorum_of_kind(kind, sim->replicas_count, sim->options.faults) : quorum;
 	if ((c->signers & ~quorum_everybody(sim->replicas_count)) != 0 ||
 	    quorum_count(c->signers) < needed)
-		sim_fail(sim,
-		    "certificates: one of view %" PRIu64 " has signers %" PRIx64 ", needs %u",
-		    c->view, c->signers, needed);
-	for (uint64_t left = c->signers; left != 0; left &= left - 1) {
-		uint16_t i = (uint16_t)__builtin_ctzll(left);
+		sim_fail(sim, "certificates: one of view %" PRIu64 " has signers %s, needs %u",
+		    c->view, nodes_text(c->signers).digits, needed);
+	for (replica_set left = c->signers; left != 0; left &= left - 1) {
+		uint16_t i = set_first(left);
 		if (!signer_judge(o, i, c))
 			sim_fail(sim,
 			    "certificates: replica %u is named for view %" PRIu64 " at %" PRIu64

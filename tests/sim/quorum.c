@@ -10,7 +10,7 @@
 
 enum {
 	ARENA_SIZE = 8 << 20, /* bytes of all batches of the log */
-	REPLICAS_MAX = 64,
+	REPLICAS_MAX = SET_BITS,
 	SENDS_PER_STEP = 8,
 	LARGE_PER_STEP = 2,
 	RESENDS_PER_STEP = 2, /* proposals to one backup */
@@ -24,10 +24,10 @@ enum quorum_mutant quorum_mutant;
 /* One position of the log. */
 struct slot {
 	uint64_t ballot;      /* under which it was accepted; 0: nothing was */
-	uint64_t votes;	      /* proposer: mask */
+	replica_set votes;    /* proposer: mask */
 	uint32_t votes_count; /* of the mutant that does not look whose they are */
 	uint32_t size;	      /* bytes at data */
-	uint64_t answers;     /* proposer: who has told what it accepted here, mask */
+	replica_set answers;  /* proposer: who has told what it accepted here, mask */
 	uint8_t *data;
 };
 
@@ -103,10 +103,10 @@ slot_at(struct quorum *q, uint64_t s)
 	return &q->slots[s - 1];
 }
 
-static uint64_t
+static replica_set
 others(const struct quorum *q)
 {
-	return ((1ull << q->config.replicas_count) - 1) & ~(1ull << q->config.self);
+	return set_below(q->config.replicas_count) & ~replica_bit(q->config.self);
 }
 
 static uint32_t
@@ -185,7 +185,7 @@ screen(const void *self, const struct message *m, struct claims *claims)
 
 /* Writes a message of the protocol; returns where its body goes. */
 static uint8_t *
-post(struct quorum *q, struct outbox *out, uint64_t to, const struct letter *letter)
+post(struct quorum *q, struct outbox *out, replica_set to, const struct letter *letter)
 {
 	struct letter full = *letter;
 	full.proof = q->config.protocol_proof;
@@ -194,7 +194,7 @@ post(struct quorum *q, struct outbox *out, uint64_t to, const struct letter *let
 }
 
 static void
-propose_send(struct quorum *q, uint64_t s, uint64_t to, struct outbox *out)
+propose_send(struct quorum *q, uint64_t s, replica_set to, struct outbox *out)
 {
 	const struct slot *slot = slot_at(q, s);
 	uint8_t *body = post(q, out, to,
@@ -205,7 +205,7 @@ propose_send(struct quorum *q, uint64_t s, uint64_t to, struct outbox *out)
 }
 
 static void
-commit_send(struct quorum *q, uint64_t to, struct outbox *out)
+commit_send(struct quorum *q, replica_set to, struct outbox *out)
 {
 	post(q, out, to,
 	    &(struct letter){.type = QUORUM_COMMIT, .view = q->ballot, .seq = q->committed});
@@ -291,7 +291,7 @@ ballot_raise(struct quorum *q, uint64_t ballot)
 static bool
 committed_by(const struct quorum *q, const struct slot *slot)
 {
-	uint32_t votes = (uint32_t)__builtin_popcountll(slot->votes);
+	uint32_t votes = set_count(slot->votes);
 	uint32_t need = majority(q);
 	if (quorum_mutant == QUORUM_VOTES_TWICE)
 		votes = slot->votes_count;
@@ -411,7 +411,7 @@ on_ack(struct quorum *q, const struct message *m, struct outbox *out)
 		*peer = (struct peer){.nonce = ack.nonce};
 	for (uint64_t s = q->committed + 1; ack.normal && s <= q->proposed; s++) {
 		if (s <= ack.have || s == m->header->seq) {
-			slot_at(q, s)->votes |= 1ull << i;
+			slot_at(q, s)->votes |= replica_bit(i);
 			slot_at(q, s)->votes_count++;
 		}
 	}
@@ -429,8 +429,8 @@ on_recover(struct quorum *q, const struct message *m, struct outbox *out)
 		return;
 	q->peers[i] = (struct peer){.nonce = m->header->view};
 	for (uint64_t s = q->committed + 1; s <= q->proposed; s++)
-		slot_at(q, s)->votes &= ~(1ull << i);
-	uint8_t *body = post(q, out, 1ull << i,
+		slot_at(q, s)->votes &= ~replica_bit(i);
+	uint8_t *body = post(q, out, replica_bit(i),
 	    &(struct letter){.type = QUORUM_RECOVERED,
 		.body_size = sizeof(uint64_t),
 		.view = q->ballot,
@@ -486,8 +486,8 @@ on_entry(struct quorum *q, const struct message *m, struct outbox *out)
 		slot->ballot = entry.ballot;
 	}
 	q->highest = entry.highest > q->highest ? entry.highest : q->highest;
-	slot->answers |= 1ull << m->header->sender;
-	if ((uint32_t)__builtin_popcountll(slot->answers) < fetch_need(q))
+	slot->answers |= replica_bit(m->header->sender);
+	if (set_count(slot->answers) < fetch_need(q))
 		return;
 	if (q->fetching >= q->highest) {
 		fetch_end(q);
@@ -616,9 +616,9 @@ resend_to(struct quorum *q, uint16_t i, struct outbox *out)
 	const struct peer *peer = &q->peers[i];
 	uint64_t s = peer->have + 1;
 	for (uint32_t sent = 0; sent < RESENDS_PER_STEP && s <= q->proposed; s++, sent++)
-		propose_send(q, s, 1ull << i, out);
+		propose_send(q, s, replica_bit(i), out);
 	if (peer->committed < q->committed)
-		commit_send(q, 1ull << i, out);
+		commit_send(q, replica_bit(i), out);
 }
 
 static void

@@ -34,7 +34,7 @@ reliable_schedule(struct schedule *schedule)
 			f.kind = FAULT_PAUSE;
 		if (lasts && f.kind == FAULT_ONE_WAY) {
 			f.kind = FAULT_CRASH;
-			f.from = __builtin_popcountll(f.from) == 1 ? f.from : f.to;
+			f.from = set_count(f.from) == 1 ? f.from : f.to;
 			f.to = 0;
 		}
 		schedule->list[count++] = f;

@@ -56,9 +56,9 @@ is_given(const struct scenario_rule *r)
 }
 
 static bool
-in(uint64_t mask, uint16_t node)
+in(replica_set mask, uint16_t node)
 {
-	return mask == 0 || (mask >> node & 1) != 0;
+	return mask == 0 || set_has(mask, node);
 }
 
 /* What messages and moments have in common. */
@@ -166,7 +166,7 @@ mutate(struct play *p, struct sim *sim, uint32_t i, struct sim_passage *passage)
 	const struct scenario_rule *r = &p->scenario->rules[i];
 	struct lie_letter letter;
 	const struct packet *packet = passage->packet;
-	check((p->scenario->faulty >> passage->from & 1) != 0);
+	check(set_has(p->scenario->faulty, passage->from));
 	if (!lie_open(sim, &letter, packet->data, packet->size))
 		return;
 	uint16_t slot = slot_of(sim, letter.header, passage->to);
@@ -178,7 +178,7 @@ static void
 forge_one(struct play *p, struct sim *sim, uint32_t i, uint16_t to)
 {
 	const struct scenario_rule *r = &p->scenario->rules[i];
-	uint16_t from = (uint16_t)__builtin_ctzll(r->fault.from);
+	uint16_t from = set_first(r->fault.from);
 	struct message_header blank = {
 	    .size = sizeof(blank),
 	    .cluster = sim->plan.protocol.cluster,
@@ -187,7 +187,7 @@ forge_one(struct play *p, struct sim *sim, uint32_t i, uint16_t to)
 	    .version = MESSAGE_VERSION,
 	};
 	struct lie_letter letter;
-	check((p->scenario->faulty >> from & 1) != 0);
+	check(set_has(p->scenario->faulty, from));
 	check(lie_open(sim, &letter, &blank, sizeof(blank)));
 	letter.proof = sim->plan.protocol.protocol_proof;
 	letter.body_room = sim->plan.envelope_size - (uint32_t)sizeof(blank) -
@@ -204,8 +204,8 @@ forge(struct play *p, struct sim *sim, uint32_t i)
 	uint64_t count = r->amount == 0 ? 1 : r->amount;
 	p->busy = true;
 	for (uint64_t number = 0; number < count; number++) {
-		for (uint64_t left = r->fault.to; left != 0; left &= left - 1)
-			forge_one(p, sim, i, (uint16_t)__builtin_ctzll(left));
+		for (replica_set left = r->fault.to; left != 0; left &= left - 1)
+			forge_one(p, sim, i, set_first(left));
 		p->acted[i]++;
 	}
 	p->acted[i]--;
@@ -218,8 +218,8 @@ replay(struct play *p, struct sim *sim, uint32_t i, const struct sim_passage *pa
 	const struct scenario_rule *r = &p->scenario->rules[i];
 	p->busy = true;
 	sim->late_ns = r->amount;
-	for (uint64_t left = r->fault.to; left != 0; left &= left - 1) {
-		uint16_t to = (uint16_t)__builtin_ctzll(left);
+	for (replica_set left = r->fault.to; left != 0; left &= left - 1) {
+		uint16_t to = set_first(left);
 		if (to == passage->from)
 			continue;
 		passage->packet->references++;
@@ -247,7 +247,7 @@ fault_start(struct play *p, struct sim *sim, uint32_t i)
 	const struct scenario_rule *r = &p->scenario->rules[i];
 	struct fault f = r->fault;
 	if (f.from == 0)
-		f.from = 1ull << primary_of(sim);
+		f.from = replica_bit(primary_of(sim));
 	uint64_t lasts_ns = f.end_ns == 0 ? FAULT_NEVER : f.end_ns;
 	f.end_ns = lasts_ns == FAULT_NEVER ? FAULT_NEVER : sim->now_ns + lasts_ns;
 	if (!r->lasting && f.end_ns > sim->around.horizon_ns)
@@ -427,7 +427,7 @@ schedule_fill(struct schedule *schedule, const struct scenario *s)
 		schedule_add(schedule, &(struct fault){.kind = FAULT_TWIN,
 					   .end_ns = FAULT_NEVER,
 					   .from = s->twin,
-					   .to = 1ull << SCENARIO_TWIN});
+					   .to = replica_bit(SCENARIO_TWIN)});
 	if (s->lost != 0)
 		schedule_add(schedule,
 		    &(struct fault){.kind = FAULT_SLOW, .end_ns = FAULT_NEVER, .from = s->lost});

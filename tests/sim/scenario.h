@@ -54,9 +54,9 @@ struct scenario_letter {
 
 struct scenario_rule {
 	/* Its occasion: a message ... */
-	uint8_t type;  /* 0: of any type, if `from` or `to` is given */
-	uint64_t from; /* masks of nodes; 0: any */
-	uint64_t to;
+	uint8_t type;	  /* 0: of any type, if `from` or `to` is given */
+	replica_set from; /* masks of nodes; 0: any */
+	replica_set to;
 	uint64_t view;	    /* SCENARIO_IS(v); 0: any */
 	uint64_t seq;	    /* SCENARIO_IS(s); 0: any */
 	uint64_t seq_every; /* only those that this divides; 0: any */
@@ -106,9 +106,9 @@ struct scenario {
 	bool timed; /* clients ask for the agreed time */
 	bool disk;  /* replicas have one: FAULT_POWER cuts their power */
 	struct sim_settings settings; /* checkpoints every 8 batches, view timeout 20 ms */
-	uint64_t faulty;	      /* nodes that lie: no promise binds them */
-	uint64_t lost;		      /* replicas that need not be live in the end */
-	uint64_t twin;		      /* a replica that lives twice: the second is SCENARIO_TWIN */
+	replica_set faulty;	      /* nodes that lie: no promise binds them */
+	replica_set lost;	      /* replicas that need not be live in the end */
+	replica_set twin;	      /* a replica that lives twice: the second is SCENARIO_TWIN */
 	uint64_t views_max;	      /* view changes after the horizon; 0: f + 2 */
 	uint64_t timeouts_max; /* view timeouts until all is answered; 0: 20 after 3 doublings */
 	const struct fault *planned; /* faults at fixed times, beside the rules */

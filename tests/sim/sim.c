@@ -185,15 +185,15 @@ schedule_make(struct sim *sim)
 static void
 schedule_study(struct sim *sim)
 {
-	uint64_t replicas = (1ull << sim->replicas_count) - 1;
-	uint64_t lost = 0;
+	replica_set replicas = set_below(sim->replicas_count);
+	replica_set lost = 0;
 	for (uint32_t i = 0; i < sim->schedule.count; i++) {
 		const struct fault *f = &sim->schedule.list[i];
 		if (fault_is_lie(f->kind) || fault_is_client(f->kind))
 			sim->liars |= f->from;
 		if (f->kind == FAULT_TWIN) {
-			uint16_t twin = (uint16_t)__builtin_ctzll(f->to);
-			uint16_t original = (uint16_t)__builtin_ctzll(f->from);
+			uint16_t twin = set_first(f->to);
+			uint16_t original = set_first(f->from);
 			check(twin == sim->nodes_count && twin < SIM_NODES_MAX);
 			sim->liars |= f->to;
 			sim->twin_of[original] = (int16_t)twin;
@@ -204,9 +204,8 @@ schedule_study(struct sim *sim)
 		if (f->end_ns == FAULT_NEVER &&
 		    (fault_is_network(f->kind) || f->kind <= FAULT_AMNESIA)) {
 			/* The side that is not most of them is the one that is lost. */
-			uint64_t side = f->from & replicas;
-			if (__builtin_popcountll(side) > __builtin_popcountll(f->to & replicas) &&
-			    f->to != 0)
+			replica_set side = f->from & replicas;
+			if (set_count(side) > set_count(f->to & replicas) && f->to != 0)
 				side = f->to & replicas;
 			lost |= side;
 		}
@@ -222,8 +221,8 @@ schedule_study(struct sim *sim)
 bool
 sim_recovers(const struct sim *sim)
 {
-	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
-		const struct sim_node *node = &sim->nodes[__builtin_ctzll(left)];
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct sim_node *node = &sim->nodes[set_first(left)];
 		if (node->recovering || node->forgets)
 			return true;
 	}
@@ -339,7 +338,7 @@ run_node(struct sim *sim, struct sim_node *node)
 	}
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
-		if ((f->from >> node->index & 1) == 0)
+		if (!set_has(f->from, node->index))
 			continue;
 		if (f->kind == FAULT_GENERATE)
 			lie_generate(node, f, sim->report->events);
@@ -438,8 +437,8 @@ static uint64_t
 core_position(const struct sim *sim)
 {
 	uint64_t furthest = 0;
-	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
-		const struct replica *r = sim->nodes[__builtin_ctzll(left)].replica;
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct replica *r = sim->nodes[set_first(left)].replica;
 		uint64_t position = executor_position(&r->executor);
 		furthest = position > furthest ? position : furthest;
 	}
@@ -471,11 +470,11 @@ core_recover(struct sim *sim)
 			end_ns += patience_ns;
 			continue;
 		}
-		uint64_t left = sim->core;
-		while (!sim->nodes[__builtin_ctzll(left)].recovering)
+		replica_set left = sim->core;
+		while (!sim->nodes[set_first(left)].recovering)
 			left &= left - 1;
 		sim_fail(sim, "recovery: replica %u lost its memory, and does not recover",
-		    (unsigned)__builtin_ctzll(left));
+		    (unsigned)set_first(left));
 	}
 }
 
@@ -484,8 +483,8 @@ static bool
 core_equal(const struct sim *sim)
 {
 	uint64_t first = UINT64_MAX;
-	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
-		const struct replica *r = sim->nodes[__builtin_ctzll(left)].replica;
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct replica *r = sim->nodes[set_first(left)].replica;
 		uint64_t position = executor_position(&r->executor);
 		if (r->running || r->executor.state.transferring ||
 		    (first != UINT64_MAX && position != first))
@@ -500,8 +499,8 @@ states_compare(struct sim *sim)
 {
 	uint8_t first32[DIGEST_SIZE] = {0};
 	bool any = false;
-	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
-		struct sim_node *node = &sim->nodes[__builtin_ctzll(left)];
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		struct sim_node *node = &sim->nodes[set_first(left)];
 		uint8_t digest32[DIGEST_SIZE];
 		struct executor *e = &node->replica->executor;
 		executor_checkpoint(e, executor_position(e), digest32);
@@ -537,7 +536,7 @@ stuck_fail(struct sim *sim)
 		const struct sim_node *node = &sim->nodes[i];
 		size += (size_t)snprintf(text + size, sizeof(text) - size,
 		    "; r%u%s at position %" PRIu64 " in view %" PRIu64, i,
-		    (sim->core >> i & 1) != 0 ? "" : " (faulty)",
+		    set_has(sim->core, i) ? "" : " (faulty)",
 		    executor_position(&node->replica->executor), node_view(node));
 	}
 	sim_fail(sim,
@@ -551,8 +550,8 @@ static void
 laggard_fail(struct sim *sim)
 {
 	uint64_t furthest = core_position(sim);
-	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
-		const struct sim_node *node = &sim->nodes[__builtin_ctzll(left)];
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct sim_node *node = &sim->nodes[set_first(left)];
 		uint64_t position = executor_position(&node->replica->executor);
 		bool fetches = node->replica->executor.state.transferring;
 		if (position < furthest || fetches)
@@ -586,8 +585,8 @@ static uint64_t
 leaders_ns(const struct sim *sim)
 {
 	uint64_t rounds = sim->operations / sim->options.clients + 1;
-	uint64_t gone = sim->replicas_count - (uint64_t)__builtin_popcountll(sim->core);
-	uint64_t replicas = (1ull << sim->replicas_count) - 1;
+	uint64_t gone = sim->replicas_count - set_count(sim->core);
+	replica_set replicas = set_below(sim->replicas_count);
 	if (!sim->config->protocol.known->rotates)
 		return (sim->liars & replicas) != 0 ? rounds * sim->plan.protocol.view_timeout_ns
 						    : 0;
@@ -618,11 +617,11 @@ core_settle(struct sim *sim)
 static void
 askers_hush(struct sim *sim)
 {
-	uint64_t lost = sim->service.impaired & ~sim->core;
+	replica_set lost = sim->service.impaired & ~sim->core;
 	for (uint16_t i = 0; i < sim->nodes_count; i++) {
 		struct sim_node *node = &sim->nodes[i];
 		bool lied = node->client != NULL && !node->correct;
-		bool cut_off = node->recovering && (lost >> i & 1) != 0;
+		bool cut_off = node->recovering && set_has(lost, i);
 		if (!(lied || cut_off) || !node->up)
 			continue;
 		node_down(node);
@@ -726,7 +725,7 @@ sim_open(struct sim *sim)
 	schedule_study(sim);
 	for (uint32_t i = 0; i < sim->options.clients; i++)
 		sim->oracle.slots[i].faulty =
-		    (sim->liars >> (sim->replicas_count + sim->slot_clients[i]) & 1) != 0;
+		    set_has(sim->liars, sim->replicas_count + sim->slot_clients[i]);
 	sim->message_room = sim->plan.message_size_max > sim->plan.envelope_size
 				? sim->plan.message_size_max
 				: sim->plan.envelope_size;

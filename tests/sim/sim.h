@@ -31,11 +31,13 @@
 #include "oracle.h"
 
 enum {
-	SIM_REPLICAS_MAX = 32,
-	SIM_MANY_REPLICAS = 7,	/* above, runs have fewer operations and more messages */
-	SIM_MANY_INSTANCES = 3, /* above, runs have more messages */
+	SIM_REPLICAS_MAX = LIMIT_REPLICAS,
+	SIM_DRAWN_REPLICAS_MAX = 32, /* that a seed chooses, and that swarms and epochs can have */
+	SIM_MANY_REPLICAS = 7,	     /* above, runs have fewer operations and more messages */
+	SIM_MANY_INSTANCES = 3,	     /* above, runs have more messages */
 	SIM_CLIENT_NODES_MAX = 8,
-	SIM_NODES_MAX = 48, /* a twin is a node too */
+	SIM_OTHER_NODES_MAX = 18, /* clients, sequencers and two twins */
+	SIM_NODES_MAX = SIM_REPLICAS_MAX + SIM_OTHER_NODES_MAX,
 	SIM_SLOTS_MAX = 4096,
 	SIM_PILLARS_MAX = 7,
 	SIM_INBOX_MAX = 1024,	  /* datagrams that wait at a unit: its receive queue */
@@ -46,6 +48,8 @@ enum {
 	SIM_TEXT_SIZE = 1024,
 	SIM_CLOCKS_APART_US = 400000, /* a correct replica's time of day, from the true one */
 };
+
+static_assert((int)SIM_NODES_MAX <= (int)ORACLE_REPLICAS_MAX, "the oracle has a place for each");
 
 #define SIM_EPOCH_US 1800000000000000ull /* the time of day at which runs begin */
 
@@ -60,7 +64,7 @@ struct sim_certificate {
 	uint64_t view;
 	uint64_t seq;
 	const uint8_t *digest32;
-	uint64_t signers; /* mask */
+	replica_set signers; /* mask */
 	/* Of the second: the view of the highest certificate that its signers say they have, and
 	   of the one that comes with it. */
 	uint64_t named;
@@ -100,12 +104,12 @@ struct sim_hooks {
 struct sim_protocol {
 	const struct protocol *protocol;
 	uint8_t index;
-	bool byzantine;	  /* survives f liars */
-	bool client_lies; /* and clients that lie */
-	bool amnesia;	  /* a replica without memory recovers: at most f at a time */
-	bool announces;	  /* and each of its instances says so in a note */
-	uint64_t needed;  /* replicas whose loss for ever it does not survive, mask */
-	bool instances;	  /* seeds draw their number */
+	bool byzantine;	    /* survives f liars */
+	bool client_lies;   /* and clients that lie */
+	bool amnesia;	    /* a replica without memory recovers: at most f at a time */
+	bool announces;	    /* and each of its instances says so in a note */
+	replica_set needed; /* replicas whose loss for ever it does not survive, mask */
+	bool instances;	    /* seeds draw their number */
 	const struct protocol_traits *known; /* never NULL */
 	const struct sim_hooks *hooks;	     /* never NULL */
 };
@@ -325,7 +329,7 @@ struct sim_steps {
 	uint64_t cued_ns;   /* when its cue was given; FAULT_NEVER: not yet */
 	uint64_t executed;  /* when the last one began: the highest position, ... */
 	uint64_t transfers; /* ... and states that had been fetched */
-	uint64_t lost;	    /* replicas that are gone for good by now, or lie */
+	replica_set lost;   /* replicas that are gone for good by now, or lie */
 	bool any;	    /* there are some */
 	bool quiet;	    /* clients ask for nothing new */
 };
@@ -338,7 +342,7 @@ struct sim_service {
 	uint64_t
 	    current_ns;	    /* the horizon, or the last moment at which a replica was catching up */
 	uint64_t looked_ns; /* when each client's wait was last judged */
-	uint64_t impaired;  /* nodes that are up but may be unable to lead, mask */
+	replica_set impaired; /* nodes that are up but may be unable to lead, mask */
 };
 
 enum { SIM_RERUN_TYPES = MESSAGE_PROTOCOL + 32, SIM_RERUN_AGES = 8 };
@@ -386,8 +390,8 @@ struct sim {
 	bool explicit_only; /* single messages are named: the drawn faults of messages are off */
 	uint64_t link_sent[SIM_NODES_MAX][SIM_NODES_MAX];
 	uint64_t link_last_ns[SIM_NODES_MAX][SIM_NODES_MAX];
-	uint64_t liars;	       /* nodes that lie now or later, twins too */
-	uint64_t core;	       /* replicas that must be live and equal in the end */
+	replica_set liars;     /* nodes that lie now or later, twins too */
+	replica_set core;      /* replicas that must be live and equal in the end */
 	struct sim_kept *kept; /* what FAULT_KEPT holds back */
 	uint32_t kept_count;
 	uint64_t view_common;	  /* the highest that f + 1 correct replicas have come to, ... */
@@ -520,7 +524,7 @@ uint64_t node_wall_us(const struct sim_node *node);
 uint64_t node_clock_at(const struct sim_node *node, uint64_t local_ns);
 void node_clock_set(struct sim_node *node, uint64_t rate, uint64_t jump_ns);
 /* Moves the timer clocks of a mask of nodes forward, as if they had been suspended for so long. */
-void sim_clocks_leap(struct sim *sim, uint64_t nodes, uint64_t leap_ns);
+void sim_clocks_leap(struct sim *sim, replica_set nodes, uint64_t leap_ns);
 /* Large messages that are being put together. */
 uint32_t node_assemblies(const struct sim_node *node);
 /* The highest view that a replica's machines are in. */

@@ -47,11 +47,11 @@ node_clock_set(struct sim_node *node, uint64_t rate, uint64_t jump_ns)
 }
 
 void
-sim_clocks_leap(struct sim *sim, uint64_t nodes, uint64_t leap_ns)
+sim_clocks_leap(struct sim *sim, replica_set nodes, uint64_t leap_ns)
 {
 	for (uint16_t i = 0; i < sim->nodes_count; i++) {
 		struct sim_node *node = &sim->nodes[i];
-		if ((nodes >> i & 1) == 0)
+		if (!set_has(nodes, i))
 			continue;
 		node_clock_set(node, node->clock_rate, leap_ns);
 		node_wake(node);

@@ -101,7 +101,7 @@ replicas_draw(struct sim *sim, struct random *r)
 		extra = sim_draw(sim, STREAM_FAULTS, 2) % 2 == 0 ? extra : 0;
 	}
 	if (largest == 0)
-		f = ((uint32_t)SIM_REPLICAS_MAX - p->replicas_base) / p->replicas_per_fault;
+		f = ((uint32_t)SIM_DRAWN_REPLICAS_MAX - p->replicas_base) / p->replicas_per_fault;
 	f = f < 10 ? f : 10;
 	/* Two a fault and one, no more. */
 	if ((p->flags & PROTOCOL_TRUSTED) != 0)
@@ -140,6 +140,10 @@ proofs_draw(struct sim *sim, struct random *r)
 	/* Replicas that do not lie prove each other nothing, unless they are told to. */
 	if (options_mode_honest(o->mode))
 		auth = auth == AUTH_SIGN && o->sequencers == 0 ? AUTH_MAC : AUTH_NONE;
+	if (cluster_is_wide(o->replicas)) { /* MAC vectors would not fit a frame */
+		auth = o->auth;
+		request = o->request_auth;
+	}
 	if (!options_given(o, OPTION_AUTH))
 		o->auth = auth;
 	if (!options_given(o, OPTION_REQUEST_AUTH))

@@ -110,7 +110,7 @@ node_follow(struct sim_node *node)
 	node->wall_offset_us = 0;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
-		if ((f->from >> node->index & 1) == 0)
+		if (!set_has(f->from, node->index))
 			continue;
 		bool unplugged = f->kind == FAULT_POWER || f->kind == FAULT_DAMAGE;
 		down |= f->kind == FAULT_CRASH || f->kind == FAULT_AMNESIA || unplugged;
@@ -160,13 +160,13 @@ fault_begin(struct sim *sim, uint32_t index)
 	if (f->kind == FAULT_CLOCK_JUMP) {
 		for (uint16_t i = 0; i < sim->nodes_count; i++) {
 			struct sim_node *node = &sim->nodes[i];
-			if ((f->from >> i & 1) != 0 && !node->absent)
+			if (set_has(f->from, i) && !node->absent)
 				node_clock_set(node, node->clock_rate, f->amount);
 		}
 	}
 	sim->steps.quiet |= f->kind == FAULT_QUIET;
-	trace_note(sim, "%s begins, from %" PRIx64 " to %" PRIx64 " amount %" PRIu64,
-	    fault_name(f->kind), f->from, f->to, f->amount);
+	trace_note(sim, "%s begins, from %s to %s amount %" PRIu64, fault_name(f->kind),
+	    nodes_text(f->from).digits, nodes_text(f->to).digits, f->amount);
 }
 
 /* It has had its time, or the step has begun that ends it. */

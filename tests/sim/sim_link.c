@@ -44,8 +44,8 @@ link_explicit_build(struct sim *sim)
 		const struct fault *f = &sim->schedule.list[i];
 		if (!fault_is_message(f->kind))
 			continue;
-		uint64_t key = explicit_key((uint16_t)__builtin_ctzll(f->from | 1ull << 63),
-		    (uint16_t)__builtin_ctzll(f->to | 1ull << 63), f->amount);
+		uint64_t key = explicit_key(set_first(f->from | replica_bit(SET_BITS - 1)),
+		    set_first(f->to | replica_bit(SET_BITS - 1)), f->amount);
 		uint32_t at = (uint32_t)key & sim->explicit_mask;
 		while (sim->explicit_keys[at] != 0)
 			at = (at + 1) & sim->explicit_mask;
@@ -69,8 +69,8 @@ happened(struct sim *sim, enum fault_kind kind, uint16_t from, uint16_t to, uint
 	schedule_add(sim->config->happened, &(struct fault){.kind = kind,
 						.start_ns = sim->now_ns,
 						.end_ns = sim->now_ns + 1,
-						.from = 1ull << from,
-						.to = 1ull << to,
+						.from = set_range(from, 1),
+						.to = set_range(to, 1),
 						.amount = ordinal});
 }
 
@@ -101,7 +101,7 @@ fate_explicit(struct sim *sim, struct fate *fate, uint16_t from, uint16_t to, ui
 static bool
 between(const struct fault *f, uint16_t from, uint16_t to)
 {
-	return (f->from >> from & 1) != 0 && (f->to >> to & 1) != 0;
+	return set_has(f->from, from) && set_has(f->to, to);
 }
 
 /* Some faults are of certain types only. */
@@ -176,7 +176,7 @@ censored(const struct sim *sim, const struct fault *f, uint16_t from, const stru
 	uint16_t node = from;
 	if (header->type == MESSAGE_REQUEST && header->sender < sim->options.clients)
 		node = (uint16_t)(sim->replicas_count + sim->slot_clients[header->sender]);
-	return (f->to >> node & 1) != 0;
+	return set_has(f->to, node);
 }
 
 static struct packet *
@@ -230,7 +230,7 @@ fate_decide(struct sim *sim, struct fate *fate, const struct sim_passage *passag
 	const struct packet *packet = passage->packet;
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
-		if (f->kind == FAULT_CENSOR && (f->from >> to & 1) != 0 &&
+		if (f->kind == FAULT_CENSOR && set_has(f->from, to) &&
 		    censored(sim, f, from, packet)) {
 			fate->why = "censored";
 			struck(sim, FAULT_CENSOR);

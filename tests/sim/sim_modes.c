@@ -91,6 +91,16 @@ sim_program(void)
 	return &program;
 }
 
+/* Swarms keep roles in their sets of nodes, and lies need a place there for every node. */
+static uint32_t
+replicas_max(enum preset preset)
+{
+	if (preset_is_swarm(preset))
+		return SIM_DRAWN_REPLICAS_MAX;
+	bool honest = preset <= PRESET_CRASH || preset == PRESET_POWER || preset == PRESET_DISK;
+	return honest ? SIM_REPLICAS_MAX : SET_BITS - SIM_OTHER_NODES_MAX;
+}
+
 bool
 sim_options(struct sim_config *config, int argc, char **argv, struct config_error *error)
 {
@@ -102,9 +112,11 @@ sim_options(struct sim_config *config, int argc, char **argv, struct config_erro
 		if (strcmp(config->protocol.protocol->name, config->options.mode->name) == 0)
 			break;
 	}
-	if (config->options.replicas > SIM_REPLICAS_MAX) {
-		config_error_set(
-		    error, 0, "oskr-sim: at most %d replicas; lower -n or -f", SIM_REPLICAS_MAX);
+	if (config->options.replicas > replicas_max(config->preset)) {
+		config_error_set(error, 0,
+		    "oskr-sim: --faults %s takes at most %u replicas; lower -n or -f, or give "
+		    "--faults crash",
+		    preset_name(config->preset), replicas_max(config->preset));
 		return false;
 	}
 	if (config->options.pillars > SIM_PILLARS_MAX) {

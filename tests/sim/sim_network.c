@@ -141,7 +141,7 @@ node_command(struct sim *sim, uint32_t index, enum net_verb verb)
 	struct sim_network *n = sim->modelled;
 	const struct sim_node *node = &sim->nodes[index];
 	bool *crashed = &n->model.nodes[index].crashed;
-	uint64_t bit = 1ull << index;
+	replica_set bit = set_range(index, 1);
 	if (verb == NET_CRASH && !*crashed) {
 		n->faults[index] = sim_fault_add(
 		    sim, &(struct fault){

@@ -50,7 +50,7 @@ seal(struct crypto *crypto, struct send *sends, uint32_t count)
 {
 	struct sim_node *node = running;
 	check(node != NULL && node->crypto == crypto);
-	bool lies = (node->sim->liars >> node->index & 1) != 0;
+	bool lies = set_has(node->sim->liars, node->index);
 	for (uint32_t i = 0; lies && i < count; i++)
 		lie_counted(node, &sends[i]);
 	sim_crypto_ops(node->sim)->seal(crypto, sends, count);
@@ -141,8 +141,8 @@ static void
 send_plain(struct sim_node *node, const struct send *s)
 {
 	struct packet *packet = packet_make(s->header, s->header->size);
-	for (uint64_t left = s->to; left != 0; left &= left - 1) {
-		uint16_t to = sim_receiver(node->sim, (uint32_t)__builtin_ctzll(left));
+	for (replica_set left = s->to; left != 0; left &= left - 1) {
+		uint16_t to = sim_receiver(node->sim, set_first(left));
 		packet->references++;
 		if (to == node->identity)
 			node_loop(node, s, packet);
@@ -168,16 +168,16 @@ transmit(void *self, struct send *sends, uint32_t count)
 		struct send *s = &sends[i];
 		/* A large message went to the segmenter; its envelope is empty. */
 		if (s->large == 0) {
-			check(
-			    s->to >> node->sim->replicas_count >> node->sim->sequencers_count == 0);
+			check(s->to == 0 || set_last(s->to) < node->sim->replicas_count +
+								  node->sim->sequencers_count);
 			check(s->header->size <= s->capacity);
 			node->sends++;
 			invariants_sent(node, s);
 			bool heard =
-			    s->to != 1ull << node->identity || (s->flags & SEND_SYNCED) != 0;
+			    s->to != replica_bit(node->identity) || (s->flags & SEND_SYNCED) != 0;
 			if (node->disk != NULL && node->correct && node->replica != NULL && heard)
 				oracle_sent(&node->sim->oracle, node->identity, s->header);
-			if ((node->sim->liars >> node->index & 1) == 0 || !lie_send(node, s))
+			if (!set_has(node->sim->liars, node->index) || !lie_send(node, s))
 				send_plain(node, s);
 		}
 		envelope_free(unit, s->owner);
@@ -212,7 +212,7 @@ shard_config(struct sim_node *node)
 	struct shard_config shard =
 	    node->identity >= others
 		? plan_sequencer(&sim->plan, protocol, node->identity - others)
-		: plan_shard(&sim->plan, protocol, replica ? 1ull << node->identity : 0);
+		: plan_shard(&sim->plan, protocol, replica ? replica_bit(node->identity) : 0);
 	shard.crypto_ops = crypto_ops_of_node(sim);
 	shard.crypto = node->crypto;
 	shard.loops_max = sim->loops_max;
@@ -397,7 +397,7 @@ node_open(struct sim *sim, uint16_t index, uint16_t identity, bool restarted)
 	bool keyless = sequences && sim_sequencers_keyed(sim) == 0;
 	node->crypto = sim_crypto(sim, keyless ? 0 : identity);
 	running = node;
-	node->correct = (sim->liars >> index & 1) == 0;
+	node->correct = !set_has(sim->liars, index);
 	if (!restarted)
 		node->clock_rate = SIM_RATE_ONE;
 	node->up = true;
@@ -839,7 +839,7 @@ node_run(struct sim_node *node)
 	unit->bursts++;
 	unit_audit(unit);
 	for (uint32_t i = 0; i < count; i++) {
-		if ((sim->liars >> node->index & 1) != 0)
+		if (set_has(sim->liars, node->index))
 			lie_remember(node, unit->held[i]);
 		packet_release(unit->held[i]);
 	}

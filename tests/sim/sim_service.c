@@ -30,8 +30,8 @@ clients_wait(const struct sim *sim)
 static bool
 core_catches_up(const struct sim *sim)
 {
-	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
-		if (sim->nodes[__builtin_ctzll(left)].replica->transfer.active)
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		if (sim->nodes[set_first(left)].replica->transfer.active)
 			return true;
 	}
 	return sim_recovers(sim);
@@ -46,10 +46,10 @@ sim_service_timeouts(uint32_t faulty)
 static uint64_t
 timeouts_max(const struct sim *sim)
 {
-	uint64_t replicas = (1ull << sim->replicas_count) - 1;
-	int faulty = __builtin_popcountll((replicas & ~sim->core) | sim->service.impaired);
-	uint64_t liars = (uint64_t)__builtin_popcountll(replicas & sim->liars);
-	return sim_service_timeouts((uint32_t)faulty) + LIAR_TIMEOUTS * liars;
+	replica_set replicas = set_below(sim->replicas_count);
+	uint32_t faulty = set_count((replicas & ~sim->core) | sim->service.impaired);
+	uint64_t liars = set_count(replicas & sim->liars);
+	return sim_service_timeouts(faulty) + LIAR_TIMEOUTS * liars;
 }
 
 /* An answer to one client does not excuse the wait of another. */

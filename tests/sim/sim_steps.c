@@ -31,7 +31,7 @@ transfers(const struct sim *sim)
 void
 steps_open(struct sim *sim)
 {
-	uint64_t replicas = (1ull << sim->replicas_count) - 1;
+	replica_set replicas = set_below(sim->replicas_count);
 	for (uint32_t i = 0; i < sim->schedule.count; i++) {
 		const struct fault *f = &sim->schedule.list[i];
 		sim->steps.any |= f->step != 0;
@@ -45,23 +45,23 @@ steps_open(struct sim *sim)
 
 /* ---- At most f ---------------------------------------------------------------- */
 
-static uint64_t
+static replica_set
 whom_it_takes(const struct sim *sim, const struct fault *f)
 {
-	uint64_t replicas = (1ull << sim->replicas_count) - 1;
+	replica_set replicas = set_below(sim->replicas_count);
 	bool lasts = f->end_ns == FAULT_NEVER && f->kind <= FAULT_AMNESIA;
 	return fault_is_lie(f->kind) || fault_forgets(f->kind) || lasts ? f->from & replicas : 0;
 }
 
 /* Replicas without their memory, and those that are about to lose it. */
-static uint64_t
+static replica_set
 without_memory(const struct sim *sim)
 {
-	uint64_t mask = 0;
+	replica_set mask = 0;
 	for (uint16_t i = 0; i < sim->replicas_count; i++) {
 		const struct sim_node *node = &sim->nodes[i];
 		bool lost = node->recovering || node->forgets || node->damaged;
-		mask |= (uint64_t)lost << i;
+		mask |= (replica_set)lost << i;
 	}
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
@@ -71,10 +71,10 @@ without_memory(const struct sim *sim)
 }
 
 static bool
-too_many(const struct sim *sim, uint64_t more)
+too_many(const struct sim *sim, replica_set more)
 {
-	uint64_t gone = more | sim->steps.lost | without_memory(sim);
-	return (uint32_t)__builtin_popcountll(gone) > sim->options.faults;
+	replica_set gone = more | sim->steps.lost | without_memory(sim);
+	return set_count(gone) > sim->options.faults;
 }
 
 bool
@@ -87,10 +87,10 @@ steps_exceed(const struct sim *sim, const struct fault *f)
 }
 
 /* All that begins together. */
-static uint64_t
+static replica_set
 step_takes(const struct sim *sim, uint8_t step)
 {
-	uint64_t mask = 0;
+	replica_set mask = 0;
 	for (uint32_t i = 0; i < sim->schedule.count; i++) {
 		if (sim->schedule.list[i].step == step)
 			mask |= whom_it_takes(sim, &sim->schedule.list[i]);

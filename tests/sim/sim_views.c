@@ -76,7 +76,7 @@ view_follow(struct sim *sim, uint64_t view)
 	for (uint32_t i = 0; i < sim->active_count; i++) {
 		const struct fault *f = &sim->schedule.list[sim->active[i]];
 		if (f->kind == FAULT_ASIDE)
-			lie_aside(&sim->nodes[__builtin_ctzll(f->from)], view);
+			lie_aside(&sim->nodes[set_first(f->from)], view);
 	}
 }
 
@@ -84,8 +84,8 @@ view_follow(struct sim *sim, uint64_t view)
 static bool
 core_fetches(const struct sim *sim)
 {
-	for (uint64_t left = sim->core; left != 0; left &= left - 1) {
-		const struct replica *r = sim->nodes[__builtin_ctzll(left)].replica;
+	for (replica_set left = sim->core; left != 0; left &= left - 1) {
+		const struct replica *r = sim->nodes[set_first(left)].replica;
 		if (r != NULL && r->transfer.active)
 			return true;
 	}

@@ -27,13 +27,13 @@ static struct play {
 	uint64_t pace_ns;    /* between two rounds of requests */
 	uint64_t round_ns;   /* the time of the next round */
 	uint64_t drained_ns; /* messages and writes that faults have delayed are through by then */
-	uint64_t cut_off;    /* replicas that clients will never reach again, mask */
-	uint64_t slow;	     /* replicas whose disks stay slow, mask */
+	replica_set cut_off; /* replicas that clients will never reach again, mask */
+	replica_set slow;    /* replicas whose disks stay slow, mask */
 	uint32_t awaited;    /* enum fault_cue; CUES_COUNT: none, or it was given */
 	uint16_t actor;	     /* the replica that gave the last cue */
 	uint16_t peer;	     /* the receiver, if that cue was a message between replicas */
 	uint32_t sent[UINT8_MAX + 1]; /* messages of each type */
-	struct seen seen[SIM_REPLICAS_MAX];
+	struct seen seen[SIM_DRAWN_REPLICAS_MAX];
 } play;
 
 void
@@ -53,7 +53,7 @@ swarm_steps_take(struct sim *sim)
 	}
 	sim->schedule.count = count;
 	sim->steps.any = true;
-	sim->steps.lost = sim->liars & ((1ull << sim->replicas_count) - 1);
+	sim->steps.lost = sim->liars & set_below(sim->replicas_count);
 }
 
 /* ---- Cues ----------------------------------------------------------------------- */
@@ -161,21 +161,21 @@ cue_await(struct sim *sim, const struct fault *f)
 
 /* ---- Faults --------------------------------------------------------------------- */
 
-static uint64_t
-roles_resolve(const struct sim *sim, uint64_t mask)
+static replica_set
+roles_resolve(const struct sim *sim, replica_set mask)
 {
-	uint64_t nodes = mask & ((1ull << SIM_NODES_MAX) - 1);
-	nodes |= (uint64_t)((mask & ROLE_LEADER) != 0) << sim_leader(sim);
-	nodes |= (uint64_t)((mask & ROLE_ACTOR) != 0) << play.actor;
-	return nodes | (uint64_t)((mask & ROLE_PEER) != 0) << play.peer;
+	replica_set nodes = mask & (ROLE_LEADER - 1);
+	nodes |= (replica_set)((mask & ROLE_LEADER) != 0) << sim_leader(sim);
+	nodes |= (replica_set)((mask & ROLE_ACTOR) != 0) << play.actor;
+	return nodes | (replica_set)((mask & ROLE_PEER) != 0) << play.peer;
 }
 
 /* Counts the node that a lasting fault strikes as faulty. False: that would be more than f. */
 static bool
 lasting_admit(struct sim *sim, const struct fault *f)
 {
-	uint64_t clients = ((1ull << sim->clients_count) - 1) << sim->replicas_count;
-	uint64_t node = (f->from & clients) != 0 ? f->to : f->from;
+	replica_set clients = set_range(sim->replicas_count, sim->clients_count);
+	replica_set node = (f->from & clients) != 0 ? f->to : f->from;
 	const struct fault loss = {.kind = FAULT_CRASH, .end_ns = FAULT_NEVER, .from = node};
 	/* A replica that only misses requests still votes, so one such does not count. */
 	bool spared = f->kind == FAULT_ONE_WAY && f->from == clients && play.cut_off == 0 &&
@@ -183,7 +183,7 @@ lasting_admit(struct sim *sim, const struct fault *f)
 		      sim->options.faults > 0;
 	if ((!spared && steps_exceed(sim, &loss)) || (node & sim->config->protocol.needed) != 0)
 		return false;
-	uint64_t replica = node & ((1ull << sim->replicas_count) - 1);
+	replica_set replica = node & set_below(sim->replicas_count);
 	sim->steps.lost |= replica;
 	sim->service.impaired |= node;
 	if (f->from == clients)
@@ -279,10 +279,10 @@ speed_judge(struct sim *sim)
 		;
 	if (sim->oracle.asked >= sim->operations || sim->view_common != view)
 		return;
-	if ((play.slow >> sim_leader(sim) & 1) != 0)
+	if (set_has(play.slow, sim_leader(sim)))
 		sim_fail(
 		    sim, "speed: the leader stays, and each operation waits for its slow disk");
-	if ((play.cut_off >> sim_leader(sim) & 1) != 0)
+	if (set_has(play.cut_off, sim_leader(sim)))
 		sim_fail(sim, "speed: clients do not reach the leader, which stays, and an "
 			      "operation takes over half a view timeout");
 }
@@ -302,7 +302,7 @@ swarm_drive(struct sim *sim)
 		fault_start(sim, *f);
 	}
 	heal(sim);
-	uint64_t hindered = play.cut_off != 0 ? play.cut_off : play.slow;
+	replica_set hindered = play.cut_off != 0 ? play.cut_off : play.slow;
 	if (hindered != 0 && hindered == sim->service.impaired && sim->liars == 0 &&
 	    sim->options.clients <= 4 && !sim->config->protocol.known->rotates)
 		speed_judge(sim);

@@ -29,8 +29,8 @@ partition_draw(struct drawer *d)
 static void
 link_draw(struct drawer *d)
 {
-	uint64_t one = target(d);
-	uint64_t others = chance(d, 25) ? d->clients : some_of(d, d->all);
+	replica_set one = target(d);
+	replica_set others = chance(d, 25) ? d->clients : some_of(d, d->all);
 	bool inward = chance(d, 50);
 	struct fault f = {.from = inward ? others : one, .to = inward ? one : others};
 	f.kind = chance(d, 50) ? FAULT_ONE_WAY : chance(d, 70) ? FAULT_PARTITION : FAULT_CLOG;
@@ -51,7 +51,7 @@ types_draw(struct drawer *d)
 	f.to = chance(d, 40) ? target(d) : some_of(d, d->replicas);
 	f.amount = types[below(d, sizeof(types) / sizeof(types[0]))];
 	if (f.amount == 0)
-		f.amount = some_of(d, some_of(d, UINT32_MAX));
+		f.amount = set_lower(some_of(d, some_of(d, UINT32_MAX)));
 	add(d, f);
 }
 
@@ -192,7 +192,7 @@ lie_draw(struct drawer *d)
 static void
 conspiracy_draw(struct drawer *d)
 {
-	uint64_t deceived = some_of(d, d->replicas & ~d->liars);
+	replica_set deceived = some_of(d, d->replicas & ~d->liars);
 	add(d, (struct fault){
 		   .kind = FAULT_KEPT, .from = d->liars, .to = deceived, .amount = UINT32_MAX});
 	add(d, (struct fault){.kind = FAULT_LEAPS, .from = d->liars, .amount = 1 + below(d, 30)});
@@ -202,7 +202,7 @@ static void
 client_lie_draw(struct drawer *d)
 {
 	struct fault f = {.kind = (enum fault_kind)(FAULT_TWO_OPERATIONS + below(d, 4))};
-	f.from = 1ull << (d->model->replicas_count + d->model->clients_count - 1);
+	f.from = replica_bit(d->model->replicas_count - 1u + d->model->clients_count);
 	f.to = some_of(d, d->replicas) | d->sequencers;
 	f.amount = 1 + below(d, f.kind == FAULT_LAST_TIMESTAMP ? 20 : 500);
 	if (d->sim->config->preset == PRESET_SWARM_LIES && d->model->client_lies &&
@@ -212,7 +212,7 @@ client_lie_draw(struct drawer *d)
 
 /* A node fails for good: altogether, in one direction, or towards clients. */
 static void
-lasting_draw(struct drawer *d, uint64_t node)
+lasting_draw(struct drawer *d, replica_set node)
 {
 	const struct fault kinds[] = {
 	    {.kind = FAULT_CRASH, .from = node},
@@ -267,7 +267,7 @@ relapse_draw(struct drawer *d)
 static void
 laggard_draw(struct drawer *d)
 {
-	uint64_t laggard = chance(d, 50) ? ROLE_LEADER : one_of(d, d->replicas & ~d->liars);
+	replica_set laggard = chance(d, 50) ? ROLE_LEADER : one_of(d, d->replicas & ~d->liars);
 	step_on(d, CUE_ANSWERED);
 	d->step.until++;
 	add(d, (struct fault){.kind = FAULT_PARTITION, .from = laggard, .to = d->replicas});
@@ -324,7 +324,7 @@ parts_draw(struct drawer *d)
 	for (uint32_t i = 0; m->preset == PRESET_SWARM_LIES && m->byzantine && i < m->faults; i++)
 		d->liars |= one_of(d, d->replicas & ~d->liars);
 	if (d->liars != 0 && chance(d, 20)) {
-		uint64_t twin = d->all + 1;
+		replica_set twin = d->all + 1;
 		add(d, (struct fault){.kind = FAULT_TWIN,
 			   .end_ns = FAULT_NEVER,
 			   .from = one_of(d, d->liars),
@@ -335,7 +335,7 @@ parts_draw(struct drawer *d)
 		d->wrong_clock = one_of(d, d->replicas | d->sequencers);
 	for (uint32_t i = 0; m->durable && i < m->replicas_count; i++) {
 		struct fault f = {
-		    .kind = FAULT_SLOW_DISK, .end_ns = FAULT_NEVER, .from = 1ull << i};
+		    .kind = FAULT_SLOW_DISK, .end_ns = FAULT_NEVER, .from = replica_bit(i)};
 		f.amount = 5000ull << below(d, 8);
 		if (chance(d, 50))
 			add(d, f);
@@ -365,14 +365,14 @@ swarm_schedule_draw(struct sim *sim, const struct fault_model *model)
 {
 	struct drawer d = {.sim = sim, .model = model, .timeout_ns = sim->options.view_timeout_ns};
 	random_init(&d.random, model->seed, STREAM_SCHEDULE);
-	d.replicas = (1ull << model->replicas_count) - 1;
-	d.clients = ((1ull << model->clients_count) - 1) << model->replicas_count;
-	d.all = (1ull << sim->nodes_count) - 1;
+	d.replicas = set_below(model->replicas_count);
+	d.clients = set_range(model->replicas_count, model->clients_count);
+	d.all = set_below(sim->nodes_count);
 	d.sequencers = d.all & ~d.replicas & ~d.clients;
-	d.cues = some_of(&d, (1ull << CUES_COUNT) - 1);
-	uint64_t kinds = some_of(&d, (1ull << sizeof(draws) / sizeof(draws[0])) - 1);
+	d.cues = set_lower(some_of(&d, replica_bit(CUES_COUNT) - 1));
+	uint64_t kinds = set_lower(some_of(&d, replica_bit(sizeof(draws) / sizeof(draws[0])) - 1));
 	if (chance(&d, 60))
-		kinds = some_of(&d, kinds);
+		kinds = set_lower(some_of(&d, kinds));
 	parts_draw(&d);
 	if (swarm_is_focused(model->preset, model->seed)) {
 		swarm_focus_draw(&d);
@@ -381,7 +381,7 @@ swarm_schedule_draw(struct sim *sim, const struct fault_model *model)
 	for (uint64_t steps = 1 + below(&d, chance(&d, 3) ? STEPS_MAX : 14); d.step.step < steps;) {
 		step_next(&d);
 		do
-			draws[__builtin_ctzll(one_of(&d, kinds))](&d);
+			draws[set_first(one_of(&d, kinds))](&d);
 		while (chance(&d, 25));
 		if (d.liars != 0 && chance(&d, d.step.step < 15 ? 50 : 5))
 			(chance(&d, 85) ? lie_draw : conspiracy_draw)(&d);

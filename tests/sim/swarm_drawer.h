@@ -12,14 +12,14 @@ struct drawer {
 	struct sim *sim;
 	const struct fault_model *model;
 	uint64_t timeout_ns;
-	uint64_t replicas; /* masks of nodes */
-	uint64_t clients;
-	uint64_t sequencers;
-	uint64_t all;
-	uint64_t liars;
-	uint64_t victim;      /* a replica that is struck more often, so that faults compound */
-	uint64_t wrong_clock; /* the one node whose time of day may be wrong */
-	uint64_t cues;	      /* the run's subset, mask */
+	replica_set replicas; /* masks of nodes */
+	replica_set clients;
+	replica_set sequencers;
+	replica_set all;
+	replica_set liars;
+	replica_set victim;	 /* a replica that is struck more often, so that faults compound */
+	replica_set wrong_clock; /* the one node whose time of day may be wrong */
+	uint64_t cues;		 /* the run's subset, mask */
 	bool had_outage;
 	struct fault step; /* timing of the faults that are added next */
 };
@@ -36,26 +36,26 @@ chance(struct drawer *d, uint32_t percent)
 	return below(d, 100) < percent;
 }
 
-static inline uint64_t
-one_of(struct drawer *d, uint64_t mask)
+static inline replica_set
+one_of(struct drawer *d, replica_set mask)
 {
-	for (uint64_t left = below(d, (uint64_t)__builtin_popcountll(mask)); left > 0; left--)
+	for (uint64_t left = below(d, set_count(mask)); left > 0; left--)
 		mask &= mask - 1;
 	return mask & -mask;
 }
 
 /* A subset that is not empty. */
-static inline uint64_t
-some_of(struct drawer *d, uint64_t mask)
+static inline replica_set
+some_of(struct drawer *d, replica_set mask)
 {
-	uint64_t some = random_next(&d->random) & mask;
+	replica_set some = nodes_some(&d->random, mask);
 	return some != 0 ? some : one_of(d, mask);
 }
 
-static inline uint64_t
+static inline replica_set
 target(struct drawer *d)
 {
-	const uint64_t roles[] = {ROLE_LEADER, ROLE_LEADER, ROLE_ACTOR, ROLE_ACTOR, ROLE_PEER,
+	const replica_set roles[] = {ROLE_LEADER, ROLE_LEADER, ROLE_ACTOR, ROLE_ACTOR, ROLE_PEER,
 	    d->victim, d->victim, one_of(d, d->replicas)};
 	return roles[below(d, sizeof(roles) / sizeof(roles[0]))];
 }
@@ -73,7 +73,7 @@ step_next(struct drawer *d)
 {
 	struct fault *s = &d->step;
 	s->step++;
-	s->cue = (uint8_t)__builtin_ctzll(one_of(d, d->cues));
+	s->cue = (uint8_t)set_first(one_of(d, d->cues));
 	s->lag_ns = s->cue == CUE_TIME ? span(d, 6 * d->timeout_ns)
 		    : chance(d, 60)    ? 0
 				       : below(d, 8 * d->model->delay_ns);

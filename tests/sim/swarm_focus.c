@@ -49,13 +49,13 @@ types_pick(struct drawer *d)
 	const struct fault_model *m = d->model;
 	const uint64_t types[] = {m->stages[0], m->stages[1], m->checkpoint, m->checkpoint, 0};
 	uint64_t picked = ANY_OF(d, types);
-	return picked != 0 ? picked : some_of(d, some_of(d, UINT32_MAX));
+	return picked != 0 ? picked : set_lower(some_of(d, some_of(d, UINT32_MAX)));
 }
 
 static void
-separation_draw(struct drawer *d, uint64_t minority)
+separation_draw(struct drawer *d, replica_set minority)
 {
-	uint64_t others = d->replicas & ~minority;
+	replica_set others = d->replicas & ~minority;
 	const struct fault kinds[] = {
 	    {.kind = off_kind(d), .from = minority},
 	    {.kind = FAULT_PARTITION, .from = minority, .to = others},
@@ -82,14 +82,14 @@ separation_end(struct drawer *d)
 /* ---- Meanwhile ------------------------------------------------------------------ */
 
 static void
-load_draw(struct drawer *d, uint64_t minority)
+load_draw(struct drawer *d, replica_set minority)
 {
 	(void)minority;
 	phase_begin(d, chance(d, 70) ? CUE_LOADED : CUE_STABLE, 0);
 }
 
 static void
-views_draw(struct drawer *d, uint64_t minority)
+views_draw(struct drawer *d, replica_set minority)
 {
 	struct fault f = {.kind = FAULT_UNHEARD, .from = d->replicas, .to = d->replicas};
 	f.amount = chance(d, 50) ? sim_normal_case(d->sim) : sim_type_mask(d->model->leader_type);
@@ -108,7 +108,7 @@ views_draw(struct drawer *d, uint64_t minority)
 
 /* Of the minority, or of the sequencers. */
 static void
-restarts_draw(struct drawer *d, uint64_t minority)
+restarts_draw(struct drawer *d, replica_set minority)
 {
 	struct fault f = {.kind = off_kind(d), .from = minority, .end_ns = d->model->delay_ns};
 	uint64_t count = 1 + below(d, 40);
@@ -127,7 +127,7 @@ restarts_draw(struct drawer *d, uint64_t minority)
 
 /* Some links or types of messages may stay cut until the last phase. */
 static void
-rejoining_draw(struct drawer *d, uint64_t minority)
+rejoining_draw(struct drawer *d, replica_set minority)
 {
 	separation_end(d);
 	phase_begin(d, CUE_TIME, 0);
@@ -151,15 +151,15 @@ lasting_add(struct drawer *d, struct fault f)
 }
 
 /* Separation, passage of time, rejoining, and a power cut on a cue. Returns the minority. */
-static uint64_t
+static replica_set
 round_draw(struct drawer *d)
 {
-	static void (*const passages[])(struct drawer * d, uint64_t minority) = {
+	static void (*const passages[])(struct drawer * d, replica_set minority) = {
 	    load_draw, load_draw, load_draw, load_draw, views_draw, views_draw, restarts_draw};
 	static const enum fault_cue cues[] = {CUE_FETCHING, CUE_FETCHING, CUE_FETCHED, CUE_STABLE,
 	    CUE_LEFT, CUE_SENT, CUE_WRITTEN, CUE_ANSWERED};
 	/* Replica 0 leads first. */
-	uint64_t minority = chance(d, 40) ? 1 : d->victim;
+	replica_set minority = chance(d, 40) ? 1 : d->victim;
 	for (uint32_t i = 1; i < d->model->faults && chance(d, 70); i++)
 		minority |= one_of(d, d->replicas);
 	phase_begin(d, chance(d, 25) ? CUE_TIME : chance(d, 50) ? CUE_ANSWERED : CUE_LOADED, 0);
@@ -174,7 +174,7 @@ round_draw(struct drawer *d)
 		phase_begin(
 		    d, ANY_OF(d, cues), chance(d, 60) ? 0 : below(d, 8 * d->model->delay_ns));
 	}
-	const uint64_t unplugged[] = {d->replicas, d->replicas, minority, ROLE_ACTOR};
+	const replica_set unplugged[] = {d->replicas, d->replicas, minority, ROLE_ACTOR};
 	if (d->model->durable && chance(d, 70))
 		add(d, (struct fault){.kind = FAULT_POWER,
 			   .from = ANY_OF(d, unplugged),
@@ -184,9 +184,9 @@ round_draw(struct drawer *d)
 
 /* These begin on the last round's cue. */
 static void
-lasting_draw(struct drawer *d, uint64_t minority)
+lasting_draw(struct drawer *d, replica_set minority)
 {
-	uint64_t others = d->replicas != minority ? d->replicas & ~minority : minority;
+	replica_set others = d->replicas != minority ? d->replicas & ~minority : minority;
 	if (d->model->durable && chance(d, 10)) {
 		lasting_add(d, (struct fault){.kind = FAULT_SLOW_DISK,
 				   .from = ROLE_LEADER,
@@ -194,7 +194,7 @@ lasting_draw(struct drawer *d, uint64_t minority)
 		return;
 	}
 	for (uint32_t left = chance(d, 75) ? d->model->faults : 0; left > 0; left--) {
-		uint64_t lost = left == 1 && chance(d, 60) ? ROLE_LEADER : one_of(d, others);
+		replica_set lost = left == 1 && chance(d, 60) ? ROLE_LEADER : one_of(d, others);
 		lasting_add(d, (struct fault){.kind = FAULT_CRASH, .from = lost});
 	}
 	if (chance(d, 20))
@@ -214,9 +214,9 @@ uneven_draw(struct drawer *d)
 {
 	static const enum fault_cue cues[] = {
 	    CUE_FETCHING, CUE_FETCHING, CUE_FETCHED, CUE_FETCHED, CUE_STABLE};
-	uint64_t minority = chance(d, 40) ? 1 : d->victim;
-	uint64_t others = d->replicas != minority ? d->replicas & ~minority : minority;
-	uint64_t behind = some_of(d, others);
+	replica_set minority = chance(d, 40) ? 1 : d->victim;
+	replica_set others = d->replicas != minority ? d->replicas & ~minority : minority;
+	replica_set behind = some_of(d, others);
 	uint32_t commits =
 	    d->model->stages[1] != 0 ? d->model->stages[1] : ~sim_normal_case(d->sim);
 	uint64_t hidden = chance(d, 50) ? commits : types_pick(d);
@@ -245,7 +245,7 @@ uneven_draw(struct drawer *d)
 void
 swarm_focus_draw(struct drawer *d)
 {
-	uint64_t minority;
+	replica_set minority;
 	if (is_uneven(d->model->seed)) {
 		uneven_draw(d);
 		return;

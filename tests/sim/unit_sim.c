@@ -204,20 +204,20 @@ no_schedule_asks_for_more_than_f(void)
 	schedule_init(&s);
 	for (uint64_t seed = 0; seed < 3000; seed++) {
 		struct fault_model model = model_of_four(PRESET_ALL, seed);
-		uint64_t lost = 0;
+		replica_set lost = 0;
 		schedule_draw(&s, &model);
 		for (uint32_t i = 0; i < s.count; i++) {
 			const struct fault *f = &s.list[i];
-			uint64_t side = f->from & 15;
+			replica_set side = f->from & 15;
 			kinds[f->kind]++;
 			CU_ASSERT(f->start_ns < f->end_ns);
 			CU_ASSERT(f->end_ns == FAULT_NEVER || f->end_ns <= model.horizon_ns);
 			if (fault_is_lie(f->kind) || f->kind == FAULT_AMNESIA)
 				lost |= side;
 			else if (f->end_ns == FAULT_NEVER)
-				lost |= __builtin_popcountll(side) > 2 ? f->to & 15 : side;
+				lost |= set_count(side) > 2 ? f->to & 15 : side;
 		}
-		CU_ASSERT(__builtin_popcountll(lost) <= 1);
+		CU_ASSERT(set_count(lost) <= 1);
 	}
 	for (uint64_t seed = 0; seed < 100; seed++) {
 		struct fault_model model = model_of_four(PRESET_PLOTS, seed);
@@ -255,7 +255,7 @@ steps_wait_until_others_have_recovered(void)
 		schedule_add(&s, &(struct fault){.kind = FAULT_AMNESIA,
 				     .start_ns = 1,
 				     .end_ns = MS,
-				     .from = 1ull << i,
+				     .from = replica_bit(i),
 				     .step = i + 1,
 				     .cue = CUE_RECOVERED});
 	schedule_add(&s, &(struct fault){.kind = FAULT_CRASH,
@@ -284,12 +284,12 @@ partitions_are_all_ways_once(void)
 	   10 (3 parts: 3|1|1). */
 	CU_ASSERT_EQUAL(partition_count(5, 3), 25);
 	for (uint32_t i = 0; i < 25; i++) {
-		uint64_t a[3];
+		replica_set a[3];
 		partition_at(5, 3, i, a);
 		CU_ASSERT_EQUAL(a[0] ^ a[1] ^ a[2], 31);
 		CU_ASSERT_EQUAL(a[0] + a[1] + a[2], 31);
 		for (uint32_t j = 0; j < i; j++) {
-			uint64_t b[3];
+			replica_set b[3];
 			partition_at(5, 3, j, b);
 			CU_ASSERT_NOT_EQUAL(memcmp(a, b, sizeof(a)), 0);
 		}
@@ -590,14 +590,14 @@ events_with_inventors(const char *mode, uint32_t faults, uint32_t inventors)
 	struct schedule schedule;
 	CU_ASSERT_TRUE_FATAL(sim_config_make(&config, mode, faults));
 	schedule_init(&schedule);
-	uint64_t replicas = (1ull << config.options.replicas) - 1;
+	replica_set replicas = replica_bit(config.options.replicas) - 1;
 	for (uint32_t i = 0; i < inventors; i++) {
 		struct fault f = {
 		    .kind = FAULT_INVENT,
 		    .start_ns = 100 * (uint64_t)MS,
 		    .end_ns = 2000 * (uint64_t)MS,
-		    .from = 1ull << i,
-		    .to = replicas & ~(1ull << i),
+		    .from = replica_bit(i),
+		    .to = replicas & ~replica_bit(i),
 		    .amount = 1000,
 		};
 		schedule_add(&schedule, &f);

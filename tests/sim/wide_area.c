@@ -85,7 +85,7 @@ static uint32_t
 crash(struct sim *sim, uint16_t replica)
 {
 	const struct fault fault = {.kind = sim->options.data != NULL ? FAULT_POWER : FAULT_CRASH,
-	    .from = 1ull << replica,
+	    .from = replica_bit(replica),
 	    .end_ns = FAULT_NEVER};
 	uint32_t index = sim_fault_add(sim, &fault);
 	faults_turn(sim);
@@ -202,7 +202,7 @@ failover(struct sim *sim)
 {
 	warm(sim);
 	uint16_t leader = sim_leader(sim);
-	sim->core &= ~(1ull << leader);
+	sim->core &= ~replica_bit(leader);
 	crash(sim, leader);
 	bound(sim, "outage", serve(sim, sim->options.clients), FAILOVER_TRIPS * trip_ns(sim));
 }
@@ -292,8 +292,8 @@ restart(struct sim *sim)
 	uint16_t late;
 	uint32_t off = backup_outdate(sim, &late);
 	const struct fault cut = {.kind = FAULT_ONE_WAY,
-	    .from = 1ull << sim->replicas_count,
-	    .to = (1ull << sim->replicas_count) - 1,
+	    .from = replica_bit(sim->replicas_count),
+	    .to = set_below(sim->replicas_count),
 	    .start_ns = sim->now_ns,
 	    .end_ns = sim->now_ns + trip_ns(sim)};
 	sim_fault_add(sim, &cut);

@@ -17,7 +17,7 @@ enum { FAKE_FRAMES_MAX = 2048 };
 
 /* One message that was sent. */
 struct fake_frame {
-	uint64_t to;
+	replica_set to;
 	uint16_t client;
 	uint32_t size;
 	uint8_t *data; /* size bytes */

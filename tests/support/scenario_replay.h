@@ -32,7 +32,7 @@ replay_post(struct sim *sim, const struct message_header *h, uint16_t to)
 {
 	const struct arrival arrival = {.at_ns = sim->now_ns + REPLAY_DELAY_NS,
 	    .packet = packet_make(h, h->size),
-	    .from = (uint16_t)__builtin_ctzll(sim->liars),
+	    .from = set_first(sim->liars),
 	    .to = to};
 	network_post(&sim->network, &arrival);
 }

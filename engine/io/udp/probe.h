@@ -13,7 +13,7 @@
 struct probe {
 	uint64_t token;
 	uint16_t sender; /* the index of the member that asks */
-	uint16_t route;	 /* that it has sent to: routes.h */
+	uint16_t route;	 /* that it has sent to, by routes_to_wire() */
 	uint32_t echoed;
 };
 

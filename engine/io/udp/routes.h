@@ -23,6 +23,31 @@ enum {
 	ROUTES_COUNT = ROUTES_REPLY + LIMIT_CLIENT_NODES,
 };
 
+/*
+ * In datagrams, the replicas from 64 on are numbered after the client nodes. Both functions leave
+ * a number that is no node's as it is.
+ */
+enum { ROUTES_UPPER = 64, ROUTES_UPPER_COUNT = ROUTES_SEQUENCER - ROUTES_UPPER };
+
+static inline uint32_t
+routes_to_wire(uint32_t index)
+{
+	if (index < ROUTES_UPPER || index >= ROUTES_REPLY)
+		return index;
+	return index >= ROUTES_SEQUENCER ? index - ROUTES_UPPER_COUNT
+					 : index + ROUTES_REPLY - ROUTES_SEQUENCER;
+}
+
+static inline uint32_t
+routes_from_wire(uint32_t number)
+{
+	if (number < ROUTES_UPPER || number >= ROUTES_REPLY)
+		return number;
+	return number < ROUTES_REPLY - ROUTES_UPPER_COUNT
+		   ? number + ROUTES_UPPER_COUNT
+		   : number + ROUTES_SEQUENCER - ROUTES_REPLY;
+}
+
 struct routes;
 
 /*

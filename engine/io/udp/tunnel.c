@@ -21,18 +21,19 @@ tunnel_channel_open(const struct tunnel_node *node)
 	const uint8_t(*key)[CRYPTO_PUBLIC_SIZE] = keys->public_keys;
 	struct channel_config config = {
 	    .cluster = keys->cluster,
-	    .self = node->self,
+	    .self = routes_to_wire(node->self),
 	    .lanes_count = node->sockets_count,
 	    .message_size_max = node->message_size_max,
 	    .secret = node->own->secret,
 	};
 	for (uint32_t i = 0; i < keys->replicas_count; i++)
-		config.public_keys[ROUTES_REPLICA + i] = *key++;
+		config.public_keys[routes_to_wire(ROUTES_REPLICA + i)] = *key++;
 	/* Client nodes do not talk to each other. */
 	for (uint32_t i = 0; i < keys->clients_count; i++, key++)
-		config.public_keys[ROUTES_CLIENT + i] = node->self < ROUTES_CLIENT ? *key : NULL;
+		config.public_keys[routes_to_wire(ROUTES_CLIENT + i)] =
+		    node->self < ROUTES_CLIENT ? *key : NULL;
 	for (uint32_t i = 0; i < keys->sequencers_count; i++)
-		config.public_keys[ROUTES_SEQUENCER + i] = *key++;
+		config.public_keys[routes_to_wire(ROUTES_SEQUENCER + i)] = *key++;
 	bool drawn = getrandom(config.seed, sizeof(config.seed), 0) == sizeof(config.seed);
 	struct channel *channel = drawn ? channel_open(&config) : NULL;
 	crypto_erase(&config, sizeof(config));
@@ -53,7 +54,7 @@ peer_send(void *self, uint32_t peer, const uint8_t *data, uint32_t size)
 {
 	struct tunnel *t = self;
 	struct udp_route route;
-	if (routes_get(t->routes, peer, &route))
+	if (routes_get(t->routes, routes_from_wire(peer), &route))
 		udp_send(t->udp, &(struct udp_datagram){data, &route, .size = size}, 1);
 }
 
@@ -73,10 +74,11 @@ tunnel_start(struct tunnel *t, struct channel *channel, uint32_t index)
 bool
 tunnel_seal(struct tunnel *t, uint32_t route, struct udp_datagram *d, uint8_t *to)
 {
-	struct channel_parcel parcel = {.from = d->data, .size = d->size, .peer = route};
+	struct channel_parcel parcel = {
+	    .from = d->data, .size = d->size, .peer = routes_to_wire(route)};
 	parcel.to = to;
 	if (route >= ROUTES_REPLY) {
-		parcel.peer = route - ROUTES_REPLY + ROUTES_CLIENT;
+		parcel.peer = routes_to_wire(route - ROUTES_REPLY + ROUTES_CLIENT);
 		parcel.answers = true;
 	}
 	d->data = to;
@@ -132,7 +134,8 @@ tunnel_refuse(struct tunnel *t, const struct udp_datagram *d)
 {
 	struct probe probe;
 	if (!probe_take(t->udp, d, &probe) && channel_recognises(d->data, d->size))
-		node_say(t, d->route, d->data[offsetof(struct channel_header, sender)],
+		node_say(t, d->route,
+		    routes_from_wire(d->data[offsetof(struct channel_header, sender)]),
 		    "encrypts, and this node does not; give all cluster files 'encryption on'");
 }
 
@@ -174,18 +177,19 @@ tunnel_receive(struct tunnel *t, const struct udp_datagram *d, uint8_t *to)
 	if (d->size == sizeof(struct probe) && probe_take(t->udp, d, &(struct probe){0}))
 		return 0;
 	enum channel_verdict verdict = channel_receive(t->lane, &parcel, time_ns());
+	uint32_t peer = routes_from_wire(parcel.peer);
 	if (verdict == CHANNEL_MESSAGE) {
-		if (parcel.peer == t->mismatch_node)
+		if (peer == t->mismatch_node)
 			t->mismatch[0] = '\0';
-		if (!t->requests_only || parcel.peer < ROUTES_CLIENT || is_clients(to, parcel.size))
+		if (!t->requests_only || peer < ROUTES_CLIENT || is_clients(to, parcel.size))
 			return parcel.size;
 		t->posed++;
 	} else if (verdict == CHANNEL_MISMATCH) {
-		node_say(t, d->route, parcel.peer,
+		node_say(t, d->route, peer,
 		    "has other keys or another life; give all nodes the same .pub files, cluster "
 		    "file and --life");
 	} else if (verdict == CHANNEL_STRANGER) {
-		node_say(t, d->route, parcel.peer,
+		node_say(t, d->route, peer,
 		    "has no key here, or means another node; give all nodes the same .pub files "
 		    "and cluster file");
 	} else if (verdict == CHANNEL_PLAIN && !t->plain_said && is_message(d)) {

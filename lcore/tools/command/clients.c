@@ -239,7 +239,7 @@ int
 command_key(const struct verb_line *line)
 {
 	static const struct console_job jobs[] = {
-	    {"member", "key rotate member MEMBER...", 1, LIMIT_REPLICAS, false, member_plan, NULL,
+	    {"member", "key rotate member MEMBER...", 1, LIMIT_MEMBERS, false, member_plan, NULL,
 		member_finish},
 	    {"client", "key rotate client CLIENT NAME", 2, 2, false, client_plan, NULL,
 		bundle_finish},

@@ -37,7 +37,7 @@ struct console {
 	uint64_t rekeyed;	   /* for admin_change() */
 	uint64_t deadline_ns, told_ns;
 	uint8_t noted[DIGEST_SIZE];
-	char told[LIMIT_REPLICAS][STATEMENT_TEXT_SIZE]; /* the last progress of each member */
+	char told[LIMIT_MEMBERS][STATEMENT_TEXT_SIZE]; /* the last progress of each member */
 	struct admin admin;
 };
 

@@ -23,9 +23,9 @@ struct init {
 	const char *output;
 	struct notary notary;
 	struct configuration configuration;
-	char folders[LIMIT_REPLICAS][COMMAND_ADDRESS_SIZE];
+	char folders[LIMIT_MEMBERS][COMMAND_ADDRESS_SIZE];
 	struct {
-		struct key_pair members[LIMIT_REPLICAS][DRAFT_KEYS];
+		struct key_pair members[LIMIT_MEMBERS][DRAFT_KEYS];
 		struct key_pair spares[LIMIT_CLIENT_NODES];
 		struct key_pair administrator;
 	} keys;
@@ -76,11 +76,11 @@ cluster_plan(struct init *n, const struct verb_line *line)
 	struct configuration *c = &n->configuration;
 	uint32_t count = line->operands_count;
 	uint32_t spare = (uint32_t)line->numbers[VERB_SPARE_CLIENTS];
-	if (count == 0 || count > LIMIT_REPLICAS)
+	if (count == 0 || count > LIMIT_MEMBERS)
 		return command_fail(
 		    "give 1 to %d hosts, as in: oskr init -m vr a.example b.example "
 		    "c.example",
-		    LIMIT_REPLICAS);
+		    LIMIT_MEMBERS);
 	if (count + spare > LIMIT_CLIENT_NODES)
 		return command_fail("%u hosts leave room for fewer keys: give --spare-clients %u",
 		    count, LIMIT_CLIENT_NODES - count);

@@ -19,7 +19,7 @@ struct newcomer {
 static struct {
 	uint64_t leavers; /* a mask of indexes in the head */
 	uint32_t count;
-	struct newcomer newcomers[LIMIT_REPLICAS];
+	struct newcomer newcomers[LIMIT_MEMBERS];
 } plan;
 
 /* ---- Newcomers -------------------------------------------------------------------------- */
@@ -39,7 +39,7 @@ newcomer_add(const struct configuration_member *address)
 		    strcmp(other->member.host, address->host) == 0)
 			return command_fail("host '%.100s' is given twice", address->host);
 	}
-	check(plan.count++ < LIMIT_REPLICAS);
+	check(plan.count++ < LIMIT_MEMBERS);
 	memcpy(n->member.host, address->host, sizeof(address->host));
 	n->member.port = address->port;
 	return 0;
@@ -93,8 +93,8 @@ newcomer_insert(struct console *c, struct newcomer *n)
 	uint32_t seat = console_seat(c);
 	if (seat == CONFIGURATION_NOBODY)
 		return PROGRAM_BAD_START;
-	if (next->members_count == LIMIT_REPLICAS)
-		return command_fail("a cluster has at most %d members", LIMIT_REPLICAS);
+	if (next->members_count == LIMIT_MEMBERS)
+		return command_fail("a cluster has at most %d members", LIMIT_MEMBERS);
 	n->member.seat = (uint16_t)seat;
 	memcpy(next->seats[seat], n->seat_key, CRYPTO_PUBLIC_SIZE);
 	if (!n->written) {
@@ -265,7 +265,7 @@ move_plan(struct console *c)
 	uint64_t others = admin_serving(&c->admin) & ~(UINT64_C(1) << index);
 	if (quorum_count(others) < configuration_quorum(head) ||
 	    (head->sequencers_count > 0 &&
-		(others & quorum_everybody(head->sequencers_count)) == 0))
+		(others & set_lower(quorum_everybody(head->sequencers_count))) == 0))
 		return command_fail("this could lose the quorum: the others cannot serve without "
 				    "member %u; start them, or use `oskr member replace`",
 		    head->members[index].id);
@@ -306,12 +306,12 @@ command_member(const struct verb_line *line)
 {
 	static const struct console_job jobs[] = {
 	    {"list", "member list", 0, 0, true, list_plan, NULL, NULL},
-	    {"add", "member add HOST[:PORT]...", 1, LIMIT_REPLICAS, false, add_plan, bundles_write,
+	    {"add", "member add HOST[:PORT]...", 1, LIMIT_MEMBERS, false, add_plan, bundles_write,
 		NULL},
-	    {"remove", "member remove MEMBER...", 1, LIMIT_REPLICAS, false, remove_plan, NULL,
+	    {"remove", "member remove MEMBER...", 1, LIMIT_MEMBERS, false, remove_plan, NULL,
 		leavers_print},
 	    {"replace", "member replace MEMBER [HOST[:PORT] [MEMBER HOST[:PORT]]...]", 1,
-		2 * LIMIT_REPLICAS, false, replace_plan, bundles_write, leavers_print},
+		2 * LIMIT_MEMBERS, false, replace_plan, bundles_write, leavers_print},
 	    {"move", "member move MEMBER HOST[:PORT]", 2, 2, false, move_plan, NULL, NULL},
 	};
 	const char *first = line->operands_count > 0 ? line->operands[0] : "";
@@ -330,7 +330,7 @@ static int
 hosts_take(struct console *c)
 {
 	const struct configuration *head = console_head(c);
-	plan.leavers = c->words_count > 1 ? quorum_everybody(head->members_count) : 0;
+	plan.leavers = c->words_count > 1 ? set_lower(quorum_everybody(head->members_count)) : 0;
 	for (uint32_t i = 1; i < c->words_count; i++) {
 		struct configuration_member m = {0};
 		if (draft_address(&m, c->words[i]) != 0)
@@ -383,7 +383,7 @@ int
 command_protocol(const struct verb_line *line)
 {
 	static const struct console_job job = {NULL, "protocol [MODE [HOST[:PORT]...]] [OPTION...]",
-	    0, 1 + LIMIT_REPLICAS, false, protocol_plan, bundles_write, leavers_print};
+	    0, 1 + LIMIT_MEMBERS, false, protocol_plan, bundles_write, leavers_print};
 	int status = console_run(line, &job, 1);
 	plan_clear();
 	return status;

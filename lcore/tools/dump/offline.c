@@ -228,7 +228,7 @@ journal_replay_all(const struct journal_owner *owner, struct finding *f)
 	const struct plan *plan = &o.plan.plan;
 	const struct archive *a = &o.replica.archive;
 	struct replica_config *c = &o.config;
-	c->shard = plan_shard(plan, o.plan.program.protocol, 1ull << owner->replica);
+	c->shard = plan_shard(plan, o.plan.program.protocol, replica_bit(owner->replica));
 	c->shard.protocol = &o.protocol;
 	c->shard.crypto_ops = &crypto_real;
 	c->shard.crypto = o.crypto;
@@ -469,18 +469,19 @@ finding_tell(const struct finding *f)
 }
 
 /* Sets the root. Returns the mask of the replicas to read, or 0. */
-static uint64_t
+static replica_set
 directory_open(const char *path)
 {
 	struct data *d = &o.plan.data;
-	uint64_t wanted = UINT64_MAX;
-	uint64_t present = 0;
+	replica_set wanted = SET_FULL;
+	replica_set present = 0;
 	if (realpath(path, o.root) == NULL)
 		return dump_fail("--data %.300s: %s", path, strerror(errno));
 	enum manifest_result result = manifest_read(&d->manifest, o.root, o.error);
 	char *name = strrchr(o.root, '/');
 	if (d->manifest.format == 0 && strncmp(name, "/replica-", strlen("/replica-")) == 0) {
-		wanted = 1ull << strtoul(name + strlen("/replica-"), NULL, 10) % LIMIT_REPLICAS;
+		wanted =
+		    replica_bit(strtoul(name + strlen("/replica-"), NULL, 10) % LIMIT_REPLICAS);
 		*name = '\0';
 		result = manifest_read(&d->manifest, o.root, o.error);
 	}
@@ -489,7 +490,7 @@ directory_open(const char *path)
 	d->folder = o.root;
 	for (uint32_t i = 0; i < LIMIT_REPLICAS; i++) {
 		(void)snprintf(o.folder, sizeof(o.folder), "%s/replica-%u", o.root, i);
-		present |= (uint64_t)(access(o.folder, F_OK) == 0) << i;
+		present |= (replica_set)(access(o.folder, F_OK) == 0) << i;
 	}
 	if (d->manifest.format == 0 || (present & wanted) == 0)
 		return dump_fail(
@@ -509,13 +510,13 @@ offline_open(const char *path)
 	struct finding best = {0};
 	struct finding last = {0};
 	bool found = false;
-	uint64_t present = directory_open(path);
+	replica_set present = directory_open(path);
 	if (present == 0 || !offline_plan_make(&o.plan))
 		return NULL;
 	crashes_catch();
 	ranked.count = 0;
-	for (uint64_t left = present; left != 0; left &= left - 1) {
-		bool read = folder_read((uint32_t)__builtin_ctzll(left), &last);
+	for (replica_set left = present; left != 0; left &= left - 1) {
+		bool read = folder_read(set_first(left), &last);
 		if (!read && (present & (present - 1)) != 0)
 			dump_note("%s", dump_error());
 		if (read && (!found || !is_better(&best, &last)))

@@ -80,7 +80,8 @@ layout_of(const struct protocol_config *config, const struct tree_places *places
 {
 	struct layout l = {.heads_count = 1};
 	uint32_t count = places->full + places->light;
-	uint32_t head = block_head_size_max(quorum_size(config->replicas_count, config->faults));
+	uint32_t head = block_head_size_max(quorum_size(config->replicas_count, config->faults)) +
+			2 * signers_tail_max(config->replicas_count);
 	while (l.heads_count < 2 * count)
 		l.heads_count *= 2;
 	l.full_size = bft_rounded((size_t)head + config->batch_size_max);

@@ -38,7 +38,7 @@ static bool
 signers_fit(const struct member *me, uint64_t signers)
 {
 	return qc_signers_fit(
-	    me, signers, RULE(CHAIN_VOTES_TWICE) ? quorum_needed(me) : quorum_count(signers));
+	    me, signers, RULE(CHAIN_VOTES_TWICE) ? quorum_needed(me) : signers_count(signers));
 }
 
 /* ---- reading -------------------------------------------------------------------- */
@@ -53,7 +53,7 @@ qc_read(const struct member *me, struct reader *reader, struct qc *qc)
 	}
 	if (head->height == 0 || !signers_fit(me, head->signers))
 		return false;
-	qc->signatures = reader_skip(reader, quorum_count(head->signers) * SIGNATURE_SIZE);
+	qc->signatures = reader_skip(reader, signers_size(head->signers, SIGNATURE_SIZE));
 	return qc->signatures != NULL;
 }
 
@@ -80,12 +80,11 @@ tc_read(const struct member *me, struct reader *reader, struct tc *tc)
 	if (!reader_take(reader, &tc->head, sizeof(tc->head)) || tc->head.view == 0 ||
 	    !signers_fit(me, tc->head.signers))
 		return false;
-	uint32_t count = quorum_count(tc->head.signers);
-	tc->entries = reader_skip(reader, count * (uint32_t)sizeof(struct tc_entry));
+	tc->entries = reader_skip(reader, signers_size(tc->head.signers, sizeof(struct tc_entry)));
 	if (tc->entries == NULL)
 		return false;
-	for (uint64_t rest = tc->head.signers; rest != 0; rest &= rest - 1) {
-		uint32_t signer = (uint32_t)__builtin_ctzll(rest);
+	for (replica_set rest = tc_signers(me, tc); rest != 0; rest &= rest - 1) {
+		uint32_t signer = set_first(rest);
 		if (!entry_fits(me, &entry_at(tc->entries, index++)->header, tc->head.view, signer))
 			return false;
 	}
@@ -98,13 +97,17 @@ void
 vote_claim(const struct member *me, const struct qc_head *vote, const uint8_t *signature64,
     struct claims *claims)
 {
-	qc_claim_signatures(me, CHAIN_VOTE, &(struct qc){*vote, signature64}, 0, claims);
+	if (vote->signers == 0)
+		return;
+	struct message_header *header = claims_scratch(claims);
+	*header = vote_signed_header(me, CHAIN_VOTE, vote, replica_of_mark(vote->signers));
+	signature_claim(claims, header->sender, header, signature64);
 }
 
 void
 tc_claim(const struct member *me, const struct tc *tc, struct claims *claims)
 {
-	uint32_t count = quorum_count(tc->head.signers);
+	uint32_t count = signers_count(tc->head.signers);
 	(void)me;
 	for (uint32_t i = 0; i < count && RULE(CHAIN_TC_UNPROVEN); i++) {
 		const struct tc_entry *entry = entry_at(tc->entries, i);
@@ -118,7 +121,7 @@ uint64_t
 tc_high(const struct tc *tc)
 {
 	uint64_t high = 0;
-	for (uint32_t i = 0; i < quorum_count(tc->head.signers); i++) {
+	for (uint32_t i = 0; i < signers_count(tc->head.signers); i++) {
 		uint64_t seq = entry_at(tc->entries, i)->header.seq;
 		high = seq > high ? seq : high;
 	}
@@ -154,8 +157,7 @@ void
 tc_keep(struct tc_kept *kept, const struct tc *tc)
 {
 	kept->head = tc->head;
-	memcpy(
-	    kept->entries, tc->entries, quorum_count(tc->head.signers) * sizeof(struct tc_entry));
+	memcpy(kept->entries, tc->entries, signers_size(tc->head.signers, sizeof(struct tc_entry)));
 }
 
 bool
@@ -174,20 +176,22 @@ bool
 tc_assemble(
     const struct member *me, const struct timeout *timeouts, uint64_t view, struct tc_kept *kept)
 {
-	uint64_t signers = 0;
+	replica_set senders = 0;
+	replica_set chosen = 0;
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < me->config.replicas_count; i++) {
 		if (timeouts[i].present && timeouts[i].entry.header.view == view)
-			signers |= replica_bit(i);
+			senders |= replica_bit(i);
 	}
-	if (quorum_count(signers) < quorum_needed(me))
+	if (quorum_count(senders) < quorum_needed(me))
 		return false;
 	kept->head = (struct tc_head){.view = view};
-	for (uint64_t rest = signers; count < quorum_needed(me); rest &= rest - 1) {
-		uint32_t signer = (uint32_t)__builtin_ctzll(rest);
-		kept->head.signers |= replica_bit(signer);
+	for (replica_set rest = senders; count < quorum_needed(me); rest &= rest - 1) {
+		uint32_t signer = set_first(rest);
+		chosen |= replica_bit(signer);
 		kept->entries[count++] = timeouts[signer].entry;
 	}
+	kept->head.signers = signers_write(chosen, &kept->entries[count]);
 	check(signers_fit(me, kept->head.signers));
 	return true;
 }
@@ -195,7 +199,7 @@ tc_assemble(
 uint8_t *
 tc_write(const struct tc_kept *kept, uint8_t *at)
 {
-	size_t size = quorum_count(kept->head.signers) * sizeof(struct tc_entry);
+	size_t size = signers_size(kept->head.signers, sizeof(struct tc_entry));
 	memcpy(at, &kept->head, sizeof(kept->head));
 	memcpy(at + sizeof(kept->head), kept->entries, size);
 	return at + sizeof(kept->head) + size;

@@ -18,7 +18,7 @@ struct tc {
 
 struct tc_kept {
 	struct tc_head head;
-	struct tc_entry entries[BFT_REPLICAS_MAX];
+	struct tc_entry entries[SIGNERS_PLACES];
 };
 
 /* A replica's TIMEOUT, as an entry of a TC. */
@@ -27,7 +27,7 @@ struct timeout {
 	bool present;
 };
 
-/* Bytes behind the head of any QC but the genesis QC's, and of a whole TC. */
+/* Bytes behind the head of any QC but the genesis QC's, and of a whole TC, in the short form. */
 static inline uint32_t
 qc_signatures_size(uint32_t quorum)
 {
@@ -44,7 +44,13 @@ tc_size(uint32_t quorum)
 static inline uint32_t
 tc_kept_size(const struct tc_kept *tc)
 {
-	return tc_size(quorum_count(tc->head.signers));
+	return (uint32_t)sizeof(tc->head) + signers_size(tc->head.signers, sizeof(struct tc_entry));
+}
+
+static inline replica_set
+tc_signers(const struct member *me, const struct tc *tc)
+{
+	return signers_read(tc->head.signers, tc->entries, sizeof(struct tc_entry), me->everybody);
 }
 
 static inline bool

@@ -227,19 +227,19 @@ chain_on_qc(struct chain *r, const struct qc *qc, struct outbox *out)
 	if (qc_is_genesis(head))
 		return;
 	if (higher) {
-		spare_on_qc(r, head);
+		spare_on_qc(r, qc);
 		r->untold_spare = 0;
 		/* Those whose votes it lacks may be kept in the dark. */
 		if (__builtin_expect(r->laggards.mask != 0, 0)) {
-			r->untold_spare = member_others(&r->me) & ~head->signers;
+			r->untold_spare = member_others(&r->me) & ~qc_signers(&r->me, qc);
 			r->tell_spare_ns = r->me.now_ns;
 		}
 		qc_keep(&r->high, qc);
 		/* Nothing more may follow that would tell it. */
 		if (awaited && !is_awaited(r))
 			r->untold = qc_equal(head, &r->made.head);
-		uint64_t kept = r->heartbeat.slow | r->laggards.mask |
-				(head->view <= r->resigned_view ? r->resigned : 0);
+		replica_set kept = r->heartbeat.slow | r->laggards.mask |
+				   (head->view <= r->resigned_view ? r->resigned : 0);
 		r->suspects &= ~replica_bit(leader_of(r, head->view)) | kept;
 	} else if (head->view == r->high.head.view && !qc_equal(head, &r->high.head) &&
 		   r->me.signers >= r->me.quorum) {

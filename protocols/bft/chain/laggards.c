@@ -25,7 +25,7 @@ laggards_view_ns(const struct chain *r)
 
 /* Would a view remain to measure the pace by, which depends on none of these leaders? */
 static bool
-view_remains(const struct chain *r, uint64_t leaders)
+view_remains(const struct chain *r, replica_set leaders)
 {
 	uint32_t n = r->me.config.replicas_count;
 	for (uint32_t i = 0; i < n; i++) {
@@ -74,7 +74,7 @@ period_judge(struct chain *r, struct outbox *out)
 		limit_ns += r->tick_ns / CHAIN_LEAD_PART;
 	uint64_t network_limit_ns = limit_ns - SLOW_FACTOR * (usual_ns - laggards_view_ns(r));
 	macs_judge(r, column_reached_by(COLUMN(means_ns, n), 1) > network_limit_ns, out);
-	uint64_t failing = r->suspects & column_at_least(COLUMN(l->failures, n), 1);
+	replica_set failing = r->suspects & column_at_least(COLUMN(l->failures, n), 1);
 	for (uint32_t i = 0; i < n; i++) {
 		bool harmless = l->waited_ns[i] < (r->me.now_ns - l->period_ns) / n;
 		l->waited_ns[i] = 0;

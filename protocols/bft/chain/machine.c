@@ -42,15 +42,17 @@ chain_claims_per_message(const struct protocol_config *config)
 uint32_t
 chain_proposal_head_size(const struct protocol_config *config)
 {
-	return block_head_size_max(quorum_of(config));
+	return block_head_size_max(quorum_of(config)) +
+	       2 * signers_tail_max(config->replicas_count);
 }
 
 /* A TIMEOUT or a CERTIFICATE, with the larger head and the larger proof of both. */
 uint32_t
 chain_message_size_max(const struct protocol_config *config)
 {
-	uint32_t certificates =
-	    2 * qc_signatures_size(quorum_of(config)) + tc_size(quorum_of(config));
+	uint32_t certificates = 2 * qc_signatures_size(quorum_of(config)) +
+				tc_size(quorum_of(config)) +
+				3 * signers_tail_max(config->replicas_count);
 	uint32_t vector = proof_size(PROOF_VECTOR, config->replicas_count);
 	static_assert(sizeof(struct timeout_head) >= sizeof(struct certificate_head), "larger");
 	return (uint32_t)(sizeof(struct message_header) + sizeof(struct timeout_head)) +

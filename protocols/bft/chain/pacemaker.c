@@ -53,7 +53,7 @@ struct words {
 static bool
 hangs_on_suspect(const struct chain *r, uint64_t view)
 {
-	uint64_t both = replica_bit(leader_of(r, view)) | replica_bit(collector_of(r, view));
+	replica_set both = replica_bit(leader_of(r, view)) | replica_bit(collector_of(r, view));
 	return (r->suspects & both) != 0;
 }
 
@@ -79,7 +79,7 @@ view_is_viable(const struct chain *r, uint64_t view)
 {
 	if (proposal_has_failed(r, view))
 		return false;
-	uint64_t needed = replica_bit(leader_of(r, view));
+	replica_set needed = replica_bit(leader_of(r, view));
 	/*
 	 * With f replicas down, a commit may need the view before a dead leader's. It is cut short
 	 * only for a vote that went to that leader alone: the TIMEOUT tells the vote to all.
@@ -96,7 +96,7 @@ suspect_paces(const struct chain *r, uint64_t view)
 {
 	uint16_t leader = leader_of(r, view);
 	bool lags = r->laggards.failures[leader] >= (uint64_t)LAGGARD_TURNS >>
-		    (r->laggards.mask >> leader & 1);
+		    set_has(r->laggards.mask, leader);
 	bool spared = view / r->me.config.replicas_count % SPARED_TURNS == 0;
 	return lags && !spared ? PACES_PER_LAGGARD : PACES_PER_SUSPECT;
 }
@@ -323,7 +323,7 @@ pacemaker_waits(const struct chain *r)
 static void
 resignations_note(struct chain *r)
 {
-	uint64_t senders = r->heartbeat.resignation.senders;
+	replica_set senders = r->heartbeat.resignation.senders;
 	r->heartbeat.resignation.senders = 0;
 	if (r->me.config.stable_leader)
 		return;
@@ -429,7 +429,7 @@ timeout_send(struct chain *r, struct outbox *out)
 		head.vote = own->head;
 		memcpy(head.vote_signature64, own->signature64, sizeof(head.vote_signature64));
 	}
-	uint32_t certificates = quorum_count(r->high.head.signers) * SIGNATURE_SIZE +
+	uint32_t certificates = signers_size(r->high.head.signers, SIGNATURE_SIZE) +
 				(has_tc ? tc_kept_size(&r->tc) : 0);
 	struct draft draft = {
 	    .type = CHAIN_TIMEOUT,
@@ -474,8 +474,8 @@ vote_fits(const struct message_header *h, const struct qc_head *vote)
 {
 	if (vote->signers == 0)
 		return vote->view == 0 && vote->height == 0;
-	return vote->signers == replica_bit(h->sender) && vote->view <= h->view && vote->view > 0 &&
-	       vote->height > 0;
+	return vote->signers == replica_mark(h->sender) && vote->view <= h->view &&
+	       vote->view > 0 && vote->height > 0;
 }
 
 static bool

@@ -61,7 +61,7 @@ propose_hint(const struct chain *r)
  * next, else whoever can. One that came a moment too late for the own block is
  * handed on at once, for the own turn may be far away.
  */
-static uint64_t
+static replica_set
 orderer(const struct chain *r)
 {
 	if (leads(r, view_next(r)))
@@ -73,7 +73,7 @@ orderer(const struct chain *r)
  * To everybody, where it is the turn of one who may be silent, or where the own turn waits for a
  * view that only this replica may have given up: f + 1 timers have to run.
  */
-static uint64_t
+static replica_set
 relay_targets(const struct chain *r)
 {
 	uint64_t view = view_next(r);
@@ -84,7 +84,7 @@ relay_targets(const struct chain *r)
 void
 propose_on_request(struct chain *r, const struct message *m, struct outbox *out)
 {
-	uint64_t to = orderer(r);
+	replica_set to = orderer(r);
 	const struct pool *pool = &r->requests.pool;
 	uint32_t before = pool->last;
 	requests_take(&r->requests, m, to, out);
@@ -98,9 +98,9 @@ propose_on_request(struct chain *r, const struct message *m, struct outbox *out)
 
 /* Requests that are handed on in one step. */
 struct share {
-	uint64_t to;   /* a mask */
-	uint64_t room; /* bytes that it has for them */
-	uint32_t left; /* how many more there may be */
+	replica_set to; /* a mask */
+	uint64_t room;	/* bytes that it has for them */
+	uint32_t left;	/* how many more there may be */
 };
 
 /* Hands on what is free, from this cell on (1 + it). Returns the first that has no room, or 0. */
@@ -376,7 +376,7 @@ propose_block(struct chain *r, struct outbox *out)
 	    .has_tc = has_tc,
 	    .has_link = has_link,
 	};
-	uint32_t certificates = quorum_count(r->high.head.signers) * SIGNATURE_SIZE +
+	uint32_t certificates = signers_size(r->high.head.signers, SIGNATURE_SIZE) +
 				(has_tc ? tc_kept_size(&r->tc) : 0) +
 				(has_link ? (uint32_t)sizeof(struct qc_head) : 0);
 	struct draft draft = {
@@ -415,7 +415,7 @@ propose_block(struct chain *r, struct outbox *out)
 /* ---- proposals ------------------------------------------------------------------------------ */
 
 static void
-proposal_send(const struct chain *r, const struct block *b, uint64_t to, struct outbox *out)
+proposal_send(const struct chain *r, const struct block *b, replica_set to, struct outbox *out)
 {
 	struct draft draft = {
 	    .type = CHAIN_PROPOSAL,
@@ -467,7 +467,7 @@ justify_is_kept(const struct chain *r, const struct qc *qc)
 		return true;
 	return qc_equal(&r->high.head, &qc->head) && r->high.head.signers == qc->head.signers &&
 	       memcmp(r->high.signatures64, qc->signatures,
-		   quorum_count(qc->head.signers) * SIGNATURE_SIZE) == 0;
+		   signers_size(qc->head.signers, SIGNATURE_SIZE)) == 0;
 }
 
 /* It is made of TIMEOUTs that came here, too, or is the very one that is kept. */
@@ -475,12 +475,12 @@ static bool
 tc_is_kept(const struct chain *r, const struct tc *tc)
 {
 	const struct tc_entry *entry = (const void *)tc->entries;
-	uint32_t count = quorum_count(tc->head.signers);
+	uint32_t size = signers_size(tc->head.signers, sizeof(*entry));
 	if (r->tc.head.view == tc->head.view && r->tc.head.signers == tc->head.signers &&
-	    memcmp(r->tc.entries, entry, count * sizeof(*entry)) == 0)
+	    memcmp(r->tc.entries, entry, size) == 0)
 		return true;
-	for (uint64_t rest = tc->head.signers; rest != 0; rest &= rest - 1, entry++) {
-		const struct timeout *known = &r->timeouts[__builtin_ctzll(rest)];
+	for (replica_set rest = tc_signers(&r->me, tc); rest != 0; rest &= rest - 1, entry++) {
+		const struct timeout *known = &r->timeouts[set_first(rest)];
 		if (!known->present || memcmp(&known->entry, entry, sizeof(*entry)) != 0)
 			return false;
 	}

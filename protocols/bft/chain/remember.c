@@ -91,7 +91,7 @@ certificate_keep(const struct chain *r, uint64_t which, struct outbox *out)
 {
 	const struct qc_kept *qc = which == QC_RECOVERED ? &r->recovered : &r->high;
 	struct word word = {.type = CHAIN_CERTIFICATE, .view = qc->head.view, .seq = which};
-	uint32_t signatures = quorum_count(qc->head.signers) * SIGNATURE_SIZE;
+	uint32_t signatures = signers_size(qc->head.signers, SIGNATURE_SIZE);
 	struct kept kept = {
 	    .body = (const uint8_t *)qc,
 	    .size = (uint32_t)sizeof(qc->head) + signatures,

@@ -69,8 +69,8 @@ struct first {
 /* A block that is needed and not here. A valid QC names it, so q replicas had it. */
 struct want {
 	uint64_t height; /* 0: nothing is wanted */
-	uint64_t signers;
-	uint64_t asked; /* the bit of the replica that was asked last */
+	replica_set signers;
+	replica_set asked; /* the bit of the replica that was asked last */
 	uint64_t asked_ns;
 	uint32_t tries;
 	uint8_t digest32[32];
@@ -136,7 +136,7 @@ struct chain_figures {
 struct laggards {
 	bool excused; /* the last period's limit came of round trips far longer than its turns */
 	uint32_t macs_score; /* like `scores`, for slow periods with reports of bad MACs */
-	uint64_t mask;	     /* those that stay suspect despite good views */
+	replica_set mask;    /* those that stay suspect despite good views */
 	uint64_t period_ns;  /* when the period began */
 	uint64_t waited_ns[BFT_REPLICAS_MAX]; /* in this period */
 	uint64_t period_view;		      /* in which the period began */
@@ -150,7 +150,7 @@ struct finality {
 	struct signed_vote *tallies; /* CHAIN_FINAL_VIEWS of them */
 	uint64_t view;		     /* the highest that is known to be final */
 	uint64_t slow_until;	     /* the view until which a slow voter is waited for */
-	uint64_t owed;		     /* mask of the replicas that lack a finalization */
+	replica_set owed;	     /* mask of the replicas that lack a finalization */
 	bool advanced;		     /* in this burst */
 	struct qc_kept pending; /* a finalization that waits for its block or QC; view 0: none */
 };
@@ -193,16 +193,16 @@ struct chain {
 
 	/* What the rules are about. */
 	uint64_t view;
-	uint64_t voted;		 /* the highest view voted in, or given up */
-	uint8_t voted32[32];	 /* what was voted for last */
-	uint64_t voted_ns;	 /* ... and when */
-	struct qc_kept high;	 /* the highest QC that is known */
-	struct qc_head locked;	 /* set by the rules, if they lock, and by recovery */
-	struct tc_kept tc;	 /* the highest; view 0: none */
-	struct qc_head decided;	 /* the highest block that is known to be committed */
-	struct qc_kept deciding; /* the QC that showed it, if that was the highest then */
-	bool untold;		 /* that is the highest QC, made here, and nobody else has it */
-	uint64_t untold_spare;	 /* those to whom it has not been told, mask; and when it is: */
+	uint64_t voted;		  /* the highest view voted in, or given up */
+	uint8_t voted32[32];	  /* what was voted for last */
+	uint64_t voted_ns;	  /* ... and when */
+	struct qc_kept high;	  /* the highest QC that is known */
+	struct qc_head locked;	  /* set by the rules, if they lock, and by recovery */
+	struct tc_kept tc;	  /* the highest; view 0: none */
+	struct qc_head decided;	  /* the highest block that is known to be committed */
+	struct qc_kept deciding;  /* the QC that showed it, if that was the highest then */
+	bool untold;		  /* that is the highest QC, made here, and nobody else has it */
+	replica_set untold_spare; /* those to whom it has not been told, mask; and when it is: */
 	uint64_t tell_spare_ns;
 
 	uint64_t proposed_ns; /* when this replica last proposed */
@@ -213,8 +213,8 @@ struct chain {
 	uint64_t led; /* it may have proposed before a crash in views up to here; 0: no crash */
 	uint64_t candidate; /* the last view whose proposal is here, and that: */
 	uint8_t candidate32[32];
-	uint64_t suspects;	/* replicas whose last view ended with a TC, mask */
-	uint64_t resigned;	/* mask: replicas that have resigned, and stay suspect ... */
+	replica_set suspects;	/* replicas whose last view ended with a TC, mask */
+	replica_set resigned;	/* mask: replicas that have resigned, and stay suspect ... */
 	uint64_t resigned_view; /* ... despite good views up to this one */
 	uint64_t resigned_ns;	/* until then it proposes nothing */
 	struct first firsts[CHAIN_FIRSTS];
@@ -273,14 +273,14 @@ struct chain {
 
 	/* Repair. */
 	uint64_t nonce;
-	uint64_t recovered_by; /* who has answered, mask */
+	replica_set recovered_by; /* who has answered, mask */
 	uint64_t floor; /* a former life may have spoken in views up to here; 0: there is none */
 	uint64_t resumed_view; /* the first that it had not spoken in when it restarted from disk */
 	uint64_t push_to;      /* somebody recovers, and needs a QC of this view or a later one */
 	uint64_t push_ns;      /* since when */
-	uint64_t answers;      /* who is owed an answer, masks */
-	uint64_t serving;      /* ... blocks */
-	uint64_t unhelpful;    /* mask of the replicas that have left a FETCH unanswered */
+	replica_set answers;   /* who is owed an answer, masks */
+	replica_set serving;   /* ... blocks */
+	replica_set unhelpful; /* mask of the replicas that have left a FETCH unanswered */
 	bool status_due;
 	bool lacking;		/* at the last tick something was missing */
 	uint64_t status_gap;	/* ticks until the next STATUS, where something is missing */
@@ -339,7 +339,7 @@ turn_of(const struct chain *r)
 static inline bool
 is_suspect(const struct chain *r, uint64_t view)
 {
-	return (r->suspects >> leader_of(r, view) & 1) != 0;
+	return set_has(r->suspects, leader_of(r, view));
 }
 
 /*
@@ -385,7 +385,7 @@ is_awaited(const struct chain *r)
 	return r->high.head.view < r->push_to;
 }
 
-static inline uint64_t
+static inline replica_set
 own_bit(const struct chain *r)
 {
 	return replica_bit(r->me.config.self);
@@ -448,9 +448,9 @@ void spare_wait(struct chain *r, struct block *b);
 uint64_t spare_deadline(const struct chain *r);
 void spare_prove(struct chain *r, struct outbox *out);
 /* Who will be spare in this view, and need not hear of the QC before it at once: a mask. */
-uint64_t spare_next(const struct chain *r);
+replica_set spare_next(const struct chain *r);
 /* A QC: was the own late vote needed for it? */
-void spare_on_qc(struct chain *r, const struct qc_head *head);
+void spare_on_qc(struct chain *r, const struct qc *qc);
 /* The FETCH that spare_prove() sent here. */
 enum verdict spare_screen(const struct chain *r, const struct message *m, struct claims *claims);
 void spare_on_proven(struct chain *r, const struct message *m, struct outbox *out);
@@ -486,7 +486,7 @@ bool vote_for_block(struct chain *r, const struct block *b, struct outbox *out);
 /* Votes for the block of the highest QC. With a journal, only if its branch is here. */
 void vote_for_high(struct chain *r, struct outbox *out);
 /* Signs and sends a vote of any type. The own copy comes back with the signature. */
-void vote_send(const struct chain *r, uint8_t type, const struct qc_head *head, uint64_t to,
+void vote_send(const struct chain *r, uint8_t type, const struct qc_head *head, replica_set to,
     struct outbox *out);
 void vote_again(struct chain *r, struct outbox *out);
 /* The same after a crash, and to itself: it needs the signature. */

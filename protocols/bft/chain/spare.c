@@ -44,10 +44,10 @@ stands_by(const struct chain *r, uint64_t view)
  * Siblings wait for what each replica has committed: they could wait in a circle, each for
  * what the next one's leader keeps from its spare replica.
  */
-uint64_t
+replica_set
 spare_next(const struct chain *r)
 {
-	uint64_t spare = 0;
+	replica_set spare = 0;
 	if (has_siblings(r) || !entered_by_qc(r) || r->suspects != 0 || r->backoff.doublings != 0 ||
 	    r->me.config.stable_leader)
 		return 0;
@@ -174,8 +174,8 @@ spare_on_proven(struct chain *r, const struct message *m, struct outbox *out)
 }
 
 void
-spare_on_qc(struct chain *r, const struct qc_head *head)
+spare_on_qc(struct chain *r, const struct qc *qc)
 {
-	if (head->view == r->spare.late && (head->signers & own_bit(r)) != 0)
-		r->spare.needed = head->view + VIEWS_NEEDED;
+	if (qc->head.view == r->spare.late && (qc_signers(&r->me, qc) & own_bit(r)) != 0)
+		r->spare.needed = qc->head.view + VIEWS_NEEDED;
 }

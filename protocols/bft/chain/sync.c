@@ -80,7 +80,7 @@ needs_another_commit(const struct chain *r, uint32_t peer, const struct chain_st
 void
 sync_on_status(struct chain *r, const struct message *m)
 {
-	uint64_t bit = replica_bit(m->header->sender);
+	replica_set bit = replica_bit(m->header->sender);
 	struct peer *p = &r->peers[m->header->sender];
 	struct chain_status status;
 	memcpy(&status, m->body, sizeof(status));
@@ -108,7 +108,7 @@ sync_on_status(struct chain *r, const struct message *m)
 }
 
 struct certificate {
-	uint64_t to;
+	replica_set to;
 	uint64_t nonce;
 	const struct qc_kept *deciding; /* view 0: it is left out */
 };
@@ -123,12 +123,11 @@ certificate_send(struct chain *r, const struct certificate *c, struct outbox *ou
 	    .high = r->high.head,
 	    .deciding = c->deciding->head,
 	};
-	uint32_t signatures =
-	    quorum_count(r->high.head.signers) + quorum_count(c->deciding->head.signers);
+	uint32_t signatures = signers_size(r->high.head.signers, SIGNATURE_SIZE) +
+			      signers_size(c->deciding->head.signers, SIGNATURE_SIZE);
 	struct draft draft = {
 	    .type = CHAIN_CERTIFICATE,
-	    .body_size = (uint32_t)sizeof(head) + signatures * SIGNATURE_SIZE +
-			 (has_tc ? tc_kept_size(&r->tc) : 0),
+	    .body_size = (uint32_t)sizeof(head) + signatures + (has_tc ? tc_kept_size(&r->tc) : 0),
 	    .view = r->view,
 	    .seq = r->high.head.view,
 	};
@@ -151,7 +150,7 @@ static const struct qc_kept none;
 void
 sync_tell(struct chain *r, struct outbox *out)
 {
-	uint64_t spare = spare_next(r);
+	replica_set spare = spare_next(r);
 	const struct certificate c = {.to = member_others(&r->me) & ~spare, .deciding = &none};
 	r->untold = false;
 	r->untold_spare = spare;
@@ -177,7 +176,7 @@ static void
 status_answer(struct chain *r, uint32_t peer, struct outbox *out)
 {
 	const struct peer *p = &r->peers[peer];
-	uint64_t to = replica_bit(peer);
+	replica_set to = replica_bit(peer);
 	bool behind = p->status_view < r->view || p->status.high < r->high.head.view ||
 		      p->status.committed < r->committed;
 	r->answers &= ~to;
@@ -280,9 +279,9 @@ sync_on_certificate(struct chain *r, const struct message *m, struct outbox *out
 static void
 want_ask(struct chain *r, struct want *w, struct outbox *out)
 {
-	uint64_t others = member_others(&r->me);
-	uint64_t likely = w->signers & others;
-	uint64_t ask = likely != 0 && w->tries < 2 * quorum_count(likely) ? likely : others;
+	replica_set others = member_others(&r->me);
+	replica_set likely = w->signers & others;
+	replica_set ask = likely != 0 && w->tries < 2 * quorum_count(likely) ? likely : others;
 	/* Whoever keeps this replica in the dark would cost it a tick for each block. */
 	if (r->me.now_ns - w->asked_ns > 2 * r->pace_ns)
 		r->unhelpful |= w->asked;
@@ -328,7 +327,7 @@ want_shared(struct chain *r, const struct qc_head *head, struct outbox *out)
 	}
 	if (free == NULL)
 		return false;
-	*free = (struct want){.height = head->height, .signers = head->signers};
+	*free = (struct want){.height = head->height, .signers = signers_possible(head->signers)};
 	memcpy(free->digest32, head->digest32, sizeof(free->digest32));
 	free->asked_ns = r->me.now_ns;
 	/* A stable leader's blocks come in order. */
@@ -645,7 +644,7 @@ sync_answer(struct chain *r, struct outbox *out)
 	if (r->status_due)
 		status_send(r, out);
 	else if (r->answers != 0)
-		status_answer(r, (uint32_t)__builtin_ctzll(r->answers), out);
+		status_answer(r, set_first(r->answers), out);
 	else if (r->serving != 0)
-		block_answer(r, (uint32_t)__builtin_ctzll(r->serving), out);
+		block_answer(r, set_first(r->serving), out);
 }

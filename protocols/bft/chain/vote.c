@@ -20,12 +20,12 @@ own_comes(const struct chain *r, const struct message_header *h)
 static bool
 is_surplus(const struct chain *r, const struct message *m, const struct claims *claims)
 {
-	uint64_t own = own_comes(r, m->header) ? own_bit(r) : 0;
+	replica_set own = own_comes(r, m->header) ? own_bit(r) : 0;
 	return quorum_count(tally_expected(&r->me, r->votes, m->header, claims) | own) >=
 	       r->me.signers;
 }
 
-static uint64_t
+static replica_set
 collectors(const struct chain *r, uint64_t view)
 {
 	return votes_go_to_all(r, view) ? r->me.everybody : replica_bit(leader_of(r, view + 1));
@@ -99,16 +99,16 @@ vote_record(struct chain *r, const struct signed_vote *vote, struct outbox *out)
 void
 vote_claim_qc(const struct chain *r, const struct qc *qc, struct claims *claims)
 {
-	uint64_t proven = qc_holds(qc, &r->votes[r->me.config.self]) ? own_bit(r) : 0;
+	replica_set proven = qc_holds(&r->me, qc, &r->votes[r->me.config.self]) ? own_bit(r) : 0;
 	for (uint32_t i = 0; has_final_votes(r) && i < r->me.config.replicas_count; i++)
-		proven |= qc_holds(qc, &r->votes[i]) ? replica_bit(i) : 0;
+		proven |= qc_holds(&r->me, qc, &r->votes[i]) ? replica_bit(i) : 0;
 	qc_claim_signatures(&r->me, CHAIN_VOTE, qc, proven, claims);
 }
 
 /* ---- the own vote ----------------------------------------------------------------- */
 
 void
-vote_send(const struct chain *r, uint8_t type, const struct qc_head *head, uint64_t to,
+vote_send(const struct chain *r, uint8_t type, const struct qc_head *head, replica_set to,
     struct outbox *out)
 {
 	struct draft draft = {
@@ -126,7 +126,7 @@ vote_send(const struct chain *r, uint8_t type, const struct qc_head *head, uint6
 }
 
 static void
-block_vote_send(const struct chain *r, const struct block *b, uint64_t to, struct outbox *out)
+block_vote_send(const struct chain *r, const struct block *b, replica_set to, struct outbox *out)
 {
 	const struct qc_head head = block_name(b);
 	vote_send(r, CHAIN_VOTE, &head, to, out);
@@ -215,7 +215,7 @@ vote_again(struct chain *r, struct outbox *out)
 	if (b == NULL)
 		return;
 	bool collects_alone = leads(r, b->view + 1) && !has_final_votes(r);
-	uint64_t to = collects_alone ? 0 : collectors(r, b->view) & ~own_bit(r);
+	replica_set to = collects_alone ? 0 : collectors(r, b->view) & ~own_bit(r);
 	/* The own copy is dropped like any message when the shard has no room. */
 	if (r->votes[r->me.config.self].head.view < b->view)
 		to |= own_bit(r);

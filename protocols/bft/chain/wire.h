@@ -48,7 +48,7 @@ enum chain_type {
  */
 struct tc_head {
 	uint64_t view;
-	uint64_t signers; /* mask; one entry for each of its bits follows, in order */
+	uint64_t signers; /* see bft/signers.h */
 };
 struct tc_entry {
 	struct message_header header;
@@ -82,7 +82,7 @@ static_assert(sizeof(struct block_head) == 80, "no padding");
  */
 struct timeout_head {
 	struct qc_head high;
-	struct qc_head vote; /* `signers`: the sender's bit; all zero: it has none to tell */
+	struct qc_head vote; /* `signers`: the sender's replica_mark(); all zero: none to tell */
 	uint8_t vote_signature64[SIGNATURE_SIZE];
 	uint64_t has_tc;
 };

@@ -85,7 +85,7 @@ enum verdict sequenced_screen(const struct vr *r, const struct message *m, struc
 /* Answers its probe, and lets a leader learn its session. False: it is not of this view. */
 bool sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out);
 /* Sends a SESSION. `apart`: see struct sequencer_order. */
-void sequenced_order(const struct vr *r, uint64_t to, uint64_t apart, struct outbox *out);
+void sequenced_order(const struct vr *r, replica_set to, uint64_t apart, struct outbox *out);
 /* A REQUEST that has come without a sequencer. */
 void sequenced_on_request(struct vr *r, const struct message *m, struct outbox *out);
 /*
@@ -99,7 +99,7 @@ void sequenced_relay(struct vr *r, struct outbox *out);
 bool sequenced_may_begin(struct vr *r, struct outbox *out);
 void sequenced_on_leave(struct vr *r);
 void sequenced_on_enter(struct vr *r);
-uint64_t sequenced_sequencer(const struct vr *r);
+replica_set sequenced_sequencer(const struct vr *r);
 uint64_t sequenced_sequencer_ns(const struct vr *r);
 
 /* A stamp of this view's session: can the replica use it? A follower can while it takes the log. */
@@ -129,7 +129,7 @@ sequenced_all_hold(const struct event *event)
 
 /* When the leader's next SYNC is due; at `latest_ns` in any case. */
 uint64_t sequenced_sync_ns(const struct vr *r, uint64_t latest_ns);
-void sequenced_sync_send(struct vr *r, uint64_t to, struct outbox *out);
+void sequenced_sync_send(struct vr *r, replica_set to, struct outbox *out);
 /* True: the follower must compare its log with this SYNC, and call sequenced_sync_answer(). */
 bool sequenced_on_sync(struct vr *r, const struct message *m, struct outbox *out);
 void sequenced_sync_answer(struct vr *r, const struct message *m, struct outbox *out);

@@ -68,7 +68,7 @@ sequenced_on_stamp(struct vr *r, const struct event *event, struct outbox *out)
 /* ---- the session ------------------------------------------------------------------- */
 
 void
-sequenced_order(const struct vr *r, uint64_t to, uint64_t apart, struct outbox *out)
+sequenced_order(const struct vr *r, replica_set to, uint64_t apart, struct outbox *out)
 {
 	const struct sequencer_order order = {
 	    .life = r->lives[r->me.config.self],
@@ -105,7 +105,7 @@ sequenced_on_leave(struct vr *r)
 	sequenced_of(r)->sequencer++;
 }
 
-uint64_t
+replica_set
 sequenced_sequencer(const struct vr *r)
 {
 	return sequencer_bit(&r->me.config, sequenced_of(r)->sequencer);

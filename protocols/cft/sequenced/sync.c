@@ -31,7 +31,7 @@ sequenced_sync_ns(const struct vr *r, uint64_t latest_ns)
 }
 
 void
-sequenced_sync_send(struct vr *r, uint64_t to, struct outbox *out)
+sequenced_sync_send(struct vr *r, replica_set to, struct outbox *out)
 {
 	struct sequenced *s = sequenced_of(r);
 	if (to == member_others(&r->me)) {

@@ -22,7 +22,7 @@ struct vr_hooks {
 	/* Required. */
 	void (*deliver)(struct vr *r, struct outbox *out);     /* gives the executor what is due */
 	void (*acknowledge)(struct vr *r, struct outbox *out); /* a follower's PREPARE-OK */
-	void (*tell)(struct vr *r, uint64_t to, struct outbox *out); /* the leader's heartbeat */
+	void (*tell)(struct vr *r, replica_set to, struct outbox *out); /* the leader's heartbeat */
 	void (*follower_tick)(struct vr *r, struct outbox *out);
 
 	/* All others may be NULL. First the log. */
@@ -36,7 +36,7 @@ struct vr_hooks {
 	/* A replica has lost its memory: what it said counts no more. */
 	void (*forget)(struct vr *r, uint16_t replica);
 	/* This view's sequencer as a receiver, and when it last showed that it works. */
-	uint64_t (*sequencer)(const struct vr *r);
+	replica_set (*sequencer)(const struct vr *r);
 	uint64_t (*sequencer_ns)(const struct vr *r);
 
 	/* A view change, in the order of events. */
@@ -56,7 +56,7 @@ struct vr_hooks {
 	uint64_t (*keep)(
 	    struct vr *r, const struct log_source *source, uint64_t same, struct outbox *out);
 	/* Whom to ask for the entries up to `end` of that log. NULL: take.from. */
-	uint64_t (*holders)(const struct vr *r, uint64_t end);
+	replica_set (*holders)(const struct vr *r, uint64_t end);
 	/* Is this slot of the new view's log empty, so that it need not be fetched? */
 	bool (*is_noop)(const struct vr *r, uint64_t seq);
 	/* False: the leader cannot serve yet, and is asked again each tick. */
@@ -64,7 +64,8 @@ struct vr_hooks {
 	void (*on_enter)(struct vr *r);
 
 	/* State transfer. */
-	void (*offer)(const struct vr *r, uint64_t to, struct outbox *out); /* sends a CHECKPOINT */
+	void (*offer)(
+	    const struct vr *r, replica_set to, struct outbox *out); /* sends a CHECKPOINT */
 	/* apply.fetching has been set, by this CHECKPOINT; NULL: to the own checkpoint. */
 	void (*on_transfer)(struct vr *r, const struct message *m, struct outbox *out);
 	void (*on_fetched)(struct vr *r); /* the state is now that of apply.fetching */

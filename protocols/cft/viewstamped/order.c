@@ -11,7 +11,7 @@ enum { TOLD_PART = 4 }; /* of a tick: how long the others wait for the last comm
 
 /* An entry of the log, as of this view. */
 void
-vr_order_send(struct vr *r, uint64_t seq, uint64_t to, struct outbox *out)
+vr_order_send(struct vr *r, uint64_t seq, replica_set to, struct outbox *out)
 {
 	uint32_t size;
 	const uint8_t *batch =

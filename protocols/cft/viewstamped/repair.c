@@ -14,7 +14,7 @@ enum {
 /* ---- entries ------------------------------------------------------------------------ */
 
 /* Who has the log of this view. What the leader of sequenced requests lacks, anybody may have. */
-static uint64_t
+static replica_set
 sources(const struct vr *r)
 {
 	if (r->take.active && r->hooks.holders != NULL)
@@ -26,7 +26,7 @@ sources(const struct vr *r)
 
 /* Asks the mask for a range of entries, or with `end` 0 for a state. */
 static void
-fetch_say(struct vr *r, struct progress_range range, uint64_t to, struct outbox *out)
+fetch_say(struct vr *r, struct progress_range range, replica_set to, struct outbox *out)
 {
 	struct word_note note = {.life = r->lives[r->me.config.self],
 	    .last = range.end,
@@ -93,7 +93,7 @@ vr_repair_catch_up(struct vr *r, uint16_t replica, struct outbox *out)
 }
 
 static void
-checkpoint_say(const struct vr *r, uint64_t to, struct outbox *out)
+checkpoint_say(const struct vr *r, replica_set to, struct outbox *out)
 {
 	if (r->hooks.offer != NULL) {
 		r->hooks.offer(r, to, out);
@@ -279,7 +279,7 @@ primary_tick(struct vr *r, struct outbox *out)
 	if (!vr_view_may_begin(r, out))
 		return;
 	VR_HOOK(r->hooks.leader_tick, r, out);
-	uint64_t behind = progress_behind(&r->progress, &r->log);
+	replica_set behind = progress_behind(&r->progress, &r->log);
 	if (r->tick % VR_TICKS_IDLE == 0)
 		behind = member_others(&r->me);
 	r->hooks.tell(r, behind, out);

@@ -41,7 +41,7 @@ vr_begin(struct vr *r, struct outbox *out)
 }
 
 void
-vr_say(const struct vr *r, uint64_t to, const struct word *word, struct outbox *out)
+vr_say(const struct vr *r, replica_set to, const struct word *word, struct outbox *out)
 {
 	struct word_note note = {.life = r->lives[r->me.config.self]};
 	struct word said = *word;

@@ -240,14 +240,14 @@ vr_view_assign(struct vr *r, uint64_t view)
 }
 
 /* Who proposes what clients ask for: 0 while the view is changing. */
-static inline uint64_t
+static inline replica_set
 vr_orderer(const struct vr *r)
 {
 	return r->active ? replica_bit(vr_primary(r)) : 0;
 }
 
 /* Says (type, view, seq) to the replicas of the mask, of which there may be none. */
-void vr_say(const struct vr *r, uint64_t to, const struct word *word, struct outbox *out);
+void vr_say(const struct vr *r, replica_set to, const struct word *word, struct outbox *out);
 
 /* ---- the log ---------------------------------------------------------------------- */
 
@@ -332,7 +332,7 @@ vr_log_agreed(const struct vr *r)
 /* ---- order.c ---------------------------------------------------------------------- */
 
 /* Sends an entry of the log in a PREPARE of this view. */
-void vr_order_send(struct vr *r, uint64_t seq, uint64_t to, struct outbox *out);
+void vr_order_send(struct vr *r, uint64_t seq, replica_set to, struct outbox *out);
 /* Is this PREPARE well formed, and not stale? */
 bool vr_order_screen(const struct vr *r, const struct message *m);
 /* Is a PREPARE of this view? If that has not begun here, its START-VIEW is asked for. */
@@ -406,7 +406,7 @@ void vr_view_say(struct vr *r, struct outbox *out);
 /* Something has come that the view's log lacked. */
 void vr_view_advance(struct vr *r, struct outbox *out);
 /* struct summary and the lives, in a message of `type`. */
-void vr_view_summarize(struct vr *r, uint8_t type, uint64_t to, struct outbox *out);
+void vr_view_summarize(struct vr *r, uint8_t type, replica_set to, struct outbox *out);
 /* Bytes of struct summary and the lives. */
 uint32_t vr_summary_size(const struct protocol_config *config);
 /* Bytes of the whole body of such a message, as this replica would send it. */

@@ -40,7 +40,7 @@ rumour_note(struct vr *r, uint64_t committed)
 }
 
 void
-vr_view_summarize(struct vr *r, uint8_t type, uint64_t to, struct outbox *out)
+vr_view_summarize(struct vr *r, uint8_t type, replica_set to, struct outbox *out)
 {
 	bool starts = type == VR_START_VIEW;
 	struct summary summary = {

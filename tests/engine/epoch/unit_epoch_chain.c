@@ -219,7 +219,7 @@ static void
 full_chain_refuses_changes_and_can_be_followed(void)
 {
 	static struct chain_head client;
-	chain_begin_with("vr", LIMIT_REPLICAS);
+	chain_begin_with("vr", LIMIT_MEMBERS);
 	client = chain.head;
 	while (chain_has_room(&chain)) {
 		configuration_succeed(&next, &chain.head.configuration);

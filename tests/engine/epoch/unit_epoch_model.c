@@ -289,7 +289,8 @@ sleeper(uint64_t seed)
 	for (uint32_t i = 0; i < 3; i++) {
 		model_survey(m, &next);
 		toy_key_make(next.administrator);
-		model_change(m, &next, quorum_everybody(next.members_count) & ~UINT64_C(4));
+		model_change(
+		    m, &next, set_lower(quorum_everybody(next.members_count)) & ~UINT64_C(4));
 	}
 	model_expect(m,
 	    agent_key(m->nodes[0].agent, m->nodes[0].keys[0].public33) == NULL &&
@@ -322,7 +323,7 @@ power_cut(uint64_t seed)
 	m->save_ticks_max = MODEL_SECOND;
 	if (!rekeys)
 		all_replace(m);
-	model_propose(m, &next, rekeys ? quorum_everybody(next.members_count) : 0);
+	model_propose(m, &next, rekeys ? set_lower(quorum_everybody(next.members_count)) : 0);
 	model_await(m, (enum admin_phase)(ADMIN_PREPARING + seed / 4 % 3), MODEL_PATIENCE);
 	model_run(m, seed / 12 % 16 * 2);
 	model_power_cut(m);

@@ -49,7 +49,7 @@ refill(void *self, struct send *sends, uint32_t count)
 static void
 transmit(void *self, struct send *sends, uint32_t count)
 {
-	uint32_t replica = (uint32_t)__builtin_ctzll(sends[0].to);
+	uint32_t replica = set_first(sends[0].to);
 	struct enrol_arrival arrival;
 	struct send answer = {
 	    .capacity = sizeof(bytes[1]),

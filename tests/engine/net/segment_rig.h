@@ -40,7 +40,7 @@ struct node {
 struct datagram {
 	uint8_t *bytes;
 	uint32_t size;
-	uint64_t to;
+	replica_set to;
 	uint16_t client;
 };
 

@@ -92,10 +92,10 @@ pass(uint64_t duration_ns, uint32_t path)
 {
 	for (uint64_t end_ns = now_ns + duration_ns; now_ns < end_ns; now_ns += 50 * MS) {
 		for (uint16_t i = 0; i < replicas_count; i++) {
-			uint64_t due = enrol_peers_due(replicas[i], now_ns);
-			CU_ASSERT_EQUAL(due >> i & 1, 0);
+			replica_set due = enrol_peers_due(replicas[i], now_ns);
+			CU_ASSERT_EQUAL(set_has(due, i), 0);
 			for (; due != 0; due &= due - 1) {
-				uint16_t to = (uint16_t)__builtin_ctzll(due);
+				uint16_t to = set_first(due);
 				uint32_t size = about_write(replicas[i], to);
 				if (size <= path)
 					CU_ASSERT_TRUE(enrol_peers_take(

@@ -239,7 +239,7 @@ node_transmit(void *self, struct send *sends, uint32_t count)
 	for (uint32_t i = 0; i < count; i++) {
 		node->replies += sends[i].to == 0;
 		for (uint16_t to = 0; to < FIXTURE_REPLICAS; to++) {
-			if (sends[i].large == 0 && !node->silent && (sends[i].to >> to & 1) != 0)
+			if (sends[i].large == 0 && !node->silent && set_has(sends[i].to, to))
 				world_post(node->world, to, sends[i].header);
 		}
 		free(sends[i].owner);

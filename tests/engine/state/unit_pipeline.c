@@ -112,7 +112,7 @@ world_close(void)
 static void
 post(uint32_t from, const struct send *send)
 {
-	uint32_t to = (uint32_t)__builtin_ctzll(send->to);
+	uint32_t to = set_first(send->to);
 	uint32_t size = send->header->size;
 	struct link_fate fate =
 	    link_model_send(&w.model, from, to, size + FRAME_HEAD_SIZE, w.now_ns);

@@ -25,7 +25,7 @@ enum {
 
 struct packet {
 	uint16_t from;
-	uint64_t to; /* mask */
+	replica_set to; /* mask */
 	union {
 		struct message_header header;
 		uint8_t bytes[PACKET_SIZE];
@@ -35,7 +35,7 @@ struct packet {
 struct node {
 	struct member *me; /* the machine, which begins with it */
 	uint64_t written;  /* the sequence number of the client's only write; 0: not executed */
-	uint64_t deaf;	   /* whom it does not hear, mask */
+	replica_set deaf;  /* whom it does not hear, mask */
 	struct packet last[TYPES_MAX]; /* its last message of each type, delivered or not */
 	struct packet journal[JOURNAL_MAX];
 	uint32_t journal_count;
@@ -45,10 +45,10 @@ static struct {
 	struct protocol_config config;
 	uint64_t now_ns;
 	uint64_t wall_us;
-	uint64_t cut_off;  /* replicas that neither hear nor are heard, mask */
-	uint64_t lossy;	   /* types of messages that are lost, mask */
-	uint64_t unlooped; /* types of messages whose sender loses its own copy, mask */
-	bool tampering;	   /* proofs may be invalid; otherwise that is a bug */
+	replica_set cut_off; /* replicas that neither hear nor are heard, mask */
+	uint64_t lossy;	     /* types of messages that are lost, mask */
+	uint64_t unlooped;   /* types of messages whose sender loses its own copy, mask */
+	bool tampering;	     /* proofs may be invalid; otherwise that is a bug */
 	struct node nodes[N_MAX];
 	struct packet queue[QUEUE_MAX];
 	uint32_t queued;
@@ -248,11 +248,11 @@ rig_deliver(void)
 		const struct packet *p = &rig.queue[rig.delivered % QUEUE_MAX];
 		for (uint16_t to = 0; to < rig.config.replicas_count; to++) {
 			bool lost = (rig.cut_off & (replica_bit(to) | replica_bit(p->from))) != 0 ||
-				    (rig.nodes[to].deaf >> p->from & 1) != 0 ||
+				    set_has(rig.nodes[to].deaf, p->from) ||
 				    (rig.lossy >> p->header.type & 1) != 0;
 			if (to == p->from)
 				lost = (rig.unlooped >> p->header.type & 1) != 0;
-			if ((p->to >> to & 1) != 0 && !lost)
+			if (set_has(p->to, to) && !lost)
 				node_hear(&rig.nodes[to], p, to == p->from);
 		}
 	}
@@ -336,13 +336,13 @@ rig_open(uint16_t faults, bool durable)
 
 /* The client sends its write to these replicas. */
 static inline void
-rig_request(uint64_t to)
+rig_request(replica_set to)
 {
 	struct packet p =
 	    packet_forge(CLIENT, (struct draft){.type = MESSAGE_REQUEST, .seq = 1, .body_size = 8});
 	packet_seal(&p.header, KEY_CLIENT + CLIENT, 0);
 	for (; to != 0; to &= to - 1)
-		rig_give((uint16_t)__builtin_ctzll(to), p);
+		rig_give(set_first(to), p);
 }
 
 #endif

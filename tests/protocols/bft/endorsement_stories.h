@@ -31,13 +31,13 @@ leaves(uint16_t replica)
  * `unaware` do not hear it any more. Returns its VIEW-CHANGE, which is void now.
  */
 static inline struct packet
-leaves_and_forgets(uint16_t replica, uint64_t unaware)
+leaves_and_forgets(uint16_t replica, replica_set unaware)
 {
 	rig.cut_off = replica_bit(replica);
 	struct packet change = leaves(replica);
 	rig.cut_off = 0;
 	for (; unaware != 0; unaware &= unaware - 1)
-		rig.nodes[__builtin_ctzll(unaware)].deaf |= replica_bit(replica);
+		rig.nodes[set_first(unaware)].deaf |= replica_bit(replica);
 	rig_start(replica, true);
 	rig_wait(150);
 	CU_ASSERT_FALSE_FATAL(RIG_REPLICA(replica)->silent);
@@ -47,12 +47,12 @@ leaves_and_forgets(uint16_t replica, uint64_t unaware)
 
 /* Shows the replica a NEW-VIEW with its set. The `liars` say that it is proven. */
 static inline void
-new_view_show(uint16_t to, uint64_t members, const struct packet *set, uint64_t liars)
+new_view_show(uint16_t to, replica_set members, const struct packet *set, replica_set liars)
 {
-	struct packet new_view = new_view_forge(members, set);
+	struct packet new_view = new_view_forge(set_lower(members), set);
 	for (uint32_t turn = 0; turn < 2; turn++) {
-		for (uint64_t left = members; left != 0; left &= left - 1)
-			rig_give(to, set[__builtin_ctzll(left)]);
+		for (replica_set left = members; left != 0; left &= left - 1)
+			rig_give(to, set[set_first(left)]);
 		rig_give(to, new_view);
 	}
 	struct draft endorse = {.type = RIG_TYPE(ENDORSE),
@@ -60,14 +60,14 @@ new_view_show(uint16_t to, uint64_t members, const struct packet *set, uint64_t 
 	    .seq = ENDORSEMENT_PROVEN,
 	    .digest32 = new_view.header.digest};
 	for (; liars != 0; liars &= liars - 1)
-		rig_give(to, packet_forge((uint16_t)__builtin_ctzll(liars), endorse));
+		rig_give(to, packet_forge(set_first(liars), endorse));
 }
 
 static inline void
-expect_written(uint64_t replicas, uint64_t view)
+expect_written(replica_set replicas, uint64_t view)
 {
 	for (; replicas != 0; replicas &= replicas - 1) {
-		uint16_t i = (uint16_t)__builtin_ctzll(replicas);
+		uint16_t i = set_first(replicas);
 		CU_ASSERT_NOT_EQUAL(rig.nodes[i].written, 0);
 		CU_ASSERT_TRUE(RIG_REPLICA(i)->active);
 		CU_ASSERT_EQUAL(RIG_REPLICA(i)->me.view, view);

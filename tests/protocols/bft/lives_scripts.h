@@ -122,7 +122,7 @@ static inline struct scenario
 ever_new_lives(uint16_t faults)
 {
 	struct scenario s = split_lives(faults);
-	uint64_t correct = s.rules[2].from;
+	replica_set correct = s.rules[2].from;
 	s.id = "ever new lives";
 	s.story = "liars begin a new life during each view change";
 	s.rules[0] = (struct scenario_rule){.type = LIVES_TYPE(VIEW_CHANGE),

@@ -30,10 +30,10 @@ static struct {
 } disk;
 
 static void
-packet_give(const struct packet *p, uint64_t to)
+packet_give(const struct packet *p, replica_set to)
 {
 	for (to &= p->to & ~replica_bit(LIAR); to != 0; to &= to - 1)
-		node_hear(&rig.nodes[__builtin_ctzll(to)], p, __builtin_ctzll(to) == p->from);
+		node_hear(&rig.nodes[set_first(to)], p, set_first(to) == p->from);
 }
 
 /* New records begin a write, or go with the one after the write that is under way. */
@@ -47,7 +47,7 @@ disk_write(void)
 }
 
 /* An own copy comes back at once, unless it is a probe of the disk. */
-static uint64_t
+static replica_set
 held_for(const struct packet *p)
 {
 	if (p->from != SLOW)

@@ -137,7 +137,7 @@ relapses_are_forgiven(void)
 /* ---- The reply cache -------------------------------------------------------------- */
 
 static void
-request_flagged(uint16_t client, uint64_t timestamp, uint64_t orderer, uint64_t flags)
+request_flagged(uint16_t client, uint64_t timestamp, replica_set orderer, uint64_t flags)
 {
 	uint64_t bytes[REQUEST_SIZE / 8] = {0};
 	struct message_header *header = (void *)bytes;
@@ -157,7 +157,7 @@ request_flagged(uint16_t client, uint64_t timestamp, uint64_t orderer, uint64_t 
 }
 
 static void
-request_comes(uint16_t client, uint64_t timestamp, uint64_t orderer)
+request_comes(uint16_t client, uint64_t timestamp, replica_set orderer)
 {
 	request_flagged(client, timestamp, orderer, 0);
 }
@@ -506,7 +506,7 @@ clients_are_divided(void)
 
 /* Who is told of which client's request at this moment. */
 static void
-expect_reminder(uint64_t now_ns, uint64_t orderer, uint32_t count, uint16_t client)
+expect_reminder(uint64_t now_ns, replica_set orderer, uint32_t count, uint16_t client)
 {
 	rig.me.now_ns = now_ns;
 	out_clear();

@@ -52,7 +52,7 @@ static void
 vote(uint32_t replica, const struct qc_head *head)
 {
 	votes[replica] = (struct signed_vote){.head = *head, .times = 1};
-	votes[replica].head.signers = replica_bit(replica);
+	votes[replica].head.signers = replica_mark(replica);
 	memset(votes[replica].signature64, (int)(0x80 + replica), SIGNATURE_SIZE);
 }
 
@@ -308,20 +308,20 @@ the_own_signature_is_known(void)
 	CU_ASSERT_TRUE_FATAL(qc_assemble(&me, votes, &head, &made));
 	struct qc qc = {.head = made.head, .signatures = made.signatures64[0]};
 	qc_claim_signatures(
-	    &me, CHAIN_VOTE, &qc, (uint64_t)qc_holds(&qc, &votes[SELF]) << SELF, &claims);
+	    &me, CHAIN_VOTE, &qc, (uint64_t)qc_holds(&me, &qc, &votes[SELF]) << SELF, &claims);
 	CU_ASSERT_EQUAL(claims.count, Q - 1);
 	for (uint32_t i = 0; i < claims.count; i++)
 		CU_ASSERT_NOT_EQUAL(claims.list[i].key, SELF);
 	claims.count = claims.scratch_count = 0;
 	made.signatures64[SELF][0] ^= 1;
 	qc_claim_signatures(
-	    &me, CHAIN_VOTE, &qc, (uint64_t)qc_holds(&qc, &votes[SELF]) << SELF, &claims);
+	    &me, CHAIN_VOTE, &qc, (uint64_t)qc_holds(&me, &qc, &votes[SELF]) << SELF, &claims);
 	CU_ASSERT_EQUAL(claims.count, Q);
 	claims.count = claims.scratch_count = 0;
 	made.signatures64[SELF][0] ^= 1;
 	votes[SELF].head.view = 8;
 	qc_claim_signatures(
-	    &me, CHAIN_VOTE, &qc, (uint64_t)qc_holds(&qc, &votes[SELF]) << SELF, &claims);
+	    &me, CHAIN_VOTE, &qc, (uint64_t)qc_holds(&me, &qc, &votes[SELF]) << SELF, &claims);
 	CU_ASSERT_EQUAL(claims.count, Q);
 }
 
@@ -342,7 +342,45 @@ timeouts_are_proven_as_they_were_signed(void)
 	}
 }
 
+static void
+upper_signers_follow_their_signatures(void)
+{
+	enum { WIDE_N = 100, WIDE_Q = 67, SET_AT = WIDE_Q * SIGNATURE_SIZE };
+	const replica_set voters = set_range(WIDE_N - WIDE_Q, WIDE_Q);
+	struct qc_head head = head_of(9, 4, 0xaa);
+	struct qc qc;
+	open_all();
+	member_init(&me, &(struct protocol_config){.replicas_count = WIDE_N, .faults = 33});
+	for (replica_set left = voters; left != 0; left &= left - 1)
+		vote(set_first(left), &head);
+	CU_ASSERT_FATAL(qc_assemble(&me, votes, &head, &made));
+	uint32_t size = (uint32_t)(qc_write(&made, bytes) - bytes);
+	CU_ASSERT_EQUAL(size, SET_AT + sizeof(voters));
+	for (uint32_t shorter = 0; shorter < size; shorter++)
+		CU_ASSERT_FALSE(qc_reads(&made.head, shorter, &qc));
+	CU_ASSERT_FATAL(qc_reads(&made.head, size, &qc));
+	CU_ASSERT(qc_signers(&me, &qc) == voters);
+	CU_ASSERT(qc_holds(&me, &qc, &votes[WIDE_N - 1]));
+	/* Whatever the set says, q different replicas must have signed. */
+	const replica_set sets[] = {voters, 0, replica_bit(70), voters << 1, set_below(WIDE_N)};
+	for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++) {
+		replica_set claimed = 0;
+		memcpy(bytes + SET_AT, &sets[i], sizeof(sets[i]));
+		claims.count = 0;
+		qc_claim_signatures(&me, CHAIN_VOTE, &qc, 0, &claims);
+		for (uint32_t k = 0; k < claims.count; k++)
+			claimed |= replica_bit(claims.list[k].key);
+		CU_ASSERT_EQUAL(claims.count, WIDE_Q);
+		CU_ASSERT_EQUAL(set_count(claimed & me.everybody), WIDE_Q);
+	}
+	/* A small cluster has no long form. */
+	open_all();
+	head.signers = signers_word(set_range(SET_HALF_BITS, Q));
+	CU_ASSERT_FALSE(qc_reads(&head, signers_size(head.signers, SIGNATURE_SIZE), &qc));
+}
+
 static const struct unit_story stories[] = {
+    {"upper signers follow their signatures", upper_signers_follow_their_signatures},
     {"q votes for the same are a certificate", q_votes_for_the_same_are_a_certificate},
     {"more votes make it no larger", more_votes_make_it_no_larger},
     {"a vote that comes often is one", a_vote_that_comes_often_is_one},

@@ -79,7 +79,7 @@ liar_hurries(struct sim *sim)
 	for (uint32_t i = 0; i < liar->tree.places_count; i++)
 		liar->tree.blocks[i].pushed = goes_on;
 	liar->filled = goes_on;
-	liar->suspects = R(BFT_REPLICAS_MAX - 1);
+	liar->suspects = replica_bit(BFT_REPLICAS_MAX - 1);
 	return false;
 }
 

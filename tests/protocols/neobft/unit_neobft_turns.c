@@ -58,7 +58,7 @@ longest_gap_ns(uint16_t n, uint16_t count)
 		for (uint16_t i = 0; i < count; i++) {
 			if (rig.now_ns - asked_ns[i] > longest_ns)
 				longest_ns = rig.now_ns - asked_ns[i];
-			if ((rig.out.sends[0].to >> (n + i) & 1) != 0)
+			if (set_has(rig.out.sends[0].to, n + i))
 				asked_ns[i] = rig.now_ns;
 		}
 	}

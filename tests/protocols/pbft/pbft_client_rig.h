@@ -86,7 +86,7 @@ must_sign(uint16_t from)
 }
 
 static inline void
-expect_sent(uint64_t to, uint8_t type, uint64_t flags, uint8_t proof)
+expect_sent(replica_set to, uint8_t type, uint64_t flags, uint8_t proof)
 {
 	const struct message_scope scope = {CLUSTER, rig.config.replicas_count, PROTOCOL};
 	CU_ASSERT_EQUAL(rig.out.completions_count, 0);
@@ -105,7 +105,7 @@ expect_sent(uint64_t to, uint8_t type, uint64_t flags, uint8_t proof)
 	CU_ASSERT_EQUAL(memcmp(m.body, "operation", 9), 0);
 }
 
-static inline uint64_t
+static inline replica_set
 everybody(void)
 {
 	return quorum_everybody(rig.config.replicas_count);

@@ -22,7 +22,7 @@ request_give(uint16_t to, uint64_t timestamp)
 
 /* All replicas leave for the view. Its primary does not hear those `left_out`. */
 static void
-view_begins(uint64_t view, uint64_t left_out)
+view_begins(uint64_t view, replica_set left_out)
 {
 	struct node *primary = &rig.nodes[replica_primary(RIG_REPLICA(0), view)];
 	primary->deaf = left_out;
@@ -46,7 +46,7 @@ journal_compact(struct node *node)
 
 /* From here on PREPAREs are lost. Replica 0 proposes the first batch to all but the `deaf`. */
 static void
-holder_prepares(uint64_t deaf)
+holder_prepares(replica_set deaf)
 {
 	rig_open(1, true);
 	rig.lossy = 1ull << PBFT_PREPARE;

@@ -149,14 +149,14 @@ recovering_replica_waits_for_a_proof(void)
 
 /* The `members` ask for view 1 unheard, and those in `entering` enter it. */
 static void
-view_change_interrupt(uint64_t members, uint64_t entering)
+view_change_interrupt(replica_set members, replica_set entering)
 {
 	struct packet set[N_MAX];
 	rig.cut_off = ALL;
-	for (uint64_t left = members; left != 0; left &= left - 1)
-		set[__builtin_ctzll(left)] = leaves((uint16_t)__builtin_ctzll(left));
+	for (replica_set left = members; left != 0; left &= left - 1)
+		set[set_first(left)] = leaves(set_first(left));
 	for (; entering != 0; entering &= entering - 1) {
-		uint16_t i = (uint16_t)__builtin_ctzll(entering);
+		uint16_t i = set_first(entering);
 		new_view_show(i, members, set, members & ~replica_bit(i));
 		CU_ASSERT_TRUE_FATAL(RIG_REPLICA(i)->active);
 	}

@@ -30,7 +30,7 @@ write_is_not_ordered_again(void)
 
 /* The replicas outside `hearing` do not hear the `speakers`. */
 static void
-heard_only_by(uint64_t speakers, uint64_t hearing)
+heard_only_by(replica_set speakers, replica_set hearing)
 {
 	for (uint16_t i = 0; i < rig.config.replicas_count; i++)
 		rig.nodes[i].deaf = (hearing & R(i)) != 0 ? 0 : speakers;
@@ -47,7 +47,7 @@ request_forge(uint64_t timestamp)
 
 /* The view's primary proposes a batch that no other view has. */
 static void
-proposes(uint64_t view, uint64_t hearing)
+proposes(uint64_t view, replica_set hearing)
 {
 	uint16_t primary = replica_primary(RIG_REPLICA(0), view);
 	heard_only_by(R(primary), hearing);
@@ -57,18 +57,18 @@ proposes(uint64_t view, uint64_t hearing)
 }
 
 static void
-prepares(uint16_t replica, uint64_t backups)
+prepares(uint16_t replica, replica_set backups)
 {
 	for (; backups != 0; backups &= backups - 1)
-		rig_give(replica, rig.nodes[__builtin_ctzll(backups)].last[PBFT_PREPARE]);
+		rig_give(replica, rig.nodes[set_first(backups)].last[PBFT_PREPARE]);
 	CU_ASSERT_TRUE_FATAL(log_find(RIG_REPLICA(replica), 1)->prepared);
 }
 
 static void
-leave(uint64_t replicas, uint64_t view)
+leave(replica_set replicas, uint64_t view)
 {
 	for (; replicas != 0; replicas &= replicas - 1) {
-		struct node *node = &rig.nodes[__builtin_ctzll(replicas)];
+		struct node *node = &rig.nodes[set_first(replicas)];
 		view_change_begin((void *)node->me, view, "leaves view %lu", outbox_open(node));
 		node_work(node);
 	}
@@ -77,7 +77,7 @@ leave(uint64_t replicas, uint64_t view)
 
 /* The view begins without the VIEW-CHANGEs of `left_out`, and so with an empty log. */
 static void
-view_begins(uint64_t view, uint64_t left_out)
+view_begins(uint64_t view, replica_set left_out)
 {
 	uint16_t primary = replica_primary(RIG_REPLICA(0), view);
 	rig.nodes[primary].deaf = left_out;
@@ -151,14 +151,14 @@ votes_are_lost(uint16_t faults, bool durable)
 
 /* Replica 0 lies: it shows these replicas a batch that no other view has. */
 static void
-liar_proposes(uint64_t view, uint64_t hearing)
+liar_proposes(uint64_t view, replica_set hearing)
 {
 	struct packet request = request_forge(1 + view);
 	struct draft draft = {.type = PBFT_PRE_PREPARE, .view = view, .seq = 1};
 	draft.body = request.bytes;
 	draft.body_size = request.header.size;
 	for (; hearing != 0; hearing &= hearing - 1) {
-		uint16_t replica = (uint16_t)__builtin_ctzll(hearing);
+		uint16_t replica = set_first(hearing);
 		rig_give(replica, packet_forge(0, draft));
 		CU_ASSERT_TRUE_FATAL(log_find(RIG_REPLICA(replica), 1)->accepted);
 	}
@@ -166,7 +166,7 @@ liar_proposes(uint64_t view, uint64_t hearing)
 
 /* It does so in each of its next `count` views. Returns the last of them. */
 static uint64_t
-liar_leads(uint64_t count, uint64_t hearing)
+liar_leads(uint64_t count, replica_set hearing)
 {
 	uint64_t view = RIG_REPLICA(0)->me.view;
 	for (; count > 0; count--) {
@@ -179,7 +179,7 @@ liar_leads(uint64_t count, uint64_t hearing)
 
 /* Replica 1 alone prepares the liar's next batch, with the votes of `voters`, and is cut off. */
 static void
-prepared_alone(uint64_t voters)
+prepared_alone(replica_set voters)
 {
 	liar_leads(1, R(1) | voters);
 	rig_give(1, packet_as(0, rig.nodes[1].last[PBFT_PREPARE]));
@@ -189,9 +189,9 @@ prepared_alone(uint64_t voters)
 
 /* With f replicas down for good, the others execute a write in `view` or soon after. */
 static void
-expect_service_without(uint64_t down, uint64_t view)
+expect_service_without(replica_set down, uint64_t view)
 {
-	uint64_t running = RIG_REPLICA(0)->me.everybody & ~down;
+	replica_set running = RIG_REPLICA(0)->me.everybody & ~down;
 	rig.cut_off = down;
 	rig.lossy = 0;
 	rig.unlooped = 0;
@@ -200,7 +200,7 @@ expect_service_without(uint64_t down, uint64_t view)
 	rig_request(running);
 	rig_wait(12);
 	for (; running != 0; running &= running - 1)
-		CU_ASSERT_NOT_EQUAL(rig.nodes[__builtin_ctzll(running)].written, 0);
+		CU_ASSERT_NOT_EQUAL(rig.nodes[set_first(running)].written, 0);
 }
 
 static void

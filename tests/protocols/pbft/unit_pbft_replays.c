@@ -301,7 +301,7 @@ second_new_view_is_repeated(void)
  * makers. It tells a recovering replica of a new life, and does not answer it.
  */
 static void
-maker_feigns_after(uint64_t restarted)
+maker_feigns_after(replica_set restarted)
 {
 	const uint16_t liar = 2;
 	const uint16_t alone = 6;
@@ -314,7 +314,7 @@ maker_feigns_after(uint64_t restarted)
 	rig.cut_off = 0;
 	rig_wait(PBFT_TICKS_PER_TIMEOUT);
 	for (; restarted != 0; restarted &= restarted - 1) {
-		rig_start((uint16_t)__builtin_ctzll(restarted), true);
+		rig_start(set_first(restarted), true);
 		rig_wait(10 * PBFT_TICKS_PER_TIMEOUT);
 	}
 	struct draft life = {
@@ -365,9 +365,8 @@ deliver_between(const struct packet *views)
 			node_hear(&rig.nodes[VICTIM], &endorse, false);
 			node_hear(&rig.nodes[VICTIM], view, false);
 		}
-		for (uint64_t to = p->to; to != 0; to &= to - 1)
-			node_hear(
-			    &rig.nodes[__builtin_ctzll(to)], p, __builtin_ctzll(to) == p->from);
+		for (replica_set to = p->to; to != 0; to &= to - 1)
+			node_hear(&rig.nodes[set_first(to)], p, set_first(to) == p->from);
 	}
 }
 
@@ -611,7 +610,7 @@ view_changes_meanwhile(void)
 
 /* The old answers of `senders` reach the victim again after each new one, or before it. */
 static void
-answers_replay(const struct packet *answers, uint64_t senders, bool before)
+answers_replay(const struct packet *answers, replica_set senders, bool before)
 {
 	for (uint32_t i = 0; i < 4 * 100 * PBFT_TICKS_PER_TIMEOUT; i++) {
 		rig.now_ns += TICK_NS / 4;
@@ -619,8 +618,8 @@ answers_replay(const struct packet *answers, uint64_t senders, bool before)
 			node_work(&rig.nodes[j]);
 		if (!before)
 			rig_deliver();
-		for (uint64_t left = senders; left != 0; left &= left - 1)
-			node_hear(&rig.nodes[VICTIM], &answers[__builtin_ctzll(left)], false);
+		for (replica_set left = senders; left != 0; left &= left - 1)
+			node_hear(&rig.nodes[VICTIM], &answers[set_first(left)], false);
 		rig_deliver();
 	}
 	CU_ASSERT_EQUAL(RIG_REPLICA(PEER)->me.view, 1);

@@ -55,7 +55,7 @@ lose(uint64_t from, uint64_t to, uint64_t types)
 {
 	for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
 		for (uint32_t j = 0; j < SIM_NODES_MAX; j++) {
-			if ((from & R(i)) != 0 && (to & R(j)) != 0)
+			if (set_has(from, i) && set_has(to, j))
 				play.lost[i][j] = types;
 		}
 	}

@@ -91,7 +91,7 @@ three_sets_do_not_undo_a_write(void)
 		new_view_show(i, 0x63 | replica_bit(unknown[i]), set, 0x03);
 		CU_ASSERT_TRUE(r->decided);
 		CU_ASSERT_EQUAL(r->confirm.view, 0);
-		head.signers |= r->confirm.view == 1 ? replica_bit(i) : 0;
+		head.signers |= r->confirm.view == 1 ? replica_mark(i) : 0;
 		head.seq = r->confirm.seq;
 		memcpy(head.history32, r->confirm.history32, 32);
 	}

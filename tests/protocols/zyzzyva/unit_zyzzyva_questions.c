@@ -75,14 +75,13 @@ replayed_vouch_keeps_no_certificate_away(void)
 
 /* The liar is silent otherwise. It replays an early STATUS of each replica in `replayed`. */
 static void
-recovery_ends(uint16_t liar, uint64_t replayed)
+recovery_ends(uint16_t liar, replica_set replayed)
 {
 	static struct packet list[N_MAX];
 	uint32_t count = 0;
 	rig_open(2, false);
 	for (; replayed != 0; replayed &= replayed - 1)
-		list[count++] =
-		    replay_record((uint16_t)__builtin_ctzll(replayed), ZYZZYVA_STATUS, liar);
+		list[count++] = replay_record(set_first(replayed), ZYZZYVA_STATUS, liar);
 	rig.cut_off = replica_bit(liar);
 	rig_start(VICTIM, true);
 	replay_wait(list, count, 1);

@@ -15,7 +15,7 @@ static uint32_t queued, delivered;
 static uint64_t now_ns;
 static uint8_t history32[BATCHES_END][32]; /* of each batch at sequence number 1 */
 static uint8_t change32[N][32];		   /* digest of each replica's last VIEW-CHANGE */
-static uint64_t confirmers[VIEWS_MAX];
+static replica_set confirmers[VIEWS_MAX];
 static const uint8_t zero32[32];
 
 /* ---- the network ---------------------------------------------------------------- */
@@ -75,7 +75,7 @@ deliver(void)
 	for (; delivered < queued; delivered++) {
 		const struct letter_sent *l = &queue[delivered % QUEUE_SIZE];
 		for (uint16_t to = 1; to < (uint16_t)N; to++) {
-			if ((l->to >> to & 1) == 0 || is_lost((const void *)l->bytes, to))
+			if (!set_has(l->to, to) || is_lost((const void *)l->bytes, to))
 				continue;
 			turn_begin(to);
 			hear(l->bytes, false);

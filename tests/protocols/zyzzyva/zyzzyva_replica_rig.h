@@ -35,7 +35,7 @@ enum fate { DROPPED, UNPROVEN, STEPPED };
 
 /* A message that the replica sent, sealed. */
 struct letter_sent {
-	uint64_t to;	 /* replicas; 0: to a client */
+	replica_set to;	 /* replicas; 0: to a client */
 	uint16_t client; /* slot */
 	uint64_t bytes[LETTER_SIZE / 8];
 };
@@ -348,7 +348,7 @@ burst_end(void)
 		if (rig.own_next < rig.sent_count) {
 			const struct letter_sent *l = &rig.sent[rig.own_next++];
 			memcpy(copy, l->bytes, sizeof(copy));
-			if ((l->to >> rig.config.self & 1) != 0)
+			if (set_has(l->to, rig.config.self))
 				hear(copy, true);
 		} else if (zyzzyva_replica.deadline(rig.r) <= rig.now_ns) {
 			struct event event = {.type = EVENT_TIMEOUT};
@@ -667,7 +667,7 @@ change_comes(const struct changed *c)
 	return fate;
 }
 
-static inline const struct message_header *sent_to(uint8_t type, uint64_t to);
+static inline const struct message_header *sent_to(uint8_t type, replica_set to);
 
 /* It names the last VIEW-CHANGE of each member, R(SELF)'s own if that is one. */
 static inline void
@@ -710,7 +710,7 @@ leave_view(void)
 
 /* The last of this type that was sent to all of `to`; NULL: none was. */
 static inline const struct message_header *
-sent_to(uint8_t type, uint64_t to)
+sent_to(uint8_t type, replica_set to)
 {
 	for (uint32_t i = rig.sent_count; i > 0; i--) {
 		const struct letter_sent *l = &rig.sent[i - 1];

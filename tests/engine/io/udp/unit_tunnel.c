@@ -118,7 +118,19 @@ a_client_cannot_pose_as_a_replica(void)
 	routes_close(rig.routes);
 }
 
+static void
+nodes_keep_their_numbers_on_the_wire(void)
+{
+	CU_ASSERT_EQUAL(routes_to_wire(ROUTES_REPLICA + 63), 63);
+	CU_ASSERT_EQUAL(routes_to_wire(ROUTES_SEQUENCER), 64);
+	CU_ASSERT_EQUAL(routes_to_wire(ROUTES_CLIENT), 72);
+	CU_ASSERT_EQUAL(routes_to_wire(ROUTES_REPLICA + 64), 136);
+	for (uint32_t route = 0; route <= UINT8_MAX; route++)
+		CU_ASSERT_EQUAL(routes_from_wire(routes_to_wire(route)), route);
+}
+
 static const struct unit_story stories[] = {
+    {"nodes keep their numbers on the wire", nodes_keep_their_numbers_on_the_wire},
     {"a client cannot pose as a replica", a_client_cannot_pose_as_a_replica},
 };
 

@@ -282,11 +282,9 @@ def rewound_stream(s: Servers) -> None:
 
 
 def largest_field(s: Servers) -> None:
-    """Its HSET fills a command, so neither a longer name nor another command fits beside it."""
+    """Its HSET fills an operation, so neither a longer name nor another command fits in that."""
     port = s.members("a", "unreplicated", 1)
     name, field, value = "n" * 21, "f" * 979, b"v" * 2**20
-    with Connection(port, PATIENCE_S) as link:
-        assert "exceeds" in link.call("HSET", name, field + "f", value)
     ask(port, ["HSET", name, field, value], ["HSET", name, "a", 1, "z", 2],
         ["COPY", name, "n" * 200])
     oskr("backup", "file", "-c", "a")

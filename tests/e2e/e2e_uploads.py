@@ -21,7 +21,6 @@ MIB = 1 << 20
 VALUE = random.Random(1).randbytes(64 * MIB)
 STORE = ("-m", "unreplicated", "--idle", "sleep")
 ENDLESS: Command = ["EVAL", "while true do end", 0]
-ROTATING = ("hotstuff", "simplex", "minimmit")  # each block has a view of its own
 
 
 def transaction(count: int, size: int) -> list[Command]:
@@ -61,7 +60,8 @@ def atomic_in_one_view(folder: Path, mode: str) -> None:
                 print(f"{name}: {times[-1] - times[0]:.1f} s; the slowest of {len(times)} small "
                       f"requests: {max(b - a for a, b in zip(times, times[1:])):.2f} s")
         need(ask(ports[-1], ["GET", "value"], ["GET", 16383]) == [VALUE, VALUE[-4096:]], "data")
-        need(mode.startswith(ROTATING) or views(cluster) == before, f"{before} {views(cluster)}")
+        rotates = modes.find(build(), mode).rotates  # views advance without faults
+        need(rotates or views(cluster) == before, f"{before} {views(cluster)}")
 
 
 def busy_leader_dies(folder: Path) -> None:

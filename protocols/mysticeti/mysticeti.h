@@ -90,11 +90,15 @@ mysticeti_batch_at(uint32_t n)
 	return (mysticeti_distance_at(n, n) + 7) & ~7U;
 }
 
-/* Leader slots per round. Slot s is in round s / leaders, and round 0 has no blocks. */
+/*
+ * Leader slots per round. Slot s is in round s / leaders, and round 0 has no blocks. Never all
+ * replicas: while rounds take over a second, a leader cannot propose a batch with the time.
+ */
 static inline uint32_t
 mysticeti_leaders(const struct protocol_config *config)
 {
-	return max_u32(1, min_u32(config->settings[MYSTICETI_SET_LEADERS], config->replicas_count));
+	uint32_t most = config->replicas_count - 1U;
+	return max_u32(1, min_u32(config->settings[MYSTICETI_SET_LEADERS], most));
 }
 
 /* A round's leaders are far apart, so that a run of crashed neighbours leaves one of them. */

@@ -32,6 +32,7 @@ static struct rig {
 	bool second;	     /* it gets each round backwards, and no block with a "!" */
 	bool executor_stalls;
 	uint64_t now_ns;
+	uint64_t wall_us;
 	uint64_t time_us;   /* of the last batch that had one */
 	char log[LOG_SIZE]; /* the names of the delivered blocks */
 } rig;
@@ -66,6 +67,7 @@ static void
 step(struct event event)
 {
 	event.now_ns = rig.now_ns;
+	event.wall_us = rig.wall_us;
 	out.sends_count = out.deliveries_count = out.notes_count = 0;
 	out.sends_ready = mysticeti_replica.sends_per_step;
 	mysticeti_replica.step(r, &event, &out);
@@ -421,6 +423,22 @@ one_clock_does_not_move_the_time(void)
 	CU_ASSERT(rig.time_us == true_us && strstr(rig.log, "c2") != NULL);
 }
 
+/* The parents of each block are two seconds old, and --set leaders asks for all replicas. */
+static void
+slow_rounds_carry_timed_requests(void)
+{
+	const struct draft draft = {.type = MESSAGE_REQUEST, .view = REQUEST_TIMED, .seq = 1 << 16};
+	start((struct rig){.way = EVENT_MESSAGE, .wall_us = 2ULL * BATCH_TIME_AHEAD_US});
+	r->me.config.settings[MYSTICETI_SET_LEADERS] = N;
+	CU_ASSERT(give((struct datum){.header = member_header(&r->me, 0, &draft)}, false));
+	for (uint64_t round = 1; round <= N; round++) {
+		timers_run();
+		round_give(round, "b:abcd c:abcd d:abcd");
+	}
+	CU_ASSERT_EQUAL(r->own.round, N);
+	CU_ASSERT_EQUAL(r->requests.batched, 1);
+}
+
 static void
 malformed_blocks_are_dropped(void)
 {
@@ -449,6 +467,7 @@ static const struct unit_story stories[] = {
     {"blocks far ahead give way", blocks_far_ahead_give_way},
     {"rounds without a commit are bounded", rounds_without_a_commit_are_bounded},
     {"one clock does not move the time", one_clock_does_not_move_the_time},
+    {"slow rounds carry timed requests", slow_rounds_carry_timed_requests},
     {"malformed blocks are dropped", malformed_blocks_are_dropped},
 };
 

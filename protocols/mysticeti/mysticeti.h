@@ -64,6 +64,7 @@ enum mysticeti_mutant {
 	MYSTICETI_LOCAL_HORIZON,   /* the horizon follows the highest round seen */
 	MYSTICETI_CURSOR_LOST,	   /* a checkpoint does not say which blocks were delivered */
 	MYSTICETI_TWINS_FREE,	   /* twins are kept although nobody cites them */
+	MYSTICETI_WAITS_IDLY,	   /* awaited blocks are not fetched */
 };
 
 extern const struct machine mysticeti_replica;

@@ -168,6 +168,24 @@ rounds_fetch(struct mysticeti *r, struct outbox *out)
 	return false;
 }
 
+/*
+ * Over a broken link an awaited block never comes, and nobody cites it while all wait. No leader
+ * would commit, so a long wait asks the peers in turn. True: a FETCH was sent.
+ */
+static bool
+awaited_fetch(struct mysticeti *r, struct outbox *out)
+{
+	if (r->own.wait_ns <= retry_ns(r) || r->own.since_ns == 0 || !RULE(MYSTICETI_WAITS_IDLY))
+		return false;
+	for (uint16_t author = 0; author < r->dag.n; author++) {
+		struct dag_ref ref = {r->own.next - 1, author, NULL};
+		if (dag_find(&r->dag, ref) == NULL &&
+		    fetch_send(r, ref, (uint16_t)((r->repair.ticks + author) % r->dag.n), out))
+			return true;
+	}
+	return false;
+}
+
 /* One FETCH per step: the timer stays due until none is left. */
 void
 mysticeti_sweep(struct mysticeti *r, struct outbox *out)
@@ -181,7 +199,7 @@ mysticeti_sweep(struct mysticeti *r, struct outbox *out)
 			return;
 		next_ns = min_u64(next_ns, b->ask_ns);
 	}
-	if (!rounds_fetch(r, out))
+	if (!rounds_fetch(r, out) && !awaited_fetch(r, out))
 		r->repair.sweep_ns = next_ns;
 }
 

@@ -178,11 +178,27 @@ static const struct scenario nearby = {
     .expect = near_then_idle,
 };
 
+static const struct scenario square = {
+    .id = "Y07",
+    .story = "two links are broken: each replica hears a quorum, but not every leader",
+    .mode = "mysticeti",
+    .operations = 60,
+    .answered_ns = 5000 * MS,
+    .timeouts_max = 250,
+    .rules =
+	{
+	    {.from = R(0), .to = R(1), .act = SCENARIO_DROP, .lasting = true},
+	    {.from = R(1), .to = R(0), .act = SCENARIO_DROP, .lasting = true},
+	    {.from = R(2), .to = R(3), .act = SCENARIO_DROP, .lasting = true},
+	    {.from = R(3), .to = R(2), .act = SCENARIO_DROP, .lasting = true},
+	},
+};
+
 static void
 scenarios_pass(void)
 {
 	const struct scenario *const all[] = {
-	    &equivocation, &withheld, &lagging, &amnesia, &censor, &nearby, NULL};
+	    &equivocation, &withheld, &lagging, &amnesia, &censor, &nearby, &square, NULL};
 	for (size_t i = 0; all[i] != NULL; i++)
 		scenario_tell(all[i]);
 }
@@ -195,6 +211,7 @@ mutants_are_caught(void)
 	    {"a round is signed twice", &amnesia, 5, MYSTICETI_SIGNS_AGAIN, PRESET_NONE},
 	    {"checkpoints omit what was delivered", &amnesia, 5, MYSTICETI_CURSOR_LOST,
 		PRESET_NONE},
+	    {"awaited blocks are not fetched", &square, 5, MYSTICETI_WAITS_IDLY, PRESET_NONE},
 	};
 	mutants_tell(
 	    &(struct mutants){"mysticeti", mutants, sizeof(mutants) / sizeof(mutants[0]), NULL});

@@ -7,6 +7,7 @@
 
 enum {
 	ANY_ACCESS = KEY_READ | KEY_WRITE,
+	MERGED = 64, /* ~* from %R~* and %W~*, after which further patterns are no error */
 	COMMAND_KINDS = 1 << ACL_ALL_COMMANDS | 1 << ACL_CATEGORY | 1 << ACL_COMMAND,
 };
 
@@ -116,6 +117,8 @@ pattern_add(struct acl_draft *d, struct acl_rule rule)
 	if (rule.value == all && acl_equal(rule.text, star))
 		rules_remove(d, 1u << rule.kind, NULL);
 	uint8_t *value = rule_find(d, rule.kind, star);
+	if (value != NULL && (*value & MERGED) != 0)
+		return NULL;
 	if (value != NULL && *value == all && rule.kind == ACL_KEYS)
 		return "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid "
 		       "and does not have any effect. Try 'resetkeys' to start with an empty list "
@@ -131,6 +134,7 @@ pattern_add(struct acl_draft *d, struct acl_rule rule)
 	if (rule.value != all || !acl_equal(rule.text, star))
 		return NULL;
 	rules_remove(d, 1u << rule.kind, NULL);
+	rule.value |= MERGED;
 	return rule_add(d, rule);
 }
 

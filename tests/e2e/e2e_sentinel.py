@@ -9,6 +9,7 @@ import signal
 import time
 from pathlib import Path
 
+from backup_rig import Servers, ask, oskr
 from clusters import stories
 from clusters.bundles import SMALL, Bundles
 from clusters.checks import PATIENCE_S, enough, need
@@ -153,6 +154,34 @@ def unsent_reply(folder):
         need(received < 20 <= received + link.call("llen", "jobs"), "a job is lost")
 
 
+def crowded(folder):
+    """A kept job is in backups of a full store, and comes back once scattered space is free."""
+    jobs = [b"%d" % i * 3000 for i in range(3)]
+    with Bundles(folder, "unreplicated", 1, "--app-memory", 8) as c, Servers(folder) as servers:
+        c.start(*c.members, c.FRONT)
+        c.put(c.FRONT, "ready")
+        link, worker = connect(c, c.members[0]), connect(c, c.FRONT)
+        link.call("rpush", "jobs", *jobs)
+        began = time.monotonic()
+        says(worker, "blmpop 0 1 jobs left count 3", [b"jobs", jobs])
+        c.signal(signal.SIGKILL, c.FRONT)
+        enough(time.monotonic() - began < 0.1, "the receipt may have been sent")
+        c.kill(c.FRONT)
+        need("OOM" in link.pipeline([["set", i, "x" * 900] for i in range(8300)])[-1], "not full")
+        oskr("backup", "online", "--cluster", "bundles/clients")
+        c.kill(*c.members)
+        oskr("backup", "offline", "--data", c.data(c.members[0]))
+        oskr("diff", "online", "offline")
+        port = servers.members("new", "unreplicated", 1)
+        oskr("restore", "online", "--cluster", "new/clients")
+        need(ask(port, ["lrange", "jobs", 0, -1]) == [jobs], "the backup lacks the jobs")
+        c.start(*c.members)
+        c.settles(0)
+        link = connect(c, c.members[0])
+        link.pipeline([["del", i] for i in range(0, 8300, 3)])
+        c.until("the jobs", lambda: link.call("blpop", "jobs", 1) == [b"jobs", jobs[0]])
+
+
 def once_without_faults(folder):
     """Neither load, nor an orderly stop, nor a kill with --redeliver off repeats a job."""
     count = 20000
@@ -178,5 +207,5 @@ def once_without_faults(folder):
 
 
 if __name__ == "__main__":
-    stories.main([discovery, follows_members, outage, redelivery, unsent_reply,
+    stories.main([discovery, follows_members, outage, redelivery, unsent_reply, crowded,
                   once_without_faults])

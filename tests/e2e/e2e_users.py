@@ -19,7 +19,7 @@ RULES = """~a* ~b %R~* %W~* %R~a* %W~b* %RW~c allkeys resetkeys &a* &b allchanne
     +@all +@all -@all +@read +@write -@write -@dangerous +@keyspace -@slow +@fast -@blocking
     +@pubsub +@scripting +@connection -@admin +@stream -@sortedset +get -set +select|1 +client|id
     -client +config|get -xgroup|create '(+@all ~c &c)' '(+@read %R~b*)' clearselectors reset on off
-    >one <one nopass resetpass +nonsense +@nonsense nonsense #00 (+get"""
+    >one <one nopass resetpass +nonsense +@nonsense nonsense #00"""
 # K is a key or a channel.
 SHAPES = """set K v|set K v get|mset K v K v|mget K K|rename K K|copy K K|lmove K K left left
     |blpop K K 1|lmpop 2 K K left|blmpop 1 2 K K left|zunionstore K 2 K K|zinter 2 K K|select 1
@@ -66,6 +66,7 @@ SESSION = """
     A acl setuser app +get off resetpass
     U get app:1
     V auth app secret
+    A acl setuser app (+get
     A acl getuser nobody
     A acl deluser default
     A acl setuser default >root
@@ -150,7 +151,7 @@ def replicated(folder):
         c.start(*c.members)
         c.settles(0)
         admin, user, subscriber, waiter = connect(0), connect(1), connect(2), connect(2)
-        says(admin, "acl setuser app on >plain-secret ~app:* &* +@all -@admin", "OK")
+        says(admin, "acl setuser app on >plain-secret ~app:* &* +@all -@admin (~b +get)", "OK")
         for link in user, subscriber, waiter:
             says(link, "auth app plain-secret", "OK")
         for i in range(20):

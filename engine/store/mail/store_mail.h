@@ -56,8 +56,11 @@ void redeliver_settle(struct store_call *c, uint16_t slot, uint64_t id);
 /* After SWAPDB of these databases, FLUSHDB of this one, or FLUSHALL. */
 void redeliver_follow(struct store_call *c, uint32_t db, uint32_t other);
 
-/* Pushes back what has not been acknowledged in time. */
+/* Pushes back what has not been acknowledged in time, or makes room for it. Records may move. */
 void redeliver_expire(struct store_call *c);
+
+/* For a backup's own copy of the store: pushes back everything. False: no space for the rest. */
+bool redeliver_all(struct kv_store *store);
 
 /* ---- store_pubsub.c ---------------------------------------------------- */
 

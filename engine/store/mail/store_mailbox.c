@@ -153,7 +153,6 @@ store_collect(struct store_call *c)
 		waiters_forget(c, box);
 	waiters_cancel(c, box, &c->arguments[1]);
 	mailbox_expire(c);
-	redeliver_expire(c);
 	for (struct store_words changes = store_words_from(c, 2); changes.left > 0;) {
 		struct command_argument change = store_word(&changes);
 		refused += !pubsub_set(c, box, &change);
@@ -161,4 +160,5 @@ store_collect(struct store_call *c)
 	if (events_include_expiry(c->store) && !pubsub_is_congested(c->store))
 		store_reclaim(c);
 	mail_answer(c, box, request.offset, refused);
+	redeliver_expire(c);
 }

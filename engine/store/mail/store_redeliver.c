@@ -71,9 +71,9 @@ word_prepend(uint8_t *at, struct command_argument word)
 
 /*
  * An answer has the key and then the elements, with each score after its member. Reversed, the
- * elements are the arguments of the push. Without space for them, the entry stays for a later try.
+ * elements are the arguments of the push. False: no space; the entry stays for a later try.
  */
-static void
+static bool
 push_back(struct store_call *c, const struct catalog_key *key, uint32_t record)
 {
 	const struct store_call own = *c;
@@ -82,7 +82,7 @@ push_back(struct store_call *c, const struct catalog_key *key, uint32_t record)
 	uint8_t reply[4 * STORE_ANSWER_SMALL];
 	uint32_t count = 1;
 	if (c->parts != NULL || c->barred || c->work <= 0)
-		return;
+		return true;
 	memcpy(&popped, key->bytes + 1, sizeof(popped));
 	uint8_t *buffer = workspace_borrow()->answer;
 	struct command_argument rest = catalog_read(c, record, buffer);
@@ -95,16 +95,21 @@ push_back(struct store_call *c, const struct catalog_key *key, uint32_t record)
 		count++;
 	}
 	c->answer = (struct store_answer){.bytes = reply, .capacity = sizeof(reply)};
+	state_savepoint_begin(c->store->state);
+	catalog_remove(c, key);
 	store_select(c, popped.db);
 	store_command_run(
 	    c, (enum command_id)popped.push, (struct store_words){word_prepend(at, name), count});
 	workspace_return();
-	if (c->limit == KV_OK)
-		catalog_remove(c, key);
+	bool pushed = c->limit == KV_OK;
+	if (!pushed)
+		state_savepoint_undo(c->store->state);
+	state_savepoint_end(c->store->state);
 	int64_t work = c->work;
 	store_select(c, own.db);
 	*c = own;
 	c->work = work;
+	return pushed;
 }
 
 void
@@ -118,7 +123,7 @@ redeliver_settle(struct store_call *c, uint16_t slot, uint64_t id)
 	if (record != 0 && (id & MAIL_DELIVERED) != 0)
 		catalog_remove(c, &key);
 	else if (record != 0)
-		push_back(c, &key, record);
+		(void)push_back(c, &key, record);
 }
 
 void
@@ -127,16 +132,34 @@ redeliver_expire(struct store_call *c)
 	uint64_t *scanned_ms = &c->store->header->popped_scanned_ms;
 	uint64_t now_ms = kv_lease_now_ms(c->store);
 	struct catalog_key key = {1, {CATALOG_POPPED}};
+	bool pushed = true;
 	if (c->version < COMMANDS_V4 || now_ms - *scanned_ms < SCAN_MS)
 		return;
 	for (uint32_t record; c->work > 0 && (record = catalog_next(c, &key, 1)) != 0;) {
 		struct popped popped;
 		memcpy(&popped, key.bytes + 1, sizeof(popped));
 		if (now_ms - popped.time_ms > TIMEOUT_MS)
-			push_back(c, &key, record);
+			pushed &= push_back(c, &key, record);
 		state_modify(c->store->state, scanned_ms, sizeof(*scanned_ms));
 		*scanned_ms = now_ms;
 	}
+	if (!pushed && kv_store_has_garbage(c->store))
+		store_reclaim(c);
+	else if (!pushed && kv_compact_is_due(c->store))
+		c->work -= (int64_t)kv_compact_step(c->store) * STORE_WORK_WRITE;
+}
+
+bool
+redeliver_all(struct kv_store *store)
+{
+	struct store_call c = {.store = store, .version = COMMANDS_V4};
+	struct catalog_key key = {1, {CATALOG_POPPED}};
+	for (uint32_t record; (record = catalog_next(&c, &key, 1)) != 0;) {
+		c.work = STORE_WORK_MAX;
+		if (!push_back(&c, &key, record))
+			return false;
+	}
+	return true;
 }
 
 void

@@ -403,14 +403,15 @@ setting_copy(struct copier *c)
 	       copier_put(c, DUMP_COMMAND(0, dump_word("CONFIG"), dump_word("SET"), name, flags));
 }
 
-/* `line` is as in ACL LIST: "user", the name, and rules that have no blanks. */
+/* `line` is as in ACL LIST: "user", the name, and rules, of which only selectors have blanks. */
 static bool
 user_put(struct copier *c, struct command_argument line)
 {
 	c->words.size = 0;
 	copier_add(c, dump_word("ACL"));
 	for (uint32_t i = 0, first = 0, end = 0; end <= line.size; end++) {
-		if (end < line.size && line.bytes[end] != ' ')
+		bool in_selector = i > 1 && line.bytes[first] == '(' && line.bytes[end - 1] != ')';
+		if (end < line.size && (line.bytes[end] != ' ' || in_selector))
 			continue;
 		copier_add(c, i == 0 ? dump_word("SETUSER")
 				     : (struct command_argument){line.bytes + first, end - first});

@@ -8,6 +8,7 @@
 #include "crypto/keys.h"
 #include "crypto/multibuffer.h"
 #include "engine/kv/kv_store.h"
+#include "engine/store/mail/store_mail.h"
 #include "lcore/tools/dump/lists.h"
 
 /* Address space, so that no answer is too large. */
@@ -82,6 +83,13 @@ private_of(struct executor *executor)
 		return NULL;
 	p->executor = executor;
 	p->time_us = executor->header->time_us;
+	executor->app->time_set(executor->app_self, p->time_us);
+	while (!redeliver_all((void *)executor->app_self)) {
+		if (!private_enlarge(&p->lists.store)) {
+			dump_note("WARNING: no memory for popped elements that await redelivery");
+			break;
+		}
+	}
 	return &p->lists.store;
 }
 

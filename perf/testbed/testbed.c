@@ -75,6 +75,38 @@ client_start(struct testbed_task *task, const struct shard_config *shard)
 	return opened ? task->client->shard : NULL;
 }
 
+/* Records the latency of each request that no replica has executed before. */
+static void
+batch_observe(void *context, const struct executor_batch *batch)
+{
+	const struct testbed_task *task = context;
+	struct testbed *bed = task->bed;
+	struct batch_cursor cursor = batch_cursor(batch->data, batch->size);
+	struct message request;
+	for (uint32_t i = 0; batch_next(&cursor, &task->replica->executor.scope, &request); i++) {
+		uint32_t sender = request.header->sender;
+		bool authentic = batch->valid == NULL || (batch->valid[i / 64] >> i % 64 & 1) != 0;
+		if (!authentic || sender >= bed->options->clients ||
+		    request.header->seq <= bed->executed_timestamps[sender])
+			continue;
+		bed->executed_timestamps[sender] = request.header->seq;
+		const struct client *c =
+		    bed->nodes[bed->options->replicas + bed->slot_clients[sender]].tasks->client;
+		uint64_t started_ns = c->slots[sender - c->slot_first].started_ns;
+		if (c->phase == CLIENT_MEASURE)
+			histogram_record(
+			    &bed->commit_latency, account_now_ns(&task->account) - started_ns);
+	}
+}
+
+static void
+checkpoint_ignore(void *context, uint64_t position, const uint8_t *digest32)
+{
+	(void)context;
+	(void)position;
+	(void)digest32;
+}
+
 static struct shard *
 replica_start(struct testbed_task *task, const struct shard_config *shard)
 {
@@ -87,6 +119,8 @@ replica_start(struct testbed_task *task, const struct shard_config *shard)
 	};
 	config.executor.digester = (struct digester){digest, task->account.crypto};
 	config.executor.huge_pages = false;
+	task->observer = (struct executor_observer){task, batch_observe, checkpoint_ignore, NULL};
+	config.executor.observer = &task->observer;
 	task->replica = calloc(1, sizeof(*task->replica));
 	bool opened = task->replica != NULL && replica_open(task->replica, &config) == 0;
 	return opened ? task->replica->shard : NULL;
@@ -333,8 +367,10 @@ testbed_open(struct testbed *bed, const struct testbed_config *config, char *err
 	bed->tasks = calloc(
 	    o->replicas * (1 + o->pillars) + o->client_nodes + o->sequencers, sizeof(*bed->tasks));
 	bed->slot_clients = calloc(o->clients, sizeof(*bed->slot_clients));
-	if (bed->tasks == NULL || bed->slot_clients == NULL)
+	bed->executed_timestamps = calloc(o->clients, sizeof(*bed->executed_timestamps));
+	if (bed->tasks == NULL || bed->slot_clients == NULL || bed->executed_timestamps == NULL)
 		return false;
+	histogram_init(&bed->commit_latency);
 	scenario_set(bed);
 	nodes_add(bed, USAGE_REPLICA, o->replicas);
 	nodes_add(bed, USAGE_CLIENT, o->client_nodes);
@@ -376,4 +412,5 @@ testbed_close(struct testbed *bed)
 	free(bed->cores);
 	free(bed->tasks);
 	free(bed->slot_clients);
+	free(bed->executed_timestamps);
 }

@@ -82,6 +82,7 @@ struct testbed_task {
 	struct replica *replica; /* NULL where the task is something else, as are the next two */
 	struct pillar *pillar;
 	struct client *client;
+	struct executor_observer observer;
 	struct testbed_charged charged;
 	double measured_ns;    /* its CPU time while the run was measured */
 	uint64_t touched_size; /* its core's, when its last burst ended */
@@ -163,6 +164,9 @@ struct testbed {
 	struct account_totals measured[LINK_NODES_MAX]; /* each node's, between the two */
 	struct timeline timeline;
 	struct testbed_crash crash;
+
+	uint64_t *executed_timestamps;	 /* each client's latest that any replica has executed */
+	struct histogram commit_latency; /* from an operation's start to its first execution */
 };
 
 /*

@@ -154,6 +154,14 @@ crash_object(const struct testbed *bed)
 	return object;
 }
 
+/* NAN if nothing was ordered. */
+static double
+commit_us(const struct testbed *bed, double percent)
+{
+	const struct histogram *latency = &bed->commit_latency;
+	return latency->count > 0 ? (double)histogram_percentile(latency, percent) / 1e3 : NAN;
+}
+
 static void
 outcome_write(const struct testbed *bed, const struct outcome *sum, json_t *object)
 {
@@ -164,6 +172,8 @@ outcome_write(const struct testbed *bed, const struct outcome *sum, json_t *obje
 	set_bool(object, "shared_core", o->cores == CORES_ONE);
 	set_number(object, "node_cores", o->node_cores);
 	set_number(object, "client_nodes", o->client_nodes);
+	set_real(object, "commit_p50_us", commit_us(bed, 50));
+	set_real(object, "commit_p99_us", commit_us(bed, 99));
 	set_number(object, "errors", sum->errors);
 	set_number(object, "wrong", sum->clients.wrong);
 	set_number(object, "refused", sum->clients.refused);
@@ -200,6 +210,9 @@ summary_print(
 	(void)fprintf(file, "  latency     median %.1f us, 99 %% %.1f us, mean %.1f us\n",
 	    (double)histogram_percentile(f->latency, 50) / 1e3,
 	    (double)histogram_percentile(f->latency, 99) / 1e3, histogram_mean(f->latency) / 1e3);
+	if (bed->commit_latency.count > 0)
+		(void)fprintf(file, "  to commit   median %.1f us, 99 %% %.1f us\n",
+		    commit_us(bed, 50), commit_us(bed, 99));
 	fields_print(f, file);
 	if (bed->crash.at_ns > 0)
 		(void)fprintf(file,

@@ -75,6 +75,14 @@ def idle_latency_is_each_modes_message_delays(rig: Rig) -> None:
             (mode["name"], result["p50_us"])
 
 
+def the_commit_precedes_the_reply(rig: Rig) -> None:
+    """Raft's followers execute later than its leader, and must not count."""
+    for mode, delays in ("unreplicated", 1), ("raft", 3), ("pbft", 4):
+        result = rig.result(f"-m {mode} -t 8 --rate 4 --warm 1 -d 2", costs(), UNIFORM)
+        near(result["commit_p50_us"], 10000 * delays)
+        near(result["commit_p99_us"], 10000 * delays)
+
+
 def the_matrix_and_the_leaders_uplink_hold(rig: Rig) -> None:
     (rig.folder / "costs").write_text(json.dumps(costs(burst=1000)), encoding="utf-8")
     subprocess.run([ROOT / "perf/run.sh", "validate", "--only", "matrix,uplink", "--strict",
@@ -297,5 +305,5 @@ if __name__ == "__main__":
                   the_seed_determines_the_result, a_crashed_leader_is_replaced_and_returns,
                   partitions_and_slow_leaders_take_effect, a_full_queue_drops_and_clients_recover,
                   a_perfect_network_loses_nothing, bad_costs_and_options_get_one_line,
-                  measured_cryptography_makes_a_costs_file],
+                  measured_cryptography_makes_a_costs_file, the_commit_precedes_the_reply],
                  setting=lambda folder: Rig(build(), folder))

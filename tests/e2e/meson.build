@@ -50,7 +50,7 @@ scripts = {
   'sockets': [['mode_serves,nopaxos'], []],
   'space': [[], ['full_disk']],
   'terms': [[], []],
-  'testbed': [[], ['cores_alone_scale_a_replica']],
+  'testbed': [[], ['cores_alone_scale_a_replica', 'the_commit_precedes_the_reply']],
   'tls': [['real_clients'], []],
   'uploads': [[], ['values_match_redis', 'users_are_checked']],
   'users': [['rules_match_redis', 'sessions_match_redis'], ['replicated', 'limits']],

@@ -3,6 +3,7 @@
 
 import contextlib
 import fcntl
+import fnmatch
 import hashlib
 import math
 import subprocess
@@ -44,6 +45,8 @@ def options_parse(arguments: list[str]) -> cli.Options:
                         help="check the file, and print the plan and its duration")
     parser.add_argument("--out", type=cli.path, metavar="DIR",
                         help="where results go (results/NAME-process, -testbed or -hosts)")
+    parser.add_argument("--case", action="append", metavar="NAME",
+                        help="run only this [[case]] of the file; may be repeated, and have a *")
     parser.shared("simulated", "fresh", "eal")
     options = parser.read(arguments)
     if options.inventory and (options.simulated or options.eal):
@@ -68,9 +71,12 @@ def rate_next(good: Sequence[int], bad: Sequence[int], least: float) -> int | No
 class Experiment:
     """Once it is made, the file is known to be right."""
 
-    def __init__(self, options: cli.Options, folder: Path) -> None:
-        self.options = options
-        self.settings = Settings(options.file, options.place)
+    def __init__(self, options: cli.Options, folder: Path, case: int) -> None:
+        self.settings = Settings(options.file, options.place, case)
+        self.name: str = self.settings.get("name", "")
+        self.options = cli.Options(**vars(options) | {"out": options.out / self.name})
+        folder /= self.name
+        folder.mkdir(exist_ok=True)
         self.design = design = Design(self.settings, options.build, folder)
         self.inventory = Inventory(options.inventory, design, folder) if options.inventory else None
         self.identity = self.inventory.identity if self.inventory else [
@@ -102,9 +108,13 @@ class Experiment:
             result = runs.run_json(command, seconds, log=self.options.out / log)
         return runs.checked(job.title, result | {"logs": log})
 
+    def scenario_path(self, job: Job) -> Path:
+        size = f"-n{job.resolved['n']}-f{job.resolved['f']}" * bool(self.settings.get("crashed"))
+        return Path(self.options.out, f"scenario{size}.txt")
+
     def point(self, job: Job) -> Point:
         options, design, resolved = self.options, self.design, job.resolved
-        network = ["--network", str(options.out / "scenario.txt")] * bool(design.scenario)
+        network = ["--network", str(self.scenario_path(job))] * bool(job.scenario)
         command = runs.command_of(design.program, options.eal, [*job.words, *job.load(), *network])
 
         def act() -> Result:
@@ -118,7 +128,7 @@ class Experiment:
         measure = turns.Measure(
             job.title, act, cores * (resolved["seconds"] + resolved["warm"]) + start_s,
             command[bool(self.inventory):])
-        measure.identity = [self.identity, options.eal, job.words, job.load(), design.scenario]
+        measure.identity = [self.identity, options.eal, job.words, job.load(), job.scenario]
         return Point(resolved["clients"], resolved["rate"], measure)
 
     def plan_print(self) -> None:
@@ -130,6 +140,8 @@ class Experiment:
             rows.append([series.mode, jobs[0].resolved["n"], series.work or output.UNKNOWN,
                          loads + ", then a search" * bool(self.settings.search)])
         first = self.jobs[0][0].resolved
+        if self.name:
+            print(f"\ncase {self.name}:")
         print(output.Table(["mode", "n", "<work", "<rates" if first["rate"] else "<clients"],
                            rows).text())
         for event in (event for event in first["events"] if event["t"] > 0):
@@ -154,8 +166,8 @@ class Experiment:
     def inputs_write(self) -> None:
         out = self.options.out
         output.write(out / "experiment.toml", self.settings.text)
-        if self.design.scenario:
-            output.write(out / "scenario.txt", self.design.scenario)
+        for job in (jobs[0] for jobs in self.jobs if jobs[0].scenario):
+            output.write(self.scenario_path(job), job.scenario)
         with contextlib.suppress(OSError):
             (out / "source.diff").write_bytes(subprocess.run(
                 ["git", "diff", "HEAD"], cwd=ROOT, capture_output=True, check=False).stdout)
@@ -163,6 +175,7 @@ class Experiment:
     def run(self) -> int:
         options = self.options
         options.repeats = self.design.repeats
+        (options.out / "logs").mkdir(parents=True, exist_ok=True)
         self.inputs_write()
         machines = {}
         if self.inventory:
@@ -187,19 +200,32 @@ class Experiment:
         return runner.end()
 
 
+def cases_chosen(options: cli.Options) -> list[int]:
+    """A file without cases is its own only case."""
+    names = Settings(options.file, options.place).cases
+    chosen = []
+    for pattern in options.case or ():
+        if not (found := fnmatch.filter(names, pattern)):
+            raise cli.BadUsage(f"{options.file} has no case {pattern!r}; it has "
+                               + (", ".join(names) or "none"))
+        chosen += [names.index(name) for name in found]
+    return list(dict.fromkeys(chosen or range(max(1, len(names)))))
+
+
 def main(arguments: list[str]) -> int:
     options = options_parse(arguments)
     runs.require_tools("gnuplot")
     with tempfile.TemporaryDirectory(prefix="oskr-") as folder:
-        experiment = Experiment(options, Path(folder))
-        experiment.plan_print()
+        experiments = [Experiment(options, Path(folder), case) for case in cases_chosen(options)]
+        for experiment in experiments:
+            experiment.plan_print()
         if options.dry_run:
             return 0
-        (options.out / "logs").mkdir(parents=True, exist_ok=True)
+        options.out.mkdir(parents=True, exist_ok=True)
         with open(options.out / ".lock", "w", encoding="utf-8") as lock:
             try:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
                 raise cli.BadUsage(f"another experiment is writing to {options.out}: wait for it, "
                                    "or give --out") from None
-            return experiment.run()
+            return max(experiment.run() for experiment in experiments)

@@ -16,6 +16,8 @@ from experiment.series import Design, Series
 Curves = Sequence[tuple[Series, list[Point]]]
 WHERE = {"process": "Measured in one process, whose CPUs all nodes share.",
          "testbed": terms.SIMULATED + ".", "hosts": "Measured on the hosts below."}
+COMMIT: lineup.Column = ("median to commit",
+                         lambda _, result: output.span(result.get("commit_p50_us")))
 
 
 def title_of(*parts: str) -> str:
@@ -133,7 +135,7 @@ class Report:
         return lineup.table(
             [lineup.Row(mode, peak.measure) for mode, peak in peaks.items()], self.plan.modes,
             [("load", lambda row, _: peaks[row.title].rate or peaks[row.title].clients),
-             lineup.SPREAD])
+             lineup.SPREAD, *[COMMIT] * (self.settings.place == "testbed")])
 
     def label(self, series: Series) -> str:
         return title_of(f"`{series.mode}`", series.size, series.work)
@@ -186,7 +188,10 @@ class Report:
 
     def data_write(self) -> None:
         """Each point, and each node of each run."""
-        points = {row["command"]: {"size": size, "work": work, **row}
+        commits = {point.measure.command: {field: point.measure.median(field)
+                                           for field in ("commit_p50_us", "commit_p99_us")}
+                   for _, points in self.curves for point in points}
+        points = {row["command"]: {"size": size, "work": work, **row, **commits[row["command"]]}
                   for (size, work), group in self.groups.items()
                   for row in self.chart(papers.Load, "", "", group).rows()}
         nodes = []

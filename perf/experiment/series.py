@@ -49,6 +49,7 @@ class Job(NamedTuple):
     title: str
     words: list[str]  # for oskr-cluster, without the load and the scenario
     resolved: Result  # what --dry-run says of them and the load
+    scenario: str  # the design's, and the crashes that depend on n and f
 
     def load(self) -> list[str]:
         rate = self.resolved["rate"]
@@ -84,6 +85,8 @@ class Design:
         self.scenario_file = folder / "scenario.txt"
         self.scenario_file.write_text(self.scenario, encoding="utf-8")
         attacks = re.search(r"(?m)^\s*(at\s+\S+\s+)?attack\s", self.scenario)
+        if settings.place == "hosts" and settings.get("crashed"):
+            raise settings.error("crashed", "on hosts, name the replicas in `scenario` instead")
         self.variant = "perf/attack/" if attacks else ""
         name = self.variant + ("oskr-testbed" if settings.place == "testbed" else "oskr-cluster")
         runs.require_programs(build, name)
@@ -134,9 +137,9 @@ class Design:
             mode = modes.find(self.build, name)
         except modes.Undescribed as error:
             raise BadUsage(f"{where}: {error}") from None
-        options = [self.part(f"{settings.path}:{settings.line(table, 'options')}",
+        options = [self.part(f"{settings.path}:{settings.line(table, 'options', '', position)}",
                              values.get("options", ""))
-                   for table, values in (("", settings.top), (settings.place, settings.own))]
+                   for table, position, values in settings.layers]
         options.append(self.part(where, shlex.join(own)))
         if settings.place == "testbed" and settings.get("cores"):
             options.append(Part(settings.where("cores"), [f"--node-cores={settings.get('cores')}"]))
@@ -205,7 +208,17 @@ class Design:
                 Part(settings.where("rates", rate), ["--rate", str(rate)])]
         title = [series.mode, series.size, series.work,
                  f"{rate} ops/s" if rate else f"{clients} client" + "s" * (clients > 1)]
-        return Job(", ".join(filter(None, title)), self.words(parts), self.resolve(parts + load))
+        resolved = self.resolve(parts + load)
+        return Job(", ".join(filter(None, title)), self.words(parts), resolved,
+                   self.scenario + self.crashes(resolved["n"], resolved["f"]))
+
+    def crashes(self, n: int, f: int) -> str:
+        """Evenly spaced, so that any stretch of rotating leaders has its share of them."""
+        count = self.settings.get("crashed", 0)
+        count = f if count == "f" else count
+        if count > f:
+            raise self.settings.error("crashed", f"n = {n} tolerates {f}; give at most that")
+        return "".join(f"crash r{n - 1 - index * n // count}\n" for index in range(count))
 
     def jobs(self, series: Series) -> list[Job]:
         """Without those that a search adds."""

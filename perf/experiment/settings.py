@@ -45,14 +45,19 @@ KEYS = {
     "payloads": Kind('a request\'s bytes, or "REQUEST/REPLY"',
                      lambda value: re.fullmatch(r"[0-9]+(/[0-9]+)?", str(value)), True),
     "workloads": TEXT._replace(many=True), "network": TEXT, "scenario": TEXT,
+    "crashed": Kind('a number of replicas, or "f"',
+                    lambda value: value == "f" or number(0, 63).holds(value)),
     "repeats": number(1, 1000), "seconds": number(0.001, 86400), "warm": number(0.0, 3600),
 }
 SEARCH = {"latency_ms": number(0.001, 1e5), "first_rate": number(1, 1e9),
           "percentile": Kind("50, 90, 99 or 99.9", lambda value: value in (50, 90, 99, 99.9))}
 PUBLISHED = {"mode": MODE, "source": TEXT, "throughput": number(1.0, 1e12),
              "latency_us": number(0.001, 1e9)}
-TABLES = {"search": SEARCH, "published": PUBLISHED, **dict.fromkeys(PLACES, KEYS)}
-REQUIRED = {"search": ("latency_ms",), "published": ("mode", "source")}
+CASE = {"name": Kind('lower-case letters, digits and hyphens, as "slow-leader"',
+                     lambda value: isinstance(value, str)
+                     and re.fullmatch(r"[a-z0-9][a-z0-9-]{0,63}", value)), **KEYS}
+TABLES = {"search": SEARCH, "published": PUBLISHED, "case": CASE, **dict.fromkeys(PLACES, KEYS)}
+REQUIRED = {"search": ("latency_ms",), "published": ("mode", "source"), "case": ("name",)}
 
 
 def text_read(path: Path) -> str:
@@ -65,10 +70,18 @@ def text_read(path: Path) -> str:
     return re.sub(r"\r\n?", "\n", raw.decode("utf-16" if wide else "utf-8-sig", "replace"))
 
 
-class Settings:
-    """The values for one place: its table replaces the top level's, but adds to `options`."""
+class Layer(NamedTuple):
+    """The keys of one table."""
 
-    def __init__(self, path: Path, place: str) -> None:
+    table: str  # empty for the top level
+    position: int  # among the tables of that name
+    values: dict[str, Any]
+
+
+class Settings:
+    """The values for one place and case. A later layer replaces keys, but adds to `options`."""
+
+    def __init__(self, path: Path, place: str, case: int = 0) -> None:
         self.path, self.place = path, place
         self.text = text_read(path)
         try:
@@ -81,7 +94,13 @@ class Settings:
             raise BadUsage(f"{path}:{line[0]}: this is not TOML: {cause}") from None
         self.top = self.checked("", {key: whole[key] for key in whole if key not in TABLES})
         tables = {name: self.tables_checked(name, whole.get(name, [])) for name in TABLES}
-        self.own: dict[str, Any] = next(iter(tables[place]), {})
+        self.layers = [Layer("", 0, self.top), *(Layer(place, 0, own) for own in tables[place]),
+                       *(Layer("case", case, own) for own in tables["case"][case:case + 1])]
+        self.cases: list[str] = [own["name"] for own in tables["case"]]
+        for index, name in enumerate(self.cases):
+            if name in self.cases[:index]:
+                raise BadUsage(f"{path}:{self.line('case', 'name', '', index)}: "
+                               "another case has this name")
         self.search: dict[str, Any] = next(iter(tables["search"]), {})
         self.published = tables["published"]
         if not self.get("modes"):
@@ -91,12 +110,16 @@ class Settings:
         if (self.get("rates") or self.search) and len(self.get("clients", ())) > 1:
             raise self.error("clients", "with `rates` or [search], give one number of clients")
         for index, entry in enumerate(self.published):
-            if entry["mode"] not in [*self.get("modes"), *self.top.get("modes", ())]:
+            if not any(entry["mode"] in own.get("modes", ())
+                       for own in (self.top, *tables[place], *tables["case"])):
                 raise BadUsage(f"{path}:{self.line('published', 'mode', '', index)}: "
                                "write this mode exactly as it is in `modes`")
 
+    def layer(self, key: str) -> Layer:
+        return next((one for one in reversed(self.layers) if key in one.values), self.layers[0])
+
     def get(self, key: str, default: Any = None) -> Any:
-        return self.own.get(key, self.top.get(key, default))
+        return self.layer(key).values.get(key, default)
 
     def line(self, table: str, key: str, value: object = "", index: int = 0) -> int:
         """Where the value, or else its key or table, is written. tomllib keeps no positions."""
@@ -112,7 +135,8 @@ class Settings:
         return text.count("\n", 0, at) + 1
 
     def where(self, key: str, value: object = "") -> str:
-        return f"{self.path}:{self.line(self.place * (key in self.own), key, value)}"
+        table, position, _ = self.layer(key)
+        return f"{self.path}:{self.line(table, key, value, position)}"
 
     def error(self, key: str, cause: str, value: object = "") -> BadUsage:
         return BadUsage(f"{self.where(key, value)}: {cause}")
@@ -120,7 +144,7 @@ class Settings:
     def tables_checked(self, name: str, value: Any) -> list[dict[str, Any]]:
         tables = value if isinstance(value, list) else [value]
         if (not all(isinstance(table, dict) for table in tables)
-                or (len(tables) > 1 and name != "published")):
+                or (len(tables) > 1 and name not in ("published", "case"))):
             raise BadUsage(f"{self.path}:{self.line(name, '')}: `{name}` is one table; write "
                            f"[{name}], and its keys below")
         return [self.checked(name, table, index) for index, table in enumerate(tables)]

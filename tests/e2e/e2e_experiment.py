@@ -39,6 +39,8 @@ def mistakes(_):
 
 
 def ready_files(_):
+    for path in (ROOT / "perf/experiments").glob("*.txt"):
+        Path(path.name).symlink_to(path)
     for path in (ROOT / "perf/experiments").glob("*.toml"):
         for place in [], ["--simulated"]:
             need(" min in " in call(*command(path.read_text(), "--dry-run", *place)), path.name)
@@ -70,6 +72,26 @@ def search(_):
     need(940 <= best <= 1005, f"the search ends at {best}")
     marked = {result["rate"]: "rate" in result["warnings"] for result in results()}
     need(marked[1600] and not marked[best], f"warnings: {marked}")
+
+
+def cases(_):
+    """Options add up, other keys replace, and each size loses its own f replicas."""
+    text = ('modes = "pbft"\nclients = 1\noptions = "-b 7"\nscenario = "delay 1ms"\n'
+            '[[case]]\nname = "whole"\n[[case]]\nname = "down"\nreplicas = [4, 7]\nclients = 2\n')
+    call(*command(text + 'crashed = "f"\noptions = "--window 3"\n', "--simulated"))
+    found = set()
+    for path in Path("out").glob("*/runs/*.json"):
+        one = json.loads(path.read_text())["result"]
+        idle = [node["node"] for node in one["node_costs"] if not node["crypto_us_per_op"]]
+        found.add((path.parts[1], one["clients"], one["batch"], one["window"] == 3, *idle))
+    need(found == {("whole", 1, 7, False), ("down", 2, 7, True, "r3"),
+                   ("down", 2, 7, True, "r3", "r6")}, found)
+    need("median to commit" in Path("out/down/index.html").read_text(), "no such column")
+    for more, name, cause in [("crashed = 2", "d*", "e.toml:11: n = 4 tolerates 1"),
+                              ('[[case]]\nname = "down"', "down", "e.toml:12: another case"),
+                              ("", "up", "it has whole, down")]:
+        done = run(*command(text + more, "--simulated", "--case", name))
+        need(done.returncode == 2 and cause in done.stderr, done.stderr)
 
 
 def warnings_of(name, words, scenario=""):
@@ -211,4 +233,4 @@ def interruption_and_lost_host(folder):
 if __name__ == "__main__":
     stories.main([mistakes, ready_files, resumes, search, warns, busy_clients, warns_in_real_time,
                   leader_crashes, restart_and_partition, attack_on_schedule, stalled_client,
-                  hosts_build, interruption_and_lost_host])
+                  hosts_build, interruption_and_lost_host, cases])

@@ -70,6 +70,23 @@ def in_turns(m: Matrix, rounds: int) -> float:
     return total / len(m.replicas)
 
 
+def dag_rounds(m: Matrix) -> float:
+    """Replica 0's block wakes the others; four rounds of n - f blocks; f + 1 replies.
+
+    The next round also waits for a round's two leaders: the mean over their rotation.
+    """
+    n, total = len(m.replicas), 0.0
+    for first in m.replicas:
+        times = [m.client(0) + m.between(0, i) for i in m.replicas]
+        for step in range(4):
+            leaders = [(first + step) % n, (first + step + n // 2) % n] * (step < 3)
+            arrivals = [[times[j] + m.between(j, i) for j in m.replicas] for i in m.replicas]
+            times = [max(times[i], nth(n - m.faults, at), *(at[j] for j in leaders))
+                     for i, at in enumerate(arrivals)]
+        total += nth(m.faults + 1, (times[i] + m.client(i) for i in m.replicas))
+    return total / n
+
+
 PATHS: dict[str, Callable[[Matrix], float]] = {
     "raft -f 2": majority,
     "pbft -f 1": three_phases,
@@ -78,4 +95,6 @@ PATHS: dict[str, Callable[[Matrix], float]] = {
     "nopaxos -f 2": sequenced,
     "simplex -f 1 -d 30": lambda m: in_turns(m, 2),
     "minimmit -f 1 -d 30": lambda m: in_turns(m, 1),
+    "mysticeti -f 1 --rate 1 -d 30": dag_rounds,
+    "mysticeti -f 3 --rate 1 -d 30": dag_rounds,
 }

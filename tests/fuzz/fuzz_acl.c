@@ -60,14 +60,14 @@ tables_read(struct command_argument bytes, const struct invocation *call)
 }
 
 int
-LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	static struct acl_draft user;
 	static struct acl_draft copy;
-	struct command_argument rest = {data, (uint32_t)size};
+	struct command_argument rest = {bytes, (uint32_t)size};
 	struct command_argument words[WORDS_MAX];
 	uint32_t count = 0;
-	if (size == 0 || data[0] == '\n')
+	if (size == 0 || bytes[0] == '\n')
 		return 0;
 	for (struct command_argument line = piece_take(&rest, '\n');
 	     line.size > 0 && count < WORDS_MAX;)

@@ -42,7 +42,7 @@ a_lying_peer_gains_a_limited_time(void)
 		(void)pause_hold(&p, now, (struct pause_busy){.any_ns = UINT64_MAX});
 		(void)pause_clock_ns(&p, now, now);
 	}
-	CU_ASSERT_EQUAL(p.total_ns, 16 * 240);
+	CU_ASSERT_EQUAL(p.total_ns, 16ULL * 240);
 	CU_ASSERT(pause_hold(&p, 100100, (struct pause_busy){100100, 100100, false}));
 	CU_ASSERT_EQUAL(p.debt_ns, 16 * 240 - 400);
 }

@@ -23,7 +23,7 @@ option_set(struct options *o, uint32_t option, uint32_t *field, uint32_t value)
 {
 	if (!options_given(o, option))
 		*field = value;
-	o->given |= 1ull << option;
+	o->given |= (option_mask)1 << option;
 }
 
 static void
@@ -49,7 +49,7 @@ options_draw(struct sim_config *c, struct random *r)
 		o->view_timeout_ns = TIMEOUT_NS;
 	if (!options_given(o, OPTION_RETRY))
 		o->retry_ns = o->view_timeout_ns / 5; /* as with the defaults */
-	o->given |= 1ull << OPTION_RETRY;
+	o->given |= (option_mask)1 << OPTION_RETRY;
 	if (PICK(r, 0, 1, 1) && o->mode->durable)
 		o->data = "disk";
 	if (c->workload == SIM_STORE)

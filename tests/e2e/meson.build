@@ -47,6 +47,7 @@ scripts = {
   'rejoin': [['host_replaced,vr'], []],
   'restart': [[], []],
   'scripts': [['cases_match_redis'], []],
+  'receipts': [[], ['every_departure,tls']],
   'sentinel': [['discovery'], ['outage', 'redelivery']],
   'sockets': [['mode_serves,nopaxos'], []],
   'space': [[], ['full_disk']],

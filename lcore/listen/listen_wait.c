@@ -246,6 +246,7 @@ listen_wait_answered(struct listen *l, struct listen_peer *p, const struct turn_
 		w->deadline_ns = endless ? UINT64_MAX : p->asked_ns + head.timeout_ms * MS_NS;
 	}
 	p->state = LISTEN_BLOCKED;
+	listen_flow_release(l, p);
 	if (p->socket < 0) {
 		listen_peer_forget(l, p);
 		return true;

@@ -3,6 +3,7 @@
 
     e2e_receipts.py BUILD_FOLDER [STORY...]
 """
+import concurrent.futures
 import contextlib
 import functools
 import itertools
@@ -16,6 +17,7 @@ import time
 from clusters import stories
 from clusters.bundles import SMALL, Bundles
 from clusters.checks import PATIENCE_S, enough, need
+from clusters.resp import Connection
 from e2e_tls import server_options
 
 STALL_S = 0.8
@@ -227,6 +229,21 @@ def blocked_crowd(folder):
         need(len(link.read(b"x")) > 10_000_000, "the reply is cut")
 
 
+def blocks_in_its_turn(folder):
+    """Large commands take turns while buffers are scarce. One that blocks gives up its turn."""
+    with store(folder, "tcp") as (c, connect), concurrent.futures.ThreadPoolExecutor(8) as pool:
+        links = [Connection(c.redis[c.FRONT], PATIENCE_S) for _ in range(45)]
+        each(links, lambda link: link.pipeline([["multi"], ["set", "key", b"x" * 900_000]]))
+        worker = connect(" ".join(f"queue:tenant-{i:05}" for i in range(300)))
+        worker.pop()
+        c.until("its wait", lambda: b"blocked_clients:1" in connect().call("info clients"))
+        each(links, lambda link: link.call("discard"))
+        value = b"x" * (40 << 20)
+        replies = set(pool.map(lambda link: link.call("set", "key", value), links[:8]))
+        need(replies == {"OK"}, replies)
+
+
 if __name__ == "__main__":
-    stories.main([every_departure, receipts_full, blocked_crowd], cases=[
-        "every_departure,tcp", "every_departure,tls", "receipts_full", "blocked_crowd"])
+    stories.main([every_departure, receipts_full, blocked_crowd, blocks_in_its_turn], cases=[
+        "every_departure,tcp", "every_departure,tls", "receipts_full", "blocked_crowd",
+        "blocks_in_its_turn"])

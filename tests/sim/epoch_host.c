@@ -371,7 +371,8 @@ target_reach(struct host *h)
 		h->stored = e->opening.epoch + 1;
 	for (uint16_t i = 0; i < e->sim.replicas_count; i++)
 		stored += e->members[i]->stored == e->opening.epoch + 1;
-	e->started |= stored >= e->sim.replicas_count - e->sim.options.faults;
+	e->started |= stored >= quorum_of_kind(e->config.protocol.protocol->quorum,
+				    e->sim.replicas_count, e->sim.options.faults);
 	h->cut = false;
 	h->phase = HOST_LEAVING;
 	h->epoch = NULL;

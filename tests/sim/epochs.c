@@ -494,11 +494,15 @@ world_await(bool (*done)(void), const char *what)
 	for (;;) {
 		const struct sim *sim = &epoch_newest()->sim;
 		bool stranded = is_stranded();
+		uint64_t answered = world.answered;
 		if (world_run(
 			world.now_ns + STRANDED_TIMEOUTS * sim->options.view_timeout_ns, done))
 			return true;
 		if (stranded && is_stranded())
 			return false;
+		/* The operations are finite, but on slow links they can outlast the patience. */
+		if (world.answered > answered)
+			end_ns = world.now_ns + PATIENCE_S * 1000000000ull;
 		if (world.now_ns > end_ns)
 			stuck_fail(what);
 	}

@@ -9,6 +9,8 @@
 enum {
 	WAIT_PART = 64,	   /* of the view timeout: the wait for leaders, beside a round trip */
 	LIVELY_ROUNDS = 3, /* an author whose last block is older is not waited for */
+	LATE_STRIDE = 4,   /* its blocks are cited in one round of so many */
+	TARDY_TURNS = 8,   /* times n rounds: a leader that outlasted a wait is not waited for */
 	USUAL_ROUNDS = 8,  /* beyond the last commit; an indirect decision fits in them */
 	WAIT_DOUBLINGS = 6,
 	HEAD_START_PART = 64, /* of a round trip: for a block's segments, before deferred replies */
@@ -43,7 +45,8 @@ wait_ns(const struct mysticeti *r, uint64_t round)
 	if (late > d->n)
 		doublings += (late - d->n) / 4;
 	for (uint16_t i = 0; i < d->n; i++) {
-		bool lively = d->authors[i].latest + LIVELY_ROUNDS >= round;
+		bool lively = d->authors[i].latest + LIVELY_ROUNDS >= round &&
+			      (r->peers[i].tardy_until <= round || late > 0);
 		expected[i] = i != config->self && !dag_is_banned(d, i) && (lively || late > d->n);
 	}
 	if (!rule_awaits(d, round, expected))
@@ -102,7 +105,10 @@ mysticeti_propose_deadline(const struct mysticeti *r)
 	    r->own.urged ? 0 : batcher_deadline(&r->requests, 0), r->own.since_ns + r->own.wait_ns);
 }
 
-/* Each author's latest block is cited, so that one that came late is delivered, too. */
+/*
+ * Each author's latest block is cited, so that one that came late is delivered, too. Peers may have
+ * to fetch a very late one, which should not hold up every round.
+ */
 static void
 head_write(const struct mysticeti *r, uint8_t *body, uint64_t round)
 {
@@ -111,6 +117,9 @@ head_write(const struct mysticeti *r, uint8_t *body, uint64_t round)
 	memcpy(body, &r->me.wall_us, sizeof(r->me.wall_us));
 	for (uint16_t author = 0; author < d->n; author++) {
 		uint64_t at = min_u64(round - 1, d->authors[author].latest);
+		if (at + LIVELY_ROUNDS < round && round % LATE_STRIDE != 0 &&
+		    author != r->me.config.self)
+			continue;
 		for (; at > settled_round(r, author) && round - at <= UINT8_MAX; at--) {
 			const struct dag_block *b = dag_first(d, at, author);
 			if (b == NULL)
@@ -148,6 +157,18 @@ draft_send(const struct mysticeti *r, struct outbox *out)
 	member_send(&r->me, replica_bit(r->me.config.self), &draft, out);
 }
 
+static void
+tardy_note(struct mysticeti *r, uint64_t round)
+{
+	uint32_t leaders = mysticeti_leaders(&r->me.config);
+	for (uint32_t i = 0; i < leaders; i++) {
+		uint16_t leader = mysticeti_leader(&r->me.config, round * leaders + i);
+		if (dag_find(&r->dag, (struct dag_ref){round, leader, NULL}) == NULL &&
+		    r->peers[leader].tardy_until <= round)
+			r->peers[leader].tardy_until = round + (uint64_t)TARDY_TURNS * r->dag.n;
+	}
+}
+
 void
 mysticeti_propose(struct mysticeti *r, struct outbox *out)
 {
@@ -168,6 +189,8 @@ mysticeti_propose(struct mysticeti *r, struct outbox *out)
 	}
 	r->figures.proposals++;
 	r->figures.timeouts += r->own.wait_ns != 0;
+	if (r->own.wait_ns != 0)
+		tardy_note(r, r->own.round - 1);
 	draft_send(r, out);
 }
 

@@ -23,15 +23,6 @@ retry_ns(const struct mysticeti *r)
 	return r->me.config.round_trip_ns + r->me.config.view_timeout_ns / MYSTICETI_TICKS;
 }
 
-static uint64_t
-key_of(struct dag_ref ref)
-{
-	uint64_t word = 0;
-	if (ref.digest32 != NULL)
-		memcpy(&word, ref.digest32, sizeof(word));
-	return random_mix(word ^ (ref.round << 16 | ref.author));
-}
-
 static struct ask *
 ask_of(const struct mysticeti *r, struct dag_ref ref)
 {
@@ -40,9 +31,17 @@ ask_of(const struct mysticeti *r, struct dag_ref ref)
 }
 
 static bool
+was_asked(const struct mysticeti *r, struct dag_ref ref)
+{
+	const struct ask *ask = ask_of(r, ref);
+	return ask->round == ref.round &&
+	       (ref.digest32 == NULL || digest_equal(ask->digest32, ref.digest32));
+}
+
+static bool
 is_asked(const struct mysticeti *r, struct dag_ref ref)
 {
-	return ask_of(r, ref)->key == key_of(ref) && r->me.now_ns < ask_of(r, ref)->again_ns;
+	return was_asked(r, ref) && r->me.now_ns < ask_of(r, ref)->again_ns;
 }
 
 /* False: this peer was asked a moment ago. */
@@ -53,9 +52,11 @@ fetch_send(struct mysticeti *r, struct dag_ref ref, uint16_t peer, struct outbox
 	struct mysticeti_fetch fetch = {.author = ref.author, .receiver = peer};
 	if (peer == r->me.config.self || (is_asked(r, ref) && ask->peer == peer))
 		return false;
-	*ask = (struct ask){key_of(ref), r->me.now_ns + retry_ns(r), peer};
+	*ask =
+	    (struct ask){.round = ref.round, .again_ns = r->me.now_ns + retry_ns(r), .peer = peer};
 	if (ref.digest32 != NULL)
 		memcpy(fetch.digest32, ref.digest32, sizeof(fetch.digest32));
+	memcpy(ask->digest32, fetch.digest32, sizeof(ask->digest32));
 	const struct draft draft = {.type = MYSTICETI_FETCH,
 	    .flags = SEND_FREE,
 	    .body_size = sizeof(fetch),
@@ -89,8 +90,22 @@ mysticeti_on_fetch(struct mysticeti *r, const struct message *m, struct outbox *
 	r->figures.served++;
 }
 
+/* Peers cite `b`, and this replica was given its twin. Once they see both, they stop citing. */
+static void
+twin_expose(struct mysticeti *r, const struct dag_block *b, struct outbox *out)
+{
+	const struct dag_block *twin =
+	    dag_find(&r->dag, (struct dag_ref){b->round, b->author, NULL});
+	if (twin == b || twin->unsynced || r->peers[b->author].exposed)
+		return;
+	struct send *s = outbox_send(out, member_others(&r->me));
+	outbox_relay(out, s, twin->message);
+	s->flags |= SEND_FREE;
+	r->peers[b->author].exposed = true;
+}
+
 void
-mysticeti_on_block(struct mysticeti *r, const struct message *m)
+mysticeti_on_block(struct mysticeti *r, const struct message *m, struct outbox *out)
 {
 	const struct protocol_config *config = &r->me.config;
 	struct dag_ref ref = dag_ref_of(m->header);
@@ -99,14 +114,15 @@ mysticeti_on_block(struct mysticeti *r, const struct message *m)
 	r->may_accept = true;
 	if (b == NULL)
 		return;
+	twin_expose(r, b, out);
 	b->ask_ns = r->me.now_ns + config->round_trip_ns + config->view_timeout_ns / GRACE_PART;
-	if (ask_of(r, ref)->key == key_of(ref)) {
+	if (was_asked(r, ref)) {
 		b->source = ask_of(r, ref)->peer;
 		b->ask_ns = r->me.now_ns;
 	}
 	r->repair.sweep_ns = min_u64(r->repair.sweep_ns, b->ask_ns);
 	ref.digest32 = NULL;
-	if (ask_of(r, ref)->key == key_of(ref)) {
+	if (was_asked(r, ref)) {
 		r->repair.credit++;
 		r->repair.sweep_ns = 0;
 	}
@@ -117,14 +133,35 @@ static uint16_t
 holder_choose(const struct mysticeti *r, const struct dag_block *child, struct dag_ref ref)
 {
 	uint32_t n = r->dag.n;
-	uint64_t word = random_mix(r->me.now_ns ^ key_of(ref));
-	if (child->asks == 0 && ask_of(r, ref)->key != key_of(ref))
+	uint64_t word = random_mix(r->me.now_ns ^ random_mix(ref.round << 16 | ref.author));
+	if (child->asks == 0 && !was_asked(r, ref))
 		return child->source;
 	struct dag_backers backers = dag_backers_of(&r->dag, ref);
 	uint16_t peer = (uint16_t)((word >> 8) % n);
 	for (uint32_t i = 0; i < n && word % 4 != 0 && !dag_is_backer(&backers, peer); i++)
 		peer = (uint16_t)((peer + 1U) % n);
 	return peer;
+}
+
+/*
+ * A missing block cites its author's previous one, and so on. Asking for all at once saves a round
+ * trip for each. True: a FETCH was sent.
+ */
+static bool
+chain_fetch(struct mysticeti *r, struct dag_ref last, uint16_t peer, struct outbox *out)
+{
+	const struct dag_author *author = &r->dag.authors[last.author];
+	uint64_t held = max_u64(
+	    max_u64(author->latest, author->obsolete), last.round - min_u64(last.round, DAG_NEAR));
+	for (uint64_t round = held + 1; round < last.round; round++) {
+		struct dag_ref ref = {round, last.author, NULL};
+		const struct ask *by_digest =
+		    ask_of(r, (struct dag_ref){round, last.author, last.digest32});
+		if (by_digest->round != round && !was_asked(r, ref) &&
+		    dag_find(&r->dag, ref) == NULL && fetch_send(r, ref, peer, out))
+			return true;
+	}
+	return false;
 }
 
 /* True: a FETCH was sent. */
@@ -134,8 +171,11 @@ ancestors_fetch(struct mysticeti *r, struct dag_block *b, struct outbox *out)
 	const struct dag *d = &r->dag;
 	for (uint16_t author = b->resolved; author < d->n; author++) {
 		struct dag_ref ref = dag_cited(d, b, author);
-		if (!dag_is_obsolete(d, ref) && dag_find(d, ref) == NULL && !is_asked(r, ref) &&
-		    fetch_send(r, ref, holder_choose(r, b, ref), out))
+		if (dag_is_obsolete(d, ref) || dag_find(d, ref) != NULL || is_asked(r, ref))
+			continue;
+		uint16_t holder = holder_choose(r, b, ref);
+		if ((b->asks == 0 && chain_fetch(r, ref, holder, out)) ||
+		    fetch_send(r, ref, holder, out))
 			return true;
 	}
 	b->ask_ns = r->me.now_ns + (retry_ns(r) << b->asks / 2);
@@ -301,8 +341,10 @@ mysticeti_tick(struct mysticeti *r, struct outbox *out)
 	r->repair.credit = CREDIT_MIN + d->n;
 	r->repair.sweep_ns = 0;
 	r->may_accept = true;
-	for (uint32_t i = 0; i < d->n; i++)
+	for (uint32_t i = 0; i < d->n; i++) {
 		r->peers[i].served = r->peers[i].answered = 0;
+		r->peers[i].exposed = false;
+	}
 	/* STATUSes take n squared bytes of an uplink, and a round on full uplinks takes ticks. */
 	uint32_t patience = d->n / PATIENCE_REPLICAS;
 	bool amiss =

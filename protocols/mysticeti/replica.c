@@ -109,7 +109,7 @@ tick(struct mysticeti *r, struct outbox *out)
 	    checkpoints_screen(&r->checkpoints, m, claims), \
 	    checkpoints_on_message(&r->checkpoints, m, out), IGNORED) \
 	ROW(MYSTICETI_BLOCK, "BLOCK", FROM_SIGNER, BODY_ANY, block_screen(r, m, claims), \
-	    m->own ? mysticeti_on_signed(r, m, out) : mysticeti_on_block(r, m), \
+	    m->own ? mysticeti_on_signed(r, m, out) : mysticeti_on_block(r, m, out), \
 	    mysticeti_replay_block(r, m)) \
 	ROW(MYSTICETI_FETCH, "FETCH", FROM_PEER, sizeof(struct mysticeti_fetch), true, \
 	    mysticeti_on_fetch(r, m, out), IGNORED) \

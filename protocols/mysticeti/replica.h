@@ -45,18 +45,21 @@ struct carrier {
 };
 
 struct ask {
-	uint64_t key;	   /* a hash of the reference */
-	uint64_t again_ns; /* nobody is asked for it before */
+	uint64_t round;
+	uint8_t digest32[32]; /* whole, since a liar can cite one that nearly matches */
+	uint64_t again_ns;    /* nobody is asked for it before */
 	uint16_t peer;
 };
 
 struct peer {
-	uint64_t round;	    /* its last one, as it has said */
-	uint64_t floor;	    /* 1 + its answer to this replica's recovery; 0: none */
-	uint32_t served;    /* bytes sent to it in this tick */
-	uint32_t answered;  /* STATUSes in this tick */
-	uint64_t announced; /* the highest round in a STATUS */
-	uint64_t number;    /* of its newest STATUS */
+	uint64_t round;	      /* its last one, as it has said */
+	uint64_t floor;	      /* 1 + its answer to this replica's recovery; 0: none */
+	uint32_t served;      /* bytes sent to it in this tick */
+	uint32_t answered;    /* STATUSes in this tick */
+	uint64_t announced;   /* the highest round in a STATUS */
+	uint64_t number;      /* of its newest STATUS */
+	uint64_t tardy_until; /* a round; it has let a wait for its block run out */
+	bool exposed;	      /* a twin of its has been passed on in this tick */
 };
 
 struct mysticeti {
@@ -188,7 +191,7 @@ void mysticeti_on_stable(void *self, uint64_t before, struct outbox *out);
 void mysticeti_on_state(struct mysticeti *r, const struct moved *moved, struct outbox *out);
 
 /* repair.c */
-void mysticeti_on_block(struct mysticeti *r, const struct message *m);
+void mysticeti_on_block(struct mysticeti *r, const struct message *m, struct outbox *out);
 void mysticeti_on_fetch(struct mysticeti *r, const struct message *m, struct outbox *out);
 void mysticeti_on_status(struct mysticeti *r, const struct message *m, struct outbox *out);
 void mysticeti_sweep(struct mysticeti *r, struct outbox *out);

@@ -11,6 +11,7 @@ protocol_link_args = {}
 #   judges_time true if backups check the leader's clock: the mutants of that rule must be caught
 #   alone       true to cut the power of a cluster of one replica, too
 #   unawaited   the oracle that must notice messages that do not wait for the disk
+#   runs        further ones without sanitizers, as kind: arguments
 mode_settings = {}
 attacked_modes = []  # the Byzantine ones
 
@@ -61,6 +62,7 @@ foreach mode : modes
     # Journals fill up. Sanitizers see the same code in the other runs.
     runs += {'full': runs['power'] + ['--checkpoint-interval', '8', '--batch', '1',
       '--ops', settings.get('full_ops', 2000).to_string()]}
+    runs += settings.get('runs', {})
   endif
   if settings.get('alone', false)
     runs += {'alone': ['-f', '0', '-n', '1', '--faults', 'power', '--seeds', '6']}

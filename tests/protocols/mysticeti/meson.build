@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-mode_settings += {'mysticeti': {'full_ops': 600, 'alone': true, 'judges_time': true}}
+mode_settings += {'mysticeti': {'full_ops': 600, 'alone': true, 'judges_time': true,
+  'runs': {
+    # Authors whose blocks reach some replicas later than others, or as twins.
+    'staggered': ['--attack', 'slow', '-f', '2', '--seed', '70'],
+    'late_twins': ['--attack', 'slow', '--attack', 'fill', '--seeds', '3'],
+  }}}
 protocol_mutants += {
   'dags_mysticeti': files('unit_dags_mysticeti.c'),
   'mutants_mysticeti': files('unit_mutants_mysticeti.c'),

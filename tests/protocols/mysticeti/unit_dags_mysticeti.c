@@ -355,6 +355,35 @@ a_silent_helper_does_not_block_repair(void)
 	CU_ASSERT(out.sends_count == 1 && out.sends[0].to == replica_bit(1));
 }
 
+/* The liar d cites a digest that differs only in its last byte from the one that b cites. */
+static void
+a_similar_digest_does_not_block_repair(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	round_give(1, "b c");
+	struct datum decoy = block_at(2, "d:bcd", 0);
+	decoy.body[mysticeti_digest_at(N) - 1] = 1;
+	CU_ASSERT(give(decoy, false));
+	round_give(2, "b:bcd");
+	rig.now_ns += TIMEOUT_NS;
+	timers_run();
+	CU_ASSERT_EQUAL(r->figures.fetches, 2);
+}
+
+static void
+a_withheld_chain_is_fetched_at_once(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	for (uint64_t round = 1; round <= 5; round++)
+		round_give(round, ABC);
+	r->own.round = 6;
+	r->own.outdated = true;
+	round_give(6, "b:bcd");
+	rig.now_ns += TIMEOUT_NS;
+	timers_run();
+	CU_ASSERT_EQUAL(r->figures.fetches, 5);
+}
+
 /* Nobody cites d, until b brings in its whole chain. */
 static void
 undelivered_batches_have_quotas(void)
@@ -562,6 +591,8 @@ static const struct unit_story stories[] = {
     {"twins are kept only when cited", twins_are_kept_only_when_cited},
     {"any backer can sponsor", any_backer_can_sponsor},
     {"a silent helper does not block repair", a_silent_helper_does_not_block_repair},
+    {"a similar digest does not block repair", a_similar_digest_does_not_block_repair},
+    {"a withheld chain is fetched at once", a_withheld_chain_is_fetched_at_once},
     {"undelivered batches have quotas", undelivered_batches_have_quotas},
     {"blocks far ahead give way", blocks_far_ahead_give_way},
     {"rounds without a commit are bounded", rounds_without_a_commit_are_bounded},

@@ -15,7 +15,7 @@ import modes
 
 # All processes share a few cores.
 OPTIONS = ["--view-timeout", "10000", "--app-memory", "4"]
-VALUE = "0123456789" * 200  # more than a frame
+VALUE = "0123456789" * 10000  # many frames
 
 
 def upper_replicas_serve(mode: str, count: int, faults: int) -> None:

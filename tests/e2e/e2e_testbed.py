@@ -9,6 +9,7 @@ from __future__ import annotations
 import copy
 import json
 import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -312,6 +313,16 @@ def measured_cryptography_makes_a_costs_file(rig: Rig) -> None:
     rig.run("-m unreplicated-signed -d 0.5 -t 1", {**costs(), **measured})
 
 
+def every_compared_entry_runs(rig: Rig) -> None:
+    """The quick start fails if a mode refuses the options that its group gives it."""
+    sys.path.append(str(ROOT / "perf"))
+    from harness import lineup, runs
+    groups = lineup.groups(runs.modes_offered(rig.build), payload=False)
+    for words in sorted({entry.words for group in groups for entry in group.entries}):
+        result = rig.result(f"-m {' '.join(words)} -t 2 -d 1", "", UNIFORM)
+        assert result["throughput"] > 0, words
+
+
 if __name__ == "__main__":
     stories.main([idle_latency_is_each_modes_message_delays, the_matrix_and_the_leaders_uplink_hold,
                   each_cost_is_charged_as_often_as_its_work_is_done,
@@ -324,5 +335,6 @@ if __name__ == "__main__":
                   partitions_and_slow_leaders_take_effect, a_full_queue_drops_and_clients_recover,
                   a_perfect_network_loses_nothing, bad_costs_and_options_get_one_line,
                   measured_cryptography_makes_a_costs_file, the_commit_precedes_the_reply,
-                  chains_skip_dead_leaders, chains_forward_what_a_full_block_leaves],
+                  chains_skip_dead_leaders, chains_forward_what_a_full_block_leaves,
+                  every_compared_entry_runs],
                  setting=lambda folder: Rig(build(), folder))

@@ -11,6 +11,7 @@
 #define OSKR_ENGINE_CLIENT_SLOTS_H
 
 #include "engine/api/protocol.h"
+#include "engine/base/random.h"
 #include "engine/base/wheel.h"
 
 enum {
@@ -236,7 +237,12 @@ client_slots_again(struct client_slots *c, uint32_t index, uint64_t now_ns)
 	uint64_t interval_ns = patience_ns << o->tries;
 	uint64_t most_ns = c->config.retry_ns << CLIENT_DOUBLINGS_USUAL;
 	most_ns = most_ns > patience_ns ? most_ns : patience_ns;
-	wheel_arm(&c->wheel, index, now_ns + (interval_ns < most_ns ? interval_ns : most_ns));
+	interval_ns = interval_ns < most_ns ? interval_ns : most_ns;
+	/* Jitter, or slots that began together would overflow the same queue at every try. */
+	if (o->tries == CLIENT_DOUBLINGS_MAX)
+		interval_ns -=
+		    random_mix(now_ns + client_slots_number(c, index)) % (interval_ns / 4);
+	wheel_arm(&c->wheel, index, now_ns + interval_ns);
 }
 
 /* Only one sequencer is in use, so all of them must have their turn within the longest interval. */

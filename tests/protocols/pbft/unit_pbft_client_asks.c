@@ -16,7 +16,8 @@ retransmissions_to_all(void)
 	submit();
 	expect_asked(0);
 	for (uint32_t i = 0; i < sizeof(factors) / sizeof(factors[0]); i++) {
-		CU_ASSERT_EQUAL(wait_for_send(), factors[i] * RETRY_NS);
+		uint64_t jitter_ns = factors[i] * RETRY_NS - wait_for_send();
+		CU_ASSERT(jitter_ns <= (i < 5 ? 0 : factors[i] * RETRY_NS / 4));
 		expect_asked_all();
 		CU_ASSERT_EQUAL(pbft_client.retransmissions(rig.self), i + 1);
 	}

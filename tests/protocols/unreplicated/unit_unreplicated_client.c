@@ -40,6 +40,14 @@ wait_for_send(uint64_t now_ns)
 	return now_ns;
 }
 
+/* After five retries, jitter takes up to a quarter off. */
+static void
+expect_interval(uint32_t retries, uint64_t interval_ns, uint64_t full_ns)
+{
+	CU_ASSERT(retries < 5 ? interval_ns == full_ns
+			      : interval_ns < full_ns && interval_ns >= full_ns / 4 * 3);
+}
+
 static void
 retransmissions_double(void)
 {
@@ -49,7 +57,7 @@ retransmissions_double(void)
 	submit(12, "again", now_ns);
 	for (uint32_t i = 0; i < sizeof(factors) / sizeof(factors[0]); i++) {
 		uint64_t sent_ns = wait_for_send(now_ns);
-		CU_ASSERT_EQUAL(sent_ns - now_ns, factors[i] * RETRY_NS);
+		expect_interval(i, sent_ns - now_ns, factors[i] * RETRY_NS);
 		expect_request(12, 1, "again");
 		CU_ASSERT_EQUAL(client->machine->retransmissions(client->self), i + 1);
 		now_ns = sent_ns;
@@ -82,7 +90,7 @@ retransmissions_are_never_far_apart(void)
 	submit(12, "lost", now_ns);
 	for (uint32_t i = 0; i < TRIES; i++) {
 		uint64_t sent_ns = wait_for_send(now_ns);
-		CU_ASSERT_EQUAL(sent_ns - now_ns, FACTOR_MAX * RETRY_NS);
+		expect_interval(i, sent_ns - now_ns, FACTOR_MAX * RETRY_NS);
 		expect_request(12, LATE_OPERATIONS + 1, "lost");
 		now_ns = sent_ns;
 	}

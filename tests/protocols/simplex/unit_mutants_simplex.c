@@ -42,6 +42,19 @@ static const struct scenario cut_after_nullify = {
 	},
 };
 
+enum { HEARS_AGAIN_MS = 500, CATCH_UP_TIMEOUTS = 10 };
+
+/*
+ * A replica's turns fail until it has fetched what it missed: the more of them, the faster the
+ * others are. So the time for that is bounded, and failed views count only afterwards.
+ */
+static bool
+is_back_in_time(struct sim *sim)
+{
+	return sim->now_ns <
+	       HEARS_AGAIN_MS * MS + CATCH_UP_TIMEOUTS * sim->plan.protocol.view_timeout_ns;
+}
+
 static const struct scenario cut_after_finalize = {
     .id = "X03",
     .story = "a replica loses power after its FINALIZE, and then hears nobody",
@@ -56,7 +69,9 @@ static const struct scenario cut_after_finalize = {
 		.times = 1,
 		.act = SCENARIO_FAULT,
 		.fault = {.kind = FAULT_POWER, .from = R(1), .end_ns = 5 * MS}},
-	    {.from = REPLICAS, .to = R(1), .after = 1, .act = SCENARIO_DROP},
+	    {.from = REPLICAS, .to = R(1), .after = 1, .until = 3, .act = SCENARIO_DROP},
+	    {.at_ns = HEARS_AGAIN_MS * MS},
+	    {.type = CHAIN_PROPOSAL, .from = R(1), .after = 3, .when = is_back_in_time},
 	},
 };
 

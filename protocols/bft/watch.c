@@ -282,7 +282,8 @@ watch_deposes(struct watch *w, struct watch_view view, struct outbox *out)
 		    .type = BFT_COMPLAINT, .view = view.number, .seq = BFT_COMPLAINT_SLOW};
 		w->complaints_ns[config->self] = until_ns;
 		member_say(me, member_others(me), &word, out);
-		if (w->score > SCORE_SLOW)
+		/* The leader has measured nothing, but signatures may need its demand, too. */
+		if (w->score > SCORE_SLOW || view.leader == config->self)
 			slowness_note(w, view.leader, out);
 	}
 	return others + 1 >= me->quorum;

@@ -94,6 +94,26 @@ static const struct scenario watched_sibling_scenario = {
     .expect = first_instance_moved_once,
 };
 
+/* f + 1 primaries are tried with MACs, and f + 2 with signatures: none measures itself. */
+static const char *
+slowness_is_learned(struct sim *sim)
+{
+	if (views_max(sim) > 2U * sim->options.faults + 3)
+		return "too many primaries were tried";
+	return first_instance_moved_once(sim);
+}
+
+/* No request times out at this delay, so all later view changes are the watch's. */
+static void
+slow_under_all(void)
+{
+	struct scenario s = watched_sibling_scenario;
+	s.id = "slow under all";
+	s.rules[1].amount = 4 * MS;
+	s.expect = slowness_is_learned;
+	scenario_tell_mode(&s);
+}
+
 static const char *
 second_instance_moved(struct sim *sim)
 {
@@ -261,6 +281,7 @@ TELL(sibling_checkpoint)
 static const struct unit_story stories[] = {
     STORY(slow_executor),
     STORY(watched_sibling),
+    STORY(slow_under_all),
     STORY(idle_sibling),
     STORY(sibling_fetches),
     STORY(sibling_checkpoint),

@@ -173,6 +173,7 @@ view_begins(struct zyzzyva *r, struct outbox *out)
 	r->refused = 0;
 	r->backoff.progress = 0;
 	r->proposed = r->top;
+	r->lost_ticks = 0;
 	r->unkept |= NEWS_STAND;
 	r->progress_ns = r->me.now_ns;
 	r->requests.head_ns = r->me.now_ns;

@@ -164,6 +164,8 @@ void stability_taken(struct zyzzyva *r, uint64_t seq, const uint8_t *state32, st
 void stability_state(struct zyzzyva *r, struct outbox *out);
 /* Votes for what has been reached and is certified. */
 void stability_vote(struct zyzzyva *r, struct outbox *out);
+/* Votes again where the own copy has not come back. At most two sends. */
+void stability_repeat(struct zyzzyva *r, struct outbox *out);
 /* It is proven stable. */
 void stability_prove(struct zyzzyva *r, const struct stable_head *head,
     const struct stable_signature *signatures, struct outbox *out);

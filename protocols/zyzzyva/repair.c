@@ -128,6 +128,8 @@ repair_tick(struct zyzzyva *r, struct outbox *out)
 	if (proposal_is_lost(r, moved))
 		leave_begin(r, r->me.view + 1,
 		    "leaves view %lu for %lu, executed %lu: it has lost its own proposal", out);
+	if (!moved && r->tick % (ZYZZYVA_TICKS_PER_TIMEOUT / 2) == 0)
+		stability_repeat(r, out);
 	leave_tick(r, out);
 	cover_ask(r, out);
 	doubt_ask(r, out);

@@ -149,6 +149,24 @@ stability_vote(struct zyzzyva *r, struct outbox *out)
 	}
 }
 
+/* The own copy of a vote is dropped like any message when the shard has no room. */
+void
+stability_repeat(struct zyzzyva *r, struct outbox *out)
+{
+	for (uint32_t i = 0; i < ZYZZYVA_CHECKPOINTS_KEPT; i++) {
+		struct checkpoint_vote *own = &r->own[i];
+		const struct checkpoint_vote *copy = &r->votes[r->me.config.self][i];
+		bool lost = copy->head.seq != own->head.seq || copy->view != own->view;
+		if (lost && own->view == r->me.view && own->head.seq > r->stable_seen.head.seq)
+			own->head.signers = 0;
+	}
+	stability_vote(r, out);
+	/* A STATEMENT is repeated in answer to a STATUS, which a single replica never gets. */
+	uint64_t last = r->executed - r->executed % r->interval;
+	if (member_others(&r->me) == 0 && last > r->certified)
+		r->statement_due = last;
+}
+
 void
 stability_taken(struct zyzzyva *r, uint64_t seq, const uint8_t *state32, struct outbox *out)
 {

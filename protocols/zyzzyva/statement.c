@@ -48,6 +48,9 @@ statement_say(
 		r->figures.resent++;
 		return;
 	}
+	/* A view begins when its VIEW-CONFIRM is on disk, even if there is nobody else to tell. */
+	if (r->me.config.durable && !r->active && member_others(&r->me) == 0)
+		send->flags = SEND_SYNCED;
 	s->stating = true;
 	s->stating_ns = r->me.now_ns;
 	r->figures.statements++;

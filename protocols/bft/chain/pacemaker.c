@@ -453,6 +453,8 @@ timeout_send(struct chain *r, struct outbox *out)
 	    .body_size = (uint32_t)sizeof(head) + certificates,
 	    .view = r->view,
 	    .seq = r->high.head.view,
+	    /* It counts when it is on disk, even if there is nobody else to tell. */
+	    .flags = r->me.config.durable && member_others(&r->me) == 0 ? SEND_SYNCED : 0,
 	};
 	uint8_t *body = member_send(&r->me, r->me.everybody, &draft, out);
 	memcpy(body, &head, sizeof(head));

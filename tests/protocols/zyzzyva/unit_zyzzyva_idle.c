@@ -80,6 +80,31 @@ single_replica_has_nobody_to_ask(void)
 	CU_ASSERT_NOT_EQUAL(rig.nodes[0].written, 0);
 }
 
+/* Its own vote is needed: it is alone, or another replica is down. */
+static void
+own_copy_lose(uint16_t faults, uint8_t type)
+{
+	rig_open(faults, false);
+	rig.cut_off = replica_bit(3);
+	rig.unlooped = UINT64_C(1) << type;
+	replica(0)->nulls_until = rig.config.checkpoint_interval;
+	rig_request(replica_bit(0));
+	rig_wait(3);
+	CU_ASSERT_EQUAL(replica(0)->stable, 0);
+	rig.unlooped = 0;
+	rig_wait(ZYZZYVA_TICKS_PER_TIMEOUT / 2);
+	CU_ASSERT_EQUAL(replica(0)->stable, rig.config.checkpoint_interval);
+	CU_ASSERT_EQUAL(replica(0)->me.view, 0);
+}
+
+static void
+lost_own_votes_are_repeated(void)
+{
+	own_copy_lose(0, BFT_CHECKPOINT);
+	own_copy_lose(1, BFT_CHECKPOINT);
+	own_copy_lose(0, ZYZZYVA_STATEMENT);
+}
+
 /* ---- Relays ---------------------------------------------------------------------------------- */
 
 static void
@@ -499,6 +524,7 @@ static const struct unit_story stories[] = {
     {"an adopted history survives a restart", adopted_history_survives_a_restart},
     {"a lone leave ends without a journal, too", lone_leave_ends_without_a_journal},
     {"a single replica has nobody to ask", single_replica_has_nobody_to_ask},
+    {"lost own votes are repeated", lost_own_votes_are_repeated},
 };
 
 UNIT_MAIN("zyzzyva_idle", stories)

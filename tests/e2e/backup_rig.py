@@ -55,10 +55,11 @@ class Servers(Group[str]):
         self.until(f"port {port}", lambda: serves(port))
         return port
 
-    def members(self, name: str, mode: str, count: int, memory: int = 16) -> int:
+    def members(self, name: str, mode: str, count: int, memory: int = 16,
+                instances: int = 1) -> int:
         """Bundles in `name`, data in `name-I`. Only the first member listens."""
         made = Bundles(self.folder, mode, count, *SMALL, "-o", name, "--app-memory", memory,
-                       name="localhost")
+                       *["--instances", instances] * (instances > 1), name="localhost")
         front = free_ports.take()
         for i, port in enumerate(made.members):
             self.launch(f"{name}-{i}", "oskr", "start", f"{name}/localhost-{port}", "--data",

@@ -600,10 +600,10 @@ def transfers(port: int, acknowledged: list[int], stop: threading.Event) -> None
             acknowledged.append(link.pipeline(commands)[-1][-1])
 
 
-def in_mode(s: Servers, name: str) -> None:
+def in_mode(s: Servers, name: str, instances: str = "1") -> None:
     """Idle, under load, and offline after kill -9."""
     count = modes.find(build(), name).replicas
-    port, checker = s.members("a", name, count), s.redis("checker")
+    port, checker = s.members("a", name, count, instances=int(instances)), s.redis("checker")
     ask(port, ["SET", "last", "idle"])
     oskr("backup", "idle", "-c", "a", says=": 1 keys")
     acknowledged: list[int] = []
@@ -701,6 +701,7 @@ STORIES = [round_trip, released_format, refusals, interruption, rewound_stream, 
 if __name__ == "__main__":
     cases = [story.__name__ for story in STORIES]
     cases += ["in_mode,hotstuff", "in_mode,neobft", "in_mode,nopaxos", "released_data,vr-embedded"]
+    cases += ["in_mode,hotstuff,4"]
     if sys.argv[2:] == ["all-modes"]:
         sys.argv[2:] = [f"in_mode,{name}" for name in modes.read(sys.argv[1])] + [
             f"released_data,{path.stem}" for path in sorted(FIXTURES.glob("*-*e[ds].xz"))]

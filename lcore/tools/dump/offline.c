@@ -446,11 +446,11 @@ finding_tell(const struct finding *f)
 	    "may be missing: acknowledged writes that had not reached this replica's disk; compare "
 	    "the ranks of all surviving directories");
 	/* With several instances, these modes answer only what their journals show as committed. */
-	bool final_votes = protocol->traits.final_type != 0 || protocol->traits.certificate != 0;
+	bool by_execution = protocol->traits.rotates && o.protocol.instances_count > 1;
 	dump_note("rank: epoch %lu, view %lu, position %lu (executed to %lu); restore the highest "
 		  "epoch, then %s",
 	    o.plan.opening.epoch, f->view, f->accepted, f->replayed,
-	    final_votes && o.protocol.instances_count > 1
+	    by_execution
 		? "the one that has executed most"
 		: "view, then position, unless another of that epoch has executed beyond its "
 		  "position");

@@ -414,7 +414,7 @@ has_siblings(const struct chain *r)
 static inline bool
 replies_wait_for_disk(const struct chain *r)
 {
-	return r->me.config.reads || (has_siblings(r) && has_final_votes(r));
+	return r->me.config.reads || has_siblings(r);
 }
 
 /* Blocks above have no place. */

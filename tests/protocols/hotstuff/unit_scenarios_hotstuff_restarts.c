@@ -159,12 +159,68 @@ former_votes(void)
 	tell_both(&former_votes_scenario);
 }
 
+/* ---- What an offline backup finds ------------------------------------------------------ */
+
+static uint64_t answered_position;
+
+static bool
+answer_note(struct sim *sim, const struct message_header *header, uint16_t to)
+{
+	(void)to;
+	answered_position = executor_position(&sim->nodes[header->sender].replica->executor);
+	return true;
+}
+
+static bool
+directory_has_answer(struct sim *sim)
+{
+	const struct sim_node *node = &sim->nodes[0];
+	return node->up && machine_of(sim, 0, 0)->resumed && sim->now_ns < 900 * MS &&
+	       executor_position(&node->replica->executor) >= answered_position;
+}
+
+/* Each instance's blocks may be on the disks of another quorum, and a backup reads only one. */
+static const struct scenario answer_on_disk_scenario = {
+    .id = "answer on disk",
+    .story = "with several instances, a replica's own directory has what it has answered",
+    .instances = 2,
+    .clients = 1,
+    .operations = 20,
+    .disk = true,
+    .settings = {.view_timeout_ns = 100 * MS},
+    .rules =
+	{
+	    {.type = MESSAGE_REPLY,
+		.from = R(0),
+		.like = answer_note,
+		.times = 1,
+		.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_POWER, .from = R(0), .end_ns = 5 * MS}},
+	    {.from = REPLICAS,
+		.to = R(0),
+		.after = 1,
+		.until = 3,
+		.act = SCENARIO_DROP,
+		.optional = true},
+	    {.after = 1, .when = directory_has_answer},
+	},
+};
+
+static void
+answer_on_disk(void)
+{
+	struct scenario s = answer_on_disk_scenario;
+	for (s.rules[0].nth = 1; s.rules[0].nth <= 4; s.rules[0].nth++)
+		tell_both(&s);
+}
+
 static const struct unit_story stories[] = {
     {"all start anew in turn", all_in_turn},
     {"all start anew in turn, several instances", all_in_turn_with_instances},
     {"more replicas start anew in turn", more_replicas_in_turn},
     {"all start anew in turn where leaders stay", all_in_turn_where_leaders_stay},
     {"a vote that its replica forgot", former_votes},
+    {"one directory has the answers of all instances", answer_on_disk},
 };
 
 UNIT_MAIN("scenarios_hotstuff_restarts", stories)

@@ -427,8 +427,8 @@ bool listen_flow_evict(struct listen *l, const struct listen_peer *but);
 /* Likewise for a mapping. */
 bool listen_flow_evict_large(struct listen *l, const struct listen_peer *but);
 
-/* Whether the spools can take a large answer. If not, disconnects a client that does not read. */
-bool listen_flow_make_room(struct listen *l);
+/* False: an answer of this size should wait until clients have read, or are disconnected. */
+bool listen_flow_make_room(struct listen *l, uint32_t size);
 
 /* Once a burst: wakes the connections that wait for memory. */
 void listen_flow_run(struct listen *l);

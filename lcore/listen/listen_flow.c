@@ -9,6 +9,11 @@
  *
  * Commands are buffered until they are whole. While buffers are scarce, only the few connections
  * that have a grant read large ones, so that these complete; the others wait in the kernel.
+ *
+ * The rule against stalls: a connection may wait for a grant, a grant's holder for the turn of
+ * large requests, and that turn for unread answers, never the other way round. Commands in the
+ * spools can be waiting for any of these, or be blocked, so nothing waits for them. And nothing
+ * waits for a client without a time limit, after which it loses its grant or its connection.
  */
 #include <errno.h>
 
@@ -24,6 +29,8 @@ enum {
 	GRANTED_READ_SIZE = 16 << 10,
 	/* Answers may take this part of the backlog's size: later ones may be small. */
 	BACKLOG_SHARE = 8,
+	SEEK_SIZE = 32 << 10,	       /* of commands, behind which a close_notify is noticed */
+	UNREAD_LITTLE_SIZE = 16 << 20, /* waiting for so few answers to be read gains little room */
 };
 
 static const uint64_t STARVED_RETRY_NS = 10000000;
@@ -51,7 +58,17 @@ listen_flow_disconnect(struct listen *l, struct listen_peer *p, const char *reas
 	listen_peer_close(l, p);
 }
 
-/* Disconnects the client with the largest spools among those that have not read for so long. */
+/* With a time of 0, any sizeable backlog counts. */
+static bool
+spools_are_stuck(const struct listen *l, const struct listen_peer *p, uint64_t for_ns)
+{
+	if (p->output.size > 0)
+		return l->now_ns - p->sent_ns >= for_ns;
+	return p->backlog.size > SEEK_SIZE + LISTEN_READ_SIZE &&
+	       (for_ns == 0 || (p->state == LISTEN_BLOCKED && l->now_ns - p->sent_ns >= for_ns));
+}
+
+/* Disconnects the client with the largest spools among those that have been stuck for so long. */
 static bool
 spools_evict(struct listen *l, uint64_t unread_ns)
 {
@@ -61,8 +78,7 @@ spools_evict(struct listen *l, uint64_t unread_ns)
 	TAILQ_FOREACH(p, &l->active, activity_link)
 	{
 		uint32_t size = p->dialog.no_evict ? 1 : p->output.size + p->backlog.size;
-		if (p->output.size > 0 && l->now_ns - p->sent_ns >= unread_ns &&
-		    size > largest_size) {
+		if (size > largest_size && spools_are_stuck(l, p, unread_ns)) {
 			largest = p;
 			largest_size = size;
 		}
@@ -76,9 +92,15 @@ spools_evict(struct listen *l, uint64_t unread_ns)
 }
 
 bool
-listen_flow_make_room(struct listen *l)
+listen_flow_make_room(struct listen *l, uint32_t size)
 {
-	if (l->spools.used <= SPOOLS_FULL_SIZE - COMMANDS_ANSWER_SIZE_MAX)
+	const struct listen_peer *p;
+	uint64_t unread_size = 0;
+	if (l->spools.used + size <= SPOOLS_FULL_SIZE)
+		return true;
+	TAILQ_FOREACH(p, &l->active, activity_link)
+	unread_size += p->output.size > 0 ? p->output.size + SPOOL_CHUNK_SIZE : 0;
+	if (unread_size <= UNREAD_LITTLE_SIZE)
 		return true;
 	(void)spools_evict(l, UNREAD_TIMEOUT_NS);
 	return false;
@@ -212,12 +234,12 @@ listen_flow_read_ahead(struct listen *l, struct listen_peer *p)
 void
 listen_flow_seek_end(struct listen *l, struct listen_peer *p)
 {
-	enum { READS_MAX = 16, AHEAD_SIZE = 32 << 10 };
+	enum { READS_MAX = 16 };
 	if (p->tls == NULL || p->socket < 0 || p->stranger)
 		return;
 	p->readable = true; /* epoll may not have said so yet */
-	/* A blocked connection's backlog cannot be evicted, so they get a part of the spools. */
-	for (uint32_t i = 0; i < READS_MAX && p->backlog.size < AHEAD_SIZE; i++) {
+	/* Nobody is disconnected for such a backlog, so they get only a part of the spools. */
+	for (uint32_t i = 0; i < READS_MAX && p->backlog.size < SEEK_SIZE; i++) {
 		if (l->spools.used >= LISTEN_SPOOLS_SIZE / 4 || !listen_flow_read_ahead(l, p))
 			return;
 	}

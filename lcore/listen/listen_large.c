@@ -166,6 +166,7 @@ listen_large_await(struct listen *l, struct listen_peer *p)
 	p->state = LISTEN_PAUSED;
 	p->large_wanted = true;
 	TAILQ_INSERT_TAIL(&l->large.queue, p, large_link);
+	listen_peer_ready(l, p);
 }
 
 /* Makes its operation the next piece of its list, or else the command that executes that. */
@@ -235,6 +236,18 @@ listen_large_answered(struct listen *l, struct listen_peer *p, const struct call
 	return again || answers->error == NULL ? LISTEN_LARGE_AGAIN : LISTEN_LARGE_ANSWERED;
 }
 
+/* An upload seldom has a large answer, so it passes those that wait for room. */
+static struct listen_peer *
+owner_choose(struct listen *l)
+{
+	if (listen_flow_make_room(l, COMMANDS_ANSWER_SIZE_MAX))
+		return TAILQ_FIRST(&l->large.queue);
+	struct listen_peer *p = TAILQ_FIRST(&l->large.queue);
+	while (p != NULL && p->dialog.upload.at == NULL)
+		p = TAILQ_NEXT(p, large_link);
+	return p != NULL && listen_flow_make_room(l, 0) ? p : NULL;
+}
+
 uint32_t
 listen_large_run(struct listen *l)
 {
@@ -246,11 +259,15 @@ listen_large_run(struct listen *l)
 	large->used = false;
 	if (TAILQ_EMPTY(&large->queue) || l->now_ns < large->retry_ns)
 		return 0;
-	if (!listen_flow_make_room(l)) {
+	struct listen_peer *p = owner_choose(l);
+	if (p == NULL) {
 		large->retry_ns = l->now_ns + SPOOLS_RETRY_NS;
 		return 0;
 	}
-	struct listen_peer *p = TAILQ_FIRST(&large->queue);
+	if (p->wait.id != 0 && listen_wait_has_left(l, p)) {
+		listen_peer_close(l, p);
+		return 1;
+	}
 	TAILQ_REMOVE(&large->queue, p, large_link);
 	p->large_wanted = false;
 	if (p->dialog.upload.at != NULL)

@@ -112,6 +112,12 @@ void listen_wait_stamp(const struct listen *l, struct listen_peer *p);
 bool listen_wait_answered(
     struct listen *l, struct listen_peer *p, const struct turn_answers *answers);
 
+/*
+ * Asks the socket and TLS, since epoll may have yet to report it. That takes the shared buffers,
+ * which another connection may be using while this one is evicted.
+ */
+bool listen_wait_has_left(struct listen *l, struct listen_peer *p);
+
 /* The operation is over, however it ended. */
 void listen_wait_end(struct listen *l, struct listen_peer *p);
 

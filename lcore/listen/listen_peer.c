@@ -405,6 +405,8 @@ operation_answered(struct listen *l, struct listen_peer *p, const struct caller_
 	check(p->state == LISTEN_ASKED);
 	l->flight_size -= p->op_size;
 	l->rooms_size -= p->room_size;
+	if (l->idle_timeout_ns != 0 && p->socket >= 0)
+		listen_flow_activity(l, p);
 	struct turn_answers answers = answers_read(p, answer, line);
 	enum listen_large_step step = listen_large_answered(l, p, answer, &answers);
 	if (step == LISTEN_LARGE_QUEUED)
@@ -596,7 +598,7 @@ serve_once(struct listen *l, struct listen_peer *p)
 		listen_peer_close(l, p);
 		return false;
 	}
-	if (leaves || !listen_flow_may_execute(l, p))
+	if (leaves || !listen_flow_may_execute(l, p) || (p->large_wanted && p->output.size > 0))
 		return listen_flow_read_ahead(l, p);
 	if (p->state == LISTEN_PAUSED) {
 		if (!p->large_wanted)

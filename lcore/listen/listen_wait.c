@@ -74,12 +74,8 @@ has_hung_up(const struct listen_peer *p)
 	return p->tls_ended || poll(&(struct pollfd){p->socket, POLLRDHUP, 0}, 1, 0) > 0;
 }
 
-/*
- * Asks the socket and TLS, since epoll may have yet to report it. That takes the shared buffers,
- * which another connection may be using while this one is evicted.
- */
-static bool
-has_left(struct listen *l, struct listen_peer *p)
+bool
+listen_wait_has_left(struct listen *l, struct listen_peer *p)
 {
 	listen_flow_seek_end(l, p);
 	if (p->tls != NULL)
@@ -126,13 +122,14 @@ receipt_decide(struct listen *l, struct listen_receipt *r, bool now, bool closes
 	bool delivered;
 	if (r->decided)
 		return;
-	if (stalled && (closes || has_left(l, p)))
+	if (stalled && (closes || listen_wait_has_left(l, p)))
 		delivered = false;
 	else if (is_past(p, r, SIOCOUTQ))
 		delivered = true;
 	else if (now || age_ns >= HOLD_NS)
-		delivered = age_ns < ACK_DELAY_NS && (!(closes ? has_hung_up(p) : has_left(l, p)) ||
-							 may_have_read_and_reset(p, r));
+		delivered = age_ns < ACK_DELAY_NS &&
+			    (!(closes ? has_hung_up(p) : listen_wait_has_left(l, p)) ||
+				may_have_read_and_reset(p, r));
 	else
 		return;
 	r->decided = true;
@@ -157,7 +154,7 @@ listen_wait_acknowledge(struct listen *l, uint32_t count, bool now)
 	uint32_t kept = 0;
 	for (uint32_t i = 0; i < m->receipts_count; i++) {
 		struct listen_receipt *r = &m->receipts[i];
-		if (i < count || (stalled && !r->decided && has_left(l, peer_of(l, r))))
+		if (i < count || (stalled && !r->decided && listen_wait_has_left(l, peer_of(l, r))))
 			receipt_decide(l, r, now, false);
 		if (i < count && r->decided)
 			listen_wait_cancel(l, r->id);
@@ -234,7 +231,7 @@ listen_wait_answered(struct listen *l, struct listen_peer *p, const struct turn_
 		/* A command that fails at a limit leaves its waiter where it is. */
 		w->queued &= item.type == '-';
 		w->popped = w->redelivers && item.type == '*';
-		if (w->popped && has_left(l, p))
+		if (w->popped && listen_wait_has_left(l, p))
 			listen_peer_close(l, p);
 		return false;
 	}

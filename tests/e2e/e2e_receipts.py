@@ -3,7 +3,6 @@
 
     e2e_receipts.py BUILD_FOLDER [STORY...]
 """
-import concurrent.futures
 import contextlib
 import functools
 import itertools
@@ -17,7 +16,6 @@ import time
 from clusters import stories
 from clusters.bundles import SMALL, Bundles
 from clusters.checks import PATIENCE_S, enough, need
-from clusters.resp import Connection
 from e2e_tls import server_options
 
 STALL_S = 0.8
@@ -77,13 +75,13 @@ class Worker:
 
 
 @contextlib.contextmanager
-def store(folder, transport):
+def store(folder, transport, *more):
     """Yields a replica with a separate front end, and what makes a worker."""
     resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
     with Bundles(folder, "unreplicated", 1, *SMALL, "--app-memory", 256) as c:
         options = server_options(folder) if transport == "tls" else []
         context = ssl.create_default_context(cafile="ca.crt") if options else None
-        c.start(*c.members, c.FRONT, more=[*options, "--redeliver", "on"])
+        c.start(*c.members, c.FRONT, more=[*options, "--redeliver", "on", *more])
         c.settles(0)
         connect = functools.partial(Worker, c.redis[c.FRONT], context)
 
@@ -217,33 +215,6 @@ def receipts_full(folder):
         c.until("all jobs", lambda: link.call("llen jobs") == b":1100\r\n")
 
 
-def blocked_crowd(folder):
-    """What is read ahead for blocked TLS clients leaves room for a large reply."""
-    with store(folder, "tls") as (_, connect):
-        link = connect()
-        link.call("setrange large 10000000 x")
-        workers = [connect("jobs") for _ in range(5200)]
-        each(workers, Worker.pop, 0.5)
-        each(workers, lambda worker: worker.send("ping"), 1.5)
-        link.send("get large")
-        need(len(link.read(b"x")) > 10_000_000, "the reply is cut")
-
-
-def blocks_in_its_turn(folder):
-    """Large commands take turns while buffers are scarce. One that blocks gives up its turn."""
-    with store(folder, "tcp") as (c, connect), concurrent.futures.ThreadPoolExecutor(8) as pool:
-        links = [Connection(c.redis[c.FRONT], PATIENCE_S) for _ in range(45)]
-        each(links, lambda link: link.pipeline([["multi"], ["set", "key", b"x" * 900_000]]))
-        worker = connect(" ".join(f"queue:tenant-{i:05}" for i in range(300)))
-        worker.pop()
-        c.until("its wait", lambda: b"blocked_clients:1" in connect().call("info clients"))
-        each(links, lambda link: link.call("discard"))
-        value = b"x" * (40 << 20)
-        replies = set(pool.map(lambda link: link.call("set", "key", value), links[:8]))
-        need(replies == {"OK"}, replies)
-
-
 if __name__ == "__main__":
-    stories.main([every_departure, receipts_full, blocked_crowd, blocks_in_its_turn], cases=[
-        "every_departure,tcp", "every_departure,tls", "receipts_full", "blocked_crowd",
-        "blocks_in_its_turn"])
+    stories.main([every_departure, receipts_full],
+                 cases=["every_departure,tcp", "every_departure,tls", "receipts_full"])

@@ -19,6 +19,7 @@ scripts = {
   'cluster': [['one_lcore', 'json_fields', 'restarted_leader', 'reads_linearizable'],
     ['ordinary_user', 'open_loop', 'interrupted', 'interrupted_twice', 'telemetry']],
   'command': [['bundles', 'refusals', 'outages', 'manual', 'serves,pbft'], []],
+  'contention': [[], ['leaves_before_its_turn']],
   'data': [rest, []],
   'device': [[], []],
   'durable': [['killed_under_load,pbft', 'ended_and_started,pbft'], []],

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""No client keeps a front end's shared resources from the others: see lcore/listen/listen_flow.c.
+
+    e2e_contention.py BUILD_FOLDER [STORY...]
+"""
+import concurrent.futures
+import contextlib
+import time
+
+from clusters import stories
+from clusters.checks import PATIENCE_S, enough, need
+from clusters.resp import Connection, encode
+from e2e_receipts import each, frozen, store
+
+MIB = 1 << 20
+VALUES = {"small": b"s" * 5000, "large": b"l" * 2 * MIB, "huge": b"h" * 48 * MIB}
+FILLER = encode(["set", "filler", b"f" * (MIB // 2)])
+
+# What a client sends before it falls silent, and how many do so.
+HOARDERS = {
+    "unread": (4, b"get huge\r\n"),
+    "subscribed": (4, b"get huge\r\nsubscribe news\r\n"),
+    "half_command": (40, encode(["set", "key", b"x" * 900_000])[:-9]),
+    "half_upload": (5, encode(["set", "key", VALUES["huge"]])[:-9]),
+    "transaction": (5, b"multi\r\n" + FILLER * 90),
+}
+# The command that a client's backlog waits behind.
+OBSTACLES = {"blocked": b"blpop none 0\r\n", "fetches": b"get large\r\n",
+             "uploads": encode(["set", "key", VALUES["large"]])}
+
+
+@contextlib.contextmanager
+def filled(folder, *more):
+    with store(folder, "tcp", *more) as (c, _), contextlib.ExitStack() as links:
+        def connect(*pieces):
+            link = links.enter_context(Connection(c.redis[c.FRONT], PATIENCE_S))
+            link.socket.settimeout(PATIENCE_S)
+            for piece in pieces:
+                link.socket.sendall(piece)
+            link.socket.setblocking(False)
+            return link
+
+        connect().pipeline([["set", *item] for item in VALUES.items()])
+        yield c, connect
+
+
+def others_are_served(connect):
+    """Each size takes other resources. So does a pipeline that is written before it is read."""
+    link = connect()
+    for key, value in VALUES.items():
+        need(link.call("set", key, value) == "OK" and link.call("get", key) == value, key)
+    link = connect(*[b"get large\r\n" + FILLER] * 40)
+    need([link.reply() for _ in range(80)] == [VALUES["large"], "OK"] * 40, "the pipeline")
+
+
+def hoarders(folder, kind):
+    count, sent = HOARDERS[kind]
+    with filled(folder) as (_, connect):
+        for _ in range(count):
+            connect(sent)
+        others_are_served(connect)
+
+
+def backlog(folder, kind):
+    with filled(folder) as (_, connect):
+        link = connect(b"get huge\r\n", OBSTACLES[kind], *[FILLER] * 340)
+        need(link.reply() == VALUES["huge"], "its first answer")
+        if kind != "blocked":
+            need([link.reply() for _ in range(341)][-1] == "OK", "its last answer")
+        others_are_served(connect)
+
+
+def blocked_backlog_is_evicted(folder):
+    """Together they exceed the spools. The client that can go on keeps its connection."""
+    with filled(folder) as (_, connect):
+        connect(b"get huge\r\n", OBSTACLES["blocked"], *[FILLER] * 340).reply()
+        link = connect(b"get huge\r\n", *[FILLER] * 80)
+        need([link.reply() for _ in range(81)][-1] == "OK", "its last answer")
+
+
+def leaves_before_its_turn(folder):
+    """A large job stays queued if its worker leaves while it waits behind other large answers."""
+    with filled(folder) as (_, connect):
+        link = connect()
+        link.call("rpush", "jobs", VALUES["large"])
+        for _ in range(5):
+            connect(b"get huge\r\n")
+        time.sleep(0.1)
+        with connect(b"brpop jobs 0\r\n"):
+            time.sleep(0.3)
+        enough(link.call("llen", "jobs") == 1, "it has had its turn")
+        link.call("get", "large")
+        need(link.call("llen", "jobs") == 1, "the job is lost")
+
+
+def waiting_is_not_idle(folder):
+    with filled(folder, "--idle-timeout", "2", "--redeliver", "off") as (c, connect):
+        with frozen(c, c.members[0]):
+            links = [connect(OBSTACLES["uploads"]) for _ in range(2)]
+            time.sleep(4)
+        need([link.reply() for link in links] == ["OK"] * 2, "the writes")
+
+
+def blocked_crowd(folder):
+    """What is read ahead for blocked TLS clients leaves room for a large reply."""
+    with store(folder, "tls") as (_, connect):
+        link = connect()
+        link.call("setrange large 10000000 x")
+        workers = [connect("jobs") for _ in range(5200)]
+        each(workers, Worker.pop, 0.5)
+        each(workers, lambda worker: worker.send("ping"), 1.5)
+        link.send("get large")
+        need(len(link.read(b"x")) > 10_000_000, "the reply is cut")
+
+
+def blocks_in_its_turn(folder):
+    """Large commands take turns while buffers are scarce. One that blocks gives up its turn."""
+    with store(folder, "tcp") as (c, connect), concurrent.futures.ThreadPoolExecutor(8) as pool:
+        links = [Connection(c.redis[c.FRONT], PATIENCE_S) for _ in range(45)]
+        each(links, lambda link: link.pipeline([["multi"], ["set", "key", b"x" * 900_000]]))
+        worker = connect(" ".join(f"queue:tenant-{i:05}" for i in range(300)))
+        worker.pop()
+        c.until("its wait", lambda: b"blocked_clients:1" in connect().call("info clients"))
+        each(links, lambda link: link.call("discard"))
+        value = b"x" * (40 << 20)
+        replies = set(pool.map(lambda link: link.call("set", "key", value), links[:8]))
+        need(replies == {"OK"}, replies)
+
+
+if __name__ == "__main__":
+    single = [blocked_backlog_is_evicted, leaves_before_its_turn, waiting_is_not_idle,
+              blocked_crowd, blocks_in_its_turn]
+    stories.main([hoarders, backlog, *single], cases=[
+        *(f"hoarders,{kind}" for kind in HOARDERS), *(f"backlog,{kind}" for kind in OBSTACLES),
+        *(story.__name__ for story in single)])

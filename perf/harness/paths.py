@@ -76,15 +76,17 @@ def dag_rounds(m: Matrix) -> float:
     The next round also waits for a round's two leaders: the mean over their rotation.
     """
     n, total = len(m.replicas), 0.0
-    for first in m.replicas:
+    term = 3 if n > 7 else 1
+    for first in range(n * term):
         times = [m.client(0) + m.between(0, i) for i in m.replicas]
         for step in range(4):
-            leaders = [(first + step) % n, (first + step + n // 2) % n] * (step < 3)
+            turn = (first + step) // term
+            leaders = [turn % n, (turn + n // 2) % n] * (step < 3)
             arrivals = [[times[j] + m.between(j, i) for j in m.replicas] for i in m.replicas]
             times = [max(times[i], nth(n - m.faults, at), *(at[j] for j in leaders))
                      for i, at in enumerate(arrivals)]
         total += nth(m.faults + 1, (times[i] + m.client(i) for i in m.replicas))
-    return total / n
+    return total / (n * term)
 
 
 PATHS: dict[str, Callable[[Matrix], float]] = {

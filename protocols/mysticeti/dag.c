@@ -394,7 +394,7 @@ dag_add(struct dag *d, const struct message *m, bool journaled)
 	sponsor_charge(d, b, sponsor);
 	block_link(d, b);
 	b->backers = backers;
-	b->backers.bits[b->author / 8] |= (uint8_t)(1U << b->author % 8);
+	dag_backer_add(&b->backers, b->author);
 	b->backers_grew = true;
 	backers_spread(d);
 	return b;

@@ -179,6 +179,12 @@ dag_is_backer(const struct dag_backers *backers, uint16_t author)
 	return (backers->bits[author / 8] >> author % 8 & 1) != 0;
 }
 
+static inline void
+dag_backer_add(struct dag_backers *backers, uint16_t author)
+{
+	backers->bits[author / 8] |= (uint8_t)(1U << author % 8);
+}
+
 static inline bool
 dag_is_banned(const struct dag *d, uint16_t author)
 {

@@ -33,7 +33,7 @@ enum mysticeti_type {
 enum { MYSTICETI_PROBE = 1 << 3, MYSTICETI_PROPOSER_SHIFT = 8 };
 
 enum mysticeti_setting { MYSTICETI_SET_LEADERS, MYSTICETI_SET_NEARBY };
-enum { MYSTICETI_LEADERS_MAX = 16 };
+enum { MYSTICETI_LEADERS_MAX = 16, MYSTICETI_SMALL_MAX = 7 };
 
 struct mysticeti_fetch {
 	uint32_t author;
@@ -102,13 +102,20 @@ mysticeti_leaders(const struct protocol_config *config)
 	return max_u32(1, min_u32(config->settings[MYSTICETI_SET_LEADERS], most));
 }
 
-/* A round's leaders are far apart, so that a run of crashed neighbours leaves one of them. */
+/*
+ * A round's leaders are far apart, so that a run of crashed neighbours leaves one of them.
+ *
+ * A liar can leave its slot to the anchor, three rounds later. With a new leader in each round, f
+ * liars can be each other's anchors in all but one round of n. Large clusters have memory for too
+ * few such chances, so their leaders stay for three rounds: then most anchors are correct.
+ */
 static inline uint16_t
 mysticeti_leader(const struct protocol_config *config, uint64_t slot)
 {
 	uint32_t leaders = mysticeti_leaders(config);
 	uint32_t n = config->replicas_count;
-	return (uint16_t)((slot / leaders + slot % leaders * (n / leaders)) % n);
+	uint32_t term = n > MYSTICETI_SMALL_MAX ? 3 : 1;
+	return (uint16_t)((slot / leaders / term + slot % leaders * (n / leaders)) % n);
 }
 
 #endif

@@ -7,12 +7,14 @@
 #include "protocols/mysticeti/replica.h"
 
 enum {
-	GRACE_PART = 512,      /* of the view timeout: an ancestor may be just behind its child */
-	ASK_DOUBLINGS = 2,     /* of the pause between a block's FETCHes */
-	IDLE_TICKS = 4,	       /* between STATUSes while nothing is amiss */
-	PATIENCE_REPLICAS = 8, /* so many can delay the STATUS of a stuck replica by a tick */
-	STATUS_ANSWERS = 4,    /* per peer and tick */
-	CREDIT_MIN = 4,	       /* outstanding FETCHes, beside one for each replica */
+	GRACE_PART = 512, /* of the view timeout: an ancestor may be just behind its child */
+	HEDGE_PART =
+	    64, /* of the view timeout, beside a round trip: then the next citer is asked */
+	ASK_DOUBLINGS = 2,	    /* of the pause between a block's FETCHes */
+	IDLE_TICKS = 4,		    /* between STATUSes while nothing is amiss */
+	PATIENCE_REPLICAS = 8,	    /* so many can delay the STATUS of a stuck replica by a tick */
+	STATUS_ANSWERS = 4,	    /* per peer and tick */
+	CREDIT_MIN = 4,		    /* outstanding FETCHes, beside one for each replica */
 	SERVED_SIZE_MAX = 16 << 20, /* bytes per peer and tick */
 	SERVED_SIZE_MIN = 4096,	    /* what a small block counts as */
 };
@@ -41,7 +43,7 @@ was_asked(const struct mysticeti *r, struct dag_ref ref)
 static bool
 is_asked(const struct mysticeti *r, struct dag_ref ref)
 {
-	return was_asked(r, ref) && r->me.now_ns < ask_of(r, ref)->again_ns;
+	return was_asked(r, ref) && r->me.now_ns < ask_of(r, ref)->sent_ns + retry_ns(r);
 }
 
 /* False: this peer was asked a moment ago. */
@@ -52,8 +54,11 @@ fetch_send(struct mysticeti *r, struct dag_ref ref, uint16_t peer, struct outbox
 	struct mysticeti_fetch fetch = {.author = ref.author, .receiver = peer};
 	if (peer == r->me.config.self || (is_asked(r, ref) && ask->peer == peer))
 		return false;
-	*ask =
-	    (struct ask){.round = ref.round, .again_ns = r->me.now_ns + retry_ns(r), .peer = peer};
+	if (!was_asked(r, ref))
+		*ask = (struct ask){.round = ref.round};
+	ask->sent_ns = r->me.now_ns;
+	ask->peer = peer;
+	dag_backer_add(&ask->peers, peer);
 	if (ref.digest32 != NULL)
 		memcpy(fetch.digest32, ref.digest32, sizeof(fetch.digest32));
 	memcpy(ask->digest32, fetch.digest32, sizeof(ask->digest32));
@@ -116,31 +121,42 @@ mysticeti_on_block(struct mysticeti *r, const struct message *m, struct outbox *
 		return;
 	twin_expose(r, b, out);
 	b->ask_ns = r->me.now_ns + config->round_trip_ns + config->view_timeout_ns / GRACE_PART;
-	if (was_asked(r, ref)) {
-		b->source = ask_of(r, ref)->peer;
+	struct dag_ref any = {ref.round, ref.author, NULL};
+	if (was_asked(r, ref) || was_asked(r, any))
+		b->source = ask_of(r, was_asked(r, ref) ? ref : any)->peer;
+	if (was_asked(r, ref))
 		b->ask_ns = r->me.now_ns;
-	}
 	r->repair.sweep_ns = min_u64(r->repair.sweep_ns, b->ask_ns);
-	ref.digest32 = NULL;
-	if (was_asked(r, ref)) {
+	if (was_asked(r, any)) {
 		r->repair.credit++;
 		r->repair.sweep_ns = 0;
 	}
 }
 
-/* Retries go to a backer at random, so no liar can draw them all. Some go to anybody. */
+/* A backer at random, so that no liar can draw all FETCHes. If `passed` has them all: oneself. */
+static uint16_t
+backer_choose(const struct mysticeti *r, struct dag_ref ref, const struct dag_backers *passed)
+{
+	struct dag_backers backers = dag_backers_of(&r->dag, ref);
+	uint16_t list[BFT_REPLICAS_MAX] = {r->me.config.self};
+	uint32_t count = 0;
+	for (uint16_t i = 0; i < r->dag.n; i++) {
+		if (dag_is_backer(&backers, i) && !dag_is_backer(passed, i) &&
+		    i != r->me.config.self)
+			list[count++] = i;
+	}
+	return list[random_mix(r->me.now_ns + ref.author) % max_u32(count, 1)];
+}
+
+/* Some retries go to anybody. */
 static uint16_t
 holder_choose(const struct mysticeti *r, const struct dag_block *child, struct dag_ref ref)
 {
-	uint32_t n = r->dag.n;
 	uint64_t word = random_mix(r->me.now_ns ^ random_mix(ref.round << 16 | ref.author));
 	if (child->asks == 0 && !was_asked(r, ref))
 		return child->source;
-	struct dag_backers backers = dag_backers_of(&r->dag, ref);
-	uint16_t peer = (uint16_t)((word >> 8) % n);
-	for (uint32_t i = 0; i < n && word % 4 != 0 && !dag_is_backer(&backers, peer); i++)
-		peer = (uint16_t)((peer + 1U) % n);
-	return peer;
+	return word % 4 == 0 ? (uint16_t)((word >> 8) % r->dag.n)
+			     : backer_choose(r, ref, &(struct dag_backers){{0}});
 }
 
 /*
@@ -164,22 +180,35 @@ chain_fetch(struct mysticeti *r, struct dag_ref last, uint16_t peer, struct outb
 	return false;
 }
 
-/* True: a FETCH was sent. */
+/*
+ * The first to cite a block may be a liar who withholds it. So further backers are asked long
+ * before a retry is due, each once. True: a FETCH was sent.
+ */
 static bool
 ancestors_fetch(struct mysticeti *r, struct dag_block *b, struct outbox *out)
 {
 	const struct dag *d = &r->dag;
+	uint64_t hedge_ns = r->me.config.round_trip_ns + r->me.config.view_timeout_ns / HEDGE_PART;
+	uint64_t next_ns = TIME_NEVER;
 	for (uint16_t author = b->resolved; author < d->n; author++) {
 		struct dag_ref ref = dag_cited(d, b, author);
-		if (dag_is_obsolete(d, ref) || dag_find(d, ref) != NULL || is_asked(r, ref))
+		const struct ask *ask = ask_of(r, ref);
+		if (dag_is_obsolete(d, ref) || dag_find(d, ref) != NULL)
 			continue;
-		uint16_t holder = holder_choose(r, b, ref);
-		if ((b->asks == 0 && chain_fetch(r, ref, holder, out)) ||
-		    fetch_send(r, ref, holder, out))
+		bool asked = is_asked(r, ref);
+		uint16_t holder =
+		    asked ? backer_choose(r, ref, &ask->peers) : holder_choose(r, b, ref);
+		if (holder == r->me.config.self)
+			continue;
+		if (asked && r->me.now_ns < ask->sent_ns + hedge_ns)
+			next_ns = min_u64(next_ns, ask->sent_ns + hedge_ns);
+		else if ((b->asks == 0 && chain_fetch(r, ref, holder, out)) ||
+			 fetch_send(r, ref, holder, out))
 			return true;
 	}
-	b->ask_ns = r->me.now_ns + (retry_ns(r) << b->asks / 2);
-	b->asks = (uint16_t)min_u32(b->asks + 1U, 2 * ASK_DOUBLINGS);
+	b->ask_ns = min_u64(next_ns, r->me.now_ns + (retry_ns(r) << b->asks / 2));
+	if (b->asks == 0 || next_ns == TIME_NEVER)
+		b->asks = (uint16_t)min_u32(b->asks + 1U, 2 * ASK_DOUBLINGS);
 	return false;
 }
 

@@ -47,8 +47,9 @@ struct carrier {
 struct ask {
 	uint64_t round;
 	uint8_t digest32[32]; /* whole, since a liar can cite one that nearly matches */
-	uint64_t again_ns;    /* nobody is asked for it before */
-	uint16_t peer;
+	uint64_t sent_ns;
+	struct dag_backers peers; /* all who have been asked */
+	uint16_t peer;		  /* the last of them */
 };
 
 struct peer {

@@ -34,6 +34,7 @@ static struct rig {
 	uint64_t now_ns;
 	uint64_t wall_us;
 	uint64_t time_us;   /* of the last batch that had one */
+	replica_set asked;  /* for blocks of round 1 */
 	char log[LOG_SIZE]; /* the names of the delivered blocks */
 } rig;
 
@@ -166,6 +167,9 @@ timers_run(void)
 {
 	while (mysticeti_replica.deadline(r) <= rig.now_ns) {
 		step((struct event){.type = EVENT_TIMEOUT});
+		if (out.sends_count > 0 && envelopes[0].header.type == MYSTICETI_FETCH &&
+		    envelopes[0].header.view == 1)
+			rig.asked |= out.sends[0].to;
 		envelopes[0].header.digest[0] = 'a';
 		if (out.sends_count > 0 && envelopes[0].header.type == MYSTICETI_BLOCK)
 			CU_ASSERT(give(envelopes[0], true));
@@ -384,6 +388,56 @@ a_withheld_chain_is_fetched_at_once(void)
 	CU_ASSERT_EQUAL(r->figures.fetches, 5);
 }
 
+static void
+time_pass(uint64_t span_ns)
+{
+	for (uint64_t end_ns = rig.now_ns + span_ns; rig.now_ns < end_ns;
+	     rig.now_ns += TIMEOUT_NS / 1000)
+		timers_run();
+}
+
+static void
+the_first_to_cite_is_not_the_only_one_asked(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	round_give(1, "b c");
+	round_give(2, "d:bcd b:bcd");
+	time_pass(TIMEOUT_NS / 100);
+	CU_ASSERT_EQUAL(rig.asked, replica_bit(3));
+	time_pass(TIMEOUT_NS / 100);
+	CU_ASSERT_EQUAL(rig.asked, replica_bit(3) | replica_bit(1));
+	time_pass(TIMEOUT_NS / 20);
+	CU_ASSERT_EQUAL(r->figures.fetches, 2);
+}
+
+/* D1 and h1 displace each other in the table of FETCHes. */
+static void
+twins_are_fetched_from_their_backers(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	round_give(1, "b c");
+	round_give(3, "b:bcD c:bch");
+	round_give(2, "D:bcD h:bch");
+	time_pass(TIMEOUT_NS);
+	CU_ASSERT(set_has(rig.asked, 1) && set_has(rig.asked, 2));
+}
+
+/* However many slots are skipped between them, f liars are anchors for at most 3f rounds of 3n. */
+static void
+large_clusters_have_short_chains_of_anchors(void)
+{
+	for (uint16_t n = MYSTICETI_SMALL_MAX + 1; n <= BFT_REPLICAS_MAX; n++) {
+		const struct protocol_config config = {.replicas_count = n, .settings = {1}};
+		uint32_t repeated = 0;
+		for (uint64_t round = 0; round < 3ULL * n; round++) {
+			for (uint64_t gap = 3; gap <= 3ULL * (n - 1); gap++)
+				repeated += mysticeti_leader(&config, round) ==
+					    mysticeti_leader(&config, round + gap);
+		}
+		CU_ASSERT_EQUAL(repeated, 0);
+	}
+}
+
 /* Nobody cites d, until b brings in its whole chain. */
 static void
 undelivered_batches_have_quotas(void)
@@ -593,6 +647,9 @@ static const struct unit_story stories[] = {
     {"a silent helper does not block repair", a_silent_helper_does_not_block_repair},
     {"a similar digest does not block repair", a_similar_digest_does_not_block_repair},
     {"a withheld chain is fetched at once", a_withheld_chain_is_fetched_at_once},
+    {"the first to cite is not the only one asked", the_first_to_cite_is_not_the_only_one_asked},
+    {"twins are fetched from their backers", twins_are_fetched_from_their_backers},
+    {"large clusters have short chains of anchors", large_clusters_have_short_chains_of_anchors},
     {"undelivered batches have quotas", undelivered_batches_have_quotas},
     {"blocks far ahead give way", blocks_far_ahead_give_way},
     {"rounds without a commit are bounded", rounds_without_a_commit_are_bounded},

@@ -50,6 +50,7 @@ struct dag_block {
 	uint16_t source;   /* a replica that should have its ancestors */
 	uint16_t resolved; /* its references to authors below this one are satisfied */
 	uint16_t asks;
+	uint16_t hedges;	    /* early returns to ask further backers; f at most */
 	struct dag_backers backers; /* with its own author */
 	bool backers_grew;	    /* its parents have yet to inherit them */
 	bool accepted;
@@ -94,11 +95,32 @@ struct dag {
 	uint64_t evicted;
 };
 
-/* Rounds beyond the last commit that memory holds. n + 2 have three correct leaders in a row. */
+/*
+ * Rounds beyond the last commit take memory, so they are spent in three stages. A replica leads, or
+ * is an anchor, for at most three rounds in a row.
+ *
+ * 1. Silent authors are not waited for. This lasts while those outside a quorum could be leading.
+ * 2. All are waited for, up to a view timeout. This lasts while the f faulty ones could be leading,
+ *    so a network that delivers within that timeout has a commit by its end.
+ * 3. The wait grows, for 64 rounds.
+ */
+static inline uint32_t
+dag_rounds_hasty(const struct protocol_config *config)
+{
+	uint32_t n = config->replicas_count;
+	return max_u32(n, 3 * (n - quorum_size(n, config->faults)));
+}
+
+static inline uint32_t
+dag_rounds_timed(const struct protocol_config *config)
+{
+	return dag_rounds_hasty(config) + 3U * config->faults;
+}
+
 static inline uint32_t
 dag_rounds_max(const struct protocol_config *config)
 {
-	return config->replicas_count + 2U * DAG_DEPTH;
+	return dag_rounds_timed(config) + 2U * DAG_DEPTH;
 }
 
 struct dag_shape dag_shape(const struct protocol_config *config);

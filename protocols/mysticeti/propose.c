@@ -27,11 +27,7 @@ has_work(const struct mysticeti *r)
 	return r->order.cursor.slot < r->own.goal;
 }
 
-/*
- * The wait doubles up to a view timeout while nothing commits. Faulty leaders explain at most n
- * such rounds. Beyond those the network is to blame: silent authors are waited for too, and the
- * wait doubles every fourth round, so that it outgrows the delays before the rounds fill memory.
- */
+/* The wait doubles up to a view timeout while nothing commits. dag.h has the stages. */
 static uint64_t
 wait_ns(const struct mysticeti *r, uint64_t round)
 {
@@ -42,12 +38,12 @@ wait_ns(const struct mysticeti *r, uint64_t round)
 	uint64_t doublings = min_u64(late, WAIT_DOUBLINGS);
 	if (d->top > round)
 		return 0;
-	if (late > d->n)
-		doublings += (late - d->n) / 4;
+	bool hasty = late <= dag_rounds_hasty(config);
+	doublings += (late - min_u64(late, dag_rounds_timed(config))) / 4;
 	for (uint16_t i = 0; i < d->n; i++) {
 		bool lively = d->authors[i].latest + LIVELY_ROUNDS >= round &&
 			      (r->peers[i].tardy_until <= round || late > 0);
-		expected[i] = i != config->self && !dag_is_banned(d, i) && (lively || late > d->n);
+		expected[i] = i != config->self && !dag_is_banned(d, i) && (lively || !hasty);
 	}
 	if (!rule_awaits(d, round, expected))
 		return 0;

@@ -206,6 +206,11 @@ ancestors_fetch(struct mysticeti *r, struct dag_block *b, struct outbox *out)
 			 fetch_send(r, ref, holder, out))
 			return true;
 	}
+	/* Twins displace each other's asks, so the backers alone would not bound the hurry. */
+	if (b->hedges == r->me.config.faults)
+		next_ns = TIME_NEVER;
+	else if (next_ns != TIME_NEVER)
+		b->hedges++;
 	b->ask_ns = min_u64(next_ns, r->me.now_ns + (retry_ns(r) << b->asks / 2));
 	if (b->asks == 0 || next_ns == TIME_NEVER)
 		b->asks = (uint16_t)min_u32(b->asks + 1U, 2 * ASK_DOUBLINGS);

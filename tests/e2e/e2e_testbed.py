@@ -313,6 +313,14 @@ def measured_cryptography_makes_a_costs_file(rig: Rig) -> None:
     rig.run("-m unreplicated-signed -d 0.5 -t 1", {**costs(), **measured})
 
 
+def a_dag_outlasts_slow_and_then_dead_leaders(rig: Rig) -> None:
+    """Both groups take 3f rounds. Those of the dead cost at most a view timeout each."""
+    faults = "".join(f"slow r{4 + i} 2ms\nat 4ms crash r{14 + i}\n" for i in range(10))
+    result = rig.result("-m mysticeti -f 10 --set leaders=1 --adaptive -t 4 --view-timeout 100 "
+                        "--warm 0 -d 3", "", "preset rack\n" + faults)
+    assert result["operations"] > 20 and 1e6 < result["max_us"] < 3e6, result["max_us"]
+
+
 def every_compared_entry_runs(rig: Rig) -> None:
     """The quick start fails if a mode refuses the options that its group gives it."""
     sys.path.append(str(ROOT / "perf"))
@@ -336,5 +344,5 @@ if __name__ == "__main__":
                   a_perfect_network_loses_nothing, bad_costs_and_options_get_one_line,
                   measured_cryptography_makes_a_costs_file, the_commit_precedes_the_reply,
                   chains_skip_dead_leaders, chains_forward_what_a_full_block_leaves,
-                  every_compared_entry_runs],
+                  every_compared_entry_runs, a_dag_outlasts_slow_and_then_dead_leaders],
                  setting=lambda folder: Rig(build(), folder))

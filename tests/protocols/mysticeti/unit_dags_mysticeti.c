@@ -420,6 +420,9 @@ twins_are_fetched_from_their_backers(void)
 	round_give(2, "D:bcD h:bch");
 	time_pass(TIMEOUT_NS);
 	CU_ASSERT(set_has(rig.asked, 1) && set_has(rig.asked, 2));
+	uint64_t fetches = r->figures.fetches;
+	time_pass(TIMEOUT_NS);
+	CU_ASSERT(r->figures.fetches <= fetches + 2ULL * 6); /* six are missing */
 }
 
 /* However many slots are skipped between them, f liars are anchors for at most 3f rounds of 3n. */
@@ -492,12 +495,12 @@ rounds_without_a_commit_are_bounded(void)
 	CU_ASSERT_EQUAL(r->own.round, dag_rounds_max(&r->me.config));
 }
 
-/* Three rounds are left, which suffice if b's block gets its votes. */
+/* Two rounds are left, which suffice if b's block gets its votes. */
 static void
 the_last_rounds_outwait_a_slow_leader(void)
 {
 	start((struct rig){.way = EVENT_MESSAGE});
-	const uint64_t round = dag_rounds_max(&r->me.config) - 3;
+	const uint64_t round = dag_rounds_max(&r->me.config) - 2;
 	rounds_waste(round - 1);
 	rig.way = EVENT_REMEMBERED;
 	round_give(round, "c:bcd d:bcd");

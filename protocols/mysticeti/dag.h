@@ -101,8 +101,8 @@ struct dag {
  *
  * 1. Silent authors are not waited for. This lasts while those outside a quorum could be leading.
  * 2. All are waited for, up to a view timeout. This lasts while the f faulty ones could be leading,
- *    so a network that delivers within that timeout has a commit by its end.
- * 3. The wait grows, for 64 rounds.
+ *    so a network that delivers well within that timeout has a commit by its end.
+ * 3. The wait grows.
  */
 static inline uint32_t
 dag_rounds_hasty(const struct protocol_config *config)

@@ -11,6 +11,7 @@ enum {
 	HEDGE_PART =
 	    64, /* of the view timeout, beside a round trip: then the next citer is asked */
 	ASK_DOUBLINGS = 2,	    /* of the pause between a block's FETCHes */
+	DORMANT_TICKS = 64,	    /* the same pause for a block that seems not to be needed */
 	IDLE_TICKS = 4,		    /* between STATUSes while nothing is amiss */
 	PATIENCE_REPLICAS = 8,	    /* so many can delay the STATUS of a stuck replica by a tick */
 	STATUS_ANSWERS = 4,	    /* per peer and tick */
@@ -242,6 +243,12 @@ rounds_fetch(struct mysticeti *r, struct outbox *out)
 	return false;
 }
 
+static bool
+waits_long(const struct mysticeti *r)
+{
+	return r->own.since_ns != 0 && r->own.wait_ns > retry_ns(r);
+}
+
 /*
  * Over a broken link an awaited block never comes, and nobody cites it while all wait. No leader
  * would commit, so a long wait asks the peers in turn. True: a FETCH was sent.
@@ -249,7 +256,7 @@ rounds_fetch(struct mysticeti *r, struct outbox *out)
 static bool
 awaited_fetch(struct mysticeti *r, struct outbox *out)
 {
-	if (r->own.wait_ns <= retry_ns(r) || r->own.since_ns == 0 || !RULE(MYSTICETI_WAITS_IDLY))
+	if (!waits_long(r) || !RULE(MYSTICETI_WAITS_IDLY))
 		return false;
 	for (uint16_t author = 0; author < r->dag.n; author++) {
 		struct dag_ref ref = {r->own.next - 1, author, NULL};
@@ -258,6 +265,15 @@ awaited_fetch(struct mysticeti *r, struct outbox *out)
 			return true;
 	}
 	return false;
+}
+
+/* An old block whose ancestors nobody sends is probably a liar's, and the rounds go on without it.
+ */
+static bool
+is_dormant(const struct mysticeti *r, const struct dag_block *b)
+{
+	return b->asks == 2 * ASK_DOUBLINGS && b->round + DAG_NEAR < r->dag.top &&
+	       r->dag.lenience == 0 && (r->repair.ticks + b->round) % DORMANT_TICKS != 0;
 }
 
 /* One FETCH per step: the timer stays due until none is left. */
@@ -269,6 +285,8 @@ mysticeti_sweep(struct mysticeti *r, struct outbox *out)
 	for (uint32_t i = 0; i < d->pending_count && d->pending[i]->round <= d->top + DAG_NEAR;
 	     i++) {
 		struct dag_block *b = d->pending[i];
+		if (is_dormant(r, b))
+			continue;
 		if (b->ask_ns <= r->me.now_ns && ancestors_fetch(r, b, out))
 			return;
 		next_ns = min_u64(next_ns, b->ask_ns);
@@ -362,7 +380,7 @@ mysticeti_tick(struct mysticeti *r, struct outbox *out)
 {
 	struct dag *d = &r->dag;
 	bool waits = r->own.round > d->top || r->own.goal > r->order.cursor.slot ||
-		     order_is_blocked(r) || r->restart.recovering;
+		     order_is_blocked(r) || r->restart.recovering || waits_long(r);
 	r->repair.tick_ns = r->me.now_ns + r->me.config.view_timeout_ns / MYSTICETI_TICKS;
 	if (d->top != r->repair.top)
 		r->repair.round_ticks = max_u32(r->repair.waited, r->repair.round_ticks / 2);

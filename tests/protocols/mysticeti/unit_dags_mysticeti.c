@@ -509,6 +509,8 @@ the_last_rounds_outwait_a_slow_leader(void)
 	rig.now_ns += 8000ULL * TIMEOUT_NS;
 	timers_run();
 	CU_ASSERT_EQUAL(r->own.round, round);
+	time_pass(TIMEOUT_NS);
+	CU_ASSERT(r->dag.lenience > 0); /* the leader's history may need a larger budget */
 	rig.now_ns += 1000ULL * TIMEOUT_NS;
 	timers_run();
 	CU_ASSERT_EQUAL(r->own.round, round + 1);

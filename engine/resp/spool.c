@@ -14,7 +14,7 @@ struct spool_chunk {
 	uint8_t bytes[];
 };
 
-enum { CHUNK_CAPACITY = SPOOL_CHUNK_SIZE - sizeof(struct spool_chunk) };
+enum { CHUNK_SIZE = 32 << 10, CHUNK_CAPACITY = CHUNK_SIZE - sizeof(struct spool_chunk) };
 
 uint32_t
 spool_append(struct spool *s, struct blocks *b, const uint8_t *bytes, uint32_t size)
@@ -22,7 +22,7 @@ spool_append(struct spool *s, struct blocks *b, const uint8_t *bytes, uint32_t s
 	uint32_t done = 0;
 	while (done < size) {
 		if (s->last == NULL || s->last->end == CHUNK_CAPACITY) {
-			struct spool_chunk *chunk = blocks_take(b, SPOOL_CHUNK_SIZE);
+			struct spool_chunk *chunk = blocks_take(b, CHUNK_SIZE);
 			if (chunk == NULL)
 				break;
 			memset(chunk, 0, sizeof(*chunk));

@@ -8,8 +8,6 @@
 
 #include "engine/resp/blocks.h"
 
-enum { SPOOL_CHUNK_SIZE = 32 << 10 };
-
 struct spool_chunk;
 
 /* All zeroes when empty. */

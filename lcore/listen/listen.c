@@ -426,8 +426,9 @@ idle_close(struct listen *l)
 	struct listen_peer *p;
 	while ((p = TAILQ_FIRST(&l->active)) != NULL &&
 	       p->active_ns + l->idle_timeout_ns < l->now_ns) {
-		bool served = p->state == LISTEN_WAITS || p->state == LISTEN_ASKED ||
-			      p->state == LISTEN_PARKED || p->large_wanted || p->ready;
+		bool served = p->large_wanted || p->ready ||
+			      (p->state != LISTEN_HANDSHAKES && p->state != LISTEN_HEARS &&
+				  p->state != LISTEN_PAUSED);
 		if (served || p->wait.id != 0 || subscriber_listens(&p->dialog.subscriber)) {
 			listen_flow_activity(l, p);
 			continue;

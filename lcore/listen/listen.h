@@ -219,6 +219,7 @@ struct listen_large {
 	uint32_t count;		   /* of commands that it answers */
 	uint32_t tries;
 	uint64_t retry_ns; /* when to look again whether the spools have room */
+	uint64_t paced_ns; /* from then on the next answer is fetched without room */
 	bool used;	   /* the memory is resident */
 };
 
@@ -427,8 +428,8 @@ bool listen_flow_evict(struct listen *l, const struct listen_peer *but);
 /* Likewise for a mapping. */
 bool listen_flow_evict_large(struct listen *l, const struct listen_peer *but);
 
-/* False: an answer of this size should wait until clients have read, or are disconnected. */
-bool listen_flow_make_room(struct listen *l, uint32_t size);
+/* Whether the spools can take a large answer. If not, disconnects a client that is stuck. */
+bool listen_flow_make_room(struct listen *l);
 
 /* Once a burst: wakes the connections that wait for memory. */
 void listen_flow_run(struct listen *l);

@@ -10,10 +10,10 @@
  * Commands are buffered until they are whole. While buffers are scarce, only the few connections
  * that have a grant read large ones, so that these complete; the others wait in the kernel.
  *
- * The rule against stalls: a connection may wait for a grant, a grant's holder for the turn of
- * large requests, and that turn for unread answers, never the other way round. Commands in the
- * spools can be waiting for any of these, or be blocked, so nothing waits for them. And nothing
- * waits for a client without a time limit, after which it loses its grant or its connection.
+ * The rule against stalls: a connection may wait for a grant, and a grant's holder for the turn of
+ * large requests, never the other way round. No wait depends on what another client does: a grant
+ * is lost by being slow or blocked, and without room large answers are paced, not stopped. If an
+ * answer then does not fit, the client with the largest spools is disconnected.
  */
 #include <errno.h>
 
@@ -29,8 +29,8 @@ enum {
 	GRANTED_READ_SIZE = 16 << 10,
 	/* Answers may take this part of the backlog's size: later ones may be small. */
 	BACKLOG_SHARE = 8,
-	SEEK_SIZE = 32 << 10,	       /* of commands, behind which a close_notify is noticed */
-	UNREAD_LITTLE_SIZE = 16 << 20, /* waiting for so few answers to be read gains little room */
+	SEEK_SIZE = 32 << 10, /* of commands, behind which a close_notify is noticed */
+	TRIAL_SIZE = 8 << 20, /* beyond full spools, to see whether executing frees them */
 };
 
 static const uint64_t STARVED_RETRY_NS = 10000000;
@@ -62,6 +62,9 @@ listen_flow_disconnect(struct listen *l, struct listen_peer *p, const char *reas
 static bool
 spools_are_stuck(const struct listen *l, const struct listen_peer *p, uint64_t for_ns)
 {
+	/* Within the limit, a client may take its time to send a pipeline. */
+	if (l->spools.used < SPOOLS_FULL_SIZE && l->now_ns - p->active_ns < for_ns)
+		return false;
 	if (p->output.size > 0)
 		return l->now_ns - p->sent_ns >= for_ns;
 	return p->backlog.size > SEEK_SIZE + LISTEN_READ_SIZE &&
@@ -92,15 +95,9 @@ spools_evict(struct listen *l, uint64_t unread_ns)
 }
 
 bool
-listen_flow_make_room(struct listen *l, uint32_t size)
+listen_flow_make_room(struct listen *l)
 {
-	const struct listen_peer *p;
-	uint64_t unread_size = 0;
-	if (l->spools.used + size <= SPOOLS_FULL_SIZE)
-		return true;
-	TAILQ_FOREACH(p, &l->active, activity_link)
-	unread_size += p->output.size > 0 ? p->output.size + SPOOL_CHUNK_SIZE : 0;
-	if (unread_size <= UNREAD_LITTLE_SIZE)
+	if (l->spools.used <= SPOOLS_FULL_SIZE - COMMANDS_ANSWER_SIZE_MAX)
 		return true;
 	(void)spools_evict(l, UNREAD_TIMEOUT_NS);
 	return false;
@@ -133,7 +130,7 @@ listen_flow_socket_send(
 		listen_peer_close(l, p);
 	while (p->socket >= 0 && done < size) {
 		done += spool_append(&p->output, &l->spools, bytes + done, size - done);
-		if (done < size && !spools_evict(l, 0))
+		if (done < size && !spools_evict(l, UNREAD_TIMEOUT_NS) && !spools_evict(l, 0))
 			listen_peer_close(l, p);
 	}
 }
@@ -212,9 +209,11 @@ listen_flow_receive(struct listen *l, struct listen_peer *p, uint8_t *bytes, uin
 bool
 listen_flow_may_execute(const struct listen *l, const struct listen_peer *p)
 {
-	return p->output.size == 0 ||
-	       (p->receipt == 0 && l->spools.used < SPOOLS_FULL_SIZE &&
-		   p->output.size <= p->consumed_size + p->backlog.size / BACKLOG_SHARE);
+	if (p->output.size == 0 || p->receipt != 0)
+		return p->output.size == 0;
+	if (l->spools.used < SPOOLS_FULL_SIZE)
+		return p->output.size <= p->consumed_size + p->backlog.size / BACKLOG_SHARE;
+	return l->spools.used < SPOOLS_FULL_SIZE + TRIAL_SIZE && p->output.size < p->backlog.size;
 }
 
 bool

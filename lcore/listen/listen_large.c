@@ -15,6 +15,7 @@
 enum { TRIES_MAX = 3 }; /* of a read whose answer changes or vanishes while it is fetched */
 
 static const uint64_t SPOOLS_RETRY_NS = 100000000;
+static const uint64_t PACED_BYTE_NS = 125; /* 8 MB/s */
 
 /* An error as a transaction gets it, and as the answer to one command. */
 struct failure {
@@ -155,6 +156,8 @@ part_take(struct listen *l, const struct kv_reply *reply, struct turn_answers *a
 	large->part = part;
 	if (part.offset < part.size)
 		return LISTEN_LARGE_AGAIN;
+	if (part.size > LIMIT_REPLY_SIZE)
+		large->paced_ns = l->now_ns + part.size * PACED_BYTE_NS;
 	*answers = (struct turn_answers){
 	    .at = large->memory, .end = large->memory + part.size, .count = large->count};
 	return LISTEN_LARGE_ANSWERED;
@@ -165,6 +168,7 @@ listen_large_await(struct listen *l, struct listen_peer *p)
 {
 	p->state = LISTEN_PAUSED;
 	p->large_wanted = true;
+	l->large.retry_ns = 0;
 	TAILQ_INSERT_TAIL(&l->large.queue, p, large_link);
 	listen_peer_ready(l, p);
 }
@@ -240,12 +244,12 @@ listen_large_answered(struct listen *l, struct listen_peer *p, const struct call
 static struct listen_peer *
 owner_choose(struct listen *l)
 {
-	if (listen_flow_make_room(l, COMMANDS_ANSWER_SIZE_MAX))
+	if (l->now_ns >= l->large.paced_ns || listen_flow_make_room(l))
 		return TAILQ_FIRST(&l->large.queue);
 	struct listen_peer *p = TAILQ_FIRST(&l->large.queue);
 	while (p != NULL && p->dialog.upload.at == NULL)
 		p = TAILQ_NEXT(p, large_link);
-	return p != NULL && listen_flow_make_room(l, 0) ? p : NULL;
+	return p;
 }
 
 uint32_t

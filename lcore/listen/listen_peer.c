@@ -163,6 +163,8 @@ play(struct listen *l, struct listen_peer *p, struct turn_script *script,
 	bool done = dialog_play(&p->dialog, &l->server, script, answers, &l->text);
 	l->directory.changed |= p->dialog.renamed;
 	p->dialog.renamed = false;
+	if (l->idle_timeout_ns != 0 && p->socket >= 0)
+		listen_flow_activity(l, p);
 	listen_flow_release(l, p);
 	if (!l->text.cut)
 		return done;
@@ -405,8 +407,6 @@ operation_answered(struct listen *l, struct listen_peer *p, const struct caller_
 	check(p->state == LISTEN_ASKED);
 	l->flight_size -= p->op_size;
 	l->rooms_size -= p->room_size;
-	if (l->idle_timeout_ns != 0 && p->socket >= 0)
-		listen_flow_activity(l, p);
 	struct turn_answers answers = answers_read(p, answer, line);
 	enum listen_large_step step = listen_large_answered(l, p, answer, &answers);
 	if (step == LISTEN_LARGE_QUEUED)

@@ -10,7 +10,7 @@ import time
 from clusters import stories
 from clusters.checks import PATIENCE_S, enough, need
 from clusters.resp import Connection, encode
-from e2e_receipts import each, frozen, store
+from e2e_receipts import Worker, each, frozen, store
 
 MIB = 1 << 20
 VALUES = {"small": b"s" * 5000, "large": b"l" * 2 * MIB, "huge": b"h" * 48 * MIB}
@@ -78,6 +78,40 @@ def blocked_backlog_is_evicted(folder):
         need([link.reply() for _ in range(81)][-1] == "OK", "its last answer")
 
 
+def lagging_readers(folder):
+    """They are never stuck for long, and never make room."""
+    with filled(folder) as (_, connect), concurrent.futures.ThreadPoolExecutor(1) as pool:
+        links = [connect(b"subscribe news\r\n") for _ in range(12)]
+        each(links, Connection.reply)
+        publisher, publish = connect(), ["publish", "news", b"x" * 200_000]
+        publisher.pipeline([publish] * 110)
+        served = pool.submit(connect().pipeline, [["set", "a", VALUES["large"]], ["get", "a"]] * 5)
+        while not served.done():
+            need(publisher.call(*publish) == len(links), "a subscriber is disconnected")
+            each(links, Connection.reply, 0.05)
+        need(served.result() == ["OK", VALUES["large"]] * 5, "the answers")
+
+
+def slow_writer(folder):
+    """A pipeline within the limit survives the large answers of others."""
+    with filled(folder) as (_, connect), concurrent.futures.ThreadPoolExecutor(1) as pool:
+        link, other = connect(b"get huge\r\n", *[FILLER] * 260), connect()
+        link.socket.settimeout(PATIENCE_S)
+        served = pool.submit(other.pipeline, [["get", "large"]] * 10)
+        for _ in range(30):
+            link.socket.sendall(FILLER)
+            time.sleep(0.3)
+        need([link.reply() for _ in range(291)][-1] == "OK", "an answer is missing")
+        need(served.result() == [VALUES["large"]] * 10, "the other's answers")
+
+
+def answers_are_smaller(folder):
+    """Only executing the commands behind an unread answer keeps this within the limit."""
+    with filled(folder) as (_, connect):
+        link = connect(b"get huge\r\n", *[FILLER] * 450)
+        need([link.reply() for _ in range(451)][-1] == "OK", "an answer is missing")
+
+
 def leaves_before_its_turn(folder):
     """A large job stays queued if its worker leaves while it waits behind other large answers."""
     with filled(folder) as (_, connect):
@@ -97,7 +131,9 @@ def waiting_is_not_idle(folder):
     with filled(folder, "--idle-timeout", "2", "--redeliver", "off") as (c, connect):
         with frozen(c, c.members[0]):
             links = [connect(OBSTACLES["uploads"]) for _ in range(2)]
+            subscriber = connect(b"subscribe news\r\n")
             time.sleep(4)
+        need(subscriber.reply() == [b"subscribe", b"news", 1], "the subscription")
         need([link.reply() for link in links] == ["OK"] * 2, "the writes")
 
 
@@ -129,7 +165,8 @@ def blocks_in_its_turn(folder):
 
 if __name__ == "__main__":
     single = [blocked_backlog_is_evicted, leaves_before_its_turn, waiting_is_not_idle,
-              blocked_crowd, blocks_in_its_turn]
+              lagging_readers, slow_writer, answers_are_smaller, blocked_crowd,
+              blocks_in_its_turn]
     stories.main([hoarders, backlog, *single], cases=[
         *(f"hoarders,{kind}" for kind in HOARDERS), *(f"backlog,{kind}" for kind in OBSTACLES),
         *(story.__name__ for story in single)])

@@ -429,7 +429,7 @@ twins_are_fetched_from_their_backers(void)
 static void
 large_clusters_have_short_chains_of_anchors(void)
 {
-	for (uint16_t n = MYSTICETI_SMALL_MAX + 1; n <= BFT_REPLICAS_MAX; n++) {
+	for (uint16_t n = MYSTICETI_SMALL_MAX + 1; n <= (uint16_t)BFT_REPLICAS_MAX; n++) {
 		const struct protocol_config config = {.replicas_count = n, .settings = {1}};
 		uint32_t repeated = 0;
 		for (uint64_t round = 0; round < 3ULL * n; round++) {

@@ -220,6 +220,7 @@ struct listen_large {
 	uint32_t tries;
 	uint64_t retry_ns; /* when to look again whether the spools have room */
 	uint64_t paced_ns; /* from then on the next answer is fetched without room */
+	bool in_order;	   /* until then no upload passes the queue either */
 	bool used;	   /* the memory is resident */
 };
 

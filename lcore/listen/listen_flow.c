@@ -22,6 +22,7 @@
 enum {
 	/* The rest is for the answers to operations that are outstanding. */
 	SPOOLS_FULL_SIZE = LISTEN_SPOOLS_SIZE / 8 * 7,
+	SPOOLS_SCARCE_SIZE = SPOOLS_FULL_SIZE - COMMANDS_ANSWER_SIZE_MAX,
 	BUFFERS_SCARCE_SIZE = LISTEN_BUFFERS_SIZE / 4,
 	/* From here on one connection reads, which may need three times the largest list. */
 	MAPPINGS_SCARCE_SIZE = LISTEN_MAPPINGS_SIZE / 8 * 3,
@@ -34,6 +35,7 @@ enum {
 };
 
 static const uint64_t STARVED_RETRY_NS = 10000000;
+static const uint64_t READING_NS = 1000000000;
 static const uint64_t UNREAD_TIMEOUT_NS = 5000000000;
 static const uint64_t GRANT_SILENCE_NS = 50000000;
 static const uint64_t GRANT_TIMEOUT_NS = 2000000000;
@@ -90,14 +92,14 @@ spools_evict(struct listen *l, uint64_t unread_ns)
 	if (largest != NULL)
 		listen_flow_disconnect(l, largest,
 		    "unread pipelines exceed the limit of 224 MiB: send shorter ones, or read "
-		    "answers while sending");
+		    "answers sooner");
 	return largest != NULL;
 }
 
 bool
 listen_flow_make_room(struct listen *l)
 {
-	if (l->spools.used <= SPOOLS_FULL_SIZE - COMMANDS_ANSWER_SIZE_MAX)
+	if (l->spools.used <= SPOOLS_SCARCE_SIZE)
 		return true;
 	(void)spools_evict(l, UNREAD_TIMEOUT_NS);
 	return false;
@@ -219,7 +221,9 @@ listen_flow_may_execute(const struct listen *l, const struct listen_peer *p)
 bool
 listen_flow_read_ahead(struct listen *l, struct listen_peer *p)
 {
-	if (l->spools.used >= SPOOLS_FULL_SIZE) {
+	/* A client that reads can keep its commands, which leaves room for a large answer. */
+	bool reads = l->now_ns - p->sent_ns < READING_NS;
+	if (l->spools.used >= (reads ? SPOOLS_SCARCE_SIZE : SPOOLS_FULL_SIZE)) {
 		if (listen_flow_readable(p) && l->starved_ns == 0)
 			l->starved_ns = l->now_ns;
 		return false;

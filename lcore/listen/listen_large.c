@@ -156,8 +156,11 @@ part_take(struct listen *l, const struct kv_reply *reply, struct turn_answers *a
 	large->part = part;
 	if (part.offset < part.size)
 		return LISTEN_LARGE_AGAIN;
-	if (part.size > LIMIT_REPLY_SIZE)
-		large->paced_ns = l->now_ns + part.size * PACED_BYTE_NS;
+	if (part.size > LIMIT_REPLY_SIZE) {
+		large->in_order = large->paced_ns != 0;
+		large->paced_ns =
+		    (large->in_order ? large->paced_ns : l->now_ns) + part.size * PACED_BYTE_NS;
+	}
 	*answers = (struct turn_answers){
 	    .at = large->memory, .end = large->memory + part.size, .count = large->count};
 	return LISTEN_LARGE_ANSWERED;
@@ -240,13 +243,15 @@ listen_large_answered(struct listen *l, struct listen_peer *p, const struct call
 	return again || answers->error == NULL ? LISTEN_LARGE_AGAIN : LISTEN_LARGE_ANSWERED;
 }
 
-/* An upload seldom has a large answer, so it passes those that wait for room. */
+/* An upload seldom has a large answer. Until one has, they pass those that wait for room. */
 static struct listen_peer *
 owner_choose(struct listen *l)
 {
-	if (l->now_ns >= l->large.paced_ns || listen_flow_make_room(l))
+	if (l->now_ns >= l->large.paced_ns || listen_flow_make_room(l)) {
+		l->large.paced_ns = 0;
 		return TAILQ_FIRST(&l->large.queue);
-	struct listen_peer *p = TAILQ_FIRST(&l->large.queue);
+	}
+	struct listen_peer *p = l->large.in_order ? NULL : TAILQ_FIRST(&l->large.queue);
 	while (p != NULL && p->dialog.upload.at == NULL)
 		p = TAILQ_NEXT(p, large_link);
 	return p;

@@ -79,17 +79,37 @@ def blocked_backlog_is_evicted(folder):
 
 
 def lagging_readers(folder):
-    """They are never stuck for long, and never make room."""
-    with filled(folder) as (_, connect), concurrent.futures.ThreadPoolExecutor(1) as pool:
+    """They never make room. Nor do uploads with large answers starve the other answers."""
+    def swap(link):
+        for _ in range(20):
+            if served.done():
+                return True
+            link.call("getset", "swapped", b"x" * 8 * MIB)
+
+    with filled(folder) as (_, connect), concurrent.futures.ThreadPoolExecutor(2) as pool:
         links = [connect(b"subscribe news\r\n") for _ in range(12)]
         each(links, Connection.reply)
         publisher, publish = connect(), ["publish", "news", b"x" * 200_000]
         publisher.pipeline([publish] * 110)
         served = pool.submit(connect().pipeline, [["set", "a", VALUES["large"]], ["get", "a"]] * 5)
+        swapped = pool.submit(swap, connect())
         while not served.done():
             need(publisher.call(*publish) == len(links), "a subscriber is disconnected")
             each(links, Connection.reply, 0.05)
         need(served.result() == ["OK", VALUES["large"]] * 5, "the answers")
+        need(swapped.result(), "they have waited for all the uploads")
+
+
+def reads_while_sending(folder):
+    with filled(folder) as (_, connect), concurrent.futures.ThreadPoolExecutor(1) as pool:
+        link = connect(b"get huge\r\n" * 4).socket
+        link.settimeout(PATIENCE_S)
+        sent = pool.submit(lambda: [link.sendall(each) for each in [FILLER] * 600 + [b"quit\r\n"]])
+        size = 0
+        while part := link.recv(MIB):
+            size += len(part)
+            time.sleep(0.02 * len(part) / MIB)
+        need(size > 4 * len(VALUES["huge"]) + 600 * 5 and sent.result(), "it is disconnected")
 
 
 def slow_writer(folder):
@@ -166,7 +186,7 @@ def blocks_in_its_turn(folder):
 if __name__ == "__main__":
     single = [blocked_backlog_is_evicted, leaves_before_its_turn, waiting_is_not_idle,
               lagging_readers, slow_writer, answers_are_smaller, blocked_crowd,
-              blocks_in_its_turn]
+              blocks_in_its_turn, reads_while_sending]
     stories.main([hoarders, backlog, *single], cases=[
         *(f"hoarders,{kind}" for kind in HOARDERS), *(f"backlog,{kind}" for kind in OBSTACLES),
         *(story.__name__ for story in single)])

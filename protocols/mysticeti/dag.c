@@ -308,8 +308,13 @@ backers_spread(struct dag *d)
 		struct dag_block *b = d->pending[i];
 		for (uint16_t author = 0; b->backers_grew && author < d->n; author++) {
 			struct dag_block *cited = dag_find(d, dag_cited(d, b, author));
-			if (cited != NULL && !cited->accepted)
-				cited->backers_grew |= backers_add(&cited->backers, &b->backers);
+			if (cited == NULL || cited->accepted ||
+			    !backers_add(&cited->backers, &b->backers))
+				continue;
+			cited->backers_grew = true;
+			/* The new backer is asked without any back-off. */
+			if (cited->asks > 0)
+				cited->ask_ns = cited->asks = 0;
 		}
 		b->backers_grew = false;
 	}

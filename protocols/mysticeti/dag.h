@@ -47,10 +47,11 @@ struct dag_block {
 	uint32_t memo; /* for the commit rule; 0 at first */
 	uint16_t author;
 	uint16_t sponsor;  /* the author itself if none has to pay */
-	uint16_t source;   /* a replica that should have its ancestors */
+	uint16_t source;   /* the next to be asked for its parents; oneself: none */
 	uint16_t resolved; /* its references to authors below this one are satisfied */
 	uint16_t asks;
-	uint16_t hedges;	    /* early returns to ask further backers; f at most */
+	uint16_t hedges;	    /* times that asking the source was put off; f at most */
+	struct dag_backers asked;   /* for its parents */
 	struct dag_backers backers; /* with its own author */
 	bool backers_grew;	    /* its parents have yet to inherit them */
 	bool accepted;

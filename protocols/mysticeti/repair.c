@@ -26,6 +26,12 @@ retry_ns(const struct mysticeti *r)
 	return r->me.config.round_trip_ns + r->me.config.view_timeout_ns / MYSTICETI_TICKS;
 }
 
+static uint64_t
+hedge_ns(const struct mysticeti *r)
+{
+	return r->me.config.round_trip_ns + r->me.config.view_timeout_ns / HEDGE_PART;
+}
+
 static struct ask *
 ask_of(const struct mysticeti *r, struct dag_ref ref)
 {
@@ -59,7 +65,6 @@ fetch_send(struct mysticeti *r, struct dag_ref ref, uint16_t peer, struct outbox
 		*ask = (struct ask){.round = ref.round};
 	ask->sent_ns = r->me.now_ns;
 	ask->peer = peer;
-	dag_backer_add(&ask->peers, peer);
 	if (ref.digest32 != NULL)
 		memcpy(fetch.digest32, ref.digest32, sizeof(fetch.digest32));
 	memcpy(ask->digest32, fetch.digest32, sizeof(ask->digest32));
@@ -136,28 +141,23 @@ mysticeti_on_block(struct mysticeti *r, const struct message *m, struct outbox *
 
 /* A backer at random, so that no liar can draw all FETCHes. If `passed` has them all: oneself. */
 static uint16_t
-backer_choose(const struct mysticeti *r, struct dag_ref ref, const struct dag_backers *passed)
+backer_choose(
+    const struct mysticeti *r, const struct dag_block *b, const struct dag_backers *passed)
 {
-	struct dag_backers backers = dag_backers_of(&r->dag, ref);
 	uint16_t list[BFT_REPLICAS_MAX] = {r->me.config.self};
 	uint32_t count = 0;
 	for (uint16_t i = 0; i < r->dag.n; i++) {
-		if (dag_is_backer(&backers, i) && !dag_is_backer(passed, i) &&
+		if (dag_is_backer(&b->backers, i) && !dag_is_backer(passed, i) &&
 		    i != r->me.config.self)
 			list[count++] = i;
 	}
-	return list[random_mix(r->me.now_ns + ref.author) % max_u32(count, 1)];
+	return list[random_mix(r->me.now_ns + b->author) % max_u32(count, 1)];
 }
 
-/* Some retries go to anybody. */
-static uint16_t
-holder_choose(const struct mysticeti *r, const struct dag_block *child, struct dag_ref ref)
+static bool
+is_missing(const struct dag *d, struct dag_ref ref)
 {
-	uint64_t word = random_mix(r->me.now_ns ^ random_mix(ref.round << 16 | ref.author));
-	if (child->asks == 0 && !was_asked(r, ref))
-		return child->source;
-	return word % 4 == 0 ? (uint16_t)((word >> 8) % r->dag.n)
-			     : backer_choose(r, ref, &(struct dag_backers){{0}});
+	return !dag_is_obsolete(d, ref) && dag_find(d, ref) == NULL;
 }
 
 /*
@@ -181,40 +181,66 @@ chain_fetch(struct mysticeti *r, struct dag_ref last, uint16_t peer, struct outb
 	return false;
 }
 
+/* Asks the block's source, unless somebody was asked a moment ago. True: a FETCH was sent. */
+static bool
+source_ask(struct mysticeti *r, struct dag_block *b, struct outbox *out)
+{
+	uint64_t next_ns = TIME_NEVER;
+	bool backs = dag_is_backer(&b->backers, b->source);
+	for (uint16_t author = b->resolved; author < r->dag.n; author++) {
+		struct dag_ref ref = dag_cited(&r->dag, b, author);
+		struct ask *ask = ask_of(r, ref);
+		if (!is_missing(&r->dag, ref) ||
+		    (is_asked(r, ref) && (!backs || dag_is_backer(&ask->backers, b->source))))
+			continue;
+		if (is_asked(r, ref) && r->me.now_ns < ask->sent_ns + hedge_ns(r) &&
+		    b->hedges < r->me.config.faults) {
+			next_ns = min_u64(next_ns, ask->sent_ns + hedge_ns(r));
+			continue;
+		}
+		ask->peer =
+		    r->me.config.self; /* the source may have been asked before it had the block */
+		if (!chain_fetch(r, ref, b->source, out) && fetch_send(r, ref, b->source, out) &&
+		    backs)
+			dag_backer_add(&ask->backers, b->source);
+		return true;
+	}
+	b->ask_ns = min_u64(next_ns, r->me.now_ns + hedge_ns(r));
+	b->hedges = next_ns != TIME_NEVER ? b->hedges + 1 : 0;
+	if (b->hedges == 0 && backs)
+		dag_backer_add(&b->asked, b->source);
+	if (b->hedges == 0)
+		b->source = r->me.config.self;
+	return false;
+}
+
 /*
- * The first to cite a block may be a liar who withholds it. So further backers are asked long
- * before a retry is due, each once. True: a FETCH was sent.
+ * The rule: each backer of a block is soon asked for its missing parents, however late it becomes
+ * one. The block itself records that, since liars can displace the shared asks. Retries, which back
+ * off, are only for lost messages; some go to anybody. True: a FETCH was sent.
  */
 static bool
 ancestors_fetch(struct mysticeti *r, struct dag_block *b, struct outbox *out)
 {
 	const struct dag *d = &r->dag;
-	uint64_t hedge_ns = r->me.config.round_trip_ns + r->me.config.view_timeout_ns / HEDGE_PART;
-	uint64_t next_ns = TIME_NEVER;
 	for (uint16_t author = b->resolved; author < d->n; author++) {
 		struct dag_ref ref = dag_cited(d, b, author);
-		const struct ask *ask = ask_of(r, ref);
-		if (dag_is_obsolete(d, ref) || dag_find(d, ref) != NULL)
+		if (!is_missing(d, ref))
 			continue;
-		bool asked = is_asked(r, ref);
-		uint16_t holder =
-		    asked ? backer_choose(r, ref, &ask->peers) : holder_choose(r, b, ref);
-		if (holder == r->me.config.self)
+		if (b->source == r->me.config.self)
+			b->source = backer_choose(r, b, &b->asked);
+		if (b->source != r->me.config.self)
+			return source_ask(r, b, out);
+		if (b->asks == 0 || is_asked(r, ref))
 			continue;
-		if (asked && r->me.now_ns < ask->sent_ns + hedge_ns)
-			next_ns = min_u64(next_ns, ask->sent_ns + hedge_ns);
-		else if ((b->asks == 0 && chain_fetch(r, ref, holder, out)) ||
-			 fetch_send(r, ref, holder, out))
+		uint64_t word = random_mix(r->me.now_ns ^ random_mix(ref.round << 16 | author));
+		uint16_t peer = word % 4 == 0 ? (uint16_t)((word >> 8) % d->n)
+					      : backer_choose(r, b, &(struct dag_backers){{0}});
+		if (fetch_send(r, ref, peer, out))
 			return true;
 	}
-	/* Twins displace each other's asks, so the backers alone would not bound the hurry. */
-	if (b->hedges == r->me.config.faults)
-		next_ns = TIME_NEVER;
-	else if (next_ns != TIME_NEVER)
-		b->hedges++;
-	b->ask_ns = min_u64(next_ns, r->me.now_ns + (retry_ns(r) << b->asks / 2));
-	if (b->asks == 0 || next_ns == TIME_NEVER)
-		b->asks = (uint16_t)min_u32(b->asks + 1U, 2 * ASK_DOUBLINGS);
+	b->ask_ns = r->me.now_ns + (retry_ns(r) << b->asks / 2) - (b->asks == 0 ? hedge_ns(r) : 0);
+	b->asks = (uint16_t)min_u32(b->asks + 1U, 2 * ASK_DOUBLINGS);
 	return false;
 }
 

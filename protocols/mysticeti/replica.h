@@ -48,8 +48,8 @@ struct ask {
 	uint64_t round;
 	uint8_t digest32[32]; /* whole, since a liar can cite one that nearly matches */
 	uint64_t sent_ns;
-	struct dag_backers peers; /* all who have been asked */
-	uint16_t peer;		  /* the last of them */
+	struct dag_backers backers; /* who have been asked */
+	uint16_t peer;		    /* who was asked last */
 };
 
 struct peer {

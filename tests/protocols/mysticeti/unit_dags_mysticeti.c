@@ -425,6 +425,22 @@ twins_are_fetched_from_their_backers(void)
 	CU_ASSERT(r->figures.fetches <= fetches + 2ULL * 6); /* six are missing */
 }
 
+/* The liar d's block has waited for d1 for any length of time, with or without a decoy. */
+static void
+a_new_backer_is_asked_soon(void)
+{
+	for (uint64_t i = 0; i < 800; i++) {
+		start((struct rig){.way = EVENT_MESSAGE});
+		round_give(1, "b c");
+		round_give(2, i % 2 == 0 ? "d:bcd" : "d:bcd c:bcD");
+		time_pass(i / 2 * TIMEOUT_NS / 200);
+		round_give(3, "b:abd");
+		rig.asked = 0;
+		time_pass(TIMEOUT_NS / 25);
+		CU_ASSERT(set_has(rig.asked, 1));
+	}
+}
+
 /* However many slots are skipped between them, f liars are anchors for at most 3f rounds of 3n. */
 static void
 large_clusters_have_short_chains_of_anchors(void)
@@ -654,6 +670,7 @@ static const struct unit_story stories[] = {
     {"a withheld chain is fetched at once", a_withheld_chain_is_fetched_at_once},
     {"the first to cite is not the only one asked", the_first_to_cite_is_not_the_only_one_asked},
     {"twins are fetched from their backers", twins_are_fetched_from_their_backers},
+    {"a new backer is asked soon", a_new_backer_is_asked_soon},
     {"large clusters have short chains of anchors", large_clusters_have_short_chains_of_anchors},
     {"undelivered batches have quotas", undelivered_batches_have_quotas},
     {"blocks far ahead give way", blocks_far_ahead_give_way},

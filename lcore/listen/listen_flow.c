@@ -11,7 +11,7 @@
  * that have a grant read large ones, so that these complete; the others wait in the kernel.
  *
  * The rule against stalls: a connection may wait for a grant, and a grant's holder for the turn of
- * large requests, never the other way round. No wait depends on what another client does: a grant
+ * large requests, never the other way round. No client can make a wait last without end: a grant
  * is lost by being slow or blocked, and without room large answers are paced, not stopped. If an
  * answer then does not fit, the client with the largest spools is disconnected.
  */
@@ -35,7 +35,7 @@ enum {
 };
 
 static const uint64_t STARVED_RETRY_NS = 10000000;
-static const uint64_t READING_NS = 1000000000;
+static const uint64_t READING_NS = 200000000;
 static const uint64_t UNREAD_TIMEOUT_NS = 5000000000;
 static const uint64_t GRANT_SILENCE_NS = 50000000;
 static const uint64_t GRANT_TIMEOUT_NS = 2000000000;

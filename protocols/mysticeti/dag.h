@@ -50,7 +50,7 @@ struct dag_block {
 	uint16_t source;   /* the next to be asked for its parents; oneself: none */
 	uint16_t resolved; /* its references to authors below this one are satisfied */
 	uint16_t asks;
-	uint16_t hedges;	    /* times that asking the source was put off; f at most */
+	uint16_t hedges;	    /* times that asking a source was put off; f at most */
 	struct dag_backers asked;   /* for its parents */
 	struct dag_backers backers; /* with its own author */
 	bool backers_grew;	    /* its parents have yet to inherit them */

@@ -141,17 +141,16 @@ mysticeti_on_block(struct mysticeti *r, const struct message *m, struct outbox *
 
 /* A backer at random, so that no liar can draw all FETCHes. If `passed` has them all: oneself. */
 static uint16_t
-backer_choose(
-    const struct mysticeti *r, const struct dag_block *b, const struct dag_backers *passed)
+backer_choose(const struct mysticeti *r, struct dag_backers backers, struct dag_backers passed)
 {
 	uint16_t list[BFT_REPLICAS_MAX] = {r->me.config.self};
 	uint32_t count = 0;
 	for (uint16_t i = 0; i < r->dag.n; i++) {
-		if (dag_is_backer(&b->backers, i) && !dag_is_backer(passed, i) &&
+		if (dag_is_backer(&backers, i) && !dag_is_backer(&passed, i) &&
 		    i != r->me.config.self)
 			list[count++] = i;
 	}
-	return list[random_mix(r->me.now_ns + b->author) % max_u32(count, 1)];
+	return list[random_mix(r->me.now_ns + r->me.config.self) % max_u32(count, 1)];
 }
 
 static bool
@@ -206,11 +205,13 @@ source_ask(struct mysticeti *r, struct dag_block *b, struct outbox *out)
 		return true;
 	}
 	b->ask_ns = min_u64(next_ns, r->me.now_ns + hedge_ns(r));
-	b->hedges = next_ns != TIME_NEVER ? b->hedges + 1 : 0;
-	if (b->hedges == 0 && backs)
+	if (next_ns != TIME_NEVER) {
+		b->hedges++;
+		return false;
+	}
+	if (backs)
 		dag_backer_add(&b->asked, b->source);
-	if (b->hedges == 0)
-		b->source = r->me.config.self;
+	b->source = r->me.config.self;
 	return false;
 }
 
@@ -228,14 +229,15 @@ ancestors_fetch(struct mysticeti *r, struct dag_block *b, struct outbox *out)
 		if (!is_missing(d, ref))
 			continue;
 		if (b->source == r->me.config.self)
-			b->source = backer_choose(r, b, &b->asked);
+			b->source = backer_choose(r, b->backers, b->asked);
 		if (b->source != r->me.config.self)
 			return source_ask(r, b, out);
 		if (b->asks == 0 || is_asked(r, ref))
 			continue;
 		uint64_t word = random_mix(r->me.now_ns ^ random_mix(ref.round << 16 | author));
 		uint16_t peer = word % 4 == 0 ? (uint16_t)((word >> 8) % d->n)
-					      : backer_choose(r, b, &(struct dag_backers){{0}});
+					      : backer_choose(r, dag_backers_of(d, ref),
+						    (struct dag_backers){{0}});
 		if (fetch_send(r, ref, peer, out))
 			return true;
 	}

@@ -441,6 +441,23 @@ a_new_backer_is_asked_soon(void)
 	}
 }
 
+/* All FETCHes are lost, and the liar's block comes first whenever both are due. */
+static void
+retries_reach_every_backer(void)
+{
+	uint32_t reached = 0;
+	start((struct rig){.way = EVENT_MESSAGE});
+	round_give(1, "b c");
+	round_give(2, "d:bcd b:bcd");
+	for (uint32_t i = 0; i < 100; i++) {
+		rig.asked = 0;
+		rig.now_ns += TIMEOUT_NS;
+		timers_run();
+		reached += set_has(rig.asked, 1);
+	}
+	CU_ASSERT(reached > 30);
+}
+
 /* However many slots are skipped between them, f liars are anchors for at most 3f rounds of 3n. */
 static void
 large_clusters_have_short_chains_of_anchors(void)
@@ -671,6 +688,7 @@ static const struct unit_story stories[] = {
     {"the first to cite is not the only one asked", the_first_to_cite_is_not_the_only_one_asked},
     {"twins are fetched from their backers", twins_are_fetched_from_their_backers},
     {"a new backer is asked soon", a_new_backer_is_asked_soon},
+    {"retries reach every backer", retries_reach_every_backer},
     {"large clusters have short chains of anchors", large_clusters_have_short_chains_of_anchors},
     {"undelivered batches have quotas", undelivered_batches_have_quotas},
     {"blocks far ahead give way", blocks_far_ahead_give_way},

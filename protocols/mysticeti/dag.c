@@ -419,6 +419,17 @@ has_ancestors(const struct dag *d, struct dag_block *b)
 	return true;
 }
 
+/* There is room for an empty block of each author and round, so it needs a backer but no budget. */
+static bool
+is_free_of_charge(const struct dag *d, const struct dag_block *b)
+{
+	for (uint16_t i = 0; b->batch_size == 0 && i < d->n; i++) {
+		if (dag_is_backer(&b->backers, i) && i != b->author && !dag_is_banned(d, i))
+			return true;
+	}
+	return false;
+}
+
 /* A replica that is stuck takes surplus blocks, but no twins, without a sponsor. */
 static struct dag_block *
 acceptable(struct dag *d, bool may_sponsor)
@@ -428,6 +439,8 @@ acceptable(struct dag *d, bool may_sponsor)
 		bool needed = d->lenience > 0 && b->round >= d->top;
 		if (b->unsynced || !has_ancestors(d, b))
 			continue;
+		if (may_sponsor && lacks_sponsor(d, b) && is_free_of_charge(d, b))
+			return b;
 		if (may_sponsor && lacks_sponsor(d, b))
 			sponsor_charge(
 			    d, b, sponsor_find(d, &b->backers, b->author, b->batch_size));

@@ -21,7 +21,7 @@ enum {
 	DAG_OWN_BATCHES =
 	    8,		/* undelivered ones of a correct author; a commit takes about five rounds */
 	DAG_QUOTA = 12, /* undelivered batches of an author, and sponsored ones of a sponsor */
-	DAG_BATCH_COST = 4,   /* of a sponsor's budget; an empty block costs 1 */
+	DAG_BATCH_COST = 4,   /* of a sponsor's budget; an empty twin costs 1 */
 	DAG_EMPTY_STRIDE = 4, /* empty blocks take log positions in one round of so many */
 };
 

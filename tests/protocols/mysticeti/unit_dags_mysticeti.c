@@ -493,6 +493,24 @@ undelivered_batches_have_quotas(void)
 	CU_ASSERT_EQUAL(r->dag.authors[1].latest, last + 1);
 }
 
+/* Only this replica knows that d has lied. The long chain that b cites must not be b's debt. */
+static void
+empty_blocks_cost_no_budget(void)
+{
+	const uint64_t last = DAG_QUOTA * DAG_BATCH_COST + 5;
+	start((struct rig){.way = EVENT_MESSAGE});
+	round_give(1, "a b c d D");
+	for (uint64_t round = 2; round <= last; round++) {
+		struct datum empty = block_at(round, "d:abd", 0);
+		empty.header.size -= (uint32_t)sizeof(struct message_header);
+		round_give(round, ABC);
+		CU_ASSERT(give(empty, false));
+	}
+	CU_ASSERT_EQUAL(r->dag.authors[3].latest, 1);
+	round_give(last + 1, "b:abd");
+	CU_ASSERT(r->dag.authors[1].latest == last + 1 && r->dag.authors[1].sponsored == 0);
+}
+
 static void
 blocks_far_ahead_give_way(void)
 {
@@ -691,6 +709,7 @@ static const struct unit_story stories[] = {
     {"retries reach every backer", retries_reach_every_backer},
     {"large clusters have short chains of anchors", large_clusters_have_short_chains_of_anchors},
     {"undelivered batches have quotas", undelivered_batches_have_quotas},
+    {"empty blocks cost no budget", empty_blocks_cost_no_budget},
     {"blocks far ahead give way", blocks_far_ahead_give_way},
     {"rounds without a commit are bounded", rounds_without_a_commit_are_bounded},
     {"the last rounds outwait a slow leader", the_last_rounds_outwait_a_slow_leader},

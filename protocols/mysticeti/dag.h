@@ -7,7 +7,8 @@
  * evicted. Accepted ones stay until they are obsolete, so liars must not be able to add them at
  * will. A block is surplus if it is a twin (a second one of its author and round), if its author
  * has equivocated, or if it exceeds its author's quota of undelivered batches. A surplus block
- * needs a sponsor: another author whose pending block needs it, and whose budget pays for it.
+ * needs a sponsor: another author whose pending block needs it, and whose budget pays for it
+ * if it is a twin or has a batch.
  */
 #ifndef OSKR_PROTOCOLS_MYSTICETI_DAG_H
 #define OSKR_PROTOCOLS_MYSTICETI_DAG_H

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Its journal is truncated by the same code as that of NOPaxos.
-mode_settings += {'fastpaxos': {'omit': ['full'], 'unawaited': 'agreement'}}
+mode_settings += {'fastpaxos': {'omit': ['full'], 'unawaited': 'agreement',
+  'unawaited_first': '401'}}
 protocol_scenarios += {
   'scenarios_fastpaxos': files('unit_scenarios_fastpaxos.c'),
 }

@@ -224,7 +224,8 @@ static bool
 ancestors_fetch(struct mysticeti *r, struct dag_block *b, struct outbox *out)
 {
 	const struct dag *d = &r->dag;
-	for (uint16_t author = b->resolved; author < d->n; author++) {
+	uint16_t n = d->n;
+	for (uint16_t author = b->resolved; author < n; author++) {
 		struct dag_ref ref = dag_cited(d, b, author);
 		if (!is_missing(d, ref))
 			continue;
@@ -235,7 +236,7 @@ ancestors_fetch(struct mysticeti *r, struct dag_block *b, struct outbox *out)
 		if (b->asks == 0 || is_asked(r, ref))
 			continue;
 		uint64_t word = random_mix(r->me.now_ns ^ random_mix(ref.round << 16 | author));
-		uint16_t peer = word % 4 == 0 ? (uint16_t)((word >> 8) % d->n)
+		uint16_t peer = word % 4 == 0 ? (uint16_t)((word >> 8) % n)
 					      : backer_choose(r, dag_backers_of(d, ref),
 						    (struct dag_backers){{0}});
 		if (fetch_send(r, ref, peer, out))

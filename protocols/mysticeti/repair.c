@@ -224,8 +224,9 @@ static bool
 ancestors_fetch(struct mysticeti *r, struct dag_block *b, struct outbox *out)
 {
 	const struct dag *d = &r->dag;
-	uint16_t n = d->n;
-	for (uint16_t author = b->resolved; author < n; author++) {
+	uint32_t n = d->n;
+	check(n > 0);
+	for (uint16_t author = b->resolved; author < d->n; author++) {
 		struct dag_ref ref = dag_cited(d, b, author);
 		if (!is_missing(d, ref))
 			continue;

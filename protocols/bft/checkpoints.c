@@ -82,15 +82,32 @@ checkpoints_vouch(struct checkpoints *c, uint64_t seq, const uint8_t *digest32)
 {
 	if (seq > c->vouched_seen.seq)
 		checkpoint_set(&c->vouched_seen, seq, digest32);
+	c->votable = max_u64(c->votable, seq);
+}
+
+static void
+stable_prove(struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out)
+{
+	if (seq <= c->stable_seen.seq)
+		return;
+	checkpoint_set(&c->stable_seen, seq, digest32);
+	c->votable = max_u64(c->votable, seq + c->me->config.checkpoint_interval);
+	checkpoints_settle(c, out);
+}
+
+/* After `votable` may have grown. The end of a move does the same. */
+static void
+votes_release(struct checkpoints *c, struct outbox *out)
+{
+	if (c->in_order && !c->moving)
+		checkpoints_vote(c, out);
 }
 
 void
 checkpoints_prove(struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out)
 {
-	if (seq <= c->stable_seen.seq)
-		return;
-	checkpoint_set(&c->stable_seen, seq, digest32);
-	checkpoints_settle(c, out);
+	stable_prove(c, seq, digest32, out);
+	votes_release(c, out);
 }
 
 /* ---- votes ------------------------------------------------------------------------ */
@@ -136,7 +153,7 @@ votes_judge(struct checkpoints *c, const struct checkpoint *voted, struct outbox
 	if (count >= weak)
 		checkpoints_vouch(c, voted->seq, voted->digest32);
 	if (count >= needed)
-		checkpoints_prove(c, voted->seq, voted->digest32, out);
+		stable_prove(c, voted->seq, voted->digest32, out);
 }
 
 static void
@@ -163,18 +180,24 @@ checkpoints_on_message(struct checkpoints *c, const struct message *m, struct ou
 	    checkpoints_own(c, vote->seq) == NULL &&
 	    votes_count(c, vote) >= quorum_weak(c->me->config.faults))
 		vote_cast(c, vote, out);
+	votes_release(c, out);
 }
 
 void
 checkpoints_vote(struct checkpoints *c, struct outbox *out)
 {
 	struct reach reach = c->hooks.reach(c->self);
-	for (uint32_t i = 0; i < CHECKPOINTS_KEPT; i++) {
-		const struct checkpoint *own = &c->own[i];
-		if (own->seq <= c->stable || own->seq > reach.executed ||
-		    own->seq > reach.committed)
-			continue;
-		vote_cast(c, own, out);
+	uint64_t votable = 0;
+	/* An own vote may complete a quorum, and so release the next. */
+	while (votable < c->votable) {
+		votable = c->in_order && RULE(BFT_VOTES_AHEAD) ? c->votable : UINT64_MAX;
+		uint64_t last = min_u64(votable, min_u64(reach.executed, reach.committed));
+		for (uint32_t i = 0; i < CHECKPOINTS_KEPT; i++) {
+			const struct checkpoint *own = &c->own[i];
+			if (own->seq > c->stable && own->seq <= last &&
+			    own->seq > c->votes[c->me->config.self][i].seq)
+				vote_cast(c, own, out);
+		}
 	}
 }
 
@@ -204,6 +227,29 @@ checkpoints_answer(const struct checkpoints *c, replica_set to, struct outbox *o
 		if (vote->seq >= c->stable && vote->seq != 0)
 			member_say(c->me, to, &word, out);
 	}
+}
+
+void
+checkpoints_restate(const struct checkpoints *c, struct outbox *out)
+{
+	for (uint32_t i = 0; i < CHECKPOINTS_KEPT; i++) {
+		const struct checkpoint *vote = &c->votes[c->me->config.self][i];
+		struct word word = {BFT_CHECKPOINT, c->me->view, vote->seq, vote->digest32};
+		if (vote->seq > c->stable)
+			member_keep(c->me, &word, &(struct kept){0}, out);
+	}
+}
+
+/* Beyond the snapshot a vote waits for its state, since a fetched one may have missed the disk. */
+void
+checkpoints_replay(struct checkpoints *c, const struct message_header *h, struct outbox *out)
+{
+	if (!RULE(BFT_VOTES_FORGOTTEN))
+		return;
+	if (h->seq > c->stable && h->seq < c->skipped)
+		(void)vote_keep(c, c->me->config.self, h->seq, h->digest);
+	c->votable = max_u64(c->votable, h->seq);
+	votes_release(c, out);
 }
 
 /* ---- fetching the state ------------------------------------------------------------ */
@@ -248,8 +294,11 @@ checkpoints_on_state(struct checkpoints *c, const struct moved *moved)
 	 */
 	if (moved->state_digest32 != NULL && moved->seq != 0 &&
 	    moved->seq % c->me->config.checkpoint_interval == 0 &&
-	    place_of(c, c->own, moved->seq)->seq <= moved->seq)
+	    place_of(c, c->own, moved->seq)->seq <= moved->seq) {
+		if (checkpoints_own(c, moved->seq) == NULL)
+			c->votable = max_u64(c->votable, moved->seq);
 		checkpoint_set(place_of(c, c->own, moved->seq), moved->seq, moved->state_digest32);
+	}
 	if (moved->done && moved->seq > c->skipped)
 		c->skipped = moved->seq;
 	c->moving = false;

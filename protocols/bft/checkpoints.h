@@ -6,6 +6,14 @@
  * count, what is stable, and when to fetch; what the protocol forgets with a
  * stable checkpoint is its own matter: see struct checkpoints_hooks.
  *
+ * Every correct replica must be able to reach S, the highest checkpoint that is stable anywhere,
+ * with the help of its f + 1 correct voters alone. But a voter that fetches a later state loses the
+ * earlier ones, and faulty replicas can vouch for a different one to each. Where commits have
+ * certificates, f + 1 correct replicas meet again at the log's end. Other protocols set `in_order`:
+ *  1. A vote waits until the previous checkpoint is proven stable, or f + 1 have cast the same.
+ *     So none goes beyond S + K: either a voter still has S, or all f + 1 have S + K.
+ *  2. Votes outlast a restart, even those for states that are gone.
+ *
  * Owned by the replica's machine, which embeds it. `moving` belongs to whoever
  * moves the state: set here for a transfer, and by a protocol that rolls back.
  * While it is set nothing may be delivered; EVENT_STATE ends it
@@ -44,11 +52,13 @@ struct checkpoints {
 	const struct member *me;
 	void *self;
 	struct checkpoints_hooks hooks;
+	bool in_order;	      /* set by the protocol, which then must not execute beyond S + 3K */
 	uint64_t stable;      /* h: proven, and reached by this replica */
 	uint64_t fetching;    /* the checkpoint asked for last; 0: none */
 	uint64_t fetching_ns; /* since when `fetching` is not 0 */
 	bool moving;	      /* the state is on its way: nothing is delivered */
 	uint64_t skipped;     /* the state was moved to here: what is below may have no name */
+	uint64_t votable;     /* with `in_order`, votes for later checkpoints wait */
 	struct checkpoint vouched_seen; /* f + 1 have it: the state is right, to be fetched */
 	struct checkpoint stable_seen;	/* proven stable, perhaps ahead of us */
 	struct checkpoint own[CHECKPOINTS_KEPT]; /* reached, perhaps tentatively */
@@ -68,6 +78,7 @@ checkpoints_init(
 	c->me = me;
 	c->self = self;
 	c->hooks = hooks;
+	c->votable = me->config.checkpoint_interval;
 }
 
 /* A BFT_CHECKPOINT. Pure, by what stays true: see machine.screen. */
@@ -158,6 +169,12 @@ checkpoints_voted(const struct checkpoints *c)
 
 /* To a replica that is behind: the own votes again, from the stable checkpoint on. */
 void checkpoints_answer(const struct checkpoints *c, replica_set to, struct outbox *out);
+
+/* For machine.restate: the own votes above the stable checkpoint, CHECKPOINTS_KEPT at most. */
+void checkpoints_restate(const struct checkpoints *c, struct outbox *out);
+
+/* An own BFT_CHECKPOINT from the journal. */
+void checkpoints_replay(struct checkpoints *c, const struct message_header *h, struct outbox *out);
 
 /* Every invariant, for machine.audit. */
 void checkpoints_audit(const struct checkpoints *c);

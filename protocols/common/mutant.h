@@ -21,6 +21,8 @@ enum bft_mutant {
 	BFT_NO_SIGNING_TERM,  /* each client with bad MACs can cost a view */
 	BFT_SLOW_KEPT,	      /* a leader stays while it is inside the timeout */
 	BFT_RIVALS_UNPLANNED, /* a restatement has more batches than the journal is sized for */
+	BFT_VOTES_AHEAD,      /* a checkpoint gets a vote before the previous one is stable */
+	BFT_VOTES_FORGOTTEN,  /* votes for checkpoints do not outlast a restart */
 	CFT_SLOTS_MIXED,      /* clients count replies that name different slots */
 	CFT_MAJORITY_ENOUGH,  /* or take a majority's where it takes a superquorum's */
 	CFT_LEADER_LEFT_OUT,  /* and the leader need not be in it */

@@ -399,9 +399,10 @@ state_consider(struct mysticeti *r, struct outbox *out)
 	bool stuck = checkpoints_behind(c) && r->order.executed == r->repair.executed;
 	bool gone =
 	    c->vouched_seen.seq > r->order.executed + 2ULL * r->me.config.checkpoint_interval;
-	r->repair.behind = stuck ? r->repair.behind + 1 : 0;
+	/* A liar may feed it old rounds just fast enough that it is never stuck. */
+	r->repair.behind = stuck || (gone && !c->moving) ? r->repair.behind + 1 : 0;
 	r->repair.executed = r->order.executed;
-	if (r->repair.behind >= (gone ? 1 : MYSTICETI_TICKS))
+	if (r->repair.behind >= (gone && stuck ? 1 : MYSTICETI_TICKS))
 		checkpoints_catch_up(c, out);
 }
 
@@ -418,7 +419,7 @@ mysticeti_tick(struct mysticeti *r, struct outbox *out)
 	r->repair.top = d->top;
 	d->lenience = waits && r->repair.quiet > 0 ? min_u32(d->lenience + 1, d->shape.light) : 0;
 	r->repair.waited = min_u32(d->lenience, d->n);
-	if (r->repair.quiet > 0)
+	if (r->repair.quiet > 0 || r->repair.ticks % MYSTICETI_TICKS == 0)
 		r->repair.helper = (uint16_t)((r->repair.helper + 1) % d->n);
 	r->repair.credit = CREDIT_MIN + d->n;
 	r->repair.sweep_ns = 0;

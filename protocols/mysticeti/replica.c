@@ -77,6 +77,7 @@ init(void *self, const struct protocol_config *config)
 	layout(r, config);
 	checkpoints_init(&r->checkpoints, &r->me, r,
 	    (struct checkpoints_hooks){reach_of, mysticeti_on_stable, NULL});
+	r->checkpoints.in_order = true;
 	r->requests.logged_count_max = requests_max(config);
 	r->restart.recovering = config->restarted && RULE(MYSTICETI_SIGNS_AGAIN);
 }
@@ -107,7 +108,8 @@ tick(struct mysticeti *r, struct outbox *out)
 	    requests_screen(&r->requests, m, claims), mysticeti_on_request(r, m, out), IGNORED) \
 	ROW(BFT_CHECKPOINT, NULL, FROM_ANYONE, BODY_ANY, \
 	    checkpoints_screen(&r->checkpoints, m, claims), \
-	    checkpoints_on_message(&r->checkpoints, m, out), IGNORED) \
+	    checkpoints_on_message(&r->checkpoints, m, out), \
+	    checkpoints_replay(&r->checkpoints, h, out)) \
 	ROW(MYSTICETI_BLOCK, "BLOCK", FROM_SIGNER, BODY_ANY, block_screen(r, m, claims), \
 	    m->own ? mysticeti_on_signed(r, m, out) : mysticeti_on_block(r, m, out), \
 	    mysticeti_replay_block(r, m)) \

@@ -117,15 +117,16 @@ struct mysticeti {
 		uint32_t quiet;	      /* ticks since the last new round */
 		uint32_t waited;      /* those of them in which it needed one */
 		uint32_t round_ticks; /* a decaying maximum of the same over recent rounds */
-		uint32_t behind;      /* ticks without execution below a known checkpoint */
+		uint32_t behind;      /* ticks stuck below a known checkpoint, or far below */
 	} repair;
 
 	struct {
 		bool recovering;
 		uint64_t nonce;
-		uint64_t floor;	 /* no former life has signed a later round; 0: not known yet */
-		uint64_t stable; /* as the journal has it */
-		bool due;	 /* what is sent next must wait for the journal */
+		uint64_t floor;	   /* no former life has signed a later round; 0: not known yet */
+		uint64_t position; /* nor executed a later position */
+		uint64_t stable;   /* as the journal has it */
+		bool due;	   /* what is sent next must wait for the journal */
 	} restart;
 
 	struct {

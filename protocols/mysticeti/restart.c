@@ -43,7 +43,10 @@ floor_of(const struct mysticeti *r)
 	return count >= r->me.quorum ? floor : 0;
 }
 
-/* After a commit above the floor, nobody needs what the former life has signed or stored. */
+/*
+ * After a commit above the floor, nobody needs the former life's blocks. Its votes for checkpoints
+ * are replaced once the last checkpoint up to that commit is stable.
+ */
 void
 mysticeti_recover(struct mysticeti *r, struct outbox *out)
 {
@@ -51,6 +54,10 @@ mysticeti_recover(struct mysticeti *r, struct outbox *out)
 		r->restart.floor = floor_of(r);
 	if (r->restart.floor == 0 || committed_round(r) <= r->restart.floor ||
 	    r->checkpoints.moving)
+		return;
+	if (r->restart.position == 0)
+		r->restart.position = r->order.end;
+	if (r->checkpoints.stable + r->me.config.checkpoint_interval <= r->restart.position)
 		return;
 	r->restart.recovering = false;
 	r->restart.due = true;
@@ -89,6 +96,7 @@ mysticeti_restate(const void *self, uint64_t part, struct outbox *out)
 	const struct dag *d = &r->dag;
 	if (part == 0) {
 		stand_keep(r, true, out);
+		checkpoints_restate(&r->checkpoints, out);
 		return true;
 	}
 	const struct dag_block *b = &d->blocks[part - 1];

@@ -12,6 +12,7 @@
  *     ACCEPTED     an entry of Q without a pin: see qset.h
  *     COMMIT       it is prepared here: an entry of P; body: the view that P tells
  *     DECIDED      it is committed, and executed next
+ *     CHECKPOINT   its vote for a checkpoint
  *
  * So a committed batch is on the disks of q replicas, and a replica that comes back knows
  * all that it has said: it votes on in its view as if others' messages had been lost, which
@@ -224,6 +225,7 @@ remember_restate(const void *self, uint64_t part, struct outbox *out)
 		remember_life(r, out);
 		remember_view(r, out);
 		endorsements_keep(&r->endorsements, out);
+		checkpoints_restate(&r->checkpoints, out);
 		return true;
 	}
 	uint64_t seq = log_base(r) + part;

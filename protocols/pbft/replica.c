@@ -259,6 +259,7 @@ init(void *self, const struct protocol_config *config)
 	r->silent = config->restarted && RULE(PBFT_AMNESIA);
 	layout(r, config);
 	checkpoints_init(&r->checkpoints, &r->me, r, pbft_checkpoint_hooks);
+	r->checkpoints.in_order = true;
 	watch_init(&r->watch, &r->requests, &r->signing, &r->heartbeat,
 	    (struct watch_pipeline){PBFT_REQUEST_TRIPS, config->window});
 	lives_init(&r->lives, &r->me, PBFT_LIFE);
@@ -326,7 +327,8 @@ on_complaint(struct pbft *r, const struct message *m, struct outbox *out)
 	    on_complaint(r, m, out), IGNORED) \
 	ROW(BFT_CHECKPOINT, NULL, FROM_ANYONE, BODY_ANY, \
 	    checkpoints_screen(&r->checkpoints, m, claims), \
-	    checkpoints_on_message(&r->checkpoints, m, out), IGNORED) \
+	    checkpoints_on_message(&r->checkpoints, m, out), \
+	    checkpoints_replay(&r->checkpoints, h, out)) \
 	ROW(PBFT_PRE_PREPARE, "PRE-PREPARE", FROM_ANYONE, BODY_ANY, \
 	    order_screen_pre_prepare(r, m, claims), order_on_pre_prepare(r, event, out), IGNORED) \
 	ROW(PBFT_PREPARE, "PREPARE", FROM_ANYONE, 0, order_screen_vote(r, m, claims), \

@@ -11,3 +11,4 @@ protocol_scenarios += {
   'scenarios_tenure': files('unit_scenarios_tenure.c'),
 }
 protocol_units += {'backup_rank': files('unit_backup_rank.c')}
+protocol_mutants += {'bft_checkpoints': files('unit_bft_checkpoints.c')}

@@ -668,20 +668,55 @@ durable_start(void)
 	r->me.config.checkpoint_interval = SHORT_INTERVAL;
 }
 
+/* f + 1 of them, which is a quorum with this replica. */
+static void
+peers_vote(uint64_t seq)
+{
+	const struct draft vote = {.type = BFT_CHECKPOINT, .seq = seq};
+	for (uint16_t peer = 1; peer < (uint16_t)r->me.quorum; peer++)
+		CU_ASSERT(
+		    give((struct datum){.header = member_header(&r->me, peer, &vote)}, false));
+}
+
+static void
+old_rounds_do_not_put_off_a_transfer(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	for (uint64_t round = 1; round <= 4 + MYSTICETI_TICKS; round++) {
+		CU_ASSERT_FALSE(r->checkpoints.moving);
+		if (round == 5)
+			peers_vote(8ULL * r->me.config.checkpoint_interval);
+		round_give(round, ALL);
+		out.sends_count = 0;
+		mysticeti_tick(r, &out);
+	}
+	CU_ASSERT(r->checkpoints.moving);
+}
+
+static void
+recovery_waits_for_a_stable_checkpoint(void)
+{
+	durable_start();
+	r->restart.recovering = true;
+	r->restart.floor = 1;
+	for (uint64_t round = 1; round <= 4; round++)
+		round_give(round, ALL);
+	CU_ASSERT(committed_round(r) > 1 && r->restart.recovering);
+	peers_vote(SHORT_INTERVAL);
+	CU_ASSERT_FALSE(r->restart.recovering);
+}
+
 /* A commit reaches beyond the log's window, so its last batch waits for a stable checkpoint. */
 static void
 replay_reaches_every_answered_batch(void)
 {
-	const struct draft vote = {.type = BFT_CHECKPOINT, .seq = SHORT_INTERVAL};
 	durable_start();
 	out.keep = record_keep;
 	out.keeps_ready = RECORDS_MAX;
 	for (uint64_t round = 1; round <= 5; round++)
 		round_give(round, ALL);
 	CU_ASSERT_EQUAL(r->order.executed, 2ULL * SHORT_INTERVAL);
-	for (uint16_t peer = 1; peer < (uint16_t)r->me.quorum; peer++)
-		CU_ASSERT(
-		    give((struct datum){.header = member_header(&r->me, peer, &vote)}, false));
+	peers_vote(SHORT_INTERVAL);
 	CU_ASSERT_EQUAL(r->order.executed, 2ULL * SHORT_INTERVAL + 1);
 	out.keep = NULL;
 	durable_start();
@@ -717,6 +752,8 @@ static const struct unit_story stories[] = {
     {"one clock does not move the time", one_clock_does_not_move_the_time},
     {"slow rounds carry timed requests", slow_rounds_carry_timed_requests},
     {"malformed blocks are dropped", malformed_blocks_are_dropped},
+    {"old rounds do not put off a transfer", old_rounds_do_not_put_off_a_transfer},
+    {"recovery waits for a stable checkpoint", recovery_waits_for_a_stable_checkpoint},
     {"replay reaches every answered batch", replay_reaches_every_answered_batch},
 };
 

@@ -28,6 +28,7 @@ enum engine_mutant {
 	ENGINE_CARRIED_RENAMED,	 /* an operation gets a new timestamp in the next epoch */
 	ENGINE_OPENING_UNSAVED,	 /* an epoch begins before its opening snapshot is whole */
 	ENGINE_OPENING_ASSUMED,	 /* a replica without the opening state executes all the same */
+	ENGINE_TARGET_LOWERED,	 /* an instance turns a transfer to an older state */
 	ENGINE_MUTANTS_COUNT,
 };
 

@@ -166,6 +166,10 @@ transfer_start(struct replica *r, const struct delivery *d)
 	r->supersedes = d->supersedes;
 	if (d->diverged && !r->shard->remembering)
 		r->diverged = position;
+	/* Peers drop a state once a later one is stable in any instance, so the highest counts. */
+	bool outdated = position < r->transfer.position || position < r->transfer.stay.next;
+	if (r->all > 1 && r->transfer.active && outdated && RULE(ENGINE_TARGET_LOWERED))
+		return;
 	if (r->opening_state == OPENING_MISSING) {
 		transfer_cancel(&r->transfer);
 		r->opening_state = OPENING_HERE;

@@ -85,29 +85,14 @@ checkpoints_vouch(struct checkpoints *c, uint64_t seq, const uint8_t *digest32)
 	c->votable = max_u64(c->votable, seq);
 }
 
-static void
-stable_prove(struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out)
+void
+checkpoints_prove(struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out)
 {
 	if (seq <= c->stable_seen.seq)
 		return;
 	checkpoint_set(&c->stable_seen, seq, digest32);
 	c->votable = max_u64(c->votable, seq + c->me->config.checkpoint_interval);
 	checkpoints_settle(c, out);
-}
-
-/* After `votable` may have grown. The end of a move does the same. */
-static void
-votes_release(struct checkpoints *c, struct outbox *out)
-{
-	if (c->in_order && !c->moving)
-		checkpoints_vote(c, out);
-}
-
-void
-checkpoints_prove(struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out)
-{
-	stable_prove(c, seq, digest32, out);
-	votes_release(c, out);
 }
 
 /* ---- votes ------------------------------------------------------------------------ */
@@ -153,7 +138,7 @@ votes_judge(struct checkpoints *c, const struct checkpoint *voted, struct outbox
 	if (count >= weak)
 		checkpoints_vouch(c, voted->seq, voted->digest32);
 	if (count >= needed)
-		stable_prove(c, voted->seq, voted->digest32, out);
+		checkpoints_prove(c, voted->seq, voted->digest32, out);
 }
 
 static void
@@ -168,6 +153,26 @@ vote_cast(struct checkpoints *c, const struct checkpoint *own, struct outbox *ou
 	votes_judge(c, own, out);
 }
 
+/* How many replicas have voted for this checkpoint or a later one. */
+static uint32_t
+voters_from(const struct checkpoints *c, uint64_t seq)
+{
+	replica_set mask = 0;
+	for (uint32_t i = 0; i < c->me->config.replicas_count; i++) {
+		for (uint32_t k = 0; k < CHECKPOINTS_KEPT; k++)
+			mask |= c->votes[i][k].seq >= seq ? replica_bit(i) : 0;
+	}
+	return quorum_count(mask);
+}
+
+/* After `votable` may have grown. The end of a move does the same. */
+static void
+votes_release(struct checkpoints *c, struct outbox *out)
+{
+	if (!c->moving)
+		checkpoints_vote(c, out);
+}
+
 void
 checkpoints_on_message(struct checkpoints *c, const struct message *m, struct outbox *out)
 {
@@ -180,6 +185,10 @@ checkpoints_on_message(struct checkpoints *c, const struct message *m, struct ou
 	    checkpoints_own(c, vote->seq) == NULL &&
 	    votes_count(c, vote) >= quorum_weak(c->me->config.faults))
 		vote_cast(c, vote, out);
+	/* Sibling instances may have moved each of them to a different checkpoint. */
+	if (h->seq > c->votable && voters_from(c, h->seq) >= quorum_weak(c->me->config.faults) &&
+	    RULE(BFT_VOTES_WITHHELD))
+		c->votable = h->seq;
 	votes_release(c, out);
 }
 
@@ -190,7 +199,7 @@ checkpoints_vote(struct checkpoints *c, struct outbox *out)
 	uint64_t votable = 0;
 	/* An own vote may complete a quorum, and so release the next. */
 	while (votable < c->votable) {
-		votable = c->in_order && RULE(BFT_VOTES_AHEAD) ? c->votable : UINT64_MAX;
+		votable = RULE(BFT_VOTES_AHEAD) ? c->votable : UINT64_MAX;
 		uint64_t last = min_u64(votable, min_u64(reach.executed, reach.committed));
 		for (uint32_t i = 0; i < CHECKPOINTS_KEPT; i++) {
 			const struct checkpoint *own = &c->own[i];
@@ -252,6 +261,14 @@ checkpoints_replay(struct checkpoints *c, const struct message_header *h, struct
 	votes_release(c, out);
 }
 
+void
+checkpoints_replay_stable(
+    struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out)
+{
+	checkpoints_prove(c, seq, digest32, out);
+	votes_release(c, out);
+}
+
 /* ---- fetching the state ------------------------------------------------------------ */
 
 /*
@@ -295,7 +312,8 @@ checkpoints_on_state(struct checkpoints *c, const struct moved *moved)
 	if (moved->state_digest32 != NULL && moved->seq != 0 &&
 	    moved->seq % c->me->config.checkpoint_interval == 0 &&
 	    place_of(c, c->own, moved->seq)->seq <= moved->seq) {
-		if (checkpoints_own(c, moved->seq) == NULL)
+		bool rolled_back = c->moving && c->fetching == 0;
+		if (!rolled_back || checkpoints_own(c, moved->seq) == NULL)
 			c->votable = max_u64(c->votable, moved->seq);
 		checkpoint_set(place_of(c, c->own, moved->seq), moved->seq, moved->state_digest32);
 	}

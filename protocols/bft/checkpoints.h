@@ -8,11 +8,13 @@
  *
  * Every correct replica must be able to reach S, the highest checkpoint that is stable anywhere,
  * with the help of its f + 1 correct voters alone. But a voter that fetches a later state loses the
- * earlier ones, and faulty replicas can vouch for a different one to each. Where commits have
- * certificates, f + 1 correct replicas meet again at the log's end. Other protocols set `in_order`:
- *  1. A vote waits until the previous checkpoint is proven stable, or f + 1 have cast the same.
- *     So none goes beyond S + K: either a voter still has S, or all f + 1 have S + K.
- *  2. Votes outlast a restart, even those for states that are gone.
+ * earlier ones, and faulty replicas can vouch for a different one to each. Therefore:
+ *  1. A vote waits until the previous checkpoint is proven stable, f + 1 replicas have voted that
+ *     far, or the state was fetched. No other message may name the state before. So no state beyond
+ *     S + K is fetched: either a voter still has S, or all f + 1 have S + K.
+ *  2. Execution stays within checkpoints_admit(), so that no needed digest or vote is overwritten.
+ *  3. Votes outlast a restart, even those for states that are gone. A snapshot proves nothing.
+ * Instances share their state, so S is the highest of all, and so is the target of a transfer.
  *
  * Owned by the replica's machine, which embeds it. `moving` belongs to whoever
  * moves the state: set here for a transfer, and by a protocol that rolls back.
@@ -52,13 +54,12 @@ struct checkpoints {
 	const struct member *me;
 	void *self;
 	struct checkpoints_hooks hooks;
-	bool in_order;	      /* set by the protocol, which then must not execute beyond S + 3K */
 	uint64_t stable;      /* h: proven, and reached by this replica */
 	uint64_t fetching;    /* the checkpoint asked for last; 0: none */
 	uint64_t fetching_ns; /* since when `fetching` is not 0 */
 	bool moving;	      /* the state is on its way: nothing is delivered */
 	uint64_t skipped;     /* the state was moved to here: what is below may have no name */
-	uint64_t votable;     /* with `in_order`, votes for later checkpoints wait */
+	uint64_t votable;     /* votes for later checkpoints wait */
 	struct checkpoint vouched_seen; /* f + 1 have it: the state is right, to be fetched */
 	struct checkpoint stable_seen;	/* proven stable, perhaps ahead of us */
 	struct checkpoint own[CHECKPOINTS_KEPT]; /* reached, perhaps tentatively */
@@ -85,6 +86,13 @@ checkpoints_init(
 enum verdict checkpoints_screen(
     const struct checkpoints *c, const struct message *m, struct claims *claims);
 void checkpoints_on_message(struct checkpoints *c, const struct message *m, struct outbox *out);
+
+/* May this position be executed? A window of 2K above a stable or fetched state implies it. */
+static inline bool
+checkpoints_admit(const struct checkpoints *c, uint64_t seq)
+{
+	return seq < c->votable + (CHECKPOINTS_KEPT - 1ULL) * c->me->config.checkpoint_interval;
+}
 
 /* The executor has taken one (executed.state_digest32): votes, if it is committed. */
 void checkpoints_taken(
@@ -175,6 +183,10 @@ void checkpoints_restate(const struct checkpoints *c, struct outbox *out);
 
 /* An own BFT_CHECKPOINT from the journal. */
 void checkpoints_replay(struct checkpoints *c, const struct message_header *h, struct outbox *out);
+
+/* checkpoints_prove() for what the journal says is stable. It may release a vote. */
+void checkpoints_replay_stable(
+    struct checkpoints *c, uint64_t seq, const uint8_t *digest32, struct outbox *out);
 
 /* Every invariant, for machine.audit. */
 void checkpoints_audit(const struct checkpoints *c);

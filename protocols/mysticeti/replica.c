@@ -77,7 +77,6 @@ init(void *self, const struct protocol_config *config)
 	layout(r, config);
 	checkpoints_init(&r->checkpoints, &r->me, r,
 	    (struct checkpoints_hooks){reach_of, mysticeti_on_stable, NULL});
-	r->checkpoints.in_order = true;
 	r->requests.logged_count_max = requests_max(config);
 	r->restart.recovering = config->restarted && RULE(MYSTICETI_SIGNS_AGAIN);
 }

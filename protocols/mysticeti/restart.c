@@ -125,5 +125,5 @@ mysticeti_replay_status(struct mysticeti *r, const struct message *m, struct out
 	memcpy(&stand, m->body, sizeof(stand));
 	r->own.round = max_u64(r->own.round, stand.round);
 	r->restart.recovering = stand.recovering != 0;
-	checkpoints_prove(&r->checkpoints, m->header->seq, m->header->digest, out);
+	checkpoints_replay_stable(&r->checkpoints, m->header->seq, m->header->digest, out);
 }

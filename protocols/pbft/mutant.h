@@ -27,6 +27,7 @@ enum pbft_mutant {
 	PBFT_FORMER_CHANGES,	 /* VIEW-CHANGEs from before a restart count */
 	PBFT_IDLE_SILENT,	 /* nobody waits for the log to lead a recovering replica on */
 	PBFT_AGAINST_DECIDED,	 /* votes for a batch where another is known to be committed */
+	PBFT_LISTS_AHEAD,	 /* a VIEW-CHANGE lists a checkpoint whose vote waits */
 	PBFT_BELOW_START,   /* accepts proposals at or below the checkpoint a view starts from */
 	PBFT_LIFE_UNTOLD,   /* who begins a life that is no later one never learns it */
 	PBFT_MAKERS_GONE,   /* no way into a view without its NEW-VIEW and all that it names */

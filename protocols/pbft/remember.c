@@ -251,7 +251,7 @@ snapshot_trust(struct pbft *r, struct outbox *out)
 {
 	struct checkpoint *snapshot = &r->replay.snapshot;
 	if (snapshot->seq != 0)
-		checkpoints_prove(&r->checkpoints, snapshot->seq, snapshot->digest32, out);
+		checkpoints_replay_stable(&r->checkpoints, snapshot->seq, snapshot->digest32, out);
 	snapshot->seq = 0;
 }
 
@@ -264,7 +264,7 @@ stable_infer(struct pbft *r, uint64_t voted, struct outbox *out)
 	uint64_t seq = (voted - r->window_log + r->interval - 1) / r->interval * r->interval;
 	const struct checkpoint *own = checkpoints_own(&r->checkpoints, seq);
 	if (own != NULL)
-		checkpoints_prove(&r->checkpoints, seq, own->digest32, out);
+		checkpoints_replay_stable(&r->checkpoints, seq, own->digest32, out);
 }
 
 void
@@ -287,7 +287,7 @@ remember_on_life(struct pbft *r, const struct message *m, struct outbox *out)
 	lives_learn(&r->lives, m->body + sizeof(head), m->body_size - (uint32_t)sizeof(head), 0);
 	r->lives_kept = r->lives.changes;
 	if (head.stable != 0)
-		checkpoints_prove(&r->checkpoints, head.stable, head.stable32, out);
+		checkpoints_replay_stable(&r->checkpoints, head.stable, head.stable32, out);
 }
 
 static void

@@ -259,7 +259,6 @@ init(void *self, const struct protocol_config *config)
 	r->silent = config->restarted && RULE(PBFT_AMNESIA);
 	layout(r, config);
 	checkpoints_init(&r->checkpoints, &r->me, r, pbft_checkpoint_hooks);
-	r->checkpoints.in_order = true;
 	watch_init(&r->watch, &r->requests, &r->signing, &r->heartbeat,
 	    (struct watch_pipeline){PBFT_REQUEST_TRIPS, config->window});
 	lives_init(&r->lives, &r->me, PBFT_LIFE);

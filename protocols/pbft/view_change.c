@@ -321,7 +321,7 @@ entries_q(const struct pbft *r, struct view_change_entry *list)
 	return count;
 }
 
-/* C: what this replica could serve: its stable checkpoint and the ones above. */
+/* C: what this replica could serve: its stable checkpoint and those above that it votes for. */
 static uint32_t
 entries_c(const struct pbft *r, struct view_change_entry *list)
 {
@@ -331,7 +331,7 @@ entries_c(const struct pbft *r, struct view_change_entry *list)
 		const struct checkpoint *c = checkpoints_own(&r->checkpoints, seq);
 		if (i > 0 && (c == NULL || seq > r->executed))
 			continue;
-		if (seq > r->committed)
+		if (seq > r->committed || (seq > r->checkpoints.votable && RULE(PBFT_LISTS_AHEAD)))
 			continue;
 		if (list != NULL) {
 			list[count] = (struct view_change_entry){.seq = seq};

@@ -67,9 +67,10 @@ bound_hotstuff2(struct oracle *o, uint16_t node, const struct message *m)
 void
 state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 {
+	const struct chain *r = node_machine(node, instance);
+	state_checkpoints(node, &r->checkpoints, opened);
 	if (!node->wrote || opened)
 		return;
-	const struct chain *r = node_machine(node, instance);
 	struct protocol_config large = node->sim->plan.protocol;
 	large.batch_size_max = INT32_MAX;
 	large.instances_count = 1;

@@ -115,18 +115,11 @@ state_pbft(struct sim_node *node, uint16_t instance, bool opened)
 	uint64_t stable = r->checkpoints.stable;
 	replica_set voters = voters_of(&sim->oracle, instance, stable);
 	voters |= replica_bit(node->index) | (sim->liars & quorum_everybody(sim->replicas_count));
+	state_checkpoints(node, &r->checkpoints, opened);
 	if (node->damaged_ever)
 		return;
 	if (stable != 0 && quorum_count(voters) < r->me.quorum)
 		sim_fail(sim,
 		    "checkpoints: replica %u has %" PRIu64 " of instance %u stable with %u votes",
 		    node->index, stable, instance, quorum_count(voters));
-	uint64_t *proven =
-	    votes_word(&sim->oracle.votes, about(instance, ABOUT_PROVEN, node->index, 0));
-	if (opened && stable > *proven)
-		sim_fail(sim,
-		    "checkpoints: replica %u restarts with %" PRIu64
-		    " of instance %u stable, but had proof only of %" PRIu64,
-		    node->index, stable, instance, *proven);
-	*proven = max_u64(*proven, r->checkpoints.stable_seen.seq);
 }

@@ -6,7 +6,7 @@ sim_library_sources = files(
   'app_watch.c',
   'attack.c',
   '../../protocols/attack/strategy.c',
-  'bound_hotstuff.c',
+  'bound_checkpoints.c', 'bound_hotstuff.c',
   'bound_minbft.c',
   'bound_neobft.c',
   'bound_pbft.c',

@@ -54,7 +54,12 @@ void bound_sequenced(struct oracle *o, uint16_t node, const struct message *m);
 /* A primary knows of no commit that took a later view. */
 void bound_vr(struct oracle *o, uint16_t node, const struct message *m);
 
-/* A stable checkpoint has the votes of a quorum, and a restart makes none stable. */
+/* No vote is two checkpoints ahead of what is stable anywhere, and a restart makes none stable. */
+struct checkpoints;
+void state_checkpoints(struct sim_node *node, const struct checkpoints *c, bool opened);
+void state_mysticeti(struct sim_node *node, uint16_t instance, bool opened);
+
+/* A stable checkpoint has the votes of a quorum. */
 void state_pbft(struct sim_node *node, uint16_t instance, bool opened);
 
 /* The journal has room to restate the tree, however large its batches are. */

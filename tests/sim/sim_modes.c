@@ -27,7 +27,7 @@ static const struct sim_hooks hooks[] = {
     {"hotstuff2", hotstuff_certificates, bound_hotstuff2, &hotstuff_lies, state_hotstuff, NULL},
     {"simplex", hotstuff_certificates, NULL, &hotstuff_lies, state_hotstuff, NULL},
     {"minimmit", hotstuff_certificates, NULL, &hotstuff_lies, state_hotstuff, NULL},
-    {"mysticeti", NULL, NULL, &mysticeti_lies, NULL, NULL},
+    {"mysticeti", NULL, NULL, &mysticeti_lies, state_mysticeti, NULL},
     {"zyzzyva", NULL, bound_zyzzyva, &zyzzyva_lies, NULL, NULL},
     {"vr", NULL, bound_vr, NULL, NULL, NULL},
     {"nopaxos", NULL, bound_sequenced, NULL, NULL, NULL},

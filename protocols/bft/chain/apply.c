@@ -37,6 +37,7 @@ apply_ready(const struct chain *r)
 {
 	return !r->checkpoints.moving && !r->broken && r->delivered < apply_due(r) &&
 	       r->delivered - r->executed < r->me.config.window &&
+	       checkpoints_admit(&r->checkpoints, r->delivered + 1) &&
 	       chain_at(r, r->delivered + 1) != NULL;
 }
 

@@ -149,10 +149,8 @@ chain_begin(struct chain *r, struct outbox *out)
 void
 chain_on_state(struct chain *r, const struct moved *moved, struct outbox *out)
 {
-	if (r->nonce == 0)
-		chain_remember_on_state(r, moved, out);
-	else
-		apply_on_state(r, moved, out);
+	r->resumed |= r->nonce == 0; /* from a snapshot */
+	apply_on_state(r, moved, out);
 }
 
 void

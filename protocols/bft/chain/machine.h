@@ -21,7 +21,8 @@
 	    IGNORED) \
 	ROW(BFT_CHECKPOINT, NULL, FROM_ANYONE, BODY_ANY, \
 	    checkpoints_screen(&r->checkpoints, m, claims), \
-	    checkpoints_on_message(&r->checkpoints, m, out), IGNORED) \
+	    checkpoints_on_message(&r->checkpoints, m, out), \
+	    checkpoints_replay(&r->checkpoints, h, out)) \
 	ROW(CHAIN_PROPOSAL, "PROPOSAL", FROM_ANYONE, BODY_ANY, propose_screen(r, m, claims), \
 	    propose_on_message(r, event, out), chain_remember_on_block(r, m, out)) \
 	ROW(CHAIN_STATUS, "STATUS", FROM_PEER, sizeof(struct chain_status), true, \

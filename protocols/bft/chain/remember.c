@@ -13,6 +13,7 @@
  *     TIMEOUT      the highest TC, likewise
  *     FINALIZATION the one that has decided a block, so that others can still get it
  *     STATUS       struct stand: what this replica has said, its lock, what is decided
+ *     CHECKPOINT   its vote for a checkpoint
  *
  * Blocks bind nobody, so nothing waits for them. A vote does: it leaves when its STATUS is on disk,
  * and so all that was written before, its block and that one's ancestors, too. So a QC stands on
@@ -224,6 +225,8 @@ chain_remember_restate(const void *self, uint64_t part, struct outbox *out)
 		stand_keep(r, true, out);
 		return true;
 	}
+	if (part == 1)
+		checkpoints_restate(&r->checkpoints, out);
 	const struct block *b = &r->tree.blocks[part - 1];
 	if (b->used && b->height >= r->checkpoints.stable)
 		block_keep(r, b, out);
@@ -275,8 +278,9 @@ chain_remember_on_block(struct chain *r, const struct message *m, struct outbox 
 	if (b != NULL && (!b->unproven || !proven))
 		return;
 	/* What is stable may be told a little later here than it was then. */
-	if (b == NULL && p.head.height >= r->committed &&
-	    p.head.height <= height_max(r) + r->interval)
+	uint64_t stable = r->checkpoints.stable;
+	uint64_t untold = max_u64(stable, r->checkpoints.skipped) - stable + r->interval;
+	if (b == NULL && p.head.height >= r->committed && p.head.height <= height_max(r) + untold)
 		b = chain_add(r, m, &p, out);
 	if (b == NULL)
 		return;
@@ -356,18 +360,7 @@ chain_remember_on_stand(struct chain *r, const struct message *m, struct outbox 
 	chain_advance(r, out);
 	stable.seq = stand.stable;
 	memcpy(stable.digest32, stand.stable32, sizeof(stable.digest32));
-	checkpoints_prove(&r->checkpoints, stable.seq, stable.digest32, out);
-}
-
-/* The state is the last snapshot's, which was stable. */
-void
-chain_remember_on_state(struct chain *r, const struct moved *moved, struct outbox *out)
-{
-	struct checkpoint *seen = &r->checkpoints.stable_seen;
-	r->resumed = true;
-	seen->seq = moved->seq;
-	memcpy(seen->digest32, moved->state_digest32, sizeof(seen->digest32));
-	apply_on_state(r, moved, out);
+	checkpoints_replay_stable(&r->checkpoints, stable.seq, stable.digest32, out);
 }
 
 /*

@@ -684,7 +684,6 @@ void chain_remember_on_block(struct chain *r, const struct message *m, struct ou
 void chain_remember_on_qc(struct chain *r, const struct message *m, struct outbox *out);
 void chain_remember_on_tc(struct chain *r, const struct message *m, struct outbox *out);
 void chain_remember_on_stand(struct chain *r, const struct message *m, struct outbox *out);
-void chain_remember_on_state(struct chain *r, const struct moved *moved, struct outbox *out);
 void chain_remember_resume(struct chain *r, struct outbox *out);
 
 /* ---- shared by screens ----------------------------------------------------------- */

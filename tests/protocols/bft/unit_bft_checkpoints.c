@@ -3,7 +3,7 @@
  * The progress rule of protocols/bft/checkpoints.h, under random schedules. The log is a counter,
  * and K is 1. First, f liars vote for any state and serve it, while correct replicas miss votes,
  * fetch states and restart. Then the liars fall silent and the log is of no more help. Yet the
- * highest stable checkpoint must become stable at every correct replica.
+ * highest stable checkpoint must become stable in every instance of every correct replica.
  */
 #include "tests/support/unit.h"
 
@@ -12,11 +12,11 @@
 #include "protocols/common/mutant.h"
 #include "protocols/common/numbers.h"
 
-enum { FAULTS_MAX = 3, ACTIONS_MAX = 200, SEEDS = 20000, WINDOW = 2, REPAIR_ROUNDS = 8 };
+enum { FAULTS_MAX = 3, INSTANCES_MAX = 2, ACTIONS_MAX = 300, SEEDS = 12000, REPAIR_ROUNDS = 16 };
 
 struct replica {
-	struct member me;
-	struct checkpoints checkpoints;
+	struct member members[INSTANCES_MAX];
+	struct checkpoints instances[INSTANCES_MAX];
 	uint64_t executed;
 	uint64_t fetched;
 };
@@ -25,7 +25,9 @@ static struct {
 	struct replica replicas[2 * FAULTS_MAX + 1]; /* the correct ones; liars follow */
 	uint16_t correct;
 	uint16_t faults;
-	replica_set voters[ACTIONS_MAX + 1]; /* for each checkpoint: the votes under way */
+	uint16_t instances;
+	replica_set voters[INSTANCES_MAX]
+			  [ACTIONS_MAX + 1]; /* for each checkpoint: the votes under way */
 	uint64_t executed;		     /* the highest anywhere */
 	uint64_t proven;		     /* the same */
 	struct random random;
@@ -42,7 +44,7 @@ step(void)
 {
 	for (uint32_t i = 0; i < rig.out.sends_count; i++) {
 		const struct message_header *h = rig.out.sends[i].header;
-		rig.voters[h->seq] |= replica_bit(h->sender);
+		rig.voters[h->instance][h->seq] |= replica_bit(h->sender);
 	}
 	for (uint32_t i = 0; i < CHECKPOINTS_KEPT; i++) {
 		rig.out.sends[i].capacity = sizeof(rig.envelopes[i]);
@@ -65,61 +67,74 @@ reach_of(const void *self)
 static uint64_t
 oldest(const struct replica *r)
 {
-	return max_u64(r->fetched, r->checkpoints.stable);
+	return max_u64(r->fetched, max_u64(r->instances[0].stable, r->instances[1].stable));
+}
+
+static uint64_t
+target(const struct replica *r)
+{
+	return max_u64(r->instances[0].fetching, r->instances[1].fetching);
 }
 
 static void
-replica_open(struct replica *r, uint16_t self)
+replica_open(struct replica *r)
 {
-	const struct protocol_config config = {.replicas_count = rig.correct + rig.faults,
+	struct protocol_config config = {.replicas_count = rig.correct + rig.faults,
 	    .faults = rig.faults,
-	    .self = self,
+	    .self = (uint16_t)(r - rig.replicas),
 	    .checkpoint_interval = 1};
 	memset(r, 0, sizeof(*r));
-	member_init(&r->me, &config);
-	checkpoints_init(&r->checkpoints, &r->me, r, (struct checkpoints_hooks){.reach = reach_of});
-	r->checkpoints.in_order = true;
+	for (uint16_t i = 0; i < rig.instances; i++) {
+		config.instance = i;
+		member_init(&r->members[i], &config);
+		checkpoints_init(&r->instances[i], &r->members[i], r,
+		    (struct checkpoints_hooks){.reach = reach_of});
+	}
 }
 
 static void
 execute(struct replica *r)
 {
-	if (r->checkpoints.moving || r->executed >= oldest(r) + WINDOW)
-		return;
-	checkpoints_taken(&r->checkpoints, ++r->executed, digest32, step());
-	rig.executed = max_u64(rig.executed, r->executed);
+	for (uint16_t i = 0; i < rig.instances; i++) {
+		if (r->instances[i].moving || !checkpoints_admit(&r->instances[i], r->executed + 1))
+			return;
+	}
+	rig.executed = max_u64(rig.executed, ++r->executed);
+	for (uint16_t i = 0; i < rig.instances; i++)
+		checkpoints_taken(&r->instances[i], r->executed, digest32, step());
 }
 
 static void
 state_arrives(struct replica *r, uint64_t seq)
 {
 	const struct moved moved = {.seq = seq, .state_digest32 = digest32, .done = true};
-	(void)checkpoints_on_state(&r->checkpoints, &moved);
 	r->executed = r->fetched = seq;
-	checkpoints_resume(&r->checkpoints, &moved, step());
+	for (uint16_t i = 0; i < rig.instances; i++) {
+		(void)checkpoints_on_state(&r->instances[i], &moved);
+		checkpoints_resume(&r->instances[i], &moved, step());
+	}
 }
 
 static void
-fetch(struct replica *r, bool served)
+fetch(struct checkpoints *c, bool served)
 {
-	if (checkpoints_behind(&r->checkpoints))
-		checkpoints_catch_up(&r->checkpoints, step());
-	uint64_t seq = r->checkpoints.fetching;
+	if (checkpoints_behind(c))
+		checkpoints_catch_up(c, step());
+	uint64_t seq = target(c->self);
 	for (uint16_t i = 0; i < rig.correct; i++)
 		served |= oldest(&rig.replicas[i]) <= seq && seq <= rig.replicas[i].executed;
 	if (seq != 0 && served)
-		state_arrives(r, seq);
+		state_arrives(c->self, seq);
 }
 
 static void
-votes_arrive(struct replica *r, uint64_t seq, replica_set from)
+votes_arrive(struct checkpoints *c, uint64_t seq, replica_set from)
 {
 	struct message_header h = {.seq = seq};
 	memcpy(h.digest, digest32, sizeof(digest32));
-	for (; h.sender < r->me.config.replicas_count; h.sender++) {
-		if (from & member_others(&r->me) & replica_bit(h.sender))
-			checkpoints_on_message(
-			    &r->checkpoints, &(struct message){.header = &h}, step());
+	for (; h.sender < c->me->config.replicas_count; h.sender++) {
+		if (from & member_others(c->me) & replica_bit(h.sender))
+			checkpoints_on_message(c, &(struct message){.header = &h}, step());
 	}
 }
 
@@ -136,19 +151,21 @@ keep(void *keeper, const struct message_header *header, const uint8_t *rest, boo
 static void
 restart(struct replica *r)
 {
-	uint64_t snapshot = oldest(r);
-	uint64_t stable = r->checkpoints.stable;
-	uint64_t executed = r->executed;
-	step()->keep = keep;
-	checkpoints_restate(&r->checkpoints, &rig.out);
-	uint32_t first = rig.out.keeps_ready;
-	replica_open(r, r->me.config.self);
-	state_arrives(r, snapshot);
-	checkpoints_prove(&r->checkpoints, stable, digest32, step());
-	for (uint32_t i = first; i < CHECKPOINTS_KEPT; i++)
-		checkpoints_replay(&r->checkpoints, &rig.journal[i], step());
-	for (uint64_t seq = snapshot; seq < executed; seq++)
+	static struct replica former;
+	former = *r;
+	replica_open(r);
+	state_arrives(r, oldest(&former));
+	for (uint16_t i = 0; i < rig.instances; i++) {
+		struct checkpoints *c = &r->instances[i];
+		checkpoints_replay_stable(c, former.instances[i].stable, digest32, step());
+		step()->keep = keep;
+		checkpoints_restate(&former.instances[i], &rig.out);
+		for (uint32_t k = rig.out.keeps_ready; k < CHECKPOINTS_KEPT; k++)
+			checkpoints_replay(c, &rig.journal[k], step());
+	}
+	for (uint64_t seq = r->executed; seq < former.executed; seq++)
 		execute(r);
+	check(r->executed == former.executed || bft_mutant != BFT_RIGHT);
 }
 
 /* Mostly, f correct replicas are left behind. */
@@ -158,57 +175,68 @@ act(bool restarts)
 	struct random *random = &rig.random;
 	uint16_t active = random_below(random, 8) == 0 ? rig.correct : rig.faults + 1;
 	struct replica *r = &rig.replicas[random_below(random, active)];
+	struct checkpoints *c = &r->instances[random_below(random, 4) == 0 ? rig.instances - 1 : 0];
 	uint64_t action = random_below(random, restarts ? 9 : 8);
-	uint64_t seq = rig.executed - random_below(random, min_u64(rig.executed, 3));
-	replica_set from = rig.voters[seq] | ~quorum_everybody(rig.correct);
+	uint64_t seq = rig.executed - random_below(random, min_u64(rig.executed, CHECKPOINTS_KEPT));
+	replica_set from = rig.voters[c->me->config.instance][seq] | ~quorum_everybody(rig.correct);
 	if (action < 2)
 		execute(r);
 	else if (action < 6)
-		votes_arrive(r, seq, action == 2 ? from & random_next(random) : from);
-	else if (action < 8)
-		fetch(r, action == 6);
-	else
+		votes_arrive(c, seq, action == 2 ? from & random_next(random) : from);
+	else if (action == 6)
+		fetch(c, true);
+	else if (action == 8)
 		restart(r);
-	checkpoints_audit(&r->checkpoints);
-	rig.proven = max_u64(rig.proven, r->checkpoints.stable_seen.seq);
+	else if (checkpoints_behind(c))
+		checkpoints_catch_up(c, step());
+	checkpoints_audit(c);
+	for (uint16_t i = 0; i < rig.instances; i++)
+		rig.proven = max_u64(rig.proven, r->instances[i].stable_seen.seq);
+	check(target(r) <= rig.proven + 1 || bft_mutant != BFT_RIGHT);
 	(void)step();
 }
 
 /* Earlier votes are lost: only repeated ones arrive. True: all have caught up. */
 static bool
-repair(void)
+repair(uint16_t instance)
 {
 	bool done = true;
 	(void)step();
 	memset(rig.voters, 0, sizeof(rig.voters));
-	for (struct replica *r = rig.replicas; r < rig.replicas + rig.correct; r++)
-		checkpoints_answer(&r->checkpoints, member_others(&r->me), step());
+	for (uint16_t i = 0; i < rig.correct; i++) {
+		const struct checkpoints *c = &rig.replicas[i].instances[instance];
+		checkpoints_answer(c, member_others(c->me), step());
+	}
 	(void)step();
-	for (struct replica *r = rig.replicas; r < rig.replicas + rig.correct; r++) {
-		for (uint64_t seq = r->checkpoints.stable + 1; seq <= rig.executed; seq++)
-			votes_arrive(r, seq, rig.voters[seq]);
-		fetch(r, false);
-		done &= r->checkpoints.stable >= rig.proven && !r->checkpoints.moving;
+	for (uint16_t i = 0; i < rig.correct; i++) {
+		struct checkpoints *c = &rig.replicas[i].instances[instance];
+		for (uint64_t seq = c->stable + 1; seq <= rig.executed; seq++)
+			votes_arrive(c, seq, rig.voters[instance][seq]);
+		fetch(c, false);
+		done &= c->stable >= rig.proven && !c->moving;
 	}
 	return done;
 }
 
-static bool
-converges(uint64_t seed, bool restarts)
+static void
+rig_open(uint16_t faults, uint16_t instances)
 {
 	(void)step();
 	memset(rig.voters, 0, sizeof(rig.voters));
-	random_init(&rig.random, seed, 0);
 	rig.executed = rig.proven = 0;
-	rig.faults = (uint16_t)(1 + seed % FAULTS_MAX);
-	rig.correct = (uint16_t)(2 * rig.faults + 1);
+	rig.faults = faults;
+	rig.instances = instances;
+	rig.correct = (uint16_t)(2 * faults + 1);
 	for (uint16_t i = 0; i < rig.correct; i++)
-		replica_open(&rig.replicas[i], i);
-	execute(&rig.replicas[0]);
-	for (uint64_t left = random_below(&rig.random, ACTIONS_MAX); left > 0; left--)
-		act(restarts);
+		replica_open(&rig.replicas[i]);
+}
+
+static bool
+converges(void)
+{
 	for (uint32_t round = 0; round < REPAIR_ROUNDS; round++) {
-		if (repair())
+		bool done = repair(0);
+		if (repair(rig.instances - 1) && done)
 			return true;
 	}
 	return false;
@@ -220,7 +248,12 @@ stalls(unsigned mutant, bool restarts)
 	uint32_t count = 0;
 	bft_mutant = mutant;
 	for (uint64_t seed = 0; seed < SEEDS; seed++) {
-		if (!converges(seed, restarts) && count++ == 0)
+		rig_open((uint16_t)(1 + seed % FAULTS_MAX), (uint16_t)(1 + seed % INSTANCES_MAX));
+		random_init(&rig.random, seed, 0);
+		execute(&rig.replicas[0]);
+		for (uint64_t left = random_below(&rig.random, ACTIONS_MAX); left > 0; left--)
+			act(restarts);
+		if (!converges() && count++ == 0)
 			printf("mutant %u: seed %lu is the first to stall\n", mutant, seed);
 	}
 	printf("mutant %u: %u of %u schedules stall\n", mutant, count, SEEDS);
@@ -243,9 +276,41 @@ each_rule_is_needed(void)
 	CU_ASSERT(stalls(BFT_SKIPPED, false) > 0);
 }
 
+/* Instance 1 misses most votes. In it, a has voted for 2, b for its snapshot 3, and c for 4. */
+static bool
+scattered_instance_converges(unsigned mutant)
+{
+	struct replica *a = rig.replicas;
+	struct replica *b = a + 1;
+	struct replica *c = a + 2;
+	bft_mutant = mutant;
+	rig_open(1, 2);
+	while (rig.proven < 3) {
+		execute(a);
+		execute(b);
+		votes_arrive(a->instances, ++rig.proven, ~replica_bit(2));
+		votes_arrive(b->instances, rig.proven, ~replica_bit(2));
+	}
+	votes_arrive(a->instances + 1, 1, ~replica_bit(2));
+	execute(a);
+	restart(b);
+	execute(b);
+	votes_arrive(c->instances, 4, ~replica_bit(0));
+	fetch(c->instances, false);
+	return converges();
+}
+
+static void
+a_lagging_instance_catches_up(void)
+{
+	CU_ASSERT_FALSE(scattered_instance_converges(BFT_VOTES_WITHHELD));
+	CU_ASSERT(scattered_instance_converges(BFT_RIGHT));
+}
+
 static const struct unit_story stories[] = {
     {"all reach the highest stable checkpoint", every_schedule_converges},
     {"each rule is needed", each_rule_is_needed},
+    {"a lagging instance catches up", a_lagging_instance_catches_up},
 };
 
 UNIT_MAIN("bft_checkpoints", stories)

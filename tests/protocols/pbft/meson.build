@@ -20,7 +20,7 @@ protocol_scenarios += {
   'scenarios_repair': files('unit_scenarios_repair.c'),
 }
 protocol_mutants += {
-  'mutants_pbft': files('unit_mutants_pbft.c'),
+  'mutants_pbft': files('unit_mutants_pbft.c') + engine_mutants,
 }
 # The suite decides where sessions are stored.
 protocol_link_args += {'mutants_pbft': '-Wl,--wrap=session_open'}

@@ -187,6 +187,61 @@ static const struct scenario skipped_checkpoint_scenario = {
 	},
 };
 
+/* ---- Checkpoints that wait for their votes ------------------------------------------------- */
+
+static bool
+is_early_vote(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	const struct pbft *r = node_machine(&sim->nodes[to], 0);
+	bool early = sim->now_ns < 400 * MS;
+	if (early && (h->seq > K || r->checkpoints.vouched_seen.seq > K))
+		sim_fail(sim, "scenario: the second checkpoint is vouched for");
+	return early;
+}
+
+static const struct scenario no_votes_scenario = {
+    .id = "no votes",
+    .story = "all votes for checkpoints are lost, so the log fills and the view changes",
+    .mode = "pbft",
+    .views_max = 10,
+    .settings = {.checkpoint_interval = K, .view_timeout_ns = 100 * MS},
+    .rules = {{.type = BFT_CHECKPOINT, .like = is_early_vote, .act = SCENARIO_DROP}},
+};
+
+static bool
+is_late_in_second(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)to;
+	return h->instance == 1 && h->seq >= 4 * sim->plan.protocol.checkpoint_interval;
+}
+
+static bool
+first_is_ahead(struct sim *sim)
+{
+	const struct pbft *a = node_machine(&sim->nodes[0], 0);
+	const struct pbft *b = node_machine(&sim->nodes[1], 0);
+	return min_u64(a->checkpoints.stable, b->checkpoints.stable) >= 5 * a->interval;
+}
+
+static const struct scenario two_targets_scenario = {
+    .id = "two targets",
+    .story = "an instance asks for a state that is gone, while its sibling fetches the next",
+    .mode = "pbft",
+    .instances = 2,
+    .batch = 1,
+    .clients = 1,
+    .faulty = R(2),
+    .lost = R(2),
+    .views_max = 10,
+    .rules =
+	{
+	    {.when = first_is_ahead, .act = SCENARIO_COUNT},
+	    {.to = R(3), .until = 1, .act = SCENARIO_DROP},
+	    {.type = BFT_CHECKPOINT, .from = R(2), .like = is_late_in_second, .act = SCENARIO_DROP},
+	    {.from = R(2), .after = 1, .act = SCENARIO_DROP, .lasting = true},
+	},
+};
+
 /* ---- A proposal below what a view starts from ---------------------------------------------- */
 
 static uint64_t start_seen; /* the checkpoint that view 1 starts from, and replica 3 lacks */

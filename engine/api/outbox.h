@@ -76,6 +76,7 @@ struct delivery {
 	bool mark;	    /* BATCH: a later ROLLBACK may name its seq */
 	bool supersedes;    /* TRANSFER: states fetched earlier, at seq or above, are abandoned */
 	bool diverged;	    /* TRANSFER: see outbox_diverged() */
+	bool at_least;	    /* TRANSFER: a sibling's transfer to a later state goes on instead */
 	uint64_t timestamp; /* RECALL, READ */
 	uint64_t seq;	    /* BATCH: instance-local, gapless, from 1; STABLE, ROLLBACK, TRANSFER */
 	const uint8_t *batch;  /* BATCH: batch_size bytes in the log, aligned to 8, kept until

@@ -168,7 +168,7 @@ transfer_start(struct replica *r, const struct delivery *d)
 		r->diverged = position;
 	/* Peers drop a state once a later one is stable in any instance, so the highest counts. */
 	bool outdated = position < r->transfer.position || position < r->transfer.stay.next;
-	if (r->all > 1 && r->transfer.active && outdated && RULE(ENGINE_TARGET_LOWERED))
+	if (d->at_least && r->transfer.active && outdated && RULE(ENGINE_TARGET_LOWERED))
 		return;
 	if (r->opening_state == OPENING_MISSING) {
 		transfer_cancel(&r->transfer);

@@ -124,16 +124,21 @@ votes_count(struct checkpoints *c, const struct checkpoint *voted)
 	return quorum_count(mask);
 }
 
+/* A protocol may need more replicas to commit, but a checkpoint need not wait for those. */
+static uint32_t
+quorum_of(const struct checkpoints *c)
+{
+	return min_u32(
+	    c->me->quorum, quorum_size(c->me->config.replicas_count, c->me->config.faults));
+}
+
 /* "2f+1 checkpoint messages for n with the same digest d signed by different replicas" (4.3) */
 static void
 votes_judge(struct checkpoints *c, const struct checkpoint *voted, struct outbox *out)
 {
 	uint32_t count = votes_count(c, voted);
 	uint32_t weak = quorum_weak(c->me->config.faults);
-	/* A protocol may need more replicas to commit, but a checkpoint need not wait for those. */
-	uint32_t quorum =
-	    min_u32(c->me->quorum, quorum_size(c->me->config.replicas_count, c->me->config.faults));
-	uint32_t needed = RULE(BFT_STABLE_WEAK) ? quorum : weak;
+	uint32_t needed = RULE(BFT_STABLE_WEAK) ? quorum_of(c) : weak;
 	/* One of f + 1 is correct: such a state may be fetched, though not yet relied on. */
 	if (count >= weak)
 		checkpoints_vouch(c, voted->seq, voted->digest32);
@@ -185,10 +190,11 @@ checkpoints_on_message(struct checkpoints *c, const struct message *m, struct ou
 	    checkpoints_own(c, vote->seq) == NULL &&
 	    votes_count(c, vote) >= quorum_weak(c->me->config.faults))
 		vote_cast(c, vote, out);
-	/* Sibling instances may have moved each of them to a different checkpoint. */
-	if (h->seq > c->votable && voters_from(c, h->seq) >= quorum_weak(c->me->config.faults) &&
+	/* Those who are ahead do not repeat their votes for earlier checkpoints. */
+	uint64_t next = c->votable + c->me->config.checkpoint_interval;
+	if (checkpoints_own(c, next) != NULL && voters_from(c, c->votable) >= quorum_of(c) &&
 	    RULE(BFT_VOTES_WITHHELD))
-		c->votable = h->seq;
+		c->votable = next;
 	votes_release(c, out);
 }
 
@@ -269,6 +275,14 @@ checkpoints_replay_stable(
 	votes_release(c, out);
 }
 
+bool
+checkpoints_recovered(struct checkpoints *c, uint64_t seq)
+{
+	if (c->former == 0)
+		c->former = seq;
+	return c->former < c->stable + c->me->config.checkpoint_interval;
+}
+
 /* ---- fetching the state ------------------------------------------------------------ */
 
 /*
@@ -291,6 +305,7 @@ checkpoints_catch_up(struct checkpoints *c, struct outbox *out)
 	struct delivery *d = outbox_deliver(out);
 	d->kind = DELIVERY_TRANSFER;
 	d->seq = target->seq;
+	d->at_least = true;
 	memcpy(d->digest, target->digest32, 32);
 	/* Named before it is here: what arrives has this digest, or nothing arrives. */
 	*place_of(c, c->own, target->seq) = *target;

@@ -6,14 +6,15 @@
  * count, what is stable, and when to fetch; what the protocol forgets with a
  * stable checkpoint is its own matter: see struct checkpoints_hooks.
  *
- * Every correct replica must be able to reach S, the highest checkpoint that is stable anywhere,
- * with the help of its f + 1 correct voters alone. But a voter that fetches a later state loses the
- * earlier ones, and faulty replicas can vouch for a different one to each. Therefore:
- *  1. A vote waits until the previous checkpoint is proven stable, f + 1 replicas have voted that
- *     far, or the state was fetched. No other message may name the state before. So no state beyond
- *     S + K is fetched: either a voter still has S, or all f + 1 have S + K.
+ * Let S be the highest checkpoint that may be stable: f + 1 correct replicas have voted for it.
+ * With their help alone, all others must be able to reach it. But a voter that fetches a later
+ * state loses the earlier ones, and faulty replicas can vouch for a different one to each. So:
+ *  1. A vote waits until q replicas have voted for the previous checkpoint or beyond, unless f + 1
+ *     vouch for the state. No other message may name it before. Thus no state beyond S + K is
+ *     fetched: either a voter still has S, or all f + 1 have S + K.
  *  2. Execution stays within checkpoints_admit(), so that no needed digest or vote is overwritten.
  *  3. Votes outlast a restart, even those for states that are gone. A snapshot proves nothing.
+ *     After memory loss, recovery lasts until they are replaced: see checkpoints_recovered().
  * Instances share their state, so S is the highest of all, and so is the target of a transfer.
  *
  * Owned by the replica's machine, which embeds it. `moving` belongs to whoever
@@ -60,6 +61,7 @@ struct checkpoints {
 	bool moving;	      /* the state is on its way: nothing is delivered */
 	uint64_t skipped;     /* the state was moved to here: what is below may have no name */
 	uint64_t votable;     /* votes for later checkpoints wait */
+	uint64_t former;      /* see checkpoints_recovered() */
 	struct checkpoint vouched_seen; /* f + 1 have it: the state is right, to be fetched */
 	struct checkpoint stable_seen;	/* proven stable, perhaps ahead of us */
 	struct checkpoint own[CHECKPOINTS_KEPT]; /* reached, perhaps tentatively */
@@ -93,6 +95,12 @@ checkpoints_admit(const struct checkpoints *c, uint64_t seq)
 {
 	return seq < c->votable + (CHECKPOINTS_KEPT - 1ULL) * c->me->config.checkpoint_interval;
 }
+
+/*
+ * Are the checkpoints stable that a former life may have voted for? `seq` is what it may have
+ * executed, and all will. The first one counts, so that a load cannot put recovery off.
+ */
+bool checkpoints_recovered(struct checkpoints *c, uint64_t seq);
 
 /* The executor has taken one (executed.state_digest32): votes, if it is committed. */
 void checkpoints_taken(

@@ -22,7 +22,7 @@ enum bft_mutant {
 	BFT_SLOW_KEPT,	      /* a leader stays while it is inside the timeout */
 	BFT_RIVALS_UNPLANNED, /* a restatement has more batches than the journal is sized for */
 	BFT_VOTES_AHEAD,      /* a checkpoint gets a vote before the previous one is stable */
-	BFT_VOTES_WITHHELD,   /* or none, although f + 1 replicas have voted that far */
+	BFT_VOTES_WITHHELD,   /* later votes do not count for the previous one */
 	BFT_VOTES_FORGOTTEN,  /* votes for checkpoints do not outlast a restart */
 	CFT_SLOTS_MIXED,      /* clients count replies that name different slots */
 	CFT_MAJORITY_ENOUGH,  /* or take a majority's where it takes a superquorum's */

@@ -123,10 +123,9 @@ struct mysticeti {
 	struct {
 		bool recovering;
 		uint64_t nonce;
-		uint64_t floor;	   /* no former life has signed a later round; 0: not known yet */
-		uint64_t position; /* nor executed a later position */
-		uint64_t stable;   /* as the journal has it */
-		bool due;	   /* what is sent next must wait for the journal */
+		uint64_t floor;	 /* no former life has signed a later round; 0: not known yet */
+		uint64_t stable; /* as the journal has it */
+		bool due;	 /* what is sent next must wait for the journal */
 	} restart;
 
 	struct {

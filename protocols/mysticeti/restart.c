@@ -43,21 +43,14 @@ floor_of(const struct mysticeti *r)
 	return count >= r->me.quorum ? floor : 0;
 }
 
-/*
- * After a commit above the floor, nobody needs the former life's blocks. Its votes for checkpoints
- * are replaced once the last checkpoint up to that commit is stable.
- */
+/* After a commit above the floor, nobody needs what the former life has signed or stored. */
 void
 mysticeti_recover(struct mysticeti *r, struct outbox *out)
 {
 	if (r->restart.floor == 0)
 		r->restart.floor = floor_of(r);
 	if (r->restart.floor == 0 || committed_round(r) <= r->restart.floor ||
-	    r->checkpoints.moving)
-		return;
-	if (r->restart.position == 0)
-		r->restart.position = r->order.end;
-	if (r->checkpoints.stable + r->me.config.checkpoint_interval <= r->restart.position)
+	    r->checkpoints.moving || !checkpoints_recovered(&r->checkpoints, r->order.end))
 		return;
 	r->restart.recovering = false;
 	r->restart.due = true;

@@ -6,22 +6,47 @@
 #include "promise.h"
 #include "protocols/mysticeti/replica.h"
 
+enum { PROVEN, VOTED, VOTABLE };
+
+static uint64_t
+highest(struct sim *sim, uint32_t what, uint16_t replica, uint64_t seq)
+{
+	uint64_t *word = votes_word(&sim->oracle.votes, about(0, ABOUT_PROVEN, replica, what));
+	*word = max_u64(*word, seq);
+	return *word;
+}
+
+void
+state_votable(struct sim *sim, uint64_t seq)
+{
+	(void)highest(sim, VOTABLE, 0, seq);
+}
+
+static bool
+may_be_stable(struct sim *sim, uint64_t seq)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < sim->replicas_count; i++)
+		count += !sim->nodes[i].correct || highest(sim, VOTED, (uint16_t)i, 0) >= seq;
+	return count >= quorum_size(sim->replicas_count, sim->options.faults);
+}
+
 void
 state_checkpoints(struct sim_node *node, const struct checkpoints *c, bool opened)
 {
 	struct sim *sim = node->sim;
 	struct votes *votes = &sim->oracle.votes;
 	uint16_t instance = c->me->config.instance;
-	uint64_t *anywhere = votes_word(votes, about(0, ABOUT_PROVEN, 0, 1));
-	*anywhere = max_u64(*anywhere, c->stable_seen.seq);
-	uint64_t named = max_u64(checkpoints_voted(c), max_u64(c->votable, c->fetching));
-	if (named > *anywhere + c->me->config.checkpoint_interval)
-		sim_fail(sim,
-		    "checkpoints: replica %u may vote for %" PRIu64
-		    " of instance %u, but only %" PRIu64 " is stable anywhere",
-		    node->index, named, instance, *anywhere);
-	uint64_t *proven = votes_word(votes, about(instance, ABOUT_PROVEN, node->index, 0));
-	if (opened && c->stable > *proven && !node->damaged_ever)
+	uint64_t interval = c->me->config.checkpoint_interval;
+	uint64_t voted = highest(sim, VOTED, node->index, checkpoints_voted(c));
+	uint64_t named = max_u64(voted, max_u64(c->votable, c->fetching));
+	if (named > highest(sim, VOTABLE, 0, c->stable_seen.seq + interval) &&
+	    !may_be_stable(sim, named - interval))
+		sim_fail(sim, "checkpoints: replica %u may vote for %" PRIu64 " too early",
+		    node->index, named);
+	/* A single replica proves a checkpoint by itself, also during replay. */
+	uint64_t *proven = votes_word(votes, about(instance, ABOUT_PROVEN, node->index, PROVEN));
+	if (opened && c->stable > *proven && !node->damaged_ever && c->me->quorum > 1)
 		sim_fail(sim,
 		    "checkpoints: replica %u restarts with %" PRIu64
 		    " of instance %u stable, but had proof only of %" PRIu64,

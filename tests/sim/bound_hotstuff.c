@@ -68,6 +68,7 @@ void
 state_hotstuff(struct sim_node *node, uint16_t instance, bool opened)
 {
 	const struct chain *r = node_machine(node, instance);
+	state_votable(node->sim, r->recovered.head.height);
 	state_checkpoints(node, &r->checkpoints, opened);
 	if (!node->wrote || opened)
 		return;

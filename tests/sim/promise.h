@@ -54,9 +54,12 @@ void bound_sequenced(struct oracle *o, uint16_t node, const struct message *m);
 /* A primary knows of no commit that took a later view. */
 void bound_vr(struct oracle *o, uint16_t node, const struct message *m);
 
-/* No vote is two checkpoints ahead of what is stable anywhere, and a restart makes none stable. */
+/* No vote is two checkpoints ahead of what may be stable, and a restart makes none stable. */
 struct checkpoints;
 void state_checkpoints(struct sim_node *node, const struct checkpoints *c, bool opened);
+/* The exception: a recovery has allowed votes up to `seq`. */
+void state_votable(struct sim *sim, uint64_t seq);
+
 void state_mysticeti(struct sim_node *node, uint16_t instance, bool opened);
 
 /* A stable checkpoint has the votes of a quorum. */

@@ -70,6 +70,14 @@ recover_is_done(struct chain *r, struct outbox *out)
 		return false;
 	if (RULE(CHAIN_FORMER_VOTES) && (is_awaited(r) || !has_state(r, out)))
 		return false;
+	/* With siblings, the last K empty blocks may stay unexecuted. */
+	uint64_t decided = r->decided.height;
+	uint64_t slack = has_siblings(r) ? min_u64(decided, r->interval) : 0;
+	if (!checkpoints_recovered(&r->checkpoints, decided - slack))
+		return false;
+	/* The former life may have known more commits. Waiting for those could last while idle. */
+	uint64_t last = r->high.head.height / r->interval * r->interval;
+	r->checkpoints.votable = max_u64(r->checkpoints.votable, last);
 	r->silent = false;
 	if (r->high.head.view > r->locked.view)
 		r->locked = r->high.head;

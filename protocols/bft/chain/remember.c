@@ -278,9 +278,8 @@ chain_remember_on_block(struct chain *r, const struct message *m, struct outbox 
 	if (b != NULL && (!b->unproven || !proven))
 		return;
 	/* What is stable may be told a little later here than it was then. */
-	uint64_t stable = r->checkpoints.stable;
-	uint64_t untold = max_u64(stable, r->checkpoints.skipped) - stable + r->interval;
-	if (b == NULL && p.head.height >= r->committed && p.head.height <= height_max(r) + untold)
+	if (b == NULL && p.head.height >= r->committed &&
+	    p.head.height <= height_max(r) + r->interval)
 		b = chain_add(r, m, &p, out);
 	if (b == NULL)
 		return;

@@ -417,11 +417,12 @@ replies_wait_for_disk(const struct chain *r)
 	return r->me.config.reads || has_siblings(r);
 }
 
-/* Blocks above have no place. */
+/* Blocks above have no place. An old journal need not say that its snapshot is stable. */
 static inline uint64_t
 height_max(const struct chain *r)
 {
-	return r->checkpoints.stable + 3 * r->interval + r->reserve;
+	uint64_t snapshot = r->nonce == 0 ? r->checkpoints.skipped : 0;
+	return max_u64(r->checkpoints.stable, snapshot) + 3 * r->interval + r->reserve;
 }
 
 /* ---- propose.c ------------------------------------------------------------ */

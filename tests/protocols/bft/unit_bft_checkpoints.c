@@ -3,7 +3,7 @@
  * The progress rule of protocols/bft/checkpoints.h, under random schedules. The log is a counter,
  * and K is 1. First, f liars vote for any state and serve it, while correct replicas miss votes,
  * fetch states and restart. Then the liars fall silent and the log is of no more help. Yet the
- * highest stable checkpoint must become stable in every instance of every correct replica.
+ * checkpoint S must become stable in every instance of every correct replica.
  */
 #include "tests/support/unit.h"
 
@@ -29,7 +29,7 @@ static struct {
 	replica_set voters[INSTANCES_MAX]
 			  [ACTIONS_MAX + 1]; /* for each checkpoint: the votes under way */
 	uint64_t executed;		     /* the highest anywhere */
-	uint64_t proven;		     /* the same */
+	uint64_t proven;		     /* S */
 	struct random random;
 	struct outbox out;
 	uint64_t envelopes[CHECKPOINTS_KEPT][ENVELOPE_SIZE_MIN / 8];
@@ -190,10 +190,13 @@ act(bool restarts)
 	else if (checkpoints_behind(c))
 		checkpoints_catch_up(c, step());
 	checkpoints_audit(c);
-	for (uint16_t i = 0; i < rig.instances; i++)
-		rig.proven = max_u64(rig.proven, r->instances[i].stable_seen.seq);
-	check(target(r) <= rig.proven + 1 || bft_mutant != BFT_RIGHT);
 	(void)step();
+	for (uint64_t s = rig.proven + 1; s <= rig.executed; s++) {
+		if (quorum_count(rig.voters[0][s]) > rig.faults ||
+		    quorum_count(rig.voters[1][s]) > rig.faults)
+			rig.proven = s;
+	}
+	check(target(r) <= rig.proven + 1 || bft_mutant != BFT_RIGHT);
 }
 
 /* Earlier votes are lost: only repeated ones arrive. True: all have caught up. */

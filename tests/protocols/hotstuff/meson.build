@@ -9,6 +9,7 @@ protocol_units += {
   'hotstuff_collector': files('unit_hotstuff_collector.c'),
   'hotstuff_outline': files('unit_hotstuff_outline.c'),
   'hotstuff_questions': files('unit_hotstuff_questions.c'),
+  'hotstuff_recovery': files('unit_hotstuff_recovery.c'),
   'hotstuff_spare': files('unit_hotstuff_spare.c'),
   'hotstuff_tree': files('unit_hotstuff_tree.c'),
 }

@@ -661,7 +661,7 @@ recovered_replica_returns_to_its_lock(void)
 }
 
 /* No checkpoint above K becomes stable, so the heights are used up before FILLING_VIEW. */
-enum { FILLING_VIEW = 161, FILLER_VIEW = 175 };
+enum { FILLING_VIEW = 161, FILLER_VIEW = 203 };
 
 static bool
 fillers_fail(struct sim *sim)
@@ -691,6 +691,8 @@ static bool
 is_lost_around_filler(struct sim *sim, const struct message_header *h, uint16_t to)
 {
 	machine(sim, to == 6 ? 0 : to)->backoff.doublings = 0;
+	if (h->sender == 6 && sim->nodes[6].replica != NULL)
+		machine(sim, 6)->checkpoints.former = K; /* only the filler holds its recovery up */
 	if (h->type == BFT_CHECKPOINT)
 		return h->seq > K && (to != 6 || !fillers_fail(sim));
 	if (h->type == HOTSTUFF_PROPOSAL && h->view >= FILLING_VIEW)

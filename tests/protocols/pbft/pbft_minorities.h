@@ -55,16 +55,16 @@ is_lost_around_checkpoints(struct sim *sim, const struct message_header *h, uint
 	(void)sim;
 	if (h->type == BFT_CHECKPOINT)
 		return to != 2 && (h->sender == 1 || h->sender == 2);
-	return to == 2 && h->seq == 16 && (h->type == PBFT_COMMIT || h->type == PBFT_DECIDED);
+	return to == 2 && h->seq == 8 && (h->type == PBFT_COMMIT || h->type == PBFT_DECIDED);
 }
 
 static bool
 third_is_stable(struct sim *sim)
 {
-	return machine_of(sim, 2, 0)->checkpoints.stable == 16;
+	return machine_of(sim, 2, 0)->checkpoints.stable == 8;
 }
 
-/* The windows of replicas 0 and 3 are full, and replica 2 has never voted for the checkpoint. */
+/* Replicas 0 and 3 lack a vote for the checkpoint, and replica 2 has never cast its own. */
 static const struct scenario unvoted_scenario = {
     .id = "unvoted",
     .story = "a checkpoint is stable at a replica that has executed it only tentatively",

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A replica loses its memory, and with it votes for checkpoints that a lagging peer may need. */
+#include "protocols/bft/chain/replica.h"
+
+#define RIG_MACHINE hotstuff_replica
+#include "protocols/hotstuff/hotstuff.h"
+#include "tests/protocols/bft/cluster_rig.h"
+
+enum { FORGETS = 2, WAIT_TICKS = 512 };
+
+static struct chain *
+replica(uint16_t index)
+{
+	return (struct chain *)rig.nodes[index].me;
+}
+
+static void
+recovery_waits_for_a_stable_checkpoint(void)
+{
+	rig_open(1, false);
+	/* Each recovery makes a few empty blocks. */
+	for (uint32_t lives = 0; replica(0)->checkpoints.stable == 0; lives++) {
+		CU_ASSERT_FATAL(lives < 10);
+		rig_start(FORGETS, true);
+		rig_wait(WAIT_TICKS);
+		CU_ASSERT_FALSE(replica(FORGETS)->silent);
+	}
+	rig.lossy = 1ULL << BFT_CHECKPOINT;
+	rig_start(FORGETS, true);
+	rig_wait(WAIT_TICKS);
+	const struct chain *r = replica(FORGETS);
+	CU_ASSERT_EQUAL(r->executed, replica(0)->executed);
+	CU_ASSERT(r->high.head.view >= r->floor && r->silent);
+	rig.lossy = 0;
+	rig_wait(WAIT_TICKS);
+	CU_ASSERT_FALSE(r->silent);
+}
+
+static const struct unit_story stories[] = {
+    {"recovery waits for a stable checkpoint", recovery_waits_for_a_stable_checkpoint},
+};
+
+UNIT_MAIN("hotstuff recovery", stories)

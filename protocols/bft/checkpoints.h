@@ -15,6 +15,8 @@
  *  2. Execution stays within checkpoints_admit(), so that no needed digest or vote is overwritten.
  *  3. Votes outlast a restart, even those for states that are gone. A snapshot proves nothing.
  *     After memory loss, recovery lasts until they are replaced: see checkpoints_recovered().
+ *     A chained replica may then vote up to its highest QC at once. If that breaks rule 1, it
+ *     counts among the f here until those checkpoints are stable.
  * Instances share their state, so S is the highest of all, and so is the target of a transfer.
  *
  * Owned by the replica's machine, which embeds it. `moving` belongs to whoever

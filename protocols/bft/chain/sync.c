@@ -48,6 +48,11 @@ status_send(struct chain *r, struct outbox *out)
 	    .nonce = r->silent ? r->nonce : 0,
 	};
 	uint64_t floor = is_awaited(r) ? r->floor : 0;
+	/* Its recovery may wait for a checkpoint whose commit it alone knows. More blocks spread
+	 * that. */
+	if (floor == 0 && r->still_ticks >= STUCK_TICKS &&
+	    r->checkpoints.former >= r->checkpoints.stable_seen.seq + r->interval)
+		floor = r->view;
 	uint64_t delivered = has_siblings(r) ? r->delivered : 0;
 	struct draft draft = {
 	    .type = CHAIN_STATUS,

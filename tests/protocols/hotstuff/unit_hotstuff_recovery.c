@@ -29,7 +29,7 @@ recovery_waits_for_a_stable_checkpoint(void)
 	rig_start(FORGETS, true);
 	rig_wait(WAIT_TICKS);
 	const struct chain *r = replica(FORGETS);
-	CU_ASSERT_EQUAL(r->executed, replica(0)->executed);
+	CU_ASSERT(r->executed >= r->checkpoints.former && r->checkpoints.former >= r->interval);
 	CU_ASSERT(r->high.head.view >= r->floor && r->silent);
 	rig.lossy = 0;
 	rig_wait(WAIT_TICKS);

@@ -2,3 +2,4 @@
 mode_settings += {'simplex': {'full_ops': 600, 'alone': true}}
 protocol_mutants += {'mutants_simplex': files('unit_mutants_simplex.c')}
 attacked_modes += ['simplex']
+protocol_scenarios += {'simplex_recovery': files('unit_simplex_recovery.c')}

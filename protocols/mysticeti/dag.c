@@ -296,6 +296,12 @@ dag_backers_of(const struct dag *d, struct dag_ref ref)
 		if (cited.round == ref.round && digest_equal(cited.digest32, ref.digest32))
 			backers_add(&backers, &d->pending[i - 1]->backers);
 	}
+	for (uint16_t i = 0; i < d->n; i++) {
+		const struct dag_author *a = &d->authors[i];
+		if (a->backed.round == ref.round && a->backed.author == ref.author &&
+		    digest_equal(a->backed.digest32, ref.digest32))
+			dag_backer_add(&backers, i);
+	}
 	return backers;
 }
 
@@ -317,6 +323,23 @@ backers_spread(struct dag *d)
 				cited->ask_ns = cited->asks = 0;
 		}
 		b->backers_grew = false;
+	}
+}
+
+void
+dag_back(struct dag *d, struct dag_ref ref, uint16_t backer)
+{
+	struct dag_block *b = dag_find(d, ref);
+	struct dag_author *a = &d->authors[backer];
+	if (b == NULL) {
+		a->backed.round = ref.round;
+		a->backed.author = ref.author;
+		memcpy(a->backed.digest32, ref.digest32, sizeof(a->backed.digest32));
+	} else if (!b->accepted && !dag_is_backer(&b->backers, backer)) {
+		dag_backer_add(&b->backers, backer);
+		b->ask_ns = b->asks = 0;
+		b->backers_grew = true;
+		backers_spread(d);
 	}
 }
 

@@ -69,6 +69,11 @@ struct dag_author {
 	uint32_t batches;      /* accepted and not delivered */
 	uint32_t sponsored;    /* the budget that it has used */
 	uint32_t pending;
+	struct { /* a missing block: see dag_back() */
+		uint64_t round;
+		uint16_t author;
+		uint8_t digest32[32];
+	} backed;
 };
 
 struct dag_shape {
@@ -134,6 +139,9 @@ void dag_init(struct dag *d, const struct member *me, void *memory);
 bool dag_is_well_formed(const struct dag *d, const struct message *m);
 /* Copies an authentic, well-formed block as a pending one. NULL: known, obsolete or refused. */
 struct dag_block *dag_add(struct dag *d, const struct message *m, bool journaled);
+/* A peer has the block, which counts like citing it. Of missing blocks, only its last one counts.
+ */
+void dag_back(struct dag *d, struct dag_ref ref, uint16_t backer);
 /* Accepts the lowest pending block that can be, or returns NULL. */
 struct dag_block *dag_accept_next(struct dag *d, bool may_sponsor);
 /* The block counts against no quota or budget any more. */

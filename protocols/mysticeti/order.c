@@ -250,7 +250,7 @@ mysticeti_on_executed(struct mysticeti *r, const struct executed *e, struct outb
 
 /*
  * What a checkpoint has settled is obsolete, apart from the parents of leaders to come. Any replica
- * can fetch that checkpoint, so it can accept whatever is accepted here.
+ * can reach that checkpoint, if need be by HAVEs, and then accept whatever is accepted here.
  */
 static void
 base_move(struct mysticeti *r, const union bookmark *bookmark)

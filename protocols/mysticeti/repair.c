@@ -344,6 +344,62 @@ goal_raise(
 	r->own.outdated = true;
 }
 
+/*
+ * That round may be impossible. A replica that has fetched a state accepts blocks without their
+ * older ancestors, which liars may have made up. Others then need the same checkpoint to accept its
+ * blocks. So whoever has voted for it names the deciding blocks, a random round at a time.
+ */
+static void
+have_send(const struct mysticeti *r, uint16_t peer, uint64_t slot, struct outbox *out)
+{
+	const struct dag *d = &r->dag;
+	uint64_t committed = slot / mysticeti_leaders(&r->me.config);
+	if (slot >= r->order.cursor.slot || committed >= d->high ||
+	    r->repair.quiet < MYSTICETI_TICKS ||
+	    checkpoints_voted(&r->checkpoints) <= r->checkpoints.stable)
+		return;
+	struct random random;
+	random_init(&random, r->me.now_ns, peer);
+	const struct draft draft = {.type = MYSTICETI_HAVE,
+	    .flags = SEND_FREE,
+	    .body_size = 32U * d->n,
+	    .view = d->high - random_below(&random, d->high - committed)};
+	uint8_t *body = member_send(&r->me, replica_bit(peer), &draft, out);
+	memset(body, 0, draft.body_size);
+	for (uint16_t author = 0; author < d->n; author++) {
+		const struct dag_block *b = dag_first(d, draft.view, author);
+		for (uint32_t twins = 1; b != NULL; b = dag_twin(b), twins++) {
+			if (random_below(&random, twins) == 0)
+				memcpy(body + 32UL * author, b->message->digest, 32);
+		}
+	}
+}
+
+void
+mysticeti_on_have(struct mysticeti *r, const struct message *m, struct outbox *out)
+{
+	struct dag *d = &r->dag;
+	const struct message_header *h = m->header;
+	struct peer *peer = &r->peers[h->sender];
+	if (r->repair.quiet == 0 || h->view > d->top + 1)
+		return;
+	for (uint32_t i = 0; i < d->n; i++) {
+		uint16_t author = (uint16_t)((random_mix(r->me.now_ns) + i) % d->n);
+		struct dag_ref ref = {h->view, author, m->body + 32UL * author};
+		if (digest_is_zero(ref.digest32) || dag_is_obsolete(d, ref))
+			continue;
+		if (dag_find(d, ref) == NULL) {
+			if (r->me.now_ns < peer->have_ns || !fetch_send(r, ref, h->sender, out))
+				continue;
+			/* A large block may be slow, so this grows with the stall. */
+			peer->have_ns =
+			    r->me.now_ns + retry_ns(r) * (1 + d->lenience / MYSTICETI_TICKS / d->n);
+		}
+		dag_back(d, ref, h->sender);
+	}
+	r->may_accept = true;
+}
+
 void
 mysticeti_on_status(struct mysticeti *r, const struct message *m, struct outbox *out)
 {
@@ -360,6 +416,7 @@ mysticeti_on_status(struct mysticeti *r, const struct message *m, struct outbox 
 		return;
 	peer->round = max_u64(peer->round, h->view);
 	goal_raise(r, h, &status);
+	have_send(r, h->sender, status.slot, out);
 	if (status.stable < checkpoints_voted(&r->checkpoints))
 		checkpoints_answer(&r->checkpoints, replica_bit(h->sender), out);
 	if (status.nonce != 0 && !r->restart.recovering)

@@ -118,6 +118,8 @@ tick(struct mysticeti *r, struct outbox *out)
 	    mysticeti_on_status(r, m, out), mysticeti_replay_status(r, m, out)) \
 	ROW(MYSTICETI_FLOOR, "FLOOR", FROM_PEER, 0, r->restart.recovering, \
 	    mysticeti_on_floor(r, h), IGNORED) \
+	ROW(MYSTICETI_HAVE, "HAVE", FROM_PEER, BODY_ANY, m->body_size == 32U * r->dag.n, \
+	    mysticeti_on_have(r, m, out), IGNORED) \
 	ROW(MYSTICETI_SYNCED, "SYNCED", FROM_SELF, 0, true, \
 	    mysticeti_on_synced(r, h->view), IGNORED) \
 	ROW(MYSTICETI_RECEIPT, "RECEIPT", FROM_NOBODY, 0, false, IGNORED, IGNORED)
@@ -191,7 +193,7 @@ DISPATCH_FIGURES(struct mysticeti, figures, GAUGE("view", dag.top), GAUGE("commi
     {"violations", PEEK(dag.twins) + PEEK(checkpoints.conflicts), true});
 
 const struct machine mysticeti_replica = {
-    .sends_per_step = CHECKPOINTS_KEPT + 2,
+    .sends_per_step = CHECKPOINTS_KEPT + 3,
     .large_per_step = 1,
     .deliveries_per_step = MYSTICETI_DELIVERIES + CHECKPOINTS_KEPT + 2,
     .keeps_per_step = CHECKPOINTS_KEPT + 2,

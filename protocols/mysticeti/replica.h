@@ -60,6 +60,7 @@ struct peer {
 	uint64_t announced;   /* the highest round in a STATUS */
 	uint64_t number;      /* of its newest STATUS */
 	uint64_t tardy_until; /* a round; it has let a wait for its block run out */
+	uint64_t have_ns;     /* until then, no further block of its HAVEs is fetched */
 	bool exposed;	      /* a twin of its has been passed on in this tick */
 };
 
@@ -194,6 +195,7 @@ void mysticeti_on_state(struct mysticeti *r, const struct moved *moved, struct o
 /* repair.c */
 void mysticeti_on_block(struct mysticeti *r, const struct message *m, struct outbox *out);
 void mysticeti_on_fetch(struct mysticeti *r, const struct message *m, struct outbox *out);
+void mysticeti_on_have(struct mysticeti *r, const struct message *m, struct outbox *out);
 void mysticeti_on_status(struct mysticeti *r, const struct message *m, struct outbox *out);
 void mysticeti_sweep(struct mysticeti *r, struct outbox *out);
 void mysticeti_tick(struct mysticeti *r, struct outbox *out);

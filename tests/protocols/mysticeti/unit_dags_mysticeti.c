@@ -706,6 +706,50 @@ recovery_waits_for_a_stable_checkpoint(void)
 	CU_ASSERT_FALSE(r->restart.recovering);
 }
 
+/* Rounds have stopped. Only the twin D3 is a third certificate for b1, and nobody cites it. */
+static void
+stuck_start(const char *last_round)
+{
+	durable_start();
+	r->me.config.checkpoint_interval = 1;
+	round_give(1, ALL);
+	round_give(2, "a:abc b:abc c:abc d:acd");
+	round_give(3, last_round);
+	r->repair.quiet = MYSTICETI_TICKS;
+}
+
+static void
+a_commit_spreads_without_a_round(void)
+{
+	const struct draft status = {
+	    .type = MYSTICETI_STATUS, .body_size = sizeof(struct mysticeti_status)};
+	stuck_start("a:abd b:abc c:abc D:abc");
+	CU_ASSERT_STRING_EQUAL(rig.log, "b1 ");
+	struct datum have = {.header = {0}};
+	for (; have.header.type != MYSTICETI_HAVE || have.header.view != 3; rig.now_ns++) {
+		CU_ASSERT_FATAL(rig.now_ns < 100);
+		r->peers[1].answered = 0;
+		CU_ASSERT(give((struct datum){.header = member_header(&r->me, 1, &status)}, false));
+		have = envelopes[0];
+	}
+	have.header.sender = 1;
+	stuck_start("a:abd b:abc c:abc d:abd D:abc");
+	CU_ASSERT_STRING_EQUAL(rig.log, "");
+	CU_ASSERT(give(have, false));
+	CU_ASSERT(out.sends_count == 1 && envelopes[0].header.type == MYSTICETI_FETCH);
+	CU_ASSERT(give(have, false) && out.sends_count == 0);
+	round_give(3, "D:abc");
+	CU_ASSERT_STRING_EQUAL(rig.log, "b1 ");
+
+	/* The same if the block is here, but its author has been caught lying. */
+	stuck_start("a:abd b:abc c:abc");
+	round_give(1, "D");
+	round_give(3, "D:abc");
+	CU_ASSERT_STRING_EQUAL(rig.log, "");
+	CU_ASSERT(give(have, false));
+	CU_ASSERT_STRING_EQUAL(rig.log, "b1 ");
+}
+
 /* A commit reaches beyond the log's window, so its last batch waits for a stable checkpoint. */
 static void
 replay_reaches_every_answered_batch(void)
@@ -754,6 +798,7 @@ static const struct unit_story stories[] = {
     {"malformed blocks are dropped", malformed_blocks_are_dropped},
     {"old rounds do not put off a transfer", old_rounds_do_not_put_off_a_transfer},
     {"recovery waits for a stable checkpoint", recovery_waits_for_a_stable_checkpoint},
+    {"a commit spreads without a round", a_commit_spreads_without_a_round},
     {"replay reaches every answered batch", replay_reaches_every_answered_batch},
 };
 

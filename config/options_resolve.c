@@ -428,6 +428,22 @@ resolve_replication(
 	return 0;
 }
 
+/* A step may send several votes or requests for repair, and only one message in segments. */
+static int
+votes_fit(const struct options *options, const struct options_program *program,
+    struct config_error *error)
+{
+	enum { IP_UDP_SIZE = 28, VOTE_SIZE_MAX = 128 };
+	uint32_t mtu =
+	    options->mtu_reserve + IP_UDP_SIZE + VOTE_SIZE_MAX + MAC_SIZE * options->replicas;
+	if (options->auth != AUTH_MAC || options->mtu >= mtu)
+		return 0;
+	return fail(program, error,
+	    "--mtu %u: a vote with MACs for %u replicas does not fit a frame: "
+	    "give --mtu %u or more, or --auth sign",
+	    options->mtu, options->replicas, mtu);
+}
+
 /*
  * A MAC vector must leave room in its frame for a protocol's small messages, as that of 64 replicas
  * does at the usual MTU. Larger clusters sign by default whatever the MTU is, because all nodes
@@ -439,7 +455,7 @@ resolve_vectors(
 {
 	enum { USUAL_MTU = 1500 };
 	if (!cluster_is_wide(options->replicas))
-		return 0;
+		return votes_fit(options, program, error);
 	bool keyed = options->mode->sequencer_keyed; /* then a request has one MAC */
 	uint32_t mtu = USUAL_MTU + MAC_SIZE * (options->replicas - SET_HALF_BITS);
 	const struct {

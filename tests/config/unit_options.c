@@ -419,6 +419,7 @@ static const struct broken_line broken_lines[] = {
     {"-m pbft -n 3", "--replicas 3 is too few for --faults 1", "give 4..128"},
     {"-m pbft -f 2 -n 6", "--replicas 6 is too few", "give 7..128"},
     {"-m pbft -n 129", "bad value '129' for --replicas", "0..128"},
+    {"-m pbft -n 31 --mtu 651", "MACs for 31 replicas", "--mtu 652"},
     {"-m pbft -n 100 --auth mac", "MACs for 100 replicas", "--mtu 2076"},
     {"-m vr -n 128 --request-auth mac --mtu 2523", "--request-auth mac", "--mtu 2524"},
     {"-m pbft --instances 0", "bad value '0' for --instances", "1..64"},

@@ -8,6 +8,7 @@ enum {
 	BUCKET_ROUNDS = 256,
 	LOG_INTERVALS = 3, /* one below the stable checkpoint, and two above */
 	BAN_ROUNDS = 4096,
+	QUOTA_TICKS = 8, /* of a stall, for each batch beyond the quota */
 	NOBODY = UINT16_MAX,
 };
 
@@ -365,11 +366,24 @@ sponsor_charge(struct dag *d, struct dag_block *b, uint16_t sponsor)
 	d->authors[sponsor].sponsored += cost_of(b->batch_size);
 }
 
+/*
+ * Even a correct author can seem to exceed its quota: by the blocks of a former life, or after a
+ * commit that it alone knows. The quorum may need it, so a stall lends the room kept for laggards.
+ */
+static uint32_t
+quota(const struct dag *d)
+{
+	const struct protocol_config *config = &d->me->config;
+	uint32_t spare =
+	    max_u32(config->checkpoint_interval / max_u32(config->faults, 1), DAG_QUOTA);
+	return DAG_QUOTA + min_u32(d->lenience / QUOTA_TICKS, spare);
+}
+
 static bool
 lacks_sponsor(const struct dag *d, const struct dag_block *b)
 {
 	return !b->journaled && b->sponsor == b->author &&
-	       (dag_is_banned(d, b->author) || d->authors[b->author].batches >= DAG_QUOTA);
+	       (dag_is_banned(d, b->author) || d->authors[b->author].batches >= quota(d));
 }
 
 static void

@@ -26,8 +26,9 @@ enum mysticeti_type {
 	MYSTICETI_FLOOR,   /* seq: a nonce; view: the sender has signed no later round */
 	MYSTICETI_SYNCED,  /* to oneself: the own block of round `view` is on disk */
 	MYSTICETI_RECEIPT, /* to a client, for MYSTICETI_PROBE; seq: the request's timestamp */
-	MYSTICETI_HAVE, /* view: a round; for each author, the digest of an accepted block or zero
-			 */
+	/* For each author, zero or the digest of an accepted block of round `view`; seq: the time.
+	 */
+	MYSTICETI_HAVE,
 	MYSTICETI_TYPES_END,
 };
 

@@ -347,7 +347,7 @@ goal_raise(
 /*
  * That round may be impossible. A replica that has fetched a state accepts blocks without their
  * older ancestors, which liars may have made up. Others then need the same checkpoint to accept its
- * blocks. So whoever has voted for it names the deciding blocks, a random round at a time.
+ * blocks. So whoever is ahead names the deciding blocks, a random round at a time.
  */
 static void
 have_send(const struct mysticeti *r, uint16_t peer, uint64_t slot, struct outbox *out)
@@ -355,14 +355,14 @@ have_send(const struct mysticeti *r, uint16_t peer, uint64_t slot, struct outbox
 	const struct dag *d = &r->dag;
 	uint64_t committed = slot / mysticeti_leaders(&r->me.config);
 	if (slot >= r->order.cursor.slot || committed >= d->high ||
-	    r->repair.quiet < MYSTICETI_TICKS ||
-	    checkpoints_voted(&r->checkpoints) <= r->checkpoints.stable)
+	    r->repair.quiet < MYSTICETI_TICKS + 2 * r->repair.round_ticks)
 		return;
 	struct random random;
 	random_init(&random, r->me.now_ns, peer);
 	const struct draft draft = {.type = MYSTICETI_HAVE,
 	    .flags = SEND_FREE,
 	    .body_size = 32U * d->n,
+	    .seq = r->me.wall_us,
 	    .view = d->high - random_below(&random, d->high - committed)};
 	uint8_t *body = member_send(&r->me, replica_bit(peer), &draft, out);
 	memset(body, 0, draft.body_size);
@@ -381,7 +381,9 @@ mysticeti_on_have(struct mysticeti *r, const struct message *m, struct outbox *o
 	struct dag *d = &r->dag;
 	const struct message_header *h = m->header;
 	struct peer *peer = &r->peers[h->sender];
-	if (r->repair.quiet == 0 || h->view > d->top + 1)
+	/* A replayed one may name a block that its sender has lost since. */
+	peer->have_number = max_u64(peer->have_number, h->seq);
+	if (r->repair.quiet == 0 || h->view > d->top + 1 || h->seq < peer->have_number)
 		return;
 	for (uint32_t i = 0; i < d->n; i++) {
 		uint16_t author = (uint16_t)((random_mix(r->me.now_ns) + i) % d->n);

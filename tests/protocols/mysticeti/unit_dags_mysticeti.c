@@ -493,6 +493,25 @@ undelivered_batches_have_quotas(void)
 	CU_ASSERT_EQUAL(r->dag.authors[1].latest, last + 1);
 }
 
+/* Nobody cites d, whose blocks beyond the quota lie below the round in which it is needed. */
+static void
+a_stall_raises_the_quota(void)
+{
+	const uint64_t last = 3ULL * DAG_QUOTA;
+	start((struct rig){.way = EVENT_MESSAGE});
+	for (uint64_t round = 1; round <= last; round++)
+		round_give(round, "a:abc b:abc c:abc d:abd");
+	r->restart.recovering = true; /* it waits, and proposes nothing */
+	r->own.next = 0;
+	r->me.config.checkpoint_interval = 16;
+	for (uint32_t tick = 0; tick < last * MYSTICETI_TICKS; tick++) {
+		timers_run();
+		CU_ASSERT_EQUAL(
+		    r->dag.authors[3].latest, DAG_QUOTA + min_u32(tick / MYSTICETI_TICKS, 16));
+		rig.now_ns += TIMEOUT_NS / MYSTICETI_TICKS;
+	}
+}
+
 /* Only this replica knows that d has lied. The long chain that b cites must not be b's debt. */
 static void
 empty_blocks_cost_no_budget(void)
@@ -710,8 +729,7 @@ recovery_waits_for_a_stable_checkpoint(void)
 static void
 stuck_start(const char *last_round)
 {
-	durable_start();
-	r->me.config.checkpoint_interval = 1;
+	start((struct rig){.way = EVENT_MESSAGE});
 	round_give(1, ALL);
 	round_give(2, "a:abc b:abc c:abc d:acd");
 	round_give(3, last_round);
@@ -745,7 +763,10 @@ a_commit_spreads_without_a_round(void)
 	stuck_start("a:abd b:abc c:abc");
 	round_give(1, "D");
 	round_give(3, "D:abc");
+	r->peers[1].have_number = 1;
+	CU_ASSERT(give(have, false)); /* a replay */
 	CU_ASSERT_STRING_EQUAL(rig.log, "");
+	have.header.seq = 2;
 	CU_ASSERT(give(have, false));
 	CU_ASSERT_STRING_EQUAL(rig.log, "b1 ");
 }
@@ -788,6 +809,7 @@ static const struct unit_story stories[] = {
     {"retries reach every backer", retries_reach_every_backer},
     {"large clusters have short chains of anchors", large_clusters_have_short_chains_of_anchors},
     {"undelivered batches have quotas", undelivered_batches_have_quotas},
+    {"a stall raises the quota", a_stall_raises_the_quota},
     {"empty blocks cost no budget", empty_blocks_cost_no_budget},
     {"blocks far ahead give way", blocks_far_ahead_give_way},
     {"rounds without a commit are bounded", rounds_without_a_commit_are_bounded},

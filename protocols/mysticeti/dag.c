@@ -8,7 +8,7 @@ enum {
 	BUCKET_ROUNDS = 256,
 	LOG_INTERVALS = 3, /* one below the stable checkpoint, and two above */
 	BAN_ROUNDS = 4096,
-	QUOTA_TICKS = 8, /* of a stall, for each batch beyond the quota */
+	STALL_TICKS = 8,
 	NOBODY = UINT16_MAX,
 };
 
@@ -366,24 +366,11 @@ sponsor_charge(struct dag *d, struct dag_block *b, uint16_t sponsor)
 	d->authors[sponsor].sponsored += cost_of(b->batch_size);
 }
 
-/*
- * Even a correct author can seem to exceed its quota: by the blocks of a former life, or after a
- * commit that it alone knows. The quorum may need it, so a stall lends the room kept for laggards.
- */
-static uint32_t
-quota(const struct dag *d)
-{
-	const struct protocol_config *config = &d->me->config;
-	uint32_t spare =
-	    max_u32(config->checkpoint_interval / max_u32(config->faults, 1), DAG_QUOTA);
-	return DAG_QUOTA + min_u32(d->lenience / QUOTA_TICKS, spare);
-}
-
 static bool
 lacks_sponsor(const struct dag *d, const struct dag_block *b)
 {
 	return !b->journaled && b->sponsor == b->author &&
-	       (dag_is_banned(d, b->author) || d->authors[b->author].batches >= quota(d));
+	       (dag_is_banned(d, b->author) || d->authors[b->author].batches >= DAG_QUOTA);
 }
 
 static void
@@ -467,10 +454,40 @@ is_free_of_charge(const struct dag *d, const struct dag_block *b)
 	return false;
 }
 
+/* Gives d->mark to the pending blocks of the present round, and to what they wait for. */
+static void
+awaited_mark(struct dag *d)
+{
+	d->mark++;
+	for (uint32_t i = d->pending_count; i-- > 0;) {
+		struct dag_block *b = d->pending[i];
+		if (b->round == d->top || b->round == d->top + 1)
+			b->mark = d->mark;
+		for (uint16_t author = b->resolved; b->mark == d->mark && author < d->n; author++) {
+			struct dag_block *cited = dag_find(d, dag_cited(d, b, author));
+			if (cited != NULL)
+				cited->mark = d->mark;
+		}
+	}
+}
+
+/*
+ * The blocks of a former life may fill a correct author's quota. A long stall therefore allows a
+ * second quota, only for what the present round waits for.
+ */
+static bool
+is_in_second_quota(const struct dag *d, const struct dag_block *b)
+{
+	return d->lenience >= STALL_TICKS && b->mark == d->mark && !dag_is_banned(d, b->author) &&
+	       d->authors[b->author].batches < 2 * DAG_QUOTA;
+}
+
 /* A replica that is stuck takes surplus blocks, but no twins, without a sponsor. */
 static struct dag_block *
 acceptable(struct dag *d, bool may_sponsor)
 {
+	if (d->lenience >= STALL_TICKS)
+		awaited_mark(d);
 	for (uint32_t i = 0; i < d->pending_count && d->pending[i]->round <= d->top + 1; i++) {
 		struct dag_block *b = d->pending[i];
 		bool needed = d->lenience > 0 && b->round >= d->top;
@@ -481,7 +498,7 @@ acceptable(struct dag *d, bool may_sponsor)
 		if (may_sponsor && lacks_sponsor(d, b))
 			sponsor_charge(
 			    d, b, sponsor_find(d, &b->backers, b->author, b->batch_size));
-		if (needed || !lacks_sponsor(d, b))
+		if (needed || !lacks_sponsor(d, b) || is_in_second_quota(d, b))
 			return b;
 	}
 	return NULL;

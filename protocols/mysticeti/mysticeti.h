@@ -26,7 +26,9 @@ enum mysticeti_type {
 	MYSTICETI_FLOOR,   /* seq: a nonce; view: the sender has signed no later round */
 	MYSTICETI_SYNCED,  /* to oneself: the own block of round `view` is on disk */
 	MYSTICETI_RECEIPT, /* to a client, for MYSTICETI_PROBE; seq: the request's timestamp */
-	/* For each author, zero or the digest of an accepted block of round `view`; seq: the time.
+	/*
+	 * Answers the STATUS with this seq. For each author, the body has the digest of an accepted
+	 * block of round `view`, or zero.
 	 */
 	MYSTICETI_HAVE,
 	MYSTICETI_TYPES_END,

@@ -350,7 +350,8 @@ goal_raise(
  * blocks. So whoever is ahead names the deciding blocks, a random round at a time.
  */
 static void
-have_send(const struct mysticeti *r, uint16_t peer, uint64_t slot, struct outbox *out)
+have_send(const struct mysticeti *r, const struct message_header *status, uint64_t slot,
+    struct outbox *out)
 {
 	const struct dag *d = &r->dag;
 	uint64_t committed = slot / mysticeti_leaders(&r->me.config);
@@ -358,13 +359,13 @@ have_send(const struct mysticeti *r, uint16_t peer, uint64_t slot, struct outbox
 	    r->repair.quiet < MYSTICETI_TICKS + 2 * r->repair.round_ticks)
 		return;
 	struct random random;
-	random_init(&random, r->me.now_ns, peer);
+	random_init(&random, r->me.now_ns, status->sender);
 	const struct draft draft = {.type = MYSTICETI_HAVE,
 	    .flags = SEND_FREE,
 	    .body_size = 32U * d->n,
-	    .seq = r->me.wall_us,
+	    .seq = status->seq,
 	    .view = d->high - random_below(&random, d->high - committed)};
-	uint8_t *body = member_send(&r->me, replica_bit(peer), &draft, out);
+	uint8_t *body = member_send(&r->me, replica_bit(status->sender), &draft, out);
 	memset(body, 0, draft.body_size);
 	for (uint16_t author = 0; author < d->n; author++) {
 		const struct dag_block *b = dag_first(d, draft.view, author);
@@ -382,8 +383,8 @@ mysticeti_on_have(struct mysticeti *r, const struct message *m, struct outbox *o
 	const struct message_header *h = m->header;
 	struct peer *peer = &r->peers[h->sender];
 	/* A replayed one may name a block that its sender has lost since. */
-	peer->have_number = max_u64(peer->have_number, h->seq);
-	if (r->repair.quiet == 0 || h->view > d->top + 1 || h->seq < peer->have_number)
+	bool fresh = r->me.wall_us - h->seq <= 2 * retry_ns(r) * MYSTICETI_TICKS / 1000;
+	if (r->repair.quiet == 0 || h->view > d->top + 1 || !fresh)
 		return;
 	for (uint32_t i = 0; i < d->n; i++) {
 		uint16_t author = (uint16_t)((random_mix(r->me.now_ns) + i) % d->n);
@@ -418,7 +419,7 @@ mysticeti_on_status(struct mysticeti *r, const struct message *m, struct outbox 
 		return;
 	peer->round = max_u64(peer->round, h->view);
 	goal_raise(r, h, &status);
-	have_send(r, h->sender, status.slot, out);
+	have_send(r, h, status.slot, out);
 	if (status.stable < checkpoints_voted(&r->checkpoints))
 		checkpoints_answer(&r->checkpoints, replica_bit(h->sender), out);
 	if (status.nonce != 0 && !r->restart.recovering)

@@ -60,7 +60,6 @@ struct peer {
 	uint64_t announced;   /* the highest round in a STATUS */
 	uint64_t number;      /* of its newest STATUS */
 	uint64_t tardy_until; /* a round; it has let a wait for its block run out */
-	uint64_t have_number; /* of its newest HAVE */
 	uint64_t have_ns;     /* until then, no further block of its HAVEs is fetched */
 	bool exposed;	      /* a twin of its has been passed on in this tick */
 };

@@ -493,23 +493,29 @@ undelivered_batches_have_quotas(void)
 	CU_ASSERT_EQUAL(r->dag.authors[1].latest, last + 1);
 }
 
-/* Nobody cites d, whose blocks beyond the quota lie below the round in which it is needed. */
+/* Nobody cites d. Its former lives fill 30 rounds, and this one `count` more. Then rounds stop. */
+static const struct dag_author *
+author_after_stall(uint64_t count)
+{
+	const uint64_t former = 30;
+	start((struct rig){.way = EVENT_MESSAGE});
+	r->restart.recovering = true; /* it waits, and proposes nothing */
+	for (uint64_t round = 1; round <= former + count; round++)
+		round_give(round, round == former + 1 ? ABC " d:abc" : ABC " d:abd");
+	for (uint32_t tick = 0; tick < 4 * MYSTICETI_TICKS; tick++) {
+		timers_run();
+		CU_ASSERT(tick >= MYSTICETI_TICKS || r->dag.authors[3].latest == DAG_QUOTA);
+		rig.now_ns += TIMEOUT_NS / MYSTICETI_TICKS;
+	}
+	return &r->dag.authors[3];
+}
+
 static void
 a_stall_raises_the_quota(void)
 {
-	const uint64_t last = 3ULL * DAG_QUOTA;
-	start((struct rig){.way = EVENT_MESSAGE});
-	for (uint64_t round = 1; round <= last; round++)
-		round_give(round, "a:abc b:abc c:abc d:abd");
-	r->restart.recovering = true; /* it waits, and proposes nothing */
-	r->own.next = 0;
-	r->me.config.checkpoint_interval = 16;
-	for (uint32_t tick = 0; tick < last * MYSTICETI_TICKS; tick++) {
-		timers_run();
-		CU_ASSERT_EQUAL(
-		    r->dag.authors[3].latest, DAG_QUOTA + min_u32(tick / MYSTICETI_TICKS, 16));
-		rig.now_ns += TIMEOUT_NS / MYSTICETI_TICKS;
-	}
+	const struct dag_author *d = author_after_stall(DAG_OWN_BATCHES);
+	CU_ASSERT(d->latest == r->dag.top && d->batches == DAG_QUOTA + DAG_OWN_BATCHES);
+	CU_ASSERT_EQUAL(author_after_stall(2ULL * DAG_QUOTA)->batches, 2 * DAG_QUOTA);
 }
 
 /* Only this replica knows that d has lied. The long chain that b cites must not be b's debt. */
@@ -763,10 +769,10 @@ a_commit_spreads_without_a_round(void)
 	stuck_start("a:abd b:abc c:abc");
 	round_give(1, "D");
 	round_give(3, "D:abc");
-	r->peers[1].have_number = 1;
+	rig.wall_us = 3 * TIMEOUT_NS / 1000;
 	CU_ASSERT(give(have, false)); /* a replay */
 	CU_ASSERT_STRING_EQUAL(rig.log, "");
-	have.header.seq = 2;
+	have.header.seq = rig.wall_us - 1;
 	CU_ASSERT(give(have, false));
 	CU_ASSERT_STRING_EQUAL(rig.log, "b1 ");
 }

@@ -8,7 +8,6 @@ enum {
 	BUCKET_ROUNDS = 256,
 	LOG_INTERVALS = 3, /* one below the stable checkpoint, and two above */
 	BAN_ROUNDS = 4096,
-	STALL_TICKS = 8,
 	NOBODY = UINT16_MAX,
 };
 
@@ -471,26 +470,22 @@ awaited_mark(struct dag *d)
 	}
 }
 
-/*
- * The blocks of a former life may fill a correct author's quota. A long stall therefore allows a
- * second quota, only for what the present round waits for.
- */
+/* The only way past a quota or a ban without a sponsor: see dag.h. */
 static bool
-is_in_second_quota(const struct dag *d, const struct dag_block *b)
+is_needed(const struct dag *d, const struct dag_block *b)
 {
-	return d->lenience >= STALL_TICKS && b->mark == d->mark && !dag_is_banned(d, b->author) &&
-	       d->authors[b->author].batches < 2 * DAG_QUOTA;
+	if (b->batch_size > 0 && d->authors[b->author].batches >= 2 * DAG_QUOTA)
+		return false;
+	return dag_is_stalled(d) ? b->mark == d->mark : d->lenience > 0 && b->round >= d->top;
 }
 
-/* A replica that is stuck takes surplus blocks, but no twins, without a sponsor. */
 static struct dag_block *
 acceptable(struct dag *d, bool may_sponsor)
 {
-	if (d->lenience >= STALL_TICKS)
+	if (dag_is_stalled(d))
 		awaited_mark(d);
 	for (uint32_t i = 0; i < d->pending_count && d->pending[i]->round <= d->top + 1; i++) {
 		struct dag_block *b = d->pending[i];
-		bool needed = d->lenience > 0 && b->round >= d->top;
 		if (b->unsynced || !has_ancestors(d, b))
 			continue;
 		if (may_sponsor && lacks_sponsor(d, b) && is_free_of_charge(d, b))
@@ -498,7 +493,7 @@ acceptable(struct dag *d, bool may_sponsor)
 		if (may_sponsor && lacks_sponsor(d, b))
 			sponsor_charge(
 			    d, b, sponsor_find(d, &b->backers, b->author, b->batch_size));
-		if (needed || !lacks_sponsor(d, b) || is_in_second_quota(d, b))
+		if (!lacks_sponsor(d, b) || is_needed(d, b))
 			return b;
 	}
 	return NULL;

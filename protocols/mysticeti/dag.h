@@ -9,6 +9,11 @@
  * has equivocated, or if it exceeds its author's quota of undelivered batches. A surplus block
  * needs a sponsor: another author whose pending block needs it, and whose budget pays for it
  * if it is a twin or has a batch.
+ *
+ * No such limit may shut out an author who is correct now, whatever its former lives have signed.
+ * So a replica that waits takes the present round's blocks without a sponsor, unless they are
+ * twins. In a stall it also takes their ancestors, and bans are suspended. Batches taken that way
+ * have a second quota, which has room for those of one correct life.
  */
 #ifndef OSKR_PROTOCOLS_MYSTICETI_DAG_H
 #define OSKR_PROTOCOLS_MYSTICETI_DAG_H
@@ -22,6 +27,7 @@ enum {
 	DAG_OWN_BATCHES =
 	    8,		/* undelivered ones of a correct author; a commit takes about five rounds */
 	DAG_QUOTA = 12, /* undelivered batches of an author, and sponsored ones of a sponsor */
+	DAG_STALL_TICKS = 8,  /* a view timeout */
 	DAG_BATCH_COST = 4,   /* of a sponsor's budget; an empty twin costs 1 */
 	DAG_EMPTY_STRIDE = 4, /* empty blocks take log positions in one round of so many */
 };
@@ -218,9 +224,15 @@ dag_backer_add(struct dag_backers *backers, uint16_t author)
 }
 
 static inline bool
+dag_is_stalled(const struct dag *d)
+{
+	return d->lenience >= DAG_STALL_TICKS;
+}
+
+static inline bool
 dag_is_banned(const struct dag *d, uint16_t author)
 {
-	return d->top < d->authors[author].banned_until;
+	return d->top < d->authors[author].banned_until && !dag_is_stalled(d);
 }
 
 #endif

@@ -493,29 +493,49 @@ undelivered_batches_have_quotas(void)
 	CU_ASSERT_EQUAL(r->dag.authors[1].latest, last + 1);
 }
 
-/* Nobody cites d. Its former lives fill 30 rounds, and this one `count` more. Then rounds stop. */
+/* Nobody cites d. Its former lives fill some rounds, and this one `count` more. Then a stall. */
 static const struct dag_author *
-author_after_stall(uint64_t count)
+author_after_stall(uint64_t former, uint64_t count, bool lied)
 {
-	const uint64_t former = 30;
 	start((struct rig){.way = EVENT_MESSAGE});
 	r->restart.recovering = true; /* it waits, and proposes nothing */
-	for (uint64_t round = 1; round <= former + count; round++)
+	for (uint64_t round = 1; round <= former + count; round++) {
 		round_give(round, round == former + 1 ? ABC " d:abc" : ABC " d:abd");
+		if (round == 1 && lied)
+			round_give(1, "D");
+	}
 	for (uint32_t tick = 0; tick < 4 * MYSTICETI_TICKS; tick++) {
 		timers_run();
-		CU_ASSERT(tick >= MYSTICETI_TICKS || r->dag.authors[3].latest == DAG_QUOTA);
+		CU_ASSERT(tick >= MYSTICETI_TICKS || r->dag.authors[3].batches <= DAG_QUOTA + 2);
 		rig.now_ns += TIMEOUT_NS / MYSTICETI_TICKS;
 	}
 	return &r->dag.authors[3];
 }
 
 static void
-a_stall_raises_the_quota(void)
+former_lives_shut_no_author_out(void)
 {
-	const struct dag_author *d = author_after_stall(DAG_OWN_BATCHES);
-	CU_ASSERT(d->latest == r->dag.top && d->batches == DAG_QUOTA + DAG_OWN_BATCHES);
-	CU_ASSERT_EQUAL(author_after_stall(2ULL * DAG_QUOTA)->batches, 2 * DAG_QUOTA);
+	for (uint64_t former = 1; former <= 2 * DAG_QUOTA + 2; former++) {
+		for (uint64_t count = 1; count <= DAG_OWN_BATCHES; count++) {
+			CU_ASSERT_EQUAL(
+			    author_after_stall(former, count, false)->latest, former + count);
+			CU_ASSERT_EQUAL(
+			    author_after_stall(former, count, true)->latest, former + count);
+		}
+	}
+	CU_ASSERT_EQUAL(author_after_stall(1, 3ULL * DAG_QUOTA, true)->batches, 2 * DAG_QUOTA);
+}
+
+static void
+slow_rounds_admit_two_quotas_at_most(void)
+{
+	start((struct rig){.way = EVENT_MESSAGE});
+	for (uint64_t round = 1; round <= 3ULL * DAG_QUOTA; round++) {
+		round_give(round, ABC);
+		r->dag.lenience = 1;
+		round_give(round, "d:abc");
+	}
+	CU_ASSERT_EQUAL(r->dag.authors[3].batches, 2 * DAG_QUOTA);
 }
 
 /* Only this replica knows that d has lied. The long chain that b cites must not be b's debt. */
@@ -815,7 +835,8 @@ static const struct unit_story stories[] = {
     {"retries reach every backer", retries_reach_every_backer},
     {"large clusters have short chains of anchors", large_clusters_have_short_chains_of_anchors},
     {"undelivered batches have quotas", undelivered_batches_have_quotas},
-    {"a stall raises the quota", a_stall_raises_the_quota},
+    {"slow rounds admit two quotas at most", slow_rounds_admit_two_quotas_at_most},
+    {"former lives shut no author out", former_lives_shut_no_author_out},
     {"empty blocks cost no budget", empty_blocks_cost_no_budget},
     {"blocks far ahead give way", blocks_far_ahead_give_way},
     {"rounds without a commit are bounded", rounds_without_a_commit_are_bounded},

@@ -258,7 +258,7 @@ segmenter_post(struct segmenter *s, const struct send *send)
 void
 segmenter_nack(struct segmenter *s, uint64_t now_ns, const struct message *m)
 {
-	uint32_t peer;
+	uint32_t peer = 0;
 	enum segmenter_drop drop;
 	struct buffer *b = nack_buffer(s, m, &peer, &drop);
 	if (b != NULL || drop == SEGMENTER_DROP_UNKNOWN)

@@ -10,7 +10,7 @@
  * needs a sponsor: another author whose pending block needs it, and whose budget pays for it
  * if it is a twin or has a batch.
  *
- * No such limit may shut out an author who is correct now, whatever its former lives have signed.
+ * These limits also count what an author signed before a memory loss, and the quorum may need it.
  * So a replica that waits takes the present round's blocks without a sponsor, unless they are
  * twins. In a stall it also takes their ancestors, and bans are suspended. Batches taken that way
  * have a second quota, which has room for those of one correct life.

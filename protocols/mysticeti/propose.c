@@ -43,7 +43,7 @@ wait_ns(const struct mysticeti *r, uint64_t round)
 	for (uint16_t i = 0; i < d->n; i++) {
 		bool lively = d->authors[i].latest + LIVELY_ROUNDS >= round &&
 			      (r->peers[i].tardy_until <= round || late > 0);
-		expected[i] = i != config->self && !dag_is_banned(d, i) && (lively || !hasty);
+		expected[i] = i != config->self && (!hasty || (lively && !dag_is_banned(d, i)));
 	}
 	if (!rule_awaits(d, round, expected))
 		return 0;

@@ -593,11 +593,12 @@ rounds_without_a_commit_are_bounded(void)
 
 /* Two rounds are left, which suffice if b's block gets its votes. */
 static void
-the_last_rounds_outwait_a_slow_leader(void)
+slow_leader_await(uint64_t banned_until)
 {
 	start((struct rig){.way = EVENT_MESSAGE});
 	const uint64_t round = dag_rounds_max(&r->me.config) - 2;
 	rounds_waste(round - 1);
+	r->dag.authors[1].banned_until = banned_until;
 	rig.way = EVENT_REMEMBERED;
 	round_give(round, "c:bcd d:bcd");
 	rig.way = EVENT_MESSAGE;
@@ -610,6 +611,13 @@ the_last_rounds_outwait_a_slow_leader(void)
 	rig.now_ns += 1000ULL * TIMEOUT_NS;
 	timers_run();
 	CU_ASSERT_EQUAL(r->own.round, round + 1);
+}
+
+static void
+the_last_rounds_outwait_a_slow_leader(void)
+{
+	slow_leader_await(0);
+	slow_leader_await(UINT64_MAX); /* it may have been repaired since */
 }
 
 /* The leader of round 2 has its own idea of the time. */

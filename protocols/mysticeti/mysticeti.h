@@ -24,7 +24,7 @@ enum mysticeti_type {
 	MYSTICETI_STATUS,  /* struct mysticeti_status; view: the sender's last round; seq: its time
 			    */
 	MYSTICETI_FLOOR,   /* seq: a nonce; view: the sender has signed no later round */
-	MYSTICETI_SYNCED,  /* to oneself: the own block of round `view` is on disk */
+	MYSTICETI_SYNCED,  /* to oneself: its block `view` and fetched state `seq` are on disk */
 	MYSTICETI_RECEIPT, /* to a client, for MYSTICETI_PROBE; seq: the request's timestamp */
 	/*
 	 * Answers the STATUS with this seq. For each author, the body has the digest of an accepted

@@ -302,6 +302,7 @@ mysticeti_on_state(struct mysticeti *r, const struct moved *moved, struct outbox
 	r->own.outdated = true;
 	r->repair.sweep_ns = 0;
 	base_move(r, &bookmark);
+	mysticeti_await_snapshot(r, moved->seq, out);
 	requests_moved(&r->requests);
 	checkpoints_resume(&r->checkpoints, moved, out);
 }

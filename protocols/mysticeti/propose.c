@@ -67,8 +67,9 @@ next_round(const struct mysticeti *r)
 	uint64_t needed =
 	    RULE(MYSTICETI_JUMPS_FREELY) ? rule_first_needed(committed) : r->dag.top + 1;
 	uint64_t next = max_u64(r->own.round + 1, needed);
-	if (r->restart.recovering || r->own.draft_size != 0 || next > r->dag.top + 1 ||
-	    next > committed + dag_rounds_max(&r->me.config) || unsynced_block(r) != NULL)
+	if (r->restart.recovering || r->restart.unsaved != 0 || r->own.draft_size != 0 ||
+	    next > r->dag.top + 1 || next > committed + dag_rounds_max(&r->me.config) ||
+	    unsynced_block(r) != NULL)
 		return 0;
 	return next == 1 || dag_authors(&r->dag, next - 1) >= r->me.quorum ? next : 0;
 }
@@ -196,8 +197,19 @@ synced_ask(const struct mysticeti *r, struct outbox *out)
 	const struct draft draft = {.type = MYSTICETI_SYNCED,
 	    .flags = SEND_SYNCED,
 	    .proof = PROVEN_BY(PROOF_NONE),
-	    .view = r->own.round};
+	    .view = r->own.round,
+	    .seq = r->restart.unsaved};
 	member_send(&r->me, replica_bit(r->me.config.self), &draft, out);
+}
+
+/* Without that state, replay may lack the room for an own block, whose round would stay empty. */
+void
+mysticeti_await_snapshot(struct mysticeti *r, uint64_t seq, struct outbox *out)
+{
+	if (!r->begun || !r->me.config.durable)
+		return;
+	r->restart.unsaved = seq;
+	synced_ask(r, out);
 }
 
 void
@@ -227,12 +239,13 @@ mysticeti_on_signed(struct mysticeti *r, const struct message *m, struct outbox 
 }
 
 void
-mysticeti_on_synced(struct mysticeti *r, uint64_t round)
+mysticeti_on_synced(struct mysticeti *r, const struct message_header *h)
 {
 	struct dag_block *b = unsynced_block(r);
-	if (b == NULL || b->round != round)
-		return;
-	b->unsynced = false;
+	if (b != NULL && b->round == h->view)
+		b->unsynced = false;
+	if (h->seq == r->restart.unsaved)
+		r->restart.unsaved = 0;
 	r->may_accept = true;
 	r->own.outdated = true;
 }
@@ -243,6 +256,6 @@ mysticeti_propose_tick(struct mysticeti *r, struct outbox *out)
 {
 	if (r->own.draft_size != 0)
 		draft_send(r, out);
-	else if (unsynced_block(r) != NULL)
+	else if (unsynced_block(r) != NULL || r->restart.unsaved != 0)
 		synced_ask(r, out);
 }

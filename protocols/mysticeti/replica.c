@@ -121,7 +121,7 @@ tick(struct mysticeti *r, struct outbox *out)
 	ROW(MYSTICETI_HAVE, "HAVE", FROM_PEER, BODY_ANY, m->body_size == 32U * r->dag.n, \
 	    mysticeti_on_have(r, m, out), IGNORED) \
 	ROW(MYSTICETI_SYNCED, "SYNCED", FROM_SELF, 0, true, \
-	    mysticeti_on_synced(r, h->view), IGNORED) \
+	    mysticeti_on_synced(r, h), IGNORED) \
 	ROW(MYSTICETI_RECEIPT, "RECEIPT", FROM_NOBODY, 0, false, IGNORED, IGNORED)
 
 #define TIMERS(ROW) \

@@ -124,9 +124,10 @@ struct mysticeti {
 	struct {
 		bool recovering;
 		uint64_t nonce;
-		uint64_t floor;	 /* no former life has signed a later round; 0: not known yet */
-		uint64_t stable; /* as the journal has it */
-		bool due;	 /* what is sent next must wait for the journal */
+		uint64_t floor;	  /* no former life has signed a later round; 0: not known yet */
+		uint64_t stable;  /* as the journal has it */
+		uint64_t unsaved; /* a fetched state that is not on disk yet; 0: none */
+		bool due;	  /* what is sent next must wait for the journal */
 	} restart;
 
 	struct {
@@ -180,7 +181,9 @@ void mysticeti_plan(struct mysticeti *r);
 uint64_t mysticeti_propose_deadline(const struct mysticeti *r);
 void mysticeti_propose(struct mysticeti *r, struct outbox *out);
 void mysticeti_on_signed(struct mysticeti *r, const struct message *m, struct outbox *out);
-void mysticeti_on_synced(struct mysticeti *r, uint64_t round);
+void mysticeti_on_synced(struct mysticeti *r, const struct message_header *h);
+/* No block is proposed until the fetched state at `seq` is on disk. */
+void mysticeti_await_snapshot(struct mysticeti *r, uint64_t seq, struct outbox *out);
 void mysticeti_propose_tick(struct mysticeti *r, struct outbox *out);
 
 /* order.c. Each step calls mysticeti_advance(), which accepts, commits and delivers. */

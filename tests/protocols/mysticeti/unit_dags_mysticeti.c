@@ -805,6 +805,23 @@ a_commit_spreads_without_a_round(void)
 	CU_ASSERT_STRING_EQUAL(rig.log, "b1 ");
 }
 
+static void
+no_block_precedes_the_fetched_snapshot(void)
+{
+	const union bookmark bookmark = {.seq = SHORT_INTERVAL};
+	durable_start();
+	round_give(1, "b c");
+	step((struct event){.type = EVENT_STATE,
+	    .moved = {.seq = bookmark.seq, .bookmark = &bookmark, .done = true}});
+	const struct datum synced = envelopes[0];
+	CU_ASSERT(out.sends_count == 1 && (out.sends[0].flags & SEND_SYNCED) != 0);
+	time_pass(TIMEOUT_NS);
+	CU_ASSERT_EQUAL(r->own.round, 0);
+	CU_ASSERT(give(synced, true));
+	timers_run();
+	CU_ASSERT_EQUAL(r->own.round, 1);
+}
+
 /* A commit reaches beyond the log's window, so its last batch waits for a stable checkpoint. */
 static void
 replay_reaches_every_answered_batch(void)
@@ -856,6 +873,7 @@ static const struct unit_story stories[] = {
     {"old rounds do not put off a transfer", old_rounds_do_not_put_off_a_transfer},
     {"recovery waits for a stable checkpoint", recovery_waits_for_a_stable_checkpoint},
     {"a commit spreads without a round", a_commit_spreads_without_a_round},
+    {"no block precedes the fetched snapshot", no_block_precedes_the_fetched_snapshot},
     {"replay reaches every answered batch", replay_reaches_every_answered_batch},
 };
 

@@ -250,12 +250,15 @@ mysticeti_on_synced(struct mysticeti *r, const struct message_header *h)
 	r->own.outdated = true;
 }
 
-/* Even a message to oneself can find its queue full. */
+/*
+ * Even a message to oneself can find its queue full. During a transfer, repeated SYNCEDs could wait
+ * for its end and take the envelopes that it needs.
+ */
 void
 mysticeti_propose_tick(struct mysticeti *r, struct outbox *out)
 {
 	if (r->own.draft_size != 0)
 		draft_send(r, out);
-	else if (unsynced_block(r) != NULL || r->restart.unsaved != 0)
+	else if ((unsynced_block(r) != NULL || r->restart.unsaved != 0) && !r->checkpoints.moving)
 		synced_ask(r, out);
 }

@@ -250,10 +250,7 @@ mysticeti_on_synced(struct mysticeti *r, const struct message_header *h)
 	r->own.outdated = true;
 }
 
-/*
- * Even a message to oneself can find its queue full. During a transfer, repeated SYNCEDs could wait
- * for its end and take the envelopes that it needs.
- */
+/* Even a message to oneself can find its queue full. A transfer asks again at its end. */
 void
 mysticeti_propose_tick(struct mysticeti *r, struct outbox *out)
 {

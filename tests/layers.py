@@ -13,13 +13,19 @@ ROW = re.compile(r"^\| `([\w/]+/)` \|", re.MULTILINE)
 LAYERED = ("config/", "crypto/", "engine/", "lcore/", "perf/attack/", "perf/testbed/", "protocols/")
 
 
+def row_of(name: str, layers: list[str]) -> int:
+    """The row of the innermost directory that contains the file, or -1."""
+    return max(((len(layer), row) for row, layer in enumerate(layers) if name.startswith(layer)),
+               default=(0, -1))[1]
+
+
 def violations(name: str, layers: list[str]) -> list[str]:
-    own = next((row for row, layer in enumerate(layers) if name.startswith(layer)), None)
-    if own is None:
+    own = row_of(name, layers)
+    if own < 0:
         return [f"{name}: its directory is not in the table of ARCHITECTURE.md"]
     found = []
     for number, line in enumerate(Path(name).read_text("utf-8").splitlines(), 1):
-        if (match := INCLUDE.match(line)) and not match[1].startswith(tuple(layers[own:])):
+        if (match := INCLUDE.match(line)) and row_of(match[1], layers) < own:
             found.append(f"{name}:{number}: {layers[own]} must not include {match[1]}")
     return found
 

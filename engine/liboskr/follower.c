@@ -13,8 +13,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "engine/io/peer/link.h"
-#include "engine/io/peer/service.h"
+#include "engine/store/peer/link.h"
+#include "engine/store/peer/service.h"
 
 enum {
 	CALM_MS = 500,

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Keeps a handle up to date with the chain of epochs (engine/epoch/chain.h). A thread asks the
- * members for new links twice a second, even while the program never calls the library: members
+ * Keeps a handle up to date with the chain of epochs (engine/store/epoch/chain.h). A thread asks
+ * the members for new links twice a second, even while the program never calls the library: members
  * that have been replaced do not stay to be asked later. The functions are the handle's thread's.
  */
 #ifndef OSKR_CLIENT_FOLLOWER_H
 #define OSKR_CLIENT_FOLLOWER_H
 
-#include "engine/epoch/chain.h"
+#include "engine/store/epoch/chain.h"
 
 struct follower;
 

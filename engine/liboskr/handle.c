@@ -11,10 +11,10 @@
 #include <sys/random.h>
 #include <time.h>
 
-#include "engine/epoch/features.h"
-#include "engine/io/peer/peer.h"
 #include "engine/liboskr/answer.h"
 #include "engine/store/command.h"
+#include "engine/store/epoch/features.h"
+#include "engine/store/peer/peer.h"
 
 enum {
 	BURSTS_MAX = 16, /* of one oskr_process(): a flood does not keep it */

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "crypto/process_lock.h"
-#include "engine/epoch/features.h"
+#include "engine/store/epoch/features.h"
 
 enum { PATH_SIZE = 4096, LINE_SIZE = 256, STEP_MS = 20, STEP_NS = STEP_MS * 1000000 };
 static_assert((int)PROCESS_LOCK_ERROR_SIZE <= (int)IDENTITY_ERROR_SIZE, "one line fits");

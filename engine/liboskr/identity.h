@@ -12,7 +12,7 @@
 #include <limits.h>
 
 #include "crypto/process_keys.h"
-#include "engine/epoch/chain.h"
+#include "engine/store/epoch/chain.h"
 
 enum {
 	IDENTITY_ERROR_SIZE = KEYS_ERROR_SIZE,

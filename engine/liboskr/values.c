@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a list of commands is answered, value by value: read as input, as all of it. */
 #include "engine/liboskr/oskr.h"
-#include "engine/resp/resp.h"
+#include "engine/store/resp/resp.h"
 
 static int64_t
 integer_read(const struct resp_item *item)

@@ -56,7 +56,7 @@ enum {
 	STATE_HASH_STRIDE = 1088,  /* bytes from one prefixed block to the next: cache lines */
 	STATE_CHECKPOINTS_MIN = 6, /* the least value of checkpoints_max */
 	STATE_SAVEPOINTS_MAX = 3,  /* a transaction, a script in it, and a command of that */
-	STATE_LENT_MAX = 3,	   /* checkpoints held for mirrors (engine/io/peer/lender.h) */
+	STATE_LENT_MAX = 3,	   /* checkpoints held for mirrors (engine/store/peer/lender.h) */
 	STATE_UNHASHED_MAX = 128 * 1024, /* dirty pages that may wait for a checkpoint */
 	STATE_CHECKPOINT_BLOCKS = 2048,	 /* that state_sweep() leaves to a checkpoint: about 1 ms */
 };

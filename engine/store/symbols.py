@@ -7,7 +7,7 @@ import re
 import subprocess
 import sys
 
-REPLICATED = re.compile(r"engine_(store|kv|state|apps)_.*|lua")
+REPLICATED = re.compile(r"engine_(store(?!_(epoch|peer|resp)_)|kv|state|apps)_.*|lua")
 ALLOWED = {
     "bytes and strings": """bcmp memchr memcmp memcpy memmem memmove mempcpy memset rawmemchr stpcpy
         strcat strchr strcmp strcpy strcspn strlen strncat strncmp strncpy strnlen strpbrk strsep

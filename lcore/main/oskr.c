@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* oskr: makes, runs and watches a cluster on ordinary hosts. See lcore/tools/command/command.h. */
+/* oskr: makes, runs and watches a cluster on ordinary hosts. See lcore/store/command/command.h. */
 #include <stdlib.h>
 #include <string.h>
 
-#include "lcore/tools/command/command.h"
+#include "lcore/store/command/command.h"
 
 int
 main(int argc, char **argv)

@@ -7,7 +7,7 @@
 
 #include "engine/base/phases.h"
 #include "engine/base/random.h"
-#include "engine/io/peer/lender.h"
+#include "engine/store/peer/lender.h"
 #include "lcore/host/nonce.h"
 #include "lcore/host/signals.h"
 #include "lcore/net/flow.h"

@@ -27,7 +27,6 @@
 #include "engine/node/pillar.h"
 #include "engine/node/plan.h"
 #include "engine/node/replica.h"
-#include "lcore/listen/listen.h"
 #include "lcore/net/endpoint.h"
 #include "lcore/node/busy.h"
 #include "lcore/node/departure.h"
@@ -39,6 +38,7 @@
 #include "lcore/runtime/pause.h"
 #include "lcore/runtime/trace.h"
 #include "lcore/runtime/wall.h"
+#include "lcore/store/listen/listen.h"
 
 enum node_life {
 	NODE_RUNS,

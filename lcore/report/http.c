@@ -6,7 +6,7 @@
 #include <signal.h>
 #include <string.h>
 
-#include "lcore/listen/listen_address.h"
+#include "lcore/host/listen_address.h"
 #include "lcore/report/http_guard.h"
 #include "lcore/report/metrics.h"
 

@@ -6,7 +6,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "lcore/listen/listen_address.h"
+#include "lcore/host/listen_address.h"
 #include "lcore/run/idle.h"
 #include "lcore/run/process.h"
 

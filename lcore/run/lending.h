@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * --peer-listen: a peer service (engine/io/peer/service.h) for each replica of oskr-cluster or
+ * --peer-listen: a peer service (engine/store/peer/service.h) for each replica of oskr-cluster or
  * oskr-replica, so that `oskr backup` can copy its state. Without that option nothing is done.
  * Opened and closed on the main lcore. Errors are one line of PEER_ERROR_SIZE bytes.
  */
 #ifndef OSKR_LCORE_LENDING_H
 #define OSKR_LCORE_LENDING_H
 
-#include "engine/io/peer/service.h"
+#include "engine/store/peer/service.h"
 #include "lcore/run/cluster.h"
 
 struct lending {

@@ -3,8 +3,8 @@
 #ifndef OSKR_LCORE_LISTEN_CLUSTER_H
 #define OSKR_LCORE_LISTEN_CLUSTER_H
 
-#include "lcore/listen/listen.h"
 #include "lcore/run/cluster.h"
+#include "lcore/store/listen/listen.h"
 
 /*
  * Attaches the front end to the cluster. From now on the lcore sleeps while there is no work,

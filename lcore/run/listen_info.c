@@ -7,7 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "engine/resp/dialog_about.h"
+#include "engine/store/resp/dialog_about.h"
 #include "lcore/host/machine.h"
 #include "lcore/run/cluster.h"
 #include "lcore/run/listen_cluster.h"

@@ -8,7 +8,7 @@
  *
  * It is a struct cluster of one node, so that the control, the counters, the
  * telemetry and the reports are those of the embedded cluster. Opened and
- * closed on the main lcore. A member (lcore/member/) runs two of them in one process.
+ * closed on the main lcore. A member (lcore/store/member/) runs two of them in one process.
  */
 #ifndef OSKR_LCORE_PROCESS_H
 #define OSKR_LCORE_PROCESS_H
@@ -26,7 +26,7 @@
 #include "lcore/run/process_roster.h"
 #include "lcore/run/program.h"
 
-/* What a node of a member (lcore/member/) borrows for one epoch. */
+/* What a node of a member (lcore/store/member/) borrows for one epoch. */
 struct process_epoch {
 	const struct stock *stock;
 	struct epoch_verifier verifier;

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""No client keeps a front end's shared resources from the others: see lcore/listen/listen_flow.c.
+"""No client keeps a front end's shared resources from the others: see listen_flow.c.
 
     e2e_contention.py BUILD_FOLDER [STORY...]
 """

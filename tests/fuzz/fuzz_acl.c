@@ -4,8 +4,8 @@
  * What ACL LIST prints must give a user with the same verdict. The bytes are also read as the table
  * of users and as the directory, which front ends get from replicas.
  */
-#include "engine/resp/users.h"
 #include "engine/store/directory.h"
+#include "engine/store/resp/users.h"
 #include "fuzz.h"
 
 enum { WORDS_MAX = 16 };

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "engine/base/crc32c.h"
-#include "lcore/tools/dump/file.h"
-#include "lcore/tools/dump/reply.h"
+#include "lcore/store/dump/file.h"
+#include "lcore/store/dump/reply.h"
 #include "tests/fuzz/fuzz.h"
 
 static struct reply unsaid;

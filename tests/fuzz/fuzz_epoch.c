@@ -5,10 +5,10 @@
  * of edits to it, or with 0xff the message itself. What is decoded encodes to the same bytes, and
  * whatever an agent has heard, the file that it writes loads again.
  */
-#include "engine/epoch/admin.h"
-#include "engine/epoch/agent.h"
+#include "engine/store/epoch/admin.h"
+#include "engine/store/epoch/agent.h"
 #include "fuzz.h"
-#include "tests/engine/epoch/toy_notary.h"
+#include "tests/engine/store/epoch/toy_notary.h"
 
 enum sample {
 	SAMPLE_CONFIGURATION,

@@ -5,7 +5,7 @@
  * checkpoints may be held than the state has room for.
  */
 #include "crypto/keys.h"
-#include "engine/io/peer/lender_jobs.h"
+#include "engine/store/peer/lender_jobs.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/toy_digest.h"
 

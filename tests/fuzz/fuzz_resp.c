@@ -6,7 +6,7 @@
  * bounded, and nothing is left behind.
  */
 #include "crypto/notary.h"
-#include "engine/resp/dialog.h"
+#include "engine/store/resp/dialog.h"
 #include "fuzz.h"
 
 enum { OP_SIZE_MAX = 4096, SCRIPT_SIZE_MAX = 1 << 18, TEXT_SIZE = 1 << 20, BLOCKS_SIZE = 1 << 20 };

@@ -5,7 +5,7 @@
  * second run from the cache gives the same answers, work and state; a limit leaves no trace.
  */
 #include "engine/kv/kv_op.h"
-#include "engine/resp/resp.h"
+#include "engine/store/resp/resp.h"
 #include "engine/store/store.h"
 #include "engine/store/workspace.h"
 #include "fuzz.h"

@@ -7,9 +7,9 @@
  * block of memory belongs to something.
  */
 #include "engine/kv/kv_op.h"
-#include "engine/resp/resp.h"
 #include "engine/store/command.h"
 #include "engine/store/mail/mail.h"
+#include "engine/store/resp/resp.h"
 #include "engine/store/store.h"
 #include "fuzz.h"
 #include "tests/support/toy_digest.h"

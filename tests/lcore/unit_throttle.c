@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lcore/listen/throttle.c against a load that never lets up. */
-#include "lcore/listen/throttle.h"
+/* lcore/store/listen/throttle.c against a load that never lets up. */
+#include "lcore/store/listen/throttle.h"
 #include "tests/support/unit.h"
 
 enum { STEPS = 1000, WORK = 100, FULL = STEPS * WORK, STATE_MIB = 300 };

@@ -8,8 +8,8 @@ foreach name : ['engine/liboskr/handle.c', 'engine/liboskr/list.c']
   next_client += fs.copyfile('../..' / name)
 endforeach
 next_member = []
-foreach name : ['engine/store/store.c', 'engine/resp/dialog.c', 'engine/resp/turn.c',
-    'lcore/listen/listen.c', 'lcore/listen/listen_mail.c', 'lcore/listen/listen_probe.c']
+foreach name : ['engine/store/store.c', 'engine/store/resp/dialog.c', 'engine/store/resp/turn.c',
+    'lcore/store/listen/listen.c', 'lcore/store/listen/listen_mail.c', 'lcore/store/listen/listen_probe.c']
   next_member += fs.copyfile('../..' / name)
 endforeach
 lib_next = static_library('next', 'next_features.c', next_client, include_directories: root_inc,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Takes the place of engine/epoch/features.c. See next.h. */
-#include "engine/epoch/features.h"
+/* Takes the place of engine/store/epoch/features.c. See next.h. */
+#include "engine/store/epoch/features.h"
 #include "tests/next/next.h"
 
 enum { FEATURES_PRESENT = 2 };

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The rule by which a late member gives up its state (engine/epoch/evidence.h), checked for every
- * order of a few bulletins. Three of five members have gone on without writes of the other two.
+ * The rule by which a late member gives up its state (engine/store/epoch/evidence.h), checked for
+ * every order of a few bulletins. Three of five members have gone on without writes of the other
+ * two.
  */
 #include <string.h>
 
-#include "engine/epoch/evidence.h"
+#include "engine/store/epoch/evidence.h"
 #include "tests/support/unit.h"
 
 enum { COUNT = 5, LATE = 2, QUORUM = 3, EPOCH = 1, BULLETINS = 5 };

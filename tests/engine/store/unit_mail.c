@@ -2,9 +2,9 @@
 /* Waiters, subscriptions and mailboxes in the store, asked as front ends ask. */
 #include "engine/base/random.h"
 #include "engine/kv/kv_waits.h"
-#include "engine/resp/resp.h"
 #include "engine/state/agreed_time.h"
 #include "engine/store/mail/mail.h"
+#include "engine/store/resp/resp.h"
 #include "tests/engine/store/store_rig.h"
 #include "tests/support/unit.h"
 

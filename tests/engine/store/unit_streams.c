@@ -5,7 +5,7 @@
  */
 #include <sys/time.h>
 
-#include "engine/resp/resp.h"
+#include "engine/store/resp/resp.h"
 #include "tests/engine/store/redis_rig.h"
 #include "tests/engine/store/store_rig.h"
 #include "tests/support/unit.h"

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "lcore/tools/dump/rank.h"
+#include "lcore/store/dump/rank.h"
 
 enum { REPLICAS = 4, QUORUM = 3, VIEWS = 3, LARGER = 7 };
 

@@ -1,0 +1,547 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See offline.h. */
+#include "lcore/store/dump/offline.h"
+
+#include <errno.h>
+#include <setjmp.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "engine/base/crc32c.h"
+#include "engine/disk/journal_scan.h"
+#include "engine/disk/snapshot_read.h"
+#include "lcore/host/disk.h"
+#include "lcore/store/dump/offline_plan.h"
+#include "lcore/store/dump/private.h"
+#include "lcore/store/dump/rank.h"
+
+enum { ENVELOPES = 4096, ENVELOPE_SIZE = 2048, FOLDER_SIZE = PATH_MAX + 32 };
+
+/* Of one replica's folder. */
+struct finding {
+	uint32_t index;
+	uint64_t snapshot; /* positions */
+	uint64_t replayed;
+	uint64_t accepted;
+	uint64_t operations;		 /* between the last two */
+	uint64_t view;			 /* by which its log ranks */
+	bool cut;			 /* the journal goes on after the limit */
+	bool tail_damaged;		 /* a last block of the journal could not be read */
+	char damage[ARCHIVE_ERROR_SIZE]; /* why the journal was of no use, or ended early */
+};
+
+static struct {
+	char root[PATH_MAX];
+	char folder[FOLDER_SIZE];
+	char error[ARCHIVE_ERROR_SIZE];
+	struct offline_plan plan;
+	uint32_t sums[RANK_SUMS]; /* of the folder that is being read: see struct rank_log */
+	struct protocol_config protocol;
+	struct replica_config config;
+	struct replica replica;
+	bool opened;
+	uint64_t excluded;	    /* the first position that is not executed; 0: none */
+	jmp_buf reached;	    /* leaves the replay there */
+	uint64_t batch_first;	    /* the first position of the batch in execution */
+	uint64_t time_us;	    /* the agreed time before the excluded position */
+	struct executor_batch part; /* what that batch has before the excluded position */
+	struct disk *disk;
+	struct disk *epoch_disk; /* has the journal of an epoch after the first */
+	struct crypto *crypto;
+	uint16_t slot_clients[SESSION_SLOTS_MAX];
+	uint32_t envelopes_used; /* of those that have never been handed out */
+	uint32_t free_count;
+	void *free[ENVELOPES];
+} o;
+
+static alignas(64) uint8_t envelopes[ENVELOPES][ENVELOPE_SIZE];
+
+/* ---- A replica that nobody hears --------------------------------------------------- */
+
+static uint32_t
+refill(void *self, struct send *sends, uint32_t count)
+{
+	uint32_t i = 0;
+	(void)self;
+	for (; i < count && (o.free_count > 0 || o.envelopes_used < ENVELOPES); i++) {
+		sends[i].owner =
+		    o.free_count > 0 ? o.free[--o.free_count] : envelopes[o.envelopes_used++];
+		sends[i].header = sends[i].owner;
+		sends[i].capacity = o.plan.plan.envelope_size;
+	}
+	return i;
+}
+
+static void
+transmit(void *self, struct send *sends, uint32_t count)
+{
+	(void)self;
+	for (uint32_t i = 0; i < count; i++)
+		o.free[o.free_count++] = sends[i].owner;
+}
+
+static void
+batch_seen(void *context, const struct executor_batch *batch)
+{
+	const struct executor *e = &o.replica.executor;
+	(void)context;
+	dump_progress("replaying the journal, at position", batch->position, 0);
+	o.sums[batch->position % RANK_SUMS] = crc32c(batch->data, batch->size);
+	bool first = batch->data <= e->cursor.at; /* The cursor begins behind the batch's time. */
+	if (first)
+		o.batch_first = batch->position;
+	if (batch->position != o.excluded) {
+		o.time_us = e->header->time_us;
+		return;
+	}
+	o.part = (struct executor_batch){.position = batch->position - 1,
+	    .data = e->cursor.at,
+	    .valid = e->valid,
+	    .size = first ? 0 : (uint32_t)(batch->data - e->cursor.at)};
+	/* A protocol cannot be told to stop delivering, and nothing more is needed of it. */
+	longjmp(o.reached, 1);
+}
+
+/* The fault is this thread's own, in the store, so formatting a line is safe enough. */
+static void
+crash_explain(int number)
+{
+	const struct executor *e = &o.replica.executor;
+	char line[160];
+	if (!o.opened || !e->running) {
+		(void)raise(number);
+		return;
+	}
+	uint64_t request = e->request_index - e->burst_count + e->burst_next;
+	uint64_t position = RTE_MIN(o.batch_first + request, executor_position(e));
+	int size = snprintf(line, sizeof(line),
+	    "oskr: an operation at position %lu crashes the store: repeat this with --until %lu\n",
+	    position, position - 1);
+	(void)!write(STDERR_FILENO, line, (size_t)size);
+	_exit(PROGRAM_BAD_START);
+}
+
+static void
+crashes_catch(void)
+{
+	static const int numbers[] = {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL};
+	static uint8_t stack[64 << 10]; /* The crash may be a stack overflow. */
+	const struct sigaction action = {
+	    .sa_handler = crash_explain, .sa_flags = (int)(SA_RESETHAND | SA_ONSTACK)};
+	(void)sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof(stack)}, NULL);
+	for (size_t i = 0; i < RTE_DIM(numbers); i++)
+		(void)sigaction(numbers[i], &action, NULL);
+}
+
+static void
+checkpoint_seen(void *context, uint64_t position, const uint8_t *digest32)
+{
+	(void)context;
+	(void)position;
+	(void)digest32;
+}
+
+/* Replay verifies nothing, so any keys will do. */
+static bool
+crypto_start(void)
+{
+	static uint8_t keys[LIMIT_NODES + LIMIT_SEQUENCERS][CRYPTO_PUBLIC_SIZE];
+	struct key_pair pair;
+	struct crypto_config config = {
+	    .cluster = o.protocol.cluster,
+	    .replicas_count = o.protocol.replicas_count,
+	    .clients_count = 1,
+	    .sequencers_count = o.protocol.sequencers_count,
+	    .self = o.protocol.self,
+	    .slots_count = o.protocol.slots_count,
+	    .slot_clients = o.slot_clients,
+	    .public_keys = (const uint8_t(*)[CRYPTO_PUBLIC_SIZE])keys,
+	    .signatures = CRYPTO_SIGNATURES_LIBRARY,
+	};
+	keys_generate_seeded(&pair, 1, 0);
+	for (size_t i = 0; i < RTE_DIM(keys); i++)
+		memcpy(keys[i], pair.public33, CRYPTO_PUBLIC_SIZE);
+	memcpy(config.secret, pair.secret, sizeof(config.secret));
+	o.crypto = crypto_real.open(&config, o.error);
+	return o.crypto != NULL || dump_fail("%s", o.error);
+}
+
+static void
+replica_end(void)
+{
+	if (o.opened)
+		replica_close(&o.replica);
+	if (o.crypto != NULL)
+		crypto_real.close(o.crypto);
+	disk_close(o.epoch_disk);
+	o.epoch_disk = NULL;
+	o.opened = false;
+	o.crypto = NULL;
+	o.envelopes_used = o.free_count = 0;
+}
+
+/* ---- One replica's folder ---------------------------------------------------------- */
+
+/* Any whole block names the owner. */
+static bool
+owner_find(struct journal_owner *owner)
+{
+	static const char *const names[] = {"journal", "snapshot"};
+	for (size_t i = 0; i < RTE_DIM(names); i++) {
+		struct journal_scan scan;
+		const struct journal_options options = {.disk = o.disk, .name = names[i]};
+		struct snapshot_last last = {0};
+		bool found = journal_scan_open(&scan, &options, o.error) &&
+			     journal_scan_last(
+				 &scan, JOURNAL_SNAPSHOT, snapshot_last_find, &last, o.error) &&
+			     scan.last != NULL;
+		if (found)
+			*owner = journal_block_owner(&scan.last->header, o.plan.data.manifest.id);
+		journal_scan_close(&scan);
+		if (found)
+			return true;
+	}
+	return dump_fail("%.300s has no readable journal or snapshot", o.folder);
+}
+
+static bool
+snapshot_load(const struct journal_owner *owner)
+{
+	o.config = (struct replica_config){.executor = o.plan.plan.executor};
+	o.config.executor.populate = o.config.executor.huge_pages = false;
+	o.config.archive = (struct archive_config){.snapshots = {o.disk, *owner}, .error = o.error};
+	(void)snprintf(o.error, sizeof(o.error), "not enough memory");
+	if (!private_digester(&o.config.executor.digester))
+		return false;
+	o.opened = replica_open_resting(&o.replica, &o.config) == 0;
+	return o.opened ||
+	       dump_fail("%.200s/%s; use another replica's directory", o.folder, o.error);
+}
+
+/* False: the state may have been dropped with the journal, and f->damage says why. */
+static bool
+journal_replay_all(const struct journal_owner *owner, struct finding *f)
+{
+	static const struct executor_observer observer = {
+	    .batch = batch_seen, .checkpoint = checkpoint_seen};
+	const struct plan *plan = &o.plan.plan;
+	const struct archive *a = &o.replica.archive;
+	struct replica_config *c = &o.config;
+	c->shard = plan_shard(plan, o.plan.program.protocol, replica_bit(owner->replica));
+	c->shard.protocol = &o.protocol;
+	c->shard.crypto_ops = &crypto_real;
+	c->shard.crypto = o.crypto;
+	c->shard.io = (struct shard_io){.refill = refill, .transmit = transmit};
+	const struct digester digester = c->executor.digester;
+	c->executor = plan->executor;
+	c->executor.digester = digester;
+	c->executor.scope.cluster = owner->cluster;
+	c->opening = o.plan.opening;
+	c->executor.observer = &observer;
+	c->archive = plan->archive;
+	c->archive.disk = o.epoch_disk != NULL ? o.epoch_disk : o.disk;
+	c->archive.owner = *owner;
+	c->archive.journal_size_min = 0;
+	c->archive.error = o.error;
+	(void)snprintf(o.error, sizeof(o.error), "not enough memory");
+	bool resumed = replica_resume(&o.replica, c) == 0;
+	bool replayed = o.replica.shard != NULL && !o.replica.shard->remembering && !a->forgets;
+	f->tail_damaged = a->journal != NULL && journal_tail(a->journal) == JOURNAL_TAIL_DAMAGED;
+	/* A start would enlarge a full journal, and that changes nothing here. */
+	if (a->forgets || a->lost)
+		(void)snprintf(f->damage, sizeof(f->damage), "%s",
+		    a->damage[0] != '\0' ? a->damage : "it had lost its memory, and not recovered");
+	else if (!resumed && strstr(o.error, strerror(EROFS)) == NULL)
+		memcpy(f->damage, o.error, sizeof(f->damage));
+	else if (o.replica.transfer.active || shard_recovering(o.replica.shard))
+		(void)snprintf(f->damage, sizeof(f->damage), "it was catching up with the others");
+	return replayed;
+}
+
+static void
+tail_execute(struct finding *f)
+{
+	struct replica *r = &o.replica;
+	struct executor *e = &r->executor;
+	const struct machine *machine = r->shard->config.machine;
+	uint64_t executed = e->statistics.executed;
+	while (machine->accepted != NULL) {
+		uint64_t position = executor_position(e);
+		struct delivery d = {.seq = position / o.protocol.instances_count + 1};
+		if (!machine->accepted(
+			r->shard->machines[position % o.protocol.instances_count], &d))
+			break;
+		executor_begin(
+		    e, &(struct executor_batch){
+			   .position = position + 1, .data = d.batch, .size = d.batch_size});
+		while (executor_next(e, r->results, SLICE_RESULTS_MAX) > 0)
+			continue;
+	}
+	f->operations = e->statistics.executed - executed;
+}
+
+/* A member's journal is that of its snapshot's epoch. Sets f->damage if it has none. */
+static bool
+epoch_enter(struct journal_owner *owner, struct finding *f)
+{
+	uint64_t last = o.plan.agent->chain.head.configuration.epoch;
+	uint64_t epoch = replica_epoch(&o.replica);
+	if (o.replica.executor.epoch->number != epoch)
+		return dump_fail(
+		    "%.300s has not received the state yet: use another member's directory",
+		    o.folder);
+	if (!offline_plan_epoch(&o.plan, epoch, o.folder))
+		return false;
+	if (epoch < last)
+		dump_note(
+		    "WARNING: the cluster has reached epoch %lu, and this data is of epoch %lu",
+		    last, epoch);
+	if (o.plan.index == CONFIGURATION_NOBODY) {
+		(void)snprintf(f->damage, sizeof(f->damage), "it is no member in epoch %lu", epoch);
+		return true;
+	}
+	owner->cluster = o.plan.plan.protocol.cluster;
+	owner->protocol = o.plan.plan.protocol.protocol;
+	owner->replica = (uint16_t)o.plan.index;
+	o.epoch_disk = epoch > 0 ? disk_open_read(o.plan.stage->folder, f->damage) : NULL;
+	return true;
+}
+
+static bool
+machines_plan(const struct journal_owner *owner)
+{
+	o.protocol = o.plan.plan.protocol;
+	o.protocol.cluster = owner->cluster;
+	o.protocol.self = owner->replica;
+	if (owner->replica >= o.protocol.replicas_count || owner->protocol != o.protocol.protocol)
+		return dump_fail("%.300s does not belong to the manifest beside it", o.folder);
+	return crypto_start();
+}
+
+static uint64_t
+log_view(void)
+{
+	const struct machine *m = o.replica.shard->config.machine;
+	return (m->log_view != NULL ? m->log_view : m->view)(o.replica.shard->machines[0]);
+}
+
+/* The executor has begun the batch with the excluded position: it gets the earlier part instead. */
+static void
+part_execute(struct finding *f)
+{
+	struct executor *e = &o.replica.executor;
+	state_history_clear(&e->state);
+	state_modify(&e->state, e->header, sizeof(*e->header));
+	e->header->position = o.part.position - 1;
+	e->header->time_us = o.time_us;
+	e->observer = NULL;
+	executor_begin(e, &o.part);
+	while (executor_next(e, o.replica.results, SLICE_RESULTS_MAX) > 0)
+		continue;
+	f->replayed = f->replayed != 0 ? f->replayed : o.part.position;
+	f->accepted = o.part.position;
+	f->view = log_view();
+	f->cut = true;
+}
+
+static bool
+state_rebuild(struct finding *f)
+{
+	struct journal_owner owner = {0};
+	struct executor *e = &o.replica.executor;
+	if (!owner_find(&owner) || !snapshot_load(&owner))
+		return false;
+	struct journal_owner journal = owner;
+	f->snapshot = executor_position(e);
+	o.time_us = e->header->time_us;
+	if (o.excluded != 0 && f->snapshot >= o.excluded)
+		return dump_fail("%.200s has a snapshot at position %lu, and nothing earlier: give "
+				 "--until at least that, or use an older backup",
+		    o.folder, f->snapshot);
+	if ((o.plan.agent != NULL && !epoch_enter(&journal, f)) ||
+	    (f->damage[0] == '\0' && !machines_plan(&journal)))
+		return false;
+	bool replayed = f->damage[0] == '\0' && journal_replay_all(&journal, f);
+	if (!replayed) {
+		replica_end();
+		if (!snapshot_load(&owner))
+			return false;
+	}
+	state_history_clear(&e->state);
+	f->replayed = executor_position(e);
+	if (replayed && f->damage[0] == '\0') {
+		f->view = log_view();
+		tail_execute(f);
+	}
+	f->accepted = executor_position(e);
+	return f->accepted > 0 || e->epoch->number > 0 || f->damage[0] == '\0' ||
+	       dump_fail(
+		   "%.200s has no snapshot, and its journal is of no use: %s", o.folder, f->damage);
+}
+
+static bool
+folder_read(uint32_t index, struct finding *f)
+{
+	replica_end();
+	disk_close(o.disk);
+	*f = (struct finding){.index = index};
+	(void)snprintf(o.folder, sizeof(o.folder), "%s/replica-%u", o.root, index);
+	o.disk = disk_open_read(o.folder, o.error);
+	if (o.disk == NULL)
+		return dump_fail("%s", o.error);
+	if (setjmp(o.reached) == 0)
+		return state_rebuild(f);
+	part_execute(f);
+	return true;
+}
+
+/* ---- The directory ----------------------------------------------------------------- */
+
+/* A log that a later view has replaced may be longer, and yet lack acknowledged writes. */
+static bool
+is_better(const struct finding *a, const struct finding *b)
+{
+	if (a->replayed > b->accepted || b->replayed > a->accepted)
+		return a->replayed > b->replayed;
+	return a->view != b->view ? a->view > b->view : a->accepted > b->accepted;
+}
+
+/* Of a directory's readable folders, where leaders rotate. */
+static struct {
+	uint32_t count;
+	uint32_t indexes[LIMIT_REPLICAS];
+	struct rank_log logs[LIMIT_REPLICAS];
+} ranked;
+
+static void
+ranked_add(const struct finding *f)
+{
+	struct rank_log *log = &ranked.logs[ranked.count];
+	*log = (struct rank_log){f->snapshot, f->replayed, f->accepted, f->view, {0}};
+	memcpy(log->sums, o.sums, sizeof(o.sums));
+	ranked.indexes[ranked.count++] = f->index;
+}
+
+static void
+finding_tell(const struct finding *f)
+{
+	const struct protocol *protocol = o.plan.program.protocol;
+	dump_note("%s (%s, epoch %lu): snapshot at position %lu, journal to position %lu", o.folder,
+	    protocol->name, o.plan.opening.epoch, f->snapshot, f->accepted);
+	if (f->damage[0] != '\0')
+		dump_note("WARNING: all writes after position %lu are missing: %s", f->accepted,
+		    f->damage);
+	if (f->tail_damaged)
+		dump_note(
+		    "WARNING: the journal's last block is damaged, and its writes are missing");
+	if (f->cut)
+		dump_note("WARNING: all writes after position %lu are left out, as --until asks",
+		    f->accepted);
+	else if (o.excluded != 0)
+		dump_note("--until leaves nothing out: the journal ends by then");
+	if (o.plan.plan.protocol.replicas_count == 1)
+		return;
+	dump_note(
+	    "may be missing: acknowledged writes that had not reached this replica's disk; compare "
+	    "the ranks of all surviving directories");
+	/* With several instances, these modes answer only what their journals show as committed. */
+	bool by_execution = protocol->traits.rotates && o.protocol.instances_count > 1;
+	dump_note("rank: epoch %lu, view %lu, position %lu (executed to %lu); restore the highest "
+		  "epoch, then %s",
+	    o.plan.opening.epoch, f->view, f->accepted, f->replayed,
+	    by_execution
+		? "the one that has executed most"
+		: "view, then position, unless another of that epoch has executed beyond its "
+		  "position");
+	if (protocol->sequencer != NULL || (protocol->flags & PROTOCOL_SPECULATIVE) != 0)
+		dump_note(
+		    "may be unacknowledged, or in another order than clients saw: the last writes, "
+		    "which %s accepts speculatively",
+		    protocol->name);
+	else if (f->operations > 0)
+		dump_note(
+		    "may be unacknowledged: the last %lu operations, which it had accepted but not "
+		    "seen committed",
+		    f->operations);
+	if (protocol->fault_model == TOLERATES_BYZANTINE)
+		dump_note("no other replica vouches for this data");
+}
+
+/* Sets the root. Returns the mask of the replicas to read, or 0. */
+static replica_set
+directory_open(const char *path)
+{
+	struct data *d = &o.plan.data;
+	replica_set wanted = SET_FULL;
+	replica_set present = 0;
+	if (realpath(path, o.root) == NULL)
+		return dump_fail("--data %.300s: %s", path, strerror(errno));
+	enum manifest_result result = manifest_read(&d->manifest, o.root, o.error);
+	char *name = strrchr(o.root, '/');
+	if (d->manifest.format == 0 && strncmp(name, "/replica-", strlen("/replica-")) == 0) {
+		wanted =
+		    replica_bit(strtoul(name + strlen("/replica-"), NULL, 10) % LIMIT_REPLICAS);
+		*name = '\0';
+		result = manifest_read(&d->manifest, o.root, o.error);
+	}
+	if (result != MANIFEST_READ)
+		return dump_fail("%s", o.error);
+	d->folder = o.root;
+	for (uint32_t i = 0; i < LIMIT_REPLICAS; i++) {
+		(void)snprintf(o.folder, sizeof(o.folder), "%s/replica-%u", o.root, i);
+		present |= (replica_set)(access(o.folder, F_OK) == 0) << i;
+	}
+	if (d->manifest.format == 0 || (present & wanted) == 0)
+		return dump_fail(
+		    "--data %.300s is no data directory: name what a replica's --data named", path);
+	return present & wanted;
+}
+
+void
+offline_limit(uint64_t position)
+{
+	o.excluded = position + 1;
+}
+
+struct executor *
+offline_open(const char *path)
+{
+	struct finding best = {0};
+	struct finding last = {0};
+	bool found = false;
+	replica_set present = directory_open(path);
+	if (present == 0 || !offline_plan_make(&o.plan))
+		return NULL;
+	crashes_catch();
+	ranked.count = 0;
+	for (replica_set left = present; left != 0; left &= left - 1) {
+		bool read = folder_read(set_first(left), &last);
+		if (!read && (present & (present - 1)) != 0)
+			dump_note("%s", dump_error());
+		if (read && (!found || !is_better(&best, &last)))
+			best = last;
+		if (read && o.plan.program.protocol->traits.rotates)
+			ranked_add(&last);
+		found |= read;
+	}
+	if (ranked.count > 1) {
+		best = last;
+		best.index = ranked.indexes[rank_choose(ranked.logs, ranked.count)];
+	}
+	if (!found && (present & (present - 1)) != 0)
+		dump_fail("--data %.300s: no replica's folder is of use", path);
+	if (!found || (best.index != last.index && !folder_read(best.index, &best)))
+		return NULL;
+	finding_tell(&best);
+	return &o.replica.executor;
+}
+
+void
+offline_close(void)
+{
+	replica_end();
+	disk_close(o.disk);
+	o.disk = NULL;
+	offline_plan_free(&o.plan);
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Rebuilds the state from a data directory that no replica runs on, without writing to it: the
+ * snapshot, the journal as a start replays it, and then the batches that the replica had accepted
+ * but not seen committed.
+ */
+#ifndef OSKR_LCORE_DUMP_OFFLINE_H
+#define OSKR_LCORE_DUMP_OFFLINE_H
+
+#include "engine/state/executor.h"
+#include "lcore/store/dump/dump.h"
+
+/*
+ * `path` is a data directory, or one replica's folder in it. Says on stderr what may be missing.
+ * The result lasts until offline_close(), which is due in any case.
+ */
+struct executor *offline_open(const char *path);
+
+/* Before offline_open(): leaves out the operations after this position. */
+void offline_limit(uint64_t position);
+
+void offline_close(void);
+
+#endif

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See offline_plan.h. */
+#include "lcore/store/dump/offline_plan.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "lcore/host/data_epoch.h"
+#include "lcore/host/data_interval.h"
+#include "lcore/store/dump/dump.h"
+#include "protocols/registry.h"
+
+static uint32_t
+term(const struct offline_plan *p, const char *name)
+{
+	return (uint32_t)manifest_number(&p->data.manifest, name);
+}
+
+static bool
+options_resolve_recorded(struct offline_plan *p)
+{
+	static struct cluster_file file;
+	const struct manifest *m = &p->data.manifest;
+	const char *mode = manifest_text(m, "mode");
+	const char *app = manifest_text(m, "app");
+	struct option_list words = {0};
+	struct config_error error;
+	if (mode == NULL || app == NULL || manifest_text(m, "app-memory") == NULL ||
+	    manifest_text(m, "seed") == NULL || term(p, "replicas") > LIMIT_REPLICAS ||
+	    term(p, "clients-per-node") == 0)
+		return dump_fail("%.200s/cluster does not record the options: copy that file from "
+				 "another member's data, or start the replica once",
+		    p->data.folder);
+	if (strcmp(app, "kv") != 0)
+		return dump_fail(
+		    "%.200s has the application '%s', and only the store has a logical "
+		    "backup: copy the directory instead",
+		    p->data.folder, app);
+	file = (struct cluster_file){.f = term(p, "faults"),
+	    .replicas_count = term(p, "replicas"),
+	    .instances = term(p, "instances")};
+	program_describe(&p->program, PROGRAM_REPLICA, "oskr", "");
+	for (uint32_t i = 0; registry_at(i) != NULL; i++) {
+		if (strcmp(registry_at(i)->name, mode) == 0 && registry_at(i)->sequencer != NULL)
+			file.sequencers_count =
+			    term(p, "sequencers") + (term(p, "sequencers") == 0);
+	}
+	option_list_set(&words, OPTION_MODE, mode);
+	option_list_set(&words, OPTION_CLUSTER, p->data.folder);
+	option_list_set(&words, OPTION_INDEX, "0");
+	option_list_set(&words, OPTION_WORKLOAD, "store");
+	option_list_set(&words, OPTION_DATA, p->data.folder);
+	option_list_set(&words, OPTION_APP_MEMORY, manifest_text(m, "app-memory"));
+	if (program_resolve(&p->program, &words, &file, &error) != 0)
+		return dump_fail("%.200s/cluster: %s", p->data.folder, error.text);
+	/* It keys the store's hashes, and only oskr-cluster takes it as an option. */
+	p->program.options.seed = manifest_number(m, "seed");
+	return true;
+}
+
+/* The options that are not recorded, such as proofs, change only sizes, and those are. */
+static void
+plan_fill(struct offline_plan *p, uint32_t interval)
+{
+	struct options *o = &p->program.options;
+	uint32_t op_size = term(p, "operation-size");
+	const struct plan_input input = {
+	    .options = o,
+	    .protocol = p->program.protocol,
+	    .protocol_index = p->program.protocol_index,
+	    .client_nodes_count = 1,
+	    .op_size_max = RTE_MIN(op_size, (uint32_t)LIMIT_OPERATION_SIZE),
+	    .result_size_max = term(p, "result-size"),
+	    .slots_total = term(p, "clients"),
+	    .slots_stride = term(p, "clients-per-node"),
+	};
+	o->checkpoint_interval = interval;
+	o->window = RTE_MIN(o->window, interval);
+	o->batch = RTE_MAX(o->batch, term(p, "batch-count"));
+	o->stamp_batch = RTE_MAX(o->stamp_batch, term(p, "batch-count"));
+	if (input.result_size_max < LIMIT_VALUE_SIZE)
+		o->workload = WORKLOAD_YCSB_A;
+	plan_make(&p->plan, &input);
+	for (uint32_t i = 0; i < PROTOCOL_SETTINGS_MAX; i++) {
+		const char *name = p->program.protocol->settings[i].name;
+		if (name != NULL && manifest_text(&p->data.manifest, name) != NULL)
+			p->plan.protocol.settings[i] = term(p, name);
+	}
+	p->plan.protocol.batch_size_max = term(p, "batch-size");
+}
+
+static bool
+interval_fits(struct offline_plan *p, uint32_t interval)
+{
+	char error[DATA_ERROR_SIZE];
+	plan_fill(p, interval);
+	return data_interval_fits(&p->data, &p->program.options, &p->plan, error);
+}
+
+static bool
+plan_of_manifest(struct offline_plan *p)
+{
+	enum { OLD_INTERVAL = 32, OLD_SEQUENCED_INTERVAL = 64 };
+	uint32_t interval = term(p, "checkpoint-interval");
+	if (!options_resolve_recorded(p))
+		return false;
+	if (interval != 0 && interval <= LIMIT_CHECKPOINT_INTERVAL) {
+		plan_fill(p, interval);
+		return true;
+	}
+	/* Format 1 does not record it: first the default of that release, then any that fits. */
+	const struct options *o = &p->program.options;
+	if (manifest_text(&p->data.manifest, "life") == NULL)
+		interval = o->mode->sequenced ? OLD_SEQUENCED_INTERVAL : OLD_INTERVAL;
+	else
+		interval = o->mode->sequenced ? LIMIT_CHECKPOINT_INTERVAL : o->checkpoint_interval;
+	if (interval_fits(p, interval))
+		return true;
+	for (interval = LIMIT_CHECKPOINT_INTERVAL; interval > 0; interval /= 2) {
+		if (interval_fits(p, interval))
+			return true;
+	}
+	for (interval = LIMIT_CHECKPOINT_INTERVAL; interval > 0; interval--) {
+		if (interval_fits(p, interval))
+			return true;
+	}
+	return dump_fail("%.200s: no checkpoint interval fits its journal: run oskr-data explain",
+	    p->data.folder);
+}
+
+bool
+offline_plan_epoch(struct offline_plan *p, uint64_t epoch, const char *replica)
+{
+	static struct chain_head at;
+	static struct stage_host host;
+	static const struct key_pair no_key;
+	char error[PROGRAM_ERROR_SIZE];
+	if (!chain_recall(&p->agent->chain, &p->notary, epoch, &at))
+		return dump_fail("%.200s/chain ends before epoch %lu, which its snapshot is of",
+		    p->data.folder, epoch);
+	p->index = configuration_index(&at.configuration, p->agent->identity.id);
+	p->opening.epoch = epoch;
+	memcpy(p->opening.root32, at.root, DIGEST_SIZE);
+	host.data = p->data.folder;
+	(void)snprintf(host.folder, sizeof(host.folder), "%s", replica);
+	stage_close(p->stage);
+	p->stage =
+	    stage_open(&host, &at.configuration, &(struct stage_role){.replica = &no_key}, error);
+	if (p->stage == NULL)
+		return dump_fail("%.200s: %s", p->data.folder, error);
+	p->plan = p->stage->plan;
+	p->program.protocol = p->stage->replica.program.protocol;
+	return true;
+}
+
+static bool
+plan_of_chain(struct offline_plan *p, const uint8_t *bytes, size_t size)
+{
+	p->agent = notary_open(&p->notary) == 0 ? calloc(1, sizeof(*p->agent)) : NULL;
+	if (p->agent == NULL)
+		return dump_fail("not enough memory");
+	agent_open(p->agent, &p->notary, 1);
+	const char *fault = agent_load(p->agent, bytes, size);
+	return fault == NULL ? offline_plan_epoch(p, 0, "")
+			     : dump_fail("%.200s/chain %s", p->data.folder, fault);
+}
+
+bool
+offline_plan_make(struct offline_plan *p)
+{
+	struct dump_buffer file = {0};
+	uint8_t *bytes = dump_reserve(&file, AGENT_FILE_SIZE_MAX);
+	ssize_t size = data_chain_read(p->data.folder, bytes, AGENT_FILE_SIZE_MAX);
+	bool made = false;
+	if (size == -ENOENT)
+		made = plan_of_manifest(p);
+	else if (size >= 0)
+		made = plan_of_chain(p, bytes, (size_t)size);
+	else
+		dump_fail("%.200s/chain: %s", p->data.folder, strerror((int)-size));
+	crypto_erase(bytes, size > 0 ? (uint32_t)size : 0);
+	dump_free(&file);
+	return made;
+}
+
+void
+offline_plan_free(struct offline_plan *p)
+{
+	stage_close(p->stage);
+	if (p->agent != NULL) {
+		agent_close(p->agent);
+		notary_close(&p->notary);
+	}
+	free(p->agent);
+	p->stage = NULL;
+	p->agent = NULL;
+}

@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* This front end's entry in the directory. See listen_shared.h, and engine/store/directory.h. */
+#include <sys/random.h>
+
+#include "config/cluster_host.h"
+#include "lcore/store/listen/listen.h"
+
+/* Connections that come and go cost the cluster at most 20 writes and 125 kB a second. */
+static const uint64_t PAUSE_NS = 50000000;
+static const uint64_t PAUSE_BYTE_NS = 8000;
+static const uint64_t RENEW_NS = DIRECTORY_LEASE_MS / 3 * 1000000ull;
+
+bool
+listen_directory_open(struct listen *l, const struct options *options, char *error)
+{
+	struct listen_directory *d = &l->directory;
+	struct cluster_address address = {0};
+	d->own = (struct directory_entry){.replica = DIRECTORY_NO_REPLICA, .port = l->address.port};
+	(void)!getrandom(&d->own.run_id, sizeof(d->own.run_id), 0);
+	d->advertised = options->advertise != NULL;
+	l->sentinel.name = options->sentinel_name != NULL ? options->sentinel_name : "mymaster";
+	l->sentinel.redelivers = options->redeliver == REDELIVER_AUTO;
+	l->mail.redelivers = options->redeliver == REDELIVER_ON;
+	if (!d->advertised) {
+		if (l->socket >= 0)
+			(void)listen_address_host(&l->address.bytes, d->host);
+		if (strcmp(d->host, "0.0.0.0") == 0 || strcmp(d->host, "::") == 0)
+			d->host[0] = '\0';
+		return true;
+	}
+	if (cluster_host_parse(text_of(options->advertise), &address) != NULL) {
+		(void)snprintf(error, LISTEN_ERROR_SIZE,
+		    "bad value for --advertise: give HOST[:PORT], as a.example:6379 or [::1]:6379");
+		return false;
+	}
+	const char *colon = strrchr(options->advertise, ':');
+	if (colon != NULL && (colon == strchr(options->advertise, ':') || colon[-1] == ']'))
+		d->own.port = address.port;
+	(void)snprintf(d->host, sizeof(d->host), "%s", address.host);
+	return true;
+}
+
+void
+listen_directory_join(struct listen *l, uint64_t epoch, uint16_t replica, const char *host)
+{
+	struct listen_directory *d = &l->directory;
+	d->own.epoch = epoch;
+	d->own.replica = replica;
+	d->changed = l->socket >= 0;
+	d->inherited |= host != NULL && d->host[0] == '\0';
+	if (d->inherited && host != NULL)
+		(void)snprintf(d->host, sizeof(d->host), "%s", host);
+}
+
+uint64_t
+listen_directory_deadline(const struct listen *l)
+{
+	const struct listen_directory *d = &l->directory;
+	if (d->alone || l->commands_version < COMMANDS_V4)
+		return UINT64_MAX;
+	return d->changed ? d->next_ns : d->renew_ns != 0 ? d->renew_ns : UINT64_MAX;
+}
+
+static struct command_argument
+entry_make(struct listen *l)
+{
+	struct listen_directory *d = &l->directory;
+	const struct listen_peer *p;
+	uint8_t *bytes = l->shared->entry;
+	d->own.slot = (uint16_t)l->caller.slot_first;
+	d->own.host_size = (uint16_t)strlen(d->host);
+	struct resp_text lines = {
+	    .bytes = mempcpy(bytes + sizeof(d->own), d->host, d->own.host_size),
+	    .capacity = DIRECTORY_LINES_SIZE_MAX};
+	TAILQ_FOREACH(p, &l->active, activity_link)
+	{
+		if (p->dialog.name[0] != '\0' && !lines.cut)
+			listen_admin_describe(l, p, &lines);
+	}
+	d->own.lines_size = lines.size;
+	memcpy(bytes, &d->own, sizeof(d->own));
+	d->changed = false;
+	d->next_ns = l->now_ns + (lines.size > 0 ? PAUSE_NS + lines.size * PAUSE_BYTE_NS : 0);
+	d->renew_ns = lines.size > 0 ? l->now_ns + RENEW_NS : 0;
+	return (struct command_argument){bytes, (uint32_t)(lines.bytes - bytes) + lines.size};
+}
+
+uint32_t
+listen_directory_ask(struct listen *l, uint32_t size)
+{
+	struct command_argument arguments[] = {
+	    {0}, {(const uint8_t *)"", l->now_ns < l->directory.lines_until_ns}};
+	if (l->now_ns >= listen_directory_deadline(l))
+		arguments[0] = entry_make(l);
+	return commands_append(
+	    l->shared->probe, size, LISTEN_PROBE_SIZE, COMMAND_DIRECTORY, arguments, 2);
+}
+
+bool
+listen_directory_next(
+    const struct listen *l, struct command_argument *rest, struct directory_item *item)
+{
+	while (!l->directory.alone && directory_next(rest, item)) {
+		if (item->entry.slot != l->caller.slot_first)
+			return true;
+	}
+	return false;
+}

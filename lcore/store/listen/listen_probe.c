@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * How full the store is, and whether it answers at all. See listen.h.
+ *
+ * The figures come from an ordered request, so they are as trustworthy as any answer. INFO waits
+ * for a probe that was sent after it arrived, and falls back on the last figures when none comes.
+ *
+ * From COMMANDS_V4 on, a probe also fetches the users and the directory (listen_shared.h).
+ *
+ * Replicas cannot order anything, so the same slot raises the store's limit when they ask for that.
+ */
+#include "engine/kv/kv_op.h"
+#include "lcore/store/listen/listen.h"
+
+static const uint64_t SECOND_NS = 1000000000;
+
+void
+listen_probe_await(struct listen *l, struct listen_peer *p)
+{
+	p->probe = l->probe.asked + 1;
+	p->asked_ns = l->now_ns;
+	if (p->dialog.lists_clients) {
+		l->directory.lines_until_ns = l->now_ns + 2 * SECOND_NS;
+		/* The next probe may be built already, or overtake a name that was just set. */
+		p->probe += !l->directory.alone;
+	}
+	l->probe.wanted = p->probe > l->probe.wanted ? p->probe : l->probe.wanted;
+	p->dialog.lists_clients = false;
+	p->state = LISTEN_PROBES;
+	TAILQ_INSERT_TAIL(&l->probing, p, turn_link);
+}
+
+/* A refusal is final too: asking again would not help. */
+static void
+growth_answered(struct listen_probe *probe, const struct caller_answer *answer)
+{
+	struct kv_reply reply;
+	probe->grows = probe->raises = false;
+	if (answer->lost ||
+	    (kv_reply_decode(answer->data, answer->size, &reply) && reply.count > 0))
+		return;
+	probe->grown_mib = probe->growing_mib;
+	probe->wanted = probe->asked + 1;
+}
+
+/* Takes the answers before that of COMMAND_USAGE off the reply. */
+static void
+shared_take(struct listen *l, struct kv_reply *reply)
+{
+	const uint8_t *end = reply->data + reply->data_size;
+	struct resp_item users;
+	struct resp_item directory;
+	if (reply->count < 2 || !resp_item_read(reply->data, end, &users) ||
+	    !resp_item_read(users.end, end, &directory) || directory.type != '$' ||
+	    directory.body_size > DIRECTORY_SIZE_MAX)
+		return;
+	l->directory.entries = (struct command_argument){
+	    memcpy(l->shared->directory, directory.body, directory.body_size), directory.body_size};
+	listen_users_take(l, (struct command_argument){users.body, users.body_size});
+	l->probe.current = l->probe.answered;
+	reply->data = directory.end;
+	reply->data_size = (uint32_t)(end - directory.end);
+}
+
+void
+listen_probe_answered(struct listen *l, const struct caller_answer *answer)
+{
+	struct listen_probe *probe = &l->probe;
+	struct kv_reply reply;
+	struct resp_item item;
+	if (probe->grows) {
+		growth_answered(probe, answer);
+		return;
+	}
+	probe->answered = probe->asked;
+	if (answer->lost || !kv_reply_decode(answer->data, answer->size, &reply))
+		return;
+	shared_take(l, &reply);
+	if (!resp_item_read(reply.data, reply.data + reply.data_size, &item) ||
+	    item.body_size < offsetof(struct command_usage, others) ||
+	    item.body_size > sizeof(probe->usage))
+		return;
+	probe->usage = (struct command_usage){0};
+	memcpy(&probe->usage, item.body, item.body_size);
+	probe->usage_ns = l->now_ns;
+	if (probe->usage.used_size > l->stats.used_size_max)
+		l->stats.used_size_max = probe->usage.used_size;
+	listen_admin_update(l);
+	/* Each probe reclaims some memory, which nothing else does while nobody writes. */
+	if (probe->usage.reclaiming != 0)
+		probe->wanted = probe->asked + 1;
+}
+
+bool
+listen_probe_stalled(const struct listen *l)
+{
+	return l->quorum.down || l->now_ns - l->progress_ns >= SECOND_NS;
+}
+
+static uint32_t
+probe_make(struct listen *l)
+{
+	const struct command_argument generation = {
+	    (const uint8_t *)&l->server.users.generation, sizeof(uint32_t)};
+	uint8_t *op = l->shared->probe;
+	uint32_t size = commands_begin(op, 0);
+	commands_version_set(op, l->commands_version);
+	if (l->commands_version >= COMMANDS_V4) {
+		size = commands_append(op, size, LISTEN_PROBE_SIZE, COMMAND_USERS, &generation, 1);
+		size = listen_directory_ask(l, size);
+	}
+	return commands_append(op, size, LISTEN_PROBE_SIZE, COMMAND_USAGE, NULL, 0);
+}
+
+static bool
+probe_ask(struct listen *l)
+{
+	struct listen_probe *probe = &l->probe;
+	if (probe->size == 0)
+		probe->size = probe_make(l);
+	if (!caller_ask(&l->caller, LISTEN_PROBE_TOKEN, l->shared->probe, probe->size, false))
+		return false;
+	probe->size = 0;
+	probe->asked++;
+	caller_flush(&l->caller);
+	return true;
+}
+
+/* Probes wait their turn, or they would starve a large command, which needs the whole window. */
+static bool
+probe_is_next(const struct listen *l)
+{
+	const struct listen_peer *command = TAILQ_FIRST(&l->waiting);
+	const struct listen_peer *info = TAILQ_FIRST(&l->probing);
+	return command == NULL || l->server.users.stale ||
+	       listen_directory_deadline(l) <= command->asked_ns ||
+	       (info != NULL && info->asked_ns <= command->asked_ns);
+}
+
+/* The first step goes ahead of all commands. The others only move the index, and wait for them. */
+static bool
+growth_ask(struct listen *l)
+{
+	struct listen_probe *probe = &l->probe;
+	uint32_t mib = l->grown_mib(l);
+	bool first = mib > probe->growing_mib;
+	if (!first && (probe->grown_mib == probe->growing_mib || !TAILQ_EMPTY(&l->waiting) ||
+			  probe->wanted > probe->asked))
+		return false;
+	mib = first ? mib : probe->growing_mib;
+	const struct kv_grow op = {KV_GROW_MAGIC, (uint64_t)mib << 20};
+	l->directory.changed |= probe->size != 0;
+	probe->size = 0;
+	memcpy(l->shared->probe, &op, sizeof(op));
+	if (!caller_ask(&l->caller, LISTEN_PROBE_TOKEN, l->shared->probe, sizeof(op), false))
+		return false;
+	probe->grows = true;
+	probe->raises = first;
+	probe->growing_mib = mib;
+	caller_flush(&l->caller);
+	return true;
+}
+
+uint32_t
+listen_probe_run(struct listen *l)
+{
+	const struct listen_probe *probe = &l->probe;
+	struct listen_peer *p;
+	bool idle = l->quorum.begun && probe->answered == probe->asked && !probe->grows;
+	bool due = probe->wanted > probe->asked || probe->size != 0 || l->server.users.stale ||
+		   l->now_ns >= listen_directory_deadline(l);
+	bool asked = idle && (growth_ask(l) || (due && probe_is_next(l) && probe_ask(l)));
+	while ((p = TAILQ_FIRST(&l->probing)) != NULL &&
+	       (p->probe <= probe->answered || listen_probe_stalled(l) ||
+		   l->now_ns - p->asked_ns >= SECOND_NS)) {
+		p->dialog.usage =
+		    p->probe <= probe->current ? DIALOG_USAGE_CURRENT : DIALOG_USAGE_READY;
+		listen_peer_resume(l, p);
+	}
+	return asked;
+}
+
+uint64_t
+listen_probe_deadline(const struct listen *l)
+{
+	const struct listen_peer *p = TAILQ_FIRST(&l->probing);
+	uint64_t at_ns = listen_directory_deadline(l);
+	at_ns = at_ns > l->now_ns ? at_ns : UINT64_MAX;
+	uint64_t late_ns = p != NULL ? p->asked_ns + SECOND_NS : UINT64_MAX;
+	return late_ns > l->now_ns && late_ns < at_ns ? late_ns : at_ns;
+}

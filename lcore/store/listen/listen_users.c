@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the copy of the users current. See listen_shared.h, and engine/store/resp/users.h. */
+#include <sys/random.h>
+
+#include "crypto/notary.h"
+#include "engine/kv/kv_op.h"
+#include "lcore/store/listen/listen.h"
+
+static bool
+random_draw(uint8_t *bytes, uint32_t size)
+{
+	return getrandom(bytes, size, 0) == size;
+}
+
+void
+listen_users_open(struct listen *l)
+{
+	l->server.users = (struct users){.table = {l->shared->users, 0},
+	    .log = &l->shared->log,
+	    .sha256 = notary_sha256,
+	    .random = random_draw};
+}
+
+uint32_t
+listen_users_guard(const struct listen *l, const struct listen_peer *p, uint8_t *op, uint32_t size)
+{
+	struct commands_guard guard = {.generation = l->server.users.generation};
+	if (l->commands_version < COMMANDS_V4)
+		return 0;
+	check(size + sizeof(guard) <= LIMIT_OPERATION_SIZE);
+	if (p != NULL && p->dialog.login.rules.size > 0)
+		guard.user = p->dialog.login.serial;
+	op[1] |= COMMANDS_GUARDED;
+	memcpy(op + size, &guard, sizeof(guard));
+	return sizeof(guard);
+}
+
+void
+listen_users_renew(struct listen *l)
+{
+	l->server.users.stale = true;
+	l->probe.renewing = l->probe.wanted = l->probe.asked + 1;
+}
+
+bool
+listen_users_answered(struct listen *l, const uint8_t *op, struct caller_answer *answer)
+{
+	struct commands_lookups lookups;
+	struct kv_reply reply;
+	if ((op[1] & COMMANDS_GUARDED) == 0 || answer->lost ||
+	    !kv_reply_decode(answer->data, answer->size, &reply) ||
+	    reply.data_size < sizeof(lookups))
+		return true;
+	answer->size -= (uint32_t)sizeof(lookups);
+	if (reply.status == KV_INVALID && reply.count == 1) {
+		listen_users_renew(l);
+		return false;
+	}
+	if (reply.status == KV_OK) {
+		memcpy(&lookups, answer->data + answer->size, sizeof(lookups));
+		l->stats.hits += lookups.hits;
+		l->stats.misses += lookups.misses;
+	}
+	return true;
+}
+
+void
+listen_users_take(struct listen *l, struct command_argument answer)
+{
+	struct users *users = &l->server.users;
+	uint32_t generation;
+	if (answer.size < sizeof(generation) ||
+	    answer.size - sizeof(generation) > ACL_TABLE_SIZE_MAX)
+		return;
+	memcpy(&generation, answer.bytes, sizeof(generation));
+	users->known = true;
+	users->stale = l->probe.answered < l->probe.renewing;
+	if (generation == users->generation)
+		return;
+	users->generation = generation;
+	users->table.size = answer.size - (uint32_t)sizeof(generation);
+	memcpy(l->shared->users, answer.bytes + sizeof(generation), users->table.size);
+	for (struct listen_peer *p = TAILQ_FIRST(&l->active), *next; p != NULL; p = next) {
+		next = TAILQ_NEXT(p, activity_link);
+		struct login *login = &p->dialog.login;
+		login->confirmed |= p->dialog.authentic && login->since_ns <= users->confirmed_ns;
+		if (!login_review(&p->dialog, &l->server))
+			listen_peer_close(l, p);
+		login->restores &= login->changes;
+	}
+}

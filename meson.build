@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 project('oskr', 'c',
-  version: '0.3.0',
+  version: '0.3.90',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['c_std=gnu11', 'buildtype=release', 'warning_level=3', 'werror=true',
@@ -19,6 +19,17 @@ if get_option('debug_checks')
 endif
 if get_option('phases')
   add_project_arguments('-DOSKR_PHASES', language: 'c')
+endif
+# The flags of Debian 13's dpkg-buildflags with hardening=+all. Its compilers make PIEs by themselves.
+if get_option('hardening')
+  add_project_arguments('-fstack-protector-strong', '-fstack-clash-protection', '-fcf-protection',
+    '-Wformat', '-Werror=format-security', language: 'c')
+  add_project_link_arguments('-Wl,-z,relro,-z,now', language: 'c')
+  # Sanitizers do not see into the checked functions. A level that the compiler has already stays.
+  if (get_option('b_sanitize') == 'none' and get_option('optimization') != '0' and
+      cc.get_define('_FORTIFY_SOURCE', args: '-O2') == '')
+    add_project_arguments('-D_FORTIFY_SOURCE=2', language: 'c')
+  endif
 endif
 add_project_link_arguments(cc.get_supported_link_arguments('-Wl,--as-needed'), language: 'c')
 # gold links the tests in half of the time; the programs get the usual linker.

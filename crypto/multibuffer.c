@@ -15,12 +15,12 @@
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "crypto/crypto.h"
 #include "crypto/header_mac.h"
 #include "crypto/sha_pages.h"
 #include "engine/base/check.h"
+#include "engine/base/systime.h"
 
 enum {
 	BURST = IMB_MAX_BURST_SIZE,
@@ -477,14 +477,6 @@ thresholds_fix(struct multibuffer *m)
 	m->thresholds.hmac = 64;
 }
 
-static uint64_t
-clock_ns(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
-
 /* The best of three runs on `manager`, as both of the object's managers. */
 static uint64_t
 trial_run_ns(struct IMB_MGR *manager, const struct trial *trial, uint32_t count)
@@ -505,14 +497,14 @@ trial_run_ns(struct IMB_MGR *manager, const struct trial *trial, uint32_t count)
 	}
 	uint64_t best_ns = UINT64_MAX;
 	for (uint32_t round = 0; round < 3; round++) {
-		uint64_t start_ns = clock_ns();
+		uint64_t start_ns = systime_ns(CLOCK_MONOTONIC);
 		if (trial->kind == TRIAL_DIGEST)
 			digest_run(&m, manager, digests, NULL, count);
 		else if (trial->kind == TRIAL_MAC)
 			multibuffer_mac(&m, macs, count);
 		else
 			multibuffer_hmac(&m, hmacs, count);
-		uint64_t taken_ns = clock_ns() - start_ns;
+		uint64_t taken_ns = systime_ns(CLOCK_MONOTONIC) - start_ns;
 		best_ns = taken_ns < best_ns ? taken_ns : best_ns;
 	}
 	return best_ns;
@@ -544,8 +536,8 @@ trial_threshold(const struct multibuffer *m, const struct trial *trial)
 static void
 wide_warm(const struct multibuffer *m, const struct trial *trial)
 {
-	uint64_t end_ns = clock_ns() + WARM_NS_MAX;
-	while (!trial_wide_wins(m, trial, WIDE_LANES) && clock_ns() < end_ns)
+	uint64_t end_ns = systime_ns(CLOCK_MONOTONIC) + WARM_NS_MAX;
+	while (!trial_wide_wins(m, trial, WIDE_LANES) && systime_ns(CLOCK_MONOTONIC) < end_ns)
 		continue;
 }
 

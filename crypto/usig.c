@@ -5,6 +5,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "engine/base/systime.h"
+
 void
 usig_open(struct usig *u, uint64_t cost_ns)
 {
@@ -17,21 +19,13 @@ usig_resume(struct usig *u, uint64_t counter)
 	*u = (struct usig){.counter = counter, .cost_ns = u->cost_ns};
 }
 
-static uint64_t
-now_ns(void)
-{
-	struct timespec t;
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
-
 void
 usig_take_time(const struct usig *u)
 {
 	if (__builtin_expect(u->cost_ns == 0, 1))
 		return;
-	uint64_t end_ns = now_ns() + u->cost_ns;
-	while (now_ns() < end_ns)
+	uint64_t end_ns = systime_ns(CLOCK_MONOTONIC) + u->cost_ns;
+	while (systime_ns(CLOCK_MONOTONIC) < end_ns)
 		__builtin_ia32_pause();
 }
 

@@ -25,10 +25,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "engine/base/histogram.h"
+#include "engine/base/systime.h"
 
 enum {
 	FRAME_HEAD_SIZE = 9,
@@ -68,14 +68,6 @@ static char acquire_sha[SHA_SIZE + 1];
 static char release_sha[SHA_SIZE + 1];
 static uint32_t keys_count;
 static uint32_t value_size;
-
-static uint64_t
-now_ns(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
 
 static void
 fail(const char *what)
@@ -224,7 +216,7 @@ static void
 ask(struct link *l)
 {
 	uint8_t bytes[REQUEST_SIZE_MAX];
-	l->asked_ns = now_ns();
+	l->asked_ns = systime_ns(CLOCK_MONOTONIC);
 	if (verb == REDIS_LOCK)
 		link_send(l, bytes, lock_request(l, bytes));
 	else if (verb == REDIS_QUEUE)
@@ -340,7 +332,7 @@ link_take(struct link *l)
 	l->size += (uint32_t)got;
 	uint32_t answers = verb >= REDIS_SET ? redis_take(l) : etcd_take(l);
 	if (answers > 0) {
-		histogram_record(&latency, now_ns() - l->asked_ns);
+		histogram_record(&latency, systime_ns(CLOCK_MONOTONIC) - l->asked_ns);
 		ask(l);
 	}
 	return answers;
@@ -375,25 +367,26 @@ main(int argc, char **argv)
 		return 2;
 	}
 	histogram_init(&latency);
-	srandom((unsigned)now_ns());
+	srandom((unsigned)systime_ns(CLOCK_MONOTONIC));
 	for (uint32_t i = 0; i < count; i++) {
 		struct epoll_event event = {.events = EPOLLIN, .data.u32 = i};
 		const char *port = argv[PORTS_FIRST + i % (uint32_t)(argc - PORTS_FIRST)];
 		begin(&links[i], (uint16_t)atoi(port));
 		epoll_ctl(epoll, EPOLL_CTL_ADD, links[i].socket, &event);
 	}
-	uint64_t begin_ns = now_ns();
+	uint64_t begin_ns = systime_ns(CLOCK_MONOTONIC);
 	uint64_t end_ns = begin_ns + (uint64_t)(atof(argv[2]) * 1e9);
 	uint64_t answers = 0;
 	for (uint32_t i = 0; i < count; i++)
 		ask(&links[i]);
-	while (now_ns() < end_ns) {
+	while (systime_ns(CLOCK_MONOTONIC) < end_ns) {
 		struct epoll_event events[CONNECTIONS_MAX];
 		int ready = epoll_wait(epoll, events, CONNECTIONS_MAX, 100);
 		for (int i = 0; i < ready; i++)
 			answers += link_take(&links[events[i].data.u32]);
 	}
-	printf("%.0f %.3f %.3f %llu\n", (double)answers * 1e9 / (double)(now_ns() - begin_ns),
+	printf("%.0f %.3f %.3f %llu\n",
+	    (double)answers * 1e9 / (double)(systime_ns(CLOCK_MONOTONIC) - begin_ns),
 	    (double)histogram_percentile(&latency, 50) / 1e6,
 	    (double)histogram_percentile(&latency, 99) / 1e6, (unsigned long long)answers);
 	return answers > 0 ? EXIT_SUCCESS : EXIT_FAILURE;

@@ -106,6 +106,15 @@ check_protocol_boundary()
 	done
 }
 
+# Protocols get the time with each event. All else reads the kernel's clocks through one header.
+check_clocks()
+{
+	without '^(tests/|engine/base/systime\.h$)' "${sources[@]}" |
+		grep_files -nE '\b(clock_gettime|gettimeofday|timespec_get)\([^)]'
+	printf '%s\n' "${sources[@]}" | grep -E '^(protocols|engine/(api|apps))/' |
+		grep_files -n systime
+}
+
 check_layers()
 {
 	printf '%s\n' "${sources[@]}" | python3 -B tests/layers.py
@@ -257,6 +266,7 @@ check "only lcore/ and mains include DPDK" check_dpdk_boundary
 check "only crypto/ includes crypto libraries" check_crypto_boundary
 check "protocols include the engine alone" check_protocol_boundary
 check "includes point down the layers" check_layers
+check "only engine/base/systime.h reads clocks" check_clocks
 check "no hand-kept lists of modes" check_mode_lists
 check "clang-format" check_format
 check "no file over $file_lines_max lines" check_file_lines

@@ -13,6 +13,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "engine/base/systime.h"
 #include "engine/store/peer/link.h"
 #include "engine/store/peer/service.h"
 
@@ -89,10 +90,10 @@ thread_run(void *follower)
 {
 	struct follower *f = follower;
 	struct pollfd files[] = {{f->bell, POLLIN, 0}, {peer_service_fd(f->service), POLLIN, 0}};
-	uint64_t due_ms = peer_now_ms() + CALM_MS;
+	uint64_t due_ms = systime_ms(CLOCK_MONOTONIC) + CALM_MS;
 	while (!atomic_load(&f->stops)) {
 		eventfd_t count;
-		uint64_t now_ms = peer_now_ms();
+		uint64_t now_ms = systime_ms(CLOCK_MONOTONIC);
 		if (eventfd_read(f->bell, &count) == 0 || replies_take(f) || now_ms >= due_ms) {
 			members_ask(f);
 			due_ms = now_ms + CALM_MS;

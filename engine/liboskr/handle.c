@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
-#include <time.h>
 
+#include "engine/base/systime.h"
 #include "engine/liboskr/answer.h"
 #include "engine/store/command.h"
 #include "engine/store/epoch/features.h"
@@ -21,8 +21,7 @@ enum {
 	TIMEOUT_MS = 10000,
 	STARTED_SHIFT = 12, /* a slot asks less than 4096 times a microsecond */
 };
-#define MILLI_NS  1000000ull
-#define SECOND_NS 1000000000ull
+#define MILLI_NS 1000000ull
 
 /* What the caller gives back with an answer. */
 union token {
@@ -30,14 +29,6 @@ union token {
 	struct request *request;
 };
 static_assert(sizeof(union token) == sizeof(uint64_t), "a pointer fits");
-
-static uint64_t
-clock_ns(clockid_t clock)
-{
-	struct timespec now;
-	clock_gettime(clock, &now);
-	return (uint64_t)now.tv_sec * SECOND_NS + (uint64_t)now.tv_nsec;
-}
 
 int
 handle_fail(struct oskr *o, int error, const char *format, ...)
@@ -80,7 +71,7 @@ static int
 join_start(struct oskr *o)
 {
 	const struct process_keys *keys = &o->identity.keys;
-	uint64_t started = clock_ns(CLOCK_REALTIME) / 1000 << STARTED_SHIFT;
+	uint64_t started = systime_us(CLOCK_REALTIME) << STARTED_SHIFT;
 	uint16_t client = (uint16_t)(keys->self - keys->replicas_count);
 	struct join_config join = {
 	    .enrol =
@@ -265,7 +256,7 @@ handle_begin(struct oskr *o, uint64_t size, oskr_done *done, void *context, int 
 	r->done = done;
 	r->context = context;
 	r->deadline_ns =
-	    o->timeout_ns == 0 ? UINT64_MAX : clock_ns(CLOCK_MONOTONIC) + o->timeout_ns;
+	    o->timeout_ns == 0 ? UINT64_MAX : systime_ns(CLOCK_MONOTONIC) + o->timeout_ns;
 	requests_add(&o->requests.waiting, r);
 	return r;
 }
@@ -475,7 +466,7 @@ oskr_process(struct oskr *o)
 	if (o->follower != NULL && follower_take(o->follower, o->identity.head) &&
 	    epoch_enter(o) != OSKR_OK)
 		return fail_all(o, o->last);
-	uint64_t now_ns = clock_ns(CLOCK_MONOTONIC);
+	uint64_t now_ns = systime_ns(CLOCK_MONOTONIC);
 	const struct shard_io io = wire_io(o->wire);
 	if (!o->begun || o->requests.count > 0)
 		join_tell(o->join, now_ns, &io);
@@ -538,7 +529,7 @@ oskr_wait_ms(const struct oskr *o)
 	if (o->failed != OSKR_OK)
 		return -1;
 	uint64_t at_ns = deadline(o);
-	uint64_t now_ns = clock_ns(CLOCK_MONOTONIC);
+	uint64_t now_ns = systime_ns(CLOCK_MONOTONIC);
 	if (at_ns == UINT64_MAX)
 		return -1;
 	if (at_ns <= now_ns)

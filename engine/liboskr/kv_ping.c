@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "engine/base/systime.h"
 #include "engine/liboskr/kv_tool.h"
 
 enum { SAMPLES_MAX = 4096 }; /* the last ones, for the summary */
@@ -31,9 +32,7 @@ interrupt(int signal)
 static double
 now_ms(void)
 {
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (double)now.tv_sec * 1e3 + (double)now.tv_nsec / 1e6;
+	return (double)systime_ns(CLOCK_MONOTONIC) / SYSTIME_NS_PER_MS;
 }
 
 static void

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "engine/base/check.h"
+#include "engine/base/systime.h"
 #include "lcore/host/disk_files.h"
 
 enum {
@@ -65,14 +66,6 @@ struct disk_real {
 	uint32_t threads_count;
 	struct disk_files files;
 };
-
-static uint64_t
-now_ns(void)
-{
-	struct timespec now;
-	check(clock_gettime(CLOCK_MONOTONIC, &now) == 0);
-	return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
 
 static void disk_wake(void *self);
 
@@ -135,7 +128,7 @@ thread_sleep(struct disk_thread *t, uint32_t heard)
 	uint32_t before = (1u << t->index) - 1;
 	bool first = (atomic_load_explicit(&d->writing, memory_order_relaxed) & before) == before;
 	uint64_t active_ns = atomic_load_explicit(&d->active_ns, memory_order_acquire);
-	uint64_t share_ns = (now_ns() - active_ns) / SLEEP_SHARE;
+	uint64_t share_ns = (systime_ns(CLOCK_MONOTONIC) - active_ns) / SLEEP_SHARE;
 	const struct timespec duration = {
 	    .tv_nsec = (long)(first ? between(LOOK_NS, share_ns, LOOK_NS_MAX)
 				    : between(RELIEF_NS, share_ns, RELIEF_NS_MAX))};
@@ -209,12 +202,12 @@ write_do(struct disk_real *d, const struct disk_write *write)
 	if (__builtin_expect(atomic_load_explicit(&d->cut, memory_order_acquire), 0)) {
 		write_interrupt(d, write);
 	} else {
-		uint64_t begin_ns = now_ns();
+		uint64_t begin_ns = systime_ns(CLOCK_MONOTONIC);
 		atomic_store_explicit(&d->active_ns, begin_ns, memory_order_release);
 		int result = write_insist(d, write);
 		bool timed = write->action == DISK_WRITE;
 		atomic_store_explicit(write->result, result, memory_order_release);
-		uint64_t end_ns = now_ns();
+		uint64_t end_ns = systime_ns(CLOCK_MONOTONIC);
 		atomic_store_explicit(&d->active_ns, end_ns, memory_order_release);
 		if (timed)
 			depth_adapt(d, end_ns - begin_ns);

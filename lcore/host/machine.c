@@ -11,8 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "engine/base/systime.h"
 
 enum {
 	LINE_SIZE = 4096, /* /proc/cpuinfo's flags are about 1.5 KiB */
@@ -169,10 +170,7 @@ machine_read(struct machine_facts *facts)
 uint64_t
 machine_cpu_ns(void)
 {
-	struct timespec time = {0};
-	if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time) != 0)
-		return 0;
-	return (uint64_t)time.tv_sec * NS_PER_S + (uint64_t)time.tv_nsec;
+	return systime_ns(CLOCK_PROCESS_CPUTIME_ID);
 }
 
 /* How long the threads of this process have waited for a CPU: proc(5), schedstat. */
@@ -222,13 +220,11 @@ cpus_read(struct machine_load *load, const cpu_set_t *cpus)
 void
 machine_load_read(struct machine_load *load, const cpu_set_t *cpus)
 {
-	struct timespec now = {0};
 	*load = (struct machine_load){0};
 	cpus_read(load, cpus);
 	load->waited_ns = waited_read();
 	load->own_ns = machine_cpu_ns();
-	if (clock_gettime(CLOCK_MONOTONIC, &now) == 0)
-		load->at_ns = (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
+	load->at_ns = systime_ns(CLOCK_MONOTONIC);
 }
 
 /* From a to b; 0 where a file went away in between. */

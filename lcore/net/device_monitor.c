@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "engine/base/systime.h"
 #include "lcore/net/driver.h"
 
 enum {
@@ -19,7 +20,6 @@ enum {
 	/* Drivers spin while they wait, and this thread may have to share the main lcore's CPU. */
 	PERIOD_NIC_MS = 1000,
 	RESTART_PERIODS = 20,
-	NS_PER_MS = 1000000,
 };
 
 #define PUBLISH(word, value) __atomic_store_n(&(word), value, __ATOMIC_RELAXED)
@@ -60,11 +60,7 @@ link_read(struct device_monitor *m)
 static bool
 sleep_for(struct device_monitor *m, long ms)
 {
-	struct timespec until;
-	(void)clock_gettime(CLOCK_MONOTONIC, &until);
-	until.tv_nsec += ms * NS_PER_MS;
-	until.tv_sec += until.tv_nsec / NS_PER_S;
-	until.tv_nsec %= NS_PER_S;
+	struct timespec until = systime_deadline((uint64_t)ms);
 	return sem_clockwait(&m->stop, CLOCK_MONOTONIC, &until) != 0;
 }
 

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "engine/base/systime.h"
+
 struct waiting {
 	int socket;
 	struct in6_addr host;
@@ -76,8 +78,7 @@ http_guard_add(int socket)
 {
 	struct waiting entry = {.socket = socket, .host = host_of(socket)};
 	unsigned same_count = 0;
-	clock_gettime(CLOCK_MONOTONIC, &entry.deadline);
-	entry.deadline.tv_sec += HTTP_GUARD_SECONDS;
+	entry.deadline = systime_deadline(HTTP_GUARD_SECONDS * 1000ULL);
 	pthread_mutex_lock(&lock);
 	for (unsigned i = count; i-- > 0;) {
 		if (IN6_ARE_ADDR_EQUAL(&list[i].host, &entry.host) &&

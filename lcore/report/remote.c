@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "config/net_adversary.h"
+#include "engine/base/systime.h"
 #include "lcore/host/signals.h"
 #include "lcore/net/endpoint_shaper.h"
 #include "lcore/report/counts.h"
@@ -38,14 +39,6 @@ static struct {
 } remote = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static uint64_t
-monotonic_ns(void)
-{
-	struct timespec now = {0};
-	(void)clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * CLOCK_NS_PER_S + (uint64_t)now.tv_nsec;
-}
-
-static uint64_t
 number_of(const json_t *command, const char *key)
 {
 	return (uint64_t)json_integer_value(json_object_get(command, key));
@@ -54,7 +47,7 @@ number_of(const json_t *command, const char *key)
 static void
 reply_send(json_t *reply)
 {
-	set_number(reply, "now_ns", monotonic_ns());
+	set_number(reply, "now_ns", systime_ns(CLOCK_MONOTONIC));
 	(void)json_dumpf(reply, remote.replies, JSON_COMPACT | JSON_REAL_PRECISION(9));
 	(void)fputc('\n', remote.replies);
 	(void)fflush(remote.replies);
@@ -85,7 +78,7 @@ on_status(json_t *reply)
 static void
 on_start(json_t *reply)
 {
-	uint64_t now_ns = monotonic_ns();
+	uint64_t now_ns = systime_ns(CLOCK_MONOTONIC);
 	uint64_t begin_ns = number_of(reply, "begin_ns");
 	if (is_client())
 		atomic_store(&remote.cluster->control.begin_ns,
@@ -251,7 +244,7 @@ moment_await(uint64_t at_ns)
 		if (poll(&input, 1, LOOK_MS) != 0)
 			return false;
 	}
-	uint64_t now_ns = monotonic_ns();
+	uint64_t now_ns = systime_ns(CLOCK_MONOTONIC);
 	if (at_ns <= now_ns)
 		return true;
 	const struct timespec wait = {

@@ -10,19 +10,17 @@
  */
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "engine/api/quorum.h"
 #include "engine/api/timestamps.h"
+#include "engine/base/systime.h"
 #include "lcore/host/nonce.h"
 #include "lcore/run/process.h"
 
 uint64_t
 process_client_started_us(void)
 {
-	struct timespec now;
-	clock_gettime(CLOCK_REALTIME, &now);
-	return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+	return systime_us(CLOCK_REALTIME);
 }
 
 /* As node.c makes it, with other sizes and timestamps. NULL: no memory. */

@@ -10,9 +10,9 @@
 
 #include <rte_cycles.h>
 #include <stdint.h>
-#include <time.h>
 
 #include "engine/base/check.h"
+#include "engine/base/systime.h"
 
 enum {
 	CLOCK_SHIFT = 56,		/* bits behind the point of ns_per_cycle */
@@ -53,12 +53,9 @@ clock_start(struct clock *c)
 static inline void
 clock_start_real(struct clock *c)
 {
-	struct timespec now;
 	uint64_t hz = rte_get_tsc_hz();
 	clock_init(c, hz, rte_rdtsc());
-	check(clock_gettime(CLOCK_REALTIME, &now) == 0);
-	uint64_t fraction = (uint64_t)((clock_product)(uint64_t)now.tv_nsec * hz / CLOCK_NS_PER_S);
-	c->tsc_zero -= (uint64_t)now.tv_sec * hz + fraction;
+	c->tsc_zero -= (uint64_t)((clock_product)systime_ns(CLOCK_REALTIME) * hz / CLOCK_NS_PER_S);
 }
 
 /* The time at which the counter was `tsc`; exact to 1 part in 10^9, for 500 years. */

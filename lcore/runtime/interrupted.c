@@ -9,9 +9,9 @@
 
 #include <rte_cycles.h>
 #include <sys/rseq.h>
-#include <time.h>
 
 #include "engine/base/check.h"
+#include "engine/base/systime.h"
 
 /* The kernel asks for a signature before the address to go to. */
 static const uint32_t nowhere[2] = {RSEQ_SIG, 0};
@@ -23,9 +23,7 @@ static uint64_t never = 1; /* the mark where there is no rseq */
 static uint64_t
 without_cycles(const struct clock *clock)
 {
-	struct timespec cpu;
-	check(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &cpu) == 0);
-	uint64_t ns = (uint64_t)cpu.tv_sec * CLOCK_NS_PER_S + (uint64_t)cpu.tv_nsec;
+	uint64_t ns = systime_ns(CLOCK_THREAD_CPUTIME_ID);
 	return rte_rdtsc() - (uint64_t)((clock_product)ns * clock->tsc_hz / CLOCK_NS_PER_S);
 }
 

@@ -8,9 +8,9 @@
 #define OSKR_LCORE_WALL_H
 
 #include <stdint.h>
-#include <time.h>
 
 #include "engine/base/check.h"
+#include "engine/base/systime.h"
 
 #define WALL_ASK_NS 100000000ull
 
@@ -23,9 +23,7 @@ struct wall {
 static inline uint64_t
 wall_read_us(void)
 {
-	struct timespec now;
-	check(clock_gettime(CLOCK_REALTIME, &now) == 0);
-	return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+	return systime_us(CLOCK_REALTIME);
 }
 
 /* Microseconds since 1970. now_ns is not 0 and never goes back. */

@@ -12,6 +12,7 @@
 #include "crypto/keys.h"
 #include "crypto/prover.h"
 #include "engine/base/random.h"
+#include "engine/base/systime.h"
 #include "perf/testbed/costs.h"
 
 enum {
@@ -114,25 +115,17 @@ call(struct bench *b, enum work work, uint32_t count)
 	}
 }
 
-static double
-cpu_ns(void)
-{
-	struct timespec t;
-	check(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t) == 0);
-	return (double)t.tv_sec * 1e9 + (double)t.tv_nsec;
-}
-
 /* The clock is a system call: it is read after ever longer series of calls. */
 static double
 round_time(struct bench *b, enum work work, uint32_t count)
 {
-	double begin_ns = cpu_ns();
+	double begin_ns = (double)systime_ns(CLOCK_THREAD_CPUTIME_ID);
 	double spent_ns = 0;
 	uint32_t calls = 0;
 	while (spent_ns < ROUND_NS) {
 		for (uint32_t end = 2 * calls + 1; calls < end; calls++)
 			call(b, work, count);
-		spent_ns = cpu_ns() - begin_ns;
+		spent_ns = (double)systime_ns(CLOCK_THREAD_CPUTIME_ID) - begin_ns;
 	}
 	return spent_ns / calls;
 }

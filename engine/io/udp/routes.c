@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "engine/base/check.h"
+#include "engine/base/systime.h"
 
 enum {
 	WORDS = sizeof(struct udp_route) / sizeof(uint64_t),
@@ -178,9 +179,7 @@ lookup_once(struct lookup *l)
 static void
 await(struct routes *r, uint32_t seconds, bool (*waits)(const struct routes *r))
 {
-	struct timespec until;
-	check(clock_gettime(CLOCK_MONOTONIC, &until) == 0);
-	until.tv_sec += seconds;
+	struct timespec until = systime_deadline(seconds * 1000ULL);
 	while (
 	    waits(r) && pthread_cond_clockwait(&r->changed, &r->lock, CLOCK_MONOTONIC, &until) == 0)
 		;

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
-#include <time.h>
 
+#include "engine/base/systime.h"
 #include "engine/io/udp/probe.h"
 #include "engine/net/enrol.h"
 #include "engine/net/segment.h"
@@ -38,15 +38,6 @@ tunnel_channel_open(const struct tunnel_node *node)
 	struct channel *channel = drawn ? channel_open(&config) : NULL;
 	crypto_erase(&config, sizeof(config));
 	return channel;
-}
-
-/* The coarse clock costs a few nanoseconds, and its ticks are short enough. */
-static uint64_t
-time_ns(void)
-{
-	struct timespec now = {0};
-	(void)clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
-	return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
 }
 
 static void
@@ -83,7 +74,7 @@ tunnel_seal(struct tunnel *t, uint32_t route, struct udp_datagram *d, uint8_t *t
 	}
 	d->data = to;
 	d->size += CHANNEL_OVERHEAD;
-	return channel_seal(t->lane, &parcel, time_ns());
+	return channel_seal(t->lane, &parcel, systime_ns(CLOCK_MONOTONIC_COARSE));
 }
 
 /* ---- Mismatches -------------------------------------------------------------------- */
@@ -176,7 +167,8 @@ tunnel_receive(struct tunnel *t, const struct udp_datagram *d, uint8_t *to)
 	t->source = d->route;
 	if (d->size == sizeof(struct probe) && probe_take(t->udp, d, &(struct probe){0}))
 		return 0;
-	enum channel_verdict verdict = channel_receive(t->lane, &parcel, time_ns());
+	enum channel_verdict verdict =
+	    channel_receive(t->lane, &parcel, systime_ns(CLOCK_MONOTONIC_COARSE));
 	uint32_t peer = routes_from_wire(parcel.peer);
 	if (verdict == CHANNEL_MESSAGE) {
 		if (peer == t->mismatch_node)

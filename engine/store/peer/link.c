@@ -213,14 +213,6 @@ peer_thread_create(pthread_t *thread, void *(*run)(void *argument), void *argume
 	return result;
 }
 
-uint64_t
-peer_now_ms(void)
-{
-	struct timespec now;
-	(void)clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 bool
 peer_noise_draw(struct noise *n)
 {

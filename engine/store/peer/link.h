@@ -46,9 +46,6 @@ peer_link_has_output(const struct peer_link *l)
  */
 int peer_thread_create(pthread_t *thread, void *(*run)(void *argument), void *argument);
 
-/* The monotonic clock. */
-uint64_t peer_now_ms(void);
-
 /* Draws n->ephemeral. False: the system gives no random bytes. */
 bool peer_noise_draw(struct noise *n);
 

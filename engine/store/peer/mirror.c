@@ -17,6 +17,7 @@
 #include <sys/mman.h>
 
 #include "engine/base/check.h"
+#include "engine/base/systime.h"
 #include "engine/store/peer/link.h"
 
 enum {
@@ -360,7 +361,7 @@ mirror_step(struct mirror *m, int timeout_ms)
 {
 	struct pollfd files[MIRROR_SOURCES_MAX];
 	enum mirror_phase phase = m->status.phase;
-	m->now_ms = peer_now_ms();
+	m->now_ms = systime_ms(CLOCK_MONOTONIC);
 	advance(m);
 	if (m->status.phase != phase)
 		return &m->status;
@@ -372,7 +373,7 @@ mirror_step(struct mirror *m, int timeout_ms)
 	if (is_active(m) && (timeout_ms < 0 || timeout_ms > SEARCH_MS))
 		timeout_ms = SEARCH_MS;
 	(void)poll(files, m->sources_count, timeout_ms);
-	m->now_ms = peer_now_ms();
+	m->now_ms = systime_ms(CLOCK_MONOTONIC);
 	for (uint32_t i = 0; i < m->sources_count; i++) {
 		const char *trouble =
 		    (files[i].revents & ~POLLOUT) != 0 ? source_serve(m, &m->sources[i]) : NULL;
@@ -403,7 +404,7 @@ mirror_fetch(struct mirror *m, struct state *state, uint64_t position, const uin
 	m->status.fetched = 0;
 	m->status.gone = 0;
 	m->state = state;
-	m->begun_ms = peer_now_ms();
+	m->begun_ms = systime_ms(CLOCK_MONOTONIC);
 	m->cursor = 0;
 	m->dry_ms = 0;
 	memcpy(m->root32, root32, DIGEST_SIZE);

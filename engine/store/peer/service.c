@@ -15,6 +15,7 @@
 
 #include "engine/base/check.h"
 #include "engine/base/crc32c.h"
+#include "engine/base/systime.h"
 #include "engine/store/peer/lender_jobs.h"
 #include "engine/store/peer/link.h"
 
@@ -108,7 +109,8 @@ is_called(const struct peer_service *s, const struct connection *c)
 static void
 deadline_move(const struct peer_service *s, struct connection *c)
 {
-	c->deadline_ms = peer_now_ms() + s->config.idle_ms / (is_called(s, c) ? 2 : 1);
+	c->deadline_ms =
+	    systime_ms(CLOCK_MONOTONIC) + s->config.idle_ms / (is_called(s, c) ? 2 : 1);
 }
 
 /* A descriptor that waits for nothing leaves the set, where a hang-up would be reported forever. */
@@ -184,7 +186,7 @@ static bool
 hello_charge(struct peer_service *s, const struct connection *c)
 {
 	uint64_t *paid_ms = bucket_of(s, c);
-	uint64_t now_ms = peer_now_ms();
+	uint64_t now_ms = systime_ms(CLOCK_MONOTONIC);
 	if (*paid_ms > now_ms + (uint64_t)HELLOS_BURST * HELLO_MS)
 		return false;
 	*paid_ms = (*paid_ms > now_ms ? *paid_ms : now_ms) + HELLO_MS;
@@ -239,7 +241,7 @@ request_take(struct peer_service *s, struct connection *c, const struct peer_fra
 {
 	if (c->session == NO_SESSION && !session_begin(s, c))
 		return false;
-	peer_lender_ask(&s->lender, c->session, frame, peer_now_ms());
+	peer_lender_ask(&s->lender, c->session, frame, systime_ms(CLOCK_MONOTONIC));
 	c->asking = true;
 	s->look_us = LOOK_US_MIN;
 	owner_wake(s);
@@ -368,7 +370,7 @@ listener_serve(struct peer_service *s)
 	socklen_t size = sizeof(from);
 	int file = accept4(s->listener, &from.any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
 	if (file < 0 && errno != EAGAIN && errno != ECONNABORTED) {
-		s->paused_until_ms = peer_now_ms() + ACCEPT_PAUSE_MS;
+		s->paused_until_ms = systime_ms(CLOCK_MONOTONIC) + ACCEPT_PAUSE_MS;
 		listener_poll(s, 0);
 	}
 	if (file < 0)
@@ -389,7 +391,7 @@ listener_serve(struct peer_service *s)
 static void
 connections_tend(struct peer_service *s)
 {
-	uint64_t now_ms = peer_now_ms();
+	uint64_t now_ms = systime_ms(CLOCK_MONOTONIC);
 	if (s->paused_until_ms != 0 && now_ms >= s->paused_until_ms) {
 		s->paused_until_ms = 0;
 		listener_poll(s, EPOLLIN);
@@ -411,7 +413,7 @@ connections_tend(struct peer_service *s)
 static uint64_t
 wait_limit_us(struct peer_service *s, uint64_t wait_us)
 {
-	uint64_t now_ms = peer_now_ms();
+	uint64_t now_ms = systime_ms(CLOCK_MONOTONIC);
 	uint64_t due_ms = s->paused_until_ms != 0 ? s->paused_until_ms : UINT64_MAX;
 	bool asking = false;
 	for (struct connection *c = s->connections; c < s->connections + CONNECTIONS_MAX; c++) {

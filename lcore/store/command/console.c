@@ -9,8 +9,9 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/random.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "engine/base/systime.h"
 
 enum { MS_NS = 1000 * 1000, ROUND_MS = 50, PROGRESS_NS = 1000 * MS_NS };
 
@@ -25,9 +26,7 @@ static uint8_t record[CHAIN_LINK_SIZE_MAX]; /* of a note */
 static uint64_t
 now_ns(void)
 {
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000 * MS_NS + (uint64_t)now.tv_nsec + 1;
+	return systime_ns(CLOCK_MONOTONIC) + 1;
 }
 
 static void

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "engine/base/systime.h"
 #include "lcore/host/data_epoch.h"
 #include "lcore/node/health.h"
 #include "lcore/store/command/console.h"
@@ -376,14 +377,6 @@ bundle_find(struct bundle *b, const struct verb_line *line)
 			    "status bundles/clients");
 }
 
-static uint64_t
-now_ms(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 static int
 terms_update(struct inquiry *q)
 {
@@ -450,10 +443,10 @@ command_status(const struct verb_line *line)
 	struct inquiry *q = &inquiry;
 	if (inquiry_open(q, line) != 0)
 		return PROGRAM_BAD_START;
-	uint64_t until_ms = now_ms() + line->numbers[VERB_WAIT];
+	uint64_t until_ms = systime_ms(CLOCK_MONOTONIC) + line->numbers[VERB_WAIT];
 	enum finding finding;
 	json_t *report = report_take(q, line->numbers[VERB_TIMEOUT], &finding);
-	while (report != NULL && !q->settled && now_ms() < until_ms) {
+	while (report != NULL && !q->settled && systime_ms(CLOCK_MONOTONIC) < until_ms) {
 		json_decref(report);
 		nanosleep(&(struct timespec){.tv_nsec = AGAIN_NS}, NULL);
 		report = report_take(q, line->numbers[VERB_TIMEOUT], &finding);

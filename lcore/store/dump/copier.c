@@ -4,6 +4,7 @@
 #include <sys/random.h>
 
 #include "config/limits.h"
+#include "engine/base/systime.h"
 #include "engine/store/mail/store_events.h"
 #include "lcore/store/dump/copier_inner.h"
 
@@ -451,7 +452,7 @@ copier_run(
 {
 	struct copier c = {.from = from, .to = to, .what = what};
 	struct dump_survey survey = {0};
-	uint64_t nonce = dump_now_us();
+	uint64_t nonce = systime_us(CLOCK_REALTIME);
 	(void)!getrandom(&nonce, sizeof(nonce), 0);
 	(void)snprintf(c.scratch, sizeof(c.scratch), "oskr:%016lx", nonce);
 	bool fine =

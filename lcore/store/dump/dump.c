@@ -6,7 +6,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
+
+#include "engine/base/systime.h"
 
 enum { PROGRESS_MS = 2000 };
 
@@ -125,9 +126,7 @@ void
 dump_progress(const char *what, uint64_t done, uint64_t total)
 {
 	static uint64_t due_ms;
-	struct timespec now;
-	(void)clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
-	uint64_t now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+	uint64_t now_ms = systime_ms(CLOCK_MONOTONIC_COARSE);
 	if (now_ms < due_ms)
 		return;
 	if (due_ms != 0 && total >= done && total != 0)
@@ -136,12 +135,4 @@ dump_progress(const char *what, uint64_t done, uint64_t total)
 	else if (due_ms != 0)
 		dump_note("%s: %" PRIu64, what, done);
 	due_ms = now_ms + PROGRESS_MS;
-}
-
-uint64_t
-dump_now_us(void)
-{
-	struct timespec now;
-	(void)clock_gettime(CLOCK_REALTIME, &now);
-	return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }

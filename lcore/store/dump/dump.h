@@ -119,7 +119,4 @@ void dump_note(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Cheap; prints a line every two seconds. A total of 0 is unknown. */
 void dump_progress(const char *what, uint64_t done, uint64_t total);
 
-/* The time of day. */
-uint64_t dump_now_us(void);
-
 #endif

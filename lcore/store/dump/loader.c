@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "config/limits.h"
+#include "engine/base/systime.h"
 #include "engine/store/script/catalog.h"
 #include "lcore/store/dump/reply.h"
 
@@ -379,7 +380,8 @@ loader_load(struct loader_target *t, struct dump_store *from, struct copier_coun
 	struct dump_store *s = t->store;
 	struct loader l;
 	char own[DUMP_ERROR_SIZE];
-	(void)snprintf(own, sizeof(own), "%.400s\n%lu %d", t->origin, dump_now_us(), getpid());
+	(void)snprintf(
+	    own, sizeof(own), "%.400s\n%lu %d", t->origin, systime_us(CLOCK_REALTIME), getpid());
 	loader_init(&l, s, false);
 	l.omits_users = t->omits_users;
 	bool claimed = target_claim(t, dump_word(own), &l.answers);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "engine/base/systime.h"
 #include "engine/store/peer/link.h"
 #include "engine/store/peer/mirror.h"
 #include "lcore/host/data_manifest.h"
@@ -247,7 +248,7 @@ stall_fail(const struct online *o, const char *what)
 static bool
 checkpoint_find(struct online *o, struct peer_checkpoint *checkpoint)
 {
-	uint64_t end_ms = peer_now_ms() + o->config->patience_ms;
+	uint64_t end_ms = systime_ms(CLOCK_MONOTONIC) + o->config->patience_ms;
 	const struct mirror_status *status;
 	mirror_search(o->mirror, &o->barrier);
 	while ((status = mirror_step(o->mirror, 1))->phase != MIRROR_FOUND ||
@@ -256,7 +257,7 @@ checkpoint_find(struct online *o, struct peer_checkpoint *checkpoint)
 			mirror_search(o->mirror, &o->barrier);
 		dump_progress("waiting for a checkpoint; replicas reached", status->connected,
 		    o->sources_count);
-		if (peer_now_ms() > end_ms)
+		if (systime_ms(CLOCK_MONOTONIC) > end_ms)
 			return stall_fail(o, "too few replicas have vouched for a checkpoint");
 		if (status->connected > o->faults && !operation_order(o))
 			return false;
@@ -270,11 +271,11 @@ static bool
 checkpoint_fetch(struct online *o, const struct peer_checkpoint *c, struct executor *copy)
 {
 	const struct mirror_status *status;
-	uint64_t progress_ms = peer_now_ms();
+	uint64_t progress_ms = systime_ms(CLOCK_MONOTONIC);
 	uint64_t fetched = 0;
 	mirror_fetch(o->mirror, &copy->state, c->position, c->root32);
 	while ((status = mirror_step(o->mirror, -1))->phase != MIRROR_DONE) {
-		uint64_t now_ms = peer_now_ms();
+		uint64_t now_ms = systime_ms(CLOCK_MONOTONIC);
 		progress_ms = status->fetched != fetched ? now_ms : progress_ms;
 		fetched = status->fetched;
 		dump_progress("MiB fetched", fetched >> 10, (fetched + status->missing) >> 10);

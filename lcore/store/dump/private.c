@@ -7,6 +7,7 @@
 
 #include "crypto/keys.h"
 #include "crypto/multibuffer.h"
+#include "engine/base/systime.h"
 #include "engine/kv/kv_store.h"
 #include "engine/store/mail/store_mail.h"
 #include "lcore/store/dump/lists.h"
@@ -99,7 +100,7 @@ private_empty(uint64_t memory_size)
 	const struct peer_layout layout = {
 	    .app = "kv",
 	    .memory_size = memory_size,
-	    .hash_seed = dump_now_us(),
+	    .hash_seed = systime_us(CLOCK_REALTIME),
 	    .slots_count = 1,
 	    .client_slots = 1,
 	    .result_size_max = APP_REPLY_SIZE_MAX,
@@ -108,7 +109,7 @@ private_empty(uint64_t memory_size)
 	if (p == NULL)
 		return NULL;
 	p->executor = &p->own;
-	p->time_us = dump_now_us();
+	p->time_us = systime_us(CLOCK_REALTIME);
 	p->lists.store.enlarge = private_enlarge;
 	if (private_executor_open(&p->own, &layout))
 		return &p->lists.store;

@@ -7,8 +7,8 @@
  * by one step per burst, and get at most half of the lcore's time.
  */
 #include <stdlib.h>
-#include <time.h>
 
+#include "engine/base/systime.h"
 #include "lcore/store/listen/listen.h"
 
 enum { URGENT_STEPS = 3 }; /* a handshake with a retry or a split flight needs so many */
@@ -258,14 +258,6 @@ handshake_step(struct listen *l, struct listen_peer *p)
 	listen_peer_ready(l, p);
 }
 
-static uint64_t
-cpu_ns(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-	return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
-
 uint32_t
 listen_tls_run(struct listen *l)
 {
@@ -277,14 +269,14 @@ listen_tls_run(struct listen *l)
 	p = TAILQ_FIRST(&tls->due);
 	if (p == NULL || l->now_ns < tls->next_ns)
 		return 0;
-	uint64_t begin_ns = cpu_ns();
+	uint64_t begin_ns = systime_ns(CLOCK_THREAD_CPUTIME_ID);
 	TAILQ_REMOVE(&tls->due, p, turn_link);
 	p->ready = false;
 	if (p->tls == NULL)
 		handshake_start(l, p);
 	if (p->tls != NULL)
 		handshake_step(l, p);
-	tls->next_ns = l->now_ns + 2 * (cpu_ns() - begin_ns);
+	tls->next_ns = l->now_ns + 2 * (systime_ns(CLOCK_THREAD_CPUTIME_ID) - begin_ns);
 	return 1;
 }
 

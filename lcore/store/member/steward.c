@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "engine/base/systime.h"
 #include "lcore/host/data_epoch.h"
 #include "lcore/host/disk.h"
 #include "lcore/host/pages.h"
@@ -90,26 +90,18 @@ gap_fill(struct steward *s, const struct peer_statement *reply)
 	(void)peer_service_send(s->member->service, &reply->from, s->bytes, bulletin_end(s, size));
 }
 
-static uint64_t
-thread_cpu_ns(void)
-{
-	struct timespec used = {0};
-	(void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
-	return (uint64_t)used.tv_sec * SECOND_NS + (uint64_t)used.tv_nsec;
-}
-
 /* Anybody may ask for a signature or the chain, so requests get only a share of one CPU. */
 static void
 request_answer(struct steward *s, const struct peer_statement *in)
 {
-	uint64_t before_ns = thread_cpu_ns();
+	uint64_t before_ns = systime_ns(CLOCK_THREAD_CPUTIME_ID);
 	size_t size = agent_answer(s->agent, in->bytes, in->size, s->bytes);
 	/* A member that will enter no further epoch must count as down in a change. */
 	if (size > 0 && steward_identity_hear(s, in) && !atomic_load(&s->member->contradicted))
 		(void)peer_service_reply(
 		    s->member->service, in->link, s->bytes, bulletin_end(s, size));
-	s->paid_ns =
-	    RTE_MAX(s->paid_ns, s->now_ns) + REQUESTS_SHARE * (thread_cpu_ns() - before_ns);
+	s->paid_ns = RTE_MAX(s->paid_ns, s->now_ns) +
+		     REQUESTS_SHARE * (systime_ns(CLOCK_THREAD_CPUTIME_ID) - before_ns);
 }
 
 /* Connections take turns, so a flood delays the others by one request per connection. */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "crypto/keys.h"
+#include "engine/base/systime.h"
 #include "engine/store/peer/lender_jobs.h"
 #include "engine/store/peer/link.h"
 #include "engine/store/peer/mirror.h"
@@ -31,10 +32,10 @@ static struct executor_options options;
 static struct peer_statement statement;
 static char error[PEER_ERROR_SIZE];
 
-#define AWAIT(condition, action)                                             \
-	for (uint64_t end_ms = peer_now_ms() + PATIENCE_MS; !(condition);) { \
-		CU_ASSERT_FATAL(peer_now_ms() < end_ms);                     \
-		action;                                                      \
+#define AWAIT(condition, action)                                                           \
+	for (uint64_t end_ms = systime_ms(CLOCK_MONOTONIC) + PATIENCE_MS; !(condition);) { \
+		CU_ASSERT_FATAL(systime_ms(CLOCK_MONOTONIC) < end_ms);                     \
+		action;                                                                    \
 	}
 
 static struct sockaddr_in

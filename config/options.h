@@ -267,6 +267,7 @@ struct options {
 	const char *http;	      /* ADDR:PORT for health and metrics, or NULL */
 	const char *peer_listen;      /* ADDR:PORT of the peer service, or NULL */
 	const char *listen;	      /* ADDR:PORT for Redis clients; NULL: there are workloads */
+	bool member_front;	      /* a front end of `oskr start`, which needs no --listen */
 	const char *serve;	      /* folder for programs of this machine; NULL: none come */
 	const char *data;	      /* folder where all outlasts the process; NULL: in memory */
 	bool data_old;		      /* it is of format 1: the defaults of that time apply */
@@ -339,6 +340,7 @@ struct options {
 enum options_action {
 	OPTIONS_RUN,	 /* go on with options_resolve() */
 	OPTIONS_HELP,	 /* options_print_help(stdout), exit status 0 */
+	OPTIONS_BRIEF,	 /* options_print_brief(stdout), exit status 0 */
 	OPTIONS_MODES,	 /* options_print_modes(stdout), exit status 0 */
 	OPTIONS_VERSION, /* options_print_version(stdout), exit status 0 */
 };
@@ -347,8 +349,11 @@ enum options_action {
 static inline bool
 options_service(const struct options *options)
 {
-	return options->listen != NULL || options->serve != NULL;
+	return options->listen != NULL || options->serve != NULL || options->member_front;
 }
+
+/* The options of an empty command line. Any thread. */
+void options_defaults(struct options *options);
 
 /*
  * Parses argv, argv[0] being skipped: what follows the EAL's "--". Fills
@@ -381,6 +386,8 @@ options_given(const struct options *options, enum option_id option)
 	return (options->given >> option & 1) != 0;
 }
 
+/* For -h, the common options on one screen; for --help, all of them. */
+void options_print_brief(FILE *file, const struct options_program *program);
 void options_print_help(FILE *file, const struct options_program *program);
 void options_print_modes(FILE *file, const struct options_program *program);
 void options_print_settings(FILE *file, const struct options_program *program);

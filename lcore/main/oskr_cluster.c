@@ -10,7 +10,7 @@
 #include "lcore/report/report.h"
 #include "lcore/report/results.h"
 #include "lcore/run/layout.h"
-#include "lcore/run/lending.h"
+#include "lcore/store/module/lending.h"
 #include "lcore/run/program.h"
 
 /* Every node polls a ring from each lcore, also while that is parked. */

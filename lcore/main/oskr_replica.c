@@ -14,7 +14,7 @@
 #include "lcore/report/http.h"
 #include "lcore/report/remote.h"
 #include "lcore/report/report.h"
-#include "lcore/run/lending.h"
+#include "lcore/store/module/lending.h"
 #include "lcore/run/process.h"
 #include "lcore/runtime/log.h"
 

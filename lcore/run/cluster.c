@@ -24,8 +24,8 @@
 #include "lcore/run/guests.h"
 #include "lcore/run/idle.h"
 #include "lcore/run/layout.h"
-#include "lcore/run/lending.h"
-#include "lcore/run/listen_cluster.h"
+#include "lcore/store/module/lending.h"
+#include "lcore/store/module/listen_cluster.h"
 #include "lcore/run/owner.h"
 #include "lcore/run/power.h"
 

@@ -12,7 +12,7 @@
 #include "lcore/host/machine.h"
 #include "lcore/host/signals.h"
 #include "lcore/node/sequencer.h"
-#include "lcore/run/listen_cluster.h"
+#include "lcore/store/module/listen_cluster.h"
 #include "lcore/runtime/helpers.h"
 
 enum { LINE_NS = 1000000000 };

@@ -20,7 +20,7 @@
 #include "lcore/host/process_path.h"
 #include "lcore/net/buffer.h"
 #include "lcore/run/idle.h"
-#include "lcore/run/listen_cluster.h"
+#include "lcore/store/module/listen_cluster.h"
 #include "lcore/run/owner.h"
 #include "protocols/registry.h"
 

@@ -10,7 +10,7 @@
 #include "engine/store/resp/dialog_about.h"
 #include "lcore/host/machine.h"
 #include "lcore/run/cluster.h"
-#include "lcore/run/listen_cluster.h"
+#include "lcore/store/module/listen_cluster.h"
 #include "lcore/run/owner.h"
 #include "oskr_version.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* See lending.h. */
-#include "lcore/run/lending.h"
+#include "lcore/store/module/lending.h"
 
 #include <netdb.h>
 #include <sys/eventfd.h>

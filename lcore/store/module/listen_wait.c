@@ -7,7 +7,7 @@
 #include <poll.h>
 
 #include "lcore/run/cluster.h"
-#include "lcore/run/listen_cluster.h"
+#include "lcore/store/module/listen_cluster.h"
 #include "lcore/run/owner.h"
 #include "lcore/run/process.h"
 

@@ -46,21 +46,34 @@ crypto_ssl_dep = dependency('libcrypto')
 imb_dep = cc.find_library('IPSec_MB', has_headers: 'intel-ipsec-mb.h')
 math_dep = cc.find_library('m')
 
+# Only the store needs these. A subproject builds liboskr alone, which needs none of them.
+store_built = get_option('store').allowed()
+store_deps = {}
+if store_built and not meson.is_subproject()
+  foreach name, version : {'lua5.1': '==5.1.5', 'lua5.1-cjson': [], 'lua5.1-bitop': [],
+      'libssl': [], 'libcurl': '>=7.87'}
+    store_deps += {name: dependency(name, version: version, required: get_option('store'),
+      not_found_message: 'The store needs ' + name + ': run deploy/setup.sh, or give -Dstore=disabled')}
+    store_built = store_built and store_deps[name].found()
+  endforeach
+endif
+
 subdir('config')
 subdir('crypto')
 subdir('engine')
-if not meson.is_subproject()
-  subdir('engine/store/script')
-endif
 subdir('protocols')
 lib_config = static_library('config', config_sources, include_directories: root_inc)
 lib_crypto = static_library('crypto', crypto_sources, include_directories: root_inc,
   c_args: '-DNO_COMPAT_IMB_API_053',
   dependencies: [imb_dep, secp_dep, crypto_ssl_dep], link_with: lib_curve)
+# The engine calls the store through a table. Without the store, this library has only that table.
+lib_store = static_library('store', store_sources, include_directories: root_inc)
 lib_engine = static_library('engine', engine_sources, include_directories: root_inc,
-  dependencies: math_dep)
+  dependencies: math_dep, link_with: lib_store)
 lib_protocols = static_library('protocols', protocols_sources, include_directories: root_inc)
-subdir('engine/liboskr')
+if store_built
+  subdir('engine/liboskr')
+endif
 subdir('engine/oskr')
 # Another project's build takes the library alone, which needs no DPDK.
 if meson.is_subproject()
@@ -73,24 +86,31 @@ dpdk_dep = dependency('libdpdk', version: '>=22.11', include_type: 'system')
 # aliasing lets a compiler take for other memory than the caller's: clang did.
 march_args = ['-march=' + get_option('march'), '-fno-strict-aliasing']
 cunit_dep = dependency('cunit', required: get_option('tests'))
-hiredis_dep = dependency('hiredis', required: get_option('tests'))
-tests_built = cunit_dep.found() and hiredis_dep.found()
+tests_built = cunit_dep.found()
+if store_built
+  hiredis_dep = dependency('hiredis', required: get_option('tests'))
+  tests_built = tests_built and hiredis_dep.found()
+endif
 jansson_dep = dependency('jansson')
 subdir('lcore')
 # A linker takes the first of two definitions in static libraries, without a warning.
 unique_check = {'capture': true, 'command': [find_program('python3'), '-B',
   files('protocols/unique_symbols.py'), '@INPUT@', '--bases', protocol_bases]}
-core_libraries = [lib_protocols, lib_engine, lib_crypto, lib_config]
+core_libraries = [lib_protocols, lib_engine, lib_store, lib_crypto, lib_config]
 symbols_unique = custom_target(output: 'symbols-unique', input: core_libraries, kwargs: unique_check)
-# The build fails if replicated code calls a function whose result may depend on the host.
-symbols_check = files('engine/store/symbols.py')
-custom_target('symbols', output: 'symbols-checked', capture: true,
-  input: [lib_engine, lib_lcore, lib_config], build_by_default: true,
-  command: [find_program('python3'), '-B', symbols_check, '@INPUT@'])
+if store_built
+  # The build fails if replicated code calls a function whose result may depend on the host.
+  symbols_check = files('engine/store/symbols.py')
+  symbols_libraries = [lib_engine, lib_store, lib_lcore, lib_lcore_store, lib_config]
+  custom_target('symbols', output: 'symbols-checked', capture: true,
+    input: symbols_libraries, build_by_default: true,
+    command: [find_program('python3'), '-B', symbols_check, '@INPUT@'])
+endif
 subdir('perf')
 subdir('tests')
 custom_target(output: 'symbols-unique-all', build_by_default: true, kwargs: unique_check,
-  input: [core_libraries, lib_lcore, lib_client, lib_dump, lib_sim])
+  input: [core_libraries, lib_lcore, lib_lcore_store, lib_sim,
+    store_built ? [lib_client, lib_dump] : []])
 
 # The programs land in the build folder's root.
 oskr_programs = {}
@@ -102,20 +122,23 @@ foreach name : ['cluster', 'replica', 'client', 'sequencer', 'switch']
     c_args: march_args, install: true, link_depends: symbols_unique,
     link_args: program_link_args)}
 endforeach
-oskr_command = executable('oskr', 'lcore/main/oskr.c', command_sources, backup_sources,
-  include_directories: root_inc,
-  link_with: [lib_lcore, lib_dump, lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
-  dependencies: [dpdk_dep, jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep,
-    dependency('libcurl', version: '>=7.87')],
-  c_args: march_args, install: true, link_depends: symbols_unique,
-  link_args: program_link_args)
 # Programs without DPDK, too, say what the CPU lacks.
 cpu_source = files('lcore/run/launch_cpu.c')
-oskr_kv = executable('oskr-kv', kv_sources, cpu_source, include_directories: root_inc,
-  link_with: [lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
-  dependencies: client_deps, install: true)
-if tests_built and once
-  subdir('tests/next')
+if store_built
+  oskr_command = executable('oskr', 'lcore/main/oskr.c', command_sources, backup_sources,
+    include_directories: root_inc,
+    link_with: [lib_lcore, lib_dump, lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
+    dependencies: [dpdk_dep, jansson_dep, imb_dep, secp_dep, crypto_ssl_dep, math_dep,
+      store_deps['libcurl']],
+    c_args: march_args, install: true, link_depends: symbols_unique,
+    link_args: program_link_args)
+  oskr_kv = executable('oskr-kv', kv_sources, cpu_source, include_directories: root_inc,
+    link_with: [lib_client, lib_protocols, lib_engine, lib_crypto, lib_config],
+    dependencies: client_deps, install: true)
+  if tests_built and once
+    subdir('tests/next')
+  endif
+  oskr_programs += {'kv': oskr_kv}
 endif
 oskr_data = executable('oskr-data', 'lcore/main/oskr_data.c', 'lcore/host/data_look.c', directory_sources,
   disk_sources, cpu_source,
@@ -131,7 +154,7 @@ oskr_testbed = executable('oskr-testbed', 'perf/testbed/oskr_testbed.c', testbed
   link_depends: symbols_unique, install: true)
 executable('oskr-linear', 'tests/sim/linear_main.c', linear_sources,
   include_directories: root_inc, link_with: lib_engine, dependencies: math_dep)
-oskr_programs += {'kv': oskr_kv, 'data': oskr_data, 'sim': oskr_sim, 'testbed': oskr_testbed}
+oskr_programs += {'data': oskr_data, 'sim': oskr_sim, 'testbed': oskr_testbed}
 subdir('perf/attack')
 subdir('deploy')
 

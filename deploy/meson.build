@@ -13,17 +13,23 @@ tools = {
   'exporter': ['exporter.py', datadir / 'oskr', 'shows running oskr programs to Prometheus'],
 }
 manuals = {
-  '': [oskr_command, 'makes, runs and watches a replicated store on ordinary hosts'],
   'cluster': [oskr_programs['cluster'], 'runs a replicated cluster in one process'],
   'replica': [oskr_programs['replica'], 'runs one replica of a cluster'],
   'client': [oskr_programs['client'], 'measures a cluster of oskr-replica'],
   'sequencer': [oskr_programs['sequencer'], 'numbers the requests of a cluster on sockets'],
   'switch': [oskr_programs['switch'], 'joins the ports of several processes, with faults'],
-  'kv': [oskr_programs['kv'], 'reads and writes the store of a cluster'],
   'data': [oskr_programs['data'], 'looks at what replicas have on disk'],
   'sim': [oskr_programs['sim'], 'simulates protocols under faults'],
   'testbed': [oskr_programs['testbed'], 'simulates the speed of a cluster in virtual time'],
 }
+units = ['oskr-replica@.service']
+if store_built
+  units += 'oskr.service'
+  manuals += {
+    '': [oskr_command, 'makes, runs and watches a replicated store on ordinary hosts'],
+    'kv': [oskr_programs['kv'], 'reads and writes the store of a cluster'],
+  }
+endif
 foreach name, tool : tools
   target = custom_target('oskr-' + name, input: tool[0], output: 'oskr-' + name, command: tool_command,
     depend_files: files('installed.sed'), install: true, install_dir: tool[1], install_mode: 'rwxr-xr-x')
@@ -33,7 +39,7 @@ endforeach
 install_data('telemetry.py', 'systemd/no-iommu.conf', install_dir: datadir / 'oskr')
 install_symlink('oskr-exporter', install_dir: bindir, pointing_to: '..' / datadir / 'oskr/oskr-exporter')
 
-foreach unit : ['oskr.service', 'oskr-replica@.service']
+foreach unit : units
   custom_target(unit, input: 'systemd' / unit, output: unit, capture: true, install: true,
     install_dir: 'lib/systemd/system',
     command: ['sed', 's,/usr/local/bin,' + get_option('prefix') / bindir + ',', '@INPUT@'])

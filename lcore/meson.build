@@ -4,16 +4,6 @@ disk_sources = files('host/disk.c', 'host/disk_files.c', '../crypto/process_lock
 directory_sources = files('host/data_manifest.c', 'host/data_orphans.c', 'host/data_starts.c', 'host/roster_file.c')
 # The fields of a result: jansson, but no DPDK.
 fields_sources = files('report/fields.c', 'report/warnings.c')
-# Backup files and the copier need neither DPDK nor a network.
-lib_dump = static_library('dump', 'store/dump/copier.c', 'store/dump/copier_stream.c', 'store/dump/dump.c',
-  'store/dump/file.c', 'store/dump/lists.c', 'store/dump/loader.c', 'store/dump/private.c', 'store/dump/reply.c',
-  'store/dump/watch.c', include_directories: root_inc, link_with: [lib_engine, lib_crypto])
-backup_sources = files('store/command/backup.c', 'store/command/diff.c', 'store/dump/cluster.c', 'store/dump/offline.c',
-  'store/dump/offline_plan.c', 'store/dump/online.c', 'store/dump/redis.c')
-command_sources = files('store/command/command.c', 'store/command/clients.c', 'store/command/console.c',
-  'store/command/members.c', 'store/command/draft.c', 'store/command/folder.c',
-  'store/command/grow.c', 'store/command/init.c', 'store/command/start.c', 'store/command/status.c',
-  'store/command/survey.c')
 lcore_sources = directory_sources + fields_sources + files(
   'host/data.c',
   'host/data_copy.c',
@@ -25,36 +15,7 @@ lcore_sources = directory_sources + fields_sources + files(
   'host/process_path.c',
   'host/process_state.c',
   'host/signals.c',
-  'store/listen/certificates.c',
-  'store/listen/listen.c',
   'host/listen_address.c',
-  'store/listen/listen_admin.c',
-  'store/listen/listen_directory.c',
-  'store/listen/listen_flow.c',
-  'store/listen/listen_large.c',
-  'store/listen/listen_mail.c',
-  'store/listen/listen_peer.c',
-  'store/listen/listen_pubsub.c',
-  'store/listen/listen_wait.c',
-  'store/listen/listen_probe.c',
-  'store/listen/listen_quorum.c',
-  'store/listen/listen_sentinel.c',
-  'store/listen/listen_stranger.c',
-  'store/listen/listen_users.c',
-  'store/listen/listen_tls.c',
-  'store/listen/throttle.c',
-  'store/member/desk.c',
-  'store/member/follower.c',
-  'store/member/member.c',
-  'store/member/member_data.c',
-  'store/member/member_fetch.c',
-  'store/member/member_nodes.c',
-  'store/member/stage.c',
-  'store/member/steward.c',
-  'store/member/steward_identity.c',
-  'store/member/steward_prepare.c',
-  'store/member/steward_probe.c',
-  'store/member/steward_space.c',
   'net/buffer.c',
   'net/device.c',
   'net/device_flow.c',
@@ -108,9 +69,6 @@ lcore_sources = directory_sources + fields_sources + files(
   'run/launch_end.c',
   'run/launch_lists.c',
   'run/layout.c',
-  'store/module/lending.c',
-  'store/module/listen_info.c',
-  'store/module/listen_wait.c',
   'run/meter.c',
   'run/owner.c',
   'run/power.c',
@@ -139,12 +97,14 @@ lcore_sources = directory_sources + fields_sources + files(
 # rte_trace is experimental in DPDK 22.11.
 lib_trace = static_library('trace', 'runtime/trace.c', 'runtime/trace_points.c', include_directories: root_inc,
   c_args: march_args + '-DALLOW_EXPERIMENTAL_API', dependencies: dpdk_dep)
-# Apart from lib_crypto, which is part of liboskr.
-lib_tls = static_library('tls', '../crypto/tls.c', '../crypto/tls_server.c',
-  include_directories: root_inc, dependencies: [dependency('libssl'), crypto_ssl_dep])
+if store_built
+  subdir('store')
+else
+  lib_lcore_store = static_library('lcore_store', 'node/no_store.c', include_directories: root_inc)
+endif
 metric_rules = custom_target('metric_rules', output: 'metric_rules.h', capture: true,
   input: ['../deploy/metric_rules.py', '../deploy/exporter.py'],
   command: [find_program('python3'), '-B', '@INPUT0@'])
 lib_lcore = static_library('lcore', lcore_sources, disk_sources, metric_rules, include_directories: root_inc,
   c_args: march_args, dependencies: [dpdk_dep, jansson_dep, dependency('libmicrohttpd')],
-  link_with: lib_tls, link_whole: lib_trace)
+  link_with: lib_lcore_store, link_whole: lib_trace)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that each directory includes only those below it in the table of ARCHITECTURE.md.
+"""Checks that each directory includes only those below it in the table of ARCHITECTURE.md,
+and that only the store includes the store.
 
 Reads file names from standard input and prints one line per violation. Part of tests/tidy.sh.
 """
@@ -11,6 +12,7 @@ from pathlib import Path
 INCLUDE = re.compile(r'\s*#\s*include\s*"([^"]*/[^"]*)"')
 ROW = re.compile(r"^\| `([\w/]+/)` \|", re.MULTILINE)
 LAYERED = ("config/", "crypto/", "engine/", "lcore/", "perf/attack/", "perf/testbed/", "protocols/")
+STORE = ("crypto/tls", "engine/liboskr/", "engine/store/", "lcore/main/oskr.c", "lcore/store/")
 
 
 def row_of(name: str, layers: list[str]) -> int:
@@ -25,7 +27,11 @@ def violations(name: str, layers: list[str]) -> list[str]:
         return [f"{name}: its directory is not in the table of ARCHITECTURE.md"]
     found = []
     for number, line in enumerate(Path(name).read_text("utf-8").splitlines(), 1):
-        if (match := INCLUDE.match(line)) and row_of(match[1], layers) < own:
+        if not (match := INCLUDE.match(line)):
+            continue
+        if match[1].startswith(STORE) and not name.startswith(STORE):
+            found.append(f"{name}:{number}: only the store may include {match[1]}")
+        elif row_of(match[1], layers) < own:
             found.append(f"{name}:{number}: {layers[own]} must not include {match[1]}")
     return found
 

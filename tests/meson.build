@@ -26,6 +26,14 @@ foreach line : fs.read('../protocols/registry.c').split('\n')
 endforeach
 assert(modes.length() > 0, 'protocols/registry.c lists no MODE()')
 
+# Without the store, only the simulator and the protocols are tested.
+if not store_built
+  once = false
+  subdir('sim')
+  subdir('protocols')
+  subdir_done()
+endif
+
 unit_suites = [
   ['engine/api/admission', [], []],
   ['engine/apps/app', [], []],

@@ -11,12 +11,10 @@
 #include <errno.h>
 
 #include "engine/base/check.h"
+#include "engine/kv/kv_commands.h"
 #include "engine/kv/kv_op.h"
 #include "engine/kv/kv_store.h"
 #include "engine/state/app.h"
-#include "engine/store/mail/store_events.h"
-#include "engine/store/store.h"
-#include "engine/store/workspace.h"
 
 /* Of reclaiming or compaction in one operation, whose sender cannot be asked to repeat it. */
 enum { STEPS_MAX = 16 };
@@ -28,15 +26,14 @@ static int
 kv_open(void *self, const struct app_options *options, struct state *state)
 {
 	int error = kv_store_open(self, options, state);
-	((struct kv_store *)self)->tell = events_tell;
-	return error != 0 || workspace_reserve() ? error : -ENOMEM;
+	return error != 0 || kv_commands.open(self) ? error : -ENOMEM;
 }
 
 static void
 kv_close(void *self)
 {
 	(void)self;
-	workspace_release();
+	kv_commands.close();
 }
 
 static bool
@@ -72,7 +69,7 @@ kv_execute(void *self, const uint8_t *op, uint32_t op_size, uint8_t *reply, uint
 		return run(self, &decoded, reply, capacity);
 	if (grow_decode(op, op_size, &grow))
 		return grow_run(self, &grow, reply);
-	return store_execute(self, op, op_size, reply, capacity);
+	return kv_commands.execute(self, op, op_size, reply, capacity);
 }
 
 /* First the buckets of all, then, those being on their way, the likely records. */
@@ -93,7 +90,7 @@ kv_prefetch(const void *self, const struct app_op *ops, uint32_t count)
 				continue;
 			key = kv_key(op.key, op.key_size);
 			writes[hashes_count] = op.kind != KV_GET;
-		} else if (!store_first_key(
+		} else if (!kv_commands.first_key(
 			       ops[i].bytes, ops[i].size, &key, &writes[hashes_count])) {
 			continue;
 		}
@@ -116,8 +113,14 @@ kv_is_read_only(const uint8_t *op, uint32_t op_size)
 	struct kv_op decoded;
 	struct kv_grow grow;
 	if (!kv_op_decode(op, op_size, &decoded))
-		return !grow_decode(op, op_size, &grow) && store_is_read_only(op, op_size);
+		return !grow_decode(op, op_size, &grow) && kv_commands.is_read_only(op, op_size);
 	return decoded.kind == KV_GET || decoded.kind == KV_SCAN;
+}
+
+static bool
+kv_reuses_reply(const uint8_t *op, uint32_t op_size)
+{
+	return kv_commands.reuses_reply(op, op_size);
 }
 
 static void
@@ -151,7 +154,7 @@ const struct app app_kv = {
     .execute = kv_execute,
     .prefetch = kv_prefetch,
     .is_read_only = kv_is_read_only,
-    .reuses_reply = store_reuses_reply,
+    .reuses_reply = kv_reuses_reply,
     .time_set = kv_time_set,
     .time_attach = kv_time_attach,
     .notices = kv_notices,

@@ -24,7 +24,7 @@ lib_oskr = shared_library('oskr', link_whole: lib_client,
   link_depends: client_map, install: true)
 install_headers('oskr.h')
 client_archive = custom_target('liboskr.a', output: 'liboskr.a',
-  input: [lib_client, lib_protocols, lib_engine, lib_crypto, lib_curve, lib_config],
+  input: [lib_client, lib_protocols, lib_engine, lib_store, lib_crypto, lib_curve, lib_config],
   command: [find_program('archive.sh'), '@OUTPUT@', client_map, '@INPUT@'],
   depend_files: client_map, install: true, install_dir: get_option('libdir'))
 import('pkgconfig').generate(name: 'oskr', filebase: 'oskr',

@@ -6,8 +6,8 @@
 #ifndef OSKR_ENGINE_WELCOMES_H
 #define OSKR_ENGINE_WELCOMES_H
 
+#include "engine/kv/kv_commands.h"
 #include "engine/net/enrol.h"
-#include "engine/store/command.h"
 
 /*
  * The commands version to send where no epoch names one: the newest, once all replicas can execute

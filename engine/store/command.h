@@ -56,21 +56,16 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "engine/kv/kv_commands.h"
+
 enum {
-	KV_COMMANDS = 8, /* beside enum kv_kind */
-	COMMANDS_HEADER_SIZE = 8,
 	COMMAND_HEADER_SIZE = 4,
 	COMMAND_ARGUMENT_HEADER_SIZE = 4,
-	COMMANDS_WHOLE = 1 << 0,   /* a flag */
-	COMMANDS_FETCHES = 1 << 1, /* this flag and the next two: since COMMANDS_V3 */
-	COMMANDS_PART = 1 << 2,
-	COMMANDS_LOADS = 1 << 3,		      /* the list belongs to a restore or import */
 	COMMANDS_ANSWER_SIZE_MAX = (64 << 20) + 4096, /* the largest value fits */
 	COMMANDS_UPLOAD_SIZE_MAX = 65 << 20,
 	COMMANDS_PIECE_SIZE = 496 << 10,   /* what clients upload at a time */
 	COMMAND_VALUE_SIZE_MAX = 64 << 20, /* before COMMANDS_V4: KV_VALUE_SIZE_MAX */
 	COMMANDS_ROOM_UNIT = 4096,	   /* bytes */
-	COMMANDS_GUARDED = 1 << 7,	   /* a flag since COMMANDS_V4 */
 	COMMAND_COUNT_WIDE = UINT16_MAX,
 	COMMAND_DATABASES = 16,
 	COMMAND_DB_SHIFT = 12, /* in an id */
@@ -87,18 +82,6 @@ enum {
 /* A front end sets COMMANDS_LOADS for a connection of this name. */
 #define COMMANDS_LOADER_NAME "oskr-loader"
 
-/* For whom a front end sends the list (engine/store/acl/store_acl.h). */
-struct commands_guard {
-	uint32_t generation;
-	uint32_t user; /* a serial number; 0: one who may do everything */
-};
-
-/* Keys that reading commands have found and not found. */
-struct commands_lookups {
-	uint32_t hits;
-	uint32_t misses;
-};
-
 /* At offset 0 the list is executed; a ticket then names an answer that the client has given up. */
 struct commands_part {
 	uint64_t kept_ms;
@@ -106,24 +89,6 @@ struct commands_part {
 	uint64_t digest; /* of an answer that is not kept */
 	uint32_t size;	 /* of the whole answer */
 	uint32_t offset;
-};
-
-/*
- * The rules by which a list is executed. Journals hold lists, and replay must reproduce every
- * byte of state and replies, so the rules of a released version never change. Anything that
- * alters either, be it a new command or the wording of an error, needs a new version.
- */
-enum commands_version {
-	/* Release 0.2.0: a limit fails one command of a transaction; no wide counts, no `room`. */
-	COMMANDS_V0,
-	COMMANDS_V1,
-	/* A cached reply overwrites its client's previous one (engine/state/session.h). */
-	COMMANDS_V2,
-	/* Scripts, blocking commands, streams, databases; higher limits. */
-	COMMANDS_V3,
-	/* Numbers do not depend on the C library; lag after trimming; `server` in scripts. */
-	COMMANDS_V4,
-	COMMANDS_VERSION = COMMANDS_V4, /* what clients send */
 };
 
 enum command_id {

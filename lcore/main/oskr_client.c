@@ -7,12 +7,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "engine/node/welcomes.h"
+#include "lcore/node/store_ops.h"
 #include "lcore/report/http.h"
 #include "lcore/report/remote.h"
 #include "lcore/report/report.h"
 #include "lcore/report/results.h"
 #include "lcore/run/process.h"
+
+static_assert((int)STORE_OPS_ERROR_SIZE <= (int)KEYS_ERROR_SIZE, "one line fits");
 
 static struct http http;
 
@@ -87,24 +89,13 @@ client_main(const struct program_state *program, const struct process_config *co
 	return EXIT_FAILURE;
 }
 
-/* Without epochs, only their WELCOMEs say whether a replica still runs 0.3.0. */
-static void
-version_negotiate(struct listen *l)
-{
-	const struct cluster *c = l->cluster;
-	if (l->commands_version < COMMANDS_VERSION)
-		l->commands_version =
-		    welcomes_version(c->process->enrolment.guest, (uint16_t)c->options->replicas,
-			options_mode_honest(c->options->mode) ? 0 : c->options->faults);
-}
-
 int
 main(int argc, char **argv)
 {
 	static struct program_state program;
 	static struct process_keys keys;
 	static struct clock clock;
-	static struct listen listen;
+	static struct listen *listen;
 	char error[KEYS_ERROR_SIZE];
 	program_describe(&program, PROGRAM_CLIENT, "oskr-client",
 	    "Runs the clients of one client node on UDP sockets or a DPDK port against a\n"
@@ -118,11 +109,11 @@ main(int argc, char **argv)
 		return program_fail(&program, "%s", error);
 	if (!program_outputs(&program))
 		return PROGRAM_BAD_START;
-	bool listens = program.options.listen != NULL;
-	if (listens && !listen_open(&listen, &program.options, 0, error))
-		return program_fail(&program, "%s", error);
-	listen.commands_version = COMMANDS_V3;
-	listen.negotiate = version_negotiate;
+	if (program.options.listen != NULL) {
+		listen = front_end_ops.open(&program.options, 1, error);
+		if (listen == NULL)
+			return program_fail(&program, "%s", error);
+	}
 	if (!http_open(&http, &program))
 		return PROGRAM_BAD_START;
 	launch_look(&program.machine);
@@ -135,12 +126,12 @@ main(int argc, char **argv)
 	    .keys = &keys,
 	    .clock = &clock,
 	    .started_us = process_client_started_us(),
-	    .listen = listens ? &listen : NULL,
+	    .listen = listen,
 	};
 	status = client_main(&program, &config);
 	crypto_erase(&keys, sizeof(keys));
-	if (listens)
-		listen_close(&listen);
+	if (listen != NULL)
+		front_end_ops.close(listen, 1);
 	http_close(&http);
 	launch_end();
 	return status;

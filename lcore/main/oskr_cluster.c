@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lcore/node/store_ops.h"
 #include "lcore/report/http.h"
 #include "lcore/report/report.h"
 #include "lcore/report/results.h"
 #include "lcore/run/layout.h"
-#include "lcore/store/module/lending.h"
 #include "lcore/run/program.h"
 
 /* Every node polls a ring from each lcore, also while that is parked. */
@@ -25,7 +25,6 @@ cluster_main(const struct program_state *p, struct listen *listen)
 {
 	static struct cluster cluster;
 	static struct clock clock;
-	static struct lending lending;
 	char error[PROGRAM_ERROR_SIZE];
 	clock_start(&clock);
 	struct cluster_config config = {
@@ -36,11 +35,10 @@ cluster_main(const struct program_state *p, struct listen *listen)
 	    .idle = program_idle(p),
 	    .clock = &clock,
 	    .listen = listen,
-	    .lending = &lending,
 	};
-	if (!lending_open(&lending, &p->options, p->options.replicas, error) ||
-	    !cluster_open(&cluster, &config, error) || !lending_start(&lending, &cluster, error)) {
-		lending_close(&lending);
+	if (!lending_ops.open(&p->options, p->options.replicas, error) ||
+	    !cluster_open(&cluster, &config, error) || !lending_ops.start(&cluster, error)) {
+		lending_ops.close();
 		cluster_close(&cluster);
 		return program_fail(p, "%s", error);
 	}
@@ -52,7 +50,7 @@ cluster_main(const struct program_state *p, struct listen *listen)
 	http_attach(&http, &cluster);
 	report_prepare(&cluster);
 	cluster_run(&cluster);
-	lending_close(&lending);
+	lending_ops.close();
 	int status = program_results(p, &cluster);
 	telemetry_close();
 	cluster_close(&cluster);
@@ -115,11 +113,11 @@ main(int argc, char **argv)
 	if (!http_open(&http, &program))
 		return PROGRAM_BAD_START;
 	launch_look(&program.machine);
-	static struct listen listens[LIMIT_CLIENT_NODES];
-	char error[LISTEN_ERROR_SIZE];
-	bool service = options_service(o);
-	for (uint32_t i = 0; service && i < o->front_ends; i++) {
-		if (!listen_open(&listens[i], o, i, error))
+	static struct listen *listens;
+	if (options_service(o)) {
+		char error[STORE_OPS_ERROR_SIZE];
+		listens = front_end_ops.open(o, o->front_ends, error);
+		if (listens == NULL)
 			return program_fail(&program, "%s", error);
 	}
 	mtu_choose(&program);
@@ -131,9 +129,9 @@ main(int argc, char **argv)
 	status = program_start(&program, memory_mib, cores);
 	if (status != PROGRAM_GOES_ON)
 		return status;
-	status = cluster_main(&program, service ? listens : NULL);
-	for (uint32_t i = 0; service && i < o->front_ends; i++)
-		listen_close(&listens[i]);
+	status = cluster_main(&program, listens);
+	if (listens != NULL)
+		front_end_ops.close(listens, o->front_ends);
 	http_close(&http);
 	launch_end();
 	return status;

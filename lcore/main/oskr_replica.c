@@ -11,10 +11,10 @@
 #include <unistd.h>
 
 #include "lcore/host/process_state.h"
+#include "lcore/node/store_ops.h"
 #include "lcore/report/http.h"
 #include "lcore/report/remote.h"
 #include "lcore/report/report.h"
-#include "lcore/store/module/lending.h"
 #include "lcore/run/process.h"
 #include "lcore/runtime/log.h"
 
@@ -86,20 +86,18 @@ serve(const struct program_state *program, const struct process_config *config,
     const struct life *life)
 {
 	static struct process process;
-	static struct lending lending;
 	struct config_error cause = {0};
 	char error[PROGRAM_ERROR_SIZE];
 	const struct options *o = &program->options;
 	const struct process_keys *keys = config->keys;
-	if (!lending_open(&lending, o, 1, error))
+	if (!lending_ops.open(o, 1, error))
 		return program_fail(program, "%s", error);
-	lending_admit(&lending, &keys->own, keys->public_keys,
-	    (uint32_t)keys->replicas_count + keys->clients_count);
-	if (!process_open(&process, config, error) ||
-	    !lending_start(&lending, &process.cluster, error) ||
+	lending_ops.admit(
+	    &keys->own, keys->public_keys, (uint32_t)keys->replicas_count + keys->clients_count);
+	if (!process_open(&process, config, error) || !lending_ops.start(&process.cluster, error) ||
 	    !process_state_note(life->path, &life->now, error) ||
 	    !remote_attach(&process.cluster, &cause)) {
-		lending_close(&lending);
+		lending_ops.close();
 		process_close(&process);
 		return program_fail(program, "%s", cause.text[0] != '\0' ? cause.text : error);
 	}
@@ -120,7 +118,7 @@ serve(const struct program_state *program, const struct process_config *config,
 	cluster_run(&process.cluster);
 	remote_detach();
 	(void)process_reach_end(&process);
-	lending_close(&lending);
+	lending_ops.close();
 	int status = process.watch.first_mib != 0 ? adopt(program, &process) : EXIT_SUCCESS;
 	if (process.watch.first_mib == 0)
 		report_print_served(&process.cluster, stdout);

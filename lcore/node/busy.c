@@ -3,8 +3,8 @@
 #include "lcore/node/busy.h"
 
 #include "engine/base/pulse.h"
+#include "engine/kv/kv_commands.h"
 #include "engine/kv/kv_store.h"
-#include "engine/store/command.h"
 #include "lcore/node/enrolment.h"
 #include "lcore/node/node.h"
 

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "engine/kv/kv_commands.h"
 #include "engine/kv/kv_store.h"
-#include "engine/store/command.h"
 #include "lcore/net/neighbour.h"
 #include "lcore/net/sockets.h"
 #include "lcore/node/node.h"

@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "engine/store/command.h"
+#include "engine/kv/kv_commands.h"
 
 enum {
 	BURST = 32,

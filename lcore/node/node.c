@@ -7,10 +7,10 @@
 
 #include "engine/base/phases.h"
 #include "engine/base/random.h"
-#include "engine/store/peer/lender.h"
 #include "lcore/host/nonce.h"
 #include "lcore/host/signals.h"
 #include "lcore/net/flow.h"
+#include "lcore/node/store_ops.h"
 
 /* So soon an executor or pillar that waits for the other looks again. */
 #define PARCEL_RETRY_NS 2000ull
@@ -258,7 +258,7 @@ client_make(struct node *node, const struct node_config *config, struct shard_co
 	node->client = calloc(1, sizeof(*node->client));
 	node->listen = config->listen;
 	if (node->client != NULL && node->listen != NULL)
-		return listen_begin(node->listen, shard, node->client) == 0;
+		return front_end_ops.begin(node->listen, shard, node->client) == 0;
 	return node->client != NULL && client_open(node->client, &client) == 0;
 }
 
@@ -379,7 +379,7 @@ node_close(struct node *node)
 	if (node->client != NULL && node->client->shard != NULL) {
 		endpoint_reclaim(node->endpoint, &node->client->shard->outbox);
 		if (node->listen != NULL)
-			listen_end(node->listen);
+			front_end_ops.end(node->listen);
 		else
 			client_close(node->client);
 	}
@@ -463,16 +463,14 @@ client_poll(struct node *node, uint64_t now_ns, uint32_t count)
 	/* While nobody asks, no answer is missed. */
 	if (node->listen != NULL && client_quiet(node->client))
 		node->answered_ns = now_ns;
-	if (node->listen != NULL)
-		node->listen->quorum.busy_ns = busy_last_ns();
 	uint64_t completed = node->client->counters.completed;
 	uint32_t steps = node->listen != NULL
-			     ? listen_run(node->listen, now_ns, node->datagrams, count)
+			     ? front_end_ops.run(node->listen, now_ns, node->datagrams, count)
 			     : client_run(node->client, now_ns, node->datagrams, count);
 	if (node->client->counters.completed != completed)
 		answered(node, now_ns);
-	node->wake_ns =
-	    node->listen != NULL ? listen_deadline(node->listen) : client_deadline(node->client);
+	node->wake_ns = node->listen != NULL ? front_end_ops.deadline(node->listen)
+					     : client_deadline(node->client);
 	return steps;
 }
 
@@ -689,14 +687,6 @@ step_down_poll(struct node *node)
 	node->wake_ns = 0;
 }
 
-static uint32_t
-lender_poll(struct node *node)
-{
-	struct replica *r = node->replica;
-	const struct peer_view view = {&r->executor, node->executor_options, replica_final(r)};
-	return peer_lender_due(node->lender) ? peer_lender_poll(node->lender, &view) : 0;
-}
-
 uint32_t
 node_poll(void *self, uint64_t now_ns)
 {
@@ -732,7 +722,7 @@ node_poll(void *self, uint64_t now_ns)
 		if (__builtin_expect(set_load(&replica->departure.successors) != 0, 0))
 			departure_poll(node, now_ns);
 		if (node->lender != NULL && (node->auditor == NULL || !node->auditor->mutes))
-			work += lender_poll(node);
+			work += lending_ops.poll(node);
 		/*
 		 * What others wait for may wait for what this replica sent to itself, as its vote
 		 * does for its own proposal: before others of the lcore take their time.

@@ -38,7 +38,6 @@
 #include "lcore/runtime/pause.h"
 #include "lcore/runtime/trace.h"
 #include "lcore/runtime/wall.h"
-#include "lcore/store/listen/listen.h"
 
 enum node_life {
 	NODE_RUNS,
@@ -50,6 +49,7 @@ enum node_life {
 };
 
 struct cluster;
+struct listen;
 
 /* What a node needs from the cluster or process that runs it. Called on the node's lcore. */
 struct node_owner {

@@ -7,9 +7,8 @@
 
 #include "engine/api/batch.h"
 #include "engine/node/replica.h"
-#include "engine/store/mail/mail.h"
-#include "engine/store/store_decode.h"
 #include "lcore/host/data_epoch.h"
+#include "lcore/node/store_ops.h"
 #include "lcore/runtime/wall.h"
 
 enum { RETRY_US = 1000000 };
@@ -19,74 +18,12 @@ struct rollback_batch {
 	size_t offset; /* of its first command */
 };
 
-static void
-word_write(FILE *out, const void *bytes, size_t size)
+void
+rollback_bulk_write(FILE *out, const void *bytes, size_t size)
 {
 	(void)fprintf(out, "$%zu\r\n", size);
 	(void)fwrite(bytes, 1, size, out);
 	(void)fputs("\r\n", out);
-}
-
-static void
-command_write(FILE *out, const struct decoded *c)
-{
-	const uint8_t *at = c->arguments.at;
-	(void)fprintf(out, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%u\r\n*%u\r\n", c->db < 10 ? 1 : 2, c->db,
-	    c->arguments.left + 1);
-	word_write(out, commands[c->id].name, strlen(commands[c->id].name));
-	for (uint32_t i = 0; i < c->arguments.left; i++) {
-		uint32_t size;
-		memcpy(&size, at, sizeof(size));
-		word_write(out, at + sizeof(size), size);
-		at += sizeof(size) + size;
-	}
-}
-
-/* Replaces a COMMAND_WAIT by the blocking command inside it. */
-static void
-wait_unwrap(struct decoded *c)
-{
-	struct mail_wait wait;
-	const uint8_t *end = c->arguments.at;
-	uint32_t size = 0;
-	for (uint32_t i = 0; i < c->arguments.left; i++) {
-		memcpy(&size, end, sizeof(size));
-		end += sizeof(size) + size;
-	}
-	if (size < sizeof(wait))
-		return;
-	memcpy(&wait, end - size, sizeof(wait));
-	c->id = wait.command;
-	c->arguments.left--;
-}
-
-/*
- * A request is one transaction, in which nothing blocks. One that depended on WATCH may have been
- * aborted, so it ends in DISCARD. The operation of another application is one bulk string.
- */
-static void
-request_write(FILE *out, const struct message *m)
-{
-	struct cursor cursor;
-	struct decoded c;
-	uint32_t count = 0;
-	uint32_t written = 0;
-	bool watches = false;
-	if (!list_begin(m->body, m->body_size, &count, &cursor))
-		word_write(out, m->body, m->body_size);
-	for (; count > 0 && list_next(&cursor, &c); count--) {
-		watches |= c.id == COMMAND_UNLESS;
-		if (c.id == COMMAND_WAIT)
-			wait_unwrap(&c);
-		if (c.id >= COMMANDS_COUNT || commands[c.id].name == NULL ||
-		    (commands[c.id].flags & COMMAND_READS))
-			continue;
-		if (written++ == 0)
-			(void)fputs("MULTI\r\n", out);
-		command_write(out, &c);
-	}
-	if (written > 0)
-		(void)fputs(watches ? "DISCARD\r\n" : "EXEC\r\n", out);
 }
 
 static void
@@ -109,8 +46,9 @@ log_write(FILE *out, FILE *index, const struct replica *r, uint64_t position)
 		struct batch_cursor cursor = batch_cursor(d.batch, d.batch_size);
 		for (struct message m;
 		     time != NULL && batch_next(&cursor, &r->executor.scope, &m);) {
-			if (!(m.header->view & REQUEST_SYSTEM))
-				request_write(out, &m);
+			if (!(m.header->view & REQUEST_SYSTEM) &&
+			    !rollback_ops.write(out, m.body, m.body_size))
+				rollback_bulk_write(out, m.body, m.body_size);
 		}
 		if ((size_t)ftell(out) != batch.offset)
 			(void)fwrite(&batch, sizeof(batch), 1, index);

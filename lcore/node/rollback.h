@@ -2,7 +2,8 @@
 /*
  * The writes at the end of a replica's log that it does not know to be committed. If the others go
  * on without them, they were either never acknowledged, or a peer has lost them with a disk image.
- * No disk can tell which, so they are saved as Redis commands in DIR/rollback-<time>.resp.
+ * No disk can tell which, so they are saved in DIR/rollback-<time>.resp: the store's as Redis
+ * commands, and any other operation as one bulk string.
  *
  * One thread at a time. It allocates and writes, but only when a replica loses or regains its
  * peers.
@@ -11,6 +12,7 @@
 #define OSKR_LCORE_ROLLBACK_H
 
 #include <stddef.h>
+#include <stdio.h>
 
 #include "engine/net/roster.h"
 
@@ -40,5 +42,8 @@ enum rollback_outcome { ROLLBACK_NONE, ROLLBACK_SAVED, ROLLBACK_FAILED };
  */
 enum rollback_outcome rollback_save(struct rollback *b, struct roster_point resumed,
     const char *folder, char text[ROLLBACK_TEXT_SIZE]);
+
+/* Writes one bulk string of such a file. */
+void rollback_bulk_write(FILE *out, const void *bytes, size_t size);
 
 #endif

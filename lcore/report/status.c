@@ -13,6 +13,7 @@
 #include "engine/kv/kv_store.h"
 #include "lcore/host/machine.h"
 #include "lcore/host/signals.h"
+#include "lcore/node/store_ops.h"
 #include "lcore/run/process.h"
 #include "oskr_version.h"
 
@@ -147,7 +148,7 @@ client_state(const struct node *node, uint64_t now_ns)
 	replica_set voters = health_voters(node, now_ns);
 	enum health_state state = HEALTH_NO_QUORUM;
 	if (quorum_count(voters) < health_quorum(node->options) ||
-	    (node->listen != NULL && listen_probe_stalled(node->listen)))
+	    (node->listen != NULL && front_end_ops.stalled(node->listen)))
 		return HEALTH_NO_QUORUM;
 	if (node->enrolment != NULL && !node->enrolment->begun)
 		return HEALTH_JOINING;

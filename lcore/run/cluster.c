@@ -20,12 +20,11 @@
 #include "lcore/host/disk.h"
 #include "lcore/host/nonce.h"
 #include "lcore/host/pages.h"
+#include "lcore/node/store_ops.h"
 #include "lcore/run/cluster_audit.h"
 #include "lcore/run/guests.h"
 #include "lcore/run/idle.h"
 #include "lcore/run/layout.h"
-#include "lcore/store/module/lending.h"
-#include "lcore/store/module/listen_cluster.h"
 #include "lcore/run/owner.h"
 #include "lcore/run/power.h"
 
@@ -206,7 +205,7 @@ guests_add(struct cluster *c, const struct cluster_config *config, const struct 
 	if (!opened)
 		return false;
 	loop_add(loop, gateway_poll, c->gateway);
-	return listen_wakes(config->listen, gateway_fd(c->gateway));
+	return front_end_ops.wakes(config->listen, gateway_fd(c->gateway));
 }
 
 /* Whatever needs keys beside replicas and client nodes. */
@@ -215,9 +214,7 @@ others_open(struct cluster *c, const struct cluster_config *config,
     const struct frame_address *addresses, const struct key_pair *pairs,
     const uint8_t (*public_keys)[CRYPTO_PUBLIC_SIZE], char *error)
 {
-	if (config->lending != NULL)
-		lending_admit(
-		    config->lending, pairs, public_keys, c->nodes_count + c->guests_count);
+	lending_ops.admit(pairs, public_keys, c->nodes_count + c->guests_count);
 	return sequencers_open(c, config, addresses, pairs, public_keys, error) &&
 	       (c->guests_count == 0 ||
 		   guests_add(c, config, pairs, public_keys, addresses, error));
@@ -245,7 +242,7 @@ static struct listen *
 listen_of(const struct cluster *c, const struct cluster_config *config, uint32_t node)
 {
 	bool listens = config->listen != NULL && node >= c->replicas_count;
-	return listens ? &config->listen[node - c->replicas_count] : NULL;
+	return listens ? front_end_ops.at(config->listen, node - c->replicas_count) : NULL;
 }
 
 static bool
@@ -400,7 +397,8 @@ memory_set(struct cluster *c, const struct cluster_config *config)
 		};
 		client.shard.protocol = &protocol;
 		if (config->listen != NULL) {
-			memory_plan_add(&c->memory, listen_memory_term(c->options, &client.shard));
+			memory_plan_add(
+			    &c->memory, front_end_ops.memory_term(c->options, &client.shard));
 			continue;
 		}
 		memory_plan_add(&c->memory,
@@ -690,7 +688,8 @@ cluster_open(struct cluster *c, const struct cluster_config *config, char *error
 		return false;
 	}
 	for (uint32_t i = 0; config->listen != NULL && i < c->clients_count; i++)
-		listen_waits(&config->listen[i], c, c->nodes[c->replicas_count + i].lcore);
+		front_end_ops.attach(
+		    front_end_ops.at(config->listen, i), c, c->nodes[c->replicas_count + i].lcore);
 	if (!cluster_audit_open(c) || (wakes_for_all_work(c) && (c->idle = idle_open(c)) == NULL)) {
 		snprintf(error, ERROR_SIZE, "not enough memory or file descriptors");
 		return false;

@@ -39,7 +39,6 @@ struct cluster_config {
 	 */
 	struct port_queue (*tap)(void *tap_self, uint32_t node, struct port_queue queue);
 	void *tap_self;
-	struct lending *lending; /* is given the keys; or NULL */
 };
 
 struct cluster {

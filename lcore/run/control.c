@@ -12,7 +12,7 @@
 #include "lcore/host/machine.h"
 #include "lcore/host/signals.h"
 #include "lcore/node/sequencer.h"
-#include "lcore/store/module/listen_cluster.h"
+#include "lcore/node/store_ops.h"
 #include "lcore/runtime/helpers.h"
 
 enum { LINE_NS = 1000000000 };
@@ -168,7 +168,7 @@ begin_measuring(struct control *c, uint64_t now_ns)
 	phase_set(c, CLIENT_MEASURE);
 	sample(c, &c->first, now_ns);
 	if (c->config.listen != NULL && !c->config.quiet)
-		listen_welcome(c->config.listen, stdout);
+		front_end_ops.welcome(c->config.listen, stdout);
 	if (c->config.listen == NULL)
 		timeline_begin(&c->timeline, now_ns, c->config.measure_ns);
 	crash_begin(&c->crash, now_ns);

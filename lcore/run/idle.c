@@ -8,6 +8,7 @@
 
 #include "lcore/host/disk.h"
 #include "lcore/net/endpoint_shaper.h"
+#include "lcore/node/store_ops.h"
 
 enum {
 	LONGEST_NS = 1000000000,
@@ -169,7 +170,7 @@ client_wake_ns(const struct node *node, uint64_t now_ns)
 	const struct listen *l = node->listen;
 	if (atomic_load_explicit(&node->phase, memory_order_relaxed) != node->client->phase)
 		return 0;
-	if (l != NULL && (!TAILQ_EMPTY(&l->parked) || l->starved_ns != 0 || l->throttle.level > 0))
+	if (l != NULL && front_end_ops.must_poll(l))
 		return RTE_MIN(node->wake_ns, now_ns + SOON_NS);
 	return node->wake_ns;
 }
@@ -274,8 +275,8 @@ lcore_open(struct idle_lcores *all, uint32_t index)
 		const struct node *node = task_node(l->loop, i);
 		l->has_nodes |= node != NULL;
 		if (node != NULL && node->listen != NULL)
-			sleeper_watch(&l->sleeper, node->listen->epoll,
-			    cluster_on_demand(all->cluster) ? NULL : &node->listen->readiness);
+			front_end_ops.watch(
+			    node->listen, &l->sleeper, cluster_on_demand(all->cluster));
 	}
 	if (all->cluster->lcores_count > 1 && index < all->workers_count &&
 	    !cluster_on_demand(all->cluster))

@@ -19,8 +19,8 @@
 #include "lcore/host/nonce.h"
 #include "lcore/host/process_path.h"
 #include "lcore/net/buffer.h"
+#include "lcore/node/store_ops.h"
 #include "lcore/run/idle.h"
-#include "lcore/store/module/listen_cluster.h"
 #include "lcore/run/owner.h"
 #include "protocols/registry.h"
 
@@ -339,7 +339,7 @@ memory_start(struct process *p, const struct process_config *config, struct work
 	};
 	client.shard.protocol = &protocol;
 	if (config->listen != NULL) {
-		memory_plan_add(&c->memory, listen_memory_term(&p->options, &client.shard));
+		memory_plan_add(&c->memory, front_end_ops.memory_term(&p->options, &client.shard));
 		return;
 	}
 	memory_plan_add(
@@ -684,7 +684,7 @@ control_start(struct process *p, const struct process_config *config)
 	if (p->router.gateway.ip != 0)
 		loop_add(&c->loops[0], router_poll, &p->router);
 	if (config->listen != NULL)
-		listen_waits(config->listen, c, 0);
+		front_end_ops.attach(config->listen, c, 0);
 	for (uint32_t k = 0; k < c->nodes[0].pillars_count; k++)
 		loop_add(&c->loops[1 + k], node_poll, &c->pillars[k]);
 	for (uint32_t i = 1 + c->nodes[0].pillars_count; i < p->queues_count; i++)

@@ -15,6 +15,7 @@
 #include "engine/api/timestamps.h"
 #include "engine/base/systime.h"
 #include "lcore/host/nonce.h"
+#include "lcore/node/store_ops.h"
 #include "lcore/run/process.h"
 
 uint64_t
@@ -50,7 +51,7 @@ client_make(struct process *p)
 	config.shard.id_seed = former->id_seed;
 	struct client *client = calloc(1, sizeof(*client));
 	if (client != NULL && node->listen != NULL &&
-	    listen_begin(node->listen, &config.shard, client) == 0)
+	    front_end_ops.begin(node->listen, &config.shard, client) == 0)
 		return client;
 	if (client != NULL && node->listen == NULL && client_open(client, &config) == 0)
 		return client;

@@ -14,12 +14,14 @@
 #include "config/cores.h"
 #include "config/modes_json.h"
 #include "engine/apps/app_file.h"
+#include "engine/kv/kv_commands.h"
 #include "engine/load/workload_own.h"
 #include "engine/load/ycsb_fit.h"
 #include "lcore/host/data.h"
 #include "lcore/host/machine.h"
 #include "lcore/host/signals.h"
 #include "lcore/net/sockets.h"
+#include "lcore/node/store_ops.h"
 #include "lcore/runtime/log.h"
 #include "oskr_version.h"
 #include "protocols/registry.h"
@@ -30,6 +32,8 @@ static_assert((int)SIGNATURES_AVX512 == (int)CRYPTO_SIGNATURES_AVX512 &&
 		  (int)SIGNATURES_PORTABLE == (int)CRYPTO_SIGNATURES_PORTABLE &&
 		  (int)SIGNATURES_LIBRARY == (int)CRYPTO_SIGNATURES_LIBRARY,
     "one order");
+
+static_assert((int)STORE_OPS_ERROR_SIZE <= (int)PROGRAM_ERROR_SIZE, "one line fits");
 
 int
 program_fail(const struct program_state *p, const char *format, ...)
@@ -167,6 +171,20 @@ resolve_with_lcores(struct program_state *p, struct config_error *error)
 	return result;
 }
 
+/* An option that was given and needs the store, or NULL. A front end's others need --listen. */
+static const char *
+store_option(const struct options *o)
+{
+	if (o->listen != NULL)
+		return "--listen";
+	if (o->serve != NULL)
+		return "--serve";
+	if (o->peer_listen != NULL)
+		return "--peer-listen";
+	/* With --app FILE.so, that workload only says that operations come from outside. */
+	return o->workload == WORKLOAD_STORE && o->app_file == NULL ? "--workload store" : NULL;
+}
+
 int
 program_options(struct program_state *p, int argc, char **argv)
 {
@@ -190,6 +208,9 @@ program_options(struct program_state *p, int argc, char **argv)
 		options_print_version(stdout, &p->description);
 		return EXIT_SUCCESS;
 	case OPTIONS_RUN:
+		if (!kv_commands.available && store_option(&p->options) != NULL)
+			return program_fail(
+			    p, "%s " KV_COMMANDS_MISSING, store_option(&p->options));
 		data_defaults(&p->options);
 		if (file_read(p, &error) == 0 && resolve_with_lcores(p, &error) == 0 &&
 		    ycsb_fit_check(&p->options, &p->description, &error) == 0)

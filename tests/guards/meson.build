@@ -4,7 +4,7 @@ guards_python = find_program('python3')
 command_stream = executable('command_stream', 'command_stream.c', include_directories: root_inc,
   link_with: [lib_engine, lib_config], c_args: unit_args, dependencies: math_dep)
 test('store_symbols', guards_python, suite: 'unit', timeout: 300,
-  args: ['-B', symbols_check, lib_engine, lib_lcore, lib_config])
+  args: ['-B', symbols_check, symbols_libraries])
 test('store_command_stream', command_stream, suite: 'unit', timeout: 300,
   args: ['4', '20000', '77b6a153349e9271'])
 if once

@@ -34,7 +34,7 @@ sim_library_sources = files(
   'lie_zyzzyva.c',
   'linear.c',
   'mix.c',
-  'mix_store.c',
+  store_built ? 'mix_store.c' : 'mix_no_store.c',
   'network.c',
   'oracle.c',
   'plot.c',
@@ -125,7 +125,7 @@ endif
 sim_here = executable('sim-here', sim_main_source, kwargs: sim_build, link_args: sim_link_args)
 if get_option('b_sanitize') == 'none' and cc.get_id() == 'gcc'
   slow_library = static_library('sim-slow', protocols_sources, engine_sources, crypto_sources,
-    config_sources,
+    config_sources, store_sources,
     include_directories: root_inc,
     dependencies: [math_dep] + crypto_deps,
     c_args: '-DNO_COMPAT_IMB_API_053',

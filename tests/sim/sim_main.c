@@ -16,6 +16,7 @@
 #include "conditions.h"
 #include "config/modes_json.h"
 #include "engine/apps/app_file.h"
+#include "engine/kv/kv_commands.h"
 #include "plot.h"
 #include "protocols/registry.h"
 #include "quorum.h"
@@ -293,6 +294,10 @@ static bool
 workload_parse(struct command *c, const char *text)
 {
 	static const char *const names[] = {"mix", "null", "echo", [SIM_STORE] = "store"};
+	if (!kv_commands.available && strcmp(text, names[SIM_STORE]) == 0) {
+		fputs("oskr-sim: --workload store " KV_COMMANDS_MISSING "\n", stderr);
+		return false;
+	}
 	for (uint32_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
 		if (names[i] != NULL && strcmp(text, names[i]) == 0) {
 			c->config.workload = (enum sim_workload)i;

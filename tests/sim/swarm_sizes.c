@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The cluster and the capacities of a swarm run. See swarm.h. One thread. */
+#include "engine/kv/kv_commands.h"
 #include "swarm.h"
 
 enum {
@@ -106,7 +107,7 @@ swarm_configure(const struct sim_config *given)
 	config = *given;
 	config.value_size_max = PICK(&r, 64, 64, 64, 64, 3000);
 	config.timed |= PICK(&r, 0, 0, 1);
-	if (PICK(&r, 0, 0, 0, 1) && config.workload == SIM_MIX)
+	if (PICK(&r, 0, 0, 0, 1) && config.workload == SIM_MIX && kv_commands.available)
 		config.workload = SIM_STORE;
 	config.timed |= config.workload == SIM_STORE;
 	if (random_below(&r, 12) == 0 && config.workload == SIM_STORE)

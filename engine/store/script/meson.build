@@ -1,14 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # Scripts. Only replicas run them: liboskr links none of this, and builds without Lua.
-lua_dep = dependency('lua5.1', version: '==5.1.5')
-dependency('lua5.1-cjson')
-dependency('lua5.1-bitop')
-lua_libdir = lua_dep.get_variable('libdir')
-engine_sources += custom_target('lua.o', output: 'lua.o',
+lua_libdir = store_deps['lua5.1'].get_variable('libdir')
+store_sources += custom_target('lua.o', output: 'lua.o',
   command: [find_program('lua_link.sh'), '@OUTPUT@', lua_libdir],
   depend_files: [lua_libdir / 'liblua5.1.a', lua_libdir / 'liblua5.1-cjson.a',
     lua_libdir / 'liblua5.1-bitop.a'])
-engine_sources += files(
+store_sources += files(
   'catalog.c',
   'elementary.c',
   'elementary_v3.c',

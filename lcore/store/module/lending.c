@@ -1,18 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* See lending.h. */
-#include "lcore/store/module/lending.h"
-
+/* The peer services of --peer-listen. See struct lending_ops in lcore/node/store_ops.h. */
 #include <netdb.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "engine/store/peer/lender.h"
+#include "engine/store/peer/service.h"
 #include "lcore/host/listen_address.h"
+#include "lcore/node/store_ops.h"
 #include "lcore/run/idle.h"
 #include "lcore/run/process.h"
+#include "lcore/store/listen/listen.h"
 
-static_assert((int)PEER_ERROR_SIZE <= (int)PROGRAM_ERROR_SIZE, "one line fits");
+static_assert((int)PEER_ERROR_SIZE <= (int)STORE_OPS_ERROR_SIZE, "one line fits");
 
 #define fail(error, ...) ((void)snprintf((error), PEER_ERROR_SIZE, __VA_ARGS__), false)
+
+struct lending {
+	uint32_t count;
+	struct peer_service *services[LIMIT_REPLICAS];
+	struct cluster *cluster;
+	int bell; /* ends the sleep of an lcore that waits for Redis clients; -1: none does */
+	_Atomic bool rung;
+};
+
+static struct lending process_lending;
 
 static void
 lcore_wake(void *lending)
@@ -42,9 +54,10 @@ bell_poll(void *lending, uint64_t now_ns)
 	return 1;
 }
 
-bool
-lending_open(struct lending *l, const struct options *options, uint32_t count, char *error)
+static bool
+lending_open(const struct options *options, uint32_t count, char *error)
 {
+	struct lending *l = &process_lending;
 	struct peer_service_config config = {.wake = lcore_wake, .context = l};
 	struct listen_address address;
 	*l = (struct lending){.bell = -1};
@@ -71,17 +84,19 @@ lending_open(struct lending *l, const struct options *options, uint32_t count, c
 	return true;
 }
 
-void
-lending_admit(struct lending *l, const struct key_pair *replicas,
-    const uint8_t (*keys)[CRYPTO_PUBLIC_SIZE], uint32_t keys_count)
+static void
+lending_admit(
+    const struct key_pair *replicas, const uint8_t (*keys)[CRYPTO_PUBLIC_SIZE], uint32_t keys_count)
 {
+	struct lending *l = &process_lending;
 	for (uint32_t i = 0; i < l->count; i++)
 		peer_service_admit(l->services[i], replicas[i].secret, keys, keys_count);
 }
 
-bool
-lending_start(struct lending *l, struct cluster *c, char *error)
+static bool
+lending_start(struct cluster *c, char *error)
 {
+	struct lending *l = &process_lending;
 	const struct node *front = &c->nodes[c->process == NULL ? c->replicas_count : 0];
 	l->cluster = c;
 	if (l->count > 0 && front->listen != NULL) {
@@ -98,12 +113,29 @@ lending_start(struct lending *l, struct cluster *c, char *error)
 	return true;
 }
 
-void
-lending_close(struct lending *l)
+static void
+lending_close(void)
 {
+	struct lending *l = &process_lending;
 	while (l->count > 0)
 		peer_service_close(l->services[--l->count]);
 	if (l->bell >= 0)
 		close(l->bell);
 	l->bell = -1;
 }
+
+static uint32_t
+lender_poll(struct node *node)
+{
+	struct replica *r = node->replica;
+	const struct peer_view view = {&r->executor, node->executor_options, replica_final(r)};
+	return peer_lender_due(node->lender) ? peer_lender_poll(node->lender, &view) : 0;
+}
+
+const struct lending_ops lending_ops = {
+    .open = lending_open,
+    .admit = lending_admit,
+    .start = lending_start,
+    .close = lending_close,
+    .poll = lender_poll,
+};

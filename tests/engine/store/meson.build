@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of the store and its Redis front end.
-foreach name : ['compact', 'databases', 'kept', 'large',
+foreach name : ['absent', 'compact', 'databases', 'kept', 'large',
     'limits', 'long_keys', 'mail', 'misc', 'numbers', 'scripts',
     'streams', 'versions']
   unit = executable('unit_' + name, 'unit_' + name + '.c', include_directories: root_inc,

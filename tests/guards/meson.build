@@ -8,6 +8,7 @@ test('store_symbols', guards_python, suite: 'unit', timeout: 300,
 test('store_command_stream', command_stream, suite: 'unit', timeout: 300,
   args: ['4', '20000', '77b6a153349e9271'])
 if once
+  test('store_lua_c23', find_program('lua_c23.sh'), suite: 'unit', timeout: 300, args: lua_libdir)
   crash_shim = shared_module('crash', 'crash.c', name_prefix: '')
   log_flood = executable('log_flood', 'log_flood.c', '../../lcore/runtime/log.c',
     include_directories: root_inc, dependencies: dependency('threads'))

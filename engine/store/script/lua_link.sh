@@ -20,6 +20,14 @@ done
 # Files, processes, modules and the debug library are not even linked.
 rm ldblib.o linit.o liolib.o loadlib.o loslib.o
 
+# In C23, glibc gives strtol, scanf and their relatives new names, which also accept "0b1". Scripts
+# must get the same results from every build of Lua, so the calls get their former names back.
+for object in *.o; do
+	nm --undefined-only --format=just-symbols "$object" |
+		sed -nE 's/^__isoc23_(.*scanf)$/& __isoc99_\1/p; t; s/^__isoc23_(.*)/& \1/p' >renamed
+	objcopy --redefine-syms=renamed "$object"
+done
+
 # A call that a build of Lua makes differently would change what scripts cost: that is an error.
 while read -r object names; do
 	called=$(nm --undefined-only --format=just-symbols "$object")

@@ -46,7 +46,8 @@
   roles: [oskr]
   vars:
     tree: "{{ [oskr_host.home, oskr_builds, oskr_host.kind] | path_join }}"
-    stamp: "{{ oskr_source }} {{ oskr_variant }} {{ oskr_meson_options }}"
+    meson_options: "-Dstore={{ 'enabled' if oskr_store | bool else 'disabled' }} {{ oskr_meson_options }}"
+    stamp: "{{ oskr_source }} {{ oskr_variant }} {{ meson_options }}"
     # The hosts with this CPU and system. The first builds for all of them.
     alike: "{{ ansible_play_hosts | select('in', groups['oskr_' ~ oskr_host.kind]) | list }}"
     fetched: "{{ oskr_folder }}/{{ oskr_host.kind }}.tar.gz"
@@ -61,7 +62,8 @@
             fail_msg: "{{ oskr_host.machine.system }} is too old: use Debian 12, Ubuntu 24.04, or later"
             quiet: true
         - name: packages
-          ansible.builtin.script: "{{ (playbook_dir ~ '/../setup.sh') | quote }} --host"
+          ansible.builtin.script: >-
+            {{ (playbook_dir ~ '/../setup.sh') | quote }} --host {{ '' if oskr_store | bool else '--no-store' }}
           register: packages
           changed_when: "'installing' in packages.stdout"
     - name: Compare
@@ -88,7 +90,7 @@
           register: source
         - name: the build
           ansible.builtin.script: >-
-            build.sh {{ [tree, stamp, oskr_variant] | map('quote') | join(' ') }} {{ oskr_meson_options }}
+            build.sh {{ [tree, stamp, oskr_variant] | map('quote') | join(' ') }} {{ meson_options }}
           when: source is not skipped
         - name: fetching the programs
           ansible.builtin.fetch:

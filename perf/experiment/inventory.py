@@ -116,6 +116,8 @@ class Inventory:
                 archive.add(path, path.relative_to(ROOT))
         given = {"oskr_folder": str(self.folder), "oskr_source": self.source,
                  "oskr_variant": self.design.variant}
+        if self.design.needs_store():
+            given["oskr_store"] = "true"
         with log.open("w", encoding="utf-8") as copy, subprocess.Popen(
                 ["ansible-playbook", "-i", self.path, "-f", "50", "-e", json.dumps(given),
                  PLAYBOOK], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,

@@ -100,6 +100,11 @@ class Design:
         """A later option replaces an earlier one."""
         return {name: rest for name, *rest in hosts.options_grouped(words, self.known)}
 
+    def needs_store(self) -> bool:
+        """The other options that need it are reserved."""
+        return any("--peer-listen" in self.grouped(part.words)
+                   for one in self.series for part in one.parts)
+
     def part(self, where: str, text: str) -> Part:
         for name in self.grouped(shlex.split(text)):
             if name in RESERVED:

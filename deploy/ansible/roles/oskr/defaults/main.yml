@@ -52,5 +52,7 @@ oskr_ports: auto
 # Where the hosts build, below the login directory; and further options for `meson setup`.
 oskr_builds: .cache/oskr
 oskr_meson_options: ""
+# Whether they build the store too. An experiment that needs it sets this.
+oskr_store: false
 # A folder on the hosts with programs to use instead. Then nothing is installed or built.
 oskr_programs: ""

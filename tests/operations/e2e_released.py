@@ -2,18 +2,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """The bundles and directories that a release's members left at kill -9 open, and can be upgraded.
 
-    e2e_released.py BUILD_OF_THE_RELEASE make,RELEASE,MODE       writes the fixture
-    e2e_released.py BUILD rolling,MODE[,OSKR]     upgrades from that program, or from 0.3.0 in git
+    e2e_released.py BUILD_OF_THE_RELEASE make,RELEASE,MODE   writes the fixture
+    e2e_released.py BUILD rolling,MODE,RELEASE[,OSKR]        upgrades from git, or from that program
 """
+import fcntl
+
 from clusters import ROOT, stories
-from clusters.bundles import SMALL, Bundles
+from clusters.bundles import READY, SMALL, Bundles
 from clusters.checks import PATIENCE_S, Skipped, need
 from clusters.processes import Group
 from clusters.programs import build, call, program, run
 import free_ports
 import modes
 
-RELEASE = "b3e317d2"
+COMMITS = {"0.3.0": "b3e317d2", "584f2e08": "584f2e08"}
+FEATURE_VERSIONS = {"0.3.0": 1, "584f2e08": 2}
+LARGE = 3 << 20
 WRITES = 400  # of 20 kB: a snapshot, and a journal behind it
 
 
@@ -24,7 +28,7 @@ class Members(Group):
         super().__init__(folder)
         self.fixture = ROOT / "tests/data" / release / f"{mode}-bundles.tar.xz"
         count = modes.find(build(), mode).replicas
-        self.hosts = [f"127.30.{count}.{1 + i}" for i in range(count)]
+        self.hosts = [f"127.{29 + FEATURE_VERSIONS[release]}.{count}.{1 + i}" for i in range(count)]
         self.ports = [free_ports.take() for _ in self.hosts]
 
     def start(self):
@@ -37,13 +41,31 @@ class Members(Group):
         return call("redis-cli", "-p", self.ports[-1], *words).strip()
 
 
+def features_write(c, name):
+    """What feature version 2 added."""
+    need(c.cli("acl", "setuser", name, "on", ">secret", f"~{name}", "+get") == "OK", "a user")
+    need(c.cli("config", "set", "notify-keyspace-events", "Kl") == "OK", "events")
+    call("redis-cli", "-p", c.ports[-1], "-x", "set", name, input=name.center(LARGE, "v"))
+
+
+def features_check(c, name):
+    user = "--user", name, "--pass", "secret"
+    need(c.cli(*user, "get", name) == name.center(LARGE, "v"), f"the large value in the {name}")
+    need(c.cli(*user, "get", "first").startswith("NOPERM"), f"the user in the {name}")
+    need(c.cli("config", "get", "notify-keyspace-events").endswith("\nlK"), "events")
+
+
 def make(folder, release, mode):
     with Members(folder, release, mode) as c:
         call("oskr", "init", "-m", mode, "--app-memory", 32, "--slots", 16, "--batch", 8, *c.hosts)
         c.start()
         c.cli("set", "first", "epoch")
         call("oskr", "key", "rotate", "admin")
+        if FEATURE_VERSIONS[release] > 1:
+            features_write(c, "snapshot")
         c.cli("-r", WRITES, "rpush", "list", "x" * 20000)
+        if FEATURE_VERSIONS[release] > 1:
+            features_write(c, "journal")
     call("tar", "-cSJf", c.fixture, "bundles", *(f"data-{host}" for host in c.hosts))
 
 
@@ -57,31 +79,40 @@ def opens(folder, release, mode):
         c.close()
         c.start()
         need(c.cli("llen", "list") == str(WRITES + 1) and c.cli("get", "first") == "epoch", "data")
+        if FEATURE_VERSIONS[release] > 1:
+            features_check(c, "snapshot")
+            features_check(c, "journal")
 
 
-def release_build():
-    source = build() / RELEASE
-    if not (source / "build/build.ninja").exists():
-        source.mkdir(exist_ok=True)
-        if run("git", "-C", ROOT, "archive", "-o", source / "tar", RELEASE).returncode:
-            raise Skipped("this tree has no history")
-        call("tar", "-xf", "tar", cwd=source)
-        call("meson", "setup", "build", "--buildtype=release", cwd=source)
-    call("ninja", "-C", source / "build", "oskr", timeout=None)
+def release_build(commit):
+    """Unoptimised, which builds in a third of the time."""
+    source = build() / commit
+    source.mkdir(exist_ok=True)
+    with (source / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (source / "build/build.ninja").exists():
+            if run("git", "-C", ROOT, "archive", "-o", source / "tar", commit).returncode:
+                raise Skipped("this tree has no history")
+            call("tar", "-xf", "tar", cwd=source)
+            call("meson", "setup", "build", "--buildtype=plain", "-Doptimization=0",
+                 "-Dc_args=-DCURVE_COMPACT", "-Dtests=disabled", "-Dwerror=false", cwd=source)
+        call("ninja", "-j2", "-C", source / "build", "oskr", timeout=None)
     return str(source / "build/oskr")
 
 
-def rolling(folder, mode, old=""):
+def rolling(folder, mode, release, old=""):
     """Each member has a client that counts. New commands work only after `oskr upgrade`."""
     news = [("acl", "setuser", "app", "on", ">secret", "~*", "+get"),
             ("config", "set", "notify-keyspace-events", "KEA"), ("setrange", "big", 2 << 20, "x")]
     count = modes.find(build(), mode).replicas
-    with Bundles(folder, mode, count, *SMALL, oskr=old or release_build()) as c:
+    lacks_features = FEATURE_VERSIONS[release] < 2
+    with Bundles(folder, mode, count, *SMALL, oskr=old or release_build(COMMITS[release])) as c:
         c.start(*c.members)
         c.settles(0)
         counters = {member: c.counter(member) for member in c.members}
         everyone = list(counters.values())
         c.program = program("oskr")
+        version = call(c.program, "--version").split()[1]
         for member in c.members:
             counters[member].end()
             c.terminate(member)
@@ -91,21 +122,26 @@ def rolling(folder, mode, old=""):
             everyone.append(counters[member])
             c.until("Sentinel", lambda: c.cli(member, "sentinel", "get-master-addr-by-name",
                                               "mymaster").endswith(str(c.redis[member])))
+            versions = [row["version"] for row in c.reaches(READY)["members"]]
+            need(versions.count(version) == c.members.index(member) + 1, f"versions: {versions}")
+            need(f"oskr_version:{version}" in c.cli(member, "info", "server").split(), "INFO")
             for words in news:
-                need(c.cli(member, *words).startswith("ERR"), f"{words} works too early")
-            need(c.run("unlock", "app").returncode == 2, "oskr unlock works too early")
+                need(c.cli(member, *words).startswith("ERR") == lacks_features, f"{words}")
+            if lacks_features:
+                need(c.run("unlock", "app").returncode == 2, "oskr unlock works too early")
         c.change("upgrade")
-        c.settles(1)
+        c.settles(int(lacks_features))
         need([c.cli(c.members[0], *words) for words in news] == ["OK", "OK", "2097153"], "upgrade")
         for counter in counters.values():
             counter.end()
         c.close()
         c.start(*c.members)
-        c.settles(1)
+        c.settles(int(lacks_features))
         for counter in everyone:
             found = c.cli(c.members[-1], "--user", "app", "--pass", "secret", "get", counter.key)
             need(found == str(counter.count), f"{found}, not {counter.count}")
 
 
 if __name__ == "__main__":
-    stories.main([make, opens, rolling], cases=["opens,0.3.0,raft", "opens,0.3.0,pbft"])
+    stories.main([make, opens, rolling], cases=[
+        f"opens,{release},{mode}" for release in COMMITS for mode in ("raft", "pbft")])

@@ -32,8 +32,12 @@ def started(cluster: Cluster, options: str = "--app-memory 8") -> Connection:
 def snapshot_force(cluster: Cluster, link: Connection) -> int:
     """Returns the position at which the journal's tail begins."""
     journal_size = sum(file.stat().st_size for file in cluster.data(0).glob("journal-*"))
+    snapshot = cluster.data(0) / "snapshot-0000"
+    written_ns = snapshot.stat().st_mtime_ns
     for i in range(journal_size // 2000000 + 6):  # a quarter of the journal starts a snapshot
         link.call("SET", "filler", writes.padded(i, 500000))
+        if snapshot.stat().st_mtime_ns != written_ns:
+            break  # with more, the tail could start the next one
     link.call("DEL", "filler")
     # Enough checkpoints for the journal to be truncated.
     for _ in range(520 if cluster.mode in ("minbft-simulated", "neobft", "zyzzyva") else 260):

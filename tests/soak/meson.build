@@ -30,6 +30,13 @@ if once
           files('../data/0.2.0' / name + '.xz')])
     endforeach
   endforeach
+  foreach mode : ['simplex', 'minimmit', 'mysticeti']
+    foreach layout, suite : {'embedded': 'e2e', 'processes': 'long'}
+      test(f'upgrade_@mode@-@layout@', find_program('python3'), suite: suite, timeout: 600,
+        env: untouched, args: ['-B', files('upgrade.py'), meson.project_build_root(),
+          files(f'../data/584f2e08/@mode@-@layout@.xz')])
+    endforeach
+  endforeach
   foreach name : ['newer-types', 'outlines']
     test('upgrade_' + name, find_program('python3'), suite: 'e2e', timeout: 600, env: untouched,
       args: ['-B', files('upgrade.py'), meson.project_build_root(),

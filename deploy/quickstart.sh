@@ -9,7 +9,7 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 build=
 report=
-setup_options=()
+setup_options=(--quickstart)
 report_options=()
 smoke=false
 

@@ -8,8 +8,8 @@ set -euo pipefail
 
 # What the build needs: compiler, tools, libraries.
 packages_build=(gcc libc6-dev meson ninja-build pkg-config libdpdk-dev libipsec-mb-dev
-	libsecp256k1-dev libjansson-dev libmicrohttpd-dev libssl-dev libnuma-dev openssl python3
-	libcurl4-openssl-dev liblua5.1-0-dev lua-cjson-dev lua-bitop-dev)
+	libsecp256k1-dev libjansson-dev libmicrohttpd-dev libssl-dev libnuma-dev openssl python3)
+packages_store=(libcurl4-openssl-dev liblua5.1-0-dev lua-cjson-dev lua-bitop-dev)
 # Man pages and Debian packages.
 packages_packaging=(git help2man debhelper)
 # What tests, measures and shows: unit tests, the second compiler with its sanitizers,
@@ -55,11 +55,16 @@ check_only=false
 take_hugepages=true
 with_programs=false
 with_helm=false
+with_image=false
+with_store=true
+# The options that choose packages, for the advice to run this again as root.
+remedy=
 
 usage()
 {
 	cat <<-END
-	Usage: deploy/setup.sh [--check] [--no-hugepages] [--packaging | --host] [--programs] [--helm]
+	Usage: deploy/setup.sh [--check] [--no-hugepages] [--quickstart | --packaging | --host]
+	                       [--no-store] [--programs] [--helm] [--image]
 
 	Installs what oskr needs on Debian 12 or 13 and, as root, takes $hugepage_count_wanted hugepages of
 	2 MiB (until the next boot; a larger number already there is left alone).
@@ -67,12 +72,15 @@ usage()
 
 	  --check          change nothing: say what is missing
 	  --no-hugepages   leave the kernel's hugepages alone
+	  --quickstart     only what deploy/quickstart.sh needs
 	  --packaging      only what deploy/package.sh needs, and no hugepages
 	  --host           only what a host of an experiment needs, and no hugepages
+	  --no-store       without Lua and libcurl, for a build with -Dstore=disabled
 	  --programs       also the job queues and libraries that tests/run.sh --long
 	                   tries, from apt and npm; none is started as a service
 	  --helm           also bubblewrap and, if micromamba is installed, helm and
 	                   Kubernetes from conda-forge, in build-kubernetes/
+	  --image          also podman, to test the container image
 	  -h, --help       this text
 
 	Exit status: 0 all packages are there; 1 an installer failed; 2 packages are missing
@@ -134,9 +142,7 @@ packages_provide()
 	if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
 		fail 2 "this machine has no apt: oskr is built and tested on Debian 12 and 13"
 	fi
-	local missing remedy=
-	! $with_programs || remedy=" --programs"
-	! $with_helm || remedy+=" --helm"
+	local missing
 	mapfile -t missing < <(packages_missing)
 	if ((${#missing[@]} == 0)); then
 		say "all ${#packages[@]} packages are there"
@@ -227,6 +233,7 @@ while (($# > 0)); do
 	case $1 in
 	--check) check_only=true ;;
 	--no-hugepages) take_hugepages=false ;;
+	--quickstart) packages=("${packages_build[@]}" ccache gnuplot-nox) ;;
 	--packaging)
 		packages=("${packages_build[@]}" "${packages_packaging[@]}")
 		take_hugepages=false
@@ -237,15 +244,20 @@ while (($# > 0)); do
 		;;
 	--programs) with_programs=true ;;
 	--helm) with_helm=true ;;
+	--image) with_image=true ;;
+	--no-store) with_store=false ;;
 	-h | --help)
 		usage
 		exit 0
 		;;
 	*) fail 2 "unknown option '$1' (-h lists the options)" ;;
 	esac
+	[[ $1 == --check ]] || remedy+=" $1"
 	shift
 done
 
+! $with_store || packages+=("${packages_store[@]}")
+! $with_image || packages+=(podman runc uidmap)
 ! $with_programs || packages+=("${packages_programs[@]}")
 ! $with_helm || packages+=(bubblewrap)
 packages_provide

@@ -65,7 +65,7 @@ newer()
 	done
 }
 
-mapfile -t sources < <(newer .c)
+mapfile -t sources < <(newer .c; newer .h)
 mapfile -t pythons < <(newer .py)
 failed=0
 
@@ -75,12 +75,17 @@ failed=0
 # no finding more.
 deep=(-Xclang -analyzer-config -Xclang "max-nodes=$steps")
 if ((${#sources[@]} > 0)); then
-	# clang-tidy analyses a file once per compile command. The first one is the product's.
+	# clang-tidy analyses a file once per compile command. The first one is the product's. A header
+	# is analysed by itself, with the arguments of a source that sees DPDK.
 	mkdir -p "$build/lint"
 	python3 -c '
-import json, sys
+import json, os, sys
 first = {command["file"]: command for command in reversed(json.load(sys.stdin))}
-json.dump(list(first.values()), sys.stdout)' <"$build/compile_commands.json" \
+model = next(first[name] for name in first if name.endswith("/lcore/node/node.c"))
+for header in (os.path.abspath(name) for name in sys.argv[1:] if name.endswith(".h")):
+    first[header] = {**model, "file": header, "command": model["command"].replace(
+        "-c " + model["file"], f"-w -x c -c {json.dumps(header)}")}
+json.dump(list(first.values()), sys.stdout)' "${sources[@]}" <"$build/compile_commands.json" \
 		>"$build/lint/compile_commands.json"
 	printf '%s\0' "${sources[@]}" | xargs -0 -n 1 -P "$(nproc)" clang-tidy -p "$build/lint" --quiet \
 		--extra-arg=-Wno-ignored-optimization-argument \

@@ -45,9 +45,9 @@ refuse()
 configure()
 {
 	[[ ! -f $build/build.ninja ]] || return 0
-	CC=clang meson setup "$build" -Dfuzz=true --buildtype=debugoptimized \
+	CC="ccache clang" meson setup "$build" -Dfuzz=true --buildtype=plain -Doptimization=1 \
 		-Db_sanitize=address,undefined -Db_lundef=false \
-		-Dc_args="-fsanitize=fuzzer-no-link -fno-sanitize-recover=undefined"
+		-Dc_args="-gline-tables-only -fsanitize=fuzzer-no-link -fno-sanitize-recover=undefined"
 }
 
 while (($# > 0)); do

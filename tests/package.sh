@@ -72,6 +72,15 @@ cpu_refused()
 		fail "$program on $cpu: exit status $status: $said"
 }
 
+hardening_check()
+{
+	local said mark
+	said=$(readelf -W --file-header --segments --dynamic --dyn-syms "$1")
+	for mark in 'Type: +DYN' GNU_RELRO BIND_NOW 'GNU_STACK.* RW  ' __stack_chk_fail printf_chk; do
+		grep -qE "$mark" <<<"$said" || fail "$1 is not hardened: it lacks $mark"
+	done
+}
+
 # The compiled programs name what a CPU lacks. Stripped, and with their data files, they are what
 # the package installs.
 programs_check()
@@ -79,9 +88,11 @@ programs_check()
 	local prefix=$1 program size_mib
 	for program in "$prefix"/bin/oskr{,-{client,cluster,data,kv,replica,sequencer,sim,switch,testbed}}; do
 		strip "$program"
+		hardening_check "$program"
 		cpu_refused "$program" qemu64 "ssse3 sse4_1 sse4_2 popcnt aes pclmulqdq"
 		cpu_refused "$program" Nehalem "aes pclmulqdq"
 	done
+	hardening_check "$(find "$prefix" -name liboskr.so)"
 	size_mib=$(du -cm --apparent-size "$prefix"/{bin,share} | awk 'END { print $1 }')
 	((size_mib < 40)) || fail "the package would install $size_mib MiB"
 }
@@ -271,6 +282,7 @@ test_packages()
 	chroot "$place/debian" sh -c 'apt-get update -q &&
 		DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends /tmp/oskr_*.deb' \
 		>"$place/apt.log" 2>&1 || { cat "$place/apt.log" && fail "apt"; }
+	hardening_check "$place/debian/usr/bin/oskr"
 	debian_boot
 	inside ip link set lo up
 	inside sh -c "$(run_there)" || fail "the cluster"
@@ -293,15 +305,21 @@ test_clone()
 
 test_image()
 {
-	command -v podman >/dev/null || refuse "podman is missing; apt-get install podman uidmap"
+	local podman=(podman --runtime runc) limits
+	command -v podman >/dev/null || refuse "podman is missing; run as root: deploy/setup.sh --image"
+	# Root's podman asks for higher limits than a machine that is itself a container may have.
+	limits=(--ulimit "nofile=$(ulimit -Hn)" --ulimit "nproc=$(ulimit -Hu | sed s/unlimited/-1/)")
 	if [[ -z $base ]]; then
 		command -v mmdebstrap >/dev/null || refuse "mmdebstrap is missing; apt-get install mmdebstrap"
 		base=localhost/debian:$release
 		podman image exists "$base" ||
 			mmdebstrap --quiet --variant=apt "$release" | podman import --quiet - "$base"
 	fi
-	podman build --build-arg "BASE=$base" -f deploy/Containerfile -t localhost/oskr-test .
-	podman run --rm --network none localhost/oskr-test sh -c "$(run_there)" || fail "the cluster"
+	"${podman[@]}" build --isolation chroot --network host "${limits[@]}" --layers=false \
+		--build-arg "BASE=$base" -f deploy/Containerfile -t localhost/oskr-test .
+	"${podman[@]}" run --rm --network none "${limits[@]}" localhost/oskr-test sh -c "$(run_there)" ||
+		fail "the cluster"
+	podman rmi localhost/oskr-test
 }
 
 test_subproject()

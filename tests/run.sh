@@ -6,12 +6,32 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# Each part is a function part_NAME. They run in this order.
+# Each part is a function part_NAME; NAME:WORD gives it an argument. They run in this order.
 parts_first=(style suites)
-parts_ci=(suites_ci installed asan soak nic lint)
-parts_long=(suites_long scripts helm nic_long asan_long tsan clang avx512 instructions quickstart)
+parts_ci=(suites_ci tiers installed no_store quickstart asan soak nic lint)
+# The tier long, a shard per line. Split one that takes 20 minutes on two cores.
+shards=(
+	"suites_long:simulated"
+	"seeds avx512 scripts instructions"
+	"suites_long:commands"
+	"suites_long:members"
+	"suites_long:recovery"
+	"suites_long:hosts"
+	"suites_long:programs"
+	"suites_long:rest"
+	"asan_long"
+	"tsan fuzz"
+	"clang"
+	"lint_deep helm"
+	"packages"
+	"image"
+	"nic_long:bookworm"
+	"nic_long:trixie"
+)
 
-parts=("${parts_first[@]}")
+tier=quick
+shard=
+list=false
 only=()
 match=
 step_failed=()
@@ -23,22 +43,24 @@ sanitizer_options=(--buildtype=plain -Doptimization=1 -Dc_args=-gline-tables-onl
 usage()
 {
 	cat <<-END
-	Usage: tests/run.sh [--quick | --ci | --long] [--only PART,...] [--match REGEX]
+	Usage: tests/run.sh [--quick | --ci | --long] [--shard K/N] [--only PART,...]
+	                    [--match REGEX] [--list]
 
 	Without options: every mode's scenarios, conformance and some seeds, the stored data of
 	each release, and the main end-to-end stories. Within 15 minutes on two cores.
 
 	  --quick        the same. Its parts: ${parts_first[*]}
-	  --ci           what .ci/run does, within 35 minutes. It adds:
-	                 ${parts_ci[*]}
-	  --long         everything, for an hour or more. It adds:
-	                 ${parts_long[*]}
+	  --ci           adds: ${parts_ci[*]}
+	  --long         everything, for some hours: it adds ${#shards[@]} shards to --ci
+	  --shard K/N    with --long, only the K-th of N shares of these shards; each K/${#shards[@]}
+	                 takes under 20 minutes. With --ci, that share is added
+	  --list         print the parts of each tier and shard, and run nothing
 	  --only LIST    these parts alone, of any tier
 	  --match REGEX  of meson's tests, only those with such names
 	                 (tests/tiers.py list build-gcc shows them)
 	  -h, --help     this text
 
-	Builds in build-gcc, build-asan, build-tsan, build-clang and build-count.
+	Builds in build-gcc, and in other folders named build-*.
 	The last line is "N passed, N failed": meson's tests of all builds, and the
 	checks beside them as one each. What was skipped is listed above it.
 	Exit status: 0 nothing failed; 1 something did; 2 a bad option, or packages
@@ -112,7 +134,30 @@ jobs_stop()
 
 has_part()
 {
-	[[ " ${parts[*]} " == *" $1 "* ]]
+	[[ " ${parts[*]} " == *" $1"[\ :]* ]]
+}
+
+# Adds the shards K, K + N, K + 2 N and so on to the parts.
+shards_add()
+{
+	local k=${1%/*} n=${1#*/} words
+	if [[ ! $1 =~ ^[1-9][0-9]?/[1-9][0-9]?$ ]] || ((k > n || n > ${#shards[@]})); then
+		refuse "--shard needs K/N with 1 <= K <= N <= ${#shards[@]}"
+	fi
+	for (( ; k <= ${#shards[@]}; k += n)); do
+		read -ra words <<<"${shards[k - 1]}"
+		parts+=("${words[@]}")
+	done
+}
+
+parts_list()
+{
+	local k
+	echo "first ${parts_first[*]}"
+	echo "ci ${parts_ci[*]}"
+	for k in "${!shards[@]}"; do
+		echo "$((k + 1))/${#shards[@]} ${shards[k]}"
+	done
 }
 
 configure()
@@ -127,7 +172,7 @@ configure_gcc()
 	local gcc=gcc
 	# Under the name that the quick start uses, its objects are found in the cache.
 	[[ ! $(command -v cc) -ef $(command -v gcc) ]] || gcc=cc
-	configure build-gcc $gcc --buildtype=release && ninja -C build-gcc build.ninja
+	configure build-gcc $gcc --buildtype=release && ninja -C build-gcc lcore/metric_rules.h
 }
 
 # Builds and runs the tests that the options of tests/tiers.py select, and adds their counts.
@@ -150,6 +195,13 @@ with_programs()
 	tests/tiers.py compile build-gcc --tiers first --suite e2e && "$@"
 }
 
+# Without root, the command counts as skipped.
+as_root()
+{
+	((EUID == 0)) || return 77
+	"$@"
+}
+
 sanitize_addresses()
 {
 	local -x ASAN_OPTIONS=abort_on_error=1:detect_stack_use_after_return=1:strict_string_checks=1
@@ -166,8 +218,22 @@ part_style()
 
 part_suites()
 {
-	has_part suites_long || local -x OSKR_ONE_SEED=1
-	suites "gcc, first tier" build-gcc --tiers first
+	OSKR_ONE_SEED=1 suites "gcc, first tier" build-gcc --tiers first
+}
+
+part_seeds()
+{
+	suites "gcc, all seeds of the scenarios" build-gcc --tiers first --scenarios
+}
+
+part_tiers()
+{
+	step "every test is in a tier" with_programs tests/tiers.py check build-gcc
+}
+
+part_no_store()
+{
+	step "a build without the store" tests/no_store.sh
 }
 
 part_suites_ci()
@@ -201,9 +267,31 @@ part_nic()
 
 part_nic_long()
 {
-	local releases=()
-	((EUID != 0)) || releases=(--all-releases)
-	step "PCI NICs${releases:+, on both Debian releases}" tests/nic.sh "${releases[@]}"
+	local release there
+	for release in ${1:-bookworm trixie}; do
+		there=(as_root tests/debian.sh "$release")
+		[[ $release != "$own_release" ]] || there=()
+		step "PCI NICs on $release" "${there[@]}" tests/nic.sh
+	done
+}
+
+part_packages()
+{
+	step "liboskr as a subproject" tests/package.sh --subproject
+	step "installed from a clone" tests/package.sh --clone
+	step "Debian packages: build" deploy/package.sh &&
+		step "Debian packages" as_root tests/package.sh --packages build-package/packages \
+			--release "$own_release"
+}
+
+part_image()
+{
+	step "container image" tests/package.sh --image --release trixie
+}
+
+part_fuzz()
+{
+	step fuzzing tests/fuzz.sh 120
 }
 
 part_scripts()
@@ -222,9 +310,16 @@ part_lint()
 	step "lint of newer files" job_end lint
 }
 
+part_lint_deep()
+{
+	step "lint of newer files, on more paths" tests/lint.sh --build build-gcc
+}
+
+# The argument is a group of tests/tiers.toml.
 part_suites_long()
 {
-	step "gcc, all targets" ninja -C build-gcc && suites "gcc, tier long" build-gcc --tiers long
+	[[ ${1:-rest} != rest ]] || step "gcc, all targets" ninja -C build-gcc
+	suites "gcc, tier long${1:+, $1}" build-gcc --tiers long ${1:+--group "$1"}
 }
 
 part_asan_long()
@@ -275,7 +370,7 @@ finish()
 	read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 }
 		END { print p + 0, f + 0, s + 0 }' "$counts")
 	say "finished in $((SECONDS - begin_s)) s"
-	echo "parts: ${parts[*]}"
+	echo "parts${shard:+, with shard $shard}: ${parts[*]}"
 	local name
 	for name in "${step_failed[@]}"; do
 		echo "FAILED: $name"
@@ -288,12 +383,11 @@ finish()
 
 while (($# > 0)); do
 	case $1 in
-	--quick) parts=("${parts_first[@]}") ;;
-	--ci) parts=("${parts_first[@]}" "${parts_ci[@]}") ;;
-	--long) parts=("${parts_first[@]}" "${parts_ci[@]}" "${parts_long[@]}") ;;
-	--only | --match)
+	--quick | --ci | --long) tier=${1#--} ;;
+	--list) list=true ;;
+	--only | --match | --shard)
 		[[ -n ${2:-} ]] || refuse "$1 needs a value"
-		if [[ $1 == --only ]]; then IFS=, read -ra only <<<"$2"; else match=$2; fi
+		if [[ $1 == --only ]]; then IFS=, read -ra only <<<"$2"; else declare "${1#--}=$2"; fi
 		shift
 		;;
 	-h | --help)
@@ -304,16 +398,29 @@ while (($# > 0)); do
 	esac
 	shift
 done
+if $list; then
+	parts_list
+	exit 0
+fi
+case $tier,$shard in
+quick,) parts=("${parts_first[@]}") ;;
+quick,*) refuse "--shard goes with --long or --ci" ;;
+long,?*) parts=() ;;
+*) parts=("${parts_first[@]}" "${parts_ci[@]}") ;;
+esac
+[[ $tier != long && -z $shard ]] || shards_add "${shard:-1/1}"
 ((${#only[@]} == 0)) || parts=("${only[@]}")
 for part in "${parts[@]}"; do
-	declare -F "part_$part" >/dev/null || refuse "there is no part '$part'"
+	declare -F "part_${part%%:*}" >/dev/null || refuse "there is no part '$part'"
 done
 
 say "set-up"
 setup_options=()
 ! has_part suites_long || setup_options=(--programs)
 ! has_part helm || setup_options+=(--helm)
+! has_part image || setup_options+=(--image)
 deploy/setup.sh "${setup_options[@]}" </dev/null
+own_release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
 
 counts=$(mktemp)
 failures=$(mktemp)
@@ -326,14 +433,10 @@ fixed_addresses=(setarch "$(uname -m)" --addr-no-randomize)
 "${fixed_addresses[@]}" true 2>/dev/null || fixed_addresses=()
 if step "configure" configure_gcc; then
 	# The linters take the CPU time that the other parts leave.
-	if has_part lint; then
-		ninja -C build-gcc lcore/metric_rules.h
-		lint_options=()
-		has_part suites_long || lint_options=(--shallow)
-		job_start lint nice -n 19 tests/lint.sh --build build-gcc "${lint_options[@]}"
-	fi
+	! has_part lint || job_start lint nice -n 19 tests/lint.sh --build build-gcc --shallow
 	for part in "${parts[@]}"; do
-		"part_$part" || true
+		IFS=: read -ra words <<<"part_$part"
+		"${words[@]}" || true
 	done
 fi
 finish

@@ -1,12 +1,13 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S python3 -B
 # SPDX-License-Identifier: Apache-2.0
 """Builds and runs the meson tests of some tiers; tests/run.sh calls it.
 
 A test is in the tier `ci` or `long` if it is in the meson suite of that name, or if tiers.toml
-says so. All others are in the tier `first`.
+says so. All others are in the tier `first`. The tier `long` has groups, for the shards of run.sh.
 """
 import argparse
 import fnmatch
+import functools
 import json
 import os
 import re
@@ -15,6 +16,8 @@ import sys
 import tomllib
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+import tiers_check
 
 HERE = Path(__file__).resolve().parent
 TIERS = ["first", "ci", "long"]
@@ -74,24 +77,26 @@ class Build:
             failed = list(pool.map(drain, WIDTHS))
         return int(any([*failed, drain("alone")]))
 
+    def sources(self, test, flag=""):
+        """The files in tests/ of its own programs; with a flag, those compiled with it."""
+        files = [Path(source).resolve() for target in map(self.targets.get, test["depends"])
+                 if target["type"] == "executable" and target["filename"][0] == test["cmd"][0]
+                 for part in target["target_sources"] if flag in ["", *part["parameters"]]
+                 for source in part.get("sources", [])]
+        return [file for file in files if HERE in file.parents]
+
+    def has_scenarios(self, test):
+        """Only these read OSKR_ONE_SEED."""
+        return any(includes(file, "scenario_rig.h") for file in self.sources(test))
+
     def words(self, test):
         """The upper-case names in a test's arguments, and in the sources of its own program."""
-        text = " ".join(test["cmd"])
-        files = []
-        for target in map(self.targets.get, test["depends"]):
-            if target["filename"][0] == test["cmd"][0]:
-                files += [Path(source) for part in target["target_sources"]
-                          if "-DBFT_MUTANTS" in part["parameters"] for source in part["sources"]]
-        for file in files:
-            if HERE in file.resolve().parents:
-                text += file.read_text()
-        return set(re.findall(r"\b[A-Z][A-Z0-9_]+\b", text))
+        texts = [file.read_text() for file in self.sources(test, "-DBFT_MUTANTS")]
+        return set(re.findall(r"\b[A-Z][A-Z0-9_]+\b", " ".join(test["cmd"] + texts)))
 
     def mutants(self, tests):
         """A test that names a RULE() breaks it, and fails unless that is noticed."""
-        rules = {rule for folder in ("engine", "protocols", "tests/sim")
-                 for file in (HERE.parent / folder).rglob("*.[ch]")
-                 for rule in re.findall(r"\bRULE\(([A-Z]\w+)\)", file.read_text())}
+        rules = tiers_check.rules()
         for tier in TIERS:
             caught = rules & {word for test in tests if self.tier(test) == tier
                               for word in self.words(test)}
@@ -99,9 +104,27 @@ class Build:
             print(f"{tier}: {len(caught)}", *sorted(caught))
         print(f"in no tier: {len(rules)}", *sorted(rules))
 
+    def check(self, _):
+        return "\n".join(tiers_check.faults(self, MOVED)) or None
+
     def list(self, tests):
         for test in tests:
-            print(f"{self.tier(test):6}{queue_of(test):10}{test['name']}")
+            group = group_of(test) if self.tier(test) == "long" else ""
+            print(f"{self.tier(test):6}{queue_of(test):10}{test['name']:40} {group}".rstrip())
+
+
+@functools.cache
+def includes(file, header):
+    """Also through other files in tests/."""
+    return file.name == header or any(
+        includes(path, header) for name in re.findall(r'^#include "(.*)"', file.read_text(), re.M)
+        for path in (file.parent / name, HERE.parent / name)
+        if HERE in path.parents and path.exists())
+
+
+def group_of(test):
+    return next(group for group, patterns in MOVED["groups"].items()
+                if any(fnmatch.fnmatch(test["name"], pattern) for pattern in patterns))
 
 
 def queue_of(test):
@@ -115,10 +138,13 @@ def queue_of(test):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("action", choices=["list", "compile", "run", "mutants"],
-                        help="mutants: the rules that each tier is the first to break")
+    parser.add_argument("action", choices=["list", "compile", "run", "mutants", "check"],
+                        help="mutants: the rules that each tier is the first to break; "
+                        "check: fails if some test, story or rule is in no tier")
     parser.add_argument("build", type=Path)
     parser.add_argument("--tiers", nargs="+", choices=TIERS, default=TIERS)
+    parser.add_argument("--group", choices=list(MOVED["groups"]), help="of the tier long")
+    parser.add_argument("--scenarios", action="store_true", help="only suites of scenarios")
     parser.add_argument("--suite", help="only tests of this meson suite")
     parser.add_argument("--no-suites", nargs="+", default=[], metavar="SUITE")
     parser.add_argument("--match", default="", metavar="REGEX", help="only tests with such names")
@@ -127,6 +153,8 @@ def main():
     tests = [
         test for test in build.tests if build.tier(test) in options.tiers and
         options.suite in {None, *test["suite"]} and test["suite"].isdisjoint(options.no_suites) and
+        options.group in (None, group_of(test)) and
+        (not options.scenarios or build.has_scenarios(test)) and
         re.search(options.match, test["name"])]
     if not tests and not options.match:
         sys.exit(f"tiers: {options.build} has no such test")

@@ -702,7 +702,7 @@ if __name__ == "__main__":
     cases = [story.__name__ for story in STORIES]
     cases += ["in_mode,hotstuff", "in_mode,neobft", "in_mode,nopaxos", "released_data,vr-embedded"]
     cases += ["in_mode,hotstuff,4"]
-    if sys.argv[2:] == ["all-modes"]:
-        sys.argv[2:] = [f"in_mode,{name}" for name in modes.read(sys.argv[1])] + [
+    if sys.argv[2:3] == ["all-modes"]:
+        sys.argv[2:3] = [f"in_mode,{name}" for name in modes.read(sys.argv[1])] + [
             f"released_data,{path.stem}" for path in sorted(FIXTURES.glob("*-*e[ds].xz"))]
     stories.main([*STORIES, in_mode, released_data], cases=cases, setting=Servers)

@@ -5,7 +5,8 @@ build_root = meson.project_build_root()
 e2e_tools += shared_module('shim', 'shim.c', name_prefix: '')
 
 # script: [stories of the first tier, stories of the tier ci]; `rest` stands for all remaining
-# ones. Stories that are left over, new ones too, are in the tier long.
+# ones. Stories that are left over, new ones too, are in the tier long, unless a third list names
+# that tier's.
 rest = ['--except']
 scripts = {
   'admin': [['outage'], []],
@@ -58,13 +59,21 @@ scripts = {
     'every_compared_entry_runs']],
   'tls': [['real_clients'], []],
   'uploads': [[], ['values_match_redis', 'users_are_checked']],
-  'users': [['rules_match_redis', 'sessions_match_redis'], ['replicated', 'limits']],
+  'users': [['rules_match_redis', 'sessions_match_redis'], rest],
 }
 if not once
   # Sanitizers see each path once.
   scripts = {
     'cluster': [[], ['one_lcore', 'shared_lcores', 'helping_lcores', 'echo', 'ycsb', 'lost_frames',
-      'restarted_leader', 'reads_linearizable', 'json_fields', 'interrupted', 'telemetry']],
+      'restarted_leader', 'reads_linearizable', 'json_fields', 'interrupted', 'telemetry'], []],
+    'admin': [[], [], ['keys', 'protocol']],
+    'backup': [[], [], ['round_trip']],
+    'blocking': [[], [], ['as_redis_does', 'epoch_changes']],
+    'command': [[], [], ['bundles', 'serves,pbft']],
+    'epochs': [[], ['members'], []],
+    'sentinel': [[], [], ['discovery']],
+    'tls': [[], [], ['real_clients']],
+    'users': [[], [], ['replicated']],
     'attacks': [[], []],
     'bad_process': [[], []],
     'data': [[], rest],
@@ -78,18 +87,21 @@ endif
 benchmarks = ['cluster', 'exporter', 'network']
 # In the tier long, these look at what the whole machine does, or has left over.
 alone = ['ansible', 'cluster', 'hosts', 'local', 'many_replicas', 'on_demand', 'process']
+# These run `oskr start`, whose threads TSan watches.
+threaded = ['admin', 'backup', 'command', 'epochs']
 
 foreach script, chosen : scripts
   taken = []
-  left_over = rest not in chosen and (once or chosen == [[], []])
-  foreach tier, stories : {'first': chosen[0], 'ci': chosen[1], 'long': left_over ? rest : []}
+  last = chosen.get(2, rest in chosen ? [] : rest)
+  foreach tier, stories : {'first': chosen[0], 'ci': chosen[1], 'long': last}
     if stories == []
       continue
     endif
     words = stories != rest ? stories : rest + taken
     test('e2e_' + script + (taken == [] ? '' : '_' + tier), python, env: untouched,
       timeout: script == 'experiment' ? 1800 : 900, # its hosts build oskr
-      suite: ['e2e', tier] + (script in benchmarks ? ['benchmark'] : []), depends: e2e_tools,
+      suite: ['e2e', tier] + (script in benchmarks ? ['benchmark'] : []) +
+        (script in threaded and not once ? ['tsan'] : []), depends: e2e_tools,
       is_parallel: tier != 'long' or script not in alone,
       args: ['-B', files(f'e2e_@script@.py'), build_root, words == rest ? [] : words])
     taken += stories

@@ -60,7 +60,8 @@ def every_copy_serves() -> None:
     for folder in folders:
         run(COPY, folder, copy_of(folder))
     run(COPY, "xbft", "ferry")
-    run("meson", "setup", "build", "--buildtype=plain")
+    run("meson", "setup", "build", "--buildtype=plain", "-Doptimization=0",
+        "-Dc_args=-DCURVE_COMPACT")
     build()
     modes = json.loads(run("build/oskr-sim", "--modes=json"))
     assert len({mode["page"] for mode in modes if Path(mode["page"]).exists()}) > 2 * len(folders)

@@ -7,7 +7,7 @@ from typing import TypeVar
 
 T = TypeVar("T")
 
-SLOW = 4 if "ASAN_OPTIONS" in os.environ else 1
+SLOW = 4 if {"ASAN_OPTIONS", "TSAN_OPTIONS"} & set(os.environ) else 1
 # It only ends a wait that would never end. A busy machine must not reach it.
 PATIENCE_S = 120 * SLOW
 STRETCHES = (1, 3, 9, 27)

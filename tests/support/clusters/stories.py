@@ -3,8 +3,10 @@
 
 A story is a function. It is called with an empty directory, which is also the current one, and
 with the arguments behind its name. Exit status: 1 if a story failed, else 77 if one was skipped.
+With --list it runs nothing, and prints what it has and would run, for tests/tiers_check.py.
 """
 import contextlib
+import json
 import os
 import signal
 import sys
@@ -30,7 +32,7 @@ def main(stories: Sequence[Story] = (), each_mode: Sequence[Story] = (),
     With `setting`, a story gets setting(directory) in place of the directory.
     """
     known = {story.__name__: story for story in [*stories, *each_mode]}
-    named = [word for word in sys.argv[2:] if word != "--except"]
+    named = [word for word in sys.argv[2:] if word not in ("--except", "--list")]
     if len(sys.argv) < 2 or not os.path.isdir(sys.argv[1]) or any(
             case.split(",")[0] not in known for case in named):
         print(f"Usage: {Path(sys.argv[0]).name} BUILD [--except] [STORY[,ARGUMENT...]...]; "
@@ -40,10 +42,14 @@ def main(stories: Sequence[Story] = (), each_mode: Sequence[Story] = (),
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     # A shell starts background jobs with SIGINT ignored, which the programs would inherit.
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    if not named or "--except" in sys.argv:
+    if not named or {"--except", "--list"} & set(sys.argv):
         cases = cases or [story.__name__ for story in stories] + [
             f"{story.__name__},{mode}" for story in each_mode for mode in programs.modes_with()]
+    if not named or "--except" in sys.argv:
         named = [case for case in cases if case not in named]
+    if "--list" in sys.argv:
+        print(json.dumps({"has": [*known, *cases], "runs": named}))
+        sys.exit(0)
     verdicts = [play(case, known[case.split(",")[0]], setting or Path) for case in named]
     print(f"{len(verdicts)} stories, {verdicts.count('FAILED')} failed, "
           f"{verdicts.count('SKIPPED')} skipped")

@@ -7,6 +7,7 @@
 #include "tests/support/unit.h"
 
 /* Renames the table but not its type, so that both tables are in this program. */
+/* NOLINTNEXTLINE(readability-redundant-declaration) */
 extern const struct kv_commands kv_commands __asm__("no_store_commands");
 #include "engine/apps/no_store.c" /* NOLINT(bugprone-suspicious-include) */
 

@@ -106,3 +106,64 @@ foreach step : unsanitized ? ['1', '2', '3', '4'] : []
     link_args: sim_link_args)
   test('tutorial_' + step, tutorial, args: [tutorial_page, step, program], kwargs: sim_test)
 endforeach
+
+# Stories and conformance cases that must notice a broken rule. Their programs are linked once more,
+# with the mutants.
+one_story = files('one_story.c')
+noticing_sources = {
+  'conformance': files('../sim/conformance.c', '../sim/conformance_main.c'),
+  'hotstuff': files('hotstuff/unit_outages.c'),
+  'minbft': files('minbft/scenarios.c'),
+  'neobft': files('neobft/scenarios.c'),
+  'pbft': files('pbft/unit_outages.c'),
+  'retention': files('../engine/disk/unit_retention.c'),
+  'vr': files('vr/scenarios.c'),
+  'zyzzyva': files('zyzzyva/unit_outages.c'),
+}
+noticing = {}
+foreach name, sources : unsanitized ? noticing_sources : {}
+  noticing += {name: executable('broken_' + name, sources, 'broken_rule.c', one_story,
+    objects: sim_mutants.extract_objects(engine_mutants),
+    link_args: ['-Wl,--wrap=CU_add_test,--wrap=journal_durable',
+      name == 'minbft' ? '-Wl,--wrap=lie_counted' : []],
+    kwargs: sim_build + {'link_with': [lib_mutants, lib_engine, lib_crypto, lib_config]})}
+endforeach
+# As rule: [program, its story or arguments, part of the failure's message].
+noticed_rules = {
+  'CFT_CLOCK_TRUSTED': ['conformance', '-m vr -c clock-ahead -v 0', 'time: '],
+  'CFT_NO_DETOUR': ['conformance', '-m vr -c leader-unreachable -v 0', 'speed: '],
+  'CFT_SLOW_DISK_LEADS': ['conformance', '-m nopaxos -c leader-disk-slow', 'speed: '],
+  'CHAIN_NO_FILLERS': ['conformance', '-m hotstuff -c thousand-views -v 4', 'service: '],
+  'ENGINE_ADOPTED_UNSAVED': ['zyzzyva', 'history_adopted_without_a_transfer_is_on_disk',
+    'has forgotten a view'],
+  'ENGINE_CUT_UNCOVERED': ['retention', 'a gap is refused', 'operations are missing'],
+  'ENGINE_EXECUTED_EVICTED': ['hotstuff', 'abandoned_blocks_are_few_and_evict_no_executed_one',
+    'an executed block above the stable checkpoint is gone'],
+  'ENGINE_UNDO_OVERWRITES': ['retention', 'load is paced and goes on', 'check failed: state_has('],
+  'MINBFT_OLD_TIME_TAKEN': ['minbft', 'primary_clock_is_behind', 'the old batch was executed'],
+  'MINBFT_STALE_TRACKS': ['minbft', 'primary_lists_stale_tracks', 'liveness: '],
+  'MINBFT_STARTS_DISPLACED': ['minbft', 'liar_buries_its_new_view', 'liveness: '],
+  'MINBFT_START_UNCHECKED': ['minbft', 'member_understates_its_log', 'validity: '],
+  'MINBFT_VIEWS_UNBUDGETED': ['conformance', '-m minbft-simulated -c thousand-views -v 0',
+    'service: '],
+  'NEOBFT_CLOCK_TRUSTED': ['neobft', 'sequencer_clock_is_wrong', 'time: '],
+  'NEOBFT_DEAF_KEPT': ['neobft', 'sequencer_is_deaf', 'liveness: '],
+  'NEOBFT_END_LEAST': ['neobft', 'liar_tells_the_leader_alone', 'liveness: '],
+  'NEOBFT_LIMITS_OWN': ['neobft', 'request_is_oversized', 'a view change that nothing called for'],
+  'NEOBFT_TICKS_BELIEVED': ['neobft', 'ticks_are_replayed', 'liveness: '],
+  'PBFT_RESTARTS_CLIMB': ['pbft', 'restarts_between_views_ask_for_the_same_view',
+    'restarts have raised the view'],
+  'PBFT_WINDOW_UNKEPT': ['pbft', 'window_is_on_disk_before_its_votes', 'view change: '],
+  'VR_FIRST_UNAWAITED': ['vr', 'power_cut_after_the_first_answer', 'agreement: '],
+  'VR_LIFE_BY_CLOCK': ['conformance', '-m vr -c clock-back -v 0', 'recovery: '],
+  'VR_TRANSFER_ENDLESS': ['vr', 'primary_offers_a_state_and_dies', 'liveness: '],
+  'VR_VIEW_UNTOLD': ['conformance', '-m vr -c views-behind -v 0', 'service: '],
+  'VR_WAITS_ALONE': ['vr', 'idle_backup_joins_a_view_change', 'liveness: '],
+}
+noticed = find_program('noticed.sh')
+foreach rule, row : unsanitized ? noticed_rules : {}
+  is_story = row[0] != 'conformance'
+  test('broken_' + rule.to_lower(), noticed,
+    args: [rule, row[2], noticing[row[0]], is_story ? [] : row[1].split()],
+    kwargs: sim_test + {'env': untouched + (is_story ? ['OSKR_STORY=' + row[1]] : [])})
+endforeach

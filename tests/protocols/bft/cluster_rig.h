@@ -36,6 +36,7 @@ struct node {
 	struct member *me; /* the machine, which begins with it */
 	uint64_t written;  /* the sequence number of the client's only write; 0: not executed */
 	replica_set deaf;  /* whom it does not hear, mask */
+	uint64_t frontier; /* the highest sequence number that a sibling instance has delivered */
 	struct packet last[TYPES_MAX]; /* its last message of each type, delivered or not */
 	struct packet journal[JOURNAL_MAX];
 	uint32_t journal_count;
@@ -182,6 +183,7 @@ node_step(struct node *node, struct event event)
 	for (uint32_t next = 0, count = 0;; next++) {
 		event.now_ns = node->me->now_ns = event.type == EVENT_REMEMBERED ? 0 : rig.now_ns;
 		event.wall_us = rig.wall_us;
+		event.frontier = node->frontier;
 		struct outbox *out = outbox_open(node);
 		RIG_MACHINE.step(node->me, &event, out);
 		RIG_MACHINE.audit(node->me);

@@ -8,10 +8,26 @@
 /* Without the figure that the right protocol shows. */
 static struct scenario ousted_silently;
 
+static const struct scenario old_noop_scenario = {
+    .id = "old no-op",
+    .story = "a follower has a request at a no-op's slot, of which START-VIEW no longer tells",
+    .mode = "nopaxos",
+    .rules = {{.type = MESSAGE_ORDERED,
+		  .to = R(0) | R(1),
+		  VIEW(0),
+		  .seq = SCENARIO_IS(20),
+		  .act = SCENARIO_DROP},
+	{.from = R(0) | R(1), .to = R(2), .after = 1, .act = SCENARIO_DROP},
+	{.from = R(2), .after = 1, .act = SCENARIO_DROP},
+	{.type = MESSAGE_ORDERED, VIEW(0), .at_ns = 200 * MS, .act = SCENARIO_DROP},
+	{.type = MESSAGE_TICK, VIEW(0), .after = 4, .act = SCENARIO_DROP}},
+};
+
 static const struct mutant mutants[] = {
     {"what follows a no-op does not wait", &gap_alone_scenario, 10, VR_NOOPS_UNAWAITED, 0},
     {"no-ops of older views count", &noop_older_scenario, 5, VR_NOOPS_OF_ALL, 0},
     {"others' no-ops are forgotten", &noop_kept_scenario, 5, VR_NOOPS_FORGOTTEN, 0},
+    {"no-ops that are not told do not exist", &old_noop_scenario, 5, VR_NOOPS_BELOW, 0},
     {"replies match without slots", &two_slots_scenario, 5, CFT_SLOTS_MIXED, 0},
     {"an ousted leader undoes nothing", &ousted_silently, 20, VR_NOT_UNDONE, 0},
     {"a no-op is not on disk", &noop_on_disk_scenario, 5, VR_NOOPS_UNKEPT, 0},

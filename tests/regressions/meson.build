@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Seeds that once found a fault: see regressions.py.
+# Faults that random seeds have found: see regressions.py.
 regressions = find_program('regressions.py')
 fs.read('cases.toml')  # so that a change of it configures the build again
 
@@ -11,10 +11,14 @@ foreach file : run_command(regressions, 'files', check: true).stdout().split()
   unfixed += static_library(file.underscorify(), copy, override_options: suite_options,
     include_directories: [root_inc, '../..' / fs.parent(file)], c_args: '-w')
 endforeach
-sim_unfixed = executable('sim-unfixed', sim_main_source, 'own_loss.c', link_whole: unfixed,
-  link_args: '-Wl,--wrap=link_send', kwargs: sim_build)
+unfixed_programs = [executable('sim-unfixed', sim_main_source, 'bursts.c', link_whole: unfixed,
+  link_args: '-Wl,--wrap=shard_run', kwargs: sim_build)]
+foreach suite : ['chain', 'scenarios']
+  unfixed_programs += executable(suite + '-unfixed', 'unit_' + suite + '.c', one_story,
+    link_whole: unfixed, link_args: '-Wl,--wrap=CU_add_test', c_args: unit_args, kwargs: sim_build)
+endforeach
 
 foreach name : run_command(regressions, 'names', check: true).stdout().split()
-  test('regression_' + name, regressions, args: ['check', sim_unfixed, name],
-    suite: ['sim', 'simulated'], timeout: 600)
+  test('regression_' + name, regressions, args: ['check', meson.current_build_dir(), name],
+    depends: unfixed_programs, suite: ['sim', 'simulated'], timeout: 600, env: untouched)
 endforeach

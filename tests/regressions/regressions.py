@@ -1,21 +1,22 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs a seed that once found a fault, and asserts that it still reaches its case.
+"""Asserts that a run shows a known fault with its fix undone, and passes with the fix.
 
-In cases.toml, `fixed` is the expression in `file` that mended the fault, and `faulty` what stood
-there before. sim-unfixed is built from copies of these files in which OSKR_UNFIXED=CASE selects
-the latter. `seed`, with the options `run`, must pass. With the fix undone it must fail, or at
-least take another course (its hash differs): then the fix has acted in that run. If a case
-has `faults`, they are the schedule of the run, and the seed draws none. own_loss.c explains
-`own_lost`.
+The fields of a case in cases.toml:
 
-A change to a protocol or to the simulator can move a seed away from its case. The following seeds
-are then tried, and the test prints the one to write into cases.toml.
+    file, fixed  the expression that fixes the fault
+    faulty       what replaces it when a program of this directory runs with OSKR_UNFIXED=CASE
+    failure      part of the message with which the run must then fail
+    run, seed    the simulator's options
+    faults       its schedule, if the seed is not to draw one
+    suite        instead of these three: unit_SUITE.c has a story with the name of the case
 
-    regressions.py names | files | rewrite FILE | check SIM_UNFIXED CASE [SEEDS]
+A change to a protocol or to the simulator can move a seed away from its fault. Then give SEEDS to
+try that many from `seed` on, or write a story.
+
+    regressions.py names | files | rewrite FILE | check BUILD/tests/regressions CASE [SEEDS]
 """
 import os
-import re
 import subprocess
 import sys
 import tomllib
@@ -39,31 +40,36 @@ def rewrite(file):
     print(PRELUDE + text)
 
 
-def simulate(program, script, unfixed):
-    """The run's hash; None if it failed."""
-    words = ["--replay", "/dev/stdin"] if "\nfault " in script else script.split()[1:]
-    done = subprocess.run([program, *words, "--no-shrink"], input=script, text=True,
-                          capture_output=True, env={**os.environ, "OSKR_UNFIXED": unfixed},
-                          check=False)
-    if done.returncode != 0:
-        print(*done.stdout.splitlines()[:2], done.stderr, sep="\n", end="")
-        return None
-    return re.search(r" hash (\w+)", done.stdout)[1]
+def run(folder, name, seed, unfixed):
+    case = CASES[name]
+    command = [Path(folder).resolve() / f"{case.get('suite', 'sim')}-unfixed"]
+    script = ""
+    if "faults" in case:
+        script = f"arguments {case['run']} --seed {seed}\n{case['faults']}"
+        command += ["--replay", "/dev/stdin", "--no-shrink"]
+    elif "run" in case:
+        command += [*case["run"].split(), "--seed", str(seed), "--no-shrink"]
+    return subprocess.run(
+        command, input=script, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+        env={**os.environ, "OSKR_STORY": name, "OSKR_UNFIXED": name if unfixed else ""},
+        check=False)
 
 
-def check(program, name, seeds=200):
+def check(folder, name, seeds=1):
     case = CASES[name]
     if case["fixed"] not in (ROOT / case["file"]).read_text(encoding="utf-8"):
         sys.exit(f"{case['file']} no longer has '{case['fixed']}': update cases.toml")
-    os.environ["OSKR_OWN_LOST"] = case.get("own_lost", "")
-    for seed in range(case["seed"], case["seed"] + int(seeds)):
-        script = f"arguments {case['run']} --seed {seed}\n{case.get('faults', '')}"
-        if (fixed := simulate(program, script, "")) is None:
-            sys.exit(f"this run fails: {script}")
-        if (faulty := simulate(program, script, name)) != fixed:
-            print(f"{name}: without the fix, seed {seed} {'differs' if faulty else 'fails'}")
-            return
-    sys.exit(f"{name}: none of {seeds} seeds reaches the case")
+    first = case.get("seed", 1)
+    for seed in range(first, first + int(seeds)):
+        faulty = run(folder, name, seed, unfixed=True)
+        print(faulty.stdout, flush=True)
+        if faulty.returncode != 0 and case["failure"] in faulty.stdout:
+            break
+    else:
+        sys.exit(f"{name}: without the fix, the run does not fail with '{case['failure']}'")
+    fixed = run(folder, name, seed, unfixed=False)
+    if fixed.returncode != 0:
+        sys.exit(f"{fixed.stdout}{name}: the run fails with the fix, too")
 
 
 if __name__ == "__main__":

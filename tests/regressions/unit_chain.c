@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The stories of cases.toml that take four HotStuff replicas step by step. */
+#include "protocols/bft/chain/replica.h"
+
+#define RIG_MACHINE hotstuff_replica
+#include "protocols/hotstuff/hotstuff.h"
+#include "tests/protocols/bft/cluster_rig.h"
+
+#define DAY_US UINT64_C(86400000000)
+
+enum { LEADER = 1, COLLECTOR = 2, BACKUP = 3 }; /* in view 1 */
+enum { COUNT = 4, EVERYBODY = 0xf, TIMEOUT_TICKS = 16, SLOW_SAMPLES = 16 };
+
+static struct chain *
+replica(uint32_t index)
+{
+	return (struct chain *)rig.nodes[index].me;
+}
+
+/* Timeouts have doubled to their limit. Heartbeats arrive again, but no proposal does. */
+static void
+outage_end(uint32_t failures)
+{
+	rig_open(1, false);
+	rig.wall_us = DAY_US;
+	rig.lossy = 1ULL << HOTSTUFF_PROPOSAL;
+	for (uint32_t i = 0; i < COUNT; i++) {
+		replica(i)->backoff.doublings = BACKOFF_DOUBLINGS_MAX;
+		replica(i)->failures = failures;
+		replica(i)->pace_ns = TICK_NS;
+	}
+	rig_wait(2 * TIMEOUT_TICKS);
+}
+
+static bool
+gives_up_soon(uint32_t index)
+{
+	CU_ASSERT_EQUAL(replica(LEADER)->proposed, 1);
+	CU_ASSERT_EQUAL(replica(index)->given_up, 0);
+	rig_wait(4 * TIMEOUT_TICKS);
+	return replica(index)->given_up != 0;
+}
+
+/* A block was committed two failed views ago. */
+static void
+liar_after_outage(void)
+{
+	outage_end(2);
+	rig_request(EVERYBODY);
+	rig_wait(1);
+	CU_ASSERT(gives_up_soon(BACKUP));
+}
+
+static void
+own_proposal_lost(void)
+{
+	outage_end(10);
+	rig.unlooped = rig.lossy;
+	rig_request(EVERYBODY);
+	rig_wait(1);
+	CU_ASSERT(gives_up_soon(LEADER));
+}
+
+/* The proposal's time is a day behind the backup's clock. */
+static void
+proposal_refused(void)
+{
+	outage_end(10);
+	struct packet request = packet_forge(
+	    CLIENT, (struct draft){
+			.type = MESSAGE_REQUEST, .view = REQUEST_TIMED, .seq = 1, .body_size = 8});
+	packet_seal(&request.header, KEY_CLIENT + CLIENT, 0);
+	rig_give(LEADER, request);
+	rig_give(BACKUP, request);
+	rig_wait(1);
+	rig.wall_us += DAY_US;
+	rig_give(BACKUP, rig.nodes[LEADER].last[HOTSTUFF_PROPOSAL]);
+	CU_ASSERT(gives_up_soon(BACKUP));
+}
+
+/* With one replica down, the QC needs the collector's own vote. */
+static void
+own_vote_lost(void)
+{
+	rig_open(1, false);
+	rig.cut_off = replica_bit(0);
+	rig.unlooped = 1ULL << HOTSTUFF_VOTE;
+	rig_request(EVERYBODY);
+	rig_wait(1);
+	CU_ASSERT_EQUAL(replica(COLLECTOR)->high.head.view, 0);
+	rig.unlooped = 0;
+	rig_wait(TIMEOUT_TICKS - 2);
+	bool certified = replica(COLLECTOR)->high.head.view != 0;
+	CU_ASSERT(certified);
+}
+
+/* The rig runs the first of two instances. The other needs one block; a failed view makes more. */
+static void
+empty_tail(void)
+{
+	rig_open(1, false);
+	rig.config.instances_count = 2;
+	for (uint32_t i = 0; i < COUNT; i++)
+		rig_start((uint16_t)i, false);
+	rig.cut_off = replica_bit(BACKUP);
+	for (uint32_t i = 0; i < COUNT; i++)
+		rig.nodes[i].frontier = 1;
+	rig_wait(16 * TIMEOUT_TICKS);
+	uint64_t tail = replica(0)->committed;
+	CU_ASSERT_FATAL(replica(0)->executed < tail);
+	rig.nodes[LEADER].frontier = tail;
+	rig_wait(16 * TIMEOUT_TICKS);
+	CU_ASSERT_EQUAL_FATAL(replica(LEADER)->executed, tail);
+	bool followed = replica(0)->executed == tail;
+	CU_ASSERT(followed);
+}
+
+/* A probe of the disk returns after a view timeout. Those `alive` have fast disks. */
+static void
+slow_sample(struct chain *r, replica_set alive)
+{
+	const struct message_header probe = {.seq = r->me.now_ns};
+	r->heartbeat.alive = alive;
+	r->heartbeat.writing_ns = probe.seq;
+	r->me.now_ns += rig.config.view_timeout_ns;
+	heartbeat_on_message(&r->heartbeat, &(struct message){.header = &probe, .own = true}, false,
+	    outbox_open(&rig.nodes[0]));
+}
+
+static void
+slow_disk_across_idle_time(void)
+{
+	rig_open(1, true);
+	struct chain *r = replica(0);
+	for (uint32_t i = 0; i < SLOW_SAMPLES; i++)
+		slow_sample(r, EVERYBODY);
+	slow_sample(r, replica_bit(0));
+	CU_ASSERT_EQUAL(r->heartbeat.slow, 0);
+	slow_sample(r, EVERYBODY);
+	CU_ASSERT(heartbeat_disk_is_slow(&r->heartbeat));
+}
+
+static const struct unit_story stories[] = {
+    {"hotstuff_liar_after_outage", liar_after_outage},
+    {"hotstuff_own_proposal_lost", own_proposal_lost},
+    {"hotstuff_proposal_refused", proposal_refused},
+    {"hotstuff_own_vote_lost", own_vote_lost},
+    {"hotstuff_empty_tail", empty_tail},
+    {"slow_disk_across_idle_time", slow_disk_across_idle_time},
+};
+
+UNIT_MAIN("chain regressions", stories)

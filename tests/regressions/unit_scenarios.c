@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The stories of cases.toml that are scripted runs of the simulator. */
+#include "tests/protocols/minbft/minbft_statements.h"
+
+#include "engine/api/client_slots.h"
+
+#define DAY_US UINT64_C(86400000000)
+
+enum { LAGGARDS_VIEW = 14, FUTILE_TIMEOUTS = 4 };
+
+static uint64_t since_ns; /* when the wait began that a story measures */
+
+static const struct minbft *
+replica_of(struct sim *sim, uint32_t index)
+{
+	return node_machine(&sim->nodes[index], 0);
+}
+
+static bool
+batch_is_refused(struct sim *sim)
+{
+	return replica_of(sim, 1)->untimely;
+}
+
+static bool
+empty_batch_propose(struct sim *sim)
+{
+	const struct prepare_head head = {.slot = replica_of(sim, 0)->said.slot + 1};
+	SAY(0, PREPARE, .body = &head, .body_size = sizeof(head));
+	return true;
+}
+
+static bool
+refusal_judge(struct sim *sim)
+{
+	if (!batch_is_refused(sim))
+		sim_fail(sim, "time: an empty batch clears a wrong clock");
+	return true;
+}
+
+static const struct scenario minbft_wrong_clock_after_outage_scenario = {
+    .id = "wrong clock",
+    .story = "an empty batch follows one that was refused for its time",
+    .mode = MINBFT,
+    .timed = true,
+    .faulty = R(0),
+    .clients = 1,
+    .operations = 20,
+    .rules =
+	{
+	    {.act = SCENARIO_FAULT,
+		.fault = {.kind = FAULT_WALL_CLOCK, .from = R(0), .amount = -DAY_US}},
+	    {.when = batch_is_refused,
+		.act = SCENARIO_FAULT,
+		.lasting = true,
+		.fault = {.kind = FAULT_CRASH, .from = R(0)}},
+	    {.after = 2, .when = empty_batch_propose},
+	    {.type = MINBFT_REQ_VIEW_CHANGE,
+		.from = R(1),
+		.after = 3,
+		.times = 1,
+		.when = refusal_judge},
+	},
+};
+
+static bool
+is_lost_in_outage(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	(void)sim;
+	if (to == 2)
+		return h->type != MINBFT_STATUS;
+	return h->type == MINBFT_PREPARE || h->type == MINBFT_BODY;
+}
+
+static bool
+laggard_leads(struct sim *sim)
+{
+	since_ns = sim->now_ns;
+	return replica_of(sim, 0)->said.change == LAGGARDS_VIEW;
+}
+
+static bool
+laggard_is_replaced(struct sim *sim)
+{
+	if (sim->now_ns - since_ns > FUTILE_TIMEOUTS * sim->plan.protocol.view_timeout_ns)
+		sim_fail(sim, "views: a primary that is far behind gets the doubled timeout");
+	return replica_of(sim, 0)->said.change > LAGGARDS_VIEW;
+}
+
+static const struct scenario minbft_primary_far_behind_scenario = {
+    .id = "far behind",
+    .story = "views fail, and the next primary exchanges heartbeats but has stayed in view 0",
+    .mode = MINBFT,
+    .clients = 1,
+    .operations = 60,
+    .horizon_ns = 15000 * MS,
+    .rules =
+	{
+	    {.when = laggard_leads},
+	    {.after = 1, .when = laggard_is_replaced},
+	    {.like = is_lost_in_outage, .until = 2, .act = SCENARIO_DROP},
+	},
+};
+
+static bool
+client_back_off(struct sim *sim)
+{
+	struct client_slots *slots = node_machine(&sim->nodes[sim->replicas_count], 0);
+	slots->doublings = CLIENT_DOUBLINGS_MAX;
+	return true;
+}
+
+static bool
+is_first_attempt(struct sim *sim, const struct message_header *h, uint16_t to)
+{
+	const struct client_slots *slots = node_machine(&sim->nodes[sim->replicas_count], 0);
+	uint64_t turn_ns = client_slots_interval_max_ns(&slots->config) / sim->options.sequencers;
+	bool first = h->view >> BFT_ATTEMPT_SHIFT == 0;
+	(void)to;
+	if (first)
+		since_ns = sim->now_ns;
+	if (sim->now_ns - since_ns > turn_ns + MS)
+		sim_fail(sim, "retries: the first one leaves no time for the other sequencer");
+	return first;
+}
+
+static const struct scenario neobft_retries_reach_each_sequencer_scenario = {
+    .id = "first retry",
+    .story = "a client that has backed off in full loses a new request",
+    .mode = "neobft",
+    .sequencers = 2,
+    .clients = 1,
+    .operations = 1,
+    .retry_ns = MS,
+    .horizon_ns = 50 * MS,
+    .rules =
+	{
+	    {.when = client_back_off},
+	    {.type = MESSAGE_REQUEST,
+		.from = C(0),
+		.like = is_first_attempt,
+		.until = 3,
+		.lasting = true,
+		.act = SCENARIO_DROP},
+	    {.type = MESSAGE_REQUEST, .from = C(0), .lasting = true},
+	},
+};
+
+TELL(minbft_wrong_clock_after_outage)
+TELL(minbft_primary_far_behind)
+TELL(neobft_retries_reach_each_sequencer)
+
+static const struct unit_story stories[] = {
+    STORY(minbft_wrong_clock_after_outage),
+    STORY(minbft_primary_far_behind),
+    STORY(neobft_retries_reach_each_sequencer),
+};
+
+UNIT_MAIN("scenario regressions", stories)

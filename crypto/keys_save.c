@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writing keys: the other way of keys.c. See keys.h. */
 #include <errno.h>
-#include <fcntl.h>
 #include <openssl/bio.h>
 #include <openssl/bn.h>
 #include <openssl/core_names.h>
@@ -11,11 +10,9 @@
 #include <openssl/pem.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "crypto/keys.h"
-
-enum { PATH_SIZE = 4096 };
+#include "engine/base/file_replace.h"
 
 /* The pair as libcrypto has it; NULL: it has no memory. `secret` NULL: the public key alone. */
 static EVP_PKEY *
@@ -46,45 +43,6 @@ key_make(const uint8_t *public33, const uint8_t *secret)
 }
 
 static int
-bytes_write(int file, const char *bytes, size_t size)
-{
-	while (size > 0) {
-		ssize_t wrote = write(file, bytes, size);
-		if (wrote < 0 && errno == EINTR)
-			continue;
-		if (wrote <= 0)
-			return wrote < 0 ? -errno : -EIO;
-		bytes += wrote;
-		size -= (size_t)wrote;
-	}
-	return 0;
-}
-
-/* Whole or not at all: another file until it is complete. */
-static int
-file_write(const char *path, mode_t mode, const char *bytes, size_t size)
-{
-	char draft[PATH_SIZE];
-	int length = snprintf(draft, sizeof(draft), "%s.new", path);
-	if (length < 0 || length >= (int)sizeof(draft))
-		return -ENAMETOOLONG;
-	(void)unlink(draft);
-	int file = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
-	if (file < 0)
-		return -errno;
-	int status = bytes_write(file, bytes, size);
-	if (status == 0 && fsync(file) != 0)
-		status = -errno;
-	if (close(file) != 0 && status == 0)
-		status = -errno;
-	if (status == 0 && rename(draft, path) != 0)
-		status = -errno;
-	if (status != 0)
-		(void)unlink(draft);
-	return status;
-}
-
-static int
 key_save(const char *path, const struct key_pair *pair, bool secret, char *error)
 {
 	char *bytes = NULL;
@@ -95,7 +53,7 @@ key_save(const char *path, const struct key_pair *pair, bool secret, char *error
 	    (secret ? PEM_write_bio_PKCS8PrivateKey(memory, key, NULL, NULL, 0, NULL, NULL)
 		    : PEM_write_bio_PUBKEY(memory, key))) {
 		long size = BIO_get_mem_data(memory, &bytes);
-		status = file_write(path, secret ? 0600 : 0644, bytes, (size_t)size);
+		status = file_replace(path, secret ? 0600 : 0644, bytes, (size_t)size);
 	}
 	BIO_free(memory);
 	EVP_PKEY_free(key);

@@ -6,6 +6,7 @@ engine_sources = files(
   'apps/app_kv.c',
   'apps/app_null.c',
   'base/check.c',
+  'base/file_replace.c',
   'base/histogram.c',
   'base/phases.c',
   'base/pulse.c',

@@ -106,6 +106,7 @@ unit_suites = [
   ['engine/state/transfer', [], crypto_deps],
   ['engine/io/udp/tunnel', [], crypto_deps],
   ['crypto/usig', [], crypto_deps],
+  ['engine/base/file_replace', [], []],
   ['engine/base/wheel', [], []],
   ['engine/load/workload', [], []],
   ['engine/load/ycsb', [], []],

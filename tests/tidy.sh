@@ -115,6 +115,13 @@ check_clocks()
 		grep_files -n systime
 }
 
+# A rename is safe from power cuts only between two syncs. Exchanging two names replaces no file.
+check_renames()
+{
+	without '^(tests/|engine/base/file_replace\.c$)' "${sources[@]}" |
+		grep_files -nP '\brename(at2?)?\((?!\)|.*RENAME_EXCHANGE)'
+}
+
 check_layers()
 {
 	printf '%s\n' "${sources[@]}" | python3 -B tests/layers.py
@@ -267,6 +274,7 @@ check "only crypto/ includes crypto libraries" check_crypto_boundary
 check "protocols include the engine alone" check_protocol_boundary
 check "includes point down the layers" check_layers
 check "only engine/base/systime.h reads clocks" check_clocks
+check "only engine/base/file_replace.c renames files" check_renames
 check "no hand-kept lists of modes" check_mode_lists
 check "clang-format" check_format
 check "no file over $file_lines_max lines" check_file_lines

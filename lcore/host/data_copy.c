@@ -12,6 +12,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "engine/base/file_replace.h"
 #include "lcore/host/data_manifest.h"
 
 enum { FREE_SHARE = 4 };
@@ -108,8 +109,8 @@ data_copy(const char *data, const char *replica, const char *name, char *error)
 	int result = 0;
 	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]) && result == 0; i++)
 		result = tree_copy(data, parts[i], folder);
-	if (result == 0 && (syncfs(folder) != 0 || rename(draft, path) != 0 || syncfs(folder) != 0))
-		result = errno;
+	if (result == 0)
+		result = syncfs(folder) == 0 ? -file_rename(AT_FDCWD, draft, path) : errno;
 	close(folder);
 	tree_remove(draft);
 	return result == 0 || data_fail(error, "%.160s: %s", draft, strerror(result));

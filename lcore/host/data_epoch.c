@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "engine/api/quorum.h"
+#include "engine/base/file_replace.h"
 #include "lcore/host/disk.h"
 #include "lcore/host/roster_file.h"
 
@@ -51,21 +52,12 @@ data_chain_write(const char *folder, const uint8_t *bytes, size_t size, char *er
 bool
 data_file_write(const char *folder, const char *name, const void *bytes, size_t size, char *error)
 {
-	char draft[NAME_MAX + 1];
-	(void)snprintf(draft, sizeof(draft), "%.200s.new", name);
-	int how = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW;
-	errno = ENOSPC; /* a short write sets none */
-	int at = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int file = at < 0 ? -1 : openat(at, draft, how, FILE_MODE);
-	bool done = file >= 0 && write(file, bytes, size) == (ssize_t)size && fsync(file) == 0 &&
-		    renameat(at, draft, at, name) == 0 && fsync(at) == 0;
-	int number = errno;
-	if (file >= 0)
-		close(file);
-	if (at >= 0)
-		close(at);
-	return done ||
-	       data_fail(error, "cannot write %.140s/%.40s: %s", folder, name, strerror(number));
+	char path[PATH_MAX];
+	int status = snprintf(path, sizeof(path), "%s/%s", folder, name) < (int)sizeof(path)
+			 ? file_replace(path, FILE_MODE, bytes, size)
+			 : -ENAMETOOLONG;
+	return status == 0 ||
+	       data_fail(error, "cannot write %.140s/%.40s: %s", folder, name, strerror(-status));
 }
 
 void
@@ -177,18 +169,6 @@ folder_remove(const char *path)
 	(void)rmdir(path);
 }
 
-static bool
-parent_sync(const char *folder)
-{
-	char path[DATA_PATH_SIZE];
-	(void)snprintf(path, sizeof(path), "%.4000s/..", folder);
-	int parent = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	bool done = parent >= 0 && fsync(parent) == 0;
-	if (parent >= 0)
-		close(parent);
-	return done;
-}
-
 bool
 data_epoch_create(const char *folder, const struct archive_config *archive, uint32_t replicas_count,
     bool original, char *error)
@@ -206,8 +186,9 @@ data_epoch_create(const char *folder, const struct archive_config *archive, uint
 	config.disk = disk;
 	bool done = disk != NULL && folder_fill(draft, &config, replicas_count, flags, error);
 	disk_close(disk);
-	if (done && (rename(draft, folder) != 0 || !parent_sync(folder)))
-		done = data_fail(error, "--data %.160s: %s", folder, strerror(errno));
+	int status = done ? file_rename(AT_FDCWD, draft, folder) : 0;
+	if (status != 0)
+		done = data_fail(error, "--data %.160s: %s", folder, strerror(-status));
 	if (!done)
 		folder_remove(draft);
 	return done;

@@ -11,6 +11,7 @@
 #include "engine/api/message.h"
 #include "engine/base/check.h"
 #include "engine/base/crc32c.h"
+#include "engine/base/file_replace.h"
 #include "engine/disk/snapshot.h"
 
 enum {
@@ -184,17 +185,11 @@ bool
 manifest_write(const struct manifest *m, const char *folder, char *error)
 {
 	char text[TEXT_SIZE];
+	char path[PATH_MAX];
 	size_t size = text_make(m, text);
-	int how = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW;
-	errno = ENOSPC; /* a short write sets none */
-	int at = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int file = at < 0 ? -1 : openat(at, "cluster.new", how, FILE_MODE);
-	bool done = file >= 0 && write(file, text, size) == (ssize_t)size && fsync(file) == 0 &&
-		    renameat(at, "cluster.new", at, "cluster") == 0 && fsync(at) == 0;
-	int number = errno;
-	if (file >= 0)
-		close(file);
-	if (at >= 0)
-		close(at);
-	return done || data_fail(error, "--data %.160s/cluster: %s", folder, strerror(number));
+	int status = snprintf(path, sizeof(path), "%s/cluster", folder) < (int)sizeof(path)
+			 ? file_replace(path, FILE_MODE, text, size)
+			 : -ENAMETOOLONG;
+	return status == 0 ||
+	       data_fail(error, "--data %.160s/cluster: %s", folder, strerror(-status));
 }

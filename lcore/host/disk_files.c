@@ -15,6 +15,7 @@
 #include "config/limits.h"
 #include "crypto/process_lock.h"
 #include "engine/base/check.h"
+#include "engine/base/file_replace.h"
 #include "lcore/host/disk.h"
 
 enum { FILE_MODE = 0600, FILL_SIZE = 1 << 20, PEER_SIZE_MAX = 1 << 30 };
@@ -113,8 +114,8 @@ int
 disk_files_make(const struct disk_files *d, const char *name, uint64_t size, bool filled)
 {
 	struct stat status;
-	char draft[DISK_NAME_SIZE];
-	if (snprintf(draft, sizeof(draft), "%s.new", name) >= (int)sizeof(draft))
+	struct file_draft draft;
+	if (strlen(name) + sizeof(".new") > DISK_NAME_SIZE)
 		return -ENAMETOOLONG;
 	if (d->reads)
 		return -EROFS;
@@ -122,21 +123,14 @@ disk_files_make(const struct disk_files *d, const char *name, uint64_t size, boo
 		return (uint64_t)status.st_size >= size ? 0 : name_extend(d, name, size);
 	if (errno != ENOENT)
 		return -errno;
-	int file = openat(d->folder, draft,
-	    O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY, FILE_MODE);
-	if (file < 0)
-		return -errno;
-	file_in_place(file);
-	int result = ftruncate(file, (off_t)size) == 0 ? 0 : errno;
-	if (result == 0 && filled)
-		result = file_fill(file, size);
-	if (result == 0 && (fsync(file) != 0 || renameat(d->folder, draft, d->folder, name) != 0 ||
-			       fsync(d->folder) != 0))
-		result = errno;
-	close(file);
+	int result = file_draft_open(&draft, d->folder, name, FILE_MODE);
 	if (result != 0)
-		(void)unlinkat(d->folder, draft, 0);
-	return -result;
+		return result;
+	file_in_place(draft.file);
+	result = ftruncate(draft.file, (off_t)size) == 0 ? 0 : -errno;
+	if (result == 0 && filled)
+		result = -file_fill(draft.file, size);
+	return file_draft_finish(&draft, result);
 }
 
 int

@@ -4,15 +4,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "config/text.h"
+#include "engine/base/file_replace.h"
 
-enum { PATH_SIZE = 4096, TEXT_SIZE = 64, FILE_MODE = 0644 };
+enum { TEXT_SIZE = 64, FILE_MODE = 0644 };
 
 static bool
 refuse(char *error, const char *path, const char *what, const char *detail)
@@ -74,39 +74,16 @@ process_state_look(const char *path, const struct process_life *life, bool *rest
 	return true;
 }
 
-/* A file's name is safe once its folder is. */
-static bool
-folder_sync(const char *path)
-{
-	char copy[PATH_SIZE];
-	snprintf(copy, sizeof(copy), "%s", path);
-	int folder = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (folder < 0)
-		return false;
-	bool done = fsync(folder) == 0;
-	close(folder);
-	return done;
-}
-
 bool
 process_state_note(const char *path, const struct process_life *life, char *error)
 {
-	char aside[PATH_SIZE];
+	struct file_draft draft;
 	char text[TEXT_SIZE];
 	static const char remedy[] = "a replica must note that it runs: ";
-	if (snprintf(aside, sizeof(aside), "%s.new", path) >= (int)sizeof(aside))
-		return refuse(error, path, remedy, strerror(ENAMETOOLONG));
 	int size = snprintf(text, sizeof(text), "%u %u\n", life->life, life->cluster);
-	int file = open(aside, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, FILE_MODE);
-	if (file < 0)
-		return refuse(error, aside, remedy, strerror(errno));
-	bool done = write(file, text, (size_t)size) == size && fsync(file) == 0;
-	int number = errno;
-	done &= close(file) == 0;
-	if (!done || rename(aside, path) != 0 || !folder_sync(path)) {
-		number = done ? errno : number;
-		unlink(aside);
-		return refuse(error, path, remedy, strerror(number));
-	}
-	return true;
+	int status = file_draft_open(&draft, AT_FDCWD, path, FILE_MODE);
+	if (status != 0)
+		return refuse(error, draft.path, remedy, strerror(-status));
+	status = file_draft_finish(&draft, file_write_all(draft.file, text, (size_t)size));
+	return status == 0 || refuse(error, path, remedy, strerror(-status));
 }

@@ -11,6 +11,7 @@
 
 #include "engine/base/check.h"
 #include "engine/base/crc32c.h"
+#include "engine/base/file_replace.h"
 
 /* A file is of VERSION_WIDE if it says anything of a replica from 64 on. */
 enum { VERSION = 1, VERSION_WIDE = 2, FILE_MODE = 0600 };
@@ -123,7 +124,8 @@ roster_file_read(struct roster_file *f)
 	return 0;
 }
 
-static bool
+/* Returns 0 or a negative errno. */
+static int
 image_write(struct roster_file *f, int file)
 {
 	struct image image = {.version = VERSION, .identity = identity_of(file)};
@@ -141,23 +143,19 @@ image_write(struct roster_file *f, int file)
 		image.upper_checksum = crc32c(image.upper, UPPER_SIZE);
 		size = sizeof(image);
 	}
-	return write(file, &image, size) == (ssize_t)size && fsync(file) == 0;
+	return file_write_all(file, &image, size);
 }
 
 void
 roster_file_write(struct roster_file *f)
 {
-	const int flags = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW;
-	errno = ENOSPC; /* for a short write */
-	int folder = open(f->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int file = folder >= 0 ? openat(folder, "runs.new", flags, FILE_MODE) : -1;
-	bool done = file >= 0 && image_write(f, file) &&
-		    renameat(folder, "runs.new", folder, "runs") == 0 && fsync(folder) == 0;
-	f->error = done ? 0 : errno;
-	if (file >= 0)
-		close(file);
-	if (folder >= 0)
-		close(folder);
+	struct file_draft draft;
+	char path[PATH_MAX + sizeof("/runs")];
+	(void)snprintf(path, sizeof(path), "%s/runs", f->folder);
+	int status = file_draft_open(&draft, AT_FDCWD, path, FILE_MODE);
+	if (status == 0)
+		status = file_draft_finish(&draft, image_write(f, draft.file));
+	f->error = -status;
 }
 
 void
@@ -165,9 +163,10 @@ roster_file_overwrite(struct roster_file *f)
 {
 	char path[PATH_MAX + sizeof("/runs")];
 	(void)snprintf(path, sizeof(path), "%s/runs", f->folder);
-	errno = ENOSPC; /* for a short write */
 	int file = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-	f->error = file >= 0 && image_write(f, file) ? 0 : errno;
+	f->error = file >= 0 ? -image_write(f, file) : errno;
+	if (f->error == 0 && fsync(file) != 0)
+		f->error = errno;
 	if (file >= 0)
 		close(file);
 }

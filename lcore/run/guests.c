@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "crypto/process_keys.h"
+#include "engine/base/file_replace.h"
 #include "lcore/run/cluster.h"
 
 enum { PATH_SIZE = 4096, TEXT_SIZE = 8192 };
@@ -100,23 +101,21 @@ static bool
 cluster_write(const struct cluster *c, char *error)
 {
 	char path[PATH_SIZE];
-	char draft[PATH_SIZE + 8];
+	struct file_draft draft;
 	int size = snprintf(path, sizeof(path), "%s/cluster", c->options->serve);
-	(void)snprintf(draft, sizeof(draft), "%s.new", path);
-	FILE *file = size < PATH_SIZE ? fopen(draft, "we") : NULL;
-	if (file == NULL)
-		return fail(error, "--serve: %.160s: %s", path, strerror(errno));
-	fprintf(file, "# An oskr-cluster on this machine, while it runs: mode %s\nf %u\n",
-	    c->options->mode->name, c->options->faults);
-	for (uint16_t i = 0; i < c->replicas_count; i++)
-		fprintf(file, "replica 02:6f:73:6b:00:%02x%%0 local %u\n", i + 1u,
-		    gateway_port(c->gateway, i));
-	fprintf(file, "instances %u\n", c->options->instances);
-	bool written = ferror(file) == 0;
-	written = fclose(file) == 0 && written;
-	if (written && rename(draft, path) == 0)
-		return true;
-	return fail(error, "--serve: %.160s: %s", path, strerror(errno));
+	int status =
+	    size < PATH_SIZE ? file_draft_open(&draft, AT_FDCWD, path, 0666) : -ENAMETOOLONG;
+	if (status != 0)
+		return fail(error, "--serve: %.160s: %s", path, strerror(-status));
+	bool written =
+	    dprintf(draft.file, "# An oskr-cluster on this machine, while it runs: mode %s\nf %u\n",
+		c->options->mode->name, c->options->faults) > 0;
+	for (uint16_t i = 0; written && i < c->replicas_count; i++)
+		written = dprintf(draft.file, "replica 02:6f:73:6b:00:%02x%%0 local %u\n", i + 1u,
+			      gateway_port(c->gateway, i)) > 0;
+	written = written && dprintf(draft.file, "instances %u\n", c->options->instances) > 0;
+	status = file_draft_finish(&draft, written ? 0 : -errno);
+	return status == 0 || fail(error, "--serve: %.160s: %s", path, strerror(-status));
 }
 
 bool

@@ -190,6 +190,7 @@ administrator_load(struct console *c)
 {
 	const uint8_t *wanted = console_head(c)->administrator;
 	char own[BUNDLE_PATH_SIZE];
+	char path[BUNDLE_PATH_SIZE];
 	char error[KEYS_ERROR_SIZE];
 	char ignored[KEYS_ERROR_SIZE];
 	(void)snprintf(own, sizeof(own), "%s/" FOLDER_ADMINISTRATOR_KEY, c->folder);
@@ -199,17 +200,15 @@ administrator_load(struct console *c)
 	DIR *folder = opendir(c->folder);
 	bool found = false;
 	for (struct dirent *e; !found && folder != NULL && (e = readdir(folder)) != NULL;) {
-		char path[BUNDLE_PATH_SIZE];
 		(void)snprintf(path, sizeof(path), "%s/%s", c->folder, e->d_name);
 		found = strstr(e->d_name, ".pem") != NULL &&
 			keys_load_secret(path, &c->administrator, ignored) == 0 &&
-			memcmp(c->administrator.public33, wanted, CRYPTO_PUBLIC_SIZE) == 0 &&
-			rename(path, own) == 0;
+			memcmp(c->administrator.public33, wanted, CRYPTO_PUBLIC_SIZE) == 0;
 	}
 	if (folder != NULL)
 		closedir(folder);
 	if (found)
-		return folder_sync(c->folder);
+		return folder_rename(path, own);
 	if (access(own, F_OK) != 0)
 		return command_fail("%.300s is missing: name the bundle `admin`", own);
 	return status != 0 ? command_fail("%s", error)

@@ -10,8 +10,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "engine/base/file_replace.h"
+
 enum {
 	FOLDER_MODE = 0700,
+	FILE_MODE = 0666, /* as fopen() gives the other public files */
 	WALK_DEPTH = 4,
 	CHAIN_FILE_SIZE_MAX = CHAIN_SIZE_MAX + CHAIN_LINK_SIZE_MAX,
 };
@@ -23,6 +26,14 @@ fail_path(const char *path)
 {
 	return command_fail(
 	    "%.300s: %s; bundles need a directory that you can write to", path, strerror(errno));
+}
+
+/* Turns 0 or a negative errno into an exit status. */
+static int
+status_report(int status, const char *path)
+{
+	errno = -status;
+	return status == 0 ? 0 : fail_path(path);
 }
 
 static FILE *
@@ -50,6 +61,12 @@ folder_sync(const char *path)
 	if (folder >= 0)
 		close(folder);
 	return status;
+}
+
+int
+folder_rename(const char *from, const char *to)
+{
+	return status_report(file_rename(AT_FDCWD, from, to), to);
 }
 
 static int
@@ -125,20 +142,13 @@ int
 folder_chain_write(const struct chain *chain, const struct configuration *draft, const char *path)
 {
 	struct statement_writer w = {chain_bytes, sizeof(chain_bytes), 0};
-	char from[BUNDLE_PATH_SIZE];
 	char to[BUNDLE_PATH_SIZE];
 	check(statement_put_greeting(&w, &chain->head.configuration, 0));
 	chain_put(chain, &w, STATEMENT_NO_EPOCH);
 	if (draft != NULL)
 		check(statement_put_configuration(&w, STATEMENT_DRAFT, draft));
-	FILE *file = file_begin(from, path, "chain.new");
-	if (file == NULL)
-		return PROGRAM_BAD_START;
-	(void)fwrite(chain_bytes, 1, w.size, file);
-	if (file_end(file, from) != 0)
-		return PROGRAM_BAD_START;
 	(void)snprintf(to, sizeof(to), "%.3000s/chain", path);
-	return rename(from, to) == 0 ? folder_sync(path) : fail_path(to);
+	return status_report(file_replace(to, FILE_MODE, chain_bytes, w.size), to);
 }
 
 /* ---- A whole bundle --------------------------------------------------------------------- */
@@ -242,8 +252,6 @@ int
 folder_write(const struct folder *f, const char *path)
 {
 	char unfinished[BUNDLE_PATH_SIZE];
-	char parent[BUNDLE_PATH_SIZE];
-	(void)snprintf(parent, sizeof(parent), "%.3000s/..", path);
 	/* No host's name has a tilde, so this is nobody's bundle. */
 	(void)snprintf(unfinished, sizeof(unfinished), "%.3000s~new", path);
 	folder_remove(unfinished);
@@ -251,7 +259,7 @@ folder_write(const struct folder *f, const char *path)
 		return fail_path(unfinished);
 	int status = files_write(f, unfinished);
 	if (status == 0)
-		status = rename(unfinished, path) == 0 ? folder_sync(parent) : fail_path(path);
+		status = folder_rename(unfinished, path);
 	folder_remove(unfinished);
 	return status;
 }

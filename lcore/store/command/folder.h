@@ -28,6 +28,9 @@ void folder_remove(const char *path);
 /* Makes the directory's entries durable. */
 int folder_sync(const char *path);
 
+/* file_rename() for a bundle, or a file in one. */
+int folder_rename(const char *from, const char *to);
+
 /* The usual name of a member's bundle. */
 void folder_name(const struct configuration_member *m, char name[COMMAND_ADDRESS_SIZE]);
 

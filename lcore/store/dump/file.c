@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "engine/base/crc32c.h"
+#include "engine/base/file_replace.h"
 #include "lcore/store/dump/reply.h"
 
 enum {
@@ -141,17 +142,14 @@ file_commit(struct file *f)
 	char link[FACTS_SIZE];
 	(void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fileno(f->stream));
 	if (fflush(f->stream) != 0 || fsync(fileno(f->stream)) != 0 ||
-	    (f->draft[0] == '\0' && (!draft_name(f) || linkat(AT_FDCWD, link, AT_FDCWD, f->draft,
-							   AT_SYMLINK_FOLLOW))) ||
-	    rename(f->draft, f->path) != 0)
+	    (f->draft[0] == '\0' &&
+		(!draft_name(f) || linkat(AT_FDCWD, link, AT_FDCWD, f->draft, AT_SYMLINK_FOLLOW))))
+		return system_fail(f);
+	errno = -file_rename(AT_FDCWD, f->draft, f->path);
+	if (errno != 0)
 		return system_fail(f);
 	f->draft[0] = '\0';
-	int folder = folder_open(f->path, O_RDONLY | O_DIRECTORY);
-	bool synced =
-	    (folder >= 0 ? fsync(folder) : syncfs(fileno(f->stream))) == 0 || system_fail(f);
-	if (folder >= 0)
-		close(folder);
-	return synced;
+	return true;
 }
 
 bool

@@ -13,15 +13,11 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "engine/base/check.h"
 #include "engine/base/systime.h"
-#include "engine/store/peer/link.h"
-#include "engine/store/peer/service.h"
+#include "engine/store/peer/chain_follower.h"
 
-enum {
-	CALM_MS = 500,
-	LATE_NS = 20000000,
-	LATENESS_SHARE = 8, /* of the time without an answer, between two questions */
-};
+enum { LATE_NS = 20000000 };
 
 struct follower {
 	/* The handle's: */
@@ -42,63 +38,43 @@ struct follower {
 	struct chain_head latest;
 	/* The thread's: */
 	struct notary notary;
-	struct peer_service *service;
 	struct chain_head head;
-	struct peer_statement statement;
+	struct chain_follower chain;
 };
 
 /* ---- The thread ------------------------------------------------------------------------- */
 
 static void
-members_ask(struct follower *f)
+head_publish(struct follower *f)
 {
-	const struct configuration *c = &f->head.configuration;
-	uint8_t request[CHAIN_REQUEST_SIZE];
-	chain_head_request(&f->head, request);
-	for (const struct configuration_member *m = c->members; m < c->members + c->members_count;
-	     m++) {
-		struct peer_address to = {.port = (uint16_t)(m->port + PEER_PORT_OFFSET)};
-		memcpy(to.host, m->host, sizeof(m->host));
-		/* If the queue is full, the next round repeats it. */
-		(void)peer_service_send(f->service, &to, request, sizeof(request));
-	}
-}
-
-/* Returns whether the head has moved. */
-static bool
-replies_take(struct follower *f)
-{
-	struct peer_statement *s = &f->statement;
-	bool moved = false;
-	peer_service_step(f->service, 0);
-	for (uint32_t i = 0; i < LIMIT_MEMBERS && peer_service_receive(f->service, s); i++) {
-		atomic_store(&f->heard, true);
-		moved |= chain_head_follow(&f->head, &f->notary, s->bytes, s->size);
-	}
-	if (!moved)
-		return false;
 	pthread_mutex_lock(&f->lock);
 	f->latest = f->head;
 	atomic_store(&f->moved, true);
 	(void)eventfd_write(f->news, 1);
 	pthread_mutex_unlock(&f->lock);
-	return true;
 }
 
 static void *
 thread_run(void *follower)
 {
 	struct follower *f = follower;
-	struct pollfd files[] = {{f->bell, POLLIN, 0}, {peer_service_fd(f->service), POLLIN, 0}};
-	uint64_t due_ms = systime_ms(CLOCK_MONOTONIC) + CALM_MS;
+	struct pollfd files[] = {
+	    {f->bell, POLLIN, 0}, {peer_service_fd(f->chain.service), POLLIN, 0}};
+	f->chain.asked_ns = systime_ns(CLOCK_MONOTONIC);
 	while (!atomic_load(&f->stops)) {
 		eventfd_t count;
-		uint64_t now_ms = systime_ms(CLOCK_MONOTONIC);
-		if (eventfd_read(f->bell, &count) == 0 || replies_take(f) || now_ms >= due_ms) {
-			members_ask(f);
-			due_ms = now_ms + CALM_MS;
-		} else {
-			(void)poll(files, 2, (int)(due_ms - now_ms));
+		uint64_t pause_ns =
+		    eventfd_read(f->bell, &count) == 0 ? 0 : CHAIN_FOLLOWER_PAUSE_NS;
+		uint64_t now_ns = systime_ns(CLOCK_MONOTONIC);
+		peer_service_step(f->chain.service, 0);
+		bool moved = chain_follower_step(&f->chain, now_ns, pause_ns);
+		atomic_store(&f->heard, f->chain.heard);
+		if (moved)
+			head_publish(f);
+		/* After a request it does not sleep: the next round sends it, or sees `stops`. */
+		if (f->chain.asked_ns != now_ns) {
+			uint64_t left_ns = f->chain.asked_ns + pause_ns - now_ns;
+			(void)poll(files, 2, (int)(left_ns / SYSTIME_NS_PER_MS) + 1);
 		}
 	}
 	return NULL;
@@ -139,12 +115,15 @@ follower_open(const struct chain_head *head, char *error)
 	}
 	check(pthread_mutex_init(&f->lock, NULL) == 0);
 	f->head = *head;
+	f->chain.head = &f->head;
+	f->chain.notary = &f->notary;
 	f->watched = -1;
 	f->epoll = epoll_create1(EPOLL_CLOEXEC);
 	f->bell = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 	f->news = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-	f->service = peer_service_open(&(struct peer_service_config){.statements = true}, error);
-	if (f->service != NULL && f->bell >= 0 && epoll_add(f, f->news) && thread_start(f))
+	f->chain.service =
+	    peer_service_open(&(struct peer_service_config){.statements = true}, error);
+	if (f->chain.service != NULL && f->bell >= 0 && epoll_add(f, f->news) && thread_start(f))
 		return f;
 	(void)snprintf(error, PEER_ERROR_SIZE,
 	    "the system gives no thread or descriptor to follow the cluster's changes: raise the "
@@ -163,7 +142,7 @@ follower_close(struct follower *f)
 		(void)eventfd_write(f->bell, 1);
 		pthread_join(f->thread, NULL);
 	}
-	peer_service_close(f->service);
+	peer_service_close(f->chain.service);
 	notary_close(&f->notary);
 	pthread_mutex_destroy(&f->lock);
 	const int files[] = {f->epoll, f->bell, f->news};
@@ -212,7 +191,7 @@ follower_pace(struct follower *f, uint64_t now_ns, bool waits, uint64_t answers)
 		f->waiting_ns = waits ? now_ns : 0;
 		f->hurry_ns = now_ns + LATE_NS;
 	} else if (now_ns >= f->hurry_ns) {
-		f->hurry_ns = now_ns + LATE_NS + (now_ns - f->waiting_ns) / LATENESS_SHARE;
+		f->hurry_ns = now_ns + LATE_NS + (now_ns - f->waiting_ns) / CHAIN_FOLLOWER_BACKOFF;
 		(void)eventfd_write(f->bell, 1);
 	}
 }

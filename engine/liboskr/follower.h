@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Keeps a handle up to date with the chain of epochs (engine/store/epoch/chain.h). A thread asks
- * the members for new links twice a second, even while the program never calls the library: members
- * that have been replaced do not stay to be asked later. The functions are the handle's thread's.
+ * A thread that drives a chain follower (engine/store/peer/chain_follower.h) for a handle, even
+ * while the program never calls the library. The functions are for the handle's thread.
  */
 #ifndef OSKR_CLIENT_FOLLOWER_H
 #define OSKR_CLIENT_FOLLOWER_H

@@ -27,6 +27,7 @@ store_sources = epoch_sources + files(
   'mail/store_wait.c',
   'numeral.c',
   'numeral_v3.c',
+  'peer/chain_follower.c',
   'peer/frame.c',
   'peer/lender.c',
   'peer/link.c',

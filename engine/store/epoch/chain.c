@@ -168,6 +168,18 @@ chain_extend(struct chain *c, const struct notary *notary, const struct configur
 }
 
 bool
+chain_append_all(struct chain *c, const struct notary *notary, const uint8_t *bytes, size_t size)
+{
+	struct statement_reader r = {bytes, size};
+	size_t before = c->size;
+	for (struct statement s; statement_next(&r, &s);) {
+		if (chain_is_next(&c->head, &s) && !chain_append(c, notary, &s))
+			break;
+	}
+	return c->size != before;
+}
+
+bool
 chain_load(struct chain *c, const struct notary *notary, const uint8_t *bytes, size_t size)
 {
 	struct statement_reader r = {bytes, size};

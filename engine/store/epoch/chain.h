@@ -51,6 +51,10 @@ bool chain_append(struct chain *c, const struct notary *notary, const struct sta
 bool chain_extend(struct chain *c, const struct notary *notary, const struct configuration *next,
     const struct statement_vote *ends, uint32_t count);
 
+/* chain_head_follow() for a chain that is not empty; it keeps the links. */
+bool chain_append_all(
+    struct chain *c, const struct notary *notary, const uint8_t *bytes, size_t size);
+
 /* Fills an empty chain from a bundle's chain file. False: it is damaged. */
 bool chain_load(struct chain *c, const struct notary *notary, const uint8_t *bytes, size_t size);
 

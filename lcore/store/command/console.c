@@ -12,11 +12,11 @@
 #include <unistd.h>
 
 #include "engine/base/systime.h"
+#include "engine/store/peer/chain_follower.h"
 
 enum { MS_NS = 1000 * 1000, ROUND_MS = 50, PROGRESS_NS = 1000 * MS_NS };
 
 static_assert((int)STATEMENT_BULLETIN_SIZE_MAX <= (int)PEER_STATEMENT_SIZE_MAX, "a bulletin fits");
-static_assert((int)CONFIGURATION_PORT_OFFSET == (int)PEER_PORT_OFFSET, "one port");
 
 static const char NOTE[] = "unfinished-";
 
@@ -33,8 +33,7 @@ static void
 member_send(
     struct peer_service *s, const struct configuration_member *m, const void *bytes, size_t size)
 {
-	struct peer_address to = {.port = (uint16_t)(m->port + PEER_PORT_OFFSET)};
-	memcpy(to.host, m->host, sizeof(m->host));
+	const struct peer_address to = peer_address_of(m);
 	/* If the queue is full, the next round repeats it. */
 	(void)peer_service_send(s, &to, bytes, (uint32_t)size);
 }
@@ -60,11 +59,8 @@ console_follow(struct chain_head *head, const struct notary *notary, uint64_t ti
 	    peer_service_open(&(struct peer_service_config){.statements = true}, error);
 	uint64_t first = c->epoch;
 	for (bool moved = s != NULL; moved;) {
-		uint8_t request[CHAIN_REQUEST_SIZE];
 		uint64_t until_ns = now_ns() + timeout_ms * MS_NS;
-		chain_head_request(head, request);
-		for (uint32_t i = 0; i < c->members_count; i++)
-			member_send(s, &c->members[i], request, sizeof(request));
+		chain_follower_ask(s, head);
 		moved = false;
 		/* Only replies from this epoch count: late ones to an earlier request may come,
 		 * too. */

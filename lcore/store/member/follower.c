@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The steward of a front end alone. It asks the members for new links of the chain: at once while
- * replies are late, and otherwise often enough to catch a leaver before that exits. See member.h.
+ * The steward of a front end alone. It drives a chain follower, moves the front end to each new
+ * epoch, and stores the chain for the next start. See member.h.
  */
 #include <libgen.h>
 #include <stdlib.h>
@@ -13,34 +13,20 @@
 #include "lcore/store/member/member.h"
 
 static const uint64_t LATE_NS = 10 * MEMBER_MS_NS;
-static const uint64_t CALM_NS = 500 * MEMBER_MS_NS;
+static const uint64_t CALM_NS = CHAIN_FOLLOWER_PAUSE_NS;
 static const uint64_t TIDY_NS = 1000 * MEMBER_MS_NS;
 static const uint64_t ALONE_NS = 5000 * MEMBER_MS_NS;
-enum { LATENESS_SHARE = 8 }; /* of the time without a reply, between two questions */
 
 struct follower {
 	struct member *member;
-	uint64_t asked_ns;
 	uint64_t busy_ns; /* when the front end was last seen waiting */
 	uint64_t tidy_ns; /* 0: none is due */
 	uint64_t
 	    alone_ns; /* when it says that no member has answered; 0: one has, or it has said so */
 	struct desk_order order;
-	struct peer_statement statement;
+	struct chain_follower chain;
 	uint8_t bytes[CHAIN_SIZE_MAX + CHAIN_REQUEST_SIZE]; /* of the file --state */
 };
-
-/* Any bytes may come. Returns whether the head has moved. */
-static bool
-links_take(struct member *m, struct statement_reader r)
-{
-	size_t size = m->chain->size;
-	for (struct statement s; statement_next(&r, &s);) {
-		if (chain_is_next(&m->chain->head, &s) && !chain_append(m->chain, &m->notary, &s))
-			break;
-	}
-	return m->chain->size != size;
-}
 
 /* Splits the path of --state: returns the name, and points *folder into `copy`. */
 static const char *
@@ -59,7 +45,7 @@ follower_recall(struct member *m, uint8_t *bytes)
 	const char *folder;
 	const char *name = state_split(m, copy, &folder);
 	ssize_t size = data_file_read(folder, name, bytes, AGENT_FILE_SIZE_MAX);
-	(void)links_take(m, (struct statement_reader){bytes, size > 0 ? (size_t)size : 0});
+	(void)chain_append_all(m->chain, &m->notary, bytes, size > 0 ? (size_t)size : 0);
 }
 
 static void
@@ -81,20 +67,6 @@ chain_store(struct follower *f)
 }
 
 static void
-members_ask(struct follower *f, uint64_t now_ns)
-{
-	const struct member *m = f->member;
-	const struct configuration *c = &m->chain->head.configuration;
-	uint8_t request[CHAIN_REQUEST_SIZE];
-	chain_head_request(&m->chain->head, request);
-	for (uint32_t i = 0; i < c->members_count; i++) {
-		const struct peer_address address = member_address(&c->members[i]);
-		(void)peer_service_send(m->service, &address, request, sizeof(request));
-	}
-	f->asked_ns = now_ns;
-}
-
-static void
 status_update(struct member *m)
 {
 	json_int_t number = (json_int_t)m->chain->head.configuration.epoch;
@@ -103,16 +75,13 @@ status_update(struct member *m)
 }
 
 static void
-head_follow(struct follower *f, uint64_t now_ns)
+head_follow(struct follower *f, uint64_t now_ns, uint64_t pause_ns)
 {
 	struct member *m = f->member;
 	char error[PROGRAM_ERROR_SIZE];
-	bool moved = false;
-	while (peer_service_receive(m->service, &f->statement)) {
-		moved |=
-		    links_take(m, (struct statement_reader){f->statement.bytes, f->statement.size});
+	bool moved = chain_follower_step(&f->chain, now_ns, pause_ns);
+	if (f->chain.heard)
 		f->alone_ns = 0;
-	}
 	if (f->alone_ns != 0 && now_ns >= f->alone_ns) {
 		f->alone_ns = 0;
 		member_say("no member of epoch %lu answers at its TCP port + 100; if all have been "
@@ -121,7 +90,6 @@ head_follow(struct follower *f, uint64_t now_ns)
 	}
 	if (!moved)
 		return;
-	members_ask(f, now_ns);
 	f->order.opening.epoch = m->chain->head.configuration.epoch;
 	f->order.stage = member_stage_make(m, &m->chain->head.configuration, error);
 	if (f->order.stage != NULL)
@@ -142,10 +110,8 @@ follower_step(struct follower *f, uint64_t now_ns)
 	uint64_t waiting_ns = atomic_load(&m->desk.waiting_ns);
 	uint64_t late_ns = waiting_ns != 0 && now_ns > waiting_ns ? now_ns - waiting_ns : 0;
 	uint64_t pause_ns =
-	    late_ns < LATE_NS ? CALM_NS : RTE_MIN(late_ns / LATENESS_SHARE, CALM_NS);
-	head_follow(f, now_ns);
-	if (now_ns - f->asked_ns >= pause_ns)
-		members_ask(f, now_ns);
+	    late_ns < LATE_NS ? CALM_NS : RTE_MIN(late_ns / CHAIN_FOLLOWER_BACKOFF, CALM_NS);
+	head_follow(f, now_ns, pause_ns);
 	if (f->tidy_ns != 0 && now_ns >= f->tidy_ns) {
 		f->tidy_ns = 0;
 		stages_collect(&m->stages);
@@ -169,6 +135,10 @@ follower_run(void *member)
 	}
 	disk_thread_unbind();
 	f->member = m;
+	f->chain.service = m->service;
+	f->chain.notary = &m->notary;
+	f->chain.head = &m->chain->head;
+	f->chain.chain = m->chain;
 	f->alone_ns = member_now_ns(m) + ALONE_NS;
 	status_update(m);
 	while (!atomic_load(&m->steward_stops))

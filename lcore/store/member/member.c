@@ -38,14 +38,6 @@ member_say(const char *format, ...)
 	(void)fprintf(stderr, "oskr: %s\n", line);
 }
 
-struct peer_address
-member_address(const struct configuration_member *entry)
-{
-	struct peer_address address = {.port = (uint16_t)(entry->port + PEER_PORT_OFFSET)};
-	(void)snprintf(address.host, sizeof(address.host), "%s", entry->host);
-	return address;
-}
-
 /* ---- The desk --------------------------------------------------------------------------- */
 
 bool
@@ -315,7 +307,7 @@ listeners_open(struct member *m, char *error)
 	if (m->agent != NULL) {
 		const struct configuration_member *self = agent_self(m->agent);
 		const char *host = loopback_of(self);
-		service.listen = member_address(self);
+		service.listen = peer_address_of(self);
 		(void)snprintf(service.listen.host, PEER_HOST_SIZE, "%s", host != NULL ? host : "");
 		if (m->settings.http == NULL)
 			first->options.http = http_default(m, self);

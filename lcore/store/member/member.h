@@ -13,6 +13,7 @@
 #define OSKR_LCORE_MEMBER_H
 
 #include "engine/store/epoch/evidence.h"
+#include "engine/store/peer/chain_follower.h"
 #include "engine/store/peer/lender.h"
 #include "engine/store/peer/service.h"
 #include "lcore/report/http.h"
@@ -225,8 +226,5 @@ void *follower_run(void *member);
 
 /* follower.c: adds the links that an earlier run of a front end alone has stored. */
 void follower_recall(struct member *m, uint8_t *bytes);
-
-/* Where a member's peer service is. */
-struct peer_address member_address(const struct configuration_member *entry);
 
 #endif

@@ -137,7 +137,7 @@ statements_take(struct steward *s)
 void
 steward_send(struct steward *s, const struct configuration_member *peer)
 {
-	const struct peer_address address = member_address(peer);
+	const struct peer_address address = peer_address_of(peer);
 	size_t size = agent_request(s->agent, s->bytes);
 	(void)peer_service_send(s->member->service, &address, s->bytes, bulletin_end(s, size));
 }

@@ -101,7 +101,7 @@ answer_note(struct steward *s, const struct peer_address *from, uint64_t epoch)
 {
 	const struct configuration *head = &s->agent->chain.head.configuration;
 	for (uint32_t i = 0; i < head->members_count && epoch == head->epoch; i++) {
-		const struct peer_address address = member_address(&head->members[i]);
+		const struct peer_address address = peer_address_of(&head->members[i]);
 		if (address.port == from->port && strcmp(address.host, from->host) == 0)
 			s->identity.answered |= UINT64_C(1) << i;
 	}
@@ -154,7 +154,7 @@ self_call(struct steward *s)
 	struct statement_writer w = {s->bytes, sizeof(s->bytes), 0};
 	if (self == NULL || s->now_ns < s->identity.call_ns || atomic_load(&s->member->addressed))
 		return;
-	const struct peer_address address = member_address(self);
+	const struct peer_address address = peer_address_of(self);
 	s->identity.call_ns = s->now_ns + CALL_NS;
 	check(statement_put_greeting(&w, &s->agent->chain.head.configuration, s->identity.nonce));
 	(void)peer_service_send(s->member->service, &address, s->bytes, (uint32_t)w.size);

@@ -50,7 +50,7 @@ sources_add(struct steward *s, const struct configuration *c, const struct confi
 		    (but != NULL && configuration_index(but, m->id) != CONFIGURATION_NOBODY))
 			continue;
 		struct mirror_source *source = &order->sources[order->sources_count++];
-		source->address = member_address(m);
+		source->address = peer_address_of(m);
 		memcpy(source->key33, m->key, CRYPTO_PUBLIC_SIZE);
 	}
 }
@@ -152,7 +152,7 @@ steward_reached(struct steward *s, const struct peer_statement *reply)
 		probes |= item.kind == STATEMENT_PROBES;
 	struct steward_proposal *p = &s->proposal;
 	for (uint32_t i = 0; p->serial != 0 && i < p->configuration.members_count; i++) {
-		const struct peer_address address = member_address(&p->configuration.members[i]);
+		const struct peer_address address = peer_address_of(&p->configuration.members[i]);
 		if (address.port == from->port && strcmp(address.host, from->host) == 0) {
 			p->reached |= UINT64_C(1) << i;
 			s->probes.able |= (uint64_t)probes << i;
@@ -192,7 +192,7 @@ steward_proposal_follow(struct steward *s)
 	}
 	if (quorum_count(p->reached) < configuration_quorum(c)) {
 		const struct peer_address address =
-		    member_address(&c->members[__builtin_ctzll(unreached)]);
+		    peer_address_of(&c->members[__builtin_ctzll(unreached)]);
 		(void)snprintf(text, sizeof(text), "has no answer from %.200s, TCP port %u",
 		    address.host, address.port);
 		verdict_give(s, STATEMENT_PREPARING, text);

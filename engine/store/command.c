@@ -7,21 +7,21 @@
 
 #include "engine/store/store_decode.h"
 
-#define KEYS(first, last, step) first, last, step, 0
-#define KEY			KEYS(1, 1, 1)
-#define NO_KEYS			KEYS(0, 0, 0)
-#define COUNTED(word)		0, 0, 0, word
-#define KEY_AND_COUNTED		1, 1, 1, 2
+#define PLACES_KEYS(first, last, step) first, last, step, 0
+#define PLACES_KEY		       PLACES_KEYS(1, 1, 1)
+#define PLACES_NO_KEYS		       PLACES_KEYS(0, 0, 0)
+#define PLACES_COUNTED(word)	       0, 0, 0, word
+#define PLACES_KEY_AND_COUNTED	       1, 1, 1, 2
 #define NAME(id, flags) \
 	(COMMAND_INTERNAL & (flags) ? NULL : COMMAND_PREFIXED & (flags) ? "OSKR." #id : #id)
 
 const struct command commands[COMMANDS_COUNT] = {
-#define COMMAND(number, id, handler, arity, keys, shape, flags) \
-	[number] = {NAME(id, flags), arity, flags, keys, SHAPE_##shape},
+#define COMMAND(number, id, handler, arity, keys, shape, flags, ...) \
+	[number] = {NAME(id, flags), arity, flags, PLACES_##keys, SHAPE_##shape},
 #include "engine/store/command_table.h"
 };
 
-enum { NAMES_SLOTS = 1024, NAME_SIZE_MAX = 32 };
+enum { NAMES_SLOTS = 1024 };
 static_assert(4 * COMMANDS_COUNT <= NAMES_SLOTS, "searches are short");
 
 /* Ids by the hash of their names, with linear probing. Constant once main() runs. */
@@ -53,7 +53,7 @@ names_fill(void)
 enum command_id
 command_find(const char *name, uint32_t size)
 {
-	if (size > NAME_SIZE_MAX)
+	if (size > COMMAND_NAME_SIZE_MAX)
 		return COMMAND_NONE;
 	uint32_t slot = name_slot(name, size);
 	for (; names[slot] != COMMAND_NONE; slot = (slot + 1) % NAMES_SLOTS) {

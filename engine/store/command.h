@@ -144,6 +144,8 @@ enum command_flags {
 	COMMAND_BLOCKS = 1 << 7,	/* may wait, inside COMMAND_WAIT */
 };
 
+enum { COMMAND_NAME_SIZE_MAX = 32 };
+
 struct command {
 	const char *name; /* upper case; NULL: no user may write it */
 	int16_t arity;	  /* words, the name included; negative: at least so many */

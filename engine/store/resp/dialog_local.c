@@ -297,33 +297,12 @@ enum { SUBSCRIBING = LOCAL_ALONE | LOCAL_NEVER_QUEUED | LOCAL_SUBSCRIBES | LOCAL
 
 /* Without a function: dialog.c's, for they work on the transaction. */
 const struct local_command local_commands[] = {
-    {"PING", -1, LOCAL_SUBSCRIBERS | LOCAL_HARMLESS, ping},
-    {"ECHO", 2, LOCAL_HARMLESS, echo},
-    {"MULTI", 1, LOCAL_HARMLESS, NULL},
-    {"EXEC", 1, LOCAL_HARMLESS, NULL},
-    {"DISCARD", 1, LOCAL_HARMLESS, NULL},
-    {"WATCH", -2, LOCAL_HARMLESS, NULL},
-    {"UNWATCH", 1, LOCAL_HARMLESS, unwatch},
-    {"SELECT", 2, 0, select_},
-    {"AUTH", -2, LOCAL_ALONE | LOCAL_STRANGERS, auth},
-    {"HELLO", -1, LOCAL_ALONE | LOCAL_NEVER_QUEUED | LOCAL_STRANGERS, hello},
-    {"QUIT", -1, LOCAL_ALONE | LOCAL_UNQUEUED | LOCAL_STRANGERS | LOCAL_SUBSCRIBERS, quit},
-    {"RESET", 1, LOCAL_ALONE | LOCAL_UNQUEUED | LOCAL_STRANGERS | LOCAL_SUBSCRIBERS, reset},
-    {"SUBSCRIBE", -2, SUBSCRIBING, subscribe_answer},
-    {"UNSUBSCRIBE", -1, SUBSCRIBING, subscribe_answer},
-    {"PSUBSCRIBE", -2, SUBSCRIBING, subscribe_answer},
-    {"PUNSUBSCRIBE", -1, SUBSCRIBING, subscribe_answer},
-    {"SSUBSCRIBE", -2, SUBSCRIBING, subscribe_answer},
-    {"SUNSUBSCRIBE", -1, SUBSCRIBING, subscribe_answer},
-    {"CLIENT", -2, LOCAL_SUBCOMMANDS, about_client},
-    {"COMMAND", -1, LOCAL_SUBCOMMANDS, about_command},
-    {"CONFIG", -2, 0, about_config},
-    {"INFO", -1, 0, info},
-    {"SLOWLOG", -2, 0, slowlog_answer},
-    {"WAIT", 3, LOCAL_HARMLESS, wait_},
-    {"ACL", -2, LOCAL_SUBCOMMANDS, users_answer},
-    {"ROLE", 1, LOCAL_HARMLESS, role},
-    {"SENTINEL", -2, LOCAL_SUBCOMMANDS, sentinel},
+#define COMMAND(...)
+#define INTERNAL_COMMAND(...)
+#define SUBCOMMAND(...)
+#define FRONT_END_COMMAND(index, name, handler, arity, flags, ...) \
+	[index] = {name, arity, flags, handler},
+#include "engine/store/command_table.h"
     {NULL, 0, 0, NULL},
 };
 static_assert(sizeof(local_commands) / sizeof(local_commands[0]) <= DIALOG_LOCALS_MAX, "counted");

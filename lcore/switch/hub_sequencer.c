@@ -201,7 +201,7 @@ static uint32_t
 rx_burst(void *self, struct rte_mbuf **frames, uint32_t count)
 {
 	struct hub_seat *seat = self;
-	uint32_t got = hub_port_take(seat->port, frames, count);
+	uint32_t got = seat->receive(seat->context, seat->number, frames, count);
 	uint32_t own = 0;
 	/* Frames whose receiver the switch does not know yet are for everybody. */
 	for (uint32_t i = 0; i < got; i++) {

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The sequencers of a cluster, inside oskr-switch: each has a port of its own there, with a name
- * (s0, s1, ...) that commands know as they know others'. Frames to its MAC go to a machine in place
- * of a device (lcore/node/sequencer.h), and what that sends enters the switch at the same port. The
- * switch's lcore owns them.
+ * Hosts the sequencers of a cluster file (lcore/node/sequencer.h) and their keys. `oskr start` and
+ * oskr-sequencer run one, on a socket or a DPDK port. oskr-switch runs all, each at a port of its
+ * own, named s0, s1 and so on. The lcore that polls them owns them.
  */
 #ifndef OSKR_LCORE_HUB_SEQUENCER_H
 #define OSKR_LCORE_HUB_SEQUENCER_H
@@ -16,10 +15,10 @@
 #include "lcore/net/router.h"
 #include "lcore/net/stock.h"
 #include "lcore/node/sequencer.h"
-#include "lcore/switch/hub_port.h"
 
 struct hub_seat {
-	struct hub_port *port;
+	/* Hands over the frames that wait for the sequencer. Returns how many. */
+	uint32_t (*receive)(void *context, uint32_t port, struct rte_mbuf **frames, uint32_t count);
 	/* Takes a frame that the sequencer sends. */
 	void (*send)(void *context, uint32_t port, struct rte_mbuf *frame);
 	void *context;
@@ -78,7 +77,7 @@ bool hub_sequencers_stock(struct hub_sequencers *q, const struct stock *former, 
 /* Bytes of DPDK's memory for them. */
 uint64_t hub_sequencers_memory(const struct hub_sequencers *q, uint32_t mtu);
 
-/* Opens the `index`-th; its port, `send` and its context are set. False: not enough memory. */
+/* Opens the `index`-th; its `receive`, `send` and context are set. False: not enough memory. */
 bool hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu);
 
 /*

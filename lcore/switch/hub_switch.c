@@ -73,6 +73,13 @@ hub_switch_open(
 	return ports_open(s, error);
 }
 
+static uint32_t
+sequencer_receives(void *context, uint32_t port, struct rte_mbuf **frames, uint32_t count)
+{
+	struct hub_switch *s = context;
+	return hub_port_take(&s->ports[port], frames, count);
+}
+
 static void
 sequencer_sends(void *context, uint32_t port, struct rte_mbuf *frame)
 {
@@ -92,8 +99,8 @@ sequencers_open(struct hub_switch *s, struct config_error *error)
 		int result = hub_port_open_inner(&s->ports[number], s->config.queue_max, error);
 		if (result != 0)
 			return result;
-		seat->port = &s->ports[number];
 		seat->number = number;
+		seat->receive = sequencer_receives;
 		seat->send = sequencer_sends;
 		seat->context = s;
 		if (hub_sequencer_open(q, i, s->config.mtu))

@@ -45,6 +45,7 @@ lcore_sources = directory_sources + fields_sources + files(
   'node/process_watch.c',
   'node/rollback.c',
   'node/sequencer.c',
+  'node/sequencer_host.c',
   'report/counts.c',
   'report/http.c',
   'report/http_guard.c',
@@ -91,7 +92,6 @@ lcore_sources = directory_sources + fields_sources + files(
   'runtime/telemetry.c',
   'switch/hub.c',
   'switch/hub_port.c',
-  'switch/hub_sequencer.c',
   'switch/hub_switch.c',
 )
 # rte_trace is experimental in DPDK 22.11.

@@ -12,13 +12,13 @@
 #include "config/text.h"
 #include "lcore/host/signals.h"
 #include "lcore/net/sockets.h"
+#include "lcore/node/sequencer_host.h"
 #include "lcore/report/remote.h"
 #include "lcore/run/idle.h"
 #include "lcore/run/launch.h"
 #include "lcore/runtime/log.h"
 #include "lcore/runtime/loop.h"
 #include "lcore/runtime/sleeper.h"
-#include "lcore/switch/hub_sequencer.h"
 #include "oskr_version.h"
 
 enum { GOES_ON = -1, LONGEST_NS = 100000000 };
@@ -36,7 +36,7 @@ struct settings {
 
 struct service {
 	struct settings settings;
-	struct hub_sequencers all; /* of which it opens one */
+	struct sequencer_host all; /* of which it opens one */
 	struct sleeper sleeper;
 };
 
@@ -159,7 +159,7 @@ settings_read(struct service *s, int argc, char **argv)
 	if (s->settings.network != NULL && !s->settings.controlled)
 		return refuse("--network needs --controlled", "; leave it out");
 	s->all.only = 1u << s->settings.index;
-	if (hub_sequencers_load(
+	if (sequencer_host_load(
 		&s->all, s->settings.cluster, s->settings.mode, s->settings.life, &error) != 0)
 		return refuse(error.text, "");
 	return GOES_ON;
@@ -182,14 +182,14 @@ port_open(struct service *s, struct loop *loop)
 	uint32_t index = s->settings.index;
 	uint32_t mtu = s->settings.mtu;
 	if (!s->all.file.has_hosts) {
-		if (!hub_sequencer_open_device(
+		if (!sequencer_host_open_device(
 			&s->all, index, mtu != 0 ? mtu : RTE_ETHER_MTU, error))
 			return refuse(error, "");
 		loop->idle = s->settings.sleeps ? LOOP_IDLE_SLEEP : LOOP_IDLE_POLL;
-		loop_add(loop, hub_sequencer_device_poll, &s->all);
+		loop_add(loop, sequencer_host_device_poll, &s->all);
 		return GOES_ON;
 	}
-	if (!hub_sequencer_open_sockets(&s->all, index, mtu != 0 ? mtu : SOCKETS_MTU, error))
+	if (!sequencer_host_open_sockets(&s->all, index, mtu != 0 ? mtu : SOCKETS_MTU, error))
 		return refuse(error, "");
 	if (!sleeper_open(&s->sleeper))
 		return refuse("not enough memory or file descriptors", "");
@@ -256,7 +256,7 @@ main(int argc, char **argv)
 		return LAUNCH_EXIT_STATUS;
 	status = serve(&service);
 	remote_detach();
-	hub_sequencers_close(&service.all);
+	sequencer_host_close(&service.all);
 	sleeper_close(&service.sleeper);
 	launch_end();
 	return status;

@@ -56,7 +56,7 @@ struct settings {
 };
 
 static struct hub_switch hub_switch;
-static struct hub_sequencers hub_sequencers;
+static struct sequencer_host sequencer_host;
 static pthread_mutex_t order_lock = PTHREAD_MUTEX_INITIALIZER; /* between telemetry's threads */
 
 static const char usage[] =
@@ -450,7 +450,7 @@ switch_run(const struct settings *settings)
 	struct config_error error;
 	config_error_clear(&error);
 	clock_start_real(&clock); /* a sequencer's lives begin at different times of day */
-	hub_sequencers.clock = &clock;
+	sequencer_host.clock = &clock;
 	signals_open(&stop);
 	if (hub_switch_open(&hub_switch, &settings->config, &error) != 0) {
 		fprintf(stderr, "oskr-switch: %s\n", error.text);
@@ -506,15 +506,15 @@ main(int argc, char **argv)
 	if (status >= 0)
 		return status;
 	if (settings.sequencers != NULL) {
-		hub_sequencers.slots = (uint32_t)settings.slots;
-		hub_sequencers.stamp_batch = (uint32_t)settings.stamp_batch;
-		hub_sequencers.signs = settings.signs;
-		if (hub_sequencers_read(&hub_sequencers, settings.sequencers, settings.mode,
+		sequencer_host.slots = (uint32_t)settings.slots;
+		sequencer_host.stamp_batch = (uint32_t)settings.stamp_batch;
+		sequencer_host.signs = settings.signs;
+		if (sequencer_host_read(&sequencer_host, settings.sequencers, settings.mode,
 			(uint32_t)settings.life, &settings.config.names, &error) != 0) {
 			fprintf(stderr, "oskr-switch: %s\n", error.text);
 			return EXIT_BAD_START;
 		}
-		settings.config.sequencers = &hub_sequencers;
+		settings.config.sequencers = &sequencer_host;
 	}
 	if (!scenario_load(&settings, &error)) {
 		fprintf(stderr, "oskr-switch: %s\n", error.text);
@@ -523,7 +523,7 @@ main(int argc, char **argv)
 	const struct hub_switch_config *c = &settings.config;
 	const struct launch_request request = {.cores_wanted = 1,
 	    .memory_mib = hub_switch_memory_mib(c->names.count, c->queue_max, c->mtu) +
-			  (uint32_t)(hub_sequencers_memory(&hub_sequencers, c->mtu) >> 20)};
+			  (uint32_t)(sequencer_host_memory(&sequencer_host, c->mtu) >> 20)};
 	launch_look(&machine);
 	if (launch_choose(&launch, &machine, &request) != 0)
 		return refuse("too many arguments before", "--", "give fewer");

@@ -92,10 +92,10 @@ sequencer_sends(void *context, uint32_t port, struct rte_mbuf *frame)
 static int
 sequencers_open(struct hub_switch *s, struct config_error *error)
 {
-	struct hub_sequencers *q = s->config.sequencers;
+	struct sequencer_host *q = s->config.sequencers;
 	for (uint32_t i = 0; i < s->config.names.inner_count; i++) {
 		uint32_t number = s->ports_count++;
-		struct hub_seat *seat = &q->seats[i];
+		struct sequencer_seat *seat = &q->seats[i];
 		int result = hub_port_open_inner(&s->ports[number], s->config.queue_max, error);
 		if (result != 0)
 			return result;
@@ -103,7 +103,7 @@ sequencers_open(struct hub_switch *s, struct config_error *error)
 		seat->receive = sequencer_receives;
 		seat->send = sequencer_sends;
 		seat->context = s;
-		if (hub_sequencer_open(q, i, s->config.mtu))
+		if (sequencer_host_open(q, i, s->config.mtu))
 			continue;
 		config_error_set(error, 0, "no memory for a sequencer; give DPDK more with -m");
 		return -ENOMEM;
@@ -152,7 +152,7 @@ hub_switch_close(struct hub_switch *s)
 	for (void *m; s->queue.items != NULL && (m = link_queue_pop(&s->queue, UINT64_MAX, &port));)
 		rte_pktmbuf_free(m);
 	if (s->config.sequencers != NULL)
-		hub_sequencers_close(s->config.sequencers);
+		sequencer_host_close(s->config.sequencers);
 	for (uint32_t i = 0; i < s->ports_count; i++)
 		hub_port_close(&s->ports[i]);
 	s->ports_count = 0;
@@ -182,7 +182,7 @@ hub_switch_poll(void *self, uint64_t now_ns)
 		moved += count;
 	}
 	if (s->config.sequencers != NULL)
-		moved += hub_sequencers_poll(s->config.sequencers, now_ns);
+		moved += sequencer_host_poll(s->config.sequencers, now_ns);
 	for (uint32_t i = 0; i < s->ports_count; i++)
 		moved += hub_port_send(&s->ports[i]);
 	return moved;

@@ -15,11 +15,11 @@
 
 #include "config/net_scenario.h"
 #include "engine/net/link_queue.h"
+#include "lcore/node/sequencer_host.h"
 #include "lcore/runtime/pipe.h"
 #include "lcore/runtime/telemetry.h"
 #include "lcore/switch/hub.h"
 #include "lcore/switch/hub_port.h"
-#include "lcore/switch/hub_sequencer.h"
 
 enum {
 	HUB_ORDERS_MAX = 8,   /* that telemetry gave and the switch has not yet taken */
@@ -39,7 +39,7 @@ struct hub_switch_config {
 	uint32_t queue_max; /* frames on their way to a port, and as many that wait for it */
 	uint32_t mtu;
 	bool script_waits;		   /* until it is started by telemetry */
-	struct hub_sequencers *sequencers; /* that have been read; the caller's */
+	struct sequencer_host *sequencers; /* that have been read; the caller's */
 };
 
 struct hub_switch_counters {

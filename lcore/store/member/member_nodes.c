@@ -347,12 +347,12 @@ front_join(struct member *m, uint32_t lcore, char *error)
 static bool
 sequencer_join(struct member *m, uint32_t lcore, char *error)
 {
-	struct hub_sequencers *q = &m->stage->sequencers;
+	struct sequencer_host *q = &m->stage->sequencers;
 	struct process *host = &m->stage->replica.process;
 	uint32_t index = host->options.index;
 	q->clock = &m->clock;
 	q->own[index] = m->stage->sequencer_key;
-	if (!hub_sequencer_open_sockets(q, index, host->options.mtu, error))
+	if (!sequencer_host_open_sockets(q, index, host->options.mtu, error))
 		return false;
 	loop_add(&host->cluster.loops[lcore], sequencer_poll, &q->seats[index].node);
 	return true;
@@ -423,7 +423,7 @@ nodes_close(struct member *m)
 			    RTE_MAX(m->leaked_count, process_close(&nodes[i]->process));
 		nodes[i]->opened = false;
 	}
-	hub_sequencers_close(&s->sequencers);
+	sequencer_host_close(&s->sequencers);
 }
 
 /* ---- Running ---------------------------------------------------------------------------- */

@@ -122,7 +122,7 @@ static void
 sequencer_plan(struct stage *s)
 {
 	const struct options *o = &s->replica.program.options;
-	struct hub_sequencers *q = &s->sequencers;
+	struct sequencer_host *q = &s->sequencers;
 	if (!s->replica.present || o->index >= o->sequencers)
 		return;
 	q->only = 1u << o->index;
@@ -130,7 +130,7 @@ sequencer_plan(struct stage *s)
 	q->stamp_batch = o->stamp_batch;
 	q->signs = o->sequencer_auth == AUTH_BATCH;
 	q->file = s->replica.program.file;
-	hub_sequencers_set(q, o->mode->name);
+	sequencer_host_set(q, o->mode->name);
 }
 
 static bool
@@ -297,7 +297,7 @@ stage_stock(struct stage *s, const struct stage_host *host, const struct stage *
 		     (!s->replica.present ||
 			 node_stock(&s->replica, former != NULL ? &former->replica : NULL)) &&
 		     (s->sequencers.only == 0 ||
-			 hub_sequencers_stock(&s->sequencers, sequencer, s->status.options->mtu)) &&
+			 sequencer_host_stock(&s->sequencers, sequencer, s->status.options->mtu)) &&
 		     tables_make(s);
 	return s->stocked || fail(error, "not enough memory for the packet buffers of epoch %lu",
 				 s->configuration.epoch);

@@ -12,9 +12,9 @@
 
 #include "crypto/signer.h"
 #include "engine/store/epoch/configuration.h"
+#include "lcore/node/sequencer_host.h"
 #include "lcore/report/status.h"
 #include "lcore/run/process.h"
-#include "lcore/switch/hub_sequencer.h"
 
 /* What this host adds to every configuration. */
 struct stage_host {
@@ -53,7 +53,7 @@ struct stage {
 	char index_text[16], seat_text[16], slots_text[16]; /* the options point here */
 	struct stage_node replica; /* its program is resolved also where it is not present */
 	struct stage_node front;
-	struct hub_sequencers sequencers; /* the one with the replica's index, if there is one */
+	struct sequencer_host sequencers; /* the one with the replica's index, if there is one */
 	struct key_pair sequencer_key;
 	struct plan plan;     /* the replica's */
 	struct notary notary; /* with which the executor verifies STOP */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* See hub_sequencer.h. */
-#include "lcore/switch/hub_sequencer.h"
+/* See sequencer_host.h. */
+#include "lcore/node/sequencer_host.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -18,7 +18,7 @@ enum {
 
 /* -1: no mode of that name has sequencers. */
 static int
-protocol_find(struct hub_sequencers *q, const char *mode)
+protocol_find(struct sequencer_host *q, const char *mode)
 {
 	for (uint32_t i = 0; i < registry_count(); i++) {
 		const struct protocol *p = registry_at(i);
@@ -45,14 +45,14 @@ fail_mode(const char *mode, struct config_error *error)
 }
 
 static bool
-is_keyed(const struct hub_sequencers *q)
+is_keyed(const struct sequencer_host *q)
 {
 	return (q->protocol->flags & PROTOCOL_SEQUENCER_KEYED) != 0;
 }
 
 /* A sequencer is told no options: what it needs is in the file, or a bound of all clusters. */
 static void
-plan_fill(struct hub_sequencers *q, uint32_t cluster, int protocol)
+plan_fill(struct sequencer_host *q, uint32_t cluster, int protocol)
 {
 	bool signs = q->signs || (cluster_is_wide(q->file.replicas_count) && !q->macs);
 	q->plan.protocol = (struct protocol_config){
@@ -76,7 +76,7 @@ plan_fill(struct hub_sequencers *q, uint32_t cluster, int protocol)
 }
 
 static int
-names_add(const struct hub_sequencers *q, struct net_names *names, struct config_error *error)
+names_add(const struct sequencer_host *q, struct net_names *names, struct config_error *error)
 {
 	for (uint32_t i = 0; i < q->file.sequencers_count; i++) {
 		char name[NET_NAME_SIZE];
@@ -102,7 +102,7 @@ names_add(const struct hub_sequencers *q, struct net_names *names, struct config
 }
 
 static bool
-file_fits(const struct hub_sequencers *q, const char *path, struct config_error *error)
+file_fits(const struct sequencer_host *q, const char *path, struct config_error *error)
 {
 	uint32_t count = q->file.sequencers_count;
 	if (q->file.has_hosts && q->only == 0)
@@ -122,7 +122,7 @@ file_fits(const struct hub_sequencers *q, const char *path, struct config_error 
 }
 
 int
-hub_sequencers_load(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
+sequencer_host_load(struct sequencer_host *q, const char *path, const char *mode, uint32_t life,
     struct config_error *error)
 {
 	struct process_keys *keys = &q->keys;
@@ -160,7 +160,7 @@ hub_sequencers_load(struct hub_sequencers *q, const char *path, const char *mode
 }
 
 void
-hub_sequencers_set(struct hub_sequencers *q, const char *mode)
+sequencer_host_set(struct sequencer_host *q, const char *mode)
 {
 	int protocol = protocol_find(q, mode);
 	check(protocol >= 0);
@@ -169,7 +169,7 @@ hub_sequencers_set(struct hub_sequencers *q, const char *mode)
 }
 
 bool
-hub_sequencers_stock(struct hub_sequencers *q, const struct stock *former, uint32_t mtu)
+sequencer_host_stock(struct sequencer_host *q, const struct stock *former, uint32_t mtu)
 {
 	const struct stock_config stock = {
 	    .file = &q->file,
@@ -182,15 +182,15 @@ hub_sequencers_stock(struct hub_sequencers *q, const struct stock *former, uint3
 }
 
 int
-hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
+sequencer_host_read(struct sequencer_host *q, const char *path, const char *mode, uint32_t life,
     struct net_names *names, struct config_error *error)
 {
-	int result = hub_sequencers_load(q, path, mode, life, error);
+	int result = sequencer_host_load(q, path, mode, life, error);
 	return result != 0 ? result : names_add(q, names, error);
 }
 
 uint64_t
-hub_sequencers_memory(const struct hub_sequencers *q, uint32_t mtu)
+sequencer_host_memory(const struct sequencer_host *q, uint32_t mtu)
 {
 	return q->count > 0 ? buffer_pool_memory(BUFFERS, mtu - PLAN_IP_UDP_SIZE) + (4 << 20) : 0;
 }
@@ -200,7 +200,7 @@ hub_sequencers_memory(const struct hub_sequencers *q, uint32_t mtu)
 static uint32_t
 rx_burst(void *self, struct rte_mbuf **frames, uint32_t count)
 {
-	struct hub_seat *seat = self;
+	struct sequencer_seat *seat = self;
 	uint32_t got = seat->receive(seat->context, seat->number, frames, count);
 	uint32_t own = 0;
 	/* Frames whose receiver the switch does not know yet are for everybody. */
@@ -218,7 +218,7 @@ rx_burst(void *self, struct rte_mbuf **frames, uint32_t count)
 static void
 tx_burst(void *self, struct rte_mbuf **frames, uint32_t count)
 {
-	struct hub_seat *seat = self;
+	struct sequencer_seat *seat = self;
 	for (uint32_t i = 0; i < count; i++)
 		seat->send(seat->context, seat->number, frames[i]);
 }
@@ -233,7 +233,7 @@ address_of(const struct cluster_address *from)
 
 /* Everybody's keys; the caller erases the secret. */
 static struct crypto_config
-crypto_of(struct hub_sequencers *q, uint32_t index)
+crypto_of(struct sequencer_host *q, uint32_t index)
 {
 	const struct process_keys *keys = &q->keys;
 	uint32_t slots = q->slots * keys->clients_count;
@@ -254,12 +254,12 @@ crypto_of(struct hub_sequencers *q, uint32_t index)
 }
 
 bool
-hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu)
+sequencer_host_open(struct sequencer_host *q, uint32_t index, uint32_t mtu)
 {
 	static const uint64_t begin_ns;
 	struct frame_address addresses[LIMIT_REPLICAS + LIMIT_SEQUENCERS] = {0};
 	struct frame_address group = address_of(&q->file.multicast);
-	struct hub_seat *seat = &q->seats[index];
+	struct sequencer_seat *seat = &q->seats[index];
 	uint32_t replicas = q->file.replicas_count;
 	q->plan.envelope_size = mtu - PLAN_IP_UDP_SIZE;
 	if (q->pool == NULL)
@@ -314,7 +314,7 @@ hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu)
 }
 
 bool
-hub_sequencer_open_sockets(struct hub_sequencers *q, uint32_t index, uint32_t mtu, char *error)
+sequencer_host_open_sockets(struct sequencer_host *q, uint32_t index, uint32_t mtu, char *error)
 {
 	const struct sockets_config sockets = {
 	    .file = &q->file,
@@ -332,11 +332,11 @@ hub_sequencer_open_sockets(struct hub_sequencers *q, uint32_t index, uint32_t mt
 	if (q->sockets == NULL)
 		return false;
 	(void)snprintf(error, SOCKETS_ERROR_SIZE, "not enough memory");
-	return hub_sequencer_open(q, index, mtu - SOCKETS_RESERVE_SIZE);
+	return sequencer_host_open(q, index, mtu - SOCKETS_RESERVE_SIZE);
 }
 
 bool
-hub_sequencer_open_device(struct hub_sequencers *q, uint32_t index, uint32_t mtu, char *error)
+sequencer_host_open_device(struct sequencer_host *q, uint32_t index, uint32_t mtu, char *error)
 {
 	const struct frame_address self = address_of(&q->file.sequencers[index]);
 	const struct device_config device = {
@@ -365,13 +365,13 @@ hub_sequencer_open_device(struct hub_sequencers *q, uint32_t index, uint32_t mtu
 	    .text = "oskr sequencer\n",
 	};
 	neighbour_init(&q->neighbour, &neighbour);
-	return hub_sequencer_open(q, index, mtu);
+	return sequencer_host_open(q, index, mtu);
 }
 
 uint32_t
-hub_sequencer_device_poll(void *self, uint64_t now_ns)
+sequencer_host_device_poll(void *self, uint64_t now_ns)
 {
-	struct hub_sequencers *q = self;
+	struct sequencer_host *q = self;
 	neighbour_time(&q->neighbour, now_ns);
 	if (q->router.gateway.ip != 0)
 		(void)router_poll(&q->router, now_ns);
@@ -380,7 +380,7 @@ hub_sequencer_device_poll(void *self, uint64_t now_ns)
 }
 
 void
-hub_sequencers_close(struct hub_sequencers *q)
+sequencer_host_close(struct sequencer_host *q)
 {
 	for (uint32_t i = 0; i < q->count; i++)
 		sequencer_close(&q->seats[i].node);
@@ -395,7 +395,7 @@ hub_sequencers_close(struct hub_sequencers *q)
 }
 
 uint32_t
-hub_sequencers_poll(struct hub_sequencers *q, uint64_t now_ns)
+sequencer_host_poll(struct sequencer_host *q, uint64_t now_ns)
 {
 	uint32_t work = 0;
 	for (uint32_t i = 0; i < q->count; i++) {

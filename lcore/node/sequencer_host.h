@@ -4,8 +4,8 @@
  * oskr-sequencer run one, on a socket or a DPDK port. oskr-switch runs all, each at a port of its
  * own, named s0, s1 and so on. The lcore that polls them owns them.
  */
-#ifndef OSKR_LCORE_HUB_SEQUENCER_H
-#define OSKR_LCORE_HUB_SEQUENCER_H
+#ifndef OSKR_LCORE_SEQUENCER_HOST_H
+#define OSKR_LCORE_SEQUENCER_HOST_H
 
 #include "config/cluster_file.h"
 #include "config/net_scenario.h"
@@ -16,7 +16,7 @@
 #include "lcore/net/stock.h"
 #include "lcore/node/sequencer.h"
 
-struct hub_seat {
+struct sequencer_seat {
 	/* Hands over the frames that wait for the sequencer. Returns how many. */
 	uint32_t (*receive)(void *context, uint32_t port, struct rte_mbuf **frames, uint32_t count);
 	/* Takes a frame that the sequencer sends. */
@@ -27,14 +27,14 @@ struct hub_seat {
 	struct sequencer_node node;
 };
 
-struct hub_sequencers {
+struct sequencer_host {
 	uint32_t count; /* 0: there are none */
 	struct cluster_file file;
 	struct plan plan;
 	const struct protocol *protocol;
 	const struct clock *clock;
 	struct rte_mempool *pool;
-	struct hub_seat seats[LIMIT_SEQUENCERS];
+	struct sequencer_seat seats[LIMIT_SEQUENCERS];
 	/* With encryption, or where the mode's sequencers have keys: */
 	struct process_keys keys;
 	struct key_pair own[LIMIT_SEQUENCERS];
@@ -45,7 +45,7 @@ struct hub_sequencers {
 	struct device *device;
 	struct router router;	    /* of the device */
 	struct neighbour neighbour; /* likewise */
-	struct stock stock;	    /* zero, unless hub_sequencers_stock() has filled it */
+	struct stock stock;	    /* zero, unless sequencer_host_stock() has filled it */
 	/* As the nodes have it, set by the caller: */
 	uint32_t slots; /* of a client node */
 	uint32_t stamp_batch;
@@ -58,42 +58,43 @@ struct hub_sequencers {
  * the cluster's number is made, and adds a name for each of its sequencers. `life` 0: the file's.
  * Returns 0, or -EINVAL with one line in `error`.
  */
-int hub_sequencers_read(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
+int sequencer_host_read(struct sequencer_host *q, const char *path, const char *mode, uint32_t life,
     struct net_names *names, struct config_error *error);
 
 /* The same without names. */
-int hub_sequencers_load(struct hub_sequencers *q, const char *path, const char *mode, uint32_t life,
+int sequencer_host_load(struct sequencer_host *q, const char *path, const char *mode, uint32_t life,
     struct config_error *error);
 
 /* The same from memory: `file`, `keys` and `own` are set. */
-void hub_sequencers_set(struct hub_sequencers *q, const char *mode);
+void sequencer_host_set(struct sequencer_host *q, const char *mode);
 
 /*
- * Prepares hub_sequencer_open_sockets(). Any thread. False: no memory. The caller closes q->stock
+ * Prepares sequencer_host_open_sockets(). Any thread. False: no memory. The caller closes q->stock
  * after the sequencer.
  */
-bool hub_sequencers_stock(struct hub_sequencers *q, const struct stock *former, uint32_t mtu);
+bool sequencer_host_stock(struct sequencer_host *q, const struct stock *former, uint32_t mtu);
 
 /* Bytes of DPDK's memory for them. */
-uint64_t hub_sequencers_memory(const struct hub_sequencers *q, uint32_t mtu);
+uint64_t sequencer_host_memory(const struct sequencer_host *q, uint32_t mtu);
 
 /* Opens the `index`-th; its `receive`, `send` and context are set. False: not enough memory. */
-bool hub_sequencer_open(struct hub_sequencers *q, uint32_t index, uint32_t mtu);
+bool sequencer_host_open(struct sequencer_host *q, uint32_t index, uint32_t mtu);
 
 /*
  * The same on a socket of its own, with `mtu` as --mtu has it. False with one line in `error`
  * (SOCKETS_ERROR_SIZE).
  */
-bool hub_sequencer_open_sockets(
-    struct hub_sequencers *q, uint32_t index, uint32_t mtu, char *error);
+bool sequencer_host_open_sockets(
+    struct sequencer_host *q, uint32_t index, uint32_t mtu, char *error);
 
-/* The same on the only DPDK port. It is then polled by hub_sequencer_device_poll(), too. */
-bool hub_sequencer_open_device(struct hub_sequencers *q, uint32_t index, uint32_t mtu, char *error);
-uint32_t hub_sequencer_device_poll(void *self, uint64_t now_ns);
+/* The same on the only DPDK port. It is then polled by sequencer_host_device_poll(), too. */
+bool sequencer_host_open_device(
+    struct sequencer_host *q, uint32_t index, uint32_t mtu, char *error);
+uint32_t sequencer_host_device_poll(void *self, uint64_t now_ns);
 
-void hub_sequencers_close(struct hub_sequencers *q);
+void sequencer_host_close(struct sequencer_host *q);
 
 /* One burst of each. */
-uint32_t hub_sequencers_poll(struct hub_sequencers *q, uint64_t now_ns);
+uint32_t sequencer_host_poll(struct sequencer_host *q, uint64_t now_ns);
 
 #endif

@@ -302,6 +302,10 @@ option_parse_log_level(const struct option_row *row, const char *text, struct op
 	const char *colon = strrchr(text, ':');
 	if (colon == NULL || colon == text || !is_log_level(colon + 1))
 		return -1;
+	/* The first one replaces the default. */
+	if (!options_given(options, OPTION_LOG_LEVEL))
+		options->log_levels_count = 0;
+	options->given |= (option_mask)1 << OPTION_LOG_LEVEL;
 	if (options->log_levels_count == LIMIT_LOG_LEVELS)
 		return -1;
 	options->log_levels[options->log_levels_count++] = text;

@@ -61,10 +61,11 @@ find_row(int value)
 	return NULL;
 }
 
-static void
-set_defaults(struct options *options)
+void
+options_defaults(struct options *options)
 {
 	memset(options, 0, sizeof(*options));
+	options->log_levels[options->log_levels_count++] = "oskr:notice";
 	options->workload_request_size = -1;
 	options->workload_reply_size = -1;
 	for (int i = 0; i < OPTION_COUNT; i++) {
@@ -200,7 +201,7 @@ options_parse(struct options *options, const struct options_program *program, in
 	struct getopt_table table;
 	struct repeats repeats = {0};
 	build_getopt_table(&table, program);
-	set_defaults(options);
+	options_defaults(options);
 	config_error_clear(error);
 	optind = 0; /* glibc: start anew, also after an earlier parse */
 	opterr = 0;
@@ -223,7 +224,5 @@ options_parse(struct options *options, const struct options_program *program, in
 		    program->name, VALUE_SHOWN, argv[optind]);
 		return -EINVAL;
 	}
-	if (options->log_levels_count == 0)
-		options->log_levels[options->log_levels_count++] = "oskr:notice";
 	return OPTIONS_RUN;
 }

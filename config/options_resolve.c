@@ -592,7 +592,8 @@ resolve_front_end(
 		    "TLS needs both --tls-cert and --tls-key: give --%s FILE",
 		    options->tls_cert == NULL ? "tls-cert" : "tls-key");
 	/* A front end outlasts an outage at its start, like any later one. */
-	if (options->listen != NULL && !options_given(options, OPTION_WAIT))
+	if ((options->listen != NULL || options->member_front) &&
+	    !options_given(options, OPTION_WAIT))
 		options->wait_ns = UINT64_MAX / 4;
 	if (options->front_ends > 1 && options->serve != NULL)
 		return fail(program, error, "--front-ends %u does not fit --serve: give 1",

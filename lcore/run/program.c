@@ -127,15 +127,34 @@ protocol_find(struct program_state *p)
 	p->protocol = registry_at(p->protocol_index);
 }
 
-int
-program_resolve(struct program_state *p, const struct option_list *words,
-    const struct cluster_file *file, struct config_error *error)
+static void
+node_apply(struct options *o, enum program program, const struct program_node *node)
 {
+	const option_mask one = 1;
+	o->cluster = node->file_name;
+	o->index = node->index;
+	o->workload = WORKLOAD_STORE;
+	o->quiet = true;
+	o->given |= one << OPTION_CLUSTER | one << OPTION_INDEX | one << OPTION_WORKLOAD |
+		    one << OPTION_QUIET;
+	if (program == PROGRAM_REPLICA) {
+		o->data = node->data;
+		o->given |= one << OPTION_DATA;
+	} else {
+		o->member_front = true;
+		o->clients = node->clients;
+		o->given |= one << OPTION_CLIENTS;
+	}
+}
+
+int
+program_resolve(
+    struct program_state *p, const struct program_node *node, struct config_error *error)
+{
+	const struct option_list *words = node->words;
 	struct options *o = &p->options;
-	char name[] = "oskr";
-	check(options_parse(o, &p->description, 1, (char *[]){name, NULL}, error) == OPTIONS_RUN);
-	if (option_list_find(words, OPTION_LOG_LEVEL) != NULL)
-		o->log_levels_count = 0;
+	options_defaults(o);
+	config_error_clear(error);
 	for (const struct option_word *w = words->words; w < words->words + words->count; w++) {
 		if (!option_word_is_for(w, p->description.program))
 			continue;
@@ -143,7 +162,8 @@ program_resolve(struct program_state *p, const struct option_list *words,
 			return -EINVAL;
 		o->given |= (option_mask)1 << w->id;
 	}
-	p->file = *file;
+	node_apply(o, p->description.program, node);
+	p->file = *node->file;
 	if (options_resolve_mode(o, &p->description, error) != 0 || file_apply(p, error) != 0 ||
 	    options_resolve(o, &p->description, error) != 0)
 		return -EINVAL;

@@ -43,12 +43,22 @@ void program_describe(
  */
 int program_options(struct program_state *p, int argc, char **argv);
 
+/* A replica or a front end of the store, as `oskr` describes it. The texts outlive the program. */
+struct program_node {
+	const struct option_list *words; /* what users wrote; other programs' words are ignored */
+	const struct cluster_file *file;
+	const char *file_name; /* what messages call the file */
+	uint32_t index;
+	const char *data; /* a replica's directory */
+	uint32_t clients; /* a front end's slots */
+};
+
 /*
- * The same from memory, on any one thread. `p` has been described. Words that are not for this
- * program are left out; the texts of the others outlive it. Returns 0, or -EINVAL with one line.
+ * Resolves the node's options without a command line, on any one thread. `p` has been described.
+ * Returns 0, or -EINVAL with one line.
  */
-int program_resolve(struct program_state *p, const struct option_list *words,
-    const struct cluster_file *file, struct config_error *error);
+int program_resolve(
+    struct program_state *p, const struct program_node *node, struct config_error *error);
 
 /* What is written at the end must be writable at the start; nothing is left if that fails. */
 bool program_outputs(const struct program_state *p);

@@ -20,61 +20,6 @@ command_fail(const char *format, ...)
 	return PROGRAM_BAD_START;
 }
 
-struct writer {
-	struct command_node *node;
-	int argc;
-	uint32_t names_count;
-};
-
-/* Neither getopt nor EAL writes to the strings. */
-static void
-word_add(struct writer *w, const char *word)
-{
-	check((size_t)w->argc + 1 < RTE_DIM(w->node->argv));
-	w->node->argv[w->argc++] = (char *)word;
-	w->node->argv[w->argc] = NULL;
-}
-
-static void
-options_add(struct writer *w, const struct option_list *list)
-{
-	for (uint32_t i = 0; i < list->count; i++) {
-		const struct option_word *word = &list->words[i];
-		if (!option_word_is_for(word, w->node->program))
-			continue;
-		char *name = w->node->names[w->names_count++];
-		(void)snprintf(name, COMMAND_NAME_SIZE, "--%s", option_word_name(word));
-		word_add(w, name);
-		if (word->text != NULL)
-			word_add(w, word->text);
-	}
-}
-
-bool
-command_resolve(struct program_state *p, struct command_node *node, const struct bundle *b)
-{
-	struct writer w = {.node = node};
-	(void)snprintf(node->index_text, sizeof(node->index_text), "%u", node->index);
-	option_list_set(&node->own, OPTION_CLUSTER, b->cluster);
-	option_list_set(&node->own, OPTION_INDEX, node->index_text);
-	option_list_set(&node->own, OPTION_WORKLOAD, "store");
-	option_list_set(&node->own, OPTION_QUIET, NULL);
-	word_add(&w, "oskr");
-	if (node->lcores != NULL) {
-		word_add(&w, "--lcores");
-		word_add(&w, node->lcores);
-	}
-	word_add(&w, "--");
-	options_add(&w, &b->options);
-	options_add(&w, &node->own);
-	program_describe(p, node->program, "oskr", "");
-	if (program_options(p, w.argc, node->argv) != PROGRAM_GOES_ON)
-		return false;
-	if (!p->file.has_hosts)
-		command_fail("%s: has MAC addresses; run oskr-replica on DPDK ports", b->cluster);
-	return p->file.has_hosts;
-}
-
 void
 command_address(const struct cluster_address *address, char text[COMMAND_ADDRESS_SIZE])
 {

@@ -33,21 +33,6 @@ json_t *command_report(const struct verb_line *line, const struct bundle **bundl
 /* One printable line on stderr. Returns PROGRAM_BAD_START. */
 int command_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* The command line of oskr-replica or oskr-client that a node of a bundle amounts to. */
-struct command_node {
-	enum program program;
-	uint32_t index;
-	const char *lcores;	/* for EAL, or NULL */
-	struct option_list own; /* of this host; those of the other program are left out */
-	/* Set by command_resolve(); the resolved options point here. */
-	char *argv[4 * OPTION_LIST_MAX];
-	char names[2 * OPTION_LIST_MAX][COMMAND_NAME_SIZE];
-	char index_text[COMMAND_NAME_SIZE];
-};
-
-/* Reads the cluster file and resolves the node's options. False: it has printed why. */
-bool command_resolve(struct program_state *p, struct command_node *node, const struct bundle *b);
-
 /* HOST:PORT, with an IPv6 address in brackets. */
 void command_address(const struct cluster_address *address, char text[COMMAND_ADDRESS_SIZE]);
 

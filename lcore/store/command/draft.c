@@ -157,14 +157,12 @@ draft_resolve(struct program_state *p, const struct configuration *c)
 	if (!configuration_options_get(c, &options))
 		return command_fail(
 		    "the cluster has an option that this release lacks: use a later one");
-	option_list_set(&options.list, OPTION_CLUSTER, "the cluster");
-	option_list_set(&options.list, OPTION_INDEX, "0");
-	option_list_set(&options.list, OPTION_WORKLOAD, "store");
 	/* Members always have --data, and some options depend on that. This one holds nothing. */
-	option_list_set(&options.list, OPTION_DATA, "/dev/null");
+	const struct program_node node = {
+	    .words = &options.list, .file = &file, .file_name = "the cluster", .data = "/dev/null"};
 	configuration_cluster_file(c, &file);
 	program_describe(p, PROGRAM_REPLICA, "oskr", "");
-	if (program_resolve(p, &options.list, &file, &error) == 0)
+	if (program_resolve(p, &node, &error) == 0)
 		return 0;
 	(void)fprintf(stderr, "%s\n", error.text);
 	return PROGRAM_BAD_START;

@@ -46,12 +46,10 @@ options_resolve_recorded(struct offline_plan *p)
 			    term(p, "sequencers") + (term(p, "sequencers") == 0);
 	}
 	option_list_set(&words, OPTION_MODE, mode);
-	option_list_set(&words, OPTION_CLUSTER, p->data.folder);
-	option_list_set(&words, OPTION_INDEX, "0");
-	option_list_set(&words, OPTION_WORKLOAD, "store");
-	option_list_set(&words, OPTION_DATA, p->data.folder);
 	option_list_set(&words, OPTION_APP_MEMORY, manifest_text(m, "app-memory"));
-	if (program_resolve(&p->program, &words, &file, &error) != 0)
+	const struct program_node node = {
+	    .words = &words, .file = &file, .file_name = p->data.folder, .data = p->data.folder};
+	if (program_resolve(&p->program, &node, &error) != 0)
 		return dump_fail("%.200s/cluster: %s", p->data.folder, error.text);
 	/* It keys the store's hashes, and only oskr-cluster takes it as an option. */
 	p->program.options.seed = manifest_number(m, "seed");

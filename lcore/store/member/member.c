@@ -295,10 +295,8 @@ listeners_open(struct member *m, char *error)
 	struct program_state *first = &stage_first(m->launched)->program;
 	struct peer_service_config service = {
 	    .statements = true, .wake = desk_peer_called, .context = &m->desk};
-	if (option_list_find(&m->host.own, OPTION_LISTEN) == NULL) {
-		front.listen = NULL;
+	if (front.listen == NULL)
 		front.connections_max = 1;
-	}
 	m->listens = true;
 	if (!listen_open(&m->listen, &front, 0, error))
 		return false;

@@ -21,46 +21,43 @@ static const uint8_t VACANT_KEY[CRYPTO_PUBLIC_SIZE] = {0x02, 0x50, 0x92, 0x9b, 0
 
 /* ---- Options ---------------------------------------------------------------------------- */
 
+/* The replica comes first: the front end takes its number of slots. */
 static bool
-program_make(struct stage *s, struct stage_node *node, const struct option_list *own, char *error)
+program_make(struct stage *s, struct stage_node *node, const struct stage_host *host,
+    uint32_t index, char *error)
 {
 	struct option_list words = s->shared.list;
 	struct cluster_file file;
 	struct config_error cause;
 	bool replica = node == &s->replica;
-	for (uint32_t i = 0; i < own->count; i++)
-		option_list_set(&words, own->words[i].id, own->words[i].text);
-	option_list_set(&words, OPTION_CLUSTER, "the configuration");
-	option_list_set(&words, OPTION_INDEX, replica ? s->index_text : s->seat_text);
-	option_list_set(&words, OPTION_WORKLOAD, "store");
-	option_list_set(&words, OPTION_QUIET, NULL);
+	const struct program_node settings = {
+	    .words = &words,
+	    .file = &file,
+	    .file_name = "the configuration",
+	    .index = index,
+	    /* Members always have --data, and some defaults depend on that. */
+	    .data = s->replica.present ? host->data : "/dev/null",
+	    .clients = s->replica.program.options.slots,
+	};
+	for (uint32_t i = 0; (!replica || node->present) && i < host->own.count; i++)
+		option_list_set(&words, host->own.words[i].id, host->own.words[i].text);
 	configuration_cluster_file(&s->configuration, &file);
 	program_describe(&node->program, replica ? PROGRAM_REPLICA : PROGRAM_CLIENT, "oskr", "");
-	if (program_resolve(&node->program, &words, &file, &cause) == 0)
+	if (program_resolve(&node->program, &settings, &cause) == 0)
 		return true;
 	bool named = strncmp(cause.text, "oskr: ", strlen("oskr: ")) == 0;
 	return fail(error, "%.500s", cause.text + (named ? strlen("oskr: ") : 0));
 }
 
 static bool
-programs_make(struct stage *s, const struct stage_host *host, char *error)
+programs_make(
+    struct stage *s, const struct stage_host *host, const struct stage_role *role, char *error)
 {
-	struct option_list own = {0};
-	const struct options *replica = &s->replica.program.options;
-	if (s->replica.present)
-		own = host->own;
-	option_list_set(&own, OPTION_DATA, s->replica.present ? host->data : "/dev/null");
-	if (!program_make(s, &s->replica, &own, error))
-		return false;
-	own = host->own;
-	(void)snprintf(s->slots_text, sizeof(s->slots_text), "%u", replica->slots);
-	option_list_set(&own, OPTION_CLIENTS, s->slots_text);
 	/* A member without Redis clients still has a front end, for its own requests. */
-	if (option_list_find(&own, OPTION_LISTEN) == NULL)
-		option_list_set(&own, OPTION_LISTEN, "nowhere");
-	if (!program_make(s, &s->front, &own, error))
+	if (!program_make(s, &s->replica, host, role->index, error) ||
+	    !program_make(s, &s->front, host, role->seat, error))
 		return false;
-	s->front.program.options.app_memory_mib = replica->app_memory_mib;
+	s->front.program.options.app_memory_mib = s->replica.program.options.app_memory_mib;
 	if (s->replica.present)
 		s->front.program.options.helpers = 0;
 	return true;
@@ -171,9 +168,7 @@ resolve(struct stage *s, const struct stage_host *host, const struct stage_role 
 		    c->epoch, c->features, features_newest());
 	s->replica.present = role->replica != NULL;
 	s->front.present = role->front != NULL;
-	(void)snprintf(s->index_text, sizeof(s->index_text), "%u", role->index);
-	(void)snprintf(s->seat_text, sizeof(s->seat_text), "%u", role->seat);
-	if (!programs_make(s, host, error))
+	if (!programs_make(s, host, role, error))
 		return false;
 	signatures_choose(&s->replica);
 	signatures_choose(&s->front);

@@ -50,7 +50,6 @@ struct stage {
 	_Atomic uint32_t holders_count; /* it is freed once there are none */
 	struct configuration configuration;
 	struct configuration_options shared;
-	char index_text[16], seat_text[16], slots_text[16]; /* the options point here */
 	struct stage_node replica; /* its program is resolved also where it is not present */
 	struct stage_node front;
 	struct sequencer_host sequencers; /* the one with the replica's index, if there is one */

@@ -12,6 +12,7 @@ config_sources = files(
   'net_names.c',
   'net_scenario.c',
   'option_list.c',
+  'option_reader.c',
   'option_rows_host.c',
   'option_rows_load.c',
   'option_rows_protocol.c',
@@ -26,6 +27,7 @@ config_sources = files(
   'repeats.c',
   'round_trip.c',
   'settings.c',
+  'switch_options.c',
   'text.c',
   'verb.c',
 )

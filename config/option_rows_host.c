@@ -97,6 +97,7 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    .name = "node-cores",
 	    .argument = "N",
 	    .shown = "1, and one for each pillar",
+	    .brief = "simulated cores of each node",
 	    .help = "simulated cores of each node, divided as -l divides a replica's",
 	    NUMBER(node_cores, 1, LIMIT_LCORES),
 	    .programs = PROGRAM_TESTBED,
@@ -127,6 +128,7 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    .name = "network",
 	    .argument = "NAME|FILE",
 	    .shown = "none",
+	    .brief = "rack, region, world or a scenario file",
 	    .help =
 		"the network to model: rack, region, world, or a scenario file with regions, "
 		"round trips, bandwidth, timed faults and attacks; a separate process takes only "
@@ -197,6 +199,7 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    .name = "json",
 	    .argument = "FILE",
 	    .shown = "none",
+	    .brief = "write the results as JSON",
 	    .help = "write the results as one JSON object",
 	    FILE_NAME(json),
 	    .programs = CLIENTS,
@@ -323,9 +326,7 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	},
     [OPTION_HELP] =
 	{
-	    .name = "help",
-	    .letter = 'h',
-	    .help = "print this and exit",
+	    OPTION_HELP_TEXTS,
 	    .parse = option_parse_nothing,
 	    .programs = EVERY,
 	    .group = GROUP_INFORMATION,

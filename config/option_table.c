@@ -12,15 +12,6 @@ option_row_at(enum option_id id)
 	return option_rows_load[id].name != NULL ? &option_rows_load[id] : &option_rows_host[id];
 }
 
-enum option_id
-option_row_id(const struct option_row *row)
-{
-	enum option_id id = OPTION_MODE;
-	while (option_row_at(id) != row)
-		id++;
-	return id;
-}
-
 /* The testbed takes the options of oskr-cluster, except those about a real host. */
 static bool
 is_simulated(const struct option_row *row)

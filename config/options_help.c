@@ -124,10 +124,20 @@ print_group(FILE *file, const struct options_program *program, enum option_group
 }
 
 void
-option_row_print(FILE *file, const struct option_row *row)
+option_row_print(FILE *file, const struct option_row *row, bool brief)
 {
 	const struct layout layout = layout_of(file);
-	print_row(file, row, &layout);
+	if (!brief) {
+		print_row(file, row, &layout);
+	} else if (row->brief != NULL) {
+		char text[2 * LINE_COLUMNS];
+		if (row->initial != NULL && row->shown == NULL)
+			snprintf(text, sizeof(text), "%s (%s)", row->brief, row->initial);
+		else
+			snprintf(text, sizeof(text), "%s", row->brief);
+		print_option(file, row, &layout);
+		print_wrapped(file, text, &layout, layout.text);
+	}
 }
 
 void
@@ -141,7 +151,6 @@ option_modes_print(FILE *file, const struct options_program *program)
 		    modes + size, sizeof(modes) - size, " %s", program->modes[i].name);
 	check(size < sizeof(modes));
 	print_wrapped(file, modes, &layout, 0);
-	options_print_settings(file, program);
 }
 
 void
@@ -161,15 +170,33 @@ options_print_settings(FILE *file, const struct options_program *program)
 	}
 }
 
+static void
+print_heading(FILE *file, const struct options_program *program)
+{
+	const struct layout layout = layout_of(file);
+	fprintf(file, "Usage: %s %s-m MODE [options]\n", program->name,
+	    options_program_has_eal(program) ? "[EAL arguments --] " : "");
+	print_wrapped(file, program->summary, &layout, 0);
+	option_modes_print(file, program);
+}
+
+void
+options_print_brief(FILE *file, const struct options_program *program)
+{
+	print_heading(file, program);
+	fputc('\n', file);
+	for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+		if (option_row_is_for(option_row_at(id), program))
+			option_row_print(file, option_row_at(id), true);
+	}
+}
+
 void
 options_print_help(FILE *file, const struct options_program *program)
 {
-	bool has_eal = (program->program & (PROGRAM_SIM | PROGRAM_TESTBED)) == 0;
 	const struct layout layout = layout_of(file);
-	fprintf(file, "Usage: %s %s-m MODE [options]\n", program->name,
-	    has_eal ? "[EAL arguments --] " : "");
-	print_wrapped(file, program->summary, &layout, 0);
-	option_modes_print(file, program);
+	print_heading(file, program);
+	options_print_settings(file, program);
 	for (int group = 0; group < GROUP_COUNT; group++)
 		print_group(file, program, (enum option_group)group, &layout);
 }

@@ -3,11 +3,9 @@
 #include "config/verb.h"
 
 #include <errno.h>
-#include <getopt.h>
 
 #include "config/bundle.h"
-#include "config/option_table.h"
-#include "config/repeats.h"
+#include "config/option_reader.h"
 
 enum {
 	INIT = 1 << VERB_INIT,
@@ -21,9 +19,10 @@ enum {
 	MIGRATES = 1 << VERB_IMPORT | 1 << VERB_EXPORT,
 	DUMPS = COPIES | MIGRATES | 1 << VERB_RESTORE,
 	/* Rows are numbered by enum option_id, and then by enum verb_option. */
+	HELP_ROW = OPTION_COUNT + VERB_HELP,
 	ROWS_COUNT = OPTION_COUNT + VERB_OPTIONS_COUNT,
-	LONG_VALUE = 256, /* getopt_long's value for row 0: above every letter */
 };
+static_assert((int)ROWS_COUNT <= (int)OPTION_READER_ROWS_MAX, "the reader holds all rows");
 
 /* `programs` is a mask of verbs here. A row without `valid` takes a number. */
 static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
@@ -31,6 +30,7 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.letter = 'o',
 	.argument = "DIR",
 	.initial = "bundles",
+	.brief = "where the bundles go",
 	.help = "where the bundles go",
 	.valid = "a directory that does not exist",
 	.programs = INIT},
@@ -38,6 +38,7 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.letter = 'f',
 	.argument = "N",
 	.shown = "the most that the hosts allow, unless fewer were chosen before",
+	.brief = "faulty members to tolerate",
 	.help = "faulty members to tolerate",
 	.max = (LIMIT_MEMBERS - 1) / 2,
 	.programs = INIT | MEMBER | PROTOCOL},
@@ -59,6 +60,7 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
     [VERB_SPARE_CLIENTS] = {.name = "spare-clients",
 	.argument = "N",
 	.initial = "4",
+	.brief = "keys for programs and further front ends",
 	.help = "keys for liboskr programs and further front ends; `oskr client add` makes more",
 	.max = LIMIT_CLIENT_NODES - 1,
 	.programs = INIT},
@@ -66,16 +68,19 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.help = "order and journal reads even where --read-only is the default",
 	.programs = INIT | PROTOCOL},
     [VERB_NO_ENCRYPTION] = {.name = "no-encryption",
+	.brief = "send plain text between nodes",
 	.help = "send plain text between nodes, on a network that you trust",
 	.programs = INIT},
     [VERB_DATA] = {.name = "data",
 	.argument = "DIR",
+	.brief = "a member's data directory",
 	.help = "where a member keeps its data; backup and export read a stopped member's",
 	.valid = "a directory; start makes it if its parent exists",
 	.programs = START | COPIES},
     [VERB_HTTP] = {.name = "http",
 	.argument = "ADDR:PORT",
 	.shown = "the member's own port, over TCP, where `oskr status` asks",
+	.brief = "serve health checks and metrics there",
 	.help = "serve /livez, /readyz, /metrics and /status there",
 	.valid = "an address of this machine and a port",
 	.programs = START},
@@ -83,6 +88,7 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.letter = 'l',
 	.argument = "LIST",
 	.shown = "one thread, on any CPU",
+	.brief = "run a thread on each of these CPUs",
 	.help = "a thread on each of these CPUs: replica, pillars, front end, then helpers",
 	.valid = "CPUs, as 0-14",
 	.programs = START},
@@ -103,6 +109,7 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
     [VERB_BOOTSTRAP] = {.name = "bootstrap",
 	.argument = "WHEN",
 	.shown = "quorum",
+	.brief = "who may form a new cluster: all, quorum or never",
 	.help = "empty directories form a new cluster once `all` members have started, 8 s after a "
 		"`quorum` has, which may be reinstalled hosts, or `never`",
 	.valid = "all, quorum or never",
@@ -110,13 +117,18 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
     [VERB_ADMIN] = {.name = "admin",
 	.argument = "DIR",
 	.shown = "$OSKR_ADMIN, bundles/admin, admin or .",
+	.brief = "the administrator's bundle",
 	.help = "the administrator's bundle; new bundles are written beside it",
 	.valid = "a directory",
 	.programs = CHANGES},
-    [VERB_JSON] = {.name = "json", .help = "print one JSON object", .programs = STATUS},
+    [VERB_JSON] = {.name = "json",
+	.brief = "print one JSON object",
+	.help = "print one JSON object",
+	.programs = STATUS},
     [VERB_TIMEOUT] = {.name = "timeout",
 	.argument = "S",
 	.initial = "2",
+	.brief = "seconds to wait for the members' answers",
 	.help = "seconds to wait for the members' answers",
 	.min = 1,
 	.max = 3600000,
@@ -125,6 +137,7 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
     [VERB_WAIT] = {.name = "wait",
 	.argument = "S",
 	.initial = "0",
+	.brief = "seconds to wait for readiness or a change",
 	.help =
 	    "wait at most so many seconds for all members to be ready, or for the change; with 0, "
 	    "status asks once and a change has no limit",
@@ -132,16 +145,19 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.scale = 1000,
 	.programs = STATUS | CHANGES},
     [VERB_SKIP_ABSENT] = {.name = "skip-absent",
+	.brief = "go on even if a member does not answer",
 	.help = "go on even if a member does not answer",
 	.programs = GROW},
     [VERB_CLUSTER] = {.name = "cluster",
 	.letter = 'c',
 	.argument = "PATH",
 	.shown = "$OSKR_CLUSTER, $OSKR_BUNDLE, . or bundles",
+	.brief = "a bundle or a cluster file",
 	.help = "the cluster, with a client key that is not in use",
 	.valid = "a bundle or a cluster file; with --front-end also oskr-cluster's --data",
 	.programs = DUMPS | 1 << VERB_UNLOCK},
     [VERB_VERIFY] = {.name = "verify",
+	.brief = "only check FILE",
 	.help = "only check that FILE is whole, and describe it",
 	.programs = 1 << VERB_BACKUP},
     [VERB_UNTIL] = {.name = "until",
@@ -151,10 +167,12 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.max = INT64_MAX,
 	.programs = COPIES},
     [VERB_PARTIAL] = {.name = "partial",
+	.brief = "skip what cannot be imported",
 	.help = "import the rest if something cannot be moved",
 	.programs = 1 << VERB_IMPORT},
     [VERB_PASSWORD] = {.name = "password-file",
 	.argument = "FILE",
+	.brief = "the password of SERVER",
 	.help = "the first line is the password of SERVER",
 	.valid = "a file",
 	.programs = MIGRATES},
@@ -166,6 +184,7 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.programs = COPIES},
     [VERB_FRONT_END] = {.name = "front-end",
 	.argument = "SERVER",
+	.brief = "send commands through this Redis port",
 	.help = "send commands through this Redis port, if no client key is free",
 	.valid = "HOST:PORT, or rediss://HOST:PORT for TLS",
 	.programs = DUMPS},
@@ -200,13 +219,11 @@ static const struct option_row verb_rows[VERB_OPTIONS_COUNT] = {
 	.programs = DUMPS | 1 << VERB_UNLOCK},
     [VERB_COMMANDS] = {.name = "commands",
 	.argument = "FILE",
+	.brief = "write the commands that restore FIRST's values",
 	.help = "write the commands that give the keys marked < or ! their values in FIRST",
 	.valid = "a new file, for redis-cli --pipe",
 	.programs = 1 << VERB_DIFF},
-    [VERB_HELP] = {.name = "help",
-	.letter = 'h',
-	.help = "print this and exit",
-	.programs = (1 << VERB_COUNT) - 1},
+    [VERB_HELP] = {OPTION_HELP_TEXTS, .programs = (1 << VERB_COUNT) - 1},
 };
 
 /* Common rows whose defaults differ in a bundle. */
@@ -243,28 +260,11 @@ static const struct {
 	"Exit status of status: 0 all are ready; 1 degraded, but a quorum is ready;\n"
 	"2 a bad command line or bundle; 3 no quorum.\n"},
     [VERB_MEMBER] = {"member", "list | add | remove | replace | move ...",
-	"change the members while the cluster serves",
-	"\nSubcommands of member; a MEMBER is an id or an address:\n"
-	"    list                      show the members\n"
-	"    add HOST[:PORT]...        write their bundles, wait for them, and admit them\n"
-	"    remove MEMBER...          remove them, up or down\n"
-	"    replace MEMBER [HOST]...  both at once; without HOST, at the same address\n"
-	"    move MEMBER HOST[:PORT]   change its host; it keeps port, keys and "
-	"data\n" CHANGE_ENDING},
+	"change the members while the cluster serves", CHANGE_ENDING},
     [VERB_CLIENT] = {"client", "list | add NAME | revoke CLIENT...",
-	"admit or revoke the key of a front end or a liboskr program",
-	"\nSubcommands of client; a CLIENT is a key's number or a bundle's name:\n"
-	"    list              show the client keys\n"
-	"    add NAME          admit a new key, and write the bundle NAME with it\n"
-	"    revoke CLIENT...  refuse these keys from now on\n" CHANGE_ENDING},
+	"admit or revoke the key of a front end or a liboskr program", CHANGE_ENDING},
     [VERB_KEY] = {"key", "rotate member MEMBER... | client CLIENT NAME | admin",
-	"replace private keys",
-	"\nSubcommands of key:\n"
-	"    rotate member MEMBER...    each makes new keys and erases its old ones\n"
-	"    rotate client CLIENT NAME  revoke that key, and write its successor to the bundle "
-	"NAME\n"
-	"    rotate admin               replace the key in the administrator's "
-	"bundle\n" CHANGE_ENDING},
+	"replace private keys", CHANGE_ENDING},
     [VERB_PROTOCOL] = {"protocol", "[MODE [HOST[:PORT]...]] [OPTION...]",
 	"change the protocol, its options or --faults, and the hosts with it",
 	"\nThe HOSTs are all members after the change. Naming a MODE resets that mode's own "
@@ -277,7 +277,7 @@ static const struct {
 	"Exit status of grow: 0 done; 1 a member cannot hold it, or a failure; 2 a bad command "
 	"line.\n"},
     [VERB_BACKUP] = {"backup", "FILE [--data DIR [--until N] | --verify] [OPTION...]",
-	"write all data to FILE while the cluster serves, or from one member's directory",
+	"write all data to FILE, from the cluster or a member's directory",
 	"\nExit status of backup: 0 FILE is whole; 2 it is not, or was not written.\n"},
     [VERB_RESTORE] = {"restore", "FILE [OPTION...]", "load a backup into a new, empty cluster",
 	LOAD_ENDING},
@@ -286,7 +286,7 @@ static const struct {
     [VERB_EXPORT] = {"export", "SERVER [OPTION...]",
 	"copy the cluster's data into an empty redis-server", SERVER_ENDING LOAD_ENDING},
     [VERB_DIFF] = {"diff", "FIRST SECOND [--commands FILE]",
-	"list the keys in which two backups, or stopped members' directories, differ",
+	"list the keys that differ between backups or stopped members' data",
 	"\nEach line has a sign, a database and a key: < only in FIRST; > only in SECOND; ! "
 	"differs.\n"
 	"To rescue the writes of a member in conflict, or one that has diverged, stop it and run:\n"
@@ -298,6 +298,27 @@ static const struct {
     [VERB_UNLOCK] = {"unlock", "USER [OPTION...]",
 	"give a Redis user all permissions and a new password, and print that",
 	"\nFor an administrator who is locked out. The user is created if there is none.\n"},
+};
+
+static const char *const subcommands[VERB_COUNT] = {
+    [VERB_MEMBER] =
+	"\nSubcommands of member; a MEMBER is an id or an address:\n"
+	"    list                      show the members\n"
+	"    add HOST[:PORT]...        write their bundles, wait for them, and admit them\n"
+	"    remove MEMBER...          remove them, up or down\n"
+	"    replace MEMBER [HOST]...  both at once; without HOST, at the same address\n"
+	"    move MEMBER HOST[:PORT]   change its host; it keeps port, keys and "
+	"data\n",
+    [VERB_CLIENT] = "\nSubcommands of client; a CLIENT is a key's number or a bundle's name:\n"
+		    "    list              show the client keys\n"
+		    "    add NAME          admit a new key, and write the bundle NAME with it\n"
+		    "    revoke CLIENT...  refuse these keys from now on\n",
+    [VERB_KEY] =
+	"\nSubcommands of key:\n"
+	"    rotate member MEMBER...    each makes new keys and erases its old ones\n"
+	"    rotate client CLIENT NAME  revoke it, and write a new key to the bundle NAME\n"
+	"    rotate admin               replace the key in the administrator's "
+	"bundle\n",
 };
 
 const char *
@@ -346,7 +367,6 @@ own_take(
     struct verb_line *line, enum verb_option option, const char *text, struct config_error *error)
 {
 	const struct option_row *row = &verb_rows[option];
-	char values[OPTION_VALUES_SIZE];
 	uint64_t *number = &line->numbers[option];
 	if (row->argument == NULL || (row->valid != NULL && text[0] != '\0' && text[0] != '-'))
 		return 0;
@@ -355,16 +375,14 @@ own_take(
 			 : text_parse_count(text_of(text), row->max, number);
 	if (row->valid == NULL && result == 0 && *number >= row->min)
 		return 0;
-	option_row_values(row, values);
-	config_error_set(error, 0, "bad value '%.64s' for --%s: give %s", text, row->name, values);
-	return -EINVAL;
+	return option_reader_refuse(row, text, error);
 }
 
 /* `start` takes the options of a bundle too, if they agree with it. */
 static int
-row_take(struct verb_line *line, enum verb verb, int index, struct config_error *error)
+row_take(
+    struct verb_line *line, enum verb verb, int index, const char *text, struct config_error *error)
 {
-	const char *text = row_at(index)->argument != NULL ? optarg : NULL;
 	bool shared = index < OPTION_COUNT && bundle_holds((enum option_id)index);
 	uint32_t takers = row_verbs(index);
 	if (((takers | (shared ? START : 0)) >> verb & 1) == 0) {
@@ -381,80 +399,40 @@ row_take(struct verb_line *line, enum verb verb, int index, struct config_error 
 	return 0;
 }
 
-struct getopt_table {
-	struct option longs[ROWS_COUNT + 1];
-	char letters[2 * ROWS_COUNT + 2];
-	int rows[LONG_VALUE]; /* of each letter */
-};
-
-static void
-table_fill(struct getopt_table *table)
-{
-	size_t longs_count = 0;
-	size_t letters_count = 0;
-	table->letters[letters_count++] = ':';
-	for (int i = 0; i < ROWS_COUNT; i++) {
-		const struct option_row *row = row_at(i);
-		if (row_verbs(i) == 0)
-			continue;
-		table->longs[longs_count++] =
-		    (struct option){row->name, row->argument != NULL, NULL, LONG_VALUE + i};
-		if (row->letter == 0)
-			continue;
-		table->rows[(unsigned char)row->letter] = i;
-		table->letters[letters_count++] = row->letter;
-		if (row->argument != NULL)
-			table->letters[letters_count++] = ':';
-	}
-}
-
-static int
-fail_getopt(int value, const char *word, struct config_error *error)
-{
-	const char letter[] = {'-', (char)optopt, '\0'};
-	const char *what = optopt >= LONG_VALUE ? "takes no value" : "is unknown or ambiguous";
-	config_error_set(error, 0, "option '%.64s' %s",
-	    optopt > 0 && optopt < LONG_VALUE ? letter : word,
-	    value == ':' ? "needs a value" : what);
-	return -EINVAL;
-}
-
 int
 verb_parse(
     struct verb_line *line, enum verb verb, int argc, char **argv, struct config_error *error)
 {
-	struct getopt_table table = {0};
-	struct repeats repeats = {0};
+	struct option_reader reader = {0};
 	struct options scratch = {0};
 	*line = (struct verb_line){0};
-	table_fill(&table);
+	/* Other verbs' options are read too, so that the error can name their verb. */
+	for (int i = 0; i < ROWS_COUNT; i++)
+		reader.rows[i] = row_verbs(i) != 0 ? row_at(i) : NULL;
 	for (enum verb_option i = 0; i < VERB_OPTIONS_COUNT; i++) {
 		if (verb_rows[i].initial != NULL)
 			(void)own_take(line, i, verb_rows[i].initial, NULL);
 	}
 	line->texts[VERB_OUTPUT] = verb_rows[VERB_OUTPUT].initial;
-	optind = 0; /* glibc: start anew */
-	opterr = 0;
-	for (int value;
-	     (value = getopt_long(argc, argv, table.letters, table.longs, NULL)) != -1;) {
-		if (value == '?' || value == ':')
-			return fail_getopt(value, argv[optind - 1], error);
-		int index = value >= LONG_VALUE ? value - LONG_VALUE : table.rows[value];
-		repeats_note(&repeats, table.longs, LONG_VALUE + index);
-		const struct option_word word = {
-		    (enum option_id)index, row_at(index)->argument != NULL ? optarg : NULL};
+	option_reader_begin(&reader, argc, argv);
+	for (int index; (index = option_reader_next(&reader, error)) != OPTION_READER_END;) {
+		if (index < 0)
+			return index;
+		const struct option_word word = {(enum option_id)index, reader.text};
+		if (index == HELP_ROW)
+			line->brief = reader.by_letter;
 		/* This also bounds the number of --log-level. */
 		if ((index < OPTION_COUNT && option_word_apply(&word, &scratch, error) != 0) ||
-		    row_take(line, verb, index, error) != 0)
+		    row_take(line, verb, index, reader.text, error) != 0)
 			return -EINVAL;
 	}
-	line->operands = argv + optind;
-	line->operands_count = (uint32_t)(argc - optind);
+	line->operands = reader.argv;
+	line->operands_count = (uint32_t)reader.argc;
 	return 0;
 }
 
 static void
-options_print(FILE *file, enum verb verb)
+options_print(FILE *file, enum verb verb, bool brief)
 {
 	(void)fprintf(file, "\nOptions of %s:\n", verbs[verb].name);
 	for (int i = 0; i < ROWS_COUNT; i++) {
@@ -463,30 +441,44 @@ options_print(FILE *file, enum verb verb)
 		struct option_row row = *row_at(index);
 		if (index < OPTION_COUNT && defaults[index] != NULL)
 			row.shown = defaults[index];
-		if (row_verbs(index) >> verb & 1)
-			option_row_print(file, &row);
+		if (index != HELP_ROW && (row_verbs(index) >> verb & 1) != 0)
+			option_row_print(file, &row, brief);
 	}
-	(void)fputs(verbs[verb].ending, file);
+	option_row_print(file, row_at(HELP_ROW), brief);
+	if (subcommands[verb] != NULL)
+		(void)fputs(subcommands[verb], file);
+	if (!brief)
+		(void)fputs(verbs[verb].ending, file);
 }
 
 void
-verb_print_help(FILE *file, enum verb verb, const struct options_program *program)
+verb_print_help(FILE *file, enum verb verb, bool brief, const struct options_program *program)
 {
 	enum verb first = verb == VERB_COUNT ? VERB_INIT : verb;
 	enum verb last = verb == VERB_COUNT ? VERB_COUNT - 1 : verb;
-	for (enum verb v = first; v <= last; v++)
+	bool overview = brief && verb == VERB_COUNT;
+	if (overview)
+		(void)fputs("Usage: oskr COMMAND [ARGUMENT...] [OPTION...]\n", file);
+	for (enum verb v = first; !overview && v <= last; v++)
 		(void)fprintf(file, "%s oskr %s %s\n",
 		    v == first ? "Usage:" : "  or: ", verbs[v].name, verbs[v].usage);
 	(void)fputs("A durable, replicated store for Redis clients, on ordinary hosts.\n\n", file);
 	for (enum verb v = first; v <= last; v++)
 		(void)fprintf(file, "  %-8s %s\n", verbs[v].name, verbs[v].summary);
+	if (overview) {
+		(void)fputs(
+		    "\noskr COMMAND -h prints a command's common options; --help has all.\n", file);
+		return;
+	}
 	if (first == VERB_INIT || first == VERB_PROTOCOL) {
 		(void)fputc('\n', file);
 		option_modes_print(file, program);
+		if (!brief)
+			options_print_settings(file, program);
 	}
 	for (enum verb v = first; v <= last; v++) {
 		if (v == verb || v <= VERB_STATUS)
-			options_print(file, v);
+			options_print(file, v, brief);
 	}
 	if (verb == VERB_COUNT)
 		(void)fputs("\nFor the other commands, try oskr COMMAND --help.\n", file);

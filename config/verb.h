@@ -69,6 +69,7 @@ struct verb_line {
 	struct option_list own;		       /* options of this host */
 	const char *texts[VERB_OPTIONS_COUNT]; /* NULL: not given; "" for a flag */
 	uint64_t numbers[VERB_OPTIONS_COUNT];  /* or the default; times in milliseconds */
+	bool brief;			       /* VERB_HELP was written as -h */
 	char **operands;
 	uint32_t operands_count;
 };
@@ -80,7 +81,7 @@ const char *verb_name(enum verb verb);
 int verb_parse(
     struct verb_line *line, enum verb verb, int argc, char **argv, struct config_error *error);
 
-/* VERB_COUNT: of all verbs. `program` offers the modes. */
-void verb_print_help(FILE *file, enum verb verb, const struct options_program *program);
+/* VERB_COUNT: of all verbs. `brief`: one screen, for -h. `program` offers the modes. */
+void verb_print_help(FILE *file, enum verb verb, bool brief, const struct options_program *program);
 
 #endif

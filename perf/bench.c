@@ -63,14 +63,14 @@ usage(FILE *out)
 	    "  --window W     ring-echo: messages under way, 1..%u (1, 16, 64 and 512)\n"
 	    "  --seconds S    measured for each result, over all repeats (%.0f)\n"
 	    "  --repeats N    repeats, an odd number up to %u (%u)\n"
-	    "  --beside       sign, verify: the other lcores do the same meanwhile, uncounted\n"
+	    "  --beside       sign, verify: the other lcores do the same, uncounted\n"
 	    "  --signatures PATH\n"
 	    "                 sign, verify: auto, avx2, portable or library (auto)\n"
 	    "  --folder DIR   disk: measure there (.)\n"
 	    "  --json [FILE]  write the objects to FILE, too\n"
 	    "  -h, --help     this\n\n"
-	    "EAL arguments are DPDK's own, such as --in-memory --no-pci -l 0-1; chosen when none\n"
-	    "are given. Exit status: 0; 1 a bench failed; 2 wrong arguments, DPDK did not start.\n",
+	    "EAL arguments, such as --in-memory --no-pci -l 0-1, are chosen unless given.\n"
+	    "Exit status: 0; 1 a bench failed; 2 wrong arguments, or DPDK did not start.\n",
 	    "all", BENCH_WINDOW_MAX, seconds_default, BENCH_REPEATS_MAX, REPEATS_DEFAULT);
 }
 

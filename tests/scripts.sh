@@ -83,7 +83,7 @@ fake_cluster()
 	                    rotates="hotstuff" in name, messages={})
 	               for i, name in enumerate(names)], sys.stdout)
 	    sys.exit(0)
-	if words == ["-h"]:
+	if words == ["--help"]:
 	    print(os.environ.get("FAKE_HELP", ""))
 	    sys.exit(0)
 	value = lambda name, usual=None: words[words.index(name) + 1] if name in words else usual

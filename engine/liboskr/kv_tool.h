@@ -28,7 +28,7 @@ struct tool {
 	uint64_t count; /* 0: not given */
 	unsigned int interval_ms;
 	unsigned int timeout_ms;
-	char given[16]; /* letters of the options that were given */
+	uint32_t given; /* a mask of the options that were given */
 	char **arguments;
 	int arguments_count;
 	struct oskr *store;

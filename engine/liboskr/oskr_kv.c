@@ -4,7 +4,6 @@
  * and ends with a status that scripts can use.
  */
 #include <errno.h>
-#include <getopt.h>
 #include <limits.h>
 #include <math.h>
 #include <stdio.h>
@@ -12,7 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "config/repeats.h"
+#include "config/option_reader.h"
+#include "config/text.h"
 #include "engine/liboskr/kv_tool.h"
 #include "oskr_version.h"
 
@@ -24,151 +24,168 @@ static const char usage[] =
     "  put KEY [VALUE]      store it; without VALUE what the standard input has\n"
     "  append KEY [VALUE]   add to the end of its value\n"
     "  del KEY              remove it\n"
-    "  cas KEY OLD [VALUE]  store VALUE if the present value is OLD; --absent in place of OLD:\n"
-    "                       if there is none\n"
-    "  scan [FROM]          list keys and values in order, a line each, tab between them;\n"
-    "                       what is no printable character is written as \\xNN\n"
-    "  do COMMAND [WORD...] one of Redis's commands, as: do INCR visits; a line each value\n"
-    "  ping                 measure the time that an ordered operation takes, until Ctrl-C\n"
-    "\n"
-    "  -c, --cluster FILE   the cluster file, public keys beside it ($OSKR_CLUSTER)\n"
-    "  -k, --key FILE       this client's private key ($OSKR_KEY; the first beside the cluster\n"
-    "                       file that no other process uses)\n"
-    "  -f, --file FILE      put, append, cas: the value is what this file has\n"
-    "  -a, --absent         cas: there must be no value\n"
-    "  -p, --prefix TEXT    scan: only keys that begin so\n"
-    "      --keys           scan: keys alone\n"
-    "  -n, --count N        scan: so many at most; ping: so often\n"
-    "  -i, --interval S     ping: seconds between two (1)\n"
-    "  -t, --timeout S      seconds to wait for an answer (10)\n"
-    "  -h, --help           print this and exit\n"
-    "      --version        print the version and exit\n"
-    "\n"
-    "Exit status: 0 done, or found; 1 no such key or value; 2 a bad call, or a\n"
+    "  cas KEY OLD [VALUE]  store VALUE if the present value is OLD; with --absent\n"
+    "                       in place of OLD, if there is none\n"
+    "  scan [FROM]          list keys and values in order, a line each, with a tab\n"
+    "                       between them; unprintable bytes are written as \\xNN\n"
+    "  do COMMAND [WORD...] a Redis command, as: do INCR visits; one value per line\n"
+    "  ping                 time ordered operations, until Ctrl-C\n"
+    "\n";
+
+static const char ending[] =
+    "\nExit status: 0 done, or found; 1 no such key or value; 2 a bad call, or a\n"
     "file that cannot be used; 3 no answer; 4 the store is full or does not take it.\n";
 
-static const struct option options[] = {
-    {"cluster", required_argument, NULL, 'c'},
-    {"key", required_argument, NULL, 'k'},
-    {"file", required_argument, NULL, 'f'},
-    {"absent", no_argument, NULL, 'a'},
-    {"prefix", required_argument, NULL, 'p'},
-    {"keys", no_argument, NULL, 'K'},
-    {"count", required_argument, NULL, 'n'},
-    {"interval", required_argument, NULL, 'i'},
-    {"timeout", required_argument, NULL, 't'},
-    {"help", no_argument, NULL, 'h'},
-    {"version", no_argument, NULL, 'V'},
-    {NULL, 0, NULL, 0},
+enum row {
+	ROW_CLUSTER,
+	ROW_KEY,
+	ROW_FILE,
+	ROW_ABSENT,
+	ROW_PREFIX,
+	ROW_KEYS,
+	ROW_LIMIT,
+	ROW_INTERVAL,
+	ROW_TIMEOUT,
+	ROW_VERSION,
+	ROW_HELP,
+	ROWS_COUNT
 };
 
-/* A command, and the letters of the options that only it has a use for. */
+static const struct option_row rows[ROWS_COUNT] = {
+    [ROW_CLUSTER] = {.name = "cluster",
+	.letter = 'c',
+	.argument = "FILE",
+	.shown = "$OSKR_CLUSTER",
+	.brief = "the cluster file ($OSKR_CLUSTER)",
+	.help = "the cluster file; the public keys are beside it",
+	.valid = "a file"},
+    [ROW_KEY] = {.name = "key",
+	.letter = 'k',
+	.argument = "FILE",
+	.shown = "$OSKR_KEY, or the first beside the cluster file that no other process uses",
+	.help = "this client's private key",
+	.valid = "a file"},
+    [ROW_FILE] = {.name = "file",
+	.letter = 'f',
+	.argument = "FILE",
+	.brief = "put, append, cas: read the value from FILE",
+	.help = "put, append, cas: read the value from FILE",
+	.valid = "a file"},
+    [ROW_ABSENT] = {.name = "absent", .letter = 'a', .help = "cas: there must be no value"},
+    [ROW_PREFIX] = {.name = "prefix",
+	.letter = 'p',
+	.argument = "TEXT",
+	.brief = "scan: only keys that begin with TEXT",
+	.help = "scan: only keys that begin with TEXT",
+	.valid = "any text"},
+    [ROW_KEYS] = {.name = "keys", .help = "scan: keys alone"},
+    [ROW_LIMIT] = {.name = "count",
+	.letter = 'n',
+	.argument = "N",
+	.brief = "scan, ping: stop after N",
+	.help = "scan, ping: stop after N",
+	.valid = "a whole number from 1 on"},
+    [ROW_INTERVAL] = {.name = "interval",
+	.letter = 'i',
+	.argument = "S",
+	.initial = "1",
+	.help = "ping: the time between two",
+	.valid = "seconds, 0.001 to 86400"},
+    [ROW_TIMEOUT] = {.name = "timeout",
+	.letter = 't',
+	.argument = "S",
+	.initial = "10",
+	.brief = "seconds to wait for an answer",
+	.help = "how long to wait for an answer",
+	.valid = "seconds, 0.001 to 86400"},
+    [ROW_VERSION] = {.name = "version", .help = "print the version and exit"},
+    [ROW_HELP] = {OPTION_HELP_TEXTS},
+};
+
+/* A command, and a mask of the options that only it has a use for. */
 struct command {
 	const char *name;
 	int arguments_min;
 	int arguments_max;
-	const char *takes;
+	uint32_t takes;
 	int (*run)(struct tool *t);
 };
 
 static const struct command commands[] = {
-    {"get", 1, 1, "", tool_get},
-    {"put", 1, 2, "f", tool_put},
-    {"append", 1, 2, "f", tool_append},
-    {"del", 1, 1, "", tool_delete},
-    {"cas", 1, 3, "fa", tool_cas},
-    {"scan", 0, 1, "pKn", tool_scan},
-    {"do", 1, INT_MAX, "", tool_do},
-    {"ping", 0, 0, "ni", tool_ping},
+    {"get", 1, 1, 0, tool_get},
+    {"put", 1, 2, 1 << ROW_FILE, tool_put},
+    {"append", 1, 2, 1 << ROW_FILE, tool_append},
+    {"del", 1, 1, 0, tool_delete},
+    {"cas", 1, 3, 1 << ROW_FILE | 1 << ROW_ABSENT, tool_cas},
+    {"scan", 0, 1, 1 << ROW_PREFIX | 1 << ROW_KEYS | 1 << ROW_LIMIT, tool_scan},
+    {"do", 1, INT_MAX, 0, tool_do},
+    {"ping", 0, 0, 1 << ROW_LIMIT | 1 << ROW_INTERVAL, tool_ping},
 };
 enum { COMMANDS_COUNT = sizeof(commands) / sizeof(commands[0]) };
 
-static int
-bad_number(const char *name, const char *text, const char *valid)
-{
-	return tool_fail(TOOL_BAD_CALL, "bad value '%.64s' for --%s: give %s", text, name, valid);
-}
-
-static int
-seconds_read(const char *name, const char *text, unsigned int *ms)
+static bool
+seconds_read(const char *text, unsigned int *ms)
 {
 	char *end;
 	double seconds = strtod(text, &end);
 	if (end == text || *end != '\0' || !(seconds >= 0.001) || seconds > 86400)
-		return bad_number(name, text, "seconds, 0.001 to 86400");
+		return false;
 	*ms = (unsigned int)lround(seconds * 1000);
-	return TOOL_GOES_ON;
+	return true;
+}
+
+/* False: `text` is no value for the option. */
+static bool
+option_take(struct tool *t, int row, const char *text)
+{
+	const char **const texts[ROWS_COUNT] = {[ROW_CLUSTER] = &t->cluster,
+	    [ROW_KEY] = &t->key_file,
+	    [ROW_FILE] = &t->file,
+	    [ROW_PREFIX] = &t->prefix};
+	if (texts[row] != NULL)
+		*texts[row] = text;
+	t->absent |= row == ROW_ABSENT;
+	t->keys_only |= row == ROW_KEYS;
+	if (row == ROW_LIMIT)
+		return text_parse_count(text_of(text), UINT64_MAX, &t->count) == 0 && t->count > 0;
+	if (row == ROW_INTERVAL || row == ROW_TIMEOUT)
+		return seconds_read(text, row == ROW_INTERVAL ? &t->interval_ms : &t->timeout_ms);
+	return true;
 }
 
 static int
-count_read(const char *text, uint64_t *count)
+help_print(bool brief)
 {
-	char *end;
-	errno = 0;
-	*count = strtoull(text, &end, 10);
-	if (text[0] < '0' || text[0] > '9' || *end != '\0' || errno != 0 || *count == 0)
-		return bad_number("count", text, "a whole number from 1 on");
-	return TOOL_GOES_ON;
+	(void)fputs(usage, stdout);
+	for (int i = 0; i < ROWS_COUNT; i++)
+		option_row_print(stdout, &rows[i], brief);
+	if (!brief)
+		(void)fputs(ending, stdout);
+	return ferror(stdout) ? TOOL_BAD_CALL : TOOL_DONE;
 }
 
-/* Returns TOOL_GOES_ON or an exit status, as all that reads the command line. */
+/*
+ * Options up to the first word that is none, which *argc and *argv begin with then. Returns
+ * TOOL_GOES_ON or an exit status, as all that reads the command line.
+ */
 static int
-option_take(struct tool *t, int letter, const char *word)
+options_take(struct tool *t, struct option_reader *reader, int *argc, char ***argv)
 {
-	switch (letter) {
-	case 'h':
-		return fputs(usage, stdout) < 0 ? TOOL_BAD_CALL : TOOL_DONE;
-	case 'V':
-		return puts("oskr-kv " OSKR_VERSION) < 0 ? TOOL_BAD_CALL : TOOL_DONE;
-	case 'c':
-		t->cluster = optarg;
-		return TOOL_GOES_ON;
-	case 'k':
-		t->key_file = optarg;
-		return TOOL_GOES_ON;
-	case 'f':
-		t->file = optarg;
-		return TOOL_GOES_ON;
-	case 'a':
-		t->absent = true;
-		return TOOL_GOES_ON;
-	case 'p':
-		t->prefix = optarg;
-		return TOOL_GOES_ON;
-	case 'K':
-		t->keys_only = true;
-		return TOOL_GOES_ON;
-	case 'n':
-		return count_read(optarg, &t->count);
-	case 'i':
-		return seconds_read("interval", optarg, &t->interval_ms);
-	case 't':
-		return seconds_read("timeout", optarg, &t->timeout_ms);
-	case ':':
-		return tool_fail(TOOL_BAD_CALL, "%s needs a value; try --help", word);
-	default:
-		return tool_fail(TOOL_BAD_CALL, "unknown option '%.64s'; try --help", word);
+	struct config_error error;
+	option_reader_begin(reader, *argc, *argv);
+	for (int row; (row = option_reader_next(reader, &error)) != OPTION_READER_END;) {
+		if (row == ROW_HELP)
+			return help_print(reader->by_letter);
+		if (row == ROW_VERSION)
+			return puts("oskr-kv " OSKR_VERSION) < 0 ? TOOL_BAD_CALL : TOOL_DONE;
+		if (row >= 0 && !option_take(t, row, reader->text))
+			row = option_reader_refuse(&rows[row], reader->text, &error);
+		if (row < 0)
+			return tool_fail(TOOL_BAD_CALL, "%s; try --help", error.text);
+		t->given |= 1u << row;
 	}
-}
-
-/* Options up to the first word that is none, which *argc and *argv begin with then. */
-static int
-options_take(struct tool *t, int *argc, char ***argv)
-{
-	static struct repeats repeats; /* Options stand before and after the command. */
-	int letter;
-	optind = 0; /* anew */
-	opterr = 0;
-	while ((letter = getopt_long(*argc, *argv, "+:c:k:f:ap:n:i:t:h", options, NULL)) != -1) {
-		int status = option_take(t, letter, (*argv)[optind - 1]);
-		if (status != TOOL_GOES_ON)
-			return status;
-		repeats_note(&repeats, options, letter);
-		if (strchr(t->given, letter) == NULL)
-			t->given[strlen(t->given)] = (char)letter;
-	}
-	*argc -= optind;
-	*argv += optind;
+	*argc = reader->argc;
+	*argv = reader->argv;
 	return TOOL_GOES_ON;
 }
 
@@ -176,13 +193,12 @@ options_take(struct tool *t, int *argc, char ***argv)
 static int
 options_check(const struct tool *t, const struct command *command)
 {
-	for (const struct option *o = options; o->name != NULL; o++) {
-		if (strchr(t->given, o->val) != NULL && strchr("ckt", o->val) == NULL &&
-		    strchr(command->takes, o->val) == NULL)
-			return tool_fail(TOOL_BAD_CALL, "--%s does nothing with %s: leave it out",
-			    o->name, command->name);
-	}
-	return TOOL_GOES_ON;
+	uint32_t useless =
+	    t->given & ~(command->takes | 1 << ROW_CLUSTER | 1 << ROW_KEY | 1 << ROW_TIMEOUT);
+	if (useless == 0)
+		return TOOL_GOES_ON;
+	return tool_fail(TOOL_BAD_CALL, "--%s does nothing with %s: leave it out",
+	    rows[__builtin_ctz(useless)].name, command->name);
 }
 
 static int
@@ -219,14 +235,21 @@ arguments_check(const struct command *command, int argc, char **argv)
 static int
 line_read(struct tool *t, int argc, char **argv, const struct command **command)
 {
-	int status = options_take(t, &argc, &argv);
+	struct option_reader reader = {.ordered = true};
+	for (int i = 0; i < ROWS_COUNT; i++) {
+		reader.rows[i] = &rows[i];
+		if (rows[i].initial != NULL)
+			(void)option_take(t, i, rows[i].initial);
+	}
+	/* Options stand before and after the command. */
+	int status = options_take(t, &reader, &argc, &argv);
 	if (status != TOOL_GOES_ON)
 		return status;
 	if (argc == 0)
 		return tool_fail(TOOL_BAD_CALL, "a command is missing; try --help");
 	status = command_find(argv[0], command);
 	if (status == TOOL_GOES_ON)
-		status = options_take(t, &argc, &argv);
+		status = options_take(t, &reader, &argc, &argv);
 	if (status == TOOL_GOES_ON)
 		status = options_check(t, *command);
 	if (status == TOOL_GOES_ON)
@@ -239,7 +262,7 @@ line_read(struct tool *t, int argc, char **argv, const struct command **command)
 int
 main(int argc, char **argv)
 {
-	struct tool tool = {.timeout_ms = 10000, .interval_ms = 1000};
+	struct tool tool = {0};
 	const struct command *command = &commands[0];
 	int status = line_read(&tool, argc, argv, &command);
 	if (status == TOOL_GOES_ON)

@@ -40,7 +40,8 @@ main(int argc, char **argv)
 		return command_fail("%s; try oskr %s --help", error.text, word);
 	if (line.texts[VERB_HELP] != NULL || strcmp(word, "--help") == 0 ||
 	    strcmp(word, "-h") == 0 || strcmp(word, "help") == 0) {
-		verb_print_help(stdout, verb, &program.description);
+		verb_print_help(
+		    stdout, verb, line.brief || strcmp(word, "-h") == 0, &program.description);
 		return EXIT_SUCCESS;
 	}
 	if (verb == VERB_COUNT)

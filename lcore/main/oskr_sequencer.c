@@ -3,13 +3,11 @@
  * oskr-sequencer: one sequencer of a cluster on sockets or a DPDK port, until SIGINT or SIGTERM.
  * Exit status 0 after a clean end, 2 when it could not start. The main lcore.
  */
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "config/repeats.h"
-#include "config/text.h"
+#include "config/switch_options.h"
 #include "lcore/host/signals.h"
 #include "lcore/net/sockets.h"
 #include "lcore/node/sequencer_host.h"
@@ -23,47 +21,11 @@
 
 enum { GOES_ON = -1, LONGEST_NS = 100000000 };
 
-struct settings {
-	const char *mode;
-	const char *cluster;
-	uint32_t index;
-	uint32_t life;
-	uint32_t mtu; /* 0: the port's default */
-	const char *network;
-	bool controlled;
-	bool sleeps;
-};
-
 struct service {
-	struct settings settings;
+	struct options settings;
 	struct sequencer_host all; /* of which it opens one */
 	struct sleeper sleeper;
 };
-
-static const char usage[] =
-    "Usage: oskr-sequencer [DPDK's arguments --] -m MODE -c FILE [-i N] [OPTION...]\n"
-    "Runs one sequencer of a cluster, on UDP sockets or a DPDK port, until it is\n"
-    "interrupted.\n"
-    "\n"
-    "  -m, --mode MODE       the cluster's mode, as nopaxos\n"
-    "  -c, --cluster FILE    the cluster file; the keys are beside it\n"
-    "  -i, --index N         which of its 'sequencer' lines this is, from 0 (0)\n"
-    "  --sequencer-auth HOW  how a sequencer with a key proves its numbers: mac, or\n"
-    "                        batch, one signature for a burst (mac)\n"
-    "  --idle HOW            on a DPDK port: sleep or yield let it sleep without\n"
-    "                        work; with auto, poll or pause it polls (auto)\n"
-    "  --controlled          for perf/run.sh experiment: obey commands on standard\n"
-    "                        input, and end with it\n"
-    "  --network NAME|FILE   with --controlled: the scenario to apply (none)\n"
-    "  -h, --help            this text\n"
-    "  --version             the version\n"
-    "These must be the same as the replicas':\n"
-    "  --slots N             of each client node (256)\n"
-    "  --stamp-batch N       requests that are numbered together at most (1)\n"
-    "  --life N              of the cluster (the file's, or 1)\n"
-    "  --mtu BYTES           of an IP packet (1280; on a DPDK port 1500)\n"
-    "\n"
-    "Exit status: 0 a clean end; 2 a bad start.\n";
 
 static int
 refuse(const char *text, const char *detail)
@@ -73,94 +35,33 @@ refuse(const char *text, const char *detail)
 }
 
 static int
-number_take(const char *name, uint32_t least, uint32_t most, uint32_t *number)
-{
-	uint64_t value;
-	if (text_parse_count(text_of(optarg), most, &value) == 0 && value >= least) {
-		*number = (uint32_t)value;
-		return GOES_ON;
-	}
-	(void)fprintf(stderr, "oskr-sequencer: bad %s '%s'; give a whole number %u..%u\n", name,
-	    optarg, least, most);
-	return LAUNCH_EXIT_STATUS;
-}
-
-static int
-option_take(struct service *s, int option, const char *word)
-{
-	switch (option) {
-	case 'm':
-		s->settings.mode = optarg;
-		return GOES_ON;
-	case 'c':
-		s->settings.cluster = optarg;
-		return GOES_ON;
-	case 'n':
-		s->settings.network = optarg;
-		return GOES_ON;
-	case 'r':
-		s->settings.controlled = true;
-		return GOES_ON;
-	case 'e':
-		s->settings.sleeps = strcmp(optarg, "sleep") == 0 || strcmp(optarg, "yield") == 0;
-		return s->settings.sleeps || strcmp(optarg, "auto") == 0 ||
-			       strcmp(optarg, "poll") == 0 || strcmp(optarg, "pause") == 0
-			   ? GOES_ON
-			   : refuse("--idle is auto, poll, pause, yield or sleep, not ", optarg);
-	case 'i':
-		return number_take("--index", 0, LIMIT_SEQUENCERS - 1, &s->settings.index);
-	case 's':
-		return number_take("--slots", 1, LIMIT_CLIENTS, &s->all.slots);
-	case 'b':
-		return number_take("--stamp-batch", 1, LIMIT_STAMP_BATCH, &s->all.stamp_batch);
-	case 'l':
-		return number_take("--life", 1, UINT32_MAX, &s->settings.life);
-	case 'u':
-		return number_take(
-		    "--mtu", LIMIT_MTU_MIN + SOCKETS_RESERVE_SIZE, LIMIT_MTU, &s->settings.mtu);
-	case 'a':
-		s->all.signs = strcmp(optarg, "batch") == 0;
-		s->all.macs = strcmp(optarg, "mac") == 0;
-		return s->all.signs || s->all.macs
-			   ? GOES_ON
-			   : refuse("--sequencer-auth is mac or batch, not ", optarg);
-	case 'h':
-	case 'v':
-		(void)fputs(option == 'h' ? usage : "oskr-sequencer " OSKR_VERSION "\n", stdout);
-		return EXIT_SUCCESS;
-	default:
-		return refuse(word, ": an unknown option, or one without its value; try --help");
-	}
-}
-
-static int
 settings_read(struct service *s, int argc, char **argv)
 {
-	static const struct option options[] = {{"mode", 1, NULL, 'm'}, {"cluster", 1, NULL, 'c'},
-	    {"index", 1, NULL, 'i'}, {"slots", 1, NULL, 's'}, {"stamp-batch", 1, NULL, 'b'},
-	    {"life", 1, NULL, 'l'}, {"mtu", 1, NULL, 'u'}, {"sequencer-auth", 1, NULL, 'a'},
-	    {"network", 1, NULL, 'n'}, {"controlled", 0, NULL, 'r'}, {"idle", 1, NULL, 'e'},
-	    {"help", 0, NULL, 'h'}, {"version", 0, NULL, 'v'}, {NULL, 0, NULL, 0}};
+	enum { MTU_MIN = LIMIT_MTU_MIN + SOCKETS_RESERVE_SIZE };
+	struct switch_options parsed;
+	const struct options *o = &parsed.common;
 	struct config_error error;
-	struct repeats repeats = {0};
-	s->all.slots = 256;
-	s->all.stamp_batch = 1;
-	opterr = 0;
-	for (int option; (option = getopt_long(argc, argv, "+:m:c:i:h", options, NULL)) != -1;) {
-		int status = option_take(s, option, argv[optind - 1]);
-		if (status != GOES_ON)
-			return status;
-		repeats_note(&repeats, options, option);
+	int status =
+	    switch_options_parse(&parsed, SWITCH_PROGRAM_SEQUENCER, OSKR_VERSION, argc, argv);
+	if (status != SWITCH_OPTIONS_GO_ON)
+		return status;
+	s->settings = *o;
+	s->all.slots = o->slots;
+	s->all.stamp_batch = o->stamp_batch;
+	s->all.signs = o->sequencer_auth == AUTH_BATCH;
+	s->all.macs = options_given(o, OPTION_SEQUENCER_AUTH) && !s->all.signs;
+	if (o->mtu < MTU_MIN) {
+		config_error_set(
+		    &error, 0, "--mtu %u is too small; give %d or more", o->mtu, MTU_MIN);
+		return refuse(error.text, "");
 	}
-	if (optind < argc)
-		return refuse(argv[optind], ": an unknown word; try --help");
-	if (s->settings.mode == NULL || s->settings.cluster == NULL)
+	if (s->settings.mode_name == NULL || s->settings.cluster == NULL)
 		return refuse("give --mode and --cluster", "; try --help");
 	if (s->settings.network != NULL && !s->settings.controlled)
 		return refuse("--network needs --controlled", "; leave it out");
 	s->all.only = 1u << s->settings.index;
 	if (sequencer_host_load(
-		&s->all, s->settings.cluster, s->settings.mode, s->settings.life, &error) != 0)
+		&s->all, s->settings.cluster, s->settings.mode_name, s->settings.life, &error) != 0)
 		return refuse(error.text, "");
 	return GOES_ON;
 }
@@ -180,12 +81,13 @@ port_open(struct service *s, struct loop *loop)
 {
 	char error[SOCKETS_ERROR_SIZE + DEVICE_ERROR_SIZE];
 	uint32_t index = s->settings.index;
-	uint32_t mtu = s->settings.mtu;
+	uint32_t mtu = options_given(&s->settings, OPTION_MTU) ? s->settings.mtu : 0;
+	bool sleeps = s->settings.idle == IDLE_SLEEP || s->settings.idle == IDLE_YIELD;
 	if (!s->all.file.has_hosts) {
 		if (!sequencer_host_open_device(
 			&s->all, index, mtu != 0 ? mtu : RTE_ETHER_MTU, error))
 			return refuse(error, "");
-		loop->idle = s->settings.sleeps ? LOOP_IDLE_SLEEP : LOOP_IDLE_POLL;
+		loop->idle = sleeps ? LOOP_IDLE_SLEEP : LOOP_IDLE_POLL;
 		loop_add(loop, sequencer_host_device_poll, &s->all);
 		return GOES_ON;
 	}
@@ -224,7 +126,7 @@ serve(struct service *s)
 		return refuse(error.text, "");
 	(void)printf("%s\nsequencer %u of %u (%s) serves\n",
 	    s->all.device != NULL ? device_text(s->all.device) : sockets_text(s->all.sockets),
-	    index, s->all.count, s->settings.mode);
+	    index, s->all.count, s->settings.mode_name);
 	(void)fflush(stdout);
 	return loop_run(&loop);
 }

@@ -5,7 +5,6 @@
  * signal comes, and says what it did. The main lcore.
  */
 #include <errno.h>
-#include <getopt.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <rte_telemetry.h>
@@ -19,7 +18,7 @@
 #include <unistd.h>
 
 #include "config/limits.h"
-#include "config/repeats.h"
+#include "config/switch_options.h"
 #include "config/text.h"
 #include "engine/base/check.h"
 #include "lcore/host/signals.h"
@@ -31,93 +30,18 @@
 enum {
 	EXIT_BAD_START = 2, /* command line, script, DPDK: nothing was run */
 	VDEV_SIZE = 256,
-	QUEUE_MAX = 1 << 20,
-	AGE_S_MAX = 1000 * 1000,
 	DEFAULT_QUEUE = 4096,
 	NETWORK_FRAMES_MAX = 1 << 18, /* of all ports, unless --queue asks for more */
-	DEFAULT_AGE_S = 300,	      /* 802.1D, table 7-5 */
-	DEFAULT_MTU = 1500,
 };
 
 struct settings {
 	struct hub_switch_config config;
-	const char *folder; /* of the memif sockets; NULL: DPDK's arguments name the ports */
-	const char *script;
-	const char *network;
-	bool queue_given;
-	const char *sequencers; /* a cluster file with some; NULL: none are here */
-	const char *mode;	/* whose they are */
-	uint64_t slots;
-	uint64_t stamp_batch;
-	bool signs;
-	uint64_t life;
-	enum loop_idle idle;
-	bool quiet;
+	struct switch_options options;
 };
 
 static struct hub_switch hub_switch;
 static struct sequencer_host sequencer_host;
 static pthread_mutex_t order_lock = PTHREAD_MUTEX_INITIALIZER; /* between telemetry's threads */
-
-static const char usage[] =
-    "Usage: oskr-switch [DPDK's arguments --] --names LIST [OPTION...]\n"
-    "Joins the ports of several processes as a switch does, with faults on command.\n"
-    "\n"
-    "  --names LIST     the ports' names, as r0,r1,r2,r3,client (letters and digits)\n"
-    "  --folder DIR     makes a memif socket DIR/NAME.sock for each name; the\n"
-    "                   process NAME takes --vdev=net_memif0,role=client,id=0,\n"
-    "                   socket=DIR/NAME.sock,socket-abstract=no. Without --folder\n"
-    "                   the ports are those that DPDK's arguments name (--vdev,\n"
-    "                   -a), in their order\n"
-    "  --network NAME|FILE  regions, round trips, bandwidth and timed faults: rack,\n"
-    "                   region, world or a scenario (docs/measuring/network-model.md)\n"
-    "  --script FILE    commands with times (below)\n"
-    "  --sequencers CLUSTER  runs the sequencers of this cluster file as further\n"
-    "                   ports s0, s1, ...\n"
-    "  --mode MODE      of the cluster that has them (nopaxos)\n"
-    "  --slots N        of each client node, as its nodes have it (256)\n"
-    "  --stamp-batch N  requests that a sequencer numbers together at most, as the\n"
-    "                   replicas have it (1)\n"
-    "  --sequencer-auth HOW  how a sequencer with a key proves its numbers: mac, or\n"
-    "                   batch, one signature for a burst (mac)\n"
-    "  --life N         of the cluster, as its nodes have it (the file's, or 1)\n"
-    "  --wait           the script begins at /oskr/switch/start, not at once\n"
-    "  --seed N         of all chance (1): the k-th frame of a link always has one\n"
-    "                   fate\n"
-    "  --queue N        frames that may be on their way to a port, and may wait for\n"
-    "                   it (4096, or what --network needs)\n"
-    "  --age SECONDS    a MAC is forgotten after so long (300)\n"
-    "  --mtu BYTES      the largest frame's payload (1500)\n"
-    "  --idle HOW       with nothing to do: yield, sleep or poll (yield)\n"
-    "  -q, --quiet      print no summary\n"
-    "  -h, --help       this text\n"
-    "  --version        the version\n"
-    "\n"
-    "Commands, in a script's lines behind 'at SECONDS', or by telemetry as\n"
-    "/oskr/switch/do,COMMAND:\n"
-    "  partition A B | C D   frames pass inside a group only; who is in none\n"
-    "                        reaches all\n"
-    "  heal                  ends the partition and all cuts\n"
-    "  cut A -> B            nothing passes from A to B (A <-> B: in neither\n"
-    "                        direction; A -> *: to nobody)\n"
-    "  mend A -> B           ends a cut\n"
-    "  loss 10%              frames lost by chance, on all links or one (loss 10%\n"
-    "                        A -> B)\n"
-    "  delay 1ms 200us       1 ms, and up to 200 us more by chance; the order is\n"
-    "                        kept\n"
-    "  reorder 5% 2ms        of 20 frames one is held back for 2 ms\n"
-    "  duplicate 1%          frames that come twice\n"
-    "  corrupt 1%            frames of which one bit is inverted\n"
-    "  restart s0            a sequencer of the switch forgets all, as if its host\n"
-    "                        had started anew\n"
-    "  crash A               nothing passes to or from A until 'restart A'\n"
-    "  slow A 50ms           all that A sends is late, until 'heal'\n"
-    "  jitter 200us, bandwidth 1Gbit [A], queue 4MiB [A]   change the network\n"
-    "  clear                 ends all faults\n"
-    "Telemetry: /oskr/info, /oskr/stats (counters of each port and link),\n"
-    "/oskr/switch/do, /oskr/switch/start (the script, from its beginning).\n"
-    "\n"
-    "Ends at SIGINT or SIGTERM. Exit status: 0 a clean end; 2 a bad start.\n";
 
 /* ---- command line ------------------------------------------------------- */
 
@@ -128,155 +52,26 @@ refuse(const char *what, const char *value, const char *fix)
 	return EXIT_BAD_START;
 }
 
-static int
-idle_read(enum loop_idle *idle, const char *value)
-{
-	if (strcmp(value, "yield") == 0)
-		*idle = LOOP_IDLE_YIELD;
-	else if (strcmp(value, "sleep") == 0)
-		*idle = LOOP_IDLE_SLEEP;
-	else if (strcmp(value, "poll") == 0)
-		*idle = LOOP_IDLE_POLL;
-	else
-		return -1;
-	return 0;
-}
-
-/* A ring's size is a power of two. */
-static uint32_t
-power_above(uint64_t value)
-{
-	uint32_t power = 1;
-	while (power < value)
-		power *= 2;
-	return power;
-}
-
-/* Where an option's value goes that is kept as it is. */
-static const char **
-option_text(struct settings *s, int option)
-{
-	switch (option) {
-	case 'f':
-		return &s->folder;
-	case 's':
-		return &s->script;
-	case 'e':
-		return &s->network;
-	case 'c':
-		return &s->sequencers;
-	default:
-		check(option == 'o');
-		return &s->mode;
-	}
-}
-
-/* One option with a value. Returns -1 when that is fine, else the exit status. */
-static int
-option_take(struct settings *s, int option, const char *value)
-{
-	struct config_error error;
-	uint64_t number;
-	switch (option) {
-	case 'n':
-		if (net_names_parse(&s->config.names, value, &error) == 0)
-			return -1;
-		fprintf(stderr, "oskr-switch: %s\n", error.text);
-		return EXIT_BAD_START;
-	case 't':
-		if (text_parse_count(text_of(value), LIMIT_CLIENTS, &s->slots) != 0 ||
-		    s->slots == 0)
-			return refuse("bad --slots", value, "give a whole number 1..65535");
-		return -1;
-	case 'b':
-		if (text_parse_count(text_of(value), LIMIT_STAMP_BATCH, &s->stamp_batch) != 0 ||
-		    s->stamp_batch == 0)
-			return refuse("bad --stamp-batch", value, "give a whole number 1..64");
-		return -1;
-	case 'p':
-		s->signs = strcmp(value, "batch") == 0;
-		if (!s->signs && strcmp(value, "mac") != 0)
-			return refuse("bad --sequencer-auth", value, "give mac or batch");
-		return -1;
-	case 'l':
-		if (text_parse_count(text_of(value), UINT32_MAX, &s->life) != 0 || s->life == 0)
-			return refuse("bad --life", value, "give a whole number from 1 on");
-		return -1;
-	case 'r':
-		if (text_parse_count(text_of(value), UINT64_MAX, &s->config.seed) != 0)
-			return refuse("bad --seed", value, "give a whole number");
-		return -1;
-	case 'u':
-		if (text_parse_count(text_of(value), QUEUE_MAX, &number) != 0 || number == 0)
-			return refuse("bad --queue", value, "give a whole number 1..1048576");
-		s->config.queue_max = power_above(number);
-		return -1;
-	case 'a':
-		if (text_parse_count(text_of(value), AGE_S_MAX, &number) != 0 || number == 0)
-			return refuse("bad --age", value, "give whole seconds 1..1000000");
-		s->config.age_ns = number * NS_PER_S;
-		return -1;
-	case 'm':
-		if (text_parse_count(text_of(value), LIMIT_MTU, &number) != 0 ||
-		    number < LIMIT_MTU_MIN)
-			return refuse("bad --mtu", value, "give a whole number 576..9216");
-		s->config.mtu = (uint32_t)number;
-		return -1;
-	case 'i':
-		if (idle_read(&s->idle, value) != 0)
-			return refuse("bad --idle", value, "give yield, sleep or poll");
-		return -1;
-	default:
-		*option_text(s, option) = value;
-		return -1;
-	}
-}
-
 /* Returns -1 to go on, else the exit status. */
 static int
 settings_read(struct settings *s, int argc, char **argv)
 {
-	static const struct option options[] = {{"names", 1, NULL, 'n'}, {"folder", 1, NULL, 'f'},
-	    {"script", 1, NULL, 's'}, {"sequencers", 1, NULL, 'c'}, {"life", 1, NULL, 'l'},
-	    {"seed", 1, NULL, 'r'}, {"queue", 1, NULL, 'u'}, {"age", 1, NULL, 'a'},
-	    {"mode", 1, NULL, 'o'}, {"slots", 1, NULL, 't'}, {"mtu", 1, NULL, 'm'},
-	    {"stamp-batch", 1, NULL, 'b'}, {"sequencer-auth", 1, NULL, 'p'}, {"idle", 1, NULL, 'i'},
-	    {"wait", 0, NULL, 'w'}, {"quiet", 0, NULL, 'q'}, {"help", 0, NULL, 'h'},
-	    {"network", 1, NULL, 'e'}, {"version", 0, NULL, 'v'}, {NULL, 0, NULL, 0}};
-	*s = (struct settings){.idle = LOOP_IDLE_YIELD,
-	    .mode = "nopaxos",
-	    .slots = 256,
-	    .stamp_batch = 1,
-	    .config = {.seed = 1,
-		.age_ns = (uint64_t)DEFAULT_AGE_S * NS_PER_S,
-		.queue_max = DEFAULT_QUEUE,
-		.mtu = DEFAULT_MTU}};
-	struct repeats repeats = {0};
-	opterr = 0;
-	for (int option; (option = getopt_long(argc, argv, "+:qh", options, NULL)) != -1;) {
-		if (option == 'h' || option == 'v') {
-			fputs(option == 'h' ? usage : "oskr-switch " OSKR_VERSION "\n", stdout);
-			return EXIT_SUCCESS;
-		}
-		const char *theirs = option == '?' ? launch_misplaced(argc, argv) : NULL;
-		if (theirs != NULL)
-			return refuse("an option of DPDK's:", theirs,
-			    "those come first, with -- behind them: oskr-switch -l 0 -- --names "
-			    "r0,r1");
-		if (option == '?' || option == ':')
-			return refuse(
-			    option == ':' ? "a value is missing behind" : "unknown option",
-			    argv[optind - 1], "--help lists the options");
-		repeats_note(&repeats, options, option);
-		s->quiet |= option == 'q';
-		s->queue_given |= option == 'u';
-		s->config.script_waits |= option == 'w';
-		int status = option == 'q' || option == 'w' ? -1 : option_take(s, option, optarg);
-		if (status >= 0)
-			return status;
+	struct switch_options *o = &s->options;
+	struct config_error error;
+	int status = switch_options_parse(o, SWITCH_PROGRAM_SWITCH, OSKR_VERSION, argc, argv);
+	if (status != SWITCH_OPTIONS_GO_ON)
+		return status;
+	s->config = (struct hub_switch_config){
+	    .seed = o->common.seed,
+	    .age_ns = (uint64_t)o->age_s * NS_PER_S,
+	    .queue_max = o->queue != 0 ? rte_align32pow2(o->queue) : DEFAULT_QUEUE,
+	    .mtu = o->common.mtu,
+	    .script_waits = o->script_waits,
+	};
+	if (o->names != NULL && net_names_parse(&s->config.names, o->names, &error) != 0) {
+		fprintf(stderr, "oskr-switch: %s\n", error.text);
+		return EXIT_BAD_START;
 	}
-	if (optind < argc)
-		return refuse("unknown word", argv[optind], "--help lists the options");
 	if (s->config.names.count > RTE_MAX_ETHPORTS) {
 		fprintf(stderr,
 		    "oskr-switch: --names has %u, and DPDK was built for %d ports at most "
@@ -327,12 +122,13 @@ ports_add(struct launch_plan *plan, const struct settings *s)
 	char path[sizeof(((struct sockaddr_un *)NULL)->sun_path)];
 	for (uint32_t i = 0; i < s->config.names.count - s->config.names.inner_count; i++) {
 		const char *name = s->config.names.list[i];
-		int size = snprintf(path, sizeof(path), "%s/%s.sock", s->folder, name);
+		int size = snprintf(path, sizeof(path), "%s/%s.sock", s->options.folder, name);
 		if (size < 0 || (size_t)size >= sizeof(path))
-			return refuse("--folder is too long for a socket's path:", s->folder,
-			    "take a short one, as /tmp/oskr");
+			return refuse("--folder is too long for a socket's path:",
+			    s->options.folder, "take a short one, as /tmp/oskr");
 		if (strchr(path, ',') != NULL)
-			return refuse("--folder has a comma:", s->folder, "take another one");
+			return refuse(
+			    "--folder has a comma:", s->options.folder, "take another one");
 		int result = socket_clear(path);
 		if (result != 0) {
 			fprintf(stderr,
@@ -447,6 +243,7 @@ switch_run(const struct settings *settings)
 	static struct loop loop;
 	static struct clock clock;
 	static atomic_bool stop;
+	const struct options *o = &settings->options.common;
 	struct config_error error;
 	config_error_clear(&error);
 	clock_start_real(&clock); /* a sequencer's lives begin at different times of day */
@@ -460,15 +257,17 @@ switch_run(const struct settings *settings)
 	telemetry_start();
 	loop.clock = &clock;
 	loop.stop = &stop;
-	loop.idle = settings->idle;
+	loop.idle = o->idle == IDLE_POLL    ? LOOP_IDLE_POLL
+		    : o->idle == IDLE_SLEEP ? LOOP_IDLE_SLEEP
+					    : LOOP_IDLE_YIELD;
 	loop_add(&loop, hub_switch_poll, &hub_switch);
-	if (!settings->quiet) {
+	if (!o->quiet) {
 		printf("ready: %u ports\n", hub_switch.ports_count);
 		fflush(stdout);
 	}
 	loop_run(&loop);
 	telemetry_close();
-	if (!settings->quiet)
+	if (!o->quiet)
 		summary_print(&hub_switch);
 	hub_switch_close(&hub_switch);
 	return EXIT_SUCCESS;
@@ -481,11 +280,14 @@ scenario_load(struct settings *s, struct config_error *error)
 	struct net_scenario *scenario = &hub_switch.script;
 	struct hub_switch_config *c = &s->config;
 	net_scenario_init(scenario, &c->names);
-	if (s->network != NULL && net_scenario_load(scenario, s->network, error) != 0)
+	if (s->options.common.network != NULL &&
+	    net_scenario_load(scenario, s->options.common.network, error) != 0)
 		return false;
-	if (s->script != NULL && net_scenario_load_file(scenario, s->script, error) != 0)
+	if (s->options.script != NULL &&
+	    net_scenario_load_file(scenario, s->options.script, error) != 0)
 		return false;
-	if ((s->network == NULL && scenario->regions.count == 0) || s->queue_given)
+	if ((s->options.common.network == NULL && scenario->regions.count == 0) ||
+	    s->options.queue != 0)
 		return true;
 	uint64_t frames = link_model_flight_size(scenario) / c->mtu;
 	while (c->queue_max < frames && 2 * c->queue_max * c->names.count <= NETWORK_FRAMES_MAX)
@@ -499,18 +301,19 @@ main(int argc, char **argv)
 	static struct launch_plan launch;
 	static struct launch_machine machine;
 	static struct settings settings;
+	const struct options *o = &settings.options.common;
 	struct config_error error;
 	if (launch_split(&launch, argc, argv) != 0)
 		return refuse("too many arguments before", "--", "give fewer");
 	int status = settings_read(&settings, launch.argc, launch.argv);
 	if (status >= 0)
 		return status;
-	if (settings.sequencers != NULL) {
-		sequencer_host.slots = (uint32_t)settings.slots;
-		sequencer_host.stamp_batch = (uint32_t)settings.stamp_batch;
-		sequencer_host.signs = settings.signs;
-		if (sequencer_host_read(&sequencer_host, settings.sequencers, settings.mode,
-			(uint32_t)settings.life, &settings.config.names, &error) != 0) {
+	if (settings.options.sequencers != NULL) {
+		sequencer_host.slots = o->slots;
+		sequencer_host.stamp_batch = o->stamp_batch;
+		sequencer_host.signs = o->sequencer_auth == AUTH_BATCH;
+		if (sequencer_host_read(&sequencer_host, settings.options.sequencers, o->mode_name,
+			o->life, &settings.config.names, &error) != 0) {
 			fprintf(stderr, "oskr-switch: %s\n", error.text);
 			return EXIT_BAD_START;
 		}
@@ -527,8 +330,8 @@ main(int argc, char **argv)
 	launch_look(&machine);
 	if (launch_choose(&launch, &machine, &request) != 0)
 		return refuse("too many arguments before", "--", "give fewer");
-	if (settings.folder != NULL) {
-		if (!folder_is_usable(settings.folder))
+	if (settings.options.folder != NULL) {
+		if (!folder_is_usable(settings.options.folder))
 			return EXIT_BAD_START;
 		status = ports_add(&launch, &settings);
 		if (status >= 0)

@@ -285,24 +285,6 @@ memif_servers_guard(struct launch_plan *plan)
 	return 0;
 }
 
-const char *
-launch_misplaced(int argc, char *const *argv)
-{
-	/* None of them is an option of ours. */
-	static const char *const options[] = {"-l", "-a", "--lcores", "--vdev", "--allow",
-	    "--block", "--no-pci", "--no-huge", "--in-memory", "--file-prefix", "--socket-mem",
-	    "--main-lcore", "--iova-mode", "--trace", "--proc-type", "--no-shconf",
-	    "--no-telemetry", "--huge-dir", "--legacy-mem", "--single-file-segments"};
-	for (int i = 1; i < argc; i++) {
-		size_t size = strcspn(argv[i], "=");
-		for (size_t k = 0; k < sizeof(options) / sizeof(options[0]); k++) {
-			if (strlen(options[k]) == size && strncmp(argv[i], options[k], size) == 0)
-				return options[k];
-		}
-	}
-	return NULL;
-}
-
 /* "oskr:info" is for oskr.* too. Both are passed as DPDK's own option. */
 static int
 log_level_add(struct launch_plan *plan, const char *level)

@@ -103,12 +103,6 @@ void launch_cpu_check(void);
  */
 int launch_split(struct launch_plan *plan, int argc, char **argv);
 
-/*
- * The first of our arguments that only DPDK knows, so belongs before "--"; or NULL. For when
- * our own parser has refused them.
- */
-const char *launch_misplaced(int argc, char *const *argv);
-
 void launch_look(struct launch_machine *machine);
 
 /* Keeps only the CPUs on the NUMA node of the PCI device that -a names, if there are any. */

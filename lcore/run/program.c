@@ -215,6 +215,9 @@ program_options(struct program_state *p, int argc, char **argv)
 	int action =
 	    options_parse(&p->options, &p->description, p->launch.argc, p->launch.argv, &error);
 	switch (action) {
+	case OPTIONS_BRIEF:
+		options_print_brief(stdout, &p->description);
+		return EXIT_SUCCESS;
 	case OPTIONS_HELP:
 		options_print_help(stdout, &p->description);
 		return EXIT_SUCCESS;

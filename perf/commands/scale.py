@@ -211,7 +211,7 @@ def configurations_make(options):
 
 
 def has_pillars(build):
-    return "--pillars" in runs.run_program([str(build / "oskr-cluster"), "-h"], 20)
+    return "--pillars" in runs.run_program([str(build / "oskr-cluster"), "--help"], 20)
 
 
 def table_text(rows):

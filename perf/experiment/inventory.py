@@ -86,7 +86,7 @@ class Inventory:
         runs.require_tools("ansible-playbook", "ssh")
         runs.require_programs(design.build, *(f"oskr-{role}" for role in ROLES.values()))
         self.path, self.design, self.folder = path, design, folder
-        self.known = {letter: hosts.options_known(str(design.build / f"oskr-{role}"), "-h")
+        self.known = {letter: hosts.options_known(str(design.build / f"oskr-{role}"), "--help")
                       for letter, role in ROLES.items()}
         listed = subprocess.run(["ansible-inventory", "-i", path, "--list"], check=False, text=True,
                                 stdin=subprocess.DEVNULL, capture_output=True,

@@ -91,7 +91,7 @@ class Design:
         name = self.variant + ("oskr-testbed" if settings.place == "testbed" else "oskr-cluster")
         runs.require_programs(build, name)
         self.program = build / name
-        self.known = hosts.options_known(str(self.program), "-h")
+        self.known = hosts.options_known(str(self.program), "--help")
         self.modes = runs.modes_offered(build)
         self.series = [one for mode in settings.get("modes") for one in self.series_of(mode)]
         self.times_choose([self.resolve(one.parts) for one in self.series])

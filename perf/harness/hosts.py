@@ -141,7 +141,7 @@ class Plan(lineup.Plan):
 
     def known(self, role: str) -> Known:
         host, program = self.hosts[role][0], f"{self.paths['bin']}/oskr-{ROLES[role]}"
-        known = options_known(*host.command(program, "-h"))
+        known = options_known(*host.command(program, "--help"))
         if "--controlled" not in known:
             raise runs.BadUsage(f"{program} on {host.name} is too old: install this release there")
         # Replicas and clients take their timeouts from --network. A sequencer would emulate it.

@@ -178,7 +178,9 @@ main(int argc, char **argv)
 	struct config_error error;
 	options_offer_modes(&program, registry_at);
 	int action = options_parse(&options, &program, argc, argv, &error);
-	if (action == OPTIONS_HELP) {
+	if (action == OPTIONS_BRIEF) {
+		options_print_brief(stdout, &program);
+	} else if (action == OPTIONS_HELP) {
 		options_print_help(stdout, &program);
 	} else if (action == OPTIONS_VERSION) {
 		options_print_version(stdout, &program);

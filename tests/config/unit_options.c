@@ -728,7 +728,7 @@ information_is_asked_for(void)
 	struct options o;
 	struct command command;
 	struct config_error error;
-	CU_ASSERT_EQUAL(take_for(&o, &cluster, &command, "-h", &error), OPTIONS_HELP);
+	CU_ASSERT_EQUAL(take_for(&o, &cluster, &command, "-h", &error), OPTIONS_BRIEF);
 	command_close(&command);
 	CU_ASSERT_EQUAL(
 	    take_for(&o, &cluster, &command, "-t 5 --help --bogus", &error), OPTIONS_HELP);

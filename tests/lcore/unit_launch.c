@@ -237,19 +237,6 @@ what_is_there_for_dpdk_stays(void)
 }
 
 static void
-dpdks_options_are_known_among_ours(void)
-{
-	char *ours[] = {"oskr", "-m", "pbft", "-d", "1", NULL};
-	CU_ASSERT_PTR_NULL(launch_misplaced(5, ours));
-	char *list[] = {"oskr", "-m", "pbft", "-l", "0-1", NULL};
-	CU_ASSERT_STRING_EQUAL(launch_misplaced(5, list), "-l");
-	char *device[] = {"oskr", "--vdev=net_tap0", "-m", "pbft", NULL};
-	CU_ASSERT_STRING_EQUAL(launch_misplaced(4, device), "--vdev");
-	char *near[] = {"oskr", "--log-level", "x", "-list", NULL};
-	CU_ASSERT_PTR_NULL(launch_misplaced(4, near));
-}
-
-static void
 with_hugepages(void)
 {
 	machine_make(4, 1024);
@@ -489,7 +476,6 @@ static const struct unit_story stories[] = {
     {"too many arguments", too_many_arguments},
     {"only what is missing is added", only_what_is_missing_is_added},
     {"what is there for DPDK stays", what_is_there_for_dpdk_stays},
-    {"DPDK's options are known among ours", dpdks_options_are_known_among_ours},
     {"lcores are counted", lcores_are_counted},
     {"with hugepages", with_hugepages},
     {"without hugepages", without_hugepages},

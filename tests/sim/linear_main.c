@@ -59,13 +59,22 @@ struct options {
 	struct linear_limits limits;
 };
 
-static const char usage[] =
+static const char heading[] =
     "usage: oskr-linear [OPTION]... FILE...\n"
     "       oskr-linear --generate N [OPTION]... [--output FILE]\n"
     "\n"
     "Judges whether a history of a key-value service is linearizable. All FILEs\n"
     "together are one history (one file a core, as recorded).\n"
-    "\n"
+    "\n";
+
+static const char usage_brief[] =
+    "  --check WHAT        search, witness or both (both)\n"
+    "  --generate N        make a history of about N operations and judge it\n"
+    "  --output FILE       write that history instead\n"
+    "  --seed N            same seed and options, same history (1)\n"
+    "  -h, --help          -h prints this; --help has all options\n";
+
+static const char usage[] =
     "  --check WHAT        search, witness or both (both)\n"
     "                      search: key by key, from outside (Wing-Gong-Lowe)\n"
     "                      witness: replays the executed order, scans too, and\n"
@@ -86,7 +95,7 @@ static const char usage[] =
     "                      lost-update, double-apply, future-read, reorder,\n"
     "                      wrong-cas; or, which only the witness can see,\n"
     "                      duplicate, wrong-scan\n"
-    "  -h, --help          this text\n"
+    "  -h, --help          this text; -h prints only the common options\n"
     "\n"
     "Exit status: 0 linearizable; 1 violation; 2 bad input (empty or incomplete\n"
     "histories too) or usage; 3 undecided, as a limit was met or nothing proves it.\n";
@@ -568,6 +577,7 @@ enum option_value {
 	OPTION_SCANS,
 	OPTION_NO_SEQ,
 	OPTION_VIOLATE,
+	OPTION_HELP,
 };
 
 /* Where an option with a number is stored, and what is allowed. */
@@ -691,7 +701,7 @@ options_parse(struct options *options, int argc, char **argv)
 	    {"scans", required_argument, NULL, OPTION_SCANS},
 	    {"no-seq", no_argument, NULL, OPTION_NO_SEQ},
 	    {"violate", required_argument, NULL, OPTION_VIOLATE},
-	    {"help", no_argument, NULL, 'h'},
+	    {"help", no_argument, NULL, OPTION_HELP},
 	    {NULL, 0, NULL, 0},
 	};
 	*options = (struct options){.seed = 1,
@@ -703,8 +713,8 @@ options_parse(struct options *options, int argc, char **argv)
 	uint64_t cache_mib = options->limits.cache_bytes_max >> 20;
 	optind = 0;
 	for (int c; (c = getopt_long(argc, argv, "h", names, NULL)) != -1;) {
-		if (c == 'h') {
-			fputs(usage, stdout);
+		if (c == 'h' || c == OPTION_HELP) {
+			printf("%s%s", heading, c == 'h' ? usage_brief : usage);
 			return EXIT_LINEARIZABLE;
 		}
 		if (!option_parse(options, &cache_mib, c))

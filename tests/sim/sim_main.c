@@ -23,6 +23,7 @@
 #include "reliable.h"
 #include "rules.h"
 #include "shrink.h"
+#include "sim_help.h"
 #include "sim_modes.h"
 #include "sim_network.h"
 
@@ -74,93 +75,6 @@ struct campaign {
 	double cpu_seconds;
 };
 
-static const char usage[] =
-    "usage: oskr-sim -m MODE [OPTION]...\n"
-    "       oskr-sim --app FILE.so [OPTION]...\n"
-    "       oskr-sim --replay FILE [--trace]\n"
-    "\n"
-    "Runs replicas and clients of a protocol in virtual time, through faults drawn\n"
-    "from a seed, and judges what they do. Same seed and options, same run.\n"
-    "\n"
-    "    oskr-sim --app ./bank.so --seeds 100     is your application deterministic?\n"
-    "    oskr-sim -m pbft --seeds 1000 --quiet    does the protocol keep its promises?\n"
-    "\n"
-    "What runs:\n"
-    "  -m, --mode MODE      a protocol, or quorum, the simulator's own for crashes\n"
-    "                       (with --app: pbft)\n"
-    "      --app FILE.so    your own application (docs/operating/applications.md): where replicas\n"
-    "                       differ after the same operation, that one is named\n"
-    "  -w, --workload NAME  mix (all key-value operations), store (transactions of the\n"
-    "                       Redis store), null or echo (mix)\n"
-    "      --faults PRESET  none, loss (network, clocks), crash (and nodes), byzantine\n"
-    "                       (network, liars), twins, plots (restarts in turn, former\n"
-    "                       lives), power (of replicas with a disk), disk (that is\n"
-    "                       damaged, too), all, swarm (any subset of faults, on cues, with\n"
-    "                       small capacities), swarm-lies (and liars), or attacks (all)\n"
-    "      --reliable       links lose nothing: partitions delay, and nodes do not restart\n"
-    "      --attack NAME    of --faults attacks, and repeatable: slow, censor, dark,\n"
-    "                       equivocate, reads, macs, macs-backups or fill\n"
-    "      --network NAME|FILE  rack, region, world or a scenario "
-    "(docs/measuring/network-model.md)\n"
-    "                       in place of the drawn delays; the number of replicas is not drawn\n"
-    "      --plot NAME      of --faults plots, this one alone: turns, former-life, stages,\n"
-    "                       stages-lies, aside, divided or silent\n"
-    "      --disk           replicas have a disk, as with oskr-cluster --data; crash and\n"
-    "                       all cut their power, too: of one, and of all at once\n"
-    "      --ops N          operations of all clients in a run (drawn: 60 to 300)\n"
-    "      --timed          clients ask for the time on which replicas agree, whose clocks\n"
-    "                       differ, by hours where they lie (with --app: always)\n"
-    "      --real-crypto    prove and sign for real\n"
-    "      --reorder-window repair waits for evidence of loss, as in benchmarks\n"
-    "      --plain          draw no sizes from the seed: what the options say; with\n"
-    "                       --faults none this is the measurement of speed\n"
-    "  -f N, -n N, -t N     faults, replicas, clients; and these as oskr-cluster's:\n"
-    "                       --batch, --stamp-batch, --window, --adaptive,\n"
-    "                       --checkpoint-interval, --view-timeout, --watch-primary,\n"
-    "                       --stable-leader, --tentative, --read-only, --instances,\n"
-    "                       --leader-offset, --pillars, --profile, --auth,\n"
-    "                       --request-auth, --reply-auth, --sequencer-auth,\n"
-    "                       --retry, --mtu, --set\n";
-
-/* A string of ISO C has 4095 characters at most. */
-static const char usage_runs[] =
-    "\n"
-    "Changes of epoch (docs/internals/epochs.md):\n"
-    "      --epochs N       N times in a run, up to 8, members, size and settings change\n"
-    "      --any-mode       and so does the protocol\n"
-    "\n"
-    "Which runs:\n"
-    "      --seed N         this seed (1)\n"
-    "      --seeds N        N seeds\n"
-    "      --first K        from seed K on (1)\n"
-    "      --steps N        events at most in a run: more is a failure (3000000)\n"
-    "      --audit-every N  look at the invariants within nodes once in N bursts (1)\n"
-    "      --grace N        of a swarm: allow N more view timeouts without service (0)\n"
-    "      --until-failure  end with the first seed that fails\n"
-    "\n"
-    "What is shown:\n"
-    "      --trace          every message of the run\n"
-    "      --quiet          no line for each run, only failures and the summary\n"
-    "      --conditions     how often something was full, dropped or given up\n"
-    "      --no-shrink      do not look for the shortest schedule of a failure\n"
-    "      --record FILE    of a failure: write the shortest schedule that fails; of one\n"
-    "                       good seed: the whole schedule\n"
-    "      --replay FILE    run a recorded schedule\n"
-    "      --draws N        sizes as drawn in version N: 1, or 2, which recorded files\n"
-    "                       name (2; of a recorded file that names none: 1)\n"
-    "\n"
-    "For those who work on protocols:\n"
-    "      --mutant K       break rule K of quorum; 0 is none (0)\n"
-    "      --break NAME     of sim-mutants: break this rule of a protocol\n"
-    "      --rules          of sim-mutants: list them, each with its mode\n"
-    "      --modes[=json]   list the modes\n"
-    "      --presets        list the values of --faults that apply to the mode\n"
-    "  -h, --help           this text\n"
-    "      --version        the version\n"
-    "\n"
-    "Exit status: 0 every run kept every promise; 1 one did not, or ten runs and more\n"
-    "met no fault of their preset; 2 usage.\n";
-
 enum {
 	KEY_SEED = 256,
 	KEY_SEEDS,
@@ -194,6 +108,7 @@ enum {
 	KEY_CONDITIONS,
 	KEY_EPOCHS,
 	KEY_ANY_MODE,
+	KEY_HELP,
 	KEY_VERSION,
 	KEY_ENGINE, /* and on: options that the engine's parser takes */
 };
@@ -233,7 +148,7 @@ static const struct option longs[] = {
     {"conditions", no_argument, NULL, KEY_CONDITIONS},
     {"epochs", required_argument, NULL, KEY_EPOCHS},
     {"any-mode", no_argument, NULL, KEY_ANY_MODE},
-    {"help", no_argument, NULL, 'h'},
+    {"help", no_argument, NULL, KEY_HELP},
     {"version", no_argument, NULL, KEY_VERSION},
     {"replicas", required_argument, NULL, 'n'},
     {"clients", required_argument, NULL, 't'},
@@ -509,8 +424,10 @@ modes_print(const char *format)
 static void
 help_print(int key)
 {
-	if (key == 'h') {
-		printf("%s", usage);
+	if (key == 'h')
+		printf("%s%s", heading, usage_brief);
+	if (key == KEY_HELP) {
+		printf("%s%s", heading, usage);
 		options_print_settings(stdout, sim_program());
 		printf("%s", usage_runs);
 	}
@@ -532,7 +449,7 @@ command_parse(struct command *c, int argc, char **argv)
 			break;
 		if (key == KEY_MODES)
 			return modes_print(optarg);
-		if (key == 'h' || key == KEY_VERSION || key == KEY_RULES) {
+		if (key == 'h' || key == KEY_HELP || key == KEY_VERSION || key == KEY_RULES) {
 			help_print(key);
 			return EXIT_SUCCESS;
 		}

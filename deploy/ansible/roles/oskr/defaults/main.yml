@@ -37,7 +37,7 @@ oskr_replica_options: ""
 oskr_client_options: -t 64 -d 10
 # Where a replica keeps its data, as /var/lib/oskr; its parent is there. Empty: in memory alone.
 oskr_data: ""
-# The cluster's life (oskr-replica -h says more). 0: a new one at each run, since a run stops all
+# The cluster's life (see oskr-replica --help). 0: a new one at each run, since a run stops all
 # replicas at its end, and their state is lost: the time in seconds; with oskr_data always 1.
 oskr_life: 0
 # What stands before each program, as "ip netns exec SPACE".

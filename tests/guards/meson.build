@@ -12,7 +12,7 @@ if once
   crash_shim = shared_module('crash', 'crash.c', name_prefix: '')
   log_flood = executable('log_flood', 'log_flood.c', '../../lcore/runtime/log.c',
     include_directories: root_inc, dependencies: dependency('threads'))
-  foreach name : ['inputs', 'strangers', 'ways_out']
+  foreach name : ['command_lines', 'inputs', 'strangers', 'ways_out']
     test('guards_' + name, guards_python, suite: 'e2e', timeout: 900, env: untouched,
       depends: [crash_shim, log_flood],
       args: ['-B', files(name + '.py'), meson.project_build_root()])

@@ -107,7 +107,8 @@ class Counted:
 
     def add(self, count):
         where = self.object if ".so" in self.object else self.file
-        if where.endswith("/replica_set.h"):  # operators, which count for whoever uses them
+        # Operators, and the wrappers of _FORTIFY_SOURCE, count for whoever uses them.
+        if where.endswith(("/replica_set.h", "_fortified.h")):
             where = self.function_file
         if self.function.endswith("audit"):  # a protocol's check(), after each of its steps
             where = "/tests/"

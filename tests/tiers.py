@@ -77,22 +77,27 @@ class Build:
             failed = list(pool.map(drain, WIDTHS))
         return int(any([*failed, drain("alone")]))
 
-    def sources(self, test, flag=""):
-        """The files in tests/ of its own programs; with a flag, those compiled with it."""
+    def sources(self, test):
+        """The files in tests/ of the programs that it depends on."""
         files = [Path(source).resolve() for target in map(self.targets.get, test["depends"])
-                 if target["type"] == "executable" and target["filename"][0] == test["cmd"][0]
-                 for part in target["target_sources"] if flag in ["", *part["parameters"]]
-                 for source in part.get("sources", [])]
+                 if target["type"] == "executable"
+                 for part in target["target_sources"] for source in part.get("sources", [])]
         return [file for file in files if HERE in file.parents]
 
     def has_scenarios(self, test):
         """Only these read OSKR_ONE_SEED."""
-        return any(includes(file, "scenario_rig.h") for file in self.sources(test))
+        return len(test["cmd"]) == 1 and any(
+            includes(file, "scenario_rig.h") for file in self.sources(test))
 
     def words(self, test):
-        """The upper-case names in a test's arguments, and in the sources of its own program."""
-        texts = [file.read_text() for file in self.sources(test, "-DBFT_MUTANTS")]
-        return set(re.findall(r"\b[A-Z][A-Z0-9_]+\b", " ".join(test["cmd"] + texts)))
+        """The upper-case names in a test's arguments, and in the code of its own program."""
+        text = " ".join(test["cmd"])
+        if any(target["filename"][0] == test["cmd"][0] and "-DBFT_MUTANTS" in part["parameters"]
+               for target in map(self.targets.get, test["depends"])
+               for part in target["target_sources"]):
+            for file in self.sources(test):
+                text += re.sub(r"(?s)/\*.*?\*/|\bRULE\(\w+\)", " ", file.read_text())
+        return set(re.findall(r"\b[A-Z][A-Z0-9_]+\b", text))
 
     def mutants(self, tests):
         """A test that names a RULE() breaks it, and fails unless that is noticed."""

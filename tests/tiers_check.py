@@ -29,7 +29,7 @@ def faults(build, moved):
 
 
 def rules():
-    return {rule for folder in ("engine", "protocols", "tests/sim")
+    return {rule for folder in ("config", "crypto", "engine", "lcore", "protocols", "tests")
             for file in (HERE.parent / folder).rglob("*.[ch]")
             for rule in re.findall(r"\bRULE\(([A-Z]\w+)\)", file.read_text())}
 

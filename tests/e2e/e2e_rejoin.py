@@ -17,7 +17,8 @@ from clusters.checks import PATIENCE_S
 from clusters.nodes import Switched
 
 CASES = ["host_replaced,vr", "memory_lost,vr", "clock_back,nopaxos", "disks_fail,vr",
-         "copy_restored,vr", "leader_hands_over,raft", "leader_loads_slowly,vr"]
+         "copy_restored,vr", "leader_hands_over,raft", "leader_loads_slowly,vr",
+         "rolling_backup,vr", "rolling_backup,raft", "clock_back_processes,nopaxos"]
 
 
 def start(store: Switched) -> None:

@@ -90,6 +90,9 @@ def udp_closed(folder, count):
 def front_end_remembers(folder):
     with started(folder) as c:
         shutil.copytree("bundles/clients", "web")
+        drafts = [folder / f"web/chain-latest{other}.new" for other in ("", ".seat-63")]
+        for draft in drafts:
+            draft.write_text("another front end is writing this")
         c.bundles[c.FRONT] = "web"
         c.start(c.FRONT)
         c.put(c.FRONT, "before")
@@ -101,6 +104,7 @@ def front_end_remembers(folder):
         c.holds(c.FRONT, "kept")
         need(c.run("status", "web", "--wait", PATIENCE_S).returncode == READY, "status forgets")
         need("admin/chain" in c.run("status", "bundles/clients").stdout, "no advice")
+        need(all(draft.exists() for draft in drafts), "it took another front end's draft")
 
 
 def two_administrators(folder):

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "engine/base/file_replace.h"
 #include "lcore/host/data_epoch.h"
 #include "lcore/host/disk.h"
 #include "lcore/host/pages.h"
@@ -48,22 +49,24 @@ follower_recall(struct member *m, uint8_t *bytes)
 	(void)chain_append_all(m->chain, &m->notary, bytes, size > 0 ? (size_t)size : 0);
 }
 
+/* Front ends that share a bundle store its chain at once, so each seat has a draft of its own. */
 static void
 chain_store(struct follower *f)
 {
 	const struct member *m = f->member;
 	struct statement_writer w = {f->bytes, sizeof(f->bytes), 0};
-	char error[DATA_ERROR_SIZE];
-	char copy[DATA_PATH_SIZE];
-	const char *folder;
-	const char *name = state_split(m, copy, &folder);
+	char draft[sizeof(m->state) + sizeof(".seat-4294967295")];
 	check(statement_put_greeting(&w, &m->chain->head.configuration, 0));
 	chain_put(m->chain, &w, STATEMENT_NO_EPOCH);
-	if (!data_file_write(folder, name, f->bytes, w.size, error))
+	(void)snprintf(draft, sizeof(draft), "%s.seat-%u", m->state, m->seat);
+	int status = file_replace(draft, 0600, f->bytes, w.size);
+	if (status == 0)
+		status = file_rename(AT_FDCWD, draft, m->state);
+	if (status != 0)
 		member_say(
-		    "%s; so that its next start finds the members, give --state FILE or copy "
-		    "admin/chain into its bundle",
-		    error);
+		    "cannot write %.180s: %s; so that its next start finds the members, give "
+		    "--state FILE or copy admin/chain into its bundle",
+		    m->state, strerror(-status));
 }
 
 static void

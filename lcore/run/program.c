@@ -53,14 +53,19 @@ void
 program_describe(
     struct program_state *p, enum program program, const char *name, const char *summary)
 {
+	/* Unpacked once, at the start: a member describes each epoch while its nodes run. */
+	static struct options_program offered;
+	if (offered.modes == NULL)
+		options_offer_modes(&offered, registry_at);
 	signals_prepare();
 	p->description = (struct options_program){
 	    .name = name,
 	    .version = OSKR_VERSION,
 	    .summary = summary,
 	    .program = program,
+	    .modes = offered.modes,
+	    .modes_count = offered.modes_count,
 	};
-	options_offer_modes(&p->description, registry_at);
 }
 
 /* A cluster file with hosts puts the process on kernel sockets. */

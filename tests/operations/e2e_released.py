@@ -6,9 +6,10 @@
     e2e_released.py BUILD rolling,MODE,RELEASE[,OSKR]        upgrades from git, or from that program
 """
 import fcntl
+import json
 
 from clusters import ROOT, stories
-from clusters.bundles import READY, SMALL, Bundles
+from clusters.bundles import SMALL, Bundles
 from clusters.checks import PATIENCE_S, Skipped, need
 from clusters.processes import Group
 from clusters.programs import build, call, program, run
@@ -122,7 +123,8 @@ def rolling(folder, mode, release, old=""):
             everyone.append(counters[member])
             c.until("Sentinel", lambda: c.cli(member, "sentinel", "get-master-addr-by-name",
                                               "mymaster").endswith(str(c.redis[member])))
-            versions = [row["version"] for row in c.reaches(READY)["members"]]
+            status = call(c.program, "status", "--json", "--wait", PATIENCE_S)
+            versions = [row["version"] for row in json.loads(status)["members"]]
             need(versions.count(version) == c.members.index(member) + 1, f"versions: {versions}")
             need(f"oskr_version:{version}" in c.cli(member, "info", "server").split(), "INFO")
             for words in news:

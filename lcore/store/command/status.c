@@ -32,6 +32,7 @@ struct inquiry {
 	json_t *terms; /* of that epoch */
 	/* Of one round: */
 	json_t *mismatches;
+	uint32_t versions_count; /* mismatches of the release, as in a rolling upgrade */
 	const json_t *reference; /* the first answer from this cluster */
 	uint32_t reference_id;
 	uint32_t voters_count; /* replicas that are ready */
@@ -127,10 +128,12 @@ answer_compare(struct inquiry *q, uint32_t id, const json_t *answer)
 	const char *version = text_at(answer, "version", "?");
 	const char *first_version = text_at(q->reference, "version", "?");
 	json_int_t first_life = number_at(json_object_get(q->reference, "bundle"), "life");
-	if (strcmp(version, first_version) != 0)
+	if (strcmp(version, first_version) != 0) {
+		q->versions_count++;
 		json_array_append_new(
 		    q->mismatches, printable("member %u has version %.32s, member %u has %.32s", id,
 				       version, q->reference_id, first_version));
+	}
 	if (number_at(terms, "life") != first_life)
 		json_array_append_new(
 		    q->mismatches, printable("member %u has --life %lld, member %u has %lld", id,
@@ -245,12 +248,13 @@ report_make(struct inquiry *q, uint64_t timeout_ms, enum finding *finding)
 	json_t *members = json_array();
 	q->mismatches = json_array();
 	q->reference = NULL;
-	q->voters_count = q->ready_count = 0;
+	q->voters_count = q->ready_count = q->versions_count = 0;
 	survey_take(&q->program.file, timeout_ms, answers);
 	for (uint32_t i = 0; i < o->replicas; i++)
 		json_array_append_new(members, member_make(q, i, &answers[i]));
 	uint32_t alone = q->ready_count >= health_quorum(o) ? alone_count(o, members, answers) : 0;
-	q->settled = q->ready_count + alone == o->replicas && json_array_size(q->mismatches) == 0;
+	q->settled = q->ready_count + alone == o->replicas &&
+		     json_array_size(q->mismatches) == q->versions_count;
 	for (uint32_t i = 0; i < q->program.file.replicas_count; i++)
 		json_decref(answers[i].status);
 	*finding = q->voters_count >= health_quorum(o) ? FINDING_DEGRADED : FINDING_NO_QUORUM;

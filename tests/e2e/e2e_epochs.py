@@ -430,7 +430,10 @@ def recovery_after_stop(folder: Path, copied: bool) -> None:
         log.unlink()
         c.start(first, second, third)
         until("its recovery", lambda: b"has recovered" in log.read_bytes())
-        c.settles(0)
+        # The epoch has ended and answers nothing, so its front ends do not stay ready.
+        until("their replicas", lambda: all(
+            [replica["state"] for replica in c.status(port).get("replicas", [])] == ["up"]
+            for port in (first, third)))
         c.kill(second)
         shutil.copy(folder / "bundles/admin/chain", folder / f"bundles/127.0.0.1-{second}")
         c.start(second)

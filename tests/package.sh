@@ -295,10 +295,10 @@ test_packages()
 test_clone()
 {
 	git clone --quiet "file://$PWD" "$place/clone"
-	meson setup "$place/build" "$place/clone" --prefix="$place/opt" -Dtests=disabled >"$place/log" ||
+	meson setup "$place/clone"{/build,} --prefix="$place/opt" -Dtests=disabled >"$place/log" ||
 		{ cat "$place/log" && fail "meson setup"; }
-	meson install -C "$place/build" --quiet
-	rm -rf "$place/clone" "$place/build"
+	meson install -C "$place/clone/build" --quiet
+	rm -rf "$place/clone"
 	PATH=$place/opt/bin:$PATH unshare --map-root-user --net \
 		sh -ec "ip link set lo up; $(run_there)" || fail "the cluster"
 }

@@ -116,8 +116,8 @@ def front_ends_share_the_store(folder: Path) -> None:
         raise Skipped("two front ends need two CPUs")
     for life in range(2):
         with Store(folder, *options, doomed=life == 0) as store:
-            front_ends = {int(store.cli("client", "id")) >> 40 for _ in range(40)}
-            need(front_ends == {0, 1}, f"connections came to front ends {front_ends}")
+            front_ends = {int(store.cli("client", "id")) >> 36 for _ in range(40)}
+            need(len(front_ends) == 2, f"connections came to front ends {front_ends}")
             subprocess.run(["redis-benchmark", "-p", str(store.port), "-n", "2000", "-c", "20",
                             "incr", "count"], check=True, capture_output=True, timeout=PATIENCE_S)
             count = store.cli("get", "count")

@@ -65,7 +65,7 @@ newer()
 	done
 }
 
-mapfile -t sources < <(newer .c; newer .h)
+mapfile -t sources < <(newer '.[ch]')
 mapfile -t pythons < <(newer .py)
 failed=0
 

@@ -9,6 +9,9 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 build=build
 named=()
 steps=50000
+# These headers need definitions from the file that includes them, and are linted as a part of it.
+templates='(crypto/curve/.*|engine/store/command_table|tests/support/mutants_rig'
+templates+='|tests/protocols/bft/(cluster_rig|lives_scripts|replays|.*_stories))\.h$'
 
 usage()
 {
@@ -65,7 +68,7 @@ newer()
 	done
 }
 
-mapfile -t sources < <(newer '.[ch]')
+mapfile -t sources < <(newer '.[ch]' | grep -vE "$templates")
 mapfile -t pythons < <(newer .py)
 failed=0
 
@@ -74,6 +77,14 @@ failed=0
 # quarter of the steps that it would take by itself: else it takes a quarter of all tests' time, for
 # no finding more.
 deep=(-Xclang -analyzer-config -Xclang "max-nodes=$steps")
+tidy()
+{
+	printf '%s\n' "${sources[@]}" | sed -n "/\\.$1\$/p" |
+		xargs -r -d '\n' -n 1 -P "$(nproc)" clang-tidy -p "$build/lint" --quiet "${@:2}" \
+			--header-filter="$templates" --extra-arg=-Wno-ignored-optimization-argument \
+			--extra-arg=-Wno-unknown-warning-option "${deep[@]/#/--extra-arg=}" 2>/dev/null
+}
+
 if ((${#sources[@]} > 0)); then
 	# clang-tidy analyses a file once per compile command. The first one is the product's. A header
 	# is analysed by itself, with the arguments of a source that sees DPDK.
@@ -87,10 +98,9 @@ for header in (os.path.abspath(name) for name in sys.argv[1:] if name.endswith("
         "-c " + model["file"], f"-w -x c -c {json.dumps(header)}")}
 json.dump(list(first.values()), sys.stdout)' "${sources[@]}" <"$build/compile_commands.json" \
 		>"$build/lint/compile_commands.json"
-	printf '%s\0' "${sources[@]}" | xargs -0 -n 1 -P "$(nproc)" clang-tidy -p "$build/lint" --quiet \
-		--extra-arg=-Wno-ignored-optimization-argument \
-		--extra-arg=-Wno-unknown-warning-option "${deep[@]/#/--extra-arg=}" 2>/dev/null ||
-		failed=1
+	tidy c || failed=1
+	# Shared structs group their fields by meaning and by owning core, whatever padding that takes.
+	tidy h --checks=-clang-analyzer-optin.performance.Padding || failed=1
 fi
 if ((${#pythons[@]} > 0)); then
 	flake8 --max-line-length 100 --extend-ignore E203,W503 "${pythons[@]}" || failed=1

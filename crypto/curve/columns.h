@@ -63,7 +63,7 @@ field_columns_square(const struct field *a)
 		c.column[i] = vec_add(c.column[i], c.column[i]);
 	CURVE_UNROLL
 	for (int i = 0; i < 5; i++) {
-		c.column[2 * i] = vec_low52(c.column[2 * i], a->limb[i], a->limb[i]);
+		c.column[2L * i] = vec_low52(c.column[2L * i], a->limb[i], a->limb[i]);
 		c.column[2 * i + 1] = vec_high52(c.column[2 * i + 1], a->limb[i], a->limb[i]);
 	}
 	return c;

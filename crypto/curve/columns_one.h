@@ -43,7 +43,7 @@ field_columns_square(const struct field *a)
 	CURVE_UNROLL
 	for (int i = 0; i < 5; i++) {
 		uint64_t limb = limb_low(a, i);
-		c.column[2 * i] += (uint128)limb * limb;
+		c.column[2L * i] += (uint128)limb * limb;
 		CURVE_UNROLL
 		for (int j = i + 1; j < 5; j++)
 			c.column[i + j] += (uint128)(2 * limb) * limb_low(a, j);

@@ -9,7 +9,7 @@
 CURVE_INLINE void
 sha_rounds(__m128i *abef, __m128i *cdgh, __m128i words, unsigned group)
 {
-	const __m128i *constants = (const void *)&SHA_ROUNDS[4 * group];
+	const __m128i *constants = (const void *)&SHA_ROUNDS[4L * group];
 	__m128i sum = _mm_add_epi32(words, _mm_loadu_si128(constants));
 	*cdgh = _mm_sha256rnds2_epu32(*cdgh, *abef, sum);
 	*abef = _mm_sha256rnds2_epu32(*abef, *cdgh, _mm_shuffle_epi32(sum, 0x0e));

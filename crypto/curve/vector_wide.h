@@ -196,16 +196,16 @@ CURVE_INLINE void
 vec_pick(vec words[8], const uint64_t *table, uint32_t entries, vec digits)
 {
 	for (uint32_t word = 0; word < 8; word++) {
-		const uint64_t *from = table + word * entries;
+		const uint64_t *from = table + (size_t)word * entries;
 		vec kept[CURVE_PICK_MAX / 16];
 		uint32_t count = entries / 16;
 		for (uint32_t i = 0; i < count; i++)
 			kept[i] = _mm512_permutex2var_epi64(
-			    vec_load(from + 16 * i), digits, vec_load(from + 16 * i + 8));
+			    vec_load(from + 16L * i), digits, vec_load(from + 16L * i + 8));
 		for (uint64_t bit = 16; count > 1; count /= 2, bit *= 2) {
 			vec_mask upper = _mm512_test_epi64_mask(digits, vec_all(bit));
 			for (uint32_t i = 0; i < count / 2; i++)
-				kept[i] = vec_choose(kept[2 * i], upper, kept[2 * i + 1]);
+				kept[i] = vec_choose(kept[2L * i], upper, kept[2L * i + 1]);
 		}
 		words[word] = kept[0];
 	}

@@ -86,6 +86,7 @@ rows_read(const uint64_t at[VEC_LANES])
 {
 	const void *rows[VEC_LANES];
 	for (int lane = 0; lane < VEC_LANES; lane++)
+		/* NOLINTNEXTLINE(performance-no-int-to-ptr) */
 		rows[lane] = (const void *)(uintptr_t)at[lane];
 	return affine_read(rows);
 }
@@ -94,6 +95,7 @@ CURVE_INLINE void
 rows_ask(const uint64_t at[VEC_LANES])
 {
 	for (int lane = 0; lane < VEC_LANES; lane++)
+		/* NOLINTNEXTLINE(performance-no-int-to-ptr) */
 		__builtin_prefetch((const void *)(uintptr_t)at[lane]);
 }
 
@@ -250,7 +252,8 @@ verify_some(const struct curve_tables *t, const struct curve_claim *claims, uint
 	uint32_t vectors = verify_prepare(bursts, claims, count, share);
 	for (uint32_t v = 0; v < vectors; v++) {
 		struct point sum = add(t, &bursts[v], share);
-		verify_judge(&bursts[v], &sum, count - v * each, share, verdicts + v * each);
+		verify_judge(
+		    &bursts[v], &sum, count - v * each, share, verdicts + (size_t)v * each);
 	}
 }
 

@@ -217,7 +217,7 @@ odds_read(const struct odds *o, const struct split splits[VEC_LANES], unsigned h
 		bool negative = digit < ANY_ODDS;
 		digit = (negative ? ~digit : digit) % ANY_ODDS;
 		*minus |= (vec_mask)(negative << lane);
-		rows[lane] = o->rows[lane][half * ANY_ODDS + digit];
+		rows[lane] = o->rows[lane][(size_t)half * ANY_ODDS + digit];
 	}
 	return affine_read(rows);
 }

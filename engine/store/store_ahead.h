@@ -33,7 +33,9 @@ static inline void
 store_ahead_answer(const struct store_answer *answer)
 {
 	uintptr_t at = (uintptr_t)answer->bytes + answer->size + STORE_AHEAD_ANSWER_SIZE;
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr) */
 	__builtin_prefetch((const void *)at, 1);
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr) */
 	__builtin_prefetch((const void *)(at + 64), 1);
 }
 

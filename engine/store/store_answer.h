@@ -42,6 +42,7 @@ answer_text(struct store_answer *a, const char *text)
 	uint32_t size = (uint32_t)strlen(text);
 	uint8_t *at = answer_take(a, size);
 	if (at != NULL)
+		/* NOLINTNEXTLINE(bugprone-not-null-terminated-result) */
 		memcpy(at, text, size);
 }
 

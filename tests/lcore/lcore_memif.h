@@ -10,6 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <rte_ethdev.h>
+
 #include "lcore/net/buffer.h"
 #include "lcore/net/device.h"
 #include "tests/support/unit.h"

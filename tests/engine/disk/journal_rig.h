@@ -41,7 +41,7 @@ struct journal_rig {
 	char failure[JOURNAL_ERROR_SIZE]; /* empty: all promises were kept */
 };
 
-static const struct journal_shape rig_shape = {.segment_size = 128 * 1024, .segments_count = 4};
+static const struct journal_shape rig_shape = {.segment_size = 128 << 10, .segments_count = 4};
 
 static inline void
 rig_fail(struct journal_rig *rig, const char *what, uint64_t number)

@@ -120,7 +120,7 @@ former_child(struct scenario_letter *l)
 	l->letter->header->seq = head.height;
 	memcpy(l->letter->body, &head, sizeof(head));
 	uint8_t *at = l->letter->body + sizeof(head);
-	memcpy(at, former.signatures, (FORMER_VOTER + 1) * SIGNATURE_SIZE);
+	memcpy(at, former.signatures, (FORMER_VOTER + 1ul) * SIGNATURE_SIZE);
 	l->letter->body_size = (uint32_t)sizeof(head) + (FORMER_VOTER + 1) * SIGNATURE_SIZE;
 }
 

@@ -14,7 +14,7 @@
 
 #define MINBFT	  "minbft-simulated"
 #define VIEW(v)	  .view = SCENARIO_IS(v)
-#define OTHERS(i) (R(0) | R(1) | R(2)) & ~R(i)
+#define OTHERS(i) ((R(0) | R(1) | R(2)) & ~R(i))
 
 /* Until a view changes, the slot of a PREPARE or COMMIT is its sender's number. */
 enum { SCRIPT_SLOT = 20 };
@@ -328,7 +328,7 @@ static const struct scenario minbft_anew_scenario = {
 static inline bool
 last_is_far(struct sim *sim)
 {
-	return scenario_figure(sim, 0, "executed_seq") > 2 * 3 * 8;
+	return scenario_figure(sim, 0, "executed_seq") > 2ull * 3 * 8;
 }
 
 static inline bool

@@ -212,7 +212,7 @@ static bool
 is_late_in_second(struct sim *sim, const struct message_header *h, uint16_t to)
 {
 	(void)to;
-	return h->instance == 1 && h->seq >= 4 * sim->plan.protocol.checkpoint_interval;
+	return h->instance == 1 && h->seq >= 4ull * sim->plan.protocol.checkpoint_interval;
 }
 
 static bool

@@ -39,7 +39,7 @@ commit_far_ahead(struct scenario_letter *l)
 	struct message_header *h = l->letter->header;
 	h->type = PBFT_COMMIT;
 	h->instance = 1;
-	h->seq = seen_run.base + 1 + 3 * K + l->number;
+	h->seq = seen_run.base + 1 + 3ull * K + l->number;
 	h->digest[0] = 1;
 	l->letter->body_size = 0;
 }

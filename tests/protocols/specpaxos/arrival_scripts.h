@@ -59,7 +59,7 @@ reconciled_at_once(struct sim *sim)
 {
 	if (sum_of(sim, "rollbacks") == 0)
 		return "no replica had executed another order";
-	return latency_is_within(2 * LATENCY_MAX_NS);
+	return latency_is_within(2ull * LATENCY_MAX_NS);
 }
 
 static const struct scenario disputed_scenario = {

@@ -79,7 +79,7 @@ grep_files()
 # Mains may see DPDK. (perf/bench is one main in several files: it measures DPDK itself.)
 check_dpdk_boundary()
 {
-	without '^(lcore/|perf/bench|tests/(lcore|nic)/)' "${sources[@]}" |
+	without '^(lcore/|perf/bench|tests/nic/)' "${sources[@]}" |
 		grep_files -LE '^main\(|^int main\(|^[[:space:]]*UNIT_MAIN\(' |
 		grep_files -nE '^[[:space:]]*#[[:space:]]*include[[:space:]]*[<"]rte_'
 }

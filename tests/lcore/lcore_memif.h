@@ -10,10 +10,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <rte_ethdev.h>
-
 #include "lcore/net/buffer.h"
 #include "lcore/net/device.h"
+#include "lcore/net/device_rss.h"
 #include "tests/support/unit.h"
 
 static struct device *

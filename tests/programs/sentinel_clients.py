@@ -49,6 +49,10 @@ def cluster(folder: Path, mode: str, *options: str) -> Iterator[Bundles]:
         yield c
 
 
+def udp_ports(c: Bundles, member: int) -> str:
+    return ",".join(re.findall(rf":(\d+) .*pid={c.processes[member].pid},", call("ss", "-uanp")))
+
+
 @contextlib.contextmanager
 def failure(c: Bundles, fault: str) -> Iterator[None]:
     """Of the first member. `cut` separates it from the others, but not from its clients."""
@@ -64,8 +68,7 @@ def failure(c: Bundles, fault: str) -> Iterator[None]:
     else:
         if not ISOLATED:
             raise Skipped("network namespaces are not permitted")
-        sockets = call("ss", "-uanp")
-        ports = ",".join(re.findall(rf":(\d+) .*pid={c.processes[victim].pid},", sockets))
+        ports = udp_ports(c, victim)
         call("nft", "add table inet cut;"
              "add chain inet cut in { type filter hook input priority 0; };"
              f"add rule inet cut in udp sport {{ {ports} }} drop;"
@@ -119,7 +122,12 @@ def lone_replica(folder: Path) -> None:
         with failure(c, "cut"):
             link.send(b"incr count\r\n")
             link.flush()
-            time.sleep(4)
+            # It hears the leader's proposal but no votes, and gives up on the view.
+            leader = c.members[-1]
+            call("nft", f"insert rule inet cut in udp sport {{ {udp_ports(c, leader)} }} accept")
+            c.put(leader, "proposed")
+            c.says(c.members[0], "leaves view")
+            c.says(c.members[0], "state no_quorum")
             need(c.run("status", "--wait", 1).returncode == DEGRADED, "it counts while cut off")
         need(c.reaches(DEGRADED)["alone"] == 1 and link.reply() == 1, "it is not alone")
         c.kill(c.members[1])

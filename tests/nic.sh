@@ -15,7 +15,7 @@ all=false
 usage()
 {
 	cat <<-END
-	Usage: tests/nic.sh [--short | --all-releases] [CASE...]
+	Usage: tests/nic.sh [--short | --all-releases] [--share=K/N] [CASE...]
 
 	Boots guests with emulated NICs, prepares them as the manual says, and runs oskr there.
 	Builds in $build, for a CPU that QEMU can emulate. The first run downloads
@@ -23,6 +23,7 @@ usage()
 
 	  --short         one case: virtio with RSS, behind an IOMMU
 	  --all-releases  on Debian 12 and 13, so with DPDK 22.11 and 24.11; needs root
+	  --share=K/N     of all cases only every N-th, from the K-th on
 	  CASE            of tests/nic/emulated.py, as driver,e1000e,uio,1G; by default all
 	  -h, --help      this text
 
@@ -59,6 +60,7 @@ kernel_fetch()
 for word; do
 	case $word in
 	--short) cases+=(short) ;;
+	--share=[1-9]/[1-9]) export NIC_SHARE=${word#*=} ;;
 	--all-releases) all=true ;;
 	-h | --help)
 		usage

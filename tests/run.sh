@@ -9,24 +9,25 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # Each part is a function part_NAME; NAME:WORD gives it an argument. They run in this order.
 parts_first=(style suites)
 parts_ci=(suites_ci tiers installed no_store quickstart asan soak nic lint)
-# The tier long, a shard per line. Split one that takes 20 minutes on two cores.
+# The tier long, a shard per element. Split one that takes 20 minutes on two cores.
 shards=(
-	"suites_long:simulated"
-	"seeds avx512 scripts instructions"
 	"suites_long:commands"
+	"suites_long:uploads"
 	"suites_long:members"
 	"suites_long:recovery"
 	"suites_long:hosts"
 	"suites_long:programs"
 	"suites_long:rest"
-	"asan_long"
+	"suites_long:simulated"
+	"instructions scripts helm"
 	"tsan fuzz"
-	"clang"
-	"lint_deep helm"
 	"packages"
 	"image"
-	"nic_long:bookworm"
-	"nic_long:trixie"
+	"seeds avx512"
+	"clang"
+	"lint_deep"
+	asan_long:{1,2,3}/3
+	nic_long:{bookworm,trixie}:{1,2}/2
 )
 
 tier=quick
@@ -271,7 +272,7 @@ part_nic_long()
 	for release in ${1:-bookworm trixie}; do
 		there=(as_root tests/debian.sh "$release")
 		[[ $release != "$own_release" ]] || there=()
-		step "PCI NICs on $release" "${there[@]}" tests/nic.sh
+		step "PCI NICs on $release" "${there[@]}" tests/nic.sh --share="${2:-1/1}"
 	done
 }
 
@@ -324,7 +325,7 @@ part_suites_long()
 
 part_asan_long()
 {
-	sanitize_addresses long
+	sanitize_addresses long --share "${1:-1/1}"
 }
 
 part_tsan()

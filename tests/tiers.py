@@ -141,6 +141,13 @@ def queue_of(test):
     return "e2e" if "e2e" in test["suite"] or is_script else "computing"
 
 
+def share(text):
+    first, step = map(int, text.split("/"))
+    if not 1 <= first <= step:
+        raise ValueError
+    return first, step
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("action", choices=["list", "compile", "run", "mutants", "check"],
@@ -149,6 +156,8 @@ def main():
     parser.add_argument("build", type=Path)
     parser.add_argument("--tiers", nargs="+", choices=TIERS, default=TIERS)
     parser.add_argument("--group", choices=list(MOVED["groups"]), help="of the tier long")
+    parser.add_argument("--share", default=(1, 1), type=share, metavar="K/N",
+                        help="only every N-th test, from the K-th on")
     parser.add_argument("--scenarios", action="store_true", help="only suites of scenarios")
     parser.add_argument("--suite", help="only tests of this meson suite")
     parser.add_argument("--no-suites", nargs="+", default=[], metavar="SUITE")
@@ -161,6 +170,7 @@ def main():
         options.group in (None, group_of(test)) and
         (not options.scenarios or build.has_scenarios(test)) and
         re.search(options.match, test["name"])]
+    tests = tests[options.share[0] - 1::options.share[1]]
     if not tests and not options.match:
         sys.exit(f"tiers: {options.build} has no such test")
     return getattr(build, options.action)(tests)

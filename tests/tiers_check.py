@@ -68,6 +68,10 @@ def parts_left_out(groups):
     for part in re.findall(r"^part_(\w+)\(", (HERE / "run.sh").read_text(), re.M):
         if not any(word.split(":")[0] == part for word in listed):
             yield f"run.sh: the part {part} is in no tier"
+    for part, count in set(re.findall(r"(\S+):\d+/(\d+)", " ".join(listed))):
+        for share in range(1, int(count) + 1):
+            if f"{part}:{share}/{count}" not in listed:
+                yield f"run.sh: {part}:{share}/{count} is in no shard"
     for group in groups:
         if listed.count(f"suites_long:{group}") != 1:
             yield f"run.sh: the group {group} must be in exactly one shard"

@@ -178,10 +178,11 @@ if __name__ == "__main__":
             if f'name "{nic}' in call(QEMU, "-device", "help")]
     BEST = "igb" if "igb" in NICS else "virtio"
     print("NICs of this QEMU:", *NICS, "with DPDK", call("pkg-config", "--modversion", "libdpdk"))
+    FIRST, STEP = map(int, os.environ.get("NIC_SHARE", "1/1").split("/"))
     stories.main(
         [short, driver, multicast, failover, hosts, experiment, options, refusals, numa, service],
         cases=[*(f"driver,{'+'.join(NICS)},{binding},{pages}" for binding in ("vfio", "uio")
                  for pages in ("2M", "1G")), f"multicast,{BEST}", f"hosts,{BEST}", "options",
                "refusals", "numa", "service,vfio", "service,uio", "failover,virtio,raft",
                # The other release's root, from tests/debian.sh, has no Ansible.
-               *["experiment"] * bool(shutil.which("ansible-playbook"))])
+               *["experiment"] * bool(shutil.which("ansible-playbook"))][FIRST - 1::STEP])

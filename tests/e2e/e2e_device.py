@@ -256,7 +256,7 @@ def rights_are_named(folder: Path) -> None:
 def processor_is_named(folder: Path) -> None:
     """valgrind plays a processor that has less than this one: a program says what it lacks."""
     if shutil.which("valgrind") is None or "ASAN_OPTIONS" in os.environ:
-        raise Skipped("no valgrind here")
+        raise Skipped("it needs valgrind, and a build without ASan")
     done = subprocess.run(["valgrind", "-q", "--tool=none", program("oskr-cluster"),
                            "--version"], capture_output=True, text=True, timeout=120, check=False)
     lacks = re.search("processor lacks ([a-z0-9_ ]+), which this build uses", done.stderr)

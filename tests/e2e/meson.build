@@ -119,7 +119,9 @@ foreach run : [
   ['pbft_signed', ['-m', 'pbft', '-t', '16', '--profile', 'paranoid']],
   ['vr', ['-m', 'vr', '-t', '16', '--auth', 'mac']],
 ]
-  test('hostile_' + run[0], hostile_test, args: run[1], timeout: 120, env: untouched,
+  # Any process that connects to the telemetry socket would add a thread's stack to the memory.
+  test('hostile_' + run[0], hostile_test, args: ['--no-telemetry', '--', run[1]],
+    timeout: 120, env: untouched,
     suite: ['e2e', 'benchmark', run[0] in ['kv', 'pbft_mac'] ? 'ci' : 'long'])
 endforeach
 

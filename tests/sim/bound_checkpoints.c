@@ -4,7 +4,8 @@
 #include <inttypes.h>
 
 #include "promise.h"
-#include "protocols/mysticeti/replica.h"
+#include "protocols/bft/checkpoints.h"
+#include "protocols/common/numbers.h"
 
 enum { PROVEN, VOTED, VOTABLE };
 
@@ -52,11 +53,4 @@ state_checkpoints(struct sim_node *node, const struct checkpoints *c, bool opene
 		    " of instance %u stable, but had proof only of %" PRIu64,
 		    node->index, c->stable, instance, *proven);
 	*proven = max_u64(*proven, c->stable_seen.seq);
-}
-
-void
-state_mysticeti(struct sim_node *node, uint16_t instance, bool opened)
-{
-	const struct mysticeti *r = node_machine(node, instance);
-	state_checkpoints(node, &r->checkpoints, opened);
 }

@@ -54,7 +54,7 @@ usage()
 	  --ci           adds: ${parts_ci[*]}
 	  --long         everything, for some hours: it adds ${#shards[@]} shards to --ci
 	  --shard K/N    with --long, only the K-th of N shares of these shards; each K/${#shards[@]}
-	                 takes under 20 minutes. With --ci, that share is added
+	                 has a budget of 20 minutes. With --ci, that share is added
 	  --list         print the parts of each tier and shard, and run nothing
 	  --only LIST    these parts alone, of any tier
 	  --match REGEX  of meson's tests, only those with such names

@@ -10,8 +10,8 @@
 #include "engine/store/resp/dialog_about.h"
 #include "lcore/host/machine.h"
 #include "lcore/run/cluster.h"
-#include "lcore/store/module/listen_cluster.h"
 #include "lcore/run/owner.h"
+#include "lcore/store/module/listen_cluster.h"
 #include "oskr_version.h"
 
 static const uint64_t NS_PER_SECOND = 1000000000;

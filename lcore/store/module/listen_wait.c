@@ -7,9 +7,9 @@
 #include <poll.h>
 
 #include "lcore/run/cluster.h"
-#include "lcore/store/module/listen_cluster.h"
 #include "lcore/run/owner.h"
 #include "lcore/run/process.h"
+#include "lcore/store/module/listen_cluster.h"
 
 enum {
 	NETWORK_US = 1000, /* while nothing is asked, others' questions may wait so long */

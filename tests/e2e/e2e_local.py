@@ -19,7 +19,7 @@ from pathlib import Path
 
 from clusters import stories
 from clusters.checks import Skipped, need
-from clusters.programs import build
+from clusters.programs import build, modes_with
 import free_ports
 import telemetry
 
@@ -74,9 +74,10 @@ def every_mode_over_memif(folder):
 
 
 def every_mode_over_namespaces(folder):
+    """A kernel bridge has no sequencer, so local.sh sends those modes to memif or sockets."""
     namespaces_needed()
     for mode in modes():
-        rehearse("netns", mode)
+        rehearse("sockets" if mode in modes_with("sequenced") else "netns", mode)
 
 
 def over_tap(folder):
@@ -95,7 +96,7 @@ def over_xdp(folder):
     rehearse("xdp", "pbft")
 
 
-def leader_killed_and_restarted(network="memif"):
+def leader_killed_and_restarted(folder, network="memif"):
     _, out = rehearse(network, "pbft", "--kill", "0@2s", "--restart", "0@4s",
                       options=("-t", "8", "-d", "8"))
     log = (out / "r0.log").read_text(encoding="utf-8")
@@ -108,7 +109,7 @@ def leader_killed_and_restarted(network="memif"):
 
 def leader_killed_and_restarted_netns(folder):
     namespaces_needed()
-    leader_killed_and_restarted("netns")
+    leader_killed_and_restarted(folder, "netns")
 
 
 def faults_are_told_with_their_times(folder):
@@ -127,8 +128,9 @@ def faults_are_told_with_their_times(folder):
         need(len(re.findall(rf"^local: {line}$", story, re.MULTILINE)) == 1, f"{line}: {story}")
     outages = [(float(at), float(length)) for at, length in re.findall(
         r"^local: +([0-9.]+) s  answers again, after ([0-9.]+) s without$", story, re.MULTILINE)]
-    # A view change takes --view-timeout, 250 ms, at least.
-    need(any(2.2 <= at <= 5 and length >= 0.2 for at, length in outages), f"{outages}: {story}")
+    # A view change takes --view-timeout, 250 ms, at least. The leader's last proposal can split it.
+    need(any(2.2 <= at <= 5 for at, _ in outages) and
+         sum(length for at, length in outages if 2 < at <= 5) >= 0.2, f"{outages}: {story}")
     need(leftovers() == before, f"left: {leftovers()}, before: {before}")
 
 
@@ -293,7 +295,7 @@ def bad_options_are_refused(folder):
     else:
         cases.append((["netns", "-m", "pbft"], "netns needs root; memif does not"))
     for words, text in cases:
-        given = [] if "/none" in words or not words else ["--build", str(build())]
+        given = [] if "--build" in words or not words else ["--build", str(build())]
         done = subprocess.run([LOCAL, *words, *given], stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, text=True, check=False)
         need(done.returncode == 2 and done.stdout == "", f"{words}: {done.returncode}")

@@ -8,7 +8,7 @@
 members:
   vars:
     # The package that deploy/package.sh made. This machine needs `oskr` too, for `oskr init`.
-    oskr_package: /tmp/oskr_0.3.0_amd64.deb
+    oskr_package: /tmp/oskr_VERSION_amd64.deb
     oskr_init_options: -m vr --app-memory 256
     oskr_start_options: --listen 127.0.0.1:6379
     # Where ssh does not come as root:

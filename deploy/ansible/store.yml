@@ -87,6 +87,7 @@
       when: oskr_system | bool
     - name: All members are ready
       ansible.builtin.command: oskr status --wait {{ oskr_wait_s }}
+      register: ready
       changed_when: false
       # Bundles that were edited differ from the running members until these restart.
       when: oskr_system | bool and not (bundle is changed and installed.stat.exists)
@@ -98,10 +99,12 @@
   serial: 1
   roles: [store]
   tasks:
+    # Versions differ if an earlier run was interrupted between two restarts.
     - name: A member that was running before
       when: >-
         oskr_system | bool and service.status.ActiveState == 'active' and
-        (package is changed or bundle is changed or options is changed)
+        (package is changed or bundle is changed or options is changed or
+        ' has version ' in ready.stdout | default(''))
       block:
         - name: Restart it
           ansible.builtin.systemd:

@@ -92,8 +92,9 @@ def release_build(commit):
     with (source / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (source / "build/build.ninja").exists():
-            if run("git", "-C", ROOT, "archive", "-o", source / "tar", commit).returncode:
+            if run("git", "-C", ROOT, "cat-file", "-e", commit).returncode:
                 raise Skipped("this tree has no history")
+            call("git", "-C", ROOT, "archive", "-o", source / "tar", commit)
             call("tar", "-xf", "tar", cwd=source)
             call("meson", "setup", "build", "--buildtype=plain", "-Doptimization=0",
                  "-Dc_args=-DCURVE_COMPACT", "-Dtests=disabled", "-Dwerror=false", cwd=source)

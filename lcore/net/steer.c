@@ -238,6 +238,16 @@ origin(const struct steer *s, struct rte_mbuf *m, struct frame_address *from,
 }
 
 /*
+ * Enrolment precedes steering: its sender does not know our queues yet. Flow control shares its
+ * protocol number, and may be all that a link carries while messages go to the group.
+ */
+static bool
+is_steered(const struct message_header *h)
+{
+	return h->protocol != ENROL_PROTOCOL || h->type == ENROL_PROBE || h->type == ENROL_ECHO;
+}
+
+/*
  * Tells the sender that its port leads here, and not to the part. To the UDP port that
  * nodes listen at: what it sends from is any.
  */
@@ -253,8 +263,7 @@ astray_tell(struct steer_end_of *end, struct rte_mbuf *stray)
 	/* A ringful may have come before the table was set, from source ports that are right. */
 	if (s->config.computed && end->counters.handed < STEER_RING_SIZE)
 		return;
-	/* Enrolment precedes steering: its sender does not know our queues yet. */
-	if (!origin(s, stray, &to, &said, &group) || said.protocol == ENROL_PROTOCOL ||
+	if (!origin(s, stray, &to, &said, &group) || !is_steered(&said) ||
 	    buffer_alloc(s->config.pool, &m, 1) != 1)
 		return;
 	struct message_header header = {

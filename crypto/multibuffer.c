@@ -61,6 +61,7 @@ multibuffer_open(struct multibuffer *m, const struct multibuffer_options *option
 	}
 	bool avx2 = narrow_is_avx2(features);
 	m->has_sha = (features & IMB_FEATURE_SHANI) != 0;
+	m->has_vaes = (features & IMB_FEATURE_VAES) != 0 && header_mac_vaes_works();
 	m->own_header_mac = !options->library_only;
 	m->narrow_name = avx2 ? "avx2" : "sse";
 	int status = manager_open(&m->narrow, flags, avx2 ? init_mb_mgr_avx2 : init_mb_mgr_sse);
@@ -398,7 +399,8 @@ multibuffer_mac(struct multibuffer *m, const struct mac_job *jobs, uint32_t coun
 		while (!headers && jobs < end && jobs->size != HEADER_MAC_DATA_SIZE)
 			jobs++;
 		if (headers && m->own_header_mac)
-			header_mac_run(first, (uint32_t)(jobs - first));
+			(m->has_vaes ? header_mac_run_vaes : header_mac_run)(
+			    first, (uint32_t)(jobs - first));
 		else
 			mac_by_library(m, first, (uint32_t)(jobs - first));
 	}

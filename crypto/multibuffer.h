@@ -84,7 +84,8 @@ struct multibuffer {
 	struct IMB_MGR *narrow;
 	struct IMB_MGR *wide; /* NULL where the machine has no AVX512 */
 	const char *narrow_name;
-	bool has_sha;				  /* the SHA instructions are in use */
+	bool has_sha; /* the SHA instructions are in use */
+	bool has_vaes;
 	bool own_header_mac;			  /* header_mac.h and sha_pages.h are in use */
 	struct multibuffer_thresholds thresholds; /* may be reported, and set by tests */
 	/* What a slot says of its kind of job to each manager, from IPsec-MB 1.4 on. */

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { HEADER = sizeof(struct message_header) };
+enum { HEADER = sizeof(struct message_header), VECTORS_BURST = 32 };
 
 static int config_refuse(const struct crypto_config *config, char *error);
 static void digests_flush(struct crypto *c, struct claims *claims);
@@ -612,9 +612,27 @@ seal_covers(struct crypto *c, struct send *sends, uint32_t count)
 	seal_macs_flush(c);
 }
 
+/* Receiver by receiver, since MACs in a row under one key are cheaper. */
+static void
+seal_vectors(struct crypto *c, struct mac_job *firsts, uint32_t count)
+{
+	for (uint32_t node = 0; count > 0 && node < c->replicas_count; node++) {
+		if (c->macs_count + count >= PROVER_BURST)
+			seal_macs_flush(c);
+		struct mac_job *jobs = c->mac_jobs + c->macs_count;
+		const struct cmac_key *key = &c->keys_out[node];
+		c->macs_count += count;
+		for (uint32_t i = 0; i < count; i++)
+			jobs[i] = (struct mac_job){
+			    firsts[i].data, key, firsts[i].mac16 + (size_t)node * MAC_SIZE, HEADER};
+	}
+}
+
 static void
 seal_macs(struct crypto *c, struct send *sends, uint32_t count)
 {
+	struct mac_job vectors[VECTORS_BURST];
+	uint32_t vectors_count = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct message_header *header = sends[i].header;
 		if (sends[i].flags & SEND_SEALED)
@@ -624,11 +642,15 @@ seal_macs(struct crypto *c, struct send *sends, uint32_t count)
 			check(prover_linked(c, node));
 			seal_mac(c, header, node, send_proof(c, header));
 		} else if (header->proof == PROOF_VECTOR || header->proof == PROOF_COVERED) {
-			uint8_t *macs = send_proof(c, header);
-			for (uint32_t node = 0; node < c->replicas_count; node++)
-				seal_mac(c, header, node, macs + (size_t)node * MAC_SIZE);
+			vectors[vectors_count].data = header;
+			vectors[vectors_count++].mac16 = send_proof(c, header);
+		}
+		if (vectors_count == VECTORS_BURST) {
+			seal_vectors(c, vectors, vectors_count);
+			vectors_count = 0;
 		}
 	}
+	seal_vectors(c, vectors, vectors_count);
 	seal_macs_flush(c);
 }
 

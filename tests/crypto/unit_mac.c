@@ -125,7 +125,7 @@ cmac_bursts(void)
 	}
 }
 
-/* Headers at every alignment with mixed keys, in bursts that fill 8, 4 and single lanes. */
+/* Headers at every alignment with mixed keys or runs of one, which fill 16, 8, 4 and 1 lanes. */
 static void
 header_macs_equal_the_librarys(void)
 {
@@ -143,7 +143,9 @@ header_macs_equal_the_librarys(void)
 		for (uint32_t way = 0; way < 2; way++) {
 			for (uint32_t i = 0; i < burst; i++)
 				jobs[i] = (struct mac_job){data + burst + 7 * i,
-				    &keys[i * i % BURST_MAX], macs[way][i], 64};
+				    &keys[burst % 2 == 0 ? i * i % BURST_MAX
+							 : (i + burst) / (14 + burst % 23)],
+				    macs[way][i], 64};
 			multibuffer_mac(&ways[way], jobs, burst);
 		}
 		CU_ASSERT_EQUAL(memcmp(macs[0], macs[1], sizeof(macs[0])), 0);

@@ -71,7 +71,14 @@ struct node_owner {
 };
 
 struct node {
-	uint16_t index; /* replicas first, then client nodes */
+	/* A replica's pillars read the first fields in every poll, so none of those changes often.
+	 */
+	alignas(RTE_CACHE_LINE_SIZE) _Atomic uint32_t life; /* enum node_life */
+	_Atomic uint32_t generation; /* of a replica: lives begun after the first */
+	struct auditor *auditor;     /* of a replica that is compared with others; or NULL */
+	struct departure departure;  /* of a replica, or a pillar */
+	uint16_t pillars_count;	     /* of a replica */
+	uint16_t index;		     /* replicas first, then client nodes */
 	bool is_replica;
 	const struct peers *peers; /* its transport's */
 	bool paced;		   /* as in its plan */
@@ -82,7 +89,6 @@ struct node {
 	struct replica *replica;   /* of a replica; others ask node_replica() */
 	struct replica *spare;	   /* takes its place when it restarts; NULL: it never does */
 	struct replica *former;	   /* the one that was killed */
-	uint16_t pillars_count;	   /* of a replica */
 	struct node *pillars;	   /* its pillars' nodes; the cluster's */
 	struct lanes *lanes;	   /* to them, ... */
 	struct lanes *lanes_spare; /* ... of the spare life, too */
@@ -90,18 +96,17 @@ struct node {
 	struct pillar *pillar;	   /* of a pillar; others ask node_pillar() */
 	struct pillar *pillar_spare;
 	struct pillar *pillar_former;
-	bool pillar_lost; /* its machines are recovering; the executor's lcore reads it */
-	_Atomic uint32_t generation; /* of a replica: lives begun after the first */
-	uint32_t generation_here;    /* of a pillar: the one it serves */
-	struct client *client;	     /* of a client node */
-	struct listen *listen;	     /* of one whose operations come from outside; the caller's */
+	bool pillar_lost;	  /* its machines are recovering; the executor's lcore reads it */
+	uint32_t generation_here; /* of a pillar: the one it serves */
+	struct client *client;	  /* of a client node */
+	struct listen *listen;	  /* of one whose operations come from outside; the caller's */
 	struct workload *workload;
-	uint32_t burst_max; /* datagrams taken at once */
+	/* From here on, the node's lcore writes in every burst. */
+	alignas(RTE_CACHE_LINE_SIZE) uint32_t burst_max; /* datagrams taken at once */
 	uint64_t wake_ns;   /* until then only a datagram gives it something to do */
 	struct pause pause; /* a replica's: its shard runs on this clock */
 	struct busy busy;
 	_Atomic uint32_t phase;		  /* enum client_phase that the control wants */
-	_Atomic uint32_t life;		  /* enum node_life */
 	_Atomic uint64_t watched_from_ns; /* client: silences are kept from then on; 0: none */
 	uint64_t answered_ns;		  /* client: when the last answer came */
 	uint64_t lost_frames;		  /* replica: came while it was killed */
@@ -109,14 +114,12 @@ struct node {
 	struct notes notes;
 	struct health health;	    /* of a replica */
 	struct reclaim reclaim;	    /* of a replica */
-	struct departure departure; /* of a replica, or a pillar */
-	struct reunion reunion;	    /* likewise */
+	struct reunion reunion;	    /* of a replica, or a pillar */
 	struct trace trace;	    /* of a replica */
 	struct wall wall;	    /* of a replica, or a pillar */
 	struct peer_lender *lender; /* of a replica with a peer service, which sets it; or NULL */
 	const struct executor_options *executor_options; /* in the plan */
 	struct enrolment *enrolment; /* of a process that is one node; NULL in a whole cluster */
-	struct auditor *auditor;     /* of a replica that is compared with others; or NULL */
 	struct cluster *cluster;     /* the argument of `owner` */
 	const struct node_owner *owner;
 	const struct options *options;

@@ -424,12 +424,19 @@ gives_way(const struct cluster *c, enum loop_idle idle)
 	return c->options->idle == IDLE_AUTO && idle == LOOP_IDLE_POLL;
 }
 
+static struct node *
+nodes_allocate(uint32_t count)
+{
+	struct node *nodes = aligned_alloc(alignof(struct node), count * sizeof(*nodes));
+	return nodes != NULL ? memset(nodes, 0, count * sizeof(*nodes)) : NULL;
+}
+
 bool
 cluster_parts_open(struct cluster *c, const struct cluster_config *config, uint32_t slots_count)
 {
 	c->loops = calloc(c->lcores_count, sizeof(*c->loops));
-	c->nodes = calloc(c->nodes_count, sizeof(*c->nodes));
-	c->pillars = calloc(c->replicas_count * c->options->pillars + 1, sizeof(*c->pillars));
+	c->nodes = nodes_allocate(c->nodes_count);
+	c->pillars = nodes_allocate(c->replicas_count * c->options->pillars + 1);
 	c->slot_clients = calloc(slots_count, sizeof(*c->slot_clients));
 	if (c->pillars == NULL || c->loops == NULL || c->nodes == NULL || c->slot_clients == NULL)
 		return false;

@@ -27,6 +27,7 @@ COMMANDS = {
         "scale": "throughput and CPU time by lcores and ordering instances",
         "links": "processes over memif and af_packet, beside dpdk-testpmd",
         "noise": "throughput when other programs compete for the CPUs",
+        "versus": "this build against another, such as the last release",
         "regress": "instructions per operation, against the recorded counts",
     },
     "The testbed": {

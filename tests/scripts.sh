@@ -414,6 +414,15 @@ publish_rewrites_the_pages()
 	grep -q '<svg' "$place/pages/docs/measuring/failover-crash.svg"
 }
 
+versus_gives_intervals()
+{
+	FAKE_MODES=raft perf/run.sh versus "$fake" --build "$fake" --repeats 6 >"$place/versus"
+	grep -q '^raft  *1.00 (1.00 to 1.00)' "$place/versus"
+	refuses perf/run.sh versus "$fake" --build "$fake" -m pigeon
+	PYTHONPATH=perf python3 -B -c 'from harness.turns import interval
+assert [interval(range(1, n + 1)) for n in (5, 6, 11, 20)] == [None, (1, 6), (2, 10), (6, 15)]'
+}
+
 protocols_judges()
 {
 	local status=0
@@ -740,7 +749,7 @@ for story in sweep_writes_results sweep_resumes sweep_runs_another_command_anew 
 	protocols_judges protocols_needs_a_protocol artifact_judges compare_prints report_has_every_mode \
 	report_compares_protocols report_warns_of_other_programs \
 	report_is_whole report_tells_failures report_tells_wrong_answers \
-	setup_is_repeatable; do
+	versus_gives_intervals setup_is_repeatable; do
 	export -f fails refuses sweep_small scale_small "${story?}"
 	expect "$story" env place="$place" fake="$fake" bash -euo pipefail -c "$story"
 done

@@ -4,6 +4,7 @@
 import re
 import textwrap
 import time
+import tomllib
 from pathlib import Path
 
 from commands import disorder, ratio
@@ -13,7 +14,8 @@ EPILOG = """
 Takes a quarter of an hour on two quiet cores. Replaces what stands between <!-- measured: NAME -->
 and <!-- end --> in README.md and docs/measuring/performance.md, and writes the plots beside the
 latter. Each plot's CSV file and every run go to OUT.
-Tables get --repeats runs, load curves two, the other plots one.
+Loaded runs of the tables are made --repeats times, other figures up to three times, the plots once
+or twice.
 
 A run of a table or plot is repeated if it fails, or if other programs took 5 % of the CPUs. The
 pages stay as they are if that happens five times in a row, or if the build is not a release build.
@@ -23,10 +25,12 @@ Exit status: 0 the pages were written; 1 they were not; 2 a bad option.
 
 PAGES = ("README.md", "docs/measuring/performance.md")
 BLOCK = re.compile(r"(<!-- measured: ([\w-]+) -->\n).*?(<!-- end -->)", re.DOTALL)
-BLOCKS = {"headline", "machine", "tables", "plots", "disorder", "ratio"}
+BLOCKS = {"headline", "predecessor", "machine", "tables", "plots", "disorder", "ratio"}
 EXTENT = papers.Extent(counts=(1, 8, 64, lineup.CLIENTS), sizes=(4, 7, 10, 16),
                        peak_counts=(64, lineup.CLIENTS))
 HEADLINE = {"crash": "raft", "byzantine": "pbft"}  # the row of each group that README shows
+PREDECESSOR = tomllib.loads((ROOT / "perf/experiments/predecessor.toml").read_text())["published"]
+FEW_REPEATS = 3
 Rows = dict[str, list[lineup.Row]]  # by the group's key
 
 
@@ -36,7 +40,7 @@ def options_parse(arguments: list[str]) -> cli.Options:
                         help="the folder with README.md and docs/ (this checkout)")
     parser.add_argument("--force", action="store_true",
                         help="write the pages whatever the build and the runs, and say so there")
-    parser.shared("eal", repeats=3, seconds=1, warm=0.1, out="plots")
+    parser.shared("eal", repeats=9, seconds=0.25, warm=0.15, out="plots")
     return parser.read(arguments)
 
 
@@ -76,16 +80,32 @@ def machine_text(plan: lineup.Plan) -> str:
         f"{' (a virtual machine)' * facts['virtual']} with {facts['cores']} cores, "
         f"{facts['system']} and DPDK {facts['dpdk']}; {facts['build_type']} build of "
         f"{facts['source']}. Tables show medians of {options.repeats} interleaved runs of "
-        f"{options.seconds:g} s."
+        f"{options.seconds:g} s; those with one client, late frames or ratios, of "
+        f"{min(options.repeats, FEW_REPEATS)}."
         + f" Other programs disturbed {disturbed} runs." * (disturbed > 0)
         + f" {failed} runs failed and are left out." * (failed > 0))
+
+
+def interval_of(row: lineup.Row, _: runs.Result) -> str:
+    bounds = turns.interval(row.busy.values("throughput"))
+    return " to ".join(map(output.rate, bounds)) if bounds else output.UNKNOWN
+
+
+INTERVAL: lineup.Column = ("95 % interval of ops/s", interval_of)
+
+
+def predecessor(measures: list[turns.Measure]) -> str:
+    return output.Table(["options", "predecessor", "its workers per replica", "oskr"], [
+        [f"`{row['mode']}`", output.rate(row["throughput"]), re.findall(r"\d+", row["source"])[0],
+         output.rate(measure.median("throughput"))]
+        for row, measure in zip(PREDECESSOR, measures)]).markdown()
 
 
 def headline(plan: lineup.Plan, rows: Rows) -> str:
     facts = machine.describe(plan.options.build)
     table = lineup.table([row for key, title in HEADLINE.items() for row in rows.get(key, ())
-                          if row.title == title], plan.modes, [lineup.SPREAD])
-    table = table.without("p99", "one client", *lineup.COST_HEAD, "<unequal terms")
+                          if row.title == title], plan.modes, [INTERVAL])
+    table = table.without("p99", "one client", *lineup.COST_HEAD, "<bottleneck", "<unequal terms")
     return "\n".join([paragraph(f"Measured by `perf/run.sh publish` on {facts['cores']} cores of "
                                 f"{facts['cpu']}, with {lineup.CLIENTS} clients."),
                       table._replace(notes=()).markdown()])
@@ -94,7 +114,7 @@ def headline(plan: lineup.Plan, rows: Rows) -> str:
 def without_departures(table: output.Table) -> str:
     """The manual lists the departures from the papers once, in its overview of the protocols."""
     notes = [note for note in table.notes if not note.startswith("Departure of ")]
-    return table._replace(notes=notes).markdown()
+    return table._replace(notes=notes).without("<bottleneck").markdown()
 
 
 def main(arguments: list[str]) -> int:
@@ -111,23 +131,28 @@ def main(arguments: list[str]) -> int:
     runner = turns.Runner(keep_going=options.force, tries=2 if options.force else 5)
     if not options.force:
         runner.require = quiet_require
-    runner.run(plan.made.values(), options.repeats)
+    few = min(options.repeats, FEW_REPEATS)
+    heirs = [plan.measure(lineup.entry_of(row["mode"] + " --no-coalescing"), 400)
+             for row in PREDECESSOR]
+    runner.run(plan.made.values(), few)
+    runner.run([row.busy for group in rows.values() for row in group], options.repeats)
     charts = papers.charts(plan, papers.families(plan), EXTENT)
     for chart in charts:
         runner.run(chart.measures(), min(options.repeats, 1 + isinstance(chart, papers.Load)))
     charts = [chart for chart in charts if chart.measured()]
-    shared = {**vars(options), "clients": 64}
+    shared = {**vars(options), "clients": 64, "repeats": few}
     late = cli.Options(**{**vars(disorder.options_parse(["--embedded"])), **shared})
     points = disorder.points_of(lineup.Plan(late))
-    turns.take(points.values(), options.repeats)
+    turns.take(points.values(), few)
     ratios = ratio.ratios_make(ratio.measure(cli.Options(**shared)))
 
     output.write_json(options.out / "results.json", output.record(
         options, runs={command: one.results for command, one in plan.made.items()}))
     blocks = {
         "headline": headline(plan, rows), "machine": machine_text(plan),
+        "predecessor": predecessor(heirs),
         "tables": "\n".join(f"#### {group.title}\n\n" + without_departures(
-            lineup.table(rows[group.key], plan.modes, [lineup.SPREAD])) for group in groups),
+            lineup.table(rows[group.key], plan.modes, [INTERVAL])) for group in groups),
         "plots": "\n".join(f"![{chart.title}]({chart.name}.svg)\n" for chart in charts),
         "disorder": without_departures(disorder.table(late, points).without(*lineup.COST_HEAD)),
         "ratio": ratio.table(ratios).without("real", "bound", "<target").markdown(),

@@ -6,6 +6,7 @@ Repeats are the outermost loop, so that a slow spell of the machine touches ever
 
 import hashlib
 import json
+import math
 import os
 import re
 import statistics
@@ -26,6 +27,14 @@ def median(values: Iterable[Any]) -> Any:
     """Of those that are numbers; None without any."""
     known = [value for value in values if isinstance(value, (int, float))]
     return statistics.median(known) if known else None
+
+
+def interval(values: Sequence[float]) -> tuple[float, float] | None:
+    """The median's 95 % confidence interval, by order statistics; None for under 6 values."""
+    ordered, count, rank = sorted(values), len(values), 0
+    while 40 * sum(math.comb(count, below) for below in range(rank + 1)) <= 2 ** count:
+        rank += 1
+    return (ordered[rank - 1], ordered[-rank]) if rank else None
 
 
 def slug(title: str, most: int | None = 80) -> str:

@@ -17,6 +17,16 @@ const struct option_row option_rows_host[OPTION_COUNT] = {
 	    .programs = NODES,
 	    .group = GROUP_MACHINE,
 	},
+    [OPTION_NO_COALESCING] =
+	{
+	    .name = "no-coalescing",
+	    .late = true,
+	    .shown = "off",
+	    .help = "give each message its own frame and MAC, as papers that count packets do",
+	    FLAG(uncoalesced),
+	    .programs = NODES,
+	    .group = GROUP_MACHINE,
+	},
     [OPTION_PORT] =
 	{
 	    .name = "port",

@@ -98,6 +98,7 @@ enum option_id {
 	OPTION_DISTRIBUTION,
 	OPTION_SEED,
 	OPTION_MTU,
+	OPTION_NO_COALESCING,
 	OPTION_PORT,
 	OPTION_QUEUES,
 	OPTION_HELPERS,
@@ -264,8 +265,9 @@ struct options {
 	uint64_t view_timeout_ns;
 	uint64_t round_trip_ns; /* the longest between two nodes; 0: a local network */
 	struct timing_rule timing_rule;
-	bool watch_primary;   /* replace one that is much slower than others were */
-	bool wait_all;	      /* a speculative answer counts only when all replicas give it */
+	bool watch_primary; /* replace one that is much slower than others were */
+	bool wait_all;	    /* a speculative answer counts only when all replicas give it */
+	bool uncoalesced;
 	bool lanes;	      /* as given: see options_lanes() */
 	bool stable_leader;   /* a leader stays until it fails, where others would take turns */
 	bool tentative;	      /* execute before commit */

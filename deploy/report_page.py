@@ -145,7 +145,7 @@ def speeds_section(speeds: Sequence[Speed]) -> str:
             '<table class="speeds"><thead><tr><th>protocol</th><th>speed</th>'
             f'<th class="scale"><div>{scale.head()}</div></th><th>machine’s bound</th>'
             f"<th>reached</th><th>one client waits</th></tr></thead><tbody>\n{rows}</tbody></table>"
-            '<p class="note">Bars are logarithmic. The bound adds up an operation’s messages at '
+            '<p class="note">Bars are logarithmic. The bound adds up an operation’s frames at '
             "the speed of a bare ring between two lcores, its MACs and digests at that of bare "
             "loops, and its signatures as timed in the run. Replicas and clients share the cores, "
             "so speed ranks total CPU time. The tables below show the busiest node, and each "

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each protocol's speed beside what this machine can do at most.
 
-The bound prices what a run did for each operation. Messages cost what they take on a bare ring
+The bound prices what a run did for each operation. Frames cost what they take on a bare ring
 between two lcores, and MACs and digests what they take in a bare loop of full bursts (perf/bench).
 Signatures cost what they took in the run itself. Nothing that does this work is faster on these
 lcores.
@@ -56,8 +56,10 @@ def bound_of(result: Result, pairs_per_s: float | None, costs: Costs | None) -> 
     """None where the protocol surpassed it: other programs had the CPUs while the loops ran."""
     if not pairs_per_s or not costs:
         return None
-    # Two lcores move two messages for each pair.
-    work_us = (result["messages_per_op"] * 1e6 / pairs_per_s + runs.signatures_us(result)
+    # Coalesced messages could fill their frames. Two lcores move two frames for each pair.
+    frames = (result["bytes_per_op"] / result["mtu"] if result.get("coalescing")
+              else result["messages_per_op"])
+    work_us = (frames * 1e6 / pairs_per_s + runs.signatures_us(result)
                + result["macs_per_op"] * costs.mac_us
                + result["hashed_bytes_per_op"] * costs.hashed_byte_us)
     bound = float(1e6 * result["lcores"] / work_us)

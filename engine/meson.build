@@ -68,6 +68,7 @@ engine_sources = files(
   'net/shard.c',
   'net/shard_open.c',
   'net/slice.c',
+  'net/coalesce.c',
   'net/transport/congestion.c',
   'net/transport/handshake.c',
   'net/transport/queue.c',

@@ -78,6 +78,7 @@ unit_suites = [
   ['engine/disk/retention', files('sim/disk_fake.c'), []],
   ['engine/state/undo', files('sim/disk_fake.c'), []],
   ['engine/state/session', [], []],
+  ['engine/net/coalesce', [], crypto_deps],
   ['engine/net/shard', [], crypto_deps],
   ['engine/net/shard_loops', [], crypto_deps],
   ['crypto/sha256', [], crypto_deps],

@@ -84,6 +84,7 @@ local TYPES = {
 	[11] = "ORDERED",
 	[12] = "TICK",
 	[13] = "SESSION",
+	[14] = "REPLIES",
 	[15] = "NOTICE",
 }
 local PROTOCOLS = {

@@ -51,7 +51,8 @@ enum message_type {
 				     the next two: protocols/cft/sequencer.h */
 	MESSAGE_TICK = 12,	  /* sequencer -> replicas: its last number */
 	MESSAGE_SESSION = 13,	  /* replica -> sequencer: number this view's requests */
-	MESSAGE_NOTICE = 15, /* replica -> client node: send a request (engine/node/notices.h) */
+	MESSAGE_REPLIES = 14, /* replica -> client node: several replies (engine/net/coalesce.h) */
+	MESSAGE_NOTICE = 15,  /* replica -> client node: send a request (engine/node/notices.h) */
 	MESSAGE_PROTOCOL = 16,
 };
 
@@ -73,6 +74,7 @@ message_type_name(uint8_t type)
 	    [MESSAGE_ORDERED] = "ORDERED",
 	    [MESSAGE_TICK] = "TICK",
 	    [MESSAGE_SESSION] = "SESSION",
+	    [MESSAGE_REPLIES] = "REPLIES",
 	    [MESSAGE_NOTICE] = "NOTICE",
 	};
 	return type < MESSAGE_PROTOCOL ? names[type] : NULL;

@@ -23,6 +23,7 @@ struct peers {
 	    batch_size;	    /* bytes that those paths carry in a short time; 0: no limit is known */
 	replica_set silent; /* these have left probes unanswered for seconds */
 	replica_set released;		 /* these run a release without this transport */
+	uint64_t coalescing;		 /* bit i: client node i gets MESSAGE_REPLIES */
 	struct peers_row rows[SET_BITS]; /* replicas, then sequencers */
 };
 

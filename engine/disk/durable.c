@@ -222,6 +222,7 @@ durable_io(struct durable *d)
 	    .keep = keep,
 	    .progress = progress,
 	    .peers = d->io.peers,
+	    .slot_clients = d->io.slot_clients,
 	    .segment_size = d->io.segment_size,
 	};
 }

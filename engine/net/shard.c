@@ -104,9 +104,14 @@ shard_flush(struct shard *s)
 	if (__builtin_expect(s->remembering, 0)) {
 		sends_drop(s);
 	} else if (out->sends_count > 0) {
+		const struct shard_io *io = &s->config.io;
+		s->counters.sends += out->sends_count;
+		if (out->sends_count >= COALESCE_SENDS_MIN && io->slot_clients != NULL &&
+		    io->peers->coalescing != 0)
+			coalesce_sends(out, &(struct coalesce_clients){io->slot_clients,
+						s->slots_count, io->peers->coalescing});
 		s->config.crypto_ops->seal(s->config.crypto, out->sends, out->sends_count);
 		phase_enter(PHASE_SEND);
-		s->counters.sends += out->sends_count;
 		if (out->large_count > 0)
 			large_post(s);
 		s->config.io.transmit(s->config.io.self, out->sends, out->sends_count);
@@ -174,6 +179,13 @@ owner_finish(struct shard *s)
 	return true;
 }
 
+static inline bool
+paced_is_finished(const struct shard *s)
+{
+	return s->outbox.large_count == 0 && s->outbox.deliveries_count == 0 &&
+	       !segmenter_pending(s->segmenter);
+}
+
 /*
  * Paced: may the next message be stepped? The spare envelope is one that the owner would have
  * used for a waiting result, so the machine is not given requests that its executor cannot take.
@@ -181,9 +193,7 @@ owner_finish(struct shard *s)
 static bool
 paced_room(struct shard *s)
 {
-	const struct outbox *out = &s->outbox;
-	bool finished = out->large_count == 0 && out->deliveries_count == 0 &&
-			!segmenter_pending(s->segmenter) && shard_has_room(s, 1, 1);
+	bool finished = paced_is_finished(s) && shard_has_room(s, 1, 1);
 	return (finished || (owner_finish(s) && shard_room(s, 1))) &&
 	       s->loops_count <= SHARD_LOOPS_MAX / 2;
 }
@@ -210,7 +220,7 @@ backlog_room(struct shard *s)
 static void
 message_defer(struct shard *s, const struct message *m)
 {
-	if (backlog_push(&s->backlog, m))
+	if (s->config.paced && backlog_push(&s->backlog, m))
 		s->counters.deferred++;
 	else
 		s->counters.drops[SHARD_DROP_ROOM]++;
@@ -224,11 +234,31 @@ message_admit(struct shard *s, const struct message *m)
 		return true;
 	if (s->config.paced && overtakes(s, m) && paced_room(s))
 		return true;
-	if (s->config.paced)
-		message_defer(s, m);
-	else
-		s->counters.drops[SHARD_DROP_ROOM]++;
+	message_defer(s, m);
 	return false;
+}
+
+/* How many steps in a row have room, as long as each is quiet; 0: that takes a closer look. */
+static inline uint32_t
+steps_room(const struct shard *s)
+{
+	const struct outbox *out = &s->outbox;
+	uint32_t each = s->config.machine->completions_per_step;
+	if (!shard_has_room(s, 1, 1) || s->config.forwards ||
+	    (s->config.paced && (!paced_is_finished(s) || s->loops_count > SHARD_LOOPS_MAX / 2)))
+		return 0;
+	return each > 0 ? (OUTBOX_COMPLETIONS_MAX - out->completions_count) / each : UINT32_MAX;
+}
+
+/* Steps a machine. True: it has used no room but that of completions, as most requests do. */
+static inline bool
+step_is_quiet(struct shard *s, uint32_t machine, const struct event *event)
+{
+	const struct outbox *out = &s->outbox;
+	uint32_t written = out->sends_count + out->deliveries_count;
+	uint32_t keeps = out->keeps_ready;
+	shard_step(s, machine, event);
+	return out->sends_count + out->deliveries_count == written && out->keeps_ready == keeps;
 }
 
 static void
@@ -349,11 +379,24 @@ machine_of(const struct shard *s, const struct message *m)
 	return machine < s->config.machines_count ? machine : UINT32_MAX;
 }
 
+static enum verdict
+replies_screen(struct shard *s, const struct message *m)
+{
+	const struct message_header *h = m->header;
+	if (s->config.own_mask != 0 || h->sender >= s->scope.replicas_count ||
+	    h->proof != s->reply_proof || h->proof > PROOF_MAC || h->size > COALESCE_SIZE_MAX)
+		return VERDICT_DROP;
+	claims_add_message(s->claims, m, h->sender, 0);
+	return VERDICT_STEP;
+}
+
 static inline enum verdict
 message_screen(struct shard *s, uint32_t machine, const struct message *m)
 {
 	if (machine == s->config.machines_count)
 		return s->config.screen(s->config.owner, m, s->claims);
+	if (m->header->type == MESSAGE_REPLIES)
+		return replies_screen(s, m);
 	return s->config.machine->screen(s->machines[machine], m, s->claims);
 }
 
@@ -446,6 +489,75 @@ peer_hear(struct shard *s, const struct message_header *header)
 	s->peers[header->sender].heard_ns = s->now_ns;
 }
 
+/*
+ * Decides the claims about a reply out of a proven REPLIES. Its digest and its sender's MAC hold;
+ * any other claim is rare, and goes to the prover.
+ */
+static inline bool
+reply_prove(struct shard *s, const struct screened *one)
+{
+	const struct message *m = one->message;
+	struct claims *claims = s->claims;
+	bool all = true;
+	for (uint32_t i = one->claims_first; i < one->claims_end; i++) {
+		struct claim *c = &claims->list[i];
+		bool covered = c->kind == CLAIM_MAC
+				   ? c->data == m->header && c->key == m->header->sender
+				   : c->kind == CLAIM_DIGEST && c->data == m->body &&
+					 c->proof == m->header->digest;
+		c->kind = covered ? CLAIM_PROVEN : c->kind;
+		all &= claims->holds[i] = covered;
+	}
+	if (__builtin_expect(all, 1))
+		return true;
+	s->config.crypto_ops->prove(s->config.crypto, claims);
+	return proven(claims, one);
+}
+
+/* Steps a client's machine on each reply of a proven REPLIES. False: some found no room. */
+static bool
+replies_step(struct shard *s, struct event event)
+{
+	const struct machine *machine = s->config.machine;
+	struct claims *claims = s->claims;
+	const uint32_t first = claims->count;
+	const uint32_t scratch_first = claims->scratch_count;
+	bool digests = s->byzantine || (event.message->header->view & COALESCE_VIEW_DIGESTS) != 0;
+	struct coalesce_reader r;
+	struct message m = {.header = &r.reply.header, .proof = event.message->proof};
+	coalesce_open(&r, event.message);
+	event.message = &m;
+	event.holds = claims->holds + first;
+	for (uint32_t room = 0; coalesce_next(&r);
+	     claims->count = first, claims->scratch_count = scratch_first) {
+		if (room == 0 && (room = steps_room(s)) == 0 &&
+		    (room = s->config.paced ? paced_room(s) : room_for_step(s)) == 0)
+			return false;
+		uint64_t *body = s->bodies[s->outbox.completions_count % OUTBOX_COMPLETIONS_MAX];
+		m.body = (const uint8_t *)body;
+		m.body_size = r.body_size;
+		if (m.body_size > 0)
+			memcpy(body, r.reply.body, sizeof(r.reply.body));
+		if (machine->screen(s->machines[0], &m, claims) == VERDICT_DROP) {
+			s->counters.drops[SHARD_DROP_SCREEN]++;
+			continue;
+		}
+		if (m.body_size > 0 && digests && !r.digested) {
+			const struct digest_job job = {body, m.body_size, r.reply.header.digest};
+			s->config.crypto_ops->digest(s->config.crypto, &job, 1);
+			r.digested = true;
+		}
+		if (!reply_prove(s, &(struct screened){&m, 0, first, claims->count})) {
+			s->counters.drops[SHARD_DROP_PROOF]++;
+			continue;
+		}
+		event.claims_count = claims->count - first;
+		s->counters.messages++;
+		room = step_is_quiet(s, 0, &event) ? room - 1 : 0;
+	}
+	return true;
+}
+
 static void
 messages_step(struct shard *s, const struct screened *list, uint32_t count, const uint64_t *waited)
 {
@@ -456,8 +568,7 @@ messages_step(struct shard *s, const struct screened *list, uint32_t count, cons
 	    .wall_us = s->wall_us,
 	    .frontier = s->frontier,
 	};
-	/* Mostly there is room for whatever the burst may ask for: then nobody asks again. */
-	bool roomy = waited != NULL || (!s->config.paced && shard_has_room(s, count, 0));
+	uint32_t room = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		if (!proven(s->claims, &list[i])) {
 			s->counters.drops[SHARD_DROP_PROOF]++;
@@ -477,10 +588,20 @@ messages_step(struct shard *s, const struct screened *list, uint32_t count, cons
 			s->messages_count = 0;
 			return;
 		}
-		if (!roomy && !message_admit(s, event.message))
+		if (room == 0 && waited == NULL) {
+			if (!message_admit(s, event.message))
+				continue;
+			room = i + 1 < count && backlog_empty(&s->backlog) ? steps_room(s) : 0;
+		}
+		if (event.message->header->type != MESSAGE_REPLIES) {
+			s->counters.messages++;
+			room = step_is_quiet(s, list[i].machine, &event) && room > 0 ? room - 1 : 0;
 			continue;
-		s->counters.messages++;
-		shard_step(s, list[i].machine, &event);
+		}
+		room = 0;
+		/* If it has to wait, the replies that were stepped come again, as duplicates. */
+		if (!claims_room(s) || !replies_step(s, event))
+			message_defer(s, event.message);
 	}
 }
 

@@ -22,6 +22,7 @@
 #include "engine/api/protocol.h"
 #include "engine/net/assembler.h"
 #include "engine/net/backlog.h"
+#include "engine/net/coalesce.h"
 #include "engine/net/distance.h"
 #include "engine/net/segmenter.h"
 
@@ -65,8 +66,9 @@ struct shard_io {
 	uint32_t (*keep)(
 	    void *self, const struct message_header *header, const uint8_t *rest, bool awaited);
 	struct keep_progress (*progress)(const void *self);
-	const struct peers *peers; /* optional: the transport's table */
-	uint32_t segment_size;	   /* optional: bytes, if a segment must not fill its envelope */
+	const struct peers *peers;    /* optional: the transport's table */
+	const uint16_t *slot_clients; /* optional, with `peers`: slot -> client node, to coalesce */
+	uint32_t segment_size;	      /* optional: bytes, if a segment must not fill its envelope */
 };
 
 /* Why what came in went no further. Each is a counter in the telemetry. */
@@ -153,8 +155,10 @@ struct shard {
 	struct claims *claims;
 	struct shard_counters counters;
 	struct shard_peer peers[LIMIT_REPLICAS];
-	bool urgent;	  /* the last burst wrote something that others wait for */
-	bool remembering; /* the owner's, at start: nothing that machines say leaves */
+	bool urgent;	     /* the last burst wrote something that others wait for */
+	bool byzantine;	     /* as in its protocol's configuration */
+	uint8_t reply_proof; /* likewise */
+	bool remembering;    /* the owner's, at start: nothing that machines say leaves */
 	uint32_t messages_count;
 	uint32_t claims_per_message; /* at most */
 	uint32_t result_inline_max;  /* bytes of the largest result that fits an envelope */
@@ -166,6 +170,9 @@ struct shard {
 	struct message messages[SHARD_BURST_MAX + SHARD_LOOPS_MAX];
 	struct outbox outbox;
 	struct distance distance;
+	/* Bodies out of a MESSAGE_REPLIES, by the index of the completion that may point to each.
+	 */
+	uint64_t bodies[OUTBOX_COMPLETIONS_MAX][COALESCE_BODY_SIZE_MAX / sizeof(uint64_t)];
 };
 
 /*

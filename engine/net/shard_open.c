@@ -182,8 +182,11 @@ constants_set(struct shard *s)
 	s->result_inline_max = s->config.envelope_size - (uint32_t)sizeof(struct message_header) -
 			       s->config.machine->reply_head_size -
 			       proof_size(proof, protocol->replicas_count);
+	s->reply_proof = protocol->reply_proof;
+	s->byzantine = protocol->byzantine;
 	s->claims_per_message = s->config.machine->claims_per_message(protocol);
-	if (s->config.screen != NULL && s->claims_per_message < SHARD_OWNER_CLAIMS_MAX)
+	if ((s->config.screen != NULL || s->config.own_mask == 0) &&
+	    s->claims_per_message < SHARD_OWNER_CLAIMS_MAX)
 		s->claims_per_message = SHARD_OWNER_CLAIMS_MAX;
 }
 

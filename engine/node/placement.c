@@ -12,6 +12,9 @@ enum {
 	PILLARS_SHARE = 80, /* percent of it that is ordering, and replies */
 	CLIENT_NS = 300,    /* and for each reply, most of which are dropped unread */
 	CLIENT_REPLY_NS = 100,
+	/* Under a crash-tolerant leader, with light operations: only it verifies and replies. */
+	FOLLOWER_NS = 140,
+	LED_CLIENT_NS = 230,
 	SIGN_NS = 21000,
 	VERIFY_NS = 27500,
 	LIGHT_BATCH_MIN = 64, /* requests, which then share the cost of the votes */
@@ -56,6 +59,10 @@ placement_costs(const struct options *options)
 	    .leader = leader_is_busier(options) ? LEADER_NS : 0,
 	    .clients = CLIENT_NS + CLIENT_REPLY_NS * (double)options->replicas,
 	};
+	if (costs.leader > 0 && options_mode_honest(options->mode)) {
+		costs.replica = FOLLOWER_NS;
+		costs.clients = LED_CLIENT_NS;
+	}
 	if (options->reply_auth == AUTH_SIGN) {
 		costs.replica += SIGN_NS;
 		costs.clients += VERIFY_NS * replies_needed(options);

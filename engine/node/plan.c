@@ -27,6 +27,9 @@
 #define PLAN_WINDOW_SIZE (8u << 20)
 /* Batches above 1 MiB that this window and a transport have room for, in addition. */
 #define PLAN_LARGE_BATCHES 4
+/* So many sessions of the full size fit an L1 cache. They always have that size in stored data, and
+ * in separate processes, whose options may differ. */
+#define PLAN_SESSIONS_CACHED 256
 
 static uint8_t
 request_proof(const struct options *options)
@@ -222,8 +225,11 @@ plan_executor(struct plan *plan, const struct plan_input *input)
 				   : plan->slots_total;
 	check(slots_count >= plan->slots_total);
 	/* A slot's last reply can be asked for again: a cell each, or a ring for all. */
+	bool compact = plan->protocol.benchmark && o->cluster == NULL && !input->epochs &&
+		       slots_count > PLAN_SESSIONS_CACHED &&
+		       input->result_size_max <= SESSION_COMPACT_SIZE;
 	uint32_t cell_size =
-	    result_size_max > SESSION_INLINE_SIZE ? (result_size_max + 63) & ~63u : 0;
+	    result_size_max > SESSION_INLINE_SIZE || compact ? (result_size_max + 63) & ~63u : 0;
 	uint64_t ring_size = 0;
 	uint32_t replies_size =
 	    o->workload == WORKLOAD_STORE ? PLAN_REPLIES_SIZE_STORE : PLAN_REPLIES_SIZE_MAX;
@@ -246,6 +252,7 @@ plan_executor(struct plan *plan, const struct plan_input *input)
 		    .slots_count = slots_count,
 		    .ring_size = ring_size,
 		    .cell_size = cell_size,
+		    .compact = compact,
 		},
 	    .scope =
 		{
@@ -474,6 +481,7 @@ plan_make(struct plan *plan, const struct plan_input *input)
 	plan->large_count =
 	    smaller(larger(kept, plan->paced ? OUTBOX_LARGE_MAX : 0), SEGMENTER_BUFFERS_MAX);
 	plan->pillars_count = (uint16_t)o->pillars;
+	plan->uncoalesced = o->uncoalesced;
 	plan->assemblies_count = assemblies_count(plan, o->replicas);
 	plan->ring_size = plan_ring_size(o);
 }
@@ -666,6 +674,7 @@ plan_transport(const struct plan *plan, const struct protocol *protocol)
 	    .grace_ns = p->view_timeout_ns / 2,
 	    .batch_ns =
 		p->view_timeout_ns / 16 < PLAN_BATCH_NS ? p->view_timeout_ns / 16 : PLAN_BATCH_NS,
+	    .uncoalesced = plan->uncoalesced,
 	    .votes = vote_types(protocol),
 	};
 }

@@ -72,6 +72,7 @@ struct plan {
 	uint32_t message_size_max;	  /* bytes; 0: every message fits an envelope */
 	uint32_t large_count;		  /* outgoing large buffers a shard */
 	uint32_t assemblies_count;	  /* incoming ones */
+	bool uncoalesced;		  /* as in struct transport_config */
 	bool paced;			  /* see engine/net/shard.h */
 	uint32_t ring_size;		  /* frames between two nodes; a power of two */
 	uint32_t burst_max;		  /* datagrams that a replica handles at once */

@@ -30,7 +30,7 @@ header_turn(struct executor *executor)
 	memcpy(epoch->configuration32, epoch->end.next32, DIGEST_SIZE);
 	memset(&epoch->end, 0, sizeof(epoch->end));
 	if (!RULE(ENGINE_SESSIONS_CLEARED)) {
-		size_t size = executor->session.slots_count * sizeof(struct session_entry);
+		size_t size = (size_t)executor->session.slots_count * executor->session.entry_size;
 		state_modify(&executor->state, executor->session.entries, size);
 		memset(executor->session.entries, 0, size);
 	}

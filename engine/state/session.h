@@ -22,6 +22,7 @@
 
 enum {
 	SESSION_INLINE_SIZE = 104, /* bytes of a reply that fit an entry */
+	SESSION_COMPACT_SIZE = 8,  /* the same in a compact table */
 	SESSION_SLOTS_MAX = 65536,
 };
 
@@ -31,6 +32,9 @@ struct session_options {
 	/* Where not 0, every slot has a cell of so many bytes for such a reply instead of
 	 * a share of the ring, and none is ever lost; ring_size is not used. */
 	uint32_t cell_size;
+	/* Entries end after SESSION_COMPACT_SIZE bytes of reply. With many clients, each operation
+	 * makes the next checkpoint copy and hash an entry. */
+	bool compact;
 };
 
 /* One client's. Two cache lines. */
@@ -50,12 +54,13 @@ struct session_ring {
 
 struct session {
 	struct state *state;
-	struct session_entry *entries;
+	uint8_t *entries; /* see session_entry() */
 	struct session_ring *ring;
 	uint8_t *ring_bytes;
 	uint64_t ring_size; /* of all cells, where there are cells */
 	uint32_t cell_size; /* 0: a ring */
 	uint32_t slots_count;
+	uint32_t entry_size;
 };
 
 /* What a request is to its session. */
@@ -72,11 +77,17 @@ uint64_t session_region_size(const struct session_options *options);
 int session_open(
     struct session *session, const struct session_options *options, struct state *state);
 
-/* `slot` must be below slots_count. */
+/* `slot` must be below slots_count, here and further down. */
+static inline struct session_entry *
+session_entry(const struct session *session, uint32_t slot)
+{
+	return (void *)(session->entries + (size_t)slot * session->entry_size);
+}
+
 static inline enum session_verdict
 session_judge(const struct session *session, uint16_t slot, uint64_t timestamp)
 {
-	uint64_t last = session->entries[slot].timestamp;
+	uint64_t last = session_entry(session, slot)->timestamp;
 	if (timestamp > last)
 		return SESSION_NEW;
 	return timestamp == last && timestamp != 0 ? SESSION_DUPLICATE : SESSION_STALE;
@@ -86,23 +97,23 @@ static inline void
 session_prefetch(const struct session *session, uint16_t slot)
 {
 	if (slot < session->slots_count)
-		__builtin_prefetch(&session->entries[slot], 1);
+		__builtin_prefetch(session_entry(session, slot), 1);
 }
 
 /* The slow path of session_record. */
 void session_record_reply(
-    struct session *session, struct session_entry *entry, const uint8_t *reply, uint32_t size);
+    struct session *session, uint16_t slot, const uint8_t *reply, uint32_t size);
 
 /* Notes that the slot's operation `timestamp`, judged new, gave this reply. */
 static inline void
 session_record(
     struct session *session, uint16_t slot, uint64_t timestamp, const uint8_t *reply, uint32_t size)
 {
-	struct session_entry *entry = &session->entries[slot];
-	state_modify(session->state, entry, sizeof(*entry));
+	struct session_entry *entry = session_entry(session, slot);
+	state_modify(session->state, entry, session->entry_size);
 	entry->timestamp = timestamp;
 	if (size != 0 || entry->size != 0 || entry->capacity != 0)
-		session_record_reply(session, entry, reply, size);
+		session_record_reply(session, slot, reply, size);
 }
 
 /*

@@ -371,6 +371,7 @@ send_client(struct endpoint *e, const struct send *s)
 		return false;
 	}
 	e->counters.tx_messages++;
+	e->counters.tx_coalesced += coalesce_count(s->header) - 1;
 	e->counters.tx_bytes += s->header->size;
 	if (e->transport != NULL && !transport_send_client(e->transport, client, s->header))
 		return false;
@@ -449,8 +450,10 @@ endpoint_io(struct endpoint *e)
 	    .transmit = transmit,
 	    .note = e->notes != NULL ? note : NULL,
 	};
-	if (e->transport != NULL)
+	if (e->transport != NULL) {
 		transport_io_describe(e->transport, &io);
+		io.slot_clients = e->slot_clients;
+	}
 	return io;
 }
 

@@ -54,8 +54,9 @@ struct endpoint_config {
 struct endpoint_counters {
 	uint64_t rx_frames;
 	uint64_t tx_frames;
-	uint64_t tx_messages; /* and segments; once per receiver */
-	uint64_t tx_bytes;    /* of these, without headers */
+	uint64_t tx_messages;  /* and segments; once per receiver */
+	uint64_t tx_coalesced; /* further replies within those */
+	uint64_t tx_bytes;     /* of these, without headers */
 	uint64_t looped;
 	uint64_t moved;		/* datagrams that had to be moved to an aligned place */
 	uint64_t rx_no_copy;	/* shared, to be moved, and no buffer for a copy: dropped */

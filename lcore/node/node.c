@@ -409,8 +409,8 @@ node_timestamp_highest(const struct node *node, uint32_t first, uint32_t count)
 	const struct replica *r = node_replica(node);
 	uint64_t highest = 0;
 	for (uint32_t i = first; i < first + count; i++) {
-		uint64_t executed =
-		    __atomic_load_n(&r->executor.session.entries[i].timestamp, __ATOMIC_RELAXED);
+		uint64_t executed = __atomic_load_n(
+		    &session_entry(&r->executor.session, i)->timestamp, __ATOMIC_RELAXED);
 		highest = RTE_MAX(highest, executed);
 		highest = RTE_MAX(highest, r->shard->timestamps[i]);
 	}

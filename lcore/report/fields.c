@@ -114,6 +114,7 @@ options_write(const struct options *o, json_t *object)
 	set_number(object, "rate", o->rate);
 	set_number(object, "batch", o->batch);
 	set_number(object, "batch_mib", o->batch_mib);
+	set_bool(object, "coalescing", !o->uncoalesced);
 	set_bool(object, "adaptive", o->adaptive);
 	set_number(object, "window", o->window);
 	set_number(object, "sequencers", o->sequencers);

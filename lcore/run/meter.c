@@ -40,7 +40,7 @@ task_add(struct meter_node *to, const struct loop_task *task, const struct endpo
 		crypto_count(crypto, &proofs);
 	to->cycles += word(&task->busy_cycles) - proofs.waited_cycles;
 	to->helped_jobs += proofs.helped_jobs;
-	amounts[USAGE_MESSAGES] += messages;
+	amounts[USAGE_MESSAGES] += messages + word(&sent->tx_coalesced);
 	amounts[USAGE_BYTES] += word(&sent->tx_bytes) + messages * USAGE_HEADERS_SIZE;
 	amounts[USAGE_MACS] += proofs.macs;
 	amounts[USAGE_SIGNATURES] += proofs.signatures;

@@ -331,6 +331,9 @@ __wrap_shard_run(struct shard *s, uint64_t now_ns, const struct datagram *list, 
 		return __real_shard_run(s, now_ns, list, count);
 	coalition_advance(s, f->served);
 	f->strategy = coalition_strategy(&f->protocol);
+	/* This strategy looks at single replies. */
+	bool picks = strategy_has(&f->strategy, STRATEGY_READS);
+	s->config.io.slot_clients = picks ? NULL : f->honest.io.slot_clients;
 	uint32_t steps = __real_shard_run(s, now_ns, list, count);
 	steps += queue_release(f, &f->prompt);
 	return steps + queue_release(f, &f->late);

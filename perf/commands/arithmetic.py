@@ -60,7 +60,7 @@ def compare(options: cli.Options, mode: str, point: Point) -> dict[str, tuple[fl
     result = costs.simulate(
         options, f"{words} --rate {per_delay * 1e6 / DELAY_US:.0f} -t {16 * per_delay:.0f} "
         f"-w echo:{point.payload}/{point.result} --client-nodes 1 --mtu {arithmetic.MTU} "
-        f"--warm 0.04 -d 0.08 --retry 25 --network {options.folder}/network "
+        f"--warm 0.04 -d 0.08 --retry 25 --no-coalescing --network {options.folder}/network "
         f"{' '.join(options.extra)}",
         options.folder / "costs")
     result["delays_per_op"] = result["mean_us"] / DELAY_US - filling

@@ -224,7 +224,7 @@ def published_part(options: cli.Options) -> Part:
         if found is None:
             continue
         words = " ".join([row.mode, *row.extra])
-        place = f"{words} --network rack --node-cores {WORKERS} --pillars 0"
+        place = f"{words} --network rack --node-cores {WORKERS} --pillars 0 --no-coalescing"
         like = f"{place} --signatures library"
         published = 1000 * float(found[1])
         peak = peak_of(options, like, row.clients, slow)

@@ -31,7 +31,7 @@ WARNINGS = {"rate": "the offered rate was missed", "clients": "a client node was
 NO_TERMS = set("""
     mode faults replicas instances batch adaptive stamp-batch counter-cost profile auth request-auth
     reply-auth sequencer-auth workload request-size reply-size record-size mtu network set data
-    window checkpoint-interval view-timeout routing node-cores
+    window checkpoint-interval view-timeout routing node-cores no-coalescing
     clients rate seconds warm seed slots
     json hgrm quiet dry-run cluster index controlled emulate life wait ip""".split())
 # Resolved values, by their field. Those of the second table are stated only where they differ, or
@@ -132,6 +132,8 @@ def terms_of(result: Result, mode: Mode | None) -> dict[str, str]:
     count = result.get("instances", 1)
     terms["instances"] = f"{count} ordering instance" + "s" * (count > 1)
     terms["mtu"] = f"MTU {result['mtu']}" if "mtu" in result else None
+    if "coalescing" in result:
+        terms["frames"] = "coalesced messages" if result["coalescing"] else "one message per frame"
     terms["payload"] = payload(result)
     terms["network"] = network(result)
     terms["ports"] = result.get("host_ports")

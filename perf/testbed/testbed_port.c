@@ -189,12 +189,14 @@ message_charge(struct testbed_task *task, const struct send *send, replica_set o
 	uint64_t receivers = send->to != 0 ? set_count(send->to) : 1;
 	/* A sequencer sends one frame to the replicas' group; all others copy for each receiver. */
 	uint64_t written = task->node->role != USAGE_SEQUENCER ? receivers : 1;
-	account_charge(a, COST_MESSAGE, 1);
-	account_charge(a, COST_SEND, receivers);
+	/* Encoding a reply takes about as long as queueing one. */
+	uint32_t coalesced = coalesce_count(send->header) - 1;
+	account_charge(a, COST_MESSAGE, 1 + coalesced);
+	account_charge(a, COST_SEND, receivers + coalesced);
 	account_charge(a, COST_SEND_BYTE, written * size);
 	task->core->touched_size += written * (FRAME_OVERHEAD_SIZE + size);
 	receivers -= own != 0;
-	a->totals.amounts[USAGE_MESSAGES] += receivers;
+	a->totals.amounts[USAGE_MESSAGES] += receivers + coalesced;
 	a->totals.amounts[USAGE_BYTES] += receivers * (size + USAGE_HEADERS_SIZE);
 }
 
@@ -263,6 +265,7 @@ testbed_port_io(struct testbed_task *task)
 {
 	struct shard_io io = {.self = task, .refill = refill, .transmit = transmit};
 	transport_io_describe(task->transport, &io);
+	io.slot_clients = task->bed->slot_clients;
 	return io;
 }
 

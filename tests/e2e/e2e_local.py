@@ -222,8 +222,9 @@ def captured_frames_are_dissected(folder):
     rows = [line.split("\t") for line in done.stdout.splitlines()]
     seen = {pair for row in rows for pair in zip(row[0].split(","), row[1].split(","))}
     need(len(rows) > 100 and not any(row[2] for row in rows), f"{len(rows)} messages")
-    for kind in ("PRE_PREPARE", "PREPARE", "COMMIT", "REQUEST", "REPLY"):
+    for kind in ("PRE_PREPARE", "PREPARE", "COMMIT", "REQUEST"):
         need(("pbft", kind) in seen, f"no {kind} among {sorted(seen)}")
+    need(seen & {("pbft", "REPLY"), ("pbft", "REPLIES")}, f"no reply among {sorted(seen)}")
 
 
 def interrupted_leaves_nothing(folder):

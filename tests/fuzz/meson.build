@@ -10,6 +10,7 @@ fuzz_targets = [
   ['channel', [], [], crypto_deps],
   ['client', [], [], crypto_deps],
   ['cluster_file', [], [], []],
+  ['coalesce', [], [], []],
   ['enrol', [], [], crypto_deps],
   ['epoch', [], [], crypto_deps],
   ['executor', [], [], []],

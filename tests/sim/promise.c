@@ -192,11 +192,31 @@ view_note(struct oracle *o, uint16_t node, const struct message_header *h)
 		*said = h->view;
 }
 
+static bool
+is_tentative_reply(const struct message_header *h)
+{
+	return (h->type == MESSAGE_REPLY || h->type == BFT_REPLY_DIGEST) &&
+	       (h->view & BFT_REPLY_TENTATIVE) != 0;
+}
+
+static bool
+has_tentative_reply(const struct oracle *o, const struct message_header *h)
+{
+	struct coalesce_reader r;
+	struct message m;
+	bool any = false;
+	if (h->type != MESSAGE_REPLIES)
+		return is_tentative_reply(h);
+	check(message_parse(&o->scope, (const void *)h, h->size, &m) == PARSE_OK);
+	for (coalesce_open(&r, &m); coalesce_next(&r);)
+		any |= is_tentative_reply(&r.reply.header);
+	return any;
+}
+
 void
 oracle_sent(struct oracle *o, uint16_t node, const struct message_header *header)
 {
-	bool answers = header->type == MESSAGE_REPLY || header->type == BFT_REPLY_DIGEST;
-	o->sim->nodes[node].hasty |= answers && (header->view & BFT_REPLY_TENTATIVE) != 0;
+	o->sim->nodes[node].hasty |= has_tentative_reply(o, header);
 	const struct protocol_traits *known = o->sim->config->protocol.known;
 	uint32_t type = (uint32_t)header->type - MESSAGE_PROTOCOL;
 	struct message m;

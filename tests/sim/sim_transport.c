@@ -143,6 +143,9 @@ sim_transport_open(struct sim_unit *unit, struct shard_io *io)
 		port->group = set_below(sim->replicas_count) & ~replica_bit(node->index);
 	transport_group_set(port->transport, port->group);
 	transport_io_describe(port->transport, io);
+	/* Liars and attacks work on single replies. */
+	if (!set_has(sim->liars, node->index) && sim->config->preset != PRESET_ATTACKS)
+		io->slot_clients = sim->slot_clients;
 }
 
 static void

@@ -58,11 +58,9 @@ path_open(struct transport *t, struct path *p, uint64_t tag)
 {
 	receiver_reset(t, p);
 	recovery_restart(t, p);
-	p->state = PATH_OPEN;
+	path_state_set(t, p, PATH_OPEN);
 	p->tags.receiver = tag;
 	p->merged_max = t->config.uniform ? LIMIT_MTU : PATH_MERGED_SIZE;
-	if (p < t->clients)
-		t->peers.released &= ~replica_bit(p->peer.node);
 	if (t->survey_ns == TIME_NEVER && t->config.self.part != PACKET_CLIENT)
 		t->survey_ns = t->due_ns = t->now_ns;
 }

@@ -40,7 +40,7 @@ struct payload {
 	uint8_t references;
 	uint8_t flags;	/* enum packet_flags */
 	bool continues; /* the message began in an earlier payload */
-	bool grouped;	/* it is for exactly the multicast group, and nobody has got it yet */
+	bool grouped;	/* it is for the whole multicast group, and no member has got it yet */
 	alignas(MESSAGE_ALIGNMENT) uint8_t bytes[];
 };
 
@@ -298,6 +298,20 @@ static inline uint16_t
 path_instance(struct packet_peer peer)
 {
 	return peer.part == PACKET_CLIENT ? peer.node : (uint16_t)(peer.part - 1);
+}
+
+/* Also tells the table of peers, since earlier releases know neither packets nor REPLIES. */
+static inline void
+path_state_set(struct transport *t, struct path *p, enum path_state state)
+{
+	p->state = (uint8_t)state;
+	if (p < t->clients) {
+		t->peers.released &= ~replica_bit(p->peer.node);
+		t->peers.released |= state == PATH_RELEASED ? replica_bit(p->peer.node) : 0;
+	} else if (!t->config.uncoalesced && !t->is_sequencer) {
+		t->peers.coalescing &= ~(1ULL << p->peer.node);
+		t->peers.coalescing |= (uint64_t)(state == PATH_OPEN) << p->peer.node;
+	}
 }
 
 static inline void

@@ -60,6 +60,37 @@ message_at(const struct payload *payload, uint32_t at)
 	return h->type == MESSAGE_SEGMENT && 2 * sizeof(*h) <= payload->size ? h + 1 : h;
 }
 
+static bool
+is_of_operation(const struct message_header *h)
+{
+	return h->type == MESSAGE_REQUEST || h->type == MESSAGE_REPLY || h->type == MESSAGE_REPLIES;
+}
+
+static bool
+is_later(const struct message_header *h, const struct message_header *first)
+{
+	return h->sender == first->sender && h->instance == first->instance &&
+	       h->seq > first->seq + 1;
+}
+
+/* Only `size` bytes at `h` may be read. */
+static bool
+supersedes(const struct message_header *h, size_t size, const struct message_header *first)
+{
+	struct coalesce_reader r;
+	if (h->type != MESSAGE_REPLIES || h->size > size || h->proof > PROOF_MAC ||
+	    h->size < sizeof(*h) + MAC_SIZE)
+		return is_later(h, first);
+	const struct message m = {.header = h,
+	    .body = (const uint8_t *)(h + 1),
+	    .body_size = h->size - (uint32_t)sizeof(*h) - proof_size(h->proof, 0)};
+	for (coalesce_open(&r, &m); coalesce_next(&r);) {
+		if (is_later(&r.reply.header, first))
+			return true;
+	}
+	return false;
+}
+
 /*
  * A client has one operation at a time, which takes one timestamp, or two if a read falls back. If
  * a later one's message is queued behind the first, other replicas have served the client, and its
@@ -69,13 +100,14 @@ static bool
 first_is_obsolete(const struct path *p)
 {
 	const struct message_header *first = message_at(p->unsent.first->payload, 0);
-	if (first == NULL || (first->type != MESSAGE_REQUEST && first->type != MESSAGE_REPLY))
+	if (first == NULL || !is_of_operation(first))
 		return false;
 	for (const struct record *r = p->unsent.first; r != NULL; r = r->next) {
 		const struct message_header *h = message_at(r->payload, 0);
 		for (uint32_t at = 0; h != NULL; h = message_at(r->payload, at)) {
-			if (h->type == first->type && h->sender == first->sender &&
-			    h->instance == first->instance && h->seq > first->seq + 1)
+			size_t size =
+			    (size_t)(r->payload->bytes + r->payload->size - (const uint8_t *)h);
+			if (is_of_operation(h) && supersedes(h, size, first))
 				return true;
 			if ((const uint8_t *)h != r->payload->bytes + at)
 				break;
@@ -389,7 +421,7 @@ message_queue(struct transport *t, struct targets *to, const struct message_head
 		size_max -= min_u32(
 		    size_max, t->config.replicas_count * (uint32_t)sizeof(struct packet_entry));
 	payload->size_max = (uint16_t)size_max;
-	return vote || to->released ? NULL : payload;
+	return vote || to->released || t->config.uncoalesced ? NULL : payload;
 }
 
 static inline bool
@@ -438,16 +470,19 @@ broadcast_queue(struct transport *t, replica_set nodes, const struct message_hea
 {
 	struct targets to;
 	replica_set bare = 0;
+	replica_set queued = 0;
 	to.count = 0;
 	to.released = false;
 	for (replica_set left = nodes; left != 0; left &= left - 1) {
 		struct path *p = path_of(t, set_first(left), h->instance);
 		if (goes_alone(t, p, h) || target_add(t, &to, p, h))
 			bare |= left & -left;
+		else if (!p->silent)
+			queued |= left & -left;
 	}
 	if (to.count == 0)
 		return bare;
-	to.grouped = nodes == t->group && to.count == set_count(nodes) && !to.released;
+	to.grouped = t->group != 0 && (t->group & ~queued) == 0 && !to.released;
 	struct payload *payload = message_queue(t, &to, h);
 	t->shared = bare == 0 ? payload : NULL;
 	t->shared_to = nodes;

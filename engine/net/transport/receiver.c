@@ -355,6 +355,16 @@ entry_apply(const struct transport *t, const struct packet_header *h, struct pac
 	return own;
 }
 
+/* The sender does not count this replica to the group yet, and sends it a copy. */
+static bool
+is_left_out(const struct transport *t, const struct packet_header *h)
+{
+	static const struct packet_entry none;
+	const struct packet_entry *entries = (const void *)(h + 1);
+	return t->config.self.node < h->extras_count &&
+	       memcmp(&entries[t->config.self.node], &none, sizeof(none)) == 0;
+}
+
 /* False: it is malformed, or not of this pair of tags. */
 static bool
 packet_receive(struct transport *t, struct path *p, const uint8_t *data, uint32_t size)
@@ -366,6 +376,8 @@ packet_receive(struct transport *t, struct path *p, const uint8_t *data, uint32_
 	uint32_t head_size = (uint32_t)(sizeof(*h) + h->extras_count * extra_size);
 	if (p->state != PATH_OPEN || head_size > size || size > sizeof(t->rest))
 		return false;
+	if (group && is_left_out(t, h))
+		return true;
 	if (group)
 		h = entry_apply(t, h, &own);
 	else if (h->extras_count >= ((h->flags & PACKET_DATA) != 0 ? 1 : PACKET_RANGES_MAX))

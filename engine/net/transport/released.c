@@ -32,8 +32,7 @@ released_receive(struct transport *t, struct packet_peer from, const struct mess
 	if (p->state != PATH_RELEASED) {
 		queue_clear(t, p);
 		receiver_reset(t, p);
-		p->state = PATH_RELEASED;
-		t->peers.released |= p < t->clients ? replica_bit(from.node) : 0;
+		path_state_set(t, p, PATH_RELEASED);
 		/* Only a probe finds out that the peer has been upgraded. */
 		if (t->survey_ns == TIME_NEVER && t->config.self.part != PACKET_CLIENT)
 			t->survey_ns = t->due_ns = t->now_ns;

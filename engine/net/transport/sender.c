@@ -163,7 +163,7 @@ data_take(struct transport *t, struct path *p, struct record_queue *from)
 	}
 	p->open = p->open == payload ? NULL : p->open;
 	t->shared = t->shared == payload ? NULL : t->shared;
-	payload->grouped = false;
+	payload->grouped = payload->grouped && !set_has(t->group, p->peer.node);
 	flight_enter(t, p, r);
 	p->flight_size += weight;
 	/* What leaves while votes wait ignores the pacer, so its debt must not pile up. */

@@ -222,7 +222,7 @@ transport_client_reset(struct transport *t, uint32_t client)
 	queue_clear(t, p);
 	receiver_reset(t, p);
 	congestion_init(&p->congestion, p->congestion.packet_size);
-	p->state = PATH_UNKNOWN;
+	path_state_set(t, p, PATH_UNKNOWN);
 	p->tags = (struct packet_tags){.sender = tag_draw(t)};
 	p->stalled = p->silent = false;
 	p->probes = 0;

@@ -52,6 +52,7 @@ struct transport_config {
 	bool uniform;		  /* all peers run this code, so messages wait for the handshake */
 	bool near;		  /* no link has a delay, whatever round trips are measured */
 	bool lossless;		  /* links neither lose nor reorder, so a short burst may go bare */
+	bool uncoalesced;	  /* each message has a packet and a proof of its own */
 	bool multicasts;	  /* segments leave room for a GROUP's entries */
 	uint64_t grace_ns;	  /* how long a proposer waits for spare replicas all the same */
 	uint64_t batch_ns; /* the time that peers.batch_size stands for, beyond a few round trips */
@@ -124,7 +125,7 @@ void transport_client_reset(struct transport *t, uint32_t client);
 /* Drops all that is unacknowledged. */
 void transport_forget(struct transport *t);
 
-/* The replicas that TRANSPORT_GROUP reaches; 0, as at first: there is no multicast. */
+/* The replicas that TRANSPORT_GROUP is known to reach; none at first. Others get copies. */
 void transport_group_set(struct transport *t, replica_set members);
 
 /* The host's own link, where it is known. All paths together then stay within it. */

@@ -176,7 +176,7 @@ checkpoint_includes(const struct executor *e, uint64_t position, const struct pe
 	uint64_t timestamp;
 	const void *field = &e->header->time_us;
 	if (barrier->slot < e->session.slots_count)
-		field = &e->session.entries[barrier->slot].timestamp;
+		field = &session_entry(&e->session, (uint32_t)barrier->slot)->timestamp;
 	else if (barrier->slot != PEER_SLOT_TIME)
 		return false;
 	uint64_t offset = (uint64_t)((const uint8_t *)field - e->state.base);

@@ -49,6 +49,26 @@ every_size_arrives(void)
 	rig_close();
 }
 
+/* Replica 1 is outside the group: first it hears the frames all the same, and then it is down. */
+static void
+multicast_outlives_a_replica(void)
+{
+	struct transport_config config = rig_config(4);
+	config.multicasts = true;
+	rig_connect(config, 20 * US);
+	transport_group_set(rig_transport(0), 0xc);
+	for (uint32_t i = 0; i < 100; i++) {
+		rig.links[0][1].cut = rig.links[1][0].cut = i >= 50;
+		rig_send((struct rig_message){.to = 0xe, .size = 500}, 1);
+		rig_run(100 * MS);
+	}
+	CU_ASSERT(rig_is_exact(0, 2) && rig_is_exact(0, 3) && rig.flows[0][1].got == 50);
+	CU_ASSERT(rig.multicasts == 100);
+	CU_ASSERT(rig_peers(0)->silent == 0x2);
+	CU_ASSERT(rig_counters(1)->invalid == 0 && rig_counters(1)->duplicates == 0);
+	rig_close();
+}
+
 static void
 copies_wait_for_the_original(void)
 {
@@ -312,6 +332,7 @@ static const struct unit_story stories[] = {
     {"small messages pass a narrower path", small_messages_pass_a_narrower_path},
     {"a sleeping client gets its reply", sleeping_client_gets_its_reply},
     {"every size arrives, by multicast with unicast repair", every_size_arrives},
+    {"multicast goes on while a replica is down", multicast_outlives_a_replica},
     {"a large message is not queued behind itself", copies_wait_for_the_original},
     {"a sequencer resends only large messages", sequencers_lose_small_messages},
     {"a released peer gets bare messages under a window", released_peer_gets_a_window},

@@ -113,7 +113,9 @@ expect_whole(const struct options *o, uint32_t op_size, uint32_t result_size)
 	/* Large replies: a cell for every slot, or a ring where cells would be too much. */
 	uint64_t ring_size = plan.executor.sessions.ring_size;
 	uint64_t cell_size = plan.executor.sessions.cell_size;
-	bool large = p->result_size_max > SESSION_INLINE_SIZE;
+	bool compact = plan.executor.sessions.compact;
+	CU_ASSERT(!compact || o->data == NULL);
+	bool large = p->result_size_max > (compact ? SESSION_COMPACT_SIZE : SESSION_INLINE_SIZE);
 	CU_ASSERT_EQUAL(ring_size != 0 || cell_size != 0, large);
 	CU_ASSERT(ring_size == 0 || cell_size == 0);
 	CU_ASSERT(cell_size == 0 || cell_size >= p->result_size_max);

@@ -132,20 +132,20 @@ entry_depends_on_its_last_operation_only(void)
 	request(&rig, 9, 1, 200); /* so that no position in the ring is 0 by chance */
 	request(&rig, 1, 1, 100);
 	request(&rig, 1, 2, 500);
-	CU_ASSERT_NOT_EQUAL(rig.session.entries[1].position, 0);
+	CU_ASSERT_NOT_EQUAL(session_entry(&rig.session, 1)->position, 0);
 	/* Nothing of the small reply is left beside the large one. */
 	for (uint32_t i = 0; i < SESSION_INLINE_SIZE; i++)
-		CU_ASSERT_EQUAL(rig.session.entries[1].reply[i], 0);
+		CU_ASSERT_EQUAL(session_entry(&rig.session, 1)->reply[i], 0);
 	request(&rig, 1, 3, 0);
 	request(&rig, 2, 3, 0);
 	request(&rig, 3, 1, 100);
 	request(&rig, 3, 3, 50);
 	request(&rig, 4, 3, 50);
-	CU_ASSERT_EQUAL(
-	    memcmp(&rig.session.entries[3], &rig.session.entries[4], sizeof(struct session_entry)),
+	CU_ASSERT_EQUAL(memcmp(session_entry(&rig.session, 3), session_entry(&rig.session, 4),
+			    sizeof(struct session_entry)),
 	    0);
-	CU_ASSERT_EQUAL(
-	    memcmp(&rig.session.entries[1], &rig.session.entries[2], sizeof(struct session_entry)),
+	CU_ASSERT_EQUAL(memcmp(session_entry(&rig.session, 1), session_entry(&rig.session, 2),
+			    sizeof(struct session_entry)),
 	    0);
 	state_close(&rig.state);
 }
@@ -330,7 +330,27 @@ oversized_reply_leaves_no_place_to_reuse(void)
 	state_close(&rig.state);
 }
 
+static void
+compact_entries_spare_their_neighbours(void)
+{
+	static const uint32_t sizes[] = {0, 8, 9, 1, 64, 7};
+	struct rig rig;
+	rig_open_with(&rig,
+	    &(struct session_options){.slots_count = SLOTS, .cell_size = 64, .compact = true});
+	CU_ASSERT_EQUAL(rig.session.entry_size, 32);
+	for (uint32_t round = 1; round <= 6; round++) {
+		for (uint16_t slot = SLOTS; slot-- > 0;)
+			CU_ASSERT_EQUAL(
+			    request(&rig, slot, round + slot, sizes[(round + slot) % 6]),
+			    SESSION_NEW);
+		for (uint16_t slot = 0; slot < SLOTS; slot++)
+			CU_ASSERT(recalled(&rig, slot, round + slot, sizes[(round + slot) % 6]));
+	}
+	state_close(&rig.state);
+}
+
 static const struct unit_story stories[] = {
+    {"compact entries spare their neighbours", compact_entries_spare_their_neighbours},
     {"replies reuse their places", replies_reuse_their_places},
     {"a rollback takes an overwritten reply back", rollback_takes_an_overwritten_reply_back},
     {"an oversized reply leaves no place to reuse", oversized_reply_leaves_no_place_to_reuse},

@@ -2,8 +2,8 @@
 /*
  * What an endpoint on a DPDK port finds out about the replicas, by PROBE and ECHO:
  *
- * - Whether multicast works. It probes the group in each round, and sends messages there only while
- *   every other replica echoes. So a switch, cloud or NIC that drops multicast costs only copies.
+ * - Whether multicast works. It probes the group in each round, and sends copies to the replicas
+ * that do not echo. So a switch, cloud or NIC that drops multicast costs only those.
  * - Each replica's queues and pillars, which follow from its own lcores and NIC. Clients learn them
  *   from WELCOME instead.
  *
@@ -67,12 +67,17 @@ multicast_follow(struct endpoint *e, replica_set others)
 {
 	struct discovery *d = &e->discovery;
 	bool fits = endpoint_group_fits(e);
-	d->multicast = fits;
-	for (replica_set left = others; left != 0; left &= left - 1) {
+	replica_set members = 0;
+	for (replica_set left = fits ? others : 0; left != 0; left &= left - 1) {
 		uint64_t echoed = d->echoed[set_first(left)];
-		d->multicast &= echoed != 0 && d->round - echoed <= ROUNDS_UNECHOED_MAX;
+		if (echoed != 0 && d->round - echoed <= ROUNDS_UNECHOED_MAX)
+			members |= left & -left;
 	}
+	d->multicast = fits && members == others;
 	endpoint_group_use(e, d->multicast ? others : 0);
+	/* Unlike a bare message, a packet says whom it is for. */
+	if (e->transport != NULL && set_count(members) > 1)
+		transport_group_set(e->transport, members);
 	if (fits)
 		probe_send(e, &e->groups[e->origin.part], e->origin.part, LINK_MULTICAST);
 }

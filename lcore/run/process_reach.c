@@ -139,7 +139,8 @@ multicast_follow(struct process *p)
 {
 	static const char *const lines[] = {
 	    [MULTICAST_USED] = "multicast reaches all replicas",
-	    [MULTICAST_LOST] = "multicast does not reach all replicas: sends a copy to each",
+	    [MULTICAST_LOST] =
+		"multicast does not reach all replicas: sends a copy to each that it misses",
 	    [MULTICAST_UNFIT] = "multicast needs replicas with UDP port 7000 and equal queues and "
 				"pillars: sends a copy to each",
 	};

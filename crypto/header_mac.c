@@ -142,7 +142,10 @@ header_mac_run(const struct mac_job *jobs, uint32_t count)
 		lanes_run(jobs + done, LANES_MAX / 2);
 		done += LANES_MAX / 2;
 	}
-	/* Out-of-order execution overlaps the last three. */
-	for (; done < count; done++)
+	if (count - done == 3)
+		lanes_run(jobs + done, 3);
+	else if (count - done == 2)
+		lanes_run(jobs + done, 2);
+	else if (count > done)
 		lanes_run(jobs + done, 1);
 }

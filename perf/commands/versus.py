@@ -31,7 +31,8 @@ def main(arguments: list[str]) -> int:
     parser = cli.Parser("versus", __doc__, EPILOG, usage="BUILD [options] [-- oskr-cluster's options]")
     parser.add_argument("other", type=cli.path, metavar="BUILD", help="the other build's folder")
     parser.add_argument("-m", "--modes", metavar="LIST", help="(all that both builds have)")
-    parser.shared("json", "eal", repeats=11, seconds=0.5, warm=0.25, clients=400)
+    parser.add_argument("-t", "--clients", type=cli.number, default=400, metavar="N", help="(400)")
+    parser.shared("json", "eal", repeats=11, seconds=0.5, warm=0.25)
     options = parser.read(arguments)
     builds = (options.build, options.other)
     for build in builds:

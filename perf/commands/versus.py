@@ -28,7 +28,7 @@ def cell(ratios: list[float]) -> str:
 
 
 def main(arguments: list[str]) -> int:
-    parser = cli.Parser("versus", __doc__, EPILOG, usage="BUILD [options] [-- oskr-cluster's options]")
+    parser = cli.Parser("versus", __doc__, EPILOG, usage="BUILD [options] [-- RUN OPTIONS]")
     parser.add_argument("other", type=cli.path, metavar="BUILD", help="the other build's folder")
     parser.add_argument("-m", "--modes", metavar="LIST", help="(all that both builds have)")
     parser.add_argument("-t", "--clients", type=cli.number, default=400, metavar="N", help="(400)")
@@ -43,9 +43,10 @@ def main(arguments: list[str]) -> int:
     if not set(names) <= set(common):
         parser.error(f"-m takes some of {', '.join(common)}")
     loads = {"throughput": options.clients, "p50_us": 1}
-    pairs = {(name, field): [
-        turns.cluster(options, [*lineup.entry_usual(modes[name]).words, "-t", str(clients)],
-                      [field], build=build) for build in builds]
+    pairs = {
+        (name, field): [
+            turns.cluster(options, [*lineup.entry_usual(modes[name]).words, "-t", str(clients)],
+                          [field], build=build) for build in builds]
         for name in names for field, clients in loads.items()}
     turns.take([one for pair in pairs.values() for one in pair], options.repeats)
     ratios = {name: {field: ratios_of(pairs[name, field], field) for field in loads}

@@ -4,14 +4,14 @@
 #include "fuzz.h"
 
 int
-LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	static const struct message_header outer = {.proof = PROOF_MAC, .version = MESSAGE_VERSION};
-	const struct message m = {.header = &outer, .body = data, .body_size = (uint32_t)size};
+	const struct message m = {.header = &outer, .body = bytes, .body_size = (uint32_t)size};
 	struct coalesce_reader r;
 	const struct message_header *h = &r.reply.header;
 	for (coalesce_open(&r, &m); coalesce_next(&r);) {
-		check(r.at <= data + size);
+		check(r.at <= bytes + size);
 		check(r.body_size <= COALESCE_BODY_SIZE_MAX);
 		check(h->size == sizeof(*h) + r.body_size + MAC_SIZE);
 		check(h->cluster == 0 && h->sender == 0 && h->protocol == 0);

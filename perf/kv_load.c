@@ -45,7 +45,8 @@ enum {
 	BUFFER_SIZE = 1 << 16,
 	CONNECTIONS_MAX = 1000,
 	KEY_SIZE = 16,
-	VALUE_SIZE_MAX = 8000, /* a request fits one frame */
+	VALUE_SIZE_MAX = 16384,
+	ETCD_SIZE_MAX = 8000, /* a request fits one frame */
 	REQUEST_SIZE_MAX = VALUE_SIZE_MAX + 256,
 	SHA_SIZE = 40,
 	PORTS_FIRST = 6, /* of the arguments */
@@ -350,7 +351,8 @@ arguments_take(int argc, char **argv)
 	uint32_t count = (uint32_t)atoi(argv[3]);
 	keys_count = (uint32_t)atoi(argv[4]);
 	value_size = (uint32_t)atoi(argv[5]);
-	bool valid = verb < VERBS_COUNT && keys_count > 0 && value_size <= VALUE_SIZE_MAX;
+	uint32_t size_max = verb < REDIS_SET ? ETCD_SIZE_MAX : VALUE_SIZE_MAX;
+	bool valid = verb < VERBS_COUNT && keys_count > 0 && value_size <= size_max;
 	return valid && count <= CONNECTIONS_MAX ? count : 0;
 }
 
@@ -362,8 +364,8 @@ main(int argc, char **argv)
 	if (count == 0) {
 		fprintf(stderr,
 		    "usage: kv_load put|get|set|lock|queue SECONDS CONNECTIONS KEYS SIZE PORT...; "
-		    "at most %d connections and %d bytes\n",
-		    CONNECTIONS_MAX, VALUE_SIZE_MAX);
+		    "at most %d connections and %d bytes, or %d for etcd\n",
+		    CONNECTIONS_MAX, VALUE_SIZE_MAX, ETCD_SIZE_MAX);
 		return 2;
 	}
 	histogram_init(&latency);

@@ -7,3 +7,5 @@ executable('bench', 'bench.c', 'bench_crypto.c', 'bench_disk.c', 'bench_machine.
   link_with: [lib_lcore, lib_crypto, lib_engine, lib_config])
 # The same load for etcd and for the store.
 executable('kv_load', 'kv_load.c', include_directories: root_inc, link_with: lib_engine)
+# The least that a durable, replicated SET costs.
+executable('bare_store', 'bare_store.c')

@@ -9,6 +9,9 @@ redis-benchmark takes most of a CPU, so where there are few it measures itself; 
 clients show what these can do, with 10,000 keys. etcd gets only one key of 3 bytes.
 Lone GETs come from one connection. A median latency of one sync is the least there can be: one of a
 disk that as many write to at once as there are replicas, for these share it here.
+
+With --members it measures the CPU time per SET of three members of `oskr start` instead, beside
+redis-server and a lower bound, perf/bare_store.c.
 """
 
 import functools
@@ -19,7 +22,8 @@ import tempfile
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import cli, output, runs, servers, turns
+from commands import publish
+from harness import ROOT, cli, machine, manual, members, output, runs, servers, turns
 from harness.servers import Figure, Row
 
 WITHOUT, WITH, BARE = "store", "store, --data", "bare disk"
@@ -27,6 +31,7 @@ OWN, SHARED = "own clients, --data", "bare disk, shared"
 REDIS, PIPELINED = "redis, fsync always", ", -P 16"
 READS = ", lone GETs"
 OWN_KEYS = 10000
+PAGE = ROOT / "docs/measuring/etcd.md"
 USUAL_RATE = 15000  # durable SETs a second, to estimate how long all will take
 
 
@@ -63,8 +68,7 @@ def own(data: list[str], asked: cli.Options) -> Row:
 
 
 def redis(folder: str, asked: cli.Options) -> Row:
-    return sets(["redis-server", "--port", "PORT", "--bind", "127.0.0.1", "--save", "", "--dir",
-                 folder, "--appendonly", "yes", "--appendfsync", "always"], True, folder, asked)
+    return sets(members.redis_words(folder), True, folder, asked)
 
 
 def etcd(folder: str, asked: cli.Options) -> Row:
@@ -121,10 +125,35 @@ def table_print(table: Row, asked: cli.Options) -> None:
                         "ops/s with --data to these"), rows).text())
 
 
+def members_compare(asked: cli.Options) -> None:
+    servers.require(asked, "oskr", "perf/bare_store", "perf/kv_load")
+    facts = machine.describe(asked.build)
+    if asked.write and facts["build_type"] != "release":
+        raise cli.BadUsage(f"{asked.build} is not a release build: give --build")
+    table = members.costs_table(asked)
+    text = publish.paragraph(
+        f"Measured on {facts['cpu']}{' (a virtual machine)' * facts['virtual']} with "
+        f"{facts['cores']} cores: `{asked.mode}`, with {asked.keys:,} keys of {asked.size} bytes. "
+        f"Medians and ranges of {asked.repeats} interleaved runs of {asked.seconds:g} s.")
+    print(text.replace("`", ""), table.text(), sep="\n")
+    if asked.write:
+        before, _, after = manual.split(PAGE, "members")
+        output.write(PAGE, "\n".join([before, text, table.markdown(), after]))
+
+
 def main(arguments: list[str]) -> int:
     parser = servers.parser_make("durable", __doc__)
-    parser.add_argument("-m", dest="mode", default="unreplicated", help="of the store")
+    parser.add_argument("-m", dest="mode", help="of the store (unreplicated; raft with --members)")
+    parser.add_argument("--members", action="store_true", help="CPU time per SET of `oskr start`")
+    parser.add_argument("--write", action="store_true",
+                        help="write the table of --members into docs/measuring/etcd.md")
     asked = parser.read(arguments)
+    asked.mode = asked.mode or ("raft" if asked.members else "unreplicated")
+    if asked.members:
+        members_compare(asked)
+        return 0
+    if asked.write:
+        parser.error("--write needs --members")
     servers.require(asked, "oskr-cluster", "perf/bench", "perf/kv_load")
     table_print(measure(asked), asked)
     return 0

@@ -6,21 +6,18 @@ cluster at a time, in turn: each connection has one write to a random key outsta
 members have equal shares of the connections. At the end all are left idle.
 """
 
-import contextlib
 import functools
 import os
 import resource
 import shutil
 import tempfile
 import time
-from collections.abc import Iterator
 from pathlib import Path
 
 from commands import publish
-from harness import ROOT, cli, machine, output, runs, servers, turns
+from harness import ROOT, cli, machine, manual, output, runs, servers, turns
+from harness.members import store_cluster
 from harness.servers import Figure, Server
-
-from clusters.bundles import READY, Bundles
 
 EPILOG = """
 Takes a minute and a half, and 15 GB of disk space. Needs etcd on PATH.
@@ -29,23 +26,10 @@ disturbed the runs; 2 a bad option.
 """
 
 ENCRYPTED, PLAIN, ETCD = "oskr", "oskr, `--no-encryption`", "etcd"
-MEMBERS = 3
 SPEEDUP_MIN, ENCRYPTION_COST_MAX, IDLE_MAX = 5, 0.15, 0.01
 OTHERS_MAX = 0.1  # of the CPUs; includes the kernel's threads that serve the disk
 IDLE_S = 5
 PAGE = ROOT / "docs/measuring/etcd.md"
-
-
-@contextlib.contextmanager
-def store_cluster(options: list[str], asked: cli.Options) -> Iterator[list[Server]]:
-    with tempfile.TemporaryDirectory(prefix="oskr-members-", dir=asked.disk) as folder:
-        made = Bundles(folder, asked.mode, MEMBERS, *options, patient=False,
-                       oskr=str(asked.build / "oskr"))
-        commands = [[made.program, *made.line(member)] for member in made.members]
-        with servers.running(commands, list(made.redis.values()), folder) as cluster:
-            made.reaches(READY)
-            servers.fill(cluster[0], servers.loads_all(asked)["SET"])
-            yield cluster
 
 
 def idle_shares(clusters: dict[str, list[Server]]) -> dict[str, float]:
@@ -155,6 +139,6 @@ def main(arguments: list[str]) -> int:
         # The page shows no targets, and its first table already has the idle share.
         ratios = tables[1]._replace(rows=tables[1].rows[:-1]).without("<target", "<")
         block = "\n".join([text, tables[0].markdown(), ratios.markdown()])
-        output.write(PAGE, publish.BLOCK.sub(lambda found: f"{found[1]}\n{block}\n{found[3]}",
-                                             PAGE.read_text(encoding="utf-8")))
+        before, _, after = manual.split(PAGE, "etcd")
+        output.write(PAGE, "\n".join([before, block, after]))
     return int(asked.strict and any(row[-1] != output.verdict(True) for row in tables[1].rows))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import socket
 import subprocess
 import tempfile
@@ -67,6 +68,13 @@ class Server(Process):
             self.crash()
             raise RunFailed(f"{' '.join(self.words)}: {self.tail(3)}")
         return self
+
+    def cpu_s(self) -> float:
+        """To the nanosecond: the ticks of /proc are too coarse for a short run."""
+        clock = ctypes.c_int()
+        if ctypes.CDLL(None).clock_getcpuclockid(self.pid, ctypes.byref(clock)) != 0:
+            raise RunFailed(f"{self.words[0]} has ended: {self.tail(3)}")
+        return time.clock_gettime(clock.value)
 
     def __exit__(self, *_: object) -> None:
         with contextlib.suppress(Failed):
@@ -165,12 +173,14 @@ def etcd_words(index: int, clients: list[int], peers: list[int], folder: str) ->
             "--heartbeat-interval", "500", "--election-timeout", "5000"]
 
 
-def kv_figure(verb: str, cluster: list[Server], asked: cli.Options, **changes: float) -> Figure:
-    """One run of perf/kv_load, its connections spread evenly. `changes` replace options."""
+def kv_figure(verb: str, cluster: list[Server], asked: cli.Options, served: int | None = None,
+              **changes: float) -> Figure:
+    """One run of perf/kv_load, its connections spread evenly over the first `served` servers, or
+    all. `changes` replace options."""
     load = {**vars(asked), **changes}
     words = [asked.build / "perf" / "kv_load", verb,
              *(load[name] for name in ("seconds", "connections", "keys", "size")),
-             *(server.port for server in cluster)]
+             *(server.port for server in cluster[:served])]
     cpu_s = sum(server.cpu_s() for server in cluster)
     done = subprocess.run(list(map(str, words)), capture_output=True, text=True, check=False)
     if done.returncode != 0:

@@ -32,6 +32,14 @@ checksums_are_crc32c(void)
 		bytes[i] = i;
 	CU_ASSERT_EQUAL(crc32c(bytes, 32), 0x46dd794e);
 	CU_ASSERT_EQUAL(crc32c("123456789", 9), 0xe3069283);
+	/* Long inputs are summed in lanes. */
+	uint8_t many[DISK_UNIT];
+	uint32_t sum = UINT32_MAX;
+	for (uint32_t i = 0; i < sizeof(many); i++) {
+		many[i] = (uint8_t)(sum >> 9);
+		sum = crc32c_add(sum, &many[i], 1);
+		CU_ASSERT_EQUAL_FATAL(crc32c(many, i + 1), ~sum);
+	}
 }
 
 static void

@@ -18,6 +18,7 @@ enum {
 	OVERFLOW_KEYS_MAX = 1 << 14, /* in one answer; a power of four */
 	FOREIGN_PER_KEY = 16,	     /* keys of other databases that count as one towards COUNT */
 	CHAINS_VISITED_MAX = 1 << 17,
+	SMALL_KEYS_MAX = 1000, /* of a database that SCAN returns at once, beside large ones */
 };
 
 /* One option and its value. False: it is none, or the value is wrong, and the error is said. */
@@ -276,6 +277,18 @@ store_scan_end(struct store_call *c, const struct store_scan *scan, uint64_t cur
 	answer_insert(&c->answer, scan->begin, SCAN_HEAD_SIZE, &head);
 }
 
+/* Would a pass over the index, which all databases share, mostly meet the keys of others? */
+static bool
+is_dwarfed(const struct store_call *c)
+{
+	uint64_t count = 0;
+	if (c->version < COMMANDS_V5 || c->store->keys.header->count > SMALL_KEYS_MAX)
+		return false;
+	for (uint32_t db = 0; db < KV_DATABASES; db++)
+		count += kv_database_view(c->store, db).keys.header->count;
+	return count > (uint64_t)FOREIGN_PER_KEY * SMALL_KEYS_MAX;
+}
+
 void
 store_scan(struct store_call *c)
 {
@@ -285,7 +298,8 @@ store_scan(struct store_call *c)
 		return;
 	store_scan_begin(c, &scan);
 	struct store_answer before = c->answer;
-	bool few = scan.cursor == 0 && c->store->keys.header->count <= (uint64_t)scan.count;
+	bool few = scan.cursor == 0 &&
+		   (c->store->keys.header->count <= (uint64_t)scan.count || is_dwarfed(c));
 	if (!few || !all_add(c, &scan) || (c->answer.full && !c->capped)) {
 		c->answer = before;
 		scan.found = 0;

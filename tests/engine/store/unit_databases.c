@@ -270,12 +270,25 @@ watched_keys_belong_to_a_database(void)
 	rig_close(&rig);
 }
 
+static void
+a_small_database_is_scanned_at_once(void)
+{
+	const char *whole = "*2\r\n$1\r\n0\r\n*300\r\n";
+	rig_open(&rig, 8 << 20);
+	for (uint32_t i = 0; i < 20000; i++)
+		CU_ASSERT_EQUAL_FATAL(ask(i < KEYS, "SET %u 1", i)[0], '+');
+	CU_ASSERT_NSTRING_EQUAL(ask(1, "SCAN 0"), whole, strlen(whole));
+	CU_ASSERT_NSTRING_NOT_EQUAL(ask(0, "SCAN 0"), whole, strlen("*2\r\n$1\r\n0"));
+	rig_close(&rig);
+}
+
 static const struct unit_story stories[] = {
     {"older clients see database 0", older_clients_see_database_0},
     {"databases follow a model", databases_follow_a_model},
     {"flushing is quick and frees everything", flushing_is_quick_and_frees_everything},
     {"flushes may outnumber colours", flushes_may_outnumber_colours},
     {"a full store needs no table", a_full_store_needs_no_table},
+    {"a small database is scanned at once", a_small_database_is_scanned_at_once},
     {"watched keys belong to a database", watched_keys_belong_to_a_database},
 };
 

@@ -3,6 +3,8 @@
 
 # Required: an image built from deploy/Containerfile, with its tag or digest.
 image: ""
+# An upgrade refuses a new image while only some members are ready, unless it is named here too.
+forceImage: ""
 imagePullPolicy: ""
 imagePullSecrets: []
 

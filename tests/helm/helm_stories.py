@@ -234,6 +234,18 @@ def evicted(r, i):
     r.verify()
 
 
+def no_rollout_when_degraded(r):
+    def upgrade(values):
+        return run("helm", "upgrade", "store", CHART, "--dry-run=server", "--reuse-values",
+                   "--set", values)
+
+    with evicted(r, 0):
+        r.until("a refusal", lambda: "could stop service" in upgrade("image=oskr:3").stderr)
+        for values in "image=oskr:3,forceImage=oskr:3", "service.port=6380":
+            upgrade(values).check_returncode()
+    r.until("an upgrade", lambda: upgrade("image=oskr:3").returncode == 0)
+
+
 def frozen_member(r):
     r.pod(1).signal(signal.SIGSTOP)
     need(not r.pod(1).passes(r.pod(1).container["livenessProbe"]), "a frozen member is live")
@@ -313,8 +325,8 @@ def all_volumes_lost(r):
 
 
 def crash_faults(folder, mode="vr"):
-    play(folder, mode, 3, [first_start, rolling_upgrade, frozen_member, lost_volume,
-                           no_vote_without_data, reinstallation, all_volumes_lost])
+    play(folder, mode, 3, [first_start, no_rollout_when_degraded, rolling_upgrade, frozen_member,
+                           lost_volume, no_vote_without_data, reinstallation, all_volumes_lost])
 
 
 def byzantine_faults(folder):

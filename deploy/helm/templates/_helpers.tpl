@@ -58,6 +58,23 @@ annotations: {{ merge (dict) (index . 2 | default dict) ($root.Values.commonAnno
 {{ include "oskr.name" . }}-members.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/*
+A rollout stops a ready pod although one with a lower number is unready, which can cost the quorum.
+A store that serves nothing, or whose last rollout is stuck, may need the new image.
+*/}}
+{{- define "oskr.checkRollout" -}}
+{{- if and .Release.IsUpgrade (ne (.Values.forceImage | default "") .Values.image) }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "oskr.name" .) }}
+{{- $ready := int .status.readyReplicas }}
+{{- $changes := ne (first .spec.template.spec.containers).image $.Values.image }}
+{{- $settled := eq (int .status.updatedReplicas) (int .status.replicas) }}
+{{- if and $changes $settled (gt $ready 0) (lt $ready (int .spec.replicas)) }}
+{{- fail (print "only " $ready " of " .spec.replicas " members are ready, so a rollout could stop service: repair them first, or set forceImage=" $.Values.image) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "oskr.pod" -}}
 enableServiceLinks: false
 securityContext: {{ toJson .Values.podSecurityContext }}

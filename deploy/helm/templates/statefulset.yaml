@@ -5,6 +5,7 @@
 {{- if and .Values.tls.clientCertificates (not .Values.tls.secret) }}
 {{- fail "tls.clientCertificates needs tls.secret" }}
 {{- end }}
+{{- include "oskr.checkRollout" . }}
 {{- $sentinel := include "oskr.sentinel" . }}
 {{- $sentinelSecret := and $sentinel (.Values.sentinel).passwordSecret }}
 apiVersion: apps/v1

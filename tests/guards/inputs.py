@@ -49,7 +49,7 @@ def cgroup_limits(folder):
             c.launch(c.members[0], *unshare, "sh", "-ec", "mount --bind tree /sys/fs/cgroup; "
                      'mount --bind own /proc/$$/cgroup; exec "$@"', "sh", c.program,
                      *c.line(c.members[0]), cwd=c.folder)
-            c.reaches(READY)
+            assert ("under heavy writes" in str(c.reaches(READY)["warnings"])) == (i == 0)
             assert c.run("grow", 2048).returncode == 1
             if i:
                 assert c.run("grow", 32).returncode == 0

@@ -204,6 +204,20 @@ leftovers_warn(struct inquiry *q, uint32_t id, const json_t *disk)
 			id));
 }
 
+static void
+memory_warn(struct inquiry *q, uint32_t id, const json_t *store)
+{
+	char size[CELL_SIZE];
+	json_int_t safe = number_at(store, "capacity_safe_bytes");
+	/* An older release does not say. */
+	if (safe > 0 && number_at(store, "capacity_bytes") > safe)
+		json_array_append_new(q->warnings,
+		    printable(
+			"member %u has memory for a store of only %s under heavy writes: give "
+			"it more memory, or keep the data below that",
+			id, size_text(safe, size)));
+}
+
 static json_t *
 member_make(struct inquiry *q, uint32_t index, const struct survey_answer *answer)
 {
@@ -258,6 +272,7 @@ member_make(struct inquiry *q, uint32_t index, const struct survey_answer *answe
 		KEYS("state", "used_bytes", "free_bytes", "kept_copies", "kept_bytes",
 		    "rollback_files")));
 	expiry_warn(q, id, tls);
+	memory_warn(q, id, json_object_get(replica, "store"));
 	leftovers_warn(q, id, json_object_get(replica, "disk"));
 	return member;
 }

@@ -672,6 +672,8 @@ def reinstalled(folder, mode, bootstrap="all"):
             c.says(new[0], "has heard nothing")
             need(c.run("status").returncode == NO_QUORUM, "a new cluster")
         c.start(kept)
+        c.says(kept, "add --bootstrap all")
+        need("add --bootstrap" not in c.processes[new[0]].text(), "a needless warning")
         if bootstrap == "quorum":
             is_reported(c, kept, "conflict")
         else:

@@ -122,6 +122,7 @@ command_start(const struct verb_line *line)
 	    .lcores = line->texts[VERB_LCORES],
 	    .state = line->texts[VERB_STATE],
 	    .bootstrap = bootstrap_of(line),
+	    .bootstrap_given = line->texts[VERB_BOOTSTRAP] != NULL,
 	    .seat = line->texts[VERB_INDEX] != NULL ? (uint32_t)line->numbers[VERB_INDEX]
 						    : CONFIGURATION_NOBODY,
 	};

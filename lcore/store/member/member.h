@@ -54,6 +54,7 @@ struct member_settings {
 	const char *lcores;
 	const char *state;
 	enum member_bootstrap bootstrap;
+	bool bootstrap_given;
 	struct listen_failover failover;
 	uint32_t id;   /* as the file `bundle` has it */
 	uint32_t seat; /* of a front end alone; CONFIGURATION_NOBODY: the first with a key */

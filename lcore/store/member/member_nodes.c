@@ -454,6 +454,10 @@ welcome_print(const struct member *m)
 		(void)printf("  Sentinel: %s\n", m->settings.failover.address);
 	if (m->launched->status.options->http != NULL)
 		(void)printf("  health: http://%s/status\n", m->launched->status.options->http);
+	if (s->replica.present && o->replicas > 1 && !m->settings.bootstrap_given)
+		(void)printf(
+		    "  warning: a quorum of reinstalled hosts would form an empty cluster: "
+		    "add --bootstrap all\n");
 	(void)fflush(stdout);
 }
 

@@ -156,7 +156,7 @@ endif
 oskr_data = executable('oskr-data', 'lcore/main/oskr_data.c', 'lcore/host/data_look.c', directory_sources,
   disk_sources, cpu_source,
   include_directories: root_inc, link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
-  dependencies: [dependency('threads'), imb_dep, secp_dep, crypto_ssl_dep, math_dep], install: true)
+  dependencies: [disk_deps, imb_dep, secp_dep, crypto_ssl_dep, math_dep], install: true)
 oskr_sim = executable('oskr-sim', sim_main_source, cpu_source, include_directories: root_inc,
   link_with: [lib_sim, lib_protocols, lib_engine, lib_crypto, lib_config],
   dependencies: [imb_dep, secp_dep, crypto_ssl_dep, math_dep], link_args: sim_link_args,

@@ -8,7 +8,8 @@ set -euo pipefail
 
 # What the build needs: compiler, tools, libraries.
 packages_build=(gcc libc6-dev meson ninja-build pkg-config libdpdk-dev
-	libsecp256k1-dev libjansson-dev libmicrohttpd-dev libssl-dev libnuma-dev openssl python3)
+	libsecp256k1-dev libjansson-dev libmicrohttpd-dev libssl-dev libnuma-dev liburing-dev
+	openssl python3)
 machine=$(uname -m)
 # On arm64 libcrypto does its work.
 [[ $machine != x86_64 ]] || packages_build+=(libipsec-mb-dev)

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Folders as disks: threads, but no DPDK.
-disk_sources = files('host/disk.c', 'host/disk_files.c', '../crypto/process_lock.c')
+disk_sources = files('host/disk.c', 'host/disk_files.c', 'host/disk_uring.c',
+  '../crypto/process_lock.c')
+disk_deps = [dependency('threads'), dependency('liburing')]
 directory_sources = files('host/data_manifest.c', 'host/data_orphans.c', 'host/data_starts.c', 'host/roster_file.c')
 # The fields of a result: jansson, but no DPDK.
 fields_sources = files('report/bottleneck.c', 'report/fields.c', 'report/warnings.c')
@@ -110,5 +112,5 @@ metric_rules = custom_target('metric_rules', output: 'metric_rules.h', capture: 
   input: ['../deploy/metric_rules.py', '../deploy/exporter.py'],
   command: [find_program('python3'), '-B', '@INPUT0@'])
 lib_lcore = static_library('lcore', lcore_sources, disk_sources, metric_rules, include_directories: root_inc,
-  c_args: march_args, dependencies: [dpdk_dep, jansson_dep, dependency('libmicrohttpd')],
+  c_args: march_args, dependencies: [dpdk_dep, jansson_dep, disk_deps, dependency('libmicrohttpd')],
   link_with: lib_lcore_store, link_whole: lib_trace)

@@ -150,8 +150,9 @@ endif
 
 # Writers of a disk: threads, but no DPDK.
 disk_test = executable('unit_disk', 'lcore/unit_disk.c', disk_sources, include_directories: root_inc,
-  link_with: lib_engine, dependencies: [cunit_dep, math_dep, dependency('threads')])
+  link_with: lib_engine, dependencies: [cunit_dep, math_dep, disk_deps])
 test('disk_tsan', disk_test, suite: ['unit', 'tsan'], timeout: 120)
+test('disk_uring', disk_test, args: 'uring', suite: 'unit', timeout: 120)
 
 # Signatures in bursts: against libsecp256k1, in lanes of every kind; and what they let others see.
 curve_emulated = static_library('curve_emulated', 'crypto/curve_emulated.c', include_directories: root_inc,

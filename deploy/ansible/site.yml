@@ -47,7 +47,7 @@
     - name: Packages
       ansible.builtin.apt:
         # None has the version of its library in its name: Debian 12 and 13 have other ones.
-        name: [dpdk, libdpdk-dev, libsecp256k1-dev, libjansson4, libmicrohttpd12, openssl,
+        name: [dpdk, libdpdk-dev, libsecp256k1-dev, libjansson4, libmicrohttpd12, liburing2, openssl,
                "{{ 'libipsec-mb-dev' if architecture.stdout == 'x86_64' else 'libssl-dev' }}",
                libnuma1, python3]
         install_recommends: false

@@ -62,9 +62,19 @@ quiet_note(struct archive *a, uint64_t now_ns)
 	}
 }
 
+/* A sum that changes with each step of a compaction. */
+static uint64_t
+compaction_steps(const struct archive *a)
+{
+	if (!retention_busy(&a->retention))
+		return journal_last(a->journal);
+	return a->retention.phase + journal_last(a->journal) + snapshots_steps(a->snapshots);
+}
+
 uint32_t
 archive_run(struct archive *a, struct shard *shard)
 {
+	a->advanced = false;
 	quiet_note(a, shard->now_ns);
 	if (__builtin_expect(a->discard_held, 0))
 		return 0;
@@ -77,7 +87,9 @@ archive_run(struct archive *a, struct shard *shard)
 	/* After a failure the machines run on, unheard, so that the replica's queue is emptied. */
 	if (__builtin_expect(a->durable.failed, 0))
 		return durable_room(&a->durable);
+	uint64_t steps = compaction_steps(a);
 	bool ready = retention_run(&a->retention, shard);
+	a->advanced = compaction_steps(a) != steps;
 	if (is_busy(a))
 		a->quiet = 0;
 	return ready ? durable_room(&a->durable) : 0;

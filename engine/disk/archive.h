@@ -56,6 +56,7 @@ struct archive {
 	uint32_t quiet;	    /* bursts since anything was on its way to the disk, ... */
 	uint64_t busy_ns;   /* ... and when that was */
 	uint64_t retry_ns;  /* when a full disk is next asked for space */
+	bool advanced;	    /* the last burst took a compaction further, so the next one may too */
 	uint32_t looks;	    /* so many at least the journal wants to see, to end what it wrote */
 	bool unread;	    /* it has a message of another release */
 	bool lost;	    /* this start has no memory: there is none, or it is damaged */

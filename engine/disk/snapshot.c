@@ -509,6 +509,12 @@ snapshots_progress(const struct snapshots *s)
 }
 
 uint64_t
+snapshots_steps(const struct snapshots *s)
+{
+	return s->seq + s->next + journal_last(s->journal) + journal_durable(s->journal);
+}
+
+uint64_t
 snapshots_whole(const struct snapshots *s)
 {
 	return s->whole;

@@ -141,6 +141,9 @@ uint64_t snapshots_writing(const struct snapshots *s);
 /* How far that has come, from 0 to SNAPSHOT_PROGRESS_MAX. */
 uint32_t snapshots_progress(const struct snapshots *s);
 
+/* A sum that stays the same while a snapshot only waits for the disk. */
+uint64_t snapshots_steps(const struct snapshots *s);
+
 /* The last checkpoint that is whole on disk; 0: none. */
 uint64_t snapshots_whole(const struct snapshots *s);
 

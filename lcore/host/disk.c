@@ -18,6 +18,7 @@
 #include "engine/base/check.h"
 #include "engine/base/systime.h"
 #include "lcore/host/disk_files.h"
+#include "lcore/host/disk_uring.h"
 
 enum {
 	RING_SIZE = 256, /* writes that wait for a thread; a power of two */
@@ -59,7 +60,10 @@ struct disk_real {
 	pthread_mutex_t take; /* held while one is taken, and never waited for */
 	/* ... given by the lcore. */
 	_Atomic uint64_t given;
-	uint64_t called; /* of these, a thread has been woken for so many */
+	uint64_t called;	  /* of these, a thread has been woken for so many */
+	struct disk_uring *uring; /* NULL: threads do all writes */
+	bool uring_tried;
+	bool polled; /* since the last `settle`, so somebody takes completions */
 	struct disk disk;
 	struct disk_write ring[RING_SIZE];
 	struct disk_thread threads[DISK_THREADS];
@@ -74,18 +78,31 @@ struct disk_real {
 
 static void disk_wake(void *self);
 
-static bool
-disk_write(void *self, const struct disk_write *write)
+static void
+threads_give(struct disk_real *d, const struct disk_write *write)
 {
-	struct disk_real *d = self;
 	uint64_t given = atomic_load_explicit(&d->given, memory_order_relaxed);
-	if (given - atomic_load_explicit(&d->taken, memory_order_acquire) == RING_SIZE)
-		return false;
-	atomic_store_explicit(write->result, DISK_PENDING, memory_order_relaxed);
+	check(given - atomic_load_explicit(&d->taken, memory_order_acquire) < RING_SIZE);
 	d->ring[given % RING_SIZE] = *write;
 	atomic_store_explicit(&d->given, given + 1, memory_order_release);
 	if (atomic_load_explicit(&d->notifies, memory_order_relaxed))
 		disk_wake(d);
+}
+
+static bool
+disk_write(void *self, const struct disk_write *write)
+{
+	struct disk_real *d = self;
+	uint64_t waiting = atomic_load_explicit(&d->given, memory_order_relaxed) -
+			   atomic_load_explicit(&d->taken, memory_order_acquire);
+	/* Threads may have to repeat all writes of io_uring. */
+	if (waiting >= RING_SIZE - DISK_URING_WRITES)
+		return false;
+	check(write->place.file < d->files.count);
+	atomic_store_explicit(write->result, DISK_PENDING, memory_order_relaxed);
+	if (!d->polled || write->action != DISK_WRITE || atomic_load(&d->cut) ||
+	    !disk_uring_write(d->uring, d->files.files[write->place.file], write))
+		threads_give(d, write);
 	return true;
 }
 
@@ -258,15 +275,37 @@ disk_wake(void *self)
 	}
 }
 
+/* A thread repeats what was cut short or found no space. Any other error is final. */
+static bool
+completions_take(struct disk_real *d)
+{
+	struct disk_uring_completion c;
+	bool any = false;
+	for (; d->polled && disk_uring_take(d->uring, &c); any = true) {
+		if (c.result == (int)c.write.place.size) {
+			atomic_store_explicit(c.write.result, 0, memory_order_release);
+			depth_adapt(d, systime_ns(CLOCK_MONOTONIC) - c.begin_ns);
+		} else if (c.result >= 0 || c.result == -ENOSPC || c.result == -EDQUOT ||
+			   c.result == -EINTR || c.result == -EAGAIN || c.result == -ECANCELED) {
+			threads_give(d, &c.write);
+		} else {
+			atomic_store_explicit(c.write.result, c.result, memory_order_release);
+		}
+	}
+	return any;
+}
+
 static void
 disk_settle(void *self)
 {
 	const struct timespec moment = {.tv_nsec = SETTLE_NS};
 	struct disk_real *d = self;
-	uint64_t given = atomic_load_explicit(&d->given, memory_order_relaxed);
 	atomic_store(&d->settles, true);
-	while (atomic_load_explicit(&d->done, memory_order_acquire) != given)
-		nanosleep(&moment, NULL);
+	while (disk_busy(&d->disk)) {
+		if (!completions_take(d))
+			nanosleep(&moment, NULL);
+	}
+	d->polled = false;
 	atomic_store(&d->settles, false);
 }
 
@@ -409,10 +448,28 @@ disk_notify(struct disk *disk, void (*completed)(void *self), void *self)
 }
 
 bool
+disk_poll(struct disk *disk)
+{
+	struct disk_real *d = disk->self;
+	if (!d->uring_tried)
+		d->uring = disk_uring_open(d->files.folder);
+	d->uring_tried = true;
+	d->polled = d->uring != NULL;
+	return completions_take(d);
+}
+
+int
+disk_poll_file(const struct disk *disk)
+{
+	return disk_uring_file(((const struct disk_real *)disk->self)->uring);
+}
+
+bool
 disk_busy(const struct disk *disk)
 {
 	const struct disk_real *d = disk->self;
-	return atomic_load(&d->done) != atomic_load_explicit(&d->given, memory_order_relaxed);
+	return disk_poll_file(disk) >= 0 ||
+	       atomic_load(&d->done) != atomic_load_explicit(&d->given, memory_order_relaxed);
 }
 
 void
@@ -428,6 +485,9 @@ disk_close(struct disk *disk)
 	if (disk == NULL)
 		return;
 	struct disk_real *d = disk->self;
+	if (d->polled)
+		disk_settle(d);
+	disk_uring_close(d->uring);
 	atomic_store_explicit(&d->ends, true, memory_order_relaxed);
 	for (uint32_t i = 0; i < d->threads_count; i++)
 		thread_call(d);

@@ -6,6 +6,9 @@
  * is a system call, so only an lcore that is idle makes it; for a busy one the first thread that is
  * free looks into the ring now and then, the more seldom the less there is.
  *
+ * An lcore that sleeps when idle gives plain writes to io_uring instead, where the kernel allows
+ * it.
+ *
  * An lcore never writes itself, however fast the disk: one write that hangs would stop every node
  * on that lcore, and nobody would be left to report it.
  *
@@ -40,6 +43,15 @@ void disk_cut(struct disk *disk);
  * call does nothing. On the lcore that writes.
  */
 void disk_notify(struct disk *disk, void (*completed)(void *self), void *self);
+
+/*
+ * For the same lcore, in each round of its loop: reports the writes that io_uring has completed.
+ * True: there were some. Writes go there from the first call until the next `settle`.
+ */
+bool disk_poll(struct disk *disk);
+
+/* A descriptor that is readable when disk_poll() has work; -1: none is to come. */
+int disk_poll_file(const struct disk *disk);
 
 /* Is a write waiting or in progress? On the same lcore. */
 bool disk_busy(const struct disk *disk);

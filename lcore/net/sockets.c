@@ -44,7 +44,12 @@ struct sockets {
 	struct rte_mempool *pool;
 	struct frame_template template; /* of received frames; their source is no route */
 	char text[TEXT_SIZE];
+	uint32_t self;
+	struct sockets *partner; /* see sockets_pair(); or NULL */
+	uint32_t inbox_first;
+	uint32_t inbox_count;
 	struct socket_queue queues[LIMIT_QUEUES];
+	struct rte_mbuf *inbox[SOCKETS_PAIR_FRAMES]; /* a ring of frames from the partner */
 };
 
 struct frame_address
@@ -61,6 +66,63 @@ sockets_learn(struct routes *routes, uint32_t route, const void *message)
 	memcpy(&origin, (const uint8_t *)message - FRAME_MESSAGE_OFFSET, sizeof(origin));
 	routes_set(routes, route, &origin);
 	return sockets_address(route);
+}
+
+/* ---- Two ports on one lcore ---------------------------------------------------------- */
+
+void
+sockets_pair(struct sockets *replica, struct sockets *client)
+{
+	check(replica->self < ROUTES_SEQUENCER && client->self >= ROUTES_CLIENT);
+	check(replica->queues_count == 1 && client->queues_count == 1);
+	replica->partner = client;
+	client->partner = replica;
+}
+
+bool
+sockets_pair_pending(const struct sockets *s)
+{
+	return s != NULL && s->partner != NULL && s->inbox_count + s->partner->inbox_count > 0;
+}
+
+/* The route that is known to lead to the partner; ROUTES_COUNT: there is none. */
+static uint32_t
+partner_route(const struct sockets *s)
+{
+	struct udp_route seen;
+	if (s->partner == NULL)
+		return ROUTES_COUNT;
+	const struct sockets *client = s->self >= ROUTES_CLIENT ? s : s->partner;
+	bool here = routes_get(client->partner->routes, client->self, &seen) &&
+		    seen.port == udp_port(client->queues[0].udp) &&
+		    IN6_ARE_ADDR_EQUAL(&seen.peer, &seen.local);
+	return here ? s->partner->self : ROUTES_COUNT;
+}
+
+/* False: the kernel must carry it. Enrolment always goes that way, since it tests the route. */
+static bool
+inbox_add(struct sockets *to, struct rte_mbuf *frame)
+{
+	const struct message_header *h = (const void *)frame_message(frame);
+	uint32_t size = frame->data_len - (uint32_t)FRAME_HEADERS_SIZE;
+	struct rte_mbuf *m;
+	if (h->protocol != ENROL_PROTOCOL || h->type < ENROL_PROBE || size > to->envelope_size ||
+	    to->inbox_count == SOCKETS_PAIR_FRAMES || buffer_alloc(to->pool, &m, 1) != 1)
+		return false;
+	memset(m->buf_addr, 0, sizeof(struct udp_route));
+	memcpy(frame_message(m), h, size);
+	frame_write(m, &to->template, size);
+	to->inbox[(to->inbox_first + to->inbox_count++) % SOCKETS_PAIR_FRAMES] = m;
+	return true;
+}
+
+static uint32_t
+inbox_take(struct sockets *s, struct rte_mbuf **frames, uint32_t count)
+{
+	uint32_t got = 0;
+	for (; got < count && s->inbox_count > 0; s->inbox_count--)
+		frames[got++] = s->inbox[s->inbox_first++ % SOCKETS_PAIR_FRAMES];
+	return got;
 }
 
 /* ---- Bursts: every datagram of a queue passes one of these two ------------------------ */
@@ -91,9 +153,10 @@ static uint32_t
 queue_rx(void *self, struct rte_mbuf **frames, uint32_t count)
 {
 	struct socket_queue *q = self;
-	const struct sockets *s = q->sockets;
+	struct sockets *s = q->sockets;
 	struct udp_datagram d;
-	uint32_t got = 0;
+	/* Neither the partner nor the network can crowd the other out. */
+	uint32_t got = inbox_take(s, frames, count / 2);
 	if (count > 0 && !udp_pending(q->udp) && !readiness_rests(&q->readiness) &&
 	    (!udp_fetch(q->udp) || udp_drained(q->udp)))
 		readiness_drained(&q->readiness);
@@ -110,7 +173,7 @@ queue_rx(void *self, struct rte_mbuf **frames, uint32_t count)
 		frame_write(m, &s->template, size);
 		got++;
 	}
-	return got;
+	return got + inbox_take(s, frames + got, count - got);
 }
 
 /* The route of a frame; and its flow, in which the source port stands for the receiver's queue. */
@@ -140,12 +203,15 @@ frames_send(struct socket_queue *q, struct rte_mbuf **frames, uint32_t count)
 	struct udp_datagram list[UDP_SENDS_MAX];
 	struct udp_route routes[UDP_SENDS_MAX];
 	uint32_t listed = 0;
+	uint32_t partner = partner_route(q->sockets);
 	int backlogged = -1;
 	for (uint32_t i = 0; i < count; i++) {
 		struct udp_datagram *d = &list[listed];
 		uint32_t route = frame_route(frames[i], &d->flow);
 		/* An answer to a frame's source, as ASTRAY: no source port changes a queue here. */
 		if (route >= ROUTES_COUNT)
+			continue;
+		if (route == partner && inbox_add(q->sockets->partner, frames[i]))
 			continue;
 		if (!routes_get(table, route, &routes[listed])) {
 			q->tx_unknown++;
@@ -295,6 +361,7 @@ sockets_open(const struct sockets_config *config, char *error)
 	struct sockets *s = rte_zmalloc("sockets", sizeof(*s), RTE_CACHE_LINE_SIZE);
 	if (s == NULL)
 		return NULL;
+	s->self = config->self;
 	s->queues_count = config->queues_count;
 	s->envelope_size = config->envelope_size;
 	s->call_type = config->self >= ROUTES_CLIENT	  ? MESSAGE_HELLO
@@ -314,6 +381,10 @@ sockets_close(struct sockets *s)
 {
 	if (s == NULL)
 		return;
+	if (s->partner != NULL)
+		s->partner->partner = NULL;
+	for (struct rte_mbuf *m; inbox_take(s, &m, 1) == 1;)
+		buffer_free(&m, 1);
 	for (uint32_t i = 0; i < s->queues_count; i++)
 		udp_close(s->queues[i].udp);
 	channel_close(s->channel);

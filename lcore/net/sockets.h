@@ -28,6 +28,7 @@ enum {
 	SOCKETS_MTU = 1280, /* the default: every IPv6 path carries it (RFC 8200, 5) */
 	/* For each lcore that receives: in a burst, in rings to other lcores, and in caches. */
 	SOCKETS_END_BUFFERS = 3072,
+	SOCKETS_PAIR_FRAMES = 2048, /* that wait in memory; further ones go through the kernel */
 };
 
 struct sockets_config {
@@ -60,6 +61,16 @@ struct sockets *sockets_open(const struct sockets_config *config, char *error);
 void sockets_close(struct sockets *s);
 
 struct port_queue sockets_queue(struct sockets *s, uint32_t queue);
+
+/*
+ * Joins a replica's port and a client node's, of one queue each, which one lcore polls. Once the
+ * replica has learnt that the client node is at that very socket, the transport's packets between
+ * them stay in memory, and are not encrypted. Closing either port ends this.
+ */
+void sockets_pair(struct sockets *replica, struct sockets *client);
+
+/* Do such packets wait at either port? No descriptor shows them. NULL is allowed. */
+bool sockets_pair_pending(const struct sockets *s);
 
 /* For the queue's lcore, to know when it may sleep. */
 struct readiness *sockets_readiness(struct sockets *s, uint32_t queue);

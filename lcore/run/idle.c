@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "lcore/host/disk.h"
+#include "lcore/net/sockets.h"
 #include "lcore/node/store_ops.h"
 
 enum {
@@ -14,9 +15,10 @@ enum {
 	CONTROL_NS = 100000000, /* the main lcore looks for signals that other threads took */
 	ENROLMENT_SLACK_NS = 20000000,
 	ENROLLING_NS = 20000000,
-	SOON_NS = 1000000, /* for what has no deadline of its own, while it lasts */
-	SPIN_NS = 50000,   /* before a sleep, where other lcores may soon bring work */
-	YIELD_NS = 200000, /* the same under heavy load, on CPUs that clients may need */
+	SOON_NS = 1000000,     /* for what has no deadline of its own, while it lasts */
+	WRITING_NS = 10000000, /* between looks at a replica that only waits for its disk */
+	SPIN_NS = 50000,       /* before a sleep, where other lcores may soon bring work */
+	YIELD_NS = 200000,     /* the same under heavy load, on CPUs that clients may need */
 	QUEUES_MAX = 4,
 };
 
@@ -51,7 +53,43 @@ life_of(const struct node *node)
 	return node_life(node->of != NULL ? node->of : node);
 }
 
+/* NULL unless the node is a running replica: another thread may be opening the disk. */
+static struct disk *
+node_disk(const struct idle_lcore *l, const struct node *node)
+{
+	if (node == NULL || !node->is_replica || node->of != NULL || life_of(node) != NODE_RUNS)
+		return NULL;
+	return l->all->cluster->disks[node->index];
+}
+
 /* ---- Waking ------------------------------------------------------------------------ */
+
+static uint32_t
+disks_poll(void *self, uint64_t now_ns)
+{
+	const struct idle_lcore *l = self;
+	uint32_t count = 0;
+	(void)now_ns;
+	for (uint32_t i = 0; i < l->loop->tasks_count; i++) {
+		struct node *node = task_node(l->loop, i);
+		struct disk *disk = node_disk(l, node);
+		if (disk != NULL && disk_poll(disk)) {
+			node->wake_ns = 0;
+			count++;
+		}
+	}
+	return count;
+}
+
+static void
+disks_watch(const struct idle_lcore *l, struct sleeper *sleeper)
+{
+	for (uint32_t i = 0; i < l->loop->tasks_count; i++) {
+		const struct disk *disk = node_disk(l, task_node(l->loop, i));
+		if (disk != NULL)
+			sleeper_watch_once(sleeper, disk_poll_file(disk));
+	}
+}
 
 static void
 write_completed(void *self)
@@ -173,24 +211,49 @@ client_wake_ns(const struct node *node, uint64_t now_ns)
 	return node->wake_ns;
 }
 
-/* A replica asks to poll its disk every few microseconds. A write in progress rings instead. */
+/* When a replica has work, unless a write completes before. */
 static uint64_t
-replica_wake_ns(struct idle_lcore *l, const struct node *node, uint64_t now_ns)
+writing_deadline(const struct node *node, uint64_t now_ns)
 {
-	struct disk *disk = l->all->cluster->disks[node->index];
 	const struct replica *r = node->replica;
+	const struct shard *s = r->shard;
+	/* Timers stay due for as long as the journal has no room for a step. */
+	if (!replica_takes_more(r) && (s->segmenter == NULL || !segmenter_pending(s->segmenter)))
+		return now_ns + SOON_NS;
+	/* A longer sleep would pass for a pause of the process. */
+	uint64_t sleep_ns = RTE_MIN(node->pause.counted_ns_max / 2, (uint64_t)WRITING_NS);
+	sleep_ns = RTE_MAX(sleep_ns, (uint64_t)SOON_NS);
+	/* These poll, and must not wait for the writes of a whole compaction. */
+	if (r->blocked || r->feeds_count > 0 || transfer_busy(&r->transfer)) {
+		if (retention_busy(&r->archive.retention))
+			return now_ns;
+		sleep_ns = SOON_NS;
+	}
+	uint64_t timers_ns = notices_deadline(&r->notices, shard_deadline(s));
+	return RTE_MIN(now_ns + sleep_ns, pause_real_ns(&node->pause, timers_ns));
+}
+
+/* A replica asks to poll its disk every few microseconds. A write in progress wakes it instead. */
+static uint64_t
+replica_wake_ns(struct idle_lcore *l, struct node *node, uint64_t now_ns)
+{
+	struct disk *disk = node_disk(l, node);
+	const struct replica *r = node->replica;
+	const struct disk *snapshots = r->archive.snapshots_disk;
 	if (disk == NULL)
 		return node->wake_ns;
 	disk_notify(disk, write_completed, l);
-	if (!disk_busy(disk) || retention_busy(&r->archive.retention))
+	/* A sleep between two steps of a compaction would cost as much as a step. */
+	if (r->archive.advanced)
+		node->wake_ns = RTE_MIN(node->wake_ns, now_ns);
+	if (r->archive.advanced ||
+	    !(disk_busy(disk) || (snapshots != NULL && disk_busy(snapshots))))
 		return node->wake_ns;
-	uint64_t timers_ns = pause_real_ns(&node->pause, shard_deadline(r->shard));
-	uint64_t soon_ns = RTE_MIN(timers_ns, now_ns + SOON_NS);
-	return RTE_MAX(node->wake_ns, soon_ns);
+	return RTE_MAX(node->wake_ns, writing_deadline(node, now_ns));
 }
 
 static uint64_t
-node_deadline(struct idle_lcore *l, const struct node *node, uint64_t now_ns)
+node_deadline(struct idle_lcore *l, struct node *node, uint64_t now_ns)
 {
 	const struct enrolment *e = node->enrolment;
 	uint64_t at_ns = UINT64_MAX;
@@ -217,7 +280,7 @@ lcore_deadline(struct idle_lcore *l, uint64_t now_ns)
 	const struct loop *loop = l->loop;
 	uint64_t first_ns = now_ns + LONGEST_NS;
 	for (uint32_t i = 0; i < l->queues_count; i++) {
-		if (udp_pending(l->queues[i].udp))
+		if (udp_pending(l->queues[i].udp) || sockets_pair_pending(l->queues[i].paired))
 			return 0;
 	}
 	for (uint32_t i = 0; i < loop->tasks_count; i++) {
@@ -251,7 +314,12 @@ lcore_wait(void *self, uint64_t now_ns)
 	uint64_t at_ns = spins ? 0 : lcore_deadline(l, now_ns);
 	for (uint32_t i = 1; i <= loop->hosted_count; i++)
 		at_ns = RTE_MIN(at_ns, lcore_deadline(l + i, now_ns));
-	if (!(sleeper_sleep(&l->sleeper, at_ns > now_ns ? at_ns - now_ns : 0) & SLEEPER_DISK))
+	for (uint32_t i = 0; i <= loop->hosted_count; i++)
+		disks_watch(l + i, &l->sleeper);
+	uint32_t reasons = sleeper_sleep(&l->sleeper, at_ns > now_ns ? at_ns - now_ns : 0);
+	for (uint32_t i = 0; i <= loop->hosted_count; i++)
+		(void)disks_poll(l + i, now_ns);
+	if (!(reasons & SLEEPER_DISK))
 		return;
 	for (const struct loop *of = loop; of <= loop + loop->hosted_count; of++) {
 		for (uint32_t i = 0; i < of->tasks_count; i++) {
@@ -279,6 +347,8 @@ lcore_open(struct idle_lcores *all, uint32_t index)
 			front_end_ops.watch(
 			    node->listen, &l->sleeper, cluster_on_demand(all->cluster));
 	}
+	if (l->has_nodes && all->cluster->options->data != NULL)
+		loop_add(l->loop, disks_poll, l);
 	if (all->cluster->lcores_count > 1 && index < all->workers_count &&
 	    !cluster_on_demand(all->cluster))
 		loop_add(l->loop, others_wake, l);

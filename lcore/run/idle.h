@@ -17,11 +17,13 @@
 #include "lcore/runtime/sleeper.h"
 
 struct idle_lcores;
+struct sockets;
 
 struct idle_queue {
 	const struct udp *udp;
 	struct readiness *readiness;
-	const uint64_t *handed; /* counts its frames that went to other lcores */
+	const uint64_t *handed;	      /* counts its frames that went to other lcores */
+	const struct sockets *paired; /* its port, if sockets_pair() has joined it to another */
 };
 
 /* After all tasks have been added to the loops. NULL: no memory or no descriptors. */

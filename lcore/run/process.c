@@ -712,7 +712,8 @@ process_idle_open(struct process *p, char *error)
 	for (uint32_t i = 0; i < p->queues_count; i++)
 		idle_watch(p->idle, i,
 		    (struct idle_queue){sockets_udp(p->sockets, i),
-			sockets_readiness(p->sockets, i), &steer_counters(p->steer, i)->handed});
+			sockets_readiness(p->sockets, i), &steer_counters(p->steer, i)->handed,
+			NULL});
 	return true;
 }
 

@@ -44,6 +44,15 @@ sleeper_watch(struct sleeper *s, int file, struct readiness *readiness)
 }
 
 void
+sleeper_watch_once(struct sleeper *s, int file)
+{
+	check(s->once_count < LIMIT_REPLICAS);
+	if (file >= 0)
+		s->files[s->files_count + s->once_count++] =
+		    (struct pollfd){.fd = file, .events = POLLIN};
+}
+
+void
 sleeper_spin(struct sleeper *s)
 {
 	for (uint32_t i = 0; i < s->files_count; i++) {
@@ -79,8 +88,9 @@ sleeper_sleep(struct sleeper *s, uint64_t duration_ns)
 	s->slept = true;
 	if (duration_ns >= SLEEP_NS_MIN &&
 	    atomic_compare_exchange_strong(&s->state, &quiet, ASLEEP) &&
-	    ppoll(s->files, s->files_count, &duration, NULL) >= 0)
+	    ppoll(s->files, s->files_count + s->once_count, &duration, NULL) >= 0)
 		events_take(s);
+	s->once_count = 0;
 	return atomic_exchange(&s->state, 0) & ~(uint32_t)ASLEEP;
 }
 

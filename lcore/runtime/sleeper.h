@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "config/limits.h"
 #include "lcore/runtime/readiness.h"
 
 enum { SLEEPER_FILES_MAX = 8 };
@@ -25,9 +26,10 @@ enum sleeper_reason {
 struct sleeper {
 	alignas(64) _Atomic uint32_t state; /* reasons that were not taken yet; whether it sleeps */
 	uint32_t files_count;		    /* 0: it is not open */
+	uint32_t once_count;		    /* further files, for the next sleep only */
 	bool slept;
-	struct pollfd files[SLEEPER_FILES_MAX]; /* the first is the eventfd for rings */
 	struct readiness *readiness[SLEEPER_FILES_MAX];
+	struct pollfd files[SLEEPER_FILES_MAX + LIMIT_REPLICAS]; /* the first: the rings' eventfd */
 };
 
 /* False with errno set. Closing a zeroed one is allowed. */
@@ -36,6 +38,9 @@ void sleeper_close(struct sleeper *s);
 
 /* From now on it does not sleep while `file` is readable. `readiness` may be NULL. */
 void sleeper_watch(struct sleeper *s, int file, struct readiness *readiness);
+
+/* The same for the next sleep only, and for one file of each replica. -1 is ignored. */
+void sleeper_watch_once(struct sleeper *s, int file);
 
 /* Sleeps for duration_ns at most; a signal ends it, too. Returns the reasons of rings. */
 uint32_t sleeper_sleep(struct sleeper *s, uint64_t duration_ns);

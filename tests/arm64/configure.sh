@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 packages=(libc6-dev libcunit1-dev libdpdk-dev libjansson-dev libmicrohttpd-dev libnuma-dev
-	libsecp256k1-dev libssl-dev)
+	libsecp256k1-dev libssl-dev liburing-dev)
 programs=({,perf/attack/}oskr-{cluster,replica,client,sequencer,switch,testbed} oskr-{data,sim}
 	perf/bench)
 

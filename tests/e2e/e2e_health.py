@@ -21,14 +21,16 @@ from pathlib import Path
 from typing import Any
 
 from clusters import stories
-from clusters.checks import PATIENCE_S
+from clusters.bundles import NO_QUORUM, READY, SMALL, Bundles
+from clusters.checks import PATIENCE_S, Skipped
 from clusters.nodes import Switched
 from clusters.programs import EAL, lcores, program
 import exporter
 import free_ports
 
 CASES = ["endpoints,vr", "stuck,unreplicated", "quorum_and_disks,vr", "old_copy_is_live,vr",
-         "sequencer_lost,nopaxos", "hands_over,vr", "hands_over,pbft", "stop_together,vr"]
+         "sequencer_lost,nopaxos", "hands_over,vr", "hands_over,pbft", "stop_together,vr",
+         "member_disks,raft,uring", "member_disks,vr,threads"]
 ports: dict[str, int] = {}
 
 
@@ -184,6 +186,43 @@ def quorum_and_disks(folder: Path, mode: str) -> None:
     assert get("r2", "/readyz")[0] == 503
 
 
+def member_disks(folder: Path, mode: str, writer: str) -> None:
+    """A member whose disk hangs sleeps once its buffers are full, and acknowledges nothing."""
+    hang = folder / "hang"
+    with Bundles(folder, mode, 3, *SMALL) as c:
+        sound, hanging, failing = c.members
+        c.environment = {"OSKR_IO_URING": str(int(writer == "uring"))}
+        c.start(sound)
+        # SIGXFSZ stays ignored, so that a limit on file sizes acts as a failing disk.
+        c.launch(failing, c.program, *c.line(failing), cwd=folder, restore_signals=False)
+        c.environment.update(LD_PRELOAD=program("tests/e2e/shim.so"), OSKR_TEST_HANG=str(hang))
+        c.start(hanging)
+        c.reaches(READY)
+        process = c.processes[hanging]
+        if ("io_uring" in Path(f"/proc/{process.pid}/maps").read_text()) != (writer == "uring"):
+            assert writer == "uring"
+            raise Skipped("the kernel refuses io_uring")
+        hang.touch()
+        for _ in range(100):
+            c.put(sound, "v" * 100000)
+
+        def sleeps() -> bool:
+            before_s = process.cpu_s()
+            time.sleep(1)
+            return process.cpu_s() - before_s < 0.15
+        c.until("it sleeps", sleeps)
+        resource.prlimit(c.processes[failing].pid, resource.RLIMIT_FSIZE, (8192, 8192))
+        with subprocess.Popen(["timeout", str(PATIENCE_S), "redis-cli", "-p", str(c.redis[sound]),
+                               "set", "key", "last"], stdout=subprocess.PIPE) as write:
+            c.reaches(NO_QUORUM, "no_quorum", "disk_stalled", "disk_failed")
+            assert write.poll() is None
+            hang.unlink()
+            assert write.communicate()[0] == b"OK\n"
+        c.kill(*c.members)
+        c.start(*c.members)
+        c.holds(hanging, "last")
+
+
 def old_copy_is_live(folder: Path, mode: str) -> None:
     """Its peers refuse a restored directory, and opening that again takes longer than 5 s."""
     store = Switched(folder, mode)
@@ -257,5 +296,5 @@ def stop_together(folder: Path, mode: str) -> None:
 
 if __name__ == "__main__":
     stories.main([endpoints, stuck, quorum_and_disks, old_copy_is_live, sequencer_lost, hands_over,
-                  stop_together],
+                  stop_together, member_disks],
                  cases=CASES)

@@ -2,7 +2,7 @@
 # Runs of whole programs, which are built later, in the build folder's root.
 python = find_program('python3')
 build_root = meson.project_build_root()
-e2e_tools += shared_module('shim', 'shim.c', name_prefix: '')
+e2e_tools += shared_module('shim', 'shim.c', name_prefix: '', dependencies: disk_deps)
 e2e_tools += shared_module('eal_exit', 'eal_exit.c', name_prefix: '')
 e2e_tools += shared_module('delay', 'delay.c', name_prefix: '')
 

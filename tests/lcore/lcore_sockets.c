@@ -20,6 +20,7 @@ static struct {
 	struct rte_mempool *pool;
 	struct sockets *replica;
 	struct sockets *client;
+	bool packets; /* samples pass for the transport's */
 } rig;
 
 static struct sockets *
@@ -78,6 +79,12 @@ burst_send(struct sockets *from, uint32_t route, const struct sample *list, uint
 		memset(frame_message(frames[i]), list[i].mark, list[i].size);
 		((struct message_header *)(void *)frame_message(frames[i]))->instance =
 		    list[i].mark;
+		if (rig.packets) {
+			frame_message(frames[i])[offsetof(struct message_header, protocol)] =
+			    ENROL_PROTOCOL;
+			frame_message(frames[i])[offsetof(struct message_header, type)] =
+			    ENROL_PACKET;
+		}
 		frame_write(frames[i], &template, list[i].size);
 	}
 	queue.tx_burst(queue.self, frames, count);
@@ -197,6 +204,49 @@ only_the_owner_teaches_routes(void)
 	burst_send(rig.replica, ROUTES_CLIENT, &sample, 1);
 	rte_pktmbuf_free(frame_expect(rig.client, 0, sample));
 	sockets_close(stranger);
+	rig_close();
+}
+
+/* Sends a sample, which must arrive. True: it went through memory. */
+static bool
+stays_in_memory(struct sockets *from, uint32_t route, struct sockets *to)
+{
+	const struct sample sample = {100, 1};
+	burst_send(from, route, &sample, 1);
+	bool stays = sockets_pair_pending(rig.client);
+	struct rte_mbuf *m = frame_expect(to, 0, sample);
+	if (!stays && to == rig.replica)
+		(void)sockets_learn(sockets_routes(to), ROUTES_CLIENT, frame_message(m));
+	rte_pktmbuf_free(m);
+	return stays;
+}
+
+static void
+paired_ports_bypass_the_kernel(void)
+{
+	char error[SOCKETS_ERROR_SIZE];
+	rig_open(0);
+	sockets_pair(rig.replica, rig.client);
+	rig.packets = true;
+	CU_ASSERT_FALSE(stays_in_memory(rig.client, ROUTES_REPLICA, rig.replica));
+	CU_ASSERT(stays_in_memory(rig.client, ROUTES_REPLICA, rig.replica));
+	CU_ASSERT(stays_in_memory(rig.replica, ROUTES_CLIENT, rig.client));
+	/* Another process takes the client's key. */
+	struct sockets *other = port_open(ROUTES_CLIENT, 0, error);
+	CU_ASSERT_FALSE(stays_in_memory(other, ROUTES_REPLICA, rig.replica));
+	CU_ASSERT_FALSE(stays_in_memory(rig.replica, ROUTES_CLIENT, other));
+	CU_ASSERT_FALSE(stays_in_memory(rig.client, ROUTES_REPLICA, rig.replica));
+	sockets_close(other);
+	/* The frame that finds the ring full goes through the kernel, and is not crowded out. */
+	for (uint32_t i = 0; i <= SOCKETS_PAIR_FRAMES; i++)
+		burst_send(rig.client, ROUTES_REPLICA, &(struct sample){100, (uint16_t)i}, 1);
+	struct pollfd file = {.fd = udp_fd(sockets_udp(rig.replica, 0)), .events = POLLIN};
+	CU_ASSERT_EQUAL(poll(&file, 1, WAIT_MS), 1);
+	rte_pktmbuf_free(frame_expect(rig.replica, 0, (struct sample){100, SOCKETS_PAIR_FRAMES}));
+	for (uint32_t i = 0; i < SOCKETS_PAIR_FRAMES; i++)
+		rte_pktmbuf_free(frame_expect(rig.replica, 0, (struct sample){100, (uint16_t)i}));
+	rig.packets = false;
+	CU_ASSERT_FALSE(stays_in_memory(rig.client, ROUTES_REPLICA, rig.replica));
 	rig_close();
 }
 
@@ -342,6 +392,7 @@ static const struct unit_story stories[] = {
     {"a stranger's datagram changes no route", only_the_owner_teaches_routes},
     {"instances land at their pillars, and the port is not shared",
 	instances_land_at_their_pillars},
+    {"paired ports bypass the kernel", paired_ports_bypass_the_kernel},
     {"a sleeper misses no ring and no datagram", sleeper_misses_nothing},
     {"a sequencer finds a replica silent without filling its window",
 	quiet_sequencer_finds_silence},

@@ -22,8 +22,8 @@
 /* A snapshot ahead of STOP only shortens the pause. */
 static const uint64_t SNAPSHOT_NS_MAX = 30000 * MEMBER_MS_NS;
 static const uint64_t LOOK_NS = 50 * MEMBER_MS_NS;
-static const uint64_t CALM_NS = 1000 * MEMBER_MS_NS;
-enum { HEAVY_PAGES = 256 }; /* changed between two looks */
+static const uint64_t CALM_NS = 5000 * MEMBER_MS_NS; /* outlasts the gaps of a bursty load */
+enum { HEAVY_PAGES = 256 };			     /* changed between two looks */
 
 /* ---- Tasks ------------------------------------------------------------------------------ */
 
@@ -371,7 +371,7 @@ socket_watch(struct member *m, uint32_t lcore, struct sockets *sockets)
 	if (idle != NULL && sockets != NULL)
 		idle_watch(idle, lcore,
 		    (struct idle_queue){
-			sockets_udp(sockets, 0), sockets_readiness(sockets, 0), &handed});
+			sockets_udp(sockets, 0), sockets_readiness(sockets, 0), &handed, sockets});
 }
 
 static bool
@@ -400,6 +400,8 @@ nodes_open(struct member *m, char *error)
 	loop_add(&first->cluster.loops[0], orders_poll, m);
 	if (!process_idle_open(first, error))
 		return false;
+	if (s->replica.present && ends == 1 && !lends && first->sockets != NULL)
+		sockets_pair(first->sockets, s->front.process.sockets);
 	socket_watch(m, lcore, s->replica.present ? s->front.process.sockets : NULL);
 	socket_watch(m, lcore, s->sequencers.sockets);
 	desk_idle_set(&m->desk, first->idle, lcore);

@@ -17,7 +17,7 @@ if once
       files('../../../lcore/host/data.c', '../../../lcore/host/data_interval.c'),
       include_directories: root_inc, link_with: [lib_protocols, lib_engine, lib_crypto, lib_config],
       c_args: unit_args, link_args: crash_points, override_options: suite_options,
-      dependencies: [cunit_dep, math_dep, dependency('threads')] + crypto_deps),
+      dependencies: [cunit_dep, math_dep, disk_deps] + crypto_deps),
     suite: 'unit', timeout: 300)
 endif
 if once and store_built

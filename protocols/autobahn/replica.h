@@ -89,9 +89,10 @@ struct autobahn {
 	uint64_t committed; /* all slots up to here are decided */
 	uint64_t view;	 /* the highest of any slot while it was next; clients need not know it */
 	uint64_t wanted; /* slots up to here are needed even if they are empty */
-	uint32_t doublings;  /* of the view timeout, as recent slots have needed them */
-	uint64_t wary_ns;    /* until then only proven tips are proposed */
-	struct qc_kept made; /* scratch */
+	uint32_t doublings;	/* of the view timeout, as recent slots have needed them */
+	uint32_t wary_timeouts; /* the length of the period that ends at `wary_ns` */
+	uint64_t wary_ns;	/* until then only proven tips are proposed */
+	struct qc_kept made;	/* scratch */
 
 	struct autobahn_peer *peers;
 	replica_set absent; /* silent for a view timeout, recovering, or about to stop */

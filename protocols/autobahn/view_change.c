@@ -2,7 +2,7 @@
 /* Timeouts, and what a new view must propose (section 5.3). See replica.h. One core. */
 #include "protocols/autobahn/replica.h"
 
-enum { WARY_TIMEOUTS = 64 }; /* without optimistic tips, after a proposal has failed */
+enum { WARY_TIMEOUTS_MAX = 64 };
 
 /* ---- Leaving a view ------------------------------------------------------------------------ */
 
@@ -62,15 +62,30 @@ autobahn_timeout_deadline(const struct autobahn *r, const struct instance *in)
 	       timer_doubled(r->me.config.view_timeout_ns, autobahn_doublings(r, in));
 }
 
+/*
+ * A faulty author may have shown the leader a branch that the voters cannot take. An outage looks
+ * the same, so the time without optimistic tips is short at first, and doubles if they fail again.
+ */
+static void
+optimism_suspend(struct autobahn *r)
+{
+	uint64_t timeout_ns = r->me.config.view_timeout_ns;
+	if (r->wary_ns == 0 || r->me.now_ns >= r->wary_ns + WARY_TIMEOUTS_MAX * timeout_ns)
+		r->wary_timeouts = 1;
+	else if (r->me.now_ns >= r->wary_ns)
+		r->wary_timeouts = min_u32(2 * r->wary_timeouts, WARY_TIMEOUTS_MAX);
+	r->wary_ns = r->me.now_ns + r->wary_timeouts * timeout_ns;
+}
+
 void
 autobahn_give_up(struct autobahn *r, struct instance *in, struct outbox *out)
 {
 	if (!set_has(skipped_of(r), leader_of(r, in->view)))
 		outbox_note(out, "gives up view %lu of slot %lu, led by replica %lu",
 		    views_failed(r, in), in->slot, leader_of(r, in->view));
-	/* A faulty author may have shown the leader a branch that the voters cannot take. */
-	if (in->proposal.view == in->view && !set_has(skipped_of(r), leader_of(r, in->view)))
-		r->wary_ns = r->me.now_ns + WARY_TIMEOUTS * r->me.config.view_timeout_ns;
+	if (in->proposal.view == in->view && views_failed(r, in) == 0 &&
+	    !set_has(skipped_of(r), leader_of(r, in->view)))
+		optimism_suspend(r);
 	in->given_up = in->view;
 	in->unsaved = true;
 	in->owed |= TYPE_BIT(AUTOBAHN_TIMEOUT);

@@ -26,16 +26,17 @@ static struct rig {
 	uint64_t time_us;		       /* of the cuts that it gets */
 	struct datum sent[AUTOBAHN_TYPES_END]; /* the last of each type */
 	char log[ROOM];			       /* the delivered batches */
-	struct datum records[8 * ROOM];
+	struct datum records[16 * ROOM];
 	uint32_t records_count;
 	uint32_t awaited;
+	uint32_t interval;
 } rig;
 
 static uint32_t
 record_keep(void *self, const struct message_header *header, const uint8_t *rest, bool awaited)
 {
 	(void)self;
-	check(rig.records_count < 8 * ROOM);
+	check(rig.records_count < 16 * ROOM);
 	struct datum *record = &rig.records[rig.records_count++];
 	record->header = *header;
 	if (header->size > sizeof(*header))
@@ -55,7 +56,7 @@ boot(bool restarted)
 	    .batch_size_max = 256,
 	    .request_size_max = 128,
 	    .window = INTERVAL,
-	    .checkpoint_interval = INTERVAL,
+	    .checkpoint_interval = rig.interval,
 	    .view_timeout_ns = TIMEOUT_NS,
 	    .restarted = restarted,
 	    .settings = {AUTOBAHN_PARALLEL, 1, 1}};
@@ -95,7 +96,7 @@ step(struct event event)
 static void
 time_pass(uint64_t span_ns)
 {
-	for (uint64_t end_ns = rig.now_ns + span_ns; rig.now_ns <= end_ns; rig.now_ns += 1000) {
+	for (uint64_t end_ns = rig.now_ns + span_ns; rig.now_ns <= end_ns; rig.now_ns += 100) {
 		while (autobahn_replica.deadline(r) <= rig.now_ns)
 			step((struct event){.type = EVENT_TIMEOUT});
 	}
@@ -179,7 +180,7 @@ has_voted(uint64_t view, char name)
 	return vote->view == view && vote->digest[0] == (uint8_t)name;
 }
 
-/* In slot 1. The cut has its tip's name. True: it gets a vote. */
+/* In the next slot. The cut has its tip's name. True: it gets a vote. */
 static bool
 prepare(uint64_t view, struct lanes_tip t)
 {
@@ -191,7 +192,7 @@ prepare(uint64_t view, struct lanes_tip t)
 	    (struct draft){.type = AUTOBAHN_PREPARE,
 		.body_size = sizeof(cut),
 		.view = view,
-		.seq = 1,
+		.seq = r->committed + 1,
 		.body = &cut},
 	    (char)t.digest32[0]);
 	return has_voted(view, (char)t.digest32[0]);
@@ -301,6 +302,39 @@ future_time_is_refused(void)
 {
 	rig.time_us = HOUR_S * 1000000ULL;
 	return !prepare(1, (struct lanes_tip){.timed = 1});
+}
+
+/* A slot fails. Returns for how many timeouts this replica then leaves an unproven tip out. */
+static uint32_t
+wary_timeouts(void)
+{
+	const struct datum *own = &rig.sent[AUTOBAHN_PREPARE];
+	uint64_t slot = r->committed + 1;
+	CU_ASSERT(prepare(slot, tip(0, 'x')));
+	while (rig.sent[AUTOBAHN_TIMEOUT].header.seq != slot)
+		time_pass(0);
+	for (uint32_t count = 1;; count++) {
+		commit(slot++, tip(0, 'x'));
+		time_pass(TIMEOUT_NS);
+		while (slot % N != 0)
+			commit(slot++, tip(0, 'x'));
+		bool optimistic = own->header.seq == slot;
+		commit(slot++, tip(0, 'x'));
+		if (optimistic)
+			return count;
+	}
+}
+
+static bool
+optimism_backs_off(void)
+{
+	rig.interval = 1024;
+	boot(false);
+	batch(LIAR, 1, "-a");
+	for (uint32_t i = 0; i < 8; i++)
+		CU_ASSERT_EQUAL(wary_timeouts(), min_u32(1U << i, 64));
+	time_pass(64ULL * TIMEOUT_NS);
+	return wary_timeouts() == 1;
 }
 
 /* ---- Lanes --------------------------------------------------------------------------------- */
@@ -457,6 +491,7 @@ static bool
 holds(bool (*story)(void), unsigned mutant)
 {
 	memset(&rig, 0, sizeof(rig));
+	rig.interval = INTERVAL;
 	bft_mutant = mutant;
 	boot(false);
 	return story();
@@ -475,6 +510,7 @@ agreement(void)
 	RULE_TELL(vote_outlasts_a_power_cut, AUTOBAHN_VOTE_FORGOTTEN);
 	RULE_TELL(no_vote_without_memory, AUTOBAHN_AMNESIA);
 	RULE_TELL(future_time_is_refused, BFT_TIME_AHEAD);
+	CU_ASSERT(holds(optimism_backs_off, BFT_RIGHT));
 	CU_ASSERT(holds(reported_certificate_is_shown, BFT_RIGHT));
 }
 

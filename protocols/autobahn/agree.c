@@ -154,9 +154,8 @@ is_acceptable(struct autobahn *r, const struct instance *in)
 		return false;
 	if (in->mandate.bound)
 		return digest_equal(in->mandate.digest32, in->proposal.digest32);
-	return in->timely &&
-	       (!RULE(AUTOBAHN_VOTES_BLINDLY) ||
-		   lanes_vouch(&r->lanes, in->slot % AUTOBAHN_PARALLEL, cut_in(&in->proposal)));
+	return in->timely && (!RULE(AUTOBAHN_VOTES_BLINDLY) ||
+				 lanes_vouch(&r->lanes, in->slot, cut_in(&in->proposal)));
 }
 
 void

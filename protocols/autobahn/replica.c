@@ -318,6 +318,7 @@ const struct machine autobahn_replica = {
     .recovering = recovering,
     .figures = figures,
     .restate = autobahn_restate,
+    .accepted = autobahn_accepted,
     .log_view = log_view,
 };
 

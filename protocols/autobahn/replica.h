@@ -266,5 +266,6 @@ void autobahn_instance_keep(
 void autobahn_status_keep(const struct autobahn *r, bool awaited, struct outbox *out);
 bool autobahn_restate(const void *self, uint64_t part, struct outbox *out);
 void autobahn_replay(struct autobahn *r, const struct message *m, struct outbox *out);
+bool autobahn_accepted(const void *self, struct delivery *d);
 
 #endif

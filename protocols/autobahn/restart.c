@@ -132,3 +132,23 @@ autobahn_replay(struct autobahn *r, const struct message *m, struct outbox *out)
 		in->proposed = min_u64(stand->proposed, in->view);
 	}
 }
+
+static bool
+accepted_cut(const void *self, uint64_t slot, struct lanes_cut *cut)
+{
+	const struct autobahn *r = self;
+	const struct instance *in = &r->instances[slot % AUTOBAHN_OPEN];
+	const struct value *v = decided_at(r, slot);
+	if (in->slot == slot)
+		v = in->voted.view > in->prepared.view ? &in->voted : &in->prepared;
+	if (v == NULL || v->view == 0)
+		return false;
+	*cut = cut_in(v);
+	return true;
+}
+
+bool
+autobahn_accepted(const void *self, struct delivery *d)
+{
+	return lanes_accepted(&((const struct autobahn *)self)->lanes, self, accepted_cut, d);
+}

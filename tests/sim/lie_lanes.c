@@ -2,6 +2,8 @@
 /* See lie_lanes.h. */
 #include "lie_lanes.h"
 
+#include "protocols/bft/lanes/inner.h"
+
 #define HOUR_US 3600000000ULL
 
 static void
@@ -12,7 +14,7 @@ tip_change(const struct sim_node *node, struct lanes_tip *tip, uint64_t word)
 	if (word % 5 == 0) { /* a batch that nobody has */
 		tip->digest32[0] ^= 1;
 	} else if (word % 5 == 1) { /* a reset that its author has not asked for */
-		tip->position = ((tip->position >> LANES_ERA_SHIFT) + 1) << LANES_ERA_SHIFT;
+		tip->position = era_after(tip->position);
 	} else if (word % 5 == 2) {
 		tip->resets = 1;
 	} else if (word % 5 == 3 && old != NULL) { /* an older tip, or one of another branch */
@@ -30,6 +32,12 @@ lie_tips(const struct sim_node *node, struct lie_letter *letter, uint64_t word)
 	const struct sim *sim = node->sim;
 	const struct message m = {
 	    .header = letter->header, .body = letter->body, .body_size = letter->body_size};
+	if (is_of_lanes(sim, m.header, LANES_BATCH) && word % 16 == 0) { /* a wish to reset */
+		letter->header->seq = era_after(m.header->seq);
+		letter->body_size = 0;
+		memset(letter->header->digest, 0, DIGEST_SIZE);
+		return true;
+	}
 	bool cut =
 	    sim->plan.protocol.lanes && m.header->type == sim->config->protocol.known->leader_type;
 	if (!cut && !is_of_lanes(sim, m.header, LANES_VOTE))

@@ -13,7 +13,7 @@ is_of_lanes(const struct sim *sim, const struct message_header *h, enum lanes_ty
 	       h->type == sim->config->protocol.known->lanes_type + type;
 }
 
-/* Changes a tip of a cut or vote, or a cut's time. False: the message has none. */
+/* Changes a tip or a cut's time, or makes a batch a wish to reset. False: nothing has changed. */
 bool lie_tips(const struct sim_node *node, struct lie_letter *letter, uint64_t word);
 
 #endif

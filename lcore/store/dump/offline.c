@@ -510,8 +510,11 @@ ranked_add(const char *path, const struct finding *f)
 	ranked.rotates = o.plan.program.protocol->traits.rotates;
 	ranked.speculative = is_speculative(o.plan.program.protocol);
 	struct rank_log *log = &ranked.logs[ranked.count];
+	/* Where each slot has views of its own, no view outranks a rival log. */
+	bool unknown =
+	    f->damage[0] != '\0' || (o.plan.program.protocol->flags & PROTOCOL_LANES) != 0;
 	*log = (struct rank_log){
-	    f->snapshot, f->replayed, f->accepted, f->view, f->replica, {0}, f->damage[0] != '\0'};
+	    f->snapshot, f->replayed, f->accepted, f->view, f->replica, {0}, unknown};
 	memcpy(log->sums, o.sums, sizeof(o.sums));
 	ranked.paths[ranked.count] = path;
 	ranked.indexes[ranked.count++] = f->index;
@@ -533,6 +536,13 @@ finding_tell(const struct finding *f)
 		return;
 	dump_note("may be missing: acknowledged writes that reached only other replicas' disks; "
 		  "give --data for each surviving directory");
+	uint32_t needed = o.plan.plan.protocol.replicas_count - o.plan.plan.protocol.faults;
+	if ((o.plan.plan.protocol.lanes || (protocol->flags & PROTOCOL_DAG) != 0) &&
+	    ranked.count < needed)
+		dump_note(
+		    "WARNING: where all replicas propose, one may lack the batches or the order "
+		    "of the last acknowledged writes; only %u directories rule that out",
+		    needed);
 	if (is_speculative(protocol))
 		dump_note(
 		    "may be unacknowledged, or in another order than clients saw: the last writes, "

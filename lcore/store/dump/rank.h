@@ -25,7 +25,7 @@ struct rank_log {
 	uint64_t view;		  /* the last that its replica has entered */
 	uint32_t replica;	  /* has one vote, however many copies of its directory there are */
 	uint32_t sums[RANK_SUMS]; /* of the batches after the snapshot, at position % RANK_SUMS */
-	bool view_unknown;	  /* its replica was damaged or catching up; `view` is 0 */
+	bool view_unknown;	  /* `view` proves nothing; it is 0 after damage */
 };
 
 /* Does `a` have the batches of `b` up to `end`, as far as they can be compared? */

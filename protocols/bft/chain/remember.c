@@ -420,24 +420,38 @@ is_rival(const struct chain *r, const struct block *b)
 	return !b->committed && known && !chain_is_root(r, &name);
 }
 
+/* Above the commits it is on the branch of the last vote, if that extends them. NULL: none. */
+static const struct block *
+accepted_block(const struct chain *r, uint64_t height)
+{
+	const struct block *found = chain_at(r, height);
+	if (height <= r->committed)
+		return found;
+	const struct block *b = tree_find(&r->tree, r->voted32);
+	uint64_t lowest = 0;
+	for (; b != NULL && b->height > r->committed; b = tree_parent(&r->tree, b)) {
+		found = b->height == height ? b : found;
+		lowest = b->height;
+	}
+	return lowest != r->committed + 1 || (b != NULL && is_rival(r, b)) ? NULL : found;
+}
+
+static bool
+accepted_cut(const void *self, uint64_t height, struct lanes_cut *cut)
+{
+	const struct block *b = accepted_block(self, height);
+	if (b != NULL)
+		*cut = cut_of(self, b);
+	return b != NULL;
+}
+
 bool
 chain_remember_accepted(const void *self, struct delivery *d)
 {
 	const struct chain *r = self;
-	if (has_lanes(r)) /* replay executes all that has been answered */
-		return false;
-	const struct block *found = chain_at(r, d->seq);
-	if (d->seq > r->committed) {
-		/* The branch of its last vote, if that extends what is committed. */
-		const struct block *b = tree_find(&r->tree, r->voted32);
-		uint64_t lowest = 0;
-		for (; b != NULL && b->height > r->committed; b = tree_parent(&r->tree, b)) {
-			found = b->height == d->seq ? b : found;
-			lowest = b->height;
-		}
-		if (lowest != r->committed + 1 || (b != NULL && is_rival(r, b)))
-			return false;
-	}
+	if (has_lanes(r))
+		return lanes_accepted(&r->lanes, r, accepted_cut, d);
+	const struct block *found = accepted_block(r, d->seq);
 	if (found == NULL)
 		return false;
 	d->batch = found->batch_size > 0 ? tree_batch(&r->tree, found) : NULL;
@@ -450,10 +464,8 @@ uint64_t
 chain_remember_log_view(const void *self)
 {
 	const struct chain *r = self;
-	if (has_lanes(r))
-		return r->executed;
 	const struct block *last = chain_at(r, r->committed);
-	if (chain_remember_accepted(r, &(struct delivery){.seq = r->committed + 1}))
+	if (accepted_block(r, r->committed + 1) != NULL)
 		last = tree_find(&r->tree, r->voted32);
 	if (last != NULL)
 		return last->view;

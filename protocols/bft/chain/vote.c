@@ -165,7 +165,7 @@ vote_for_block(struct chain *r, const struct block *b, struct outbox *out)
 	if ((b->batch_size > 0 && !chain_takes_batch(r, &b->parent, r->committed)) ||
 	    pacemaker_tenure_is_over(r))
 		return false;
-	if (has_lanes(r) && !lanes_vouch(&r->lanes, 0, cut_of(r, b)))
+	if (has_lanes(r) && !lanes_vouch(&r->lanes, b->view, cut_of(r, b)))
 		return false;
 	r->voted = b->view;
 	memcpy(r->voted32, b->digest32, sizeof(r->voted32));

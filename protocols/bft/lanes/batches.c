@@ -126,8 +126,10 @@ lanes_cursor_move(struct lanes *l, struct data_lane *lane, const struct lanes_ti
 		held_drop(l, p);
 		*p = (struct lanes_place){0};
 	}
-	if (era_after(to->position) != era_after(lane->cursor))
+	if (era_after(to->position) != era_after(lane->cursor)) {
 		lane->resetters = 0;
+		l->unshown &= ~replica_bit(lane->author);
+	}
 	if (to->position >= lane->head) {
 		lane->head = to->position;
 		lane->dissenters = 0;
@@ -171,7 +173,7 @@ bool
 lanes_screen_batch(const struct lanes *l, const struct message *m, struct claims *claims)
 {
 	if (!is_admissible(l, m) || !(may_hold(l, m) || is_needed(l, m->header)))
-		return false;
+		return lanes_wish_is_new(l, m);
 	const uint8_t *payload = m->body + LANES_BATCH_AT;
 	uint32_t size = m->body_size - LANES_BATCH_AT;
 	if (batch_has_time(payload, size) && batch_time(payload, size)->us != LANES_TIME_BLANK)
@@ -194,7 +196,9 @@ lanes_on_batch(struct lanes *l, const struct message *m, struct outbox *out)
 {
 	const struct message_header *h = m->header;
 	struct data_lane *lane = &l->of[h->sender];
-	if (m->own)
+	if (lanes_wish_is_new(l, m))
+		lanes_on_wish(l, m);
+	if (m->own && m->body_size > 0)
 		l->draft_ticks = 0;
 	if (!is_admissible(l, m) || !(may_hold(l, m) || is_needed(l, h)))
 		return;

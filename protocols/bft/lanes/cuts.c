@@ -22,6 +22,8 @@ lanes_write(struct lanes *l, bool optimistic, uint8_t *bytes)
 		if (tip->position <= lane->head)
 			memcpy(tip->digest32, place_at(l, lane, tip->position)->held->digest,
 			    sizeof(tip->digest32));
+		else /* A voter may have restarted since it had the wish to reset. */
+			l->unshown |= replica_bit(lane->author);
 	}
 	lanes_mark(l, cut);
 }
@@ -135,13 +137,13 @@ tips_of_poll(const struct lanes_poll *poll)
 }
 
 bool
-lanes_vouch(struct lanes *l, uint32_t index, struct lanes_cut cut)
+lanes_vouch(struct lanes *l, uint64_t number, struct lanes_cut cut)
 {
-	check(index < LANES_POLLS);
-	struct lanes_poll *poll = &l->polls[index];
+	struct lanes_poll *poll = &l->polls[number % LANES_POLLS];
 	struct tips tips = tips_of_cut(cut);
 	uint32_t needed = quorum_weak(l->me->config.faults) - !RULE(LANES_PROOF_SHORT);
-	bool same = poll->size == cut.size && memcmp(poll->cut, cut.bytes, cut.size) == 0;
+	bool same = poll->number == number && poll->size == cut.size &&
+		    memcmp(poll->cut, cut.bytes, cut.size) == 0;
 	uint32_t i = 0;
 	while (i < tips.count &&
 	       (is_held(l, &tips.list[i]) || (same && set_count(poll->holders[i]) >= needed)))
@@ -153,6 +155,7 @@ lanes_vouch(struct lanes *l, uint32_t index, struct lanes_cut cut)
 		memcpy(poll->cut, cut.bytes, cut.size);
 		memset(poll->holders, 0, tips.count * sizeof(*poll->holders));
 		poll->size = cut.size;
+		poll->number = number;
 		poll->tries = 0;
 		poll->nonce = l->me->now_ns ^ l->me->config.nonce;
 		poll->due_ns = l->me->now_ns + grace_ns(l, &l->of[tips.list[i].lane]);

@@ -110,7 +110,10 @@ void lanes_vote(struct lanes *l, struct outbox *out);
 void lanes_on_head(struct lanes *l, struct data_lane *lane);
 /* A peer that has lost its memory may hold another branch now, so its earlier votes are void. */
 void lanes_votes_void(const struct lanes *l, struct data_lane *lane, replica_set peers);
-void lanes_agree_to_reset(struct lanes *l, struct data_lane *lane);
+bool lanes_wish_is_new(const struct lanes *l, const struct message *m);
+void lanes_on_wish(struct lanes *l, const struct message *m);
+/* For one of the `unshown` lanes. */
+void lanes_wish_send(struct lanes *l, struct outbox *out);
 /* The position that a cut of this replica would name. */
 uint64_t lanes_offer(const struct lanes *l, const struct data_lane *lane, bool optimistic);
 /* Updates the sets of lanes, after any change of this one. */

@@ -127,7 +127,8 @@ lanes_on_request(struct lanes *l, const struct message *m, struct outbox *out)
 uint64_t
 lanes_deadline(const struct lanes *l)
 {
-	uint64_t first_ns = lanes_can_deliver(l) ? 0 : min_u64(l->tick_ns, l->sweep_ns);
+	uint64_t first_ns =
+	    lanes_can_deliver(l) || l->unshown != 0 ? 0 : min_u64(l->tick_ns, l->sweep_ns);
 	for (uint32_t i = 0; i < LANES_POLLS; i++)
 		first_ns = min_u64(first_ns, l->polls[i].open ? l->polls[i].due_ns : TIME_NEVER);
 	return min_u64(first_ns, min_u64(lanes_vote_deadline(l), lanes_batch_deadline(l)));
@@ -144,7 +145,9 @@ lanes_on_timer(struct lanes *l, struct outbox *out)
 			return;
 		}
 	}
-	if (lanes_vote_deadline(l) <= now_ns)
+	if (l->unshown != 0)
+		lanes_wish_send(l, out);
+	else if (lanes_vote_deadline(l) <= now_ns)
 		lanes_vote(l, out);
 	else if (l->tick_ns <= now_ns)
 		lanes_tick(l, out);

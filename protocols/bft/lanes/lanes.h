@@ -31,7 +31,7 @@
 enum {
 	LANES_SENDS = 8,      /* per step, of which one may be large */
 	LANES_DELIVERIES = 8, /* per call of lanes_deliver() */
-	LANES_POLLS = 4,      /* proposals that can wait for a proof at once */
+	LANES_POLLS = 4,      /* successive proposals that can wait for a proof at once */
 	LANES_TICKS = 16,     /* per view timeout */
 };
 
@@ -64,7 +64,8 @@ struct data_lane {
 	replica_set ahead;	    /* the peers with an early vote */
 	replica_set dissenters;	    /* the peers that hold another branch */
 	replica_set voided;	    /* their votes may be replays, until the head advances */
-	replica_set resetters;	    /* the replicas that agree to end the cursor's era */
+	replica_set resetters;	    /* the replicas that have `wish` */
+	struct lanes_wish wish;	    /* to end the cursor's era */
 	struct lanes_tip tip;	    /* in the cut that is being ordered; position 0: none */
 	struct lanes_tip needed;    /* its highest ancestor that is not chosen yet */
 	uint64_t rumoured;	    /* how far peers were at the last tick */
@@ -100,6 +101,7 @@ struct lanes_poll {
 	replica_set *holders; /* by index in the cut */
 	uint32_t size;
 	uint32_t tries;
+	uint64_t number; /* of the proposal */
 	uint64_t nonce;
 	uint64_t due_ns;
 	bool open; /* the owner has asked since the last lanes_news_take() */
@@ -123,6 +125,7 @@ struct lanes {
 	replica_set pending;  /* a proven tip is not committed: consensus has work */
 	replica_set fresh[2]; /* a tip is in no cut under way: a proven one, and any */
 	replica_set unvoted;  /* a VOTE is owed */
+	replica_set unshown;  /* the wish to reset is to be sent */
 	replica_set missing;  /* the cut that is being ordered lacks a batch */
 
 	uint8_t *cells;
@@ -238,10 +241,11 @@ bool lanes_cut_fits(const struct lanes *l, struct lanes_cut cut);
 bool lanes_cut_is_timely(
     const struct lanes *l, struct lanes_cut cut, uint32_t doublings, struct outbox *out);
 /*
- * Does a correct replica hold each tip? If that is not known yet, peers are asked by the poll with
- * this index. Call again after each lanes_news_take(), for as long as the answer matters.
+ * Does a correct replica hold each tip? If that is not known yet, peers are polled. Their answers
+ * serve only the proposal with this number, its slot or view. Call again after each
+ * lanes_news_take(), for as long as the answer matters.
  */
-bool lanes_vouch(struct lanes *l, uint32_t index, struct lanes_cut cut);
+bool lanes_vouch(struct lanes *l, uint64_t number, struct lanes_cut cut);
 /* For a timer of the owner, when `news` is set. */
 void lanes_news_take(struct lanes *l);
 
@@ -264,6 +268,13 @@ void lanes_on_executed(struct lanes *l, const struct executed *e, struct outbox 
 void lanes_on_state(struct lanes *l, const struct moved *moved);
 /* For struct checkpoints_hooks. */
 void lanes_on_stable(struct lanes *l);
+
+/*
+ * For machine.accepted. It orders cuts that may be uncommitted, so the lanes take no further step.
+ * `cut_at` finds the one that `owner` has accepted at a height; false: there is none.
+ */
+bool lanes_accepted(const struct lanes *ended, const void *owner,
+    bool (*cut_at)(const void *owner, uint64_t height, struct lanes_cut *cut), struct delivery *d);
 
 static inline struct reach
 lanes_reach(const struct lanes *l)

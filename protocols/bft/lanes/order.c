@@ -221,3 +221,27 @@ lanes_on_state(struct lanes *l, const struct moved *moved)
 	}
 	base_move(l, l->executed);
 }
+
+/* ---- Offline backups ----------------------------------------------------------------------- */
+
+bool
+lanes_accepted(const struct lanes *ended, const void *owner,
+    bool (*cut_at)(const void *owner, uint64_t height, struct lanes_cut *cut), struct delivery *d)
+{
+	const union {
+		const struct lanes *ended;
+		struct lanes *spent;
+	} lanes = {ended};
+	struct lanes *l = lanes.spent;
+	struct lanes_cut cut;
+	if (d->seq == l->end.seq + 1 && l->missing == 0 && cut_at(owner, l->end.height + 1, &cut)) {
+		base_move(l, l->end);
+		lanes_order(l, cut);
+	}
+	if (d->seq <= l->pruned || d->seq > l->end.seq)
+		return false;
+	struct message_header *batch = entry_at(l, d->seq)->batch;
+	d->batch = batch != NULL ? payload_of(batch) : NULL;
+	d->batch_size = batch != NULL ? payload_size(batch) : 0;
+	return true;
+}

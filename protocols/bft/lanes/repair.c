@@ -33,11 +33,14 @@ rumour_of(const struct lanes *l, struct data_lane *lane)
 static void
 lane_tick(struct lanes *l, struct data_lane *lane)
 {
-	bool waits = lane->head > lane->cursor || set_has(lane->resetters, l->me->config.self);
+	bool resets = set_has(lane->resetters, l->me->config.self);
+	bool waits = lane->head > lane->cursor || resets;
 	lane->stuck_ticks = waits || lane->ahead != 0 ? lane->stuck_ticks + 1 : 0;
 	uint32_t period = lane->stuck_ticks < FORGET_TICKS ? REPEAT_TICKS : LANES_TICKS;
-	if (waits && lane->stuck_ticks % period == REPEAT_TICKS / 2)
+	if (waits && lane->stuck_ticks % period == REPEAT_TICKS / 2) {
 		l->unvoted |= replica_bit(lane->author);
+		l->unshown |= resets ? replica_bit(lane->author) : 0;
+	}
 	if (lane->stuck_ticks % FORGET_TICKS == FORGET_TICKS - 1) {
 		/* What they hold has not joined the chain here. */
 		lanes_votes_void(l, lane, lane->ahead);
@@ -80,8 +83,8 @@ lanes_tick(struct lanes *l, struct outbox *out)
 	l->tick_ns = l->me->now_ns + l->me->config.view_timeout_ns / LANES_TICKS;
 	for (uint32_t i = 0; i < l->n; i++)
 		lane_tick(l, &l->of[i]);
-	if (is_forked(own) && RULE(LANES_NO_RESET))
-		lanes_agree_to_reset(l, own);
+	if (is_forked(own) && !set_has(own->resetters, own->author) && RULE(LANES_NO_RESET))
+		l->unshown |= replica_bit(own->author);
 	state_fetch(l, out);
 	/* A draft's requests have no carrier yet. Even a message to oneself can be lost. */
 	l->draft_ticks -= l->draft_ticks > 0;

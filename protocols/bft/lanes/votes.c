@@ -17,7 +17,7 @@ is_strong(const struct lanes *l, replica_set voters)
 uint64_t
 lanes_offer(const struct lanes *l, const struct data_lane *lane, bool optimistic)
 {
-	if (is_strong(l, lane->resetters))
+	if (set_has(lane->resetters, l->me->config.self) && is_strong(l, lane->resetters))
 		return era_after(lane->cursor);
 	return optimistic && lane->dissenters == 0 ? lane->head : lane->proven;
 }
@@ -121,23 +121,43 @@ early_keep(struct data_lane *lane, uint16_t peer, const struct lanes_tip *tip)
 	lane->ahead |= replica_bit(peer);
 }
 
-void
-lanes_agree_to_reset(struct lanes *l, struct data_lane *lane)
+bool
+lanes_wish_is_new(const struct lanes *l, const struct message *m)
 {
-	if (set_has(lane->resetters, l->me->config.self))
-		return;
-	lane->resetters |= replica_bit(l->me->config.self);
+	const struct message_header *h = m->header;
+	return m->body_size == 0 && h->sender < l->n && h->seq != 0 &&
+	       h->seq == era_after(l->of[h->sender].cursor) &&
+	       !set_has(l->of[h->sender].resetters, l->me->config.self);
+}
+
+/* A reset drops batches, so it takes the author's signature. Any holder of that convinces all. */
+void
+lanes_on_wish(struct lanes *l, const struct message *m)
+{
+	struct data_lane *lane = &l->of[m->header->sender];
+	check(m->header->size == sizeof(lane->wish));
+	cell_store_message(NULL, &lane->wish, m);
+	lane->resetters |= replica_bit(l->me->config.self) | replica_bit(lane->author);
 	l->unvoted |= replica_bit(lane->author);
+	l->unshown |= replica_bit(lane->author);
 	lanes_refresh(l, lane);
 }
 
-/* A reset drops batches, so it takes the author's word, or that of a correct replica who had it. */
-static void
-reset_count(struct lanes *l, struct data_lane *lane, uint16_t peer)
+/* The own wish goes to this replica first, and comes back signed. */
+void
+lanes_wish_send(struct lanes *l, struct outbox *out)
 {
-	lane->resetters |= replica_bit(peer);
-	if (peer == lane->author || set_count(lane->resetters) >= quorum_weak(l->me->config.faults))
-		lanes_agree_to_reset(l, lane);
+	const struct data_lane *lane = &l->of[set_first(l->unshown)];
+	const struct draft draft = {.type = l->type + LANES_BATCH,
+	    .proof = PROVEN_BY(PROOF_SIGNATURE),
+	    .seq = era_after(lane->cursor)};
+	l->unshown &= l->unshown - 1;
+	if (set_has(lane->resetters, l->me->config.self)) {
+		outbox_relay(out, outbox_send(out, member_others(l->me)), &lane->wish.header);
+	} else {
+		check(lane->author == l->me->config.self);
+		member_send(l->me, replica_bit(lane->author), &draft, out);
+	}
 }
 
 void
@@ -150,7 +170,7 @@ lanes_on_vote(struct lanes *l, const struct message *m)
 		if (era_after(tip->position) != era_after(lane->cursor))
 			continue;
 		if (tip->resets != 0)
-			reset_count(l, lane, peer);
+			lane->resetters |= replica_bit(peer);
 		if (tip->position > lane->head)
 			early_keep(lane, peer, tip);
 		else

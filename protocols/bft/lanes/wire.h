@@ -36,10 +36,16 @@ struct lanes_tip {
 	uint64_t position;
 	uint32_t lane;
 	uint16_t timed;	 /* in a cut, 1: its batches may need the time, so that is judged */
-	uint16_t resets; /* in a VOTE, 1: the sender agrees to end this position's era */
+	uint16_t resets; /* in a VOTE, 1: the sender has the wish to end this era */
 	uint8_t digest32[32];
 };
 static_assert(sizeof(struct lanes_tip) == 48, "no padding");
+
+/* An author's wish to reset its lane: a BATCH without a body, at the next era's first position. */
+struct lanes_wish {
+	struct message_header header;
+	uint8_t signature64[SIGNATURE_SIZE];
+};
 
 /* A cut in a message or block, aligned to 8: its proposer's time (8 bytes), and a list of tips. */
 struct lanes_cut {

@@ -410,12 +410,77 @@ flood_fills_one_window(void)
 }
 
 static bool
+proof_serves_one_slot(void)
+{
+	(void)prepare(1, tip(1, 'a'));
+	time_pass(TIMEOUT_NS / 8);
+	for (uint64_t slot = 1; slot <= LANES_POLLS; slot++)
+		commit(slot, tip(0, 'x'));
+	tip_give(LIAR, LANES_HAVE, tip(1, 'a'));
+	tip_give(2, LANES_HAVE, tip(1, 'a'));
+	return !prepare(1 + LANES_POLLS, tip(1, 'a'));
+}
+
+static bool
+backup_has_voted_cuts(void)
+{
+	char names[ROOM] = "";
+	batch(LIAR, 1, "-a");
+	batch(LIAR, 2, "ab");
+	batch(LIAR, 3, "bc");
+	commit(2, tip(3, 'c'));
+	commit(3, tip(4, 'd'));
+	CU_ASSERT(prepare(1, tip(2, 'b')));
+	power_cut();
+	for (struct delivery d = {.seq = 1}; autobahn_replica.accepted(r, &d); d.seq++)
+		names[d.seq - 1] =
+		    (char)((const struct message_header *)(const void *)d.batch)->seq;
+	return rig.log[0] == 0 && strcmp(names, "abc") == 0;
+}
+
+static void
+wish(uint16_t author, uint64_t era)
+{
+	give(author,
+	    (struct draft){.type = AUTOBAHN_LANES + LANES_BATCH,
+		.proof = PROVEN_BY(PROOF_SIGNATURE),
+		.seq = era << LANES_ERA_SHIFT},
+	    0);
+}
+
+/* Since the last call. */
+static bool
+has_sent_wish(uint16_t author)
+{
+	struct message_header *h = &rig.sent[AUTOBAHN_LANES + LANES_BATCH].header;
+	bool sent = h->sender == author && h->seq == 1ULL << LANES_ERA_SHIFT;
+	h->seq = 0;
+	return sent;
+}
+
+/* The author falls silent, and the other holder may have restarted. */
+static bool
+reset_comes_with_its_wish(void)
+{
+	wish(LIAR, 1);
+	tip_give(1, LANES_VOTE, (struct lanes_tip){.lane = LIAR, .resets = 1});
+	CU_ASSERT(has_sent_wish(LIAR));
+	time_pass(TIMEOUT_NS / 2);
+	CU_ASSERT(has_sent_wish(LIAR));
+	for (uint64_t slot = 1; slot < N; slot++)
+		commit(slot, tip(0, 'x'));
+	return rig.sent[AUTOBAHN_PREPARE].header.seq == N && has_sent_wish(LIAR);
+}
+
+static bool
 reset_needs_the_author(void)
 {
-	const struct lanes_tip wish = {.lane = LIAR, .resets = 1};
-	tip_give(1, LANES_VOTE, wish);
+	for (uint32_t i = 1; i < N; i++)
+		tip_give((uint16_t)i, LANES_VOTE, (struct lanes_tip){.lane = LIAR, .resets = 1});
+	wish(LIAR, 2);
+	CU_ASSERT(r->lanes.pending == 0);
 	bool waited = !prepare(1, tip(1ULL << LANES_ERA_SHIFT, 'x'));
-	tip_give(LIAR, LANES_VOTE, wish);
+	wish(LIAR, 1);
 	return waited && has_voted(1, 'x');
 }
 
@@ -426,6 +491,8 @@ forked_lane_is_reset(void)
 	batch(0, 1, "-a");
 	tip_give(1, LANES_VOTE, (struct lanes_tip){.position = 1, .digest32 = {'A'}});
 	time_pass(2ULL * TIMEOUT_NS);
+	if (has_sent_wish(0))
+		wish(0, 1);
 	bool asked = vote->resets != 0;
 	commit(1, (struct lanes_tip){.position = 1ULL << LANES_ERA_SHIFT});
 	return asked && r->lanes.cells_used == 0 && r->lanes.of[0].resetters == 0;
@@ -475,7 +542,7 @@ rumours_reset_no_idle_lane(void)
 	}
 	batch(0, 1, "-a");
 	time_pass(TIMEOUT_NS / 4);
-	return r->lanes.of[0].resetters == 0;
+	return !has_sent_wish(0);
 }
 
 static bool
@@ -485,6 +552,23 @@ batch_outweighs_its_authors_earlier_vote(void)
 	batch(LIAR, 1, "-a");
 	tip_give(1, LANES_VOTE, tip(1, 'a'));
 	return r->lanes.of[LIAR].proven == 1;
+}
+
+/* Long before a view timeout, even though a liar keeps execution going with old cuts. */
+static bool
+state_is_fetched_early(void)
+{
+	for (uint32_t i = 1; i < N; i++)
+		give((uint16_t)i, (struct draft){.type = BFT_CHECKPOINT, .seq = 8ULL * INTERVAL},
+		    's');
+	CU_ASSERT(checkpoints_behind(&r->checkpoints) && !r->checkpoints.moving);
+	for (uint64_t slot = 1; slot < INTERVAL - 1 && !r->checkpoints.moving; slot++) {
+		commit(slot, tip(0, 'x'));
+		step((struct event){
+		    .type = EVENT_EXECUTED, .executed = {.seq = slot, .last = true}});
+		time_pass(TIMEOUT_NS / LANES_TICKS);
+	}
+	return r->checkpoints.moving && r->lanes.executed.seq > 1;
 }
 
 static bool
@@ -529,6 +613,10 @@ lanes(void)
 	CU_ASSERT(holds(vote_on_a_longer_branch_voids_a_proof, BFT_RIGHT));
 	CU_ASSERT(holds(rumours_reset_no_idle_lane, BFT_RIGHT));
 	CU_ASSERT(holds(batch_outweighs_its_authors_earlier_vote, BFT_RIGHT));
+	CU_ASSERT(holds(proof_serves_one_slot, BFT_RIGHT));
+	CU_ASSERT(holds(backup_has_voted_cuts, BFT_RIGHT));
+	CU_ASSERT(holds(reset_comes_with_its_wish, BFT_RIGHT));
+	CU_ASSERT(holds(state_is_fetched_early, BFT_RIGHT));
 	CU_ASSERT(holds(reset_needs_the_author, BFT_RIGHT));
 }
 

@@ -34,6 +34,7 @@ sim_library_sources = files(
   'hotstuff_parts.c',
   'invariants.c',
   'lie.c',
+  'lie_autobahn.c',
   'lie_batch.c',
   'lie_hotstuff.c',
   'lie_lanes.c',

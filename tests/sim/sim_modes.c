@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "history_mysticeti.h"
+#include "lie_autobahn.h"
 #include "lie_hotstuff.h"
 #include "lie_minbft.h"
 #include "lie_mysticeti.h"
@@ -31,7 +32,7 @@ static const struct sim_hooks hooks[] = {
     {"minimmit", hotstuff_certificates, NULL, &hotstuff_lies, state_hotstuff, NULL, NULL},
     {"mysticeti", NULL, NULL, &mysticeti_lies, state_mysticeti, NULL, &mysticeti_history},
     {"zyzzyva", NULL, bound_zyzzyva, &zyzzyva_lies, state_zyzzyva, NULL, NULL},
-    {"autobahn", NULL, bound_autobahn, NULL, state_autobahn, NULL, NULL},
+    {"autobahn", NULL, bound_autobahn, &autobahn_lies, state_autobahn, NULL, NULL},
     {"vr", NULL, bound_vr, NULL, state_vr, NULL, NULL},
     {"raft", NULL, bound_raft, NULL, state_raft, NULL, NULL},
     {"nopaxos", NULL, bound_sequenced, NULL, NULL, NULL, NULL},

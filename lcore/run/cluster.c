@@ -710,10 +710,20 @@ cluster_open(struct cluster *c, const struct cluster_config *config, char *error
 	return true;
 }
 
+/* Their slots have room for far more than the usual batch, which large pages would make resident.
+ */
+static bool
+logs_are_sparse(const struct options *o)
+{
+	enum { FAR_NS = 10000000 }; /* from this round trip on, the default --batch grows */
+	return o->workload == WORKLOAD_STORE || o->pack > 1 || o->batch_mib > 1 ||
+	       o->round_trip_ns >= FAR_NS;
+}
+
 void
 cluster_run(struct cluster *c)
 {
-	if (c->options->workload == WORKLOAD_STORE)
+	if (logs_are_sparse(c->options))
 		pages_enlarge_advised();
 	else
 		pages_enlarge();

@@ -253,6 +253,15 @@ def many_clients(folder):
         need(result["clients"] == 10000, "not 10,000 clients")
 
 
+def small_batches_take_little_memory(folder):
+    """Each slot has room for 1 MiB. On large pages, 250 batches in each log would take 1,000."""
+    words = "-m autobahn --adaptive -t 200 --pack 16 -w echo:512/8 --rate 2000 -d 3"
+    with subprocess.Popen([program("oskr-cluster"), *NO_HUGE, "--", *words.split(), "--idle",
+                           "sleep"], stdout=subprocess.DEVNULL) as child:
+        _, status, usage = os.wait4(child.pid, 0)
+    need(status == 0 and (SLOW or usage.ru_maxrss < 700 << 10), f"{status}, {usage.ru_maxrss} KiB")
+
+
 def memory_available_mib():
     with open("/proc/meminfo", encoding="ascii") as file:
         return int(re.search(r"MemAvailable:\s+(\d+)", file.read()).group(1)) >> 10
@@ -605,4 +614,4 @@ if __name__ == "__main__":
                   options_of_replication, fields_linearizable, killed_leader, restarted_leader,
                   killed_leader_linearizable, pillars_linearizable, reads_linearizable, json_fields,
                   hgrm, interrupted, interrupted_twice, telemetry, traced, memory_is_constant,
-                  costs_per_operation, large_batches_on_disk])
+                  costs_per_operation, large_batches_on_disk, small_batches_take_little_memory])

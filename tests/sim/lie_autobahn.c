@@ -68,6 +68,13 @@ certificate(struct sim_node *node, struct lie_letter *letter, uint64_t word)
 	bool has_qc =
 	    (type == AUTOBAHN_CONFIRM || type == AUTOBAHN_COMMIT || type == AUTOBAHN_NEW_VIEW) &&
 	    letter->body_size > qc_size((const void *)letter->body);
+	/* A later view's proposal ignores the winner. */
+	if (type == AUTOBAHN_PREPARE &&
+	    letter->header->view >
+		autobahn_first_view(&node->sim->plan.protocol, letter->header->seq)) {
+		letter->body_size = lanes_cut_size(0);
+		return true;
+	}
 	if (type == AUTOBAHN_TIMEOUT)
 		report_falsify(node, letter, word);
 	else if (has_qc && type == AUTOBAHN_NEW_VIEW)

@@ -2,6 +2,8 @@
 /* See terms.h. */
 #include "config/terms.h"
 
+#include "engine/api/outline.h"
+
 bool
 terms_benchmark(const struct options *o, bool service)
 {
@@ -47,6 +49,18 @@ routing_name(const struct options *o, bool service)
 	return terms_requests_to_all(o, o->mode->protocol, service) ? "all" : "leader";
 }
 
+/* A batch of over 1 MiB can have more MAC vectors than an outline holds, and is then hashed whole.
+ */
+static bool
+full_batch_has_outline(const struct options *o)
+{
+	uint16_t macs_count = o->request_auth == AUTH_MAC ? (uint16_t)o->replicas : 0;
+	uint32_t size = o->batch_mib << 20;
+	uint32_t fit = size / ((uint32_t)sizeof(struct message_header) +
+				  proof_size(PROOF_VECTOR, macs_count) + o->pack * o->request_size);
+	return o->batch_mib <= 1 || outline_pays(fit < o->batch ? fit : o->batch, size, macs_count);
+}
+
 /* An outline needs the requests' digests. A stored one also needs a batch with the time. */
 static const char *
 batch_digest_name(const struct options *o, bool service)
@@ -57,7 +71,7 @@ batch_digest_name(const struct options *o, bool service)
 	if (digest == BATCH_DIGEST_WHOLE || o->request_auth == AUTH_NONE)
 		return "whole";
 	if (digest == BATCH_DIGEST_STRIPED)
-		return "striped";
+		return full_batch_has_outline(o) ? "striped" : "mixed";
 	return service || o->app == APP_FILE ? "outline" : "whole";
 }
 

@@ -6,7 +6,7 @@ of runs that alternate with bare signing and verifying loops. The bounds are
 arithmetic over what signatures took in each run; the formulas are printed with their figures.
 """
 
-from harness import chain_model, cli, lineup, output, runs, turns
+from harness import chain_model, cli, lineup, output, runs, terms, turns
 
 EPILOG = """
 Measures, one after the other and --repeats times over:
@@ -33,7 +33,7 @@ replicas, f faults and L lcores:
             clients verify the r replies that they need. No division of this work over
             L lcores is faster. What the protocol signs for a batch is left out. The
             bound of the placement is printed beside it: nodes are not divided, so it is
-            1 / (the busiest lcore's share of n S + r V).
+            1 / (the busiest lcore's share of n S + r V). --replies and --pack lower n and r.
   alone     for protocols whose votes are always signed: the signatures and
             verifications that must follow one another from the request to f + 1 replies.
             That is printed for replicas with an lcore each, and as the nodes lie: those
@@ -209,7 +209,7 @@ def own_times(row, signatures):
 
 def bound_signed(row, times):
     """The bound on signed replies, and how it comes about."""
-    n, needed, lcores = row.last("n"), row.last("reply_quorum"), row.last("lcores")
+    (n, needed), lcores = terms.replies_per_op(row.results[-1]), row.last("lcores")
     sign_us, verify_us = turns.median([s for s, _ in times]), turns.median([v for _, v in times])
     work_us = n * sign_us + needed * verify_us
     shares = [result["throughput"] * (n * s + needed * v) / (1e6 * lcores)
@@ -217,11 +217,11 @@ def bound_signed(row, times):
     bound = {
         "bound": 1e6 * lcores / work_us, "share": turns.median(shares),
         "sign_us": sign_us, "verify_us": verify_us,
-        "formula": f"{lcores} lcores / ({n} S + {needed} V) = {lcores} / {work_us:.1f} us",
+        "formula": f"{lcores} lcores / ({n:g} S + {needed:g} V) = {lcores} / {work_us:.1f} us",
         "signatures_per_op": n, "verifications_per_op": needed,
     }
     if row.results[-1].get("nodes"):
-        busiest_us = placement_us(row.results[-1], sign_us, needed * verify_us)
+        busiest_us = placement_us(row.results[-1], sign_us * n / row.last("n"), needed * verify_us)
         bound["placed_bound"] = 1e6 / busiest_us
         bound["placed_formula"] = (f"as the nodes lie, the busiest lcore has {busiest_us:.1f} us "
                                    "of it")

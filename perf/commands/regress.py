@@ -50,6 +50,7 @@ ROWS = (
     ("pbft seed", ("-m", "pbft", "--profile", "seed", *BUSY), 128),
     ("hotstuff fast", ("-m", "hotstuff", "--profile", "fast", *BUSY), 1280),
     ("hotstuff2 fast", ("-m", "hotstuff2", "--profile", "fast", *BUSY), 1280),
+    ("hotstuff2, lanes", ("-m", "hotstuff2", "--lanes", *BUSY), 1280),
     ("zyzzyva fast", ("-m", "zyzzyva", "--profile", "fast", *BUSY), 1280),
 )
 

@@ -14,7 +14,7 @@ from harness.runs import Result
 
 EPILOG = """
 Writes table.md, table.csv, table.json and table.svg to OUT. Where a row signs its replies, its
-bound is printed beside it: with n replicas and L lcores no division of that work is faster than
+bound is printed beside it: with n repliers and L lcores no division of that work is faster than
 L / (n S + r V), S and V being what bench sign and bench verify take here, and r the replies
 that a client must verify. Workers above the machine's CPUs are left out: they would measure
 the kernel's scheduler.
@@ -52,7 +52,8 @@ def bound(result: Result, sign_us: float, verify_us: float) -> float | None:
     """The most that its signed replies allow, or None where replies are not signed each."""
     if result.get("reply_auth") != "sign":
         return None
-    work_us: float = result["n"] * sign_us + result["reply_quorum"] * verify_us
+    sent, needed = terms.replies_per_op(result)
+    work_us = sent * sign_us + needed * verify_us
     return 1e6 * int(result["lcores"]) / work_us
 
 

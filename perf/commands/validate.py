@@ -79,6 +79,8 @@ HELD_OUT = (
     Setup("simplex --adaptive -t 300", 1, "-d 0.3"),
     Setup("minimmit --adaptive -t 300", 1, "-d 0.3"),
     Setup("mysticeti --adaptive -t 300", 1, "-d 0.3"),
+    Setup("autobahn --adaptive -t 300", 1, "-d 0.3"),
+    Setup("hotstuff2 --lanes --adaptive -t 300", 1, "-d 0.3"),
     Setup("simplex -f 3 --adaptive -t 300", 1, "-d 0.2", 1),
     Setup("mysticeti -f 3 --adaptive -t 300", 1, "-d 0.4", 1),
     Setup("raft -f 40 --adaptive -t 100", 1, f"-d 0.4 {PATIENT}", 3.5),

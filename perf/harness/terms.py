@@ -238,3 +238,10 @@ class Comparison:
         result = self.results[title]
         return {"simulated": bool(result.get("simulated")), "network": result.get("network"),
                 "unequal": self.marks(title), "departure": self.departure(title)}
+
+
+def replies_per_op(result: Result) -> tuple[float, float]:
+    """How many the replicas send, and how many the client needs."""
+    sent = {"one": 1, "quorum": 2 * result.get("f", 0) + 1}.get(result.get("replies", "all"))
+    pack = result.get("pack", 1)
+    return (sent or result["n"]) / pack, result["reply_quorum"] / pack

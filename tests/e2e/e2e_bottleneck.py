@@ -88,6 +88,11 @@ def limits(rig: Rig) -> None:
     assert fast["throughput"] > GAIN_MIN * slow["throughput"]
 
 
+def full_lanes(rig: Rig) -> None:
+    only(rig, "autobahn --adaptive --retry 5000 --window 4 --checkpoint-interval {interval}",
+         "limit None: the lanes' windows", "batch interval nearness", batch=1, interval=8)
+
+
 def a_batch_holds_a_mebibyte(rig: Rig) -> None:
     words = "hotstuff2 --adaptive -w echo:100000/8 --mtu 9000 --retry 60000 --warm 1.5 -d 0.5"
     result = run(rig, words, AMPLE | {"nearness": 0.01, "clients": 60})
@@ -172,6 +177,6 @@ def real_runs(rig: Rig) -> None:
 
 if __name__ == "__main__":
     stories.main([cpus, links, load, limits, a_batch_holds_a_mebibyte, views_fail_without_a_fault,
-                  no_setting_of_ours_is_a_cliff, a_dead_replier_costs_nothing,
+                  full_lanes, no_setting_of_ours_is_a_cliff, a_dead_replier_costs_nothing,
                   lost_frames_wait_for_no_timer, real_runs],
                  setting=lambda folder: Rig(build(), folder))

@@ -137,6 +137,10 @@ def starts_refused(folder: Path) -> None:
     with Store(folder, "-m", "unreplicated", "--data", data, *SMALL):
         refused("another process", "-m", "unreplicated", "--data", data, "-d", "1")
     refused("was written with", "-m", "unreplicated", "--data", data, "-d", "1")
+    packed = ("-m", "autobahn", "--data", f"{data}-packed", "-t", "1", "-d", "0.1", "--warm", "0")
+    subprocess.run(command_line(packed), capture_output=True, timeout=PATIENCE_S, check=False)
+    refused("--pack", *packed, "--pack", "2")
+    refused("--batch-mib", *packed, "--batch-mib", "2")
     refused("No such file", "-m", "unreplicated", "--data", "/nowhere/data", "-d", "1")
     journal = os.path.join(data, "replica-0", "journal-0000")
     os.rename(journal, journal + ".gone")

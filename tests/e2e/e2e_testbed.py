@@ -114,7 +114,7 @@ def fewer_replicas_reply(rig: Rig) -> None:
         assert result["replies"] == policy and result["retransmissions"] == 0
     down = UNIFORM + "crash r3\ncrash r4\n"
     assert rig.result(f"-m pbft {load} quorum", costs(), down)["retransmissions"] == 0
-    for mode in "pbft", "hotstuff2", "mysticeti":
+    for mode in "pbft", "hotstuff2", "mysticeti", "autobahn":
         usual, alone = (rig.result(f"-m {mode} {load} {policy}", costs(), down)
                         for policy in ("all", "one"))
         assert alone["p90_us"] < 1.5 * usual["p90_us"], (mode, alone["p90_us"], usual["p90_us"])
@@ -131,10 +131,26 @@ def batches_hold_32_mib(rig: Rig) -> None:
         assert result["failed_views"] == 0 and result["executed"] == result["answered"], mode
 
 
+def a_replica_holds_a_gibibyte(rig: Rig) -> None:
+    """The leader is cut off while 1,100 requests of just over 1 MiB come. The rest are retried."""
+    result = rig.result("-m vr -t 1100 --pack 1024 -w echo:1020/8 --mtu 9000 --request-auth none "
+                        "--rate 800000 --warm 0 -d 1.6 --retry 20000 --view-timeout 30000 "
+                        "--round-trip 100", "", "delay 1ms\npartition r0 | r1 r2\nat 1.5 heal\n")
+    assert result["retransmissions"] == 1100 - 1023, result["retransmissions"]
+    assert result["executed"] == result["answered"]
+
+
+def huge_batches_name_their_digest(rig: Rig) -> None:
+    for words, name in (("", "mixed"), ("-b 3000", "striped"), ("--pack 16", "striped"),
+                        ("--request-auth sign", "striped")):
+        result = rig.result(f"-m pbft -f 5 -t 1 -w echo:512/8 --batch-mib 4 -d 0.01 {words}", "")
+        assert result["batch_digest"] == name, words
+
+
 def replicas_share_their_payloads(rig: Rig) -> None:
     """No checkpoint frees a log, and 22 copies of one would take 1,100 MB."""
     (rig.folder / "network").write_text(UNIFORM, encoding="utf-8")
-    for mode in "pbft", "hotstuff2", "mysticeti":
+    for mode in "pbft", "hotstuff2", "mysticeti", "autobahn":
         words = (f"-m {mode} -f 7 --adaptive -t 400 -w echo:50000/8 --rate 500 --warm 0 -d 2 "
                  "--checkpoint-interval 1024 --mtu 9000 --network network").split()
         with subprocess.Popen([rig.build / "oskr-testbed", *words], cwd=rig.folder,
@@ -151,6 +167,15 @@ def loads_beyond_the_limits_are_refused(rig: Rig) -> None:
                           ("pbft --pack 2 -w ycsb-a", "null or echo"),
                           ("zyzzyva --replies one", "f + 1"),
                           ("pbft --replies quorum --tentative", "--tentative"),
+                          ("pbft --lanes", "this mode"),
+                          ("hotstuff2 --lanes --read-only", "--read-only"),
+                          ("hotstuff2 --lanes --stable-leader", "--stable-leader"),
+                          ("simplex --lanes --routing all", "--routing"),
+                          ("hotstuff --lanes --instances 2", "--instances"),
+                          ("hotstuff --lanes --pillars 1", "--pillars"),
+                          ("hotstuff --lanes --request-auth mac", "--request-auth"),
+                          ("autobahn --request-auth mac", "--request-auth"),
+                          ("autobahn --instances 2", "--instances"),
                           ("nopaxos --batch-mib 2", "sequencer")):
         line = rig.run(f"-m {words}", "", status=2)
         assert reason in line and line.count("\n") == 1, line
@@ -441,6 +466,7 @@ if __name__ == "__main__":
                   chains_skip_dead_leaders, chains_forward_what_a_full_block_leaves,
                   packs_are_executed_once, a_million_operations_are_outstanding,
                   fewer_replicas_reply, batches_hold_32_mib, replicas_share_their_payloads,
-                  loads_beyond_the_limits_are_refused,
+                  loads_beyond_the_limits_are_refused, a_replica_holds_a_gibibyte,
+                  huge_batches_name_their_digest,
                   every_compared_entry_runs, a_dag_outlasts_slow_and_then_dead_leaders],
                  setting=lambda folder: Rig(build(), folder))

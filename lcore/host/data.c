@@ -151,7 +151,7 @@ terms_fill(struct term *terms, const struct data *d, const struct options *optio
 		: options_service(options) ? "--front-ends"
 					   : "--cores",
 		NULL, plan->slots_per_node},
-	    {"app", "--app", plan->executor.app->name, 0},
+	    {"app", "--app and --pack", plan->executor.app->name, 0},
 	    {"app-memory", "--app-memory", NULL, options->app_memory_mib},
 	    {"seed", "--seed", NULL, options->seed},
 	    {"operation-size", "--workload and --pack", NULL, p->request_size_max},

@@ -63,6 +63,22 @@ def the_manual_reproduces(_: Path) -> None:
     perf("figures")
 
 
+def autobahn_recovers_within_two_seconds(folder: Path) -> None:
+    from commands import figures
+    from harness import cli
+    options = cli.Options(build=build(), folder=folder, mode=None, all=False)
+    result = figures.Case(options, "partition").run("autobahn")
+    assert result and float(figures.recovery(result).removesuffix(" s")) <= 2
+
+
+def fewer_replies_raise_the_signing_bound(_: Path) -> None:
+    from commands import table
+    usual = {"reply_auth": "sign", "n": 4, "f": 1, "reply_quorum": 2, "lcores": 1}
+    assert table.bound(usual, 10, 5) == 1e6 / 50
+    assert table.bound({**usual, "replies": "quorum", "pack": 2}, 10, 5) == 1e6 / 20
+    assert table.bound({**usual, "replies": "one", "reply_quorum": 1}, 10, 5) == 1e6 / 15
+
+
 def nopaxos_experiment_saturates_replicas(folder: Path) -> None:
     text = (ROOT / "perf/experiments/nopaxos.toml").read_text(encoding="utf-8")
     (folder / "short.toml").write_text(re.sub(
@@ -77,4 +93,5 @@ def nopaxos_experiment_saturates_replicas(folder: Path) -> None:
 if __name__ == "__main__":
     stories.main([modes_follow_their_papers, modes_follow_their_papers_at_all_points,
                   undeclared_departures_fail, stale_figures_are_found_and_rewritten,
-                  the_manual_reproduces, nopaxos_experiment_saturates_replicas])
+                  the_manual_reproduces, nopaxos_experiment_saturates_replicas,
+                  autobahn_recovers_within_two_seconds, fewer_replies_raise_the_signing_bound])

@@ -56,6 +56,7 @@ class Paper(NamedTuple):
     reply_proof: str = "mac"
     proposal_bytes: Count = 0
     vote_bytes: Count = 0
+    votes_per_delay: float = math.inf
     cut_bytes: Count = 0
     commit_bytes: Count = 0
     reply_bytes: Count = 0
@@ -168,7 +169,8 @@ class Costs:
             copies, checked = senders - 1, quorum - 1
         if paper.vote_proof == "counter":  # a sender's messages count only without gaps
             checked = copies
-        body = self.count(paper.vote_bytes)
+        combined = max(1, (n - 1) / paper.votes_per_delay)
+        body, batch = combined * self.count(paper.vote_bytes), combined * batch
         self.send(copies / batch, body + self.proof_size(paper.vote_proof, n))
         self.prove(paper.vote_proof, body, senders / batch, checked / batch, n)
 

@@ -26,7 +26,8 @@ def lines_of(attack: str, faults: int) -> str:
 
 def has_mac_vectors(mode: Mode, entry: lineup.Entry) -> bool:
     words = dict(zip(entry.words, entry.words[1:]))
-    usual = "sign" if "requests_signed" in mode.flags or "--profile" in words else "mac"
+    signed = "requests_signed" in mode.flags or {"--profile", "--lanes"} & set(entry.words)
+    usual = "sign" if signed else "mac"
     return "sequenced" not in mode.flags and words.get("--request-auth", usual) == "mac"
 
 

@@ -270,10 +270,10 @@ void lanes_on_state(struct lanes *l, const struct moved *moved);
 void lanes_on_stable(struct lanes *l);
 
 /*
- * For machine.accepted. It orders cuts that may be uncommitted, so the lanes take no further step.
+ * For machine.accepted. It sets only the batch's time, which ordering and serving overwrite.
  * `cut_at` finds the one that `owner` has accepted at a height; false: there is none.
  */
-bool lanes_accepted(const struct lanes *ended, const void *owner,
+bool lanes_accepted(const struct lanes *l, const void *owner,
     bool (*cut_at)(const void *owner, uint64_t height, struct lanes_cut *cut), struct delivery *d);
 
 static inline struct reach

@@ -37,13 +37,19 @@ entry_append(struct lanes *l, struct lanes_entry entry)
 	*entry_at(l, l->end.seq) = entry;
 }
 
-/* How many entries the lane's tip adds. A reset takes one. */
+/* How many entries a tip at this position adds. A reset takes one. */
+static uint64_t
+depth_above(const struct lanes *l, uint64_t cursor, uint64_t position)
+{
+	if (position <= cursor)
+		return 0;
+	return position - cursor <= l->window ? position - cursor : position == era_after(cursor);
+}
+
 static uint64_t
 tip_depth(const struct lanes *l, const struct data_lane *lane)
 {
-	if (is_in_window(l, lane, lane->tip.position))
-		return lane->tip.position - lane->cursor;
-	return lane->tip.position > lane->cursor && lane->tip.position == era_after(lane->cursor);
+	return depth_above(l, lane->cursor, lane->tip.position);
 }
 
 static void
@@ -224,24 +230,75 @@ lanes_on_state(struct lanes *l, const struct moved *moved)
 
 /* ---- Offline backups ----------------------------------------------------------------------- */
 
+/* The log as it would go on. */
+struct preview {
+	uint64_t cursors[BFT_REPLICAS_MAX];
+	uint64_t end;
+	uint64_t wanted;	      /* a sequence number */
+	struct message_header *batch; /* that one's, once `end` has reached it; may be NULL */
+};
+
+/* NULL: it is not here, or the tip is a reset. */
+static struct message_header *
+ancestor_of(const struct lanes *l, const struct lanes_tip *tip, uint64_t distance)
+{
+	const struct data_lane *lane = &l->of[tip->lane];
+	const uint8_t *digest32 = tip->digest32;
+	for (uint64_t position = tip->position; is_in_window(l, lane, position); position--) {
+		const struct lanes_place *p = place_at(l, lane, position);
+		struct message_header *batch = p->chosen != NULL ? p->chosen : p->held;
+		if (batch == NULL || !digest_equal(batch->digest, digest32))
+			break;
+		if (tip->position - position == distance)
+			return batch;
+		digest32 = parent_of(batch);
+	}
+	return NULL;
+}
+
+/* Follows lanes_order(). False: a batch up to the wanted one is missing. */
+static bool
+preview_extend(const struct lanes *l, struct preview *p, struct tips tips)
+{
+	uint64_t before = p->end;
+	for (uint64_t distance = l->window; distance-- > 0;) {
+		for (uint32_t i = 0; i < tips.count; i++) {
+			const struct lanes_tip *tip = &tips.list[i];
+			uint64_t *cursor = &p->cursors[tip->lane];
+			if (depth_above(l, *cursor, tip->position) <= distance)
+				continue;
+			p->batch = ancestor_of(l, tip, distance);
+			if (p->batch == NULL && tip->position - *cursor <= l->window)
+				return false;
+			*cursor = tip->position - distance;
+			if (++p->end == p->wanted)
+				return true;
+		}
+	}
+	p->batch = NULL;
+	p->end += p->end == before;
+	return true;
+}
+
 bool
-lanes_accepted(const struct lanes *ended, const void *owner,
+lanes_accepted(const struct lanes *l, const void *owner,
     bool (*cut_at)(const void *owner, uint64_t height, struct lanes_cut *cut), struct delivery *d)
 {
-	const union {
-		const struct lanes *ended;
-		struct lanes *spent;
-	} lanes = {ended};
-	struct lanes *l = lanes.spent;
-	struct lanes_cut cut;
-	if (d->seq == l->end.seq + 1 && l->missing == 0 && cut_at(owner, l->end.height + 1, &cut)) {
-		base_move(l, l->end);
-		lanes_order(l, cut);
-	}
-	if (d->seq <= l->pruned || d->seq > l->end.seq)
+	struct preview p = {.end = l->end.seq, .wanted = d->seq};
+	struct lanes_cut cut = {0};
+	if (d->seq <= l->pruned)
 		return false;
-	struct message_header *batch = entry_at(l, d->seq)->batch;
-	d->batch = batch != NULL ? payload_of(batch) : NULL;
-	d->batch_size = batch != NULL ? payload_size(batch) : 0;
+	for (uint32_t i = 0; i < l->n; i++)
+		p.cursors[i] = l->of[i].cursor;
+	for (uint64_t height = l->end.height + 1; p.end < p.wanted; height++) {
+		if (!cut_at(owner, height, &cut) || !preview_extend(l, &p, tips_of_cut(cut)))
+			return false;
+	}
+	if (d->seq <= l->end.seq)
+		p.batch = entry_at(l, d->seq)->batch;
+	else if (p.batch != NULL)
+		payload_retime(p.batch, max_u64(time_of_cut(cut), LANES_TIME_BLANK));
+	d->batch = p.batch != NULL ? payload_of(p.batch) : NULL;
+	d->batch_size = p.batch != NULL ? payload_size(p.batch) : 0;
 	return true;
 }

@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "engine/base/crc32c.h"
 #include "protocols/autobahn/replica.h"
 
 enum { N = 4, Q = 3, LIAR = 3, INTERVAL = 8, ROOM = 64, TIMEOUT_NS = 1000000, HOUR_S = 3600 };
@@ -154,6 +155,16 @@ batch(uint16_t author, uint64_t position, const char *names)
 		.seq = position,
 		.body = &body},
 	    names[1]);
+}
+
+static void
+wish(uint16_t author, uint64_t era)
+{
+	give(author,
+	    (struct draft){.type = AUTOBAHN_LANES + LANES_BATCH,
+		.proof = PROVEN_BY(PROOF_SIGNATURE),
+		.seq = era << LANES_ERA_SHIFT},
+	    0);
 }
 
 static struct lanes_tip
@@ -432,20 +443,48 @@ backup_has_voted_cuts(void)
 	commit(3, tip(4, 'd'));
 	CU_ASSERT(prepare(1, tip(2, 'b')));
 	power_cut();
+	size_t size = autobahn_replica.size(&r->me.config);
+	uint32_t sum = crc32c(r, size);
 	for (struct delivery d = {.seq = 1}; autobahn_replica.accepted(r, &d); d.seq++)
 		names[d.seq - 1] =
 		    (char)((const struct message_header *)(const void *)d.batch)->seq;
-	return rig.log[0] == 0 && strcmp(names, "abc") == 0;
+	CU_ASSERT(rig.log[0] == 0 && crc32c(r, size) == sum);
+	commit(1, tip(2, 'b'));
+	return strcmp(names, "abc") == 0 && strcmp(rig.log, names) == 0;
 }
 
-static void
-wish(uint16_t author, uint64_t era)
+/* An idle cut and a reset take a number each, and lanes take turns. */
+static bool
+backup_has_the_logs_order(void)
 {
-	give(author,
-	    (struct draft){.type = AUTOBAHN_LANES + LANES_BATCH,
-		.proof = PROVEN_BY(PROOF_SIGNATURE),
-		.seq = era << LANES_ERA_SHIFT},
-	    0);
+	const struct {
+		uint64_t time_us;
+		struct lanes_tip tips[3];
+	} cut = {0, {{1ULL << LANES_ERA_SHIFT, 1, 0, 0, {0}}, {2, 2, 0, 0, {'y'}}, tip(3, 'c')}};
+	const uint8_t *batches[ROOM] = {0};
+	struct delivery d = {.seq = 1};
+	batch(LIAR, 1, "-a");
+	batch(LIAR, 2, "ab");
+	batch(LIAR, 3, "bc");
+	batch(2, 1, "-x");
+	batch(2, 2, "xy");
+	wish(1, 1);
+	CU_ASSERT(prepare(1, tip(0, 'i')));
+	give(2,
+	    (struct draft){.type = AUTOBAHN_PREPARE,
+		.body_size = sizeof(cut),
+		.view = 2,
+		.seq = 2,
+		.body = &cut},
+	    'z');
+	for (; autobahn_replica.accepted(r, &d); d.seq++)
+		batches[d.seq] = d.batch;
+	CU_ASSERT_EQUAL(d.seq, 8);
+	commit(1, tip(0, 'i'));
+	lanes_order(&r->lanes, (struct lanes_cut){(const void *)&cut, sizeof(cut)});
+	for (d.seq = 1; autobahn_replica.accepted(r, &d); d.seq++)
+		CU_ASSERT(batches[d.seq] == d.batch);
+	return d.seq == 8 && r->lanes.end.seq == 7;
 }
 
 /* Since the last call. */
@@ -615,6 +654,7 @@ lanes(void)
 	CU_ASSERT(holds(batch_outweighs_its_authors_earlier_vote, BFT_RIGHT));
 	CU_ASSERT(holds(proof_serves_one_slot, BFT_RIGHT));
 	CU_ASSERT(holds(backup_has_voted_cuts, BFT_RIGHT));
+	CU_ASSERT(holds(backup_has_the_logs_order, BFT_RIGHT));
 	CU_ASSERT(holds(reset_comes_with_its_wish, BFT_RIGHT));
 	CU_ASSERT(holds(state_is_fetched_early, BFT_RIGHT));
 	CU_ASSERT(holds(reset_needs_the_author, BFT_RIGHT));

@@ -213,7 +213,7 @@ is_worth_waiting_for(const struct heartbeat *h, uint32_t replica)
 
 /*
  * Forgets the replicas that are silent for too long. Returns whether the disk must be measured anew
- * because one has become overdue: an earlier latency must not prolong the wait for it.
+ * because one has become overdue: all disks may have become slow.
  */
 static bool
 silence_judge(struct heartbeat *h)
@@ -241,8 +241,9 @@ silence_judge(struct heartbeat *h)
 }
 
 /*
- * Views may fail because others do not know how slow this disk is. The own timeout need not grow
- * then: this replica hears everybody, and only follows the others from view to view.
+ * A long sample prolongs waits, here and at the others, so it expires after a view timeout. A short
+ * one expires only in an outage: views may fail because others do not know how slow this disk has
+ * become. The own timeout need not grow then, since this replica hears everybody.
  */
 static bool
 sample_is_stale(const struct heartbeat *h, uint32_t backoff)
@@ -250,8 +251,7 @@ sample_is_stale(const struct heartbeat *h, uint32_t backoff)
 	uint64_t now_ns = h->me->now_ns;
 	uint64_t longest_ns = h->me->config.view_timeout_ns << BACKOFF_DOUBLINGS_MAX;
 	bool lasting = h->heard != 0 && now_ns - h->beating_ns >= longest_ns;
-	/* The disk hung. Others would wait that long for this replica, should it die. */
-	if (h->disk_ns[h->me->config.self] >= longest_ns)
+	if (SILENCE_WRITES * h->disk_ns[h->me->config.self] > h->me->config.view_timeout_ns)
 		return now_ns - h->sampled_ns >= h->me->config.view_timeout_ns;
 	return (lasting || backoff == BACKOFF_DOUBLINGS_MAX) &&
 	       now_ns - h->sampled_ns >= longest_ns;

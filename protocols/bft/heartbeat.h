@@ -71,7 +71,10 @@ void heartbeat_resign(struct heartbeat *h, uint64_t view, struct outbox *out);
 void heartbeat_tick(struct heartbeat *h, const struct heartbeat_status *status, struct outbox *out);
 /* The latency of this replica's disk; 0 without one. */
 uint64_t heartbeat_disk_ns(const struct heartbeat *h);
-/* How long a message may wait for this replica's disk, as last measured; 0 without a disk. */
+/*
+ * How long a message may wait for this replica's disk; 0 without a disk. While that exceeds the
+ * view timeout, heartbeat_tick() measures it anew once per view timeout.
+ */
 uint64_t heartbeat_disk_wait_ns(const struct heartbeat *h);
 
 /*

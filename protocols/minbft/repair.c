@@ -156,14 +156,8 @@ minbft_repair_tick(struct minbft *r, struct outbox *out)
 	r->tick_mark = mark;
 	r->tick_at_ns = tick_next_ns(r, moved);
 	r->tick++;
-	/* A disk that has recovered must not prolong the wait for a dead primary. */
-	bool outdated = r->heartbeat.sampled_ns < r->requests.head_ns ||
-			r->me.now_ns - r->heartbeat.sampled_ns >= r->me.config.view_timeout_ns;
-	bool remeasures = r->requests.pool.count > 0 && outdated &&
-			  heartbeat_disk_wait_ns(&r->heartbeat) > r->me.config.view_timeout_ns;
 	heartbeat_tick(&r->heartbeat,
-	    &(struct heartbeat_status){.recovering = r->silent, .progressed = moved || remeasures},
-	    out);
+	    &(struct heartbeat_status){.recovering = r->silent, .progressed = moved}, out);
 	requests_look_again(&r->requests);
 	minbft_view_tick(r, out);
 	request_spread(r, out);

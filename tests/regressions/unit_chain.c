@@ -98,7 +98,6 @@ hang_is_not_advertised(void)
 {
 	outage_end(10, true);
 	hang_end();
-	replica(LEADER)->heartbeat.disk_ns[LEADER] *= 2;
 	rig_wait(2 * TIMEOUT_TICKS);
 	bool renewed = replica(BACKUP)->heartbeat.disk_ns[LEADER] < rig.config.view_timeout_ns;
 	CU_ASSERT(renewed);

@@ -602,13 +602,8 @@ sync_tick(struct chain *r, struct outbox *out)
 	r->tick++;
 	requests_look_again(&r->requests);
 	signing_tick(&r->signing, &r->requests, moved, out);
-	/* A disk that has recovered must not prolong the wait for an own proposal that is lost. */
-	bool outdated = r->heartbeat.sampled_ns < r->proposed_ns ||
-			r->me.now_ns - r->heartbeat.sampled_ns >= r->me.config.view_timeout_ns;
-	bool remeasures = r->proposed == r->view && r->candidate != r->view && outdated &&
-			  heartbeat_disk_wait_ns(&r->heartbeat) > r->me.config.view_timeout_ns;
-	heartbeat_tick(&r->heartbeat,
-	    &(struct heartbeat_status){r->backoff.doublings, r->silent, moved || remeasures}, out);
+	heartbeat_tick(
+	    &r->heartbeat, &(struct heartbeat_status){r->backoff.doublings, r->silent, moved}, out);
 	r->suspects |= r->heartbeat.slow;
 	/* A leader that would stay gives up its next view, as after a crash. */
 	if (r->me.config.stable_leader && heartbeat_disk_is_slow(&r->heartbeat) &&
